@@ -8,7 +8,7 @@ import (
 	"github.com/sluicemedia/sluice/sfu"
 )
 
-// roomsConfig is what the settings say of rooms.
+// roomsConfig returns the SFU configuration for the node's settings.
 func (g *Gateway) roomsConfig() sfu.Config {
 	c := sfu.DefaultConfig()
 	c.OnEvent, c.Adapt = g.announceRoom, g.cfg.Adapt != "off"
@@ -22,25 +22,25 @@ func (g *Gateway) roomsConfig() sfu.Config {
 }
 
 func layerEvent(e *sfu.Event) events.Layer {
-	of := func(l sfu.Layer) events.Video {
+	toVideo := func(l sfu.Layer) events.Video {
 		return events.Video{RID: l.RID, Spatial: l.Spatial, Temporal: l.Temporal, Paused: l.Paused}
 	}
-	out := events.Layer{Session: e.Session, Publication: e.Publication, RID: e.RID, After: of(e.Layer), Cause: string(e.Cause), Estimate: e.Estimate}
+	out := events.Layer{Session: e.Session, Publication: e.Publication, RID: e.RID, After: toVideo(e.Layer), Cause: string(e.Cause), Estimate: e.Estimate}
 	if e.Cause != sfu.CauseStart {
-		out.Before = new(of(e.Before))
+		out.Before = new(toVideo(e.Before))
 	}
 	return out
 }
 
 func adaptMetrics() []metric {
 	return []metric{
-		{"sluice_layer_changes_total", "Changes of the video that a viewer gets, by cause.", prometheus.CounterValue, []string{"cause"}, func(s *snapshot, out emit) {
+		{"sluice_layer_changes_total", "Changes of a viewer's video layer, by cause.", prometheus.CounterValue, []string{"cause"}, func(s *snapshot, out emit) {
 			for i, cause := range sfu.LayerCauses {
 				out(float64(s.rooms.Changes[i]), string(cause))
 			}
 		}},
-		gauge("sluice_viewers_lowered", "Viewers who get a lower layer because of their links.", func(s *snapshot) float64 { return float64(s.rooms.Lowered) }),
-		gauge("sluice_viewers_paused", "Viewers whose links carry audio alone.", func(s *snapshot) float64 { return float64(s.rooms.Paused) }),
-		counter("sluice_probes_total", "Probes of viewers' links.", func(s *snapshot) uint64 { return s.sessions.Egress.Probes }),
+		gauge("sluice_viewers_lowered", "Viewers that receive a lower layer because of limited bandwidth.", func(s *snapshot) float64 { return float64(s.rooms.Lowered) }),
+		gauge("sluice_viewers_paused", "Viewers that receive only audio because of limited bandwidth.", func(s *snapshot) float64 { return float64(s.rooms.Paused) }),
+		counter("sluice_probes_total", "Bandwidth probes sent to viewers.", func(s *snapshot) uint64 { return s.sessions.Egress.Probes }),
 	}
 }

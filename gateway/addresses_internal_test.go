@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestCounts(t *testing.T) {
+func TestMatchesInterface(t *testing.T) {
 	defaults, err := DefaultConfig()
 	if err != nil {
 		t.Fatal(err)
@@ -24,31 +24,31 @@ func TestCounts(t *testing.T) {
 		{[]string{"!eth1", "eth*"}, []string{"eth0", "eth2"}, []string{"eth1", "wlan0"}},
 	} {
 		for _, name := range tt.in {
-			if !counts(tt.patterns, name) {
-				t.Errorf("%v leaves out %s", tt.patterns, name)
+			if !matchesInterface(tt.patterns, name) {
+				t.Errorf("%v excludes %s, want it included", tt.patterns, name)
 			}
 		}
 		for _, name := range tt.out {
-			if counts(tt.patterns, name) {
-				t.Errorf("%v lets %s pass", tt.patterns, name)
+			if matchesInterface(tt.patterns, name) {
+				t.Errorf("%v includes %s, want it excluded", tt.patterns, name)
 			}
 		}
 	}
 }
 
-func TestAdvertised(t *testing.T) {
-	anywhere, here := netip.IPv6Unspecified(), netip.MustParseAddr("127.0.0.1")
+func TestAdvertisedAddrs(t *testing.T) {
+	wildcard, loopback := netip.IPv6Unspecified(), netip.MustParseAddr("127.0.0.1")
 	for _, tt := range []struct {
 		name  string
 		cfg   Config
 		media netip.Addr
 		want  []string
 	}{
-		{"addresses", Config{Advertise: []string{"192.0.2.1", "2001:db8::1", "::ffff:192.0.2.1"}}, anywhere, []string{"192.0.2.1", "2001:db8::1"}},
-		{"one address of this machine", Config{}, here, nil},
+		{"addresses", Config{Advertise: []string{"192.0.2.1", "2001:db8::1", "::ffff:192.0.2.1"}}, wildcard, []string{"192.0.2.1", "2001:db8::1"}},
+		{"specific media address", Config{}, loopback, nil},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			got, err := tt.cfg.advertised(t.Context(), tt.media)
+			got, err := tt.cfg.advertisedAddrs(t.Context(), tt.media)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -62,37 +62,37 @@ func TestAdvertised(t *testing.T) {
 		})
 	}
 	named := Config{Advertise: []string{"localhost"}}
-	got, err := named.advertised(t.Context(), anywhere)
+	got, err := named.advertisedAddrs(t.Context(), wildcard)
 	if err != nil || len(got) == 0 || !got[0].IsLoopback() {
 		t.Errorf("localhost: got %v, %v", got, err)
 	}
 	// The empty label fails the lookup without a DNS query.
 	unknown := Config{Advertise: []string{"no-such-host..invalid"}}
-	if _, err := unknown.advertised(t.Context(), anywhere); err == nil || !strings.Contains(err.Error(), "advertise: look up no-such-host..invalid") {
-		t.Errorf("got %v for a name that nobody has", err)
+	if _, err := unknown.advertisedAddrs(t.Context(), wildcard); err == nil || !strings.Contains(err.Error(), "advertise: look up no-such-host..invalid") {
+		t.Errorf("unresolvable name: got %v, want a lookup error", err)
 	}
 }
 
-func TestInterfacesOfThisMachine(t *testing.T) {
+func TestAdvertisedAddrsFromInterfaces(t *testing.T) {
 	all := Config{}
-	addrs, err := all.advertised(t.Context(), netip.IPv4Unspecified())
+	addrs, err := all.advertisedAddrs(t.Context(), netip.IPv4Unspecified())
 	if err != nil || len(addrs) == 0 {
 		t.Fatalf("got %v, %v", addrs, err)
 	}
 	missing := Config{Interfaces: []string{"nowhere0"}}
-	if _, err := missing.advertised(t.Context(), netip.IPv4Unspecified()); err == nil || !strings.Contains(err.Error(), "nowhere0 is not here; there are lo") {
-		t.Errorf("got %v for an interface that is not here", err)
+	if _, err := missing.advertisedAddrs(t.Context(), netip.IPv4Unspecified()); err == nil || !strings.Contains(err.Error(), "nowhere0 not found; available: lo") {
+		t.Errorf("missing interface: got %v, want an error that lists the available ones", err)
 	}
 	interfaces, err := net.Interfaces()
 	if err != nil {
 		t.Fatal(err)
 	}
-	var none []string
+	var exclusions []string
 	for _, i := range interfaces {
-		none = append(none, "!"+i.Name)
+		exclusions = append(exclusions, "!"+i.Name)
 	}
-	left := Config{Interfaces: none}
-	if addrs, err := left.advertised(t.Context(), netip.IPv4Unspecified()); err != nil || len(addrs) == 0 || !addrs[0].IsLoopback() {
-		t.Errorf("with all interfaces left out: got %v, %v, want loopback", addrs, err)
+	excluded := Config{Interfaces: exclusions}
+	if addrs, err := excluded.advertisedAddrs(t.Context(), netip.IPv4Unspecified()); err != nil || len(addrs) == 0 || !addrs[0].IsLoopback() {
+		t.Errorf("with all interfaces excluded: got %v, %v, want loopback", addrs, err)
 	}
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/sluicemedia/sluice/internal/ffmpegcmd"
 )
 
-// Announce tells whoever started the node where it listens and how to use it.
+// Announce writes the startup banner to w: the node's listen addresses and examples of
+// how to publish and play.
 func (g *Gateway) Announce(w io.Writer) error {
 	admin := "off"
 	if g.admin != nil {
@@ -27,12 +28,13 @@ publish  %s/whip/demo  (page %[6]s/publish/demo)
 play     %[6]s/whep/demo  (page %[6]s/play/demo)
 OBS      Settings, Stream: Service WHIP, Server %[6]s/whip/demo, Bearer Token %[7]s
 ffmpeg   %[8]s
-doctor   sluice doctor %[6]s  (run where no picture arrives: it says why)
+doctor   sluice doctor %[6]s  (run on a client that receives no video to find the cause)
 %[9]s`, g.scheme(), g.http.Addr(), g.MediaAddr(), &g.turn, admin, g.url, g.tokenHint(), ffmpeg, firefox)
 	return err
 }
 
-// tokenHint stands for a token: OBS asks for one even where none is needed.
+// tokenHint returns a placeholder token for the banner. OBS requires a token even if
+// the node does not.
 func (g *Gateway) tokenHint() string {
 	if !g.access.Enabled() {
 		return "anything"

@@ -13,7 +13,7 @@ type authSnapshot struct {
 	hook *auth.WebhookStats
 }
 
-func (s services) snapshot() (out authSnapshot) {
+func (s authServices) snapshot() (out authSnapshot) {
 	if s.jwks != nil {
 		stats := s.jwks.Stats()
 		out.jwks = &stats

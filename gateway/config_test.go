@@ -60,10 +60,10 @@ func TestCheck(t *testing.T) {
 		{"key alone", func(c *gateway.Config) { c.TLSKey = "x" }, "tls-cert, tls-key: "},
 		{"wildcard advertised", func(c *gateway.Config) { c.Advertise = []string{"0.0.0.0"} }, "advertise: 0.0.0.0 cannot be reached"},
 		{"with a port", func(c *gateway.Config) { c.Advertise = []string{"192.0.2.1:8189"} }, "the port is that of --media"},
-		{"no address", func(c *gateway.Config) { c.Advertise = []string{"192.0.2.256"} }, "neither an IP address nor a name"},
+		{"no address", func(c *gateway.Config) { c.Advertise = []string{"192.0.2.256"} }, "neither an IP address nor a host name"},
 		{"a name and an address", func(c *gateway.Config) { c.Advertise = []string{"media.example.org", "192.0.2.1"} }, ""},
-		{"the other family", func(c *gateway.Config) { c.Advertise = []string{"2001:db8::1"} }, "nothing comes in by 2001:db8::1, since media is taken on 127.0.0.1 alone"},
-		{"the other family, by media", func(c *gateway.Config) { c.Media, c.Advertise = "[::1]:8189", []string{"192.0.2.1"} }, "nothing comes in by 192.0.2.1"},
+		{"the other family", func(c *gateway.Config) { c.Advertise = []string{"2001:db8::1"} }, "2001:db8::1 is unreachable, because media listens only on 127.0.0.1"},
+		{"the other family, by media", func(c *gateway.Config) { c.Media, c.Advertise = "[::1]:8189", []string{"192.0.2.1"} }, "192.0.2.1 is unreachable"},
 		{"both families", func(c *gateway.Config) { c.Media, c.Advertise = "0.0.0.0:8189", []string{"192.0.2.1", "2001:db8::1"} }, ""},
 		{"interfaces", func(c *gateway.Config) { c.Interfaces = []string{"eth*", "!eth1"} }, ""},
 		{"no interface", func(c *gateway.Config) { c.Interfaces = []string{"!"} }, "interfaces: "},
@@ -75,7 +75,7 @@ func TestCheck(t *testing.T) {
 			c.ACMEDomains, c.TLSCert, c.TLSKey, c.HTTPRedirect = []string{"a.example.org"}, "x", "x", ":80"
 		}, ""},
 		{"plain HTTP that leads nowhere", func(c *gateway.Config) { c.HTTPRedirect = ":80" }, "http-redirect: there is no HTTPS"},
-		{"HTTPS only, without any", func(c *gateway.Config) { c.HTTPSOnly = true }, "https-only: nobody could get in"},
+		{"HTTPS only, without any", func(c *gateway.Config) { c.HTTPSOnly = true }, "https-only: every request would be rejected"},
 		{"HSTS for less than nothing", func(c *gateway.Config) { c.HSTS = -1 }, "hsts: "},
 		{"URL with query", func(c *gateway.Config) { c.URL = "https://example.com/?a" }, "url: "},
 		{"URL with user", func(c *gateway.Config) { c.NodeURL = "https://a@example.com" }, "node-url: "},
@@ -114,7 +114,7 @@ func TestCheck(t *testing.T) {
 		{"four nodes", func(c *gateway.Config) {
 			c.Cluster, c.BootstrapExpect, c.Join = "127.0.0.1:8300", 4, []string{"a:8300"}
 		}, "1, 3 or 5"},
-		{"three nodes that do not know each other", func(c *gateway.Config) { c.Cluster, c.BootstrapExpect = "127.0.0.1:8300", 3 }, "where the others are"},
+		{"three nodes that do not know each other", func(c *gateway.Config) { c.Cluster, c.BootstrapExpect = "127.0.0.1:8300", 3 }, "the addresses of the other nodes"},
 		{"joining nowhere", func(c *gateway.Config) { c.Cluster, c.Join = "127.0.0.1:8300", []string{"a"} }, `join: "a"`},
 		{"a cluster's certificate without its key", func(c *gateway.Config) { c.ClusterCA, c.ClusterCert = "ca", "cert" }, "cluster-cert, cluster-key: "},
 		{"a cluster's certificate and nobody to trust", func(c *gateway.Config) { c.ClusterCert, c.ClusterKey = "cert", "key" }, "cluster-cert: "},
@@ -231,8 +231,8 @@ func TestParseFile(t *testing.T) {
 
 func TestParseFileRefuses(t *testing.T) {
 	for _, tc := range []struct{ name, text, want string }{
-		{"unknown key", "http: 127.0.0.1:0\nhtpp: x\n", "test.yaml:2: htpp: there is no such setting"},
-		{"underscore", "\n\nmax_rooms: 3\n", "test.yaml:3: max_rooms: there is no such setting; did you mean max-rooms?"},
+		{"unknown key", "http: 127.0.0.1:0\nhtpp: x\n", "test.yaml:2: htpp: unknown setting"},
+		{"underscore", "\n\nmax_rooms: 3\n", "test.yaml:3: max_rooms: unknown setting; did you mean max-rooms?"},
 		{"not a number", "max-rooms: many\n", "test.yaml:1: max-rooms: "},
 		{"duration without unit", "drain-deadline: 300\n", "test.yaml:1: drain-deadline: "},
 		{"not a bool", "open: perhaps\n", "test.yaml:1: open: "},

@@ -14,11 +14,12 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// Examined is what package doctor has to know of a node with this configuration. Nothing is
-// opened but the files that it names; names of --advertise are looked up.
+// Examined describes a node with this configuration for package doctor. It reads the
+// files that the configuration names and resolves the names in --advertise, but opens
+// no ports.
 func (c *Config) Examined(ctx context.Context) doctor.Node {
 	n := doctor.Node{
-		Refused: c.refusals(), URL: c.URL, Cert: c.TLSCert, Key: c.TLSKey, Data: c.Data,
+		Refused: c.startupErrors(), URL: c.URL, Cert: c.TLSCert, Key: c.TLSKey, Data: c.Data,
 		Asks: c.authenticates(), Dated: c.AuthKeyFile != "" || c.AuthJWKS != "" || c.isClustered(), Buffer: session.SocketBuffer,
 		Proxied: c.isProxied(), MembersByName: c.MemberProof != access.ProofToken,
 		AccessWarnings: slices.Concat(c.keySetWarnings(), c.writableFileWarnings(), c.readableFileWarnings()),
@@ -27,7 +28,7 @@ func (c *Config) Examined(ctx context.Context) doctor.Node {
 		n.AccessWarnings = append(n.AccessWarnings, doctor.Result{Verdict: doctor.Warning, Seen: w.Error(), Remedy: "correct the file or setting: docs/configuration.md"})
 	}
 	servers, _, err := loadICEServers(c.ICEServersFile)
-	if err == nil { // else it stands in Refused
+	if err == nil { // startupErrors has reported the error
 		for _, s := range servers {
 			username, credential := s.login(time.Now(), turnUser())
 			n.Servers = append(n.Servers, doctor.Server{URI: s.uri, Username: username, Credential: credential})
@@ -52,13 +53,13 @@ func (c *Config) Examined(ctx context.Context) doctor.Node {
 	n.Exposed = !isLoopback(host) || !isLoopback(mediaHost) || c.URL != ""
 	n.MediaOnly = isLoopback(host) && c.URL == ""
 	n.Local = c.localURL(host, port)
-	n.Ports = c.examinedPorts(host, media)
-	if at, err := net.ResolveIPAddr("ip", mediaHost); err == nil { // else its port cannot be opened
+	n.Ports = c.listenPorts(host, media)
+	if at, err := net.ResolveIPAddr("ip", mediaHost); err == nil { // on error, the port check fails
 		ip, _ := netip.AddrFromSlice(at.IP)
 		if !ip.IsValid() {
 			ip = netip.IPv6Unspecified()
 		}
-		n.Addresses, err = c.advertised(ctx, ip.Unmap())
+		n.Addresses, err = c.advertisedAddrs(ctx, ip.Unmap())
 		if err != nil {
 			n.Refused = append(n.Refused, err)
 		} else if len(n.Addresses) == 0 {
@@ -68,8 +69,9 @@ func (c *Config) Examined(ctx context.Context) doctor.Node {
 	return n
 }
 
-// examinedPorts are what the node listens on. Services may share one: it is opened for each of them in turn.
-func (c *Config) examinedPorts(host, media string) []doctor.Port {
+// listenPorts returns the ports that the node listens on. A port that several services
+// share is listed, and later opened, once for each.
+func (c *Config) listenPorts(host, media string) []doctor.Port {
 	list := []doctor.Port{
 		{Setting: "http", Network: "tcp", Address: c.HTTP},
 		{Setting: "media", Network: "udp", Address: media},
@@ -79,15 +81,15 @@ func (c *Config) examinedPorts(host, media string) []doctor.Port {
 		list = append(list, doctor.Port{Setting: "admin", Network: "tcp", Address: c.Admin})
 	}
 	add := func(setting, address string, networks ...string) {
-		own, port, err := splitAddress(address)
+		listenHost, port, err := splitAddress(address)
 		if !isSet(address) || err != nil {
 			return
 		}
-		if own == "" {
-			own = host
+		if listenHost == "" {
+			listenHost = host
 		}
 		for _, network := range networks {
-			list = append(list, doctor.Port{Setting: setting, Network: network, Address: net.JoinHostPort(own, strconv.Itoa(int(port))), Spare: address == defaultTURN})
+			list = append(list, doctor.Port{Setting: setting, Network: network, Address: net.JoinHostPort(listenHost, strconv.Itoa(int(port))), Spare: address == defaultTURN})
 		}
 	}
 	add("turn", c.TURN, "udp", "tcp")
@@ -96,7 +98,8 @@ func (c *Config) examinedPorts(host, media string) []doctor.Port {
 	return list
 }
 
-// localURL is where this machine reaches --http, "" when its port is not known yet.
+// localURL returns the URL at which this machine reaches --http, or "" if the port is
+// 0.
 func (c *Config) localURL(host string, port uint16) string {
 	if port == 0 {
 		return ""
@@ -111,16 +114,16 @@ func (c *Config) localURL(host string, port uint16) string {
 	return scheme + net.JoinHostPort(host, strconv.Itoa(int(port)))
 }
 
-// refusals are the reasons for which New would not make a node of the configuration, but for
-// doors that are open to everybody: the doctor says more about those.
-func (c *Config) refusals() []error {
+// startupErrors returns the errors with which New would reject the configuration. It
+// omits the error for missing authentication, which the doctor reports in more detail.
+func (c *Config) startupErrors() []error {
 	open := *c
 	open.Open = true
-	return apart(c.Explain(errors.Join(append([]error{open.Check()}, c.fileErrors()...)...)))
+	return flattenErrors(c.Explain(errors.Join(append([]error{open.Check()}, c.fileErrors()...)...)))
 }
 
-// apart takes joined errors apart.
-func apart(err error) []error {
+// flattenErrors recursively splits an error created by errors.Join.
+func flattenErrors(err error) []error {
 	if err == nil {
 		return nil
 	}
@@ -130,17 +133,17 @@ func apart(err error) []error {
 	}
 	var list []error
 	for _, e := range joined.Unwrap() {
-		list = append(list, apart(e)...)
+		list = append(list, flattenErrors(e)...)
 	}
 	return list
 }
 
-// glance tells in the log what of this machine will keep pictures from arriving sooner or later. It
-// holds up nobody.
-func (g *Gateway) glance(ctx context.Context) {
+// logHostWarnings runs the doctor's quick checks of this machine and logs the problems
+// that may disrupt media. Startup does not wait for it.
+func (g *Gateway) logHostWarnings(ctx context.Context) {
 	for _, r := range doctor.Glance(ctx, g.cfg.Examined(ctx)).Results {
 		if r.Verdict == doctor.Warning || r.Verdict == doctor.Fault {
-			g.log.Warn("this machine does not suit the node", "check", r.ID, "seen", r.Seen, "do", r.Remedy)
+			g.log.Warn("host check found a problem", "check", r.ID, "seen", r.Seen, "do", r.Remedy)
 		}
 	}
 }

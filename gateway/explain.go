@@ -13,15 +13,15 @@ import (
 	"github.com/sluicemedia/sluice/internal/flagvalue"
 )
 
-// Explain adds to an error of [New] or [Config.Check] the line of the
-// configuration file that caused it, and hints for relative paths.
+// Explain annotates an error from [New] or [Config.Check] with the line of the
+// configuration file that caused it, and with hints for relative paths.
 func (c *Config) Explain(err error) error {
 	if err == nil || statRegular(c.File) == nil { // a pipe cannot be read twice
 		return err
 	}
-	file, _ := readFile(c.File) // a file that has changed since gives fewer lines
+	file, _ := readConfigFile(c.File) // if the file has changed, some errors get no line
 	var errs []error
-	for _, err := range apart(err) {
+	for _, err := range flattenErrors(err) {
 		err = c.hintAtSibling(err)
 		if line := file.lineOf(c, err); line > 0 {
 			err = fmt.Errorf("%s:%d: %w", c.File, line, err)
@@ -34,17 +34,18 @@ func (c *Config) Explain(err error) error {
 // lineOf returns the line for an error of the form "setting: cause" or "one,
 // other: cause". It is 0 if the setting's value in cfg is not from the file.
 func (f configFile) lineOf(cfg *Config, err error) int {
-	alone, loadErr := fromValues(f.values)
+	fromFile, loadErr := fromValues(f.values)
 	names, _, _ := strings.Cut(err.Error(), ": ")
 	for _, o := range options() {
-		if loadErr == nil && f.lines[o.name] > 0 && slices.Contains(strings.Split(names, ", "), o.name) && reflect.DeepEqual(o.value(cfg), o.value(&alone)) {
+		if loadErr == nil && f.lines[o.name] > 0 && slices.Contains(strings.Split(names, ", "), o.name) && reflect.DeepEqual(o.value(cfg), o.value(&fromFile)) {
 			return f.lines[o.name]
 		}
 	}
 	return 0
 }
 
-// hintAtSibling mentions a missing file's namesake beside the configuration file.
+// hintAtSibling extends a file-not-found error with a hint if the same relative path
+// exists in the directory of the configuration file.
 func (c *Config) hintAtSibling(err error) error {
 	missing, ok := errors.AsType[*fs.PathError](err)
 	if !ok || !errors.Is(missing, fs.ErrNotExist) {

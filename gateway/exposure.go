@@ -10,20 +10,20 @@ import (
 	"github.com/sluicemedia/sluice/gateway/doctor"
 )
 
-// warnOfExposure tells of what is allowed and seldom wise.
+// warnOfExposure logs warnings for settings that are valid but unsafe.
 func warnOfExposure(cfg *Config, log *slog.Logger) {
 	if host, _, _ := splitAddress(cfg.HTTP); !cfg.hasTLS() && !cfg.HTTPSOnly && !isLoopback(host) {
-		log.Warn("plain HTTP can be read and changed on its way: set --acme-domains, or --tls-cert and --tls-key, or put a TLS proxy before it; browsers publish over HTTPS only")
+		log.Warn("plain HTTP can be read and modified in transit: set --acme-domains, or --tls-cert and --tls-key, or use a TLS proxy; browsers publish over HTTPS only")
 	}
 	if host, _, err := splitAddress(cfg.Admin); err == nil && !isLoopback(host) {
-		log.Warn("the admin listener can be reached from other machines and asks for no token: it shows metrics and profiles", "addr", cfg.Admin)
+		log.Warn("the admin listener can be reached from other machines and has no authentication: it exposes metrics and profiles", "addr", cfg.Admin)
 	}
 	if cfg.isProxied() && !cfg.authenticates() && !cfg.Open {
 		log.Warn("no authentication is configured, but --url, --node-url or --trusted-proxies suggests that other machines reach this node: " +
-			"set --auth-token-file, --auth-key-file, --auth-jwks or --auth-webhook, or --open to let everyone in")
+			"set --auth-token-file, --auth-key-file, --auth-jwks or --auth-webhook, or --open to allow all clients")
 	}
 	if !cfg.authenticates() && !cfg.Open && statRegular(cfg.File) != nil {
-		if file, err := readFile(cfg.File); err == nil && len(file.values) == 0 { // as a failed deployment leaves it
+		if file, err := readConfigFile(cfg.File); err == nil && len(file.values) == 0 { // typical of a failed deployment
 			log.Warn("the configuration file has no settings, and no authentication is configured", "file", cfg.File)
 		}
 	}
@@ -56,13 +56,14 @@ func (c *Config) keySetWarnings() []doctor.Result {
 	}}
 }
 
-// writableFileWarnings covers every file that decides whom the node trusts.
+// writableFileWarnings warns about world-writable files among those that control whom
+// the node trusts.
 func (c *Config) writableFileWarnings() []doctor.Result {
 	files := append(c.reloadedFiles(), c.ACMECA, c.RecordStoreCA, c.ClusterCA, c.ClusterCert, c.ClusterKey, c.ClusterTokenFile)
 	return permissionWarnings(files, 0o002, "every user of this machine can write this file", "chmod o-w ")
 }
 
-// readableFileWarnings covers the files that hold a secret.
+// readableFileWarnings warns about world-readable files that hold a secret.
 func (c *Config) readableFileWarnings() []doctor.Result {
 	files := []string{c.AuthTokenFile, c.AuthWebhookSecretFile, c.WebhookSecretFile, c.TLSKey, c.ClusterKey, c.ClusterTokenFile}
 	files = append(files, c.endpointSecretFiles()...)
@@ -75,7 +76,7 @@ func (c *Config) readableFileWarnings() []doctor.Result {
 		}
 	}
 	if statRegular(c.ICEServersFile) != nil {
-		servers, _, _ := loadICEServers(c.ICEServersFile) // refusals reports the error
+		servers, _, _ := loadICEServers(c.ICEServersFile) // startupErrors reports the error
 		if slices.ContainsFunc(servers, func(s iceServer) bool { return s.secret != "" || s.credential != "" }) {
 			files = append(files, c.ICEServersFile)
 		}

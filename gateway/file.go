@@ -21,21 +21,21 @@ import (
 
 // configFile is a parsed configuration file.
 type configFile struct {
-	values map[string]string // by setting, as a flag would take them
-	lines  map[string]int    // by setting
+	values map[string]string // by setting name, in flag syntax
+	lines  map[string]int    // line numbers by setting name
 }
 
-// CheckFile reports what is wrong with a configuration file, with line numbers,
-// as far as the file alone can tell.
+// CheckFile validates a configuration file on its own, without flags or environment.
+// Errors include line numbers.
 func CheckFile(path string) error {
 	_, err := LoadFile(path)
 	return err
 }
 
-// LoadFile returns the configuration that a file gives without flags and
-// environment, if it passes [Config.Check]. It opens no other file.
+// LoadFile parses a configuration file and validates it with [Config.Check]. It ignores
+// flags and the environment, and opens no other file.
 func LoadFile(path string) (Config, error) {
-	file, err := readFile(path)
+	file, err := readConfigFile(path)
 	if err != nil {
 		return Config{}, err
 	}
@@ -45,17 +45,17 @@ func LoadFile(path string) (Config, error) {
 	}
 	cfg.File = path
 	var errs []error
-	for _, err := range apart(cfg.Check()) {
-		place := path
+	for _, err := range flattenErrors(cfg.Check()) {
+		location := path
 		if line := file.lineOf(&cfg, err); line > 0 {
-			place += ":" + strconv.Itoa(line)
+			location += ":" + strconv.Itoa(line)
 		}
-		errs = append(errs, fmt.Errorf("%s: %w", place, err))
+		errs = append(errs, fmt.Errorf("%s: %w", location, err))
 	}
 	return cfg, errors.Join(errs...)
 }
 
-func readFile(path string) (configFile, error) {
+func readConfigFile(path string) (configFile, error) {
 	data, err := bounded.ReadFile(path, bounded.MaxConfig)
 	if err != nil {
 		return configFile{}, fmt.Errorf("config: %w", err)
@@ -63,11 +63,12 @@ func readFile(path string) (configFile, error) {
 	return parseFile(path, data)
 }
 
-// yamlIndent matches the indentation of a line, with a key and the space after
-// it. Copying from a web page or a tab key leaves characters there that YAML rejects.
+// yamlIndent matches the indentation of a line, including a key and the space after it.
+// Text pasted from a web page or indented with tabs has characters there that YAML
+// rejects.
 var yamlIndent = regexp.MustCompile(`(?m)^[\t\p{Zs}\p{Cf}]*(?:(?:[\w-]+\p{Zs}*:|-)[\t\p{Zs}]+)?`)
 
-func plainSpaces(indent string) string {
+func normalizeSpaces(indent string) string {
 	return strings.Map(func(r rune) rune {
 		switch {
 		case unicode.IsSpace(r):
@@ -80,14 +81,15 @@ func plainSpaces(indent string) string {
 	}, indent)
 }
 
-// parseFile finds every fault of the file; each begins with path:line.
+// parseFile parses a configuration file and returns all its errors, each prefixed with
+// path:line.
 func parseFile(path string, data []byte) (configFile, error) {
 	file := configFile{values: map[string]string{}, lines: map[string]int{}}
 	content, err := text.Normalize(data)
 	if at, ok := errors.AsType[*text.LineError](err); ok {
 		return file, fmt.Errorf("%s:%d: %w", path, at.Line, at.Err)
 	}
-	tokens, err := tokenizeYAML(path, []byte(yamlIndent.ReplaceAllStringFunc(content, plainSpaces)))
+	tokens, err := tokenizeYAML(path, []byte(yamlIndent.ReplaceAllStringFunc(content, normalizeSpaces)))
 	if err != nil {
 		return file, err
 	}
@@ -116,7 +118,7 @@ func (f configFile) add(key string, pair *ast.MappingValueNode) error {
 	i := slices.IndexFunc(all, func(o option) bool { return o.name == key })
 	switch {
 	case i < 0:
-		return errors.New("there is no such setting" + didYouMean(key))
+		return errors.New("unknown setting" + didYouMean(key))
 	case !all[i].inFile:
 		return errors.New("cannot be set in the file")
 	case f.lines[key] > 0:
@@ -137,7 +139,8 @@ func (f configFile) add(key string, pair *ast.MappingValueNode) error {
 	return nil
 }
 
-// errNeedsQuotes is about aliases and tags, which is how YAML reads patterns such as * and !docker*.
+// errNeedsQuotes is returned for YAML aliases and tags, because unquoted patterns such
+// as * and !docker* parse as those.
 var errNeedsQuotes = errors.New("write a value that begins with * or ! in quotes")
 
 func syntaxError(path string, tokens token.Tokens, err error) error {
@@ -173,7 +176,7 @@ func lineOf(n ast.Node) int {
 	return n.GetToken().Position.Line
 }
 
-// scalarOrList gives a value as the command line would: lists with commas.
+// scalarOrList converts a YAML value to flag syntax, joining list items with commas.
 func scalarOrList(value ast.Node) (string, error) {
 	switch n := value.(type) {
 	case *ast.StringNode:
@@ -189,7 +192,7 @@ func scalarOrList(value ast.Node) (string, error) {
 		items := make([]string, 0, len(n.Values))
 		for _, item := range n.Values {
 			if _, nested := item.(*ast.SequenceNode); nested {
-				return "", errors.New("a list of lists is too much")
+				return "", errors.New("nested lists are not allowed")
 			}
 			text, err := scalarOrList(item)
 			if err != nil {
@@ -207,7 +210,8 @@ func scalarOrList(value ast.Node) (string, error) {
 	}
 }
 
-// didYouMean suggests a setting for an unknown key, which may also be a flag or a variable.
+// didYouMean returns a suggestion to append to the error for an unknown key, or "". The
+// key may be spelled as a flag or an environment variable.
 func didYouMean(key string) string {
 	var names []string
 	for _, o := range options() {

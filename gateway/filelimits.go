@@ -13,13 +13,14 @@ import (
 // full path of every node, so its memory grows with the number of nodes times
 // the depth and key length. A valid file is a flat map, far below these limits.
 const (
-	maxYAMLPunctuation = 128 << 10 // bounds the lexer, which runs before tokens can be counted
+	maxYAMLPunctuation = 128 << 10 // limits the lexer, which runs before tokens can be counted
 	maxYAMLTokens      = 32 << 10
 	maxYAMLStructure   = 512 // keys, collections, documents, anchors and tags
 	maxYAMLKeyBytes    = 4 << 10
 )
 
-// tokenizeYAML returns the tokens of a file that is safe to parse.
+// tokenizeYAML tokenizes a configuration file. It returns an error if the file exceeds
+// the limits above.
 func tokenizeYAML(path string, text []byte) (token.Tokens, error) {
 	exceeded := func(line, limit int, what string) error {
 		return fmt.Errorf("%s:%d: more than %d %s: want a few lines of the form key: value", path, line, limit, what)

@@ -48,8 +48,8 @@ func (w *fileWatcher) poll() bool {
 	return w.pending >= maxSettlePolls || maps.EqualFunc(previous, w.polled, sameFileVersion)
 }
 
-// statRegular returns nil for a missing file, and for a pipe or device, whose
-// times and mode say nothing about its contents.
+// statRegular returns the FileInfo of a regular file. It returns nil for a missing
+// file, and for a pipe or device, whose times and mode do not reflect its contents.
 func statRegular(path string) fs.FileInfo {
 	info, err := os.Stat(path)
 	if err != nil || !info.Mode().IsRegular() {

@@ -90,7 +90,7 @@ type Gateway struct {
 	startupFiles fileWatcher // the files as New found them
 	warned       []error     // input warnings of the last load of the files
 
-	services services // that know tokens
+	services authServices // that know tokens
 	access   *access.Authority
 	mutes    *mutes.Store
 	certs    *cert.Keeper // gets certificates; nil: nobody does
@@ -116,7 +116,7 @@ func New(cfg Config, log *slog.Logger) (_ *Gateway, err error) {
 		return nil, err
 	}
 	g.owned, g.opened = newOwnership(g.node), make(chan struct{})
-	if g.services, err = openServices(&cfg, log); err != nil {
+	if g.services, err = openAuthServices(&cfg, log); err != nil {
 		return nil, err
 	}
 	defer func() {
@@ -176,7 +176,7 @@ func (g *Gateway) openPorts(cfg *Config) error {
 	if err != nil {
 		return err
 	}
-	if g.advertised, err = cfg.advertised(context.Background(), media.Addr()); err != nil { //nolint:forbidigo // bounded by itself
+	if g.advertised, err = cfg.advertisedAddrs(context.Background(), media.Addr()); err != nil { //nolint:forbidigo // bounded by itself
 		return err
 	}
 	g.url = g.baseURL()
@@ -256,7 +256,7 @@ func (g *Gateway) reachableIP() netip.Addr {
 	addrs := g.advertised
 	if len(addrs) == 0 {
 		var err error
-		if addrs, err = g.cfg.ofInterfaces(); err != nil {
+		if addrs, err = g.cfg.interfaceAddrs(); err != nil {
 			g.log.Warn("no address was found for session URLs: set --url", "err", err)
 		}
 	}
@@ -403,7 +403,7 @@ func (g *Gateway) watch(ctx context.Context, running *sync.WaitGroup) {
 	running.Go(func() { g.serveRelay(ctx) })
 	running.Go(func() { g.mutes.Run(ctx) })
 	running.Go(func() { g.keepTURN(ctx) })
-	running.Go(func() { g.glance(ctx) })
+	running.Go(func() { g.logHostWarnings(ctx) })
 }
 
 // Close ends a node that was made and never run.

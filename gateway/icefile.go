@@ -23,7 +23,8 @@ const (
 )
 
 var (
-	// iceURI is RFC 7064 and 7065, in any case and with optional slashes.
+	// iceURI matches the URIs of RFC 7064 and RFC 7065, in any case and with optional
+	// slashes.
 	iceURI = regexp.MustCompile(`^((?i:stuns?|turns?)):(?://)?([A-Za-z0-9.-]+|\[[0-9A-Fa-f:.]+\])(:[0-9]{1,5})?/?(?i:\?transport=(udp|tcp))?$`)
 	// iceLabels maps the accepted labels of a TURN login to their meaning.
 	iceLabels = map[string]string{
@@ -37,7 +38,7 @@ var (
 	errOnlyComment = errors.New("the TURN server has a comment but no credentials, and is not advertised")
 )
 
-// loadICEServers reads the file of ICE servers; without a path there are none.
+// loadICEServers reads the ICE servers file. It returns no servers if path is empty.
 func loadICEServers(path string) (list []iceServer, warnings []string, err error) {
 	if path == "" {
 		return nil, nil, nil
@@ -99,7 +100,7 @@ func parseICEServer(line string) (s iceServer, err error) {
 	return s, nil
 }
 
-// parseICEURI returns the URI as clients expect it.
+// parseICEURI validates a STUN or TURN URI and returns its canonical form.
 func parseICEURI(uri string) (string, error) {
 	m := iceURI.FindStringSubmatch(uri)
 	if m == nil || strings.ContainsFunc(uri, func(r rune) bool { return r > '~' }) {
@@ -112,7 +113,7 @@ func parseICEURI(uri string) (string, error) {
 		}
 	}
 	if p, err := strconv.Atoi(strings.TrimPrefix(cmp.Or(port, ":1"), ":")); err != nil || p < 1 || p > 65535 {
-		return "", errors.New("the port is not one of 1 to 65535")
+		return "", errors.New("the port must be between 1 and 65535")
 	}
 	uri = scheme + ":" + host + port
 	switch {
@@ -160,7 +161,7 @@ func (s *iceServer) parseLogin(words []string) error {
 			*value = text.Unquote(*value)
 		}
 		if *value == "" || !quotable(*value) {
-			return errors.New(`username and credential are ASCII without , ; " and \: clients split there`)
+			return errors.New(`username and credential must be ASCII without , ; " and \, which clients treat as separators`)
 		}
 	}
 	return nil
@@ -177,7 +178,8 @@ func cutICELabel(word string) (label, value string) {
 
 func isCommentOrEmpty(words []string) bool { return len(words) == 0 || words[0][0] == '#' }
 
-// hasAmbiguousLogin reports whether the login contains what may have been meant as syntax.
+// hasAmbiguousLogin reports whether the login contains quotes, a label or a leading #
+// that may have been meant as syntax.
 func (s *iceServer) hasAmbiguousLogin() bool {
 	return strings.HasPrefix(s.username, "#") || slices.ContainsFunc([]string{s.username, s.credential, s.secret}, func(value string) bool {
 		label, _ := cutICELabel(value)

@@ -17,8 +17,8 @@ const (
 	maxDefaultRooms                    = 64 // as in a token
 )
 
-// policy returns what JWTs must satisfy besides their signature.
-func (c *Config) policy() auth.Policy {
+// jwtPolicy returns the requirements that a JWT must meet besides a valid signature.
+func (c *Config) jwtPolicy() auth.Policy {
 	return auth.Policy{Issuer: c.AuthIssuer, Audience: c.AuthAudience, MaxLife: c.AuthMaxLifetime, Mapping: &auth.Mapping{
 		Grants:       trimAll[auth.ClaimSource](c.AuthGrantsClaim),
 		Rooms:        trimAll[auth.ClaimSource](c.AuthRoomsClaim),
@@ -37,7 +37,7 @@ func trimAll[T ~string](list []string) (out []T) {
 // checkJWTPolicy validates the claim mapping and the lifetime.
 func (c *Config) checkJWTPolicy() error {
 	var errs []error
-	m := c.policy().Mapping
+	m := c.jwtPolicy().Mapping
 	for _, s := range []struct {
 		name    string
 		sources []auth.ClaimSource
@@ -59,7 +59,7 @@ func (c *Config) checkJWTPolicy() error {
 		errs = append(errs, errors.New("auth-audience-claim: set auth-audience to the value that the claim must have"))
 	}
 	if c.AuthKeyFile == "" && c.AuthJWKS == "" && len(m.Grants)+len(m.Rooms)+len(m.DefaultRooms) > 0 {
-		errs = append(errs, errors.New("auth-grants-claim, auth-rooms-claim, auth-default-rooms: there is neither auth-key-file nor auth-jwks"))
+		errs = append(errs, errors.New("auth-grants-claim, auth-rooms-claim, auth-default-rooms: require auth-key-file or auth-jwks"))
 	}
 	if d := c.AuthMaxLifetime; d != 0 && (d < minTokenLifetime || d > maxTokenLifetime) {
 		errs = append(errs, errors.New("auth-max-lifetime: want 1m to 8784h (366 days)"))

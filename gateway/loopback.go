@@ -7,8 +7,8 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// firefoxRemedy says what Firefox needs when every candidate is loopback, to
-// which it sends no connectivity checks. Otherwise it returns "".
+// firefoxRemedy returns the setting that Firefox needs if every candidate is loopback,
+// and "" otherwise. Firefox sends no connectivity checks to loopback addresses.
 func (g *Gateway) firefoxRemedy() string {
 	switch {
 	case slices.ContainsFunc(g.sessions.Candidates(), func(a netip.AddrPort) bool { return !a.Addr().IsLoopback() }):
@@ -20,7 +20,8 @@ func (g *Gateway) firefoxRemedy() string {
 	}
 }
 
-// advice is Cause.Advice, adapted to this node's candidates.
+// advice returns c.Advice, extended with a hint if this node has only loopback
+// candidates.
 func (g *Gateway) advice(c session.Cause) (session.Advice, bool) {
 	a, ok := c.Advice()
 	if c != session.CauseNoICE {

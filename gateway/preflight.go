@@ -21,16 +21,16 @@ import (
 	"github.com/sluicemedia/sluice/recording/store"
 )
 
-// Preflight reads the files that the configuration names, as [New] does, but
-// writes nothing and uses no network. The refusals would stop New; a node
-// starts in spite of the warnings.
+// Preflight reads the files that the configuration names, as [New] does, but writes
+// nothing and does not use the network. Any of the refusals would make New fail; the
+// warnings would not.
 func (c *Config) Preflight(ctx context.Context) (warnings, refusals []error) {
 	err := c.Check()
 	if err == nil { // the rest relies on valid settings
 		err = errors.Join(append(c.fileErrors(), c.checkCertificates(), c.checkAuthURLs(ctx), c.checkRecordingTools(),
-			c.checkIdentityFiles(), c.checkInterfaces(), setting("data", checkDirectory(c.Data)))...)
+			c.checkIdentityFiles(), c.checkInterfaces(), settingError("data", checkDirectory(c.Data)))...)
 	}
-	return apart(c.Explain(errors.Join(c.inputWarnings()...))), apart(c.Explain(err))
+	return flattenErrors(c.Explain(errors.Join(c.inputWarnings()...))), flattenErrors(c.Explain(err))
 }
 
 // canPreview reports whether all paths are set and none is a pipe, which can be read only once.
@@ -41,19 +41,20 @@ func canPreview(paths ...string) bool {
 	})
 }
 
-// fileErrors loads the files of tokens, keys, secrets and ICE servers.
+// fileErrors loads the token, key, secret and ICE server files and returns their
+// errors.
 func (c *Config) fileErrors() []error {
 	var errs []error
 	try := func(path string, load func() error) {
 		if canPreview(path) {
-			errs = append(errs, apart(load())...)
+			errs = append(errs, flattenErrors(load())...)
 		}
 	}
-	try(c.AuthTokenFile, func() error { _, err := loadTokens(c.AuthTokenFile); return setting("auth-token-file", err) })
-	try(c.AuthKeyFile, func() error { _, err := loadKeys(c.AuthKeyFile); return setting("auth-key-file", err) })
+	try(c.AuthTokenFile, func() error { _, err := loadTokens(c.AuthTokenFile); return settingError("auth-token-file", err) })
+	try(c.AuthKeyFile, func() error { _, err := loadKeys(c.AuthKeyFile); return settingError("auth-key-file", err) })
 	try(c.ICEServersFile, func() error { _, _, err := loadICEServers(c.ICEServersFile); return err })
-	try(c.AuthWebhookSecretFile, func() error { _, err := loadHookSecrets(c); return err })
-	try(cmp.Or(append(c.endpointSecretFiles(), c.WebhookSecretFile)...), func() error { _, err := loadSecrets(c); return err })
+	try(c.AuthWebhookSecretFile, func() error { _, err := loadAuthWebhookSecrets(c); return err })
+	try(cmp.Or(append(c.endpointSecretFiles(), c.WebhookSecretFile)...), func() error { _, err := loadWebhookSecrets(c); return err })
 	return errs
 }
 
@@ -65,7 +66,7 @@ func (c *Config) checkCertificates() error {
 	if canPreview(c.ACMECA) {
 		_, rootsErr = loadRoots(c.ACMECA)
 	}
-	return errors.Join(setting("tls-cert, tls-key", pairErr), rootsErr)
+	return errors.Join(settingError("tls-cert, tls-key", pairErr), rootsErr)
 }
 
 // checkAuthURLs creates the clients of the authentication services, which validate their URLs.
@@ -86,7 +87,7 @@ func (c *Config) checkAuthURLs(ctx context.Context) error {
 			jwksErr = jwks.Close()
 		}
 	}
-	return errors.Join(setting("auth-webhook", hookErr), setting("auth-jwks", jwksErr))
+	return errors.Join(settingError("auth-webhook", hookErr), settingError("auth-jwks", jwksErr))
 }
 
 func (c *Config) checkRecordingTools() error {
@@ -100,7 +101,7 @@ func (c *Config) checkRecordingTools() error {
 			s.Close()
 		}
 	}
-	return errors.Join(setting("record-ffmpeg", ffmpegErr), setting("record-store", storeErr))
+	return errors.Join(settingError("record-ffmpeg", ffmpegErr), settingError("record-store", storeErr))
 }
 
 func (c *Config) checkIdentityFiles() error {
@@ -116,13 +117,14 @@ func (c *Config) checkIdentityFiles() error {
 	}
 	identity := c.identity()
 	if identity.Node == "" {
-		kept, _ := bounded.ReadToken(filepath.Join(c.Data, "node-id")) // the first start creates it
-		identity.Node = cmp.Or(kept, "unnamed")
+		storedID, _ := bounded.ReadToken(filepath.Join(c.Data, "node-id")) // the first start creates it
+		identity.Node = cmp.Or(storedID, "unnamed")
 	}
 	return identity.CheckFiles()
 }
 
-// checkInterfaces applies when the advertised addresses come from --interfaces.
+// checkInterfaces verifies that --interfaces matches an interface, if it determines the
+// advertised addresses.
 func (c *Config) checkInterfaces() error {
 	host, _, _ := splitAddress(c.Media)
 	if host == "" {
@@ -131,11 +133,12 @@ func (c *Config) checkInterfaces() error {
 	if ip, _ := netip.ParseAddr(host); len(c.Advertise) > 0 || host != "" && !ip.IsUnspecified() {
 		return nil
 	}
-	_, err := c.ofInterfaces()
+	_, err := c.interfaceAddrs()
 	return err
 }
 
-// checkDirectory reports a file in the place of a directory or of one of its parents.
+// checkDirectory returns an error if path or one of its parents exists and is not a
+// directory.
 func checkDirectory(path string) error {
 	info, err := os.Stat(path)
 	switch {
@@ -166,7 +169,7 @@ func (c *Config) inputWarnings() []error {
 	}
 	if statRegular(c.AuthTokenFile) != nil {
 		if tokens, err := loadTokens(c.AuthTokenFile); err == nil && tokens.Len() == 0 {
-			warn("auth-token-file", c.AuthTokenFile, "the file has no keys, so it lets no client in")
+			warn("auth-token-file", c.AuthTokenFile, "the file has no keys, so it admits no client")
 		}
 	}
 	if statRegular(c.AuthKeyFile) != nil {

@@ -82,7 +82,7 @@ func TestJWTSettingsAreChecked(t *testing.T) {
 		"more than 8 claims":              func(c *gateway.Config) { c.AuthRoomsClaim = slices.Repeat([]string{"a"}, 9) },
 		`auth-default-rooms: "a/b"`:       func(c *gateway.Config) { c.AuthDefaultRooms = []string{"a/b"} },
 		"set auth-audience to":            func(c *gateway.Config) { c.AuthAudienceClaim = []string{"azp"} },
-		"there is neither":                func(c *gateway.Config) { c.AuthKeyFile, c.AuthGrantsClaim = "", []string{"roles"} },
+		"require auth-key-file":           func(c *gateway.Config) { c.AuthKeyFile, c.AuthGrantsClaim = "", []string{"roles"} },
 		"auth-max-lifetime":               func(c *gateway.Config) { c.AuthMaxLifetime = -time.Hour },
 		// Every Firebase project can put any value into a custom claim. Check opens no connection.
 		"other customers": func(c *gateway.Config) {

@@ -30,8 +30,9 @@ func (c *Config) headerSenders() prefixes {
 	return c.TrustedProxies
 }
 
-// idleTimeout outlasts that of common load balancers (up to 600 s), which
-// otherwise send requests on connections that the node is closing.
+// idleTimeout returns the timeout for idle HTTP connections. Behind a proxy the default
+// exceeds that of common load balancers (up to 600 s), which would otherwise send
+// requests on connections that the node is closing.
 func (c *Config) idleTimeout() time.Duration {
 	switch {
 	case c.HTTPIdleTimeout > 0:

@@ -38,7 +38,7 @@ func (g *Gateway) openRecordings() (err error) {
 	// The directory must exist to be locked. If it cannot be created, the first recording says why.
 	_ = os.MkdirAll(cfg.Dir, 0o700)
 	if g.record, err = record.Open(cfg, g.registry); err != nil {
-		return setting("record-dir", err)
+		return settingError("record-dir", err)
 	}
 	g.recordings = g.record.Archive
 	return nil
@@ -62,7 +62,7 @@ func (c *Config) checkRecording() (err error) {
 	archive, to := c.archive(), c.recordStore()
 	switch {
 	case c.RecordStore != "":
-		err = setting("record-store", to.Validate())
+		err = settingError("record-store", to.Validate())
 	case c.RecordEndpoint != "" || c.RecordRegion != "" || c.RecordStoreCA != "":
 		err = errors.New("record-endpoint, record-region, record-store-ca: they go with --record-store")
 	}

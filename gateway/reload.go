@@ -10,23 +10,22 @@ import (
 	"time"
 )
 
-// reloader reads the configuration again when asked to, or when one of its
-// files changed. All of it is used by the goroutine of run only.
+// reloader reloads the configuration on a signal or when one of its files changes. Only
+// the goroutine that calls run uses it.
 type reloader struct {
 	load    func() (Config, error)
-	ask     <-chan os.Signal
-	now     Config // as last read; settings that need a restart differ from what runs
-	applied Config // what the node runs with
+	signals <-chan os.Signal
+	loaded  Config // as last read, including settings that await a restart
+	applied Config // in effect
 	files   fileWatcher
 	log     *slog.Logger
 }
 
-// ReloadOn makes Run read the configuration again, by load, whenever a signal
-// arrives on ask or one of the files changes: what can be replaced is
-// replaced, for the rest the log says that it needs a restart. It must be
-// called before Run.
-func (g *Gateway) ReloadOn(load func() (Config, error), ask <-chan os.Signal) {
-	g.reload = &reloader{load: load, ask: ask, now: g.cfg, applied: g.cfg, files: g.startupFiles, log: g.log}
+// ReloadOn makes Run reload the configuration by calling load whenever a signal arrives
+// on signals or a watched file changes. Reloadable settings take effect; changes to the
+// others are logged as needing a restart. ReloadOn must be called before Run.
+func (g *Gateway) ReloadOn(load func() (Config, error), signals <-chan os.Signal) {
+	g.reload = &reloader{load: load, signals: signals, loaded: g.cfg, applied: g.cfg, files: g.startupFiles, log: g.log}
 }
 
 func (r *reloader) run(ctx context.Context, g *Gateway) {
@@ -37,7 +36,7 @@ func (r *reloader) run(ctx context.Context, g *Gateway) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-r.ask:
+		case <-r.signals:
 			signaled = true
 		case <-poll.C:
 			if !r.files.poll() {
@@ -45,14 +44,15 @@ func (r *reloader) run(ctx context.Context, g *Gateway) {
 			}
 		}
 		if err := r.reload(g); err != nil {
-			r.log.Error("configuration not reloaded: the old one stays", "err", err)
+			r.log.Error("configuration not reloaded: keeping the previous one", "err", err)
 			// The files of the old configuration are still in use, so a key that is
 			// removed from them must stop working.
 			if filesErr := g.loadFiles(&r.applied); filesErr != nil && filesErr.Error() != err.Error() {
-				r.log.Error("keys and certificates cannot be read: the old ones stay", "err", filesErr)
+				r.log.Error("keys and certificates cannot be read: keeping the previous ones", "err", filesErr)
 			}
 		}
-		// Files change without an operator, and each order counts against the authority's limits.
+		// Retry ACME only on a signal: files change without an operator, and each order
+		// counts against the CA's rate limits.
 		if signaled && g.certs != nil {
 			g.certs.Retry()
 		}
@@ -65,7 +65,8 @@ func (c *Config) reloadedFiles() []string {
 	return append(files, c.endpointSecretFiles()...)
 }
 
-// reload replaces what can be replaced. On any error everything stays.
+// reload loads the configuration and applies its reloadable settings. On error it
+// applies nothing.
 func (r *reloader) reload(g *Gateway) error {
 	r.files = fileWatcher{}
 	r.files.add(r.applied.reloadedFiles()...)
@@ -74,10 +75,10 @@ func (r *reloader) reload(g *Gateway) error {
 		return err
 	}
 	r.files.add(cfg.reloadedFiles()...)
-	if err := cfg.Check(); err != nil { // as it will be after a restart
+	if err := cfg.Check(); err != nil { // it must also be valid after a restart
 		return err
 	}
-	next := effective(cfg, &g.cfg)
+	next := effectiveConfig(cfg, &g.cfg)
 	if err := next.Check(); err != nil {
 		return err
 	}
@@ -96,21 +97,21 @@ func (r *reloader) reload(g *Gateway) error {
 		return err
 	}
 	logWarnings(r.log, next.writableFileWarnings())
-	before, after := reflect.ValueOf(r.now), reflect.ValueOf(cfg)
+	before, after := reflect.ValueOf(r.loaded), reflect.ValueOf(cfg)
 	for _, o := range options() {
 		if !o.reload && !reflect.DeepEqual(before.FieldByIndex(o.index).Interface(), after.FieldByIndex(o.index).Interface()) {
 			r.log.Warn("setting needs a restart", "setting", o.name)
 		}
 	}
-	r.now, r.applied = cfg, *next
+	r.loaded, r.applied = cfg, *next
 	r.log.Info("configuration reloaded")
 	return nil
 }
 
-// effective is what the node would run with: the settings that it was started
-// with, and the reloadable ones of cfg. A file that moves --http to loopback
-// and takes the tokens away is right, but the node still listens to everybody.
-func effective(cfg Config, started *Config) *Config {
+// effectiveConfig returns started with the reloadable settings of cfg applied. The
+// result needs its own validation: a file that moves --http to loopback and removes the
+// tokens is valid, but the node keeps listening on the old address.
+func effectiveConfig(cfg Config, started *Config) *Config {
 	running := *started
 	from, to := reflect.ValueOf(cfg), reflect.ValueOf(&running).Elem()
 	for _, o := range options() {

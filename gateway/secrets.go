@@ -10,8 +10,8 @@ import (
 	"github.com/sluicemedia/sluice/internal/bounded"
 )
 
-// loadHookSecrets reads what signs questions to --auth-webhook.
-func loadHookSecrets(cfg *Config) ([][]byte, error) {
+// loadAuthWebhookSecrets reads the secrets that sign requests to --auth-webhook.
+func loadAuthWebhookSecrets(cfg *Config) ([][]byte, error) {
 	text, err := bounded.ReadFile(cfg.AuthWebhookSecretFile, bounded.MaxList)
 	if err != nil {
 		return nil, fmt.Errorf("auth-webhook-secret-file: %w", err)
@@ -54,8 +54,8 @@ func loadKeys(path string) (*auth.Keys, error) {
 	return keys, nil
 }
 
-// loadFiles reads tokens and keys, the certificate and the ICE servers. Nothing is replaced
-// unless all of it can be read.
+// loadFiles loads and installs the tokens, keys, certificate, ICE servers and webhook
+// secrets. It installs nothing unless all of them load.
 func (g *Gateway) loadFiles(cfg *Config) error {
 	verifiers, err := g.newVerifiers(cfg)
 	if err != nil {
@@ -73,12 +73,12 @@ func (g *Gateway) loadFiles(cfg *Config) error {
 	if err != nil {
 		return err
 	}
-	secrets, err := loadSecrets(cfg)
+	secrets, err := loadWebhookSecrets(cfg)
 	if err != nil {
 		return err
 	}
 	if g.services.hook != nil {
-		secrets, err := loadHookSecrets(cfg)
+		secrets, err := loadAuthWebhookSecrets(cfg)
 		if err != nil {
 			return err
 		}

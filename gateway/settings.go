@@ -13,11 +13,11 @@ import (
 	"github.com/sluicemedia/sluice/internal/flagvalue"
 )
 
-// EnvPrefix begins the names of environment variables: --tls-cert is also
+// EnvPrefix is the prefix of environment variables: --tls-cert can also be set as
 // SLUICE_TLS_CERT.
 const EnvPrefix = "SLUICE"
 
-// option is one field of Config as its tags describe it.
+// option describes one field of Config, as read from its struct tags.
 type option struct {
 	name, def, placeholder, help string
 	inFile, reload               bool
@@ -55,38 +55,39 @@ func optionOf(f reflect.StructField, index []int) option {
 	}
 }
 
-// DefaultConfig is what a node runs with when nothing is configured, not even
-// by the environment.
+// DefaultConfig returns the default configuration. It ignores the environment.
 func DefaultConfig() (Config, error) { return fromValues(nil) }
 
-// FileResolver reads a configuration file for a kong parser whose flags are
-// those of Config. Every fault of the file is in the error, with its line.
+// FileResolver reads a configuration file and returns a resolver for a kong parser
+// whose flags are those of Config. The error lists every problem in the file, with line
+// numbers.
 func FileResolver(path string) (kong.Resolver, error) {
-	file, err := readFile(path)
+	file, err := readConfigFile(path)
 	if err != nil {
 		return nil, err
 	}
 	return kong.ResolverFunc(func(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, error) {
-		// Kong has put the environment's value in place already, and would
-		// let the file win over it.
+		// Kong has already applied the environment variable, and would let the file
+		// override it.
 		for _, env := range flag.Envs {
 			if _, set := os.LookupEnv(env); set {
 				return nil, nil
 			}
 		}
-		if value, ok := resolved(file.values, flag.Name).(string); ok {
+		if value, ok := resolverValue(file.values, flag.Name).(string); ok {
 			return flagvalue.Canonical(flag.Value, value) // the parser may lack flagvalue.Tolerant
 		}
 		return nil, nil
 	}), nil
 }
 
-// fromValues makes a configuration of texts by name and of defaults.
+// fromValues builds a Config from textual values keyed by setting name. Missing
+// settings get their defaults.
 func fromValues(values map[string]string) (Config, error) {
 	var cfg Config
 	parser, err := kong.New(&cfg, flagvalue.Tolerant(), kong.Resolvers(kong.ResolverFunc(
 		func(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, error) {
-			return resolved(values, flag.Name), nil
+			return resolverValue(values, flag.Name), nil
 		})))
 	if err != nil {
 		return Config{}, fmt.Errorf("gateway: read the settings: %w", err)
@@ -97,9 +98,10 @@ func fromValues(values map[string]string) (Config, error) {
 	return cfg, nil
 }
 
-// resolved is what kong wants of a resolver: nil when there is no value. Kong
-// would read the empty text as a list of one empty item.
-func resolved(values map[string]string, name string) any {
+// resolverValue returns the value of a setting for a kong resolver, or nil if it is
+// unset. An empty list counts as unset, because kong would parse "" as a list of one
+// empty item.
+func resolverValue(values map[string]string, name string) any {
 	text, ok := values[name]
 	if !ok || text == "" && isList(name) {
 		return nil
@@ -116,7 +118,7 @@ func isList(name string) bool {
 	return false
 }
 
-// Sample is a configuration file with every setting commented out.
+// Sample returns a configuration file with every setting commented out.
 func Sample() string {
 	var b strings.Builder
 	b.WriteString("# Settings of sluice. Uncomment what you change; each is shown with its default.\n")
@@ -141,13 +143,13 @@ func Sample() string {
 //go:embed formats.txt
 var formats string
 
-// Markdown is docs/configuration.md.
+// Markdown returns the contents of docs/configuration.md.
 func Markdown() string {
 	var b strings.Builder
 	b.WriteString(`# Configuration
 
 Generated from the fields of ` + "`gateway.Config`" + `; do not edit. Every setting is a flag of ` + "`sluice serve`" + `, an environment
-variable and a key of the YAML file named by ` + "`--config`" + `. Flags win over the environment, the environment over the file.
+variable and a key of the YAML file named by ` + "`--config`" + `. Flags override the environment, which overrides the file.
 Unknown keys are errors; an unknown ` + "`SLUICE_*`" + ` variable is logged as a warning.
 ` + "`sluice config sample`" + ` prints a file to start from.
 ` + formats + `
@@ -194,11 +196,11 @@ func quoteYAML(text string) string {
 		return `""`
 	}
 	out, err := yaml.Marshal(text)
-	if err != nil { // a string always has a form
+	if err != nil { // marshaling a string cannot fail
 		return `""`
 	}
 	quoted := strings.TrimSpace(string(out))
-	if strings.HasPrefix(text, "!") { // a tag, if it had no quotes
+	if strings.HasPrefix(text, "!") { // without quotes, YAML would read a tag
 		return quoted
 	}
 	return strings.Trim(quoted, `"`)

@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// Key sets, by host and path, with which a provider signs the tokens of all its customers.
+// Patterns for the host and path of key sets with which a provider signs the tokens of
+// all its customers.
 var (
 	// Firebase and Microsoft Entra name the customer in both iss and aud.
 	sharedKeySet = regexp.MustCompile(`^(www\.googleapis\.com/.*/securetoken@system\.gserviceaccount\.com$|` +
@@ -17,7 +18,8 @@ var (
 	sharedIssuerKeySet = regexp.MustCompile(`^(www\.googleapis\.com/oauth2/v\d/certs|appleid\.apple\.com/auth/keys)$`)
 )
 
-// checkSharedKeySet refuses a well-known shared key set unless a claim ties tokens to one customer.
+// checkSharedKeySet rejects a well-known shared key set unless a claim ties tokens to
+// one customer.
 func (c *Config) checkSharedKeySet() error {
 	u, err := url.Parse(c.AuthJWKS)
 	if err != nil || c.AuthAudience != "" && len(c.AuthAudienceClaim) == 0 { // another customer may control a mapped claim

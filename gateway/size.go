@@ -2,7 +2,7 @@ package gateway
 
 import "github.com/sluicemedia/sluice/internal/flagvalue"
 
-// Size is a number of bytes; in settings with a unit, such as 50MiB.
+// Size is a number of bytes. Settings write it with a unit, such as 50MiB.
 type Size int64
 
 // UnmarshalText implements encoding.TextUnmarshaler.

@@ -11,7 +11,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/resource"
 )
 
-func TestSoftMemoryLimit(t *testing.T) { // not parallel: the limit belongs to the process
+func TestSoftMemoryLimit(t *testing.T) { // not parallel: the limit is process-wide
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(math.MaxInt64))
 	dir := t.TempDir()
 	groups := resource.Cgroups{Proc: dir, Mount: dir}

@@ -11,7 +11,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/access"
 )
 
-// authenticates tells whether authentication is configured.
+// authenticates reports whether any source of authentication is configured.
 func (c *Config) authenticates() bool {
 	return c.AuthTokenFile != "" || c.AuthKeyFile != "" || c.AuthJWKS != "" || c.AuthWebhook != ""
 }
@@ -48,16 +48,17 @@ func (c *Config) checkAccess() error {
 
 func validProof(s string) bool { return s == "" || s == access.ProofName || s == access.ProofToken }
 
-// services are those that know tokens elsewhere; nil: not configured.
-type services struct {
+// authServices holds the clients of external authentication services. A field is nil if
+// its service is not configured.
+type authServices struct {
 	jwks *auth.JWKS
 	hook *auth.Webhook
 }
 
-// openServices must be followed by closing them.
-func openServices(cfg *Config, log *slog.Logger) (s services, err error) {
+// openAuthServices creates the configured clients. The caller must close the result.
+func openAuthServices(cfg *Config, log *slog.Logger) (s authServices, err error) {
 	if cfg.AuthWebhook != "" {
-		secrets, err := loadHookSecrets(cfg)
+		secrets, err := loadAuthWebhookSecrets(cfg)
 		if err != nil {
 			return s, err
 		}
@@ -68,8 +69,8 @@ func openServices(cfg *Config, log *slog.Logger) (s services, err error) {
 		}
 	}
 	if cfg.AuthJWKS != "" {
-		// Keys are fetched until close, whatever becomes of a request.
-		s.jwks, err = auth.NewJWKS(context.Background(), auth.JWKSConfig{URL: cfg.AuthJWKS, Policy: cfg.policy(), Log: log}) //nolint:forbidigo // as above
+		// Keys are fetched until close is called, independently of any request.
+		s.jwks, err = auth.NewJWKS(context.Background(), auth.JWKSConfig{URL: cfg.AuthJWKS, Policy: cfg.jwtPolicy(), Log: log}) //nolint:forbidigo // as above
 		if err != nil {
 			return s, errors.Join(fmt.Errorf("auth-jwks: %w", err), s.close())
 		}
@@ -77,7 +78,7 @@ func openServices(cfg *Config, log *slog.Logger) (s services, err error) {
 	return s, nil
 }
 
-func (s services) close() (err error) {
+func (s authServices) close() (err error) {
 	if s.jwks != nil {
 		err = s.jwks.Close()
 	}
@@ -104,10 +105,10 @@ func (g *Gateway) newVerifiers(cfg *Config) (*access.Verifiers, error) {
 			return nil, fmt.Errorf("auth-key-file: %w", err)
 		}
 		if keys.HasPrivate() {
-			g.log.Warn("auth-key-file holds a private key; give nodes the public one, so that a stolen file makes no tokens",
+			g.log.Warn("auth-key-file holds a private key; give nodes only the public key, so that a stolen file cannot sign tokens",
 				"file", cfg.AuthKeyFile, "do", "openssl pkey -in FILE -pubout")
 		}
-		verifiers = append(verifiers, keys.WithPolicy(cfg.policy()))
+		verifiers = append(verifiers, keys.WithPolicy(cfg.jwtPolicy()))
 	}
 	if g.services.jwks != nil {
 		verifiers = append(verifiers, g.services.jwks)

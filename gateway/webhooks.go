@@ -26,7 +26,7 @@ const everywhere = "*"
 func (c *Config) checkWebhooks() error {
 	var errs []error
 	for i, text := range c.WebhookURL {
-		errs = append(errs, setting("webhook-url", webhook.CheckURL(text)))
+		errs = append(errs, settingError("webhook-url", webhook.CheckURL(text)))
 		if slices.Contains(c.WebhookURL[:i], text) {
 			errs = append(errs, errors.New("webhook-url: one is there twice"))
 		}
@@ -57,7 +57,7 @@ func openWebhooks(cfg *Config, log *slog.Logger) (*webhook.Outbox, error) {
 	if len(cfg.WebhookURL) == 0 {
 		return nil, nil
 	}
-	secrets, err := loadSecrets(cfg)
+	secrets, err := loadWebhookSecrets(cfg)
 	if err != nil {
 		return nil, err
 	}

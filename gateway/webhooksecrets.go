@@ -10,21 +10,22 @@ import (
 	"github.com/sluicemedia/sluice/internal/bounded"
 )
 
-// splitEndpointSecret splits URL=FILE at the last "=", because a query contains some.
+// splitEndpointSecret splits URL=FILE at the last "=", because the URL's query may
+// contain others.
 func splitEndpointSecret(entry string) (url, file string) {
 	i := strings.LastIndexByte(entry, '=')
 	return strings.TrimSpace(entry[:max(i, 0)]), strings.TrimSpace(entry[i+1:])
 }
 
-// namesEndpoint reports whether url is the endpoint's URL, with or without its query.
-func namesEndpoint(url, endpoint string) bool {
+// matchesEndpoint reports whether url is the endpoint's URL, with or without its query.
+func matchesEndpoint(url, endpoint string) bool {
 	return url == endpoint || strings.HasPrefix(endpoint, url+"?")
 }
 
-// ownSecretFiles returns the files that --webhook-endpoint-secrets names for an endpoint.
-func (c *Config) ownSecretFiles(endpoint string) (files []string) {
+// secretFilesFor returns the files that --webhook-endpoint-secrets names for an endpoint.
+func (c *Config) secretFilesFor(endpoint string) (files []string) {
 	for _, entry := range c.WebhookEndpointSecrets {
-		if url, file := splitEndpointSecret(entry); namesEndpoint(url, endpoint) {
+		if url, file := splitEndpointSecret(entry); matchesEndpoint(url, endpoint) {
 			files = append(files, file)
 		}
 	}
@@ -45,36 +46,36 @@ func (c *Config) endpointSecretFiles() (files []string) {
 func (c *Config) checkWebhookSecrets() error {
 	for i, entry := range c.WebhookEndpointSecrets {
 		url, file := splitEndpointSecret(entry)
-		if file == "" || !slices.ContainsFunc(c.WebhookURL, func(endpoint string) bool { return namesEndpoint(url, endpoint) }) {
+		if file == "" || !slices.ContainsFunc(c.WebhookURL, func(endpoint string) bool { return matchesEndpoint(url, endpoint) }) {
 			return fmt.Errorf("webhook-endpoint-secrets: entry %d is not URL=FILE with a URL of webhook-url", i+1)
 		}
 	}
 	for i, endpoint := range c.WebhookURL {
-		switch own := len(c.ownSecretFiles(endpoint)); {
+		switch own := len(c.secretFilesFor(endpoint)); {
 		case own > 1:
 			return fmt.Errorf("webhook-endpoint-secrets: several entries name endpoint %d of webhook-url", i+1)
 		case own == 0 && c.WebhookSecretFile == "":
-			return fmt.Errorf("webhook-url: does not work without webhook-secret-file, or an entry of webhook-endpoint-secrets for endpoint %d", i+1)
+			return fmt.Errorf("webhook-url: requires webhook-secret-file, or an entry of webhook-endpoint-secrets for endpoint %d", i+1)
 		}
 	}
 	return nil
 }
 
-// loadSecrets returns the secrets of each endpoint, by URL.
-func loadSecrets(cfg *Config) (map[string][]webhook.Secret, error) {
+// loadWebhookSecrets returns the secrets of each endpoint, by URL.
+func loadWebhookSecrets(cfg *Config) (map[string][]webhook.Secret, error) {
 	var shared []webhook.Secret
 	var err error
 	if cfg.WebhookSecretFile != "" {
 		if shared, err = readWebhookSecrets(cfg.WebhookSecretFile); err != nil {
-			return nil, setting("webhook-secret-file", err)
+			return nil, settingError("webhook-secret-file", err)
 		}
 	}
 	secrets := map[string][]webhook.Secret{}
 	for _, endpoint := range cfg.WebhookURL {
 		secrets[endpoint] = shared
-		for _, file := range cfg.ownSecretFiles(endpoint) {
+		for _, file := range cfg.secretFilesFor(endpoint) {
 			if secrets[endpoint], err = readWebhookSecrets(file); err != nil {
-				return nil, setting("webhook-endpoint-secrets", err)
+				return nil, settingError("webhook-endpoint-secrets", err)
 			}
 		}
 	}
