@@ -1,0 +1,258 @@
+package gateway
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/sluicemedia/sluice/cluster/link"
+	"github.com/sluicemedia/sluice/turnsrv"
+)
+
+const (
+	defaultMediaPort = 8189
+	// Clients send a consent check every 5 s (RFC 7675 section 5.1), and one may be
+	// lost.
+	minConsentTimeout, maxConsentTimeout = 10 * time.Second, 10 * time.Minute
+)
+
+// Check validates the configuration and returns all errors, joined. It opens no files
+// or sockets.
+func (c *Config) Check() error {
+	errs := []error{c.checkHTTP(), c.checkHTTPS(), c.checkMedia(), c.checkAddresses(), c.checkExposure(), c.checkProxies(), c.checkFrameAncestors()}
+	if c.hasAdmin() {
+		_, _, err := splitAddress(c.Admin)
+		errs = append(errs, settingError("admin", err))
+	}
+	errs = append(errs, settingError("url", checkURL(c.URL)), settingError("node-url", checkURL(c.NodeURL)), c.checkWebhooks())
+	if c.Node != "" && !legalNode(c.Node) {
+		errs = append(errs, errors.New("node: want 1 to 64 characters of A-Z a-z 0-9 _ -"))
+	}
+	if c.Data == "" {
+		errs = append(errs, errors.New("data: a directory is required"))
+	}
+	if c.ConsentTimeout < minConsentTimeout || c.ConsentTimeout > maxConsentTimeout {
+		errs = append(errs, fmt.Errorf("consent-timeout: want %s to %s", minConsentTimeout, maxConsentTimeout))
+	}
+	for _, name := range c.Aliases {
+		if name != aliasMediaMTX && name != aliasBroadcastBox {
+			errs = append(errs, fmt.Errorf("aliases: unknown alias %q: want %s or %s", name, aliasMediaMTX, aliasBroadcastBox))
+		}
+	}
+	if c.DrainDeadline < 0 {
+		errs = append(errs, errors.New("drain-deadline: must not be negative"))
+	}
+	errs = append(errs, c.checkRecording())
+	if c.RelayFanout < 1 {
+		errs = append(errs, errors.New("relay-fanout: must be at least 1"))
+	}
+	if c.MaxRooms < 0 || c.MaxPublications < 0 || c.MaxViewers < 0 {
+		errs = append(errs, errors.New("max-rooms, max-publications, max-viewers: must not be negative"))
+	}
+	identity := c.identity()
+	return errors.Join(append(errs, c.checkAuth(), c.checkAccess(), c.checkCluster(), c.checkTURN(), identity.Check())...)
+}
+
+func (c *Config) checkHTTP() error {
+	_, _, err := splitAddress(c.HTTP)
+	if err == nil && (c.TLSCert == "") != (c.TLSKey == "") {
+		return errors.New("tls-cert, tls-key: must be set together")
+	}
+	return settingError("http", err)
+}
+
+func (c *Config) checkHTTPS() error {
+	acme := c.acme()
+	errs := []error{settingError("acme-domains", acme.Check())}
+	if c.HTTPRedirect != "" {
+		_, _, err := splitAddress(c.HTTPRedirect)
+		if err == nil && !c.hasTLS() {
+			err = errors.New("there is no HTTPS listener to redirect to: set --acme-domains, or --tls-cert and --tls-key")
+		}
+		errs = append(errs, settingError("http-redirect", err))
+	}
+	if c.HTTPSOnly && !c.hasTLS() && len(c.TrustedProxies) == 0 {
+		errs = append(errs, errors.New("https-only: every request would be rejected: set --trusted-proxies, or configure a certificate with --acme-domains or --tls-cert"))
+	}
+	if c.HSTS < 0 {
+		errs = append(errs, errors.New("hsts: must not be negative"))
+	}
+	return errors.Join(errs...)
+}
+
+// checkFrameAncestors rejects values that could inject a directive into the
+// Content-Security-Policy header.
+func (c *Config) checkFrameAncestors() error {
+	for _, origin := range c.FrameAncestors {
+		if origin == "" || strings.ContainsAny(origin, " ;,\r\n\t") {
+			return fmt.Errorf("frame-ancestors: %q is not an origin such as https://example.org", origin)
+		}
+	}
+	return nil
+}
+
+func (c *Config) checkMedia() error {
+	if c.Media == "" {
+		return nil
+	}
+	host, _, err := splitAddress(c.Media)
+	if err == nil && host != "" {
+		if _, parseErr := netip.ParseAddr(host); parseErr != nil {
+			err = fmt.Errorf("%q is not an IP address", host)
+		}
+	}
+	return settingError("media", err)
+}
+
+// checkExposure rejects a non-loopback HTTP listener that has no authentication or
+// whose media port is on loopback.
+func (c *Config) checkExposure() error {
+	host, _, err := splitAddress(c.HTTP)
+	if err != nil || isLoopback(host) {
+		return nil //nolint:nilerr // checkHTTP reports the error
+	}
+	var errs []error
+	if !c.authenticates() && !c.Open {
+		errs = append(errs, fmt.Errorf("http: %s can be reached from other machines and no authentication is configured: "+
+			"set --auth-token-file, --auth-key-file, --auth-jwks or --auth-webhook, or --open to allow all clients", c.HTTP))
+	}
+	if media, _, err := splitAddress(c.Media); err == nil && isLoopback(media) {
+		errs = append(errs, fmt.Errorf("media: %s cannot be reached by remote clients of --http %s: omit --media, or use a public address", c.Media, c.HTTP))
+	}
+	return errors.Join(errs...)
+}
+
+// checkAuth validates the authentication settings that depend on each other.
+func (c *Config) checkAuth() error {
+	var errs []error
+	if (c.AuthWebhook == "") != (c.AuthWebhookSecretFile == "") {
+		errs = append(errs, errors.New("auth-webhook, auth-webhook-secret-file: must be set together"))
+	}
+	if c.AuthWebhook == "" && c.AuthWebhookFailOpen {
+		errs = append(errs, errors.New("auth-webhook-fail-open: requires auth-webhook"))
+	}
+	if c.AuthKeyFile == "" && c.AuthJWKS == "" && (c.AuthIssuer != "" || c.AuthAudience != "") {
+		errs = append(errs, errors.New("auth-issuer, auth-audience: require auth-key-file or auth-jwks"))
+	}
+	errs = append(errs, settingError("auth-jwks", checkURL(c.AuthJWKS)), settingError("auth-webhook", checkURL(c.AuthWebhook)), c.checkSharedKeySet())
+	return errors.Join(errs...)
+}
+
+func (c *Config) checkCluster() error {
+	if !c.isClustered() {
+		if len(c.Join) > 0 || c.BootstrapExpect > 0 {
+			return errors.New("join, bootstrap-expect: require a cluster address: set --cluster HOST:PORT")
+		}
+		return nil
+	}
+	var errs []error
+	host, _, err := splitAddress(c.Cluster)
+	if ip, parseErr := netip.ParseAddr(host); err == nil && (host == "" || parseErr == nil && ip.IsUnspecified()) {
+		err = fmt.Errorf("%q does not let other nodes reach this one: use a name or address of this machine, such as --cluster node1:7443", c.Cluster)
+	}
+	errs = append(errs, settingError("cluster", err))
+	for _, address := range c.Join {
+		if other, _, err := splitAddress(address); err != nil || other == "" {
+			errs = append(errs, fmt.Errorf("join: %q is not HOST:PORT", address))
+		}
+	}
+	switch {
+	case c.BootstrapExpect != 0 && c.BootstrapExpect != 1 && c.BootstrapExpect != 3 && c.BootstrapExpect != 5:
+		errs = append(errs, errors.New("bootstrap-expect: want 1, 3 or 5: an even number of nodes tolerates no more failures than one node fewer"))
+	case c.BootstrapExpect > 1 && len(c.Join) == 0:
+		errs = append(errs, errors.New("bootstrap-expect: set --join to the addresses of the other nodes"))
+	case c.BootstrapExpect == 0 && len(c.Join) == 0:
+		errs = append(errs, errors.New("cluster: set --join to the addresses of the other nodes, or --bootstrap-expect 1 on the first node"))
+	}
+	return errors.Join(errs...)
+}
+
+// isClustered reports whether the cluster port is enabled.
+func (c *Config) isClustered() bool { return c.Cluster != "" && c.Cluster != "off" }
+
+func (c *Config) checkTURN() error {
+	var errs []error
+	public, _, _ := splitAddress(c.HTTP) // checkHTTP reports the error
+	for _, s := range []struct{ name, address string }{{"turn", c.TURN}, {"turn-tls", c.TURNTLS}} {
+		if !isSet(s.address) {
+			continue
+		}
+		host, _, err := splitAddress(s.address)
+		if err == nil && host != "" && isLoopback(host) && !isLoopback(public) {
+			err = fmt.Errorf("%s cannot be reached by remote clients of --http %s: omit the host, or use a public address", s.address, c.HTTP)
+		}
+		errs = append(errs, settingError(s.name, err))
+	}
+	if isSet(c.TURNTLS) && !c.hasTLS() {
+		errs = append(errs, errors.New("turn-tls: there is no certificate: set --acme-domains, or --tls-cert and --tls-key"))
+	}
+	if _, err := turnsrv.ParsePorts(c.TURNPorts); isSet(c.TURN) || isSet(c.TURNTLS) {
+		errs = append(errs, settingError("turn-relay-ports", err))
+	}
+	return errors.Join(errs...)
+}
+
+// isSet reports whether an address is neither empty nor "off".
+func isSet(address string) bool { return address != "" && address != "off" }
+
+// identity returns the settings from which the node obtains its cluster certificate.
+func (c *Config) identity() link.IdentityConfig {
+	return link.IdentityConfig{Node: c.Node, CA: c.ClusterCA, Cert: c.ClusterCert, Key: c.ClusterKey, TokenFile: c.ClusterTokenFile, Dir: c.Data, Join: c.Join}
+}
+
+func (c *Config) hasAdmin() bool { return c.Admin != "" && c.Admin != "off" }
+
+func (c *Config) hasTLS() bool { return c.TLSCert != "" || len(c.ACMEDomains) > 0 }
+
+// settingError prefixes err with the name of a setting. It returns nil if err is nil.
+func settingError(name string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", name, err)
+}
+
+func splitAddress(address string) (host string, port uint16, err error) {
+	host, text, err := net.SplitHostPort(address)
+	if _, notPort := strconv.ParseUint(address, 10, 16); notPort == nil {
+		return "", 0, fmt.Errorf("%q is not HOST:PORT: write :%s", address, address)
+	}
+	if err != nil {
+		return "", 0, fmt.Errorf("%q is not HOST:PORT", address)
+	}
+	n, err := strconv.ParseUint(text, 10, 16)
+	if err != nil {
+		return "", 0, fmt.Errorf("%q is not a port", text)
+	}
+	return host, uint16(n), nil
+}
+
+// isLoopback reports whether host is "localhost" or a loopback address. Other names are
+// not resolved and count as remote.
+func isLoopback(host string) bool {
+	if strings.EqualFold(host, "localhost") {
+		return true
+	}
+	a, err := netip.ParseAddr(host)
+	return err == nil && a.Unmap().IsLoopback()
+}
+
+func checkURL(text string) error {
+	if text == "" {
+		return nil
+	}
+	u, err := url.Parse(text)
+	switch {
+	case err != nil, u.Scheme != "http" && u.Scheme != "https", u.Host == "":
+		return fmt.Errorf("%q is not an http or https URL", text)
+	case u.User != nil, u.RawQuery != "", u.Fragment != "":
+		return fmt.Errorf("%q: must not contain a user, query or fragment", text)
+	default:
+		return nil
+	}
+}

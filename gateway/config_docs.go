@@ -1,0 +1,113 @@
+package gateway
+
+import (
+	_ "embed"
+	"fmt"
+	"strings"
+
+	"github.com/goccy/go-yaml"
+)
+
+// Sample returns a configuration file with every setting commented out.
+func Sample() string {
+	var b strings.Builder
+	b.WriteString("# Settings of sluice. Uncomment what you change; each is shown with its default.\n")
+	for _, o := range options() {
+		if !o.inFile {
+			continue
+		}
+		b.WriteString("\n")
+		for _, line := range wrap(o.help, 98) {
+			b.WriteString("# " + line + "\n")
+		}
+		if !o.reload {
+			b.WriteString("# Needs a restart.\n")
+		}
+		fmt.Fprintf(&b, "#%s: %s\n", o.name, quoteYAML(o.def))
+	}
+	return b.String()
+}
+
+// formats is the part of docs/configuration.md about checks, values and files.
+//
+//go:embed formats.txt
+var formats string
+
+// Markdown returns the contents of docs/configuration.md.
+func Markdown() string {
+	var b strings.Builder
+	b.WriteString(`# Configuration
+
+Generated from the fields of ` + "`gateway.Config`" + `; do not edit. Every setting is a flag of ` + "`sluice serve`" + `, an environment
+variable and a key of the YAML file named by ` + "`--config`" + `. Flags override the environment, which overrides the file.
+Unknown keys are errors; an unknown ` + "`SLUICE_*`" + ` variable is logged as a warning.
+` + "`sluice config sample`" + ` prints a file to start from.
+` + formats + `
+## Reloading
+
+A node reloads on SIGHUP, and within 2 s of a change to its configuration file or to a file that a *live* setting names,
+also behind a symbolic link or bind mount. Live settings take effect then; for the others the log asks for a restart.
+After any error the old configuration stays. A reload never removes the last source of authentication, the issuer check
+or the audience check: that needs a restart.
+
+## File limits
+
+| file | limit |
+|---|---|
+| configuration | 1 MiB; 512 keys and levels of nesting, 4 KiB of keys, 32,768 YAML tokens, 131,072 punctuation characters |
+| JWT key, cluster join token, token file of a command | 64 KiB |
+| certificates and their keys, static tokens, webhook secrets, ICE servers | 8 MiB |
+
+A node warns if every user of the machine can write one of its files.
+
+## Settings
+
+| flag and key | environment | default | changes | meaning |
+|---|---|---|---|---|
+`)
+	for _, o := range options() {
+		def, changes, key := "none", "restart", ""
+		if o.def != "" {
+			def = "`" + o.def + "`"
+		}
+		if o.reload {
+			changes = "live"
+		}
+		if !o.inFile {
+			key = " (no key)"
+		}
+		fmt.Fprintf(&b, "| `--%s`%s | `%s` | %s | %s | %s |\n", o.name, key, o.env(), def, changes, o.help)
+	}
+	return b.String()
+}
+
+func quoteYAML(text string) string {
+	if text == "" {
+		return `""`
+	}
+	out, err := yaml.Marshal(text)
+	if err != nil { // marshaling a string cannot fail
+		return `""`
+	}
+	quoted := strings.TrimSpace(string(out))
+	if strings.HasPrefix(text, "!") { // without quotes, YAML would read a tag
+		return quoted
+	}
+	return strings.Trim(quoted, `"`)
+}
+
+func wrap(text string, width int) []string {
+	var lines []string
+	line := ""
+	for word := range strings.FieldsSeq(text) {
+		switch {
+		case line == "":
+			line = word
+		case len(line)+1+len(word) > width:
+			lines, line = append(lines, line), word
+		default:
+			line += " " + word
+		}
+	}
+	return append(lines, line)
+}
