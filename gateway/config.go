@@ -125,7 +125,6 @@ type Config struct {
 	OpenAPI []byte `kong:"-"`
 }
 
-
 // Size is a number of bytes. Settings write it with a unit, such as 50MiB.
 type Size int64
 
