@@ -111,7 +111,7 @@ linters:
       - path: (_test\.go|^gateway/gatewaytest/)
         text: \.Close. is not checked
         linters: [errcheck]
-      - path: (_test\.go|^main\.go|^scripts/|^bench/(naive|paired)/)
+      - path: (_test\.go|^internal/cli/cli\.go|^scripts/|^bench/(naive|paired)/)
         text: fmt\.Fprint
         linters: [errcheck]
 

@@ -26,7 +26,7 @@ FUZZTIME ?= 10s
 GOTEST = go test -vet=off -count=1 $(if $(RUN),-run=$(RUN)) $(TESTFLAGS)
 # The race detector multiplies the cost of these and has little to find in them: codecs,
 # simulations, test tools, and tables of sequential requests. long-race still covers them.
-PLAIN_PKG := ./conformance . ./auth ./bench ./bench/naive ./bench/paired ./conformance/mutant ./deploy ./egress/adapt ./internal/compat \
+PLAIN_PKG := ./conformance ./internal/cli . ./auth ./bench ./bench/naive ./bench/paired ./conformance/mutant ./deploy ./egress/adapt ./internal/compat \
 	./recording/finisher ./recording/frames ./recording/matroska ./recording/mp4 ./scripts/testsum ./sfu/bitstream ./web
 TABLES := ^Test(AccessFollowsTheModel|AccessMatrix|AccessForeignOrigins|RouteTable|SessionRouteTable|EveryRouteIsGuarded|NoRouteTellsOfRooms|GeneratedRequests|SampleIsRight|RoutesAreDocumented|CausesAreDocumented|ProblemsAreReal|ListPagesSpanNodes)$$
 # The slowest packages start first.

@@ -18,7 +18,8 @@ const module = "github.com/sluicemedia/sluice"
 // each package may import of this module and of others. Names stand for
 // themselves and what is below them. Tests may import what they like.
 var mayImport = map[string][]string{
-	".":                  {"internal/bounded", "internal/printable", "internal/text", "internal/flagvalue", "gateway", "gateway/doctor", "auth", "cluster", "cluster/link", "conformance", "bench", "recording", "github.com/alecthomas/kong"},
+	".":                  {"internal/cli"},
+	"internal/cli":       {"internal/bounded", "internal/printable", "internal/text", "internal/flagvalue", "gateway", "gateway/doctor", "auth", "cluster", "cluster/link", "conformance", "bench", "recording", "github.com/alecthomas/kong"},
 	"bench":              {"github.com/pion", "golang.org/x/sys"},
 	"conformance":        {"whip", "whep", "github.com/pion"},
 	"conformance/mutant": {"github.com/pion"},

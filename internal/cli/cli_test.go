@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"bufio"
@@ -14,6 +14,11 @@ import (
 
 	"github.com/alecthomas/kong"
 )
+
+// run executes a command with a stub OpenAPI document.
+func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
+	return execute(ctx, args, []byte("openapi: 3.1.0\n"), stdout, stderr)
+}
 
 func config(t *testing.T, text string) string {
 	t.Helper()

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"log/slog"
@@ -20,7 +20,7 @@ var serviceLink = regexp.MustCompile(`^SLUICE_PORT$|_SERVICE_(HOST|PORT)|_PORT_\
 // misspelled one could leave authentication off. Values are never logged.
 func warnOfUnknownVariables(log *slog.Logger) {
 	const prefix = gateway.EnvPrefix + "_"
-	known, settings := variablesOf(&commands{}), variablesOf(&gateway.Config{})
+	known, settings := variablesOf(&Commands{}), variablesOf(&gateway.Config{})
 	for i, name := range settings {
 		settings[i] = strings.TrimPrefix(name, prefix) // the shared prefix would make every name look close
 	}

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"context"
@@ -22,28 +22,6 @@ type judging struct {
 	Parallel int      `default:"8" placeholder:"N" env:"-" help:"Checks at a time."`
 	Verbose  bool     `short:"v" env:"-" help:"Tell of every check as it ends."`
 }
-
-// statusError is an error with an exit status of its own; without a text
-// there is nothing to add to what was printed.
-type statusError struct {
-	status int
-	err    error
-}
-
-func (e *statusError) Error() string {
-	if e.err == nil {
-		return ""
-	}
-	return e.err.Error()
-}
-
-func (e *statusError) Unwrap() error { return e.err }
-
-// The exit statuses of `sluice conformance`, beside 0.
-const (
-	statusFailed = 1 // a MUST failed
-	statusNotRun = 2
-)
 
 // judge runs the suite and writes the report.
 func judge(ctx context.Context, c judging, stdout, stderr io.Writer) error {

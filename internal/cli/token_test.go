@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"crypto/ecdsa"
@@ -218,5 +218,21 @@ func TestTokenWithAllGrants(t *testing.T) {
 		if own, other := grants.Allows("studio", grant), grants.Allows("other", grant); !own || other {
 			t.Errorf("%s: got %t in its room and %t in another, want true and false", grant, own, other)
 		}
+	}
+}
+
+func TestTokenWithLongLifetime(t *testing.T) {
+	var out strings.Builder
+	args := []string{"token", "--key-file", keyFile(t, tokenSecret), "--identity", "ann", "--room", "studio", "--publish", "--ttl", "720h", "--max-lifetime", "720h"}
+	if err := run(t.Context(), args, &out, io.Discard); err != nil {
+		t.Fatal(err)
+	}
+	keys, err := auth.ParseKeys([]byte(tokenSecret))
+	if err != nil {
+		t.Fatal(err)
+	}
+	g, err := keys.WithPolicy(auth.Policy{MaxLife: 720 * time.Hour}).Verify(t.Context(), strings.TrimSpace(out.String()))
+	if life := g.Expires.Sub(g.Issued); err != nil || life != 720*time.Hour {
+		t.Errorf("got %v, %v, want 720h", life, err)
 	}
 }

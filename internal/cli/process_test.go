@@ -1,6 +1,6 @@
 //go:build unix
 
-package main
+package cli
 
 import (
 	"bufio"
@@ -19,8 +19,7 @@ import (
 // TestMain lets the test binary stand in for the program.
 func TestMain(m *testing.M) {
 	if os.Getenv("TEST_RUN_MAIN") != "" {
-		main()
-		return
+		os.Exit(Run(context.Background(), os.Args[1:], nil, os.Stdout, os.Stderr))
 	}
 	m.Run()
 }

@@ -1,0 +1,142 @@
+// Package cli parses the command line of sluice and runs its subcommands.
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+
+	"github.com/alecthomas/kong"
+
+	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/internal/flagvalue"
+	"github.com/sluicemedia/sluice/internal/printable"
+)
+
+// Commands is the kong grammar of the command line.
+type Commands struct {
+	Serve  gateway.Config `cmd:"" default:"withargs" help:"Run a node. This is what sluice does without a command."`
+	Config struct {
+		Check  configCheck `cmd:"" help:"Validate a configuration file and the files that it names."`
+		Sample struct{}    `cmd:"" help:"Print a configuration file with every setting and its default."`
+	} `cmd:"" help:"Check or make a configuration file."`
+	Conformance judging    `cmd:"" help:"Judge any WHIP and WHEP server. Exit status: 0 no MUST fails, 1 one does, 2 could not run."`
+	Doctor      examining  `cmd:"" help:"Say what keeps pictures from arriving, and how to mend it: on this machine with the settings of serve, or at a URL as clients see it. Exit status: 0 no fault, 1 there is one, 2 could not run."`
+	Bench       loading    `cmd:"" help:"Load any WHIP and WHEP server and measure it. Exit status: 0 every viewer was served, 1 one was not, 2 could not run."`
+	Token       minting    `cmd:"" help:"Make a JSON Web Token that says who may do what in which rooms, and print it."`
+	Cluster     clustering `cmd:"" help:"See and change a cluster of nodes. Exit status: 0 done, 1 the cluster says no, 2 could not run."`
+	Recording   recorded   `cmd:"" help:"List, verify and convert recordings, without a node. Exit status: 0 all is well, 1 a file is not as it was recorded, 2 could not run."`
+	Version     struct{}   `cmd:"" help:"Print the version, the commit, Go and the modules."`
+}
+
+// Run executes the command in args, reports any error on stderr and returns
+// the exit status. A node serves openAPI at /openapi.yaml, and shuts down when
+// ctx is done.
+func Run(ctx context.Context, args []string, openAPI []byte, stdout, stderr io.Writer) int {
+	err := execute(ctx, args, openAPI, stdout, stderr)
+	stderr = printable.Writer(stderr)
+	var usage *kong.ParseError
+	var status *statusError
+	switch {
+	case err == nil:
+		return 0
+	case errors.As(err, &status):
+		if status.err != nil {
+			fmt.Fprintf(stderr, "sluice: %v\n", err)
+		}
+		return status.status
+	case errors.As(err, &usage):
+		fmt.Fprintf(stderr, "sluice: %v\nsluice --help lists what there is.\n", err)
+		return statusNotRun
+	default:
+		fmt.Fprintf(stderr, "sluice: %v\n", err)
+		return statusFailed
+	}
+}
+
+// execute parses args and runs the selected command.
+func execute(ctx context.Context, args []string, openAPI []byte, stdout, stderr io.Writer) error {
+	cmd, name, err := parse(args, stdout)
+	if err != nil || name == "help" {
+		return err
+	}
+	// Commands print text from files and servers. The log escapes its own
+	// values, and needs the real stderr to detect a terminal.
+	logOutput := stderr
+	stdout, stderr = printable.Writer(stdout), printable.Writer(stderr)
+	switch name {
+	case "config check <file>":
+		err = cmd.Config.Check.run(ctx, stdout, stderr)
+	case "config sample":
+		_, err = io.WriteString(stdout, gateway.Sample())
+	case "conformance":
+		err = judge(ctx, cmd.Conformance, stdout, stderr)
+	case "doctor", "doctor <url>":
+		warnOfUnknownVariables(newLogger(logOutput, cmd.Doctor.LogFormat, slog.LevelWarn))
+		err = examine(ctx, cmd.Doctor, stdout)
+	case "bench":
+		err = load(ctx, cmd.Bench, stdout, stderr)
+	case "token":
+		err = mintToken(cmd.Token, stdout, stderr)
+	case "recording ls", "recording verify <file>", "recording export <file>":
+		err = runRecording(ctx, name, &cmd.Recording, stdout)
+	case "version":
+		_, err = io.WriteString(stdout, version())
+	case "serve":
+		err = serve(ctx, cmd.Serve, args, openAPI, stdout, logOutput)
+	default:
+		err = runCluster(ctx, name, &cmd.Cluster, stdout)
+	}
+	return err
+}
+
+// parse reads the command line, and with it the environment and the file that
+// either names. The name is that of the command; it is "help" when that was
+// asked for, and printed.
+func parse(args []string, stdout io.Writer) (cmd Commands, name string, err error) {
+	cmd, name, err = ParseWith(args, stdout)
+	path := cmd.Serve.File
+	if name == "doctor" {
+		path = cmd.Doctor.File
+	}
+	if err != nil || path == "" || name != "serve" && name != "doctor" {
+		return cmd, name, err
+	}
+	file, err := gateway.FileResolver(path)
+	if err != nil && name == "doctor" {
+		return cmd, name, &statusError{statusNotRun, err}
+	}
+	if err != nil {
+		return cmd, name, err
+	}
+	return ParseWith(args, stdout, kong.Resolvers(file))
+}
+
+// ParseWith is like parse, but takes additional kong options and does not read
+// the configuration file.
+func ParseWith(args []string, stdout io.Writer, options ...kong.Option) (cmd Commands, name string, err error) {
+	helped := false
+	options = append(options,
+		flagvalue.Tolerant(),
+		kong.Name("sluice"),
+		kong.Description("A WebRTC media gateway: WHIP in, WHEP out."),
+		kong.DefaultEnvars(gateway.EnvPrefix),
+		kong.Writers(stdout, io.Discard),
+		kong.Exit(func(int) { helped = true }), // --help is all that exits
+		kong.ConfigureHelp(kong.HelpOptions{Compact: true}),
+	)
+	parser, err := kong.New(&cmd, options...)
+	if err != nil {
+		return cmd, "", fmt.Errorf("read the command line: %w", err)
+	}
+	kctx, err := parser.Parse(args)
+	if helped {
+		return cmd, "help", nil
+	}
+	if err != nil {
+		return cmd, "", err
+	}
+	return cmd, kctx.Command(), nil
+}

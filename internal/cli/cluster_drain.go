@@ -1,0 +1,116 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/printable"
+)
+
+// draining is the command line of `sluice cluster drain`.
+type draining struct {
+	nodeAPI  `embed:""`
+	Node     string        `arg:"" help:"Name of the node."`
+	Deadline time.Duration `env:"-" placeholder:"DURATION" help:"Longest time that it may take. Left out: that of the node, --drain-deadline."`
+	Wait     bool          `env:"-" help:"Follow it to its end. Exit status 1: it was taken back."`
+}
+
+// drainView is how far a drain has come.
+type drainView struct {
+	Phase    string `json:"phase"`
+	Rooms    int    `json:"rooms_left"`
+	Sessions int    `json:"sessions_left"`
+}
+
+// A drain is looked at this often, until so many looks in a row were in vain:
+// the node that is asked may wait for a new leader.
+const (
+	followEvery    = 500 * time.Millisecond
+	followFailures = 10
+)
+
+func (d *draining) run(ctx context.Context, stdout io.Writer) error {
+	body := map[string]string{}
+	if d.Deadline != 0 {
+		body["deadline"] = d.Deadline.String()
+	}
+	var begun uint64
+	if d.Wait {
+		begun = d.incarnation(ctx)
+	}
+	if _, err := d.ask(ctx, http.MethodPost, nodePath(d.Node, "drain"), body); err != nil {
+		return err
+	}
+	if !d.Wait {
+		again := ""
+		if d.TokenFile != "" {
+			again = " --token-file " + d.TokenFile
+		}
+		return d.done(stdout, "%s drains; sluice cluster undrain %s --url %s%s takes it back", d.Node, d.Node, d.URL, again)
+	}
+	look := time.NewTicker(followEvery)
+	defer look.Stop()
+	failures := 0
+	for before := (drainView{}); ; {
+		text, now, err := d.progress(ctx)
+		if err == nil {
+			failures = 0
+		} else if failures++; failures == followFailures || ctx.Err() != nil {
+			return err
+		}
+		if err == nil && now != before {
+			before = now
+			if err := d.report(stdout, text, now); err != nil {
+				return err
+			}
+		}
+		switch {
+		case err == nil && now.Phase == "drained":
+			return nil
+		case err == nil && now.Phase == "none" && begun != 0 && d.incarnation(ctx) != begun:
+			return d.done(stdout, "%s has been restarted meanwhile", d.Node)
+		case err == nil && now.Phase == "none":
+			return &statusError{statusFailed, errors.New("the drain was taken back")}
+		}
+		select {
+		case <-look.C:
+		case <-ctx.Done():
+			return &statusError{statusNotRun, fmt.Errorf("%s goes on draining", d.Node)}
+		}
+	}
+}
+
+// incarnation tells one life of the node from the next; 0: it could not be asked.
+func (d *draining) incarnation(ctx context.Context) uint64 {
+	var n nodeView
+	text, err := d.ask(ctx, http.MethodGet, nodePath(d.Node, ""), nil)
+	if err != nil || json.Unmarshal(text, &n) != nil {
+		return 0
+	}
+	return n.Inc
+}
+
+func (d *draining) progress(ctx context.Context) (text []byte, now drainView, err error) {
+	text, err = d.ask(ctx, http.MethodGet, nodePath(d.Node, "drain"), nil)
+	if err != nil {
+		return nil, now, err
+	}
+	if err := json.Unmarshal(text, &now); err != nil {
+		return nil, now, &statusError{statusNotRun, fmt.Errorf("read the answer of the node: %w", err)}
+	}
+	return text, now, nil
+}
+
+func (d *draining) report(stdout io.Writer, text []byte, now drainView) error {
+	if d.JSON {
+		_, err := fmt.Fprintf(stdout, "%s\n", bytes.TrimSpace(text))
+		return err
+	}
+	return d.done(stdout, "%s: %d rooms and %d sessions left", printable.String(now.Phase), now.Rooms, now.Sessions)
+}

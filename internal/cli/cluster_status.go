@@ -1,0 +1,83 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/sluicemedia/sluice/internal/printable"
+)
+
+type clusterView struct {
+	ID     string   `json:"id"`
+	Leader string   `json:"leader"`
+	Quorum bool     `json:"quorum"`
+	Voters []string `json:"voters"`
+}
+
+type nodeView struct {
+	ID       string  `json:"id"`
+	URL      string  `json:"url"`
+	State    string  `json:"state"`
+	Heard    bool    `json:"heard"` // it has told lately how it is
+	Inc      uint64  `json:"inc"`   // another one: it has begun anew
+	Load     float64 `json:"load"`  // 0 to 1
+	Rooms    int     `json:"rooms"`
+	Sessions int     `json:"sessions"`
+}
+
+func (a *nodeAPI) status(ctx context.Context, stdout io.Writer) error {
+	about, err := a.ask(ctx, http.MethodGet, "/v1/cluster", nil)
+	if err != nil {
+		return err
+	}
+	nodes, err := a.ask(ctx, http.MethodGet, "/v1/nodes?limit=1000", nil)
+	if err != nil {
+		return err
+	}
+	var c clusterView
+	var list struct {
+		Items []nodeView `json:"items"`
+	}
+	if err := errors.Join(json.Unmarshal(about, &c), json.Unmarshal(nodes, &list)); err != nil {
+		return &statusError{statusNotRun, fmt.Errorf("read the answer of the node: %w", err)}
+	}
+	if a.JSON {
+		err = json.NewEncoder(stdout).Encode(map[string]json.RawMessage{"cluster": about, "nodes": nodes})
+	} else {
+		err = writeStatus(stdout, &c, list.Items)
+	}
+	if err == nil && !c.Quorum {
+		return &statusError{statusFailed, errors.New("no majority of the voters is there: no room can be opened or moved until one is")}
+	}
+	return err
+}
+
+func writeStatus(stdout io.Writer, c *clusterView, nodes []nodeView) error {
+	slices.SortFunc(nodes, func(a, b nodeView) int { return strings.Compare(a.ID, b.ID) })
+	var table strings.Builder
+	table.WriteString("NODE\tSTATE\tROLE\tLOAD\tROOMS\tSESSIONS\tURL\n")
+	for _, n := range nodes {
+		role := "member"
+		if slices.Contains(c.Voters, n.ID) {
+			role = "voter"
+		}
+		if n.ID == c.Leader {
+			role = "leader"
+		}
+		state := printable.String(n.State)
+		if !n.Heard && state != "dead" { // without a majority nobody is called dead
+			state += ", silent"
+		}
+		fmt.Fprintf(&table, "%s\t%s\t%s\t%.0f %%\t%d\t%d\t%s\n", printable.String(n.ID), state, role, n.Load*100, n.Rooms, n.Sessions, printable.String(n.URL))
+	}
+	w := tabwriter.NewWriter(stdout, 0, 0, 2, ' ', 0)
+	_, err := io.WriteString(w, table.String())
+	return errors.Join(err, w.Flush())
+}

@@ -1,0 +1,42 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/sluicemedia/sluice/gateway"
+)
+
+// serve runs a node until ctx ends.
+func serve(ctx context.Context, cfg gateway.Config, args []string, openAPI []byte, stdout, stderr io.Writer) error {
+	level := new(slog.LevelVar)
+	setLevel(level, cfg.LogLevel)
+	log := newLogger(stderr, cfg.LogFormat, level)
+	warnOfUnknownVariables(log)
+	cfg.OpenAPI = openAPI
+	g, err := gateway.New(cfg, log)
+	if err != nil {
+		return cfg.Explain(err)
+	}
+	hangup := make(chan os.Signal, 1) // one that waits says as much as ten
+	signal.Notify(hangup, syscall.SIGHUP)
+	defer signal.Stop(hangup)
+	g.ReloadOn(func() (gateway.Config, error) {
+		cmd, _, err := parse(args, io.Discard)
+		if err == nil {
+			setLevel(level, cmd.Serve.LogLevel)
+			err = cmd.Serve.Explain(cmd.Serve.Check())
+		}
+		cmd.Serve.OpenAPI = openAPI
+		return cmd.Serve, err
+	}, hangup)
+	if err := g.Announce(stdout); err != nil {
+		return errors.Join(err, g.Close())
+	}
+	return g.Run(ctx)
+}

@@ -1,0 +1,30 @@
+package cli
+
+import (
+	"fmt"
+	"runtime/debug"
+	"strings"
+)
+
+// version tells what this binary was built from.
+func version() string {
+	info, ok := debug.ReadBuildInfo()
+	if !ok {
+		return "sluice, built without module information\n"
+	}
+	commit, modified := "unknown", ""
+	for _, s := range info.Settings {
+		switch {
+		case s.Key == "vcs.revision":
+			commit = s.Value
+		case s.Key == "vcs.modified" && s.Value == "true":
+			modified = " (modified)"
+		}
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, "sluice %s\ncommit %s%s\n%s\n", info.Main.Version, commit, modified, info.GoVersion)
+	for _, m := range info.Deps {
+		fmt.Fprintf(&b, "%s %s\n", m.Path, m.Version)
+	}
+	return b.String()
+}
