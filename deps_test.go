@@ -14,9 +14,9 @@ import (
 
 const module = "github.com/sluicemedia/sluice"
 
-// mayImport is the dependency direction of ARCHITECTURE.md: what the code of
-// each package may import of this module and of others. Names stand for
-// themselves and what is below them. Tests may import what they like.
+// mayImport lists the packages that each package's non-test code may import, following
+// ARCHITECTURE.md. An external entry includes its subpackages; an entry of this module
+// does not. Tests may import anything.
 var mayImport = map[string][]string{
 	".":                  {"internal/cli"},
 	"internal/cli":       {"internal/bounded", "internal/printable", "internal/text", "internal/flagvalue", "gateway", "gateway/doctor", "auth", "cluster", "cluster/link", "conformance", "bench", "recording", "github.com/alecthomas/kong"},
@@ -84,7 +84,7 @@ var mayImport = map[string][]string{
 	"recording/store/storetest": {"github.com/minio/minio-go"},
 }
 
-// TestDependencyDirection reads the sources itself rather than asking "go
+// TestDependencyDirection parses the sources itself instead of running "go
 // list": the test cache notices changed files only if this process opens them.
 func TestDependencyDirection(t *testing.T) {
 	seen := map[string]bool{}
@@ -106,7 +106,7 @@ func TestDependencyDirection(t *testing.T) {
 		seen[pkg] = true
 		allowed, ok := mayImport[pkg]
 		if !ok {
-			t.Errorf("%s: package is not in mayImport: give it one line in ARCHITECTURE.md, then list it here", pkg)
+			t.Errorf("%s: package is not in mayImport: describe it in ARCHITECTURE.md, then list it here", pkg)
 			return nil
 		}
 		for _, spec := range f.Imports {
@@ -125,7 +125,7 @@ func TestDependencyDirection(t *testing.T) {
 	}
 	for pkg := range mayImport {
 		if !seen[pkg] {
-			t.Errorf("%s is in mayImport and has no code", pkg)
+			t.Errorf("%s is in mayImport but has no Go files", pkg)
 		}
 	}
 }
@@ -138,7 +138,7 @@ func permitted(imp string, allowed []string) bool {
 	own, inModule := strings.CutPrefix(imp, module+"/")
 	return slices.ContainsFunc(allowed, func(a string) bool {
 		if inModule {
-			return own == a // a package is not its sub-packages
+			return own == a // subpackages need their own entry
 		}
 		return imp == a || strings.HasPrefix(imp, a+"/")
 	})

@@ -12,64 +12,64 @@ import (
 	"github.com/sluicemedia/sluice/bench"
 )
 
-// loading is the command line of `sluice bench`.
+// benchCmd holds the flags of `sluice bench`.
 type loading struct {
-	WHIP  string `name:"whip" placeholder:"URL" env:"-" help:"WHIP endpoint to publish a stream to; without it, somebody else publishes."`
-	WHEP  string `name:"whep" placeholder:"URL" env:"-" help:"WHEP endpoint of the same room; without it, nobody plays."`
-	Token string `placeholder:"T" help:"Bearer token that may publish and play there. SLUICE_TOKEN keeps it out of the process list."`
+	WHIP  string `name:"whip" placeholder:"URL" env:"-" help:"WHIP endpoint to publish a stream to. If omitted, another client must publish."`
+	WHEP  string `name:"whep" placeholder:"URL" env:"-" help:"WHEP endpoint of the same room. If omitted, no viewers join."`
+	Token string `placeholder:"T" help:"Bearer token with the publish and subscribe grants. Set SLUICE_TOKEN instead to keep it out of the process list."`
 	JSON  bool   `name:"json" env:"-" help:"Write the report as JSON."`
 
-	Viewers     []int         `default:"10" placeholder:"N,..." env:"-" help:"Viewers; several numbers are steps, measured one after the other."`
+	Viewers     []int         `default:"10" placeholder:"N,..." env:"-" help:"Number of viewers. Several numbers are measured in sequence, as steps."`
 	Duration    time.Duration `default:"20s" env:"-" help:"How long each step is measured."`
-	Settle      time.Duration `default:"3s" env:"-" help:"Wait between the joins and the measuring."`
-	FindLimit   bool          `env:"-" help:"Add viewers until the server can no more, beginning with --viewers."`
-	MaxLatency  time.Duration `default:"250ms" env:"-" help:"Latency (p99) beyond which --find-limit is at the limit."`
+	Settle      time.Duration `default:"3s" env:"-" help:"Delay between the joins and the measurement."`
+	FindLimit   bool          `env:"-" help:"Add viewers, starting at --viewers, until the server reaches its limit."`
+	MaxLatency  time.Duration `default:"250ms" env:"-" help:"Latency (p99) at which --find-limit stops."`
 	Bitrate     int           `default:"2500000" placeholder:"BPS" env:"-" help:"Bit rate of the published video."`
 	Spacing     time.Duration `default:"0s" env:"-" help:"Time between the packets of a frame; 0: back to back."`
-	IgnorePLI   bool          `name:"ignore-pli" env:"-" help:"Publish keyframes every two seconds only, not when asked."`
-	SRTP        []string      `name:"srtp" default:"cm,gcm256,gcm128" placeholder:"PROFILE,..." env:"-" help:"SRTP profiles that viewers offer, most wanted first."`
-	Parallel    int           `default:"64" placeholder:"N" env:"-" help:"Joins under way at once."`
-	Ramp        float64       `placeholder:"N" env:"-" help:"Joins per second; 0: as fast as they come."`
+	IgnorePLI   bool          `name:"ignore-pli" env:"-" help:"Ignore keyframe requests, and send a keyframe every two seconds."`
+	SRTP        []string      `name:"srtp" default:"cm,gcm256,gcm128" placeholder:"PROFILE,..." env:"-" help:"SRTP profiles that viewers offer, in order of preference."`
+	Parallel    int           `default:"64" placeholder:"N" env:"-" help:"Maximum number of concurrent joins."`
+	Ramp        float64       `placeholder:"N" env:"-" help:"Joins per second; 0: no limit."`
 	Churn       float64       `placeholder:"N" env:"-" help:"Viewers replaced per second while measuring."`
-	Sample      int           `default:"10" placeholder:"N" env:"-" help:"One viewer in N decrypts, for latency and loss end to end."`
-	JoinTimeout time.Duration `default:"20s" env:"-" help:"Give up a join after this."`
-	Bind        string        `placeholder:"ADDR" env:"-" help:"Own address for media; found by itself."`
+	Sample      int           `default:"10" placeholder:"N" env:"-" help:"One viewer in N decrypts the media to measure end-to-end latency and loss."`
+	JoinTimeout time.Duration `default:"20s" env:"-" help:"Timeout for each join."`
+	Bind        string        `placeholder:"ADDR" env:"-" help:"Local address for media. Detected automatically by default."`
 	Insecure    bool          `env:"-" help:"Accept any TLS certificate."`
-	ServerPID   int           `name:"server-pid" placeholder:"PID" env:"-" help:"Account for this process and its children (Linux)."`
-	ServerCore  int           `default:"-1" placeholder:"N" env:"-" help:"Tell how busy this core is (Linux)."`
-	Verbose     bool          `short:"v" env:"-" help:"Tell of every step as it ends."`
+	ServerPID   int           `name:"server-pid" placeholder:"PID" env:"-" help:"Measure the resource usage of this process and its children (Linux)."`
+	ServerCore  int           `default:"-1" placeholder:"N" env:"-" help:"Report the utilization of this CPU core (Linux)."`
+	Verbose     bool          `short:"v" env:"-" help:"Report each step when it finishes."`
 }
 
-func (l *loading) config(stderr io.Writer) bench.Config {
+func (cmd *loading) config(stderr io.Writer) bench.Config {
 	c := bench.Config{
-		WHIP: l.WHIP, WHEP: l.WHEP, Token: l.Token,
-		Viewers: l.Viewers, Duration: l.Duration, Settle: l.Settle, FindLimit: l.FindLimit, MaxLatency: l.MaxLatency,
-		Bitrate: l.Bitrate, Spacing: l.Spacing, IgnoreRequests: l.IgnorePLI, SRTP: l.SRTP,
-		Parallel: l.Parallel, Ramp: l.Ramp, Churn: l.Churn, Sample: l.Sample, JoinTimeout: l.JoinTimeout,
-		Bind: l.Bind, Insecure: l.Insecure, ServerPID: l.ServerPID, ServerCore: l.ServerCore,
+		WHIP: cmd.WHIP, WHEP: cmd.WHEP, Token: cmd.Token,
+		Viewers: cmd.Viewers, Duration: cmd.Duration, Settle: cmd.Settle, FindLimit: cmd.FindLimit, MaxLatency: cmd.MaxLatency,
+		Bitrate: cmd.Bitrate, Spacing: cmd.Spacing, IgnoreRequests: cmd.IgnorePLI, SRTP: cmd.SRTP,
+		Parallel: cmd.Parallel, Ramp: cmd.Ramp, Churn: cmd.Churn, Sample: cmd.Sample, JoinTimeout: cmd.JoinTimeout,
+		Bind: cmd.Bind, Insecure: cmd.Insecure, ServerPID: cmd.ServerPID, ServerCore: cmd.ServerCore,
 	}
-	if l.Verbose {
+	if cmd.Verbose {
 		c.Progress = func(text string) {
-			_, _ = fmt.Fprintln(stderr, text) // who watches may be gone
+			_, _ = fmt.Fprintln(stderr, text) // progress output is best effort
 		}
 	}
 	return c
 }
 
-// load runs `sluice bench`. The exit statuses are those of `sluice conformance`: 1
-// when a viewer whom the server did not refuse could not be served.
-func load(ctx context.Context, l loading, stdout, stderr io.Writer) error {
-	// One thread reads for all viewers and hardly ever stops: on one processor the
-	// joins would wait for it. And the generator is to disturb by garbage collection
-	// as little as possible what it measures.
+// runBench runs `sluice bench`. The exit status is 1 if the server admitted a viewer
+// but could not serve it.
+func runBench(ctx context.Context, cmd loading, stdout, stderr io.Writer) error {
+	// One thread reads for all viewers and rarely yields, so with a single processor
+	// the joins would wait for it. Less frequent garbage collection disturbs the
+	// measurement less.
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(max(4, runtime.NumCPU())))
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
-	report, err := bench.Run(ctx, l.config(stderr))
+	report, err := bench.Run(ctx, cmd.config(stderr))
 	if report == nil {
 		return &statusError{statusNotRun, err}
 	}
 	write := report.WriteText
-	if l.JSON {
+	if cmd.JSON {
 		write = report.WriteJSON
 	}
 	if err := errors.Join(err, write(stdout)); err != nil {
@@ -77,7 +77,7 @@ func load(ctx context.Context, l loading, stdout, stderr io.Writer) error {
 	}
 	switch {
 	case report.Interrupted:
-		return &statusError{statusNotRun, errors.New("ended early")}
+		return &statusError{statusNotRun, errors.New("interrupted")}
 	case report.Limit == nil && !report.Served():
 		return &statusError{statusFailed, nil}
 	}

@@ -13,10 +13,10 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// TestBenchStatus: 0 when everybody was served, 1 when somebody was not, 2 when
-// there was nothing to measure.
+// TestBenchStatus checks the exit status: 0 if every viewer was served, 1 if one was
+// not, and 2 if there was nothing to measure.
 func TestBenchStatus(t *testing.T) {
-	right := gatewaytest.Start(t).URL()
+	nodeURL := gatewaytest.Start(t).URL()
 	broken := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusTeapot)
 	}))
@@ -27,11 +27,11 @@ func TestBenchStatus(t *testing.T) {
 		args []string
 		want int
 	}{
-		{"right", []string{"--whip", right + "/whip/demo", "--whep", right + "/whep/demo", "--spacing", "100us", "--srtp", "gcm128"}, 0},
-		{"nobody can join", []string{"--whip", right + "/whip/demo", "--whep", broken.URL}, statusFailed},
-		{"nothing named", nil, statusNotRun},
-		{"nobody there", []string{"--whip", "http://127.0.0.1:1/whip/demo"}, statusNotRun},
-		{"no such profile", []string{"--whep", right + "/whep/demo", "--srtp", "null"}, statusNotRun},
+		{"success", []string{"--whip", nodeURL + "/whip/demo", "--whep", nodeURL + "/whep/demo", "--spacing", "100us", "--srtp", "gcm128"}, 0},
+		{"joins fail", []string{"--whip", nodeURL + "/whip/demo", "--whep", broken.URL}, statusFailed},
+		{"no endpoints", nil, statusNotRun},
+		{"connection refused", []string{"--whip", "http://127.0.0.1:1/whip/demo"}, statusNotRun},
+		{"no such profile", []string{"--whep", nodeURL + "/whep/demo", "--srtp", "null"}, statusNotRun},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			var out, progress strings.Builder
@@ -40,7 +40,7 @@ func TestBenchStatus(t *testing.T) {
 			if status, ok := errors.AsType[*statusError](err); ok {
 				got = status.status
 			} else if err != nil {
-				t.Fatalf("an error without a status: %v", err)
+				t.Fatalf("got %v, want a statusError", err)
 			}
 			if got != tc.want {
 				t.Fatalf("got %d (%v), want %d", got, err, tc.want)
@@ -59,12 +59,12 @@ func TestBenchStatus(t *testing.T) {
 	}
 }
 
-// TestBenchUsage: the command line is checked before anything is sent.
+// TestBenchUsage checks that invalid flags are rejected before any request is sent.
 func TestBenchUsage(t *testing.T) {
 	for _, args := range [][]string{{"--viewers", "many"}, {"--duration", "20"}, {"--nonsense"}, {"--ramp", "x"}} {
 		err := run(t.Context(), append([]string{"bench", "--whep", "http://127.0.0.1:1/"}, args...), io.Discard, io.Discard)
 		if _, ok := errors.AsType[*statusError](err); err == nil || ok {
-			t.Errorf("%q: got %v, want an error of usage", args, err)
+			t.Errorf("%q: got %v, want a usage error", args, err)
 		}
 	}
 }

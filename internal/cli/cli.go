@@ -17,18 +17,18 @@ import (
 
 // Commands is the kong grammar of the command line.
 type Commands struct {
-	Serve  gateway.Config `cmd:"" default:"withargs" help:"Run a node. This is what sluice does without a command."`
+	Serve  gateway.Config `cmd:"" default:"withargs" help:"Run a node. This is the default command."`
 	Config struct {
-		Check  configCheck `cmd:"" help:"Validate a configuration file and the files that it names."`
+		Check  configCheck `cmd:"" help:"Validate a configuration file and the files that it references."`
 		Sample struct{}    `cmd:"" help:"Print a configuration file with every setting and its default."`
-	} `cmd:"" help:"Check or make a configuration file."`
-	Conformance judging    `cmd:"" help:"Judge any WHIP and WHEP server. Exit status: 0 no MUST fails, 1 one does, 2 could not run."`
-	Doctor      examining  `cmd:"" help:"Say what keeps pictures from arriving, and how to mend it: on this machine with the settings of serve, or at a URL as clients see it. Exit status: 0 no fault, 1 there is one, 2 could not run."`
-	Bench       loading    `cmd:"" help:"Load any WHIP and WHEP server and measure it. Exit status: 0 every viewer was served, 1 one was not, 2 could not run."`
-	Token       minting    `cmd:"" help:"Make a JSON Web Token that says who may do what in which rooms, and print it."`
-	Cluster     clustering `cmd:"" help:"See and change a cluster of nodes. Exit status: 0 done, 1 the cluster says no, 2 could not run."`
-	Recording   recorded   `cmd:"" help:"List, verify and convert recordings, without a node. Exit status: 0 all is well, 1 a file is not as it was recorded, 2 could not run."`
-	Version     struct{}   `cmd:"" help:"Print the version, the commit, Go and the modules."`
+	} `cmd:"" help:"Validate a configuration file or print a sample."`
+	Conformance judging    `cmd:"" help:"Test any WHIP and WHEP server for conformance. Exit status: 0 no MUST check failed, 1 a MUST check failed, 2 could not run."`
+	Doctor      examining  `cmd:"" help:"Diagnose why media does not arrive and suggest fixes, either on this machine with the settings of serve, or at a URL from a client's view. Exit status: 0 no fault, 1 fault found, 2 could not run."`
+	Bench       loading    `cmd:"" help:"Load-test any WHIP and WHEP server. Exit status: 0 every viewer was served, 1 a viewer was not served, 2 could not run."`
+	Token       minting    `cmd:"" help:"Create and print a JSON Web Token with an identity, rooms and grants."`
+	Cluster     clustering `cmd:"" help:"Inspect and manage a cluster. Exit status: 0 success, 1 rejected by the cluster, 2 could not run."`
+	Recording   recorded   `cmd:"" help:"List, verify and convert recordings without a running node. Exit status: 0 success, 1 a file was altered, 2 could not run."`
+	Version     struct{}   `cmd:"" help:"Print the version, commit, Go version and module versions."`
 }
 
 // Run executes the command in args, reports any error on stderr and returns
@@ -48,7 +48,7 @@ func Run(ctx context.Context, args []string, openAPI []byte, stdout, stderr io.W
 		}
 		return status.status
 	case errors.As(err, &usage):
-		fmt.Fprintf(stderr, "sluice: %v\nsluice --help lists what there is.\n", err)
+		fmt.Fprintf(stderr, "sluice: %v\nRun sluice --help for usage.\n", err)
 		return statusNotRun
 	default:
 		fmt.Fprintf(stderr, "sluice: %v\n", err)
@@ -62,8 +62,9 @@ func execute(ctx context.Context, args []string, openAPI []byte, stdout, stderr 
 	if err != nil || name == "help" {
 		return err
 	}
-	// Commands print text from files and servers. The log escapes its own
-	// values, and needs the real stderr to detect a terminal.
+	// Commands print text from files and servers, so control characters are escaped.
+	// The logger escapes its own values, and needs the real stderr to detect a
+	// terminal.
 	logOutput := stderr
 	stdout, stderr = printable.Writer(stdout), printable.Writer(stderr)
 	switch name {
@@ -77,7 +78,7 @@ func execute(ctx context.Context, args []string, openAPI []byte, stdout, stderr 
 		warnOfUnknownVariables(newLogger(logOutput, cmd.Doctor.LogFormat, slog.LevelWarn))
 		err = examine(ctx, cmd.Doctor, stdout)
 	case "bench":
-		err = load(ctx, cmd.Bench, stdout, stderr)
+		err = runBench(ctx, cmd.Bench, stdout, stderr)
 	case "token":
 		err = mintToken(cmd.Token, stdout, stderr)
 	case "recording ls", "recording verify <file>", "recording export <file>":
@@ -92,9 +93,9 @@ func execute(ctx context.Context, args []string, openAPI []byte, stdout, stderr 
 	return err
 }
 
-// parse reads the command line, and with it the environment and the file that
-// either names. The name is that of the command; it is "help" when that was
-// asked for, and printed.
+// parse parses the command line, the environment and the configuration file that either
+// of them names. It returns the name of the selected command, or "help" if it has
+// printed the help text.
 func parse(args []string, stdout io.Writer) (cmd Commands, name string, err error) {
 	cmd, name, err = ParseWith(args, stdout)
 	path := cmd.Serve.File
@@ -124,7 +125,7 @@ func ParseWith(args []string, stdout io.Writer, options ...kong.Option) (cmd Com
 		kong.Description("A WebRTC media gateway: WHIP in, WHEP out."),
 		kong.DefaultEnvars(gateway.EnvPrefix),
 		kong.Writers(stdout, io.Discard),
-		kong.Exit(func(int) { helped = true }), // --help is all that exits
+		kong.Exit(func(int) { helped = true }), // only --help calls Exit
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true}),
 	)
 	parser, err := kong.New(&cmd, options...)

@@ -20,7 +20,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	return execute(ctx, args, []byte("openapi: 3.1.0\n"), stdout, stderr)
 }
 
-func config(t *testing.T, text string) string {
+func configFile(t *testing.T, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "sluice.yaml")
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
@@ -29,10 +29,10 @@ func config(t *testing.T, text string) string {
 	return path
 }
 
-// TestPrecedence: flags win over the environment, the environment over the
-// file, the file over the default.
+// TestPrecedence checks that flags override the environment, which overrides the file,
+// which overrides the defaults.
 func TestPrecedence(t *testing.T) {
-	path := config(t, "node: file\nurl: http://file.example\nlog-level: debug\nmax-rooms: 1\nopen: true\n")
+	path := configFile(t, "node: file\nurl: http://file.example\nlog-level: debug\nmax-rooms: 1\nopen: true\n")
 	t.Setenv("SLUICE_NODE", "env")
 	t.Setenv("SLUICE_URL", "http://env.example")
 	t.Setenv("SLUICE_CONFIG", path)
@@ -59,7 +59,7 @@ func TestServeIsTheDefault(t *testing.T) {
 }
 
 func TestCommandLineErrors(t *testing.T) {
-	bad := config(t, "http: 127.0.0.1:0\nnonsense: 1\n")
+	bad := configFile(t, "http: 127.0.0.1:0\nnonsense: 1\n")
 	for _, tc := range []struct {
 		args  []string
 		want  string
@@ -76,7 +76,7 @@ func TestCommandLineErrors(t *testing.T) {
 		{[]string{"--join", "10.0.0.1:8300"}, "set --cluster", false},
 		{[]string{"--http", "0.0.0.0:0"}, "--open", false},
 	} {
-		ctx, stop := context.WithTimeout(t.Context(), 20*time.Second) // a node that starts after all must not run for ever
+		ctx, stop := context.WithTimeout(t.Context(), 20*time.Second) // stops a node that starts unexpectedly
 		err := run(ctx, tc.args, io.Discard, io.Discard)
 		stop()
 		if err == nil || !strings.Contains(err.Error(), tc.want) {
@@ -84,7 +84,7 @@ func TestCommandLineErrors(t *testing.T) {
 		}
 		var usage *kong.ParseError
 		if errors.As(err, &usage) != tc.usage {
-			t.Errorf("%q: a usage error: %t, want %t", tc.args, !tc.usage, tc.usage)
+			t.Errorf("%q: usage error: got %t, want %t", tc.args, !tc.usage, tc.usage)
 		}
 	}
 }
@@ -96,7 +96,7 @@ func TestCommands(t *testing.T) {
 	}{
 		{[]string{"version"}, []string{"sluice ", "commit ", "go1."}},
 		{[]string{"config", "sample"}, []string{"#http: 127.0.0.1:8080", "#drain-deadline: 300s"}},
-		{[]string{"config", "check", config(t, "http: 127.0.0.1:0\n")}, []string{"ok"}},
+		{[]string{"config", "check", configFile(t, "http: 127.0.0.1:0\n")}, []string{"ok"}},
 		{[]string{"--help"}, []string{"serve", "config check", "version"}},
 		{[]string{"serve", "--help"}, []string{"--http", "SLUICE_HTTP", "--auth-token-file"}},
 	} {

@@ -13,44 +13,43 @@ import (
 	"github.com/sluicemedia/sluice/cluster/link"
 )
 
-// clustering is the command line of `sluice cluster`.
+// clusterCmd holds the subcommands of `sluice cluster`.
 type clustering struct {
 	Status struct {
 		nodeAPI `embed:""`
-	} `cmd:"" help:"Tell who leads, and how every node is. Exit status 1: no majority of the voters is there."`
-	Drain   draining `cmd:"" help:"Send everything that a node serves to the others."`
+	} `cmd:"" help:"Show the leader and the state of every node. Exit status 1: no quorum."`
+	Drain   draining `cmd:"" help:"Move a node's rooms and sessions to the other nodes."`
 	Undrain struct {
 		nodeAPI `embed:""`
 		Node    string `arg:"" help:"Name of the node."`
-	} `cmd:"" help:"Let a node serve again."`
+	} `cmd:"" help:"Cancel a drain and return the node to service."`
 	Remove struct {
 		nodeAPI `embed:""`
 		Node    string `arg:"" help:"Name of the node."`
-		Force   bool   `env:"-" help:"Also when it is neither drained nor dead: what it serves is cut off."`
-	} `cmd:"" help:"Take a node that does not come back out of the cluster."`
+		Force   bool   `env:"-" help:"Remove the node even if it is neither drained nor dead. Its sessions are cut off."`
+	} `cmd:"" help:"Permanently remove a node from the cluster."`
 	Init struct {
-		Out       string `default:"cluster-ca.pem" placeholder:"FILE" env:"-" help:"File to make."`
-		Name      string `placeholder:"NAME" env:"-" help:"Name of the cluster. Empty: one is made up."`
-		IfMissing bool   `env:"-" help:"Do nothing when there is such a file: for scripts that run at every start."`
-	} `cmd:"" help:"Make the authority that the nodes of a cluster know each other by: certificate and private key."`
+		Out       string `default:"cluster-ca.pem" placeholder:"FILE" env:"-" help:"File to create."`
+		Name      string `placeholder:"NAME" env:"-" help:"Name of the cluster. Empty: generated."`
+		IfMissing bool   `env:"-" help:"Do nothing if the file exists, for scripts that run at every start."`
+	} `cmd:"" help:"Create the certificate and private key of the CA with which nodes authenticate each other."`
 	Token struct {
-		ClusterCA string        `name:"cluster-ca" required:"" placeholder:"FILE" env:"-" help:"File that sluice cluster init made."`
-		Node      string        `placeholder:"NAME" env:"-" help:"The node that it is for. Empty: any."`
-		TTL       time.Duration `name:"ttl" default:"15m" env:"-" help:"How long it lets nodes in, 24h at most."`
-	} `cmd:"" help:"Make a token that lets new nodes in (--cluster-token-file), and print it."`
+		ClusterCA string        `name:"cluster-ca" required:"" placeholder:"FILE" env:"-" help:"File created by sluice cluster init."`
+		Node      string        `placeholder:"NAME" env:"-" help:"Name of the node that may use the token. Empty: any node."`
+		TTL       time.Duration `name:"ttl" default:"15m" env:"-" help:"Lifetime of the token, at most 24h."`
+	} `cmd:"" help:"Create and print a join token for new nodes (--cluster-token-file)."`
 	Recover struct {
-		Data     string `required:"" placeholder:"DIR" env:"-" help:"The --data of the node, which must not run."`
-		Sure     bool   `name:"yes-i-lost-the-majority" env:"-" help:"Most of the voters are gone for good. What they decided and this node has not heard of is lost."`
-		Snapshot string `placeholder:"FILE" env:"-" help:"A backup (GET /v1/cluster/snapshot) to begin from. --data must have no registry."`
-	} `cmd:"" help:"Make a cluster of one node from what it knows, or from a backup, when most voters are lost for good. The others join it with an empty --data."`
+		Data     string `required:"" placeholder:"DIR" env:"-" help:"The --data directory of the node, which must be stopped."`
+		Sure     bool   `name:"yes-i-lost-the-majority" env:"-" help:"Confirm that a majority of the voters is permanently lost. Changes that were not replicated to this node are lost too."`
+		Snapshot string `placeholder:"FILE" env:"-" help:"Backup to restore (GET /v1/cluster/snapshot). --data must not contain a registry."`
+	} `cmd:"" help:"Create a single-node cluster from a node's data or a backup, after a majority of the voters is permanently lost. The other nodes then join with an empty --data."`
 }
 
-// maxTokenLife keeps a forgotten token from being a door that stays open.
+// maxJoinTokenTTL limits how long a forgotten join token can admit nodes.
 const maxTokenLife = 24 * time.Hour
 
-// runCluster runs one of `sluice cluster`. The exit status is 1 when the cluster
-// says no, and 2 when it could not be asked or something is to be put right on
-// the command line.
+// runCluster runs a subcommand of `sluice cluster`. The exit status is 1 if the cluster
+// rejects the request, and 2 if it is unreachable or the command line is invalid.
 func runCluster(ctx context.Context, name string, c *clustering, stdout io.Writer) error {
 	switch name {
 	case "cluster init":
@@ -68,7 +67,7 @@ func runCluster(ctx context.Context, name string, c *clustering, stdout io.Write
 		if _, err := c.Undrain.ask(ctx, "POST", nodePath(c.Undrain.Node, "undrain"), nil); err != nil {
 			return err
 		}
-		return c.Undrain.done(stdout, "%s serves again", c.Undrain.Node)
+		return c.Undrain.printStatus(stdout, "%s is back in service", c.Undrain.Node)
 	case "cluster remove <node>":
 		path := nodePath(c.Remove.Node, "")
 		if c.Remove.Force {
@@ -77,7 +76,7 @@ func runCluster(ctx context.Context, name string, c *clustering, stdout io.Write
 		if err := removeNode(ctx, &c.Remove.nodeAPI, path); err != nil {
 			return err
 		}
-		return c.Remove.done(stdout, "%s belongs to the cluster no more; its --data must not be used again", c.Remove.Node)
+		return c.Remove.printStatus(stdout, "%s was removed from the cluster; do not reuse its --data", c.Remove.Node)
 	case "cluster recover":
 		if c.Recover.Snapshot != "" {
 			return restoreCluster(c.Recover.Data, c.Recover.Snapshot, stdout)
@@ -88,10 +87,11 @@ func runCluster(ctx context.Context, name string, c *clustering, stdout io.Write
 	}
 }
 
-// missedAfter is when a node that has ended counts as dead at the latest.
+// deadNodeTimeout is the longest time until a stopped node is declared dead.
 const missedAfter = 3 * time.Second
 
-// removeNode waits a moment for a node that was just stopped to be missed.
+// removeNode removes a node from the cluster. It retries a rejected request for
+// deadNodeTimeout, because a node that has just stopped is not yet declared dead.
 func removeNode(ctx context.Context, api *nodeAPI, path string) error {
 	look := time.NewTicker(followEvery)
 	defer look.Stop()
@@ -108,14 +108,14 @@ func removeNode(ctx context.Context, api *nodeAPI, path string) error {
 	}
 }
 
-// initCluster makes the authority's file. It never replaces one: the nodes that
-// know the old authority would know nobody any more.
+// initCluster creates the cluster's CA file. It never overwrites an existing file,
+// because nodes that trust the old CA would reject certificates from the new one.
 func initCluster(out, name string, stdout io.Writer) error {
 	text, err := link.NewAuthority(name)
 	if err != nil {
 		return &statusError{statusNotRun, err}
 	}
-	f, err := os.OpenFile(out, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600) //nolint:gosec // whoever runs the program names the file
+	f, err := os.OpenFile(out, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600) //nolint:gosec // the operator names the file
 	if err != nil {
 		return &statusError{statusNotRun, fmt.Errorf("--out: %w", err)}
 	}
@@ -123,12 +123,12 @@ func initCluster(out, name string, stdout io.Writer) error {
 	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return errors.Join(err, os.Remove(out))
 	}
-	_, err = fmt.Fprintf(stdout, "%s: whoever has this file can be any node of the cluster. Give it to the nodes with --cluster-ca, or to some of them\n"+
-		"and tokens of sluice cluster token --cluster-ca %s to the others.\n", out, out)
+	_, err = fmt.Fprintf(stdout, "%s: this file can impersonate any node of the cluster. Pass it to all nodes with --cluster-ca, or to some of them\n"+
+		"and give the others tokens from sluice cluster token --cluster-ca %s.\n", out, out)
 	return err
 }
 
-// joinToken prints the token alone.
+// printJoinToken creates a join token and prints it without any other output.
 func joinToken(c *clustering, stdout io.Writer) error {
 	if c.Token.TTL < time.Second || c.Token.TTL > maxTokenLife {
 		return &statusError{statusNotRun, fmt.Errorf("--ttl %v: want 1s to %v", c.Token.TTL, maxTokenLife)}
@@ -145,15 +145,15 @@ func joinToken(c *clustering, stdout io.Writer) error {
 	return err
 }
 
-// recoverCluster changes the registry of a node that is stopped.
+// recoverCluster turns the registry of a stopped node into a single-node cluster.
 func recoverCluster(data string, sure bool, stdout io.Writer) error {
 	if !sure {
-		return &statusError{statusNotRun, errors.New("this makes another cluster: the nodes that are left must join it anew, with an empty --data. " +
-			"If most voters can come back, start them instead. Else say --yes-i-lost-the-majority")}
+		return &statusError{statusNotRun, errors.New("this creates a new cluster, which the remaining nodes must join with an empty --data. " +
+			"If most voters can come back, start them instead. Otherwise pass --yes-i-lost-the-majority")}
 	}
-	dir := filepath.Join(data, "registry") // where gateway has it
+	dir := filepath.Join(data, "registry") // must match the path that gateway uses
 	if _, err := os.Stat(dir); err != nil {
-		return &statusError{statusNotRun, fmt.Errorf("--data: there is no registry in %s: name the --data that the node was run with (%w)", data, err)}
+		return &statusError{statusNotRun, fmt.Errorf("--data: there is no registry in %s: use the --data that the node was run with (%w)", data, err)}
 	}
 	if err := cluster.Recover(dir); err != nil {
 		return err
@@ -161,17 +161,17 @@ func recoverCluster(data string, sure bool, stdout io.Writer) error {
 	return tellAlone(stdout)
 }
 
-// restoreCluster makes a registry out of a backup.
+// restoreCluster creates a registry from a backup.
 func restoreCluster(data, backup string, stdout io.Writer) error {
-	f, err := os.Open(backup) //nolint:gosec // whoever runs the program names the file
+	f, err := os.Open(backup) //nolint:gosec // the operator names the file
 	if err != nil {
 		return &statusError{statusNotRun, fmt.Errorf("--snapshot: %w", err)}
 	}
-	defer func() { _ = f.Close() }() // it was only read
+	defer func() { _ = f.Close() }() // read-only
 	restored, err := cluster.RestoreBackup(filepath.Join(data, "registry"), f)
 	switch {
 	case errors.Is(err, cluster.ErrConflict):
-		return &statusError{statusNotRun, fmt.Errorf("--data: %w; name an empty directory, or leave --snapshot out to go on from what is there", err)}
+		return &statusError{statusNotRun, fmt.Errorf("--data: %w; use an empty directory, or omit --snapshot to recover from the existing data", err)}
 	case err != nil:
 		return err
 	}
@@ -186,6 +186,6 @@ func restoreCluster(data, backup string, stdout io.Writer) error {
 }
 
 func tellAlone(stdout io.Writer) error {
-	_, err := fmt.Fprintln(stdout, "The node is a cluster of its own. Start it, then the others with an empty --data and --join.")
+	_, err := fmt.Fprintln(stdout, "The node is now a single-node cluster. Start it, then start the others with an empty --data and --join.")
 	return err
 }

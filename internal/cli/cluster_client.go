@@ -16,11 +16,11 @@ import (
 	"github.com/sluicemedia/sluice/internal/printable"
 )
 
-// nodeAPI is the control API of any node, which all of them answer alike.
+// apiClient calls the control API. Any node of the cluster can serve its requests.
 type nodeAPI struct {
-	URL       string `name:"url" default:"http://127.0.0.1:8080" placeholder:"URL" env:"-" help:"Where a node of the cluster serves HTTP."`
-	TokenFile string `placeholder:"FILE" env:"-" help:"Token with the grant admin on all rooms."`
-	JSON      bool   `name:"json" env:"-" help:"Print JSON for programs."`
+	URL       string `name:"url" default:"http://127.0.0.1:8080" placeholder:"URL" env:"-" help:"Base URL of any node in the cluster."`
+	TokenFile string `placeholder:"FILE" env:"-" help:"File with a token that has the admin grant on all rooms."`
+	JSON      bool   `name:"json" env:"-" help:"Print machine-readable JSON."`
 }
 
 const (
@@ -36,7 +36,7 @@ func nodePath(node, action string) string {
 	return path
 }
 
-// ask sends one request and returns the body of the answer.
+// call sends a request with an optional JSON body and returns the response body.
 func (a *nodeAPI) ask(ctx context.Context, method, path string, body any) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
@@ -64,24 +64,25 @@ func (a *nodeAPI) ask(ctx context.Context, method, path string, body any) ([]byt
 	}
 	res, err := http.DefaultClient.Do(r)
 	if err != nil {
-		return nil, &statusError{statusNotRun, fmt.Errorf("ask a node (--url): %w", err)}
+		return nil, &statusError{statusNotRun, fmt.Errorf("contact the node (--url): %w", err)}
 	}
-	defer func() { _ = res.Body.Close() }() // it was only read
+	defer func() { _ = res.Body.Close() }() // read-only
 	text, err := io.ReadAll(io.LimitReader(res.Body, maxAnswer))
 	if err != nil {
-		return nil, &statusError{statusNotRun, fmt.Errorf("read the answer of the node: %w", err)}
+		return nil, &statusError{statusNotRun, fmt.Errorf("read the node's response: %w", err)}
 	}
 	if res.StatusCode >= http.StatusMultipleChoices {
-		return nil, refusal(res, text)
+		return nil, responseError(res, text)
 	}
 	return text, nil
 }
 
-// refusal says what the node said.
-func refusal(res *http.Response, text []byte) error {
+// responseError converts an error response to a statusError with the problem's title
+// and detail.
+func responseError(res *http.Response, text []byte) error {
 	var problem struct{ Title, Detail string }
 	if err := json.Unmarshal(text, &problem); err != nil || problem.Title == "" {
-		return &statusError{statusNotRun, fmt.Errorf("%s answers %s: is it a node of sluice?", res.Request.URL.Redacted(), res.Status)}
+		return &statusError{statusNotRun, fmt.Errorf("%s returned %s: is it a sluice node?", res.Request.URL.Redacted(), res.Status)}
 	}
 	status := statusFailed
 	if res.StatusCode == http.StatusUnauthorized || res.StatusCode == http.StatusForbidden {
@@ -91,8 +92,8 @@ func refusal(res *http.Response, text []byte) error {
 	return &statusError{status, errors.New(printable.String(strings.TrimSpace(problem.Title + " " + problem.Detail)))}
 }
 
-// done tells people what was done. Programs have the exit status.
-func (a *nodeAPI) done(stdout io.Writer, format string, args ...any) error {
+// printStatus prints a message, unless --json is set: scripts use the exit status.
+func (a *nodeAPI) printStatus(stdout io.Writer, format string, args ...any) error {
 	if a.JSON {
 		return nil
 	}

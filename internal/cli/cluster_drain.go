@@ -13,23 +13,23 @@ import (
 	"github.com/sluicemedia/sluice/internal/printable"
 )
 
-// draining is the command line of `sluice cluster drain`.
+// drainCmd holds the flags of `sluice cluster drain`.
 type draining struct {
 	nodeAPI  `embed:""`
 	Node     string        `arg:"" help:"Name of the node."`
-	Deadline time.Duration `env:"-" placeholder:"DURATION" help:"Longest time that it may take. Left out: that of the node, --drain-deadline."`
-	Wait     bool          `env:"-" help:"Follow it to its end. Exit status 1: it was taken back."`
+	Deadline time.Duration `env:"-" placeholder:"DURATION" help:"Maximum duration of the drain. Defaults to the node's --drain-deadline."`
+	Wait     bool          `env:"-" help:"Wait for the drain to finish. Exit status 1: the drain was canceled."`
 }
 
-// drainView is how far a drain has come.
+// drainView is the progress of a drain.
 type drainView struct {
 	Phase    string `json:"phase"`
 	Rooms    int    `json:"rooms_left"`
 	Sessions int    `json:"sessions_left"`
 }
 
-// A drain is looked at this often, until so many looks in a row were in vain:
-// the node that is asked may wait for a new leader.
+// With --wait, the drain is polled every pollInterval until maxPollFailures consecutive
+// polls fail. Polls can fail while the node waits for a new leader.
 const (
 	followEvery    = 500 * time.Millisecond
 	followFailures = 10
@@ -48,11 +48,11 @@ func (d *draining) run(ctx context.Context, stdout io.Writer) error {
 		return err
 	}
 	if !d.Wait {
-		again := ""
+		tokenFlag := ""
 		if d.TokenFile != "" {
-			again = " --token-file " + d.TokenFile
+			tokenFlag = " --token-file " + d.TokenFile
 		}
-		return d.done(stdout, "%s drains; sluice cluster undrain %s --url %s%s takes it back", d.Node, d.Node, d.URL, again)
+		return d.printStatus(stdout, "%s is draining; to cancel: sluice cluster undrain %s --url %s%s", d.Node, d.Node, d.URL, tokenFlag)
 	}
 	look := time.NewTicker(followEvery)
 	defer look.Stop()
@@ -74,19 +74,20 @@ func (d *draining) run(ctx context.Context, stdout io.Writer) error {
 		case err == nil && now.Phase == "drained":
 			return nil
 		case err == nil && now.Phase == "none" && begun != 0 && d.incarnation(ctx) != begun:
-			return d.done(stdout, "%s has been restarted meanwhile", d.Node)
+			return d.printStatus(stdout, "%s has restarted", d.Node)
 		case err == nil && now.Phase == "none":
-			return &statusError{statusFailed, errors.New("the drain was taken back")}
+			return &statusError{statusFailed, errors.New("the drain was canceled")}
 		}
 		select {
 		case <-look.C:
 		case <-ctx.Done():
-			return &statusError{statusNotRun, fmt.Errorf("%s goes on draining", d.Node)}
+			return &statusError{statusNotRun, fmt.Errorf("%s is still draining", d.Node)}
 		}
 	}
 }
 
-// incarnation tells one life of the node from the next; 0: it could not be asked.
+// incarnation returns the node's incarnation number, which changes when the node
+// restarts, or 0 if the request fails.
 func (d *draining) incarnation(ctx context.Context) uint64 {
 	var n nodeView
 	text, err := d.ask(ctx, http.MethodGet, nodePath(d.Node, ""), nil)
@@ -102,7 +103,7 @@ func (d *draining) progress(ctx context.Context) (text []byte, now drainView, er
 		return nil, now, err
 	}
 	if err := json.Unmarshal(text, &now); err != nil {
-		return nil, now, &statusError{statusNotRun, fmt.Errorf("read the answer of the node: %w", err)}
+		return nil, now, &statusError{statusNotRun, fmt.Errorf("read the node's response: %w", err)}
 	}
 	return text, now, nil
 }
@@ -112,5 +113,5 @@ func (d *draining) report(stdout io.Writer, text []byte, now drainView) error {
 		_, err := fmt.Fprintf(stdout, "%s\n", bytes.TrimSpace(text))
 		return err
 	}
-	return d.done(stdout, "%s: %d rooms and %d sessions left", printable.String(now.Phase), now.Rooms, now.Sessions)
+	return d.printStatus(stdout, "%s: %d rooms and %d sessions left", printable.String(now.Phase), now.Rooms, now.Sessions)
 }

@@ -25,15 +25,15 @@ type nodeView struct {
 	ID       string  `json:"id"`
 	URL      string  `json:"url"`
 	State    string  `json:"state"`
-	Heard    bool    `json:"heard"` // it has told lately how it is
-	Inc      uint64  `json:"inc"`   // another one: it has begun anew
+	Heard    bool    `json:"heard"` // a heartbeat arrived recently
+	Inc      uint64  `json:"inc"`   // incarnation; changes when the node restarts
 	Load     float64 `json:"load"`  // 0 to 1
 	Rooms    int     `json:"rooms"`
 	Sessions int     `json:"sessions"`
 }
 
 func (a *nodeAPI) status(ctx context.Context, stdout io.Writer) error {
-	about, err := a.ask(ctx, http.MethodGet, "/v1/cluster", nil)
+	clusterBody, err := a.ask(ctx, http.MethodGet, "/v1/cluster", nil)
 	if err != nil {
 		return err
 	}
@@ -45,16 +45,16 @@ func (a *nodeAPI) status(ctx context.Context, stdout io.Writer) error {
 	var list struct {
 		Items []nodeView `json:"items"`
 	}
-	if err := errors.Join(json.Unmarshal(about, &c), json.Unmarshal(nodes, &list)); err != nil {
-		return &statusError{statusNotRun, fmt.Errorf("read the answer of the node: %w", err)}
+	if err := errors.Join(json.Unmarshal(clusterBody, &c), json.Unmarshal(nodes, &list)); err != nil {
+		return &statusError{statusNotRun, fmt.Errorf("read the node's response: %w", err)}
 	}
 	if a.JSON {
-		err = json.NewEncoder(stdout).Encode(map[string]json.RawMessage{"cluster": about, "nodes": nodes})
+		err = json.NewEncoder(stdout).Encode(map[string]json.RawMessage{"cluster": clusterBody, "nodes": nodes})
 	} else {
 		err = writeStatus(stdout, &c, list.Items)
 	}
 	if err == nil && !c.Quorum {
-		return &statusError{statusFailed, errors.New("no majority of the voters is there: no room can be opened or moved until one is")}
+		return &statusError{statusFailed, errors.New("no majority of the voters is reachable: rooms cannot be opened or moved")}
 	}
 	return err
 }
@@ -72,7 +72,7 @@ func writeStatus(stdout io.Writer, c *clusterView, nodes []nodeView) error {
 			role = "leader"
 		}
 		state := printable.String(n.State)
-		if !n.Heard && state != "dead" { // without a majority nobody is called dead
+		if !n.Heard && state != "dead" { // without a quorum, no node is declared dead
 			state += ", silent"
 		}
 		fmt.Fprintf(&table, "%s\t%s\t%s\t%.0f %%\t%d\t%d\t%s\n", printable.String(n.ID), state, role, n.Load*100, n.Rooms, n.Sessions, printable.String(n.URL))

@@ -17,7 +17,7 @@ import (
 	"github.com/sluicemedia/sluice/cluster/link"
 )
 
-// exit is the status that main ends with.
+// exitStatus returns the exit status for a command's error.
 func exit(err error) int {
 	if status, ok := errors.AsType[*statusError](err); ok {
 		return status.status
@@ -28,7 +28,8 @@ func exit(err error) int {
 	return 0
 }
 
-// TestClusterFiles: init makes what token and the nodes read.
+// TestClusterFiles checks that `cluster token` and nodes can read the file that
+// `cluster init` creates.
 func TestClusterFiles(t *testing.T) {
 	ca := filepath.Join(t.TempDir(), "ca.pem")
 	var out strings.Builder
@@ -36,21 +37,21 @@ func TestClusterFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !strings.Contains(out.String(), ca) {
-		t.Errorf("init says %q, want the name of the file in it", out.String())
+		t.Errorf("init printed %q, want the file name", out.String())
 	}
 	if info, err := os.Stat(ca); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("mode %v, %v, want 0600", info.Mode(), err)
 	}
 	id, err := link.LoadIdentity(link.IdentityConfig{Node: "n1", CA: ca})
 	if err != nil || id.Cluster() != "demo" {
-		t.Fatalf("a node of %q, %v, want demo", id.Cluster(), err)
+		t.Fatalf("got cluster %q, %v, want demo", id.Cluster(), err)
 	}
 	out.Reset()
 	if err := run(t.Context(), []string{"cluster", "token", "--cluster-ca", ca}, &out, io.Discard); err != nil {
 		t.Fatal(err)
 	}
 	if text := out.String(); !strings.HasPrefix(text, "sluice-join-") || strings.Count(text, "\n") != 1 {
-		t.Errorf("token prints %q, want a token alone", text)
+		t.Errorf("token printed %q, want only a token", text)
 	}
 	if err := run(t.Context(), []string{"cluster", "init", "--out", ca, "--if-missing"}, io.Discard, io.Discard); err != nil {
 		t.Errorf("init --if-missing: %v", err)
@@ -59,7 +60,7 @@ func TestClusterFiles(t *testing.T) {
 		t.Errorf("init --if-missing: the file has changed: %v", err)
 	}
 	for _, args := range [][]string{
-		{"init", "--out", ca}, // is there
+		{"init", "--out", ca}, // already exists
 		{"init", "--out", ca + "2", "--name", "a.b"},
 		{"token", "--cluster-ca", ca + "2"},
 		{"token", "--cluster-ca", ca, "--ttl", "48h"},
@@ -70,12 +71,13 @@ func TestClusterFiles(t *testing.T) {
 		}
 	}
 	if _, err := os.Stat(ca + "2"); err == nil {
-		t.Error("a refused init left a file")
+		t.Error("a failed init left a file")
 	}
 }
 
-// fakeCluster answers as a node does, from a table of "METHOD path" to body. A
-// body that begins with a number is an error.
+// fakeCluster starts a server that maps "METHOD path" to a response body. A body that
+// starts with a status code is an error response. It returns the URL and the requests
+// received.
 func fakeCluster(t *testing.T, answers map[string]string) (url string, asked *[]string) {
 	t.Helper()
 	asked = new([]string)
@@ -113,12 +115,12 @@ func TestClusterCommands(t *testing.T) {
 	}
 	const nodes = `{"items":[{"id":"n2","state":"draining","heard":true,"load":0.256,"rooms":2,"sessions":31,"url":"https://n2.example"},{"id":"n1","state":"up","heard":true,"load":1},{"id":"n3","state":"up"}]}`
 	for _, tc := range []struct {
-		name    string
-		args    string
-		answers map[string]string
-		asked   string // the first request
-		want    []string
-		status  int
+		name         string
+		args         string
+		answers      map[string]string
+		firstRequest string
+		want         []string
+		status       int
 	}{
 		{
 			"status", "status",
@@ -137,7 +139,7 @@ func TestClusterCommands(t *testing.T) {
 			1,
 		},
 		{
-			"status for programs", "status --json",
+			"status as JSON", "status --json",
 			map[string]string{"GET /v1/cluster": `{"quorum":true,"x":1}`, "GET /v1/nodes?limit=1000": nodes},
 			"GET /v1/cluster",
 			[]string{`{"cluster":{"quorum":true,"x":1},"nodes":{"items":[`},
@@ -147,30 +149,30 @@ func TestClusterCommands(t *testing.T) {
 			"drain", "drain n2 --deadline 90s",
 			map[string]string{"POST /v1/nodes/n2/drain": "{}"},
 			`POST /v1/nodes/n2/drain {"deadline":"1m30s"}`,
-			[]string{"n2 drains", "undrain n2"},
+			[]string{"n2 is draining", "undrain n2"},
 			0,
 		},
 		{
-			"drain to the end", "drain n2 --wait",
+			"drain and wait", "drain n2 --wait",
 			map[string]string{"POST /v1/nodes/n2/drain": "{}", "GET /v1/nodes/n2/drain": `{"phase":"drained","rooms_left":0,"sessions_left":0}`},
 			"GET /v1/nodes/n2",
 			[]string{"drained: 0 rooms and 0 sessions left"},
 			0,
 		},
 		{
-			"drain taken back", "drain n2 --wait --json",
+			"drain canceled", "drain n2 --wait --json",
 			map[string]string{"POST /v1/nodes/n2/drain": "{}", "GET /v1/nodes/n2/drain": `{"phase":"none","sessions_left":4}`},
 			"GET /v1/nodes/n2",
-			[]string{"{\"phase\":\"none\",\"sessions_left\":4}\n", "taken back"},
+			[]string{"{\"phase\":\"none\",\"sessions_left\":4}\n", "was canceled"},
 			1,
 		},
-		{"undrain", "undrain n2", map[string]string{"POST /v1/nodes/n2/undrain": "{}"}, "POST /v1/nodes/n2/undrain", []string{"n2 serves again"}, 0},
-		{"undrain nobody", "undrain n/4", nil, "POST /v1/nodes/n%2F4/undrain", []string{"There is no such node. See /v1/nodes."}, 1},
-		{"remove", "remove n2", map[string]string{"DELETE /v1/nodes/n2": "{}"}, "DELETE /v1/nodes/n2", []string{"n2 belongs to the cluster no more"}, 0},
+		{"undrain", "undrain n2", map[string]string{"POST /v1/nodes/n2/undrain": "{}"}, "POST /v1/nodes/n2/undrain", []string{"n2 is back in service"}, 0},
+		{"undrain unknown node", "undrain n/4", nil, "POST /v1/nodes/n%2F4/undrain", []string{"There is no such node. See /v1/nodes."}, 1},
+		{"remove", "remove n2", map[string]string{"DELETE /v1/nodes/n2": "{}"}, "DELETE /v1/nodes/n2", []string{"n2 was removed from the cluster"}, 0},
 		{"remove by force", "remove n2 --force --json", map[string]string{"DELETE /v1/nodes/n2?force=1": "{}"}, "DELETE /v1/nodes/n2?force=1", nil, 0},
 		{"remove too early", "remove n2", map[string]string{"DELETE /v1/nodes/n2": `409 {"title":"The node serves.","detail":"Drain it."}`}, "DELETE /v1/nodes/n2", []string{"The node serves. Drain it."}, 1},
 		{"wrong token", "undrain n2 --token-file /dev/null", nil, "POST /v1/nodes/n2/undrain", []string{"A token is needed.", "--token-file"}, 2},
-		{"no node", "status", map[string]string{"GET /v1/cluster": "404 <html>"}, "GET /v1/cluster", []string{"is it a node"}, 2},
+		{"no node", "status", map[string]string{"GET /v1/cluster": "404 <html>"}, "GET /v1/cluster", []string{"is it a sluice node"}, 2},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			url, asked := fakeCluster(t, tc.answers)
@@ -191,17 +193,17 @@ func TestClusterCommands(t *testing.T) {
 					t.Errorf("got\n%s\nwant %q in it", out.String(), want)
 				}
 			}
-			if len(*asked) == 0 || (*asked)[0] != tc.asked {
-				t.Errorf("asked %q, want %q first", *asked, tc.asked)
+			if len(*asked) == 0 || (*asked)[0] != tc.firstRequest {
+				t.Errorf("got requests %q, want %q first", *asked, tc.firstRequest)
 			}
 		})
 	}
 	if err := run(t.Context(), []string{"cluster", "status", "--url", "http://127.0.0.1:1"}, io.Discard, io.Discard); exit(err) != 2 {
-		t.Errorf("nobody there: got %v with status %d, want 2", err, exit(err))
+		t.Errorf("connection refused: got %v with status %d, want 2", err, exit(err))
 	}
 }
 
-// TestDrainOfRestartedNode: a node that ends and begins anew has not taken its drain back.
+// TestDrainOfRestartedNode checks that a restart is not reported as a canceled drain.
 func TestDrainOfRestartedNode(t *testing.T) {
 	var looks atomic.Int64
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -216,12 +218,12 @@ func TestDrainOfRestartedNode(t *testing.T) {
 	defer server.Close()
 	var out strings.Builder
 	if err := run(t.Context(), []string{"cluster", "drain", "n2", "--wait", "--url", server.URL}, &out, io.Discard); err != nil || !strings.Contains(out.String(), "restarted") {
-		t.Errorf("got %v and %q, want to hear of the restart", err, out.String())
+		t.Errorf("got %v and %q, want a message about the restart", err, out.String())
 	}
 }
 
-// TestClusterRecover: a node that stopped knows afterwards what it knew before,
-// and decides alone.
+// TestClusterRecover checks that a recovered node keeps its log and forms a quorum on
+// its own.
 func TestClusterRecover(t *testing.T) {
 	data := t.TempDir()
 	open := func() *cluster.Node {
@@ -234,18 +236,18 @@ func TestClusterRecover(t *testing.T) {
 	}
 	sure := []string{"cluster", "recover", "--data", data, "--yes-i-lost-the-majority"}
 	if err := run(t.Context(), sure, io.Discard, io.Discard); exit(err) != 2 {
-		t.Errorf("no registry there: got %v with status %d, want 2", err, exit(err))
+		t.Errorf("no registry: got %v with status %d, want 2", err, exit(err))
 	}
 	n := open()
 	before := n.Status()
 	if err := run(t.Context(), sure, io.Discard, io.Discard); exit(err) != 1 {
-		t.Errorf("the node runs: got %v with status %d, want 1", err, exit(err))
+		t.Errorf("running node: got %v with status %d, want 1", err, exit(err))
 	}
 	if err := n.Close(); err != nil {
 		t.Fatal(err)
 	}
 	if err := run(t.Context(), sure[:4], io.Discard, io.Discard); exit(err) != 2 {
-		t.Errorf("not sure: got %v with status %d, want 2", err, exit(err))
+		t.Errorf("unconfirmed: got %v with status %d, want 2", err, exit(err))
 	}
 	if err := run(t.Context(), sure, io.Discard, io.Discard); err != nil {
 		t.Fatal(err)
@@ -253,11 +255,12 @@ func TestClusterRecover(t *testing.T) {
 	n = open()
 	defer n.Close()
 	if after := n.Status(); !after.Quorum || after.Applied <= before.Applied || len(after.Voters) != 1 {
-		t.Errorf("before %+v, after %+v: want it to go on, alone", before, after)
+		t.Errorf("before %+v, after %+v: want a single voter that continues the log", before, after)
 	}
 }
 
-// TestClusterRestore: a backup becomes a registry where there is none.
+// TestClusterRestore checks that a backup is restored only into a directory without a
+// registry.
 func TestClusterRestore(t *testing.T) {
 	dir := t.TempDir()
 	backup, data := filepath.Join(dir, "backup.db"), filepath.Join(dir, "data")
@@ -278,17 +281,17 @@ func TestClusterRestore(t *testing.T) {
 	}
 	restore := []string{"cluster", "recover", "--data", data, "--snapshot"}
 	for _, step := range []struct {
-		what, file string
+		name, file string
 		want       int
 	}{
-		{"a file that is not there", backup + "x", 2},
-		{"something else", os.Args[0], 1},
-		{"the backup", backup, 0},
-		{"over a registry", backup, 2},
+		{"missing file", backup + "x", 2},
+		{"not a backup", os.Args[0], 1},
+		{"backup", backup, 0},
+		{"existing registry", backup, 2},
 	} {
 		var out strings.Builder
 		if err := run(t.Context(), append(restore, step.file), &out, io.Discard); exit(err) != step.want {
-			t.Errorf("%s: got %v with status %d, want %d", step.what, err, exit(err), step.want)
+			t.Errorf("%s: got %v with status %d, want %d", step.name, err, exit(err), step.want)
 		}
 		if want := "rooms: 1, revocations: 0. Checksum verified."; step.want == 0 && !strings.Contains(out.String(), want) {
 			t.Errorf("got %q, want %q", out.String(), want)

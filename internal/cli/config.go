@@ -9,10 +9,10 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 )
 
-// configCheck is the command line of `sluice config check`.
+// configCheckCmd holds the flags of `sluice config check`.
 type configCheck struct {
 	File   string `arg:"" placeholder:"FILE" help:"Configuration file."`
-	Strict bool   `env:"-" help:"Fail if serve would not start with this file and the current environment. Without it, problems in the files that it names are warnings."`
+	Strict bool   `env:"-" help:"Fail if serve would not start with this file and the current environment. By default, problems in referenced files are only warnings."`
 }
 
 func (c configCheck) run(ctx context.Context, stdout, stderr io.Writer) error {
@@ -40,7 +40,7 @@ func (c configCheck) load() (gateway.Config, error) {
 	if !c.Strict {
 		return gateway.LoadFile(c.File)
 	}
-	if c.File == "" { // serve would take it for no file
+	if c.File == "" { // serve would run without a configuration file
 		return gateway.Config{}, errors.New("config: the file name is empty")
 	}
 	cmd, _, err := parse([]string{"serve", "--config=" + c.File}, io.Discard)

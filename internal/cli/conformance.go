@@ -9,21 +9,21 @@ import (
 	"github.com/sluicemedia/sluice/conformance"
 )
 
-// judging is the command line of `sluice conformance`.
+// conformanceCmd holds the flags of `sluice conformance`.
 type judging struct {
-	WHIP     string   `name:"whip" placeholder:"URL" env:"-" help:"WHIP endpoint of a room that the suite may publish into; {room} in it stands for any room."`
+	WHIP     string   `name:"whip" placeholder:"URL" env:"-" help:"WHIP endpoint of a room that the suite may publish to. The suite replaces {room} with room names of its choice."`
 	WHEP     string   `name:"whep" placeholder:"URL" env:"-" help:"WHEP endpoint of the same room."`
-	Token    string   `placeholder:"T" help:"Bearer token that may publish and play there. SLUICE_TOKEN keeps it out of the process list."`
+	Token    string   `placeholder:"T" help:"Bearer token with the publish and subscribe grants. Set SLUICE_TOKEN instead to keep it out of the process list."`
 	JSON     bool     `name:"json" xor:"format" env:"-" help:"Write the report as JSON."`
 	JUnit    bool     `name:"junit" xor:"format" env:"-" help:"Write the report as JUnit XML."`
-	Only     []string `placeholder:"ID,..." env:"-" help:"Checks by id (WHIP-POST-01) or beginning of an id (WHEP-SSE)."`
-	Strict   bool     `env:"-" help:"Where the standards leave a choice, accept Sluice's alone."`
+	Only     []string `placeholder:"ID,..." env:"-" help:"Run only the checks with these IDs (WHIP-POST-01) or ID prefixes (WHEP-SSE)."`
+	Strict   bool     `env:"-" help:"Where the standards allow several behaviors, accept only Sluice's."`
 	Insecure bool     `env:"-" help:"Accept any TLS certificate."`
-	Parallel int      `default:"8" placeholder:"N" env:"-" help:"Checks at a time."`
-	Verbose  bool     `short:"v" env:"-" help:"Tell of every check as it ends."`
+	Parallel int      `default:"8" placeholder:"N" env:"-" help:"Number of checks to run concurrently."`
+	Verbose  bool     `short:"v" env:"-" help:"Report each check when it finishes."`
 }
 
-// judge runs the suite and writes the report.
+// runConformance runs the conformance suite and writes the report.
 func judge(ctx context.Context, c judging, stdout, stderr io.Writer) error {
 	target := conformance.Target{
 		WHIP: c.WHIP, WHEP: c.WHEP, Token: c.Token, Only: c.Only,
@@ -50,9 +50,9 @@ func judge(ctx context.Context, c judging, stdout, stderr io.Writer) error {
 	}
 	switch {
 	case report.Summary.Checks == 0:
-		return &statusError{statusNotRun, errors.New("nothing could be judged: no check judges what was asked for")}
+		return &statusError{statusNotRun, errors.New("nothing was tested: no check covers the selected IDs")}
 	case report.Summary.Judged == 0:
-		return &statusError{statusNotRun, errors.New("nothing could be judged: every check was skipped")}
+		return &statusError{statusNotRun, errors.New("nothing was tested: every check was skipped")}
 	case !report.Conforms():
 		return &statusError{statusFailed, nil}
 	}

@@ -13,26 +13,26 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// TestConformanceStatus: 0 when no MUST fails, 1 when one does, 2 when there was
-// nothing to judge.
+// TestConformanceStatus checks the exit status: 0 if no MUST check fails, 1 if one
+// does, and 2 if no check ran.
 func TestConformanceStatus(t *testing.T) {
-	right := gatewaytest.Start(t).URL()
-	refusing := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	nodeURL := gatewaytest.Start(t).URL()
+	broken := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusTeapot)
 	}))
-	defer refusing.Close()
+	defer broken.Close()
 	for _, tc := range []struct {
 		name string
 		args []string
 		want int
 	}{
-		{"right", []string{"--whip", right + "/whip/demo", "--only", "WHIP-HTTP-01,WHIP-HTTP-02"}, 0},
-		{"a MUST fails", []string{"--whip", refusing.URL, "--only", "WHIP-HTTP-01"}, statusFailed},
-		{"nothing named", nil, statusNotRun},
-		{"nobody there", []string{"--whip", "http://127.0.0.1:1/whip/demo"}, statusNotRun},
-		{"no such check", []string{"--whip", right + "/whip/demo", "--only", "WHIP-HTTP-99"}, statusNotRun},
-		{"judged elsewhere", []string{"--whip", right + "/whip/demo", "--only", "WHIP-TURN-05"}, statusNotRun},
-		{"all skipped", []string{"--whip", right + "/whip/demo", "--only", "WHEP-HTTP-01"}, statusNotRun},
+		{"success", []string{"--whip", nodeURL + "/whip/demo", "--only", "WHIP-HTTP-01,WHIP-HTTP-02"}, 0},
+		{"a MUST fails", []string{"--whip", broken.URL, "--only", "WHIP-HTTP-01"}, statusFailed},
+		{"no endpoints", nil, statusNotRun},
+		{"connection refused", []string{"--whip", "http://127.0.0.1:1/whip/demo"}, statusNotRun},
+		{"no such check", []string{"--whip", nodeURL + "/whip/demo", "--only", "WHIP-HTTP-99"}, statusNotRun},
+		{"ID without a check", []string{"--whip", nodeURL + "/whip/demo", "--only", "WHIP-TURN-05"}, statusNotRun},
+		{"all skipped", []string{"--whip", nodeURL + "/whip/demo", "--only", "WHEP-HTTP-01"}, statusNotRun},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			err := run(t.Context(), append([]string{"conformance"}, tc.args...), io.Discard, io.Discard)
@@ -40,7 +40,7 @@ func TestConformanceStatus(t *testing.T) {
 			if status, ok := errors.AsType[*statusError](err); ok {
 				got = status.status
 			} else if err != nil {
-				t.Fatalf("an error without a status: %v", err)
+				t.Fatalf("got %v, want a statusError", err)
 			}
 			if got != tc.want {
 				t.Errorf("got %d (%v), want %d", got, err, tc.want)
@@ -49,8 +49,8 @@ func TestConformanceStatus(t *testing.T) {
 	}
 }
 
-// TestConformanceFormats looks at what each format begins with; package
-// conformance reads them whole.
+// TestConformanceFormats only checks that each flag selects its format. Package
+// conformance tests the full output.
 func TestConformanceFormats(t *testing.T) {
 	args := []string{"conformance", "--whip", gatewaytest.Start(t).URL() + "/whip/demo", "--only", "WHIP-HTTP-01", "--verbose"}
 	for format, want := range map[string]string{"--json": "{", "--junit": "<?xml", "": "1 passed, 0 failed (0 MUST, 0 SHOULD), 0 skipped"} {

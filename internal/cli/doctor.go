@@ -11,26 +11,27 @@ import (
 	"github.com/sluicemedia/sluice/internal/bounded"
 )
 
-// examining is the command line of `sluice doctor`.
+// doctorCmd holds the flags of `sluice doctor`.
 type examining struct {
-	Target    string `arg:"" optional:"" name:"url" placeholder:"URL" help:"A running node, as its clients write it, or the WHIP endpoint of any server. Without it this machine is judged, with the settings of serve."`
-	Token     string `placeholder:"T" help:"Bearer token that may publish and play there. SLUICE_TOKEN keeps it out of the process list."`
-	TokenFile string `placeholder:"FILE" env:"-" help:"File with that token."`
-	Room      string `placeholder:"NAME" env:"-" help:"Room that the token is good for. Without it one is made up, and media is tried in it, too."`
-	Insecure  bool   `env:"-" help:"Go on where the certificate does not hold, and show the token there."`
+	Target    string `arg:"" optional:"" name:"url" placeholder:"URL" help:"Public URL of a running node, or the WHIP endpoint of any server. If omitted, this machine is checked with the settings of serve."`
+	Token     string `placeholder:"T" help:"Bearer token with the publish and subscribe grants. Set SLUICE_TOKEN instead to keep it out of the process list."`
+	TokenFile string `placeholder:"FILE" env:"-" help:"File that contains the bearer token."`
+	Room      string `placeholder:"NAME" env:"-" help:"Room that the token is valid for. If omitted, a room name is generated and media is also tested in that room."`
+	Insecure  bool   `env:"-" help:"Continue, and send the token, even if the certificate is invalid."`
 	JSON      bool   `name:"json" env:"-" help:"Write the report as JSON."`
 
 	gateway.Config `embed:"" group:"Settings of serve, for this machine"`
 }
 
-// examine runs `sluice doctor`. Its exit statuses are those of `sluice conformance`.
-func examine(ctx context.Context, e examining, stdout io.Writer) error {
-	report, err := e.report(ctx)
+// runDoctor runs `sluice doctor`. The exit status is 1 if it finds a fault, and 2 if it
+// cannot complete the checks.
+func examine(ctx context.Context, cmd examining, stdout io.Writer) error {
+	report, err := cmd.report(ctx)
 	if err != nil {
 		return &statusError{statusNotRun, err}
 	}
 	write := report.WriteText
-	if e.JSON {
+	if cmd.JSON {
 		write = report.WriteJSON
 	}
 	if err := write(stdout); err != nil {
@@ -38,25 +39,25 @@ func examine(ctx context.Context, e examining, stdout io.Writer) error {
 	}
 	switch {
 	case ctx.Err() != nil:
-		return &statusError{statusNotRun, errors.New("ended early")}
+		return &statusError{statusNotRun, errors.New("interrupted")}
 	case !report.Well():
 		return &statusError{statusFailed, nil}
 	case report.Partial:
-		return &statusError{statusNotRun, errors.New("most of it could not be judged")}
+		return &statusError{statusNotRun, errors.New("most checks could not run")}
 	}
 	return nil
 }
 
-func (e *examining) report(ctx context.Context) (*doctor.Report, error) {
-	if e.Target == "" {
-		if e.Room != "" || e.TokenFile != "" || e.Insecure {
-			return nil, errors.New("--room, --token-file and --insecure are for a URL: sluice doctor URL")
+func (cmd *examining) report(ctx context.Context) (*doctor.Report, error) {
+	if cmd.Target == "" {
+		if cmd.Room != "" || cmd.TokenFile != "" || cmd.Insecure {
+			return nil, errors.New("--room, --token-file and --insecure require a URL: sluice doctor URL")
 		}
-		return doctor.Examine(ctx, e.Examined(ctx)), nil
+		return doctor.Examine(ctx, cmd.Examined(ctx)), nil
 	}
-	target := doctor.Target{URL: e.Target, Room: e.Room, Token: e.Token, Insecure: e.Insecure}
-	if e.TokenFile != "" {
-		token, err := bounded.ReadToken(e.TokenFile)
+	target := doctor.Target{URL: cmd.Target, Room: cmd.Room, Token: cmd.Token, Insecure: cmd.Insecure}
+	if cmd.TokenFile != "" {
+		token, err := bounded.ReadToken(cmd.TokenFile)
 		if err != nil {
 			return nil, fmt.Errorf("--token-file: %w", err)
 		}

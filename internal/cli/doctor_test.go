@@ -21,10 +21,10 @@ func examineHere(t *testing.T, args ...string) (status int, r *doctor.Report) {
 	t.Helper()
 	var out strings.Builder
 	err := run(t.Context(), append([]string{"doctor", "--json"}, args...), &out, io.Discard)
-	if with, ok := errors.AsType[*statusError](err); ok {
-		status = with.status
+	if statusErr, ok := errors.AsType[*statusError](err); ok {
+		status = statusErr.status
 	} else if err != nil {
-		t.Fatalf("%q: an error without a status: %v", args, err)
+		t.Fatalf("%q: got %v, want a statusError", args, err)
 	}
 	if out.Len() == 0 {
 		return status, nil
@@ -36,9 +36,9 @@ func examineHere(t *testing.T, args ...string) (status int, r *doctor.Report) {
 	return status, r
 }
 
-// TestDoctorNamesWhatIsBroken: five set-ups that people get wrong, each with its remedy, and one
-// that is right.
-func TestDoctorNamesWhatIsBroken(t *testing.T) {
+// TestDoctorDiagnosesMisconfiguration checks the finding and remedy for common
+// mistakes, and that a correct setup passes.
+func TestDoctorDiagnosesMisconfiguration(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -49,21 +49,21 @@ func TestDoctorNamesWhatIsBroken(t *testing.T) {
 		t.Fatal(err)
 	}
 	base := []string{"--http", "127.0.0.1:0", "--media", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--turn", ":0", "--data", t.TempDir()}
-	closed := gatewaytest.Start(t, func(c *gateway.Config) { c.AuthTokenFile = tokenFile(t) }).URL()
+	protectedURL := gatewaytest.Start(t, func(c *gateway.Config) { c.AuthTokenFile = tokenFile(t) }).URL()
 	for _, tc := range []struct {
 		name             string
 		args             []string
 		status           int
 		id, seen, remedy string
 	}{
-		{"right", nil, 0, "", "", ""},
-		{"the port is taken", []string{"--http", taken.Addr().String()}, 1, "port", "another process has the port", "ss -lntp 'sport = :"},
-		{"media for itself behind a proxy", []string{"--url", "https://media.example", "--auth-token-file", tokenFile(t)}, 1, "address", "which is themselves", "--media 0.0.0.0:8189"},
-		{"a token file that is none", []string{"--auth-token-file", file}, 1, "config", "line 1", "--auth-token-file"},
-		{"open to the world", []string{"--http", "0.0.0.0:0", "--media", "0.0.0.0:0", "--advertise", "198.51.100.7"}, 0, "access", "everybody", "--auth-token-file"},
+		{"correct setup", nil, 0, "", "", ""},
+		{"port in use", []string{"--http", taken.Addr().String()}, 1, "port", "another process has the port", "ss -lntp 'sport = :"},
+		{"loopback media behind a proxy", []string{"--url", "https://media.example", "--auth-token-file", tokenFile(t)}, 1, "address", "which is themselves", "--media 0.0.0.0:8189"},
+		{"invalid token file", []string{"--auth-token-file", file}, 1, "config", "line 1", "--auth-token-file"},
+		{"public without authentication", []string{"--http", "0.0.0.0:0", "--media", "0.0.0.0:0", "--advertise", "198.51.100.7"}, 0, "access", "everybody", "--auth-token-file"},
 		{"no certificate", []string{"--tls-cert", file, "--tls-key", file}, 1, "certificate", "cannot be served", "openssl x509"},
-		{"a node without a token", []string{closed}, 2, "session", "wants a token", "SLUICE_TOKEN"},
-		{"nobody there", []string{"http://127.0.0.1:1"}, 1, "http", "nobody listens there", "ss -lntp"},
+		{"a node without a token", []string{protectedURL}, 2, "session", "wants a token", "SLUICE_TOKEN"},
+		{"connection refused", []string{"http://127.0.0.1:1"}, 1, "http", "nobody listens there", "ss -lntp"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			status, r := examineHere(t, append(slices.Clip(base), tc.args...)...)
@@ -94,9 +94,9 @@ func tokenFile(t *testing.T) string {
 	return path
 }
 
-// TestDoctorAsServe: it takes what serve takes, from where serve takes it, and the token as the
-// other commands do.
-func TestDoctorAsServe(t *testing.T) {
+// TestDoctorSettingSources checks that doctor reads the same flags, variables and file
+// as serve, and reads the token as the other commands do.
+func TestDoctorSettingSources(t *testing.T) {
 	n := gatewaytest.Start(t, func(c *gateway.Config) { c.AuthTokenFile = tokenFile(t) })
 	token := filepath.Join(t.TempDir(), "token")
 	if err := os.WriteFile(token, []byte("any-room1\n"), 0o600); err != nil {
@@ -112,16 +112,16 @@ func TestDoctorAsServe(t *testing.T) {
 	t.Setenv("SLUICE_DATA", t.TempDir())
 	t.Setenv("SLUICE_ADMIN", "off")
 	t.Setenv("SLUICE_TURN", "off")
-	status, r := examineHere(t, "--config", config(t, "http: "+strings.TrimPrefix(n.LocalURL(), "http://")+"\nmedia: "+n.MediaAddr().String()+"\n"))
+	status, r := examineHere(t, "--config", configFile(t, "http: "+strings.TrimPrefix(n.LocalURL(), "http://")+"\nmedia: "+n.MediaAddr().String()+"\n"))
 	if status != 0 || len(r.Results) == 0 {
-		t.Fatalf("a node that runs: got %d, %+v", status, r)
+		t.Fatalf("running node: got %d, %+v", status, r)
 	}
 	for _, c := range r.Results {
 		if c.ID == "port" && (strings.Contains(c.Target, "admin") || !strings.Contains(c.Seen, "a node answers here")) {
 			t.Errorf("got %+v", c)
 		}
 	}
-	for _, args := range [][]string{{"--config", config(t, "nonsense: 1\n")}, {"ftp://media.example"}, {"--room", "demo"}, {n.URL(), "--token-file", token + "x"}} {
+	for _, args := range [][]string{{"--config", configFile(t, "nonsense: 1\n")}, {"ftp://media.example"}, {"--room", "demo"}, {n.URL(), "--token-file", token + "x"}} {
 		if status, _ := examineHere(t, args...); status != statusNotRun {
 			t.Errorf("%q: exit status %d, want %d", args, status, statusNotRun)
 		}

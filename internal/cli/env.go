@@ -16,7 +16,7 @@ import (
 // serviceLink matches the variables that Kubernetes sets for a Service whose name starts with "sluice".
 var serviceLink = regexp.MustCompile(`^SLUICE_PORT$|_SERVICE_(HOST|PORT)|_PORT_\d+_(TCP|UDP)`)
 
-// warnOfUnknownVariables logs the SLUICE_* variables that no command reads. A
+// warnUnknownEnvVars logs the SLUICE_* variables that no command reads, because a
 // misspelled one could leave authentication off. Values are never logged.
 func warnOfUnknownVariables(log *slog.Logger) {
 	const prefix = gateway.EnvPrefix + "_"

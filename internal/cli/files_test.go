@@ -29,7 +29,7 @@ func encodeUTF16(s string, order binary.AppendByteOrder) string {
 	return string(out)
 }
 
-// powerShell returns s as the > operator of Windows PowerShell saves it.
+// encodePowerShell encodes s as the > operator of Windows PowerShell does.
 func powerShell(s string) string {
 	return encodeUTF16("\ufeff"+strings.ReplaceAll(s, "\n", "\r\n"), binary.LittleEndian)
 }
@@ -52,7 +52,7 @@ func serving(t *testing.T, flags ...string) (url string, log func() string) {
 		<-done
 		_ = logFile.Close() // nothing reads it afterwards
 	})
-	first, err := bufio.NewReader(r).ReadString('\n') // the announcement is a single write
+	first, err := bufio.NewReader(r).ReadString('\n') // the banner is a single write
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -98,7 +98,7 @@ func TestNodeReadsFilesAsSaved(t *testing.T) {
 	tokens := keyFile(t, powerShell("# keys\n\"quoted-key\" * admin, subscribe # OBS\n"))
 	secret := keyFile(t, "\ufeff# secret\n'"+tokenSecret+"' \n\n")
 	ice := keyFile(t, powerShell("stun:127.0.0.1:1 # office\nturn:127.0.0.1:2 # backup\nturn:127.0.0.1:3 username=ann credential=#pw\n"))
-	url, log := serving(t, "--config", config(t, powerShell(fmt.Sprintf(
+	url, log := serving(t, "--config", configFile(t, powerShell(fmt.Sprintf(
 		"auth-token-file: %s\nauth-key-file: %s\nice-servers-file: %s\nlog-level: INFO\n", tokens, secret, ice))))
 
 	var minted strings.Builder
@@ -152,7 +152,7 @@ func TestConfigCheckAgreesWithServe(t *testing.T) {
 	const clustered = "\ncluster: 127.0.0.1:0\nbootstrap-expect: 1"
 	fill := strings.NewReplacer("MISSING", filepath.Join(t.TempDir(), "missing"), "BROKEN", keyFile(t, "do-not print\n"), "EMPTY", keyFile(t, ""),
 		"WIDE", keyFile(t, powerShell(string(pem))), "HOOK", keyFile(t, powerShell("whsec_"+tokenSecret+"\n")))
-	for settings, refusal := range map[string]string{
+	for settings, wantErr := range map[string]string{
 		"auth-token-file: EMPTY":                                      "",
 		"tls-cert: WIDE\ntls-key: WIDE":                               "",
 		"cluster-ca: WIDE" + clustered:                                "",
@@ -175,18 +175,18 @@ func TestConfigCheckAgreesWithServe(t *testing.T) {
 	} {
 		t.Run(settings, func(t *testing.T) {
 			t.Parallel()
-			path := config(t, "# test\n"+fill.Replace(settings)+"\n")
+			path := configFile(t, "# test\n"+fill.Replace(settings)+"\n")
 			stopped, stop := context.WithCancel(t.Context())
 			stop()
 			var warnings strings.Builder
-			if err := run(t.Context(), []string{"config", "check", path}, io.Discard, &warnings); err != nil || !strings.Contains(warnings.String(), refusal) {
-				t.Errorf("check: got %v and %q, want only a warning with %q", err, &warnings, refusal)
+			if err := run(t.Context(), []string{"config", "check", path}, io.Discard, &warnings); err != nil || !strings.Contains(warnings.String(), wantErr) {
+				t.Errorf("check: got %v and %q, want only a warning with %q", err, &warnings, wantErr)
 			}
 			for _, args := range [][]string{{"config", "check", "--strict", path}, loopbackFlags(t, "--config", path)} {
 				err := run(stopped, args, io.Discard, io.Discard)
-				if got := fmt.Sprint(err); (err == nil) != (refusal == "") || strings.Contains(got, "do-not") ||
-					err != nil && (!strings.HasPrefix(got, path+":2: ") || !strings.Contains(got, refusal)) {
-					t.Errorf("%s: got %v, want %q with file and line", args[0], err, refusal)
+				if got := fmt.Sprint(err); (err == nil) != (wantErr == "") || strings.Contains(got, "do-not") ||
+					err != nil && (!strings.HasPrefix(got, path+":2: ") || !strings.Contains(got, wantErr)) {
+					t.Errorf("%s: got %v, want %q with file and line", args[0], err, wantErr)
 				}
 			}
 		})
@@ -206,19 +206,19 @@ func TestConfigErrorsNameTheCause(t *testing.T) {
 		"frame-ancestors: *.a.example":  "in quotes",
 		"interfaces: !docker*":          "in quotes",
 	} {
-		path := config(t, "node: a\n"+text+"\n")
+		path := configFile(t, "node: a\n"+text+"\n")
 		if err := run(t.Context(), []string{"config", "check", path}, io.Discard, io.Discard); err == nil ||
 			!strings.HasPrefix(err.Error(), path+":2: ") || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want file, line and %q", text, err, want)
 		}
 	}
-	if log := startupLog(t, "--config", config(t, "# gr\xfcn\nacme-email: gr\xfcn@example.org\n")); !strings.Contains(log, "acme-email: the value is not valid UTF-8") {
+	if log := startupLog(t, "--config", configFile(t, "# gr\xfcn\nacme-email: gr\xfcn@example.org\n")); !strings.Contains(log, "acme-email: the value is not valid UTF-8") {
 		t.Errorf("got %s, want a warning about the encoding", log)
 	}
 }
 
 func TestStrictCheckReadsTheEnvironment(t *testing.T) {
-	args := []string{"config", "check", "--strict", config(t, "auth-token-file: missing\n")}
+	args := []string{"config", "check", "--strict", configFile(t, "auth-token-file: missing\n")}
 	t.Setenv("SLUICE_AUTH_TOKEN_FILE", tokenFile(t))
 	if err := run(t.Context(), args, io.Discard, io.Discard); err != nil {
 		t.Error(err)
@@ -245,7 +245,7 @@ func TestPathsInSettings(t *testing.T) {
 		t.Errorf("got %v and %s, want the existing directory and a warning", err, log)
 	}
 
-	path := config(t, "auth-token-file: keys.txt\n")
+	path := configFile(t, "auth-token-file: keys.txt\n")
 	sibling := filepath.Join(filepath.Dir(path), "keys.txt")
 	if err := os.Rename(tokenFile(t), sibling); err != nil {
 		t.Fatal(err)
@@ -256,7 +256,8 @@ func TestPathsInSettings(t *testing.T) {
 	}
 }
 
-// TestSettingSpellings gives each value as a flag, a variable and a key of the file.
+// TestSettingSpellings passes each value as a flag, an environment variable and a key
+// of the file.
 func TestSettingSpellings(t *testing.T) {
 	parsed := func(args ...string) string {
 		cmd, _, err := parse(args, io.Discard)
@@ -285,7 +286,7 @@ func TestSettingSpellings(t *testing.T) {
 		name, spelled := tc[0], tc[1]
 		t.Run(name, func(t *testing.T) {
 			want := parsed("--" + name + "=" + tc[2])
-			got := map[string]string{"flag": parsed("--" + name + "=" + spelled), "file": parsed("--config", config(t, name+": "+spelled+"\n"))}
+			got := map[string]string{"flag": parsed("--" + name + "=" + spelled), "file": parsed("--config", configFile(t, name+": "+spelled+"\n"))}
 			t.Setenv("SLUICE_"+strings.ToUpper(strings.ReplaceAll(name, "-", "_")), spelled+"\r")
 			got["variable"] = parsed()
 			for source, got := range got {

@@ -30,7 +30,7 @@ func startupLog(t *testing.T, flags ...string) string {
 	return log.String()
 }
 
-func TestOversizedFilesAreRefused(t *testing.T) {
+func TestOversizedFilesAreRejected(t *testing.T) {
 	t.Parallel()
 	large, small, ca := keyFile(t, ""), keyFile(t, ""), filepath.Join(t.TempDir(), "ca.pem")
 	if err := os.Truncate(large, 8<<20+1); err != nil {
@@ -121,16 +121,16 @@ func TestRiskySettingsAreReported(t *testing.T) {
 		"proxy and tokens":    {[]string{"--trusted-proxies", "127.0.0.0/8", "--auth-token-file", tokenFile(t)}, open, false, false},
 		"open on purpose":     {[]string{"--trusted-proxies", "127.0.0.0/8", "--open"}, open, false, true},
 		"loopback URL":        {[]string{"--node-url", "http://localhost"}, open, false, false},
-		"empty config":        {[]string{"--config", config(t, "")}, open, true, false},
+		"empty config":        {[]string{"--config", configFile(t, "")}, open, true, false},
 		"members by name":     {[]string{"--auth-token-file", tokenFile(t)}, "name is a password", false, true},
 		"members by token":    {[]string{"--auth-token-file", tokenFile(t), "--member-proof", "token"}, "name is a password", false, false},
 		"key set":             {[]string{"--auth-jwks", jwks.URL}, unscoped, true, true},
 		"key set with issuer": {[]string{"--auth-jwks", jwks.URL, "--auth-issuer", "a"}, unscoped, true, true},
 		"key set with both":   {[]string{"--auth-jwks", jwks.URL, "--auth-issuer", "a", "--auth-audience", "b"}, unscoped, false, false},
 		"writable tokens":     {[]string{"--auth-token-file", chmod(tokenFile(t), 0o666)}, writable, true, true},
-		"writable config":     {[]string{"--config", chmod(config(t, ""), 0o666)}, writable, true, true},
+		"writable config":     {[]string{"--config", chmod(configFile(t, ""), 0o666)}, writable, true, true},
 		"readable secret":     {[]string{"--auth-key-file", chmod(keyFile(t, tokenSecret), 0o644)}, readable, false, true},
-		"readable config":     {[]string{"--config", chmod(config(t, ""), 0o644)}, readable, false, false},
+		"readable config":     {[]string{"--config", chmod(configFile(t, ""), 0o644)}, readable, false, false},
 		"group reads tokens":  {[]string{"--auth-token-file", chmod(tokenFile(t), 0o640)}, readable, false, false},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -146,7 +146,7 @@ func TestRiskySettingsAreReported(t *testing.T) {
 	}
 }
 
-func TestConfigStructureIsBounded(t *testing.T) {
+func TestConfigStructureLimits(t *testing.T) {
 	t.Parallel()
 	repeat := strings.Repeat
 	for name, text := range map[string]string{
@@ -158,19 +158,19 @@ func TestConfigStructureIsBounded(t *testing.T) {
 		"long key":      repeat("k", 5000) + ": [" + repeat("a,", 1000) + "a]",
 		"long list":     "join: [" + repeat("a,", 40000) + "a]",
 	} {
-		path := config(t, "node: a\n"+text+"\n")
+		path := configFile(t, "node: a\n"+text+"\n")
 		err := run(t.Context(), []string{"config", "check", path}, io.Discard, io.Discard)
 		if err == nil || !strings.HasPrefix(err.Error(), path+":2: more than ") {
 			t.Errorf("%s: got %.150v, want a limit with file and line", name, err)
 		}
 	}
-	path := config(t, "# "+repeat("[", 2000)+"\ntrusted-proxies:\n"+repeat("- 192.0.2.0/24\n", 2000))
+	path := configFile(t, "# "+repeat("[", 2000)+"\ntrusted-proxies:\n"+repeat("- 192.0.2.0/24\n", 2000))
 	if err := run(t.Context(), []string{"config", "check", path}, io.Discard, io.Discard); err != nil {
 		t.Errorf("a flat list: %v", err)
 	}
 }
 
-// "config check" looks at the URL only and fetches nothing.
+// "config check" only inspects the URL and fetches nothing.
 func TestSharedKeySetsMustBeScoped(t *testing.T) {
 	t.Parallel()
 	const (
@@ -189,7 +189,7 @@ func TestSharedKeySetsMustBeScoped(t *testing.T) {
 		"https://www.googleapis.com/service_accounts/v1/jwk/own@a.iam.gserviceaccount.com": false,
 		"https://idp.example/keys": false,
 	} {
-		err := run(t.Context(), []string{"config", "check", config(t, "auth-jwks: "+settings+"\n")}, io.Discard, io.Discard)
+		err := run(t.Context(), []string{"config", "check", configFile(t, "auth-jwks: "+settings+"\n")}, io.Discard, io.Discard)
 		if (err != nil) != refused || refused && !strings.Contains(err.Error(), "--auth-audience") {
 			t.Errorf("%q: got %v, want refused: %t", settings, err, refused)
 		}

@@ -8,7 +8,8 @@ import (
 	"github.com/sluicemedia/sluice/internal/printable"
 )
 
-// newLogger logs text for people and JSON for programs.
+// newLogger returns a logger for the given --log-format. The format "auto" means text
+// on a terminal and JSON otherwise.
 func newLogger(w io.Writer, format string, level slog.Leveler) *slog.Logger {
 	options := &slog.HandlerOptions{Level: level}
 	if format == "json" || format == "auto" && !isTerminal(w) {
@@ -27,6 +28,6 @@ func isTerminal(w io.Writer) bool {
 }
 
 func setLevel(level *slog.LevelVar, name string) {
-	// The command line takes the four names of slog only.
+	// The error is impossible: --log-level accepts only the four slog level names.
 	_ = level.UnmarshalText([]byte(name))
 }

@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-// TestMain lets the test binary stand in for the program.
+// TestMain runs the command line instead of the tests if TEST_RUN_MAIN is set.
 func TestMain(m *testing.M) {
 	if os.Getenv("TEST_RUN_MAIN") != "" {
 		os.Exit(Run(context.Background(), os.Args[1:], nil, os.Stdout, os.Stderr))
@@ -78,11 +78,11 @@ func TestCommandsEscapeControlCharacters(t *testing.T) {
 		return s.URL
 	}
 	for name, args := range map[string][]string{
-		"config key":   {"config", "check", config(t, text+": 1\n")},
-		"config value": {"config", "check", config(t, "http: \"a\\u001b\\u202e:80\"\n")},
+		"config key":   {"config", "check", configFile(t, text+": 1\n")},
+		"config value": {"config", "check", configFile(t, "http: \"a\\u001b\\u202e:80\"\n")},
 		"problem":      {"cluster", "status", "--url", server(500, `{"title":"x","detail":`+text+`}`)},
 		"node list":    {"cluster", "status", "--url", server(200, `{"items":[{"id":`+text+`,"state":`+text+`,"url":`+text+`}]}`)},
-		"doctor":       append([]string{"doctor", "--config", config(t, "auth-token-file: "+text+"\n")}, loopbackFlags(t)...),
+		"doctor":       append([]string{"doctor", "--config", configFile(t, "auth-token-file: "+text+"\n")}, loopbackFlags(t)...),
 	} {
 		output, _ := mainProcess(t, args...).CombinedOutput() // each of them reports a failure
 		if got := string(output); strings.ContainsAny(got, "\x1b\u202e") || strings.Contains(got, "\nforged") || !strings.Contains(got, `\u202e`) {

@@ -16,25 +16,28 @@ import (
 	"github.com/sluicemedia/sluice/recording"
 )
 
-// recorded is the command line of `sluice recording`.
+// recordingCmd holds the subcommands of `sluice recording`.
 type recorded struct {
 	LS struct {
-		Data      string `default:"./sluice-data" placeholder:"DIR" env:"SLUICE_DATA" help:"The --data of the node."`
+		Data      string `default:"./sluice-data" placeholder:"DIR" env:"SLUICE_DATA" help:"The --data directory of the node."`
 		RecordDir string `placeholder:"DIR" env:"SLUICE_RECORD_DIR" help:"The --record-dir of the node, if it has one."`
-	} `cmd:"" name:"ls" help:"List the recordings of a node, the newest first."`
-	Verify verifying `cmd:"" help:"Prove that a file is as it was recorded, and say what was missing then."`
+	} `cmd:"" name:"ls" help:"List a node's recordings, newest first."`
+	Verify verifying `cmd:"" help:"Verify that a file is unchanged since it was recorded, and list the gaps in the recording."`
 	Export struct {
 		File string `arg:"" help:"A spool file (.mkv), or the directory of a recording."`
 		To   string `default:"." placeholder:"DIR" env:"-" help:"Directory to write to."`
-	} `cmd:"" help:"Make MP4 or WebM of what a recorder wrote, whole or not. Nothing is encoded anew."`
+	} `cmd:"" help:"Convert a complete or partial recording to MP4 or WebM without re-encoding."`
 }
 
+// verifyCmd holds the flags of `sluice recording verify`.
 type verifying struct {
 	File     string `arg:"" help:"A finished recording."`
-	Manifest string `placeholder:"FILE" env:"-" help:"Its manifest: what GET /v1/recordings/{id} answers. Empty: recording.json beside the file."`
-	Complete bool   `env:"-" help:"Exit with 1 also when something that was published is not in the recording."`
+	Manifest string `placeholder:"FILE" env:"-" help:"Manifest of the recording, as returned by GET /v1/recordings/{id}. Empty: recording.json next to the file."`
+	Complete bool   `env:"-" help:"Also exit with status 1 if published media is missing from the recording."`
 }
 
+// runRecording runs a subcommand of `sluice recording`. The exit status is 1 for an
+// altered or incomplete recording, and 2 for any other error.
 func runRecording(ctx context.Context, name string, r *recorded, stdout io.Writer) error {
 	var out strings.Builder
 	var err error
@@ -58,12 +61,12 @@ var errIncomplete = errors.New("the recording is not complete")
 func listRecordings(out *strings.Builder, data, dir string) error {
 	list, err := recording.Read(cmp.Or(dir, filepath.Join(data, "recordings")))
 	if len(list) == 0 && dir == "" && errors.Is(err, os.ErrNotExist) {
-		if _, err = os.Stat(data); err != nil { // else the node has not recorded yet
-			return fmt.Errorf("name the node's directory with --data: %w", err)
+		if _, err = os.Stat(data); err != nil { // if data exists, the node has not recorded yet
+			return fmt.Errorf("set --data to the node's directory: %w", err)
 		}
 	}
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	_, _ = fmt.Fprintln(w, "ID\tROOM\tSTARTED\tLENGTH\tMIB\tSTATE\tCOMPLETE") // Flush has the error
+	_, _ = fmt.Fprintln(w, "ID\tROOM\tSTARTED\tLENGTH\tMIB\tSTATE\tCOMPLETE") // Flush returns the error
 	for _, m := range list {
 		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%.1f\t%s\t%v\n", m.ID, printable.String(m.Room), m.Started.UTC().Format(time.RFC3339), // as above
 			length(m.Duration).Round(time.Second), float64(m.Bytes)/(1<<20), printable.String(string(m.State)), m.Complete)
@@ -86,8 +89,8 @@ func exportRecording(ctx context.Context, out *strings.Builder, from, to string)
 	return err
 }
 
-func verifyRecording(out *strings.Builder, o verifying) error {
-	v, err := recording.Verify(o.File, o.Manifest)
+func verifyRecording(out *strings.Builder, cmd verifying) error {
+	v, err := recording.Verify(cmd.File, cmd.Manifest)
 	if v == nil {
 		return err
 	}
@@ -95,8 +98,8 @@ func verifyRecording(out *strings.Builder, o verifying) error {
 	fmt.Fprintf(out, "recording %s of room %s, begun %s\npart %d: publication %s, %s\n",
 		m.ID, printable.String(m.Room), m.Started.UTC().Format(time.RFC3339), p.N, printable.String(p.Publication), length(p.Duration))
 	describePart(out, p)
-	for _, what := range m.Omitted {
-		fmt.Fprintf(out, "omitted: %s\n", printable.String(what))
+	for _, item := range m.Omitted {
+		fmt.Fprintf(out, "omitted: %s\n", printable.String(item))
 	}
 	for _, span := range v.Altered {
 		fmt.Fprintf(out, "altered: between bytes %d and %d\n", span.From, span.To)
@@ -109,7 +112,7 @@ func verifyRecording(out *strings.Builder, o verifying) error {
 		out.WriteString("complete: all that was published is in the recording\n")
 		return nil
 	}
-	if out.WriteString("not complete: something that was published is not in the recording\n"); o.Complete {
+	if out.WriteString("not complete: something that was published is not in the recording\n"); cmd.Complete {
 		return errIncomplete
 	}
 	return nil

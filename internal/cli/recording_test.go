@@ -15,7 +15,8 @@ import (
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
-// TestRecordingCommands works on what a node leaves that is killed while it records.
+// TestRecordingCommands runs the commands on a copy of a recording in progress, which
+// is what a killed node leaves behind.
 func TestRecordingCommands(t *testing.T) {
 	sluice := func(status int, want string, args ...string) {
 		t.Helper()
@@ -31,7 +32,7 @@ func TestRecordingCommands(t *testing.T) {
 			t.Errorf("%v: got %d and %q, want %d and %q", args, got, &out, status, want)
 		}
 	}
-	live, left, exported := t.TempDir(), t.TempDir(), t.TempDir()
+	live, crashed, exported := t.TempDir(), t.TempDir(), t.TempDir()
 	node := func(dir string) *gatewaytest.Node {
 		return gatewaytest.Start(t, func(c *gateway.Config) { c.RecordDir, c.RecordMinFree = dir, 0 })
 	}
@@ -51,22 +52,22 @@ func TestRecordingCommands(t *testing.T) {
 		}
 		return id != "" && err == nil
 	})
-	if err := os.CopyFS(left, os.DirFS(live)); err != nil {
+	if err := os.CopyFS(crashed, os.DirFS(live)); err != nil {
 		t.Fatal(err)
 	}
-	sluice(0, id+"  demo", "ls", "--record-dir", left)
+	sluice(0, id+"  demo", "ls", "--record-dir", crashed)
 	sluice(0, "ROOM", "ls", "--data", t.TempDir())
-	sluice(2, "--data", "ls", "--data", filepath.Join(left, "none"))
-	sluice(0, "no more audio (killed)", "export", filepath.Join(left, id), "--to", exported)
+	sluice(2, "--data", "ls", "--data", filepath.Join(crashed, "none"))
+	sluice(0, "no more audio (killed)", "export", filepath.Join(crashed, id), "--to", exported)
 
-	node(left)
-	gatewaytest.Eventually(t, "it is finished", func() bool { _, err := os.Stat(filepath.Join(left, id, "spool")); return err != nil })
-	file := filepath.Join(left, id, "0.mp4")
+	node(crashed)
+	gatewaytest.Eventually(t, "the recording is finished", func() bool { _, err := os.Stat(filepath.Join(crashed, id, "spool")); return err != nil })
+	file := filepath.Join(crashed, id, "0.mp4")
 	sluice(0, "as it was recorded", "verify", file)
 	sluice(1, "not complete", "verify", "--complete", file)
 	sluice(2, "GET /v1/recordings/{id}", "verify", filepath.Join(exported, "0.mp4"))
-	sluice(0, "audio: opus", "verify", filepath.Join(exported, "0.mp4"), "--manifest", filepath.Join(left, id, "recording.json"))
-	sluice(2, "no spool file", "export", filepath.Join(left, id))
+	sluice(0, "audio: opus", "verify", filepath.Join(exported, "0.mp4"), "--manifest", filepath.Join(crashed, id, "recording.json"))
+	sluice(2, "no spool file", "export", filepath.Join(crashed, id))
 	if err := os.Truncate(file, 100); err != nil {
 		t.Fatal(err)
 	}

@@ -20,7 +20,8 @@ import (
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
-// sampleFile is a clean file in which «a|b» lists spellings of equal meaning, the clean one first.
+// sampleFile is a template for a valid file. «a|b» lists equivalent spellings, the
+// canonical one first.
 type sampleFile struct {
 	template string
 	inline   bool // lines can have comments
@@ -35,7 +36,8 @@ func (s sampleFile) spell(choose func(...string) string) string {
 	})
 }
 
-// respell chooses spellings, layout, line ends and encoding.
+// respell renders the template with random spellings, layout, line endings and
+// encoding.
 func (s sampleFile) respell(random *rand.Rand) string {
 	choose := func(from ...string) string { return from[random.IntN(len(from))] }
 	indent, text := choose("", "", "  ", "\t", "\u00a0"), ""
@@ -111,8 +113,9 @@ turn:127.0.0.1:2«|?transport=udp|?transport=UDP» «ann #secret|"ann" "#secret"
 	}
 }
 
-// TestRespelledFiles checks that every respelling gives the clean result, and
-// that a damaged one gives that result or an error that names a line and no secret.
+// TestRespelledFiles checks that every variant parses like the canonical file. A
+// corrupted variant must either parse the same or fail with an error that names a line
+// and no secret.
 func TestRespelledFiles(t *testing.T) {
 	t.Parallel()
 	namesLine := regexp.MustCompile(`line \d+: |:\d+: `)
@@ -141,7 +144,7 @@ func TestRespelledFiles(t *testing.T) {
 				content += []string{"\n" + powerShell("more text\n"), "\nstray words\n", "\n"}[seed%3]
 				got, err := read(content)
 				if text := fmt.Sprint(err); err == nil && got != want || err != nil && (!namesLine.MatchString(text) || strings.Contains(text, "secret#") || strings.Contains(text, tokenSecret)) {
-					t.Fatalf("seed %d, %q: got %s, %v, want the clean result or an error with a line", seed, content, got, err)
+					t.Fatalf("seed %d, %q: got %s, %v, want the canonical result or an error with a line", seed, content, got, err)
 				}
 			}
 		})

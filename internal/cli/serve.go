@@ -12,7 +12,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 )
 
-// serve runs a node until ctx ends.
+// serve runs a node until ctx is done. On a reload, it parses args again.
 func serve(ctx context.Context, cfg gateway.Config, args []string, openAPI []byte, stdout, stderr io.Writer) error {
 	level := new(slog.LevelVar)
 	setLevel(level, cfg.LogLevel)
@@ -23,7 +23,7 @@ func serve(ctx context.Context, cfg gateway.Config, args []string, openAPI []byt
 	if err != nil {
 		return cfg.Explain(err)
 	}
-	hangup := make(chan os.Signal, 1) // one that waits says as much as ten
+	hangup := make(chan os.Signal, 1) // pending signals coalesce into one reload
 	signal.Notify(hangup, syscall.SIGHUP)
 	defer signal.Stop(hangup)
 	g.ReloadOn(func() (gateway.Config, error) {

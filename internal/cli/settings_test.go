@@ -23,7 +23,7 @@ func TestBlankValuesDoNotDisableAuthentication(t *testing.T) {
 			refused(name, "--"+name+"="+value)
 		}
 		for _, value := range []string{"None", `" "`, ">-\n  "} {
-			refused(name, "--config", config(t, name+": "+value+"\nnode: a\n"))
+			refused(name, "--config", configFile(t, name+": "+value+"\nnode: a\n"))
 		}
 	}
 }

@@ -1,7 +1,7 @@
 package cli
 
-// statusError is an error with an exit status of its own; without a text
-// there is nothing to add to what was printed.
+// statusError is an error with a specific exit status. If err is nil, the command has
+// already reported the failure and nothing more is printed.
 type statusError struct {
 	status int
 	err    error
@@ -16,8 +16,8 @@ func (e *statusError) Error() string {
 
 func (e *statusError) Unwrap() error { return e.err }
 
-// The exit statuses of `sluice conformance`, beside 0.
+// Nonzero exit statuses.
 const (
-	statusFailed = 1 // a MUST failed
-	statusNotRun = 2
+	statusFailed = 1 // the command ran and found a failure
+	statusNotRun = 2 // the command could not run
 )

@@ -10,43 +10,43 @@ import (
 	"github.com/sluicemedia/sluice/internal/bounded"
 )
 
-// minting is the command line of `sluice token`.
+// tokenCmd holds the flags of `sluice token`.
 type minting struct {
-	KeyFile string   `required:"" placeholder:"FILE" env:"-" help:"Secret or private key (PEM) that signs; nodes verify with the same secret or the public key, --auth-key-file."`
-	Room    []string `placeholder:"PATTERN,..." env:"-" help:"Room name, or beginning of room names and an asterisk: studio, event-*, *."`
+	KeyFile string   `required:"" placeholder:"FILE" env:"-" help:"Signing secret or PEM private key. Nodes verify with the same secret or the public key (--auth-key-file)."`
+	Room    []string `placeholder:"PATTERN,..." env:"-" help:"Room name, or a prefix followed by an asterisk: studio, event-*, *."`
 
-	Publish   bool `env:"-" help:"May send media into these rooms."`
-	Subscribe bool `env:"-" help:"May play them."`
-	Record    bool `env:"-" help:"May record them."`
-	Moderate  bool `env:"-" help:"May kick, mute, lock and choose the program."`
-	Admin     bool `env:"-" help:"May make, change and end these rooms, and see all lists."`
-	All       bool `env:"-" help:"Has every grant in these rooms."`
+	Publish   bool `env:"-" help:"Grant publishing to these rooms."`
+	Subscribe bool `env:"-" help:"Grant playing these rooms."`
+	Record    bool `env:"-" help:"Grant recording these rooms."`
+	Moderate  bool `env:"-" help:"Grant kicking, muting, locking and selecting the program."`
+	Admin     bool `env:"-" help:"Grant creating, changing and ending these rooms, and reading all lists."`
+	All       bool `env:"-" help:"Include every grant for these rooms."`
 
-	Identity string        `placeholder:"NAME" env:"-" help:"Who the token is for: whoever has this identity takes over its own publications."`
-	Name     string        `placeholder:"TEXT" env:"-" help:"What people in the room read."`
-	TTL      time.Duration `name:"ttl" default:"1h" env:"-" help:"How long the token is good for, up to --max-lifetime; what was begun with it ends then."`
+	Identity string        `placeholder:"NAME" env:"-" help:"Identity of the token's holder. A client takes over the publications of the same identity."`
+	Name     string        `placeholder:"TEXT" env:"-" help:"Display name shown to other participants."`
+	TTL      time.Duration `name:"ttl" default:"1h" env:"-" help:"Lifetime of the token, up to --max-lifetime. Sessions opened with the token end when it expires."`
 	MaxLife  time.Duration `name:"max-lifetime" default:"24h" env:"-" help:"The --auth-max-lifetime of the nodes."`
-	Issuer   string        `placeholder:"TEXT" env:"-" help:"The iss of the token, if nodes ask for one."`
-	Audience []string      `placeholder:"TEXT,..." env:"-" help:"The aud of the token, if nodes ask for one."`
+	Issuer   string        `placeholder:"TEXT" env:"-" help:"The iss claim, if the nodes require one."`
+	Audience []string      `placeholder:"TEXT,..." env:"-" help:"The aud claim, if the nodes require one."`
 }
 
-// mintToken runs `sluice token`: the token alone goes to stdout. The exit status is 2 when
-// something is to be put right on the command line or in the key file.
-func mintToken(m minting, stdout, stderr io.Writer) error {
-	claims, err := m.claims(time.Now())
+// runToken runs `sluice token`. It writes only the token to stdout. The exit status is
+// 2 if the command line or the key file is invalid.
+func mintToken(cmd minting, stdout, stderr io.Writer) error {
+	claims, err := cmd.claims(time.Now())
 	if err != nil {
 		return &statusError{statusNotRun, err}
 	}
-	keys, err := readKeys(m.KeyFile)
+	keys, err := readKeys(cmd.KeyFile)
 	if err != nil {
 		return &statusError{statusNotRun, err}
 	}
 	if warning := keys.Warning(); warning != "" {
-		_, _ = fmt.Fprintf(stderr, "warning: %s: %s\n", m.KeyFile, warning) // the token matters more
+		_, _ = fmt.Fprintf(stderr, "warning: %s: %s\n", cmd.KeyFile, warning) // a lost warning must not fail the command
 	}
-	token, err := keys.WithPolicy(auth.Policy{MaxLife: m.MaxLife}).Mint(claims)
+	token, err := keys.WithPolicy(auth.Policy{MaxLife: cmd.MaxLife}).Mint(claims)
 	if errors.Is(err, auth.ErrNoKey) {
-		err = fmt.Errorf("--key-file: %s has public keys only, which verify: name the file of the private key", m.KeyFile)
+		err = fmt.Errorf("--key-file: %s has only public keys: signing requires the private key", cmd.KeyFile)
 	}
 	if err != nil {
 		return &statusError{statusNotRun, err}
@@ -55,30 +55,30 @@ func mintToken(m minting, stdout, stderr io.Writer) error {
 	return err
 }
 
-func (m *minting) claims(now time.Time) (auth.Claims, error) {
-	c := auth.Claims{Issuer: m.Issuer, Audience: m.Audience, Identity: m.Identity, Name: m.Name, Issued: now, Expires: now.Add(m.TTL)}
+func (cmd *minting) claims(now time.Time) (auth.Claims, error) {
+	c := auth.Claims{Issuer: cmd.Issuer, Audience: cmd.Audience, Identity: cmd.Identity, Name: cmd.Name, Issued: now, Expires: now.Add(cmd.TTL)}
 	for _, g := range []struct {
 		wanted bool
 		grant  auth.Grant
-	}{{m.Publish, auth.Publish}, {m.Subscribe, auth.Subscribe}, {m.Record, auth.Record}, {m.Moderate, auth.Moderate}, {m.Admin, auth.Admin}, {m.All, auth.All}} {
+	}{{cmd.Publish, auth.Publish}, {cmd.Subscribe, auth.Subscribe}, {cmd.Record, auth.Record}, {cmd.Moderate, auth.Moderate}, {cmd.Admin, auth.Admin}, {cmd.All, auth.All}} {
 		if g.wanted {
 			c.Can = append(c.Can, g.grant)
 		}
 	}
-	for _, room := range m.Room {
+	for _, room := range cmd.Room {
 		if c.Rooms = append(c.Rooms, auth.Pattern(room)); !auth.Pattern(room).Valid() {
-			return c, fmt.Errorf("--room %q: want a room name (1 to 64 of A-Z a-z 0-9 . _ -, no dot first), or the beginning of one and an asterisk", room)
+			return c, fmt.Errorf("--room %q: want a room name (1 to 64 of A-Z a-z 0-9 . _ -, no leading dot), or a prefix followed by an asterisk", room)
 		}
 	}
 	switch {
 	case len(c.Rooms) == 0:
-		return c, errors.New("say for which rooms: --room NAME, --room 'PREFIX*' or --room '*'")
+		return c, errors.New("no rooms given: use --room NAME, --room 'PREFIX*' or --room '*'")
 	case len(c.Can) == 0:
-		return c, errors.New("say what is allowed: one or more of --publish --subscribe --record --moderate --admin, or --all")
-	case m.Identity == "":
-		return c, errors.New("say who the token is for: --identity NAME")
-	case m.TTL < time.Second || m.TTL > m.MaxLife:
-		return c, fmt.Errorf("--ttl %v: nodes take tokens that are good for 1s to %v; if their --auth-max-lifetime is longer, set --max-lifetime", m.TTL, m.MaxLife)
+		return c, errors.New("no grants given: use one or more of --publish --subscribe --record --moderate --admin, or --all")
+	case cmd.Identity == "":
+		return c, errors.New("no identity given: use --identity NAME")
+	case cmd.TTL < time.Second || cmd.TTL > cmd.MaxLife:
+		return c, fmt.Errorf("--ttl %v: nodes accept lifetimes of 1s to %v; if their --auth-max-lifetime is longer, set --max-lifetime", cmd.TTL, cmd.MaxLife)
 	}
 	return c, nil
 }

@@ -41,7 +41,8 @@ func pemFile(t *testing.T, kind string, der []byte, err error) string {
 	return keyFile(t, string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})))
 }
 
-// TestToken makes tokens with every kind of key and verifies them with what a node would be given.
+// TestToken signs a token with every kind of key and verifies it with the key that a
+// node would use.
 func TestToken(t *testing.T) {
 	rsaKey, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {
@@ -98,14 +99,15 @@ func TestToken(t *testing.T) {
 				t.Errorf("got %+v", g)
 			}
 			if left := time.Until(g.Expires); left > 24*time.Hour || left < 24*time.Hour-time.Minute {
-				t.Errorf("good for %v, want 24 h", left)
+				t.Errorf("expires in %v, want 24 h", left)
 			}
 		})
 	}
 }
 
-// TestTokenRefuses: exit status 2, nothing on stdout, and what to do about it.
-func TestTokenRefuses(t *testing.T) {
+// TestTokenRejectsInvalidInput checks for exit status 2, empty stdout and an error that
+// names the fix.
+func TestTokenRejectsInvalidInput(t *testing.T) {
 	ecKey, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
@@ -127,8 +129,8 @@ func TestTokenRefuses(t *testing.T) {
 		"asterisk inside":   {with("--room", "a*b"), "asterisk"},
 		"empty room":        {[]string{"--key-file", secretFile, "--identity", "ann", "--room", "", "--publish"}, "--room"},
 		"too long":          {with("--ttl", "24h1s"), "24h"},
-		"no time":           {with("--ttl", "0s"), "--ttl"},
-		"time past":         {with("--ttl=-1h"), "--ttl"},
+		"zero TTL":          {with("--ttl", "0s"), "--ttl"},
+		"negative TTL":      {with("--ttl=-1h"), "--ttl"},
 		"control character": {with("--name", "a\nb"), "name"},
 		"long identity":     {with("--identity", strings.Repeat("a", 129)), "128"},
 		"no such file":      {append(with(), "--key-file", missing), missing},
@@ -142,10 +144,10 @@ func TestTokenRefuses(t *testing.T) {
 			err := run(t.Context(), append([]string{"token"}, tc.args...), &out, io.Discard)
 			status, ok := errors.AsType[*statusError](err)
 			if !ok || status.status != statusNotRun || !strings.Contains(err.Error(), tc.want) || out.Len() != 0 {
-				t.Errorf("got %v and %q, want status 2 and a word about %q", err, out.String(), tc.want)
+				t.Errorf("got %v and %q, want status 2 and an error with %q", err, out.String(), tc.want)
 			}
 			if err != nil && strings.Contains(err.Error(), tokenSecret) {
-				t.Errorf("%q repeats the secret", err)
+				t.Errorf("%q contains the secret", err)
 			}
 		})
 	}
@@ -156,26 +158,27 @@ func TestTokenRefuses(t *testing.T) {
 	}
 }
 
-// TestTokenAtNode: what was made for one room and one grant opens just that at a node that has the public key.
+// TestTokenAtNode checks that a node with the public key accepts a token only for its
+// room and grant.
 func TestTokenAtNode(t *testing.T) {
 	public, private, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
 	der, err := x509.MarshalPKIXPublicKey(public)
-	verifies := pemFile(t, "PUBLIC KEY", der, err)
+	publicFile := pemFile(t, "PUBLIC KEY", der, err)
 	der, err = x509.MarshalPKCS8PrivateKey(private)
-	signs := pemFile(t, "PRIVATE KEY", der, err)
+	privateFile := pemFile(t, "PRIVATE KEY", der, err)
 	other := keyFile(t, tokenSecret)
-	node := gatewaytest.Start(t, func(c *gateway.Config) { c.AuthKeyFile = verifies })
+	node := gatewaytest.Start(t, func(c *gateway.Config) { c.AuthKeyFile = publicFile })
 	for _, tc := range []struct {
 		key, room, grant string
 		want             int
 	}{
-		{signs, "demo", "--publish", http.StatusBadRequest}, // let in: there is no offer
-		{signs, "de*", "--publish", http.StatusBadRequest},
-		{signs, "other", "--publish", http.StatusForbidden},
-		{signs, "demo", "--subscribe", http.StatusForbidden},
+		{privateFile, "demo", "--publish", http.StatusBadRequest}, // authorized, but the offer is missing
+		{privateFile, "de*", "--publish", http.StatusBadRequest},
+		{privateFile, "other", "--publish", http.StatusForbidden},
+		{privateFile, "demo", "--subscribe", http.StatusForbidden},
 		{other, "demo", "--publish", http.StatusUnauthorized},
 	} {
 		var token strings.Builder

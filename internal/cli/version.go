@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// version tells what this binary was built from.
+// version returns the module version, commit, Go version and dependencies of this
+// binary.
 func version() string {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
