@@ -28,7 +28,7 @@ GOTEST = go test -vet=off -count=1 $(if $(RUN),-run=$(RUN)) $(TESTFLAGS)
 # simulations, test tools, and tables of sequential requests. long-race still covers them.
 PLAIN_PKG := ./conformance ./internal/cli . ./auth ./bench ./bench/naive ./bench/paired ./conformance/mutant ./deploy ./egress/adapt ./internal/compat \
 	./recording/finisher ./recording/frames ./recording/matroska ./recording/mp4 ./scripts/testsum ./sfu/bitstream ./web
-TABLES := ^Test(AccessFollowsTheModel|AccessMatrix|AccessForeignOrigins|RouteTable|SessionRouteTable|EveryRouteIsGuarded|NoRouteTellsOfRooms|GeneratedRequests|SampleIsRight|RoutesAreDocumented|CausesAreDocumented|ProblemsAreReal|ListPagesSpanNodes)$$
+TABLES := ^Test(AccessFollowsTheModel|AccessMatrix|AccessForeignOrigins|RouteTable|SessionRouteTable|EveryRouteIsGuarded|NoRouteRevealsRooms|GeneratedRequests|SampleMatchesDefaults|RoutesAreDocumented|CausesAreDocumented|ProblemPages|ListPagesSpanNodes)$$
 # The slowest packages start first.
 RACE_PKG = $(if $(filter ./...,$(PKG)),./gateway ./cluster ./session $(filter-out $(PLAIN_PKG),$(subst $(shell go list -m),.,$(shell go list ./...))),$(PKG))
 # Instrumented password hashing takes seconds. Do not exempt libraries that use sync: that causes false reports.

@@ -13,7 +13,7 @@ import (
 
 func TestAccessPublicRoom(t *testing.T) {
 	t.Parallel()
-	b := startBoard(t, func(c *gateway.Config) { c.SessionRequireAuth = true })
+	b := startRoomFixture(t, func(c *gateway.Config) { c.SessionRequireAuth = true })
 	b.offer("unauthorized", "/whep/demo", "")
 	b.call("insufficient-scope", "PATCH", "/v1/rooms/demo", "moderate-key", `{"locked":false,"public":true}`)
 	b.set(`{"public":true}`)
@@ -31,8 +31,8 @@ func TestAccessPublicRoom(t *testing.T) {
 
 func TestAccessPublicRoomWithoutAuthentication(t *testing.T) {
 	t.Parallel()
-	b := board{t, start(t)}
-	b.n.create(t, "", boardRoom)
+	b := roomFixture{t, start(t)}
+	b.n.createRoom(t, "", demoRoomJSON)
 	b.set(`{"public":true}`)
 	b.offer("", "/whep/demo", "")
 	b.offer("", "/whep/demo", "dummy")
@@ -41,7 +41,7 @@ func TestAccessPublicRoomWithoutAuthentication(t *testing.T) {
 
 func TestAccessViewOnlyGuests(t *testing.T) {
 	t.Parallel()
-	b := startBoard(t)
+	b := startRoomFixture(t)
 	earlier := b.guest("ann")
 	b.set(`{"guests":["subscribe"]}`)
 	b.wantText(b.call("", "POST", "/v1/rooms/demo/join", earlier, `{}`), `"grants":["subscribe"]`)
@@ -59,7 +59,7 @@ func TestAccessViewOnlyGuests(t *testing.T) {
 func TestAccessInvites(t *testing.T) {
 	t.Parallel()
 	const path = "/v1/rooms/demo/invites"
-	b := startBoard(t)
+	b := startRoomFixture(t)
 	soon := time.Now().Add(time.Hour)
 	expiring := func(at time.Time) string { return fmt.Sprintf(`{"expires":%q}`, at.Format(time.RFC3339)) }
 	invite, press := b.invite(expiring(soon)), b.invite(`{"name":"Press","grants":["subscribe"]}`)
@@ -90,12 +90,12 @@ func TestAccessInvites(t *testing.T) {
 	b.refuseJoin("join-refused", "", invite.as("ann"))
 
 	b.call("", "DELETE", "/v1/rooms/demo", "all-admin-key", "")
-	moderator := mint(t, may("mo", "demo", auth.Moderate, auth.Subscribe))
+	moderator := mint(t, claimsWith("mo", "demo", auth.Moderate, auth.Subscribe))
 	b.call("room-not-found", "POST", path, moderator, `{}`)
 	b.call("", "POST", path, "all-admin-key", `{}`) // creates the room
 	b.refuseJoin("join-refused", "", press.as("bob"))
 
-	// A moderator can pass on only the grants that it has.
+	// A moderator can delegate only the grants that it holds.
 	b.call("insufficient-scope", "POST", path, "moderate-key", `{}`)
 	b.call("field-invalid", "POST", path, moderator, `{"grants":["publish"]}`)
 	b.wantText(b.call("", "POST", path, moderator, `{}`), `"grants":["subscribe"]`, `"creator":"mo"`)
@@ -103,17 +103,17 @@ func TestAccessInvites(t *testing.T) {
 
 func TestAccessGrantAll(t *testing.T) {
 	t.Parallel()
-	b := board{t, start(t, withKeys(t))}
+	b := roomFixture{t, start(t, withKeys(t))}
 	all := sign(t, claimsFor("all"))
 	b.offer("", "/whip/demo", all)
 	b.wantText(b.call("", "GET", "/v1/me?room=demo", all, ""), `"grants":["publish","subscribe","record","moderate","admin"]`)
 	b.wantText(b.call("", "GET", "/v1/me?room=other", all, ""), `"grants":[]`)
-	b.wantText(b.call("", "GET", "/v1/me", mint(t, may("ann", "demo", auth.Admin)), ""), `"grants":["admin"]`)
+	b.wantText(b.call("", "GET", "/v1/me", mint(t, claimsWith("ann", "demo", auth.Admin)), ""), `"grants":["admin"]`)
 }
 
 func TestAccessRefusalNamesTheGrant(t *testing.T) {
 	t.Parallel()
-	b := board{t, start(t, withKeys(t))}
+	b := roomFixture{t, start(t, withKeys(t))}
 	b.wantText(b.call("insufficient-scope", "DELETE", "/v1/rooms/show/sessions/n.x", "all-admin-key", ""), "This request requires the `moderate` grant for room `show`.")
 	b.wantText(b.call("insufficient-scope", "GET", "/v1/nodes", "admin-key-1", ""), "`admin` grant for all rooms")
 }
@@ -121,8 +121,8 @@ func TestAccessRefusalNamesTheGrant(t *testing.T) {
 func TestAccessKeyDisplayName(t *testing.T) {
 	t.Parallel()
 	keys := filepath.Join(t.TempDir(), "keys")
-	write(t, keys, "publish-key demo all name=Studio camera #2 # upstairs\n")
-	b := board{t, start(t, func(c *gateway.Config) { c.AuthTokenFile = keys })}
+	writeFile(t, keys, "publish-key demo all name=Studio camera #2 # upstairs\n")
+	b := roomFixture{t, start(t, func(c *gateway.Config) { c.AuthTokenFile = keys })}
 	unnamed := start(t, withTokens(t)).join(t, "demo", "publish-key", `{}`)
 	b.wantText(b.call("", "GET", b.offer("", "/whip/demo", "publish-key")+"/status", "", ""), `"name":"Studio camera #2"`, unnamed.Identity)
 }
@@ -130,15 +130,15 @@ func TestAccessKeyDisplayName(t *testing.T) {
 func TestAccessChangesWorkOnEveryNodeAtOnce(t *testing.T) {
 	// Not parallel: a starved leader loses its lease, and writes fail until the next election.
 	nodes := startNodes(t, 3, withKeys(t))
-	first := board{t, nodes[0]}
-	first.n.create(t, "all-admin-key", `{"name":"demo"}`)
+	first := roomFixture{t, nodes[0]}
+	first.n.createRoom(t, "all-admin-key", `{"name":"demo"}`)
 	for i := range 6 {
-		other, room := board{t, nodes[1+i%2]}, fmt.Sprint("show", i)
+		other, room := roomFixture{t, nodes[1+i%2]}, fmt.Sprint("show", i)
 		other.join("", first.invite(`{}`).as("ann"))
 		other.call("", "GET", "/v1/me", first.join("", first.invite(`{}`).as("bob")), "")
-		first.n.create(t, "all-admin-key", `{"name":"`+room+`","public":true}`)
-		if got := other.n.knock(t, "/whep/"+room, ""); got != took {
-			t.Fatalf("got %q in a new public room, want %q", got, took)
+		first.n.createRoom(t, "all-admin-key", `{"name":"`+room+`","public":true}`)
+		if got := other.n.probeOffer(t, "/whep/"+room, ""); got != emptyOfferProblem {
+			t.Fatalf("got %q in a new public room, want %q", got, emptyOfferProblem)
 		}
 	}
 }

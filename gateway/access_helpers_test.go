@@ -13,42 +13,43 @@ import (
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
-// board drives the room "demo", which has a password and the member "chair".
-type board struct {
+// roomFixture drives the room "demo", which has a password and the member "chair".
+type roomFixture struct {
 	t *testing.T
 	n node
 }
 
-const boardRoom = `{"name":"demo","password":"pw-123456","members":["chair"],"wait":true}`
+const demoRoomJSON = `{"name":"demo","password":"pw-123456","members":["chair"],"wait":true}`
 
-func startBoard(t *testing.T, options ...func(*gateway.Config)) board {
+func startRoomFixture(t *testing.T, options ...func(*gateway.Config)) roomFixture {
 	t.Helper()
-	b := board{t, start(t, append([]func(*gateway.Config){withKeys(t)}, options...)...)}
-	b.n.create(t, "all-admin-key", boardRoom)
+	b := roomFixture{t, start(t, append([]func(*gateway.Config){withKeys(t)}, options...)...)}
+	b.n.createRoom(t, "all-admin-key", demoRoomJSON)
 	return b
 }
 
-// call sends JSON and requires the problem, or success for "".
-func (b board) call(problem, method, path, token, body string) answer {
+// call sends a JSON request and requires the named problem, or success if problem is
+// "".
+func (b roomFixture) call(problem, method, path, token, body string) response {
 	b.t.Helper()
-	a := b.n.do(b.t, method, path, bearing(token), body)
+	a := b.n.do(b.t, method, path, jsonHeaders(token), body)
 	if got := problemName(b.t, a); got != problem {
 		b.t.Fatalf("%s %.60s %s: got %d %.200s, want %q", method, path, body, a.StatusCode, a.Body, problem)
 	}
 	return a
 }
 
-func (b board) set(body string) answer {
+func (b roomFixture) set(body string) response {
 	b.t.Helper()
 	return b.call("", "PATCH", "/v1/rooms/demo", "all-admin-key", body)
 }
 
-func (b board) join(token, body string) string {
+func (b roomFixture) join(token, body string) string {
 	b.t.Helper()
 	return b.n.join(b.t, "demo", token, body).Token
 }
 
-func (b board) refuseJoin(problem, token, body string) {
+func (b roomFixture) refuseJoin(problem, token, body string) {
 	b.t.Helper()
 	b.call(problem, "POST", "/v1/rooms/demo/join", token, body)
 }
@@ -57,7 +58,7 @@ func withPassword(identity string) string {
 	return `{"identity":"` + identity + `","password":"pw-123456"}`
 }
 
-func (b board) guest(identity string) string {
+func (b roomFixture) guest(identity string) string {
 	b.t.Helper()
 	return b.join("", withPassword(identity))
 }
@@ -71,13 +72,13 @@ func (i createdInvite) as(identity string) string {
 	return fmt.Sprintf(`{"identity":%q,"invite":%q}`, identity, i.Secret)
 }
 
-func (b board) invite(body string) createdInvite {
+func (b roomFixture) invite(body string) createdInvite {
 	b.t.Helper()
 	return decode[createdInvite](b.t, b.call("", "POST", "/v1/rooms/demo/invites", "admin-key-1", body))
 }
 
 // offer posts a valid offer that never connects, and returns the path of its session.
-func (b board) offer(problem, path, token string, headers ...string) string {
+func (b roomFixture) offer(problem, path, token string, headers ...string) string {
 	b.t.Helper()
 	direction := webrtc.RTPTransceiverDirectionRecvonly
 	if strings.HasPrefix(path, "/whip/") {
@@ -97,36 +98,37 @@ type livePublication struct {
 }
 
 // publish sends video, and returns the publication once it is live under the identity.
-func (b board) publish(name, token, identity string) livePublication {
+func (b roomFixture) publish(name, token, identity string) livePublication {
 	b.t.Helper()
-	return b.publishBy(name, gatewaytest.Way{Token: token}, identity)
+	return b.publishWith(name, gatewaytest.Way{Token: token}, identity)
 }
 
-func (b board) publishBy(name string, way gatewaytest.Way, identity string) (pub livePublication) {
+func (b roomFixture) publishWith(name string, opts gatewaytest.Way, identity string) (pub livePublication) {
 	b.t.Helper()
-	gatewaytest.PublishClips(b.t, b.n.URL()+"/whip/demo/"+name, way,
+	gatewaytest.PublishClips(b.t, b.n.URL()+"/whip/demo/"+name, opts,
 		&recordingtest.Sender{Clip: recordingtest.FakeVideo("H264", recordingtest.Small)})
 	gatewaytest.Eventually(b.t, name+" is live", func() bool {
-		pub = decode[livePublication](b.t, b.n.ask(b.t, "GET", "/v1/rooms/demo/publications/"+name, "all-admin-key", ""))
+		pub = decode[livePublication](b.t, b.n.doJSON(b.t, "GET", "/v1/rooms/demo/publications/"+name, "all-admin-key", ""))
 		return pub.Live && strings.HasPrefix(pub.Identity, identity)
 	})
 	return pub
 }
 
-func (b board) kick(session string) {
+func (b roomFixture) kick(session string) {
 	b.t.Helper()
 	b.call("", http.MethodDelete, "/v1/rooms/demo/sessions/"+strings.TrimPrefix(session, "/s/"), "moderate-key", "")
 }
 
-// wantCause requires that the session has ended with the cause, or runs for "".
-func (b board) wantCause(session, cause string) {
+// wantCause requires that the session has ended with the cause, or is still running if
+// cause is "".
+func (b roomFixture) wantCause(session, cause string) {
 	b.t.Helper()
 	if got := b.n.causeOf(b.t, session); got != cause {
 		b.t.Fatalf("the session has the cause %q, want %q", got, cause)
 	}
 }
 
-func (b board) wantText(a answer, texts ...string) {
+func (b roomFixture) wantText(a response, texts ...string) {
 	b.t.Helper()
 	for _, text := range texts {
 		if !strings.Contains(a.Body, text) {

@@ -71,7 +71,8 @@ var accessMatrix = map[string]string{
 	"POST /v1/rooms/:room/recordings":                 forRecorders,
 	"POST /v1/revocations":                            forAdmins,
 
-	// These hide the items of other rooms: see TestWhoMayUndoARevocation and TestRecordingAPI.
+	// These hide the items of other rooms: see TestUndoRevocationPermissions and
+	// TestRecordingAPI.
 	"GET /v1/revocations":                            forAdmins + " other-room",
 	"DELETE /v1/revocations/:id":                     forAdmins + " other-room",
 	"GET /v1/recordings/:recording":                  forRecorders + " other-room",
@@ -121,7 +122,7 @@ var matrixBodies = map[string]string{
 }
 
 // matrixToken returns the token of a kind of caller. All have the identity "ann".
-func matrixToken(b board, caller string) string {
+func matrixToken(b roomFixture, caller string) string {
 	switch caller {
 	case "anonymous":
 		return ""
@@ -138,16 +139,16 @@ func matrixToken(b board, caller string) string {
 		return b.join("", b.invite(`{}`).as("ann"))
 	case "member":
 		b.set(`{"members":["ann"],"member_proof":"token"}`)
-		return b.join(mint(b.t, may("ann", "demo", auth.All)), `{}`)
+		return b.join(mint(b.t, claimsWith("ann", "demo", auth.All)), `{}`)
 	case "revoked":
 		b.n.revoke(b.t, "all-admin-key", `{"token_id":"gone"}`)
 		return sign(b.t, claimsFor("all", "jti", "gone", "rooms", "*"))
 	case "other-room":
-		return mint(b.t, may("ann", "other", auth.All))
+		return mint(b.t, claimsWith("ann", "other", auth.All))
 	case "operator":
-		return mint(b.t, may("ann", "*", auth.Admin))
+		return mint(b.t, claimsWith("ann", "*", auth.Admin))
 	default:
-		return mint(b.t, may("ann", "demo", auth.Grant(caller)))
+		return mint(b.t, claimsWith("ann", "demo", auth.Grant(caller)))
 	}
 }
 
@@ -156,9 +157,9 @@ func TestAccessMatrix(t *testing.T) {
 	for caller := range strings.FieldsSeq(everyCaller) {
 		t.Run(caller, func(t *testing.T) {
 			t.Parallel()
-			b := board{t, start(t, withKeys(t))}
-			b.n.create(t, "all-admin-key", `{"name":"demo","wait":true}`)
-			session := b.offer("", "/whep/demo", mint(t, may("ann", "demo", auth.Subscribe)))
+			b := roomFixture{t, start(t, withKeys(t))}
+			b.n.createRoom(t, "all-admin-key", `{"name":"demo","wait":true}`)
+			session := b.offer("", "/whep/demo", mint(t, claimsWith("ann", "demo", auth.Subscribe)))
 			token := matrixToken(b, caller)
 			last := []string{"DELETE /s/:session", "DELETE /v1/rooms/:room"} // the others need these
 			for _, route := range append(slices.DeleteFunc(b.n.Routes(), func(r string) bool { return slices.Contains(last, r) }), last...) {
@@ -175,8 +176,8 @@ func TestAccessMatrix(t *testing.T) {
 				if want && method == http.MethodGet && strings.HasSuffix(path, "/events") {
 					continue // the stream never ends; HEAD covers it
 				}
-				path = parameter.ReplaceAllString(strings.NewReplacer("/s/:session", session, ":room", "demo").Replace(path), "none")
-				headers, body := bearing(token), matrixBodies[route]
+				path = routeParam.ReplaceAllString(strings.NewReplacer("/s/:session", session, ":room", "demo").Replace(path), "none")
+				headers, body := jsonHeaders(token), matrixBodies[route]
 				if body == "" {
 					headers, body = append(bearerOf(token), "Content-Type", "text/plain"), "x"
 				}

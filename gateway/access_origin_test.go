@@ -45,9 +45,9 @@ func TestAccessForeignOrigins(t *testing.T) {
 		if route == "GET /v1/rooms/:room/events" {
 			continue // it never ends; HEAD covers it
 		}
-		need := grantOf[route]
+		need := requiredToken[route]
 		want := strings.Contains(need, "admin") || need == "moderate-key" || need == "record-key-1"
-		a := n.do(t, method, parameter.ReplaceAllString(path, "none"), []string{"Origin", "https://other.example"}, "x")
+		a := n.do(t, method, routeParam.ReplaceAllString(path, "none"), []string{"Origin", "https://other.example"}, "x")
 		if got := a.StatusCode == http.StatusForbidden; got != want {
 			t.Errorf("%s: got %d, want refused: %t", route, a.StatusCode, want)
 		}

@@ -12,8 +12,8 @@ import (
 
 func TestAccessGuestCannotTakePublications(t *testing.T) {
 	t.Parallel()
-	b := startBoard(t)
-	host, impostor, guest := mint(t, may("host", "demo", auth.Publish)), b.guest("host"), b.guest("g")
+	b := startRoomFixture(t)
+	host, impostor, guest := mint(t, claimsWith("host", "demo", auth.Publish)), b.guest("host"), b.guest("g")
 	b.publish("main", host, "host")
 	b.offer("publication-busy", "/whip/demo", impostor)
 	b.offer("publication-reserved", "/whip/demo/chair", guest)
@@ -42,11 +42,11 @@ func TestAccessGuestCannotTakePublications(t *testing.T) {
 
 func TestAccessOneGuestCannotFillARoom(t *testing.T) {
 	t.Parallel()
-	b := startBoard(t)
+	b := startRoomFixture(t)
 	b.set(`{"max_publications":4,"max_viewers":5}`)
 	greedy, other := b.guest("g"), b.guest("h")
 	for range 5 { // refused offers hold nothing
-		b.n.knock(t, "/whep/demo", greedy)
+		b.n.probeOffer(t, "/whep/demo", greedy)
 	}
 	b.offer("", "/whip/demo/a", greedy)
 	b.offer("", "/whip/demo/b", greedy)
@@ -61,7 +61,7 @@ func TestAccessOneGuestCannotFillARoom(t *testing.T) {
 
 func TestAccessConnectedCamerasAreNotLimitedAsOffers(t *testing.T) {
 	t.Parallel()
-	b := startBoard(t)
+	b := startRoomFixture(t)
 	b.set(`{"max_publications":3}`)
 	guest := b.guest("g")
 	for i := range 3 {
@@ -84,7 +84,7 @@ func (a afterOffer) RoundTrip(r *http.Request) (*http.Response, error) {
 
 func TestAccessMuteFollowsTheParticipant(t *testing.T) {
 	t.Parallel()
-	b := startBoard(t)
+	b := startRoomFixture(t)
 	guest := b.guest("g")
 	mute := func(name string, video bool) {
 		b.call("", "PATCH", "/v1/rooms/demo/publications/"+name, "moderate-key", fmt.Sprintf(`{"muted":{"video":%t}}`, video))
@@ -98,7 +98,7 @@ func TestAccessMuteFollowsTheParticipant(t *testing.T) {
 	b.publish("g", guest, "g")
 	// The mute arrives between the answer and the connection.
 	client := &http.Client{Transport: afterOffer{b.n.Client.Transport, func() { mute("g", true) }}}
-	want(b.publishBy("early", gatewaytest.Way{Token: guest, HTTP: client}, "g"), true)
+	want(b.publishWith("early", gatewaytest.Way{Token: guest, HTTP: client}, "g"), true)
 	want(b.publish("main", guest, "g"), true)
 	b.set(`{"conflict":"replace"}`)
 	want(b.publish("main", "publish-key", "key-"), false)
@@ -108,11 +108,11 @@ func TestAccessMuteFollowsTheParticipant(t *testing.T) {
 	want(b.publish("second", "publish-key", "key-"), false)
 }
 
-func TestAccessMuteSurvivesItsNode(t *testing.T) {
+func TestAccessMuteSurvivesRestart(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	data := func(c *gateway.Config) { c.Data = dir }
-	b := startBoard(t, data)
+	b := startRoomFixture(t, data)
 	b.publish("main", "publish-key", "key-")
 	b.call("", "PATCH", "/v1/rooms/demo/publications/main", "moderate-key", `{"muted":{"video":true}}`)
 	if err := b.n.Stop(); err != nil {
@@ -128,10 +128,10 @@ func TestAccessMuteSurvivesItsNode(t *testing.T) {
 func TestAccessRulesHoldAfterAMove(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 3, withKeys(t))
-	b := board{t, nodes[0]}
-	b.n.create(t, "all-admin-key", boardRoom)
+	b := roomFixture{t, nodes[0]}
+	b.n.createRoom(t, "all-admin-key", demoRoomJSON)
 	inside, outside, impostor := b.guest("ann"), b.guest("ann"), b.guest("host")
-	b.publish("main", mint(t, may("host", "demo", auth.Publish)), "host")
+	b.publish("main", mint(t, claimsWith("host", "demo", auth.Publish)), "host")
 	b.publish("ann", inside, "ann")
 	b.call("", "PATCH", "/v1/rooms/demo/publications/ann", "moderate-key", `{"muted":{"video":true}}`)
 	next := nodes[1]
@@ -139,7 +139,7 @@ func TestAccessRulesHoldAfterAMove(t *testing.T) {
 		next = nodes[2]
 	}
 	gatewaytest.Eventually(t, "the room has moved", func() bool {
-		return b.n.ask(t, "POST", "/v1/rooms/demo/move", "all-admin-key", `{"to":"`+next.Name()+`"}`).StatusCode < http.StatusBadRequest &&
+		return b.n.doJSON(t, "POST", "/v1/rooms/demo/move", "all-admin-key", `{"to":"`+next.Name()+`"}`).StatusCode < http.StatusBadRequest &&
 			next.OwnerOf("demo") == next.Name()
 	})
 	b.n = next

@@ -11,7 +11,7 @@ import (
 
 func TestAccessPublicRoomsSetting(t *testing.T) {
 	t.Parallel()
-	b := board{t, start(t, withKeys(t), func(c *gateway.Config) {
+	b := roomFixture{t, start(t, withKeys(t), func(c *gateway.Config) {
 		c.PublicRooms, c.PublicViewersPerAddress = []string{"de*"}, 2
 		c.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
 	})}
@@ -28,14 +28,14 @@ func TestAccessPublicRoomsSetting(t *testing.T) {
 		b.offer("", "/whep/demo", "", "X-Forwarded-For", "::1") // loopback is exempt
 	}
 	b.call("", "DELETE", first, "", "")
-	gatewaytest.Eventually(t, "the address has room again", func() bool {
+	gatewaytest.Eventually(t, "the address is below its limit again", func() bool {
 		return b.n.do(t, "POST", "/whep/demo", from, "").StatusCode != http.StatusTooManyRequests
 	})
 }
 
 func TestAccessMemberProofSetting(t *testing.T) {
 	t.Parallel()
-	b := startBoard(t, func(c *gateway.Config) { c.MemberProof = "token" })
+	b := startRoomFixture(t, func(c *gateway.Config) { c.MemberProof = "token" })
 	b.refuseJoin("join-refused", "", `{"identity":"chair"}`)
 	b.set(`{"member_proof":"name"}`)
 	b.join("", `{"identity":"chair"}`)

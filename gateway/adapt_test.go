@@ -19,8 +19,9 @@ import (
 	"github.com/sluicemedia/sluice/whep"
 )
 
-// tracing starts a node with --adapt trace. When the test ends its log is replayed.
-func tracing(t *testing.T) *gatewaytest.Node {
+// startTracingNode starts a node with --adapt trace and replays its log when the test
+// ends.
+func startTracingNode(t *testing.T) *gatewaytest.Node {
 	t.Helper()
 	cfg, err := gateway.DefaultConfig()
 	if err != nil {
@@ -34,13 +35,14 @@ func tracing(t *testing.T) *gatewaytest.Node {
 		if err := os.WriteFile(filepath.Join(t.ArtifactDir(), "log.jsonl"), log.Bytes(), 0o600); err != nil {
 			t.Error(err)
 		}
-		replay(t, &log)
+		replayDecisions(t, &log)
 	})
 	return gatewaytest.Run(t, cfg, slog.New(slog.NewJSONHandler(&log, nil)))
 }
 
-// replay gives the inputs of a log to new controllers, which must decide the same.
-func replay(t *testing.T, log *bytes.Buffer) {
+// replayDecisions feeds the logged inputs to new controllers and requires the logged
+// decisions.
+func replayDecisions(t *testing.T, log *bytes.Buffer) {
 	t.Helper()
 	controllers, steps := map[string]adapt.Controller{}, 0
 	for lines := bufio.NewScanner(log); lines.Scan(); {
@@ -54,7 +56,7 @@ func replay(t *testing.T, log *bytes.Buffer) {
 		}
 		if c := controllers[step.Session]; step.Input != nil {
 			if got := c.Step(step.Input); got != step.Decision {
-				t.Fatalf("replayed as %+v: %s", got, lines.Bytes())
+				t.Fatalf("got %+v on replay of %s", got, lines.Bytes())
 			}
 			controllers[step.Session], steps = c, steps+1
 		}
@@ -64,8 +66,8 @@ func replay(t *testing.T, log *bytes.Buffer) {
 	}
 }
 
-// containing waits for an event whose data has all the parts.
-func (s *sse) containing(t *testing.T, kind string, parts ...string) {
+// waitContaining waits for an event of the given kind whose data contains all parts.
+func (s *sseStream) waitContaining(t *testing.T, kind string, parts ...string) {
 	t.Helper()
 	for found := false; !found; {
 		e := s.next(t)
@@ -76,10 +78,11 @@ func (s *sse) containing(t *testing.T, kind string, parts ...string) {
 	}
 }
 
-// What adaptation does is judged in package adapt. This is who is told.
-func TestAdaptationIsShown(t *testing.T) {
+// TestAdaptationIsReported checks the events, metrics and status that adaptation
+// produces. Package adapt tests the decisions themselves.
+func TestAdaptationIsReported(t *testing.T) {
 	t.Parallel()
-	n := node{Node: tracing(t)}
+	n := node{Node: startTracingNode(t)}
 	layers := gatewaytest.FakeSimulcast()[:2]
 	gatewaytest.PublishClips(t, n.LocalURL()+"/whip/demo", gatewaytest.Way{}, gatewaytest.Senders(layers, recordingtest.FakeAudio())...)
 	waitLive(t, n.LocalURL(), "demo")
@@ -89,32 +92,32 @@ func TestAdaptationIsShown(t *testing.T) {
 	p := gatewaytest.Play(t, n.LocalURL()+"/whep/demo", link.Way())
 	session := strings.TrimPrefix(p.Session.Location(), n.URL())
 	own := openStream(t, http.DefaultClient, n.URL()+n.subscribe(t, session+"/events", `["layer"]`))
-	own.containing(t, "layer", `"rid":"m"`, `"auto":true`)
-	eventually(t, "pictures are shown", func() bool { return len(p.Seen(time.Time{}, time.Now()).Frames) > 30 })
+	own.waitContaining(t, "layer", `"rid":"m"`, `"auto":true`)
+	eventually(t, "frames are rendered", func() bool { return len(p.Seen(time.Time{}, time.Now()).Frames) > 30 })
 
 	link.Downlink(gatewaytest.Narrow(90))
-	own.containing(t, "layer", `"paused":true`, `"cause":"congestion"`)
-	room.containing(t, "layer.changed", `"before":{"rid":`, `"paused":true`, `"cause":"congestion"`)
-	health.containing(t, "quality.changed", `"cause":"poor-link"`)
-	n.shows(t, "sluice_viewers_paused 1")
+	own.waitContaining(t, "layer", `"paused":true`, `"cause":"congestion"`)
+	room.waitContaining(t, "layer.changed", `"before":{"rid":`, `"paused":true`, `"cause":"congestion"`)
+	health.waitContaining(t, "quality.changed", `"cause":"poor-link"`)
+	n.wantMetrics(t, "sluice_viewers_paused 1")
 	var status struct{ Layer whep.Layer }
 	if n.get(t, session+"/status", &status); !status.Layer.Paused || status.Layer.Estimate == 0 || status.Layer.Feedback != "transport-cc" {
 		t.Errorf("got %+v", status)
 	}
 
 	link.Downlink(gatewaytest.Narrow(0))
-	own.containing(t, "layer", `"paused":false`, `"cause":"recovered"`)
+	own.waitContaining(t, "layer", `"paused":false`, `"cause":"recovered"`)
 }
 
-func TestPublisherIsToldTheDemand(t *testing.T) {
+func TestPublisherReceivesDemand(t *testing.T) {
 	t.Parallel()
 	n := start(t)
-	p := gatewaytest.PublishLayers(t, n.LocalURL(), "sim", layers()...)
+	p := gatewaytest.PublishLayers(t, n.LocalURL(), "sim", testLayers()...)
 	waitLive(t, n.LocalURL(), "sim")
-	told := openStream(t, http.DefaultClient, n.URL()+n.subscribe(t, strings.TrimPrefix(p.Session.Location(), n.URL())+"/events", `["demand"]`))
-	told.containing(t, "demand", `{"rid":null}`)
+	demand := openStream(t, http.DefaultClient, n.URL()+n.subscribe(t, strings.TrimPrefix(p.Session.Location(), n.URL())+"/events", `["demand"]`))
+	demand.waitContaining(t, "demand", `{"rid":null}`)
 	v := viewLayers(t, n, "sim")
-	told.containing(t, "demand", `{"rid":"b"}`)
-	v.choose(n, `{"rid":"c"}`)
-	told.containing(t, "demand", `{"rid":"c"}`)
+	demand.waitContaining(t, "demand", `{"rid":"b"}`)
+	v.selectLayer(n, `{"rid":"c"}`)
+	demand.waitContaining(t, "demand", `{"rid":"c"}`)
 }

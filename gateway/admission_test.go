@@ -20,17 +20,17 @@ import (
 	"github.com/sluicemedia/sluice/gateway/load"
 )
 
-// burden is a load that a test makes up.
-type burden struct {
-	percent atomic.Int64 // of the one core there is
-	busy    atomic.Int64 // of the shard, percent
-	// Of Run's goroutine:
+// fakeLoad is a load source whose values the test sets.
+type fakeLoad struct {
+	percent atomic.Int64 // CPU usage of the single core
+	busy    atomic.Int64 // shard utilization in percent
+	// Only the goroutine of Gateway.Run uses these fields.
 	cpu        time.Duration
 	packets    uint64
 	last, sent time.Time
 }
 
-func (b *burden) source() load.Source {
+func (b *fakeLoad) source() load.Source {
 	return load.Source{
 		Process: func() load.Process {
 			now := time.Now()
@@ -43,7 +43,7 @@ func (b *burden) source() load.Source {
 		Media: func() load.Media {
 			now := time.Now()
 			if !b.sent.IsZero() {
-				b.packets += uint64(400_000 * now.Sub(b.sent).Seconds()) // however late it is asked
+				b.packets += uint64(400_000 * now.Sub(b.sent).Seconds()) // constant rate, however late the sample
 			}
 			b.sent = now
 			return load.Media{PacketsOut: b.packets, Busy: float64(b.busy.Load()) / 100}
@@ -55,20 +55,20 @@ func (b *burden) source() load.Source {
 	}
 }
 
-// loaded is a node that carries what the test says.
-func loaded(t *testing.T, log *slog.Logger, options ...func(*gateway.Config)) (node, *burden) {
+// startWithFakeLoad starts a node whose load the test controls.
+func startWithFakeLoad(t *testing.T, log *slog.Logger, options ...func(*gateway.Config)) (node, *fakeLoad) {
 	t.Helper()
-	cfg := onLoopback(t)
+	cfg := loopbackConfig(t)
 	cfg.Open, cfg.OpenAPI = true, gatewaytest.OpenAPI(t)
 	for _, o := range options {
 		o(&cfg)
 	}
-	b := &burden{}
+	b := &fakeLoad{}
 	return node{gatewaytest.Run(t, cfg, log, func(g *gateway.Gateway) { g.Watch(b.source()) })}, b
 }
 
-// until waits for a line of /metrics.
-func (n node) until(t *testing.T, line string) {
+// waitMetric waits until /metrics contains the line.
+func (n node) waitMetric(t *testing.T, line string) {
 	t.Helper()
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	eventually(t, line, func() bool {
@@ -79,14 +79,14 @@ func (n node) until(t *testing.T, line string) {
 
 func TestOverload(t *testing.T) {
 	t.Parallel()
-	log := &journal{}
-	n, b := loaded(t, slog.New(slog.NewTextHandler(log, nil)), withTokens(t))
+	log := &logBuffer{}
+	n, b := startWithFakeLoad(t, slog.New(slog.NewTextHandler(log, nil)), withTokens(t))
 	sdp := []string{"Content-Type", "application/sdp"}
 	with := func(token string) []string { return append([]string{"Authorization", "Bearer " + token}, sdp...) }
 	publish, watch := offer(t, webrtc.RTPTransceiverDirectionSendonly), offer(t, webrtc.RTPTransceiverDirectionRecvonly)
 	session, created := n.post(t, "/whip/demo", "publish-key", publish)
 
-	// A shard that is busy refuses viewers, and them alone.
+	// A busy shard refuses only viewers.
 	b.busy.Store(92)
 	eventually(t, "viewers are refused", func() bool {
 		return n.do(t, "POST", "/whep/demo", with("watch-key-1"), watch).StatusCode == http.StatusServiceUnavailable
@@ -104,12 +104,13 @@ func TestOverload(t *testing.T) {
 		retries[got.Header.Get("Retry-After")] = true
 	}
 	if len(retries) < 2 {
-		t.Error("everybody is told to come back at the same time")
+		t.Error("all refusals have the same Retry-After, want jitter")
 	}
 	if got := n.do(t, "POST", "/whip/demo", with("publish-key"), "x"); got.StatusCode == http.StatusServiceUnavailable {
-		t.Error("a publisher is refused while only viewers are")
+		t.Error("got 503 for a publisher, want only viewers refused")
 	}
-	// Who may not know of the room is told nothing of the load.
+	// An unauthorized or invalid request gets its usual error, which reveals nothing
+	// about the load.
 	for _, tc := range []struct {
 		path, token string
 		status      int
@@ -121,39 +122,38 @@ func TestOverload(t *testing.T) {
 		}
 	}
 
-	// Then the process, and publishers are refused as well.
+	// When the process is overloaded, publishers are refused as well.
 	b.percent.Store(100)
 	eventually(t, "publishers are refused", func() bool {
 		return n.do(t, "POST", "/whip/demo", with("publish-key"), "x").StatusCode == http.StatusServiceUnavailable
 	})
-	n.until(t, `sluice_admission_open{role="publisher"} 0`)
+	n.waitMetric(t, `sluice_admission_open{role="publisher"} 0`)
 	if status, _ := get(t, n.Client, n.AdminURL()+"/readyz"); status != http.StatusOK {
 		t.Errorf("readiness: got %d, want 200", status)
 	}
-	// Sessions that there are go on.
+	// Existing sessions are not affected.
 	if got := n.do(t, "PATCH", session, append([]string{"If-Match", created.Header.Get("ETag")}, "Content-Type", "application/trickle-ice-sdpfrag"), ""); got.StatusCode == http.StatusServiceUnavailable {
-		t.Error("a PATCH is refused for load")
+		t.Error("PATCH: got 503, want it exempt from admission")
 	}
 	if got := n.do(t, "DELETE", session, nil, ""); got.StatusCode != http.StatusOK {
 		t.Errorf("DELETE: got %d, want 200", got.StatusCode)
 	}
 
-	// And when it is over all are let in again, without anybody asking first.
+	// When the load drops, admission reopens without waiting for a request.
 	b.percent.Store(10)
 	b.busy.Store(10)
-	n.until(t, `sluice_admission_open{role="viewer"} 1`)
-	n.until(t, `sluice_admission_open{role="publisher"} 1`)
+	n.waitMetric(t, `sluice_admission_open{role="viewer"} 1`)
+	n.waitMetric(t, `sluice_admission_open{role="publisher"} 1`)
 	n.post(t, "/whip/demo", "publish-key", publish)
 	if refused, again := log.count("offers refused for load"), log.count("offers accepted again"); refused != 2 || again != 2 {
-		t.Errorf("the log tells %d times that offers are refused and %d times that they are not, want 2 and 2", refused, again)
+		t.Errorf("got %d log lines for closing admission and %d for reopening it, want 2 and 2", refused, again)
 	}
 }
 
-// A refusal does not wait for the offer.
-func TestOverloadIsToldBeforeTheOffer(t *testing.T) {
+func TestOverloadRefusesBeforeReadingOffer(t *testing.T) {
 	t.Parallel()
-	n, b := loaded(t, slog.New(slog.DiscardHandler))
-	b.percent.Store(200) // well above: a sample that comes late must not look like room
+	n, b := startWithFakeLoad(t, slog.New(slog.DiscardHandler))
+	b.percent.Store(200) // well above the limit, so that a late sample cannot look like spare capacity
 	eventually(t, "offers are refused", func() bool {
 		return n.do(t, "POST", "/whip/demo", []string{"Content-Type", "application/sdp"}, "x").StatusCode == http.StatusServiceUnavailable
 	})
@@ -182,11 +182,11 @@ func TestOverloadIsToldBeforeTheOffer(t *testing.T) {
 	}
 }
 
-// A node whose machine is busy with something else, such as the tests in this
-// process, lets people in.
-func TestBusyMachineLocksNobodyOut(t *testing.T) {
+// TestBusyMachineAdmitsOffers checks that load from other work, such as the tests in
+// this process, does not close admission.
+func TestBusyMachineAdmitsOffers(t *testing.T) {
 	t.Parallel()
-	cfg := onLoopback(t)
+	cfg := loopbackConfig(t)
 	busy := load.Source{
 		Process: func() load.Process {
 			return load.Process{CPU: time.Duration(time.Now().UnixNano()), Cores: 1, Sched: time.Second}
@@ -195,7 +195,7 @@ func TestBusyMachineLocksNobodyOut(t *testing.T) {
 		Census: func() load.Census { return load.Census{} },
 	}
 	n := node{gatewaytest.Run(t, cfg, slog.New(slog.DiscardHandler), func(g *gateway.Gateway) { g.Watch(busy) })}
-	n.until(t, `sluice_load_delay_seconds{signal="packets"} 1`)
+	n.waitMetric(t, `sluice_load_delay_seconds{signal="packets"} 1`)
 	for range 5 {
 		n.post(t, "/whip/demo", "", offer(t, webrtc.RTPTransceiverDirectionSendonly))
 	}

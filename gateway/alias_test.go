@@ -14,15 +14,16 @@ import (
 	"github.com/sluicemedia/sluice/whep"
 )
 
-// aliased is a node with aliases; its answers are not held against openapi.yaml,
-// which does not know the paths of others.
-func aliased(t *testing.T, names []string, options ...func(*gateway.Config)) *gatewaytest.Node {
+// startWithAliases starts a node with the named aliases. Its responses are not
+// validated, because openapi.yaml does not describe alias paths.
+func startWithAliases(t *testing.T, names []string, options ...func(*gateway.Config)) *gatewaytest.Node {
 	t.Helper()
 	return gatewaytest.Start(t, append(options, func(c *gateway.Config) { c.Aliases = names })...)
 }
 
-// ask sends an offer of nothing: what refuses it proves which endpoint took it.
-func ask(t *testing.T, n *gatewaytest.Node, method, path, token string) (status int, problem string) {
+// requestAlias sends a request and returns its status and problem name. A POST carries
+// an empty offer, so the problem shows whether it reached an endpoint.
+func requestAlias(t *testing.T, n *gatewaytest.Node, method, path, token string) (status int, problem string) {
 	t.Helper()
 	headers := []string{"Content-Type", "application/sdp"}
 	if token != "" {
@@ -40,10 +41,11 @@ func ask(t *testing.T, n *gatewaytest.Node, method, path, token string) (status 
 	return a.StatusCode, name
 }
 
-// took is how an endpoint refuses the offer of nothing.
-const took = "sdp-malformed"
+// emptyOfferProblem is the problem that a WHIP or WHEP endpoint returns for an empty
+// offer that passed authorization.
+const emptyOfferProblem = "sdp-malformed"
 
-func TestAliasesOfOthers(t *testing.T) {
+func TestAliasRouting(t *testing.T) {
 	t.Parallel()
 	both := []string{"mediamtx", "broadcast-box"}
 	tests := []struct {
@@ -51,9 +53,9 @@ func TestAliasesOfOthers(t *testing.T) {
 		method, path, token string
 		want                string // problem; "" none
 	}{
-		{both, "POST", "/demo/whip", "", took},
-		{both, "POST", "/demo/whep", "", took},
-		{both, "POST", "/whip/demo", "", took},
+		{both, "POST", "/demo/whip", "", emptyOfferProblem},
+		{both, "POST", "/demo/whep", "", emptyOfferProblem},
+		{both, "POST", "/whip/demo", "", emptyOfferProblem},
 		{both, "GET", "/demo/whip", "", ""},
 		{both, "HEAD", "/demo/whep", "", ""},
 		{both, "OPTIONS", "/demo/whip", "", ""},
@@ -63,14 +65,14 @@ func TestAliasesOfOthers(t *testing.T) {
 		{both, "POST", "//whip", "", "not-found"},
 		{both, "POST", "/v1/whip", "", "not-found"},
 		{both, "POST", "/demo/whip//", "", "not-found"},
-		{both, "POST", "/api/whip", "demo", took},
-		{both, "POST", "/api/whep", "demo", took},
+		{both, "POST", "/api/whip", "demo", emptyOfferProblem},
+		{both, "POST", "/api/whep", "demo", emptyOfferProblem},
 		{both, "POST", "/api/whip", "", "unauthorized"},
 		{both, "POST", "/api/whip", "no/room", "alias-without-room"},
 		{both, "OPTIONS", "/api/whip", "", ""},
 		{both, "GET", "/api/whip", "", ""},
 		{both, "DELETE", "/api/whip", "", "method-not-allowed"},
-		{[]string{"mediamtx"}, "POST", "/api/whip", "", took}, // a room called api
+		{[]string{"mediamtx"}, "POST", "/api/whip", "", emptyOfferProblem}, // a room called api
 		{[]string{"broadcast-box"}, "POST", "/demo/whip", "", "not-found"},
 		{nil, "POST", "/demo/whip", "", "not-found"},
 		{nil, "POST", "/api/whip", "demo", "not-found"},
@@ -79,10 +81,10 @@ func TestAliasesOfOthers(t *testing.T) {
 	for _, tt := range tests {
 		key := strings.Join(tt.aliases, ",")
 		if nodes[key] == nil {
-			nodes[key] = aliased(t, tt.aliases)
+			nodes[key] = startWithAliases(t, tt.aliases)
 		}
 		t.Run(key+" "+tt.method+" "+tt.path+" "+tt.token, func(t *testing.T) {
-			status, problem := ask(t, nodes[key], tt.method, tt.path, tt.token)
+			status, problem := requestAlias(t, nodes[key], tt.method, tt.path, tt.token)
 			if tt.method == "HEAD" {
 				if status != http.StatusOK {
 					t.Errorf("got %d, want 200", status)
@@ -96,7 +98,7 @@ func TestAliasesOfOthers(t *testing.T) {
 	}
 }
 
-func TestAliasNamesTheRoomOfTheToken(t *testing.T) {
+func TestAliasTakesRoomFromToken(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "tokens")
 	lines := "key-of-one demo publish\nkey-of-many show-* publish\nkey-of-two demo publish\nkey-of-two other publish\n" +
@@ -104,30 +106,30 @@ func TestAliasNamesTheRoomOfTheToken(t *testing.T) {
 	if err := os.WriteFile(file, []byte(lines), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	n := aliased(t, []string{"broadcast-box"}, func(c *gateway.Config) { c.AuthTokenFile = file })
+	n := startWithAliases(t, []string{"broadcast-box"}, func(c *gateway.Config) { c.AuthTokenFile = file })
 	for token, want := range map[string]string{
-		"key-of-one":       took,
-		"key-of-one-twice": took,
+		"key-of-one":       emptyOfferProblem,
+		"key-of-one-twice": emptyOfferProblem,
 		"key-of-many":      "alias-without-room",
 		"key-of-two":       "alias-without-room",
 		"key-to-watch":     "insufficient-scope",
 		"key-of-nobody":    "invalid-token",
 		"":                 "unauthorized",
 	} {
-		if status, problem := ask(t, n, "POST", "/api/whip", token); problem != want {
+		if status, problem := requestAlias(t, n, "POST", "/api/whip", token); problem != want {
 			t.Errorf("%q: got %d %q, want %q", token, status, problem, want)
 		}
 	}
 }
 
-// TestSessionsByAlias goes the whole way: who was set up for another product gets
-// a session of this one.
+// TestSessionsByAlias checks that a client configured for another product gets a
+// working session.
 func TestSessionsByAlias(t *testing.T) {
 	t.Parallel()
-	n := aliased(t, []string{"mediamtx", "broadcast-box"})
-	made := node{n}.do(t, "POST", "/v1/rooms", asJSON, `{"name":"demo","wait":true}`)
-	if made.StatusCode != http.StatusCreated {
-		t.Fatalf("make a room: got %d %s", made.StatusCode, made.Body)
+	n := startWithAliases(t, []string{"mediamtx", "broadcast-box"})
+	created := node{n}.do(t, "POST", "/v1/rooms", asJSON, `{"name":"demo","wait":true}`)
+	if created.StatusCode != http.StatusCreated {
+		t.Fatalf("create room: got %d %s", created.StatusCode, created.Body)
 	}
 	gatewaytest.Publish(t, n.URL(), "demo", 10, codecNamed(t, "VP8"))
 	gatewaytest.View(t, n.URL(), "demo", codecNamed(t, "VP8"))
@@ -136,7 +138,7 @@ func TestSessionsByAlias(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(func() { _ = pc.Close() }) // whatever it says, the test is over
+		t.Cleanup(func() { _ = pc.Close() }) // the test is over
 		if _, err := pc.AddTransceiverFromKind(webrtc.RTPCodecTypeVideo, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionRecvonly}); err != nil {
 			t.Fatal(err)
 		}
@@ -162,6 +164,6 @@ func TestUnknownAliasIsRefused(t *testing.T) {
 	}
 	cfg.Aliases = []string{"mediamtx", "janus"}
 	if err := cfg.Check(); err == nil || !strings.Contains(err.Error(), "aliases") || !strings.Contains(err.Error(), "janus") {
-		t.Errorf("got %v, want an error that names the setting and the word", err)
+		t.Errorf("got %v, want an error that names the setting and the value", err)
 	}
 }

@@ -14,10 +14,10 @@ import (
 	"github.com/getkin/kin-openapi/openapi3"
 )
 
-// TestAPIReference compares docs/api.md with what openapi.yaml says.
+// TestAPIReference checks that docs/api.md matches openapi.yaml.
 func TestAPIReference(t *testing.T) {
 	t.Parallel()
-	path, want := filepath.Join("..", "docs", "api.md"), reference(document(t))
+	path, want := filepath.Join("..", "docs", "api.md"), renderReference(loadOpenAPI(t))
 	if *update {
 		if err := os.WriteFile(path, []byte(want), 0o600); err != nil {
 			t.Fatal(err)
@@ -28,7 +28,7 @@ func TestAPIReference(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(got) != want {
-		t.Error("docs/api.md is not what openapi.yaml says: go test ./gateway -run APIReference -update")
+		t.Error("docs/api.md is out of date: run go test ./gateway -run APIReference -update")
 	}
 	for _, word := range []string{"### POST /v1/rooms", "#### Fields of room", "| `name` |"} {
 		if !strings.Contains(want, word) {
@@ -37,9 +37,9 @@ func TestAPIReference(t *testing.T) {
 	}
 }
 
-// reference is openapi.yaml for people. HEAD and OPTIONS are left out: they say
-// nothing that the document's first lines do not.
-func reference(doc *openapi3.T) string {
+// renderReference renders openapi.yaml as Markdown. It omits HEAD and OPTIONS, which
+// the document's introduction covers.
+func renderReference(doc *openapi3.T) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# API reference\n\nGenerated from [openapi.yaml](../openapi.yaml); do not edit. A running node serves that document as `/openapi.yaml`.\n\n%s\n", doc.Info.Description)
 	used := map[string]*openapi3.Schema{}
@@ -86,19 +86,19 @@ func writeOperation(b *strings.Builder, title string, op *openapi3.Operation, sh
 	}
 	b.WriteString("| answer | meaning |\n|---|---|\n")
 	for _, status := range slices.Sorted(maps.Keys(op.Responses.Map())) {
-		answer, headers := op.Responses.Value(status).Value, ""
-		for _, name := range slices.Sorted(maps.Keys(answer.Headers)) {
-			if answer.Headers[name].Value.Required {
+		resp, headers := op.Responses.Value(status).Value, ""
+		for _, name := range slices.Sorted(maps.Keys(resp.Headers)) {
+			if resp.Headers[name].Value.Required {
 				headers += " `" + name + "`"
 			}
 		}
 		if headers != "" {
 			headers = " Headers:" + headers + "."
 		}
-		for _, kind := range slices.Sorted(maps.Keys(answer.Content)) {
-			headers += fmt.Sprintf(" `%s`: %s.", kind, typeOf(answer.Content[kind].Schema, used))
+		for _, kind := range slices.Sorted(maps.Keys(resp.Content)) {
+			headers += fmt.Sprintf(" `%s`: %s.", kind, typeOf(resp.Content[kind].Schema, used))
 		}
-		fmt.Fprintf(b, "| %s | %s%s |\n", strings.Replace(status, "default", "4xx, 5xx", 1), oneLine(*answer.Description), headers)
+		fmt.Fprintf(b, "| %s | %s%s |\n", strings.Replace(status, "default", "4xx, 5xx", 1), oneLine(*resp.Description), headers)
 	}
 	b.WriteString("\n")
 }
@@ -113,19 +113,18 @@ func writeObject(b *strings.Builder, name string, s *openapi3.Schema, used map[s
 	b.WriteString("\n")
 }
 
-// writeFields writes the fields of an object, and those of objects within it
-// that have no name.
+// writeFields writes the fields of an object and of its unnamed nested objects.
 func writeFields(b *strings.Builder, prefix string, s *openapi3.Schema, used map[string]*openapi3.Schema) {
 	for _, part := range s.AllOf {
 		writeFields(b, prefix, part.Value, used)
 	}
 	for _, field := range slices.Sorted(maps.Keys(s.Properties)) {
 		of := s.Properties[field]
-		must := ""
+		required := ""
 		if slices.Contains(s.Required, field) {
-			must = ", always there"
+			required = ", always there"
 		}
-		fmt.Fprintf(b, "| `%s%s` | %s%s | %s |\n", prefix, field, typeOf(of, used), must, oneLine(of.Value.Description))
+		fmt.Fprintf(b, "| `%s%s` | %s%s | %s |\n", prefix, field, typeOf(of, used), required, oneLine(of.Value.Description))
 		if of.Ref == "" {
 			writeFields(b, prefix+field+".", of.Value, used)
 			if items := of.Value.Items; items != nil && items.Ref == "" {
@@ -137,8 +136,8 @@ func writeFields(b *strings.Builder, prefix string, s *openapi3.Schema, used map
 
 var lastOfRef = regexp.MustCompile(`[^/]+$`)
 
-// typeOf is the type of a value in words. Objects that have a name are noted as
-// used.
+// typeOf describes the type of a schema and records the named objects that it refers to
+// in used.
 func typeOf(ref *openapi3.SchemaRef, used map[string]*openapi3.Schema) string {
 	if ref == nil {
 		return ""

@@ -13,24 +13,24 @@ import (
 	"github.com/getkin/kin-openapi/openapi3"
 )
 
-// generator makes requests out of openapi.yaml: right ones, and ones with faults.
-// It learns names and cursors from the answers, so that requests meet what the
-// ones before have made.
-type generator struct {
+// requestGenerator generates valid and malformed requests from openapi.yaml. It learns
+// names and cursors from responses, so that later requests refer to what earlier ones
+// created.
+type requestGenerator struct {
 	doc        *openapi3.T
-	operations []apiOperation // of every method
-	changing   []apiOperation // those of POST, PATCH and DELETE
-	offers     []string       // that open a session, of publishers and viewers
+	operations []apiOperation // all methods
+	mutating   []apiOperation // POST, PATCH and DELETE only
+	offers     []string       // valid publisher and viewer offers
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	rnd     *rand.Rand
-	learned map[string][]string // by the name of a field or of a path's parameter
+	learned map[string][]string // by field or path parameter name
 }
 
 type apiOperation struct {
 	method, path string
 	*openapi3.Operation
-	shared openapi3.Parameters // of the path
+	shared openapi3.Parameters // parameters of the path item
 }
 
 // apiRequest is one generated request.
@@ -48,8 +48,8 @@ func (r apiRequest) String() string {
 	return fmt.Sprintf("%s %s %q %q", r.method, r.path, r.headers, body)
 }
 
-func newGenerator(doc *openapi3.T, seed uint64, offers ...string) *generator {
-	g := &generator{
+func newGenerator(doc *openapi3.T, seed uint64, offers ...string) *requestGenerator {
+	g := &requestGenerator{
 		doc: doc, offers: offers, rnd: rand.New(rand.NewPCG(seed, 5)),
 		learned: map[string][]string{"room": {"demo", "show", "a.b_c-D"}, "publication": {"main", "cam"}, "name": {"demo", "room-exists"}},
 	}
@@ -61,24 +61,25 @@ func newGenerator(doc *openapi3.T, seed uint64, offers ...string) *generator {
 	slices.SortFunc(g.operations, func(a, b apiOperation) int { return strings.Compare(a.path+a.method, b.path+b.method) })
 	for _, op := range g.operations {
 		if op.method == "POST" || op.method == "PATCH" || op.method == "DELETE" {
-			g.changing = append(g.changing, op)
+			g.mutating = append(g.mutating, op)
 		}
 	}
 	return g
 }
 
-// without leaves an operation out.
-func (g *generator) without(method, path string) {
+// exclude removes an operation from the generator.
+func (g *requestGenerator) exclude(method, path string) {
 	same := func(op apiOperation) bool { return op.method == method && op.path == path }
 	g.operations = slices.DeleteFunc(g.operations, same)
-	g.changing = slices.DeleteFunc(g.changing, same)
+	g.mutating = slices.DeleteFunc(g.mutating, same)
 }
 
-// next makes a request. Most are right; the others have one fault, or a few.
-func (g *generator) next() apiRequest {
+// next generates a request. Half of the requests are valid; the others have up to three
+// faults.
+func (g *requestGenerator) next() apiRequest {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	op := pick(g.rnd, pick(g.rnd, [][]apiOperation{g.operations, g.changing, g.changing}))
+	op := pick(g.rnd, pick(g.rnd, [][]apiOperation{g.operations, g.mutating, g.mutating}))
 	r := apiRequest{method: op.method, path: op.path}
 	query := url.Values{}
 	for _, p := range append(slices.Clone(op.shared), op.Parameters...) {
@@ -97,8 +98,8 @@ func (g *generator) next() apiRequest {
 		}
 	}
 	g.fillBody(&r, op)
-	for range max(0, g.rnd.IntN(6)-2) { // none in half of them, up to three
-		g.spoil(&r, query)
+	for range max(0, g.rnd.IntN(6)-2) {
+		g.corrupt(&r, query)
 	}
 	if len(query) > 0 {
 		r.path += "?" + query.Encode()
@@ -106,7 +107,7 @@ func (g *generator) next() apiRequest {
 	return r
 }
 
-func (g *generator) fillBody(r *apiRequest, op apiOperation) {
+func (g *requestGenerator) fillBody(r *apiRequest, op apiOperation) {
 	if op.RequestBody == nil {
 		return
 	}
@@ -119,13 +120,13 @@ func (g *generator) fillBody(r *apiRequest, op apiOperation) {
 	}
 	text, err := json.Marshal(g.value("", content[kind].Schema, 0))
 	if err != nil {
-		panic(err) // of maps, slices, strings and numbers
+		panic(err) // the value holds only maps, slices, strings and numbers
 	}
 	r.body = string(text)
 }
 
-// value makes one that the schema allows.
-func (g *generator) value(name string, ref *openapi3.SchemaRef, depth int) any {
+// value generates a value that the schema allows.
+func (g *requestGenerator) value(name string, ref *openapi3.SchemaRef, depth int) any {
 	if ref == nil || ref.Value == nil || depth > 6 {
 		return nil
 	}
@@ -164,7 +165,7 @@ func (g *generator) value(name string, ref *openapi3.SchemaRef, depth int) any {
 	}
 }
 
-func (g *generator) number(s *openapi3.Schema) int64 {
+func (g *requestGenerator) number(s *openapi3.Schema) int64 {
 	low, high := int64(0), int64(1000)
 	if s.Min != nil {
 		low = int64(*s.Min)
@@ -175,8 +176,8 @@ func (g *generator) number(s *openapi3.Schema) int64 {
 	return pick(g.rnd, []int64{low, high, low + g.rnd.Int64N(high-low+1)})
 }
 
-// text makes a string, of those learned under its name where there are any.
-func (g *generator) text(name string, ref *openapi3.SchemaRef) string {
+// text generates a string, usually one of those learned under name.
+func (g *requestGenerator) text(name string, ref *openapi3.SchemaRef) string {
 	if known := g.learned[name]; len(known) > 0 && g.rnd.IntN(8) > 0 {
 		return pick(g.rnd, known)
 	}
@@ -191,16 +192,16 @@ func (g *generator) text(name string, ref *openapi3.SchemaRef) string {
 	return pick(g.rnd, []string{"x", "Alice", "a word or two", "zażółć gęślą", strings.Repeat("n", 64), "0", "2030-01-02T03:04:05.000Z", "guest-7"})
 }
 
-// odd are texts that nobody sends by mistake alone.
-var odd = []string{
+// oddStrings are hostile or malformed inputs.
+var oddStrings = []string{
 	"", " ", ".", "..", "../../etc/passwd", "%2f", "%00", "\x00", "\u202e", "null", "undefined", "-1", "1e400", "NaN", "9223372036854775808", "*", `"`, `""`,
 	`W/"1"`, `"a", "b"`, "Bearer", "Bearer x", "Basic eDp5", "eyJhbGciOiJub25lIn0.e30.", strings.Repeat("z", 70_000), strings.Repeat("[", 20_000), "{", "[]", "true", "\xff\xfe",
 	`{"name":"a","name":"b"}`, `{"a":` + strings.Repeat(`{"a":`, 500) + "1" + strings.Repeat("}", 501), "a=b&c", "<script>", "'; drop table rooms; --", "application/json", "text/plain",
 }
 
-// spoil puts one fault into a request.
-func (g *generator) spoil(r *apiRequest, query url.Values) {
-	word := pick(g.rnd, odd)
+// corrupt adds one fault to a request.
+func (g *requestGenerator) corrupt(r *apiRequest, query url.Values) {
+	word := pick(g.rnd, oddStrings)
 	header := strings.Map(func(c rune) rune {
 		if c < ' ' || c > '~' {
 			return '?'
@@ -225,7 +226,7 @@ func (g *generator) spoil(r *apiRequest, query url.Values) {
 		r.body = word
 	case 5:
 		r.body = r.body[:g.rnd.IntN(len(r.body)+1)]
-	case 6: // another type somewhere
+	case 6: // change the type of a value
 		r.body = strings.Replace(r.body, pick(g.rnd, []string{`"`, "true", "false", "null", "1", "{", "[", ":"}), pick(g.rnd, []string{"[", "7", "{}", `"x"`, "1.5", "-3"}), 1)
 	case 7:
 		r.body = strings.Replace(r.body, "{", `{"unknown":1,`, 1)
@@ -234,58 +235,58 @@ func (g *generator) spoil(r *apiRequest, query url.Values) {
 	}
 }
 
-// learn takes names out of an answer.
-func (g *generator) learn(location string, body []byte) {
+// learn remembers the names and IDs in a response.
+func (g *requestGenerator) learn(location string, body []byte) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if _, last, ok := strings.Cut(location, "/s/"); ok {
 		id, stream, _ := strings.Cut(last, "/events/")
-		g.keep("session", id)
-		g.keep("stream", stream)
+		g.remember("session", id)
+		g.remember("stream", stream)
 	}
 	var v any
 	if json.Unmarshal(body, &v) == nil {
-		g.gather("", v)
+		g.collect("", v)
 	}
 }
 
-func (g *generator) gather(name string, v any) {
+func (g *requestGenerator) collect(name string, v any) {
 	switch v := v.(type) {
 	case map[string]any:
 		for key, inner := range v {
-			g.gather(key, inner)
+			g.collect(key, inner)
 		}
 	case []any:
 		for _, inner := range v {
-			g.gather(name, inner)
+			g.collect(name, inner)
 		}
 	case string:
 		switch name {
 		case "id", "session":
-			g.keep("session", v)
-			g.keep("id", v)
+			g.remember("session", v)
+			g.remember("id", v)
 		case "next":
-			g.keep("cursor", v)
+			g.remember("cursor", v)
 		case "token", "identity", "publication", "seq":
-			g.keep(name, v)
+			g.remember(name, v)
 		}
 	}
 }
 
-// keep remembers the last few.
-func (g *generator) keep(name, value string) {
-	const few = 24
+// remember adds a value under name and keeps only the most recent values.
+func (g *requestGenerator) remember(name, value string) {
+	const maxValues = 24
 	if value == "" || slices.Contains(g.learned[name], value) {
 		return
 	}
 	g.learned[name] = append(g.learned[name], value)
-	if n := len(g.learned[name]); n > few {
-		g.learned[name] = slices.Delete(g.learned[name], 0, n-few)
+	if n := len(g.learned[name]); n > maxValues {
+		g.learned[name] = slices.Delete(g.learned[name], 0, n-maxValues)
 	}
 }
 
-// often is true nine times in ten.
-func (g *generator) often() bool {
+// often returns true nine times in ten.
+func (g *requestGenerator) often() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.rnd.IntN(10) > 0

@@ -27,9 +27,9 @@ import (
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
-// TestGeneratedRequests sends what openapi.yaml allows, and what it does not: 100,000
-// requests with SLUICE_LONG, else 1,000. Nothing may be answered by a 5xx, every answer
-// must be as the document says, and nothing may be left of it all.
+// TestGeneratedRequests sends valid and invalid requests generated from openapi.yaml:
+// 100,000 with SLUICE_LONG, otherwise 1,000. No response may be a 5xx, every response
+// must match the document, and no room or session may leak.
 func TestGeneratedRequests(t *testing.T) {
 	t.Parallel()
 	count := testwait.Size(1_000, 100_000)
@@ -53,9 +53,9 @@ func TestGeneratedRequests(t *testing.T) {
 
 func sendGenerated(t *testing.T, count int, token string, option func(*gateway.Config)) {
 	t.Helper()
-	loadedNode, _ := loaded(t, slog.New(slog.DiscardHandler), option)
-	n := loadedNode.Node
-	doc := document(t)
+	fakeLoaded, _ := startWithFakeLoad(t, slog.New(slog.DiscardHandler), option)
+	n := fakeLoaded.Node
+	doc := loadOpenAPI(t)
 	router, err := gorillamux.NewRouter(doc)
 	if err != nil {
 		t.Fatal(err)
@@ -64,45 +64,46 @@ func sendGenerated(t *testing.T, count int, token string, option func(*gateway.C
 	t.Logf("seed %d", seed)
 	gen := newGenerator(doc, seed, offer(t, webrtc.RTPTransceiverDirectionRecvonly), offer(t, webrtc.RTPTransceiverDirectionSendonly))
 	if token != "" {
-		gen.without("POST", "/v1/revocations") // it would soon take the one token back
+		gen.exclude("POST", "/v1/revocations") // it would soon revoke the only token
 	}
-	check := &checker{t: t, router: router}
+	check := &validatingTransport{t: t, router: router}
 	var left, failures atomic.Int64
-	var answers sync.Map
+	var responses sync.Map
 	left.Store(int64(count))
 	var senders sync.WaitGroup
 	for i := range 4 {
-		client := clientOf(byte(i))
+		client := rotatingClient(byte(i))
 		senders.Go(func() {
 			for left.Add(-1) >= 0 && failures.Load() < 10 {
 				r := gen.next()
 				status, problem, err := sendOne(t, n, check, gen, client, r, token)
-				if err != nil && !unread(r, err) || status >= 500 {
+				if err != nil && !isResetBeforeBodyRead(r, err) || status >= 500 {
 					failures.Add(1)
 					t.Errorf("%s: got %d, %v", r, status, err)
 				}
-				seen, _ := answers.LoadOrStore(fmt.Sprint(status, " ", problem), new(atomic.Int64))
-				seen.(*atomic.Int64).Add(1) //nolint:forcetypeassert // nothing else is put there
+				seen, _ := responses.LoadOrStore(fmt.Sprint(status, " ", problem), new(atomic.Int64))
+				seen.(*atomic.Int64).Add(1) //nolint:forcetypeassert // the map holds only this type
 			}
 		})
 	}
 	senders.Wait()
-	answers.Range(func(answer, seen any) bool {
-		t.Logf("%v: %d", answer, seen.(*atomic.Int64).Load()) //nolint:forcetypeassert // as above
+	responses.Range(func(outcome, seen any) bool {
+		t.Logf("%v: %d", outcome, seen.(*atomic.Int64).Load()) //nolint:forcetypeassert // as above
 		return true
 	})
-	endEverything(t, n, token)
+	deleteAllRooms(t, n, token)
 }
 
-// unread tells of a request that was answered before its long body was read. On a connection
-// that is not to be kept net/http closes then, and the reset may overtake the answer.
-func unread(r apiRequest, err error) bool {
+// isResetBeforeBodyRead reports whether err is expected because the server responded
+// before it had read a large body. Without keep-alive, net/http then closes the
+// connection, and the reset may overtake the response.
+func isResetBeforeBodyRead(r apiRequest, err error) bool {
 	return len(r.body) > 4096 && (errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) || errors.Is(err, net.ErrClosed))
 }
 
-// clientOf sends from addresses of its own, many of them: what one address gets
-// wrong is bounded, and this is about all the rest.
-func clientOf(sender byte) *http.Client {
+// rotatingClient returns a client that uses a new loopback source address for each
+// request, to stay below the per-address failure limit.
+func rotatingClient(sender byte) *http.Client {
 	var n atomic.Uint32
 	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
 		at := n.Add(1)
@@ -115,13 +116,13 @@ func clientOf(sender byte) *http.Client {
 	}
 }
 
-func sendOne(t *testing.T, n *gatewaytest.Node, check *checker, gen *generator, client *http.Client, r apiRequest, token string) (status int, problem string, err error) {
+func sendOne(t *testing.T, n *gatewaytest.Node, check *validatingTransport, gen *requestGenerator, client *http.Client, r apiRequest, token string) (status int, problem string, err error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, r.method, n.LocalURL()+r.path, strings.NewReader(r.body))
 	if err != nil {
-		return 0, "", nil // net/http does not send such a thing
+		return 0, "", nil // net/http refuses to send this request
 	}
 	if token != "" {
 		req.Header.Set("Authorization", "Bearer "+token)
@@ -136,24 +137,25 @@ func sendOne(t *testing.T, n *gatewaytest.Node, check *checker, gen *generator, 
 	if err != nil {
 		return 0, "", err
 	}
-	defer func() { _ = resp.Body.Close() }() // read as far as it is of interest
+	defer func() { _ = resp.Body.Close() }() // read as far as needed
 	if resp.StatusCode == http.StatusSwitchingProtocols || strings.HasPrefix(resp.Header.Get("Content-Type"), "text/event-stream") {
-		return resp.StatusCode, "", nil // endless
+		return resp.StatusCode, "", nil // the body never ends
 	}
 	body, err := io.ReadAll(resp.Body)
-	if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) || resp.StatusCode == http.StatusRequestHeaderFieldsTooLarge { // net/http's own
+	if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) || resp.StatusCode == http.StatusRequestHeaderFieldsTooLarge { // net/http generates the 431 itself
 		return resp.StatusCode, "", err
 	}
 	gen.learn(resp.Header.Get("Location"), body)
 	resp.Body = io.NopCloser(bytes.NewReader(body))
 	check.check(context.WithoutCancel(ctx), req, []byte(r.body), resp, body)
-	var told struct{ Type string }
-	_ = json.Unmarshal(body, &told) // the check has told if it must be one
-	return resp.StatusCode, told.Type, nil
+	var decoded struct{ Type string }
+	_ = json.Unmarshal(body, &decoded) // check has already reported an invalid problem body
+	return resp.StatusCode, decoded.Type, nil
 }
 
-// endEverything ends what the requests have made, and proves that it is gone.
-func endEverything(t *testing.T, n *gatewaytest.Node, token string) {
+// deleteAllRooms deletes the rooms that the requests created and checks that nothing
+// remains.
+func deleteAllRooms(t *testing.T, n *gatewaytest.Node, token string) {
 	t.Helper()
 	for _, r := range n.Rooms().List() {
 		headers := []string{}

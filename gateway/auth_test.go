@@ -32,9 +32,9 @@ func withTokens(t *testing.T) func(*gateway.Config) {
 	return func(c *gateway.Config) { c.AuthTokenFile, c.Open = path, false }
 }
 
-// grantOf says which token each route of the router needs. A route that is not
-// here fails the test: nobody can forget to guard a new one.
-var grantOf = map[string]string{
+// requiredToken maps each route to the token that it needs. A missing route fails the
+// test, so a new route cannot be left unguarded by accident.
+var requiredToken = map[string]string{
 	"POST /whip/:room":                         "publish-key",
 	"POST /whip/:room/:publication":            "publish-key",
 	"POST /whep/:room":                         "watch-key-1",
@@ -92,7 +92,7 @@ var grantOf = map[string]string{
 	"HEAD /s/:session":                         "",
 	"PATCH /s/:session":                        "",
 	"DELETE /s/:session":                       "",
-	"GET /whip/:room":                          "", // tells nothing: see TestProbesTellNothing
+	"GET /whip/:room":                          "", // reveals nothing: see TestProbesDoNotRevealRooms
 	"HEAD /whip/:room":                         "",
 	"GET /whip/:room/:publication":             "",
 	"HEAD /whip/:room/:publication":            "",
@@ -100,7 +100,7 @@ var grantOf = map[string]string{
 	"HEAD /whep/:room":                         "",
 	"GET /whep/:room/:publication":             "",
 	"HEAD /whep/:room/:publication":            "",
-	"GET /healthz":                             "", // the same for everybody
+	"GET /healthz":                             "", // the same for all callers
 	"HEAD /healthz":                            "",
 	"GET /readyz":                              "",
 	"HEAD /readyz":                             "",
@@ -167,7 +167,7 @@ var grantOf = map[string]string{
 	"HEAD /admin":                                     "",
 }
 
-// TestEveryRouteIsGuarded tries every route with every kind of bearer.
+// TestEveryRouteIsGuarded tries every route with every kind of Authorization header.
 func TestEveryRouteIsGuarded(t *testing.T) {
 	t.Parallel()
 	n, sent := start(t, withTokens(t)), 0
@@ -181,9 +181,9 @@ func TestEveryRouteIsGuarded(t *testing.T) {
 		if method == http.MethodOptions {
 			continue // see TestPreflight
 		}
-		need, known := grantOf[route]
+		need, known := requiredToken[route]
 		if !known {
-			t.Errorf("%s: say in grantOf who may use it", route)
+			t.Errorf("%s: add the route to requiredToken", route)
 			continue
 		}
 		if need == "" {
@@ -195,7 +195,7 @@ func TestEveryRouteIsGuarded(t *testing.T) {
 			status            int
 			problem, wantAuth string
 		}{
-			{"nothing", "", 401, "unauthorized", `Bearer realm="sluice"`},
+			{"no header", "", 401, "unauthorized", `Bearer realm="sluice"`},
 			{"undefined", "Bearer undefined", 401, "unauthorized", `Bearer realm="sluice"`},
 			{"null", "Bearer null", 401, "unauthorized", `Bearer realm="sluice"`},
 			{"an empty token", "Bearer ", 401, "unauthorized", `Bearer realm="sluice"`},
@@ -204,10 +204,10 @@ func TestEveryRouteIsGuarded(t *testing.T) {
 			{"other rooms' token", "Bearer other-room-key", 403, "insufficient-scope", `Bearer realm="sluice", error="insufficient_scope"`},
 			{"other grants' token", "Bearer " + otherGrant(need), 403, "insufficient-scope", `Bearer realm="sluice", error="insufficient_scope"`},
 		} {
-			if manyRooms(route) && tc.name == "other rooms' token" {
-				continue // it is a list of, and a way to make, rooms of its own
+			if spansRooms(route) && tc.name == "other rooms' token" {
+				continue // such a token may list and create its own rooms
 			}
-			// A body that would be refused, too: the token comes first.
+			// The body is invalid too, which shows that the token is checked first.
 			sent++
 			resp := n.do(t, method, path, []string{"Authorization", tc.header, "Content-Type", "text/plain"}, strings.Repeat("x", testwait.Size(65<<10, 1<<20)))
 			body := resp.Body
@@ -215,14 +215,14 @@ func TestEveryRouteIsGuarded(t *testing.T) {
 				t.Errorf("%s with %s: got %d %s, want %d %s", route, tc.name, resp.StatusCode, body, tc.status, tc.problem)
 			}
 			if tc.status == http.StatusForbidden {
-				tc.wantAuth += `, scope="` + string(allowedBy[need].grants[0]) + `"`
+				tc.wantAuth += `, scope="` + string(tokenGrants[need].grants[0]) + `"`
 			}
 			if got := resp.Header.Get("WWW-Authenticate"); got != tc.wantAuth {
 				t.Errorf("%s with %s: WWW-Authenticate is %q, want %q", route, tc.name, got, tc.wantAuth)
 			}
 		}
 		if route == "GET /v1/rooms/:room/events" {
-			method = http.MethodHead // the stream has no end
+			method = http.MethodHead // the stream never ends
 		}
 		for _, scheme := range []string{"Bearer ", "bearer ", "BEARER  "} {
 			sent++
@@ -234,13 +234,13 @@ func TestEveryRouteIsGuarded(t *testing.T) {
 	}
 }
 
-// otherGrant is a token for the room demo that lacks the grant of need.
+// otherGrant returns a token for the room demo that lacks the grant of need.
 func otherGrant(need string) string {
 	switch need {
 	case "watch-key-1":
-		return "publish-key" // publishing is not watching
+		return "publish-key" // publish does not imply subscribe
 	case "listen-key-1":
-		return "record-key-1" // everybody else in a room may listen
+		return "record-key-1" // every other grant may read a room's events
 	default:
 		return "watch-key-1"
 	}
@@ -257,7 +257,7 @@ func TestOpenNodeIgnoresAuthorization(t *testing.T) {
 	}
 }
 
-func TestRoomsAreShownToTheirAdministrators(t *testing.T) {
+func TestRoomListIsFilteredByGrant(t *testing.T) {
 	t.Parallel()
 	n := start(t, withTokens(t))
 	for _, name := range []string{"demo", "other", "third"} {
@@ -277,8 +277,8 @@ func TestRoomsAreShownToTheirAdministrators(t *testing.T) {
 	}
 }
 
-// TestExistenceIsNotRevealed compares what strangers are told of rooms that
-// are and are not.
+// TestExistenceIsNotRevealed checks that an unauthorized caller gets the same status
+// for existing and missing rooms.
 func TestExistenceIsNotRevealed(t *testing.T) {
 	t.Parallel()
 	n := start(t, withTokens(t))
@@ -286,10 +286,10 @@ func TestExistenceIsNotRevealed(t *testing.T) {
 		t.Fatalf("got %d", resp.StatusCode)
 	}
 	for _, method := range []string{"GET", "PATCH", "DELETE"} {
-		there := n.do(t, method, "/v1/rooms/third", []string{"Authorization", "Bearer admin-key-1"}, "")
+		existing := n.do(t, method, "/v1/rooms/third", []string{"Authorization", "Bearer admin-key-1"}, "")
 		absent := n.do(t, method, "/v1/rooms/fourth", []string{"Authorization", "Bearer admin-key-1"}, "")
-		if there.StatusCode != http.StatusForbidden || absent.StatusCode != http.StatusForbidden {
-			t.Errorf("%s: got %d for a room, %d for none, want 403 for both", method, there.StatusCode, absent.StatusCode)
+		if existing.StatusCode != http.StatusForbidden || absent.StatusCode != http.StatusForbidden {
+			t.Errorf("%s: got %d for an existing room and %d for a missing one, want 403 for both", method, existing.StatusCode, absent.StatusCode)
 		}
 	}
 }

@@ -17,16 +17,16 @@ func TestOnlySIGHUPRetriesAnOrder(t *testing.T) {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}))
 	t.Cleanup(authority.Close)
-	cfg, dir := onLoopback(t), t.TempDir()
+	cfg, dir := loopbackConfig(t), t.TempDir()
 	cfg.ACMEDomains, cfg.ACMEDirectory = []string{"localhost"}, authority.URL
 	cfg.ACMECA, cfg.AuthTokenFile = filepath.Join(dir, "ca.pem"), filepath.Join(dir, "tokens")
-	write(t, cfg.ACMECA, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: authority.Certificate().Raw})))
-	write(t, cfg.AuthTokenFile, "first-key * all\n")
-	_, log, hangup, _ := reloading(t, cfg)
+	writeFile(t, cfg.ACMECA, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: authority.Certificate().Raw})))
+	writeFile(t, cfg.AuthTokenFile, "first-key * all\n")
+	_, log, hangup, _ := startReloadable(t, cfg)
 	eventually(t, "the first order fails", func() bool { return log.count("certificate not received") == 1 })
 	for i := range 2 { // the second change leaves time for an order after the first
 		reloads := log.count("configuration reloaded")
-		write(t, cfg.AuthTokenFile, strings.Repeat("first-key * all\n", i+2))
+		writeFile(t, cfg.AuthTokenFile, strings.Repeat("first-key * all\n", i+2))
 		eventually(t, "a reload", func() bool { return log.count("configuration reloaded") > reloads })
 	}
 	if got := log.count("certificate ordered"); got != 1 {

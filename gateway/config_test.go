@@ -12,7 +12,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 )
 
-func defaults(t *testing.T) gateway.Config {
+func defaultConfig(t *testing.T) gateway.Config {
 	t.Helper()
 	cfg, err := gateway.DefaultConfig()
 	if err != nil {
@@ -22,12 +22,12 @@ func defaults(t *testing.T) gateway.Config {
 }
 
 func TestDefaultsPass(t *testing.T) {
-	cfg := defaults(t)
+	cfg := defaultConfig(t)
 	if err := cfg.Check(); err != nil {
 		t.Errorf("the defaults are refused: %v", err)
 	}
 	if cfg.HTTP != "127.0.0.1:8080" || cfg.Admin != "127.0.0.1:9090" || cfg.Data != "./sluice-data" || cfg.DrainDeadline.String() != "5m0s" {
-		t.Errorf("the defaults are not those of the contract: %+v", cfg)
+		t.Errorf("got %+v, want the documented defaults", cfg)
 	}
 }
 
@@ -37,7 +37,7 @@ func TestCheck(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
 		change func(*gateway.Config)
-		want   string // in the error; "" none
+		want   string // substring of the error; "" for no error
 	}{
 		{"all interfaces", func(c *gateway.Config) { c.HTTP = ":8080" }, "--open"},
 		{"all interfaces by address", func(c *gateway.Config) { c.HTTP = "0.0.0.0:8080" }, "--auth-token-file"},
@@ -74,9 +74,9 @@ func TestCheck(t *testing.T) {
 		{"certificates beside a file", func(c *gateway.Config) {
 			c.ACMEDomains, c.TLSCert, c.TLSKey, c.HTTPRedirect = []string{"a.example.org"}, "x", "x", ":80"
 		}, ""},
-		{"plain HTTP that leads nowhere", func(c *gateway.Config) { c.HTTPRedirect = ":80" }, "http-redirect: there is no HTTPS"},
-		{"HTTPS only, without any", func(c *gateway.Config) { c.HTTPSOnly = true }, "https-only: every request would be rejected"},
-		{"HSTS for less than nothing", func(c *gateway.Config) { c.HSTS = -1 }, "hsts: "},
+		{"HTTP redirect without HTTPS", func(c *gateway.Config) { c.HTTPRedirect = ":80" }, "http-redirect: there is no HTTPS"},
+		{"HTTPS only without a certificate", func(c *gateway.Config) { c.HTTPSOnly = true }, "https-only: every request would be rejected"},
+		{"negative HSTS", func(c *gateway.Config) { c.HSTS = -1 }, "hsts: "},
 		{"URL with query", func(c *gateway.Config) { c.URL = "https://example.com/?a" }, "url: "},
 		{"URL with user", func(c *gateway.Config) { c.NodeURL = "https://a@example.com" }, "node-url: "},
 		{"URL with path", func(c *gateway.Config) { c.URL = "https://example.com/live" }, ""},
@@ -89,46 +89,46 @@ func TestCheck(t *testing.T) {
 		{"no timeout", func(c *gateway.Config) { c.ConsentTimeout = 0 }, "consent-timeout: "},
 		{"negative limit", func(c *gateway.Config) { c.MaxRooms = -1 }, "max-rooms"},
 		{"TURN off", func(c *gateway.Config) { c.TURN, c.TURNTLS, c.TURNPorts = "off", "off", "" }, ""},
-		{"TURN nowhere", func(c *gateway.Config) { c.TURN = "3478" }, `turn: "3478" is not HOST:PORT: write :3478`},
+		{"TURN without a host", func(c *gateway.Config) { c.TURN = "3478" }, `turn: "3478" is not HOST:PORT: write :3478`},
 		{"TURN on loopback", func(c *gateway.Config) { c.HTTP, c.Open, c.TURN = "0.0.0.0:80", true, "127.0.0.1:3478" }, "turn: 127.0.0.1:3478 cannot be reached"},
 		{"TURN over TLS without a certificate", func(c *gateway.Config) { c.TURNTLS = ":5349" }, "turn-tls: there is no certificate: set --acme-domains, or --tls-cert"},
 		{"relay ports", func(c *gateway.Config) { c.TURNPorts = "60000-50000" }, `turn-relay-ports: "60000-50000" is not a range`},
-		{"for everybody, with a URL of keys", func(c *gateway.Config) { c.HTTP, c.AuthJWKS = "0.0.0.0:8080", "https://example.com/keys" }, ""},
-		{"for everybody, with a service", func(c *gateway.Config) {
+		{"public with JWKS", func(c *gateway.Config) { c.HTTP, c.AuthJWKS = "0.0.0.0:8080", "https://example.com/keys" }, ""},
+		{"public with an auth webhook", func(c *gateway.Config) {
 			c.HTTP, c.AuthWebhook, c.AuthWebhookSecretFile = "0.0.0.0:8080", "https://example.com/ask", "secrets"
 		}, ""},
-		{"a service without a secret", func(c *gateway.Config) { c.AuthWebhook = "https://example.com/ask" }, "auth-webhook-secret-file"},
-		{"open without a service", func(c *gateway.Config) { c.AuthWebhookFailOpen = true }, "auth-webhook-fail-open: "},
-		{"an audience of nobody", func(c *gateway.Config) { c.AuthAudience = "sluice" }, "auth-audience: "},
-		{"keys that are no URL", func(c *gateway.Config) { c.AuthJWKS = "keys.json" }, "auth-jwks: "},
-		{"for everybody, with keys", func(c *gateway.Config) { c.HTTP, c.AuthKeyFile = "0.0.0.0:8080", "keys" }, ""},
+		{"auth webhook without a secret", func(c *gateway.Config) { c.AuthWebhook = "https://example.com/ask" }, "auth-webhook-secret-file"},
+		{"fail-open without an auth webhook", func(c *gateway.Config) { c.AuthWebhookFailOpen = true }, "auth-webhook-fail-open: "},
+		{"audience without keys", func(c *gateway.Config) { c.AuthAudience = "sluice" }, "auth-audience: "},
+		{"JWKS that is not a URL", func(c *gateway.Config) { c.AuthJWKS = "keys.json" }, "auth-jwks: "},
+		{"public with a key file", func(c *gateway.Config) { c.HTTP, c.AuthKeyFile = "0.0.0.0:8080", "keys" }, ""},
 		{"the first node", func(c *gateway.Config) { c.Cluster, c.BootstrapExpect = "127.0.0.1:8300", 1 }, ""},
 		{"a node that joins", func(c *gateway.Config) { c.Cluster, c.Join = "127.0.0.1:8300", []string{"nodes.example:8300"} }, ""},
-		{"a room that feeds nobody", func(c *gateway.Config) { c.RelayFanout = 0 }, "relay-fanout: "},
+		{"zero relay fanout", func(c *gateway.Config) { c.RelayFanout = 0 }, "relay-fanout: "},
 		{"no cluster", func(c *gateway.Config) { c.Cluster = "off" }, ""},
 		{"joining without an address", func(c *gateway.Config) { c.Join = []string{"127.0.0.1:8300"} }, "set --cluster"},
-		{"a cluster of whom", func(c *gateway.Config) { c.Cluster = "127.0.0.1:8300" }, "--join"},
-		{"a cluster everywhere", func(c *gateway.Config) { c.Cluster, c.BootstrapExpect = ":8300", 1 }, "reach this one"},
+		{"cluster without bootstrap or join", func(c *gateway.Config) { c.Cluster = "127.0.0.1:8300" }, "--join"},
+		{"cluster without a host", func(c *gateway.Config) { c.Cluster, c.BootstrapExpect = ":8300", 1 }, "reach this one"},
 		{"a cluster on a wildcard", func(c *gateway.Config) { c.Cluster, c.BootstrapExpect = "0.0.0.0:8300", 1 }, "such as --cluster node1:7443"},
 		{"a cluster without a port", func(c *gateway.Config) { c.Cluster, c.BootstrapExpect = "127.0.0.1", 1 }, "cluster: "},
 		{"four nodes", func(c *gateway.Config) {
 			c.Cluster, c.BootstrapExpect, c.Join = "127.0.0.1:8300", 4, []string{"a:8300"}
 		}, "1, 3 or 5"},
-		{"three nodes that do not know each other", func(c *gateway.Config) { c.Cluster, c.BootstrapExpect = "127.0.0.1:8300", 3 }, "the addresses of the other nodes"},
-		{"joining nowhere", func(c *gateway.Config) { c.Cluster, c.Join = "127.0.0.1:8300", []string{"a"} }, `join: "a"`},
+		{"three nodes without join", func(c *gateway.Config) { c.Cluster, c.BootstrapExpect = "127.0.0.1:8300", 3 }, "the addresses of the other nodes"},
+		{"join without a port", func(c *gateway.Config) { c.Cluster, c.Join = "127.0.0.1:8300", []string{"a"} }, `join: "a"`},
 		{"a cluster's certificate without its key", func(c *gateway.Config) { c.ClusterCA, c.ClusterCert = "ca", "cert" }, "cluster-cert, cluster-key: "},
-		{"a cluster's certificate and nobody to trust", func(c *gateway.Config) { c.ClusterCert, c.ClusterKey = "cert", "key" }, "cluster-cert: "},
-		{"a join token and nobody to ask", func(c *gateway.Config) { c.ClusterTokenFile = "token" }, "cluster-token-file: "},
+		{"cluster certificate without a CA", func(c *gateway.Config) { c.ClusterCert, c.ClusterKey = "cert", "key" }, "cluster-cert: "},
+		{"join token without join", func(c *gateway.Config) { c.ClusterTokenFile = "token" }, "cluster-token-file: "},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			cfg := defaults(t)
+			cfg := defaultConfig(t)
 			tc.change(&cfg)
 			err := cfg.Check()
 			switch {
 			case tc.want == "" && err != nil:
-				t.Errorf("refused: %v", err)
+				t.Errorf("got %v, want no error", err)
 			case tc.want != "" && err == nil:
-				t.Errorf("taken, want an error with %q", tc.want)
+				t.Errorf("got no error, want one with %q", tc.want)
 			case tc.want != "" && !strings.Contains(err.Error(), tc.want):
 				t.Errorf("got %q, want %q in it", err, tc.want)
 			}
@@ -136,8 +136,8 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-func TestCheckTellsEverythingAtOnce(t *testing.T) {
-	cfg := defaults(t)
+func TestCheckReportsAllErrors(t *testing.T) {
+	cfg := defaultConfig(t)
 	cfg.HTTP, cfg.Admin, cfg.Node = "x", "y", "a.b"
 	err := cfg.Check()
 	if err == nil {
@@ -150,14 +150,14 @@ func TestCheckTellsEverythingAtOnce(t *testing.T) {
 	}
 }
 
-func TestSampleIsRight(t *testing.T) {
+func TestSampleMatchesDefaults(t *testing.T) {
 	t.Parallel()
 	sample := gateway.Sample()
-	bare := regexp.MustCompile(`(?m)^#([a-z-]+: )`).ReplaceAllString(sample, "$1")
-	if bare == sample {
+	uncommented := regexp.MustCompile(`(?m)^#([a-z-]+: )`).ReplaceAllString(sample, "$1")
+	if uncommented == sample {
 		t.Fatal("the sample has no settings")
 	}
-	for name, text := range map[string]string{"as printed": sample, "uncommented": bare} {
+	for name, text := range map[string]string{"as printed": sample, "uncommented": uncommented} {
 		values, err := gateway.ParseFile([]byte(text))
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
@@ -166,11 +166,11 @@ func TestSampleIsRight(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		if want := defaults(t); !reflect.DeepEqual(cfg, want) {
+		if want := defaultConfig(t); !reflect.DeepEqual(cfg, want) {
 			t.Errorf("%s: got %+v, want the defaults %+v", name, cfg, want)
 		}
 	}
-	values, err := gateway.ParseFile([]byte(bare))
+	values, err := gateway.ParseFile([]byte(uncommented))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -201,7 +201,7 @@ func TestDocsAreGenerated(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(got) != want {
-		t.Error("docs/configuration.md is not what the settings say: go test ./gateway -run Docs -update")
+		t.Error("docs/configuration.md is out of date: run go test ./gateway -run Docs -update")
 	}
 	for _, o := range []string{"--http", "SLUICE_AUTH_TOKEN_FILE", "--drain-deadline"} {
 		if !strings.Contains(want, o) {
@@ -220,7 +220,7 @@ func TestParseFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := defaults(t)
+	want := defaultConfig(t)
 	want.HTTP, want.Open, want.MaxRooms, want.URL = "127.0.0.1:0", true, 12, "https://example.com"
 	want.DrainDeadline = 10e9
 	want.Advertise = []string{"192.0.2.1", "2001:db8::1"}
@@ -255,7 +255,7 @@ func TestParseFileRefuses(t *testing.T) {
 	}
 	_, err := gateway.ParseFile([]byte("a: 1\nb: 2\nmax-rooms: x\n"))
 	if err == nil || len(strings.Split(err.Error(), "\n")) != 3 {
-		t.Errorf("got %v, want three faults at once", err)
+		t.Errorf("got %v, want three errors at once", err)
 	}
 }
 
@@ -274,7 +274,7 @@ func TestCheckFile(t *testing.T) {
 		}
 	}
 	if err := gateway.CheckFile(filepath.Join(dir, "missing.yaml")); err == nil {
-		t.Error("a missing file passes")
+		t.Error("got no error for a missing file")
 	}
 }
 
@@ -288,7 +288,7 @@ func FuzzParseFile(f *testing.F) {
 			return
 		}
 		if _, err := gateway.FromValues(values); err != nil {
-			t.Errorf("a file that was taken makes no configuration: %v", err)
+			t.Errorf("FromValues refuses a file that ParseFile accepted: %v", err)
 		}
 	})
 }

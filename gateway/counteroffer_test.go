@@ -17,12 +17,13 @@ import (
 )
 
 var (
-	asSDP  = []string{"Content-Type", "application/sdp"}
-	asking = append([]string{"Prefer", "respond-async, Whep-Counter-Offer;x=y"}, asSDP...)
+	asSDP              = []string{"Content-Type", "application/sdp"}
+	preferCounterOffer = append([]string{"Prefer", "respond-async, Whep-Counter-Offer;x=y"}, asSDP...)
 )
 
-// proposed checks an answer that holds an offer of the node's.
-func (n node) proposed(t *testing.T, resp answer, status int) (session string) {
+// wantServerOffer checks a response that carries the node's offer and returns the
+// session path.
+func (n node) wantServerOffer(t *testing.T, resp response, status int) (session string) {
 	t.Helper()
 	if resp.StatusCode != status {
 		t.Fatalf("got %d %s, want %d", resp.StatusCode, resp.Body, status)
@@ -31,7 +32,7 @@ func (n node) proposed(t *testing.T, resp answer, status int) (session string) {
 	if !ok || !strings.HasPrefix(session, "/s/") || resp.Header.Get("ETag") == "" || resp.Header.Get("Cache-Control") != "no-store" {
 		t.Errorf("the headers are %v", resp.Header)
 	}
-	if got := links(t, resp.Header)[relEvents]; got != n.URL()+session+"/events" {
+	if got := parseLinks(t, resp.Header)[relEvents]; got != n.URL()+session+"/events" {
 		t.Errorf("the Link of the events is %q", got)
 	}
 	var offer sdp.SessionDescription
@@ -51,8 +52,8 @@ func (n node) proposed(t *testing.T, resp answer, status int) (session string) {
 	return session
 }
 
-// formats are the names of the codecs in an SDP, in order.
-func formats(t *testing.T, text string) (names []string) {
+// codecNames returns the names of the codecs in an SDP, in order.
+func codecNames(t *testing.T, text string) (names []string) {
 	t.Helper()
 	for line := range strings.SplitSeq(text, "\r\n") {
 		if value, ok := strings.CutPrefix(line, "a=rtpmap:"); ok {
@@ -64,7 +65,8 @@ func formats(t *testing.T, text string) (names []string) {
 	return names
 }
 
-// TestCounterOffer: an offer that cannot be served gets one that can be.
+// TestCounterOffer checks that an offer that cannot be served gets a usable
+// counter-offer.
 func TestCounterOffer(t *testing.T) {
 	t.Parallel()
 	n := start(t)
@@ -73,19 +75,19 @@ func TestCounterOffer(t *testing.T) {
 	waitLive(t, n.URL(), "demo")
 	for name, role := range map[string]webrtc.DTLSRole{"active": webrtc.DTLSRoleClient, "passive": webrtc.DTLSRoleServer} {
 		t.Run(name, func(t *testing.T) {
-			asked := time.Now()
-			resp := n.do(t, "POST", "/whep/demo", asking, offer(t, webrtc.RTPTransceiverDirectionSendonly))
-			session := n.proposed(t, resp, http.StatusNotAcceptable)
+			sent := time.Now()
+			resp := n.do(t, "POST", "/whep/demo", preferCounterOffer, offer(t, webrtc.RTPTransceiverDirectionSendonly))
+			session := n.wantServerOffer(t, resp, http.StatusNotAcceptable)
 			mediaType, parameters, err := mime.ParseMediaType(resp.Header.Get("Content-Type"))
 			until, timeErr := http.ParseTime(parameters["valid-until"])
-			if left := time.Until(until); err != nil || timeErr != nil || mediaType != "application/sdp" || until.Sub(asked) < 25*time.Second || left > 31*time.Second {
+			if left := time.Until(until); err != nil || timeErr != nil || mediaType != "application/sdp" || until.Sub(sent) < 25*time.Second || left > 31*time.Second {
 				t.Errorf("Content-Type is %q", resp.Header.Get("Content-Type"))
 			}
 			if got := resp.Header.Get("Preference-Applied"); got != "whep-counter-offer" {
 				t.Errorf("Preference-Applied is %q", got)
 			}
-			if got := formats(t, resp.Body); strings.Join(got, " ") != "opus VP8 rtx" {
-				t.Errorf("the offer has %q, want what is on air", got)
+			if got := codecNames(t, resp.Body); strings.Join(got, " ") != "opus VP8 rtx" {
+				t.Errorf("the offer has %q, want the live codecs", got)
 			}
 			v, answer := gatewaytest.Answer(t, resp.Body, func(s *webrtc.SettingEngine) {
 				if err := s.SetAnsweringDTLSRole(role); err != nil {
@@ -95,7 +97,7 @@ func TestCounterOffer(t *testing.T) {
 			if !strings.Contains(answer, "a=setup:"+name) {
 				t.Errorf("the answer is not %s:\n%s", name, answer)
 			}
-			n.answered(t, session, resp.Header.Get("ETag"), answer)
+			n.sendAnswer(t, session, resp.Header.Get("ETag"), answer)
 			expectFrames(t, v, publisher, "VP8", 30)
 			expectFrames(t, v, publisher, "opus", 30)
 			if resp := n.do(t, "PATCH", session, asSDP, answer); resp.StatusCode != http.StatusUnsupportedMediaType {
@@ -108,8 +110,8 @@ func TestCounterOffer(t *testing.T) {
 	}
 }
 
-// answered sends what is refused before the answer, and then the answer.
-func (n node) answered(t *testing.T, session, etag, answer string) {
+// sendAnswer checks that invalid PATCH requests are refused and then sends the answer.
+func (n node) sendAnswer(t *testing.T, session, etag, answer string) {
 	t.Helper()
 	fragment := []string{"Content-Type", "application/trickle-ice-sdpfrag", "If-Match", etag}
 	for _, tc := range []struct {
@@ -125,7 +127,7 @@ func (n node) answered(t *testing.T, session, etag, answer string) {
 		{"one section", asSDP, answer[:strings.LastIndex(answer, "m=")], 400, "sdp-malformed"},
 		{"other mids", asSDP, strings.ReplaceAll(answer, "a=mid:", "a=mid:x"), 400, "sdp-malformed"},
 		{"sendonly", asSDP, strings.ReplaceAll(answer, "a=recvonly", "a=sendonly"), 422, "sdp-direction"},
-		{"formats of its own", asSDP, strings.ReplaceAll(answer, "a=rtpmap:", "a=rtpmap:12"), 422, "sdp-no-common-codec"},
+		{"unknown payload types", asSDP, strings.ReplaceAll(answer, "a=rtpmap:", "a=rtpmap:12"), 422, "sdp-no-common-codec"},
 		{"a wrong tag", append([]string{"If-Match", `"nope"`}, asSDP...), answer, 412, "precondition-failed"},
 	} {
 		resp := n.do(t, "PATCH", session, tc.headers, tc.body)
@@ -142,29 +144,30 @@ func (n node) answered(t *testing.T, session, etag, answer string) {
 	}
 }
 
-// TestCounterOfferIsForThoseWhoKnowIt: a 406 means something else to many players.
-func TestCounterOfferIsForThoseWhoKnowIt(t *testing.T) {
+// TestCounterOfferIsOptIn checks that a counter-offer needs the Prefer header or the
+// setting, because a 406 means something else to many players.
+func TestCounterOfferIsOptIn(t *testing.T) {
 	t.Parallel()
 	sendonly, recvonly := offer(t, webrtc.RTPTransceiverDirectionSendonly), offer(t, webrtc.RTPTransceiverDirectionRecvonly)
 	noCodec := strings.NewReplacer("a=rtpmap:", "a=x:", " 9 0 8\r\n", "\r\n").Replace(recvonly)
 	for _, tc := range []struct {
-		name     string
-		set      bool // by configuration
-		headers  []string
-		path     string
-		body     string
-		status   int
-		problem  string
-		proposed bool
+		name         string
+		set          bool // by configuration
+		headers      []string
+		path         string
+		body         string
+		status       int
+		problem      string
+		counterOffer bool
 	}{
 		{"direction", false, asSDP, "/whep/demo", sendonly, 422, "sdp-direction", false},
 		{"codec", false, asSDP, "/whep/demo", noCodec, 422, "sdp-no-common-codec", false},
 		{"another preference", false, append([]string{"Prefer", "wait=10"}, asSDP...), "/whep/demo", sendonly, 422, "sdp-direction", false},
-		{"asked, direction", false, asking, "/whep/demo", sendonly, 406, "", true},
-		{"asked, codec", false, asking, "/whep/demo", noCodec, 406, "", true},
-		{"asked, not needed", false, asking, "/whep/demo", recvonly, 201, "", false},
-		{"asked, no SDP", false, asking, "/whep/demo", "hello", 422, "sdp-malformed", false},
-		{"asked, nothing on air", false, asking, "/whep/other", sendonly, 409, "not-live", false},
+		{"preferred, direction", false, preferCounterOffer, "/whep/demo", sendonly, 406, "", true},
+		{"preferred, codec", false, preferCounterOffer, "/whep/demo", noCodec, 406, "", true},
+		{"preferred, not needed", false, preferCounterOffer, "/whep/demo", recvonly, 201, "", false},
+		{"preferred, no SDP", false, preferCounterOffer, "/whep/demo", "hello", 422, "sdp-malformed", false},
+		{"preferred, not live", false, preferCounterOffer, "/whep/other", sendonly, 409, "not-live", false},
 		{"set, direction", true, asSDP, "/whep/demo", sendonly, 406, "", true},
 		{"set, not needed", true, asSDP, "/whep/demo", recvonly, 201, "", false},
 		{"set, empty", true, asSDP, "/whep/demo", "", 422, "sdp-malformed", false},
@@ -178,11 +181,11 @@ func TestCounterOfferIsForThoseWhoKnowIt(t *testing.T) {
 			if resp.StatusCode != tc.status {
 				t.Fatalf("got %d %s, want %d", resp.StatusCode, resp.Body, tc.status)
 			}
-			if tc.proposed {
-				n.proposed(t, resp, tc.status)
+			if tc.counterOffer {
+				n.wantServerOffer(t, resp, tc.status)
 				want := "opus G722 PCMU PCMA H264 rtx H264 rtx H264 rtx VP8 rtx VP9 rtx VP9 rtx AV1 rtx H265 rtx"
-				if got := strings.Join(formats(t, resp.Body), " "); got != want {
-					t.Errorf("nothing is on air, and the offer has %s", got)
+				if got := strings.Join(codecNames(t, resp.Body), " "); got != want {
+					t.Errorf("got the codecs %s in a room that is not live, want all", got)
 				}
 				return
 			}
@@ -198,7 +201,7 @@ func TestCounterOfferIsForThoseWhoKnowIt(t *testing.T) {
 	}
 }
 
-// TestServerOffer: the mode of the first drafts, where it is switched on.
+// TestServerOffer checks the optional server-offer mode of the early WHEP drafts.
 func TestServerOffer(t *testing.T) {
 	t.Parallel()
 	on := start(t, func(c *gateway.Config) { c.WHEPServerOffer = true }, withTokens(t))
@@ -209,18 +212,18 @@ func TestServerOffer(t *testing.T) {
 	for name, headers := range map[string][]string{"no type": bearer, "SDP": append(asSDP, bearer...)} {
 		t.Run(name, func(t *testing.T) {
 			resp := on.do(t, "POST", "/whep/demo", headers, "")
-			session := on.proposed(t, resp, http.StatusCreated)
+			session := on.wantServerOffer(t, resp, http.StatusCreated)
 			if got := resp.Header.Get("Content-Type"); got != "application/sdp" {
 				t.Errorf("Content-Type is %q", got)
 			}
 			v, answer := gatewaytest.Answer(t, resp.Body, nil, codecNamed(t, "H264"))
-			// Neither If-Match nor a token: those players send none.
+			// Players of that mode send neither If-Match nor a token.
 			if resp := on.do(t, "PATCH", session, asSDP, answer); resp.StatusCode != http.StatusNoContent {
 				t.Fatalf("the answer: got %d %s", resp.StatusCode, resp.Body)
 			}
 			select {
 			case <-v.Up:
-			case <-time.After(patience):
+			case <-time.After(waitTimeout):
 				t.Error("not connected")
 			}
 		})
@@ -237,15 +240,16 @@ func TestServerOffer(t *testing.T) {
 	}
 }
 
-// TestEventsBeforeTheAnswer: who has a counter-offer has its Links.
+// TestEventsBeforeTheAnswer checks that the event links of a counter-offer work before
+// the answer is sent.
 func TestEventsBeforeTheAnswer(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	if _, err := n.Rooms().Create("demo", gatewaytest.Waiting()); err != nil {
 		t.Fatal(err)
 	}
-	resp := n.do(t, "POST", "/whep/demo", asking, offer(t, webrtc.RTPTransceiverDirectionSendonly))
-	session := n.proposed(t, resp, http.StatusNotAcceptable)
+	resp := n.do(t, "POST", "/whep/demo", preferCounterOffer, offer(t, webrtc.RTPTransceiverDirectionSendonly))
+	session := n.wantServerOffer(t, resp, http.StatusNotAcceptable)
 	s := openStream(t, http1.client(t), n.URL()+n.subscribe(t, session+"/events", ""))
 	gatewaytest.Publish(t, n.URL(), "demo", 30, codecNamed(t, "VP8"))
 	s.want(t, whep.EventActive)
@@ -256,14 +260,14 @@ func TestEventsBeforeTheAnswer(t *testing.T) {
 	for range 10 {
 		nextFrame(t, v)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	if err := v.PC.GracefulClose(); err != nil {
 		t.Error(err)
 	}
 	for range s.events {
 		if ctx.Err() != nil {
-			t.Fatal("the stream goes on")
+			t.Fatal("the stream did not end")
 		}
 	}
 }

@@ -22,13 +22,13 @@ import (
 func followFrames(t *testing.T, v *gatewaytest.Viewer, last *int, n int) {
 	t.Helper()
 	const keyframeInterval = 30
-	late := time.After(patience)
+	late := time.After(waitTimeout)
 	next := func() int {
 		select {
 		case f := <-v.Frames:
 			return f.Number
 		case <-late:
-			t.Fatalf("no frame after %d within %v", *last, patience)
+			t.Fatalf("no frame after %d within %v", *last, waitTimeout)
 			return 0
 		}
 	}
@@ -57,15 +57,15 @@ func awaitMove(t *testing.T, from, to node) {
 	})
 }
 
-// A room moves while its publisher and its viewers stay where they are: nobody misses
-// a frame.
-func TestRoomMovesUnderItsSessions(t *testing.T) {
+// TestRoomMoveLosesNoFrames moves a room while its publisher and viewers stay on their
+// nodes.
+func TestRoomMoveLosesNoFrames(t *testing.T) {
 	t.Parallel()
 	nodes := gatewaytest.StartNodes(t, 3, func(c *gateway.Config) { c.Relay = "always" })
 	vp8 := codecNamed(t, "VP8")
 	gatewaytest.Publish(t, nodes[0].URL(), "room", 30, vp8)
 	viewers, last := make([]*gatewaytest.Viewer, len(nodes)), make([]int, len(nodes))
-	gatewaytest.Eventually(t, "the room is on air", func() bool {
+	gatewaytest.Eventually(t, "the room is live", func() bool {
 		info, err := nodes[0].Rooms().Info("room")
 		return err == nil && info.Live
 	})
@@ -76,31 +76,32 @@ func TestRoomMovesUnderItsSessions(t *testing.T) {
 		followFrames(t, v, &last[i], 30)
 	}
 	if got := nodes[2].OwnerOf("room"); got != "n1" {
-		t.Fatalf("the room is %q's, want n1's", got)
+		t.Fatalf("got the owner %q, want n1", got)
 	}
 	nodes[0].Drain(time.Minute)
-	gatewaytest.Eventually(t, "the room is elsewhere", func() bool { return nodes[0].OwnerOf("room") != "n1" })
+	gatewaytest.Eventually(t, "the room has moved", func() bool { return nodes[0].OwnerOf("room") != "n1" })
 	for i, v := range viewers {
 		followFrames(t, v, &last[i], 90)
 	}
 }
 
-// Who moderates a room that has moved mutes it for those, too, who stayed where it was.
-func TestMuteReachesWhoStayed(t *testing.T) {
+// TestMuteReachesPreviousOwner checks that a mute in a moved room applies to the
+// sessions that stayed on the previous owner.
+func TestMuteReachesPreviousOwner(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 2)
-	old, now := nodes[0], nodes[1]
+	old, next := nodes[0], nodes[1]
 	vp8 := codecNamed(t, "VP8")
 	gatewaytest.Publish(t, old.URL(), "room", 30, vp8)
-	eventually(t, "the room is on air", func() bool {
+	eventually(t, "the room is live", func() bool {
 		info, err := old.Rooms().Info("room")
 		return err == nil && info.Live
 	})
 	viewer, last := gatewaytest.View(t, old.URL(), "room", vp8), -1
 	followFrames(t, viewer, &last, 10)
 	old.Drain(time.Minute)
-	awaitMove(t, old, now)
-	stream := openStream(t, http1.client(t), now.LocalURL()+"/v1/rooms/room/events")
+	awaitMove(t, old, next)
+	stream := openStream(t, http1.client(t), next.LocalURL()+"/v1/rooms/room/events")
 	stream.roomEvent(t, events.Snapshot)
 	mute := func(video string) {
 		t.Helper()
@@ -113,7 +114,7 @@ func TestMuteReachesWhoStayed(t *testing.T) {
 		}
 	}
 	mute("true")
-	for quiet := false; !quiet; { // frames that were under way
+	for quiet := false; !quiet; { // discard the frames in flight
 		select {
 		case <-viewer.Frames:
 		case <-time.After(500 * time.Millisecond):
@@ -123,23 +124,24 @@ func TestMuteReachesWhoStayed(t *testing.T) {
 	mute("false")
 	select {
 	case <-viewer.Frames:
-	case <-time.After(patience):
-		t.Error("no picture after the end of the mute")
+	case <-time.After(waitTimeout):
+		t.Error("no frame after unmuting")
 	}
 }
 
-// TestDrainWhileOthersAreFull: a room stays as long as nobody takes it, and its media
-// goes on; it leaves when somebody does, or its sessions end at the deadline.
+// TestDrainWhileOthersAreFull checks that a room stays and keeps playing while no node
+// can take it. It moves once a node has capacity; otherwise its sessions end at the
+// deadline.
 func TestDrainWhileOthersAreFull(t *testing.T) {
 	t.Parallel()
-	for _, relieved := range []bool{true, false} {
-		t.Run(fmt.Sprint("relieved ", relieved), func(t *testing.T) {
+	for _, capacityReturns := range []bool{true, false} {
+		t.Run(fmt.Sprint("capacity returns ", capacityReturns), func(t *testing.T) {
 			t.Parallel()
 			first := gatewaytest.Start(t, func(c *gateway.Config) {
 				c.Node, c.Cluster, c.BootstrapExpect, c.DrainDeadline = "n1", "127.0.0.1:0", 1, 0
 			})
 			first.WaitReady(t)
-			other, load := loaded(t, slog.New(slog.DiscardHandler), func(c *gateway.Config) {
+			other, load := startWithFakeLoad(t, slog.New(slog.DiscardHandler), func(c *gateway.Config) {
 				c.Node, c.Cluster, c.Join, c.DrainDeadline = "n2", "127.0.0.1:0", []string{first.ClusterAddress()}, 0
 			})
 			other.WaitReady(t)
@@ -149,7 +151,7 @@ func TestDrainWhileOthersAreFull(t *testing.T) {
 				return other.do(t, "POST", "/whep/else", []string{"Content-Type", "application/sdp"}, watch).StatusCode == http.StatusServiceUnavailable
 			})
 			n := node{first}
-			about := func(name string) (m struct {
+			nodeInfo := func(name string) (m struct {
 				State       string
 				Full, Heard bool
 			},
@@ -157,10 +159,10 @@ func TestDrainWhileOthersAreFull(t *testing.T) {
 				n.get(t, "/v1/nodes/"+name, &m)
 				return m
 			}
-			eventually(t, "the other node is known to be full", func() bool { m := about("n2"); return m.Heard && m.Full })
+			eventually(t, "the other node is known to be full", func() bool { m := nodeInfo("n2"); return m.Heard && m.Full })
 			vp8 := codecNamed(t, "VP8")
 			gatewaytest.Publish(t, first.URL(), "room", 30, vp8)
-			eventually(t, "the room is on air", func() bool {
+			eventually(t, "the room is live", func() bool {
 				info, err := first.Rooms().Info("room")
 				return err == nil && info.Live
 			})
@@ -171,34 +173,34 @@ func TestDrainWhileOthersAreFull(t *testing.T) {
 			if owner := first.OwnerOf("room"); owner != "n1" {
 				t.Fatalf("the room went to %s, which is full", owner)
 			}
-			if relieved {
+			if capacityReturns {
 				load.busy.Store(0)
-				eventually(t, "the room has left", func() bool { return first.OwnerOf("room") == "n2" })
+				eventually(t, "the room has moved", func() bool { return first.OwnerOf("room") == "n2" })
 				followFrames(t, viewer, &last, 45)
 				return
 			}
 			const deadline = time.Second
-			began := time.Now()
+			startTime := time.Now()
 			<-first.Drain(deadline)
-			if took := time.Since(began); took < deadline || len(first.Sessions().List()) > 0 {
+			if took := time.Since(startTime); took < deadline || len(first.Sessions().List()) > 0 {
 				t.Errorf("the drain ended after %v of %v with %d sessions", took, deadline, len(first.Sessions().List()))
 			}
 			if resp := n.do(t, "POST", "/v1/nodes/self/undrain", nil, ""); resp.StatusCode != http.StatusOK {
 				t.Errorf("undrain: got %d %s", resp.StatusCode, resp.Body)
 			}
-			if state := about("n1").State; state != "up" || !first.Ready(t) {
+			if state := nodeInfo("n1").State; state != "up" || !first.Ready(t) {
 				t.Errorf("afterwards the node is %s", state)
 			}
 		})
 	}
 }
 
-// TestLockedRoomMoves: who is in a locked room gets in at its next node, and nobody else
-// for longer than that takes.
+// TestLockedRoomMoves checks that the participants of a locked room are admitted on its
+// new owner, and that the room is locked again once they have moved.
 func TestLockedRoomMoves(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 2)
-	old, now := nodes[0], nodes[1]
+	old, next := nodes[0], nodes[1]
 	sdp := []string{"Content-Type", "application/sdp"}
 	json := []string{"Content-Type", "application/json"}
 	watch := offer(t, webrtc.RTPTransceiverDirectionRecvonly)
@@ -209,26 +211,26 @@ func TestLockedRoomMoves(t *testing.T) {
 	if resp := old.do(t, "PATCH", "/v1/rooms/room", json, `{"locked":true}`); resp.StatusCode != http.StatusOK {
 		t.Fatalf("got %d %s", resp.StatusCode, resp.Body)
 	}
-	if resp := now.do(t, "POST", "/whep/room", sdp, watch); resp.StatusCode != http.StatusForbidden {
+	if resp := next.do(t, "POST", "/whep/room", sdp, watch); resp.StatusCode != http.StatusForbidden {
 		t.Fatalf("a newcomer: got %d %s, want 403", resp.StatusCode, resp.Body)
 	}
 	old.Drain(time.Minute)
-	awaitMove(t, old, now)
-	moved, _ := now.post(t, "/whep/room", "", watch)
+	awaitMove(t, old, next)
+	moved, _ := next.post(t, "/whep/room", "", watch)
 	if !strings.HasPrefix(moved, "/s/n2.") {
 		t.Errorf("the session is %s, want it at the new owner", moved)
 	}
 	if resp := old.do(t, "DELETE", inside, nil, ""); resp.StatusCode != http.StatusOK {
 		t.Fatalf("got %d %s", resp.StatusCode, resp.Body)
 	}
-	eventually(t, "the door is closed behind those who came along", func() bool {
-		return now.do(t, "POST", "/whep/room", sdp, watch).StatusCode == http.StatusForbidden
+	eventually(t, "the room refuses newcomers again", func() bool {
+		return next.do(t, "POST", "/whep/room", sdp, watch).StatusCode == http.StatusForbidden
 	})
 }
 
-// TestDrainEndsHalfWay: whoever ends a drain while rooms are on their way ends no
-// publisher with it.
-func TestDrainEndsHalfWay(t *testing.T) {
+// TestUndrainKeepsPublishers cancels a drain while rooms are moving and checks that no
+// session ends.
+func TestUndrainKeepsPublishers(t *testing.T) {
 	t.Parallel()
 	const rooms = 30
 	nodes := startNodes(t, 2)
@@ -240,7 +242,7 @@ func TestDrainEndsHalfWay(t *testing.T) {
 	}
 	for range 3 {
 		n.Drain(time.Minute)
-		eventually(t, "a room has left", func() bool {
+		eventually(t, "a room has moved", func() bool {
 			for i := range rooms {
 				if n.OwnerOf(fmt.Sprintf("room-%d", i)) == "n2" {
 					return true
@@ -251,7 +253,7 @@ func TestDrainEndsHalfWay(t *testing.T) {
 		if resp := n.do(t, "POST", "/v1/nodes/self/undrain", nil, ""); resp.StatusCode != http.StatusOK {
 			t.Fatalf("undrain: got %d %s", resp.StatusCode, resp.Body)
 		}
-		for i := range rooms { // back, for the next time
+		for i := range rooms { // move the rooms back for the next round
 			room := fmt.Sprintf("room-%d", i)
 			resp := n.do(t, "POST", "/v1/rooms/"+room+"/move", []string{"Content-Type", "application/json"}, `{"to":"n1"}`)
 			if resp.StatusCode != http.StatusOK {
@@ -266,8 +268,9 @@ func TestDrainEndsHalfWay(t *testing.T) {
 	}
 }
 
-// TestStoppingNodeDrainsOn whatever it is told meanwhile.
-func TestStoppingNodeDrainsOn(t *testing.T) {
+// TestStoppingNodeKeepsDraining checks that a stopping node refuses undrain and keeps
+// its own deadline.
+func TestStoppingNodeKeepsDraining(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 2, func(c *gateway.Config) {
 		if c.Node == "n1" {
@@ -277,7 +280,7 @@ func TestStoppingNodeDrainsOn(t *testing.T) {
 	n := nodes[0]
 	vp8 := codecNamed(t, "VP8")
 	gatewaytest.Publish(t, n.URL(), "room", 30, vp8)
-	eventually(t, "the room is on air", func() bool {
+	eventually(t, "the room is live", func() bool {
 		info, err := n.Rooms().Info("room")
 		return err == nil && info.Live
 	})
@@ -285,7 +288,7 @@ func TestStoppingNodeDrainsOn(t *testing.T) {
 	followFrames(t, viewer, &last, 10)
 	stopped := make(chan error, 1)
 	go func() { stopped <- n.Stop() }()
-	eventually(t, "the room has left", func() bool { return nodes[1].OwnerOf("room") == "n2" })
+	eventually(t, "the room has moved", func() bool { return nodes[1].OwnerOf("room") == "n2" })
 	if resp := nodes[1].do(t, "POST", "/v1/nodes/n1/undrain", nil, ""); resp.StatusCode != http.StatusServiceUnavailable {
 		t.Errorf("undrain: got %d %s, want 503", resp.StatusCode, resp.Body)
 	}

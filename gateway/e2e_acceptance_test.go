@@ -57,7 +57,7 @@ func TestE2EAcceptance(t *testing.T) {
 func checkRecord(t *testing.T, dir string) int {
 	t.Helper()
 	router := documentedRoutes(t)
-	c := &checker{t: t, router: router}
+	c := &validatingTransport{t: t, router: router}
 	asked, err := filepath.Glob(filepath.Join(dir, "*.json"))
 	if err != nil {
 		t.Fatal(err)
@@ -106,7 +106,7 @@ func readFile(t *testing.T, name string) []byte {
 func guestSees(t *testing.T, url string) {
 	t.Helper()
 	askAPI(t, "POST", url+"/v1/rooms", "operator-key", `{"name":"seen","password":"correct horse","wait":true}`, http.StatusCreated)
-	join := func(identity string) (in welcome) {
+	join := func(identity string) (in joinResponse) {
 		t.Helper()
 		body := askAPI(t, "POST", url+"/v1/rooms/seen/join", "", fmt.Sprintf(`{"identity":%q,"password":"correct horse"}`, identity), http.StatusCreated)
 		if err := json.Unmarshal(body, &in); err != nil {

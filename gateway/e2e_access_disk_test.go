@@ -15,7 +15,7 @@ import (
 
 func TestE2EJoinAndKickOnAFullDisk(t *testing.T) {
 	disk := gatewaytest.NewDisk(t, 24)
-	b := startBoard(t, func(c *gateway.Config) { c.Data = filepath.Join(disk.Dir, "data") })
+	b := startRoomFixture(t, func(c *gateway.Config) { c.Data = filepath.Join(disk.Dir, "data") })
 	disk.Fill()
 	members := make([]string, 400)
 	for i := range members {
@@ -25,7 +25,7 @@ func TestE2EJoinAndKickOnAFullDisk(t *testing.T) {
 	gatewaytest.Eventually(t, "the registry refuses writes", func() bool {
 		writes++
 		body := fmt.Sprintf(`{"max_viewers":%d,"members":[%s]}`, writes, strings.Join(members, ","))
-		return b.n.ask(t, "PATCH", "/v1/rooms/demo", "all-admin-key", body).StatusCode == http.StatusServiceUnavailable
+		return b.n.doJSON(t, "PATCH", "/v1/rooms/demo", "all-admin-key", body).StatusCode == http.StatusServiceUnavailable
 	})
 	token := b.guest("ann")
 	session := b.offer("", "/whep/demo", token)
@@ -34,6 +34,6 @@ func TestE2EJoinAndKickOnAFullDisk(t *testing.T) {
 	b.offer("token-revoked", "/whep/demo", token)
 	disk.Free()
 	gatewaytest.Eventually(t, "the kick is stored", func() bool {
-		return strings.Contains(b.n.ask(t, "GET", "/v1/revocations", "all-admin-key", "").Body, `"token_id"`)
+		return strings.Contains(b.n.doJSON(t, "GET", "/v1/revocations", "all-admin-key", "").Body, `"token_id"`)
 	})
 }

@@ -45,7 +45,7 @@ func steadyVideo(t *testing.T, width, kbps int) []byte {
 
 func newAdaptLab(t *testing.T, first gatewaytest.Impairment) *adaptLab {
 	t.Helper()
-	n := tracing(t)
+	n := startTracingNode(t)
 	l := &adaptLab{t: t, link: gatewaytest.NewUDPRelay(t, n.MediaAddr(), 1, nil, nil)}
 	for i, kbps := range []int{150, 500, 2500} {
 		l.encoders = append(l.encoders, gatewaytest.NewEncoder(fmt.Sprint(lowLayer<<i), steadyVideo(t, lowLayer<<i, kbps)))
@@ -182,7 +182,7 @@ func TestE2EAdaptManyChanges(t *testing.T) {
 
 // What is cached comes faster than it was made, which must not be taken for a poor link.
 func TestE2EAdaptJoin(t *testing.T) {
-	n := tracing(t)
+	n := startTracingNode(t)
 	b, link := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{}), gatewaytest.NewUDPRelay(t, n.MediaAddr(), 1, nil, nil)
 	for _, gop := range []int{30, 60, 120, 300} {
 		publisher := gatewaytest.StartFFmpeg(t, fmt.Sprint(n.LocalURL(), "/whip/g", gop), gatewaytest.FFmpegOptions{GOP: gop})

@@ -32,9 +32,9 @@ func TestE2EChurn(t *testing.T) {
 	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{})
 	churn(t, node, warmUp, 0)
 	before := atRest(t, node)
-	began := time.Now()
+	startTime := time.Now()
 	churn(t, node, rounds, warmUp)
-	took := time.Since(began)
+	took := time.Since(startTime)
 	after := atRest(t, node)
 	t.Logf("%d rounds in %v: goroutines %v -> %v, files %v -> %v, heap %.0f -> %.0f KiB, RSS %.0f -> %.0f KiB", rounds, took.Round(time.Second),
 		before.goroutines, after.goroutines, before.files, after.files, before.heap/1024, after.heap/1024, before.rss/1024, after.rss/1024)

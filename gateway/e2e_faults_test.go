@@ -24,18 +24,20 @@ type verdict struct {
 	other []string      // causes that were shown before and are wrong
 }
 
-func (v *verdict) right() bool { return v.took > 0 && v.took <= v.after+latest && len(v.other) == 0 }
+func (v *verdict) right() bool {
+	return v.took > 0 && v.took <= v.after+maxDetectionDelay && len(v.other) == 0
+}
 
 // behold looks until the cause is shown, or for too long.
-func (f listedFault) behold(shown sight) verdict {
+func (f listedFault) behold(shown causeProbe) verdict {
 	v := verdict{listedFault: f}
-	began := time.Now()
+	startTime := time.Now()
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
-	for ; time.Since(began) < f.after+2*latest; <-tick.C {
+	for ; time.Since(startTime) < f.after+2*maxDetectionDelay; <-tick.C {
 		cause := shown()
 		if cause == f.cause {
-			v.took = max(time.Since(began), 1)
+			v.took = max(time.Since(startTime), 1)
 			return v
 		}
 		if cause != "" && !slices.Contains(v.other, cause) && !slices.Contains(meanwhile[f.id], cause) {
@@ -49,7 +51,7 @@ func (f listedFault) behold(shown sight) verdict {
 // own: at least 95 of 100 must be told by the right cause, and by no other, within
 // 5 s. With -short it injects twelve of them.
 func TestE2EFaults(t *testing.T) {
-	b := newBed(t)
+	b := newFaultBed(t)
 	inject := injections()
 	var results []verdict
 	var mu sync.Mutex // guards results
@@ -85,7 +87,7 @@ func report(t *testing.T, results []verdict) {
 			mark = "right"
 			right++
 		}
-		fmt.Fprintf(&table, "%-22s %-9s %-20s %s after %5.1f s %v\n", v.id, v.who, v.cause, mark, v.took.Seconds(), v.other)
+		fmt.Fprintf(&table, "%-22s %-9s %-20s %s after %5.1f s %v\n", v.id, v.role, v.cause, mark, v.took.Seconds(), v.other)
 	}
 	t.Logf("%d of %d faults were told by the right cause in time\n%s", right, len(results), table.String())
 	if right*100 < len(results)*95 {

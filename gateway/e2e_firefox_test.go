@@ -117,9 +117,9 @@ func (d *desktop) publishLongGOP(t *testing.T, room string) time.Time {
 	mux := webrtc.NewICEUDPMux(nil, conn)
 	t.Cleanup(func() { _ = mux.Close() })
 	frames := encodeLongGOP(t)
-	var began atomic.Int64
+	var startTime atomic.Int64
 	video := &recordingtest.Sender{Clip: recordingtest.FakeVideo("VP8", recordingtest.Small), Edit: func(at time.Duration, f *recordingtest.Frame) {
-		began.CompareAndSwap(0, time.Now().UnixNano())
+		startTime.CompareAndSwap(0, time.Now().UnixNano())
 		f.Data = frames[int(math.Round(at.Seconds()*30))%longGOP]
 	}}
 	way := gatewaytest.Way{HTTP: d.ns.Client(), Tune: func(s *webrtc.SettingEngine) {
@@ -129,7 +129,7 @@ func (d *desktop) publishLongGOP(t *testing.T, room string) time.Time {
 	gatewaytest.PublishClips(t, d.node.URL+"/whip/"+room, way, video, &recordingtest.Sender{Clip: recordingtest.Tone(t)})
 	// pion's first frame has no picture ID, and Firefox decodes nothing that depends on it.
 	gatewaytest.Eventually(t, "the second keyframe is sent", func() bool { return video.Sent() > longGOP })
-	return time.Unix(0, began.Load())
+	return time.Unix(0, startTime.Load())
 }
 
 // movingSince returns when the video began to move without a stop until end; end if it stands still.

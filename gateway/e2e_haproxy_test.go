@@ -76,7 +76,7 @@ func TestE2EProxyProtocol(t *testing.T) {
 	for _, version := range []string{"send-proxy", "send-proxy-v2"} {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
-			n := gatewaytest.Start(t, withCertificate(t), atOneAddress, behindHAProxy)
+			n := gatewaytest.Start(t, withCertificate(t), withOneAddress, behindHAProxy)
 			proxy := startHAProxy(t, "", n.MediaAddr().String(), version)
 			if got := postFrom(t, "127.0.0.2", "http://"+proxy+"/v1/rooms", "{}"); got != http.StatusUpgradeRequired {
 				t.Errorf("plain HTTP: got %d, want 426", got)

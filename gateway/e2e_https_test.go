@@ -19,9 +19,9 @@ import (
 func TestE2ECertificate(t *testing.T) {
 	t.Parallel()
 	pebble := gatewaytest.NewPebble(t)
-	cfg := onLoopback(t)
+	cfg := loopbackConfig(t)
 	cfg.ACMEDomains, cfg.ACMEDirectory, cfg.ACMECA, cfg.ACMEEmail = []string{"localhost"}, pebble.Directory, pebble.CA, "operator@example.org"
-	n, log, hangup, _ := reloading(t, cfg)
+	n, log, hangup, _ := startReloadable(t, cfg)
 	_, port, err := net.SplitHostPort(n.LocalURL()[len("https://"):])
 	if err != nil {
 		t.Fatal(err)

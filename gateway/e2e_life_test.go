@@ -65,7 +65,7 @@ func TestE2EICERestart(t *testing.T) {
 	}{{"viewer", viewer}, {"publisher", publisher}} {
 		t.Run(tt.name, func(t *testing.T) {
 			before := tt.page.Report()
-			began := time.Now()
+			startTime := time.Now()
 			tt.page.RestartICE()
 			after := tt.page.Wait("connection after the restart", joinLimit, func(r gatewaytest.Report) bool { return r.State == "connected" })
 			if ufrag(before.Answer) == ufrag(after.Answer) || ufrag(before.Offer) == ufrag(after.Offer) {
@@ -74,7 +74,7 @@ func TestE2EICERestart(t *testing.T) {
 			n := viewer.Report().Callbacks
 			viewer.WaitFrames(n+60, joinLimit)
 			frames := viewer.Frames()
-			last := began.Add(-time.Second) // not older: before, nothing is promised
+			last := startTime.Add(-time.Second) // not older: before, nothing is promised
 			var longest time.Duration
 			for _, f := range frames {
 				if f.At.After(last) {
@@ -105,13 +105,13 @@ func TestE2EStop(t *testing.T) {
 	for range viewers {
 		joinPion(t, node.URL+"/whep/demo", func() { told <- time.Now() })
 	}
-	began := time.Now()
+	startTime := time.Now()
 	if err := node.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
 	select {
 	case <-node.Done():
-		took := time.Since(began)
+		took := time.Since(startTime)
 		t.Logf("ended after %v", took)
 		if err := node.Err(); err != nil {
 			t.Errorf("exit: %v", err)

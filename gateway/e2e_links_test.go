@@ -98,7 +98,7 @@ func (u *uplink) measure(viewers int, duration string) bench.Step {
 // watch keeps viewers playing until the returned function is called.
 func (u *uplink) watch(in *gatewaytest.Namespace, room string, viewers int) (stop func()) {
 	p := gatewaytest.StartProcess(u.t, "bench", u.bench(in, room, viewers, "10m"), nil)
-	return func() { _ = p.Stop(syscall.SIGINT, patience) }
+	return func() { _ = p.Stop(syscall.SIGINT, waitTimeout) }
 }
 
 // refuses reports whether a new viewer gets 503. Admission precedes reading the offer.

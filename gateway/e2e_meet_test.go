@@ -243,12 +243,12 @@ func checkClosedTab(t *testing.T, guests []*guest, which int, leave func(*gatewa
 	// Collect the announcements, because each replaces the one before.
 	left[0].Eval(`(window.announced = '', new MutationObserver(([{target}]) => { window.announced += target.textContent; })
 		.observe(document.querySelector('#announce'), {childList: true}))`, nil)
-	began := time.Now()
+	startTime := time.Now()
 	leave(gone.Page)
 	for _, g := range left {
 		g.WaitFor(fmt.Sprintf(`document.querySelectorAll('.tile').length === %d`, len(left)), joinLimit)
 	}
-	t.Logf("a closed tab is gone for the others after %v", time.Since(began).Round(time.Millisecond))
+	t.Logf("a closed tab is gone for the others after %v", time.Since(startTime).Round(time.Millisecond))
 	left[0].WaitFor(fmt.Sprintf(`window.announced.includes(%s)`, quoted(gone.name+" left.")), joinLimit)
 	return left
 }

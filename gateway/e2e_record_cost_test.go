@@ -40,7 +40,7 @@ func TestE2ERecordCost(t *testing.T) {
 				t.Fatalf("got %+v, %v", report, err)
 			}
 			if p99[on] = append(p99[on], report.Steps[0].Media.Latency.P99); on == 1 {
-				var r recorded
+				var r recordingJSON
 				took := cpuDuring(t, n, func() { r = stopRecording(t, n.URL, room) })
 				if !r.Complete || r.Bytes < 2<<20 {
 					t.Errorf("got %+v", r)

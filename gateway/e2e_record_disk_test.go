@@ -30,12 +30,12 @@ func TestE2ERecordDisk(t *testing.T) {
 func recordOnBadDisk(t *testing.T, fault string, clip *recordingtest.Clip) {
 	t.Helper()
 	disk := gatewaytest.NewDisk(t, 32)
-	n := gatewaytest.Start(t, records, func(c *gateway.Config) {
+	n := gatewaytest.Start(t, withRecording, func(c *gateway.Config) {
 		if c.RecordDir = disk.Dir; fault == "filling" {
 			c.RecordMinFree = gateway.Size(disk.Available() - 2500<<10)
 		}
 	})
-	url, log := recordRoom(t, n.URL(), "demo"), &follower{node: node{n}, client: n.Client}
+	url, log := recordRoom(t, n.URL(), "demo"), &logReader{node: node{n}, client: n.Client}
 	log.next(t) // the snapshot
 	gatewaytest.PublishClips(t, url, gatewaytest.Way{}, &recordingtest.Sender{Clip: clip})
 	nextRecordingEvent(t, log, events.RecordingStarted)

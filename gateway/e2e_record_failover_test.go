@@ -34,11 +34,11 @@ func TestE2EManualRecordingResumes(t *testing.T) {
 	publish := func(n *gatewaytest.Member, room string) *gatewaytest.ClipPublisher {
 		return gatewaytest.PublishClips(t, n.URL+"/whip/"+room, gatewaytest.Way{}, &recordingtest.Sender{Clip: recordingtest.FakeAudio()})
 	}
-	record := func(room string) recorded {
-		return callCluster[recorded](t, c, 201, "POST", n3.URL+"/v1/rooms/"+room+"/recordings")
+	record := func(room string) recordingJSON {
+		return callCluster[recordingJSON](t, c, 201, "POST", n3.URL+"/v1/rooms/"+room+"/recordings")
 	}
-	stop := func(id string) { callCluster[recorded](t, c, 200, "POST", n3.URL+"/v1/recordings/"+id+"/stop") }
-	await := func(room, what string, holds func([]recorded) bool) (list []recorded) {
+	stop := func(id string) { callCluster[recordingJSON](t, c, 200, "POST", n3.URL+"/v1/recordings/"+id+"/stop") }
+	await := func(room, what string, holds func([]recordingJSON) bool) (list []recordingJSON) {
 		gatewaytest.Eventually(t, what, func() bool {
 			list = callCluster[recordingPage](t, c, 200, "GET", n3.URL+"/v1/rooms/"+room+"/recordings").Items
 			return holds(list)
@@ -82,7 +82,7 @@ func TestE2EManualRecordingResumes(t *testing.T) {
 	}
 
 	n1.Start()
-	list := await("resumed", "n1 finishes its part", func(list []recorded) bool { return len(list) == 3 && allEnded(list[:2]) })
+	list := await("resumed", "n1 finishes its part", func(list []recordingJSON) bool { return len(list) == 3 && allEnded(list[:2]) })
 	if !list[0].Interrupted || list[1].State != recording.Ready || list[1].Complete {
 		t.Errorf("got %+v, want an interrupted and an incomplete recording", list[:2])
 	}
@@ -106,36 +106,36 @@ func withStore(t *testing.T) (*storetest.Server, func(*gateway.Config)) {
 	return s3, func(c *gateway.Config) { c.RecordStore = s3.URL }
 }
 
-func allStored(count int) func([]recorded) bool {
-	return func(list []recorded) bool {
-		return len(list) == count && !slices.ContainsFunc(list, func(r recorded) bool { return r.State != recording.Stored })
+func allStored(count int) func([]recordingJSON) bool {
+	return func(list []recordingJSON) bool {
+		return len(list) == count && !slices.ContainsFunc(list, func(r recordingJSON) bool { return r.State != recording.Stored })
 	}
 }
 
 func TestE2EStoredRecordingOutlivesItsNode(t *testing.T) {
 	s3, useStore := withStore(t)
 	dirs, keys := map[string]string{"n1": t.TempDir(), "n2": t.TempDir()}, filepath.Join(t.TempDir(), "keys")
-	write(t, keys, "record-key-1 * record,admin\nrecord-key-2 other record\n")
+	writeFile(t, keys, "record-key-1 * record,admin\nrecord-key-2 other record\n")
 	var ids []string
 	for i, name := range []string{"n2", "n2", "n1", "n2", "n2"} {
 		ids = append(ids, seedRecording(t, dirs[name], name, i))
 	}
 	nodes := startNodes(t, 2, useStore, func(c *gateway.Config) { c.RecordDir, c.AuthTokenFile = dirs[c.Node], keys })
-	a := archivist{t, nodes[0], "record-key-1"}
+	a := recordingClient{t, nodes[0], "record-key-1"}
 	a.await("all are stored", allStored(5))
 	if err := nodes[1].Stop(); err != nil {
 		t.Fatal(err)
 	}
 	// deleteOldest uses the oldest recording in every way, and then deletes it.
-	deleteOldest := func(a archivist) {
+	deleteOldest := func(a recordingClient) {
 		t.Helper()
 		url := "/v1/recordings/" + ids[0]
-		signed := strings.TrimPrefix(decode[recorded](t, a.do(200, "GET", url, "")).Parts[0].URL, a.node.URL())
-		if got := (archivist{t, a.node, ""}).do(206, "GET", signed, "", "Range", "bytes=4-").Body; got != seededMedia[4:] {
+		signed := strings.TrimPrefix(decode[recordingJSON](t, a.do(200, "GET", url, "")).Parts[0].URL, a.node.URL())
+		if got := (recordingClient{t, a.node, ""}).do(206, "GET", signed, "", "Range", "bytes=4-").Body; got != seededMedia[4:] {
 			t.Errorf("got %q, want %q", got, seededMedia[4:])
 		}
 		gatewaytest.Eventually(t, "all are listed in order", func() bool { return slices.Equal(a.ids(), ids) })
-		archivist{t, a.node, "record-key-2"}.do(404, "DELETE", url, "")
+		recordingClient{t, a.node, "record-key-2"}.do(404, "DELETE", url, "")
 		a.do(200, "POST", url+"/stop", "")
 		a.do(204, "DELETE", url, "")
 		a.do(404, "GET", url, "")
@@ -156,12 +156,12 @@ func TestE2EStoredRecordingOutlivesItsNode(t *testing.T) {
 	s3.Up()
 
 	// The old disk brings no deleted recording back.
-	archivist{t, start(t, useStore, func(c *gateway.Config) { c.RecordDir = dirs["n2"] }), ""}.await("three are left", allStored(3))
+	recordingClient{t, start(t, useStore, func(c *gateway.Config) { c.RecordDir = dirs["n2"] }), ""}.await("three are left", allStored(3))
 	if left, err := recording.Read(dirs["n2"]); err != nil || len(left) != 4 {
 		t.Errorf("got %d manifests (%v), want all 4 left on the disk", len(left), err)
 	}
 	// An empty disk needs only the store.
-	deleteOldest(archivist{t, start(t, useStore, func(c *gateway.Config) { c.AuthTokenFile = keys }), a.token})
+	deleteOldest(recordingClient{t, start(t, useStore, func(c *gateway.Config) { c.AuthTokenFile = keys }), a.token})
 }
 
 func TestE2ERetentionCoversRemovedNode(t *testing.T) {
@@ -175,7 +175,7 @@ func TestE2ERetentionCoversRemovedNode(t *testing.T) {
 			c.RecordDir = dir
 		}
 	})
-	a := archivist{t, nodes[0], ""}
+	a := recordingClient{t, nodes[0], ""}
 	a.await("it is stored", allStored(1))
 
 	// n2 also uploaded a recording with a retention limit, and was refused its deletion.
@@ -188,7 +188,7 @@ func TestE2ERetentionCoversRemovedNode(t *testing.T) {
 	otherDir := t.TempDir()
 	expired := seedRecording(t, otherDir, "n2", 1)
 	uploader := start(t, useStore, func(c *gateway.Config) { c.RecordDir, c.RecordKeep = otherDir, time.Hour })
-	archivist{t, uploader, ""}.await("both are stored", allStored(2))
+	recordingClient{t, uploader, ""}.await("both are stored", allStored(2))
 	if err := errors.Join(uploader.Stop(), nodes[1].Stop()); err != nil {
 		t.Fatal(err)
 	}

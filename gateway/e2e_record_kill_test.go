@@ -89,7 +89,7 @@ func TestE2ERecordKills(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", k.store.AccessKey)
 	t.Setenv("AWS_SECRET_ACCESS_KEY", k.store.SecretKey)
 	receiver, secrets := httptest.NewServer(k.hooks), filepath.Join(t.TempDir(), "secrets")
-	write(t, secrets, webhookSecret+"\n")
+	writeFile(t, secrets, webhookSecret+"\n")
 	k.flags = slices.Concat(recordFlags, []string{
 		"--turn", "off", "--record-store", k.store.URL, "--webhook-url", receiver.URL, "--webhook-secret-file", secrets, "--webhook-events", "recording.ready",
 	})
@@ -155,7 +155,7 @@ func (k *killRun) node(t *testing.T, rounds int, killed *sync.WaitGroup) {
 	}
 }
 
-func (k *killRun) check(t *testing.T, r recorded, missing int) {
+func (k *killRun) check(t *testing.T, r recordingJSON, missing int) {
 	t.Helper()
 	if !r.Interrupted || r.Complete || r.State == recording.Failed && r.Error != finisher.ErrNothing.Error() {
 		t.Fatalf("got %+v", r)
@@ -203,7 +203,7 @@ func TestE2ERecordStoreIsDown(t *testing.T) {
 	})
 	resumeDownload(t, r.Parts[0].URL)
 	manifest := filepath.Join(t.TempDir(), "from-the-store.json")
-	write(t, manifest, string(store.Object("demo/"+r.ID+"/recording.json")))
+	writeFile(t, manifest, string(store.Object("demo/"+r.ID+"/recording.json")))
 	if v, err := recording.Verify(decodeRecording(t, r), manifest); err != nil || v.Recording.State != recording.Stored || r.Error != "" {
 		t.Errorf("got %+v, %v of %+v", v, err, r)
 	}

@@ -62,7 +62,7 @@ type clipRoom struct {
 // clocks, over bad links. Chromium plays what it has decoders for.
 func TestE2ERecordCodecs(t *testing.T) {
 	length := time.Minute
-	n := gatewaytest.Start(t, records)
+	n := gatewaytest.Start(t, withRecording)
 	all := []*clipRoom{
 		{room: "H264", video: "H264", audio: "opus"},
 		{room: "H265", video: "H265", audio: "opus"},
@@ -116,7 +116,7 @@ func TestE2ERecordCodecs(t *testing.T) {
 	resumeDownload(t, files["H264"])
 }
 
-func (b *clipRoom) check(t *testing.T, r recorded) {
+func (b *clipRoom) check(t *testing.T, r recordingJSON) {
 	t.Helper()
 	offsets, p := recordingtest.Offsets(t, decodeRecording(t, r)), r.Parts[0]
 	video, audio := p.Tracks[0], p.Tracks[1]

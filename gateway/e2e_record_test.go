@@ -52,9 +52,9 @@ func recordRoom(t *testing.T, base, room string) (whip string) {
 	return base + "/whip/" + room
 }
 
-func recordingsOf(t *testing.T, base, room string) []recorded {
+func recordingsOf(t *testing.T, base, room string) []recordingJSON {
 	t.Helper()
-	var page struct{ Items []recorded }
+	var page struct{ Items []recordingJSON }
 	if err := json.Unmarshal(request(t, 200, "GET", base+"/v1/rooms/"+room+"/recordings", ""), &page); err != nil {
 		t.Fatal(err)
 	}
@@ -62,9 +62,9 @@ func recordingsOf(t *testing.T, base, room string) []recorded {
 }
 
 // awaitRecording returns the first recording of a room once it has one of some states.
-func awaitRecording(t *testing.T, base, room string, states ...recording.State) recorded {
+func awaitRecording(t *testing.T, base, room string, states ...recording.State) recordingJSON {
 	t.Helper()
-	var list []recorded
+	var list []recordingJSON
 	gatewaytest.Eventually(t, fmt.Sprint("the recording of ", room, " is ", states), func() bool {
 		list = recordingsOf(t, base, room)
 		return len(list) > 0 && slices.Contains(states, list[0].State)
@@ -72,7 +72,7 @@ func awaitRecording(t *testing.T, base, room string, states ...recording.State) 
 	return list[0]
 }
 
-func stopRecording(t *testing.T, base, room string) recorded {
+func stopRecording(t *testing.T, base, room string) recordingJSON {
 	t.Helper()
 	request(t, 200, "POST", base+"/v1/recordings/"+awaitRecording(t, base, room, recording.Recording).ID+"/stop", "")
 	return awaitRecording(t, base, room, recording.Ready)
@@ -80,7 +80,7 @@ func stopRecording(t *testing.T, base, room string) recorded {
 
 // decodeRecording downloads the only part of a recording. It must be what its manifest says,
 // and ffmpeg must decode all its pictures without a warning.
-func decodeRecording(t *testing.T, r recorded, args ...string) (file string) {
+func decodeRecording(t *testing.T, r recordingJSON, args ...string) (file string) {
 	t.Helper()
 	if len(r.Parts) != 1 {
 		t.Fatalf("got %+v, want one part", r)
@@ -91,7 +91,7 @@ func decodeRecording(t *testing.T, r recorded, args ...string) (file string) {
 		t.Errorf("%s: the file has the hash %s, the manifest says %s", r.Room, sum, p.SHA256)
 	}
 	file = filepath.Join(t.TempDir(), p.File)
-	write(t, file, string(data))
+	writeFile(t, file, string(data))
 	for i, got := range recordingtest.Decode(t, file, args...) {
 		if want := p.Tracks[i].Frames + p.Tracks[i].Silence; got != want {
 			t.Errorf("%s: ffmpeg decodes %d frames of %s, the manifest says %d", r.Room, got, p.Tracks[i].Kind, want)
@@ -104,7 +104,7 @@ func decodeRecording(t *testing.T, r recorded, args ...string) (file string) {
 func resumeDownload(t *testing.T, url string) {
 	t.Helper()
 	want, file := request(t, 200, "GET", url, ""), filepath.Join(t.TempDir(), "half")
-	write(t, file, string(want[:len(want)/2]))
+	writeFile(t, file, string(want[:len(want)/2]))
 	status, err := exec.CommandContext(t.Context(), gatewaytest.Tool(t, "curl"), "-sS", "-C", "-", "-o", file, "-w", "%{http_code}", url).CombinedOutput()
 	if got, unread := os.ReadFile(file); err != nil || unread != nil || string(status) != "206" || !bytes.Equal(got, want) {
 		t.Errorf("curl -C - says %s (%v, %v) and has %d bytes of %d", status, err, unread, len(got), len(want))

@@ -69,10 +69,10 @@ func TestE2ERouting(t *testing.T) {
 			h := &routed{page: site.URL, c: c, browser: gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{}), video: gatewaytest.LoopH264(film)}
 			h.settle(t, mode.proxied)
 			for _, in := range []string{"header", "query"} {
-				began := time.Now()
+				startTime := time.Now()
 				h.tryAll(t, in, mode.proxied)
 				t.Logf("A11: %s, token in the %s: Chromium, curl, ffmpeg and an OBS-shaped publisher, a Chromium and a curl that play: all are at the owner, in %v",
-					mode.name, in, time.Since(began).Round(time.Millisecond))
+					mode.name, in, time.Since(startTime).Round(time.Millisecond))
 			}
 		})
 	}

@@ -24,10 +24,10 @@ func TestE2ESlowWebhook(t *testing.T) {
 	}))
 	t.Cleanup(slow.Close)
 	n := start(t, func(c *gateway.Config) {
-		withHook(t, newHook(t))(c)
+		withWebhook(t, newWebhookReceiver(t))(c)
 		c.WebhookURL = []string{slow.URL + "/slow", slow.URL + "/hung"}
 	})
-	pongs, _ := lists[struct{ Class string }](t, n, "POST", "/v1/webhooks/test")
+	pongs, _ := listPage[struct{ Class string }](t, n, "POST", "/v1/webhooks/test")
 	if len(pongs) != 2 || pongs[0].Class != "" || pongs[1].Class != "timeout" {
 		t.Errorf("got %+v, want a success and a timeout", pongs)
 	}

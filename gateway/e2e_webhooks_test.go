@@ -127,7 +127,7 @@ func TestE2EWebhooksSurvive(t *testing.T) {
 	t.Parallel()
 	a, dir, rooms := startApp(t), t.TempDir(), []string{"garden", "hall", "attic"}
 	secrets := filepath.Join(dir, "secrets")
-	write(t, secrets, webhookSecret+"\n")
+	writeFile(t, secrets, webhookSecret+"\n")
 	options := gatewaytest.BinaryOptions{Flags: []string{
 		"--data", filepath.Join(dir, "data"), "--webhook-url", a.URL, "--webhook-secret-file", secrets, "--webhook-events", "message",
 	}}
@@ -135,13 +135,13 @@ func TestE2EWebhooksSurvive(t *testing.T) {
 		t.Helper()
 		_ = b.Process.Stop(syscall.SIGKILL, 10*time.Second) // its status tells of the signal
 	}
-	began := time.Now()
+	startTime := time.Now()
 	first := gatewaytest.StartBinary(t, options)
 	say(t, first, rooms, 1, 15, 45)
 	kill(first)
 	second := gatewaytest.StartBinary(t, options)
 	say(t, second, rooms, 16, 20, 60)
-	eventually(t, "the receiver was down for three seconds", func() bool { return time.Since(began) > 3*time.Second })
+	eventually(t, "the receiver was down for three seconds", func() bool { return time.Since(startTime) > 3*time.Second })
 	kill(second)
 	tried, taken := a.state()
 	if tried < 3 || taken != 0 {
@@ -162,7 +162,7 @@ func TestE2EWebhooksSurvive(t *testing.T) {
 		}
 	}
 	eventually(t, "nothing waits", func() bool { return webhookBacklog(t, third) == 0 })
-	t.Logf("down %v and killed twice: 60 events %v after it was up", up.Sub(began).Round(time.Millisecond), time.Since(up).Round(time.Millisecond))
+	t.Logf("down %v and killed twice: 60 events %v after it was up", up.Sub(startTime).Round(time.Millisecond), time.Since(up).Round(time.Millisecond))
 	if err := third.Stop(); err != nil {
 		t.Error(err)
 	}

@@ -19,39 +19,39 @@ import (
 // sseEvent is one event of a stream.
 type sseEvent struct{ id, kind, data string }
 
-// sse is an open event stream.
-type sse struct {
+// sseStream is an open event stream.
+type sseStream struct {
 	response *http.Response
 	events   chan sseEvent // closed when the stream has ended
 	stop     context.CancelFunc
 	reading  sync.WaitGroup
-	err      error // why it ended, nil: as it should; read when events is closed
+	err      error // nil after a clean end; valid once events is closed
 
 	mu    sync.Mutex // guards lines
-	lines []string   // all that came
+	lines []string   // every line received
 }
 
-// over is how a test speaks HTTP.
-type over int
+// httpVersion selects the HTTP version of a test client.
+type httpVersion int
 
 const (
-	http1 over = iota
+	http1 httpVersion = iota
 	http2
 )
 
-// client speaks HTTP of one version; its connections end with the test.
-func (o over) client(t *testing.T) *http.Client {
+// client returns a client for that HTTP version. Its connections close with the test.
+func (v httpVersion) client(t *testing.T) *http.Client {
 	t.Helper()
 	protocols := new(http.Protocols)
-	protocols.SetHTTP1(o == http1)
-	protocols.SetUnencryptedHTTP2(o == http2)
+	protocols.SetHTTP1(v == http1)
+	protocols.SetUnencryptedHTTP2(v == http2)
 	transport := &http.Transport{Protocols: protocols}
 	t.Cleanup(transport.CloseIdleConnections)
 	return &http.Client{Transport: transport}
 }
 
 // openStream reads an event stream until the test or the stream ends.
-func openStream(t *testing.T, client *http.Client, url string, headers ...string) *sse {
+func openStream(t *testing.T, client *http.Client, url string, headers ...string) *sseStream {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
@@ -61,7 +61,7 @@ func openStream(t *testing.T, client *http.Client, url string, headers ...string
 	for i := 0; i < len(headers); i += 2 {
 		request.Header.Set(headers[i], headers[i+1])
 	}
-	s := &sse{events: make(chan sseEvent, 256), stop: cancel}
+	s := &sseStream{events: make(chan sseEvent, 256), stop: cancel}
 	if s.response, err = client.Do(request); err != nil {
 		cancel()
 		t.Fatal(err)
@@ -71,12 +71,12 @@ func openStream(t *testing.T, client *http.Client, url string, headers ...string
 	return s
 }
 
-func (s *sse) close() {
+func (s *sseStream) close() {
 	s.stop()
 	s.reading.Wait()
 }
 
-func (s *sse) read() {
+func (s *sseStream) read() {
 	defer close(s.events)
 	defer s.response.Body.Close()
 	lines := bufio.NewScanner(s.response.Body)
@@ -103,7 +103,7 @@ func (s *sse) read() {
 }
 
 // next waits for an event.
-func (s *sse) next(t *testing.T) sseEvent {
+func (s *sseStream) next(t *testing.T) sseEvent {
 	t.Helper()
 	select {
 	case e, ok := <-s.events:
@@ -111,14 +111,15 @@ func (s *sse) next(t *testing.T) sseEvent {
 			t.Fatal("the stream has ended")
 		}
 		return e
-	case <-time.After(patience):
-		t.Fatal("no event came")
+	case <-time.After(waitTimeout):
+		t.Fatal("timed out waiting for an event")
 	}
 	return sseEvent{}
 }
 
-// want waits for an event of a type, and for no other before it but counts of viewers.
-func (s *sse) want(t *testing.T, kind whep.EventType) sseEvent {
+// want returns the next event other than a viewer count and requires it to have the
+// given type.
+func (s *sseStream) want(t *testing.T, kind whep.EventType) sseEvent {
 	t.Helper()
 	for {
 		e := s.next(t)
@@ -131,10 +132,10 @@ func (s *sse) want(t *testing.T, kind whep.EventType) sseEvent {
 	}
 }
 
-// ends waits for the end of the stream; events before it are fine.
-func (s *sse) ends(t *testing.T) {
+// waitEnd discards events until the stream ends.
+func (s *sseStream) waitEnd(t *testing.T) {
 	t.Helper()
-	limit := time.After(patience)
+	limit := time.After(waitTimeout)
 	for {
 		select {
 		case _, ok := <-s.events:
@@ -142,13 +143,14 @@ func (s *sse) ends(t *testing.T) {
 				return
 			}
 		case <-limit:
-			t.Fatal("the stream goes on")
+			t.Fatal("the stream did not end")
 		}
 	}
 }
 
-// links are the Links of a response by relation.
-func links(t *testing.T, h http.Header) map[string]string {
+// parseLinks returns the URLs of the Link headers by relation, and by relation with
+// parameters.
+func parseLinks(t *testing.T, h http.Header) map[string]string {
 	t.Helper()
 	out := map[string]string{}
 	for _, line := range h.Values("Link") {
@@ -169,7 +171,7 @@ const relEvents = "urn:ietf:params:whep:ext:core:server-sent-events"
 func (n node) watch(t *testing.T, path string) (session, events string) {
 	t.Helper()
 	session, resp := n.post(t, path, "", offer(t, webrtc.RTPTransceiverDirectionRecvonly))
-	got := links(t, resp.Header)
+	got := parseLinks(t, resp.Header)
 	if events = got[relEvents]; events != n.URL()+session+"/events" {
 		t.Fatalf("the Link of the events is %q", events)
 	}
@@ -202,10 +204,11 @@ func (n node) subscribe(t *testing.T, events, body string) string {
 	return stream
 }
 
-// TestEvents follows a session from before its publisher to its end.
+// TestEvents follows a viewer's events from before the publisher starts until the
+// session ends.
 func TestEvents(t *testing.T) {
 	t.Parallel()
-	for name, version := range map[string]over{"HTTP/1.1": http1, "HTTP/2": http2} {
+	for name, version := range map[string]httpVersion{"HTTP/1.1": http1, "HTTP/2": http2} {
 		t.Run(name, func(t *testing.T) {
 			n := start(t)
 			client := version.client(t)
@@ -219,10 +222,10 @@ func TestEvents(t *testing.T) {
 				t.Errorf("got %s %d %v", r.Proto, r.StatusCode, r.Header)
 			}
 			if e := all.next(t); e.kind != "viewercount" || e.data != `{"viewercount":1}` {
-				t.Errorf("got %+v, want one viewer and no word that nobody is on air", e)
+				t.Errorf("got %+v, want a count of one viewer and no inactive event", e)
 			}
 			publisher := gatewaytest.Publish(t, n.URL(), "demo", 30, codecNamed(t, "VP8"))
-			for _, s := range []*sse{chosen, all} {
+			for _, s := range []*sseStream{chosen, all} {
 				if e := s.want(t, whep.EventActive); e.data != "{}" || e.id == "" {
 					t.Errorf("got %+v", e)
 				}
@@ -232,20 +235,20 @@ func TestEvents(t *testing.T) {
 				t.Errorf("a late stream begins with %+v", e)
 			}
 			publisher.Close(t)
-			for _, s := range []*sse{chosen, all} {
+			for _, s := range []*sseStream{chosen, all} {
 				if e := s.want(t, whep.EventInactive); e.data != "{}" {
 					t.Errorf("got %+v", e)
 				}
 			}
-			if told, err := n.Reconnect(session, "https://other.example/whep/demo"); err != nil || !told {
-				t.Fatal(told, err)
+			if delivered, err := n.Reconnect(session, "https://other.example/whep/demo"); err != nil || !delivered {
+				t.Fatal(delivered, err)
 			}
 			if e := all.want(t, whep.EventReconnect); e.data != `{"url":"https://other.example/whep/demo"}` {
 				t.Errorf("got %+v", e)
 			}
 			n.do(t, "DELETE", session, nil, "")
-			for _, s := range []*sse{chosen, all, late} {
-				s.ends(t)
+			for _, s := range []*sseStream{chosen, all, late} {
+				s.waitEnd(t)
 			}
 			if resp := n.do(t, "GET", strings.TrimPrefix(chosen.response.Request.URL.String(), n.URL()), nil, ""); resp.StatusCode != http.StatusNotFound {
 				t.Errorf("a stream of a session that has ended: got %d", resp.StatusCode)
@@ -257,8 +260,8 @@ func TestEvents(t *testing.T) {
 	}
 }
 
-// TestEventsOutliveTheWriteTimeout: the server's own deadlines are for requests
-// that end.
+// TestEventsOutliveTheWriteTimeout checks that the server's write timeout does not
+// apply to event streams.
 func TestEventsOutliveTheWriteTimeout(t *testing.T) {
 	t.Parallel()
 	n := start(t)
@@ -266,18 +269,18 @@ func TestEventsOutliveTheWriteTimeout(t *testing.T) {
 		t.Fatal(err)
 	}
 	session, events := n.watch(t, "/whep/demo")
-	var streams []*sse
-	for _, version := range []over{http1, http2} {
+	var streams []*sseStream
+	for _, version := range []httpVersion{http1, http2} {
 		streams = append(streams, openStream(t, version.client(t), n.URL()+n.subscribe(t, events, `["reconnect"]`)))
 	}
 	for _, s := range streams {
-		limit := time.After(patience)
+		limit := time.After(waitTimeout)
 		for quiet := true; quiet; {
 			select {
 			case e, ok := <-s.events:
 				t.Fatalf("got %+v, %t", e, ok)
 			case <-limit:
-				t.Fatal("no keepalive came")
+				t.Fatal("timed out waiting for a keepalive")
 			case <-time.After(100 * time.Millisecond):
 				s.mu.Lock()
 				quiet = s.lines[len(s.lines)-1] == "" && len(s.lines) < 4
@@ -288,8 +291,8 @@ func TestEventsOutliveTheWriteTimeout(t *testing.T) {
 			t.Errorf("got %q, want a comment", s.lines)
 		}
 	}
-	if told, err := n.Reconnect(session, ""); err != nil || !told {
-		t.Fatal(told, err)
+	if delivered, err := n.Reconnect(session, ""); err != nil || !delivered {
+		t.Fatal(delivered, err)
 	}
 	for _, s := range streams {
 		if e := s.next(t); e.kind != "reconnect" || e.data != "{}" {
@@ -298,7 +301,8 @@ func TestEventsOutliveTheWriteTimeout(t *testing.T) {
 	}
 }
 
-// TestEventRequests: what is refused, and what a stream is after its end.
+// TestEventRequests checks the refusals of the events routes and the deletion of a
+// stream.
 func TestEventRequests(t *testing.T) {
 	t.Parallel()
 	n := start(t)
@@ -307,7 +311,7 @@ func TestEventRequests(t *testing.T) {
 	}
 	session, events := n.watch(t, "/whep/demo")
 	publisher, created := n.post(t, "/whip/demo", "", offer(t, webrtc.RTPTransceiverDirectionSendonly))
-	announced := links(t, created.Header)
+	announced := parseLinks(t, created.Header)
 	for rel := range announced {
 		if strings.HasPrefix(rel, "urn:ietf:params:whip:ext") {
 			t.Errorf("the relation %q is not registered", rel)
@@ -331,12 +335,12 @@ func TestEventRequests(t *testing.T) {
 		{"no JSON", "POST", events, asJSON, `[`, 400, "json-malformed", "array"},
 		{"numbers", "POST", events, asJSON, `[1]`, 400, "json-malformed", "array"},
 		{"another media type", "POST", events, []string{"Content-Type", "text/plain"}, `["active"]`, 415, "media-type", ""},
-		{"too much", "POST", events, asJSON, strings.Repeat(" ", 65<<10), 413, "too-large", ""},
+		{"too large", "POST", events, asJSON, strings.Repeat(" ", 65<<10), 413, "too-large", ""},
 		{"no such session", "POST", "/s/n1.nothing/events", asJSON, `["active"]`, 404, "session-not-found", ""},
-		{"what a publisher is not told", "POST", publisher + "/events", asJSON, `["active"]`, 400, "events-unknown", "Sent are reconnect, demand."},
+		{"a type that publishers do not get", "POST", publisher + "/events", asJSON, `["active"]`, 400, "events-unknown", "Sent are reconnect, demand."},
 		{"no such stream", "GET", events + "/nothing", nil, "", 404, "stream-not-found", ""},
-		{"the end of no such stream", "DELETE", events + "/nothing", nil, "", 404, "stream-not-found", ""},
-		{"a method", "PATCH", stream, nil, "", 405, "method-not-allowed", ""},
+		{"deleting no such stream", "DELETE", events + "/nothing", nil, "", 404, "stream-not-found", ""},
+		{"wrong method", "PATCH", stream, nil, "", 405, "method-not-allowed", ""},
 	} {
 		resp := n.do(t, tc.method, tc.path, tc.headers, tc.body)
 		got := decode[problem](t, resp)
@@ -357,7 +361,7 @@ func TestEventRequests(t *testing.T) {
 	if resp := n.do(t, "DELETE", stream, nil, ""); resp.StatusCode != http.StatusOK {
 		t.Errorf("DELETE: got %d", resp.StatusCode)
 	}
-	open.ends(t)
+	open.waitEnd(t)
 	for _, method := range []string{"GET", "DELETE"} {
 		if resp := n.do(t, method, stream, nil, ""); resp.StatusCode != http.StatusNotFound {
 			t.Errorf("%s after DELETE: got %d", method, resp.StatusCode)
@@ -374,7 +378,8 @@ func TestEventRequests(t *testing.T) {
 	}
 }
 
-// TestEventsNeedNoToken: EventSource cannot send one. A wrong one is refused.
+// TestEventsNeedNoToken checks that a stream opens without a token, which EventSource
+// cannot send, and that a wrong token is refused.
 func TestEventsNeedNoToken(t *testing.T) {
 	t.Parallel()
 	n := start(t, withTokens(t))
@@ -394,8 +399,8 @@ func TestEventsNeedNoToken(t *testing.T) {
 	}
 }
 
-// TestLinkURLStreams: a GET of the Link URL opens a stream too, one for the
-// session: who comes back goes on where he left.
+// TestLinkURLStreams checks that a GET of the Link URL opens the session's single
+// default stream, and that a client resumes it with Last-Event-ID.
 func TestLinkURLStreams(t *testing.T) {
 	t.Parallel()
 	n := start(t)
@@ -414,7 +419,7 @@ func TestLinkURLStreams(t *testing.T) {
 	emit("1")
 	last := first.want(t, whep.EventReconnect)
 	second := openStream(t, client, n.URL()+events)
-	first.ends(t)
+	first.waitEnd(t)
 	second.close()
 	emit("2")
 	again := openStream(t, client, n.URL()+events, "Last-Event-ID", last.id)
@@ -423,54 +428,55 @@ func TestLinkURLStreams(t *testing.T) {
 	}
 }
 
-// TestPublishersAreToldToMove: by the same kind of stream as viewers, which goes
-// on no longer than the session.
-func TestPublishersAreToldToMove(t *testing.T) {
+// TestPublisherReceivesReconnect checks that publishers get reconnect events like
+// viewers, and that the stream ends with the session.
+func TestPublisherReceivesReconnect(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	session, _ := n.post(t, "/whip/demo", "", offer(t, webrtc.RTPTransceiverDirectionSendonly))
-	if told, err := n.Reconnect(session, "https://other.example/whip/demo"); err != nil || told {
-		t.Errorf("nobody reads: got %t, %v", told, err)
+	if delivered, err := n.Reconnect(session, "https://other.example/whip/demo"); err != nil || delivered {
+		t.Errorf("without a reader: got %t, %v", delivered, err)
 	}
 	s := openStream(t, http1.client(t), n.URL()+n.subscribe(t, session+"/events", `["reconnect"]`))
 	if e := s.next(t); e.kind != "reconnect" || e.data != `{"url":"https://other.example/whip/demo"}` {
-		t.Errorf("who came later got %+v", e)
+		t.Errorf("a late reader: got %+v", e)
 	}
-	if told, err := n.Reconnect(session, ""); err != nil || !told {
-		t.Errorf("somebody reads: got %t, %v", told, err)
+	if delivered, err := n.Reconnect(session, ""); err != nil || !delivered {
+		t.Errorf("with a reader: got %t, %v", delivered, err)
 	}
 	if e := s.next(t); e.kind != "reconnect" || e.data != `{}` {
 		t.Errorf("got %+v", e)
 	}
 	n.do(t, "DELETE", session, nil, "")
-	s.ends(t)
+	s.waitEnd(t)
 	if _, err := n.Reconnect(session, ""); err == nil {
-		t.Error("a session that has ended was told")
+		t.Error("got no error for a session that has ended")
 	}
 }
 
-// TestEventsDoNotHoldUpTheStop: streams are requests that do not end by themselves.
-func TestEventsDoNotHoldUpTheStop(t *testing.T) {
+// TestEventStreamsDoNotDelayStop checks that Stop ends event streams, which never end
+// by themselves.
+func TestEventStreamsDoNotDelayStop(t *testing.T) {
 	n := start(t)
 	if _, err := n.Rooms().Create("demo", gatewaytest.Waiting()); err != nil {
 		t.Fatal(err)
 	}
 	_, events := n.watch(t, "/whep/demo")
-	var streams []*sse
-	for _, version := range []over{http1, http2} {
+	var streams []*sseStream
+	for _, version := range []httpVersion{http1, http2} {
 		streams = append(streams, openStream(t, version.client(t), n.URL()+n.subscribe(t, events, "")))
 	}
-	began := time.Now()
+	startTime := time.Now()
 	if err := n.Stop(); err != nil {
 		t.Error(err)
 	}
-	// An idle connection of HTTP/2 takes a second of its own to go.
-	if took := time.Since(began); took > testwait.Limit(2*time.Second) {
+	// Closing an idle HTTP/2 connection takes an extra second.
+	if took := time.Since(startTime); took > testwait.Limit(2*time.Second) {
 		t.Errorf("the stop took %v", took)
 	}
 	for _, s := range streams {
-		s.ends(t)
-		if s.err != nil { // it was cut off: the stop waited for it
+		s.waitEnd(t)
+		if s.err != nil { // the stream was aborted, so Stop waited for it
 			t.Errorf("%s: the stream ended with %v", s.response.Proto, s.err)
 		}
 	}

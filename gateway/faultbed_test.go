@@ -16,20 +16,22 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// bed is the nodes that faults are injected into. Most share one.
-type bed struct {
-	*rig
-	// guarded wants tokens, natted is behind a router and was not told so.
-	guarded, natted func() *rig
+// faultBed holds the nodes that faults are injected into. Most faults use the embedded
+// node.
+type faultBed struct {
+	*loggedNode
+	// guarded requires tokens. natted advertises a private address, like a
+	// misconfigured node behind NAT.
+	guarded, natted func() *loggedNode
 }
 
-func newBed(t *testing.T) *bed {
+func newFaultBed(t *testing.T) *faultBed {
 	t.Helper()
-	return &bed{
-		rig:     newRig(t, func(c *gateway.Config) { c.TURN = "127.0.0.1:0" }),
-		guarded: sync.OnceValue(func() *rig { return newRig(t, withKeys(t)) }),
-		natted: sync.OnceValue(func() *rig {
-			return newRig(t, func(c *gateway.Config) {
+	return &faultBed{
+		loggedNode: newLoggedNode(t, func(c *gateway.Config) { c.TURN = "127.0.0.1:0" }),
+		guarded:    sync.OnceValue(func() *loggedNode { return newLoggedNode(t, withKeys(t)) }),
+		natted: sync.OnceValue(func() *loggedNode {
+			return newLoggedNode(t, func(c *gateway.Config) {
 				c.Advertise = []string{"10.0.0.1"}
 				c.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
 			})
@@ -37,12 +39,12 @@ func newBed(t *testing.T) *bed {
 	}
 }
 
-// sight is how the one who suffers from a fault sees it: the cause that is shown
-// now, "" for none.
-type sight func() string
+// causeProbe returns the cause that the affected client currently sees, or "" if there
+// is none.
+type causeProbe func() string
 
-// seen is what a session shows to its owner.
-func (r *rig) seen(t *testing.T, p *peer) sight {
+// sessionProbe returns a probe for the cause in the status of the peer's session.
+func (r *loggedNode) sessionProbe(t *testing.T, p *peer) causeProbe {
 	t.Helper()
 	return func() string {
 		h, _ := r.status(t, p)
@@ -55,8 +57,9 @@ func (r *rig) seen(t *testing.T, p *peer) sight {
 
 var problemType = regexp.MustCompile(`"type":"/problems/([a-z0-9-]+)"`)
 
-// refused is what the POST of a peer is answered with.
-func (r *rig) refused(t *testing.T, path string, o peerOptions) sight {
+// refusalProbe posts a peer's offer and returns a probe for the problem in the
+// response.
+func (r *loggedNode) refusalProbe(t *testing.T, path string, o peerOptions) causeProbe {
 	t.Helper()
 	p := newPeer(t, o)
 	p.addTracks(t, o)
@@ -79,30 +82,30 @@ func (r *rig) refused(t *testing.T, path string, o peerOptions) sight {
 	}
 }
 
-// What datagrams have in common that are lost.
+// Predicates that select the datagrams to drop.
 
-func every([]byte) bool                           { return true }
-func isMedia(b []byte) bool                       { return b[0] >= 128 && b[0] < 192 }
-func above(n int) func([]byte) bool               { return func(b []byte) bool { return len(b) > n } }
-func largeDTLS(b []byte) bool                     { return len(b) > 300 && b[0] >= 20 && b[0] < 64 }
-func losing(share float64) gatewaytest.Impairment { return gatewaytest.Impairment{Loss: share} }
+func anyDatagram([]byte) bool                       { return true }
+func isMedia(b []byte) bool                         { return b[0] >= 128 && b[0] < 192 }
+func largerThan(n int) func([]byte) bool            { return func(b []byte) bool { return len(b) > n } }
+func isLargeDTLS(b []byte) bool                     { return len(b) > 300 && b[0] >= 20 && b[0] < 64 }
+func withLoss(share float64) gatewaytest.Impairment { return gatewaytest.Impairment{Loss: share} }
 
-// thick makes pictures so large that they take several packets: 500 kbit/s.
-func thick(frame func(int) []byte) func(int) []byte {
+// padFrames pads frames so that each takes several packets, about 500 kbit/s in total.
+func padFrames(frame func(int) []byte) func(int) []byte {
 	return func(n int) []byte {
 		b := append([]byte(nil), frame(n)...)
 		for len(b) < 2100 {
-			b = append(b, 0x55) // behind the slice, where nobody looks
+			b = append(b, 0x55) // after the slice, where it is not parsed
 		}
 		return b
 	}
 }
 
-// thickRate is what thick pictures take, in bit/s.
-const thickRate = 2100 * 8 * 30
+// paddedRate is the bit rate of padded frames, in bit/s.
+const paddedRate = 2100 * 8 * 30
 
-// without takes units out of pictures.
-func without(frame func(int) []byte, kinds string) func(int) []byte {
+// stripNALUnits removes the NAL units whose types are in kinds from each frame.
+func stripNALUnits(frame func(int) []byte, kinds string) func(int) []byte {
 	start := []byte{0, 0, 1}
 	return func(n int) []byte {
 		var out []byte
@@ -116,44 +119,47 @@ func without(frame func(int) []byte, kinds string) func(int) []byte {
 	}
 }
 
-// linked is a peer behind an emulated link.
-func linked(t *testing.T, r *rig, o *peerOptions) *gatewaytest.UDPRelay {
+// emulateLink returns an emulated link and changes o so that the peer connects through
+// it.
+func emulateLink(t *testing.T, r *loggedNode, o *peerOptions) *gatewaytest.UDPRelay {
 	t.Helper()
 	link := gatewaytest.NewUDPRelay(t, r.Sessions().MediaAddr(), rand.Uint64(), nil, nil)
-	o.answer = leadTo("udp", link.Addr.Port())
+	o.answer = rewriteCandidatePort("udp", link.Addr.Port())
 	return link
 }
 
-// leadTo changes the port of an answer's candidates for a protocol.
-func leadTo(protocol string, port uint16) func(string) string {
+// rewriteCandidatePort returns a function that changes the port of an answer's
+// candidates for a protocol.
+func rewriteCandidatePort(protocol string, port uint16) func(string) string {
 	at := regexp.MustCompile(`(a=candidate:\S+ \d+ ` + protocol + ` \d+ \S+) \d+`)
 	return func(sdp string) string { return at.ReplaceAllString(sdp, "${1} "+strconv.Itoa(int(port))) }
 }
 
-// onAirThick is a publisher with thick pictures, in a room where viewers may wait.
-func onAirThick(t *testing.T, r *rig, room string, o peerOptions) *peer {
+// publishPadded starts a publisher of padded frames in a room where viewers may wait.
+func publishPadded(t *testing.T, r *loggedNode, room string, o peerOptions) *peer {
 	t.Helper()
-	waiting(t, r, room)
-	p := r.publisher(t, room, o).connected(t)
-	p.sends(t, t.Context(), thick(clip(t, "gop300.h264")), sound)
+	createWaitingRoom(t, r, room)
+	p := r.publisher(t, room, o).waitConnected(t)
+	p.startSending(t, t.Context(), padFrames(loopClip(t, "gop300.h264")), opusFrame)
 	return p
 }
 
-// comesOnAir waits for media of a room's publisher.
-func (r *rig) comesOnAir(t *testing.T, room string) {
+// waitLive waits until the room is live.
+func (r *loggedNode) waitLive(t *testing.T, room string) {
 	t.Helper()
-	eventually(t, "it is on air", func() bool {
+	eventually(t, "the room is live", func() bool {
 		info, err := r.Rooms().Info(room)
 		return err == nil && info.Live
 	})
 }
 
-// watching is a viewer of thick pictures who has got some.
-func watching(t *testing.T, r *rig, room string, o peerOptions) *peer {
+// viewPadded starts a publisher of padded frames and returns a viewer that has received
+// some.
+func viewPadded(t *testing.T, r *loggedNode, room string, o peerOptions) *peer {
 	t.Helper()
-	onAirThick(t, r, room, peerOptions{})
-	v := r.viewer(t, room, o).connected(t)
-	eventually(t, "media comes", func() bool {
+	publishPadded(t, r, room, peerOptions{})
+	v := r.viewer(t, room, o).waitConnected(t)
+	eventually(t, "the viewer receives media", func() bool {
 		for _, s := range r.Sessions().List() {
 			if i := s.Info(); i.Labels.Room == room && i.Viewer != nil && i.Viewer.Packets > 100 {
 				return true
@@ -164,40 +170,40 @@ func watching(t *testing.T, r *rig, room string, o peerOptions) *peer {
 	return v
 }
 
-// broken is a publisher's or a viewer's session that is wrong from the beginning.
-func broken(role session.Role, o peerOptions) func(*testing.T, *bed, string) sight {
-	return func(t *testing.T, b *bed, room string) sight {
+// faultyFromStart returns an injector for a session that has the fault from its start.
+func faultyFromStart(role session.Role, o peerOptions) func(*testing.T, *faultBed, string) causeProbe {
+	return func(t *testing.T, b *faultBed, room string) causeProbe {
 		t.Helper()
 		inject := badPublisher
-		if role == view {
+		if role == viewerRole {
 			inject = badViewer
 		}
-		return b.seen(t, inject(o)(t, b.rig, room))
+		return b.sessionProbe(t, inject(o)(t, b.loggedNode, room))
 	}
 }
 
-// sendingThat is a publisher who sends what is wrong.
-func sendingThat(video func(t *testing.T) func(int) []byte) func(*testing.T, *bed, string) sight {
-	return func(t *testing.T, b *bed, room string) sight {
+// faultyVideo returns an injector for a publisher that sends the given video.
+func faultyVideo(video func(t *testing.T) func(int) []byte) func(*testing.T, *faultBed, string) causeProbe {
+	return func(t *testing.T, b *faultBed, room string) causeProbe {
 		t.Helper()
-		return b.seen(t, sending(t.Context(), t, b.rig, room, video(t), sound))
+		return b.sessionProbe(t, startPublisher(t.Context(), t, b.loggedNode, room, video(t), opusFrame))
 	}
 }
 
-// poorWay is a link that gets worse once media flows.
-func poorWay(role session.Role, up, down gatewaytest.Impairment) func(*testing.T, *bed, string) sight {
-	return func(t *testing.T, b *bed, room string) sight {
+// degradedLink returns an injector that impairs a session's link once media flows.
+func degradedLink(role session.Role, up, down gatewaytest.Impairment) func(*testing.T, *faultBed, string) causeProbe {
+	return func(t *testing.T, b *faultBed, room string) causeProbe {
 		t.Helper()
 		var o peerOptions
-		link := linked(t, b.rig, &o)
+		link := emulateLink(t, b.loggedNode, &o)
 		var p *peer
-		if role == pub {
-			p = onAirThick(t, b.rig, room, o)
+		if role == publisherRole {
+			p = publishPadded(t, b.loggedNode, room, o)
 		} else {
-			p = watching(t, b.rig, room, o)
+			p = viewPadded(t, b.loggedNode, room, o)
 		}
 		link.Up.Set(up)
 		link.Down.Set(down)
-		return b.seen(t, p)
+		return b.sessionProbe(t, p)
 	}
 }

@@ -10,29 +10,29 @@ import (
 	"time"
 )
 
-// listedFault is a row of testdata/faults.tsv: something that goes wrong between a
-// publisher and a screen, and what the one who suffers from it must be told. The
-// list was written before the code that names the causes.
+// listedFault is a row of testdata/faults.tsv: a fault between a publisher and a
+// viewer, and the cause that the affected client must see. The list was written before
+// the code that diagnoses the causes.
 type listedFault struct {
 	id    string
 	short bool // also injected with -short
-	who   string
-	// broken is what is wrong, injected how a test makes it so.
-	broken, injected string
-	// cause is a session's, or the problem of the request that is refused.
+	role  string
+	// description says what is wrong, and injection how a test causes it.
+	description, injection string
+	// cause is the session's cause, or the problem of the refused request.
 	cause string
-	// after is how long the fault must have lasted before there is anything to see.
+	// after is how long the fault must last before it can be detected.
 	after time.Duration
 }
 
-// listFaults reads the list.
+// listFaults reads testdata/faults.tsv.
 func listFaults(t *testing.T) (list []listedFault) {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join("testdata", "faults.tsv"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, rows, _ := strings.Cut(string(b), "\n") // the first names the columns
+	_, rows, _ := strings.Cut(string(b), "\n") // skip the header
 	for row := range strings.Lines(rows) {
 		f := strings.Split(strings.TrimSuffix(row, "\n"), "\t")
 		if len(f) != 7 {
@@ -47,27 +47,27 @@ func listFaults(t *testing.T) (list []listedFault) {
 	return list
 }
 
-func TestFaultListIsWhole(t *testing.T) {
+func TestFaultListIsComplete(t *testing.T) {
 	t.Parallel()
 	name := regexp.MustCompile(`^[a-z0-9]+(-[a-z0-9]+)*$`)
 	seen, short := map[string]bool{}, 0
 	list := listFaults(t)
 	for _, f := range list {
 		if seen[f.id] || !name.MatchString(f.id) || !name.MatchString(f.cause) {
-			t.Errorf("%q, %q: names are lower case, and those of faults unique", f.id, f.cause)
+			t.Errorf("got the ID %q and the cause %q, want lower-case names and a unique ID", f.id, f.cause)
 		}
 		seen[f.id] = true
-		if f.who != "publisher" && f.who != "viewer" {
-			t.Errorf("%s: %q is neither publisher nor viewer", f.id, f.who)
+		if f.role != "publisher" && f.role != "viewer" {
+			t.Errorf("%s: %q is neither publisher nor viewer", f.id, f.role)
 		}
-		if !strings.HasSuffix(f.broken, ".") || f.injected == "" {
-			t.Errorf("%s: does not say what is broken and how it is injected", f.id)
+		if !strings.HasSuffix(f.description, ".") || f.injection == "" {
+			t.Errorf("%s: the description or the injection is missing", f.id)
 		}
 		if f.short {
 			short++
 		}
 		if f.short && f.after > 0 {
-			t.Errorf("%s takes %v until it can be seen: too long for a short run", f.id, f.after)
+			t.Errorf("%s takes %v to detect: too long for a short run", f.id, f.after)
 		}
 	}
 	if len(list) != 60 || short != 12 {

@@ -28,34 +28,35 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// What a wire may lose.
+// Kinds of datagrams that a faultyConn can drop.
 const (
 	loseSTUN uint32 = 1 << iota
 	loseDTLS
 	loseMedia
 )
 
-// faultyConn loses datagrams of some kinds, both ways, and what else the wire does.
+// faultyConn drops the selected kinds of datagrams in both directions and applies the
+// peer's pathFaults.
 type faultyConn struct {
 	net.PacketConn
 	lose *atomic.Uint32
-	wire *wire
+	wire *pathFaults
 }
 
-// wire is what happens to a peer's datagrams on their way; nil: nothing.
-type wire struct {
-	// in and out tell whether a datagram from or to the node is lost.
+// pathFaults holds the faults on a peer's network path. A nil field has no effect.
+type pathFaults struct {
+	// in and out report whether to drop a datagram from or to the node.
 	in, out atomic.Pointer[func([]byte) bool]
-	// moved is where what is no check leaves from once it is set; checks are lost.
+	// moved, once set, sends everything except STUN, which is dropped.
 	moved atomic.Pointer[net.UDPConn]
 }
 
-func loses(f *atomic.Pointer[func([]byte) bool], b []byte) bool {
-	does := f.Load()
-	return does != nil && (*does)(b)
+func filterDrops(f *atomic.Pointer[func([]byte) bool], b []byte) bool {
+	drop := f.Load()
+	return drop != nil && (*drop)(b)
 }
 
-func (c faultyConn) loses(b []byte) bool {
+func (c faultyConn) drops(b []byte) bool {
 	kind := loseMedia
 	switch {
 	case len(b) == 0:
@@ -71,7 +72,7 @@ func (c faultyConn) loses(b []byte) bool {
 func (c faultyConn) ReadFrom(b []byte) (int, net.Addr, error) {
 	for {
 		n, addr, err := c.PacketConn.ReadFrom(b)
-		if err != nil || !c.loses(b[:n]) && !loses(&c.wire.in, b[:n]) {
+		if err != nil || !c.drops(b[:n]) && !filterDrops(&c.wire.in, b[:n]) {
 			return n, addr, err
 		}
 	}
@@ -80,7 +81,7 @@ func (c faultyConn) ReadFrom(b []byte) (int, net.Addr, error) {
 func (c faultyConn) WriteTo(b []byte, addr net.Addr) (int, error) {
 	moved := c.wire.moved.Load()
 	switch {
-	case c.loses(b), loses(&c.wire.out, b), moved != nil && b[0] < 4:
+	case c.drops(b), filterDrops(&c.wire.out, b), moved != nil && b[0] < 4:
 		return len(b), nil
 	case moved != nil:
 		return moved.WriteTo(b, addr)
@@ -88,27 +89,27 @@ func (c faultyConn) WriteTo(b []byte, addr net.Addr) (int, error) {
 	return c.PacketConn.WriteTo(b, addr)
 }
 
-// rig is a node with a log that the test reads.
-type rig struct {
+// loggedNode is a node whose log the test can read.
+type loggedNode struct {
 	*gatewaytest.Node
-	log *journal
+	log *logBuffer
 }
 
-func newRig(t *testing.T, options ...func(*gateway.Config)) *rig {
+func newLoggedNode(t *testing.T, options ...func(*gateway.Config)) *loggedNode {
 	t.Helper()
-	cfg := onLoopback(t)
+	cfg := loopbackConfig(t)
 	cfg.Open = true
 	for _, o := range options {
 		o(&cfg)
 	}
-	r := &rig{log: &journal{}}
+	r := &loggedNode{log: &logBuffer{}}
 	r.Node = gatewaytest.Run(t, cfg, slog.New(slog.NewTextHandler(r.log, nil)))
 	return r
 }
 
-// request sends a request and reads the answer; a body is an offer.
-// Any goroutine may use it.
-func (r *rig) request(t *testing.T, method, url, token, body string) (answer, error) {
+// request sends a request and reads the response. A non-empty body is sent as SDP. It
+// is safe for concurrent use.
+func (r *loggedNode) request(t *testing.T, method, url, token, body string) (response, error) {
 	t.Helper()
 	headers := http.Header{}
 	if body != "" {
@@ -117,11 +118,11 @@ func (r *rig) request(t *testing.T, method, url, token, body string) (answer, er
 	return r.send(t, method, url, token, body, headers)
 }
 
-func (r *rig) send(t *testing.T, method, url, token, body string, headers http.Header) (answer, error) {
+func (r *loggedNode) send(t *testing.T, method, url, token, body string, headers http.Header) (response, error) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), method, url, strings.NewReader(body))
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	req.Header = headers
 	if token != "" {
@@ -129,15 +130,15 @@ func (r *rig) send(t *testing.T, method, url, token, body string, headers http.H
 	}
 	resp, err := r.Client.Do(req)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	text, err := io.ReadAll(resp.Body)
 	_ = resp.Body.Close() // it was read, or failed
-	return answer{resp.StatusCode, resp.Header, string(text)}, err
+	return response{resp.StatusCode, resp.Header, string(text)}, err
 }
 
 // post sends a peer's offer.
-func (r *rig) post(t *testing.T, path string, o peerOptions, sdp string) (answer, error) {
+func (r *loggedNode) post(t *testing.T, path string, o peerOptions, sdp string) (response, error) {
 	t.Helper()
 	headers := http.Header{"Content-Type": {"application/sdp"}}
 	if o.from != "" {
@@ -146,25 +147,25 @@ func (r *rig) post(t *testing.T, path string, o peerOptions, sdp string) (answer
 	return r.send(t, http.MethodPost, r.LocalURL()+path, o.token, sdp, headers)
 }
 
-// health is what the API shows of a session.
-type health struct {
+// sessionStatus holds the fields of a session's status that the tests check.
+type sessionStatus struct {
 	ID, Role, State string
 	Cause           *string
 	Advice          *struct{ Title, Next, Type string }
 }
 
-// status asks a session how it is.
-func (r *rig) status(t *testing.T, p *peer) (h health, ok bool) {
+// status returns the status of the peer's session, and false if it is unavailable.
+func (r *loggedNode) status(t *testing.T, p *peer) (h sessionStatus, ok bool) {
 	t.Helper()
 	a, err := r.request(t, http.MethodGet, p.location+"/status", "", "")
 	if err != nil || a.StatusCode != http.StatusOK {
-		return h, false // a node that has stopped, for one
+		return h, false // for example, the node has stopped
 	}
 	return h, json.Unmarshal([]byte(a.Body), &h) == nil
 }
 
-// metric is the value of one series of /metrics; -1: there is none.
-func (r *rig) metric(t *testing.T, series string) float64 {
+// metric returns the value of a series in /metrics, or -1 if it is missing.
+func (r *loggedNode) metric(t *testing.T, series string) float64 {
 	t.Helper()
 	a, err := r.request(t, http.MethodGet, r.AdminURL()+"/metrics", "", "")
 	if err != nil {
@@ -182,30 +183,30 @@ func (r *rig) metric(t *testing.T, series string) float64 {
 	return -1
 }
 
-// peerOptions say what is wrong with a peer.
+// peerOptions configures a peer and its faults.
 type peerOptions struct {
-	codecs   []string            // by name; nil: H264 and opus
-	offer    func(string) string // changes the offer that the gateway sees
-	answer   func(string) string // changes the answer that the peer sees
-	lose     uint32              // from the beginning
-	profiles []dtls.SRTPProtectionProfile
-	in, out  func([]byte) bool // tells which datagrams from and to the node are lost, from the beginning
-	suites   []dtls.CipherSuiteID
-	tcp      bool   // reaches the node by ICE-TCP only; what the wire does is for UDP
-	deaf     bool   // never learns the answer
-	token    string // of the POST
-	from     string // where the POST seems to come from, for a node that trusts proxies
-	wrap     interceptor.Factory
+	codecs       []string            // by name; nil means H264 and opus
+	offer        func(string) string // changes the offer that the gateway sees
+	answer       func(string) string // changes the answer that the peer sees
+	lose         uint32              // kinds of datagrams to drop from the start
+	profiles     []dtls.SRTPProtectionProfile
+	in, out      func([]byte) bool // select datagrams from and to the node to drop from the start
+	suites       []dtls.CipherSuiteID
+	tcp          bool   // use only ICE-TCP; path faults apply only to UDP
+	ignoreAnswer bool   // never applies the answer
+	token        string // bearer token of the POST
+	from         string // X-Forwarded-For of the POST
+	wrap         interceptor.Factory
 }
 
-// peer is a publisher or a viewer made of a PeerConnection.
+// peer is a publisher or a viewer built on a PeerConnection.
 type peer struct {
 	pc       *webrtc.PeerConnection
 	location string
-	created  http.Header   // of the 201
+	created  http.Header   // headers of the 201 response
 	up       chan struct{} // closed when connected
 	lose     atomic.Uint32
-	wire     wire
+	wire     pathFaults
 	tracks   map[string]*webrtc.TrackLocalStaticSample // by kind; publishers only
 }
 
@@ -223,7 +224,7 @@ func codecsNamed(names []string) (list []gatewaytest.Codec) {
 	return list
 }
 
-// newPeer makes the connection; nothing is offered yet.
+// newPeer creates a peer that has not sent an offer yet.
 func newPeer(t *testing.T, o peerOptions) *peer {
 	t.Helper()
 	p := &peer{up: make(chan struct{}), tracks: map[string]*webrtc.TrackLocalStaticSample{}}
@@ -276,10 +277,10 @@ func newPeer(t *testing.T, o peerOptions) *peer {
 		if err := p.pc.GracefulClose(); err != nil {
 			t.Errorf("close: %v", err)
 		}
-		_ = mux.Close() // of a socket that nobody uses any more
+		_ = mux.Close() // the socket is no longer used
 	})
 	p.pc.OnTrack(func(track *webrtc.TrackRemote, _ *webrtc.RTPReceiver) {
-		for b := make([]byte, 1<<11); ; { // what is not read is not reported; ends with the connection
+		for b := make([]byte, 1<<11); ; { // pion reports only packets that are read; ends with the connection
 			if _, _, err := track.Read(b); err != nil {
 				return
 			}
@@ -294,8 +295,8 @@ func newPeer(t *testing.T, o peerOptions) *peer {
 	return p
 }
 
-// open offers and, unless the peer is deaf, applies the answer.
-func (p *peer) open(t *testing.T, r *rig, path string, o peerOptions) {
+// open posts the offer and applies the answer, unless o.ignoreAnswer is set.
+func (p *peer) open(t *testing.T, r *loggedNode, path string, o peerOptions) {
 	t.Helper()
 	sdp := p.offer(t)
 	if o.offer != nil {
@@ -306,7 +307,7 @@ func (p *peer) open(t *testing.T, r *rig, path string, o peerOptions) {
 		t.Fatalf("%s: got %d %s (%v)", path, a.StatusCode, a.Body, err)
 	}
 	p.location, p.created = a.Header.Get("Location"), a.Header
-	if o.deaf {
+	if o.ignoreAnswer {
 		return
 	}
 	text := a.Body
@@ -333,7 +334,7 @@ func (p *peer) offer(t *testing.T) string {
 }
 
 // publisher opens a publisher's session.
-func (r *rig) publisher(t *testing.T, room string, o peerOptions) *peer {
+func (r *loggedNode) publisher(t *testing.T, room string, o peerOptions) *peer {
 	t.Helper()
 	p := newPeer(t, o)
 	p.addTracks(t, o)
@@ -357,7 +358,7 @@ func (p *peer) addTracks(t *testing.T, o peerOptions) {
 	}
 }
 
-// drainSender throws away what the gateway asks for: keyframe requests, too.
+// drainSender discards the gateway's RTCP, including keyframe requests.
 func drainSender(s *webrtc.RTPSender) {
 	for {
 		if _, _, err := s.ReadRTCP(); err != nil {
@@ -367,15 +368,15 @@ func drainSender(s *webrtc.RTPSender) {
 }
 
 // viewer opens a viewer's session.
-func (r *rig) viewer(t *testing.T, room string, o peerOptions) *peer {
+func (r *loggedNode) viewer(t *testing.T, room string, o peerOptions) *peer {
 	t.Helper()
 	p := newPeer(t, o)
-	asked := map[webrtc.RTPCodecType]bool{}
+	added := map[webrtc.RTPCodecType]bool{}
 	for _, c := range codecsNamed(o.codecs) {
-		if asked[c.Kind] {
+		if added[c.Kind] {
 			continue
 		}
-		asked[c.Kind] = true
+		added[c.Kind] = true
 		_, err := p.pc.AddTransceiverFromKind(c.Kind, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionRecvonly})
 		if err != nil {
 			t.Fatal(err)
@@ -385,8 +386,8 @@ func (r *rig) viewer(t *testing.T, room string, o peerOptions) *peer {
 	return p
 }
 
-// connected waits for the connection.
-func (p *peer) connected(t *testing.T) *peer {
+// waitConnected waits until the peer is connected and returns it.
+func (p *peer) waitConnected(t *testing.T) *peer {
 	t.Helper()
 	select {
 	case <-p.up:
@@ -397,14 +398,14 @@ func (p *peer) connected(t *testing.T) *peer {
 	}
 }
 
-// sends sends until the test ends, or the context: video with 30 and sound with
-// 50 frames a second, nil for none. A nil frame is left out.
-func (p *peer) sends(t *testing.T, ctx context.Context, video, sound func(n int) []byte) {
+// startSending sends 30 video and 50 audio frames a second until ctx or the test ends.
+// A nil function disables its track, and a nil frame is skipped.
+func (p *peer) startSending(t *testing.T, ctx context.Context, video, audio func(n int) []byte) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(ctx)
 	var sending sync.WaitGroup
 	t.Cleanup(func() { cancel(); sending.Wait() })
-	for kind, frame := range map[string]func(int) []byte{"video": video, "audio": sound} {
+	for kind, frame := range map[string]func(int) []byte{"video": video, "audio": audio} {
 		track, interval := p.tracks[kind], time.Second/30
 		if kind == "audio" {
 			interval = 20 * time.Millisecond
@@ -415,8 +416,8 @@ func (p *peer) sends(t *testing.T, ctx context.Context, video, sound func(n int)
 		sending.Go(func() {
 			tick := time.NewTicker(interval)
 			defer tick.Stop()
-			for n, began := 0, time.Now(); ; {
-				for ; time.Duration(n)*interval <= time.Since(began); n++ { // a busy machine leaves ticks out
+			for n, startTime := 0, time.Now(); ; {
+				for ; time.Duration(n)*interval <= time.Since(startTime); n++ { // catch up on ticks that a busy machine dropped
 					if data := frame(n); data != nil {
 						_ = track.WriteSample(media.Sample{Data: data, Duration: interval}) // fails once the connection is closed
 					}
@@ -431,8 +432,8 @@ func (p *peer) sends(t *testing.T, ctx context.Context, video, sound func(n int)
 	}
 }
 
-// clip reads the frames of a clip and plays them for ever.
-func clip(t *testing.T, name string) func(n int) []byte {
+// loopClip returns a function that yields the frames of an H.264 test clip in a loop.
+func loopClip(t *testing.T, name string) func(n int) []byte {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join("..", "sfu", "testdata", name))
 	if err != nil {
@@ -441,9 +442,9 @@ func clip(t *testing.T, name string) func(n int) []byte {
 	return gatewaytest.LoopH264(b)
 }
 
-func sound(n int) []byte { return []byte{0xfc, byte(n), byte(n >> 8), 0xff} }
+func opusFrame(n int) []byte { return []byte{0xfc, byte(n), byte(n >> 8), 0xff} }
 
-// Changes of an SDP.
+// Functions that corrupt an SDP.
 
 func otherFingerprint(sdp string) string {
 	return regexp.MustCompile(`(a=fingerprint:sha-256 )(..)`).ReplaceAllStringFunc(sdp, func(s string) string {
@@ -458,7 +459,7 @@ func otherPassword(sdp string) string {
 	return regexp.MustCompile(`a=ice-pwd:\S+`).ReplaceAllString(sdp, "a=ice-pwd:aaaaaaaaaaaaaaaaaaaaaaaaaa")
 }
 
-// renumber replaces a payload type.
+// renumber returns a function that replaces a video payload type in an SDP.
 func renumber(from, to string) func(string) string {
 	at := regexp.MustCompile(`(m=video .*|a=(?:rtpmap|fmtp|rtcp-fb):)\b` + from + `\b`)
 	return func(sdp string) string { return at.ReplaceAllString(sdp, "${1}"+to) }

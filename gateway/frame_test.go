@@ -20,10 +20,10 @@ func TestFrameAncestors(t *testing.T) {
 			t.Errorf("%v: got the policy %q, want %q in it", ancestors, policy, want)
 		}
 	}
-	cfg := onLoopback(t)
+	cfg := loopbackConfig(t)
 	cfg.FrameAncestors = []string{"https://a.example; script-src *"}
 	if g, err := gateway.New(cfg, slog.New(slog.DiscardHandler)); err == nil || !strings.Contains(err.Error(), "not an origin") {
-		t.Errorf("an origin that ends the directive: got %v, want a refusal", err)
+		t.Errorf("an origin with a semicolon: got %v, want an error", err)
 		if g != nil {
 			_ = g.Close() // the test has failed
 		}

@@ -20,7 +20,8 @@ import (
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
-// get asks the admin listener, which has no document and no CORS.
+// get sends a GET and returns the status and the body. It suits the admin listener,
+// which has neither an OpenAPI document nor CORS.
 func get(t *testing.T, client *http.Client, url string) (status int, body string) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
@@ -45,11 +46,11 @@ func TestStopEndsSessions(t *testing.T) {
 	if len(n.Sessions().List()) != 1 {
 		t.Fatalf("there is no session %s", session)
 	}
-	began := time.Now()
+	startTime := time.Now()
 	if err := n.Stop(); err != nil {
 		t.Errorf("Run returned %v", err)
 	}
-	if took := time.Since(began); took > testwait.Limit(2*time.Second) {
+	if took := time.Since(startTime); took > testwait.Limit(2*time.Second) {
 		t.Errorf("the stop took %v", took)
 	}
 	if left := n.Sessions().List(); len(left) != 0 {
@@ -60,9 +61,9 @@ func TestStopEndsSessions(t *testing.T) {
 	}
 }
 
-// TestStopDoesNotWaitForTheIdle keeps a connection open that says nothing, and
-// one that is in the middle of a request.
-func TestStopDoesNotWaitForTheIdle(t *testing.T) {
+// TestStopDoesNotWaitForIdleConnections stops a node with one silent connection and one
+// that is in the middle of a request.
+func TestStopDoesNotWaitForIdleConnections(t *testing.T) {
 	n := gatewaytest.Start(t)
 	for _, text := range []string{"", "POST /whip/demo HTTP/1.1\r\nHost: x\r\nContent-Type: application/sdp\r\nContent-Length: 1000\r\n\r\nv=0"} {
 		conn, err := net.Dial("tcp", strings.TrimPrefix(n.LocalURL(), "http://"))
@@ -74,11 +75,11 @@ func TestStopDoesNotWaitForTheIdle(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	began := time.Now()
+	startTime := time.Now()
 	if err := n.Stop(); err != nil {
 		t.Errorf("Run returned %v", err)
 	}
-	if took := time.Since(began); took > testwait.Limit(gateway.StopTime+time.Second) {
+	if took := time.Since(startTime); took > testwait.Limit(gateway.StopTime+time.Second) {
 		t.Errorf("the stop took %v", took)
 	}
 }
@@ -86,7 +87,7 @@ func TestStopDoesNotWaitForTheIdle(t *testing.T) {
 func TestAdmin(t *testing.T) {
 	t.Parallel()
 	n := gatewaytest.Start(t)
-	eventually(t, "the node is ready", func() bool { // it answers before
+	eventually(t, "the node is ready", func() bool { // the listener responds before the node is ready
 		status, _ := get(t, n.Client, n.AdminURL()+"/readyz")
 		return status == http.StatusOK
 	})
@@ -132,7 +133,7 @@ func TestMetrics(t *testing.T) {
 		}
 	}
 	if strings.Contains(body, "demo") {
-		t.Error("a room has a series of its own: that grows without bound")
+		t.Error("a metric is labelled with a room, so its cardinality is unbounded")
 	}
 	if strings.Contains(body, "An error has occurred") {
 		t.Error("a metric could not be collected")
@@ -155,7 +156,7 @@ func TestNodeIDIsKept(t *testing.T) {
 		ids[string(id)] = true
 	}
 	if len(ids) != 1 {
-		t.Errorf("the node changed its name: %v", ids)
+		t.Errorf("got the node IDs %v, want one", ids)
 	}
 	entries, err := os.ReadDir(data)
 	if err != nil {
@@ -195,7 +196,7 @@ func TestNewRefuses(t *testing.T) {
 		"data is a file":  {func(c *gateway.Config) { c.Data = bad }, "data: "},
 	} {
 		t.Run(name, func(t *testing.T) {
-			cfg := defaults(t)
+			cfg := defaultConfig(t)
 			cfg.HTTP, cfg.Media, cfg.Admin, cfg.Data = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", t.TempDir()
 			tc.change(&cfg)
 			g, err := gateway.New(cfg, slog.New(slog.DiscardHandler))
@@ -210,7 +211,7 @@ func TestNewRefuses(t *testing.T) {
 	}
 }
 
-// TestWarnings: what is allowed and may be a mistake is told of at the start.
+// TestWarnings checks that allowed but risky settings are logged at startup.
 func TestWarnings(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
@@ -223,7 +224,7 @@ func TestWarnings(t *testing.T) {
 		"public HTTP":  {func(c *gateway.Config) { c.HTTP, c.Media, c.Open = ":0", ":0", true }, "plain HTTP"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			cfg, log := onLoopback(t), &journal{}
+			cfg, log := loopbackConfig(t), &logBuffer{}
 			tc.change(&cfg)
 			g, err := gateway.New(cfg, slog.New(slog.NewTextHandler(log, nil)))
 			if err != nil {
@@ -245,7 +246,7 @@ func TestWarnings(t *testing.T) {
 
 func TestClose(t *testing.T) {
 	t.Parallel()
-	cfg := defaults(t)
+	cfg := defaultConfig(t)
 	cfg.HTTP, cfg.Media, cfg.Admin, cfg.Data = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", t.TempDir()
 	g, err := gateway.New(cfg, slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -277,7 +278,7 @@ func TestAnnounce(t *testing.T) {
 	}
 }
 
-// TestWildcard: nobody can go to 0.0.0.0, so no URL says so.
+// TestWildcard checks that the node's URL is reachable when it listens on 0.0.0.0.
 func TestWildcard(t *testing.T) {
 	t.Parallel()
 	n := gatewaytest.Start(t, func(c *gateway.Config) { c.HTTP, c.Media = "0.0.0.0:0", ":0" })
@@ -285,12 +286,13 @@ func TestWildcard(t *testing.T) {
 		t.Errorf("the URL is %s", n.URL())
 	}
 	if status, _ := get(t, n.Client, n.URL()+"/healthz"); status != http.StatusOK {
-		t.Errorf("the URL does not lead here: %d", status)
+		t.Errorf("GET of the node's URL: got %d, want 200", status)
 	}
 }
 
-// writeCertificate keeps a fresh self-signed certificate in two files: for localhost and
-// the labs, unless hosts are given.
+// writeCertificate writes a new self-signed certificate and its key, and returns the
+// serial number. Without hosts it covers localhost and the node addresses of the
+// network labs.
 func writeCertificate(t *testing.T, certFile, keyFile string, hosts ...string) (serial string) {
 	t.Helper()
 	cert, key := selfSigned(t, hosts...)
@@ -309,17 +311,17 @@ func writeCertificate(t *testing.T, certFile, keyFile string, hosts ...string) (
 	return cert.SerialNumber.String()
 }
 
-// eventually polls with a bound.
+// eventually polls cond and fails the test if it is not true within waitTimeout.
 func eventually(t *testing.T, what string, cond func() bool) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	for !cond() {
 		select {
 		case <-ctx.Done():
-			t.Fatalf("never: %s", what)
+			t.Fatalf("timed out: %s", what)
 		case <-tick.C:
 		}
 	}

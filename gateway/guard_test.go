@@ -9,9 +9,9 @@ import (
 	"github.com/pion/webrtc/v4"
 )
 
-// TestGuesses sends more wrong requests of each kind than one address may, and
-// then a right one.
-func TestGuesses(t *testing.T) {
+// TestFailureLimit exceeds an address's failure limit with each kind of bad request and
+// checks that a valid request still succeeds.
+func TestFailureLimit(t *testing.T) {
 	// Not parallel: the requests must outrun the refill of a rate limiter.
 	for name, guess := range map[string]struct {
 		method, path string
@@ -38,11 +38,11 @@ func TestGuesses(t *testing.T) {
 				}
 			}
 			if limited == 0 {
-				t.Fatal("none of 1000 guesses is limited")
+				t.Fatal("none of 1000 failed requests was limited")
 			}
 			session, _ := n.post(t, "/whip/demo", "publish-key", offer(t, webrtc.RTPTransceiverDirectionSendonly))
 			if resp := n.do(t, "DELETE", session, nil, ""); resp.StatusCode != http.StatusOK {
-				t.Errorf("the right DELETE: got %d, want 200", resp.StatusCode)
+				t.Errorf("a valid DELETE: got %d, want 200", resp.StatusCode)
 			}
 			if _, metrics := get(t, &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}, n.AdminURL()+"/metrics"); !strings.Contains(metrics, "sluice_http_limited_total "+strconv.Itoa(limited)+"\n") {
 				t.Errorf("sluice_http_limited_total is not %d", limited)
@@ -51,8 +51,9 @@ func TestGuesses(t *testing.T) {
 	}
 }
 
-// TestWaitingViewersAreNoGuesses: who finds nothing on air has done nothing wrong.
-func TestWaitingViewersAreNoGuesses(t *testing.T) {
+// TestFailureLimitIgnoresWaitingViewers checks that not-live does not count as a
+// failure.
+func TestFailureLimitIgnoresWaitingViewers(t *testing.T) {
 	// Not parallel: the requests must outrun the refill of a rate limiter.
 	n := start(t)
 	text := offer(t, webrtc.RTPTransceiverDirectionRecvonly)

@@ -18,13 +18,12 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// TestHealthyTrafficHasNoCause watches publishers as they are in the wild, and
-// their viewers, for 10 minutes: no session may
-// show a cause at any moment, nor may the log or the metrics tell of one.
+// TestHealthyTrafficHasNoCause runs realistic publishers and their viewers for 10
+// minutes. No cause may appear in a session's status, the log or the metrics.
 func TestHealthyTrafficHasNoCause(t *testing.T) {
 	const length = 10 * time.Minute
-	r := newRig(t)
-	h264 := clip(t, "gop300.h264")
+	r := newLoggedNode(t)
+	h264 := loopClip(t, "gop300.h264")
 	pausing := func(n int) []byte {
 		if n%300 >= 210 { // for 3 of 10 s
 			return nil
@@ -33,23 +32,23 @@ func TestHealthyTrafficHasNoCause(t *testing.T) {
 	}
 	sessions := map[string]*peer{
 		// An encoder with a keyframe every 10 s that ignores requests.
-		"keyframes every 10 s": sending(t.Context(), t, r, "seldom", h264, sound),
-		"video pauses":         sending(t.Context(), t, r, "pauses", pausing, sound),
-		"sound only":           r.publisher(t, "radio", peerOptions{codecs: []string{"opus"}}).connected(t),
+		"keyframes every 10 s": startPublisher(t.Context(), t, r, "seldom", h264, opusFrame),
+		"video pauses":         startPublisher(t.Context(), t, r, "pauses", pausing, opusFrame),
+		"audio only":           r.publisher(t, "radio", peerOptions{codecs: []string{"opus"}}).waitConnected(t),
 		// A browser: keyframes on request only, temporal layers, muted with DTX.
-		"keyframes on request": browserLike(t, r, "browser"),
+		"keyframes on request": publishLikeBrowser(t, r, "browser"),
 	}
-	sessions["sound only"].sends(t, t.Context(), nil, comfort)
+	sessions["audio only"].startSending(t, t.Context(), nil, dtxFrame)
 	for _, room := range []string{"seldom", "pauses", "radio", "browser"} {
-		eventually(t, room+" is on air", func() bool {
+		eventually(t, room+" is live", func() bool {
 			info, err := r.Rooms().Info(room)
 			return err == nil && info.Live
 		})
-		sessions["viewer of "+room] = r.viewer(t, room, peerOptions{codecs: []string{"H264", "VP8", "opus"}}).connected(t)
+		sessions["viewer of "+room] = r.viewer(t, room, peerOptions{codecs: []string{"H264", "VP8", "opus"}}).waitConnected(t)
 	}
-	// A simulcast, of which viewers see one layer, and which sends without its
-	// largest one for the second half of the time, as browsers do.
-	simulcast := gatewaytest.PublishLayers(t, r.LocalURL(), "layers", layers()...)
+	// A simulcast publisher that drops its largest layer for the second half of the
+	// test, as browsers do. Its viewer receives one layer.
+	simulcast := gatewaytest.PublishLayers(t, r.LocalURL(), "layers", testLayers()...)
 	waitLive(t, r.LocalURL(), "layers")
 	gatewaytest.ViewPackets(t, r.LocalURL(), "layers", codecNamed(t, "VP8"))
 	half := time.Now().Add(length / 2)
@@ -71,7 +70,7 @@ func TestHealthyTrafficHasNoCause(t *testing.T) {
 				if h.Cause != nil {
 					cause = *h.Cause
 				}
-				t.Fatalf("%s (answered: %t): got the state %q and the cause %q, want none", name, ok, h.State, cause)
+				t.Fatalf("%s (status available: %t): got the state %q and the cause %q, want none", name, ok, h.State, cause)
 			}
 		}
 	}
@@ -80,26 +79,25 @@ func TestHealthyTrafficHasNoCause(t *testing.T) {
 			t.Errorf("%s is %s at the end, want live", name, h.State)
 		}
 	}
-	if r.log.tells("session in trouble") {
-		t.Error("the log tells of trouble")
+	if r.log.hasLine("session in trouble") {
+		t.Error("the log reports a cause")
 	}
 	if a, err := r.request(t, "GET", r.AdminURL()+"/metrics", "", ""); err != nil || strings.Contains(a.Body, "sluice_session_causes{") {
-		t.Errorf("the metrics tell of a cause (%v)", err)
+		t.Errorf("the metrics report a cause (%v)", err)
 	}
 }
 
-// comfort is a microphone that is muted, with discontinuous transmission: a
-// packet every 400 ms.
-func comfort(n int) []byte {
+// dtxFrame yields the frames of a muted microphone with DTX: one every 400 ms.
+func dtxFrame(n int) []byte {
 	if n%20 != 0 {
 		return nil
 	}
-	return sound(n)
+	return opusFrame(n)
 }
 
-// browserLike publishes VP8 in three temporal layers, with keyframes when the
-// gateway asks for one, beside a muted microphone.
-func browserLike(t *testing.T, r *rig, room string) *peer {
+// publishLikeBrowser publishes VP8 in three temporal layers, with keyframes on request,
+// and a muted microphone.
+func publishLikeBrowser(t *testing.T, r *loggedNode, room string) *peer {
 	t.Helper()
 	o := peerOptions{codecs: []string{"VP8", "opus"}}
 	p := newPeer(t, o)
@@ -113,8 +111,8 @@ func browserLike(t *testing.T, r *rig, room string) *peer {
 		t.Fatal(err)
 	}
 	p.addTracks(t, peerOptions{codecs: []string{"opus"}})
-	var wanted atomic.Bool
-	wanted.Store(true)
+	var keyframeRequested atomic.Bool
+	keyframeRequested.Store(true)
 	go func() { // ends with the connection
 		for {
 			packets, _, err := sender.ReadRTCP()
@@ -123,20 +121,20 @@ func browserLike(t *testing.T, r *rig, room string) *peer {
 			}
 			for _, packet := range packets {
 				if _, ok := packet.(*rtcp.PictureLossIndication); ok {
-					wanted.Store(true)
+					keyframeRequested.Store(true)
 				}
 			}
 		}
 	}()
 	p.open(t, r, "/whip/"+room, o)
-	p.connected(t).sends(t, t.Context(), nil, comfort)
-	layered(t, codec, track, &wanted)
+	p.waitConnected(t).startSending(t, t.Context(), nil, dtxFrame)
+	sendTemporalLayers(t, codec, track, &keyframeRequested)
 	return p
 }
 
-// layered sends 30 frames a second in the rhythm 0 2 1 2 of temporal layers (RFC
-// 7741 section 4.2).
-func layered(t *testing.T, codec gatewaytest.Codec, track *webrtc.TrackLocalStaticRTP, wanted *atomic.Bool) {
+// sendTemporalLayers sends 30 frames a second in the temporal layer pattern 0 2 1 2
+// (RFC 7741 section 4.2).
+func sendTemporalLayers(t *testing.T, codec gatewaytest.Codec, track *webrtc.TrackLocalStaticRTP, keyframeRequested *atomic.Bool) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
@@ -147,7 +145,7 @@ func layered(t *testing.T, codec gatewaytest.Codec, track *webrtc.TrackLocalStat
 		defer tick.Stop()
 		for n := 0; ; n++ {
 			layer := [...]byte{0, 2, 1, 2}[n%4]
-			key := layer == 0 && wanted.Swap(false)
+			key := layer == 0 && keyframeRequested.Swap(false)
 			descriptor := []byte{0x90, 0x20, layer << 6} // X and S; T
 			packet := &rtp.Packet{
 				Header:  rtp.Header{Version: 2, Marker: true, SequenceNumber: uint16(n), Timestamp: uint32(n) * 3000},

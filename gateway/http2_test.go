@@ -13,8 +13,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 )
 
-// TestHTTPVersions takes a session through its life over each version of HTTP
-// that the node speaks.
+// TestHTTPVersions runs the requests of a session over each supported HTTP version.
 func TestHTTPVersions(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -44,8 +43,8 @@ func TestHTTPVersions(t *testing.T) {
 				TLSClientConfig: &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS12},
 			}
 			defer transport.CloseIdleConnections()
-			spoken := &version{next: transport}
-			n.Client.Transport.(*checker).next = spoken
+			recorder := &versionRecorder{next: transport}
+			n.Client.Transport.(*validatingTransport).next = recorder
 
 			session, created := n.post(t, "/whip/demo", "", offer(t, webrtc.RTPTransceiverDirectionSendonly))
 			if got := iceLinks(created.Header); !slices.Equal(got, []string{turnLink, stunLink}) {
@@ -76,20 +75,20 @@ func TestHTTPVersions(t *testing.T) {
 					t.Errorf("%s %s: got %d %s, want %d", step.method, step.path, resp.StatusCode, resp.Body, step.want)
 				}
 			}
-			if !slices.Equal(spoken.majors, []int{tc.major}) {
-				t.Errorf("spoken was HTTP/%v, want %d", spoken.majors, tc.major)
+			if !slices.Equal(recorder.majors, []int{tc.major}) {
+				t.Errorf("got HTTP/%v, want %d", recorder.majors, tc.major)
 			}
 		})
 	}
 }
 
-// version notes which versions of HTTP the answers came in.
-type version struct {
+// versionRecorder records the major HTTP versions of responses.
+type versionRecorder struct {
 	next   http.RoundTripper
 	majors []int
 }
 
-func (v *version) RoundTrip(r *http.Request) (*http.Response, error) {
+func (v *versionRecorder) RoundTrip(r *http.Request) (*http.Response, error) {
 	resp, err := v.next.RoundTrip(r)
 	if err == nil && !slices.Contains(v.majors, resp.ProtoMajor) {
 		v.majors = append(v.majors, resp.ProtoMajor)

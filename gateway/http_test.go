@@ -11,14 +11,14 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// problem is the body of an error.
+// problem is the body of an error response.
 type problem struct {
 	Type, Title, Detail string
 	Status              int
 	RequestID           string `json:"request_id"`
 }
 
-// checkProblem holds every error answer to RFC 9457 and to our own promises.
+// checkProblem checks an error response against RFC 9457 and the gateway's own rules.
 func checkProblem(t *testing.T, r *http.Request, resp *http.Response, body []byte) problem {
 	t.Helper()
 	if got := resp.Header.Get("Content-Type"); got != "application/problem+json" && !strings.HasPrefix(r.URL.Path, "/readyz") {
@@ -42,13 +42,13 @@ func checkProblem(t *testing.T, r *http.Request, resp *http.Response, body []byt
 	}
 	for _, leak := range []string{"session:", "sfu:", "gateway:", "goroutine", ".go:"} {
 		if strings.Contains(p.Detail, leak) {
-			t.Errorf("%s %s: the detail %q tells internals", r.Method, r.URL.Path, p.Detail)
+			t.Errorf("%s %s: the detail %q leaks internals", r.Method, r.URL.Path, p.Detail)
 		}
 	}
 	return p
 }
 
-func TestAnswers(t *testing.T) {
+func TestResponses(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	sdp := []string{"Content-Type", "application/sdp"}
@@ -59,7 +59,7 @@ func TestAnswers(t *testing.T) {
 		body               string
 		status             int
 		problem            string
-		header, value      string // to be found in the answer
+		header, value      string // expected in the response
 	}{
 		{name: "WHIP probe", method: "GET", path: "/whip/demo", status: 204, header: "Accept-Post", value: "application/sdp"},
 		{name: "WHIP probe of a publication", method: "HEAD", path: "/whip/demo/cam-2", status: 204},
@@ -67,7 +67,7 @@ func TestAnswers(t *testing.T) {
 		{name: "WHEP probe by HEAD", method: "HEAD", path: "/whep/other", status: 200, header: "Content-Type", value: "application/sdp"},
 		{name: "longest name", method: "GET", path: "/whip/" + long[:64], status: 204},
 
-		{name: "nothing there", method: "GET", path: "/nothing", status: 404, problem: "not-found"},
+		{name: "unknown path", method: "GET", path: "/nothing", status: 404, problem: "not-found"},
 		{name: "two slashes at the end", method: "POST", path: "/whip/demo//", headers: sdp, status: 404, problem: "not-found"},
 		{name: "two slashes", method: "POST", path: "/whip//main", headers: sdp, status: 404, problem: "not-found"},
 		{name: "upper case", method: "POST", path: "/WHIP/demo", headers: sdp, status: 404, problem: "not-found"},
@@ -81,19 +81,19 @@ func TestAnswers(t *testing.T) {
 		{name: "bad publication", method: "POST", path: "/whip/demo/a~b", headers: sdp, status: 404, problem: "not-found"},
 		{name: "too deep", method: "POST", path: "/whip/a/b/c", headers: sdp, status: 404, problem: "not-found"},
 		{name: "bad page", method: "GET", path: "/play/a~b", status: 404, problem: "not-found"},
-		{name: "HEAD of nothing", method: "HEAD", path: "/nothing", status: 404},
+		{name: "HEAD of an unknown path", method: "HEAD", path: "/nothing", status: 404},
 
 		{name: "PUT on an endpoint", method: "PUT", path: "/whip/demo", status: 405, problem: "method-not-allowed", header: "Allow", value: "GET, HEAD, OPTIONS, POST"},
 		{name: "DELETE on an endpoint", method: "DELETE", path: "/whep/demo", status: 405, problem: "method-not-allowed", header: "Allow", value: "GET, HEAD, OPTIONS, POST"},
 		{name: "POST on a session", method: "POST", path: "/s/n.x", status: 405, problem: "method-not-allowed", header: "Allow", value: "DELETE, GET, HEAD, OPTIONS, PATCH"},
-		{name: "a method of nobody", method: "BREW", path: "/whip/demo", status: 405, problem: "method-not-allowed"},
+		{name: "unknown method", method: "BREW", path: "/whip/demo", status: 405, problem: "method-not-allowed"},
 
 		{name: "WHIP with the wrong type", method: "POST", path: "/whip/demo", headers: []string{"Content-Type", "text/plain"}, body: "v=0", status: 415, problem: "media-type", header: "Accept-Post", value: "application/sdp"},
 		{name: "WHIP without a type", method: "POST", path: "/whip/demo", body: "v=0", status: 415, problem: "media-type"},
 		{name: "WHIP with no SDP", method: "POST", path: "/whip/demo", headers: sdp, body: "hello", status: 400, problem: "sdp-malformed"},
-		{name: "WHIP with nothing", method: "POST", path: "/whip/demo", headers: sdp, status: 400, problem: "sdp-malformed"},
+		{name: "WHIP with an empty body", method: "POST", path: "/whip/demo", headers: sdp, status: 400, problem: "sdp-malformed"},
 		{name: "WHEP with no SDP", method: "POST", path: "/whep/demo", headers: sdp, body: "hello", status: 422, problem: "sdp-malformed"},
-		{name: "WHIP with too much", method: "POST", path: "/whip/demo", headers: sdp, body: strings.Repeat("a", 2<<20), status: 413, problem: "too-large"},
+		{name: "WHIP with an oversized body", method: "POST", path: "/whip/demo", headers: sdp, body: strings.Repeat("a", 2<<20), status: 413, problem: "too-large"},
 
 		{name: "no session", method: "GET", path: "/s/n.none", status: 404, problem: "session-not-found"},
 		{name: "no session to delete", method: "DELETE", path: "/s/n.none", status: 404, problem: "session-not-found"},
@@ -137,8 +137,9 @@ func TestAnswers(t *testing.T) {
 	}
 }
 
-// TestProbesTellNothing compares the probes of rooms that are and are not.
-func TestProbesTellNothing(t *testing.T) {
+// TestProbesDoNotRevealRooms compares the probe responses for an existing and a missing
+// room.
+func TestProbesDoNotRevealRooms(t *testing.T) {
 	t.Parallel()
 	n := start(t, withTokens(t))
 	if _, err := n.Rooms().Create("there", gatewaytest.Waiting()); err != nil {
@@ -146,12 +147,12 @@ func TestProbesTellNothing(t *testing.T) {
 	}
 	for _, prefix := range []string{"/whip/", "/whep/"} {
 		for _, method := range []string{"GET", "HEAD", "OPTIONS"} {
-			there, absent := n.do(t, method, prefix+"there", nil, ""), n.do(t, method, prefix+"absent", nil, "")
-			for _, h := range []http.Header{there.Header, absent.Header} {
+			existing, absent := n.do(t, method, prefix+"there", nil, ""), n.do(t, method, prefix+"absent", nil, "")
+			for _, h := range []http.Header{existing.Header, absent.Header} {
 				h.Del("Date")
 				h.Del("X-Request-Id")
 			}
-			a, err := json.Marshal(there.Header)
+			a, err := json.Marshal(existing.Header)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -159,14 +160,14 @@ func TestProbesTellNothing(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if there.StatusCode != absent.StatusCode || string(a) != string(b) {
-				t.Errorf("%s %s tells whether a room exists: %d %s, %d %s", method, prefix, there.StatusCode, a, absent.StatusCode, b)
+			if existing.StatusCode != absent.StatusCode || string(a) != string(b) {
+				t.Errorf("%s %s reveals whether a room exists: %d %s, %d %s", method, prefix, existing.StatusCode, a, absent.StatusCode, b)
 			}
 		}
 	}
 }
 
-// TestPreflight asks as a browser does: without a token, on every route.
+// TestPreflight sends CORS preflight requests as a browser does, without a token.
 func TestPreflight(t *testing.T) {
 	t.Parallel()
 	n := start(t, withTokens(t))

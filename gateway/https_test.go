@@ -16,7 +16,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 )
 
-// withCertificate serves HTTPS.
+// withCertificate configures HTTPS with a self-signed certificate.
 func withCertificate(t *testing.T) func(*gateway.Config) {
 	t.Helper()
 	return func(c *gateway.Config) {
@@ -26,8 +26,9 @@ func withCertificate(t *testing.T) func(*gateway.Config) {
 	}
 }
 
-// TestClearTextWhereTLSIs: who reads is led to HTTPS, an offer is never taken (WHIP-HTTP-07).
-func TestClearTextWhereTLSIs(t *testing.T) {
+// TestPlainHTTPOnTLSPort checks that GET and HEAD are redirected to HTTPS and that
+// other methods, including offers, are refused (WHIP-HTTP-07).
+func TestPlainHTTPOnTLSPort(t *testing.T) {
 	t.Parallel()
 	n := start(t, withCertificate(t))
 	host := strings.TrimPrefix(n.LocalURL(), "https://")
@@ -72,7 +73,7 @@ func TestClearTextWhereTLSIs(t *testing.T) {
 	}
 }
 
-// fetch sends a request that the checker of answers does not see.
+// fetch sends a request whose response is not validated against openapi.yaml.
 func fetch(t *testing.T, method, url string, headers ...string) *http.Response {
 	t.Helper()
 	transport := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS12}}
@@ -95,13 +96,13 @@ func fetch(t *testing.T, method, url string, headers ...string) *http.Response {
 	return resp
 }
 
-// TestHSTS: browsers are told over HTTPS only, and only when somebody wants it.
+// TestHSTS checks that the header is sent only over HTTPS and only when configured.
 func TestHSTS(t *testing.T) {
 	t.Parallel()
 	const name = "Strict-Transport-Security"
-	silent := start(t, withCertificate(t))
-	if got := fetch(t, "GET", silent.LocalURL()+"/").Header.Get(name); got != "" {
-		t.Errorf("got %q from a node that was not told to", got)
+	unconfigured := start(t, withCertificate(t))
+	if got := fetch(t, "GET", unconfigured.LocalURL()+"/").Header.Get(name); got != "" {
+		t.Errorf("got %q from a node without --hsts, want no header", got)
 	}
 	n := start(t, withCertificate(t), func(c *gateway.Config) { c.HSTS, c.HTTPRedirect = 5*time.Minute, "127.0.0.1:0" })
 	if got := fetch(t, "GET", n.LocalURL()+"/").Header.Get(name); got != "max-age=300" {
@@ -112,7 +113,8 @@ func TestHSTS(t *testing.T) {
 	}
 }
 
-// TestHTTPSOnly: behind a proxy that ends TLS, nothing else gets in.
+// TestHTTPSOnly checks that a node behind a TLS-terminating proxy accepts only requests
+// that arrived over HTTPS.
 func TestHTTPSOnly(t *testing.T) {
 	t.Parallel()
 	n := start(t, func(c *gateway.Config) {
@@ -133,21 +135,22 @@ func TestHTTPSOnly(t *testing.T) {
 		if resp.StatusCode != c.want {
 			t.Errorf("%s %s over %q: got %s, want %d", c.method, c.path, c.proto, resp.Status, c.want)
 		}
-		if sealed := resp.Header.Get("Strict-Transport-Security") != ""; sealed != (c.proto == "https") {
-			t.Errorf("%s %s over %q: HSTS %t", c.method, c.path, c.proto, sealed)
+		if hasHSTS := resp.Header.Get("Strict-Transport-Security") != ""; hasHSTS != (c.proto == "https") {
+			t.Errorf("%s %s over %q: HSTS %t", c.method, c.path, c.proto, hasHSTS)
 		}
 	}
-	// Whoever is no proxy can say what they like.
+	// X-Forwarded-Proto from an untrusted address is ignored.
 	n = start(t, func(c *gateway.Config) {
 		c.HTTPSOnly, c.TrustedProxies = true, []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}
 	})
 	if resp := fetch(t, "POST", n.LocalURL()+"/whip/demo", "X-Forwarded-Proto", "https"); resp.StatusCode != http.StatusUpgradeRequired {
-		t.Errorf("got %s for a claim of a stranger, want 426", resp.Status)
+		t.Errorf("got %s for an untrusted X-Forwarded-Proto, want 426", resp.Status)
 	}
 }
 
-// TestURLOfCertificate: session URLs begin with a host that the certificate is for.
-func TestURLOfCertificate(t *testing.T) {
+// TestURLMatchesCertificate checks that the node's URL uses a host that its certificate
+// covers.
+func TestURLMatchesCertificate(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		names []string
@@ -162,8 +165,8 @@ func TestURLOfCertificate(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			var log journal
-			cfg := onLoopback(t)
+			var log logBuffer
+			cfg := loopbackConfig(t)
 			dir := t.TempDir()
 			cfg.TLSCert, cfg.TLSKey = filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
 			writeCertificate(t, cfg.TLSCert, cfg.TLSKey, c.names...)

@@ -22,16 +22,16 @@ const (
 func withICEServers(t *testing.T) func(*gateway.Config) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "ice-servers")
-	write(t, path, "stun:relay.example:3478\nturn:relay.example:3478?transport=udp user pass\n")
+	writeFile(t, path, "stun:relay.example:3478\nturn:relay.example:3478?transport=udp user pass\n")
 	return func(c *gateway.Config) { c.ICEServersFile = path }
 }
 
-// iceLinks are the header lines about ICE servers.
+// iceLinks returns the Link headers of the servers that withICEServers configures.
 func iceLinks(h http.Header) []string {
 	return slices.DeleteFunc(slices.Clone(h.Values("Link")), func(v string) bool { return v != turnLink && v != stunLink })
 }
 
-func TestICEServersAreTold(t *testing.T) {
+func TestICEServerLinks(t *testing.T) {
 	t.Parallel()
 	n := start(t, withTokens(t), withICEServers(t))
 	if _, err := n.Rooms().Create("demo", gatewaytest.Waiting()); err != nil {
@@ -54,7 +54,7 @@ func TestICEServersAreTold(t *testing.T) {
 	}{
 		{"a publisher", "/whip/demo", []string{"Authorization", "Bearer publish-key"}, want},
 		{"a viewer", "/whep/demo/main", []string{"Authorization", "Bearer watch-key-1", "Origin", "https://page.example"}, want},
-		{"nobody", "/whep/demo", nil, nil},
+		{"an anonymous caller", "/whep/demo", nil, nil},
 		{"a wrong token", "/whip/demo", []string{"Authorization", "Bearer wrong-token"}, nil},
 		{"another grant", "/whip/demo", []string{"Authorization", "Bearer watch-key-1"}, nil},
 		{"another room", "/whep/demo", []string{"Authorization", "Bearer moderate-key"}, nil},
@@ -71,26 +71,26 @@ func TestICEServersAreTold(t *testing.T) {
 	}
 }
 
-func TestICEServersAreFollowed(t *testing.T) {
+func TestICEServersFileIsReloaded(t *testing.T) {
 	t.Parallel()
-	cfg := onLoopback(t)
+	cfg := loopbackConfig(t)
 	cfg.ICEServersFile = filepath.Join(t.TempDir(), "ice-servers")
-	write(t, cfg.ICEServersFile, "stun:first.example\n")
-	n, log, hangup, _ := reloading(t, cfg)
-	told := func() string { return node{n}.do(t, "OPTIONS", "/whip/demo", nil, "").Header.Get("Link") }
-	if got := told(); got != `<stun:first.example>; rel="ice-server"` {
+	writeFile(t, cfg.ICEServersFile, "stun:first.example\n")
+	n, log, hangup, _ := startReloadable(t, cfg)
+	link := func() string { return node{n}.do(t, "OPTIONS", "/whip/demo", nil, "").Header.Get("Link") }
+	if got := link(); got != `<stun:first.example>; rel="ice-server"` {
 		t.Errorf("got %q", got)
 	}
-	write(t, cfg.ICEServersFile, "turn:second.example secret=not-for-the-log-either extra extra\n")
+	writeFile(t, cfg.ICEServersFile, "turn:second.example secret=not-for-the-log-either extra extra\n")
 	hangup <- syscall.SIGHUP
-	eventually(t, "the broken file is told of", func() bool { return log.count("configuration not reloaded") > 0 })
-	if got := told(); got != `<stun:first.example>; rel="ice-server"` {
+	eventually(t, "the broken file is logged", func() bool { return log.count("configuration not reloaded") > 0 })
+	if got := link(); got != `<stun:first.example>; rel="ice-server"` {
 		t.Errorf("after a broken file: got %q", got)
 	}
 	if log.count("not-for-the-log") > 0 {
 		t.Error("the log has a secret in it")
 	}
-	write(t, cfg.ICEServersFile, "stun:second.example\n")
+	writeFile(t, cfg.ICEServersFile, "stun:second.example\n")
 	hangup <- syscall.SIGHUP
-	eventually(t, "the new server", func() bool { return told() == `<stun:second.example>; rel="ice-server"` })
+	eventually(t, "the new server", func() bool { return link() == `<stun:second.example>; rel="ice-server"` })
 }

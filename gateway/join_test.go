@@ -13,8 +13,8 @@ import (
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
-// welcome is what the tests look at of the answer to a join.
-type welcome struct {
+// joinResponse holds the fields of a join response that the tests check.
+type joinResponse struct {
 	Token, Identity, Name, WHIP, Program, Events, Messages string
 	Expires                                                time.Time
 	WHEP                                                   []struct{ Publication, URL string }
@@ -24,34 +24,34 @@ type welcome struct {
 	} `json:"ice_servers"`
 }
 
-// bearing are the headers of a JSON request with a token.
-func bearing(token string) []string {
+// jsonHeaders returns the headers of a JSON request with an optional bearer token.
+func jsonHeaders(token string) []string {
 	if token == "" {
 		return asJSON
 	}
 	return append([]string{"Authorization", "Bearer " + token}, asJSON...)
 }
 
-func (n node) create(t *testing.T, token, body string) {
+func (n node) createRoom(t *testing.T, token, body string) {
 	t.Helper()
-	if a := n.do(t, "POST", "/v1/rooms", bearing(token), body); a.StatusCode != http.StatusCreated {
-		t.Fatalf("make the room %s: got %d %s", body, a.StatusCode, a.Body)
+	if a := n.do(t, "POST", "/v1/rooms", jsonHeaders(token), body); a.StatusCode != http.StatusCreated {
+		t.Fatalf("create room %s: got %d %s", body, a.StatusCode, a.Body)
 	}
 }
 
-// join joins a room and must get in.
-func (n node) join(t *testing.T, room, token, body string) welcome {
+// join joins a room and requires success.
+func (n node) join(t *testing.T, room, token, body string) joinResponse {
 	t.Helper()
-	a := n.do(t, "POST", "/v1/rooms/"+room+"/join", bearing(token), body)
+	a := n.do(t, "POST", "/v1/rooms/"+room+"/join", jsonHeaders(token), body)
 	if a.StatusCode != http.StatusCreated {
 		t.Fatalf("join %s with %s: got %d %s", room, body, a.StatusCode, a.Body)
 	}
-	return decode[welcome](t, a)
+	return decode[joinResponse](t, a)
 }
 
-// knock sends an offer of nothing: whoever may begin a session is told that it
-// is none. It returns the problem.
-func (n node) knock(t *testing.T, path, token string) string {
+// probeOffer posts an empty offer and returns the problem name, which is
+// emptyOfferProblem if the caller may start a session.
+func (n node) probeOffer(t *testing.T, path, token string) string {
 	t.Helper()
 	headers := []string{"Content-Type", "application/sdp"}
 	if token != "" {
@@ -60,7 +60,7 @@ func (n node) knock(t *testing.T, path, token string) string {
 	return problemName(t, n.do(t, "POST", path, headers, "v=0\r\n"))
 }
 
-func problemName(t *testing.T, a answer) string {
+func problemName(t *testing.T, a response) string {
 	t.Helper()
 	if a.StatusCode < 400 {
 		return ""
@@ -68,7 +68,7 @@ func problemName(t *testing.T, a answer) string {
 	return strings.TrimPrefix(decode[problem](t, a).Type, "/problems/")
 }
 
-// TestJoinRules is the table of who may join, with and without authentication.
+// TestJoinRules checks which callers may join, with and without authentication.
 func TestJoinRules(t *testing.T) {
 	t.Parallel()
 	const (
@@ -84,7 +84,7 @@ func TestJoinRules(t *testing.T) {
 			admin = "all-admin-key"
 		}
 		for _, body := range []string{members, guests, plain, demo} {
-			n.create(t, admin, body)
+			n.createRoom(t, admin, body)
 		}
 	}
 	for _, tc := range []struct {
@@ -95,7 +95,7 @@ func TestJoinRules(t *testing.T) {
 		want       string // problem; "" none
 	}{
 		{true, "guests", "", `{"identity":"anna"}`, ""},
-		{true, "guests", "", `{"identity":"anna","password":"wrong"}`, ""}, // a member is asked for none
+		{true, "guests", "", `{"identity":"anna","password":"wrong"}`, ""}, // a member needs no password
 		{true, "guests", "", `{"identity":"bob","password":"correct horse"}`, ""},
 		{true, "guests", "", `{"identity":"bob","password":"Correct horse"}`, "join-refused"},
 		{true, "guests", "", `{"identity":"bob"}`, "join-refused"},
@@ -128,7 +128,7 @@ func TestJoinRules(t *testing.T) {
 	} {
 		t.Run(fmt.Sprintf("%t %s %s %s", tc.configured, tc.room, tc.token, tc.body), func(t *testing.T) {
 			n := nodes[tc.configured]
-			a := n.do(t, "POST", "/v1/rooms/"+tc.room+"/join", bearing(tc.token), tc.body)
+			a := n.do(t, "POST", "/v1/rooms/"+tc.room+"/join", jsonHeaders(tc.token), tc.body)
 			if got := problemName(t, a); got != tc.want {
 				t.Errorf("got %d %s, want %q", a.StatusCode, a.Body, tc.want)
 			}
@@ -136,12 +136,12 @@ func TestJoinRules(t *testing.T) {
 	}
 }
 
-// TestJoinTellsNothing: whether a room exists cannot be told from how a join is
-// refused.
-func TestJoinTellsNothing(t *testing.T) {
+// TestJoinDoesNotRevealRooms checks that a refused join looks the same for an existing
+// and a missing room.
+func TestJoinDoesNotRevealRooms(t *testing.T) {
 	t.Parallel()
 	n := start(t, withTokens(t))
-	n.create(t, "all-admin-key", `{"name":"there","password":"correct horse","members":["anna"],"locked":true}`)
+	n.createRoom(t, "all-admin-key", `{"name":"there","password":"correct horse","members":["anna"],"locked":true}`)
 	type refusal struct {
 		status int
 		problem
@@ -159,21 +159,21 @@ func TestJoinTellsNothing(t *testing.T) {
 			}
 			got := refusal{a.StatusCode, p, fmt.Sprint(len(names))}
 			if first, known := seen[body]; known && first != got {
-				t.Errorf("%s: got %+v where there is no room, and %+v where there is one", body, got, first)
+				t.Errorf("%s: got %+v for a missing room and %+v for an existing one", body, got, first)
 			}
 			seen[body] = got
 		}
 	}
 }
 
-func TestJoinAnswer(t *testing.T) {
+func TestJoinResponse(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "ice")
 	if err := os.WriteFile(file, []byte("stun:stun.example.org:3478\nturn:turn.example.org secret=swordfish\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	n := start(t, func(c *gateway.Config) { c.ICEServersFile = file })
-	n.create(t, "", `{"name":"demo","password":"correct horse"}`)
+	n.createRoom(t, "", `{"name":"demo","password":"correct horse"}`)
 	got := n.join(t, "demo", "", `{"identity":"bob","name":"Bob","password":"correct horse"}`)
 	base := n.URL()
 	for name, pair := range map[string][2]string{
@@ -189,10 +189,10 @@ func TestJoinAnswer(t *testing.T) {
 		}
 	}
 	if life := time.Until(got.Expires); life < 11*time.Hour || life > 12*time.Hour {
-		t.Errorf("the token is good for %v, want 12 h", life)
+		t.Errorf("the token is valid for %v, want 12 h", life)
 	}
 	if len(got.WHEP) != 0 {
-		t.Errorf("on air: %+v, want nothing", got.WHEP)
+		t.Errorf("got the publications %+v, want none", got.WHEP)
 	}
 	servers := map[string]bool{}
 	for _, s := range got.ICEServers {
@@ -206,9 +206,9 @@ func TestJoinAnswer(t *testing.T) {
 	}
 }
 
-// TestPublicationsOfParticipants: several can be in a call, whatever they are
-// called, and nobody becomes the program by being called main.
-func TestPublicationsOfParticipants(t *testing.T) {
+// TestParticipantPublicationNames checks that each identity gets its own stable, valid
+// publication name, which is never main.
+func TestParticipantPublicationNames(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	seen := map[string]string{}
@@ -224,14 +224,14 @@ func TestPublicationsOfParticipants(t *testing.T) {
 		if strings.HasSuffix(first, "/main") {
 			t.Errorf("%s publishes as main", identity)
 		}
-		if got := n.knock(t, strings.TrimPrefix(first, n.URL()), ""); got != took {
+		if got := n.probeOffer(t, strings.TrimPrefix(first, n.URL()), ""); got != emptyOfferProblem {
 			t.Errorf("%s cannot publish at %s: %s", identity, first, got)
 		}
 	}
 }
 
-// TestRoomTokens: what a join gives is good for the room, for publishing and
-// playing, and for nothing else.
+// TestRoomTokens checks that the token from a join allows only publishing and playing,
+// and only in its room.
 func TestRoomTokens(t *testing.T) {
 	t.Parallel()
 	for name, option := range map[string]func(*gateway.Config){"configured": withTokens(t), "open": func(*gateway.Config) {}} {
@@ -241,23 +241,23 @@ func TestRoomTokens(t *testing.T) {
 				admin = ""
 			}
 			for _, room := range []string{"demo", "other"} {
-				n.create(t, admin, `{"name":"`+room+`","password":"correct horse"}`)
+				n.createRoom(t, admin, `{"name":"`+room+`","password":"correct horse"}`)
 			}
 			token := n.join(t, "demo", "", `{"identity":"bob","password":"correct horse"}`).Token
 			for _, tc := range []struct{ path, token, want string }{
-				{"/whip/demo/bob", token, took},
-				{"/whip/demo", token, took},
-				{"/whep/demo", token, took},
+				{"/whip/demo/bob", token, emptyOfferProblem},
+				{"/whip/demo", token, emptyOfferProblem},
+				{"/whep/demo", token, emptyOfferProblem},
 				{"/whip/demo", "", "unauthorized"},
 				{"/whep/demo", "", "unauthorized"},
 				{"/whip/demo", "dummy-token", "invalid-token"},
 				{"/whip/demo", token[:len(token)-4] + "AAAA", "invalid-token"},
 			} {
-				if got := n.knock(t, tc.path, tc.token); got != tc.want {
+				if got := n.probeOffer(t, tc.path, tc.token); got != tc.want {
 					t.Errorf("%s with %.10q: got %q, want %q", tc.path, tc.token, got, tc.want)
 				}
 			}
-			if got := n.knock(t, "/whip/other", token); got != "insufficient-scope" && got != "invalid-token" {
+			if got := n.probeOffer(t, "/whip/other", token); got != "insufficient-scope" && got != "invalid-token" {
 				t.Errorf("another room: got %q", got)
 			}
 			if name == "open" {
@@ -265,7 +265,7 @@ func TestRoomTokens(t *testing.T) {
 			}
 			for _, route := range []string{"GET /v1/rooms", "GET /v1/rooms/demo", "DELETE /v1/rooms/demo", "GET /v1/rooms/demo/sessions", "DELETE /v1/rooms/demo/sessions/n.x", "PATCH /v1/rooms/demo"} {
 				method, path, _ := strings.Cut(route, " ")
-				if a := n.do(t, method, path, bearing(token), `{}`); a.StatusCode != http.StatusForbidden {
+				if a := n.do(t, method, path, jsonHeaders(token), `{}`); a.StatusCode != http.StatusForbidden {
 					t.Errorf("%s: got %d, want 403", route, a.StatusCode)
 				}
 			}
@@ -273,39 +273,39 @@ func TestRoomTokens(t *testing.T) {
 	}
 }
 
-// TestTokensOfTokens: whoever joins with a token gets no more, and for no
-// longer, than that allows.
-func TestTokensOfTokens(t *testing.T) {
+// TestDerivedTokenIsLimitedByParent checks that a room token has no more grants than
+// the token used to join and cannot be renewed without it.
+func TestDerivedTokenIsLimitedByParent(t *testing.T) {
 	t.Parallel()
 	n := start(t, withTokens(t))
-	n.create(t, "all-admin-key", `{"name":"demo"}`)
+	n.createRoom(t, "all-admin-key", `{"name":"demo"}`)
 	got := n.join(t, "demo", "watch-key-1", `{"identity":"bob"}`)
-	if p := n.knock(t, "/whep/demo", got.Token); p != took {
+	if p := n.probeOffer(t, "/whep/demo", got.Token); p != emptyOfferProblem {
 		t.Errorf("play: got %s", p)
 	}
-	if p := n.knock(t, "/whip/demo/bob", got.Token); p != "insufficient-scope" {
-		t.Errorf("publish with what a viewer's key gave: got %q, want insufficient-scope", p)
+	if p := n.probeOffer(t, "/whip/demo/bob", got.Token); p != "insufficient-scope" {
+		t.Errorf("publish with a token derived from a viewer's key: got %q, want insufficient-scope", p)
 	}
-	if a := n.do(t, "POST", "/v1/rooms/demo/join", bearing(got.Token), `{}`); a.StatusCode == http.StatusCreated {
-		t.Error("a token that came of another was renewed without that")
+	if a := n.do(t, "POST", "/v1/rooms/demo/join", jsonHeaders(got.Token), `{}`); a.StatusCode == http.StatusCreated {
+		t.Error("a derived token was renewed without its parent")
 	}
 }
 
-// TestRenewal: a token is renewed for as long as its bearer could still join as
-// before.
+// TestRenewal checks that a room token is renewable as long as its original credentials
+// are valid.
 func TestRenewal(t *testing.T) {
 	t.Parallel()
 	n := start(t, withTokens(t))
-	n.create(t, "all-admin-key", `{"name":"demo","password":"correct horse","members":["anna"]}`)
+	n.createRoom(t, "all-admin-key", `{"name":"demo","password":"correct horse","members":["anna"]}`)
 	change := func(body string) {
 		t.Helper()
-		if a := n.do(t, "PATCH", "/v1/rooms/demo", bearing("all-admin-key"), body); a.StatusCode != http.StatusOK {
+		if a := n.do(t, "PATCH", "/v1/rooms/demo", jsonHeaders("all-admin-key"), body); a.StatusCode != http.StatusOK {
 			t.Fatalf("%s: got %d %s", body, a.StatusCode, a.Body)
 		}
 	}
 	renew := func(token, body string) string {
 		t.Helper()
-		return problemName(t, n.do(t, "POST", "/v1/rooms/demo/join", bearing(token), body))
+		return problemName(t, n.do(t, "POST", "/v1/rooms/demo/join", jsonHeaders(token), body))
 	}
 	anna := n.join(t, "demo", "", `{"identity":"anna"}`)
 	bob := n.join(t, "demo", "", `{"identity":"bob","name":"Bob","password":"correct horse"}`)
@@ -313,15 +313,15 @@ func TestRenewal(t *testing.T) {
 	if again.Identity != "bob" || again.Name != "Bob" || again.Token == bob.Token {
 		t.Errorf("got %+v, want a new token of the same identity and name", again)
 	}
-	if p := n.knock(t, "/whip/demo/bob", again.Token); p != took {
+	if p := n.probeOffer(t, "/whip/demo/bob", again.Token); p != emptyOfferProblem {
 		t.Errorf("publish with the new token: got %s", p)
 	}
 	if p := renew(bob.Token, `{"identity":"anna2"}`); p == "" {
-		t.Error("a token was renewed for somebody else")
+		t.Error("a token was renewed for another identity")
 	}
 	change(`{"locked":true}`)
 	if p := renew(bob.Token, `{}`); p != "" {
-		t.Errorf("in a locked room: got %s: who is in stays", p)
+		t.Errorf("in a locked room: got %s, want the token renewed", p)
 	}
 	change(`{"locked":false,"password":"battery staple"}`)
 	if p := renew(bob.Token, `{}`); p == "" {
@@ -336,63 +336,62 @@ func TestRenewal(t *testing.T) {
 	}
 }
 
-// TestTokensEndWithTheirRoom: a token is of no use in a later room of the same
+// TestTokensEndWithTheirRoom checks that a token is invalid in a later room of the same
 // name.
 func TestTokensEndWithTheirRoom(t *testing.T) {
 	t.Parallel()
 	n := start(t, withTokens(t))
 	const body = `{"name":"demo","password":"correct horse"}`
-	n.create(t, "all-admin-key", body)
+	n.createRoom(t, "all-admin-key", body)
 	token := n.join(t, "demo", "", `{"identity":"bob","password":"correct horse"}`).Token
-	if a := n.do(t, "DELETE", "/v1/rooms/demo", bearing("all-admin-key"), ""); a.StatusCode != http.StatusNoContent {
+	if a := n.do(t, "DELETE", "/v1/rooms/demo", jsonHeaders("all-admin-key"), ""); a.StatusCode != http.StatusNoContent {
 		t.Fatalf("got %d", a.StatusCode)
 	}
-	if p := n.knock(t, "/whip/demo/bob", token); p != "token-expired" {
-		t.Errorf("in no room: got %q, want token-expired", p)
+	if p := n.probeOffer(t, "/whip/demo/bob", token); p != "token-expired" {
+		t.Errorf("after the room was deleted: got %q, want token-expired", p)
 	}
-	n.create(t, "all-admin-key", body)
-	if p := n.knock(t, "/whip/demo/bob", token); p != "token-expired" {
+	n.createRoom(t, "all-admin-key", body)
+	if p := n.probeOffer(t, "/whip/demo/bob", token); p != "token-expired" {
 		t.Errorf("got %q, want token-expired", p)
 	}
-	if p := problemName(t, n.do(t, "POST", "/v1/rooms/demo/join", bearing(token), `{}`)); p == "" {
+	if p := problemName(t, n.do(t, "POST", "/v1/rooms/demo/join", jsonHeaders(token), `{}`)); p == "" {
 		t.Error("the token was renewed")
 	}
 }
 
-// TestTokensOfAnyNameAreNotPastAPassword: on an open node everybody gets a token
-// for a room that is not there. It is none for the room that is made later with a
-// password.
-func TestTokensOfAnyNameAreNotPastAPassword(t *testing.T) {
+// TestEarlyTokenDoesNotBypassPassword checks that a token that an open node issued for
+// a missing room is invalid once the room is created with a password.
+func TestEarlyTokenDoesNotBypassPassword(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	early := n.join(t, "demo", "", `{"identity":"mallory"}`)
-	n.create(t, "", `{"name":"demo","password":"correct horse"}`)
-	if p := n.knock(t, "/whip/demo/mallory", early.Token); p != "token-expired" {
+	n.createRoom(t, "", `{"name":"demo","password":"correct horse"}`)
+	if p := n.probeOffer(t, "/whip/demo/mallory", early.Token); p != "token-expired" {
 		t.Errorf("publish: got %q, want token-expired", p)
 	}
 	for path, token := range map[string]string{strings.TrimPrefix(early.Events, n.URL()): "", "/v1/rooms/demo/events": early.Token, "/v1/rooms/demo/messages": early.Token} {
-		if a := n.do(t, "HEAD", path, bearing(token), ""); a.StatusCode != http.StatusUnauthorized {
+		if a := n.do(t, "HEAD", path, jsonHeaders(token), ""); a.StatusCode != http.StatusUnauthorized {
 			t.Errorf("%s: got %d, want 401", path, a.StatusCode)
 		}
 	}
 	open := n.join(t, "other", "", `{"identity":"bob"}`)
-	n.create(t, "", `{"name":"other","wait":true}`)
+	n.createRoom(t, "", `{"name":"other","wait":true}`)
 	right := n.join(t, "demo", "", `{"identity":"bob","password":"correct horse"}`)
 	for room, token := range map[string]string{"other": open.Token, "demo": right.Token} {
-		if a := n.do(t, "GET", "/v1/rooms/"+room+"/messages", bearing(token), ""); a.StatusCode != http.StatusOK {
+		if a := n.do(t, "GET", "/v1/rooms/"+room+"/messages", jsonHeaders(token), ""); a.StatusCode != http.StatusOK {
 			t.Errorf("%s: got %d %s, want 200", room, a.StatusCode, a.Body)
 		}
 	}
 }
 
-// TestLock: nobody begins a session or joins in a locked room but its
-// moderators.
+// TestLock checks that a locked room refuses new sessions and joins, and that a
+// moderator can lock and unlock it.
 func TestLock(t *testing.T) {
 	t.Parallel()
 	n := start(t, withTokens(t))
-	n.create(t, "all-admin-key", `{"name":"demo","password":"correct horse","members":["anna"]}`)
+	n.createRoom(t, "all-admin-key", `{"name":"demo","password":"correct horse","members":["anna"]}`)
 	bob := n.join(t, "demo", "", `{"identity":"bob","password":"correct horse"}`).Token
-	if a := n.do(t, "PATCH", "/v1/rooms/demo", bearing("moderate-key"), `{"locked":true}`); a.StatusCode != http.StatusOK || !decode[room](t, a).Locked {
+	if a := n.do(t, "PATCH", "/v1/rooms/demo", jsonHeaders("moderate-key"), `{"locked":true}`); a.StatusCode != http.StatusOK || !decode[roomJSON](t, a).Locked {
 		t.Fatalf("lock: got %d %s", a.StatusCode, a.Body)
 	}
 	for _, tc := range []struct{ path, token, want string }{
@@ -403,7 +402,7 @@ func TestLock(t *testing.T) {
 		{"/whip/demo", "", "unauthorized"},
 		{"/whip/demo", "watch-key-1", "insufficient-scope"},
 	} {
-		if got := n.knock(t, tc.path, tc.token); got != tc.want {
+		if got := n.probeOffer(t, tc.path, tc.token); got != tc.want {
 			t.Errorf("%s with %.12q: got %q, want %q", tc.path, tc.token, got, tc.want)
 		}
 	}
@@ -416,25 +415,25 @@ func TestLock(t *testing.T) {
 			t.Errorf("join with %s: got %q, want %q", body, got, want)
 		}
 	}
-	if a := n.do(t, "PATCH", "/v1/rooms/demo", bearing("moderate-key"), `{"locked":false,"wait":true}`); a.StatusCode != http.StatusForbidden {
-		t.Errorf("a moderator changed what only administrators may: %d", a.StatusCode)
+	if a := n.do(t, "PATCH", "/v1/rooms/demo", jsonHeaders("moderate-key"), `{"locked":false,"wait":true}`); a.StatusCode != http.StatusForbidden {
+		t.Errorf("a moderator changes an admin-only field: got %d, want 403", a.StatusCode)
 	}
-	if a := n.do(t, "PATCH", "/v1/rooms/demo", bearing("moderate-key"), `{"locked":false}`); a.StatusCode != http.StatusOK {
+	if a := n.do(t, "PATCH", "/v1/rooms/demo", jsonHeaders("moderate-key"), `{"locked":false}`); a.StatusCode != http.StatusOK {
 		t.Fatalf("unlock: got %d", a.StatusCode)
 	}
-	if got := n.knock(t, "/whip/demo/bob", bob); got != took {
+	if got := n.probeOffer(t, "/whip/demo/bob", bob); got != emptyOfferProblem {
 		t.Errorf("after it was unlocked: got %q", got)
 	}
 }
 
-// TestLockWithoutAuthentication: where everybody may do everything, the lock is
-// for all.
+// TestLockWithoutAuthentication checks that the lock applies to all callers on an open
+// node.
 func TestLockWithoutAuthentication(t *testing.T) {
 	t.Parallel()
 	n := start(t)
-	n.create(t, "", `{"name":"demo","locked":true}`)
+	n.createRoom(t, "", `{"name":"demo","locked":true}`)
 	for _, path := range []string{"/whip/demo", "/whep/demo"} {
-		if got := n.knock(t, path, ""); got != "room-locked" {
+		if got := n.probeOffer(t, path, ""); got != "room-locked" {
 			t.Errorf("%s: got %q, want room-locked", path, got)
 		}
 	}
@@ -443,19 +442,19 @@ func TestLockWithoutAuthentication(t *testing.T) {
 	}
 }
 
-// TestPasswordGuesses: after five wrong ones the right one is refused, too, or
-// else it could be found by going on.
+// TestPasswordGuesses checks that the right password is also refused after five wrong
+// ones. Otherwise an attacker could keep guessing.
 func TestPasswordGuesses(t *testing.T) {
 	// Not parallel: the requests must outrun the refill of a rate limiter.
 	n := start(t)
 	for _, room := range []string{"demo", "other"} {
-		n.create(t, "", `{"name":"`+room+`","password":"correct horse"}`)
+		n.createRoom(t, "", `{"name":"`+room+`","password":"correct horse"}`)
 	}
 	guess := func(room, password string) string {
 		t.Helper()
 		return problemName(t, n.do(t, "POST", "/v1/rooms/"+room+"/join", asJSON, `{"identity":"bob","password":"`+password+`"}`))
 	}
-	for range testwait.Size(6, 20) { // who is right is not counted
+	for range testwait.Size(6, 20) { // correct passwords do not count
 		if got := guess("demo", "correct horse"); got != "" {
 			t.Fatalf("the right password: got %q", got)
 		}

@@ -10,18 +10,18 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 )
 
-// sign makes a token of any claims, as somebody with the key may.
+// sign returns a JWT with arbitrary claims, signed with the test secret.
 func sign(t *testing.T, claims jwt.MapClaims) string {
 	t.Helper()
-	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString([]byte(keyFile))
+	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString([]byte(signingSecret))
 	if err != nil {
 		t.Fatal(err)
 	}
 	return token
 }
 
-// claimsFor allow something in the room demo for an hour; changes are pairs of
-// name and value, nil for none.
+// claimsFor returns claims with one grant in the room demo, valid for an hour. changes
+// are name-value pairs; a nil value removes the claim.
 func claimsFor(grant string, changes ...any) jwt.MapClaims {
 	claims := jwt.MapClaims{
 		"sub": "ann", "rooms": []string{"demo"}, "can": []string{grant},
@@ -38,13 +38,13 @@ func claimsFor(grant string, changes ...any) jwt.MapClaims {
 	return claims
 }
 
-// TestTokensAreReadInTime is WHIP-AUTH-03 and WHIP-AUTH-09: what a JWT says is
-// checked, and a refusal says what is wrong with it.
-func TestTokensAreReadInTime(t *testing.T) {
+// TestJWTValidation checks that a JWT's signature and claims are verified and that a
+// refusal names the reason (WHIP-AUTH-03, WHIP-AUTH-09).
+func TestJWTValidation(t *testing.T) {
 	t.Parallel()
 	n := start(t, withKeys(t))
 	at := func(d time.Duration) int64 { return time.Now().Add(d).Unix() }
-	none := strings.Split(sign(t, claimsFor("publish")), ".")
+	parts := strings.Split(sign(t, claimsFor("publish")), ".")
 	encode := base64.RawURLEncoding.EncodeToString
 	for _, tc := range []struct {
 		name, token string
@@ -55,13 +55,13 @@ func TestTokensAreReadInTime(t *testing.T) {
 		{"expired", sign(t, claimsFor("publish", "iat", at(-time.Hour), "exp", at(-time.Second))), 401, "token-expired"},
 		{"not valid before", sign(t, claimsFor("publish", "nbf", at(time.Minute))), 401, "token-not-yet-valid"},
 		{"issued later", sign(t, claimsFor("publish", "iat", at(time.Minute))), 401, "token-not-yet-valid"},
-		{"without an end", sign(t, claimsFor("publish", "exp", nil)), 401, "invalid-token"},
+		{"without expiry", sign(t, claimsFor("publish", "exp", nil)), 401, "invalid-token"},
 		{"for a month", sign(t, claimsFor("publish", "exp", at(30*24*time.Hour))), 401, "invalid-token"},
-		{"alg none", encode([]byte(`{"alg":"none"}`)) + "." + none[1] + ".", 401, "invalid-token"},
-		{"no signature", none[0] + "." + none[1] + ".", 401, "invalid-token"},
-		{"another signature", none[0] + "." + none[1] + "." + encode([]byte("forged")), 401, "invalid-token"},
-		{"other claims", none[0] + "." + encode([]byte(`{"rooms":["*"],"can":["admin"],"exp":9999999999}`)) + "." + none[2], 401, "invalid-token"},
-		{"a critical extension", encode([]byte(`{"alg":"HS256","crit":["x"],"x":1}`)) + "." + none[1] + "." + none[2], 401, "invalid-token"},
+		{"alg none", encode([]byte(`{"alg":"none"}`)) + "." + parts[1] + ".", 401, "invalid-token"},
+		{"no signature", parts[0] + "." + parts[1] + ".", 401, "invalid-token"},
+		{"another signature", parts[0] + "." + parts[1] + "." + encode([]byte("forged")), 401, "invalid-token"},
+		{"other claims", parts[0] + "." + encode([]byte(`{"rooms":["*"],"can":["admin"],"exp":9999999999}`)) + "." + parts[2], 401, "invalid-token"},
+		{"a critical extension", encode([]byte(`{"alg":"HS256","crit":["x"],"x":1}`)) + "." + parts[1] + "." + parts[2], 401, "invalid-token"},
 		{"another room", sign(t, claimsFor("publish", "rooms", []string{"other"})), 403, "insufficient-scope"},
 		{"another grant", sign(t, claimsFor("subscribe")), 403, "insufficient-scope"},
 		{"no rooms", sign(t, claimsFor("publish", "rooms", nil)), 403, "insufficient-scope"},

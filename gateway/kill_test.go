@@ -14,11 +14,11 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 )
 
-const killedData = "SLUICE_TEST_KILLED_DATA"
+const childDataEnv = "SLUICE_TEST_KILLED_DATA"
 
-// ownTokens puts the tokens beside the data, where a process of its own finds
-// them too.
-func ownTokens(t *testing.T, data string) func(*gateway.Config) {
+// withDataDirTokens configures the data directory and writes the token file into it,
+// where a child process finds it too.
+func withDataDirTokens(t *testing.T, data string) func(*gateway.Config) {
 	t.Helper()
 	path := filepath.Join(data, "tokens")
 	if err := os.WriteFile(path, []byte(tokenFile), 0o600); err != nil {
@@ -26,29 +26,29 @@ func ownTokens(t *testing.T, data string) func(*gateway.Config) {
 	}
 	return func(c *gateway.Config) {
 		c.Data, c.AuthTokenFile, c.Open = data, path, false
-		c.URL = "https://media.example" // not the port, which changes
+		c.URL = "https://media.example" // a fixed URL, because the port changes
 	}
 }
 
-// TestKilledChild is the process that TestKilledNode kills: a node that tells
-// where it listens.
+// TestKilledChild is the child process of TestKilledNode. It runs a node and prints its
+// URL.
 func TestKilledChild(t *testing.T) {
 	t.Parallel()
-	data := os.Getenv(killedData)
+	data := os.Getenv(childDataEnv)
 	if data == "" {
-		return // nobody to do it for
+		return // not running as a child
 	}
-	n := start(t, ownTokens(t, data))
+	n := start(t, withDataDirTokens(t, data))
 	fmt.Println("listens at", n.LocalURL())
-	_, _ = io.Copy(io.Discard, os.Stdin) // it ends with whoever started it
+	_, _ = io.Copy(io.Discard, os.Stdin) // exit when the parent does
 }
 
-// killable starts a node in a process of its own, and returns its URL and what
-// kills it without a word.
-func killable(t *testing.T, data string) (url string, kill func()) {
+// startChildNode starts a node in a child process. It returns the node's URL and a
+// function that kills the process.
+func startChildNode(t *testing.T, data string) (url string, kill func()) {
 	t.Helper()
 	cmd := exec.Command(os.Args[0], "-test.run=^TestKilledChild$", "-test.v")
-	cmd.Env = append(os.Environ(), killedData+"="+data)
+	cmd.Env = append(os.Environ(), childDataEnv+"="+data)
 	in, err := cmd.StdinPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -77,8 +77,9 @@ func killable(t *testing.T, data string) (url string, kill func()) {
 	return "", nil
 }
 
-// call is one request of the control API, which must succeed.
-func call(t *testing.T, method, url, body string) string {
+// adminRequest sends a control API request that must succeed, and returns the ETag and the
+// body.
+func adminRequest(t *testing.T, method, url, body string) string {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), method, url, strings.NewReader(body))
 	if err != nil {
@@ -102,29 +103,29 @@ func call(t *testing.T, method, url, body string) string {
 func TestKilledNode(t *testing.T) {
 	t.Parallel()
 	data := t.TempDir()
-	url, kill := killable(t, data)
-	call(t, "POST", url+"/v1/rooms", `{"name":"kept","wait":true,"max_viewers":7}`)
-	call(t, "POST", url+"/v1/rooms", `{"name":"changed"}`)
-	call(t, "PATCH", url+"/v1/rooms/changed", `{"members":["zoe","ann"],"password":"secret words","locked":true}`)
-	call(t, "POST", url+"/v1/rooms", `{"name":"gone"}`)
-	call(t, "DELETE", url+"/v1/rooms/gone", "")
-	call(t, "POST", url+"/v1/revocations", `{"identity":"bob"}`)
-	seen := func(url string) (all []string) {
+	url, kill := startChildNode(t, data)
+	adminRequest(t, "POST", url+"/v1/rooms", `{"name":"kept","wait":true,"max_viewers":7}`)
+	adminRequest(t, "POST", url+"/v1/rooms", `{"name":"changed"}`)
+	adminRequest(t, "PATCH", url+"/v1/rooms/changed", `{"members":["zoe","ann"],"password":"secret words","locked":true}`)
+	adminRequest(t, "POST", url+"/v1/rooms", `{"name":"gone"}`)
+	adminRequest(t, "DELETE", url+"/v1/rooms/gone", "")
+	adminRequest(t, "POST", url+"/v1/revocations", `{"identity":"bob"}`)
+	snapshot := func(url string) (all []string) {
 		for _, path := range []string{"/v1/rooms/kept", "/v1/rooms/changed", "/v1/rooms", "/v1/revocations"} {
-			all = append(all, path+": "+call(t, "GET", url+path, ""))
+			all = append(all, path+": "+adminRequest(t, "GET", url+path, ""))
 		}
 		return all
 	}
-	before := seen(url)
+	before := snapshot(url)
 	kill()
 
-	n := start(t, ownTokens(t, data))
-	for i, after := range seen(n.LocalURL()) {
+	n := start(t, withDataDirTokens(t, data))
+	for i, after := range snapshot(n.LocalURL()) {
 		if after != before[i] {
 			t.Errorf("got  %s\nwant %s", after, before[i])
 		}
 	}
 	if !strings.Contains(before[1], "ann") || strings.Contains(before[2], "gone") || !strings.Contains(before[3], "bob") {
-		t.Errorf("this shows little: %s", before)
+		t.Errorf("the state before the kill is incomplete: %s", before)
 	}
 }

@@ -18,23 +18,23 @@ import (
 
 const relLayer = "urn:ietf:params:whep:ext:core:layer"
 
-// layers are those of the tests: neither the names nor the order say which is
+// testLayers returns three simulcast layers. Neither their names nor their order reveal
 // the largest.
-func layers() []*gatewaytest.Layer {
+func testLayers() []*gatewaytest.Layer {
 	return []*gatewaytest.Layer{
 		{RID: "a", Width: 640, Height: 360}, {RID: "b", Width: 1280, Height: 720}, {RID: "c", Width: 320, Height: 180},
 	}
 }
 
-// layerViewer follows what one viewer gets of them.
+// layerViewer checks the packets that one viewer receives.
 type layerViewer struct {
 	*gatewaytest.PacketViewer
 	t       *testing.T
 	last    *rtp.Packet
-	frames  int           // complete ones of the present layer
-	layer   int           // -1: none yet
-	longest time.Duration // between the timestamps of two frames
-	vp8     bool          // whose pictures are numbered
+	frames  int           // complete frames of the current layer
+	layer   int           // -1 before the first frame
+	longest time.Duration // longest timestamp step between two frames
+	vp8     bool          // also check VP8 picture IDs
 }
 
 func viewLayers(t *testing.T, n node, room string) *layerViewer {
@@ -43,7 +43,7 @@ func viewLayers(t *testing.T, n node, room string) *layerViewer {
 	return &layerViewer{PacketViewer: v, t: t, layer: -1, vp8: true}
 }
 
-// pictureID reads what browsers go by (RFC 7741 section 4.2).
+// pictureID returns the VP8 picture ID, which browsers rely on (RFC 7741 section 4.2).
 func pictureID(t *testing.T, p *rtp.Packet) uint16 {
 	t.Helper()
 	var d codecs.VP8Packet
@@ -53,16 +53,16 @@ func pictureID(t *testing.T, p *rtp.Packet) uint16 {
 	return d.PictureID
 }
 
-// next takes a packet and holds it against the one before: sequence numbers,
-// timestamps and picture ids go on over every change of layer, and a layer begins with a
-// keyframe (spec rows WHEP-PLAY-03 and WHEP-LAY-09).
+// next reads a packet and checks that its sequence number, timestamp and picture ID
+// continue from the previous one, also across a layer switch (spec rows WHEP-PLAY-03
+// and WHEP-LAY-09).
 func (v *layerViewer) next() {
 	v.t.Helper()
 	var p *rtp.Packet
 	select {
 	case p = <-v.Packets:
-	case <-time.After(patience):
-		v.t.Fatal("no packet came")
+	case <-time.After(waitTimeout):
+		v.t.Fatal("timed out waiting for a packet")
 	}
 	if v.last != nil {
 		if p.SequenceNumber != v.last.SequenceNumber+1 || p.SSRC != v.last.SSRC {
@@ -79,7 +79,7 @@ func (v *layerViewer) next() {
 				want = (want + 1) & 0x7fff
 			}
 			if got := pictureID(v.t, p); got != want {
-				v.t.Fatalf("picture %d comes where %d should", got, want)
+				v.t.Fatalf("got the picture ID %d, want %d", got, want)
 			}
 		}
 	}
@@ -95,18 +95,18 @@ func (v *layerViewer) next() {
 	v.frames++
 }
 
-// until waits for frames of a layer.
-func (v *layerViewer) until(layer, frames int) {
+// waitFrames reads packets until the given number of frames of the layer has arrived.
+func (v *layerViewer) waitFrames(layer, frames int) {
 	v.t.Helper()
-	for limit := time.Now().Add(patience); v.layer != layer || v.frames < frames; v.next() {
+	for limit := time.Now().Add(waitTimeout); v.layer != layer || v.frames < frames; v.next() {
 		if time.Now().After(limit) {
-			v.t.Fatalf("layer %d has not come, it is %d", layer, v.layer)
+			v.t.Fatalf("timed out waiting for layer %d, got layer %d", layer, v.layer)
 		}
 	}
 }
 
-// choose selects a layer.
-func (v *layerViewer) choose(n node, body string) {
+// selectLayer posts a layer selection.
+func (v *layerViewer) selectLayer(n node, body string) {
 	v.t.Helper()
 	_, path, _ := strings.Cut(v.Session.Location(), "/s/")
 	if got := n.do(v.t, "POST", "/s/"+path+"/layer", []string{"Content-Type", "application/json"}, body); got.StatusCode != http.StatusOK || got.Body != "" {
@@ -114,15 +114,15 @@ func (v *layerViewer) choose(n node, body string) {
 	}
 }
 
-// TestLayers plays a simulcast: the best layer by itself, every other by hand,
-// and what is there when one stops.
+// TestLayers checks automatic selection of the best layer, manual selection, and the
+// fallback when a layer stops.
 func TestLayers(t *testing.T) {
 	t.Parallel()
 	n := start(t)
-	p := gatewaytest.PublishLayers(t, n.LocalURL(), "sim", layers()...)
+	p := gatewaytest.PublishLayers(t, n.LocalURL(), "sim", testLayers()...)
 	waitLive(t, n.LocalURL(), "sim")
 	v := viewLayers(t, n, "sim")
-	v.until(1, 30)
+	v.waitFrames(1, 30)
 	for _, c := range []struct {
 		body  string
 		layer int
@@ -136,39 +136,39 @@ func TestLayers(t *testing.T) {
 		{`{"maxHeight":200,"maxWidth":700}`, 2},
 	} {
 		before := time.Now()
-		v.choose(n, c.body)
-		v.until(c.layer, 1)
+		v.selectLayer(n, c.body)
+		v.waitFrames(c.layer, 1)
 		t.Logf("%s took %v", c.body, time.Since(before).Round(time.Millisecond))
 		if took := time.Since(before); took > testwait.Limit(time.Second) {
 			t.Errorf("%s: the change took %v", c.body, took)
 		}
-		v.until(c.layer, 10)
+		v.waitFrames(c.layer, 10)
 	}
 	_, path, _ := strings.Cut(v.Session.Location(), "/s/")
 	if got := n.do(t, "DELETE", "/s/"+path+"/layer", nil, ""); got.StatusCode != http.StatusOK {
 		t.Errorf("DELETE: got %d", got.StatusCode)
 	}
-	v.until(1, 10)
+	v.waitFrames(1, 10)
 
 	p.Pause("b")
-	v.until(0, 10)
+	v.waitFrames(0, 10)
 	p.Resume("b")
-	v.until(1, 10)
+	v.waitFrames(1, 10)
 	t.Logf("the longest step between two frames was %v", v.longest)
 	for _, rid := range []string{"a", "b", "c"} {
 		t.Logf("%d keyframe requests for %s", p.Requests(rid), rid)
 	}
 }
 
-// TestLayersAreTold: the control API and the events of a session say what
-// layers there are (spec row WHEP-SSE-16).
-func TestLayersAreTold(t *testing.T) {
+// TestLayersAreReported checks that the control API and a session's events list the
+// layers (spec row WHEP-SSE-16).
+func TestLayersAreReported(t *testing.T) {
 	t.Parallel()
 	n := start(t)
-	p := gatewaytest.PublishLayers(t, n.LocalURL(), "told", layers()...)
-	waitLive(t, n.LocalURL(), "told")
-	v := viewLayers(t, n, "told")
-	v.until(1, 45)
+	p := gatewaytest.PublishLayers(t, n.LocalURL(), "listed", testLayers()...)
+	waitLive(t, n.LocalURL(), "listed")
+	v := viewLayers(t, n, "listed")
+	v.waitFrames(1, 45)
 	var list struct {
 		Items []struct {
 			Tracks []struct {
@@ -183,7 +183,7 @@ func TestLayersAreTold(t *testing.T) {
 			t.Fatalf("%v: %s", err, text)
 		}
 	}
-	read(n.do(t, "GET", "/v1/rooms/told/publications", nil, "").Body, &list)
+	read(n.do(t, "GET", "/v1/rooms/listed/publications", nil, "").Body, &list)
 	if len(list.Items) != 1 || len(list.Items[0].Tracks) != 1 || list.Items[0].Tracks[0].Codec != "VP8" {
 		t.Fatalf("got %+v", list)
 	}
@@ -192,7 +192,7 @@ func TestLayersAreTold(t *testing.T) {
 	_, id, _ := strings.Cut(v.Session.Location(), "/s/")
 	events := n.subscribe(t, "/s/"+id+"/events", `["layers"]`)
 	stream := openStream(t, http1.client(t), n.LocalURL()+events)
-	told := func() []layerItem {
+	nextLayers := func() []layerItem {
 		t.Helper()
 		var media map[string][]layerItem
 		read(stream.want(t, "layers").data, &media)
@@ -201,25 +201,25 @@ func TestLayersAreTold(t *testing.T) {
 		}
 		return media["0"]
 	}
-	// Bit rates are told of, too, so other news may come before.
-	toldThat := func(what string, ok func(layerItem) bool) []layerItem {
+	// Bit rate changes also cause events, so skip those that do not match.
+	waitLayers := func(what string, ok func(layerItem) bool) []layerItem {
 		t.Helper()
-		for limit := time.Now().Add(patience); ; {
-			items := told()
+		for limit := time.Now().Add(waitTimeout); ; {
+			items := nextLayers()
 			if slices.ContainsFunc(items, ok) {
 				return items
 			}
 			if time.Now().After(limit) {
-				t.Fatalf("%s: still told %+v", what, items)
+				t.Fatalf("%s: timed out, last got %+v", what, items)
 			}
 		}
 	}
-	wantLayers(t, "first", told(), "b", "b")
-	v.choose(n, `{"rid":"c"}`)
-	v.until(2, 10)
-	wantLayers(t, "after a choice", toldThat("after a choice", func(l layerItem) bool { return l.RID == "c" && l.Selected }), "b", "c")
+	wantLayers(t, "first", nextLayers(), "b", "b")
+	v.selectLayer(n, `{"rid":"c"}`)
+	v.waitFrames(2, 10)
+	wantLayers(t, "after a choice", waitLayers("after a choice", func(l layerItem) bool { return l.RID == "c" && l.Selected }), "b", "c")
 	p.Pause("a")
-	items := toldThat("a stopped", func(l layerItem) bool { return l.RID == "a" && !l.Active })
+	items := waitLayers("a stopped", func(l layerItem) bool { return l.RID == "a" && !l.Active })
 	i := slices.IndexFunc(items, func(l layerItem) bool { return l.RID == "a" })
 	if items[i].Bitrate != 0 || !items[0].Active {
 		t.Errorf("a stopped: got %+v", items)
@@ -234,13 +234,14 @@ type layerItem struct {
 	Active, Selected bool
 }
 
-// wantLayers are all three, active and ranked, with their sizes.
+// wantLayers checks that all three layers are listed as active with their sizes, the
+// best first.
 func wantLayers(t *testing.T, what string, got []layerItem, best, selected string) {
 	t.Helper()
 	if len(got) != 3 || got[0].RID != best {
 		t.Fatalf("%s: got %+v", what, got)
 	}
-	for _, l := range layers() {
+	for _, l := range testLayers() {
 		i := slices.IndexFunc(got, func(g layerItem) bool { return g.RID == l.RID })
 		if i < 0 || got[i].Width != l.Width || got[i].Height != l.Height || !got[i].Active || got[i].Bitrate == 0 || got[i].FPS <= 0 || got[i].Selected != (l.RID == selected) {
 			t.Errorf("%s: layer %s is not in %+v", what, l.RID, got)
@@ -248,17 +249,17 @@ func wantLayers(t *testing.T, what string, got []layerItem, best, selected strin
 	}
 }
 
-// TestLayerRefusals are spec rows WHEP-LAY-01, -02 and -07.
+// TestLayerRefusals covers spec rows WHEP-LAY-01, -02 and -07.
 func TestLayerRefusals(t *testing.T) {
 	t.Parallel()
 	n := start(t)
-	publisher := gatewaytest.PublishLayers(t, n.LocalURL(), "refuse", layers()...)
+	publisher := gatewaytest.PublishLayers(t, n.LocalURL(), "refuse", testLayers()...)
 	waitLive(t, n.LocalURL(), "refuse")
 	eventually(t, "three layers", func() bool {
 		return strings.Count(n.do(t, "GET", "/v1/rooms/refuse/publications", nil, "").Body, `"active":true`) == 3
 	})
 	session, resp := n.post(t, "/whep/refuse", "", offerOf(t, "audio", "video"))
-	got := links(t, resp.Header)
+	got := parseLinks(t, resp.Header)
 	if got[relLayer] != n.URL()+session+"/layer" || got[relEvents] == "" {
 		t.Errorf("the Links are %q", got)
 	}
@@ -269,16 +270,16 @@ func TestLayerRefusals(t *testing.T) {
 	}{
 		{"rid", "application/json", `{"mediaId":"1","rid":"a"}`, "", 200},
 		{"no media", "application/json; charset=utf-8", `{"rid":"a"}`, "", 200},
-		{"nothing asked for", "application/json", `{}`, "", 200},
+		{"empty selection", "application/json", `{}`, "", 200},
 		{"the only temporal layer", "application/json", `{"temporalLayerId":0,"maxTemporalLayerId":3}`, "", 200},
 		{"unknown rid", "application/json", `{"rid":"x"}`, "layer-unknown", 422},
 		{"two rids", "application/json", `{"rid":"a","encodingId":"b"}`, "layer-unknown", 422},
 		{"media that is audio", "application/json", `{"mediaId":"0","rid":"a"}`, "layer-unknown", 422},
-		{"media that is not there", "application/json", `{"mediaId":"7"}`, "layer-unknown", 422},
+		{"unknown media", "application/json", `{"mediaId":"7"}`, "layer-unknown", 422},
 		{"media that is no number", "application/json", `{"mediaId":"video"}`, "layer-unknown", 422},
-		{"nothing so small", "application/json", `{"maxWidth":10}`, "layer-unknown", 422},
+		{"limit below all layers", "application/json", `{"maxWidth":10}`, "layer-unknown", 422},
 		{"no such spatial layer", "application/json", `{"spatialLayerId":1}`, "layer-unknown", 422},
-		{"more than the most", "application/json", `{"temporalLayerId":1,"maxTemporalLayerId":0}`, "layer-unknown", 422},
+		{"layer above the maximum", "application/json", `{"temporalLayerId":1,"maxTemporalLayerId":0}`, "layer-unknown", 422},
 		{"keys without quotes", "application/json", `{mediaId:"0"}`, "json-malformed", 400},
 		{"an array", "application/json", `["a"]`, "json-malformed", 400},
 		{"null", "application/json", `null`, "json-malformed", 400},
@@ -307,7 +308,7 @@ func TestLayerRefusals(t *testing.T) {
 		}
 	}
 	publisher.Close(t)
-	eventually(t, "off air", func() bool {
+	eventually(t, "the publication is not live", func() bool {
 		got := n.do(t, "POST", layer, []string{"Content-Type", "application/json"}, `{"rid":"a"}`)
 		return got.StatusCode == http.StatusConflict && strings.Contains(got.Body, "/problems/not-live")
 	})
@@ -322,7 +323,7 @@ func TestLayerRefusals(t *testing.T) {
 	}
 }
 
-// offerOf is a viewer's offer of sections in an order.
+// offerOf returns a viewer's offer with media sections of the given kinds, in order.
 func offerOf(t *testing.T, kinds ...string) string {
 	t.Helper()
 	pc, err := webrtc.NewPeerConnection(webrtc.Configuration{})

@@ -18,13 +18,13 @@ import (
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
-const keyFile = "a secret that no test gives to anybody else"
+const signingSecret = "a secret that no test gives to anybody else"
 
-// withKeys configures the tokens of tokenFile and a secret that signs others.
+// withKeys configures the static tokens of tokenFile and a secret for signed tokens.
 func withKeys(t *testing.T) func(*gateway.Config) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "key")
-	if err := os.WriteFile(path, []byte(keyFile+"\n"), 0o600); err != nil {
+	if err := os.WriteFile(path, []byte(signingSecret+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	tokens := withTokens(t)
@@ -34,10 +34,10 @@ func withKeys(t *testing.T) func(*gateway.Config) {
 	}
 }
 
-// mint makes a token; c without an end gets one in an hour.
+// mint returns a signed token for c. It expires in an hour unless c.Expires is set.
 func mint(t *testing.T, c auth.Claims) string {
 	t.Helper()
-	keys, err := auth.ParseKeys([]byte(keyFile))
+	keys, err := auth.ParseKeys([]byte(signingSecret))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,13 +51,13 @@ func mint(t *testing.T, c auth.Claims) string {
 	return token
 }
 
-func may(identity, room string, can ...auth.Grant) auth.Claims {
+func claimsWith(identity, room string, can ...auth.Grant) auth.Claims {
 	return auth.Claims{Identity: identity, Rooms: []auth.Pattern{auth.Pattern(room)}, Can: can}
 }
 
 func bearerOf(token string) []string { return []string{"Authorization", "Bearer " + token} }
 
-// causeOf is why a session ended, "" while it lives.
+// causeOf returns the cause with which a session ended, or "" if it is still running.
 func (n node) causeOf(t *testing.T, session string) string {
 	t.Helper()
 	var status struct {
@@ -83,9 +83,9 @@ func pathOf(t *testing.T, location string) string {
 	return u.Path
 }
 
-// TestMediaEndsWithTheToken lets two viewers come with short tokens.
-// One refreshes: it misses no frame. The other gets none from a second after
-// the end on.
+// TestMediaEndsWithTheToken starts two viewers with short-lived tokens. The one that
+// refreshes its token misses no frame; the other's media stops within a second of the
+// expiry.
 func TestMediaEndsWithTheToken(t *testing.T) {
 	t.Parallel()
 	n := start(t, withKeys(t))
@@ -94,46 +94,46 @@ func TestMediaEndsWithTheToken(t *testing.T) {
 	eventually(t, "the room is live", func() bool {
 		return strings.Contains(n.do(t, "GET", "/v1/rooms/demo", bearerOf("admin-key-1"), "").Body, `"live":true`)
 	})
-	claims := may("ann", "demo", auth.Subscribe)
+	claims := claimsWith("ann", "demo", auth.Subscribe)
 	claims.Expires = time.Now().Add(8 * time.Second).Truncate(time.Second)
-	stays := gatewaytest.View(t, n.URL(), "demo?token="+mint(t, claims), vp8)
-	goes := gatewaytest.View(t, n.URL(), "demo?token="+mint(t, claims), vp8)
-	first := nextFrame(t, stays)
-	nextFrame(t, goes)
-	leaver := pathOf(t, goes.Session.Location())
-	resp := n.do(t, "POST", pathOf(t, stays.Session.Location())+"/refresh", bearerOf(mint(t, may("ann", "demo", auth.Subscribe))), "")
+	refreshed := gatewaytest.View(t, n.URL(), "demo?token="+mint(t, claims), vp8)
+	expired := gatewaytest.View(t, n.URL(), "demo?token="+mint(t, claims), vp8)
+	first := nextFrame(t, refreshed)
+	nextFrame(t, expired)
+	expiredSession := pathOf(t, expired.Session.Location())
+	resp := n.do(t, "POST", pathOf(t, refreshed.Session.Location())+"/refresh", bearerOf(mint(t, claimsWith("ann", "demo", auth.Subscribe))), "")
 	if resp.StatusCode != http.StatusOK {
 		t.Fatalf("refresh: got %d %s", resp.StatusCode, resp.Body)
 	}
 
 	next := first.Number + 1
 	for f := first; f.At.Before(claims.Expires.Add(2 * time.Second)); next++ {
-		if f = nextFrame(t, stays); f.Number != next {
-			t.Fatalf("the one who refreshed got frame %d in place of %d", f.Number, next)
+		if f = nextFrame(t, refreshed); f.Number != next {
+			t.Fatalf("the refreshed viewer got frame %d, want %d", f.Number, next)
 		}
 	}
-	if cause := n.causeOf(t, leaver); cause != "token-expired" {
-		t.Errorf("the other's session has the cause %q, want token-expired", cause)
+	if cause := n.causeOf(t, expiredSession); cause != "token-expired" {
+		t.Errorf("got the cause %q for the expired viewer, want token-expired", cause)
 	}
 	var last time.Time
-	for len(goes.Frames) > 0 {
-		last = (<-goes.Frames).At
+	for len(expired.Frames) > 0 {
+		last = (<-expired.Frames).At
 	}
 	if late := last.Sub(claims.Expires); late.Abs() > testwait.Limit(time.Second) {
-		t.Errorf("its last frame came %v after the end of its token", late)
+		t.Errorf("the last frame came %v after the token expired", late)
 	}
-	t.Logf("the last frame came %v after the end of the token", last.Sub(claims.Expires))
+	t.Logf("the last frame came %v after the token expired", last.Sub(claims.Expires))
 }
 
 // TestRefresh tries tokens of every kind on a session.
 func TestRefresh(t *testing.T) {
 	t.Parallel()
 	n := start(t, withKeys(t))
-	first := may("ann", "demo", auth.Publish)
+	first := claimsWith("ann", "demo", auth.Publish)
 	first.Expires = time.Now().Add(30 * time.Minute).Truncate(time.Second)
 	opened := mint(t, first)
 	session, _ := n.post(t, "/whip/demo", opened, offer(t, webrtc.RTPTransceiverDirectionSendonly))
-	older := may("ann", "demo", auth.Publish)
+	older := claimsWith("ann", "demo", auth.Publish)
 	older.Expires = first.Expires.Add(-time.Minute)
 	for _, tc := range []struct {
 		name, path, token string
@@ -142,10 +142,10 @@ func TestRefresh(t *testing.T) {
 	}{
 		{"no token", session, "", 401, "unauthorized"},
 		{"an unknown one", session, "wrong-token", 401, "invalid-token"},
-		{"another identity", session, mint(t, may("bob", "demo", auth.Publish)), 403, "other-identity"},
+		{"another identity", session, mint(t, claimsWith("bob", "demo", auth.Publish)), 403, "other-identity"},
 		{"a stream key", session, "publish-key", 403, "other-identity"},
-		{"another grant", session, mint(t, may("ann", "demo", auth.Subscribe)), 403, "insufficient-scope"},
-		{"another room", session, mint(t, may("ann", "other", auth.Publish)), 403, "insufficient-scope"},
+		{"another grant", session, mint(t, claimsWith("ann", "demo", auth.Subscribe)), 403, "insufficient-scope"},
+		{"another room", session, mint(t, claimsWith("ann", "other", auth.Publish)), 403, "insufficient-scope"},
 		{"an older one", session, mint(t, older), 422, "token-not-newer"},
 		{"no token, no session", "/s/n.none", "", 401, "unauthorized"},
 		{"no session", "/s/n.none", opened, 404, "session-not-found"},
@@ -155,14 +155,14 @@ func TestRefresh(t *testing.T) {
 			t.Errorf("%s: got %d %s, want %d %s", tc.name, resp.StatusCode, resp.Body, tc.status, tc.problem)
 		}
 	}
-	newer := may("ann", "demo", auth.Publish)
+	newer := claimsWith("ann", "demo", auth.Publish)
 	newer.Expires = time.Now().Add(time.Hour).Truncate(time.Second)
 	for _, tc := range []struct {
 		name, token string
 		want        string
 	}{
-		{"the same", opened, expiring(first.Expires)},
-		{"a newer one", mint(t, newer), expiring(newer.Expires)},
+		{"the same", opened, expiresJSON(first.Expires)},
+		{"a newer one", mint(t, newer), expiresJSON(newer.Expires)},
 		{"the first, which is the older one now", opened, "/problems/token-not-newer"},
 	} {
 		if resp := n.do(t, "POST", session+"/refresh", bearerOf(tc.token), ""); !strings.Contains(resp.Body, tc.want) {
@@ -171,11 +171,12 @@ func TestRefresh(t *testing.T) {
 	}
 }
 
-func expiring(at time.Time) string {
+func expiresJSON(at time.Time) string {
 	return `{"expires":"` + at.UTC().Format("2006-01-02T15:04:05.000Z") + `"}`
 }
 
-// TestNothingToRefresh: stream keys have no end, and an open node asks nobody.
+// TestNothingToRefresh checks a refresh with a stream key, which never expires, and on
+// an open node.
 func TestNothingToRefresh(t *testing.T) {
 	for name, tc := range map[string]struct {
 		n             node

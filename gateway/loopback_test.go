@@ -14,7 +14,7 @@ func TestLoopbackMediaMentionsFirefox(t *testing.T) {
 	for _, tc := range []struct {
 		name, media string
 		advertise   []string
-		want        string // "": Firefox is not mentioned
+		want        string // "" if Firefox must not be mentioned
 	}{
 		{"default", "127.0.0.1:0", nil, "needs --media 0.0.0.0:8189, which opens the media port to the network"},
 		{"host of --http", ":0", nil, "needs --media 0.0.0.0:8189"},

@@ -11,12 +11,12 @@ import (
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
-// patience bounds every wait for an event in these tests.
-const patience = testwait.HangGuard
+// waitTimeout limits every wait for an event in these tests.
+const waitTimeout = testwait.HangGuard
 
-// TestFramesArriveUnchanged publishes every codec the gateway forwards and
-// compares what a viewer puts together with what was sent, byte for byte. The
-// viewer joins late, so its first frames come from the keyframe cache.
+// TestFramesArriveUnchanged publishes every supported codec and compares the viewer's
+// frames with those sent, byte for byte. The viewer joins late, so its first frames
+// come from the keyframe cache.
 func TestFramesArriveUnchanged(t *testing.T) {
 	t.Parallel()
 	node := gatewaytest.Start(t)
@@ -43,8 +43,8 @@ func TestFramesArriveUnchanged(t *testing.T) {
 	}
 }
 
-// TestPublisherReturns lets the publisher go and come back twice, the second
-// time with another codec: the viewer's one session plays on.
+// TestPublisherReturns replaces the publisher three times, twice with a change of
+// codec, and checks that the viewer's session keeps playing.
 func TestPublisherReturns(t *testing.T) {
 	t.Parallel()
 	node := gatewaytest.Start(t)
@@ -66,9 +66,9 @@ func TestPublisherReturns(t *testing.T) {
 	}
 }
 
-// TestRestartInMidPlay restarts ICE at the publisher, then at the viewer: media
-// goes on with the same SSRCs and keys, within a second.
-func TestRestartInMidPlay(t *testing.T) {
+// TestICERestartDuringPlayback restarts ICE at the publisher and then at the viewer.
+// Media must resume within a second, with the same SSRCs and keys.
+func TestICERestartDuringPlayback(t *testing.T) {
 	t.Parallel()
 	node := gatewaytest.Start(t)
 	vp8 := codecNamed(t, "VP8")
@@ -93,7 +93,7 @@ func TestRestartInMidPlay(t *testing.T) {
 		}
 		t.Logf("%s restarted: the longest wait for a frame was %v", side.name, longest)
 		if longest > testwait.Limit(time.Second) {
-			t.Errorf("%s restarted: media stood still for %v", side.name, longest)
+			t.Errorf("%s restarted: media stalled for %v", side.name, longest)
 		}
 	}
 }
@@ -109,18 +109,18 @@ func codecNamed(t *testing.T, name string) gatewaytest.Codec {
 	panic("unreachable")
 }
 
-// expectFrames waits for n frames that the publisher sent, unchanged, and
-// returns when the last came.
+// expectFrames waits for n unchanged frames from the publisher and returns the arrival
+// time of the last.
 func expectFrames(t *testing.T, v *gatewaytest.Viewer, p *gatewaytest.Publisher, codec string, n int) time.Time {
 	t.Helper()
 	var last time.Time
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(waitTimeout)
 	for n > 0 {
 		if time.Now().After(deadline) {
-			t.Fatalf("%d frames of %s are missing after %v", n, codec, patience)
+			t.Fatalf("%d frames of %s are missing after %v", n, codec, waitTimeout)
 		}
 		f := nextFrame(t, v)
-		// What is still on its way from an earlier publisher does not match.
+		// Frames still in flight from an earlier publisher do not match.
 		if f.Codec == codec && bytes.Equal(f.Data, p.Sent(codec, f.Number)) {
 			n, last = n-1, f.At
 		}
@@ -128,7 +128,7 @@ func expectFrames(t *testing.T, v *gatewaytest.Viewer, p *gatewaytest.Publisher,
 	return last
 }
 
-// waitLive waits until a room is on air.
+// waitLive waits until the API reports the room as live.
 func waitLive(t *testing.T, base, room string) {
 	t.Helper()
 	eventually(t, "room "+room+" live", func() bool {
@@ -147,8 +147,8 @@ func nextFrame(t *testing.T, v *gatewaytest.Viewer) gatewaytest.Sample {
 	select {
 	case f := <-v.Frames:
 		return f
-	case <-time.After(patience):
-		t.Fatalf("no frame in %v", patience)
+	case <-time.After(waitTimeout):
+		t.Fatalf("no frame in %v", waitTimeout)
 	}
 	panic("unreachable")
 }

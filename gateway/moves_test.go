@@ -9,20 +9,21 @@ import (
 	"github.com/sluicemedia/sluice/whep"
 )
 
-// sessionOf waits for the one session of a role on a node and returns its path.
+// sessionOf waits until the node has exactly one session of the role and returns its
+// path.
 func (n node) sessionOf(t *testing.T, role string) string {
 	t.Helper()
-	for limit := time.Now().Add(patience); time.Now().Before(limit); time.Sleep(5 * time.Millisecond) {
+	for limit := time.Now().Add(waitTimeout); time.Now().Before(limit); time.Sleep(5 * time.Millisecond) {
 		if ids := n.SessionIDs(role); len(ids) == 1 {
 			return "/s/" + ids[0]
 		}
 	}
-	t.Fatalf("the node has not one session of a %s", role)
+	t.Fatalf("timed out waiting for exactly one %s session", role)
 	return ""
 }
 
-// TestViewersMissNothingOnAMove: two nodes have the same packets, and a viewer is
-// sent to and fro between them.
+// TestViewersMissNothingOnAMove moves a viewer back and forth between two nodes that
+// receive the same packets.
 func TestViewersMissNothingOnAMove(t *testing.T) {
 	const moves = 6
 	a, b := start(t), start(t)
@@ -52,11 +53,11 @@ func TestViewersMissNothingOnAMove(t *testing.T) {
 	}
 	from, to := a, b
 	for range moves {
-		told, err := from.Reconnect(from.sessionOf(t, "viewer"), to.URL()+"/whep/demo")
+		delivered, err := from.Reconnect(from.sessionOf(t, "viewer"), to.URL()+"/whep/demo")
 		if err != nil {
 			t.Fatal(err)
 		}
-		t.Logf("told: %t", told)
+		t.Logf("reconnect event delivered: %t", delivered)
 		for moved := false; !moved; {
 			select {
 			case s := <-v.Steps:

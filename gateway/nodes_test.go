@@ -16,7 +16,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 )
 
-// get reads a JSON answer.
+// get sends a GET, requires 200 and decodes the JSON response into to.
 func (n node) get(t *testing.T, path string, to any) {
 	t.Helper()
 	resp := n.do(t, "GET", path, nil, "")
@@ -28,7 +28,8 @@ func (n node) get(t *testing.T, path string, to any) {
 	}
 }
 
-// TestRoomOfAnotherNode does at nodes that do not have a room what people do in it.
+// TestRoomOfAnotherNode uses a room's events and control API through nodes that do not
+// own it.
 func TestRoomOfAnotherNode(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 3)
@@ -37,7 +38,7 @@ func TestRoomOfAnotherNode(t *testing.T) {
 
 	stream := openStream(t, http1.client(t), c.LocalURL()+"/v1/rooms/demo/events")
 	stream.roomEvent(t, events.Snapshot)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	conn, resp, err := websocket.Dial(ctx, b.LocalURL()+"/v1/rooms/demo/events", nil)
 	if err != nil {
@@ -45,7 +46,7 @@ func TestRoomOfAnotherNode(t *testing.T) {
 	}
 	defer func() { _ = conn.CloseNow() }() // it may have ended
 	if got := resp.Header.Values("Access-Control-Allow-Origin"); len(got) != 1 {
-		t.Errorf("Access-Control-Allow-Origin is there %d times", len(got))
+		t.Errorf("got %d Access-Control-Allow-Origin headers, want 1", len(got))
 	}
 	if err := conn.Write(ctx, websocket.MessageText, []byte(`{"type":"message","text":"hello"}`)); err != nil {
 		t.Fatal(err)
@@ -89,7 +90,7 @@ func TestRoomOfAnotherNode(t *testing.T) {
 	}
 }
 
-// TestNodesAPI looks after nodes at another than that which it is about.
+// TestNodesAPI inspects, drains and removes nodes through other nodes.
 func TestNodesAPI(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 3)
@@ -99,7 +100,7 @@ func TestNodesAPI(t *testing.T) {
 		Quorum bool
 		Voters []string
 	}
-	eventually(t, "it is known who leads and votes", func() bool {
+	eventually(t, "the leader and the voters are known", func() bool {
 		b.get(t, "/v1/cluster", &cluster)
 		return cluster.Leader != "" && cluster.Quorum && len(cluster.Voters) > 0
 	})
@@ -107,23 +108,23 @@ func TestNodesAPI(t *testing.T) {
 		ID, State string
 		Heard     bool
 	}
-	eventually(t, "every node has heard of every other", func() bool {
+	eventually(t, "all nodes have reported their state", func() bool {
 		var list struct{ Items []item }
 		c.get(t, "/v1/nodes", &list)
-		heard := 0
+		reported := 0
 		for _, n := range list.Items {
 			if n.Heard && n.State == "up" {
-				heard++
+				reported++
 			}
 		}
-		return heard == 3
+		return reported == 3
 	})
 	a.post(t, "/whip/demo", "", offer(t, webrtc.RTPTransceiverDirectionSendonly))
 	var placed struct {
 		Owner string
 		Epoch int
 	}
-	eventually(t, "others know where the room is", func() bool {
+	eventually(t, "another node knows the room's owner", func() bool {
 		return b.do(t, "GET", "/v1/rooms/demo/placement", nil, "").StatusCode == http.StatusOK
 	})
 	b.get(t, "/v1/rooms/demo/placement", &placed)
@@ -144,7 +145,7 @@ func TestNodesAPI(t *testing.T) {
 	if e := watched.next(t); e.kind != "drain" || !strings.Contains(e.data, `"phase"`) {
 		t.Errorf("watching the drain: got %+v", e)
 	}
-	eventually(t, "everybody knows that the node drains", func() bool {
+	eventually(t, "another node sees the drain", func() bool {
 		var n item
 		a.get(t, "/v1/nodes/n3", &n)
 		return n.State == "draining"
@@ -160,7 +161,7 @@ func TestNodesAPI(t *testing.T) {
 		t.Errorf("a node that drains took a new room")
 	}
 	if resp := a.do(t, "POST", "/v1/nodes/n3/undrain", nil, ""); resp.StatusCode != http.StatusOK {
-		t.Errorf("an end of the drain: got %d %s", resp.StatusCode, resp.Body)
+		t.Errorf("undrain: got %d %s", resp.StatusCode, resp.Body)
 	}
 	if !c.Ready(t) {
 		t.Error("a node that no longer drains is not ready")
@@ -172,7 +173,8 @@ func TestNodesAPI(t *testing.T) {
 	}
 }
 
-// TestLeadershipMoves to the node that is named, whichever node is asked.
+// TestLeadershipMoves transfers leadership to each node in turn, always through the
+// first node.
 func TestLeadershipMoves(t *testing.T) {
 	// Not parallel: Raft abandons a transfer after one election timeout.
 	nodes := startNodes(t, 3)
@@ -186,7 +188,7 @@ func TestLeadershipMoves(t *testing.T) {
 	})
 	json := []string{"Content-Type", "application/json"}
 	if resp := nodes[1].do(t, "POST", "/v1/cluster/transfer", json, `{"to":"n9"}`); resp.StatusCode != http.StatusUnprocessableEntity {
-		t.Errorf("to a node that there is not: got %d %s", resp.StatusCode, resp.Body)
+		t.Errorf("to an unknown node: got %d %s", resp.StatusCode, resp.Body)
 	}
 	for _, to := range []string{"n2", "n3", "n1"} {
 		resp := nodes[0].do(t, "POST", "/v1/cluster/transfer", json, `{"to":"`+to+`"}`)
@@ -200,7 +202,8 @@ func TestLeadershipMoves(t *testing.T) {
 	}
 }
 
-// A lone node is a cluster of one.
+// TestPlacementOnALoneNode checks that a standalone node reports itself as the owner of
+// its rooms.
 func TestPlacementOnALoneNode(t *testing.T) {
 	t.Parallel()
 	n := start(t)
@@ -215,7 +218,7 @@ func TestPlacementOnALoneNode(t *testing.T) {
 	}
 }
 
-// TestBackup restores what the API gives.
+// TestBackup restores a node from a snapshot taken through the API.
 func TestBackup(t *testing.T) {
 	t.Parallel()
 	n := start(t)
@@ -236,7 +239,8 @@ func TestBackup(t *testing.T) {
 	}
 }
 
-// TestSessionsOfLostNodes is what clients hear of a session whose node is gone.
+// TestSessionsOfLostNodes checks the responses for sessions whose node no longer
+// exists.
 func TestSessionsOfLostNodes(t *testing.T) {
 	t.Parallel()
 	n := startNodes(t, 2)[0]

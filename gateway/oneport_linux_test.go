@@ -23,8 +23,8 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// atOneAddress has every service at one address, which no other test has.
-func atOneAddress(c *gateway.Config) {
+// withOneAddress puts every service on one random loopback address and port.
+func withOneAddress(c *gateway.Config) {
 	address := fmt.Sprintf("127.%d.%d.%d:4443", 1+rand.IntN(250), rand.IntN(250), 1+rand.IntN(250))
 	c.HTTP, c.Media, c.TURN = address, address, address
 	if c.TLSCert != "" {
@@ -32,8 +32,8 @@ func atOneAddress(c *gateway.Config) {
 	}
 }
 
-// TestOnePort: what a firewall has to let through is one port. Pictures come by UDP, by TCP and
-// by TURN, beside everything that HTTP is used for.
+// TestOnePort checks that a single port serves media over UDP, TCP and TURN as well as
+// all HTTP traffic.
 func TestOnePort(t *testing.T) {
 	t.Parallel()
 	t.Run("TLS", func(t *testing.T) { testOnePort(t, withCertificate(t)) })
@@ -42,26 +42,26 @@ func TestOnePort(t *testing.T) {
 
 func testOnePort(t *testing.T, secure func(*gateway.Config)) {
 	t.Helper()
-	n := gatewaytest.Start(t, secure, atOneAddress)
+	n := gatewaytest.Start(t, secure, withOneAddress)
 	inTLS := strings.HasPrefix(n.LocalURL(), "https:")
 	_, address, _ := strings.Cut(n.LocalURL(), "://")
 	if got := n.MediaAddr().String(); got != address {
 		t.Fatalf("media is at %s, want %s", got, address)
 	}
-	trust := &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS12}
+	tlsConfig := &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS12}
 	protocols := new(http.Protocols)
 	protocols.SetHTTP2(inTLS)
 	protocols.SetUnencryptedHTTP2(!inTLS)
-	second := &http.Transport{Protocols: protocols, TLSClientConfig: trust}
-	first := &http.Transport{TLSClientConfig: trust}
-	defer second.CloseIdleConnections()
-	defer first.CloseIdleConnections()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	transportH2 := &http.Transport{Protocols: protocols, TLSClientConfig: tlsConfig}
+	transportH1 := &http.Transport{TLSClientConfig: tlsConfig}
+	defer transportH2.CloseIdleConnections()
+	defer transportH1.CloseIdleConnections()
+	ctx, cancel := context.WithTimeout(t.Context(), 2*waitTimeout)
 	defer cancel()
-	client := &http.Client{Transport: second}
+	client := &http.Client{Transport: transportH2}
 
-	// One after the other joins, and whoever follows the room hears of it.
-	conn, _, err := websocket.Dial(ctx, n.LocalURL()+"/v1/rooms/demo/events", &websocket.DialOptions{HTTPClient: &http.Client{Transport: first}})
+	// Subscribe to the room's events before the clients join.
+	conn, _, err := websocket.Dial(ctx, n.LocalURL()+"/v1/rooms/demo/events", &websocket.DialOptions{HTTPClient: &http.Client{Transport: transportH1}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -75,9 +75,9 @@ func testOnePort(t *testing.T, secure func(*gateway.Config)) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = stream.Body.Close() }() // it has no end of its own
+	defer func() { _ = stream.Body.Close() }() // the stream never ends
 	if stream.ProtoMajor != 2 {
-		t.Errorf("events come by %s, want HTTP/2", stream.Proto)
+		t.Errorf("got events over %s, want HTTP/2", stream.Proto)
 	}
 
 	if _, err := n.Rooms().Create("demo", gatewaytest.Waiting()); err != nil {
@@ -85,17 +85,17 @@ func testOnePort(t *testing.T, secure func(*gateway.Config)) {
 	}
 	codec := codecNamed(t, "VP8")
 	gatewaytest.PublishBy(t, n.LocalURL(), "demo", 30, gatewaytest.Way{HTTP: client, Tune: overTCP}, codec)
-	for transport, way := range map[string]gatewaytest.Way{
+	for transport, opts := range map[string]gatewaytest.Way{
 		"udp":             {HTTP: client},
 		"tcp":             {HTTP: client, Tune: overTCP},
 		"relay, over UDP": gatewaytest.RelayedBy(t, client, n.LocalURL()+"/whep/demo", "transport=udp"),
 		"relay, over TCP": gatewaytest.RelayedBy(t, client, n.LocalURL()+"/whep/demo", "turn:"+address+"?transport=tcp"),
 	} {
-		v := gatewaytest.ViewBy(t, n.LocalURL(), "demo", way, codec)
+		v := gatewaytest.ViewBy(t, n.LocalURL(), "demo", opts, codec)
 		select {
 		case <-v.Frames:
-		case <-time.After(patience):
-			t.Errorf("no picture by %s", transport)
+		case <-time.After(waitTimeout):
+			t.Errorf("no frame over %s", transport)
 		}
 	}
 
@@ -107,12 +107,12 @@ func testOnePort(t *testing.T, secure func(*gateway.Config)) {
 	if err := errors.Join(json.NewDecoder(resp.Body).Decode(&sessions), resp.Body.Close()); err != nil {
 		t.Fatal(err)
 	}
-	came := map[string]int{}
+	transports := map[string]int{}
 	for _, s := range sessions.Items {
-		came[s.Transport]++
+		transports[s.Transport]++
 	}
-	if want := map[string]int{"udp": 1, "tcp": 2, "relay": 2}; !maps.Equal(came, want) {
-		t.Errorf("media comes and goes by %v, want %v", came, want)
+	if want := map[string]int{"udp": 1, "tcp": 2, "relay": 2}; !maps.Equal(transports, want) {
+		t.Errorf("got the transports %v, want %v", transports, want)
 	}
 
 	for name, next := range map[string]func() (string, error){
@@ -125,7 +125,7 @@ func testOnePort(t *testing.T, secure func(*gateway.Config)) {
 		for {
 			text, err := next()
 			if err != nil {
-				t.Errorf("%s: nothing told that a publication began: %v", name, err)
+				t.Errorf("%s: no publication.started event: %v", name, err)
 				break
 			}
 			if strings.Contains(text, "publication.started") {
@@ -134,11 +134,11 @@ func testOnePort(t *testing.T, secure func(*gateway.Config)) {
 		}
 	}
 	if inTLS {
-		testTURNS(t, address, gatewaytest.RelayedBy(t, client, n.LocalURL()+"/whep/demo", "turns:").ICE.ICEServers[0], trust)
+		testTURNS(t, address, gatewaytest.RelayedBy(t, client, n.LocalURL()+"/whep/demo", "turns:").ICE.ICEServers[0], tlsConfig)
 	}
 }
 
-// overTCP has a client send media by TCP alone.
+// overTCP restricts a client to ICE-TCP.
 func overTCP(s *webrtc.SettingEngine) {
 	s.SetNetworkTypes([]webrtc.NetworkType{webrtc.NetworkTypeTCP4})
 }
@@ -148,11 +148,11 @@ func lineByLine(r interface{ Read([]byte) (int, error) }) func() (string, error)
 	return func() (string, error) { return b.ReadString('\n') }
 }
 
-// testTURNS gets an allocation over TLS, with ALPN and without.
-func testTURNS(t *testing.T, address string, server webrtc.ICEServer, trust *tls.Config) {
+// testTURNS obtains a TURN allocation over TLS, with and without ALPN.
+func testTURNS(t *testing.T, address string, server webrtc.ICEServer, tlsConfig *tls.Config) {
 	t.Helper()
 	for _, alpn := range [][]string{nil, {"stun.turn"}} {
-		own := trust.Clone()
+		own := tlsConfig.Clone()
 		own.NextProtos = alpn
 		conn, err := (&tls.Dialer{Config: own}).DialContext(t.Context(), "tcp", address)
 		if err != nil {
@@ -180,6 +180,6 @@ func testTURNS(t *testing.T, address string, server webrtc.ICEServer, trust *tls
 			t.Error(err)
 		}
 		client.Close()
-		_ = conn.Close() // the client may have done it
+		_ = conn.Close() // the client may have closed it
 	}
 }

@@ -24,8 +24,8 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// document reads openapi.yaml.
-func document(t *testing.T) *openapi3.T {
+// loadOpenAPI loads and validates openapi.yaml.
+func loadOpenAPI(t *testing.T) *openapi3.T {
 	t.Helper()
 	loader := openapi3.NewLoader()
 	doc, err := loader.LoadFromData(gatewaytest.OpenAPI(t))
@@ -38,7 +38,8 @@ func document(t *testing.T) *openapi3.T {
 	return doc
 }
 
-// sharedRoutes is made once: under the race detector that takes most of a second.
+// sharedRoutes caches the router, which takes most of a second to build under the race
+// detector.
 var sharedRoutes struct {
 	sync.Mutex
 	router routers.Router
@@ -49,7 +50,7 @@ func documentedRoutes(t *testing.T) routers.Router {
 	sharedRoutes.Lock()
 	defer sharedRoutes.Unlock()
 	if sharedRoutes.router == nil {
-		router, err := gorillamux.NewRouter(document(t))
+		router, err := gorillamux.NewRouter(loadOpenAPI(t))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -62,7 +63,7 @@ func documentedRoutes(t *testing.T) routers.Router {
 func TestRoutesAreDocumented(t *testing.T) {
 	t.Parallel()
 	var documented []string
-	for path, item := range document(t).Paths.Map() {
+	for path, item := range loadOpenAPI(t).Paths.Map() {
 		for method := range item.Operations() {
 			documented = append(documented, method+" "+path)
 		}
@@ -86,11 +87,11 @@ func TestRoutesAreDocumented(t *testing.T) {
 	}
 }
 
-// TestCausesAreDocumented compares the closed list with openapi.yaml.
+// TestCausesAreDocumented compares the session causes with the enum in openapi.yaml.
 func TestCausesAreDocumented(t *testing.T) {
 	t.Parallel()
 	var documented, known []string
-	for _, v := range document(t).Components.Schemas["session"].Value.Properties["cause"].Value.Enum {
+	for _, v := range loadOpenAPI(t).Components.Schemas["session"].Value.Properties["cause"].Value.Enum {
 		if name, ok := v.(string); ok {
 			documented = append(documented, name)
 		}
@@ -103,8 +104,8 @@ func TestCausesAreDocumented(t *testing.T) {
 	}
 }
 
-// TestProblemsAreReal follows every problem type to its page.
-func TestProblemsAreReal(t *testing.T) {
+// TestProblemPages checks that every problem type and cause has a page.
+func TestProblemPages(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	for _, name := range gateway.ProblemNames() {
@@ -127,27 +128,28 @@ func TestProblemsAreReal(t *testing.T) {
 	}
 }
 
-// node is a node whose every answer is held against openapi.yaml.
+// node is a test node. When created by start, it validates every response against
+// openapi.yaml.
 type node struct{ *gatewaytest.Node }
 
 func start(t *testing.T, options ...func(*gateway.Config)) node {
 	t.Helper()
 	n := node{gatewaytest.Start(t, options...)}
 	router := documentedRoutes(t)
-	n.Client.Transport = &checker{t: t, router: router, next: n.Client.Transport}
+	n.Client.Transport = &validatingTransport{t: t, router: router, next: n.Client.Transport}
 	n.Client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	return n
 }
 
-// answer is a response that was read to its end.
-type answer struct {
+// response is an HTTP response with its body read.
+type response struct {
 	StatusCode int
 	Header     http.Header
 	Body       string
 }
 
 // do sends a request; headers are pairs of name and value.
-func (n node) do(t *testing.T, method, path string, headers []string, body string) answer {
+func (n node) do(t *testing.T, method, path string, headers []string, body string) response {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), method, n.LocalURL()+path, strings.NewReader(body))
 	if err != nil {
@@ -165,17 +167,18 @@ func (n node) do(t *testing.T, method, path string, headers []string, body strin
 	if err != nil {
 		t.Fatal(err)
 	}
-	return answer{resp.StatusCode, resp.Header, string(text)}
+	return response{resp.StatusCode, resp.Header, string(text)}
 }
 
-// checker validates answers, and the requests that were not refused.
-type checker struct {
+// validatingTransport validates all responses and all accepted requests against
+// openapi.yaml.
+type validatingTransport struct {
 	t      *testing.T
 	router routers.Router
 	next   http.RoundTripper
 }
 
-func (c *checker) RoundTrip(r *http.Request) (*http.Response, error) {
+func (c *validatingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	var sent []byte
 	if r.Body != nil {
 		var err error
@@ -198,9 +201,9 @@ func (c *checker) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, nil
 }
 
-func (c *checker) check(ctx context.Context, r *http.Request, sent []byte, resp *http.Response, body []byte) {
+func (c *validatingTransport) check(ctx context.Context, r *http.Request, sent []byte, resp *http.Response, body []byte) {
 	c.t.Helper()
-	// 406 is an offer of ours, and no error.
+	// A 406 carries a counter-offer and is not an error.
 	if resp.StatusCode >= 400 && resp.StatusCode != http.StatusNotAcceptable {
 		checkProblem(c.t, r, resp, body)
 	}
@@ -221,22 +224,22 @@ func (c *checker) check(ctx context.Context, r *http.Request, sent []byte, resp 
 		}
 		return
 	}
-	// The default of an operation stands for its errors alone.
+	// An operation's default response covers only errors.
 	if resp.StatusCode < 400 && route.Operation.Responses.Status(resp.StatusCode) == nil {
-		c.t.Errorf("%s %s: openapi.yaml knows no answer %d", r.Method, r.URL.Path, resp.StatusCode)
+		c.t.Errorf("%s %s: openapi.yaml has no response %d", r.Method, r.URL.Path, resp.StatusCode)
 	}
 	input := &openapi3filter.RequestValidationInput{
 		Request: again, PathParams: params, Route: route,
 		Options: &openapi3filter.Options{
 			AuthenticationFunc: openapi3filter.NoopAuthenticationFunc, IncludeResponseStatus: true, MultiError: true,
-			// Bodies that are no JSON are looked at by the tests themselves.
+			// The tests check non-JSON bodies themselves.
 			ExcludeRequestBody:  !strings.Contains(r.Header.Get("Content-Type"), "json"),
 			ExcludeResponseBody: !strings.Contains(resp.Header.Get("Content-Type"), "json") || r.Method == http.MethodHead,
 		},
 	}
 	if resp.StatusCode < 300 {
 		if err := openapi3filter.ValidateRequest(ctx, input); err != nil {
-			c.t.Errorf("%s %s was taken, and openapi.yaml refuses it: %v", r.Method, r.URL.Path, err)
+			c.t.Errorf("%s %s was accepted but violates openapi.yaml: %v", r.Method, r.URL.Path, err)
 		}
 	}
 	key := responseKey(route, resp, body)
@@ -248,7 +251,7 @@ func (c *checker) check(ctx context.Context, r *http.Request, sent []byte, resp 
 	}
 	output.SetBodyBytes(body)
 	if err := openapi3filter.ValidateResponse(ctx, output); err != nil {
-		c.t.Errorf("%s %s: the answer %d is not that of openapi.yaml: %v", r.Method, r.URL.Path, resp.StatusCode, err)
+		c.t.Errorf("%s %s: the response %d violates openapi.yaml: %v", r.Method, r.URL.Path, resp.StatusCode, err)
 		return
 	}
 	validResponses.Store(key, true)

@@ -24,7 +24,7 @@ func TestProviderTokens(t *testing.T) {
 	}
 	large := token("groups", slices.Repeat([]string{strings.Repeat("0", 36)}, 290), "name", strings.Repeat("ก", 43))
 	var joined struct{ Token string }
-	if resp := n.ask(t, "POST", "/v1/rooms/demo/join", large, `{}`); resp.StatusCode != http.StatusCreated || json.Unmarshal([]byte(resp.Body), &joined) != nil {
+	if resp := n.doJSON(t, "POST", "/v1/rooms/demo/join", large, `{}`); resp.StatusCode != http.StatusCreated || json.Unmarshal([]byte(resp.Body), &joined) != nil {
 		t.Fatalf("join with a token of %d bytes: got %d %s", len(large), resp.StatusCode, resp.Body)
 	}
 	for _, tc := range []struct {
@@ -53,22 +53,22 @@ func TestLongLifetimeExtendsRevocations(t *testing.T) {
 		withKeys(t)(c)
 		c.AuthMaxLifetime = month
 	})
-	began := time.Now().Truncate(time.Second)
+	startTime := time.Now().Truncate(time.Second)
 	token := func(life time.Duration) string {
-		return sign(t, claimsFor("subscribe", "jti", "t-1", "iat", began.Unix(), "exp", began.Add(life).Unix()))
+		return sign(t, claimsFor("subscribe", "jti", "t-1", "iat", startTime.Unix(), "exp", startTime.Add(life).Unix()))
 	}
 	if resp := n.do(t, "GET", "/v1/me", bearerOf(token(month+time.Second)), ""); resp.StatusCode != http.StatusUnauthorized || !strings.Contains(resp.Body, "--auth-max-lifetime") {
 		t.Errorf("above the limit: got %d %s", resp.StatusCode, resp.Body)
 	}
 	var joined, revocation struct{ Expires time.Time }
-	resp := n.ask(t, "POST", "/v1/rooms/demo/join", token(month), `{}`)
+	resp := n.doJSON(t, "POST", "/v1/rooms/demo/join", token(month), `{}`)
 	if json.Unmarshal([]byte(resp.Body), &joined) != nil || resp.StatusCode != http.StatusCreated || time.Until(joined.Expires) > 12*time.Hour {
 		t.Errorf("join: got %d %s, want a room token for 12 hours", resp.StatusCode, resp.Body)
 	}
 	admin := sign(t, claimsFor("admin", "sub", "operator", "rooms", "*"))
 	for _, body := range []string{`{"token_id":"t-1"}`, `{"identity":"ann"}`, `{"room":"demo"}`} {
-		resp := n.ask(t, "POST", "/v1/revocations", admin, body)
-		if json.Unmarshal([]byte(resp.Body), &revocation) != nil || resp.StatusCode != http.StatusCreated || revocation.Expires.Before(began.Add(month)) {
+		resp := n.doJSON(t, "POST", "/v1/revocations", admin, body)
+		if json.Unmarshal([]byte(resp.Body), &revocation) != nil || resp.StatusCode != http.StatusCreated || revocation.Expires.Before(startTime.Add(month)) {
 			t.Errorf("%s: got %d %s, want a revocation that outlives the token", body, resp.StatusCode, resp.Body)
 		}
 	}
@@ -90,7 +90,7 @@ func TestJWTSettingsAreChecked(t *testing.T) {
 			c.AuthAudience, c.AuthAudienceClaim = "app", []string{"client_id"}
 		},
 	} {
-		cfg := onLoopback(t)
+		cfg := loopbackConfig(t)
 		cfg.AuthKeyFile = "key"
 		change(&cfg)
 		if err := cfg.Check(); err == nil || !strings.Contains(err.Error(), want) {

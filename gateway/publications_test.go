@@ -10,30 +10,30 @@ import (
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
-type shownPublication struct {
+type publicationJSON struct {
 	Name, Session string
 	Live, Program bool
 	Muted         struct{ Audio, Video bool }
 }
 
-type shownSession struct {
+type sessionJSON struct {
 	ID, Role, State, Publication string
 	Cause                        *string
 	Expires                      *time.Time
 }
 
-// within polls until something holds.
-func within(t *testing.T, what string, holds func() bool) {
+// within polls cond and fails the test if it is not true within testwait.HangGuard.
+func within(t *testing.T, what string, cond func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(testwait.HangGuard); !holds(); time.Sleep(20 * time.Millisecond) {
+	for deadline := time.Now().Add(testwait.HangGuard); !cond(); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("timed out: %s", what)
 		}
 	}
 }
 
-// TestModeratePublications: mute at the server, and the choice of the program,
-// of a publication or of the room.
+// TestModeratePublications checks server-side muting, and selecting the program through
+// a publication or the room.
 func TestModeratePublications(t *testing.T) {
 	t.Parallel()
 	n := start(t)
@@ -41,11 +41,11 @@ func TestModeratePublications(t *testing.T) {
 	for _, name := range []string{"one", "two"} {
 		gatewaytest.Publish(t, n.URL(), "demo/"+name, 10, vp8)
 	}
-	get := func(name string) shownPublication {
+	get := func(name string) publicationJSON {
 		t.Helper()
-		return decode[shownPublication](t, n.do(t, "GET", "/v1/rooms/demo/publications/"+name, nil, ""))
+		return decode[publicationJSON](t, n.do(t, "GET", "/v1/rooms/demo/publications/"+name, nil, ""))
 	}
-	patch := func(path, body string) answer {
+	patch := func(path, body string) response {
 		t.Helper()
 		a := n.do(t, "PATCH", path, asJSON, body)
 		if a.StatusCode != http.StatusOK {
@@ -60,19 +60,19 @@ func TestModeratePublications(t *testing.T) {
 		audio, video bool
 	}{
 		{`{"muted":{"video":true}}`, false, true},
-		{`{"muted":{"audio":true}}`, true, true}, // what is left out stays
+		{`{"muted":{"audio":true}}`, true, true}, // omitted fields keep their value
 		{`{}`, true, true},
 		{`{"muted":{"video":null}}`, true, false},
 		{`{"muted":null}`, false, false},
 	} {
-		got := decode[shownPublication](t, patch(one, tc.body))
+		got := decode[publicationJSON](t, patch(one, tc.body))
 		if got.Muted.Audio != tc.audio || got.Muted.Video != tc.video || got != get("one") {
 			t.Errorf("%s: got %+v", tc.body, got)
 		}
 	}
 	roomProgram := func() string {
 		t.Helper()
-		if p := decode[room](t, n.do(t, "GET", "/v1/rooms/demo", nil, "")).Program; p != nil {
+		if p := decode[roomJSON](t, n.do(t, "GET", "/v1/rooms/demo", nil, "")).Program; p != nil {
 			return *p
 		}
 		return ""
@@ -80,14 +80,14 @@ func TestModeratePublications(t *testing.T) {
 	if p := roomProgram(); p != "" {
 		t.Errorf("with two live and none chosen the program is %q", p)
 	}
-	if got := decode[shownPublication](t, patch(one, `{"program":true}`)); !got.Program || roomProgram() != "one" {
+	if got := decode[publicationJSON](t, patch(one, `{"program":true}`)); !got.Program || roomProgram() != "one" {
 		t.Errorf("got %+v, and the room's program is %q", got, roomProgram())
 	}
 	patch("/v1/rooms/demo", `{"program":"two"}`)
 	if get("one").Program || !get("two").Program {
 		t.Errorf("got %+v and %+v, want two on the program", get("one"), get("two"))
 	}
-	patch(one, `{"program":false}`) // it is not: nothing changes
+	patch(one, `{"program":false}`) // one is not the program, so nothing changes
 	if p := roomProgram(); p != "two" {
 		t.Errorf("the program is %q, want two", p)
 	}
@@ -97,19 +97,19 @@ func TestModeratePublications(t *testing.T) {
 	}
 	patch("/v1/rooms/demo", `{"program":"later"}`)
 	if p := roomProgram(); p != "later" {
-		t.Errorf("the program is %q: what is chosen may come later", p)
+		t.Errorf("got the program %q, want later, which need not exist yet", p)
 	}
 }
 
-// TestModerateAtOnce: what moderators decide at the same time about different things
-// all holds.
-func TestModerateAtOnce(t *testing.T) {
+// TestConcurrentModeration checks that concurrent changes to different fields all take
+// effect.
+func TestConcurrentModeration(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	gatewaytest.Publish(t, n.URL(), "demo/one", 10, codecNamed(t, "VP8"))
 	const demo = "/v1/rooms/demo"
 	const one = demo + "/publications/one"
-	within(t, "it is live", func() bool { return decode[shownPublication](t, n.do(t, "GET", one, nil, "")).Live })
+	within(t, "the publication is live", func() bool { return decode[publicationJSON](t, n.do(t, "GET", one, nil, "")).Live })
 	both := func(changes [2][2]string) {
 		t.Helper()
 		var wg sync.WaitGroup
@@ -124,24 +124,25 @@ func TestModerateAtOnce(t *testing.T) {
 	}
 	for range testwait.Size(8, 25) {
 		both([2][2]string{{one, `{"muted":{"audio":true}}`}, {one, `{"muted":{"video":true}}`}})
-		if got := decode[shownPublication](t, n.do(t, "PATCH", one, asJSON, `{"program":true}`)); !got.Muted.Audio || !got.Muted.Video {
+		if got := decode[publicationJSON](t, n.do(t, "PATCH", one, asJSON, `{"program":true}`)); !got.Muted.Audio || !got.Muted.Video {
 			t.Fatalf("muted is %+v, want both", got.Muted)
 		}
 		n.do(t, "PATCH", one, asJSON, `{"muted":null}`)
 		both([2][2]string{{one, `{"program":false}`}, {demo, `{"program":"two"}`}})
-		if p := decode[room](t, n.do(t, "GET", demo, nil, "")).Program; p == nil || *p != "two" {
-			t.Fatalf("the program is %v: two was chosen, and one taken back", p)
+		if p := decode[roomJSON](t, n.do(t, "GET", demo, nil, "")).Program; p == nil || *p != "two" {
+			t.Fatalf("got the program %v, want two", p)
 		}
 	}
 }
 
-// TestConditionsOnPublications: a condition that cannot hold stops all of a change.
-func TestConditionsOnPublications(t *testing.T) {
+// TestPublicationPreconditions checks that a failed precondition rejects the whole
+// change.
+func TestPublicationPreconditions(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	gatewaytest.Publish(t, n.URL(), "demo/one", 10, codecNamed(t, "VP8"))
 	const one = "/v1/rooms/demo/publications/one"
-	within(t, "it is live", func() bool { return decode[shownPublication](t, n.do(t, "GET", one, nil, "")).Live })
+	within(t, "the publication is live", func() bool { return decode[publicationJSON](t, n.do(t, "GET", one, nil, "")).Live })
 	tag := n.do(t, "GET", "/v1/rooms/demo", nil, "").Header.Get("ETag")
 	for _, headers := range [][]string{{"If-Match", tag}, {"If-Match", `"x"`}, {"If-None-Match", "*"}} {
 		a := n.do(t, "PATCH", one, append(headers, asJSON...), `{"muted":{"audio":true},"program":true}`)
@@ -149,36 +150,35 @@ func TestConditionsOnPublications(t *testing.T) {
 			t.Errorf("%v: got %d %s, want 412", headers, a.StatusCode, a.Body)
 		}
 	}
-	if got := decode[shownPublication](t, n.do(t, "GET", one, nil, "")); got.Muted.Audio {
-		t.Errorf("refused changes were made: %+v", got)
+	if got := decode[publicationJSON](t, n.do(t, "GET", one, nil, "")); got.Muted.Audio {
+		t.Errorf("a refused change was applied: %+v", got)
 	}
 	if a := n.do(t, "PATCH", one, append([]string{"If-Match", "*"}, asJSON...), `{"muted":{"audio":true}}`); a.StatusCode != http.StatusOK {
 		t.Errorf("If-Match: *: got %d %s, want 200", a.StatusCode, a.Body)
 	}
 }
 
-// TestShowSession: one session by the id of the list, also after its end, with
-// the time at which its token ends.
-func TestShowSession(t *testing.T) {
+// TestGetSession reads a session by its listed ID, before and after it ends.
+func TestGetSession(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	p := gatewaytest.Publish(t, n.URL(), "demo", 10, codecNamed(t, "VP8"))
-	n.create(t, "", `{"name":"other"}`)
-	list := decode[struct{ Items []shownSession }](t, n.do(t, "GET", "/v1/rooms/demo/sessions", nil, ""))
+	n.createRoom(t, "", `{"name":"other"}`)
+	list := decode[struct{ Items []sessionJSON }](t, n.do(t, "GET", "/v1/rooms/demo/sessions", nil, ""))
 	if len(list.Items) != 1 {
 		t.Fatalf("got %+v", list)
 	}
 	path := "/sessions/" + list.Items[0].ID
-	n.do(t, "PATCH", "/v1/rooms/demo", asJSON, `{"wait":true}`) // so that it outlasts its publisher
-	if got := decode[shownSession](t, n.do(t, "GET", "/v1/rooms/demo"+path, nil, "")); got.ID != list.Items[0].ID || got.Role != "publisher" || got.Cause != nil || got.Expires != nil {
+	n.do(t, "PATCH", "/v1/rooms/demo", asJSON, `{"wait":true}`) // so that the room outlasts its publisher
+	if got := decode[sessionJSON](t, n.do(t, "GET", "/v1/rooms/demo"+path, nil, "")); got.ID != list.Items[0].ID || got.Role != "publisher" || got.Cause != nil || got.Expires != nil {
 		t.Errorf("got %+v", got)
 	}
 	if a := n.do(t, "GET", "/v1/rooms/other"+path, nil, ""); a.StatusCode != http.StatusNotFound {
 		t.Errorf("in another room: got %d, want 404", a.StatusCode)
 	}
 	p.Close(t)
-	within(t, "the end is shown", func() bool {
-		got := decode[shownSession](t, n.do(t, "GET", "/v1/rooms/demo"+path, nil, ""))
+	within(t, "the session is reported as ended", func() bool {
+		got := decode[sessionJSON](t, n.do(t, "GET", "/v1/rooms/demo"+path, nil, ""))
 		return got.State == "ended" && got.Cause != nil && *got.Cause == "deleted"
 	})
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 )
 
-func wantReadOnly(t *testing.T, a answer, name string) {
+func wantReadOnly(t *testing.T, a response, name string) {
 	t.Helper()
 	if want := "`" + name + "` is read-only"; a.StatusCode != http.StatusUnprocessableEntity || !strings.Contains(a.Body, want) {
 		t.Errorf("got %d %s, want 422 %s", a.StatusCode, a.Body, want)
@@ -17,7 +17,7 @@ func wantReadOnly(t *testing.T, a answer, name string) {
 
 func TestRoomCanBeSentBack(t *testing.T) {
 	t.Parallel()
-	b := startBoard(t, func(c *gateway.Config) { c.PublicRooms = []string{"demo"} })
+	b := startRoomFixture(t, func(c *gateway.Config) { c.PublicRooms = []string{"demo"} })
 	const path, admin = "/v1/rooms/demo", "all-admin-key"
 	got := b.call("", "GET", path, admin, "")
 	edited := func(from, to string) string { return strings.Replace(got.Body, from, to, 1) }
@@ -37,7 +37,7 @@ func TestRoomCanBeSentBack(t *testing.T) {
 		"publications": `{"publications":2,"locked":true}`,
 		"warnings":     `{"warnings":["x"]}`,
 	} {
-		wantReadOnly(t, b.n.ask(t, "PATCH", path, admin, body), name)
+		wantReadOnly(t, b.n.doJSON(t, "PATCH", path, admin, body), name)
 	}
 	b.call("insufficient-scope", "PATCH", path, "moderate-key", `{"locked":true,"protected":true}`)
 
@@ -52,14 +52,14 @@ func TestRoomCanBeSentBack(t *testing.T) {
 	}
 
 	// A copy has no password, so it must not claim one.
-	wantReadOnly(t, b.n.ask(t, "POST", "/v1/rooms", admin, edited(`"name":"demo"`, `"name":"copy"`)), "protected")
-	b.n.create(t, admin, edited(`"name":"demo"`, `"name":"copy","password":"pw-654321"`))
-	wantReadOnly(t, b.n.ask(t, "POST", "/v1/rooms", admin, `{"viewers":5}`), "viewers")
+	wantReadOnly(t, b.n.doJSON(t, "POST", "/v1/rooms", admin, edited(`"name":"demo"`, `"name":"copy"`)), "protected")
+	b.n.createRoom(t, admin, edited(`"name":"demo"`, `"name":"copy","password":"pw-654321"`))
+	wantReadOnly(t, b.n.doJSON(t, "POST", "/v1/rooms", admin, `{"viewers":5}`), "viewers")
 }
 
 func TestPublicationCanBeSentBack(t *testing.T) {
 	t.Parallel()
-	b := startBoard(t)
+	b := startRoomFixture(t)
 	b.publish("chair", b.join("", `{"identity":"chair"}`), "chair")
 	const path = "/v1/rooms/demo/publications/chair"
 	room := b.call("", "GET", "/v1/rooms/demo", "all-admin-key", "")
@@ -68,9 +68,9 @@ func TestPublicationCanBeSentBack(t *testing.T) {
 	if !decode[livePublication](t, a).Muted.Audio {
 		t.Errorf("got %s, want muted audio", a.Body)
 	}
-	if a := b.n.ask(t, "PATCH", "/v1/rooms/demo", "all-admin-key", `{}`, "If-Match", room.Header.Get("ETag")); a.StatusCode != http.StatusOK {
+	if a := b.n.doJSON(t, "PATCH", "/v1/rooms/demo", "all-admin-key", `{}`, "If-Match", room.Header.Get("ETag")); a.StatusCode != http.StatusOK {
 		t.Errorf("got %d, want 200: the automatic program must not be stored", a.StatusCode)
 	}
-	wantReadOnly(t, b.n.ask(t, "PATCH", path, "moderate-key", strings.Replace(got, `"name":"chair"`, `"name":"other"`, 1)), "name")
-	wantReadOnly(t, b.n.ask(t, "PATCH", path, "moderate-key", `{"live":false}`), "live")
+	wantReadOnly(t, b.n.doJSON(t, "PATCH", path, "moderate-key", strings.Replace(got, `"name":"chair"`, `"name":"other"`, 1)), "name")
+	wantReadOnly(t, b.n.doJSON(t, "PATCH", path, "moderate-key", `{"live":false}`), "live")
 }

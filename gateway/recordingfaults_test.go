@@ -25,7 +25,7 @@ const (
 )
 
 type recordingPage struct {
-	Items       []recorded
+	Items       []recordingJSON
 	Next        string
 	Unreachable []string
 }
@@ -48,13 +48,13 @@ func seedRecording(t testing.TB, dir, node string, n int) string {
 	return id
 }
 
-func (a archivist) page(query string) recordingPage {
+func (a recordingClient) page(query string) recordingPage {
 	a.t.Helper()
 	return decode[recordingPage](a.t, a.do(200, "GET", demoRecordings+query, ""))
 }
 
 // ids reads all pages of the list, two recordings at a time.
-func (a archivist) ids() (ids []string) {
+func (a recordingClient) ids() (ids []string) {
 	a.t.Helper()
 	for cursor := ""; ; {
 		page := a.page("?limit=2&cursor=" + cursor)
@@ -67,7 +67,7 @@ func (a archivist) ids() (ids []string) {
 	}
 }
 
-func (a archivist) awaitDead(name string) {
+func (a recordingClient) awaitDead(name string) {
 	a.t.Helper()
 	type member struct{ ID, State string }
 	gatewaytest.Eventually(a.t, name+" is dead", func() bool {
@@ -98,7 +98,7 @@ func TestDamagedRecordingFileIsReported(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	id := seedRecording(t, dir, "n1", 0)
-	a := archivist{t, start(t, func(c *gateway.Config) { c.RecordDir = dir }), ""}
+	a := recordingClient{t, start(t, func(c *gateway.Config) { c.RecordDir = dir }), ""}
 	file, url := filepath.Join(dir, id, "0.mp4"), "/v1/recordings/"+id+"/file"
 	for want, damage := range map[string]func() error{
 		"0.mp4 has 12 bytes": func() error { return os.Truncate(file, 12) },
@@ -113,7 +113,7 @@ func TestDamagedRecordingFileIsReported(t *testing.T) {
 		if !strings.Contains(scrape(t, a.node), "sluice_recordings_troubled 1") {
 			t.Error("the recording is not counted as troubled")
 		}
-		write(t, file, seededMedia)
+		writeFile(t, file, seededMedia)
 		if a.do(200, "GET", url, ""); a.page("").Items[0].Error != "" {
 			t.Error("the error remains after the file was restored")
 		}
@@ -123,7 +123,7 @@ func TestDamagedRecordingFileIsReported(t *testing.T) {
 func TestUnreadableManifestIsShownAsFailed(t *testing.T) {
 	t.Parallel()
 	dir, keys := t.TempDir(), filepath.Join(t.TempDir(), "keys")
-	write(t, keys, "record-key-1 demo record\nrecord-key-2 * record\n")
+	writeFile(t, keys, "record-key-1 demo record\nrecord-key-2 * record\n")
 	empty, cut := seedRecording(t, dir, "n1", 0), seedRecording(t, dir, "n1", 1)
 	for id, size := range map[string]int64{empty: 0, cut: 100} {
 		if err := os.Truncate(filepath.Join(dir, id, "recording.json"), size); err != nil {
@@ -131,8 +131,8 @@ func TestUnreadableManifestIsShownAsFailed(t *testing.T) {
 		}
 	}
 	n := start(t, func(c *gateway.Config) { c.RecordDir, c.AuthTokenFile = dir, keys })
-	oneRoom, allRooms := archivist{t, n, "record-key-1"}, archivist{t, n, "record-key-2"}
-	if got := decode[recorded](t, allRooms.do(200, "GET", "/v1/recordings/"+empty, "")); got.State != recording.Failed || got.Error == "" {
+	oneRoom, allRooms := recordingClient{t, n, "record-key-1"}, recordingClient{t, n, "record-key-2"}
+	if got := decode[recordingJSON](t, allRooms.do(200, "GET", "/v1/recordings/"+empty, "")); got.State != recording.Failed || got.Error == "" {
 		t.Errorf("got %+v, want it failed with an error", got)
 	}
 	if got := oneRoom.ids(); !slices.Equal(got, []string{cut}) {
@@ -157,7 +157,7 @@ func TestRecordingOfDeadNodeIsUnavailable(t *testing.T) {
 		ids = append(ids, seedRecording(t, dirs[name], name, i))
 	}
 	nodes := startNodes(t, 2, func(c *gateway.Config) { c.RecordDir = dirs[c.Node] })
-	a, url := archivist{t, nodes[0], ""}, "/v1/recordings/"+ids[0]
+	a, url := recordingClient{t, nodes[0], ""}, "/v1/recordings/"+ids[0]
 	gatewaytest.Eventually(t, "the pages have the recordings of both nodes in order", func() bool { return slices.Equal(a.ids(), ids) })
 	if err := nodes[1].Stop(); err != nil {
 		t.Fatal(err)
@@ -180,11 +180,11 @@ func TestRecordingOfDeadNodeIsUnavailable(t *testing.T) {
 func TestRecordingsAreListedWithoutSigningKey(t *testing.T) {
 	t.Parallel()
 	dir, keys := t.TempDir(), filepath.Join(t.TempDir(), "keys")
-	write(t, keys, "record-key-1 demo record\n")
+	writeFile(t, keys, "record-key-1 demo record\n")
 	url := "/v1/recordings/" + seedRecording(t, dir, "n1", 0)
 	notANode := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(notANode.Close)
-	a := archivist{t, start(t, func(c *gateway.Config) {
+	a := recordingClient{t, start(t, func(c *gateway.Config) {
 		c.RecordDir, c.AuthTokenFile, c.Cluster, c.BootstrapExpect = dir, keys, "127.0.0.1:0", 3
 		c.Join = []string{notANode.Listener.Addr().String()}
 	}), "record-key-1"}
@@ -193,22 +193,22 @@ func TestRecordingsAreListedWithoutSigningKey(t *testing.T) {
 	}
 	a.do(200, "GET", url+"/files/0", "")
 	a.do(204, "DELETE", url, "")
-	a.do(503, "GET", "/v1/recordings/"+strings.Repeat("a", 26), "") // a node that it has not met may have it
+	a.do(503, "GET", "/v1/recordings/"+strings.Repeat("a", 26), "") // an unknown node may have it
 }
 
 func TestRecordingNeedsNoLeader(t *testing.T) {
 	t.Parallel()
-	nodes := startNodes(t, 2, records)
-	a := archivist{t, nodes[1], ""}
+	nodes := startNodes(t, 2, withRecording)
+	a := recordingClient{t, nodes[1], ""}
 	a.publish()
-	id := decode[recorded](t, a.do(201, "POST", demoRecordings, "")).ID
+	id := decode[recordingJSON](t, a.do(201, "POST", demoRecordings, "")).ID
 	if err := nodes[0].Stop(); err != nil { // the only voter
 		t.Fatal(err)
 	}
 	a.do(200, "POST", "/v1/recordings/"+id+"/stop", "")
 	a.do(204, "DELETE", "/v1/recordings/"+id, "")
-	if got := decode[recorded](t, a.do(201, "POST", demoRecordings, "")); got.Resumes != "" {
-		t.Errorf("got %+v, want a new recording, although the registry has not heard of the stop", got)
+	if got := decode[recordingJSON](t, a.do(201, "POST", demoRecordings, "")); got.Resumes != "" {
+		t.Errorf("got %+v, want a new recording, although the stop is not in the registry", got)
 	}
 }
 

@@ -19,8 +19,8 @@ import (
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
-// recorded is a recording as the API shows it.
-type recorded struct {
+// recordingJSON is a recording as the API returns it.
+type recordingJSON struct {
 	recording.Manifest
 	Parts []struct {
 		recording.Part
@@ -29,17 +29,17 @@ type recorded struct {
 	} `json:"parts"`
 }
 
-// records lets a node record on any disk.
-func records(c *gateway.Config) { c.RecordMinFree, c.RecordFFmpeg = 0, "off" }
+// withRecording lets a node record regardless of free disk space, without ffmpeg.
+func withRecording(c *gateway.Config) { c.RecordMinFree, c.RecordFFmpeg = 0, "off" }
 
-// archivist uses the recordings of a node with a token.
-type archivist struct {
+// recordingClient calls the recording API of a node with a token.
+type recordingClient struct {
 	t     *testing.T
 	node  node
 	token string
 }
 
-func (a archivist) do(status int, method, path, body string, headers ...string) answer {
+func (a recordingClient) do(status int, method, path, body string, headers ...string) response {
 	a.t.Helper()
 	if a.token != "" {
 		headers = append(headers, "Authorization", "Bearer "+a.token)
@@ -54,39 +54,40 @@ func (a archivist) do(status int, method, path, body string, headers ...string) 
 	return got
 }
 
-// publish puts the room demo on air.
-func (a archivist) publish() {
+// publish publishes to the room demo and waits until it is live.
+func (a recordingClient) publish() {
 	a.t.Helper()
 	gatewaytest.PublishClips(a.t, a.node.URL()+"/whip/demo", gatewaytest.Way{Token: "publish-key-1"},
 		&recordingtest.Sender{Clip: recordingtest.FakeVideo("H264", recordingtest.Small)})
-	gatewaytest.Eventually(a.t, "the room is on air", func() bool {
+	gatewaytest.Eventually(a.t, "the room is live", func() bool {
 		info, err := a.node.Rooms().Info("demo")
 		return err == nil && info.Live
 	})
 }
 
-// await returns the recordings of demo, the oldest first, once something holds of them.
-func (a archivist) await(what string, holds func([]recorded) bool) (list []recorded) {
+// await waits until cond is true for the recordings of demo and returns them, oldest
+// first.
+func (a recordingClient) await(what string, cond func([]recordingJSON) bool) (list []recordingJSON) {
 	a.t.Helper()
 	gatewaytest.Eventually(a.t, what, func() bool {
-		list = decode[struct{ Items []recorded }](a.t, a.do(200, "GET", "/v1/rooms/demo/recordings", "")).Items
-		return holds(list)
+		list = decode[struct{ Items []recordingJSON }](a.t, a.do(200, "GET", "/v1/rooms/demo/recordings", "")).Items
+		return cond(list)
 	})
 	return list
 }
 
-func hasMedia(list []recorded) bool { return len(list) > 0 && list[len(list)-1].Bytes > 0 }
+func hasMedia(list []recordingJSON) bool { return len(list) > 0 && list[len(list)-1].Bytes > 0 }
 
-func allEnded(list []recorded) bool {
-	return len(list) > 0 && !slices.ContainsFunc(list, func(r recorded) bool { return r.State == recording.Recording || r.State == recording.Finishing })
+func allEnded(list []recordingJSON) bool {
+	return len(list) > 0 && !slices.ContainsFunc(list, func(r recordingJSON) bool { return r.State == recording.Recording || r.State == recording.Finishing })
 }
 
 func TestRecordingAPI(t *testing.T) {
 	t.Parallel()
 	keys := filepath.Join(t.TempDir(), "keys")
-	write(t, keys, "publish-key-1 demo publish\nrecord-key-1 demo record\nrecord-key-2 other record\n")
-	n := start(t, records, func(c *gateway.Config) { c.AuthTokenFile = keys })
-	a, stranger, nobody := archivist{t, n, "record-key-1"}, archivist{t, n, "record-key-2"}, archivist{t, n, ""}
+	writeFile(t, keys, "publish-key-1 demo publish\nrecord-key-1 demo record\nrecord-key-2 other record\n")
+	n := start(t, withRecording, func(c *gateway.Config) { c.AuthTokenFile = keys })
+	a, otherRoom, anonymous := recordingClient{t, n, "record-key-1"}, recordingClient{t, n, "record-key-2"}, recordingClient{t, n, ""}
 	const all = "/v1/rooms/demo/recordings"
 	a.do(409, "POST", all, "")
 	a.publish()
@@ -96,11 +97,11 @@ func TestRecordingAPI(t *testing.T) {
 	a.do(409, "POST", all, "{}")
 	a.do(409, "GET", one+"/file", "")
 	a.do(409, "DELETE", one, "")
-	stranger.do(404, "POST", one+"/stop", "")
-	a.await("something is recorded", hasMedia)
+	otherRoom.do(404, "POST", one+"/stop", "")
+	a.await("the recording has media", hasMedia)
 	a.do(200, "POST", one+"/stop", "")
-	part := a.await("it is ready", allEnded)[0].Parts[0]
-	if got := decode[recorded](t, a.do(200, "GET", one, "")); len(got.Parts[0].Chain) != 1 || part.Chain != nil {
+	part := a.await("the recording is ready", allEnded)[0].Parts[0]
+	if got := decode[recordingJSON](t, a.do(200, "GET", one, "")); len(got.Parts[0].Chain) != 1 || part.Chain != nil {
 		t.Errorf("got the chain %v, and in the list %v", got.Parts[0].Chain, part.Chain)
 	}
 
@@ -117,20 +118,21 @@ func TestRecordingAPI(t *testing.T) {
 	}
 
 	_, key, _ := strings.Cut(part.URL, "?")
-	nobody.do(200, "GET", one+"/files/0?"+key, "")
-	nobody.do(401, "GET", one+"/files/0?"+key+"0", "") // for longer
-	nobody.do(401, "GET", one+"/files/1?"+key, "")
-	nobody.do(401, "DELETE", one+"?"+key, "")
-	stranger.do(404, "GET", one+"/file", "")
+	anonymous.do(200, "GET", one+"/files/0?"+key, "")
+	anonymous.do(401, "GET", one+"/files/0?"+key+"0", "") // an extended expiry
+	anonymous.do(401, "GET", one+"/files/1?"+key, "")
+	anonymous.do(401, "DELETE", one+"?"+key, "")
+	otherRoom.do(404, "GET", one+"/file", "")
 	if want := `sluice_recordings{state="ready"} 1`; !strings.Contains(scrape(t, n), want) {
 		t.Errorf("the metrics lack %s", want)
 	}
 	a.do(204, "DELETE", one, "")
-	nobody.do(404, "GET", one+"/files/0?"+key, "")
+	anonymous.do(404, "GET", one+"/files/0?"+key, "")
 }
 
-// nextRecordingEvent passes over all others.
-func nextRecordingEvent(t *testing.T, f *follower, want events.Type) (r events.Recording) {
+// nextRecordingEvent skips to the next recording event and requires it to have the
+// given type.
+func nextRecordingEvent(t *testing.T, f *logReader, want events.Type) (r events.Recording) {
 	t.Helper()
 	e := f.next(t)
 	for !e.Type.Lasts() {
@@ -142,21 +144,21 @@ func nextRecordingEvent(t *testing.T, f *follower, want events.Type) (r events.R
 	return r
 }
 
-func autoRoom(t *testing.T, n node) (archivist, *follower) {
+func autoRoom(t *testing.T, n node) (recordingClient, *logReader) {
 	t.Helper()
-	a, log := archivist{t, n, ""}, &follower{node: n, client: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}}
+	a, log := recordingClient{t, n, ""}, &logReader{node: n, client: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}}
 	a.do(201, "POST", "/v1/rooms", `{"name":"demo","record":"auto"}`)
 	log.next(t) // the snapshot
 	a.publish()
 	return a, log
 }
 
-func TestRoomIsRecordedAndForgotten(t *testing.T) {
+func TestAutoRecordingExpires(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	a, log := autoRoom(t, start(t, records, func(c *gateway.Config) { c.RecordDir, c.RecordKeep = dir, time.Second }))
+	a, log := autoRoom(t, start(t, withRecording, func(c *gateway.Config) { c.RecordDir, c.RecordKeep = dir, time.Second }))
 	id := nextRecordingEvent(t, log, events.RecordingStarted).Recording
-	a.await("something is recorded", hasMedia)
+	a.await("the recording has media", hasMedia)
 	a.do(200, "PATCH", "/v1/rooms/demo", `{"record":"off"}`)
 	for _, want := range []events.Type{events.RecordingStopped, events.RecordingReady, events.RecordingDeleted} {
 		if got := nextRecordingEvent(t, log, want); got.Recording != id || got.Bytes == 0 {
@@ -168,7 +170,7 @@ func TestRoomIsRecordedAndForgotten(t *testing.T) {
 	}
 }
 
-func TestRoomIsToldThatItIsNotRecorded(t *testing.T) {
+func TestAutoRecordingReportsFullDisk(t *testing.T) {
 	t.Parallel()
 	a, log := autoRoom(t, start(t, func(c *gateway.Config) { c.RecordMinFree = 1 << 60 }))
 	if got := nextRecordingEvent(t, log, events.RecordingFailed); !strings.Contains(got.Error, "too full") {
@@ -179,31 +181,32 @@ func TestRoomIsToldThatItIsNotRecorded(t *testing.T) {
 
 func TestRotatedRecordingsAreKeptBySize(t *testing.T) {
 	t.Parallel()
-	a, log := autoRoom(t, start(t, records, func(c *gateway.Config) { c.RecordRotate, c.RecordKeepSize = time.Second, 1 }))
+	a, log := autoRoom(t, start(t, withRecording, func(c *gateway.Config) { c.RecordRotate, c.RecordKeepSize = time.Second, 1 }))
 	first := nextRecordingEvent(t, log, events.RecordingStarted).Recording
-	a.await("the first is deleted", func(list []recorded) bool { return len(list) > 0 && list[0].Series == first })
+	a.await("the first is deleted", func(list []recordingJSON) bool { return len(list) > 0 && list[0].Series == first })
 	a.do(200, "PATCH", "/v1/rooms/demo", `{"record":"off"}`)
-	a.await("the newest is left", func(list []recorded) bool {
-		return allEnded(list) && len(slices.DeleteFunc(list, func(r recorded) bool { return r.State != recording.Ready })) == 1
+	a.await("the newest is left", func(list []recordingJSON) bool {
+		return allEnded(list) && len(slices.DeleteFunc(list, func(r recordingJSON) bool { return r.State != recording.Ready })) == 1
 	})
 }
 
-// The id that a recording began with stops it, at any node, after it was rotated and has moved.
-func TestRecordingIsStoppedWhereverItIs(t *testing.T) {
+// TestRecordingStopsByOriginalID checks that a recording's first ID stops it through
+// any node, after rotation and a room move.
+func TestRecordingStopsByOriginalID(t *testing.T) {
 	t.Parallel()
-	nodes := startNodes(t, 2, records, func(c *gateway.Config) { c.RecordRotate = 2 * time.Second })
+	nodes := startNodes(t, 2, withRecording, func(c *gateway.Config) { c.RecordRotate = 2 * time.Second })
 	gatewaytest.PublishClips(t, nodes[0].URL()+"/whip/demo", gatewaytest.Way{}, &recordingtest.Sender{Clip: recordingtest.FakeAudio()})
 	waitLive(t, nodes[0].URL(), "demo")
 	to := 1
 	if nodes[0].OwnerOf("demo") == "n2" {
 		to = 0
 	}
-	a := archivist{t, nodes[to], ""}
-	first := decode[recorded](t, a.do(201, "POST", "/v1/rooms/demo/recordings", "")).ID
-	a.await("it is rotated", func(list []recorded) bool { return len(list) > 1 && list[0].State == recording.Ready })
+	a := recordingClient{t, nodes[to], ""}
+	first := decode[recordingJSON](t, a.do(201, "POST", "/v1/rooms/demo/recordings", "")).ID
+	a.await("the recording is rotated", func(list []recordingJSON) bool { return len(list) > 1 && list[0].State == recording.Ready })
 	a.do(200, "POST", "/v1/rooms/demo/move", fmt.Sprintf(`{"to":"n%d"}`, to+1))
 	a.do(200, "POST", "/v1/recordings/"+first+"/stop", "")
-	list := a.await("nothing is recorded any more", allEnded)
+	list := a.await("all recordings have ended", allEnded)
 	if got := a.do(200, "GET", "/v1/recordings/"+first+"/file", ""); int64(len(got.Body)) != list[0].Bytes {
 		t.Errorf("got %d bytes from the other node, want %d", len(got.Body), list[0].Bytes)
 	}

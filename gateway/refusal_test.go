@@ -12,12 +12,12 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// An operator finds in the log why OBS or ffmpeg were turned away, at the
-// default level, but not every look of a viewer who waits.
+// TestRefusedSessionsAreLogged checks that refused offers are logged at the default
+// level with a rate limit, except for viewers that wait for a publisher.
 func TestRefusedSessionsAreLogged(t *testing.T) {
 	t.Parallel()
-	log := &journal{}
-	n := gatewaytest.Run(t, onLoopback(t), slog.New(slog.NewTextHandler(log, nil)), func(*gateway.Gateway) {})
+	log := &logBuffer{}
+	n := gatewaytest.Run(t, loopbackConfig(t), slog.New(slog.NewTextHandler(log, nil)), func(*gateway.Gateway) {})
 	post := func(path, body string) {
 		t.Helper()
 		resp, err := n.Client.Post(n.URL()+path, "application/sdp", strings.NewReader(body))
@@ -32,7 +32,7 @@ func TestRefusedSessionsAreLogged(t *testing.T) {
 	post("/whip/garden", "no offer")
 	eventually(t, "the refusal is logged", func() bool { return log.count("session refused") == 1 })
 	if log.count("problem=sdp-malformed") != 1 || log.count("room=garden") != 1 {
-		t.Error("the line names neither problem nor room")
+		t.Error("the log line lacks the problem or the room")
 	}
 	post("/whep/nobody", offer(t, webrtc.RTPTransceiverDirectionRecvonly))
 	for range 100 {
@@ -42,6 +42,6 @@ func TestRefusedSessionsAreLogged(t *testing.T) {
 		t.Errorf("got %d lines for 101 refusals, want a bounded number", got)
 	}
 	if log.count("not-live") != 0 {
-		t.Error("a viewer who came too early is in the log")
+		t.Error("the log contains a not-live refusal")
 	}
 }

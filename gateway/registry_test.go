@@ -12,13 +12,13 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-func TestOneNodeForADataDirectory(t *testing.T) {
+func TestDataDirectoryIsLocked(t *testing.T) {
 	t.Parallel()
-	cfg := defaults(t)
+	cfg := defaultConfig(t)
 	cfg.HTTP, cfg.Media, cfg.Admin, cfg.Data = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", t.TempDir()
 	first := gatewaytest.Run(t, cfg, slog.New(slog.DiscardHandler))
 	if _, err := gateway.New(cfg, slog.New(slog.DiscardHandler)); !errors.Is(err, cluster.ErrInUse) || !strings.Contains(err.Error(), "--data") {
-		t.Errorf("the second node: got %v, want ErrInUse and what to do", err)
+		t.Errorf("the second node: got %v, want ErrInUse with advice", err)
 	}
 	res, err := first.Client.Get(first.LocalURL() + "/healthz")
 	if err != nil {
@@ -26,12 +26,12 @@ func TestOneNodeForADataDirectory(t *testing.T) {
 	}
 	res.Body.Close()
 	if res.StatusCode != http.StatusOK {
-		t.Errorf("the first node answers with %s", res.Status)
+		t.Errorf("the first node: got %s, want 200", res.Status)
 	}
 	if err := first.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	// What the first one held is free when it has ended.
+	// Stopping the first node releases the directory.
 	g, err := gateway.New(cfg, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)

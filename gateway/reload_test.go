@@ -27,54 +27,55 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// journal is a log that a test can read while it is written.
-type journal struct {
+// logBuffer collects a log that a test can read while it is written.
+type logBuffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
 }
 
-func (j *journal) Write(b []byte) (int, error) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.text.Write(b)
+func (l *logBuffer) Write(b []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.Write(b)
 }
 
-func (j *journal) count(text string) int {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return strings.Count(j.text.String(), text)
+func (l *logBuffer) count(text string) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return strings.Count(l.text.String(), text)
 }
 
-// reloading runs a node whose configuration the test changes by set.
-func reloading(t *testing.T, cfg gateway.Config) (n *gatewaytest.Node, log *journal, hangup chan<- os.Signal, set func(gateway.Config, error)) {
+// startReloadable starts a node that reloads on a signal to hangup. set replaces the
+// configuration and the error that the next reload gets.
+func startReloadable(t *testing.T, cfg gateway.Config) (n *gatewaytest.Node, log *logBuffer, hangup chan<- os.Signal, set func(gateway.Config, error)) {
 	t.Helper()
-	log = &journal{}
+	log = &logBuffer{}
 	var mu sync.Mutex
 	var loadErr error
-	now := cfg
+	current := cfg
 	load := func() (gateway.Config, error) {
 		mu.Lock()
 		defer mu.Unlock()
-		return now, loadErr
+		return current, loadErr
 	}
-	ask := make(chan os.Signal, 1)
-	n = gatewaytest.Run(t, cfg, slog.New(slog.NewTextHandler(log, nil)), func(g *gateway.Gateway) { g.ReloadOn(load, ask) })
-	return n, log, ask, func(c gateway.Config, err error) {
+	signals := make(chan os.Signal, 1)
+	n = gatewaytest.Run(t, cfg, slog.New(slog.NewTextHandler(log, nil)), func(g *gateway.Gateway) { g.ReloadOn(load, signals) })
+	return n, log, signals, func(c gateway.Config, err error) {
 		mu.Lock()
 		defer mu.Unlock()
-		now, loadErr = c, err
+		current, loadErr = c, err
 	}
 }
 
-func onLoopback(t *testing.T) gateway.Config {
+func loopbackConfig(t *testing.T) gateway.Config {
 	t.Helper()
-	cfg := defaults(t)
+	cfg := defaultConfig(t)
 	cfg.HTTP, cfg.Media, cfg.TURN, cfg.Admin, cfg.Data = "127.0.0.1:0", "127.0.0.1:0", "off", "127.0.0.1:0", t.TempDir()
 	return cfg
 }
 
-// status asks for the list of rooms with a token.
-func status(t *testing.T, n *gatewaytest.Node, token string) int {
+// listRoomsStatus returns the status of GET /v1/rooms with the token.
+func listRoomsStatus(t *testing.T, n *gatewaytest.Node, token string) int {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, n.LocalURL()+"/v1/rooms", nil)
 	if err != nil {
@@ -89,32 +90,32 @@ func status(t *testing.T, n *gatewaytest.Node, token string) int {
 	return resp.StatusCode
 }
 
-func write(t *testing.T, path, text string) {
+func writeFile(t *testing.T, path, text string) {
 	t.Helper()
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func TestTokenFileIsFollowed(t *testing.T) {
+func TestTokenFileIsReloaded(t *testing.T) {
 	t.Parallel()
-	cfg := onLoopback(t)
+	cfg := loopbackConfig(t)
 	cfg.AuthTokenFile = filepath.Join(t.TempDir(), "tokens")
-	write(t, cfg.AuthTokenFile, "first-token * admin\n")
-	n, log, _, _ := reloading(t, cfg)
-	if got := status(t, n, "first-token"); got != http.StatusOK {
+	writeFile(t, cfg.AuthTokenFile, "first-token * admin\n")
+	n, log, _, _ := startReloadable(t, cfg)
+	if got := listRoomsStatus(t, n, "first-token"); got != http.StatusOK {
 		t.Fatalf("got %d", got)
 	}
-	write(t, cfg.AuthTokenFile, "second-token * admin\n")
-	eventually(t, "the new token counts", func() bool { return status(t, n, "second-token") == http.StatusOK })
+	writeFile(t, cfg.AuthTokenFile, "second-token * admin\n")
+	eventually(t, "the new token is accepted", func() bool { return listRoomsStatus(t, n, "second-token") == http.StatusOK })
 	eventually(t, "the reload is logged", func() bool { return log.count("configuration reloaded") > 0 })
-	if got := status(t, n, "first-token"); got != http.StatusUnauthorized {
+	if got := listRoomsStatus(t, n, "first-token"); got != http.StatusUnauthorized {
 		t.Errorf("the old token: got %d, want 401", got)
 	}
-	// A broken file changes nothing, and is told.
-	write(t, cfg.AuthTokenFile, "second-token\n")
-	eventually(t, "the broken file is told of", func() bool { return log.count("configuration not reloaded") > 0 })
-	if got := status(t, n, "second-token"); got != http.StatusOK {
+	// A broken file is logged and changes nothing.
+	writeFile(t, cfg.AuthTokenFile, "second-token\n")
+	eventually(t, "the broken file is logged", func() bool { return log.count("configuration not reloaded") > 0 })
+	if got := listRoomsStatus(t, n, "second-token"); got != http.StatusOK {
 		t.Errorf("after a broken file: got %d, want 200", got)
 	}
 	if log.count("second-token") > 0 {
@@ -124,8 +125,8 @@ func TestTokenFileIsFollowed(t *testing.T) {
 
 func TestSIGHUP(t *testing.T) {
 	t.Parallel()
-	cfg := onLoopback(t)
-	_, log, hangup, set := reloading(t, cfg)
+	cfg := loopbackConfig(t)
+	_, log, hangup, set := startReloadable(t, cfg)
 	changed := cfg
 	changed.URL, changed.MaxRooms, changed.DrainDeadline = "https://elsewhere.example", 1, time.Second
 	set(changed, nil)
@@ -133,7 +134,7 @@ func TestSIGHUP(t *testing.T) {
 	eventually(t, "the reload", func() bool { return log.count("configuration reloaded") == 1 })
 	for setting, want := range map[string]int{"url": 1, "max-rooms": 1, "drain-deadline": 0, "http": 0} {
 		if got := log.count(`msg="setting needs a restart" setting=` + setting + "\n"); got != want {
-			t.Errorf("%s: told %d times that it needs a restart, want %d", setting, got, want)
+			t.Errorf("%s: got %d restart warnings, want %d", setting, got, want)
 		}
 	}
 	set(cfg, errors.New("config: line 3 is odd"))
@@ -148,29 +149,29 @@ func TestSIGHUP(t *testing.T) {
 
 func TestAuthenticationCannotBeLostByAReload(t *testing.T) {
 	t.Parallel()
-	cfg := onLoopback(t)
+	cfg := loopbackConfig(t)
 	cfg.AuthTokenFile = filepath.Join(t.TempDir(), "tokens")
-	write(t, cfg.AuthTokenFile, "first-token * admin\n")
-	n, log, hangup, _ := reloading(t, cfg)
+	writeFile(t, cfg.AuthTokenFile, "first-token * admin\n")
+	n, log, hangup, _ := startReloadable(t, cfg)
 	if err := os.Remove(cfg.AuthTokenFile); err != nil {
 		t.Fatal(err)
 	}
 	hangup <- syscall.SIGHUP
-	eventually(t, "the missing file is told of", func() bool { return log.count("configuration not reloaded") > 0 })
-	if got := status(t, n, "other-token"); got != http.StatusUnauthorized {
+	eventually(t, "the missing file is logged", func() bool { return log.count("configuration not reloaded") > 0 })
+	if got := listRoomsStatus(t, n, "other-token"); got != http.StatusUnauthorized {
 		t.Errorf("without the file: got %d, want 401", got)
 	}
 }
 
-// TestReloadKeepsAPublicNodeGuarded: a new file without tokens is right for the
-// loopback address that stands in it, but the node listens where it did.
+// TestReloadKeepsAPublicNodeGuarded reloads a configuration with a loopback address and
+// no tokens. It must be refused, because the node still listens on its public address.
 func TestReloadKeepsAPublicNodeGuarded(t *testing.T) {
 	t.Parallel()
-	cfg := onLoopback(t)
+	cfg := loopbackConfig(t)
 	cfg.HTTP, cfg.Media = "0.0.0.0:0", ":0"
 	cfg.AuthTokenFile = filepath.Join(t.TempDir(), "tokens")
-	write(t, cfg.AuthTokenFile, "first-token * admin\n")
-	n, log, hangup, set := reloading(t, cfg)
+	writeFile(t, cfg.AuthTokenFile, "first-token * admin\n")
+	n, log, hangup, set := startReloadable(t, cfg)
 	changed := cfg
 	changed.HTTP, changed.AuthTokenFile = "127.0.0.1:0", ""
 	set(changed, nil)
@@ -178,7 +179,7 @@ func TestReloadKeepsAPublicNodeGuarded(t *testing.T) {
 	eventually(t, "the reload ended", func() bool {
 		return log.count("configuration not reloaded")+log.count("configuration reloaded") > 0
 	})
-	if got := status(t, n, "other-token"); got != http.StatusUnauthorized {
+	if got := listRoomsStatus(t, n, "other-token"); got != http.StatusUnauthorized {
 		t.Errorf("without a token: got %d, want 401", got)
 	}
 	if log.count("--open") != 1 {
@@ -210,17 +211,17 @@ func TestReloadNeverWeakensAuthentication(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			cfg := onLoopback(t)
+			cfg := loopbackConfig(t)
 			cfg.AuthKeyFile = filepath.Join(t.TempDir(), "key")
-			write(t, cfg.AuthKeyFile, secret)
+			writeFile(t, cfg.AuthKeyFile, secret)
 			tc.before(&cfg)
-			n, log, hangup, set := reloading(t, cfg)
+			n, log, hangup, set := startReloadable(t, cfg)
 			tc.after(&cfg)
 			set(cfg, nil)
 			for i := range 2 {
 				hangup <- syscall.SIGHUP
 				eventually(t, "the reload ends", func() bool { return log.count(" reloaded") > i })
-				if got := status(t, n, tc.token); got != http.StatusUnauthorized {
+				if got := listRoomsStatus(t, n, tc.token); got != http.StatusUnauthorized {
 					t.Fatalf("got %d, want 401", got)
 				}
 			}
@@ -233,16 +234,16 @@ func TestReloadNeverWeakensAuthentication(t *testing.T) {
 
 func TestKeysReloadWhileTheConfigurationIsRefused(t *testing.T) {
 	t.Parallel()
-	cfg := onLoopback(t)
+	cfg := loopbackConfig(t)
 	keys := filepath.Join(t.TempDir(), "keys")
 	cfg.AuthTokenFile = keys
-	write(t, keys, "leaked-key * admin\n")
-	n, _, hangup, set := reloading(t, cfg)
+	writeFile(t, keys, "leaked-key * admin\n")
+	n, _, hangup, set := startReloadable(t, cfg)
 	cfg.AuthTokenFile = ""
 	set(cfg, nil)
-	write(t, keys, "another-key * admin\n")
+	writeFile(t, keys, "another-key * admin\n")
 	hangup <- syscall.SIGHUP
-	eventually(t, "the removed key is refused", func() bool { return status(t, n, "leaked-key") == http.StatusUnauthorized })
+	eventually(t, "the removed key is refused", func() bool { return listRoomsStatus(t, n, "leaked-key") == http.StatusUnauthorized })
 }
 
 func TestRemovedTokenStopsWorking(t *testing.T) {
@@ -250,16 +251,16 @@ func TestRemovedTokenStopsWorking(t *testing.T) {
 	for _, name := range []string{"busy directory", "symbolic link", "during startup"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			cfg, file := onLoopback(t), filepath.Join(t.TempDir(), "tokens")
+			cfg, file := loopbackConfig(t), filepath.Join(t.TempDir(), "tokens")
 			cfg.AuthTokenFile = file
-			write(t, file, "first-token * admin\n")
+			writeFile(t, file, "first-token * admin\n")
 			if name == "symbolic link" {
 				cfg.AuthTokenFile = filepath.Join(t.TempDir(), "link")
 				if err := os.Symlink(file, cfg.AuthTokenFile); err != nil {
 					t.Fatal(err)
 				}
 			}
-			replace := sync.OnceFunc(func() { write(t, file, "second-token * admin\n") })
+			replace := sync.OnceFunc(func() { writeFile(t, file, "second-token * admin\n") })
 			n := gatewaytest.Run(t, cfg, slog.New(slog.DiscardHandler), func(g *gateway.Gateway) {
 				if name == "during startup" {
 					replace()
@@ -269,20 +270,20 @@ func TestRemovedTokenStopsWorking(t *testing.T) {
 			eventually(t, "the removed token is refused", func() bool {
 				defer replace()
 				if name == "busy directory" {
-					write(t, file+".log", "line")
+					writeFile(t, file+".log", "line")
 				}
-				return status(t, n, "first-token") == http.StatusUnauthorized
+				return listRoomsStatus(t, n, "first-token") == http.StatusUnauthorized
 			})
 		})
 	}
 }
 
-func TestCertificateIsFollowed(t *testing.T) {
+func TestCertificateIsReloaded(t *testing.T) {
 	t.Parallel()
-	cfg, dir := onLoopback(t), t.TempDir()
+	cfg, dir := loopbackConfig(t), t.TempDir()
 	cfg.TLSCert, cfg.TLSKey = filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
 	first := writeCertificate(t, cfg.TLSCert, cfg.TLSKey)
-	n, _, hangup, _ := reloading(t, cfg)
+	n, _, hangup, _ := startReloadable(t, cfg)
 	if !strings.HasPrefix(n.URL(), "https://127.0.0.1:") {
 		t.Errorf("the URL is %s", n.URL())
 	}
@@ -314,7 +315,7 @@ func selfSigned(t *testing.T, hosts ...string) (*x509.Certificate, []byte) {
 		t.Fatal(err)
 	}
 	if len(hosts) == 0 {
-		hosts = []string{"localhost", "203.0.113.2", "2001:db8::2"} // the last two are of the node in labs
+		hosts = []string{"localhost", "203.0.113.2", "2001:db8::2"} // the last two are the node's addresses in the network labs
 	}
 	template := &x509.Certificate{SerialNumber: serial, NotAfter: time.Now().Add(time.Hour)}
 	for _, host := range hosts {
@@ -339,7 +340,8 @@ func selfSigned(t *testing.T, hosts ...string) (*x509.Certificate, []byte) {
 	return cert, pkcs8
 }
 
-// TestPrivateKeyFile: a node takes a private key for what it verifies, and says that it needs less.
+// TestPrivateKeyFile checks that a node accepts a private key for verification and
+// warns that the public key is enough.
 func TestPrivateKeyFile(t *testing.T) {
 	t.Parallel()
 	public, private, err := ed25519.GenerateKey(nil)
@@ -359,13 +361,13 @@ func TestPrivateKeyFile(t *testing.T) {
 		der    []byte
 		warned int
 	}{{"PRIVATE KEY", pkcs8, 1}, {"PUBLIC KEY", pkix, 0}} {
-		cfg := defaults(t)
+		cfg := defaultConfig(t)
 		cfg.HTTP, cfg.Media, cfg.TURN, cfg.Admin, cfg.Data = "127.0.0.1:0", "127.0.0.1:0", "off", "127.0.0.1:0", t.TempDir()
 		cfg.AuthKeyFile = filepath.Join(t.TempDir(), "key.pem")
 		if err := os.WriteFile(cfg.AuthKeyFile, pem.EncodeToMemory(&pem.Block{Type: tc.kind, Bytes: tc.der}), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		log := &journal{}
+		log := &logBuffer{}
 		gatewaytest.Run(t, cfg, slog.New(slog.NewTextHandler(log, nil)))
 		if got := log.count("holds a private key"); got != tc.warned {
 			t.Errorf("%s: got %d warnings, want %d", tc.kind, got, tc.warned)

@@ -37,7 +37,7 @@ func encodeUTF16(order binary.AppendByteOrder, text string) string {
 func TestEveryJSONRouteDecodesAlike(t *testing.T) {
 	t.Parallel()
 	n := startUnchecked(t)
-	gatewaytest.PublishLayers(t, n.LocalURL(), "demo", layers()...)
+	gatewaytest.PublishLayers(t, n.LocalURL(), "demo", testLayers()...)
 	waitLive(t, n.LocalURL(), "demo")
 	session, _ := n.post(t, "/whep/demo", "", offerOf(t, "audio", "video"))
 	for _, route := range []struct {
@@ -90,7 +90,7 @@ func TestPasswordSurvivesEncoding(t *testing.T) {
 	if a := n.do(t, "POST", "/v1/rooms", asJSON, "{\"name\":\"demo\",\"password\":\"gr\xfcn\"}"); a.StatusCode != http.StatusBadRequest {
 		t.Errorf("Windows-1252: got %d, want 400", a.StatusCode)
 	}
-	n.create(t, "", encodeUTF16(binary.LittleEndian, `{"name":"demo","password":"grün"}`))
+	n.createRoom(t, "", encodeUTF16(binary.LittleEndian, `{"name":"demo","password":"grün"}`))
 	n.join(t, "demo", "", `{"identity":"ann","password":"grün"}`)
 }
 
@@ -147,7 +147,8 @@ func TestJSONErrorsNameTheFix(t *testing.T) {
 	}
 }
 
-// TestBodiesWithoutPreflight covers the media types that a page may post to another origin unasked.
+// TestBodiesWithoutPreflight covers the media types that a page may post to another
+// origin without a CORS preflight.
 func TestBodiesWithoutPreflight(t *testing.T) {
 	t.Parallel()
 	n := startUnchecked(t, func(c *gateway.Config) { c.Open = false })

@@ -16,8 +16,8 @@ import (
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
-// roomEvent waits for an event of a type; others before it are fine.
-func (s *sse) roomEvent(t *testing.T, kind events.Type) events.Event {
+// roomEvent skips to the next event of the given type and decodes it.
+func (s *sseStream) roomEvent(t *testing.T, kind events.Type) events.Event {
 	t.Helper()
 	for {
 		got := s.next(t)
@@ -32,10 +32,10 @@ func (s *sse) roomEvent(t *testing.T, kind events.Type) events.Event {
 	}
 }
 
-// TestRoomEvents follows a room by server-sent events, over both versions of HTTP.
+// TestRoomEvents reads a room's server-sent events over HTTP/1.1 and HTTP/2.
 func TestRoomEvents(t *testing.T) {
 	t.Parallel()
-	for name, version := range map[string]over{"HTTP/1.1": http1, "HTTP/2": http2} {
+	for name, version := range map[string]httpVersion{"HTTP/1.1": http1, "HTTP/2": http2} {
 		t.Run(name, func(t *testing.T) {
 			n := start(t)
 			client := version.client(t)
@@ -77,10 +77,10 @@ func TestRoomEvents(t *testing.T) {
 	}
 }
 
-// TestRoomEventsWebSocket talks both ways over one connection.
+// TestRoomEventsWebSocket sends messages and receives events over one WebSocket.
 func TestRoomEventsWebSocket(t *testing.T) {
 	n := start(t)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	conn, _, err := websocket.Dial(ctx, n.LocalURL()+"/v1/rooms/demo/events", nil)
 	if err != nil {
@@ -103,7 +103,7 @@ func TestRoomEventsWebSocket(t *testing.T) {
 		}
 		return got
 	}
-	say := func(text string) {
+	send := func(text string) {
 		t.Helper()
 		if err := conn.Write(ctx, websocket.MessageText, []byte(text)); err != nil {
 			t.Fatal(err)
@@ -112,7 +112,7 @@ func TestRoomEventsWebSocket(t *testing.T) {
 	if got := read(); got.Type != events.Snapshot {
 		t.Fatalf("got %+v first, want a snapshot", got)
 	}
-	say(`{"type":"message","text":"hello","ref":"7"}`)
+	send(`{"type":"message","text":"hello","ref":"7"}`)
 	var seen []events.Type
 	for range 2 {
 		got := read()
@@ -129,24 +129,24 @@ func TestRoomEventsWebSocket(t *testing.T) {
 		`{"type":"message","text":""}`: "/problems/field-invalid",
 		`no`:                           "/problems/json-malformed",
 	} {
-		say(text)
+		send(text)
 		if got := read(); got.Type != "error" || got.Problem.Type != want {
 			t.Errorf("%s: got %+v, want %s", text, got, want)
 		}
 	}
-	began := time.Now()
+	startTime := time.Now()
 	if err := n.Stop(); err != nil {
 		t.Error(err)
 	}
-	if took := time.Since(began); took > testwait.Limit(2*time.Second) {
+	if took := time.Since(startTime); took > testwait.Limit(2*time.Second) {
 		t.Errorf("the node took %v to stop", took)
 	}
 	if _, _, err := conn.Read(ctx); websocket.CloseStatus(err) != websocket.StatusGoingAway {
-		t.Errorf("got %v at the end of the node, want 1001", err)
+		t.Errorf("got %v after the node stopped, want 1001", err)
 	}
 }
 
-// TestRoomEventsAreGuarded asks with all kinds of tokens.
+// TestRoomEventsAreGuarded checks which tokens may read events and send messages.
 func TestRoomEventsAreGuarded(t *testing.T) {
 	t.Parallel()
 	n := start(t, withTokens(t))
@@ -176,32 +176,32 @@ func TestRoomEventsAreGuarded(t *testing.T) {
 	}
 }
 
-// TestMessagesAreBounded has one participant send more than he may: he is told
-// so and when to come back, and nobody else pays for it.
-func TestMessagesAreBounded(t *testing.T) {
+// TestMessageRateLimit checks that a flooding participant gets 429 with Retry-After and
+// that others are unaffected.
+func TestMessageRateLimit(t *testing.T) {
 	// Not parallel: the requests must outrun the refill of a rate limiter.
 	n := start(t, withTokens(t))
-	post := func(token string) answer {
+	post := func(token string) response {
 		return n.do(t, "POST", "/v1/rooms/demo/messages", append([]string{"Authorization", "Bearer " + token}, asJSON...), `{"text":"hello"}`)
 	}
 	const flood, workers = 240, 16 // nine seconds' worth
-	answers := make(chan answer, flood)
+	responses := make(chan response, flood)
 	// Validating each response against openapi.yaml would slow the flood to the allowed rate.
-	validating := n.Client.Transport.(*checker)
+	validating := n.Client.Transport.(*validatingTransport)
 	n.Client.Transport = validating.next
 	var sending sync.WaitGroup
 	for range workers {
 		sending.Go(func() {
 			for range flood / workers {
-				answers <- post("watch-key-1")
+				responses <- post("watch-key-1")
 			}
 		})
 	}
 	sending.Wait()
 	n.Client.Transport = validating
-	close(answers)
+	close(responses)
 	sent, refused := 0, 0
-	for a := range answers {
+	for a := range responses {
 		switch {
 		case a.StatusCode == http.StatusCreated:
 			sent++
@@ -215,16 +215,17 @@ func TestMessagesAreBounded(t *testing.T) {
 		t.Errorf("%d messages were sent and %d refused, want 60 at once and no more than 20 a second", sent, refused)
 	}
 	if got := post("moderate-key"); got.StatusCode != http.StatusCreated {
-		t.Errorf("somebody else: got %d %s", got.StatusCode, got.Body)
+		t.Errorf("another participant: got %d %s", got.StatusCode, got.Body)
 	}
 	eventually(t, "the flooder may send again", func() bool { return post("watch-key-1").StatusCode == http.StatusCreated })
 }
 
-// TestMessagesAreBoundedOverAWebSocket is the same where there is no status.
-func TestMessagesAreBoundedOverAWebSocket(t *testing.T) {
+// TestMessageRateLimitOverWebSocket checks that the limit is reported as an error
+// message.
+func TestMessageRateLimitOverWebSocket(t *testing.T) {
 	// Not parallel: the requests must outrun the refill of a rate limiter.
 	n := start(t, withTokens(t))
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	conn, _, err := websocket.Dial(ctx, n.LocalURL()+"/v1/rooms/demo/events", &websocket.DialOptions{
 		Subprotocols: []string{events.Subprotocol, "bearer.watch-key-1"},
@@ -236,7 +237,7 @@ func TestMessagesAreBoundedOverAWebSocket(t *testing.T) {
 	conn.SetReadLimit(1 << 20)             // the snapshot has messages
 	var writing sync.WaitGroup
 	writing.Go(func() {
-		for range 200 { // the WebSocket itself is ended by more than 300 at once
+		for range 200 { // a burst above 300 would close the WebSocket
 			if conn.Write(ctx, websocket.MessageText, []byte(`{"type":"message","text":"hello"}`)) != nil {
 				return
 			}
@@ -267,9 +268,9 @@ func TestMessagesAreBoundedOverAWebSocket(t *testing.T) {
 	}
 }
 
-// wantOrder reads events until one of each type has come, and holds them
-// against the order in which they must come.
-func (s *sse) wantOrder(t *testing.T, kinds ...events.Type) []events.Event {
+// wantOrder reads one event of each type in turn and checks that their sequence numbers
+// increase.
+func (s *sseStream) wantOrder(t *testing.T, kinds ...events.Type) []events.Event {
 	t.Helper()
 	var got []events.Event
 	for _, kind := range kinds {
@@ -289,9 +290,9 @@ func dataOf[T any](t *testing.T, e events.Event) (v T) {
 	return v
 }
 
-// TestRoomTellsOfItsSessions lets a publisher and a viewer come and go, and ends
-// the room.
-func TestRoomTellsOfItsSessions(t *testing.T) {
+// TestRoomEventsReportSessions checks the events as a publisher and a viewer join and
+// leave and the room is deleted.
+func TestRoomEventsReportSessions(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	if resp := n.do(t, "POST", "/v1/rooms", asJSON, `{"name":"demo","wait":true}`); resp.StatusCode != http.StatusCreated {
@@ -325,7 +326,7 @@ func TestRoomTellsOfItsSessions(t *testing.T) {
 
 	viewer.Close(t)
 	if left := dataOf[events.Session](t, s.roomEvent(t, events.SessionLeft)); left.Session != watching.Session || left.Cause == "" {
-		t.Errorf("left: got %+v, want the viewer and why", left)
+		t.Errorf("left: got %+v, want the viewer and a cause", left)
 	}
 	publisher.Close(t)
 	got = s.wantOrder(t, events.PublicationStopped, events.SessionLeft)
@@ -339,12 +340,12 @@ func TestRoomTellsOfItsSessions(t *testing.T) {
 		t.Fatalf("got %d", resp.StatusCode)
 	}
 	s.wantOrder(t, events.PublicationStopped, events.SessionLeft, events.RoomEnded)
-	s.ends(t)
+	s.waitEnd(t)
 }
 
-// TestRoomTellsOfTheEndOfTheNode stops the node under a publisher: who listens
-// is told that it left, and why, before the stream ends.
-func TestRoomTellsOfTheEndOfTheNode(t *testing.T) {
+// TestRoomEventsReportShutdown checks that subscribers get the publisher's departure
+// and its cause before a stopping node ends the stream.
+func TestRoomEventsReportShutdown(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	s := openStream(t, http1.client(t), n.LocalURL()+"/v1/rooms/demo/events")
@@ -358,21 +359,21 @@ func TestRoomTellsOfTheEndOfTheNode(t *testing.T) {
 	if left := dataOf[events.Session](t, got[1]); left.Cause != "drained" {
 		t.Errorf("got %+v, want the cause drained", left)
 	}
-	s.ends(t)
+	s.waitEnd(t)
 }
 
-// TestNodesEndIsNotTheRooms stops a node under somebody who listens to a room
-// that was made: the room is there again after the node, and so it has not ended.
-func TestNodesEndIsNotTheRooms(t *testing.T) {
+// TestShutdownDoesNotEndStoredRoom checks that a stopping node sends no room-ended
+// event for a stored room, which survives the restart.
+func TestShutdownDoesNotEndStoredRoom(t *testing.T) {
 	t.Parallel()
 	n := start(t)
-	n.create(t, "", `{"name":"demo","locked":true}`)
+	n.createRoom(t, "", `{"name":"demo","locked":true}`)
 	s := openStream(t, http1.client(t), n.LocalURL()+"/v1/rooms/demo/events")
 	s.roomEvent(t, events.Snapshot)
 	if err := n.Stop(); err != nil {
 		t.Error(err)
 	}
-	limit := time.After(patience)
+	limit := time.After(waitTimeout)
 	for {
 		select {
 		case got, more := <-s.events:
@@ -380,16 +381,16 @@ func TestNodesEndIsNotTheRooms(t *testing.T) {
 				return
 			}
 			if got.kind == string(events.RoomEnded) {
-				t.Error("the room has ended with the node")
+				t.Error("got a room-ended event on shutdown")
 			}
 		case <-limit:
-			t.Fatal("the stream goes on")
+			t.Fatal("the stream did not end")
 		}
 	}
 }
 
-// TestUnmadeRoomsEnd deletes a room that nobody made.
-func TestUnmadeRoomsEnd(t *testing.T) {
+// TestDeleteImplicitRoom deletes a room that its publisher created implicitly.
+func TestDeleteImplicitRoom(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	s := openStream(t, http1.client(t), n.LocalURL()+"/v1/rooms/demo/events")
@@ -400,5 +401,5 @@ func TestUnmadeRoomsEnd(t *testing.T) {
 		t.Fatalf("got %d", resp.StatusCode)
 	}
 	s.wantOrder(t, events.PublicationStopped, events.SessionLeft, events.RoomEnded)
-	s.ends(t)
+	s.waitEnd(t)
 }

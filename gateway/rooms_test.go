@@ -14,8 +14,8 @@ import (
 
 var asJSON = []string{"Content-Type", "application/json"}
 
-// room is what the tests look at of a room.
-type room struct {
+// roomJSON holds the fields of a room that the tests check.
+type roomJSON struct {
 	Name, Conflict, Record string
 	Wait, Live, Locked     bool
 	Program                *string
@@ -25,7 +25,7 @@ type room struct {
 	URLs                   map[string]string
 }
 
-func decode[T any](t *testing.T, a answer) (v T) {
+func decode[T any](t *testing.T, a response) (v T) {
 	t.Helper()
 	if err := json.Unmarshal([]byte(a.Body), &v); err != nil {
 		t.Fatal(err)
@@ -33,14 +33,14 @@ func decode[T any](t *testing.T, a answer) (v T) {
 	return v
 }
 
-func TestRoomLife(t *testing.T) {
+func TestRoomLifecycle(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	resp := n.do(t, "POST", "/v1/rooms", asJSON, `{"name":"demo","wait":true,"max_viewers":7}`)
 	if resp.StatusCode != http.StatusCreated || resp.Header.Get("Location") != n.URL()+"/v1/rooms/demo" {
 		t.Fatalf("got %d, Location %q", resp.StatusCode, resp.Header.Get("Location"))
 	}
-	got := decode[room](t, resp)
+	got := decode[roomJSON](t, resp)
 	if got.Name != "demo" || !got.Wait || got.Conflict != "reject" || got.MaxViewers != 7 || got.Live || got.Program != nil || got.Record != "off" {
 		t.Errorf("got %+v", got)
 	}
@@ -52,15 +52,15 @@ func TestRoomLife(t *testing.T) {
 	if resp := n.do(t, "POST", "/v1/rooms", asJSON, `{"name":"demo"}`); resp.StatusCode != http.StatusConflict {
 		t.Errorf("a second one: got %d, want 409", resp.StatusCode)
 	}
-	got = decode[room](t, n.do(t, "PATCH", "/v1/rooms/demo", asJSON, `{"conflict":"replace","max_publications":2,"name":"demo"}`))
+	got = decode[roomJSON](t, n.do(t, "PATCH", "/v1/rooms/demo", asJSON, `{"conflict":"replace","max_publications":2,"name":"demo"}`))
 	if !got.Wait || got.Conflict != "replace" || got.MaxViewers != 7 || got.MaxPublications != 2 {
-		t.Errorf("PATCH changed more or less than it said: %+v", got)
+		t.Errorf("got %+v, want only the patched fields changed", got)
 	}
-	got = decode[room](t, n.do(t, "PATCH", "/v1/rooms/demo", []string{"Content-Type", "application/merge-patch+json"}, `{"wait":false}`))
+	got = decode[roomJSON](t, n.do(t, "PATCH", "/v1/rooms/demo", []string{"Content-Type", "application/merge-patch+json"}, `{"wait":false}`))
 	if got.Wait || got.Conflict != "replace" {
 		t.Errorf("got %+v", got)
 	}
-	if again := decode[room](t, n.do(t, "GET", "/v1/rooms/demo", nil, "")); fmt.Sprint(again) != fmt.Sprint(got) {
+	if again := decode[roomJSON](t, n.do(t, "GET", "/v1/rooms/demo", nil, "")); fmt.Sprint(again) != fmt.Sprint(got) {
 		t.Errorf("GET %+v differs from PATCH %+v", again, got)
 	}
 	for _, list := range []string{"sessions", "publications"} {
@@ -82,12 +82,12 @@ func TestRoomLife(t *testing.T) {
 func TestRoomWithoutName(t *testing.T) {
 	t.Parallel()
 	n := start(t)
-	first, second := decode[room](t, n.do(t, "POST", "/v1/rooms", nil, "")), decode[room](t, n.do(t, "POST", "/v1/rooms", asJSON, "{}"))
+	first, second := decode[roomJSON](t, n.do(t, "POST", "/v1/rooms", nil, "")), decode[roomJSON](t, n.do(t, "POST", "/v1/rooms", asJSON, "{}"))
 	if len(first.Name) < 8 || first.Name == second.Name {
-		t.Errorf("made-up names %q and %q", first.Name, second.Name)
+		t.Errorf("got the generated names %q and %q, want long, distinct ones", first.Name, second.Name)
 	}
 	if resp := n.do(t, "GET", "/v1/rooms/"+first.Name, nil, ""); resp.StatusCode != http.StatusOK {
-		t.Errorf("got %d for the made-up room", resp.StatusCode)
+		t.Errorf("got %d for the room with a generated name", resp.StatusCode)
 	}
 }
 
@@ -104,7 +104,7 @@ func TestRoomRefusals(t *testing.T) {
 		body         string
 		status       int
 		problem      string
-		detail       string // in the detail
+		detail       string // substring of the detail
 	}{
 		{"POST", "/v1/rooms", xml, `{}`, 415, "media-type", "application/json"},
 		{"POST", "/v1/rooms", nil, `name=x`, 415, "media-type", ""},
@@ -156,12 +156,12 @@ func TestRoomRefusals(t *testing.T) {
 		t.Errorf("refused requests changed the rooms: %+v", rooms)
 	}
 	if resp := n.do(t, "POST", "/v1/rooms", asJSON, `{"password":"","members":[],"record":"off","program":null,"locked":false}`); resp.StatusCode != http.StatusCreated {
-		t.Errorf("fields of later versions at rest: got %d, want 201", resp.StatusCode)
+		t.Errorf("fields with default values: got %d, want 201", resp.StatusCode)
 	}
 }
 
-// TestRoomMediaTypes: a 415 names the types of its own resource, not those of
-// offers.
+// TestRoomMediaTypes checks that a 415 names the media types of the room resource, not
+// SDP.
 func TestRoomMediaTypes(t *testing.T) {
 	t.Parallel()
 	n := start(t)
@@ -188,7 +188,7 @@ func TestRoomLimit(t *testing.T) {
 	}
 }
 
-// TestRoomPages walks through a list while rooms come and go.
+// TestRoomPages pages through the list while a room is deleted.
 func TestRoomPages(t *testing.T) {
 	t.Parallel()
 	n := start(t)
@@ -198,7 +198,7 @@ func TestRoomPages(t *testing.T) {
 		}
 	}
 	type page struct {
-		Items []room
+		Items []roomJSON
 		Next  *string
 	}
 	var seen []string
@@ -211,7 +211,7 @@ func TestRoomPages(t *testing.T) {
 		if p.Next == nil {
 			break
 		}
-		if len(seen) == 2 { // the item that the cursor names goes
+		if len(seen) == 2 { // delete the item that the cursor names
 			if err := n.Rooms().Delete("room-1"); err != nil {
 				t.Fatal(err)
 			}
@@ -223,7 +223,8 @@ func TestRoomPages(t *testing.T) {
 	}
 }
 
-// TestConcurrentPatches changes different fields at once: none gets lost.
+// TestConcurrentPatches changes different fields concurrently and checks that no change
+// is lost.
 func TestConcurrentPatches(t *testing.T) {
 	t.Parallel()
 	n := start(t)
@@ -233,7 +234,7 @@ func TestConcurrentPatches(t *testing.T) {
 		wg.Go(func() { n.do(t, "PATCH", "/v1/rooms/demo", asJSON, body) })
 	}
 	wg.Wait()
-	got := decode[room](t, n.do(t, "GET", "/v1/rooms/demo", nil, ""))
+	got := decode[roomJSON](t, n.do(t, "GET", "/v1/rooms/demo", nil, ""))
 	if !got.Wait || got.Conflict != "replace" || got.MaxViewers != 3 || got.MaxPublications != 4 {
 		t.Errorf("a change was lost: %+v", got)
 	}

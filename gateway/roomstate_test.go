@@ -12,13 +12,13 @@ import (
 	"github.com/sluicemedia/sluice/sfu"
 )
 
-// TestRoomPreconditions: of two who saw the same room one may change it, and
-// who has seen it all is told nothing anew.
+// TestRoomPreconditions checks that If-Match rejects a stale ETag and that
+// If-None-Match yields 304 for a current one.
 func TestRoomPreconditions(t *testing.T) {
 	t.Parallel()
 	n := start(t)
-	made := n.do(t, "POST", "/v1/rooms", asJSON, `{"name":"demo"}`)
-	first := made.Header.Get("ETag")
+	created := n.do(t, "POST", "/v1/rooms", asJSON, `{"name":"demo"}`)
+	first := created.Header.Get("ETag")
 	if first == "" {
 		t.Fatal("the 201 has no ETag")
 	}
@@ -26,7 +26,7 @@ func TestRoomPreconditions(t *testing.T) {
 	for _, method := range []string{"GET", "HEAD"} {
 		a := n.do(t, method, "/v1/rooms/demo", with("If-None-Match", first), "")
 		if a.StatusCode != http.StatusNotModified || a.Header.Get("ETag") != first || a.Body != "" {
-			t.Errorf("%s of what is known: got %d, ETag %q, body %q, want an empty 304", method, a.StatusCode, a.Header.Get("ETag"), a.Body)
+			t.Errorf("%s with the current ETag: got %d, ETag %q, body %q, want an empty 304", method, a.StatusCode, a.Header.Get("ETag"), a.Body)
 		}
 	}
 	changed := n.do(t, "PATCH", "/v1/rooms/demo", with("If-Match", first), `{"wait":true}`)
@@ -39,7 +39,7 @@ func TestRoomPreconditions(t *testing.T) {
 			t.Errorf("%s with an old ETag: got %d %s, want 412 room-changed", method, a.StatusCode, p)
 		}
 	}
-	if a := n.do(t, "GET", "/v1/rooms/demo", with("If-None-Match", first), ""); a.StatusCode != http.StatusOK || !decode[room](t, a).Wait {
+	if a := n.do(t, "GET", "/v1/rooms/demo", with("If-None-Match", first), ""); a.StatusCode != http.StatusOK || !decode[roomJSON](t, a).Wait {
 		t.Errorf("GET with an old ETag: got %d %s", a.StatusCode, a.Body)
 	}
 	same := n.do(t, "PATCH", "/v1/rooms/demo", asJSON, `{"wait":true}`)
@@ -50,17 +50,17 @@ func TestRoomPreconditions(t *testing.T) {
 		t.Errorf("DELETE with the present ETag: got %d", a.StatusCode)
 	}
 	if a := n.do(t, "PATCH", "/v1/rooms/demo", with("If-Match", "*"), `{}`); a.StatusCode != http.StatusNotFound {
-		t.Errorf("a room that is not there: got %d, want 404", a.StatusCode)
+		t.Errorf("a missing room: got %d, want 404", a.StatusCode)
 	}
 }
 
-// TestIdempotencyKey: one request makes one room, however often it is sent.
+// TestIdempotencyKey checks that a repeated request creates only one room.
 func TestIdempotencyKey(t *testing.T) {
 	t.Parallel()
 	n := start(t, withTokens(t))
-	post := func(token, key, body string) answer {
+	post := func(token, key, body string) response {
 		t.Helper()
-		return n.do(t, "POST", "/v1/rooms", append([]string{"Idempotency-Key", key}, bearing(token)...), body)
+		return n.do(t, "POST", "/v1/rooms", append([]string{"Idempotency-Key", key}, jsonHeaders(token)...), body)
 	}
 	first := post("all-admin-key", "key-1", `{"password":"correct horse"}`)
 	again := post("all-admin-key", "key-1", `{"password":"correct horse"}`)
@@ -79,28 +79,28 @@ func TestIdempotencyKey(t *testing.T) {
 		t.Errorf("another body: got %d %s", a.StatusCode, a.Body)
 	}
 	if a := post("admin-key-1", "key-1", `{"name":"demo"}`); a.StatusCode != http.StatusCreated {
-		t.Errorf("the key of another caller: got %d %s, want 201: keys are everybody's own", a.StatusCode, a.Body)
+		t.Errorf("the key of another caller: got %d %s, want 201, because keys are per caller", a.StatusCode, a.Body)
 	}
 	if a := post("all-admin-key", "key-2", `{"name":"demo"}`); a.StatusCode != http.StatusConflict {
 		t.Errorf("got %d, want 409", a.StatusCode)
 	}
-	n.do(t, "DELETE", "/v1/rooms/demo", bearing("all-admin-key"), "")
+	n.do(t, "DELETE", "/v1/rooms/demo", jsonHeaders("all-admin-key"), "")
 	if a := post("all-admin-key", "key-2", `{"name":"demo"}`); a.StatusCode != http.StatusConflict {
-		t.Errorf("what was refused and is sent again: got %d, want the answer that it had", a.StatusCode)
+		t.Errorf("a repeated refused request: got %d, want the original 409", a.StatusCode)
 	}
 	if rooms := n.Rooms().List(); len(rooms) != 1 {
 		t.Errorf("got %d rooms, want 1", len(rooms))
 	}
 	for _, key := range []string{`""`, "a\tb", strings.Repeat("k", 256)} {
-		headers := append([]string{"Idempotency-Key", key}, bearing("all-admin-key")...)
+		headers := append([]string{"Idempotency-Key", key}, jsonHeaders("all-admin-key")...)
 		if a := n.do(t, "POST", "/v1/rooms", headers, `{}`); problemName(t, a) != "idempotency-key-malformed" {
 			t.Errorf("%.20q: got %d", key, a.StatusCode)
 		}
 	}
 }
 
-// TestIdempotencyKeyAtOnce sends the same request many times at once.
-func TestIdempotencyKeyAtOnce(t *testing.T) {
+// TestIdempotencyKeyConcurrent sends the same request many times concurrently.
+func TestIdempotencyKeyConcurrent(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	bodies := []string{`{"wait":true}`}
@@ -121,52 +121,52 @@ func TestIdempotencyKeyAtOnce(t *testing.T) {
 		}
 		wg.Wait()
 		if rooms := len(n.Rooms().List()); len(seen) != 1 || rooms != i+1 {
-			t.Errorf("%s: got the answers %v and %d rooms, want one answer and %d", body, seen, rooms, i+1)
+			t.Errorf("%s: got the responses %v and %d rooms, want one response and %d", body, seen, rooms, i+1)
 		}
 	}
 }
 
-// TestRoomsOutliveTheNode: what was decided is there again after a restart, with
-// passwords, members and tokens; what nobody decided is not.
-func TestRoomsOutliveTheNode(t *testing.T) {
+// TestRoomsSurviveRestart checks that a stored room keeps its settings, password,
+// members and tokens across a restart, and that a deleted room stays deleted.
+func TestRoomsSurviveRestart(t *testing.T) {
 	t.Parallel()
 	data := t.TempDir()
 	keep := func(c *gateway.Config) { c.Data = data }
 	n := start(t, keep, withTokens(t))
 	const admin = "all-admin-key"
-	n.create(t, admin, `{"name":"demo","password":"correct horse","members":["anna"],"wait":true,"conflict":"replace","max_viewers":3,"max_publications":2,"history":7,"program":"cam","locked":true}`)
-	n.create(t, admin, `{"name":"gone"}`)
-	n.do(t, "DELETE", "/v1/rooms/gone", bearing(admin), "")
-	n.do(t, "PATCH", "/v1/rooms/demo", bearing(admin), `{"locked":false}`)
-	before := n.do(t, "GET", "/v1/rooms/demo", bearing(admin), "")
+	n.createRoom(t, admin, `{"name":"demo","password":"correct horse","members":["anna"],"wait":true,"conflict":"replace","max_viewers":3,"max_publications":2,"history":7,"program":"cam","locked":true}`)
+	n.createRoom(t, admin, `{"name":"gone"}`)
+	n.do(t, "DELETE", "/v1/rooms/gone", jsonHeaders(admin), "")
+	n.do(t, "PATCH", "/v1/rooms/demo", jsonHeaders(admin), `{"locked":false}`)
+	before := n.do(t, "GET", "/v1/rooms/demo", jsonHeaders(admin), "")
 	token := n.join(t, "demo", "", `{"identity":"bob","password":"correct horse"}`).Token
 	if err := n.Stop(); err != nil {
 		t.Fatal(err)
 	}
 
 	n = start(t, keep, withTokens(t))
-	after := n.do(t, "GET", "/v1/rooms/demo", bearing(admin), "")
-	strip := func(body string) string { head, _, _ := strings.Cut(body, `"urls"`); return head } // the port is another
+	after := n.do(t, "GET", "/v1/rooms/demo", jsonHeaders(admin), "")
+	strip := func(body string) string { head, _, _ := strings.Cut(body, `"urls"`); return head } // the port differs
 	if strip(before.Body) != strip(after.Body) {
 		t.Errorf("got %s, want %s", after.Body, before.Body)
 	}
 	info, err := n.Rooms().Info("demo")
 	if s := info.Settings; err != nil || !s.Wait || !s.Replace || s.MaxViewers != 3 || s.MaxPublications != 2 || s.Program != "cam" {
-		t.Errorf("media goes through a room with %+v, %v", s, err)
+		t.Errorf("the SFU has the settings %+v, %v", s, err)
 	}
 	n.join(t, "demo", "", `{"identity":"anna"}`)
 	n.join(t, "demo", "", `{"identity":"bob","password":"correct horse"}`)
-	if p := n.knock(t, "/whip/demo/bob", token); p != took {
-		t.Errorf("a token of before: got %s", p)
+	if p := n.probeOffer(t, "/whip/demo/bob", token); p != emptyOfferProblem {
+		t.Errorf("a token from before the restart: got %s", p)
 	}
-	if a := n.do(t, "GET", "/v1/rooms/gone", bearing(admin), ""); a.StatusCode != http.StatusNotFound {
+	if a := n.do(t, "GET", "/v1/rooms/gone", jsonHeaders(admin), ""); a.StatusCode != http.StatusNotFound {
 		t.Errorf("a room that was deleted: got %d, want 404", a.StatusCode)
 	}
 }
 
-// TestRoomRaces does to one room what can be done, at once: every answer is one
-// that openapi.yaml knows, none is a 5xx, and in the end registry and media
-// agree.
+// TestRoomRaces runs conflicting requests on one room concurrently. Every response must
+// match openapi.yaml, none may be a 5xx, and the registry and the SFU must agree
+// afterwards.
 func TestRoomRaces(t *testing.T) {
 	t.Parallel()
 	n := start(t)
@@ -196,17 +196,18 @@ func TestRoomRaces(t *testing.T) {
 	wg.Wait()
 	status := n.do(t, "GET", "/v1/rooms/demo", nil, "").StatusCode
 	if info, err := n.Rooms().Info("demo"); (err == nil) != (status == http.StatusOK) || err == nil && !info.Settings.Wait {
-		t.Errorf("GET says %d, and media has %+v, %v", status, info, err)
+		t.Errorf("GET returned %d, but the SFU has %+v, %v", status, info, err)
 	}
 	n.do(t, "DELETE", "/v1/rooms/demo", nil, "")
-	n.create(t, "", `{"name":"demo"}`)
+	n.createRoom(t, "", `{"name":"demo"}`)
 	if info, err := n.Rooms().Info("demo"); err != nil || info.Settings.Wait {
 		t.Errorf("a new room of the name has %+v, %v", info.Settings, err)
 	}
 }
 
-// TestChangesUnlessAsSeen: If-None-Match stops a change, and not only an answer.
-func TestChangesUnlessAsSeen(t *testing.T) {
+// TestIfNoneMatchBlocksChanges checks that If-None-Match also applies to PATCH and
+// DELETE.
+func TestIfNoneMatchBlocksChanges(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	tag := n.do(t, "POST", "/v1/rooms", asJSON, `{"name":"demo"}`).Header.Get("ETag")
@@ -214,18 +215,18 @@ func TestChangesUnlessAsSeen(t *testing.T) {
 		for method, body := range map[string]string{"PATCH": `{"wait":true}`, "DELETE": ""} {
 			a := n.do(t, method, "/v1/rooms/demo", append([]string{"If-None-Match", unless}, asJSON...), body)
 			if a.StatusCode != http.StatusPreconditionFailed {
-				t.Errorf("%s unless %s: got %d %s, want 412", method, unless, a.StatusCode, a.Body)
+				t.Errorf("%s with If-None-Match %s: got %d %s, want 412", method, unless, a.StatusCode, a.Body)
 			}
 		}
 	}
 	if a := n.do(t, "PATCH", "/v1/rooms/demo", append([]string{"If-None-Match", `"1-x"`}, asJSON...), `{"wait":true}`); a.StatusCode != http.StatusOK {
-		t.Errorf("unless as it was in another revision: got %d %s, want 200", a.StatusCode, a.Body)
+		t.Errorf("If-None-Match of another revision: got %d %s, want 200", a.StatusCode, a.Body)
 	}
 }
 
-// TestEndAndPatchOfAnUnmadeRoom does both at once to rooms that nobody made: whoever
-// comes first, media goes through what GET shows.
-func TestEndAndPatchOfAnUnmadeRoom(t *testing.T) {
+// TestDeleteRacesPatchOnImplicitRoom checks that the SFU agrees with GET, whichever
+// request wins.
+func TestDeleteRacesPatchOnImplicitRoom(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	for i := range 20 {
@@ -244,23 +245,23 @@ func TestEndAndPatchOfAnUnmadeRoom(t *testing.T) {
 		wg.Wait()
 		status := n.do(t, "GET", "/v1/rooms/"+name, nil, "").StatusCode
 		if info, err := n.Rooms().Info(name); (err == nil) != (status == http.StatusOK) || err == nil && !info.Settings.Wait {
-			t.Fatalf("GET says %d, and media has %+v, %v", status, info, err)
+			t.Fatalf("GET returned %d, but the SFU has %+v, %v", status, info, err)
 		}
 	}
 }
 
-// TestDeleteWhilePublishing: the end of a room is the end of who is in it, and
-// the next of that name begins empty.
+// TestDeleteWhilePublishing checks that deleting a room ends its sessions and that a
+// new room of that name is empty.
 func TestDeleteWhilePublishing(t *testing.T) {
 	t.Parallel()
 	n := start(t)
-	n.create(t, "", `{"name":"demo","wait":true}`)
+	n.createRoom(t, "", `{"name":"demo","wait":true}`)
 	vp8 := codecNamed(t, "VP8")
 	gatewaytest.Publish(t, n.URL(), "demo", 10, vp8)
 	gatewaytest.View(t, n.URL(), "demo", vp8)
 	n.do(t, "DELETE", "/v1/rooms/demo", nil, "")
-	n.create(t, "", `{"name":"demo"}`)
-	got := decode[room](t, n.do(t, "GET", "/v1/rooms/demo", nil, ""))
+	n.createRoom(t, "", `{"name":"demo"}`)
+	got := decode[roomJSON](t, n.do(t, "GET", "/v1/rooms/demo", nil, ""))
 	if got.Live || got.Viewers != 0 || got.Publications != 0 || got.Wait {
 		t.Errorf("the new room is %+v, want it empty", got)
 	}
@@ -272,19 +273,19 @@ func TestDeleteWhilePublishing(t *testing.T) {
 	}
 }
 
-// TestPatchMakesARoom: a room that came into being with its publisher is one
-// that stays once somebody has decided about it.
-func TestPatchMakesARoom(t *testing.T) {
+// TestPatchStoresImplicitRoom checks that a room created by its publisher outlasts the
+// publisher once it has been patched.
+func TestPatchStoresImplicitRoom(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	p := gatewaytest.Publish(t, n.URL(), "demo", 10, codecNamed(t, "VP8"))
-	within(t, "the room is live", func() bool { return decode[room](t, n.do(t, "GET", "/v1/rooms/demo", nil, "")).Live })
+	within(t, "the room is live", func() bool { return decode[roomJSON](t, n.do(t, "GET", "/v1/rooms/demo", nil, "")).Live })
 	if a := n.do(t, "POST", "/v1/rooms", asJSON, `{"name":"demo"}`); a.StatusCode != http.StatusConflict {
-		t.Errorf("POST where somebody publishes: got %d, want 409", a.StatusCode)
+		t.Errorf("POST for a room with a publisher: got %d, want 409", a.StatusCode)
 	}
-	shown := n.do(t, "GET", "/v1/rooms/demo", nil, "") // If-Match looks at the settings alone
+	shown := n.do(t, "GET", "/v1/rooms/demo", nil, "") // If-Match compares only the settings
 	a := n.do(t, "PATCH", "/v1/rooms/demo", append([]string{"If-Match", shown.Header.Get("ETag")}, asJSON...), `{"max_viewers":3}`)
-	if got := decode[room](t, a); a.StatusCode != http.StatusOK || got.MaxViewers != 3 || got.Publications != 1 {
+	if got := decode[roomJSON](t, a); a.StatusCode != http.StatusOK || got.MaxViewers != 3 || got.Publications != 1 {
 		t.Errorf("got %d %s", a.StatusCode, a.Body)
 	}
 	p.Close(t)

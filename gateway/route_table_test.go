@@ -14,9 +14,9 @@ import (
 	"github.com/sluicemedia/sluice/auth"
 )
 
-// allowedBy says what each token of grantOf stands for: any of the grants is
-// enough, in the room or, where rooms is "*", only for all rooms.
-var allowedBy = map[string]struct {
+// tokenGrants describes each token of requiredToken. Any one of the grants is enough.
+// It must cover the room, or all rooms if rooms is "*".
+var tokenGrants = map[string]struct {
 	rooms  auth.Pattern
 	grants []auth.Grant
 }{
@@ -29,9 +29,8 @@ var allowedBy = map[string]struct {
 	"all-admin-key": {"*", []auth.Grant{auth.Admin}},
 }
 
-// moreGrants are those that are enough on a route besides; what they allow there
-// is less.
-var moreGrants = map[string]auth.Grant{
+// limitedGrants maps a route to an additional grant that gives restricted access to it.
+var limitedGrants = map[string]auth.Grant{
 	"PATCH /v1/rooms/:room": auth.Moderate, // the lock and the program
 
 	"GET /v1/rooms/:room/invites":        auth.Moderate,
@@ -42,49 +41,49 @@ var moreGrants = map[string]auth.Grant{
 
 var allGrants = []auth.Grant{auth.Publish, auth.Subscribe, auth.Record, auth.Moderate, auth.Admin}
 
-// manyRooms are routes that answer whoever may do something in any room.
-func manyRooms(route string) bool {
+// spansRooms reports whether a route serves any caller that has the grant in some room.
+func spansRooms(route string) bool {
 	return strings.HasSuffix(route, " /v1/rooms") || strings.Contains(route, " /v1/revocations") || strings.Contains(route, " /v1/recordings")
 }
 
-// expectation is what a route answers to a token.
+// expectation is a token and the problem that a route must return for it.
 type expectation struct {
-	name, token, problem string // problem "": not refused for who asks
+	name, token, problem string // problem is "" if the token must be admitted
 }
 
-// TestRouteTable tries every route of the router with every kind of JWT. Who adds
-// a route says in grantOf, and here in allowedBy, who may use it.
+// TestRouteTable tries every route with every kind of JWT. A new route needs an entry
+// in requiredToken, and a new token one in tokenGrants.
 func TestRouteTable(t *testing.T) {
 	t.Parallel()
-	const batch = 15 // routes; an address may fail so often
+	const batch = 15 // routes per node, to stay below the failure limit
 	var routes []string
 	n := start(t, withKeys(t))
 	for _, route := range n.Routes() {
-		if !strings.HasPrefix(route, http.MethodOptions) && grantOf[route] != "" {
+		if !strings.HasPrefix(route, http.MethodOptions) && requiredToken[route] != "" {
 			routes = append(routes, route)
 		}
 	}
 	for some := range slices.Chunk(routes, batch) {
 		n := start(t, withKeys(t))
-		revoked := may("eve", "*", allGrants...)
-		if resp := n.ask(t, "POST", "/v1/revocations", "all-admin-key", `{"identity":"eve"}`); resp.StatusCode != http.StatusCreated {
+		revoked := claimsWith("eve", "*", allGrants...)
+		if resp := n.doJSON(t, "POST", "/v1/revocations", "all-admin-key", `{"identity":"eve"}`); resp.StatusCode != http.StatusCreated {
 			t.Fatalf("got %d %s", resp.StatusCode, resp.Body)
 		}
 		revoked.Issued = time.Now().Add(-time.Minute)
-		over := mint(t, revoked)
+		revokedToken := mint(t, revoked)
 		for _, route := range some {
-			need, known := allowedBy[grantOf[route]]
+			need, known := tokenGrants[requiredToken[route]]
 			if !known {
-				t.Errorf("%s: say in allowedBy what %s stands for", route, grantOf[route])
+				t.Errorf("%s: add %s to tokenGrants", route, requiredToken[route])
 				continue
 			}
-			table := append(timely(t, need.rooms), expectation{"a revoked one", over, "token-revoked"})
-			if !manyRooms(route) {
-				table = append(table, expectation{"another room", mint(t, may("ann", "other", allGrants...)), "insufficient-scope"})
+			table := append(invalidTokens(t, need.rooms), expectation{"a revoked one", revokedToken, "token-revoked"})
+			if !spansRooms(route) {
+				table = append(table, expectation{"another room", mint(t, claimsWith("ann", "other", allGrants...)), "insufficient-scope"})
 			}
 			for _, grant := range allGrants {
-				want := expectation{"the grant " + string(grant), mint(t, may("ann", string(need.rooms), grant)), "insufficient-scope"}
-				if slices.Contains(need.grants, grant) || moreGrants[route] == grant {
+				want := expectation{"the grant " + string(grant), mint(t, claimsWith("ann", string(need.rooms), grant)), "insufficient-scope"}
+				if slices.Contains(need.grants, grant) || limitedGrants[route] == grant {
 					want.problem = ""
 				}
 				table = append(table, want)
@@ -96,8 +95,9 @@ func TestRouteTable(t *testing.T) {
 	}
 }
 
-// timely are tokens that would allow everything, but not now.
-func timely(t *testing.T, rooms auth.Pattern) []expectation {
+// invalidTokens returns missing, malformed, unknown, expired and not yet valid tokens.
+// The last two carry all grants.
+func invalidTokens(t *testing.T, rooms auth.Pattern) []expectation {
 	t.Helper()
 	all := func(changes ...any) string {
 		return sign(t, claimsFor("admin", append([]any{"rooms", []auth.Pattern{rooms}, "can", allGrants}, changes...)...))
@@ -107,28 +107,28 @@ func timely(t *testing.T, rooms auth.Pattern) []expectation {
 		{"a malformed one", "a.b.c", "invalid-token"},
 		{"an unknown one", "wrong-token", "invalid-token"},
 		{"an expired one", all("iat", time.Now().Add(-time.Hour).Unix(), "exp", time.Now().Add(-time.Second).Unix()), "token-expired"},
-		{"one of later", all("nbf", time.Now().Add(time.Hour).Unix()), "token-not-yet-valid"},
+		{"one that is not yet valid", all("nbf", time.Now().Add(time.Hour).Unix()), "token-not-yet-valid"},
 	}
 }
 
-var parameter = regexp.MustCompile(`:\w+`)
+var routeParam = regexp.MustCompile(`:\w+`)
 
-// expect sends a request whose body nobody would take.
+// expect sends a request with an invalid body and checks whether its token is admitted.
 func (n node) expect(t *testing.T, route string, want expectation) {
 	t.Helper()
 	method, path, _ := strings.Cut(route, " ")
 	path = strings.NewReplacer(":room", "demo", ":publication", "main").Replace(path)
 	if want.problem == "" && strings.HasSuffix(path, "/events") {
-		method = http.MethodHead // the stream has no end
+		method = http.MethodHead // the stream never ends
 	}
-	resp := n.do(t, method, parameter.ReplaceAllString(path, "none"), append(bearerOf(want.token), "Content-Type", "text/plain"), "x")
+	resp := n.do(t, method, routeParam.ReplaceAllString(path, "none"), append(bearerOf(want.token), "Content-Type", "text/plain"), "x")
 	status := map[string]int{"": 0, "insufficient-scope": http.StatusForbidden}[want.problem]
 	if want.problem != "" && status == 0 {
 		status = http.StatusUnauthorized
 	}
 	switch refused := resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden; {
 	case want.problem == "" && refused, resp.StatusCode == http.StatusTooManyRequests:
-		t.Errorf("%s with %s: got %d %s, want it to be let in", route, want.name, resp.StatusCode, resp.Body)
+		t.Errorf("%s with %s: got %d %s, want it admitted", route, want.name, resp.StatusCode, resp.Body)
 	case want.problem != "" && resp.StatusCode != status:
 		t.Errorf("%s with %s: got %d %s, want %d", route, want.name, resp.StatusCode, resp.Body, status)
 	case want.problem != "" && method != http.MethodHead && !strings.Contains(resp.Body, `"/problems/`+want.problem+`"`):
@@ -136,14 +136,15 @@ func (n node) expect(t *testing.T, route string, want expectation) {
 	}
 }
 
-// TestSessionRouteTable: a session URL needs no token, and takes no wrong one.
+// TestSessionRouteTable checks that a session URL needs no token but refuses a wrong
+// one.
 func TestSessionRouteTable(t *testing.T) {
 	t.Parallel()
 	n := start(t, withKeys(t))
-	session, _ := n.post(t, "/whip/demo", mint(t, may("ann", "demo", auth.Publish)), offer(t, webrtc.RTPTransceiverDirectionSendonly))
-	table := append(timely(t, "demo")[1:],
-		expectation{"another room", mint(t, may("ann", "other", allGrants...)), "insufficient-scope"},
-		expectation{"another grant", mint(t, may("ann", "demo", auth.Subscribe, auth.Moderate)), "insufficient-scope"})
+	session, _ := n.post(t, "/whip/demo", mint(t, claimsWith("ann", "demo", auth.Publish)), offer(t, webrtc.RTPTransceiverDirectionSendonly))
+	table := append(invalidTokens(t, "demo")[1:],
+		expectation{"another room", mint(t, claimsWith("ann", "other", allGrants...)), "insufficient-scope"},
+		expectation{"another grant", mint(t, claimsWith("ann", "demo", auth.Subscribe, auth.Moderate)), "insufficient-scope"})
 	tried := 0
 	for _, route := range n.Routes() {
 		method, path, _ := strings.Cut(route, " ")
@@ -166,21 +167,21 @@ func TestSessionRouteTable(t *testing.T) {
 		t.Errorf("only %d routes of sessions were tried", tried)
 	}
 	if resp := n.do(t, "DELETE", session, nil, ""); resp.StatusCode != http.StatusOK || n.causeOf(t, session) != "deleted" {
-		t.Errorf("the session did not live to its end: got %d, cause %q", resp.StatusCode, n.causeOf(t, session))
+		t.Errorf("the session ended early: got %d, cause %q", resp.StatusCode, n.causeOf(t, session))
 	}
 }
 
-// TestNoRouteTellsOfRooms compares what strangers are told, on every route, of a
-// room that is there with what they are told of one that is not.
-func TestNoRouteTellsOfRooms(t *testing.T) {
+// TestNoRouteRevealsRooms checks on every route that an unauthorized caller gets the
+// same response for an existing and a missing room.
+func TestNoRouteRevealsRooms(t *testing.T) {
 	t.Parallel()
 	n := start(t, withKeys(t))
 	for _, body := range []string{`{"name":"house-1","password":"correct horse","wait":true}`, `{"name":"demo"}`} {
-		if resp := n.ask(t, "POST", "/v1/rooms", "all-admin-key", body); resp.StatusCode != http.StatusCreated {
+		if resp := n.doJSON(t, "POST", "/v1/rooms", "all-admin-key", body); resp.StatusCode != http.StatusCreated {
 			t.Fatalf("got %d %s", resp.StatusCode, resp.Body)
 		}
 	}
-	tokens := map[string]string{"": "", "for another room": mint(t, may("ann", "demo", allGrants...)), "without grants": mint(t, may("ann", "house-1"))}
+	tokens := map[string]string{"": "", "for another room": mint(t, claimsWith("ann", "demo", allGrants...)), "without grants": mint(t, claimsWith("ann", "house-1"))}
 	tried := 0
 	for _, route := range n.Routes() {
 		method, pattern, _ := strings.Cut(route, " ")
@@ -189,24 +190,24 @@ func TestNoRouteTellsOfRooms(t *testing.T) {
 		}
 		tried++
 		for name, token := range tokens {
-			said := func(room string) (answer, string) {
-				path := parameter.ReplaceAllString(strings.Replace(pattern, ":room", room, 1), "none")
+			request := func(room string) (response, string) {
+				path := routeParam.ReplaceAllString(strings.Replace(pattern, ":room", room, 1), "none")
 				body := ""
 				if strings.HasSuffix(pattern, "/join") {
 					body = `{"identity":"ann","password":"wrong horse"}`
 				}
-				resp := n.ask(t, method, path, token, body)
+				resp := n.doJSON(t, method, path, token, body)
 				for _, own := range []string{"X-Request-Id", "Date", "Retry-After"} {
 					resp.Header.Del(own)
 				}
 				resp.Body = strings.ReplaceAll(resp.Body, room, "ROOM")
 				return resp, regexp.MustCompile(`"request_id":"[^"]*"`).ReplaceAllString(resp.Body, "")
 			}
-			there, text := said("house-1")
-			absent, other := said("house-2")
-			if there.StatusCode != absent.StatusCode || text != other || !maps.EqualFunc(there.Header, absent.Header, slices.Equal) {
-				t.Errorf("%s with a token %s: got %d %v %s for a room, and %d %v %s for none", route, name,
-					there.StatusCode, there.Header, text, absent.StatusCode, absent.Header, other)
+			existing, text := request("house-1")
+			absent, other := request("house-2")
+			if existing.StatusCode != absent.StatusCode || text != other || !maps.EqualFunc(existing.Header, absent.Header, slices.Equal) {
+				t.Errorf("%s with a token %s: got %d %v %s for an existing room and %d %v %s for a missing one", route, name,
+					existing.StatusCode, existing.Header, text, absent.StatusCode, absent.Header, other)
 			}
 		}
 	}

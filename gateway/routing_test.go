@@ -16,28 +16,28 @@ import (
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
-// startNodes runs nodes of one cluster, whose answers are compared with openapi.yaml.
+// startNodes starts a cluster whose responses are validated against openapi.yaml.
 func startNodes(t *testing.T, count int, options ...func(*gateway.Config)) []node {
 	t.Helper()
 	router := documentedRoutes(t)
 	nodes := make([]node, count)
 	for i, n := range gatewaytest.StartNodes(t, count, options...) {
-		n.Client.Transport = &checker{t: t, router: router, next: n.Client.Transport}
+		n.Client.Transport = &validatingTransport{t: t, router: router, next: n.Client.Transport}
 		n.Client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 		nodes[i] = node{n}
 	}
 	return nodes
 }
 
-// TestAnyNodeTakesAnyRequest publishes at one node into a room of another, and leaves
-// at a third.
-func TestAnyNodeTakesAnyRequest(t *testing.T) {
+// TestAnyNodeServesAnyRequest publishes through one node into a room of another and
+// deletes the session through a third.
+func TestAnyNodeServesAnyRequest(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 3)
 	a, b, c := nodes[0], nodes[1], nodes[2]
 	first, _ := a.post(t, "/whip/demo/first", "", offer(t, webrtc.RTPTransceiverDirectionSendonly))
 	if !strings.HasPrefix(first, "/s/n1.") {
-		t.Fatalf("the first session is %s, want it at the node that was asked", first)
+		t.Fatalf("the first session is %s, want it on the node that got the request", first)
 	}
 	second, _ := b.post(t, "/whip/demo/second", "", offer(t, webrtc.RTPTransceiverDirectionSendonly))
 	if !strings.HasPrefix(second, "/s/n1.") {
@@ -51,12 +51,12 @@ func TestAnyNodeTakesAnyRequest(t *testing.T) {
 	}
 }
 
-// withURLs gives every node a public URL of its own, before its port is known.
+// withURLs gives every node its own public URL, before its port is known.
 func withURLs(c *gateway.Config) { c.NodeURL = "http://" + c.Node + ".example" }
 
-// redirected waits until a node redirects an offer: until every node has the key,
-// offers are passed on.
-func redirected(t *testing.T, n node, path, token, sdp string) *url.URL {
+// waitRedirect posts an offer until the node redirects it, and returns the target.
+// Offers are proxied until every node has the ticket key.
+func waitRedirect(t *testing.T, n node, path, token, sdp string) *url.URL {
 	t.Helper()
 	var at *url.URL
 	eventually(t, "the offer is redirected", func() bool {
@@ -91,8 +91,9 @@ func redirected(t *testing.T, n node, path, token, sdp string) *url.URL {
 	return at
 }
 
-// TestTickets follows redirects by hand, once and where it is not allowed.
-func TestTickets(t *testing.T) {
+// TestRedirectTickets checks that a redirect ticket is valid once, on its target node
+// and for its path.
+func TestRedirectTickets(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 3, withKeys(t), withURLs, func(c *gateway.Config) { c.AuthAllowQuery = true })
 	a, b, c := nodes[0], nodes[1], nodes[2]
@@ -106,16 +107,16 @@ func TestTickets(t *testing.T) {
 			t.Errorf("%s: got %d %s, want 401 ticket-refused", what, resp.StatusCode, resp.Body)
 		}
 	}
-	at := redirected(t, b, "/whip/demo/second?token=publish-key", "", sdp)
+	at := waitRedirect(t, b, "/whip/demo/second?token=publish-key", "", sdp)
 	if at.Host != "n1.example" || at.Path != "/whip/demo/second" || strings.Contains(at.String(), "publish-key") {
 		t.Errorf("the redirect leads to %s", at)
 	}
 	path := at.RequestURI()
 	refused("at another node", c, path)
 	refused("for another publication", a, strings.Replace(path, "second", "third", 1))
-	refused("once it was seen", a, path)
+	refused("after a failed use", a, path)
 
-	path = redirected(t, b, "/whip/demo/second", "publish-key", sdp).RequestURI()
+	path = waitRedirect(t, b, "/whip/demo/second", "publish-key", sdp).RequestURI()
 	resp := a.do(t, "POST", path, sdpType, sdp)
 	if resp.StatusCode != http.StatusCreated {
 		t.Fatalf("with its ticket: got %d %s, want 201", resp.StatusCode, resp.Body)
@@ -123,18 +124,19 @@ func TestTickets(t *testing.T) {
 	refused("a second time", a, path)
 	refused("forged", a, path[:len(path)-2]+"AA")
 	if resp := b.do(t, "POST", "/whip/demo/second", sdpType, sdp); resp.StatusCode != http.StatusUnauthorized {
-		t.Errorf("without a token: got %d, want 401 where the caller comes first", resp.StatusCode)
+		t.Errorf("without a token: got %d, want 401 from the first node", resp.StatusCode)
 	}
 }
 
-// TestTicketsFollowTheRoom: a redirect leads to where the room was a moment ago.
-func TestTicketsFollowTheRoom(t *testing.T) {
+// TestRedirectTicketFollowsMovedRoom checks that a ticket still works if the room moves
+// after the redirect.
+func TestRedirectTicketFollowsMovedRoom(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 3, withKeys(t), withURLs)
 	a, b, c := nodes[0], nodes[1], nodes[2]
 	sdp := offer(t, webrtc.RTPTransceiverDirectionSendonly)
 	a.post(t, "/whip/demo/first", "publish-key", sdp)
-	at := redirected(t, b, "/whip/demo/second", "publish-key", sdp)
+	at := waitRedirect(t, b, "/whip/demo/second", "publish-key", sdp)
 	headers := append([]string{"Content-Type", "application/json"}, bearerOf("all-admin-key")...)
 	if resp := a.do(t, "POST", "/v1/rooms/demo/move", headers, `{"to":"n3"}`); resp.StatusCode != http.StatusOK {
 		t.Fatalf("got %d %s", resp.StatusCode, resp.Body)
@@ -145,8 +147,8 @@ func TestTicketsFollowTheRoom(t *testing.T) {
 	}
 }
 
-// TestOneNodeWins sends two offers for one publication to two nodes at once. Both are
-// answered by the same node, whichever that is: there the first with media wins.
+// TestOneNodeWins sends two offers for one publication to two nodes at once. The same
+// node must handle both; there, the first to send media wins.
 func TestOneNodeWins(t *testing.T) {
 	// Not parallel: a starved Raft leader steps down, and claims then fail.
 	nodes := startNodes(t, 3)
@@ -155,14 +157,16 @@ func TestOneNodeWins(t *testing.T) {
 	wins := map[string]int{}
 	for i := range races {
 		path := fmt.Sprintf("/whip/race-%d", i)
-		var answers [2]answer
+		var responses [2]response
 		var racing sync.WaitGroup
-		for j := range answers {
-			racing.Go(func() { answers[j] = nodes[1+j].do(t, "POST", path, []string{"Content-Type", "application/sdp"}, sdp) })
+		for j := range responses {
+			racing.Go(func() {
+				responses[j] = nodes[1+j].do(t, "POST", path, []string{"Content-Type", "application/sdp"}, sdp)
+			})
 		}
 		racing.Wait()
 		at := map[string]bool{}
-		for j, a := range answers {
+		for j, a := range responses {
 			if a.StatusCode != http.StatusCreated && a.StatusCode != http.StatusConflict {
 				t.Errorf("race %d: got %d %s", i, a.StatusCode, a.Body)
 			}
@@ -181,8 +185,8 @@ func TestOneNodeWins(t *testing.T) {
 	t.Logf("%d races of two offers at two nodes: one node each, %v", races, wins)
 }
 
-// TestNoLeader: a room that nobody has needs a decision. Who asks for one is held for a
-// while, and then told when to come back; what is here goes on.
+// TestNoLeader checks that without a leader an offer for an unowned room waits and then
+// gets 503 with Retry-After, while rooms that the node owns keep working.
 func TestNoLeader(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 2)
@@ -195,14 +199,14 @@ func TestNoLeader(t *testing.T) {
 	if err := founder.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	began := time.Now()
+	startTime := time.Now()
 	resp := left.do(t, "POST", "/whip/other", []string{"Content-Type", "application/sdp"}, sdp)
-	took := time.Since(began)
+	took := time.Since(startTime)
 	if resp.StatusCode != http.StatusServiceUnavailable || resp.Header.Get("Retry-After") != "1" || !strings.Contains(resp.Body, "/problems/registry-unavailable") {
 		t.Errorf("got %d, Retry-After %q, %s", resp.StatusCode, resp.Header.Get("Retry-After"), resp.Body)
 	}
 	if took < time.Second || took > testwait.Limit(5*time.Second) {
-		t.Errorf("it was held for %v, want 3 s", took)
+		t.Errorf("the request took %v, want 3 s", took)
 	}
 	left.post(t, "/whip/demo/more", "", sdp)
 	if !left.Ready(t) {
@@ -210,14 +214,15 @@ func TestNoLeader(t *testing.T) {
 	}
 }
 
-// TestRelayAlways plays at the node that is asked what is published at another.
+// TestRelayAlways checks that a viewer is served by the node that it contacts, not by
+// the room's owner.
 func TestRelayAlways(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 2, func(c *gateway.Config) { c.Relay = "always" })
 	gatewaytest.Publish(t, nodes[0].URL(), "demo", 30, codecNamed(t, "VP8"))
 	waitLive(t, nodes[0].URL(), "demo")
 	recvonly := offer(t, webrtc.RTPTransceiverDirectionRecvonly)
-	eventually(t, "it is played at the other node", func() bool {
+	eventually(t, "the other node serves the viewer", func() bool {
 		resp := nodes[1].do(t, "POST", "/whep/demo", []string{"Content-Type", "application/sdp"}, recvonly)
 		return resp.StatusCode == http.StatusCreated && strings.Contains(resp.Header.Get("Location"), "/s/n2.")
 	})

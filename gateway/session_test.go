@@ -12,7 +12,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// offer is what a browser would send in one direction.
+// offer returns a browser-like offer with audio and video in the given direction.
 func offer(t *testing.T, direction webrtc.RTPTransceiverDirection) string {
 	t.Helper()
 	pc, err := webrtc.NewPeerConnection(webrtc.Configuration{})
@@ -46,7 +46,7 @@ func offer(t *testing.T, direction webrtc.RTPTransceiverDirection) string {
 }
 
 // post creates a session and returns the path of its URL.
-func (n node) post(t *testing.T, path, token, sdp string) (session string, resp answer) {
+func (n node) post(t *testing.T, path, token, sdp string) (session string, resp response) {
 	t.Helper()
 	headers := []string{"Content-Type", "application/sdp"}
 	if token != "" {
@@ -63,7 +63,7 @@ func (n node) post(t *testing.T, path, token, sdp string) (session string, resp 
 	return session, resp
 }
 
-func TestSessionLife(t *testing.T) {
+func TestSessionLifecycle(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	for _, tc := range []struct {
@@ -147,7 +147,7 @@ func TestWrongDirections(t *testing.T) {
 	}
 }
 
-// TestSessionURL: the URL needs no token, and bears no wrong one.
+// TestSessionURL checks that a session URL needs no token but refuses a wrong one.
 func TestSessionURL(t *testing.T) {
 	t.Parallel()
 	n := start(t, withTokens(t))
@@ -169,9 +169,9 @@ func TestSessionURL(t *testing.T) {
 		if resp.StatusCode != tc.status {
 			t.Errorf("DELETE with %s: got %d, want %d", tc.name, resp.StatusCode, tc.status)
 		}
-		lives := n.do(t, "GET", session, nil, "").StatusCode == http.StatusNoContent
-		if lives != (tc.status != 200) {
-			t.Errorf("DELETE with %s: the session lives: %t", tc.name, lives)
+		alive := n.do(t, "GET", session, nil, "").StatusCode == http.StatusNoContent
+		if alive != (tc.status != 200) {
+			t.Errorf("DELETE with %s: session still running: %t", tc.name, alive)
 		}
 	}
 }

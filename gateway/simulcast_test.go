@@ -11,8 +11,8 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// TestSimulcastOfOBS posts what OBS 32.2.2 offers with three layers. OBS counts
-// the semicolons of the answer's line up to its CRLF, and stops when there are
+// TestSimulcastOfOBS posts the three-layer offer of OBS 32.2.2. OBS counts the
+// semicolons in the answer's simulcast line up to its CRLF, and stops if there are
 // fewer than it offered (spec rows WHIP-SIM-04, -05 and -11).
 func TestSimulcastOfOBS(t *testing.T) {
 	t.Parallel()
@@ -46,13 +46,13 @@ func TestSimulcastOfOBS(t *testing.T) {
 	}
 }
 
-// TestLayersOfOBS plays three layers whose keyframes come every two seconds and
-// not on request: a change begins with the next one (spec row WHEP-LAY-08).
+// TestLayersOfOBS plays three layers with a keyframe every two seconds and none on
+// request. A switch must happen at the next keyframe (spec row WHEP-LAY-08).
 func TestLayersOfOBS(t *testing.T) {
 	t.Parallel()
 	const group = 60 // frames
-	// The layers are as large as those of OBS in relation to each other. Their
-	// sizes cannot be read from what only looks like H264.
+	// The layers have the relative sizes of those of OBS. The fake H.264 carries no
+	// readable resolution.
 	var layers []func(int) []byte
 	for i := range 3 {
 		fake := gatewaytest.FakeH264(group, 2000*(3-i))
@@ -68,18 +68,18 @@ func TestLayersOfOBS(t *testing.T) {
 		return strings.Count(n.do(t, "GET", "/v1/rooms/obs/publications", nil, "").Body, `"active":true`) == 3
 	})
 	v := &layerViewer{PacketViewer: gatewaytest.ViewPackets(t, n.LocalURL(), "obs", codecNamed(t, "H264")), t: t, layer: -1}
-	v.until(0, 30)
+	v.waitFrames(0, 30)
 	for _, c := range []struct {
 		body  string
 		layer int
 	}{{`{"rid":"2"}`, 2}, {`{"rid":"1"}`, 1}, {`{}`, 0}} {
-		asked, _ := gatewaytest.LayerOf(v.last)
-		v.choose(n, c.body)
-		v.until(c.layer, 1)
-		if got, _ := gatewaytest.LayerOf(v.last); got%group != 0 || got > asked+group+5 {
-			t.Errorf("%s at frame %d: the layer began with frame %d", c.body, asked, got)
+		requestedAt, _ := gatewaytest.LayerOf(v.last)
+		v.selectLayer(n, c.body)
+		v.waitFrames(c.layer, 1)
+		if got, _ := gatewaytest.LayerOf(v.last); got%group != 0 || got > requestedAt+group+5 {
+			t.Errorf("%s at frame %d: the layer began with frame %d", c.body, requestedAt, got)
 		}
-		v.until(c.layer, 10)
+		v.waitFrames(c.layer, 10)
 	}
 	if v.longest > 100*time.Millisecond {
 		t.Errorf("the longest step between two frames was %v", v.longest)

@@ -21,7 +21,7 @@ func TestTrailingSlashOnEveryRoute(t *testing.T) {
 		if path == "/" {
 			continue
 		}
-		path = strings.Replace(parameter.ReplaceAllString(path, "none"), "*path", "style.css", 1)
+		path = strings.Replace(routeParam.ReplaceAllString(path, "none"), "*path", "style.css", 1)
 		want, got := n.do(t, method, path, nil, ""), n.do(t, method, path+"/", nil, "")
 		if got.StatusCode != want.StatusCode || method != "HEAD" && problemName(t, got) != problemName(t, want) {
 			t.Errorf("%s/: got %d %.100s, want %d", route, got.StatusCode, got.Body, want.StatusCode)

@@ -8,8 +8,9 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// The node advertises addresses that no interface lists and that the routes do not
-// select as the source. Clients accept answers and media only from those.
+// TestMediaFromAdvertisedAddress advertises addresses that no interface lists and that
+// routing does not select as the source. Clients accept STUN responses and media only
+// from the advertised addresses.
 func TestMediaFromAdvertisedAddress(t *testing.T) {
 	t.Parallel()
 	n := start(t, func(c *gateway.Config) {
@@ -25,7 +26,7 @@ func TestMediaFromAdvertisedAddress(t *testing.T) {
 	} {
 		select {
 		case <-v.Frames:
-		case <-time.After(patience):
+		case <-time.After(waitTimeout):
 			t.Errorf("no video %s", name)
 		}
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/pion/webrtc/v4"
 )
 
-// statusOf asks how the session of a URL is.
-func statusOf(t *testing.T, n node, location, token string) (h health, status int) {
+// statusOf returns the status of the session at location and the HTTP status code.
+func statusOf(t *testing.T, n node, location, token string) (h sessionStatus, status int) {
 	t.Helper()
 	u, err := url.Parse(location)
 	if err != nil {
@@ -29,8 +29,8 @@ func statusOf(t *testing.T, n node, location, token string) (h health, status in
 	return h, a.StatusCode
 }
 
-// The status is a capability like its session, tells the owner the same as the
-// list tells the operator, and outlives the session for a while.
+// TestSessionStatus checks that the status is authorized like its session URL and
+// remains available after the session ends.
 func TestSessionStatus(t *testing.T) {
 	t.Parallel()
 	n := start(t, withTokens(t))
@@ -49,7 +49,7 @@ func TestSessionStatus(t *testing.T) {
 		t.Fatal(err)
 	}
 	if a := n.do(t, http.MethodGet, "/s/node.nobody/status", nil, ""); a.StatusCode != http.StatusNotFound {
-		t.Errorf("a session that never was: got %d, want 404", a.StatusCode)
+		t.Errorf("an unknown session: got %d, want 404", a.StatusCode)
 	}
 	if a := n.do(t, http.MethodDelete, u.Path, nil, ""); a.StatusCode != http.StatusOK {
 		t.Fatalf("DELETE: got %d", a.StatusCode)
@@ -60,12 +60,13 @@ func TestSessionStatus(t *testing.T) {
 	}
 }
 
-// The list has the sessions of the last minute for those who ask for them.
+// TestEndedSessionsAreListed checks that the state filter can list recently ended
+// sessions.
 func TestEndedSessionsAreListed(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	if a := n.do(t, http.MethodPost, "/v1/rooms", []string{"Content-Type", "application/json"}, `{"name":"demo"}`); a.StatusCode != http.StatusCreated {
-		t.Fatalf("make the room: got %d", a.StatusCode)
+		t.Fatalf("create room: got %d", a.StatusCode)
 	}
 	first, _ := n.post(t, "/whip/demo/one", "", offer(t, webrtc.RTPTransceiverDirectionSendonly))
 	n.post(t, "/whip/demo/two", "", offer(t, webrtc.RTPTransceiverDirectionSendonly))

@@ -12,7 +12,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// TestSessionRequireAuth is TestSessionURL with tokens asked for.
+// TestSessionRequireAuth checks that the setting makes session URLs require a token.
 func TestSessionRequireAuth(t *testing.T) {
 	t.Parallel()
 	n := start(t, withTokens(t), func(c *gateway.Config) { c.SessionRequireAuth = true })
@@ -34,7 +34,7 @@ func TestSessionRequireAuth(t *testing.T) {
 	}
 }
 
-func TestTokensElsewhere(t *testing.T) {
+func TestTokenInQueryOrBareHeader(t *testing.T) {
 	t.Parallel()
 	bare := func(c *gateway.Config) { c.AuthAllowBare = true }
 	query := func(c *gateway.Config) { c.AuthAllowQuery = true }
@@ -59,8 +59,8 @@ func TestTokensElsewhere(t *testing.T) {
 		{"not on other routes", query, "/v1/rooms?token=all-admin-key", "", 401},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			log := &journal{}
-			cfg := onLoopback(t)
+			log := &logBuffer{}
+			cfg := loopbackConfig(t)
 			withTokens(t)(&cfg)
 			tc.option(&cfg)
 			n := node{gatewaytest.Run(t, cfg, slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})))}
@@ -82,7 +82,8 @@ func TestTokensElsewhere(t *testing.T) {
 	}
 }
 
-// TestLenientPatchIsConfigured: what it does is package session's to test.
+// TestLenientPatchIsConfigured checks that the setting takes effect. Package session
+// tests the behaviour itself.
 func TestLenientPatchIsConfigured(t *testing.T) {
 	t.Parallel()
 	sdp := offer(t, webrtc.RTPTransceiverDirectionSendonly)

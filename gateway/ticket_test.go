@@ -12,8 +12,8 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 )
 
-// TestEventsURLOfJoin reads a room's events with nothing but the URL that join
-// gave, on a node that asks for tokens and on one where the room alone does.
+// TestEventsURLOfJoin reads a room's events with only the URL that join returned, on a
+// node with authentication and on an open node with a password-protected room.
 func TestEventsURLOfJoin(t *testing.T) {
 	t.Parallel()
 	for name, node := range map[string]struct {
@@ -25,8 +25,8 @@ func TestEventsURLOfJoin(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := start(t, node.options...)
-			n.create(t, node.token, `{"name":"demo","password":"correct horse"}`)
-			n.create(t, node.token, `{"name":"other","password":"correct horse"}`)
+			n.createRoom(t, node.token, `{"name":"demo","password":"correct horse"}`)
+			n.createRoom(t, node.token, `{"name":"other","password":"correct horse"}`)
 			guest := n.join(t, "demo", "", `{"identity":"bob","name":"Bob","password":"correct horse"}`)
 			at, ticket, found := strings.Cut(guest.Events, "?ticket=")
 			if !found || strings.Contains(guest.Events, guest.Token) {
@@ -35,7 +35,7 @@ func TestEventsURLOfJoin(t *testing.T) {
 			s := openStream(t, http1.client(t), guest.Events)
 			s.roomEvent(t, events.Snapshot)
 
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 			defer cancel()
 			conn, _, err := websocket.Dial(ctx, guest.Events, nil)
 			if err != nil {
@@ -59,7 +59,7 @@ func TestEventsURLOfJoin(t *testing.T) {
 				"the token as a ticket":   {"HEAD", "/v1/rooms/demo/events?ticket=" + guest.Token, "", 401},
 				"the ticket as a token":   {"HEAD", "/v1/rooms/demo/events", ticket, 401},
 				"the ticket to play":      {"POST", "/whep/demo?ticket=" + ticket, "", 401},
-				"the ticket of a room":    {"HEAD", "/v1/rooms/other/events?ticket=" + ticket, "", 403},
+				"another room's ticket":   {"HEAD", "/v1/rooms/other/events?ticket=" + ticket, "", 403},
 				"a wrong token beside it": {"HEAD", "/v1/rooms/demo/events?ticket=" + ticket, "wrong-token", 401},
 				"the token":               {"HEAD", "/v1/rooms/demo/events", guest.Token, 200},
 				"the ticket":              {"HEAD", strings.TrimPrefix(at, n.URL()) + "?ticket=" + ticket, "", 200},
@@ -74,11 +74,11 @@ func TestEventsURLOfJoin(t *testing.T) {
 				}
 			}
 
-			if a := n.do(t, "DELETE", "/v1/rooms/demo", bearing(node.token), ""); a.StatusCode != http.StatusNoContent {
+			if a := n.do(t, "DELETE", "/v1/rooms/demo", jsonHeaders(node.token), ""); a.StatusCode != http.StatusNoContent {
 				t.Fatalf("got %d", a.StatusCode)
 			}
 			s.roomEvent(t, events.RoomEnded)
-			s.ends(t)
+			s.waitEnd(t)
 			for {
 				if _, _, err = conn.Read(ctx); err != nil {
 					break
@@ -87,7 +87,7 @@ func TestEventsURLOfJoin(t *testing.T) {
 			if websocket.CloseStatus(err) != websocket.StatusNormalClosure {
 				t.Errorf("the WebSocket ended with %v, want 1000", err)
 			}
-			n.create(t, node.token, `{"name":"demo","password":"correct horse"}`)
+			n.createRoom(t, node.token, `{"name":"demo","password":"correct horse"}`)
 			if got := n.do(t, "HEAD", "/v1/rooms/demo/events?ticket="+ticket, nil, ""); got.StatusCode != http.StatusUnauthorized {
 				t.Errorf("the ticket in the next room of that name: got %d, want 401", got.StatusCode)
 			}
@@ -95,8 +95,8 @@ func TestEventsURLOfJoin(t *testing.T) {
 	}
 }
 
-// TestTicketsOfOpenRooms come from pages that were open when the node was
-// another: there nobody asks for one.
+// TestTicketsOfOpenRooms checks that an open room ignores a stale ticket, such as one
+// from a page opened before a restart.
 func TestTicketsOfOpenRooms(t *testing.T) {
 	t.Parallel()
 	n := start(t)
@@ -117,11 +117,12 @@ func TestTicketsOfOpenRooms(t *testing.T) {
 	}
 }
 
-// TestSettingsOfRoomsReachTheirLog locks a room and bounds its history.
-func TestSettingsOfRoomsReachTheirLog(t *testing.T) {
+// TestRoomSettingsReachEventLog checks the events for a room's lock and the effect of
+// its history limit.
+func TestRoomSettingsReachEventLog(t *testing.T) {
 	t.Parallel()
 	n := start(t)
-	n.create(t, "", `{"name":"demo","history":2}`)
+	n.createRoom(t, "", `{"name":"demo","history":2}`)
 	s := openStream(t, http1.client(t), n.LocalURL()+"/v1/rooms/demo/events")
 	s.roomEvent(t, events.Snapshot)
 	for _, locked := range []string{"true", "true", "false", "true"} {

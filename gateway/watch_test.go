@@ -11,8 +11,8 @@ import (
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
-// TestEventStreamsEndWithTheirTokens listens with a token that ends and with one
-// that is taken back.
+// TestEventStreamsEndWithTheirTokens checks that a stream ends when its token expires
+// or is revoked.
 func TestEventStreamsEndWithTheirTokens(t *testing.T) {
 	t.Parallel()
 	n := node{gatewaytest.Start(t, withKeys(t))}
@@ -33,7 +33,7 @@ func TestEventStreamsEndWithTheirTokens(t *testing.T) {
 		}
 		return resp
 	}
-	short, other := may("ann", "demo", auth.Subscribe), may("bob", "demo", auth.Subscribe)
+	short, other := claimsWith("ann", "demo", auth.Subscribe), claimsWith("bob", "demo", auth.Subscribe)
 	short.Expires = time.Now().Add(5 * time.Second).Truncate(time.Second)
 	expires, revoked := listen(short), listen(other)
 	for name, tc := range map[string]struct {
@@ -42,7 +42,7 @@ func TestEventStreamsEndWithTheirTokens(t *testing.T) {
 	}{
 		"expired": {expires, func() time.Time { return short.Expires }},
 		"revoked": {revoked, func() time.Time {
-			if resp := n.ask(t, "POST", "/v1/revocations", "all-admin-key", `{"identity":"bob","room":"demo"}`); resp.StatusCode != http.StatusCreated {
+			if resp := n.doJSON(t, "POST", "/v1/revocations", "all-admin-key", `{"identity":"bob","room":"demo"}`); resp.StatusCode != http.StatusCreated {
 				t.Fatalf("got %d %s", resp.StatusCode, resp.Body)
 			}
 			return time.Now()

@@ -12,13 +12,13 @@ import (
 
 func TestWebhookStatusCoversAllNodes(t *testing.T) {
 	t.Parallel()
-	h := newHook(t)
+	h := newWebhookReceiver(t)
 	h.set(http.StatusServiceUnavailable, webhookSecret)
-	nodes := startNodes(t, 3, withHook(t, h))
+	nodes := startNodes(t, 3, withWebhook(t, h))
 	nodes[1].TellWebhooks(roomEvent(1, events.SessionJoined))
 	nodes[2].TellWebhooks(roomEvent(2, events.SessionLeft))
 	eventually(t, "n1 reports the backlog of the others", func() bool {
-		w := webhookNow(t, nodes[0])
+		w := webhookStatus(t, nodes[0])
 		return w.Backlog == 2 && w.State == "away" && w.Failed["busy"] >= 2 && w.Oldest != nil && w.LastError != nil
 	})
 	var page struct {
@@ -42,10 +42,10 @@ func TestWebhookStatusCoversAllNodes(t *testing.T) {
 
 func TestStoppingNodeHandsOverWebhooks(t *testing.T) {
 	t.Parallel()
-	h := newHook(t)
+	h := newWebhookReceiver(t)
 	h.set(http.StatusServiceUnavailable, webhookSecret)
-	nodes := startNodes(t, 3, withHook(t, h), func(c *gateway.Config) {
-		if c.Node == "n1" { // is asked first, and refuses
+	nodes := startNodes(t, 3, withWebhook(t, h), func(c *gateway.Config) {
+		if c.Node == "n1" { // n1 is tried first and refuses
 			c.WebhookURL = nil
 		}
 	})
@@ -53,29 +53,29 @@ func TestStoppingNodeHandsOverWebhooks(t *testing.T) {
 	if err := nodes[2].Stop(); err != nil {
 		t.Fatal(err)
 	}
-	if got := webhookNow(t, nodes[1]).Backlog; got != 1 {
+	if got := webhookStatus(t, nodes[1]).Backlog; got != 1 {
 		t.Fatalf("got a backlog of %d on n2, want 1", got)
 	}
 	h.set(http.StatusNoContent, webhookSecret)
-	eventually(t, "the event arrives", func() bool { return h.took(events.SessionJoined) != "" })
+	eventually(t, "the event arrives", func() bool { return h.acceptedID(events.SessionJoined) != "" })
 }
 
 func TestDeadLettersOfAnotherNode(t *testing.T) {
 	t.Parallel()
-	h, data := newHook(t), t.TempDir()
+	h, data := newWebhookReceiver(t), t.TempDir()
 	h.set(http.StatusServiceUnavailable, webhookSecret)
 	useData := func(c *gateway.Config) {
 		if c.Node != "n2" {
 			c.Node, c.Data, c.WebhookMaxAge = "n1", data, time.Nanosecond // events expire at the next start
 		}
 	}
-	first := startNodes(t, 1, withHook(t, h), useData)[0]
+	first := startNodes(t, 1, withWebhook(t, h), useData)[0]
 	first.TellWebhooks(roomEvent(1, events.SessionJoined))
 	if err := first.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	other := startNodes(t, 2, withHook(t, h), useData)[1]
-	letters, _ := lists[struct{ ID string }](t, other, "GET", "/v1/webhooks/dead?node=n1")
+	other := startNodes(t, 2, withWebhook(t, h), useData)[1]
+	letters, _ := listPage[struct{ ID string }](t, other, "GET", "/v1/webhooks/dead?node=n1")
 	if len(letters) != 1 {
 		t.Fatalf("got %d dead letters, want 1", len(letters))
 	}
@@ -88,5 +88,5 @@ func TestDeadLettersOfAnotherNode(t *testing.T) {
 			t.Errorf("%s: got %d %s, want %d", path, got.StatusCode, got.Body, want)
 		}
 	}
-	eventually(t, "the event arrives", func() bool { return h.took(events.SessionJoined) != "" })
+	eventually(t, "the event arrives", func() bool { return h.acceptedID(events.SessionJoined) != "" })
 }

@@ -13,39 +13,41 @@ import (
 
 func TestEndpointSecretIsReloaded(t *testing.T) {
 	t.Parallel()
-	shared, own := newHook(t), newHook(t)
-	cfg, file := onLoopback(t), filepath.Join(t.TempDir(), "own")
-	withHook(t, shared)(&cfg)
-	write(t, file, newWebhookSecret+"\n")
+	shared, own := newWebhookReceiver(t), newWebhookReceiver(t)
+	cfg, file := loopbackConfig(t), filepath.Join(t.TempDir(), "own")
+	withWebhook(t, shared)(&cfg)
+	writeFile(t, file, newWebhookSecret+"\n")
 	own.set(http.StatusNoContent, newWebhookSecret)
 	cfg.WebhookURL, cfg.WebhookEndpointSecrets = append(cfg.WebhookURL, own.URL+"/in?key=hidden"), []string{own.URL + "/in=" + file}
-	running, log, _, _ := reloading(t, cfg)
+	running, log, _, _ := startReloadable(t, cfg)
 	ping := func() {
 		t.Helper()
-		pongs, _ := lists[struct{ OK bool }](t, node{running}, "POST", "/v1/webhooks/test")
+		pongs, _ := listPage[struct{ OK bool }](t, node{running}, "POST", "/v1/webhooks/test")
 		if len(pongs) != 2 || !pongs[0].OK || !pongs[1].OK {
 			t.Errorf("got %+v, want each receiver to verify with its own secret", pongs)
 		}
 	}
 	ping()
-	write(t, file, "# rotated\n"+otherSecret+"\n")
+	writeFile(t, file, "# rotated\n"+otherSecret+"\n")
 	own.set(http.StatusNoContent, otherSecret)
 	eventually(t, "a reload", func() bool { return log.count("configuration reloaded") > 0 })
 	node{running}.TellWebhooks(roomEvent(1, events.SessionJoined))
-	eventually(t, "both receivers verify an event", func() bool { return shared.took(events.SessionJoined) != "" && own.took(events.SessionJoined) != "" })
+	eventually(t, "both receivers verify an event", func() bool {
+		return shared.acceptedID(events.SessionJoined) != "" && own.acceptedID(events.SessionJoined) != ""
+	})
 }
 
 func TestWebhookTriesAreConfigurable(t *testing.T) {
 	t.Parallel()
-	h := newHook(t)
+	h := newWebhookReceiver(t)
 	h.set(http.StatusInternalServerError, webhookSecret)
 	n := start(t, func(c *gateway.Config) {
-		withHook(t, h)(c)
+		withWebhook(t, h)(c)
 		c.WebhookTries = 1
 	})
 	n.TellWebhooks(roomEvent(1, events.SessionJoined))
-	eventually(t, "a dead letter", func() bool { return webhookNow(t, n).Dead == 1 })
-	if got := webhookNow(t, n).Failed["5xx"]; got != 1 {
+	eventually(t, "a dead letter", func() bool { return webhookStatus(t, n).Dead == 1 })
+	if got := webhookStatus(t, n).Failed["5xx"]; got != 1 {
 		t.Errorf("got %d tries, want 1", got)
 	}
 }
@@ -72,7 +74,7 @@ func TestWebhookSettingsAreChecked(t *testing.T) {
 		{func(c *gateway.Config) { c.WebhookTries = -1 }, "webhook-tries"},
 		{func(c *gateway.Config) { c.WebhookMaxWait = time.Millisecond }, "webhook-max-wait"},
 	} {
-		cfg := onLoopback(t)
+		cfg := loopbackConfig(t)
 		cfg.WebhookURL, cfg.WebhookSecretFile = []string{a, b}, "shared"
 		tc.change(&cfg)
 		err := cfg.Check()

@@ -20,7 +20,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 )
 
-// keyServer serves one public key, which can be changed.
+// keyServer serves a JWKS with one public key, which can be rotated.
 type keyServer struct {
 	*httptest.Server
 	mu      sync.Mutex
@@ -71,12 +71,12 @@ func (s *keyServer) sign(t *testing.T, claims jwt.MapClaims) string {
 	return text
 }
 
-// TestKeysOfAURL lets a node verify JWTs by the keys of a URL.
-func TestKeysOfAURL(t *testing.T) {
+// TestJWKS checks that a node verifies JWTs with keys from a URL.
+func TestJWKS(t *testing.T) {
 	t.Parallel()
 	keys := newKeyServer(t)
 	n := start(t, func(c *gateway.Config) { c.AuthJWKS, c.AuthAudience = keys.URL+"/keys", "sluice" })
-	status := func(token string) answer { return n.do(t, "GET", "/v1/rooms", bearerOf(token), "") }
+	status := func(token string) response { return n.do(t, "GET", "/v1/rooms", bearerOf(token), "") }
 	good := keys.sign(t, claimsFor("admin", "aud", "sluice"))
 	if resp := status(good); resp.StatusCode != http.StatusOK {
 		t.Errorf("got %d %s, want 200", resp.StatusCode, resp.Body)
@@ -84,14 +84,14 @@ func TestKeysOfAURL(t *testing.T) {
 	for name, token := range map[string]string{
 		"another audience":  keys.sign(t, claimsFor("admin", "aud", "somebody else")),
 		"no audience":       keys.sign(t, claimsFor("admin")),
-		"a secret's":        sign(t, claimsFor("admin", "aud", "sluice")),
+		"a shared secret":   sign(t, claimsFor("admin", "aud", "sluice")),
 		"another signature": good[:len(good)-8] + "AAAAAAAA",
 	} {
 		if resp := status(token); resp.StatusCode != http.StatusUnauthorized {
 			t.Errorf("%s: got %d %s, want 401", name, resp.StatusCode, resp.Body)
 		}
 	}
-	// Tokens that name keys which nobody has are no way to make the node fetch.
+	// Tokens with unknown key IDs must not trigger a fetch each.
 	for range 50 {
 		forged := keys.sign(t, claimsFor("admin", "aud", "sluice"))
 		head := base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"EdDSA","kid":"` + forged[len(forged)-10:] + `"}`))
@@ -100,12 +100,12 @@ func TestKeysOfAURL(t *testing.T) {
 			t.Fatalf("an unknown kid: got %d %s", resp.StatusCode, resp.Body)
 		}
 	}
-	n.shows(t, "sluice_auth_jwks_failures_total 0", "sluice_auth_jwks_keys 1")
-	n.hides(t, "sluice_auth_webhook_")
+	n.wantMetrics(t, "sluice_auth_jwks_failures_total 0", "sluice_auth_jwks_keys 1")
+	n.wantNoMetric(t, "sluice_auth_webhook_")
 	keys.mu.Lock()
 	defer keys.mu.Unlock()
 	if keys.fetched > 2 {
-		t.Errorf("the keys were fetched %d times, want once at the start and once for what is unknown", keys.fetched)
+		t.Errorf("the keys were fetched %d times, want once at startup and at most once for unknown IDs", keys.fetched)
 	}
 }
 
@@ -114,47 +114,48 @@ const (
 	otherSecret = "whsec_YW5vdGhlci1zZWNyZXQtd2hpY2gtaXMtYXMtbG9uZy1hcy1pdA=="
 )
 
-// judge is a service that knows tokens, and who asks.
-type judge struct {
+// authService is an authorization webhook that verifies request signatures and accepts
+// tokens that start with "known-".
+type authService struct {
 	*httptest.Server
-	mu     sync.Mutex
-	secret string
-	asked  int
+	mu       sync.Mutex
+	secret   string
+	requests int
 }
 
-func newJudge(t *testing.T) *judge {
+func newAuthService(t *testing.T) *authService {
 	t.Helper()
-	j := &judge{secret: hookSecret}
-	j.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s := &authService{secret: hookSecret}
+	s.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
 		if err != nil {
 			return
 		}
-		j.mu.Lock()
-		defer j.mu.Unlock()
-		j.asked++
-		verifier, err := standardwebhooks.NewWebhook(j.secret)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.requests++
+		verifier, err := standardwebhooks.NewWebhook(s.secret)
 		if err == nil {
 			err = verifier.Verify(body, r.Header)
 		}
 		switch {
 		case err != nil:
-			w.WriteHeader(http.StatusInternalServerError) // it is out of order for the one who asks
+			w.WriteHeader(http.StatusInternalServerError) // the node sees this as an outage
 		case strings.Contains(string(body), `"token":"known-`):
 			_, _ = w.Write([]byte(`{"identity":"ann","rooms":["demo"],"can":["admin"]}`)) // the node may be gone
 		default:
 			w.WriteHeader(http.StatusForbidden)
 		}
 	}))
-	t.Cleanup(j.Close)
-	return j
+	t.Cleanup(s.Close)
+	return s
 }
 
-// TestTokensOfAService asks a service about tokens, with secrets that are
-// rotated while the node runs.
-func TestTokensOfAService(t *testing.T) {
+// TestAuthWebhook verifies tokens through a webhook whose secret is rotated while the
+// node runs.
+func TestAuthWebhook(t *testing.T) {
 	t.Parallel()
-	service := newJudge(t)
+	service := newAuthService(t)
 	file := filepath.Join(t.TempDir(), "secrets")
 	write := func(text string) {
 		t.Helper()
@@ -163,9 +164,9 @@ func TestTokensOfAService(t *testing.T) {
 		}
 	}
 	write(hookSecret)
-	cfg := onLoopback(t)
+	cfg := loopbackConfig(t)
 	cfg.AuthWebhook, cfg.AuthWebhookSecretFile = service.URL, file
-	running, log, hangup, _ := reloading(t, cfg)
+	running, log, hangup, _ := startReloadable(t, cfg)
 	n := node{running}
 	want := func(name, token string, status int) {
 		t.Helper()
@@ -179,14 +180,14 @@ func TestTokensOfAService(t *testing.T) {
 	want("an unknown one", "unknown-1", http.StatusUnauthorized)
 	want("none", "", http.StatusUnauthorized)
 	service.mu.Lock()
-	asked := service.asked
+	requests := service.requests
 	service.mu.Unlock()
-	if asked != 2 {
-		t.Errorf("the service was asked %d times about two tokens", asked)
+	if requests != 2 {
+		t.Errorf("got %d webhook requests for two tokens, want 2", requests)
 	}
 	write("too short")
 	hangup <- syscall.SIGHUP
-	eventually(t, "a file that is wrong is refused", func() bool { return log.count("configuration not reloaded") == 1 })
+	eventually(t, "the invalid file is refused", func() bool { return log.count("configuration not reloaded") == 1 })
 	want("with the old secret", "known-2", http.StatusOK)
 	write(otherSecret + "\n" + hookSecret)
 	hangup <- syscall.SIGHUP
@@ -198,21 +199,22 @@ func TestTokensOfAService(t *testing.T) {
 	service.Close()
 	resp := n.do(t, "GET", "/v1/rooms", bearerOf("known-4"), "")
 	if resp.StatusCode != http.StatusServiceUnavailable || resp.Header.Get("Retry-After") == "" || !strings.Contains(resp.Body, "/problems/auth-unavailable") {
-		t.Errorf("nobody answers: got %d %s, want 503", resp.StatusCode, resp.Body)
+		t.Errorf("webhook down: got %d %s, want 503", resp.StatusCode, resp.Body)
 	}
-	want("what is remembered", "known-1", http.StatusOK)
-	n.shows(t, "sluice_auth_webhook_questions_total 5", "sluice_auth_webhook_failures_total 1", "sluice_auth_webhook_out 0")
-	n.hides(t, "sluice_auth_jwks_")
+	want("a cached token", "known-1", http.StatusOK)
+	n.wantMetrics(t, "sluice_auth_webhook_questions_total 5", "sluice_auth_webhook_failures_total 1", "sluice_auth_webhook_out 0")
+	n.wantNoMetric(t, "sluice_auth_jwks_")
 }
 
-// metrics is what a scrape gets, every line with a line break before and after it.
+// metrics returns the body of /metrics with a leading newline, so that callers can
+// match whole lines.
 func (n node) metrics(t *testing.T) string {
 	t.Helper()
 	_, body := get(t, &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}, n.AdminURL()+"/metrics")
 	return "\n" + body
 }
 
-func (n node) shows(t *testing.T, lines ...string) {
+func (n node) wantMetrics(t *testing.T, lines ...string) {
 	t.Helper()
 	body := n.metrics(t)
 	for _, line := range lines {
@@ -222,7 +224,7 @@ func (n node) shows(t *testing.T, lines ...string) {
 	}
 }
 
-func (n node) hides(t *testing.T, prefix string) {
+func (n node) wantNoMetric(t *testing.T, prefix string) {
 	t.Helper()
 	if strings.Contains(n.metrics(t), "\n"+prefix) {
 		t.Errorf("%s… is in /metrics", prefix)

@@ -16,10 +16,10 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// middlebox is on the way of TCP connections to the media port.
+// middlebox proxies TCP connections to the media port.
 type middlebox struct {
 	net.Listener
-	stalled atomic.Bool // what the node sends is read no more
+	stalled atomic.Bool // stop reading what the node sends
 	done    chan struct{}
 
 	mu    sync.Mutex // guards conns
@@ -49,8 +49,8 @@ func newMiddlebox(t *testing.T, target string) *middlebox {
 			m.mu.Lock()
 			m.conns = append(m.conns, client.(*net.TCPConn), node.(*net.TCPConn))
 			m.mu.Unlock()
-			running.Go(func() { _, _ = io.Copy(node, client) }) // ends with either
-			running.Go(func() { m.carry(client, node) })
+			running.Go(func() { _, _ = io.Copy(node, client) }) // ends when either side closes
+			running.Go(func() { m.copyToClient(client, node) })
 		}
 	})
 	t.Cleanup(func() {
@@ -61,8 +61,8 @@ func newMiddlebox(t *testing.T, target string) *middlebox {
 	return m
 }
 
-// carry brings what the node sends to the client.
-func (m *middlebox) carry(client io.Writer, node io.Reader) {
+// copyToClient forwards the node's data to the client until the middlebox stalls.
+func (m *middlebox) copyToClient(client io.Writer, node io.Reader) {
 	for b := make([]byte, 4<<10); ; {
 		n, err := node.Read(b)
 		if err != nil {
@@ -78,27 +78,28 @@ func (m *middlebox) carry(client io.Writer, node io.Reader) {
 	}
 }
 
-// reset ends all connections as firewalls do that have lost their state, and takes no
-// new ones.
+// reset resets all connections, like a firewall that has lost its state, and stops
+// listening.
 func (m *middlebox) reset() {
-	_ = m.Close() // again, at the end
+	_ = m.Close() // called again by the cleanup
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, c := range m.conns {
-		_ = c.SetLinger(0) // closed already, at the end
+		_ = c.SetLinger(0) // may be closed already
 		_ = c.Close()
 	}
 	m.conns = nil
 }
 
-// behindMiddlebox is a viewer by TCP whose connection something happens to.
-func behindMiddlebox(happens func(*middlebox)) func(*testing.T, *bed, string) sight {
-	return func(t *testing.T, b *bed, room string) sight {
+// behindMiddlebox returns an injector that connects a viewer over TCP and then applies
+// disrupt to the connection.
+func behindMiddlebox(disrupt func(*middlebox)) func(*testing.T, *faultBed, string) causeProbe {
+	return func(t *testing.T, b *faultBed, room string) causeProbe {
 		t.Helper()
 		box := newMiddlebox(t, b.MediaAddr().String())
-		v := watching(t, b.rig, room, peerOptions{tcp: true, answer: leadTo("tcp", portOf(box.Addr()))})
-		happens(box)
-		return b.seen(t, v)
+		v := viewPadded(t, b.loggedNode, room, peerOptions{tcp: true, answer: rewriteCandidatePort("tcp", portOf(box.Addr()))})
+		disrupt(box)
+		return b.sessionProbe(t, v)
 	}
 }
 
@@ -106,16 +107,17 @@ func portOf(a net.Addr) uint16 { return uint16(a.(*net.TCPAddr).Port) }
 
 var relayLink = regexp.MustCompile(`<turn:([^>?]+)\?transport=udp>; rel="ice-server"; username="([^"]+)"; credential="([^"]+)"`)
 
-// unrelayed is a session whose peer can reach a relay only, and is refused there.
-func unrelayed(role session.Role, login func(r *rig, username, password string) (string, string)) func(*testing.T, *bed, string) sight {
-	return func(t *testing.T, b *bed, room string) sight {
+// refusedByRelay returns an injector for a peer that can reach only the TURN server,
+// which refuses it.
+func refusedByRelay(role session.Role, login func(r *loggedNode, username, password string) (string, string)) func(*testing.T, *faultBed, string) causeProbe {
+	return func(t *testing.T, b *faultBed, room string) causeProbe {
 		t.Helper()
 		o := peerOptions{lose: loseSTUN | loseDTLS | loseMedia}
 		var p *peer
-		if role == pub {
+		if role == publisherRole {
 			p = b.publisher(t, room, o)
 		} else {
-			waiting(t, b.rig, room)
+			createWaitingRoom(t, b.loggedNode, room)
 			p = b.viewer(t, room, o)
 		}
 		m := relayLink.FindStringSubmatch(strings.Join(p.created.Values("Link"), "\n"))
@@ -124,19 +126,19 @@ func unrelayed(role session.Role, login func(r *rig, username, password string) 
 		}
 		server, username, password := m[1], m[2], m[3]
 		if login != nil {
-			username, password = login(b.rig, username, password)
+			username, password = login(b.loggedNode, username, password)
 		}
-		for range 20 { // a session may have 16
+		for range 20 { // the quota is 16 per session
 			if err := allocate(t, server, username, password); err != nil {
-				return b.seen(t, p)
+				return b.sessionProbe(t, p)
 			}
 		}
-		t.Fatal("the relay refuses nothing")
+		t.Fatal("the relay refused no allocation")
 		return nil
 	}
 }
 
-// allocate asks for an allocation, which lasts as long as the test.
+// allocate requests a TURN allocation that lasts until the test ends.
 func allocate(t *testing.T, server, username, password string) error {
 	t.Helper()
 	conn, err := net.ListenPacket("udp4", "127.0.0.1:0")

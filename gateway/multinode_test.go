@@ -19,21 +19,21 @@ import (
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
-// here serves viewers where they come to.
-func here(c *gateway.Config) { c.Relay = "always" }
+// withRelayAlways makes each node serve the viewers that contact it.
+func withRelayAlways(c *gateway.Config) { c.Relay = "always" }
 
-// follower reads the log of a room, over as many connections as it takes.
-type follower struct {
+// logReader reads the event log of the room demo and reconnects when the stream ends.
+type logReader struct {
 	node   node
 	client *http.Client
 	last   string // id of the last event
 	seen   []string
-	stream *sse
+	stream *sseStream
 }
 
-func (f *follower) next(t *testing.T) events.Event {
+func (f *logReader) next(t *testing.T) events.Event {
 	t.Helper()
-	for limit := time.Now().Add(patience); ; {
+	for limit := time.Now().Add(waitTimeout); ; {
 		if f.stream == nil {
 			headers := []string{}
 			if f.last != "" {
@@ -43,7 +43,7 @@ func (f *follower) next(t *testing.T) events.Event {
 		}
 		select {
 		case got, ok := <-f.stream.events:
-			if !ok { // the log has moved: it is to be had again at once
+			if !ok { // the log has moved and must be available again at once
 				f.stream.close()
 				f.stream = nil
 				continue
@@ -60,11 +60,12 @@ func (f *follower) next(t *testing.T) events.Event {
 	}
 }
 
-// until reads until a message has come and so many have left, and remembers it. What
-// happens at two nodes at once may come in either order, but the same for all.
-func (f *follower) until(t *testing.T, message string, leave int) {
+// readUntil records events until the message and the given number of departures have
+// arrived. Concurrent events on two nodes may come in either order, but in the same
+// order for all readers.
+func (f *logReader) readUntil(t *testing.T, message string, leave int) {
 	t.Helper()
-	for said := false; !said || leave > 0; {
+	for gotMessage := false; !gotMessage || leave > 0; {
 		e := f.next(t)
 		if e.Type == events.Snapshot {
 			if f.seen != nil {
@@ -74,45 +75,45 @@ func (f *follower) until(t *testing.T, message string, leave int) {
 			continue
 		}
 		f.seen = append(f.seen, fmt.Sprint(e.Seq, " ", e.Type, " ", string(e.Data)))
-		said = said || e.Type == events.MessageSent && strings.Contains(string(e.Data), message)
+		gotMessage = gotMessage || e.Type == events.MessageSent && strings.Contains(string(e.Data), message)
 		if e.Type == events.SessionLeft {
 			leave--
 		}
 	}
 }
 
-// What happens at any node is heard at every node, in one order, also while the room
-// goes to another node.
+// TestOneLogForAllNodes checks that every node delivers all events in the same order,
+// also while the room moves.
 func TestOneLogForAllNodes(t *testing.T) {
 	t.Parallel()
-	nodes := startNodes(t, 3, here)
-	nodes[0].create(t, "", `{"name":"demo","wait":true}`)
+	nodes := startNodes(t, 3, withRelayAlways)
+	nodes[0].createRoom(t, "", `{"name":"demo","wait":true}`)
 	client := http1.client(t)
-	followers := make([]*follower, len(nodes))
+	readers := make([]*logReader, len(nodes))
 	for i, n := range nodes {
-		followers[i] = &follower{node: n, client: client}
-		if e := followers[i].next(t); e.Type != events.Snapshot {
+		readers[i] = &logReader{node: n, client: client}
+		if e := readers[i].next(t); e.Type != events.Snapshot {
 			t.Fatalf("got %+v first, want a snapshot", e)
 		}
-		followers[i].seen = []string{}
+		readers[i].seen = []string{}
 	}
-	say := func(n node, text string) {
+	send := func(n node, text string) {
 		t.Helper()
 		if a := n.do(t, "POST", "/v1/rooms/demo/messages", asJSON, fmt.Sprintf(`{"text":%q}`, text)); a.StatusCode != http.StatusCreated {
 			t.Fatalf("got %d %s", a.StatusCode, a.Body)
 		}
 	}
-	stir := func(round string) {
+	generateEvents := func(round string) {
 		t.Helper()
 		for i, n := range nodes {
 			session, _ := n.post(t, "/whep/demo", "", offer(t, webrtc.RTPTransceiverDirectionRecvonly))
-			say(n, fmt.Sprint(round, " ", i))
+			send(n, fmt.Sprint(round, " ", i))
 			if a := n.do(t, "DELETE", session, nil, ""); a.StatusCode != http.StatusOK {
 				t.Errorf("got %d %s", a.StatusCode, a.Body)
 			}
 		}
 	}
-	stir("before")
+	generateEvents("before")
 	owner := nodes[0].OwnerOf("demo")
 	for _, n := range nodes {
 		if strings.HasPrefix(owner, n.Name()) {
@@ -122,76 +123,78 @@ func TestOneLogForAllNodes(t *testing.T) {
 	if now := nodes[0].OwnerOf("demo"); now == owner {
 		t.Fatalf("the room is still at %s", now)
 	}
-	stir("after")
-	say(nodes[1], "the end")
-	for _, f := range followers {
-		f.until(t, "the end", 6)
+	generateEvents("after")
+	send(nodes[1], "the end")
+	for _, f := range readers {
+		f.readUntil(t, "the end", 6)
 	}
-	for i, f := range followers[1:] {
-		if got, want := strings.Join(f.seen, "\n"), strings.Join(followers[0].seen, "\n"); got != want {
-			t.Errorf("n%d heard\n%s\nn1 heard\n%s", i+2, got, want)
+	for i, f := range readers[1:] {
+		if got, want := strings.Join(f.seen, "\n"), strings.Join(readers[0].seen, "\n"); got != want {
+			t.Errorf("n%d got\n%s\nn1 got\n%s", i+2, got, want)
 		}
 	}
 	for _, kind := range []events.Type{events.SessionJoined, events.SessionLeft} {
-		if got := strings.Count(strings.Join(followers[0].seen, "\n"), " "+string(kind)+" "); got != 6 {
-			t.Errorf("%d times %s, want 6, in\n%s", got, kind, strings.Join(followers[0].seen, "\n"))
+		if got := strings.Count(strings.Join(readers[0].seen, "\n"), " "+string(kind)+" "); got != 6 {
+			t.Errorf("%d times %s, want 6, in\n%s", got, kind, strings.Join(readers[0].seen, "\n"))
 		}
 	}
 }
 
-// A moderator at one node ends a session at another, and so does the end of its token.
+// TestKicksAndRevocationsReachAllNodes checks that a kick or a revocation on one node
+// ends a session on another.
 func TestKicksAndRevocationsReachAllNodes(t *testing.T) {
 	t.Parallel()
-	nodes := startNodes(t, 3, here, withKeys(t))
+	nodes := startNodes(t, 3, withRelayAlways, withKeys(t))
 	vp8 := codecNamed(t, "VP8")
 	gatewaytest.Publish(t, nodes[0].URL(), "demo?token=publish-key", 30, vp8)
 	gatewaytest.Eventually(t, "the room is live", func() bool {
-		return strings.Contains(nodes[2].ask(t, "GET", "/v1/rooms/demo", "admin-key-1", "").Body, `"live":true`)
+		return strings.Contains(nodes[2].doJSON(t, "GET", "/v1/rooms/demo", "admin-key-1", "").Body, `"live":true`)
 	})
 	view := func(id string) *gatewaytest.Viewer {
-		claims := may("ann", "demo", auth.Subscribe)
+		claims := claimsWith("ann", "demo", auth.Subscribe)
 		claims.ID = id
 		v := gatewaytest.View(t, nodes[1].URL(), "demo?token="+mint(t, claims), vp8)
 		nextFrame(t, v)
 		return v
 	}
 	kicked, revoked := view("one"), view("two")
-	gone := func(what string, v *gatewaytest.Viewer, act func()) {
+	wantEnded := func(what string, v *gatewaytest.Viewer, act func()) {
 		t.Helper()
 		at := time.Now()
 		act()
-		gatewaytest.Eventually(t, "the session is over", func() bool { return nodes[1].causeOf(t, pathOf(t, v.Session.Location())) != "" })
+		gatewaytest.Eventually(t, "the session has ended", func() bool { return nodes[1].causeOf(t, pathOf(t, v.Session.Location())) != "" })
 		took := time.Since(at)
-		t.Logf("%s at another node: over after %v", what, took)
+		t.Logf("%s on another node: ended after %v", what, took)
 		if took > testwait.Limit(time.Second) {
-			t.Errorf("%s: over after %v, want 1 s", what, took)
+			t.Errorf("%s: ended after %v, want 1 s", what, took)
 		}
 	}
-	gone("kicked", kicked, func() {
+	wantEnded("kicked", kicked, func() {
 		id := strings.TrimPrefix(pathOf(t, kicked.Session.Location()), "/s/")
 		node, secret, _ := strings.Cut(id, ".")
-		if a := nodes[2].ask(t, "DELETE", "/v1/rooms/demo/sessions/"+node+"."+secret[:8], "moderate-key", ""); a.StatusCode != http.StatusNoContent {
+		if a := nodes[2].doJSON(t, "DELETE", "/v1/rooms/demo/sessions/"+node+"."+secret[:8], "moderate-key", ""); a.StatusCode != http.StatusNoContent {
 			t.Fatalf("got %d %s", a.StatusCode, a.Body)
 		}
 	})
-	gone("revoked", revoked, func() {
-		if a := nodes[2].ask(t, "POST", "/v1/revocations", "all-admin-key", `{"token_id":"two"}`); a.StatusCode != http.StatusCreated {
+	wantEnded("revoked", revoked, func() {
+		if a := nodes[2].doJSON(t, "POST", "/v1/revocations", "all-admin-key", `{"token_id":"two"}`); a.StatusCode != http.StatusCreated {
 			t.Fatalf("got %d %s", a.StatusCode, a.Body)
 		}
 	})
 }
 
-// A drain that is undone leaves everybody where he is, and the node takes rooms again.
+// TestDrainIsUndone checks that undrain leaves sessions in place and that the node
+// accepts new rooms again.
 func TestDrainIsUndone(t *testing.T) {
 	t.Parallel()
-	nodes := startNodes(t, 3, here)
+	nodes := startNodes(t, 3, withRelayAlways)
 	vp8 := codecNamed(t, "VP8")
 	gatewaytest.Publish(t, nodes[0].URL(), "demo", 30, vp8)
-	gatewaytest.Eventually(t, "the room is live", func() bool { return nodes[0].live("demo") })
+	gatewaytest.Eventually(t, "the room is live", func() bool { return nodes[0].isLive("demo") })
 	v, last := gatewaytest.View(t, nodes[0].URL(), "demo", vp8), -1
 	followFrames(t, v, &last, 10)
 	done := nodes[0].Drain(time.Minute)
-	gatewaytest.Eventually(t, "the room is elsewhere", func() bool { return nodes[0].OwnerOf("demo") != "n1" })
+	gatewaytest.Eventually(t, "the room has moved", func() bool { return nodes[0].OwnerOf("demo") != "n1" })
 	if nodes[0].Ready(t) {
 		t.Error("a draining node says that it is ready")
 	}
@@ -200,16 +203,17 @@ func TestDrainIsUndone(t *testing.T) {
 	}
 	<-done
 	followFrames(t, v, &last, 30)
-	// A node that is briefly busy gives rooms away, so one attempt proves nothing.
+	// A briefly busy node places rooms elsewhere, so one attempt proves nothing.
 	rooms := 0
-	gatewaytest.Eventually(t, "new rooms go to the node that is back", func() bool {
+	gatewaytest.Eventually(t, "the undrained node gets new rooms", func() bool {
 		rooms++
 		session, _ := nodes[0].post(t, "/whip/another"+strconv.Itoa(rooms), "", offer(t, webrtc.RTPTransceiverDirectionSendonly))
 		return strings.HasPrefix(session, "/s/n1.")
 	})
 }
 
-// A look at whether there are events gives a made-up room to nobody; listening does.
+// TestHeadClaimsNothing checks that HEAD on the events of an unknown room assigns no
+// owner, while subscribing does.
 func TestHeadClaimsNothing(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 2)
@@ -217,37 +221,39 @@ func TestHeadClaimsNothing(t *testing.T) {
 		t.Errorf("got %d", a.StatusCode)
 	}
 	if owner := nodes[1].OwnerOf("madeup"); owner != "" {
-		t.Errorf("the room is %s's, want nobody's", owner)
+		t.Errorf("got the owner %s, want none", owner)
 	}
 	openStream(t, http1.client(t), nodes[1].LocalURL()+"/v1/rooms/madeup/events").next(t)
 	if owner := nodes[1].OwnerOf("madeup"); owner == "" {
-		t.Error("nobody keeps the log that is listened to")
+		t.Error("the room has a subscriber but no owner")
 	}
 }
 
-// A cluster of one has nobody to go to: it stops like a lone node.
+// TestTheLastNodeStopsAtOnce checks that a single-node cluster does not drain, as there
+// is no node to move to.
 func TestTheLastNodeStopsAtOnce(t *testing.T) {
 	n := startNodes(t, 1)[0]
 	n.post(t, "/whip/demo", "", offer(t, webrtc.RTPTransceiverDirectionSendonly))
-	began := time.Now()
+	startTime := time.Now()
 	if err := n.Stop(); err != nil {
 		t.Error(err)
 	}
-	if took := time.Since(began); took > testwait.Limit(2*time.Second) {
+	if took := time.Since(startTime); took > testwait.Limit(2*time.Second) {
 		t.Errorf("it took %v to stop, want 2 s", took)
 	}
 }
 
-// When all nodes stop at once, nobody waits for the deadline.
+// TestAllNodesStopAtOnce checks that nodes that all stop together do not wait for the
+// drain deadline.
 func TestAllNodesStopAtOnce(t *testing.T) {
-	nodes := startNodes(t, 3, here, func(c *gateway.Config) { c.DrainDeadline = time.Minute })
+	nodes := startNodes(t, 3, withRelayAlways, func(c *gateway.Config) { c.DrainDeadline = time.Minute })
 	vp8 := codecNamed(t, "VP8")
 	gatewaytest.Publish(t, nodes[0].URL(), "demo", 30, vp8)
-	gatewaytest.Eventually(t, "the room is live", func() bool { return nodes[0].live("demo") })
+	gatewaytest.Eventually(t, "the room is live", func() bool { return nodes[0].isLive("demo") })
 	for _, n := range nodes {
 		nextFrame(t, gatewaytest.View(t, n.URL(), "demo", vp8))
 	}
-	began := time.Now()
+	startTime := time.Now()
 	var stopping sync.WaitGroup
 	for _, n := range nodes {
 		stopping.Go(func() {
@@ -257,13 +263,13 @@ func TestAllNodesStopAtOnce(t *testing.T) {
 		})
 	}
 	stopping.Wait()
-	t.Logf("all stopped after %v", time.Since(began))
-	if took := time.Since(began); took > testwait.Limit(15*time.Second) {
+	t.Logf("all stopped after %v", time.Since(startTime))
+	if took := time.Since(startTime); took > testwait.Limit(15*time.Second) {
 		t.Errorf("it took %v", took)
 	}
 }
 
-func (n node) live(room string) bool {
+func (n node) isLive(room string) bool {
 	info, err := n.Rooms().Info(room)
 	return err == nil && info.Live
 }

@@ -12,38 +12,37 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// sealedRun is one room with a fast publisher, and viewers who open all.
-type sealedRun struct {
+// srtpRun is a room with a fast publisher and viewers that decrypt every packet.
+type srtpRun struct {
 	t       *testing.T
 	node    node
 	room    string
 	viewers map[string]*gatewaytest.SealedViewer
 	p       *gatewaytest.StampedPublisher
-	source  int    // of its first layer: the next publisher's, and not its layers', has other tens
-	jump    uint16 // between rounds
-	burst   int    // packets of a round
-	ask     int    // how many of them are asked for again, of each kind
+	source  int    // source ID of the first layer; publishers differ in the tens, layers in the units
+	jump    uint16 // sequence numbers skipped between rounds
+	burst   int    // packets per round
+	nacks   int    // packets of each kind to request again per round
 }
 
-// sealedProfiles are all that a viewer may offer.
-var sealedProfiles = map[string]dtls.SRTPProtectionProfile{
+// srtpProfiles lists every SRTP profile that a viewer may offer.
+var srtpProfiles = map[string]dtls.SRTPProtectionProfile{
 	"GCM-128": dtls.SRTP_AEAD_AES_128_GCM, "GCM-256": dtls.SRTP_AEAD_AES_256_GCM, "CM": dtls.SRTP_AES128_CM_HMAC_SHA1_80,
 }
 
-func newSealedRun(t *testing.T, n node) *sealedRun {
+func newSRTPRun(t *testing.T, n node) *srtpRun {
 	t.Helper()
-	r := &sealedRun{t: t, node: n, room: "sealed", viewers: map[string]*gatewaytest.SealedViewer{}, jump: 2500, burst: 120, ask: 6}
+	r := &srtpRun{t: t, node: n, room: "sealed", viewers: map[string]*gatewaytest.SealedViewer{}, jump: 2500, burst: 120, nacks: 6}
 	if os.Getenv("SLUICE_LONG") != "" {
-		r.jump, r.burst = 0, 2000 // every number is a packet
+		r.jump, r.burst = 0, 2000 // skip no sequence numbers
 	}
 	return r
 }
 
-// join lets viewers in while the publisher sends: with and without
-// retransmission stream, in either DTLS role, for each profile.
-func (r *sealedRun) join() {
+// join adds viewers for each profile, with and without RTX and in both DTLS roles.
+func (r *srtpRun) join() {
 	r.t.Helper()
-	for name, profile := range sealedProfiles {
+	for name, profile := range srtpProfiles {
 		for i := range 4 {
 			o := gatewaytest.SealedOptions{Profile: profile, RTX: i&1 != 0, Passive: i&2 != 0, TransportCC: i == 1}
 			key := fmt.Sprintf("%s rtx=%t passive=%t", name, o.RTX, o.Passive)
@@ -52,21 +51,22 @@ func (r *sealedRun) join() {
 	}
 }
 
-// all tells whether something holds for all viewers.
-func (r *sealedRun) all(what func(*gatewaytest.SealedViewer) bool) bool {
+// all reports whether cond is true for all viewers.
+func (r *srtpRun) all(cond func(*gatewaytest.SealedViewer) bool) bool {
 	for _, v := range r.viewers {
-		if !what(v) {
+		if !cond(v) {
 			return false
 		}
 	}
 	return true
 }
 
-// write publishes packets no faster than the viewers take them, as long as they
-// do: who waits for a keyframe is not waited for.
-func (r *sealedRun) write(packets int) (last int) {
+// write publishes packets at the pace of the viewers and returns the number of the
+// last. It waits only briefly for a viewer that makes no progress, such as one that
+// needs a keyframe.
+func (r *srtpRun) write(packets int) (last int) {
 	r.t.Helper()
-	const window = 16 // times the viewers: what the system lets a socket hold by default
+	const window = 16 // packets in flight per viewer; together they fit a default socket buffer
 	for i := range packets {
 		last = r.p.Write()
 		if i%8 != 7 {
@@ -87,29 +87,29 @@ func (r *sealedRun) write(packets int) (last int) {
 	return last
 }
 
-// until publishes until something holds for all viewers.
-func (r *sealedRun) until(what string, holds func(*gatewaytest.SealedViewer) bool) {
+// writeUntil publishes until cond is true for all viewers.
+func (r *srtpRun) writeUntil(what string, cond func(*gatewaytest.SealedViewer) bool) {
 	r.t.Helper()
-	limit := time.Now().Add(patience)
-	for !r.all(holds) {
+	limit := time.Now().Add(waitTimeout)
+	for !r.all(cond) {
 		if time.Now().After(limit) {
 			r.report()
-			r.t.Fatalf("never: %s", what)
+			r.t.Fatalf("timed out: %s", what)
 		}
 		r.write(36)
 	}
 }
 
-// round publishes, waits until all has come, and lets everyone ask for some of
-// it again.
-func (r *sealedRun) round() {
+// round publishes a burst, waits until it has arrived, and has every viewer request
+// some retransmissions.
+func (r *srtpRun) round() {
 	r.t.Helper()
 	last := r.write(r.burst)
 	repaired := time.Now()
-	r.eventually("all has come", func() bool {
+	r.eventually("all packets have arrived", func() bool {
 		if time.Since(repaired) > 200*time.Millisecond {
 			repaired = time.Now()
-			last = r.write(1) // it tells of what was lost before it
+			last = r.write(1) // a new packet reveals losses before it
 			for _, v := range r.viewers {
 				v.Repair()
 			}
@@ -124,12 +124,12 @@ func (r *sealedRun) round() {
 		})
 	})
 	for _, v := range r.viewers {
-		v.Ask(r.ask)
+		v.Ask(r.nacks)
 	}
-	asked := time.Now()
-	r.eventually("all that was asked for has come again", func() bool {
-		if time.Since(asked) > 200*time.Millisecond {
-			asked = time.Now()
+	requested := time.Now()
+	r.eventually("all retransmissions have arrived", func() bool {
+		if time.Since(requested) > 200*time.Millisecond {
+			requested = time.Now()
 			for _, v := range r.viewers {
 				v.Repair()
 			}
@@ -139,23 +139,23 @@ func (r *sealedRun) round() {
 	r.p.Jump(r.jump)
 }
 
-// eventually waits, and says in the end who is behind.
-func (r *sealedRun) eventually(what string, cond func() bool) {
+// eventually waits for cond and reports the viewers' progress on timeout.
+func (r *srtpRun) eventually(what string, cond func() bool) {
 	r.t.Helper()
-	limit := time.Now().Add(patience)
+	limit := time.Now().Add(waitTimeout)
 	eventually(r.t, what, func() bool {
 		if cond() {
 			return true
 		}
 		if time.Since(limit) > -time.Second {
 			r.report()
-			r.t.Fatalf("never: %s", what)
+			r.t.Fatalf("timed out: %s", what)
 		}
 		return false
 	})
 }
 
-func (r *sealedRun) faults() (all []string) {
+func (r *srtpRun) faults() (all []string) {
 	for name, v := range r.viewers {
 		_, faults := v.Counts()
 		for _, f := range faults {
@@ -165,8 +165,8 @@ func (r *sealedRun) faults() (all []string) {
 	return all
 }
 
-// report logs what everyone got and fails for what was wrong with it.
-func (r *sealedRun) report() {
+// report logs each viewer's counters and fails the test for any fault.
+func (r *srtpRun) report() {
 	r.t.Helper()
 	for name, v := range r.viewers {
 		c, _ := v.Counts()
@@ -174,7 +174,7 @@ func (r *sealedRun) report() {
 		r.t.Logf("%s: %d datagrams, %d packets, %d again, %d reports, %d wraps, %d sources; newest %d of %d, missing %d, unanswered %d",
 			name, c.Datagrams, c.Media, c.Again, c.Reports, c.Wraps, c.Sources, number, source, v.Missing(), v.Unanswered())
 		if c.Datagrams != c.Media+c.Again+c.Reports {
-			r.t.Errorf("%s: %d datagrams came and %d were opened", name, c.Datagrams, c.Media+c.Again+c.Reports)
+			r.t.Errorf("%s: got %d datagrams but decrypted %d", name, c.Datagrams, c.Media+c.Again+c.Reports)
 		}
 	}
 	for _, f := range r.faults() {
@@ -182,13 +182,13 @@ func (r *sealedRun) report() {
 	}
 }
 
-// choose selects a layer for everyone. One that nothing came of for a moment,
-// because the machine was busy, is unknown until something does.
-func (r *sealedRun) choose(rid string) {
+// selectLayer selects a layer for all viewers. It retries on 422, because on a busy
+// machine a layer can be briefly inactive.
+func (r *srtpRun) selectLayer(rid string) {
 	r.t.Helper()
 	body := fmt.Sprintf(`{"rid":%q}`, rid)
 	for _, v := range r.viewers {
-		for limit := time.Now().Add(patience); ; {
+		for limit := time.Now().Add(waitTimeout); ; {
 			r.write(16)
 			got := r.node.do(r.t, "POST", v.Path+"/layer", []string{"Content-Type", "application/json"}, body)
 			if got.StatusCode == http.StatusOK {
@@ -201,37 +201,37 @@ func (r *sealedRun) choose(rid string) {
 	}
 }
 
-// watches tells whether a viewer's picture comes from a source.
-func watches(source int) func(*gatewaytest.SealedViewer) bool {
+// receivesSource returns a predicate that reports whether a viewer's video comes from
+// the source.
+func receivesSource(source int) func(*gatewaytest.SealedViewer) bool {
 	return func(v *gatewaytest.SealedViewer) bool { s, _ := v.Newest("video"); return s == source }
 }
 
-// publish lets another publisher take the room.
-func (r *sealedRun) publish(codec string, source int, rids ...string) {
+// publish replaces the room's publisher.
+func (r *srtpRun) publish(codec string, source int, rids ...string) {
 	r.t.Helper()
 	if r.p != nil {
 		r.p.Close()
 	}
-	// Near the wrap of the publisher's own numbers.
+	// The publisher starts close to a sequence number wrap.
 	r.source = source
 	r.p = gatewaytest.PublishStamped(r.t, r.node.Node, r.room, codec, source, 65400, rids...)
-	r.until(fmt.Sprintf("source %d", source), watches(source))
+	r.writeUntil(fmt.Sprintf("source %d", source), receivesSource(source))
 }
 
-// TestViewersOpenEveryPacket: a viewer with each SRTP profile opens every
-// datagram with pion, and finds what was published, through wraps of sequence
-// numbers on both sides, retransmission, changes of address, of publisher, of
-// codec and of layer. With SLUICE_LONG every number of a wrap is a packet, else
-// most of them are left out by the publisher.
-func TestViewersOpenEveryPacket(t *testing.T) {
+// TestViewersDecryptEveryPacket checks that viewers with each SRTP profile can decrypt
+// every datagram with pion and receive what was published. It covers sequence number
+// wraps on both sides, retransmission, and changes of address, publisher, codec and
+// layer. Without SLUICE_LONG the publisher skips most sequence numbers.
+func TestViewersDecryptEveryPacket(t *testing.T) {
 	t.Parallel()
-	r := newSealedRun(t, start(t))
+	r := newSRTPRun(t, start(t))
 	r.publish("VP8", 10)
 	r.write(36)
 	waitLive(t, r.node.LocalURL(), r.room)
 	r.join()
 	gone := gatewaytest.ViewSealed(t, r.node.Node, r.room, gatewaytest.SealedOptions{Profile: dtls.SRTP_AEAD_AES_128_GCM})
-	r.until("a picture", watches(10))
+	r.writeUntil("video arrives", receivesSource(10))
 	wraps := func(n int) func(*gatewaytest.SealedViewer) bool {
 		return func(v *gatewaytest.SealedViewer) bool { c, _ := v.Counts(); return c.Wraps >= n }
 	}
@@ -245,7 +245,7 @@ func TestViewersOpenEveryPacket(t *testing.T) {
 				v.Move()
 			}
 		case 200:
-			t.Fatal("there is no wrap")
+			t.Fatal("no sequence number wrap after 200 rounds")
 		}
 	}
 	r.round()
@@ -255,28 +255,28 @@ func TestViewersOpenEveryPacket(t *testing.T) {
 	r.round()
 	r.publish("VP8", gatewaytest.NumberedSource, "a", "b", "c")
 	for _, layer := range []int{2, 1, 0, 2} {
-		r.choose(string(rune('a' + layer)))
-		r.until("the layer", watches(gatewaytest.NumberedSource+layer))
+		r.selectLayer(string(rune('a' + layer)))
+		r.writeUntil("the layer", receivesSource(gatewaytest.NumberedSource+layer))
 		r.round()
 	}
 	r.report()
 }
 
-// TestPacketsOfAllSizes sends payloads of one byte, those of GStreamer, and what
-// does not fit a frame of the network, over IPv4 and IPv6.
+// TestPacketsOfAllSizes sends payloads of one byte, of GStreamer's size and above the
+// MTU, over IPv4 and IPv6.
 func TestPacketsOfAllSizes(t *testing.T) {
 	t.Parallel()
 	for _, host := range []string{"127.0.0.1", "::1"} {
 		t.Run(host, func(t *testing.T) {
 			t.Parallel()
-			r := newSealedRun(t, node{gatewaytest.StartOn(t, host)})
+			r := newSRTPRun(t, node{gatewaytest.StartOn(t, host)})
 			r.jump, r.burst = 0, len(gatewaytest.StampedSizes)
-			r.ask = 2 // large ones soon use up what a viewer may be sent again
+			r.nacks = 2 // large packets quickly exhaust a viewer's retransmission budget
 			r.publish("VP8", gatewaytest.OddSource)
 			r.write(36)
 			waitLive(t, r.node.LocalURL(), r.room)
 			r.join()
-			r.until("a picture", watches(gatewaytest.OddSource))
+			r.writeUntil("video arrives", receivesSource(gatewaytest.OddSource))
 			for range 8 {
 				r.round()
 			}
@@ -284,7 +284,7 @@ func TestPacketsOfAllSizes(t *testing.T) {
 			for name, v := range r.viewers {
 				c, _ := v.Counts()
 				for _, size := range gatewaytest.StampedSizes {
-					if c.Sizes[size] < 7 { // who catches up may leave some of the first round out
+					if c.Sizes[size] < 7 { // a viewer that is catching up may skip part of the first round
 						t.Errorf("%s: %d payloads of %d bytes came, want 7", name, c.Sizes[size], size)
 					}
 				}

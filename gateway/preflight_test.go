@@ -12,39 +12,40 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// lines is a log that is read while it is written.
-type lines struct {
+// syncBuffer is a log buffer that is safe for concurrent use.
+type syncBuffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
 }
 
-func (l *lines) Write(b []byte) (int, error) {
+func (l *syncBuffer) Write(b []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.text.Write(b)
 }
 
-func (l *lines) String() string {
+func (l *syncBuffer) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.text.String()
 }
 
-// TestGlance: a node that starts warns of what does not suit it, with what to do, and else is silent.
-func TestGlance(t *testing.T) {
-	run := func(change func(*gateway.Config)) *lines {
-		cfg := defaults(t)
+// TestPreflightWarnings checks that a starting node logs a warning with advice for each
+// failed check, and none otherwise.
+func TestPreflightWarnings(t *testing.T) {
+	run := func(change func(*gateway.Config)) *syncBuffer {
+		cfg := defaultConfig(t)
 		cfg.HTTP, cfg.Media, cfg.TURN, cfg.Admin, cfg.Data = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", "off", t.TempDir()
 		change(&cfg)
-		log := new(lines)
+		log := new(syncBuffer)
 		n := gatewaytest.Run(t, cfg, slog.New(slog.NewTextHandler(log, nil)))
-		if err := n.Stop(); err != nil { // it waits for the look
+		if err := n.Stop(); err != nil { // Stop waits for the checks
 			t.Fatal(err)
 		}
 		return log
 	}
 	if text := run(func(*gateway.Config) {}).String(); strings.Contains(text, "WARN") {
-		t.Errorf("a healthy node says\n%s", text)
+		t.Errorf("got warnings from a healthy node:\n%s", text)
 	}
 	cert, key := filepath.Join(t.TempDir(), "cert"), filepath.Join(t.TempDir(), "key")
 	writeCertificate(t, cert, key)
