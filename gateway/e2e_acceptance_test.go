@@ -22,8 +22,9 @@ import (
 	"github.com/sluicemedia/sluice/whep"
 )
 
-// operated runs the program with authentication and a place for what outlives it.
-func operated(t *testing.T, data string) *gatewaytest.Binary {
+// startWithOperatorKey runs the binary with an operator token and the given data
+// directory.
+func startWithOperatorKey(t *testing.T, data string) *gatewaytest.Binary {
 	t.Helper()
 	tokens := filepath.Join(t.TempDir(), "tokens")
 	if err := os.WriteFile(tokens, []byte("operator-key * moderate,admin\n"), 0o600); err != nil {
@@ -32,51 +33,52 @@ func operated(t *testing.T, data string) *gatewaytest.Binary {
 	return gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: []string{"--auth-token-file", tokens, "--data", data}})
 }
 
-// TestE2EAcceptance runs a room from its creation to its end by curl, jq and
-// ffmpeg, and holds every request and answer against openapi.yaml. Beside it, a
-// guest who joined the same way publishes and another sees the picture.
+// TestE2EAcceptance takes a room from creation to deletion with curl, jq and ffmpeg,
+// and validates every request and response against openapi.yaml. It then checks that
+// one guest can play what another publishes.
 func TestE2EAcceptance(t *testing.T) {
 	t.Parallel()
-	n := operated(t, t.TempDir())
+	n := startWithOperatorKey(t, t.TempDir())
 	record := t.TempDir()
 	cmd := exec.Command(filepath.Join(gatewaytest.Root(t), "scripts", "acceptance", "room.sh"), n.URL)
 	cmd.Env = append(os.Environ(), "ADMIN_TOKEN=operator-key", "RECORD="+record, "FFMPEG="+gatewaytest.Tool(t, "ffmpeg"))
-	cmd.WaitDelay = time.Second // whatever the script may have left behind
-	said, err := cmd.CombinedOutput()
-	t.Logf("%s", said)
+	cmd.WaitDelay = time.Second // do not wait for processes that the script left behind
+	output, err := cmd.CombinedOutput()
+	t.Logf("%s", output)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if checked := checkRecord(t, record); checked < 25 {
-		t.Errorf("only %d answers were held against openapi.yaml", checked)
+	if checked := validateExchanges(t, record); checked < 25 {
+		t.Errorf("only %d responses were validated against openapi.yaml", checked)
 	}
-	guestSees(t, n.URL)
+	checkGuestPlayback(t, n.URL)
 }
 
-// checkRecord validates what the script kept and returns how many answers that were.
-func checkRecord(t *testing.T, dir string) int {
+// validateExchanges validates the requests and responses that the script saved in dir
+// and returns their number.
+func validateExchanges(t *testing.T, dir string) int {
 	t.Helper()
 	router := documentedRoutes(t)
 	c := &validatingTransport{t: t, router: router}
-	asked, err := filepath.Glob(filepath.Join(dir, "*.json"))
+	files, err := filepath.Glob(filepath.Join(dir, "*.json"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, file := range asked {
+	for _, file := range files {
 		base := strings.TrimSuffix(file, ".json")
-		var ask struct {
+		var saved struct {
 			Method, URL, Body string
 			Status            int
 			Headers           []string
 		}
-		if err := json.Unmarshal(readFile(t, file), &ask); err != nil {
+		if err := json.Unmarshal(readFile(t, file), &saved); err != nil {
 			t.Fatal(err)
 		}
-		req, err := http.NewRequestWithContext(t.Context(), ask.Method, ask.URL, strings.NewReader(ask.Body))
+		req, err := http.NewRequestWithContext(t.Context(), saved.Method, saved.URL, strings.NewReader(saved.Body))
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, h := range ask.Headers {
+		for _, h := range saved.Headers {
 			name, value, _ := strings.Cut(h, ": ")
 			req.Header.Add(name, value)
 		}
@@ -84,12 +86,12 @@ func checkRecord(t *testing.T, dir string) int {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if resp.StatusCode != ask.Status {
-			t.Errorf("%s: the headers say %d, curl %d", file, resp.StatusCode, ask.Status)
+		if resp.StatusCode != saved.Status {
+			t.Errorf("%s: the headers say %d, curl %d", file, resp.StatusCode, saved.Status)
 		}
-		c.check(t.Context(), req, []byte(ask.Body), resp, readFile(t, base+".body"))
+		c.check(t.Context(), req, []byte(saved.Body), resp, readFile(t, base+".body"))
 	}
-	return len(asked)
+	return len(files)
 }
 
 func readFile(t *testing.T, name string) []byte {
@@ -101,14 +103,14 @@ func readFile(t *testing.T, name string) []byte {
 	return text
 }
 
-// guestSees joins twice with nothing but what join returned: ffmpeg publishes,
-// and a viewer gets its packets.
-func guestSees(t *testing.T, url string) {
+// checkGuestPlayback joins as two guests that use only the join response: ffmpeg
+// publishes, and a viewer receives its packets.
+func checkGuestPlayback(t *testing.T, url string) {
 	t.Helper()
-	askAPI(t, "POST", url+"/v1/rooms", "operator-key", `{"name":"seen","password":"correct horse","wait":true}`, http.StatusCreated)
+	requestWithToken(t, "POST", url+"/v1/rooms", "operator-key", `{"name":"seen","password":"correct horse","wait":true}`, http.StatusCreated)
 	join := func(identity string) (in joinResponse) {
 		t.Helper()
-		body := askAPI(t, "POST", url+"/v1/rooms/seen/join", "", fmt.Sprintf(`{"identity":%q,"password":"correct horse"}`, identity), http.StatusCreated)
+		body := requestWithToken(t, "POST", url+"/v1/rooms/seen/join", "", fmt.Sprintf(`{"identity":%q,"password":"correct horse"}`, identity), http.StatusCreated)
 		if err := json.Unmarshal(body, &in); err != nil {
 			t.Fatal(err)
 		}
@@ -121,7 +123,7 @@ func guestSees(t *testing.T, url string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = pc.Close() }) // whatever it says, the test is over
+	t.Cleanup(func() { _ = pc.Close() }) // the test is over
 	if _, err := pc.AddTransceiverFromKind(webrtc.RTPCodecTypeVideo, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionRecvonly}); err != nil {
 		t.Fatal(err)
 	}
@@ -140,12 +142,12 @@ func guestSees(t *testing.T, url string) {
 	select {
 	case <-seen:
 	case <-time.After(joinLimit):
-		t.Error("the viewer got no picture")
+		t.Error("the viewer got no video")
 	}
 }
 
-// askAPI sends a JSON request, and returns the answer when it is the one wanted.
-func askAPI(t *testing.T, method, url, token, body string, want int) []byte {
+// requestWithToken sends a JSON request, requires the status want and returns the body.
+func requestWithToken(t *testing.T, method, url, token, body string, want int) []byte {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), method, url, strings.NewReader(body))
 	if err != nil {

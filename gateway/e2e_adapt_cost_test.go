@@ -8,13 +8,14 @@ import (
 	"time"
 )
 
-// Two nodes serve like audiences at the same time, one of them without estimation.
+// TestE2EAdaptCost compares the CPU time of two nodes that serve equal audiences at the
+// same time, one of them without bandwidth estimation.
 func TestE2EAdaptCost(t *testing.T) {
-	on, off := newGallery(t, 60), newGallery(t, 60, "--adapt", "off")
+	on, off := newViewerGroup(t, 60), newViewerGroup(t, 60, "--adapt", "off")
 	var ratios []float64
 	for range 7 {
 		a, b := on.node.CPU(t), off.node.CPU(t)
-		on.watch("with estimation", 6*time.Second)
+		on.measureDelay("with estimation", 6*time.Second)
 		ratios = append(ratios, float64(on.node.CPU(t)-a)/float64(off.node.CPU(t)-b))
 	}
 	slices.Sort(ratios)

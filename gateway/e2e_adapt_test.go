@@ -19,7 +19,7 @@ import (
 // Chromium plays a simulcast of 150, 500 and 2,500 kbit/s over the link emulator.
 // Package adapt checks the same limits on a virtual clock.
 
-// Layers, by their widths.
+// The layers, identified by width.
 const lowLayer, middleLayer, highLayer = 160, 320, 640
 
 type adaptLab struct {
@@ -29,7 +29,8 @@ type adaptLab struct {
 	page     layerPage
 }
 
-// steadyVideo is two seconds of H264 at a rate, with keyframes as large as a live encoder makes them.
+// steadyVideo returns two seconds of H.264 at a constant rate, with keyframes as large
+// as a live encoder's.
 func steadyVideo(t *testing.T, width, kbps int) []byte {
 	t.Helper()
 	file, rate := filepath.Join(t.TempDir(), "v.h264"), fmt.Sprint(kbps, "k")
@@ -67,8 +68,8 @@ func (l *adaptLab) waitFor(layer int) {
 	})
 }
 
-// seen is what was presented since a time.
-func (l *adaptLab) seen(from time.Time) gatewaytest.Viewing {
+// framesSince returns the frames that the page has presented since from.
+func (l *adaptLab) framesSince(from time.Time) gatewaytest.Viewing {
 	var all []gatewaytest.Shown
 	to := time.Now()
 	for _, f := range l.page.Frames() {
@@ -77,16 +78,17 @@ func (l *adaptLab) seen(from time.Time) gatewaytest.Viewing {
 	return gatewaytest.NewViewing(all, from, to)
 }
 
-// over changes the link, and waits for a layer and then for some time.
-func (l *adaptLab) over(kbps, layer int, then, within, freeze time.Duration) {
+// checkSwitch sets the link to kbps, waits for the layer and observes it for hold. The
+// switch must take at most within, and no freeze may exceed freeze.
+func (l *adaptLab) checkSwitch(kbps, layer int, hold, within, freeze time.Duration) {
 	l.t.Helper()
 	from := time.Now()
 	l.link.Downlink(gatewaytest.Narrow(kbps))
 	l.waitFor(layer)
 	pause(l.t, 3*time.Second-time.Since(from))
 	queue := l.link.Down.Queued()
-	pause(l.t, then)
-	v := l.seen(from)
+	pause(l.t, hold)
+	v := l.framesSince(from)
 	l.t.Logf("%d kbit/s for %.0f s: widths %v after %v, longest freeze %v, then a queue of %v",
 		kbps, time.Since(from).Seconds(), v.Layers(), v.Until(layer), v.Freeze(), queue.Round(time.Millisecond))
 	if v.Until(layer) > within || v.Freeze() > freeze || len(v.Layers()) > 4 {
@@ -97,13 +99,13 @@ func (l *adaptLab) over(kbps, layer int, then, within, freeze time.Duration) {
 func TestE2EAdaptDownAndUp(t *testing.T) {
 	l := newAdaptLab(t, gatewaytest.Narrow(5000))
 	for range 3 {
-		l.over(800, middleLayer, 7300*time.Millisecond, 2*time.Second, 500*time.Millisecond)
-		l.over(5000, highLayer, 5*time.Second, 10*time.Second, 500*time.Millisecond)
+		l.checkSwitch(800, middleLayer, 7300*time.Millisecond, 2*time.Second, 500*time.Millisecond)
+		l.checkSwitch(5000, highLayer, 5*time.Second, 10*time.Second, 500*time.Millisecond)
 	}
-	l.over(3000, highLayer, 2*time.Second, time.Second, 500*time.Millisecond)
-	l.over(500, lowLayer, time.Minute, 2*time.Second, 800*time.Millisecond)
-	l.over(3000, highLayer, 5*time.Second, 10*time.Second, 500*time.Millisecond)
-	checkQuiet(t, l.page.Page)
+	l.checkSwitch(3000, highLayer, 2*time.Second, time.Second, 500*time.Millisecond)
+	l.checkSwitch(500, lowLayer, time.Minute, 2*time.Second, 800*time.Millisecond)
+	l.checkSwitch(3000, highLayer, 5*time.Second, 10*time.Second, 500*time.Millisecond)
+	checkNoPageErrors(t, l.page.Page)
 }
 
 func TestE2EAdaptOutages(t *testing.T) {
@@ -111,26 +113,27 @@ func TestE2EAdaptOutages(t *testing.T) {
 	t.Log("a partition of 3 s")
 	l.link.Downlink(gatewaytest.Impairment{Down: true})
 	pause(t, 3*time.Second)
-	l.over(5000, highLayer, time.Second, time.Second, time.Second)
+	l.checkSwitch(5000, highLayer, time.Second, time.Second, time.Second)
 	t.Log("the publisher drops a layer")
 	l.encoders[2].Off.Store(true)
-	l.over(5000, middleLayer, 0, time.Second, time.Second)
+	l.checkSwitch(5000, middleLayer, 0, time.Second, time.Second)
 
 	l.link.Downlink(gatewaytest.Narrow(100))
 	l.page.WaitFor(`document.body.dataset.phase === 'paused'`, joinLimit)
 	pause(t, 2*time.Second)
 	before := l.page.Report()
-	after := l.page.Wait("sound", joinLimit, func(r gatewaytest.Report) bool {
+	after := l.page.Wait("audio", joinLimit, func(r gatewaytest.Report) bool {
 		return r.In("audio").PacketsReceived > before.In("audio").PacketsReceived+500
 	})
-	t.Logf("100 kbit/s: %d pictures, %.2f %% of the sound concealed", between(before, after).frames, after.In("audio").ConcealedSince(before.In("audio")))
-	l.over(5000, middleLayer, 0, 10*time.Second, 10*time.Second)
+	t.Logf("100 kbit/s: %d frames, %.2f %% of the audio concealed", windowBetween(before, after).frames, after.In("audio").ConcealedSince(before.In("audio")))
+	l.checkSwitch(5000, middleLayer, 0, 10*time.Second, 10*time.Second)
 	if r := l.page.Report(); r.Posts != 1 || r.Answer != before.Answer {
-		t.Errorf("%d sessions, or another answer", r.Posts)
+		t.Errorf("got %d sessions or a changed answer, want the original session", r.Posts)
 	}
 }
 
-// Loss without a queue is repaired, and costs no layer.
+// TestE2EAdaptLoss checks that loss without queueing is repaired and causes no layer
+// switch.
 func TestE2EAdaptLoss(t *testing.T) {
 	l := newAdaptLab(t, gatewaytest.Narrow(0))
 	links := []gatewaytest.Impairment{{Loss: 0.01}, {Loss: 0.05}, {Loss: 0.1}, {BurstEnter: 0.0006, BurstLeave: 0.03}}
@@ -140,27 +143,28 @@ func TestE2EAdaptLoss(t *testing.T) {
 		from, before := time.Now(), l.page.Report()
 		pause(t, time.Minute)
 		l.waitFor(highLayer)
-		v, after := l.seen(from), l.page.Report()
-		t.Logf("loss %v, bursts %v: widths %v, %d freezes of %.2f s in all, the longest wait %v, %.2f %% of the sound concealed", link.Loss, link.BurstEnter, v.Layers(),
-			between(before, after).freezes, after.In("video").TotalFreezesDuration-before.In("video").TotalFreezesDuration, v.Freeze(), after.In("audio").ConcealedSince(before.In("audio")))
-		if len(v.Layers()) > 1 || v.Freeze() > 700*time.Millisecond || between(before, after).freezes > 4 {
+		v, after := l.framesSince(from), l.page.Report()
+		t.Logf("loss %v, bursts %v: widths %v, %d freezes of %.2f s in total, longest freeze %v, %.2f %% of the audio concealed", link.Loss, link.BurstEnter, v.Layers(),
+			windowBetween(before, after).freezes, after.In("video").TotalFreezesDuration-before.In("video").TotalFreezesDuration, v.Freeze(), after.In("audio").ConcealedSince(before.In("audio")))
+		if len(v.Layers()) > 1 || v.Freeze() > 700*time.Millisecond || windowBetween(before, after).freezes > 4 {
 			t.Fail()
 		}
 	}
 }
 
-// A decoder that cannot go on asks for a keyframe.
+// TestE2EAdaptManyChanges switches layers 1,000 times. A keyframe request would show
+// that a switch broke the decoder.
 func TestE2EAdaptManyChanges(t *testing.T) {
 	l := newAdaptLab(t, gatewaytest.Narrow(0))
 	changes, before := 1000, l.page.Report()
-	var skews, still []float64
+	var skews, baseline []float64
 	for range 100 {
 		pause(t, 100*time.Millisecond)
 		r := l.page.Report()
-		still = append(still, math.Abs(r.In("video").EstimatedPlayoutTimestamp-r.In("audio").EstimatedPlayoutTimestamp))
+		baseline = append(baseline, math.Abs(r.In("video").EstimatedPlayoutTimestamp-r.In("audio").EstimatedPlayoutTimestamp))
 	}
 	for i := range changes {
-		l.page.ask(http.MethodPost, fmt.Sprintf(`{"rid":"%d"}`, lowLayer<<(i%3)))
+		l.page.requestLayer(http.MethodPost, fmt.Sprintf(`{"rid":"%d"}`, lowLayer<<(i%3)))
 		r := l.page.Wait("the layer", joinLimit, func(r gatewaytest.Report) bool { return r.In("video").FrameWidth == lowLayer<<(i%3) })
 		if video, audio := r.In("video").EstimatedPlayoutTimestamp, r.In("audio").EstimatedPlayoutTimestamp; video != 0 && audio != 0 {
 			skews = append(skews, math.Abs(video-audio))
@@ -173,31 +177,32 @@ func TestE2EAdaptManyChanges(t *testing.T) {
 		t.Error("want no request for a keyframe, and less than 1 % dropped")
 	}
 	slices.Sort(skews)
-	t.Logf("%d changes: sound and picture %.0f ms apart in the median, p99 %.0f ms, %.0f at most", changes, skews[len(skews)/2], skews[len(skews)*99/100], slices.Max(skews))
-	t.Logf("without changes %.0f ms at most", slices.Max(still))
+	t.Logf("%d changes: A/V skew median %.0f ms, p99 %.0f ms, max %.0f", changes, skews[len(skews)/2], skews[len(skews)*99/100], slices.Max(skews))
+	t.Logf("without changes %.0f ms at most", slices.Max(baseline))
 	if skews[len(skews)/2] >= 40 {
 		t.Fail()
 	}
 }
 
-// What is cached comes faster than it was made, which must not be taken for a poor link.
+// TestE2EAdaptJoin checks that the keyframe cache, which is replayed faster than real
+// time, is not mistaken for congestion.
 func TestE2EAdaptJoin(t *testing.T) {
 	n := startTracingNode(t)
 	b, link := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{}), gatewaytest.NewUDPRelay(t, n.MediaAddr(), 1, nil, nil)
 	for _, gop := range []int{30, 60, 120, 300} {
 		publisher := gatewaytest.StartFFmpeg(t, fmt.Sprint(n.LocalURL(), "/whip/g", gop), gatewaytest.FFmpegOptions{GOP: gop})
-		eventually(t, "half a group is sent", func() bool { return publisher.Frames() > gop/2 })
-		for _, way := range []gatewaytest.Impairment{gatewaytest.Narrow(3000), {}} {
-			link.Downlink(way)
+		eventually(t, "half a GOP is sent", func() bool { return publisher.Frames() > gop/2 })
+		for _, impairment := range []gatewaytest.Impairment{gatewaytest.Narrow(3000), {}} {
+			link.Downlink(impairment)
 			p := b.Open(fmt.Sprint(n.LocalURL(), "/play/g", gop), gatewaytest.PageOptions{Via: link})
 			r := p.WaitFrames(150, joinLimit)
 			took := milliseconds(r.FirstFrame - r.Started)
-			t.Logf("groups of %d, %d bit/s: first frame after %v, %d freezes", gop, way.Rate, took, r.In("video").FreezeCount)
+			t.Logf("GOP %d, %d bit/s: first frame after %v, %d freezes", gop, impairment.Rate, took, r.In("video").FreezeCount)
 			if changes := n.Rooms().Stats().Changes; took > time.Second || slices.Max(changes[:]) > 0 {
 				t.Errorf("want a second at most, and no changes: %v", changes)
 			}
 			p.Close()
 		}
-		_ = publisher.Stop() // ffmpeg calls being interrupted a failure
+		_ = publisher.Stop() // ffmpeg reports an interrupt as a failure
 	}
 }

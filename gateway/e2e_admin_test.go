@@ -12,8 +12,8 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// The operator's page shows two rooms with ffmpeg in them and a viewer on a bad
-// line, says why that one suffers, kicks it, and mutes a publication.
+// TestE2EAdmin opens the admin page on two ffmpeg rooms and a viewer on a bad link. It
+// checks the viewer's cause, kicks the viewer and mutes a publication.
 func TestE2EAdmin(t *testing.T) {
 	l := newLossyLab(t)
 	for _, room := range []string{"demo", "studio"} {
@@ -23,43 +23,43 @@ func TestE2EAdmin(t *testing.T) {
 	viewer.WaitFrames(60, joinLimit)
 	near := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{Namespace: l.srv})
 	admin := near.Open(l.node.URL+"/admin", gatewaytest.PageOptions{})
-	truly(t, admin, "both rooms are live", `document.querySelectorAll('.admin-room .room-head .pill.live[data-tone=live]').length === 2`)
-	truly(t, admin, "the viewer is well", `line('demo', 'watches')?.querySelector('.pill.state').innerText === 'Live'`)
+	waitTrue(t, admin, "both rooms are live", `document.querySelectorAll('.admin-room .room-head .pill.live[data-tone=live]').length === 2`)
+	waitTrue(t, admin, "the viewer is healthy", `line('demo', 'watches')?.querySelector('.pill.state').innerText === 'Live'`)
 	admin.Screenshot("admin-well")
 
 	l.link.BA.Set(gatewaytest.Impairment{Delay: 10 * time.Millisecond, Loss: 0.15})
-	truly(t, admin, "the cause is shown", `line('demo', 'watches')?.querySelector('.pill.state').innerText === 'Poor link'`)
-	truly(t, admin, "the room tells of it", `room('demo').querySelector('.trouble').innerText.includes('1 in trouble')`)
-	truly(t, admin, "what to do is said", `line('demo', 'watches').querySelector('.why').innerText.includes('lost on the way') && line('demo', 'watches').querySelector('.more').href.endsWith('/problems/poor-link')`)
+	waitTrue(t, admin, "the cause is shown", `line('demo', 'watches')?.querySelector('.pill.state').innerText === 'Poor link'`)
+	waitTrue(t, admin, "the room shows the problem", `room('demo').querySelector('.trouble').innerText.includes('1 in trouble')`)
+	waitTrue(t, admin, "the advice is shown", `line('demo', 'watches').querySelector('.why').innerText.includes('lost on the way') && line('demo', 'watches').querySelector('.more').href.endsWith('/problems/poor-link')`)
 	admin.Screenshot("admin-poor-link")
 
-	act(t, admin, `room('studio').querySelector('.publications .audio')`)
-	truly(t, admin, "the sound is muted", `room('studio').querySelector('.publications .audio').getAttribute('aria-pressed') === 'true'`)
+	clickElement(t, admin, `room('studio').querySelector('.publications .audio')`)
+	waitTrue(t, admin, "the audio is muted", `room('studio').querySelector('.publications .audio').getAttribute('aria-pressed') === 'true'`)
 	if p := publicationsOf(t, l.srv.Client(), l.node.URL, "studio"); len(p) != 1 || !p[0].Muted.Audio || p[0].Muted.Video {
-		t.Errorf("the publications of studio are %+v, want one whose sound is muted", p)
+		t.Errorf("the publications of studio are %+v, want one with muted audio", p)
 	}
 
-	before := sessionOf(t, admin)
-	act(t, admin, `line('demo', 'watches').querySelector('.kick')`)
-	truly(t, admin, "it asks first", `document.getElementById('sure').open`)
+	before := viewerSessionID(t, admin)
+	clickElement(t, admin, `line('demo', 'watches').querySelector('.kick')`)
+	waitTrue(t, admin, "the page asks for confirmation", `document.getElementById('sure').open`)
 	admin.Screenshot("admin-kick")
-	act(t, admin, `document.getElementById('sure-yes')`)
-	truly(t, admin, "the viewer has gone", fmt.Sprintf(`!document.querySelector('[data-session="%s"]')`, before))
-	act(t, admin, `room('demo').querySelector('.lock')`)
-	truly(t, admin, "the room is locked", `room('demo').querySelector('.lock').innerText === 'Locked'`)
+	clickElement(t, admin, `document.getElementById('sure-yes')`)
+	waitTrue(t, admin, "the viewer has gone", fmt.Sprintf(`!document.querySelector('[data-session="%s"]')`, before))
+	clickElement(t, admin, `room('demo').querySelector('.lock')`)
+	waitTrue(t, admin, "the room is locked", `room('demo').querySelector('.lock').innerText === 'Locked'`)
 	admin.Resize(390, 844)
 	admin.Screenshot("admin-phone")
-	truly(t, admin, "nothing is wider than a phone", `document.documentElement.scrollWidth <= 390`)
+	waitTrue(t, admin, "nothing is wider than a phone", `document.documentElement.scrollWidth <= 390`)
 }
 
-// adminHelpers find parts of the page.
+// adminHelpers defines JavaScript functions that find parts of the page.
 const adminHelpers = `
 	const room = (name) => document.querySelector('.admin-room[data-room="' + name + '"]');
 	const line = (name, text) => [...room(name).querySelectorAll('.sessions .line')].find((l) => l.innerText.includes(text));
 `
 
-// truly waits until an expression is true in a page.
-func truly(t *testing.T, p *gatewaytest.Page, what, expression string) {
+// waitTrue waits until a JavaScript expression is true in the page.
+func waitTrue(t *testing.T, p *gatewaytest.Page, what, expression string) {
 	t.Helper()
 	eventually(t, what, func() (ok bool) {
 		p.Eval(fmt.Sprintf(`(() => { %s try { return Boolean(%s); } catch { return false; } })()`, adminHelpers, expression), &ok)
@@ -67,35 +67,35 @@ func truly(t *testing.T, p *gatewaytest.Page, what, expression string) {
 	})
 }
 
-// act clicks on an element.
-func act(t *testing.T, p *gatewaytest.Page, element string) {
+// clickElement clicks the element that a JavaScript expression yields.
+func clickElement(t *testing.T, p *gatewaytest.Page, element string) {
 	t.Helper()
-	truly(t, p, "click "+element, fmt.Sprintf(`(%s.click(), true)`, element))
+	waitTrue(t, p, "click "+element, fmt.Sprintf(`(%s.click(), true)`, element))
 }
 
-// sessionOf is the id of the viewer's session on the page.
-func sessionOf(t *testing.T, p *gatewaytest.Page) (id string) {
+// viewerSessionID returns the ID of the viewer's session as the page lists it.
+func viewerSessionID(t *testing.T, p *gatewaytest.Page) (id string) {
 	t.Helper()
 	p.Eval(fmt.Sprintf(`(() => { %s return line('demo', 'watches').dataset.session; })()`, adminHelpers), &id)
 	return id
 }
 
-func publicationsOf(t *testing.T, client *http.Client, base, room string) []publicationShown {
+func publicationsOf(t *testing.T, client *http.Client, base, room string) []publicationMutes {
 	t.Helper()
 	resp, err := client.Get(base + "/v1/rooms/" + room + "/publications")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = resp.Body.Close() }() // it was read
-	var list struct{ Items []publicationShown }
+	var list struct{ Items []publicationMutes }
 	if err := json.NewDecoder(resp.Body).Decode(&list); err != nil {
 		t.Fatal(err)
 	}
 	return list.Items
 }
 
-// publicationShown is what the test looks at of a publication.
-type publicationShown struct {
+// publicationMutes holds the name and mute state of a publication.
+type publicationMutes struct {
 	Name  string
 	Muted struct{ Audio, Video bool }
 }

@@ -18,24 +18,23 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// footprint is what a node holds when nobody is connected.
+// footprint is the resource usage of a node without clients.
 type footprint struct {
 	goroutines, files float64
-	heap, rss         float64 // bytes; the heap after a collection
+	heap, rss         float64 // bytes; the heap is measured after a collection
 }
 
-// TestE2EChurn connects and disconnects publishers and viewers, in the three
-// ways they leave: DELETE, close_notify, and both. Afterwards the node must hold
-// what it held before.
+// TestE2EChurn connects and disconnects publishers and viewers in three ways: DELETE,
+// close_notify, and both. The node's footprint must return to its earlier size.
 func TestE2EChurn(t *testing.T) {
 	warmUp, rounds := 100, 1000
 	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{})
 	churn(t, node, warmUp, 0)
-	before := atRest(t, node)
+	before := idleFootprint(t, node)
 	startTime := time.Now()
 	churn(t, node, rounds, warmUp)
 	took := time.Since(startTime)
-	after := atRest(t, node)
+	after := idleFootprint(t, node)
 	t.Logf("%d rounds in %v: goroutines %v -> %v, files %v -> %v, heap %.0f -> %.0f KiB, RSS %.0f -> %.0f KiB", rounds, took.Round(time.Second),
 		before.goroutines, after.goroutines, before.files, after.files, before.heap/1024, after.heap/1024, before.rss/1024, after.rss/1024)
 	if after.goroutines > before.goroutines {
@@ -95,9 +94,9 @@ func closeConnection(t *testing.T, end func() error) {
 	}
 }
 
-// atRest waits until the node has let go of all sessions, also of the memory
-// that they had ended, and measures it.
-func atRest(t *testing.T, node *gatewaytest.Binary) footprint {
+// idleFootprint waits until the node has released all sessions, including the records
+// of ended ones, and measures it.
+func idleFootprint(t *testing.T, node *gatewaytest.Binary) footprint {
 	t.Helper()
 	http.DefaultClient.CloseIdleConnections()
 	eventually(t, "no session is left", func() bool {
@@ -106,22 +105,21 @@ func atRest(t *testing.T, node *gatewaytest.Binary) footprint {
 	pause(t, 65*time.Second) // ended sessions are remembered for a minute
 	http.DefaultClient.CloseIdleConnections()
 	return footprint{
-		goroutines: restingGoroutines(t, node),
+		goroutines: idleGoroutines(t, node),
 		files:      metric(t, node, "process_open_fds"),
 		heap:       liveHeap(t, node),
 		rss:        metric(t, node, "process_resident_memory_bytes"),
 	}
 }
 
-// restingGoroutines is the least number of goroutines seen within a second:
-// connections of ours that were closed a moment ago end in their own time. The
-// profile is asked, since the collectors of the metrics are goroutines that may
-// or may not count themselves.
-func restingGoroutines(t *testing.T, node *gatewaytest.Binary) float64 {
+// idleGoroutines returns the lowest goroutine count within a second, because recently
+// closed connections take a moment to end. It reads the profile, because the metric
+// collectors run in goroutines that may count themselves.
+func idleGoroutines(t *testing.T, node *gatewaytest.Binary) float64 {
 	t.Helper()
 	least := math.Inf(1)
 	for range 20 {
-		http.DefaultClient.CloseIdleConnections() // each is one at the node
+		http.DefaultClient.CloseIdleConnections() // each connection holds a goroutine in the node
 		var n float64
 		if _, err := fmt.Sscanf(goroutineProfile(t, node), "goroutine profile: total %g", &n); err != nil {
 			t.Fatalf("the goroutine profile has no total: %v", err)
@@ -137,8 +135,8 @@ func goroutineProfile(t *testing.T, node *gatewaytest.Binary) string {
 	return fetchText(t, "http://"+node.Admin+"/debug/pprof/goroutine?debug=1")
 }
 
-// liveHeap is what a collection leaves. The profile in words begins with a
-// collection and takes the memory statistics before it allocates itself.
+// liveHeap returns the heap size after a collection. The text profile collects first
+// and reads the memory statistics before it allocates.
 func liveHeap(t *testing.T, node *gatewaytest.Binary) float64 {
 	t.Helper()
 	var text string
@@ -164,7 +162,7 @@ func metric(t *testing.T, node *gatewaytest.Binary, name string) float64 {
 		t.Fatal(err)
 	}
 	sum := 0.0
-	for _, m := range families[name].GetMetric() { // a gauge by label is not there before its first label
+	for _, m := range families[name].GetMetric() { // a labelled gauge is absent until its first label is set
 		sum += m.GetGauge().GetValue() + m.GetCounter().GetValue() + m.GetUntyped().GetValue()
 	}
 	return sum

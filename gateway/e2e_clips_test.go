@@ -25,8 +25,8 @@ func ffmpeg(t *testing.T, args ...string) {
 	}
 }
 
-// recordedVideo has ffmpeg encode eight seconds of H264, 30 frames each.
-func recordedVideo(t *testing.T, size, rate string, gop int) []byte {
+// encodeVideo returns eight seconds of H.264 at 30 frames a second, encoded by ffmpeg.
+func encodeVideo(t *testing.T, size, rate string, gop int) []byte {
 	t.Helper()
 	h264 := filepath.Join(t.TempDir(), "v.h264")
 	ffmpeg(t, "-f", "lavfi", "-i", "testsrc2=size="+size+":rate=30",
@@ -39,14 +39,14 @@ func recordedVideo(t *testing.T, size, rate string, gop int) []byte {
 	return video
 }
 
-// recordedMedia has ffmpeg encode eight seconds: H264 in Annex B, and Opus in
-// frames of 20 ms.
-func recordedMedia(t *testing.T) (video []byte, audio [][]byte) {
+// encodeMedia returns eight seconds of H.264 in Annex B format and of Opus in 20 ms
+// frames.
+func encodeMedia(t *testing.T) (video []byte, audio [][]byte) {
 	t.Helper()
 	ogg := filepath.Join(t.TempDir(), "a.ogg")
 	ffmpeg(t, "-f", "lavfi", "-i", "sine=frequency=440:sample_rate=48000",
 		"-c:a", "libopus", "-ac", "2", "-b:a", "64k", "-frame_duration", "20", "-page_duration", "20000", "-t", "8", "-f", "ogg", ogg)
-	video = recordedVideo(t, "640x360", "800k", 120)
+	video = encodeVideo(t, "640x360", "800k", 120)
 	file, err := os.Open(ogg)
 	if err != nil {
 		t.Fatal(err)

@@ -12,21 +12,24 @@ import (
 )
 
 const (
-	plainGap = 7 * time.Second // of a viewer that knows ICE alone
-	obsGap   = 3 * time.Second // of OBS with a Retry Delay of 1 s
+	plainGap = 7 * time.Second // longest outage for a viewer that relies only on ICE
+	obsGap   = 3 * time.Second // longest outage for OBS with a Retry Delay of 1 s
 )
 
-// hole is frames that follow each other and were not decoded.
-type hole struct {
+// frameGap is a run of consecutive frames that were not decoded.
+type frameGap struct {
 	at     time.Time
 	frames int
 }
 
-func (h hole) String() string { return fmt.Sprintf("%d frames at %s", h.frames, h.at.Format("05.000")) }
+func (h frameGap) String() string {
+	return fmt.Sprintf("%d frames at %s", h.frames, h.at.Format("05.000"))
+}
 
-// holes are what is missing in the numbers that a page decoded after some time.
-func holes(p *gatewaytest.Page, after time.Time) (decoded int, list []hole) {
-	next := -1 // after the newest
+// frameGaps returns how many frames a page decoded after a time, and the gaps in their
+// numbers.
+func frameGaps(p *gatewaytest.Page, after time.Time) (decoded int, list []frameGap) {
+	next := -1 // the number after the newest
 	for _, f := range p.Decoded() {
 		if f.Number < 0 || f.At.Before(after) {
 			continue
@@ -36,17 +39,17 @@ func holes(p *gatewaytest.Page, after time.Time) (decoded int, list []hole) {
 		switch {
 		case next < 0:
 		case ahead > filmCycle/2:
-			continue // seen before: two connections had it
+			continue // a duplicate from overlapping connections
 		case ahead > 0:
-			list = append(list, hole{f.At, ahead})
+			list = append(list, frameGap{f.At, ahead})
 		}
 		next = f.Number + 1
 	}
 	return decoded, list
 }
 
-// TestE2EClusterPlainClients is A2: nodes are restarted one after the other under
-// publishers and viewers that know nothing of clusters, and pages that do.
+// TestE2EClusterPlainClients is acceptance test A2: a rolling restart with standard
+// publishers and viewers, and with pages that follow reconnect events.
 func TestE2EClusterPlainClients(t *testing.T) {
 	c := gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{Flags: []string{"--drain-deadline", "15s"}})
 	base := c.Balancer.URL
@@ -59,7 +62,7 @@ func TestE2EClusterPlainClients(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = obs.Stop() }) // after a failure; else it has been stopped
+	t.Cleanup(func() { _ = obs.Stop() }) // for failures; otherwise it is already stopped
 	studio := gatewaytest.StartStudio(t, nil)
 	c.Publish(base+"/whip/plain", studio)
 	viewers := audience{studio: studio}
@@ -77,54 +80,55 @@ func TestE2EClusterPlainClients(t *testing.T) {
 	for _, seen := range viewers.seen {
 		awaitFrames(t, seen)
 	}
-	begun := time.Now()
+	startTime := time.Now()
 	for _, n := range c.Nodes {
 		n.Stop(30 * time.Second)
 		n.Start()
 		n.WaitReady(joinLimit)
 	}
-	pause(t, 2*plainGap) // all are back from the last restart
+	pause(t, 2*plainGap) // let all clients recover from the last restart
 	ended := time.Now()
-	w := look(t, begun, ended.Add(-settleTime), viewers)
-	t.Logf("A2: rolling restart: plain viewers without a new frame for %v at most, %v in the middle", w.pause.Round(time.Millisecond), w.pauses[len(w.pauses)/2].Round(time.Millisecond))
+	w := summarizePlayback(t, startTime, ended.Add(-settleTime), viewers)
+	t.Logf("A2: rolling restart: plain viewers without a new frame for %v at most, median %v", w.pause.Round(time.Millisecond), w.pauses[len(w.pauses)/2].Round(time.Millisecond))
 	if w.pause > plainGap {
 		t.Errorf("a plain viewer saw nothing for %v", w.pause)
 	}
 	for name, p := range pages {
-		decoded, list := holes(p, begun)
-		// What an encoder has no connection for is lost before it reaches a node.
-		// It is one hole for each time that it came back.
-		returns := obs.Report().Sessions - 1
+		decoded, list := frameGaps(p, startTime)
+		// Frames are lost while the encoder is disconnected, so each reconnect may
+		// leave one gap.
+		reconnects := obs.Report().Sessions - 1
 		if name == "ffmpeg" {
-			returns = len(c.Nodes)
+			reconnects = len(c.Nodes)
 		}
 		var longest time.Duration
 		for _, h := range list {
 			longest = max(longest, time.Duration(h.frames)*time.Second/30)
 		}
 		t.Logf("A2: page that watches %s: %d frames decoded, %d breaks of the publisher, %v at most: %v", name, decoded, len(list), longest.Round(time.Millisecond), list)
-		// A picture that ended and never came back leaves no hole in its numbers.
+		// Video that stops for good leaves no gap in the numbers, so check the last
+		// frame too.
 		all := p.Decoded()
 		unread := 0
 		for _, f := range all {
-			if f.Number < 0 && f.At.After(begun) {
+			if f.Number < 0 && f.At.After(startTime) {
 				unread++
 			}
 		}
-		if still := ended.Sub(all[len(all)-1].At); still > plainGap {
-			t.Errorf("%s: no picture for the last %v; %d frames had no number to read", name, still.Round(time.Millisecond), unread)
+		if stalled := ended.Sub(all[len(all)-1].At); stalled > plainGap {
+			t.Errorf("%s: no frame for the last %v; %d frames had no readable number", name, stalled.Round(time.Millisecond), unread)
 		} else if unread > decoded/10 {
-			t.Errorf("%s: %d frames had no number to read, %d had", name, unread, decoded)
+			t.Errorf("%s: %d frames had no readable number, %d had one", name, unread, decoded)
 		}
-		if len(list) > returns || longest > obsGap {
-			t.Errorf("%s: %d holes for %d returns, the longest of %v", name, len(list), returns, longest)
+		if len(list) > reconnects || longest > obsGap {
+			t.Errorf("%s: %d gaps for %d reconnects, the longest of %v", name, len(list), reconnects, longest)
 		}
 	}
 	if !ff.Running() {
 		t.Error("ffmpeg has ended")
 	}
-	checkQuiet(t, pages["ffmpeg"], pages["obs"])
-	// Its goodbye needs nodes, which were started after it and so end before its cleanup.
+	checkNoPageErrors(t, pages["ffmpeg"], pages["obs"])
+	// Stop OBS now: its DELETE needs the nodes, whose cleanups run before its own.
 	if err := obs.Stop(); err != nil {
 		t.Errorf("OBS: %v", err)
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// TestE2EClusterDisk is A7: the disk of one node is full, fails, is slow, or
-// hangs. Its media goes on, and so do the others' claims.
+// TestE2EClusterDisk is acceptance test A7: one node's disk is full, hung, slow or
+// failing. Its media must continue, and so must claims on the other nodes.
 func TestE2EClusterDisk(t *testing.T) {
 	disks := map[string]*gatewaytest.Disk{}
 	c := gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{Data: func(node string) string {
@@ -30,26 +30,26 @@ func TestE2EClusterDisk(t *testing.T) {
 		{"hung disk", (*gatewaytest.Disk).Freeze, (*gatewaytest.Disk).Thaw},
 		{"writes of 10 ms", func(disk *gatewaytest.Disk) { disk.Slow(10*time.Millisecond, d) }, nil},
 		{"writes of 500 ms", func(disk *gatewaytest.Disk) { disk.Slow(500*time.Millisecond, d) }, nil},
-		{"failing disk", (*gatewaytest.Disk).Break, nil}, // the last: there is no way back
+		{"failing disk", (*gatewaytest.Disk).Break, nil}, // last, because it cannot be undone
 	}
 	for _, f := range cases {
 		for _, leads := range []bool{false, true} {
 			victim := c.Leader()
 			role := "leader"
 			if !leads {
-				victim, role = others(c, victim)[0], "follower"
+				victim, role = otherNodes(c, victim)[0], "follower"
 			}
-			on := onAirAt(t, c, victim, "disk")
+			on := startBroadcast(t, c, victim, "disk")
 			pause(t, settleTime/2)
-			begun := time.Now()
-			claims := c.Claiming("disk", others(c, victim)...)
+			startTime := time.Now()
+			claims := c.Claiming("disk", otherNodes(c, victim)...)
 			f.begin(disks[victim.Name])
 			if f.end != nil {
 				wait(disks[victim.Name])
 				f.end(disks[victim.Name])
 			}
 			pause(t, 2*settleTime)
-			w := look(t, begun, time.Now().Add(-settleTime), on.audience)
+			w := summarizePlayback(t, startTime, time.Now().Add(-settleTime), on.audience)
 			taken := claims.Stop()
 			away, granted, refused := gatewaytest.Away(taken)
 			t.Logf("A7: %s at the %s: its media %v; %d rooms granted by the others, %d refused, none for %v at most",
@@ -63,8 +63,8 @@ func TestE2EClusterDisk(t *testing.T) {
 				t.Errorf("%s: %d frames missing", f.name, w.missing)
 			}
 			for _, c := range taken {
-				// That the leader's disk hangs is seen after 1.5 s, and an election follows: who
-				// asks at the first moment may wait longer than offers do.
+				// A hung disk on the leader is detected after 1.5 s and an election
+				// follows, so the earliest claims may time out.
 				inTime := f.name != "hung disk" || !leads || c.Status != http.StatusServiceUnavailable || c.Took < 3*time.Second
 				if c.Status != http.StatusCreated && inTime {
 					t.Errorf("%s: %s refused a room after %v: %d, %v", f.name, c.From, c.Took, c.Status, c.Err)

@@ -11,12 +11,12 @@ import (
 )
 
 const (
-	filmCell  = 16 // pixels: sixteen of them fit into a small picture
+	filmCell  = 16 // pixels; sixteen cells fit into a small frame
 	filmCycle = 1 << gatewaytest.BarcodeBits
 )
 
-// numberedFilm is small and as long as the numbers go that are written into its
-// pictures, so that it can be shown over and over without a break in them.
+// numberedFilm returns a small video with a number in each frame. It is exactly one
+// number cycle long, so it can loop without a break in the numbers.
 func numberedFilm(t *testing.T) []byte {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "film.h264")
@@ -31,9 +31,10 @@ func numberedFilm(t *testing.T) []byte {
 	return film
 }
 
-// reelOf is what a page has decoded of a studio's film. The picture has the last
-// bits of a frame's number; what was sent before it tells the others.
-func reelOf(p *gatewaytest.Page, s *gatewaytest.Studio) *gatewaytest.Reel {
+// decodedFrames returns the frames of a studio's video that a page has decoded. A frame
+// shows only the low bits of its number; the rest follow from the frames sent before
+// it.
+func decodedFrames(p *gatewaytest.Page, s *gatewaytest.Studio) *gatewaytest.Reel {
 	var r gatewaytest.Reel
 	for _, f := range p.Decoded() {
 		newest := s.Sent.Newest(f.At)

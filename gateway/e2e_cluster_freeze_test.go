@@ -9,62 +9,63 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// TestE2EClusterFreeze is A4: a node stands still, as machines do that are moved
-// or put to sleep, and goes on as if nothing had happened.
+// TestE2EClusterFreeze is acceptance test A4: a node is suspended, as in a VM migration
+// or sleep, and then resumes.
 func TestE2EClusterFreeze(t *testing.T) {
 	c := gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{})
 	for i, d := range []time.Duration{300 * time.Millisecond, time.Second, 5 * time.Second, time.Minute} {
 		victim := c.Nodes[i%len(c.Nodes)]
-		theirs, safe := onAirAt(t, c, victim, "frozen"), onAirAt(t, c, others(c, victim)[0], "safe")
-		witness := c.Watch(theirs.room, safe.room)
+		affected, safe := startBroadcast(t, c, victim, "frozen"), startBroadcast(t, c, otherNodes(c, victim)[0], "safe")
+		witness := c.Watch(affected.room, safe.room)
 		pause(t, settleTime)
-		begun := time.Now()
+		startTime := time.Now()
 		victim.Freeze()
 		pause(t, d)
 		victim.Thaw()
 		thawed := time.Now()
-		back := theirs.awaitBack(t, begun)
-		fenced := agreed(t, c, theirs.room, thawed)
+		back := affected.awaitRecovery(t, startTime)
+		fenced := awaitAgreement(t, c, affected.room, thawed)
 		pause(t, 2*settleTime)
-		w := look(t, begun, time.Now().Add(-settleTime), safe.audience)
-		epochs := witness.Epochs(theirs.room)
-		answers, wrong := witness.Stop()
-		t.Logf("A4: node stopped for %v: %d epochs of its room, its viewer has frames after %v, the nodes agree %v after it woke; %d of %d answers contradict others; elsewhere %v",
-			d, epochs, back.Round(time.Millisecond), fenced.Round(time.Millisecond), len(wrong), answers, w)
-		if len(wrong) > 0 {
-			t.Errorf("two owners: %v", wrong)
+		w := summarizePlayback(t, startTime, time.Now().Add(-settleTime), safe.audience)
+		epochs := witness.Epochs(affected.room)
+		responses, conflicts := witness.Stop()
+		t.Logf("A4: node stopped for %v: %d epochs of its room, its viewer has frames after %v, the nodes agree %v after it resumed; %d of %d responses conflict; elsewhere %v",
+			d, epochs, back.Round(time.Millisecond), fenced.Round(time.Millisecond), len(conflicts), responses, w)
+		if len(conflicts) > 0 {
+			t.Errorf("two owners: %v", conflicts)
 		}
 		if d < 800*time.Millisecond && epochs != 1 {
-			t.Errorf("a room moved although its node stood still for %v alone", d)
+			t.Errorf("a room moved although its node was suspended for only %v", d)
 		}
 		if w.missing > 0 || back > d+returnLimit {
 			t.Errorf("%d frames missing elsewhere; frames again after %v", w.missing, back)
 		}
-		theirs.stop()
+		affected.stop()
 		safe.stop()
 	}
 }
 
-// agreed tells how long after some time all nodes name the same owner of a room.
-func agreed(t *testing.T, c *gatewaytest.Cluster, room string, since time.Time) time.Duration {
+// awaitAgreement waits until all nodes report the same placement of a room, and returns
+// the time elapsed from since.
+func awaitAgreement(t *testing.T, c *gatewaytest.Cluster, room string, since time.Time) time.Duration {
 	t.Helper()
 	for time.Since(since) < joinLimit {
-		said := map[gatewaytest.Placement]int{}
+		placements := map[gatewaytest.Placement]int{}
 		for _, n := range c.Nodes {
 			if !n.Running() {
 				continue
 			}
 			if p, err := n.Placement(t.Context(), room); err == nil {
-				said[p]++
+				placements[p]++
 			} else {
-				said[gatewaytest.Placement{}]++
+				placements[gatewaytest.Placement{}]++
 			}
 		}
-		if _, unknown := said[gatewaytest.Placement{}]; len(said) == 1 && !unknown {
+		if _, unknown := placements[gatewaytest.Placement{}]; len(placements) == 1 && !unknown {
 			return time.Since(since)
 		}
 		pause(t, 10*time.Millisecond)
 	}
-	t.Fatalf("the nodes do not agree who has %s", room)
+	t.Fatalf("the nodes do not agree on the owner of %s", room)
 	return 0
 }

@@ -10,26 +10,26 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// claimsAway is how long no room may be had while nodes come and go.
-const claimsAway = 3 * time.Second
+// claimOutageLimit is how long room claims may fail while nodes join and leave.
+const claimOutageLimit = 3 * time.Second
 
-// TestE2EClusterGrows is A9: two nodes join and leave, and then all nodes have
-// new addresses, with rooms on air.
+// TestE2EClusterGrows is acceptance test A9: with live rooms, two nodes join and leave,
+// and then all nodes change their addresses.
 func TestE2EClusterGrows(t *testing.T) {
 	c := gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{Lab: true, Flags: []string{"--drain-deadline", "30s"}})
-	all, _ := roomsOnAir(t, c, 3, 20)
+	all, _ := startLiveRooms(t, c, 3, 20)
 	first := c.Nodes[:3]
 	step := func(name string, do func()) {
 		claims := c.Claiming("grow", first...)
 		pause(t, settleTime)
-		begun := time.Now()
+		startTime := time.Now()
 		do()
-		took := time.Since(begun)
+		took := time.Since(startTime)
 		pause(t, 3*settleTime)
-		w := look(t, begun, time.Now().Add(-settleTime), all...)
+		w := summarizePlayback(t, startTime, time.Now().Add(-settleTime), all...)
 		away, granted, refused := gatewaytest.Away(claims.Stop())
 		t.Logf("A9: %s took %v: %v; %d rooms granted, %d refused, none for %v at most", name, took.Round(time.Millisecond), w, granted, refused, away.Round(time.Millisecond))
-		if w.missing > 0 || away > claimsAway {
+		if w.missing > 0 || away > claimOutageLimit {
 			t.Errorf("%s: %d frames missing, no room for %v", name, w.missing, away)
 		}
 	}
@@ -44,14 +44,15 @@ func TestE2EClusterGrows(t *testing.T) {
 	step("two nodes leaving", func() {
 		for _, n := range c.Nodes[3:] {
 			n.Stop(45 * time.Second)
-			// It is missed a second later, and is not removed before.
+			// The node can be removed only once it is detected as down, about a second
+			// later.
 			for limit := time.Now().Add(5 * time.Second); ; pause(t, 100*time.Millisecond) {
-				status, answer, err := c.Ask(t.Context(), http.MethodDelete, first[0].URL+"/v1/nodes/"+n.Name, "")
+				status, reply, err := c.Ask(t.Context(), http.MethodDelete, first[0].URL+"/v1/nodes/"+n.Name, "")
 				if err == nil && status/100 == 2 {
 					break
 				}
 				if time.Now().After(limit) {
-					t.Errorf("remove %s: %d %s, %v", n.Name, status, answer, err)
+					t.Errorf("remove %s: %d %s, %v", n.Name, status, reply, err)
 					break
 				}
 			}

@@ -14,8 +14,9 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// The cluster's acceptance tests run several nodes as operators do. Each prints
-// its figures in a line of its own, A1 and so on. Frames are counted as they arrive, or as a browser decodes them.
+// The cluster acceptance tests run several node processes. Each logs its figures on a
+// line that starts with its number, such as A1. Frames are counted as they arrive or as
+// a browser decodes them.
 
 // awaitFrames waits until a viewer sees frames.
 func awaitFrames(t *testing.T, seen *gatewaytest.Reel) {
@@ -27,27 +28,29 @@ func awaitFrames(t *testing.T, seen *gatewaytest.Reel) {
 	}
 }
 
-// audience is viewers of one studio.
+// audience is the viewers of one studio.
 type audience struct {
 	studio *gatewaytest.Studio
 	seen   []*gatewaytest.Reel
 }
 
-// watched is what many viewers saw: the worst of them.
-type watched struct {
+// playbackSummary sums up what several viewers received. pause is the longest of any
+// viewer.
+type playbackSummary struct {
 	viewers, frames, missing int
 	pause                    time.Duration
 	pauseAt                  time.Time
 	pauses                   []time.Duration // of all viewers, sorted
 }
 
-func (w watched) String() string {
-	return fmt.Sprintf("%d viewers, %d frames, %d missing, pause %v at most, %v in the middle",
+func (w playbackSummary) String() string {
+	return fmt.Sprintf("%d viewers, %d frames, %d missing, longest pause %v, median %v",
 		w.viewers, w.frames, w.missing, w.pause.Round(time.Millisecond), w.pauses[len(w.pauses)/2].Round(time.Millisecond))
 }
 
-// look compares what the viewers saw with what was sent.
-func look(t *testing.T, from, to time.Time, all ...audience) (sum watched) {
+// summarizePlayback compares the frames that the viewers received between from and to
+// with those sent.
+func summarizePlayback(t *testing.T, from, to time.Time, all ...audience) (sum playbackSummary) {
 	t.Helper()
 	for i, a := range all {
 		for k, seen := range a.seen {
@@ -68,23 +71,24 @@ func look(t *testing.T, from, to time.Time, all ...audience) (sum watched) {
 	return sum
 }
 
-// percentile is of what need not be sorted yet.
+// percentile returns the p-th percentile of d, which need not be sorted.
 func percentile(d []time.Duration, p int) time.Duration {
 	sorted := slices.Sorted(slices.Values(d))
 	return sorted[min(len(sorted)-1, len(sorted)*p/100)].Round(100 * time.Microsecond)
 }
 
-// still is what the floor of a test is measured in: with nothing going wrong.
+// settleTime is how long the tests let media settle before and after a fault.
 const settleTime = time.Second
 
-// roomsOnAir starts rooms with a publisher each and viewers behind the balancer.
-func roomsOnAir(t *testing.T, c *gatewaytest.Cluster, rooms, viewers int) (all []audience, clients []*gatewaytest.OwnClient) {
+// startLiveRooms starts rooms with one publisher each, and viewers, through the
+// balancer.
+func startLiveRooms(t *testing.T, c *gatewaytest.Cluster, rooms, viewers int) (all []audience, clients []*gatewaytest.OwnClient) {
 	t.Helper()
 	for i := range rooms {
 		a := audience{studio: gatewaytest.StartStudio(t, nil)}
 		clients = append(clients, c.Publish(fmt.Sprintf("%s/whip/room%d", c.Balancer.URL, i), a.studio))
 		all = append(all, a)
-		gatewaytest.Eventually(t, "the room is on air", func() bool { // else its viewers wait for a Retry-After
+		gatewaytest.Eventually(t, "the room is live", func() bool { // otherwise its viewers would wait for a Retry-After
 			_, room, err := c.Ask(t.Context(), http.MethodGet, fmt.Sprintf("%s/v1/rooms/room%d", c.Balancer.URL, i), "")
 			return err == nil && bytes.Contains(room, []byte(`"live":true`))
 		})
@@ -102,7 +106,7 @@ func roomsOnAir(t *testing.T, c *gatewaytest.Cluster, rooms, viewers int) (all [
 	return all, clients
 }
 
-// broadcast is one room on air with one viewer, both with our client.
+// broadcast is a live room with one publisher and one viewer, both using our client.
 type broadcast struct {
 	audience
 	room              string
@@ -115,8 +119,9 @@ func (b broadcast) stop() {
 	b.studio.Stop()
 }
 
-// claimedBy finds a room that a node gets when it is asked for it.
-func claimedBy(t *testing.T, c *gatewaytest.Cluster, n *gatewaytest.Member, name string) string {
+// claimRoomOn claims rooms through n until n becomes the owner of one, and returns its
+// name.
+func claimRoomOn(t *testing.T, c *gatewaytest.Cluster, n *gatewaytest.Member, name string) string {
 	t.Helper()
 	for i := range 50 {
 		room := fmt.Sprintf("%s-%d", name, i)
@@ -132,10 +137,10 @@ func claimedBy(t *testing.T, c *gatewaytest.Cluster, n *gatewaytest.Member, name
 	return ""
 }
 
-// onAirAt starts a broadcast in a room of that node.
-func onAirAt(t *testing.T, c *gatewaytest.Cluster, n *gatewaytest.Member, name string) broadcast {
+// startBroadcast starts a broadcast in a room that n owns.
+func startBroadcast(t *testing.T, c *gatewaytest.Cluster, n *gatewaytest.Member, name string) broadcast {
 	t.Helper()
-	b := broadcast{audience: audience{studio: gatewaytest.StartStudio(t, nil)}, room: claimedBy(t, c, n, name)}
+	b := broadcast{audience: audience{studio: gatewaytest.StartStudio(t, nil)}, room: claimRoomOn(t, c, n, name)}
 	b.publisher = c.Publish(c.Balancer.URL+"/whip/"+b.room, b.studio)
 	b.viewer = c.Play(c.Balancer.URL + "/whep/" + b.room)
 	b.seen = append(b.seen, &b.viewer.Seen)
@@ -143,11 +148,12 @@ func onAirAt(t *testing.T, c *gatewaytest.Cluster, n *gatewaytest.Member, name s
 	return b
 }
 
-// awaitBack waits until the viewer has frames that were sent after a time.
-func (b broadcast) awaitBack(t *testing.T, after time.Time) time.Duration {
+// awaitRecovery waits until the viewer receives frames sent after the given time, and
+// returns how long that took.
+func (b broadcast) awaitRecovery(t *testing.T, after time.Time) time.Duration {
 	t.Helper()
-	const margin = 200 * time.Millisecond // of a frame that was under way
-	for asked := time.Now(); time.Since(asked) < joinLimit; {
+	const margin = 200 * time.Millisecond // for frames in flight
+	for waitStart := time.Now(); time.Since(waitStart) < joinLimit; {
 		if d, ok := b.viewer.Seen.Back(&b.studio.Sent, after.Add(margin)); ok {
 			return d + margin
 		}
@@ -157,32 +163,32 @@ func (b broadcast) awaitBack(t *testing.T, after time.Time) time.Duration {
 	return 0
 }
 
-// others are all nodes but one.
-func others(c *gatewaytest.Cluster, but *gatewaytest.Member) (list []*gatewaytest.Member) {
+// otherNodes returns all nodes except one.
+func otherNodes(c *gatewaytest.Cluster, except *gatewaytest.Member) (list []*gatewaytest.Member) {
 	for _, n := range c.Nodes {
-		if n != but {
+		if n != except {
 			list = append(list, n)
 		}
 	}
 	return list
 }
 
-// claimAnew asks a node for a room until another than the lost node has it, and
-// tells how long that took.
-func claimAnew(t *testing.T, c *gatewaytest.Cluster, at *gatewaytest.Member, room, lost string) time.Duration {
+// reclaimRoom claims a room through at until a node other than lost owns it, and
+// returns how long that took.
+func reclaimRoom(t *testing.T, c *gatewaytest.Cluster, at *gatewaytest.Member, room, lost string) time.Duration {
 	t.Helper()
-	begun := time.Now()
-	var said string
-	for time.Since(begun) < joinLimit {
+	startTime := time.Now()
+	var lastResult string
+	for time.Since(startTime) < joinLimit {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		status, owner, err := c.Claim(ctx, at.URL, room)
 		cancel()
 		if status == http.StatusCreated && owner != lost {
-			return time.Since(begun)
+			return time.Since(startTime)
 		}
-		said = fmt.Sprint(status, owner, err)
+		lastResult = fmt.Sprint(status, owner, err)
 		pause(t, 20*time.Millisecond)
 	}
-	t.Fatalf("%s cannot be claimed: %s", room, said)
+	t.Fatalf("%s cannot be claimed: %s", room, lastResult)
 	return 0
 }

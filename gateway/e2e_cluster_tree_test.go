@@ -9,11 +9,11 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// hopLimit is what one more node on the way may add to the delay of a frame, p99.
+// hopLimit is the p99 delay that one relay hop may add to a frame.
 const hopLimit = 5 * time.Millisecond
 
-// TestE2EClusterBroadcast is one room on seven nodes: its owner, two that get it
-// from there and four that get it from those. Viewers are on the last four.
+// TestE2EClusterBroadcast relays one room through a tree of seven nodes: the owner
+// feeds two, which feed four. Most viewers are on four of the nodes.
 func TestE2EClusterBroadcast(t *testing.T) {
 	c := gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{Nodes: 3, Flags: []string{"--relay", "always", "--relay-fanout", "2"}})
 	for range 4 {
@@ -24,9 +24,9 @@ func TestE2EClusterBroadcast(t *testing.T) {
 	}
 	owner := c.Nodes[0]
 	studio := gatewaytest.StartStudio(t, nil)
-	room := claimedBy(t, c, owner, "broadcast")
+	room := claimRoomOn(t, c, owner, "broadcast")
 	c.Publish(owner.URL+"/whip/"+room, studio)
-	// A viewer at every node; that of the owner gets the room from nobody else.
+	// One viewer per node. The owner's viewer has no relay hop.
 	hops := map[*gatewaytest.Member]audience{}
 	for _, n := range c.Nodes {
 		p := c.Play(n.URL + "/whep/" + room)
@@ -35,7 +35,7 @@ func TestE2EClusterBroadcast(t *testing.T) {
 	}
 	direct := hops[owner]
 	measure := func(name string) (egress, links float64) {
-		begun := time.Now()
+		startTime := time.Now()
 		var from, to [2]float64
 		read := func(out *[2]float64) {
 			for i, metric := range []string{"sluice_relay_bytes_total", "sluice_relay_links"} {
@@ -49,7 +49,7 @@ func TestE2EClusterBroadcast(t *testing.T) {
 		read(&from)
 		pause(t, 20*time.Second)
 		read(&to)
-		egress = (to[0] - from[0]) / time.Since(begun).Seconds() * 8 / 1000
+		egress = (to[0] - from[0]) / time.Since(startTime).Seconds() * 8 / 1000
 		var sent, all float64
 		for _, n := range c.Nodes {
 			out, err := n.Metric(t.Context(), "sluice_relay_links", `direction="out"`)
@@ -69,13 +69,13 @@ func TestE2EClusterBroadcast(t *testing.T) {
 		return egress, to[1]
 	}
 	few, _ := measure("a viewer at each node")
-	begun := time.Now()
-	var crowd []audience
+	startTime := time.Now()
+	var viewers []audience
 	for i := range 80 {
 		n := c.Nodes[3+i%4]
 		p := c.Play(n.URL + "/whep/" + room)
 		awaitFrames(t, &p.Seen)
-		crowd = append(crowd, audience{studio: studio, seen: []*gatewaytest.Reel{&p.Seen}})
+		viewers = append(viewers, audience{studio: studio, seen: []*gatewaytest.Reel{&p.Seen}})
 	}
 	settled := time.Now()
 	many, _ := measure("20 times as many viewers")
@@ -83,11 +83,11 @@ func TestE2EClusterBroadcast(t *testing.T) {
 		t.Errorf("the owner's egress grew from %.0f to %.0f kbit/s with the viewers", few, many)
 	}
 	pause(t, settleTime)
-	w := look(t, settled, time.Now().Add(-settleTime), append(crowd, direct)...)
-	near := percentile(direct.seen[0].Delays(&studio.Sent, begun), 99)
+	w := summarizePlayback(t, settled, time.Now().Add(-settleTime), append(viewers, direct)...)
+	near := percentile(direct.seen[0].Delays(&studio.Sent, startTime), 99)
 	t.Logf("broadcast: %v", w)
 	for _, n := range c.Nodes[1:] {
-		far := percentile(hops[n].seen[0].Delays(&studio.Sent, begun), 99)
+		far := percentile(hops[n].seen[0].Delays(&studio.Sent, startTime), 99)
 		t.Logf("broadcast: frames reach a viewer of %s after %v (p99), one of the owner after %v", n.Name, far, near)
 		if far-near > 2*hopLimit {
 			t.Errorf("%s adds %v", n.Name, far-near)

@@ -11,49 +11,50 @@ import (
 	"time"
 )
 
-// meanwhile are causes that are right, too, until the one of the list can be known.
-var meanwhile = map[string][]string{
+// interimCauses lists, by fault ID, causes that are correct until the listed one can be
+// detected.
+var interimCauses = map[string][]string{
 	"cut-off-long": {"publisher-silent", "path-lost"},
 	"token-ends":   {"not-live"},
 }
 
-// verdict is what came of a fault.
-type verdict struct {
+// diagnosis is the result of injecting a listed fault.
+type diagnosis struct {
 	listedFault
-	took  time.Duration // from the injection to the cause; 0: it was never named
-	other []string      // causes that were shown before and are wrong
+	took  time.Duration // from the injection to the cause; 0 if it was never reported
+	other []string      // wrong causes reported earlier
 }
 
-func (v *verdict) right() bool {
+func (v *diagnosis) isCorrect() bool {
 	return v.took > 0 && v.took <= v.after+maxDetectionDelay && len(v.other) == 0
 }
 
-// behold looks until the cause is shown, or for too long.
-func (f listedFault) behold(shown causeProbe) verdict {
-	v := verdict{listedFault: f}
+// observe polls the probe until it reports the fault's cause or the time is up.
+func (f listedFault) observe(probe causeProbe) diagnosis {
+	v := diagnosis{listedFault: f}
 	startTime := time.Now()
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
 	for ; time.Since(startTime) < f.after+2*maxDetectionDelay; <-tick.C {
-		cause := shown()
+		cause := probe()
 		if cause == f.cause {
 			v.took = max(time.Since(startTime), 1)
 			return v
 		}
-		if cause != "" && !slices.Contains(v.other, cause) && !slices.Contains(meanwhile[f.id], cause) {
+		if cause != "" && !slices.Contains(v.other, cause) && !slices.Contains(interimCauses[f.id], cause) {
 			v.other = append(v.other, cause)
 		}
 	}
 	return v
 }
 
-// TestE2EFaults injects the faults of the list, all at once, each with clients of its
-// own: at least 95 of 100 must be told by the right cause, and by no other, within
-// 5 s. With -short it injects twelve of them.
+// TestE2EFaults injects all listed faults at once, each with its own clients. At least
+// 95 % must be diagnosed within 5 s, with the right cause and no other. With -short it
+// injects twelve.
 func TestE2EFaults(t *testing.T) {
 	b := newFaultBed(t)
 	inject := injections()
-	var results []verdict
+	var results []diagnosis
 	var mu sync.Mutex // guards results
 	var watching sync.WaitGroup
 	t.Cleanup(watching.Wait)
@@ -62,35 +63,35 @@ func TestE2EFaults(t *testing.T) {
 			continue
 		}
 		if inject[f.id] == nil {
-			t.Errorf("%s: nobody injects it", f.id)
+			t.Errorf("%s: no injector", f.id)
 			continue
 		}
-		shown := inject[f.id](t, b, f.id)
+		probe := inject[f.id](t, b, f.id)
 		watching.Go(func() {
-			v := f.behold(shown)
+			v := f.observe(probe)
 			mu.Lock()
 			defer mu.Unlock()
 			results = append(results, v)
 		})
 	}
 	watching.Wait()
-	report(t, results)
+	reportDiagnoses(t, results)
 }
 
-func report(t *testing.T, results []verdict) {
+func reportDiagnoses(t *testing.T, results []diagnosis) {
 	t.Helper()
 	var table strings.Builder
 	right := 0
 	for _, v := range results {
 		mark := "wrong"
-		if v.right() {
+		if v.isCorrect() {
 			mark = "right"
 			right++
 		}
 		fmt.Fprintf(&table, "%-22s %-9s %-20s %s after %5.1f s %v\n", v.id, v.role, v.cause, mark, v.took.Seconds(), v.other)
 	}
-	t.Logf("%d of %d faults were told by the right cause in time\n%s", right, len(results), table.String())
+	t.Logf("%d of %d faults were diagnosed correctly in time\n%s", right, len(results), table.String())
 	if right*100 < len(results)*95 {
-		t.Errorf("that is less than 95 %%")
+		t.Errorf("want at least 95 %%")
 	}
 }

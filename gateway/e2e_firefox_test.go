@@ -122,17 +122,18 @@ func (d *desktop) publishLongGOP(t *testing.T, room string) time.Time {
 		startTime.CompareAndSwap(0, time.Now().UnixNano())
 		f.Data = frames[int(math.Round(at.Seconds()*30))%longGOP]
 	}}
-	way := gatewaytest.Way{HTTP: d.ns.Client(), Tune: func(s *webrtc.SettingEngine) {
+	opts := gatewaytest.Way{HTTP: d.ns.Client(), Tune: func(s *webrtc.SettingEngine) {
 		s.SetICEUDPMux(mux)
 		s.SetIPFilter(func(net.IP) bool { return true })
 	}}
-	gatewaytest.PublishClips(t, d.node.URL+"/whip/"+room, way, video, &recordingtest.Sender{Clip: recordingtest.Tone(t)})
+	gatewaytest.PublishClips(t, d.node.URL+"/whip/"+room, opts, video, &recordingtest.Sender{Clip: recordingtest.Tone(t)})
 	// pion's first frame has no picture ID, and Firefox decodes nothing that depends on it.
 	gatewaytest.Eventually(t, "the second keyframe is sent", func() bool { return video.Sent() > longGOP })
 	return time.Unix(0, startTime.Load())
 }
 
-// movingSince returns when the video began to move without a stop until end; end if it stands still.
+// movingSince returns the time since which the video has moved without a stall, or end
+// if it is frozen.
 func movingSince(frames []gatewaytest.Frame, end time.Time) time.Time {
 	const longestGap = 500 * time.Millisecond
 	since, number := end, -1
@@ -187,7 +188,7 @@ func TestE2EFirefoxHealthyMinute(t *testing.T) {
 	publisher := d.firefox.Open(d.node.URL+"/publish/demo?auto=1&codec=vp8&width=320&height=180&fps=15", gatewaytest.PageOptions{})
 	publisher.Wait("frames sent", joinLimit, func(r gatewaytest.Report) bool { return r.Out("video").FramesEncoded > 15 })
 	viewer := d.firefox.Open(d.node.URL+"/play/demo", gatewaytest.PageOptions{})
-	before, sent := viewer.WaitFrames(15, joinLimit), encoded(publisher)()
+	before, sent := viewer.WaitFrames(15, joinLimit), encodedFrames(publisher)()
 	for range 60 {
 		pause(t, time.Second)
 		var list struct {
@@ -203,7 +204,7 @@ func TestE2EFirefoxHealthyMinute(t *testing.T) {
 			}
 		}
 	}
-	decoded, sent := between(before, viewer.Report()).frames, encoded(publisher)()-sent
+	decoded, sent := windowBetween(before, viewer.Report()).frames, encodedFrames(publisher)()-sent
 	t.Logf("%d of %d frames decoded", decoded, sent)
 	if sent < 300 || decoded < sent*9/10 {
 		t.Errorf("got %d of %d frames, want 90 %% of at least 300", decoded, sent)
@@ -211,7 +212,7 @@ func TestE2EFirefoxHealthyMinute(t *testing.T) {
 	if log := strings.Join(d.node.Output(), "\n"); strings.Contains(log, "session in trouble") {
 		t.Error("the node logged a session in trouble")
 	}
-	checkQuiet(t, publisher, viewer)
+	checkNoPageErrors(t, publisher, viewer)
 }
 
 // Firefox cannot reach a node with the default flags. The pages must say why.

@@ -11,9 +11,9 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// webrtcbin plays with the caps that whepsrc is usually given: H264 without
-// packetization-mode and OPUS without encoding-params. It sends few reports and
-// checks, and its session must have no cause all the same.
+// TestE2EGStreamerViewer plays with webrtcbin and the caps that whepsrc is usually
+// given: H264 without packetization-mode and OPUS without encoding-params. It sends few
+// RTCP reports and consent checks, which must not produce a cause.
 func TestE2EGStreamerViewer(t *testing.T) {
 	const (
 		h264 = "application/x-rtp,media=video,encoding-name=H264,payload=127,clock-rate=90000"

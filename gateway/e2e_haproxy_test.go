@@ -144,11 +144,11 @@ func TestE2EProxyProtocolCarriesMedia(t *testing.T) {
 	}
 	proxy := netip.MustParseAddrPort(startHAProxy(t, "", n.MediaAddr().String(), "send-proxy-v2"))
 	candidate := func(port uint16) string { return fmt.Sprintf(" %d typ host", port) }
-	way := gatewaytest.Way{Tune: overTCP, HTTP: &http.Client{Transport: rewriteAnswers{candidate(n.MediaAddr().Port()), candidate(proxy.Port())}}}
+	opts := gatewaytest.Way{Tune: overTCP, HTTP: &http.Client{Transport: rewriteAnswers{candidate(n.MediaAddr().Port()), candidate(proxy.Port())}}}
 	codec := codecNamed(t, "VP8")
-	gatewaytest.PublishBy(t, n.LocalURL(), "demo", 30, way, codec)
+	gatewaytest.PublishBy(t, n.LocalURL(), "demo", 30, opts, codec)
 	select {
-	case <-gatewaytest.ViewBy(t, n.LocalURL(), "demo", way, codec).Frames:
+	case <-gatewaytest.ViewBy(t, n.LocalURL(), "demo", opts, codec).Frames:
 	case <-time.After(testwait.HangGuard):
 		t.Error("no frame arrived over ICE-TCP")
 	}

@@ -21,7 +21,7 @@ import (
 // healthyPublisher is a client that publishes to the room demo.
 type healthyPublisher struct {
 	name string
-	// veth puts a link between node and clients, for those that do not use loopback.
+	// veth puts a link between the node and clients that do not use loopback.
 	veth  bool
 	start func(t *testing.T, base string, b *gatewaytest.Browser, clients *gatewaytest.Namespace)
 }
@@ -72,7 +72,7 @@ func (p healthyPublisher) playsWithoutCause(t *testing.T, length time.Duration) 
 	viewer := b.Open(node.URL+"/play/demo", gatewaytest.PageOptions{})
 	before := viewer.WaitFrames(30, joinLimit)
 	pause(t, length)
-	if w := between(before, viewer.Report()); w.rate() < 10 {
+	if w := windowBetween(before, viewer.Report()); w.rate() < 10 {
 		t.Errorf("got %.1f frames/s, want 10 or more", w.rate())
 	}
 	// The node logs the first appearance of every cause.
@@ -90,7 +90,7 @@ func (p healthyPublisher) playsWithoutCause(t *testing.T, length time.Duration) 
 func browserPublisher(codec string) func(*testing.T, string, *gatewaytest.Browser, *gatewaytest.Namespace) {
 	return func(t *testing.T, base string, b *gatewaytest.Browser, _ *gatewaytest.Namespace) {
 		t.Helper()
-		onAir(t, b, base+"/publish/demo?auto=1&width=320&height=180&fps=30&codec="+codec)
+		publishFromPage(t, b, base+"/publish/demo?auto=1&width=320&height=180&fps=30&codec="+codec)
 	}
 }
 

@@ -13,9 +13,9 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// TestE2ECertificate: a node gets a certificate from an authority, on the port that it is
-// for, and renews it while it runs. Before that the authority could not be reached: the
-// log says what to do, and SIGHUP tries again.
+// TestE2ECertificate checks that a node obtains an ACME certificate on its own port and
+// renews it while running. At first the CA is unreachable: the log must give advice,
+// and SIGHUP must retry.
 func TestE2ECertificate(t *testing.T) {
 	t.Parallel()
 	pebble := gatewaytest.NewPebble(t)
@@ -29,18 +29,18 @@ func TestE2ECertificate(t *testing.T) {
 	if want := "https://localhost:" + port; n.URL() != want {
 		t.Errorf("the URL is %s, want %s", n.URL(), want)
 	}
-	shown := func() (serial string, err error) {
+	servedSerial := func() (serial string, err error) {
 		d := tls.Dialer{Config: &tls.Config{RootCAs: pebble.Roots, MinVersion: tls.VersionTLS12}}
 		conn, err := d.DialContext(t.Context(), "tcp", "localhost:"+port)
 		if err != nil {
 			return "", err
 		}
-		defer func() { _ = conn.Close() }() // the handshake was all that counts
+		defer func() { _ = conn.Close() }() // only the handshake matters
 		return conn.(*tls.Conn).ConnectionState().PeerCertificates[0].SerialNumber.String(), nil
 	}
-	eventually(t, "a line that says what to do", func() bool { return log.count("remedy=\"the node must reach "+pebble.Directory) == 1 })
-	if _, err := shown(); err == nil {
-		t.Fatal("a certificate from nowhere")
+	eventually(t, "the log gives advice", func() bool { return log.count("remedy=\"the node must reach "+pebble.Directory) == 1 })
+	if _, err := servedSerial(); err == nil {
+		t.Fatal("got a certificate before the CA was running")
 	}
 
 	number, err := strconv.Atoi(port)
@@ -48,21 +48,21 @@ func TestE2ECertificate(t *testing.T) {
 		t.Fatal(err)
 	}
 	pebble.Start(gatewaytest.PebbleOptions{TLSPort: number, Life: 9 * time.Second})
-	asked := time.Now()
+	requested := time.Now()
 	hangup <- syscall.SIGHUP
 	first := ""
 	eventually(t, "a certificate", func() bool {
-		first, err = shown()
+		first, err = servedSerial()
 		return err == nil
 	})
-	t.Logf("certificate after %.1f s", time.Since(asked).Seconds())
+	t.Logf("certificate after %.1f s", time.Since(requested).Seconds())
 	failed := 0
 	eventually(t, "another certificate", func() bool {
-		serial, err := shown()
+		serial, err := servedSerial()
 		if err != nil {
 			failed++
 		}
 		return err == nil && serial != first
 	})
-	t.Logf("renewed %.1f s later; %d handshakes failed meanwhile", time.Since(asked).Seconds(), failed)
+	t.Logf("renewed %.1f s later; %d handshakes failed meanwhile", time.Since(requested).Seconds(), failed)
 }

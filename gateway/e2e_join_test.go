@@ -12,8 +12,8 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// The promise to viewers who join while the publisher makes a keyframe every
-// ten seconds and ignores requests for more.
+// The limits for viewers that join a publisher with a keyframe every ten seconds that
+// ignores keyframe requests.
 const (
 	firstFrameMedian = 400 * time.Millisecond
 	firstFrameWorst  = 800 * time.Millisecond
@@ -53,7 +53,7 @@ func TestE2EFirstFrame(t *testing.T) {
 		for second, n := range perSecond {
 			if n < distinctFrames {
 				slow++
-				t.Logf("join %d: %d distinct frames in second %d, want %d:%s", join, n, second+1, distinctFrames, trace(frames))
+				t.Logf("join %d: %d distinct frames in second %d, want %d:%s", join, n, second+1, distinctFrames, formatFrames(frames))
 			}
 		}
 		if behind < 0 || behind > behindLive {
@@ -81,8 +81,8 @@ func afterJoin(t *testing.T, publisher *gatewaytest.FFmpeg, frames []gatewaytest
 	last := frames[0]
 	for _, f := range frames[1:] {
 		since := f.At.Sub(frames[0].At)
-		// The picture may be one frame newer than what the callback tells of,
-		// so the same number may be read twice; it never goes back.
+		// The displayed frame may be one newer than the callback reports, so a number
+		// may repeat, but it never decreases.
 		const cycle = 1 << gatewaytest.BarcodeBits
 		if f.Number < 0 || (f.Number-last.Number+cycle)%cycle > cycle/2 {
 			t.Errorf("%v after the first frame number %d follows %d", since, f.Number, last.Number)
@@ -97,8 +97,8 @@ func afterJoin(t *testing.T, publisher *gatewaytest.FFmpeg, frames []gatewaytest
 	return perSecond, behind
 }
 
-// trace writes frames as milliseconds after the first and number.
-func trace(frames []gatewaytest.Frame) string {
+// formatFrames formats each frame as its offset in milliseconds and its number.
+func formatFrames(frames []gatewaytest.Frame) string {
 	var b strings.Builder
 	for _, f := range frames {
 		fmt.Fprintf(&b, " %d:%d", f.At.Sub(frames[0].At).Milliseconds(), f.Number)

@@ -16,21 +16,21 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// roomWriters change rooms over the lives of a node and remember what was
-// answered.
+// roomWriters changes rooms across restarts of a node and records which changes were
+// acknowledged.
 type roomWriters struct {
 	t *testing.T
 
-	mu       sync.Mutex
-	asked    map[string]int // max_viewers by room
-	answered map[string]int
-	cut      int // requests that got no answer
+	mu          sync.Mutex
+	requested   map[string]int // max_viewers by room
+	acked       map[string]int
+	interrupted int // requests without a response
 }
 
-// write changes one room. false: the node is gone.
+// write creates or changes one room. It returns false if the request failed.
 func (w *roomWriters) write(url, method, path, name, body string, viewers int) bool {
 	w.mu.Lock()
-	w.asked[name] = viewers
+	w.requested[name] = viewers
 	w.mu.Unlock()
 	req, err := http.NewRequestWithContext(w.t.Context(), method, url+path, strings.NewReader(body))
 	if err != nil {
@@ -49,21 +49,21 @@ func (w *roomWriters) write(url, method, path, name, body string, viewers int) b
 	defer w.mu.Unlock()
 	switch {
 	case err != nil:
-		w.cut++
+		w.interrupted++
 		return false
 	case resp.StatusCode >= 300:
 		w.t.Errorf("%s %s: got %d %s", method, path, resp.StatusCode, text)
 		return false
 	}
-	w.answered[name] = viewers
+	w.acked[name] = viewers
 	return true
 }
 
-// rush lets four make rooms and one change a room until the node is killed, once
-// enough answers have come, while all five wait for theirs.
-func (w *roomWriters) rush(n *gatewaytest.Binary, round, enough int) {
+// writeUntilKilled runs four clients that create rooms and one that changes a room.
+// After enough creations it kills the node, with requests in flight.
+func (w *roomWriters) writeUntilKilled(n *gatewaytest.Binary, round, enough int) {
 	var wg sync.WaitGroup
-	answers := make(chan struct{}, 1000)
+	acks := make(chan struct{}, 1000)
 	for id := range 4 {
 		wg.Go(func() {
 			for i := 1; ; i++ {
@@ -72,7 +72,7 @@ func (w *roomWriters) rush(n *gatewaytest.Binary, round, enough int) {
 				if !w.write(n.URL, "POST", "/v1/rooms", name, body, i) {
 					return
 				}
-				answers <- struct{}{}
+				acks <- struct{}{}
 			}
 		})
 	}
@@ -83,19 +83,20 @@ func (w *roomWriters) rush(n *gatewaytest.Binary, round, enough int) {
 	late := time.After(joinLimit)
 	for got := 0; got < enough; got++ {
 		select {
-		case <-answers:
+		case <-acks:
 		case <-late:
-			w.t.Error("the writers do not get on")
+			w.t.Error("the writers make no progress")
 			got = enough
 		}
 	}
-	_ = n.Process.Stop(syscall.SIGKILL, 10*time.Second) // its status tells of the signal
+	_ = n.Process.Stop(syscall.SIGKILL, 10*time.Second) // the exit status reports the signal
 	wg.Wait()
 }
 
-// check compares what is there with what was answered, and with what was asked
-// for: a request that was cut has been carried out or not, and never in part.
-func (w *roomWriters) check(url string) (beyond int) {
+// check compares the stored rooms with the acknowledged and requested changes: an
+// interrupted request must be applied fully or not at all. It returns the number of
+// changes that were applied but not acknowledged.
+func (w *roomWriters) check(url string) (unacked int) {
 	w.t.Helper()
 	var list struct {
 		Items []struct {
@@ -105,48 +106,48 @@ func (w *roomWriters) check(url string) (beyond int) {
 			Members    []string
 		}
 	}
-	if err := json.Unmarshal(askAPI(w.t, "GET", url+"/v1/rooms?limit=1000", "operator-key", "", http.StatusOK), &list); err != nil {
+	if err := json.Unmarshal(requestWithToken(w.t, "GET", url+"/v1/rooms?limit=1000", "operator-key", "", http.StatusOK), &list); err != nil {
 		w.t.Fatal(err)
 	}
-	there := map[string]bool{}
+	exists := map[string]bool{}
 	for _, r := range list.Items {
-		there[r.Name] = true
-		asked, known := w.asked[r.Name]
-		answered := w.answered[r.Name]
-		if !known || !r.Protected || len(r.Members) != 1 || r.MaxViewers != asked && r.MaxViewers != answered {
-			w.t.Errorf("got %+v, want %d viewers, or %d by a request that was cut", r, answered, asked)
+		exists[r.Name] = true
+		requested, known := w.requested[r.Name]
+		acked := w.acked[r.Name]
+		if !known || !r.Protected || len(r.Members) != 1 || r.MaxViewers != requested && r.MaxViewers != acked {
+			w.t.Errorf("got %+v, want %d viewers, or %d from an interrupted request", r, acked, requested)
 		}
-		if r.MaxViewers != answered {
-			w.answered[r.Name] = r.MaxViewers // by GET, now
-			beyond++
-		}
-	}
-	for name := range w.answered {
-		if !there[name] {
-			w.t.Errorf("%s was made and is gone", name)
+		if r.MaxViewers != acked {
+			w.acked[r.Name] = r.MaxViewers // now confirmed by the GET
+			unacked++
 		}
 	}
-	return beyond
+	for name := range w.acked {
+		if !exists[name] {
+			w.t.Errorf("%s was created and is missing", name)
+		}
+	}
+	return unacked
 }
 
-// TestE2ERoomsOutliveAKill ends the program by SIGKILL while rooms are made and
-// changed: whatever was answered is there again, and nothing is there by halves.
-func TestE2ERoomsOutliveAKill(t *testing.T) {
+// TestE2ERoomsSurviveKill sends SIGKILL while rooms are being created and changed.
+// Every acknowledged change must survive, and none may be partial.
+func TestE2ERoomsSurviveKill(t *testing.T) {
 	t.Parallel()
 	data := t.TempDir()
-	n := operated(t, data)
-	w := &roomWriters{t: t, asked: map[string]int{}, answered: map[string]int{}}
+	n := startWithOperatorKey(t, data)
+	w := &roomWriters{t: t, requested: map[string]int{}, acked: map[string]int{}}
 	w.write(n.URL, "POST", "/v1/rooms", "changing", `{"name":"changing","password":"correct horse","members":["anna"]}`, 0)
 	const rounds = 5
-	beyond := 0
+	unacked := 0
 	for round := range rounds {
-		w.rush(n, round, 12)
-		n = operated(t, data)
-		beyond += w.check(n.URL)
+		w.writeUntilKilled(n, round, 12)
+		n = startWithOperatorKey(t, data)
+		unacked += w.check(n.URL)
 	}
 	join := n.URL + "/v1/rooms/changing/join"
-	askAPI(t, "POST", join, "", `{"identity":"anna"}`, http.StatusCreated)
-	askAPI(t, "POST", join, "", `{"identity":"bob","password":"correct horse"}`, http.StatusCreated)
-	askAPI(t, "POST", join, "", `{"identity":"bob","password":"wrong"}`, http.StatusForbidden)
-	t.Logf("%d rooms outlived %d kills, which cut %d requests; %d changes were made and not answered", len(w.answered), rounds, w.cut, beyond)
+	requestWithToken(t, "POST", join, "", `{"identity":"anna"}`, http.StatusCreated)
+	requestWithToken(t, "POST", join, "", `{"identity":"bob","password":"correct horse"}`, http.StatusCreated)
+	requestWithToken(t, "POST", join, "", `{"identity":"bob","password":"wrong"}`, http.StatusForbidden)
+	t.Logf("%d rooms survived %d kills, which interrupted %d requests; %d changes were applied but not acknowledged", len(w.acked), rounds, w.interrupted, unacked)
 }

@@ -50,12 +50,12 @@ func buildWithSmallBuffer(t *testing.T) string {
 		t.Fatal(err)
 	}
 	small := strings.Replace(string(text), "SetWriteBuffer(SocketBuffer)", "SetWriteBuffer(212992)", 1)
-	overlay, err := json.Marshal(map[string]any{"Replace": map[string]string{source: fileIn(t, dir, "socket.go", []byte(small))}})
+	overlay, err := json.Marshal(map[string]any{"Replace": map[string]string{source: writeFileIn(t, dir, "socket.go", []byte(small))}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	program := gatewaytest.Build(t) + "-small-buffer" // kept, so that later tests do not link again
-	build := exec.Command("go", "build", "-overlay", fileIn(t, dir, "overlay.json", overlay), "-o", program, ".")
+	build := exec.Command("go", "build", "-overlay", writeFileIn(t, dir, "overlay.json", overlay), "-o", program, ".")
 	build.Dir = gatewaytest.Root(t)
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)
@@ -137,9 +137,9 @@ func (u *uplink) refused(reason string) float64 {
 func (u *uplink) dropped() float64 { return u.metric("sluice_rtp_out_dropped_total") }
 
 // await polls slowly enough not to load the node.
-func (u *uplink) await(what string, holds func() bool) {
+func (u *uplink) await(what string, cond func() bool) {
 	u.t.Helper()
-	for deadline := time.Now().Add(time.Minute); !holds(); pause(u.t, 200*time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); !cond(); pause(u.t, 200*time.Millisecond) {
 		if time.Now().After(deadline) {
 			u.t.Fatalf("timed out waiting until %s", what)
 		}

@@ -13,7 +13,7 @@ import (
 // TestE2EMeetOfFive needs an idle machine: one browser encodes 5 and decodes 20
 // streams in real time, and a closing tab has only a moment to end its sessions.
 func TestE2EMeetOfFive(t *testing.T) {
-	holdCall(t, callPlan{
+	runCall(t, callPlan{
 		names:  []string{"Ann", "Ben Blue", "Cléo", "Dan", "Eve"},
 		camera: "width=320&height=180&fps=15",
 		adapt:  "on",
@@ -22,7 +22,8 @@ func TestE2EMeetOfFive(t *testing.T) {
 	})
 }
 
-// checkJoinTimes checks that only the newcomer's pictures began after the join, and logs how long they took.
+// checkJoinTimes checks that only the newcomer's video streams started after the join,
+// and logs how long they took.
 func checkJoinTimes(t *testing.T, guests []*guest, pressed float64) {
 	t.Helper()
 	var took []time.Duration
@@ -34,11 +35,11 @@ func checkJoinTimes(t *testing.T, guests []*guest, pressed float64) {
 		}
 	}
 	if want := 2 * (len(guests) - 1); len(took) != want {
-		t.Errorf("%d pictures began with the newcomer, want %d: theirs at the others and the others' at theirs", len(took), want)
+		t.Errorf("%d video streams started with the newcomer, want %d: one in each direction per participant", len(took), want)
 	}
 	if len(took) > 0 {
 		slices.Sort(took)
-		t.Logf("%d in the call: pictures move after a join: median %v, worst %v", len(guests), took[len(took)/2], took[len(took)-1])
+		t.Logf("%d in the call: video starts after a join: median %v, worst %v", len(guests), took[len(took)/2], took[len(took)-1])
 	}
 }
 
@@ -46,5 +47,5 @@ func TestE2EMeet(t *testing.T) {
 	// Adaptation would pause the video of a browser that is short of CPU.
 	// There is one microphone: as root, Chromium processes audio at real-time
 	// priority, and several such streams starve the node and the pages' scripts.
-	holdCall(t, callPlan{names: []string{"Ann", "Ben Blue", "Cléo"}, camera: tinyCamera, silent: 2, adapt: "off", leave: (*gatewaytest.Page).Close})
+	runCall(t, callPlan{names: []string{"Ann", "Ben Blue", "Cléo"}, camera: tinyCamera, silent: 2, adapt: "off", leave: (*gatewaytest.Page).Close})
 }

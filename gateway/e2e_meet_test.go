@@ -36,8 +36,8 @@ type callPlan struct {
 	leave  func(*gatewaytest.Page)
 }
 
-// holdCall holds a call in browsers, from the password to the end of the room.
-func holdCall(t *testing.T, plan callPlan) {
+// runCall runs a call in browsers, from the password prompt to the end of the room.
+func runCall(t *testing.T, plan callPlan) {
 	t.Helper()
 	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: []string{"--adapt", plan.adapt}})
 	callAPI(t, "POST", node.URL+"/v1/rooms", map[string]any{"name": meetRoom, "password": meetPassword}, http.StatusCreated, nil)
@@ -49,36 +49,36 @@ func holdCall(t *testing.T, plan callPlan) {
 		if i < plan.silent {
 			url += "&audio=0"
 		}
-		g := arrive(t, b, url, name)
+		g := openLobby(t, b, url, name)
 		if len(guests) == 0 {
 			g.tryWrongPassword()
 		}
 		pressed := g.join()
 		guests = append(guests, g)
-		checkPictures(t, guests)
+		checkAllVideo(t, guests)
 		if plan.joined != nil {
 			plan.joined(t, guests, pressed)
 		}
 	}
-	shoot(guests[0], "meet-call")
-	checkTalk(t, guests)
+	screenshot(guests[0], "meet-call")
+	checkChat(t, guests)
 	checkMutes(t, node.URL, guests)
 	checkScreen(t, guests)
 	guests = checkClosedTab(t, guests, len(guests)-2, plan.leave)
 	guests = checkKick(t, node.URL, guests, len(guests)-1)
 	for _, g := range guests {
-		checkQuiet(t, g.Page)
+		checkNoPageErrors(t, g.Page)
 	}
 
 	callAPI(t, "DELETE", node.URL+"/v1/rooms/"+meetRoom, nil, http.StatusNoContent, nil)
 	for _, g := range guests {
 		g.WaitFor(`document.querySelector('#over-title').textContent === 'The room was ended.' && !document.querySelector('#over').hidden`, joinLimit)
 	}
-	shoot(guests[0], "meet-over")
+	screenshot(guests[0], "meet-over")
 }
 
-// arrive opens the lobby and waits for the preview.
-func arrive(t *testing.T, b *gatewaytest.Browser, url, name string) *guest {
+// openLobby opens the lobby and waits for the preview.
+func openLobby(t *testing.T, b *gatewaytest.Browser, url, name string) *guest {
 	t.Helper()
 	p := b.Open(url, gatewaytest.PageOptions{Private: true, Light: true})
 	g := &guest{p, name}
@@ -98,7 +98,7 @@ func (g *guest) click(id string) {
 
 // tryWrongPassword joins without a password and with a wrong one.
 func (g *guest) tryWrongPassword() {
-	shoot(g, "meet-lobby")
+	screenshot(g, "meet-lobby")
 	refused := func(title string) {
 		g.WaitFor(fmt.Sprintf(`!document.querySelector('#password-field').hidden && document.activeElement.id === 'password' &&
 			document.querySelector('#refusal-title').textContent === %s && !document.querySelector('#join').disabled`, quoted(title)), joinLimit)
@@ -108,7 +108,7 @@ func (g *guest) tryWrongPassword() {
 	g.fill("password", "not it")
 	g.click("join")
 	refused("You cannot enter with this.")
-	shoot(g, "meet-password")
+	screenshot(g, "meet-password")
 }
 
 // join enters the call with the right password and returns when the button was
@@ -121,13 +121,13 @@ func (g *guest) join() float64 {
 	return pressed
 }
 
-// checkPictures waits until everybody sees everybody else move.
-func checkPictures(t *testing.T, guests []*guest) {
+// checkAllVideo waits until every guest sees moving video of every other guest.
+func checkAllVideo(t *testing.T, guests []*guest) {
 	t.Helper()
 	for _, g := range guests {
 		g.WaitFor(fmt.Sprintf(`(all => all.length === %d && all.every((one) => one.moving > 0))(window.__probe.pictures())`, len(guests)-1), joinLimit)
 	}
-	// They move on: a second look has more frames.
+	// Check that the frame counts keep growing.
 	before := make([]string, len(guests))
 	for i, g := range guests {
 		before[i] = frameCounts(g.Pictures())
@@ -145,15 +145,16 @@ func frameCounts(pictures []gatewaytest.Picture) string {
 	return "[" + strings.Join(counts, ",") + "]"
 }
 
-// tile finds somebody's tile on a page.
+// tile returns a JavaScript expression for a participant's tile.
 func tile(name, kind string) string {
 	return fmt.Sprintf(`[...document.querySelectorAll('.tile[data-kind=%s]')].find((tile) => tile.querySelector('.tile-name').textContent.startsWith(%s))`, kind, quoted(name))
 }
 
-// checkTalk writes a message, which everybody gets under the writer's name.
-func checkTalk(t *testing.T, guests []*guest) {
+// checkChat sends a message and checks that every guest sees it under the sender's
+// name.
+func checkChat(t *testing.T, guests []*guest) {
 	t.Helper()
-	text := "Good morning <b>everybody</b>"
+	text := "Good morning <b>all</b>"
 	writer := guests[1]
 	writer.click("open-chat")
 	writer.fill("text", text)
@@ -167,15 +168,15 @@ func checkTalk(t *testing.T, guests []*guest) {
 			quoted(author), quoted(text)), joinLimit)
 	}
 	guests[0].WaitFor(`document.querySelector('#unread').textContent === '1' && !document.querySelector('#unread').hidden`, joinLimit)
-	shoot(writer, "meet-chat")
+	screenshot(writer, "meet-chat")
 	writer.click("panel-close")
 	writer.click("open-people")
 	writer.WaitFor(fmt.Sprintf(`document.querySelectorAll('#people-list li').length === %d`, len(guests)), joinLimit)
-	shoot(writer, "meet-people")
+	screenshot(writer, "meet-people")
 	writer.click("panel-close")
 }
 
-// checkMutes switches a microphone off, and has another one silenced by the API.
+// checkMutes mutes one microphone on its page and another through the API.
 func checkMutes(t *testing.T, url string, guests []*guest) {
 	t.Helper()
 	quiet, silenced := guests[2], guests[0]
@@ -195,10 +196,10 @@ func checkMutes(t *testing.T, url string, guests []*guest) {
 		g.WaitFor(fmt.Sprintf(`%s.querySelector('.tile-note').textContent === 'silenced by a moderator'`, tile(name, "camera")), joinLimit)
 	}
 	silenced.WaitFor(`document.querySelector('#switch-microphone .label').textContent === 'Silenced'`, joinLimit)
-	shoot(guests[0], "meet-muted")
+	screenshot(guests[0], "meet-muted")
 }
 
-// publicationNamed finds the publication of somebody by what it is called.
+// publicationNamed returns the name of a participant's publication.
 func publicationNamed(t *testing.T, url, name string) string {
 	t.Helper()
 	var list struct {
@@ -214,7 +215,7 @@ func publicationNamed(t *testing.T, url, name string) string {
 	return ""
 }
 
-// checkScreen shares a screen, which takes the stage on the others' pages.
+// checkScreen shares a screen and checks that it takes the stage on the other pages.
 func checkScreen(t *testing.T, guests []*guest) {
 	t.Helper()
 	sharer := guests[2]
@@ -227,15 +228,15 @@ func checkScreen(t *testing.T, guests []*guest) {
 		g.WaitFor(fmt.Sprintf(`(%s)?.dataset.stage === 'true' && (%s).querySelector('video').videoWidth > 0`, screen, screen), joinLimit)
 	}
 	sharer.WaitFor(`document.querySelector('#share .label').textContent === 'Stop sharing'`, joinLimit)
-	shoot(guests[0], "meet-screen")
-	shoot(sharer, "meet-sharing")
+	screenshot(guests[0], "meet-screen")
+	screenshot(sharer, "meet-sharing")
 	sharer.click("share")
 	for _, g := range guests {
 		g.WaitFor(`document.querySelectorAll('.tile[data-kind=screen]').length === 0`, joinLimit)
 	}
 }
 
-// checkClosedTab closes a tab and returns who is left.
+// checkClosedTab closes a tab and returns the remaining guests.
 func checkClosedTab(t *testing.T, guests []*guest, which int, leave func(*gatewaytest.Page)) []*guest {
 	t.Helper()
 	gone := guests[which]
@@ -253,8 +254,8 @@ func checkClosedTab(t *testing.T, guests []*guest, which int, leave func(*gatewa
 	return left
 }
 
-// checkKick ends somebody's session by the API: they are told and do not come
-// back by themselves. It returns who is left.
+// checkKick kicks a guest through the API, checks that its page says so and does not
+// rejoin, and returns the remaining guests.
 func checkKick(t *testing.T, url string, guests []*guest, which int) []*guest {
 	t.Helper()
 	gone := guests[which]
@@ -262,7 +263,8 @@ func checkKick(t *testing.T, url string, guests []*guest, which int) []*guest {
 	var session string
 	gone.Eval("window.sluice.call.session", &session)
 	callAPI(t, "DELETE", url+"/v1/rooms/"+meetRoom+"/sessions/"+session, nil, http.StatusNoContent, nil)
-	// What ends first says why: the session, or another one of the same token.
+	// The message depends on which ends first: this session or another with the same
+	// token.
 	gone.WaitFor(`/removed from the call|access .* withdrawn/.test(document.querySelector('#over-title').textContent) && !document.querySelector('#over').hidden`, joinLimit)
 	for _, g := range left {
 		g.WaitFor(fmt.Sprintf(`document.querySelectorAll('.tile').length === %d`, len(left)), joinLimit)
@@ -270,9 +272,9 @@ func checkKick(t *testing.T, url string, guests []*guest, which int) []*guest {
 	return left
 }
 
-func shoot(g *guest, name string) { uiPage{g.Page}.shoot(name) }
+func screenshot(g *guest, name string) { uiPage{g.Page}.screenshot(name) }
 
-// callAPI sends JSON and reads JSON.
+// callAPI sends body as JSON, requires the status and decodes the response into out.
 func callAPI(t *testing.T, method, url string, body any, status int, out any) {
 	t.Helper()
 	text, err := json.Marshal(body)
@@ -292,16 +294,16 @@ func callAPI(t *testing.T, method, url string, body any, status int, out any) {
 		t.Fatal(err)
 	}
 	defer func() { _ = resp.Body.Close() }()
-	var answer bytes.Buffer
-	if _, err := answer.ReadFrom(resp.Body); err != nil {
+	var reply bytes.Buffer
+	if _, err := reply.ReadFrom(resp.Body); err != nil {
 		t.Fatal(err)
 	}
 	if resp.StatusCode != status {
-		t.Fatalf("%s %s: got %d %s, want %d", method, url, resp.StatusCode, answer.String(), status)
+		t.Fatalf("%s %s: got %d %s, want %d", method, url, resp.StatusCode, reply.String(), status)
 	}
 	if out != nil {
-		if err := json.Unmarshal(answer.Bytes(), out); err != nil {
-			t.Fatalf("%s %s: %v: %s", method, url, err, answer.String())
+		if err := json.Unmarshal(reply.Bytes(), out); err != nil {
+			t.Fatalf("%s %s: %v: %s", method, url, err, reply.String())
 		}
 	}
 }

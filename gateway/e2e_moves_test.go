@@ -10,21 +10,21 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// shown is a picture as a page had it on the screen.
-type shown struct {
+// presentedFrame is a frame that a page displayed.
+type presentedFrame struct {
 	At        int   // milliseconds
-	RTP       int64 // the publisher's timestamp, -1: unknown
-	Presented int   // by its video element until then
+	RTP       int64 // the publisher's timestamp, or -1 if unknown
+	Presented int   // frames presented by its video element so far
 }
 
-// TestE2EPageMoves: a page that is told to move ten times shows every picture, and
-// none for long.
+// TestE2EPageMoves sends a page ten reconnect events. It must show every frame, without
+// a long freeze.
 func TestE2EPageMoves(t *testing.T) {
 	const moves = 10
 	limit := 150 // ms: five frames
 	n := start(t)
-	video, sound := recordedMedia(t)
-	gatewaytest.PublishFilm(t, n.URL()+"/whip/demo", gatewaytest.Film{Video: video, Audio: sound})
+	video, audio := encodeMedia(t)
+	gatewaytest.PublishFilm(t, n.URL()+"/whip/demo", gatewaytest.Film{Video: video, Audio: audio})
 	p := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{}).Open(n.URL()+"/play/demo", gatewaytest.PageOptions{})
 	p.WaitFrames(60, 20*time.Second)
 	for i := range moves {
@@ -34,30 +34,30 @@ func TestE2EPageMoves(t *testing.T) {
 		p.WaitFor(fmt.Sprintf("window.sluice.session.moves.length > %d && document.querySelectorAll('.cover').length === 0", i), 15*time.Second)
 	}
 	p.Screenshot("moved")
-	var made []struct{ At, MS, Missed int }
-	p.Eval("window.sluice.session.moves", &made)
-	var list []shown
+	var done []struct{ At, MS, Missed int }
+	p.Eval("window.sluice.session.moves", &done)
+	var list []presentedFrame
 	p.Eval("window.sluice.session.frames", &list)
 	pause, missed := 0, 0
 	for i := 1; i < len(list); i++ {
 		a, b := list[i-1], list[i]
-		if a.At < made[0].At-200 {
-			continue // it came into a film that was running
+		if a.At < done[0].At-200 {
+			continue // skip the catch-up after joining
 		}
-		// A page may be told of some pictures only.
+		// The page's callback may skip frames, so average over those presented.
 		pause = max(pause, (b.At-a.At)/max(1, b.Presented-a.Presented))
 	}
-	for _, m := range made {
+	for _, m := range done {
 		missed += m.Missed
 	}
-	t.Logf("%d moves, %d pictures left out, longest pause %d ms: %+v", moves, missed, pause, made)
+	t.Logf("%d moves, %d frames missed, longest pause %d ms: %+v", moves, missed, pause, done)
 	if missed > 0 || pause > limit {
-		t.Errorf("%d pictures were left out, and there was a pause of %d ms", missed, pause)
+		t.Errorf("%d frames were missed, and the longest pause was %d ms", missed, pause)
 	}
 }
 
-// TestE2EPublisherMoves: a page that publishes opens its next session before it ends
-// the first, and who watches sees the picture go on.
+// TestE2EPublisherMoves checks that a publishing page opens its next session before it
+// closes the current one, so that a viewer's video continues.
 func TestE2EPublisherMoves(t *testing.T) {
 	n := start(t)
 	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
@@ -74,7 +74,7 @@ func TestE2EPublisherMoves(t *testing.T) {
 		p.Eval("window.sluice.session.frames.length", &shown)
 		p.WaitFor(fmt.Sprintf("window.sluice.session.frames.length > %d", shown+20), 15*time.Second)
 	}
-	var list []shown
+	var list []presentedFrame
 	p.Eval("window.sluice.session.frames", &list)
 	pause := 0
 	for i := 1; i < len(list); i++ {

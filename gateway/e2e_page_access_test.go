@@ -29,7 +29,7 @@ type keyedShow struct {
 
 func startKeyedShow(t *testing.T, flags ...string) keyedShow {
 	t.Helper()
-	keys := fileIn(t, t.TempDir(), "keys.txt", []byte(pageKeys))
+	keys := writeFileIn(t, t.TempDir(), "keys.txt", []byte(pageKeys))
 	// Adaptation would pause the video of a browser that is short of CPU.
 	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: append(flags, "--auth-token-file", keys, "--adapt", "off")})
 	gatewaytest.StartFFmpeg(t, node.URL+"/whip/show", gatewaytest.FFmpegOptions{Size: "320x180", FPS: 10, GOP: 10, Bitrate: "150k", Token: "publish-key"})
@@ -62,7 +62,7 @@ func TestE2EEmbedPublicRoom(t *testing.T) {
 	p.until(`await frames[0][0].navigator.mediaDevices.getUserMedia({video: true}).then(() => false, (e) => e.name === 'NotAllowedError')`)
 	p.until(`frames[0][1].document.body.innerText.includes('This stream is not available.') && frames[0][1].document.querySelector('form').hidden`)
 	p.until(`await (async () => frames[0][2].document)().then(() => false, (e) => e.name === 'SecurityError')`) // /play was blocked
-	p.shoot("embed")
+	p.screenshot("embed")
 
 	for _, request := range []struct {
 		method, path, contentType, body string
@@ -90,15 +90,15 @@ func TestE2EEmbedPublicRoom(t *testing.T) {
 func TestE2EInviteLink(t *testing.T) {
 	s := startKeyedShow(t)
 	host := s.open(s.url + "/meet/call?name=Host&auto=1&audio=0&" + tinyCamera + "#token=owner-key")
-	host.says("#alone", "Invite people")
+	host.waitText("#alone", "Invite people")
 	host.until(`q('#copy-link').hidden`)
-	host.shoot("invite-alone")
+	host.screenshot("invite-alone")
 	host.click("#invite")
 	link := host.createInvite("meet")
-	host.shoot("invite-dialog")
+	host.screenshot("invite-dialog")
 
 	guest := s.open(s.url + "/meet/call?name=Guest&auto=1&audio=0&" + tinyCamera)
-	guest.says("#refusal", "ask the host for an invite")
+	guest.waitText("#refusal", "ask the host for an invite")
 	guest.navigate(fmt.Sprintf(`location.hash = new URL(%q).hash`, link))
 	guest.until(tile("Host", "camera") + `?.dataset.frames === 'true' && location.hash === '' && q('#open-invites').hidden`)
 	host.until(tile("Guest (guest)", "camera") + `?.dataset.frames === 'true'`)
@@ -108,21 +108,21 @@ func TestE2EInviteLink(t *testing.T) {
 	guest.until(fmt.Sprintf(`window.sluice?.call?.key === %q && window.sluice.call.camera?.state === 'connected'`, identity))
 
 	host.click(".invite-list button")
-	host.says(".invite-list", "No active invites")
-	guest.says("#over-title", "withdrawn")
+	host.waitText(".invite-list", "No active invites")
+	guest.waitText("#over-title", "withdrawn")
 	guest.visit(link)
-	guest.says("#refusal", "This invite is not valid.")
-	guest.shoot("invite-revoked")
+	guest.waitText("#refusal", "This invite is not valid.")
+	guest.screenshot("invite-revoked")
 
 	host.visit(s.url + "/publish/show?audio=0&" + tinyCamera + "#token=owner-key")
-	host.says("#link-note", "viewers also need")
-	host.shoot("invite-publish")
+	host.waitText("#link-note", "viewers also need")
+	host.screenshot("invite-publish")
 	host.click("#invite")
 	guest.visit(host.createInvite("play"))
 	guest.until(isPlaying)
 	host.click(".invite-list button")
-	guest.says("#notice-title", "revoked")
-	checkQuiet(t, host.Page, guest.Page)
+	guest.waitText("#notice-title", "revoked")
+	checkNoPageErrors(t, host.Page, guest.Page)
 }
 
 func TestE2EViewOnlyGuest(t *testing.T) {
@@ -143,27 +143,27 @@ func TestE2EViewOnlyGuest(t *testing.T) {
 	watchAndChat := func(name string) {
 		p.fill("#name", name)
 		p.click("#join")
-		p.says("#state", "view only")
+		p.waitText("#state", "view only")
 		p.until(`q('.tile')?.dataset.frames === 'true' && !q('.tile[data-own=true]')`)
 		p.click("#open-chat")
 		p.fill("#text", "hello from "+name)
 		p.click("#write button")
-		p.says("#messages", "hello from "+name)
+		p.waitText("#messages", "hello from "+name)
 		p.until(`['#switch-microphone', '#switch-camera', '#share'].every((id) => !q(id).checkVisibility())`)
 		p.until(`!performance.getEntriesByType('resource').some((entry) => entry.name.includes('/whip/'))`)
-		checkQuiet(t, p.Page)
+		checkNoPageErrors(t, p.Page)
 	}
 	for i, link := range []string{invite, s.url + "/meet/show#token=watch-key"} {
 		p.eval(`sessionStorage.clear()`, nil)
 		p.visit(link)
-		p.says("#view-only", "watch and chat")
-		p.shoot("view-only-lobby")
+		p.waitText("#view-only", "watch and chat")
+		p.screenshot("view-only-lobby")
 		watchAndChat(fmt.Sprint("Viewer ", i))
 		p.until(`!q('#preview').srcObject && q('#camera').length === 1`) // no device was opened or listed
 	}
-	p.shoot("view-only-call")
+	p.screenshot("view-only-call")
 
-	// A password tells its grants only at the join, which releases the devices.
+	// A password reveals its grants only at the join, which releases the devices.
 	p.eval(`sessionStorage.clear()`, nil)
 	p.visit(s.url + "/meet/show?" + tinyCamera)
 	p.until(`q('#preview').videoWidth > 0`)
@@ -178,15 +178,15 @@ func TestE2EViewOnlyGuest(t *testing.T) {
 func TestE2EAdminGrants(t *testing.T) {
 	s := startKeyedShow(t)
 	p := s.open(s.url + "/admin#token=admin-key")
-	p.says(".sessions .name", "Studio")
-	p.says(".publications .identity", "Studio")
-	p.says(".missing-grants", "Kick need “moderate”")
+	p.waitText(".sessions .name", "Studio")
+	p.waitText(".publications .identity", "Studio")
+	p.waitText(".missing-grants", "Kick need “moderate”")
 	p.until(`['.kick', '.audio', '.video'].every((s) => q(s).disabled && q(s).title.includes('moderate'))`)
 	p.until(`['.watch', '.meet', '.recordings'].every((s) => q(s).ariaDisabled) && q('.recordings').title.includes('record')`)
 	p.until(`(await fetch('/v1/rooms/show', {method: 'PATCH', body: '{"members":["ann"]}',
 		headers: {Authorization: 'Bearer admin-key', 'Content-Type': 'application/json'}})).ok`)
-	p.says(".warnings", "member")
-	p.shoot("admin-grants")
+	p.waitText(".warnings", "member")
+	p.screenshot("admin-grants")
 
 	// Watch and Meet reuse the token of the tab.
 	p.visit(s.url + "/admin#token=owner-key")
@@ -194,17 +194,17 @@ func TestE2EAdminGrants(t *testing.T) {
 	p.navigate(`q('.watch').click()`)
 	p.until(isPlaying)
 	p.visit(s.url + "/meet/show?name=Ada&auto=1&video=none&audio=0")
-	p.says("#state", "In the call")
+	p.waitText("#state", "In the call")
 
 	p.visit(s.url + "/admin#token=admin-key")
 	p.click(".access")
-	p.says("#embed-note", "make the room public")
+	p.waitText("#embed-note", "make the room public")
 	p.click("#room-public")
 	p.fill("#room-members", "ann\n ben \n")
 	p.until(fmt.Sprintf(`q('#embed-code').checkVisibility() && q('#embed-code').value.includes('src="%s/embed/show"')`, s.url))
-	p.shoot("admin-access")
+	p.screenshot("admin-access")
 	p.click("#room-save")
-	p.says(".public", "Public")
+	p.waitText(".public", "Public")
 	p.until(`q('.warnings').hidden && !q('.watch').ariaDisabled`)
 	var room struct {
 		Members []string
@@ -217,21 +217,21 @@ func TestE2EAdminGrants(t *testing.T) {
 
 	p.click("#new-room")
 	p.fill("#room-name", "stage")
-	p.shoot("admin-new-room")
+	p.screenshot("admin-new-room")
 	p.click("#room-save")
 	p.click("[data-room=stage] .invite")
 	link := p.createInvite("publish")
 	p.until(`!q('[name=play]') && !q('[name=embed]')`) // an audience must not get this secret
-	p.shoot("admin-invite")
-	checkQuiet(t, p.Page)
+	p.screenshot("admin-invite")
+	checkNoPageErrors(t, p.Page)
 	p.visit(strings.Replace(link, "#", "?auto=1&audio=0&"+tinyCamera+"#", 1))
-	p.says("#state", "On air")
+	p.waitText("#state", "On air")
 }
 
 // createInvite submits the open invite dialog and returns its link to a page.
 func (p uiPage) createInvite(page string) (link string) {
 	p.click(".invites .primary")
-	p.says(".invite-list", "Revoke")
+	p.waitText(".invite-list", "Revoke")
 	p.eval(fmt.Sprintf(`q('.invites [name=%s]').value`, page), &link)
 	return link
 }

@@ -10,16 +10,16 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// A room with a password is watched by whoever types it into the play page, and
-// published into by whoever types it into the other.
+// TestE2EPasswordOnPages publishes and plays in a password-protected room by typing the
+// password into the pages.
 func TestE2EPasswordOnPages(t *testing.T) {
 	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: []string{"--adapt", "off"}})
 	resp, err := http.Post(node.URL+"/v1/rooms", "application/json", strings.NewReader(`{"name":"team","password":"correct horse"}`))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _ = resp.Body.Close(); resp.StatusCode != http.StatusCreated { // what it says is no matter
-		t.Fatalf("make the room: got %d", resp.StatusCode)
+	if _ = resp.Body.Close(); resp.StatusCode != http.StatusCreated { // only the status matters
+		t.Fatalf("create room: got %d", resp.StatusCode)
 	}
 	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
 	publisher := b.Open(node.URL+"/publish/team?codec=vp8&width=320&height=180&fps=15", gatewaytest.PageOptions{})

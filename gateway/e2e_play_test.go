@@ -18,8 +18,8 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// A stranger clones the project, types "go run .", publishes with ffmpeg and
-// opens the play page.
+// TestE2EClone follows a new user's steps: clone the project, run "go run .", publish
+// with ffmpeg and open the play page.
 func TestE2EClone(t *testing.T) {
 	root := gatewaytest.Root(t)
 	clone := filepath.Join(t.TempDir(), "sluice")
@@ -29,28 +29,28 @@ func TestE2EClone(t *testing.T) {
 	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Command: []string{"go", "run", "."}, Dir: clone})
 	publisher := gatewaytest.StartFFmpeg(t, node.URL+"/whip/demo", gatewaytest.FFmpegOptions{Token: "dummy"})
 	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
-	windows, pages, sent := watch(t, b, node.URL+"/play/demo", 1, 30*time.Second, gatewaytest.PageOptions{}, publisher.Frames)
+	windows, pages, sent := playViewers(t, b, node.URL+"/play/demo", 1, 30*time.Second, gatewaytest.PageOptions{}, publisher.Frames)
 	checkPlays(t, windows, sent)
 	if w := windows[0]; w.rate() < 28 || w.freezes > 0 {
 		t.Errorf("%.1f frames/s and %d freezes, want 28 and none", w.rate(), w.freezes)
 	}
-	checkQuiet(t, pages...)
+	checkNoPageErrors(t, pages...)
 	pages[0].Screenshot("play")
 	if err := publisher.Stop(); err != nil {
-		// ffmpeg's status tells of its own end, not of ours.
+		// ffmpeg's exit status says nothing about the node.
 		t.Logf("ffmpeg: %v", err)
 	}
 	if left, err := os.ReadDir(clone); err == nil {
 		for _, f := range left {
 			if f.Name() == "sluice-data" {
-				t.Error("--data was given, yet ./sluice-data was made")
+				t.Error("./sluice-data was created although --data was given")
 			}
 		}
 	}
 }
 
-// simple-whip-client offers no loopback address, trickles by PATCH and sends
-// packets larger than others.
+// TestE2EGStreamer publishes with simple-whip-client, which offers no loopback address,
+// trickles by PATCH and sends unusually large packets.
 func TestE2EGStreamer(t *testing.T) {
 	for _, codec := range []string{"H264", "VP8"} {
 		t.Run(codec, func(t *testing.T) {
@@ -61,12 +61,12 @@ func TestE2EGStreamer(t *testing.T) {
 			publisher := gatewaytest.StartGStreamer(t, cli, node.URL+"/whip/demo", "dummy", codec)
 			b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{Namespace: cli})
 			const seconds = 5
-			// It does not say how many frames it sent: it sends 30 a second.
+			// It does not report its frame count, but sends 30 frames a second.
 			start := time.Now()
 			sent := func() int { return int(30 * time.Since(start).Seconds()) }
-			windows, pages, frames := watch(t, b, node.URL+"/play/demo", 3, seconds*time.Second, gatewaytest.PageOptions{}, sent)
+			windows, pages, frames := playViewers(t, b, node.URL+"/play/demo", 3, seconds*time.Second, gatewaytest.PageOptions{}, sent)
 			checkPlays(t, windows, frames)
-			checkQuiet(t, pages...)
+			checkNoPageErrors(t, pages...)
 			if err := publisher.Stop(); err != nil {
 				t.Logf("whip-client: %v", err)
 			}
@@ -74,8 +74,8 @@ func TestE2EGStreamer(t *testing.T) {
 	}
 }
 
-// Chromium publishes from its fake camera, in every codec that it sends, and
-// from its screen.
+// TestE2EBrowserPublishes publishes Chromium's fake camera in every codec that it can
+// send, and its screen.
 func TestE2EBrowserPublishes(t *testing.T) {
 	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{})
 	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
@@ -90,12 +90,12 @@ func TestE2EBrowserPublishes(t *testing.T) {
 	for _, tt := range list {
 		t.Run(tt.name, func(t *testing.T) {
 			room := "browser-" + tt.name
-			publisher := onAir(t, b, fmt.Sprintf("%s/publish/%s?auto=1&width=640&height=360&fps=30&bitrate=800&%s", node.URL, room, tt.query))
+			publisher := publishFromPage(t, b, fmt.Sprintf("%s/publish/%s?auto=1&width=640&height=360&fps=30&bitrate=800&%s", node.URL, room, tt.query))
 			defer publisher.Close()
-			windows, pages, sent := watch(t, b, node.URL+"/play/"+room, 3, 30*time.Second, gatewaytest.PageOptions{}, encoded(publisher))
+			windows, pages, sent := playViewers(t, b, node.URL+"/play/"+room, 3, 30*time.Second, gatewaytest.PageOptions{}, encodedFrames(publisher))
 			if tt.name == "screen" {
 				for i := range windows {
-					windows[i].energy = 1 // a screen has no sound of its own
+					windows[i].energy = 1 // a screen share has no audio
 				}
 			}
 			checkPlays(t, windows, sent)
@@ -104,7 +104,7 @@ func TestE2EBrowserPublishes(t *testing.T) {
 					t.Errorf("the viewer decodes %s, want %s", got, tt.codec)
 				}
 			}
-			checkQuiet(t, append(pages, publisher)...)
+			checkNoPageErrors(t, append(pages, publisher)...)
 			pages[0].Screenshot("play-" + tt.name)
 			publisher.Screenshot("publish-" + tt.name)
 			checkListed(t, b, node, room)
@@ -115,7 +115,7 @@ func TestE2EBrowserPublishes(t *testing.T) {
 	}
 }
 
-// checkListed looks for a live room on the front page and in the API.
+// checkListed checks that the front page and the API list the room as live.
 func checkListed(t *testing.T, b *gatewaytest.Browser, node *gatewaytest.Binary, room string) {
 	t.Helper()
 	front := b.Open(node.URL+"/", gatewaytest.PageOptions{})
@@ -146,32 +146,32 @@ func checkListed(t *testing.T, b *gatewaytest.Browser, node *gatewaytest.Binary,
 func TestE2EIPv6(t *testing.T) {
 	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Host: "[::1]"})
 	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
-	publisher := onAir(t, b, node.URL+"/publish/six?auto=1&codec=vp8&width=640&height=360&fps=30")
-	windows, pages, sent := watch(t, b, node.URL+"/play/six", 1, 5*time.Second, gatewaytest.PageOptions{}, encoded(publisher))
+	publisher := publishFromPage(t, b, node.URL+"/publish/six?auto=1&codec=vp8&width=640&height=360&fps=30")
+	windows, pages, sent := playViewers(t, b, node.URL+"/play/six", 1, 5*time.Second, gatewaytest.PageOptions{}, encodedFrames(publisher))
 	checkPlays(t, windows, sent)
-	checkQuiet(t, append(pages, publisher)...)
+	checkNoPageErrors(t, append(pages, publisher)...)
 	if answer := pages[0].Report().Answer; !strings.Contains(answer, " ::1 ") {
 		t.Errorf("no candidate on ::1 in the answer\n%s", answer)
 	}
 }
 
-// The viewer's offer says setup:passive: the gateway begins the handshake.
+// TestE2EGatewayIsDTLSClient offers setup:passive, so the gateway starts the handshake.
 func TestE2EGatewayIsDTLSClient(t *testing.T) {
 	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{})
 	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
 	publisher := gatewaytest.StartFFmpeg(t, node.URL+"/whip/demo", gatewaytest.FFmpegOptions{})
-	windows, pages, sent := watch(t, b, node.URL+"/play/demo", 1, 5*time.Second, gatewaytest.PageOptions{Passive: true}, publisher.Frames)
+	windows, pages, sent := playViewers(t, b, node.URL+"/play/demo", 1, 5*time.Second, gatewaytest.PageOptions{Passive: true}, publisher.Frames)
 	checkPlays(t, windows, sent)
 	if answer := pages[0].Report().Answer; !strings.Contains(answer, "a=setup:active") {
-		t.Errorf("the gateway does not say that it is active\n%s", answer)
+		t.Errorf("got an answer without a=setup:active\n%s", answer)
 	}
 }
 
-// The OBS-shaped publisher sends real H264 with a keyframe every four seconds
-// and ignores requests for more.
+// TestE2EOBS uses the OBS-like publisher, which sends real H264 with a keyframe every
+// four seconds and ignores keyframe requests.
 func TestE2EOBS(t *testing.T) {
 	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{})
-	video, audio := recordedMedia(t)
+	video, audio := encodeMedia(t)
 	var sent atomic.Int64
 	loop := gatewaytest.LoopH264(video)
 	publisher, err := gatewaytest.StartOBS(t.Context(), gatewaytest.OBSOptions{
@@ -183,10 +183,10 @@ func TestE2EOBS(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
-	windows, pages, frames := watch(t, b, node.URL+"/play/demo", 3, 30*time.Second, gatewaytest.PageOptions{},
+	windows, pages, frames := playViewers(t, b, node.URL+"/play/demo", 3, 30*time.Second, gatewaytest.PageOptions{},
 		func() int { return int(sent.Load()) })
 	checkPlays(t, windows, frames)
-	checkQuiet(t, pages...)
+	checkNoPageErrors(t, pages...)
 	if err := publisher.Stop(); err != nil {
 		t.Errorf("OBS: %v", err)
 	}

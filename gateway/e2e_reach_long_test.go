@@ -11,22 +11,23 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// How long it may take until there is media, by UDP and by TCP or TLS.
+// Limits on the time to first media, over UDP and over TCP or TLS.
 const (
-	soonByUDP = time.Second
-	soonByTCP = 3 * time.Second
+	udpConnectLimit = time.Second
+	tcpConnectLimit = 3 * time.Second
 )
 
-// limit is what may go by until there is media.
-func (w way) limit() time.Duration {
+// limit returns the limit on the time to first media.
+func (w topology) limit() time.Duration {
 	if w.ports[0].Protocol == "tcp" {
-		return soonByTCP
+		return tcpConnectLimit
 	}
-	return soonByUDP
+	return udpConnectLimit
 }
 
-// checkPath looks at the way that media takes, in the kernel's counters and by what the node says.
-func (r *reach) checkPath(t *testing.T, transport string, ports []gatewaytest.Port, sessions ...string) {
+// checkPath checks which port and transport media uses, from the kernel's counters and
+// the session status.
+func (r *reachLab) checkPath(t *testing.T, transport string, ports []gatewaytest.Port, sessions ...string) {
 	t.Helper()
 	before := r.site.Traffic()
 	pause(t, time.Second)
@@ -48,10 +49,10 @@ func (r *reach) checkPath(t *testing.T, transport string, ports []gatewaytest.Po
 	}
 }
 
-// Pion publishes and plays from behind everything that stands in its way.
+// TestE2EReach publishes and plays with pion through every network topology.
 func TestE2EReach(t *testing.T) {
-	t.Run("UDP is dropped", udpIsDropped)
-	for _, w := range ways() {
+	t.Run("UDP is dropped", testUDPBlockedMidSession)
+	for _, w := range topologies() {
 		t.Run(w.name, func(t *testing.T) {
 			r := w.build(t)
 			far := gatewaytest.StartFar(t, r.site.Client, gatewaytest.FarOptions{URL: r.node.URL, Room: "far", Publishes: true, Plays: true, Relay: w.relay}, r.roots)
@@ -67,10 +68,11 @@ func TestE2EReach(t *testing.T) {
 
 func ms(d time.Duration) string { return fmt.Sprintf("%d ms", d.Milliseconds()) }
 
-// Chromium does the same with the pages of the node, and nobody has to set it up.
+// TestE2EReachOfPages repeats TestE2EReach with Chromium and the node's pages, without
+// client configuration.
 func TestE2EReachOfPages(t *testing.T) {
-	for _, w := range ways() {
-		if !w.paged {
+	for _, w := range topologies() {
+		if !w.browser {
 			continue
 		}
 		t.Run(w.name, func(t *testing.T) {
@@ -84,22 +86,23 @@ func TestE2EReachOfPages(t *testing.T) {
 			viewer := b.Open(r.node.URL+"/play/page", o)
 			got := viewer.WaitFrames(30, joinLimit)
 			took := milliseconds(got.FirstFrame - got.Started)
-			t.Logf("first picture after %s, limit %v", ms(took), w.limit())
+			t.Logf("first frame after %s, limit %v", ms(took), w.limit())
 			if took > w.limit() {
-				t.Errorf("the picture took %v, want at most %v", took, w.limit())
+				t.Errorf("the first frame took %v, want at most %v", took, w.limit())
 			}
 			r.checkPath(t, w.transport, w.ports, publisher.Report().Session, got.Session)
-			checkQuiet(t, publisher, viewer)
+			checkNoPageErrors(t, publisher, viewer)
 		})
 	}
 }
 
-// udpIsDropped: a firewall begins to drop UDP while media flows. Clients that restart ICE go on by TCP.
-func udpIsDropped(t *testing.T) {
+// testUDPBlockedMidSession blocks UDP while media flows. Clients that restart ICE must
+// continue over TCP.
+func testUDPBlockedMidSession(t *testing.T) {
 	t.Helper()
-	w := way{
-		over: gatewaytest.IPv4, routers: []gatewaytest.Router{{NAT: gatewaytest.PortRestricted}},
-		found: gatewaytest.Behaviour{UDP: true, Translated: true, TCP443: true, TCP8080: true, Long: true},
+	w := topology{
+		families: gatewaytest.IPv4, routers: []gatewaytest.Router{{NAT: gatewaytest.PortRestricted}},
+		behaviour: gatewaytest.Behaviour{UDP: true, Translated: true, TCP443: true, TCP8080: true, Long: true},
 	}
 	r := w.build(t)
 	far := gatewaytest.StartFar(t, r.site.Client, gatewaytest.FarOptions{URL: r.node.URL, Room: "far", Publishes: true, Plays: true}, "")
@@ -107,7 +110,7 @@ func udpIsDropped(t *testing.T) {
 	r.site.Block(gatewaytest.NoUDP)
 	far.Restart()
 	got := far.Report(joinLimit)
-	limit := soonByTCP
+	limit := tcpConnectLimit
 	t.Logf("media by TCP %s after the restart, limit %v; %v", ms(got.Played), limit, got.Pairs)
 	if got.Played > limit {
 		t.Errorf("media came %v after the restart, want at most %v", got.Played, limit)
@@ -115,8 +118,8 @@ func udpIsDropped(t *testing.T) {
 	r.checkPath(t, "tcp", ports("tcp", 8189), got.Sessions...)
 }
 
-// Some publishers send packets that are too long for the way to a viewer, tunnels for one. They
-// arrive in pieces: over IPv4 also where nobody says that they are too long.
+// TestE2ELongPackets sends packets above the viewer's path MTU, as in a tunnel. They
+// must arrive fragmented, over IPv4 even without ICMP feedback.
 func TestE2ELongPackets(t *testing.T) {
 	const v4, v6 = gatewaytest.IPv4, gatewaytest.IPv6
 	for _, tt := range []struct {
@@ -125,8 +128,8 @@ func TestE2ELongPackets(t *testing.T) {
 		mute bool
 	}{{"IPv4", v4, false}, {"IPv4, mute", v4, true}, {"IPv6", v6, false}} {
 		t.Run(tt.name, func(t *testing.T) {
-			w := way{over: tt.over, routers: []gatewaytest.Router{{}, {MTU: 1280, Mute: tt.mute}}}
-			w.found = gatewaytest.Behaviour{UDP: true, TCP443: true, TCP8080: true, TooBig: !tt.mute}
+			w := topology{families: tt.over, routers: []gatewaytest.Router{{}, {MTU: 1280, Mute: tt.mute}}}
+			w.behaviour = gatewaytest.Behaviour{UDP: true, TCP443: true, TCP8080: true, TooBig: !tt.mute}
 			r := w.build(t)
 			o := gatewaytest.FarOptions{URL: r.node.URL, Room: "long", Publishes: true, Size: 1388}
 			gatewaytest.StartFar(t, r.site.Server, o, "").Report(joinLimit)

@@ -14,8 +14,9 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// player is a page that plays files; brightness is that of its picture, from 0 to 255.
-const player = `<video muted></video><script>
+// playerHTML is a page that plays files. Its brightness function returns the darkest
+// value in the current frame, from 0 to 255.
+const playerHTML = `<video muted></video><script>
 const v = document.querySelector('video');
 function brightness() {
 	const c = new OffscreenCanvas(8, 8).getContext('2d');
@@ -25,13 +26,14 @@ function brightness() {
 v.crossOrigin = 'anonymous';
 </script>`
 
-// openPlayer also serves /half?url=: the first half of a file, and then nothing for ever.
+// openPlayer opens playerHTML. Its server also handles /half?url=, which sends the
+// first half of a file and then stalls.
 func openPlayer(t *testing.T, b *gatewaytest.Browser) *gatewaytest.Page {
 	t.Helper()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/half" {
 			w.Header().Set("Content-Type", "text/html")
-			fmt.Fprint(w, player)
+			fmt.Fprint(w, playerHTML)
 			return
 		}
 		resp, err := http.Get(r.FormValue("url"))
@@ -52,8 +54,8 @@ func openPlayer(t *testing.T, b *gatewaytest.Browser) *gatewaytest.Page {
 	return b.Open(server.URL, gatewaytest.PageOptions{Light: true})
 }
 
-// playRecordings wants Chromium to play files of which it has half, and to find a flash and the
-// picture before it by seeking.
+// playRecordings checks that Chromium plays a half-downloaded file and can seek to a
+// flash and to a dark frame before it.
 func playRecordings(t *testing.T, urls map[string]string, length time.Duration, names ...string) {
 	t.Helper()
 	p := openPlayer(t, gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{}))

@@ -14,8 +14,8 @@ import (
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
-// TestE2ERecordCost forwards 2.5 Mbit/s to 20 viewers, in turns with and without recording it.
-// It prints what that costs, and fails only where something is lost.
+// TestE2ERecordCost forwards 2.5 Mbit/s to 20 viewers, alternately with and without
+// recording. It logs the cost and fails only on lost media.
 func TestE2ERecordCost(t *testing.T) {
 	n := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: recordFlags})
 	var ratios, finishing []float64
@@ -63,7 +63,8 @@ func cpuDuring(t *testing.T, n *gatewaytest.Binary, do func()) time.Duration {
 	return n.CPU(t) - before
 }
 
-// TestE2ERecordMany takes in 50 rooms of 2.5 Mbit/s, and then records them, too.
+// TestE2ERecordMany ingests 50 rooms of 2.5 Mbit/s, first without and then with
+// recording.
 func TestE2ERecordMany(t *testing.T) {
 	const rooms, window = 50, 10 * time.Second
 	n := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: recordFlags})

@@ -16,8 +16,8 @@ import (
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
-// TestE2ERecordDisk records onto file systems that fail. The viewer notices nothing, and the
-// room's events say what became of the recording.
+// TestE2ERecordDisk records onto failing file systems. The viewer must be unaffected,
+// and the room's events must report the outcome.
 func TestE2ERecordDisk(t *testing.T) {
 	clip := recordingtest.Video(t, "H264", recordingtest.Picture{Width: 320, Height: 192, Kbps: 2500})
 	var all sync.WaitGroup
@@ -43,10 +43,10 @@ func recordOnBadDisk(t *testing.T, fault string, clip *recordingtest.Clip) {
 	last := nextFrame(t, viewer).At
 	pause(t, time.Second)
 
-	cause, then, refusal := recorder.Disk, events.RecordingFailed, http.StatusInsufficientStorage
+	cause, finalEvent, refusal := recorder.Disk, events.RecordingFailed, http.StatusInsufficientStorage
 	switch fault {
 	case "filling":
-		then = events.RecordingReady
+		finalEvent = events.RecordingReady
 	case "full":
 		disk.Fill()
 	case "read-only":
@@ -55,10 +55,10 @@ func recordOnBadDisk(t *testing.T, fault string, clip *recordingtest.Clip) {
 	case "slow":
 		disk.Slow(2*time.Second, 3*time.Second)
 		stopRecording(t, n.URL(), "demo")
-		cause, then, refusal = recorder.Stopped, events.RecordingReady, http.StatusCreated
+		cause, finalEvent, refusal = recorder.Stopped, events.RecordingReady, http.StatusCreated
 	}
 	nextRecordingEvent(t, log, events.RecordingStopped)
-	told := nextRecordingEvent(t, log, then)
+	event := nextRecordingEvent(t, log, finalEvent)
 	request(t, refusal, "POST", n.URL()+"/v1/rooms/demo/recordings", "")
 
 	var longest time.Duration
@@ -66,9 +66,9 @@ func recordOnBadDisk(t *testing.T, fault string, clip *recordingtest.Clip) {
 		at := nextFrame(t, viewer).At
 		longest, last = max(longest, at.Sub(last)), at
 	}
-	t.Logf("the viewer waited %v for a picture at most; %s, cause %s, %q; another start: %d", longest.Round(time.Millisecond), then, told.Cause, told.Error, refusal)
-	if told.Cause != string(cause) || told.Complete != (fault == "slow") || longest > 180*time.Millisecond {
-		t.Errorf("got %+v", told)
+	t.Logf("the viewer waited %v for a frame at most; %s, cause %s, %q; another start: %d", longest.Round(time.Millisecond), finalEvent, event.Cause, event.Error, refusal)
+	if event.Cause != string(cause) || event.Complete != (fault == "slow") || longest > 180*time.Millisecond {
+		t.Errorf("got %+v", event)
 	}
 	if fault == "full" {
 		disk.Free()

@@ -38,10 +38,10 @@ func TestE2EManualRecordingResumes(t *testing.T) {
 		return callCluster[recordingJSON](t, c, 201, "POST", n3.URL+"/v1/rooms/"+room+"/recordings")
 	}
 	stop := func(id string) { callCluster[recordingJSON](t, c, 200, "POST", n3.URL+"/v1/recordings/"+id+"/stop") }
-	await := func(room, what string, holds func([]recordingJSON) bool) (list []recordingJSON) {
+	await := func(room, what string, cond func([]recordingJSON) bool) (list []recordingJSON) {
 		gatewaytest.Eventually(t, what, func() bool {
 			list = callCluster[recordingPage](t, c, 200, "GET", n3.URL+"/v1/rooms/"+room+"/recordings").Items
-			return holds(list)
+			return cond(list)
 		})
 		return list
 	}

@@ -28,62 +28,62 @@ import (
 	"github.com/sluicemedia/sluice/recording/store/storetest"
 )
 
-// readiness takes the webhooks that say that a recording is ready.
-type readiness struct {
+// readyReceiver receives recording.ready webhooks.
+type readyReceiver struct {
 	t *testing.T
 
-	mu    sync.Mutex        // guards what follows
-	ids   map[string]string // webhook-id by recording
-	again int
+	mu         sync.Mutex        // guards the fields below
+	ids        map[string]string // webhook-id by recording
+	duplicates int
 }
 
-func (h *readiness) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
+func (h *readyReceiver) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
-		return // its sender was killed
+		return // the sender was killed
 	}
 	var e struct{ Data events.Recording }
 	verifier, err := standardwebhooks.NewWebhook(webhookSecret)
 	if err != nil || verifier.Verify(body, r.Header) != nil || json.Unmarshal(body, &e) != nil {
-		h.t.Errorf("the library refuses %s", body)
+		h.t.Errorf("invalid signature or body: %s", body)
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	id := r.Header.Get("webhook-id")
 	if before, known := h.ids[e.Data.Recording]; known {
-		if h.again++; before != id {
-			h.t.Errorf("%s came as %s and as %s", body, before, id)
+		if h.duplicates++; before != id {
+			h.t.Errorf("%s was delivered with the IDs %s and %s", body, before, id)
 		}
 	}
 	h.ids[e.Data.Recording] = id
 }
 
-func (h *readiness) heard(id string) bool {
+func (h *readyReceiver) hasReceived(id string) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.ids[id] != ""
 }
 
-// killRun is what the nodes of TestE2ERecordKills share.
+// killRun holds the state that the nodes of TestE2ERecordKills share.
 type killRun struct {
 	program      string
 	store        *storetest.Server
-	hooks        *readiness
+	hooks        *readyReceiver
 	flags        []string
 	video, audio *recordingtest.Clip
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	losses []time.Duration
 	sums   map[string]string // by key in the store
 }
 
-// TestE2ERecordKills kills nodes that record four rooms, at random moments, and each time once
-// more while they finish and upload what was left.
+// TestE2ERecordKills kills nodes at random moments while they record four rooms, and
+// again while they finish and upload the interrupted recordings.
 func TestE2ERecordKills(t *testing.T) {
 	const nodes = 5
 	rounds := 40
 	k := &killRun{
-		program: gatewaytest.Build(t), store: storetest.Start(t), hooks: &readiness{t: t, ids: map[string]string{}}, sums: map[string]string{},
+		program: gatewaytest.Build(t), store: storetest.Start(t), hooks: &readyReceiver{t: t, ids: map[string]string{}}, sums: map[string]string{},
 		video: recordingtest.Video(t, "H264", recordingtest.Small), audio: recordingtest.Audio(t, "opus"),
 	}
 	t.Setenv("AWS_ACCESS_KEY_ID", k.store.AccessKey)
@@ -109,8 +109,8 @@ func TestE2ERecordKills(t *testing.T) {
 	}
 	slices.Sort(k.losses)
 	median, most := k.losses[len(k.losses)/2], slices.Max(k.losses)
-	t.Logf("%d kills while recording, as many while recovering: %d recordings lost %v in the middle, %v at most; %d are stored with equal hashes, "+
-		"the others had no frame yet; %d webhooks came again, with the same id", nodes*rounds, len(k.losses), median, most, len(k.sums), k.hooks.again)
+	t.Logf("%d kills while recording, as many while recovering: %d recordings lost a median of %v, %v at most; %d are stored with equal hashes, "+
+		"the others had no frame yet; %d webhooks were repeated with the same ID", nodes*rounds, len(k.losses), median, most, len(k.sums), k.hooks.duplicates)
 	if objects := len(k.store.Objects()); most > time.Second || k.store.Uploads() > 0 || objects < 2*len(k.sums) {
 		t.Errorf("want at most a second lost; the store has %d objects and %d open uploads", objects, k.store.Uploads())
 	}
@@ -123,9 +123,9 @@ func (k *killRun) node(t *testing.T, rounds int, killed *sync.WaitGroup) {
 	options := gatewaytest.BinaryOptions{Command: []string{k.program}, Flags: slices.Concat(k.flags, []string{"--data", t.TempDir()})}
 	kill := func(b *gatewaytest.Binary, within time.Duration) {
 		pause(t, rand.N(within))
-		_ = b.Process.Stop(syscall.SIGKILL, joinLimit) // its status tells of the signal
+		_ = b.Process.Stop(syscall.SIGKILL, joinLimit) // the exit status reports the signal
 	}
-	sent := make(map[string]int) // pictures, by room
+	sent := make(map[string]int) // frames, by room
 	for round := range rounds {
 		b := gatewaytest.StartBinary(t, options)
 		cameras := make(map[string]*recordingtest.Sender)
@@ -136,7 +136,7 @@ func (k *killRun) node(t *testing.T, rounds int, killed *sync.WaitGroup) {
 			publishers = append(publishers, gatewaytest.PublishClips(t, recordRoom(t, b.URL, room), gatewaytest.Way{}, cameras[room], &recordingtest.Sender{Clip: k.audio}))
 		}
 		for room := range cameras {
-			gatewaytest.Eventually(t, "it is recorded", func() bool { return hasMedia(recordingsOf(t, b.URL, room)) })
+			gatewaytest.Eventually(t, "the recording has media", func() bool { return hasMedia(recordingsOf(t, b.URL, room)) })
 		}
 		kill(b, 2*time.Second)
 		for room, camera := range cameras {
@@ -148,10 +148,10 @@ func (k *killRun) node(t *testing.T, rounds int, killed *sync.WaitGroup) {
 		kill(gatewaytest.StartBinary(t, options), 60*time.Millisecond)
 	}
 	done()
-	killed.Wait() // decoding takes the processors
+	killed.Wait() // decoding would starve the other nodes
 	b := gatewaytest.StartBinary(t, options)
-	for room, pictures := range sent {
-		k.check(t, awaitRecording(t, b.URL, room, recording.Stored, recording.Failed), pictures)
+	for room, frames := range sent {
+		k.check(t, awaitRecording(t, b.URL, room, recording.Stored, recording.Failed), frames)
 	}
 }
 
@@ -163,9 +163,9 @@ func (k *killRun) check(t *testing.T, r recordingJSON, missing int) {
 	if r.State == recording.Stored {
 		decodeRecording(t, r)
 		if !slices.ContainsFunc(r.Parts[0].Missing, func(g finisher.Gap) bool { return g.Reason == spool.Killed }) {
-			t.Errorf("no gap tells of the kill: %+v", r)
+			t.Errorf("no gap reports the kill: %+v", r)
 		}
-		gatewaytest.Eventually(t, "a webhook says that it is ready", func() bool { return k.hooks.heard(r.ID) })
+		gatewaytest.Eventually(t, "the recording.ready webhook arrives", func() bool { return k.hooks.hasReceived(r.ID) })
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -177,8 +177,9 @@ func (k *killRun) check(t *testing.T, r recordingJSON, missing int) {
 	k.losses = append(k.losses, (time.Duration(missing) * time.Second / 30).Round(time.Millisecond))
 }
 
-// TestE2ERecordStoreIsDown wants a recording from before there was a store to say what holds it up,
-// to be served meanwhile, and to leave the store when it is deleted.
+// TestE2ERecordStoreIsDown configures an unavailable store after a recording has
+// finished. The recording must report the upload error, stay downloadable, be uploaded
+// later and be removed from the store on deletion.
 func TestE2ERecordStoreIsDown(t *testing.T) {
 	store, dir := storetest.Start(t), t.TempDir()
 	t.Setenv("AWS_ACCESS_KEY_ID", store.AccessKey)
@@ -186,14 +187,14 @@ func TestE2ERecordStoreIsDown(t *testing.T) {
 	store.Down()
 	n := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: append(recordFlags, "--record-dir", dir)})
 	gatewaytest.PublishClips(t, recordRoom(t, n.URL, "demo"), gatewaytest.Way{}, &recordingtest.Sender{Clip: recordingtest.Audio(t, "opus")})
-	gatewaytest.Eventually(t, "it is recorded", func() bool { return hasMedia(recordingsOf(t, n.URL, "demo")) })
+	gatewaytest.Eventually(t, "the recording has media", func() bool { return hasMedia(recordingsOf(t, n.URL, "demo")) })
 	request(t, 204, "DELETE", n.URL+"/v1/rooms/demo", "")
 	awaitRecording(t, n.URL, "demo", recording.Ready)
 	if err := n.Stop(); err != nil {
 		t.Fatal(err)
 	}
 	n = gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: append(recordFlags, "--record-store", store.URL, "--record-dir", dir)})
-	gatewaytest.Eventually(t, "it says what holds it up", func() bool { return recordingsOf(t, n.URL, "demo")[0].Error != "" })
+	gatewaytest.Eventually(t, "the recording reports the upload error", func() bool { return recordingsOf(t, n.URL, "demo")[0].Error != "" })
 	decodeRecording(t, awaitRecording(t, n.URL, "demo", recording.Uploading))
 	store.Up()
 	r := awaitRecording(t, n.URL, "demo", recording.Stored)

@@ -15,7 +15,8 @@ import (
 	"github.com/sluicemedia/sluice/recording/spool"
 )
 
-// TestE2ERecordRealPublishers records ffmpeg and Chromium, and has Chromium play it to its end.
+// TestE2ERecordRealPublishers records ffmpeg and Chromium, and plays each recording to
+// its end in Chromium.
 func TestE2ERecordRealPublishers(t *testing.T) {
 	n := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: append(recordFlags, "--record-ffmpeg", gatewaytest.Tool(t, "ffmpeg"))})
 	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
@@ -25,11 +26,11 @@ func TestE2ERecordRealPublishers(t *testing.T) {
 			case "ffmpeg":
 				gatewaytest.StartFFmpeg(t, url, gatewaytest.FFmpegOptions{Size: "640x360"})
 			case "simulcast":
-				defer publishEncodings(t, b, n, room, "video/H264", simulcast).Close()
+				defer publishEncodings(t, b, n, room, "video/H264", simulcastEncodings).Close()
 			case "svc":
 				defer publishEncodings(t, b, n, room, "video/VP9", `[{scalabilityMode: 'L3T3_KEY'}]`).Close()
 			default:
-				defer onAir(t, b, fmt.Sprintf("%s/publish/%s?auto=1&width=640&height=360&codec=%[2]s", n.URL, room)).Close()
+				defer publishFromPage(t, b, fmt.Sprintf("%s/publish/%s?auto=1&width=640&height=360&codec=%[2]s", n.URL, room)).Close()
 			}
 			awaitRecording(t, n.URL, room, recording.Recording)
 			pause(t, 8*time.Second)
@@ -37,7 +38,7 @@ func TestE2ERecordRealPublishers(t *testing.T) {
 			part := r.Parts[0]
 			t.Logf("%s, %d ms, by %s: %+v, gaps %+v", part.File, part.Duration, part.Sync, part.Tracks, part.Missing)
 			decodeRecording(t, r, map[string][]string{"svc": {"-c:v", "libvpx-vp9"}}[room]...)
-			whole := r.Complete || len(part.Missing) == 1 && part.Missing[0].At == 0 // a first picture may come in part
+			whole := r.Complete || len(part.Missing) == 1 && part.Missing[0].At == 0 // the first frame may be incomplete
 			if !whole || http.DetectContentType(request(t, 200, "GET", part.ThumbnailURL, "")) != "image/jpeg" {
 				t.Error("want it complete, with a thumbnail")
 			}
@@ -58,8 +59,9 @@ type clipRoom struct {
 	camera, microphone *recordingtest.Sender
 }
 
-// TestE2ERecordCodecs records flashes and beeps from WHIP sessions: in every codec, with odd
-// clocks, over bad links. Chromium plays what it has decoders for.
+// TestE2ERecordCodecs records flashes and beeps over WHIP in every codec, with late or
+// missing sender reports and over lossy links. Chromium plays the codecs that it
+// supports.
 func TestE2ERecordCodecs(t *testing.T) {
 	length := time.Minute
 	n := gatewaytest.Start(t, withRecording)
@@ -97,7 +99,7 @@ func TestE2ERecordCodecs(t *testing.T) {
 			if b.loss > 0 {
 				now.Delay = 25 * time.Millisecond
 			}
-			if at > time.Second/2 && at < length-time.Second/2 { // nobody can miss the very first and last packets
+			if at > time.Second/2 && at < length-time.Second/2 { // loss of the first or last packets cannot be detected
 				now.Loss = b.loss
 			}
 			link.Up.Set(now)
@@ -106,7 +108,7 @@ func TestE2ERecordCodecs(t *testing.T) {
 		sending.Go(gatewaytest.PublishClips(t, recordRoom(t, n.URL(), b.room), link.Way(), b.camera, b.microphone).Wait)
 	}
 	sending.Wait()
-	pause(t, 200*time.Millisecond) // the last packets are on their links
+	pause(t, 200*time.Millisecond) // let the last packets cross their links
 	files := make(map[string]string)
 	for _, b := range all {
 		t.Run(b.room, func(t *testing.T) { b.check(t, stopRecording(t, n.URL(), b.room)) })
@@ -121,9 +123,9 @@ func (b *clipRoom) check(t *testing.T, r recordingJSON) {
 	offsets, p := recordingtest.Offsets(t, decodeRecording(t, r)), r.Parts[0]
 	video, audio := p.Tracks[0], p.Tracks[1]
 	median, spread := offsets[len(offsets)/2], offsets[len(offsets)-1]-offsets[0]
-	t.Logf("%s: %d of %d pictures, %d of %d audio frames, %d gaps, no warning; by %s the beep is %v after the flash, spread %v",
+	t.Logf("%s: %d of %d video frames, %d of %d audio frames, %d gaps, no warning; by %s the beep is %v after the flash, spread %v",
 		p.File, video.Frames, b.camera.Sent(), audio.Frames, b.microphone.Sent(), len(p.Missing), p.Sync, median, spread)
-	listed := 0.0 // pictures
+	listed := 0.0 // video frames
 	for _, g := range p.Missing {
 		if g.Reason != spool.Loss || b.loss == 0 {
 			t.Errorf("got the gap %+v", g)
@@ -132,11 +134,12 @@ func (b *clipRoom) check(t *testing.T, r recordingJSON) {
 		}
 	}
 	if video.Frames+int(listed+0.5) != b.camera.Sent() || audio.Frames+int(audio.Lost) != b.microphone.Sent() || r.Complete != (len(p.Missing) == 0) {
-		t.Errorf("the manifest is wrong about what is missing: %+v", r)
+		t.Errorf("the manifest's gaps do not match the missing frames: %+v", r)
 	}
-	// One packet that is lost for good takes the rest of its second along.
+	// One unrecovered packet loses the frames up to the next keyframe, at most a
+	// second.
 	if most := b.loss / 5 * float64(b.camera.Sent()); listed > most {
-		t.Errorf("%.0f pictures are missing, want %.0f at most", listed, most)
+		t.Errorf("%.0f frames are missing, want %.0f at most", listed, most)
 	}
 	sync, limit := "reports", 20*time.Millisecond
 	if b.reports == recordingtest.Never {
@@ -169,7 +172,7 @@ func TestE2ERecordDrain(t *testing.T) {
 	for _, g := range p.Missing {
 		longest = max(longest, g.Length)
 	}
-	t.Logf("recorded by %v: %d pictures, %d sent when it was stopped; longest gap %d ms of %+v; beeps %v to %v after their flashes",
+	t.Logf("recorded by %v: %d frames, %d sent when it was stopped; longest gap %d ms of %+v; beeps %v to %v after their flashes",
 		r.Nodes, p.Tracks[0].Frames, sent, longest, p.Missing, offsets[0], offsets[len(offsets)-1])
 	if all := recordingsOf(t, c.Balancer.URL, "demo"); len(all) != 1 || len(r.Nodes) != 1+drains || r.Omitted != nil {
 		t.Errorf("got %+v", all)

@@ -21,10 +21,11 @@ import (
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
-// recordFlags let a node record on any disk.
+// recordFlags let a node record regardless of free disk space, without ffmpeg.
 var recordFlags = []string{"--record-min-free", "0", "--record-ffmpeg", "off"}
 
-// request sends JSON, or nothing, and returns the answer, which must have a status.
+// request sends a JSON body, which may be empty, requires the status and returns the
+// response body.
 func request(t *testing.T, status int, method, url, body string) []byte {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), method, url, strings.NewReader(body))
@@ -38,14 +39,14 @@ func request(t *testing.T, status int, method, url, body string) []byte {
 		t.Fatal(err)
 	}
 	defer resp.Body.Close()
-	answer, err := io.ReadAll(resp.Body)
+	reply, err := io.ReadAll(resp.Body)
 	if err != nil || resp.StatusCode != status {
-		t.Fatalf("%s %s: got %d %.300s (%v), want %d", method, url, resp.StatusCode, answer, err, status)
+		t.Fatalf("%s %s: got %d %.300s (%v), want %d", method, url, resp.StatusCode, reply, err, status)
 	}
-	return answer
+	return reply
 }
 
-// recordRoom makes a room that is recorded, and returns where to publish.
+// recordRoom creates an automatically recorded room and returns its WHIP URL.
 func recordRoom(t *testing.T, base, room string) (whip string) {
 	t.Helper()
 	request(t, 201, "POST", base+"/v1/rooms", fmt.Sprintf(`{"name":%q,"record":"auto"}`, room))
@@ -61,7 +62,8 @@ func recordingsOf(t *testing.T, base, room string) []recordingJSON {
 	return page.Items
 }
 
-// awaitRecording returns the first recording of a room once it has one of some states.
+// awaitRecording waits until a room's first recording is in one of the states and
+// returns it.
 func awaitRecording(t *testing.T, base, room string, states ...recording.State) recordingJSON {
 	t.Helper()
 	var list []recordingJSON
@@ -78,8 +80,8 @@ func stopRecording(t *testing.T, base, room string) recordingJSON {
 	return awaitRecording(t, base, room, recording.Ready)
 }
 
-// decodeRecording downloads the only part of a recording. It must be what its manifest says,
-// and ffmpeg must decode all its pictures without a warning.
+// decodeRecording downloads the only part of a recording and returns its path. The file
+// must match the manifest, and ffmpeg must decode every frame without a warning.
 func decodeRecording(t *testing.T, r recordingJSON, args ...string) (file string) {
 	t.Helper()
 	if len(r.Parts) != 1 {
@@ -100,13 +102,13 @@ func decodeRecording(t *testing.T, r recordingJSON, args ...string) (file string
 	return file
 }
 
-// resumeDownload has curl go on with a download that broke off.
+// resumeDownload checks that curl can resume an interrupted download.
 func resumeDownload(t *testing.T, url string) {
 	t.Helper()
 	want, file := request(t, 200, "GET", url, ""), filepath.Join(t.TempDir(), "half")
 	writeFile(t, file, string(want[:len(want)/2]))
 	status, err := exec.CommandContext(t.Context(), gatewaytest.Tool(t, "curl"), "-sS", "-C", "-", "-o", file, "-w", "%{http_code}", url).CombinedOutput()
-	if got, unread := os.ReadFile(file); err != nil || unread != nil || string(status) != "206" || !bytes.Equal(got, want) {
-		t.Errorf("curl -C - says %s (%v, %v) and has %d bytes of %d", status, err, unread, len(got), len(want))
+	if got, readErr := os.ReadFile(file); err != nil || readErr != nil || string(status) != "206" || !bytes.Equal(got, want) {
+		t.Errorf("curl -C - says %s (%v, %v) and has %d bytes of %d", status, err, readErr, len(got), len(want))
 	}
 }

@@ -11,33 +11,34 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// Somebody with a token records a room on its page, plays the file, seeks in it,
-// saves it with its manifest, and deletes it. The operator sees it being recorded.
+// TestE2ERecordingsPage records a room from its page, plays and seeks in the file,
+// downloads it with its manifest and deletes it. The admin page must show the
+// recording.
 func TestE2ERecordingsPage(t *testing.T) {
-	keys := fileIn(t, t.TempDir(), "keys.txt", []byte("publish-key demo publish\nrecord-key demo record\nadmin-key * admin\n"))
+	keys := writeFileIn(t, t.TempDir(), "keys.txt", []byte("publish-key demo publish\nrecord-key demo record\nadmin-key * admin\n"))
 	program := gatewaytest.Build(t)
 	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Command: []string{program}, Flags: []string{"--auth-token-file", keys, "--record-min-free", "1MiB"}})
 	browser := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
 	p := uiPage{browser.Open(node.URL+"/recordings/demo", gatewaytest.PageOptions{Light: true})}
-	p.says("#ask-title", "needs a token")
-	p.enter("admin-key")
-	p.says("#ask-title", "may not see")
-	p.enter("record-key")
-	p.says("#empty", "no recordings")
+	p.waitText("#ask-title", "needs a token")
+	p.submitToken("admin-key")
+	p.waitText("#ask-title", "may not see")
+	p.submitToken("record-key")
+	p.waitText("#empty", "no recordings")
 	p.click("#start")
-	p.says("#notice", "Nobody is on air")
+	p.waitText("#notice", "Nobody is on air")
 
 	gatewaytest.StartFFmpeg(t, node.URL+"/whip/demo", gatewaytest.FFmpegOptions{Size: "320x180", FPS: 15, GOP: 15, Bitrate: "200k", Token: "publish-key"})
 	p.until(`(await (await fetch('/v1/rooms/demo', {headers: {Authorization: 'Bearer admin-key'}})).json()).live`)
 	p.click("#start")
-	p.says(".recording .pill", "Recording")
+	p.waitText(".recording .pill", "Recording")
 	admin := uiPage{browser.Open(node.URL+"/admin#token=admin-key", gatewaytest.PageOptions{Light: true})}
-	admin.says(".recorded", "Recording")
+	admin.waitText(".recorded", "Recording")
 	admin.until(fmt.Sprintf(`q('a.recordings').href === %q`, p.URL))
 	p.until(`q('.recording').item.bytes > 80000`) // two seconds of media, however long they take
 	p.Screenshot("recordings-running")
 	p.click(".recording .act")
-	p.says(".recording .pill", "Ready")
+	p.waitText(".recording .pill", "Ready")
 
 	playOnPage(p)
 	verifyDownloads(t, p, program)
@@ -47,13 +48,14 @@ func TestE2ERecordingsPage(t *testing.T) {
 
 	p.click(".recording .act")
 	p.click("#sure-yes")
-	p.says("#empty", "no recordings")
+	p.waitText("#empty", "no recordings")
 	p.until(`!q('video').src && document.activeElement.id === 'title'`)
 	admin.until(`q('.recorded').hidden`)
 }
 
-// playOnPage plays, and seeks by a gap. Loopback loses nothing and keys change once an
-// hour, so the list is given a gap and another URL on its way into the page.
+// playOnPage plays the recording and seeks by clicking a gap. Loopback loses nothing
+// and URL keys change only hourly, so it injects a gap and a new URL into the list that
+// the page fetches.
 func playOnPage(p uiPage) {
 	p.eval(`(Object.assign(q('video'), {muted: true, loop: true, onemptied: () => { window.disturbed = true; }}).play())`, nil)
 	p.until(`q('video').videoWidth === 320 && q('video').getVideoPlaybackQuality().totalVideoFrames > 5`)
@@ -69,7 +71,7 @@ func playOnPage(p uiPage) {
 		};
 		q('.choose').focus();
 	})()`, nil)
-	p.says(".gap", "flood")
+	p.waitText(".gap", "flood")
 	p.until(`!window.disturbed && !q('video').paused && document.activeElement === q('.choose')`)
 	p.eval(`q('video').pause()`, nil)
 	p.click(".gap")
@@ -77,7 +79,7 @@ func playOnPage(p uiPage) {
 	p.Screenshot("recordings-ready")
 }
 
-// verifyDownloads holds the two downloads of the page against each other.
+// verifyDownloads verifies the downloaded file against the downloaded manifest.
 func verifyDownloads(t *testing.T, p uiPage, program string) {
 	t.Helper()
 	p.eval(`(URL.createObjectURL = (blob) => { window.saved = blob; return ''; }, HTMLAnchorElement.prototype.click = function () { window.savedAs = this.download; }, null)`, nil)
@@ -96,14 +98,14 @@ func verifyDownloads(t *testing.T, p uiPage, program string) {
 		t.Errorf("the manifest holds a key: %s", manifest)
 	}
 	dir := t.TempDir()
-	fileIn(t, dir, "recording.json", []byte(manifest))
-	verify := exec.CommandContext(t.Context(), program, "recording", "verify", fileIn(t, dir, file.Name, file.Content))
+	writeFileIn(t, dir, "recording.json", []byte(manifest))
+	verify := exec.CommandContext(t.Context(), program, "recording", "verify", writeFileIn(t, dir, file.Name, file.Content))
 	if out, err := verify.CombinedOutput(); err != nil {
 		t.Errorf("verify %s: %v: %s", file.Name, err, out)
 	}
 }
 
-func (p uiPage) enter(token string) {
+func (p uiPage) submitToken(token string) {
 	p.fill("#token", token)
 	p.click("#token-form button")
 }

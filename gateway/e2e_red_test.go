@@ -11,8 +11,8 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// Chromium publishes and plays redundant audio over a link with a round trip of 50 ms.
-// It loses packets both ways: before the gateway, and again behind it.
+// TestE2ERedundantAudio publishes and plays RED with Chromium over a link with a 50 ms
+// round trip that loses packets both to and from the gateway.
 func TestE2ERedundantAudio(t *testing.T) {
 	const delay = 25 * time.Millisecond
 	l := newLossyLab(t)
@@ -20,24 +20,24 @@ func TestE2ERedundantAudio(t *testing.T) {
 	publisher := l.browser.Open(l.node.URL+"/publish/demo?auto=1&codec=vp8&width=320&height=180&fps=15&bitrate=200", gatewaytest.PageOptions{})
 	sent := publisher.Wait("audio sent", joinLimit, func(r gatewaytest.Report) bool { return r.Out("audio").PacketsSent > 10 })
 	viewer := l.browser.Open(l.node.URL+"/play/demo", gatewaytest.PageOptions{})
-	heard := viewer.Wait("audio decoded", joinLimit, func(r gatewaytest.Report) bool {
+	received := viewer.Wait("audio decoded", joinLimit, func(r gatewaytest.Report) bool {
 		in := r.In("audio")
 		return in.PacketsReceived > 25 && in.TotalSamplesReceived-in.ConcealedSamples > 24000
 	})
 	awaitRED(t, publisher, l.toSrv, sent.Out("audio").SSRC)
-	awaitRED(t, viewer, l.toCli, heard.In("audio").SSRC)
+	awaitRED(t, viewer, l.toCli, received.In("audio").SSRC)
 
 	steps := []struct{ loss, target float64 }{{1, 1}, {5, 2}, {10, 5}} // per cent
 	for _, step := range steps {
 		l.link.Set(gatewaytest.Impairment{Delay: delay, Loss: step.loss / 100})
-		was := viewer.Report().In("audio")
+		before := viewer.Report().In("audio")
 		pause(t, 20*time.Second)
-		is := viewer.Wait("more audio", joinLimit, func(r gatewaytest.Report) bool {
-			return r.In("audio").TotalSamplesReceived > was.TotalSamplesReceived
+		after := viewer.Wait("more audio", joinLimit, func(r gatewaytest.Report) bool {
+			return r.In("audio").TotalSamplesReceived > before.TotalSamplesReceived
 		}).In("audio")
-		concealed := is.ConcealedSince(was)
+		concealed := after.ConcealedSince(before)
 		t.Logf("%.0f %% loss each way: %.2f %% of the samples concealed (target: below %.0f %%); the viewer got %d packets and missed %d",
-			step.loss, concealed, step.target, is.PacketsReceived-was.PacketsReceived, is.PacketsLost-was.PacketsLost)
+			step.loss, concealed, step.target, after.PacketsReceived-before.PacketsReceived, after.PacketsLost-before.PacketsLost)
 		if concealed >= step.target {
 			t.Errorf("%.0f %% loss: got %.2f %% concealed, want below %.0f %%", step.loss, concealed, step.target)
 		}

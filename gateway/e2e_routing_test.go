@@ -21,9 +21,8 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// offering is a page's own client: it knows nothing of redirects, which the browser
-// follows for it.
-const offering = `(async (url, token, publish) => {
+// offerJS is a minimal client for a page. It leaves redirects to the browser.
+const offerJS = `(async (url, token, publish) => {
   const pc = new RTCPeerConnection();
   if (publish) {
     const stream = await navigator.mediaDevices.getUserMedia({ audio: true, video: { width: 320, height: 180, frameRate: 15 } });
@@ -44,29 +43,29 @@ const offering = `(async (url, token, publish) => {
 
 const routingToken = "routing-key-of-all"
 
-// TestE2ERouting has clients publish and play at a node that does not have the room,
-// with and without URLs to redirect them to, and with a token in either place (A11 of
-// the acceptance tests).
+// TestE2ERouting is acceptance test A11: clients publish and play through a node that
+// does not own the room, by redirect and by proxy, with the token in the header and in
+// the query.
 func TestE2ERouting(t *testing.T) {
 	tokens := filepath.Join(t.TempDir(), "tokens")
 	if err := os.WriteFile(tokens, []byte(routingToken+" * publish,subscribe,admin\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	film, _ := recordedMedia(t)
+	film, _ := encodeMedia(t)
 	for _, mode := range []struct {
 		name    string
 		proxied bool
-	}{{"redirected", false}, {"passed on", true}} {
+	}{{"redirected", false}, {"proxied", true}} {
 		t.Run(mode.name, func(t *testing.T) {
 			c := gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{
 				Proxied: mode.proxied, Flags: []string{"--auth-token-file", tokens, "--auth-allow-query"},
 			})
 			site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 				w.Header().Set("Content-Type", "text/html")
-				_, _ = io.WriteString(w, "<!doctype html><title>Somebody's page</title>") // the browser tells
+				_, _ = io.WriteString(w, "<!doctype html><title>Third-party page</title>") // the browser reports a failure
 			}))
 			defer site.Close()
-			h := &routed{page: site.URL, c: c, browser: gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{}), video: gatewaytest.LoopH264(film)}
+			h := &routingCluster{page: site.URL, c: c, browser: gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{}), video: gatewaytest.LoopH264(film)}
 			h.settle(t, mode.proxied)
 			for _, in := range []string{"header", "query"} {
 				startTime := time.Now()
@@ -78,16 +77,17 @@ func TestE2ERouting(t *testing.T) {
 	}
 }
 
-// routed is a cluster whose node n1 has the room, and whose node n2 is asked.
-type routed struct {
+// routingCluster is a cluster in which n1 owns the room and clients contact n2.
+type routingCluster struct {
 	c       *gatewaytest.Cluster
 	browser *gatewaytest.Browser
 	video   func(int) []byte
-	page    string // of somebody else: those of the nodes ask no other origin
+	page    string // a third-party page, because the node's pages contact no other origin
 }
 
-// curl sends an offer as the program does, and returns the status of what it was led to.
-func (h *routed) curl(t *testing.T, url, token string, direction webrtc.RTPTransceiverDirection) string {
+// curl posts an offer with curl and returns the final status and the number of
+// redirects.
+func (h *routingCluster) curl(t *testing.T, url, token string, direction webrtc.RTPTransceiverDirection) string {
 	t.Helper()
 	args := []string{"--silent", "--show-error", "--location", "--output", "/dev/null", "--write-out", "%{http_code} %{num_redirects}", "--header", "Content-Type: application/sdp", "--data-binary", "@-"}
 	if token != "" {
@@ -102,19 +102,20 @@ func (h *routed) curl(t *testing.T, url, token string, direction webrtc.RTPTrans
 	return string(out)
 }
 
-// settle gives the room to n1, and waits until n2 does what it will do from then on.
-func (h *routed) settle(t *testing.T, proxied bool) {
+// settle makes n1 the room's owner and waits until n2 redirects or proxies as
+// configured.
+func (h *routingCluster) settle(t *testing.T, proxied bool) {
 	t.Helper()
 	if got := h.curl(t, h.c.Nodes[0].URL+"/whip/demo/first", routingToken, webrtc.RTPTransceiverDirectionSendonly); got != "201 0" {
 		t.Fatalf("the first publisher: got %s, want 201 and no redirect", got)
 	}
 	want := map[bool]string{false: "201 1", true: "201 0"}[proxied]
-	eventually(t, "offers go the way they are to", func() bool {
+	eventually(t, "n2 redirects or proxies offers as configured", func() bool {
 		return h.curl(t, h.c.Nodes[1].URL+"/whip/demo/second", routingToken, webrtc.RTPTransceiverDirectionSendonly) == want
 	})
 }
 
-func (h *routed) tryAll(t *testing.T, in string, proxied bool) {
+func (h *routingCluster) tryAll(t *testing.T, in string, proxied bool) {
 	t.Helper()
 	base, token, query := h.c.Nodes[1].URL, routingToken, ""
 	if in == "query" {
@@ -133,7 +134,7 @@ func (h *routed) tryAll(t *testing.T, in string, proxied bool) {
 	page := h.browser.Open(h.page, gatewaytest.PageOptions{})
 	h.offer(t, page, at("whip", "chromium"), token, true, proxied)
 	for _, name := range []string{"ffmpeg", "obs", "chromium"} {
-		eventually(t, name+" is on air at the owner", func() bool { return h.live(t, name+"-"+in) })
+		eventually(t, name+" is live on the owner", func() bool { return h.isLive(t, name+"-"+in) })
 	}
 	if got := h.curl(t, at("whep", "chromium"), token, webrtc.RTPTransceiverDirectionRecvonly); got != want {
 		t.Errorf("curl plays: got %s, want %s", got, want)
@@ -147,24 +148,24 @@ func (h *routed) tryAll(t *testing.T, in string, proxied bool) {
 	if err := obs.Stop(); err != nil {
 		t.Errorf("OBS: %v", err)
 	}
-	_ = ffmpeg.Stop() // by a signal, which it takes for a failure
+	_ = ffmpeg.Stop() // ffmpeg reports the signal as a failure
 }
 
-// offer has a page publish or play.
-func (h *routed) offer(t *testing.T, page *gatewaytest.Page, url, token string, publish, proxied bool) {
+// offer publishes or plays from a page.
+func (h *routingCluster) offer(t *testing.T, page *gatewaytest.Page, url, token string, publish, proxied bool) {
 	t.Helper()
 	var got struct {
 		Session    string
 		Redirected bool
 	}
-	page.Eval(fmt.Sprintf(offering, url, token, publish), &got)
+	page.Eval(fmt.Sprintf(offerJS, url, token, publish), &got)
 	if got.Redirected == proxied || !strings.Contains(got.Session, "/s/n1.") {
 		t.Errorf("%s: got %+v, want a session at n1", url, got)
 	}
 }
 
-// live asks the third node whether a publication is on air, at the owner.
-func (h *routed) live(t *testing.T, name string) bool {
+// isLive reports whether the third node lists the publication as live on the owner.
+func (h *routingCluster) isLive(t *testing.T, name string) bool {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, h.c.Nodes[2].URL+"/v1/rooms/demo/publications/"+name, nil)
 	if err != nil {

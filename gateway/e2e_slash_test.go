@@ -21,7 +21,7 @@ func TestE2EPagesWithTrailingSlash(t *testing.T) {
 	}
 	for _, page := range []string{"/admin", "/play", "/meet/demo", "/recordings/demo"} {
 		p := uiPage{browser.Open(n.URL()+page+"/?a=b", gatewaytest.PageOptions{})}
-		p.says("body", "demo")
+		p.waitText("body", "demo")
 		p.until(fmt.Sprintf(`location.href === %q && q(".brand").href === %q && q(".brand img").naturalWidth > 0`, n.URL()+page+"?a=b", n.URL()+"/"))
 		p.Close()
 	}

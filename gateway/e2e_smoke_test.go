@@ -29,7 +29,7 @@ func startSmallFFmpeg(t *testing.T, url string) *gatewaytest.FFmpeg {
 func awaitPlayback(viewer *gatewaytest.Page, codec string) gatewaytest.Report {
 	before := viewer.Wait(codec, joinLimit, func(r gatewaytest.Report) bool { return r.In("video").Codec == codec })
 	return viewer.Wait("more video and audio", joinLimit, func(r gatewaytest.Report) bool {
-		w := between(before, r)
+		w := windowBetween(before, r)
 		return w.frames >= 15 && w.energy > 0
 	})
 }
@@ -45,7 +45,7 @@ func TestE2ESmokeFFmpeg(t *testing.T) {
 		if r := awaitPlayback(viewer, "video/H264"); strings.Contains(r.Answer, "a=setup:active") != passive {
 			t.Errorf("passive viewer %t: wrong DTLS role in the answer\n%s", passive, r.Answer)
 		}
-		checkQuiet(t, viewer)
+		checkNoPageErrors(t, viewer)
 		viewer.Close()
 	}
 }
@@ -54,7 +54,7 @@ func TestE2ESmokeFFmpeg(t *testing.T) {
 func TestE2ESmokeChromium(t *testing.T) {
 	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{})
 	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
-	publisher := onAir(t, b, node.URL+"/publish/demo"+smallCamera)
+	publisher := publishFromPage(t, b, node.URL+"/publish/demo"+smallCamera)
 	viewer := b.Open(node.URL+"/play/demo", gatewaytest.PageOptions{})
 	awaitPlayback(viewer, "video/VP8")
 	for _, page := range []*gatewaytest.Page{viewer, publisher} {
@@ -68,14 +68,14 @@ func TestE2ESmokeChromium(t *testing.T) {
 			t.Errorf("got session %s after the restart, want %s", got, before.Session)
 		}
 	}
-	checkQuiet(t, publisher, viewer)
+	checkNoPageErrors(t, publisher, viewer)
 }
 
 // Clients behind a NAT or firewall publish and play over TURN, TCP port 443 and IPv6.
 func TestE2ESmokeTURNAndFirewalls(t *testing.T) {
 	t.Parallel()
-	for _, w := range ways() {
-		if !w.short {
+	for _, w := range topologies() {
+		if !w.smoke {
 			continue
 		}
 		t.Run(w.name, func(t *testing.T) {
@@ -98,10 +98,10 @@ func TestE2ESmokeFailover(t *testing.T) {
 	t.Parallel()
 	c := gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{})
 	leader := c.Leader()
-	live := onAirAt(t, c, leader, "live")
+	live := startBroadcast(t, c, leader, "live")
 	defer live.stop()
 	leader.Kill()
-	live.awaitBack(t, time.Now())
+	live.awaitRecovery(t, time.Now())
 	leader.Start()
 	leader.WaitReady(joinLimit)
 }

@@ -18,11 +18,11 @@ import (
 // build tag long assert the real-time limits that the product promises; the others
 // assert results only and form the smoke stage of make test.
 
-// joinLimit is how long anything may take that is not measured. It is not a
-// promise: a machine may be slow.
+// joinLimit limits every wait that is not a measurement. It is a hang guard, not a
+// performance limit.
 const joinLimit = 30 * time.Second
 
-// pause lets a measured time go by.
+// pause waits for d and fails if the test ends first.
 func pause(t *testing.T, d time.Duration) {
 	t.Helper()
 	select {
@@ -32,19 +32,19 @@ func pause(t *testing.T, d time.Duration) {
 	}
 }
 
-// window is what a viewer saw between two reports.
-type window struct {
+// playbackWindow is a viewer's statistics between two reports.
+type playbackWindow struct {
 	frames, freezes int
 	seconds         float64
-	energy          float64 // of the sound
+	energy          float64 // audio energy
 }
 
 // rate is in frames per second.
-func (w window) rate() float64 { return float64(w.frames) / w.seconds }
+func (w playbackWindow) rate() float64 { return float64(w.frames) / w.seconds }
 
-func between(a, b gatewaytest.Report) window {
+func windowBetween(a, b gatewaytest.Report) playbackWindow {
 	va, vb := a.In("video"), b.In("video")
-	return window{
+	return playbackWindow{
 		frames:  vb.FramesDecoded - va.FramesDecoded,
 		freezes: vb.FreezeCount - va.FreezeCount,
 		seconds: (b.Now - a.Now) / 1000,
@@ -52,10 +52,10 @@ func between(a, b gatewaytest.Report) window {
 	}
 }
 
-// watch opens n viewers, waits for their pictures, lets them play for d and
-// returns what each saw. Sent tells how many frames the publisher has encoded;
-// watch returns how many it encoded meanwhile.
-func watch(t *testing.T, b *gatewaytest.Browser, url string, n int, d time.Duration, o gatewaytest.PageOptions, sent func() int) ([]window, []*gatewaytest.Page, int) {
+// playViewers opens n viewers and, once they play steadily, observes them for d. sent
+// returns the publisher's frame count. playViewers returns each viewer's statistics,
+// the pages, and the number of frames sent during d.
+func playViewers(t *testing.T, b *gatewaytest.Browser, url string, n int, d time.Duration, o gatewaytest.PageOptions, sent func() int) ([]playbackWindow, []*gatewaytest.Page, int) {
 	t.Helper()
 	pages := make([]*gatewaytest.Page, n)
 	for i := range pages {
@@ -65,24 +65,24 @@ func watch(t *testing.T, b *gatewaytest.Browser, url string, n int, d time.Durat
 	for i, p := range pages {
 		before[i] = p.WaitFrames(30, joinLimit)
 	}
-	// All have caught up with live: what follows is a steady state.
+	// Let the viewers catch up with live, so that the measurement is of a steady state.
 	pause(t, 2*time.Second)
 	for i, p := range pages {
 		before[i] = p.Report()
 	}
 	from := sent()
 	pause(t, d)
-	windows := make([]window, n)
+	windows := make([]playbackWindow, n)
 	to := sent()
 	for i, p := range pages {
-		windows[i] = between(before[i], p.Report())
+		windows[i] = windowBetween(before[i], p.Report())
 	}
 	return windows, pages, to - from
 }
 
-// checkPlays fails the test for a viewer that saw less than 90 % of the frames
-// or heard nothing.
-func checkPlays(t *testing.T, windows []window, encoded int) {
+// checkPlays fails the test if a viewer decoded less than 90 % of the frames or no
+// audio.
+func checkPlays(t *testing.T, windows []playbackWindow, encoded int) {
 	t.Helper()
 	for i, w := range windows {
 		t.Logf("viewer %d: %d of %d frames in %.1f s (%.1f/s), %d freezes", i, w.frames, encoded, w.seconds, w.rate(), w.freezes)
@@ -90,13 +90,13 @@ func checkPlays(t *testing.T, windows []window, encoded int) {
 			t.Errorf("viewer %d decoded %d of %d frames, want 90 %%", i, w.frames, encoded)
 		}
 		if w.energy <= 0 {
-			t.Errorf("viewer %d hears nothing", i)
+			t.Errorf("viewer %d got no audio", i)
 		}
 	}
 }
 
-// checkQuiet fails the test when a page had errors of its own.
-func checkQuiet(t *testing.T, pages ...*gatewaytest.Page) {
+// checkNoPageErrors fails the test if a page reported an error.
+func checkNoPageErrors(t *testing.T, pages ...*gatewaytest.Page) {
 	t.Helper()
 	for _, p := range pages {
 		if r := p.Report(); len(r.Errors) > 0 {
@@ -105,8 +105,8 @@ func checkQuiet(t *testing.T, pages ...*gatewaytest.Page) {
 	}
 }
 
-// onAir opens the publish page and waits until it sends frames.
-func onAir(t *testing.T, b *gatewaytest.Browser, url string) *gatewaytest.Page {
+// publishFromPage opens the publish page and waits until it sends frames.
+func publishFromPage(t *testing.T, b *gatewaytest.Browser, url string) *gatewaytest.Page {
 	t.Helper()
 	p := b.Open(url, gatewaytest.PageOptions{})
 	p.Wait("frames sent", joinLimit, func(r gatewaytest.Report) bool {
@@ -115,8 +115,9 @@ func onAir(t *testing.T, b *gatewaytest.Browser, url string) *gatewaytest.Page {
 	return p
 }
 
-// encoded counts the frames that a publish page has encoded.
-func encoded(p *gatewaytest.Page) func() int {
+// encodedFrames returns a function that counts the frames that a publish page has
+// encoded.
+func encodedFrames(p *gatewaytest.Page) func() int {
 	return func() int { return p.Report().Out("video").FramesEncoded }
 }
 
@@ -124,7 +125,7 @@ func milliseconds(ms float64) time.Duration {
 	return time.Duration(ms * float64(time.Millisecond)).Round(time.Millisecond)
 }
 
-// awaitRoom waits until a room is on air.
+// awaitRoom waits until a room is live.
 func awaitRoom(t *testing.T, node *gatewaytest.Binary, room string) {
 	t.Helper()
 	for deadline := time.Now().Add(joinLimit); ; pause(t, 50*time.Millisecond) {
@@ -149,7 +150,7 @@ func ufrag(sdp string) string {
 	return value
 }
 
-func fileIn(t *testing.T, dir, name string, content []byte) string {
+func writeFileIn(t *testing.T, dir, name string, content []byte) string {
 	t.Helper()
 	path := filepath.Join(dir, name)
 	if err := os.WriteFile(path, content, 0o600); err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// uiHangGuard bounds each wait of a uiPage.
+// uiHangGuard limits each wait of a uiPage.
 const uiHangGuard = time.Minute
 
 // uiPage operates a page as a user does. In its expressions, q(selector) finds an element.
@@ -24,7 +24,7 @@ func (p uiPage) eval(expression string, out any) { p.Eval(withQuery(expression),
 
 func (p uiPage) until(expression string) { p.WaitFor(withQuery(expression), uiHangGuard) }
 
-func (p uiPage) says(selector, text string) {
+func (p uiPage) waitText(selector, text string) {
 	p.until(fmt.Sprintf(`q(%[1]q)?.checkVisibility() && q(%[1]q).innerText.includes(%q)`, selector, text))
 }
 
@@ -42,8 +42,8 @@ func (p uiPage) navigate(expression string) { p.Navigate(withQuery(expression)) 
 
 func (p uiPage) visit(url string) { p.navigate(fmt.Sprintf(`location.assign(%q)`, url)) }
 
-// shoot saves screenshots at phone and desktop size when SLUICE_SHOTS names a directory.
-func (p uiPage) shoot(name string) {
+// screenshot saves screenshots at phone and desktop size when SLUICE_SHOTS names a directory.
+func (p uiPage) screenshot(name string) {
 	if os.Getenv("SLUICE_SHOTS") == "" {
 		return
 	}

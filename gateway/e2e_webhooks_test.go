@@ -22,28 +22,28 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// app is a program that follows rooms by webhook, and is down at first: it hangs up on
-// whoever comes.
-type app struct {
+// outageReceiver is a webhook receiver that checks the order of messages. It closes
+// every connection until up is set.
+type outageReceiver struct {
 	*httptest.Server
 	t *testing.T
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	up    bool
 	tried int
 	seen  map[string]bool // webhook-ids
 	last  map[string]int  // number of the last message, by room
 }
 
-func startApp(t *testing.T) *app {
+func startOutageReceiver(t *testing.T) *outageReceiver {
 	t.Helper()
-	a := &app{t: t, seen: map[string]bool{}, last: map[string]int{}}
+	a := &outageReceiver{t: t, seen: map[string]bool{}, last: map[string]int{}}
 	a.Server = httptest.NewServer(a)
 	t.Cleanup(a.Close)
 	return a
 }
 
-func (a *app) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (a *outageReceiver) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -56,7 +56,7 @@ func (a *app) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		err = verifier.Verify(body, r.Header)
 	}
 	if err != nil {
-		a.t.Errorf("the library refuses %s: %v", body, err)
+		a.t.Errorf("invalid signature on %s: %v", body, err)
 	}
 	id := r.Header.Get("webhook-id")
 	if a.seen[id] {
@@ -69,7 +69,7 @@ func (a *app) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		a.t.Errorf("%s: %v", body, err)
 	}
 	if e.Type != events.MessageSent {
-		a.t.Errorf("got %s, which was not chosen", e.Type)
+		a.t.Errorf("got %s, which --webhook-events excludes", e.Type)
 		return
 	}
 	if err := json.Unmarshal(e.Data, &message); err != nil {
@@ -81,15 +81,15 @@ func (a *app) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	a.last[e.Room]++
 }
 
-func (a *app) state() (tried, taken int) {
+func (a *outageReceiver) state() (tried, accepted int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.tried, len(a.seen)
 }
 
-// say sends the messages of some numbers to each room, and waits until as many
-// events are on disk.
-func say(t *testing.T, b *gatewaytest.Binary, rooms []string, from, to, backlog int) {
+// postMessages posts the messages numbered from to to in each room, and waits until
+// backlog events are on disk.
+func postMessages(t *testing.T, b *gatewaytest.Binary, rooms []string, from, to, backlog int) {
 	t.Helper()
 	for n := from; n <= to; n++ {
 		for _, room := range rooms {
@@ -106,7 +106,7 @@ func say(t *testing.T, b *gatewaytest.Binary, rooms []string, from, to, backlog 
 	eventually(t, "the events are on disk", func() bool { return webhookBacklog(t, b) >= backlog })
 }
 
-// webhookBacklog is how many events the node has on disk.
+// webhookBacklog returns the number of undelivered events on the node's disk.
 func webhookBacklog(t *testing.T, b *gatewaytest.Binary) int {
 	t.Helper()
 	resp, err := http.Get(b.URL + "/v1/webhooks")
@@ -121,11 +121,11 @@ func webhookBacklog(t *testing.T, b *gatewaytest.Binary) int {
 	return page.Items[0].Backlog
 }
 
-// TestE2EWebhooksSurvive: the receiver is down for some seconds, and the node is killed
-// twice meanwhile. Everything arrives, in order in each room, signed.
+// TestE2EWebhooksSurvive kills the node twice while the receiver is down. Every event
+// must then arrive, signed and in order per room.
 func TestE2EWebhooksSurvive(t *testing.T) {
 	t.Parallel()
-	a, dir, rooms := startApp(t), t.TempDir(), []string{"garden", "hall", "attic"}
+	a, dir, rooms := startOutageReceiver(t), t.TempDir(), []string{"garden", "hall", "attic"}
 	secrets := filepath.Join(dir, "secrets")
 	writeFile(t, secrets, webhookSecret+"\n")
 	options := gatewaytest.BinaryOptions{Flags: []string{
@@ -133,19 +133,19 @@ func TestE2EWebhooksSurvive(t *testing.T) {
 	}}
 	kill := func(b *gatewaytest.Binary) {
 		t.Helper()
-		_ = b.Process.Stop(syscall.SIGKILL, 10*time.Second) // its status tells of the signal
+		_ = b.Process.Stop(syscall.SIGKILL, 10*time.Second) // the exit status reports the signal
 	}
 	startTime := time.Now()
 	first := gatewaytest.StartBinary(t, options)
-	say(t, first, rooms, 1, 15, 45)
+	postMessages(t, first, rooms, 1, 15, 45)
 	kill(first)
 	second := gatewaytest.StartBinary(t, options)
-	say(t, second, rooms, 16, 20, 60)
+	postMessages(t, second, rooms, 16, 20, 60)
 	eventually(t, "the receiver was down for three seconds", func() bool { return time.Since(startTime) > 3*time.Second })
 	kill(second)
-	tried, taken := a.state()
-	if tried < 3 || taken != 0 {
-		t.Errorf("tried %d times and took %d while it was down", tried, taken)
+	tried, accepted := a.state()
+	if tried < 3 || accepted != 0 {
+		t.Errorf("got %d attempts and %d accepted events during the outage, want at least 3 and 0", tried, accepted)
 	}
 	third := gatewaytest.StartBinary(t, options)
 	if n := webhookBacklog(t, third); n != 60 {
@@ -155,13 +155,13 @@ func TestE2EWebhooksSurvive(t *testing.T) {
 	a.up = true
 	a.mu.Unlock()
 	up := time.Now()
-	eventually(t, "all arrive", func() bool { _, taken := a.state(); return taken == 60 })
+	eventually(t, "all arrive", func() bool { _, accepted := a.state(); return accepted == 60 })
 	for _, room := range rooms {
 		if a.last[room] != 20 {
 			t.Errorf("%s: the last is %d, want 20", room, a.last[room])
 		}
 	}
-	eventually(t, "nothing waits", func() bool { return webhookBacklog(t, third) == 0 })
+	eventually(t, "the backlog is empty", func() bool { return webhookBacklog(t, third) == 0 })
 	t.Logf("down %v and killed twice: 60 events %v after it was up", up.Sub(startTime).Round(time.Millisecond), time.Since(up).Round(time.Millisecond))
 	if err := third.Stop(); err != nil {
 		t.Error(err)

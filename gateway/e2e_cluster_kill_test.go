@@ -15,8 +15,8 @@ const (
 	returnLimit  = 3500 * time.Millisecond // until its viewers have frames again, p95
 )
 
-// killing is a cluster that loses node after node.
-type killing struct {
+// killTest kills one node per round and collects the recovery times.
+type killTest struct {
 	*testing.T
 	c *gatewaytest.Cluster
 	n int // rounds
@@ -25,8 +25,8 @@ type killing struct {
 	missing       int
 }
 
-// round kills a node that owns rooms, or leads, with viewers on it and on others.
-func (k *killing) round(leader bool) {
+// round kills a room's owner or the leader while it and another node have viewers.
+func (k *killTest) round(leader bool) {
 	k.Helper()
 	k.n++
 	room := fmt.Sprintf("room-%d", k.n)
@@ -40,34 +40,34 @@ func (k *killing) round(leader bool) {
 			others = append(others, n)
 		}
 	}
-	// The victim's room, with a publisher and a viewer who come back; a room of
-	// somebody else, whose viewer is to notice nothing.
-	theirs, safe := onAirAt(k.T, k.c, victim, room), onAirAt(k.T, k.c, others[0], room+"-safe")
-	idle := claimedBy(k.T, k.c, victim, room+"-idle")
+	// The clients of the victim's room must reconnect. The viewer of another node's
+	// room must be unaffected.
+	affected, safe := startBroadcast(k.T, k.c, victim, room), startBroadcast(k.T, k.c, others[0], room+"-safe")
+	idle := claimRoomOn(k.T, k.c, victim, room+"-idle")
 	pause(k.T, settleTime/2)
-	begun := time.Now()
+	startTime := time.Now()
 	victim.Kill()
-	k.claimed = append(k.claimed, claimAnew(k.T, k.c, others[1], idle, victim.Name))
-	back := theirs.awaitBack(k.T, begun)
+	k.claimed = append(k.claimed, reclaimRoom(k.T, k.c, others[1], idle, victim.Name))
+	back := affected.awaitRecovery(k.T, startTime)
 	k.back = append(k.back, back)
 	if back > returnLimit {
-		k.Logf("killed at %s, back after %v: publisher %v, viewer %v", begun.Format("05.000"), back, theirs.publisher.Steps(), theirs.viewer.Steps())
+		k.Logf("killed at %s, back after %v: publisher %v, viewer %v", startTime.Format("05.000"), back, affected.publisher.Steps(), affected.viewer.Steps())
 	}
 	pause(k.T, settleTime)
-	w := look(k.T, begun.Add(-settleTime/4), time.Now().Add(-settleTime/2), safe.audience)
+	w := summarizePlayback(k.T, startTime.Add(-settleTime/4), time.Now().Add(-settleTime/2), safe.audience)
 	k.missing += w.missing
-	theirs.stop()
+	affected.stop()
 	safe.stop()
 	victim.Start()
 	victim.WaitReady(joinLimit)
 }
 
-// TestE2EClusterKill is A3: the owner of rooms and the leader of the registry are
-// killed in turn.
+// TestE2EClusterKill is acceptance test A3: it repeatedly kills the owner of rooms or
+// the leader of the registry.
 func TestE2EClusterKill(t *testing.T) {
 	for _, victim := range []string{"owner", "leader"} {
 		t.Run(victim, func(t *testing.T) {
-			k := &killing{T: t, c: gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{})}
+			k := &killTest{T: t, c: gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{})}
 			for range 20 {
 				k.round(victim == "leader")
 			}

@@ -15,28 +15,29 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// A publisher stops and returns: first as another ffmpeg with other SSRCs, then
-// as a browser with another codec. The viewer goes on in the session it has.
+// TestE2EPublisherReturns replaces the publisher with another ffmpeg with new SSRCs,
+// and then with a browser that uses another codec. The viewer must keep its session.
 func TestE2EPublisherReturns(t *testing.T) {
 	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{})
 	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
 	first := gatewaytest.StartFFmpeg(t, node.URL+"/whip/demo", gatewaytest.FFmpegOptions{})
-	awaitRoom(t, node, "demo") // else the page would ask more than once
+	awaitRoom(t, node, "demo") // otherwise the page would POST more than once
 	viewer := b.Open(node.URL+"/play/demo", gatewaytest.PageOptions{})
 	viewer.WaitFrames(30, joinLimit)
 
-	_ = first.Stop() // ffmpeg's status tells of its own end, not of ours
+	_ = first.Stop() // ffmpeg's exit status says nothing about the node
 	second := gatewaytest.StartFFmpeg(t, node.URL+"/whip/demo", gatewaytest.FFmpegOptions{})
-	goesOn(t, viewer, "video/H264", second.Frames)
+	checkResumes(t, viewer, "video/H264", second.Frames)
 
 	_ = second.Stop()
-	third := onAir(t, b, node.URL+"/publish/demo?auto=1&codec=vp8&width=640&height=360&fps=30")
-	goesOn(t, viewer, "video/VP8", encoded(third))
-	checkQuiet(t, viewer, third)
+	third := publishFromPage(t, b, node.URL+"/publish/demo?auto=1&codec=vp8&width=640&height=360&fps=30")
+	checkResumes(t, viewer, "video/VP8", encodedFrames(third))
+	checkNoPageErrors(t, viewer, third)
 }
 
-// goesOn waits for frames of the codec and looks at some steady seconds.
-func goesOn(t *testing.T, viewer *gatewaytest.Page, codec string, sent func() int) {
+// checkResumes waits for frames of the codec and checks a few seconds of steady
+// playback.
+func checkResumes(t *testing.T, viewer *gatewaytest.Page, codec string, sent func() int) {
 	t.Helper()
 	was := viewer.Report().In("video").FramesDecoded
 	viewer.Wait("frames of the new publisher", joinLimit, func(r gatewaytest.Report) bool {
@@ -46,17 +47,18 @@ func goesOn(t *testing.T, viewer *gatewaytest.Page, codec string, sent func() in
 	from, before := sent(), viewer.Report()
 	pause(t, 4*time.Second)
 	to, after := sent(), viewer.Report()
-	checkPlays(t, []window{between(before, after)}, to-from)
+	checkPlays(t, []playbackWindow{windowBetween(before, after)}, to-from)
 	if after.Posts != 1 || after.Connections != 1 {
 		t.Errorf("the viewer has made %d POSTs and %d connections, want 1 each", after.Posts, after.Connections)
 	}
 }
 
-// ICE restarts in mid-play: of the viewer, then of the publisher.
+// TestE2EICERestart restarts ICE during playback, first at the viewer and then at the
+// publisher.
 func TestE2EICERestart(t *testing.T) {
 	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{})
 	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
-	publisher := onAir(t, b, node.URL+"/publish/demo?auto=1&codec=vp8&width=640&height=360&fps=30")
+	publisher := publishFromPage(t, b, node.URL+"/publish/demo?auto=1&codec=vp8&width=640&height=360&fps=30")
 	viewer := b.Open(node.URL+"/play/demo", gatewaytest.PageOptions{})
 	viewer.WaitFrames(60, joinLimit)
 	for _, tt := range []struct {
@@ -74,7 +76,7 @@ func TestE2EICERestart(t *testing.T) {
 			n := viewer.Report().Callbacks
 			viewer.WaitFrames(n+60, joinLimit)
 			frames := viewer.Frames()
-			last := startTime.Add(-time.Second) // not older: before, nothing is promised
+			last := startTime.Add(-time.Second) // earlier frames are not subject to the limit
 			var longest time.Duration
 			for _, f := range frames {
 				if f.At.After(last) {
@@ -91,19 +93,19 @@ func TestE2EICERestart(t *testing.T) {
 			}
 		})
 	}
-	checkQuiet(t, viewer, publisher)
+	checkNoPageErrors(t, viewer, publisher)
 }
 
-// SIGTERM with fifty viewers: each is told, and the node has ended within two
-// seconds.
+// TestE2EStop sends SIGTERM with fifty viewers. Each must get close_notify, and the
+// node must exit within two seconds.
 func TestE2EStop(t *testing.T) {
 	const viewers, limit = 50, 2 * time.Second
 	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{})
 	gatewaytest.StartFFmpeg(t, node.URL+"/whip/demo", gatewaytest.FFmpegOptions{Size: "320x180", Bitrate: "100k"})
 	awaitRoom(t, node, "demo")
-	told := make(chan time.Time, viewers)
+	closed := make(chan time.Time, viewers)
 	for range viewers {
-		joinPion(t, node.URL+"/whep/demo", func() { told <- time.Now() })
+		joinPion(t, node.URL+"/whep/demo", func() { closed <- time.Now() })
 	}
 	startTime := time.Now()
 	if err := node.Signal(syscall.SIGTERM); err != nil {
@@ -120,22 +122,22 @@ func TestE2EStop(t *testing.T) {
 			t.Errorf("ended after %v, want %v", took, limit)
 		}
 	case <-time.After(joinLimit):
-		t.Fatal("the node does not end")
+		t.Fatal("the node did not exit")
 	}
-	// close_notify was sent before the end; what pion needs to notice it is
-	// not ours, but a consent timeout takes it five seconds at least.
+	// close_notify was sent before the exit. Allow pion time to notice it, but less
+	// than the five seconds that a consent timeout takes.
 	deadline := time.After(3 * time.Second)
 	for n := range viewers {
 		select {
-		case <-told:
+		case <-closed:
 		case <-deadline:
-			t.Fatalf("%d of %d viewers were told", n, viewers)
+			t.Fatalf("%d of %d viewers got close_notify", n, viewers)
 		}
 	}
 }
 
-// joinPion plays with pion and calls closed when the gateway has sent
-// close_notify. It returns when media came.
+// joinPion plays with pion and calls closed when the gateway sends close_notify. It
+// returns once media arrives.
 func joinPion(t *testing.T, url string, closed func()) {
 	t.Helper()
 	pc, err := webrtc.NewPeerConnection(webrtc.Configuration{})
