@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// answer is what a viewer needs of a server's answer.
+// answer holds the parts of the server's SDP answer that a viewer needs.
 type answer struct {
 	ufrag, pwd  string
 	fingerprint fingerprint
@@ -24,22 +24,22 @@ type fingerprint struct {
 	sum  []byte
 }
 
-// isVideo tells whether packets of a payload type are video.
+// isVideo reports whether payloadType belongs to a video section.
 func (a *answer) isVideo(payloadType uint8) bool {
 	return a.video[payloadType>>6&1]>>(payloadType&63)&1 == 1
 }
 
-// maxCandidates bounds how many addresses of an answer are tried in turn.
+// maxCandidates limits how many candidates of an answer are tried.
 const maxCandidates = 16
 
-// parseAnswer reads an answer. All sections are one bundle, so what the first
-// accepted section says of the transport, or the part before it, holds for all
-// (RFC 9143 section 7.3).
+// parseAnswer parses an SDP answer. All sections share one BUNDLE transport, so the
+// transport attributes of the session or of the first accepted section apply to all of
+// them (RFC 9143 section 7.3).
 func parseAnswer(sdp string) (*answer, error) {
 	a := &answer{}
 	var setup string
 	media, accepted := 0, 0
-	refused := false // the section that is being read
+	refused := false // whether the current section is rejected
 	for line := range strings.SplitSeq(sdp, "\n") {
 		line = strings.TrimRight(line, "\r")
 		if m, ok := strings.CutPrefix(line, "m="); ok {
@@ -87,7 +87,7 @@ func parseAnswer(sdp string) (*answer, error) {
 	return a, nil
 }
 
-// addSection notes the payload types of a media section and tells whether the
+// addSection records the video payload types of an m= line and reports whether the
 // section is accepted.
 func (a *answer) addSection(m []string) bool {
 	if len(m) < 4 || m[1] == "0" {
@@ -119,8 +119,8 @@ func parseFingerprint(value string) (f fingerprint, ok bool) {
 	return fingerprint{strings.ToLower(hash), sum}, true
 }
 
-// parseCandidate takes UDP candidates with an address (RFC 8839 section 5.1). Host
-// names are for browsers on the same link.
+// parseCandidate returns the address of a UDP candidate (RFC 8839 section 5.1). It
+// skips candidates with host names, which are meant for browsers on the same link.
 func parseCandidate(value string) (c netip.AddrPort, ok bool) {
 	f := strings.Fields(value)
 	if len(f) < 8 || f[1] != "1" || !strings.EqualFold(f[2], "udp") {
@@ -134,10 +134,10 @@ func parseCandidate(value string) (c netip.AddrPort, ok bool) {
 	return netip.AddrPortFrom(ip.Unmap(), uint16(port)), true
 }
 
-// reachable is the candidates that a socket bound to an address can send to, in
-// the order in which to try them: those most like it first.
+// reachable returns the candidates in the address family of bind, in the order to try
+// them: bind itself, then those that match it in being loopback or not, then the rest.
 func (a *answer) reachable(bind netip.Addr) []netip.AddrPort {
-	likeness := func(c netip.AddrPort) int {
+	rank := func(c netip.AddrPort) int {
 		switch {
 		case c.Addr() == bind:
 			return 0
@@ -146,7 +146,7 @@ func (a *answer) reachable(bind netip.Addr) []netip.AddrPort {
 		}
 		return 2
 	}
-	fit := slices.DeleteFunc(slices.Clone(a.candidates), func(c netip.AddrPort) bool { return c.Addr().Is4() != bind.Is4() })
-	slices.SortStableFunc(fit, func(x, y netip.AddrPort) int { return likeness(x) - likeness(y) })
-	return fit
+	candidates := slices.DeleteFunc(slices.Clone(a.candidates), func(c netip.AddrPort) bool { return c.Addr().Is4() != bind.Is4() })
+	slices.SortStableFunc(candidates, func(x, y netip.AddrPort) int { return rank(x) - rank(y) })
+	return candidates
 }

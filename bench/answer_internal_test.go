@@ -21,7 +21,7 @@ a=candidate:1 1 UDP 2130706430 127.0.0.1 5001 typ host generation 0
 a=candidate:1 1 tcp 2130706429 127.0.0.1 5002 typ host tcptype passive
 a=candidate:1 2 udp 2130706428 127.0.0.1 5003 typ host
 a=candidate:1 1 udp 2130706427 ::1 5004 typ host
-a=candidate:1 1 udp 2130706426 somebody.local 5005 typ host
+a=candidate:1 1 udp 2130706426 browser.local 5005 typ host
 a=candidate:1 1 udp 2130706425 192.0.2.1 5000 typ srflx raddr 10.0.0.1 rport 1
 a=candidate:1 1 udp 1 127.0.0.1 0 typ host
 m=video 9 UDP/TLS/RTP/SAVPF 106 45
@@ -39,7 +39,7 @@ func TestParseAnswer(t *testing.T) {
 			t.Errorf("got %+v", a)
 		}
 		if !a.isVideo(106) || !a.isVideo(45) || a.isVideo(111) || a.isVideo(0) {
-			t.Errorf("the video types are %b", a.video)
+			t.Errorf("got video payload types %b, want 45 and 106", a.video)
 		}
 		for bind, want := range map[string]string{
 			"127.0.0.1": "127.0.0.1:5001 192.0.2.1:5000",
@@ -57,14 +57,14 @@ func TestParseAnswer(t *testing.T) {
 	}
 }
 
-func TestParseAnswerFaults(t *testing.T) {
+func TestParseAnswerErrors(t *testing.T) {
 	for _, tc := range []struct{ name, from, to, want string }{
 		{"not an answer", goodAnswer, "no SDP at all", "no media section"},
 		{"all refused", "9 UDP", "0 UDP", "refuses every media section"},
 		{"no credentials", "a=ice-ufrag:", "a=x:", "no ICE credentials"},
 		{"no role", "a=setup:passive", "a=setup:actpass", "DTLS role"},
 		{"no fingerprint", "SHA-256", "md5", "no fingerprint"},
-		{"a fingerprint that is none", "AA:BB", "AA:ZZ", "no fingerprint"},
+		{"malformed fingerprint", "AA:BB", "AA:ZZ", "no fingerprint"},
 	} {
 		_, err := parseAnswer(strings.ReplaceAll(goodAnswer, tc.from, tc.to))
 		if err == nil || !strings.Contains(err.Error(), tc.want) {
@@ -73,7 +73,7 @@ func TestParseAnswerFaults(t *testing.T) {
 	}
 }
 
-// TestParseAnswerSkipsRefused: what a refused section says counts for nothing.
+// TestParseAnswerSkipsRefused checks that attributes of a rejected section are ignored.
 func TestParseAnswerSkipsRefused(t *testing.T) {
 	sdp := strings.Replace(goodAnswer, "m=audio 9", "m=audio 0", 1) + "a=ice-pwd:second\na=fingerprint:sha-256 DD\n"
 	a, err := parseAnswer(sdp)
@@ -85,7 +85,8 @@ func TestParseAnswerSkipsRefused(t *testing.T) {
 	}
 }
 
-// FuzzAnswer: whatever a server answers is read to its end, within bounds.
+// FuzzAnswer checks that parseAnswer returns either an error or a complete answer
+// within the limits.
 func FuzzAnswer(f *testing.F) {
 	f.Add(goodAnswer)
 	f.Add("m=video 9 x 106\r\na=candidate:1 1 udp 1 ::ffff:1.2.3.4 5 typ host\r\na=fingerprint:sha-512 \r\na=setup:active\r\na=ice-ufrag:a\r\na=ice-pwd:b")
@@ -110,7 +111,7 @@ func FuzzAnswer(f *testing.F) {
 			}
 		}
 		if err := a.fingerprint.check([][]byte{[]byte(sdp)}, nil); err == nil && len(a.fingerprint.sum) < 32 {
-			t.Errorf("a digest of %d bytes fits", len(a.fingerprint.sum))
+			t.Errorf("a digest of only %d bytes matched", len(a.fingerprint.sum))
 		}
 	})
 }

@@ -13,42 +13,42 @@ import (
 	"github.com/pion/srtp/v3"
 )
 
-// Config is what to load, and with how much.
+// Config describes the server under test and the load to generate.
 type Config struct {
-	WHIP  string // where to publish to; "": somebody else does
-	WHEP  string // where to play from; "": publish only
-	Token string // bearer token for both; "": none
+	WHIP  string // endpoint to publish to; empty if another client publishes
+	WHEP  string // endpoint to play from; empty to publish only
+	Token string // optional bearer token for both endpoints
 
 	Viewers  []int         // viewers in each step
 	Duration time.Duration // how long each step is measured
-	Settle   time.Duration // between the joins and the measuring
+	Settle   time.Duration // pause between the joins and the measurement
 
-	Bitrate        int           // of the video, bit/s
-	Spacing        time.Duration // between the packets of a frame; 0: back to back
-	IgnoreRequests bool          // send no keyframe when asked
+	Bitrate        int           // video bitrate in bit/s
+	Spacing        time.Duration // gap between the packets of a frame; 0 sends them back to back
+	IgnoreRequests bool          // ignore keyframe requests
 
-	SRTP        []string      // profiles that viewers offer, most wanted first
-	Sample      int           // one viewer in so many decrypts
-	Parallel    int           // joins under way at once
-	Ramp        float64       // joins per second; 0: as fast as they come
+	SRTP        []string      // profiles that viewers offer, in order of preference
+	Sample      int           // one viewer in Sample decrypts the media
+	Parallel    int           // maximum number of concurrent joins
+	Ramp        float64       // joins per second; 0 means unlimited
 	Churn       float64       // viewers replaced per second while measuring
 	JoinTimeout time.Duration // for each join, and for publishing
-	Bind        string        // own address; "": the one that the route to the server has
-	Insecure    bool          // take any TLS certificate
+	Bind        string        // local address; empty uses the source address of the route to the server
+	Insecure    bool          // skip TLS certificate verification
 
-	ServerPID  int // process to account for; 0: none
-	ServerCore int // core that it is pinned to; less than 0: none
+	ServerPID  int // server process to monitor; 0 for none
+	ServerCore int // core that the server is pinned to; negative for none
 
-	FindLimit  bool          // add viewers until the server or the generator can no more
-	MaxLatency time.Duration // of the limit, p99
+	FindLimit  bool          // add viewers until the server or the generator is saturated
+	MaxLatency time.Duration // highest p99 latency that FindLimit accepts
 
-	// Progress is told of what goes on; nil: nobody is.
+	// Progress, if not nil, receives progress messages.
 	Progress func(text string)
 
-	network func(*fleet) (network, error) // nil: the best of this system
+	network func(*fleet) (network, error) // nil selects the platform's default
 }
 
-// DefaultConfig is a small load of a common stream.
+// DefaultConfig returns a configuration for 10 viewers of a 2.5 Mbit/s stream.
 func DefaultConfig() Config {
 	return Config{
 		Viewers: []int{10}, Duration: 20 * time.Second, Settle: 3 * time.Second,
@@ -58,7 +58,7 @@ func DefaultConfig() Config {
 	}
 }
 
-// srtpNames is what profiles are called in flags and reports.
+// srtpNames lists the SRTP profiles by their names in flags and reports.
 var srtpNames = []struct {
 	name    string
 	profile dtls.SRTPProtectionProfile
@@ -86,16 +86,16 @@ func srtpName(p srtp.ProtectionProfile) string {
 	return fmt.Sprintf("%#04x", uint16(p))
 }
 
-// Bounds of what can be asked for.
+// Limits of the configuration.
 const (
 	maxBitrate = 200_000_000
-	maxViewers = 60_000 // of one address, by ports
+	maxViewers = 60_000 // each viewer needs a port on the one local address
 )
 
-// Validate tells what is wrong with the configuration.
+// Validate returns an error that describes the first invalid setting, or nil.
 func (c *Config) Validate() error {
 	if c.WHIP == "" && c.WHEP == "" {
-		return errors.New("bench: no endpoint: name --whip, --whep or both")
+		return errors.New("bench: no endpoint: set --whip, --whep or both")
 	}
 	for name, text := range map[string]string{"--whip": c.WHIP, "--whep": c.WHEP} {
 		if u, err := url.Parse(text); text != "" && (err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "") {
@@ -111,30 +111,30 @@ func (c *Config) Validate() error {
 		}
 	}
 	for _, b := range []struct {
-		wrong      bool
+		invalid    bool
 		flag, want string
 	}{
-		{c.Duration <= 0, "--duration", "more than nothing"},
-		{c.Settle < 0, "--settle", "no less than nothing"},
-		{c.JoinTimeout <= 0, "--join-timeout", "more than nothing"},
+		{c.Duration <= 0, "--duration", "positive"},
+		{c.Settle < 0, "--settle", "0 or more"},
+		{c.JoinTimeout <= 0, "--join-timeout", "positive"},
 		{c.Bitrate < 10_000 || c.Bitrate > maxBitrate, "--bitrate", "between 10 kbit/s and 200 Mbit/s"},
-		{c.Spacing < 0 || c.Spacing >= frameInterval, "--spacing", "less than a frame's 33 ms"},
+		{c.Spacing < 0 || c.Spacing >= frameInterval, "--spacing", "less than the frame interval of 33 ms"},
 		{c.Sample < 1, "--sample", "1 or more"},
 		{c.Parallel < 1, "--parallel", "1 or more"},
-		{c.Ramp < 0, "--ramp", "no less than nothing"},
+		{c.Ramp < 0, "--ramp", "0 or more"},
 		{c.Churn < 0 || c.Churn > 10_000, "--churn", "between 0 and 10000"},
-		{c.ServerPID < 0, "--server-pid", "a process"},
-		{c.MaxLatency <= 0, "--max-latency", "more than nothing"},
+		{c.ServerPID < 0, "--server-pid", "a process ID"},
+		{c.MaxLatency <= 0, "--max-latency", "positive"},
 		{c.FindLimit && c.WHEP == "", "--find-limit", "used with --whep"},
 		{len(c.SRTP) == 0, "--srtp", "one profile or more"},
 	} {
-		if b.wrong {
-			return fmt.Errorf("bench: %s has to be %s", b.flag, b.want)
+		if b.invalid {
+			return fmt.Errorf("bench: %s must be %s", b.flag, b.want)
 		}
 	}
 	for _, name := range c.SRTP {
 		if _, ok := srtpProfile(name); !ok {
-			return fmt.Errorf("bench: --srtp: there is no profile %q: cm, gcm128 and gcm256 are", name)
+			return fmt.Errorf("bench: --srtp: unknown profile %q: use cm, gcm128 or gcm256", name)
 		}
 	}
 	if c.Bind != "" {

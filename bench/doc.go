@@ -1,33 +1,31 @@
-// Package bench loads a WHIP and WHEP server, any one, and measures what comes of
-// it: one publisher of a synthetic H264 and Opus stream, and any number of viewers
-// who each are, to the server, a complete WebRTC peer.
+// Package bench is a load generator for any WHIP and WHEP server. It runs one
+// publisher of a synthetic H264 and Opus stream and any number of viewers, each of
+// which the server sees as a complete WebRTC peer.
 //
-// Run is all of it: it publishes, lets viewers join, measures, and ends every
-// session that it began. Report is what it returns; its field tags are the names
-// that `sluice bench --json` prints, and other programs rely on them: fields may be
-// added, none taken away.
+// Run publishes, joins the viewers, measures, and deletes every session that it
+// created. It returns a Report, whose JSON form is the output of
+// `sluice bench --json`. Other programs rely on that form: fields may be added but
+// not removed.
 //
-// # What is exact
+// # Accuracy
 //
-// Every video packet is stamped with a number and the time when it was sent
-// (stamp). One viewer in Config.Sample decrypts what it gets and reads the stamps,
-// which gives latency and loss end to end; arrival is when the kernel took the
-// packet in, so that a generator that is behind with reading does not count against
-// the server. The other viewers read headers only: their loss is by the server's
-// sequence numbers. What the generator itself could not read in time is counted,
-// and a step that tells more of the generator than of the server says so
-// (Generator.Limit).
+// Every video packet carries a stamp with a number and its send time. One viewer in
+// Config.Sample decrypts its packets and reads the stamps, which gives end-to-end
+// latency and loss. The arrival time is the kernel's receive timestamp, so a
+// generator that reads late does not count against the server. The other viewers
+// read only headers and derive loss from the server's sequence numbers. Packets that
+// the generator dropped itself are counted, and Generator.Limit marks a step in which
+// the generator was the bottleneck.
 //
-// Viewers do not ask the kernel to hand over several packets as one (UDP_GRO), though
-// that would make the generator cheaper: on one machine it would make servers that
-// send with UDP_SEGMENT cheaper, too, by work that any receiver elsewhere leaves them.
+// Viewers do not use UDP_GRO, although it would make the generator cheaper. On a
+// single machine it would also spare a server that sends with UDP_SEGMENT the
+// segmentation work that it has to do for a remote receiver.
 //
 // # Goroutines and locks
 //
-// One thread reads the sockets of all viewers (poller; portableNetwork on systems
-// other than Linux reads each on its own), one goroutine sends their reports and
-// consent checks, and the publisher has a few. A viewer has a goroutine only while
-// it joins. fleet.mu guards all that is counted; the reading thread holds it while
-// it works through what has come. It may be held when pipe.mu is taken, never the
-// other way around.
+// On Linux one thread reads the sockets of all viewers (poller); elsewhere each
+// socket has a goroutine (portableNetwork). One goroutine sends the viewers' receiver
+// reports and consent checks, and the publisher runs a few more. A viewer has its own
+// goroutine only while it joins. fleet.mu guards all counters, and the reader holds
+// it while it processes datagrams. The lock order is fleet.mu, then pipe.mu.
 package bench

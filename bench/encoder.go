@@ -8,26 +8,26 @@ import (
 const (
 	frameRate     = 30
 	frameInterval = time.Second / frameRate
-	// keyInterval is in frames: two seconds.
+	// keyInterval is the keyframe interval in frames (two seconds).
 	keyInterval = 2 * frameRate
-	// keyWeight is how many times the bytes of another frame a keyframe has.
+	// keyWeight is the size of a keyframe relative to a delta frame.
 	keyWeight = 6
-	// maxPayload is that of an RTP packet, its header not counted.
+	// maxPayload is the largest RTP payload, in bytes.
 	maxPayload = 1200
 )
 
-// Parameter sets of H264 constrained baseline, 1280x720, pictures in output order.
+// H264 parameter sets: constrained baseline, 1280x720, no frame reordering.
 var (
 	spsNAL = []byte{0x67, 0x42, 0xc0, 0x1f, 0xda, 0x01, 0x40, 0x16, 0xe4}
 	ppsNAL = []byte{0x68, 0xce, 0x38, 0x80}
-	// seiUUID is what user data of ours goes by (H.264 annex D.1.7).
+	// seiUUID identifies our SEI user data (H.264 annex D.1.7).
 	seiUUID = []byte("sluice bench 001")
 )
 
-// encoder makes pictures that have the shape of H264 and nothing to see in them.
+// encoder generates frames that are structured like H264 but contain only filler.
 type encoder struct {
 	frameBytes int
-	filler     []byte // no zeros, no byte that begins a stamp
+	filler     []byte // contains neither zeros nor the first byte of stampMark
 	payload    []byte
 	frameNum   byte
 }
@@ -39,16 +39,17 @@ func newEncoder(bitrate int) *encoder {
 		payload:    make([]byte, 0, maxPayload),
 	}
 	for i := range e.filler {
-		e.filler[i] = byte(1 + rand.IntN(int(stampMark[0])-1)) //nolint:gosec // G404: filler is no secret
+		e.filler[i] = byte(1 + rand.IntN(int(stampMark[0])-1)) //nolint:gosec // G404: filler is not secret
 	}
 	return e
 }
 
-// emit takes a payload, which holds until it returns, with room for a stamp.
-type emit func(payload, stamp []byte, last bool)
+// emitFunc receives an RTP payload and the part of it that is reserved for the stamp.
+// Both are valid only during the call.
+type emitFunc func(payload, stamp []byte, last bool)
 
-// frame makes the packets of the next picture.
-func (e *encoder) frame(key bool, send emit) {
+// frame generates the packets of the next frame.
+func (e *encoder) frame(key bool, send emitFunc) {
 	if key {
 		e.parameters(send)
 		e.frameNum = 0
@@ -61,8 +62,8 @@ func (e *encoder) frame(key bool, send emit) {
 	e.slice(0x60|1, [2]byte{0x9a | e.frameNum>>3, e.frameNum<<5 | 0x1f}, e.frameBytes, send)
 }
 
-// parameters sends the parameter sets, with a stamp as user data beside them.
-func (e *encoder) parameters(send emit) {
+// parameters sends the parameter sets together with an SEI that carries the stamp.
+func (e *encoder) parameters(send emitFunc) {
 	sei := append([]byte{nalSEI, 5, byte(len(seiUUID) + stampLen)}, seiUUID...)
 	at := len(sei)
 	sei = append(append(sei, make([]byte, stampLen)...), 0x80)
@@ -75,14 +76,14 @@ func (e *encoder) parameters(send emit) {
 }
 
 // slice sends a coded slice of size bytes in fragments (RFC 6184 section 5.8).
-func (e *encoder) slice(nal byte, header [2]byte, size int, send emit) {
-	const room = maxPayload - 2
+func (e *encoder) slice(nal byte, header [2]byte, size int, send emitFunc) {
+	const maxFragment = maxPayload - 2
 	// The last fragment must have room for its stamp.
-	if rest := size % room; rest > 0 && rest < len(header)+stampLen {
+	if rest := size % maxFragment; rest > 0 && rest < len(header)+stampLen {
 		size += len(header) + stampLen - rest
 	}
 	for left := size; left > 0; {
-		n := min(room, left)
+		n := min(maxFragment, left)
 		fu := nal & 0x1f
 		if left == size {
 			fu |= 0x80
@@ -92,7 +93,7 @@ func (e *encoder) slice(nal byte, header [2]byte, size int, send emit) {
 		}
 		p := append(e.payload[:0], nal&0xe0|nalFU, fu)
 		body := len(p)
-		from := rand.IntN(len(e.filler) - room) //nolint:gosec // G404: filler is no secret
+		from := rand.IntN(len(e.filler) - maxFragment) //nolint:gosec // G404: filler is not secret
 		p = append(p, e.filler[from:from+n]...)
 		if left == size {
 			copy(p[body:], header[:])

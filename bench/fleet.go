@@ -5,22 +5,22 @@ import (
 	"time"
 )
 
-// fleet is the viewers that are connected, and what is counted of them.
+// fleet holds the connected viewers and their statistics.
 type fleet struct {
-	mu      sync.Mutex // guards what follows and what viewer says it does
+	mu      sync.Mutex // guards the fields below and the viewer fields marked so
 	viewers []*viewer
 	latency *histogram // of settled viewers
-	gone    totals     // of viewers that have left
-	joining int        // how many are under way
+	removed totals     // of viewers that have left
+	joining int        // number of joins in progress
 }
 
-// totals is sums over viewers.
+// totals holds counters summed over viewers.
 type totals struct {
-	packets, bytes        uint64
-	missing, late, twice  uint64 // by sequence number
-	stamps, stampsMissing uint64
-	stampsLate            uint64
-	undecryptable, drops  uint64
+	packets, bytes            uint64
+	missing, late, duplicates uint64 // by sequence number
+	stamps, stampsMissing     uint64
+	stampsLate                uint64
+	undecryptable, drops      uint64
 }
 
 func (t *totals) add(o totals) {
@@ -28,7 +28,7 @@ func (t *totals) add(o totals) {
 	t.bytes += o.bytes
 	t.missing += o.missing
 	t.late += o.late
-	t.twice += o.twice
+	t.duplicates += o.duplicates
 	t.stamps += o.stamps
 	t.stampsMissing += o.stampsMissing
 	t.stampsLate += o.stampsLate
@@ -36,36 +36,36 @@ func (t *totals) add(o totals) {
 	t.drops += o.drops
 }
 
-// since is what was added after o. What was missing then may have come since, so
-// that a difference can be less than nothing: it counts as nothing.
+// since returns the increase from o to t. Packets that were missing in o may have
+// arrived since, so negative differences are clamped to zero.
 func (t totals) since(o totals) totals {
-	less := func(a, b uint64) uint64 { return a - min(a, b) }
+	clampedSub := func(a, b uint64) uint64 { return a - min(a, b) }
 	return totals{
 		packets: t.packets - o.packets, bytes: t.bytes - o.bytes,
-		missing: less(t.missing, o.missing), late: t.late - o.late, twice: t.twice - o.twice,
-		stamps: t.stamps - o.stamps, stampsMissing: less(t.stampsMissing, o.stampsMissing), stampsLate: t.stampsLate - o.stampsLate,
-		undecryptable: t.undecryptable - o.undecryptable, drops: less(t.drops, o.drops),
+		missing: clampedSub(t.missing, o.missing), late: t.late - o.late, duplicates: t.duplicates - o.duplicates,
+		stamps: t.stamps - o.stamps, stampsMissing: clampedSub(t.stampsMissing, o.stampsMissing), stampsLate: t.stampsLate - o.stampsLate,
+		undecryptable: t.undecryptable - o.undecryptable, drops: clampedSub(t.drops, o.drops),
 	}
 }
 
-// census is the state of the fleet at one moment.
-type census struct {
-	at     time.Time
-	all    totals             // with those that have left
-	own    map[*viewer]uint64 // packets of each that is there
-	closed int                // ended by the server, or silent to consent checks
+// fleetSnapshot is the state of the fleet at one moment.
+type fleetSnapshot struct {
+	at        time.Time
+	all       totals             // includes viewers that have left
+	perViewer map[*viewer]uint64 // packet count of each current viewer
+	closed    int                // viewers closed by the server or by consent expiry
 }
 
-// count takes a census and begins a new histogram of latency, to which all who
-// are connected now will add; it returns the one before.
-func (f *fleet) count() (census, *histogram) {
+// snapshot returns the current state and the latency histogram since the previous call.
+// It starts a new histogram, to which all current viewers contribute.
+func (f *fleet) snapshot() (fleetSnapshot, *histogram) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	c := census{at: time.Now(), all: f.gone, own: make(map[*viewer]uint64, len(f.viewers))}
+	c := fleetSnapshot{at: time.Now(), all: f.removed, perViewer: make(map[*viewer]uint64, len(f.viewers))}
 	for _, v := range f.viewers {
 		t := v.totals()
 		c.all.add(t)
-		c.own[v] = t.packets
+		c.perViewer[v] = t.packets
 		if v.ended {
 			c.closed++
 		}
@@ -76,8 +76,8 @@ func (f *fleet) count() (census, *histogram) {
 	return c, before
 }
 
-// of sums what the viewers of an earlier census have now.
-func (f *fleet) of(viewers map[*viewer]uint64) (t totals) {
+// sum returns the current totals of the viewers of an earlier snapshot.
+func (f *fleet) sum(viewers map[*viewer]uint64) (t totals) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for v := range viewers {
@@ -86,28 +86,28 @@ func (f *fleet) of(viewers map[*viewer]uint64) (t totals) {
 	return t
 }
 
-// add takes a viewer in.
 func (f *fleet) add(v *viewer) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.viewers = append(f.viewers, v)
 }
 
-// take takes the n viewers out that have been there longest. Their counts stay.
-func (f *fleet) take(n int) []*viewer {
+// removeOldest removes and returns the n oldest viewers. Their counters remain in the
+// totals.
+func (f *fleet) removeOldest(n int) []*viewer {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	n = min(n, len(f.viewers))
 	out := f.viewers[:n:n]
 	f.viewers = append([]*viewer(nil), f.viewers[n:]...)
 	for _, v := range out {
-		f.gone.add(v.totals())
+		f.removed.add(v.totals())
 	}
 	return out
 }
 
-// takeEnded takes out those whose sessions the server has ended.
-func (f *fleet) takeEnded() (ended []*viewer) {
+// removeEnded removes and returns the viewers whose sessions have ended.
+func (f *fleet) removeEnded() (ended []*viewer) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	var rest []*viewer
@@ -117,26 +117,26 @@ func (f *fleet) takeEnded() (ended []*viewer) {
 			continue
 		}
 		ended = append(ended, v)
-		f.gone.add(v.totals())
+		f.removed.add(v.totals())
 	}
 	f.viewers = rest
 	return ended
 }
 
-// list is a copy.
+// list returns a copy of the viewer list.
 func (f *fleet) list() []*viewer {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return append([]*viewer(nil), f.viewers...)
 }
 
-func (f *fleet) begin() {
+func (f *fleet) joinStarted() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.joining++
 }
 
-func (f *fleet) done() {
+func (f *fleet) joinFinished() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.joining--

@@ -6,23 +6,22 @@ import (
 	"time"
 )
 
-// Below 2^fineBits microseconds every value has a bucket of its own, above it
-// every power of two is cut into that many: a quantile is off by less than 1 %.
+// Values below 2^fineBits microseconds have a bucket each. Above that, every power of
+// two is divided into 2^fineBits buckets, so the error of a quantile is below 1 %.
 const (
 	fineBits = 7
 	topBits  = 36 // nineteen hours
 	buckets  = (topBits - fineBits + 1) << fineBits
 )
 
-// histogram counts durations, in bounded memory however many there are.
+// histogram counts durations in constant memory.
 type histogram struct {
 	counts   [buckets]uint64
 	n        uint64
 	max, sum time.Duration
 }
 
-// add counts one duration. Less than nothing, from a clock that was set back,
-// counts as nothing.
+// add counts one duration. A negative duration, caused by a clock step, counts as zero.
 func (h *histogram) add(d time.Duration) {
 	d = max(d, 0)
 	h.counts[bucketOf(uint64(d/time.Microsecond))]++
@@ -40,7 +39,7 @@ func bucketOf(us uint64) int {
 	return shift<<fineBits + int(us>>shift)
 }
 
-// bucketTop is the first duration that is too long for a bucket.
+// bucketTop returns the exclusive upper limit of bucket i.
 func bucketTop(i int) time.Duration {
 	if i < 1<<fineBits {
 		return time.Duration(i+1) * time.Microsecond
@@ -49,8 +48,8 @@ func bucketTop(i int) time.Duration {
 	return time.Duration((i&(1<<fineBits-1)|1<<fineBits)+1) << shift * time.Microsecond
 }
 
-// quantile is the least duration that a share q of all do not exceed; q 1 is the
-// longest, exactly.
+// quantile returns the q-quantile, or 0 if h is empty. For q = 1 it returns the exact
+// maximum.
 func (h *histogram) quantile(q float64) time.Duration {
 	if h.n == 0 {
 		return 0
@@ -68,8 +67,8 @@ func (h *histogram) quantile(q float64) time.Duration {
 	return h.max
 }
 
-// bars sums the buckets up to bounds that people can read, from the first that
-// holds something to the last.
+// bars merges the buckets into bars with round limits, from the first non-empty bar to
+// the last.
 func (h *histogram) bars() []Bar {
 	var bars []Bar
 	step := 0
@@ -77,27 +76,28 @@ func (h *histogram) bars() []Bar {
 		if c == 0 {
 			continue
 		}
-		for barBound(step) < min(bucketTop(i), h.max) {
+		for barLimit(step) < min(bucketTop(i), h.max) {
 			if step++; len(bars) > 0 {
-				bars = append(bars, Bar{UpTo: ms(barBound(step))})
+				bars = append(bars, Bar{UpTo: ms(barLimit(step))})
 			}
 		}
 		if len(bars) == 0 {
-			bars = append(bars, Bar{UpTo: ms(barBound(step))})
+			bars = append(bars, Bar{UpTo: ms(barLimit(step))})
 		}
 		bars[len(bars)-1].Packets += c
 	}
 	return bars
 }
 
-// barBound is the row 50 µs, 100 µs, 200 µs, 500 µs, 1 ms and so on.
-func barBound(step int) time.Duration {
-	bound := 50 * time.Microsecond
+// barLimit returns an element of the series 50 µs, 100 µs, 200 µs, 500 µs, 1 ms and
+// so on.
+func barLimit(step int) time.Duration {
+	limit := 50 * time.Microsecond
 	for i := range step {
-		bound *= 2
+		limit *= 2
 		if i%3 == 2 {
-			bound += bound / 4
+			limit += limit / 4
 		}
 	}
-	return bound
+	return limit
 }

@@ -35,13 +35,13 @@ func TestHistogramQuantiles(t *testing.T) {
 			}
 		}
 		if h.quantile(1) != all[len(all)-1] {
-			t.Errorf("%s: the longest is %v, want %v", name, h.quantile(1), all[len(all)-1])
+			t.Errorf("%s: got maximum %v, want %v", name, h.quantile(1), all[len(all)-1])
 		}
 		var n uint64
 		for i, b := range h.bars() {
 			n += b.Packets
 			if i > 0 && b.UpTo <= h.bars()[i-1].UpTo {
-				t.Errorf("%s: bar %d ends at %v, that before at %v", name, i, b.UpTo, h.bars()[i-1].UpTo)
+				t.Errorf("%s: bar %d ends at %v, the previous one at %v", name, i, b.UpTo, h.bars()[i-1].UpTo)
 			}
 		}
 		if n != uint64(len(all)) {
@@ -53,14 +53,14 @@ func TestHistogramQuantiles(t *testing.T) {
 func TestHistogramBounds(t *testing.T) {
 	var h histogram
 	if h.quantile(.5) != 0 || h.bars() != nil || h.quantiles() != nil || h.latencies() != nil {
-		t.Error("an empty histogram has figures")
+		t.Error("got values from an empty histogram")
 	}
 	h.add(-time.Second)
 	h.add(math.MaxInt64)
 	if h.quantile(.5) != time.Microsecond || h.quantile(1) != math.MaxInt64 {
 		t.Errorf("got %v and %v", h.quantile(.5), h.quantile(1))
 	}
-	// Buckets are without gaps, and none is wider than a hundredth of what is in it.
+	// Buckets are contiguous, and none is wider than 1 % of its values.
 	for i := 1; i < buckets; i++ {
 		bottom, top := bucketTop(i-1), bucketTop(i)
 		if top <= bottom || i >= 1<<fineBits && top-bottom > bottom/100 {
@@ -72,10 +72,10 @@ func TestHistogramBounds(t *testing.T) {
 	}
 }
 
-func TestBarBounds(t *testing.T) {
+func TestBarLimits(t *testing.T) {
 	var got []time.Duration
 	for i := range 7 {
-		got = append(got, barBound(i))
+		got = append(got, barLimit(i))
 	}
 	const us = time.Microsecond
 	if want := []time.Duration{50 * us, 100 * us, 200 * us, 500 * us, 1000 * us, 2000 * us, 5000 * us}; !slices.Equal(got, want) {

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// client speaks WHIP and WHEP, by connections that all viewers share.
+// client sends WHIP and WHEP requests over connections that all viewers share.
 type client struct {
 	http  *http.Client
 	token string
@@ -25,14 +25,14 @@ func newClient(c *Config) *client {
 		Transport: &http.Transport{
 			MaxIdleConnsPerHost: c.Parallel,
 			IdleConnTimeout:     time.Minute,
-			TLSClientConfig:     &tls.Config{InsecureSkipVerify: c.Insecure}, //nolint:gosec // G402: only on demand, to measure a server with a certificate of its own
+			TLSClientConfig:     &tls.Config{InsecureSkipVerify: c.Insecure}, //nolint:gosec // G402: opt-in, for servers with a self-signed certificate
 		},
 	}}
 }
 
-// refusedError is a server that says it is full.
+// refusedError reports a 503 response to an offer.
 type refusedError struct {
-	retryAfter string // "": it did not say
+	retryAfter string // empty if the header was absent
 }
 
 func (e *refusedError) Error() string {
@@ -42,20 +42,20 @@ func (e *refusedError) Error() string {
 	return "refused: 503"
 }
 
-// maxAnswer bounds what is read of a response.
-const maxAnswer = 256 << 10
+// maxResponseSize limits how much of a response body is read.
+const maxResponseSize = 256 << 10
 
-// post sends an offer and returns the answer and the session URL. When ctx ends it
-// waits a little longer for the answer: a session whose URL nobody has read could
-// not be ended.
+// post sends an offer and returns the answer and the session URL. After ctx is done it
+// waits up to leaveTimeout for the response, because a session cannot be deleted
+// without its URL.
 func (c *client) post(ctx context.Context, endpoint, offer string) (sdp, session string, err error) {
 	if err := ctx.Err(); err != nil {
 		return "", "", fmt.Errorf("POST: %w", err)
 	}
-	within, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	opCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(leavePatience, cancel) })()
-	req, err := http.NewRequestWithContext(within, http.MethodPost, endpoint, strings.NewReader(offer))
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(leaveTimeout, cancel) })()
+	req, err := http.NewRequestWithContext(opCtx, http.MethodPost, endpoint, strings.NewReader(offer))
 	if err != nil {
 		return "", "", err
 	}
@@ -63,19 +63,19 @@ func (c *client) post(ctx context.Context, endpoint, offer string) (sdp, session
 	c.authorize(req)
 	resp, err := c.http.Do(req)
 	if err != nil {
-		return "", "", fmt.Errorf("POST: %w", plain(err))
+		return "", "", fmt.Errorf("POST: %w", stripAddresses(err))
 	}
 	defer resp.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseSize))
 	switch {
 	case err != nil:
-		return "", "", fmt.Errorf("POST: read the answer: %w", plain(err))
+		return "", "", fmt.Errorf("POST: read the answer: %w", stripAddresses(err))
 	case resp.StatusCode == http.StatusServiceUnavailable:
 		return "", "", &refusedError{resp.Header.Get("Retry-After")}
 	case resp.StatusCode != http.StatusCreated:
 		return "", "", fmt.Errorf("POST: %s %s", resp.Status, excerpt(body))
 	}
-	// Location may be relative to where the request was sent to in the end.
+	// A relative Location refers to the request URL after redirects.
 	location, err := resp.Location()
 	if err != nil {
 		return "", "", errors.New("POST: 201 without a Location")
@@ -83,7 +83,7 @@ func (c *client) post(ctx context.Context, endpoint, offer string) (sdp, session
 	return string(body), location.String(), nil
 }
 
-// leave ends a session. That it is gone already is no error.
+// leave deletes a session. A session that no longer exists is not an error.
 func (c *client) leave(ctx context.Context, session string) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodDelete, session, nil)
 	if err != nil {
@@ -92,12 +92,12 @@ func (c *client) leave(ctx context.Context, session string) error {
 	c.authorize(req)
 	resp, err := c.http.Do(req)
 	if err != nil {
-		return fmt.Errorf("DELETE: %w", plain(err))
+		return fmt.Errorf("DELETE: %w", stripAddresses(err))
 	}
 	defer resp.Body.Close()
-	// Read to the end, or the connection could not be used again.
-	if _, err := io.Copy(io.Discard, io.LimitReader(resp.Body, maxAnswer)); err != nil {
-		return fmt.Errorf("DELETE: %w", plain(err))
+	// Drain the body so that the connection can be reused.
+	if _, err := io.Copy(io.Discard, io.LimitReader(resp.Body, maxResponseSize)); err != nil {
+		return fmt.Errorf("DELETE: %w", stripAddresses(err))
 	}
 	switch resp.StatusCode {
 	case http.StatusOK, http.StatusNoContent, http.StatusNotFound, http.StatusGone:
@@ -112,9 +112,9 @@ func (c *client) authorize(r *http.Request) {
 	}
 }
 
-// plain takes what differs from viewer to viewer (ports, above all) out of an
-// error, so that equal reasons can be counted.
-func plain(err error) error {
+// stripAddresses removes URLs and addresses, which differ between viewers, from err so
+// that equal failures can be counted together.
+func stripAddresses(err error) error {
 	if u, ok := errors.AsType[*url.Error](err); ok {
 		err = u.Err
 	}
@@ -124,7 +124,7 @@ func plain(err error) error {
 	return err
 }
 
-// excerpt is the beginning of a body, on one line.
+// excerpt returns the start of body as a single line.
 func excerpt(body []byte) string {
 	text := strings.Join(strings.Fields(strings.ToValidUTF8(string(body), "?")), " ")
 	if len(text) > 160 {

@@ -17,7 +17,7 @@ import (
 	"time"
 )
 
-// digests is the hash functions of RFC 8122 that are of this century.
+// digests holds the supported fingerprint hash functions (RFC 8122).
 var digests = map[string]func([]byte) []byte{
 	"sha-256": func(der []byte) []byte { sum := sha256.Sum256(der); return sum[:] },
 	"sha-384": func(der []byte) []byte { sum := sha512.Sum384(der); return sum[:] },
@@ -26,7 +26,7 @@ var digests = map[string]func([]byte) []byte{
 
 var errFingerprint = errors.New("the server's certificate does not match the fingerprint of its answer")
 
-// check tells whether the first of a row of certificates is the one announced.
+// check returns errFingerprint unless the first certificate matches f.
 func (f fingerprint) check(certs [][]byte, _ [][]*x509.Certificate) error {
 	if len(certs) == 0 || !bytes.Equal(digests[f.hash](certs[0]), f.sum) {
 		return errFingerprint
@@ -34,17 +34,17 @@ func (f fingerprint) check(certs [][]byte, _ [][]*x509.Certificate) error {
 	return nil
 }
 
-// identity is the certificate that all viewers share: making one for each would
-// only cost the generator.
+// identity is the DTLS certificate of all viewers. They share it to save the
+// generator's CPU time.
 type identity struct {
 	cert        tls.Certificate
-	fingerprint string // as in an offer
+	fingerprint string // in SDP syntax
 }
 
 func newIdentity() (identity, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return identity{}, fmt.Errorf("bench: make a key: %w", err)
+		return identity{}, fmt.Errorf("bench: generate key: %w", err)
 	}
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(time.Now().UnixNano()),
@@ -53,11 +53,11 @@ func newIdentity() (identity, error) {
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
-		return identity{}, fmt.Errorf("bench: make a certificate: %w", err)
+		return identity{}, fmt.Errorf("bench: create certificate: %w", err)
 	}
 	leaf, err := x509.ParseCertificate(der)
 	if err != nil {
-		return identity{}, fmt.Errorf("bench: read the certificate: %w", err)
+		return identity{}, fmt.Errorf("bench: parse certificate: %w", err)
 	}
 	sum := sha256.Sum256(der)
 	pairs := make([]string, len(sum))
@@ -70,7 +70,7 @@ func newIdentity() (identity, error) {
 	}, nil
 }
 
-// randomText is n random bytes as letters and digits, for ICE credentials.
+// randomText returns n random bytes in hex, for ICE credentials.
 func randomText(n int) string {
 	b := make([]byte, n)
 	_, _ = rand.Read(b) // never fails

@@ -13,7 +13,7 @@ import (
 	"github.com/pion/srtp/v3"
 )
 
-// joiner is what the joins of all viewers share.
+// joiner connects viewers and holds the state that their joins share.
 type joiner struct {
 	client   *client
 	endpoint string
@@ -22,42 +22,43 @@ type joiner struct {
 	profiles []dtls.SRTPProtectionProfile
 	network  network
 	fleet    *fleet
-	patience time.Duration // for each join
-	// hands bounds how many handshakes are under way: more of them would only
-	// make each slower.
-	hands chan struct{}
+	timeout  time.Duration // for each join
+	// handshakeSlots limits concurrent DTLS handshakes. More of them would only slow
+	// each one down.
+	handshakeSlots chan struct{}
 }
 
 const (
-	handshakes = 48
-	// checkInterval is the initial RTO of RFC 8445 section 14.3 for one check at
-	// a time; checkPatience is for each candidate.
+	maxHandshakes = 48
+	// checkInterval is the initial RTO of RFC 8445 section 14.3 for one check at a
+	// time. checkTimeout applies to each candidate.
 	checkInterval = 100 * time.Millisecond
-	checkPatience = 3 * time.Second
+	checkTimeout  = 3 * time.Second
 	flightTimeout = 250 * time.Millisecond
 )
 
-// join makes a connected viewer. A viewer that could not be made has left.
+// join creates and connects a viewer. On failure it deletes the session and closes the
+// socket.
 func (j *joiner) join(ctx context.Context, number int, sampled bool) (*viewer, error) {
 	v := &viewer{
 		fleet: j.fleet, number: number, sampled: sampled, checked: make(chan struct{}, 1),
-		check: checker{ufrag: randomText(4), pwd: randomText(12), tieBreaker: rand.Uint64()}, //nolint:gosec // G404: it breaks ties, no secret
+		check: checker{ufrag: randomText(4), pwd: randomText(12), tieBreaker: rand.Uint64()}, //nolint:gosec // G404: the ICE tie-breaker is not secret
 	}
-	j.fleet.begin()
-	defer j.fleet.done()
+	j.fleet.joinStarted()
+	defer j.fleet.joinFinished()
 	var err error
-	if v.sock, err = j.network.open(j.bind, v); err != nil {
+	if v.sock, err = j.network.decrypt(j.bind, v); err != nil {
 		return nil, err
 	}
-	v.began = time.Now()
-	if err = j.enter(ctx, v); err == nil {
+	v.start = time.Now()
+	if err = j.establish(ctx, v); err == nil {
 		j.fleet.add(v)
 		return v, nil
 	}
 	return nil, errors.Join(err, j.leave(ctx, v))
 }
 
-// stageError says which part of a join failed.
+// stageError names the stage of a join that failed.
 type stageError struct {
 	stage string
 	err   error
@@ -66,48 +67,49 @@ type stageError struct {
 func (e *stageError) Error() string { return e.stage + ": " + e.err.Error() }
 func (e *stageError) Unwrap() error { return e.err }
 
-func (j *joiner) enter(ctx context.Context, v *viewer) error {
+func (j *joiner) establish(ctx context.Context, v *viewer) error {
 	sdp, session, err := j.client.post(ctx, j.endpoint, viewerOffer(v.check.ufrag, v.check.pwd, j.identity.fingerprint, v.sock.local()))
 	if err != nil {
 		return err
 	}
-	v.session, v.answered = session, time.Since(v.began)
+	v.session, v.answered = session, time.Since(v.start)
 	a, err := parseAnswer(sdp)
 	if err != nil {
 		return err
 	}
 	if err := j.nominate(ctx, v, a); err != nil {
-		return &stageError{"ICE", late(ctx, j.patience, err)}
+		return &stageError{"ICE", timeoutOr(ctx, j.timeout, err)}
 	}
 	select {
-	case j.hands <- struct{}{}:
-		defer func() { <-j.hands }()
+	case j.handshakeSlots <- struct{}{}:
+		defer func() { <-j.handshakeSlots }()
 	case <-ctx.Done():
-		return &stageError{"DTLS", late(ctx, j.patience, ctx.Err())}
+		return &stageError{"DTLS", timeoutOr(ctx, j.timeout, ctx.Err())}
 	}
-	if err := j.shake(ctx, v, a); err != nil {
-		return &stageError{"DTLS", late(ctx, j.patience, err)}
+	if err := j.handshake(ctx, v, a); err != nil {
+		return &stageError{"DTLS", timeoutOr(ctx, j.timeout, err)}
 	}
 	return nil
 }
 
-// late is what became of a part of a join whose time is over.
-func late(ctx context.Context, patience time.Duration, err error) error {
+// timeoutOr returns a timeout error if the deadline of ctx has passed, and err
+// otherwise.
+func timeoutOr(ctx context.Context, timeout time.Duration, err error) error {
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return fmt.Errorf("no answer within %v", patience)
+		return fmt.Errorf("no response within %v", timeout)
 	}
 	return err
 }
 
-// nominate finds an address of the server that answers checks.
+// nominate tries the server's candidates in turn until one responds to a check.
 func (j *joiner) nominate(ctx context.Context, v *viewer, a *answer) error {
 	candidates := a.reachable(j.bind)
 	if len(candidates) == 0 {
-		return errors.New("no candidate with UDP and an address of our family")
+		return errors.New("no UDP candidate in the local address family")
 	}
 	for _, to := range candidates {
 		if err := v.sock.connect(to); err != nil {
-			continue // no route to it: the next may have one
+			continue // no route; try the next candidate
 		}
 		v.fleet.mu.Lock()
 		v.remote, v.answer = to, a
@@ -118,27 +120,27 @@ func (j *joiner) nominate(ctx context.Context, v *viewer, a *answer) error {
 		if err != nil {
 			return err
 		}
-		ok, err := v.repeat(ctx, request)
+		ok, err := v.sendCheck(ctx, request)
 		if ok || err != nil {
 			return err
 		}
 	}
-	return errors.New("no check was answered")
+	return errors.New("no response to any connectivity check")
 }
 
-// repeat sends a check until it is answered or not worth more.
-func (v *viewer) repeat(ctx context.Context, request []byte) (answered bool, err error) {
-	patience := time.NewTimer(checkPatience)
-	defer patience.Stop()
-	again := time.NewTicker(checkInterval)
-	defer again.Stop()
+// sendCheck retransmits request until the server responds or checkTimeout has passed.
+func (v *viewer) sendCheck(ctx context.Context, request []byte) (answered bool, err error) {
+	timeout := time.NewTimer(checkTimeout)
+	defer timeout.Stop()
+	retransmit := time.NewTicker(checkInterval)
+	defer retransmit.Stop()
 	for {
-		_ = v.sock.send(request) // a port that is closed may open
+		_ = v.sock.send(request) // a closed port may still open
 		select {
 		case <-v.checked:
 			return true, nil
-		case <-again.C:
-		case <-patience.C:
+		case <-retransmit.C:
+		case <-timeout.C:
 			return false, nil
 		case <-ctx.Done():
 			return false, ctx.Err()
@@ -146,17 +148,18 @@ func (v *viewer) repeat(ctx context.Context, request []byte) (answered bool, err
 	}
 }
 
-// shake does the handshake, keeps its keys and lets go of the rest.
-func (j *joiner) shake(ctx context.Context, v *viewer, a *answer) error {
+// handshake runs the DTLS handshake, keeps the SRTP keys and discards the connection.
+func (j *joiner) handshake(ctx context.Context, v *viewer, a *answer) error {
 	conn, err := j.newConn(v, a)
 	if err != nil {
 		return err
 	}
 	err = conn.HandshakeContext(ctx)
 	if err == nil {
-		err = v.arm(conn, a.passive)
+		err = v.installKeys(conn, a.passive)
 	}
-	// Closing tells the server only of a handshake that failed.
+	// Close reaches the server only if the handshake failed: installKeys retires the
+	// pipe.
 	return errors.Join(err, conn.Close())
 }
 
@@ -183,11 +186,12 @@ func (j *joiner) newConn(v *viewer, a *answer) (*dtls.Conn, error) {
 	return dtls.ServerWithOptions(v.pipe, peer, server...)
 }
 
-// arm takes the keys of a finished handshake.
-func (v *viewer) arm(conn *dtls.Conn, client bool) error {
+// installKeys derives the SRTP contexts from a completed handshake and decrypts the
+// packets that arrived before it.
+func (v *viewer) installKeys(conn *dtls.Conn, client bool) error {
 	state, ok := conn.ConnectionState()
 	if !ok {
-		return errors.New("a connection without a state")
+		return errors.New("connection state is not available")
 	}
 	profile, ok := conn.SelectedSRTPProtectionProfile()
 	if !ok {
@@ -212,28 +216,27 @@ func (v *viewer) arm(conn *dtls.Conn, client bool) error {
 	v.fleet.mu.Lock()
 	defer v.fleet.mu.Unlock()
 	v.profile, v.in, v.out, v.connected = c.Profile, in, out, true
-	v.entered = time.Since(v.began)
+	v.connectTime = time.Since(v.start)
 	for _, d := range v.early {
-		v.open(d.b, d.arrival, d.now)
+		v.decrypt(d.b, d.arrival, d.now)
 	}
 	v.early = nil
 	if !client {
-		v.flight = flight // a server's is the last of all
+		v.flight = flight // the DTLS server sends the final flight
 	}
 	return nil
 }
 
-// leave ends the session and closes the socket. The session is ended even when
-// ctx is over.
+// leave deletes the viewer's session, even if ctx is done, and closes its socket.
 func (j *joiner) leave(ctx context.Context, v *viewer) error {
 	var err error
 	if v.session != "" {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leavePatience)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaveTimeout)
 		defer cancel()
 		err = j.client.leave(ctx, v.session)
 	}
 	return errors.Join(err, v.sock.close())
 }
 
-// leavePatience bounds the end of one session.
-const leavePatience = 5 * time.Second
+// leaveTimeout limits the time to delete one session.
+const leaveTimeout = 5 * time.Second

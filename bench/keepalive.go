@@ -6,44 +6,46 @@ import (
 )
 
 const (
-	// reportInterval is that of receiver reports; consent is asked for half as
-	// often (RFC 7675 section 5.1 wants 4 to 6 seconds at most between checks, and
-	// browsers are quicker).
+	// reportInterval is the interval of receiver reports. Consent checks are sent half
+	// as often (RFC 7675 section 5.1 allows 4 to 6 seconds between checks, and browsers
+	// are quicker).
 	reportInterval = time.Second
-	// consentTimeout is when a viewer would have to stop (RFC 7675 section 5.1).
+	// consentTimeout is the time after which consent expires (RFC 7675 section 5.1).
 	consentTimeout = 30 * time.Second
-	// turns is in how many parts a second's reports are sent.
-	turns = 100
+	// keepAliveSlots is the number of slots over which the reports of one interval are
+	// spread.
+	keepAliveSlots = 100
 )
 
-// keepAlive sends what connected viewers have to send, spread over the time, until
-// ctx ends.
+// keepAlive sends the viewers' receiver reports and consent checks, evenly spread over
+// time, until ctx is done.
 func (f *fleet) keepAlive(ctx context.Context) {
-	tick := time.NewTicker(reportInterval / turns)
+	tick := time.NewTicker(reportInterval / keepAliveSlots)
 	defer tick.Stop()
-	for turn := 0; ; turn++ {
+	for slot := 0; ; slot++ {
 		select {
 		case <-ctx.Done():
 			return
 		case now := <-tick.C:
-			f.turn(turn, now)
+			f.keepAliveSlot(slot, now)
 		}
 	}
 }
 
-// turn serves one part of the viewers.
-func (f *fleet) turn(turn int, now time.Time) {
+// keepAliveSlot serves the viewers of one slot.
+func (f *fleet) keepAliveSlot(slot int, now time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, v := range f.viewers {
-		if v.number%turns == turn%turns {
-			v.keepAlive((turn/turns+v.number/turns)%2 == 0, now)
+		if v.number%keepAliveSlots == slot%keepAliveSlots {
+			v.keepAlive((slot/keepAliveSlots+v.number/keepAliveSlots)%2 == 0, now)
 		}
 	}
 }
 
-// keepAlive needs fleet.mu. What cannot be sent now will be sent next time; a
-// server that is gone shows by the silence.
+// keepAlive sends a receiver report and, if consent is set, a consent check. It ignores
+// send errors: the next interval retries, and consent expires if the server is gone.
+// The caller must hold fleet.mu.
 func (v *viewer) keepAlive(consent bool, now time.Time) {
 	if v.ended {
 		return

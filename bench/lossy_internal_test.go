@@ -16,28 +16,28 @@ import (
 	"github.com/pion/webrtc/v4"
 )
 
-// lossy is a WHEP server of pion's, with full ICE and as DTLS client, that sends
-// one stamped packet each few milliseconds and leaves out some that are known.
-type lossy struct {
+// lossyServer is a pion WHEP server with full ICE that acts as DTLS client. It sends a
+// stamped packet every few milliseconds and drops a known share of them.
+type lossyServer struct {
 	*httptest.Server
 	t       *testing.T
 	running sync.WaitGroup
 	stop    context.CancelFunc
-	ctx     context.Context // of what it starts
+	ctx     context.Context // ends the senders
 	mu      sync.Mutex      // guards conns
 	conns   []*webrtc.PeerConnection
 }
 
 const (
-	// Of the server's numbers every 20th is left out, of those sent every 10th
-	// carries no stamp of a row, so that both kinds of loss differ.
+	// Every 20th sequence number and every 10th stamp number is skipped, so the two
+	// loss figures differ.
 	lostByNumber = 20
 	lostByStamp  = 10
 )
 
-func startLossy(t *testing.T) *lossy {
+func startLossyServer(t *testing.T) *lossyServer {
 	t.Helper()
-	l := &lossy{t: t}
+	l := &lossyServer{t: t}
 	l.ctx, l.stop = context.WithCancel(t.Context())
 	l.Server = httptest.NewServer(http.HandlerFunc(l.serve))
 	t.Cleanup(func() {
@@ -55,7 +55,7 @@ func startLossy(t *testing.T) *lossy {
 	return l
 }
 
-func (l *lossy) serve(w http.ResponseWriter, r *http.Request) {
+func (l *lossyServer) serve(w http.ResponseWriter, r *http.Request) {
 	if r.Method != http.MethodPost {
 		w.WriteHeader(http.StatusOK)
 		return
@@ -73,7 +73,7 @@ func (l *lossy) serve(w http.ResponseWriter, r *http.Request) {
 	http.Error(w, err.Error(), http.StatusInternalServerError)
 }
 
-func (l *lossy) answer(offer string) (string, error) {
+func (l *lossyServer) answer(offer string) (string, error) {
 	m, s := &webrtc.MediaEngine{}, webrtc.SettingEngine{}
 	s.SetIncludeLoopbackCandidate(true)
 	s.SetIPFilter(func(ip net.IP) bool { return ip.IsLoopback() })
@@ -115,8 +115,8 @@ func (l *lossy) answer(offer string) (string, error) {
 	return pc.LocalDescription().SDP, nil
 }
 
-// send begins shortly before the numbers wrap.
-func (l *lossy) send(track *webrtc.TrackLocalStaticRTP) {
+// send sends packets, starting shortly before the sequence number wraps.
+func (l *lossyServer) send(track *webrtc.TrackLocalStaticRTP) {
 	tick := time.NewTicker(2 * time.Millisecond)
 	defer tick.Stop()
 	payload := append([]byte{0x61, 0x9a}, make([]byte, stampLen)...)
@@ -142,9 +142,9 @@ func (l *lossy) send(track *webrtc.TrackLocalStaticRTP) {
 	}
 }
 
-// TestExact: loss and latency that are known are what is reported; of a server with
-// full ICE that is DTLS client, over both networks.
-func TestExact(t *testing.T) {
+// TestReportsKnownLossAndLatency checks the reported loss and latency against known
+// values, with both network implementations.
+func TestReportsKnownLossAndLatency(t *testing.T) {
 	for _, tc := range []struct {
 		name     string
 		open     func(*fleet) (network, error)
@@ -157,7 +157,7 @@ func TestExact(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			c := DefaultConfig()
-			c.WHEP, c.Viewers, c.Sample, c.SRTP = startLossy(t).URL, []int{2}, 1, tc.profiles
+			c.WHEP, c.Viewers, c.Sample, c.SRTP = startLossyServer(t).URL, []int{2}, 1, tc.profiles
 			c.Duration, c.Settle, c.network = 2*time.Second, 200*time.Millisecond, tc.open
 			report, err := Run(t.Context(), c)
 			if err != nil {
@@ -168,26 +168,27 @@ func TestExact(t *testing.T) {
 			if s.Viewers.Connected != 2 || s.Profile == "" || m.Stamps < 10*lostByStamp || m.Undecryptable != 0 || m.Late != 0 || m.Twice != 0 {
 				t.Fatalf("got %+v", s)
 			}
-			// A step may begin and end anywhere in the row: one more or less for each viewer.
+			// A step may start and end anywhere in the pattern: allow one packet per
+			// viewer.
 			if want := float64(m.Packets) / (lostByNumber - 1); float64(m.Missing) < want-2 || float64(m.Missing) > want+2 {
 				t.Errorf("%d of %d packets are missing, want %.1f", m.Missing, m.Packets, want)
 			}
 			if want := float64(m.Stamps) / (lostByStamp - 1); float64(m.StampsMissing) < want-2 || float64(m.StampsMissing) > want+2 {
 				t.Errorf("%d of %d stamps are missing, want %.1f", m.StampsMissing, m.Stamps, want)
 			}
-			// How much more depends on what else the machine does.
+			// The excess over 40 ms depends on the machine's load.
 			if m.Latency.P50 < 40 || m.Latency.P50 > 1000 {
 				t.Errorf("latency %+v, want 40 ms and a little more", m.Latency)
 			}
 			if m.Published != 0 || m.Short != nil || report.Stream != nil {
-				t.Errorf("the report tells of a publisher: %+v", m)
+				t.Errorf("got publisher figures %+v, want none", m)
 			}
 		})
 	}
 }
 
-// TestFailures: joins that fail are told apart by their reasons, and counted.
-func TestFailures(t *testing.T) {
+// TestJoinFailures checks that failed joins are counted by reason.
+func TestJoinFailures(t *testing.T) {
 	answers := make(chan string, 6)
 	for _, a := range []string{"", "", goodAnswer, "nonsense", "503", "503 later"} {
 		answers <- a
@@ -223,7 +224,7 @@ func TestFailures(t *testing.T) {
 	}
 	want := []Failure{
 		{"POST: 404 Not Found no such thing", 2},
-		{"ICE: no answer within 300ms", 1},
+		{"ICE: no response within 300ms", 1},
 		{"the answer has no media section", 1},
 	}
 	for i, f := range s.Join.Failures {
@@ -241,10 +242,10 @@ func TestFailures(t *testing.T) {
 	}
 }
 
-// TestReplacesEnded: a viewer whose session the server has ended is told of, and
-// another one comes for it in the next step.
+// TestReplacesEnded checks that a viewer closed by the server is reported and then
+// replaced in the next step.
 func TestReplacesEnded(t *testing.T) {
-	server := startLossy(t)
+	server := startLossyServer(t)
 	c := DefaultConfig()
 	c.WHEP, c.Viewers, c.Sample = server.URL, []int{2, 2, 2, 2, 2, 2}, 1
 	c.Duration, c.Settle = 700*time.Millisecond, 300*time.Millisecond
@@ -275,20 +276,20 @@ func TestReplacesEnded(t *testing.T) {
 	}
 }
 
-// TestInterruptedJoin: a session that the server opens while the run is being ended
-// is ended, too.
+// TestInterruptedJoin checks that a session created while the run is being cancelled is
+// deleted.
 func TestInterruptedJoin(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	const viewers = 3
-	asked, ended := make(chan struct{}, viewers), make(chan string, viewers)
+	posted, ended := make(chan struct{}, viewers), make(chan string, viewers)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodDelete {
 			ended <- r.URL.Path
 			return
 		}
-		asked <- struct{}{}
-		<-ctx.Done() // all have asked
+		posted <- struct{}{}
+		<-ctx.Done() // all viewers have posted
 		w.Header().Set("Location", "/session")
 		w.WriteHeader(http.StatusCreated)
 		_, _ = io.WriteString(w, goodAnswer)
@@ -296,7 +297,7 @@ func TestInterruptedJoin(t *testing.T) {
 	defer server.Close()
 	go func() { // ends before Run can return
 		for range viewers {
-			<-asked
+			<-posted
 		}
 		stop()
 	}()

@@ -2,12 +2,12 @@ package bench
 
 import "net/netip"
 
-// network moves the datagrams of all viewers. What comes is given to
-// viewer.take with fleet.mu held.
+// network carries the datagrams of all viewers. It passes received datagrams to
+// viewer.handle with fleet.mu held.
 type network interface {
-	// open binds a socket of v's own.
-	open(bind netip.Addr, v *viewer) (socket, error)
-	// close ends what open started; the sockets are closed by then.
+	// open binds a socket for v.
+	decrypt(bind netip.Addr, v *viewer) (socket, error)
+	// close stops the readers. All sockets must be closed first.
 	close() error
 }
 
@@ -16,14 +16,15 @@ type socket interface {
 	local() netip.AddrPort
 	connect(to netip.AddrPort) error
 	send(datagram []byte) error
-	// drops is how many datagrams came and found no room, so far.
+	// drops returns the number of datagrams dropped because the receive buffer was
+	// full.
 	drops() uint64
 	close() error
 }
 
 const (
 	maxDatagram = 1600
-	// wantedBuffer has room for seconds of a common stream: a generator that has to
-	// share its processor is late with reading then, and loses nothing.
-	wantedBuffer = 4 << 20
+	// recvBufferSize holds several seconds of a typical stream, so a generator that
+	// shares its processor can read late without loss.
+	recvBufferSize = 4 << 20
 )

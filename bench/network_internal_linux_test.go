@@ -7,7 +7,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// TestPortableNetwork measures by the network of systems without a better one.
+// TestPortableNetwork runs a measurement with the network used outside Linux.
 func TestPortableNetwork(t *testing.T) {
 	node := gatewaytest.Start(t)
 	c := DefaultConfig()

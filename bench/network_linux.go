@@ -14,35 +14,34 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// poller reads the sockets of all viewers on one thread: epoll tells which have
-// something, recvmmsg takes it. Between two rounds it sleeps, so that more is
-// there to be taken at once; latency is not disturbed by that, since the sampled
-// viewers have the time of arrival from the kernel.
+// poller reads the sockets of all viewers on one thread, with epoll and recvmmsg. It
+// sleeps between rounds to get larger batches. That does not affect the measured
+// latency, because sampled viewers use kernel receive timestamps.
 type poller struct {
 	fleet   *fleet
 	epoll   int
-	ending  atomic.Bool
+	closing atomic.Bool
 	running sync.WaitGroup
-	err     error // of run; read after running
+	err     error // set by run; read after running.Wait
 
 	byFD map[int32]*pollSocket // guarded by fleet.mu
 
 	whole, stamped, heads *receiver // used by run alone
 }
 
-// Naps between rounds. A join takes several exchanges, each of which may have to
-// wait for one.
+// Pauses between polling rounds. The pause is shorter during joins, because each of a
+// join's round trips may have to wait for one.
 const (
-	nap        = time.Millisecond
-	napJoining = 100 * time.Microsecond
-	// endPatience is how long run may take to notice that it is to end.
-	endPatience = 50 * time.Millisecond
+	pollPause        = time.Millisecond
+	pollPauseJoining = 100 * time.Microsecond
+	// pollTimeout is the longest time that run takes to notice close.
+	pollTimeout = 50 * time.Millisecond
 )
 
 func newNetwork(f *fleet) (network, error) {
 	epoll, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
 	if err != nil {
-		return nil, fmt.Errorf("bench: make an epoll instance: %w", err)
+		return nil, fmt.Errorf("bench: create epoll instance: %w", err)
 	}
 	p := &poller{
 		fleet: f, epoll: epoll, byFD: map[int32]*pollSocket{},
@@ -53,7 +52,7 @@ func newNetwork(f *fleet) (network, error) {
 }
 
 func (p *poller) close() error {
-	p.ending.Store(true)
+	p.closing.Store(true)
 	p.running.Wait()
 	return errors.Join(p.err, unix.Close(p.epoll))
 }
@@ -62,8 +61,8 @@ func (p *poller) run() {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	events := make([]unix.EpollEvent, 1024)
-	for !p.ending.Load() {
-		n, err := unix.EpollWait(p.epoll, events, int(endPatience/time.Millisecond))
+	for !p.closing.Load() {
+		n, err := unix.EpollWait(p.epoll, events, int(pollTimeout/time.Millisecond))
 		if err != nil && !errors.Is(err, unix.EINTR) {
 			p.err = fmt.Errorf("bench: wait for datagrams: %w", err)
 			return
@@ -71,7 +70,7 @@ func (p *poller) run() {
 		if n <= 0 {
 			continue
 		}
-		pause := nap
+		pause := pollPause
 		p.fleet.mu.Lock()
 		now := time.Now()
 		for i := range events[:n] {
@@ -80,7 +79,7 @@ func (p *poller) run() {
 			}
 		}
 		if p.fleet.joining > 0 {
-			pause = napJoining
+			pause = pollPauseJoining
 		}
 		p.fleet.mu.Unlock()
 		sleepExactly(pause)
@@ -100,7 +99,7 @@ func (p *poller) drain(s *pollSocket, now time.Time) {
 		n := r.receive(s.fd)
 		for i := range n {
 			b, wire := r.datagram(i)
-			s.viewer.take(b, wire, r.arrival(i), now)
+			s.viewer.handle(b, wire, r.arrival(i), now)
 		}
 		if n < batchLen {
 			return
@@ -108,8 +107,8 @@ func (p *poller) drain(s *pollSocket, now time.Time) {
 	}
 }
 
-// sleepExactly sleeps without Go's timers, which round up to a millisecond when
-// nothing else runs.
+// sleepExactly sleeps without Go's timers, which round up to a millisecond in an idle
+// process.
 func sleepExactly(d time.Duration) {
 	ts := unix.NsecToTimespec(int64(d))
 	for unix.Nanosleep(&ts, &ts) == unix.EINTR {
@@ -121,10 +120,10 @@ type pollSocket struct {
 	poller *poller
 	viewer *viewer
 	fd     int
-	at     netip.AddrPort
+	addr   netip.AddrPort
 }
 
-func (p *poller) open(bind netip.Addr, v *viewer) (socket, error) {
+func (p *poller) decrypt(bind netip.Addr, v *viewer) (socket, error) {
 	s, err := openPollSocket(bind, v.sampled)
 	if err != nil {
 		return nil, fmt.Errorf("open a socket: %w", err)
@@ -155,9 +154,9 @@ func openPollSocket(bind netip.Addr, timestamps bool) (*pollSocket, error) {
 	if err := unix.Bind(fd, sockaddr(netip.AddrPortFrom(bind, 0))); err != nil {
 		return fail("bind", err)
 	}
-	// Without the right to force it the kernel gives what it allows.
-	if unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, wantedBuffer) != nil {
-		if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, wantedBuffer); err != nil {
+	// Without the privilege for SO_RCVBUFFORCE, the kernel caps the size.
+	if unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, recvBufferSize) != nil {
+		if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, recvBufferSize); err != nil {
 			return fail("setsockopt", err)
 		}
 	}
@@ -177,7 +176,7 @@ func openPollSocket(bind netip.Addr, timestamps bool) (*pollSocket, error) {
 	case *unix.SockaddrInet6:
 		port = a.Port
 	}
-	return &pollSocket{fd: fd, at: netip.AddrPortFrom(bind, uint16(port))}, nil
+	return &pollSocket{fd: fd, addr: netip.AddrPortFrom(bind, uint16(port))}, nil
 }
 
 func sockaddr(a netip.AddrPort) unix.Sockaddr {
@@ -187,7 +186,7 @@ func sockaddr(a netip.AddrPort) unix.Sockaddr {
 	return &unix.SockaddrInet6{Port: int(a.Port()), Addr: a.Addr().As16()}
 }
 
-func (s *pollSocket) local() netip.AddrPort { return s.at }
+func (s *pollSocket) local() netip.AddrPort { return s.addr }
 
 func (s *pollSocket) connect(to netip.AddrPort) error {
 	return os.NewSyscallError("connect", unix.Connect(s.fd, sockaddr(to)))
@@ -198,20 +197,21 @@ func (s *pollSocket) send(datagram []byte) error {
 	return os.NewSyscallError("write", err)
 }
 
-// drops asks the kernel (sock_diag(7), SK_MEMINFO_DROPS).
+// drops returns the kernel's drop counter (sock_diag(7), SK_MEMINFO_DROPS), or 0 on
+// error.
 func (s *pollSocket) drops() uint64 {
-	const places, dropped = 9, 8
-	var info [places]uint32
+	const infoLen, dropsIndex = 9, 8
+	var info [infoLen]uint32
 	size := uint32(unsafe.Sizeof(info))
 	_, _, errno := unix.Syscall6(unix.SYS_GETSOCKOPT, uintptr(s.fd), unix.SOL_SOCKET, unix.SO_MEMINFO,
 		uintptr(unsafe.Pointer(&info)), uintptr(unsafe.Pointer(&size)), 0) //nolint:gosec // G103: x/sys has no call for it
 	if errno != 0 {
 		return 0
 	}
-	return uint64(info[dropped])
+	return uint64(info[dropsIndex])
 }
 
-// close keeps the poller from the descriptor before its number is free.
+// close unregisters the descriptor from the poller before its number can be reused.
 func (s *pollSocket) close() error {
 	s.poller.fleet.mu.Lock()
 	defer s.poller.fleet.mu.Unlock()

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// portableNetwork reads each socket on a goroutine of its own. It costs several
-// times what the poller of Linux does, and works everywhere.
+// portableNetwork reads each socket in its own goroutine. It works on every platform
+// but costs several times as much as the Linux poller.
 type portableNetwork struct {
 	fleet   *fleet
 	running sync.WaitGroup
@@ -30,18 +30,18 @@ type portableSocket struct {
 	remote netip.AddrPort
 }
 
-func (n *portableNetwork) open(bind netip.Addr, v *viewer) (socket, error) {
+func (n *portableNetwork) decrypt(bind netip.Addr, v *viewer) (socket, error) {
 	conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(bind, 0)))
 	if err != nil {
-		return nil, fmt.Errorf("open a socket: %w", plain(err))
+		return nil, fmt.Errorf("open a socket: %w", stripAddresses(err))
 	}
-	_ = conn.SetReadBuffer(wantedBuffer) // the system gives what it allows
+	_ = conn.SetReadBuffer(recvBufferSize) // best effort
 	s := &portableSocket{conn: conn}
 	n.running.Go(func() { n.read(s, v) })
 	return s, nil
 }
 
-// read ends when the socket is closed.
+// read passes datagrams to v until the socket is closed.
 func (n *portableNetwork) read(s *portableSocket, v *viewer) {
 	buf := make([]byte, maxDatagram)
 	for {
@@ -54,7 +54,7 @@ func (n *portableNetwork) read(s *portableSocket, v *viewer) {
 		}
 		now := time.Now()
 		n.fleet.mu.Lock()
-		v.take(buf[:size], size, now.UnixNano(), now)
+		v.handle(buf[:size], size, now.UnixNano(), now)
 		n.fleet.mu.Unlock()
 	}
 }
@@ -66,7 +66,7 @@ func (s *portableSocket) peer() netip.AddrPort {
 }
 
 func (s *portableSocket) local() netip.AddrPort {
-	at := s.conn.LocalAddr().(*net.UDPAddr).AddrPort() //nolint:forcetypeassert // a UDPConn has no other
+	at := s.conn.LocalAddr().(*net.UDPAddr).AddrPort() //nolint:forcetypeassert // always a *net.UDPAddr
 	return netip.AddrPortFrom(at.Addr().Unmap(), at.Port())
 }
 
@@ -79,9 +79,9 @@ func (s *portableSocket) connect(to netip.AddrPort) error {
 
 func (s *portableSocket) send(datagram []byte) error {
 	_, err := s.conn.WriteToUDPAddrPort(datagram, s.peer())
-	return plain(err)
+	return stripAddresses(err)
 }
 
-func (s *portableSocket) drops() uint64 { return 0 } // no common way to ask
+func (s *portableSocket) drops() uint64 { return 0 } // no portable counter exists
 
 func (s *portableSocket) close() error { return s.conn.Close() }

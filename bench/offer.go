@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// viewedCodecs is what every viewer offers, most wanted first. The first is what
-// the publisher sends; the others are for streams that somebody else sends.
-var viewedCodecs = []struct{ payloadType, name, parameters string }{
+// viewerCodecs lists the video codecs that viewers offer, in order of preference. The
+// publisher sends the first; the others are for external publishers.
+var viewerCodecs = []struct{ payloadType, name, parameters string }{
 	{"106", "H264/90000", "level-asymmetry-allowed=1;packetization-mode=1;profile-level-id=42e01f"},
 	{"108", "H264/90000", "level-asymmetry-allowed=1;packetization-mode=1;profile-level-id=4d001f"},
 	{"110", "H264/90000", "level-asymmetry-allowed=1;packetization-mode=1;profile-level-id=64001f"},
@@ -17,8 +17,8 @@ var viewedCodecs = []struct{ payloadType, name, parameters string }{
 	{"45", "AV1/90000", ""},
 }
 
-// viewerOffer is the offer of a viewer who takes one audio and one video on one
-// address, without extensions.
+// viewerOffer returns an offer to receive one audio and one video track at one address,
+// without header extensions.
 func viewerOffer(ufrag, pwd, fingerprint string, at netip.AddrPort) string {
 	family, unspecified := "IP4", "0.0.0.0"
 	if at.Addr().Is6() {
@@ -34,11 +34,11 @@ func viewerOffer(ufrag, pwd, fingerprint string, at netip.AddrPort) string {
 	section("0", "audio 9 UDP/TLS/RTP/SAVPF 111")
 	b.WriteString("a=rtpmap:111 opus/48000/2\na=fmtp:111 minptime=10;useinbandfec=1\n")
 	var types []string
-	for _, c := range viewedCodecs {
+	for _, c := range viewerCodecs {
 		types = append(types, c.payloadType)
 	}
 	section("1", "video 9 UDP/TLS/RTP/SAVPF "+strings.Join(types, " "))
-	for _, c := range viewedCodecs {
+	for _, c := range viewerCodecs {
 		fmt.Fprintf(&b, "a=rtpmap:%s %s\n", c.payloadType, c.name)
 		for _, feedback := range []string{"nack", "nack pli", "ccm fir"} {
 			fmt.Fprintf(&b, "a=rtcp-fb:%s %s\n", c.payloadType, feedback)

@@ -9,32 +9,33 @@ import (
 	"github.com/pion/transport/v4/packetio"
 )
 
-// pipe is the connection that a DTLS handshake sees.
+// pipe is the net.PacketConn on which the DTLS handshake runs.
 type pipe struct {
 	in   *packetio.Buffer
 	peer net.Addr
 	send func([]byte) error
 
-	mu      sync.Mutex // guards what follows
-	flight  [][]byte   // sent since something was last delivered
-	heard   bool       // something was delivered since something was last sent
-	retired bool
+	mu        sync.Mutex // guards the fields below
+	flight    [][]byte   // datagrams sent since the last delivery
+	delivered bool       // whether a datagram was delivered since the last send
+	retired   bool
 }
 
 func newPipe(peer net.Addr, send func([]byte) error) *pipe {
 	return &pipe{in: packetio.NewBuffer(), peer: peer, send: send}
 }
 
-// deliver takes what came; what finds no room will be sent again.
+// deliver queues a received datagram. If the buffer is full it drops the datagram, and
+// the peer retransmits.
 func (p *pipe) deliver(b []byte) {
 	p.mu.Lock()
-	p.heard = true
+	p.delivered = true
 	p.mu.Unlock()
 	_, _ = p.in.Write(b) // an error is a full or closed buffer
 }
 
-// retire ends sending, so that the handshake's end looks like nothing from
-// outside, and returns the last flight.
+// retire discards all later writes, so that closing the DTLS connection sends no
+// close_notify. It returns the last flight.
 func (p *pipe) retire() [][]byte {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -53,8 +54,8 @@ func (p *pipe) WriteTo(b []byte, _ net.Addr) (int, error) {
 		p.mu.Unlock()
 		return len(b), nil
 	}
-	if p.heard {
-		p.flight, p.heard = nil, false
+	if p.delivered {
+		p.flight, p.delivered = nil, false
 	}
 	p.flight = append(p.flight, bytes.Clone(b))
 	p.mu.Unlock()
@@ -65,7 +66,7 @@ func (p *pipe) WriteTo(b []byte, _ net.Addr) (int, error) {
 }
 
 func (p *pipe) Close() error                       { return p.in.Close() }
-func (p *pipe) LocalAddr() net.Addr                { return p.peer } // nobody asks
+func (p *pipe) LocalAddr() net.Addr                { return p.peer } // unused
 func (p *pipe) SetDeadline(t time.Time) error      { return p.in.SetReadDeadline(t) }
 func (p *pipe) SetReadDeadline(t time.Time) error  { return p.in.SetReadDeadline(t) }
 func (p *pipe) SetWriteDeadline(_ time.Time) error { return nil }

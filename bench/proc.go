@@ -14,23 +14,23 @@ import (
 // that Go runs on.
 const clockTick = 10 * time.Millisecond
 
-// observer watches the server's process and its core, where there is a /proc.
+// observer reads the usage of the server's process and core from /proc.
 type observer struct {
 	proc fs.FS
 	pid  int // 0: no process
 	core int // less than 0: no core
 }
 
-// usage is what was used up to a moment.
+// usage holds cumulative resource usage.
 type usage struct {
 	cpu     time.Duration // user and system, of the process and its descendants
 	rss     int64         // KiB
-	peak    int64         // KiB, since the process began
-	core    time.Duration // that the core was busy with anything
-	coreAll time.Duration // that the core was there
+	peak    int64         // KiB, since the process started
+	core    time.Duration // busy time of the core, from any process
+	coreAll time.Duration // total time of the core
 }
 
-// now reads what the process and the core used so far.
+// now returns the current usage of the process and the core.
 func (o *observer) now() (u usage, err error) {
 	if o.pid > 0 {
 		if err := o.addTree(&u); err != nil {
@@ -49,8 +49,8 @@ func (o *observer) now() (u usage, err error) {
 	return u, nil
 }
 
-// addTree adds the process and its descendants. One that ends meanwhile is left out,
-// except the first.
+// addTree adds the usage of the process and its descendants to u. It skips descendants
+// that exit meanwhile.
 func (o *observer) addTree(u *usage) error {
 	if err := o.add(o.pid, u); err != nil {
 		return err
@@ -64,7 +64,7 @@ func (o *observer) addTree(u *usage) error {
 		next := children[queue[0]]
 		queue = append(queue[1:], next...)
 		for _, pid := range next {
-			if err := o.add(pid, u); err != nil && !gone(err) {
+			if err := o.add(pid, u); err != nil && !isExited(err) {
 				return err
 			}
 		}
@@ -72,8 +72,9 @@ func (o *observer) addTree(u *usage) error {
 	return nil
 }
 
-// gone is a process that has ended: its files are not there, or empty.
-func gone(err error) bool {
+// isExited reports whether err means that a process has exited: its files are missing
+// or empty.
+func isExited(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, errNoProcess)
 }
 
@@ -90,7 +91,7 @@ func (o *observer) children() (map[int][]int, error) {
 		}
 		text, err := fs.ReadFile(o.proc, e.Name()+"/stat")
 		if err != nil {
-			continue // it has ended, or is not ours to see
+			continue // exited, or not readable
 		}
 		if s, err := parseStat(text); err == nil {
 			children[s.parent] = append(children[s.parent], pid)
@@ -122,14 +123,14 @@ func (o *observer) add(pid int, u *usage) error {
 
 var errNoProcess = errors.New("no process")
 
-// procStat is what is needed of /proc/PID/stat.
+// procStat holds the fields of /proc/PID/stat that are needed.
 type procStat struct {
 	parent int
 	cpu    time.Duration
 }
 
-// parseStat reads /proc/PID/stat (proc_pid_stat(5)). The name of the program is in
-// brackets and may hold anything.
+// parseStat parses /proc/PID/stat (proc_pid_stat(5)). The program name is in
+// parentheses and may contain any character.
 func parseStat(text []byte) (s procStat, err error) {
 	i := bytes.LastIndexByte(text, ')')
 	if i < 0 {
@@ -148,8 +149,8 @@ func parseStat(text []byte) (s procStat, err error) {
 	return procStat{parent, time.Duration(user+system) * clockTick}, nil
 }
 
-// parseStatus reads the memory of /proc/PID/status, in KiB. A process that is ending
-// has none.
+// parseStatus returns the current and peak RSS in /proc/PID/status, in KiB. Both are 0
+// for an exiting process.
 func parseStatus(text string) (rss, peak int64) {
 	for line := range strings.Lines(text) {
 		name, value, _ := strings.Cut(line, ":")

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// process is the files of one process.
-func process(into fstest.MapFS, pid, name, parent string, user, system string, memory string) {
+// addProcess adds the /proc files of one process.
+func addProcess(into fstest.MapFS, pid, name, parent string, user, system string, memory string) {
 	into[pid+"/stat"] = &fstest.MapFile{Data: []byte(pid + " (" + name + ") S " + parent + " 1 1 0 -1 4194560 1 2 3 4 " + user + " " + system + " 0 0 20 0 9 0 1 2 3")}
 	into[pid+"/status"] = &fstest.MapFile{Data: []byte("Name:\t" + name + "\n" + memory)}
 }
@@ -23,11 +23,11 @@ cpu10 9 9 9 9 9 9 9 9 9 9
 cpu1 1 2 3 4 5 6 7 8 100 100
 intr 1
 `)}}
-	process(proc, "10", "a server) S (x", "1", "150", "50", "VmHWM:\t  3000 kB\nVmRSS:\t  2000 kB\n")
-	process(proc, "11", "child", "10", "3", "2", "VmRSS:\t 100 kB\nVmHWM:\t 200 kB\n")
-	process(proc, "12", "grandchild", "11", "1", "0", "")
-	process(proc, "13", "stranger", "1", "1000", "1000", "VmRSS:\t 9999 kB\n")
-	process(proc, "14", "gone child", "10", "7", "7", "")
+	addProcess(proc, "10", "a server) S (x", "1", "150", "50", "VmHWM:\t  3000 kB\nVmRSS:\t  2000 kB\n")
+	addProcess(proc, "11", "child", "10", "3", "2", "VmRSS:\t 100 kB\nVmHWM:\t 200 kB\n")
+	addProcess(proc, "12", "grandchild", "11", "1", "0", "")
+	addProcess(proc, "13", "unrelated", "1", "1000", "1000", "VmRSS:\t 9999 kB\n")
+	addProcess(proc, "14", "gone child", "10", "7", "7", "")
 	delete(proc, "14/status")
 	proc["15/stat"] = &fstest.MapFile{}
 
@@ -35,7 +35,7 @@ intr 1
 	if err != nil {
 		t.Fatal(err)
 	}
-	// 200 ticks of the process, 5 and 1 of those below it, 10 ms each.
+	// 200 ticks of the process plus 5 and 1 of its descendants, 10 ms each.
 	if want := 2060 * time.Millisecond; u.cpu != want || u.rss != 2100 || u.peak != 3200 {
 		t.Errorf("got %+v, want cpu %v, rss 2100, peak 3200", u, want)
 	}
@@ -48,7 +48,7 @@ intr 1
 	}
 }
 
-func TestObserverFaults(t *testing.T) {
+func TestObserverErrors(t *testing.T) {
 	proc := fstest.MapFS{
 		"stat":      {Data: []byte("cpu0 1 2 x 4 5 6 7 8\n")},
 		"1/stat":    {Data: []byte("1 (a) S 0 1")},
@@ -75,8 +75,8 @@ func TestObserverFaults(t *testing.T) {
 	}
 }
 
-// TestObserverOfThis reads this process, on systems that let it.
-func TestObserverOfThis(t *testing.T) {
+// TestObserverOwnProcess reads the usage of this process, where /proc exists.
+func TestObserverOwnProcess(t *testing.T) {
 	o := observer{proc: os.DirFS("/proc"), pid: os.Getpid(), core: -1}
 	u, err := o.now()
 	if errors.Is(err, fs.ErrNotExist) {

@@ -24,22 +24,22 @@ import (
 const (
 	videoType = 106
 	audioType = 111
-	// keyPause is the least time between keyframes that are asked for.
+	// keyPause is the minimum interval between requested keyframes.
 	keyPause      = 500 * time.Millisecond
 	audioInterval = 20 * time.Millisecond
 	audioBytes    = 160 // 64 kbit/s
-	// lateness beyond which a frame is not made up for by haste.
+	// maxLate is the delay beyond which the publisher does not try to catch up.
 	maxLate = 100 * time.Millisecond
 )
 
 // publisher sends one stamped stream by WHIP until it is closed.
 type publisher struct {
-	pc      *webrtc.PeerConnection
-	mux     ice.UDPMux
-	client  *client
-	session string
-	spacing time.Duration
-	obeys   bool // keyframe requests
+	pc             *webrtc.PeerConnection
+	mux            ice.UDPMux
+	client         *client
+	session        string
+	spacing        time.Duration
+	honorsRequests bool // whether keyframe requests trigger a keyframe
 
 	stop    context.CancelFunc
 	running sync.WaitGroup
@@ -47,31 +47,31 @@ type publisher struct {
 	down    chan struct{} // closed when the connection is lost
 
 	packets, keyframes, requests atomic.Uint64
-	wanted                       atomic.Bool // a keyframe
+	keyframeWanted               atomic.Bool
 
 	mu   sync.Mutex // guards late
-	late *histogram // of frames against their time
+	late *histogram // delay of frames against their schedule
 }
 
-// publish goes on air and returns when media flows.
+// publish starts a publisher and returns once it is sending.
 func publish(ctx context.Context, c *Config, client *client, bind netip.Addr) (*publisher, error) {
 	pc, mux, err := newPublisherConn(bind)
 	if err != nil {
-		return nil, fmt.Errorf("bench: make the publisher: %w", err)
+		return nil, fmt.Errorf("bench: create publisher: %w", err)
 	}
-	life, stop := context.WithCancel(context.WithoutCancel(ctx))
+	sendCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	p := &publisher{
-		pc: pc, mux: mux, client: client, spacing: c.Spacing, obeys: !c.IgnoreRequests, stop: stop,
+		pc: pc, mux: mux, client: client, spacing: c.Spacing, honorsRequests: !c.IgnoreRequests, stop: stop,
 		up: make(chan struct{}), down: make(chan struct{}), late: new(histogram),
 	}
-	if err := p.start(ctx, life, c); err != nil {
+	if err := p.start(ctx, sendCtx, c); err != nil {
 		return nil, errors.Join(fmt.Errorf("bench: publish: %w", err), p.close(ctx))
 	}
 	return p, nil
 }
 
-// newPublisherConn binds a socket of its own: pion does not find every address, ::1
-// for one.
+// newPublisherConn returns a peer connection on a socket bound to bind. It binds the
+// socket itself because pion does not gather every address, such as ::1.
 func newPublisherConn(bind netip.Addr) (*webrtc.PeerConnection, ice.UDPMux, error) {
 	m := &webrtc.MediaEngine{}
 	i := &interceptor.Registry{}
@@ -112,13 +112,13 @@ var (
 	}
 )
 
-// start connects, within ctx, and begins to send, until life ends.
-func (p *publisher) start(ctx, life context.Context, c *Config) error {
-	sound, err := p.addTrack(audioCapability, "audio")
+// start connects within ctx and then sends media until sendCtx is done.
+func (p *publisher) start(ctx, sendCtx context.Context, c *Config) error {
+	audioTrack, err := p.addTrack(audioCapability, "audio")
 	if err != nil {
 		return err
 	}
-	picture, err := p.addTrack(videoCapability, "video")
+	videoTrack, err := p.addTrack(videoCapability, "video")
 	if err != nil {
 		return err
 	}
@@ -142,8 +142,8 @@ func (p *publisher) start(ctx, life context.Context, c *Config) error {
 	case <-ctx.Done():
 		return fmt.Errorf("ICE and DTLS: %w", ctx.Err())
 	}
-	p.running.Go(func() { p.sendAudio(life, sound) })
-	p.running.Go(func() { p.sendVideo(life, picture, newEncoder(c.Bitrate)) })
+	p.running.Go(func() { p.sendAudio(sendCtx, audioTrack) })
+	p.running.Go(func() { p.sendVideo(sendCtx, videoTrack, newEncoder(c.Bitrate)) })
 	return nil
 }
 
@@ -156,13 +156,13 @@ func (p *publisher) addTrack(c webrtc.RTPCodecCapability, kind string) (*webrtc.
 	if err != nil {
 		return nil, err
 	}
-	p.running.Go(func() { p.hear(t.Sender()) })
+	p.running.Go(func() { p.readRTCP(t.Sender()) })
 	return track, nil
 }
 
-// hear counts keyframe requests until the sender is closed. Without a reader
-// pion would not answer NACKs either.
-func (p *publisher) hear(s *webrtc.RTPSender) {
+// readRTCP counts keyframe requests until the sender is closed. pion also needs an RTCP
+// reader to answer NACKs.
+func (p *publisher) readRTCP(s *webrtc.RTPSender) {
 	for {
 		packets, _, err := s.ReadRTCP()
 		if err != nil {
@@ -172,7 +172,7 @@ func (p *publisher) hear(s *webrtc.RTPSender) {
 			switch k.(type) {
 			case *rtcp.PictureLossIndication, *rtcp.FullIntraRequest:
 				p.requests.Add(1)
-				p.wanted.Store(p.obeys)
+				p.keyframeWanted.Store(p.honorsRequests)
 			}
 		}
 	}
@@ -208,20 +208,20 @@ func (p *publisher) sendVideo(ctx context.Context, track *webrtc.TrackLocalStati
 	var lastKey time.Time
 	for sinceKey := keyInterval; ctx.Err() == nil; sinceKey++ {
 		p.await(&next)
-		key := sinceKey >= keyInterval || p.wanted.Load() && time.Since(lastKey) >= keyPause
+		key := sinceKey >= keyInterval || p.keyframeWanted.Load() && time.Since(lastKey) >= keyPause
 		if key {
-			p.wanted.Store(false)
+			p.keyframeWanted.Store(false)
 			p.keyframes.Add(1)
 			sinceKey, lastKey = 0, time.Now()
 		}
 		due := time.Now()
-		e.frame(key, func(payload, room []byte, last bool) {
+		e.frame(key, func(payload, stampBuf []byte, last bool) {
 			if p.spacing > 0 {
 				sleepExactly(time.Until(due))
 				due = due.Add(p.spacing)
 			}
 			number++
-			stamp{number, time.Now().UnixNano()}.put(room)
+			stamp{number, time.Now().UnixNano()}.put(stampBuf)
 			p.write(track, rtp.Header{PayloadType: videoType, SequenceNumber: sequence, Timestamp: timestamp, Marker: last}, payload)
 			sequence++
 		})
@@ -230,8 +230,8 @@ func (p *publisher) sendVideo(ctx context.Context, track *webrtc.TrackLocalStati
 	}
 }
 
-// await sleeps until the next frame's time and notes how late it became. A frame
-// that is very late moves all that follow.
+// await sleeps until the next frame is due and records the delay. A delay above maxLate
+// shifts the schedule.
 func (p *publisher) await(next *time.Time) {
 	sleepExactly(time.Until(*next))
 	late := time.Since(*next)
@@ -243,7 +243,7 @@ func (p *publisher) await(next *time.Time) {
 	p.late.add(late)
 }
 
-// lateness is the histogram since it was last asked for.
+// lateness returns the frame delays since the previous call.
 func (p *publisher) lateness() *histogram {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -255,7 +255,7 @@ func (p *publisher) lateness() *histogram {
 func (p *publisher) sendAudio(ctx context.Context, track *webrtc.TrackLocalStaticRTP) {
 	payload := make([]byte, audioBytes)
 	for i := range payload {
-		payload[i] = byte(rand.IntN(256)) //nolint:gosec // G404: filler is no secret
+		payload[i] = byte(rand.IntN(256)) //nolint:gosec // G404: filler is not secret
 	}
 	payload[0] = 0xfc // CELT, 20 ms, stereo, one frame (RFC 6716 section 3.1)
 	tick := time.NewTicker(audioInterval)
@@ -270,19 +270,20 @@ func (p *publisher) sendAudio(ctx context.Context, track *webrtc.TrackLocalStati
 	}
 }
 
-// write sends a packet. The end of the connection is noticed by its state.
+// write sends a packet. It ignores errors: the connection state reports a lost
+// connection.
 func (p *publisher) write(track *webrtc.TrackLocalStaticRTP, h rtp.Header, payload []byte) {
 	h.Version = 2
 	_ = track.WriteRTP(&rtp.Packet{Header: h, Payload: payload})
 	p.packets.Add(1)
 }
 
-// close leaves the air.
+// close stops sending, deletes the session and closes the connection.
 func (p *publisher) close(ctx context.Context) error {
 	p.stop()
 	var err error
 	if p.session != "" {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leavePatience)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaveTimeout)
 		defer cancel()
 		err = p.client.leave(ctx, p.session)
 	}

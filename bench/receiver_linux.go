@@ -7,15 +7,15 @@ import (
 )
 
 const (
-	// batchLen is how many datagrams one call takes: a keyframe, about.
+	// batchLen is the number of datagrams per recvmmsg call, about one keyframe.
 	batchLen = 64
-	// headLen is how much is copied of the datagrams of a viewer who does not
-	// decrypt: all of a connectivity check, any RTP header.
+	// headLen is the number of bytes copied from each datagram for a viewer that does
+	// not decrypt. It covers a whole connectivity check and any RTP header.
 	headLen    = 320
 	controlLen = 64
 )
 
-// receiver is the memory that recvmmsg fills.
+// receiver holds the buffers that recvmmsg fills.
 type receiver struct {
 	size     int
 	buf      []byte
@@ -50,15 +50,15 @@ func newReceiver(size int, timestamps bool) *receiver {
 	return r
 }
 
-// receive takes what has come, up to batchLen datagrams.
+// receive reads up to batchLen datagrams without blocking and returns their number.
 func (r *receiver) receive(fd int) int {
 	if len(r.control) > 0 {
 		for i := range r.messages[:r.used] {
 			r.messages[i].header.SetControllen(controlLen)
 		}
 	}
-	// MSG_TRUNC makes the length that of the datagram, whatever was copied. The
-	// call never blocks, so the scheduler need not hear of it.
+	// With MSG_TRUNC the kernel reports the full length of a truncated datagram. The
+	// call never blocks, so it can bypass the scheduler.
 	messages := unsafe.Pointer(&r.messages) //nolint:gosec // G103: x/sys has no such call
 	n, _, errno := unix.RawSyscall6(unix.SYS_RECVMMSG, uintptr(fd), uintptr(messages),
 		batchLen, unix.MSG_DONTWAIT|unix.MSG_TRUNC, 0, 0)
@@ -70,13 +70,14 @@ func (r *receiver) receive(fd int) int {
 	return int(n)
 }
 
-// datagram is what was copied of a datagram, and how long it was.
+// datagram returns the copied part of datagram i and its length on the wire.
 func (r *receiver) datagram(i int) (b []byte, wire int) {
 	wire = int(r.messages[i].length)
 	return r.buf[i*r.size:][:min(wire, r.size)], wire
 }
 
-// arrival is when a datagram came, in Unix nanoseconds; 0: not known.
+// arrival returns the receive timestamp of datagram i in Unix nanoseconds, or 0 if
+// there is none.
 func (r *receiver) arrival(i int) int64 {
 	if len(r.control) == 0 {
 		return 0
@@ -85,10 +86,10 @@ func (r *receiver) arrival(i int) int64 {
 	if len(b) < unix.CmsgSpace(int(unsafe.Sizeof(unix.Timespec{}))) {
 		return 0
 	}
-	h := (*unix.Cmsghdr)(unsafe.Pointer(&b[0])) //nolint:gosec // G103: the length was looked at
+	h := (*unix.Cmsghdr)(unsafe.Pointer(&b[0])) //nolint:gosec // G103: the length is checked above
 	if h.Level != unix.SOL_SOCKET || h.Type != unix.SCM_TIMESTAMPNS {
 		return 0
 	}
-	ts := (*unix.Timespec)(unsafe.Pointer(&b[unix.CmsgLen(0)])) //nolint:gosec // G103: the length was looked at
+	ts := (*unix.Timespec)(unsafe.Pointer(&b[unix.CmsgLen(0)])) //nolint:gosec // G103: the length is checked above
 	return ts.Nano()
 }

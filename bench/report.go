@@ -8,37 +8,37 @@ import (
 	"time"
 )
 
-// Report is what was measured. Times in it are milliseconds unless their names say
-// otherwise; a field that could not be measured is left out.
+// Report holds the results of a run. Times are in milliseconds unless the name says
+// otherwise. Fields that could not be measured are omitted.
 type Report struct {
 	WHIP    string   `json:"whip,omitempty"`
 	WHEP    string   `json:"whep,omitempty"`
-	Stream  *Stream  `json:"stream,omitempty"` // what was published
+	Stream  *Stream  `json:"stream,omitempty"` // nil if nothing was published
 	SRTP    []string `json:"srtp_offered"`
 	Machine Machine  `json:"machine"`
-	// BeforeRSS is that of the server with the publisher and no viewer.
+	// BeforeRSS is the server's RSS in KiB with the publisher and no viewers.
 	BeforeRSS   int64  `json:"rss_kib_before_viewers,omitempty"`
 	Steps       []Step `json:"steps"`
 	Limit       *Limit `json:"limit,omitempty"`
 	Interrupted bool   `json:"interrupted,omitempty"`
 }
 
-// Stream is what the publisher sends.
+// Stream describes the published stream.
 type Stream struct {
 	Bitrate   int     `json:"video_bit_s"`
 	FrameRate int     `json:"frames_s"`
 	Spacing   float64 `json:"spacing_us"`
 }
 
-// Machine is where the generator runs.
+// Machine describes the host of the generator.
 type Machine struct {
 	OS   string `json:"os"`
 	Arch string `json:"arch"`
-	CPUs int    `json:"cpus"` // that the generator may use
+	CPUs int    `json:"cpus"` // available to the generator
 	Go   string `json:"go"`
 }
 
-// Step is what was measured of one number of viewers.
+// Step holds the results for one number of viewers.
 type Step struct {
 	Viewers   Viewers   `json:"viewers"`
 	Profile   string    `json:"srtp_profile,omitempty"`
@@ -49,22 +49,22 @@ type Step struct {
 	Histogram []Bar     `json:"latency_histogram,omitempty"`
 }
 
-// Viewers is how many there were of each kind.
+// Viewers counts the viewers of a step by outcome.
 type Viewers struct {
-	Asked     int `json:"asked"`     // in this step, with those who were there before
-	Connected int `json:"connected"` // when the measuring began
-	Sampled   int `json:"sampled"`   // of the connected: those who decrypt
-	Refused   int `json:"refused"`   // by 503, those of churn included
-	Failed    int `json:"failed"`    // to join, for any other reason, those of churn included
-	Silent    int `json:"silent"`    // connected all the time, and received nothing
-	Closed    int `json:"closed"`    // by the server, or its consent was missing
+	Asked     int `json:"asked"`     // requested, including those of earlier steps
+	Connected int `json:"connected"` // at the start of the measurement
+	Sampled   int `json:"sampled"`   // connected viewers that decrypt
+	Refused   int `json:"refused"`   // with 503, including churn
+	Failed    int `json:"failed"`    // joins that failed for another reason, including churn
+	Silent    int `json:"silent"`    // connected throughout but received nothing
+	Closed    int `json:"closed"`    // by the server or by consent expiry
 	Replaced  int `json:"replaced"`  // by churn
 }
 
-// Join is how the new viewers of a step came in.
+// Join describes the joins of the new viewers of a step.
 type Join struct {
 	Tried         int        `json:"tried"`
-	Seconds       float64    `json:"seconds"` // for all of them
+	Seconds       float64    `json:"seconds"` // duration of all joins
 	PerSecond     float64    `json:"per_second"`
 	ServerCPU     *float64   `json:"server_cpu_ms_per_join,omitempty"`
 	OwnCPU        float64    `json:"generator_cpu_ms_per_join"`
@@ -78,7 +78,7 @@ type Join struct {
 	Others        *Others    `json:"others,omitempty"`
 }
 
-// Others is what viewers who were there before got during the joins.
+// Others describes the media that existing viewers received during the joins.
 type Others struct {
 	Viewers   int      `json:"viewers"`
 	Latency   *Latency `json:"latency_ms,omitempty"`
@@ -86,20 +86,20 @@ type Others struct {
 	Loss      float64  `json:"loss_percent_sequence"`
 }
 
-// Failure is a reason and how many joins it ended.
+// Failure counts the joins that failed for one reason.
 type Failure struct {
 	Reason string `json:"reason"`
 	Count  int    `json:"count"`
 }
 
-// Quantiles is of times of joins.
+// Quantiles summarizes durations, in milliseconds.
 type Quantiles struct {
 	P50 float64 `json:"p50"`
 	P99 float64 `json:"p99"`
 	Max float64 `json:"max"`
 }
 
-// Media is what all connected viewers got while it was measured.
+// Media describes the media that all viewers received during the measurement.
 type Media struct {
 	Seconds   float64  `json:"seconds"`
 	Published float64  `json:"published_packets_s,omitempty"`
@@ -111,20 +111,21 @@ type Media struct {
 	StampLoss     *float64 `json:"loss_percent_stamps,omitempty"` // end to end, sampled viewers
 	StampsMissing uint64   `json:"missing_stamps"`
 	Stamps        uint64   `json:"received_stamps"`
-	Loss          float64  `json:"loss_percent_sequence"` // by the server's numbers, all viewers
+	Loss          float64  `json:"loss_percent_sequence"` // from the server's sequence numbers, all viewers
 	Missing       uint64   `json:"missing_packets"`
 	Late          uint64   `json:"late_packets"`     // out of order
-	Twice         uint64   `json:"repeated_packets"` // the same number again
+	Twice         uint64   `json:"repeated_packets"` // duplicates
 	Undecryptable uint64   `json:"undecryptable_packets"`
-	// Short is what is missing of published packets times viewers; not with churn. It
-	// is less than nothing when a queue from before was worked off.
+	// Short is the percentage by which the received packets fall short of published
+	// packets times viewers. It is nil with churn, and negative if the server drained
+	// an earlier backlog.
 	Short     *float64 `json:"short_percent,omitempty"`
 	Keyframes uint64   `json:"keyframes"`
 	Requests  uint64   `json:"keyframe_requests"`
 }
 
-// Latency is one-way, from before the publisher seals a packet to its arrival at
-// the viewer's socket.
+// Latency is the one-way delay from before the publisher encrypts a packet to its
+// arrival at the viewer's socket.
 type Latency struct {
 	P50 float64 `json:"p50"`
 	P95 float64 `json:"p95"`
@@ -132,10 +133,10 @@ type Latency struct {
 	Max float64 `json:"max"`
 }
 
-// Server is what the server's process and core used while it was measured.
+// Server is the resource usage of the server during the measurement.
 type Server struct {
 	Cores          float64  `json:"cores"`
-	CoreBusy       *float64 `json:"core_busy,omitempty"` // share of the core that was not idle, whoever used it
+	CoreBusy       *float64 `json:"core_busy,omitempty"` // non-idle share of the core, from any process
 	CPUPerPacket   float64  `json:"cpu_us_per_packet"`
 	CPUPerGB       float64  `json:"cpu_s_per_gb"`
 	ViewersPerCore float64  `json:"viewers_per_core"`
@@ -144,34 +145,37 @@ type Server struct {
 	RSSPerViewer   float64  `json:"rss_kib_per_viewer"`
 }
 
-// Generator is what the measuring itself took, and whether it was at its limit.
+// Generator is the resource usage of the load generator.
 type Generator struct {
 	Cores float64 `json:"cores"`
 	CPUs  int     `json:"cpus"`
-	// Dropped is datagrams that reached a viewer's socket and found no room.
+	// Dropped counts datagrams dropped because a viewer's receive buffer was full.
 	Dropped uint64 `json:"dropped_packets"`
-	// Late is how late the publisher's frames were.
+	// Late is the delay of the publisher's frames against their schedule.
 	Late *Quantiles `json:"publisher_late_ms,omitempty"`
-	// Limit says why figures of this step tell of the generator; "": they do not.
+	// Limit explains why the generator was saturated in this step. It is empty if it
+	// was not.
 	Limit string `json:"limit,omitempty"`
 }
 
-// Bar is how many packets of sampled viewers had a latency of no more than UpTo,
-// and more than that of the bar before.
+// Bar counts the packets of sampled viewers with a latency above that of the previous
+// bar and at most UpTo.
 type Bar struct {
 	UpTo    float64 `json:"up_to_ms"`
 	Packets uint64  `json:"packets"`
 }
 
-// Limit is where --find-limit ended.
+// Limit is the result of --find-limit.
 type Limit struct {
-	Viewers int    `json:"viewers"` // the most that were served well
-	Reason  string `json:"reason"`  // what was wrong with more
-	// Generator: the server might serve more, the generator could not tell.
+	Viewers int    `json:"viewers"` // highest number served without problems
+	Reason  string `json:"reason"`  // why a higher number failed
+	// Generator is true if the generator was the bottleneck, so the server may serve
+	// more.
 	Generator bool `json:"generator"`
 }
 
-// Served tells whether every viewer that the server did not refuse was served.
+// Served reports whether the run completed and every viewer that the server did not
+// refuse received media.
 func (r *Report) Served() bool {
 	for _, s := range r.Steps {
 		if v := s.Viewers; v.Failed > 0 || v.Silent > 0 || v.Closed > 0 {
@@ -181,7 +185,7 @@ func (r *Report) Served() bool {
 	return !r.Interrupted
 }
 
-// WriteJSON writes the report for programs.
+// WriteJSON writes the report as indented JSON.
 func (r *Report) WriteJSON(w io.Writer) error {
 	e := json.NewEncoder(w)
 	e.SetIndent("", "  ")
@@ -191,7 +195,7 @@ func (r *Report) WriteJSON(w io.Writer) error {
 	return nil
 }
 
-// ms is a duration as reports have it: microseconds are the last digit.
+// ms converts d to milliseconds, rounded to the microsecond.
 func ms(d time.Duration) float64 { return rounded(float64(d)/float64(time.Millisecond), 3) }
 
 func rounded(x float64, places int) float64 {
@@ -199,7 +203,7 @@ func rounded(x float64, places int) float64 {
 	return math.Round(x*p) / p
 }
 
-// percent is what share of the whole is missing.
+// percent returns missing as a percentage of missing plus got.
 func percent(missing, got uint64) float64 {
 	if missing == 0 {
 		return 0

@@ -14,20 +14,20 @@ import (
 	"github.com/pion/dtls/v3"
 )
 
-// generator is a run under way.
+// generator holds the state of a run.
 type generator struct {
 	config    *Config
 	observer  *observer
 	fleet     *fleet
 	joiner    *joiner
-	publisher *publisher // nil: somebody else publishes
+	publisher *publisher // nil if another client publishes
 	before    usage      // of the server, without viewers
-	joined    int        // viewers ever tried, of which one in Config.Sample is sampled
+	joined    int        // joins attempted so far; selects the sampled viewers
 	mu        sync.Mutex // guards joined
 }
 
-// Run puts the load on the server and measures it. When ctx ends early, the report
-// holds the steps that were measured. Every session that was begun is ended.
+// Run generates the load and measures the server. If ctx is done early, the report
+// holds the completed steps. Run deletes every session that it created.
 func Run(ctx context.Context, c Config) (report *Report, err error) {
 	if err := c.Validate(); err != nil {
 		return nil, err
@@ -43,7 +43,7 @@ func Run(ctx context.Context, c Config) (report *Report, err error) {
 		stop()
 		running.Wait()
 		if failed := g.close(ctx); failed != nil {
-			c.progress("not every session was ended: %v", failed)
+			c.progress("failed to delete some sessions: %v", failed)
 		}
 	}()
 	if err := g.publish(ctx); err != nil {
@@ -82,17 +82,17 @@ func newGenerator(ctx context.Context, c *Config) (*generator, error) {
 	}
 	var profiles []dtls.SRTPProtectionProfile
 	for _, name := range c.SRTP {
-		p, _ := srtpProfile(name) // Validate knows them
+		p, _ := srtpProfile(name) // checked by Validate
 		profiles = append(profiles, p)
 	}
 	return &generator{config: c, observer: c.observer(), fleet: f, joiner: &joiner{
 		client: newClient(c), endpoint: c.WHEP, bind: bind, identity: identity, profiles: profiles,
-		network: n, fleet: f, patience: c.JoinTimeout, hands: make(chan struct{}, handshakes),
+		network: n, fleet: f, timeout: c.JoinTimeout, handshakeSlots: make(chan struct{}, maxHandshakes),
 	}}, nil
 }
 
-// bindAddress is where viewers and publisher receive: what was asked for, or the
-// address by which this machine reaches the server.
+// bindAddress returns the local address of the viewers and the publisher: Bind if set,
+// or else the source address of the route to the server.
 func (c *Config) bindAddress(ctx context.Context) (netip.Addr, error) {
 	if c.Bind != "" {
 		return netip.ParseAddr(c.Bind)
@@ -108,29 +108,29 @@ func (c *Config) bindAddress(ctx context.Context) (netip.Addr, error) {
 	// Connecting a UDP socket sends nothing; the port does not matter.
 	conn, err := new(net.Dialer).DialContext(ctx, "udp", net.JoinHostPort(u.Hostname(), "9"))
 	if err != nil {
-		return netip.Addr{}, fmt.Errorf("bench: find the way to the server: %w", err)
+		return netip.Addr{}, fmt.Errorf("bench: find route to the server: %w", err)
 	}
 	at, err := netip.ParseAddrPort(conn.LocalAddr().String())
 	if err := errors.Join(err, conn.Close()); err != nil {
-		return netip.Addr{}, fmt.Errorf("bench: find the way to the server: %w", err)
+		return netip.Addr{}, fmt.Errorf("bench: find route to the server: %w", err)
 	}
 	return at.Addr().Unmap().WithZone(""), nil
 }
 
-// publish goes on air, when that is asked for, and notes what the server uses
-// without viewers once it has settled.
+// publish starts the publisher, if WHIP is set, waits for the server to settle and
+// records its usage without viewers.
 func (g *generator) publish(ctx context.Context) error {
 	if g.config.WHIP != "" {
-		within, cancel := context.WithTimeout(ctx, g.config.JoinTimeout)
+		opCtx, cancel := context.WithTimeout(ctx, g.config.JoinTimeout)
 		defer cancel()
-		p, err := publish(within, g.config, g.joiner.client, g.joiner.bind)
+		p, err := publish(opCtx, g.config, g.joiner.client, g.joiner.bind)
 		if err != nil {
 			return err
 		}
 		g.publisher = p
-		g.config.progress("on air")
+		g.config.progress("publishing")
 		if err := wait(ctx, g.config.Settle); err != nil {
-			return nil // ended early, which Run tells
+			return nil // Run reports the interruption
 		}
 	}
 	var err error
@@ -138,7 +138,7 @@ func (g *generator) publish(ctx context.Context) error {
 	return err
 }
 
-// wait waits, unless ctx ends.
+// wait sleeps for d or until ctx is done.
 func wait(ctx context.Context, d time.Duration) error {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -164,7 +164,7 @@ func (g *generator) newReport() *Report {
 	return r
 }
 
-// steps measures one number of viewers after the other.
+// steps measures each configured number of viewers in turn.
 func (g *generator) steps(ctx context.Context, r *Report) error {
 	counts := g.config.Viewers
 	if g.config.WHEP == "" {
@@ -180,9 +180,9 @@ func (g *generator) steps(ctx context.Context, r *Report) error {
 	return nil
 }
 
-// close ends every session, the publisher's last.
+// close deletes every session, the publisher's last.
 func (g *generator) close(ctx context.Context) error {
-	err := g.leave(ctx, g.fleet.take(maxViewers))
+	err := g.leave(ctx, g.fleet.removeOldest(maxViewers))
 	if g.publisher != nil {
 		err = errors.Join(err, g.publisher.close(ctx))
 	}
@@ -191,7 +191,7 @@ func (g *generator) close(ctx context.Context) error {
 	return err
 }
 
-// leave ends sessions, several at a time. Of errors one is enough.
+// leave deletes the viewers' sessions concurrently and returns the first error.
 func (g *generator) leave(ctx context.Context, viewers []*viewer) error {
 	var all sync.WaitGroup
 	slots := make(chan struct{}, g.config.Parallel)

@@ -19,8 +19,8 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// small is a load that a busy machine bears.
-func small(url string) bench.Config {
+// smallLoad returns a load that is light enough for a busy machine.
+func smallLoad(url string) bench.Config {
 	c := bench.DefaultConfig()
 	c.WHIP, c.WHEP = url+"/whip/demo", url+"/whep/demo"
 	c.Viewers, c.Duration, c.Settle = []int{6}, 1500*time.Millisecond, 300*time.Millisecond
@@ -28,18 +28,18 @@ func small(url string) bench.Config {
 	return c
 }
 
-// TestRun measures a node of this process, viewer by viewer and packet by packet.
+// TestRun measures an in-process node.
 func TestRun(t *testing.T) {
 	t.Parallel()
 	node := gatewaytest.Start(t)
-	c := small(node.URL())
-	c.Viewers, c.Settle = []int{3, 6}, time.Second // in which everybody gets a keyframe
+	c := smallLoad(node.URL())
+	c.Viewers, c.Settle = []int{3, 6}, time.Second // long enough for every viewer to get a keyframe
 	report, err := bench.Run(t.Context(), c)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if !report.Served() || len(report.Steps) != 2 {
-		t.Fatalf("not everybody was served: %+v", report)
+		t.Fatalf("got %+v, want two steps with all viewers served", report)
 	}
 	for i, s := range report.Steps {
 		v, m := s.Viewers, s.Media
@@ -56,7 +56,8 @@ func TestRun(t *testing.T) {
 		for _, b := range s.Histogram {
 			bars += b.Packets
 		}
-		// The stamps of a picture's parameter sets and of viewers who came with the step count alike.
+		// The histogram includes the stamps of parameter sets and of the step's new
+		// viewers.
 		if bars != m.Stamps {
 			t.Errorf("step %d: the histogram has %d packets, the viewers %d", i, bars, m.Stamps)
 		}
@@ -65,7 +66,7 @@ func TestRun(t *testing.T) {
 		}
 	}
 	if o := report.Steps[1].Join.Others; o == nil || o.Viewers != 3 {
-		t.Errorf("got %+v, want what the first three got while the others joined", o)
+		t.Errorf("got %+v, want figures for the first three viewers", o)
 	}
 	var text, out bytes.Buffer
 	if err := report.WriteText(&text); err != nil || !bytes.Contains(text.Bytes(), []byte("viewers connected")) {
@@ -76,46 +77,48 @@ func TestRun(t *testing.T) {
 	}
 }
 
-// TestRefusals: the figures of those who were let in are theirs alone.
+// TestRefusals checks that refused viewers do not affect the figures of admitted ones.
 func TestRefusals(t *testing.T) {
 	t.Parallel()
-	const takes = 4
-	full := newGuard(t, gatewaytest.Start(t), func(n int) bool { return n <= takes })
-	c := small(full.URL)
-	c.Viewers = []int{3 * takes}
+	const capacity = 4
+	full := newRefusingProxy(t, gatewaytest.Start(t), func(n int) bool { return n <= capacity })
+	c := smallLoad(full.URL)
+	c.Viewers = []int{3 * capacity}
 	report, err := bench.Run(t.Context(), c)
 	if err != nil {
 		t.Fatal(err)
 	}
 	s := report.Steps[0]
-	if v := s.Viewers; v.Connected != takes || v.Refused != 2*takes || v.Failed != 0 || v.Silent != 0 {
+	if v := s.Viewers; v.Connected != capacity || v.Refused != 2*capacity || v.Failed != 0 || v.Silent != 0 {
 		t.Errorf("got %+v", v)
 	}
-	if s.Join.RetryAfter != 2*takes || s.Join.Refusal == nil || s.Join.Refusal.Max <= 0 {
+	if s.Join.RetryAfter != 2*capacity || s.Join.Refusal == nil || s.Join.Refusal.Max <= 0 {
 		t.Errorf("got %+v", s.Join)
 	}
-	// They would make it 67; what is on its way at the end is less.
+	// Counting refused viewers would give 67 %; packets in flight at the end are far
+	// fewer.
 	if s.Media.Short == nil || *s.Media.Short > 50 || s.Media.Stamps == 0 {
 		t.Errorf("got %+v: refused viewers must not count as missing", s.Media)
 	}
 	if !report.Served() {
-		t.Error("everybody who was let in was served")
+		t.Error("Served() = false, want true")
 	}
 }
 
-// TestFindLimitOfRefusals: a server that refuses says itself what its limit is.
+// TestFindLimitOfRefusals checks that the number of admitted viewers is the limit of a
+// server that refuses.
 func TestFindLimitOfRefusals(t *testing.T) {
 	t.Parallel()
-	const takes = 5
-	full := newGuard(t, gatewaytest.Start(t), func(n int) bool { return n <= takes })
-	c := small(full.URL)
+	const capacity = 5
+	full := newRefusingProxy(t, gatewaytest.Start(t), func(n int) bool { return n <= capacity })
+	c := smallLoad(full.URL)
 	c.Viewers, c.FindLimit, c.MaxLatency = []int{2}, true, time.Minute
 	report, err := bench.Run(t.Context(), c)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if l := report.Limit; l == nil || l.Viewers != takes || l.Generator || len(report.Steps) != 2 {
-		t.Errorf("got %+v after %d steps, want %d viewers after 2", l, len(report.Steps), takes)
+	if l := report.Limit; l == nil || l.Viewers != capacity || l.Generator || len(report.Steps) != 2 {
+		t.Errorf("got %+v after %d steps, want %d viewers after 2", l, len(report.Steps), capacity)
 	}
 	var text bytes.Buffer
 	if err := report.WriteText(&text); err != nil || !bytes.Contains(text.Bytes(), []byte("this machine serves 5 viewers of this stream")) {
@@ -123,15 +126,15 @@ func TestFindLimitOfRefusals(t *testing.T) {
 	}
 }
 
-// TestInterrupt: a run that is ended early leaves no session behind, and tells of
-// the steps it has measured.
+// TestInterrupt checks that a cancelled run deletes its sessions and reports the
+// completed steps.
 func TestInterrupt(t *testing.T) {
 	t.Parallel()
 	node := gatewaytest.Start(t)
-	makeRoom(t, node) // the room that a publisher makes ends with it
+	createRoom(t, node) // a room created implicitly would end with its publisher
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	c := small(node.URL())
+	c := smallLoad(node.URL())
 	c.Viewers, c.Duration = []int{2, 5}, time.Second
 	c.Progress = func(text string) {
 		if strings.HasPrefix(text, "2 of 2 viewers") {
@@ -143,13 +146,13 @@ func TestInterrupt(t *testing.T) {
 		t.Errorf("got %+v, %v", report, err)
 	}
 	// The viewers of the first step and the publisher, and perhaps some of the second.
-	var ended, living struct {
+	var ended, active struct {
 		Items []struct{ Cause string }
 	}
 	get(t, node, "/v1/rooms/demo/sessions?state=ended", &ended)
-	get(t, node, "/v1/rooms/demo/sessions", &living)
-	if len(ended.Items) < 3 || len(living.Items) != 0 {
-		t.Errorf("got %+v and %+v, want three sessions that have ended and none that lives", ended.Items, living.Items)
+	get(t, node, "/v1/rooms/demo/sessions", &active)
+	if len(ended.Items) < 3 || len(active.Items) != 0 {
+		t.Errorf("got %+v and %+v, want at least three ended sessions and no active one", ended.Items, active.Items)
 	}
 	for _, s := range ended.Items {
 		if s.Cause != "deleted" {
@@ -158,10 +161,10 @@ func TestInterrupt(t *testing.T) {
 	}
 }
 
-// TestChurn: who leaves and who comes do not disturb the figures of the others.
+// TestChurn checks that churn does not distort the figures of the other viewers.
 func TestChurn(t *testing.T) {
 	t.Parallel()
-	c := small(gatewaytest.Start(t).URL())
+	c := smallLoad(gatewaytest.Start(t).URL())
 	c.Churn, c.Duration = 5, 2*time.Second
 	report, err := bench.Run(t.Context(), c)
 	if err != nil {
@@ -172,15 +175,15 @@ func TestChurn(t *testing.T) {
 		t.Errorf("got %+v and %+v", s.Viewers, s.Media)
 	}
 	if s.Media.Short != nil {
-		t.Error("with churn nobody knows how many packets there should have been")
+		t.Error("got a Short figure with churn, want nil")
 	}
 }
 
-// TestChurnIsRefused: a server that lets nobody come for those who leave is told of.
+// TestChurnIsRefused checks that refusals of replacement viewers are reported.
 func TestChurnIsRefused(t *testing.T) {
 	t.Parallel()
-	full := newGuard(t, gatewaytest.Start(t), func(n int) bool { return n <= 6 })
-	c := small(full.URL)
+	full := newRefusingProxy(t, gatewaytest.Start(t), func(n int) bool { return n <= 6 })
+	c := smallLoad(full.URL)
 	c.Churn = 2
 	report, err := bench.Run(t.Context(), c)
 	if err != nil {
@@ -192,9 +195,9 @@ func TestChurnIsRefused(t *testing.T) {
 	}
 }
 
-// TestAccounts: the process and the core of the server are accounted for.
-func TestAccounts(t *testing.T) {
-	c := small(gatewaytest.Start(t).URL())
+// TestServerUsage checks that the usage of the server's process and core is reported.
+func TestServerUsage(t *testing.T) {
+	c := smallLoad(gatewaytest.Start(t).URL())
 	c.ServerPID, c.ServerCore, c.Spacing = os.Getpid(), 0, 300*time.Microsecond
 	report, err := bench.Run(t.Context(), c)
 	if err != nil {
@@ -205,7 +208,7 @@ func TestAccounts(t *testing.T) {
 	if r == nil || r.Cores <= 0 || r.CPUPerPacket <= 0 || r.ViewersPerCore <= 0 || r.RSS == 0 || r.PeakRSS < r.RSS || r.CoreBusy == nil || report.BeforeRSS == 0 {
 		t.Fatalf("got %+v", r)
 	}
-	// The server is this process: so is the generator.
+	// The server and the generator are the same process.
 	if d := r.Cores - s.Generator.Cores; d < -.1 || d > .1 {
 		t.Errorf("the server used %.3f cores, the generator %.3f", r.Cores, s.Generator.Cores)
 	}
@@ -214,7 +217,7 @@ func TestAccounts(t *testing.T) {
 	}
 }
 
-// TestIPv6 measures over the other family, where there is one.
+// TestIPv6 runs a measurement over IPv6.
 func TestIPv6(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "[::1]:0")
@@ -222,7 +225,7 @@ func TestIPv6(t *testing.T) {
 		t.Fatal("this machine has no IPv6")
 	}
 	l.Close()
-	c := small(gatewaytest.StartOn(t, "::1").URL())
+	c := smallLoad(gatewaytest.StartOn(t, "::1").URL())
 	report, err := bench.Run(t.Context(), c)
 	if err != nil {
 		t.Fatal(err)
@@ -232,10 +235,10 @@ func TestIPv6(t *testing.T) {
 	}
 }
 
-// TestPublishOnly: without viewers the publisher alone is measured.
+// TestPublishOnly checks a run without viewers.
 func TestPublishOnly(t *testing.T) {
 	t.Parallel()
-	c := small(gatewaytest.Start(t).URL())
+	c := smallLoad(gatewaytest.Start(t).URL())
 	c.WHEP = ""
 	report, err := bench.Run(t.Context(), c)
 	if err != nil {
@@ -246,23 +249,23 @@ func TestPublishOnly(t *testing.T) {
 	}
 }
 
-// TestNotRun: what keeps a run from beginning is told at once.
-func TestNotRun(t *testing.T) {
+// TestRunStartErrors checks that Run returns an error and no report if it cannot start.
+func TestRunStartErrors(t *testing.T) {
 	t.Parallel()
 	node := gatewaytest.Start(t)
-	busy := newGuard(t, node, func(int) bool { return false })
+	busy := newRefusingProxy(t, node, func(int) bool { return false })
 	for _, tc := range []struct {
 		name   string
 		change func(*bench.Config)
 		want   string
 	}{
-		{"nobody there", func(c *bench.Config) { c.WHIP = "http://127.0.0.1:1/whip/demo" }, "connection refused"},
+		{"no server", func(c *bench.Config) { c.WHIP = "http://127.0.0.1:1/whip/demo" }, "connection refused"},
 		{"no such room", func(c *bench.Config) { c.WHIP = node.URL() + "/whip/.demo" }, "404"},
 		{"full", func(c *bench.Config) { c.WHIP = busy.URL + "/whep/demo" }, "refused: 503"},
 		{"no process", func(c *bench.Config) { c.ServerPID = 1 << 30 }, "the server's process"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			c := small(node.URL())
+			c := smallLoad(node.URL())
 			tc.change(&c)
 			if report, err := bench.Run(t.Context(), c); err == nil || report != nil || !strings.Contains(err.Error(), tc.want) {
 				t.Errorf("got %+v, %v; want %q", report, err, tc.want)
@@ -271,8 +274,9 @@ func TestNotRun(t *testing.T) {
 	}
 }
 
-// newGuard is a server before a node that refuses some viewers.
-func newGuard(t *testing.T, node *gatewaytest.Node, admit func(n int) bool) *httptest.Server {
+// newRefusingProxy returns a proxy for node that responds to the nth WHEP offer with
+// 503 unless admit(n) is true.
+func newRefusingProxy(t *testing.T, node *gatewaytest.Node, admit func(n int) bool) *httptest.Server {
 	t.Helper()
 	to, err := url.Parse(node.URL())
 	if err != nil {
@@ -296,7 +300,7 @@ func newGuard(t *testing.T, node *gatewaytest.Node, admit func(n int) bool) *htt
 	return guard
 }
 
-func makeRoom(t *testing.T, node *gatewaytest.Node) {
+func createRoom(t *testing.T, node *gatewaytest.Node) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, node.URL()+"/v1/rooms", strings.NewReader(`{"name":"demo"}`))
 	if err != nil {
@@ -309,7 +313,7 @@ func makeRoom(t *testing.T, node *gatewaytest.Node) {
 	}
 	resp.Body.Close()
 	if resp.StatusCode != http.StatusCreated {
-		t.Fatalf("the room was answered with %s", resp.Status)
+		t.Fatalf("create room: got %s, want 201", resp.Status)
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// selfCPU is the time this process has used, user and system.
+// selfCPU returns the user and system CPU time of this process.
 func selfCPU() (time.Duration, error) {
 	var r unix.Rusage
 	if err := unix.Getrusage(unix.RUSAGE_SELF, &r); err != nil {

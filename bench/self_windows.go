@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// selfCPU is the time this process has used, user and system.
+// selfCPU returns the user and system CPU time of this process.
 func selfCPU() (time.Duration, error) {
 	var created, exited, system, user windows.Filetime
 	if err := windows.GetProcessTimes(windows.CurrentProcess(), &created, &exited, &system, &user); err != nil {

@@ -5,10 +5,9 @@ import (
 	"encoding/binary"
 )
 
-// A stamp tells of a video packet which one it is and when it was sent: four
-// marking bytes, a number and a time, and a check sum. Its digits are seven bits
-// each with the top bit set, so that no byte is zero and nothing in it looks
-// like the start of a NAL unit.
+// An encoded stamp consists of a four-byte marker, the packet number, the send time and
+// a checksum. Each digit has seven bits and the top bit set, so no byte is zero and
+// nothing resembles a NAL start code.
 const (
 	stampLen     = len(stampMark) + numberDigits + timeDigits + 1
 	stampMark    = "\xfd\x9b\xe6\xc1"
@@ -16,7 +15,7 @@ const (
 	timeDigits   = 9 // 63 bits of Unix nanoseconds
 )
 
-// stamp is what a video packet carries.
+// stamp identifies a video packet and its send time.
 type stamp struct {
 	number uint64
 	sent   int64 // Unix nanoseconds
@@ -32,7 +31,7 @@ func (s stamp) put(b []byte) {
 	b[at] = stampSum(b[len(stampMark):at])
 }
 
-// readStamp reads what put wrote.
+// readStamp decodes the stamp at the start of b.
 func readStamp(b []byte) (s stamp, ok bool) {
 	const end = stampLen - 1
 	if len(b) < stampLen || string(b[:len(stampMark)]) != stampMark || b[end] != stampSum(b[len(stampMark):end]) {
@@ -58,8 +57,8 @@ func digits(b []byte) (n uint64) {
 	return n
 }
 
-// stampSum keeps a chance find of the mark from being taken for a stamp. It is a
-// digit of seven bits, too.
+// stampSum returns a one-digit checksum, which rejects accidental matches of the
+// marker.
 func stampSum(b []byte) byte {
 	sum := byte(0x2a)
 	for _, d := range b {
@@ -76,14 +75,15 @@ const (
 	nalFU   = 28
 )
 
-// stampReader finds the stamps in the payloads of one viewer's video. The last
-// bytes of a payload are looked at again with the next one: a server may cut NAL
-// units elsewhere than the publisher did.
+// stampReader finds the stamps in one viewer's video payloads. It scans the tail of
+// each payload again with the next one, because a server may fragment NAL units
+// differently from the publisher.
 type stampReader struct {
-	buf []byte // what is left of the payload before, then this one
+	buf []byte // tail of the previous payload, then the current one
 }
 
-// read calls found with every stamp, and tells whether a keyframe begins here.
+// read calls found for every stamp in payload and reports whether a keyframe starts in
+// it.
 func (r *stampReader) read(payload []byte, found func(stamp)) (keyframe bool) {
 	body, keyframe := h264Body(payload)
 	r.buf = append(r.buf, body...)
@@ -106,8 +106,8 @@ func (r *stampReader) read(payload []byte, found func(stamp)) (keyframe bool) {
 	return keyframe
 }
 
-// h264Body is what follows the headers of the payload format, and whether an IDR
-// picture begins in it.
+// h264Body strips the payload format headers from p and reports whether an IDR slice
+// starts in it.
 func h264Body(p []byte) (body []byte, keyframe bool) {
 	if len(p) < 2 {
 		return nil, false

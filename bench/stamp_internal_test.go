@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func TestStampReadsBack(t *testing.T) {
+func TestStampRoundTrip(t *testing.T) {
 	for _, s := range []stamp{{}, {1, 1}, {1<<35 - 1, 1<<63 - 1}, {12345, time.Now().UnixNano()}} {
 		b := make([]byte, stampLen)
 		s.put(b)
@@ -26,12 +26,12 @@ func TestStampReadsBack(t *testing.T) {
 		}
 	}
 	if _, ok := readStamp(make([]byte, stampLen-1)); ok {
-		t.Error("a stamp was read from too little")
+		t.Error("read a stamp from a truncated buffer")
 	}
 }
 
-// picture is the payloads of one picture as the publisher would send them.
-func picture(e *encoder, key bool, number *uint64) (payloads [][]byte) {
+// framePayloads returns the stamped payloads of the next frame.
+func framePayloads(e *encoder, key bool, number *uint64) (payloads [][]byte) {
 	e.frame(key, func(payload, room []byte, _ bool) {
 		*number++
 		stamp{*number, int64(*number) * 1000}.put(room)
@@ -40,8 +40,7 @@ func picture(e *encoder, key bool, number *uint64) (payloads [][]byte) {
 	return payloads
 }
 
-// TestEncoder: pictures are in packets of the right size, each with one stamp; a
-// second of them has the bit rate.
+// TestEncoder checks the packet sizes, that each packet has one stamp, and the bitrate.
 func TestEncoder(t *testing.T) {
 	for _, bitrate := range []int{10_000, 300_000, 2_500_000, 20_000_000} {
 		e := newEncoder(bitrate)
@@ -50,7 +49,7 @@ func TestEncoder(t *testing.T) {
 		total := 0
 		for n := range keyInterval {
 			keyframes := 0
-			for i, p := range picture(e, n == 0, &number) {
+			for i, p := range framePayloads(e, n == 0, &number) {
 				total += len(p)
 				if len(p) > maxPayload {
 					t.Fatalf("%d bit/s: a payload of %d bytes", bitrate, len(p))
@@ -69,11 +68,11 @@ func TestEncoder(t *testing.T) {
 					keyframes++
 				}
 				if found != 1 {
-					t.Fatalf("%d bit/s: picture %d, packet %d: %d stamps", bitrate, n, i, found)
+					t.Fatalf("%d bit/s: frame %d, packet %d: %d stamps", bitrate, n, i, found)
 				}
 			}
 			if (keyframes == 1) != (n == 0) || keyframes > 1 {
-				t.Errorf("%d bit/s: picture %d looks like %d keyframes", bitrate, n, keyframes)
+				t.Errorf("%d bit/s: frame %d looks like %d keyframes", bitrate, n, keyframes)
 			}
 		}
 		if number != want {
@@ -86,12 +85,13 @@ func TestEncoder(t *testing.T) {
 	}
 }
 
-// TestStampAcrossPackets: a server may cut NAL units where it likes.
+// TestStampAcrossPackets checks that stamps are found after a server refragments NAL
+// units.
 func TestStampAcrossPackets(t *testing.T) {
 	e := newEncoder(2_500_000)
 	var number uint64
-	var nal []byte // the slice, put together again
-	for _, p := range picture(e, false, &number) {
+	var nal []byte // the reassembled slice
+	for _, p := range framePayloads(e, false, &number) {
 		nal = append(nal, p[2:]...)
 	}
 	for _, size := range []int{stampLen, 100, 777, 1188} {
@@ -106,7 +106,7 @@ func TestStampAcrossPackets(t *testing.T) {
 	}
 }
 
-// TestKeyframe: where a keyframe begins, in each form of the payload format.
+// TestKeyframe checks keyframe detection in each H264 packet type.
 func TestKeyframe(t *testing.T) {
 	for _, tc := range []struct {
 		name    string
@@ -134,7 +134,7 @@ func TestKeyframe(t *testing.T) {
 func TestStampReaderAllocs(t *testing.T) {
 	e := newEncoder(2_500_000)
 	var number uint64
-	payloads := picture(e, true, &number)
+	payloads := framePayloads(e, true, &number)
 	var r stampReader
 	seen := 0
 	found := func(stamp) { seen++ }
@@ -144,6 +144,6 @@ func TestStampReaderAllocs(t *testing.T) {
 		}
 	}
 	if n := testing.AllocsPerRun(100, read); n != 0 || seen == 0 {
-		t.Errorf("%v allocations for a picture, %d stamps", n, seen)
+		t.Errorf("%v allocations for a frame, %d stamps", n, seen)
 	}
 }

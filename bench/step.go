@@ -7,19 +7,19 @@ import (
 	"time"
 )
 
-// moment is all that is read at the beginning and the end of measuring.
-type moment struct {
-	census
-	server                      usage
-	self                        time.Duration
-	published, keyframes, asked uint64
+// sample holds the counters at the start or the end of a measurement.
+type sample struct {
+	fleetSnapshot
+	server                         usage
+	self                           time.Duration
+	published, keyframes, requests uint64
 }
 
-// read reads it all, and takes the latencies since it was read before.
-func (g *generator) read() (m moment, latency *histogram, err error) {
-	m.census, latency = g.fleet.count()
+// read returns the current counters and the latencies since the previous call.
+func (g *generator) read() (m sample, latency *histogram, err error) {
+	m.fleetSnapshot, latency = g.fleet.snapshot()
 	if p := g.publisher; p != nil {
-		m.published, m.keyframes, m.asked = p.packets.Load(), p.keyframes.Load(), p.requests.Load()
+		m.published, m.keyframes, m.requests = p.packets.Load(), p.keyframes.Load(), p.requests.Load()
 	}
 	var selfErr error
 	m.server, err = g.observer.now()
@@ -27,34 +27,34 @@ func (g *generator) read() (m moment, latency *histogram, err error) {
 	return m, latency, errors.Join(err, selfErr)
 }
 
-// errPublisherLost is a run that has nothing more to measure.
+// errPublisherLost aborts a run whose publisher has disconnected.
 var errPublisherLost = errors.New("bench: the publisher's connection was lost")
 
-// measure brings the number of viewers to n, waits until they have settled and
-// measures what they get.
+// measure brings the number of viewers to n, waits for them to settle and measures the
+// media that they receive.
 func (g *generator) measure(ctx context.Context, n int) (s Step, err error) {
 	s.Viewers.Asked = n
-	a, err := g.enter(ctx, n, &s)
+	a, err := g.resize(ctx, n, &s)
 	if err != nil {
 		return s, err
 	}
 	if err := wait(ctx, g.config.Settle); err != nil {
 		return s, err
 	}
-	g.firsts(a, &s)
+	g.fillJoinTimes(a, &s)
 
 	before, _, err := g.read()
 	if err != nil {
 		return s, err
 	}
 	if g.publisher != nil {
-		g.publisher.lateness() // that of the joins is not looked at
+		g.publisher.lateness() // discard the delays during the joins
 	}
 	churn, err := g.hold(ctx)
 	if err != nil {
 		return s, err
 	}
-	s.churned(churn)
+	s.addChurn(churn)
 	after, latency, err := g.read()
 	if err != nil {
 		return s, err
@@ -64,35 +64,35 @@ func (g *generator) measure(ctx context.Context, n int) (s Step, err error) {
 	return s, nil
 }
 
-// enter lets viewers join, or leave, until there are n. Those whom the server has
-// put out of a step before are replaced.
-func (g *generator) enter(ctx context.Context, n int, s *Step) (*arrivals, error) {
-	parting := g.fleet.takeEnded()
+// resize adds or removes viewers until there are n. It replaces viewers whose sessions
+// ended in an earlier step.
+func (g *generator) resize(ctx context.Context, n int, s *Step) (*joinResults, error) {
+	leaving := g.fleet.removeEnded()
 	if more := len(g.fleet.list()) - n; more > 0 {
-		parting = append(parting, g.fleet.take(more)...)
+		leaving = append(leaving, g.fleet.removeOldest(more)...)
 	}
-	if err := g.leave(ctx, parting); err != nil {
-		g.config.progress("a session was not ended: %v", err)
+	if err := g.leave(ctx, leaving); err != nil {
+		g.config.progress("failed to delete a session: %v", err)
 	}
-	there := g.fleet.list()
-	if n == len(there) {
-		return &arrivals{}, nil
+	existing := g.fleet.list()
+	if n == len(existing) {
+		return &joinResults{}, nil
 	}
 	before, _, err := g.read()
 	if err != nil {
 		return nil, err
 	}
-	had := g.fleet.of(before.own)
-	began := time.Now()
-	a := g.grow(ctx, n-len(there))
-	took := time.Since(began)
-	got := g.fleet.of(before.own).since(had)
+	had := g.fleet.sum(before.perViewer)
+	start := time.Now()
+	a := g.grow(ctx, n-len(existing))
+	took := time.Since(start)
+	got := g.fleet.sum(before.perViewer).since(had)
 	after, latency, err := g.read()
 	if err != nil {
 		return nil, err
 	}
 	s.Join = Join{
-		Tried: n - len(there), Seconds: rounded(took.Seconds(), 3), RetryAfter: a.advised,
+		Tried: n - len(existing), Seconds: rounded(took.Seconds(), 3), RetryAfter: a.withRetryAfter,
 		Refusal: a.refusals.quantiles(), Failures: a.failures(),
 	}
 	s.Viewers.Refused, s.Viewers.Failed = a.refused, a.failed
@@ -104,27 +104,28 @@ func (g *generator) enter(ctx context.Context, n int, s *Step) (*arrivals, error
 			s.Join.ServerCPU = &each
 		}
 	}
-	if len(there) > 0 {
+	if len(existing) > 0 {
 		s.Join.Others = &Others{
-			Viewers: len(there), Latency: latency.latencies(),
+			Viewers: len(existing), Latency: latency.latencies(),
 			Loss: percent(got.missing, got.packets), StampLoss: percent(got.stampsMissing, got.stamps),
 		}
 	}
 	return a, nil
 }
 
-// firsts tells how long the new viewers waited for what.
-func (g *generator) firsts(a *arrivals, s *Step) {
+// fillJoinTimes sets the quantiles of the time that new viewers took to reach each
+// stage of a join.
+func (g *generator) fillJoinTimes(a *joinResults, s *Step) {
 	var post, connected, media, key histogram
 	g.fleet.mu.Lock()
 	for _, v := range a.viewers {
 		post.add(v.answered)
-		connected.add(v.entered)
+		connected.add(v.connectTime)
 		if !v.firstMedia.IsZero() {
-			media.add(v.firstMedia.Sub(v.began))
+			media.add(v.firstMedia.Sub(v.start))
 		}
 		if !v.firstKey.IsZero() {
-			key.add(v.firstKey.Sub(v.began))
+			key.add(v.firstKey.Sub(v.start))
 		}
 	}
 	g.fleet.mu.Unlock()
@@ -132,21 +133,21 @@ func (g *generator) firsts(a *arrivals, s *Step) {
 	s.Join.FirstMedia, s.Join.FirstKeyframe = media.quantiles(), key.quantiles()
 }
 
-// hold waits while it is measured, with churn if that is asked for.
-func (g *generator) hold(ctx context.Context) (replaced *arrivals, err error) {
-	within, cancel := context.WithTimeout(ctx, g.config.Duration)
+// hold waits for the measurement duration and runs the churn, if configured.
+func (g *generator) hold(ctx context.Context) (replaced *joinResults, err error) {
+	opCtx, cancel := context.WithTimeout(ctx, g.config.Duration)
 	defer cancel()
-	replaced = &arrivals{}
+	replaced = &joinResults{}
 	var churn sync.WaitGroup
 	if g.config.Churn > 0 {
-		churn.Go(func() { replaced = g.replace(within, g.config.Churn) })
+		churn.Go(func() { replaced = g.replace(opCtx, g.config.Churn) })
 	}
-	var lost chan struct{} // nil: never
+	var lost chan struct{} // nil without a publisher
 	if g.publisher != nil {
 		lost = g.publisher.down
 	}
 	select {
-	case <-within.Done():
+	case <-opCtx.Done():
 	case <-lost:
 		err = errPublisherLost
 		cancel()
@@ -155,26 +156,26 @@ func (g *generator) hold(ctx context.Context) (replaced *arrivals, err error) {
 	return replaced, errors.Join(err, ctx.Err())
 }
 
-// churned adds what became of the joins that replaced others.
-func (s *Step) churned(a *arrivals) {
+// addChurn adds the outcomes of the churn joins to s.
+func (s *Step) addChurn(a *joinResults) {
 	s.Viewers.Replaced = len(a.viewers)
 	s.Viewers.Refused += a.refused
 	s.Viewers.Failed += a.failed
-	s.Join.RetryAfter += a.advised
+	s.Join.RetryAfter += a.withRetryAfter
 	s.Join.Failures = append(s.Join.Failures, a.failures()...)
 }
 
 // fill computes the figures of a step.
-func (g *generator) fill(s *Step, a, b moment, latency *histogram) {
+func (g *generator) fill(s *Step, a, b sample, latency *histogram) {
 	seconds := b.at.Sub(a.at).Seconds()
 	got := b.all.since(a.all)
 	s.Viewers.Closed = b.closed
-	s.Viewers.Connected = len(a.own)
-	for v, had := range a.own {
+	s.Viewers.Connected = len(a.perViewer)
+	for v, had := range a.perViewer {
 		if v.sampled {
 			s.Viewers.Sampled++
 		}
-		if has, there := b.own[v]; there && has == had {
+		if has, ok := b.perViewer[v]; ok && has == had {
 			s.Viewers.Silent++
 		}
 		s.Profile = srtpName(v.profile)
@@ -185,7 +186,7 @@ func (g *generator) fill(s *Step, a, b moment, latency *histogram) {
 	m.Mbit = rounded(float64(got.bytes)*8/seconds/1e6, 3)
 	m.Latency = latency.latencies()
 	s.Histogram = latency.bars()
-	m.Missing, m.Late, m.Twice, m.Undecryptable = got.missing, got.late, got.twice, got.undecryptable
+	m.Missing, m.Late, m.Twice, m.Undecryptable = got.missing, got.late, got.duplicates, got.undecryptable
 	m.Stamps, m.StampsMissing = got.stamps, got.stampsMissing
 	m.Loss = percent(got.missing, got.packets)
 	if got.stamps > 0 {
@@ -194,18 +195,19 @@ func (g *generator) fill(s *Step, a, b moment, latency *histogram) {
 	}
 	if published := b.published - a.published; published > 0 {
 		m.Published = rounded(float64(published)/seconds, 1)
-		m.Keyframes, m.Requests = b.keyframes-a.keyframes, b.asked-a.asked
-		if want := float64(published) * float64(len(a.own)); want > 0 && g.config.Churn == 0 {
+		m.Keyframes, m.Requests = b.keyframes-a.keyframes, b.requests-a.requests
+		if want := float64(published) * float64(len(a.perViewer)); want > 0 && g.config.Churn == 0 {
 			short := rounded(100*(1-float64(got.packets)/want), 3)
 			m.Short = &short
 		}
 	}
-	s.Server = g.serverOf(s, a, b, got)
-	s.Generator = g.selfOf(a, b, got)
+	s.Server = g.serverStats(s, a, b, got)
+	s.Generator = g.generatorStats(a, b, got)
 }
 
-// serverOf is what the server used.
-func (g *generator) serverOf(s *Step, a, b moment, got totals) *Server {
+// serverStats returns the server's resource usage between a and b, or nil if it is not
+// monitored.
+func (g *generator) serverStats(s *Step, a, b sample, got totals) *Server {
 	if g.observer.pid == 0 && g.observer.core < 0 {
 		return nil
 	}

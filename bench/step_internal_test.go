@@ -7,18 +7,18 @@ import (
 	"time"
 )
 
-// TestChurned: joins that replace others fail as visibly as the first ones.
-func TestChurned(t *testing.T) {
-	a := &arrivals{}
-	a.note(&viewer{}, time.Second, nil)
-	a.note(nil, time.Second, &refusedError{"3"})
-	a.note(nil, time.Second, &refusedError{})
-	a.noteEnd(errors.New("DELETE: 500"))
+// TestAddChurn checks that failed churn joins are reported like other failed joins.
+func TestAddChurn(t *testing.T) {
+	a := &joinResults{}
+	a.record(&viewer{}, time.Second, nil)
+	a.record(nil, time.Second, &refusedError{"3"})
+	a.record(nil, time.Second, &refusedError{})
+	a.recordLeave(errors.New("DELETE: 500"))
 	s := Step{
 		Viewers: Viewers{Connected: 4, Refused: 1, Failed: 1},
 		Join:    Join{RetryAfter: 1, Failures: []Failure{{"ICE: no", 1}}},
 	}
-	s.churned(a)
+	s.addChurn(a)
 	if want := (Viewers{Connected: 4, Refused: 3, Failed: 2, Replaced: 1}); s.Viewers != want {
 		t.Errorf("got %+v, want %+v", s.Viewers, want)
 	}
@@ -26,6 +26,6 @@ func TestChurned(t *testing.T) {
 		t.Errorf("got %+v, want %v", s.Join, want)
 	}
 	if r := (Report{Steps: []Step{s}}); r.Served() {
-		t.Error("everybody was served, says the report")
+		t.Error("Served() = true, want false")
 	}
 }

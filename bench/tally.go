@@ -1,22 +1,22 @@
 package bench
 
-// tallyWindow is how many numbers behind the highest a tally can still tell a
-// repetition from a late arrival: two seconds of video.
+// tallyWindow is how far behind the highest number a tally can distinguish a duplicate
+// from a late arrival. It is about two seconds of video.
 const tallyWindow = 512
 
-// tally watches numbers that should rise by one and counts what is missing.
-// What comes late is not missing; what comes twice counts once.
+// tally counts the gaps in a series of consecutive numbers. A late number fills its
+// gap, and a duplicate counts once.
 type tally struct {
-	started     bool
-	first, high uint64
-	got         uint64 // distinct numbers since first
-	total       uint64 // the same, in all rows
-	before      uint64 // missing in rows that have ended
-	late, twice uint64
-	seen        [tallyWindow / 64]uint64 // a bit for each number in the window
+	started          bool
+	first, high      uint64
+	got              uint64 // distinct numbers since first
+	total            uint64 // distinct numbers in all series
+	before           uint64 // missing in earlier series
+	late, duplicates uint64
+	seen             [tallyWindow / 64]uint64 // a bit for each number in the window
 }
 
-// add takes the next number.
+// add records a received number.
 func (t *tally) add(n uint64) {
 	switch {
 	case !t.started:
@@ -28,7 +28,7 @@ func (t *tally) add(n uint64) {
 		}
 		t.high = n
 	case t.high-n < tallyWindow && t.has(n):
-		t.twice++
+		t.duplicates++
 		return
 	default:
 		t.late++
@@ -43,12 +43,12 @@ func (t *tally) has(n uint64) bool {
 	return n >= t.first && t.seen[n/64%uint64(len(t.seen))]&(1<<(n%64)) != 0
 }
 
-// restart begins another row: the next number may be anything.
+// restart starts a new series, which may begin at any number.
 func (t *tally) restart() {
 	t.before, t.got, t.started = t.missing(), 0, false
 }
 
-// missing is how many numbers have not come, of those up to the highest.
+// missing returns how many numbers up to the highest have not arrived.
 func (t *tally) missing() uint64 {
 	if !t.started {
 		return t.before
@@ -56,20 +56,20 @@ func (t *tally) missing() uint64 {
 	return t.before + t.high - t.first + 1 - t.got
 }
 
-// sequence watches the sequence numbers of one SSRC after another.
+// sequence is a tally of RTP sequence numbers that restarts when the SSRC changes.
 type sequence struct {
 	tally
 	ssrc uint32
 }
 
-// add takes the header fields of the next packet.
+// add records the SSRC and sequence number of a packet.
 func (s *sequence) add(ssrc uint32, number uint16) {
 	if s.started && s.ssrc != ssrc {
 		s.restart()
 	}
 	s.ssrc = ssrc
 	if !s.started {
-		s.tally.add(1<<16 | uint64(number)) // what precedes it has room below
+		s.tally.add(1<<16 | uint64(number)) // the offset leaves room for earlier numbers
 		return
 	}
 	s.tally.add(s.high + uint64(int64(int16(number-uint16(s.high)))))

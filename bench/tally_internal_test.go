@@ -7,9 +7,9 @@ import (
 
 func TestTally(t *testing.T) {
 	for _, tc := range []struct {
-		name                      string
-		numbers                   []uint64
-		missing, got, late, twice uint64
+		name                           string
+		numbers                        []uint64
+		missing, got, late, duplicates uint64
 	}{
 		{"nothing", nil, 0, 0, 0, 0},
 		{"one", []uint64{7}, 0, 1, 0, 0},
@@ -26,32 +26,32 @@ func TestTally(t *testing.T) {
 		for _, n := range tc.numbers {
 			y.add(n)
 		}
-		if y.missing() != tc.missing || y.total != tc.got || y.late != tc.late || y.twice != tc.twice {
+		if y.missing() != tc.missing || y.total != tc.got || y.late != tc.late || y.duplicates != tc.duplicates {
 			t.Errorf("%s: missing %d, got %d, late %d, twice %d; want %d, %d, %d, %d",
-				tc.name, y.missing(), y.total, y.late, y.twice, tc.missing, tc.got, tc.late, tc.twice)
+				tc.name, y.missing(), y.total, y.late, y.duplicates, tc.missing, tc.got, tc.late, tc.duplicates)
 		}
 	}
 }
 
-// TestSequence loses, repeats and reorders a long row of 16-bit numbers, and knows
-// what is missing to the packet.
+// TestSequence checks the exact counts for a long series of 16-bit numbers with loss,
+// duplicates and reordering.
 func TestSequence(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 4))
 	var s sequence
 	const from, packets = 65_000, 300_000 // wraps at once, and several times
-	lost, twice := uint64(0), uint64(0)
+	lost, duplicates := uint64(0), uint64(0)
 	var held []uint16
 	for i := range packets {
 		n := uint16(from + i)
 		switch dice := random.IntN(100); {
-		case i == 0 || i == packets-1: // the ends have to come
+		case i == 0 || i == packets-1: // the first and the last must arrive
 			s.add(1, n)
 		case dice < 3:
 			lost++
 		case dice < 5:
 			s.add(1, n)
 			s.add(1, n)
-			twice++
+			duplicates++
 		case dice < 10:
 			held = append(held, n)
 		default:
@@ -64,15 +64,15 @@ func TestSequence(t *testing.T) {
 			held = nil
 		}
 	}
-	if s.missing() != lost || s.total != packets-lost || s.twice != twice {
-		t.Errorf("missing %d, got %d, twice %d; want %d, %d, %d", s.missing(), s.total, s.twice, lost, packets-lost, twice)
+	if s.missing() != lost || s.total != packets-lost || s.duplicates != duplicates {
+		t.Errorf("missing %d, got %d, twice %d; want %d, %d, %d", s.missing(), s.total, s.duplicates, lost, packets-lost, duplicates)
 	}
 	if got, want := s.high-1<<16-from, uint64(packets-1); got != want {
 		t.Errorf("the highest is %d after the first, want %d", got, want)
 	}
 }
 
-// TestSequenceRestarts: another SSRC begins another row, and no gap.
+// TestSequenceRestarts checks that a new SSRC starts a new series without a gap.
 func TestSequenceRestarts(t *testing.T) {
 	var s sequence
 	for _, p := range []struct {
@@ -91,6 +91,6 @@ func TestTotalsSince(t *testing.T) {
 	b := totals{packets: 15, missing: 1, stampsMissing: 4}
 	got := b.since(a)
 	if got.packets != 5 || got.missing != 0 || got.stampsMissing != 2 {
-		t.Errorf("got %+v: what came late after all is no negative loss", got)
+		t.Errorf("got %+v, want 5 packets, 0 missing and 2 stamps missing", got)
 	}
 }

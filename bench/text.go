@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 )
 
-// line is a step in one line.
+// line returns a one-line summary of the step.
 func (s *Step) line() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d of %d viewers", s.Viewers.Connected, s.Viewers.Asked)
@@ -22,7 +22,7 @@ func (s *Step) line() string {
 	return b.String()
 }
 
-// WriteText writes the report for people.
+// WriteText writes the report in human-readable form.
 func (r *Report) WriteText(w io.Writer) error {
 	var b strings.Builder
 	if r.Stream != nil {
@@ -39,7 +39,7 @@ func (r *Report) WriteText(w io.Writer) error {
 		r.Steps[n-1].histogram(&b)
 	}
 	if r.Interrupted {
-		b.WriteString("\nended early: what was measured until then\n")
+		b.WriteString("\ninterrupted: the results cover the completed steps only\n")
 	}
 	if l := r.Limit; l != nil {
 		fmt.Fprintf(&b, "\nthis machine serves %d viewers of this stream; with more, %s\n", l.Viewers, l.Reason)
@@ -53,7 +53,7 @@ func (r *Report) WriteText(w io.Writer) error {
 	return nil
 }
 
-// table has a row for each kind of figure and a column for each step.
+// table writes one row per metric and one column per step.
 func (r *Report) table(b *strings.Builder) {
 	if len(r.Steps) == 0 {
 		return
@@ -72,7 +72,7 @@ func (r *Report) table(b *strings.Builder) {
 		if strings.Join(cells[i], "") == "" {
 			continue
 		}
-		// Widths are in characters, and names may have some that are not ASCII.
+		// Pad by runes, because names may contain non-ASCII characters.
 		b.WriteString(row.name + strings.Repeat(" ", max(0, nameWidth-utf8.RuneCountInString(row.name))))
 		for k, c := range cells[i] {
 			fmt.Fprintf(b, "  %*s", widths[k], c)
@@ -81,11 +81,11 @@ func (r *Report) table(b *strings.Builder) {
 	}
 }
 
-// nameWidth is that of the first column.
+// nameWidth is the width of the first column.
 const nameWidth = 29
 
-// rows is what the table tells, in order. A row that is empty in every step is left
-// out.
+// rows lists the rows of the table in order. A row that is empty in every step is
+// omitted.
 var rows = []struct {
 	name string
 	cell func(*Step) string
@@ -162,26 +162,26 @@ func serverCell(s *Step, format string, of func(*Server) float64) string {
 	return fmt.Sprintf(format, of(s.Server))
 }
 
-// remarks tells what the table does not.
+// remarks writes the step's failures and warnings.
 func (s *Step) remarks(b *strings.Builder) {
-	say := func(format string, args ...any) {
+	printf := func(format string, args ...any) {
 		fmt.Fprintf(b, "%d of %d viewers: "+format+"\n", append([]any{s.Viewers.Connected, s.Viewers.Asked}, args...)...)
 	}
 	for _, f := range s.Join.Failures {
-		say("%d could not join: %s", f.Count, f.Reason)
+		printf("%d could not join: %s", f.Count, f.Reason)
 	}
 	if s.Viewers.Refused > 0 {
-		say("%d were refused, %d of them with Retry-After", s.Viewers.Refused, s.Join.RetryAfter)
+		printf("%d were refused, %d of them with Retry-After", s.Viewers.Refused, s.Join.RetryAfter)
 	}
 	if s.Media.Undecryptable > 0 {
-		say("%d packets could not be decrypted", s.Media.Undecryptable)
+		printf("%d packets could not be decrypted", s.Media.Undecryptable)
 	}
 	if s.Generator.Limit != "" {
-		say("do not blame the server: %s", s.Generator.Limit)
+		printf("limited by the generator: %s", s.Generator.Limit)
 	}
 }
 
-// barWidth is how many characters the longest bar has.
+// barWidth is the length of the longest bar, in characters.
 const barWidth = 50
 
 // histogram draws the latencies.

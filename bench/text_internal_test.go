@@ -37,10 +37,10 @@ func TestWriteText(t *testing.T) {
 		"\nshort of published, %                       -1.500\n",
 		"\n100 of 300 viewers: 2 could not join: DTLS: no\n",
 		"\n100 of 300 viewers: 198 were refused, 198 of them with Retry-After\n",
-		"\n100 of 300 viewers: do not blame the server: too slow\n",
+		"\n100 of 300 viewers: limited by the generator: too slow\n",
 		"\n100 of 300 viewers: 6 packets could not be decrypted\n",
 		"\n      1.00 ms  99.01 %  " + strings.Repeat("#", barWidth) + "\n      2.00 ms   0.00 %\n      5.00 ms   0.99 %  #\n",
-		"\nended early",
+		"\ninterrupted",
 		"\nthis machine serves 100 viewers of this stream; with more, it was full\nthe generator was the limit",
 	} {
 		if !strings.Contains(b.String(), want) {
@@ -48,14 +48,14 @@ func TestWriteText(t *testing.T) {
 		}
 	}
 	broken := errors.New("broken")
-	if err := r.WriteText(failing{broken}); !errors.Is(err, broken) {
+	if err := r.WriteText(failingWriter{broken}); !errors.Is(err, broken) {
 		t.Errorf("got %v", err)
 	}
-	if err := r.WriteJSON(failing{broken}); !errors.Is(err, broken) {
+	if err := r.WriteJSON(failingWriter{broken}); !errors.Is(err, broken) {
 		t.Errorf("got %v", err)
 	}
 }
 
-type failing struct{ err error }
+type failingWriter struct{ err error }
 
-func (f failing) Write([]byte) (int, error) { return 0, f.err }
+func (f failingWriter) Write([]byte) (int, error) { return 0, f.err }

@@ -11,21 +11,21 @@ import (
 	"github.com/pion/srtp/v3"
 )
 
-// viewer is what a server can see of one: an offer, checks, a handshake, consent
-// checks and receiver reports. It shows nothing to anybody.
+// viewer is a minimal WHEP client. It sends an offer, connectivity checks, a DTLS
+// handshake, consent checks and receiver reports, and decodes no media.
 type viewer struct {
 	fleet   *fleet
-	number  int  // says when its reports are due
+	number  int  // selects its keep-alive slot
 	sampled bool // decrypts and reads stamps
 	sock    socket
-	session string // its URL
+	session string // session URL
 	profile srtp.ProtectionProfile
-	pipe    *pipe // of the handshake
+	pipe    *pipe // carries the DTLS handshake
 
-	// Of the join, written by it alone and read when it is over.
-	began    time.Time
-	answered time.Duration // POST to 201
-	entered  time.Duration // POST to keys
+	// Written only by the join, and read after it has finished.
+	start       time.Time
+	answered    time.Duration // POST to 201
+	connectTime time.Duration // POST to keys
 
 	// The rest is guarded by fleet.mu.
 	check     checker
@@ -33,12 +33,12 @@ type viewer struct {
 	remote    netip.AddrPort
 	checked   chan struct{} // capacity 1: a check was answered
 	consented time.Time     // when the last check was answered
-	connected bool          // keys are there
-	settled   bool          // was there when what is measured began
-	ended     bool          // by the server, or for want of consent
-	flight    [][]byte      // our last of the handshake, if it is the last of all
+	connected bool          // the SRTP keys are installed
+	settled   bool          // was connected when the measurement started
+	ended     bool          // closed by the server or by consent expiry
+	flight    [][]byte      // our last DTLS flight, if it is the final one of the handshake
 
-	early []datagram // media that came before the keys
+	early []datagram // media that arrived before the keys
 
 	in, out    *srtp.Context
 	plain      []byte
@@ -58,7 +58,7 @@ const (
 	video
 )
 
-// track is what came of one track.
+// track holds the receive statistics of one track.
 type track struct {
 	sequence
 	packets, bytes uint64
@@ -67,7 +67,7 @@ type track struct {
 	reportedExpected, reportedMissing uint64
 }
 
-// totals needs fleet.mu.
+// totals returns the viewer's counters. The caller must hold fleet.mu.
 func (v *viewer) totals() (t totals) {
 	for i := range v.tracks {
 		k := &v.tracks[i]
@@ -75,7 +75,7 @@ func (v *viewer) totals() (t totals) {
 		t.bytes += k.bytes
 		t.missing += k.missing()
 		t.late += k.late
-		t.twice += k.twice
+		t.duplicates += k.duplicates
 	}
 	t.stamps, t.stampsMissing, t.stampsLate = v.numbers.total, v.numbers.missing(), v.numbers.late
 	t.undecryptable = v.undecryptable
@@ -85,38 +85,38 @@ func (v *viewer) totals() (t totals) {
 	return t
 }
 
-// take sorts a datagram (RFC 7983 section 7), of which b may be the beginning
-// only. The time of arrival is in Unix nanoseconds; 0 is not known. It needs
-// fleet.mu, as all of the methods below.
-func (v *viewer) take(b []byte, wire int, arrival int64, now time.Time) {
+// handle demultiplexes a datagram (RFC 7983 section 7). b may be truncated, and wire is
+// the full length. arrival is in Unix nanoseconds, or 0 if unknown. The caller must
+// hold fleet.mu, as for all methods below.
+func (v *viewer) handle(b []byte, wire int, arrival int64, now time.Time) {
 	if len(b) < 2 {
 		return
 	}
 	switch first := b[0]; {
 	case first < 4:
 		if wire == len(b) {
-			v.takeSTUN(b, now)
+			v.handleSTUN(b, now)
 		}
 	case first >= 20 && first < 64:
-		v.takeDTLS(b)
+		v.handleDTLS(b)
 	case first >= 128 && first < 192:
 		if b[1] < 192 || b[1] > 223 { // else RTCP (RFC 5761 section 4)
-			v.takeRTP(b, wire, arrival, now)
+			v.handleRTP(b, wire, arrival, now)
 		}
 	}
 }
 
-func (v *viewer) takeSTUN(b []byte, now time.Time) {
-	success, reply := v.check.take(b, v.remote)
+func (v *viewer) handleSTUN(b []byte, now time.Time) {
+	success, reply := v.check.handle(b, v.remote)
 	if success {
 		v.consented = now
 		select {
 		case v.checked <- struct{}{}:
-		default: // known already
+		default: // already signalled
 		}
 	}
 	if reply != nil && v.remote.IsValid() {
-		_ = v.sock.send(reply) // it will be asked for again
+		_ = v.sock.send(reply) // the server retransmits on loss
 	}
 }
 
@@ -126,23 +126,23 @@ const (
 	recordHandshake = 22
 )
 
-func (v *viewer) takeDTLS(b []byte) {
+func (v *viewer) handleDTLS(b []byte) {
 	switch {
 	case !v.connected:
-		if v.pipe != nil { // else it came before the answer, and will come again
+		if v.pipe != nil { // otherwise it preceded the answer and will be retransmitted
 			v.pipe.deliver(b)
 		}
 	case b[0] == recordAlert:
 		v.ended = true
 	case b[0] == recordHandshake:
-		// The server has not got the end of the handshake (RFC 6347 section 4.2.4).
+		// The server missed our final flight (RFC 6347 section 4.2.4).
 		for _, datagram := range v.flight {
-			_ = v.sock.send(datagram) // it will ask again
+			_ = v.sock.send(datagram) // the server retransmits on loss
 		}
 	}
 }
 
-func (v *viewer) takeRTP(b []byte, wire int, arrival int64, now time.Time) {
+func (v *viewer) handleRTP(b []byte, wire int, arrival int64, now time.Time) {
 	if len(b) < 12 || v.answer == nil {
 		return
 	}
@@ -161,28 +161,29 @@ func (v *viewer) takeRTP(b []byte, wire int, arrival int64, now time.Time) {
 		return
 	}
 	if !v.connected {
-		// The server has its keys a little sooner than we have ours, and what it
-		// sends first is the keyframe.
+		// The server has its keys slightly earlier than the viewer, and its first
+		// packets are the keyframe.
 		if len(v.early) < maxEarly {
 			v.early = append(v.early, datagram{bytes.Clone(b), arrival, now})
 		}
 		return
 	}
-	v.open(b, arrival, now)
+	v.decrypt(b, arrival, now)
 }
 
-// datagram is one that waits for keys.
+// datagram is a packet that waits for the SRTP keys.
 type datagram struct {
 	b       []byte
 	arrival int64
 	now     time.Time
 }
 
-// maxEarly bounds how many wait: a keyframe and what follows it, at high rates.
+// maxEarly limits the packets that wait for keys. It covers a keyframe and the
+// following frames at high bitrates.
 const maxEarly = 512
 
-// open decrypts a video packet and reads its stamps.
-func (v *viewer) open(b []byte, arrival int64, now time.Time) {
+// decrypt decrypts a video packet and reads its stamps.
+func (v *viewer) decrypt(b []byte, arrival int64, now time.Time) {
 	n, err := v.header.Unmarshal(b)
 	if err == nil {
 		v.plain, err = v.in.DecryptRTP(v.plain[:0], b, &v.header)
@@ -202,7 +203,7 @@ func (v *viewer) open(b []byte, arrival int64, now time.Time) {
 	}
 }
 
-// report is the next receiver report, sealed; nil: nothing came yet.
+// report returns the next receiver report, encrypted, or nil if no media has arrived.
 func (v *viewer) report() ([]byte, error) {
 	r := rtcp.ReceiverReport{SSRC: 1}
 	for i := range v.tracks {

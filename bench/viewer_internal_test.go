@@ -13,22 +13,22 @@ import (
 	"github.com/pion/stun/v4"
 )
 
-// wire is a socket that keeps what is sent.
-type wire struct {
+// fakeSocket records the datagrams sent on it.
+type fakeSocket struct {
 	sent   [][]byte
 	closed bool
 }
 
-func (w *wire) local() netip.AddrPort        { return netip.MustParseAddrPort("127.0.0.1:9") }
-func (w *wire) connect(netip.AddrPort) error { return nil }
-func (w *wire) send(b []byte) error          { w.sent = append(w.sent, bytes.Clone(b)); return nil }
-func (w *wire) drops() uint64                { return 0 }
-func (w *wire) close() error                 { w.closed = true; return nil }
+func (w *fakeSocket) local() netip.AddrPort        { return netip.MustParseAddrPort("127.0.0.1:9") }
+func (w *fakeSocket) connect(netip.AddrPort) error { return nil }
+func (w *fakeSocket) send(b []byte) error          { w.sent = append(w.sent, bytes.Clone(b)); return nil }
+func (w *fakeSocket) drops() uint64                { return 0 }
+func (w *fakeSocket) close() error                 { w.closed = true; return nil }
 
-// connected is a viewer with keys, of a server that got its answer.
-func connected(t *testing.T) (*viewer, *wire) {
+// connectedViewer returns a viewer that has completed its join, and its socket.
+func connectedViewer(t *testing.T) (*viewer, *fakeSocket) {
 	t.Helper()
-	w := &wire{}
+	w := &fakeSocket{}
 	key, salt := make([]byte, 16), make([]byte, 14)
 	out, err := srtp.CreateContext(key, salt, srtp.ProtectionProfile(dtls.SRTP_AES128_CM_HMAC_SHA1_80))
 	if err != nil {
@@ -41,10 +41,10 @@ func connected(t *testing.T) (*viewer, *wire) {
 	}, w
 }
 
-// TestViewerRepeatsFlight: a server that has not got the end of the handshake gets
-// it again, which the handshake itself can no longer do.
+// TestViewerRepeatsFlight checks that the viewer retransmits its final DTLS flight
+// after the handshake connection is closed.
 func TestViewerRepeatsFlight(t *testing.T) {
-	v, w := connected(t)
+	v, w := connectedViewer(t)
 	p := newPipe(nil, func([]byte) error { return nil })
 	for _, step := range []struct {
 		deliver bool
@@ -58,9 +58,9 @@ func TestViewerRepeatsFlight(t *testing.T) {
 	}
 	v.flight = p.retire()
 	if n, err := p.WriteTo([]byte("close_notify"), nil); n != 12 || err != nil {
-		t.Errorf("got %d, %v: a retired pipe takes everything", n, err)
+		t.Errorf("write to a retired pipe: got %d, %v; want 12, nil", n, err)
 	}
-	v.takeDTLS([]byte{recordHandshake, 254, 253})
+	v.handleDTLS([]byte{recordHandshake, 254, 253})
 	if got := slices.Collect(func(yield func(string) bool) {
 		for _, b := range w.sent {
 			if !yield(string(b)) {
@@ -73,15 +73,15 @@ func TestViewerRepeatsFlight(t *testing.T) {
 	if v.ended {
 		t.Error("a handshake record ended the session")
 	}
-	if v.takeDTLS([]byte{recordAlert, 254, 253}); !v.ended {
+	if v.handleDTLS([]byte{recordAlert, 254, 253}); !v.ended {
 		t.Error("an alert did not end the session")
 	}
 }
 
-// TestViewerConsent: checks are answered and asked for, and a viewer without answers
-// stops in the end.
+// TestViewerConsent checks that the viewer sends and answers checks, and stops when
+// consent expires.
 func TestViewerConsent(t *testing.T) {
-	v, w := connected(t)
+	v, w := connectedViewer(t)
 	build := func(setters ...stun.Setter) []byte {
 		m, err := stun.Build(setters...)
 		if err != nil {
@@ -106,45 +106,45 @@ func TestViewerConsent(t *testing.T) {
 	}
 	later := begin.Add(consentTimeout)
 	for _, wrong := range [][]byte{answer(request.TransactionID, "wrong"), answer(stun.NewTransactionID(), "other password"), {0, 1, 2}} {
-		if v.take(wrong, len(wrong), 0, later); v.consented != begin {
-			t.Errorf("% x was taken for an answer", wrong)
+		if v.handle(wrong, len(wrong), 0, later); v.consented != begin {
+			t.Errorf("% x was accepted as a response", wrong)
 		}
 	}
 	right := answer(request.TransactionID, "other password")
-	if v.take(right, len(right)+1, 0, later); v.consented != begin {
-		t.Error("the beginning of an answer was taken for one")
+	if v.handle(right, len(right)+1, 0, later); v.consented != begin {
+		t.Error("a truncated response was accepted")
 	}
-	if v.take(right, len(right), 0, later); v.consented != later || len(v.checked) != 1 {
-		t.Error("an answer was not taken")
+	if v.handle(right, len(right), 0, later); v.consented != later || len(v.checked) != 1 {
+		t.Error("a valid response was ignored")
 	}
 
 	theirs := build(stun.TransactionID, stun.BindingRequest, stun.NewUsername("own:other"), stun.NewShortTermIntegrity("own password"), stun.Fingerprint)
-	v.take(theirs, len(theirs), 0, later)
+	v.handle(theirs, len(theirs), 0, later)
 	reply := &stun.Message{Raw: w.sent[len(w.sent)-1]}
 	if err := reply.Decode(); err != nil || reply.Type != stun.BindingSuccess || stun.NewShortTermIntegrity("own password").Check(reply) != nil {
 		t.Errorf("got %v, %v", reply, err)
 	}
 	forged := build(stun.TransactionID, stun.BindingRequest, stun.NewShortTermIntegrity("guess"), stun.Fingerprint)
 	before := len(w.sent)
-	if v.take(forged, len(forged), 0, later); len(w.sent) != before {
+	if v.handle(forged, len(forged), 0, later); len(w.sent) != before {
 		t.Error("a check with a wrong password was answered")
 	}
 
 	if v.keepAlive(false, later.Add(consentTimeout)); v.ended {
-		t.Error("consent ended too early")
+		t.Error("consent expired too early")
 	}
 	if v.keepAlive(false, later.Add(consentTimeout+1)); !v.ended {
-		t.Error("consent did not end")
+		t.Error("consent did not expire")
 	}
 	before = len(w.sent)
 	if v.keepAlive(true, later); len(w.sent) != before {
-		t.Error("a viewer that has ended sends on")
+		t.Error("an ended viewer still sends")
 	}
 }
 
-// TestViewerReport: what a report says of loss (RFC 3550 section 6.4.1).
+// TestViewerReport checks the loss fields of receiver reports (RFC 3550 section 6.4.1).
 func TestViewerReport(t *testing.T) {
-	v, _ := connected(t)
+	v, _ := connectedViewer(t)
 	if raw, err := v.report(); raw != nil || err != nil {
 		t.Errorf("got % x, %v before anything came", raw, err)
 	}
@@ -155,7 +155,7 @@ func TestViewerReport(t *testing.T) {
 	receive := func(from, to int) {
 		for n := from; n <= to; n++ {
 			b := []byte{0x80, 96, byte(n >> 8), byte(n), 0, 0, 0, 0, 0, 0, 0, 7}
-			v.take(b, 1000, 0, time.Now())
+			v.handle(b, 1000, 0, time.Now())
 		}
 	}
 	for _, step := range []struct {
@@ -166,7 +166,7 @@ func TestViewerReport(t *testing.T) {
 		// Two of four are lost, 65534 and 65535.
 		{65_536, 65_537, rtcp.ReceptionReport{SSRC: 7, LastSequenceNumber: 65_537, FractionLost: 128, TotalLost: 2}},
 		{65_538, 65_541, rtcp.ReceptionReport{SSRC: 7, LastSequenceNumber: 65_541, TotalLost: 2}},
-		// They come after all: what is less than nothing is told as nothing.
+		// They arrive late; a negative fraction is reported as zero.
 		{65_534, 65_535, rtcp.ReceptionReport{SSRC: 7, LastSequenceNumber: 65_541}},
 	} {
 		receive(step.from, step.to)
@@ -188,56 +188,57 @@ func TestViewerReport(t *testing.T) {
 	}
 }
 
-// TestViewerIgnores: what is not media, STUN or DTLS counts for nothing.
+// TestViewerIgnores checks that datagrams other than RTP, STUN and DTLS are ignored.
 func TestViewerIgnores(t *testing.T) {
-	v, w := connected(t)
+	v, w := connectedViewer(t)
 	for _, b := range [][]byte{nil, {0x80}, {5, 1, 2}, {64, 0}, {0x80, 200, 0, 1}, {0x80, 96, 0, 1}, {192, 96, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0}} {
-		v.take(b, len(b), 0, time.Now())
+		v.handle(b, len(b), 0, time.Now())
 	}
 	early := &viewer{}
-	early.take([]byte{recordHandshake, 1, 2}, 3, 0, time.Now())
-	early.take(make([]byte, 20), 20, 0, time.Now())
-	early.take(append([]byte{0x80, 96}, make([]byte, 20)...), 22, 0, time.Now())
+	early.handle([]byte{recordHandshake, 1, 2}, 3, 0, time.Now())
+	early.handle(make([]byte, 20), 20, 0, time.Now())
+	early.handle(append([]byte{0x80, 96}, make([]byte, 20)...), 22, 0, time.Now())
 	if got := v.totals(); got != (totals{}) || v.ended || len(w.sent) != 0 || early.tracks[audio].packets != 0 {
 		t.Errorf("got %+v, %d datagrams", got, len(w.sent))
 	}
 }
 
-// TestViewerTakeAllocs: what comes for a viewer that does not decrypt costs no memory.
-func TestViewerTakeAllocs(t *testing.T) {
-	v, _ := connected(t)
+// TestViewerHandleAllocs checks that a viewer that does not decrypt allocates nothing
+// per packet.
+func TestViewerHandleAllocs(t *testing.T) {
+	v, _ := connectedViewer(t)
 	b := append([]byte{0x80, 96}, make([]byte, 100)...)
 	now := time.Now()
 	n := uint16(0)
 	if allocs := testing.AllocsPerRun(1000, func() {
 		n++
 		b[2], b[3] = byte(n>>8), byte(n)
-		v.take(b, 1200, 0, now)
+		v.handle(b, 1200, 0, now)
 	}); allocs != 0 || v.tracks[audio].packets == 0 {
 		t.Errorf("%v allocations for a packet", allocs)
 	}
 }
 
-func TestFleetTakesEnded(t *testing.T) {
+func TestFleetRemovesEnded(t *testing.T) {
 	f := &fleet{latency: new(histogram)}
 	var all []*viewer
 	for i := range 4 {
-		v, _ := connected(t)
+		v, _ := connectedViewer(t)
 		v.ended = i%2 == 0
 		v.tracks[video].packets = 10
 		f.add(v)
 		all = append(all, v)
 	}
-	if c, _ := f.count(); c.closed != 2 || c.all.packets != 40 || len(c.own) != 4 {
+	if c, _ := f.snapshot(); c.closed != 2 || c.all.packets != 40 || len(c.perViewer) != 4 {
 		t.Errorf("got %+v", c)
 	}
-	if got := f.takeEnded(); !slices.Equal(got, []*viewer{all[0], all[2]}) {
+	if got := f.removeEnded(); !slices.Equal(got, []*viewer{all[0], all[2]}) {
 		t.Errorf("got %d viewers", len(got))
 	}
-	if got := f.take(1); !slices.Equal(got, all[1:2]) || !slices.Equal(f.list(), all[3:]) {
+	if got := f.removeOldest(1); !slices.Equal(got, all[1:2]) || !slices.Equal(f.list(), all[3:]) {
 		t.Errorf("got %d viewers, %d are left", len(got), len(f.list()))
 	}
-	if c, _ := f.count(); c.closed != 0 || c.all.packets != 40 || len(c.own) != 1 {
-		t.Errorf("got %+v: what they received stays", c)
+	if c, _ := f.snapshot(); c.closed != 0 || c.all.packets != 40 || len(c.perViewer) != 1 {
+		t.Errorf("got %+v, want the totals to include removed viewers", c)
 	}
 }

@@ -15,25 +15,25 @@ import (
 	"github.com/pion/webrtc/v4"
 )
 
-// socketBuffer is room for a burst of incoming packets and of outgoing ones.
+// socketBuffer is the size of the send and receive buffers, large enough for a burst.
 const socketBuffer = 4 << 20
 
 const maxOffer = 1 << 20
 
-// forwarder is one broadcast: whoever published last, and its viewers.
+// forwarder relays a single broadcast from the most recent publisher to all viewers.
 type forwarder struct {
 	api *webrtc.API
 	mux *ice.UDPMuxDefault
 
-	mu        sync.Mutex // guards what follows
+	mu        sync.Mutex // guards the fields below
 	last      int        // number of the newest session
 	sessions  map[string]*webrtc.PeerConnection
 	tracks    map[webrtc.RTPCodecType]*webrtc.TrackLocalStaticRTP
 	publisher *webrtc.PeerConnection
-	video     webrtc.SSRC // of the publisher; 0: none yet
+	video     webrtc.SSRC // the publisher's video SSRC; 0 until it is known
 }
 
-// newForwarder makes a forwarder that owns the socket.
+// newForwarder returns a forwarder that takes ownership of socket.
 func newForwarder(socket *net.UDPConn) (*forwarder, error) {
 	if err := errors.Join(socket.SetReadBuffer(socketBuffer), socket.SetWriteBuffer(socketBuffer)); err != nil {
 		return nil, fmt.Errorf("naive: socket buffers: %w", err)
@@ -65,7 +65,7 @@ func (f *forwarder) routes() http.Handler {
 	return mux
 }
 
-// open answers an offer. Prepare gives the connection its tracks.
+// open answers an offer. It calls prepare to set up the connection's tracks.
 func (f *forwarder) open(w http.ResponseWriter, r *http.Request, prepare func(*webrtc.PeerConnection) error) {
 	offer, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxOffer))
 	if err != nil {
@@ -81,7 +81,7 @@ func (f *forwarder) open(w http.ResponseWriter, r *http.Request, prepare func(*w
 	pc.OnConnectionStateChange(func(state webrtc.PeerConnectionState) {
 		switch state {
 		case webrtc.PeerConnectionStateConnected:
-			f.askKeyframe()
+			f.requestKeyframe()
 		case webrtc.PeerConnectionStateFailed:
 			f.end(id)
 		default:
@@ -119,7 +119,7 @@ func negotiate(pc *webrtc.PeerConnection, offer string, prepare func(*webrtc.Pee
 	return pc.LocalDescription().SDP, nil
 }
 
-// publish makes what comes from the connection what viewers see.
+// publish forwards the tracks of pc to the viewers.
 func (f *forwarder) publish(pc *webrtc.PeerConnection) error {
 	pc.OnTrack(func(remote *webrtc.TrackRemote, _ *webrtc.RTPReceiver) {
 		local, err := webrtc.NewTrackLocalStaticRTP(remote.Codec().RTPCodecCapability, remote.Kind().String(), "naive")
@@ -146,7 +146,7 @@ func (f *forwarder) publish(pc *webrtc.PeerConnection) error {
 	return nil
 }
 
-// play adds the tracks that there are.
+// play adds the current tracks to pc.
 func (f *forwarder) play(pc *webrtc.PeerConnection) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -155,14 +155,14 @@ func (f *forwarder) play(pc *webrtc.PeerConnection) error {
 		if err != nil {
 			return err
 		}
-		go f.listen(sender) // ends when its connection is closed
+		go f.readRTCP(sender) // ends when its connection is closed
 	}
 	return nil
 }
 
-// listen passes a viewer's picture loss on. The interceptors see the RTCP of
-// a viewer, and answer its NACKs, only as long as somebody reads it.
-func (f *forwarder) listen(sender *webrtc.RTPSender) {
+// readRTCP forwards a viewer's keyframe requests to the publisher. The interceptors see
+// the viewer's RTCP, and answer its NACKs, only while it is being read.
+func (f *forwarder) readRTCP(sender *webrtc.RTPSender) {
 	for {
 		packets, _, err := sender.ReadRTCP()
 		if err != nil {
@@ -171,21 +171,22 @@ func (f *forwarder) listen(sender *webrtc.RTPSender) {
 		for _, p := range packets {
 			switch p.(type) {
 			case *rtcp.PictureLossIndication, *rtcp.FullIntraRequest:
-				f.askKeyframe()
+				f.requestKeyframe()
 			}
 		}
 	}
 }
 
-// askKeyframe asks the publisher, if one is there.
-func (f *forwarder) askKeyframe() {
+// requestKeyframe sends a PLI to the publisher, if there is one.
+func (f *forwarder) requestKeyframe() {
 	f.mu.Lock()
 	pc, ssrc := f.publisher, f.video
 	f.mu.Unlock()
 	if pc == nil || ssrc == 0 {
 		return
 	}
-	// It fails when the publisher is leaving, and then nobody needs a keyframe.
+	// The write fails only when the publisher is leaving, and then no keyframe is
+	// needed.
 	_ = pc.WriteRTCP([]rtcp.Packet{&rtcp.PictureLossIndication{MediaSSRC: uint32(ssrc)}})
 }
 
@@ -198,7 +199,7 @@ func (f *forwarder) add(pc *webrtc.PeerConnection) string {
 	return id
 }
 
-// end closes a session and tells whether there was one.
+// end closes a session and reports whether it existed.
 func (f *forwarder) end(id string) bool {
 	f.mu.Lock()
 	pc := f.sessions[id]

@@ -1,10 +1,10 @@
-// Command naive is the baseline that Sluice is measured against: what one gets
-// from pion in an afternoon. A track is one TrackLocalStaticRTP that every
-// viewer's PeerConnection shares, the interceptors are pion's defaults, and all
-// media goes through one UDP port. There is one broadcast and no authorization.
+// Command naive is the baseline for Sluice's benchmarks: a straightforward forwarder
+// built on pion. Each track is one TrackLocalStaticRTP shared by every viewer's
+// PeerConnection, the interceptors are pion's defaults, and all media uses one UDP
+// port. It serves one broadcast without authorization.
 //
-// It must stay an honest opponent: nothing here may be slower than the library
-// makes it, and nothing cleverer than what the library's examples show.
+// To keep the comparison fair, it must add no overhead to the library and no
+// optimization beyond the library's examples.
 package main
 
 import (
@@ -22,7 +22,7 @@ import (
 	"time"
 )
 
-const stopLimit = 2 * time.Second
+const shutdownTimeout = 2 * time.Second
 
 func main() {
 	httpAddr := flag.String("http", "127.0.0.1:0", "`address` of WHIP (/whip) and WHEP (/whep)")
@@ -36,7 +36,7 @@ func main() {
 	}
 }
 
-// run serves until ctx ends. It says on out where it listens.
+// run serves until ctx is done. It writes its listen addresses to out.
 func run(ctx context.Context, httpAddr, udpAddr string, out io.Writer) error {
 	at, err := net.ResolveUDPAddr("udp", udpAddr)
 	if err != nil {
@@ -59,10 +59,10 @@ func run(ctx context.Context, httpAddr, udpAddr string, out io.Writer) error {
 	go func() { // waited for through ended
 		defer close(ended)
 		<-ctx.Done()
-		// Requests under way are few and short; who is not done then is cut off.
-		within, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopLimit)
+		// Requests are few and short. Close those that outlast the timeout.
+		shutdownCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 		defer cancel()
-		if server.Shutdown(within) != nil {
+		if server.Shutdown(shutdownCtx) != nil {
 			_ = server.Close()
 		}
 	}()

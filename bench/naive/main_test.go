@@ -24,7 +24,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-const patience = testwait.HangGuard
+const timeout = testwait.HangGuard
 
 // start runs the program until the test ends and returns its base URL.
 func start(t *testing.T) string {
@@ -43,7 +43,7 @@ func start(t *testing.T) string {
 			if err != nil {
 				t.Errorf("run: %v", err)
 			}
-		case <-time.After(patience):
+		case <-time.After(timeout):
 			t.Error("run did not return")
 		}
 		http.DefaultClient.CloseIdleConnections()
@@ -52,7 +52,7 @@ func start(t *testing.T) string {
 	var address string
 	for range 2 {
 		if !lines.Scan() {
-			t.Fatalf("the program said only %q", address)
+			t.Fatalf("output ended early; address %q", address)
 		}
 		if rest, ok := strings.CutPrefix(lines.Text(), "http "); ok {
 			address = rest
@@ -79,13 +79,13 @@ func connection(t *testing.T) *webrtc.PeerConnection {
 // publisher sends a packet every 5 ms and counts keyframe requests.
 type publisher struct {
 	*whip.ClientSession
-	asked chan struct{}
+	keyframeRequests chan struct{}
 }
 
 func publish(t *testing.T, base string) *publisher {
 	t.Helper()
 	pc := connection(t)
-	p := &publisher{asked: make(chan struct{}, 64)}
+	p := &publisher{keyframeRequests: make(chan struct{}, 64)}
 	var work sync.WaitGroup
 	ctx, cancel := context.WithCancel(t.Context())
 	t.Cleanup(func() {
@@ -104,7 +104,7 @@ func publish(t *testing.T, base string) *publisher {
 		if err != nil {
 			t.Fatal(err)
 		}
-		work.Go(func() { p.listen(sender) })
+		work.Go(func() { p.readRTCP(sender) })
 		work.Go(func() {
 			tick := time.NewTicker(5 * time.Millisecond)
 			defer tick.Stop()
@@ -114,7 +114,7 @@ func publish(t *testing.T, base string) *publisher {
 					return
 				case <-tick.C:
 				}
-				// It fails before the connection is up; then the next one counts.
+				// Writes fail until the connection is up.
 				_ = track.WriteRTP(&rtp.Packet{Header: rtp.Header{Version: 2, SequenceNumber: n, Marker: true}, Payload: []byte("payload of " + mime)})
 			}
 		})
@@ -127,7 +127,7 @@ func publish(t *testing.T, base string) *publisher {
 	return p
 }
 
-func (p *publisher) listen(sender *webrtc.RTPSender) {
+func (p *publisher) readRTCP(sender *webrtc.RTPSender) {
 	for {
 		packets, _, err := sender.ReadRTCP()
 		if err != nil {
@@ -136,7 +136,7 @@ func (p *publisher) listen(sender *webrtc.RTPSender) {
 		for _, packet := range packets {
 			if _, ok := packet.(*rtcp.PictureLossIndication); ok {
 				select {
-				case p.asked <- struct{}{}:
+				case p.keyframeRequests <- struct{}{}:
 				default:
 				}
 			}
@@ -144,7 +144,7 @@ func (p *publisher) listen(sender *webrtc.RTPSender) {
 	}
 }
 
-// viewer tells what it got.
+// viewer exposes the packets that it receives.
 type viewer struct {
 	*whep.ClientSession
 	pc   *webrtc.PeerConnection
@@ -198,10 +198,10 @@ func play(t *testing.T, base string) *viewer {
 	return v
 }
 
-// await takes from a channel until ok says yes.
+// await receives from a channel until ok returns true, and fails the test on timeout.
 func await[T any](t *testing.T, what string, from <-chan T, ok func(T) bool) {
 	t.Helper()
-	deadline := time.After(patience)
+	deadline := time.After(timeout)
 	for {
 		select {
 		case v := <-from:
@@ -209,22 +209,21 @@ func await[T any](t *testing.T, what string, from <-chan T, ok func(T) bool) {
 				return
 			}
 		case <-deadline:
-			t.Fatalf("no %s within %v", what, patience)
+			t.Fatalf("no %s within %v", what, timeout)
 		}
 	}
 }
 
 func always[T any](T) bool { return true }
 
-// TestForwards has a broadcast with two viewers: both tracks reach both, a
-// viewer who joins and one who lost a picture have a keyframe asked for, and
-// the end of one disturbs nobody else.
+// TestForwards checks that both tracks reach two viewers, that a join and a PLI each
+// trigger a keyframe request, and that one viewer leaving does not affect the other.
 func TestForwards(t *testing.T) {
 	base := start(t)
 	p := publish(t, base)
-	// The broadcast has its tracks when their first packets have come.
+	// The forwarder learns of a track when its first packet arrives.
 	var first *viewer
-	for deadline := time.Now().Add(patience); ; {
+	for deadline := time.Now().Add(timeout); ; {
 		first = play(t, base)
 		if strings.Count(first.pc.RemoteDescription().SDP, "a=msid:naive ") == 2 {
 			break
@@ -233,7 +232,7 @@ func TestForwards(t *testing.T) {
 			t.Fatal("no viewer is offered both tracks")
 		}
 	}
-	await(t, "keyframe request for a viewer who joins", p.asked, always)
+	await(t, "keyframe request for a new viewer", p.keyframeRequests, always)
 	second := play(t, base)
 	for _, v := range []*viewer{first, second} {
 		for _, mime := range []string{webrtc.MimeTypeVP8, webrtc.MimeTypeOpus} {
@@ -243,13 +242,13 @@ func TestForwards(t *testing.T) {
 		}
 	}
 
-	for len(p.asked) > 0 {
-		<-p.asked
+	for len(p.keyframeRequests) > 0 {
+		<-p.keyframeRequests
 	}
 	if err := second.pc.WriteRTCP([]rtcp.Packet{&rtcp.PictureLossIndication{MediaSSRC: uint32(second.pc.GetReceivers()[0].Track().SSRC())}}); err != nil {
 		t.Fatal(err)
 	}
-	await(t, "keyframe request for a viewer's loss", p.asked, always)
+	await(t, "keyframe request for a viewer's loss", p.keyframeRequests, always)
 
 	if err := first.Close(t.Context()); err != nil {
 		t.Fatal(err)
@@ -261,7 +260,7 @@ func TestForwards(t *testing.T) {
 	await(t, "packet after another viewer has left", second.got, always)
 }
 
-func TestRefuses(t *testing.T) {
+func TestRejectsBadRequests(t *testing.T) {
 	base := start(t)
 	for _, test := range []struct {
 		method, path, body string
@@ -287,7 +286,7 @@ func TestRefuses(t *testing.T) {
 	}
 }
 
-func TestRunTellsWhyItCannot(t *testing.T) {
+func TestRunInvalidAddress(t *testing.T) {
 	for _, test := range [][2]string{{"127.0.0.1:0", "nowhere"}, {"127.0.0.1:0", "203.0.113.1:1"}, {"203.0.113.1:1", "127.0.0.1:0"}} {
 		if err := run(t.Context(), test[0], test[1], io.Discard); err == nil {
 			t.Errorf("run(%q, %q) returned no error", test[0], test[1])

@@ -12,7 +12,7 @@ type result struct {
 	Side     side            `json:"side"`
 	Round    int             `json:"round"`
 	Figures  figures         `json:"figures"`
-	Report   json.RawMessage `json:"report"` // of the generator, as it was
+	Report   json.RawMessage `json:"report"` // the generator's unmodified report
 }
 
 // A row is one line of the table.
@@ -28,37 +28,37 @@ type row struct {
 	Bar      string  `json:"bar,omitempty"`
 	Met      bool    `json:"met"`
 
-	format string
-	judged bool // it has a bar
+	format    string
+	hasTarget bool // whether the row has a target
 }
 
-// rows reads a scenario's measures off its results. A ratio is taken round by
-// round, of runs that were neighbours in time, and then averaged.
+// rows computes the rows of a scenario from its results. Ratios are computed per round,
+// from consecutive runs, and then averaged.
 func rows(s scenario, results []result) []row {
 	ours, theirs := rounds(s.name, sluice, results), rounds(s.name, naive, results)
 	var list []row
 	for _, m := range s.rows {
-		r := row{Scenario: s.name, What: m.what, Unit: m.unit, Ours: mean(ours, m.of), format: m.format, judged: m.bar.kind != none}
+		r := row{Scenario: s.name, What: m.what, Unit: m.unit, Ours: mean(ours, m.of), format: m.format, hasTarget: m.target.kind != none}
 		if s.naive {
 			r.Naive = mean(theirs, m.of)
 			r.compare(ours, theirs, m.of)
 		}
-		r.Bar = m.bar.String()
-		r.Met = len(ours) > 0 && m.bar.met(r.Ours, r.Ratio) && (!m.bar.ofRatio() || r.Ratio > 0)
+		r.Bar = m.target.String()
+		r.Met = len(ours) > 0 && m.target.met(r.Ours, r.Ratio) && (!m.target.isRatio() || r.Ratio > 0)
 		list = append(list, r)
 	}
 	return list
 }
 
-// compare sets the ratio of ours to theirs, and how far the rounds lie apart.
+// compare sets the mean, lowest and highest ratio of ours to theirs.
 func (r *row) compare(ours, theirs []figures, of func(figures) float64) {
 	n, sum := 0, 0.0
 	for i := range min(len(ours), len(theirs)) {
-		under := of(theirs[i])
-		if under == 0 {
-			continue // no ratio: loss is 0 on both sides, as a rule
+		baseline := of(theirs[i])
+		if baseline == 0 {
+			continue // no ratio; loss is usually 0 on both sides
 		}
-		q := of(ours[i]) / under
+		q := of(ours[i]) / baseline
 		sum += q
 		if n == 0 {
 			r.Lowest, r.Highest = q, q
@@ -71,7 +71,7 @@ func (r *row) compare(ours, theirs []figures, of func(figures) float64) {
 	}
 }
 
-// rounds returns what one side gave in a scenario, round by round.
+// rounds returns the figures of one side in a scenario, in round order.
 func rounds(scenario string, s side, results []result) []figures {
 	var list []figures
 	for _, r := range results {
@@ -94,25 +94,25 @@ func mean(list []figures, of func(figures) float64) float64 {
 }
 
 const (
-	// busyElsewhere is the share of a core above which other work spoils figures.
-	busyElsewhere = 0.1
-	// behind is the share of the packets in percent that a server may be short of
-	// before its viewers per core mean nothing: it does not keep up.
-	behind = 1
+	// maxOtherLoad is the share of a core above which other work distorts the figures.
+	maxOtherLoad = 0.1
+	// maxShortPercent is the packet shortfall above which a server is not keeping up,
+	// which makes its viewers per core meaningless.
+	maxShortPercent = 1
 )
 
-// doubts names what makes results less than trustworthy.
-func doubts(results []result) []string {
+// warnings lists the conditions that make the results unreliable.
+func warnings(results []result) []string {
 	var list []string
 	for _, r := range results {
 		where := fmt.Sprintf("%s, %s, round %d", r.Scenario, r.Side, r.Round)
-		if r.Figures.OtherLoad > busyElsewhere {
+		if r.Figures.OtherLoad > maxOtherLoad {
 			list = append(list, fmt.Sprintf("%s: other work took %.0f %% of the server's core", where, 100*r.Figures.OtherLoad))
 		}
 		if r.Figures.GeneratorLimit != "" {
 			list = append(list, fmt.Sprintf("%s: the generator was at its limit: %s", where, r.Figures.GeneratorLimit))
 		}
-		if r.Figures.Short > behind && r.Scenario != limitName {
+		if r.Figures.Short > maxShortPercent && r.Scenario != limitName {
 			list = append(list, fmt.Sprintf("%s: the server did not keep up, %.1f %% of the packets were missing", where, r.Figures.Short))
 		}
 		if missing := r.Figures.Asked - r.Figures.Connected; missing > 0 && r.Scenario != limitName {

@@ -8,7 +8,7 @@ import (
 
 func cost(v float64) figures { return figures{Asked: 1, Connected: 1, MicrosPerPacket: v} }
 
-var costly = scenario{name: "costly", naive: true, rows: []measure{cpu(bar{ratioAtMost, 0.4}), lossFree(0)}}
+var costly = scenario{name: "costly", naive: true, rows: []measure{cpu(target{ratioAtMost, 0.4}), loss(0)}}
 
 func TestRowsCompareRoundByRound(t *testing.T) {
 	list := rows(costly, []result{
@@ -30,39 +30,39 @@ func TestRowsCompareRoundByRound(t *testing.T) {
 	}
 }
 
-func TestRowsMissBars(t *testing.T) {
-	dear := []result{{"costly", naive, 1, cost(10), nil}, {"costly", sluice, 1, cost(5), nil}}
+func TestRowsMissTargets(t *testing.T) {
+	expensive := []result{{"costly", naive, 1, cost(10), nil}, {"costly", sluice, 1, cost(5), nil}}
 	for name, results := range map[string][]result{
-		"dear":         dear,
+		"expensive":    expensive,
 		"nothing":      nil,
-		"naive alone":  dear[:1],
-		"sluice alone": dear[1:],
+		"naive alone":  expensive[:1],
+		"sluice alone": expensive[1:],
 	} {
 		if r := rows(costly, results)[0]; r.Met {
 			t.Errorf("%s: got %+v, want missed", name, r)
 		}
 	}
-	lossy := dear[1]
+	lossy := expensive[1]
 	lossy.Figures.LossPercent = 0.001
-	if r := rows(costly, []result{dear[0], lossy})[1]; r.Met {
+	if r := rows(costly, []result{expensive[0], lossy})[1]; r.Met {
 		t.Errorf("got %+v for lost packets, want missed", r)
 	}
 }
 
-func TestDoubts(t *testing.T) {
+func TestWarnings(t *testing.T) {
 	good := figures{Asked: 10, Connected: 10, OtherLoad: 0.05, Short: 0.2}
-	if list := doubts([]result{{"cm", naive, 1, good, nil}}); len(list) != 0 {
+	if list := warnings([]result{{"cm", naive, 1, good, nil}}); len(list) != 0 {
 		t.Errorf("got %q, want none", list)
 	}
-	for want, spoil := range map[string]func(*figures){
+	for want, mutate := range map[string]func(*figures){
 		"other work took 30 %":              func(f *figures) { f.OtherLoad = 0.3 },
 		"generator was at its limit: tired": func(f *figures) { f.GeneratorLimit = "tired" },
 		"1 of 10 viewers did not connect":   func(f *figures) { f.Connected = 9 },
 		"did not keep up, 3.0 %":            func(f *figures) { f.Short = 3 },
 	} {
 		f := good
-		spoil(&f)
-		list := doubts([]result{{"cm", naive, 2, f, nil}})
+		mutate(&f)
+		list := warnings([]result{{"cm", naive, 2, f, nil}})
 		if len(list) != 1 || !strings.Contains(list[0], want) || !strings.Contains(list[0], "cm, naive, round 2") {
 			t.Errorf("got %q, want one about %q of cm, naive, round 2", list, want)
 		}
@@ -95,19 +95,19 @@ func TestLimitRows(t *testing.T) {
 			t.Errorf("got %+v, want met", r)
 		}
 	}
-	for want, spoil := range map[string]func(working, over *figures){
-		"in one room":                 func(w, _ *figures) { w.LatencyP99 = 10.1 },
-		"more come":                   func(_, o *figures) { o.OthersP99 = 8.1 },
-		"meanwhile":                   func(_, o *figures) { o.OthersLoss = 0.001 },
-		"afterwards":                  func(_, o *figures) { o.LatencyP99 = 8.1 },
-		"their loss":                  func(_, o *figures) { o.LossPercent = 0.001 },
-		"refused without Retry-After": func(_, o *figures) { o.RefusedSilent = 1 },
-		"neither in nor refused":      func(_, o *figures) { o.Failed = 1 },
-		"time to refuse":              func(_, o *figures) { o.RefusalP99 = 20.1 },
-		"refused":                     func(_, o *figures) { o.Refused = 0 },
+	for want, mutate := range map[string]func(working, over *figures){
+		"in one room":                  func(w, _ *figures) { w.LatencyP99 = 10.1 },
+		"more join":                    func(_, o *figures) { o.OthersP99 = 8.1 },
+		"meanwhile":                    func(_, o *figures) { o.OthersLoss = 0.001 },
+		"afterwards":                   func(_, o *figures) { o.LatencyP99 = 8.1 },
+		"their loss":                   func(_, o *figures) { o.LossPercent = 0.001 },
+		"refused without Retry-After":  func(_, o *figures) { o.RefusedSilent = 1 },
+		"neither admitted nor refused": func(_, o *figures) { o.Failed = 1 },
+		"time to refuse":               func(_, o *figures) { o.RefusalP99 = 20.1 },
+		"refused":                      func(_, o *figures) { o.Refused = 0 },
 	} {
 		results := append([]result(nil), good...)
-		spoil(&results[1].Figures, &results[2].Figures)
+		mutate(&results[1].Figures, &results[2].Figures)
 		missed := ""
 		for _, r := range limitRows(results) {
 			if !r.Met {

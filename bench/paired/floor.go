@@ -7,37 +7,36 @@ import (
 
 // floorResult is the cost of a packet in CPU time of the sending thread.
 type floorResult struct {
-	// PacedNanos at the pace of the stream, BusyNanos as fast as it goes.
+	// PacedNanos is measured at the stream's rate, BusyNanos at full speed.
 	PacedNanos float64 `json:"paced_ns"`
 	BusyNanos  float64 `json:"busy_ns"`
-	Packets    int     `json:"packets"` // that the two were measured on
+	Packets    int     `json:"packets"` // sent during both measurements
 }
 
 const (
-	// floorViewers is how many viewers the floor has: those of the scenario that
-	// it is compared with.
+	// floorViewers is the number of viewers in floorScenario.
 	floorViewers = 200
-	// floorOf is that scenario.
-	floorOf     = "browsers"
-	floorWindow = 5 * time.Second // at most, of each of the two
+	// floorScenario is the scenario that the floor is compared with.
+	floorScenario = "browsers"
+	floorWindow   = 5 * time.Second // upper limit for each of the two measurements
 )
 
-// floor measures the floor and divides by it what its scenario cost; when that
-// was not measured, it tells the floor alone.
+// floor measures the floor and returns its rows, including the cost of floorScenario as
+// a multiple of the floor if that scenario was run.
 func (b *benchmark) floor(ctx context.Context, r *report) ([]row, error) {
 	f, err := measureFloor(ctx, floorViewers, min(b.options.window, floorWindow), b.options.serverCore, b.options.loadCore)
 	if err != nil {
 		return nil, err
 	}
 	r.Floor = &f
-	return floorRows(f, rounds(floorOf, sluice, r.Results)), nil
+	return floorRows(f, rounds(floorScenario, sluice, r.Results)), nil
 }
 
-// floorRows compares the floor with what a packet cost.
+// floorRows compares the floor with Sluice's cost per packet.
 func floorRows(f floorResult, ours []figures) []row {
 	list := []row{
 		{Scenario: floorName, What: "floor at the pace of the stream", Unit: "µs", Ours: f.PacedNanos / 1000, format: "%.2f", Met: true},
-		{Scenario: floorName, What: "floor as fast as it goes", Unit: "µs", Ours: f.BusyNanos / 1000, format: "%.2f", Met: true},
+		{Scenario: floorName, What: "floor at full speed", Unit: "µs", Ours: f.BusyNanos / 1000, format: "%.2f", Met: true},
 	}
 	if len(ours) == 0 {
 		return list
@@ -47,9 +46,9 @@ func floorRows(f floorResult, ours []figures) []row {
 		what  string
 		nanos float64
 	}{{"multiple of the paced floor", f.PacedNanos}, {"multiple of the fast floor", f.BusyNanos}} {
-		limit := bar{atMost, 2}
+		limit := target{atMost, 2}
 		v := cost * 1000 / m.nanos
-		list = append(list, row{Scenario: floorName, What: m.what, Unit: "x", Ours: v, format: "%.2f", Bar: limit.String(), Met: limit.met(v, 0), judged: true})
+		list = append(list, row{Scenario: floorName, What: m.what, Unit: "x", Ours: v, format: "%.2f", Bar: limit.String(), Met: limit.met(v, 0), hasTarget: true})
 	}
 	return list
 }

@@ -15,14 +15,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The floor is what no server on this kernel gets below: the packets of the
-// stream sealed with AES-128-GCM straight into one buffer, the packets of a
-// frame for one viewer handed over as one message that the kernel cuts
-// (UDP_SEGMENT), a call for many viewers (sendmmsg), one core, nothing else.
-// The receivers are sockets on loopback that another core reads as the load
-// generator does, so that delivery costs the sender the same.
+// The floor is the lowest cost per packet that any server can reach on this kernel. One
+// core encrypts the stream with AES-128-GCM directly into one buffer, passes each
+// viewer's frame to the kernel as one UDP_SEGMENT message, and batches many viewers per
+// sendmmsg call. Another core reads the loopback receivers as the load generator does,
+// so delivery costs the sender the same.
 
-// What the load generator publishes, packet by packet.
+// Parameters of the stream that the load generator publishes.
 const (
 	rtpHeader = 12
 	gcmTag    = 16
@@ -32,8 +31,8 @@ const (
 	audioPerSecond  = 50
 )
 
-// A burst is what is published at one time: packets of one length, and a last
-// one that is shorter.
+// A burst is a group of packets published together: full packets of size bytes, then a
+// shorter one of last bytes.
 type burst struct{ full, size, last int }
 
 func (b burst) packets() int { return b.full + min(b.last, 1) }
@@ -46,17 +45,18 @@ var (
 )
 
 const (
-	longestPayload = 1200
+	maxPayload = 1200
 
-	arenaSize    = 256 << 10
-	messagesMost = 64
-	segmentsMost = 50 // of the longest packets, in the 64 KiB of a message
-	floorParts   = 5  // of the fast window, of which the cheapest counts
-	floorBuffer  = 4 << 20
-	receiveRoom  = 1 << 20
+	arenaSize     = 256 << 10
+	maxMessages   = 64
+	maxSegments   = 50 // full-size packets that fit in a 64 KiB message
+	floorParts    = 5  // parts of the full-speed window; the cheapest counts
+	floorBuffer   = 4 << 20
+	receiveBuffer = 1 << 20
 )
 
-// measureFloor measures both for as long as the window, on the cores given.
+// measureFloor measures the paced and the full-speed floor, each for window, on the
+// given cores.
 func measureFloor(ctx context.Context, viewers int, window time.Duration, sendCore, readCore int) (r floorResult, err error) {
 	receivers, err := openReceivers(viewers)
 	if err != nil {
@@ -83,8 +83,8 @@ func measureFloor(ctx context.Context, viewers int, window time.Duration, sendCo
 	return o.r, errors.Join(o.err, readErr)
 }
 
-// pinThread makes the calling goroutine the only one of a thread that runs on
-// one core. The thread ends with the goroutine.
+// pinThread locks the calling goroutine to its thread and pins the thread to core. The
+// thread exits with the goroutine.
 func pinThread(core int) error {
 	runtime.LockOSThread()
 	var set unix.CPUSet
@@ -122,14 +122,14 @@ func sendFloor(ctx context.Context, to []unix.RawSockaddrInet4, window time.Dura
 	return r, nil
 }
 
-// segmentRoom is what the size of a segment takes as a control message.
-func segmentRoom() int { return unix.CmsgSpace(2) }
+// segmentCmsgSpace returns the size of a UDP_SEGMENT control message.
+func segmentCmsgSpace() int { return unix.CmsgSpace(2) }
 
-// floorSender seals and sends. One thread uses it.
+// floorSender encrypts and sends packets. It is not safe for concurrent use.
 type floorSender struct {
 	fd      int
 	to      []unix.RawSockaddrInet4
-	seal    []cipher.AEAD // one for each viewer: keys out of the cache cost what they cost
+	aeads   []cipher.AEAD // one per viewer, to include the cost of cache misses on keys
 	nonce   [12]byte
 	index   uint64
 	payload []byte
@@ -159,8 +159,8 @@ func newFloorSender(to []unix.RawSockaddrInet4) (*floorSender, error) {
 		return nil, errors.Join(fmt.Errorf("paired: send buffer: %w", err), unix.Close(fd))
 	}
 	s := &floorSender{
-		fd: fd, to: to, payload: make([]byte, longestPayload), arena: make([]byte, arenaSize),
-		messages: make([]message, messagesMost), vectors: make([]unix.Iovec, messagesMost), control: make([]byte, messagesMost*segmentRoom()),
+		fd: fd, to: to, payload: make([]byte, maxPayload), arena: make([]byte, arenaSize),
+		messages: make([]message, maxMessages), vectors: make([]unix.Iovec, maxMessages), control: make([]byte, maxMessages*segmentCmsgSpace()),
 	}
 	for i := range to {
 		var key [16]byte
@@ -173,26 +173,26 @@ func newFloorSender(to []unix.RawSockaddrInet4) (*floorSender, error) {
 		if err != nil {
 			return nil, errors.Join(err, unix.Close(fd))
 		}
-		s.seal = append(s.seal, aead)
+		s.aeads = append(s.aeads, aead)
 	}
 	for i := range s.messages {
 		m := &s.messages[i]
 		m.Iov, m.Iovlen = &s.vectors[i], 1
-		c := (*unix.Cmsghdr)(unsafe.Pointer(&s.control[i*segmentRoom()]))
+		c := (*unix.Cmsghdr)(unsafe.Pointer(&s.control[i*segmentCmsgSpace()]))
 		c.Level, c.Type = unix.IPPROTO_UDP, unix.UDP_SEGMENT
 		c.SetLen(unix.CmsgLen(2))
 	}
 	return s, nil
 }
 
-// run sends the stream to all viewers for as long as the window and returns the
-// CPU time of a packet, and the number of packets.
+// run sends the stream to all viewers for window. It returns the CPU time per packet
+// and the number of packets.
 func (s *floorSender) run(ctx context.Context, window time.Duration, paced bool) (nanos float64, packets int, err error) {
 	s.packets = 0
 	begin, before := time.Now(), threadTime()
 	frame, audio := 0, 0
 	for time.Since(begin) < window && ctx.Err() == nil {
-		// What is next in the stream's time: a frame or an audio packet.
+		// Send whichever is due first, a frame or an audio packet.
 		frameAt := time.Duration(frame) * time.Second / framesPerSecond
 		audioAt := time.Duration(audio) * time.Second / audioPerSecond
 		if paced {
@@ -219,11 +219,11 @@ func (s *floorSender) run(ctx context.Context, window time.Duration, paced bool)
 	return float64(threadTime()-before) / float64(s.packets), s.packets, ctx.Err()
 }
 
-// send seals a burst for every viewer and sends it.
+// send encrypts a burst for every viewer and sends it.
 func (s *floorSender) send(b burst) error {
 	for v := range s.to {
 		for left := b.packets(); left > 0; {
-			run := min(left, segmentsMost)
+			run := min(left, maxSegments)
 			left -= run
 			last := b.size
 			if left == 0 && b.last > 0 {
@@ -237,10 +237,10 @@ func (s *floorSender) send(b burst) error {
 	return s.flush()
 }
 
-// queue seals a run of packets for one viewer as one message.
+// queue encrypts a run of packets for one viewer into one message.
 func (s *floorSender) queue(v, run, payload, last int) error {
 	size := rtpHeader + payload + gcmTag
-	if s.queued == messagesMost || s.used+run*max(size, rtpHeader+last+gcmTag) > arenaSize {
+	if s.queued == maxMessages || s.used+run*max(size, rtpHeader+last+gcmTag) > arenaSize {
 		if err := s.flush(); err != nil {
 			return err
 		}
@@ -257,7 +257,7 @@ func (s *floorSender) queue(v, run, payload, last int) error {
 		length := rtpHeader + n + gcmTag
 		at := s.arena[s.used : s.used+length : s.used+length]
 		copy(at, s.header[:])
-		s.seal[v].Seal(at[:rtpHeader], s.nonce[:], s.payload[:n], s.header[:])
+		s.aeads[v].Seal(at[:rtpHeader], s.nonce[:], s.payload[:n], s.header[:])
 		s.used += length
 	}
 	m := &s.messages[s.queued]
@@ -267,10 +267,10 @@ func (s *floorSender) queue(v, run, payload, last int) error {
 	m.Control = nil
 	m.SetControllen(0)
 	if run > 1 {
-		c := s.control[s.queued*segmentRoom():]
+		c := s.control[s.queued*segmentCmsgSpace():]
 		binary.NativeEndian.PutUint16(c[unix.CmsgLen(0):], uint16(size))
 		m.Control = &c[0]
-		m.SetControllen(segmentRoom())
+		m.SetControllen(segmentCmsgSpace())
 	}
 	s.used = (s.used + 63) &^ 63 // a message begins on a cache line
 	s.queued++
@@ -278,7 +278,7 @@ func (s *floorSender) queue(v, run, payload, last int) error {
 	return nil
 }
 
-// flush sends what is queued.
+// flush sends the queued messages.
 func (s *floorSender) flush() error {
 	for done := 0; done < s.queued; {
 		n, _, errno := unix.Syscall6(unix.SYS_SENDMMSG, uintptr(s.fd), uintptr(unsafe.Pointer(&s.messages[done])),
@@ -292,7 +292,7 @@ func (s *floorSender) flush() error {
 	return nil
 }
 
-// threadTime is the CPU time of the calling thread, the kernel's part included.
+// threadTime returns the user and system CPU time of the calling thread.
 func threadTime() time.Duration {
 	var t unix.Timespec
 	// It cannot fail: the clock exists and the pointer is good.

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestFloorSendsTheStream has bursts arrive as the packets they stand for,
-// sealed with the viewer's key, each under a number of its own.
+// TestFloorSendsTheStream checks that bursts arrive as distinct packets of the right
+// sizes, encrypted with the viewer's key.
 func TestFloorSendsTheStream(t *testing.T) {
 	r, err := openReceivers(3)
 	if err != nil {
@@ -31,9 +31,9 @@ func TestFloorSendsTheStream(t *testing.T) {
 	if err := errors.Join(s.send(keyframe), s.send(deltaFrame), s.send(audioPacket)); err != nil {
 		t.Fatal(err)
 	}
-	const around = rtpHeader + gcmTag
-	want := append(slices.Repeat([]int{around + 1200}, 48), around+188)
-	want = append(append(want, slices.Repeat([]int{around + 1200}, 8)...), around+33, around+160)
+	const overhead = rtpHeader + gcmTag
+	want := append(slices.Repeat([]int{overhead + 1200}, 48), overhead+188)
+	want = append(append(want, slices.Repeat([]int{overhead + 1200}, 8)...), overhead+33, overhead+160)
 	if s.packets != 3*len(want) {
 		t.Errorf("sent %d packets, want %d", s.packets, 3*len(want))
 	}
@@ -59,15 +59,15 @@ func TestFloorSendsTheStream(t *testing.T) {
 			t.Errorf("viewer %d got packets of %v bytes, want %v", v, got, want)
 		}
 	}
-	// The last packet of the last viewer opens with its key.
+	// The last viewer's last packet decrypts with its key.
 	nonce := s.nonce
-	sealed := s.arena[:rtpHeader+audioPacket.last+gcmTag]
+	encrypted := s.arena[:rtpHeader+audioPacket.last+gcmTag]
 	// The burst of audio put one message per viewer, on cache lines.
-	at := 2 * ((len(sealed) + 63) &^ 63)
-	last := s.arena[at : at+len(sealed)]
-	plain, err := s.seal[2].Open(nil, nonce[:], last[rtpHeader:], last[:rtpHeader])
+	at := 2 * ((len(encrypted) + 63) &^ 63)
+	last := s.arena[at : at+len(encrypted)]
+	plain, err := s.aeads[2].Open(nil, nonce[:], last[rtpHeader:], last[:rtpHeader])
 	if err != nil || !bytes.Equal(plain, s.payload[:audioPacket.last]) {
-		t.Errorf("the last packet does not open: %v", err)
+		t.Errorf("decrypt the last packet: %v", err)
 	}
 }
 
@@ -76,7 +76,7 @@ func TestFloorAllocatesNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = r.close() }() // TestFloorSendsTheStream looks at it
+	defer func() { _ = r.close() }() // TestFloorSendsTheStream checks the error
 	s, err := newFloorSender(r.addresses)
 	if err != nil {
 		t.Fatal(err)

@@ -13,7 +13,7 @@ import (
 	"github.com/sluicemedia/sluice/bench"
 )
 
-// figures are what one step of the generator gave, in the units of the table.
+// figures holds the results of one generator step, in the units of the table.
 type figures struct {
 	Asked     int `json:"asked"`
 	Connected int `json:"connected"`
@@ -27,55 +27,56 @@ type figures struct {
 	LossPercent     float64 `json:"loss_percent"` // the worse of end to end and by sequence numbers
 	JoinSeconds     float64 `json:"join_s"`
 	GeneratorCores  float64 `json:"generator_cores"`
-	// GeneratorLimit says why the figures tell of the generator; "": they do not.
+	// GeneratorLimit explains why the generator was saturated. It is empty if it was
+	// not.
 	GeneratorLimit string `json:"generator_limit,omitempty"`
-	// OtherLoad is the share of the server's core that others took.
+	// OtherLoad is the share of the server's core used by other processes.
 	OtherLoad float64 `json:"other_load"`
 	Profile   string  `json:"profile"`
 	// Published is packets per second of the publisher.
 	Published float64 `json:"published_per_s"`
-	// Short is what was published and reached no viewer while it was measured,
-	// lost or late.
+	// Short is the percentage of published packets that were lost or arrived after the
+	// measurement.
 	Short float64 `json:"short_percent"`
-	// QuickPercent is the share of packets with a latency of at most 10 ms; of
-	// runs in several rooms only.
+	// QuickPercent is the share of packets with a latency of at most 10 ms. It is set
+	// only for runs in several rooms.
 	QuickPercent float64 `json:"quick_percent,omitempty"`
 
-	// What those who were there before got while others joined, and what
-	// those got who were refused.
+	// Figures of existing viewers during the joins, and of refused viewers.
 	OthersP99     float64 `json:"others_p99_ms,omitempty"`
 	OthersLoss    float64 `json:"others_loss_percent,omitempty"`
 	Refused       int     `json:"refused,omitempty"`
 	RefusedSilent int     `json:"refused_without_retry_after,omitempty"`
 	RefusalP99    float64 `json:"refusal_p99_ms,omitempty"`
-	Failed        int     `json:"failed,omitempty"` // to join, for another reason
+	Failed        int     `json:"failed,omitempty"` // joins that failed for another reason
 }
 
 const (
 	briefWindow = time.Second
 	settle      = 3 * time.Second
-	// What a run may take beside its windows: publishing, joins, leaving.
-	runLimit = 90 * time.Second
+	// runTimeout is the time allowed in addition to the windows, for publishing,
+	// joining and leaving.
+	runTimeout = 90 * time.Second
 )
 
-// generate puts a load on a server and returns what the generator measured,
-// step by step, and its report as it was.
+// generate runs the load generator against srv. It returns the figures of each step and
+// the raw report.
 func generate(ctx context.Context, p programs, srv *server, o options, l load, window time.Duration) ([]figures, json.RawMessage, error) {
-	ctx, cancel := context.WithTimeout(ctx, runLimit+time.Duration(len(l.viewers))*(window+settle))
+	ctx, cancel := context.WithTimeout(ctx, runTimeout+time.Duration(len(l.viewers))*(window+settle))
 	defer cancel()
 	cmd := pinned(ctx, o.loadCore, p.generator, arguments(srv, o, l, window)...)
 	var out bytes.Buffer
-	said := newTail()
-	cmd.Stdout, cmd.Stderr = &out, said
+	output := newTail()
+	cmd.Stdout, cmd.Stderr = &out, output
 	failed := cmd.Run()
 	if ctx.Err() != nil {
-		return nil, nil, fmt.Errorf("paired: load generator: %w\n%s", ctx.Err(), said)
+		return nil, nil, fmt.Errorf("paired: load generator: %w\n%s", ctx.Err(), output)
 	}
-	// A status that is not 0 also says that some viewers were not served, which
-	// is what a measurement may be about: what counts is whether there is a report.
+	// The generator also exits non-zero when some viewers were not served, which may be
+	// the subject of the measurement. Only a missing report is an error.
 	steps, err := read(out.Bytes(), len(l.viewers))
 	if err != nil {
-		return nil, nil, fmt.Errorf("%w\n%s", errors.Join(err, failed), said)
+		return nil, nil, fmt.Errorf("%w\n%s", errors.Join(err, failed), output)
 	}
 	return steps, out.Bytes(), nil
 }
@@ -105,7 +106,7 @@ func arguments(srv *server, o options, l load, window time.Duration) []string {
 	return args
 }
 
-// read takes the figures of each step out of a report.
+// read parses a report and returns the figures of each step.
 func read(report []byte, steps int) ([]figures, error) {
 	var r bench.Report
 	if err := json.Unmarshal(report, &r); err != nil {

@@ -52,10 +52,10 @@ func TestFigures(t *testing.T) {
 	}
 }
 
-func TestReportsThatTellNothing(t *testing.T) {
-	without := func(spoil func(*bench.Step)) []byte {
+func TestReadRejectsEmptyReports(t *testing.T) {
+	without := func(mutate func(*bench.Step)) []byte {
 		s := fullStep()
-		spoil(&s)
+		mutate(&s)
 		return encoded(t, bench.Report{Steps: []bench.Step{s}})
 	}
 	for name, report := range map[string][]byte{
@@ -72,8 +72,8 @@ func TestReportsThatTellNothing(t *testing.T) {
 	}
 }
 
-// TestTogether has three generators tell of one server.
-func TestTogether(t *testing.T) {
+// TestMergeReports merges the reports of three generators on one server.
+func TestMergeReports(t *testing.T) {
 	busy, quick := fullStep(), fullStep()
 	busy.Server.Cores, busy.Media.Latency.P99 = 0.5, 40
 	quick.Histogram = []bench.Bar{{UpTo: 1, Packets: 100}}
@@ -81,7 +81,7 @@ func TestTogether(t *testing.T) {
 	for _, s := range []bench.Step{fullStep(), busy, quick} {
 		reports = append(reports, encoded(t, bench.Report{Steps: []bench.Step{s}}))
 	}
-	f, err := together(reports)
+	f, err := mergeReports(reports)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,10 +92,10 @@ func TestTogether(t *testing.T) {
 	if f.QuickPercent != 93.33 { // 280 of 300
 		t.Errorf("got %v %% within 10 ms, want 93.33", f.QuickPercent)
 	}
-	if _, err := together(append(reports, json.RawMessage("{}"))); err == nil {
+	if _, err := mergeReports(append(reports, json.RawMessage("{}"))); err == nil {
 		t.Error("a report without steps: got no error")
 	}
-	if _, err := together(nil); err == nil {
+	if _, err := mergeReports(nil); err == nil {
 		t.Error("no report: got no error")
 	}
 }

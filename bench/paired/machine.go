@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// machine is what the figures belong to.
+// machine describes the host and the build that were measured.
 type machine struct {
 	CPU    string `json:"cpu"`
 	Cores  int    `json:"cores"`
@@ -23,7 +23,7 @@ func (m machine) String() string {
 	return fmt.Sprintf("commit %s; %d cores of %s; %s; %s", m.Commit, m.Cores, m.CPU, m.Kernel, m.Go)
 }
 
-// describe reads what the machine says of itself; what it does not say is "?".
+// describe returns a description of this machine, with "?" for unknown values.
 func describe(ctx context.Context, root string) machine {
 	m := machine{CPU: "?", Cores: runtime.NumCPU(), Kernel: "?", Go: runtime.Version(), Commit: "?"}
 	if b, err := os.ReadFile("/proc/cpuinfo"); err == nil {
@@ -40,8 +40,8 @@ func describe(ctx context.Context, root string) machine {
 	return m
 }
 
-// cpuName tells the first CPU of /proc/cpuinfo. Virtual machines often hide the
-// name, so family and model are told too.
+// cpuName returns the name of the first CPU in /proc/cpuinfo. It adds the family and
+// model, because virtual machines often hide the name.
 func cpuName(info string) string {
 	fields := map[string]string{}
 	first, _, _ := strings.Cut(info, "\n\n")
@@ -56,7 +56,7 @@ func cpuName(info string) string {
 	return fmt.Sprintf("%s (family %s, model %s)", fields["model name"], fields["cpu family"], fields["model"])
 }
 
-// moduleRoot is the folder of go.mod, from the working folder.
+// moduleRoot returns the root of the module that contains the working directory.
 func moduleRoot(ctx context.Context) (string, error) {
 	b, err := exec.CommandContext(ctx, "go", "env", "GOMOD").Output()
 	if err != nil {
@@ -64,7 +64,7 @@ func moduleRoot(ctx context.Context) (string, error) {
 	}
 	file := strings.TrimSpace(string(b))
 	if file == "" || file == os.DevNull {
-		return "", fmt.Errorf("paired: start it inside the tree of Sluice")
+		return "", fmt.Errorf("paired: must be run inside the Sluice source tree")
 	}
 	return filepath.Dir(file), nil
 }

@@ -1,18 +1,16 @@
-// Command paired measures Sluice and the naive forwarder of bench/naive beside
-// each other and prints what each costs, the ratio, and whether the ratio meets
-// its bar.
+// Command paired benchmarks Sluice against the forwarder in bench/naive. It prints the
+// cost of each, their ratio, and whether the ratio meets its target.
 //
 //	paired [-full] [-only NAME,...] [-rounds N] [-out DIR] [-check]
 //
-// It builds both from the tree it is started in. In each scenario a server runs
-// alone on one core and the load generator on another; the two servers take
-// turns, as often as there are rounds, so that a machine that grows slower or
-// faster meanwhile does neither a favour. The absolute figures belong to the
-// machine; the ratios travel. It needs Linux, two cores and taskset, and no
-// privileges.
+// It builds both servers from the current source tree. In each scenario the server runs
+// alone on one core and the load generator on another. The servers alternate in every
+// round, so drift in the machine's speed favours neither. Absolute figures depend on
+// the machine; ratios are comparable between machines. It needs Linux, two cores and
+// taskset, and no privileges.
 //
-// What it starts, it stops: also when it is interrupted, and every step has a
-// bound in time.
+// It stops every process that it starts, also when interrupted, and every step has a
+// timeout.
 package main
 
 import (
@@ -31,15 +29,15 @@ import (
 type options struct {
 	window     time.Duration // measured time of one run
 	rounds     int
-	only       []string // names of scenarios; none: all of the mode
+	only       []string // scenario names; empty selects all scenarios of the mode
 	full       bool
-	out        string // folder for the results; "": print them only
+	out        string // directory for the results; empty prints them only
 	serverCore int
 	loadCore   int
 }
 
-// errMissed says that a bar was not met.
-var errMissed = errors.New("paired: a bar was missed")
+// errMissed reports that a target was not met.
+var errMissed = errors.New("paired: a target was missed")
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -64,19 +62,19 @@ func main() {
 	}
 }
 
-// parse reads the arguments. It has told usage what is wrong with them.
+// parse parses the arguments. It writes any error to usage and also returns it.
 func parse(args []string, usage io.Writer) (o options, check bool, err error) {
 	flags := flag.NewFlagSet("paired", flag.ContinueOnError)
 	flags.SetOutput(usage)
 	var only string
 	flags.BoolVar(&o.full, "full", false, "every scenario, with long windows")
 	flags.DurationVar(&o.window, "window", 0, "measured `time` of a run (default 5s, with -full 20s)")
-	flags.IntVar(&o.rounds, "rounds", 2, "how often the servers take turns")
+	flags.IntVar(&o.rounds, "rounds", 2, "number of runs per server and scenario")
 	flags.StringVar(&only, "only", "", "scenarios to run, by `name`: "+strings.Join(names(), ","))
 	flags.StringVar(&o.out, "out", "", "`folder` for the results as JSON and Markdown")
 	flags.IntVar(&o.serverCore, "server-core", 0, "core of the server")
 	flags.IntVar(&o.loadCore, "load-core", 1, "core of the load generator")
-	flags.BoolVar(&check, "check", false, "exit 1 when a bar was missed")
+	flags.BoolVar(&check, "check", false, "exit 1 when a target was missed")
 	if err := flags.Parse(args); err != nil {
 		return o, false, err
 	}
@@ -99,11 +97,11 @@ func parse(args []string, usage io.Writer) (o options, check bool, err error) {
 func (o options) validate(rest []string) error {
 	switch {
 	case len(rest) > 0:
-		return fmt.Errorf("paired: what is %q?", rest[0])
+		return fmt.Errorf("paired: unexpected argument %q", rest[0])
 	case o.window < time.Second:
-		return fmt.Errorf("paired: a window of %v is too short to tell anything", o.window)
+		return fmt.Errorf("paired: a window of %v is too short; the minimum is 1s", o.window)
 	case o.rounds < 1:
-		return fmt.Errorf("paired: %d rounds", o.rounds)
+		return fmt.Errorf("paired: %d rounds; at least 1 is required", o.rounds)
 	case o.serverCore == o.loadCore:
 		return errors.New("paired: server and load generator need a core each")
 	}

@@ -18,10 +18,10 @@ import (
 )
 
 const (
-	startLimit = 15 * time.Second // from start until a server has said where it listens
-	stopLimit  = 10 * time.Second // from SIGTERM until a process is killed
-	outputKept = 64 << 10         // of what a process says
-	linesTold  = 12               // of it, in error messages
+	startTimeout = 15 * time.Second // for a server to print its address
+	stopTimeout  = 10 * time.Second // from SIGTERM until a process is killed
+	maxOutput    = 64 << 10         // bytes of process output to keep
+	tailLines    = 12               // lines of output in error messages
 )
 
 // A side is one of the two servers.
@@ -32,7 +32,7 @@ const (
 	naive  side = "naive"
 )
 
-// programs are the paths of what was built. The generator is a command of sluice.
+// programs holds the paths of the binaries. The generator is a subcommand of sluice.
 type programs struct{ sluice, naive, generator string }
 
 // build builds both servers from the tree at root into dir.
@@ -50,13 +50,13 @@ func build(ctx context.Context, root, dir string) (programs, error) {
 	return p, nil
 }
 
-// pinned is a command that runs on one core. Taskset becomes the program, so
-// the process ID is the program's. The end of ctx is a SIGTERM, and a SIGKILL
-// when that does not help.
+// pinned returns a command that runs on one core. taskset execs the program, so the
+// process ID is the program's. When ctx is done the process receives SIGTERM, and
+// SIGKILL after stopTimeout.
 func pinned(ctx context.Context, core int, program string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "taskset", append([]string{"-c", strconv.Itoa(core), program}, args...)...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
-	cmd.WaitDelay = stopLimit
+	cmd.WaitDelay = stopTimeout
 	return cmd
 }
 
@@ -65,12 +65,13 @@ type server struct {
 	whip, whep string
 	pid        int
 
-	stop  context.CancelFunc
-	ended <-chan error // its end, once
-	said  *tail
+	stop   context.CancelFunc
+	ended  <-chan error // receives the result of Wait once
+	output *tail
 }
 
-// start runs a server on a core. The folder is its own.
+// start starts a server on core with dir as its working directory, and waits for its
+// address.
 func start(ctx context.Context, p programs, s side, core int, dir string) (*server, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var cmd *exec.Cmd
@@ -80,33 +81,33 @@ func start(ctx context.Context, p programs, s side, core int, dir string) (*serv
 		cmd = pinned(ctx, core, p.sluice, "serve", "--http", "127.0.0.1:0", "--media", "127.0.0.1:0",
 			"--admin", "127.0.0.1:0", "--data", filepath.Join(dir, "data"))
 	}
-	said := newTail()
-	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, said, said
+	output := newTail()
+	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, output, output
 	if err := cmd.Start(); err != nil {
 		cancel()
 		return nil, fmt.Errorf("paired: start %s: %w", s, err)
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }() // stop waits for it
-	srv := &server{pid: cmd.Process.Pid, stop: cancel, ended: ended, said: said}
+	srv := &server{pid: cmd.Process.Pid, stop: cancel, ended: ended, output: output}
 	if err := srv.awaitAddress(ctx, s); err != nil {
 		return nil, errors.Join(err, srv.close())
 	}
 	return srv, nil
 }
 
-// Where each server says that it listens.
-var announced = map[side]*regexp.Regexp{
+// addressPatterns match the listen address in each server's output.
+var addressPatterns = map[side]*regexp.Regexp{
 	sluice: regexp.MustCompile(`(?m)^publish +(https?://\S+)/whip/demo\b`),
 	naive:  regexp.MustCompile(`(?m)^http +(\S+)\nudp +\S+$`),
 }
 
 func (s *server) awaitAddress(ctx context.Context, which side) error {
-	limit := time.NewTimer(startLimit)
+	limit := time.NewTimer(startTimeout)
 	defer limit.Stop()
 	for {
-		more := s.said.more()
-		if m := announced[which].FindStringSubmatch(s.said.all()); m != nil {
+		more := s.output.more()
+		if m := addressPatterns[which].FindStringSubmatch(s.output.all()); m != nil {
 			if which == naive {
 				s.whip, s.whep = "http://"+m[1]+"/whip", "http://"+m[1]+"/whep"
 			} else {
@@ -117,24 +118,24 @@ func (s *server) awaitAddress(ctx context.Context, which side) error {
 		select {
 		case <-more:
 		case err := <-s.ended:
-			s.ended = closedWith(err)
-			return fmt.Errorf("paired: %s ended at once: %w\n%s", which, err, s.said)
+			s.ended = chanWith(err)
+			return fmt.Errorf("paired: %s exited during startup: %w\n%s", which, err, s.output)
 		case <-limit.C:
-			return fmt.Errorf("paired: %s did not tell within %v where it listens\n%s", which, startLimit, s.said)
+			return fmt.Errorf("paired: %s did not print its address within %v\n%s", which, startTimeout, s.output)
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
 }
 
-// closedWith is a channel from which err can be read once more.
-func closedWith(err error) <-chan error {
+// chanWith returns a channel that yields err once.
+func chanWith(err error) <-chan error {
 	c := make(chan error, 1)
 	c <- err
 	return c
 }
 
-// close ends the server and waits for it. That our signal ends it is no error.
+// close stops the server and waits for it. Termination by SIGTERM is not an error.
 func (s *server) close() error {
 	s.stop()
 	err := <-s.ended
@@ -149,9 +150,9 @@ func (s *server) close() error {
 	return err
 }
 
-// tail keeps the end of what a process says and tells who waits for more.
+// tail keeps the end of a process's output and signals new writes.
 type tail struct {
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	bytes []byte
 	grown chan struct{} // closed, and replaced, by the next write
 }
@@ -164,7 +165,7 @@ func (t *tail) Write(b []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.bytes = append(t.bytes, b...)
-	if over := len(t.bytes) - outputKept; over > 0 {
+	if over := len(t.bytes) - maxOutput; over > 0 {
 		t.bytes = t.bytes[over:] // append drops the start when it next grows the slice
 	}
 	close(t.grown)
@@ -172,22 +173,22 @@ func (t *tail) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// more is closed by the next write.
+// more returns a channel that the next write closes.
 func (t *tail) more() <-chan struct{} {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.grown
 }
 
-// all is what is kept.
+// all returns the retained output.
 func (t *tail) all() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return string(t.bytes)
 }
 
-// String is the last lines.
+// String returns the last tailLines lines.
 func (t *tail) String() string {
 	lines := slices.Collect(strings.Lines(t.all()))
-	return strings.Join(lines[max(0, len(lines)-linesTold):], "")
+	return strings.Join(lines[max(0, len(lines)-tailLines):], "")
 }

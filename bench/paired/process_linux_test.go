@@ -21,7 +21,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// script writes a program that stands for another.
+// script writes a shell script that replaces a program, and returns its path.
 func script(t *testing.T, name, body string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)
@@ -32,14 +32,14 @@ func script(t *testing.T, name, body string) string {
 }
 
 const (
-	// What servers say, then they wait for their end. Each notes its process ID.
-	naiveSays  = "echo naive $$ >>\"$LOG\"; echo 'http 127.0.0.1:81'; echo 'udp  127.0.0.1:82'; exec sleep 60\n"
-	sluiceSays = "echo sluice $$ >>\"$LOG\"; echo 'http     http://127.0.0.1:80'; echo 'publish  http://127.0.0.1:80/whip/demo  (page x)'; exec sleep 60\n"
+	// The fake servers log their process ID, print their addresses and sleep.
+	naiveScript  = "echo naive $$ >>\"$LOG\"; echo 'http 127.0.0.1:81'; echo 'udp  127.0.0.1:82'; exec sleep 60\n"
+	sluiceScript = "echo sluice $$ >>\"$LOG\"; echo 'http     http://127.0.0.1:80'; echo 'publish  http://127.0.0.1:80/whip/demo  (page x)'; exec sleep 60\n"
 )
 
-// standIns are programs that do as the real ones, but for the measuring: the
-// generator writes a report of one step.
-func standIns(t *testing.T) (p programs, log string) {
+// fakePrograms returns scripts that replace the real programs, and the path of their
+// log. The generator prints a report with one step.
+func fakePrograms(t *testing.T) (p programs, log string) {
 	t.Helper()
 	log = filepath.Join(t.TempDir(), "log")
 	t.Setenv("LOG", log)
@@ -48,14 +48,14 @@ func standIns(t *testing.T) (p programs, log string) {
 		t.Fatal(err)
 	}
 	return programs{
-		naive: script(t, "naive", naiveSays), sluice: script(t, "sluice", sluiceSays),
-		// Status 1 is what the generator says when a viewer was not served.
+		naive: script(t, "naive", naiveScript), sluice: script(t, "sluice", sluiceScript),
+		// The generator exits with status 1 when a viewer was not served.
 		generator: script(t, "generator", "echo generator $3 >>\"$LOG\"; cat '"+report+"'; exit 1\n"),
 	}, log
 }
 
 func TestServersStartAndEnd(t *testing.T) {
-	p, _ := standIns(t)
+	p, _ := fakePrograms(t)
 	for which, want := range map[side][2]string{
 		naive:  {"http://127.0.0.1:81/whip", "http://127.0.0.1:81/whep"},
 		sluice: {"http://127.0.0.1:80/whip/demo", "http://127.0.0.1:80/whep/demo"},
@@ -83,11 +83,11 @@ func TestServersStartAndEnd(t *testing.T) {
 	}
 }
 
-func TestServersThatDoNotStart(t *testing.T) {
+func TestServerStartErrors(t *testing.T) {
 	for name, test := range map[string][2]string{
-		"ends at once":  {"echo the port is taken; exit 3\n", "the port is taken"},
-		"is not there":  {"", "No such file"},
-		"says too much": {"head -c 200000 /dev/zero | tr '\\0' x; exit 3\n", "ended at once"},
+		"exits early":  {"echo the port is taken; exit 3\n", "the port is taken"},
+		"missing":      {"", "No such file"},
+		"large output": {"head -c 200000 /dev/zero | tr '\\0' x; exit 3\n", "exited during startup"},
 	} {
 		path := "/nonexistent"
 		if test[0] != "" {
@@ -95,7 +95,7 @@ func TestServersThatDoNotStart(t *testing.T) {
 		}
 		_, err := start(t.Context(), programs{naive: path}, naive, 0, t.TempDir())
 		if err == nil || !strings.Contains(err.Error(), test[1]) {
-			t.Errorf("%s: got %v, want an error that tells of %q", name, err, test[1])
+			t.Errorf("%s: got %v, want an error containing %q", name, err, test[1])
 		}
 	}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -106,30 +106,30 @@ func TestServersThatDoNotStart(t *testing.T) {
 }
 
 func TestTailKeepsTheEnd(t *testing.T) {
-	said := newTail()
-	more := said.more()
+	output := newTail()
+	more := output.more()
 	for i := range 30_000 {
-		fmt.Fprintf(said, "line %d\n", i)
+		fmt.Fprintf(output, "line %d\n", i)
 	}
 	select {
 	case <-more:
 	default:
-		t.Error("who waited for more was not told of it")
+		t.Error("Write did not close the channel returned by more")
 	}
-	if n := len(said.all()); n > outputKept {
-		t.Errorf("%d bytes are kept, want no more than %d", n, outputKept)
+	if n := len(output.all()); n > maxOutput {
+		t.Errorf("%d bytes are kept, want no more than %d", n, maxOutput)
 	}
-	if got := said.String(); strings.Count(got, "\n") != linesTold || !strings.HasSuffix(got, "line 29998\nline 29999\n") {
-		t.Errorf("got %q, want the last %d lines", got, linesTold)
+	if got := output.String(); strings.Count(got, "\n") != tailLines || !strings.HasSuffix(got, "line 29998\nline 29999\n") {
+		t.Errorf("got %q, want the last %d lines", got, tailLines)
 	}
 }
 
-// TestInTurn has each round measure naive, then Sluice, each with a server of
-// its own that is gone before the next begins.
-func TestInTurn(t *testing.T) {
-	p, log := standIns(t)
+// TestRunRounds checks that each round measures naive and then Sluice, each with a
+// fresh server that is stopped afterwards.
+func TestRunRounds(t *testing.T) {
+	p, log := fakePrograms(t)
 	b := &benchmark{options: options{window: time.Second, rounds: 2}, programs: p, work: t.TempDir(), progress: io.Discard}
-	results, err := b.inTurn(t.Context(), scenarios()[0])
+	results, err := b.runRounds(t.Context(), scenarios()[0])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -143,15 +143,15 @@ func TestInTurn(t *testing.T) {
 	if want := []string{"naive1", "sluice1", "naive2", "sluice2"}; !slices.Equal(order, want) {
 		t.Errorf("got %v, want %v", order, want)
 	}
-	noted, err := os.ReadFile(log)
+	logged, err := os.ReadFile(log)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var started []string
-	for line := range strings.Lines(string(noted)) {
-		who, what, _ := strings.Cut(strings.TrimSpace(line), " ")
-		started = append(started, who)
-		if who == "generator" {
+	for line := range strings.Lines(string(logged)) {
+		program, what, _ := strings.Cut(strings.TrimSpace(line), " ")
+		started = append(started, program)
+		if program == "generator" {
 			if want := "http://127.0.0.1:8"; !strings.HasPrefix(what, want) {
 				t.Errorf("the generator was sent to %q, want %s…", what, want)
 			}
@@ -162,7 +162,7 @@ func TestInTurn(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := syscall.Kill(pid, 0); !errors.Is(err, syscall.ESRCH) {
-			t.Errorf("%s is still there: %v", who, err)
+			t.Errorf("%s is still there: %v", program, err)
 		}
 	}
 	if want := []string{"naive", "generator", "sluice", "generator", "naive", "generator", "sluice", "generator"}; !slices.Equal(started, want) {
@@ -170,23 +170,23 @@ func TestInTurn(t *testing.T) {
 	}
 }
 
-// TestFailuresTellWhatWasSaid holds that a run without a report names why, and
-// ends its server.
-func TestFailuresTellWhatWasSaid(t *testing.T) {
-	p, log := standIns(t)
-	p.generator = script(t, "generator", "echo no way to the server >&2; exit 2\n")
+// TestFailureIncludesOutput checks that a run without a report returns the output of
+// both processes and stops its server.
+func TestFailureIncludesOutput(t *testing.T) {
+	p, log := fakePrograms(t)
+	p.generator = script(t, "generator", "echo no route to the server >&2; exit 2\n")
 	b := &benchmark{options: options{window: time.Second, rounds: 1}, programs: p, work: t.TempDir(), progress: io.Discard}
-	_, err := b.inTurn(t.Context(), scenarios()[0])
-	for _, want := range []string{"browsers, naive, round 1", "no way to the server", "http 127.0.0.1:81"} {
+	_, err := b.runRounds(t.Context(), scenarios()[0])
+	for _, want := range []string{"browsers, naive, round 1", "no route to the server", "http 127.0.0.1:81"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("got %v, want an error that tells of %q", err, want)
+			t.Errorf("got %v, want an error containing %q", err, want)
 		}
 	}
-	noted, err := os.ReadFile(log)
+	logged, err := os.ReadFile(log)
 	if err != nil {
 		t.Fatal(err)
 	}
-	pid, err := strconv.Atoi(strings.TrimSpace(strings.TrimPrefix(string(noted), "naive ")))
+	pid, err := strconv.Atoi(strings.TrimSpace(strings.TrimPrefix(string(logged), "naive ")))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -195,22 +195,22 @@ func TestFailuresTellWhatWasSaid(t *testing.T) {
 	}
 }
 
-// TestOneFailureLeavesTheRest has a scenario fail that the next one does not
-// depend on, and nothing begin after an interrupt.
-func TestOneFailureLeavesTheRest(t *testing.T) {
-	p, _ := standIns(t)
+// TestFailedScenarioDoesNotStopOthers checks that the next scenario runs after a
+// failure, but not after an interrupt.
+func TestFailedScenarioDoesNotStopOthers(t *testing.T) {
+	p, _ := fakePrograms(t)
 	good := p.generator
 	p.generator = script(t, "generator", "case \"$*\" in *--srtp*) echo broken >&2; exit 2;; esac; exec '"+good+"' \"$@\"\n")
 	b := &benchmark{options: options{window: time.Second, rounds: 1, only: []string{"cm", "spaced"}}, programs: p, work: t.TempDir(), progress: io.Discard}
-	picked, err := choose(b.options)
+	selected, err := choose(b.options)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var out strings.Builder
 	r := new(report)
-	err = b.all(t.Context(), picked, r, &out)
+	err = b.all(t.Context(), selected, r, &out)
 	if err == nil || !strings.Contains(err.Error(), "paired: cm, naive, round 1") || !strings.Contains(err.Error(), "broken") {
-		t.Errorf("got %v, want to be told of what failed", err)
+		t.Errorf("got %v, want the error of the failed scenario", err)
 	}
 	if !strings.Contains(out.String(), title("spaced")) || strings.Contains(out.String(), title("cm")) || len(r.Results) != 2 {
 		t.Errorf("got %q and %d results, want the table of the other scenario and its two", out.String(), len(r.Results))
@@ -218,13 +218,13 @@ func TestOneFailureLeavesTheRest(t *testing.T) {
 
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := b.all(ctx, picked, new(report), io.Discard); !errors.Is(err, context.Canceled) || strings.Contains(err.Error(), "paired") {
+	if err := b.all(ctx, selected, new(report), io.Discard); !errors.Is(err, context.Canceled) || strings.Contains(err.Error(), "paired") {
 		t.Errorf("interrupted: got %v", err)
 	}
 }
 
 func TestLimitTakesThreeRuns(t *testing.T) {
-	p, log := standIns(t)
+	p, log := fakePrograms(t)
 	dir := t.TempDir()
 	one, two := filepath.Join(dir, "one"), filepath.Join(dir, "two")
 	for path, steps := range map[string]int{one: 1, two: 2} {
@@ -248,17 +248,17 @@ func TestLimitTakesThreeRuns(t *testing.T) {
 	if got := results[3].Figures.Connected; got != 10*workingRooms {
 		t.Errorf("got %d viewers in the rooms, want %d", got, 10*workingRooms)
 	}
-	noted, err := os.ReadFile(log)
+	logged, err := os.ReadFile(log)
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Ten are let in: six of them are the working load, thirty come to overload.
+	// Ten viewers are admitted, so the working load is 6 and the overload is 30.
 	for _, want := range []string{
 		"viewers 4000 in http://127.0.0.1:80/whip/demo\n", "viewers 6,30 in http://127.0.0.1:80/whip/demo\n",
 		"viewers 1 in http://127.0.0.1:80/whip/room-1\n", fmt.Sprintf("viewers 1 in http://127.0.0.1:80/whip/room-%d\n", workingRooms),
 	} {
-		if !strings.Contains(string(noted), want) {
-			t.Errorf("got %q, want %q", noted, want)
+		if !strings.Contains(string(logged), want) {
+			t.Errorf("got %q, want %q", logged, want)
 		}
 	}
 }

@@ -11,9 +11,9 @@ import (
 
 const (
 	readBatch = 32
-	readBytes = 64 // of a packet; the rest is left to the kernel to throw away
-	readNap   = 500 * time.Microsecond
-	readWait  = 50 // milliseconds for a packet before looking whether to stop
+	readBytes = 64 // bytes copied per packet; the kernel discards the rest
+	readPause = 500 * time.Microsecond
+	readWait  = 50 // epoll timeout in milliseconds, between checks for stop
 )
 
 // receivers are the sockets of the floor's viewers.
@@ -43,7 +43,7 @@ func (r *receivers) open() error {
 		return err
 	}
 	r.fds = append(r.fds, fd)
-	if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, receiveRoom); err != nil {
+	if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, receiveBuffer); err != nil {
 		return err
 	}
 	if err := unix.Bind(fd, &unix.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}); err != nil {
@@ -64,8 +64,8 @@ func (r *receivers) open() error {
 	return unix.EpollCtl(r.epoll, unix.EPOLL_CTL_ADD, fd, &unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(fd)})
 }
 
-// read empties the sockets until stop is closed, as the load generator does:
-// many packets a call, and a nap after each round.
+// read drains the sockets until stop is closed. Like the load generator, it reads in
+// batches and pauses after each round.
 func (r *receivers) read(core int, stop <-chan struct{}) error {
 	if err := pinThread(core); err != nil {
 		return err
@@ -99,7 +99,7 @@ func (r *receivers) read(core int, stop <-chan struct{}) error {
 				}
 			}
 		}
-		time.Sleep(readNap)
+		time.Sleep(readPause)
 	}
 }
 

@@ -12,13 +12,13 @@ import (
 	"github.com/sluicemedia/sluice/bench"
 )
 
-// workingRooms is how many rooms the working load is spread over in the second
-// way of measuring it. In one room all viewers are due the same packets at the
-// same time, and the last of them waits until all others have been served; the
-// rooms of a real node do not have their keyframes at one time.
+// workingRooms is the number of rooms in the third run of the limit measurement. In a
+// single room all viewers need the same packets at the same time, so the last viewer
+// waits for all others. On a real node the keyframes of different rooms do not
+// coincide.
 const workingRooms = 8
 
-// room is the server with another room than the announced one.
+// room returns a copy of s whose endpoints refer to room n.
 func (s *server) room(n int) *server {
 	other := *s
 	name := fmt.Sprintf("/room-%d", n)
@@ -27,8 +27,8 @@ func (s *server) room(n int) *server {
 	return &other
 }
 
-// generateRooms puts a load on a server in several rooms at once, each with a
-// generator of its own, and returns what all of them together measured.
+// generateRooms runs one generator per room concurrently and returns the merged figures
+// and the raw reports.
 func generateRooms(ctx context.Context, p programs, srv *server, o options, rooms int, l load, window time.Duration) (figures, []json.RawMessage, error) {
 	raw, errs := make([]json.RawMessage, rooms), make([]error, rooms)
 	var running sync.WaitGroup
@@ -39,17 +39,17 @@ func generateRooms(ctx context.Context, p programs, srv *server, o options, room
 	if err := errors.Join(errs...); err != nil {
 		return figures{}, nil, err
 	}
-	f, err := together(raw)
+	f, err := mergeReports(raw)
 	return f, raw, err
 }
 
-// slow is the latency that a packet should not exceed.
-const slow = 10.0 // ms
+// latencyTarget is the latency that a packet should not exceed.
+const latencyTarget = 10.0 // ms
 
-// together adds up the reports of generators that ran at the same time. Each of
-// them saw the whole server, and its own viewers. Latencies are those of the
-// worst room; within tells of the packets of all.
-func together(reports []json.RawMessage) (sum figures, err error) {
+// mergeReports combines the reports of concurrent generators, each of which measured
+// the whole server but only its own viewers. Latencies are those of the worst room;
+// QuickPercent covers the packets of all rooms.
+func mergeReports(reports []json.RawMessage) (sum figures, err error) {
 	var packets, quick, all uint64
 	var seconds float64
 	for _, raw := range reports {
@@ -83,7 +83,7 @@ func together(reports []json.RawMessage) (sum figures, err error) {
 		packets += s.Media.Packets
 		for _, b := range s.Histogram {
 			all += b.Packets
-			if b.UpTo <= slow {
+			if b.UpTo <= latencyTarget {
 				quick += b.Packets
 			}
 		}

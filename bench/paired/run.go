@@ -15,15 +15,15 @@ import (
 	"time"
 )
 
-// benchmark is one call of the program.
+// benchmark holds the state of one invocation.
 type benchmark struct {
 	options  options
 	programs programs
-	work     string // folder for what lasts as long as the call
+	work     string // temporary directory
 	progress io.Writer
 }
 
-// report is all that a call measured.
+// report holds all results of an invocation.
 type report struct {
 	Machine machine      `json:"machine"`
 	Started time.Time    `json:"started"`
@@ -35,13 +35,13 @@ type report struct {
 	Results []result     `json:"results"`
 }
 
-// run measures what the options ask for and prints it. It tells whether every
-// bar was met.
+// run runs the selected scenarios and prints the results. It reports whether every
+// target was met.
 func run(ctx context.Context, o options, out, progress io.Writer) (met bool, err error) {
-	if err := able(o); err != nil {
+	if err := checkRequirements(o); err != nil {
 		return false, err
 	}
-	picked, err := choose(o)
+	selected, err := choose(o)
 	if err != nil {
 		return false, err
 	}
@@ -62,18 +62,18 @@ func run(ctx context.Context, o options, out, progress io.Writer) (met bool, err
 	if _, err := fmt.Fprintf(out, "%s\n%d rounds, windows of %v\n", r.Machine, o.rounds, o.window); err != nil {
 		return false, err
 	}
-	// What was measured before something failed is told all the same.
-	err = b.all(ctx, picked, r, out)
+	// Report the results so far even if a scenario failed.
+	err = b.all(ctx, selected, r, out)
 	return r.met(), errors.Join(err, r.finish(o.out, out))
 }
 
-// able tells what the machine lacks.
-func able(o options) error {
+// checkRequirements returns an error if this machine cannot run the benchmark.
+func checkRequirements(o options) error {
 	if runtime.GOOS != "linux" {
-		return fmt.Errorf("paired: it needs Linux, this is %s", runtime.GOOS)
+		return fmt.Errorf("paired: Linux is required, not %s", runtime.GOOS)
 	}
 	if n := runtime.NumCPU(); n <= max(o.serverCore, o.loadCore) {
-		return fmt.Errorf("paired: core %d is asked for and there are %d", max(o.serverCore, o.loadCore), n)
+		return fmt.Errorf("paired: core %d was requested, but there are only %d cores", max(o.serverCore, o.loadCore), n)
 	}
 	if _, err := exec.LookPath("taskset"); err != nil {
 		return fmt.Errorf("paired: taskset (of util-linux) is needed: %w", err)
@@ -81,21 +81,21 @@ func able(o options) error {
 	return nil
 }
 
-// all measures everything in turn, and prints each table when it is there. What
-// cannot be measured does not keep the rest from it.
-func (b *benchmark) all(ctx context.Context, picked chosen, r *report, out io.Writer) error {
+// all runs the selected scenarios and prints each table when it is complete. A failed
+// scenario does not stop the others.
+func (b *benchmark) all(ctx context.Context, selected selection, r *report, out io.Writer) error {
 	var errs []error
-	for _, s := range picked.scenarios {
+	for _, s := range selected.scenarios {
 		errs = append(errs, b.step(ctx, r, out, s.name, func() ([]row, error) {
-			results, err := b.inTurn(ctx, s)
+			results, err := b.runRounds(ctx, s)
 			r.Results = append(r.Results, results...)
 			return rows(s, results), err
 		}))
 	}
-	if picked.floor {
+	if selected.floor {
 		errs = append(errs, b.step(ctx, r, out, floorName, func() ([]row, error) { return b.floor(ctx, r) }))
 	}
-	if picked.limit {
+	if selected.limit {
 		errs = append(errs, b.step(ctx, r, out, limitName, func() ([]row, error) {
 			results, err := b.measureLimit(ctx)
 			r.Results = append(r.Results, results...)
@@ -108,7 +108,7 @@ func (b *benchmark) all(ctx context.Context, picked chosen, r *report, out io.Wr
 // step measures one scenario and prints its table, unless ctx has ended.
 func (b *benchmark) step(ctx context.Context, r *report, out io.Writer, name string, measure func() ([]row, error)) error {
 	if ctx.Err() != nil {
-		return nil //nolint:nilerr // told once, by all
+		return nil //nolint:nilerr // all returns ctx.Err once
 	}
 	list, err := measure()
 	if err != nil {
@@ -118,8 +118,8 @@ func (b *benchmark) step(ctx context.Context, r *report, out io.Writer, name str
 	return writeTable(out, title(name), list)
 }
 
-// inTurn runs a scenario round by round, the sides in turn.
-func (b *benchmark) inTurn(ctx context.Context, s scenario) (results []result, err error) {
+// runRounds runs every round of a scenario, alternating between the servers.
+func (b *benchmark) runRounds(ctx context.Context, s scenario) (results []result, err error) {
 	sides := []side{sluice}
 	if s.naive {
 		sides = []side{naive, sluice}
@@ -140,23 +140,23 @@ func (b *benchmark) inTurn(ctx context.Context, s scenario) (results []result, e
 	return results, nil
 }
 
-// measure runs a server of its own under one load.
+// measure starts a fresh server and measures it under one load.
 func (b *benchmark) measure(ctx context.Context, name string, which side, round int, l load, window time.Duration) (results []result, err error) {
 	err = b.serve(ctx, which, func(srv *server) error {
 		steps, raw, err := generate(ctx, b.programs, srv, b.options, l, window)
 		for _, f := range steps {
 			results = append(results, result{Scenario: name, Side: which, Round: round, Figures: f, Report: raw})
-			raw = nil // one report tells of all steps
+			raw = nil // one report covers all steps
 		}
 		return err
 	})
 	for _, r := range results {
-		b.tell(r)
+		b.logResult(r)
 	}
 	return results, err
 }
 
-// serve runs a server for as long as use takes.
+// serve starts a server, calls use and stops the server.
 func (b *benchmark) serve(ctx context.Context, which side, use func(*server) error) (err error) {
 	dir, err := os.MkdirTemp(b.work, string(which)+"-")
 	if err != nil {
@@ -167,13 +167,13 @@ func (b *benchmark) serve(ctx context.Context, which side, use func(*server) err
 		return err
 	}
 	if err = use(srv); err != nil {
-		err = fmt.Errorf("%w\nthe server said:\n%s", err, srv.said)
+		err = fmt.Errorf("%w\nserver output:\n%s", err, srv.output)
 	}
 	return errors.Join(err, srv.close())
 }
 
-// tell shows a result to whoever waits for the tables.
-func (b *benchmark) tell(r result) {
+// logResult writes a progress line for r.
+func (b *benchmark) logResult(r result) {
 	f := r.Figures
 	fmt.Fprintf(b.progress, "%-9s %-6s round %d: %4d viewers, %.2f µs/packet, p99 %.2f ms, loss %.3f %%, joined in %.2f s, generator %.2f, others %.2f\n",
 		r.Scenario, r.Side, r.Round, f.Connected, f.MicrosPerPacket, f.LatencyP99, f.LossPercent, f.JoinSeconds, f.GeneratorCores, f.OtherLoad)
@@ -181,18 +181,18 @@ func (b *benchmark) tell(r result) {
 
 func (r *report) met() bool {
 	for _, line := range r.Rows {
-		if line.judged && !line.Met {
+		if line.hasTarget && !line.Met {
 			return false
 		}
 	}
 	return len(r.Rows) > 0
 }
 
-// finish prints the doubts and writes the files.
+// finish prints the warnings and, if dir is set, writes the result files.
 func (r *report) finish(dir string, out io.Writer) error {
-	r.Doubts = doubts(r.Results)
+	r.Doubts = warnings(r.Results)
 	if len(r.Doubts) > 0 {
-		if _, err := fmt.Fprintf(out, "\nWhat makes these figures doubtful:\n- %s\n", strings.Join(r.Doubts, "\n- ")); err != nil {
+		if _, err := fmt.Fprintf(out, "\nWarnings:\n- %s\n", strings.Join(r.Doubts, "\n- ")); err != nil {
 			return err
 		}
 	}
@@ -209,7 +209,7 @@ func (r *report) finish(dir string, out io.Writer) error {
 	return errors.Join(os.WriteFile(filepath.Join(dir, "paired.json"), append(b, '\n'), 0o600), r.writeMarkdown(filepath.Join(dir, "paired.md")))
 }
 
-// writeMarkdown writes the tables once more, for a document.
+// writeMarkdown writes the tables and warnings to a Markdown file.
 func (r *report) writeMarkdown(path string) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s; %s; %d rounds, windows of %g s\n", r.Machine, r.Started.Format(time.DateOnly), r.Rounds, r.Window)
@@ -224,10 +224,10 @@ func (r *report) writeMarkdown(path string) error {
 		i = n
 	}
 	for _, d := range r.Doubts {
-		fmt.Fprintf(&b, "\n- doubtful: %s", d)
+		fmt.Fprintf(&b, "\n- warning: %s", d)
 	}
 	return os.WriteFile(path, []byte(strings.TrimRight(b.String(), "\n")+"\n"), 0o600)
 }
 
-// rounded has two digits after the point, as the table does.
+// rounded rounds v to two decimal places, as the table does.
 func rounded(v float64) float64 { return math.Round(v*100) / 100 }

@@ -7,56 +7,56 @@ import (
 	"time"
 )
 
-// A load is what the generator is asked to do.
+// A load holds the parameters of a generator run.
 type load struct {
-	viewers  []int         // in each step; those of a step stay for the next
+	viewers  []int         // per step; viewers stay for the next step
 	profiles string        // SRTP profiles in the viewers' order; "": as browsers offer them
 	spacing  time.Duration // between the packets of a frame; 0: back to back
 	atOnce   bool          // all viewers join at the same time
-	ramp     float64       // joins per second; 0: as fast as the generator comes
+	ramp     float64       // joins per second; 0 means unlimited
 }
 
-// A scenario is one load on one or both servers, and what is read off it.
+// A scenario is a load on one or both servers and the measures taken from it.
 type scenario struct {
 	name  string
 	title string
 	load  load
 	naive bool // naive is measured too
-	brief bool // also without -full
-	short bool // the steady state is not the point: a window of a second does
+	brief bool // also runs without -full
+	short bool // measures only joins, so a one-second window is enough
 	rows  []measure
 }
 
-// A measure is one figure of a scenario with its bar.
+// A measure is one figure of a scenario with its target.
 type measure struct {
 	what   string
 	unit   string
 	format string
 	of     func(figures) float64
-	bar    bar
+	target target
 }
 
-// A bar is what a figure has to meet. The zero bar is met by all.
-type bar struct {
-	kind  barKind
+// A target is a limit that a figure must meet. The zero target is always met.
+type target struct {
+	kind  targetKind
 	limit float64
 }
 
-type barKind int
+type targetKind int
 
 const (
-	none barKind = iota
+	none targetKind = iota
 	atMost
 	atLeast
 	ratioAtMost  // of ours to naive's
 	ratioAtLeast // of ours to naive's
 )
 
-// ofRatio tells whether the bar is about the ratio.
-func (b bar) ofRatio() bool { return b.kind == ratioAtMost || b.kind == ratioAtLeast }
+// isRatio reports whether the target applies to the ratio.
+func (b target) isRatio() bool { return b.kind == ratioAtMost || b.kind == ratioAtLeast }
 
-// met judges a figure of ours and its ratio to naive's.
-func (b bar) met(value, ratio float64) bool {
+// met reports whether Sluice's value, or its ratio to naive's, meets the target.
+func (b target) met(value, ratio float64) bool {
 	switch b.kind {
 	case atMost:
 		return value <= b.limit
@@ -71,7 +71,7 @@ func (b bar) met(value, ratio float64) bool {
 	}
 }
 
-func (b bar) String() string {
+func (b target) String() string {
 	switch b.kind {
 	case atMost:
 		return fmt.Sprintf("≤ %g", b.limit)
@@ -87,71 +87,71 @@ func (b bar) String() string {
 }
 
 // The figures that several scenarios share.
-func cpu(b bar) measure {
+func cpu(b target) measure {
 	return measure{"CPU per packet", "µs", "%.2f", func(f figures) float64 { return f.MicrosPerPacket }, b}
 }
 
-func lossFree(limit float64) measure {
-	return measure{"loss", "%", "%.3f", func(f figures) float64 { return f.LossPercent }, bar{atMost, limit}}
+func loss(limit float64) measure {
+	return measure{"loss", "%", "%.3f", func(f figures) float64 { return f.LossPercent }, target{atMost, limit}}
 }
 
 func memory(limit float64) measure {
-	return measure{"memory per viewer", "KiB", "%.0f", func(f figures) float64 { return f.KiBPerViewer }, bar{atMost, limit}}
+	return measure{"memory per viewer", "KiB", "%.0f", func(f figures) float64 { return f.KiBPerViewer }, target{atMost, limit}}
 }
 
-func joined() measure {
-	return measure{"viewers not connected", "", "%.0f", func(f figures) float64 { return float64(f.Asked - f.Connected) }, bar{atMost, 0}}
+func notConnected() measure {
+	return measure{"viewers not connected", "", "%.0f", func(f figures) float64 { return float64(f.Asked - f.Connected) }, target{atMost, 0}}
 }
 
-// scenarios is everything that is measured, in this order.
+// scenarios returns all scenarios in the order in which they run.
 func scenarios() []scenario {
 	return []scenario{
 		{
-			name: "browsers", title: "200 viewers of 2.5 Mbit/s who offer AES-CM, then AES-GCM, as browsers do",
+			name: "browsers", title: "200 viewers of 2.5 Mbit/s that offer AES-CM, then AES-GCM, as browsers do",
 			load: load{viewers: []int{200}}, naive: true, brief: true,
 			rows: []measure{
-				cpu(bar{ratioAtMost, 0.25}),
-				{"viewers per core used", "", "%.0f", func(f figures) float64 { return f.ViewersPerCore }, bar{ratioAtLeast, 4}},
-				{"latency p50", "ms", "%.2f", func(f figures) float64 { return f.LatencyP50 }, bar{}},
-				{"latency p99", "ms", "%.2f", func(f figures) float64 { return f.LatencyP99 }, bar{ratioAtMost, 0.15}},
-				memory(64), lossFree(0), joined(),
+				cpu(target{ratioAtMost, 0.25}),
+				{"viewers per core used", "", "%.0f", func(f figures) float64 { return f.ViewersPerCore }, target{ratioAtLeast, 4}},
+				{"latency p50", "ms", "%.2f", func(f figures) float64 { return f.LatencyP50 }, target{}},
+				{"latency p99", "ms", "%.2f", func(f figures) float64 { return f.LatencyP99 }, target{ratioAtMost, 0.15}},
+				memory(64), loss(0), notConnected(),
 			},
 		},
 		{
 			name: "cm", title: "the same viewers offer AES-CM only",
 			load: load{viewers: []int{200}, profiles: "cm"}, naive: true, brief: true,
-			rows: []measure{cpu(bar{ratioAtMost, 0.4}), lossFree(0)},
+			rows: []measure{cpu(target{ratioAtMost, 0.4}), loss(0)},
 		},
 		{
 			name: "spaced", title: "the packets of a frame come 300 µs apart",
 			load: load{viewers: []int{200}, spacing: 300 * time.Microsecond}, naive: true, brief: true,
-			rows: []measure{cpu(bar{ratioAtMost, 0.4}), lossFree(0)},
+			rows: []measure{cpu(target{ratioAtMost, 0.4}), loss(0)},
 		},
 		{
 			name: "joins", title: "200 viewers join at once",
 			load: load{viewers: []int{200}, atOnce: true}, naive: true, brief: true, short: true,
 			rows: []measure{
-				{"all connected after", "s", "%.3f", func(f figures) float64 { return f.JoinSeconds }, bar{atMost, 0.25}},
-				joined(),
+				{"all connected after", "s", "%.3f", func(f figures) float64 { return f.JoinSeconds }, target{atMost, 0.25}},
+				notConnected(),
 			},
 		},
 		{
 			name: "thousand", title: "1,000 viewers of 2.5 Mbit/s on one core",
 			load: load{viewers: []int{1000}},
 			rows: []measure{
-				cpu(bar{}), lossFree(0.1), memory(40),
-				{"latency p99", "ms", "%.2f", func(f figures) float64 { return f.LatencyP99 }, bar{}},
-				{"cores used by the generator", "", "%.2f", func(f figures) float64 { return f.GeneratorCores }, bar{atMost, 0.8}},
-				joined(),
+				cpu(target{}), loss(0.1), memory(40),
+				{"latency p99", "ms", "%.2f", func(f figures) float64 { return f.LatencyP99 }, target{}},
+				{"cores used by the generator", "", "%.2f", func(f figures) float64 { return f.GeneratorCores }, target{atMost, 0.8}},
+				notConnected(),
 			},
 		},
 	}
 }
 
-// The steps that are not a scenario like the others.
+// Names of the measurements that are not ordinary scenarios.
 const (
-	floorName = "floor" // what sealing and sending alone cost
-	limitName = "limit" // how many viewers are admitted, and what happens beyond
+	floorName = "floor" // the cost of encrypting and sending alone
+	limitName = "limit" // the admission limit and the behaviour beyond it
 )
 
 func names() []string {
@@ -162,13 +162,13 @@ func names() []string {
 	return append(all, floorName, limitName)
 }
 
-// title is what a scenario is called in the table.
+// title returns the table title of a scenario.
 func title(name string) string {
 	switch name {
 	case floorName:
 		return "the floor: AES-128-GCM and UDP_SEGMENT alone, the same packets to 200 sockets, one core"
 	case limitName:
-		return "the limit that the server sets itself, and three times as many"
+		return "the server's admission limit, and three times that load"
 	}
 	for _, s := range scenarios() {
 		if s.name == name {
@@ -178,17 +178,17 @@ func title(name string) string {
 	return name
 }
 
-// chosen is what one call measures.
-type chosen struct {
+// selection lists the measurements of one invocation.
+type selection struct {
 	scenarios    []scenario
 	floor, limit bool
 }
 
-// choose picks what the options ask for.
-func choose(o options) (chosen, error) {
+// choose returns the measurements that the options select.
+func choose(o options) (selection, error) {
 	for _, name := range o.only {
 		if !slices.Contains(names(), name) {
-			return chosen{}, fmt.Errorf("paired: no scenario is called %q; there are %s", name, strings.Join(names(), ", "))
+			return selection{}, fmt.Errorf("paired: unknown scenario %q; choose from %s", name, strings.Join(names(), ", "))
 		}
 	}
 	wanted := func(name string, brief bool) bool {
@@ -197,7 +197,7 @@ func choose(o options) (chosen, error) {
 		}
 		return brief || o.full
 	}
-	c := chosen{floor: wanted(floorName, true), limit: wanted(limitName, false)}
+	c := selection{floor: wanted(floorName, true), limit: wanted(limitName, false)}
 	for _, s := range scenarios() {
 		if wanted(s.name, s.brief) {
 			c.scenarios = append(c.scenarios, s)

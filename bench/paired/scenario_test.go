@@ -10,27 +10,27 @@ import (
 	"time"
 )
 
-func TestBars(t *testing.T) {
+func TestTargets(t *testing.T) {
 	for _, test := range []struct {
-		bar          bar
+		target       target
 		value, ratio float64
 		want         bool
 		text         string
 	}{
-		{bar{}, 1e9, 1e9, true, ""},
-		{bar{atMost, 64}, 64, 9, true, "≤ 64"},
-		{bar{atMost, 64}, 64.1, 0, false, "≤ 64"},
-		{bar{atLeast, 1}, 1, 0, true, "≥ 1"},
-		{bar{atLeast, 1}, 0, 9, false, "≥ 1"},
-		{bar{ratioAtMost, 0.25}, 99, 0.25, true, "≤ 0.25x"},
-		{bar{ratioAtMost, 0.25}, 0, 0.26, false, "≤ 0.25x"},
-		{bar{ratioAtLeast, 4}, 0, 4, true, "≥ 4x"},
-		{bar{ratioAtLeast, 4}, 99, 3.9, false, "≥ 4x"},
+		{target{}, 1e9, 1e9, true, ""},
+		{target{atMost, 64}, 64, 9, true, "≤ 64"},
+		{target{atMost, 64}, 64.1, 0, false, "≤ 64"},
+		{target{atLeast, 1}, 1, 0, true, "≥ 1"},
+		{target{atLeast, 1}, 0, 9, false, "≥ 1"},
+		{target{ratioAtMost, 0.25}, 99, 0.25, true, "≤ 0.25x"},
+		{target{ratioAtMost, 0.25}, 0, 0.26, false, "≤ 0.25x"},
+		{target{ratioAtLeast, 4}, 0, 4, true, "≥ 4x"},
+		{target{ratioAtLeast, 4}, 99, 3.9, false, "≥ 4x"},
 	} {
-		if got := test.bar.met(test.value, test.ratio); got != test.want {
-			t.Errorf("%v met by %v, %vx: got %t, want %t", test.bar, test.value, test.ratio, got, test.want)
+		if got := test.target.met(test.value, test.ratio); got != test.want {
+			t.Errorf("%v met by %v, %vx: got %t, want %t", test.target, test.value, test.ratio, got, test.want)
 		}
-		if got := test.bar.String(); got != test.text {
+		if got := test.target.String(); got != test.text {
 			t.Errorf("got %q, want %q", got, test.text)
 		}
 	}
@@ -77,16 +77,16 @@ func TestParse(t *testing.T) {
 		t.Errorf("without arguments: got %+v, %v", o, err)
 	}
 	for args, want := range map[string]string{
-		"-only nothing":  "no scenario is called",
+		"-only nothing":  "unknown scenario",
 		"-window 10ms":   "too short",
 		"-rounds 0":      "0 rounds",
 		"-load-core 0":   "a core each",
-		"one":            `what is "one"`,
+		"one":            `unexpected argument "one"`,
 		"-window banana": "invalid value",
 	} {
-		var said bytes.Buffer
-		if _, _, err := parse(strings.Fields(args), &said); err == nil || !strings.Contains(said.String(), want) {
-			t.Errorf("%q: got %v and %q, want to be told of %q", args, err, said.String(), want)
+		var output bytes.Buffer
+		if _, _, err := parse(strings.Fields(args), &output); err == nil || !strings.Contains(output.String(), want) {
+			t.Errorf("%q: got %v and %q, want output containing %q", args, err, output.String(), want)
 		}
 	}
 	if _, _, err := parse([]string{"-h"}, new(bytes.Buffer)); !errors.Is(err, flag.ErrHelp) {
@@ -94,7 +94,7 @@ func TestParse(t *testing.T) {
 	}
 }
 
-// TestScenariosAreComplete holds what the table relies on.
+// TestScenariosAreComplete checks the invariants that the table relies on.
 func TestScenariosAreComplete(t *testing.T) {
 	all := names()
 	for i, name := range all {
@@ -110,8 +110,8 @@ func TestScenariosAreComplete(t *testing.T) {
 			t.Errorf("%s: steps %v, %d rows", s.name, s.load.viewers, len(s.rows))
 		}
 		for _, m := range s.rows {
-			if m.bar.ofRatio() && !s.naive {
-				t.Errorf("%s, %s: a bar of the ratio, and naive is not measured", s.name, m.what)
+			if m.target.isRatio() && !s.naive {
+				t.Errorf("%s, %s: ratio target without a naive run", s.name, m.what)
 			}
 		}
 	}

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// heading is the table's, with the widths of its columns.
-var heading = []string{"what", "Sluice", "naive", "ratio", "lowest–highest", "bar", ""}
+// heading holds the column titles.
+var heading = []string{"metric", "Sluice", "naive", "ratio", "lowest–highest", "target", ""}
 
 // writeTable writes rows as Markdown whose columns also line up on a terminal.
 func writeTable(w io.Writer, title string, rows []row) error {
@@ -53,7 +53,7 @@ func (r row) cells() []string {
 		cells[4] = fmt.Sprintf("%.3f–%.3f", r.Lowest, r.Highest)
 	}
 	switch {
-	case !r.judged:
+	case !r.hasTarget:
 	case r.Met:
 		cells[6] = "met"
 	default:

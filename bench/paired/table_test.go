@@ -10,15 +10,15 @@ import (
 )
 
 var sample = []row{
-	{Scenario: "browsers", What: "CPU per packet", Unit: "µs", Ours: 1.234, Naive: 7, Ratio: 0.18, Lowest: 0.17, Highest: 0.19, Bar: "≤ 0.25x", Met: true, format: "%.2f", judged: true},
-	{Scenario: "browsers", What: "loss", Unit: "%", Ours: 0.5, Bar: "≤ 0", format: "%.3f", judged: true},
+	{Scenario: "browsers", What: "CPU per packet", Unit: "µs", Ours: 1.234, Naive: 7, Ratio: 0.18, Lowest: 0.17, Highest: 0.19, Bar: "≤ 0.25x", Met: true, format: "%.2f", hasTarget: true},
+	{Scenario: "browsers", What: "loss", Unit: "%", Ours: 0.5, Bar: "≤ 0", format: "%.3f", hasTarget: true},
 	{Scenario: "browsers", What: "latency p50", Unit: "ms", Ours: 2, Naive: 20, Ratio: 0.1, Lowest: 0.1, Highest: 0.1, format: "%.2f", Met: true},
 }
 
 const sampleTable = `
 title
 
-| what           | Sluice  | naive    | ratio  | lowest–highest | bar     |        |
+| metric         | Sluice  | naive    | ratio  | lowest–highest | target  |        |
 |----------------|---------|----------|--------|----------------|---------|--------|
 | CPU per packet | 1.23 µs | 7.00 µs  | 0.180x | 0.170–0.190    | ≤ 0.25x | met    |
 | loss           | 0.500 % |          |        |                | ≤ 0     | MISSED |
@@ -43,14 +43,14 @@ func TestReportFiles(t *testing.T) {
 		Results: []result{{"browsers", naive, 1, figures{OtherLoad: 0.5}, json.RawMessage(`{"steps":[]}`)}},
 	}
 	if r.met() {
-		t.Error("a bar was missed, and the report says that all were met")
+		t.Error("met() = true with a missed target, want false")
 	}
 	var out strings.Builder
 	if err := r.finish(dir, &out); err != nil {
 		t.Fatal(err)
 	}
 	if !strings.Contains(out.String(), "other work took 50 %") {
-		t.Errorf("got %q, want to be told of the doubt", out.String())
+		t.Errorf("got %q, want the warning", out.String())
 	}
 	text, err := os.ReadFile(filepath.Join(dir, "paired.md"))
 	if err != nil {
@@ -73,7 +73,7 @@ func TestReportFiles(t *testing.T) {
 		t.Errorf("got %+v", back)
 	}
 	if (&report{}).met() {
-		t.Error("nothing was measured, and the report says that all bars were met")
+		t.Error("met() = true for an empty report, want false")
 	}
 }
 

@@ -9,22 +9,22 @@ import (
 	"time"
 )
 
-// maxReasons bounds how many different failures a report tells of.
+// maxReasons limits the number of distinct failure reasons in a report.
 const maxReasons = 8
 
-// arrivals is what became of the joins of a step.
-type arrivals struct {
-	mu       sync.Mutex // guards all
-	viewers  []*viewer
-	refused  int
-	advised  int // refused with Retry-After
-	refusals histogram
-	failed   int
-	reasons  map[string]int
+// joinResults collects the outcomes of the joins of a step.
+type joinResults struct {
+	mu             sync.Mutex // guards the fields below
+	viewers        []*viewer
+	refused        int
+	withRetryAfter int // refusals that carried Retry-After
+	refusals       histogram
+	failed         int
+	reasons        map[string]int
 }
 
-// note takes the outcome of a join that took so long.
-func (a *arrivals) note(v *viewer, took time.Duration, err error) {
+// record adds the outcome and the duration of one join.
+func (a *joinResults) record(v *viewer, elapsed time.Duration, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if err == nil {
@@ -34,9 +34,9 @@ func (a *arrivals) note(v *viewer, took time.Duration, err error) {
 	if refused, ok := errors.AsType[*refusedError](err); ok {
 		a.refused++
 		if refused.retryAfter != "" {
-			a.advised++
+			a.withRetryAfter++
 		}
-		a.refusals.add(took)
+		a.refusals.add(elapsed)
 		return
 	}
 	a.failed++
@@ -50,8 +50,8 @@ func (a *arrivals) note(v *viewer, took time.Duration, err error) {
 	a.reasons[reason]++
 }
 
-// failures is the reasons, most frequent first.
-func (a *arrivals) failures() []Failure {
+// failures returns the failure reasons, most frequent first.
+func (a *joinResults) failures() []Failure {
 	var all []Failure
 	for reason, n := range a.reasons {
 		all = append(all, Failure{reason, n})
@@ -62,9 +62,9 @@ func (a *arrivals) failures() []Failure {
 	return all
 }
 
-// grow lets n viewers join and returns when each has, or has failed to.
-func (g *generator) grow(ctx context.Context, n int) *arrivals {
-	a := &arrivals{}
+// grow joins n viewers and returns when every join has succeeded or failed.
+func (g *generator) grow(ctx context.Context, n int) *joinResults {
+	a := &joinResults{}
 	var all sync.WaitGroup
 	defer all.Wait()
 	slots := make(chan struct{}, g.config.Parallel)
@@ -86,31 +86,31 @@ func (g *generator) grow(ctx context.Context, n int) *arrivals {
 	return a
 }
 
-// join lets one viewer join.
-func (g *generator) join(ctx context.Context, a *arrivals) {
+// join joins one viewer and records the outcome in a.
+func (g *generator) join(ctx context.Context, a *joinResults) {
 	g.mu.Lock()
 	number := g.joined
 	g.joined++
 	g.mu.Unlock()
-	within, cancel := context.WithTimeout(ctx, g.config.JoinTimeout)
+	opCtx, cancel := context.WithTimeout(ctx, g.config.JoinTimeout)
 	defer cancel()
-	began := time.Now()
-	v, err := g.joiner.join(within, number, number%g.config.Sample == 0)
+	start := time.Now()
+	v, err := g.joiner.join(opCtx, number, number%g.config.Sample == 0)
 	if err != nil && ctx.Err() != nil {
-		return // the run was ended: nobody's failure
+		return // the run was cancelled, which is not a failed join
 	}
-	a.note(v, time.Since(began), err)
+	a.record(v, time.Since(start), err)
 }
 
-// replace lets the oldest viewers leave and others join, so many per second, until
-// ctx ends.
-func (g *generator) replace(ctx context.Context, rate float64) *arrivals {
-	a := &arrivals{}
+// replace replaces the oldest viewers with new ones, at rate per second, until ctx is
+// done.
+func (g *generator) replace(ctx context.Context, rate float64) *joinResults {
+	a := &joinResults{}
 	var all sync.WaitGroup
 	slots := make(chan struct{}, g.config.Parallel)
 	tick := time.NewTicker(time.Duration(float64(time.Second) / rate))
 	defer tick.Stop()
-	// A join that has begun may end, also when what is measured is over.
+	// A join in progress may finish after the measurement has ended.
 	joining := context.WithoutCancel(ctx)
 	for {
 		select {
@@ -126,17 +126,17 @@ func (g *generator) replace(ctx context.Context, rate float64) *arrivals {
 		}
 		all.Go(func() {
 			defer func() { <-slots }()
-			for _, v := range g.fleet.take(1) {
-				a.noteEnd(g.joiner.leave(joining, v))
+			for _, v := range g.fleet.removeOldest(1) {
+				a.recordLeave(g.joiner.leave(joining, v))
 			}
 			g.join(joining, a)
 		})
 	}
 }
 
-// noteEnd takes the end of a session that was replaced.
-func (a *arrivals) noteEnd(err error) {
+// recordLeave counts a failure to delete the session of a replaced viewer.
+func (a *joinResults) recordLeave(err error) {
 	if err != nil {
-		a.note(nil, 0, err)
+		a.record(nil, 0, err)
 	}
 }

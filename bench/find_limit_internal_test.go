@@ -8,19 +8,19 @@ import (
 	"time"
 )
 
-// double is a machine that serves so many viewers well.
-type double struct {
-	serves  int
-	asked   []int
-	overdo  func(*Step, int) // what it does with more
-	lastErr error
+// fakeMeasurer simulates a server that serves a fixed number of viewers well.
+type fakeMeasurer struct {
+	serves    int
+	requested []int
+	overload  func(*Step, int) // degrades a step with more viewers
+	lastErr   error
 }
 
-func (d *double) measure(_ context.Context, n int) (Step, error) {
-	d.asked = append(d.asked, n)
+func (d *fakeMeasurer) measure(_ context.Context, n int) (Step, error) {
+	d.requested = append(d.requested, n)
 	s := Step{Viewers: Viewers{Asked: n, Connected: n}, Media: Media{Latency: &Latency{P99: 10}}}
 	if n > d.serves {
-		d.overdo(&s, n)
+		d.overload(&s, n)
 	}
 	return s, d.lastErr
 }
@@ -28,12 +28,12 @@ func (d *double) measure(_ context.Context, n int) (Step, error) {
 func TestFindLimit(t *testing.T) {
 	loss := .2
 	for _, tc := range []struct {
-		name   string
-		serves int
-		overdo func(*Step, int)
-		low    int
-		reason string
-		own    bool
+		name     string
+		serves   int
+		overload func(*Step, int)
+		low      int
+		reason   string
+		own      bool
 	}{
 		{"loss", 1000, func(s *Step, _ int) { s.Media.Loss = .11 }, 960, "0.11 %", false},
 		{"loss end to end", 500, func(s *Step, _ int) { s.Media.StampLoss = &loss }, 480, "0.20 %", false},
@@ -43,38 +43,38 @@ func TestFindLimit(t *testing.T) {
 		{"failures", 100, func(s *Step, _ int) { s.Viewers.Failed = 1 }, 95, "could not join", false},
 		{"silence", 100, func(s *Step, _ int) { s.Viewers.Silent = 2 }, 95, "received nothing", false},
 		{"ended", 100, func(s *Step, _ int) { s.Viewers.Closed = 2 }, 95, "ended 2", false},
-		{"nobody", 0, func(s *Step, _ int) { s.Viewers.Connected = 0 }, 0, "nobody", false},
+		{"no viewers", 0, func(s *Step, _ int) { s.Viewers.Connected = 0 }, 0, "no viewer", false},
 		{"one", 1, func(s *Step, _ int) { s.Media.Loss = 5 }, 1, "5.00 %", false},
-		{"the generator's", 400, func(s *Step, _ int) { s.Media.Loss, s.Generator.Limit = 5, "too slow" }, 384, "too slow", true},
+		{"generator saturated", 400, func(s *Step, _ int) { s.Media.Loss, s.Generator.Limit = 5, "too slow" }, 384, "too slow", true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			d := &double{serves: tc.serves, overdo: tc.overdo}
+			d := &fakeMeasurer{serves: tc.serves, overload: tc.overload}
 			noted := 0
 			got, err := findLimit(t.Context(), d, 10, 250*time.Millisecond, func(Step) { noted++ })
 			if err != nil {
 				t.Fatal(err)
 			}
 			if got.Viewers > tc.serves || got.Viewers < tc.low {
-				t.Errorf("got %d viewers by %v, want %d to %d", got.Viewers, d.asked, tc.low, tc.serves)
+				t.Errorf("got %d viewers by %v, want %d to %d", got.Viewers, d.requested, tc.low, tc.serves)
 			}
 			if !strings.Contains(got.Reason, tc.reason) || got.Generator != tc.own {
 				t.Errorf("got %q, %t", got.Reason, got.Generator)
 			}
-			if noted != len(d.asked) || noted > 25 {
-				t.Errorf("%d steps noted of %d", noted, len(d.asked))
+			if noted != len(d.requested) || noted > 25 {
+				t.Errorf("got %d callbacks for %d steps", noted, len(d.requested))
 			}
 		})
 	}
 }
 
 func TestFindLimitEnds(t *testing.T) {
-	d := &double{serves: maxViewers}
+	d := &fakeMeasurer{serves: maxViewers}
 	got, err := findLimit(t.Context(), d, 0, time.Second, func(Step) {})
 	if err != nil || got.Viewers != maxViewers || !got.Generator {
-		t.Errorf("got %+v, %v: ports run out", got, err)
+		t.Errorf("got %+v, %v; want the generator's port limit", got, err)
 	}
 	broken := errors.New("broken")
-	if _, err := findLimit(t.Context(), &double{lastErr: broken, serves: 1}, 1, time.Second, func(Step) {}); !errors.Is(err, broken) {
+	if _, err := findLimit(t.Context(), &fakeMeasurer{lastErr: broken, serves: 1}, 1, time.Second, func(Step) {}); !errors.Is(err, broken) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -7,20 +7,20 @@ import (
 	"github.com/pion/stun/v4"
 )
 
-// hostPriority is that of the peer reflexive candidate a check would make
-// (RFC 8445 section 7.1.1).
+// hostPriority is the priority of the peer-reflexive candidate that a check would
+// create (RFC 8445 section 7.1.1).
 const hostPriority = 110<<24 | 65535<<8 | 255
 
-// checker makes and answers the connectivity checks of one viewer, who controls
-// and nominates at once.
+// checker builds and answers the connectivity checks of one viewer. The viewer is the
+// controlling agent and nominates with its first check.
 type checker struct {
-	ufrag, pwd             string // the viewer's
+	ufrag, pwd             string // local credentials
 	remoteUfrag, remotePwd string
 	tieBreaker             uint64
-	sent                   [stun.TransactionIDSize]byte // the last check
+	sent                   [stun.TransactionIDSize]byte // transaction ID of the last check
 }
 
-// request is the next check.
+// request builds the next Binding request.
 func (c *checker) request() ([]byte, error) {
 	m, err := stun.Build(
 		stun.TransactionID, stun.BindingRequest,
@@ -37,9 +37,10 @@ func (c *checker) request() ([]byte, error) {
 	return m.Raw, nil
 }
 
-// take reads a STUN message from the server: whether it answers the last check,
-// and what to answer if it is a check of the server's own.
-func (c *checker) take(raw []byte, from netip.AddrPort) (success bool, reply []byte) {
+// handle processes a STUN message from the server. It reports whether the message is a
+// success response to the last check, and returns the reply to send if it is a valid
+// Binding request.
+func (c *checker) handle(raw []byte, from netip.AddrPort) (success bool, reply []byte) {
 	m := &stun.Message{Raw: raw}
 	if m.Decode() != nil {
 		return false, nil

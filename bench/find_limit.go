@@ -6,17 +6,17 @@ import (
 	"time"
 )
 
-// maxLoss is how much may be missing, in percent, of what is served well.
+// maxLoss is the highest loss, in percent, of a healthy step.
 const maxLoss = 0.1
 
-// loadable is what findLimit tries: a generator, or a double of one.
-type loadable interface {
+// measurer runs one step. It is a generator, or a fake in tests.
+type measurer interface {
 	measure(ctx context.Context, viewers int) (Step, error)
 }
 
-// findLimit adds viewers in growing steps until something is wrong, then halves the
-// distance between good and bad until it is small. Every step is given to note.
-func findLimit(ctx context.Context, g loadable, first int, maxLatency time.Duration, note func(Step)) (*Limit, error) {
+// findLimit adds viewers in growing steps until a step fails, then bisects between the
+// last good and the first bad count. It passes every step to onStep.
+func findLimit(ctx context.Context, g measurer, first int, maxLatency time.Duration, onStep func(Step)) (*Limit, error) {
 	limit := &Limit{}
 	good, bad := 0, 0
 	for n := max(1, first); bad == 0 || bad-good > max(1, good/25); {
@@ -24,15 +24,15 @@ func findLimit(ctx context.Context, g loadable, first int, maxLatency time.Durat
 		if err != nil {
 			return nil, err
 		}
-		note(s)
-		if reason, own := s.wrong(maxLatency); reason == "" {
+		onStep(s)
+		if reason, byGenerator := s.failure(maxLatency); reason == "" {
 			good = n
 		} else {
 			bad = n
-			limit.Reason, limit.Generator = reason, own
+			limit.Reason, limit.Generator = reason, byGenerator
 			if s.Viewers.Refused > 0 {
-				// Those who were let in are the limit that the server itself knows.
-				if s.unwell(maxLatency) == "" && s.Viewers.Connected > good {
+				// The admitted viewers are the server's own limit.
+				if s.degradation(maxLatency) == "" && s.Viewers.Connected > good {
 					good, bad = s.Viewers.Connected, s.Viewers.Connected+1
 				}
 			}
@@ -51,28 +51,28 @@ func findLimit(ctx context.Context, g loadable, first int, maxLatency time.Durat
 	return limit, nil
 }
 
-// wrong says what is not well in a step, and whether it may be the generator's
-// fault. A generator at its limit that serves well all the same does no harm, and
-// it cannot make a server refuse.
-func (s *Step) wrong(maxLatency time.Duration) (reason string, own bool) {
+// failure returns the reason why the step failed, or "", and whether the generator may
+// be the cause. A saturated generator does not fail an otherwise healthy step, and
+// cannot cause refusals.
+func (s *Step) failure(maxLatency time.Duration) (reason string, byGenerator bool) {
 	if v := s.Viewers; v.Refused > 0 {
 		return fmt.Sprintf("the server refused %d of %d viewers", v.Refused, v.Asked), false
 	}
-	reason = s.unwell(maxLatency)
+	reason = s.degradation(maxLatency)
 	if reason != "" && s.Generator.Limit != "" {
 		return s.Generator.Limit, true
 	}
 	return reason, false
 }
 
-// unwell says what those who were let in lack.
-func (s *Step) unwell(maxLatency time.Duration) string {
+// degradation describes the first problem of the admitted viewers, or returns "".
+func (s *Step) degradation(maxLatency time.Duration) string {
 	v, m := s.Viewers, s.Media
 	switch {
 	case v.Failed > 0:
 		return fmt.Sprintf("%d of %d viewers could not join", v.Failed, v.Asked)
 	case v.Connected == 0:
-		return "nobody was connected"
+		return "no viewer was connected"
 	case v.Closed > 0:
 		return fmt.Sprintf("the server ended %d sessions", v.Closed)
 	case v.Silent > 0:
@@ -82,7 +82,7 @@ func (s *Step) unwell(maxLatency time.Duration) string {
 	case m.StampLoss != nil && *m.StampLoss > maxLoss:
 		return fmt.Sprintf("%.2f %% of the published packets did not arrive", *m.StampLoss)
 	case m.Latency != nil && m.Latency.P99 > ms(maxLatency):
-		return fmt.Sprintf("one packet in a hundred was late by %.0f ms or more", m.Latency.P99)
+		return fmt.Sprintf("the p99 latency was %.0f ms", m.Latency.P99)
 	}
 	return ""
 }
