@@ -11,8 +11,8 @@ import (
 	"github.com/sluicemedia/sluice/sfu/bitstream"
 )
 
-// extended makes an RTP packet with header extensions in the one-byte form.
-func extended(seq uint16, timestamp uint32, elements, payload []byte) []byte {
+// extendedDatagram returns an RTP packet with one-byte header extensions.
+func extendedDatagram(seq uint16, timestamp uint32, elements, payload []byte) []byte {
 	b := datagram(seq, timestamp, nil)
 	b[0] |= 0x10
 	for len(elements)%4 != 0 {
@@ -23,8 +23,7 @@ func extended(seq uint16, timestamp uint32, elements, payload []byte) []byte {
 	return append(append(b, elements...), payload...)
 }
 
-// feed is a track of a claim on air, with as many viewers, and what it is sent
-// in turn.
+// feed sends a cycle of packets to a live track.
 type feed struct {
 	track   *Track
 	packets [][]byte
@@ -35,7 +34,7 @@ type feed struct {
 
 func newFeed(t testing.TB, mimeType string, viewers int, packets [][]byte) *feed {
 	t.Helper()
-	_, claim := unread(t)
+	_, claim := newDirectTrack(t)
 	t.Cleanup(claim.Close)
 	cfg := TrackConfig{
 		Kind:  "video",
@@ -68,10 +67,10 @@ func (f *feed) step() {
 	f.track.receive(b, f.now)
 }
 
-// garbage is how many allocations a packet costs on average.
-func (f *feed) garbage() float64 {
+// allocsPerPacket returns the average number of allocations per packet.
+func (f *feed) allocsPerPacket() float64 {
 	const rounds = 8000
-	for range 4000 { // the cache has reached its size by then
+	for range 4000 { // warm up until the cache has reached its full size
 		f.step()
 	}
 	return testing.AllocsPerRun(1, func() {
@@ -81,14 +80,14 @@ func (f *feed) garbage() float64 {
 	}) / rounds
 }
 
-// sample is a packet of each kind that a codec has.
-func sample(t testing.TB, mimeType string) (packets [][]byte) {
+// samplePackets returns a representative packet sequence for a codec.
+func samplePackets(t testing.TB, mimeType string) (packets [][]byte) {
 	t.Helper()
 	long := func(head ...byte) []byte { return append(head, make([]byte, 1100)...) }
 	elements := []byte{0x71, 1, 2, 0x50, 3} // transport-wide number, orientation
 	switch bitstream.CodecOf(mimeType) {
 	case bitstream.H264:
-		for _, nal := range nalsOf(t, "high.h264") {
+		for _, nal := range readNALs(t, "high.h264") {
 			for _, payload := range payloads(nal) {
 				packets = append(packets, datagram(0, 0, payload))
 			}
@@ -99,9 +98,9 @@ func sample(t testing.TB, mimeType string) (packets [][]byte) {
 			packets = append(packets, datagram(0, 0, long(1<<1, 1)))
 		}
 	case bitstream.VP8:
-		packets = append(packets, extended(0, 0, elements, long(0x90, 0xe0, 0x81, 2, 3, 0, 0)))
+		packets = append(packets, extendedDatagram(0, 0, elements, long(0x90, 0xe0, 0x81, 2, 3, 0, 0)))
 		for range 99 {
-			packets = append(packets, extended(0, 0, elements, long(0x90, 0xe0, 0x81, 2, 3, 0, 1)))
+			packets = append(packets, extendedDatagram(0, 0, elements, long(0x90, 0xe0, 0x81, 2, 3, 0, 1)))
 		}
 	case bitstream.VP9:
 		packets = append(packets, datagram(0, 0, vp9Packet(0, 0, true, false)))
@@ -116,20 +115,19 @@ func sample(t testing.TB, mimeType string) (packets [][]byte) {
 			packets = append(packets, datagram(0, 0, long(0x10, 0x30)))
 		}
 	default:
-		packets = [][]byte{extended(0, 0, []byte{0x30, 0x7f}, make([]byte, 120))}
+		packets = [][]byte{extendedDatagram(0, 0, []byte{0x30, 0x7f}, make([]byte, 120))}
 	}
 	return packets
 }
 
-var sampled = []string{"video/H264", "video/H265", "video/VP8", "video/VP9", "video/AV1", "audio/opus"}
+var sampleCodecs = []string{"video/H264", "video/H265", "video/VP8", "video/VP9", "video/AV1", "audio/opus"}
 
-// TestPacketsDoNotAllocate: memory is taken for many packets at a time, and for
-// no viewer.
+// Memory is allocated in slabs, and never per viewer.
 func TestPacketsDoNotAllocate(t *testing.T) {
-	for _, mimeType := range sampled {
+	for _, mimeType := range sampleCodecs {
 		for _, viewers := range []int{0, 100} {
-			f := newFeed(t, mimeType, viewers, sample(t, mimeType))
-			got := f.garbage()
+			f := newFeed(t, mimeType, viewers, samplePackets(t, mimeType))
+			got := f.allocsPerPacket()
 			t.Logf("%s, %d viewers: %.3f", mimeType, viewers, got)
 			if got > 0.15 {
 				t.Errorf("%s, %d viewers: %.2f allocations for each packet, want at most 0.15", mimeType, viewers, got)
@@ -138,30 +136,29 @@ func TestPacketsDoNotAllocate(t *testing.T) {
 	}
 }
 
-// TestRestrictedPacketsDoNotAllocate is the same where each viewer is given some
-// layers only.
+// SVC limits add no allocations per viewer.
 func TestRestrictedPacketsDoNotAllocate(t *testing.T) {
 	for _, mimeType := range []string{"video/VP8", "video/VP9"} {
-		f := newFeed(t, mimeType, 0, sample(t, mimeType))
+		f := newFeed(t, mimeType, 0, samplePackets(t, mimeType))
 		for range 100 {
-			f.track.restrict(f.track.attach(&discard{}, egress.Format{}, nil, false), limits{spatial: 1, temporal: 1})
+			f.track.restrict(f.track.attach(&discard{}, egress.Format{}, nil, false), layerLimits{spatial: 1, temporal: 1})
 		}
-		if got := f.garbage(); got > 0.2 {
+		if got := f.allocsPerPacket(); got > 0.2 {
 			t.Errorf("%s: %.2f allocations for each packet, want at most 0.2", mimeType, got)
 		}
 	}
 }
 
-// TestStepsDoNotAllocate holds each step of a packet's way by itself.
+// No stage of the packet path allocates by itself.
 func TestStepsDoNotAllocate(t *testing.T) {
-	b := sample(t, "video/VP8")[1]
+	b := samplePackets(t, "video/VP8")[1]
 	h, ok := parseRTP(b)
 	if !ok {
-		t.Fatal("the packet cannot be read")
+		t.Fatal("parseRTP failed")
 	}
 	f := newFeed(t, "video/VP8", 100, nil)
 	track, now, p := f.track, time.Now(), &egress.Packet{Seq: 1 << 16, Payload: h.payload}
-	track.cache.begin(p)
+	track.cache.start(p)
 	for name, step := range map[string]func(){
 		"parse":      func() { _, _ = parseRTP(b) },
 		"extensions": func() { _, _, _ = nextExtension(h.profile, h.extension) },
@@ -185,14 +182,14 @@ func TestStepsDoNotAllocate(t *testing.T) {
 	}
 }
 
-// What is handed out of a slab overlaps nothing, and ends at its length.
+// Slab allocations do not overlap and have no spare capacity.
 func TestSlab(t *testing.T) {
 	s := slab{size: 64}
 	var all [][]byte
 	for i, n := range []int{5, 16, 17, 0, 16, 9, 16, 100, 16} {
 		b := s.bytes(n)
 		if len(b) != 0 || cap(b) != n {
-			t.Fatalf("got length %d and room for %d, want 0 and %d", len(b), cap(b), n)
+			t.Fatalf("got length %d and capacity %d, want 0 and %d", len(b), cap(b), n)
 		}
 		for range n {
 			b = append(b, byte(i))
@@ -202,7 +199,7 @@ func TestSlab(t *testing.T) {
 	for i, b := range all {
 		for _, c := range b {
 			if c != byte(i) {
-				t.Fatalf("piece %d was written to as piece %d", i, c)
+				t.Fatalf("allocation %d was overwritten by allocation %d", i, c)
 			}
 		}
 	}
@@ -210,7 +207,7 @@ func TestSlab(t *testing.T) {
 	for range 3 * slabPackets {
 		p := s.packet()
 		if seen[p] {
-			t.Fatal("a packet was handed out twice")
+			t.Fatal("a packet was allocated twice")
 		}
 		seen[p] = true
 	}
@@ -218,10 +215,10 @@ func TestSlab(t *testing.T) {
 	first := s.elements(from)
 	for range slabPackets {
 		if e := s.elements(from[1:]); cap(e) != 2 || e[0].Kind != 2 || e[1].Kind != 3 {
-			t.Fatalf("got %v with room for %d", e, cap(e))
+			t.Fatalf("got %v with capacity %d", e, cap(e))
 		}
 	}
 	if first[0].Kind != 1 || first[2].Kind != 3 {
-		t.Errorf("what was handed out has changed: %v", first)
+		t.Errorf("an earlier allocation changed: %v", first)
 	}
 }

@@ -9,40 +9,41 @@ import (
 	"github.com/sluicemedia/sluice/egress/adapt"
 )
 
-// A viewer gets the best video that its selection allows and its link carries. What the link
-// carries is decided in egress, by package adapt; this is where that is acted upon.
+// Each viewer receives the best video that its selection allows and its link can carry.
+// Package adapt estimates the link and picks a rung of the ladder; this file applies
+// that choice.
 
-// allocation is a subscription as its stream's egress.Allocator.
+// allocation selects a subscription's video layer. It implements egress.Allocator.
 type allocation struct {
 	sub     *Subscription
-	ceiling atomic.Pointer[ceiling] // nil: there is no video
+	ceiling atomic.Pointer[ceiling] // nil if there is no video
 
 	// Guarded by the room's lock.
-	stream   *egress.Stream // nil: the viewer's link is not looked at
-	choice   adapt.Choice
-	cause    LayerCause // of the change that is waited for; "": the publisher's doing
-	allotted allotment
-	layer    Layer // what the viewer gets
+	stream *egress.Stream // nil if adaptation is disabled
+	choice adapt.Choice
+	cause  LayerCause // cause of the pending layer change; "" means the publisher
+	level  allocationLevel
+	layer  Layer // the layer that the viewer receives
 }
 
-// allotment is how much a viewer's link lets it have.
-type allotment uint8
+// allocationLevel classifies how much of the available video a viewer's link allows.
+type allocationLevel uint8
 
 const (
-	allottedAll allotment = iota
-	allottedLess
-	allottedNone
-	allotments
+	levelFull allocationLevel = iota
+	levelReduced
+	levelPaused
+	numLevels
 )
 
-// ceiling is the layer that a viewer would get over a perfect link.
+// ceiling is the layer that a viewer would receive on an unconstrained link.
 type ceiling struct {
 	track  *Track
 	pinned bool
 }
 
-// adapt has the viewer's link looked at, if the rooms do that.
-func (a *allocation) adapt(stream *egress.Stream) {
+// startAdaptation starts bandwidth adaptation on stream if Config.Adapt is set.
+func (a *allocation) startAdaptation(stream *egress.Stream) {
 	rs := a.sub.room.rooms
 	if !rs.cfg.Adapt {
 		return
@@ -61,17 +62,17 @@ func (a *allocation) Ladder(now time.Time) (rungs []adapt.Rung, pinned bool) {
 	if top == nil {
 		return nil, false
 	}
-	l := top.track.claim.ladders.at(now)
-	return l.rungs[l.from(top.track):], top.pinned
+	l := top.track.claim.ladders.get(now)
+	return l.rungs[l.indexOf(top.track):], top.pinned
 }
 
-// Reconsider implements egress.Allocator. Its caller serves all viewers, and must not wait
-// for a room.
+// Reconsider implements egress.Allocator. It applies the decision on a new goroutine,
+// because the caller serves all viewers and must not wait for a room's lock.
 func (a *allocation) Reconsider() {
 	r := a.sub.room
 	r.rooms.spawn(func() {
 		r.mu.Lock()
-		defer r.leave()
+		defer r.unlockAndNotify()
 		if a.sub.ended {
 			return
 		}
@@ -80,92 +81,93 @@ func (a *allocation) Reconsider() {
 			a.cause = LayerCause(a.choice.Cause)
 		}
 		a.sub.refresh(now)
-		r.arm(now)
+		r.armTimer(now)
 	})
 }
 
-// grant is what a viewer is to get of video.
-type grant struct {
-	way
-	paused bool // nothing of it, for now
-	lower  bool // the link does not carry the track that it gets now
+// assignment is the video allocated to a viewer.
+type assignment struct {
+	rendition
+	paused    bool // no video is sent for now
+	downgrade bool // the link cannot carry the viewer's current track
 }
 
-// allot lowers the best layer that the selection allows, nil if there is none, to what the
-// link carries.
-func (a *allocation) allot(best *Track, now time.Time) grant {
+// allocate returns the best rendition that the link can carry. best is the best layer
+// that the selection allows, or nil if there is none.
+func (a *allocation) allocate(best *Track, now time.Time) assignment {
 	if best == nil {
 		a.ceiling.Store(nil)
-		return grant{}
+		return assignment{}
 	}
-	top := ceiling{best, a.sub.selection.pins()}
+	top := ceiling{best, a.sub.selection.isPinned()}
 	if old := a.ceiling.Load(); old == nil || *old != top {
 		a.ceiling.Store(new(top))
 	}
-	g := grant{way: way{track: best}}
+	g := assignment{rendition: rendition{track: best}}
 	if top.pinned || !a.choice.Limited {
-		g.limits, _ = best.limited(a.sub.selection) // layers that are not there cannot be left out
+		g.limits, _ = best.limitsFor(a.sub.selection) // on failure the track lacks the requested layers, so none are dropped
 		return g
 	}
-	l, has := best.claim.ladders.at(now), &a.sub.sinks[video]
-	from := l.from(best)
+	l, cur := best.claim.ladders.get(now), &a.sub.sinks[video]
+	from := l.indexOf(best)
 	switch at := from + a.choice.Position(l.rungs[from:]); {
 	case a.choice.Paused():
 		g.paused = true
-	case at < len(l.ways):
-		g.way, g.lower = l.ways[at], at > from && has.track != nil && has.track.claim == best.claim && l.from(has.track) < l.from(l.ways[at].track)
-	case has.track != nil && slices.Contains(best.claim.layers[video], has.track): // nothing comes of any: stay
-		g.way = way{has.track, has.limits}
+	case at < len(l.renditions):
+		g.rendition, g.downgrade = l.renditions[at], at > from && cur.track != nil && cur.track.claim == best.claim && l.indexOf(cur.track) < l.indexOf(l.renditions[at].track)
+	case cur.track != nil && slices.Contains(best.claim.layers[video], cur.track): // all layers are inactive: keep the current one
+		g.rendition = rendition{cur.track, cur.limits}
 	}
 	return g
 }
 
-// give moves the video of a subscription.
-func (a *allocation) give(g grant, how change, now time.Time) {
+// apply switches the subscription's video to the assignment g.
+func (a *allocation) apply(g assignment, mode switchMode, now time.Time) {
 	v := &a.sub.sinks[video]
-	if v.bound && (g.paused || g.lower && a.choice.Urgent) {
-		v.track.detach(v.seat)
-		v.bound, v.seat, v.held = false, nil, true
+	if v.bound && (g.paused || g.downgrade && a.choice.Urgent) {
+		v.track.detach(v.slot)
+		v.bound, v.slot, v.held = false, nil, true
 	}
 	if g.paused {
 		v.track, v.next, v.held = g.track, nil, true
 	} else {
-		v.move(g.track, how, a.sub.room.rooms, now)
+		v.move(g.track, mode, a.sub.room.rooms, now)
 	}
-	if g.paused || g.lower {
+	if g.paused || g.downgrade {
 		a.stream.Forsake()
 	}
 	if v.track == g.track {
 		v.restrict(g.limits)
 	}
-	a.note(v, g.paused)
-	a.count(g)
+	a.recordLayer(v, g.paused)
+	a.updateLevel(g)
 }
 
-// count keeps the room's numbers.
-func (a *allocation) count(g grant) {
-	counts := &a.sub.room.allotted
-	counts[a.allotted]--
+// updateLevel updates the subscription's allocation level and the room's counts.
+func (a *allocation) updateLevel(g assignment) {
+	counts := &a.sub.room.levelCounts
+	counts[a.level]--
 	switch top := a.ceiling.Load(); {
 	case g.paused:
-		a.allotted = allottedNone
-	case top != nil && !top.pinned && g.way != way{track: top.track}:
-		a.allotted = allottedLess
+		a.level = levelPaused
+	case top != nil && !top.pinned && g.rendition != rendition{track: top.track}:
+		a.level = levelReduced
 	default:
-		a.allotted = allottedAll
+		a.level = levelFull
 	}
-	counts[a.allotted]++
+	counts[a.level]++
 }
 
-// note keeps what the viewer gets, and why, for those who ask.
-func (a *allocation) note(v *sink, paused bool) {
+// recordLayer records the viewer's current layer and the cause of the last change,
+// which Reception reports.
+func (a *allocation) recordLayer(v *sink, paused bool) {
 	next := Layer{Paused: paused}
 	if v.bound {
 		next.RID, next.Spatial, next.Temporal = v.track.cfg.RID, v.limits.spatial, v.limits.temporal
 	}
 	switch next.Cause = a.layer.Cause; {
 	case !v.bound && !paused:
-		return // nothing is on air, or a keyframe is waited for
+		return // nothing is live, or a keyframe is pending
 	case a.layer.Cause == "":
 		next.Cause = CauseStart
 	case next != a.layer:
@@ -179,39 +181,40 @@ func (a *allocation) note(v *sink, paused bool) {
 	}
 }
 
-// LayerCause says why a viewer's video last changed.
+// LayerCause is the reason for the last change of a viewer's video layer.
 type LayerCause string
 
-// The causes, beside those of package adapt.
+// Causes in addition to those defined by package adapt.
 const (
-	CauseStart     LayerCause = "start"     // it has not
-	CauseSelected  LayerCause = "selected"  // the viewer chose, or gave a hint
-	CausePublisher LayerCause = "publisher" // a layer came or went
+	CauseStart     LayerCause = "start"     // the layer has not changed since the start
+	CauseSelected  LayerCause = "selected"  // the viewer selected a layer or sent a size hint
+	CausePublisher LayerCause = "publisher" // the publisher added or removed a layer
 )
 
-// LayerCauses are those of all changes.
+// LayerCauses lists every cause of a layer change.
 var LayerCauses = [...]LayerCause{
 	LayerCause(adapt.Congestion), LayerCause(adapt.Loss), LayerCause(adapt.Recovered), CauseSelected, CausePublisher,
 }
 
-// Layer is what a viewer gets of the video.
+// Layer describes the video that a viewer receives.
 type Layer struct {
-	RID               string // "" without simulcast, and while it is paused
-	Spatial, Temporal int    // layers within the stream; 0: all
-	Paused            bool   // the link carries audio alone
+	RID               string // "" without simulcast and while paused
+	Spatial, Temporal int    // number of SVC layers; 0 means all
+	Paused            bool   // the link can carry only audio
 	Cause             LayerCause
 }
 
 // Reception is a snapshot of a viewer's video and link.
 type Reception struct {
 	Layer
-	Width, Height int   // of the whole layer; 0: not known
-	Auto          bool  // it follows the link
-	Estimate      int64 // bit/s that the link is known to carry of audio and video; 0: not known
+	Width, Height int   // of the full layer; 0 if unknown
+	Auto          bool  // the layer adapts to the link
+	Estimate      int64 // confirmed bandwidth for audio and video in bit/s; 0 if unknown
 	Feedback      adapt.Feedback
 }
 
-// Reception is false until the viewer has had video.
+// Reception returns the state of the viewer's video and link. It returns false until
+// the viewer has been assigned video.
 func (s *Subscription) Reception() (Reception, bool) {
 	s.room.mu.Lock()
 	defer s.room.mu.Unlock()
@@ -220,24 +223,24 @@ func (s *Subscription) Reception() (Reception, bool) {
 
 func (s *Subscription) reception(now time.Time) Reception {
 	a := &s.allocation
-	r := Reception{Layer: a.layer, Auto: a.stream != nil && !s.selection.pins(), Feedback: adapt.Reports}
+	r := Reception{Layer: a.layer, Auto: a.stream != nil && !s.selection.isPinned(), Feedback: adapt.Reports}
 	if t := s.sinks[video].track; t != nil && !r.Paused {
-		size := t.pictureSize()
+		size := t.frameSize()
 		r.Width, r.Height = size.Width, size.Height
 	}
 	if a.stream != nil {
 		d := a.stream.Decision()
 		r.Estimate, r.Feedback = d.Estimate, d.Feedback
 	}
-	if sound := &s.sinks[audio]; sound.bound && r.Estimate > 0 && r.Feedback == adapt.TransportCC {
-		r.Estimate += sound.track.wireRate(now)
+	if audioSink := &s.sinks[audio]; audioSink.bound && r.Estimate > 0 && r.Feedback == adapt.TransportCC {
+		r.Estimate += audioSink.track.wireRate(now)
 	}
 	return r
 }
 
-// Demand is the best layer that anybody needs; false: nobody needs video. A viewer whom its
-// link holds back needs the next better one, too, to come up by. Other nodes and recorders
-// need the best.
+// Demand returns the RID of the best layer that is needed, or false if no video is
+// needed. A viewer limited by its link also needs the next better layer, so that it can
+// switch up. Other nodes and recorders need the best layer.
 func (c *Claim) Demand() (rid string, needed bool) {
 	r := c.room
 	r.mu.Lock()
@@ -251,18 +254,18 @@ func (c *Claim) Demand() (rid string, needed bool) {
 		if best == 0 {
 			break
 		}
-		if next := slices.Index(layers, s.sinks[video].next); next >= 0 { // as in a cut
+		if next := slices.Index(layers, s.sinks[video].next); next >= 0 { // a switch is pending
 			best = min(best, next)
 		}
-		if has := slices.Index(layers, s.sinks[video].track); has >= 0 {
-			wants := max(0, slices.IndexFunc(layers, s.selection.allows))
+		if cur := slices.Index(layers, s.sinks[video].track); cur >= 0 {
+			wanted := max(0, slices.IndexFunc(layers, s.selection.allows))
 			if s.allocation.layer.Paused {
-				has = len(layers)
+				cur = len(layers)
 			}
-			if s.allocation.choice.Limited && !s.selection.pins() {
-				wants = max(wants, has-1)
+			if s.allocation.choice.Limited && !s.selection.isPinned() {
+				wanted = max(wanted, cur-1)
 			}
-			best = min(best, has, wants)
+			best = min(best, cur, wanted)
 		}
 	}
 	if best == len(layers) {

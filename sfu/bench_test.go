@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// crowd is a room on air whose viewers watch one of two sizes, and of each
-// kind of viewer one.
-func crowd(b *testing.B, viewers int) (room *room, tracks []*Track, subs []*Subscription) {
+// newBusyRoom returns a live room with two simulcast layers and the given number of
+// viewers.
+func newBusyRoom(b *testing.B, viewers int) (room *room, tracks []*Track, subs []*Subscription) {
 	b.Helper()
 	rs := NewRooms(Config{}, nopLog())
 	b.Cleanup(rs.Close)
@@ -54,29 +54,29 @@ func join(tb testing.TB, rs *Rooms) *Subscription {
 
 const manyViewers = 2000
 
-// BenchmarkRefresh is what a change costs that may be one for every viewer.
+// BenchmarkRefresh measures a refresh of all viewers.
 func BenchmarkRefresh(b *testing.B) {
-	room, _, _ := crowd(b, manyViewers)
+	room, _, _ := newBusyRoom(b, manyViewers)
 	b.ReportAllocs()
 	for b.Loop() {
 		room.mu.Lock()
 		room.refresh(time.Now())
-		room.leave()
+		room.unlockAndNotify()
 	}
 }
 
-// BenchmarkJoinLeave is the coming and going of one viewer among many.
+// BenchmarkJoinLeave measures one viewer joining and leaving a busy room.
 func BenchmarkJoinLeave(b *testing.B) {
-	room, _, _ := crowd(b, manyViewers)
+	room, _, _ := newBusyRoom(b, manyViewers)
 	b.ReportAllocs()
 	for b.Loop() {
 		join(b, room.rooms).Close()
 	}
 }
 
-// BenchmarkSelect is one of many viewers who wants another layer, and then not.
+// BenchmarkSelect measures one viewer selecting a layer and reverting.
 func BenchmarkSelect(b *testing.B) {
-	_, _, subs := crowd(b, manyViewers)
+	_, _, subs := newBusyRoom(b, manyViewers)
 	b.ReportAllocs()
 	for b.Loop() {
 		for _, want := range []Selection{{RID: "l"}, {}} {
@@ -87,21 +87,21 @@ func BenchmarkSelect(b *testing.B) {
 	}
 }
 
-// BenchmarkAwaitedKeyframe is a keyframe that one of many viewers waits for.
+// BenchmarkAwaitedKeyframe measures handling an awaited keyframe in a busy room.
 func BenchmarkAwaitedKeyframe(b *testing.B) {
-	_, tracks, _ := crowd(b, manyViewers)
+	_, tracks, _ := newBusyRoom(b, manyViewers)
 	c := tracks[0].claim
-	c.surveyAt = time.Now().Add(time.Hour)
+	c.nextLayerCheck = time.Now().Add(time.Hour)
 	b.ReportAllocs()
 	for b.Loop() {
-		c.keyed.Store(true)
-		c.watch(time.Now())
+		c.keyframeArrived.Store(true)
+		c.pollLayers(time.Now())
 	}
 }
 
-// BenchmarkDiagnose is what the sweeper asks for each viewer.
+// BenchmarkDiagnose measures the check that the session sweeper runs for each viewer.
 func BenchmarkDiagnose(b *testing.B) {
-	_, _, subs := crowd(b, manyViewers)
+	_, _, subs := newBusyRoom(b, manyViewers)
 	now := time.Now()
 	b.ReportAllocs()
 	for b.Loop() {
@@ -109,9 +109,9 @@ func BenchmarkDiagnose(b *testing.B) {
 	}
 }
 
-// BenchmarkInfo is a snapshot of a room with many viewers.
+// BenchmarkInfo measures a snapshot of a busy room.
 func BenchmarkInfo(b *testing.B) {
-	room, _, _ := crowd(b, manyViewers)
+	room, _, _ := newBusyRoom(b, manyViewers)
 	b.ReportAllocs()
 	for b.Loop() {
 		if _, err := room.rooms.Info("r"); err != nil {
@@ -120,24 +120,24 @@ func BenchmarkInfo(b *testing.B) {
 	}
 }
 
-// BenchmarkEmptyRoom is the end of a room with many viewers.
+// BenchmarkEmptyRoom measures ending a busy room.
 func BenchmarkEmptyRoom(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		b.StopTimer()
-		room, _, _ := crowd(b, manyViewers)
+		room, _, _ := newBusyRoom(b, manyViewers)
 		b.StartTimer()
 		room.mu.Lock()
 		room.end(true)
-		room.leave()
+		room.unlockAndNotify()
 	}
 }
 
-// BenchmarkReceive is what a packet costs by itself, without viewers.
+// BenchmarkReceive measures the cost of a packet without viewers.
 func BenchmarkReceive(b *testing.B) {
-	for _, mimeType := range sampled {
+	for _, mimeType := range sampleCodecs {
 		b.Run(mimeType, func(b *testing.B) {
-			f := newFeed(b, mimeType, 0, sample(b, mimeType))
+			f := newFeed(b, mimeType, 0, samplePackets(b, mimeType))
 			b.ReportAllocs()
 			for b.Loop() {
 				f.step()

@@ -8,31 +8,30 @@ import (
 	"github.com/sluicemedia/sluice/egress"
 )
 
-// Bounds of the keyframe cache. A group of pictures beyond them is forgotten:
-// one that was cut off is worse than none, and a viewer who joins waits for a
-// keyframe that is asked for.
+// Limits of the keyframe cache. A GOP that exceeds them is discarded, because a
+// truncated GOP is worse than none. A new viewer then waits for a requested keyframe.
 const (
-	cacheAge     = 12 * time.Second
-	cacheBytes   = 16 << 20
-	cachePackets = 16 << 10
+	maxCacheAge     = 12 * time.Second
+	maxCacheBytes   = 16 << 20
+	maxCachePackets = 16 << 10
 )
 
-// cache keeps the packets from the last keyframe on, in the order of their
-// numbers. It is guarded by its track's lock.
-type cache struct {
+// keyframeCache holds the packets since the last keyframe in sequence number order. It
+// is guarded by the track's lock.
+type keyframeCache struct {
 	packets []*egress.Packet
 	bytes   int
-	lent    bool // packets was given away: change nothing in what it covers
+	shared  bool // packets has been shared, so its elements must not be modified
 }
 
-// begin starts anew with the keyframe that p is the first packet of.
-func (c *cache) begin(p *egress.Packet) {
-	c.forget()
+// start restarts the cache with p, the first packet of a keyframe.
+func (c *keyframeCache) start(p *egress.Packet) {
+	c.reset()
 	c.append(p)
 }
 
-// add puts p in its place; packets from before the keyframe are not wanted.
-func (c *cache) add(p *egress.Packet) {
+// add inserts p in sequence number order. It ignores packets that precede the keyframe.
+func (c *keyframeCache) add(p *egress.Packet) {
 	n := len(c.packets)
 	switch {
 	case n == 0 || p.Seq <= c.packets[0].Seq:
@@ -41,43 +40,44 @@ func (c *cache) add(p *egress.Packet) {
 		c.append(p)
 	default: // late
 		at := sort.Search(n, func(i int) bool { return c.packets[i].Seq >= p.Seq })
-		if c.lent {
-			c.packets, c.lent = slices.Clone(c.packets), false
+		if c.shared {
+			c.packets, c.shared = slices.Clone(c.packets), false
 		}
 		c.packets = slices.Insert(c.packets, at, p)
 		c.bytes += len(p.Payload)
 	}
-	if len(c.packets) > cachePackets || c.bytes > cacheBytes || p.Arrived.Sub(c.packets[0].Arrived) > cacheAge {
-		c.forget()
+	if len(c.packets) > maxCachePackets || c.bytes > maxCacheBytes || p.Arrived.Sub(c.packets[0].Arrived) > maxCacheAge {
+		c.reset()
 	}
 }
 
-// append is safe also when packets was lent: nobody sees what lies beyond.
-func (c *cache) append(p *egress.Packet) {
+// append adds p at the end. This is safe for a shared slice, because readers never look
+// past its length.
+func (c *keyframeCache) append(p *egress.Packet) {
 	c.packets = append(c.packets, p)
 	c.bytes += len(p.Payload)
 }
 
-func (c *cache) forget() {
-	if c.lent {
-		c.packets, c.lent = nil, false
+func (c *keyframeCache) reset() {
+	if c.shared {
+		c.packets, c.shared = nil, false
 	}
 	clear(c.packets)
 	c.packets, c.bytes = c.packets[:0], 0
 }
 
-// lend returns what is cached, without a copy for each viewer who joins. The
-// result is never written to; it ends at its length for whoever appends.
-func (c *cache) lend() []*egress.Packet {
+// share returns the cached packets without copying them for each new viewer. The cache
+// never modifies the result, and clips it so that an append by the caller reallocates.
+func (c *keyframeCache) share() []*egress.Packet {
 	if len(c.packets) == 0 {
 		return nil
 	}
-	c.lent = true
+	c.shared = true
 	return slices.Clip(c.packets)
 }
 
-// age is how long ago the keyframe came.
-func (c *cache) age(now time.Time) time.Duration {
+// age returns the time since the cached keyframe arrived, or 0 if the cache is empty.
+func (c *keyframeCache) age(now time.Time) time.Duration {
 	if len(c.packets) == 0 {
 		return 0
 	}

@@ -17,45 +17,45 @@ func seqsOf(packets []*egress.Packet) []uint64 {
 }
 
 func TestCacheKeepsOrder(t *testing.T) {
-	var c cache
+	var c keyframeCache
 	at := time.Now()
 	add := func(seqs ...uint64) {
 		for _, s := range seqs {
 			c.add(&egress.Packet{Seq: s, Payload: []byte{1}, Arrived: at})
 		}
 	}
-	add(9) // nothing to belong to
-	if c.lend() != nil {
-		t.Error("a group without keyframe")
+	add(9) // no keyframe yet
+	if c.share() != nil {
+		t.Error("got cached packets without a keyframe")
 	}
-	c.begin(&egress.Packet{Seq: 10, Payload: []byte{1}, Arrived: at})
+	c.start(&egress.Packet{Seq: 10, Payload: []byte{1}, Arrived: at})
 	add(11, 14, 13, 16, 9)
-	lent := c.lend()
+	shared := c.share()
 	add(12, 15)
-	if got := seqsOf(lent); !slices.Equal(got, []uint64{10, 11, 13, 14, 16}) {
-		t.Errorf("what was lent has changed: %v", got)
+	if got := seqsOf(shared); !slices.Equal(got, []uint64{10, 11, 13, 14, 16}) {
+		t.Errorf("the shared slice changed: %v", got)
 	}
-	if got := seqsOf(c.lend()); !slices.Equal(got, []uint64{10, 11, 12, 13, 14, 15, 16}) {
+	if got := seqsOf(c.share()); !slices.Equal(got, []uint64{10, 11, 12, 13, 14, 15, 16}) {
 		t.Errorf("got %v", got)
 	}
 	if c.bytes != 7 || c.age(at.Add(time.Second)) != time.Second {
 		t.Errorf("%d bytes, age %v", c.bytes, c.age(at.Add(time.Second)))
 	}
-	lent = c.lend()
-	c.begin(&egress.Packet{Seq: 20, Arrived: at})
+	shared = c.share()
+	c.start(&egress.Packet{Seq: 20, Arrived: at})
 	add(21)
-	if got := seqsOf(lent); !slices.Equal(got, []uint64{10, 11, 12, 13, 14, 15, 16}) {
-		t.Errorf("what was lent has changed with the next keyframe: %v", got)
+	if got := seqsOf(shared); !slices.Equal(got, []uint64{10, 11, 12, 13, 14, 15, 16}) {
+		t.Errorf("the shared slice changed with the next keyframe: %v", got)
 	}
-	if got := seqsOf(c.lend()); !slices.Equal(got, []uint64{20, 21}) {
+	if got := seqsOf(c.share()); !slices.Equal(got, []uint64{20, 21}) {
 		t.Errorf("got %v", got)
 	}
-	if lent = c.lend(); cap(lent) != len(lent) {
-		t.Error("who appends to what was lent writes into the cache")
+	if shared = c.share(); cap(shared) != len(shared) {
+		t.Error("appending to the shared slice would overwrite the cache")
 	}
 }
 
-func TestCacheForgetsWhatIsTooMuch(t *testing.T) {
+func TestCacheDiscardsOversizedGOP(t *testing.T) {
 	at := time.Now()
 	big := make([]byte, 1<<20)
 	cases := map[string]func(i uint64) *egress.Packet{
@@ -65,11 +65,11 @@ func TestCacheForgetsWhatIsTooMuch(t *testing.T) {
 			return &egress.Packet{Seq: i, Arrived: at.Add(time.Duration(i) * time.Second)}
 		},
 	}
-	limits := map[string]uint64{"packets": cachePackets, "bytes": cacheBytes >> 20, "age": uint64(cacheAge/time.Second) + 1}
+	limits := map[string]uint64{"packets": maxCachePackets, "bytes": maxCacheBytes >> 20, "age": uint64(maxCacheAge/time.Second) + 1}
 	for name, packet := range cases {
 		t.Run(name, func(t *testing.T) {
-			var c cache
-			c.begin(packet(0))
+			var c keyframeCache
+			c.start(packet(0))
 			for i := uint64(1); i < limits[name]; i++ {
 				c.add(packet(i))
 			}
@@ -77,12 +77,12 @@ func TestCacheForgetsWhatIsTooMuch(t *testing.T) {
 				t.Fatalf("%d packets at the limit, want %d", len(c.packets), limits[name])
 			}
 			c.add(packet(limits[name]))
-			if c.lend() != nil || c.bytes != 0 {
+			if c.share() != nil || c.bytes != 0 {
 				t.Errorf("beyond the limit: %d packets, %d bytes", len(c.packets), c.bytes)
 			}
 			c.add(packet(limits[name] + 1))
-			if c.lend() != nil {
-				t.Error("a group that was cut off goes on")
+			if c.share() != nil {
+				t.Error("got cached packets after the GOP was discarded")
 			}
 		})
 	}

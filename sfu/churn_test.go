@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// TestChurn: whatever publishers, viewers and owners of rooms do in whatever
-// order, no error comes but the known ones, and nothing is left behind.
+// Random concurrent operations return only the documented errors and leak nothing.
 func TestChurn(t *testing.T) {
 	var events sync.Map
 	rs := newRooms(t, Config{MaxPublications: 2, MaxViewers: 6, Linger: time.Millisecond, OnEvent: func(e Event) {
@@ -27,11 +26,11 @@ func TestChurn(t *testing.T) {
 	}
 	wg.Wait()
 	if s := rs.Stats(); s.Waiting != 0 || s.Idle != 0 {
-		t.Errorf("nobody is there, and %d wait, %d of them idle", s.Waiting, s.Idle)
+		t.Errorf("got %d waiting and %d idle subscriptions, want none", s.Waiting, s.Idle)
 	}
 	for _, info := range rs.List() {
 		if !info.Explicit {
-			t.Errorf("an empty room stays: %+v", info)
+			t.Errorf("an empty implicit room was not removed: %+v", info)
 		}
 		if err := rs.Delete(info.Name); err != nil {
 			t.Errorf("delete %s: %v", info.Name, err)
@@ -39,10 +38,10 @@ func TestChurn(t *testing.T) {
 	}
 	rs.Close()
 	if s := rs.Stats(); s.Rooms != 0 || s.Publications != 0 || s.Subscriptions != 0 || s.Bitrate != 0 || s.Packets == 0 {
-		t.Errorf("left behind: %+v", s)
+		t.Errorf("leaked: %+v", s)
 	}
 	if len(rs.tracks) != 0 || len(rs.rooms) != 0 {
-		t.Errorf("left behind: %d tracks, %d rooms", len(rs.tracks), len(rs.rooms))
+		t.Errorf("leaked: %d tracks, %d rooms", len(rs.tracks), len(rs.rooms))
 	}
 	for _, want := range []EventType{PublicationStarted, PublicationStopped, PublicationMuted, ProgramChanged, RoomEnded, RoomLeft} {
 		if _, ok := events.Load(want); !ok {
@@ -51,7 +50,7 @@ func TestChurn(t *testing.T) {
 	}
 }
 
-// churner does random things; what it did is undone by stop.
+// churner performs random operations. stop undoes them.
 type churner struct {
 	t   *testing.T
 	rs  *Rooms
@@ -73,7 +72,7 @@ func (c *churner) step() {
 		c.publish(room, name)
 	case 2, 3:
 		if n := len(c.claims); n > 0 {
-			c.known(c.claims[c.rng.IntN(n)].Start(), ErrPublicationBusy, ErrClosed)
+			c.allowed(c.claims[c.rng.IntN(n)].Start(), ErrPublicationBusy, ErrClosed)
 		}
 	case 4:
 		if n := len(c.claims); n > 0 {
@@ -83,7 +82,7 @@ func (c *churner) step() {
 		}
 	case 5:
 		s, err := c.rs.Subscribe(room, name, SubscriptionConfig{Ended: func() {}})
-		if c.known(err, ErrNotLive, ErrRoomNotFound, ErrTooMany); err == nil {
+		if c.allowed(err, ErrNotLive, ErrRoomNotFound, ErrTooMany); err == nil {
 			a, v := play(s)
 			c.subs, c.viewers = append(c.subs, s), append(c.viewers, a, v)
 		}
@@ -93,17 +92,17 @@ func (c *churner) step() {
 		}
 	case 7:
 		_, err := c.rs.Create(room, Settings{Wait: c.rng.IntN(2) == 0, Replace: c.rng.IntN(2) == 0})
-		c.known(err, ErrRoomExists)
+		c.allowed(err, ErrRoomExists)
 	case 8:
-		c.known(c.rs.Delete(room), ErrRoomNotFound)
+		c.allowed(c.rs.Delete(room), ErrRoomNotFound)
 	case 9:
-		_, err := c.rs.Update(room, Settings{Replace: true, Program: pick(c.rng, "", "main", "cam", "nobody")})
-		c.known(err, ErrRoomNotFound)
+		_, err := c.rs.Update(room, Settings{Replace: true, Program: pick(c.rng, "", "main", "cam", "absent")})
+		c.allowed(err, ErrRoomNotFound)
 		c.rs.List()
 		c.rs.Stats()
 	case 10, 11:
 		_, err := c.rs.Mute(room, pick(c.rng, "main", "cam", "screen"), Muted{Audio: c.rng.IntN(2) == 0, Video: c.rng.IntN(2) == 0})
-		c.known(err, ErrRoomNotFound, ErrPublicationNotFound)
+		c.allowed(err, ErrRoomNotFound, ErrPublicationNotFound)
 	default:
 		if n := len(c.sources); n > 0 {
 			c.seq++
@@ -117,28 +116,28 @@ func (c *churner) step() {
 func (c *churner) publish(room, name string) {
 	src := newSource(c.t)
 	claim, err := c.rs.Publish(room, name, ClaimConfig{Identity: pick(c.rng, "", "ann", "bob"), Ended: func(EndReason) { src.close() }})
-	if c.known(err, ErrPublicationBusy, ErrTooMany); err != nil {
+	if c.allowed(err, ErrPublicationBusy, ErrTooMany); err != nil {
 		return
 	}
 	c.claims, c.closing = append(c.claims, claim), append(c.closing, src.close)
 	track, err := claim.AddTrack(TrackConfig{Kind: "video", Codec: vp8}, src)
-	if c.known(err, ErrClosed); err != nil {
+	if c.allowed(err, ErrClosed); err != nil {
 		return
 	}
 	c.sources = append(c.sources, src)
 	track.RequestKeyframe()
 	track.Clock(time.Now())
 	if c.rng.IntN(2) == 0 {
-		c.known(claim.Start(), ErrPublicationBusy, ErrClosed)
+		c.allowed(claim.Start(), ErrPublicationBusy, ErrClosed)
 		src.write(datagram(1, 1, vp8Key))
 	}
 }
 
-func (c *churner) known(err error, known ...error) {
+func (c *churner) allowed(err error, allowed ...error) {
 	if err == nil {
 		return
 	}
-	for _, k := range known {
+	for _, k := range allowed {
 		if errors.Is(err, k) {
 			return
 		}

@@ -9,38 +9,38 @@ import (
 	"time"
 )
 
-// maxRunning bounds the tracks of one claim that are being read, replaced ones
-// included.
-const maxRunning = 16
+// maxRunningTracks limits the tracks of one claim that are being read, including
+// replaced ones.
+const maxRunningTracks = 16
 
 // ClaimConfig describes a publisher's session.
 type ClaimConfig struct {
-	Session  string // session id, for lists and logs
+	Session  string // session ID, for lists and logs
 	Identity string // "" without authentication
-	Name     string // of the same, to show to people
-	Video    bool   // the offer announced video, so it is missed when none comes
-	// Ended is called, on a goroutine of its own, when the claim ended without
-	// Close, and says why.
+	Name     string // display name of the identity
+	Video    bool   // the offer announced video, so missing video is diagnosed
+	// Ended is called on its own goroutine, with the reason, when the claim ends other
+	// than by Close.
 	Ended func(EndReason)
-	// Relayed is set when the publisher is at another node.
+	// Relayed is set if the publisher is connected to another node.
 	Relayed *Relayed
 }
 
-// EndReason says why a claim ended without its owner.
+// EndReason is the reason why a claim ended without a call to Close.
 type EndReason uint8
 
-// The reasons.
+// Values of EndReason.
 const (
 	EndReplaced  EndReason = iota + 1 // another publisher took over
 	EndRoomEnded                      // the room was deleted, or Rooms closed
 )
 
-// claimState only ever grows.
+// claimState is the lifecycle state of a claim. It only increases.
 type claimState int32
 
 const (
-	claimWaiting claimState = iota // Start was not called, or holds off
-	claimStarted                   // the publication's publisher, no media yet
+	claimWaiting claimState = iota // Start has not been called, or the takeover is delayed
+	claimStarted                   // the claim holds the publication but has received no media
 	claimLive
 	claimEnded
 )
@@ -51,70 +51,71 @@ type Claim struct {
 	publication *publication
 	cfg         ClaimConfig
 	log         *slog.Logger
-	ssrc        uint32 // sender of our RTCP
-	timing      *timing
-	wake        chan struct{} // capacity 1; full: the feedback goroutine will look anyway
+	ssrc        uint32 // sender SSRC of our RTCP packets
+	timing      *claimTiming
+	wake        chan struct{} // wakes feedbackLoop; capacity 1
 	done        chan struct{} // closed when the claim ends
 
-	state     atomic.Int32             // a claimState; changed under the room's lock
-	lastMedia atomic.Int64             // nanoseconds since Rooms.epoch, and one; 0: never
-	connected atomic.Int64             // when Start was first called, unix nanoseconds; 0: not yet
-	running   atomic.Pointer[[]*Track] // those being read; replaced under the room's lock
-	loss      lossWatch
-	ladders   ladders
-	keyed     atomic.Bool // a keyframe came that somebody waits for
-	layered   atomic.Bool // there are layers to be watched
-	surveyAt  time.Time   // when to look at them; the feedback goroutine's
+	state           atomic.Int32             // a claimState; changed under the room's lock
+	lastMedia       atomic.Int64             // 1 + nanoseconds since Rooms.epoch; 0 before the first packet
+	connected       atomic.Int64             // Unix nanoseconds of the first call to Start; 0 before it
+	running         atomic.Pointer[[]*Track] // tracks being read; replaced under the room's lock
+	lossMonitor     lossMonitor
+	ladders         ladderCache
+	keyframeArrived atomic.Bool // an awaited keyframe has arrived
+	layered         atomic.Bool // the claim has simulcast layers to monitor
+	nextLayerCheck  time.Time   // used only by feedbackLoop
 
 	// Guarded by the room's lock.
-	layers   [kinds][]*Track // what viewers can get, the best first
-	revision uint64          // counts what has changed about them
-	since    time.Time
-	relayed  *Relayed  // nil: the publisher is here
-	handover time.Time // the publication counts as live until then, zero: by media alone
-	feeding  bool      // the feedback goroutine was started
-	ownMute  Muted     // see Rooms.MuteClaim
-	restore  *Muted    // the publication's own mute while the claim adds to it
-	yields   time.Time // until then whoever may publish here may take over
+	layers          [kinds][]*Track // tracks available to viewers, best first
+	revision        uint64          // incremented whenever layers changes
+	since           time.Time
+	relayed         *Relayed  // nil for a local publisher
+	handover        time.Time // if set, the publication counts as live until then even without media
+	feedbackStarted bool      // feedbackLoop has been started
+	ownMute         Muted     // see Rooms.MuteClaim
+	savedMute       *Muted    // the publication's mute state without ownMute; nil if ownMute adds nothing
+	yieldUntil      time.Time // until then, any authorized publisher may take over
 }
 
-// yieldTime is how long a publisher who was told to come by another session is
-// expected. It knocks with nothing that says who it is.
-const yieldTime = 30 * time.Second
+// yieldTimeout is how long a publisher that was asked to reconnect has to open its new
+// session. That session carries nothing that identifies it as the same publisher.
+const yieldTimeout = 30 * time.Second
 
-// Yield lets the next publisher take the publication over, as if the room said so:
-// the one who has it was told to open another session.
+// Yield allows the next publisher to take over the publication, as if Settings.Replace
+// were set. Call it after asking the current publisher to open a new session.
 func (c *Claim) Yield() {
 	c.room.mu.Lock()
 	defer c.room.mu.Unlock()
-	c.yields = time.Now().Add(yieldTime)
+	c.yieldUntil = time.Now().Add(yieldTimeout)
 }
 
-// Publish claims a publication (name "" is "main"), making the room where
-// needed. It does not disturb a publisher who is there: see Claim.Start.
-// ErrPublicationBusy when one is, and may not be replaced: the contract's rule
-// is that a newcomer takes over when no media came in the last 2 s (also none
-// ever), when the identities are equal and not empty, or when the room says so.
+// Publish claims a publication, creating the room if necessary. An empty name means
+// "main". The current publisher is not affected until [Claim.Start].
+//
+// Publish returns ErrPublicationBusy if the current publisher may not be replaced. It
+// may be replaced if it has sent no media in the last 2 s (or ever), if both identities
+// are equal and not empty, or if Settings.Replace is set.
 func (rs *Rooms) Publish(roomName, name string, cfg ClaimConfig) (*Claim, error) {
 	if name == "" {
 		name = mainPublication
 	}
-	if !legal(roomName) || !legal(name) {
+	if !validName(roomName) || !validName(name) {
 		return nil, ErrName
 	}
 	ssrc, err := randomSSRC()
 	if err != nil {
 		return nil, err
 	}
-	enter := rs.enterOrMake
-	if cfg.Relayed != nil { // the limits are kept where the publisher is
-		enter = rs.enterOrPut
+	lock := rs.lockOrCreateRoom
+	if cfg.Relayed != nil { // the publisher's node enforces the limits
+		lock = rs.lockOrForceRoom
 	}
-	r, err := enter(roomName)
+	r, err := lock(roomName)
 	if err != nil {
 		return nil, err
 	}
-	defer r.leaveFor(cfg.Relayed)
+	defer r.unlockFor(cfg.Relayed)
 	now := time.Now()
 	c := &Claim{
 		room:   r,
@@ -130,7 +131,7 @@ func (rs *Rooms) Publish(roomName, name string, cfg ClaimConfig) (*Claim, error)
 	c.running.Store(&[]*Track{})
 	p := r.publications[name]
 	switch {
-	case p == nil && c.relayed == nil && full(len(r.publications), limit(r.settings.MaxPublications, rs.cfg.MaxPublications)):
+	case p == nil && c.relayed == nil && atLimit(len(r.publications), limit(r.settings.MaxPublications, rs.cfg.MaxPublications)):
 		return nil, ErrTooMany
 	case p == nil:
 		p = &publication{name: name, claims: make(map[*Claim]struct{})}
@@ -143,14 +144,17 @@ func (rs *Rooms) Publish(roomName, name string, cfg ClaimConfig) (*Claim, error)
 	return c, nil
 }
 
-// Start makes the claim the publication's publisher: called when its DTLS is
-// up. A previous claim is told by Ended. Soon after another takeover this
-// happens some seconds later, and after one at another node with the first keyframe. ErrPublicationBusy when another has
-// become live meanwhile, ErrClosed when the claim was closed.
+// Start makes the claim the publication's publisher. Call it once DTLS is connected.
+// The previous claim is notified through ClaimConfig.Ended. The takeover is delayed by
+// a few seconds if it closely follows another one, and until the first keyframe if the
+// previous publisher is on another node.
+//
+// Start returns ErrPublicationBusy if another publisher has gone live in the meantime,
+// and ErrClosed if the claim has ended.
 func (c *Claim) Start() error {
 	r, p := c.room, c.publication
 	r.mu.Lock()
-	defer r.leaveFor(c.cfg.Relayed)
+	defer r.unlockFor(c.cfg.Relayed)
 	now := time.Now()
 	c.connected.CompareAndSwap(0, now.UnixNano())
 	switch {
@@ -161,35 +165,35 @@ func (c *Claim) Start() error {
 	case p.busy(c, r.settings.Replace, now):
 		return ErrPublicationBusy
 	}
-	if dropped := p.wait(c); dropped != nil {
-		r.dismiss(dropped, EndReplaced)
+	if dropped := p.enqueue(c); dropped != nil {
+		r.evict(dropped, EndReplaced)
 	}
 	r.refresh(now)
 	return nil
 }
 
-// begin makes the claim the publication's publisher; called with the room's
-// lock held. The caller refreshes the room.
-func (c *Claim) begin(now time.Time) {
-	old := c.publication.take(c, now)
+// activate makes the claim the publication's publisher. The caller must hold the room's
+// lock and refresh the room afterwards.
+func (c *Claim) activate(now time.Time) {
+	old := c.publication.setPublisher(c, now)
 	c.since = now
 	c.state.Store(int32(claimStarted))
 	if old != nil {
 		c.log.Info("publication taken over", "previous_session", old.cfg.Session)
-		c.room.dismiss(old, EndReplaced)
+		c.room.evict(old, EndReplaced)
 	}
 	for _, other := range slices.Clone(c.publication.waiting) {
-		c.room.dismiss(other, EndReplaced)
+		c.room.evict(other, EndReplaced)
 	}
 	c.applyMute()
 }
 
-// Close gives the publication up; viewers stay and wait for the next publisher.
-// It does not wait for the tracks: they end with their Source.
+// Close releases the publication. Viewers stay subscribed and wait for the next
+// publisher. Close does not wait for the tracks, which end when their Source does.
 func (c *Claim) Close() {
 	r := c.room
 	r.mu.Lock()
-	defer r.leaveFor(c.cfg.Relayed)
+	defer r.unlockFor(c.cfg.Relayed)
 	if c.is(claimEnded) {
 		return
 	}
@@ -197,12 +201,12 @@ func (c *Claim) Close() {
 	r.refresh(time.Now())
 }
 
-// end takes the claim out of its room; called with the room's lock held. The
-// caller refreshes the room.
+// end removes the claim from its room. The caller must hold the room's lock and refresh
+// the room afterwards.
 func (c *Claim) end() {
 	r, p := c.room, c.publication
 	if c.is(claimLive) {
-		r.event(c.event(PublicationStopped))
+		r.emit(c.event(PublicationStopped))
 		c.log.Info("publication stopped")
 	}
 	c.state.Store(int32(claimEnded))
@@ -211,34 +215,33 @@ func (c *Claim) end() {
 	if p.current == c {
 		p.current = nil
 	}
-	p.leave(c)
-	if c.restore != nil {
-		r.setMute(p, *c.restore)
+	p.dequeue(c)
+	if c.savedMute != nil {
+		r.setMute(p, *c.savedMute)
 	}
 	if len(p.claims) == 0 {
 		delete(r.publications, p.name)
 	}
 }
 
-// goLive is called by a track that got media and found the claim started.
+// goLive marks a started claim as live. A track calls it when media arrives.
 func (c *Claim) goLive(now time.Time) {
 	r := c.room
 	r.mu.Lock()
-	defer r.leaveSoon()
+	defer r.unlockAndNotifyAsync()
 	if !c.is(claimStarted) {
 		return
 	}
 	c.state.Store(int32(claimLive))
 	c.since, c.handover = now, time.Time{}
-	r.event(c.event(PublicationStarted))
+	r.emit(c.event(PublicationStarted))
 	c.log.Info("publication started")
 	r.refresh(now)
 }
 
-// AddTrack starts forwarding a stream. It may come before Start: then packets
-// are kept for the viewers who come with it, but nobody gets them. A second
-// track of a kind and rid replaces the first; tracks of several rids are layers
-// of one.
+// AddTrack starts forwarding an RTP stream. It may be called before Start, in which
+// case packets are cached but not forwarded. A second track with the same kind and RID
+// replaces the first. Tracks with different RIDs are simulcast layers.
 func (c *Claim) AddTrack(cfg TrackConfig, src Source) (*Track, error) {
 	t, err := newTrack(c, cfg, src)
 	if err != nil {
@@ -246,19 +249,19 @@ func (c *Claim) AddTrack(cfg TrackConfig, src Source) (*Track, error) {
 	}
 	r := c.room
 	r.mu.Lock()
-	defer r.leaveFor(c.cfg.Relayed)
+	defer r.unlockFor(c.cfg.Relayed)
 	if c.is(claimEnded) {
 		return nil, ErrClosed
 	}
 	running := *c.running.Load()
-	if len(running) >= maxRunning {
+	if len(running) >= maxRunningTracks {
 		return nil, ErrTooMany
 	}
-	if !c.feeding {
-		if !r.rooms.spawn(c.feedback) {
+	if !c.feedbackStarted {
+		if !r.rooms.spawn(c.feedbackLoop) {
 			return nil, ErrClosed
 		}
-		c.feeding = true
+		c.feedbackStarted = true
 	}
 	t.muted.Store(r.muted[c.publication.name].kind(t.kind))
 	if !r.rooms.spawn(t.run) {
@@ -273,11 +276,11 @@ func (c *Claim) AddTrack(cfg TrackConfig, src Source) (*Track, error) {
 	return t, nil
 }
 
-// drop is called by a track whose source has ended.
-func (c *Claim) drop(t *Track) {
+// removeTrack removes a track whose source has ended.
+func (c *Claim) removeTrack(t *Track) {
 	r := c.room
 	r.mu.Lock()
-	defer r.leaveSoon()
+	defer r.unlockAndNotifyAsync()
 	running := slices.DeleteFunc(slices.Clone(*c.running.Load()), func(o *Track) bool { return o == t })
 	c.running.Store(&running)
 	if c.removeLayer(t) {
@@ -287,7 +290,7 @@ func (c *Claim) drop(t *Track) {
 	r.rooms.unregister(t)
 }
 
-// event is one of the publication that tells who its publisher is.
+// event returns an event of type t that identifies the publication and its publisher.
 func (c *Claim) event(t EventType) Event {
 	name := c.publication.name
 	return Event{
@@ -296,8 +299,8 @@ func (c *Claim) event(t EventType) Event {
 	}
 }
 
-// heard is when the last media came, the zero time if never since Start.
-func (c *Claim) heard() time.Time {
+// lastMediaTime returns when media last arrived, or the zero time if none has.
+func (c *Claim) lastMediaTime() time.Time {
 	n := c.lastMedia.Load()
 	if n == 0 {
 		return time.Time{}
@@ -309,8 +312,8 @@ func (c *Claim) is(s claimState) bool { return claimState(c.state.Load()) == s }
 
 func (c *Claim) live() bool { return c.is(claimLive) }
 
-// poke makes the feedback goroutine look; it never blocks.
-func (c *Claim) poke() {
+// wakeFeedback wakes feedbackLoop. It never blocks.
+func (c *Claim) wakeFeedback() {
 	select {
 	case c.wake <- struct{}{}:
 	default:

@@ -1,44 +1,42 @@
 // Package sfu holds the rooms of this node and forwards RTP packets from
 // publishers to viewers without decoding them.
 //
-// A room holds publications by name. A publication outlives the publisher's
-// session: viewers subscribe to its name, and a publisher who comes back (or
-// another who takes over) feeds the same viewers again. A [Claim] is one
-// publisher's session on a publication, a [Track] one incoming RTP stream, a
-// [Subscription] one viewer's session.
+// A room holds publications by name. A publication outlives its publisher's session:
+// viewers subscribe to the name, so a publisher that reconnects or takes over feeds the
+// same viewers. A [Claim] is one publisher's session on a publication, a [Track] is one
+// incoming RTP stream, and a [Subscription] is one viewer's session.
 //
 // # Goroutines
 //
-// Each Track has one, which reads its [Source] and writes every packet to the
-// viewers; it ends when the Source does. Each Claim with tracks has one that
-// sends feedback (NACK, keyframe requests) to the publisher, so that neither a
-// viewer's request nor the packet path ever waits for the publisher's socket;
-// it also watches the layers of a simulcast.
-// Callbacks ([ClaimConfig], [SubscriptionConfig]) run on goroutines of their
-// own, but for [Config].OnEvent, and OnAir and LayersChanged of a subscription,
-// which whoever changed a room calls once its lock is released, unless that is
-// one of the two goroutines above: then another does. [Rooms.Close] waits for all
-// of them.
+// Each Track has a goroutine that reads its [Source] and writes every packet to the
+// viewers until the Source ends. Each Claim with tracks has a goroutine that sends
+// feedback (NACKs and keyframe requests) and monitors simulcast layers, so neither
+// viewers nor the packet path wait for the publisher's socket.
 //
-// # Many viewers
+// The Ended callbacks of [ClaimConfig] and [SubscriptionConfig] run on their own
+// goroutines. [Config].OnEvent and a subscription's OnAir and LayersChanged run on the
+// goroutine that changed the room, after it releases the room's lock. Track and
+// feedback goroutines hand these callbacks to a new goroutine instead. [Rooms.Close]
+// waits for all of these goroutines.
 //
-// A packet costs one call for each viewer and nothing else that grows with
-// them; memory is taken for many packets at a time (slab.go). To join and to
-// leave cost the same however many there are. room.refresh looks at all viewers
-// of a room, when its publications change; those who wait for a layer of
-// simulcast, or to be cut to another program (cut.go), are looked at by
-// themselves (room.refreshSome), so that neither one viewer's selection nor a
-// keyframe is work for all.
+// # Scaling
+//
+// A packet costs one call per viewer; no other per-packet cost grows with the number of
+// viewers. Packet memory is allocated in slabs. Joining and leaving take constant time.
+// room.refresh visits every subscription when the room's publications change.
+// Subscriptions that wait for a simulcast layer or a program switch are kept in a
+// separate set (see room.refreshPending), so a layer selection or a keyframe does not
+// cause work for all viewers.
 //
 // # Locks
 //
-// In this order, never backwards:
+// Locks are acquired in this order:
 //
-//	room.mu   who is in the room, what is bound to what
-//	Track.mu  the packet path: list of viewers, keyframe cache; held over a fan-out
-//	egress    the viewer's own locks, inside Stream.Write, Bind and Unbind
+//	room.mu   room membership and bindings
+//	Track.mu  the viewer list and keyframe cache; held during fan-out
+//	egress    the viewer's locks, inside Stream.Write, Bind and Unbind
 //
-// Rooms.mu (which rooms exist), Track.recv.mu (loss, keyframe requests,
-// counters), timing.mu (clocks) and eventQueue.mu are leaves: nothing is locked
-// under them. Retransmissions are looked up without any lock.
+// Rooms.mu (the set of rooms), receiver.mu (loss, keyframe requests, counters),
+// claimTiming.mu (clocks) and eventQueue.mu are leaf locks: no other lock is
+// acquired while one is held. Retransmission lookups take no lock.
 package sfu

@@ -14,7 +14,7 @@ import (
 	"github.com/sluicemedia/sluice/egress"
 )
 
-// wire is the far end of a real egress plane: it opens what is sent.
+// wire is the client side of a real egress plane. It decrypts the packets sent to it.
 type wire struct {
 	t       *testing.T
 	context *srtp.Context
@@ -38,7 +38,7 @@ func (w *wire) WriteToUDPAddrPort(b []byte, _ netip.AddrPort) (int, error) {
 		err = p.Unmarshal(plain)
 	}
 	if err != nil {
-		w.t.Errorf("a packet that cannot be read: %v", err)
+		w.t.Errorf("decoding a packet: %v", err)
 		return len(b), nil
 	}
 	w.got = append(w.got, p)
@@ -58,7 +58,7 @@ func (w *wire) packets() []*rtp.Packet {
 	return append([]*rtp.Packet(nil), w.got...)
 }
 
-// realViewer is a viewer of a real plane with keys, playing from s.
+// realViewer starts s on a viewer of a real egress plane with SRTP keys.
 func realViewer(t *testing.T, s *Subscription) *wire {
 	t.Helper()
 	key, salt := bytes.Repeat([]byte{1}, 16), bytes.Repeat([]byte{2}, 12)
@@ -84,8 +84,8 @@ func realViewer(t *testing.T, s *Subscription) *wire {
 	return w
 }
 
-// A real viewer gets one unbroken stream: the keyframe that was there before
-// it came, what follows, and a second publisher's pictures after a takeover.
+// A viewer gets one continuous stream: the cached keyframe, later packets, and a second
+// publisher's frames after a takeover.
 func TestRealViewerOverATakeover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rs := newRooms(t, Config{})

@@ -6,76 +6,77 @@ import (
 	"time"
 )
 
-// EventType names what happened, in the words of the control API.
+// EventType is the type of an Event. The values match the control API.
 type EventType string
 
-// What a room tells of.
+// Event types.
 const (
 	PublicationStarted EventType = "publication.started" // first media of a claim
 	PublicationStopped EventType = "publication.stopped" // its claim ended or was replaced
-	PublicationMuted   EventType = "publication.muted"   // Muted is what it is now
-	ProgramChanged     EventType = "program.changed"     // Publication is the new one, "" none
-	LayerChanged       EventType = "layer.changed"       // a viewer gets another layer, or none; once in a second at most
+	PublicationMuted   EventType = "publication.muted"   // Muted holds the new state
+	ProgramChanged     EventType = "program.changed"     // Publication is the new program, or "" for none
+	LayerChanged       EventType = "layer.changed"       // a viewer's layer changed or paused; at most once per second
 	RoomEnded          EventType = "room.ended"          // the room was deleted
-	// RoomLeft: an implicit room is no more, because nobody was left in it. Who
-	// comes next finds a new one.
+	// RoomLeft means that an implicit room was removed because it was empty. The next
+	// publisher or follower creates a new one.
 	RoomLeft EventType = "room.left"
 )
 
-// Event is something that happened in a room.
+// Event describes a change in a room.
 type Event struct {
 	Type        EventType
 	Time        time.Time
 	Room        string
 	Publication string
-	Session     string // the publisher's, where there is one; of LayerChanged, the viewer's
-	Identity    string // the publisher's, as its ClaimConfig
-	Name        string // the same
-	Muted       Muted  // of the publication
-	Relayed     bool   // the publisher is at another node, which tells of the same
+	Session     string // the publisher's, if any; for LayerChanged, the viewer's
+	Identity    string // from the publisher's ClaimConfig
+	Name        string // from the publisher's ClaimConfig
+	Muted       Muted  // the publication's mute state
+	Relayed     bool   // the publisher is on another node, which emits the same event
 
-	// Of LayerChanged.
+	// Set only for LayerChanged.
 	Before Layer
 	Reception
 }
 
-// eventQueue makes calls in the order in which they were put, without the locks
-// of those who put them and, but for those who cannot wait, without a goroutine.
+// eventQueue runs callbacks in order, after the code that queued them has released its
+// locks. It has no goroutine of its own: callers drain it, or spawn a goroutine to do
+// so if they cannot wait.
 type eventQueue struct {
 	hook func(Event)
 
 	mu       sync.Mutex // guards the fields below
-	waiting  []func()
+	pending  []func()
 	draining bool
 }
 
-// put queues an event for the hook; called with locks held.
+// put queues e for the hook. The caller may hold locks.
 func (q *eventQueue) put(e Event) {
 	if q.hook != nil {
 		q.call(func() { q.hook(e) })
 	}
 }
 
-// call queues a call that must not block; called with locks held.
+// call queues f, which must not block. The caller may hold locks.
 func (q *eventQueue) call(f func()) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.waiting = append(q.waiting, f)
+	q.pending = append(q.pending, f)
 }
 
-// idle tells whether nothing waits, or another drains.
+// idle reports whether the queue is empty or already being drained.
 func (q *eventQueue) idle() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.draining || len(q.waiting) == 0
+	return q.draining || len(q.pending) == 0
 }
 
-// drainBatch is how many calls are made in one go. Then whoever has a packet to
-// send comes first: a core may have to do both.
+// drainBatch is the number of callbacks that drain runs before it yields the processor
+// to goroutines that have packets to send.
 const drainBatch = 32
 
-// drain makes the calls; called without locks. One caller at a time does the
-// work for all, so that the order holds.
+// drain runs the queued callbacks. The caller must hold no locks. To preserve order,
+// only one caller drains at a time and the others return immediately.
 func (q *eventQueue) drain() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -83,9 +84,9 @@ func (q *eventQueue) drain() {
 		return
 	}
 	q.draining = true
-	for len(q.waiting) > 0 {
-		batch := q.waiting
-		q.waiting = nil
+	for len(q.pending) > 0 {
+		batch := q.pending
+		q.pending = nil
 		q.mu.Unlock()
 		for i, f := range batch {
 			f()

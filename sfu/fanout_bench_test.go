@@ -12,15 +12,15 @@ import (
 	"github.com/sluicemedia/sluice/egress"
 )
 
-// nowhere takes datagrams and drops them.
-type nowhere struct{}
+// discardSocket drops all datagrams.
+type discardSocket struct{}
 
-func (nowhere) WriteToUDPAddrPort(b []byte, _ netip.AddrPort) (int, error) { return len(b), nil }
+func (discardSocket) WriteToUDPAddrPort(b []byte, _ netip.AddrPort) (int, error) { return len(b), nil }
 
-// streams are those of viewers of a plane; without keys nothing is sealed.
+// streams returns the video streams of n viewers. Without keys, nothing is encrypted.
 func streams(b *testing.B, n int, keys bool) (list []*egress.Stream) {
 	b.Helper()
-	plane := egress.NewPlane(nopLog(), nowhere{})
+	plane := egress.NewPlane(nopLog(), discardSocket{})
 	b.Cleanup(func() { _ = plane.Close() })
 	key, salt := bytes.Repeat([]byte{1}, 16), bytes.Repeat([]byte{2}, 12)
 	for range n {
@@ -38,10 +38,10 @@ func streams(b *testing.B, n int, keys bool) (list []*egress.Stream) {
 	return list
 }
 
-// BenchmarkFanOutToStreams is how long the lock of a track is held for a packet
-// to many viewers, and all that the packet costs, sealing included.
+// BenchmarkFanOutToStreams measures the total cost of a packet to many viewers,
+// including encryption, and how long the track's lock is held.
 func BenchmarkFanOutToStreams(b *testing.B) {
-	track, claim := unread(b)
+	track, claim := newDirectTrack(b)
 	defer claim.Close()
 	for _, s := range streams(b, 1000, true) {
 		track.attach(s, egress.Format{PayloadType: 96, ClockRate: 90000}, nil, false)
@@ -55,9 +55,9 @@ func BenchmarkFanOutToStreams(b *testing.B) {
 		seq++
 		binary.BigEndian.PutUint16(packet[2:], seq)
 		packet[1] = packet[1]&0x7f | byte(seq%10/9)<<7 // frames of ten packets
-		began := time.Now()
-		track.receive(packet, began)
-		held += time.Since(began)
+		start := time.Now()
+		track.receive(packet, start)
+		held += time.Since(start)
 		packet[14] = vp8Delta[2]
 		if seq%10 == 0 {
 			time.Sleep(20 * time.Millisecond)
@@ -66,7 +66,7 @@ func BenchmarkFanOutToStreams(b *testing.B) {
 	b.ReportMetric(float64(held.Nanoseconds())/float64(b.N)/1000, "ns/write")
 }
 
-// BenchmarkTakeover is a change of publisher for many viewers.
+// BenchmarkTakeover measures a change of publisher with many viewers.
 func BenchmarkTakeover(b *testing.B) {
 	rs := NewRooms(Config{}, nopLog())
 	b.Cleanup(rs.Close)

@@ -6,10 +6,9 @@ import (
 	"github.com/pion/rtcp"
 )
 
-// feedback sends what the claim's tracks have to tell the publisher, when it
-// is due. One goroutine per claim: a publisher whose socket blocks holds up
-// nobody but itself.
-func (c *Claim) feedback() {
+// feedbackLoop sends the RTCP feedback of the claim's tracks when it is due. Each claim
+// has its own goroutine, so a blocked socket delays only that publisher.
+func (c *Claim) feedbackLoop() {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for {
@@ -19,9 +18,9 @@ func (c *Claim) feedback() {
 		case <-c.wake:
 		case <-timer.C:
 		}
-		next := c.watch(time.Now())
+		next := c.pollLayers(time.Now())
 		for _, t := range *c.running.Load() {
-			if d := t.tell(time.Now()); next.IsZero() || !d.IsZero() && d.Before(next) {
+			if d := t.sendFeedback(time.Now()); next.IsZero() || !d.IsZero() && d.Before(next) {
 				next = d
 			}
 		}
@@ -33,15 +32,15 @@ func (c *Claim) feedback() {
 	}
 }
 
-// tell sends the track's feedback and returns when there may be more.
-func (t *Track) tell(now time.Time) (next time.Time) {
-	pkts, disobeyed, next := t.recv.due(now)
+// sendFeedback sends the track's due feedback and returns the next deadline.
+func (t *Track) sendFeedback(now time.Time) (next time.Time) {
+	pkts, timedOut, next := t.recv.due(now)
 	for _, p := range pkts {
-		// A publisher who cannot be reached is going away: its source ends.
+		// Ignore the error: an unreachable publisher's source will end.
 		_ = t.src.WriteRTCP([]rtcp.Packet{p})
 	}
-	if disobeyed {
-		t.breakPromise()
+	if timedOut {
+		t.sendDeferredBacklogs()
 	}
 	return next
 }

@@ -12,9 +12,8 @@ import (
 	"github.com/sluicemedia/sluice/sfu/bitstream"
 )
 
-// nalsOf splits a clip in Annex B (made with ffmpeg from testsrc) into its NAL
-// units.
-func nalsOf(t testing.TB, name string) (nals [][]byte) {
+// readNALs splits an Annex B clip, created with ffmpeg from testsrc, into NAL units.
+func readNALs(t testing.TB, name string) (nals [][]byte) {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join("testdata", name))
 	if err != nil {
@@ -31,44 +30,44 @@ func nalsOf(t testing.TB, name string) (nals [][]byte) {
 	return nals
 }
 
-// payloads packetizes as encoders do: small units whole, large ones in pieces.
+// payloads packetizes a NAL unit, fragmenting it if it is large.
 func payloads(nal []byte) [][]byte {
 	var p codecs.H264Payloader
 	return p.Payload(200, slices.Concat([]byte{0, 0, 0, 1}, nal))
 }
 
-// disorders runs a clip through the detection and counts what it finds.
-func disorders(t *testing.T, name string) (found, pictures int) {
+// countReordered returns the number of reordered frames and of all frames in a clip.
+func countReordered(t *testing.T, name string) (found, frames int) {
 	t.Helper()
-	var r reordering
+	var r reorderDetector
 	timestamp := uint32(0)
-	for _, nal := range nalsOf(t, name) {
+	for _, nal := range readNALs(t, name) {
 		switch kind := nal[0] & 0x1f; kind {
 		case 7:
-			r.parameters(nal)
+			r.setSPS(nal)
 			if !r.known {
 				t.Fatalf("%s: the SPS %x was not read", name, nal)
 			}
 		case 1, 5:
 			if nal[1]&0x80 != 0 { // first macroblock 0
-				pictures++
+				frames++
 				timestamp += 3000
 			}
 			for _, payload := range payloads(nal) {
-				if r.see(payload, timestamp) {
+				if r.observe(payload, timestamp) {
 					found++
 				}
 			}
 		}
 	}
-	return found, pictures
+	return found, frames
 }
 
-// B-frames are found in what real encoders make, and only there.
+// B-frames are detected in real encoder output, without false positives.
 func TestReordering(t *testing.T) {
 	for _, tt := range []struct {
-		clip        string
-		least, most int
+		clip            string
+		atLeast, atMost int
 	}{
 		{"gop300.h264", 0, 0},
 		{"high.h264", 0, 0},
@@ -76,16 +75,15 @@ func TestReordering(t *testing.T) {
 		{"bpyramid.h264", 15, 45},
 		{"interlaced.h264", 5, 20},
 	} {
-		found, pictures := disorders(t, tt.clip)
-		if found < tt.least || found > tt.most {
-			t.Errorf("%s: %d of %d pictures are out of order, want %d to %d", tt.clip, found, pictures, tt.least, tt.most)
+		found, frames := countReordered(t, tt.clip)
+		if found < tt.atLeast || found > tt.atMost {
+			t.Errorf("%s: %d of %d frames are out of order, want %d to %d", tt.clip, found, frames, tt.atLeast, tt.atMost)
 		}
 	}
 }
 
-// Low-delay B slices look back only, and B slices that others refer to prove
-// nothing: neither is a B-frame in the sense of the cause.
-func TestReorderingNeedsProof(t *testing.T) {
+// Neither low-delay B slices nor reference B slices count as B-frames.
+func TestReorderingIgnoresLowDelayAndReferenceSlices(t *testing.T) {
 	sps := bitstream.H264SPS{FrameNumBits: 4, OrderType: 0, OrderBits: 4, FramesOnly: true}
 	// first_mb 0, slice type, pps 0, frame_num 0000, pic_order_cnt_lsb.
 	slice := func(header byte, kind string, order string) []byte {
@@ -113,14 +111,14 @@ func TestReorderingNeedsProof(t *testing.T) {
 	}{
 		{"low delay", 0x01, b, []string{"0010", "0100", "0110"}, 0},
 		{"out of order", 0x01, b, []string{"1000", "0010", "0100"}, 2},
-		{"referred to", 0x41, b, []string{"1000", "0010", "0100"}, 0},
+		{"reference frame", 0x41, b, []string{"1000", "0010", "0100"}, 0},
 		{"no B slice", 0x01, p, []string{"1000", "0010", "0100"}, 0},
 		{"counter wraps", 0x01, b, []string{"0110", "1100", "0010", "0100"}, 0},
 	} {
-		r := reordering{sps: sps, known: true}
+		r := reorderDetector{sps: sps, known: true}
 		found := 0
 		for i, order := range tt.orders {
-			if r.see(slice(tt.header, tt.kind, order), uint32(i)) {
+			if r.observe(slice(tt.header, tt.kind, order), uint32(i)) {
 				found++
 			}
 		}
@@ -145,25 +143,25 @@ func TestH264Profile(t *testing.T) {
 		{244, "profile-level-id=nonsense", true},
 		{244, "level-asymmetry-allowed=1; Profile-Level-Id=f4001f", false},
 	} {
-		if got := exceeds(&bitstream.H264SPS{Profile: tt.profile}, announcedH264(tt.fmtp)); got != tt.want {
+		if got := hasUnannouncedProfile(&bitstream.H264SPS{Profile: tt.profile}, announcedH264Profile(tt.fmtp)); got != tt.want {
 			t.Errorf("profile %d announced as %q: got %t, want %t", tt.profile, tt.fmtp, got, tt.want)
 		}
 	}
 }
 
-// FuzzH264 feeds the parsers what a publisher might send.
+// FuzzH264 checks that the SPS and slice parsers do not panic.
 func FuzzH264(f *testing.F) {
-	for _, nal := range nalsOf(f, "interlaced.h264")[:6] {
+	for _, nal := range readNALs(f, "interlaced.h264")[:6] {
 		f.Add(nal, nal)
 	}
 	f.Fuzz(func(_ *testing.T, sps, payload []byte) {
-		var r reordering
+		var r reorderDetector
 		if len(sps) > 0 {
-			r.parameters(sps)
+			r.setSPS(sps)
 		}
-		r.known = true // whatever was read
+		r.known = true // even if the SPS is invalid
 		for timestamp := range uint32(3) {
-			r.see(payload, timestamp)
+			r.observe(payload, timestamp)
 		}
 	})
 }

@@ -8,45 +8,46 @@ import (
 	"github.com/sluicemedia/sluice/sfu/bitstream"
 )
 
-// maxHeaders is the number of packets that may wait for their picture.
+// maxHeaders limits the packets that a headerBuffer holds.
 const maxHeaders = 32
 
-// headers holds back the packets without picture data that precede a picture, until it
-// arrives. Only the picture shows whether they begin a keyframe and which timestamp they
-// need, and a packet cannot change once it is forwarded. No decoder could use them sooner.
-type headers struct {
-	held []header // by sequence number
-	// The timestamp of the newest picture, and whether its marker has been seen.
+// headerBuffer holds the packets without picture data that precede a frame, until the
+// picture data arrives. Only that data shows whether they start a keyframe and which
+// timestamp they need, and a packet is immutable once forwarded. No decoder could use
+// them sooner.
+type headerBuffer struct {
+	held []heldPacket // by sequence number
+	// The timestamp of the newest frame, and whether its marker has been seen.
 	timestamp      uint32
 	started, ended bool
 }
 
-type header struct {
+type heldPacket struct {
 	*egress.Packet
 	sps, recovery bool
 }
 
 // find returns the number of held packets before seq, and whether seq itself is held.
-func (h *headers) find(seq uint64) (before int, held bool) {
+func (h *headerBuffer) find(seq uint64) (before int, held bool) {
 	if len(h.held) == 0 {
 		return 0, false
 	}
-	return slices.BinarySearchFunc(h.held, seq, func(e header, seq uint64) int { return cmp.Compare(e.Seq, seq) })
+	return slices.BinarySearchFunc(h.held, seq, func(e heldPacket, seq uint64) int { return cmp.Compare(e.Seq, seq) })
 }
 
-func (h *headers) has(seq uint64) bool {
+func (h *headerBuffer) has(seq uint64) bool {
 	_, held := h.find(seq)
 	return held
 }
 
-// follows reports whether the packet before p has arrived.
-func (t *Track) follows(p *egress.Packet) bool {
+// hasPredecessor reports whether the packet before p has arrived.
+func (t *Track) hasPredecessor(p *egress.Packet) bool {
 	return p.Seq == t.newest+1 || t.ring.packet(p.Seq-1) != nil || t.headers.has(p.Seq-1)
 }
 
-// hold reports whether p has to wait for its picture, and keeps it if so. It repairs other
-// packets without picture data: receivers end a frame at every marker, and stall at a
-// packet that belongs to no frame.
+// hold buffers p and returns true if p must wait for its frame's picture data. It fixes
+// the marker and timestamp of other packets without picture data, because receivers end
+// a frame at every marker and stall at a packet that belongs to no frame.
 func (t *Track) hold(p *egress.Packet, c *bitstream.Content) bool {
 	h := &t.headers
 	if p.Seq <= t.newest {
@@ -61,13 +62,13 @@ func (t *Track) hold(p *egress.Packet, c *bitstream.Content) bool {
 	case c.Part == bitstream.Picture, len(h.held) == maxHeaders:
 	case before == 0 && len(p.Payload) == 0:
 		return false
-	case before == 0 && trailing && !h.ended: // its marker, if any, is the picture's
+	case before == 0 && trailing && !h.ended: // its marker, if any, ends the frame
 	case before == 0 && c.Part == bitstream.Filler && trailing:
 		p.Payload, p.Marker = nil, false // viewers skip it without a gap
 		return false
-	case c.Part == bitstream.Filler && !t.follows(p): // its picture is late
+	case c.Part == bitstream.Filler && !t.hasPredecessor(p): // its frame is late
 	default:
-		h.held = slices.Insert(h.held, before, header{p, c.SPS != nil, c.Recovery})
+		h.held = slices.Insert(h.held, before, heldPacket{p, c.SPS != nil, c.Recovery})
 		return true
 	}
 	h.timestamp, h.started, h.ended = p.Timestamp, true, p.Marker
@@ -75,8 +76,8 @@ func (t *Track) hold(p *egress.Packet, c *bitstream.Content) bool {
 	return false
 }
 
-// attachHeaders makes the first n held packets part of the frame of p. Those before a gap
-// keep their timestamp, because their picture may be the one that is missing.
+// attachHeaders makes the first n held packets part of the frame of p. Packets before a
+// gap keep their timestamp, because they may belong to the missing frame.
 func (t *Track) attachHeaders(p *egress.Packet, n int) {
 	for i, e := range t.headers.held[:n] {
 		e.Marker = false
@@ -94,9 +95,9 @@ func (t *Track) repairLate(p *egress.Packet) {
 	previous, next := t.ring.packet(p.Seq-1), t.ring.packet(p.Seq+1)
 	trailing := previous != nil && previous.Timestamp == p.Timestamp && !previous.Marker
 	switch {
-	case next != nil && next.Timestamp == p.Timestamp, t.keyed && p.Timestamp == t.keyTime && p.Seq < t.keySeq:
+	case next != nil && next.Timestamp == p.Timestamp, t.hasKey && p.Timestamp == t.keyTime && p.Seq < t.keySeq:
 		p.Marker = false
-	case previous == nil, trailing: // it may end its picture
+	case previous == nil, trailing: // it may end its frame
 	case next != nil:
 		p.Marker, p.Timestamp = false, next.Timestamp
 	default:

@@ -10,7 +10,7 @@ import (
 
 // Each case lists packets as they arrive, like outline, after a letter: s parameter sets,
 // e SEI, f filler, p padding, k keyframe, d other picture.
-func TestMarkersOfPacketsWithoutPictures(t *testing.T) {
+func TestMarkersOfPacketsWithoutPictureData(t *testing.T) {
 	eachSyntax(t, func(t *testing.T, s syntax) {
 		t.Helper()
 		payloads := map[byte][]byte{
@@ -50,7 +50,7 @@ func TestMarkersOfPacketsWithoutPictures(t *testing.T) {
 	})
 }
 
-func TestHeldPacketsAreBounded(t *testing.T) {
+func TestHeldPacketsAreLimited(t *testing.T) {
 	s := h264Syntax()
 	in := newStream(t, s.codec)
 	for range 1000 {
@@ -65,9 +65,9 @@ func TestHeadersDoNotAllocate(t *testing.T) {
 	eachSyntax(t, func(t *testing.T, s syntax) {
 		t.Helper()
 		in := newStream(t, s.codec)
-		in.detach(in.targets[0].seat)
+		in.detach(in.targets[0].slot)
 		var frame [][]byte
-		for _, payload := range append(s.single(s.headed(s.delta)...), s.halving(append(s.delta, 1))...) {
+		for _, payload := range append(s.single(s.withHeaders(s.delta)...), s.fragmented(append(s.delta, 1))...) {
 			frame = append(frame, datagram(0, 0, payload))
 		}
 		now, timestamp := time.Now(), uint32(0)
@@ -93,7 +93,7 @@ func FuzzFrames(f *testing.F) {
 	f.Fuzz(func(t *testing.T, codec uint8, b []byte) {
 		s := []syntax{h264Syntax(), h265Syntax(), av1Syntax()}[codec%3]
 		payloads := append(s.aggregate(s.sets...), s.single(s.sei, s.key, s.delta, s.filler)...)
-		payloads = append(append(payloads, s.halving(s.key)...), nil)
+		payloads = append(append(payloads, s.fragmented(s.key)...), nil)
 		in := newStream(t, s.codec)
 		sent := map[byte]bool{}
 		for ; len(b) >= 2; b = b[2:] {

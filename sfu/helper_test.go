@@ -34,7 +34,7 @@ func newRooms(t *testing.T, cfg Config) *Rooms {
 	return rs
 }
 
-// source is a publisher's stream: packets come from a channel.
+// source is a fake Source that reads packets from a channel.
 type source struct {
 	packets chan []byte
 	done    chan struct{}
@@ -74,7 +74,7 @@ func (s *source) sent() []rtcp.Packet {
 	return append([]rtcp.Packet(nil), s.rtcp...)
 }
 
-// write hands a packet to the track; it returns when the track has read it.
+// write passes a packet to the track and returns once the track has read it.
 func (s *source) write(p []byte) {
 	select {
 	case s.packets <- p:
@@ -82,11 +82,11 @@ func (s *source) write(p []byte) {
 	}
 }
 
-// sync returns when everything written before has been forwarded: what is no
-// RTP packet is taken only after it.
+// sync returns once all earlier packets have been forwarded. It writes invalid packets,
+// which the track reads only after those.
 func (s *source) sync() { s.write(nil); s.write(nil) }
 
-// datagram makes an RTP packet.
+// datagram returns an RTP packet.
 func datagram(seq uint16, timestamp uint32, payload []byte) []byte {
 	b := make([]byte, 12, 12+len(payload))
 	b[0], b[1] = 0x80, 96
@@ -95,7 +95,7 @@ func datagram(seq uint16, timestamp uint32, payload []byte) []byte {
 	return append(b, payload...)
 }
 
-// viewer is an output that keeps what it got.
+// viewer is an Output that records its packets.
 type viewer struct {
 	mu     sync.Mutex
 	source egress.Source
@@ -145,14 +145,14 @@ func (v *viewer) Unbind(src egress.Source) {
 
 func (v *viewer) bound() bool { return v.from() != nil }
 
-// from is what feeds the viewer, nil: nothing.
+// from returns the viewer's source, or nil.
 func (v *viewer) from() egress.Source {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.source
 }
 
-// seqs are the wire numbers of what came since the last Bind.
+// seqs returns the 16-bit sequence numbers received since the last Bind.
 func (v *viewer) seqs() []uint16 {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -180,7 +180,7 @@ func plays(mimeTypes ...string) func(webrtc.RTPCodecCapability) (egress.Format, 
 	}
 }
 
-// play starts a subscription into viewers of the two kinds.
+// play starts s with an audio and a video viewer.
 func play(s *Subscription) (a, v *viewer) {
 	a, v = &viewer{}, &viewer{}
 	s.start([kinds]sink{
@@ -195,18 +195,18 @@ type publisher struct {
 	*Claim
 	src   *source
 	track *Track
-	gone  chan EndReason // told by Ended, after the source was closed
+	ended chan EndReason // receives the reason from Ended, after the source is closed
 }
 
 func publish(t *testing.T, rs *Rooms, room, name string, cfg ClaimConfig) *publisher {
 	t.Helper()
-	return publishing(t, rs, room, name, vp8, cfg)
+	return publishCodec(t, rs, room, name, vp8, cfg)
 }
 
-func publishing(t *testing.T, rs *Rooms, room, name string, codec webrtc.RTPCodecCapability, cfg ClaimConfig) *publisher {
+func publishCodec(t *testing.T, rs *Rooms, room, name string, codec webrtc.RTPCodecCapability, cfg ClaimConfig) *publisher {
 	t.Helper()
-	p := &publisher{src: newSource(t), gone: make(chan EndReason, 1)}
-	cfg.Ended = func(why EndReason) { p.src.close(); p.gone <- why }
+	p := &publisher{src: newSource(t), ended: make(chan EndReason, 1)}
+	cfg.Ended = func(reason EndReason) { p.src.close(); p.ended <- reason }
 	var err error
 	if p.Claim, err = rs.Publish(room, name, cfg); err != nil {
 		t.Fatalf("publish: %v", err)
@@ -218,13 +218,13 @@ func publishing(t *testing.T, rs *Rooms, room, name string, codec webrtc.RTPCode
 	return p
 }
 
-// leave is what a session does that ends.
+// leave closes the source and the claim, like a session that ends.
 func (p *publisher) leave() {
 	p.src.close()
 	p.Close()
 }
 
-// live is publish, and on air with one keyframe.
+// live is like publish but also starts the claim and sends a keyframe.
 func live(t *testing.T, rs *Rooms, room, name string, cfg ClaimConfig) *publisher {
 	t.Helper()
 	p := publish(t, rs, room, name, cfg)

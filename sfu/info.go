@@ -12,41 +12,41 @@ type RoomInfo struct {
 	Name         string
 	Settings     Settings
 	Created      time.Time
-	Explicit     bool   // made by Create; an implicit room goes when it is empty
-	Live         bool   // at least one publication is on air
-	Program      string // what a viewer without a publication name gets; "" none
+	Explicit     bool   // created by Create or Put; an implicit room is removed when empty
+	Live         bool   // at least one publication is live
+	Program      string // the publication for viewers that name none; "" if there is none
 	Publications []PublicationInfo
 	Viewers      int
-	Beyond       int // viewers at the nodes that follow the room
+	Beyond       int // viewers on the nodes that follow the room
 }
 
 // PublicationInfo is a snapshot of a publication.
 type PublicationInfo struct {
 	Name, Session, Identity string // the publisher's session and identity
 	Live                    bool
-	Since                   time.Time // of the first media; before that, of Start
+	Since                   time.Time // time of the first media, or of Start before that
 	Muted                   Muted
 	Tracks                  []TrackInfo
 	Viewers                 int
-	Path                    []string // as in Relayed; none: the publisher is here
+	Path                    []string // see Relayed; empty for a local publisher
 }
 
 // TrackInfo is a snapshot of a track.
 type TrackInfo struct {
 	Kind   string      // "audio" or "video"
 	Codec  string      // "H264", "opus", ...
-	Stats  TrackStats  // of all layers
-	Layers []LayerInfo // the best first; one without simulcast
+	Stats  TrackStats  // summed over all layers
+	Layers []LayerInfo // best first; a single entry without simulcast
 }
 
 // TrackStats counts what was received on one track.
 type TrackStats struct {
-	Packets, Bytes uint64 // Bytes of payload
-	Lost           uint64 // missing for good
+	Packets, Bytes uint64 // Bytes counts payload only
+	Lost           uint64 // never recovered
 	Duplicates     uint64
-	Malformed      uint64 // datagrams that are no RTP packets
-	NACKs          uint64 // sequence numbers asked for
-	Recovered      uint64 // of those, how many came
+	Malformed      uint64 // datagrams that are not valid RTP
+	NACKs          uint64 // sequence numbers requested by NACK
+	Recovered      uint64 // requested packets that arrived
 	PLIs           uint64 // keyframe requests sent to the publisher
 	Bitrate        uint64 // bit/s over the last second or two
 }
@@ -63,26 +63,26 @@ func (s *TrackStats) add(o TrackStats) {
 	s.Bitrate += o.Bitrate
 }
 
-// Stats sums over all rooms of the node. The numbers of rooms, publications
-// (with a publisher) and subscriptions and the bit rate are those of now, the
-// others count over the node's whole life.
+// Stats holds totals for all rooms of the node. The numbers of rooms, publications with
+// a publisher, and subscriptions, and the bitrate, are current values. The other
+// counters are cumulative.
 type Stats struct {
 	Rooms, Publications, Subscriptions int
-	// Waiting is the subscriptions for which nothing is on air, Idle those of them
-	// that were started.
+	// Waiting counts subscriptions whose publication is not live. Idle counts the
+	// started ones among them.
 	Waiting, Idle int
 	// Unplayable counts how often a viewer could not be given a track because
 	// its codec was not in the viewer's offer.
 	Unplayable uint64
-	// Changes counts the changes of viewers' layers, in the order of LayerCauses.
+	// Changes counts viewers' layer changes, indexed like LayerCauses.
 	Changes [len(LayerCauses)]uint64
-	// Lowered is the subscriptions that get less video than they might because of their links,
-	// Paused those that get none.
+	// Lowered counts subscriptions whose video is reduced because of their link, and
+	// Paused those whose video is paused.
 	Lowered, Paused int
 	TrackStats
 }
 
-// Stats sums what the node forwards.
+// Stats returns the totals for all rooms.
 func (rs *Rooms) Stats() Stats {
 	s := Stats{Unplayable: rs.unplayable.Load()}
 	for i := range s.Changes {
@@ -90,12 +90,12 @@ func (rs *Rooms) Stats() Stats {
 	}
 	for _, r := range rs.all() {
 		r.mu.Lock()
-		if !r.gone {
+		if !r.removed {
 			s.Rooms++
 			s.Subscriptions += len(r.subscriptions)
 			s.Waiting += r.waiting
 			s.Idle += r.idle
-			s.Lowered, s.Paused = s.Lowered+r.allotted[allottedLess], s.Paused+r.allotted[allottedNone]
+			s.Lowered, s.Paused = s.Lowered+r.levelCounts[levelReduced], s.Paused+r.levelCounts[levelPaused]
 			for _, p := range r.publications {
 				if p.current != nil {
 					s.Publications++
@@ -115,13 +115,13 @@ func (rs *Rooms) Stats() Stats {
 	return s
 }
 
-// info is called with the room's lock held.
+// info returns a snapshot of the room. The room's lock must be held.
 func (r *room) info() RoomInfo {
 	info := RoomInfo{
 		Name: r.name, Settings: r.settings, Created: r.created, Explicit: r.explicit,
 		Program: r.program, Viewers: len(r.subscriptions),
 	}
-	for _, a := range r.beyond {
+	for _, a := range r.remoteViewers {
 		for _, n := range a {
 			info.Beyond += n
 		}
@@ -129,7 +129,7 @@ func (r *room) info() RoomInfo {
 	now := time.Now()
 	for _, p := range r.publications {
 		if p.current == nil {
-			continue // claimed, but nobody has come yet
+			continue // claimed, but not started
 		}
 		info.Live = info.Live || p.live()
 		info.Publications = append(info.Publications, r.publicationInfo(p, now))
@@ -138,14 +138,14 @@ func (r *room) info() RoomInfo {
 	return info
 }
 
-// publicationInfo is called with the room's lock held.
+// publicationInfo returns a snapshot of p. The room's lock must be held.
 func (r *room) publicationInfo(p *publication, now time.Time) PublicationInfo {
 	info := PublicationInfo{Name: p.name, Live: p.live(), Muted: r.muted[p.name], Viewers: r.viewers(p.name)}
 	c := p.current
 	if c == nil {
 		return info
 	}
-	info.Session, info.Identity, info.Since = c.cfg.Session, c.cfg.Identity, c.began()
+	info.Session, info.Identity, info.Since = c.cfg.Session, c.cfg.Identity, c.startTime()
 	if c.relayed != nil {
 		info.Path = c.relayed.Path
 	}

@@ -2,25 +2,25 @@ package sfu
 
 import "time"
 
-// Put makes a room that stays until Delete, or gives one that is there these
-// settings and makes it stay. The limit of Config.MaxRooms is the caller's to
-// keep: whoever puts a room has decided that it is there. ErrName, ErrClosed.
+// Put creates or updates a room and makes it explicit, so that it exists until Delete.
+// It does not enforce Config.MaxRooms; that is up to the caller. It returns ErrName for
+// an invalid name and ErrClosed after Close.
 func (rs *Rooms) Put(name string, s Settings) error {
-	if !legal(name) {
+	if !validName(name) {
 		return ErrName
 	}
-	r, err := rs.enterOrPut(name)
+	r, err := rs.lockOrForceRoom(name)
 	if err != nil {
 		return err
 	}
-	defer r.leave()
+	defer r.unlockAndNotify()
 	r.explicit = true
-	r.change(s, time.Now())
+	r.applySettings(s, time.Now())
 	return nil
 }
 
-// enterOrPut is enterOrMake beyond the limit of rooms.
-func (rs *Rooms) enterOrPut(name string) (*room, error) {
+// lockOrForceRoom is like lockOrCreateRoom but ignores Config.MaxRooms.
+func (rs *Rooms) lockOrForceRoom(name string) (*room, error) {
 	for {
 		rs.mu.Lock()
 		r, ok := rs.rooms[name]
@@ -34,14 +34,14 @@ func (rs *Rooms) enterOrPut(name string) (*room, error) {
 		}
 		rs.mu.Unlock()
 		r.mu.Lock()
-		if !r.gone {
+		if !r.removed {
 			return r, nil
 		}
 		r.mu.Unlock()
 	}
 }
 
-// Len is how many rooms there are.
+// Len returns the number of rooms.
 func (rs *Rooms) Len() int {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()

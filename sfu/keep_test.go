@@ -8,7 +8,7 @@ import (
 
 func TestPut(t *testing.T) {
 	rs := newRooms(t, Config{MaxRooms: 1})
-	for _, name := range []string{"a", "b"} { // the limit is the caller's
+	for _, name := range []string{"a", "b"} { // Put ignores MaxRooms
 		if err := rs.Put(name, Settings{Wait: true}); err != nil {
 			t.Fatal(err)
 		}
@@ -24,18 +24,17 @@ func TestPut(t *testing.T) {
 		t.Errorf("got %d rooms, want 2", n)
 	}
 	if err := rs.Put(".a", Settings{}); !errors.Is(err, ErrName) {
-		t.Errorf("an illegal name: got %v", err)
+		t.Errorf("invalid name: got %v", err)
 	}
 	if err := rs.Delete("a"); err != nil {
 		t.Fatal(err)
 	}
 	if n := rs.Len(); n != 1 {
-		t.Errorf("got %d rooms after the end of one, want 1", n)
+		t.Errorf("got %d rooms after deleting one, want 1", n)
 	}
 }
 
-// TestPutKeepsAnImplicitRoom: a room that came into being with its publisher
-// stays when that goes, once it was put.
+// An implicit room outlives its publisher after Put.
 func TestPutKeepsAnImplicitRoom(t *testing.T) {
 	rs := newRooms(t, Config{})
 	c, err := rs.Publish("demo", "main", ClaimConfig{Session: "s"})
@@ -47,7 +46,7 @@ func TestPutKeepsAnImplicitRoom(t *testing.T) {
 	}
 	c.Close()
 	if _, err := rs.Info("demo"); err != nil {
-		t.Errorf("the room went with its publisher: %v", err)
+		t.Errorf("the room was removed with its publisher: %v", err)
 	}
 }
 
@@ -59,8 +58,9 @@ func TestPutAfterClose(t *testing.T) {
 	}
 }
 
-// TestPutAndDeleteAtOnce: whoever wins, a room is there as it was put, or not at all.
-func TestPutAndDeleteAtOnce(t *testing.T) {
+// After a race between Put and Delete, the room either has the new settings or does not
+// exist.
+func TestConcurrentPutAndDelete(t *testing.T) {
 	rs := newRooms(t, Config{})
 	for range 200 {
 		var wg sync.WaitGroup

@@ -8,50 +8,50 @@ import (
 	"github.com/sluicemedia/sluice/sfu/bitstream"
 )
 
-// prepare reads a video packet. Key reports that a keyframe has begun. Unless ready, the
-// packet is held back until its picture arrives. The track's lock is held, as in this whole
-// file.
+// prepare inspects a video packet before it is forwarded. key reports that a keyframe
+// has started. If ready is false, the packet is held until its frame's picture data
+// arrives. Every method in this file requires the track's lock.
 func (t *Track) prepare(p *egress.Packet, wire uint64) (key, ready bool) {
 	c := t.scanner.Scan(p.Payload, wire)
-	t.params.see(&c.NALs, p.Timestamp)
-	t.measure(&c.NALs, p.Payload)
-	t.examine(p, &c)
+	t.params.observe(&c.NALs, p.Timestamp)
+	t.readFrameSize(&c.NALs, p.Payload)
+	t.checkFrameOrder(p, &c)
 	if t.hold(p, &c) {
 		return false, false
 	}
-	if !t.beginsKeyframe(p, &c) {
-		if t.replacesKeyframe(p, &c) {
+	if !t.startsKeyframe(p, &c) {
+		if t.isRecoveryPoint(p, &c) {
 			cmp.Or(t.firstHeld(p), p).Key = true
 		}
 		return false, true
 	}
-	t.mark(p, &c, wire)
+	t.markKeyframe(p, &c, wire)
 	return true, true
 }
 
-// beginsKeyframe reports whether p is the first evidence of a keyframe, or moves the start
+// startsKeyframe reports whether p is the first sign of a keyframe, or moves the start
 // of the last one back.
-func (t *Track) beginsKeyframe(p *egress.Packet, c *bitstream.Content) bool {
+func (t *Track) startsKeyframe(p *egress.Packet, c *bitstream.Content) bool {
 	switch {
 	case !c.Intra && c.SPS == nil && c.VPS == nil:
 		return false
-	case t.keyed && p.Timestamp == t.keyTime:
+	case t.hasKey && p.Timestamp == t.keyTime:
 		return p.Seq < t.keySeq && !c.Continues
-	case !c.Intra, t.keyed && p.Seq < t.keySeq:
+	case !c.Intra, t.hasKey && p.Seq < t.keySeq:
 		return false
 	case c.Continues: // the first fragment is missing, but the parameter sets can begin the frame
 		return t.params.cameWith(p.Timestamp) && t.firstHeld(p) != nil
 	case t.codec == bitstream.AV1: // it needs a sequence header, which may be late
-		return t.params.cameWith(p.Timestamp) || p.Seq < t.newest || !t.follows(cmp.Or(t.firstHeld(p), p))
+		return t.params.cameWith(p.Timestamp) || p.Seq < t.newest || !t.hasPredecessor(cmp.Or(t.firstHeld(p), p))
 	}
 	return true
 }
 
-// replacesKeyframe reports whether p begins a recovery point in video whose keyframe is
-// overdue. Browsers cannot start there, but other players can.
-func (t *Track) replacesKeyframe(p *egress.Packet, c *bitstream.Content) bool {
-	announces := func(e header) bool { return e.recovery && e.Timestamp == p.Timestamp }
-	return (c.Recovery || slices.ContainsFunc(t.headers.held, announces)) &&
+// isRecoveryPoint reports whether p starts a recovery point that should stand in for an
+// overdue keyframe. Browsers cannot start decoding there, but other players can.
+func (t *Track) isRecoveryPoint(p *egress.Packet, c *bitstream.Content) bool {
+	isRecovery := func(e heldPacket) bool { return e.recovery && e.Timestamp == p.Timestamp }
+	return (c.Recovery || slices.ContainsFunc(t.headers.held, isRecovery)) &&
 		p.Seq > t.newest && t.params.cameWith(p.Timestamp) && t.KeyframeOverdue(p.Arrived)
 }
 
@@ -65,27 +65,27 @@ func (t *Track) firstHeld(p *egress.Packet) *egress.Packet {
 	return nil
 }
 
-// mark sets Key on the first packet of the keyframe of p. If the keyframe came without its
-// parameter sets, a packet that repeats them goes before p, which moves the numbers of all
-// packets from p on by one.
-func (t *Track) mark(p *egress.Packet, c *bitstream.Content, wire uint64) {
+// markKeyframe sets Key on the first packet of the keyframe of p. If the keyframe lacks
+// its parameter sets, it inserts a packet with them before p, which shifts the sequence
+// numbers of p and all later packets by one.
+func (t *Track) markKeyframe(p *egress.Packet, c *bitstream.Content, wire uint64) {
 	h := &t.headers
 	if before, _ := h.find(p.Seq); c.Intra && p.Seq > t.newest && before == len(h.held) && !t.numbered {
 		if sets := t.params.missing(p.Timestamp); sets != nil {
 			repeated := &egress.Packet{Seq: p.Seq, Timestamp: p.Timestamp, Payload: sets, Arrived: p.Arrived}
-			h.held = append(h.held, header{Packet: repeated})
+			h.held = append(h.held, heldPacket{Packet: repeated})
 			t.inserted.insert(wire)
 			p.Seq++
 		}
 	}
 	first := cmp.Or(t.firstHeld(p), p)
 	first.Key = true
-	if !t.keyed || p.Timestamp != t.keyTime {
-		t.group.begin(p.Arrived)
+	if !t.hasKey || p.Timestamp != t.keyTime {
+		t.gop.onKeyframe(p.Arrived)
 	}
-	t.keyed, t.keyTime, t.keySeq = true, p.Timestamp, first.Seq
+	t.hasKey, t.keyTime, t.keySeq = true, p.Timestamp, first.Seq
 	if t.params.known() {
-		t.evidence.keyframe.Store(p.Arrived.UnixNano())
+		t.diagnostics.keyframe.Store(p.Arrived.UnixNano())
 	}
 }
 
@@ -93,7 +93,7 @@ func (t *Track) mark(p *egress.Packet, c *bitstream.Content, wire uint64) {
 // if its headers had to be forwarded before the picture data arrived.
 func (t *Track) frameStart(key *egress.Packet) *egress.Packet {
 	first := key
-	for t.kind == video && first.Seq-1 > t.secret {
+	for t.kind == video && first.Seq-1 > t.lastMutedSeq {
 		p := t.ring.packet(first.Seq - 1)
 		if p == nil || p.Timestamp != key.Timestamp || p.Marker || len(p.Payload) == 0 {
 			break
@@ -111,7 +111,7 @@ func (t *Track) cacheFrom(key *egress.Packet) {
 		first.CopyTo(marked)
 		marked.Key, first = true, marked
 	}
-	t.cache.begin(first)
+	t.cache.start(first)
 	for seq := first.Seq + 1; seq <= t.newest; seq++ {
 		if later := t.ring.packet(seq); later != nil {
 			t.cache.add(later)

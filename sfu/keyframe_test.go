@@ -10,16 +10,16 @@ import (
 	"github.com/sluicemedia/sluice/egress"
 )
 
-// eachPacketization runs a test for every codec and every way to put units into packets.
+// eachPacketization runs a test for every codec and packetization.
 func eachPacketization(t *testing.T, test func(t *testing.T, s syntax, pack func(...[]byte) [][]byte)) {
 	t.Helper()
 	eachSyntax(t, func(t *testing.T, s syntax) {
 		t.Helper()
 		for name, pack := range map[string]func(...[]byte) [][]byte{
-			"single": s.single, "aggregated": s.aggregate, "fragmented": s.halving,
+			"single": s.single, "aggregated": s.aggregate, "fragmented": s.fragmented,
 			"headers aggregated": func(units ...[]byte) [][]byte {
 				last := len(units) - 1
-				return append(s.aggregate(units[:last]...), s.halving(units[last])...)
+				return append(s.aggregate(units[:last]...), s.fragmented(units[last])...)
 			},
 		} {
 			t.Run(name, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { test(t, s, pack) }) })
@@ -33,15 +33,15 @@ func keys(packets []*egress.Packet) string {
 
 // Viewers, other nodes and recorders start at the last keyframe, also if every picture has
 // parameter sets.
-func TestRepeatedHeadersAreNoKeyframe(t *testing.T) {
+func TestRepeatedHeadersAreNotKeyframes(t *testing.T) {
 	eachPacketization(t, func(t *testing.T, s syntax, pack func(...[]byte) [][]byte) {
 		t.Helper()
 		in := newStream(t, s.codec)
-		in.frame(1, pack(s.headed(s.delta)...)...)
+		in.frame(1, pack(s.withHeaders(s.delta)...)...)
 		before := int(in.seq)
 		for n, picture := range [][]byte{s.key, s.delta, s.delta} {
 			time.Sleep(time.Second)
-			in.frame(uint32(2+n), pack(s.headed(picture)...)...)
+			in.frame(uint32(2+n), pack(s.withHeaders(picture)...)...)
 		}
 		all := in.live.packets()
 		if got, want := keys(all), outline(all[before:before+1]); len(all) != int(in.seq) || got != want {
@@ -63,14 +63,14 @@ func TestHeadersWithoutKeyframes(t *testing.T) {
 	eachPacketization(t, func(t *testing.T, s syntax, pack func(...[]byte) [][]byte) {
 		t.Helper()
 		in := newStream(t, s.codec)
-		in.frame(0, pack(s.headed(s.key)...)...)
-		for n := range uint32(keyframeGap / time.Second) {
+		in.frame(0, pack(s.withHeaders(s.key)...)...)
+		for n := range uint32(keyframeTimeout / time.Second) {
 			wantTrouble(t, "soon after a keyframe", in.claim.Diagnose(time.Now()), "")
 			time.Sleep(time.Second)
-			in.frame(1+n, pack(s.headed(s.delta)...)...)
+			in.frame(1+n, pack(s.withHeaders(s.delta)...)...)
 		}
 		wantTrouble(t, "without keyframes", in.claim.Diagnose(time.Now()), NoKeyframe)
-		in.frame(100, pack(s.headed(s.key)...)...)
+		in.frame(100, pack(s.withHeaders(s.key)...)...)
 		wantTrouble(t, "with a keyframe", in.claim.Diagnose(time.Now()), "")
 	})
 }
@@ -80,18 +80,18 @@ func TestHeadersWithoutKeyframes(t *testing.T) {
 func TestKeyframeWithALatePacket(t *testing.T) {
 	eachSyntax(t, func(t *testing.T, s syntax) {
 		t.Helper()
-		for _, picture := range [][][]byte{s.single(s.key), s.halving(append(slices.Clone(s.key), 1))} {
+		for _, picture := range [][][]byte{s.single(s.key), s.fragmented(append(slices.Clone(s.key), 1))} {
 			frame := slices.Concat(s.single(s.sets...), s.single(s.sei), picture)
 			for late := range frame {
 				in := newStream(t, s.codec)
-				in.frame(1, s.aggregate(s.headed(s.key)...)...)
+				in.frame(1, s.aggregate(s.withHeaders(s.key)...)...)
 				for i, payload := range frame {
 					if i != late {
 						in.put(uint16(2+i), 2, i == len(frame)-1, payload)
 					}
 				}
 				in.seq += uint16(len(frame))
-				in.frame(3, s.single(s.headed(s.delta)...)...)
+				in.frame(3, s.single(s.withHeaders(s.delta)...)...)
 				in.put(uint16(2+late), 2, late == len(frame)-1, frame[late])
 				got, recorded := in.joined(), &viewer{}
 				in.Feed(recorded, in.Before(time.Now().Add(time.Second)))()
@@ -111,8 +111,8 @@ func TestKeyframeTypes(t *testing.T) {
 		want        bool
 	}{
 		{"I slice at a recovery point", "H264", append(h264.sets, []byte("\x06\x06\x01\xc4\x80"), []byte("\x41\x88\x80")), false},
-		{"CRA", "H265", h265.headed(h265NAL(21, "1 0 1 011 00000000")), true},
-		{"IDR of an alpha layer", "H265", h265.headed([]byte{19 << 1, 1<<3 | 1, 0xac}), false},
+		{"CRA", "H265", h265.withHeaders(h265NAL(21, "1 0 1 011 00000000")), true},
+		{"IDR of an alpha layer", "H265", h265.withHeaders([]byte{19 << 1, 1<<3 | 1, 0xac}), false},
 		{"intra-only frame", "AV1", av1.aggregate(av1.sets[0], []byte{6 << 3, 0x50}), false},
 		{"hidden key frame", "AV1", av1.aggregate(av1.sets[0], []byte{6 << 3, 0x00}), false},
 		{"key frame without a sequence header", "AV1", av1.single(av1.key), false},
@@ -138,7 +138,7 @@ func TestKeyframeTypes(t *testing.T) {
 func TestRepeatedSetsFollowTheDelimiter(t *testing.T) {
 	for _, s := range []syntax{h264Syntax(), h265Syntax()} {
 		in := newStream(t, s.codec)
-		in.frame(1, s.halving(s.headed(s.key)...)...)
+		in.frame(1, s.fragmented(s.withHeaders(s.key)...)...)
 		in.frame(2, s.delimiter, s.key)
 		got := in.joined()
 		if want := fmt.Sprintf("%d@2K %d@2 %d@2M", in.seq-1, in.seq, in.seq+1); outline(got) != want {

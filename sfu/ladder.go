@@ -10,132 +10,138 @@ import (
 	"github.com/sluicemedia/sluice/sfu/bitstream"
 )
 
-// ladder is the ways to send a claim's video, the best first: each layer of a simulcast, and
-// then the lowest with fewer and fewer of the layers within its stream. It is shared by all
-// viewers, and never changed.
+// ladder lists the renditions of a claim's video, best first: each simulcast layer,
+// then the lowest one with progressively fewer SVC layers. It is immutable and shared
+// by all viewers.
 type ladder struct {
-	rungs []adapt.Rung
-	ways  []way // of each rung
-	made  time.Time
-	of    *[]*Track
+	rungs      []adapt.Rung
+	renditions []rendition // parallel to rungs
+	created    time.Time
+	layers     *[]*Track
 }
 
-// way is what a viewer on a rung gets.
-type way struct {
+// rendition is a track together with a limit on its SVC layers.
+type rendition struct {
 	track  *Track
-	limits limits
+	limits layerLimits
 }
 
-// ladders makes the ladders of a claim when they are asked for. It takes no lock of a room or
-// a track, since viewers ask with their own held.
-type ladders struct {
-	layers atomic.Pointer[[]*Track] // as Claim.layers has them
+// ladderCache builds a claim's ladder on demand. It takes no room or track lock,
+// because viewers call it with their own locks held.
+type ladderCache struct {
+	layers atomic.Pointer[[]*Track] // in the order of Claim.layers
 	last   atomic.Pointer[ladder]
 }
 
-// rank says which layers there are, the best first.
-func (ls *ladders) rank(layers []*Track) { ls.layers.Store(&layers) }
+// setLayers sets the available layers, best first. The room's lock must be held.
+func (ls *ladderCache) setLayers(layers []*Track) { ls.layers.Store(&layers) }
 
-// outdate has the next ladder made anew. Called, as rank is, with the room's lock held.
-func (ls *ladders) outdate() {
+// invalidate makes the next get rebuild the ladder. The room's lock must be held.
+func (ls *ladderCache) invalidate() {
 	if layers := ls.layers.Load(); layers != nil {
-		ls.rank(*layers)
+		ls.setLayers(*layers)
 	}
 }
 
-// at returns a ladder that is at most surveyInterval old.
-func (ls *ladders) at(now time.Time) *ladder {
+// get returns a ladder that is at most layerCheckInterval old.
+func (ls *ladderCache) get(now time.Time) *ladder {
 	last, layers := ls.last.Load(), ls.layers.Load()
-	if last != nil && last.of == layers && now.Sub(last.made) < surveyInterval {
+	if last != nil && last.layers == layers && now.Sub(last.created) < layerCheckInterval {
 		return last
 	}
-	l := &ladder{made: now, of: layers}
+	l := &ladder{created: now, layers: layers}
 	var lowest *Track
 	var rate int64
 	for i := 0; layers != nil && i < len(*layers); i++ {
 		if t := (*layers)[i]; t.active(now) && !t.muted.Load() && !t.withheld.Load() {
-			lowest, rate = t, t.usage.steady(t.wireRate(now), t.added, now)
-			l.add(way{track: t}, rate)
+			lowest, rate = t, t.usage.smooth(t.wireRate(now), t.added, now)
+			l.add(rendition{track: t}, rate)
 		}
 	}
 	if lowest != nil {
-		for _, fewer := range lowest.subsets() {
-			l.add(way{lowest, fewer}, lowest.usage.of(fewer, rate))
+		for _, subset := range lowest.subsets() {
+			l.add(rendition{lowest, subset}, lowest.usage.rateWithin(subset, rate))
 		}
 	}
 	ls.last.Store(l)
 	return l
 }
 
-func (l *ladder) add(w way, rate int64) {
+func (l *ladder) add(w rendition, rate int64) {
 	id := w.track.serial<<8 | uint64(w.limits.spatial)<<4 | uint64(w.limits.temporal)
-	l.rungs, l.ways = append(l.rungs, adapt.Rung{ID: id, Rate: rate}), append(l.ways, w)
+	l.rungs, l.renditions = append(l.rungs, adapt.Rung{ID: id, Rate: rate}), append(l.renditions, w)
 }
 
-// from is the index of a track's best rung, or 0 if it has none.
-func (l *ladder) from(t *Track) int { return max(0, slices.Index(l.ways, way{track: t})) }
+// indexOf returns the index of the track's best rung, or 0 if it has none.
+func (l *ladder) indexOf(t *Track) int {
+	return max(0, slices.Index(l.renditions, rendition{track: t}))
+}
 
-// wireRate is the track's bit rate with the headers that a viewer's packets have.
+// wireRate returns the track's bitrate in bit/s, including the packet headers sent to a
+// viewer.
 func (t *Track) wireRate(now time.Time) int64 {
-	const headers, payload = 68, 1150 // bytes of a packet: IPv4, UDP, RTP, extensions and tag; the usual rest
-	rate, fps := t.recv.pace(now)
-	if told := t.told.Load(); told != nil {
-		rate, fps = told.Bitrate, told.FPS
+	const headers, payload = 68, 1150 // bytes of IPv4, UDP, RTP, extensions and SRTP tag; typical payload
+	rate, fps := t.recv.rates(now)
+	if remote := t.remoteInfo.Load(); remote != nil {
+		rate, fps = remote.Bitrate, remote.FPS
 	}
 	return int64(rate+rate*headers/payload) + int64(fps/2*headers*8) // the last packet of a frame is half empty
 }
 
-// subsets are the ways to send less than all of a track: smaller pictures first, then fewer.
-func (t *Track) subsets() (list []limits) {
-	var l limits
+// subsets returns the SVC layer limits that reduce the track's bitrate: lower
+// resolutions first, then lower frame rates.
+func (t *Track) subsets() (list []layerLimits) {
+	var l layerLimits
 	for n := int(t.spatial.Load()) - 1; n > 0; n-- {
 		l.spatial = n
 		list = append(list, l)
 	}
 	for n := int(t.temporal.Load()) - 1; n > 0; n-- {
-		if l.temporal = n; n == 1 || t.codec != bitstream.VP8 { // see limited
+		if l.temporal = n; n == 1 || t.codec != bitstream.VP8 { // see limitsFor
 			list = append(list, l)
 		}
 	}
 	return list
 }
 
-// usage is what a track takes of a link.
+// usage measures the bandwidth that a track needs.
 type usage struct {
-	mu sync.Mutex // guards what follows
+	mu sync.Mutex // guards the fields below
 
-	rate        int64 // see steady
-	asked, back time.Time
+	rate              int64 // see smooth
+	lastCall, resumed time.Time
 
-	// How its recent bytes are spread over the layers within it.
+	// Recent bytes by spatial and temporal layer.
 	bytes   [4][4]int64
 	packets int
 }
 
-// steady keeps single keyframes out of a measured rate. A layer that was silent for a while
-// has its rate of before until it is measured anew: else it would seem to fit any link.
-func (s *usage) steady(measured int64, added, now time.Time) int64 {
+// smooth filters keyframe spikes out of the measured bitrate. A layer that resumes
+// after a pause keeps its earlier rate until the measurement settles; otherwise it
+// would appear to fit any link.
+func (s *usage) smooth(measured int64, added, now time.Time) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	gone := min(max(0, now.Sub(s.asked)), settling)
-	if s.asked = now; gone > layerSilence+surveyInterval {
-		s.back = now
+	elapsed := min(max(0, now.Sub(s.lastCall)), rateSettleTime)
+	if s.lastCall = now; elapsed > layerTimeout+layerCheckInterval {
+		s.resumed = now
 	}
 	switch {
-	case now.Sub(added) < 2*settling:
+	case now.Sub(added) < 2*rateSettleTime:
 		s.rate = measured
-	case now.Sub(s.back) < settling:
+	case now.Sub(s.resumed) < rateSettleTime:
 		s.rate = max(s.rate, measured)
 	default:
-		s.rate += (measured - s.rate) * int64(gone) / int64(settling)
+		s.rate += (measured - s.rate) * int64(elapsed) / int64(rateSettleTime)
 	}
 	return s.rate
 }
 
-// usageHalfLife is in packets: some seconds.
+// usageHalfLife is the number of packets, a few seconds' worth, after which usage.bytes
+// is halved.
 const usageHalfLife = 256
 
-func (s *usage) add(at place, size int) {
+func (s *usage) add(at layerPosition, size int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.bytes[min(at.spatial, 3)][min(at.temporal, 3)] += int64(size)
@@ -146,14 +152,14 @@ func (s *usage) add(at place, size int) {
 	}
 }
 
-// of is the part of a rate that is within limits.
-func (s *usage) of(l limits, rate int64) int64 {
+// rateWithin returns the share of rate that the layers within l account for.
+func (s *usage) rateWithin(l layerLimits, rate int64) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var part, all int64
 	for i := range 16 {
 		n := s.bytes[i/4][i%4]
-		if all += n; !over(i/4, l.spatial) && !over(i%4, l.temporal) {
+		if all += n; !exceedsLimit(i/4, l.spatial) && !exceedsLimit(i%4, l.temporal) {
 			part += n
 		}
 	}

@@ -8,26 +8,25 @@ import (
 )
 
 const (
-	// layerSilence is how long nothing must have come of a layer until its
-	// viewers are given another. Less would take a slow frame rate for a layer
-	// that was switched off.
-	layerSilence = time.Second
-	// surveyInterval is how often the layers of a claim are looked at.
-	surveyInterval = 250 * time.Millisecond
-	// freshGroup is how old a keyframe may be for a viewer to change over to
-	// its layer at once.
-	freshGroup = 200 * time.Millisecond
-	// settling is how long a layer's bit rate is not compared: it is measured
-	// over two seconds.
-	settling = 2 * time.Second
+	// layerTimeout is how long a layer must be silent before its viewers move to
+	// another. A shorter timeout would mistake a low frame rate for a disabled layer.
+	layerTimeout = time.Second
+	// layerCheckInterval is how often a claim's layers are checked.
+	layerCheckInterval = 250 * time.Millisecond
+	// maxFreshKeyframeAge is the maximum age of a keyframe at which a viewer can switch
+	// to its layer immediately.
+	maxFreshKeyframeAge = 200 * time.Millisecond
+	// rateSettleTime is how long a new layer's bitrate is ignored, because the rate is
+	// measured over two seconds.
+	rateSettleTime = 2 * time.Second
 )
 
-// Layers of a claim: the tracks of one kind, each with a rid of its own. They
-// are ranked by what they carry, not by the order of the offer, in which OBS
-// puts the largest first and browsers what the page says.
+// A claim's layers are its tracks of one kind, each with its own RID. They are ranked
+// by their content rather than by their order in the offer, where OBS puts the largest
+// first and browsers use the order that the page chose. The methods that read or change
+// the layers require the room's lock.
 
-// addLayer makes a track one of those that viewers can get; called, as all
-// here, with the room's lock held.
+// addLayer makes t available to viewers, replacing any track with the same RID.
 func (c *Claim) addLayer(t *Track) {
 	layers := slices.Clone(c.layers[t.kind])
 	if i := slices.IndexFunc(layers, func(o *Track) bool { return o.cfg.RID == t.cfg.RID }); i >= 0 {
@@ -37,18 +36,18 @@ func (c *Claim) addLayer(t *Track) {
 	}
 	c.setLayers(t.kind, layers)
 	if t.kind == video && t.cfg.RID != "" && !c.layered.Swap(true) {
-		c.poke()
+		c.wakeFeedback()
 	}
 }
 
-// setLayers keeps the slice: nobody changes it any more.
+// setLayers replaces the layers of kind k. The slice must not be modified afterwards.
 func (c *Claim) setLayers(k kind, layers []*Track) {
 	c.layers[k] = layers
 	c.revision++
-	c.ladders.rank(slices.DeleteFunc(slices.Clone(c.layers[video]), func(t *Track) bool { return t.silent }))
+	c.ladders.setLayers(slices.DeleteFunc(slices.Clone(c.layers[video]), func(t *Track) bool { return t.silent }))
 }
 
-// removeLayer is the opposite of addLayer; false: the track was replaced before.
+// removeLayer removes t from the layers. It returns false if t was already replaced.
 func (c *Claim) removeLayer(t *Track) bool {
 	i := slices.Index(c.layers[t.kind], t)
 	if i < 0 {
@@ -58,52 +57,53 @@ func (c *Claim) removeLayer(t *Track) bool {
 	return true
 }
 
-// watch is called by the feedback goroutine, which alone uses c.surveyAt. It
-// looks which layers are there, lets viewers change over who have waited for a
-// keyframe, and returns when to be called again, the zero time: not by the clock.
-func (c *Claim) watch(now time.Time) (next time.Time) {
-	keyed, due := c.keyed.Swap(false), c.layered.Load() && !now.Before(c.surveyAt)
-	if !keyed && !due {
-		return c.surveyAt
+// pollLayers checks which layers are active and switches the viewers whose awaited
+// keyframe has arrived. It returns the next deadline, or the zero time if there is
+// none. Only feedbackLoop calls it.
+func (c *Claim) pollLayers(now time.Time) (next time.Time) {
+	keyframeArrived, due := c.keyframeArrived.Swap(false), c.layered.Load() && !now.Before(c.nextLayerCheck)
+	if !keyframeArrived && !due {
+		return c.nextLayerCheck
 	}
 	r := c.room
 	r.mu.Lock()
-	defer r.leaveSoon()
+	defer r.unlockAndNotifyAsync()
 	changed := false
 	if due {
-		c.surveyAt = now.Add(surveyInterval)
-		changed = c.survey(now)
+		c.nextLayerCheck = now.Add(layerCheckInterval)
+		changed = c.checkLayers(now)
 	}
 	switch {
 	case c.is(claimEnded):
-	case changed, keyed && c.is(claimWaiting): // its turn may have come
+	case changed, keyframeArrived && c.is(claimWaiting): // the keyframe may allow its takeover
 		r.refresh(now)
-	case keyed:
-		r.refreshSome(now)
+	case keyframeArrived:
+		r.refreshPending(now)
 	}
-	return c.surveyAt
+	return c.nextLayerCheck
 }
 
-// survey notes which layers are silent and ranks them; true: something has
+// checkLayers marks silent layers and ranks all layers. It reports whether anything
 // changed.
-func (c *Claim) survey(now time.Time) (changed bool) {
+func (c *Claim) checkLayers(now time.Time) (changed bool) {
 	layers := slices.Clone(c.layers[video])
 	for _, t := range layers {
-		silent := !t.active(now) || t.dropped(layers, now)
+		silent := !t.active(now) || t.isSwitchedOff(layers, now)
 		size := t.size.Load()
-		changed = changed || silent != t.silent || size != t.surveyed
-		t.silent, t.surveyed = silent, size
+		changed = changed || silent != t.silent || size != t.checkedSize
+		t.silent, t.checkedSize = silent, size
 		t.rate = t.layerInfo(now).Bitrate
 		switch {
 		case silent:
-			t.toldRate = 0
-		case 2*t.rate > 3*t.toldRate, 3*t.rate < 2*t.toldRate: // worth telling
-			t.toldRate, changed = t.rate, true
+			t.notifiedRate = 0
+		case 2*t.rate > 3*t.notifiedRate, 3*t.rate < 2*t.notifiedRate: // large enough to notify viewers
+			t.notifiedRate, changed = t.rate, true
 		}
 	}
-	// Not sort: better is no order, because it wants to be convinced.
+	// Use insertion sort: outranks needs a clear margin, so it is not a strict weak
+	// ordering.
 	for i := 1; i < len(layers); i++ {
-		for j := i; j > 0 && layers[j].better(layers[j-1], now); j-- {
+		for j := i; j > 0 && layers[j].outranks(layers[j-1], now); j-- {
 			layers[j], layers[j-1] = layers[j-1], layers[j]
 			changed = true
 		}
@@ -114,36 +114,36 @@ func (c *Claim) survey(now time.Time) (changed bool) {
 	return changed
 }
 
-// dropped tells sooner than layerSilence of a layer that was switched off: one that has missed
-// many of its frames while another goes on.
-func (t *Track) dropped(layers []*Track, now time.Time) bool {
-	if t.numbered || t.quiet(now) < layerSilence/2 {
+// isSwitchedOff detects a disabled layer before layerTimeout: it has missed many frames
+// while another layer is still active.
+func (t *Track) isSwitchedOff(layers []*Track, now time.Time) bool {
+	if t.numbered || t.idleTime(now) < layerTimeout/2 {
 		return false
 	}
-	_, fps := t.recv.pace(now)
-	return t.silent || fps >= 10 && slices.ContainsFunc(layers, func(o *Track) bool { return o.quiet(now) < layerSilence/8 })
+	_, fps := t.recv.rates(now)
+	return t.silent || fps >= 10 && slices.ContainsFunc(layers, func(o *Track) bool { return o.idleTime(now) < layerTimeout/8 })
 }
 
-// better tells whether a layer shows more than another that is ranked above it
-// now: by the size of the picture, else by the bit rate if that is clearly more.
-func (t *Track) better(o *Track, now time.Time) bool {
-	mine, others := t.pictureSize().Area(), o.pictureSize().Area()
-	if mine > 0 && others > 0 && mine != others {
-		return mine > others
+// outranks reports whether t should move ahead of o. It compares resolutions, or else
+// requires a clearly higher bitrate.
+func (t *Track) outranks(o *Track, now time.Time) bool {
+	area, otherArea := t.frameSize().Area(), o.frameSize().Area()
+	if area > 0 && otherArea > 0 && area != otherArea {
+		return area > otherArea
 	}
-	settled := func(t *Track) bool { return !t.silent && now.Sub(t.added) >= settling }
+	settled := func(t *Track) bool { return !t.silent && now.Sub(t.added) >= rateSettleTime }
 	return settled(t) && settled(o) && 4*t.rate > 5*o.rate
 }
 
-// present tells whether viewers can get the track now.
-func (t *Track) present() bool {
+// isAvailable reports whether viewers can currently receive the track.
+func (t *Track) isAvailable() bool {
 	return !t.silent && slices.Contains(t.claim.layers[t.kind], t)
 }
 
-// choose returns the track of a kind that a viewer should get now, nil if
-// none: the best layer that the selection allows. When nothing comes of those,
-// the next one below is better than no picture.
-func (c *Claim) choose(k kind, want Selection, now *Track) *Track {
+// choose returns the track of kind k for a viewer, or nil if there is none. For video
+// this is the best layer that the selection allows. If those are all silent, it falls
+// back to the next active layer below, and then above.
+func (c *Claim) choose(k kind, want Selection, current *Track) *Track {
 	if c == nil || !c.live() || len(c.layers[k]) == 0 {
 		return nil
 	}
@@ -171,20 +171,20 @@ func (c *Claim) choose(k kind, want Selection, now *Track) *Track {
 			return t
 		}
 	}
-	if now != nil && slices.Contains(layers, now) {
-		return now // nothing comes of any: stay
+	if current != nil && slices.Contains(layers, current) {
+		return current // all layers are silent: keep the current one
 	}
 	return layers[0]
 }
 
-func (t *Track) pictureSize() bitstream.Size {
+func (t *Track) frameSize() bitstream.Size {
 	n := t.size.Load()
 	return bitstream.Size{Width: int(n >> 32), Height: int(n & (1<<32 - 1))}
 }
 
-// measure reads the size of the picture from what begins it; called by the
-// reading goroutine.
-func (t *Track) measure(nals *bitstream.NALs, payload []byte) {
+// readFrameSize updates the track's resolution from a parameter set or keyframe header.
+// It runs on the read goroutine.
+func (t *Track) readFrameSize(nals *bitstream.NALs, payload []byte) {
 	var s bitstream.Size
 	switch {
 	case nals.SPS != nil && t.codec == bitstream.H264:
@@ -202,45 +202,46 @@ func (t *Track) measure(nals *bitstream.NALs, payload []byte) {
 	}
 }
 
-// group is the rhythm of a track's keyframes, guarded by its lock.
-type group struct {
-	began    time.Time
-	interval time.Duration // between the last two; 0: not known
+// gop measures a track's keyframe interval. It is guarded by the track's lock.
+type gop struct {
+	start    time.Time
+	interval time.Duration // between the last two keyframes; 0 if unknown
 }
 
-func (g *group) begin(now time.Time) {
-	if !g.began.IsZero() {
-		g.interval = now.Sub(g.began)
+func (g *gop) onKeyframe(now time.Time) {
+	if !g.start.IsZero() {
+		g.interval = now.Sub(g.start)
 	}
-	g.began = now
+	g.start = now
 }
 
 // LayerInfo is a snapshot of one layer.
 type LayerInfo struct {
 	RID           string  // "" without simulcast
-	Width, Height int     // of the picture; 0: not known
-	FPS           float64 // frames in a second
+	Width, Height int     // 0 if unknown
+	FPS           float64 // frames per second
 	Bitrate       uint64  // bit/s
-	Active        bool    // media comes
+	Active        bool    // media is arriving
 }
 
-// active tells whether media comes, or would come if somebody here wanted it.
+// active reports whether media is arriving or, for a relayed track, would arrive if
+// this node requested it.
 func (t *Track) active(now time.Time) bool {
-	if told := t.told.Load(); told != nil {
-		return told.Active
+	if remote := t.remoteInfo.Load(); remote != nil {
+		return remote.Active
 	}
-	return t.quiet(now) < layerSilence
+	return t.idleTime(now) < layerTimeout
 }
 
-// layerInfo is called with the room's lock held.
+// layerInfo returns a snapshot of the layer. The room's lock must be held.
 func (t *Track) layerInfo(now time.Time) LayerInfo {
-	if told := t.told.Load(); told != nil {
-		return *told
+	if remote := t.remoteInfo.Load(); remote != nil {
+		return *remote
 	}
-	s := t.pictureSize()
-	rate, fps := t.recv.pace(now)
+	s := t.frameSize()
+	rate, fps := t.recv.rates(now)
 	active := !t.silent && t.active(now)
 	return LayerInfo{RID: t.cfg.RID, Width: s.Width, Height: s.Height, FPS: fps, Bitrate: rate, Active: active}
 }
 
-func (t *Track) room() *Rooms { return t.claim.room.rooms }
+func (t *Track) rooms() *Rooms { return t.claim.room.rooms }

@@ -13,8 +13,8 @@ import (
 	"github.com/sluicemedia/sluice/sfu/bitstream"
 )
 
-// simulcast is a publisher of several layers. It numbers each anew, sends
-// frames of one packet, 25 in a second, and keyframes on request only.
+// simulcast is a publisher of several layers, each with its own sequence numbers. It
+// sends single-packet frames at 25 fps, and keyframes only when the test says so.
 type simulcast struct {
 	*Claim
 	t      *testing.T
@@ -23,7 +23,7 @@ type simulcast struct {
 	order  []string
 }
 
-// layer is one of them.
+// layer is one layer of a simulcast.
 type layer struct {
 	*source
 	track     *Track
@@ -33,14 +33,15 @@ type layer struct {
 	padding   int
 }
 
-// vp8KeyOf is a keyframe of a size.
+// vp8KeyOf returns a keyframe of the given size.
 func vp8KeyOf(s bitstream.Size) []byte {
 	b := []byte{0x10, 0x10, 0, 0, 0x9d, 0x01, 0x2a}
 	b = binary.LittleEndian.AppendUint16(b, uint16(s.Width))
 	return binary.LittleEndian.AppendUint16(b, uint16(s.Height))
 }
 
-// publishLayers is live with a keyframe on each layer, named "q" and so on.
+// publishLayers returns a live simulcast with the RIDs in order and a keyframe on each
+// layer.
 func publishLayers(t *testing.T, rs *Rooms, sizes map[string]bitstream.Size, order ...string) *simulcast {
 	t.Helper()
 	p := &simulcast{t: t, rs: rs, layers: make(map[string]*layer), order: order}
@@ -74,7 +75,7 @@ func (l *layer) send(payload []byte) {
 
 func (l *layer) key() { l.send(vp8KeyOf(l.size)) }
 
-// run sends frames on some layers for a time.
+// run sends frames on the given layers for the duration d.
 func (p *simulcast) run(d time.Duration, rids ...string) {
 	for end := time.Now().Add(d); time.Now().Before(end); {
 		time.Sleep(40 * time.Millisecond)
@@ -112,20 +113,20 @@ func (p *simulcast) want(v *viewer, rid string) {
 	}
 }
 
-// three are sizes whose order is neither that of the names nor of the offer.
-var three = map[string]bitstream.Size{"a": {Width: 640, Height: 360}, "b": {Width: 1280, Height: 720}, "c": {Width: 320, Height: 180}}
+// threeSizes ranks differently from both the RIDs and the offer order.
+var threeSizes = map[string]bitstream.Size{"a": {Width: 640, Height: 360}, "b": {Width: 1280, Height: 720}, "c": {Width: 320, Height: 180}}
 
-func inLayers(t *testing.T, f func(p *simulcast)) {
+func withSimulcast(t *testing.T, f func(p *simulcast)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		rs := newRooms(t, Config{})
-		f(publishLayers(t, rs, three, "a", "b", "c"))
+		f(publishLayers(t, rs, threeSizes, "a", "b", "c"))
 	})
 }
 
-// Who comes gets the largest layer, whatever its name and place.
+// A new viewer gets the largest layer, regardless of its RID and position.
 func TestLayerBest(t *testing.T) {
-	inLayers(t, func(p *simulcast) {
+	withSimulcast(t, func(p *simulcast) {
 		t, rs := p.t, p.rs
 		p.run(time.Second, "a", "b", "c")
 		_, v := play(subscribe(t, rs, "r"))
@@ -151,23 +152,23 @@ func TestLayerBest(t *testing.T) {
 	})
 }
 
-// A selected layer is changed to with its next keyframe, which is asked for;
-// until then the old one goes on.
+// The viewer keeps its old layer until the requested keyframe of the selected one
+// arrives.
 func TestLayerSelect(t *testing.T) {
-	inLayers(t, func(p *simulcast) {
+	withSimulcast(t, func(p *simulcast) {
 		t, rs := p.t, p.rs
 		p.run(time.Second, "a", "b", "c")
 		s := subscribe(t, rs, "r")
 		_, v := play(s)
-		asked := p.requests("c")
+		requests := p.requests("c")
 		if err := s.Select(Selection{RID: "c"}); err != nil {
 			t.Fatal(err)
 		}
 		p.run(time.Second, "a", "b", "c")
 		p.want(v, "b")
 		before := len(v.packets())
-		if p.requests("c") == asked {
-			t.Error("no keyframe was asked for")
+		if p.requests("c") == requests {
+			t.Error("no keyframe was requested")
 		}
 		if before < 25 {
 			t.Errorf("the old layer stopped: %d packets", before)
@@ -182,20 +183,20 @@ func TestLayerSelect(t *testing.T) {
 		if got := v.seqs(); len(got) != 6 || got[5] != p.layers["c"].seq {
 			t.Errorf("got %v", got)
 		}
-		// And back to what the gateway thinks best.
+		// Return to automatic selection.
 		if err := s.Select(Selection{}); err != nil {
 			t.Fatal(err)
 		}
 		p.key("b")
 		p.want(v, "b")
 		if _, selected := s.Layers(); selected != "b" {
-			t.Errorf("told of %q", selected)
+			t.Errorf("got selected layer %q, want b", selected)
 		}
 	})
 }
 
 func TestLayerSelectLimits(t *testing.T) {
-	inLayers(t, func(p *simulcast) {
+	withSimulcast(t, func(p *simulcast) {
 		t, rs := p.t, p.rs
 		p.run(time.Second, "a", "b", "c")
 		s := subscribe(t, rs, "r")
@@ -233,23 +234,23 @@ func TestLayerSelectLimits(t *testing.T) {
 	})
 }
 
-// A layer that stops gives its viewers to the next one within a second, and
-// gets them back.
+// When a layer stops, its viewers move to the next one within a second, and return when
+// it resumes.
 func TestLayerStops(t *testing.T) {
-	inLayers(t, func(p *simulcast) {
+	withSimulcast(t, func(p *simulcast) {
 		t, rs := p.t, p.rs
 		p.run(time.Second, "a", "b", "c")
 		_, v := play(subscribe(t, rs, "r"))
 		p.want(v, "b")
-		p.run(layerSilence/2+surveyInterval+80*time.Millisecond, "a", "c")
+		p.run(layerTimeout/2+layerCheckInterval+80*time.Millisecond, "a", "c")
 		p.want(v, "a")
 		if got := v.packets(); len(got) > 0 && got[0].Key {
-			t.Error("the next layer was shown from an old keyframe before a new one was waited for")
+			t.Error("got the cached keyframe before the request timed out")
 		}
 		if p.requests("a") == 0 {
-			t.Error("no keyframe was asked for")
+			t.Error("no keyframe was requested")
 		}
-		p.run(answerTime+40*time.Millisecond, "a", "c") // none comes: the old one is better than nothing
+		p.run(fastResponseTime+40*time.Millisecond, "a", "c") // the request times out, so the cached GOP is sent
 		if got := v.packets(); len(got) == 0 || !got[0].Key {
 			t.Error("the next layer does not begin with its keyframe")
 		}
@@ -263,7 +264,7 @@ func TestLayerStops(t *testing.T) {
 		p.want(v, "a")
 		p.key("b")
 		p.want(v, "b")
-		// Nothing comes of any: the viewer stays where it is.
+		// When all layers stop, the viewer keeps its layer.
 		p.run(5 * time.Second)
 		p.want(v, "b")
 	})
@@ -271,7 +272,7 @@ func TestLayerStops(t *testing.T) {
 
 // A viewer of a selected layer that stops gets the next one below.
 func TestLayerSelectedStops(t *testing.T) {
-	inLayers(t, func(p *simulcast) {
+	withSimulcast(t, func(p *simulcast) {
 		t, rs := p.t, p.rs
 		p.run(time.Second, "a", "b", "c")
 		s := subscribe(t, rs, "r")
@@ -289,9 +290,9 @@ func TestLayerSelectedStops(t *testing.T) {
 	})
 }
 
-// A layer whose source ends is gone at once.
+// A layer is removed as soon as its source ends.
 func TestLayerEnds(t *testing.T) {
-	inLayers(t, func(p *simulcast) {
+	withSimulcast(t, func(p *simulcast) {
 		t, rs := p.t, p.rs
 		p.run(time.Second, "a", "b", "c")
 		_, v := play(subscribe(t, rs, "r"))
@@ -308,16 +309,15 @@ func TestLayerEnds(t *testing.T) {
 		}
 		l.seq = 7
 		p.key("b")
-		p.run(surveyInterval+80*time.Millisecond, "a", "b", "c")
+		p.run(layerCheckInterval+80*time.Millisecond, "a", "b", "c")
 		p.key("b")
 		p.want(v, "b")
 	})
 }
 
-// A publisher who obeys no keyframe request and has stopped making keyframes on
-// the selected layer: after two groups of pictures the selection is void.
-func TestLayerSelectionGivenUp(t *testing.T) {
-	inLayers(t, func(p *simulcast) {
+// A selection is discarded if the layer has no keyframe for two keyframe intervals.
+func TestLayerSelectionTimeout(t *testing.T) {
+	withSimulcast(t, func(p *simulcast) {
 		t, rs := p.t, p.rs
 		p.run(3*time.Second, "a", "b", "c")
 		p.key("c") // 3 s after the first
@@ -336,7 +336,7 @@ func TestLayerSelectionGivenUp(t *testing.T) {
 	})
 }
 
-// Where the size cannot be read, the bit rate ranks.
+// Layers of unknown size are ranked by bitrate.
 func TestLayerRankByRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rs := newRooms(t, Config{})
@@ -345,19 +345,19 @@ func TestLayerRankByRate(t *testing.T) {
 		p.run(3*time.Second, "x", "y")
 		_, v := play(subscribe(t, rs, "r"))
 		p.want(v, "y")
-		p.layers["x"].padding = 310 // hardly more: no reason to change
+		p.layers["x"].padding = 310 // too small a margin to change the ranking
 		p.run(4*time.Second, "x", "y")
 		p.key("x")
 		p.want(v, "y")
 	})
 }
 
-// LayersChanged comes when there is something to tell, and not too often.
+// LayersChanged is called on changes, at a limited rate.
 func TestLayersChanged(t *testing.T) {
-	inLayers(t, func(p *simulcast) {
+	withSimulcast(t, func(p *simulcast) {
 		t, rs := p.t, p.rs
 		p.run(time.Second, "a", "b", "c")
-		told := make(chan string, 64)
+		notifications := make(chan string, 64)
 		var s *Subscription
 		s, err := rs.Subscribe("r", "", SubscriptionConfig{LayersChanged: func() {
 			layers, selected := s.Layers()
@@ -366,7 +366,7 @@ func TestLayersChanged(t *testing.T) {
 					selected += " -" + l.RID
 				}
 			}
-			told <- selected
+			notifications <- selected
 		}})
 		if err != nil {
 			t.Fatal(err)
@@ -381,24 +381,24 @@ func TestLayersChanged(t *testing.T) {
 		p.key("c")
 		p.run(time.Second, "a", "b", "c")
 		p.run(2*time.Second, "b", "c")
-		close(told)
+		close(notifications)
 		var got []string
-		for what := range told {
-			got = append(got, what)
+		for state := range notifications {
+			got = append(got, state)
 		}
 		if len(got) > 8 {
-			t.Errorf("told %d times in 6 s", len(got))
+			t.Errorf("got %d notifications in 6 s, want at most 8", len(got))
 		}
-		got = slices.Compact(got) // bit rates are told of, too
+		got = slices.Compact(got) // bitrate changes also notify
 		if !slices.Equal(got, []string{"b", "c", "c -a"}) {
-			t.Errorf("told %q", got)
+			t.Errorf("got notifications %q", got)
 		}
 	})
 }
 
 // PLIs of all viewers are merged for each layer: spec row WHEP-PLAY-02.
 func TestLayerRequestsAreMerged(t *testing.T) {
-	inLayers(t, func(p *simulcast) {
+	withSimulcast(t, func(p *simulcast) {
 		t, rs := p.t, p.rs
 		p.run(time.Second, "a", "b", "c")
 		before := p.requests("c")
@@ -418,9 +418,9 @@ func TestLayerRequestsAreMerged(t *testing.T) {
 	})
 }
 
-// Nothing of that leaks or panics when layers come and go in any order.
+// Adding and removing layers in any order neither leaks nor panics.
 func TestLayerChurn(t *testing.T) {
-	inLayers(t, func(p *simulcast) {
+	withSimulcast(t, func(p *simulcast) {
 		t, rs := p.t, p.rs
 		s := subscribe(t, rs, "r")
 		_, v := play(s)
@@ -440,7 +440,7 @@ func TestLayerChurn(t *testing.T) {
 			p.run(100*time.Millisecond, p.order...)
 		}
 		if !v.bound() {
-			t.Error("the viewer gets nothing any more")
+			t.Error("the viewer is no longer bound")
 		}
 	})
 }

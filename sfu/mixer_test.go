@@ -11,28 +11,28 @@ import (
 	"github.com/pion/webrtc/v4"
 )
 
-// mixer is publications of a room, each of which sends sound and a picture of
-// one packet 25 times in a second, and one who watches the program.
+// mixer is a room with several cameras, which send audio and video at 25 fps, and one
+// viewer of the program.
 type mixer struct {
-	t     *testing.T
-	rs    *Rooms
-	all   []*camera
-	wire  *wire
-	watch *Subscription
+	t    *testing.T
+	rs   *Rooms
+	all  []*camera
+	wire *wire
+	sub  *Subscription
 }
 
-// camera is a publication. Its payloads name it.
+// camera is a publication whose payloads contain its name.
 type camera struct {
 	*publisher
 	name          string
-	sound         *source
+	audioSrc      *source
 	seq, seqA     uint16
 	ticks, ticksA uint32
-	obeys         bool // makes a keyframe when asked for one
+	responsive    bool // answers keyframe requests
 	answered      int
-	hears         *Track        // of the sound
-	late          time.Duration // how long its encoder takes, by its sender reports; 0: it sends none
-	keys          int           // keyframes that are to be sent unasked
+	audioTrack    *Track
+	encodeDelay   time.Duration // encoder delay shown in sender reports; 0 sends no reports
+	keys          int           // unrequested keyframes to send
 }
 
 func newMixer(t *testing.T, names ...string) *mixer {
@@ -42,31 +42,31 @@ func newMixer(t *testing.T, names ...string) *mixer {
 		t.Fatal(err)
 	}
 	for _, name := range names {
-		m.enter(name, true)
+		m.addLive(name, true)
 	}
-	m.watch = subscribe(t, m.rs, "r")
-	m.wire = realViewer(t, m.watch)
+	m.sub = subscribe(t, m.rs, "r")
+	m.wire = realViewer(t, m.sub)
 	return m
 }
 
-// enter puts a camera on air with a keyframe.
-func (m *mixer) enter(name string, obeys bool) *camera {
+// addLive adds a camera and sends its first keyframe.
+func (m *mixer) addLive(name string, responsive bool) *camera {
 	m.t.Helper()
 	c := m.add(name, vp8)
-	c.obeys, c.keys = obeys, 1
-	c.shoot()
+	c.responsive, c.keys = responsive, 1
+	c.sendFrame()
 	return c
 }
 
-// add lets a camera come that has sent nothing yet.
+// add adds a camera that has sent nothing yet.
 func (m *mixer) add(name string, codec webrtc.RTPCodecCapability) *camera {
 	m.t.Helper()
 	n := uint32(len(m.all))
 	c := &camera{name: name, seq: uint16(7000 * n), ticks: 1e9 * n, ticksA: 5e8 * n}
-	c.publisher = publishing(m.t, m.rs, "r", name, codec, ClaimConfig{Session: "s-" + name, Identity: name, Video: true})
-	c.sound = newSource(m.t)
+	c.publisher = publishCodec(m.t, m.rs, "r", name, codec, ClaimConfig{Session: "s-" + name, Identity: name, Video: true})
+	c.audioSrc = newSource(m.t)
 	var err error
-	if c.hears, err = c.AddTrack(TrackConfig{Kind: "audio", Codec: opus, SSRC: 8}, c.sound); err != nil {
+	if c.audioTrack, err = c.AddTrack(TrackConfig{Kind: "audio", Codec: opus, SSRC: 8}, c.audioSrc); err != nil {
 		m.t.Fatal(err)
 	}
 	if err := c.Start(); err != nil {
@@ -76,11 +76,11 @@ func (m *mixer) add(name string, codec webrtc.RTPCodecCapability) *camera {
 	return c
 }
 
-// shoot sends the next picture, in two packets, and its sound.
-func (c *camera) shoot() {
+// sendFrame sends the next video frame, in two packets, and one audio packet.
+func (c *camera) sendFrame() {
 	key := c.keys > 0
-	if asked := plis(c.src); c.obeys && asked > c.answered {
-		key, c.answered = true, asked
+	if requests := plis(c.src); c.responsive && requests > c.answered {
+		key, c.answered = true, requests
 	}
 	first := vp8Delta
 	if key {
@@ -96,11 +96,11 @@ func (c *camera) shoot() {
 		c.src.write(b)
 	}
 	c.seqA++
-	c.sound.write(datagram(c.seqA, c.ticksA, []byte(c.name)))
-	if now := time.Now(); c.late > 0 {
+	c.audioSrc.write(datagram(c.seqA, c.ticksA, []byte(c.name)))
+	if now := time.Now(); c.encodeDelay > 0 {
 		ntp := uint64(now.UnixMilli()) << 32 / 1000
-		c.track.SenderReport(ntp, c.ticks+uint32(c.late.Milliseconds()*90), now)
-		c.hears.SenderReport(ntp, c.ticksA+uint32(c.late.Milliseconds()*48), now)
+		c.track.SenderReport(ntp, c.ticks+uint32(c.encodeDelay.Milliseconds()*90), now)
+		c.audioTrack.SenderReport(ntp, c.ticksA+uint32(c.encodeDelay.Milliseconds()*48), now)
 	}
 	c.ticks, c.ticksA = c.ticks+3600, c.ticksA+1920
 	synctest.Wait()
@@ -108,12 +108,12 @@ func (c *camera) shoot() {
 
 func (m *mixer) run(d time.Duration) {
 	for end := time.Now().Add(d); time.Now().Before(end); {
-		for _, c := range m.all { // not all at the same moment
+		for _, c := range m.all { // stagger the cameras
 			time.Sleep(40 * time.Millisecond / time.Duration(len(m.all)))
-			c.shoot()
+			c.sendFrame()
 		}
 	}
-	time.Sleep(2 * time.Millisecond) // frames wait for their end
+	time.Sleep(2 * time.Millisecond) // let queued frames be sent
 	synctest.Wait()
 }
 
@@ -124,8 +124,8 @@ func (m *mixer) program(name string) {
 	}
 }
 
-// from tells whose a packet is, and whether it begins a keyframe.
-func from(p *rtp.Packet) (name string, key bool) {
+// origin returns the name of the camera that sent p, and whether p starts a keyframe.
+func origin(p *rtp.Packet) (name string, key bool) {
 	if p.SSRC == 1 {
 		return string(p.Payload), false
 	}
@@ -133,30 +133,30 @@ func from(p *rtp.Packet) (name string, key bool) {
 	return string(p.Payload[head:]), bytes.HasPrefix(p.Payload, vp8Key)
 }
 
-// check looks at all that the viewer got: numbers without a gap, timestamps
-// that never step back nor leap, and every picture after a change begins with a
-// keyframe. It returns whose packets came, in turn: sound and picture together.
+// check verifies that the viewer's sequence numbers have no gaps, that timestamps
+// neither decrease nor jump, and that video starts with a keyframe after each switch.
+// It returns the sequence of cameras received.
 func (m *mixer) check() (shown []string) {
 	m.t.Helper()
-	last, picture := map[uint32]*rtp.Packet{}, ""
+	last, videoCamera := map[uint32]*rtp.Packet{}, ""
 	for i, p := range m.wire.packets() {
-		name, key := from(p)
+		name, key := origin(p)
 		if before := last[p.SSRC]; before != nil {
 			if p.SequenceNumber != before.SequenceNumber+1 {
 				m.t.Errorf("packet %d: number %d after %d", i, p.SequenceNumber, before.SequenceNumber)
 			}
-			// 25 pictures in a second, and the time that a cut waited for its sound.
+			// Allow one frame at 25 fps plus the wait for audio at a switch.
 			limit := map[uint32]int32{1: 2 * 1920, 2: 2 * 3600}[p.SSRC]
 			if step := int32(p.Timestamp - before.Timestamp); step < 0 || step > limit {
 				m.t.Errorf("packet %d of %s: the timestamp steps by %d", i, name, step)
 			}
 		}
 		last[p.SSRC] = p
-		if p.SSRC == 2 && name != picture {
+		if p.SSRC == 2 && name != videoCamera {
 			if !key {
 				m.t.Errorf("packet %d: %s does not begin with a keyframe", i, name)
 			}
-			picture = name
+			videoCamera = name
 		}
 		if len(shown) == 0 || shown[len(shown)-1] != name {
 			shown = append(shown, name)
@@ -165,29 +165,29 @@ func (m *mixer) check() (shown []string) {
 	return shown
 }
 
-// checkGap looks at the first packets of both streams behind a pause: numbers
-// that go on, and timestamps that tell how long it was.
-func (m *mixer) checkGap(at int, least, most time.Duration) {
+// checkGap verifies that both streams resume after a pause with consecutive sequence
+// numbers and with timestamps that reflect its duration.
+func (m *mixer) checkGap(at int, atLeast, atMost time.Duration) {
 	m.t.Helper()
 	packets := m.wire.packets()
 	for ssrc, rate := range map[uint32]time.Duration{1: 48000, 2: 90000} {
-		of := func(p *rtp.Packet) bool { return p.SSRC == ssrc }
-		next := at + slices.IndexFunc(packets[at:], of)
+		inStream := func(p *rtp.Packet) bool { return p.SSRC == ssrc }
+		next := at + slices.IndexFunc(packets[at:], inStream)
 		before := at - 1
-		for !of(packets[before]) {
+		for !inStream(packets[before]) {
 			before--
 		}
 		if got, want := packets[next].SequenceNumber, packets[before].SequenceNumber+1; got != want {
-			m.t.Errorf("stream %d goes on with number %d, want %d", ssrc, got, want)
+			m.t.Errorf("stream %d resumes at number %d, want %d", ssrc, got, want)
 		}
-		gone := time.Duration(packets[next].Timestamp-packets[before].Timestamp) * time.Second / rate
-		if gone < least || gone > most {
-			m.t.Errorf("stream %d says that %v went by, want %v to %v", ssrc, gone, least, most)
+		gap := time.Duration(packets[next].Timestamp-packets[before].Timestamp) * time.Second / rate
+		if gap < atLeast || gap > atMost {
+			m.t.Errorf("stream %d: got a timestamp gap of %v, want %v to %v", ssrc, gap, atLeast, atMost)
 		}
 	}
 }
 
-func inMixer(t *testing.T, f func(m *mixer), names ...string) {
+func withMixer(t *testing.T, f func(m *mixer), names ...string) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) { f(newMixer(t, names...)) })
 }

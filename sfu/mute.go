@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// ErrPublicationNotFound says that the room has no such publication.
+// ErrPublicationNotFound is returned if the room has no such publication.
 var ErrPublicationNotFound = errors.New("sfu: no such publication")
 
-// maxMuted bounds the publications of a room of which something is muted: most
-// may be names that nobody publishes under any more.
+// maxMuted limits the muted publication names of a room. Most may be names that no
+// longer have a publisher.
 const maxMuted = 256
 
-// Muted is what is kept from the viewers of a publication.
+// Muted specifies which kinds of a publication's media are withheld from viewers.
 type Muted struct{ Audio, Video bool }
 
 func (m Muted) kind(k kind) bool {
@@ -24,26 +24,26 @@ func (m Muted) kind(k kind) bool {
 
 func (m Muted) or(o Muted) Muted { return Muted{m.Audio || o.Audio, m.Video || o.Video} }
 
-// Mute sets what the viewers of a publication are not to get, from now on. It
-// lasts over changes of the publisher, as long as the room does. ErrRoomNotFound,
-// ErrPublicationNotFound, ErrTooMany.
+// Mute sets the mute state of a publication. The state survives publisher changes and
+// lasts as long as the room. Mute returns ErrRoomNotFound, ErrPublicationNotFound, or
+// ErrTooMany if too many publications are muted.
 func (rs *Rooms) Mute(roomName, publicationName string, m Muted) (PublicationInfo, error) {
-	r, err := rs.enter(roomName)
+	r, err := rs.lockRoom(roomName)
 	if err != nil {
 		return PublicationInfo{}, err
 	}
-	defer r.leave()
+	defer r.unlockAndNotify()
 	p, before := r.publications[publicationName], r.muted[publicationName]
 	switch {
 	case p == nil && before == Muted{}:
 		return PublicationInfo{}, ErrPublicationNotFound
 	case p == nil:
-		p = &publication{name: publicationName} // to come
+		p = &publication{name: publicationName} // muted, but currently without a publisher
 	case before == Muted{} && m != Muted{} && len(r.muted) >= maxMuted:
 		return PublicationInfo{}, ErrTooMany
 	}
-	if c := p.current; c != nil && c.restore != nil { // only what changes now belongs to the name
-		c.restore = &Muted{m.Audio && (c.restore.Audio || !before.Audio), m.Video && (c.restore.Video || !before.Video)}
+	if c := p.current; c != nil && c.savedMute != nil { // only the part that changes now outlives the claim
+		c.savedMute = &Muted{m.Audio && (c.savedMute.Audio || !before.Audio), m.Video && (c.savedMute.Video || !before.Video)}
 	}
 	now := time.Now()
 	if m != before {
@@ -53,14 +53,15 @@ func (rs *Rooms) Mute(roomName, publicationName string, m Muted) (PublicationInf
 	return r.publicationInfo(p, now), nil
 }
 
-// MuteClaim mutes a session's claim for as long as it has the publication, in
-// addition to what Mute has set for the name. It has no effect on a claim that has started.
+// MuteClaim mutes a session's claim for as long as it holds the publication, in
+// addition to what Mute has set for the name. It has no effect on a claim that has
+// started.
 func (rs *Rooms) MuteClaim(roomName, publicationName, session string, m Muted) {
-	r, err := rs.enter(roomName)
+	r, err := rs.lockRoom(roomName)
 	if err != nil {
 		return // the claim ended with its room
 	}
-	defer r.leaveSoon()
+	defer r.unlockAndNotifyAsync()
 	if p := r.publications[publicationName]; p != nil {
 		for c := range p.claims {
 			if c.cfg.Session == session {
@@ -70,16 +71,17 @@ func (rs *Rooms) MuteClaim(roomName, publicationName, session string, m Muted) {
 	}
 }
 
-// applyMute runs, with the room's lock held, when the claim takes the publication.
+// applyMute adds the claim's own mute state when it takes the publication. The room's
+// lock must be held.
 func (c *Claim) applyMute() {
 	before := c.room.muted[c.publication.name]
 	if m := before.or(c.ownMute); m != before {
-		c.restore = &before
+		c.savedMute = &before
 		c.room.setMute(c.publication, m)
 	}
 }
 
-// setMute is mute without an event.
+// setMute is like mute but emits no event.
 func (r *room) setMute(p *publication, m Muted) {
 	r.muted[p.name] = m
 	if m == (Muted{}) {
@@ -92,39 +94,39 @@ func (r *room) setMute(p *publication, m Muted) {
 	}
 }
 
-// mute is called with the room's lock held; the caller refreshes the room.
+// mute sets the mute state of p and emits an event. The caller must hold the room's
+// lock and refresh the room afterwards.
 func (r *room) mute(p *publication, m Muted) {
 	r.setMute(p, m)
 	e := Event{Type: PublicationMuted, Publication: p.name, Muted: m}
 	if p.current != nil {
 		e = p.current.event(PublicationMuted)
 	}
-	r.event(e)
+	r.emit(e)
 }
 
-// mute keeps the track from its viewers, or gives it back. They stay where they
-// are: a stream that is muted goes on in its sender reports, so that it does
-// not look as if it had ended. What comes meanwhile is not cached, or else who
-// joins later would be shown it. Called with the room's lock held.
-func (t *Track) mute(yes bool) {
+// mute stops or resumes forwarding the track. Viewers stay bound and keep receiving
+// sender reports, so the stream does not appear to have ended. Muted packets are not
+// cached, because later viewers would receive them. The room's lock must be held.
+func (t *Track) mute(muted bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.muted.Swap(yes) == yes {
+	if t.muted.Swap(muted) == muted {
 		return
 	}
-	t.claim.ladders.outdate()
-	t.cache.forget()
-	t.secret = t.newest
+	t.claim.ladders.invalidate()
+	t.cache.reset()
+	t.lastMutedSeq = t.newest
 	for i := range t.targets {
 		v := &t.targets[i]
-		v.promised = false
-		if yes {
+		v.backlogDeferred = false
+		if muted {
 			v.out.Hold()
-		} else { // as if from a new source: without a gap, and video from a keyframe on
+		} else { // rebind, so that the stream resumes without a gap and at a keyframe
 			v.out.Bind(t, v.format, nil)
 		}
 	}
-	if !yes {
-		t.RequestKeyframe() // whoever joins next is not to wait for it either
+	if !muted {
+		t.RequestKeyframe() // also refills the cache for the next viewer
 	}
 }

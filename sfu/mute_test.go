@@ -11,43 +11,44 @@ import (
 	"github.com/pion/rtp"
 )
 
-// talk is a publication with sound and picture, and one who watches it.
-type talk struct {
+// avFixture is a publication with audio and video, and one viewer.
+type avFixture struct {
 	*publisher
 	t            *testing.T
 	rs           *Rooms
-	sound        *source
+	audioSrc     *source
 	a, v         *viewer
 	s            *Subscription
 	seqA, seqV   uint16
 	ticksA, tick uint32
-	padding      int // of pictures
+	padding      int // bytes added to video frames
 }
 
-// newTalk is on air with a keyframe; frames are 40 ms apart.
-func newTalk(t *testing.T, rs *Rooms, name string) *talk {
+// newAVFixture returns a live fixture that has sent a keyframe.
+func newAVFixture(t *testing.T, rs *Rooms, name string) *avFixture {
 	t.Helper()
-	p := &talk{publisher: live(t, rs, "r", name, ClaimConfig{Session: "s-" + name, Identity: "ann"}), t: t, rs: rs, seqV: 100, tick: 1000}
-	p.addSound()
+	p := &avFixture{publisher: live(t, rs, "r", name, ClaimConfig{Session: "s-" + name, Identity: "ann"}), t: t, rs: rs, seqV: 100, tick: 1000}
+	p.addAudio()
 	p.s = subscribe(t, rs, "r")
 	p.a, p.v = play(p.s)
 	return p
 }
 
-func (p *talk) addSound() {
+func (p *avFixture) addAudio() {
 	p.t.Helper()
-	p.sound = newSource(p.t)
-	if _, err := p.AddTrack(TrackConfig{Kind: "audio", Codec: opus, SSRC: 8}, p.sound); err != nil {
+	p.audioSrc = newSource(p.t)
+	if _, err := p.AddTrack(TrackConfig{Kind: "audio", Codec: opus, SSRC: 8}, p.audioSrc); err != nil {
 		p.t.Fatal(err)
 	}
 }
 
-// run sends sound and pictures for a time, which begin with a keyframe or not.
-func (p *talk) run(d time.Duration, payload []byte) {
+// run sends audio and video every 40 ms for the duration d. payload is the first video
+// frame.
+func (p *avFixture) run(d time.Duration, payload []byte) {
 	for end := time.Now().Add(d); time.Now().Before(end); payload = append(vp8Delta[:3:3], make([]byte, p.padding)...) {
 		time.Sleep(40 * time.Millisecond)
 		p.seqA, p.seqV, p.ticksA, p.tick = p.seqA+1, p.seqV+1, p.ticksA+1920, p.tick+3600
-		p.sound.write(datagram(p.seqA, p.ticksA, []byte("sound")))
+		p.audioSrc.write(datagram(p.seqA, p.ticksA, []byte("sound")))
 		b := datagram(p.seqV, p.tick, payload)
 		b[1] |= 0x80
 		p.src.write(b)
@@ -55,7 +56,7 @@ func (p *talk) run(d time.Duration, payload []byte) {
 	}
 }
 
-func (p *talk) mute(m Muted) {
+func (p *avFixture) mute(m Muted) {
 	p.t.Helper()
 	info, err := p.rs.Mute("r", p.track.claim.publication.name, m)
 	if err != nil || info.Muted != m {
@@ -73,8 +74,8 @@ func plis(src *source) (n int) {
 	return n
 }
 
-// counts are what the viewer got in all.
-func (p *talk) counts() (sound, pictures int) {
+// counts returns the total numbers of packets that the viewer received.
+func (p *avFixture) counts() (audioPackets, frames int) {
 	p.a.mu.Lock()
 	defer p.a.mu.Unlock()
 	p.v.mu.Lock()
@@ -82,61 +83,60 @@ func (p *talk) counts() (sound, pictures int) {
 	return p.a.all, p.v.all
 }
 
-func talking(t *testing.T, f func(p *talk)) {
+func withAVFixture(t *testing.T, f func(p *avFixture)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) { f(newTalk(t, newRooms(t, Config{}), "main")) })
+	synctest.Test(t, func(t *testing.T) { f(newAVFixture(t, newRooms(t, Config{}), "main")) })
 }
 
-// From the call on nothing of what is muted is forwarded, and all of the rest.
+// Mute immediately stops the muted kinds and no others.
 func TestMute(t *testing.T) {
 	for _, m := range []Muted{{Audio: true}, {Video: true}, {Audio: true, Video: true}} {
-		talking(t, func(p *talk) {
+		withAVFixture(t, func(p *avFixture) {
 			t := p.t
 			p.run(time.Second, vp8Delta)
 			p.mute(m)
-			sound, pictures := p.counts()
+			audioPackets, frames := p.counts()
 			p.run(time.Second, vp8Key)
-			moreSound, morePictures := p.counts()
-			if got := moreSound == sound; got != m.Audio {
-				t.Errorf("%+v: %d packets of sound", m, moreSound-sound)
+			audioAfter, videoAfter := p.counts()
+			if got := audioAfter == audioPackets; got != m.Audio {
+				t.Errorf("%+v: got %d audio packets", m, audioAfter-audioPackets)
 			}
-			if got := morePictures == pictures; got != m.Video {
-				t.Errorf("%+v: %d packets of pictures", m, morePictures-pictures)
+			if got := videoAfter == frames; got != m.Video {
+				t.Errorf("%+v: got %d video packets", m, videoAfter-frames)
 			}
 			if !p.a.bound() || !p.v.bound() {
-				t.Errorf("%+v: a muted stream looks as if it had ended", m)
+				t.Errorf("%+v: a muted stream was unbound", m)
 			}
 		})
 	}
 }
 
-// Sound is back at once, the picture with the next keyframe, which is asked for.
+// Audio resumes immediately, and video at the next keyframe, which is requested.
 func TestUnmute(t *testing.T) {
-	talking(t, func(p *talk) {
+	withAVFixture(t, func(p *avFixture) {
 		t := p.t
 		p.run(time.Second, vp8Delta)
 		p.mute(Muted{Audio: true, Video: true})
 		p.run(3*time.Second, vp8Key)
-		asked := plis(p.src)
+		requests := plis(p.src)
 		p.mute(Muted{})
 		p.run(40*time.Millisecond, vp8Delta)
 		if got := p.a.seqs(); !slices.Equal(got, []uint16{p.seqA}) {
-			t.Errorf("got sound %v, want %d", got, p.seqA)
+			t.Errorf("got audio %v, want %d", got, p.seqA)
 		}
-		if plis(p.src) != asked+1 {
-			t.Errorf("%d keyframe requests, want 1", plis(p.src)-asked)
+		if plis(p.src) != requests+1 {
+			t.Errorf("%d keyframe requests, want 1", plis(p.src)-requests)
 		}
 		if got := p.v.seqs(); !slices.Equal(got, []uint16{p.seqV}) { // a real stream waits for a keyframe
-			t.Errorf("got pictures %v, want %d", got, p.seqV)
+			t.Errorf("got video %v, want %d", got, p.seqV)
 		}
 	})
 }
 
-// A real viewer over a mute and its end: no gap in the numbers, timestamps that
-// go on by the time gone, a picture that begins with a keyframe from after the
-// mute, and no sign of an end.
-func TestMuteIsSilence(t *testing.T) {
-	inMixer(t, func(m *mixer) {
+// Across a mute, a viewer sees no sequence number gap and no end of stream. Timestamps
+// advance by the elapsed time, and video resumes at a keyframe from after the mute.
+func TestMuteKeepsStreamContinuous(t *testing.T) {
+	withMixer(t, func(m *mixer) {
 		t := m.t
 		c := m.all[0]
 		m.run(time.Second)
@@ -150,21 +150,21 @@ func TestMuteIsSilence(t *testing.T) {
 		reports := m.wire.reports()
 		mute(Muted{Audio: true, Video: true})
 		m.run(2 * time.Second)
-		c.keys = 1 // is not to be shown later
+		c.keys = 1 // must not be forwarded later
 		m.run(time.Second)
 		if got := len(m.wire.packets()); got != before {
-			t.Errorf("%d packets of what is muted", got-before)
+			t.Errorf("got %d packets while muted", got-before)
 		}
-		wantTrouble(t, "viewer of what is muted", m.watch.Diagnose(time.Now()), MutedMedia)
+		wantTrouble(t, "viewer during the mute", m.sub.Diagnose(time.Now()), MutedMedia)
 		if got := m.wire.reports() - reports; got < 2 || got > 4 {
 			t.Errorf("%d sender reports in 3 s, want about one a second", got)
 		}
 		mute(Muted{})
-		wantTrouble(t, "viewer after the mute", m.watch.Diagnose(time.Now()), "")
+		wantTrouble(t, "viewer after the mute", m.sub.Diagnose(time.Now()), "")
 		m.run(200 * time.Millisecond)
 		after := m.wire.packets()[before:]
 		if len(after) == 0 {
-			t.Fatal("nothing comes any more")
+			t.Fatal("got no packets after the mute")
 		}
 		first := map[uint32]*rtp.Packet{}
 		for _, p := range after {
@@ -172,57 +172,56 @@ func TestMuteIsSilence(t *testing.T) {
 				first[p.SSRC] = p
 			}
 		}
-		if _, key := from(first[2]); !key {
-			t.Error("the picture is back without a keyframe")
+		if _, key := origin(first[2]); !key {
+			t.Error("video resumed without a keyframe")
 		}
 		m.checkGap(before, 3*time.Second, 3*time.Second+120*time.Millisecond)
 	}, "a")
 }
 
-// Who joins, and who chooses a layer, while a picture is muted gets it when it is
-// back, and nothing of what was muted.
+// A viewer that joins during a mute gets media once it ends, and none of the muted
+// media.
 func TestMuteAndJoin(t *testing.T) {
-	talking(t, func(p *talk) {
+	withAVFixture(t, func(p *avFixture) {
 		t := p.t
 		p.run(time.Second, vp8Delta)
 		p.mute(Muted{Audio: true, Video: true})
 		p.run(time.Second, vp8Key)
-		asked := plis(p.src)
+		requests := plis(p.src)
 		a, v := play(subscribe(t, p.rs, "r"))
 		p.run(time.Second, vp8Delta)
 		if len(a.packets()) != 0 || len(v.packets()) != 0 {
-			t.Error("who joins gets what is muted")
+			t.Error("a new viewer got muted media")
 		}
-		if plis(p.src) != asked {
-			t.Error("the publisher is asked for keyframes that nobody gets")
+		if plis(p.src) != requests {
+			t.Error("got keyframe requests while muted")
 		}
 		p.mute(Muted{Audio: true})
 		p.run(time.Second, vp8Key)
 		if len(a.packets()) != 0 || len(v.packets()) != 25 || !v.packets()[0].Key {
-			t.Errorf("got %d packets of sound and %d of pictures, want 0 and 25", len(a.packets()), len(v.packets()))
+			t.Errorf("got %d audio and %d video packets, want 0 and 25", len(a.packets()), len(v.packets()))
 		}
 	})
 }
 
-// The mute outlives the publisher: one who comes back, or takes over, is as
-// muted as it was.
+// The mute state also applies to a publisher that reconnects or takes over.
 func TestMuteOutlivesThePublisher(t *testing.T) {
-	talking(t, func(p *talk) {
+	withAVFixture(t, func(p *avFixture) {
 		t := p.t
 		p.mute(Muted{Video: true})
 		_, before := p.counts()
 		for _, leaves := range []bool{true, false} {
 			if leaves {
 				p.leave()
-				p.sound.close()
+				p.audioSrc.close()
 			}
-			time.Sleep(takeoverPause)
+			time.Sleep(takeoverCooldown)
 			p.publisher = live(t, p.rs, "r", "main", ClaimConfig{Identity: "ann"})
 			p.seqV = 100
-			p.addSound()
+			p.addAudio()
 			p.run(time.Second, vp8Key)
-			if _, pictures := p.counts(); pictures != before {
-				t.Errorf("%d pictures of a muted publication (left: %v)", pictures-before, leaves)
+			if _, frames := p.counts(); frames != before {
+				t.Errorf("got %d frames of a muted publication (left: %v)", frames-before, leaves)
 			}
 			if info, err := p.rs.Info("r"); err != nil || info.Publications[0].Muted != (Muted{Video: true}) {
 				t.Errorf("got %+v, %v", info.Publications, err)
@@ -230,15 +229,15 @@ func TestMuteOutlivesThePublisher(t *testing.T) {
 		}
 		p.mute(Muted{})
 		p.run(time.Second, vp8Key)
-		if _, pictures := p.counts(); pictures != before+25 {
-			t.Errorf("%d pictures since it is not muted any more, want 25", pictures-before)
+		if _, frames := p.counts(); frames != before+25 {
+			t.Errorf("got %d frames after the mute, want 25", frames-before)
 		}
 	})
 }
 
-// A viewer who chooses another layer of a muted picture gets that one later.
+// A layer that is selected during a mute is received after it.
 func TestMuteAndLayers(t *testing.T) {
-	inLayers(t, func(p *simulcast) {
+	withSimulcast(t, func(p *simulcast) {
 		t := p.t
 		p.run(time.Second, "a", "b", "c")
 		s := subscribe(t, p.rs, "r")
@@ -262,9 +261,9 @@ func TestMuteAndLayers(t *testing.T) {
 	})
 }
 
-// What was to be caught up with when the mute came is not shown any more.
-func TestMuteEndsTheBurst(t *testing.T) {
-	talking(t, func(p *talk) {
+// A mute discards the viewer's remaining backlog.
+func TestMuteDiscardsBacklog(t *testing.T) {
+	withAVFixture(t, func(p *avFixture) {
 		t := p.t
 		p.padding = 1100
 		p.run(2*time.Second, vp8Delta)
@@ -278,15 +277,15 @@ func TestMuteEndsTheBurst(t *testing.T) {
 		p.run(time.Second, vp8Delta)
 		for _, packet := range w.packets()[got:] {
 			if packet.SSRC == 2 {
-				t.Fatal("pictures come after the mute")
+				t.Fatal("got video while muted")
 			}
 		}
 	})
 }
 
 func TestMuteErrors(t *testing.T) {
-	var told []Event
-	rs := newRooms(t, Config{OnEvent: func(e Event) { told = append(told, e) }})
+	var events []Event
+	rs := newRooms(t, Config{OnEvent: func(e Event) { events = append(events, e) }})
 	_, err := rs.Mute("r", "main", Muted{Audio: true})
 	wantErr(t, "no room", err, ErrRoomNotFound)
 	if _, err := rs.Create("r", Settings{}); err != nil {
@@ -298,24 +297,24 @@ func TestMuteErrors(t *testing.T) {
 	if err := p.Start(); err != nil {
 		t.Fatal(err)
 	}
-	for range 2 { // the second time it is no news
+	for range 2 { // the second call emits no event
 		if info, err := rs.Mute("r", "main", Muted{Audio: true}); err != nil || info.Session != "s" || !info.Muted.Audio {
 			t.Errorf("got %+v, %v", info, err)
 		}
 	}
 	p.leave()
 	if info, err := rs.Mute("r", "main", Muted{}); err != nil || info.Name != "main" || info.Muted != (Muted{}) {
-		t.Errorf("unmute of one who has left: got %+v, %v", info, err)
+		t.Errorf("unmute after the publisher left: got %+v, %v", info, err)
 	}
 	want := []Event{
 		{Type: PublicationMuted, Room: "r", Publication: "main", Session: "s", Identity: "ann", Name: "Ann", Muted: Muted{Audio: true}},
 		{Type: PublicationMuted, Room: "r", Publication: "main"},
 	}
-	for i := range told {
-		told[i].Time = time.Time{}
+	for i := range events {
+		events[i].Time = time.Time{}
 	}
-	if !slices.Equal(told, want) {
-		t.Errorf("told %+v, want %+v", told, want)
+	if !slices.Equal(events, want) {
+		t.Errorf("got %+v, want %+v", events, want)
 	}
 	for i := range maxMuted {
 		name := fmt.Sprintf("p%d", i)

@@ -8,11 +8,11 @@ import (
 	"time"
 )
 
-// link carries packets to a losses and its requests back, in virtual time.
+// link simulates the path between a publisher and a lossTracker in virtual time.
 type link struct {
 	rng  *rand.Rand
 	loss float64
-	trip time.Duration
+	rtt  time.Duration
 	jit  time.Duration
 
 	now     time.Duration
@@ -29,7 +29,7 @@ func (l *link) send(at time.Duration, seq uint64) bool {
 	if l.rng.Float64() < l.loss {
 		return false
 	}
-	delay := l.trip / 2
+	delay := l.rtt / 2
 	if l.jit > 0 {
 		delay += time.Duration(l.rng.Int64N(int64(l.jit)))
 	}
@@ -37,15 +37,14 @@ func (l *link) send(at time.Duration, seq uint64) bool {
 	return true
 }
 
-// TestLossesAreRepairedWithoutAStorm: requests, media and retransmissions are
-// lost alike.
-func TestLossesAreRepairedWithoutAStorm(t *testing.T) {
+// Media, NACKs and retransmissions are lost at the same rate.
+func TestLossRecoveryWithoutNACKStorm(t *testing.T) {
 	cases := []struct {
-		name      string
-		trip, jit time.Duration
-		spacing   time.Duration
-		loss      float64
-		ratio     float64 // most retransmissions asked for, per lost packet
+		name     string
+		rtt, jit time.Duration
+		spacing  time.Duration
+		loss     float64
+		ratio    float64 // maximum NACKs per lost packet
 	}{
 		{"near", time.Millisecond, 0, 4 * time.Millisecond, 0.1, 1.5},
 		{"50 ms", 50 * time.Millisecond, 5 * time.Millisecond, 4 * time.Millisecond, 0.1, 1.5},
@@ -56,8 +55,8 @@ func TestLossesAreRepairedWithoutAStorm(t *testing.T) {
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			const packets = 20000
-			l := link{rng: rand.New(rand.NewPCG(1, 2)), loss: c.loss, trip: c.trip, jit: c.jit}
-			state := losses{asks: true}
+			l := link{rng: rand.New(rand.NewPCG(1, 2)), loss: c.loss, rtt: c.rtt, jit: c.jit}
+			state := lossTracker{nackEnabled: true}
 			start := time.Now()
 			lost, got := 0, make(map[uint64]bool)
 			base := uint64(1 << 17)
@@ -75,21 +74,21 @@ func TestLossesAreRepairedWithoutAStorm(t *testing.T) {
 					state.arrived(l.arrive[0].seq, start.Add(l.arrive[0].at))
 					l.arrive = l.arrive[1:]
 				}
-				ask := state.sweep(start.Add(l.now))
-				for _, low := range ask {
+				nacks := state.sweep(start.Add(l.now))
+				for _, low := range nacks {
 					if l.rng.Float64() < c.loss {
-						continue // the request itself
+						continue // the NACK is lost
 					}
 					seq := state.highest&^0xffff | uint64(low)
 					if seq > state.highest {
 						seq -= 1 << 16
 					}
 					l.resends++
-					l.send(l.now+c.trip/2, seq)
+					l.send(l.now+c.rtt/2, seq)
 				}
 			}
-			if want := int(float64(lost) * c.ratio); int(state.asked) > want {
-				t.Errorf("asked %d times for %d lost packets, want at most %d; trip %v", state.asked, lost, want, state.trip)
+			if want := int(float64(lost) * c.ratio); int(state.requested) > want {
+				t.Errorf("got %d NACKs for %d lost packets, want at most %d; RTT %v", state.requested, lost, want, state.rtt)
 			}
 			if repaired := float64(lost-(packets-len(got))) / float64(max(lost, 1)); lost > 0 && repaired < 0.98 {
 				t.Errorf("repaired %.3f of %d, want 0.98", repaired, lost)
@@ -101,119 +100,119 @@ func TestLossesAreRepairedWithoutAStorm(t *testing.T) {
 	}
 }
 
-func TestFirstRequest(t *testing.T) {
+func TestFirstNACK(t *testing.T) {
 	now := time.Now()
 	t.Run("after the reorder time", func(t *testing.T) {
-		l := losses{asks: true}
+		l := lossTracker{nackEnabled: true}
 		l.arrived(1<<16, now)
 		if urgent, _ := l.arrived(1<<16+2, now); !urgent {
 			t.Error("a gap is not urgent")
 		}
-		if ask := l.sweep(now.Add(reorderTime - 1)); len(ask) != 0 {
-			t.Errorf("asked too soon: %v", ask)
+		if nacks := l.sweep(now.Add(reorderTime - 1)); len(nacks) != 0 {
+			t.Errorf("got NACKs too early: %v", nacks)
 		}
 		if next := l.next(); !next.Equal(now.Add(reorderTime)) {
-			t.Errorf("next look after %v", next.Sub(now))
+			t.Errorf("got the next deadline after %v", next.Sub(now))
 		}
-		if ask := l.sweep(now.Add(reorderTime)); !slices.Equal(ask, []uint16{1}) {
-			t.Errorf("got %v, want [1]", ask)
+		if nacks := l.sweep(now.Add(reorderTime)); !slices.Equal(nacks, []uint16{1}) {
+			t.Errorf("got %v, want [1]", nacks)
 		}
 	})
 	t.Run("after three later packets", func(t *testing.T) {
-		l := losses{asks: true}
+		l := lossTracker{nackEnabled: true}
 		l.arrived(1<<16, now)
 		l.arrived(1<<16+2, now)
 		l.arrived(1<<16+3, now)
-		if ask := l.sweep(now); len(ask) != 0 {
-			t.Errorf("asked after two: %v", ask)
+		if nacks := l.sweep(now); len(nacks) != 0 {
+			t.Errorf("got NACKs after two packets: %v", nacks)
 		}
 		if urgent, _ := l.arrived(1<<16+4, now); !urgent {
 			t.Error("the third is not urgent")
 		}
-		if ask := l.sweep(now); !slices.Equal(ask, []uint16{1}) {
-			t.Errorf("got %v, want [1]", ask)
+		if nacks := l.sweep(now); !slices.Equal(nacks, []uint16{1}) {
+			t.Errorf("got %v, want [1]", nacks)
 		}
 	})
-	t.Run("not for what comes late by itself", func(t *testing.T) {
-		l := losses{asks: true}
+	t.Run("not for a reordered packet", func(t *testing.T) {
+		l := lossTracker{nackEnabled: true}
 		l.arrived(1<<16, now)
 		l.arrived(1<<16+2, now)
 		l.arrived(1<<16+1, now)
-		if ask := l.sweep(now.Add(time.Second)); len(ask) != 0 || l.lost != 0 || l.recovered != 0 {
-			t.Errorf("asked for %v, %d lost, %d recovered", ask, l.lost, l.recovered)
+		if nacks := l.sweep(now.Add(time.Second)); len(nacks) != 0 || l.lost != 0 || l.recovered != 0 {
+			t.Errorf("got NACKs %v, %d lost, %d recovered", nacks, l.lost, l.recovered)
 		}
 	})
 }
 
-func TestRequestsEnd(t *testing.T) {
+func TestNACKRetriesEnd(t *testing.T) {
 	now := time.Now()
-	l := losses{asks: true}
+	l := lossTracker{nackEnabled: true}
 	l.arrived(1<<16, now)
 	l.arrived(1<<16+2, now)
-	asked := 0
+	requests := 0
 	var last time.Time
 	for d := time.Duration(0); d < 3*time.Second; d += time.Millisecond {
-		if ask := l.sweep(now.Add(d)); len(ask) > 0 {
-			asked++
-			if gap := now.Add(d).Sub(last); asked > 1 && gap < retryMin {
-				t.Errorf("asked again after %v", gap)
+		if nacks := l.sweep(now.Add(d)); len(nacks) > 0 {
+			requests++
+			if gap := now.Add(d).Sub(last); requests > 1 && gap < minRetryInterval {
+				t.Errorf("got a retry after %v", gap)
 			}
 			last = now.Add(d)
 		}
 	}
-	if asked < 3 || asked > nackTries || l.lost != 1 || len(l.list) != 0 || last.Sub(now) > nackAge {
-		t.Errorf("asked %d times, last after %v; %d lost, %d kept", asked, last.Sub(now), l.lost, len(l.list))
+	if requests < 3 || requests > maxNACKAttempts || l.lost != 1 || len(l.list) != 0 || last.Sub(now) > maxNACKAge {
+		t.Errorf("got %d NACKs, last after %v; %d lost, %d kept", requests, last.Sub(now), l.lost, len(l.list))
 	}
 }
 
-func TestOutageAsksForNoPackets(t *testing.T) {
+func TestOutageSendsNoNACKs(t *testing.T) {
 	now := time.Now()
-	l := losses{asks: true}
+	l := lossTracker{nackEnabled: true}
 	l.arrived(1<<16, now)
-	if _, outage := l.arrived(1<<16+1+nackMissing, now); outage {
-		t.Error("the most is too much")
+	if _, outage := l.arrived(1<<16+1+maxMissing, now); outage {
+		t.Error("got an outage at maxMissing")
 	}
-	if _, outage := l.arrived(1<<16+1+nackMissing+2, now); !outage {
-		t.Error("one more is no outage")
+	if _, outage := l.arrived(1<<16+1+maxMissing+2, now); !outage {
+		t.Error("got no outage above maxMissing")
 	}
-	if ask := l.sweep(now.Add(time.Second / 2)); len(ask) != 0 || l.lost != nackMissing+1 {
-		t.Errorf("asked for %d packets, %d lost", len(ask), l.lost)
+	if nacks := l.sweep(now.Add(time.Second / 2)); len(nacks) != 0 || l.lost != maxMissing+1 {
+		t.Errorf("got NACKs for %d packets, %d lost", len(nacks), l.lost)
 	}
 }
 
 func TestWithoutNACKLossesAreCounted(t *testing.T) {
 	now := time.Now()
-	l := losses{}
+	l := lossTracker{}
 	l.arrived(1<<16, now)
 	if urgent, _ := l.arrived(1<<16+3, now); urgent {
-		t.Error("urgent though nothing can be asked for")
+		t.Error("urgent although NACK was not negotiated")
 	}
 	l.arrived(1<<16+2, now)
 	if !l.next().IsZero() {
-		t.Error("a deadline though nothing can be asked for")
+		t.Error("a deadline although NACK was not negotiated")
 	}
-	l.arrived(1<<16+4, now.Add(nackAge))
-	if l.lost != 1 || l.asked != 0 {
-		t.Errorf("%d lost, %d asked", l.lost, l.asked)
+	l.arrived(1<<16+4, now.Add(maxNACKAge))
+	if l.lost != 1 || l.requested != 0 {
+		t.Errorf("got %d lost and %d requested, want 1 and 0", l.lost, l.requested)
 	}
 }
 
-func TestRoundTripIsFollowed(t *testing.T) {
-	var l losses
-	l.measure(300*time.Millisecond, true) // the first guess was too low
-	if l.trip != 300*time.Millisecond {
-		t.Errorf("first: got %v", l.trip)
+func TestUpdateRTT(t *testing.T) {
+	var l lossTracker
+	l.updateRTT(300*time.Millisecond, true) // the first guess was too low
+	if l.rtt != 300*time.Millisecond {
+		t.Errorf("first: got %v", l.rtt)
 	}
 	for range 50 {
-		l.measure(20*time.Millisecond, false)
+		l.updateRTT(20*time.Millisecond, false)
 	}
-	if l.trip > 25*time.Millisecond {
-		t.Errorf("shorter: got %v", l.trip)
+	if l.rtt > 25*time.Millisecond {
+		t.Errorf("shorter: got %v", l.rtt)
 	}
-	for range 50 { // every request is repeated before the answer can be there
-		l.measure(200*time.Millisecond, true)
+	for range 50 { // each NACK is repeated before the retransmission can arrive
+		l.updateRTT(200*time.Millisecond, true)
 	}
-	if l.trip < 190*time.Millisecond {
-		t.Errorf("longer: got %v", l.trip)
+	if l.rtt < 190*time.Millisecond {
+		t.Errorf("longer: got %v", l.rtt)
 	}
 }

@@ -13,15 +13,15 @@ import (
 type parameterSets struct {
 	codec         bitstream.Codec
 	vps, sps, pps []byte
-	timestamp     uint32 // of the picture that sps came with
+	timestamp     uint32 // of the frame that sps arrived with
 	inBand        bool   // timestamp is valid
 }
 
-// maxParameterSets bounds the packet that repeats them, so that it fits where
-// all others fit.
+// maxParameterSets limits the size in bytes of the parameter sets in an inserted
+// packet, so that it is no larger than other packets.
 const maxParameterSets = 1100
 
-// fromSDP takes the sets that the format parameters carry, if any.
+// fromSDP stores the parameter sets from the fmtp line, if any.
 func (p *parameterSets) fromSDP(c webrtc.RTPCodecCapability) {
 	for _, nal := range bitstream.Announced(p.codec, c.SDPFmtpLine) {
 		var s bitstream.NALs
@@ -32,19 +32,20 @@ func (p *parameterSets) fromSDP(c webrtc.RTPCodecCapability) {
 		default:
 			s = bitstream.ScanH264(nal)
 		}
-		p.keep(&s)
+		p.store(&s)
 	}
 }
 
-// see takes the sets of a packet; they must not change afterwards.
-func (p *parameterSets) see(s *bitstream.NALs, timestamp uint32) {
+// observe stores the parameter sets of a packet. It retains the slices, which must not
+// change.
+func (p *parameterSets) observe(s *bitstream.NALs, timestamp uint32) {
 	if s.SPS != nil {
 		p.timestamp, p.inBand = timestamp, true
 	}
-	p.keep(s)
+	p.store(s)
 }
 
-func (p *parameterSets) keep(s *bitstream.NALs) {
+func (p *parameterSets) store(s *bitstream.NALs) {
 	if s.VPS != nil {
 		p.vps = s.VPS
 	}
@@ -56,17 +57,18 @@ func (p *parameterSets) keep(s *bitstream.NALs) {
 	}
 }
 
-// known tells whether a keyframe can be decoded: without parameter sets, from
-// wherever they came, nobody can.
+// known reports whether the parameter sets needed to decode a keyframe have been
+// received, in band or in the SDP.
 func (p *parameterSets) known() bool {
 	return p.codec != bitstream.H264 && p.codec != bitstream.H265 || p.sps != nil
 }
 
-// cameWith reports whether the last SPS was sent with the picture of that timestamp.
+// cameWith reports whether the last SPS was sent with the frame of that timestamp.
 func (p *parameterSets) cameWith(timestamp uint32) bool { return p.inBand && p.timestamp == timestamp }
 
-// missing returns an aggregation packet of all sets when the picture of that
-// timestamp has come without them; nil when it has not, or they are not known.
+// missing returns an aggregation packet with all parameter sets if the frame of that
+// timestamp arrived without them. It returns nil if the frame had them, or if they are
+// unknown or too large.
 func (p *parameterSets) missing(timestamp uint32) []byte {
 	if p.cameWith(timestamp) || p.sps == nil || p.pps == nil {
 		return nil

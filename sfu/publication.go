@@ -6,86 +6,87 @@ import (
 )
 
 const (
-	// silence is how long no media must have come from a publisher until
-	// another may take over.
-	silence = 2 * time.Second
-	// handoverTime is how long a publication counts as live after a takeover
-	// from a live publisher although no media of the new one has come yet.
-	handoverTime = 5 * time.Second
-	// takeoverPause keeps encoders that all retry for ever from flapping: no
-	// takeover from a live publisher follows another sooner. Whoever comes then
-	// is not refused but waits.
-	takeoverPause = 5 * time.Second
-	// maxWaiting is how many may wait.
+	// takeoverSilence is how long a publisher must have sent no media before another
+	// may take over.
+	takeoverSilence = 2 * time.Second
+	// handoverTimeout is how long a publication stays live after a takeover from a live
+	// publisher while the new one has sent no media.
+	handoverTimeout = 5 * time.Second
+	// takeoverCooldown is the minimum time between takeovers from a live publisher. It
+	// prevents flapping between encoders that retry forever. A claim that starts during
+	// the cooldown waits rather than being refused.
+	takeoverCooldown = 5 * time.Second
+	// maxWaiting limits the claims that wait for a takeover.
 	maxWaiting = 8
 )
 
-// publication is what publishers claim and viewers see under one name. Its
+// publication is a named stream that publishers claim and viewers subscribe to. Its
 // fields are guarded by the room's lock.
 type publication struct {
 	name      string
 	claims    map[*Claim]struct{} // current and waiting ones
-	current   *Claim              // the one that took the publication last, nil: none
-	takenOver time.Time           // from a live publisher; zero: never
-	// waiting have started. The last of them takes over once holdOff is past, and
-	// that ends the others: to end them sooner would let them retry sooner.
+	current   *Claim              // the current publisher, or nil
+	takenOver time.Time           // time of the last takeover from a live publisher
+	// waiting holds the started claims. The last one takes over at takeoverTime, which
+	// ends the others. Ending them earlier would only make them retry earlier.
 	waiting []*Claim
 }
 
-// live tells whether the publication is on air: media came from its publisher,
-// or it has just been taken over from one who was live.
+// live reports whether the publisher has sent media or has just taken over from a live
+// one.
 func (p *publication) live() bool {
 	return p.current != nil && (p.current.live() || !p.current.handover.IsZero())
 }
 
-// busy tells whether a newcomer may not have the publication.
+// busy reports whether newcomer must be refused the publication.
 func (p *publication) busy(newcomer *Claim, replace bool, now time.Time) bool {
 	old := p.current
 	switch {
 	case old == nil || old == newcomer:
 		return false
 	case old.relayed != nil || newcomer.relayed != nil:
-		return old.refuses(newcomer, now)
-	case now.Sub(old.heard()) >= silence || now.Before(old.yields):
+		return old.refusesTakeover(newcomer, now)
+	case now.Sub(old.lastMediaTime()) >= takeoverSilence || now.Before(old.yieldUntil):
 		return false
 	}
 	same := old.cfg.Identity != "" && old.cfg.Identity == newcomer.cfg.Identity
 	return !same && !replace
 }
 
-// holdOff is until when one who may take over must wait; not after now: not at
-// all. It is to be asked again then.
-func (p *publication) holdOff() (until time.Time) {
+// takeoverTime returns the earliest time at which a waiting claim may take over. The
+// result can change, so call it again at that time.
+func (p *publication) takeoverTime() (until time.Time) {
 	if p.current != nil && p.current.relayed != nil {
-		return p.waiting[len(p.waiting)-1].unseen()
+		return p.waiting[len(p.waiting)-1].keyframeDeadline()
 	}
-	if p.current == nil || p.takenOver.IsZero() || time.Now().Before(p.current.yields) {
+	if p.current == nil || p.takenOver.IsZero() || time.Now().Before(p.current.yieldUntil) {
 		return until
 	}
-	until = p.takenOver.Add(takeoverPause)
-	if silent := p.current.heard().Add(silence); silent.Before(until) {
+	until = p.takenOver.Add(takeoverCooldown)
+	if silent := p.current.lastMediaTime().Add(takeoverSilence); silent.Before(until) {
 		until = silent
 	}
 	return until
 }
 
-// take makes c the publisher and returns the one before, if any.
-func (p *publication) take(c *Claim, now time.Time) (old *Claim) {
+// setPublisher makes c the publisher and returns the previous one, if any.
+func (p *publication) setPublisher(c *Claim, now time.Time) (old *Claim) {
 	old = p.current
 	if old != nil && p.live() {
-		c.handover = now.Add(handoverTime)
-		if now.Sub(old.heard()) < silence && old.relayed == nil && c.relayed == nil {
+		c.handover = now.Add(handoverTimeout)
+		if now.Sub(old.lastMediaTime()) < takeoverSilence && old.relayed == nil && c.relayed == nil {
 			p.takenOver = now
 		}
 	}
 	p.current = c
-	p.leave(c)
+	p.dequeue(c)
 	return old
 }
 
-// wait lets c wait for its turn and returns who waited too long, if any.
-func (p *publication) wait(c *Claim) (dropped *Claim) {
-	p.leave(c)
+// enqueue adds c to the waiting claims. If there are too many, it returns the oldest
+// for the caller to evict.
+func (p *publication) enqueue(c *Claim) (dropped *Claim) {
+	p.dequeue(c)
 	p.waiting = append(p.waiting, c)
 	if len(p.waiting) > maxWaiting {
 		return p.waiting[0]
@@ -93,7 +94,7 @@ func (p *publication) wait(c *Claim) (dropped *Claim) {
 	return nil
 }
 
-// leave takes c out of those who wait.
-func (p *publication) leave(c *Claim) {
+// dequeue removes c from the waiting claims.
+func (p *publication) dequeue(c *Claim) {
 	p.waiting = slices.DeleteFunc(p.waiting, func(o *Claim) bool { return o == c })
 }

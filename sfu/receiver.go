@@ -8,38 +8,38 @@ import (
 	"github.com/pion/webrtc/v4"
 )
 
-// nacksPerPacket bounds the sequence numbers of one RTCP packet; a burst of
-// losses goes out as several.
+// nacksPerPacket limits the sequence numbers in one RTCP packet. A loss burst is split
+// across several.
 const nacksPerPacket = 64
 
-// receiver is what a track knows of how its packets come in: losses, keyframe
-// requests, counters. Packet path, feedback goroutine and viewers' requests
-// meet here, so its lock is held for moments only.
+// receiver holds a track's receive-side state: losses, keyframe requests and counters.
+// The packet path, feedbackLoop and viewers' requests all use it, so its lock is held
+// only briefly.
 type receiver struct {
-	pli, fir bool // what the publisher understands; set once
-	cached   bool // another node has a keyframe ready, and asks the publisher if it must
+	pli, fir bool // negotiated keyframe request types; immutable
+	relayed  bool // the upstream node caches a keyframe and asks the publisher if necessary
 	sender   uint32
 	media    uint32
 
 	mu         sync.Mutex // guards the fields below
-	losses     losses
-	requests   requests
+	losses     lossTracker
+	requests   keyframeRequester
 	firs       uint8
 	packets    uint64
 	bytes      uint64
 	duplicates uint64
 	malformed  uint64
-	meter      meter
-	frames     meter // counts frames, not bytes
-	largest    int   // packet since the last call of takeLargest, in bytes
+	meter      rateMeter
+	frames     rateMeter // counts frames, not bytes
+	largest    int       // largest payload in bytes since the last takeLargest
 }
 
 func newReceiver(feedback []webrtc.RTCPFeedback, sender, media uint32, now time.Time) *receiver {
-	r := &receiver{sender: sender, media: media, meter: meter{epoch: now}, frames: meter{epoch: now}}
+	r := &receiver{sender: sender, media: media, meter: rateMeter{epoch: now}, frames: rateMeter{epoch: now}}
 	for _, f := range feedback {
 		switch f {
 		case webrtc.RTCPFeedback{Type: "nack"}:
-			r.losses.asks = true
+			r.losses.nackEnabled = true
 		case webrtc.RTCPFeedback{Type: "nack", Parameter: "pli"}:
 			r.pli = true
 		case webrtc.RTCPFeedback{Type: "ccm", Parameter: "fir"}:
@@ -49,9 +49,9 @@ func newReceiver(feedback []webrtc.RTCPFeedback, sender, media uint32, now time.
 	return r
 }
 
-// arrived notes a packet that was not there before: key, the first of a
-// keyframe; last, the last of any frame. Urgent: the feedback goroutine must
-// look at its deadlines again.
+// arrived records a packet that is not a duplicate. key marks the start of a keyframe
+// and last the end of any frame. It reports whether feedbackLoop must recompute its
+// deadlines.
 func (r *receiver) arrived(seq uint64, size int, key, last bool, now time.Time) (urgent bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -64,7 +64,7 @@ func (r *receiver) arrived(seq uint64, size int, key, last bool, now time.Time) 
 	}
 	urgent, outage := r.losses.arrived(seq, now)
 	if outage {
-		urgent = r.wantLocked() || urgent
+		urgent = r.requestKeyframeLocked() || urgent
 	}
 	if key {
 		r.requests.arrived(now)
@@ -72,7 +72,7 @@ func (r *receiver) arrived(seq uint64, size int, key, last bool, now time.Time) 
 	return urgent
 }
 
-// takeLargest is how large the packets were since the last call, at most.
+// takeLargest returns the largest payload size since the previous call.
 func (r *receiver) takeLargest() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -81,13 +81,13 @@ func (r *receiver) takeLargest() int {
 	return n
 }
 
-func (r *receiver) duplicate() {
+func (r *receiver) countDuplicate() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.duplicates++
 }
 
-func (r *receiver) unreadable() {
+func (r *receiver) countMalformed() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.malformed++
@@ -99,14 +99,15 @@ func (r *receiver) restart() {
 	r.losses.restart()
 }
 
-// want asks for a keyframe; false when the publisher understands no request.
-func (r *receiver) want() bool {
+// requestKeyframe schedules a keyframe request. It returns false if the publisher
+// supports neither PLI nor FIR.
+func (r *receiver) requestKeyframe() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.wantLocked()
+	return r.requestKeyframeLocked()
 }
 
-func (r *receiver) wantLocked() bool {
+func (r *receiver) requestKeyframeLocked() bool {
 	if !r.pli && !r.fir {
 		return false
 	}
@@ -114,52 +115,52 @@ func (r *receiver) wantLocked() bool {
 	return true
 }
 
-// habits tells whether the publisher obeys keyframe requests, and whether it
-// was asked often enough to know.
-func (r *receiver) habits() (obedient, known bool) {
+// responsiveness reports whether the publisher responds quickly to keyframe requests,
+// and whether there is enough information to know.
+func (r *receiver) responsiveness() (fast, known bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.cached {
+	if r.relayed {
 		return false, true
 	}
-	return r.requests.obedient(), r.requests.known() || !r.pli && !r.fir
+	return r.requests.fast(), r.requests.known() || !r.pli && !r.fir
 }
 
-// asked tells since when a keyframe request has gone without answer (zero: none
-// has), and whether it is any use to send one: the last was answered, or none
-// is understood.
-func (r *receiver) asked() (since time.Time, obeys, understands bool) {
+// requestState returns the time of the oldest unanswered keyframe request (zero if
+// none), whether the last series of requests was answered in time, and whether the
+// publisher supports PLI or FIR.
+func (r *receiver) requestState() (since time.Time, responsive, supported bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.requests.asked, r.requests.obeys, r.pli || r.fir
+	return r.requests.firstRequest, r.requests.responsive, r.pli || r.fir
 }
 
-// due returns the feedback to send now, one datagram each. Nothing goes before
-// a NACK in its datagram: ffmpeg reads the first RTCP packet only. Disobeyed: a
-// keyframe request was not answered in time. Next is when to look again, the
-// zero time: when something happens.
-func (r *receiver) due(now time.Time) (pkts []rtcp.Packet, disobeyed bool, next time.Time) {
+// due returns the feedback to send now. Each packet needs its own datagram, because
+// ffmpeg reads only the first RTCP packet of a datagram. timedOut reports that a
+// keyframe request went unanswered. next is the next deadline, or the zero time if
+// there is none.
+func (r *receiver) due(now time.Time) (pkts []rtcp.Packet, timedOut bool, next time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for ask := r.losses.sweep(now); len(ask) > 0; {
-		n := min(len(ask), nacksPerPacket)
+	for nacks := r.losses.sweep(now); len(nacks) > 0; {
+		n := min(len(nacks), nacksPerPacket)
 		pkts = append(pkts, &rtcp.TransportLayerNack{
-			SenderSSRC: r.sender, MediaSSRC: r.media, Nacks: rtcp.NackPairsFromSequenceNumbers(ask[:n]),
+			SenderSSRC: r.sender, MediaSSRC: r.media, Nacks: rtcp.NackPairsFromSequenceNumbers(nacks[:n]),
 		})
-		ask = ask[n:]
+		nacks = nacks[n:]
 	}
-	send, disobeyed := r.requests.due(now)
+	send, timedOut := r.requests.due(now)
 	if send {
-		pkts = append(pkts, r.request())
+		pkts = append(pkts, r.newKeyframeRequest())
 	}
 	next = r.losses.next()
 	if t := r.requests.next(); next.IsZero() || !t.IsZero() && t.Before(next) {
 		next = t
 	}
-	return pkts, disobeyed, next
+	return pkts, timedOut, next
 }
 
-func (r *receiver) request() rtcp.Packet {
+func (r *receiver) newKeyframeRequest() rtcp.Packet {
 	if r.pli {
 		return &rtcp.PictureLossIndication{SenderSSRC: r.sender, MediaSSRC: r.media}
 	}
@@ -170,8 +171,8 @@ func (r *receiver) request() rtcp.Packet {
 	}
 }
 
-// pace is the bit rate and the frame rate of now.
-func (r *receiver) pace(now time.Time) (bitrate uint64, fps float64) {
+// rates returns the current bitrate and frame rate.
+func (r *receiver) rates(now time.Time) (bitrate uint64, fps float64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.meter.rate(now), float64(r.frames.rate(now)) / 8
@@ -183,26 +184,26 @@ func (r *receiver) stats(now time.Time) TrackStats {
 	return TrackStats{
 		Packets: r.packets, Bytes: r.bytes,
 		Lost: r.losses.lost, Duplicates: r.duplicates, Malformed: r.malformed,
-		NACKs: r.losses.asked, Recovered: r.losses.recovered,
+		NACKs: r.losses.requested, Recovered: r.losses.recovered,
 		PLIs: r.requests.total, Bitrate: r.meter.rate(now),
 	}
 }
 
-// meter measures a bit rate over the last two seconds.
-type meter struct {
+// rateMeter measures a bitrate over the last two seconds.
+type rateMeter struct {
 	epoch time.Time
-	slots [9]uint64 // bytes; one is being filled
-	at    int64     // number of the one being filled
+	slots [9]uint64 // bytes per slot, including the current partial one
+	at    int64     // number of the current slot
 }
 
 const meterSlot = 250 * time.Millisecond
 
-func (m *meter) add(size int, now time.Time) {
+func (m *rateMeter) add(size int, now time.Time) {
 	m.advance(now)
 	m.slots[m.at%int64(len(m.slots))] += uint64(size)
 }
 
-func (m *meter) advance(now time.Time) {
+func (m *rateMeter) advance(now time.Time) {
 	at := int64(now.Sub(m.epoch) / meterSlot)
 	if at-m.at > int64(len(m.slots)) {
 		m.at = at - int64(len(m.slots))
@@ -213,8 +214,8 @@ func (m *meter) advance(now time.Time) {
 	}
 }
 
-// rate is in bit/s.
-func (m *meter) rate(now time.Time) uint64 {
+// rate returns the bitrate in bit/s.
+func (m *rateMeter) rate(now time.Time) uint64 {
 	m.advance(now)
 	var sum uint64
 	for i, n := range m.slots {
@@ -222,7 +223,7 @@ func (m *meter) rate(now time.Time) uint64 {
 			sum += n
 		}
 	}
-	if m.at < int64(len(m.slots)-1) { // so young that all of its life is in the slots
+	if m.at < int64(len(m.slots)-1) { // the window is not full yet
 		return sum * 8 * uint64(time.Second) / uint64(max(now.Sub(m.epoch), meterSlot))
 	}
 	return sum * 8 * uint64(time.Second) / uint64(meterSlot*time.Duration(len(m.slots)-1))

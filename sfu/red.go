@@ -7,32 +7,34 @@ import (
 	"github.com/sluicemedia/sluice/egress"
 )
 
-// Redundant audio (RFC 2198) is taken apart where it comes in: its blocks fill the
-// gaps of the track, and the track holds plain Opus. What viewers get as redundancy
-// is taken from the ring, as many packets as the publisher repeated (ADR 58).
+// Redundant audio (RFC 2198) is unpacked on arrival: the redundant blocks fill gaps,
+// and the track holds plain Opus. Redundancy for viewers is rebuilt from the ring, with
+// as many blocks as the publisher sent (ADR 58).
 
 const (
-	// maxRedundant is how many earlier packets one is used for. Browsers repeat one.
+	// maxRedundant limits the redundant blocks used per packet. Browsers send one.
 	maxRedundant = 4
-	// longestGap is the most packets lost in a row of which the last are restored.
-	longestGap = 64
+	// maxRecoveryGap is the longest run of lost packets whose last packets are still
+	// recovered.
+	maxRecoveryGap = 64
 )
 
-// RED is how a publisher numbers redundant audio.
+// RED holds the payload types that a publisher uses for redundant audio.
 type RED struct {
-	PayloadType uint8 // 0: not negotiated
+	PayloadType uint8 // 0 if RED was not negotiated
 	Opus        uint8 // the payload type of its blocks
 }
 
-// redPayload is a payload taken apart. Its slices point into the datagram, and
-// are empty where a block is not Opus.
+// redPayload is a parsed RED payload. Its slices point into the datagram and are empty
+// for blocks that are not Opus.
 type redPayload struct {
 	primary []byte
 	blocks  [maxRedundant]egress.Block // newest first
 	n       int
 }
 
-// parseRED reads a payload (RFC 2198 section 3); false: it is cut short.
+// parseRED parses a RED payload (RFC 2198 section 3). It returns false if b is
+// truncated.
 func parseRED(b []byte, opus uint8) (r redPayload, ok bool) {
 	end := 0
 	for end < len(b) && b[end]&0x80 != 0 {
@@ -60,9 +62,10 @@ func parseRED(b []byte, opus uint8) (r redPayload, ok bool) {
 	return r, true
 }
 
-// unpack accepts a packet of the publisher, and before it those that are missing
-// and that it repeats. Nothing is inserted into audio, so there wire is Packet.Seq.
-func (t *Track) unpack(h *rtpHeader, wire uint64, now time.Time) {
+// acceptRED accepts a packet from the publisher. For a RED packet it first accepts the
+// lost packets that the redundant blocks recover. No packets are inserted into audio,
+// so wire equals Packet.Seq there.
+func (t *Track) acceptRED(h *rtpHeader, wire uint64, now time.Time) {
 	red := t.cfg.RED
 	if red.PayloadType == 0 || h.payloadType != red.PayloadType || len(h.payload) == 0 {
 		t.accept(h, wire, now, now)
@@ -70,13 +73,13 @@ func (t *Track) unpack(h *rtpHeader, wire uint64, now time.Time) {
 	}
 	r, ok := parseRED(h.payload, red.Opus)
 	if !ok {
-		t.recv.unreadable()
+		t.recv.countMalformed()
 		return
 	}
 	for i := r.n - 1; i >= 0; i-- {
 		b, seq := r.blocks[i], wire-1-uint64(i)
 		lost := rtpHeader{payloadType: red.Opus, timestamp: h.timestamp - b.Age, payload: b.Payload, redundant: r.n}
-		if len(b.Payload) > 0 && b.Age > 0 && t.ring.fresh(seq) && t.restorable(seq, lost.timestamp) {
+		if len(b.Payload) > 0 && b.Age > 0 && t.ring.canStore(seq) && t.canRecover(seq, lost.timestamp) {
 			t.accept(&lost, seq, now, now)
 		}
 	}
@@ -84,16 +87,16 @@ func (t *Track) unpack(h *rtpHeader, wire uint64, now time.Time) {
 	t.accept(h, wire, now, now)
 }
 
-// restorable tells whether a block may stand for a missing packet. Blocks have no
-// numbers, so it must be later than the audio before the gap; and that must have
-// come after the last mute, or the block may be what was said during it.
-func (t *Track) restorable(seq uint64, timestamp uint32) bool {
+// canRecover reports whether a redundant block may replace the missing packet seq.
+// Blocks have no sequence numbers, so the block must be later than the audio before the
+// gap. That audio must follow the last mute, or the block could contain muted audio.
+func (t *Track) canRecover(seq uint64, timestamp uint32) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.muted.Load() {
 		return false
 	}
-	for n := seq - 1; n > t.secret && seq-n <= longestGap; n-- {
+	for n := seq - 1; n > t.lastMutedSeq && seq-n <= maxRecoveryGap; n-- {
 		if p := t.ring.packet(n); p != nil && len(p.Payload) > 0 {
 			return int32(timestamp-p.Timestamp) > 0
 		}
@@ -101,14 +104,14 @@ func (t *Track) restorable(seq uint64, timestamp uint32) bool {
 	return false
 }
 
-// repeat gives a packet up to n of those before it as redundancy, none from before
-// the end of a mute. Called with the track's lock held, before p is forwarded.
-func (t *Track) repeat(p *egress.Packet, n int) {
+// addRedundancy attaches up to n preceding packets to p, excluding any from before the
+// end of a mute. It must be called with the track's lock held, before p is forwarded.
+func (t *Track) addRedundancy(p *egress.Packet, n int) {
 	if n <= 0 || t.kind != audio || len(p.Payload) == 0 {
 		return
 	}
 	blocks := t.slab.redundant(min(n, maxRedundant))
-	for seq := p.Seq - 1; seq > t.secret && len(blocks) < cap(blocks); seq-- {
+	for seq := p.Seq - 1; seq > t.lastMutedSeq && len(blocks) < cap(blocks); seq-- {
 		q := t.ring.packet(seq)
 		if q == nil || len(q.Payload) == 0 {
 			break
@@ -118,7 +121,7 @@ func (t *Track) repeat(p *egress.Packet, n int) {
 	p.Redundant = blocks
 }
 
-// redundant returns an empty slice with room for exactly n blocks.
+// redundant returns an empty slice with capacity n.
 func (s *slab) redundant(n int) []egress.Block {
 	if n > len(s.blocks) {
 		s.blocks = make([]egress.Block, slabPackets)

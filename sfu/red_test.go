@@ -30,9 +30,10 @@ func redDatagram(n int, payload []byte) []byte {
 	return b
 }
 
-// spoken makes a datagram of a word: "3" is the packet 3 as plain Opus, "3+2" is RED
-// that repeats 2. Each payload is its number. "3=" is RED with the bytes that follow.
-func spoken(word string) []byte {
+// parseREDWord builds a datagram from a short notation: "3" is packet 3 as plain Opus,
+// "3+2" is RED that repeats 2, and "3=" is RED with the bytes that follow. Each payload
+// is its packet's number.
+func parseREDWord(word string) []byte {
 	number := func(s string) int { n, _ := strconv.Atoi(s); return n }
 	if n, raw, ok := strings.Cut(word, "="); ok {
 		return redDatagram(number(n), []byte(raw))
@@ -49,7 +50,7 @@ func spoken(word string) []byte {
 	return redDatagram(n, marshalRED([]byte(parts[0]), blocks))
 }
 
-// redTrack is a track whose source stays silent: the test calls receive in its place.
+// redTrack returns a RED track with a silent source; the test calls receive directly.
 func redTrack(t *testing.T) (*Rooms, *Track, *viewer) {
 	t.Helper()
 	rs := newRooms(t, DefaultConfig())
@@ -70,16 +71,16 @@ func TestRED(t *testing.T) {
 		{"one lost", "1 3+2", "1 2+1 3+2"},
 		{"two lost", "1 4+3+2", "1 2+1 3+2+1 4+3+2"},
 		{"more lost than repeated", "1 4+3", "1 3 4+3"},
-		{"late after all", "1 3+2 2+1", "1 2+1 3+2"},
-		{"restored by a late one", "1 4 3+2", "1 4 2+1 3+2"},
+		{"recovered packet arrives late", "1 3+2 2+1", "1 2+1 3+2"},
+		{"recovered from a late packet", "1 4 3+2", "1 4 2+1 3+2"},
 		{"wrap", "65534 65536+65535", "65534 65535+65534 65536+65535"},
 		{"many blocks", "1 7+6+5+4+3+2", "1 3 4+3 5+4+3 6+5+4+3 7+6+5+4+3"},
 		{"block of another packet", "1 3+1 5+5", "1 3 5"},
 		{"block of another codec", "1 3=\x80\x0f\x00\x01\x6023", "1 3"},
 		{"primary of another codec", "1 2=\x002 3", "1  3"},
 		{"padding", "1 2= 3+1", "1  3"},
-		{"cut short", "1 2=\xe0\x0f\x00\x09\x60x 3+2 4=\xe0", "1 2+1 3+2"},
-		{"numbered anew", "1 9000+8999 9001+9000", "9000 9001+9000"},
+		{"truncated", "1 2=\xe0\x0f\x00\x09\x60x 3+2 4=\xe0", "1 2+1 3+2"},
+		{"sequence restart", "1 9000+8999 9001+9000", "9000 9001+9000"},
 		{"muted", "1 mute 2+1 unmute 3+2+1 4+3+2", "3 4+3"},
 		{"lost while muted", "1 mute 2+1 unmute 5+4+3 6+5+4 8+7", "5 6+5 7+6 8+7"},
 	} {
@@ -87,7 +88,7 @@ func TestRED(t *testing.T) {
 			rs, track, v := redTrack(t)
 			for word := range strings.SplitSeq(c.in, " ") {
 				if !strings.HasSuffix(word, "mute") {
-					track.receive(spoken(word), time.Now())
+					track.receive(parseREDWord(word), time.Now())
 				} else if _, err := rs.Mute("room", "main", Muted{Audio: word == "mute"}); err != nil {
 					t.Fatal(err)
 				}
@@ -115,7 +116,7 @@ func TestRED(t *testing.T) {
 
 func TestREDAllocations(t *testing.T) {
 	_, track, v := redTrack(t)
-	b, n := spoken("2+1"), 0
+	b, n := parseREDWord("2+1"), 0
 	got := testing.AllocsPerRun(500, func() {
 		n += 2 // every other packet is lost
 		binary.BigEndian.PutUint16(b[2:], uint16(n))
@@ -127,9 +128,10 @@ func TestREDAllocations(t *testing.T) {
 	}
 }
 
-// FuzzRED: what parses, marshals and parses again, and no number is forwarded twice.
+// FuzzRED checks that parsing round-trips and that no sequence number is forwarded
+// twice.
 func FuzzRED(f *testing.F) {
-	f.Add(spoken("7+6+5+4+3+2")[12:], uint16(7))
+	f.Add(parseREDWord("7+6+5+4+3+2")[12:], uint16(7))
 	f.Add([]byte("\xe0\xff\xff\xff\x60"), uint16(3))
 	f.Add([]byte("\x80\x00\x00\x00\x80"), uint16(65535))
 	f.Fuzz(func(t *testing.T, b []byte, n uint16) {
@@ -141,7 +143,7 @@ func FuzzRED(f *testing.F) {
 			}
 		}
 		_, track, v := redTrack(t)
-		for _, d := range [][]byte{spoken("1"), redDatagram(int(n), b), redDatagram(int(n)+1, b), redDatagram(int(n)-1, b)} {
+		for _, d := range [][]byte{parseREDWord("1"), redDatagram(int(n), b), redDatagram(int(n)+1, b), redDatagram(int(n)-1, b)} {
 			track.receive(d, time.Now())
 		}
 		seen := map[uint64]bool{}

@@ -5,74 +5,76 @@ import (
 	"time"
 )
 
-// A publication whose publisher is at another node is a claim like any other. What
-// differs: it gives way to those whose publisher is here, its packets come
-// numbered, and of its layers some may be told of that nobody here gets yet.
+// A publication from another node is an ordinary claim with three differences: it
+// yields to local publishers, its packets already have extended sequence numbers, and
+// it may announce layers that this node does not receive yet.
 
-// Relayed says how a publication comes here from another node.
+// Relayed describes a publication that is relayed from another node.
 type Relayed struct {
-	Path  []string  // the nodes that it came through, its publisher's first
-	Since time.Time // when it began there
+	Path  []string  // the nodes traversed, starting with the publisher's
+	Since time.Time // when the publication started on the publisher's node
 }
 
-// renewal is how much later a publisher must have begun than another to be the
-// newer one: what nodes tell of the time that has gone by is not exact.
-const renewal = 50 * time.Millisecond
+// startTimeTolerance is how much later a publisher must have started than another to
+// count as newer. The elapsed times that nodes exchange are not exact.
+const startTimeTolerance = 50 * time.Millisecond
 
-// refuses tells whether a publication must not be taken over, where one of the two is relayed.
-func (c *Claim) refuses(newcomer *Claim, now time.Time) bool {
+// refusesTakeover reports whether newcomer may not replace c. At least one of them is
+// relayed.
+func (c *Claim) refusesTakeover(newcomer *Claim, now time.Time) bool {
 	switch {
 	case newcomer.relayed == nil:
 		return false
-	case c.cfg.Session == newcomer.cfg.Session: // it comes on two ways
-		return now.Sub(c.heard()) < silence
-	case c.relayed == nil && now.Sub(c.heard()) < silence:
+	case c.cfg.Session == newcomer.cfg.Session: // the same session over two routes
+		return now.Sub(c.lastMediaTime()) < takeoverSilence
+	case c.relayed == nil && now.Sub(c.lastMediaTime()) < takeoverSilence:
 		return true
 	}
-	return newcomer.relayed.Since.Sub(c.began()) < renewal
+	return newcomer.relayed.Since.Sub(c.startTime()) < startTimeTolerance
 }
 
-// began is when the publisher was on air first; called with the room's lock held.
-func (c *Claim) began() time.Time {
+// startTime returns when the publisher first went live. The room's lock must be held.
+func (c *Claim) startTime() time.Time {
 	if c.relayed != nil {
 		return c.relayed.Since
 	}
 	return c.since
 }
 
-// sightTime is how long a publisher whose picture has not come yet leaves the
-// publication to one at another node: it may be the same, who moves.
-const sightTime = 2 * time.Second
+// firstKeyframeWait is how long a claim without a keyframe waits before it replaces a
+// relayed publisher, which may be the same client moving between nodes.
+const firstKeyframeWait = 2 * time.Second
 
-// unseen is until when a claim may wait for its first keyframe, the zero time: it
-// has one, or announced no video. Called with the room's lock held.
-func (c *Claim) unseen() (until time.Time) {
+// keyframeDeadline returns until when the claim may wait for its first keyframe, or the
+// zero time if it has one or announced no video. The room's lock must be held.
+func (c *Claim) keyframeDeadline() (until time.Time) {
 	if !c.cfg.Video {
 		return until
 	}
 	for _, t := range c.layers[video] {
-		if t.shows() {
+		if t.hasKeyframe() {
 			return until
 		}
 	}
-	return moment(&c.connected).Add(sightTime)
+	return loadTime(&c.connected).Add(firstKeyframeWait)
 }
 
-// leaveFor is leave, and leaveSoon for a relayed claim: whoever relays has locks of
-// its own, and whoever is told of an event may ask it something.
-func (r *room) leaveFor(relayed *Relayed) {
+// unlockFor calls unlockAndNotify for a local claim and unlockAndNotifyAsync for a
+// relayed one. The relay holds its own locks, and event callbacks may call back into
+// it.
+func (r *room) unlockFor(relayed *Relayed) {
 	if relayed != nil {
-		r.leaveSoon()
+		r.unlockAndNotifyAsync()
 		return
 	}
-	r.leave()
+	r.unlockAndNotify()
 }
 
-// Mute does for a relayed claim what the source says, as Rooms.Mute.
+// Mute applies the upstream node's mute state to a relayed claim, like Rooms.Mute.
 func (c *Claim) Mute(m Muted) {
 	r, name := c.room, c.publication.name
 	r.mu.Lock()
-	defer r.leaveSoon()
+	defer r.unlockAndNotifyAsync()
 	if c.is(claimEnded) || r.muted[name] == m || r.muted[name] == (Muted{}) && len(r.muted) >= maxMuted {
 		return
 	}
@@ -80,35 +82,36 @@ func (c *Claim) Mute(m Muted) {
 	r.refresh(time.Now())
 }
 
-// OnAir puts a relayed claim on air: media came from its publisher, though none
-// of it may be wanted here.
+// OnAir marks a relayed claim as live. Its publisher is sending media, even if this
+// node receives none of it.
 func (c *Claim) OnAir() { c.goLive(time.Now()) }
 
-// Reroute notes that the publication comes another way from now on.
+// Reroute updates the relay path of a relayed claim.
 func (c *Claim) Reroute(path []string) {
 	r := c.room
 	r.mu.Lock()
-	defer r.leaveSoon()
+	defer r.unlockAndNotifyAsync()
 	if c.relayed == nil || slices.Equal(c.relayed.Path, path) {
 		return
 	}
 	c.relayed = &Relayed{Path: slices.Clone(path), Since: c.relayed.Since}
-	r.stir()
+	r.notifyFollowers()
 }
 
-// Numbered is a Source of packets that another node has numbered and dated.
+// Numbered is a Source of relayed packets, whose extended sequence numbers and arrival
+// times were assigned by another node.
 type Numbered interface {
 	Source
-	// ReadNumbered is Read, and tells what the other node knows of the packet.
+	// ReadNumbered is like Read but also returns the packet's metadata.
 	ReadNumbered(b []byte) (n int, at Number, err error)
 }
 
-// Number is what else is known of a relayed packet.
+// Number is the metadata of a relayed packet.
 type Number struct {
 	Seq     uint64    // as in egress.Packet, the same on all nodes
-	Arrived time.Time // when it came to the first node
-	Cut     bool      // what is missing before it will not come
-	// Redundant is how many earlier packets it repeats for viewers who take RED.
+	Arrived time.Time // arrival time at the publisher's node
+	Cut     bool      // packets missing before this one will not arrive
+	// Redundant is the number of earlier packets to attach for viewers that use RED.
 	Redundant int
 }
 
@@ -124,11 +127,11 @@ func (t *Track) runNumbered(src Numbered) {
 	}
 }
 
-// receiveNumbered takes a packet of another node.
+// receiveNumbered processes a packet from another node.
 func (t *Track) receiveNumbered(b []byte, at Number, now time.Time) {
 	h, ok := parseRTP(b)
 	if !ok || at.Seq < 1<<16 {
-		t.recv.unreadable()
+		t.recv.countMalformed()
 		return
 	}
 	if at.Cut && t.sequence.started && at.Seq > t.sequence.highest+1 {
@@ -139,35 +142,37 @@ func (t *Track) receiveNumbered(b []byte, at Number, now time.Time) {
 	t.accept(&h, at.Seq, at.Arrived, now)
 }
 
-// Describe tells a relayed track what its source says of the layer.
+// Describe sets the layer information of a relayed track, as reported by the upstream
+// node.
 func (t *Track) Describe(l LayerInfo) {
 	if l.Width > 0 && l.Height > 0 {
 		t.size.Store(uint64(l.Width)<<32 | uint64(l.Height))
 	}
-	t.told.Store(&l)
+	t.remoteInfo.Store(&l)
 }
 
-// Wanted tells whether somebody gets the track, or waits for it.
+// Wanted reports whether any output receives the track or is waiting to switch to it.
 func (t *Track) Wanted() bool {
 	r := t.claim.room
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return len(t.targets) > 0 || t.awaited.Load() && len(r.restless) > 0
+	return len(t.targets) > 0 || t.awaited.Load() && len(r.pending) > 0
 }
 
-// Report is which RTP timestamp belongs to a moment on the clock of the
-// publisher's node, for SenderReport at another; false: that is not known yet.
+// Report returns a matching NTP time, on the clock of the publisher's node, and RTP
+// timestamp, to pass to SenderReport on another node. ok is false if the mapping is not
+// known yet.
 func (t *Track) Report(now time.Time) (ntp uint64, timestamp uint32, ok bool) {
 	if timestamp, ok = t.Clock(now); !ok {
-		if timestamp, ok = t.time.announced(now); !ok {
+		if timestamp, ok = t.time.reportedTimestamp(now); !ok {
 			return 0, 0, false
 		}
 	}
 	if !t.numbered {
-		// From one reading of the wall clock on: it may be set.
-		epoch := t.room().epoch
+		// Use monotonic time since the epoch, because the wall clock may be adjusted.
+		epoch := t.rooms().epoch
 		return ntpTime(epoch.Add(now.Sub(epoch))), timestamp, true
 	}
 	ntp, ok = t.claim.timing.ntp(now)

@@ -6,24 +6,24 @@ func (s *Subscription) lostStart() {
 	r := s.room
 	r.rooms.spawn(func() {
 		r.mu.Lock()
-		defer r.leave()
+		defer r.unlockAndNotify()
 		if v := &s.sinks[video]; v.bound {
-			v.track.replay(v.seat)
+			v.track.replay(v.slot)
 		}
 	})
 }
 
 // replay sends the keyframe cache to a viewer again, unless the publisher is
 // known to answer the viewer's request with a new keyframe.
-func (t *Track) replay(at *seat) {
+func (t *Track) replay(at *slot) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if obedient, _ := t.recv.habits(); obedient {
+	if fast, _ := t.recv.responsiveness(); fast {
 		return
 	}
-	if backlog := t.cache.lend(); backlog != nil {
+	if backlog := t.cache.share(); backlog != nil {
 		v := &t.targets[at.index]
-		v.promised = false
+		v.backlogDeferred = false
 		v.out.Bind(t, v.format, backlog)
 	}
 }

@@ -17,10 +17,10 @@ func (w *wire) requestKeyframe() {
 		w.t.Fatal(err)
 	}
 	w.mu.Lock()
-	sealed, err := w.context.EncryptRTCP(nil, plain, nil)
+	encrypted, err := w.context.EncryptRTCP(nil, plain, nil)
 	w.mu.Unlock()
 	if err == nil {
-		err = w.viewer.HandleRTCP(sealed)
+		err = w.viewer.HandleRTCP(encrypted)
 	}
 	if err != nil {
 		w.t.Fatal(err)
@@ -70,7 +70,7 @@ func TestEarlyKeyframeRequestReplaysTheCache(t *testing.T) {
 func TestNoReplay(t *testing.T) {
 	for name, prepare := range map[string]func(*publisher){
 		"the publisher answers requests": func(p *publisher) {
-			for i := range uint16(answersNeeded) {
+			for i := range uint16(minFastResponses) {
 				p.track.RequestKeyframe()
 				synctest.Wait()
 				p.src.write(datagram(101+i, 4000+3000*uint32(i), vp8Key))

@@ -6,17 +6,17 @@ import (
 	"github.com/sluicemedia/sluice/egress"
 )
 
-// ring keeps the packets of the recent past for retransmission. One goroutine
-// stores; any may look up, without a lock: a retransmission never waits for a
+// ring holds recent packets for retransmission. One goroutine stores packets and any
+// goroutine may look them up without a lock, so a retransmission never waits for a
 // fan-out.
 type ring []atomic.Pointer[egress.Packet]
 
-// newRing makes a ring of n packets, a power of two.
+// newRing returns a ring of n packets. n must be a power of two.
 func newRing(n int) ring { return make(ring, n) }
 
 func (r ring) slot(seq uint64) *atomic.Pointer[egress.Packet] { return &r[seq&uint64(len(r)-1)] }
 
-// packet returns the packet with that number, nil when it is not there.
+// packet returns the packet with sequence number seq, or nil if it is not in the ring.
 func (r ring) packet(seq uint64) *egress.Packet {
 	if p := r.slot(seq).Load(); p != nil && p.Seq == seq {
 		return p
@@ -24,8 +24,8 @@ func (r ring) packet(seq uint64) *egress.Packet {
 	return nil
 }
 
-// fresh tells whether seq is neither there already nor too old to be stored.
-func (r ring) fresh(seq uint64) bool {
+// canStore reports whether seq is neither a duplicate nor too old to store.
+func (r ring) canStore(seq uint64) bool {
 	p := r.slot(seq).Load()
 	return p == nil || p.Seq < seq
 }

@@ -6,34 +6,34 @@ import (
 	"time"
 )
 
-// mainPublication is what a publisher without a publication name gets, and
-// what a viewer without one sees first.
+// mainPublication is the default publication name for publishers, and the default
+// program for viewers.
 const mainPublication = "main"
 
-// room is one room. What is bound to what follows from its state: whoever
-// changes something calls refresh, which makes it so.
+// room holds the publications and subscriptions of one room. Bindings are derived from
+// its state: code that changes the state calls refresh to update them.
 type room struct {
 	rooms   *Rooms
 	name    string
 	created time.Time
 
-	mu            sync.Mutex // guards the fields below, and those of claims and subscriptions that say so
-	gone          bool       // no longer in Rooms: enter again
-	deleted       bool       // it is gone because somebody said so
+	mu            sync.Mutex // guards the fields below and the marked fields of Claim and Subscription
+	removed       bool       // no longer in Rooms; look the name up again
+	deleted       bool       // removed by Rooms.Delete
 	explicit      bool
 	settings      Settings
-	publications  map[string]*publication // those with a claim
+	publications  map[string]*publication // publications with at least one claim
 	subscriptions map[*Subscription]struct{}
-	restless      map[*Subscription]struct{} // see Subscription.restless
+	pending       map[*Subscription]struct{} // see Subscription.pending
 	waiting, idle int                        // as in Stats
 	program       string
-	muted         map[string]Muted // by publication, where anything is
-	audience      audience
+	muted         map[string]Muted // by publication name; no entry if nothing is muted
+	localViewers  viewerCounts
 	followers     map[*Follower]struct{}
-	beyond        map[string]audience // by node: who watches through it, see recount
-	timer         *time.Timer         // calls tick at the next deadline; nil: none was ever needed
+	remoteViewers map[string]viewerCounts // by node; see recount
+	timer         *time.Timer             // calls tick at the next deadline; created on first use
 	deadlines     deadlines
-	allotted      [allotments]int // subscriptions with less than all, by how much
+	levelCounts   [numLevels]int // subscriptions by allocation level; the levelFull entry is unused
 }
 
 func newRoom(rs *Rooms, name string) *room {
@@ -43,23 +43,24 @@ func newRoom(rs *Rooms, name string) *room {
 		created:       time.Now(),
 		publications:  make(map[string]*publication),
 		subscriptions: make(map[*Subscription]struct{}),
-		restless:      make(map[*Subscription]struct{}),
-		audience:      make(audience),
+		pending:       make(map[*Subscription]struct{}),
+		localViewers:  make(viewerCounts),
 		followers:     make(map[*Follower]struct{}),
-		beyond:        make(map[string]audience),
+		remoteViewers: make(map[string]viewerCounts),
 		muted:         make(map[string]Muted),
 	}
 }
 
-// leave unlocks the room, after removing it when nobody is left in it.
-func (r *room) leave() {
+// unlockAndNotify unlocks the room and runs the queued callbacks.
+func (r *room) unlockAndNotify() {
 	r.unlock()
 	r.rooms.events.drain()
 }
 
-// leaveSoon is leave for goroutines that have packets to forward or to ask for:
-// to tell thousands of viewers something takes its time.
-func (r *room) leaveSoon() {
+// unlockAndNotifyAsync is like unlockAndNotify but runs the callbacks on another
+// goroutine. The packet path and feedbackLoop use it, because notifying thousands of
+// viewers is slow.
+func (r *room) unlockAndNotifyAsync() {
 	r.unlock()
 	if q := &r.rooms.events; q.idle() || r.rooms.spawn(q.drain) {
 		return
@@ -67,32 +68,33 @@ func (r *room) leaveSoon() {
 	r.rooms.events.drain()
 }
 
+// unlock unlocks the room, first removing it if it is implicit and empty.
 func (r *room) unlock() {
-	if !r.gone && !r.explicit && len(r.publications) == 0 && len(r.subscriptions) == 0 && len(r.followers) == 0 {
-		r.event(Event{Type: RoomLeft})
-		r.vanish()
+	if !r.removed && !r.explicit && len(r.publications) == 0 && len(r.subscriptions) == 0 && len(r.followers) == 0 {
+		r.emit(Event{Type: RoomLeft})
+		r.unregister()
 	}
 	r.mu.Unlock()
 }
 
-func (r *room) vanish() {
-	r.gone = true
+func (r *room) unregister() {
+	r.removed = true
 	if r.timer != nil {
 		r.timer.Stop()
 	}
 	r.rooms.remove(r)
-	r.stir()
+	r.notifyFollowers()
 }
 
-// end turns everybody out and removes the room. Deleted: that is the end of it,
-// and not only of the node, after which there may be such a room again.
+// end ends all claims and subscriptions and removes the room. deleted distinguishes a
+// deletion from a node shutdown, after which the room may exist again.
 func (r *room) end(deleted bool) {
-	if r.gone {
+	if r.removed {
 		return
 	}
 	for _, p := range r.publications {
 		for c := range p.claims {
-			r.dismiss(c, EndRoomEnded)
+			r.evict(c, EndRoomEnded)
 		}
 	}
 	now := time.Now()
@@ -102,26 +104,27 @@ func (r *room) end(deleted bool) {
 	}
 	r.deleted = deleted
 	if deleted {
-		r.event(Event{Type: RoomEnded})
+		r.emit(Event{Type: RoomEnded})
 	}
-	r.vanish()
+	r.unregister()
 }
 
-// dismiss ends a claim that did not ask for it, and tells its owner.
-func (r *room) dismiss(c *Claim, why EndReason) {
+// evict ends a claim and notifies its owner.
+func (r *room) evict(c *Claim, reason EndReason) {
 	c.end()
 	if c.cfg.Ended != nil {
-		r.rooms.spawn(func() { c.cfg.Ended(why) })
+		r.rooms.spawn(func() { c.cfg.Ended(reason) })
 	}
 }
 
-// deadlines are when to look at a room again, the zero time: not by the clock.
+// deadlines holds the times of a room's next refreshes. A zero time means none is
+// scheduled.
 type deadlines struct {
-	all  time.Time // at all of it
-	some time.Time // at restless subscriptions
+	all     time.Time // for refresh
+	pending time.Time // for refreshPending
 }
 
-// due tells whether a deadline has come; if not, next is to be no later.
+// due reports whether deadline has been reached. If not, it lowers *next to deadline.
 func due(deadline, now time.Time, next *time.Time) bool {
 	if !deadline.After(now) {
 		return true
@@ -132,28 +135,27 @@ func due(deadline, now time.Time, next *time.Time) bool {
 	return false
 }
 
-// refreshBatch is how many viewers are given another track in one go. Then
-// whoever has a packet to send comes first, which takes no room's lock: a core
-// may have to do both.
+// refreshBatch is the number of subscriptions that are refreshed before yielding the
+// processor to goroutines that send packets, which need no room lock.
 const refreshBatch = 64
 
-// refresh lets those take over who waited for it, works out the program, binds every subscription to what it should
-// get, ends those that have waited long enough, and arms the timer.
+// refresh performs due takeovers, chooses the program, rebinds every subscription, ends
+// those that have lingered too long, and arms the timer.
 func (r *room) refresh(now time.Time) {
 	r.deadlines = deadlines{}
 	for _, p := range r.publications {
-		if n := len(p.waiting); n > 0 && due(p.holdOff(), now, &r.deadlines.all) {
-			p.waiting[n-1].begin(now)
+		if n := len(p.waiting); n > 0 && due(p.takeoverTime(), now, &r.deadlines.all) {
+			p.waiting[n-1].activate(now)
 		}
 		if c := p.current; c != nil && !c.handover.IsZero() && due(c.handover, now, &r.deadlines.all) {
 			c.handover = time.Time{}
 		}
 	}
 	r.chooseProgram()
-	r.awaitNothing()
+	r.clearAwaited()
 	refreshAll(r.subscriptions, now)
-	r.arm(now)
-	r.stir()
+	r.armTimer(now)
+	r.notifyFollowers()
 }
 
 func refreshAll(subscriptions map[*Subscription]struct{}, now time.Time) {
@@ -166,18 +168,18 @@ func refreshAll(subscriptions map[*Subscription]struct{}, now time.Time) {
 	}
 }
 
-// refreshSome is refresh when nothing has changed but the time, or a layer that
-// somebody waits for.
-func (r *room) refreshSome(now time.Time) {
-	r.deadlines.some = time.Time{}
-	r.awaitNothing()
-	refreshAll(r.restless, now)
-	r.arm(now)
+// refreshPending refreshes only the pending subscriptions. It suffices when only time
+// has passed or an awaited keyframe has arrived.
+func (r *room) refreshPending(now time.Time) {
+	r.deadlines.pending = time.Time{}
+	r.clearAwaited()
+	refreshAll(r.pending, now)
+	r.armTimer(now)
 }
 
-// awaitNothing forgets which layers are waited for: who still waits says so
-// again, and is restless.
-func (r *room) awaitNothing() {
+// clearAwaited clears the awaited flag of every layer. Pending subscriptions that are
+// still waiting set it again when they are refreshed.
+func (r *room) clearAwaited() {
 	for _, p := range r.publications {
 		if p.current == nil {
 			continue
@@ -188,11 +190,11 @@ func (r *room) awaitNothing() {
 	}
 }
 
-// arm sets the timer to the next deadline.
-func (r *room) arm(now time.Time) {
+// armTimer sets the timer to the next deadline.
+func (r *room) armTimer(now time.Time) {
 	next := r.deadlines.all
-	if some := r.deadlines.some; next.IsZero() || !some.IsZero() && some.Before(next) {
-		next = some
+	if pending := r.deadlines.pending; next.IsZero() || !pending.IsZero() && pending.Before(next) {
+		next = pending
 	}
 	switch {
 	case next.IsZero():
@@ -206,22 +208,22 @@ func (r *room) arm(now time.Time) {
 	}
 }
 
-// tick runs when a deadline has come.
+// tick refreshes the room when a deadline expires.
 func (r *room) tick() {
 	r.mu.Lock()
-	defer r.leave()
+	defer r.unlockAndNotify()
 	now := time.Now()
 	switch all := r.deadlines.all; {
-	case r.gone:
+	case r.removed:
 	case !all.IsZero() && !all.After(now):
 		r.refresh(now)
 	default:
-		r.refreshSome(now)
+		r.refreshPending(now)
 	}
 }
 
-// chooseProgram: what the settings say when it is live, else "main" when that
-// is, else the only one that is.
+// chooseProgram selects the configured program if it is live, else "main" if that is
+// live, else the only live publication.
 func (r *room) chooseProgram() {
 	program, live := "", 0
 	for name, p := range r.publications {
@@ -230,25 +232,25 @@ func (r *room) chooseProgram() {
 			live++
 		}
 	}
-	onAir := func(name string) bool {
+	isLive := func(name string) bool {
 		p := r.publications[name]
 		return p != nil && p.live()
 	}
 	switch {
-	case onAir(r.settings.Program):
+	case isLive(r.settings.Program):
 		program = r.settings.Program
-	case onAir(mainPublication):
+	case isLive(mainPublication):
 		program = mainPublication
 	case live != 1:
 		program = ""
 	}
 	if program != r.program {
 		r.program = program
-		r.event(Event{Type: ProgramChanged, Publication: program})
+		r.emit(Event{Type: ProgramChanged, Publication: program})
 	}
 }
 
-// restartLinger gives those who wait now the full time again.
+// restartLinger restarts the linger timeout of all idle subscriptions.
 func (r *room) restartLinger(now time.Time) {
 	for s := range r.subscriptions {
 		if !s.idleSince.IsZero() {
@@ -257,13 +259,13 @@ func (r *room) restartLinger(now time.Time) {
 	}
 }
 
-// event tells of something that happened in the room.
-func (r *room) event(e Event) {
+// emit queues an event for the room.
+func (r *room) emit(e Event) {
 	e.Time, e.Room = time.Now(), r.name
 	r.rooms.events.put(e)
 }
 
-// limit is the room's own limit or the node's; 0 is none.
+// limit returns the room's limit if it has one, else the node's. 0 means no limit.
 func limit(own, node int) int {
 	if own > 0 {
 		return own
@@ -271,5 +273,5 @@ func limit(own, node int) int {
 	return node
 }
 
-// full tells whether n of something are the most allowed.
-func full(n, limit int) bool { return limit > 0 && n >= limit }
+// atLimit reports whether n has reached limit. 0 means no limit.
+func atLimit(n, limit int) bool { return limit > 0 && n >= limit }

@@ -6,7 +6,7 @@ import (
 )
 
 // Names yields the names of the rooms that sort after the given one, in order.
-// No lock is held while the caller runs, so rooms may come and go meanwhile.
+// No lock is held while the caller runs, so rooms may be added and removed meanwhile.
 func (rs *Rooms) Names(after string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		var batch [64]string

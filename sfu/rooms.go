@@ -12,14 +12,14 @@ import (
 	"github.com/sluicemedia/sluice/egress/adapt"
 )
 
-// Errors that callers act on.
+// Errors returned by Rooms, Claim and Subscription.
 var (
-	ErrPublicationBusy = errors.New("sfu: the publication is live from another publisher")
-	ErrNotLive         = errors.New("sfu: nothing is on air")
+	ErrPublicationBusy = errors.New("sfu: the publication has another live publisher")
+	ErrNotLive         = errors.New("sfu: the publication is not live")
 	ErrRoomNotFound    = errors.New("sfu: no such room")
-	ErrRoomExists      = errors.New("sfu: the room exists already")
+	ErrRoomExists      = errors.New("sfu: the room already exists")
 	ErrTooMany         = errors.New("sfu: the room is full")
-	ErrName            = errors.New("sfu: not a legal name")
+	ErrName            = errors.New("sfu: invalid name")
 	ErrClosed          = errors.New("sfu: closed")
 )
 
@@ -27,24 +27,24 @@ var (
 type Rooms struct {
 	cfg    Config
 	log    *slog.Logger
-	epoch  time.Time // what Rooms.at counts from
+	epoch  time.Time // reference time for sinceEpoch
 	events eventQueue
 	wg     sync.WaitGroup // every goroutine that rooms, claims and tracks start
 
 	unplayable atomic.Uint64
-	serials    atomic.Uint64 // of tracks
+	serials    atomic.Uint64 // last serial number assigned to a track
 	changes    [len(LayerCauses)]atomic.Uint64
 
-	mu     sync.Mutex // guards the fields below
-	closed bool       // no new rooms, claims and subscriptions
-	sealed bool       // no new goroutines
-	rooms  map[string]*room
-	names  []string            // of rooms, sorted
-	tracks map[*Track]struct{} // those with a running goroutine
-	ended  TrackStats          // of the tracks that have ended
+	mu      sync.Mutex // guards the fields below
+	closed  bool       // no new rooms, claims and subscriptions
+	stopped bool       // no new goroutines
+	rooms   map[string]*room
+	names   []string            // sorted room names
+	tracks  map[*Track]struct{} // tracks with a running goroutine
+	ended   TrackStats          // totals of the tracks that have ended
 }
 
-// NewRooms makes an empty set. The caller must Close it.
+// NewRooms returns an empty set of rooms. The caller must Close it.
 func NewRooms(cfg Config, log *slog.Logger) *Rooms {
 	if cfg.Linger <= 0 {
 		cfg.Linger = DefaultConfig().Linger
@@ -59,72 +59,74 @@ func NewRooms(cfg Config, log *slog.Logger) *Rooms {
 	}
 }
 
-// Config bounds rooms.
+// Config configures Rooms.
 type Config struct {
-	// Adapt gives each viewer the video that its link carries; false: the best.
+	// Adapt enables bandwidth adaptation for each viewer. Without it, viewers receive
+	// the best layer.
 	Adapt bool
-	// Trace is told each step of that, as an egress.Trace is; nil: nobody.
+	// Trace, if not nil, is called for each adaptation step, like an egress.Trace.
 	Trace func(session string, in adapt.Input, d adapt.Decision)
 
-	MaxRooms        int // 0: no limit
-	MaxPublications int // per room, when the room says nothing; 0: no limit
-	MaxViewers      int // per room, when the room says nothing; 0: no limit
+	MaxRooms        int // 0 means no limit
+	MaxPublications int // default limit per room; 0 means no limit
+	MaxViewers      int // default limit per room; 0 means no limit
 
-	// Linger is how long viewers stay without a publisher in rooms that do not
-	// wait; 0: as DefaultConfig.
+	// Linger is how long viewers stay subscribed without a publisher, unless
+	// Settings.Wait is set. 0 means the value in DefaultConfig.
 	Linger time.Duration
 
-	// OnEvent is told what happens, in the order it happened; nil: nobody. It
-	// is called without locks and must not block.
+	// OnEvent, if not nil, is called for each event in order. It is called without
+	// locks and must not block.
 	OnEvent func(Event)
 }
 
-// DefaultConfig is what a node runs with when nothing is configured.
+// DefaultConfig returns the default configuration.
 func DefaultConfig() Config { return Config{Linger: time.Minute} }
 
-// Settings are what the owner of a room decides about it.
+// Settings holds the settings of one room.
 type Settings struct {
-	Wait            bool // viewers may come before the publisher
-	Replace         bool // a second publisher takes over even from a live one
-	MaxPublications int  // 0: the node's default
-	MaxViewers      int  // 0: the node's default
-	// Program is the publication that viewers get who name none, as long as it is
-	// live; "": "main", or the only one that is live.
+	Wait            bool // viewers may subscribe before a publisher is live
+	Replace         bool // a new publisher may replace a live one
+	MaxPublications int  // 0 means the node's default
+	MaxViewers      int  // 0 means the node's default
+	// Program is the publication for viewers that name none, while it is live.
+	// Otherwise they receive "main" or the only live publication.
 	Program string
 }
 
-// Create makes a room that stays until Delete. ErrRoomExists, ErrName, ErrTooMany.
+// Create creates a room that exists until Delete. It returns ErrRoomExists, ErrName,
+// ErrTooMany or ErrClosed on failure.
 func (rs *Rooms) Create(name string, s Settings) (RoomInfo, error) {
-	if !legal(name) {
+	if !validName(name) {
 		return RoomInfo{}, ErrName
 	}
 	rs.mu.Lock()
-	r, err := rs.makeLocked(name)
+	r, err := rs.createLocked(name)
 	if err != nil {
 		rs.mu.Unlock()
 		return RoomInfo{}, err
 	}
-	r.explicit, r.settings = true, s // nobody else can have seen it yet
+	r.explicit, r.settings = true, s // no other goroutine can see r yet
 	rs.mu.Unlock()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.info(), nil
 }
 
-// Update changes the settings of a room. It does not make an implicit room
-// explicit. ErrRoomNotFound.
+// Update changes the settings of a room, or returns ErrRoomNotFound. It does not make
+// an implicit room explicit.
 func (rs *Rooms) Update(name string, s Settings) (RoomInfo, error) {
-	r, err := rs.enter(name)
+	r, err := rs.lockRoom(name)
 	if err != nil {
 		return RoomInfo{}, err
 	}
-	defer r.leave()
-	r.change(s, time.Now())
+	defer r.unlockAndNotify()
+	r.applySettings(s, time.Now())
 	return r.info(), nil
 }
 
-// change gives the room other settings.
-func (r *room) change(s Settings, now time.Time) {
+// applySettings replaces the room's settings and refreshes it.
+func (r *room) applySettings(s Settings, now time.Time) {
 	if r.settings.Wait && !s.Wait {
 		r.restartLinger(now)
 	}
@@ -132,20 +134,21 @@ func (r *room) change(s Settings, now time.Time) {
 	r.refresh(now)
 }
 
-// Delete ends a room: all claims and subscriptions in it end. ErrRoomNotFound.
+// Delete removes a room and ends its claims and subscriptions, or returns
+// ErrRoomNotFound.
 func (rs *Rooms) Delete(name string) error {
-	r, err := rs.enter(name)
+	r, err := rs.lockRoom(name)
 	if err != nil {
 		return err
 	}
-	defer r.leave()
+	defer r.unlockAndNotify()
 	r.end(true)
 	return nil
 }
 
-// Info returns a room. ErrRoomNotFound.
+// Info returns a snapshot of a room, or ErrRoomNotFound.
 func (rs *Rooms) Info(name string) (RoomInfo, error) {
-	r, err := rs.enter(name)
+	r, err := rs.lockRoom(name)
 	if err != nil {
 		return RoomInfo{}, err
 	}
@@ -153,13 +156,13 @@ func (rs *Rooms) Info(name string) (RoomInfo, error) {
 	return r.info(), nil
 }
 
-// List returns all rooms by name.
+// List returns snapshots of all rooms, sorted by name.
 func (rs *Rooms) List() []RoomInfo {
 	rooms := rs.all()
 	list := make([]RoomInfo, 0, len(rooms))
 	for _, r := range rooms {
 		r.mu.Lock()
-		if !r.gone {
+		if !r.removed {
 			list = append(list, r.info())
 		}
 		r.mu.Unlock()
@@ -168,9 +171,9 @@ func (rs *Rooms) List() []RoomInfo {
 	return list
 }
 
-// Close deletes all rooms and waits until every goroutine of theirs has ended,
-// callbacks included. Tracks end when their Source does, so the publishers'
-// sessions must have ended or end upon ClaimConfig.Ended.
+// Close ends all rooms and waits for their goroutines, including callbacks. Tracks end
+// when their Source does, so publishers' sessions must already have ended or must end
+// on ClaimConfig.Ended.
 func (rs *Rooms) Close() {
 	rs.mu.Lock()
 	rs.closed = true
@@ -179,16 +182,16 @@ func (rs *Rooms) Close() {
 	for _, r := range rs.all() {
 		r.mu.Lock()
 		r.end(false)
-		r.leave()
+		r.unlockAndNotify()
 	}
 	rs.mu.Lock()
-	rs.sealed = true
+	rs.stopped = true
 	rs.mu.Unlock()
 	rs.wg.Wait()
 }
 
-// enter returns the room of that name, locked.
-func (rs *Rooms) enter(name string) (*room, error) {
+// lockRoom returns the named room with its lock held, or ErrRoomNotFound.
+func (rs *Rooms) lockRoom(name string) (*room, error) {
 	for {
 		rs.mu.Lock()
 		r, ok := rs.rooms[name]
@@ -197,35 +200,35 @@ func (rs *Rooms) enter(name string) (*room, error) {
 			return nil, ErrRoomNotFound
 		}
 		r.mu.Lock()
-		if !r.gone {
+		if !r.removed {
 			return r, nil
 		}
 		r.mu.Unlock()
 	}
 }
 
-// enterOrMake is enter, but makes an implicit room if there is none.
-func (rs *Rooms) enterOrMake(name string) (*room, error) {
+// lockOrCreateRoom is like lockRoom but creates an implicit room if none exists.
+func (rs *Rooms) lockOrCreateRoom(name string) (*room, error) {
 	for {
 		rs.mu.Lock()
 		r, ok := rs.rooms[name]
 		if !ok {
 			var err error
-			if r, err = rs.makeLocked(name); err != nil {
+			if r, err = rs.createLocked(name); err != nil {
 				rs.mu.Unlock()
 				return nil, err
 			}
 		}
 		rs.mu.Unlock()
 		r.mu.Lock()
-		if !r.gone {
+		if !r.removed {
 			return r, nil
 		}
 		r.mu.Unlock()
 	}
 }
 
-func (rs *Rooms) makeLocked(name string) (*room, error) {
+func (rs *Rooms) createLocked(name string) (*room, error) {
 	switch {
 	case rs.closed:
 		return nil, ErrClosed
@@ -239,7 +242,7 @@ func (rs *Rooms) makeLocked(name string) (*room, error) {
 	return r, nil
 }
 
-// remove forgets a room; called with the room's lock held.
+// remove removes r from the set. The room's lock must be held.
 func (rs *Rooms) remove(r *room) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
@@ -258,20 +261,20 @@ func (rs *Rooms) all() []*room {
 	return rooms
 }
 
-// spawn runs f on a goroutine that Close waits for; false after Close.
+// spawn runs f on a goroutine that Close waits for. It returns false after Close.
 func (rs *Rooms) spawn(f func()) bool {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	if rs.sealed {
+	if rs.stopped {
 		return false
 	}
 	rs.wg.Go(f)
 	return true
 }
 
-// legal tells whether a room or publication may be called so: 1 to 64 of
-// letters, digits, dot, underscore and hyphen, not beginning with a dot.
-func legal(name string) bool {
+// validName reports whether name is a valid room or publication name: 1 to 64 letters,
+// digits, dots, underscores or hyphens, not starting with a dot.
+func validName(name string) bool {
 	if name == "" || len(name) > 64 || name[0] == '.' {
 		return false
 	}
@@ -286,17 +289,17 @@ func legal(name string) bool {
 	return true
 }
 
-// at is a moment as a number.
-func (rs *Rooms) at(now time.Time) int64 { return int64(now.Sub(rs.epoch)) }
+// sinceEpoch returns now as nanoseconds since rs.epoch.
+func (rs *Rooms) sinceEpoch(now time.Time) int64 { return int64(now.Sub(rs.epoch)) }
 
-// register counts a track that is being read.
+// register adds a running track to the statistics.
 func (rs *Rooms) register(t *Track) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	rs.tracks[t] = struct{}{}
 }
 
-// unregister keeps the counters of a track that has ended.
+// unregister adds the counters of an ended track to the totals.
 func (rs *Rooms) unregister(t *Track) {
 	s := t.recv.stats(time.Now())
 	s.Bitrate = 0

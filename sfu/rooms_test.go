@@ -18,7 +18,7 @@ func TestNames(t *testing.T) {
 		strings.Repeat("x", 64): true, strings.Repeat("x", 65): false, "a%2F": false, "a\x00": false,
 	} {
 		if _, err := rs.Create(name, Settings{}); (err == nil) != ok {
-			t.Errorf("room %q: got %v, want legal %v", name, err, ok)
+			t.Errorf("room %q: got %v, want valid %v", name, err, ok)
 		}
 	}
 	_, err := rs.Publish("a", ".x", ClaimConfig{})
@@ -39,9 +39,9 @@ func TestCreateUpdateDelete(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = rs.Create("three", Settings{})
-	wantErr(t, "a room too many", err, ErrTooMany)
+	wantErr(t, "room above the limit", err, ErrTooMany)
 	_, err = rs.Publish("three", "", ClaimConfig{})
-	wantErr(t, "an implicit room too many", err, ErrTooMany)
+	wantErr(t, "implicit room above the limit", err, ErrTooMany)
 	if info, err = rs.Update("one", Settings{Replace: true}); err != nil || info.Settings != (Settings{Replace: true}) {
 		t.Errorf("update: got %+v, %v", info, err)
 	}
@@ -52,13 +52,13 @@ func TestCreateUpdateDelete(t *testing.T) {
 		t.Errorf("delete: %v", err)
 	}
 	_, err = rs.Info("one")
-	wantErr(t, "info of the deleted", err, ErrRoomNotFound)
+	wantErr(t, "info of a deleted room", err, ErrRoomNotFound)
 	_, err = rs.Update("one", Settings{})
-	wantErr(t, "update of the deleted", err, ErrRoomNotFound)
-	wantErr(t, "delete of the deleted", rs.Delete("one"), ErrRoomNotFound)
+	wantErr(t, "update of a deleted room", err, ErrRoomNotFound)
+	wantErr(t, "delete of a deleted room", rs.Delete("one"), ErrRoomNotFound)
 }
 
-func TestImplicitRoomGoesWhenEmpty(t *testing.T) {
+func TestEmptyImplicitRoomIsRemoved(t *testing.T) {
 	rs := newRooms(t, Config{})
 	p := live(t, rs, "r", "", ClaimConfig{})
 	s, err := rs.Subscribe("r", "", SubscriptionConfig{})
@@ -66,7 +66,7 @@ func TestImplicitRoomGoesWhenEmpty(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.Close()
-	p.Close() // twice does nothing
+	p.Close() // Close is idempotent
 	if info, err := rs.Info("r"); err != nil || info.Explicit || info.Viewers != 1 || len(info.Publications) != 0 {
 		t.Errorf("with a viewer left: got %+v, %v", info, err)
 	}
@@ -105,7 +105,7 @@ func TestLimits(t *testing.T) {
 		t.Fatal(err)
 	}
 	publish(t, rs, "r", "one", ClaimConfig{})
-	publish(t, rs, "r", "one", ClaimConfig{}) // nobody is live: a second claim is welcome
+	publish(t, rs, "r", "one", ClaimConfig{}) // the first claim is not live, so a second is allowed
 	_, err := rs.Publish("r", "two", ClaimConfig{})
 	wantErr(t, "publications of the room", err, ErrTooMany)
 	for range 2 {
@@ -132,7 +132,7 @@ func TestTakeover(t *testing.T) {
 		name     string
 		settings Settings
 		old, new string        // identities
-		media    bool          // of the old
+		media    bool          // the old publisher sent media
 		wait     time.Duration // after its last media
 		want     error
 	}{
@@ -143,7 +143,7 @@ func TestTakeover(t *testing.T) {
 		{"same identity", Settings{}, "ann", "ann", true, 0, nil},
 		{"other identity", Settings{}, "ann", "bob", true, 0, ErrPublicationBusy},
 		{"no identity now", Settings{}, "ann", "", true, 0, ErrPublicationBusy},
-		{"room says replace", Settings{Replace: true}, "ann", "bob", true, 0, nil},
+		{"Replace is set", Settings{Replace: true}, "ann", "bob", true, 0, nil},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
@@ -152,7 +152,7 @@ func TestTakeover(t *testing.T) {
 				if _, err := rs.Create("r", c.settings); err != nil {
 					t.Fatal(err)
 				}
-				waiting := publish(t, rs, "r", "", ClaimConfig{Identity: c.new}) // came before
+				waiting := publish(t, rs, "r", "", ClaimConfig{Identity: c.new}) // claimed before the old one started
 				old := publish(t, rs, "r", "", ClaimConfig{Identity: c.old, Session: "old"})
 				if err := old.Start(); err != nil {
 					t.Fatal(err)
@@ -170,16 +170,16 @@ func TestTakeover(t *testing.T) {
 				wantErr(t, "start", waiting.Start(), c.want)
 				synctest.Wait()
 				select {
-				case why := <-old.gone:
-					if why != EndReplaced {
-						t.Errorf("old was told %d, want %d", why, EndReplaced)
+				case reason := <-old.ended:
+					if reason != EndReplaced {
+						t.Errorf("got end reason %d, want %d", reason, EndReplaced)
 					}
-					wantErr(t, "old was told", c.want, nil)
-					wantErr(t, "start of the replaced", old.Start(), ErrClosed)
+					wantErr(t, "old claim ended", c.want, nil)
+					wantErr(t, "start of a replaced claim", old.Start(), ErrClosed)
 					_, err := old.AddTrack(TrackConfig{Kind: "video"}, newSource(t))
-					wantErr(t, "track of the replaced", err, ErrClosed)
+					wantErr(t, "track of a replaced claim", err, ErrClosed)
 				default:
-					wantErr(t, "old was not told", c.want, ErrPublicationBusy)
+					wantErr(t, "old claim not ended", c.want, ErrPublicationBusy)
 				}
 			})
 		})
@@ -193,7 +193,7 @@ func TestTakeoversDoNotFlap(t *testing.T) {
 		last := live(t, rs, "r", "", ClaimConfig{Identity: "ann"})
 		_, v := play(subscribe(t, rs, "r"))
 		if !v.bound() {
-			t.Fatal("the one that took over is not on air")
+			t.Fatal("the new publisher is not live")
 		}
 		start := func() *publisher {
 			p := publish(t, rs, "r", "", ClaimConfig{Identity: "ann"})
@@ -202,14 +202,14 @@ func TestTakeoversDoNotFlap(t *testing.T) {
 		}
 		first, second := start(), start()
 		synctest.Wait()
-		if v.from() != last.track || len(last.gone) != 0 {
-			t.Error("one too many took over at once")
+		if v.from() != last.track || len(last.ended) != 0 {
+			t.Error("got a takeover during the cooldown")
 		}
-		if len(first.gone)+len(second.gone) != 0 {
-			t.Error("one who waits was ended")
+		if len(first.ended)+len(second.ended) != 0 {
+			t.Error("a waiting claim was ended")
 		}
 		// All keep sending.
-		for n := range uint16(takeoverPause / time.Second) {
+		for n := range uint16(takeoverCooldown / time.Second) {
 			if v.from() != last.track {
 				t.Errorf("taken over again %d s later", n)
 			}
@@ -220,20 +220,20 @@ func TestTakeoversDoNotFlap(t *testing.T) {
 		}
 		second.src.write(datagram(200, 1000, vp8Key))
 		synctest.Wait()
-		if v.from() != second.track || len(last.gone) != 1 || <-last.gone != EndReplaced {
-			t.Error("not taken over when the pause was past")
+		if v.from() != second.track || len(last.ended) != 1 || <-last.ended != EndReplaced {
+			t.Error("got no takeover after the cooldown")
 		}
-		if len(first.gone) != 1 || <-first.gone != EndReplaced {
-			t.Error("the one that came too early still waits")
+		if len(first.ended) != 1 || <-first.ended != EndReplaced {
+			t.Error("the older waiting claim was not ended")
 		}
 	})
 }
 
-// Who waits to take over does so at once when there is nobody to disturb.
-func TestHeldTakeoverOfWhoIsGone(t *testing.T) {
+// A waiting claim takes over as soon as the current publisher closes or goes silent.
+func TestDelayedTakeoverAfterPublisherLeaves(t *testing.T) {
 	for name, leave := range map[string]func(*publisher){
 		"closed": (*publisher).leave,
-		"silent": func(*publisher) { time.Sleep(silence) },
+		"silent": func(*publisher) { time.Sleep(takeoverSilence) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -248,14 +248,14 @@ func TestHeldTakeoverOfWhoIsGone(t *testing.T) {
 					t.Errorf("got %+v", info.Publications)
 				}
 				next.Close()
-				wantErr(t, "start of the closed", next.Start(), ErrClosed)
+				wantErr(t, "start after Close", next.Start(), ErrClosed)
 			})
 		})
 	}
 }
 
-// Who waits to take over and leaves is not waited for.
-func TestHeldTakeoverGivenUp(t *testing.T) {
+// A waiting claim that closes does not take over.
+func TestDelayedTakeoverCancelled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rs := newRooms(t, Config{})
 		live(t, rs, "r", "", ClaimConfig{Identity: "ann"})
@@ -263,17 +263,17 @@ func TestHeldTakeoverGivenUp(t *testing.T) {
 		next := publish(t, rs, "r", "", ClaimConfig{Identity: "ann"})
 		wantErr(t, "start", next.Start(), nil)
 		next.leave()
-		time.Sleep(2 * takeoverPause)
+		time.Sleep(2 * takeoverCooldown)
 		synctest.Wait()
-		if len(p.gone) != 0 {
-			t.Error("replaced by one who has left")
+		if len(p.ended) != 0 {
+			t.Error("replaced by a closed claim")
 		}
 	})
 }
 
-// TestManyWaitToTakeOver: their number has a bound, the oldest goes, and when the
-// newest leaves the one before is next.
-func TestManyWaitToTakeOver(t *testing.T) {
+// The oldest waiting claim is evicted at the limit. If the newest closes, its
+// predecessor takes over.
+func TestWaitingClaimsAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rs := newRooms(t, Config{})
 		live(t, rs, "r", "", ClaimConfig{Identity: "ann"})
@@ -287,19 +287,19 @@ func TestManyWaitToTakeOver(t *testing.T) {
 		}
 		synctest.Wait()
 		for i, p := range all {
-			if gone := len(p.gone) != 0; gone != (i == 0) {
-				t.Errorf("number %d of those who wait: ended %t", i, gone)
+			if ended := len(p.ended) != 0; ended != (i == 0) {
+				t.Errorf("waiting claim %d: ended %t", i, ended)
 			}
 		}
 		all[maxWaiting].leave()
-		time.Sleep(takeoverPause)
+		time.Sleep(takeoverCooldown)
 		synctest.Wait()
-		if len(last.gone) != 1 || !all[maxWaiting-1].is(claimStarted) {
-			t.Error("the last who waits did not take over")
+		if len(last.ended) != 1 || !all[maxWaiting-1].is(claimStarted) {
+			t.Error("the newest waiting claim did not take over")
 		}
 		for _, p := range all[1 : maxWaiting-1] {
-			if len(p.gone) != 1 || <-p.gone != EndReplaced {
-				t.Error("somebody waits still")
+			if len(p.ended) != 1 || <-p.ended != EndReplaced {
+				t.Error("an older waiting claim was not ended")
 			}
 		}
 	})
@@ -346,7 +346,7 @@ func TestLingerEndsViewers(t *testing.T) {
 				time.Sleep(time.Minute)
 				synctest.Wait()
 				if !ended.Load() {
-					t.Error("not ended though the room waits no more")
+					t.Error("not ended after Wait was unset")
 				}
 			}
 			if s := rs.Stats(); s.Subscriptions != 0 {
@@ -356,7 +356,7 @@ func TestLingerEndsViewers(t *testing.T) {
 	}
 }
 
-func TestDeleteEndsEverybody(t *testing.T) {
+func TestDeleteEndsClaimsAndSubscriptions(t *testing.T) {
 	rs := newRooms(t, Config{})
 	p := live(t, rs, "r", "", ClaimConfig{})
 	ended := make(chan struct{})
@@ -368,8 +368,8 @@ func TestDeleteEndsEverybody(t *testing.T) {
 	if err := rs.Delete("r"); err != nil {
 		t.Fatal(err)
 	}
-	if why := <-p.gone; why != EndRoomEnded {
-		t.Errorf("the publisher was told %d, want %d", why, EndRoomEnded)
+	if reason := <-p.ended; reason != EndRoomEnded {
+		t.Errorf("got end reason %d, want %d", reason, EndRoomEnded)
 	}
 	<-ended
 	if v.bound() {
@@ -396,7 +396,7 @@ func followProgram(t *testing.T) {
 	_, v := play(s)
 	program := func(want string, from *publisher) {
 		t.Helper()
-		synctest.Wait() // events are told on a goroutine of their own
+		synctest.Wait() // events are delivered on another goroutine
 		if info, _ := rs.Info("r"); info.Program != want {
 			t.Errorf("program: got %q, want %q", info.Program, want)
 		}
@@ -444,7 +444,7 @@ func TestNamedSubscriptionStaysWithItsPublication(t *testing.T) {
 	}
 	again := live(t, rs, "r", "cam", ClaimConfig{})
 	if v.source != again.track || len(v.seqs()) != 1 {
-		t.Errorf("not bound to the publisher who came back: %v", v.seqs())
+		t.Errorf("not bound to the reconnected publisher: %v", v.seqs())
 	}
 }
 
@@ -477,7 +477,7 @@ func TestTakeoverFeedsTheSameViewers(t *testing.T) {
 		if err := silent.Start(); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(takeoverPause + handoverTime)
+		time.Sleep(takeoverCooldown + handoverTimeout)
 		synctest.Wait()
 		if info, _ := rs.Info("r"); info.Program != "side" {
 			t.Errorf("a successor without media keeps the program: %+v", info)
@@ -485,7 +485,7 @@ func TestTakeoverFeedsTheSameViewers(t *testing.T) {
 	})
 }
 
-func TestCodecTheViewerCannotPlay(t *testing.T) {
+func TestUnsupportedViewerCodec(t *testing.T) {
 	rs := newRooms(t, Config{})
 	p := live(t, rs, "r", "", ClaimConfig{})
 	s, err := rs.Subscribe("r", "", SubscriptionConfig{})
@@ -511,7 +511,7 @@ func TestCodecTheViewerCannotPlay(t *testing.T) {
 	}
 }
 
-func TestTrackThatEndsLeavesItsViewers(t *testing.T) {
+func TestEndedTrackUnbindsViewers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rs := newRooms(t, Config{})
 		p := live(t, rs, "r", "", ClaimConfig{})
@@ -542,7 +542,7 @@ func TestClosed(t *testing.T) {
 	wantErr(t, "create", err, ErrClosed)
 }
 
-// TestYield: who was told to come by another session may replace himself, for a time.
+// After Yield, a new claim may replace a live publisher until yieldTimeout.
 func TestYield(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rooms := NewRooms(DefaultConfig(), slog.New(slog.DiscardHandler))
@@ -555,7 +555,7 @@ func TestYield(t *testing.T) {
 		if err := first.Start(); err != nil {
 			t.Fatal(err)
 		}
-		come := func(want error) {
+		tryPublish := func(want error) {
 			t.Helper()
 			first.lastMedia.Store(int64(time.Since(rooms.epoch)) + 1) // it is live
 			c, err := rooms.Publish("r", "", ClaimConfig{})
@@ -566,10 +566,10 @@ func TestYield(t *testing.T) {
 				c.Close()
 			}
 		}
-		come(ErrPublicationBusy)
+		tryPublish(ErrPublicationBusy)
 		first.Yield()
-		come(nil)
-		time.Sleep(yieldTime)
-		come(ErrPublicationBusy)
+		tryPublish(nil)
+		time.Sleep(yieldTimeout)
+		tryPublish(ErrPublicationBusy)
 	})
 }

@@ -2,17 +2,17 @@ package sfu
 
 import "encoding/binary"
 
-// rtpHeader is what forwarding needs of an RTP packet (RFC 3550 section 5.1).
-// Its slices point into the datagram.
+// rtpHeader holds the parts of an RTP packet that forwarding needs (RFC 3550 section
+// 5.1). Its slices point into the datagram.
 type rtpHeader struct {
 	marker      bool
 	payloadType uint8
 	sequence    uint16
 	timestamp   uint32
 	profile     uint16 // of the header extension
-	extension   []byte // its elements; nil: none
+	extension   []byte // header extension elements; nil if absent
 	payload     []byte // without padding
-	redundant   int    // how many earlier packets it repeated; see red.go
+	redundant   int    // number of redundant blocks that it carried; see red.go
 }
 
 const (
@@ -20,7 +20,7 @@ const (
 	twoByteProfile = 0x1000 // section 4.3; the low four bits belong to the application
 )
 
-// parseRTP reads a datagram; false: it is no RTP packet.
+// parseRTP parses a datagram. It returns false if b is not a valid RTP packet.
 func parseRTP(b []byte) (h rtpHeader, ok bool) {
 	if len(b) < 12 || b[0]>>6 != 2 {
 		return h, false
@@ -56,8 +56,8 @@ func parseRTP(b []byte) (h rtpHeader, ok bool) {
 	return h, true
 }
 
-// nextExtension takes one element off the front of b. It returns id 0 when
-// there is none left, also when the rest makes no sense.
+// nextExtension returns the first header extension element of b and the remainder. It
+// returns ID 0 if b is exhausted or malformed.
 func nextExtension(profile uint16, b []byte) (id uint8, value, rest []byte) {
 	for len(b) > 0 {
 		if b[0] == 0 { // padding between elements

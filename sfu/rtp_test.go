@@ -84,7 +84,7 @@ func TestNextExtension(t *testing.T) {
 	}
 }
 
-// FuzzParseRTP: no panic, and what pion reads, we read the same.
+// FuzzParseRTP checks that parseRTP does not panic and agrees with pion.
 func FuzzParseRTP(f *testing.F) {
 	f.Add(datagram(1, 2, []byte("abc")))
 	f.Add([]byte("\x90\xe0\x01\x02\x03\x04\x05\x06\x00\x00\x00\x09\xbe\xde\x00\x01\x10a\x00\x00xyz"))
@@ -108,9 +108,9 @@ func FuzzParseRTP(f *testing.F) {
 		}
 		if !ok {
 			if p.Padding && p.PaddingSize == 0 {
-				return // pion lets that pass
+				return // pion accepts this
 			}
-			t.Fatalf("pion reads %v, we do not", p.Header)
+			t.Fatalf("rejected a packet that pion parses as %v", p.Header)
 		}
 		if h.sequence != p.SequenceNumber || h.timestamp != p.Timestamp || h.marker != p.Marker ||
 			h.payloadType != p.PayloadType || !bytes.Equal(h.payload, p.Payload) {

@@ -5,56 +5,60 @@ import (
 	"time"
 )
 
-// ErrNoLayer says that the publication has no layer that fits a selection.
+// ErrNoLayer is returned if no layer of the publication matches a selection.
 var ErrNoLayer = errors.New("sfu: no such layer")
 
 const (
-	// A change to a selected layer is given up after this many groups of
-	// pictures without a keyframe, but neither sooner nor later than this.
-	waitGroups         = 2
-	minWait, maxWait   = 2 * time.Second, 30 * time.Second
-	unknownGroup       = 2 * time.Second
-	layersToldInterval = time.Second
+	// A switch to a selected layer is abandoned after selectWaitGOPs keyframe intervals
+	// without a keyframe, clamped to the range below.
+	selectWaitGOPs               = 2
+	minSelectWait, maxSelectWait = 2 * time.Second, 30 * time.Second
+	defaultGOP                   = 2 * time.Second
+	layerNotifyInterval          = time.Second
 )
 
-// Selection is which layers of the video a viewer may be given; the zero value
-// leaves it to the gateway, which gives the best that the link carries.
+// Selection restricts the video layers that a viewer may receive. With the zero value,
+// the gateway chooses the best layer that the link can carry.
 type Selection struct {
-	RID                 string // "": any
-	MaxWidth, MaxHeight int    // of the picture; 0: any. Of a layer whose size is not known it is not asked.
-	// Layers within one stream, of video that is coded so (SVC).
+	RID                 string // "" means any
+	MaxWidth, MaxHeight int    // 0 means any; a layer of unknown size always matches
+	// Spatial and Temporal limit the layers of scalable video (SVC).
 	Spatial, Temporal LayerLimit
 }
 
-// LayerLimit says how many of the layers within a stream, from the lowest one
-// up, a viewer may be given; zero: all. Exact: so many must be there.
+// LayerLimit limits the number of SVC layers that a viewer receives, counted from the
+// base layer. Zero Layers means all. If Exact is set, the stream must have at least
+// that many.
 type LayerLimit struct {
 	Layers int
 	Exact  bool
 }
 
-// pins tells a choice by hand, which wins over the link, from a hint about the size.
-func (w Selection) pins() bool {
+// isPinned reports whether w is an explicit choice, which overrides adaptation, rather
+// than a size hint.
+func (w Selection) isPinned() bool {
 	return w.RID != "" || w.Spatial != LayerLimit{} || w.Temporal != LayerLimit{}
 }
 
-// allows tells whether a layer is among the selected.
+// allows reports whether the layer t matches the selection.
 func (w Selection) allows(t *Track) bool {
-	s := t.pictureSize()
+	s := t.frameSize()
 	return (w.RID == "" || w.RID == t.cfg.RID) &&
 		(w.MaxWidth == 0 || s.Width <= w.MaxWidth) &&
 		(w.MaxHeight == 0 || s.Height <= w.MaxHeight)
 }
 
-// Select says which layers of the video the viewer wants. The change happens
-// with the next keyframe of the layer, which the publisher is asked for; until
-// then the viewer gets what it got before. When none comes in the time of two
-// groups of pictures a choice by hand is void; a hint stays. ErrNotLive when there is no video
-// on air, ErrNoLayer when none of its layers fits, or nothing comes of those.
+// Select sets the viewer's layer selection. The switch happens at the layer's next
+// keyframe, which is requested from the publisher; until then the viewer keeps its
+// current layer. If no keyframe arrives within two keyframe intervals, an explicit
+// choice is discarded but a size hint is kept.
+//
+// Select returns ErrNotLive if there is no live video, and ErrNoLayer if no active
+// layer matches.
 func (s *Subscription) Select(want Selection) error {
 	r := s.room
 	r.mu.Lock()
-	defer r.leave()
+	defer r.unlockAndNotify()
 	if s.ended {
 		return ErrClosed
 	}
@@ -64,23 +68,22 @@ func (s *Subscription) Select(want Selection) error {
 			return ErrNotLive
 		}
 		t := p.current.choose(video, want, nil)
-		if _, ok := t.limited(want); !ok || t.silent || !want.allows(t) {
+		if _, ok := t.limitsFor(want); !ok || t.silent || !want.allows(t) {
 			return ErrNoLayer
 		}
 	}
 	s.selection, s.allocation.cause = want, CauseSelected
-	s.sinks[video].next = nil // the time to wait begins now
+	s.sinks[video].next = nil // restart the timeout
 	now := time.Now()
 	s.refresh(now)
-	r.arm(now)
+	r.armTimer(now)
 	return nil
 }
 
 func (c *Claim) hasLayers() bool { return c != nil && c.live() && len(c.layers[video]) > 0 }
 
-// Layers is a snapshot of the layers that a viewer can choose from, the best
-// first, and the rid of the one that it gets. Both are empty when the
-// publication is no simulcast.
+// Layers returns the layers that the viewer can choose from, best first, and the RID of
+// the one that it receives. Both are empty without simulcast.
 func (s *Subscription) Layers() (layers []LayerInfo, selected string) {
 	r := s.room
 	r.mu.Lock()
@@ -101,24 +104,23 @@ func (s *Subscription) Layers() (layers []LayerInfo, selected string) {
 	return layers, selected
 }
 
-// patience is when the subscription stops waiting for the layer that it
-// selected; the zero time: it does not wait for one.
-func (s *Subscription) patience() (until time.Time) {
+// selectDeadline returns when the subscription stops waiting for its selected layer, or
+// the zero time if it is not waiting.
+func (s *Subscription) selectDeadline() (until time.Time) {
 	v := &s.sinks[video]
-	if !s.selection.pins() || v.next == nil || s.cut.to != nil {
+	if !s.selection.isPinned() || v.next == nil || s.switching.to != nil {
 		return until
 	}
 	v.next.mu.Lock()
-	interval := v.next.group.interval
+	interval := v.next.gop.interval
 	v.next.mu.Unlock()
 	if interval == 0 {
-		interval = unknownGroup
+		interval = defaultGOP
 	}
-	return v.since.Add(min(max(waitGroups*interval, minWait), maxWait))
+	return v.since.Add(min(max(selectWaitGOPs*interval, minSelectWait), maxSelectWait))
 }
 
-// layerState is what a viewer is told of layers, as far as telling it again
-// depends on it.
+// layerState is the state whose change triggers a LayersChanged notification.
 type layerState struct {
 	claim    *Claim
 	revision uint64
@@ -127,10 +129,11 @@ type layerState struct {
 	pinned   bool
 }
 
-// layerState is the one of now; zero where there are no layers, and never was a change.
+// layerState returns the current state. It is zero without simulcast if the layer has
+// never changed.
 func (s *Subscription) layerState(p *publication) (state layerState) {
 	if p != nil && p.current.hasLayers() && p.current.layered.Load() {
-		state = layerState{claim: p.current, revision: p.current.revision, track: s.layerOf(p.current), pinned: s.selection.pins()}
+		state = layerState{claim: p.current, revision: p.current.revision, track: s.layerOf(p.current), pinned: s.selection.isPinned()}
 	}
 	if l := s.allocation.layer; l != (Layer{Cause: CauseStart}) {
 		state.layer = l
@@ -138,7 +141,7 @@ func (s *Subscription) layerState(p *publication) (state layerState) {
 	return state
 }
 
-// layerOf is which layer of a claim the viewer gets, nil: none yet, or another's.
+// layerOf returns the layer of c that the viewer receives, or nil if there is none.
 func (s *Subscription) layerOf(c *Claim) *Track {
 	if t := s.sinks[video].track; t != nil && t.claim == c && !s.allocation.layer.Paused {
 		return t
@@ -146,20 +149,20 @@ func (s *Subscription) layerOf(c *Claim) *Track {
 	return nil
 }
 
-// tellLayers tells the viewer of its layers, when there is news. If it is too
-// soon for that, again is when to call once more.
-func (s *Subscription) tellLayers(p *publication, now time.Time) (again time.Time) {
+// notifyLayers notifies the viewer if its layer state has changed. If the rate limit
+// prevents that, it returns when to retry.
+func (s *Subscription) notifyLayers(p *publication, now time.Time) (retryAt time.Time) {
 	state := s.layerState(p)
 	switch {
-	case s.cfg.LayersChanged == nil || !s.started || state == s.told:
-		return again
-	case now.Sub(s.toldAt) < layersToldInterval:
-		return s.toldAt.Add(layersToldInterval)
+	case s.cfg.LayersChanged == nil || !s.started || state == s.notified:
+		return retryAt
+	case now.Sub(s.notifiedAt) < layerNotifyInterval:
+		return s.notifiedAt.Add(layerNotifyInterval)
 	}
-	if state.layer != s.told.layer {
-		s.room.event(Event{Type: LayerChanged, Publication: s.target(), Session: s.cfg.Session, Before: s.told.layer, Reception: s.reception(now)})
+	if state.layer != s.notified.layer {
+		s.room.emit(Event{Type: LayerChanged, Publication: s.target(), Session: s.cfg.Session, Before: s.notified.layer, Reception: s.reception(now)})
 	}
-	s.told, s.toldAt = state, now
+	s.notified, s.notifiedAt = state, now
 	s.room.rooms.events.call(s.cfg.LayersChanged)
-	return again
+	return retryAt
 }

@@ -4,9 +4,9 @@ import "testing"
 
 func TestUnwrap(t *testing.T) {
 	type in struct {
-		n    uint16
-		want uint64 // relative to 2<<16
-		how  unwrapped
+		n      uint16
+		want   uint64 // relative to 2<<16
+		result unwrapResult
 	}
 	cases := []struct {
 		name string
@@ -25,11 +25,11 @@ func TestUnwrap(t *testing.T) {
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
-			s := sequence{reach: 256}
+			s := seqUnwrapper{maxMisorder: 256}
 			for i, in := range c.in {
-				got, how := s.unwrap(in.n)
-				if how != in.how || how != suspended && (got != 2<<16+in.want || uint16(got) != in.n && how == accepted) {
-					t.Errorf("number %d, %d: got %d, %v, want %d, %v", i, in.n, int64(got-2<<16), how, in.want, in.how)
+				got, result := s.unwrap(in.n)
+				if result != in.result || result != suspended && (got != 2<<16+in.want || uint16(got) != in.n && result == accepted) {
+					t.Errorf("number %d, %d: got %d, %v, want %d, %v", i, in.n, int64(got-2<<16), result, in.want, in.result)
 				}
 			}
 		})
@@ -37,27 +37,27 @@ func TestUnwrap(t *testing.T) {
 }
 
 func TestUnwrapStaysAboveTheFirstWrap(t *testing.T) {
-	s := sequence{reach: videoRing}
+	s := seqUnwrapper{maxMisorder: videoRing}
 	s.unwrap(0)
 	for back := range uint16(videoRing) {
-		if got, how := s.unwrap(-back); how != accepted || got < 1<<16 {
-			t.Fatalf("%d back: got %d, %v", back, got, how)
+		if got, result := s.unwrap(-back); result != accepted || got < 1<<16 {
+			t.Fatalf("%d back: got %d, %v", back, got, result)
 		}
 	}
 }
 
-func TestRenumbering(t *testing.T) {
-	var r renumbering
+func TestSeqMapper(t *testing.T) {
+	var r seqMapper
 	want := func(wire, seq uint64) {
 		t.Helper()
-		if got := r.number(wire); got != seq {
-			t.Errorf("number(%d): got %d, want %d", wire, got, seq)
+		if got := r.translate(wire); got != seq {
+			t.Errorf("translate(%d): got %d, want %d", wire, got, seq)
 		}
 	}
 	want(100, 100)
 	r.insert(110)
 	want(109, 109)
-	want(110, 111) // 110 is the inserted one
+	want(110, 111) // 110 is the inserted packet
 	r.insert(112)
 	want(111, 112)
 	want(112, 114)
@@ -69,5 +69,5 @@ func TestRenumbering(t *testing.T) {
 	}
 	want(1990, 1990+102)
 	want(1989, 1989+101)
-	want(1, 1+102-maxSteps) // long out of reach
+	want(1, 1+102-maxSteps) // older than all retained steps
 }

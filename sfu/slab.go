@@ -3,18 +3,18 @@ package sfu
 import "github.com/sluicemedia/sluice/egress"
 
 const (
-	// What is allocated at a time: payload of some thirty packets of video and
-	// some dozen of audio. All that is kept of a track is kept in the order in
-	// which it came, so that hardly more of it lives on than is in use.
+	// Slab sizes in bytes, enough for about thirty video packets or a few dozen audio
+	// packets. A track releases packets in arrival order, so slabs retain little unused
+	// memory.
 	videoSlab = 32 << 10
 	audioSlab = 4 << 10
-	// slabPackets is the same for what is known of packets.
+	// slabPackets is the slab size for packet metadata, in elements.
 	slabPackets = 32
 )
 
-// slab is where a track's packets lie: one allocation does for many, and the
-// garbage collector has few objects to look at. Nothing of it is used twice.
-// It belongs to the reading goroutine.
+// slab allocates a track's packets in bulk, which reduces allocations and the number of
+// objects that the garbage collector scans. Memory is never reused. Only the read
+// goroutine uses it.
 type slab struct {
 	size       int
 	payload    []byte
@@ -23,10 +23,10 @@ type slab struct {
 	blocks     []egress.Block
 }
 
-// bytes returns an empty slice with room for exactly n bytes.
+// bytes returns an empty slice with capacity n.
 func (s *slab) bytes(n int) []byte {
 	if n > s.size/4 {
-		return make([]byte, 0, n) // rare, and would waste too much of a piece
+		return make([]byte, 0, n) // rare, and would waste too much of a slab
 	}
 	if n > len(s.payload) {
 		s.payload = make([]byte, s.size)

@@ -47,7 +47,7 @@ func (s *stream) frame(timestamp uint32, payloads ...[]byte) {
 	}
 }
 
-// joined returns what a viewer gets that joins now.
+// joined returns the packets that a new viewer would receive.
 func (s *stream) joined() []*egress.Packet {
 	v := &viewer{}
 	s.attach(v, egress.Format{}, nil, true)
@@ -75,13 +75,13 @@ func bits(text string) (b []byte) {
 	return b
 }
 
-// syntax makes the payloads of one codec.
+// syntax builds the payloads of one codec.
 type syntax struct {
-	codec                      string
-	sets                       [][]byte // one unit each
-	delimiter, sei, filler     []byte
-	key, delta                 []byte
-	aggregate, single, halving func(units ...[]byte) [][]byte
+	codec                         string
+	sets                          [][]byte // one unit each
+	delimiter, sei, filler        []byte
+	key, delta                    []byte
+	aggregate, single, fragmented func(units ...[]byte) [][]byte
 }
 
 func h265NAL(kind byte, text string) []byte { return append([]byte{kind << 1, 1}, bits(text)...) }
@@ -101,7 +101,7 @@ func nalSyntax(s syntax, aggregate []byte, fragment func(nal []byte, flags byte)
 		}
 		return [][]byte{b}
 	}
-	s.halving = func(units ...[]byte) (payloads [][]byte) {
+	s.fragmented = func(units ...[]byte) (payloads [][]byte) {
 		for _, u := range units {
 			body := u[len(aggregate):]
 			payloads = append(payloads, append(fragment(u, 0x80), body[:len(body)/2]...), append(fragment(u, 0x40), body[len(body)/2:]...))
@@ -154,7 +154,7 @@ func av1Syntax() syntax {
 			}
 			return [][]byte{b}
 		},
-		halving: func(units ...[]byte) (payloads [][]byte) {
+		fragmented: func(units ...[]byte) (payloads [][]byte) {
 			for _, u := range units {
 				payloads = append(payloads, append([]byte{y | one | first(u)}, u[:len(u)/2]...), append([]byte{z | one}, u[len(u)/2:]...))
 			}
@@ -163,8 +163,9 @@ func av1Syntax() syntax {
 	}
 }
 
-// headed returns the units of a picture with a delimiter, parameter sets and SEI before it.
-func (s syntax) headed(picture []byte) [][]byte {
+// withHeaders returns the units of a picture with a delimiter, parameter sets and SEI
+// before it.
+func (s syntax) withHeaders(picture []byte) [][]byte {
 	return slices.Concat([][]byte{s.delimiter}, s.sets, [][]byte{s.sei, picture})
 }
 

@@ -10,9 +10,9 @@ import (
 
 type output = Output
 
-// Sink is where a subscription sends one kind of media: a stream of the viewer
-// and how the viewer's offer calls a codec (false: it cannot decode it).
-// Format must return at once and call nothing of this package.
+// Sink is the destination for one kind of a subscription's media. Format maps a codec
+// to its format in the viewer's offer, or returns false if the viewer cannot decode it.
+// Format must not block or call into this package.
 type Sink struct {
 	Stream *egress.Stream
 	Format func(webrtc.RTPCodecCapability) (egress.Format, bool)
@@ -21,94 +21,95 @@ type Sink struct {
 // SubscriptionConfig describes a viewer's session.
 type SubscriptionConfig struct {
 	Session string
-	// Ended is called, on a goroutine of its own, when the room was deleted or
-	// nobody published for the time of Linger.
+	// Ended is called on its own goroutine when the room ends, or after Config.Linger
+	// without a publisher.
 	Ended func()
-	// OnAir is told when what the viewer watches goes on air and off it, each in
-	// turn, beginning with true; nil: nobody. It is called in order, without
-	// locks, and must not block. It may come late: after Ended, even after Close.
+	// OnAir, if not nil, is called when the viewer's publication goes live or offline.
+	// The values alternate, starting with true. It is called in order, without locks,
+	// and must not block. A call may arrive after Ended or Close.
 	OnAir func(live bool)
-	// LayersChanged is told when other layers of a simulcast are there, or the
-	// viewer gets another or none; once in a second at most, and as OnAir is. Layers
-	// and Reception say more.
+	// LayersChanged is called when the available simulcast layers or the viewer's layer
+	// change, at most once per second and under the same rules as OnAir. Call Layers
+	// and Reception for details.
 	LayersChanged func()
 }
 
-// Subscription is one viewer's session on a publication, or on the room's
-// program when it was made without a name.
+// Subscription is one viewer's session on a publication, or on the room's program if it
+// was created without a name.
 type Subscription struct {
 	room *room
-	name string // of the publication; "": whatever is the program
+	name string // publication name; "" follows the program
 	cfg  SubscriptionConfig
 
 	// Guarded by the room's lock.
 	started, ended bool
-	onAir          bool
-	idleSince      time.Time // since when nothing is on air; zero: something is
+	live           bool
+	idleSince      time.Time // when the publication went offline; zero while it is live
 	sinks          [kinds]sink
 	selection      Selection
-	told           layerState // at the last call of LayersChanged
-	toldAt         time.Time
-	// restless: it waits for a keyframe of another track, or has not been told
-	// yet what it is to be told of layers. It must be looked at, though nothing
-	// changes for the others.
-	restless bool
-	cut      cut
+	notified       layerState // at the last call of LayersChanged
+	notifiedAt     time.Time
+	// pending is set while the subscription waits for a keyframe of another track or
+	// for a delayed layer notification. It then needs a refresh even if nothing changes
+	// for other subscriptions.
+	pending   bool
+	switching programSwitch
 
 	allocation allocation
 }
 
-// sink is one kind of media of a subscription.
+// sink is the state of one kind of a subscription's media.
 type sink struct {
-	out    output // nil: not wanted
+	out    output // nil if the viewer does not want this kind
 	format func(webrtc.RTPCodecCapability) (egress.Format, bool)
-	track  *Track // what was last chosen for it
-	bound  bool   // out was attached to track; false: the viewer cannot decode it
-	held   bool   // it was taken off track for the sake of its link, and goes on with a keyframe
-	seat   *seat  // on track, while bound
-	// next is the layer that out changes to with its next keyframe, nil: none.
+	track  *Track // the track last chosen
+	bound  bool   // out is attached to track; false if the viewer cannot decode it
+	held   bool   // detached because of congestion; resumes at a keyframe
+	slot   *slot  // position in track.targets while bound
+	// next is the layer that out switches to at its next keyframe, or nil.
 	next *Track
-	// limits are what track was told of last.
-	limits limits
+	// limits holds the SVC limits last applied to track.
+	limits layerLimits
 	since  time.Time // when next was chosen
 }
 
-// Subscribe registers a viewer. ErrNotLive when nothing is on air and the room
-// does not say wait; ErrRoomNotFound when there is no such room; ErrTooMany.
+// Subscribe registers a viewer. It returns ErrNotLive if the publication is not live
+// and Settings.Wait is unset, ErrRoomNotFound if there is no such room, and ErrTooMany
+// if the room is full.
 func (rs *Rooms) Subscribe(roomName, publication string, cfg SubscriptionConfig) (*Subscription, error) {
-	if !legal(roomName) || publication != "" && !legal(publication) {
+	if !validName(roomName) || publication != "" && !validName(publication) {
 		return nil, ErrName
 	}
-	r, err := rs.enter(roomName)
+	r, err := rs.lockRoom(roomName)
 	if err != nil {
 		return nil, err
 	}
-	defer r.leave()
+	defer r.unlockAndNotify()
 	s := &Subscription{room: r, name: publication, cfg: cfg}
 	s.allocation.sub = s
 	p := r.publications[s.target()]
 	if (p == nil || !p.live()) && !r.settings.Wait {
 		return nil, ErrNotLive
 	}
-	if full(len(r.subscriptions), limit(r.settings.MaxViewers, rs.cfg.MaxViewers)) {
+	if atLimit(len(r.subscriptions), limit(r.settings.MaxViewers, rs.cfg.MaxViewers)) {
 		return nil, ErrTooMany
 	}
 	r.subscriptions[s] = struct{}{}
 	s.count(1)
-	r.audience.enter(s)
+	r.localViewers.add(s)
 	if p == nil || !p.live() {
 		s.idleSince = time.Now()
 	} else {
-		s.tell(true)
+		s.setLive(true)
 	}
 	return s, nil
 }
 
-// count adds the subscription to those of the room that wait for something to
-// be on air, if it is one, n times. The room's lock is held; whoever changes what
-// count looks at takes the subscription out before and puts it in again after.
+// count adds n to the room's waiting and idle counts if the subscription belongs in
+// them. To change a field that count reads, call count(-1) before and count(1) after.
+// The room's lock must be held.
 func (s *Subscription) count(n int) {
-	if s.onAir || s.ended {
+	if s.live || s.ended {
 		return
 	}
 	s.room.waiting += n
@@ -117,21 +118,22 @@ func (s *Subscription) count(n int) {
 	}
 }
 
-// tell says whether something is on air, when that is news; called with the
-// room's lock held.
-func (s *Subscription) tell(live bool) {
-	if s.onAir == live {
+// setLive records whether the viewer's publication is live and queues OnAir if that
+// changed. The room's lock must be held.
+func (s *Subscription) setLive(live bool) {
+	if s.live == live {
 		return
 	}
 	s.count(-1)
-	s.onAir = live
+	s.live = live
 	s.count(1)
 	if s.cfg.OnAir != nil {
 		s.room.rooms.events.call(func() { s.cfg.OnAir(live) })
 	}
 }
 
-// Codecs are those on air now, for the answer to prefer; empty when not live.
+// Codecs returns the publication's current codecs, for the SDP answer to prefer. It is
+// empty if the publication is not live.
 func (s *Subscription) Codecs() []webrtc.RTPCodecCapability {
 	s.room.mu.Lock()
 	defer s.room.mu.Unlock()
@@ -139,15 +141,15 @@ func (s *Subscription) Codecs() []webrtc.RTPCodecCapability {
 	if p := s.room.publications[s.target()]; p != nil {
 		for k := range kinds {
 			if t := p.current.choose(k, Selection{}, nil); t != nil {
-				codecs = append(codecs, t.carried())
+				codecs = append(codecs, t.actualCodec())
 			}
 		}
 	}
 	return codecs
 }
 
-// Start binds the sinks (nil: that kind is not wanted): media flows from now
-// on, from the last keyframe, and over every change of publisher or program.
+// Start binds the sinks; pass nil for an unwanted kind. Media starts at the last
+// keyframe and continues across publisher and program changes.
 func (s *Subscription) Start(audio, video *Sink) {
 	var sinks [kinds]sink
 	for k, from := range [kinds]*Sink{audio, video} {
@@ -161,7 +163,7 @@ func (s *Subscription) Start(audio, video *Sink) {
 func (s *Subscription) start(sinks [kinds]sink) {
 	r := s.room
 	r.mu.Lock()
-	defer r.leave()
+	defer r.unlockAndNotify()
 	if s.started || s.ended {
 		return
 	}
@@ -169,23 +171,23 @@ func (s *Subscription) start(sinks [kinds]sink) {
 	s.started, s.sinks = true, sinks
 	s.count(1)
 	if stream, ok := sinks[video].out.(*egress.Stream); ok {
-		s.allocation.adapt(stream)
+		s.allocation.startAdaptation(stream)
 		stream.OnLostStart(s.lostStart)
 	}
 	p, now := r.publications[s.target()], time.Now()
 	s.bind(p, now)
-	s.tellLayers(p, now)
+	s.notifyLayers(p, now)
 }
 
 // Close ends the subscription.
 func (s *Subscription) Close() {
 	r := s.room
 	r.mu.Lock()
-	defer r.leave()
+	defer r.unlockAndNotify()
 	s.remove()
 }
 
-// end is Close by the room: the owner is told.
+// end closes the subscription on behalf of the room and calls Ended.
 func (s *Subscription) end() {
 	if s.remove() && s.cfg.Ended != nil {
 		s.room.rooms.spawn(s.cfg.Ended)
@@ -200,27 +202,27 @@ func (s *Subscription) remove() bool {
 	s.ended = true
 	s.bind(nil, time.Now())
 	delete(s.room.subscriptions, s)
-	s.room.audience.leave(s)
-	s.rest(false)
+	s.room.localViewers.remove(s)
+	s.setPending(false)
 	return true
 }
 
-// refresh is what room.refresh does for one subscription.
+// refresh rebinds the subscription, sends due notifications and applies its timeouts.
 func (s *Subscription) refresh(now time.Time) {
 	r := s.room
 	p := r.publications[s.target()]
 	s.bind(p, now)
-	if until := s.patience(); !until.IsZero() && due(until, now, &r.deadlines.some) {
+	if until := s.selectDeadline(); !until.IsZero() && due(until, now, &r.deadlines.pending) {
 		s.selection = Selection{}
 		s.bind(p, now)
 	}
 	live := p != nil && p.live()
-	s.tell(live)
-	again := s.tellLayers(p, now)
-	if !again.IsZero() {
-		due(again, now, &r.deadlines.some)
+	s.setLive(live)
+	retryAt := s.notifyLayers(p, now)
+	if !retryAt.IsZero() {
+		due(retryAt, now, &r.deadlines.pending)
 	}
-	s.rest(s.sinks[video].next != nil || s.cut.to != nil || !again.IsZero())
+	s.setPending(s.sinks[video].next != nil || s.switching.to != nil || !retryAt.IsZero())
 	if live {
 		s.idleSince = time.Time{}
 		return
@@ -233,19 +235,19 @@ func (s *Subscription) refresh(now time.Time) {
 	}
 }
 
-// rest sets whether the subscription is restless.
-func (s *Subscription) rest(restless bool) {
+// setPending adds the subscription to the room's pending set or removes it.
+func (s *Subscription) setPending(pending bool) {
 	switch {
-	case restless == s.restless:
-	case restless:
-		s.room.restless[s] = struct{}{}
+	case pending == s.pending:
+	case pending:
+		s.room.pending[s] = struct{}{}
 	default:
-		delete(s.room.restless, s)
+		delete(s.room.pending, s)
 	}
-	s.restless = restless
+	s.pending = pending
 }
 
-// target is the name of the publication that the viewer should get now.
+// target returns the name of the publication that the viewer should receive.
 func (s *Subscription) target() string {
 	if s.name != "" {
 		return s.name
@@ -253,8 +255,8 @@ func (s *Subscription) target() string {
 	return s.room.program
 }
 
-// bind moves the sinks to the tracks of p, nil: to none. Audio goes first, so
-// that it need not wait for the burst of the video's backlog.
+// bind moves the sinks to the tracks of p, or detaches them if p is nil. Audio is bound
+// first so that it does not wait behind the video backlog.
 func (s *Subscription) bind(p *publication, now time.Time) {
 	var to [kinds]*Track
 	for k := range kinds {
@@ -265,16 +267,16 @@ func (s *Subscription) bind(p *publication, now time.Time) {
 			to[k] = nil
 		}
 	}
-	g := s.allocation.allot(to[video], now)
-	how, stay := s.cutTo(p, g.track, now)
+	g := s.allocation.allocate(to[video], now)
+	mode, stay := s.planSwitch(p, g.track, now)
 	if stay {
 		return
 	}
-	s.sinks[audio].move(to[audio], changeAnew, s.room.rooms, now)
-	s.allocation.give(g, how, now)
+	s.sinks[audio].move(to[audio], switchAsJoin, s.room.rooms, now)
+	s.allocation.apply(g, mode, now)
 }
 
-func (s *sink) move(t *Track, how change, rs *Rooms, now time.Time) {
+func (s *sink) move(t *Track, mode switchMode, rs *Rooms, now time.Time) {
 	if s.out == nil {
 		return
 	}
@@ -282,40 +284,39 @@ func (s *sink) move(t *Track, how change, rs *Rooms, now time.Time) {
 		s.next = nil
 		return
 	}
-	if t != nil && !t.muted.Load() && (s.held || s.bound && s.track.claim == t.claim && s.track.present()) {
+	if t != nil && !t.muted.Load() && (s.held || s.bound && s.track.claim == t.claim && s.track.isAvailable()) {
 		if !s.ready(t, now) {
 			return
 		}
-		how = changeKeyed
+		mode = switchAtKeyframe
 	}
 	from := s.track
 	if s.bound {
-		from.detach(s.seat)
+		from.detach(s.slot)
 	}
-	s.track, s.bound, s.seat, s.next, s.limits, s.held = t, false, nil, nil, limits{}, false
+	s.track, s.bound, s.slot, s.next, s.limits, s.held = t, false, nil, nil, layerLimits{}, false
 	if t == nil {
 		return
 	}
-	f, ok := s.format(t.carried())
+	f, ok := s.format(t.actualCodec())
 	switch {
 	case !ok:
 		rs.unplayable.Add(1)
 		return
-	case how == changeKeyed:
-		s.seat = t.join(s.out, f)
+	case mode == switchAtKeyframe:
+		s.slot = t.join(s.out, f)
 	default:
-		s.seat = t.attach(s.out, f, from, how == changeLate)
+		s.slot = t.attach(s.out, f, from, mode == switchFromCache)
 	}
 	s.bound = true
 }
 
-// ready tells whether the viewer can change over to a track now. If not, the
-// keyframe that it waits for is asked for.
+// ready reports whether the viewer can switch to t now. If not, it requests a keyframe.
 func (s *sink) ready(t *Track, now time.Time) bool {
-	if !t.awaited.Swap(true) && t.numbered { // before the look: a keyframe that comes after it is told of
-		t.claim.room.stir()
+	if !t.awaited.Swap(true) && t.numbered { // set first, so that a keyframe arriving after the check is signalled
+		t.claim.room.notifyFollowers()
 	}
-	if t.fresh(now) {
+	if t.hasFreshKeyframe(now) {
 		return true
 	}
 	if s.next != t {
@@ -325,10 +326,10 @@ func (s *sink) ready(t *Track, now time.Time) bool {
 	return false
 }
 
-// restrict lets the viewer have some layers of scalable video only.
-func (s *sink) restrict(l limits) {
+// restrict limits the SVC layers that the viewer receives.
+func (s *sink) restrict(l layerLimits) {
 	if s.bound && l != s.limits {
 		s.limits = l
-		s.track.restrict(s.seat, l)
+		s.track.restrict(s.slot, l)
 	}
 }

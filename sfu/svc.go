@@ -5,16 +5,16 @@ import (
 	"github.com/sluicemedia/sluice/sfu/bitstream"
 )
 
-// place says which layers of scalable video (SVC) a packet belongs to.
-type place struct {
+// layerPosition identifies the layer of scalable video (SVC) that a packet belongs to.
+type layerPosition struct {
 	spatial, temporal int
-	up                bool // whoever has the layers below may go on with this picture's
+	up                bool // switching point: a receiver of the lower layers may add this one
 	end               bool // last packet of the layer's frame
 }
 
-// placeOf reads the payload descriptor of VP8 or VP9. In other codecs the
-// layers are not told apart.
-func placeOf(c bitstream.Codec, payload []byte) (p place) {
+// parseLayerPosition reads the VP8 or VP9 payload descriptor. Other codecs are treated
+// as a single layer.
+func parseLayerPosition(c bitstream.Codec, payload []byte) (p layerPosition) {
 	switch c {
 	case bitstream.VP8:
 		if d := bitstream.ParseVP8(payload); d.Temporal > 0 && d.Length > 0 {
@@ -22,72 +22,75 @@ func placeOf(c bitstream.Codec, payload []byte) (p place) {
 		}
 	case bitstream.VP9:
 		d := bitstream.ParseVP9(payload)
-		p = place{spatial: d.Spatial, temporal: d.Temporal, up: d.Up, end: d.End}
+		p = layerPosition{spatial: d.Spatial, temporal: d.Temporal, up: d.Up, end: d.End}
 	default:
 	}
 	return p
 }
 
-// limits are how many layers a viewer is given; zero: all.
-type limits struct{ spatial, temporal int }
+// layerLimits holds the number of SVC layers that a viewer receives. Zero means all.
+type layerLimits struct{ spatial, temporal int }
 
-// restriction is what a target is to be given and what it gets now: fewer from
-// the next picture on, more from one on that can be begun with.
-type restriction struct {
-	wanted, now limits
-	timestamp   uint32 // of the picture that now was last thought of for
+// layerFilter holds a target's wanted and current SVC limits. A reduction takes effect
+// at the next frame, and an increase at the next keyframe or switching point.
+type layerFilter struct {
+	wanted, current layerLimits
+	timestamp       uint32 // of the frame for which current was last updated
 }
 
-// fewer is the lesser of two limits.
-func fewer(a, b int) bool { return a != 0 && (b == 0 || a < b) }
+// isStricter reports whether limit a allows fewer layers than limit b.
+func isStricter(a, b int) bool { return a != 0 && (b == 0 || a < b) }
 
-// over tells whether a layer, counted from 0, is beyond a limit.
-func over(layer, limit int) bool { return limit != 0 && layer >= limit }
+// exceedsLimit reports whether the zero-based layer is beyond limit.
+func exceedsLimit(layer, limit int) bool { return limit != 0 && layer >= limit }
 
-// drops tells whether a packet is not for the viewer, and whether it is the
-// last one of its picture for him.
-func (r *restriction) drops(p *egress.Packet, at place) (drop, last bool) {
+// filter reports whether to drop p, and whether p is the last packet of its frame that
+// the viewer receives.
+func (r *layerFilter) filter(p *egress.Packet, at layerPosition) (drop, last bool) {
 	if p.Timestamp != r.timestamp || p.Key {
 		r.timestamp = p.Timestamp
-		if p.Key || fewer(r.wanted.spatial, r.now.spatial) {
-			r.now.spatial = r.wanted.spatial
+		if p.Key || isStricter(r.wanted.spatial, r.current.spatial) {
+			r.current.spatial = r.wanted.spatial
 		}
-		if p.Key || at.up || fewer(r.wanted.temporal, r.now.temporal) {
-			r.now.temporal = r.wanted.temporal
+		if p.Key || at.up || isStricter(r.wanted.temporal, r.current.temporal) {
+			r.current.temporal = r.wanted.temporal
 		}
 	}
-	drop = over(at.spatial, r.now.spatial) || over(at.temporal, r.now.temporal)
-	return drop, !drop && at.end && at.spatial+1 == r.now.spatial
+	drop = exceedsLimit(at.spatial, r.current.spatial) || exceedsLimit(at.temporal, r.current.temporal)
+	return drop, !drop && at.end && at.spatial+1 == r.current.spatial
 }
 
-// free: all layers are given, and are to be.
-func (r *restriction) free() bool { return r.wanted == (limits{}) && r.now == (limits{}) }
+// passesAll reports whether neither the wanted nor the current limits drop any layer.
+func (r *layerFilter) passesAll() bool {
+	return r.wanted == (layerLimits{}) && r.current == (layerLimits{})
+}
 
-// restrict sets how many layers a viewer is given.
-func (t *Track) restrict(at *seat, l limits) {
+// restrict sets a viewer's SVC limits.
+func (t *Track) restrict(at *slot, l layerLimits) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	r := &t.targets[at.index].restriction
-	before := r.free()
+	r := &t.targets[at.index].filter
+	before := r.passesAll()
 	r.wanted = l
-	if fewer(r.now.spatial, l.spatial) {
+	if isStricter(r.current.spatial, l.spatial) {
 		t.RequestKeyframe()
 	}
-	t.count(before, r.free())
+	t.updateRestricted(before, r.passesAll())
 }
 
-// count follows how many viewers are restricted, when one may have changed.
-func (t *Track) count(before, free bool) {
+// updateRestricted updates t.restricted after a target's filter may have changed.
+func (t *Track) updateRestricted(wasUnrestricted, unrestricted bool) {
 	switch {
-	case before && !free:
+	case wasUnrestricted && !unrestricted:
 		t.restricted++
-	case !before && free:
+	case !wasUnrestricted && unrestricted:
 		t.restricted--
 	}
 }
 
-// note counts the layers that are seen; called with the lock held.
-func (t *Track) note(at place, size int) {
+// recordLayers records the SVC layers seen in the stream. The track's lock must be
+// held.
+func (t *Track) recordLayers(at layerPosition, size int) {
 	if at.spatial >= int(t.spatial.Load()) {
 		t.spatial.Store(int32(at.spatial) + 1)
 	}
@@ -99,15 +102,16 @@ func (t *Track) note(at place, size int) {
 	}
 }
 
-// variants are what a packet is to viewers who are given some layers only. Each
-// is made once, for the first viewer who needs it.
+// variants holds the rewritten forms of a packet for viewers with SVC limits. Each is
+// created once, on first use.
 type variants struct {
 	slab    *slab
-	skipped *egress.Packet // left out without a gap
-	ending  *egress.Packet // the last one of its picture
+	skipped *egress.Packet // see skip
+	ending  *egress.Packet // see end
 }
 
-// skip is p as viewers see it who do not get it.
+// skip returns an empty placeholder for p, which viewers skip without a sequence number
+// gap.
 func (v *variants) skip(p *egress.Packet) *egress.Packet {
 	if v.skipped == nil {
 		v.skipped = v.slab.packet()
@@ -116,8 +120,8 @@ func (v *variants) skip(p *egress.Packet) *egress.Packet {
 	return v.skipped
 }
 
-// end is p with the marker, which stands on the last packet of a picture (RFC
-// 9628 section 4.1).
+// end returns a copy of p with the marker bit, which belongs on the last packet of a
+// picture (RFC 9628 section 4.1).
 func (v *variants) end(p *egress.Packet) *egress.Packet {
 	if v.ending == nil {
 		v.ending = v.slab.packet()
@@ -127,24 +131,25 @@ func (v *variants) end(p *egress.Packet) *egress.Packet {
 	return v.ending
 }
 
-// writeRestricted writes a packet to a viewer who is given some layers only.
-// Called with the lock held.
-func (t *Track) writeRestricted(v *target, p *egress.Packet, at place, as *variants) {
-	drop, last := v.restriction.drops(p, at)
-	t.count(false, v.restriction.free())
+// writeRestricted writes a packet to a viewer with SVC limits. The track's lock must be
+// held.
+func (t *Track) writeRestricted(v *target, p *egress.Packet, at layerPosition, variants *variants) {
+	drop, last := v.filter.filter(p, at)
+	t.updateRestricted(false, v.filter.passesAll())
 	switch {
 	case drop && p.Seq == t.newest:
-		v.out.Write(as.skip(p))
-	case drop: // late: its place was kept free
+		v.out.Write(variants.skip(p))
+	case drop: // late: its sequence number is already reserved
 	case last && !p.Marker:
-		v.out.Write(as.end(p))
+		v.out.Write(variants.end(p))
 	default:
 		v.out.Write(p)
 	}
 }
 
-// limited tells how a selection is met by the track; false: it cannot be.
-func (t *Track) limited(want Selection) (l limits, ok bool) {
+// limitsFor returns the SVC limits that satisfy want, or false if the track cannot
+// satisfy it.
+func (t *Track) limitsFor(want Selection) (l layerLimits, ok bool) {
 	spatial, temporal := max(1, int(t.spatial.Load())), max(1, int(t.temporal.Load()))
 	if want.Spatial.Exact && want.Spatial.Layers > spatial || want.Temporal.Exact && want.Temporal.Layers > temporal {
 		return l, false
@@ -155,8 +160,8 @@ func (t *Track) limited(want Selection) (l limits, ok bool) {
 	if want.Temporal.Layers < temporal {
 		l.temporal = want.Temporal.Layers
 	}
-	// Decoders of VP8 wait for every picture whose number they miss, unless the
-	// one in hand is of the lowest layer: nothing between that and all.
+	// VP8 decoders wait for every missing picture ID unless the current frame is in the
+	// base layer, so only the base layer or all layers work.
 	if t.codec == bitstream.VP8 && l.temporal > 1 {
 		l.temporal = 1
 		return l, !want.Temporal.Exact

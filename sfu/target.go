@@ -10,100 +10,100 @@ import (
 type target struct {
 	out    output
 	format egress.Format
-	// promised: it got no backlog because a keyframe is expected at once.
-	promised bool
-	// restriction leaves layers of scalable video out.
-	restriction restriction
-	seat        *seat
+	// backlogDeferred is set if the cached GOP was not sent because a new keyframe is
+	// expected shortly.
+	backlogDeferred bool
+	// filter drops SVC layers.
+	filter layerFilter
+	slot   *slot
 }
 
-// seat is where a viewer is among those of a track; guarded by its lock.
-type seat struct{ index int }
+// slot is a viewer's index in Track.targets. It is guarded by the track's lock.
+type slot struct{ index int }
 
-// seat gives a viewer its place; called with the lock held.
-func (t *Track) seat(v target) *seat {
-	v.seat = &seat{len(t.targets)}
+// addTarget adds a viewer and returns its slot. The track's lock must be held.
+func (t *Track) addTarget(v target) *slot {
+	v.slot = &slot{len(t.targets)}
 	t.targets = append(t.targets, v)
 	t.outs = append(t.outs, v.out)
 	if len(t.targets) == 1 && t.numbered {
-		t.claim.room.stir()
+		t.claim.room.notifyFollowers()
 	}
-	return v.seat
+	return v.slot
 }
 
-// attach makes out a viewer of the track, from the last keyframe on. One who
-// comes from another layer has seen what that shows, so he rather waits for a
-// new keyframe, unless it is known that none would come, or he has waited.
-func (t *Track) attach(out output, f egress.Format, from *Track, waited bool) *seat {
+// attach adds out as a viewer, starting at the cached keyframe. A viewer coming from
+// another layer has already seen those frames, so it waits for a new keyframe instead,
+// unless the publisher is known to respond slowly or the viewer has already waited.
+func (t *Track) attach(out output, f egress.Format, from *Track, waited bool) *slot {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	v := target{out: out, format: f}
 	var backlog []*egress.Packet
 	if t.kind == video {
-		obedient, known := t.recv.habits()
+		fast, known := t.recv.responsiveness()
 		age := t.cache.age(time.Now())
-		v.promised = !waited && (obedient && age > oldGroup || from != nil && from.claim == t.claim && (obedient || !known))
-		if !v.promised {
-			backlog = t.cache.lend()
+		v.backlogDeferred = !waited && (fast && age > staleKeyframeAge || from != nil && from.claim == t.claim && (fast || !known))
+		if !v.backlogDeferred {
+			backlog = t.cache.share()
 		}
-		if len(backlog) == 0 || !known && age > probeGroup {
+		if len(backlog) == 0 || !known && age > probeKeyframeAge {
 			t.RequestKeyframe()
 		}
 	}
 	out.Bind(t, f, backlog)
-	return t.seat(v)
+	return t.addTarget(v)
 }
 
-// join makes out, which has been on another track until now, a viewer of the
-// track from the keyframe on that has just come. That is sent at once: a paced
-// start would only delay what the viewer has room for anyway.
-func (t *Track) join(out output, f egress.Format) *seat {
+// join adds out, which was on another track, as a viewer starting at the keyframe that
+// has just arrived. The packets are not paced, because the viewer's link can already
+// carry them.
+func (t *Track) join(out output, f egress.Format) *slot {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	out.Join(t, f, t.cache.packets)
-	return t.seat(target{out: out, format: f})
+	return t.addTarget(target{out: out, format: f})
 }
 
-// fresh tells whether a keyframe has just come.
-func (t *Track) fresh(now time.Time) bool {
+// hasFreshKeyframe reports whether a keyframe has just arrived.
+func (t *Track) hasFreshKeyframe(now time.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return len(t.cache.packets) > 0 && t.cache.age(now) <= freshGroup
+	return len(t.cache.packets) > 0 && t.cache.age(now) <= maxFreshKeyframeAge
 }
 
-// breakPromise gives the backlog to those who were to get a new keyframe that
-// did not come.
-func (t *Track) breakPromise() {
+// sendDeferredBacklogs sends the cached GOP to viewers whose requested keyframe did not
+// arrive in time.
+func (t *Track) sendDeferredBacklogs() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for i := range t.targets {
 		v := &t.targets[i]
-		if !v.promised {
+		if !v.backlogDeferred {
 			continue
 		}
-		v.promised = false
-		if backlog := t.cache.lend(); backlog != nil {
+		v.backlogDeferred = false
+		if backlog := t.cache.share(); backlog != nil {
 			v.out.Bind(t, v.format, backlog)
 		}
 	}
 }
 
-// detach takes a viewer off the track. The last takes its seat, so that it costs
-// the same however many there are.
-func (t *Track) detach(at *seat) {
+// detach removes a viewer in constant time, by moving the last viewer into its slot.
+func (t *Track) detach(at *slot) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	i, last := at.index, len(t.targets)-1
-	gone := t.targets[i]
+	removed := t.targets[i]
 	t.targets[i], t.outs[i] = t.targets[last], t.outs[last]
-	t.targets[i].seat.index = i
+	t.targets[i].slot.index = i
 	t.targets[last], t.outs[last] = target{}, nil
 	t.targets, t.outs = t.targets[:last], t.outs[:last]
-	if !gone.restriction.free() {
+	if !removed.filter.passesAll() {
 		t.restricted--
 	}
-	gone.out.Unbind(t)
+	removed.out.Unbind(t)
 	if last == 0 && t.numbered {
-		t.claim.room.stir()
+		t.claim.room.notifyFollowers()
 	}
 }

@@ -8,166 +8,164 @@ import (
 )
 
 const (
-	// leak is how fast, in seconds per second, a minimum that was measured
-	// once is let go again: more than clocks drift apart.
-	leak = 500e-6
-	// slewRate bounds how fast, in seconds per second, what viewers are told
-	// moves from one mapping to a better one. A player's own lip sync follows
-	// a slow slide unnoticed.
+	// driftRate is how fast, in seconds per second, a measured minimum delay is
+	// relaxed. It exceeds the drift between clocks.
+	driftRate = 500e-6
+	// slewRate limits how fast, in seconds per second, the clock reported to viewers
+	// moves to a better mapping. A player's lip sync follows a slow slew unnoticed.
 	slewRate = 20e-3
-	// slewMost is the largest correction that is slid over; more is no
-	// correction but another clock.
-	slewMost = time.Second
-	// stepMost is how far an arrival may lie off the expected one before it
-	// begins a new mapping.
-	stepMost = 5 * time.Second
-	// reportMost is how far a sender report may lie off the packets that come;
-	// one beyond it is wrong, or of timestamps that are no longer used.
-	reportMost = 10 * time.Second
-	// ntpStep is how much later than expected a sender report may be before
-	// the publisher's clock, rather than the network, is thought the cause.
-	ntpStep = 2 * time.Second
+	// maxSlew is the largest correction that is slewed. A larger one indicates a
+	// different clock and is applied at once.
+	maxSlew = time.Second
+	// maxArrivalStep is how late a packet may arrive before it starts a new mapping.
+	maxArrivalStep = 5 * time.Second
+	// maxReportError is how far a sender report may deviate from the arriving packets.
+	// A report beyond that is wrong or refers to obsolete timestamps.
+	maxReportError = 10 * time.Second
+	// maxNTPStep is how late a sender report may be before the delay is attributed to
+	// the publisher's clock rather than the network.
+	maxNTPStep = 2 * time.Second
 )
 
-// timing maps the RTP timestamps of one claim's tracks to the gateway's clock,
-// so that they belong together: by sender reports when every track that sends
-// has them, else by the arrival of packets. Moments are durations since epoch.
-type timing struct {
+// claimTiming maps the RTP timestamps of a claim's tracks to the gateway's clock, to
+// keep them in sync. It uses sender reports if every active track has them, and packet
+// arrival times otherwise. Times are durations since epoch.
+type claimTiming struct {
 	epoch time.Time
 
 	mu     sync.Mutex // guards the fields below and those of the tracks
 	tracks []*trackTiming
 	// Publisher's NTP clock: gateway time = (ntp - base) + offset.
-	base    uint64
-	offset  time.Duration
-	sampled time.Duration // when offset was measured
-	known   bool
-	late    bool // the last report was later than ntpStep
+	base         uint64
+	offset       time.Duration
+	sampleCodecs time.Duration // when offset was measured
+	known        bool
+	late         bool // the last report was late by more than maxNTPStep
 }
 
-// line says which RTP timestamp belongs to a moment.
-type line struct {
+// clockMapping pairs an RTP timestamp with a time.
+type clockMapping struct {
 	rtp uint32
 	at  time.Duration
 }
 
-// on extends the line to another moment.
-func (l line) on(at time.Duration, rate float64) uint32 {
+// timestampAt extrapolates the mapping to another time.
+func (l clockMapping) timestampAt(at time.Duration, rate float64) uint32 {
 	return l.rtp + uint32(int64(math.Round((at-l.at).Seconds()*rate)))
 }
 
-// trackTiming is the timing of one track. Its fields but the first two are
-// guarded by the lock of all.
+// trackTiming is the timing of one track. All fields but the first two are guarded by
+// claim.mu.
 type trackTiming struct {
-	all  *timing
-	rate float64 // RTP clock, Hz
+	claim *claimTiming
+	rate  float64 // RTP clock, Hz
 
 	received bool
-	arrival  line          // of the packet that came with the least delay
-	moved    time.Duration // when arrival was last let go a little
+	arrival  clockMapping  // of the least delayed packet
+	moved    time.Duration // when arrival was last replaced or relaxed by driftRate
 	reported bool
-	report   line // of the last sender report
+	report   clockMapping // of the last sender report
 
 	valid      bool
-	target     line          // what the viewers are to be told ...
-	correction time.Duration // ... and how far, for now, they are told otherwise
+	target     clockMapping  // the mapping that clock converges to
+	correction time.Duration // the current offset of clock from target
 	corrected  time.Duration // when correction was computed
 }
 
-func newTiming(now time.Time) *timing { return &timing{epoch: now} }
+func newTiming(now time.Time) *claimTiming { return &claimTiming{epoch: now} }
 
-func (g *timing) newTrack(rate uint32) *trackTiming {
+func (g *claimTiming) newTrack(rate uint32) *trackTiming {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	t := &trackTiming{all: g, rate: float64(max(rate, 1))}
+	t := &trackTiming{claim: g, rate: float64(max(rate, 1))}
 	g.tracks = append(g.tracks, t)
 	return t
 }
 
-// drop forgets a track that has ended.
-func (g *timing) drop(t *trackTiming) {
+// drop removes a track that has ended.
+func (g *claimTiming) drop(t *trackTiming) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.tracks = slices.DeleteFunc(g.tracks, func(o *trackTiming) bool { return o == t })
 }
 
-// arrived takes a packet into account.
+// arrived updates the mapping with a packet's arrival time.
 func (t *trackTiming) arrived(timestamp uint32, now time.Time) {
-	t.all.mu.Lock()
-	defer t.all.mu.Unlock()
-	at := now.Sub(t.all.epoch)
+	t.claim.mu.Lock()
+	defer t.claim.mu.Unlock()
+	at := now.Sub(t.claim.epoch)
 	if !t.received {
 		t.received = true
-		t.arrival, t.moved = line{timestamp, at}, at
-		t.all.retarget(at)
+		t.arrival, t.moved = clockMapping{timestamp, at}, at
+		t.claim.retarget(at)
 		return
 	}
-	// Positive: earlier than the line says, so less delayed than all before.
-	ahead := t.ticks(int32(timestamp - t.arrival.on(at, t.rate)))
+	// A positive value means that this packet was less delayed than all earlier ones.
+	ahead := t.ticks(int32(timestamp - t.arrival.timestampAt(at, t.rate)))
 	switch {
-	case ahead > 0 || ahead < -stepMost:
-		t.arrival = line{timestamp, at}
+	case ahead > 0 || ahead < -maxArrivalStep:
+		t.arrival = clockMapping{timestamp, at}
 	case at-t.moved < 100*time.Millisecond:
 		return
 	default:
-		t.arrival.at += time.Duration(float64(at-t.moved) * leak)
+		t.arrival.at += time.Duration(float64(at-t.moved) * driftRate)
 	}
 	t.moved = at
-	if t.reported && abs(ahead) > reportMost { // the timestamps began anew
+	if t.reported && abs(ahead) > maxReportError { // the timestamps were reset
 		t.reported = false
-		t.all.retarget(at)
+		t.claim.retarget(at)
 	}
-	if !t.all.synced() {
-		t.aim(t.arrival, at)
+	if !t.claim.synced() {
+		t.setTarget(t.arrival, at)
 	}
 }
 
-// senderReport takes a sender report into account (RFC 3550 section 6.4.1).
+// senderReport updates the mapping with a sender report (RFC 3550 section 6.4.1).
 func (t *trackTiming) senderReport(ntp uint64, timestamp uint32, arrived time.Time) {
-	t.all.mu.Lock()
-	defer t.all.mu.Unlock()
-	at := arrived.Sub(t.all.epoch)
+	t.claim.mu.Lock()
+	defer t.claim.mu.Unlock()
+	at := arrived.Sub(t.claim.epoch)
 	if ntp == 0 {
 		return // RFC 3550: the sender has no notion of time
 	}
-	if t.received && abs(t.ticks(int32(timestamp-t.arrival.on(at, t.rate)))) > reportMost {
+	if t.received && abs(t.ticks(int32(timestamp-t.arrival.timestampAt(at, t.rate)))) > maxReportError {
 		return
 	}
-	sent, ok := t.all.sample(ntp, at)
+	sent, ok := t.claim.sample(ntp, at)
 	if !ok {
 		return
 	}
-	t.report, t.reported = line{timestamp, sent + t.all.offset}, true
-	t.all.retarget(at)
+	t.report, t.reported = clockMapping{timestamp, sent + t.claim.offset}, true
+	t.claim.retarget(at)
 }
 
-// sample measures the offset between the clocks and returns what the
-// publisher's shows. The least delayed report counts: delay is never negative.
-func (g *timing) sample(ntp uint64, at time.Duration) (sent time.Duration, ok bool) {
+// sample updates the offset between the two clocks and returns the publisher's time
+// relative to base. The least delayed report wins, because delay is never negative.
+func (g *claimTiming) sample(ntp uint64, at time.Duration) (sent time.Duration, ok bool) {
 	if !g.known {
 		g.base, g.known = ntp, true
-		g.offset, g.sampled = at, at
+		g.offset, g.sampleCodecs = at, at
 		return 0, true
 	}
 	sent = ntpDuration(ntp - g.base)
 	offset := at - sent
-	expected := g.offset + time.Duration(float64(at-g.sampled)*leak)
+	expected := g.offset + time.Duration(float64(at-g.sampleCodecs)*driftRate)
 	switch {
-	case offset-expected <= ntpStep:
+	case offset-expected <= maxNTPStep:
 		g.offset = min(offset, expected)
 	case !g.late:
 		g.late = true
 		return 0, false
-	default: // twice: the publisher's clock was set back
+	default: // late twice in a row: the publisher's clock was set back
 		g.offset = offset
 	}
-	g.late, g.sampled = false, at
+	g.late, g.sampleCodecs = false, at
 	return sent, true
 }
 
-// synced tells whether sender reports can be used: for all or for none, or
-// lips and sound part by the difference of the two ways.
-func (g *timing) synced() bool {
+// synced reports whether every active track has a sender report. Using reports for only
+// some tracks would break lip sync.
+func (g *claimTiming) synced() bool {
 	for _, t := range g.tracks {
 		if t.received && !t.reported {
 			return false
@@ -176,39 +174,39 @@ func (g *timing) synced() bool {
 	return true
 }
 
-func (g *timing) retarget(at time.Duration) {
+func (g *claimTiming) retarget(at time.Duration) {
 	synced := g.synced()
 	for _, t := range g.tracks {
 		switch {
 		case !t.received:
 		case synced:
-			t.aim(t.report, at)
+			t.setTarget(t.report, at)
 		default:
-			t.aim(t.arrival, at)
+			t.setTarget(t.arrival, at)
 		}
 	}
 }
 
-// aim changes the target without a jump in what viewers are told.
-func (t *trackTiming) aim(l line, at time.Duration) {
+// setTarget changes the target mapping and slews to it, so that clock does not jump.
+func (t *trackTiming) setTarget(l clockMapping, at time.Duration) {
 	if !t.valid {
 		t.valid, t.target, t.correction, t.corrected = true, l, 0, at
 		return
 	}
-	t.settle(at)
-	told := t.target.on(at+t.correction, t.rate)
+	t.decayCorrection(at)
+	current := t.target.timestampAt(at+t.correction, t.rate)
 	t.target = l
-	t.correction = t.ticks(int32(told - l.on(at, t.rate)))
-	if abs(t.correction) > slewMost {
+	t.correction = t.ticks(int32(current - l.timestampAt(at, t.rate)))
+	if abs(t.correction) > maxSlew {
 		t.correction = 0
 	}
 }
 
-// settle lets the correction shrink for the time gone by.
-func (t *trackTiming) settle(at time.Duration) {
-	gone := max(0, at-t.corrected)
-	t.corrected += gone
-	step := time.Duration(float64(gone) * slewRate)
+// decayCorrection reduces the correction by slewRate for the elapsed time.
+func (t *trackTiming) decayCorrection(at time.Duration) {
+	elapsed := max(0, at-t.corrected)
+	t.corrected += elapsed
+	step := time.Duration(float64(elapsed) * slewRate)
 	if abs(t.correction) <= step {
 		t.correction = 0
 	} else if t.correction > 0 {
@@ -218,31 +216,32 @@ func (t *trackTiming) settle(at time.Duration) {
 	}
 }
 
-// clock is what viewers are told.
+// clock returns the RTP timestamp at now as reported to viewers, or false before the
+// first packet.
 func (t *trackTiming) clock(now time.Time) (uint32, bool) {
-	t.all.mu.Lock()
-	defer t.all.mu.Unlock()
+	t.claim.mu.Lock()
+	defer t.claim.mu.Unlock()
 	if !t.valid {
 		return 0, false
 	}
-	at := now.Sub(t.all.epoch)
-	t.settle(at)
-	return t.target.on(at+t.correction, t.rate), true
+	at := now.Sub(t.claim.epoch)
+	t.decayCorrection(at)
+	return t.target.timestampAt(at+t.correction, t.rate), true
 }
 
-// aimed is what clock slides to, and whether sender reports say so.
-func (t *trackTiming) aimed(now time.Time) (timestamp uint32, reported, ok bool) {
-	t.all.mu.Lock()
-	defer t.all.mu.Unlock()
-	return t.target.on(now.Sub(t.all.epoch), t.rate), t.reported && t.all.synced(), t.valid
+// targetTimestamp returns the timestamp that clock converges to, and whether it is
+// based on sender reports.
+func (t *trackTiming) targetTimestamp(now time.Time) (timestamp uint32, reported, ok bool) {
+	t.claim.mu.Lock()
+	defer t.claim.mu.Unlock()
+	return t.target.timestampAt(now.Sub(t.claim.epoch), t.rate), t.reported && t.claim.synced(), t.valid
 }
 
-// expected is what a packet would be stamped with that came now with the least
-// delay.
+// expected returns the timestamp of a packet that arrives now with minimal delay.
 func (t *trackTiming) expected(now time.Time) (uint32, bool) {
-	t.all.mu.Lock()
-	defer t.all.mu.Unlock()
-	return t.arrival.on(now.Sub(t.all.epoch), t.rate), t.received
+	t.claim.mu.Lock()
+	defer t.claim.mu.Unlock()
+	return t.arrival.timestampAt(now.Sub(t.claim.epoch), t.rate), t.received
 }
 
 // ticks converts a difference of RTP timestamps to time.
@@ -254,32 +253,34 @@ func (t *trackTiming) ticks(n int32) time.Duration {
 func ntpDuration(d uint64) time.Duration {
 	seconds := int64(d) >> 32
 	fraction := int64(d & 0xffffffff)
-	// A difference of a century is a lie; keep it from overflowing.
+	// Clamp implausible differences to avoid overflow.
 	seconds = min(max(seconds, -1<<31), 1<<31)
 	return time.Duration(seconds)*time.Second + time.Duration(fraction*int64(time.Second)>>32)
 }
 
 func abs(d time.Duration) time.Duration { return max(d, -d) }
 
-// ntp is the publisher's time at a moment, as its sender reports told; false: they have not.
-func (g *timing) ntp(now time.Time) (ntp uint64, ok bool) {
+// ntp returns the publisher's NTP time at now, or false if no sender report has
+// arrived.
+func (g *claimTiming) ntp(now time.Time) (ntp uint64, ok bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	gone := now.Sub(g.epoch) - g.offset
-	seconds := gone / time.Second
-	fraction := gone - seconds*time.Second
+	elapsed := now.Sub(g.epoch) - g.offset
+	seconds := elapsed / time.Second
+	fraction := elapsed - seconds*time.Second
 	return g.base + uint64(int64(seconds)<<32+int64(fraction)<<32/int64(time.Second)), g.known
 }
 
-// ntpTime is a time in the format of RFC 3550 section 4.
+// ntpTime converts t to the NTP format of RFC 3550 section 4.
 func ntpTime(t time.Time) uint64 {
 	const epoch = 2208988800 // seconds from 1900 to 1970
 	return uint64(t.Unix()+epoch)<<32 | uint64(t.Nanosecond())<<32/1e9
 }
 
-// announced is what a sender report said of a track from which nothing has come yet.
-func (t *trackTiming) announced(now time.Time) (uint32, bool) {
-	t.all.mu.Lock()
-	defer t.all.mu.Unlock()
-	return t.report.on(now.Sub(t.all.epoch), t.rate), t.reported
+// reportedTimestamp extrapolates the last sender report, for a track that has received
+// no packets yet.
+func (t *trackTiming) reportedTimestamp(now time.Time) (uint32, bool) {
+	t.claim.mu.Lock()
+	defer t.claim.mu.Unlock()
+	return t.report.timestampAt(now.Sub(t.claim.epoch), t.rate), t.reported
 }

@@ -7,45 +7,45 @@ import (
 	"time"
 )
 
-// studio is a publisher with a camera and a microphone whose clock is off.
-type studio struct {
+// avSender simulates an audio and video publisher with an inaccurate clock.
+type avSender struct {
 	start      time.Time
 	clockOff   time.Duration // of its NTP clock
 	drift      float64       // of its clocks, seconds per second
 	audioDelay time.Duration // from capture to arrival
 	videoDelay time.Duration
-	timing     *timing
+	timing     *claimTiming
 	a, v       *trackTiming
 }
 
 const (
 	audioRate, videoRate   = 48000, 90000
-	audioFirst, videoFirst = math.MaxUint32 - 1000, 5 // timestamps of the moment start
+	audioFirst, videoFirst = math.MaxUint32 - 1000, 5 // timestamps at start
 )
 
-func newStudio() *studio {
-	s := &studio{start: time.Now()}
+func newAVSender() *avSender {
+	s := &avSender{start: time.Now()}
 	s.timing = newTiming(s.start)
 	s.a, s.v = s.timing.newTrack(audioRate), s.timing.newTrack(videoRate)
 	return s
 }
 
-// rtp is the timestamp that the publisher gives to a moment.
-func (s *studio) rtp(at time.Duration, first, rate uint32) uint32 {
+// rtp returns the publisher's RTP timestamp at the given time.
+func (s *avSender) rtp(at time.Duration, first, rate uint32) uint32 {
 	return first + uint32(int64(at.Seconds()*(1+s.drift)*float64(rate)))
 }
 
-func (s *studio) ntp(at time.Duration) uint64 {
+func (s *avSender) ntp(at time.Duration) uint64 {
 	shown := s.start.Add(s.clockOff + at + time.Duration(float64(at)*s.drift))
 	return uint64(shown.Unix()+2208988800)<<32 | uint64(shown.Nanosecond())<<32/1e9
 }
 
-func (s *studio) media(at time.Duration) {
+func (s *avSender) media(at time.Duration) {
 	s.a.arrived(s.rtp(at-s.audioDelay, audioFirst, audioRate), s.start.Add(at))
 	s.v.arrived(s.rtp(at-s.videoDelay, videoFirst, videoRate), s.start.Add(at))
 }
 
-func (s *studio) report(t *trackTiming, at, delay time.Duration) {
+func (s *avSender) report(t *trackTiming, at, delay time.Duration) {
 	first, rate := uint32(audioFirst), uint32(audioRate)
 	if t == s.v {
 		first, rate = videoFirst, videoRate
@@ -53,9 +53,8 @@ func (s *studio) report(t *trackTiming, at, delay time.Duration) {
 	t.senderReport(s.ntp(at), s.rtp(at, first, rate), s.start.Add(at+delay))
 }
 
-// captured is when, by what viewers are told, that was captured which belongs
-// to the moment at.
-func (s *studio) captured(t *testing.T, at time.Duration) (a, v time.Duration) {
+// captured returns the capture times that the tracks' clocks report for the time at.
+func (s *avSender) captured(t *testing.T, at time.Duration) (a, v time.Duration) {
 	t.Helper()
 	read := func(tt *trackTiming, first uint32) time.Duration {
 		got, ok := tt.clock(s.start.Add(at))
@@ -76,14 +75,14 @@ func near(t *testing.T, what string, got, want, within time.Duration) {
 }
 
 func TestClockNeedsMedia(t *testing.T) {
-	s := newStudio()
+	s := newAVSender()
 	if _, ok := s.a.clock(s.start); ok {
 		t.Error("a clock before the first packet")
 	}
 }
 
 func TestClockByArrival(t *testing.T) {
-	s := newStudio()
+	s := newAVSender()
 	s.audioDelay, s.videoDelay = 20*time.Millisecond, 50*time.Millisecond
 	for at := time.Duration(0); at < 20*time.Second; at += 20 * time.Millisecond {
 		s.media(at)
@@ -95,7 +94,7 @@ func TestClockByArrival(t *testing.T) {
 
 // The least delayed packet counts, not the last.
 func TestClockByArrivalIgnoresJitter(t *testing.T) {
-	s := newStudio()
+	s := newAVSender()
 	rng := rand.New(rand.NewPCG(1, 2))
 	for at := time.Duration(0); at < 20*time.Second; at += 20 * time.Millisecond {
 		delay := time.Duration(rng.Int64N(int64(80 * time.Millisecond)))
@@ -120,7 +119,7 @@ func TestClockByReports(t *testing.T) {
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
-			s := newStudio()
+			s := newAVSender()
 			s.clockOff, s.drift = c.clockOff, c.drift
 			s.audioDelay, s.videoDelay = 20*time.Millisecond, 120*time.Millisecond // encoding takes long
 			rng := rand.New(rand.NewPCG(3, 4))
@@ -134,7 +133,7 @@ func TestClockByReports(t *testing.T) {
 				}
 				if at > 30*time.Second && at%time.Second == 0 {
 					a, v := s.captured(t, at)
-					near(t, "lips against sound", v, a, 5*time.Millisecond)
+					near(t, "A/V sync", v, a, 5*time.Millisecond)
 					near(t, "delay", at-a, 10*time.Millisecond, 25*time.Millisecond)
 					if t.Failed() {
 						t.Fatalf("at %v", at)
@@ -149,10 +148,10 @@ func TestClockByReports(t *testing.T) {
 	}
 }
 
-// Lips and sound stay together also while only one track has a report, and no
-// report makes what viewers are told jump.
-func TestClockChangesOverSmoothly(t *testing.T) {
-	s := newStudio()
+// Audio and video stay in sync while only one track has a sender report, and no report
+// makes the clock jump.
+func TestClockSlewsToReports(t *testing.T) {
+	s := newAVSender()
 	s.audioDelay, s.videoDelay = 20*time.Millisecond, 100*time.Millisecond
 	var wasA, wasV time.Duration
 	const step = 20 * time.Millisecond
@@ -177,8 +176,8 @@ func TestClockChangesOverSmoothly(t *testing.T) {
 	near(t, "in the end by reports", wasA, wasV, time.Millisecond)
 }
 
-func TestClockSurvivesStrangeReports(t *testing.T) {
-	s := newStudio()
+func TestClockSurvivesBadReports(t *testing.T) {
+	s := newAVSender()
 	second := func(n int) time.Duration { return time.Duration(n) * time.Second }
 	for n := range 10 {
 		s.media(second(n))
@@ -187,7 +186,7 @@ func TestClockSurvivesStrangeReports(t *testing.T) {
 	s.report(s.v, second(9), 0)
 	s.v.senderReport(0, 1, s.start.Add(second(9)))                    // no NTP clock
 	s.v.senderReport(s.ntp(second(9)), 1<<31, s.start.Add(second(9))) // another stream's timestamp
-	s.report(s.v, second(10), 4*time.Second)                          // one that was stuck
+	s.report(s.v, second(10), 4*time.Second)                          // delayed in the network
 	a, v := s.captured(t, second(30))
 	near(t, "audio", a, second(30), 5*time.Millisecond)
 	near(t, "video", v, second(30), 5*time.Millisecond)
@@ -201,7 +200,7 @@ func TestClockSurvivesStrangeReports(t *testing.T) {
 	a, v = s.captured(t, second(40))
 	near(t, "audio after the step", a, second(40), 5*time.Millisecond)
 	near(t, "video after the step", v, second(40), 5*time.Millisecond)
-	s.clockOff = time.Hour // and forth
+	s.clockOff = time.Hour // set forward
 	for n := range 2 {
 		s.media(second(41 + n))
 		s.report(s.a, second(41+n), 0)
@@ -212,8 +211,8 @@ func TestClockSurvivesStrangeReports(t *testing.T) {
 	near(t, "video after the second step", v, second(50), 5*time.Millisecond)
 }
 
-func TestClockOfANewNumbering(t *testing.T) {
-	s := newStudio()
+func TestClockAfterTimestampReset(t *testing.T) {
+	s := newAVSender()
 	s.media(0)
 	s.v.arrived(123456789, s.start.Add(time.Second))
 	if got, _ := s.v.clock(s.start.Add(2 * time.Second)); got != 123456789+videoRate {
@@ -221,12 +220,12 @@ func TestClockOfANewNumbering(t *testing.T) {
 	}
 }
 
-// A publisher whose timestamps begin anew has the report of the old ones no
-// longer: what viewers are told follows the packets until the next.
-func TestClockOfANewNumberingAfterReports(t *testing.T) {
+// After a timestamp reset the old sender report is discarded, and the clock follows
+// arrivals until the next one.
+func TestClockAfterTimestampResetWithReports(t *testing.T) {
 	for name, jump := range map[string]uint32{"ahead": 1 << 30, "back": 1 << 31, "by eleven seconds": 11 * videoRate} {
 		t.Run(name, func(t *testing.T) {
-			s := newStudio()
+			s := newAVSender()
 			s.audioDelay, s.videoDelay = 20*time.Millisecond, 100*time.Millisecond
 			media := func(at time.Duration, jump uint32) {
 				s.a.arrived(s.rtp(at-s.audioDelay, audioFirst, audioRate), s.start.Add(at))
@@ -235,7 +234,7 @@ func TestClockOfANewNumberingAfterReports(t *testing.T) {
 			media(0, 0)
 			s.report(s.a, 0, 0)
 			s.report(s.v, 0, 0)
-			told := func(at time.Duration) time.Duration {
+			clockError := func(at time.Duration) time.Duration {
 				t.Helper()
 				got, ok := s.v.clock(s.start.Add(at))
 				if !ok {
@@ -244,30 +243,30 @@ func TestClockOfANewNumberingAfterReports(t *testing.T) {
 				return s.v.ticks(int32(got - s.rtp(at, videoFirst+jump, videoRate)))
 			}
 			media(time.Second, jump)
-			near(t, "by arrival", told(time.Second), -s.videoDelay, time.Millisecond)
+			near(t, "by arrival", clockError(time.Second), -s.videoDelay, time.Millisecond)
 			s.v.senderReport(s.ntp(2*time.Second), s.rtp(2*time.Second, videoFirst+jump, videoRate), s.start.Add(2*time.Second))
-			near(t, "by the next report", told(20*time.Second), 0, time.Millisecond)
+			near(t, "by the next report", clockError(20*time.Second), 0, time.Millisecond)
 			a, _ := s.captured(t, 20*time.Second)
-			near(t, "sound", a, 20*time.Second, time.Millisecond)
+			near(t, "audio", a, 20*time.Second, time.Millisecond)
 		})
 	}
 }
 
-// A track that has ended holds nobody back from reports.
+// An ended track does not prevent the use of sender reports.
 func TestClockForgetsEndedTracks(t *testing.T) {
-	s := newStudio()
+	s := newAVSender()
 	s.media(0)
 	s.timing.drop(s.v)
 	s.report(s.a, time.Second, 0)
 	if !s.timing.synced() {
-		t.Error("waits for a track that is gone")
+		t.Error("not synced after the track without reports ended")
 	}
 }
 
 func FuzzSenderReport(f *testing.F) {
 	f.Add(uint64(1)<<63, uint32(7), int64(5), uint32(9))
 	f.Fuzz(func(t *testing.T, ntp uint64, rtp uint32, after int64, next uint32) {
-		s := newStudio()
+		s := newAVSender()
 		s.media(0)
 		at := s.start.Add(time.Duration(after % int64(time.Hour)))
 		s.a.senderReport(ntp, rtp, at)

@@ -20,20 +20,20 @@ const (
 	// some seconds of audio.
 	videoRing = 2048
 	audioRing = 256
-	// readBuffer holds the largest packet that pion hands out.
+	// readBuffer is the size of the largest packet that pion returns.
 	readBuffer = 8192
-	// oldGroup is the age of a cached keyframe from which a new one is sooner
-	// there than the burst, if the publisher obeys requests.
-	oldGroup = 3 * time.Second
-	// probeGroup is the age from which a join is used to learn whether the
-	// publisher obeys.
-	probeGroup = time.Second
+	// staleKeyframeAge is the age of a cached keyframe beyond which a responsive
+	// publisher delivers a new one faster than the backlog can be sent.
+	staleKeyframeAge = 3 * time.Second
+	// probeKeyframeAge is the age beyond which a new viewer triggers a keyframe request
+	// to learn whether the publisher responds.
+	probeKeyframeAge = time.Second
 	// comfortNoise is a static payload type (RFC 3389) that G.711 publishers
 	// put between their packets. It is not forwarded as G.711.
 	comfortNoise = 13
 )
 
-// kind is an index for the two kinds of media, in the order of binding.
+// kind indexes the two kinds of media, in binding order.
 type kind int
 
 const (
@@ -44,8 +44,8 @@ const (
 
 // Source is one incoming RTP stream.
 type Source interface {
-	// Read blocks for the next RTP packet, retransmissions already undone (RFC
-	// 4588); any error ends the track.
+	// Read blocks until the next RTP packet arrives. RTX packets (RFC 4588) must
+	// already be unwrapped. Any error ends the track.
 	Read(b []byte) (n int, err error)
 	// WriteRTCP sends feedback to the publisher.
 	WriteRTCP(pkts []rtcp.Packet) error
@@ -57,7 +57,7 @@ type TrackConfig struct {
 	Codec      webrtc.RTPCodecCapability
 	SSRC       uint32
 	RID        string
-	Extensions map[uint8]egress.ExtensionKind // ids of the publisher's numbering
+	Extensions map[uint8]egress.ExtensionKind // by the publisher's extension ID
 	RED        RED
 }
 
@@ -67,10 +67,10 @@ type Track struct {
 	cfg    TrackConfig
 	src    Source
 	kind   kind
-	serial uint64 // tells it from all other tracks of the node
+	serial uint64 // unique among the node's tracks
 	codec  bitstream.Codec
-	// forwarded says which header extensions go to viewers, by the
-	// publisher's id.
+	// forwarded holds the header extensions that are forwarded to viewers, indexed by
+	// the publisher's ID.
 	forwarded [256]egress.ExtensionKind
 
 	ring  ring
@@ -78,50 +78,51 @@ type Track struct {
 	time  *trackTiming
 	usage usage
 
-	heard   atomic.Int64                              // when the last media came: nanoseconds since Rooms.epoch
-	size    atomic.Uint64                             // of the picture, width in the upper half; 0: not known
-	sent    atomic.Pointer[webrtc.RTPCodecCapability] // see carried
-	awaited atomic.Bool                               // a subscription waits for a keyframe to change over
-	// How many layers of scalable video were seen within the stream; 0: as 1.
+	lastMedia     atomic.Int64                              // arrival of the last media, in nanoseconds since Rooms.epoch
+	size          atomic.Uint64                             // width<<32 | height; 0 if unknown
+	detectedCodec atomic.Pointer[webrtc.RTPCodecCapability] // see actualCodec
+	awaited       atomic.Bool                               // a subscription is waiting for a keyframe to switch to this track
+	// Number of SVC layers seen in the stream; 0 is equivalent to 1.
 	spatial, temporal atomic.Int32
 	numbered          bool                      // the source is Numbered
-	told              atomic.Pointer[LayerInfo] // see Describe
-	withheld          atomic.Bool               // from viewers; changed under the room's lock
+	remoteInfo        atomic.Pointer[LayerInfo] // see Describe
+	withheld          atomic.Bool               // see setWithheld; changed under the room's lock
 	muted             atomic.Bool               // changed under the room's lock and the track's
 
 	// Guarded by the room's lock.
-	silent   bool   // a layer from which nothing comes
-	surveyed uint64 // its size at the last survey
-	rate     uint64 // its bit rate then
-	toldRate uint64 // the one that viewers were told of
-	added    time.Time
+	silent       bool   // the layer is inactive
+	checkedSize  uint64 // size at the last checkLayers
+	rate         uint64 // bitrate at the last checkLayers
+	notifiedRate uint64 // bitrate last reported to viewers
+	added        time.Time
 
-	// Used by the reading goroutine only.
-	sequence  sequence
-	held      []byte // the packet of a suspended sequence number
-	slab      slab
-	inserted  renumbering
-	scanner   bitstream.Scanner
-	headers   headers
-	params    parameterSets
-	order     reordering
-	h265Order bitstream.H265Order
-	// toReformat: viewers were bound before it was known what the track carries.
-	toReformat bool
+	// Used only by the read goroutine.
+	sequence        seqUnwrapper
+	suspendedPacket []byte // see suspended
+	slab            slab
+	inserted        seqMapper
+	scanner         bitstream.Scanner
+	headers         headerBuffer
+	params          parameterSets
+	order           reorderDetector
+	h265Order       bitstream.H265Order
+	// needsReformat is set when the profile is first detected, because viewers may have
+	// been bound before.
+	needsReformat bool
 
-	evidence evidence
+	diagnostics diagnostics
 
-	mu      sync.Mutex // guards the fields below; held over a fan-out
-	newest  uint64     // highest Seq forwarded
-	secret  uint64     // highest Seq that came before the last mute ended
-	keyed   bool       // a keyframe came: the next two are set
-	keySeq  uint64     // of the first packet of the last keyframe
-	keyTime uint32     // its timestamp
-	group   group
-	cache   cache
-	targets []target
-	outs    []output // of targets, in the same order: what a fan-out reads
-	// restricted is how many of targets are given some layers only.
+	mu           sync.Mutex // guards the fields below; held during fan-out
+	newest       uint64     // highest Seq forwarded
+	lastMutedSeq uint64     // highest Seq received before the last mute ended
+	hasKey       bool       // keySeq and keyTime are valid
+	keySeq       uint64     // of the first packet of the last keyframe
+	keyTime      uint32     // its timestamp
+	gop          gop
+	cache        keyframeCache
+	targets      []target
+	outs         []output // parallel to targets; fan-out iterates over this
+	// restricted is the number of targets with SVC limits.
 	restricted int
 }
 
@@ -135,34 +136,35 @@ func newTrack(c *Claim, cfg TrackConfig, src Source) (*Track, error) {
 	case "video":
 		t.kind, t.ring, t.slab.size = video, newRing(videoRing), videoSlab
 	default:
-		return nil, errors.New("sfu: a track is audio or video")
+		return nil, errors.New("sfu: track kind must be audio or video")
 	}
-	t.sequence.reach = uint16(len(t.ring))
+	t.sequence.maxMisorder = uint16(len(t.ring))
 	t.scanner.Codec, t.params.codec = t.codec, t.codec
 	t.params.fromSDP(cfg.Codec)
-	t.parameters(&bitstream.NALs{SPS: t.params.sps, PPS: t.params.pps})
+	t.readParameterSets(&bitstream.NALs{SPS: t.params.sps, PPS: t.params.pps})
 	for id, k := range cfg.Extensions {
 		switch k {
 		case egress.ExtensionAudioLevel, egress.ExtensionOrientation, egress.ExtensionAbsCaptureTime,
 			egress.ExtensionPlayoutDelay:
 			t.forwarded[id] = k
 		case egress.ExtensionDependencyDescriptor:
-			// Its frame numbers begin anew with each publisher, and libwebrtc
-			// drops keyframes whose number lies behind the last; nor does one
-			// with a long structure fit. Without it the payload alone counts.
-		default: // means nothing beyond the publisher's own transport
+			// Not forwarded, so viewers rely on the payload alone. Its frame numbers
+			// restart with each publisher, and libwebrtc drops keyframes whose number
+			// is behind the last one. A descriptor with a long structure would not fit
+			// either.
+		default: // meaningful only on the publisher's own transport
 		}
 	}
 	t.recv = newReceiver(cfg.Codec.RTCPFeedback, c.ssrc, cfg.SSRC, time.Now())
 	_, t.numbered = src.(Numbered)
-	t.recv.cached = t.numbered
+	t.recv.relayed = t.numbered
 	t.time = c.timing.newTrack(cfg.Codec.ClockRate)
 	t.added = time.Now()
-	t.heard.Store(c.room.rooms.at(t.added))
+	t.lastMedia.Store(c.room.rooms.sinceEpoch(t.added))
 	return t, nil
 }
 
-// SenderReport tells the track of the publisher's sender report.
+// SenderReport records a sender report from the publisher.
 func (t *Track) SenderReport(ntp uint64, rtp uint32, arrived time.Time) {
 	t.time.senderReport(ntp, rtp, arrived)
 }
@@ -181,8 +183,8 @@ func (t *Track) Timeline() any { return t.claim.timing }
 
 // RequestKeyframe implements egress.Source.
 func (t *Track) RequestKeyframe() {
-	if t.kind == video && !t.muted.Load() && t.recv.want() {
-		t.claim.poke()
+	if t.kind == video && !t.muted.Load() && t.recv.requestKeyframe() {
+		t.claim.wakeFeedback()
 	}
 }
 
@@ -193,7 +195,7 @@ func (t *Track) codecName() string {
 
 // run reads the source until it ends.
 func (t *Track) run() {
-	defer t.claim.drop(t)
+	defer t.claim.removeTrack(t)
 	if src, ok := t.src.(Numbered); ok {
 		t.runNumbered(src)
 		return
@@ -208,53 +210,53 @@ func (t *Track) run() {
 	}
 }
 
-// receive takes one datagram of the publisher.
+// receive processes one datagram from the publisher.
 func (t *Track) receive(b []byte, now time.Time) {
 	h, ok := parseRTP(b)
 	if !ok {
-		t.recv.unreadable()
+		t.recv.countMalformed()
 		return
 	}
-	wire, verdict := t.sequence.unwrap(h.sequence)
-	switch verdict {
+	wire, result := t.sequence.unwrap(h.sequence)
+	switch result {
 	case suspended:
-		t.held = append(t.held[:0], b...)
+		t.suspendedPacket = append(t.suspendedPacket[:0], b...)
 		return
 	case restarted:
 		t.restart()
-		if held, ok := parseRTP(t.held); ok {
-			t.unpack(&held, wire, now)
+		if held, ok := parseRTP(t.suspendedPacket); ok {
+			t.acceptRED(&held, wire, now)
 		}
 		wire, _ = t.sequence.unwrap(h.sequence)
 	case accepted:
 	}
-	t.unpack(&h, wire, now)
+	t.acceptRED(&h, wire, now)
 }
 
-// accept takes a packet whose number is known. It may have arrived at another
-// node before.
+// accept processes a packet with the extended sequence number wire. For a relayed
+// packet, arrived is its arrival time at the publisher's node.
 func (t *Track) accept(h *rtpHeader, wire uint64, arrived, now time.Time) {
-	seq := t.inserted.number(wire)
-	if !t.ring.fresh(seq) || t.headers.has(seq) {
-		t.recv.duplicate()
+	seq := t.inserted.translate(wire)
+	if !t.ring.canStore(seq) || t.headers.has(seq) {
+		t.recv.countDuplicate()
 		return
 	}
 	media := len(h.payload) > 0
 	p := t.copy(h, seq, arrived)
 	if media {
 		t.time.arrived(p.Timestamp, arrived)
-		at := t.room().at(now)
-		t.heard.Store(at)
+		at := t.rooms().sinceEpoch(now)
+		t.lastMedia.Store(at)
 		t.claim.lastMedia.Store(1 + at)
 		if t.claim.is(claimStarted) {
 			t.claim.goLive(now)
 		}
-		if t.disordered() {
-			t.withhold(true)
+		if t.shouldWithhold() {
+			t.setWithheld(true)
 		}
 	}
 	t.mu.Lock()
-	t.repeat(p, h.redundant)
+	t.addRedundancy(p, h.redundant)
 	size, key, ready := len(p.Payload), false, true
 	if t.kind == video {
 		key, ready = t.prepare(p, wire)
@@ -265,20 +267,19 @@ func (t *Track) accept(h *rtpHeader, wire uint64, arrived, now time.Time) {
 		t.forward(p)
 	}
 	t.mu.Unlock()
-	if t.toReformat {
+	if t.needsReformat {
 		t.reformat()
 	}
 	if key && (t.awaited.Load() || t.claim.is(claimWaiting)) {
-		t.claim.keyed.Store(true)
+		t.claim.keyframeArrived.Store(true)
 		urgent = true
 	}
 	if urgent {
-		t.claim.poke()
+		t.claim.wakeFeedback()
 	}
 }
 
-// copy makes the packet that all viewers share; what it is made of is allocated
-// for many packets at a time.
+// copy builds the packet that all viewers share, with memory from the slab.
 func (t *Track) copy(h *rtpHeader, seq uint64, arrived time.Time) *egress.Packet {
 	if t.kind == audio && h.payloadType == comfortNoise {
 		h.payload = nil
@@ -311,28 +312,27 @@ func (t *Track) copy(h *rtpHeader, seq uint64, arrived time.Time) *egress.Packet
 	return p
 }
 
-// forward stores a packet and writes it to the viewers; called with the
-// track's lock held.
+// forward stores a packet and writes it to the viewers. The track's lock must be held.
 func (t *Track) forward(p *egress.Packet) {
 	t.ring.store(p)
 	t.newest = max(t.newest, p.Seq)
-	if t.muted.Load() || p.Seq <= t.secret { // what was muted may come late
+	if t.muted.Load() || p.Seq <= t.lastMutedSeq { // muted packets may arrive after the mute ends
 		return
 	}
 	if t.kind == video {
 		if p.Key {
 			t.cacheFrom(p)
 			for i := range t.targets {
-				t.targets[i].promised = false
+				t.targets[i].backlogDeferred = false
 			}
 		} else {
 			t.cache.add(p)
 		}
 	}
-	var at place
+	var at layerPosition
 	if t.kind == video {
-		at = placeOf(t.codec, p.Payload)
-		t.note(at, len(p.Payload))
+		at = parseLayerPosition(t.codec, p.Payload)
+		t.recordLayers(at, len(p.Payload))
 	}
 	if t.restricted == 0 {
 		for _, out := range t.outs {
@@ -340,29 +340,29 @@ func (t *Track) forward(p *egress.Packet) {
 		}
 		return
 	}
-	as := variants{slab: &t.slab}
+	vs := variants{slab: &t.slab}
 	for i := range t.targets {
-		if v := &t.targets[i]; v.restriction.free() {
+		if v := &t.targets[i]; v.filter.passesAll() {
 			v.out.Write(p)
 		} else {
-			t.writeRestricted(v, p, at, &as)
+			t.writeRestricted(v, p, at, &vs)
 		}
 	}
 }
 
-// restart: the publisher numbers its packets anew. Viewers see no gap if it is
-// a new source to their streams.
+// restart handles a reset of the publisher's sequence numbers. It rebinds the viewers
+// so that they see no gap.
 func (t *Track) restart() {
 	t.recv.restart()
 	t.mu.Lock()
-	t.keyed = false
-	t.headers = headers{}
-	t.cache.forget()
+	t.hasKey = false
+	t.headers = headerBuffer{}
+	t.cache.reset()
 	for i := range t.targets {
 		t.targets[i].out.Bind(t, t.targets[i].format, nil)
 	}
 	t.mu.Unlock()
-	if !t.numbered { // else a keyframe is what comes next
+	if !t.numbered { // a relayed stream restarts with a keyframe
 		t.RequestKeyframe()
 	}
 }

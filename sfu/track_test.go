@@ -14,8 +14,8 @@ import (
 	"github.com/sluicemedia/sluice/sfu/bitstream"
 )
 
-// onAir is a publisher with one viewer, on air with keyframe number 100.
-func onAir(t *testing.T, cfg TrackConfig) (*Rooms, *publisher, *viewer) {
+// newLiveTrack returns a live publisher that has sent keyframe 100, and one viewer.
+func newLiveTrack(t *testing.T, cfg TrackConfig) (*Rooms, *publisher, *viewer) {
 	t.Helper()
 	rs := newRooms(t, Config{})
 	p := &publisher{src: newSource(t)}
@@ -54,7 +54,7 @@ func subscribe(t *testing.T, rs *Rooms, room string) *Subscription {
 }
 
 func TestForwarding(t *testing.T) {
-	rs, p, v := onAir(t, TrackConfig{Kind: "video", Codec: vp8, SSRC: 7})
+	rs, p, v := newLiveTrack(t, TrackConfig{Kind: "video", Codec: vp8, SSRC: 7})
 	p.src.write(datagram(101, 1000, vp8Delta))
 	p.src.write(datagram(103, 4000, vp8Delta))
 	p.src.write(datagram(103, 4000, vp8Delta)) // twice
@@ -77,13 +77,13 @@ func TestForwarding(t *testing.T) {
 		t.Errorf("first: got %+v", first)
 	}
 	if p.track.Packet(first.Seq+2).Timestamp != 4000 || p.track.Packet(first.Seq+9) != nil {
-		t.Error("retransmission cache has something else")
+		t.Error("got wrong packets from the retransmission buffer")
 	}
 	s := rs.Stats()
 	if s.Packets != 5 || s.Duplicates != 2 || s.Malformed < 1 || s.Bytes != 12 || s.Lost != 0 {
 		t.Errorf("stats: got %+v", s)
 	}
-	// Who joins gets it in order, from the keyframe on.
+	// A new viewer gets the packets in order, starting at the keyframe.
 	_, late := play(subscribe(t, rs, "r"))
 	if got := late.seqs(); !slices.Equal(got, []uint16{100, 101, 102, 103, 104}) {
 		t.Errorf("backlog: got %v", got)
@@ -94,7 +94,7 @@ func TestForwarding(t *testing.T) {
 	}
 }
 
-// What comes before Start reaches the viewers with the first packet after it.
+// Packets from before Start reach the viewers with the first packet after it.
 func TestMediaBeforeStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rs := newRooms(t, Config{})
@@ -107,7 +107,7 @@ func TestMediaBeforeStart(t *testing.T) {
 		p.src.write(datagram(2, 1, vp8Delta))
 		synctest.Wait()
 		if v.bound() {
-			t.Error("on air before Start")
+			t.Error("live before Start")
 		}
 		if err := p.Start(); err != nil {
 			t.Fatal(err)
@@ -120,12 +120,12 @@ func TestMediaBeforeStart(t *testing.T) {
 	})
 }
 
-func TestNewNumberingIsANewSource(t *testing.T) {
-	rs, p, v := onAir(t, TrackConfig{Kind: "video", Codec: vp8, SSRC: 7})
+func TestSequenceRestartRebindsViewers(t *testing.T) {
+	rs, p, v := newLiveTrack(t, TrackConfig{Kind: "video", Codec: vp8, SSRC: 7})
 	p.src.write(datagram(40000, 77, vp8Key)) // held
 	p.src.sync()
 	if got := v.seqs(); !slices.Equal(got, []uint16{100}) {
-		t.Errorf("a jump was believed at once: %v", got)
+		t.Errorf("a jump was accepted without confirmation: %v", got)
 	}
 	p.src.write(datagram(40001, 77, vp8Delta))
 	p.src.sync()
@@ -140,7 +140,7 @@ func TestNewNumberingIsANewSource(t *testing.T) {
 
 // The first packet of a keyframe may come after the rest of it.
 func TestLateKeyframe(t *testing.T) {
-	rs, p, v := onAir(t, TrackConfig{Kind: "video", Codec: vp8, SSRC: 7})
+	rs, p, v := newLiveTrack(t, TrackConfig{Kind: "video", Codec: vp8, SSRC: 7})
 	p.src.write(datagram(101, 2000, vp8Delta))
 	p.src.write(datagram(103, 3000, []byte{0, 1}))
 	p.src.write(datagram(104, 4000, vp8Delta))
@@ -156,8 +156,8 @@ func TestLateKeyframe(t *testing.T) {
 	}
 }
 
-func TestParameterSetsOfTheirOwn(t *testing.T) {
-	_, p, v := onAir(t, TrackConfig{Kind: "video", Codec: h264, SSRC: 7})
+func TestParameterSetsInSeparatePackets(t *testing.T) {
+	_, p, v := newLiveTrack(t, TrackConfig{Kind: "video", Codec: h264, SSRC: 7})
 	for i, payload := range []string{"\x67s", "\x68p", "\x65i", "\x65j", "\x41d"} {
 		p.src.write(datagram(uint16(101+i), 2000+uint32(i/4), []byte(payload)))
 	}
@@ -181,7 +181,7 @@ func TestParameterSetsAreRepeated(t *testing.T) {
 }
 
 func testParameterSetsAreRepeated(t *testing.T) {
-	rs, p, v := onAir(t, TrackConfig{Kind: "video", Codec: h264, SSRC: 7})
+	rs, p, v := newLiveTrack(t, TrackConfig{Kind: "video", Codec: h264, SSRC: 7})
 	p.src.write(datagram(101, 2000, []byte("\x41d")))
 	p.src.write(datagram(103, 3000, []byte("\x7c\x85i"))) // IDR, two fragments
 	p.src.write(datagram(104, 3000, []byte("\x7c\x45i")))
@@ -189,7 +189,7 @@ func testParameterSetsAreRepeated(t *testing.T) {
 	p.src.write(datagram(105, 4000, []byte("\x41d")))
 	p.src.write(datagram(104, 3000, []byte("\x7c\x45i")))
 	p.src.sync()
-	// One packet was put before 103, so that one and all after it move.
+	// A packet was inserted before 103, which shifts 103 and all later numbers.
 	if got := v.seqs(); !slices.Equal(got, []uint16{100, 101, 103, 104, 105, 102, 106}) {
 		t.Errorf("got %v", got)
 	}
@@ -203,7 +203,7 @@ func testParameterSetsAreRepeated(t *testing.T) {
 		t.Errorf("repeated: got %+v", got[0])
 	}
 	if p.track.Packet(got[0].Seq) != got[0] || p.track.Packet(got[1].Seq) != got[1] {
-		t.Error("retransmission cache has something else")
+		t.Error("got wrong packets from the retransmission buffer")
 	}
 	if s := rs.Stats(); s.Packets != 6 || s.Duplicates != 1 || s.Lost != 0 || s.NACKs != 0 {
 		t.Errorf("stats: got %+v", s)
@@ -211,7 +211,7 @@ func testParameterSetsAreRepeated(t *testing.T) {
 }
 
 func TestHeaderExtensions(t *testing.T) {
-	_, p, v := onAir(t, TrackConfig{Kind: "audio", Codec: opus, SSRC: 7, Extensions: map[uint8]egress.ExtensionKind{
+	_, p, v := newLiveTrack(t, TrackConfig{Kind: "audio", Codec: opus, SSRC: 7, Extensions: map[uint8]egress.ExtensionKind{
 		1: egress.ExtensionAudioLevel, 2: egress.ExtensionMID, 3: egress.ExtensionAbsCaptureTime,
 		4: egress.ExtensionDependencyDescriptor, 14: egress.ExtensionTransportCC,
 	}})
@@ -239,10 +239,10 @@ func TestHeaderExtensions(t *testing.T) {
 	}
 }
 
-// Comfort noise comes with another payload type and must not be taken for the
-// codec; its number is skipped, not missing.
+// Comfort noise has another payload type and is not forwarded as the codec. Viewers
+// skip it without a gap.
 func TestComfortNoise(t *testing.T) {
-	_, p, v := onAir(t, TrackConfig{Kind: "audio", Codec: opus, SSRC: 7})
+	_, p, v := newLiveTrack(t, TrackConfig{Kind: "audio", Codec: opus, SSRC: 7})
 	b := datagram(101, 1, []byte{1})
 	b[1] = comfortNoise
 	p.src.write(b)
@@ -255,7 +255,7 @@ func TestComfortNoise(t *testing.T) {
 
 func TestFeedback(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		rs, p, _ := onAir(t, TrackConfig{Kind: "video", Codec: vp8, SSRC: 7})
+		rs, p, _ := newLiveTrack(t, TrackConfig{Kind: "video", Codec: vp8, SSRC: 7})
 		p.src.write(datagram(103, 1000, vp8Delta))
 		time.Sleep(reorderTime)
 		synctest.Wait()
@@ -271,7 +271,7 @@ func TestFeedback(t *testing.T) {
 		p.src.write(datagram(102, 1000, vp8Delta))
 		time.Sleep(10 * time.Second)
 		if got := len(p.src.sent()); got != 1 {
-			t.Errorf("asked again for what has come: %d", got)
+			t.Errorf("got %d feedback packets after recovery, want 1", got)
 		}
 		if s := rs.Stats(); s.NACKs != 2 || s.Recovered != 2 || s.Lost != 0 {
 			t.Errorf("stats: got %+v", s)
@@ -281,7 +281,7 @@ func TestFeedback(t *testing.T) {
 		}
 		synctest.Wait()
 		if sent = p.src.sent(); len(sent) != 2 {
-			t.Fatalf("50 wishes became %v", sent[1:])
+			t.Fatalf("got %v for 50 keyframe requests, want one PLI", sent[1:])
 		}
 		if _, ok := sent[1].(*rtcp.PictureLossIndication); !ok {
 			t.Errorf("got %v", sent[1])
@@ -303,7 +303,7 @@ func TestNoFeedbackThatWasNotNegotiated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		codec := vp8
 		codec.RTCPFeedback = nil
-		_, p, _ := onAir(t, TrackConfig{Kind: "video", Codec: codec, SSRC: 7})
+		_, p, _ := newLiveTrack(t, TrackConfig{Kind: "video", Codec: codec, SSRC: 7})
 		p.src.write(datagram(104, 1000, vp8Delta))
 		p.track.RequestKeyframe()
 		time.Sleep(time.Minute)
@@ -313,63 +313,63 @@ func TestNoFeedbackThatWasNotNegotiated(t *testing.T) {
 	})
 }
 
-// A publisher that obeys keyframe requests is asked for a new keyframe when the
-// cached one is old; when it does not answer for once, the cache is as good.
-func TestOldGroupOfAnObedientPublisher(t *testing.T) {
+// If the cached keyframe is stale, a responsive publisher is asked for a new one. If
+// that request times out, the cache is sent.
+func TestStaleGOPOfResponsivePublisher(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		rs, p, _ := onAir(t, TrackConfig{Kind: "video", Codec: vp8, SSRC: 7})
+		rs, p, _ := newLiveTrack(t, TrackConfig{Kind: "video", Codec: vp8, SSRC: 7})
 		seq := uint16(100)
 		write := func(payload []byte) {
 			seq++
 			p.src.write(datagram(seq, uint32(seq)*10, payload))
 			synctest.Wait()
 		}
-		for range answersNeeded {
-			time.Sleep(2 * probeGroup)
+		for range minFastResponses {
+			time.Sleep(2 * probeKeyframeAge)
 			_, v := play(subscribe(t, rs, "r"))
 			if len(v.seqs()) == 0 {
-				t.Error("no backlog while nothing is known")
+				t.Error("no backlog while responsiveness is unknown")
 			}
 			synctest.Wait()
 			write(vp8Key)
 		}
-		if got := rs.Stats().PLIs; got != answersNeeded {
-			t.Fatalf("%d requests to learn from, want %d", got, answersNeeded)
+		if got := rs.Stats().PLIs; got != minFastResponses {
+			t.Fatalf("got %d probe requests, want %d", got, minFastResponses)
 		}
-		time.Sleep(oldGroup / 2)
+		time.Sleep(staleKeyframeAge / 2)
 		write(vp8Delta)
 		_, v := play(subscribe(t, rs, "r"))
-		if len(v.seqs()) != 2 || rs.Stats().PLIs != answersNeeded {
-			t.Error("a young group was not used")
+		if len(v.seqs()) != 2 || rs.Stats().PLIs != minFastResponses {
+			t.Error("a recent GOP was not used")
 		}
-		time.Sleep(oldGroup)
+		time.Sleep(staleKeyframeAge)
 		_, v = play(subscribe(t, rs, "r"))
 		synctest.Wait()
-		if len(v.seqs()) != 0 || rs.Stats().PLIs != answersNeeded+1 {
-			t.Errorf("an old group: got %v, %d requests", v.seqs(), rs.Stats().PLIs)
+		if len(v.seqs()) != 0 || rs.Stats().PLIs != minFastResponses+1 {
+			t.Errorf("stale GOP: got %v, %d requests", v.seqs(), rs.Stats().PLIs)
 		}
 		write(vp8Key)
 		if len(v.seqs()) != 1 || v.binds != 1 {
 			t.Errorf("got %v after %d binds", v.seqs(), v.binds)
 		}
-		time.Sleep(oldGroup + 1)
+		time.Sleep(staleKeyframeAge + 1)
 		_, v = play(subscribe(t, rs, "r"))
-		time.Sleep(answerTime)
+		time.Sleep(fastResponseTime)
 		synctest.Wait()
 		if len(v.seqs()) != 1 || v.binds != 2 {
 			t.Errorf("not answered: got %v after %d binds", v.seqs(), v.binds)
 		}
 		_, v = play(subscribe(t, rs, "r"))
 		if len(v.seqs()) != 1 {
-			t.Error("no backlog though the publisher obeys no more")
+			t.Error("no backlog after the publisher stopped responding")
 		}
 	})
 }
 
-// TestFanOutDoesNotAllocate: what a packet costs does not grow with viewers.
+// Fan-out does not allocate, regardless of the number of viewers.
 func TestFanOutDoesNotAllocate(t *testing.T) {
 	for _, viewers := range []int{0, 100} {
-		track, claim := unread(t)
+		track, claim := newDirectTrack(t)
 		for range viewers {
 			track.attach(&discard{}, egress.Format{}, nil, false)
 		}
@@ -391,7 +391,7 @@ func TestFanOutDoesNotAllocate(t *testing.T) {
 }
 
 func BenchmarkFanOut(b *testing.B) {
-	track, claim := unread(b)
+	track, claim := newDirectTrack(b)
 	for range 1000 {
 		track.attach(&discard{}, egress.Format{}, nil, false)
 	}
@@ -408,8 +408,8 @@ func BenchmarkFanOut(b *testing.B) {
 	claim.Close()
 }
 
-// unread is a track of a live claim that nobody reads.
-func unread(t testing.TB) (*Track, *Claim) {
+// newDirectTrack returns a track of a started claim that has no read goroutine.
+func newDirectTrack(t testing.TB) (*Track, *Claim) {
 	t.Helper()
 	rs := NewRooms(Config{}, nopLog())
 	t.Cleanup(rs.Close)
@@ -427,7 +427,8 @@ func unread(t testing.TB) (*Track, *Claim) {
 	return track, c
 }
 
-// discard is not empty, so that no two have the same address.
+// discard is an Output that drops packets. It has a field so that instances have
+// distinct addresses.
 type discard struct{ _ byte }
 
 func (*discard) Bind(egress.Source, egress.Format, []*egress.Packet) {}
@@ -436,13 +437,13 @@ func (*discard) Unbind(egress.Source)                                {}
 func (*discard) Hold()                                               {}
 func (*discard) Join(egress.Source, egress.Format, []*egress.Packet) {}
 
-// FuzzTrack: no sequence of datagrams may make a track panic, break the order
-// of its cache, or hand out a packet under two numbers.
+// FuzzTrack checks that no sequence of datagrams makes a track panic, misorder its
+// cache, or reuse a sequence number.
 func FuzzTrack(f *testing.F) {
 	f.Add([]byte("\x00\x01\x67\x00\x02\x65\x00\x03\x41\x00\x02\x65"), uint8(bitstream.H264))
 	f.Add([]byte("\x00\x01\x10\xff\x01\x10\xff\x02\x10"), uint8(bitstream.VP8))
 	f.Fuzz(func(t *testing.T, b []byte, c uint8) {
-		track, claim := unread(t)
+		track, claim := newDirectTrack(t)
 		defer claim.Close()
 		track.codec = bitstream.Codec(c % 6)
 		track.params.codec, track.scanner.Codec = track.codec, track.codec
@@ -464,16 +465,16 @@ func FuzzTrack(f *testing.F) {
 				t.Fatalf("number %d is another packet now", p.Seq)
 			}
 		}
-		group := track.cache.lend()
-		for i, p := range group {
-			if i == 0 && !p.Key || i > 0 && p.Seq <= group[i-1].Seq {
-				t.Fatalf("cache out of order: %v", seqsOf(group))
+		cached := track.cache.share()
+		for i, p := range cached {
+			if i == 0 && !p.Key || i > 0 && p.Seq <= cached[i-1].Seq {
+				t.Fatalf("cache out of order: %v", seqsOf(cached))
 			}
 		}
 	})
 }
 
-func TestAddTrackRefusals(t *testing.T) {
+func TestAddTrackErrors(t *testing.T) {
 	rs := newRooms(t, Config{})
 	c, err := rs.Publish("r", "", ClaimConfig{})
 	if err != nil {
@@ -481,9 +482,9 @@ func TestAddTrackRefusals(t *testing.T) {
 	}
 	t.Cleanup(c.Close)
 	if _, err := c.AddTrack(TrackConfig{Kind: "data"}, newSource(t)); err == nil {
-		t.Error("a track of neither kind was taken")
+		t.Error("a track of an invalid kind was accepted")
 	}
-	for range maxRunning {
+	for range maxRunningTracks {
 		if _, err := c.AddTrack(TrackConfig{Kind: "audio", Codec: opus}, newSource(t)); err != nil {
 			t.Fatal(err)
 		}
@@ -492,9 +493,9 @@ func TestAddTrackRefusals(t *testing.T) {
 	wantErr(t, "one too many", err, ErrTooMany)
 }
 
-func TestClockOfATrack(t *testing.T) {
+func TestTrackClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, p, _ := onAir(t, TrackConfig{Kind: "video", Codec: vp8, SSRC: 7})
+		_, p, _ := newLiveTrack(t, TrackConfig{Kind: "video", Codec: vp8, SSRC: 7})
 		time.Sleep(time.Second)
 		if got, ok := p.track.Clock(time.Now()); !ok || got != 1000+90000 {
 			t.Errorf("by arrival: got %d, %v", got, ok)

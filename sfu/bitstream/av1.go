@@ -1,6 +1,6 @@
 package bitstream
 
-// AV1 RTP payloads (AV1 RTP specification section 4.4) and the OBUs in them.
+// OBU types found in AV1 RTP payloads (AV1 RTP specification section 4.4).
 const (
 	obuSequenceHeader    = 1
 	obuTemporalDelimiter = 2
@@ -10,7 +10,7 @@ const (
 	obuPadding           = 15
 )
 
-// av1Size reads the sequence header that a keyframe begins with.
+// av1Size returns the frame size from the sequence header that starts a keyframe.
 func av1Size(b []byte) Size {
 	if obu := av1Sequence(b); obu != nil {
 		return av1SequenceSize(obu)
@@ -18,14 +18,13 @@ func av1Size(b []byte) Size {
 	return Size{}
 }
 
-// av1Sequence finds a sequence header among the first OBUs of a payload, nil:
-// there is none. A packet that goes on with an OBU of the one before (Z) begins
-// nothing.
+// av1Sequence returns the sequence header among the first OBUs of a payload, or nil. A
+// packet that continues an OBU (the Z bit) has none.
 func av1Sequence(b []byte) []byte {
 	if len(b) < 2 || b[0]&0x80 != 0 {
 		return nil
 	}
-	count := int(b[0] >> 4 & 0x03) // W: OBUs in the packet, the last without length; 0: all have one
+	count := int(b[0] >> 4 & 0x03) // W: the OBU count, where the last has no length field; if 0, all have one
 	b = b[1:]
 	for i := 1; i <= 3 && len(b) > 0; i++ {
 		length := len(b)

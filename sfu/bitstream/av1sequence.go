@@ -1,6 +1,6 @@
 package bitstream
 
-// AV1Sequence is what a sequence header says of profile, size and sample format (AV1
+// AV1Sequence holds the profile, size and sample format from a sequence header (AV1
 // bitstream specification section 5.5).
 type AV1Sequence struct {
 	Profile                    uint8
@@ -10,10 +10,11 @@ type AV1Sequence struct {
 	Monochrome                 bool
 	SubsamplingX, SubsamplingY bool
 	ChromaPosition             uint8
-	Size                       Size // of the largest frame; zero: not known
+	Size                       Size // maximum frame size; zero if unknown
 }
 
-// ParseAV1Sequence reads the payload of a sequence header OBU; false: it is cut off or invalid.
+// ParseAV1Sequence parses the payload of a sequence header OBU. It returns false if the
+// payload is truncated or invalid.
 func ParseAV1Sequence(payload []byte) (s AV1Sequence, ok bool) {
 	r := bitReader{b: payload}
 	s.Profile = uint8(r.read(3))
@@ -24,12 +25,12 @@ func ParseAV1Sequence(payload []byte) (s AV1Sequence, ok bool) {
 		s.operatingPoints(&r)
 	}
 	widthBits, heightBits := int(r.read(4))+1, int(r.read(4))+1
-	if size := (Size{int(r.read(widthBits)) + 1, int(r.read(heightBits)) + 1}); !r.over {
-		s.Size = size.sane()
+	if size := (Size{int(r.read(widthBits)) + 1, int(r.read(heightBits)) + 1}); !r.overrun {
+		s.Size = size.validOrZero()
 	}
 	s.skipTools(&r)
 	s.colorConfig(&r)
-	return s, !r.over && s.Profile <= 2 && s.Size != Size{}
+	return s, !r.overrun && s.Profile <= 2 && s.Size != Size{}
 }
 
 // operatingPoints reads timing_info, decoder_model_info and the operating points.
@@ -64,7 +65,7 @@ func (s *AV1Sequence) operatingPoints(r *bitReader) {
 	}
 }
 
-// skipTools passes over the flags that enable coding tools.
+// skipTools skips the flags that enable coding tools.
 func (s *AV1Sequence) skipTools(r *bitReader) {
 	if !s.Reduced && r.flag() { // frame_id_numbers_present_flag
 		r.skip(4 + 3)
@@ -87,7 +88,7 @@ func (s *AV1Sequence) skipTools(r *bitReader) {
 	r.skip(3) // superres, CDEF, loop restoration
 }
 
-// colorConfig follows section 5.5.2.
+// colorConfig reads color_config (section 5.5.2).
 func (s *AV1Sequence) colorConfig(r *bitReader) {
 	s.BitDepth = 8 + 2*uint8(r.bit())
 	if s.Profile == 2 && s.BitDepth == 10 && r.flag() {

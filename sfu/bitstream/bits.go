@@ -1,16 +1,16 @@
 package bitstream
 
-// bitReader reads the headers of encoded pictures. Beyond the end it yields
-// zeros and remembers that it did.
+// bitReader reads bit fields from codec headers. Reading past the end returns zeros and
+// sets overrun.
 type bitReader struct {
-	b    []byte
-	at   int // in bits
-	over bool
+	b       []byte
+	at      int // in bits
+	overrun bool
 }
 
 func (r *bitReader) bit() uint32 {
 	if r.at>>3 >= len(r.b) {
-		r.over = true
+		r.overrun = true
 		return 0
 	}
 	v := r.b[r.at>>3] >> (7 - r.at&7) & 1
@@ -20,7 +20,7 @@ func (r *bitReader) bit() uint32 {
 
 func (r *bitReader) flag() bool { return r.bit() == 1 }
 
-// read takes n bits, at most 32.
+// read reads n bits, at most 32.
 func (r *bitReader) read(n int) (v uint32) {
 	for range n {
 		v = v<<1 | r.bit()
@@ -30,22 +30,22 @@ func (r *bitReader) read(n int) (v uint32) {
 
 func (r *bitReader) skip(n int) {
 	r.at += n
-	r.over = r.over || r.at > 8*len(r.b)
+	r.overrun = r.overrun || r.at > 8*len(r.b)
 }
 
-// golomb takes an unsigned Exp-Golomb number (H.264 section 9.1).
+// golomb reads an unsigned Exp-Golomb code (H.264 section 9.1).
 func (r *bitReader) golomb() uint32 {
 	zeros := 0
 	for r.bit() == 0 {
-		if zeros++; zeros > 31 || r.over {
-			r.over = true
+		if zeros++; zeros > 31 || r.overrun {
+			r.overrun = true
 			return 0
 		}
 	}
 	return uint32(uint64(1)<<zeros - 1 + uint64(r.read(zeros)))
 }
 
-// signedGolomb takes a signed one (section 9.1.1).
+// signedGolomb reads a signed Exp-Golomb code (H.264 section 9.1.1).
 func (r *bitReader) signedGolomb() int32 {
 	n := r.golomb()
 	if n&1 == 1 {
@@ -54,9 +54,9 @@ func (r *bitReader) signedGolomb() int32 {
 	return -int32(n / 2)
 }
 
-// unescaped leaves out the octets that keep start codes from appearing in a
-// NAL unit (H.264 section 7.4.1.1). It appends to out as much as that has room for.
-func unescaped(out, nal []byte) []byte {
+// unescape appends nal to out without its emulation prevention bytes (H.264 section
+// 7.4.1.1). It stops at the capacity of out.
+func unescape(out, nal []byte) []byte {
 	zeros := 0
 	for _, b := range nal {
 		if len(out) == cap(out) {

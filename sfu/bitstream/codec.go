@@ -2,10 +2,10 @@ package bitstream
 
 import "strings"
 
-// Codec is what the packet path must tell apart.
+// Codec identifies a video codec whose payload this package parses.
 type Codec uint8
 
-// The codecs whose payloads are read; Other is every other.
+// Supported codecs. Other stands for any other codec.
 const (
 	Other Codec = iota
 	H264
@@ -15,7 +15,7 @@ const (
 	AV1
 )
 
-// CodecOf tells the codec by its media type.
+// CodecOf returns the codec with the given MIME type.
 func CodecOf(mimeType string) Codec {
 	switch strings.ToLower(mimeType) {
 	case "video/h264":
@@ -32,10 +32,9 @@ func CodecOf(mimeType string) Codec {
 	return Other
 }
 
-// StartsKeyframe tells whether a payload begins, or belongs to the beginning
-// of, a picture that can be decoded without any other. Several packets of one
-// keyframe may say so. It is false for H264 and H265, and true for any AV1 sequence
-// header: [Scanner] reads the picture data of these codecs.
+// StartsKeyframe reports whether a payload is at the start of a keyframe. It may be
+// true for several packets of one keyframe. It is false for H264 and H265, and true for
+// any AV1 sequence header; use [Scanner] for these codecs.
 func StartsKeyframe(c Codec, payload []byte) bool {
 	switch c {
 	case VP8:
@@ -74,10 +73,10 @@ func vp9Keyframe(b []byte) bool {
 	return key
 }
 
-// av1Keyframe reads the aggregation header of the AV1 RTP payload format
-// (section 4.4). Its N bit marks the first packet of a coded video sequence;
-// some senders leave it out, so a sequence header among the first OBUs counts,
-// too. A packet that goes on with an OBU of the one before (Z) begins nothing.
+// av1Keyframe reads the aggregation header of the AV1 RTP payload format (section 4.4).
+// The N bit marks the first packet of a coded video sequence. Some senders omit it, so
+// a sequence header among the first OBUs also counts. A packet that continues an OBU
+// (the Z bit) never starts a keyframe.
 func av1Keyframe(b []byte) bool {
 	const z, n = 0x80, 0x08
 	if len(b) < 2 || b[0]&z != 0 {
@@ -86,7 +85,7 @@ func av1Keyframe(b []byte) bool {
 	return b[0]&n != 0 || av1Sequence(b) != nil
 }
 
-// leb128 reads a length of at most four octets; used is 0 when it is none.
+// leb128 decodes a LEB128 value of at most four bytes. used is 0 if b is invalid.
 func leb128(b []byte) (value, used int) {
 	for i := 0; i < 4 && i < len(b); i++ {
 		value |= int(b[i]&0x7f) << (7 * i)

@@ -13,7 +13,7 @@ func TestStartsKeyframe(t *testing.T) {
 		{VP8, "key", []byte{0x10, 0x00}, true},
 		{VP8, "delta", []byte{0x10, 0x01}, false},
 		{VP8, "second partition", []byte{0x11, 0x00}, false},
-		{VP8, "goes on", []byte{0x00, 0x00}, false},
+		{VP8, "continuation", []byte{0x00, 0x00}, false},
 		{VP8, "picture id of 7 bits", []byte{0x90, 0x80, 0x11, 0x00}, true},
 		{VP8, "picture id of 15 bits", []byte{0x90, 0x80, 0x91, 0x11, 0x00}, true},
 		{VP8, "all fields, delta", []byte{0x90, 0xe0, 0x91, 0x11, 0x00, 0x00, 0x01}, false},
@@ -25,7 +25,7 @@ func TestStartsKeyframe(t *testing.T) {
 		{VP9, "empty", nil, false},
 		{VP9, "key", []byte{0x08, 0x00}, true},
 		{VP9, "predicted", []byte{0x48, 0x00}, false},
-		{VP9, "goes on", []byte{0x00, 0x00}, false},
+		{VP9, "continuation", []byte{0x00, 0x00}, false},
 		{VP9, "layer 0", []byte{0xa8, 0x11, 0x01}, true},
 		{VP9, "layer 0, long picture id", []byte{0xa8, 0x91, 0x11, 0x30}, true},
 		{VP9, "layer 1", []byte{0xa8, 0x11, 0x03}, false},
@@ -34,7 +34,7 @@ func TestStartsKeyframe(t *testing.T) {
 
 		{AV1, "empty", nil, false},
 		{AV1, "new sequence", []byte{0x18, 0x0a}, true},
-		{AV1, "new sequence that goes on", []byte{0x98, 0x0a}, false},
+		{AV1, "continuation with the N bit", []byte{0x98, 0x0a}, false},
 		{AV1, "frame", []byte{0x10, 0x30, 0x00}, false},
 		{AV1, "sequence header alone", []byte{0x10, 0x08, 0x00}, true},
 		{AV1, "sequence header with length", []byte{0x00, 0x02, 0x08, 0x00}, true},
@@ -98,8 +98,8 @@ func TestScanNAL(t *testing.T) {
 	}
 }
 
-// TestPictureNumbers: where descriptors of RFC 7741 and RFC 9628 have the
-// picture id and TL0PICIDX.
+// TestPictureNumbers checks the offsets of the picture ID and TL0PICIDX (RFC 7741, RFC
+// 9628).
 func TestPictureNumbers(t *testing.T) {
 	for _, c := range []struct {
 		codec   Codec

@@ -1,7 +1,6 @@
-// Package bitstream reads what encoders write, as far as forwarding and recording must
-// know it: which packets begin keyframes, and what parameter sets, headers of pictures
-// and payload descriptors of RTP say.
+// Package bitstream parses the parts of video bitstreams that forwarding and recording
+// need: keyframe boundaries, parameter sets, frame headers and RTP payload descriptors.
 //
-// Only [Scanner] and [H265Order] keep state. Nothing allocates for each packet or trusts a
-// length that it read.
+// Only [Scanner] and [H265Order] keep state. The parsers do not allocate per packet,
+// and they check every length that they read.
 package bitstream

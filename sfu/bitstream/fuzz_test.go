@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// FuzzHeaders: no payload makes a reader panic, and a size is one that can be.
+// FuzzHeaders checks that no parser panics and that all sizes are in range.
 func FuzzHeaders(f *testing.F) {
 	f.Add(uint8(VP8), []byte("\x10\x00\x00\x00\x9d\x01\x2a\x80\x02\xe0\x01"))
 	f.Add(uint8(H264), []byte("\x67\x64\x00\x28\xac\xd9\x40\x78\x02\x27\xe5\xc0\x44\x00\x00\x03\x00\x04"))

@@ -1,27 +1,28 @@
 package bitstream
 
-// H264SPS is what a sequence parameter set says of profile, picture order and
-// size (ITU-T H.264, 7.3.2.1.1).
+// H264SPS holds the profile, picture order and size fields of a sequence parameter set
+// (ITU-T H.264, 7.3.2.1.1).
 type H264SPS struct {
 	Profile, Constraints uint8
 	Chroma               uint32 // chroma_format_idc
-	LumaBits, ChromaBits uint32 // of a sample
+	LumaBits, ChromaBits uint32 // bit depths
 	Planes               bool   // separate colour planes
 	FrameNumBits         int
 	OrderType            uint32 // pic_order_cnt_type; 2: output in decoding order
 	OrderBits            int    // of pic_order_cnt_lsb, for type 0
 	FramesOnly           bool
-	Size                 Size // zero: not known
+	Size                 Size // zero if unknown
 }
 
-// ParseH264SPS reads a whole NAL unit; false: it makes no sense.
+// ParseH264SPS parses a complete SPS NAL unit. It returns false if the unit is
+// truncated or invalid.
 func ParseH264SPS(nal []byte) (s H264SPS, ok bool) {
 	if len(nal) < 4 {
 		return s, false
 	}
 	s.Profile, s.Constraints = nal[1], nal[2]
 	var buf [spsSize]byte
-	r := bitReader{b: unescaped(buf[:0], nal[4:])}
+	r := bitReader{b: unescape(buf[:0], nal[4:])}
 	r.golomb()                                   // id
 	s.Chroma, s.LumaBits, s.ChromaBits = 1, 8, 8 // 4:2:0
 	switch s.Profile {
@@ -43,7 +44,7 @@ func ParseH264SPS(nal []byte) (s H264SPS, ok bool) {
 		s.OrderBits = int(r.golomb()) + 4
 	case 1:
 		r.skip(1)
-		r.golomb() // signed, but as long
+		r.golomb() // signed, but of the same length
 		r.golomb()
 		for range min(r.golomb(), 255) {
 			r.golomb()
@@ -54,7 +55,7 @@ func ParseH264SPS(nal []byte) (s H264SPS, ok bool) {
 	width := 16 * (int64(r.golomb()) + 1)
 	height := 16 * (int64(r.golomb()) + 1)
 	s.FramesOnly = r.flag()
-	ok = !r.over && s.FrameNumBits <= 16 && s.OrderBits <= 16 && s.OrderType <= 2 &&
+	ok = !r.overrun && s.FrameNumBits <= 16 && s.OrderBits <= 16 && s.OrderType <= 2 &&
 		s.Chroma <= 3 && s.LumaBits <= 14 && s.ChromaBits <= 14
 	units := cropUnits(s.Chroma, s.Planes)
 	if !s.FramesOnly {
@@ -66,18 +67,18 @@ func ParseH264SPS(nal []byte) (s H264SPS, ok bool) {
 	return s, ok
 }
 
-// sliceHeader is more octets than what is read of a slice ever takes.
-const sliceHeader = 32
+// maxSliceHeader exceeds the number of bytes that are parsed of any slice header.
+const maxSliceHeader = 32
 
 // H264Slice is the beginning of a slice header (H.264, 7.3.3).
 type H264Slice struct {
 	B, Reference, IDR bool
 	Order             uint32 // pic_order_cnt_lsb
-	Ordered           bool   // order is valid
+	Ordered           bool   // Order is valid
 }
 
-// FindH264Slice finds the first slice of a payload of RFC 6184 that begins a NAL
-// unit, and reads it with the parameters of sps.
+// FindH264Slice parses the header of the first slice that starts in an RFC 6184
+// payload, using sps. It returns false if there is none.
 func FindH264Slice(b []byte, sps *H264SPS) (s H264Slice, ok bool) {
 	const stapA, fuA = 24, 28
 	if len(b) < 2 {
@@ -102,8 +103,8 @@ func FindH264Slice(b []byte, sps *H264SPS) (s H264Slice, ok bool) {
 
 func readSlice(header byte, b []byte, sps *H264SPS) (s H264Slice, ok bool) {
 	s.Reference, s.IDR = header&0x60 != 0, header&0x1f == 5
-	var buf [sliceHeader]byte
-	r := bitReader{b: unescaped(buf[:0], b)}
+	var buf [maxSliceHeader]byte
+	r := bitReader{b: unescape(buf[:0], b)}
 	r.golomb() // first macroblock
 	s.B = r.golomb()%5 == 1
 	r.golomb() // picture parameter set
@@ -120,10 +121,11 @@ func readSlice(header byte, b []byte, sps *H264SPS) (s H264Slice, ok bool) {
 		}
 		s.Order, s.Ordered = r.read(min(sps.OrderBits, 16)), true // an invalid SPS can state billions
 	}
-	return s, !r.over
+	return s, !r.overrun
 }
 
-// H264SetID is the id of a parameter set, whole and with its header: types 7, 8 and 13.
+// H264SetID returns the ID of a parameter set (NAL unit type 7, 8 or 13), given with
+// its header.
 func H264SetID(nal []byte) (id uint32, ok bool) {
 	at := 1
 	if len(nal) > 0 && nal[0]&0x1f == 7 {
@@ -133,20 +135,21 @@ func H264SetID(nal []byte) (id uint32, ok bool) {
 		return 0, false
 	}
 	var buf [8]byte
-	r := bitReader{b: unescaped(buf[:0], nal[at:])}
+	r := bitReader{b: unescape(buf[:0], nal[at:])}
 	id = r.golomb()
-	return id, !r.over
+	return id, !r.overrun
 }
 
-// RecoveryPoint tells whether a SEI unit, header included, says that decoding may begin with its picture as
-// with a keyframe (H.264 section D.2.8, recovery_frame_cnt 0).
+// RecoveryPoint reports whether an SEI NAL unit, given with its header, marks its
+// picture as a point where decoding can start (H.264 section D.2.8, recovery_frame_cnt
+// 0).
 func RecoveryPoint(sei []byte) bool {
 	const recovery = 6
 	var buf [64]byte // messages before it are short
-	b := unescaped(buf[:0], sei)
+	b := unescape(buf[:0], sei)
 	for b = b[min(1, len(b)):]; len(b) > 2; {
 		kind, size := 0, 0
-		for _, v := range []*int{&kind, &size} { // in pieces of 255
+		for _, v := range []*int{&kind, &size} { // each is a sum of bytes that ends with one below 255
 			for len(b) > 0 {
 				last := b[0]
 				*v, b = *v+int(last), b[1:]

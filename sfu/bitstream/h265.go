@@ -7,14 +7,15 @@ type H265SPS struct {
 	Nested               bool     // sps_temporal_id_nesting_flag
 	ProfileTierLevel     [12]byte // from general_profile_space to general_level_idc
 	Chroma               uint32   // chroma_format_idc
-	LumaBits, ChromaBits uint32   // of a sample
-	Size                 Size     // zero: not known
+	LumaBits, ChromaBits uint32   // bit depths
+	Size                 Size     // zero if unknown
 }
 
-// ParseH265SPS reads a whole NAL unit; false: it is cut off or invalid.
+// ParseH265SPS parses a complete SPS NAL unit. It returns false if the unit is
+// truncated or invalid.
 func ParseH265SPS(nal []byte) (s H265SPS, ok bool) {
 	var buf [spsSize]byte
-	r := bitReader{b: unescaped(buf[:0], nal)}
+	r := bitReader{b: unescape(buf[:0], nal)}
 	s, _, ok = r.h265SPS()
 	return s, ok
 }
@@ -33,10 +34,11 @@ func (r *bitReader) h265SPS() (s H265SPS, planes, ok bool) {
 	s.Size = r.cropped(width, height, cropUnits(s.Chroma, planes)) // the conformance window
 	luma, chroma := r.golomb(), r.golomb()
 	s.LumaBits, s.ChromaBits = 8+luma, 8+chroma
-	return s, planes, !r.over && s.Size != Size{} && s.ID < 16 && s.SubLayers < 8 && s.Chroma <= 3 && max(luma, chroma) <= 8
+	return s, planes, !r.overrun && s.Size != Size{} && s.ID < 16 && s.SubLayers < 8 && s.Chroma <= 3 && max(luma, chroma) <= 8
 }
 
-// H265SetID is the id of a VPS, SPS or PPS, given with its NAL unit header; false: it is invalid.
+// H265SetID returns the ID of a VPS, SPS or PPS, given with its NAL unit header. It
+// returns false if the unit is invalid.
 func H265SetID(nal []byte) (id uint32, ok bool) {
 	const vps, sps = 32, 33
 	if len(nal) < 3 {
@@ -51,10 +53,10 @@ func H265SetID(nal []byte) (id uint32, ok bool) {
 	}
 	r := bitReader{b: nal[2:]}
 	id = r.golomb()
-	return id, !r.over && id < 64
+	return id, !r.overrun && id < 64
 }
 
-// skipSubLayers passes over the profiles and levels of n sub-layers (section 7.3.3).
+// skipSubLayers skips the profiles and levels of n sub-layers (section 7.3.3).
 func (r *bitReader) skipSubLayers(n int) {
 	if n == 0 {
 		return

@@ -4,13 +4,13 @@ package bitstream
 // earlier. The zero value is ready for use.
 type H265Order struct {
 	// From the last SPS and PPS (H.265 sections 7.3.2.2.1 and 7.3.2.3.1).
-	orderBits  int // of slice_pic_order_cnt_lsb; 0: no valid SPS
+	orderBits  int // of slice_pic_order_cnt_lsb; 0 without a valid SPS
 	planes     bool
 	hasPPS     bool
 	outputFlag bool
 	extraBits  int
 
-	highest uint32 // order count of the picture that is shown last so far
+	highest uint32 // the highest picture order count so far
 	ordered bool   // highest is valid
 }
 
@@ -18,20 +18,20 @@ type H265Order struct {
 func (o *H265Order) Parameters(sets *NALs) {
 	if sets.SPS != nil {
 		var buf [spsSize]byte
-		r := bitReader{b: unescaped(buf[:0], sets.SPS)}
+		r := bitReader{b: unescape(buf[:0], sets.SPS)}
 		_, planes, ok := r.h265SPS()
 		o.planes, o.orderBits = planes, 0
-		if bits := r.golomb(); ok && !r.over && bits <= 12 {
+		if bits := r.golomb(); ok && !r.overrun && bits <= 12 {
 			o.orderBits = int(bits) + 4
 		}
 	}
 	if len(sets.PPS) > 2 {
 		r := bitReader{b: sets.PPS[2:]}
-		r.golomb() // its id
-		r.golomb() // that of the SPS
+		r.golomb() // PPS ID
+		r.golomb() // SPS ID
 		r.skip(1)  // dependent_slice_segments_enabled_flag
 		o.outputFlag, o.extraBits = r.flag(), int(r.read(3))
-		o.hasPPS = !r.over
+		o.hasPPS = !r.overrun
 	}
 }
 
@@ -64,8 +64,8 @@ func (o *H265Order) slice(kind uint8, b []byte) (reordered bool) {
 	if kind > lastSlice || len(b) == 0 || b[0]&0x80 == 0 {
 		return false
 	}
-	var buf [sliceHeader]byte
-	r := bitReader{b: unescaped(buf[:0], b), at: 1}
+	var buf [maxSliceHeader]byte
+	r := bitReader{b: unescape(buf[:0], b), at: 1}
 	if irap(kind) {
 		r.skip(1) // no_output_of_prior_pics_flag
 	}
@@ -84,7 +84,7 @@ func (o *H265Order) slice(kind uint8, b []byte) (reordered bool) {
 	}
 	half := uint32(1) << (o.orderBits - 1)
 	switch {
-	case r.over:
+	case r.overrun:
 		o.ordered = false
 	case irap(kind), !o.ordered, (order-o.highest)&(2*half-1) < half:
 		o.highest, o.ordered = order, true

@@ -2,10 +2,10 @@ package bitstream
 
 import "encoding/binary"
 
-// NALs is what one packet of H264 or H265 holds: whole parameter sets, and
-// whether a picture that needs no other begins or goes on in it.
+// NALs describes the NAL units in one H264 or H265 packet: its complete parameter sets,
+// and whether it has keyframe data.
 type NALs struct {
-	VPS, SPS, PPS []byte // into the payload; nil: none
+	VPS, SPS, PPS []byte // slices of the payload; nil if absent
 	Intra         bool   // IDR, for H265 any IRAP picture
 }
 
@@ -13,7 +13,7 @@ type NALs struct {
 // precede other pictures, so only Intra proves a keyframe.
 func (s *NALs) Starts() bool { return s.Intra || s.SPS != nil || s.VPS != nil }
 
-// ScanH264 reads a payload of RFC 6184 section 5.
+// ScanH264 scans an H264 RTP payload (RFC 6184 section 5).
 func ScanH264(b []byte) (s NALs) {
 	const stapA, fuA = 24, 28
 	if len(b) == 0 {
@@ -45,7 +45,7 @@ func (s *NALs) h264(nal []byte) {
 	}
 }
 
-// ScanH265 reads a payload of RFC 7798 section 4.4, without DONL fields.
+// ScanH265 scans an H265 RTP payload without DONL fields (RFC 7798 section 4.4).
 func ScanH265(b []byte) (s NALs) {
 	const ap, fu = 48, 49
 	if len(b) < 2 {
@@ -79,11 +79,11 @@ func (s *NALs) h265(nal []byte) {
 	}
 }
 
-// irap: BLA, IDR and CRA pictures and those reserved for more of the kind.
+// irap reports whether t is an IRAP NAL unit type: BLA, IDR, CRA or reserved.
 func irap(t uint8) bool { return 16 <= t && t <= 23 }
 
-// NextNAL takes a NAL unit with its two octets of length off the front;
-// nil when there is none left or the rest makes no sense.
+// NextNAL returns the first NAL unit of b, which has a two-byte length prefix, and the
+// remainder. It returns nil if b is exhausted or malformed.
 func NextNAL(b []byte) (nal, rest []byte) {
 	if len(b) < 3 {
 		return nil, nil

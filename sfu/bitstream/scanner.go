@@ -39,7 +39,7 @@ type Scanner struct {
 	part    Part   // of the AV1 OBU that the next packet may continue
 	hidden  bool   // the current AV1 frame is not shown
 	reduced bool   // the last AV1 sequence header says that every frame is a keyframe
-	opaque  bool   // it was invalid, so frame headers are not read
+	opaque  bool   // the last AV1 sequence header was invalid, so frame headers are not read
 }
 
 // Scan reads the payload with the extended sequence number seq. Late packets are read on

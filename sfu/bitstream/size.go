@@ -2,25 +2,25 @@ package bitstream
 
 import "encoding/binary"
 
-// Size is the width and height of a picture in pixels; zero: not known.
+// Size is a frame size in pixels. The zero value means unknown.
 type Size struct{ Width, Height int }
 
-// maxSide bounds what is believed of a header.
+// maxSide is the largest width or height accepted from a header.
 const maxSide = 16384
 
-// Area is how many pixels there are.
+// Area returns the number of pixels.
 func (s Size) Area() int { return s.Width * s.Height }
 
-// sane is s, or nothing where it cannot be.
-func (s Size) sane() Size {
+// validOrZero returns s, or the zero Size if s is out of range.
+func (s Size) validOrZero() Size {
 	if s.Width < 1 || s.Height < 1 || s.Width > maxSide || s.Height > maxSide {
 		return Size{}
 	}
 	return s
 }
 
-// KeyframeSize reads the size from the first packet of a keyframe; the zero
-// size when it does not say. H264 and H265 say it in their parameter sets.
+// KeyframeSize returns the frame size from the first packet of a keyframe, or the zero
+// Size if it has none. For H264 and H265, use H264Size and H265Size.
 func KeyframeSize(c Codec, payload []byte) Size {
 	switch c {
 	case VP8:
@@ -43,19 +43,19 @@ func vp8Size(b []byte) Size {
 	return Size{
 		int(binary.LittleEndian.Uint16(b[at+6:])) & 0x3fff,
 		int(binary.LittleEndian.Uint16(b[at+8:])) & 0x3fff,
-	}.sane()
+	}.validOrZero()
 }
 
-// vp9Size reads the scalability structure, where there is one, because it
-// knows the upper layers, too; else the uncompressed header of the VP9
-// bitstream specification, section 6.2.
+// vp9Size prefers the scalability structure, which includes the upper spatial layers.
+// Without one it reads the uncompressed header (VP9 bitstream specification section
+// 6.2).
 func vp9Size(b []byte) Size {
 	d := ParseVP9(b)
 	if d.Length == 0 {
 		return Size{}
 	}
 	if d.Largest != (Size{}) {
-		return d.Largest.sane()
+		return d.Largest.validOrZero()
 	}
 	k, _ := ParseVP9Keyframe(b[d.Length:])
 	return k.Size
@@ -70,8 +70,8 @@ func H264Size(nal []byte) Size {
 	return s.Size
 }
 
-// cropUnits are how many pixels one of a cropping rectangle's units stands for
-// (H.264 section 7.4.2.1.1, H.265 section 7.4.3.2.1).
+// cropUnits returns the size in pixels of one cropping unit (H.264 section 7.4.2.1.1,
+// H.265 section 7.4.3.2.1).
 func cropUnits(chroma uint32, planes bool) Size {
 	units := Size{1, 1}
 	if planes {
@@ -86,20 +86,19 @@ func cropUnits(chroma uint32, planes bool) Size {
 	return units
 }
 
-// cropped reads the cropping rectangle of a picture, where there is one, and
-// returns what is left.
+// cropped reads the optional cropping rectangle and returns the cropped size.
 func (r *bitReader) cropped(width, height int64, units Size) Size {
 	if r.flag() {
 		width -= int64(units.Width) * (int64(r.golomb()) + int64(r.golomb()))
 		height -= int64(units.Height) * (int64(r.golomb()) + int64(r.golomb()))
 	}
-	if r.over {
+	if r.overrun {
 		return Size{}
 	}
-	return Size{int(width), int(height)}.sane()
+	return Size{int(width), int(height)}.validOrZero()
 }
 
-// skipScalingLists passes over the matrices (section 7.3.2.1.1.1).
+// skipScalingLists skips the scaling matrices (H.264 section 7.3.2.1.1.1).
 func (r *bitReader) skipScalingLists(chroma uint32) {
 	lists := 8
 	if chroma == 3 {
@@ -125,10 +124,10 @@ func (r *bitReader) skipScalingLists(chroma uint32) {
 	}
 }
 
-// spsSize is more octets than what is read of a sequence parameter set takes.
+// spsSize exceeds the number of bytes that are parsed of a sequence parameter set.
 const spsSize = 256
 
-// H265Size reads a sequence parameter set (H.265 section 7.3.2.2.1).
+// H265Size reads the size from a sequence parameter set (H.265 section 7.3.2.2.1).
 func H265Size(sps []byte) Size {
 	s, _ := ParseH265SPS(sps) // what follows the size may be missing
 	return s.Size

@@ -5,13 +5,13 @@ import (
 	"strings"
 )
 
-// Announced are the parameter sets that a format parameter line carries: those of
-// sprop-parameter-sets for H264 (RFC 6184 section 8.1), of sprop-vps, sprop-sps and
-// sprop-pps for H265 (RFC 7798 section 7.1). What cannot be read is left out.
+// Announced returns the parameter sets in an fmtp line: sprop-parameter-sets for H264
+// (RFC 6184 section 8.1), and sprop-vps, sprop-sps and sprop-pps for H265 (RFC 7798
+// section 7.1). It skips malformed values.
 func Announced(c Codec, fmtp string) (nals [][]byte) {
 	for param := range strings.SplitSeq(fmtp, ";") {
 		key, value, _ := strings.Cut(strings.TrimSpace(param), "=")
-		if !carriesSets(c, strings.ToLower(key)) {
+		if !isSpropKey(c, strings.ToLower(key)) {
 			continue
 		}
 		for set := range strings.SplitSeq(value, ",") {
@@ -23,7 +23,7 @@ func Announced(c Codec, fmtp string) (nals [][]byte) {
 	return nals
 }
 
-func carriesSets(c Codec, key string) bool {
+func isSpropKey(c Codec, key string) bool {
 	switch c {
 	case H264:
 		return key == "sprop-parameter-sets"

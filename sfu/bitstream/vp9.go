@@ -6,11 +6,11 @@ type VP9Keyframe struct {
 	ColorSpace                 uint8 // 0 to 7
 	FullRange                  bool
 	SubsamplingX, SubsamplingY bool
-	Size                       Size // zero: not known
+	Size                       Size // zero if unknown
 }
 
-// ParseVP9Keyframe reads the beginning of a frame; false: it is not marked as a keyframe.
-// A keyframe whose header is cut off or invalid has no Size.
+// ParseVP9Keyframe parses the start of a frame and reports whether it is a keyframe. If
+// the header of a keyframe is truncated or invalid, Size is zero.
 func ParseVP9Keyframe(frame []byte) (k VP9Keyframe, key bool) {
 	const rgb, syncCode = 7, 0x498342
 	r := bitReader{b: frame}
@@ -38,8 +38,8 @@ func ParseVP9Keyframe(frame []byte) (k VP9Keyframe, key bool) {
 		k.SubsamplingX, k.SubsamplingY = r.flag(), r.flag()
 		r.skip(1)
 	}
-	if s := (Size{int(r.read(16)) + 1, int(r.read(16)) + 1}); synced && !r.over {
-		k.Size = s.sane()
+	if s := (Size{int(r.read(16)) + 1, int(r.read(16)) + 1}); synced && !r.overrun {
+		k.Size = s.validOrZero()
 	}
 	return k, true
 }

@@ -2,18 +2,18 @@ package bitstream
 
 import "encoding/binary"
 
-// VP8Header is the payload descriptor of RFC 7741 section 4.2. Positions are
-// offsets into the payload, 0: the field is not there.
+// VP8Header is the payload descriptor of RFC 7741 section 4.2. Offsets are relative to
+// the payload and are 0 for absent fields.
 type VP8Header struct {
-	Length    int  // of the descriptor, 0: it cannot be read
+	Length    int  // descriptor length; 0 if it is invalid
 	Start     bool // the first packet of a frame
-	PictureID int  // position
-	Long      bool // the picture id has 15 bits
-	TL0       int  // position of TL0PICIDX
-	Temporal  int  // position of TID and KEYIDX
+	PictureID int  // offset of the picture ID
+	Long      bool // the picture ID has 15 bits
+	TL0       int  // offset of TL0PICIDX
+	Temporal  int  // offset of TID and KEYIDX
 }
 
-// ParseVP8 reads the descriptor that a payload begins with.
+// ParseVP8 parses the descriptor at the start of a payload.
 func ParseVP8(b []byte) (d VP8Header) {
 	if len(b) < 1 {
 		return d
@@ -52,20 +52,20 @@ func ParseVP8(b []byte) (d VP8Header) {
 
 // VP9Header is the payload descriptor of RFC 9628 section 4.2.
 type VP9Header struct {
-	Length    int // of the descriptor, 0: it cannot be read
-	PictureID int // position, 0: it is not there
-	TL0       int // position of TL0PICIDX, as above
+	Length    int // descriptor length; 0 if it is invalid
+	PictureID int // offset of the picture ID; 0 if absent
+	TL0       int // offset of TL0PICIDX; 0 if absent
 	Spatial   int // layer ids; 0 without the L bit
 	Temporal  int
 	Up        bool // switching up point
 	End       bool // last packet of a layer frame
-	Begin     bool // first packet of a layer frame, whose layer could be read
+	Begin     bool // first packet of a layer frame; false if the layer IDs are truncated
 	Inter     bool // predicted from other pictures
-	Largest   Size // of the scalability structure, zero without
-	Layers    int  // spatial layers of the scalability structure, 0 without
+	Largest   Size // largest size in the scalability structure; zero if absent
+	Layers    int  // spatial layers in the scalability structure; 0 if absent
 }
 
-// ParseVP9 reads the descriptor that a payload begins with.
+// ParseVP9 parses the descriptor at the start of a payload.
 func ParseVP9(b []byte) (d VP9Header) {
 	const i, p, l, f, begin, v = 0x80, 0x40, 0x20, 0x10, 0x08, 0x02
 	if len(b) < 1 {
@@ -116,8 +116,8 @@ func ParseVP9(b []byte) (d VP9Header) {
 	return d
 }
 
-// structure reads the scalability structure at b[at:] and returns where it
-// ends, 0 when it cannot be read.
+// structure parses the scalability structure at b[at:] and returns its end offset, or 0
+// if it is truncated.
 func (d *VP9Header) structure(b []byte, at int) int {
 	if len(b) <= at {
 		return 0
@@ -153,8 +153,8 @@ func (d *VP9Header) structure(b []byte, at int) int {
 	return at
 }
 
-// PictureNumbers says where in the payload the numbers of its picture stand, 0:
-// they are not there.
+// PictureNumbers returns the offsets of the picture ID and TL0PICIDX in a payload, or 0
+// for an absent field.
 func PictureNumbers(c Codec, payload []byte) (id, tl0 uint8) {
 	switch c {
 	case VP8:

@@ -7,17 +7,17 @@ import (
 	"time"
 )
 
-// Hundreds of cuts: each on a keyframe that was asked for, at once.
-func TestCuts(t *testing.T) {
-	inMixer(t, func(m *mixer) {
+// Each of many program switches happens promptly, at a requested keyframe.
+func TestProgramSwitch(t *testing.T) {
+	withMixer(t, func(m *mixer) {
 		t := m.t
-		const cuts = 400
-		for i, c := range m.all { // their encoders are not equally quick
-			c.late = time.Duration(1+300*i) * time.Millisecond
+		const switches = 400
+		for i, c := range m.all { // give the encoders different delays
+			c.encodeDelay = time.Duration(1+300*i) * time.Millisecond
 		}
 		m.run(time.Second)
 		want := []string{"a"}
-		for i := range cuts {
+		for i := range switches {
 			to := m.all[(i+1)%3]
 			m.program(to.name)
 			m.run(200 * time.Millisecond)
@@ -28,21 +28,21 @@ func TestCuts(t *testing.T) {
 			t.Errorf("got %d, %q; want %d", len(got), got, len(want))
 		}
 		for _, c := range m.all {
-			if n := plis(c.src); n < cuts/3 || n > cuts/3+3 {
-				t.Errorf("%s was asked for %d keyframes, want %d", c.name, n, cuts/3)
+			if n := plis(c.src); n < switches/3 || n > switches/3+3 {
+				t.Errorf("%s was asked for %d keyframes, want %d", c.name, n, switches/3)
 			}
 		}
 	}, "a", "b", "c")
 }
 
-// Cuts that are faster than keyframes come: the last one wins, and nobody is
-// shown the others.
-func TestCutsFasterThanKeyframes(t *testing.T) {
-	inMixer(t, func(m *mixer) {
+// If the program changes faster than keyframes arrive, the viewer gets only the last
+// one.
+func TestProgramSwitchFasterThanKeyframes(t *testing.T) {
+	withMixer(t, func(m *mixer) {
 		t := m.t
 		m.run(time.Second)
 		for _, c := range m.all {
-			c.obeys = false
+			c.responsive = false
 		}
 		for _, name := range []string{"b", "c", "a", "c", "b"} {
 			m.program(name)
@@ -53,7 +53,7 @@ func TestCutsFasterThanKeyframes(t *testing.T) {
 		}
 		m.run(time.Second)
 		m.program("c")
-		m.program("b") // where it is
+		m.program("b") // back to the current publication
 		m.run(time.Second)
 		if got := fmt.Sprint(m.check()); got != "[a b]" {
 			t.Errorf("got %s", got)
@@ -61,12 +61,13 @@ func TestCutsFasterThanKeyframes(t *testing.T) {
 	}, "a", "b", "c")
 }
 
-// A publisher that obeys no request: what was on goes on until its next keyframe.
-func TestCutWaitsForTheNextKeyframe(t *testing.T) {
-	inMixer(t, func(m *mixer) {
+// If the publisher ignores keyframe requests, the old program continues until its next
+// keyframe.
+func TestProgramSwitchWaitsForKeyframe(t *testing.T) {
+	withMixer(t, func(m *mixer) {
 		t := m.t
 		b := m.all[1]
-		b.obeys = false
+		b.responsive = false
 		m.run(2 * time.Second)
 		b.keys = 1 // every two seconds
 		m.run(time.Second)
@@ -83,12 +84,12 @@ func TestCutWaitsForTheNextKeyframe(t *testing.T) {
 	}, "a", "b")
 }
 
-// Where none comes in time, the viewer is shown what followed the last one.
-func TestCutWithoutKeyframe(t *testing.T) {
-	inMixer(t, func(m *mixer) {
+// If no keyframe arrives in time, the viewer gets the cached GOP.
+func TestProgramSwitchTimeout(t *testing.T) {
+	withMixer(t, func(m *mixer) {
 		t := m.t
 		b := m.all[1]
-		b.obeys = false
+		b.responsive = false
 		m.run(2 * time.Second)
 		b.keys = 1
 		m.run(time.Second)
@@ -102,7 +103,7 @@ func TestCutWithoutKeyframe(t *testing.T) {
 		m.run(time.Second)
 		shown := m.check()
 		if fmt.Sprint(shown) != "[a b]" {
-			t.Errorf("got %s after the time to wait", shown)
+			t.Errorf("got %s after the timeout", shown)
 		}
 		live := m.wire.packets()
 		if newest := live[len(live)-1]; newest.SSRC == 2 && b.seq < 75*2 || len(live) < 3*25*6 {
@@ -111,14 +112,14 @@ func TestCutWithoutKeyframe(t *testing.T) {
 	}, "a", "b")
 }
 
-// One who has not shown a keyframe yet is not cut to: what was on goes on.
-func TestCutToOneWithoutPicture(t *testing.T) {
-	inMixer(t, func(m *mixer) {
+// The old program continues until the new one has sent its first keyframe.
+func TestProgramSwitchWaitsForFirstKeyframe(t *testing.T) {
+	withMixer(t, func(m *mixer) {
 		t := m.t
 		m.run(time.Second)
 		m.program("b")
 		b := m.add("b", vp8)
-		m.run(2 * maxCutWait)
+		m.run(2 * maxSwitchWait)
 		if got := fmt.Sprint(m.check()); got != "[a]" {
 			t.Errorf("got %s", got)
 		}
@@ -133,10 +134,10 @@ func TestCutToOneWithoutPicture(t *testing.T) {
 	}, "a")
 }
 
-// A picture that the viewer cannot decode is not waited for: it is counted and
-// told, and the sound is cut.
-func TestCutToAnotherCodec(t *testing.T) {
-	inMixer(t, func(m *mixer) {
+// A switch does not wait for video that the viewer cannot decode. The audio switches,
+// and the problem is counted and diagnosed.
+func TestProgramSwitchToUnsupportedCodec(t *testing.T) {
+	withMixer(t, func(m *mixer) {
 		t := m.t
 		m.add("b", h264)
 		m.run(time.Second)
@@ -147,22 +148,22 @@ func TestCutToAnotherCodec(t *testing.T) {
 		}
 		packets := m.wire.packets()
 		if last := packets[len(packets)-1]; last.SSRC != 1 {
-			t.Error("a picture that the viewer cannot decode was sent")
+			t.Error("video that the viewer cannot decode was sent")
 		}
-		if got := m.watch.Diagnose(time.Now()); got != CodecRefused || m.rs.Stats().Unplayable != 1 {
+		if got := m.sub.Diagnose(time.Now()); got != CodecRefused || m.rs.Stats().Unplayable != 1 {
 			t.Errorf("got %q, %d counted", got, m.rs.Stats().Unplayable)
 		}
 		m.program("a")
 		m.run(200 * time.Millisecond)
 		if got := fmt.Sprint(m.check()); got != "[a b a]" {
-			t.Errorf("got %s after the way back", got)
+			t.Errorf("got %s after switching back", got)
 		}
 	}, "a")
 }
 
-// One who sends sound alone is cut to at once, and from.
-func TestCutToSound(t *testing.T) {
-	inMixer(t, func(m *mixer) {
+// Switches to and from an audio-only publication are immediate.
+func TestProgramSwitchToAudioOnly(t *testing.T) {
+	withMixer(t, func(m *mixer) {
 		t := m.t
 		b := m.add("b", vp8)
 		b.src.close()
@@ -179,10 +180,10 @@ func TestCutToSound(t *testing.T) {
 	}, "a")
 }
 
-// A thousand viewers are cut with one keyframe request, and none before the
-// others have begun to wait.
-func TestCutForMany(t *testing.T) {
-	inMixer(t, func(m *mixer) {
+// A thousand viewers switch with one keyframe request, and none switches before the
+// keyframe.
+func TestProgramSwitchManyViewers(t *testing.T) {
+	withMixer(t, func(m *mixer) {
 		t := m.t
 		const viewers = 1000
 		var all []*viewer
@@ -192,29 +193,29 @@ func TestCutForMany(t *testing.T) {
 		}
 		m.run(time.Second)
 		a, b := m.all[0], m.all[1]
-		asked := plis(b.src)
+		before := plis(b.src)
 		m.program("b")
 		synctest.Wait()
 		for _, v := range all {
 			if v.from() != a.track {
-				t.Fatal("cut before the keyframe")
+				t.Fatal("switched before the keyframe")
 			}
 		}
 		m.run(2 * time.Second)
 		for _, v := range all {
 			if packets := v.packets(); v.from() != b.track || !packets[0].Key || v.binds != 2 {
-				t.Fatalf("from the new one: %v, bound %d times", v.from() == b.track, v.binds)
+				t.Fatalf("switched: %v, bound %d times", v.from() == b.track, v.binds)
 			}
 		}
-		if n := plis(b.src) - asked; n != 1 {
+		if n := plis(b.src) - before; n != 1 {
 			t.Errorf("%d keyframe requests, want 1", n)
 		}
 	}, "a", "b")
 }
 
-// The chosen publication goes and comes back: the rule decides meanwhile.
-func TestCutByRule(t *testing.T) {
-	inMixer(t, func(m *mixer) {
+// While the configured program is offline, the default rule applies.
+func TestProgramSwitchFallback(t *testing.T) {
+	withMixer(t, func(m *mixer) {
 		t := m.t
 		program := func(want string) {
 			t.Helper()
@@ -225,7 +226,7 @@ func TestCutByRule(t *testing.T) {
 		}
 		m.run(time.Second)
 		program("guest")
-		m.program("nobody")
+		m.program("absent")
 		program("main")
 		m.run(200 * time.Millisecond)
 		m.program("guest")
@@ -235,7 +236,7 @@ func TestCutByRule(t *testing.T) {
 		m.all = m.all[1:]
 		program("main")
 		m.run(200 * time.Millisecond)
-		m.enter("guest", true)
+		m.addLive("guest", true)
 		m.run(200 * time.Millisecond)
 		program("guest")
 		if got := fmt.Sprint(m.check()); got != "[guest main guest main guest]" {
@@ -244,15 +245,16 @@ func TestCutByRule(t *testing.T) {
 	}, "guest", "main")
 }
 
-// One who has taken over just now has nothing to show yet: what was on goes on.
-func TestCutDuringATakeover(t *testing.T) {
-	inMixer(t, func(m *mixer) {
+// The old program continues while the new one has just been taken over and has no
+// video.
+func TestProgramSwitchDuringTakeover(t *testing.T) {
+	withMixer(t, func(m *mixer) {
 		t := m.t
 		m.run(time.Second)
 		next := m.add("b", vp8)
 		m.all = m.all[:1]
 		m.program("b")
-		m.run(handoverTime - time.Second)
+		m.run(handoverTimeout - time.Second)
 		if got := fmt.Sprint(m.check()); got != "[a]" {
 			t.Errorf("got %s", got)
 		}
@@ -269,14 +271,14 @@ func TestCutDuringATakeover(t *testing.T) {
 	}, "a", "b")
 }
 
-// A simulcast is cut to in its best layer, and the viewer is told which that is
-// only once it has it.
-func TestCutToLayers(t *testing.T) {
+// A switch to a simulcast starts at its best layer, which is reported only once the
+// viewer receives it.
+func TestProgramSwitchToSimulcast(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var told []string
+		var events []string
 		rs := newRooms(t, Config{OnEvent: func(e Event) {
 			if e.Type == LayerChanged {
-				told = append(told, e.Publication+" "+e.RID+" to "+e.Session)
+				events = append(events, e.Publication+" "+e.RID+" to "+e.Session)
 			}
 		}})
 		if _, err := rs.Create("r", Settings{Program: "guest"}); err != nil {
@@ -289,7 +291,7 @@ func TestCutToLayers(t *testing.T) {
 		}
 		defer s.Close()
 		_, v := play(s)
-		p := publishLayers(t, rs, three, "a", "b", "c")
+		p := publishLayers(t, rs, threeSizes, "a", "b", "c")
 		p.run(time.Second, "a", "b", "c")
 		guest.src.write(datagram(101, 4000, vp8Delta))
 		guest.src.sync()
@@ -298,10 +300,10 @@ func TestCutToLayers(t *testing.T) {
 		}
 		p.key("a")
 		if v.from() != guest.track {
-			t.Error("cut before the best layer has a keyframe")
+			t.Error("switched before the best layer has a keyframe")
 		}
 		if layers, rid := s.Layers(); len(layers) != 3 || rid != "" {
-			t.Errorf("told of %d layers, %q", len(layers), rid)
+			t.Errorf("got %d layers with %q selected, want 3 and none", len(layers), rid)
 		}
 		p.key("b")
 		p.want(v, "b")
@@ -312,34 +314,32 @@ func TestCutToLayers(t *testing.T) {
 		p.key("c")
 		p.want(v, "c")
 		p.run(2*time.Second, "a", "b", "c")
-		if got := fmt.Sprint(told); got != "[main b to v main c to v]" {
-			t.Errorf("told %s", got)
+		if got := fmt.Sprint(events); got != "[main b to v main c to v]" {
+			t.Errorf("got events %s", got)
 		}
 	})
 }
 
-// Where the picture stands still nothing is waited for: what there is of the
-// other is shown.
-func TestCutFromOneWhoStandsStill(t *testing.T) {
-	inMixer(t, func(m *mixer) {
+// If the current video has stalled, the viewer switches to the cached GOP immediately.
+func TestProgramSwitchFromStalledVideo(t *testing.T) {
+	withMixer(t, func(m *mixer) {
 		t := m.t
-		m.all[1].obeys = false
+		m.all[1].responsive = false
 		m.run(500 * time.Millisecond)
-		m.all = m.all[1:] // the first one's link is gone
-		m.run(2 * layerSilence)
+		m.all = m.all[1:] // the first publisher stops sending
+		m.run(2 * layerTimeout)
 		m.program("b")
 		m.run(40 * time.Millisecond)
 		packets := m.wire.packets()
-		if name, _ := from(packets[len(packets)-1]); name != "b" {
-			t.Errorf("still waits for %s", name)
+		if name, _ := origin(packets[len(packets)-1]); name != "b" {
+			t.Errorf("got packets of %s, want b", name)
 		}
 	}, "a", "b")
 }
 
-// One whose picture is muted is cut to at once, and shown when it is not muted
-// any more.
-func TestCutToMuted(t *testing.T) {
-	inMixer(t, func(m *mixer) {
+// A switch to muted video is immediate, and the video starts when it is unmuted.
+func TestProgramSwitchToMuted(t *testing.T) {
+	withMixer(t, func(m *mixer) {
 		t := m.t
 		m.run(time.Second)
 		if _, err := m.rs.Mute("r", "b", Muted{Video: true}); err != nil {
@@ -349,7 +349,7 @@ func TestCutToMuted(t *testing.T) {
 		before := len(m.wire.packets())
 		m.run(time.Second)
 		for _, p := range m.wire.packets()[before:] {
-			if name, _ := from(p); name != "b" || p.SSRC != 1 {
+			if name, _ := origin(p); name != "b" || p.SSRC != 1 {
 				t.Fatalf("got a packet of %s, stream %d", name, p.SSRC)
 			}
 		}
@@ -358,26 +358,26 @@ func TestCutToMuted(t *testing.T) {
 		}
 		before = len(m.wire.packets())
 		m.run(200 * time.Millisecond)
-		pictures := 0
+		videoPackets := 0
 		for _, p := range m.wire.packets()[before:] {
-			_, key := from(p)
-			if pictures == 0 && p.SSRC == 2 && !key {
-				t.Error("the picture does not begin with a keyframe")
+			_, key := origin(p)
+			if videoPackets == 0 && p.SSRC == 2 && !key {
+				t.Error("the video does not start with a keyframe")
 			}
 			if p.SSRC == 2 {
-				pictures++
+				videoPackets++
 			}
 		}
-		if pictures == 0 {
-			t.Error("no picture")
+		if videoPackets == 0 {
+			t.Error("got no video")
 		}
 	}, "a", "b")
 }
 
-// A selection of layers outlasts a cut that waits longer than a change of
-// layers would.
-func TestCutKeepsTheSelection(t *testing.T) {
-	inLayers(t, func(p *simulcast) {
+// A layer selection survives a program switch that waits longer than the selection
+// timeout.
+func TestProgramSwitchKeepsSelection(t *testing.T) {
+	withSimulcast(t, func(p *simulcast) {
 		t := p.t
 		p.run(time.Second, "a", "b", "c")
 		s := subscribe(t, p.rs, "r")
@@ -397,7 +397,7 @@ func TestCutKeepsTheSelection(t *testing.T) {
 			if _, err := p.rs.Update("r", Settings{Program: program}); err != nil {
 				t.Fatal(err)
 			}
-			p.run(maxWait+time.Second, "a", "b", "c")
+			p.run(maxSelectWait+time.Second, "a", "b", "c")
 			p.want(v, "a")
 		}
 		if s.selection.RID != "a" {
@@ -406,12 +406,11 @@ func TestCutKeepsTheSelection(t *testing.T) {
 	})
 }
 
-// One who sees no picture, since what is on is muted, has nothing to lose: the
-// sound does not wait for a keyframe.
-func TestCutFromMuted(t *testing.T) {
-	inMixer(t, func(m *mixer) {
+// If the current video is muted, the audio switches without waiting for a keyframe.
+func TestProgramSwitchFromMuted(t *testing.T) {
+	withMixer(t, func(m *mixer) {
 		t := m.t
-		m.all[1].obeys = false
+		m.all[1].responsive = false
 		m.run(time.Second)
 		if _, err := m.rs.Mute("r", "a", Muted{Video: true}); err != nil {
 			t.Fatal(err)
@@ -421,40 +420,41 @@ func TestCutFromMuted(t *testing.T) {
 		before := len(m.wire.packets())
 		m.run(200 * time.Millisecond)
 		for _, p := range m.wire.packets()[before:] {
-			if name, _ := from(p); name != "b" {
-				t.Fatalf("still gets %s, stream %d", name, p.SSRC)
+			if name, _ := origin(p); name != "b" {
+				t.Fatalf("got a packet of %s on stream %d, want b", name, p.SSRC)
 			}
 		}
 		if len(m.wire.packets()) == before {
-			t.Error("gets nothing")
+			t.Error("got no packets")
 		}
 	}, "a", "b")
 }
 
-// The one that is on falls silent while a cut waits for a picture that does not
-// come: the viewer is given the sound of the other.
-func TestCutFromOneWhoFallsSilent(t *testing.T) {
-	inMixer(t, func(m *mixer) {
+// If the current publication goes silent while a switch waits for video, the viewer
+// gets the new audio.
+func TestProgramSwitchFromSilentPublisher(t *testing.T) {
+	withMixer(t, func(m *mixer) {
 		t := m.t
 		m.run(time.Second)
 		m.program("b")
 		m.add("b", vp8)
-		m.run(maxCutWait + time.Second)
+		m.run(maxSwitchWait + time.Second)
 		if got := fmt.Sprint(m.check()); got != "[a]" {
 			t.Errorf("got %s", got)
 		}
-		m.all = m.all[1:] // the first one's link is gone
-		m.run(3 * layerSilence)
+		m.all = m.all[1:] // the first publisher stops sending
+		m.run(3 * layerTimeout)
 		packets := m.wire.packets()
-		if name, _ := from(packets[len(packets)-1]); name != "b" {
-			t.Errorf("still waits for %s", name)
+		if name, _ := origin(packets[len(packets)-1]); name != "b" {
+			t.Errorf("got packets of %s, want b", name)
 		}
 	}, "a")
 }
 
-// A publisher who has switched its video off must hear of those who wait for its keyframe.
-func TestCutIsDemand(t *testing.T) {
-	inMixer(t, func(m *mixer) {
+// A pending switch counts as demand, so that a publisher that paused its video resumes
+// it.
+func TestProgramSwitchCountsAsDemand(t *testing.T) {
+	withMixer(t, func(m *mixer) {
 		m.run(time.Second)
 		m.program("b")
 		for _, c := range m.all {

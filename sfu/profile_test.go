@@ -10,11 +10,11 @@ import (
 	"github.com/sluicemedia/sluice/egress"
 )
 
-// TestCodecsAreThoseSent: a publisher says one profile and sends another.
-func TestCodecsAreThoseSent(t *testing.T) {
+// The publisher announces one profile and sends another.
+func TestCodecsReportActualProfile(t *testing.T) {
 	announced := h264
 	announced.SDPFmtpLine = "level-asymmetry-allowed=1; packetization-mode=1;Profile-Level-Id=42e01f"
-	rs, p, _ := onAir(t, TrackConfig{Kind: "video", Codec: announced, SSRC: 7})
+	rs, p, _ := newLiveTrack(t, TrackConfig{Kind: "video", Codec: announced, SSRC: 7})
 	fmtp := func() string {
 		codecs := subscribe(t, rs, "r").Codecs()
 		if len(codecs) != 1 || codecs[0].MimeType != announced.MimeType || codecs[0].ClockRate != announced.ClockRate {
@@ -23,28 +23,27 @@ func TestCodecsAreThoseSent(t *testing.T) {
 		return codecs[0].SDPFmtpLine
 	}
 	if got := fmtp(); got != announced.SDPFmtpLine {
-		t.Errorf("before any parameter set that says a profile: got %q, want as announced", got)
+		t.Errorf("before an SPS with a profile: got %q, want as announced", got)
 	}
 	p.src.write(datagram(103, 4000, []byte("\x78\x00\x05\x67\x64\x00\x28\xac\x00\x02\x68p\x00\x02\x65i")))
 	p.src.sync()
 	if got, want := fmtp(), "profile-level-id=640028;level-asymmetry-allowed=1;packetization-mode=1"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	// The sinks are asked with it, too.
-	var asked webrtc.RTPCodecCapability
+	// Sink.Format receives the actual profile too.
+	var offered webrtc.RTPCodecCapability
 	s := sink{out: &viewer{}, format: func(c webrtc.RTPCodecCapability) (egress.Format, bool) {
-		asked = c
+		offered = c
 		return egress.Format{}, false
 	}}
-	s.move(p.track, changeAnew, rs, rs.epoch)
-	if want := "profile-level-id=640028;level-asymmetry-allowed=1;packetization-mode=1"; asked.SDPFmtpLine != want {
-		t.Errorf("the sink is asked for %q, want %q", asked.SDPFmtpLine, want)
+	s.move(p.track, switchAsJoin, rs, rs.epoch)
+	if want := "profile-level-id=640028;level-asymmetry-allowed=1;packetization-mode=1"; offered.SDPFmtpLine != want {
+		t.Errorf("Format got %q, want %q", offered.SDPFmtpLine, want)
 	}
 }
 
-// TestViewersWhoWaitedGetTheProfileSent: they are bound before a parameter set
-// has come that says it.
-func TestViewersWhoWaitedGetTheProfileSent(t *testing.T) {
+// Viewers that were bound before the first SPS are moved to the matching payload type.
+func TestEarlyViewersGetActualProfile(t *testing.T) {
 	rs := newRooms(t, Config{})
 	if _, err := rs.Create("r", Settings{Wait: true}); err != nil {
 		t.Fatal(err)
@@ -92,8 +91,8 @@ func TestViewersWhoWaitedGetTheProfileSent(t *testing.T) {
 func TestProfileOfParameterSetsInTheSDP(t *testing.T) {
 	announced := h264
 	announced.SDPFmtpLine = "profile-level-id=42e01f;sprop-parameter-sets=Z2QAKKw=,aHA="
-	_, p, _ := onAir(t, TrackConfig{Kind: "video", Codec: announced, SSRC: 7})
-	if got, want := p.track.carried().SDPFmtpLine, "profile-level-id=640028;sprop-parameter-sets=Z2QAKKw=,aHA="; got != want {
+	_, p, _ := newLiveTrack(t, TrackConfig{Kind: "video", Codec: announced, SSRC: 7})
+	if got, want := p.track.actualCodec().SDPFmtpLine, "profile-level-id=640028;sprop-parameter-sets=Z2QAKKw=,aHA="; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

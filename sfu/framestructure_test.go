@@ -21,7 +21,7 @@ func TestH265BFrames(t *testing.T) {
 		{"the order count wraps", b, []int{0, 100, 200, 257, 258, 259}, ""},
 		{"an IDR picture is lost", b, []int{0, 50, lost, 1, 2, 3}, ""},
 	} {
-		for _, pack := range []func(...[]byte) [][]byte{s.single, s.aggregate, s.halving} {
+		for _, pack := range []func(...[]byte) [][]byte{s.single, s.aggregate, s.fragmented} {
 			synctest.Test(t, func(t *testing.T) {
 				in := newStream(t, s.codec)
 				for n, order := range tt.orders {
@@ -29,7 +29,7 @@ func TestH265BFrames(t *testing.T) {
 					case lost:
 						in.seq++
 					case 0:
-						in.frame(uint32(n), pack(s.headed(s.key)...)...)
+						in.frame(uint32(n), pack(s.withHeaders(s.key)...)...)
 					default:
 						in.frame(uint32(n), pack(s.sei, append(h265Slice(tt.sliceType, order), 1, 1))...)
 					}
@@ -45,8 +45,8 @@ func TestH265BFramesAreForwarded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := h265Syntax()
 		in := newStream(t, s.codec)
-		in.frame(0, s.aggregate(s.headed(s.key)...)...)
-		v, sub := &viewer{}, subscribe(t, in.room(), "r")
+		in.frame(0, s.aggregate(s.withHeaders(s.key)...)...)
+		v, sub := &viewer{}, subscribe(t, in.rooms(), "r")
 		sub.start([kinds]sink{video: {out: v, format: plays("video/H265")}})
 		for n, order := range []int{4, 2, 1, 3, 8, 6, 5, 7} {
 			in.frame(uint32(1+n), h265Slice("1", order))
@@ -55,8 +55,8 @@ func TestH265BFramesAreForwarded(t *testing.T) {
 		if got := len(v.packets()); !v.bound() || got != int(in.seq) {
 			t.Errorf("got %d packets, bound %t, want all %d", got, v.bound(), in.seq)
 		}
-		time.Sleep(reorderedFor)
-		in.frame(9, s.aggregate(s.headed(s.key)...)...)
+		time.Sleep(recurrenceWindow)
+		in.frame(9, s.aggregate(s.withHeaders(s.key)...)...)
 		wantTrouble(t, "viewer, later", sub.Diagnose(time.Now()), "")
 	})
 }
@@ -72,24 +72,24 @@ func TestAV1HiddenFrames(t *testing.T) {
 		want Trouble
 	}{
 		{"a packet for each frame", s.single(hidden, s.delta), "hidden-frames"},
-		{"fragments of each frame", s.halving(hidden, s.delta), "hidden-frames"},
+		{"fragments of each frame", s.fragmented(hidden, s.delta), "hidden-frames"},
 		{"aggregated", s.aggregate(hidden, s.delta), ""},
 		{"packets end inside frames", split, ""},
-		{"low delay", s.halving(s.delta), ""},
+		{"low delay", s.fragmented(s.delta), ""},
 		{"an existing frame is shown", s.single(existing), ""},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			in := newStream(t, s.codec)
-			in.frame(0, s.aggregate(s.headed(s.key)...)...)
-			sub := subscribe(t, in.room(), "r")
+			in.frame(0, s.aggregate(s.withHeaders(s.key)...)...)
+			sub := subscribe(t, in.rooms(), "r")
 			sub.start([kinds]sink{video: {out: &viewer{}, format: plays("video/AV1")}})
 			for n := range uint32(3) {
 				in.frame(1+n, tt.unit...)
 			}
 			wantTrouble(t, tt.name, in.claim.Diagnose(time.Now()), tt.want)
 			wantTrouble(t, tt.name+", viewer", sub.Diagnose(time.Now()), tt.want)
-			time.Sleep(reorderedFor)
-			in.frame(9, s.aggregate(s.headed(s.key)...)...)
+			time.Sleep(recurrenceWindow)
+			in.frame(9, s.aggregate(s.withHeaders(s.key)...)...)
 			wantTrouble(t, tt.name+", later", in.claim.Diagnose(time.Now()), "")
 		})
 	}
@@ -102,7 +102,7 @@ func TestUnannouncedProfile(t *testing.T) {
 			codec := h264
 			codec.SDPFmtpLine = "profile-level-id=42e01f;packetization-mode=1"
 			rs := newRooms(t, Config{})
-			e, clip := encodeAs(t, rs, codec), pictures(t, "high.h264")
+			e, clip := encodeAs(t, rs, codec), readClip(t, "high.h264")
 			for _, p := range clip {
 				if p.key {
 					p.payloads[0][1] = profile // of the SPS
@@ -113,7 +113,7 @@ func TestUnannouncedProfile(t *testing.T) {
 			play(s)
 			wantTrouble(t, "publisher", e.Diagnose(time.Now()), want)
 			wantTrouble(t, "viewer", s.Diagnose(time.Now()), "")
-			e.every = 10
+			e.lossInterval = 10
 			e.run(12*time.Second, clip, false)
 			wantTrouble(t, "publisher on a lossy link", e.Diagnose(time.Now()), PoorLink)
 		})

@@ -9,7 +9,7 @@ import (
 )
 
 // run steps through time and returns when requests were sent.
-func (r *requests) run(from time.Time, d time.Duration, each func(at time.Duration)) (sent []time.Duration) {
+func (r *keyframeRequester) run(from time.Time, d time.Duration, each func(at time.Duration)) (sent []time.Duration) {
 	for at := time.Duration(0); at < d; at += 10 * time.Millisecond {
 		if each != nil {
 			each(at)
@@ -22,12 +22,12 @@ func (r *requests) run(from time.Time, d time.Duration, each func(at time.Durati
 }
 
 func TestRequestsAreMerged(t *testing.T) {
-	var r requests
+	var r keyframeRequester
 	start := time.Now()
 	sent := r.run(start, 3*time.Second, func(at time.Duration) {
-		r.want() // viewers without end
+		r.want() // new viewers keep arriving
 		r.want()
-		r.arrived(start.Add(at - 5*time.Millisecond)) // whose wish is fulfilled at once
+		r.arrived(start.Add(at - 5*time.Millisecond)) // each gets its keyframe immediately
 		r.want()
 	})
 	if len(sent) != 6 {
@@ -41,15 +41,15 @@ func TestRequestsAreMerged(t *testing.T) {
 }
 
 func TestRequestsAreRetriedAndGivenUp(t *testing.T) {
-	var r requests
+	var r keyframeRequester
 	start := time.Now()
 	r.want()
 	sent := r.run(start, time.Minute, nil)
-	if len(sent) != requestTries || sent[0] != 0 || sent[1] != requestRetry {
+	if len(sent) != maxRequestAttempts || sent[0] != 0 || sent[1] != requestRetry {
 		t.Errorf("got requests at %v", sent)
 	}
 	if !r.next().IsZero() {
-		t.Error("still something to do")
+		t.Error("got a deadline after giving up")
 	}
 	r.want()
 	if sent = r.run(start.Add(time.Minute), time.Second, nil); len(sent) != 1 {
@@ -57,10 +57,10 @@ func TestRequestsAreRetriedAndGivenUp(t *testing.T) {
 	}
 }
 
-func TestObedience(t *testing.T) {
-	var r requests
+func TestResponsiveness(t *testing.T) {
+	var r keyframeRequester
 	now := time.Now()
-	ask := func() {
+	request := func() {
 		t.Helper()
 		now = now.Add(time.Second)
 		r.want()
@@ -68,35 +68,35 @@ func TestObedience(t *testing.T) {
 			t.Fatal("not sent")
 		}
 	}
-	if r.known() || r.obedient() {
+	if r.known() || r.fast() {
 		t.Error("known before the first request")
 	}
-	for range answersNeeded {
-		if r.obedient() {
-			t.Error("obedient too soon")
+	for range minFastResponses {
+		if r.fast() {
+			t.Error("fast before enough responses")
 		}
-		ask()
-		r.arrived(now.Add(answerTime - 1))
+		request()
+		r.arrived(now.Add(fastResponseTime - 1))
 	}
-	if !r.obedient() || !r.known() {
-		t.Error("not obedient")
+	if !r.fast() || !r.known() {
+		t.Error("not fast after enough responses")
 	}
-	r.arrived(now.Add(time.Hour)) // nobody asked
-	if !r.obedient() {
-		t.Error("a keyframe of its own makes it disobedient")
+	r.arrived(now.Add(time.Hour)) // unrequested
+	if !r.fast() {
+		t.Error("not fast after an unrequested keyframe")
 	}
-	ask()
-	if at := r.next(); !at.Equal(now.Add(answerTime)) {
-		t.Errorf("next look after %v", at.Sub(now))
+	request()
+	if at := r.next(); !at.Equal(now.Add(fastResponseTime)) {
+		t.Errorf("got the next deadline after %v", at.Sub(now))
 	}
-	if _, disobeyed := r.due(now.Add(answerTime - 1)); disobeyed {
-		t.Error("disobeyed too soon")
+	if _, timedOut := r.due(now.Add(fastResponseTime - 1)); timedOut {
+		t.Error("timed out too early")
 	}
-	if _, disobeyed := r.due(now.Add(answerTime)); !disobeyed || r.obedient() {
-		t.Error("still obedient without an answer")
+	if _, timedOut := r.due(now.Add(fastResponseTime)); !timedOut || r.fast() {
+		t.Error("still fast after a timeout")
 	}
-	if _, disobeyed := r.due(now.Add(answerTime)); disobeyed {
-		t.Error("told twice")
+	if _, timedOut := r.due(now.Add(fastResponseTime)); timedOut {
+		t.Error("the timeout was reported twice")
 	}
 }
 
@@ -106,7 +106,7 @@ func TestRequestAsNegotiated(t *testing.T) {
 	fir := webrtc.RTCPFeedback{Type: "ccm", Parameter: "fir"}
 	request := func(f ...webrtc.RTCPFeedback) rtcp.Packet {
 		r := newReceiver(f, 1, 2, now)
-		r.want()
+		r.requestKeyframe()
 		pkts, _, _ := r.due(now)
 		if len(pkts) == 0 {
 			return nil
@@ -146,16 +146,16 @@ func TestNACKsAreSplit(t *testing.T) {
 		seen += one
 	}
 	if seen != 148 || next.IsZero() { // three are within the reorder tolerance
-		t.Errorf("asked for %d, next look %v", seen, next)
+		t.Errorf("got %d NACKs and deadline %v", seen, next)
 	}
 	if s := r.stats(now); s.NACKs != 148 || s.Packets != 2 || s.Bytes != 2 {
 		t.Errorf("stats: got %+v", s)
 	}
 }
 
-func TestMeter(t *testing.T) {
+func TestRateMeter(t *testing.T) {
 	now := time.Now()
-	m := meter{epoch: now}
+	m := rateMeter{epoch: now}
 	for i := range 100 {
 		m.add(125, now.Add(time.Duration(i)*100*time.Millisecond)) // 10 kbit/s
 	}

@@ -9,30 +9,29 @@ import (
 	"github.com/pion/webrtc/v4"
 )
 
-// encoder is an H264 publisher that is live and sends pictures of clips, 25 a
-// second.
+// encoder is a live H264 publisher that sends the frames of a clip at 25 fps.
 type encoder struct {
 	*publisher
-	t         *testing.T
-	seq       uint16
-	timestamp uint32
-	obeys     bool // keyframe requests
-	every     int  // so many packets are one lost on the way; 0: none is
-	answered  int
+	t            *testing.T
+	seq          uint16
+	timestamp    uint32
+	responsive   bool // answers keyframe requests
+	lossInterval int  // one in this many packets is lost; 0 for no loss
+	answered     int
 }
 
-func encode(t *testing.T, rs *Rooms, obeys bool) *encoder {
+func encode(t *testing.T, rs *Rooms, responsive bool) *encoder {
 	t.Helper()
 	codec := h264
 	codec.SDPFmtpLine = "profile-level-id=64001f;packetization-mode=1"
 	e := encodeAs(t, rs, codec)
-	e.obeys = obeys
+	e.responsive = responsive
 	return e
 }
 
 func encodeAs(t *testing.T, rs *Rooms, codec webrtc.RTPCodecCapability) *encoder {
 	t.Helper()
-	e := &encoder{publisher: &publisher{src: newSource(t), gone: make(chan EndReason, 1)}, t: t}
+	e := &encoder{publisher: &publisher{src: newSource(t), ended: make(chan EndReason, 1)}, t: t}
 	var err error
 	if e.Claim, err = rs.Publish("r", "", ClaimConfig{Video: true}); err != nil {
 		t.Fatal(err)
@@ -47,16 +46,16 @@ func encodeAs(t *testing.T, rs *Rooms, codec webrtc.RTPCodecCapability) *encoder
 	return e
 }
 
-// picture is what goes out with one timestamp.
-type picture struct {
+// clipFrame holds the payloads that share one timestamp.
+type clipFrame struct {
 	payloads [][]byte
 	key      bool
 }
 
-func pictures(t *testing.T, clip string) (all []picture) {
+func readClip(t *testing.T, clip string) (all []clipFrame) {
 	t.Helper()
-	var next picture
-	for _, nal := range nalsOf(t, clip) {
+	var next clipFrame
+	for _, nal := range readNALs(t, clip) {
 		kind := nal[0] & 0x1f
 		if kind == 7 || kind == 8 {
 			next.payloads = append(next.payloads, nal) // each in a packet of its own
@@ -66,17 +65,17 @@ func pictures(t *testing.T, clip string) (all []picture) {
 		if kind == 1 || kind == 5 {
 			next.key = kind == 5
 			all = append(all, next)
-			next = picture{}
+			next = clipFrame{}
 		}
 	}
 	return all
 }
 
-func (e *encoder) send(p picture) {
+func (e *encoder) send(p clipFrame) {
 	e.timestamp += 3600
 	for _, payload := range p.payloads {
 		e.seq++
-		if e.every > 0 && int(e.seq)%e.every == 0 {
+		if e.lossInterval > 0 && int(e.seq)%e.lossInterval == 0 {
 			e.seq++
 		}
 		e.src.write(datagram(e.seq, e.timestamp, payload))
@@ -84,15 +83,15 @@ func (e *encoder) send(p picture) {
 	e.src.sync()
 }
 
-// run sends pictures for a time: key frames as the clip has them, or only the
-// first one of all and, for one that obeys, those that are asked for.
-func (e *encoder) run(d time.Duration, clip []picture, seldom bool) {
+// run sends frames for the duration d. With keysOnRequest it skips the clip's
+// keyframes, except the very first and, if the encoder is responsive, requested ones.
+func (e *encoder) run(d time.Duration, clip []clipFrame, keysOnRequest bool) {
 	for n, end := 0, time.Now().Add(d); time.Now().Before(end); n++ {
 		time.Sleep(40 * time.Millisecond)
 		p := clip[n%len(clip)]
-		if seldom {
+		if keysOnRequest {
 			p = clip[1+n%(len(clip)-1)]
-			if requests := e.requests(); requests > e.answered && e.obeys || e.seq == 0 {
+			if requests := e.requests(); requests > e.answered && e.responsive || e.seq == 0 {
 				e.answered = requests
 				p = clip[0]
 			}
@@ -119,13 +118,12 @@ func wantTrouble(t *testing.T, what string, got, want Trouble) {
 	}
 }
 
-// Video with B-frames is kept from viewers while it has them, and they are told
-// why there is no picture.
+// Video is withheld while it has B-frames, and viewers are diagnosed with the reason.
 func TestBFramesAreWithheld(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rs := newRooms(t, Config{})
 		e := encode(t, rs, false)
-		plain, b := pictures(t, "gop300.h264"), pictures(t, "bframes.h264")
+		plain, b := readClip(t, "gop300.h264"), readClip(t, "bframes.h264")
 		e.run(time.Second, plain[:60], false)
 		s, err := rs.Subscribe("r", "", SubscriptionConfig{})
 		if err != nil {
@@ -135,7 +133,7 @@ func TestBFramesAreWithheld(t *testing.T) {
 		_, v := play(s)
 		wantTrouble(t, "a stream without B-frames", s.Diagnose(time.Now()), "")
 		if !v.bound() {
-			t.Fatal("the viewer gets nothing")
+			t.Fatal("the viewer is not bound")
 		}
 		e.run(time.Second, b, false)
 		wantTrouble(t, "publisher", e.Diagnose(time.Now()), BFrames)
@@ -143,22 +141,21 @@ func TestBFramesAreWithheld(t *testing.T) {
 		if v.bound() {
 			t.Error("the viewer still gets the video")
 		}
-		e.run(reorderedFor+2*time.Second, plain[:60], false)
-		wantTrouble(t, "publisher who has mended it", e.Diagnose(time.Now()), "")
-		wantTrouble(t, "viewer then", s.Diagnose(time.Now()), "")
+		e.run(recurrenceWindow+2*time.Second, plain[:60], false)
+		wantTrouble(t, "publisher after B-frames stop", e.Diagnose(time.Now()), "")
+		wantTrouble(t, "viewer after B-frames stop", s.Diagnose(time.Now()), "")
 		if !v.bound() {
 			t.Error("the viewer does not get the video back")
 		}
 	})
 }
 
-// A publisher on a line that loses packets is told; viewers are not, who have a
-// line of their own.
+// Uplink loss is diagnosed for the publisher but not for its viewers.
 func TestPoorLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rs := newRooms(t, Config{})
 		e := encode(t, rs, false)
-		clip := pictures(t, "gop300.h264")[:60]
+		clip := readClip(t, "gop300.h264")[:60]
 		e.run(3*time.Second, clip, false)
 		s, err := rs.Subscribe("r", "", SubscriptionConfig{})
 		if err != nil {
@@ -167,10 +164,10 @@ func TestPoorLink(t *testing.T) {
 		defer s.Close()
 		play(s)
 		for _, tt := range []struct {
-			every int
-			want  Trouble
+			lossInterval int
+			want         Trouble
 		}{{0, ""}, {100, ""}, {10, PoorLink}, {0, ""}} {
-			e.every = tt.every
+			e.lossInterval = tt.lossInterval
 			e.run(12*time.Second, clip, false)
 			wantTrouble(t, "publisher", e.Diagnose(time.Now()), tt.want)
 			wantTrouble(t, "viewer", s.Diagnose(time.Now()), "")
@@ -178,62 +175,61 @@ func TestPoorLink(t *testing.T) {
 	})
 }
 
-// Of a publisher whose large packets do not get through only small ones come: that
-// is told instead of what is missing for that reason.
-func TestSmallPacketsAlone(t *testing.T) {
+// If only small packets arrive, PathMTU takes precedence over the symptoms that it
+// causes.
+func TestPathMTU(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := encode(t, newRooms(t, Config{}), false)
-		clip := pictures(t, "gop300.h264")[:60]
+		clip := readClip(t, "gop300.h264")[:60]
 		e.run(3*time.Second, clip, false)
 		wantTrouble(t, "with all packets", e.Diagnose(time.Now()), "")
-		e.every = 2
+		e.lossInterval = 2
 		e.run(5*time.Second, clip, false)
-		wantTrouble(t, "every other one is lost, and none is large", e.Diagnose(time.Now()), PathMTU)
-		large := append(append([]byte(nil), clip[1].payloads[0]...), make([]byte, smallPacket)...)
+		wantTrouble(t, "50% loss, only small packets", e.Diagnose(time.Now()), PathMTU)
+		large := append(append([]byte(nil), clip[1].payloads[0]...), make([]byte, smallPacketSize)...)
 		for i := range clip {
 			clip[i].payloads = append(clip[i].payloads, large)
 		}
 		e.run(2*time.Second, clip, false)
-		wantTrouble(t, "large ones are among those that come", e.Diagnose(time.Now()), PoorLink)
+		wantTrouble(t, "50% loss, with large packets", e.Diagnose(time.Now()), PoorLink)
 	})
 }
 
-// Two pictures out of order are too many only when one comes soon after the other.
-func TestOldDisordersDoNotCount(t *testing.T) {
+// Two reordered frames count only if they are close together.
+func TestOldReorderingIsIgnored(t *testing.T) {
 	var track Track
 	now := time.Unix(1000, 0)
 	for _, tt := range []struct {
-		after time.Duration // the one before
+		after time.Duration // since the previous one
 		want  bool
-	}{{0, false}, {reorderedFor, false}, {time.Hour, false}, {reorderedFor - time.Second, true}} {
+	}{{0, false}, {recurrenceWindow, false}, {time.Hour, false}, {recurrenceWindow - time.Second, true}} {
 		now = now.Add(tt.after)
-		track.evidence.reordered.note(now)
-		if track.disordered() != tt.want || track.evidence.reordered.active(now) != tt.want {
-			t.Errorf("%v after the one before: got %t and %t, want %t", tt.after, track.disordered(), track.evidence.reordered.active(now), tt.want)
+		track.diagnostics.reordered.record(now)
+		if track.shouldWithhold() != tt.want || track.diagnostics.reordered.active(now) != tt.want {
+			t.Errorf("%v after the previous frame: got %t and %t, want %t", tt.after, track.shouldWithhold(), track.diagnostics.reordered.active(now), tt.want)
 		}
 	}
 }
 
-// Whether it matters that no keyframe comes depends on whether one would come
-// on request.
+// A lack of keyframes is a problem only if the publisher ignores requests.
 func TestMissingKeyframes(t *testing.T) {
 	for _, tt := range []struct {
-		name  string
-		obeys bool
-		want  Trouble
-	}{{"obeys", true, ""}, {"ignores requests", false, NoKeyframe}} {
+		name       string
+		responsive bool
+		want       Trouble
+	}{{"answers requests", true, ""}, {"ignores requests", false, NoKeyframe}} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				e := encode(t, newRooms(t, Config{}), tt.obeys)
-				clip := pictures(t, "gop300.h264")
-				e.run(keyframeGap-100*time.Millisecond, clip, true)
+				e := encode(t, newRooms(t, Config{}), tt.responsive)
+				clip := readClip(t, "gop300.h264")
+				e.run(keyframeTimeout-100*time.Millisecond, clip, true)
 				wantTrouble(t, "before", e.Diagnose(time.Now()), "")
-				e.run(slowAnswer, clip, true)
+				e.run(slowResponseTime, clip, true)
 				wantTrouble(t, "after", e.Diagnose(time.Now()), tt.want)
 				e.run(time.Minute, clip, true)
 				wantTrouble(t, "long after", e.Diagnose(time.Now()), tt.want)
-				if n := e.requests(); tt.obeys && n > 2 {
-					t.Errorf("one who obeys was asked %d times, want once to know", n)
+				if n := e.requests(); tt.responsive && n > 2 {
+					t.Errorf("got %d requests to a responsive publisher, want at most 2", n)
 				}
 				e.send(clip[0])
 				wantTrouble(t, "with a keyframe", e.Diagnose(time.Now()), "")
@@ -246,12 +242,12 @@ func TestSilence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rs := newRooms(t, Config{})
 		e := encode(t, rs, true)
-		clip := pictures(t, "gop300.h264")
+		clip := readClip(t, "gop300.h264")
 		wantTrouble(t, "just connected", e.Diagnose(time.Now()), "")
-		time.Sleep(silentAfter)
-		wantTrouble(t, "nothing came", e.Diagnose(time.Now()), NoRTP)
+		time.Sleep(silenceTimeout)
+		wantTrouble(t, "no packets", e.Diagnose(time.Now()), NoRTP)
 		e.run(time.Second, clip, false)
-		wantTrouble(t, "it sends", e.Diagnose(time.Now()), "")
+		wantTrouble(t, "sending", e.Diagnose(time.Now()), "")
 		s, err := rs.Subscribe("r", "", SubscriptionConfig{})
 		if err != nil {
 			t.Fatal(err)
@@ -261,19 +257,19 @@ func TestSilence(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		wantTrouble(t, "a pause", e.Diagnose(time.Now()), "")
 		time.Sleep(time.Second)
-		wantTrouble(t, "it has stopped", e.Diagnose(time.Now()), Silent)
+		wantTrouble(t, "stopped sending", e.Diagnose(time.Now()), Silent)
 		wantTrouble(t, "viewer", s.Diagnose(time.Now()), Silent)
 		e.leave()
 		time.Sleep(time.Second)
 		wantTrouble(t, "viewer, a moment later", s.Diagnose(time.Now()), "")
-		time.Sleep(idleAfter)
+		time.Sleep(idleTimeout)
 		wantTrouble(t, "viewer, later", s.Diagnose(time.Now()), NotLive)
-		wantTrouble(t, "a publisher who has left", e.Diagnose(time.Now()), "")
+		wantTrouble(t, "closed publisher", e.Diagnose(time.Now()), "")
 	})
 }
 
-// A track without media says nothing of one that was announced and never came.
-func TestSoundAlone(t *testing.T) {
+// An audio-only publisher is diagnosed with NoVideo only if it announced video.
+func TestAudioOnly(t *testing.T) {
 	for _, tt := range []struct {
 		announced bool
 		want      Trouble
@@ -297,7 +293,7 @@ func TestSoundAlone(t *testing.T) {
 				time.Sleep(400 * time.Millisecond) // discontinuous transmission
 				src.write(datagram(uint16(n), uint32(n)*19200, []byte{0xfc, 1}))
 				src.sync()
-				if time.Duration(n+1)*400*time.Millisecond >= unseenAfter {
+				if time.Duration(n+1)*400*time.Millisecond >= firstVideoTimeout {
 					break
 				}
 			}

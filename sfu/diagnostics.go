@@ -1,0 +1,384 @@
+package sfu
+
+import (
+	"bytes"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/pion/webrtc/v4"
+
+	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/sfu/bitstream"
+)
+
+// Trouble is a diagnosed media problem. The values are the cause codes of the API; ""
+// means no problem.
+type Trouble string
+
+// Problems of a claim or a subscription.
+const (
+	NoRTP          Trouble = "no-rtp"
+	Silent         Trouble = "publisher-silent"
+	NoVideo        Trouble = "no-video"
+	NoKeyframe     Trouble = "no-keyframe"
+	BFrames        Trouble = "b-frames"
+	HiddenFrames   Trouble = "hidden-frames"
+	ProfileDiffers Trouble = "profile-differs"
+	NotLive        Trouble = "not-live"
+	CodecRefused   Trouble = "codec-refused"
+	PoorLink       Trouble = "poor-link"
+	PathMTU        Trouble = "path-mtu"
+	MutedMedia     Trouble = "muted"
+)
+
+const (
+	// silenceTimeout is how long a publisher may send nothing, initially or later,
+	// before it is diagnosed.
+	silenceTimeout = 3500 * time.Millisecond
+	// firstVideoTimeout is how long a publisher may send only audio, and
+	// videoStallTimeout how long its video may stop. Switching cameras causes a short
+	// stall.
+	firstVideoTimeout = 4 * time.Second
+	videoStallTimeout = 10 * time.Second
+	// firstKeyframeTimeout is how long video may flow without a first keyframe, and
+	// keyframeTimeout without a later one. The latter exceeds maxCacheAge, so new
+	// viewers have no keyframe to start from.
+	firstKeyframeTimeout = slowResponseTime + 200*time.Millisecond
+	keyframeTimeout      = maxCacheAge + 3*time.Second
+	// activeWindow is how long after its last packet a track still counts as sending.
+	activeWindow = 3 * time.Second
+	// recurrenceWindow is how long reordered or hidden frames are remembered, and
+	// recurrenceThreshold is how many trigger a diagnosis.
+	recurrenceWindow    = 10 * time.Second
+	recurrenceThreshold = 2
+	// idleTimeout is how long a publication may be offline before its viewers are
+	// diagnosed with NotLive.
+	idleTimeout = 2 * time.Second
+)
+
+// diagnostics holds observations about a track's media. The read goroutine writes it.
+type diagnostics struct {
+	keyframe        atomic.Int64 // arrival of the last keyframe in Unix nanoseconds; 0 if none
+	reordered       recurrence   // frames that are displayed before one sent earlier
+	hidden          recurrence   // AV1 frames that are not shown and end with their packet
+	profileMismatch atomic.Bool  // the H264 profile is uncommon and was not announced
+
+	sps []byte // the last SPS parsed; read goroutine only
+}
+
+// loadTime converts n from Unix nanoseconds to a time. It returns the zero time for 0.
+func loadTime(n *atomic.Int64) time.Time {
+	if v := n.Load(); v != 0 {
+		return time.Unix(0, v)
+	}
+	return time.Time{}
+}
+
+// recurrence counts events that occur within recurrenceWindow of each other. A single
+// event may be the result of packet loss.
+type recurrence struct{ last, count atomic.Int64 }
+
+func (r *recurrence) record(now time.Time) {
+	if now.Sub(loadTime(&r.last)) >= recurrenceWindow {
+		r.count.Store(0)
+	}
+	r.last.Store(now.UnixNano())
+	r.count.Add(1)
+}
+
+func (r *recurrence) active(now time.Time) bool {
+	return r.count.Load() >= recurrenceThreshold && now.Sub(loadTime(&r.last)) < recurrenceWindow
+}
+
+// readParameterSets processes the parameter sets of a packet or of the SDP.
+func (t *Track) readParameterSets(sets *bitstream.NALs) {
+	if t.codec == bitstream.H265 {
+		t.h265Order.Parameters(sets)
+	}
+	sps := sets.SPS
+	if t.codec != bitstream.H264 || sps == nil || bytes.Equal(sps, t.diagnostics.sps) {
+		return
+	}
+	t.diagnostics.sps = sps
+	t.order.setSPS(sps)
+	t.recordProfile(sps)
+	t.diagnostics.profileMismatch.Store(t.order.known && hasUnannouncedProfile(&t.order.sps, announcedH264Profile(t.cfg.Codec.SDPFmtpLine)))
+}
+
+// checkFrameOrder detects frame structures that players cannot handle. It runs on the
+// read goroutine.
+func (t *Track) checkFrameOrder(p *egress.Packet, c *bitstream.Content) {
+	if p.Seq <= t.newest {
+		return // a late packet says nothing about the order
+	}
+	t.readParameterSets(&c.NALs)
+	if !t.hasPredecessor(p) {
+		t.h265Order.Lost()
+	}
+	switch {
+	case c.Hidden:
+		t.diagnostics.hidden.record(p.Arrived)
+	case t.codec == bitstream.H264 && t.order.observe(p.Payload, p.Timestamp),
+		t.codec == bitstream.H265 && t.h265Order.Reordered(p.Payload):
+		t.diagnostics.reordered.record(p.Arrived)
+	}
+}
+
+// idleTime returns the time since media last arrived.
+func (t *Track) idleTime(now time.Time) time.Duration {
+	return time.Duration(t.rooms().sinceEpoch(now) - t.lastMedia.Load())
+}
+
+// shouldWithhold reports whether the track has B-frames and is not yet withheld. H265
+// is never withheld, because players such as GStreamer reorder its frames.
+func (t *Track) shouldWithhold() bool {
+	return t.codec != bitstream.H265 && t.diagnostics.reordered.count.Load() >= recurrenceThreshold && !t.withheld.Load()
+}
+
+// setWithheld stops or resumes forwarding a track with B-frames. WHEP viewers would
+// display its frames in the wrong order.
+func (t *Track) setWithheld(withheld bool) {
+	r := t.claim.room
+	r.mu.Lock()
+	defer r.unlockAndNotifyAsync()
+	if t.withheld.Load() == withheld || t.claim.is(claimEnded) {
+		return
+	}
+	t.withheld.Store(withheld)
+	t.claim.ladders.invalidate()
+	t.claim.log.Info("video with B-frames", "withheld", withheld)
+	r.refresh(time.Now())
+}
+
+// restoreIfInOrder resumes forwarding a withheld track that no longer has B-frames.
+func (t *Track) restoreIfInOrder(now time.Time) {
+	if t.withheld.Load() && !t.diagnostics.reordered.active(now) {
+		t.diagnostics.reordered.count.Store(0)
+		t.setWithheld(false)
+	}
+}
+
+// diagnose returns the problem of an active video track, or "" if there is none.
+func (t *Track) diagnose(now time.Time) Trouble {
+	switch {
+	case t.lacksKeyframe(now):
+		return NoKeyframe
+	case t.diagnostics.reordered.active(now):
+		return BFrames
+	case t.diagnostics.hidden.active(now):
+		return HiddenFrames
+	}
+	return ""
+}
+
+// lacksKeyframe reports whether new viewers cannot start decoding the track. A
+// publisher that sends keyframes only on request is healthy. If it is not known to
+// respond, lacksKeyframe sends a request early enough to find out before the timeout.
+func (t *Track) lacksKeyframe(now time.Time) bool {
+	if t.codec == bitstream.Other || t.idleTime(now) > activeWindow {
+		return false
+	}
+	last, timeout := t.lastKeyframe()
+	if now.Sub(last) < timeout-slowResponseTime {
+		return false
+	}
+	requested, responsive, supported := t.recv.requestState()
+	if supported && requested.IsZero() {
+		if !responsive {
+			t.RequestKeyframe()
+		}
+		return false
+	}
+	return now.Sub(last) >= timeout && (!supported || now.Sub(requested) >= slowResponseTime)
+}
+
+// lastKeyframe returns when the last keyframe arrived, or when the track was added if
+// none has, and the timeout for the next keyframe.
+func (t *Track) lastKeyframe() (at time.Time, timeout time.Duration) {
+	if at = loadTime(&t.diagnostics.keyframe); at.IsZero() {
+		return t.added, firstKeyframeTimeout
+	}
+	return at, keyframeTimeout
+}
+
+// KeyframeOverdue reports whether the track has gone without a keyframe for so long that
+// none may come. It takes no lock.
+func (t *Track) KeyframeOverdue(now time.Time) bool {
+	last, timeout := t.lastKeyframe()
+	return now.Sub(last) >= timeout
+}
+
+// Diagnose returns the problem with the publisher's media, or "" if there is none.
+func (c *Claim) Diagnose(now time.Time) Trouble {
+	connected := loadTime(&c.connected)
+	if connected.IsZero() || c.is(claimEnded) {
+		return ""
+	}
+	lastMedia := c.lastMediaTime()
+	switch {
+	case lastMedia.IsZero() && now.Sub(connected) < silenceTimeout:
+		return ""
+	case lastMedia.IsZero():
+		return NoRTP
+	case now.Sub(lastMedia) >= silenceTimeout:
+		return Silent
+	}
+	c.room.mu.Lock()
+	layers := c.layers[video] // copy-on-write
+	c.room.mu.Unlock()
+	if c.muted() {
+		return MutedMedia
+	}
+	sending, timeout := false, firstVideoTimeout
+	for _, t := range layers {
+		sending, timeout = sending || t.idleTime(now) < videoStallTimeout, videoStallTimeout
+	}
+	if !sending && c.cfg.Video && now.Sub(connected) >= timeout {
+		return NoVideo
+	}
+	lossy := c.lossMonitor.check(now, layers)
+	if lossy == PathMTU { // this also explains any other symptom
+		return lossy
+	}
+	for _, t := range layers {
+		t.restoreIfInOrder(now)
+		if trouble := t.diagnose(now); trouble != "" {
+			return trouble
+		}
+	}
+	if lossy == "" && slices.ContainsFunc(layers, func(t *Track) bool { return t.diagnostics.profileMismatch.Load() }) {
+		return ProfileDiffers
+	}
+	return lossy
+}
+
+// muted reports whether all of the publisher's tracks are muted.
+func (c *Claim) muted() bool {
+	all := *c.running.Load()
+	return len(all) > 0 && !slices.ContainsFunc(all, func(t *Track) bool { return !t.muted.Load() })
+}
+
+const (
+	// smallPacketSize is a size in bytes that fits every path. If only larger packets
+	// are lost, the path has a small MTU.
+	smallPacketSize = 1000
+	// mtuLossThreshold is the minimum loss fraction on such a path: a frame consists of
+	// several large packets and one small one.
+	mtuLossThreshold = 0.3
+)
+
+// lossMonitor measures a publisher's packet loss, including packets that were later
+// recovered by retransmission.
+type lossMonitor struct {
+	mu                        sync.Mutex // guards the fields below; viewers' diagnoses call check too
+	meter                     egress.LossMeter
+	expected, lost, recovered uint64 // totals at the last sample
+	onlyLargeLost             bool   // the last sample suggests that only large packets are lost
+}
+
+func (w *lossMonitor) check(now time.Time, layers []*Track) Trouble {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.meter.Due(now) {
+		w.observe(now, layers)
+	}
+	switch {
+	case !w.meter.Poor():
+		return ""
+	case w.onlyLargeLost:
+		return PathMTU
+	default:
+		return PoorLink
+	}
+}
+
+// observe takes a loss sample. w.mu must be held.
+func (w *lossMonitor) observe(now time.Time, layers []*Track) {
+	var expected, lost, recovered uint64
+	largest := 0
+	for _, t := range layers {
+		s := t.recv.stats(now)
+		expected, lost, recovered = expected+s.Packets+s.Lost, lost+s.Lost+s.Recovered, recovered+s.Recovered
+		largest = max(largest, t.recv.takeLargest())
+	}
+	share := 0.0
+	if expected > w.expected && lost > w.lost { // totals decrease when a layer is removed
+		share = float64(lost-w.lost) / float64(expected-w.expected)
+	}
+	// Unlike random loss, loss caused by the MTU is rarely recovered by retransmission.
+	w.onlyLargeLost = share >= mtuLossThreshold && largest > 0 && largest <= smallPacketSize && 10*(recovered-w.recovered) <= lost-w.lost
+	w.expected, w.lost, w.recovered = expected, lost, recovered
+	w.meter.Observe(now, share)
+}
+
+// Diagnose returns the reason why the viewer is not receiving the media that it
+// requested, or "" if there is none.
+func (s *Subscription) Diagnose(now time.Time) Trouble {
+	c, watched, trouble := s.diagnoseViewer(now)
+	if c == nil || trouble != "" {
+		return trouble
+	}
+	switch trouble = c.Diagnose(now); trouble {
+	case PoorLink, PathMTU: // uplink problems; recoverable packets have been retransmitted
+		return ""
+	case ProfileDiffers: // whether it matters depends on the viewer's offer
+		return ""
+	case NoRTP: // a new publisher has just taken over
+		return Silent
+	case NoVideo:
+		if watched.out == nil {
+			return ""
+		}
+	case NoKeyframe, BFrames, HiddenFrames: // may concern another layer
+		switch {
+		case watched.out == nil:
+			return ""
+		case watched.track != nil: // nil if the track is withheld
+			return watched.track.diagnose(now)
+		}
+	default: // the problem applies to the viewer unchanged
+	}
+	return trouble
+}
+
+// Video returns the codec of the video that the viewer receives, with the profile that is
+// really sent, and the time of its last keyframe. Both are zero without video.
+func (s *Subscription) Video() (codec webrtc.RTPCodecCapability, keyframe time.Time) {
+	s.room.mu.Lock()
+	defer s.room.mu.Unlock()
+	if to := &s.sinks[video]; to.bound {
+		return to.track.actualCodec(), loadTime(&to.track.diagnostics.keyframe)
+	}
+	return codec, keyframe
+}
+
+// diagnoseViewer returns a problem on the viewer's side. If there is none, it returns
+// the claim that feeds the viewer and the viewer's video sink.
+func (s *Subscription) diagnoseViewer(now time.Time) (c *Claim, watched sink, trouble Trouble) {
+	s.room.mu.Lock()
+	defer s.room.mu.Unlock()
+	if !s.started || s.ended {
+		return nil, sink{}, ""
+	}
+	p := s.room.publications[s.target()]
+	if p == nil || !p.live() {
+		if now.Sub(s.idleSince) >= idleTimeout {
+			trouble = NotLive
+		}
+		return nil, sink{}, trouble
+	}
+	if to := &s.sinks[video]; to.out != nil && to.track != nil && to.track.muted.Load() {
+		return nil, sink{}, MutedMedia
+	}
+	if s.allocation.layer.Paused {
+		return nil, sink{}, PoorLink
+	}
+	for _, k := range []kind{video, audio} {
+		if to := &s.sinks[k]; to.out != nil && to.track != nil && !to.bound && !to.held {
+			return nil, sink{}, CodecRefused
+		}
+	}
+	return p.current, s.sinks[video], ""
+}
