@@ -1,22 +1,20 @@
 package egress
 
 const (
-	// largePayload is what some paths with a small MTU (tunnels, mobile networks) do
-	// not carry, in bytes. Encoders fill packets up to 1200.
+	// largePayload is the payload size in bytes from which some paths with a small MTU
+	// (tunnels, mobile networks) drop packets. Encoders fill packets up to 1200.
 	largePayload = 1000
-	// stuckAfter is how often a packet was sent again when it counts as one that
-	// does not get through: by chance few need that.
+	// stuckAfter is the number of retransmissions after which a packet counts as
+	// undeliverable. Random loss rarely needs that many.
 	stuckAfter = 3
 )
 
-// Arrival is what tells of packets that do not reach a viewer what they have in
-// common.
+// Arrival holds the counters used to diagnose which packets fail to reach a viewer.
 type Arrival struct {
-	Reports  uint64 // receiver reports that came
-	Progress uint64 // times that one told of packets newer than those before
+	Reports  uint64 // receiver reports received
+	Progress uint64 // reports in which the highest sequence number changed
 
-	// Of video, by the size of the payload: packets sent, and those of them that
-	// were asked for again and again.
+	// Video packets by payload size: those sent, and those retransmitted repeatedly.
 	Large, Small, StuckLarge, StuckSmall uint64
 }
 
@@ -29,7 +27,7 @@ func (a *Arrival) sent(payload int) {
 	}
 }
 
-// stuck counts a packet that does not get through.
+// stuck counts a packet that has reached stuckAfter retransmissions.
 func (a *Arrival) stuck(payload int) {
 	if payload >= largePayload {
 		a.StuckLarge++

@@ -42,7 +42,7 @@ func TestProgressOfReports(t *testing.T) {
 		progress uint64
 	}{{0, 0}, {uint32(first), 1}, {uint32(first), 1}, {uint32(first) + 3, 2}} {
 		report := &rtcp.ReceiverReport{SSRC: 1, Reports: []rtcp.ReceptionReport{{SSRC: videoSSRC, LastSequenceNumber: tt.highest}}}
-		if err := v.HandleRTCP(far.seal(report)); err != nil {
+		if err := v.HandleRTCP(far.encrypt(report)); err != nil {
 			t.Fatal(err)
 		}
 		if got := v.Stats().Arrival; got.Reports != uint64(i+1) || got.Progress != tt.progress {

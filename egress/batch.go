@@ -12,53 +12,53 @@ import (
 )
 
 const (
-	// shardArena and shardMessages are the room of a batch that serves all
-	// viewers of a shard: some twenty frames of 2.5 Mbit/s. More gains nothing,
-	// and it is to stay in the second-level cache.
+	// shardArena and shardMessages size the batch that serves all viewers of a shard:
+	// about twenty frames at 2.5 Mbit/s. A larger batch is no faster and would not fit
+	// the L2 cache.
 	shardArena    = 256 << 10
 	shardMessages = 64
-	// answerArena and answerMessages are those of a batch for what one viewer
-	// is sent outside of its shard: reports, retransmissions.
-	answerArena    = 40 << 10
-	answerMessages = 40
+	// pooledArena and pooledMessages size the batches used outside a shard, for one
+	// viewer's reports and retransmissions.
+	pooledArena    = 40 << 10
+	pooledMessages = 40
 
-	// maxRun is how many datagrams the kernel cuts one message into at most
-	// (UDP_MAX_SEGMENTS was 64 up to Linux 6.6), maxRunBytes what it takes.
+	// maxRun is the maximum number of datagrams in one GSO message (UDP_MAX_SEGMENTS
+	// was 64 up to Linux 6.6), and maxRunBytes its maximum size.
 	maxRun      = 64
 	maxRunBytes = 65_000
-	// maxSegment is the longest datagram that is put into a run: what fits an
-	// Ethernet frame under IPv6. Longer ones go alone, the kernel fragments them.
+	// maxSegment is the largest datagram in a run: the UDP payload of an Ethernet frame
+	// under IPv6. Larger ones are sent alone, and the kernel fragments them.
 	maxSegment = 1452
 )
 
-// DatagramWriter takes the datagrams of a viewer that is not reached over the
-// plane's sockets, as over ICE-TCP (RFC 6544). WriteDatagram must not block nor
-// keep b; false: it was dropped.
+// DatagramWriter sends datagrams to a viewer that is not reached through the plane's
+// sockets, for example over ICE-TCP (RFC 6544). WriteDatagram must not block or retain
+// b. It returns false if it dropped the datagram.
 type DatagramWriter interface {
 	WriteDatagram(b []byte) bool
 }
 
-// endpoint is where a viewer's datagrams go. It does not change, but for what
-// was learned of the way there.
+// endpoint is the destination of a viewer's datagrams. It is immutable except for
+// segmentLimit.
 type endpoint struct {
 	addr  netip.AddrPort
-	local netip.Addr     // source address; zero: the routes select it
-	via   DatagramWriter // nil: the plane's sockets
+	local netip.Addr     // source address; if zero, the routing table selects it
+	via   DatagramWriter // if nil, the plane's sockets are used
 	raw   rawAddress
-	// longest is the longest segment that is sent there in a run; below it the
-	// kernel refused some. Zero: no runs.
-	longest atomic.Int32
+	// segmentLimit is the largest segment sent to this endpoint in a run. It is lowered
+	// when the kernel rejects a run. Zero disables runs.
+	segmentLimit atomic.Int32
 }
 
 func newEndpoint(s *socket, addr netip.AddrPort) *endpoint {
 	e := &endpoint{addr: addr}
-	e.raw.Set(addr, s.wide())
-	e.longest.Store(maxSegment)
+	e.raw.Set(addr, s.ipv6())
+	e.segmentLimit.Store(maxSegment)
 	return e
 }
 
-// message is a run of datagrams to one endpoint: all as long as the first but
-// for the last, which may be shorter.
+// message is a run of datagrams to one endpoint. All have the same length except the
+// last, which may be shorter.
 type message struct {
 	to         *endpoint
 	start, end int // in the arena
@@ -66,24 +66,24 @@ type message struct {
 	count      int
 }
 
-// batch collects sealed datagrams and hands them to the kernel together. Runs
-// to one viewer become one message that the kernel cuts up (UDP_SEGMENT). One
-// goroutine uses it at a time; nothing is allocated while it does.
+// batch collects encrypted datagrams and passes them to the kernel together. A run to
+// one viewer becomes one message that the kernel segments (UDP_SEGMENT). A batch does
+// not allocate and is not safe for concurrent use.
 type batch struct {
 	socket   *socket
 	count    *counters
 	arena    []byte
 	used     int // of the arena
 	messages []message
-	calls    systemCalls // what the kernel is given
+	calls    systemCalls // arguments for sendmmsg
 
-	// Of what is in the batch, for counters.
-	packets, bytes, again uint64
+	// Totals of the pending datagrams, added to count by flush.
+	packets, bytes, retransmitted uint64
 
-	packetsOf []*Packet // scratch: the packets of the stream that is being served
+	scratch []*Packet // packets of the stream being served
 }
 
-// counters are those of a plane, each added to once a flush.
+// counters holds a plane's counters. Batches update the packet totals once per flush.
 type counters struct {
 	packets, bytes, retransmitted atomic.Uint64
 	dropped, oversize, failed     atomic.Uint64
@@ -102,17 +102,17 @@ func newBatch(s *socket, c *counters, arena, messages int) *batch {
 	return b
 }
 
-// room is space for one more datagram of up to bufferSize bytes.
-func (b *batch) room() []byte {
+// reserve returns bufferSize bytes for the next datagram, flushing first if necessary.
+func (b *batch) reserve() []byte {
 	if len(b.arena)-b.used < bufferSize || len(b.messages) == cap(b.messages) {
 		b.flush()
 	}
 	return b.arena[b.used : b.used+bufferSize : b.used+bufferSize]
 }
 
-// add makes the first n bytes of the space that room returned last a datagram.
+// add commits the first n bytes of the last reserved buffer as a datagram.
 func (b *batch) add(to *endpoint, n int) {
-	if last := len(b.messages) - 1; last >= 0 && b.messages[last].grow(to, n) {
+	if last := len(b.messages) - 1; last >= 0 && b.messages[last].canAppend(to, n) {
 		b.messages[last].end += n
 		b.messages[last].count++
 	} else {
@@ -121,49 +121,48 @@ func (b *batch) add(to *endpoint, n int) {
 	b.used += n
 }
 
-// grow tells whether a datagram of n bytes may end the run.
-func (m *message) grow(to *endpoint, n int) bool {
+// canAppend reports whether a datagram of n bytes can extend the run.
+func (m *message) canAppend(to *endpoint, n int) bool {
 	size := m.end - m.start
 	return m.to == to && n <= m.segment && size == m.count*m.segment && m.count < maxRun &&
-		size+n <= maxRunBytes && m.segment <= int(to.longest.Load())
+		size+n <= maxRunBytes && m.segment <= int(to.segmentLimit.Load())
 }
 
-// datagram is the one of number i.
+// datagram returns the i-th datagram of the message.
 func (m *message) datagram(b *batch, i int) []byte {
 	from := m.start + i*m.segment
 	return b.arena[from:min(from+m.segment, m.end)]
 }
 
-// flush sends what was collected. It never blocks: what does not fit the
-// socket's buffer waits in its overflow queue.
+// flush sends the collected datagrams. It never blocks: datagrams that do not fit the
+// socket's buffer go to its overflow queue.
 func (b *batch) flush() {
 	if len(b.messages) == 0 {
 		return
 	}
 	if b.socket.kernel == nil {
 		for i := range b.messages {
-			b.sendPlain(&b.messages[i])
+			b.sendEach(&b.messages[i])
 		}
 	} else {
-		b.sendTogether()
+		b.sendBatched()
 	}
 	b.count.packets.Add(b.packets)
 	b.count.bytes.Add(b.bytes)
-	if b.again > 0 {
-		b.count.retransmitted.Add(b.again)
+	if b.retransmitted > 0 {
+		b.count.retransmitted.Add(b.retransmitted)
 	}
-	b.packets, b.bytes, b.again = 0, 0, 0
-	clear(b.messages) // the endpoints of viewers who left
+	b.packets, b.bytes, b.retransmitted = 0, 0, 0
+	clear(b.messages) // release the endpoints of viewers that have left
 	b.messages, b.used = b.messages[:0], 0
 }
 
-// sendTogether sends the batch by the kernel's socket, behind anything that
-// waits in the overflow queue.
-func (b *batch) sendTogether() {
+// sendBatched sends the batch with sendmmsg, after any messages in the overflow queue.
+func (b *batch) sendBatched() {
 	direct := b.messages[:0]
 	for i := range b.messages {
 		if m := &b.messages[i]; m.to.via != nil {
-			b.sendPlain(m)
+			b.sendEach(m)
 		} else {
 			direct = append(direct, *m)
 		}
@@ -180,8 +179,8 @@ func (b *batch) sendTogether() {
 	}
 }
 
-// sendPlain sends a message's datagrams one by one.
-func (b *batch) sendPlain(m *message) {
+// sendEach sends a message's datagrams one by one.
+func (b *batch) sendEach(m *message) {
 	for i := range m.count {
 		if m.to.via != nil {
 			if !m.to.via.WriteDatagram(m.datagram(b, i)) {
@@ -190,15 +189,15 @@ func (b *batch) sendPlain(m *message) {
 			continue
 		}
 		_, err := b.socket.conn.WriteToUDPAddrPort(m.datagram(b, i), m.to.addr)
-		b.lost(err, m.to, 1)
+		b.countFailure(err, m.to, 1)
 	}
 }
 
-// lost counts datagrams that could not be sent, by why.
-func (b *batch) lost(err error, to *endpoint, datagrams int) {
+// countFailure counts datagrams as dropped or failed, depending on err.
+func (b *batch) countFailure(err error, to *endpoint, datagrams int) {
 	switch {
 	case err == nil:
-	case full(err):
+	case isSocketFull(err):
 		b.count.dropped.Add(uint64(datagrams))
 		b.count.byViewer.Add(to, datagrams, time.Now())
 	default:
@@ -206,23 +205,23 @@ func (b *batch) lost(err error, to *endpoint, datagrams int) {
 	}
 }
 
-// full tells whether an error says that the socket took no more.
-func full(err error) bool {
+// isSocketFull reports whether err means that the socket cannot accept more data.
+func isSocketFull(err error) bool {
 	return errors.Is(err, syscall.EAGAIN) || errors.Is(err, syscall.ENOBUFS) || errors.Is(err, os.ErrDeadlineExceeded)
 }
 
-// PacketWriter is the sending half of a media socket. A write must not wait for
-// a full socket: it returns EAGAIN, ENOBUFS or a deadline error, the packet is
-// counted as dropped, and the viewer asks for it again. A *net.UDPConn is
-// written past this method where the system can take many datagrams at once.
+// PacketWriter is the sending half of a media socket. A write must not wait for a full
+// socket but return EAGAIN, ENOBUFS or a deadline error. The packet is then counted as
+// dropped, and the viewer NACKs it. For a *net.UDPConn, the plane bypasses this method
+// if the system supports batched writes.
 type PacketWriter interface {
 	WriteToUDPAddrPort(b []byte, to netip.AddrPort) (int, error)
 }
 
-// socket is one that media is sent by.
+// socket is a media socket with its overflow queue.
 type socket struct {
 	conn     PacketWriter
-	kernel   *kernelSocket // nil: datagrams are written one by one
+	kernel   *kernelSocket // if nil, datagrams are written one by one
 	overflow overflow
 }
 

@@ -11,11 +11,11 @@ import (
 	"github.com/sluicemedia/sluice/internal/udp"
 )
 
-// kernelSocket is a socket that takes many messages with one system call, and
-// runs of datagrams as one message if segments is set (Linux 4.18).
+// kernelSocket is a UDP socket that supports sendmmsg, and also UDP_SEGMENT (Linux
+// 4.18) if segments is set.
 type kernelSocket struct {
 	conn     syscall.RawConn
-	wide     bool // AF_INET6: IPv4 addresses are written in their mapped form
+	ipv6     bool // AF_INET6: IPv4 addresses are written in their mapped form
 	segments bool
 	// recvErr is set if the socket has IP_RECVERR. It then reports the drops of the
 	// qdisc as ENOBUFS, but also fails a write after an ICMP error for any peer.
@@ -25,7 +25,7 @@ type kernelSocket struct {
 	readQueued func(fd uintptr)
 }
 
-// newKernelSocket returns nil for what is no UDP socket of the kernel.
+// newKernelSocket returns nil if w is not a usable *net.UDPConn.
 func newKernelSocket(w PacketWriter) *kernelSocket {
 	c, ok := w.(*net.UDPConn)
 	if !ok {
@@ -41,7 +41,7 @@ func newKernelSocket(w PacketWriter) *kernelSocket {
 	}
 	err = conn.Control(func(fd uintptr) {
 		domain, derr := unix.GetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_DOMAIN)
-		k.wide = derr == nil && domain == unix.AF_INET6
+		k.ipv6 = derr == nil && domain == unix.AF_INET6
 		_, serr := unix.GetsockoptInt(int(fd), unix.IPPROTO_UDP, unix.UDP_SEGMENT)
 		k.segments = serr == nil
 		on, rerr := unix.GetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_RECVERR)
@@ -53,8 +53,9 @@ func newKernelSocket(w PacketWriter) *kernelSocket {
 	return k
 }
 
-// wide tells whether the socket speaks IPv6, IPv4 addresses being mapped.
-func (s *socket) wide() bool { return s.kernel != nil && s.kernel.wide }
+// ipv6 reports whether the socket is AF_INET6 and therefore needs IPv4-mapped
+// addresses.
+func (s *socket) ipv6() bool { return s.kernel != nil && s.kernel.ipv6 }
 
 // unsent returns the bytes that the socket has accepted and the device has not sent yet.
 func (k *kernelSocket) unsent() int {
@@ -63,7 +64,7 @@ func (k *kernelSocket) unsent() int {
 	return int(k.queued)
 }
 
-// rawAddress is a socket address as the kernel reads it.
+// rawAddress is a socket address in the kernel's format.
 type rawAddress = udp.Sockaddr
 
 // mmsghdr is struct mmsghdr of sendmmsg(2).
@@ -80,14 +81,14 @@ type controls struct {
 	source  udp.Source // aligned as CMSG_NXTHDR expects
 }
 
-// systemCalls are the arrays that the kernel reads, made once: one place for
-// each message of a batch, and a last one for datagrams sent apart.
+// systemCalls holds the preallocated arguments of sendmmsg: one slot for each message
+// of a batch, and a last one for sendUnsegmented.
 type systemCalls struct {
 	headers  []mmsghdr
 	vectors  []unix.Iovec
 	controls []controls
-	// Arguments and result of call, which is made once too: a closure for each
-	// flush would be garbage.
+	// Arguments and results of call, which is created once to avoid allocating a
+	// closure per flush.
 	from, to int
 	done     int
 	errno    syscall.Errno
@@ -115,7 +116,7 @@ func (c *systemCalls) init(b *batch) {
 	}
 }
 
-// fill makes the message of number i what the kernel sends at place at.
+// fill prepares slot at to send b.arena[start:end] to the endpoint of m.
 func (c *systemCalls) fill(b *batch, at int, m *message, start, end int) {
 	h := &c.headers[at]
 	h.Name, h.Namelen = &m.to.raw.Bytes[0], m.to.raw.Size
@@ -138,8 +139,8 @@ func (c *systemCalls) fill(b *batch, at int, m *message, start, end int) {
 // message itself fails all.
 const errorRetries = 3
 
-// send hands the messages at places from to to-1 to the kernel, which says how
-// many it took; an error is about the one after those.
+// send passes the slots from to to-1 to the kernel and returns how many it accepted. An
+// error refers to the first slot not sent.
 func (c *systemCalls) send(b *batch, from, to int) (int, error) {
 	for retries := 0; ; {
 		c.from, c.to = from, to
@@ -150,7 +151,7 @@ func (c *systemCalls) send(b *batch, from, to int) (int, error) {
 		case c.errno == 0:
 			return c.done, nil
 		case c.errno == unix.EINTR:
-		case b.socket.kernel.recvErr && !full(c.errno) && retries < errorRetries:
+		case b.socket.kernel.recvErr && !isSocketFull(c.errno) && retries < errorRetries:
 			retries++
 		default:
 			return 0, c.errno
@@ -158,9 +159,9 @@ func (c *systemCalls) send(b *batch, from, to int) (int, error) {
 	}
 }
 
-// sendMessages sends messages in order with as few system calls as possible. It
-// stops when the socket is full and returns how many it has finished; the next
-// one is shortened by the datagrams that were sent of it.
+// sendMessages sends messages in order with as few system calls as possible. It stops
+// when the socket is full and returns the number of finished messages. Datagrams
+// already sent are removed from the next message.
 func (b *batch) sendMessages(messages []message) int {
 	for i := 0; i < len(messages); {
 		n := i
@@ -171,7 +172,7 @@ func (b *batch) sendMessages(messages []message) int {
 			return i
 		}
 		if i < len(messages) {
-			if !b.sendApart(&messages[i]) {
+			if !b.sendUnsegmented(&messages[i]) {
 				return i
 			}
 			i++
@@ -180,7 +181,8 @@ func (b *batch) sendMessages(messages []message) int {
 	return len(messages)
 }
 
-// sendFilled is sendMessages from message i on, which the arrays of the kernel hold.
+// sendFilled sends messages[i:], whose slots are already filled, and returns the index
+// of the first unfinished message.
 func (b *batch) sendFilled(messages []message, i int) int {
 	for i < len(messages) {
 		sent, err := b.calls.send(b, i, len(messages))
@@ -192,11 +194,11 @@ func (b *batch) sendFilled(messages []message, i int) int {
 		switch {
 		case errors.Is(err, unix.EAGAIN):
 			return i
-		case m.count == 1, full(err), errors.Is(err, net.ErrClosed): // other viewers may still be reachable
-			b.lost(err, m.to, m.count)
+		case m.count == 1, isSocketFull(err), errors.Is(err, net.ErrClosed): // other viewers may still be reachable
+			b.countFailure(err, m.to, m.count)
 		default:
-			m.to.refused(err, m.segment)
-			if !b.sendApart(m) {
+			m.to.limitSegments(err, m.segment)
+			if !b.sendUnsegmented(m) {
 				return i
 			}
 		}
@@ -205,20 +207,20 @@ func (b *batch) sendFilled(messages []message, i int) int {
 	return i
 }
 
-// refused records that the kernel did not send a run. EMSGSIZE, or EINVAL from
-// older kernels, means that its segments exceed the path MTU. Any other error
-// means that the device cannot segment it, as under IPsec.
-func (e *endpoint) refused(err error, segment int) {
+// limitSegments records that the kernel rejected a run. EMSGSIZE, or EINVAL from older
+// kernels, means that its segments exceed the path MTU. Any other error means that the
+// device cannot segment it, as under IPsec.
+func (e *endpoint) limitSegments(err error, segment int) {
 	if (errors.Is(err, unix.EMSGSIZE) || errors.Is(err, unix.EINVAL)) && segment > 1 {
-		e.longest.Store(min(e.longest.Load(), int32(segment-1)))
+		e.segmentLimit.Store(min(e.segmentLimit.Load(), int32(segment-1)))
 		return
 	}
-	e.longest.Store(0)
+	e.segmentLimit.Store(0)
 }
 
-// sendApart sends the datagrams of a message one by one and removes them from
+// sendUnsegmented sends the datagrams of a message one by one and removes them from
 // it. It returns false if the socket became full first.
-func (b *batch) sendApart(m *message) bool {
+func (b *batch) sendUnsegmented(m *message) bool {
 	last := len(b.calls.headers) - 1
 	for ; m.count > 0; m.count-- {
 		end := min(m.start+m.segment, m.end)
@@ -227,7 +229,7 @@ func (b *batch) sendApart(m *message) bool {
 		if errors.Is(err, unix.EAGAIN) {
 			return false
 		}
-		b.lost(err, m.to, 1)
+		b.countFailure(err, m.to, 1)
 		m.start = end
 	}
 	return true

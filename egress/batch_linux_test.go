@@ -167,7 +167,7 @@ func TestKernelRefusesRuns(t *testing.T) {
 	}
 	b.flush()
 	read("abc")
-	if got := e.longest.Load(); got != 499 {
+	if got := e.segmentLimit.Load(); got != 499 {
 		t.Errorf("runs of up to %d bytes are still tried, want 499", got)
 	}
 	for _, c := range "de" {
@@ -252,7 +252,7 @@ func TestKernelErrors(t *testing.T) {
 			if d, f := count.dropped.Load(), count.failed.Load(); d != tc.dropped || f != tc.failed {
 				t.Errorf("got %d dropped and %d failed, want %d and %d", d, f, tc.dropped, tc.failed)
 			}
-			if got := first.longest.Load(); got != tc.longest {
+			if got := first.segmentLimit.Load(); got != tc.longest {
 				t.Errorf("got runs of up to %d bytes, want %d", got, tc.longest)
 			}
 		})
@@ -372,7 +372,7 @@ func TestFanOutAllocations(t *testing.T) {
 						s.Write(p)
 					}
 				}
-				plane.settle()
+				plane.flushQueue()
 			}
 			round()
 			before := plane.Stats().Packets

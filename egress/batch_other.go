@@ -4,8 +4,8 @@ package egress
 
 import "net/netip"
 
-// Other systems have neither sendmmsg nor UDP_SEGMENT, or have them otherwise:
-// there every datagram is a write of its own.
+// Other systems have no Linux-compatible sendmmsg or UDP_SEGMENT, so each datagram is
+// written separately.
 type (
 	kernelSocket struct{}
 	rawAddress   struct{}
@@ -14,7 +14,7 @@ type (
 
 func newKernelSocket(PacketWriter) *kernelSocket { return nil }
 
-func (*socket) wide() bool                   { return false }
+func (*socket) ipv6() bool                   { return false }
 func (*rawAddress) Set(netip.AddrPort, bool) {}
 func (*systemCalls) init(*batch)             {}
 

@@ -28,7 +28,7 @@ func (c *collector) WriteToUDPAddrPort(b []byte, to netip.AddrPort) (int, error)
 
 // put adds a datagram of n bytes, all of them c.
 func (b *batch) put(to *endpoint, c byte, n int) {
-	copy(b.room(), bytes.Repeat([]byte{c}, n))
+	copy(b.reserve(), bytes.Repeat([]byte{c}, n))
 	b.add(to, n)
 }
 
@@ -158,19 +158,19 @@ func TestMoveTo(t *testing.T) {
 			s := v.Stream("video")
 			s.Bind(src, videoFormat, nil)
 			s.Write(src.key(base, 0, "over UDP"))
-			plane.settle()
+			plane.flushQueue()
 			pipe := &slowPipe{room: 2}
 			v.MoveTo(pipe)
 			for i, payload := range []string{"one", "two", "none"} {
 				s.Write(src.packet(base+1+uint64(i), 0, payload))
 			}
-			plane.settle()
+			plane.flushQueue()
 			if st := plane.Stats(); len(pipe.got) != 2 || st.Dropped != 1 {
 				t.Fatalf("got %d datagrams and %d dropped, want 2 and 1", len(pipe.got), st.Dropped)
 			}
 			v.Move(viewerAddr)
 			s.Write(src.packet(base+4, 0, "UDP again"))
-			plane.settle()
+			plane.flushQueue()
 			for _, sealed := range pipe.got {
 				_, _ = far.WriteToUDPAddrPort([]byte(sealed), viewerAddr) // opens it
 			}

@@ -7,44 +7,44 @@ import (
 
 const (
 	paceTick = 5 * time.Millisecond
-	// startCredit leaves at once: ten packets, what TCP would start with (RFC
-	// 6928).
+	// startCredit is the initial burst in bytes: ten packets, like TCP's initial window
+	// (RFC 6928).
 	startCredit = 12000
-	// maxCredit bounds how much of what a late tick missed is made up for.
+	// maxCredit limits the sending time that a late tick may make up for.
 	maxCredit = 20 * time.Millisecond
-	// Live packets wait behind the backlog; beyond these the catch-up is given
-	// up. The backlog itself is bounded by who made it.
+	// Live packets queue behind the backlog, and the catch-up is abandoned if they
+	// exceed these limits. The caller of Bind limits the backlog itself.
 	maxWaiting      = 4096
 	maxWaitingBytes = 24 << 20
-	// jumpOver is how much media must be waiting before a keyframe for the
-	// stream to go on with the keyframe at once.
-	jumpOver = 500 * time.Millisecond
-	// minSpan is the shortest stretch of media that tells its rate.
+	// skipThreshold is how much media must be queued ahead of a new keyframe for the
+	// stream to skip to it.
+	skipThreshold = 500 * time.Millisecond
+	// minSpan is the shortest media duration used to compute a bitrate.
 	minSpan = 500 * time.Millisecond
 )
 
-// catchup is what a stream has while it sends a backlog: the packets that have
-// not been sent yet, and the rate at which they are. Guarded by Viewer.mu.
+// catchup is the state of a stream that is sending a backlog: the unsent packets and
+// the pacing rate. It is guarded by Viewer.mu.
 type catchup struct {
 	clockRate uint32
-	backlog   []*Packet // shared with all who joined since its keyframe: never written to
-	queue     []*Packet // what came meanwhile, behind it
-	limit     int       // packets in both
+	backlog   []*Packet // shared with other viewers; read-only
+	queue     []*Packet // live packets written since, sent after the backlog
+	limit     int       // maximum packets in both
 	bytes     int       // payload bytes in both
 
-	total  int           // payload bytes that ever were in them
-	span   time.Duration // of media that ever was in them
-	newest uint32        // timestamp up to which span counts
+	total  int           // payload bytes ever queued
+	span   time.Duration // media duration ever queued
+	newest uint32        // the timestamp at which span ends
 
 	keyTS  uint32 // timestamp of the backlog's keyframe
 	replay bool   // the stream has sent that keyframe before
 
-	jumpTo  uint64 // sequence number to go on with without a gap, 0: none
-	sentTS  uint32 // timestamp of the packet sent last
-	between bool   // it was the last of its frame, or none was sent
+	jumpTo          uint64 // sequence number of the keyframe to skip to; 0 if none
+	sentTS          uint32 // timestamp of the packet sent last
+	atFrameBoundary bool   // that packet ended its frame, or none was sent
 
 	running bool
-	pacing  bool // false: audio, which needs none
+	pacing  bool // false for audio
 	control rateControl
 	credit  float64 // bytes
 	filled  time.Time
@@ -53,21 +53,21 @@ type catchup struct {
 
 func newCatchup(s *Stream, backlog []*Packet) *catchup {
 	c := &catchup{
-		clockRate: s.current.format.ClockRate,
-		backlog:   backlog,
-		limit:     len(backlog) + maxWaiting,
-		newest:    backlog[0].Timestamp,
-		keyTS:     backlog[0].Timestamp,
-		replay:    s.repeats(backlog[0]),
-		between:   true,
-		pacing:    s.kind == "video",
+		clockRate:       s.current.format.ClockRate,
+		backlog:         backlog,
+		limit:           len(backlog) + maxWaiting,
+		newest:          backlog[0].Timestamp,
+		keyTS:           backlog[0].Timestamp,
+		replay:          s.isReplay(backlog[0]),
+		atFrameBoundary: true,
+		pacing:          s.kind == "video",
 	}
-	switch l := s.linkOf(); {
-	case !c.pacing || !s.numbered(s.current):
+	switch l := s.adaptedLink(); {
+	case !c.pacing || !s.usesTransportCC(s.current):
 	case l != nil:
 		c.log = &l.log
 		c.log.base = math.MaxInt64 // clocks have drifted since it was measured
-	default: // packets have numbers for as long as the burst lasts
+	default: // use transport-wide sequence numbers only during the catch-up
 		c.log = &sendLog{}
 	}
 	for _, p := range backlog {
@@ -76,24 +76,24 @@ func newCatchup(s *Stream, backlog []*Packet) *catchup {
 	return c
 }
 
-// start begins the pacing; until then the viewer has no keys.
+// start begins pacing. It is called once the viewer has keys.
 func (c *catchup) start(now time.Time) {
 	c.running = true
 	c.control = newRateControl(c.rate(), c.log == nil, now)
 	c.credit, c.filled = startCredit, now
 }
 
-// rate is that of the media, in bit/s.
+// rate returns the media bitrate in bit/s.
 func (c *catchup) rate() float64 {
 	return float64(c.total) * 8 / max(c.span, minSpan).Seconds()
 }
 
-// push queues a live packet; false when there are too many.
+// push queues a live packet. It returns false if the queue is full.
 func (c *catchup) push(p *Packet) bool {
 	if c.len() >= c.limit || c.bytes+len(p.Payload) > maxWaitingBytes {
 		return false
 	}
-	if p.Key && c.ahead(p) > jumpOver {
+	if p.Key && c.ahead(p) > skipThreshold {
 		c.dropBefore(p)
 	}
 	c.queue = append(c.queue, p)
@@ -101,7 +101,7 @@ func (c *catchup) push(p *Packet) bool {
 	return true
 }
 
-// count takes a packet into account that is to be sent.
+// count adds a queued packet to the totals.
 func (c *catchup) count(p *Packet) {
 	c.bytes += len(p.Payload)
 	c.total += len(p.Payload)
@@ -111,10 +111,10 @@ func (c *catchup) count(p *Packet) {
 	}
 }
 
-// len is how many packets wait.
+// len returns the number of queued packets.
 func (c *catchup) len() int { return len(c.backlog) + len(c.queue) }
 
-// first is the packet that is sent next; there must be one.
+// first returns the next packet to send. The catch-up must not be empty.
 func (c *catchup) first() *Packet {
 	if len(c.backlog) > 0 {
 		return c.backlog[0]
@@ -125,7 +125,7 @@ func (c *catchup) first() *Packet {
 // sendsKeyframe reports whether part of the backlog's keyframe is still waiting.
 func (c *catchup) sendsKeyframe() bool { return c.len() > 0 && c.first().Timestamp == c.keyTS }
 
-// ahead is how much media waits before a packet.
+// ahead returns the duration of the media queued ahead of p.
 func (c *catchup) ahead(p *Packet) time.Duration {
 	if c.len() == 0 || c.clockRate == 0 {
 		return 0
@@ -140,14 +140,14 @@ func (c *catchup) duration(ticks uint32) time.Duration {
 	return time.Duration(ticks) * time.Second / time.Duration(c.clockRate)
 }
 
-// dropBefore drops what waits for a keyframe, but for the rest of a frame that
-// was sent in part.
+// dropBefore drops the packets queued ahead of key, except the rest of a partly sent
+// frame.
 func (c *catchup) dropBefore(key *Packet) {
 	var kept []*Packet
 	c.bytes = 0
 	for _, packets := range [][]*Packet{c.backlog, c.queue} {
 		for _, p := range packets {
-			if !c.between && p.Timestamp == c.sentTS {
+			if !c.atFrameBoundary && p.Timestamp == c.sentTS {
 				kept = append(kept, p)
 				c.bytes += len(p.Payload)
 			}
@@ -157,7 +157,7 @@ func (c *catchup) dropBefore(key *Packet) {
 	c.jumpTo = key.Seq
 }
 
-// pop takes the next packet.
+// pop removes and returns the next packet.
 func (c *catchup) pop() *Packet {
 	p := c.first()
 	if len(c.backlog) > 0 {
@@ -167,41 +167,41 @@ func (c *catchup) pop() *Packet {
 		c.queue = c.queue[1:]
 	}
 	c.bytes -= len(p.Payload)
-	c.sentTS, c.between = p.Timestamp, p.Marker
+	c.sentTS, c.atFrameBoundary = p.Timestamp, p.Marker
 	return p
 }
 
-// fill adds the credit of the time since the last call. Narrow is the rate of a link whose
-// capacity is known, else 0.
-func (c *catchup) fill(now time.Time, narrow float64) {
+// fill adds the credit earned since the last call. linkRate is the pacing rate of a
+// constrained link, or 0.
+func (c *catchup) fill(now time.Time, linkRate float64) {
 	c.control.media = c.rate()
-	if c.control.tick(now); narrow > 0 {
-		c.control.rate = narrow
+	if c.control.tick(now); linkRate > 0 {
+		c.control.rate = linkRate
 	}
-	gone := min(now.Sub(c.filled), maxCredit)
+	elapsed := min(now.Sub(c.filled), maxCredit)
 	c.filled = now
-	c.credit = min(c.credit+c.control.rate/8*gone.Seconds(),
+	c.credit = min(c.credit+c.control.rate/8*elapsed.Seconds(),
 		max(startCredit, c.control.rate/8*maxCredit.Seconds()))
 }
 
-// pace sends what the stream may send in this tick, of a backlog and of a probe. On is
-// false when it is not to be visited again.
-func (s *Stream) pace(out *batch, now time.Time) (on bool) {
+// pace sends this tick's share of the backlog and of any probe. It returns false if the
+// stream no longer needs the pacer.
+func (s *Stream) pace(out *batch, now time.Time) (active bool) {
 	v := s.viewer
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.live() && s.catchup != nil {
 		s.catchUp(out, now)
 	}
-	s.visited = v.live() && (s.linkOf().pad(out, now) || s.catchup != nil)
-	return s.visited
+	s.inPacer = v.live() && (s.adaptedLink().pad(out, now) || s.catchup != nil)
+	return s.inPacer
 }
 
-// catchUp sends a tick's share; the stream is live when nothing is left. Called with
-// Viewer.mu held and keys set.
+// catchUp sends one tick's share of the backlog and ends the catch-up when it is empty.
+// Viewer.mu must be held and the keys set.
 func (s *Stream) catchUp(out *batch, now time.Time) {
-	c, narrow := s.catchup, s.linkOf().pace()
-	c.fill(now, narrow)
+	c, linkRate := s.catchup, s.adaptedLink().pacingRate()
+	c.fill(now, linkRate)
 	for c.len() > 0 && (c.credit > 0 || !c.pacing) {
 		p := c.pop()
 		if c.jumpTo != 0 && p.Seq == c.jumpTo {
@@ -216,7 +216,7 @@ func (s *Stream) catchUp(out *batch, now time.Time) {
 		}
 		c.credit -= float64(len(p.Payload) + rtpHeader + maxOverhead)
 	}
-	if c.len() == 0 && (c.between || narrow == 0) { // the rest of a keyframe may be on its way here
+	if c.len() == 0 && (c.atFrameBoundary || linkRate == 0) { // on a constrained link, keep pacing until the frame is complete
 		s.catchup = nil
 	}
 }

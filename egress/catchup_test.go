@@ -137,7 +137,7 @@ func (l *narrowLink) feedback(clock time.Time) []byte {
 	for _, a := range told {
 		arrivals[number(a)-first] = a.at.Sub(origin)
 	}
-	return l.far.seal(pionFeedback(first, reference, arrivals))
+	return l.far.encrypt(pionFeedback(first, reference, arrivals))
 }
 
 // nack asks for what the queue dropped; it returns nil when nothing was.
@@ -149,7 +149,7 @@ func (l *narrowLink) nack() []byte {
 	if len(missing) == 0 {
 		return nil
 	}
-	return l.far.seal(&rtcp.TransportLayerNack{
+	return l.far.encrypt(&rtcp.TransportLayerNack{
 		SenderSSRC: 1, MediaSSRC: videoSSRC, Nacks: rtcp.NackPairsFromSequenceNumbers(missing),
 	})
 }
@@ -161,10 +161,10 @@ func joining(t *testing.T, v *Viewer, l *narrowLink, cam *camera, f Format, leng
 	s := v.Stream("video")
 	backlog := cam.backlog(length)
 	clock := time.Now().Add(-time.Hour)
-	began := time.Now()
+	start := time.Now()
 	s.Bind(cam, f, backlog)
-	frame, report := began, began
-	for time.Since(began) < watch {
+	frame, report := start, start
+	for time.Since(start) < watch {
 		time.Sleep(time.Millisecond)
 		now := time.Now()
 		for now.Sub(frame) >= time.Second/30 {
@@ -187,7 +187,7 @@ func joining(t *testing.T, v *Viewer, l *narrowLink, cam *camera, f Format, leng
 			}
 		}
 		if v.plane.Stats().CatchingUp == 0 && live == 0 {
-			live = time.Since(began)
+			live = time.Since(start)
 		}
 	}
 	synctest.Wait() // the shard has done what is due
@@ -398,10 +398,10 @@ func TestCatchupOverflow(t *testing.T) {
 	for i := range uint64(maxWaiting + 1) {
 		s2.Write(src.packet(base+1+i, 0, "x"))
 		if i%maxQueue == maxQueue-1 {
-			v.plane.settle()
+			v.plane.flushQueue()
 		}
 	}
-	v.plane.settle()
+	v.plane.flushQueue()
 	if s2.catchup != nil || !s2.waitKey || src.asked() != 1 {
 		t.Errorf("got %d keyframe requests, want the queue given up and one request", src.asked())
 	}
@@ -431,7 +431,7 @@ func TestCatchupOverflowOfAudio(t *testing.T) {
 	for i := range uint64(maxWaiting + 1) { // before there are keys
 		s.Write(src.packet(base+1+i, 0, "x"))
 		if i%1024 == 1023 {
-			v.plane.settle()
+			v.plane.flushQueue()
 		}
 	}
 	if err := v.Start(far.keys, viewerAddr); err != nil {
@@ -503,15 +503,15 @@ func TestCatchupOnBusyShard(t *testing.T) {
 		cam := newCamera(2.5e6, 600)
 		s := v.Stream("video")
 		s.Bind(cam, videoFormat, cam.backlog(1900*time.Millisecond))
-		began, frames := time.Now(), 0
-		for plane.paceNow(began); plane.Stats().CatchingUp > 0; plane.paceNow(time.Now()) {
+		start, frames := time.Now(), 0
+		for plane.paceNow(start); plane.Stats().CatchingUp > 0; plane.paceNow(time.Now()) {
 			time.Sleep(80 * time.Millisecond)
-			for ; frames < int(time.Since(began).Seconds()*30); frames++ {
+			for ; frames < int(time.Since(start).Seconds()*30); frames++ {
 				for _, p := range cam.next(time.Now()) {
 					s.Write(p)
 				}
 			}
-			if time.Since(began) > 4*time.Second {
+			if time.Since(start) > 4*time.Second {
 				t.Fatal("still catching up after 4 s")
 			}
 		}

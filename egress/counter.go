@@ -8,27 +8,27 @@ import (
 	"unsafe"
 )
 
-// counterMode is AES in counter mode with one key, from any counter on.
+// counterMode is AES-CTR with a fixed key and a settable counter.
 //
-// SRTP begins every packet with another counter (RFC 3711 section 4.1.1). The
-// streams of the standard library can only be made with a counter, and each
-// carries a copy of the expanded key: half a kilobyte of garbage for every
-// packet and viewer. So one stream is kept, and its counter is set before
-// each packet. Where it lies is looked up by name; if a future library calls or
-// lays it out otherwise, this falls back to a stream for each packet.
+// SRTP starts every packet at a different counter (RFC 3711 section 4.1.1). The
+// standard library sets the counter only when it creates a stream, and each stream
+// copies the expanded key: half a kilobyte of garbage per packet and viewer.
+// counterMode therefore keeps one stream and overwrites its counter fields, which it
+// finds by reflection. If a future Go release changes those fields, it falls back to
+// one stream per packet.
 type counterMode struct {
-	block  cipher.Block   // nil with at
-	stream cipher.Stream  // nil without at
-	at     *counterFields // in stream; nil: not found
+	block  cipher.Block   // set only if at is nil
+	stream cipher.Stream  // set only if at is not nil
+	at     *counterFields // points into stream; nil if the fields were not found
 }
 
-// counterFields are the fields of a stream that say where it stands.
+// counterFields points to the position fields of a CTR stream.
 type counterFields struct{ lo, hi, offset *uint64 }
 
 func newCounterMode(block cipher.Block) counterMode {
 	m := counterMode{block: block, stream: cipher.NewCTR(block, make([]byte, aes.BlockSize))} //nolint:gosec // its counter is set before it is used
 	m.at = findCounter(m.stream)
-	if m.at == nil || !m.seeks() {
+	if m.at == nil || !m.selfTest() {
 		m.stream, m.at = nil, nil
 	} else {
 		m.block = nil // the stream has the key
@@ -36,8 +36,8 @@ func newCounterMode(block cipher.Block) counterMode {
 	return m
 }
 
-// findCounter looks for a wrapper of one pointer to a structure with the counter
-// as two numbers, and how far the stream has come since.
+// findCounter returns the counter and offset fields of s, or nil unless s wraps a
+// single pointer to a struct that has them.
 func findCounter(s cipher.Stream) *counterFields {
 	wrapper := reflect.ValueOf(s)
 	if wrapper.Kind() != reflect.Struct || wrapper.NumField() != 1 || wrapper.Field(0).Kind() != reflect.Pointer {
@@ -52,7 +52,7 @@ func findCounter(s cipher.Stream) *counterFields {
 		if !ok || f.Type.Kind() != reflect.Uint64 {
 			return nil
 		}
-		return (*uint64)(unsafe.Add(inner.UnsafePointer(), f.Offset)) // a field of that type at that place
+		return (*uint64)(unsafe.Add(inner.UnsafePointer(), f.Offset)) // the field's type was checked above
 	}
 	at := &counterFields{lo: field("ivlo"), hi: field("ivhi"), offset: field("offset")}
 	if at.lo == nil || at.hi == nil || at.offset == nil {
@@ -61,8 +61,9 @@ func findCounter(s cipher.Stream) *counterFields {
 	return at
 }
 
-// seeks tells whether setting the counter does what it should.
-func (m *counterMode) seeks() bool {
+// selfTest reports whether setting the counter yields the same key stream as a new
+// stream.
+func (m *counterMode) selfTest() bool {
 	var got, want [3 * aes.BlockSize]byte
 	for i := range byte(3) {
 		iv := [aes.BlockSize]byte{0: 0xfe, 7: 0x80, 8: 0xff, 12: i, 13: 0xff, 14: 0xff, 15: 0xff}
@@ -84,8 +85,8 @@ func (m *counterMode) set(iv *[aes.BlockSize]byte) {
 	*m.at.offset = 0
 }
 
-// xor encrypts or decrypts src into dst with the key stream from the counter iv
-// on. Dst is src or does not overlap it.
+// xor encrypts or decrypts src into dst, starting at the counter iv. dst and src must
+// overlap entirely or not at all.
 func (m *counterMode) xor(dst, src []byte, iv *[aes.BlockSize]byte) {
 	if m.at == nil {
 		cipher.NewCTR(m.block, iv[:]).XORKeyStream(dst, src)

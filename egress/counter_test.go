@@ -80,7 +80,7 @@ func TestCounterNotFound(t *testing.T) {
 	}
 	s := misled{new(struct{ ivlo, ivhi, offset uint64 })}
 	m := counterMode{block: block, stream: s, at: findCounter(s)}
-	if m.at == nil || m.seeks() {
+	if m.at == nil || m.selfTest() {
 		t.Error("a stream that does not mind its counter was believed")
 	}
 }

@@ -1,56 +1,55 @@
-// Package egress seals media and sends it to viewers.
+// Package egress encrypts media and sends it to viewers.
 //
-// It knows keys, addresses and bytes: no rooms, no HTTP, no ICE. A [Plane] owns
-// the sending side of the media sockets. A [Viewer] is one WHEP session as the
-// plane sees it: SRTP keys, an address, one [Stream] for each media section. A
-// Stream carries one outgoing SSRC for the life of the session, whatever
-// incoming track feeds it, and rewrites payload type, sequence numbers,
-// timestamps and header extensions so that the viewer sees one unbroken stream.
+// It deals only with keys, addresses and bytes, not with rooms, HTTP or ICE. A [Plane]
+// owns the sending side of the media sockets. A [Viewer] is the egress state of one
+// WHEP session: SRTP keys, an address, and one [Stream] per media section. A Stream
+// keeps one SSRC for the whole session, whichever track feeds it. It rewrites payload
+// types, sequence numbers, timestamps and header extensions so that the viewer sees a
+// continuous stream.
 //
 // # Packets
 //
-// A [Packet] is shared by all viewers and not copied (but for a retransmission).
-// Write puts it into the stream's queue. The viewer's shard takes it from there
-// when the frame is complete, or after a millisecond; audio at once and before
-// all else. It goes through the viewers one by one: each packet of one viewer
-// gets a header of the viewer's own and is encrypted, from where it lies, into
-// the arena of a batch (batch.go). Packets of one viewer lie there side by side
-// and become one message, which the kernel cuts into datagrams (UDP_SEGMENT);
-// a full batch is one system call. What does not fit the socket's buffer waits in
-// a bounded queue (overflow.go). More than a large frame is spread over some
-// milliseconds.
+// A [Packet] is shared by all viewers and is copied only for a retransmission.
+// [Stream.Write] queues it. The viewer's shard dequeues video when the frame is
+// complete or after a millisecond, and audio immediately and ahead of video. The shard
+// serves one viewer at a time: it writes that viewer's RTP header and encrypts the
+// shared payload directly into the arena of a batch (batch.go). A viewer's packets are
+// adjacent there and form one message that the kernel segments (UDP_SEGMENT), and a
+// full batch takes one system call. Messages that do not fit the socket's buffer wait
+// in a bounded queue (overflow.go). Large bursts are spread over a few milliseconds.
 //
-// A stream that was given a backlog catches up first (catchup.go), at a rate
-// that transport-wide feedback steers (pace.go).
+// A stream that is bound with a backlog sends that first (catchup.go), at a rate
+// controlled by transport-wide feedback (ratecontrol.go).
 //
-// Where a viewer's link is looked at (link.go), all its video is numbered for that feedback.
-// Package adapt decides by it; the pacer sends the padding of probes, and spreads
-// keyframes over links that are narrow.
+// With bandwidth adaptation (link.go), all of a viewer's video carries transport-wide
+// sequence numbers. Package adapt chooses a layer from the feedback, and the pacer sends
+// probe padding and paces keyframes on constrained links.
 //
-// Outgoing numbers are packet indexes, 64 bits with the rollover counter of RFC
-// 3711 in them, and so are never ambiguous. A history maps them to the packets
-// of the sources they came from; what is lost is fetched from the [Source] and
-// sent again as RTX (RFC 4588), or where that was not negotiated as the
-// identical packet. A window of the indexes that were sealed makes sure that
-// none is used for two contents, which under GCM would give the authentication
-// key away.
+// Outgoing packets are identified by 64-bit packet indexes, which include the rollover
+// counter of RFC 3711 and so are unambiguous. A history maps each index to its source
+// packet. A lost packet is fetched from the [Source] and retransmitted as RTX (RFC
+// 4588), or as an identical packet if RTX was not negotiated. A window of used indexes
+// ensures that no index encrypts two different packets, which under GCM would reveal
+// the authentication key.
 //
 // # Goroutines
 //
-// A plane has one for each socket: a shard (shard.go), which sends live packets,
-// paces the streams that catch up, and sends the sender reports. Viewers have
-// none. What a viewer asks for is answered on the caller's goroutine, in a batch
-// of its own.
+// A plane has one shard (shard.go) per socket. The shard's goroutine sends live packets,
+// paces catch-ups and sends sender reports. Viewers have no goroutines: their RTCP is
+// handled on the caller's goroutine, with a separate batch.
 //
 // # Locks
 //
-// Order: the caller's locks, shard.owner or Plane.lent, Viewer.mu, and then one of
-// overflow.mu, queue.mu, Plane.mu and shard.mu, the last of which may be taken under Plane.mu.
-// Write takes the last three only, each for moments: who reads a track never
-// waits for a viewer that is being sealed for. No method of a Source is called
-// with any of them held but the first two, but they are called from inside Bind
-// and Start: a source may hold a lock around these that its own methods do not take.
-// What one viewer gets is sealed with Viewer.mu held; a shard's packets and
-// those of another goroutine's batch may leave in another order than they were
-// sealed in, which a receiver cannot tell from the network's doing.
+// The lock order is: the caller's locks; shard.owner or Plane.borrowMu; Viewer.mu; then
+// one of overflow.mu, queue.mu, Plane.mu and shard.mu. shard.mu may also be acquired
+// under Plane.mu.
+//
+// Write takes only the last of these levels, briefly, so a track's read goroutine never
+// waits for a viewer's encryption. Source methods are never called with Viewer.mu or a
+// later lock held. They are called from inside Bind and Start, so a source may hold a
+// lock around those calls only if its own methods do not take it.
+//
+// A viewer's packets are encrypted under Viewer.mu. Packets in different batches may be
+// sent in a different order than they were encrypted, which to the receiver looks like
+// network reordering.
 package egress

@@ -143,7 +143,7 @@ func (r *rewriting) step(b []byte) {
 		r.now = r.now.Add(time.Duration(b[3]) * time.Millisecond)
 		nack := &rtcp.TransportLayerNack{SenderSSRC: 1, MediaSSRC: videoSSRC, Nacks: rtcp.NackPairsFromSequenceNumbers(
 			[]uint16{highest - uint16(b[1]), highest - uint16(b[2]), highest + uint16(b[3])})}
-		_ = r.v.HandleRTCP(r.far.seal(nack)) // refused after too many senders
+		_ = r.v.HandleRTCP(r.far.encrypt(nack)) // refused after too many senders
 	case 8:
 		r.now = r.now.Add(time.Duration(b[1]) * time.Millisecond)
 		r.plane.paceNow(r.now)

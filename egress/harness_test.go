@@ -115,7 +115,7 @@ func (f *farEnd) WriteToUDPAddrPort(b []byte, to netip.AddrPort) (int, error) {
 
 // take returns what came since the last call.
 func (f *farEnd) take() []received {
-	f.settle()
+	f.flushQueue()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	got := f.got
@@ -123,15 +123,15 @@ func (f *farEnd) take() []received {
 	return got
 }
 
-// settle lets the plane send what it holds back.
-func (f *farEnd) settle() {
+// flushQueue lets the plane send what it holds back.
+func (f *farEnd) flushQueue() {
 	if f.plane != nil {
-		f.plane.settle()
+		f.plane.flushQueue()
 	}
 }
 
-// settle does what the shards would do within moments.
-func (p *Plane) settle() {
+// flushQueue does what the shards would do within moments.
+func (p *Plane) flushQueue() {
 	for _, sh := range p.shards {
 		sh.owner.Lock()
 		sh.mu.Lock()
@@ -139,8 +139,8 @@ func (p *Plane) settle() {
 		sh.mu.Unlock()
 		sh.flush(waitDue, time.Now())
 		sh.flush(waitHeld, time.Now())
-		for len(sh.rest) > 0 {
-			sh.flushRest(time.Now())
+		for len(sh.partial) > 0 {
+			sh.flushPartial(time.Now())
 		}
 		sh.out.flush()
 		sh.owner.Unlock()
@@ -149,7 +149,7 @@ func (p *Plane) settle() {
 
 // paceNow does what the shards do at a tick of their pacers.
 func (p *Plane) paceNow(now time.Time) {
-	p.settle()
+	p.flushQueue()
 	for _, sh := range p.shards {
 		sh.owner.Lock()
 		sh.pace(now)
@@ -160,16 +160,16 @@ func (p *Plane) paceNow(now time.Time) {
 
 // paceNow is a tick of the pacer for one stream.
 func (s *Stream) paceNow() {
-	out := s.viewer.plane.borrow(s.viewer)
-	defer s.viewer.plane.giveBack(out)
+	out := s.viewer.plane.borrowBatch(s.viewer)
+	defer s.viewer.plane.returnBatch(out)
 	s.pace(out, time.Now())
 }
 
 // reportNow sends the reports of a viewer.
 func (v *Viewer) reportNow(now time.Time) {
-	v.plane.settle()
-	out := v.plane.borrow(v)
-	defer v.plane.giveBack(out)
+	v.plane.flushQueue()
+	out := v.plane.borrowBatch(v)
+	defer v.plane.returnBatch(out)
 	v.report(out, now)
 }
 
@@ -185,8 +185,8 @@ func (f *farEnd) takeRTP(ssrc uint32) []*rtp.Packet {
 	return out
 }
 
-// seal makes an SRTCP datagram of the viewer.
-func (f *farEnd) seal(packets ...rtcp.Packet) []byte {
+// encrypt makes an SRTCP datagram of the viewer.
+func (f *farEnd) encrypt(packets ...rtcp.Packet) []byte {
 	f.t.Helper()
 	raw, err := rtcp.Marshal(packets)
 	if err != nil {
@@ -197,7 +197,7 @@ func (f *farEnd) seal(packets ...rtcp.Packet) []byte {
 
 func (f *farEnd) sealRaw(raw []byte) []byte {
 	f.t.Helper()
-	f.settle()
+	f.flushQueue()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	sealed, err := f.out.EncryptRTCP(nil, raw, nil)
@@ -210,7 +210,7 @@ func (f *farEnd) sealRaw(raw []byte) []byte {
 // nack asks for sequence numbers and fails the test when it is refused.
 func (f *farEnd) nack(v *Viewer, ssrc uint32, seqs ...uint16) {
 	f.t.Helper()
-	err := v.HandleRTCP(f.seal(&rtcp.TransportLayerNack{
+	err := v.HandleRTCP(f.encrypt(&rtcp.TransportLayerNack{
 		SenderSSRC: 1, MediaSSRC: ssrc, Nacks: rtcp.NackPairsFromSequenceNumbers(seqs),
 	}))
 	if err != nil {

@@ -12,7 +12,7 @@ const (
 // extensionKinds is one more than the highest ExtensionKind.
 const extensionKinds = ExtensionDependencyDescriptor + 1
 
-// extensionIDs are the negotiated ids of the kinds, 0 where there is none.
+// extensionIDs holds the negotiated ID of each kind, or 0.
 type extensionIDs [extensionKinds]uint8
 
 func newExtensionIDs(negotiated map[ExtensionKind]uint8) (ids extensionIDs) {
@@ -24,7 +24,7 @@ func newExtensionIDs(negotiated map[ExtensionKind]uint8) (ids extensionIDs) {
 	return ids
 }
 
-// header is what a stream writes before the payload of one packet.
+// header is the RTP header of an outgoing packet.
 type header struct {
 	payloadType uint8
 	marker      bool
@@ -39,9 +39,9 @@ type header struct {
 	hasTransport bool
 }
 
-// put writes the header to b, which has room for maxHeader bytes, and returns
-// its length. Extensions that were not negotiated or do not fit the one-byte
-// form are left out; of a kind that comes twice the first is taken.
+// put writes the header to b, which must hold maxHeader bytes, and returns its length.
+// It omits extensions that were not negotiated or do not fit the one-byte form, and all
+// but the first of each kind.
 func (h *header) put(b []byte) int {
 	b[0], b[1] = 0x80, h.payloadType&0x7f
 	if h.marker {
@@ -76,7 +76,8 @@ func (h *header) put(b []byte) int {
 	return n
 }
 
-// putForwarded writes the extensions of the incoming packet from b[n] on.
+// putForwarded writes the incoming packet's extensions at b[n:] and returns the new
+// length.
 func (h *header) putForwarded(b []byte, n int) int {
 	var seen [extensionKinds]bool
 	for _, e := range h.forward {

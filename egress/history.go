@@ -3,12 +3,12 @@ package egress
 // segment is a run of packets of one binding whose outgoing index is their
 // incoming sequence number plus a constant. It ends where the next begins.
 type segment struct {
-	in, out uint64 // first sequence number coming in, its packet index going out
+	in, out uint64 // first incoming sequence number and its outgoing packet index
 	from    *binding
 }
 
-// maxSegments bounds what a stream remembers for late packets and NACKs. A
-// segment begins with a binding, a jump or a skipped padding packet.
+// maxSegments limits the history kept for late packets and NACKs. A segment starts at a
+// new binding, a jump or a skipped padding packet.
 const maxSegments = 32
 
 // history maps incoming sequence numbers to outgoing packet indexes and back.
@@ -16,8 +16,7 @@ type history struct {
 	segments []segment
 }
 
-// begin opens a segment: from the sequence number in on, packets of the binding
-// go out from the index out on.
+// begin starts a segment that maps the binding's sequence number in to the index out.
 func (h *history) begin(from *binding, in, out uint64) {
 	if n := len(h.segments); n > 0 && h.segments[n-1].out == out {
 		h.segments[n-1] = segment{in: in, out: out, from: from} // the last one was never used
@@ -30,8 +29,8 @@ func (h *history) begin(from *binding, in, out uint64) {
 	h.segments = append(h.segments, segment{in: in, out: out, from: from})
 }
 
-// index returns the outgoing index of a packet of the binding; false when it
-// has none: it came before the binding's first, was skipped, or is forgotten.
+// index returns the outgoing index of a packet of the binding. It returns false if the
+// packet precedes the binding's first, was skipped, or is too old.
 func (h *history) index(from *binding, in uint64) (uint64, bool) {
 	end := ^uint64(0)
 	for i := len(h.segments) - 1; i >= 0; i-- {
@@ -48,7 +47,7 @@ func (h *history) index(from *binding, in uint64) (uint64, bool) {
 	return 0, false
 }
 
-// source returns where the packet of an outgoing index came from.
+// source returns the binding and sequence number of the packet with index out.
 func (h *history) source(out uint64) (from *binding, in uint64, ok bool) {
 	for i := len(h.segments) - 1; i >= 0; i-- {
 		if s := &h.segments[i]; out >= s.out {
@@ -58,8 +57,8 @@ func (h *history) source(out uint64) (from *binding, in uint64, ok bool) {
 	return nil, 0, false
 }
 
-// forget drops the leading segments for which old is true, so that the source
-// of a past binding, and all it remembers, can be freed.
+// forget drops the leading segments for which old is true, so that a past binding's
+// source and its buffers can be freed.
 func (h *history) forget(old func(*binding) bool) {
 	n := 0
 	for n < len(h.segments) && old(h.segments[n].from) {
@@ -72,28 +71,28 @@ func (h *history) forget(old func(*binding) bool) {
 	}
 }
 
-// void ends retransmission from the bindings of a source.
-func (h *history) void(src Source) {
+// invalidate disables retransmission from all bindings of src.
+func (h *history) invalidate(src Source) {
 	for _, s := range h.segments {
 		if s.from.source == src {
-			s.from.void = true
+			s.from.invalid = true
 		}
 	}
 }
 
-// windowSize is how many packets back a window remembers, in packets.
+// windowSize is the number of recent indexes that an indexWindow tracks.
 const windowSize = 2048
 
-// window remembers which of the last indexes were sealed, so that no index is
-// ever sealed for two packets.
-type window struct {
-	high uint64 // highest index sealed; 0: none
+// indexWindow records which recent indexes have been used, so that no index encrypts
+// two different packets.
+type indexWindow struct {
+	high uint64 // highest index used; 0 if none
 	bits [windowSize / 64]uint64
 }
 
-// take claims an index. It is false when the index was taken already, or is
-// too old to tell.
-func (w *window) take(index uint64) bool {
+// take marks index as used. It returns false if the index was already used or is older
+// than the window.
+func (w *indexWindow) take(index uint64) bool {
 	switch {
 	case index > w.high:
 		from := w.high + 1
@@ -111,31 +110,32 @@ func (w *window) take(index uint64) bool {
 	return true
 }
 
-// has tells whether an index not above high was taken, or is too old to tell.
-func (w *window) has(index uint64) bool {
+// has reports whether index, which must not exceed high, was used or is older than the
+// window.
+func (w *indexWindow) has(index uint64) bool {
 	return w.high-index >= windowSize || w.bits[index%windowSize/64]&(1<<(index%64)) != 0
 }
 
-// contents remembers what the last packets were, so that one is sealed a second
-// time under its index only if it is the same. A source that numbered its
-// packets anew must not be able to break the encryption.
-type contents struct {
-	entries [contentsSize]struct{ index, sum uint32 }
+// checksumLog holds the checksums of recent packets, so that an index is reused only
+// for an identical packet. Otherwise a source that restarts its sequence numbers could
+// break the encryption.
+type checksumLog struct {
+	entries [checksumLogSize]struct{ index, sum uint32 }
 }
 
-// contentsSize is how many packets back an identical packet is sent again: five
-// seconds of audio, which alone comes without RTX from browsers.
-const contentsSize = 256
+// checksumLogSize is how many packets back an identical retransmission is possible:
+// five seconds of audio, the only media for which browsers do not negotiate RTX.
+const checksumLogSize = 256
 
-// note remembers the packet of an index.
-func (c *contents) note(p *Packet, index uint64) {
-	e := &c.entries[index%contentsSize]
+// record stores the checksum of the packet sent with index.
+func (c *checksumLog) record(p *Packet, index uint64) {
+	e := &c.entries[index%checksumLogSize]
 	e.index, e.sum = uint32(index), p.checksum()
 }
 
-// match tells whether a packet is the one of an index; false also when that is
-// forgotten.
-func (c *contents) match(p *Packet, index uint64) bool {
-	e := &c.entries[index%contentsSize]
+// match reports whether p is the packet sent with index. It returns false if the entry
+// has been overwritten.
+func (c *checksumLog) match(p *Packet, index uint64) bool {
+	e := &c.entries[index%checksumLogSize]
 	return e.index == uint32(index) && e.sum == p.checksum()
 }

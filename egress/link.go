@@ -6,52 +6,56 @@ import (
 	"github.com/sluicemedia/sluice/egress/adapt"
 )
 
-// Allocator is who gives a viewer its video. Its methods are called as those of a Source
-// are, but Ladder with Viewer.mu held.
+// Allocator chooses a viewer's video. Its methods follow the rules for Source, except
+// that Ladder is called with Viewer.mu held.
 type Allocator interface {
-	// Ladder is what the viewer may get, as in adapt.Input. Nobody changes it afterwards.
+	// Ladder returns the rungs available to the viewer, as in adapt.Input. The slice
+	// must not be modified afterwards.
 	Ladder(now time.Time) (rungs []adapt.Rung, pinned bool)
-	// Reconsider says that the Choice of Stream.Decision is another.
+	// Reconsider is called when the Choice of Stream.Decision has changed.
 	Reconsider()
 }
 
-// Trace is told each step of a viewer's controller, in order, with Viewer.mu held.
+// Trace is called for each step of a viewer's controller, in order, with Viewer.mu
+// held.
 type Trace func(adapt.Input, adapt.Decision)
 
 const (
-	// wireOverhead is the headers of IPv4 and UDP.
+	// wireOverhead is the size of the IPv4 and UDP headers.
 	wireOverhead = 28
-	// maxPadding is what one packet can have of it (RFC 3550 section 5.1).
+	// maxPadding is the maximum padding in one RTP packet (RFC 3550 section 5.1).
 	maxPadding = 255
-	// outage is a time without arrivals after which a keyframe is less than what was lost.
+	// outage is the gap in arrivals after which a keyframe is cheaper than
+	// retransmitting the lost packets.
 	outage = time.Second
-	// narrowBurst is how much of a keyframe a narrow link is sent at once.
-	narrowBurst = 50 * time.Millisecond
+	// keyframeBurst is the initial burst of a keyframe on a constrained link, as time
+	// at the pacing rate.
+	keyframeBurst = 50 * time.Millisecond
 )
 
-// link is what is known of the way to a viewer. Guarded by Viewer.mu.
+// link is the bandwidth adaptation state of a viewer. It is guarded by Viewer.mu.
 type link struct {
 	video      *Stream
 	allocator  Allocator
 	trace      Trace
 	controller adapt.Controller
-	log        sendLog     // its clock is the controller's
-	input      adapt.Input // what has come since the last step
+	log        sendLog     // log.start is the origin of the controller's clock
+	input      adapt.Input // feedback since the last step
 	decision   adapt.Decision
 	probed     int64 // bytes sent since the probe began
-	rtxType    uint8 // of the last source, for padding
+	rtxType    uint8 // RTX payload type of the last source, used for padding
 }
 
-// Adapt has the link to the viewer estimated from now on. It is called once, on the video
-// stream, before that is bound. Trace may be nil.
+// Adapt starts bandwidth estimation for the viewer. Call it once, on the video stream,
+// before binding it. trace may be nil.
 func (s *Stream) Adapt(a Allocator, trace Trace) {
 	s.viewer.mu.Lock()
 	defer s.viewer.mu.Unlock()
-	s.viewer.link = &link{video: s, allocator: a, trace: trace, log: sendLog{began: time.Now()}}
+	s.viewer.link = &link{video: s, allocator: a, trace: trace, log: sendLog{start: time.Now()}}
 	s.viewer.link.decision.Feedback = adapt.Reports
 }
 
-// Decision is the last one about the viewer's link; zero without Adapt.
+// Decision returns the controller's latest decision, or the zero value without Adapt.
 func (s *Stream) Decision() (d adapt.Decision) {
 	s.viewer.mu.Lock()
 	defer s.viewer.mu.Unlock()
@@ -61,62 +65,66 @@ func (s *Stream) Decision() (d adapt.Decision) {
 	return d
 }
 
-// Forsake ends the repair of sources that are bound no more: a link that overflows needs its room
-// for the keyframe that comes next.
+// Forsake stops retransmissions from sources that are no longer bound, to leave a
+// congested link's capacity for the next keyframe.
 func (s *Stream) Forsake() {
 	s.viewer.mu.Lock()
 	defer s.viewer.mu.Unlock()
 	for _, past := range s.past.segments {
-		past.from.void = past.from.void || past.from != s.current
+		past.from.invalid = past.from.invalid || past.from != s.current
 	}
 }
 
-// linkOf is the viewer's link if this is the stream that is adapted to it.
-func (s *Stream) linkOf() *link {
+// adaptedLink returns the viewer's link if s is the adapted stream, and nil otherwise.
+func (s *Stream) adaptedLink() *link {
 	if l := s.viewer.link; l != nil && l.video == s {
 		return l
 	}
 	return nil
 }
 
-// numbered tells whether packets of a binding can have transport-wide sequence numbers: only
-// where a lost one is repaired under another SSRC, since an identical packet would need the
-// same number again.
-func (s *Stream) numbered(b *binding) bool { return s.ids[ExtensionTransportCC] != 0 && s.rtx(b) }
+// usesTransportCC reports whether packets of b can carry transport-wide sequence
+// numbers. That requires RTX, because an identical retransmission would repeat the
+// number.
+func (s *Stream) usesTransportCC(b *binding) bool {
+	return s.ids[ExtensionTransportCC] != 0 && s.rtx(b)
+}
 
-// number gives a packet the next transport-wide sequence number.
-func (v *Viewer) number(h *header) {
+// assignTransportSeq gives h the next transport-wide sequence number.
+func (v *Viewer) assignTransportSeq(h *header) {
 	h.transportSeq, h.hasTransport = v.twcc, true
 	v.twcc++
 }
 
-// sent notes a packet that has one.
+// sent records a packet with a transport-wide sequence number.
 func (l *link) sent(h *header, size int, now time.Time) {
 	l.log.sent(h.transportSeq, size, now)
 	l.probed += int64(size + wireOverhead)
 }
 
-// feedback takes transport-wide feedback; resync: the viewer needs a keyframe.
+// feedback processes transport-wide feedback. resync reports that the viewer needs a
+// keyframe.
 func (l *link) feedback(f transportFeedback) (r linkReport, ok, resync bool) {
 	t, probe, before := &l.input.Transport, l.decision.Probe, l.log.lastArrival
-	known := l.log.based
-	r, ok = l.log.digest(f, func(sent, arrived time.Duration, size uint16) {
+	known := l.log.hasBase
+	r, ok = l.log.process(f, func(sent, arrived time.Duration, size uint16) {
 		t.All.Add(sent, arrived, int64(size)+wireOverhead)
 		if probe.From <= sent && sent < probe.To {
 			t.Probe.Add(sent, arrived, int64(size)+wireOverhead)
 		}
 	})
 	t.Lost += int64(r.lost)
-	return r, ok, ok && known && r.lost >= manyLost && l.log.lastArrival-before > outage
+	return r, ok, ok && known && r.lost >= burstLoss && l.log.lastArrival-before > outage
 }
 
-// step lets the controller decide, and returns who is to be told once Viewer.mu is free.
-func (l *link) step(now time.Time) (tell Allocator) {
+// step runs the controller. If the choice changed, it returns the Allocator to notify
+// after Viewer.mu is released.
+func (l *link) step(now time.Time) (notify Allocator) {
 	if l == nil || !l.video.viewer.live() {
 		return nil
 	}
 	in := &l.input
-	in.Now = max(in.Now, now.Sub(l.log.began))
+	in.Now = max(in.Now, now.Sub(l.log.start))
 	in.Ladder, in.Pinned = l.allocator.Ladder(now)
 	before := l.decision
 	l.decision = l.controller.Step(in)
@@ -127,7 +135,7 @@ func (l *link) step(now time.Time) (tell Allocator) {
 	if p := l.decision.Probe; p != before.Probe && p.Rate > 0 {
 		l.probed = 0
 		l.video.viewer.plane.count.probes.Add(1)
-		l.video.paced()
+		l.video.startPacing()
 	}
 	if l.decision.Choice != before.Choice {
 		return l.allocator
@@ -135,47 +143,48 @@ func (l *link) step(now time.Time) (tell Allocator) {
 	return nil
 }
 
-// pad fills what was sent of video up to the rate of the probe; false: none is under way.
-// Padding goes on the retransmission SSRC, so it never stands within a frame.
-func (l *link) pad(out *batch, now time.Time) (on bool) {
+// pad sends padding to bring the video up to the probe's rate. It returns false if no
+// probe is running. Padding uses the RTX SSRC, so it never appears within a frame.
+func (l *link) pad(out *batch, now time.Time) (active bool) {
 	if l == nil || l.rtxType == 0 {
 		return false
 	}
-	s, p, at := l.video, l.decision.Probe, now.Sub(l.log.began)
+	s, p, at := l.video, l.decision.Probe, now.Sub(l.log.start)
 	if at >= p.To {
 		return false
 	}
 	for due := p.Rate * (at - p.From).Microseconds() / 8e6; l.probed <= due; s.rtxNext++ {
 		h := header{payloadType: l.rtxType, seq: uint16(s.rtxNext), timestamp: s.last, ssrc: s.rtxSSRC, mid: s.mid, ids: &s.ids}
-		s.viewer.number(&h)
-		buf := out.room()
+		s.viewer.assignTransportSeq(&h)
+		buf := out.reserve()
 		n := h.put(buf)
 		buf[0] |= 0x20
 		padding := buf[n : n+maxPadding]
 		clear(padding)
 		padding[maxPadding-1] = maxPadding
-		size := s.viewer.seal.seal(buf, n, padding, h.ssrc, s.rtxNext)
+		size := s.viewer.rtpOut.encrypt(buf, n, padding, h.ssrc, s.rtxNext)
 		out.add(s.viewer.to, size)
 		l.sent(&h, size, now)
 	}
 	return true
 }
 
-// pace is the rate in bit/s that a narrow link is sent keyframes at; 0: it is not narrow.
-func (l *link) pace() float64 {
+// pacingRate returns the rate in bit/s for keyframes on a constrained link, or 0 if the
+// link is not constrained.
+func (l *link) pacingRate() float64 {
 	if l == nil {
 		return 0
 	}
 	return float64(l.decision.Pace)
 }
 
-// spread has a keyframe, and what follows until it is through, sent at that rate: at once it
+// paceKeyframe paces a keyframe and the packets that follow it. Sent as one burst, it
 // would overflow the link's queue.
-func (l *link) spread(key *Packet, now time.Time) {
+func (l *link) paceKeyframe(key *Packet, now time.Time) {
 	s := l.video
 	s.catchup = newCatchup(s, []*Packet{key})
 	s.catchup.start(now)
-	wait := max(0, l.decision.Clear-now.Sub(l.log.began))
-	s.catchup.credit = l.pace() / 8 * (narrowBurst - wait).Seconds()
-	s.paced()
+	wait := max(0, l.decision.Clear-now.Sub(l.log.start))
+	s.catchup.credit = l.pacingRate() / 8 * (keyframeBurst - wait).Seconds()
+	s.startPacing()
 }

@@ -6,22 +6,22 @@ import (
 	"time"
 )
 
-// Load is how hard a plane works.
+// Load describes the utilization of a plane.
 type Load struct {
-	// Busy is the share of the time that the busiest shard worked, 0 to 1. It
-	// counts what the machine gave to others meanwhile.
+	// Busy is the fraction of time, from 0 to 1, that the busiest shard was working. It
+	// includes time during which the shard was descheduled.
 	Busy float64
-	// Delay is the longest that a packet took from Write until the last viewer of
-	// a shard was sent it.
+	// Delay is the longest time from Write until a packet was sent to the last viewer
+	// of a shard.
 	Delay time.Duration
-	// Dropped counts datagrams given up because a socket was full, over the life
-	// of the plane.
+	// Dropped is the cumulative number of datagrams dropped because a socket was full.
 	Dropped uint64
 	// SharedDrops is the part of Dropped that indicates a full link. It leaves out
 	// what one slow viewer can cause.
 	SharedDrops uint64
-	// Backlog is for how long most sockets have had unsent data without a break: the
-	// link is not keeping up. It takes two sockets, so one slow viewer does not count.
+	// Backlog is how long most sockets have continuously had unsent data, which means
+	// that the link is not keeping up. It needs at least two sockets, so that one slow
+	// viewer does not count.
 	Backlog time.Duration
 }
 
@@ -47,28 +47,28 @@ func (sh *shard) measureBacklog(now time.Time) {
 	sh.backlog.Store(int64(now.Sub(sh.drained)))
 }
 
-// loadWindow is the time that Load speaks of.
+// loadWindow is the period that Load covers.
 const loadWindow = time.Second
 
 // loadMeter measures one shard over windows of loadWindow.
 type loadMeter struct {
-	mu    sync.Mutex // guards what follows
-	began time.Time  // of the window that is being filled
+	mu    sync.Mutex // guards the fields below
+	start time.Time  // start of the current window
 	busy  time.Duration
 	delay time.Duration
-	last  Load // of the window before
+	last  Load // of the previous window
 }
 
-// worked adds a stretch of work.
-func (m *loadMeter) worked(from, to time.Time) {
+// addWork records a period of work.
+func (m *loadMeter) addWork(from, to time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.roll(from)
 	m.busy += to.Sub(from)
 }
 
-// waited notes how long a flush kept its first packet.
-func (m *loadMeter) waited(d time.Duration) {
+// addDelay records how long the oldest packet of a flush waited.
+func (m *loadMeter) addDelay(d time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.delay = max(m.delay, d)
@@ -76,16 +76,16 @@ func (m *loadMeter) waited(d time.Duration) {
 
 // roll ends the window when it is full.
 func (m *loadMeter) roll(now time.Time) {
-	span := now.Sub(m.began)
+	span := now.Sub(m.start)
 	if span < loadWindow {
 		return
 	}
 	if span < 2*loadWindow {
 		m.last = Load{Busy: min(1, m.busy.Seconds()/span.Seconds()), Delay: m.delay}
 	} else {
-		m.last = Load{} // nothing was done for a while
+		m.last = Load{} // the shard was idle
 	}
-	m.began, m.busy, m.delay = now, 0, 0
+	m.start, m.busy, m.delay = now, 0, 0
 }
 
 func (m *loadMeter) load(now time.Time) Load {
@@ -95,7 +95,7 @@ func (m *loadMeter) load(now time.Time) Load {
 	return Load{Busy: m.last.Busy, Delay: max(m.last.Delay, m.delay)}
 }
 
-// Load tells how hard the plane worked over about the last second.
+// Load returns the plane's utilization over about the last second.
 func (p *Plane) Load() Load {
 	now := time.Now()
 	total := Load{Dropped: p.count.dropped.Load(), SharedDrops: p.count.byViewer.Count() + p.count.bySocket.Count()}
@@ -107,7 +107,7 @@ func (p *Plane) Load() Load {
 		l := sh.load.load(now)
 		sh.mu.Lock()
 		for _, w := range sh.waiting {
-			if !w.since.IsZero() { // a shard that stands still tells nothing itself
+			if !w.since.IsZero() { // a stalled shard does not report its own delay
 				l.Delay = max(l.Delay, now.Sub(w.since))
 			}
 		}

@@ -3,47 +3,48 @@ package egress
 import "time"
 
 const (
-	// A way is poor when so much is lost that pictures freeze in spite of
-	// retransmission, and well again when hardly anything is.
+	// poorLoss is the loss fraction from which a link is poor: video freezes despite
+	// retransmission.
 	poorLoss = 0.05
-	// WellLoss is the share of packets below which a way is well.
+	// WellLoss is the loss fraction below which a poor link counts as healthy again.
 	WellLoss = 0.02
-	// lossLooks is how many looks in a row decide, so that one burst does not.
-	lossLooks = 3
-	// lossLookGap is how far apart they are at least. Who asks does so once a second,
-	// more or less.
-	lossLookGap = 700 * time.Millisecond
+	// lossSamples is the number of consecutive samples needed to change the state, so
+	// that a single burst does not.
+	lossSamples = 3
+	// minSampleInterval is the minimum time between samples. Callers sample about once
+	// a second.
+	minSampleInterval = 700 * time.Millisecond
 )
 
-// LossMeter tells a way that loses many packets from one that lost some once.
-// Its zero value is ready. One goroutine uses it at a time.
+// LossMeter distinguishes sustained packet loss from a single burst. The zero value is
+// ready to use. It is not safe for concurrent use.
 type LossMeter struct {
-	looked time.Time
-	looks  int8 // in a row that speak against the verdict
-	poor   bool
+	lastSample time.Time
+	streak     int8 // consecutive samples that contradict poor
+	poor       bool
 }
 
-// Due tells whether it is time for another look.
-func (m *LossMeter) Due(now time.Time) bool { return now.Sub(m.looked) >= lossLookGap }
+// Due reports whether it is time for another sample.
+func (m *LossMeter) Due(now time.Time) bool { return now.Sub(m.lastSample) >= minSampleInterval }
 
-// Observe takes the share of packets that were lost lately, 0 to 1, and
-// tells whether the way is poor. Looks too close together count as one.
+// Observe records the recent loss fraction, from 0 to 1, and reports whether the link
+// is poor. It ignores a sample that is not due.
 func (m *LossMeter) Observe(now time.Time, share float64) (poor bool) {
 	if !m.Due(now) {
 		return m.poor
 	}
-	m.looked = now
-	against := !m.poor && share >= poorLoss || m.poor && share < WellLoss
+	m.lastSample = now
+	contradicts := !m.poor && share >= poorLoss || m.poor && share < WellLoss
 	switch {
-	case !against:
-		m.looks = 0
-	case m.looks < lossLooks-1:
-		m.looks++
+	case !contradicts:
+		m.streak = 0
+	case m.streak < lossSamples-1:
+		m.streak++
 	default:
-		m.poor, m.looks = !m.poor, 0
+		m.poor, m.streak = !m.poor, 0
 	}
 	return m.poor
 }
 
-// Poor is what Observe said last.
+// Poor returns the last result of Observe.
 func (m *LossMeter) Poor() bool { return m.poor }

@@ -39,7 +39,7 @@ func TestJoiningViewerMemory(t *testing.T) {
 				all[i] = v
 			}
 			plane.paceNow(time.Now())
-			nack := far.seal(&rtcp.TransportLayerNack{SenderSSRC: 1, MediaSSRC: videoSSRC, Nacks: []rtcp.NackPair{{PacketID: 101, LostPackets: 3}}})
+			nack := far.encrypt(&rtcp.TransportLayerNack{SenderSSRC: 1, MediaSSRC: videoSSRC, Nacks: []rtcp.NackPair{{PacketID: 101, LostPackets: 3}}})
 			for _, v := range all {
 				if err := v.HandleRTCP(append(make([]byte, 0, len(nack)), nack...)); err != nil {
 					t.Fatal(err)
@@ -60,7 +60,7 @@ func TestJoiningViewerMemory(t *testing.T) {
 
 // A packet is counted apart from those that share its entry.
 func TestAnswersOfPackets(t *testing.T) {
-	a := &answers{}
+	a := &retransmitLog{}
 	const index = 5<<30 + 17
 	steps := []struct {
 		index uint64
@@ -87,10 +87,10 @@ func TestAnswersOfPackets(t *testing.T) {
 			t.Errorf("step %d: got %v, want %v", i, got, s.want)
 		}
 	}
-	if maxAnswers >= 1<<answerBits {
-		t.Errorf("%d answers are counted in %d bits", maxAnswers, answerBits)
+	if maxRetransmits >= 1<<retransmitBits {
+		t.Errorf("%d answers are counted in %d bits", maxRetransmits, retransmitBits)
 	}
-	if size := unsafe.Sizeof(answers{}); size > 1152 { // what it is rounded up to
+	if size := unsafe.Sizeof(retransmitLog{}); size > 1152 { // what it is rounded up to
 		t.Errorf("got %d bytes, want at most 1152", size)
 	}
 }

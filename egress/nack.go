@@ -6,32 +6,32 @@ import (
 )
 
 const (
-	// maxAnswers is how often one packet is sent again. On a link that loses a
-	// tenth, one packet in ten thousand is lost with three answers, too: a picture
-	// that stands still every few seconds. What is spent is bounded by a budget.
-	maxAnswers = 6
-	// minAnswerGap is the least time between two answers for one packet while
-	// the round trip is not known; else half of that.
-	minAnswerGap = 10 * time.Millisecond
-	// maxNACKs bounds the sequence numbers answered from one RTCP packet; a
-	// datagram could name six thousand.
+	// maxRetransmits limits the retransmissions of one packet. At 10% loss, three would
+	// still lose one packet in ten thousand and freeze the video every few seconds.
+	// repairBudget limits the total.
+	maxRetransmits = 6
+	// minRetransmitInterval is the minimum time between retransmissions of one packet.
+	// Half the RTT is used if that is longer.
+	minRetransmitInterval = 10 * time.Millisecond
+	// maxNACKs limits the sequence numbers handled per RTCP packet. A datagram could
+	// list six thousand.
 	maxNACKs = 512
-	// maxNACKAge is how many packets back a sequence number may lie.
+	// maxNACKAge is how many packets old a NACKed sequence number may be.
 	maxNACKAge = 1 << 14
 
-	// manyLost is how many packets missed at once speak of a full queue rather
-	// than of a bad radio.
-	manyLost = 3
+	// burstLoss is the number of packets lost together that indicates a full queue
+	// rather than radio loss.
+	burstLoss = 3
 
-	// Retransmissions are paid from a budget: a share of what was sent, and a
-	// little by the time.
+	// The retransmission budget grows by a share of the bytes sent and by a small
+	// amount per second.
 	repairShare   = 0.25
 	repairPerSec  = 16 << 10 // bytes
 	repairReserve = 64 << 10 // bytes, at the start
 	maxRepair     = 256 << 10
 )
 
-// repairBudget bounds what one viewer can make the gateway send again.
+// repairBudget limits the bytes retransmitted to one viewer.
 type repairBudget struct {
 	bytes float64
 	at    time.Time
@@ -39,12 +39,12 @@ type repairBudget struct {
 
 func (r *repairBudget) start(now time.Time) { r.bytes, r.at = repairReserve, now }
 
-// earn adds the share of a packet sent.
+// earn credits the budget for a packet sent.
 func (r *repairBudget) earn(bytes int) {
 	r.bytes = min(r.bytes+repairShare*float64(bytes), maxRepair)
 }
 
-// spend takes the price of a retransmission; false when there is not enough.
+// spend debits a retransmission. It returns false if the budget is insufficient.
 func (r *repairBudget) spend(bytes int, now time.Time) bool {
 	r.bytes = min(r.bytes+repairPerSec*now.Sub(r.at).Seconds(), maxRepair)
 	r.at = now
@@ -55,46 +55,47 @@ func (r *repairBudget) spend(bytes int, now time.Time) bool {
 	return true
 }
 
-// answers counts the retransmissions of recent packets, by index. A stream has
-// one only while packets are lost: it is most of what a stream weighs.
-type answers struct {
-	last    time.Duration // when something was asked for, since the viewer began
-	entries [256]answered
+// retransmitLog counts the retransmissions of recent packets by index. A stream has one
+// only while packets are being lost, because it is most of the stream's memory.
+type retransmitLog struct {
+	last    time.Duration // time of the last NACK, since Viewer.start
+	entries [256]retransmitEntry
 }
 
-// answered is what one packet was sent again: 4 bytes, as each viewer of a lossy
-// network has hundreds. The packet is known by the bits of its index above those
-// that find the entry: 21 together, more than maxNACKAge by far. The time is
-// right for a minute, far longer than any packet can be had.
-type answered struct {
-	count uint16 // how often, below 1<<answerBits, and the packet above that
-	at    uint16 // low bits of the ms since the viewer began
+// retransmitEntry records the retransmissions of one packet in 4 bytes, because each
+// lossy viewer has hundreds. The entry's position and tag together cover 21 bits of the
+// index, far more than maxNACKAge. The time wraps after a minute, long after the packet
+// has expired.
+type retransmitEntry struct {
+	count uint16 // the count in the low retransmitBits; the index tag above them
+	at    uint16 // low bits of the milliseconds since Viewer.start
 }
 
-// answerBits are enough for maxAnswers.
-const answerBits = 3
+// retransmitBits is wide enough for maxRetransmits.
+const retransmitBits = 3
 
-// times is how often a packet was sent again that was just allowed to be.
-func (a *answers) times(index uint64) int {
-	return int(a.entries[index%uint64(len(a.entries))].count & (1<<answerBits - 1))
+// attempts returns the retransmission count of a packet for which allow has just
+// returned true.
+func (a *retransmitLog) attempts(index uint64) int {
+	return int(a.entries[index%uint64(len(a.entries))].count & (1<<retransmitBits - 1))
 }
 
-// keepAnswers is how long after the last NACK a stream keeps its answers: far
-// longer than a packet is asked for.
-const keepAnswers = 10 * time.Second
+// keepRetransmitLog is how long after the last NACK a stream keeps its retransmitLog.
+// It is far longer than any packet is requested for.
+const keepRetransmitLog = 10 * time.Second
 
-// allow tells whether a packet may be sent again, and counts it.
-func (a *answers) allow(index uint64, at, gap time.Duration) bool {
+// allow reports whether a packet may be retransmitted, and counts it if so.
+func (a *retransmitLog) allow(index uint64, at, gap time.Duration) bool {
 	a.last = at
 	e := &a.entries[index%uint64(len(a.entries))]
 	ms := uint16(at.Milliseconds())
-	packet := uint16(index/uint64(len(a.entries))) << answerBits
-	count := e.count & (1<<answerBits - 1)
+	packet := uint16(index/uint64(len(a.entries))) << retransmitBits
+	count := e.count & (1<<retransmitBits - 1)
 	if count == 0 || e.count-count != packet {
-		*e = answered{count: packet | 1, at: ms}
+		*e = retransmitEntry{count: packet | 1, at: ms}
 		return true
 	}
-	if count >= maxAnswers || time.Duration(ms-e.at)*time.Millisecond < gap {
+	if count >= maxRetransmits || time.Duration(ms-e.at)*time.Millisecond < gap {
 		return false
 	}
 	e.at = ms
@@ -102,15 +103,15 @@ func (a *answers) allow(index uint64, at, gap time.Duration) bool {
 	return true
 }
 
-// lookup is a packet that a viewer misses.
+// lookup identifies a NACKed packet by its source and its outgoing index.
 type lookup struct {
 	from  *binding
 	in    uint64
 	index uint64
 }
 
-// answer sends the packets of a NACK again (RFC 4585 section 6.2.1).
-func (v *Viewer) answer(media uint32, lost nackPairs, now time.Time) {
+// handleNACK retransmits the packets that a NACK requests (RFC 4585 section 6.2.1).
+func (v *Viewer) handleNACK(media uint32, lost nackPairs, now time.Time) {
 	var batch [32]lookup
 	for left, more := maxNACKs, true; more && left > 0; {
 		n := 0
@@ -131,8 +132,7 @@ func (v *Viewer) answer(media uint32, lost nackPairs, now time.Time) {
 	}
 }
 
-// find maps an outgoing sequence number to the packet that it belongs to. Called
-// with Viewer.mu held.
+// find maps an outgoing sequence number to its source packet. Viewer.mu must be held.
 func (v *Viewer) find(media uint32, seq uint16) (lookup, bool) {
 	s := v.streamOf(media)
 	if s == nil {
@@ -145,13 +145,13 @@ func (v *Viewer) find(media uint32, seq uint16) (lookup, bool) {
 		return lookup{}, false
 	}
 	from, in, ok := s.past.source(newest - age)
-	if !ok || from.void || !from.format.NACK && !s.rtx(from) {
+	if !ok || from.invalid || !from.format.NACK && !s.rtx(from) {
 		return lookup{}, false
 	}
 	return lookup{from: from, in: in, index: newest - age}, true
 }
 
-// resend fetches and sends a batch.
+// resend fetches a batch of packets from their sources and retransmits them.
 func (v *Viewer) resend(media uint32, batch []lookup, now time.Time) {
 	if len(batch) == 0 {
 		return
@@ -160,65 +160,66 @@ func (v *Viewer) resend(media uint32, batch []lookup, now time.Time) {
 	for i, l := range batch {
 		packets[i] = l.from.source.Packet(l.in)
 	}
-	out := v.plane.borrow(v)
-	defer v.plane.giveBack(out) // sends it, and after Viewer.mu is free again
+	out := v.plane.borrowBatch(v)
+	defer v.plane.returnBatch(out) // flushes, after Viewer.mu is released
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	s := v.streamOf(media)
 	if s == nil || !v.live() {
 		return
 	}
-	if c := s.catchup; c != nil && c.running && len(batch) >= manyLost {
-		c.control.missing(now)
+	if c := s.catchup; c != nil && c.running && len(batch) >= burstLoss {
+		c.control.onNACK(now)
 	}
 	for i, l := range batch {
-		if l.from.void { // since find
+		if l.from.invalid { // invalidated since find
 			continue
 		}
 		if p := packets[i]; p != nil && p.Seq == l.in && len(p.Payload) <= maxPayload {
-			s.again(out, l, p, now)
+			s.resendPacket(out, l, p, now)
 		}
 	}
 }
 
-// rtx tells whether lost packets of a binding go to the retransmission SSRC.
+// rtx reports whether lost packets of b are retransmitted on the RTX SSRC.
 func (s *Stream) rtx(b *binding) bool {
 	return b.format.RTXPayloadType != 0 && s.rtxSSRC != 0
 }
 
-// again sends a packet once more. Called with Viewer.mu held and keys set.
-func (s *Stream) again(out *batch, l lookup, p *Packet, now time.Time) {
+// resendPacket handles the NACK of one packet. Viewer.mu must be held and the keys set.
+func (s *Stream) resendPacket(out *batch, l lookup, p *Packet, now time.Time) {
 	v := s.viewer
-	if s.answers == nil {
-		s.answers = new(answers)
+	if s.retransmits == nil {
+		s.retransmits = new(retransmitLog)
 	}
-	if s.sealed.high < l.index || !s.sealed.has(l.index) {
-		// It was late, or what is to be read from it made it look like one to
-		// be left out, and was never sent: this is the first time.
+	if s.used.high < l.index || !s.used.has(l.index) {
+		// The packet was never sent, because it arrived late or was filtered out. This
+		// is its first transmission.
 		if l.from == s.current {
 			s.send(out, p, l.index, now)
 		}
 		return
 	}
 	rtx := s.rtx(l.from)
-	if !rtx && (s.contents == nil || !s.contents.match(p, l.index)) {
+	if !rtx && (s.checksums == nil || !s.checksums.match(p, l.index)) {
 		return
 	}
-	if !s.answers.allow(l.index, now.Sub(v.began), max(minAnswerGap, v.stats.RTT/2)) {
+	if !s.retransmits.allow(l.index, now.Sub(v.start), max(minRetransmitInterval, v.stats.RTT/2)) {
 		return
 	}
-	if s.kind == "video" && s.answers.times(l.index) == stuckAfter {
+	if s.kind == "video" && s.retransmits.attempts(l.index) == stuckAfter {
 		v.stats.Arrival.stuck(len(p.Payload))
 	}
-	s.repeat(out, l, p, now)
-	// A browser waits 100 ms before it asks again, which shows. Where there is room a copy saves that.
-	if link := s.linkOf(); rtx && link != nil && link.decision.Lossy && v.repair.bytes > repairReserve {
-		s.repeat(out, l, p, now)
+	s.retransmit(out, l, p, now)
+	// A browser waits a noticeable 100 ms before it repeats a NACK. On a lossy link
+	// with spare capacity, a second copy avoids that.
+	if link := s.adaptedLink(); rtx && link != nil && link.decision.Lossy && v.repair.bytes > repairReserve {
+		s.retransmit(out, l, p, now)
 	}
 }
 
-// repeat sends one retransmission, if the budget has it.
-func (s *Stream) repeat(out *batch, l lookup, p *Packet, now time.Time) {
+// retransmit sends one retransmission if the budget allows it.
+func (s *Stream) retransmit(out *batch, l lookup, p *Packet, now time.Time) {
 	v := s.viewer
 	if !v.repair.spend(len(p.Payload), now) {
 		return
@@ -227,11 +228,11 @@ func (s *Stream) repeat(out *batch, l lookup, p *Packet, now time.Time) {
 	var size int
 	if s.rtx(l.from) {
 		h.payloadType, h.ssrc = l.from.format.RTXPayloadType, s.rtxSSRC
-		link := s.linkOf()
-		if link != nil && s.numbered(l.from) {
-			v.number(&h)
+		link := s.adaptedLink()
+		if link != nil && s.usesTransportCC(l.from) {
+			v.assignTransportSeq(&h)
 		}
-		if size = s.retransmit(out, &h, l.from, p); h.hasTransport {
+		if size = s.transmitRTX(out, &h, l.from, p); h.hasTransport {
 			link.sent(&h, size, now)
 		}
 	} else {
@@ -241,24 +242,24 @@ func (s *Stream) repeat(out *batch, l lookup, p *Packet, now time.Time) {
 		s.catchup.credit -= float64(size)
 	}
 	v.stats.Retransmitted++
-	out.again++
+	out.retransmitted++
 }
 
-// retransmit sends a payload on the retransmission SSRC: the original sequence
-// number comes before it (RFC 4588 section 4).
-func (s *Stream) retransmit(out *batch, h *header, b *binding, p *Packet) (size int) {
+// transmitRTX sends a payload on the RTX SSRC, prefixed with its original sequence
+// number (RFC 4588 section 4).
+func (s *Stream) transmitRTX(out *batch, h *header, b *binding, p *Packet) (size int) {
 	v := s.viewer
 	original, index := h.seq, s.rtxNext
 	s.rtxNext++
 	h.seq = uint16(index)
-	buf := out.room()
+	buf := out.reserve()
 	n := h.put(buf)
 	binary.BigEndian.PutUint16(buf[n:], original)
 	end := n + 2 + copy(buf[n+2:], p.Payload)
 	if b.shift.changes(p) {
 		b.shift.apply(buf[n+2:end], p)
 	}
-	size = v.seal.seal(buf, n, buf[n:end], h.ssrc, index)
+	size = v.rtpOut.encrypt(buf, n, buf[n:end], h.ssrc, index)
 	out.add(v.to, size)
 	return size
 }

@@ -131,11 +131,11 @@ func TestNACKLimits(t *testing.T) {
 			t.Errorf("got %d answers at once, want 1", len(got))
 		}
 		for range 10 {
-			time.Sleep(minAnswerGap)
+			time.Sleep(minRetransmitInterval)
 			far.nack(v, videoSSRC, first+1)
 		}
-		if got := far.takeRTP(videoRTX); len(got) != maxAnswers-1 {
-			t.Errorf("got %d further answers, want %d", len(got), maxAnswers-1)
+		if got := far.takeRTP(videoRTX); len(got) != maxRetransmits-1 {
+			t.Errorf("got %d further answers, want %d", len(got), maxRetransmits-1)
 		}
 		// Once the round trip is known, half of it must go by.
 		v.mu.Lock()
@@ -143,15 +143,15 @@ func TestNACKLimits(t *testing.T) {
 		v.mu.Unlock()
 		for range 10 { // 90 ms
 			far.nack(v, videoSSRC, first+2)
-			time.Sleep(minAnswerGap)
+			time.Sleep(minRetransmitInterval)
 		}
 		if got := far.takeRTP(videoRTX); len(got) != 1 {
 			t.Errorf("got %d answers within half a round trip, want 1", len(got))
 		}
 		// The table of answers goes when nobody has asked for a while.
-		time.Sleep(keepAnswers + 3*time.Second)
+		time.Sleep(keepRetransmitLog + 3*time.Second)
 		v.mu.Lock()
-		if v.Stream("video").answers != nil {
+		if v.Stream("video").retransmits != nil {
 			t.Error("the answers are kept for ever")
 		}
 		v.mu.Unlock()
@@ -182,7 +182,7 @@ func TestNACKBudget(t *testing.T) {
 				}
 				far.nack(v, videoSSRC, seqs...)
 			}
-			time.Sleep(minAnswerGap)
+			time.Sleep(minRetransmitInterval)
 		}
 		var again int
 		for _, p := range far.takeRTP(videoRTX) {
@@ -202,7 +202,7 @@ func TestNACKNamesThousands(t *testing.T) {
 	for i := range pairs {
 		pairs[i] = rtcp.NackPair{PacketID: first, LostPackets: 0xffff}
 	}
-	if err := v.HandleRTCP(far.seal(&rtcp.TransportLayerNack{MediaSSRC: videoSSRC, Nacks: pairs})); err != nil {
+	if err := v.HandleRTCP(far.encrypt(&rtcp.TransportLayerNack{MediaSSRC: videoSSRC, Nacks: pairs})); err != nil {
 		t.Fatal(err)
 	}
 	if st := v.Stats(); st.NACKs > maxNACKs || st.Retransmitted != 4 {

@@ -12,20 +12,20 @@ import (
 // than a keyframe interval, so that regular bursts allocate nothing.
 const keepOverflow = 30 * time.Second
 
-// pauseCatchUps is the size of an overflow queue from which streams that catch up
-// wait, so that a crowd of joins leaves the rest of the queue to live media.
+// pauseCatchUps is the overflow queue size at which catch-ups pause, so that a burst of
+// joins leaves the rest of the queue to live media.
 const pauseCatchUps = udp.MaxQueued / 8
 
-// overflow queues sealed messages while the send buffer of a socket is full, so
-// that no goroutine blocks on the socket. Any batch adds to it; the shard sends.
-// Its limits are udp.MaxWait and udp.MaxQueued. Without a shard it holds nothing.
+// overflow queues encrypted messages while a socket's send buffer is full, so that no
+// goroutine blocks on the socket. Any batch may add to it; the shard sends from it. Its
+// limits are udp.MaxWait and udp.MaxQueued. Without a shard it drops everything.
 type overflow struct {
 	owner  *batch          // of the shard
 	wake   chan<- struct{} // of the shard
 	alone  bool            // the plane has no other socket
 	active atomic.Bool     // messages are waiting
 
-	mu       sync.Mutex // guards what follows; taken after Viewer.mu
+	mu       sync.Mutex // guards the fields below; acquired after Viewer.mu
 	out      *batch     // its arena holds the data of messages
 	messages []message
 	since    []time.Time // when each message was added
@@ -57,7 +57,7 @@ func (q *overflow) add(b *batch, messages []message, now time.Time) {
 	}
 }
 
-// size returns the bytes that wait. Called with mu held.
+// size returns the number of queued bytes. Called with mu held.
 func (q *overflow) size() int {
 	if q.head == len(q.messages) {
 		return 0
@@ -65,8 +65,8 @@ func (q *overflow) size() int {
 	return len(q.out.arena) - q.messages[q.head].start
 }
 
-// crowded reports whether catch-ups should wait.
-func (q *overflow) crowded() bool {
+// congested reports whether catch-ups should pause.
+func (q *overflow) congested() bool {
 	if !q.active.Load() {
 		return false
 	}
@@ -86,7 +86,7 @@ func (q *overflow) drop(m *message, now time.Time) {
 	}
 }
 
-// send drops what has waited too long and sends as much as the socket accepts.
+// send drops expired messages and sends as many as the socket accepts.
 func (q *overflow) send(now time.Time) {
 	for q.active.Load() && q.sendBatch(now) {
 	}

@@ -103,8 +103,8 @@ func TestOverflowLimits(t *testing.T) {
 			}
 		}
 		sh.out.flush()
-		if got := p.Stats().Dropped; got != extra || !q.crowded() {
-			t.Errorf("got %d dropped, crowded %t, want %d and true", got, q.crowded(), extra)
+		if got := p.Stats().Dropped; got != extra || !q.congested() {
+			t.Errorf("got %d dropped, crowded %t, want %d and true", got, q.congested(), extra)
 		}
 		sh.work(time.Now().Add(udp.MaxWait + 1))
 		if got := p.Stats().Dropped; got != fit+extra || q.active.Load() {
@@ -125,7 +125,7 @@ func TestOverflowAllocations(t *testing.T) {
 	got := testing.AllocsPerRun(20, func() {
 		gates[0].room = 0
 		for range 300 {
-			sh.out.room()
+			sh.out.reserve()
 			sh.out.add(to, 1200)
 		}
 		sh.out.flush()
@@ -151,7 +151,7 @@ func TestSharedDrops(t *testing.T) {
 		first := p.shards[0]
 		slow := newEndpoint(first.socket, addr)
 		for range 5 {
-			first.out.lost(unix.ENOBUFS, slow, 1)
+			first.out.countFailure(unix.ENOBUFS, slow, 1)
 			expire(first)
 			first.out.put(&endpoint{via: refusing{}}, 'x', 100)
 			first.out.flush()
@@ -160,7 +160,7 @@ func TestSharedDrops(t *testing.T) {
 			t.Errorf("one slow viewer: got %+v, want 15 dropped and none shared", got)
 		}
 		expire(p.shards[1])
-		first.out.lost(unix.ENOBUFS, newEndpoint(first.socket, addr), 1)
+		first.out.countFailure(unix.ENOBUFS, newEndpoint(first.socket, addr), 1)
 		if got := p.Load().SharedDrops; got != 2 {
 			t.Errorf("a second socket and a second viewer: got %d shared drops, want 2", got)
 		}
@@ -175,7 +175,7 @@ func TestBacklogNeedsMostSockets(t *testing.T) {
 	p, _ := fullPlane(t, 2)
 	start := time.Now()
 	for i, want := range []time.Duration{0, time.Second} {
-		sh := p.place()
+		sh := p.assignShard()
 		sh.drained = start
 		sh.socket.kernel.readQueued = func(uintptr) { sh.socket.kernel.queued = drainedBytes + 1 }
 		sh.work(start.Add(time.Second))
@@ -254,7 +254,7 @@ func BenchmarkSendFrom(b *testing.B) {
 				to[0].local, to[1].local = local, local
 				b.ReportAllocs()
 				for i := 0; b.Loop(); i++ {
-					out.room()
+					out.reserve()
 					out.add(to[i/run%2], sealedLength)
 				}
 			})

@@ -27,36 +27,34 @@ type HeaderExtension struct {
 	Value []byte
 }
 
-// Packet is one RTP packet as its publisher sent it. It is shared by all
-// viewers and must not be changed once it was given to a Stream.
+// Packet is an RTP packet as its publisher sent it. It is shared by all viewers and
+// must not be modified once it has been passed to a Stream.
 type Packet struct {
-	// Seq numbers the packets of a source consecutively: a gap is a packet that
-	// is missing. The low 16 bits are the number on the wire unless the source
-	// inserted packets of its own, which moves those that follow; the rest
-	// counts the wraps. It is never below 1<<16, so that neighbours can be
-	// computed without underflow.
+	// Seq is the extended sequence number within the source; a gap is a missing packet.
+	// The low 16 bits match the wire unless the source has inserted packets. Seq is at
+	// least 1<<16, so that nearby numbers can be computed without underflow.
 	Seq       uint64
 	Timestamp uint32 // RTP timestamp as received, in units of the clock rate
 	Marker    bool
 	Key       bool // first packet of a keyframe (video only)
-	// PictureID and TL0 are where in the payload the picture id and TL0PICIDX of
-	// VP8 or VP9 stand, 0: they are not there.
+	// PictureID and TL0 are the payload offsets of the VP8 or VP9 picture ID and
+	// TL0PICIDX, or 0 if absent.
 	PictureID, TL0 uint8
 	Payload        []byte
-	// Extensions holds those to be forwarded, in the order received; most
+	// Extensions holds the header extensions to forward, in the order received. Most
 	// packets have none.
 	Extensions []HeaderExtension
 	Arrived    time.Time
-	// Redundant is what viewers who take RED get with Payload: the packets
-	// Seq-1, Seq-2 and so on (Opus only).
+	// Redundant holds the Opus packets Seq-1, Seq-2 and so on, which are sent with
+	// Payload to viewers that use RED.
 	Redundant []Block
 
-	// sum is the checksum once somebody needed it, 0 before. That it is of a type
-	// that must not be copied keeps it from being taken over by another packet.
+	// sum caches the checksum; it is 0 until first needed. Its type must not be copied,
+	// which keeps a copy of the packet from inheriting it.
 	sum atomic.Uint32
 }
 
-// CopyTo makes q what p is. Q must be new: nobody has seen it yet.
+// CopyTo makes q a shallow copy of p. q must be new and not yet shared.
 func (p *Packet) CopyTo(q *Packet) {
 	q.Seq, q.Timestamp, q.Marker, q.Key, q.Arrived = p.Seq, p.Timestamp, p.Marker, p.Key, p.Arrived
 	q.PictureID, q.TL0 = p.PictureID, p.TL0
@@ -66,7 +64,7 @@ func (p *Packet) CopyTo(q *Packet) {
 // checksumSeed makes checksums unpredictable to publishers.
 var checksumSeed = maphash.MakeSeed()
 
-// checksum covers all that is written of the packet.
+// checksum returns a nonzero hash of every field that affects the bytes sent.
 func (p *Packet) checksum() uint32 {
 	if sum := p.sum.Load(); sum != 0 {
 		return sum

@@ -9,46 +9,47 @@ import (
 // ErrClosed is returned by operations on a closed Plane or Viewer.
 var ErrClosed = errors.New("egress: closed")
 
-// bufferSize bounds a sealed packet, header and tag included.
+// bufferSize is the maximum size of an encrypted packet, including header and tag.
 const bufferSize = 2048
 
 // maxPayload is the longest payload that is forwarded, with room for the
 // original sequence number of a retransmission (RFC 4588).
 const maxPayload = bufferSize - maxHeader - maxOverhead - 2
 
-// Plane is the sending side of the media sockets, shared by all viewers. Its
-// viewers are spread over shards, one for each socket, with a goroutine each;
-// these sleep while there is nothing to do.
+// Plane is the sending side of the media sockets, shared by all viewers. Viewers are
+// distributed over shards, one per socket. Each shard has a goroutine that sleeps while
+// idle.
 type Plane struct {
 	log     *slog.Logger
 	shards  []*shard
 	count   counters
-	batches sync.Pool // of *batch, for what is sent outside of the shards
-	// lent is held for reading by who has one of them; taken before Viewer.mu.
-	lent sync.RWMutex
+	batches sync.Pool // of *batch, for sending outside the shards
+	// borrowMu is read-locked while a batch is borrowed. It is acquired before
+	// Viewer.mu.
+	borrowMu sync.RWMutex
 
 	done chan struct{}
 	wg   sync.WaitGroup
 
-	mu      sync.Mutex // guards what follows; taken after Viewer.mu
+	mu      sync.Mutex // guards the fields below; acquired after Viewer.mu
 	closed  bool
 	viewers map[*Viewer]struct{} // started and not stopped
 }
 
-// PlaneStats counts what a plane sent to all viewers over its life.
+// PlaneStats holds a plane's counters, summed over all viewers.
 type PlaneStats struct {
 	Packets, Bytes uint64 // first transmissions of RTP, payload bytes
-	Retransmitted  uint64 // packets sent again
-	Dropped        uint64 // packets given up because the socket, the link or a connection stayed full
+	Retransmitted  uint64 // packets retransmitted
+	Dropped        uint64 // packets dropped because the socket, the link or a connection stayed full
 	Oversize       uint64 // packets not sent because their payload was too long
 	WriteErrors    uint64 // datagrams that could not be written for any other reason
-	Probes         uint64 // of viewers' links
+	Probes         uint64 // bandwidth probes
 	Viewers        int    // started and not stopped
-	CatchingUp     int    // streams that are paced now
+	CatchingUp     int    // streams currently being paced
 }
 
-// NewPlane starts a plane with a shard for each socket. All of them send from
-// the same address. It takes one socket at least.
+// NewPlane starts a plane with one shard per socket. It needs at least one socket, and
+// all sockets must send from the same address.
 func NewPlane(log *slog.Logger, sockets ...PacketWriter) *Plane {
 	p := newPlane(log, sockets...)
 	for _, sh := range p.shards {
@@ -57,7 +58,7 @@ func NewPlane(log *slog.Logger, sockets ...PacketWriter) *Plane {
 	return p
 }
 
-// newPlane makes a plane that does nothing by itself.
+// newPlane returns a plane without starting its goroutines.
 func newPlane(log *slog.Logger, sockets ...PacketWriter) *Plane {
 	p := &Plane{
 		log:     log,
@@ -72,8 +73,8 @@ func newPlane(log *slog.Logger, sockets ...PacketWriter) *Plane {
 	return p
 }
 
-// place is the shard for one more viewer: that with the fewest.
-func (p *Plane) place() *shard {
+// assignShard assigns a new viewer to the shard with the fewest.
+func (p *Plane) assignShard() *shard {
 	best := p.shards[0]
 	for _, sh := range p.shards[1:] {
 		if sh.viewers.Load() < best.viewers.Load() {
@@ -84,27 +85,27 @@ func (p *Plane) place() *shard {
 	return best
 }
 
-// borrow returns a batch for what is sent to a viewer outside of its shard. Nobody
-// has two.
-func (p *Plane) borrow(v *Viewer) *batch {
-	p.lent.RLock()
+// borrowBatch returns a batch for sending to v outside its shard. A goroutine must not
+// borrow two at once.
+func (p *Plane) borrowBatch(v *Viewer) *batch {
+	p.borrowMu.RLock()
 	b, ok := p.batches.Get().(*batch)
 	if !ok {
-		return newBatch(v.shard.socket, &p.count, answerArena, answerMessages)
+		return newBatch(v.shard.socket, &p.count, pooledArena, pooledMessages)
 	}
 	b.socket = v.shard.socket
 	return b
 }
 
-// giveBack sends what is in a batch.
-func (p *Plane) giveBack(b *batch) {
+// returnBatch flushes a borrowed batch and returns it to the pool.
+func (p *Plane) returnBatch(b *batch) {
 	b.flush()
 	p.batches.Put(b)
-	p.lent.RUnlock()
+	p.borrowMu.RUnlock()
 }
 
-// Close stops all viewers and ends the plane's own goroutines; no viewer sends
-// after it.
+// Close stops all viewers and waits for the plane's goroutines. Nothing is sent after
+// it returns.
 func (p *Plane) Close() error {
 	p.mu.Lock()
 	first := !p.closed
@@ -117,11 +118,11 @@ func (p *Plane) Close() error {
 	for _, v := range viewers {
 		v.Stop()
 	}
-	p.lent.Lock() // by now what was sealed on other goroutines is sent
+	p.borrowMu.Lock() // wait for borrowed batches to be flushed
 	if first {
 		close(p.done)
 	}
-	p.lent.Unlock()
+	p.borrowMu.Unlock()
 	p.wg.Wait()
 	if first {
 		st := p.Stats()
@@ -160,11 +161,11 @@ func (p *Plane) add(v *Viewer) error {
 		return ErrClosed
 	}
 	p.viewers[v] = struct{}{}
-	v.shard.start(v)
+	v.shard.startReports(v)
 	return nil
 }
 
-// remove forgets a viewer.
+// remove unregisters a viewer.
 func (p *Plane) remove(v *Viewer) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

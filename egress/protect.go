@@ -12,7 +12,7 @@ import (
 	"github.com/pion/srtp/v3"
 )
 
-// maxOverhead is the longest that a protector adds to a packet.
+// maxOverhead is the most bytes that a protector adds to a packet.
 const maxOverhead = 16
 
 // Labels of the key derivation, RFC 3711 section 4.3.1 and 4.3.2.
@@ -23,23 +23,21 @@ const (
 	labelRTCP           = 3 // added to the others
 )
 
-// A protector seals the RTP packets of one viewer. It has scratch space of its
-// own: one call at a time.
+// A protector encrypts and authenticates the RTP packets of one viewer. It is not safe
+// for concurrent use.
 //
-// It differs from srtp.Context in that the caller gives the packet index (RFC
-// 3711 section 3.3.1: rollover counter and sequence number), so that a packet
-// from before a wrap can be sent again, in that the payload is encrypted from
-// where it lies into the outgoing buffer, and, for AES_CM, in speed.
+// Unlike srtp.Context, it takes the packet index (RFC 3711 section 3.3.1) from the
+// caller, so that a packet from before a rollover can be retransmitted, and it encrypts
+// the shared payload directly into the output buffer. It is also faster for AES_CM.
 type protector interface {
-	// seal completes the packet in dst, whose header, extensions included, is
-	// dst[:header] already, and returns the length. The payload may be the
-	// bytes that follow the header in dst; else it must not overlap dst. There
-	// must be room for header, payload and overhead. One index of an SSRC must
-	// never be sealed with two contents.
-	seal(dst []byte, header int, payload []byte, ssrc uint32, index uint64) int
+	// encrypt completes the SRTP packet whose header, including extensions, is already
+	// in dst[:header], and returns its length. payload must either start at dst[header]
+	// or not overlap dst. dst must have room for the header, payload and overhead. An
+	// index of an SSRC must never be used for two different packets.
+	encrypt(dst []byte, header int, payload []byte, ssrc uint32, index uint64) int
 }
 
-// newProtector makes the protector of a profile from its master key and salt.
+// newProtector returns the protector for a profile, master key and salt.
 func newProtector(profile srtp.ProtectionProfile, key, salt []byte) (protector, error) {
 	if err := checkKeys(profile, key, salt); err != nil {
 		return nil, err
@@ -50,7 +48,8 @@ func newProtector(profile srtp.ProtectionProfile, key, salt []byte) (protector, 
 	return newGCMCipher(key, salt, 0)
 }
 
-// checkKeys refuses profiles that are not supported and keys that do not fit.
+// checkKeys returns an error if the profile is unsupported or the key or salt has the
+// wrong length.
 func checkKeys(profile srtp.ProtectionProfile, key, salt []byte) error {
 	switch profile {
 	case srtp.ProtectionProfileAeadAes128Gcm, srtp.ProtectionProfileAeadAes256Gcm,
@@ -116,9 +115,9 @@ func newGCMCipher(key, salt []byte, labels byte) (*gcmCipher, error) {
 	return g, nil
 }
 
-// seal implements protector. RFC 7714 section 8.1: the nonce is two zero
+// encrypt implements protector. RFC 7714 section 8.1: the nonce is two zero
 // bytes, SSRC, rollover counter and sequence number, masked with the salt.
-func (g *gcmCipher) seal(dst []byte, header int, payload []byte, ssrc uint32, index uint64) int {
+func (g *gcmCipher) encrypt(dst []byte, header int, payload []byte, ssrc uint32, index uint64) int {
 	g.nonce(ssrc, index)
 	return header + len(g.aead.Seal(dst[header:header], g.iv[:], payload, dst[:header]))
 }
@@ -168,17 +167,17 @@ func newCMCipher(key, salt []byte, labels byte) (*cmCipher, error) {
 	return c, nil
 }
 
-// seal implements protector. RFC 3711 section 4.1.1: the counter starts at
+// encrypt implements protector. RFC 3711 section 4.1.1: the counter starts at
 // salt, SSRC and index; section 4.2: the tag covers packet and rollover
 // counter.
-func (c *cmCipher) seal(dst []byte, header int, payload []byte, ssrc uint32, index uint64) int {
+func (c *cmCipher) encrypt(dst []byte, header int, payload []byte, ssrc uint32, index uint64) int {
 	n := header + len(payload)
 	c.crypt(dst[header:n], payload, ssrc, index)
 	binary.BigEndian.PutUint32(c.roc[:], uint32(index>>16))
 	return n + copy(dst[n:n+cmTag], c.sum(dst[:n], c.roc[:]))
 }
 
-// crypt encrypts or decrypts src into dst, which is src or does not overlap it.
+// crypt encrypts or decrypts src into dst. They must overlap entirely or not at all.
 func (c *cmCipher) crypt(dst, src []byte, ssrc uint32, index uint64) {
 	c.iv = c.salt
 	xor32(c.iv[4:], ssrc)
@@ -188,7 +187,7 @@ func (c *cmCipher) crypt(dst, src []byte, ssrc uint32, index uint64) {
 	c.counter.xor(dst, src, &c.iv)
 }
 
-// sum is the authentication tag over a and b, valid until the next call.
+// sum returns the authentication tag over a and b. It is valid until the next call.
 func (c *cmCipher) sum(a, b []byte) []byte {
 	c.mac.Reset()
 	_, _ = c.mac.Write(a) // a hash.Hash never returns an error

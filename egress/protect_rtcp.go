@@ -8,12 +8,12 @@ import (
 	"github.com/pion/srtp/v3"
 )
 
-// Errors of SRTCP packets that are not acted upon.
+// Errors for rejected SRTCP packets.
 var (
 	errShortRTCP   = errors.New("egress: SRTCP: too short")
 	errClearRTCP   = errors.New("egress: SRTCP: not encrypted")
 	errForgedRTCP  = errors.New("egress: SRTCP: authentication failed")
-	errReplayed    = errors.New("egress: SRTCP: replayed, or too late to tell")
+	errReplayed    = errors.New("egress: SRTCP: replayed or too old")
 	errManySenders = errors.New("egress: SRTCP: too many sender SSRCs")
 )
 
@@ -24,21 +24,20 @@ const (
 	encrypted    = 1 << 31 // the E flag
 )
 
-// An rtcpCipher seals or opens SRTCP packets, RFC 3711 section 3.4 and RFC 7714
-// section 9. The session has two, one for each direction. It has scratch space
-// of its own: one call at a time. Neither direction allocates.
+// An rtcpCipher encrypts or decrypts SRTCP packets (RFC 3711 section 3.4, RFC 7714
+// section 9). A session has one for each direction. It does not allocate and is not
+// safe for concurrent use.
 type rtcpCipher interface {
-	// sealRTCP seals a compound packet where it lies, with room for rtcpOverhead
-	// behind it, and returns what it has become. One index of an SSRC must not
-	// be used twice.
-	sealRTCP(plain []byte, index uint32) []byte
-	// openRTCP decrypts a datagram where it lies, once it is known to be
-	// authentic; plain is its beginning. What else it held is undefined then,
-	// and so is all of it after an error.
-	openRTCP(datagram []byte) (plain []byte, index uint32, err error)
+	// encryptRTCP encrypts a compound packet in place and returns the result. plain
+	// must have rtcpOverhead bytes of spare capacity. An index of an SSRC must not be
+	// used twice.
+	encryptRTCP(plain []byte, index uint32) []byte
+	// decryptRTCP authenticates a datagram and decrypts it in place. plain is a prefix
+	// of datagram. The rest of datagram, or all of it after an error, is undefined.
+	decryptRTCP(datagram []byte) (plain []byte, index uint32, err error)
 }
 
-// newRTCPCipher makes the cipher of one direction from its master key and salt.
+// newRTCPCipher returns the cipher for one direction from its master key and salt.
 func newRTCPCipher(profile srtp.ProtectionProfile, key, salt []byte) (rtcpCipher, error) {
 	if err := checkKeys(profile, key, salt); err != nil {
 		return nil, err
@@ -63,23 +62,23 @@ type gcmRTCP struct {
 	aad [rtcpHeader + rtcpIndex]byte
 }
 
-// prepare sets the nonce and what is authenticated in the clear, RFC 7714
-// section 9: the header, and the word of E flag and index that ends the packet.
+// prepare sets the nonce and the additional authenticated data: the header and the
+// trailing word with the E flag and index (RFC 7714 section 9).
 func (g *gcmRTCP) prepare(header []byte, word uint32) {
 	g.nonce(binary.BigEndian.Uint32(header[4:]), uint64(word&^encrypted))
 	copy(g.aad[:], header[:rtcpHeader])
 	binary.BigEndian.PutUint32(g.aad[rtcpHeader:], word)
 }
 
-// sealRTCP implements rtcpCipher.
-func (g *gcmRTCP) sealRTCP(plain []byte, index uint32) []byte {
+// encryptRTCP implements rtcpCipher.
+func (g *gcmRTCP) encryptRTCP(plain []byte, index uint32) []byte {
 	g.prepare(plain, encrypted|index)
-	sealed := g.aead.Seal(plain[:rtcpHeader], g.iv[:], plain[rtcpHeader:], g.aad[:])
-	return append(sealed, g.aad[rtcpHeader:]...)
+	packet := g.aead.Seal(plain[:rtcpHeader], g.iv[:], plain[rtcpHeader:], g.aad[:])
+	return append(packet, g.aad[rtcpHeader:]...)
 }
 
-// openRTCP implements rtcpCipher.
-func (g *gcmRTCP) openRTCP(datagram []byte) ([]byte, uint32, error) {
+// decryptRTCP implements rtcpCipher.
+func (g *gcmRTCP) decryptRTCP(datagram []byte) ([]byte, uint32, error) {
 	end := len(datagram) - rtcpIndex
 	if end < rtcpHeader+g.aead.Overhead() {
 		return nil, 0, errShortRTCP
@@ -99,16 +98,16 @@ func (g *gcmRTCP) openRTCP(datagram []byte) ([]byte, uint32, error) {
 // cmRTCP is the RTCP half of AES_CM_128_HMAC_SHA1_80.
 type cmRTCP struct{ *cmCipher }
 
-// sealRTCP implements rtcpCipher. RFC 3711 section 3.4: E flag and index come
+// encryptRTCP implements rtcpCipher. RFC 3711 section 3.4: E flag and index come
 // before the tag, which covers them.
-func (c *cmRTCP) sealRTCP(plain []byte, index uint32) []byte {
+func (c *cmRTCP) encryptRTCP(plain []byte, index uint32) []byte {
 	c.crypt(plain[rtcpHeader:], plain[rtcpHeader:], binary.BigEndian.Uint32(plain[4:]), uint64(index))
-	sealed := binary.BigEndian.AppendUint32(plain, encrypted|index)
-	return append(sealed, c.sum(sealed, nil)...)
+	packet := binary.BigEndian.AppendUint32(plain, encrypted|index)
+	return append(packet, c.sum(packet, nil)...)
 }
 
-// openRTCP implements rtcpCipher.
-func (c *cmRTCP) openRTCP(datagram []byte) ([]byte, uint32, error) {
+// decryptRTCP implements rtcpCipher.
+func (c *cmRTCP) decryptRTCP(datagram []byte) ([]byte, uint32, error) {
 	tag := len(datagram) - cmTag
 	end := tag - rtcpIndex
 	if end < rtcpHeader {
@@ -126,26 +125,26 @@ func (c *cmRTCP) openRTCP(datagram []byte) ([]byte, uint32, error) {
 	return datagram[:end], index, nil
 }
 
-// maxSenders bounds the SSRCs that one viewer reports from: each has a replay
-// window that is kept. Browsers use one for each media section.
+// maxSenders limits the sender SSRCs of one viewer, because each needs a replay window.
+// Browsers use one per media section.
 const maxSenders = 8
 
-// incomingRTCP opens the SRTCP packets of one viewer, each once.
+// incomingRTCP decrypts one viewer's SRTCP packets and rejects replays.
 type incomingRTCP struct {
 	cipher  rtcpCipher
 	senders []replayWindow // at most maxSenders
 }
 
-// replayWindow remembers the indexes of a sender, RFC 3711 section 3.3.2.
+// replayWindow records the indexes received from a sender (RFC 3711 section 3.3.2).
 type replayWindow struct {
 	ssrc uint32
 	high uint32 // highest index
-	seen uint64 // bit n: high-n was there
+	seen uint64 // bit n is set if index high-n was received
 }
 
-// open decrypts a datagram where it lies.
-func (in *incomingRTCP) open(datagram []byte) ([]byte, error) {
-	plain, index, err := in.cipher.openRTCP(datagram)
+// decrypt decrypts a datagram in place.
+func (in *incomingRTCP) decrypt(datagram []byte) ([]byte, error) {
+	plain, index, err := in.cipher.decryptRTCP(datagram)
 	if err != nil {
 		return nil, err
 	}
@@ -165,7 +164,8 @@ func (in *incomingRTCP) open(datagram []byte) ([]byte, error) {
 	return plain, nil
 }
 
-// take claims an index; false when it was there or is older than the window.
+// take marks index as received. It returns false for a duplicate or an index older than
+// the window.
 func (w *replayWindow) take(index uint32) bool {
 	if index > w.high {
 		w.seen = w.seen<<(index-w.high) | 1 // a shift by 64 or more leaves zero

@@ -87,11 +87,11 @@ func sealAndOpen(t *testing.T, p protector, peer *srtp.Context, ssrc uint32, ind
 	}
 	var shared, inPlace [bufferSize]byte
 	n := h.put(shared[:])
-	sealed := shared[:p.seal(shared[:], n, payload, ssrc, index)]
+	sealed := shared[:p.encrypt(shared[:], n, payload, ssrc, index)]
 
 	m := h.put(inPlace[:])
 	copy(inPlace[m:], payload)
-	same := inPlace[:p.seal(inPlace[:], m, inPlace[m:m+len(payload)], ssrc, index)]
+	same := inPlace[:p.encrypt(inPlace[:], m, inPlace[m:m+len(payload)], ssrc, index)]
 	if !bytes.Equal(sealed, same) {
 		t.Fatalf("index %d: sealed in place differs", index)
 	}
@@ -146,7 +146,7 @@ func TestSealAllocations(t *testing.T) {
 			buf, payload := make([]byte, bufferSize), make([]byte, 1200)
 			index := uint64(1)
 			got := testing.AllocsPerRun(200, func() {
-				p.seal(buf, rtpHeader, payload, 1, index)
+				p.encrypt(buf, rtpHeader, payload, 1, index)
 				index++
 			})
 			if got > tc.allocs {
@@ -169,7 +169,7 @@ func BenchmarkSeal(b *testing.B) {
 			b.ReportAllocs()
 			index := uint64(1)
 			for b.Loop() {
-				p.seal(buf, rtpHeader, payload, 1, index)
+				p.encrypt(buf, rtpHeader, payload, 1, index)
 				index++
 			}
 		})

@@ -5,32 +5,33 @@ import (
 	"time"
 )
 
-// maxQueue bounds the packets that wait for the shard: some seconds of video,
-// which only a process that stands still lets come together.
+// maxQueue limits the packets that wait for the shard. It is a few seconds of video,
+// which accumulates only if the process stalls.
 const maxQueue = 2048
 
-// queue is what was written to a stream and not sent yet.
+// queue holds the packets written to a stream and not yet sent.
 type queue struct {
-	mu      sync.Mutex // guards what follows; nothing but moments is done with it
+	mu      sync.Mutex // guards the fields below; held only briefly
 	packets []*Packet
 	state   queueState
 }
 
-// queueState is what the shard knows of a queue.
+// queueState is the scheduling state of a queue.
 type queueState uint8
 
 const (
 	queueEmpty queueState = iota
-	queueHeld             // a frame has begun
-	queueDue              // there is something to be sent now, or the rest of something
+	queueHeld             // holds an incomplete frame
+	queueDue              // has packets to send now, or the rest of a burst
 )
 
-// Write forwards one packet of the bound source; called in arrival order by
-// the one goroutine that reads the track. The packet waits, at most about a
-// millisecond, until its frame is complete and the shard sends it. After Bind of
-// a video source without backlog, packets before the first keyframe are not
-// sent. p.Payload empty (padding only): the sequence number is skipped without a
-// gap.
+// Write queues a packet of the bound source. The track's read goroutine calls it in
+// arrival order. The shard sends the packet when its frame is complete, or after about
+// a millisecond.
+//
+// After a video source is bound without a backlog, packets before its first keyframe
+// are dropped. A packet with an empty payload is skipped without leaving a sequence
+// number gap.
 func (s *Stream) Write(p *Packet) {
 	due := p.Marker || s.kind == "audio"
 	q := &s.queue
@@ -48,14 +49,15 @@ func (s *Stream) Write(p *Packet) {
 	case was == queueEmpty:
 		q.state = queueHeld
 	}
-	news := q.state != was
+	changed := q.state != was
 	q.mu.Unlock()
-	if news {
-		s.viewer.shard.list(s, due)
+	if changed {
+		s.viewer.shard.schedule(s, due)
 	}
 }
 
-// takeQueue empties the queue, or takes the first part of a long one.
+// takeQueue removes the queued packets and returns them in into. Unless whole is set,
+// it takes only the first part of a long video queue and reports more.
 func (s *Stream) takeQueue(into []*Packet, whole bool) (packets []*Packet, more bool) {
 	q := &s.queue
 	q.mu.Lock()
@@ -67,7 +69,7 @@ func (s *Stream) takeQueue(into []*Packet, whole bool) (packets []*Packet, more 
 		rest := copy(q.packets, q.packets[n:])
 		clear(q.packets[rest:])
 		q.packets = q.packets[:rest]
-		q.state = queueDue // the shard comes back to it unasked
+		q.state = queueDue // the shard returns to it without being notified
 		return packets, true
 	}
 	packets = append(into[:0], q.packets...)
@@ -77,11 +79,11 @@ func (s *Stream) takeQueue(into []*Packet, whole bool) (packets []*Packet, more 
 	return packets, false
 }
 
-// serve sends what waits; more: there is too much of it for one burst. Called by
-// the shard.
+// serve sends the queued packets. more reports that some remain because they exceed one
+// burst. Only the shard calls it.
 func (s *Stream) serve(out *batch, now time.Time) (more bool) {
 	s.queue.mu.Lock()
-	served := s.queue.state == queueEmpty // by an entry of another list
+	served := s.queue.state == queueEmpty // through an entry in another list
 	s.queue.mu.Unlock()
 	if served {
 		return false
@@ -89,38 +91,38 @@ func (s *Stream) serve(out *batch, now time.Time) (more bool) {
 	v := s.viewer
 	v.mu.Lock()
 	if b := s.current; b != nil && !b.open && !b.times.clock.ok && s.catchup == nil && v.live() {
-		// The first packet is preceded by a sender report, and the source could
-		// not tell the time at Bind. Not with the lock held, see doc.go.
+		// The first packet needs a sender report, but the source had no clock at Bind.
+		// Read it again, without the lock (see the package comment).
 		v.mu.Unlock()
-		var c times
+		var c sourceTimes
 		c.read(b.source, now)
 		v.mu.Lock()
 		if !b.open {
 			b.times = c
 		}
 	}
-	out.packetsOf, more = s.takeQueue(out.packetsOf, false)
-	ask := s.deliver(out, out.packetsOf, now)
+	out.scratch, more = s.takeQueue(out.scratch, false)
+	keyframeSource := s.deliver(out, out.scratch, now)
 	v.mu.Unlock()
-	clear(out.packetsOf)
-	if ask != nil {
-		ask.RequestKeyframe()
+	clear(out.scratch)
+	if keyframeSource != nil {
+		keyframeSource.RequestKeyframe()
 	}
 	return more
 }
 
-// settle sends all that waits, before the source changes. Called with Viewer.mu
+// flushQueue sends all queued packets before the source changes. Viewer.mu must be
 // held.
-func (s *Stream) settle(out *batch, now time.Time) {
-	out.packetsOf, _ = s.takeQueue(out.packetsOf, true)
-	s.deliver(out, out.packetsOf, now) // who asked for a keyframe is about to get another source
-	clear(out.packetsOf)
+func (s *Stream) flushQueue(out *batch, now time.Time) {
+	out.scratch, _ = s.takeQueue(out.scratch, true)
+	s.deliver(out, out.scratch, now) // ignore the keyframe request: the source is about to change
+	clear(out.scratch)
 }
 
-// deliver gives packets of the current binding to the viewer, or to what it
-// catches up with. Ask is who is to be asked for a keyframe. Called with
-// Viewer.mu held.
-func (s *Stream) deliver(out *batch, packets []*Packet, now time.Time) (ask Source) {
+// deliver sends packets of the current binding, or queues them behind a running
+// catch-up. It returns the source from which to request a keyframe, if any. Viewer.mu
+// must be held.
+func (s *Stream) deliver(out *batch, packets []*Packet, now time.Time) (keyframeSource Source) {
 	b := s.current
 	if b == nil {
 		return nil
@@ -130,14 +132,14 @@ func (s *Stream) deliver(out *batch, packets []*Packet, now time.Time) (ask Sour
 		case s.catchup != nil:
 			if !s.catchup.push(p) {
 				s.abandon()
-				ask = b.source
+				keyframeSource = b.source
 			}
 		case !s.viewer.live():
-		case p.Key && s.linkOf().pace() > 0:
-			s.linkOf().spread(p, now)
+		case p.Key && s.adaptedLink().pacingRate() > 0:
+			s.adaptedLink().paceKeyframe(p, now)
 		default:
 			s.forward(out, p, now)
 		}
 	}
-	return ask
+	return keyframeSource
 }

@@ -7,25 +7,25 @@ import (
 )
 
 const (
-	// RFC 2198 section 3: the header of a redundant block, and what its fields hold.
+	// The size and field limits of a redundant block header (RFC 2198 section 3).
 	blockHeader  = 4
 	maxBlockAge  = 1<<14 - 1
 	maxBlockSize = 1<<10 - 1
-	// maxRED is the payload up to which blocks are added: with its headers the
-	// packet stays within the 1232 bytes that every path takes.
+	// maxRED is the maximum payload size with redundant blocks. With its headers, the
+	// packet stays within the 1232 bytes that every path carries.
 	maxRED = 1150
 )
 
 // Block is the payload of an earlier packet that a later one repeats (RFC 2198).
 type Block struct {
-	Age     uint32 // how far its timestamp lies before that of the later packet
+	Age     uint32 // timestamp offset from the later packet
 	Payload []byte
 }
 
-// redundant returns the blocks that a packet is sent with, and the bytes that they
-// add; without any it is sent as plain Opus. Nothing from before the binding's
-// first packet is repeated: for the viewer that time belongs to another source.
-// The result depends on nothing that changes, so a packet sent again is the same.
+// redundant returns the redundant blocks to send with p and the bytes that they add.
+// Without blocks, p is sent as plain Opus. Packets from before the binding's first are
+// excluded, because for the viewer that time belongs to another source. The result is
+// deterministic, so a retransmission is identical.
 func (b *binding) redundant(p *Packet) (blocks []Block, added int) {
 	if b.format.REDPayloadType == 0 {
 		return nil, 0
@@ -42,10 +42,11 @@ func (b *binding) redundant(p *Packet) (blocks []Block, added int) {
 	return blocks, added
 }
 
-// transmitRED is transmit for a packet with blocks, which go out oldest first.
+// transmitRED is like transmit for a packet with redundant blocks, which it writes
+// oldest first.
 func (s *Stream) transmitRED(out *batch, h *header, f Format, blocks []Block, primary []byte, index uint64) (size int) {
 	h.payloadType = f.REDPayloadType
-	buf := out.room()
+	buf := out.reserve()
 	n := h.put(buf)
 	red := buf[n:n]
 	for _, b := range slices.Backward(blocks) {
@@ -55,12 +56,12 @@ func (s *Stream) transmitRED(out *batch, h *header, f Format, blocks []Block, pr
 	for _, b := range slices.Backward(blocks) {
 		red = append(red, b.Payload...)
 	}
-	size = s.viewer.seal.seal(buf, n, append(red, primary...), h.ssrc, index)
+	size = s.viewer.rtpOut.encrypt(buf, n, append(red, primary...), h.ssrc, index)
 	out.add(s.viewer.to, size)
 	return size
 }
 
-// countRedundant counts the blocks of a packet that was sent for the first time.
+// countRedundant adds the redundant bytes of a first transmission to the counters.
 func (s *Stream) countRedundant(out *batch, p *Packet) {
 	_, added := s.current.redundant(p)
 	s.octets += uint32(added)

@@ -118,7 +118,7 @@ func TestREDAllocations(t *testing.T) {
 		p.Seq++
 		p.sum.Store(0)
 		s.Write(p)
-		plane.settle()
+		plane.flushQueue()
 	})
 	if st := v.Stats(); got != 0 || st.Bytes <= st.Packets {
 		t.Errorf("got %v allocations a packet and %d bytes in %d packets, want none, and blocks", got, st.Bytes, st.Packets)

@@ -17,7 +17,7 @@ const (
 )
 
 // OnLostStart sets the function to call when the viewer requests a keyframe soon
-// after its first video. The owner can then Bind the stream to its backlog again,
+// after its first video. The caller can then Bind the stream to its backlog again,
 // which sends it under new sequence numbers. The function is called at most twice,
 // from HandleRTCP and without locks, and must not block.
 func (s *Stream) OnLostStart(f func()) {
@@ -26,8 +26,8 @@ func (s *Stream) OnLostStart(f func()) {
 	s.lostStart = f
 }
 
-// takeReplay reports whether a keyframe request earns a replay, and counts it if
-// so. Called with Viewer.mu held.
+// takeReplay reports whether a keyframe request should trigger a replay, and counts it
+// if so. Viewer.mu must be held.
 func (s *Stream) takeReplay(now time.Time) bool {
 	first := s.viewer.stats.FirstVideo
 	switch {
@@ -45,9 +45,9 @@ func (s *Stream) takeReplay(now time.Time) bool {
 	return true
 }
 
-// repeats reports whether a backlog that begins with p goes back behind what
-// the stream last sent from the same source. Called with Viewer.mu held.
-func (s *Stream) repeats(p *Packet) bool {
+// isReplay reports whether a backlog that starts with p repeats packets that the stream
+// has already sent from the same source. Viewer.mu must be held.
+func (s *Stream) isReplay(p *Packet) bool {
 	from, seq, ok := s.past.source(s.next - 1)
 	return ok && from.source == s.current.source && p.Seq <= seq
 }

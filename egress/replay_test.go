@@ -31,15 +31,15 @@ func TestLostStartIsLimited(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				_, v, far := start(t, gcm, defaultStreams())
-				s, src, began := v.Stream("video"), newTrack(90000), time.Now()
+				s, src, start := v.Stream("video"), newTrack(90000), time.Now()
 				var got []time.Duration
-				s.OnLostStart(func() { got = append(got, time.Since(began)) })
+				s.OnLostStart(func() { got = append(got, time.Since(start)) })
 				s.Bind(src, videoFormat, nil)
 				requestKeyframe(t, v, far, tc.ssrc) // nothing was sent, so nothing was lost
 				s.Write(src.key(base, 0, "k"))
-				far.settle()
+				far.flushQueue()
 				for _, at := range tc.requests {
-					time.Sleep(time.Until(began.Add(at)))
+					time.Sleep(time.Until(start.Add(at)))
 					requestKeyframe(t, v, far, tc.ssrc)
 				}
 				if !slices.Equal(got, tc.want) {
@@ -52,7 +52,7 @@ func TestLostStartIsLimited(t *testing.T) {
 
 func requestKeyframe(t *testing.T, v *Viewer, far *farEnd, ssrc uint32) {
 	t.Helper()
-	if err := v.HandleRTCP(far.seal(&rtcp.PictureLossIndication{MediaSSRC: ssrc})); err != nil {
+	if err := v.HandleRTCP(far.encrypt(&rtcp.PictureLossIndication{MediaSSRC: ssrc})); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -6,89 +6,87 @@ import (
 )
 
 const (
-	// keepPast is how long packets of a source that is no longer bound can be
-	// asked for.
+	// keepPast is how long an unbound source's packets remain available for
+	// retransmission.
 	keepPast = 3 * time.Second
-	// maxRTT is the longest round trip that is believed.
+	// maxRTT is the longest round-trip time that is accepted as valid.
 	maxRTT = 10 * time.Second
 	// ntpEpoch is 1970 in seconds of the NTP era (RFC 5905 section 6).
 	ntpEpoch = 2208988800
 )
 
-// report sends the sender reports of the viewer's streams, together in one
-// datagram; on is false when the viewer has stopped.
-func (v *Viewer) report(out *batch, now time.Time) (on bool) {
+// report sends the sender reports of the viewer's streams in one datagram. It returns
+// false if the viewer has stopped.
+func (v *Viewer) report(out *batch, now time.Time) (active bool) {
 	type report struct {
 		s     *Stream
-		of    *binding
+		from  *binding
 		clock clockSample
 	}
 	var all [maxStreams]report
 	due := all[:0]
 	v.mu.Lock()
 	for _, s := range v.streams {
-		s.tidy(now)
+		s.prune(now)
 		if b := s.current; b != nil && b.open && len(due) < maxStreams {
-			due = append(due, report{s: s, of: b})
+			due = append(due, report{s: s, from: b})
 		}
 	}
-	on = !v.stopped
-	tell := v.link.step(now) // a viewer whose video is paused reports nothing of it
+	active = !v.stopped
+	notify := v.link.step(now) // a viewer with paused video sends no feedback to trigger a step
 	v.mu.Unlock()
-	if tell != nil {
-		tell.Reconsider()
+	if notify != nil {
+		notify.Reconsider()
 	}
 	for i := range due {
-		due[i].clock.read(due[i].of.source, now)
+		due[i].clock.read(due[i].from.source, now)
 	}
 
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	due = slices.DeleteFunc(due, func(r report) bool { return r.of != r.s.current || !r.clock.ok })
+	due = slices.DeleteFunc(due, func(r report) bool { return r.from != r.s.current || !r.clock.ok })
 	if len(due) == 0 || !v.live() {
-		return on
+		return active
 	}
-	var names [maxStreams]uint32
-	ssrcs := names[:0]
+	var ssrcBuf [maxStreams]uint32
+	ssrcs := ssrcBuf[:0]
 	for _, r := range due {
 		ssrcs = append(ssrcs, r.s.ssrc)
 	}
-	// One report comes before the names and others after them (RFC 3550 section
-	// 6.1, RFC 8108 section 5.3.1): some check that nothing but receiver reports
-	// stands between the first packet and the CNAME.
+	// Put the SDES after the first sender report and before the others (RFC 3550
+	// section 6.1, RFC 8108 section 5.3.1). Some receivers allow only receiver reports
+	// between the first packet and the CNAME.
 	first := due[0]
-	b := appendSenderReport(out.room()[:0], first.s.senderReport(first.of, first.clock, now))
-	b = appendDescription(b, v.cname, ssrcs)
+	b := appendSenderReport(out.reserve()[:0], first.s.senderReport(first.from, first.clock, now))
+	b = appendSDES(b, v.cname, ssrcs)
 	for _, r := range due[1:] {
-		b = appendSenderReport(b, r.s.senderReport(r.of, r.clock, now))
+		b = appendSenderReport(b, r.s.senderReport(r.from, r.clock, now))
 	}
 	first.s.sendRTCP(out, b)
-	return on
+	return active
 }
 
-// tidy forgets what is no longer asked for. Called with Viewer.mu held.
-func (s *Stream) tidy(now time.Time) {
+// prune frees retransmission state that is no longer needed. Viewer.mu must be held.
+func (s *Stream) prune(now time.Time) {
 	s.past.forget(func(b *binding) bool {
 		return !b.ended.IsZero() && now.Sub(b.ended) > keepPast
 	})
-	if s.answers != nil && now.Sub(s.viewer.began)-s.answers.last > keepAnswers {
-		s.answers = nil
+	if s.retransmits != nil && now.Sub(s.viewer.start)-s.retransmits.last > keepRetransmitLog {
+		s.retransmits = nil
 	}
 }
 
-// sendReport sends the sender report of the stream alone, if the source knows
-// the time. Called with Viewer.mu held and keys set, when the timestamp offset
-// of the binding is set.
+// sendReport sends a sender report for this stream alone if the clock sample is valid.
+// Viewer.mu must be held, and the keys and the binding's timestamp offset must be set.
 func (s *Stream) sendReport(out *batch, b *binding, c clockSample, now time.Time) {
 	if !c.ok {
 		return
 	}
-	plain := appendSenderReport(out.room()[:0], s.senderReport(b, c, now))
-	s.sendRTCP(out, appendDescription(plain, s.viewer.cname, []uint32{s.ssrc}))
+	plain := appendSenderReport(out.reserve()[:0], s.senderReport(b, c, now))
+	s.sendRTCP(out, appendSDES(plain, s.viewer.cname, []uint32{s.ssrc}))
 }
 
-// senderReport is what the stream says of itself and of its clock. Called with
-// Viewer.mu held.
+// senderReport returns the stream's sender report at now. Viewer.mu must be held.
 func (s *Stream) senderReport(b *binding, c clockSample, now time.Time) senderReport {
 	elapsed := now.Sub(c.at).Seconds() * float64(b.format.ClockRate)
 	return senderReport{
@@ -100,8 +98,8 @@ func (s *Stream) senderReport(b *binding, c clockSample, now time.Time) senderRe
 	}
 }
 
-// bye tells the viewer that the started streams have ended (RFC 3550 section
-// 6.6). Called with Viewer.mu held and keys set.
+// bye sends an RTCP BYE for the streams that have sent packets (RFC 3550 section 6.6).
+// Viewer.mu must be held and the keys set.
 func (v *Viewer) bye(out *batch) {
 	var (
 		first *Stream
@@ -117,23 +115,22 @@ func (v *Viewer) bye(out *batch) {
 	if first == nil {
 		return
 	}
-	b := appendEmptyReport(out.room()[:0], first.ssrc) // a compound packet begins with a report
-	b = appendDescription(b, v.cname, []uint32{first.ssrc})
-	first.sendRTCP(out, appendGoodbye(b, ended[:n]))
+	b := appendEmptyReport(out.reserve()[:0], first.ssrc) // a compound packet begins with a report
+	b = appendSDES(b, v.cname, []uint32{first.ssrc})
+	first.sendRTCP(out, appendBye(b, ended[:n]))
 }
 
-// sendRTCP seals and sends a compound packet whose sender is the stream, and
-// that lies in the room of the batch. Called with Viewer.mu held and keys set.
+// sendRTCP encrypts and sends a compound packet from the stream. plain must be in the
+// batch's reserved buffer. Viewer.mu must be held and the keys set.
 func (s *Stream) sendRTCP(out *batch, plain []byte) {
-	// 31 bits (RFC 3711 section 3.4), at one report a second: 68 years.
+	// At one report per second, the 31-bit index (RFC 3711 section 3.4) lasts 68 years.
 	s.rtcpIndex++
 	v := s.viewer
-	out.add(v.to, len(v.sealRTCP.sealRTCP(plain, s.rtcpIndex)))
+	out.add(v.to, len(v.rtcpOut.encryptRTCP(plain, s.rtcpIndex)))
 }
 
-// reported takes a reception report of the viewer into the statistics. Called
-// with Viewer.mu held.
-func (v *Viewer) reported(r receptionReport, now time.Time) {
+// handleReport updates the statistics from a reception report. Viewer.mu must be held.
+func (v *Viewer) handleReport(r receptionReport, now time.Time) {
 	s := v.streamOf(r.ssrc)
 	if s == nil {
 		return
@@ -141,8 +138,8 @@ func (v *Viewer) reported(r receptionReport, now time.Time) {
 	if r.lost < 1<<23 { // 24 bits, signed: duplicates can make it negative
 		s.lost = r.lost
 	}
-	if r.highest != s.heard {
-		s.heard = r.highest
+	if r.highest != s.highestReported {
+		s.highestReported = r.highest
 		v.stats.Arrival.Progress++
 	}
 	if rtt, ok := roundTrip(r, now); ok {
@@ -160,21 +157,21 @@ func (v *Viewer) reported(r receptionReport, now time.Time) {
 	}
 }
 
-// roundTrip is computed from the time since our report and how much of it the
-// viewer kept it (RFC 3550 section 6.4.1, figure 2).
+// roundTrip returns the time since our sender report minus the viewer's delay (RFC 3550
+// section 6.4.1, figure 2), or false if it is unknown.
 func roundTrip(r receptionReport, now time.Time) (time.Duration, bool) {
 	if r.lastReport == 0 {
 		return 0, false
 	}
 	units := uint32(ntpTime(now)>>16) - r.lastReport - r.delay
 	rtt := time.Duration(units) * time.Second >> 16
-	if rtt <= 0 || rtt > maxRTT { // below zero it wraps to hours
+	if rtt <= 0 || rtt > maxRTT { // a negative value wraps to hours
 		return 0, false
 	}
 	return rtt, true
 }
 
-// ntpTime is a 64-bit NTP timestamp, in seconds and 2^-32 of a second.
+// ntpTime converts t to a 32.32 fixed-point NTP timestamp.
 func ntpTime(t time.Time) uint64 {
 	ns := t.UnixNano()
 	return uint64(ns/1e9+ntpEpoch)<<32 | uint64(ns%1e9)<<32/1e9

@@ -6,84 +6,84 @@ import (
 	"time"
 )
 
-var errNoKeys = errors.New("egress: RTCP before the keys")
+var errNoKeys = errors.New("egress: RTCP received before the SRTP keys were set")
 
-// HandleRTCP opens one SRTCP datagram of the viewer, where it lies, and acts on
-// it: NACKs are answered, keyframe requests go to the bound source, reports feed
-// the statistics. What the datagram holds afterwards is undefined. Once it
-// returned nil, the viewer has proven to hold the keys. It does not allocate.
+// HandleRTCP decrypts one SRTCP datagram from the viewer in place and processes it: it
+// retransmits NACKed packets, forwards keyframe requests to the bound source, and
+// updates the statistics. The datagram's contents are undefined afterwards. A nil
+// result proves that the sender holds the viewer's keys. HandleRTCP does not allocate.
 func (v *Viewer) HandleRTCP(datagram []byte) error {
 	return v.handleRTCP(datagram, time.Now())
 }
 
-// handleRTCP takes Viewer.mu once, but for NACKs.
+// handleRTCP acquires Viewer.mu only once, unless there are NACKs.
 func (v *Viewer) handleRTCP(datagram []byte, now time.Time) error {
-	var do todo
+	var actions rtcpActions
 	v.mu.Lock()
-	plain, err := v.openRTCP(datagram)
+	plain, err := v.decryptRTCP(datagram)
 	if err == nil {
-		err = v.heed(plain, &do, now)
+		err = v.processRTCP(plain, &actions, now)
 	}
 	if err != nil && !errors.Is(err, ErrClosed) {
 		v.stats.Refused++
 	}
-	var tell Allocator
-	if do.step {
-		tell = v.link.step(now)
+	var notify Allocator
+	if actions.step {
+		notify = v.link.step(now)
 	}
 	v.mu.Unlock()
-	if tell != nil {
-		tell.Reconsider()
+	if notify != nil {
+		notify.Reconsider()
 	}
-	for _, src := range do.ask {
+	for _, src := range actions.keyframeSources {
 		if src != nil {
 			src.RequestKeyframe()
 		}
 	}
-	if do.replay != nil {
-		do.replay()
+	if actions.replay != nil {
+		actions.replay()
 	}
-	for b := do.nacks; len(b) > 0; {
+	for b := actions.nacks; len(b) > 0; {
 		f, rest, err := nextFeedback(b)
 		if err != nil {
-			break // it was refused
+			break // already counted as refused
 		}
-		if f.kind == feedbackLost {
-			v.answer(f.media, nackPairs{pairs: f.blocks}, now)
+		if f.kind == feedbackNACK {
+			v.handleNACK(f.media, nackPairs{pairs: f.blocks}, now)
 		}
 		b = rest
 	}
 	return err
 }
 
-// openRTCP decrypts a datagram. Called with Viewer.mu held.
-func (v *Viewer) openRTCP(datagram []byte) ([]byte, error) {
+// decryptRTCP decrypts a datagram. Viewer.mu must be held.
+func (v *Viewer) decryptRTCP(datagram []byte) ([]byte, error) {
 	switch {
 	case v.stopped:
 		return nil, ErrClosed
-	case v.open.cipher == nil:
+	case v.rtcpIn.cipher == nil:
 		return nil, errNoKeys
 	}
-	return v.open.open(datagram)
+	return v.rtcpIn.decrypt(datagram)
 }
 
-// maxStreams is how many streams a viewer has at most: one of a kind.
+// maxStreams is the maximum number of streams per viewer: one of each kind.
 const maxStreams = 2
 
-// todo is what a datagram asks for that cannot be done with Viewer.mu held.
-type todo struct {
-	// ask are the sources to be asked for a keyframe, each once whatever the
-	// number of requests, by stream.
-	ask    [maxStreams]Source
-	replay func() // see Stream.OnLostStart
-	nacks  []byte // the datagram from its first NACK on
-	step   bool   // it told something of the link
+// rtcpActions holds the work from a datagram that must wait until Viewer.mu is
+// released.
+type rtcpActions struct {
+	// keyframeSources holds, per stream, the source to ask for a keyframe, so that
+	// several requests become one.
+	keyframeSources [maxStreams]Source
+	replay          func() // see Stream.OnLostStart
+	nacks           []byte // the datagram, starting at its first NACK
+	step            bool   // the datagram had feedback about the link
 }
 
-// heed acts on each packet of a compound, or of a datagram of reduced size, as
-// it is found; at the first malformed one it stops with an error. Called with
-// Viewer.mu held.
-func (v *Viewer) heed(plain []byte, do *todo, now time.Time) error {
+// processRTCP handles each packet of a compound or reduced-size datagram in order. It
+// stops with an error at the first malformed one. Viewer.mu must be held.
+func (v *Viewer) processRTCP(plain []byte, actions *rtcpActions, now time.Time) error {
 	if len(plain) == 0 {
 		return errEmpty
 	}
@@ -96,25 +96,25 @@ func (v *Viewer) heed(plain []byte, do *todo, now time.Time) error {
 		case feedbackNone:
 		case feedbackReports:
 			v.stats.Arrival.Reports++
-			do.step = true
+			actions.step = true
 			for b := f.blocks; len(b) > 0; b = b[reportBlock:] {
-				v.reported(readReport(b), now)
+				v.handleReport(readReport(b), now)
 			}
-		case feedbackLost:
-			if do.nacks == nil {
-				do.nacks = plain
+		case feedbackNACK:
+			if actions.nacks == nil {
+				actions.nacks = plain
 			}
-		case feedbackPicture:
-			v.requested(f.media, do, now)
-		case feedbackIntra:
+		case feedbackPLI:
+			v.handleKeyframeRequest(f.media, actions, now)
+		case feedbackFIR:
 			for b := f.blocks; len(b) > 0; b = b[firEntry:] {
-				v.requested(binary.BigEndian.Uint32(b), do, now)
+				v.handleKeyframeRequest(binary.BigEndian.Uint32(b), actions, now)
 			}
 		case feedbackTransport:
-			v.steer(f.transport, do, now)
-		case feedbackEstimate:
+			v.handleTransportFeedback(f.transport, actions, now)
+		case feedbackREMB:
 			if v.link != nil {
-				v.link.input.REMB, do.step = f.bitrate, true
+				v.link.input.REMB, actions.step = f.bitrate, true
 			}
 		}
 		plain = rest
@@ -122,42 +122,42 @@ func (v *Viewer) heed(plain []byte, do *todo, now time.Time) error {
 	return nil
 }
 
-// requested notes a keyframe request for the source that is bound to an outgoing
-// SSRC. Called with Viewer.mu held.
-func (v *Viewer) requested(media uint32, do *todo, now time.Time) {
+// handleKeyframeRequest records a keyframe request for the source bound to an outgoing
+// SSRC. Viewer.mu must be held.
+func (v *Viewer) handleKeyframeRequest(media uint32, actions *rtcpActions, now time.Time) {
 	for i, s := range v.streams {
 		if s.ssrc != media {
 			continue
 		}
 		v.stats.KeyframeRequests++
-		if s.current != nil && i < len(do.ask) {
-			do.ask[i] = s.current.source
+		if s.current != nil && i < len(actions.keyframeSources) {
+			actions.keyframeSources[i] = s.current.source
 		}
 		if s.takeReplay(now) {
-			do.replay = s.lostStart
+			actions.replay = s.lostStart
 		}
 		return
 	}
 }
 
-// steer gives transport-wide feedback to the link and the catch-up that it tells of.
-// Called with Viewer.mu held.
-func (v *Viewer) steer(f transportFeedback, do *todo, now time.Time) {
+// handleTransportFeedback passes transport-wide feedback to the link and to any running
+// catch-up. Viewer.mu must be held.
+func (v *Viewer) handleTransportFeedback(f transportFeedback, actions *rtcpActions, now time.Time) {
 	for i, s := range v.streams {
 		var r linkReport
 		var ok, resync bool
 		catching := s.catchup != nil && s.catchup.log != nil && s.catchup.running
-		if l := s.linkOf(); l != nil {
+		if l := s.adaptedLink(); l != nil {
 			r, ok, resync = l.feedback(f)
-			do.step = true
+			actions.step = true
 		} else if catching {
 			r, ok = s.catchup.log.report(f)
 		}
 		if ok && catching {
 			s.catchup.control.observe(r, now)
 		}
-		if resync && s.current != nil && i < len(do.ask) {
-			do.ask[i] = s.current.source
+		if resync && s.current != nil && i < len(actions.keyframeSources) {
+			actions.keyframeSources[i] = s.current.source
 		}
 	}
 }

@@ -26,7 +26,7 @@ func TestKeyframeRequests(t *testing.T) {
 		{"unknown SSRC", &rtcp.PictureLossIndication{MediaSSRC: 4711}, 0},
 		{"nothing bound", &rtcp.PictureLossIndication{MediaSSRC: audioSSRC}, 0},
 	} {
-		if err := v.HandleRTCP(far.seal(tc.pkt)); err != nil {
+		if err := v.HandleRTCP(far.encrypt(tc.pkt)); err != nil {
 			t.Errorf("%s: %v", tc.name, err)
 		}
 		if got := src.asked() - before; got != tc.want {
@@ -56,7 +56,7 @@ func TestReceiverReports(t *testing.T) {
 			{SSRC: audioSSRC, TotalLost: 3, FractionLost: 255},
 			{SSRC: 4711, TotalLost: 1000},
 		}}
-		if err := v.HandleRTCP(far.seal(rr, &rtcp.ReceiverEstimatedMaximumBitrate{Bitrate: 1e6, SSRCs: []uint32{videoSSRC}})); err != nil {
+		if err := v.HandleRTCP(far.encrypt(rr, &rtcp.ReceiverEstimatedMaximumBitrate{Bitrate: 1e6, SSRCs: []uint32{videoSSRC}})); err != nil {
 			t.Fatal(err)
 		}
 		st := v.Stats()
@@ -71,7 +71,7 @@ func TestReceiverReports(t *testing.T) {
 		rr = &rtcp.ReceiverReport{SSRC: 1, Reports: []rtcp.ReceptionReport{
 			{SSRC: videoSSRC, TotalLost: 0xffffff, LastSenderReport: uint32(sr.NTPTime>>16) + 1<<20},
 		}}
-		if err := v.HandleRTCP(far.seal(rr)); err != nil {
+		if err := v.HandleRTCP(far.encrypt(rr)); err != nil {
 			t.Fatal(err)
 		}
 		if got := v.Stats(); got.Lost != 15 || got.RTT != st.RTT {
@@ -85,7 +85,7 @@ func TestRTCPRefused(t *testing.T) {
 	for _, tc := range profiles {
 		t.Run(tc.name, func(t *testing.T) {
 			_, v, far := start(t, tc.profile, defaultStreams())
-			good := far.seal(&rtcp.PictureLossIndication{SenderSSRC: 1, MediaSSRC: videoSSRC})
+			good := far.encrypt(&rtcp.PictureLossIndication{SenderSSRC: 1, MediaSSRC: videoSSRC})
 			forged := bytes.Clone(good)
 			forged[len(forged)-1] ^= 1
 			malformed, err := (&rtcp.PictureLossIndication{SenderSSRC: 1, MediaSSRC: videoSSRC}).Marshal()
@@ -154,7 +154,7 @@ func TestRTCPCipherAgreesWithPion(t *testing.T) {
 				}
 				for _, at := range []uint32{uint32(index) + 1, 0x12345678, 0x7fffffff} {
 					room := append(make([]byte, 0, bufferSize), plain...)
-					sealed := ours.sealRTCP(room, at)
+					sealed := ours.encryptRTCP(room, at)
 					if &sealed[0] != &room[0] || len(sealed) > len(plain)+rtcpOverhead {
 						t.Errorf("index %#x: got %d bytes of %d, want them in place", at, len(sealed), len(plain))
 					}
@@ -166,13 +166,13 @@ func TestRTCPCipherAgreesWithPion(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				got, at, err := ours.openRTCP(bytes.Clone(sealed))
+				got, at, err := ours.decryptRTCP(bytes.Clone(sealed))
 				if err != nil || at != uint32(index)+1 || !bytes.Equal(got, plain) {
 					t.Errorf("got %x, index %d, %v", got, at, err)
 				}
 				for i := range sealed { // every bit counts
 					sealed[i] ^= 0x10
-					if _, _, err := ours.openRTCP(bytes.Clone(sealed)); err == nil {
+					if _, _, err := ours.decryptRTCP(bytes.Clone(sealed)); err == nil {
 						t.Errorf("byte %d changed: got no error", i)
 					}
 					sealed[i] ^= 0x10
@@ -214,25 +214,25 @@ func TestReplayWindow(t *testing.T) {
 func TestRTCPSendersAreBounded(t *testing.T) {
 	_, v, far := start(t, gcm, defaultStreams())
 	for ssrc := range uint32(maxSenders) {
-		if err := v.HandleRTCP(far.seal(&rtcp.ReceiverReport{SSRC: ssrc})); err != nil {
+		if err := v.HandleRTCP(far.encrypt(&rtcp.ReceiverReport{SSRC: ssrc})); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := v.HandleRTCP(far.seal(&rtcp.ReceiverReport{SSRC: 1000})); !errors.Is(err, errManySenders) {
+	if err := v.HandleRTCP(far.encrypt(&rtcp.ReceiverReport{SSRC: 1000})); !errors.Is(err, errManySenders) {
 		t.Errorf("got %v, want %v", err, errManySenders)
 	}
-	if err := v.HandleRTCP(far.seal(&rtcp.ReceiverReport{SSRC: 0})); err != nil {
+	if err := v.HandleRTCP(far.encrypt(&rtcp.ReceiverReport{SSRC: 0})); err != nil {
 		t.Errorf("a known sender: %v", err)
 	}
 }
 
 func TestRTCPBeforeStartAndAfterStop(t *testing.T) {
 	plane, v, far := start(t, gcm, defaultStreams())
-	if err := plane.NewViewer(ViewerConfig{}).HandleRTCP(far.seal(&rtcp.ReceiverReport{})); !errors.Is(err, errNoKeys) {
+	if err := plane.NewViewer(ViewerConfig{}).HandleRTCP(far.encrypt(&rtcp.ReceiverReport{})); !errors.Is(err, errNoKeys) {
 		t.Errorf("before Start: got %v, want %v", err, errNoKeys)
 	}
 	v.Stop()
-	if err := v.HandleRTCP(far.seal(&rtcp.ReceiverReport{})); !errors.Is(err, ErrClosed) {
+	if err := v.HandleRTCP(far.encrypt(&rtcp.ReceiverReport{})); !errors.Is(err, ErrClosed) {
 		t.Errorf("after Stop: got %v, want %v", err, ErrClosed)
 	}
 }

@@ -37,7 +37,7 @@ func startTo(t testing.TB, to PacketWriter, profile srtp.ProtectionProfile) (*Pl
 	v.Stream("audio").Bind(sound, audioFormat, nil)
 	v.Stream("audio").Write(sound.packet(base, 0, "s"))
 	far.plane = plane
-	plane.settle()
+	plane.flushQueue()
 	return plane, v, far
 }
 
@@ -71,15 +71,15 @@ func repeatable(t testing.TB, profile srtp.ProtectionProfile, packets []rtcp.Pac
 	for i := range uint16(30) {
 		s.catchup.log.sent(i, 1000, now.Add(time.Duration(i)*time.Millisecond))
 	}
-	sealed := far.seal(packets...)
+	sealed := far.encrypt(packets...)
 	datagram := make([]byte, len(sealed))
 	return v, func() {
 		copy(datagram, sealed)
-		for i := range v.open.senders {
-			v.open.senders[i] = replayWindow{ssrc: v.open.senders[i].ssrc}
+		for i := range v.rtcpIn.senders {
+			v.rtcpIn.senders[i] = replayWindow{ssrc: v.rtcpIn.senders[i].ssrc}
 		}
-		if s.answers != nil {
-			*s.answers = answers{}
+		if s.retransmits != nil {
+			*s.retransmits = retransmitLog{}
 		}
 		v.repair.start(now)
 		v.plane.count.retransmitted.Store(0)
@@ -115,13 +115,13 @@ func TestRefusedRTCPAllocations(t *testing.T) {
 	for _, tc := range profiles {
 		t.Run(tc.name, func(t *testing.T) {
 			_, v, far := startTo(t, nowhere{}, tc.profile)
-			forged := far.seal(&rtcp.PictureLossIndication{SenderSSRC: 1, MediaSSRC: videoSSRC})
+			forged := far.encrypt(&rtcp.PictureLossIndication{SenderSSRC: 1, MediaSSRC: videoSSRC})
 			forged[len(forged)-1] ^= 1
 			malformed := far.sealRaw([]byte{0x81, typeReceiverReport, 0, 1, 0, 0, 0, 1})
 			datagram := make([]byte, max(len(forged), len(malformed)))
 			for name, sealed := range map[string][]byte{"forged": forged, "malformed": malformed, "short": forged[:9]} {
 				got := testing.AllocsPerRun(200, func() {
-					v.open.senders = v.open.senders[:0] // whatever was seen of it
+					v.rtcpIn.senders = v.rtcpIn.senders[:0] // whatever was seen of it
 					if v.HandleRTCP(datagram[:copy(datagram, sealed)]) == nil {
 						t.Fatalf("%s: got no error", name)
 					}

@@ -7,29 +7,29 @@ import "encoding/binary"
 
 const (
 	sdesCNAME = 1
-	// maxCNAME is what the length of an SDES item can tell.
+	// maxCNAME is the maximum length of an SDES item.
 	maxCNAME = 255
-	// maxCompound bounds the compounds that are sent: sender reports of two
-	// streams, and who they are.
+	// maxCompound is the maximum size of an outgoing compound packet: sender reports
+	// and SDES for two streams.
 	maxCompound = maxStreams*(reportSender+10+maxCNAME) + commonHeader + maxStreams*8
 )
 
-// appendCommonHeader begins a packet whose length patchLength sets.
+// appendCommonHeader starts a packet. patchLength fills in its length later.
 func appendCommonHeader(b []byte, count int, kind uint8) []byte {
 	return append(b, 0x80|uint8(count), kind, 0, 0)
 }
 
-// patchLength sets the length of the packet that begins at start and ends b.
+// patchLength sets the length field of the packet b[start:].
 func patchLength(b []byte, start int) []byte {
 	binary.BigEndian.PutUint16(b[start+2:], uint16((len(b)-start)/4-1))
 	return b
 }
 
-// senderReport is what a stream says of itself (RFC 3550 section 6.4.1).
+// senderReport is the sender information of RFC 3550 section 6.4.1.
 type senderReport struct {
 	ssrc            uint32
 	ntp             uint64
-	timestamp       uint32 // RTP, of the same moment
+	timestamp       uint32 // RTP timestamp corresponding to ntp
 	packets, octets uint32 // sent so far
 }
 
@@ -46,8 +46,8 @@ func appendSenderReport(b []byte, r senderReport) []byte {
 	return patchLength(b, start)
 }
 
-// appendEmptyReport appends a receiver report of nothing, for compounds that must
-// begin with a report and have none (RFC 3550 section 6.1).
+// appendEmptyReport appends an empty receiver report, because a compound packet must
+// start with a report (RFC 3550 section 6.1).
 func appendEmptyReport(b []byte, ssrc uint32) []byte {
 	start := len(b)
 	b = appendCommonHeader(b, 0, typeReceiverReport)
@@ -55,17 +55,17 @@ func appendEmptyReport(b []byte, ssrc uint32) []byte {
 	return patchLength(b, start)
 }
 
-// appendDescription appends one source description for up to 31 SSRCs of one
-// CNAME (RFC 3550 section 6.5), which is cut to what fits.
-func appendDescription(b []byte, cname string, ssrcs []uint32) []byte {
+// appendSDES appends an SDES packet for up to 31 SSRCs with one CNAME (RFC 3550 section
+// 6.5), truncated to maxCNAME.
+func appendSDES(b []byte, cname string, ssrcs []uint32) []byte {
 	start := len(b)
 	cname = cname[:min(len(cname), maxCNAME)]
-	b = appendCommonHeader(b, len(ssrcs), typeDescription)
+	b = appendCommonHeader(b, len(ssrcs), typeSDES)
 	for _, ssrc := range ssrcs {
 		b = binary.BigEndian.AppendUint32(b, ssrc)
 		b = append(b, sdesCNAME, uint8(len(cname)))
 		b = append(b, cname...)
-		for { // one zero at least ends the items, and fills the word
+		for { // terminate the item list and pad to a word boundary
 			b = append(b, 0)
 			if (len(b)-start)%4 == 0 {
 				break
@@ -75,10 +75,10 @@ func appendDescription(b []byte, cname string, ssrcs []uint32) []byte {
 	return patchLength(b, start)
 }
 
-// appendGoodbye appends a BYE of up to 31 SSRCs (RFC 3550 section 6.6).
-func appendGoodbye(b []byte, ssrcs []uint32) []byte {
+// appendBye appends a BYE of up to 31 SSRCs (RFC 3550 section 6.6).
+func appendBye(b []byte, ssrcs []uint32) []byte {
 	start := len(b)
-	b = appendCommonHeader(b, len(ssrcs), typeGoodbye)
+	b = appendCommonHeader(b, len(ssrcs), typeBye)
 	for _, ssrc := range ssrcs {
 		b = binary.BigEndian.AppendUint32(b, ssrc)
 	}

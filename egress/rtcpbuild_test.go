@@ -25,14 +25,14 @@ func TestBuiltRTCPAgreesWithPion(t *testing.T) {
 			SSRC: report.ssrc, NTPTime: report.ntp, RTPTime: report.timestamp, PacketCount: report.packets, OctetCount: report.octets,
 		}},
 		{"empty report", appendEmptyReport(nil, 7), &rtcp.ReceiverReport{SSRC: 7}},
-		{"goodbye", appendGoodbye(nil, []uint32{1, 0xffffffff}), &rtcp.Goodbye{Sources: []uint32{1, 0xffffffff}}},
-		{"too long a name", appendDescription(nil, strings.Repeat("n", 300), []uint32{1}), &rtcp.SourceDescription{
+		{"goodbye", appendBye(nil, []uint32{1, 0xffffffff}), &rtcp.Goodbye{Sources: []uint32{1, 0xffffffff}}},
+		{"too long a name", appendSDES(nil, strings.Repeat("n", 300), []uint32{1}), &rtcp.SourceDescription{
 			Chunks: []rtcp.SourceDescriptionChunk{chunk(1, strings.Repeat("n", maxCNAME))},
 		}},
 	}
 	for n := range 9 { // every filling
 		cname := strings.Repeat("c", n)
-		tests = append(tests, test{"description of " + cname, appendDescription(nil, cname, []uint32{1, 0xfedcba98}), &rtcp.SourceDescription{
+		tests = append(tests, test{"description of " + cname, appendSDES(nil, cname, []uint32{1, 0xfedcba98}), &rtcp.SourceDescription{
 			Chunks: []rtcp.SourceDescriptionChunk{chunk(1, cname), chunk(0xfedcba98, cname)},
 		}})
 	}
@@ -54,7 +54,7 @@ func TestBuiltRTCPIsBounded(t *testing.T) {
 		long = appendSenderReport(long, senderReport{})
 	}
 	name := strings.Repeat("n", 1000)
-	long = appendDescription(long, name, make([]uint32, maxStreams))
+	long = appendSDES(long, name, make([]uint32, maxStreams))
 	if len(long) > maxCompound || maxCompound+rtcpOverhead > bufferSize {
 		t.Errorf("got %d bytes, want at most %d, and that to fit %d with the tag", len(long), maxCompound, bufferSize)
 	}
@@ -67,14 +67,14 @@ func TestReportsTogether(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			_, v, far := startTo(t, nil, tc.profile)
 			far.take()
-			out := v.plane.borrow(v)
+			out := v.plane.borrowBatch(v)
 			now := time.Now()
 			for range 2 {
 				if !v.report(out, now) {
 					t.Error("the viewer is said to have stopped")
 				}
 			}
-			v.plane.giveBack(out)
+			v.plane.returnBatch(out)
 			got := far.take()
 			if len(got) != 2 {
 				t.Fatalf("got %d datagrams of two times two reports, want 2", len(got))
@@ -99,9 +99,9 @@ func TestReportsTogether(t *testing.T) {
 			}
 			// One of them alone, once the other is not sent any more.
 			v.Stream("audio").Unbind(v.Stream("audio").current.source)
-			out = v.plane.borrow(v)
+			out = v.plane.borrowBatch(v)
 			v.report(out, now)
-			v.plane.giveBack(out)
+			v.plane.returnBatch(out)
 			got = far.take()
 			if len(got) != 1 || len(got[0].rtcp) != 2 {
 				t.Fatalf("got %v, want one report", got)
@@ -117,7 +117,7 @@ func TestReportAllocations(t *testing.T) {
 	for _, tc := range profiles {
 		t.Run(tc.name, func(t *testing.T) {
 			_, v, _ := startTo(t, nowhere{}, tc.profile)
-			out := newBatch(v.shard.socket, &v.plane.count, answerArena, answerMessages)
+			out := newBatch(v.shard.socket, &v.plane.count, pooledArena, pooledMessages)
 			now := time.Now()
 			got := testing.AllocsPerRun(200, func() {
 				v.report(out, now)
@@ -137,7 +137,7 @@ func BenchmarkReport(b *testing.B) {
 	for _, tc := range profiles {
 		b.Run(tc.name, func(b *testing.B) {
 			_, v, _ := startTo(b, nowhere{}, tc.profile)
-			out := newBatch(v.shard.socket, &v.plane.count, answerArena, answerMessages)
+			out := newBatch(v.shard.socket, &v.plane.count, pooledArena, pooledMessages)
 			now := time.Now()
 			b.ReportAllocs()
 			for b.Loop() {

@@ -5,13 +5,13 @@ import (
 	"math/bits"
 )
 
-// RTCP packet types (RFC 3550 section 12.1, RFC 4585 section 6.1) and the
-// formats of feedback that are known here.
+// RTCP packet types (RFC 3550 section 12.1, RFC 4585 section 6.1) and the supported
+// feedback formats.
 const (
 	typeSenderReport   = 200
 	typeReceiverReport = 201
-	typeDescription    = 202
-	typeGoodbye        = 203
+	typeSDES           = 202
+	typeBye            = 203
 	typeTransport      = 205
 	typePayload        = 206
 
@@ -33,52 +33,52 @@ const (
 	rembHeader     = 20
 )
 
-// malformed is why an authentic RTCP packet is not acted upon.
-type malformed string
+// malformedError describes why an authenticated RTCP packet could not be parsed.
+type malformedError string
 
 // Error implements error.
-func (m malformed) Error() string { return "egress: malformed RTCP: " + string(m) }
+func (m malformedError) Error() string { return "egress: malformed RTCP: " + string(m) }
 
 const (
-	errEmpty          = malformed("nothing in it")
-	errShortHeader    = malformed("too short for a header")
-	errVersion        = malformed("the version is not 2")
-	errLength         = malformed("longer than the datagram")
-	errPadding        = malformed("more padding than there is room for, or none")
-	errReport         = malformed("report too short for its blocks")
-	errNACK           = malformed("NACK without a sequence number")
-	errPLI            = malformed("PLI too short")
-	errFIR            = malformed("FIR of no whole entries")
-	errREMB           = malformed("REMB of another length than its SSRCs, or for a media SSRC")
-	errTransportShort = malformed("transport-wide feedback shorter than what it tells of")
+	errEmpty          = malformedError("empty datagram")
+	errShortHeader    = malformedError("too short for a header")
+	errVersion        = malformedError("the version is not 2")
+	errLength         = malformedError("longer than the datagram")
+	errPadding        = malformedError("invalid padding length")
+	errReport         = malformedError("report too short for its blocks")
+	errNACK           = malformedError("NACK without a sequence number")
+	errPLI            = malformedError("PLI too short")
+	errFIR            = malformedError("FIR with missing or truncated entries")
+	errREMB           = malformedError("REMB with a wrong length or a nonzero media SSRC")
+	errTransportShort = malformedError("truncated transport-wide feedback")
 )
 
-// feedbackKind is what a packet of a compound is to a sender.
+// feedbackKind classifies an RTCP packet from a viewer.
 type feedbackKind uint8
 
 const (
 	feedbackNone feedbackKind = iota // skipped
 	feedbackReports
-	feedbackLost
-	feedbackPicture // PLI
-	feedbackIntra   // FIR
+	feedbackNACK
+	feedbackPLI
+	feedbackFIR
 	feedbackTransport
-	feedbackEstimate // REMB
+	feedbackREMB
 )
 
-// feedback is one RTCP packet of a compound, checked but not unpacked. It refers
-// to the packet.
+// feedback is one RTCP packet, validated but not unpacked. Its slices point into the
+// datagram.
 type feedback struct {
 	kind      feedbackKind
-	media     uint32 // SSRC, of feedbackLost and feedbackPicture
+	media     uint32 // SSRC, for feedbackNACK and feedbackPLI
 	blocks    []byte // whole report blocks, NACK pairs or FIR entries
 	transport transportFeedback
-	bitrate   int64 // of feedbackEstimate, bit/s
+	bitrate   int64 // in bit/s, for feedbackREMB
 }
 
-// nextFeedback reads the first packet of a compound, or of a datagram of reduced
-// size (RFC 5506), and returns what follows it. Types and formats that do not
-// matter to a sender are skipped.
+// nextFeedback parses the first packet of a compound or reduced-size (RFC 5506)
+// datagram and returns the remainder. Packets that are irrelevant to a sender yield
+// feedbackNone.
 func nextFeedback(b []byte) (f feedback, rest []byte, err error) {
 	if len(b) < commonHeader {
 		return f, nil, errShortHeader
@@ -92,8 +92,8 @@ func nextFeedback(b []byte) (f feedback, rest []byte, err error) {
 	}
 	packet, rest := b[:n], b[n:]
 	if packet[0]&0x20 != 0 {
-		// RFC 3550 section 6.4.1. That the count is a multiple of four is not
-		// asked for: transport-wide feedback is filled up by one to three bytes.
+		// RFC 3550 section 6.4.1. The count need not be a multiple of four, because
+		// transport-wide feedback is padded by one to three bytes.
 		padding := int(packet[n-1])
 		if padding == 0 || padding > n-commonHeader {
 			return f, nil, errPadding
@@ -118,7 +118,7 @@ func parseFeedback(b []byte) (f feedback, err error) {
 			if len(b) < feedbackHeader+nackPair {
 				return f, errNACK
 			}
-			f = feedback{kind: feedbackLost, media: binary.BigEndian.Uint32(b[8:])}
+			f = feedback{kind: feedbackNACK, media: binary.BigEndian.Uint32(b[8:])}
 			f.blocks = b[feedbackHeader : len(b)-len(b)%nackPair]
 		case formatTransportCC:
 			f.kind = feedbackTransport
@@ -130,12 +130,12 @@ func parseFeedback(b []byte) (f feedback, err error) {
 			if len(b) < feedbackHeader {
 				return f, errPLI
 			}
-			f = feedback{kind: feedbackPicture, media: binary.BigEndian.Uint32(b[8:])}
+			f = feedback{kind: feedbackPLI, media: binary.BigEndian.Uint32(b[8:])}
 		case formatFIR: // RFC 5104 section 4.3.1.1: the media SSRC is in the entries
 			if len(b) < feedbackHeader+firEntry || (len(b)-feedbackHeader)%firEntry != 0 {
 				return f, errFIR
 			}
-			f = feedback{kind: feedbackIntra, blocks: b[feedbackHeader:]}
+			f = feedback{kind: feedbackFIR, blocks: b[feedbackHeader:]}
 		case formatApplication:
 			return parseREMB(b)
 		}
@@ -143,8 +143,8 @@ func parseFeedback(b []byte) (f feedback, err error) {
 	return f, err
 }
 
-// parseReports reads the report blocks that begin at an offset; extensions of a
-// profile may follow them (RFC 3550 section 6.4.3).
+// parseReports parses count report blocks at b[start:]. Profile-specific extensions may
+// follow them (RFC 3550 section 6.4.3).
 func parseReports(b []byte, start, count int) (feedback, error) {
 	end := start + count*reportBlock
 	if end > len(b) {
@@ -156,18 +156,17 @@ func parseReports(b []byte, start, count int) (feedback, error) {
 // parseREMB reads a receiver's estimate (draft-alvestrand-rmcat-remb-03 section 2.2).
 func parseREMB(b []byte) (f feedback, err error) {
 	if len(b) < feedbackHeader+4 || string(b[feedbackHeader:feedbackHeader+4]) != "REMB" {
-		return f, nil // of another application
+		return f, nil // other application-layer feedback
 	}
 	if len(b) < rembHeader || len(b) != rembHeader+4*int(b[16]) || binary.BigEndian.Uint32(b[8:]) != 0 {
 		return f, errREMB
 	}
 	const maxExponent = 30 // more than any link, and far from overflowing
 	mantissa := int64(binary.BigEndian.Uint32(b[16:]) & (1<<18 - 1))
-	return feedback{kind: feedbackEstimate, bitrate: mantissa << min(b[17]>>2, maxExponent)}, nil
+	return feedback{kind: feedbackREMB, bitrate: mantissa << min(b[17]>>2, maxExponent)}, nil
 }
 
-// receptionReport is a report block, as far as it is used (RFC 3550 section
-// 6.4.1).
+// receptionReport holds the fields of a report block (RFC 3550 section 6.4.1).
 type receptionReport struct {
 	ssrc         uint32
 	fractionLost uint8
@@ -178,7 +177,7 @@ type receptionReport struct {
 	delay        uint32 // since then, in 1/65536 s
 }
 
-// readReport reads the report block that b begins with.
+// readReport parses the report block at the start of b.
 func readReport(b []byte) receptionReport {
 	b = b[:reportBlock]
 	return receptionReport{
@@ -192,14 +191,14 @@ func readReport(b []byte) receptionReport {
 	}
 }
 
-// nackPairs walks the sequence numbers of a NACK (RFC 4585 section 6.2.1).
+// nackPairs iterates over the sequence numbers of a NACK (RFC 4585 section 6.2.1).
 type nackPairs struct {
 	pairs []byte
 	seq   uint16
-	mask  uint32 // what is left of the present pair: bit n is seq+n
+	mask  uint32 // remaining bits of the current pair; bit n is seq+n
 }
 
-// next returns the next sequence number; false when there is none.
+// next returns the next sequence number, or false at the end.
 func (n *nackPairs) next() (uint16, bool) {
 	if n.mask == 0 {
 		if len(n.pairs) < nackPair {

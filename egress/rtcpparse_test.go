@@ -110,7 +110,7 @@ func (o oracle) compare(t *testing.T, f feedback, err error) {
 	)
 	switch f.kind {
 	case feedbackNone, feedbackTransport:
-	case feedbackEstimate:
+	case feedbackREMB:
 		if f.bitrate != 0 && o.bitrate < 1e9 && float32(f.bitrate) != o.bitrate { // pion misreads 0
 			t.Errorf("got %d bit/s, want %v", f.bitrate, o.bitrate)
 		}
@@ -118,15 +118,15 @@ func (o oracle) compare(t *testing.T, f feedback, err error) {
 		for b := f.blocks; len(b) > 0; b = b[reportBlock:] {
 			reports = append(reports, readReport(b))
 		}
-	case feedbackLost:
+	case feedbackNACK:
 		media = []uint32{f.media}
 		pairs := nackPairs{pairs: f.blocks}
 		for seq, ok := pairs.next(); ok; seq, ok = pairs.next() {
 			lost = append(lost, seq)
 		}
-	case feedbackPicture:
+	case feedbackPLI:
 		media = []uint32{f.media}
-	case feedbackIntra:
+	case feedbackFIR:
 		for b := f.blocks; len(b) > 0; b = b[firEntry:] {
 			media = append(media, binary.BigEndian.Uint32(b))
 		}
@@ -181,9 +181,9 @@ func compareTransport(t *testing.T, f transportFeedback, cc *rtcp.TransportLayer
 // anything say it directly.
 type inTheClear struct{ index uint32 }
 
-func (*inTheClear) sealRTCP(plain []byte, _ uint32) []byte { return plain }
+func (*inTheClear) encryptRTCP(plain []byte, _ uint32) []byte { return plain }
 
-func (c *inTheClear) openRTCP(datagram []byte) ([]byte, uint32, error) {
+func (c *inTheClear) decryptRTCP(datagram []byte) ([]byte, uint32, error) {
 	if len(datagram) < rtcpHeader {
 		return nil, 0, errShortRTCP
 	}
@@ -206,7 +206,7 @@ func FuzzFeedback(f *testing.F) {
 	f.Add([]byte{0xa0 | 1, 205, 0, 3, 0, 0, 0, 1, 0, 0, 0, 1, 0, 4})   // cut
 	f.Add([]byte{0x8f, 206, 0, 3, 0, 0, 0, 1, 0, 0, 0, 1, 1, 2, 3, 4}) // another application
 	_, v, _ := startTo(f, nowhere{}, gcm)
-	v.open.cipher = &inTheClear{}
+	v.rtcpIn.cipher = &inTheClear{}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if len(b) > bufferSize {
 			return
@@ -235,7 +235,7 @@ func FuzzFeedback(f *testing.F) {
 			}
 			rest = next
 		}
-		v.open.senders = nil
+		v.rtcpIn.senders = nil
 		asked := v.Stats().NACKs
 		err := v.HandleRTCP(slices.Clone(b))
 		if want := whole && len(b) >= rtcpHeader; (err == nil) != want {

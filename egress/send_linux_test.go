@@ -48,7 +48,7 @@ func batching(t testing.TB, viewers, run int, fill func(viewer int, b []byte) in
 	return func() {
 		viewer := n / run % viewers
 		n++
-		room := batch.room()
+		room := batch.reserve()
 		batch.add(to[viewer], fill(viewer, room))
 	}, batch
 }
@@ -101,7 +101,7 @@ func sealing(t testing.TB, name string, viewers, size int) func(viewer int, b []
 	index := uint64(0)
 	return func(viewer int, b []byte) int {
 		index++
-		return all[viewer].seal(b, rtpHeader, payload, 1, index)
+		return all[viewer].encrypt(b, rtpHeader, payload, 1, index)
 	}
 }
 

@@ -6,45 +6,44 @@ import (
 )
 
 const (
-	// A sendLog begins with room for as many packets as are in flight in the
-	// first reports' time of a usual catch-up; each doubling is for a faster or
-	// longer way. At most it remembers 0.8 s of 50 Mbit/s, or a whole probe.
+	// A sendLog starts with room for the packets that a typical catch-up has in flight
+	// before the first reports, and doubles for faster or longer paths. The maximum
+	// holds 0.8 s at 50 Mbit/s, or a whole probe.
 	minSendLog = 64
 	maxSendLog = 4096
-	// reportWait is how long a packet is waited for to be reported before its
-	// place is needed more for another.
+	// reportWait is how long an unreported entry is kept before it may be overwritten.
 	reportWait = time.Second
 )
 
-// sendLog remembers when the packets with a transport-wide sequence number were
-// sent, and turns what the viewer reports of them into a linkReport.
+// sendLog records the send times of packets with transport-wide sequence numbers and
+// converts the viewer's feedback into a linkReport.
 type sendLog struct {
-	entries []sentPacket // by sequence number; a power of two
-	began   time.Time
-	latest  time.Duration // when the newest was sent, since began
+	entries []sentPacket // indexed by sequence number; the length is a power of two
+	start   time.Time
+	latest  time.Duration // send time of the newest packet, since start
 	next    uint16        // after the newest number sent
 	count   int           // entries in use
 
-	// Of the reports so far. Arrivals are on the viewer's clock.
-	base        time.Duration // least of arrival minus sending
-	based       bool
+	// State from the reports so far. Arrival times are on the viewer's clock.
+	base        time.Duration // minimum one-way delay
+	hasBase     bool
 	reference   int32 // reference time of the first report
 	lastArrival time.Duration
 }
 
 // sentPacket is an entry of a sendLog.
 type sentPacket struct {
-	at   uint32 // low bits of the microseconds since sendLog.began
-	size uint16
-	told bool // the viewer has reported it as received
+	at    uint32 // low bits of the microseconds since sendLog.start
+	size  uint16
+	acked bool // the viewer has reported it as received
 }
 
-// sent notes a packet; the numbers are consecutive.
+// sent records a packet. Sequence numbers must be consecutive.
 func (l *sendLog) sent(seq uint16, size int, now time.Time) {
-	if l.began.IsZero() {
-		l.began = now
+	if l.start.IsZero() {
+		l.start = now
 	}
-	l.latest = max(l.latest, now.Sub(l.began)) // who answers a NACK has another now than the shard
+	l.latest = max(l.latest, now.Sub(l.start)) // NACK handlers and the shard read the clock separately
 	l.next = seq + 1
 	if l.count == len(l.entries) {
 		l.grow(seq)
@@ -53,15 +52,14 @@ func (l *sendLog) sent(seq uint16, size int, now time.Time) {
 	*l.entry(seq) = sentPacket{at: uint32(l.latest.Microseconds()), size: uint16(size)}
 }
 
-// grow doubles the room if the entry that would make place for a number may
-// still be told of.
+// grow doubles the log if the entry that seq would overwrite may still be reported.
 func (l *sendLog) grow(seq uint16) {
 	n := max(minSendLog, 2*len(l.entries))
 	if n > maxSendLog {
 		return
 	}
 	if len(l.entries) > 0 {
-		if e := l.entry(seq); e.told || l.latest-l.sentAt(e) > reportWait {
+		if e := l.entry(seq); e.acked || l.latest-l.sentAt(e) > reportWait {
 			return
 		}
 	}
@@ -73,16 +71,16 @@ func (l *sendLog) grow(seq uint16) {
 	l.entries = entries
 }
 
-// entry is where a number has its place.
+// entry returns the slot for seq.
 func (l *sendLog) entry(seq uint16) *sentPacket { return &l.entries[int(seq)&(len(l.entries)-1)] }
 
-// sentAt is when a packet was sent, since began.
+// sentAt returns the send time of e, since start.
 func (l *sendLog) sentAt(e *sentPacket) time.Duration {
 	ago := uint32(l.latest.Microseconds()) - e.at
 	return l.latest.Truncate(time.Microsecond) - time.Duration(ago)*time.Microsecond
 }
 
-// find returns the entry of a number, nil when it is not one that was sent.
+// find returns the entry for seq, or nil if it is not in the log.
 func (l *sendLog) find(seq uint16) *sentPacket {
 	if age := int(l.next - 1 - seq); age >= l.count {
 		return nil
@@ -90,9 +88,10 @@ func (l *sendLog) find(seq uint16) *sentPacket {
 	return l.entry(seq)
 }
 
-// untold counts the numbers of a run of n that were sent and not reported as
-// received. A datagram can tell of millions that never were.
-func (l *sendLog) untold(seq uint16, n int) (count int) {
+// countUnacked returns how many of the n sequence numbers from seq were sent and not
+// acknowledged. It skips ranges that were never sent, of which a datagram can list
+// millions.
+func (l *sendLog) countUnacked(seq uint16, n int) (count int) {
 	for n > 0 {
 		if e := l.find(seq); e == nil {
 			gap := int(l.next - uint16(l.count) - seq) // to the oldest one
@@ -101,7 +100,7 @@ func (l *sendLog) untold(seq uint16, n int) (count int) {
 			}
 			seq, n = seq+uint16(gap), n-gap
 			continue
-		} else if !e.told {
+		} else if !e.acked {
 			count++
 		}
 		seq, n = seq+1, n-1
@@ -109,22 +108,23 @@ func (l *sendLog) untold(seq uint16, n int) (count int) {
 	return count
 }
 
-// delaySamples is over how many of the newest packets the least delay is taken:
-// packets sent in one tick queue behind each other on any link.
+// delaySamples is the number of newest packets over which the minimum delay is taken,
+// because packets sent in one tick queue behind each other on any link.
 const delaySamples = 5
 
-// report digests a feedback packet; false when it tells of no packet that is
-// remembered and new.
+// report processes a feedback packet. It returns false if that acknowledges no new
+// packet in the log.
 func (l *sendLog) report(f transportFeedback) (r linkReport, ok bool) {
-	return l.digest(f, func(_, _ time.Duration, _ uint16) {})
+	return l.process(f, func(_, _ time.Duration, _ uint16) {})
 }
 
-// digest is report, and calls arrived for each of those packets.
-func (l *sendLog) digest(f transportFeedback, arrived func(sent, arrival time.Duration, size uint16)) (r linkReport, ok bool) {
-	if !l.based {
+// process is like report but also calls arrived for each newly acknowledged packet.
+func (l *sendLog) process(f transportFeedback, arrived func(sent, arrival time.Duration, size uint16)) (r linkReport, ok bool) {
+	if !l.hasBase {
 		l.reference = f.reference
 	}
-	// 24 bits of 64 ms, sign-extended: right over the wrap.
+	// The reference time has 24 bits in units of 64 ms. Sign extension handles the
+	// wrap.
 	origin := time.Duration((f.reference-l.reference)<<8>>8) * 64 * time.Millisecond
 	var (
 		delays [delaySamples]time.Duration
@@ -133,20 +133,20 @@ func (l *sendLog) digest(f transportFeedback, arrived func(sent, arrival time.Du
 		start  = l.lastArrival
 		newest time.Duration
 	)
-	fresh := !l.based
-	missing := func(seq uint16, n int) { r.lost += l.untold(seq, n) }
+	fresh := !l.hasBase
+	missing := func(seq uint16, n int) { r.lost += l.countUnacked(seq, n) }
 	f.each(missing, func(seq uint16, arrival time.Duration) {
 		e := l.find(seq)
-		if e == nil || e.told {
+		if e == nil || e.acked {
 			return
 		}
 		arrival += origin
-		e.told = true
+		e.acked = true
 		at := l.sentAt(e)
 		arrived(at, arrival, e.size)
 		delay := arrival - at
-		if !l.based || delay < l.base {
-			l.base, l.based = delay, true
+		if !l.hasBase || delay < l.base {
+			l.base, l.hasBase = delay, true
 		}
 		if fresh && r.received == 0 {
 			first, start = int(e.size), arrival
@@ -160,21 +160,21 @@ func (l *sendLog) digest(f transportFeedback, arrived func(sent, arrival time.Du
 	if r.received == 0 {
 		return r, false
 	}
-	least := delays[0]
+	minDelay := delays[0]
 	for _, d := range delays[:min(r.received, delaySamples)] {
-		least = min(least, d)
+		minDelay = min(minDelay, d)
 	}
-	r.queued = least - l.base
+	r.queued = minDelay - l.base
 	if span := l.lastArrival - start; span >= 5*time.Millisecond {
 		r.acknowledged = float64(bytes-first) * 8 / span.Seconds()
 	}
-	r.newest = l.began.Add(newest)
+	r.newest = l.start.Add(newest)
 	return r, true
 }
 
 // transportFeedback is a transport-wide congestion control feedback packet
-// (draft-holmer-rmcat-transport-wide-cc-extensions-01 section 3.1), checked but
-// not unpacked: a packet of 30 bytes can speak of 65535.
+// (draft-holmer-rmcat-transport-wide-cc-extensions-01 section 3.1). It is validated but
+// not unpacked, because 30 bytes can describe 65535 packets.
 type transportFeedback struct {
 	base      uint16
 	count     int
@@ -220,9 +220,8 @@ func parseTransportFeedback(b []byte) (transportFeedback, error) {
 	return f, nil
 }
 
-// each calls missing for every run of packets that the feedback says did not
-// come, and received for every one that did, in order; arrival counts from the
-// reference time.
+// each calls missing for every run of lost packets and received for every received
+// packet, in order. arrival is relative to the reference time.
 func (f *transportFeedback) each(missing func(seq uint16, n int), received func(seq uint16, arrival time.Duration)) {
 	var arrival time.Duration
 	seq, left, deltas := f.base, f.count, f.deltas
@@ -256,7 +255,7 @@ func (f *transportFeedback) each(missing func(seq uint16, n int), received func(
 	}
 }
 
-// chunkLength is how many packets a status chunk speaks of.
+// chunkLength returns the number of packets that a status chunk covers.
 func chunkLength(chunk uint16) int {
 	switch {
 	case chunk>>15 == 0: // run length
@@ -268,8 +267,8 @@ func chunkLength(chunk uint16) int {
 	}
 }
 
-// chunkSymbol is the status of the packet i of a chunk: 0 not received, 1
-// received with a small delta, 2 with a large or negative one.
+// chunkSymbol returns the status of packet i of a chunk: 0 for not received, 1 for a
+// small delta, and 2 for a large or negative delta.
 func chunkSymbol(chunk uint16, i int) uint16 {
 	switch {
 	case chunk>>15 == 0:
@@ -281,7 +280,7 @@ func chunkSymbol(chunk uint16, i int) uint16 {
 	}
 }
 
-// deltaSize is how many bytes of receive delta a status has. The reserved
+// deltaSize returns the size in bytes of the receive delta for a status. The reserved
 // status 3 has none and counts as not received.
 func deltaSize(symbol uint16) int {
 	if symbol == 3 {

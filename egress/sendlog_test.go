@@ -26,7 +26,7 @@ func TestSendLogGrows(t *testing.T) {
 		for i := range 5000 {
 			l.sent(uint16(63000+i), 1200, epoch.Add(time.Duration(i)*tc.every))
 			if e := l.find(uint16(63000 + i - 50)); tc.told && e != nil {
-				e.told = true
+				e.acked = true
 			}
 			newest := min(i+1, minSendLog)
 			for back := range newest { // what it grew by was kept
@@ -63,13 +63,13 @@ func TestSendLogTimeWraps(t *testing.T) {
 // not walked.
 func TestSendLogMissing(t *testing.T) {
 	l := &sendLog{}
-	if got := l.untold(0, 65535); got != 0 {
+	if got := l.countUnacked(0, 65535); got != 0 {
 		t.Errorf("nothing sent: got %d, want 0", got)
 	}
 	for i := range 100 {
 		l.sent(uint16(65500+i), 100, epoch)
 	}
-	l.find(65510).told = true
+	l.find(65510).acked = true
 	for _, tc := range []struct {
 		seq     uint16
 		n, want int
@@ -84,7 +84,7 @@ func TestSendLogMissing(t *testing.T) {
 		{50, 1000, 14},
 		{0, 65535, 98},
 	} {
-		if got := l.untold(tc.seq, tc.n); got != tc.want {
+		if got := l.countUnacked(tc.seq, tc.n); got != tc.want {
 			t.Errorf("%d packets from %d on: got %d lost, want %d", tc.n, tc.seq, got, tc.want)
 		}
 	}

@@ -10,57 +10,55 @@ import (
 )
 
 const (
-	// holdTime is how long the first packets of a frame wait for the rest of it,
-	// so that they go as one run. Whole frames come in less, and go at once.
+	// holdTime is how long the first packets of a frame wait for the rest, so that they
+	// are sent as one run. Complete frames usually arrive sooner and are sent
+	// immediately.
 	holdTime = time.Millisecond
-	// burstLimit is the longest run of packets that one viewer is sent at once.
-	// What is more than that, a large keyframe, is spread over spreadTicks of
-	// spreadTick: queues on the way hold only so much.
+	// burstLimit is the most packets sent to one viewer at once. A larger burst, such
+	// as a keyframe, is spread over spreadTicks intervals of spreadTick so that it does
+	// not overflow network queues.
 	burstLimit  = 64
 	spreadTick  = time.Millisecond
 	spreadTicks = 4
-	// audioEvery is after how many streams of video it is seen whether audio has
-	// come meanwhile.
+	// audioEvery is the number of video streams served between checks for new audio.
 	audioEvery = 16
 )
 
-// shard is a part of a plane's viewers, with a goroutine that seals and sends
-// what they are to get, and a socket that it is sent by. What is written to
-// streams waits in their queues until the shard comes by.
+// shard serves a subset of a plane's viewers with one socket and one goroutine, which
+// encrypts and sends the packets queued in their streams.
 type shard struct {
 	plane  *Plane
 	socket *socket
 	wake   chan struct{} // capacity 1
-	// viewers is how many belong to the shard.
+	// viewers is the number of viewers assigned to the shard.
 	viewers atomic.Int32
-	// paced is how many streams the pacer visits.
+	// paced is the number of streams in the pacer.
 	paced atomic.Int32
-	// Something is due that has not been taken up yet; some of it is audio.
+	// urgent is set while due packets are waiting, and audio while audio is.
 	urgent, audio atomic.Bool
 	load          loadMeter
-	// backlog is for how long the socket has not been found drained.
+	// backlog is the time since the socket was last found drained.
 	backlog atomic.Int64
 
-	mu      sync.Mutex // guards what follows; taken after every other lock
+	mu      sync.Mutex // guards the fields below; acquired after every other lock
 	waiting [waitKinds]waitList
-	joining []*Stream // began to catch up since the goroutine last looked
-	started []*Viewer // began to be reported to since then
+	joining []*Stream // streams to add to the pacer
+	started []*Viewer // viewers to add to the report wheel
 
-	// owner is held by who does the goroutine's work: it, or a test. It guards
-	// what follows and is taken before any other lock.
-	owner    sync.Mutex
-	out      *batch
-	rest     []*Stream // sent in part
-	restOld  []*Stream // spare
-	restAt   time.Time
-	catching []*Stream
-	paceAt   time.Time
-	reports  reportWheel
-	drained  time.Time // when the socket was last found drained
+	// owner is held while the shard's work runs, on its goroutine or in a test. It
+	// guards the fields below and is acquired before any other lock.
+	owner        sync.Mutex
+	out          *batch
+	partial      []*Stream // streams with the remainder of a burst to send
+	partialSpare []*Stream // reused buffer for partial
+	partialAt    time.Time
+	pacing       []*Stream
+	paceAt       time.Time
+	reports      reportWheel
+	drained      time.Time // when the socket was last found drained
 }
 
-// The lists of a shard: what is due, audio apart, and frames that are not
-// complete.
+// The wait lists of a shard: audio, due video, and incomplete frames.
 const (
 	waitAudio = iota
 	waitDue
@@ -68,12 +66,12 @@ const (
 	waitKinds
 )
 
-// waitList is streams with something in their queues. A stream may stand in two
-// of them, or twice in one: whoever comes second finds its queue empty.
+// waitList holds streams with queued packets. A stream may appear in two lists or twice
+// in one; the later visit finds its queue empty.
 type waitList struct {
 	streams []*Stream
-	since   time.Time // when the first of them was listed; zero: there are none
-	spare   []*Stream // who is being served, between take and the next
+	since   time.Time // when the first stream was added; zero if the list is empty
+	spare   []*Stream // the slice returned by the last take, reused by the next
 }
 
 func newShard(p *Plane, conn PacketWriter) *shard {
@@ -108,8 +106,8 @@ func (sh *shard) run() {
 	}
 }
 
-// work does what is due, and tells when there is something to do again; the zero
-// time: when it is woken. Called with owner held.
+// work performs all due work and returns the next deadline, or the zero time if there
+// is none. owner must be held.
 func (sh *shard) work(now time.Time) (next time.Time) {
 	soonest := func(at time.Time) {
 		if !at.IsZero() && (next.IsZero() || at.Before(next)) {
@@ -132,20 +130,20 @@ func (sh *shard) work(now time.Time) (next time.Time) {
 			sh.flush(waitHeld, now)
 		}
 	}
-	if len(sh.rest) > 0 && !now.Before(sh.restAt) {
-		sh.flushRest(now)
+	if len(sh.partial) > 0 && !now.Before(sh.partialAt) {
+		sh.flushPartial(now)
 	}
-	if len(sh.catching) > 0 && !now.Before(sh.paceAt) {
+	if len(sh.pacing) > 0 && !now.Before(sh.paceAt) {
 		sh.pace(now)
 	}
 	sh.reports.run(now, sh.out)
 	sh.out.flush()
-	sh.load.worked(now, time.Now())
+	sh.load.addWork(now, time.Now())
 
-	if len(sh.rest) > 0 {
-		soonest(sh.restAt)
+	if len(sh.partial) > 0 {
+		soonest(sh.partialAt)
 	}
-	if len(sh.catching) > 0 {
+	if len(sh.pacing) > 0 {
 		soonest(sh.paceAt)
 	}
 	if sh.socket.overflow.active.Load() {
@@ -155,14 +153,15 @@ func (sh *shard) work(now time.Time) (next time.Time) {
 	return next
 }
 
-// adopt takes the streams and viewers that have come. Called with mu held.
+// adopt moves new streams to the pacer and new viewers to the report wheel. mu must be
+// held.
 func (sh *shard) adopt(now time.Time) {
 	if len(sh.joining) > 0 {
-		if len(sh.catching) == 0 {
+		if len(sh.pacing) == 0 {
 			sh.paceAt = now
 		}
-		sh.catching = append(sh.catching, sh.joining...)
-		sh.paced.Store(int32(len(sh.catching)))
+		sh.pacing = append(sh.pacing, sh.joining...)
+		sh.paced.Store(int32(len(sh.pacing)))
 		clear(sh.joining)
 		sh.joining = sh.joining[:0]
 	}
@@ -173,9 +172,9 @@ func (sh *shard) adopt(now time.Time) {
 	sh.started = sh.started[:0]
 }
 
-// list notes that a stream has packets waiting: some that are due, or the
-// beginning of a frame.
-func (sh *shard) list(s *Stream, due bool) {
+// schedule adds a stream with queued packets to a wait list. due is false for an
+// incomplete frame.
+func (sh *shard) schedule(s *Stream, due bool) {
 	kind := waitHeld
 	switch {
 	case s.kind == "audio":
@@ -193,7 +192,7 @@ func (sh *shard) list(s *Stream, due bool) {
 	sh.mu.Unlock()
 	switch kind {
 	case waitHeld:
-		if first { // when to flush it is to be known
+		if first { // the shard must set its timer
 			wake(sh.wake)
 		}
 		return
@@ -205,7 +204,7 @@ func (sh *shard) list(s *Stream, due bool) {
 	}
 }
 
-// take returns the streams of a list, and since when they wait.
+// take empties a wait list and returns its streams and when the first was added.
 func (sh *shard) take(kind int) ([]*Stream, time.Time) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
@@ -215,7 +214,7 @@ func (sh *shard) take(kind int) ([]*Stream, time.Time) {
 	return taken, since
 }
 
-// flush sends what waits in a list, and all audio before and in between.
+// flush serves the streams of a wait list. It sends audio first and again at intervals.
 func (sh *shard) flush(kind int, now time.Time) {
 	if kind == waitDue {
 		sh.urgent.Store(false)
@@ -231,7 +230,7 @@ func (sh *shard) flush(kind int, now time.Time) {
 	clear(streams)
 	sh.out.flush()
 	if !since.IsZero() {
-		sh.load.waited(time.Since(since))
+		sh.load.addDelay(time.Since(since))
 	}
 }
 
@@ -245,63 +244,63 @@ func (sh *shard) flushAudio(now time.Time) {
 	}
 	clear(streams)
 	if !since.IsZero() {
-		sh.load.waited(time.Since(since))
+		sh.load.addDelay(time.Since(since))
 	}
 }
 
-// flushRest goes on with the streams that were served in part.
-func (sh *shard) flushRest(now time.Time) {
-	list := sh.rest
-	sh.rest = sh.restOld[:0]
+// flushPartial continues the bursts that were only partly sent.
+func (sh *shard) flushPartial(now time.Time) {
+	list := sh.partial
+	sh.partial = sh.partialSpare[:0]
 	for _, s := range list {
-		s.resting = false
+		s.partlySent = false
 		sh.serve(s, now)
 	}
 	clear(list)
-	sh.restOld = list
+	sh.partialSpare = list
 }
 
-// serve sends what waits for a stream, or the first part of it.
+// serve sends a stream's queued packets, or the first part of a large burst.
 func (sh *shard) serve(s *Stream, now time.Time) {
-	if s.resting {
+	if s.partlySent {
 		return
 	}
 	if s.serve(sh.out, now) {
-		s.resting = true
-		if len(sh.rest) == 0 {
-			sh.restAt = now.Add(spreadTick)
+		s.partlySent = true
+		if len(sh.partial) == 0 {
+			sh.partialAt = now.Add(spreadTick)
 		}
-		sh.rest = append(sh.rest, s)
+		sh.partial = append(sh.partial, s)
 	}
 }
 
-// pace lets every stream that catches up send its share of one tick.
+// pace sends one tick's share for every stream in the pacer.
 func (sh *shard) pace(now time.Time) {
 	sh.paceAt = now.Add(paceTick)
-	if sh.socket.overflow.crowded() {
+	if sh.socket.overflow.congested() {
 		return
 	}
-	kept := sh.catching[:0]
-	for _, s := range sh.catching {
+	kept := sh.pacing[:0]
+	for _, s := range sh.pacing {
 		if s.pace(sh.out, now) {
 			kept = append(kept, s)
 		}
 	}
-	clear(sh.catching[len(kept):])
-	sh.catching = kept
+	clear(sh.pacing[len(kept):])
+	sh.pacing = kept
 	sh.paced.Store(int32(len(kept)))
 }
 
-// catchUp lets the pacer visit a stream from now on.
-func (sh *shard) catchUp(s *Stream) {
+// addToPacer adds a stream to the pacer.
+func (sh *shard) addToPacer(s *Stream) {
 	sh.mu.Lock()
 	sh.joining = append(sh.joining, s)
 	sh.mu.Unlock()
 	wake(sh.wake)
 }
 
-// start lets a viewer be sent reports from now on.
-func (sh *shard) start(v *Viewer) {
+// startReports schedules sender reports for a viewer.
+func (sh *shard) startReports(v *Viewer) {
 	sh.mu.Lock()
 	sh.started = append(sh.started, v)
 	sh.mu.Unlock()
@@ -314,17 +313,17 @@ const (
 	reportSlots    = 32 // more than the ticks of the longest interval
 )
 
-// reportWheel calls for the sender reports of any number of viewers. Those due
-// in one tick share a slot.
+// reportWheel is a timing wheel that schedules viewers' sender reports. Viewers that
+// are due in the same tick share a slot.
 type reportWheel struct {
 	slots [reportSlots][]*Viewer
 	at    int       // the slot that is due next
-	due   time.Time // when
+	due   time.Time // when that slot is due
 	count int
 	spare []*Viewer
 }
 
-// add gives a viewer its first turn.
+// add schedules a new viewer.
 func (w *reportWheel) add(v *Viewer, now time.Time) {
 	if w.count == 0 {
 		w.due = now.Add(reportTick)
@@ -333,22 +332,22 @@ func (w *reportWheel) add(v *Viewer, now time.Time) {
 	w.put(v)
 }
 
-// put gives a viewer its next turn: about a second from now, jittered so that
-// viewers who came together do not stay together.
+// put schedules a viewer's next report in about a second, with jitter so that viewers
+// that joined together drift apart.
 func (w *reportWheel) put(v *Viewer) {
 	ahead := int((reportInterval*3/4 + rand.N(reportInterval/2)) / reportTick) //nolint:gosec // not a secret
 	slot := &w.slots[(w.at+ahead)%reportSlots]
 	*slot = append(*slot, v)
 }
 
-// run sends the reports that are due. Viewers that have stopped are forgotten.
+// run sends the due reports and drops stopped viewers.
 func (w *reportWheel) run(now time.Time, out *batch) {
 	for w.count > 0 && !now.Before(w.due) {
 		list := w.slots[w.at]
 		w.slots[w.at] = w.spare[:0]
 		w.at = (w.at + 1) % reportSlots
 		w.due = w.due.Add(reportTick)
-		if late := now.Sub(w.due); late > reportInterval { // the process stood still
+		if late := now.Sub(w.due); late > reportInterval { // the process was stalled
 			w.due = now
 		}
 		for _, v := range list {
@@ -363,7 +362,7 @@ func (w *reportWheel) run(now time.Time, out *batch) {
 	}
 }
 
-// next is when there is something to do; zero: never.
+// next returns the next deadline, or the zero time if the wheel is empty.
 func (w *reportWheel) next() time.Time {
 	if w.count == 0 {
 		return time.Time{}

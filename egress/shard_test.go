@@ -291,11 +291,11 @@ func TestLoadMeter(t *testing.T) {
 		t.Errorf("got %+v of a shard that did nothing", got)
 	}
 	for range 100 { // 4 ms of every 10
-		m.worked(at, at.Add(4*time.Millisecond))
-		m.waited(3 * time.Millisecond)
+		m.addWork(at, at.Add(4*time.Millisecond))
+		m.addDelay(3 * time.Millisecond)
 		at = at.Add(10 * time.Millisecond)
 	}
-	m.waited(70 * time.Millisecond)
+	m.addDelay(70 * time.Millisecond)
 	if got := m.load(at).Delay; got != 70*time.Millisecond {
 		t.Errorf("got a delay of %v, want 70ms", got)
 	}

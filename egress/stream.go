@@ -5,38 +5,36 @@ import (
 	"time"
 )
 
-// Source is the incoming track that feeds streams, as they see it. Its methods
-// are called from any goroutine, also from inside Bind and Write of the caller:
-// they must not block, nor take a lock that is held around these, nor call back
-// into egress. Its dynamic type must be comparable (a pointer).
+// Source is the incoming track that feeds streams. Its methods may be called from any
+// goroutine, including from inside Bind and Write. They must not block, acquire a lock
+// that is held around those calls, or call back into egress. Its dynamic type must be
+// comparable, such as a pointer.
 type Source interface {
-	// Packet returns a packet of the recent past for retransmission, nil when
-	// it is not (or no longer) there. What it returns for a number must be what
-	// Write was given under it, byte for byte: without RTX the packet is sealed
-	// a second time under the same index.
+	// Packet returns a recent packet for retransmission, or nil if it is not available.
+	// It must be byte for byte the packet that was passed to Write, because without RTX
+	// it is encrypted again under the same index.
 	Packet(seq uint64) *Packet
-	// Clock tells which RTP timestamp belongs to the moment now, on the
-	// gateway's clock, for sender reports. Tracks of one publication share
-	// their mapping, so that a viewer can keep lips and sound together. It is
-	// false as long as nothing was received.
+	// Clock returns the RTP timestamp that corresponds to now on the gateway's clock,
+	// for sender reports. Tracks of one publication share their mapping, so that
+	// viewers can synchronize audio and video. It returns false until a packet has been
+	// received.
 	Clock(now time.Time) (timestamp uint32, ok bool)
-	// Expected is the same by arrival: which timestamp a packet would have that
-	// came now and was not delayed.
+	// Expected is like Clock but based on arrival times: it returns the timestamp of a
+	// packet that arrives now with minimal delay.
 	Expected(now time.Time) (timestamp uint32, ok bool)
-	// Timeline is the same value, and comparable, for sources whose Clock can be
-	// compared: those of one publisher.
+	// Timeline returns a comparable value that is equal for sources with comparable
+	// clocks, that is, those of one publisher.
 	Timeline() any
 	// RequestKeyframe asks the publisher for a keyframe; requests are merged
 	// and throttled by the source. Audio sources ignore it.
 	RequestKeyframe()
 }
 
-// Format is how a stream labels the packets of its present source: what the
-// viewer's offer calls the source's codec.
+// Format holds the viewer's negotiated parameters for the codec of a stream's source.
 type Format struct {
 	PayloadType    uint8
-	RTXPayloadType uint8 // 0: not negotiated; then NACKs are answered by identical packets
-	REDPayloadType uint8 // 0: not negotiated; then Packet.Redundant is left out
+	RTXPayloadType uint8 // 0 if not negotiated; NACKs are then answered with identical packets
+	REDPayloadType uint8 // 0 if not negotiated; Packet.Redundant is then omitted
 	ClockRate      uint32
 	NACK           bool // generic NACK was negotiated for the payload type
 }
@@ -45,24 +43,24 @@ type Format struct {
 type binding struct {
 	source Source
 	format Format
-	open   bool   // the first packet was sent: what follows is set
-	first  uint64 // its sequence number
-	newest uint64 // highest sequence number seen
-	offset uint32 // outgoing minus incoming timestamp
-	shift  shift  // the same of picture numbers
-	times  times
+	open   bool         // the first packet was sent, and the fields below are set
+	first  uint64       // its sequence number
+	newest uint64       // highest sequence number seen
+	offset uint32       // outgoing minus incoming timestamp
+	shift  pictureShift // offset for picture IDs
+	times  sourceTimes
 	ended  time.Time // zero while bound
-	// void: the same source was bound again, and may have begun to number its
-	// packets anew. Nothing is sent again from here.
-	void bool
+	// invalid disables retransmission from this binding. It is set when the same source
+	// is bound again and may have restarted its sequence numbers, and by Forsake.
+	invalid bool
 }
 
-// maxGap is the jump in sequence numbers beyond which packets are not lost but
-// renumbered. A receiver takes half the number space for a step back.
+// maxGap is the largest jump in sequence numbers that is passed on as loss; a larger
+// one is closed. A receiver would mistake half the number space for a step back.
 const maxGap = 1 << 14
 
-// Stream is one media section of a viewer: one SSRC, unbroken sequence numbers
-// and timestamps over any number of sources.
+// Stream is one media section of a viewer. It has one SSRC, and continuous sequence
+// numbers and timestamps across any number of sources.
 type Stream struct {
 	viewer        *Viewer
 	kind, mid     string
@@ -70,28 +68,28 @@ type Stream struct {
 	ids           extensionIDs
 
 	// Guarded by Viewer.mu.
-	current *binding
-	waitKey bool     // drop what comes before a keyframe
-	catchup *catchup // nil when live
-	past    history
-	sealed  window
-	next    uint64    // packet index after the newest one given away
-	reached uint64    // packet index after the newest one sent
-	rtxNext uint64    // as next, for the retransmission SSRC
-	sent    bool      // a packet was sent: what follows is set
-	last    uint32    // newest timestamp sent
-	ahead   uint32    // how far timestamps run ahead because none may step back
-	lastAt  time.Time // when the packet of that timestamp arrived at the gateway
-	before  moment    // tells when it was made
-	shown   pictures  // what it was numbered, as far as it was
+	current     *binding
+	waitKey     bool     // drop packets until a keyframe
+	catchup     *catchup // nil when live
+	past        history
+	used        indexWindow
+	next        uint64      // packet index after the newest one assigned
+	reached     uint64      // packet index after the newest one sent
+	rtxNext     uint64      // like next, for the RTX SSRC
+	sent        bool        // a packet was sent, and the fields below are set
+	last        uint32      // newest timestamp sent
+	ahead       uint32      // timestamp excess; see timestampStep
+	lastAt      time.Time   // when the packet of that timestamp arrived at the gateway
+	lastMapping timeMapping // maps last to its capture time
+	lastIDs     pictureIDs  // picture IDs of the newest frame sent
 
-	packets, octets uint32 // of sender reports
-	rtcpIndex       uint32 // SRTCP index of the last of them
-	lost, heard     uint32 // of the last receiver report: packets, and the newest
-	visited         bool   // the pacer visits the stream
-	resting         bool   // it is in the shard's rest; guarded by shard.owner
-	answers         *answers
-	contents        *contents // where lost packets are sent again as they were
+	packets, octets       uint32 // for sender reports
+	rtcpIndex             uint32 // SRTCP index of the last packet sent
+	lost, highestReported uint32 // cumulative loss and highest sequence number of the last receiver report
+	inPacer               bool   // the stream is in the shard's pacer
+	partlySent            bool   // the stream is in shard.partial; guarded by shard.owner
+	retransmits           *retransmitLog
+	checksums             *checksumLog // only if NACKs are answered without RTX
 
 	lostStart  func()    // see OnLostStart
 	replays    int       // how often it was called
@@ -104,8 +102,8 @@ func newStream(v *Viewer, c StreamConfig) *Stream {
 	s := &Stream{
 		viewer: v, kind: c.Kind, mid: c.MID, ssrc: c.SSRC, rtxSSRC: c.RTXSSRC,
 		ids: newExtensionIDs(c.Extensions),
-		// RFC 3550 section 5.1: a random start. In the lower half, so that a
-		// receiver who misses the first packets cannot misjudge the rollover
+		// Start at a random sequence number (RFC 3550 section 5.1) in the lower half,
+		// so that a receiver that misses the first packets cannot misjudge the rollover
 		// counter (RFC 3711 section 3.3.1).
 		next:    1 + rand.Uint64N(1<<15-1), //nolint:gosec // unpredictability is not needed under SRTP
 		rtxNext: 1 + rand.Uint64N(1<<15-1), //nolint:gosec // as above
@@ -114,19 +112,20 @@ func newStream(v *Viewer, c StreamConfig) *Stream {
 	return s
 }
 
-// Bind makes src the source of the stream. Backlog is what the viewer gets
-// first, oldest packet first, beginning with a keyframe; it is sent paced, and
-// packets written meanwhile wait behind it. It is not copied, and may be that of
-// any number of streams: nobody may change it any more. The caller makes sure that no
-// packet is written between taking the backlog and Bind. The first packet
-// follows whatever the stream sent before without a gap in sequence numbers
-// and with a timestamp that has advanced by the time gone by.
+// Bind makes src the source of the stream. backlog holds the packets to send first,
+// oldest first and starting with a keyframe. It is paced, and packets written meanwhile
+// queue behind it. It is not copied and may be shared between streams, so it must not
+// be modified. The caller must ensure that no packet is written between taking the
+// backlog and calling Bind.
+//
+// The first packet continues the stream's sequence numbers without a gap, and its
+// timestamp advances by the elapsed time.
 func (s *Stream) Bind(src Source, f Format, backlog []*Packet) {
 	s.bind(src, f, backlog, len(backlog) == 0)
 }
 
-// Join is Bind with a keyframe that has just come, and what followed it until
-// now: it is sent at once, as if it had been written.
+// Join is like Bind for a keyframe that has just arrived and the packets after it. They
+// are sent without pacing, as if by Write.
 func (s *Stream) Join(src Source, f Format, packets []*Packet) {
 	s.bind(src, f, nil, len(packets) == 0)
 	for _, p := range packets {
@@ -134,45 +133,44 @@ func (s *Stream) Join(src Source, f Format, packets []*Packet) {
 	}
 }
 
-// bind is Bind; ask: a keyframe is to be asked for when the stream has to wait
-// for one.
-func (s *Stream) bind(src Source, f Format, backlog []*Packet, ask bool) {
+// bind implements Bind and Join. If request is set and the stream must wait for a
+// keyframe, it requests one.
+func (s *Stream) bind(src Source, f Format, backlog []*Packet, request bool) {
 	now := time.Now()
 	b := &binding{source: src, format: f}
 	b.times.read(src, now)
 
 	v := s.viewer
-	out := v.plane.borrow(v)
+	out := v.plane.borrowBatch(v)
 	v.mu.Lock()
 	if v.stopped {
 		v.mu.Unlock()
-		v.plane.giveBack(out)
+		v.plane.returnBatch(out)
 		return
 	}
-	s.settle(out, now)
-	s.release()
-	s.past.void(src)
+	s.flushQueue(out, now)
+	s.endBinding()
+	s.past.invalidate(src)
 	s.current = b
 	s.waitKey = s.kind == "video" && len(backlog) == 0
 	if len(backlog) > 0 {
 		s.catchup = newCatchup(s, backlog)
 		if v.live() {
 			s.catchup.start(now)
-			s.paced()
+			s.startPacing()
 		}
 	}
-	ask = ask && s.waitKey
+	request = request && s.waitKey
 	v.mu.Unlock()
-	v.plane.giveBack(out)
-	if ask {
+	v.plane.returnBatch(out)
+	if request {
 		src.RequestKeyframe()
 	}
 }
 
-// Offset is what the timestamps of the stream are ahead of its source's, modulo
-// 2^32; false when nothing of the source was sent. It is 0 for the first source,
-// and another one after each change, and after a keyframe that the stream leapt to
-// while it caught up.
+// Offset returns the stream's timestamp minus its source's, modulo 2^32, or false if
+// nothing from the source has been sent. It is 0 for the first source. It changes with
+// each new source and when a catch-up skips to a keyframe.
 func (s *Stream) Offset() (ticks uint32, ok bool) {
 	s.viewer.mu.Lock()
 	defer s.viewer.mu.Unlock()
@@ -182,8 +180,8 @@ func (s *Stream) Offset() (ticks uint32, ok bool) {
 	return s.current.offset, true
 }
 
-// Hold gives up what the stream was to catch up with. Its source has nothing for
-// it until it is bound again; meanwhile the stream's sender reports go on.
+// Hold abandons any catch-up. Call it when the source will write nothing until it is
+// bound again. Sender reports continue.
 func (s *Stream) Hold() {
 	s.viewer.mu.Lock()
 	defer s.viewer.mu.Unlock()
@@ -195,50 +193,50 @@ func (s *Stream) Hold() {
 // Unbind stops sending from src; it does nothing when another source is bound.
 func (s *Stream) Unbind(src Source) {
 	now := time.Now()
-	var c times
+	var c sourceTimes
 	c.read(src, now)
 	v := s.viewer
-	out := v.plane.borrow(v)
+	out := v.plane.borrowBatch(v)
 	v.mu.Lock()
 	if s.current != nil && s.current.source == src {
-		s.settle(out, now)
+		s.flushQueue(out, now)
 		s.current.times = c
-		s.release()
+		s.endBinding()
 	}
 	v.mu.Unlock()
-	v.plane.giveBack(out)
+	v.plane.returnBatch(out)
 }
 
-// release ends the present binding. Called with Viewer.mu held.
-func (s *Stream) release() {
+// endBinding ends the current binding. Viewer.mu must be held.
+func (s *Stream) endBinding() {
 	if s.current != nil {
 		s.current.ended = time.Now()
 		if b := s.current; b.open {
-			s.before = moment{b.times, b.offset, b.format.ClockRate}
+			s.lastMapping = timeMapping{b.times, b.offset, b.format.ClockRate}
 		}
 		s.current = nil
 	}
 	s.catchup = nil
 }
 
-// abandon gives up a catch-up that cannot end; the stream goes on with the
-// next keyframe, where there are any. Called with Viewer.mu held.
+// abandon ends a catch-up early. Video resumes at the next keyframe. Viewer.mu must be
+// held.
 func (s *Stream) abandon() {
 	s.catchup = nil
 	s.waitKey = s.kind == "video"
 }
 
-// paced lets the shard's pacer visit the stream, unless it does. Called with
-// Viewer.mu held.
-func (s *Stream) paced() {
-	if !s.visited {
-		s.visited = true
-		s.viewer.shard.catchUp(s)
+// startPacing adds the stream to the shard's pacer if it is not there yet. Viewer.mu
+// must be held.
+func (s *Stream) startPacing() {
+	if !s.inPacer {
+		s.inPacer = true
+		s.viewer.shard.addToPacer(s)
 	}
 }
 
-// forward sends a packet of the current binding for the first time, unless it
-// is one that must not be sent. Called with Viewer.mu held and keys set.
+// forward sends a packet of the current binding for the first time, unless it must be
+// dropped. Viewer.mu must be held and the keys set.
 func (s *Stream) forward(out *batch, p *Packet, now time.Time) {
 	b := s.current
 	if s.waitKey && (!p.Key || b.open && p.Seq <= b.newest) {
@@ -266,7 +264,7 @@ func (s *Stream) forward(out *batch, p *Packet, now time.Time) {
 	case p.Seq > b.newest:
 		s.advance(p)
 		index = s.next - 1
-	default: // late: the gap that it left is still there
+	default: // late: use the gap that it left
 		var ok bool
 		if index, ok = s.past.index(b, p.Seq); !ok {
 			return
@@ -275,34 +273,32 @@ func (s *Stream) forward(out *batch, p *Packet, now time.Time) {
 	s.send(out, p, index, now)
 }
 
-// jump makes the packet follow what was sent last without a gap.
+// jump maps p to the next outgoing index, without a gap.
 func (s *Stream) jump(p *Packet) {
 	s.waitKey = false
 	s.current.newest = p.Seq - 1
 	s.past.begin(s.current, p.Seq, s.next)
 }
 
-// skip lets the keyframe that is sent next follow at once what was sent last, in
-// sequence numbers and in time. A receiver that saw the timestamps leap over
-// what was left out would hold the picture back. From here on it is as after a
-// change of source, but that lost packets of before are still sent again.
-// Called with Viewer.mu held.
+// skip makes the next keyframe directly follow the last packet sent, in both sequence
+// numbers and time. A timestamp jump over the dropped media would make the receiver
+// delay the frame. The effect is that of a source change, except that earlier packets
+// can still be retransmitted. Viewer.mu must be held.
 func (s *Stream) skip(now time.Time) {
 	before := s.current
 	before.ended = now
 	s.current = &binding{source: before.source, format: before.format, times: before.times}
-	s.lastAt = now // what was sent last had arrived long before
-	s.before, s.ahead = moment{}, 0
+	s.lastAt = now // the last packet sent arrived long ago
+	s.lastMapping, s.ahead = timeMapping{}, 0
 }
 
-// advance gives the packet, which is newer than all before it, the next index
-// and keeps free those of the packets missing before it.
+// advance assigns the next index to p, the newest packet so far, and reserves indexes
+// for the packets missing before it.
 func (s *Stream) advance(p *Packet) {
 	b := s.current
 	gap := p.Seq - b.newest
-	// Holes add up as long as only padding is received, which is not sent: a
-	// receiver must see a packet before half the number space has gone by (RFC
-	// 3711 section 3.3.1).
+	// Gaps accumulate while only padding arrives, which is not sent. The receiver must
+	// see a packet before half the number space has passed (RFC 3711 section 3.3.1).
 	if gap > maxGap || s.next+gap > s.reached+maxGap {
 		s.past.begin(b, p.Seq, s.next)
 		gap = 1
@@ -311,23 +307,23 @@ func (s *Stream) advance(p *Packet) {
 	s.next += gap
 }
 
-// send seals and writes a packet under an index, once.
+// send encrypts and sends p under index, unless that index has been used.
 func (s *Stream) send(out *batch, p *Packet, index uint64, now time.Time) {
-	if !s.sealed.take(index) {
+	if !s.used.take(index) {
 		return
 	}
 	s.reached = max(s.reached, index+1)
 	v, b := s.viewer, s.current
 	h := s.header(b, p, index)
-	l := s.linkOf()
-	if s.numbered(b) && (l != nil || s.catchup != nil && s.catchup.log != nil) {
-		v.number(&h)
+	l := s.adaptedLink()
+	if s.usesTransportCC(b) && (l != nil || s.catchup != nil && s.catchup.log != nil) {
+		v.assignTransportSeq(&h)
 	}
 	if b.format.NACK && !s.rtx(b) {
-		if s.contents == nil {
-			s.contents = new(contents)
+		if s.checksums == nil {
+			s.checksums = new(checksumLog)
 		}
-		s.contents.note(p, index)
+		s.checksums.record(p, index)
 	}
 	size := s.transmit(out, &h, b, p, index)
 	switch {
@@ -340,7 +336,7 @@ func (s *Stream) send(out *batch, p *Packet, index uint64, now time.Time) {
 
 	if !s.sent || int32(h.timestamp-s.last) > 0 {
 		s.last, s.lastAt = h.timestamp, p.arrival(now)
-		s.shown.note(p, b.shift)
+		s.lastIDs.record(p, b.shift)
 	}
 	s.sent = true
 	s.packets++
@@ -360,8 +356,8 @@ func (s *Stream) send(out *batch, p *Packet, index uint64, now time.Time) {
 	}
 }
 
-// header is what a packet of a binding gets under an index. It depends on
-// nothing else, so that a packet sent again has the same.
+// header returns the RTP header for a packet of b at index. It is deterministic, so a
+// retransmission has the same header.
 func (s *Stream) header(b *binding, p *Packet, index uint64) header {
 	return header{
 		payloadType: b.format.PayloadType,
@@ -375,25 +371,25 @@ func (s *Stream) header(b *binding, p *Packet, index uint64) header {
 	}
 }
 
-// transmit seals a packet of a binding straight from the shared payload, unless
-// its picture numbers change, into a batch.
+// transmit encrypts a packet into the batch and returns its size. It copies the shared
+// payload first only if the picture IDs change.
 func (s *Stream) transmit(out *batch, h *header, b *binding, p *Packet, index uint64) (size int) {
 	if blocks, _ := b.redundant(p); len(blocks) > 0 {
 		return s.transmitRED(out, h, b.format, blocks, p.Payload, index)
 	}
 	v := s.viewer
-	buf := out.room()
+	buf := out.reserve()
 	n, payload := h.put(buf), p.Payload
 	if b.shift.changes(p) {
 		payload = buf[n : n+copy(buf[n:], p.Payload)]
 		b.shift.apply(payload, p)
 	}
-	n = v.seal.seal(buf, n, payload, h.ssrc, index)
+	n = v.rtpOut.encrypt(buf, n, payload, h.ssrc, index)
 	out.add(v.to, n)
 	return n
 }
 
-// arrival is when the packet came, or now when its source does not say.
+// arrival returns p.Arrived, or now if that is unset.
 func (p *Packet) arrival(now time.Time) time.Time {
 	if p.Arrived.IsZero() {
 		return now

@@ -9,8 +9,8 @@ import (
 	"github.com/pion/srtp/v3"
 )
 
-// Keys are the SRTP master keys of one viewer, from the DTLS exporter
-// (RFC 5764 section 4.2). Local is what the gateway seals with.
+// Keys holds the SRTP master keys of one viewer, from the DTLS exporter (RFC 5764
+// section 4.2). The gateway encrypts with the local key.
 type Keys struct {
 	Profile               srtp.ProtectionProfile
 	LocalKey, LocalSalt   []byte
@@ -22,7 +22,7 @@ type StreamConfig struct {
 	Kind       string // "audio" or "video"
 	MID        string
 	SSRC       uint32
-	RTXSSRC    uint32                  // 0: no retransmission stream was negotiated
+	RTXSSRC    uint32                  // 0 if RTX was not negotiated
 	Extensions map[ExtensionKind]uint8 // negotiated ids, 1 to 14
 }
 
@@ -32,30 +32,29 @@ type ViewerConfig struct {
 	Streams []StreamConfig // at most one of a kind
 }
 
-// Viewer is one WHEP session as the plane sees it. Its methods may be called
-// from any goroutine.
+// Viewer is the egress state of one WHEP session. It is safe for concurrent use.
 type Viewer struct {
 	plane   *Plane
 	shard   *shard
 	cname   string
-	streams []*Stream // fixed
+	streams []*Stream // immutable
 
-	mu       sync.Mutex   // guards what follows and the state of the streams
-	to       *endpoint    // where media goes
-	seal     protector    // nil until Start, and again from Stop on
-	sealRTCP rtcpCipher   // as seal
-	open     incomingRTCP // as seal
-	stopped  bool         // for good
-	repair   repairBudget // what may be spent on retransmissions
-	twcc     uint16       // next transport-wide sequence number
-	link     *link        // nil: it is not looked at
-	stats    ViewerStats  // but for what Stats takes from the streams
-	began    time.Time    // when Start was
+	mu      sync.Mutex   // guards the fields below and the state of the streams
+	to      *endpoint    // destination of the media
+	rtpOut  protector    // nil before Start and after Stop
+	rtcpOut rtcpCipher   // set and cleared with rtpOut
+	rtcpIn  incomingRTCP // set and cleared with rtpOut
+	stopped bool         // permanently
+	repair  repairBudget // limits retransmissions
+	twcc    uint16       // next transport-wide sequence number
+	link    *link        // nil without Adapt
+	stats   ViewerStats  // except Lost, which Stats takes from the streams
+	start   time.Time    // time of Start
 }
 
-// NewViewer makes a viewer that cannot send yet: Start gives it keys.
+// NewViewer returns a viewer that cannot send until Start provides its keys.
 func (p *Plane) NewViewer(cfg ViewerConfig) *Viewer {
-	v := &Viewer{plane: p, shard: p.place(), cname: cfg.CNAME, streams: make([]*Stream, 0, len(cfg.Streams))}
+	v := &Viewer{plane: p, shard: p.assignShard(), cname: cfg.CNAME, streams: make([]*Stream, 0, len(cfg.Streams))}
 	for _, c := range cfg.Streams {
 		v.streams = append(v.streams, newStream(v, c))
 	}
@@ -72,50 +71,50 @@ func (v *Viewer) Stream(kind string) *Stream {
 	return nil
 }
 
-// Start installs the keys and the viewer's address; what is bound flows now.
-// It is called once; ErrClosed when the viewer was stopped meanwhile.
+// Start sets the keys and the viewer's address, and starts sending the bound streams.
+// It must be called only once. It returns ErrClosed if the viewer has been stopped.
 func (v *Viewer) Start(k Keys, addr netip.AddrPort) error {
-	seal, err := newProtector(k.Profile, k.LocalKey, k.LocalSalt)
+	rtpOut, err := newProtector(k.Profile, k.LocalKey, k.LocalSalt)
 	if err != nil {
 		return err
 	}
-	sealRTCP, err := newRTCPCipher(k.Profile, k.LocalKey, k.LocalSalt)
+	rtcpOut, err := newRTCPCipher(k.Profile, k.LocalKey, k.LocalSalt)
 	if err != nil {
 		return err
 	}
-	openRTCP, err := newRTCPCipher(k.Profile, k.RemoteKey, k.RemoteSalt)
+	rtcpIn, err := newRTCPCipher(k.Profile, k.RemoteKey, k.RemoteSalt)
 	if err != nil {
 		return err
 	}
 
-	out := v.plane.borrow(v)
-	defer v.plane.giveBack(out)
+	out := v.plane.borrowBatch(v)
+	defer v.plane.returnBatch(out)
 	v.mu.Lock()
-	for _, s := range v.streams { // what was written before there were keys is gone, but for what a backlog leads to
-		s.settle(out, time.Now())
+	for _, s := range v.streams { // drop packets written before Start, unless they follow a backlog
+		s.flushQueue(out, time.Now())
 	}
 	var waiting []Source
 	err = func() error {
 		switch {
 		case v.stopped:
 			return ErrClosed
-		case v.seal != nil:
-			return errors.New("egress: start: the viewer has keys already")
+		case v.rtpOut != nil:
+			return errors.New("egress: start: the viewer already has keys")
 		}
 		if err := v.plane.add(v); err != nil {
 			return err
 		}
-		v.seal, v.sealRTCP, v.open.cipher = seal, sealRTCP, openRTCP
+		v.rtpOut, v.rtcpOut, v.rtcpIn.cipher = rtpOut, rtcpOut, rtcpIn
 		if v.to == nil || v.to.via == nil && v.to.addr != addr {
 			v.to = newEndpoint(v.shard.socket, addr)
 		}
-		v.began = time.Now()
-		v.repair.start(v.began)
+		v.start = time.Now()
+		v.repair.start(v.start)
 		for _, s := range v.streams {
 			switch {
 			case s.catchup != nil:
-				s.catchup.start(v.began)
-				s.paced()
+				s.catchup.start(v.start)
+				s.startPacing()
 			case s.current != nil && s.waitKey:
 				waiting = append(waiting, s.current.source)
 			}
@@ -123,7 +122,7 @@ func (v *Viewer) Start(k Keys, addr netip.AddrPort) error {
 		return nil
 	}()
 	v.mu.Unlock()
-	for _, src := range waiting { // what the publisher sent since Bind is gone
+	for _, src := range waiting { // packets written since Bind were dropped
 		src.RequestKeyframe()
 	}
 	return err
@@ -132,8 +131,8 @@ func (v *Viewer) Start(k Keys, addr netip.AddrPort) error {
 // Move changes the address that media is sent to.
 func (v *Viewer) Move(addr netip.AddrPort) { v.MoveFrom(netip.Addr{}, addr) }
 
-// MoveFrom is Move with a source address, for sockets that are bound to all local
-// addresses. With the zero address the routes select it.
+// MoveFrom is like Move but also sets the source address, for sockets bound to all
+// local addresses. If local is zero, the routing table selects it.
 func (v *Viewer) MoveFrom(local netip.Addr, addr netip.AddrPort) {
 	to := newEndpoint(v.shard.socket, addr)
 	to.local = local
@@ -142,49 +141,50 @@ func (v *Viewer) MoveFrom(local netip.Addr, addr netip.AddrPort) {
 	v.to = to
 }
 
-// MoveTo sends media by w from now on, with the same keys and numbers.
+// MoveTo sends all further media through w, with the same keys and sequence numbers.
 func (v *Viewer) MoveTo(w DatagramWriter) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.to = &endpoint{via: w}
 }
 
-// RequestKeyframe asks for a keyframe of the video that is bound: the viewer
-// has changed networks, and what was on its way is lost.
+// RequestKeyframe requests a keyframe of the bound video. Call it when the viewer has
+// changed networks and packets in flight were lost.
 func (v *Viewer) RequestKeyframe() {
-	var ask []Source
+	var sources []Source
 	v.mu.Lock()
 	for _, s := range v.streams {
 		if s.kind == "video" && s.current != nil && v.live() {
-			ask = append(ask, s.current.source)
+			sources = append(sources, s.current.source)
 		}
 	}
 	v.mu.Unlock()
-	for _, src := range ask {
+	for _, src := range sources {
 		src.RequestKeyframe()
 	}
 }
 
-// Stop ends sending for good: RTCP BYE, streams unbound, keys dropped.
+// Stop permanently ends sending. It sends an RTCP BYE, unbinds the streams and discards
+// the keys.
 func (v *Viewer) Stop() {
-	out := v.plane.borrow(v)
-	defer v.plane.giveBack(out)
+	out := v.plane.borrowBatch(v)
+	defer v.plane.returnBatch(out)
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.stopped {
 		return
 	}
 	v.stopped = true
-	if v.seal != nil {
+	if v.rtpOut != nil {
 		for _, s := range v.streams {
-			s.settle(out, time.Now())
+			s.flushQueue(out, time.Now())
 		}
 		v.bye(out)
 	}
 	for _, s := range v.streams {
-		s.release()
+		s.endBinding()
 	}
-	v.seal, v.sealRTCP, v.open = nil, nil, incomingRTCP{}
+	v.rtpOut, v.rtcpOut, v.rtcpIn = nil, nil, incomingRTCP{}
 	v.plane.remove(v)
 	v.shard.viewers.Add(-1)
 }
@@ -200,23 +200,23 @@ func (v *Viewer) Stats() ViewerStats {
 	return st
 }
 
-// ViewerStats counts what one viewer was sent and what it said of it.
+// ViewerStats holds counters of the packets sent to one viewer and of its feedback.
 type ViewerStats struct {
 	Packets, Bytes   uint64 // first transmissions of RTP, payload bytes
-	Retransmitted    uint64 // packets sent again
-	NACKs            uint64 // sequence numbers asked for
+	Retransmitted    uint64 // packets retransmitted
+	NACKs            uint64 // sequence numbers requested
 	KeyframeRequests uint64
-	Refused          uint64        // RTCP datagrams that could not be opened or parsed
+	Refused          uint64        // RTCP datagrams that could not be decrypted or parsed
 	LossFraction     float64       // video, of the last receiver report, 0 to 1
 	Lost             uint64        // cumulative over the streams, from receiver reports
 	Jitter           time.Duration // of the last video receiver report
-	RTT              time.Duration // 0: not known yet
-	FirstVideo       time.Time     // when the first video packet was sent; zero: none yet
+	RTT              time.Duration // 0 if unknown
+	FirstVideo       time.Time     // when the first video packet was sent; zero before that
 	Arrival          Arrival
 }
 
-// live tells whether the viewer may send. Called with v.mu held.
-func (v *Viewer) live() bool { return v.seal != nil }
+// live reports whether the viewer may send. v.mu must be held.
+func (v *Viewer) live() bool { return v.rtpOut != nil }
 
 // streamOf returns the stream of an outgoing media SSRC, nil if there is none.
 func (v *Viewer) streamOf(ssrc uint32) *Stream {

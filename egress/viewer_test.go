@@ -136,7 +136,7 @@ func TestSenderReports(t *testing.T) {
 			t.Fatalf("got %d datagrams, want a report and the packet", len(got))
 		}
 		media := got[1].rtp.Timestamp
-		began := time.Now()
+		start := time.Now()
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
 		reports := append(got[:1:1], far.take()...)
@@ -154,7 +154,7 @@ func TestSenderReports(t *testing.T) {
 				t.Errorf("report %d: got %v, want the CNAME", i, r.rtcp[1])
 			}
 			// Media time and wall-clock time must tell the same.
-			elapsed := float64(int64(sr.NTPTime-ntpTime(began))) / (1 << 32)
+			elapsed := float64(int64(sr.NTPTime-ntpTime(start))) / (1 << 32)
 			if d := float64(int32(sr.RTPTime-media)) - elapsed*90000; d < -2 || d > 2 {
 				t.Errorf("report %d: timestamp is %v ticks off the clock", i, d)
 			}
@@ -204,7 +204,7 @@ func TestWriteErrors(t *testing.T) {
 	s := v.Stream("audio")
 	s.Bind(src, audioFormat, nil)
 	s.Write(src.packet(base, 0, "0"))
-	plane.settle()
+	plane.flushQueue()
 	for i, tc := range []struct {
 		err             error
 		dropped, failed uint64
@@ -218,7 +218,7 @@ func TestWriteErrors(t *testing.T) {
 		far.fail = tc.err
 		far.mu.Unlock()
 		s.Write(src.packet(base+1+uint64(i), 0, "x"))
-		plane.settle()
+		plane.flushQueue()
 		if st := plane.Stats(); st.Dropped != tc.dropped || st.WriteErrors != tc.failed {
 			t.Errorf("%v: got %d dropped and %d failed, want %d and %d", tc.err, st.Dropped, st.WriteErrors, tc.dropped, tc.failed)
 		}
@@ -341,7 +341,7 @@ func sending(t testing.TB, profile srtp.ProtectionProfile) (next func()) {
 		p.Seq++
 		p.Timestamp += 3000
 		s.Write(p)
-		plane.settle()
+		plane.flushQueue()
 	}
 }
 
@@ -382,7 +382,7 @@ func TestViewerMemory(t *testing.T) {
 			backlog := []*Packet{video.key(base, 0, "k"), video.packet(base+1, 0, "d")}
 			live := video.packet(base+2, 3000, "e")
 			sound := audio.packet(base, 0, "s")
-			report := far.seal(&rtcp.ReceiverReport{SSRC: 1})
+			report := far.encrypt(&rtcp.ReceiverReport{SSRC: 1})
 			goroutines := runtime.NumGoroutine()
 			before := heap()
 			all := make([]*Viewer, viewers)
@@ -396,7 +396,7 @@ func TestViewerMemory(t *testing.T) {
 				v.Stream("video").Bind(video, videoFormat, backlog)
 				v.Stream("video").paceNow()
 				v.Stream("video").Write(live)
-				plane.settle()
+				plane.flushQueue()
 				if err := v.HandleRTCP(bytes.Clone(report)); err != nil {
 					t.Fatal(err)
 				}

@@ -1,15 +1,17 @@
-// Package adapt decides how much video a viewer's link carries.
+// Package adapt estimates the bandwidth of a viewer's link and chooses a video rate for
+// it.
 //
-// A Controller is told what the viewer reports and which rungs there are to choose from,
-// and answers with a Decision. It reads no clock, draws no random number and computes in
-// integers: the same Inputs give the same Decisions on every machine, so a trace can be
-// replayed. There are no goroutines, no locks and no allocations.
+// A [Controller] takes the viewer's feedback and a ladder of available rates ("rungs"),
+// and returns a [Decision]. It uses no clock, randomness or floating point, so the same
+// Inputs give the same Decisions on every machine and a trace can be replayed. It has
+// no goroutines, locks or allocations.
 //
-// It rests on one observation: a link tells its capacity only while it has a queue, and then
-// that is the rate at which packets arrive. So the way down begins when a queue stands and
-// grows (estimator.go), and the way up by causing a short one with padding (probe.go).
-// Loss alone says little: radios lose a fifth of all packets at any rate.
+// A link reveals its capacity only while it has a queue, as the rate at which packets
+// arrive. The controller therefore steps down when a standing queue grows
+// (estimator.go), and steps up after probing with padding to cause a short queue
+// (probe.go). Loss alone is weak evidence, because radio links can lose a fifth of all
+// packets at any rate.
 //
-// Rates are bit/s of video on the wire, IP header included. Audio is never held back, so it
-// has taken its share before anything is measured.
+// Rates are in bit/s of video on the wire, including the IP header. Audio is never
+// throttled, so all measurements are net of its share.
 package adapt

@@ -3,60 +3,63 @@ package adapt
 import "time"
 
 const (
-	// baseTime is how long the least delay is remembered, and up to twice that: clocks drift
-	// and routes change.
+	// baseTime is how long the minimum delay is remembered, up to a factor of two. It
+	// must expire because clocks drift and routes change.
 	baseTime = 5 * time.Second
-	// standing is how long every packet of a report must have waited for the link to count as
-	// busy. Frames are sent in bursts, whose last packets wait on any link.
-	standing = 25 * time.Millisecond
-	// growth tells a queue from a route that has become longer.
-	growth = 20 * time.Millisecond
-	// busyWindow is over how long arrivals are counted, and up to twice that.
+	// standingQueue is how long every packet of a report must have been queued for the
+	// link to count as busy. Frames are sent in bursts, whose last packets are queued
+	// on any link.
+	standingQueue = 25 * time.Millisecond
+	// queueGrowth is the increase in delay that distinguishes a queue from a longer
+	// route.
+	queueGrowth = 20 * time.Millisecond
+	// busyWindow is the period over which arrivals are counted, up to a factor of two.
 	busyWindow = 400 * time.Millisecond
-	// policed is the loss, in thousandths, that is not chance even without a queue.
-	policed = 330
-	// audioRate is what speech takes with its headers and redundancy. Video that gets no more
-	// than that through a full queue may have pushed all of it out of the audio.
+	// policerLoss is the loss, in thousandths, that is too high to be random even
+	// without a queue.
+	policerLoss = 330
+	// audioRate is the rate of speech with headers and redundancy. If video gets less
+	// than that through a full queue, it may be displacing the audio.
 	audioRate = 80_000
 )
 
-// count is everything that was reported until an arrival.
+// count holds the cumulative feedback totals up to the arrival time at.
 type count struct {
 	at                   time.Duration
 	bytes, packets, lost int64
 }
 
-// since returns what came after another count; its time is how long that took.
+// since returns the difference between two counts, with the elapsed time in at.
 func (c count) since(o count) count {
 	return count{c.at - o.at, c.bytes - o.bytes, c.packets - o.packets, c.lost - o.lost}
 }
 
 func (c count) rate() int64 { return rateOf(c.bytes, c.at) }
 
-// loss is in thousandths.
+// loss returns the loss in thousandths.
 func (c count) loss() int64 { return 1000 * c.lost / max(1, c.lost+c.packets) }
 
-// limit is evidence of what a link does not carry more than.
+// limit is a detected upper bound on a link's rate.
 type limit struct {
 	rate     int64
-	cause    Cause // "": there is none
-	overflow bool  // packets are lost or about to be, or wait too long to be of use
+	cause    Cause // "" if no limit was detected
+	overflow bool  // packets are being lost, about to be, or delayed too long to be useful
 }
 
-// estimator reads transport-wide feedback.
+// estimator detects limits from transport-wide feedback.
 type estimator struct {
 	total count
 
-	bases  [2]time.Duration // least delays: of this stretch of baseTime, and of the one before
+	bases  [2]time.Duration // minimum delays of the current and the previous baseTime period
 	baseAt time.Duration
-	queue  time.Duration // as of the last report
+	queue  time.Duration // queueing delay in the last report
 
-	// Of the time for which the link has been busy without a break.
+	// State of the current uninterrupted busy period.
 	busy       bool
 	firstDelay time.Duration
-	from, next count // where the window begins, and where it will
+	from, next count // start of the current and of the next window
 
-	// Of the present second or more.
+	// State of the current loss window, which lasts at least a second.
 	second          count
 	reports, losing int
 	queued          bool
@@ -65,7 +68,7 @@ type estimator struct {
 	background   int64 // loss without a queue, in thousandths
 }
 
-// observe takes feedback about video that is sent at a rate.
+// observe processes feedback for video sent at the rate sending.
 func (e *estimator) observe(t *Transport, now time.Duration, sending int64) limit {
 	first := count{t.All.FirstArrived, e.total.bytes + t.All.FirstBytes, e.total.packets + 1, e.total.lost}
 	if e.total.packets == 0 {
@@ -82,17 +85,17 @@ func (e *estimator) observe(t *Transport, now time.Duration, sending int64) limi
 	e.bases[0] = min(e.bases[0], t.All.Delay)
 	e.queue = t.All.Delay - min(e.bases[0], e.bases[1])
 
-	byLoss := e.watchLoss(t)
-	if byDelay := e.watchQueue(t.All.Delay, first, sending); byDelay.cause != "" {
+	byLoss := e.detectLoss(t)
+	if byDelay := e.detectQueue(t.All.Delay, first, sending); byDelay.cause != "" {
 		return byDelay
 	}
 	return byLoss
 }
 
-// watchQueue looks for a queue that stands and has grown, or is full. The less doubt there
-// is, the shorter it looks.
-func (e *estimator) watchQueue(delay time.Duration, first count, sending int64) limit {
-	if e.queue < standing {
+// detectQueue detects a standing queue that has grown or is full. Stronger evidence
+// needs a shorter observation.
+func (e *estimator) detectQueue(delay time.Duration, first count, sending int64) limit {
+	if e.queue < standingQueue {
 		e.busy = false
 		return limit{}
 	}
@@ -103,16 +106,16 @@ func (e *estimator) watchQueue(delay time.Duration, first count, sending int64) 
 		e.from, e.next = e.next, e.total
 	}
 	if last := e.total.since(first); last.at >= 60*time.Millisecond && last.rate() < first.since(e.from).rate()/2 {
-		e.from, e.next = first, first // the link has fallen within the window
+		e.from, e.next = first, first // the capacity dropped within the window
 	}
 	w := e.total.since(e.from)
-	grown := delay-e.firstDelay >= growth
+	grown := delay-e.firstDelay >= queueGrowth
 	full := w.lost >= 5 && w.loss() >= e.background+200
 	fallen := w.rate() < percent(sending, 60)
 	switch {
 	case w.packets < 3:
 		return limit{}
-	case full && w.at >= 80*time.Millisecond && (fallen || grown && e.queue >= 2*standing):
+	case full && w.at >= 80*time.Millisecond && (fallen || grown && e.queue >= 2*standingQueue):
 	case grown && fallen && e.queue >= 100*time.Millisecond && w.at >= 120*time.Millisecond:
 	case grown && e.queue >= 100*time.Millisecond && w.at >= 350*time.Millisecond:
 	default:
@@ -124,10 +127,10 @@ func (e *estimator) watchQueue(delay time.Duration, first count, sending int64) 
 	return limit{w.rate(), Congestion, full || fallen || e.queue >= 250*time.Millisecond}
 }
 
-// watchLoss looks, a second at a time, for a link that drops what is too much without
-// queueing it. That shows in nearly every report, which a burst of loss does not.
-func (e *estimator) watchLoss(t *Transport) (found limit) {
-	e.queued = e.queued || e.queue >= 2*standing
+// detectLoss detects, once per window, a policer that drops excess packets without
+// queueing them. Unlike a loss burst, that shows in nearly every report.
+func (e *estimator) detectLoss(t *Transport) (found limit) {
+	e.queued = e.queued || e.queue >= 2*standingQueue
 	if e.reports++; t.Lost > 0 {
 		e.losing++
 	}
@@ -136,15 +139,16 @@ func (e *estimator) watchLoss(t *Transport) (found limit) {
 		return found
 	}
 	switch e.acknowledged = w.rate(); {
-	case w.loss() >= policed && w.lost >= 25 && 3*e.losing >= 2*e.reports:
+	case w.loss() >= policerLoss && w.lost >= 25 && 3*e.losing >= 2*e.reports:
 		found = limit{w.rate(), Loss, true}
 	case !e.queued:
-		e.background += (min(w.loss(), policed) - e.background) / 2
+		e.background += (min(w.loss(), policerLoss) - e.background) / 2
 	}
 	e.second, e.reports, e.losing, e.queued = e.total, 0, 0, false
 	return found
 }
 
-// lossy tells whether repairs are worth sending twice. With less loss a repair is hardly ever
-// lost itself; with more, single ones take all that a viewer may have of them.
+// lossy reports whether retransmissions are worth sending twice. With less loss they
+// are rarely lost themselves; with more, single copies already exhaust the viewer's
+// budget.
 func (e *estimator) lossy() bool { return !e.busy && e.background >= 20 && e.background <= 140 }

@@ -2,33 +2,33 @@ package adapt
 
 import "time"
 
-// Rung is one way to send a publication's video.
+// Rung is one available rate of a publication's video.
 type Rung struct {
-	ID   uint64 `json:"id"` // not 0, and the same for as long as the rung is there
+	ID   uint64 `json:"id"` // nonzero and stable while the rung exists
 	Rate int64  `json:"rate"`
 }
 
-// Input is what has happened since the last one. One with nothing but the time and the
-// ladder is to come at least every second or so.
+// Input holds the feedback since the previous Input. The caller must supply one about
+// every second, even if it has only the time and the ladder.
 type Input struct {
-	Now    time.Duration `json:"now"`              // on the clock that packets are sent by
-	Ladder []Rung        `json:"ladder"`           // what the viewer may get, the best first; not kept
-	Pinned bool          `json:"pinned,omitempty"` // the viewer has chosen the first by hand
+	Now    time.Duration `json:"now"`              // on the sender's clock
+	Ladder []Rung        `json:"ladder"`           // available rungs, best first; not retained
+	Pinned bool          `json:"pinned,omitempty"` // the viewer explicitly selected the first rung
 
 	Transport Transport `json:"transport,omitzero"`
-	REMB      int64     `json:"remb,omitempty"` // the viewer's own estimate; 0: none came
+	REMB      int64     `json:"remb,omitempty"` // the viewer's own estimate; 0 if none arrived
 	Reported  bool      `json:"reported,omitempty"`
 	Loss      int64     `json:"loss,omitempty"` // of that receiver report, in thousandths
 }
 
-// Transport is what transport-wide feedback has said.
+// Transport summarizes transport-wide feedback.
 type Transport struct {
 	All   Span  `json:"all"`
-	Probe Span  `json:"probe,omitzero"` // those of All that were sent in the time of the last Probe
+	Probe Span  `json:"probe,omitzero"` // the packets of All that were sent during the last Probe
 	Lost  int64 `json:"lost,omitempty"` // packets
 }
 
-// Span is some packets that arrived. Arrivals are on the viewer's clock.
+// Span summarizes a set of received packets. Arrival times are on the viewer's clock.
 type Span struct {
 	Packets      int64         `json:"packets"`
 	Bytes        int64         `json:"bytes"`
@@ -37,10 +37,10 @@ type Span struct {
 	LastSent     time.Duration `json:"last_sent"`
 	FirstArrived time.Duration `json:"first_arrived"`
 	LastArrived  time.Duration `json:"last_arrived"`
-	Delay        time.Duration `json:"delay"` // the least of arrival minus sending
+	Delay        time.Duration `json:"delay"` // minimum of arrival time minus send time
 }
 
-// Add takes the next packet.
+// Add adds the next packet to the span.
 func (s *Span) Add(sent, arrived time.Duration, bytes int64) {
 	s.join(&Span{1, bytes, bytes, sent, sent, arrived, arrived, arrived - sent})
 }
@@ -56,17 +56,17 @@ func (s *Span) join(next *Span) {
 	}
 }
 
-// Cause says why a Controller changed the rung.
+// Cause is the reason why a Controller changed the rung.
 type Cause string
 
-// The causes.
+// Values of Cause.
 const (
 	Congestion Cause = "congestion" // a queue grew, or the viewer's own estimate fell
-	Loss       Cause = "loss"       // so much was lost that it cannot be chance
+	Loss       Cause = "loss"       // loss was too high to be random
 	Recovered  Cause = "recovered"  // the link carries more again
 )
 
-// Feedback is what an estimate rests on.
+// Feedback is the kind of feedback that an estimate is based on.
 type Feedback string
 
 // The kinds of feedback, the best first.
@@ -76,41 +76,43 @@ const (
 	Reports     Feedback = "reports"
 )
 
-// Choice is what the viewer is to get. The zero value is the best there is.
+// Choice is the video that the viewer should receive. The zero value means the best
+// rung.
 type Choice struct {
-	Limited bool `json:"limited,omitempty"` // Rung counts
-	Rung    Rung `json:"rung,omitzero"`     // as it was when it was chosen; zero: no video
-	// Urgent: the link overflows. What is above Rung is to stop now, and not with a keyframe.
+	Limited bool `json:"limited,omitempty"` // Rung applies
+	Rung    Rung `json:"rung,omitzero"`     // as of when it was chosen; zero means no video
+	// Urgent is set if the link is overflowing. Video above Rung must stop immediately
+	// rather than at the next keyframe.
 	Urgent bool  `json:"urgent,omitempty"`
 	Cause  Cause `json:"cause,omitempty"`
 }
 
-// Paused tells that the viewer is to get audio alone.
+// Paused reports whether the viewer should receive only audio.
 func (c Choice) Paused() bool { return c.Limited && c.Rung.ID == 0 }
 
-// Probe is a time in which padding is to fill the video up to a rate.
+// Probe is a period during which padding brings the video up to Rate.
 type Probe struct {
 	From time.Duration `json:"from"`
 	To   time.Duration `json:"to"`
 	Rate int64         `json:"rate"`
 }
 
-// Decision is what holds until the next one.
+// Decision is the output of a Controller. It applies until the next one.
 type Decision struct {
 	Choice
-	Estimate int64    `json:"estimate"` // 0: nothing is known
+	Estimate int64    `json:"estimate"` // 0 if unknown
 	Feedback Feedback `json:"feedback"`
 	Probe    Probe    `json:"probe,omitzero"`
-	// Pace is the rate that keyframes are to be spread at, on a link that was found to be
-	// narrow; 0: none.
+	// Pace is the rate at which to send keyframes on a constrained link, or 0.
 	Pace int64 `json:"pace,omitempty"`
-	// Lossy: the link loses packets although it has room.
+	// Lossy is set if the link loses packets despite spare capacity.
 	Lossy bool `json:"lossy,omitempty"`
-	// Clear is when the queue of an overflow will be gone. A keyframe that is sent before is lost in it.
+	// Clear is when an overflowing queue will have drained. A keyframe sent earlier
+	// would be lost.
 	Clear time.Duration `json:"clear,omitempty"`
 }
 
-// rateOf is in bit/s.
+// rateOf returns the rate in bit/s of bytes sent in d.
 func rateOf(bytes int64, d time.Duration) int64 { return bytes * 8e6 / max(d.Microseconds(), 1000) }
 
 func percent(n, p int64) int64 { return n * p / 100 }

@@ -38,9 +38,9 @@ func (w *world) want(what string, v gatewaytest.Viewing, within, freeze time.Dur
 
 func TestDownAndUp(t *testing.T) {
 	for _, c := range []struct {
-		wide, narrow  int
-		queue, freeze time.Duration
-		layer         int
+		wide, constrained int
+		queue, freeze     time.Duration
+		layer             int
 	}{
 		{5000, 800, 200 * ms, 500 * ms, middle},
 		{3000, 500, 200 * ms, 800 * ms, low},
@@ -49,17 +49,17 @@ func TestDownAndUp(t *testing.T) {
 		{5000, 800, 2 * second, 800 * ms, middle},
 	} {
 		for phase := range time.Duration(long(1, 8)) { // of keyframes and feedback
-			t.Run(fmt.Sprint(c.wide, c.narrow, c.queue), func(t *testing.T) {
+			t.Run(fmt.Sprint(c.wide, c.constrained, c.queue), func(t *testing.T) {
 				inWorld(t, simulcast(), func(w *world) {
-					link := narrow(c.narrow)
+					link := constrained(c.constrained)
 					link.Queue = c.queue
-					v := w.view(narrow(c.wide))
+					v := w.view(constrained(c.wide))
 					v.watch(5*second + phase*237*ms)
 					w.want("down", v.over(link, 20*second+phase*300*ms), 2*second+c.queue/2, c.freeze, high, c.layer)
-					if r := v.reception(); r.Estimate < int64(c.narrow)*800 || r.Estimate > int64(c.narrow)*1100 || w.rooms.Stats().Lowered != 1 {
+					if r := v.reception(); r.Estimate < int64(c.constrained)*800 || r.Estimate > int64(c.constrained)*1100 || w.rooms.Stats().Lowered != 1 {
 						w.Errorf("got %+v and %+v", r, w.rooms.Stats())
 					}
-					w.want("up", v.over(narrow(c.wide), 12*second), 10*second, 300*ms, c.layer, high)
+					w.want("up", v.over(constrained(c.wide), 12*second), 10*second, 300*ms, c.layer, high)
 				})
 			})
 		}
@@ -74,11 +74,11 @@ func TestNoFalseAlarm(t *testing.T) {
 		"bursts of loss": {Delay: 25 * ms, BurstEnter: 0.0006, BurstLeave: 0.03},
 		"a longer route": {Delay: 175 * ms, Loss: 0.05},
 		"jitter":         {Delay: 45 * ms, Jitter: 20 * ms},
-		"just enough":    narrow(2900),
+		"just enough":    constrained(2900),
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, simulcast(), func(w *world) {
-				v := w.view(narrow(0))
+				v := w.view(constrained(0))
 				v.watch(2 * second)
 				w.want(name, v.over(link, time.Duration(long(20, 300))*second), 3*second, 5*second, high)
 			})
@@ -89,7 +89,7 @@ func TestNoFalseAlarm(t *testing.T) {
 func TestRepairsGoTwiceWhereThereIsRoom(t *testing.T) {
 	for kbps, twice := range map[int]bool{0: true, 800: false} {
 		inWorld(t, simulcast(), func(w *world) {
-			link := narrow(kbps)
+			link := constrained(kbps)
 			link.Loss = 0.08
 			v := w.view(link)
 			v.watch(5 * second)
@@ -105,7 +105,7 @@ func TestRepairsGoTwiceWhereThereIsRoom(t *testing.T) {
 
 func TestJoinOverANarrowLink(t *testing.T) {
 	inWorld(t, simulcast(), func(w *world) {
-		v := w.view(narrow(400))
+		v := w.view(constrained(400))
 		w.want("join", v.watch(10*second), 1500*ms, 1500*ms, low)
 	})
 }
@@ -113,7 +113,7 @@ func TestJoinOverANarrowLink(t *testing.T) {
 // A link that is not filled has no estimate beyond what it carries, and is not probed.
 func TestApplicationLimited(t *testing.T) {
 	inWorld(t, simulcast()[:2], func(w *world) {
-		v := w.view(narrow(1_000_000))
+		v := w.view(constrained(1_000_000))
 		for v.watch(3 * second); len(v.watch(second).Frames) > 0 && v.heard.Load() < 60*50; {
 			if got := v.reception().Estimate; got < 450_000 || got > 750_000 || w.plane.Stats().Probes > 0 {
 				w.Fatalf("the estimate is %d after %d probes", got, w.plane.Stats().Probes)
@@ -126,9 +126,9 @@ func TestAudioAlone(t *testing.T) {
 	for name, encoders := range map[string][]*gatewaytest.Encoder{"simulcast": simulcast(), "one layer": {gatewaytest.FakeEncoder("", high, 2500)}} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, encoders, func(w *world) {
-				v := w.view(narrow(5000))
+				v := w.view(constrained(5000))
 				v.watch(3 * second)
-				v.over(narrow(100), 5*second)
+				v.over(constrained(100), 5*second)
 				heard := v.heard.Load()
 				if seen := v.watch(20 * second); len(seen.Frames) > 0 || v.heard.Load()-heard < 985 {
 					w.Errorf("%d pictures, and %d of 1000 packets of audio", len(seen.Frames), v.heard.Load()-heard)
@@ -136,7 +136,7 @@ func TestAudioAlone(t *testing.T) {
 				if !v.reception().Paused || v.Diagnose(time.Now()) != sfu.PoorLink || w.rooms.Stats().Paused != 1 {
 					w.Errorf("got %+v, %q", v.reception(), v.Diagnose(time.Now()))
 				}
-				w.want("back", v.over(narrow(5000), 12*second), 10*second, 10*second, high)
+				w.want("back", v.over(constrained(5000), 12*second), 10*second, 10*second, high)
 				w.mu.Lock()
 				defer w.mu.Unlock()
 				off, on := w.events[len(w.events)-2], w.events[len(w.events)-1]
@@ -182,10 +182,10 @@ func TestFewerFramesBeforeNone(t *testing.T) {
 		}
 	}
 	inWorld(t, []*gatewaytest.Encoder{e}, func(w *world) {
-		v := w.view(narrow(2000))
+		v := w.view(constrained(2000))
 		v.watch(3 * second)
 		for _, c := range []struct{ kbps, fps, layers int }{{450, 15, 1}, {2000, 30, 0}} {
-			v.over(narrow(c.kbps), 8*second)
+			v.over(constrained(c.kbps), 8*second)
 			if got := len(v.watch(10 * second).Frames); got < 10*c.fps-5 || got > 10*c.fps+5 || v.reception().Temporal != c.layers {
 				w.Errorf("%d kbit/s: %d frames in 10 s, %+v", c.kbps, got, v.reception())
 			}
@@ -199,10 +199,10 @@ func TestPublisherWhoIgnoresRequests(t *testing.T) {
 		for _, e := range w.encoders {
 			e.Deaf.Store(true)
 		}
-		v := w.view(narrow(5000))
+		v := w.view(constrained(5000))
 		v.watch(3700 * ms)
 		heard := v.heard.Load()
-		if w.want("down", v.over(narrow(800), 10*second), 2500*ms, 2500*ms, high, middle); v.heard.Load()-heard < 470 {
+		if w.want("down", v.over(constrained(800), 10*second), 2500*ms, 2500*ms, high, middle); v.heard.Load()-heard < 470 {
 			w.Errorf("%d of 500 packets of audio", v.heard.Load()-heard)
 		}
 	})
@@ -210,22 +210,22 @@ func TestPublisherWhoIgnoresRequests(t *testing.T) {
 
 func TestPartition(t *testing.T) {
 	inWorld(t, simulcast(), func(w *world) {
-		v := w.view(narrow(5000))
+		v := w.view(constrained(5000))
 		v.watch(2800 * ms)
 		v.over(gatewaytest.Impairment{Down: true}, 3*second)
-		w.want("healed", v.over(narrow(5000), 5*second), second, second, high)
+		w.want("healed", v.over(constrained(5000), 5*second), second, second, high)
 	})
 }
 
 func TestWithoutTransportFeedback(t *testing.T) {
 	inWorld(t, simulcast(), func(w *world) {
-		v := w.view(narrow(5000), reportsAlone)
+		v := w.view(constrained(5000), reportsAlone)
 		v.watch(3 * second)
-		seen := v.over(narrow(1000), 2*time.Minute)
+		seen := v.over(constrained(1000), 2*time.Minute)
 		if r := v.reception(); seen.Until(middle) > 4*second || len(seen.Layers()) > 8 || seen.Quality() < 1.7 || r.Feedback != adapt.Reports || r.Cause != "loss" {
 			w.Errorf("got the layers %v, %.2f in the mean, and %+v", seen.Layers(), seen.Quality(), r)
 		}
-		w.want("up", v.over(narrow(5000), 65*second), 65*second, 300*ms, middle, high)
+		w.want("up", v.over(constrained(5000), 65*second), 65*second, 300*ms, middle, high)
 	})
 }
 
@@ -238,18 +238,18 @@ func TestChoiceAndHint(t *testing.T) {
 			}
 		}
 		demand("")
-		v := w.view(narrow(5000))
+		v := w.view(constrained(5000))
 		v.watch(2 * second)
 		demand("h")
 		must(0, v.Select(sfu.Selection{MaxWidth: 320}))
 		w.want("hint", v.watch(3*second), second, 100*ms, high, middle)
 		demand("m")
-		w.want("below the hint", v.over(narrow(350), 10*second), 2*second, 800*ms, middle, low)
+		w.want("below the hint", v.over(constrained(350), 10*second), 2*second, 800*ms, middle, low)
 		demand("m")
-		w.want("not above it", v.over(narrow(5000), 20*second), 10*second, 200*ms, low, middle)
+		w.want("not above it", v.over(constrained(5000), 20*second), 10*second, 200*ms, low, middle)
 
 		must(0, v.Select(sfu.Selection{RID: "h"}))
-		v.over(narrow(350), 8*second)
+		v.over(constrained(350), 8*second)
 		if r := v.reception(); r.RID != "h" || r.Auto || r.Cause != sfu.CauseSelected {
 			w.Errorf("by hand: got %+v", r)
 		}
@@ -264,7 +264,7 @@ func TestChoiceAndHint(t *testing.T) {
 
 func TestLayersComeAndGo(t *testing.T) {
 	inWorld(t, simulcast(), func(w *world) {
-		v, wide := w.view(narrow(900)), w.view(narrow(0))
+		v, wide := w.view(constrained(900)), w.view(constrained(0))
 		v.watch(5*second + 5*ms) // not the very moment of a frame: one is on its way
 		w.encoders[middle].Off.Store(true)
 		w.want("its layer ends", v.watch(5*second), second, second, middle, low)
@@ -284,7 +284,7 @@ func TestLayersComeAndGo(t *testing.T) {
 // However often the layer changes, each picture keeps its place beside the audio.
 func TestManyChanges(t *testing.T) {
 	inWorld(t, simulcast(), func(w *world) {
-		v := w.view(narrow(0))
+		v := w.view(constrained(0))
 		v.watch(2 * second)
 		changes, from := long(60, 1000), time.Now()
 		for i := range changes {

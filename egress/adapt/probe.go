@@ -5,72 +5,76 @@ import "time"
 const (
 	// probeTime is how long one probe lasts.
 	probeTime = 200 * time.Millisecond
-	// probeWait is how long after that its feedback is waited for.
+	// probeWait is how long after a probe to wait for its feedback.
 	probeWait = 700 * time.Millisecond
 
-	// Probes go up in steps, in per cent of what has come through. The first meets a link that
-	// has most likely not changed, and leaves 60 ms of queue there. One at the rate of the next
-	// layer, which may be fivefold, would overflow it and freeze the picture.
+	// Probes increase in steps, as a percentage of the rate achieved. The first usually
+	// meets an unchanged link, where it leaves 60 ms of queue. Probing at the next
+	// layer's rate, which may be five times higher, would overflow the queue and freeze
+	// the video.
 	firstStep, nextStep = 130, 180
-	// overshoot is how much of a rung's rate is probed for.
+	// overshoot is the percentage of a rung's rate to probe for.
 	overshoot = 125
-	// minProbe gives a probe some packets to count; maxProbe bounds what a viewer can have sent.
+	// minProbe ensures that a probe has enough packets to measure. maxProbe limits the
+	// traffic that a viewer can cause.
 	minProbe, maxProbe = 100_000, 40_000_000
 
-	// After a series that found no room the next waits twice as long. Probes then take a
-	// twentieth of the time, and a link that has recovered is found within seconds.
+	// The wait doubles after a series that found no capacity. Probes then take a
+	// twentieth of the time, and a recovered link is detected within seconds.
 	minHold, maxHold = 2 * time.Second, 4 * time.Second
 )
 
-// prober finds out by a series of probes how much a link carries.
+// prober measures a link's capacity with a series of probes.
 type prober struct {
-	probe   Probe // zero: no series is under way
-	aim     int64 // what would arrive of it if there were room
+	probe   Probe // zero if no series is running
+	target  int64 // the rate that arrives if the link has the capacity
 	arrived Span
-	proven  int64 // the most that has arrived in this series
+	proven  int64 // the highest rate received in this series
 
 	hold time.Duration
-	next time.Duration // no series before then
+	next time.Duration // earliest start of the next series
 }
 
-// start begins a probe of which aim is to arrive over a link that loses so many thousandths.
-func (p *prober) start(now time.Duration, aim, loss int64) {
-	p.aim, p.arrived = min(max(aim, minProbe), maxProbe), Span{}
-	p.probe = Probe{now, now + probeTime, p.aim * 1000 / (1000 - loss)}
+// start begins a probe for the receive rate target, compensating for loss in
+// thousandths.
+func (p *prober) start(now time.Duration, target, loss int64) {
+	p.target, p.arrived = min(max(target, minProbe), maxProbe), Span{}
+	p.probe = Probe{now, now + probeTime, p.target * 1000 / (1000 - loss)}
 }
 
-// outcome is what became of a probe.
+// outcome is the result of a probe.
 type outcome uint8
 
 const (
 	pending outcome = iota
-	passed          // all of it arrived in time
-	queued          // it has found the capacity
-	failed          // it has not arrived, for whatever reason
+	passed          // it arrived in time
+	queued          // it built a queue, which reveals the capacity
+	failed          // too little arrived, for an unknown reason
 )
 
-// observe takes feedback, and tells when that of the probe is complete.
+// observe processes feedback. It returns pending until the probe's feedback is
+// complete.
 func (p *prober) observe(in *Input) outcome {
 	s := &p.arrived
 	s.join(&in.Transport.Probe)
-	spacing := time.Duration(300 * 8e9 / p.probe.Rate) // of padding: the last packet is not sent at the very end
+	spacing := time.Duration(300 * 8e9 / p.probe.Rate) // between padding packets; the last is sent before the probe ends
 	if in.Transport.All.LastSent < p.probe.To-spacing-10*time.Millisecond && in.Now < p.probe.To+probeWait {
 		return pending
 	}
 	sending, arriving := s.LastSent-s.FirstSent, s.LastArrived-s.FirstArrived
 	rate := rateOf(s.Bytes-s.FirstBytes, max(sending, arriving, probeTime*3/4))
-	if arriving-sending >= growth*3/2 {
+	if arriving-sending >= queueGrowth*3/2 {
 		p.proven = rate
 		return queued
 	}
-	if p.proven = max(p.proven, min(rate, p.probe.Rate)); rate < percent(p.aim, 75) {
+	if p.proven = max(p.proven, min(rate, p.probe.Rate)); rate < percent(p.target, 75) {
 		return failed
 	}
 	return passed
 }
 
-// rest ends a series, if there is one.
-func (p *prober) rest(now, hold time.Duration) {
+// pause ends any running series and delays the next by hold.
+func (p *prober) pause(now, hold time.Duration) {
 	hold = min(max(hold, minHold), maxHold)
 	*p = prober{hold: hold, next: now + hold}
 }

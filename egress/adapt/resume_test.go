@@ -34,15 +34,15 @@ func TestPauseEndsOnAStillScreen(t *testing.T) {
 				}
 			}
 			inWorld(t, c.encoders, func(w *world) {
-				v := w.view(narrow(5000))
+				v := w.view(constrained(5000))
 				v.watch(3 * second)
-				if v.over(narrow(100), 8*second); !v.reception().Paused {
+				if v.over(constrained(100), 8*second); !v.reception().Paused {
 					w.Fatalf("got %+v", v.reception())
 				}
 				still.Store(true)
 				from := time.Now()
 				v.watch(2 * second)
-				v.over(narrow(5000), 70*second)
+				v.over(constrained(5000), 70*second)
 				if seen := v.player.Seen(from, time.Now()); len(seen.Frames) == 0 || v.reception().Paused {
 					w.Errorf("%d pictures, and %+v", len(seen.Frames), v.reception())
 				}
@@ -56,9 +56,9 @@ func TestMuteWhileAKeyframeIsWaitedFor(t *testing.T) {
 		for _, e := range w.encoders {
 			e.Deaf.Store(true)
 		}
-		v := w.view(narrow(5000))
+		v := w.view(constrained(5000))
 		v.watch(3800 * ms)
-		if v.over(narrow(800), 1200*ms); w.rooms.Stats().Lowered != 1 || v.reception().RID != "h" {
+		if v.over(constrained(800), 1200*ms); w.rooms.Stats().Lowered != 1 || v.reception().RID != "h" {
 			w.Fatalf("got %+v and %+v", v.reception(), w.rooms.Stats())
 		}
 		must(w.rooms.Mute("demo", "main", sfu.Muted{Video: true}))

@@ -37,7 +37,7 @@ const (
 	videoSSRC, rtxSSRC, audioSSRC = 10, 11, 20
 )
 
-var narrow, simulcast = gatewaytest.Narrow, gatewaytest.FakeSimulcast
+var constrained, simulcast = gatewaytest.Narrow, gatewaytest.FakeSimulcast
 
 type world struct {
 	*testing.T

@@ -127,7 +127,7 @@ func TestPicturesSentAgain(t *testing.T) {
 				nacks = append(nacks, r.rtp.SequenceNumber)
 			}
 			request := &rtcp.TransportLayerNack{MediaSSRC: videoSSRC, Nacks: rtcp.NackPairsFromSequenceNumbers(nacks)}
-			if err := v.HandleRTCP(far.seal(request)); err != nil {
+			if err := v.HandleRTCP(far.encrypt(request)); err != nil {
 				t.Fatal(err)
 			}
 			again := far.take()
@@ -205,6 +205,6 @@ func renumbering(t testing.TB) (next func()) {
 		p.Seq++
 		p.Timestamp += 3000
 		s.Write(p)
-		plane.settle()
+		plane.flushQueue()
 	}
 }

@@ -83,12 +83,12 @@ func TestRateControlWithoutReports(t *testing.T) {
 	if want := 4e6 * growBlind * growBlind * growBlind * growBlind; blind.rate < want-1 || blind.rate > want+1 {
 		t.Errorf("blind for 450 ms: got %.0f bit/s, want %.0f", blind.rate, want)
 	}
-	blind.missing(epoch.Add(time.Second))
+	blind.onNACK(epoch.Add(time.Second))
 	if half := 4e6 * growBlind * growBlind * growBlind * growBlind / 2; blind.rate < half-1 || blind.rate > half+1 {
 		t.Errorf("after NACKs: got %.0f bit/s, want half, %.0f", blind.rate, half)
 	}
 	after := blind.rate
-	blind.missing(epoch.Add(time.Second + blindInterval/2)) // the same queue, still
+	blind.onNACK(epoch.Add(time.Second + blindInterval/2)) // the same queue, still
 	if blind = run(blind, time.Second, time.Second+4*blindInterval); blind.rate < after*growSlow-1 || blind.rate > after*growSlow+1 {
 		t.Errorf("400 ms after NACKs: got %.0f bit/s, want %.0f", blind.rate, after*growSlow)
 	}
@@ -102,7 +102,7 @@ func TestRateControlWithoutReports(t *testing.T) {
 	}
 	quiet.observe(linkReport{received: 10, newest: epoch}, epoch.Add(time.Second))
 	rate := quiet.rate
-	quiet.missing(epoch.Add(2 * time.Second))
+	quiet.onNACK(epoch.Add(2 * time.Second))
 	if quiet = run(quiet, 2*time.Second, 3*time.Second); quiet.rate != rate {
 		t.Errorf("a report came: got %.0f bit/s, want %.0f: neither time nor NACKs change it", quiet.rate, rate)
 	}
