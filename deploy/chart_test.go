@@ -45,7 +45,7 @@ func (o object) list(path string) (list []object) {
 	return list
 }
 
-// expect compares what stands at paths of a manifest.
+// expect checks the values at the given paths of a manifest.
 func (o object) expect(t *testing.T, want map[string]any) {
 	t.Helper()
 	for path, value := range want {
@@ -55,7 +55,7 @@ func (o object) expect(t *testing.T, want map[string]any) {
 	}
 }
 
-// render returns what the chart makes of the settings, by "Kind name".
+// render renders the chart with the settings and returns the manifests by "Kind name".
 func render(t *testing.T, settings ...string) map[string]object {
 	t.Helper()
 	args := []string{"template", "sluice", chart, "--namespace=media"}
@@ -85,8 +85,8 @@ func TestChartIsLinted(t *testing.T) {
 	}
 }
 
-// TestManifests has all variants of the chart judged by Kubernetes' schemas and
-// the settings in them by the program.
+// TestManifests validates every variant of the chart against the Kubernetes schemas,
+// and its settings with the node's configuration parser.
 func TestManifests(t *testing.T) {
 	known := readSchemas(t)
 	for name, settings := range map[string][]string{
@@ -108,9 +108,9 @@ func TestManifests(t *testing.T) {
 			manifests := render(t, settings...)
 			for what, o := range manifests {
 				if what == "ServiceMonitor sluice" {
-					continue // Kubernetes has no schema of it
+					continue // a custom resource, without a built-in schema
 				}
-				for _, fault := range known.judge(o) {
+				for _, fault := range known.validate(o) {
 					t.Errorf("%s: %s", what, fault)
 				}
 			}
@@ -121,7 +121,7 @@ func TestManifests(t *testing.T) {
 
 var inPod = strings.NewReplacer("$(POD_NAME)", "sluice-0", "$(POD_IP)", "10.1.0.7", "$(HOST_IP)", "10.0.0.7", "$(K8S_NODE)", "worker-1")
 
-// checkPods hands the settings of a pod to the program.
+// checkPods validates a pod's settings and its termination grace period.
 func checkPods(t *testing.T, manifests map[string]object) {
 	t.Helper()
 	set := manifests["StatefulSet sluice"]
@@ -141,7 +141,7 @@ func checkPods(t *testing.T, manifests map[string]object) {
 	for variable, value := range environment {
 		if name, ok := settingOf(variable); ok && name != "config" {
 			if settings[name] != nil {
-				t.Errorf("%s stands in the environment and in the file", name)
+				t.Errorf("%s is set in both the environment and the file", name)
 			}
 			settings[name] = value
 		}
@@ -151,7 +151,7 @@ func checkPods(t *testing.T, manifests map[string]object) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	checkPatience(t, time.Duration(seconds)*time.Second, fmt.Sprint(settings["drain-deadline"]))
+	checkGracePeriod(t, time.Duration(seconds)*time.Second, fmt.Sprint(settings["drain-deadline"]))
 }
 
 func TestPods(t *testing.T) {
@@ -173,7 +173,7 @@ func TestPods(t *testing.T) {
 		"spec.containers[0].ports[3].hostPort": 8189, "spec.containers[0].ports[3].protocol": "UDP", "spec.containers[0].resources.limits.cpu": nil,
 	})
 	if pod.at("spec.containers[0].resources.requests.memory") == nil {
-		t.Error("the pod asks for no memory")
+		t.Error("the pod has no memory request")
 	}
 	manifests["Service sluice-nodes"].expect(t, map[string]any{
 		"spec.clusterIP": "None", "spec.publishNotReadyAddresses": true, "spec.ports[0].port": 7443,
@@ -198,13 +198,14 @@ func TestPods(t *testing.T) {
 	for _, rule := range manifests["NetworkPolicy sluice"].list("spec.ingress") {
 		for _, port := range rule.list("ports") {
 			if open := rule["from"] == nil; open != (port["port"] == "http" || port["port"] == "media" || port["port"] == "media-tcp") {
-				t.Errorf("port %v, open to everybody: %t", port["port"], open)
+				t.Errorf("port %v: open to all sources: %t", port["port"], open)
 			}
 		}
 	}
 }
 
-// TestMediaAddresses: what is advertised must be where media is taken.
+// TestMediaAddresses checks that the advertised address matches how the media port is
+// exposed.
 func TestMediaAddresses(t *testing.T) {
 	for expose, want := range map[string]map[string]any{
 		"hostPort":    {"SLUICE_ADVERTISE": "$(HOST_IP)", "SLUICE_ADMIN": ":9090", "hostNetwork": nil, "hostPort": 8189},
@@ -224,8 +225,9 @@ func TestMediaAddresses(t *testing.T) {
 	}
 }
 
-// TestSecretsOfTheChart: what the chart makes by itself must open the doors.
-func TestSecretsOfTheChart(t *testing.T) {
+// TestGeneratedSecrets checks that the token and the CA that the chart generates are
+// usable.
+func TestGeneratedSecrets(t *testing.T) {
 	manifests := render(t)
 	text := func(secret, key string) []byte {
 		data, _ := manifests["Secret "+secret].at("data").(map[string]any)[key].(string)
@@ -240,7 +242,7 @@ func TestSecretsOfTheChart(t *testing.T) {
 		t.Error(err)
 	}
 	if !regexp.MustCompile(`^[A-Za-z0-9]{32} \* publish,subscribe,record,moderate,admin\n$`).Match(tokens) {
-		t.Errorf("the token is no secret: %d bytes", len(tokens))
+		t.Errorf("got a token file of %d bytes, want a random 32-character token with all grants", len(tokens))
 	}
 	file := filepath.Join(t.TempDir(), "ca.pem")
 	if err := os.WriteFile(file, text("sluice-ca", "ca.pem"), 0o600); err != nil {
@@ -248,18 +250,19 @@ func TestSecretsOfTheChart(t *testing.T) {
 	}
 	id, err := link.LoadIdentity(link.IdentityConfig{Node: "sluice-0", CA: file})
 	if err != nil || id.Cluster() != "sluice" {
-		t.Errorf("a node takes no certificate from the chart's authority: %v", err)
+		t.Errorf("a node cannot get a certificate from the chart's CA: %v", err)
 	}
 }
 
-// TestRefusals: mistakes that would show late are refused before anything is installed.
-func TestRefusals(t *testing.T) {
+// TestChartRejectsInvalidValues checks that invalid values fail before anything is
+// installed.
+func TestChartRejectsInvalidValues(t *testing.T) {
 	for _, settings := range []string{
 		"replicas=6,bootstrapExpect=3", "replicas=1,bootstrapExpect=3", "bootstrapExpect=2", "media.expose=nodePort", "drainSeconds=5m", "replcas=3",
 		"ingress.enabled=true",
 	} {
 		if out, err := helm(t, "template", "sluice", chart, "--set="+settings); err == nil {
-			t.Errorf("%s was taken: %d bytes", settings, len(out))
+			t.Errorf("%s was accepted: rendered %d bytes", settings, len(out))
 		}
 	}
 }

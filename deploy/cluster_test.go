@@ -16,8 +16,8 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// TestPlayground is `make cluster` and Ctrl-C, which goes to the script and to
-// the nodes alike.
+// TestPlayground runs the script of `make cluster` and interrupts its process group, as
+// Ctrl-C does.
 func TestPlayground(t *testing.T) {
 	tmp := t.TempDir()
 	cmd := exec.Command("../scripts/cluster", gatewaytest.Build(t))
@@ -36,12 +36,12 @@ func TestPlayground(t *testing.T) {
 	select {
 	case <-up:
 	case <-p.Done():
-		t.Fatalf("it ended at once: %v", p.Err())
+		t.Fatalf("the script exited early: %v", p.Err())
 	case <-time.After(2 * time.Minute):
 		t.Fatal("the nodes are not up after two minutes")
 	}
 	if len(urls) != 3 {
-		t.Errorf("it tells of %q, want three places to publish", urls)
+		t.Errorf("got the URLs %q, want three", urls)
 	}
 	if err := syscall.Kill(-cmd.Process.Pid, syscall.SIGINT); err != nil {
 		t.Fatal(err)
@@ -49,7 +49,7 @@ func TestPlayground(t *testing.T) {
 	select {
 	case <-p.Done():
 	case <-time.After(20 * time.Second):
-		t.Fatal("it goes on after Ctrl-C")
+		t.Fatal("the script is still running after Ctrl-C")
 	}
 	if err := syscall.Kill(-cmd.Process.Pid, 0); !errors.Is(err, syscall.ESRCH) {
 		t.Errorf("processes are left: %v", err)
@@ -57,7 +57,7 @@ func TestPlayground(t *testing.T) {
 	for _, address := range []string{"127.0.0.1:8081", "127.0.0.1:8082", "127.0.0.1:8083"} {
 		if c, err := net.Dial("tcp", address); err == nil {
 			c.Close()
-			t.Errorf("somebody still answers at %s", address)
+			t.Errorf("%s still accepts connections", address)
 		}
 	}
 	if left, err := filepath.Glob(filepath.Join(tmp, "*")); err != nil || len(left) > 0 {

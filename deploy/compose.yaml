@@ -2,13 +2,13 @@
 #
 #   docker compose -f deploy/compose.yaml up --build
 #
-# Then http://localhost:8080/publish/demo publishes and http://localhost:8080/play/demo plays, whichever node that is on.
-# Only this machine reaches it. For others, write a file .env beside this one (with a secret of your own):
+# Publish at http://localhost:8080/publish/demo and play at http://localhost:8080/play/demo; any node may serve them.
+# It listens on loopback only. To expose it, create a .env file next to this one, with your own secret:
 #
 #   SLUICE_LISTEN=0.0.0.0                       # this or SLUICE_TOKENS turns authentication on
 #   SLUICE_TOKENS=a-long-secret * publish,subscribe,record,moderate,admin
-#   SLUICE_URL=http://203.0.113.7:8080          # what the world calls the balancer
-#   SLUICE_ADVERTISE=203.0.113.7                # where media comes to: UDP and TCP ports 8189 to 8191
+#   SLUICE_URL=http://203.0.113.7:8080          # public URL of the balancer
+#   SLUICE_ADVERTISE=203.0.113.7                # public media address: UDP and TCP ports 8189 to 8191
 name: sluice
 
 x-node: &node
@@ -22,7 +22,7 @@ x-node: &node
   depends_on:
     ca:
       condition: service_completed_successfully
-  # SLUICE_DRAIN_DEADLINE and 30 s.
+  # SLUICE_DRAIN_DEADLINE plus 30 s.
   stop_grace_period: 90s
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
@@ -41,13 +41,13 @@ x-settings: &settings
   SLUICE_BOOTSTRAP_EXPECT: "3"
   SLUICE_CLUSTER_CA: /ca/ca.pem
   SLUICE_DRAIN_DEADLINE: 60s
-  # The balancer: networks of Docker have these addresses.
+  # Docker networks, and so the balancer, use these private ranges.
   SLUICE_TRUSTED_PROXIES: 10.0.0.0/8,172.16.0.0/12,192.168.0.0/16
   SLUICE_OPEN: "true"
   SLUICE_AUTH_TOKEN_FILE: *token-file
 
 services:
-  # Makes the certificate authority that the nodes know each other by, once.
+  # Creates the cluster's certificate authority on the first start.
   ca:
     image: sluice
     build:
@@ -57,7 +57,7 @@ services:
     volumes: ["ca:/ca"]
     network_mode: none
 
-  # Media goes to each node directly, so each has a port of its own. TURN shares it.
+  # Media bypasses the balancer, so each node has its own port, which TURN shares.
   node1:
     <<: *node
     hostname: node1

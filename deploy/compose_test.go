@@ -21,9 +21,9 @@ import (
 
 var variable = regexp.MustCompile(`\$\{(\w+):([-+])([^}]*)\}`)
 
-// composed is the compose file as docker compose understands it. Variables are
-// filled in here: the program knows their defaults alone.
-func composed(t *testing.T, variables map[string]string) object {
+// loadCompose returns compose.yaml as Docker Compose parses it. It substitutes the
+// variables itself, because compose-spec applies only their defaults.
+func loadCompose(t *testing.T, variables map[string]string) object {
 	t.Helper()
 	text, err := os.ReadFile("compose.yaml")
 	if err != nil {
@@ -64,17 +64,17 @@ func environment(o object, service string) map[string]string {
 var composeNodes = []string{"node1", "node2", "node3"}
 
 func TestComposeNodes(t *testing.T) {
-	o := composed(t, nil)
+	o := loadCompose(t, nil)
 	ports := map[string]bool{}
 	for _, name := range composeNodes {
 		settings := environment(o, name)
 		checkEnvironment(t, settings)
-		patience, err := time.ParseDuration(fmt.Sprint(o.at("services." + name + ".stop_grace_period")))
+		grace, err := time.ParseDuration(fmt.Sprint(o.at("services." + name + ".stop_grace_period")))
 		if err != nil {
 			t.Fatal(err)
 		}
-		checkPatience(t, patience, settings["SLUICE_DRAIN_DEADLINE"])
-		// Whoever gets a candidate goes to the port that the node has.
+		checkGracePeriod(t, grace, settings["SLUICE_DRAIN_DEADLINE"])
+		// ICE candidates carry the node's own port, so it must be published unchanged.
 		media := strings.TrimPrefix(settings["SLUICE_MEDIA"], ":")
 		for _, path := range []string{"published", "target"} {
 			if got := fmt.Sprint(o.at("services." + name + ".ports[0]." + path)); got != media {
@@ -83,7 +83,7 @@ func TestComposeNodes(t *testing.T) {
 		}
 		ports[media] = true
 		if address := name + ":7443"; settings["SLUICE_CLUSTER"] != address || !slices.Contains(strings.Split(settings["SLUICE_JOIN"], ","), address) {
-			t.Errorf("%s is at %s, others look for it at %s", name, settings["SLUICE_CLUSTER"], settings["SLUICE_JOIN"])
+			t.Errorf("%s is at %s, but the join list is %s", name, settings["SLUICE_CLUSTER"], settings["SLUICE_JOIN"])
 		}
 		if o.at("services."+name+".depends_on.ca.condition") != "service_completed_successfully" {
 			t.Errorf("%s does not wait for the certificate authority", name)
@@ -94,12 +94,12 @@ func TestComposeNodes(t *testing.T) {
 	}
 }
 
-// TestComposeIsPrivate checks that either variable turns authentication on, and
-// that only this machine gets in without SLUICE_LISTEN.
+// TestComposeIsPrivate checks that either variable turns authentication on, and that
+// the balancer listens on loopback unless SLUICE_LISTEN is set.
 func TestComposeIsPrivate(t *testing.T) {
 	const line = "a-long-secret * publish"
 	for _, tc := range []struct{ listen, tokens string }{{"", ""}, {"0.0.0.0", ""}, {"", line}, {"0.0.0.0", line}} {
-		o := composed(t, map[string]string{"SLUICE_LISTEN": tc.listen, "SLUICE_TOKENS": tc.tokens})
+		o := loadCompose(t, map[string]string{"SLUICE_LISTEN": tc.listen, "SLUICE_TOKENS": tc.tokens})
 		if got, want := o.at("services.balancer.ports[0].host_ip"), cmp.Or(tc.listen, "127.0.0.1"); got != want {
 			t.Errorf("%+v: listens on %v, want %s", tc, got, want)
 		}
@@ -121,7 +121,7 @@ func TestComposeIsPrivate(t *testing.T) {
 	}
 }
 
-// TestBalancer has haproxy judge its configuration.
+// TestBalancer validates haproxy.cfg with haproxy and checks its list of servers.
 func TestBalancer(t *testing.T) {
 	out, err := exec.CommandContext(t.Context(), gatewaytest.Tool(t, "haproxy"), "-c", "-f", "haproxy.cfg").CombinedOutput()
 	if err != nil || strings.Contains(string(out), "WARNING") {
@@ -136,6 +136,6 @@ func TestBalancer(t *testing.T) {
 		servers = append(servers, m[2])
 	}
 	if !slices.Equal(servers, composeNodes) {
-		t.Errorf("it passes requests to %q, want %q", servers, composeNodes)
+		t.Errorf("got the servers %q, want %q", servers, composeNodes)
 	}
 }

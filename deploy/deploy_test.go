@@ -1,5 +1,5 @@
-// Package deploy_test tries what operators start nodes with: image, compose
-// file, chart and systemd unit. Whatever needs a tool of scripts/deps has the
+// Package deploy_test tests the deployment files: the image, the Compose file, the Helm
+// chart and the systemd unit. Tests that need a tool from scripts/deps have the build
 // tag e2e.
 package deploy_test
 
@@ -18,7 +18,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 )
 
-// checkSettings hands the settings of a node to the program's own parser.
+// checkSettings validates a node's settings with its configuration parser.
 func checkSettings(t *testing.T, settings map[string]any) {
 	t.Helper()
 	text, err := yaml.Marshal(settings)
@@ -34,13 +34,14 @@ func checkSettings(t *testing.T, settings map[string]any) {
 	}
 }
 
-// settingOf turns SLUICE_DRAIN_DEADLINE into drain-deadline; others are no settings.
+// settingOf converts a variable such as SLUICE_DRAIN_DEADLINE to the setting
+// drain-deadline. It returns false for a variable without the prefix.
 func settingOf(variable string) (string, bool) {
 	name, ok := strings.CutPrefix(variable, gateway.EnvPrefix+"_")
 	return strings.ToLower(strings.ReplaceAll(name, "_", "-")), ok
 }
 
-// checkEnvironment does the same for a node's environment.
+// checkEnvironment validates the settings in a node's environment.
 func checkEnvironment(t *testing.T, environment map[string]string) {
 	t.Helper()
 	settings := map[string]any{}
@@ -52,26 +53,28 @@ func checkEnvironment(t *testing.T, environment map[string]string) {
 	checkSettings(t, settings)
 }
 
-// checkPatience fails when a node is killed while it may still drain.
-func checkPatience(t *testing.T, patience time.Duration, deadline string) {
+// checkGracePeriod checks that the time before SIGKILL is the drain deadline plus 30 s.
+func checkGracePeriod(t *testing.T, grace time.Duration, deadline string) {
 	t.Helper()
 	d, err := time.ParseDuration(deadline)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if patience != d+30*time.Second {
-		t.Errorf("a node is killed after %v, but drains for up to %v: want 30 s more", patience, d)
+	if grace != d+30*time.Second {
+		t.Errorf("a node is killed after %v, but drains for up to %v: want 30 s more", grace, d)
 	}
 }
 
-// unit reads the keys of the systemd unit; of one that stands there several times, the last.
-func unit(t *testing.T) map[string]string {
+// readUnit returns the keys of the systemd unit. For a repeated key it returns the last
+// value.
+func readUnit(t *testing.T) map[string]string {
 	t.Helper()
-	return pairs(t, "systemd/sluice.service", "")
+	return readKeyValues(t, "systemd/sluice.service", "")
 }
 
-// pairs reads the lines KEY=VALUE of a file, also those that begin with comment.
-func pairs(t *testing.T, file, comment string) map[string]string {
+// readKeyValues returns the KEY=VALUE lines of a file, including those prefixed with
+// comment.
+func readKeyValues(t *testing.T, file, comment string) map[string]string {
 	t.Helper()
 	f, err := os.Open(file)
 	if err != nil {
@@ -88,30 +91,30 @@ func pairs(t *testing.T, file, comment string) map[string]string {
 	return found
 }
 
-func TestSettingsOfTheUnit(t *testing.T) {
-	inUse, all := pairs(t, "systemd/sluice.env", ""), pairs(t, "systemd/sluice.env", "#")
+func TestUnitSettings(t *testing.T) {
+	inUse, all := readKeyValues(t, "systemd/sluice.env", ""), readKeyValues(t, "systemd/sluice.env", "#")
 	if len(inUse) == 0 || len(all) <= len(inUse) {
 		t.Fatalf("%d settings, %d with those that are commented out", len(inUse), len(all))
 	}
 	checkEnvironment(t, inUse)
 	checkEnvironment(t, all)
-	patience, err := time.ParseDuration(unit(t)["TimeoutStopSec"] + "s")
+	grace, err := time.ParseDuration(readUnit(t)["TimeoutStopSec"] + "s")
 	if err != nil {
 		t.Fatal(err)
 	}
-	checkPatience(t, patience, all["SLUICE_DRAIN_DEADLINE"])
+	checkGracePeriod(t, grace, all["SLUICE_DRAIN_DEADLINE"])
 	defaults, err := gateway.DefaultConfig()
 	if err != nil {
 		t.Fatal(err)
 	}
-	checkPatience(t, patience, defaults.DrainDeadline.String())
+	checkGracePeriod(t, grace, defaults.DrainDeadline.String())
 }
 
 var buildLine = regexp.MustCompile(`(?m)^ +CGO_ENABLED=0 .*(go build .*) -o (\S+) \.$`)
 
-// TestImage has go prepare the build of the Dockerfile without a network. No
-// engine is at hand to run the rest, and to compile everything once more with
-// these flags takes minutes, while make vet compiles it without cgo anyway.
+// TestImage runs the Dockerfile's go build with -n and without a network, and checks
+// its other instructions as text. No container engine is available, and a real build
+// with these flags takes minutes; make vet already compiles without cgo.
 func TestImage(t *testing.T) {
 	text, err := os.ReadFile("Dockerfile")
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// schemas are those of Kubernetes, by "group/version, Kind=kind".
+// schemas holds the Kubernetes OpenAPI schemas. kinds is keyed by "group/version Kind".
 type schemas struct {
 	definitions map[string]*schema
 	kinds       map[string]*schema
@@ -54,8 +54,8 @@ func readSchemas(t *testing.T) *schemas {
 	return s
 }
 
-// judge lists what Kubernetes would refuse or, worse, ignore.
-func (s *schemas) judge(object map[string]any) []string {
+// validate lists the fields that Kubernetes would reject or silently ignore.
+func (s *schemas) validate(object map[string]any) []string {
 	kind := fmt.Sprint(object["apiVersion"], " ", object["kind"])
 	definition := s.kinds[kind]
 	if definition == nil {
@@ -101,7 +101,7 @@ func (s *schemas) check(path string, want *schema, value any) (faults []string) 
 		fits = want.Type == "string"
 	case bool:
 		fits = want.Type == "boolean"
-	default: // a number; quantities are strings that may be written as such
+	default: // a number; a quantity is a string that may be written as one
 		fits = want.Type == "integer" || want.Type == "number" || want.Format == "int-or-string" || strings.HasSuffix(path, ".cpu")
 	}
 	if !fits {
@@ -111,9 +111,9 @@ func (s *schemas) check(path string, want *schema, value any) (faults []string) 
 	return faults
 }
 
-// TestSchemasFindFaults makes sure that the judge can fail.
+// TestSchemasFindFaults checks that validate reports invalid manifests.
 func TestSchemasFindFaults(t *testing.T) {
-	got := readSchemas(t).judge(map[string]any{
+	got := readSchemas(t).validate(map[string]any{
 		"apiVersion": "policy/v1", "kind": "PodDisruptionBudget",
 		"spec": map[string]any{"maxUnavailable": true, "selektor": map[string]any{}},
 	})

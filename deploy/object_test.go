@@ -10,7 +10,7 @@ import (
 // object is part of a manifest.
 type object map[string]any
 
-// at follows a path such as spec.ports[0].port; what is not there is nil.
+// at returns the value at a path such as spec.ports[0].port, or nil if there is none.
 func (o object) at(path string) any {
 	var value any = map[string]any(o)
 	for name := range strings.SplitSeq(strings.ReplaceAll(path, "[", ".["), ".") {

@@ -14,8 +14,8 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// containers are network namespaces on one switch, which know each other by
-// name as containers of a compose file do.
+// containers is a set of network namespaces on one bridge that resolve each other by
+// name, like the containers of a Compose file.
 type containers struct {
 	t      *testing.T
 	lab    *gatewaytest.Lab
@@ -39,7 +39,7 @@ func newContainers(t *testing.T, names ...string) *containers {
 		c.hosts += c.address(i) + " " + name + "\n"
 	}
 	for _, space := range c.spaces {
-		dir := filepath.Join("/etc/netns", space.Name) // ip netns exec puts what is in it into /etc
+		dir := filepath.Join("/etc/netns", space.Name) // ip netns exec mounts its files over those in /etc
 		if err := os.MkdirAll(dir, 0o755); err != nil {
 			t.Fatal(err)
 		}
@@ -47,7 +47,7 @@ func newContainers(t *testing.T, names ...string) *containers {
 			if err := os.RemoveAll(dir); err != nil {
 				t.Error(err)
 			}
-			_ = os.Remove(filepath.Dir(dir)) // unless others use it
+			_ = os.Remove(filepath.Dir(dir)) // fails if other namespaces use it
 		})
 		if err := os.WriteFile(filepath.Join(dir, "hosts"), []byte("127.0.0.1 localhost\n"+c.hosts), 0o644); err != nil {
 			t.Fatal(err)
@@ -65,16 +65,17 @@ func (c *containers) ip(args ...string) {
 	}
 }
 
-// command runs a program in a container, with this environment alone.
+// command returns a command that runs in a container with only PATH and the given
+// environment.
 func (c *containers) command(name string, environment []string, args ...string) *exec.Cmd {
 	cmd := c.spaces[name].Command(c.t.Context(), args[0], args[1:]...)
 	cmd.Env = append([]string{"PATH=" + os.Getenv("PATH")}, environment...)
 	return cmd
 }
 
-// TestComposeRuns starts the services of the compose file with their commands,
-// settings and names, and publishes and plays through the balancer. No engine
-// is needed: what it lacks of containers is their file system.
+// TestComposeRuns starts the services of the Compose file with their commands, settings
+// and names, and publishes and plays through the balancer. It uses network namespaces
+// instead of a container engine, so the file system is shared.
 func TestComposeRuns(t *testing.T) {
 	program, volumes := gatewaytest.Build(t), t.TempDir()
 	inVolume := strings.NewReplacer("/ca/", volumes+"/")
@@ -82,23 +83,23 @@ func TestComposeRuns(t *testing.T) {
 	const url = "http://balancer:8080"
 
 	authority := []string{program}
-	args, _ := composed(t, nil).at("services.ca.command").([]any)
+	args, _ := loadCompose(t, nil).at("services.ca.command").([]any)
 	for _, a := range args {
 		authority = append(authority, inVolume.Replace(fmt.Sprint(a)))
 	}
-	for range 2 { // compose runs it at every start
+	for range 2 { // Compose runs it on every start
 		if out, err := c.command("outside", nil, authority...).CombinedOutput(); err != nil {
 			t.Fatalf("%q: %v\n%s", args, err, out)
 		}
 	}
 	for i, name := range composeNodes {
-		settings := []string{"SLUICE_DATA=" + filepath.Join(volumes, name)} // by the image
-		for variable, value := range environment(composed(t, map[string]string{"SLUICE_ADVERTISE": c.address(i), "SLUICE_URL": url}), name) {
+		settings := []string{"SLUICE_DATA=" + filepath.Join(volumes, name)} // set by the image
+		for variable, value := range environment(loadCompose(t, map[string]string{"SLUICE_ADVERTISE": c.address(i), "SLUICE_URL": url}), name) {
 			settings = append(settings, variable+"="+inVolume.Replace(value))
 		}
 		gatewaytest.StartProcess(t, name, c.command(name, settings, program), nil)
 	}
-	c.balance(filepath.Join(volumes, "haproxy.cfg"))
+	c.startBalancer(filepath.Join(volumes, "haproxy.cfg"))
 
 	deadline := time.Now().Add(time.Minute)
 	for {
@@ -116,9 +117,9 @@ func TestComposeRuns(t *testing.T) {
 	}
 }
 
-// balance runs haproxy. The name server of Docker is not there: names come from
-// the hosts file alone.
-func (c *containers) balance(file string) {
+// startBalancer runs haproxy. Docker's DNS server is absent, so names resolve only
+// through the hosts file.
+func (c *containers) startBalancer(file string) {
 	c.t.Helper()
 	text, err := os.ReadFile("haproxy.cfg")
 	if err != nil {
@@ -126,7 +127,7 @@ func (c *containers) balance(file string) {
 	}
 	config, _, found := strings.Cut(strings.Replace(string(text), " resolvers docker ", " ", 1), "\nresolvers docker\n")
 	if !found {
-		c.t.Fatal("haproxy.cfg does not ask the name server of Docker")
+		c.t.Fatal("haproxy.cfg does not use Docker's DNS server")
 	}
 	if err := os.WriteFile(file, []byte(config+"\n"), 0o600); err != nil {
 		c.t.Fatal(err)

@@ -12,8 +12,8 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// TestUnit has systemd judge the unit. It looks for the program, which is not
-// installed here: another stands in for it.
+// TestUnit validates the unit with systemd-analyze. That requires the executable to
+// exist, so the test substitutes /bin/true.
 func TestUnit(t *testing.T) {
 	text, err := os.ReadFile("systemd/sluice.service")
 	if err != nil {
@@ -31,7 +31,8 @@ func TestUnit(t *testing.T) {
 	if out, err := exec.CommandContext(t.Context(), analyze, "verify", "--man=no", file).CombinedOutput(); err != nil || len(out) > 0 {
 		t.Errorf("systemd-analyze verify: %v\n%s", err, out)
 	}
-	// Exposure in tenths, of 100: a unit that says nothing has 96.
+	// The threshold is an exposure score out of 100; a unit without hardening scores
+	// 96.
 	out, err := exec.CommandContext(t.Context(), analyze, "security", "--offline=true", "--threshold=15", "--no-pager", file).CombinedOutput()
 	if err != nil {
 		t.Errorf("systemd-analyze security: %v\n%s", err, out)

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: sluice
-description: WebRTC media gateway, WHIP in and WHEP out, as a cluster whose nodes are restarted without viewers noticing
+description: WebRTC media gateway (WHIP in, WHEP out) as a cluster that supports rolling restarts without interrupting viewers
 type: application
 version: 0.1.0
 appVersion: "0.1.0"

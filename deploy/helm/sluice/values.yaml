@@ -1,11 +1,11 @@
-# Everything has a default that works, but three things deserve a thought: url, media.expose and secrets.existing.
-# docs/cluster.md of the sources explains them.
+# The defaults work, but review url, media.expose and secrets.existing.
+# docs/cluster.md in the repository explains them.
 
-# Nodes. Three outlive the loss of one, five that of two.
+# Number of nodes. Three tolerate the loss of one, five the loss of two.
 replicas: 3
 
-# Nodes that must have found each other before they form a cluster: more than half of replicas. It counts at the very
-# first start alone; leave it as it was when you add nodes later.
+# Number of nodes that must discover each other to form the cluster: more than half of replicas. It applies only to
+# the first start; do not change it when you add nodes later.
 bootstrapExpect: 3
 
 image:
@@ -15,50 +15,50 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# Public base URL of the service, such as https://media.example.org. Session URLs are made of it. Empty: that of the
-# ingress, else the name of the Service, which only pods of this Kubernetes can reach.
+# Public base URL, such as https://media.example.org. Session URLs start with it. Empty: the URL of the ingress, or
+# else of the Service, which is reachable only inside the Kubernetes cluster.
 url: ""
 
-# URL of each node, if it has one that the world can reach, with $(POD_NAME) in it: https://$(POD_NAME).media.example.org.
-# Publishers and viewers are redirected there. Empty: nodes pass requests on to each other.
+# Public URL of each node, if it has one, containing $(POD_NAME): https://$(POD_NAME).media.example.org.
+# Publishers and viewers are redirected there. Empty: nodes proxy requests to each other.
 nodeURL: ""
 
-# Longest time in seconds that a node takes to hand its rooms over before it stops. Kubernetes waits 30 s more.
+# Drain deadline in seconds: how long a stopping node may take to move its rooms. Kubernetes waits 30 s longer.
 drainSeconds: 300
 
 media:
-  # How media, which goes through no Service and no ingress, reaches a node:
-  #   hostPort     by a port of the Kubernetes node. One pod fits on each
-  #   hostNetwork  likewise, without address translation: the fastest
-  #   podIP        by the address of the pod, where that can be reached from outside
+  # How media reaches a pod. It bypasses the Service and the ingress.
+  #   hostPort     through a port of the Kubernetes node, which limits each node to one pod
+  #   hostNetwork  the same without address translation, which is the fastest
+  #   podIP        through the pod's address, if that is reachable from outside
   expose: hostPort
   port: 8189
-  # Public address of every Kubernetes node, where that is not the one the node itself knows (most clouds):
+  # Public address of each Kubernetes node, if it differs from the node's own address (as in most clouds):
   #   worker-1: 203.0.113.7
   # A pod on a node that is not listed does not start.
   addresses: {}
 
 cluster:
-  # Port between nodes, TLS 1.3 in both directions.
+  # Port for traffic between nodes, which uses mutual TLS 1.3.
   port: 7443
-  # Domain of this Kubernetes, which ends the names that nodes call each other by.
+  # DNS domain of the Kubernetes cluster, used in the names of the nodes.
   domain: cluster.local
-  # Secret with the certificate authority of the cluster under ca.pem, as `sluice cluster init` makes it. Empty: the
-  # chart makes one at the first installation and keeps it. Tools that render the chart without asking Kubernetes
-  # (helm template, Argo CD) would make a new one each time: name your own there.
+  # Secret that holds the cluster's CA under ca.pem, as `sluice cluster init` creates it. Empty: the chart
+  # generates one on installation and keeps it. Tools that render the chart without access to Kubernetes
+  # (helm template, Argo CD) would generate a new one each time, so set this when you use them.
   caSecret: ""
 
 secrets:
-  # Secret with keys and tokens. Empty: the chart makes one at the first installation, with a single token that may do
-  # everything, and keeps it. As with caSecret, name your own where the chart is rendered without Kubernetes.
+  # Secret with keys and tokens. Empty: the chart generates one on installation, with a single token that has all
+  # grants, and keeps it. As with caSecret, set this if the chart is rendered without access to Kubernetes.
   existing: ""
-  # Setting (docs/configuration.md): key of that Secret. For example also
+  # Maps a setting (docs/configuration.md) to a key of that Secret. Further examples:
   #   auth-key-file: jwt.pem
   #   ice-servers-file: ice
   files:
     auth-token-file: tokens
 
-# Let everybody publish, play and administrate. Only for trying things out.
+# Disables authentication: any client may publish, play and administer. For evaluation only.
 open: false
 
 # Any other setting of docs/configuration.md, by its key:
@@ -67,7 +67,7 @@ open: false
 # Unless open is true, the chart's default for member-proof is token.
 config: {}
 
-# What a node keeps: its identity, the registry of rooms, webhooks that were not taken yet.
+# Each node stores its identity, the room registry and undelivered webhooks.
 persistence:
   size: 1Gi
   # Empty: the default class.
@@ -81,15 +81,15 @@ service:
 ingress:
   enabled: false
   className: ""
-  # The controller must not buffer answers, nor end quiet ones: docs/reverse-proxy.md. For ingress-nginx:
+  # The controller must not buffer responses or close idle streams: see docs/reverse-proxy.md. For ingress-nginx:
   #   nginx.ingress.kubernetes.io/proxy-buffering: "off"
   #   nginx.ingress.kubernetes.io/proxy-read-timeout: "3600"
   annotations: {}
   host: ""
-  # Secret with the certificate of host. Browsers give cameras to https pages only.
+  # Secret with the certificate for host. Browsers allow camera access only on HTTPS pages.
   tlsSecret: ""
 
-# Viewers are let in by what the processors can carry, so a limit on cpu costs more than it saves.
+# There is no CPU limit: admission control already follows CPU load, so a limit would only reduce capacity.
 resources:
   requests:
     cpu: "1"
@@ -98,7 +98,7 @@ resources:
     memory: 2Gi
 
 networkPolicy:
-  # Only nodes reach the port between nodes, only those listed in metricsFrom the metrics. HTTP and media stay open.
+  # Restricts the cluster port to the nodes, and the metrics to metricsFrom. HTTP and media stay open.
   # It has no effect with media.expose: hostNetwork.
   enabled: true
   metricsFrom:
@@ -118,5 +118,5 @@ podLabels: {}
 priorityClassName: ""
 nodeSelector: {}
 tolerations: []
-# Empty: pods prefer Kubernetes nodes that have none yet.
+# Empty: pods prefer Kubernetes nodes that run no other Sluice pod.
 affinity: {}

@@ -30,7 +30,7 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{ .Values.secrets.existing | default (printf "%s-tokens" (include "sluice.name" .)) }}
 {{- end }}
 
-{{- /* The configuration file. What differs from pod to pod stands in the StatefulSet. */ -}}
+{{- /* The configuration file. Settings that differ between pods are in the StatefulSet. */ -}}
 {{- define "sluice.config" -}}
 {{- $config := dict "url" (include "sluice.url" .) "drain-deadline" (printf "%ds" (int .Values.drainSeconds)) "log-format" "json" }}
 {{- if .Values.open }}

@@ -4,7 +4,7 @@ metadata:
   name: {{ include "sluice.name" . }}
   labels: {{- include "sluice.labels" . | nindent 4 }}
 data:
-  {{- /* One file for every Kubernetes node that has an address of its own: a pod reads that of the node it is on. */}}
+  {{- /* One file per Kubernetes node in media.addresses. A pod reads the file of the node that it runs on. */}}
   {{- range $node, $address := .Values.media.addresses }}
   {{ $node }}.yaml: |
     {{- include "sluice.config" $ | nindent 4 }}

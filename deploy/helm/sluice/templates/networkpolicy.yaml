@@ -18,7 +18,7 @@ spec:
       from:
         - podSelector:
             matchLabels: {{- include "sluice.selector" . | nindent 14 }}
-    # Probes come from the Kubernetes node, which is always let in.
+    # Probes come from the Kubernetes node, which is always allowed.
     {{- with .Values.networkPolicy.metricsFrom }}
     - ports:
         - {port: admin}

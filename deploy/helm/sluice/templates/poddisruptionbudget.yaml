@@ -1,4 +1,4 @@
-# One node at a time: what a drained node had is on the others before the next one goes.
+# Evict one node at a time, so that its rooms have moved before the next one drains.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

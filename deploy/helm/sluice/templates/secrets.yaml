@@ -1,4 +1,4 @@
-{{- /* Made once: what Kubernetes has already is kept. */ -}}
+{{- /* Generated once: an existing Secret keeps its content. */ -}}
 {{- if not .Values.cluster.caSecret }}
 {{- $name := include "sluice.caSecret" . }}
 {{- $old := lookup "v1" "Secret" .Release.Namespace $name }}

@@ -1,5 +1,5 @@
 {{- $name := include "sluice.name" . }}
-# Names of the nodes, for each other. They must be known before the nodes are ready, or no cluster would ever form.
+# DNS names for the nodes to reach each other. They must resolve before the nodes are ready, or the cluster cannot form.
 apiVersion: v1
 kind: Service
 metadata:
@@ -15,7 +15,7 @@ spec:
     - {name: cluster, port: {{ .Values.cluster.port }}, targetPort: cluster}
     - {name: admin, port: 9090, targetPort: admin}
 ---
-# Any node takes any request.
+# Any node can serve any request.
 apiVersion: v1
 kind: Service
 metadata:

@@ -15,7 +15,7 @@ metadata:
 spec:
   serviceName: {{ $name }}-nodes
   replicas: {{ .Values.replicas }}
-  # All at once: the first start needs bootstrapExpect of them. Updates still go one by one.
+  # Start all pods at once, because bootstrapping needs bootstrapExpect of them. Updates are still sequential.
   podManagementPolicy: Parallel
   updateStrategy:
     type: RollingUpdate
@@ -30,7 +30,7 @@ spec:
         checksum/config: {{ include "sluice.config" . | sha256sum }}
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
-      # The time to drain, and some to close what is left.
+      # The drain deadline, plus time to close the remaining sessions.
       terminationGracePeriodSeconds: {{ add .Values.drainSeconds 30 }}
       automountServiceAccountToken: false
       # Kubernetes would set SLUICE_PORT and others for a Service named sluice.
@@ -89,11 +89,11 @@ spec:
             - name: SLUICE_HTTP
               value: ":8080"
             - name: SLUICE_ADMIN
-              # On the network of the Kubernetes node, only who asks for metrics opens them to it.
+              # With hostNetwork, expose the admin port only if a ServiceMonitor needs it.
               value: {{ ternary "127.0.0.1:9090" ":9090" (and $hostNetwork (not .Values.serviceMonitor.enabled)) | quote }}
             - name: SLUICE_MEDIA
               value: "[$(POD_IP)]:{{ .Values.media.port }}"
-            - name: SLUICE_TURN # shares the port of media
+            - name: SLUICE_TURN # shares the media port
               value: "[$(POD_IP)]:{{ .Values.media.port }}"
             {{- if not .Values.media.addresses }}
             - name: SLUICE_ADVERTISE
@@ -118,8 +118,8 @@ spec:
               {{- if eq .Values.media.expose "hostPort" }}
               hostPort: {{ .Values.media.port }}
               {{- end }}
-          # A node that lost the others goes on serving those it has: neither liveness nor readiness asks the registry. The
-          # start waits for it, for a day: a restart would not bring the others back.
+          # A node that loses the others keeps serving its sessions, so liveness and readiness ignore the registry. The
+          # startup probe waits a day for the registry, because a restart would not bring the other nodes back.
           {{- $host := ternary "host: 127.0.0.1, " "" $hostNetwork }}
           startupProbe:
             httpGet: {{ printf "{%spath: /startupz, port: admin}" $host }}
