@@ -51,7 +51,7 @@ func TestAliasRouting(t *testing.T) {
 	tests := []struct {
 		aliases             []string
 		method, path, token string
-		want                string // problem; "" none
+		want                string // expected problem; "" for none
 	}{
 		{both, "POST", "/demo/whip", "", emptyOfferProblem},
 		{both, "POST", "/demo/whep", "", emptyOfferProblem},
@@ -113,7 +113,7 @@ func TestAliasTakesRoomFromToken(t *testing.T) {
 		"key-of-many":      "alias-without-room",
 		"key-of-two":       "alias-without-room",
 		"key-to-watch":     "insufficient-scope",
-		"key-of-nobody":    "invalid-token",
+		"key-unknown":      "invalid-token",
 		"":                 "unauthorized",
 	} {
 		if status, problem := requestAlias(t, n, "POST", "/api/whip", token); problem != want {

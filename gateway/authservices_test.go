@@ -82,7 +82,7 @@ func TestJWKS(t *testing.T) {
 		t.Errorf("got %d %s, want 200", resp.StatusCode, resp.Body)
 	}
 	for name, token := range map[string]string{
-		"another audience":  keys.sign(t, claimsFor("admin", "aud", "somebody else")),
+		"another audience":  keys.sign(t, claimsFor("admin", "aud", "another-app")),
 		"no audience":       keys.sign(t, claimsFor("admin")),
 		"a shared secret":   sign(t, claimsFor("admin", "aud", "sluice")),
 		"another signature": good[:len(good)-8] + "AAAAAAAA",

@@ -152,7 +152,7 @@ func TestCounterOfferIsOptIn(t *testing.T) {
 	noCodec := strings.NewReplacer("a=rtpmap:", "a=x:", " 9 0 8\r\n", "\r\n").Replace(recvonly)
 	for _, tc := range []struct {
 		name         string
-		set          bool // by configuration
+		set          bool // enabled by the setting
 		headers      []string
 		path         string
 		body         string

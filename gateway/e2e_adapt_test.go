@@ -63,7 +63,7 @@ func newAdaptLab(t *testing.T, first gatewaytest.Impairment) *adaptLab {
 func (l *adaptLab) waitFor(layer int) {
 	l.t.Helper()
 	from := l.page.Report().Callbacks
-	l.page.Wait(fmt.Sprint("picture of width ", layer), 2*time.Minute, func(r gatewaytest.Report) bool {
+	l.page.Wait(fmt.Sprint("video of width ", layer), 2*time.Minute, func(r gatewaytest.Report) bool {
 		return r.In("video").FrameWidth == layer && r.Callbacks > from+10
 	})
 }

@@ -222,7 +222,7 @@ func (c *cutTest) checkLimits(before, after gatewaytest.Report, busy time.Durati
 	// A failing decoder requests a keyframe. Other dropped frames arrived too late,
 	// which a busy machine causes occasionally and a bad cut every time.
 	if n := to.PliCount - from.PliCount; n > 0 {
-		c.t.Errorf("the decoder asked for %d keyframes", n)
+		c.t.Errorf("the decoder requested %d keyframes", n)
 	}
 	if dropped, freezes := to.FramesDropped-from.FramesDropped, to.FreezeCount-from.FreezeCount; dropped > n/10 || freezes > 0 && busy < cutFreeze {
 		c.t.Errorf("%d frames dropped, %d freezes", dropped, freezes)
@@ -250,7 +250,7 @@ func TestE2ECutsBetweenBrowsers(t *testing.T) {
 	c.page = b.Open(node.URL()+"/play/cuts", gatewaytest.PageOptions{})
 	awaitWidth := func(width int) {
 		t.Helper()
-		c.page.Wait(fmt.Sprintf("picture %d wide", width), joinLimit, func(r gatewaytest.Report) bool {
+		c.page.Wait(fmt.Sprintf("video %d wide", width), joinLimit, func(r gatewaytest.Report) bool {
 			return r.Callbacks > 30 && r.In("video").FrameWidth == width
 		})
 	}
@@ -282,7 +282,7 @@ func TestE2ECutsBetweenBrowsers(t *testing.T) {
 		t.Errorf("the video froze for %v in the median cut", median)
 	}
 	if n := after.In("video").PliCount - before.In("video").PliCount; n > 0 {
-		t.Errorf("the decoder asked for %d keyframes", n)
+		t.Errorf("the decoder requested %d keyframes", n)
 	}
 	checkNoPageErrors(t, append(publishers, c.page)...)
 }

@@ -122,10 +122,10 @@ func wantOwnMappedAddress(t *testing.T, server string, secure bool) {
 	}
 }
 
-// rewriteAnswers replaces text in response bodies.
-type rewriteAnswers struct{ from, to string }
+// bodyRewriter replaces text in response bodies.
+type bodyRewriter struct{ from, to string }
 
-func (w rewriteAnswers) RoundTrip(r *http.Request) (*http.Response, error) {
+func (w bodyRewriter) RoundTrip(r *http.Request) (*http.Response, error) {
 	resp, err := clientAt("127.0.0.1").Transport.RoundTrip(r)
 	if err != nil {
 		return nil, err
@@ -144,7 +144,7 @@ func TestE2EProxyProtocolCarriesMedia(t *testing.T) {
 	}
 	proxy := netip.MustParseAddrPort(startHAProxy(t, "", n.MediaAddr().String(), "send-proxy-v2"))
 	candidate := func(port uint16) string { return fmt.Sprintf(" %d typ host", port) }
-	opts := gatewaytest.Way{Tune: overTCP, HTTP: &http.Client{Transport: rewriteAnswers{candidate(n.MediaAddr().Port()), candidate(proxy.Port())}}}
+	opts := gatewaytest.Way{Tune: overTCP, HTTP: &http.Client{Transport: bodyRewriter{candidate(n.MediaAddr().Port()), candidate(proxy.Port())}}}
 	codec := codecNamed(t, "VP8")
 	gatewaytest.PublishBy(t, n.LocalURL(), "demo", 30, opts, codec)
 	select {

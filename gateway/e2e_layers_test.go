@@ -160,7 +160,7 @@ func (p layerPage) selectLayer(to layerItem, automatic bool) (c switchResult) {
 	} else {
 		p.requestLayer(http.MethodPost, `{"rid":"`+to.RID+`"}`)
 	}
-	p.Wait(fmt.Sprintf("picture %d wide", to.Width), joinLimit, func(r gatewaytest.Report) bool {
+	p.Wait(fmt.Sprintf("video %d wide", to.Width), joinLimit, func(r gatewaytest.Report) bool {
 		return r.In("video").FrameWidth == to.Width
 	})
 	c.took = time.Since(startTime)
@@ -222,7 +222,7 @@ func TestE2ELayersOfBrowser(t *testing.T) {
 	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
 	for _, tt := range []struct {
 		codec  string
-		rounds int // of six changes
+		rounds int // six switches each
 	}{{"VP8", 10}, {"H264", 10}} {
 		t.Run(tt.codec, func(t *testing.T) {
 			room := "layers-" + strings.ToLower(tt.codec)

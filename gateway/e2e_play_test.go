@@ -139,7 +139,7 @@ func checkListed(t *testing.T, b *gatewaytest.Browser, node *gatewaytest.Binary,
 		Viewers int
 	}
 	if err := json.NewDecoder(resp.Body).Decode(&info); err != nil || !info.Live || info.Viewers != 3 {
-		t.Errorf("the API says %+v (%v), want live with 3 viewers", info, err)
+		t.Errorf("got %+v (%v), want live with 3 viewers", info, err)
 	}
 }
 

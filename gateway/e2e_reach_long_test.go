@@ -44,7 +44,7 @@ func (r *reachLab) checkPath(t *testing.T, transport string, ports []gatewaytest
 	}
 	for _, url := range sessions {
 		if got := r.transport(t, url); got != transport {
-			t.Errorf("%s: the node says %q, want %q", url, got, transport)
+			t.Errorf("%s: the node reports %q, want %q", url, got, transport)
 		}
 	}
 }

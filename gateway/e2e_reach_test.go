@@ -23,14 +23,14 @@ import (
 func TestFar(t *testing.T) { gatewaytest.RunFar(t) }
 
 // portLayout is the layout of a node's addresses and ports.
-type layout uint8
+type portLayout uint8
 
 const (
-	manyPorts        layout = iota // media on 8189, TURN on 3478, HTTP on 8080
-	onePort                        // everything on 443, UDP and TCP, with TLS
-	anyAddress                     // manyPorts, on all addresses of the machine
-	mapped                         // manyPorts, with media on a private address behind 1:1 NAT
-	secondaryAddress               // anyAddress, advertising an address that the machine does not prefer
+	manyPorts        portLayout = iota // media on 8189, TURN on 3478, HTTP on 8080
+	onePort                            // everything on 443, UDP and TCP, with TLS
+	anyAddress                         // manyPorts, on all addresses of the machine
+	mapped                             // manyPorts, with media on a private address behind 1:1 NAT
+	secondaryAddress                   // anyAddress, advertising an address that the machine does not prefer
 )
 
 // topology describes the network between the clients and the node, and the path that
@@ -40,7 +40,7 @@ type topology struct {
 	families  gatewaytest.Families
 	routers   []gatewaytest.Router
 	behaviour gatewaytest.Behaviour // expected result of probing the lab, which guards against a broken setup
-	layout    layout
+	layout    portLayout
 	relay     bool // clients may use only relay candidates
 	transport string
 	ports     []gatewaytest.Port // node ports, one of which must carry the media

@@ -109,6 +109,6 @@ func resumeDownload(t *testing.T, url string) {
 	writeFile(t, file, string(want[:len(want)/2]))
 	status, err := exec.CommandContext(t.Context(), gatewaytest.Tool(t, "curl"), "-sS", "-C", "-", "-o", file, "-w", "%{http_code}", url).CombinedOutput()
 	if got, readErr := os.ReadFile(file); err != nil || readErr != nil || string(status) != "206" || !bytes.Equal(got, want) {
-		t.Errorf("curl -C - says %s (%v, %v) and has %d bytes of %d", status, err, readErr, len(got), len(want))
+		t.Errorf("curl -C - returned %s (%v, %v) and has %d bytes of %d", status, err, readErr, len(got), len(want))
 	}
 }

@@ -159,7 +159,7 @@ func lateFaults() map[string]func(*testing.T, *faultBed, string) causeProbe {
 		},
 		"profile": func(t *testing.T, b *faultBed, room string) causeProbe {
 			t.Helper()
-			return b.sessionProbe(t, undecodable(t, b.loggedNode, room))
+			return b.sessionProbe(t, viewUndecodable(t, b.loggedNode, room))
 		},
 		"encoder-hangs": func(t *testing.T, b *faultBed, room string) causeProbe {
 			t.Helper()

@@ -95,9 +95,9 @@ func startViewer(t *testing.T, r *loggedNode, room string, video func(int) []byt
 	return r.viewer(t, room, peerOptions{}).waitConnected(t)
 }
 
-// undecodable is a viewer of High that offers Baseline and requests keyframes as a browser
-// does when its decoder fails.
-func undecodable(t *testing.T, r *loggedNode, room string) *peer {
+// viewUndecodable returns a viewer that offers Baseline but receives High, and requests
+// keyframes as a browser does when its decoder fails.
+func viewUndecodable(t *testing.T, r *loggedNode, room string) *peer {
 	t.Helper()
 	v := startViewer(t, r, room, loopClip(t, "high.h264"))
 	var requesting sync.WaitGroup
@@ -108,7 +108,7 @@ func undecodable(t *testing.T, r *loggedNode, room string) *peer {
 		for ; t.Context().Err() == nil; <-tick.C {
 			for _, receiver := range v.pc.GetReceivers() {
 				if track := receiver.Track(); track != nil && track.Kind() == webrtc.RTPCodecTypeVideo {
-					_ = v.pc.WriteRTCP([]rtcp.Packet{&rtcp.PictureLossIndication{MediaSSRC: uint32(track.SSRC())}}) // the next one follows
+					_ = v.pc.WriteRTCP([]rtcp.Packet{&rtcp.PictureLossIndication{MediaSSRC: uint32(track.SSRC())}}) // the next request follows shortly
 				}
 			}
 		}
@@ -174,7 +174,7 @@ func ongoingFaults() []fault {
 			t.Helper()
 			return startViewer(t, r, room, loopClip(t, "bframes.h264"))
 		}},
-		{"the viewer cannot decode the profile", viewerRole, session.CauseProfile, "live", undecodable},
+		{"the viewer cannot decode the profile", viewerRole, session.CauseProfile, "live", viewUndecodable},
 		{"no keyframe at all", publisherRole, session.CauseNoKeyframe, "live", func(t *testing.T, r *loggedNode, room string) *peer {
 			t.Helper()
 			return startPublisher(t.Context(), t, r, room, keyless(t, false), opusFrame)
@@ -416,7 +416,7 @@ func TestRefusals(t *testing.T) {
 		{"codec refused", open, "/whip/other", "", exotic, 422, "sdp-no-common-codec", publisherRole},
 		{"publication busy", open, "/whip/demo", "", sdp, 409, "publication-busy", publisherRole},
 		{"room full", open, "/whip/demo/second", "", sdp, 503, "room-full", publisherRole},
-		{"not live", open, "/whep/nobody", "", sdp, 409, "not-live", viewerRole},
+		{"not live", open, "/whep/empty", "", sdp, 409, "not-live", viewerRole},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			offer := tt.offer

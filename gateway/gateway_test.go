@@ -216,7 +216,7 @@ func TestWarnings(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		change func(*gateway.Config)
-		want   string // "" none
+		want   string // expected warning; "" for none
 	}{
 		"on loopback":  {func(*gateway.Config) {}, ""},
 		"no admin":     {func(c *gateway.Config) { c.Admin = "off" }, ""},

@@ -92,7 +92,7 @@ func TestJoinRules(t *testing.T) {
 		room       string
 		token      string
 		body       string
-		want       string // problem; "" none
+		want       string // expected problem; "" for none
 	}{
 		{true, "guests", "", `{"identity":"anna"}`, ""},
 		{true, "guests", "", `{"identity":"anna","password":"wrong"}`, ""}, // a member needs no password

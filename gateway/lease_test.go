@@ -18,7 +18,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
-const signingSecret = "a secret that no test gives to anybody else"
+const signingSecret = "a signing secret that only these tests use."
 
 // withKeys configures the static tokens of tokenFile and a secret for signed tokens.
 func withKeys(t *testing.T) func(*gateway.Config) {

@@ -55,7 +55,7 @@ func (f *logReader) next(t *testing.T) events.Event {
 			}
 			return e
 		case <-time.After(time.Until(limit)):
-			t.Fatalf("no event came at %s after %q", f.node.URL(), f.last)
+			t.Fatalf("timed out waiting for an event from %s after %q", f.node.URL(), f.last)
 		}
 	}
 }
@@ -196,7 +196,7 @@ func TestDrainIsUndone(t *testing.T) {
 	done := nodes[0].Drain(time.Minute)
 	gatewaytest.Eventually(t, "the room has moved", func() bool { return nodes[0].OwnerOf("demo") != "n1" })
 	if nodes[0].Ready(t) {
-		t.Error("a draining node says that it is ready")
+		t.Error("a draining node reports that it is ready")
 	}
 	if a := nodes[0].do(t, "POST", "/v1/nodes/self/undrain", nil, ""); a.StatusCode != http.StatusOK {
 		t.Fatalf("got %d %s", a.StatusCode, a.Body)

@@ -34,7 +34,7 @@ func TestRefusedSessionsAreLogged(t *testing.T) {
 	if log.count("problem=sdp-malformed") != 1 || log.count("room=garden") != 1 {
 		t.Error("the log line lacks the problem or the room")
 	}
-	post("/whep/nobody", offer(t, webrtc.RTPTransceiverDirectionRecvonly))
+	post("/whep/empty", offer(t, webrtc.RTPTransceiverDirectionRecvonly))
 	for range 100 {
 		post("/whip/garden", "no offer")
 	}

@@ -55,7 +55,7 @@ func TestRevocationEndsMedia(t *testing.T) {
 	}
 	t.Logf("the last frame came %v after the revocation", last.Sub(at))
 	if last.Sub(at) > testwait.Limit(time.Second) {
-		t.Errorf("its last frame came %v after the revocation", last.Sub(at))
+		t.Errorf("the last frame came %v after the revocation", last.Sub(at))
 	}
 	resp, err := n.Client.Post(n.URL()+"/whep/demo?token="+token, "application/sdp", strings.NewReader(""))
 	if err != nil {

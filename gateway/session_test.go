@@ -117,7 +117,7 @@ func TestSessionLifecycle(t *testing.T) {
 func TestWHEPBeforeThePublisher(t *testing.T) {
 	t.Parallel()
 	n := start(t)
-	resp := n.do(t, "POST", "/whep/nobody", []string{"Content-Type", "application/sdp"}, offer(t, webrtc.RTPTransceiverDirectionRecvonly))
+	resp := n.do(t, "POST", "/whep/empty", []string{"Content-Type", "application/sdp"}, offer(t, webrtc.RTPTransceiverDirectionRecvonly))
 	got := decode[problem](t, resp)
 	if resp.StatusCode != http.StatusConflict || got.Type != "/problems/not-live" {
 		t.Errorf("got %d %+v, want 409 not-live", resp.StatusCode, got)

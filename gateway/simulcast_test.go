@@ -31,7 +31,7 @@ func TestSimulcastOfOBS(t *testing.T) {
 	_, line, ok := strings.Cut(resp.Body, "a=simulcast:")
 	line, _, crlf := strings.Cut(line, "\r\n")
 	if !ok || !crlf || line != "recv 0;1;2" {
-		t.Errorf("the answer says simulcast:%q\n%s", line, resp.Body)
+		t.Errorf("the answer has simulcast:%q\n%s", line, resp.Body)
 	}
 	if got := n.do(t, "POST", "/whip/other", headers, without); got.StatusCode != http.StatusUnprocessableEntity || !strings.Contains(got.Body, "/problems/sdp-simulcast") {
 		t.Errorf("without the extension: got %d %s", got.StatusCode, got.Body)

@@ -285,7 +285,7 @@ func TestPacketsOfAllSizes(t *testing.T) {
 				c, _ := v.Counts()
 				for _, size := range gatewaytest.StampedSizes {
 					if c.Sizes[size] < 7 { // a viewer that is catching up may skip part of the first round
-						t.Errorf("%s: %d payloads of %d bytes came, want 7", name, c.Sizes[size], size)
+						t.Errorf("%s: got %d payloads of %d bytes, want 7", name, c.Sizes[size], size)
 					}
 				}
 			}

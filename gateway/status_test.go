@@ -48,7 +48,7 @@ func TestSessionStatus(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if a := n.do(t, http.MethodGet, "/s/node.nobody/status", nil, ""); a.StatusCode != http.StatusNotFound {
+	if a := n.do(t, http.MethodGet, "/s/node.unknown/status", nil, ""); a.StatusCode != http.StatusNotFound {
 		t.Errorf("an unknown session: got %d, want 404", a.StatusCode)
 	}
 	if a := n.do(t, http.MethodDelete, u.Path, nil, ""); a.StatusCode != http.StatusOK {
