@@ -13,7 +13,7 @@ import (
 	"github.com/sluicemedia/sluice/recording/recorder"
 )
 
-// Errors that callers act on.
+// Errors returned by Archive and Catalog.
 var (
 	ErrNotFound = errors.New("recording: no such recording")
 	ErrRunning  = errors.New("recording: it is being recorded already")
@@ -25,49 +25,50 @@ var (
 	ErrStore    = errors.New("recording: the store does not answer")
 )
 
-// Archive is the recordings of a node: those under way and those that have ended.
+// Archive manages the running and finished recordings of a node.
 type Archive struct {
 	cfg     Config
-	cancel  context.CancelFunc // ends what goes on beside calls
-	working sync.WaitGroup
-	prune   chan struct{} // capacity 1: retention may have something to do
+	cancel  context.CancelFunc // stops the background goroutines
+	wg      sync.WaitGroup
+	prune   chan struct{} // capacity 1; wakes the retention goroutine
 	lock    dirLock
 	catalog *Catalog
 
-	mu      sync.Mutex        // guards what follows, and the entries
-	all     map[string]*entry // by id
-	order   index             // of all
-	active  map[*entry]bool   // those of all that something may still have to be done for
+	mu      sync.Mutex        // guards the fields below and the entries
+	entries map[string]*entry // by id
+	order   index             // orders entries for paging
+	active  map[*entry]bool   // the entries that may still need a job
 	changed chan struct{}     // closed and replaced when an entry changes
 	closed  bool
 }
 
-// entry is a recording.
+// entry is the in-memory state of a recording.
 type entry struct {
-	dir    string     // never changed
-	saving sync.Mutex // held while its record is written
-	// unreadable marks a placeholder for a manifest that cannot be read; never changed.
+	dir    string     // immutable
+	saveMu sync.Mutex // held while the record is written to disk
+	// unreadable marks a placeholder for a manifest that cannot be read. It is
+	// immutable.
 	unreadable bool
 
 	record
-	recorder *recorder.Recorder // nil: it has ended, or is about to begin
-	stopping bool               // its recorder was asked to end
-	job      job                // what is being done with it
-	abort    context.CancelFunc // ends that
-	holds    int                // calls that work on it: no job begins meanwhile
-	tries    int                // of the job that is due
-	retry    time.Time          // not before then
-	since    time.Time          // when it last got further
-	damage   map[int]string     // what is wrong with the media files, by part
+	recorder *recorder.Recorder // nil before the recording starts and after it ends
+	stopping bool               // the recorder was asked to stop
+	job      job                // the running job, or jobNone
+	abort    context.CancelFunc // cancels the running job
+	holds    int                // number of calls using the entry; no job starts while it is positive
+	failures int                // consecutive failures of the next job
+	retryAt  time.Time          // no job starts before this time
+	since    time.Time          // time of the last progress
+	damage   map[int]string     // descriptions of damaged media files, by part
 }
 
-// Open reads what is there, and begins to finish what the last process left. It fails if
-// another archive has the directory open.
+// Open loads the recordings in cfg.Dir and resumes the work that the previous process
+// left unfinished. It fails if another archive has the directory open.
 func Open(cfg Config) (*Archive, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	a := &Archive{cfg: cfg, prune: make(chan struct{}, 1), all: make(map[string]*entry), active: make(map[*entry]bool), changed: make(chan struct{})}
+	a := &Archive{cfg: cfg, prune: make(chan struct{}, 1), entries: make(map[string]*entry), active: make(map[*entry]bool), changed: make(chan struct{})}
 	a.order, a.catalog = make(index), newCatalog(a)
 	if err := a.lock.acquire(cfg.Dir, cfg.Log); err != nil {
 		return nil, err
@@ -76,35 +77,35 @@ func Open(cfg Config) (*Archive, error) {
 		a.lock.release()
 		return nil, err
 	}
-	ctx, cancel := context.WithCancel(context.Background()) //nolint:forbidigo // Close ends it
+	ctx, cancel := context.WithCancel(context.Background()) //nolint:forbidigo // Close cancels it
 	a.cancel = cancel
-	a.working.Go(func() { a.schedule(ctx) })
-	a.working.Go(func() { a.retain(ctx) })
+	a.wg.Go(func() { a.schedule(ctx) })
+	a.wg.Go(func() { a.runRetention(ctx) })
 	if cfg.Store != nil {
-		a.working.Go(func() { a.catalog.run(ctx) })
+		a.wg.Go(func() { a.catalog.run(ctx) })
 	}
 	return a, nil
 }
 
-// Info is one recording. ErrNotFound.
+// Info returns the manifest of a recording, or ErrNotFound.
 func (a *Archive) Info(id string) (Manifest, error) {
 	a.confirm()
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if e := a.all[id]; e != nil && e.shown() {
+	if e := a.entries[id]; e != nil && e.isVisible() {
 		return e.info(), nil
 	}
 	return Manifest{}, ErrNotFound
 }
 
-// List are the recordings of a room, "": of all, the newest first, each as its Summary.
-// It leaves out those whose manifest cannot be read.
+// List returns the summaries of a room's recordings, newest first. An empty room
+// selects all rooms. Recordings whose manifest cannot be read are omitted.
 func (a *Archive) List(room string) []Manifest {
 	a.confirm()
 	list := []Manifest{}
 	a.mu.Lock()
-	for _, e := range a.all {
-		if (room == "" || e.Room == room) && e.shown() && !e.unreadable {
+	for _, e := range a.entries {
+		if (room == "" || e.Room == room) && e.isVisible() && !e.unreadable {
 			list = append(list, e.info().Summary())
 		}
 	}
@@ -123,20 +124,21 @@ func (a *Archive) Page(room, after string, limit int) (page []Manifest) {
 		if len(page) >= limit {
 			break
 		}
-		if e := a.all[cursorID(cursor)]; e.shown() {
+		if e := a.entries[cursorID(cursor)]; e.isVisible() {
 			page = append(page, e.info().Summary())
 		}
 	}
 	return page
 }
 
-// Running are the recordings of a room, "": of all, that are under way.
+// Running returns the recordings of a room that are in progress. An empty room selects
+// all rooms.
 func (a *Archive) Running(room string) (list []Manifest) {
 	a.confirm()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for e := range a.active {
-		if (room == "" || e.Room == room) && e.State == Recording && e.shown() {
+		if (room == "" || e.Room == room) && e.State == Recording && e.isVisible() {
 			list = append(list, e.info())
 		}
 	}
@@ -146,16 +148,16 @@ func (a *Archive) Running(room string) (list []Manifest) {
 // Stats counts the recordings of a node.
 type Stats struct {
 	Count, Bytes map[State]int64
-	Incomplete   int // of those that are finished
-	Troubled     int // that have an Error
+	Incomplete   int // finished recordings that are not complete
+	Troubled     int // recordings that have an Error
 }
 
-// Stats returns them as they are now.
+// Stats returns the current counts.
 func (a *Archive) Stats() Stats {
 	s := Stats{Count: make(map[State]int64), Bytes: make(map[State]int64)}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for _, e := range a.all {
+	for _, e := range a.entries {
 		s.Count[e.State]++
 		s.Bytes[e.State] += e.info().Bytes
 		if len(e.Parts) > 0 && !e.Complete {
@@ -168,8 +170,9 @@ func (a *Archive) Stats() Stats {
 	return s
 }
 
-// Pending is how many recordings a node that drains should wait for: those on their way to
-// another node, to their files or to the store, unless that has been down for a minute.
+// Pending returns the number of recordings that a draining node should wait for: those
+// being handed over, finished or uploaded. A recording whose finishing or upload has
+// been failing for a minute is not counted.
 func (a *Archive) Pending() (n int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -181,11 +184,11 @@ func (a *Archive) Pending() (n int) {
 	return n
 }
 
-// closeTime is how long Close lets the finisher work: enough for some 100 MB.
-const closeTime = 700 * time.Millisecond
+// closeTimeout is how long Close waits for the finisher. It is enough for about 100 MB.
+const closeTimeout = 700 * time.Millisecond
 
-// Close ends all recordings and waits until nothing is written any more. What cannot be
-// finished at once is after the next Open.
+// Close stops all recordings and waits until all writes have ended. Recordings that
+// cannot be finished quickly are finished after the next Open.
 func (a *Archive) Close() {
 	a.change(func() {
 		a.closed = true
@@ -195,17 +198,17 @@ func (a *Archive) Close() {
 			}
 		}
 	})
-	ctx, cancel := context.WithTimeout(context.Background(), closeTime) //nolint:forbidigo // it ends a life
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout) //nolint:forbidigo // Close has no caller context
 	defer cancel()
 	if a.await(ctx, func() bool {
-		return !a.any(func(e *entry) bool { return e.State == Recording || e.State == Finishing || e.job == finishing })
+		return !a.anyActive(func(e *entry) bool { return e.State == Recording || e.State == Finishing || e.job == jobFinish })
 	}) != nil {
 		a.cfg.Log.Info("recordings are finished at the next start")
 	}
 	a.cancel()
-	a.working.Wait()
-	for _, e := range a.pick(func(e *entry) bool { return e.Untold }) {
-		a.keep(e, func() { e.Untold = false }) // who was told ends after us
+	a.wg.Wait()
+	for _, e := range a.filterActive(func(e *entry) bool { return e.Unannounced }) {
+		a.updateOrWarn(e, func() { e.Unannounced = false }) // the receiver of OnChange is closed after the archive
 	}
 	if a.cfg.Store != nil {
 		a.cfg.Store.Close()
@@ -213,10 +216,11 @@ func (a *Archive) Close() {
 	a.lock.release()
 }
 
-// shown tells whether callers know of the recording at this node.
-func (e *entry) shown() bool { return e.State != moving && !e.Tentative }
+// isVisible reports whether the recording is listed on this node.
+func (e *entry) isVisible() bool { return e.State != moving && !e.Tentative }
 
-// info is the manifest with what is known of a recording under way.
+// info returns the manifest, updated with the progress of a running recording and any
+// damage.
 func (e *entry) info() Manifest {
 	m := e.Manifest
 	if e.recorder != nil {
@@ -228,20 +232,20 @@ func (e *entry) info() Manifest {
 	return m
 }
 
-// change does something with the lock held, and wakes all who wait for a change.
-func (a *Archive) change(do func()) {
+// change calls fn with a.mu held and wakes all callers of await.
+func (a *Archive) change(fn func()) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	do()
+	fn()
 	close(a.changed)
 	a.changed = make(chan struct{})
 }
 
-// await returns once holds, which is called with the lock held, says so.
-func (a *Archive) await(ctx context.Context, holds func() bool) error {
+// await blocks until cond returns true or ctx is done. It calls cond with a.mu held.
+func (a *Archive) await(ctx context.Context, cond func() bool) error {
 	for {
 		a.mu.Lock()
-		ok, changed := holds(), a.changed
+		ok, changed := cond(), a.changed
 		a.mu.Unlock()
 		if ok {
 			return nil
@@ -254,8 +258,8 @@ func (a *Archive) await(ctx context.Context, holds func() bool) error {
 	}
 }
 
-// any tells whether an active entry matches; called with the lock held.
-func (a *Archive) any(match func(*entry) bool) bool {
+// anyActive reports whether an active entry matches. The caller must hold a.mu.
+func (a *Archive) anyActive(match func(*entry) bool) bool {
 	for e := range a.active {
 		if match(e) {
 			return true
@@ -264,8 +268,8 @@ func (a *Archive) any(match func(*entry) bool) bool {
 	return false
 }
 
-// pick returns the active entries that match, which is called with the lock held.
-func (a *Archive) pick(match func(*entry) bool) (list []*entry) {
+// filterActive returns the active entries that match. It calls match with a.mu held.
+func (a *Archive) filterActive(match func(*entry) bool) (list []*entry) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for e := range a.active {
@@ -276,24 +280,25 @@ func (a *Archive) pick(match func(*entry) bool) (list []*entry) {
 	return list
 }
 
-// read is a copy of an entry's record.
-func (a *Archive) read(e *entry) record {
+// recordOf returns a copy of an entry's record.
+func (a *Archive) recordOf(e *entry) record {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return e.record
 }
 
-// update changes an entry with the lock held, and saves its record.
+// update calls edit with a.mu held and then saves the entry's record.
 func (a *Archive) update(e *entry, edit func()) (record, error) {
 	a.change(edit)
-	e.saving.Lock()
-	defer e.saving.Unlock()
-	r := a.read(e) // with all that others have changed meanwhile
+	e.saveMu.Lock()
+	defer e.saveMu.Unlock()
+	r := a.recordOf(e) // includes concurrent changes
 	return r, r.save(filepath.Join(e.dir, manifestFile))
 }
 
-// keep is update for what the next start can do without: it would do the work again.
-func (a *Archive) keep(e *entry, edit func()) record {
+// updateOrWarn is like update but only logs a failure to save. It is for changes whose
+// loss merely makes the next start repeat some work.
+func (a *Archive) updateOrWarn(e *entry, edit func()) record {
 	r, err := a.update(e, edit)
 	if err != nil {
 		a.cfg.Log.Warn("the manifest of a recording could not be written", "recording", r.ID, "err", err)
@@ -301,5 +306,5 @@ func (a *Archive) keep(e *entry, edit func()) record {
 	return r
 }
 
-// release ends a hold on an entry.
+// release drops a hold on an entry.
 func (a *Archive) release(e *entry) { a.change(func() { e.holds-- }) }

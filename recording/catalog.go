@@ -19,23 +19,24 @@ const (
 	parallelReads  = 16
 )
 
-// Catalog serves the stored recordings that are not in this node's directory, so that they
-// outlive the node that made them. It keeps only an index in memory and reads each manifest
-// that it returns from the store, because any node may have deleted it. Without a store it is
-// empty.
+// Catalog serves the stored recordings that are not in this node's directory, so that
+// they outlive the node that recorded them. It keeps only an index in memory and reads
+// each manifest that it returns from the store, because any node may have deleted it.
+// Without a store it is empty.
 type Catalog struct {
 	archive *Archive
 	cfg     *Config
 	queue   chan *scan // capacity 1: the scan that has not started
 
-	mu      sync.Mutex // guards what follows; never held together with Archive.mu
+	mu      sync.Mutex // guards the fields below; never held together with Archive.mu
 	items   map[string]catalogItem
 	order   index
 	deleted map[string]time.Time // when an id was found to be deleted
 	latest  *scan
 }
 
-// catalogItem is what lookup, paging and retention need to know of a stored recording.
+// catalogItem holds the fields of a stored recording that lookup, paging and retention
+// need.
 type catalogItem struct {
 	id, room, node string // node is "" until the manifest has been read
 	started, ended Time
@@ -77,7 +78,7 @@ func (c *Catalog) IsGone(id string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	_, deleted := c.deleted[id]
-	return deleted || !legalID(id)
+	return deleted || !isValidID(id)
 }
 
 // Page returns the first limit recordings of a room after a cursor, from the catalog and from

@@ -11,18 +11,19 @@ import (
 
 // Config configures an Archive.
 type Config struct {
-	Dir    string // where recordings are; it is made with the first
+	Dir    string // directory of the recordings; created with the first recording
 	Node   string // name of this node
 	Rooms  *sfu.Rooms
-	Store  *store.Store // where finished recordings go; nil: they stay in Dir. Close closes it.
-	FFmpeg string       // the program that makes thumbnails; "": there are none
+	Store  *store.Store // destination of finished recordings, closed by Close; if nil, they stay in Dir
+	FFmpeg string       // path of ffmpeg, which creates thumbnails; "" disables them
 	Log    *slog.Logger
 
-	// OnChange is told when a recording has another state, and must not block. After a crash it
-	// may be told the same again.
+	// OnChange is called when a recording changes state, and must not block. After a
+	// crash it may be called again for the same change.
 	OnChange func(Manifest)
-	// Owns tells whether a room is this node's; Reach is the way to another node. Both are
-	// called only for recordings that change their node.
+	// Owns reports whether this node owns a room, and Reach returns a client for
+	// another node's archive. Both are called only for recordings that move between
+	// nodes.
 	Owns  func(room string) bool
 	Reach func(node string) Successor
 	// Membership returns a value that changes whenever a node joins, restarts or becomes
@@ -32,14 +33,14 @@ type Config struct {
 	// stored. It may be nil.
 	ActsFor func(node string) bool
 
-	Rejoin   time.Duration // how long a recording waits for somebody to publish again
-	Rotate   time.Duration // after how long it ends, and another goes on
-	MinFree  int64         // bytes of the disk that recordings leave free
-	KeepTime time.Duration // how long recordings are kept after their end; 0: for ever
-	KeepSize int64         // how many bytes of them; 0: any
+	Rejoin   time.Duration // how long a recording waits for a publisher to return
+	Rotate   time.Duration // duration after which a recording is replaced by a new one
+	MinFree  int64         // bytes of disk space that recordings must leave free
+	KeepTime time.Duration // how long recordings are kept after they end; 0 means forever
+	KeepSize int64         // total bytes of recordings to keep; 0 means unlimited
 }
 
-// Validate tells which of the numbers cannot work, by the names of their flags.
+// Validate checks the durations. Its errors name the corresponding flags.
 func (c *Config) Validate() error {
 	var errs []error
 	if c.KeepTime < 0 || c.Rejoin < 0 {

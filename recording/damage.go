@@ -12,7 +12,7 @@ import (
 	"github.com/sluicemedia/sluice/recording/spool"
 )
 
-// ErrDamaged means that a media file is missing or has another size than its manifest says.
+// ErrDamaged means that a media file is missing or its size differs from the manifest.
 var ErrDamaged = errors.New("recording: a file is damaged")
 
 // damageError is ErrDamaged with a description for the manifest's Error.
@@ -36,11 +36,11 @@ func checkSize(p *Part, size int64) error {
 
 func missingFile(p *Part) error { return &damageError{text: p.File + " is missing", missing: true} }
 
-// noteDamage records the result of opening part n. Success clears an earlier report.
-func (a *Archive) noteDamage(id string, n int, err error) {
+// recordDamage records the result of opening part n. Success clears an earlier report.
+func (a *Archive) recordDamage(id string, n int, err error) {
 	isNew := false
 	a.mu.Lock()
-	switch e := a.all[id]; {
+	switch e := a.entries[id]; {
 	case e == nil:
 	case err == nil:
 		delete(e.damage, n)
@@ -61,9 +61,9 @@ func (a *Archive) checkFiles(dir string, m *Manifest) {
 	for n := range m.Parts {
 		p := &m.Parts[n]
 		if info, err := os.Stat(filepath.Join(dir, p.File)); err == nil {
-			a.noteDamage(m.ID, n, checkSize(p, info.Size()))
+			a.recordDamage(m.ID, n, checkSize(p, info.Size()))
 		} else if errors.Is(err, os.ErrNotExist) {
-			a.noteDamage(m.ID, n, missingFile(p))
+			a.recordDamage(m.ID, n, missingFile(p))
 		}
 	}
 }

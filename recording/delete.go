@@ -7,11 +7,12 @@ import (
 	"os"
 )
 
-// goneSuffix marks a directory that is being deleted.
-const goneSuffix = ".deleted"
+// deletedSuffix marks a directory that is being deleted.
+const deletedSuffix = ".deleted"
 
-// Delete deletes a recording here and in the store. ErrNotFound, ErrBusy while it is
-// recorded, ErrStore: then it stays, and can be deleted again.
+// Delete deletes a recording from the disk and the store. It returns ErrNotFound,
+// ErrBusy if the recording is in progress, or ErrStore, in which case the recording
+// remains and the call can be repeated.
 func (a *Archive) Delete(ctx context.Context, id string) error {
 	m, err := a.Info(id)
 	if err != nil {
@@ -20,16 +21,16 @@ func (a *Archive) Delete(ctx context.Context, id string) error {
 	if m.State == Recording {
 		return ErrBusy
 	}
-	e, err := a.seize(ctx, id)
+	e, err := a.acquireExclusive(ctx, id)
 	if err != nil {
 		return err
 	}
 	defer a.release(e)
-	r := a.read(e)
-	if m = r.Manifest; r.Awaits != "" && m.State == Finishing { // the node before would keep its share
+	r := a.recordOf(e)
+	if m = r.Manifest; r.Awaits != "" && m.State == Finishing { // the previous node would keep its spool files
 		return ErrBusy
 	}
-	if err := a.deleteStored(ctx, e.dir, &m); err != nil { // first: nobody else knows what is there
+	if err := a.deleteStored(ctx, e.dir, &m); err != nil { // first, because only the local manifest lists the objects
 		return err
 	}
 	if err := a.remove(e); err != nil {
@@ -47,13 +48,14 @@ func (a *Archive) reportDeleted(m Manifest) {
 	}
 }
 
-// seize ends the job of a recording that has ended, and holds it for the caller alone.
-func (a *Archive) seize(ctx context.Context, id string) (e *entry, err error) {
+// acquireExclusive waits until a recording has ended and has no holds, takes a hold on
+// it, and cancels its job and waits for it. The caller must call release.
+func (a *Archive) acquireExclusive(ctx context.Context, id string) (e *entry, err error) {
 	err = a.await(ctx, func() bool {
-		if e = a.all[id]; e == nil || e.holds > 0 || e.recorder != nil {
+		if e = a.entries[id]; e == nil || e.holds > 0 || e.recorder != nil {
 			return e == nil
 		}
-		if e.holds++; e.job != idle {
+		if e.holds++; e.job != jobNone {
 			e.abort()
 		}
 		return true
@@ -64,22 +66,23 @@ func (a *Archive) seize(ctx context.Context, id string) (e *entry, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := a.await(ctx, func() bool { return e.job == idle }); err != nil {
+	if err := a.await(ctx, func() bool { return e.job == jobNone }); err != nil {
 		a.release(e)
 		return nil, err
 	}
 	return e, nil
 }
 
-// remove takes a recording off the disk: after a crash it is there whole, or not at all.
+// remove deletes a recording's directory. It renames the directory first, so that a
+// crash leaves either the whole recording or none of it.
 func (a *Archive) remove(e *entry) error {
-	err := os.Rename(e.dir, e.dir+goneSuffix)
+	err := os.Rename(e.dir, e.dir+deletedSuffix)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		err = os.RemoveAll(e.dir) // a full disk may have no room for another name
+		err = os.RemoveAll(e.dir) // the rename may fail on a full disk
 		if err != nil {
 			return fmt.Errorf("recording: %w", err)
 		}
 	}
 	a.forget(e)
-	return os.RemoveAll(e.dir + goneSuffix)
+	return os.RemoveAll(e.dir + deletedSuffix)
 }

@@ -1,18 +1,21 @@
-// Package recording keeps the recordings of a node, from their start to their deletion.
+// Package recording manages the recordings of a node, from start to deletion.
 //
-// An Archive has a directory for each, with a Manifest that says how far it is:
+// An Archive keeps a directory for each recording, with a Manifest that holds its
+// state:
 //
 //	recording ──► finishing ──► ready
 //	    │             │    └──► uploading ──► stored
-//	    │             └──► failed, which is tried again
-//	    └──► moving: its spool files go to the node that has the room now
+//	    │             └──► failed, which is retried
+//	    └──► moving: its spool files go to the room's new owner
 //
-// Package recorder does the first step, finisher the second, store the third. Each step saves
-// its result before it removes what it was made of, and can be done again, so a process may
-// die at any moment.
+// Package recorder performs the first step, package finisher the second and package
+// store the third. Each step saves its result before it removes its input, and can be
+// repeated, so the process may crash at any point.
 //
-// Goroutines: one that starts what is due, one for each job that it has started and for each
-// recorder that is waited for, one that deletes what is not kept, and one that scans the store
-// for the Catalog. Close waits for all.
-// Locks: entry.saving before Archive.mu. The latter is never held while the disk is used.
+// An Archive runs a scheduler goroutine, one goroutine for each running job and each
+// recorder, one for retention, and one that scans the store for the Catalog. Close
+// waits for all of them.
+//
+// The lock order is entry.saveMu, then Archive.mu. Archive.mu is never held during disk
+// I/O.
 package recording

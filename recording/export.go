@@ -14,19 +14,20 @@ import (
 	"github.com/sluicemedia/sluice/recording/spool"
 )
 
-// Read lists the recordings in a directory, the newest first, whether a node runs there or
-// not. With an error come those that could be read.
+// Read lists the recordings in a directory, newest first, whether or not a node is
+// using it. If some manifests cannot be read, it returns the others together with an
+// error.
 func Read(dir string) (list []Manifest, err error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, fmt.Errorf("recording: %w", err)
 	}
 	for _, e := range entries {
-		if !legalID(e.Name()) {
+		if !isValidID(e.Name()) {
 			continue
 		}
-		r, unread := readRecord(filepath.Join(dir, e.Name(), manifestFile))
-		if err = errors.Join(err, unread); unread == nil {
+		r, readErr := readRecord(filepath.Join(dir, e.Name(), manifestFile))
+		if err = errors.Join(err, readErr); readErr == nil {
 			list = append(list, r.Manifest)
 		}
 	}
@@ -34,11 +35,12 @@ func Read(dir string) (list []Manifest, err error) {
 	return list, err
 }
 
-// partName is what the finisher calls its files.
+// partName matches the names of the media files that the finisher writes.
 var partName = regexp.MustCompile(`^\d+\.(mp4|webm|mkv)$`)
 
-// Export makes the files that people play from one spool file, or from all in the directory
-// of a recording, be they whole or not. It changes no spool file and overwrites nothing.
+// Export creates playable files in the directory to from a spool file, or from all
+// spool files of a recording's directory. The spool files may be incomplete. Export
+// does not modify them and overwrites nothing.
 func Export(ctx context.Context, from, to string) (res finisher.Result, err error) {
 	job := finisher.Job{Spools: []string{from}, Dir: to, Rejoin: time.Minute}
 	info, err := os.Stat(from)
@@ -59,12 +61,12 @@ func Export(ctx context.Context, from, to string) (res finisher.Result, err erro
 	if err := os.MkdirAll(to, 0o700); err != nil {
 		return res, fmt.Errorf("recording: %w", err)
 	}
-	there, err := os.ReadDir(to)
+	existing, err := os.ReadDir(to)
 	if err != nil {
 		return res, fmt.Errorf("recording: %w", err)
 	}
-	if i := slices.IndexFunc(there, func(e os.DirEntry) bool { return partName.MatchString(e.Name()) }); i >= 0 {
-		return res, fmt.Errorf("recording: %s is there already: name another directory with --to", filepath.Join(to, there[i].Name()))
+	if i := slices.IndexFunc(existing, func(e os.DirEntry) bool { return partName.MatchString(e.Name()) }); i >= 0 {
+		return res, fmt.Errorf("recording: %s is there already: name another directory with --to", filepath.Join(to, existing[i].Name()))
 	}
 	return finisher.Finish(ctx, job)
 }

@@ -15,9 +15,9 @@ const thumbnailType = "image/jpeg"
 // File is an open file of a recording, on this node's disk or in the store.
 type File struct {
 	io.ReadSeekCloser
-	Name      string // to be saved under
+	Name      string // suggested file name for a download
 	MediaType string
-	Tag       string // tells it from every other file
+	Tag       string // SHA-256 of the part's media file, for use as an entity tag
 	Ended     time.Time
 }
 
@@ -28,19 +28,19 @@ const (
 	thumbnailFile
 )
 
-// File opens part n of a recording; ctx bounds the reading, too. ErrNotFound, ErrBusy while
-// it is not finished, ErrStore, ErrDamaged. The error for a missing file matches both ErrDamaged
-// and ErrNotFound.
+// File opens part n of a recording. Reads from the store also use ctx. It returns
+// ErrNotFound, ErrBusy if the recording is not finished, ErrStore or ErrDamaged. The
+// error for a missing file matches both ErrDamaged and ErrNotFound.
 func (a *Archive) File(ctx context.Context, id string, n int) (*File, error) {
 	f, err := a.open(ctx, id, n, mediaFile)
 	if errors.Is(err, ErrDamaged) && errors.Is(err, ErrNotFound) && a.hideIfGone(ctx, id) {
 		return nil, ErrNotFound
 	}
-	a.noteDamage(id, n, err)
+	a.recordDamage(id, n, err)
 	return f, err
 }
 
-// Thumbnail is File for the part's thumbnail.
+// Thumbnail is like File but opens the part's thumbnail.
 func (a *Archive) Thumbnail(ctx context.Context, id string, n int) (*File, error) {
 	return a.open(ctx, id, n, thumbnailFile)
 }
@@ -54,7 +54,7 @@ func (a *Archive) open(ctx context.Context, id string, n int, kind fileKind) (*F
 		return f, err
 	}
 	// The recording may have been stored just now, or its deletion may be in progress.
-	if err := a.await(ctx, func() bool { return a.all[id] == nil || a.all[id].holds == 0 }); err != nil {
+	if err := a.await(ctx, func() bool { return a.entries[id] == nil || a.entries[id].holds == 0 }); err != nil {
 		return nil, err
 	}
 	if m, err = a.Info(id); err != nil {

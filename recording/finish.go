@@ -12,11 +12,11 @@ import (
 	"github.com/sluicemedia/sluice/recording/spool"
 )
 
-// finish makes the files that people play.
+// finish converts the spool files of a recording to playable files.
 func (a *Archive) finish(ctx context.Context, e *entry) error {
-	began, r := time.Now(), a.read(e)
+	start, r := time.Now(), a.recordOf(e)
 	r.stopWaiting()
-	err := a.makeParts(ctx, e.dir, &r)
+	err := a.createParts(ctx, e.dir, &r)
 	if err == nil {
 		if r.State, r.Error = Ready, ""; a.cfg.Store != nil {
 			r.State = Uploading
@@ -30,11 +30,11 @@ func (a *Archive) finish(ctx context.Context, e *entry) error {
 		return err
 	}
 	a.cfg.Log.Info("recording finished", "recording", r.ID, "room", r.Room, "parts", len(r.Parts), "bytes", r.Bytes,
-		"complete", r.Complete, "took_ms", time.Since(began).Milliseconds())
-	return a.tidy(e)
+		"complete", r.Complete, "took_ms", time.Since(start).Milliseconds())
+	return a.removeObsoleteFiles(e)
 }
 
-func (a *Archive) makeParts(ctx context.Context, dir string, r *record) error {
+func (a *Archive) createParts(ctx context.Context, dir string, r *record) error {
 	names, err := spool.List(spoolDir(dir))
 	if err != nil {
 		return err
@@ -66,15 +66,16 @@ func (a *Archive) makeParts(ctx context.Context, dir string, r *record) error {
 	return nil
 }
 
-// advance makes a job's result the state of its recording, if the disk takes it, and tells of it.
+// advance saves r, the result of a job. If that succeeds, it makes r the entry's record
+// and calls OnChange.
 func (a *Archive) advance(e *entry, r record) error {
-	r.Untold = true
-	e.saving.Lock()
+	r.Unannounced = true
+	e.saveMu.Lock()
 	err := r.save(filepath.Join(e.dir, manifestFile))
 	if err == nil {
 		a.change(func() { e.record, e.since = r, time.Now() })
 	}
-	e.saving.Unlock()
+	e.saveMu.Unlock()
 	if err != nil {
 		return err
 	}
@@ -83,24 +84,24 @@ func (a *Archive) advance(e *entry, r record) error {
 	return nil
 }
 
-// fail tells, once, that the files could not be made.
+// fail marks a recording as failed. It calls OnChange only for the first failure.
 func (a *Archive) fail(e *entry, err error) {
-	news := false
-	r := a.keep(e, func() {
-		news = e.State != Failed
-		e.State, e.Error, e.Untold = Failed, plain(err), e.Untold || news
+	isNew := false
+	r := a.updateOrWarn(e, func() {
+		isNew = e.State != Failed
+		e.State, e.Error, e.Unannounced = Failed, publicMessage(err), e.Unannounced || isNew
 		if errors.Is(err, finisher.ErrNothing) {
-			e.Bytes = 0 // so it is not tried again
+			e.Bytes = 0 // prevents a retry
 		}
 	})
-	if news {
+	if isNew {
 		a.cfg.OnChange(r.Manifest)
 	}
 }
 
-// tidy removes what the saved state of a recording has no need of.
-func (a *Archive) tidy(e *entry) (err error) {
-	r := a.read(e)
+// removeObsoleteFiles removes the local files that the saved state no longer needs.
+func (a *Archive) removeObsoleteFiles(e *entry) (err error) {
+	r := a.recordOf(e)
 	if len(r.Parts) > 0 && !r.KeepsSpool {
 		err = os.RemoveAll(spoolDir(e.dir))
 	}
@@ -112,11 +113,12 @@ func (a *Archive) tidy(e *entry) (err error) {
 	return err
 }
 
-// settle notes that nothing is left to do for a recording.
+// settle cleans up a recording and marks its state as announced, after which it needs
+// no more jobs.
 func (a *Archive) settle(_ context.Context, e *entry) error {
-	if err := a.tidy(e); err != nil {
+	if err := a.removeObsoleteFiles(e); err != nil {
 		return err
 	}
-	_, err := a.update(e, func() { e.Untold = false })
+	_, err := a.update(e, func() { e.Unannounced = false })
 	return err
 }

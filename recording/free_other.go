@@ -2,5 +2,6 @@
 
 package recording
 
-// freeSpace is not known on this system: a full disk is noticed when it refuses.
+// freeSpace is not implemented on this system. A full disk is detected when a write
+// fails.
 func freeSpace(string) (free int64, known bool) { return 0, false }

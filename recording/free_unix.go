@@ -4,8 +4,8 @@ package recording
 
 import "golang.org/x/sys/unix"
 
-// freeSpace is how many bytes can be written to the disk of a directory. Where that is not
-// known, a full disk is noticed when it refuses.
+// freeSpace returns the bytes available on the file system of dir. If known is false, a
+// full disk is only detected when a write fails.
 func freeSpace(dir string) (free int64, known bool) {
 	var s unix.Statfs_t
 	if unix.Statfs(dir, &s) != nil {

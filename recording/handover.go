@@ -12,23 +12,26 @@ import (
 	"github.com/sluicemedia/sluice/recording/spool"
 )
 
-// A room may change its node while it is recorded. Then the next node begins to record it under
-// the same id before the first one ends, and gets what that has written. The finisher puts both
-// together. This file is the side of the node that gives, successor.go that of the other.
+// A room may move to another node while it is being recorded. The new node starts
+// recording under the same ID before the old node stops, and then receives the old
+// node's spool files. The finisher joins the two. This file implements the old node's
+// side, successor.go the new node's.
 
 const (
-	// overlap is how long a node records on after its room has gone.
+	// overlap is how long the old node keeps recording after the room has moved.
 	overlap = time.Second
-	// awaitTime is how long either node waits for the other to get on with the spool files,
-	// after the end. Then each finishes what it has.
-	awaitTime = 5 * time.Minute
-	// saveTime is how long a room waits for this node's disk before it moves.
-	saveTime = time.Second
-	// tentativeTime is how long a room may take to come.
-	tentativeTime = time.Minute
+	// transferTimeout is how long each node waits for the transfer of spool files to
+	// make progress after the recording has ended. After that, each node finishes the
+	// files that it has.
+	transferTimeout = 5 * time.Minute
+	// saveTimeout is how long a handover waits for the manifest to be saved.
+	saveTimeout = time.Second
+	// tentativeTimeout is how long the new node waits for the room to arrive.
+	tentativeTimeout = time.Minute
 )
 
-// Successor is another node's Archive, as far as it goes on with recordings of this one.
+// Successor is the part of another node's Archive that takes over this node's
+// recordings.
 type Successor interface {
 	Continue(ctx context.Context, m Manifest) error
 	Abandon(ctx context.Context, id string) error
@@ -36,24 +39,26 @@ type Successor interface {
 	Settle(ctx context.Context, m Manifest) error
 }
 
-// Handover is the recordings of a room that is about to move. Commit or Cancel must follow.
+// Handover holds the recordings of a room that is about to move. The caller must call
+// Commit or Cancel.
 type Handover struct {
-	a              *Archive
-	room, node     string
-	taken, refused []*entry
+	a                 *Archive
+	room, node        string
+	accepted, refused []*entry
 }
 
-// HandOver has another node record what is recorded of a room here.
+// HandOver asks another node to continue the running recordings of a room.
 func (a *Archive) HandOver(ctx context.Context, room, node string) *Handover {
 	a.confirm()
 	h := &Handover{a: a, room: room, node: node}
-	// One that is still beginning or rotating when ctx ends stays here: see Commit.
+	// A recording that is still starting or rotating when ctx is done stays on this
+	// node. See Commit.
 	_ = a.await(ctx, func() bool {
-		return !a.any(func(e *entry) bool { return h.concerns(e) && (e.recorder == nil || e.job != idle) })
+		return !a.anyActive(func(e *entry) bool { return h.covers(e) && (e.recorder == nil || e.job != jobNone) })
 	})
-	ctx = context.WithoutCancel(ctx) // the room may move all the same; a Successor has its own bounds
-	for _, e := range a.pick(func(e *entry) bool {
-		ok := h.concerns(e) && e.recorder != nil && e.job == idle
+	ctx = context.WithoutCancel(ctx) // the room may move regardless; a Successor has its own timeouts
+	for _, e := range a.filterActive(func(e *entry) bool {
+		ok := h.covers(e) && e.recorder != nil && e.job == jobNone
 		if ok {
 			e.Successor, e.holds = node, e.holds+1
 		}
@@ -63,34 +68,35 @@ func (a *Archive) HandOver(ctx context.Context, room, node string) *Handover {
 		m := e.info()
 		e.holds++
 		a.mu.Unlock()
-		select { // after a crash this node must know that the id may be another's
+		select { // after a crash, this node must know that another node may be using the ID
 		case <-a.saveAndRelease(e):
-		case <-time.After(saveTime):
+		case <-time.After(saveTimeout):
 		}
 		if err := a.cfg.Reach(node).Continue(ctx, m); err != nil {
 			a.cfg.Log.Error("another node does not go on with a recording", "recording", m.ID, "room", room, "node", node, "err", err)
 			h.refused = append(h.refused, e)
 			continue
 		}
-		h.taken = append(h.taken, e)
+		h.accepted = append(h.accepted, e)
 	}
-	h.takeBack(ctx, h.refused) // it may be only the answer that was lost
+	h.rollBack(ctx, h.refused) // the request may have succeeded and only its response been lost
 	return h
 }
 
-// concerns is called with the lock held.
-func (h *Handover) concerns(e *entry) bool {
-	return e.Room == h.room && e.State == Recording && e.shown() && !e.stopping && e.Successor == ""
+// covers reports whether the handover applies to e. The caller must hold Archive.mu.
+func (h *Handover) covers(e *entry) bool {
+	return e.Room == h.room && e.State == Recording && e.isVisible() && !e.stopping && e.Successor == ""
 }
 
-// Cancel has the other node forget it all: the room stays here.
-func (h *Handover) Cancel(ctx context.Context) { h.takeBack(ctx, h.taken) }
+// Cancel tells the other node to discard the recordings, because the room stays on this
+// node.
+func (h *Handover) Cancel(ctx context.Context) { h.rollBack(ctx, h.accepted) }
 
-func (h *Handover) takeBack(ctx context.Context, entries []*entry) {
+func (h *Handover) rollBack(ctx context.Context, entries []*entry) {
 	for _, e := range entries {
-		id := h.a.read(e).ID
+		id := h.a.recordOf(e).ID
 		err := h.a.cfg.Reach(h.node).Abandon(ctx, id)
-		moved := errors.Is(err, ErrRunning) // only the answer of the registry was lost
+		moved := errors.Is(err, ErrRunning) // the room did move; only the registry's response was lost
 		h.a.change(func() {
 			if moved {
 				e.State, e.since = moving, time.Now()
@@ -104,32 +110,35 @@ func (h *Handover) takeBack(ctx context.Context, entries []*entry) {
 	}
 }
 
-// Commit says that the room has moved. It returns at once; see Archive.Pending. What the
-// other node has not taken goes on here as long as media comes this way, and says so.
+// Commit records that the room has moved. It does not wait for the transfer; see
+// [Archive.Pending]. A recording that the other node refused continues here for as long
+// as media arrives, with an entry in Omitted.
 func (h *Handover) Commit() {
 	h.a.change(func() {
-		for _, e := range h.taken {
+		for _, e := range h.accepted {
 			e.State, e.since = moving, time.Now()
 		}
 		for e := range h.a.active {
-			if h.concerns(e) {
+			if h.covers(e) {
 				e.omit("the room moved to node " + h.node + ", which did not go on with this recording")
 			}
 		}
 	})
-	for _, e := range h.taken {
+	for _, e := range h.accepted {
 		h.a.saveAndRelease(e)
 	}
 }
 
-// saveAndRelease does not wait: a node may be drained because its disk hangs.
+// saveAndRelease saves an entry and drops a hold on it in the background, because a
+// node may be drained precisely because its disk hangs. The returned channel is closed
+// when both are done.
 func (a *Archive) saveAndRelease(e *entry) (saved <-chan struct{}) {
 	done := make(chan struct{})
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if !a.closed { // else it is saved as its recorder ends
-		a.working.Go(func() {
-			a.keep(e, func() {})
+	if !a.closed { // otherwise it is saved when its recorder ends
+		a.wg.Go(func() {
+			a.updateOrWarn(e, func() {})
 			a.release(e)
 			close(done)
 		})
@@ -137,17 +146,18 @@ func (a *Archive) saveAndRelease(e *entry) (saved <-chan struct{}) {
 	return done
 }
 
-// give sends the spool files. What the other node will not take becomes a recording of its own.
-func (a *Archive) give(ctx context.Context, e *entry) error {
+// transfer sends the spool files to the successor. If the successor does not accept
+// them, they become a separate recording on this node.
+func (a *Archive) transfer(ctx context.Context, e *entry) error {
 	a.mu.Lock()
 	r, waited := e.record, time.Since(e.since)
 	a.mu.Unlock()
 	r.stopWaiting()
-	switch err := send(ctx, a.cfg.Reach(r.Successor), e.dir, r.Manifest); {
+	switch err := sendSpoolFiles(ctx, a.cfg.Reach(r.Successor), e.dir, r.Manifest); {
 	case err == nil:
 		a.cfg.Log.Info("recording moved", "recording", r.ID, "room", r.Room, "node", r.Successor)
 		return a.remove(e)
-	case ctx.Err() != nil, !errors.Is(err, ErrNotFound) && waited < awaitTime:
+	case ctx.Err() != nil, !errors.Is(err, ErrNotFound) && waited < transferTimeout:
 		return err
 	}
 	id := newID()
@@ -162,7 +172,7 @@ func (a *Archive) give(ctx context.Context, e *entry) error {
 	return nil
 }
 
-func send(ctx context.Context, to Successor, dir string, m Manifest) error {
+func sendSpoolFiles(ctx context.Context, to Successor, dir string, m Manifest) error {
 	names, err := spool.List(spoolDir(dir))
 	if err != nil {
 		return err
@@ -181,7 +191,7 @@ func send(ctx context.Context, to Successor, dir string, m Manifest) error {
 	return to.Settle(ctx, m)
 }
 
-// separate gives a record another id: its own is another node's by now.
+// separate gives a record a new ID, because its old ID now belongs to another node.
 func (r *record) separate(id string) {
 	if r.State == moving || r.Successor != "" {
 		r.omit("what followed is recording " + r.ID + " of node " + r.Successor)

@@ -9,8 +9,8 @@ func (m *Manifest) Cursor() string {
 
 func cursorID(cursor string) string { return cursor[len(cursor)-idLength:] }
 
-// index orders the recordings of each room, so that the cost of a page follows its size.
-// Its owner synchronizes all access, reads included.
+// index orders the recordings of each room, so that the cost of a page is proportional
+// to its size. Its owner synchronizes all access, reads included.
 type index map[string]*roomIndex
 
 type roomIndex struct {

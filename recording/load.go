@@ -12,7 +12,8 @@ import (
 	"github.com/sluicemedia/sluice/recording/spool"
 )
 
-// load reads the manifests. What is no recording, or cannot be read, is left alone.
+// load reads the manifests in the archive's directory. It does not modify directories
+// that are not recordings or cannot be read.
 func (a *Archive) load() error {
 	entries, err := os.ReadDir(a.cfg.Dir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -20,8 +21,8 @@ func (a *Archive) load() error {
 	}
 	for _, found := range entries {
 		dir := filepath.Join(a.cfg.Dir, found.Name())
-		switch id, gone := strings.CutSuffix(found.Name(), goneSuffix); {
-		case !legalID(id):
+		switch id, gone := strings.CutSuffix(found.Name(), deletedSuffix); {
+		case !isValidID(id):
 			continue
 		case gone:
 			err = os.RemoveAll(dir)
@@ -35,27 +36,27 @@ func (a *Archive) load() error {
 	return nil
 }
 
-// recover takes up a recording where the last process left it.
+// recover loads a recording and repairs the state that the previous process left it in.
 func (a *Archive) recover(id, dir string) error {
 	r, err := readRecord(filepath.Join(dir, manifestFile))
 	if errors.Is(err, os.ErrNotExist) && os.Remove(spoolDir(dir)) == nil {
-		return os.RemoveAll(dir) // it died before it began
+		return os.RemoveAll(dir) // the process crashed before the recording started
 	}
 	if err != nil {
 		a.addUnreadable(id, dir)
 		return err
 	}
-	if r.ID != id { // it died while it got an id of its own
+	if r.ID != id { // the process crashed while changing the ID
 		r.separate(id)
 	}
 	if r.State == Recording || r.State == moving && r.Ended.IsZero() {
-		r.State, r.Interrupted, r.Cause, r.Untold = Finishing, true, recorder.NodeLost, true
+		r.State, r.Interrupted, r.Cause, r.Unannounced = Finishing, true, recorder.NodeLost, true
 		r.Ended.Time, r.Bytes = lastWrite(dir, r.Started.Time)
 	}
 	if r.Successor != "" {
 		r.State = moving
 	}
-	if r.State == Ready && a.cfg.Store != nil { // from before there was one
+	if r.State == Ready && a.cfg.Store != nil { // finished before a store was configured
 		r.State = Uploading
 	}
 	e := &entry{dir: dir, record: r, since: time.Now()}
@@ -63,22 +64,23 @@ func (a *Archive) recover(id, dir string) error {
 	if r.State == Ready || r.State == Uploading {
 		a.checkFiles(dir, &r.Manifest)
 	}
-	if !r.Untold || !e.shown() {
+	if !r.Unannounced || !e.isVisible() {
 		return nil
 	}
-	if r.State == Stored { // it may have got there before anybody heard that it was ready
+	if r.State == Stored { // the previous state may not have been announced either
 		before := r.Manifest
 		before.State = Uploading
 		a.cfg.OnChange(before)
 	}
 	a.cfg.OnChange(r.Manifest)
-	return a.tidy(e)
+	return a.removeObsoleteFiles(e)
 }
 
-// lastWrite is when the spool files of a recording were last written to, and their size.
+// lastWrite returns the latest modification time and the total size of a recording's
+// spool files.
 func lastWrite(dir string, started time.Time) (last time.Time, size int64) {
 	last = started
-	names, _ := spool.List(spoolDir(dir)) // the finisher tells of what is wrong with them
+	names, _ := spool.List(spoolDir(dir)) // the finisher reports errors in the spool files
 	for _, name := range names {
 		if info, err := os.Stat(name); err == nil {
 			if size += info.Size(); info.ModTime().After(last) {

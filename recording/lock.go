@@ -8,13 +8,14 @@ import (
 	"sync"
 )
 
-// lockFile is locked where a directory cannot be.
+// lockFile is locked on file systems where a directory cannot be locked.
 const lockFile = ".lock"
 
 var errLocked = errors.New("is in use by another node; give each node its own directory")
 
-// dirLock keeps other archives out of a directory. They would take recordings in progress
-// for the remains of a crash. The system releases the lock when the process dies.
+// dirLock keeps other archives out of a directory, where they would mistake running
+// recordings for the remains of a crash. The operating system releases the lock when
+// the process exits.
 type dirLock struct {
 	mu     sync.Mutex // guards unlock
 	unlock func()     // nil: not held

@@ -19,40 +19,40 @@ import (
 	"github.com/sluicemedia/sluice/recording/spool"
 )
 
-// State is how far a recording is.
+// State is the stage of a recording's life cycle.
 type State string
 
-// The states, in their order.
+// Recording states, in life cycle order.
 const (
-	Recording State = "recording" // media is written
-	Finishing State = "finishing" // the files that people play are made
-	Ready     State = "ready"     // they are there
-	Uploading State = "uploading" // they are, and go to the store
-	Stored    State = "stored"    // the store has them
-	Failed    State = "failed"    // they could not be made; what was recorded is kept
-	Deleted   State = "deleted"   // told of and never shown
-	moving    State = "moving"    // another node gets what was written
+	Recording State = "recording" // media is being written
+	Finishing State = "finishing" // the playable files are being created
+	Ready     State = "ready"     // the files are on the node's disk
+	Uploading State = "uploading" // the files are on disk and being uploaded
+	Stored    State = "stored"    // the files are in the store
+	Failed    State = "failed"    // the files could not be created; the spool files are kept
+	Deleted   State = "deleted"   // passed to OnChange but never listed
+	moving    State = "moving"    // the spool files are being sent to another node
 )
 
-// Layers says what is recorded of a simulcast.
+// Layers selects which simulcast layers are recorded.
 type Layers string
 
-// What can be recorded of a simulcast.
+// Values of Layers.
 const (
-	BestLayer Layers = "best" // the best that comes, in one file
-	AllLayers Layers = "all"  // each in a file of its own
+	BestLayer Layers = "best" // the best active layer, in one file
+	AllLayers Layers = "all"  // each layer in its own file
 )
 
-// Options says what to record.
+// Options selects what to record.
 type Options struct {
 	Room        string `json:"room"`
-	Publication string `json:"publication,omitempty"` // "": all there are and will be
-	Layers      Layers `json:"layers"`                // "": the best
-	Auto        bool   `json:"auto"`                  // begun because the room says so
+	Publication string `json:"publication,omitempty"` // "" means all current and future publications
+	Layers      Layers `json:"layers"`                // "" means BestLayer
+	Auto        bool   `json:"auto"`                  // started by the room's auto-record setting
 }
 
-// same tells whether two record the same.
-func (o Options) same(p Options) bool {
+// sameTarget reports whether o and p select the same media.
+func (o Options) sameTarget(p Options) bool {
 	o.Auto = p.Auto
 	return o == p
 }
@@ -60,8 +60,9 @@ func (o Options) same(p Options) bool {
 // Part is one file of a recording.
 type Part = finisher.Part
 
-// Manifest says what a recording is and what is missing in it. It is written beside the
-// files and shown by the API. Its slices are shared: replace them, never change them.
+// Manifest describes a recording and any gaps in it. It is saved next to the media
+// files and returned by the API. Its slices are shared, so replace them instead of
+// modifying them.
 type Manifest struct {
 	ID    string `json:"id"`
 	State State  `json:"state"`
@@ -69,27 +70,30 @@ type Manifest struct {
 	Started  Time           `json:"started"`
 	Ended    Time           `json:"ended,omitzero"`
 	Cause    recorder.Cause `json:"cause,omitempty"`  // why it ended
-	Series   string         `json:"series,omitempty"` // of one that was rotated in or resumed: the id of the first
+	Series   string         `json:"series,omitempty"` // ID of the first recording, if this one follows a rotation or resumes another
 	Duration int64          `json:"duration_ms"`      // from the first frame of any part to the last
 	Bytes    int64          `json:"bytes"`
-	// Interrupted: the node was killed, and up to a second before that is not there.
+	// Interrupted is true if the node was killed. Up to a second of media before that
+	// is lost.
 	Interrupted bool `json:"interrupted"`
-	// Complete: all that was published in the time of the recording is in it.
+	// Complete is true if the recording holds everything that was published while it
+	// ran.
 	Complete bool   `json:"complete"`
 	Parts    []Part `json:"parts"`
-	// Omitted says in words what is missing besides the gaps of the parts.
+	// Omitted describes what is missing apart from the gaps listed in the parts.
 	Omitted []string `json:"omitted,omitempty"`
-	Store   string   `json:"store"`           // where it is: local, or a URL
-	Error   string   `json:"error,omitempty"` // why it failed, or what holds it up
-	Nodes   []string `json:"nodes"`           // that recorded it, in their order
+	Store   string   `json:"store"`           // "local" or the URL of the stored manifest
+	Error   string   `json:"error,omitempty"` // why the recording failed or is delayed
+	Nodes   []string `json:"nodes"`           // the nodes that recorded it, in order
 	// Resumes is the id of the recording that ended with its node and that this one continues.
 	Resumes string `json:"resumes,omitempty"`
 }
 
-// localStore is what a manifest calls the node's own disk.
+// localStore is the value of Manifest.Store for a recording on the node's disk.
 const localStore = "local"
 
-// Summary is the manifest without what only proofs need, which grows with the files.
+// Summary returns the manifest without the hash chains and spool file lists, which grow
+// with the recording and are only needed for verification.
 func (m Manifest) Summary() Manifest {
 	m.Parts = slices.Clone(m.Parts)
 	for i := range m.Parts {
@@ -98,14 +102,14 @@ func (m Manifest) Summary() Manifest {
 	return m
 }
 
-// omit notes, once, that something is missing.
-func (m *Manifest) omit(what string) {
-	if !slices.Contains(m.Omitted, what) {
-		m.Omitted = append(slices.Clip(m.Omitted), what)
+// omit adds a description to Omitted unless it is already there.
+func (m *Manifest) omit(description string) {
+	if !slices.Contains(m.Omitted, description) {
+		m.Omitted = append(slices.Clip(m.Omitted), description)
 	}
 }
 
-// setParts fills in what follows from them.
+// setParts sets Parts and the fields derived from them.
 func (m *Manifest) setParts(parts []Part) {
 	m.Parts, m.Bytes = parts, 0
 	m.Complete = !m.Interrupted && m.Cause != recorder.Disk && len(m.Omitted) == 0
@@ -122,7 +126,7 @@ func newestFirst(x, y Manifest) int {
 	return cmp.Or(y.Started.Compare(x.Started.Time), strings.Compare(x.ID, y.ID))
 }
 
-// Time is a time as the API has it: RFC 3339 in UTC with milliseconds.
+// Time is a time that is encoded in JSON as RFC 3339 in UTC, with milliseconds.
 type Time struct{ time.Time }
 
 // MarshalJSON implements json.Marshaler.
@@ -130,33 +134,36 @@ func (t Time) MarshalJSON() ([]byte, error) {
 	return []byte(t.UTC().Format(`"2006-01-02T15:04:05.000Z"`)), nil
 }
 
-// record is a manifest with what only its node needs to know.
+// record is a manifest together with the state that is private to the node.
 type record struct {
 	Manifest
-	// Successor is the node that goes on with the recording, or was asked to.
+	// Successor is the node that continues the recording, or was asked to.
 	Successor string `json:"successor,omitempty"`
-	// Tentative: the room is about to come here. Until it does the recording is not shown.
+	// Tentative is true while the room is still moving to this node. The recording is
+	// not listed until then.
 	Tentative bool `json:"tentative,omitempty"`
-	// Awaits is the node whose spool files are still to come.
+	// Awaits is the node whose spool files have yet to arrive.
 	Awaits string `json:"awaits,omitempty"`
-	// Settled: they have all come.
+	// Settled is true once all of those files have arrived.
 	Settled bool `json:"settled,omitempty"`
-	// KeepsSpool: the spool files hold something that is in no part.
+	// KeepsSpool is true if the spool files hold media that is in no part.
 	KeepsSpool bool `json:"keeps_spool,omitempty"`
-	// Untold: the news of its state may not have left the process yet.
-	Untold bool `json:"untold,omitempty"`
-	// Keep, only in the store, is the KeepTime of the node at the upload, in milliseconds.
+	// Unannounced is true while the event for the current state may not have left the
+	// process.
+	Unannounced bool `json:"untold,omitempty"`
+	// Keep is the node's KeepTime at the time of the upload, in milliseconds. It is set
+	// only in the store.
 	Keep int64 `json:"keep_ms,omitempty"`
 }
 
 const (
 	manifestFile = "recording.json" // in the directory of a recording
-	maxManifest  = 256 << 20        // bytes that are read of one
+	maxManifest  = 256 << 20        // size limit for reading a manifest, in bytes
 )
 
 func spoolDir(dir string) string { return filepath.Join(dir, "spool") }
 
-// save writes the record so that there is a whole one at any time.
+// save writes the record to a file atomically.
 func (r *record) save(name string) error {
 	err := spool.WriteFile(name, func(w io.Writer) error {
 		out := json.NewEncoder(w)
@@ -192,9 +199,10 @@ func decodeRecord(data []byte) (r record, err error) {
 	return r, r.check()
 }
 
-// check refuses what would lead out of the recording's directory, or to a panic.
+// check rejects a manifest that would cause a panic or that names a file outside its
+// directory.
 func (m *Manifest) check() error {
-	if !legalID(m.ID) || len(m.Nodes) == 0 {
+	if !isValidID(m.ID) || len(m.Nodes) == 0 {
 		return errors.New("it has no id, or no node")
 	}
 	for i := range m.Parts {

@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// retain deletes what is not to be kept, until ctx ends.
-func (a *Archive) retain(ctx context.Context) {
+// runRetention deletes expired recordings until ctx is done.
+func (a *Archive) runRetention(ctx context.Context) {
 	if a.cfg.Store != nil {
 		a.checkStore(ctx)
 	}
-	every := time.Minute
+	interval := time.Minute
 	if a.cfg.KeepTime > 0 {
-		every = min(every, max(a.cfg.KeepTime/4, lookEvery))
+		interval = min(interval, max(a.cfg.KeepTime/4, pollInterval))
 	}
 	for a.cfg.KeepTime > 0 || a.cfg.KeepSize > 0 {
 		for _, id := range a.expired(ctx, time.Now()) {
@@ -29,7 +29,7 @@ func (a *Archive) retain(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-a.prune:
-		case <-time.After(every):
+		case <-time.After(interval):
 		}
 	}
 }
@@ -43,7 +43,8 @@ func (a *Archive) wakeRetention() {
 
 // expired returns the ids of the local and stored recordings that this node is to delete.
 func (a *Archive) expired(ctx context.Context, now time.Time) (ids []string) {
-	// The scan comes first, so that what another node has deleted does not count towards KeepSize.
+	// Scan first, so that recordings deleted by another node do not count towards
+	// KeepSize.
 	err := a.catalog.Refresh(ctx, scanLifetime)
 	if ctx.Err() != nil {
 		return nil

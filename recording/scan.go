@@ -99,12 +99,13 @@ func (c *Catalog) run(ctx context.Context) {
 
 // scan brings the index and the archive's list in line with the store.
 func (c *Catalog) scan(ctx context.Context) error {
-	// Both lose what the listing has. They are taken first, so that they include no later upload.
+	// IDs found in the listing are removed from both maps. The maps are taken first, so
+	// that they include no later upload.
 	unlisted, unlistedLocal := c.snapshot(), c.archive.storedIDs()
 	var unread []catalogItem
 	err := c.cfg.Store.Walk(ctx, "", "", func(o store.Listed) error {
 		delete(unlistedLocal, o.ID)
-		if o.Name != manifestFile || !legalID(o.ID) {
+		if o.Name != manifestFile || !isValidID(o.ID) {
 			return nil
 		}
 		delete(unlisted, o.ID)
@@ -130,7 +131,7 @@ func (a *Archive) storedIDs() map[string]bool {
 	ids := make(map[string]bool)
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for id, e := range a.all {
+	for id, e := range a.entries {
 		if e.State == Stored && a.inStore(&e.Manifest) {
 			ids[id] = true
 		}
@@ -141,8 +142,8 @@ func (a *Archive) storedIDs() map[string]bool {
 func (a *Archive) hasManifest(id string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	e := a.all[id]
-	return e != nil && e.shown() && !e.unreadable
+	e := a.entries[id]
+	return e != nil && e.isVisible() && !e.unreadable
 }
 
 // hideIfGone stops listing a stored recording that has neither a manifest in the store nor a media
@@ -164,7 +165,7 @@ func (a *Archive) hideIfGone(ctx context.Context, id string) bool {
 	if _, err := a.cfg.Store.Get(ctx, m.key(manifestFile), 0); !errors.Is(err, os.ErrNotExist) {
 		return false
 	}
-	if e, err := a.seize(ctx, id); err == nil { // else it was deleted meanwhile, or ctx has ended
+	if e, err := a.acquireExclusive(ctx, id); err == nil { // otherwise it was deleted meanwhile, or ctx is done
 		defer a.release(e)
 		a.cfg.Log.Warn("a recording is missing from the store and is no longer listed; its directory is kept", "recording", id, "dir", e.dir)
 		a.catalog.drop(id)
@@ -176,12 +177,12 @@ func (a *Archive) hideIfGone(ctx context.Context, id string) bool {
 // restoreManifest replaces an unreadable local manifest with its copy from the store.
 func (a *Archive) restoreManifest(ctx context.Context, m Manifest) {
 	a.mu.Lock()
-	e := a.all[m.ID]
+	e := a.entries[m.ID]
 	a.mu.Unlock()
 	if e == nil || !e.unreadable || m.State != Stored {
 		return
 	}
-	if _, err := a.seize(ctx, m.ID); err != nil {
+	if _, err := a.acquireExclusive(ctx, m.ID); err != nil {
 		return // deleted meanwhile, or the node is stopping
 	}
 	defer a.release(e)

@@ -9,116 +9,124 @@ import (
 	"github.com/sluicemedia/sluice/recording/recorder"
 )
 
-// job is something that is done with a recording beside calls; one at a time for each.
+// job is a kind of background work on a recording. A recording has at most one job at a
+// time.
 type job string
 
 const (
-	idle       job = ""
-	rotating   job = "rotate"
-	finishing  job = "finish"
-	uploading  job = "upload"
-	giving     job = "give"
-	discarding job = "discard"
-	settling   job = "settle"
+	jobNone     job = ""
+	jobRotate   job = "rotate"
+	jobFinish   job = "finish"
+	jobUpload   job = "upload"
+	jobTransfer job = "give"
+	jobDiscard  job = "discard"
+	jobSettle   job = "settle"
 )
 
 const (
-	// lookEvery is how often time alone is a reason to look at the recordings.
-	lookEvery = 500 * time.Millisecond
-	// maxFrames bounds the finisher's table, whatever publishers send: 17 hours of one camera.
+	// pollInterval is how often the scheduler checks active recordings when nothing
+	// changes.
+	pollInterval = 500 * time.Millisecond
+	// maxFrames limits the size of the finisher's frame table at any frame rate. It is
+	// about 17 hours of one camera.
 	maxFrames = 5_000_000
-	// tellTime is how long news takes at most to be safe with those who pass it on.
-	tellTime = 15 * time.Second
-	// A job that failed is tried again, after twice as long each time.
-	firstRetry, lastRetry = time.Second, 30 * time.Minute
+	// announceDelay is the longest time that the receivers of OnChange take to persist
+	// an event.
+	announceDelay = 15 * time.Second
+	// The delay before a failed job is retried doubles with each failure.
+	minRetryDelay, maxRetryDelay = time.Second, 30 * time.Minute
 )
 
-// worker returns what does a job, and for how many recordings at once.
-func (a *Archive) worker(j job) (do func(context.Context, *entry) error, atOnce int) {
+// worker returns the function that runs a job, and how many such jobs may run
+// concurrently.
+func (a *Archive) worker(j job) (do func(context.Context, *entry) error, concurrency int) {
 	switch j {
-	case rotating:
+	case jobRotate:
 		return a.rotate, 16
-	case finishing:
-		return a.finish, 1 // it takes a processor, and space
-	case uploading:
+	case jobFinish:
+		return a.finish, 1 // uses a whole CPU and extra disk space
+	case jobUpload:
 		return a.upload, 2
-	case giving:
-		return a.give, 16
-	case discarding:
+	case jobTransfer:
+		return a.transfer, 16
+	case jobDiscard:
 		return func(_ context.Context, e *entry) error { return a.remove(e) }, 4
 	default:
 		return a.settle, 4
 	}
 }
 
-// due is what is to be done with an entry now; called with the lock held.
-func (a *Archive) due(e *entry, now time.Time) job {
-	awaits := e.Awaits != "" && now.Sub(e.since) < awaitTime
+// nextJob returns the job to start for an entry now, or jobNone. It removes an entry
+// that needs no more jobs from a.active. The caller must hold a.mu.
+func (a *Archive) nextJob(e *entry, now time.Time) job {
+	awaits := e.Awaits != "" && now.Sub(e.since) < transferTimeout
 	switch {
-	case e.job != idle || e.holds > 0 || now.Before(e.retry):
+	case e.job != jobNone || e.holds > 0 || now.Before(e.retryAt):
 	case e.recorder != nil:
-		enough := now.Sub(e.Started.Time) >= a.cfg.Rotate || e.recorder.Frames() >= maxFrames
-		if enough && e.recorder.OnAir() && e.shown() && !e.stopping && !a.closed {
-			return rotating
+		atLimit := now.Sub(e.Started.Time) >= a.cfg.Rotate || e.recorder.Frames() >= maxFrames
+		if atLimit && e.recorder.OnAir() && e.isVisible() && !e.stopping && !a.closed {
+			return jobRotate
 		}
 	case e.Tentative:
-		if now.Sub(e.since) >= tentativeTime {
-			return discarding
+		if now.Sub(e.since) >= tentativeTimeout {
+			return jobDiscard
 		}
 	case awaits:
 	case e.State == moving:
-		return giving
+		return jobTransfer
 	case e.State == Finishing, e.State == Failed && e.Bytes > 0:
-		return finishing
+		return jobFinish
 	case e.State == Uploading && a.cfg.Store != nil:
-		return uploading
-	case !e.Untold:
+		return jobUpload
+	case !e.Unannounced:
 		delete(a.active, e)
-	case now.Sub(e.since) >= tellTime:
-		return settling
+	case now.Sub(e.since) >= announceDelay:
+		return jobSettle
 	}
-	return idle
+	return jobNone
 }
 
-// schedule starts what is due, until ctx ends.
+// schedule starts jobs as they become due, until ctx is done.
 func (a *Archive) schedule(ctx context.Context) {
 	for {
 		a.confirm()
-		a.watch(time.Now())
+		a.enforceLimits(time.Now())
 		changed, busy := a.startJobs(ctx, time.Now())
-		var later <-chan time.Time
+		var poll <-chan time.Time
 		if busy {
-			later = time.After(lookEvery)
+			poll = time.After(pollInterval)
 		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-changed:
-		case <-later:
+		case <-poll:
 		}
 	}
 }
 
-// watch ends the recorders that are not to go on.
-func (a *Archive) watch(now time.Time) {
-	for _, e := range a.pick(func(e *entry) bool {
-		return e.State == moving && now.Sub(e.since) >= overlap || e.Tentative && now.Sub(e.since) >= tentativeTime
+// enforceLimits stops the recorders of rooms that have moved away or never arrived, and
+// all recorders if the disk is too full.
+func (a *Archive) enforceLimits(now time.Time) {
+	for _, e := range a.filterActive(func(e *entry) bool {
+		return e.State == moving && now.Sub(e.since) >= overlap || e.Tentative && now.Sub(e.since) >= tentativeTimeout
 	}) {
-		a.halt(e, recorder.Moved)
+		a.stopRecorder(e, recorder.Moved)
 	}
-	running := a.pick(func(e *entry) bool { return e.recorder != nil && !e.stopping })
+	running := a.filterActive(func(e *entry) bool { return e.recorder != nil && !e.stopping })
 	if len(running) == 0 {
 		return
 	}
 	if err := a.checkSpace(a.cfg.MinFree); err != nil {
 		a.cfg.Log.Error("recordings end: the disk is too full", "recordings", len(running), "err", err)
 		for _, e := range running {
-			a.halt(e, recorder.Disk)
+			a.stopRecorder(e, recorder.Disk)
 		}
 	}
 }
 
-// startJobs begins with the oldest recordings, and tells whether any is active.
+// startJobs starts the jobs that are due, oldest recording first. It returns a channel
+// that is closed at the next change, and reports whether any entry is active.
 func (a *Archive) startJobs(ctx context.Context, now time.Time) (changed <-chan struct{}, busy bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -127,8 +135,8 @@ func (a *Archive) startJobs(ctx context.Context, now time.Time) (changed <-chan 
 		running[e.job]++
 	}
 	for _, e := range slices.SortedFunc(maps.Keys(a.active), func(x, y *entry) int { return x.Started.Compare(y.Started.Time) }) {
-		j := a.due(e, now)
-		if do, atOnce := a.worker(j); j != idle && running[j] < atOnce && ctx.Err() == nil {
+		j := a.nextJob(e, now)
+		if do, concurrency := a.worker(j); j != jobNone && running[j] < concurrency && ctx.Err() == nil {
 			running[j]++
 			a.startJob(ctx, e, j, do)
 		}
@@ -136,25 +144,25 @@ func (a *Archive) startJobs(ctx context.Context, now time.Time) (changed <-chan 
 	return a.changed, len(a.active) > 0
 }
 
-// startJob is called with the lock held.
+// startJob runs a job in a new goroutine. The caller must hold a.mu.
 func (a *Archive) startJob(ctx context.Context, e *entry, j job, do func(context.Context, *entry) error) {
 	ctx, abort := context.WithCancel(ctx)
 	e.job, e.abort = j, abort
 	log := a.cfg.Log.With("recording", e.ID, "room", e.Room, "job", string(j))
-	a.working.Go(func() {
+	a.wg.Go(func() {
 		defer abort()
 		err := do(ctx, e)
-		failed := err != nil && ctx.Err() == nil // else the node stops, or the recording is deleted
+		failed := err != nil && ctx.Err() == nil // otherwise the node is stopping or the recording is being deleted
 		if failed {
 			log.Error("a recording is held up", "err", err)
 		}
 		a.change(func() {
-			if e.job = idle; !failed {
-				e.tries = 0
+			if e.job = jobNone; !failed {
+				e.failures = 0
 				return
 			}
-			e.Error, e.retry = plain(err), time.Now().Add(min(firstRetry<<min(e.tries, 16), lastRetry))
-			e.tries++
+			e.Error, e.retryAt = publicMessage(err), time.Now().Add(min(minRetryDelay<<min(e.failures, 16), maxRetryDelay))
+			e.failures++
 		})
 	})
 }

@@ -29,7 +29,7 @@ func (a *Archive) Latest(room, series string) (Manifest, bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, cursor := range slices.Backward(a.order.after(room, "")) {
-		if e := a.all[cursorID(cursor)]; e.shown() && e.SeriesID() == series {
+		if e := a.entries[cursorID(cursor)]; e.isVisible() && e.SeriesID() == series {
 			return e.info(), true
 		}
 	}

@@ -18,8 +18,8 @@ import (
 	"github.com/sluicemedia/sluice/sfu"
 )
 
-// Start begins to record a room, from the last keyframe on. ErrNotLive, ErrRunning,
-// ErrNoSpace, ErrDisk, ErrClosed.
+// Start starts recording a room from its last keyframe. It returns ErrNotLive,
+// ErrRunning, ErrNoSpace, ErrDisk or ErrClosed if it cannot.
 func (a *Archive) Start(o Options) (Manifest, error) {
 	o.Layers = cmp.Or(o.Layers, BestLayer)
 	return a.start(a.newRecord(o))
@@ -32,7 +32,7 @@ func (a *Archive) start(r record) (Manifest, error) {
 	}) {
 		return Manifest{}, ErrNotLive
 	}
-	_, err = a.begin(r, nil)
+	_, err = a.startRecorder(r, nil)
 	return r.Manifest, err
 }
 
@@ -47,17 +47,19 @@ const idLength = 26
 
 func newID() string { return strings.ToLower(rand.Text())[:idLength] }
 
-// legalID tells whether an id can be one of ours, and so the name of a directory.
-func legalID(id string) bool {
+// isValidID reports whether id has the format of newID, and so is safe as a directory
+// name.
+func isValidID(id string) bool {
 	return len(id) == idLength && !strings.ContainsFunc(id, func(c rune) bool { return (c < 'a' || c > 'z') && (c < '0' || c > '9') })
 }
 
-// lookBack is how much older audio a recording takes that nobody started by hand: it hears
-// of the publisher a moment after the first packets.
+// lookBack is how much earlier audio an automatic or resumed recording includes. The
+// archive learns of a publisher slightly after its first packets.
 const lookBack = time.Second
 
-// begin starts a recorder. No other may record the same, but for the one that it replaces.
-func (a *Archive) begin(r record, replaces *entry) (rec *recorder.Recorder, err error) {
+// startRecorder creates an entry for r and starts its recorder. It returns ErrRunning
+// if an entry other than replaces is recording the same media.
+func (a *Archive) startRecorder(r record, replaces *entry) (rec *recorder.Recorder, err error) {
 	e := &entry{dir: filepath.Join(a.cfg.Dir, r.ID), record: r, since: time.Now(), holds: 1}
 	cfg := recorder.Config{
 		Rooms: a.cfg.Rooms, Room: r.Room, Publication: r.Publication, AllLayers: r.Layers == AllLayers, Since: e.since,
@@ -69,8 +71,8 @@ func (a *Archive) begin(r record, replaces *entry) (rec *recorder.Recorder, err 
 	if err := a.admit(e, replaces); err != nil {
 		return nil, err
 	}
-	defer a.working.Done()
-	if os.MkdirAll(a.cfg.Dir, 0o700) == nil { // else prepare reports the cause
+	defer a.wg.Done()
+	if os.MkdirAll(a.cfg.Dir, 0o700) == nil { // otherwise prepare reports the cause
 		if err := a.lock.acquire(a.cfg.Dir, a.cfg.Log); err != nil {
 			a.forget(e)
 			return nil, fmt.Errorf("%w: %w", ErrDisk, err)
@@ -81,7 +83,7 @@ func (a *Archive) begin(r record, replaces *entry) (rec *recorder.Recorder, err 
 	}
 	if err != nil {
 		a.forget(e)
-		_ = os.RemoveAll(e.dir) // a disk that refused the one may refuse the other; the next start does it
+		_ = os.RemoveAll(e.dir) // may fail on a faulty disk; the next start cleans up
 		return nil, err
 	}
 	a.cfg.Log.Info("recording started", "recording", r.ID, "room", r.Room)
@@ -93,49 +95,49 @@ func (a *Archive) begin(r record, replaces *entry) (rec *recorder.Recorder, err 
 			rec.Stop(recorder.NodeStopped)
 		}
 	})
-	a.working.Go(func() { a.ended(e, rec) })
+	a.wg.Go(func() { a.awaitRecorder(e, rec) })
 	return rec, nil
 }
 
-// admit gives a new entry its place, and keeps Close waiting until working.Done.
+// admit inserts a new entry. On success Close waits until the caller calls a.wg.Done.
 func (a *Archive) admit(e, replaces *entry) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	switch {
 	case a.closed:
 		return ErrClosed
-	case a.all[e.ID] != nil, a.any(func(o *entry) bool { return o != replaces && o.State == Recording && o.same(e.Options) }):
+	case a.entries[e.ID] != nil, a.anyActive(func(o *entry) bool { return o != replaces && o.State == Recording && o.sameTarget(e.Options) }):
 		return ErrRunning
 	}
 	a.insert(e)
-	a.working.Add(1)
+	a.wg.Add(1)
 	return nil
 }
 
-// insert adds an entry; called with the lock held.
+// insert adds an entry. The caller must hold a.mu.
 func (a *Archive) insert(e *entry) {
-	a.all[e.ID] = e
+	a.entries[e.ID] = e
 	a.order.add(e.Room, e.Cursor())
 	if !e.unreadable {
 		a.active[e] = true
 	}
 }
 
-// forget takes an entry out.
+// forget removes an entry from memory.
 func (a *Archive) forget(e *entry) {
 	a.change(func() {
-		if a.all[e.ID] == e {
-			delete(a.all, e.ID)
+		if a.entries[e.ID] == e {
+			delete(a.entries, e.ID)
 			a.order.remove(e.Room, e.Cursor())
 		}
 		delete(a.active, e)
 	})
 }
 
-// prepare makes the directory of a recording.
+// prepare creates the directory and the manifest of a recording.
 func (a *Archive) prepare(e *entry) error {
 	err := os.MkdirAll(spoolDir(e.dir), 0o700)
-	// With a margin, or it would end as soon as it has begun.
+	// Without a margin, the recording could be stopped right after it starts.
 	if full := a.checkSpace(a.cfg.MinFree + a.cfg.MinFree/16); full != nil {
 		return full
 	}
@@ -155,17 +157,18 @@ func (a *Archive) prepare(e *entry) error {
 	return nil
 }
 
-// checkSpace tells whether so many bytes stay free when all is finished: ErrNoSpace.
-// Finishing copies one recording at a time, so it takes as much again as the largest.
+// checkSpace returns ErrNoSpace if fewer than want bytes would remain free while the
+// recordings are finished. Finishing copies one recording at a time, so it needs the
+// size of the largest in addition.
 func (a *Archive) checkSpace(want int64) error {
 	free, known := freeSpace(a.cfg.Dir)
 	var largest int64
 	a.mu.Lock()
 	for e := range a.active {
-		if e.State == Recording || e.State == Finishing && e.job == idle {
+		if e.State == Recording || e.State == Finishing && e.job == jobNone {
 			largest = max(largest, e.info().Bytes)
 		}
-		if e.job == finishing { // its copy is on the disk in part; one of the two goes soon
+		if e.job == jobFinish { // partly copied; either the copy or the spool files are removed soon
 			free += e.Bytes
 		}
 	}
@@ -176,18 +179,18 @@ func (a *Archive) checkSpace(want int64) error {
 	return nil
 }
 
-// ended takes a recording from its recorder.
-func (a *Archive) ended(e *entry, rec *recorder.Recorder) {
+// awaitRecorder waits for a recorder to end, saves its result and announces it.
+func (a *Archive) awaitRecorder(e *entry, rec *recorder.Recorder) {
 	res := rec.Wait()
-	r := a.keep(e, func() {
-		e.Manifest, e.recorder, e.since, e.retry, e.tries = e.info(), nil, time.Now(), time.Time{}, 0
+	r := a.updateOrWarn(e, func() {
+		e.Manifest, e.recorder, e.since, e.retryAt, e.failures = e.info(), nil, time.Now(), time.Time{}, 0
 		e.Cause, e.Ended = res.Cause, Time{res.Ended}
-		e.holds++ // the news of its end comes before any other
+		e.holds++ // no job may announce a later state first
 		if e.State == Recording {
-			e.State, e.Untold = Finishing, true
+			e.State, e.Unannounced = Finishing, true
 		}
 		if res.Err != nil {
-			e.omit(plain(res.Err))
+			e.omit(publicMessage(res.Err))
 		}
 	})
 	defer a.release(e)
@@ -200,34 +203,37 @@ func (a *Archive) ended(e *entry, rec *recorder.Recorder) {
 	}
 }
 
-// plain is an error as the API tells it: without the paths of this machine.
-func plain(err error) string {
+// publicMessage returns the text of err for the API, without local file paths.
+func publicMessage(err error) string {
 	if path, ok := errors.AsType[*os.PathError](err); ok {
 		return "the disk refused: " + path.Err.Error()
 	}
 	return err.Error()
 }
 
-// Stop ends a recording and returns it: its files are made then. One that has ended stays
-// as it is. ErrNotFound, also when it went to another node meanwhile.
+// Stop stops a recording and returns its manifest. The playable files are created
+// afterwards. Stopping a recording that has ended has no effect. Stop returns
+// ErrNotFound if the recording does not exist or has moved to another node.
 func (a *Archive) Stop(ctx context.Context, id string) (Manifest, error) {
-	if err := a.stop(ctx, func(e *entry) bool { return e.ID == id && e.shown() || e.Series == id }); err != nil {
+	if err := a.stop(ctx, func(e *entry) bool { return e.ID == id && e.isVisible() || e.Series == id }); err != nil {
 		return Manifest{}, err
 	}
 	return a.Info(id)
 }
 
-// StopSeries ends the recording that goes on, after rotation, from the one with that id.
+// StopSeries stops the running recording of the series that began with the recording
+// whose ID is first.
 func (a *Archive) StopSeries(ctx context.Context, first string) error {
 	return a.stop(ctx, func(e *entry) bool { return first != "" && e.Series == first })
 }
 
-// StopAuto ends the recordings of a room that were begun because the room said so.
+// StopAuto stops the recordings of a room that its auto-record setting started.
 func (a *Archive) StopAuto(ctx context.Context, room string) error {
 	return a.stop(ctx, func(e *entry) bool { return e.Room == room && e.Auto })
 }
 
-// stop lets a handover come to its end first.
+// stop stops the matching recordings and waits for them to end. It lets a handover in
+// progress complete first.
 func (a *Archive) stop(ctx context.Context, match func(*entry) bool) error {
 	a.confirm()
 	return a.await(ctx, func() (stopped bool) {
@@ -236,10 +242,10 @@ func (a *Archive) stop(ctx context.Context, match func(*entry) bool) error {
 			if e.State != Recording || !match(e) {
 				continue
 			}
-			if e.job == rotating {
-				e.abort() // no keyframe is waited for
+			if e.job == jobRotate {
+				e.abort() // do not wait for the next recorder's keyframes
 			}
-			if stopped = false; e.recorder != nil && e.Successor == "" && e.job == idle {
+			if stopped = false; e.recorder != nil && e.Successor == "" && e.job == jobNone {
 				e.stopping = true
 				e.recorder.Stop(recorder.Stopped)
 			}
@@ -248,30 +254,31 @@ func (a *Archive) stop(ctx context.Context, match func(*entry) bool) error {
 	})
 }
 
-// rollTime bounds how long a recorder goes on for the next one to get its keyframes.
-const rollTime = 15 * time.Second
+// rotateTimeout limits how long a recorder keeps running while its replacement waits
+// for keyframes.
+const rotateTimeout = 15 * time.Second
 
-// rotate ends a recording once another has taken its place. They overlap by what has come
-// since the last keyframe.
+// rotate starts the next recording of a series and then stops e. The two overlap by the
+// media since the last keyframe.
 func (a *Archive) rotate(ctx context.Context, e *entry) error {
-	old := a.read(e)
+	old := a.recordOf(e)
 	r := a.newRecord(old.Options)
 	r.Series = old.SeriesID()
-	next, err := a.begin(r, e)
+	next, err := a.startRecorder(r, e)
 	if err != nil {
 		return err
 	}
 	select {
 	case <-next.Rolling():
-	case <-time.After(rollTime):
+	case <-time.After(rotateTimeout):
 	case <-ctx.Done():
 	}
-	a.halt(e, recorder.Rotated)
+	a.stopRecorder(e, recorder.Rotated)
 	return nil
 }
 
-// halt asks an entry's recorder to end, if it has one.
-func (a *Archive) halt(e *entry, cause recorder.Cause) {
+// stopRecorder asks an entry's recorder, if any, to stop.
+func (a *Archive) stopRecorder(e *entry, cause recorder.Cause) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if e.recorder != nil {

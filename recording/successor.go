@@ -15,40 +15,43 @@ import (
 
 var _ Successor = (*Archive)(nil)
 
-// continueTime bounds how long Continue waits for keyframes; the room's cache has them as a rule.
-const continueTime = 1500 * time.Millisecond
+// continueTimeout limits how long Continue waits for keyframes. The room's cache
+// usually has them.
+const continueTimeout = 1500 * time.Millisecond
 
-// Continue goes on with a recording of another node, whose room is about to come here. It
-// is shown once the room has. Errors are those of Start.
+// Continue continues another node's recording of a room that is about to move to this
+// node. The recording is listed once the room has arrived. Continue returns the same
+// errors as Start.
 func (a *Archive) Continue(ctx context.Context, m Manifest) error {
 	if err := m.check(); err != nil {
 		return fmt.Errorf("recording: another node's manifest: %w", err)
 	}
-	if err := a.discard(ctx, func(e *entry) bool { return e.ID == m.ID }); err != nil { // of a try before
+	if err := a.discard(ctx, func(e *entry) bool { return e.ID == m.ID }); err != nil { // left by an earlier attempt
 		return err
 	}
-	// A room that comes back finds its recording still on the way out.
-	if err := a.await(ctx, func() bool { return a.all[m.ID] == nil || a.all[m.ID].State != moving }); err != nil {
+	// If the room is moving back, this node may still be transferring the same
+	// recording.
+	if err := a.await(ctx, func() bool { return a.entries[m.ID] == nil || a.entries[m.ID].State != moving }); err != nil {
 		return err
 	}
 	r := record{Manifest: m, Tentative: true, Awaits: m.Nodes[len(m.Nodes)-1]}
 	r.State, r.Parts, r.Nodes = Recording, []Part{}, append(slices.Clip(m.Nodes), a.cfg.Node)
-	rec, err := a.begin(r, nil)
+	rec, err := a.startRecorder(r, nil)
 	if err != nil {
 		return err
 	}
 	select {
 	case <-rec.Rolling():
-	case <-time.After(continueTime):
+	case <-time.After(continueTimeout):
 	case <-ctx.Done():
 	}
 	return nil
 }
 
-// confirm shows the recordings whose rooms have come.
+// confirm makes tentative recordings visible once this node owns their rooms.
 func (a *Archive) confirm() {
-	for _, e := range a.pick(func(e *entry) bool { return e.Tentative && !e.stopping }) {
-		if !a.cfg.Owns(a.read(e).Room) {
+	for _, e := range a.filterActive(func(e *entry) bool { return e.Tentative && !e.stopping }) {
+		if !a.cfg.Owns(a.recordOf(e).Room) {
 			continue
 		}
 		a.change(func() { e.Tentative, e.holds = false, e.holds+1 })
@@ -56,7 +59,7 @@ func (a *Archive) confirm() {
 	}
 }
 
-// Abandon takes Continue back. ErrRunning: the room has come after all.
+// Abandon undoes Continue. It returns ErrRunning if the room has moved here after all.
 func (a *Archive) Abandon(ctx context.Context, id string) error {
 	if _, err := a.Info(id); err == nil {
 		return ErrRunning
@@ -64,18 +67,18 @@ func (a *Archive) Abandon(ctx context.Context, id string) error {
 	return a.discard(ctx, func(e *entry) bool { return e.ID == id })
 }
 
-// Expect is told that a room is about to come. What is left of an earlier try may have been
-// stopped since, and must not come back with it.
+// Expect prepares for a room to move to this node. It discards the tentative recordings
+// of an earlier attempt, which may have been stopped since and must not reappear.
 func (a *Archive) Expect(ctx context.Context, room string) error {
 	a.confirm()
 	return a.discard(ctx, func(e *entry) bool { return e.Room == room })
 }
 
-// discard deletes the recordings that match, if their rooms have not come.
+// discard deletes the tentative recordings that match.
 func (a *Archive) discard(ctx context.Context, match func(*entry) bool) error {
-	for _, e := range a.pick(func(e *entry) bool { return e.Tentative && match(e) }) {
-		a.halt(e, recorder.Moved)
-		if _, err := a.seize(ctx, filepath.Base(e.dir)); err != nil {
+	for _, e := range a.filterActive(func(e *entry) bool { return e.Tentative && match(e) }) {
+		a.stopRecorder(e, recorder.Moved)
+		if _, err := a.acquireExclusive(ctx, filepath.Base(e.dir)); err != nil {
 			return err
 		}
 		defer a.release(e)
@@ -86,31 +89,33 @@ func (a *Archive) discard(ctx context.Context, match func(*entry) bool) error {
 	return nil
 }
 
-// awaiting holds a recording that waits for another node's files; nil: there is none.
-// That is no error where they have come already, and only the answer was lost.
-func (a *Archive) awaiting(id string) (*entry, error) {
+// holdForTransfer takes a hold on a recording that is waiting for another node's spool
+// files. It returns nil, nil if the files have already arrived, which happens when a
+// response was lost, and ErrNotFound if no recording is waiting.
+func (a *Archive) holdForTransfer(id string) (*entry, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	e := a.all[id]
+	e := a.entries[id]
 	switch {
 	case e != nil && e.Settled:
 		return nil, nil
-	case e == nil || e.Awaits == "" || e.job != idle && e.job != rotating:
+	case e == nil || e.Awaits == "" || e.job != jobNone && e.job != jobRotate:
 		return nil, ErrNotFound
 	}
-	e.Tentative = false // the room was here, be it for a moment
+	e.Tentative = false // the room has been here, if only briefly
 	e.holds++
 	return e, nil
 }
 
-// Take writes a spool file of the node before. ErrNotFound when nothing waits for it.
+// Take stores a spool file from the previous node. It returns ErrNotFound if no
+// recording is waiting for one.
 func (a *Archive) Take(_ context.Context, id, file string, body io.Reader) error {
-	e, err := a.awaiting(id)
+	e, err := a.holdForTransfer(id)
 	if e == nil {
 		return err
 	}
 	defer a.change(func() { e.holds, e.since = e.holds-1, time.Now() })
-	own := spool.Name(len(a.read(e).Nodes)-1, 0)
+	own := spool.Name(len(a.recordOf(e).Nodes)-1, 0)
 	if !strings.HasSuffix(file, spool.Suffix) || filepath.Base(file) != file || file >= own {
 		return fmt.Errorf("recording: %q is not a spool file of an earlier node", file)
 	}
@@ -120,24 +125,24 @@ func (a *Archive) Take(_ context.Context, id, file string, body io.Reader) error
 	})
 }
 
-// Settle says that all spool files of the node before are here, and what that knows to be
-// missing. ErrNotFound when nothing waits for it.
+// Settle records that all spool files of the previous node have arrived, and merges
+// that node's m.Omitted. It returns ErrNotFound if no recording is waiting for them.
 func (a *Archive) Settle(_ context.Context, m Manifest) error {
-	e, err := a.awaiting(m.ID)
+	e, err := a.holdForTransfer(m.ID)
 	if e == nil {
 		return err
 	}
 	defer a.release(e)
 	_, err = a.update(e, func() {
 		e.Awaits, e.Settled = "", true
-		for _, what := range m.Omitted {
-			e.omit(what)
+		for _, description := range m.Omitted {
+			e.omit(description)
 		}
 	})
 	return err
 }
 
-// stopWaiting gives up on the node before.
+// stopWaiting gives up on the previous node's spool files and reports them in Omitted.
 func (r *record) stopWaiting() {
 	if r.Awaits != "" {
 		r.omit("what node " + r.Awaits + " recorded before has not all arrived: it becomes a recording of its own there")

@@ -9,16 +9,18 @@ import (
 	"github.com/sluicemedia/sluice/recording/store"
 )
 
-// storedFile is the manifest as the store gets it, which says more than is true here yet.
+// storedFile is the local copy of the manifest to upload. Unlike manifestFile, it
+// already has the state Stored.
 const storedFile = "stored.json"
 
-// object is something of a recording that goes to the store.
+// object is a file of a recording that is uploaded to the store.
 type object struct {
 	file, key, mediaType string
-	sum                  string // the SHA-256 that it must have; "": any
+	sum                  string // expected SHA-256; "" skips the check
 }
 
-// objects has the manifest last: who finds that in the store finds the files.
+// objects returns the files to upload. The manifest is last, so its presence in the
+// store implies that of the other files.
 func (m *Manifest) objects() (list []object) {
 	for i := range m.Parts {
 		p := &m.Parts[i]
@@ -32,17 +34,18 @@ func (m *Manifest) objects() (list []object) {
 
 func (m *Manifest) key(name string) string { return store.Key(m.Room, m.ID, name) }
 
-// upload brings the files to the store, for as long as that takes, and removes those here.
+// upload uploads a recording, however long that takes, and then removes the local media
+// files.
 func (a *Archive) upload(ctx context.Context, e *entry) error {
-	r := a.read(e)
+	r := a.recordOf(e)
 	r.State, r.Store, r.Error = Stored, a.cfg.Store.URL(r.key(manifestFile)), ""
 	if err := (&record{Manifest: r.Manifest, Keep: a.cfg.KeepTime.Milliseconds()}).save(filepath.Join(e.dir, storedFile)); err != nil {
 		return err
 	}
-	trouble := func(err error, next time.Duration) {
+	onRetry := func(err error, next time.Duration) {
 		a.cfg.Log.Warn("a recording waits for its store", "recording", r.ID, "room", r.Room, "err", err, "again_ms", next.Milliseconds())
 		a.change(func() {
-			for waiting := range a.active { // those in the queue wait for the same
+			for waiting := range a.active { // queued uploads are delayed by the same error
 				if waiting.State == Uploading {
 					waiting.Error = err.Error()
 				}
@@ -50,7 +53,7 @@ func (a *Archive) upload(ctx context.Context, e *entry) error {
 		})
 	}
 	for _, o := range r.objects() {
-		got, err := a.cfg.Store.Put(ctx, store.Upload{Key: o.key, File: filepath.Join(e.dir, o.file), Type: o.mediaType, Trouble: trouble})
+		got, err := a.cfg.Store.Put(ctx, store.Upload{Key: o.key, File: filepath.Join(e.dir, o.file), Type: o.mediaType, Trouble: onRetry})
 		if err != nil {
 			return err
 		}
@@ -62,10 +65,11 @@ func (a *Archive) upload(ctx context.Context, e *entry) error {
 		return err
 	}
 	a.cfg.Log.Info("recording stored", "recording", r.ID, "room", r.Room, "bytes", r.Bytes)
-	return a.tidy(e)
+	return a.removeObsoleteFiles(e)
 }
 
-// deleteStored deletes what the store has of a recording, or has begun to take. ErrStore.
+// deleteStored deletes a recording's objects and incomplete uploads from the store. Its
+// errors match ErrStore.
 func (a *Archive) deleteStored(ctx context.Context, dir string, m *Manifest) error {
 	switch {
 	case m.State == Stored && !a.inStore(m):
@@ -88,7 +92,7 @@ func (a *Archive) deleteStored(ctx context.Context, dir string, m *Manifest) err
 	return nil
 }
 
-// inStore tells whether a recording is in the store that the node has now.
+// inStore reports whether a recording is in the currently configured store.
 func (a *Archive) inStore(m *Manifest) bool {
 	return a.cfg.Store != nil && m.Store == a.cfg.Store.URL(m.key(manifestFile))
 }
@@ -97,17 +101,18 @@ func errOtherStore(m *Manifest) error {
 	return fmt.Errorf("%w: the recording is at %s, which is not in --record-store any more", ErrStore, m.Store)
 }
 
-// abandoned is the age of an upload that no node will go on with.
-const abandoned = 7 * 24 * time.Hour
+// abandonedUploadAge is the age at which no node is expected to resume a multipart
+// upload.
+const abandonedUploadAge = 7 * 24 * time.Hour
 
-// checkStore says at the start what would hold up the first upload, and has the store drop
-// the parts of uploads whose nodes are gone.
+// checkStore runs at startup. It logs any problem that would block the first upload,
+// and aborts the multipart uploads of nodes that no longer exist.
 func (a *Archive) checkStore(ctx context.Context) {
-	bounded, cancel := context.WithTimeout(ctx, time.Minute)
+	checkCtx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	err := a.cfg.Store.Check(bounded)
+	err := a.cfg.Store.Check(checkCtx)
 	if err == nil {
-		_, err = a.cfg.Store.Sweep(bounded, abandoned)
+		_, err = a.cfg.Store.Sweep(checkCtx, abandonedUploadAge)
 	}
 	if err != nil && ctx.Err() == nil {
 		a.cfg.Log.Error("the store of recordings does not work: they wait here until it does", "err", err)

@@ -14,22 +14,24 @@ import (
 	"github.com/sluicemedia/sluice/recording/mp4"
 )
 
-// Errors of Verify.
+// Errors returned by Verify.
 var (
 	ErrAltered    = errors.New("recording: the file is not as it was recorded")
 	ErrNoManifest = errors.New("recording: there is no manifest that knows the file")
 )
 
-// Verdict is what Verify found.
+// Verdict is the result of Verify.
 type Verdict struct {
 	Recording Manifest
 	Part      *Part
-	Altered   []finisher.Span // none: the file is as it was recorded
+	Altered   []finisher.Span // byte ranges that differ; empty if the file is intact
 }
 
-// Verify compares a file with its manifest: the one named, or else recording.json beside it.
-// What the API says of a recording is a manifest, too. The file may have been renamed.
-// ErrNoManifest; ErrAltered comes with a verdict.
+// Verify compares a file with a manifest, by default the recording.json in the same
+// directory. The API's response for a recording also serves as a manifest. The file may
+// have been renamed. Verify returns ErrNoManifest if there is no manifest with parts,
+// and ErrAltered if the file differs. ErrAltered comes with a Verdict if the part could
+// be identified.
 func Verify(file, manifest string) (*Verdict, error) {
 	f, err := os.Open(file)
 	if err != nil {
@@ -55,7 +57,7 @@ func Verify(file, manifest string) (*Verdict, error) {
 		return nil, err
 	case i >= 0:
 		v.Part = &r.Parts[i]
-		return v, countFrames(f, v.Part)
+		return v, checkFrameCounts(f, v.Part)
 	case named < 0 && len(r.Parts) > 1:
 		return nil, fmt.Errorf("%w: no part has its hash; give it the name of its part, like %q, to learn where it differs", ErrAltered, v.Part.File)
 	}
@@ -65,8 +67,9 @@ func Verify(file, manifest string) (*Verdict, error) {
 	return v, ErrAltered
 }
 
-// countFrames holds what a manifest says of the tracks against the tables of an MP4 file.
-func countFrames(file io.ReaderAt, p *Part) error {
+// checkFrameCounts compares the frame counts in the manifest with the sample tables of
+// an MP4 file.
+func checkFrameCounts(file io.ReaderAt, p *Part) error {
 	if p.Format != "mp4" {
 		return nil
 	}
@@ -74,15 +77,15 @@ func countFrames(file io.ReaderAt, p *Part) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrAltered, err)
 	}
-	found, told := make([]int, len(movie.Tracks)), make([]int, len(p.Tracks))
+	found, want := make([]int, len(movie.Tracks)), make([]int, len(p.Tracks))
 	for i := range movie.Samples {
 		found[movie.Samples[i].Track]++
 	}
 	for i, t := range p.Tracks {
-		told[i] = t.Frames + t.Silence
+		want[i] = t.Frames + t.Silence
 	}
-	if !slices.Equal(found, told) {
-		return fmt.Errorf("%w: its tracks have %v frames, the manifest says %v", ErrAltered, found, told)
+	if !slices.Equal(found, want) {
+		return fmt.Errorf("%w: its tracks have %v frames, the manifest says %v", ErrAltered, found, want)
 	}
 	return nil
 }

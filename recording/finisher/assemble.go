@@ -11,17 +11,17 @@ import (
 	"github.com/sluicemedia/sluice/recording/spool"
 )
 
-// assembly is a part that is being put together.
+// assembly is a part that is being built.
 type assembly struct {
 	part       Part
-	movie      frames.Movie   // its first sources are the spool files, and nil until it is written
-	begin, end time.Duration  // since 1970
-	elapsed    time.Duration  // on the clocks of the nodes
-	arrived    time.Duration  // when the last frame of any track arrived
-	sizes      []spool.Resize // of the video, by the index of its samples in the movie
+	movie      frames.Movie   // the first sources are the spool files, which are nil until write opens them
+	begin, end time.Duration  // since the Unix epoch
+	elapsed    time.Duration  // duration by the nodes' clocks
+	arrived    time.Duration  // arrival time of the last frame of any track
+	sizes      []spool.Resize // video size changes, by sample index in the movie
 }
 
-// assemble puts spool files together, of which each has frames.
+// assemble builds a part from spool files, each of which must have frames.
 func assemble(files []*spool.File, torn spool.Reason) *assembly {
 	a := &assembly{begin: math.MaxInt64, end: math.MinInt64, movie: frames.Movie{Sources: make([]io.ReaderAt, len(files))}}
 	a.part = Part{Publication: files[0].Publication, Identity: files[0].Identity, RID: files[0].RID, Missing: []Gap{}, Complete: true}
@@ -64,14 +64,15 @@ func partition(all []*segment) (segments []*segment, idle []spool.Hole) {
 	return segments, idle
 }
 
-// describeSync tells what most of the part was put together by.
+// describeSync sets Sync to the method that synchronized most of the part's samples,
+// and sets AVOffset.
 func (a *assembly) describeSync(audio, video []*segment) {
 	var delays [2]time.Duration
 	votes := 0
 	for i, track := range [][]*segment{audio, video} {
 		var syncs []spool.Sync
 		for _, s := range track {
-			best := reported(s.Syncs)
+			best := preferReported(s.Syncs)
 			if syncs = append(syncs, best...); best[0].Reported {
 				votes += s.to - s.from
 			} else {
@@ -94,40 +95,40 @@ func (a *assembly) addTrack(segments []*segment, lost int64) {
 		return
 	}
 	desc := *segments[0].Track
-	about := Track{Kind: desc.Kind, Codec: desc.Codec, Lost: lost}
+	info := Track{Kind: desc.Kind, Codec: desc.Codec, Lost: lost}
 	for _, s := range segments {
 		for _, size := range s.Sizes {
 			if size.From < s.to {
-				size.From = about.Frames + max(0, size.From-s.from)
+				size.From = info.Frames + max(0, size.From-s.from)
 				a.sizes = append(a.sizes, size)
 			}
 		}
-		about.Frames, about.Packets = about.Frames+s.to-s.from, about.Packets+s.Packets
-		about.WrongClock = cmp.Or(about.WrongClock, s.wrongClock)
-		about.Epochs = append(about.Epochs, a.epochs(s)...)
+		info.Frames, info.Packets = info.Frames+s.to-s.from, info.Packets+s.Packets
+		info.WrongClock = cmp.Or(info.WrongClock, s.wrongClock)
+		info.Epochs = append(info.Epochs, a.epochs(s)...)
 	}
-	for _, e := range about.Epochs {
-		if e.Width*e.Height > about.Width*about.Height {
-			about.Width, about.Height = e.Width, e.Height
+	for _, e := range info.Epochs {
+		if e.Width*e.Height > info.Width*info.Height {
+			info.Width, info.Height = e.Width, e.Height
 		}
 	}
-	about.Epochs = about.Epochs[:min(len(about.Epochs), maxListed)]
-	desc.Width, desc.Height, desc.Rotation = about.Width, about.Height, usualRotation(segments)
+	info.Epochs = info.Epochs[:min(len(info.Epochs), maxListed)]
+	desc.Width, desc.Height, desc.Rotation = info.Width, info.Height, dominantRotation(segments)
 	before := len(a.movie.Samples)
 	a.addSamples(segments, &desc)
-	if about.WrongClock != 0 {
+	if info.WrongClock != 0 {
 		a.part.Sync = "arrival"
 	}
-	about.Silence = len(a.movie.Samples) - before - about.Frames
-	a.movie.Tracks, a.part.Tracks = append(a.movie.Tracks, desc), append(a.part.Tracks, about)
+	info.Silence = len(a.movie.Samples) - before - info.Frames
+	a.movie.Tracks, a.part.Tracks = append(a.movie.Tracks, desc), append(a.part.Tracks, info)
 }
 
 // addSamples appends the samples of a track, with silence in the gaps of audio.
 func (a *assembly) addSamples(segments []*segment, desc *frames.Track) {
 	track := uint8(len(a.movie.Tracks))
-	gaps := a.newFiller(desc, segments[0].first()-a.begin)
+	gaps := a.newSilenceFiller(desc, segments[0].first()-a.begin)
 	reorders := desc.Codec == frames.H264 || desc.Codec == frames.H265
-	last := -time.Millisecond // when the sample before is shown
+	last := -time.Millisecond // presentation time of the previous sample
 	for _, s := range segments {
 		for i := s.from; i < s.to; i++ {
 			sample := s.samples[i]
@@ -141,7 +142,8 @@ func (a *assembly) addSamples(segments []*segment, desc *frames.Track) {
 	}
 }
 
-// epochs are a segment's beginning and the changes of size in it.
+// epochs returns an Epoch for the start of a segment and one for each change of frame
+// size.
 func (a *assembly) epochs(s *segment) []Epoch {
 	list := []Epoch{{
 		At: milliseconds(s.first() - a.begin), Node: s.head.Node, Session: s.head.Session, SSRC: s.SSRC, RID: s.RID,

@@ -1,12 +1,12 @@
-// Package finisher makes the files that people play from spool files, and says what is
-// missing in them. Nothing is encoded anew.
+// Package finisher converts spool files to playable files without re-encoding, and
+// reports the gaps in them.
 //
-// Finish depends on the spool files alone, so it can be run again after a crash. It
-// groups them into parts (group.go), joins what several files have of one RTP stream
-// (segment.go), corrects wrong RTP clocks (retime.go), finds out when each frame is shown
-// (clock.go), lets the streams of a track follow each other (splice.go), lists the gaps
-// (gaps.go), finds the sample entries of MP4 (configs.go), and writes and hashes the file.
+// Finish depends only on the spool files, so it can be run again after a crash. It
+// groups them into parts (group.go), joins the pieces of each RTP stream (segment.go),
+// corrects wrong RTP clock rates (retime.go), computes presentation times (clock.go),
+// concatenates the streams of each track (splice.go), lists the gaps (gaps.go), finds
+// the MP4 sample entries (configs.go), and then writes and hashes the file.
 //
-// It holds some 200 bytes for each frame, and none of their data. There are no goroutines
-// and no locks.
+// It keeps about 200 bytes per frame in memory, and no frame data. It uses no
+// goroutines or locks.
 package finisher

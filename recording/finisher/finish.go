@@ -18,7 +18,7 @@ import (
 	"github.com/sluicemedia/sluice/recording/spool"
 )
 
-// ErrNothing says that there is no frame in the spool files.
+// ErrNothing means that the spool files contain no usable frames.
 var ErrNothing = errors.New("nothing was recorded")
 
 // Formats of finished files.
@@ -28,24 +28,25 @@ const (
 	formatMatroska = "mkv"
 )
 
-// Job says what to finish.
+// Job is the input of Finish.
 type Job struct {
 	Spools  []string      // paths, in the order of spool.List
-	Dir     string        // gets the files, named by their number and format: 0.mp4
-	Started time.Time     // of the recording; zero: when its first part begins
-	Rejoin  time.Duration // a publisher who was away for longer gets another part
-	Torn    spool.Reason  // why spool files lack their end; "": spool.Killed
+	Dir     string        // output directory; files are named by part number and format, such as 0.mp4
+	Started time.Time     // start of the recording; zero means the start of its first part
+	Rejoin  time.Duration // a publisher that was absent for longer starts a new part
+	Torn    spool.Reason  // reason to report for unterminated spool files; "" means spool.Killed
 }
 
-// Result is what Finish made.
+// Result is the output of Finish.
 type Result struct {
 	Parts []Part
-	// Omitted tells of what is in no part though it was recorded; nil: nothing.
+	// Omitted describes recorded media that is in no part. It is nil if there is none.
 	Omitted error
 }
 
-// Finish writes a file for each part. What is wrong with one publisher's media does not keep
-// the others from their files. ErrNothing; other errors are those of the disk and of ctx.
+// Finish writes one file for each part. An error in one publisher's media does not
+// affect the other parts. Finish returns ErrNothing if it wrote no part; any other
+// error comes from the disk or ctx.
 func Finish(ctx context.Context, job Job) (res Result, err error) {
 	var files []*spool.File
 	for _, name := range job.Spools {
@@ -71,7 +72,7 @@ func Finish(ctx context.Context, job Job) (res Result, err error) {
 		switch err := a.write(ctx, group, job.Dir); {
 		case err == nil:
 			res.Parts = append(res.Parts, a.part)
-		case ctx.Err() != nil || ofDisk(err):
+		case ctx.Err() != nil || isDiskError(err):
 			return res, err
 		default:
 			res.Omitted = errors.Join(res.Omitted, fmt.Errorf("%s: %w", a.part.Publication, err))
@@ -87,11 +88,11 @@ func hasFrames(s *spool.Stream) bool {
 	return len(s.Frames) > 0 && (s.Kind == spool.Audio || s.Kind == spool.Video)
 }
 
-func ofDisk(err error) bool {
+func isDiskError(err error) bool {
 	return errors.As(err, new(*os.PathError)) || errors.As(err, new(*os.LinkError))
 }
 
-// write writes the file of a part, which gets its name when it is whole.
+// write writes the file of a part atomically.
 func (a *assembly) write(ctx context.Context, files []*spool.File, dir string) error {
 	if len(a.movie.Sources) >= math.MaxUint16 {
 		return fmt.Errorf("finisher: %d spool files in one part", len(files))
@@ -111,18 +112,18 @@ func (a *assembly) write(ctx context.Context, files []*spool.File, dir string) e
 		}
 	}
 	a.part.Format, a.part.File = format, fmt.Sprintf("%d.%s", a.part.N, format)
-	sum := newSealer(nil)
+	sum := newHasher(nil)
 	err := spool.WriteFile(filepath.Join(dir, a.part.File), func(file io.Writer) error {
-		return write(io.MultiWriter(guard(ctx.Err), file, sum), &a.movie)
+		return write(io.MultiWriter(checkWriter(ctx.Err), file, sum), &a.movie)
 	})
 	if err != nil {
 		return fmt.Errorf("finisher: write %s: %w", a.part.File, err)
 	}
-	a.part.Seal = sum.seal()
+	a.part.Seal = sum.finish()
 	return nil
 }
 
-// container picks the format that most players take, of those that can hold the movie.
+// container returns the most widely playable format that can hold the movie.
 func (a *assembly) container() (format string, write func(io.Writer, *frames.Movie) error) {
 	has := func(codecs ...string) bool {
 		return slices.ContainsFunc(a.movie.Tracks, func(t frames.Track) bool { return slices.Contains(codecs, t.Codec) })
@@ -136,7 +137,7 @@ func (a *assembly) container() (format string, write func(io.Writer, *frames.Mov
 	return formatMP4, mp4.Write
 }
 
-// guard is a writer that fails when the function does.
-type guard func() error
+// checkWriter discards its input and returns the function's error from each Write.
+type checkWriter func() error
 
-func (g guard) Write(b []byte) (int, error) { return len(b), g() }
+func (g checkWriter) Write(b []byte) (int, error) { return len(b), g() }

@@ -9,19 +9,20 @@ import (
 )
 
 const (
-	// minPause is the shortest time without frames that is listed when nothing is missing.
-	// Silence and still pictures make shorter ones all the time.
+	// minPause is the shortest interval without frames that is listed if nothing was
+	// lost. Silence and static video cause shorter ones all the time.
 	minPause = time.Second
-	// minLayerGap is the same between two layers, whose frame rates may differ.
+	// minLayerGap is the equivalent at a switch between layers, whose frame rates may
+	// differ.
 	minLayerGap = 250 * time.Millisecond
 )
 
-// findGaps lists what is missing in a track, and returns how many packets were lost. Idle are
-// the holes of streams that never had a frame.
+// findGaps adds the gaps of a track to the part and returns the number of lost packets.
+// idle holds the holes of streams that never had a frame.
 func (a *assembly) findGaps(kind string, track []*segment, idle []spool.Hole) (lost int64) {
 	listed := len(a.part.Missing)
-	covered := a.begin    // the track has frames until then
-	var open []spool.Hole // what is known of the time since
+	covered := a.begin    // the track has frames up to this time
+	var open []spool.Hole // holes after covered
 	for i, s := range track {
 		for len(idle) > 0 && idle[0].Wall <= s.Syncs[0].Wall {
 			open, idle = append(open, idle[0]), idle[1:]
@@ -29,7 +30,7 @@ func (a *assembly) findGaps(kind string, track []*segment, idle []spool.Hole) (l
 		holes := s.Holes
 		take := func(before int) []spool.Hole {
 			for len(holes) > 0 && holes[0].Before < before {
-				holes = holes[1:] // another segment has that time
+				holes = holes[1:] // another segment covers that time
 			}
 			all := holes
 			for len(holes) > 0 && holes[0].Before == before {
@@ -41,7 +42,7 @@ func (a *assembly) findGaps(kind string, track []*segment, idle []spool.Hole) (l
 		case i == 0:
 			a.addGaps(kind, covered, s.first(), append(open, leading...))
 		case gap > s.spacing/2:
-			a.addGaps(kind, covered, s.first(), between(track[i-1], s, gap, open, leading))
+			a.addGaps(kind, covered, s.first(), holesBetween(track[i-1], s, gap, open, leading))
 		}
 		covered = s.samples[s.from].Time + s.length(s.from)
 		for n := s.from + 1; n < s.to; n++ {
@@ -88,8 +89,9 @@ func (s *segment) reasonBefore(sample int) spool.Reason {
 	return spool.Jump
 }
 
-// between says why there is nothing between two segments, given the holes at their ends.
-func between(before, next *segment, gap time.Duration, trailing, leading []spool.Hole) []spool.Hole {
+// holesBetween returns the holes that explain the gap between two segments, given the
+// holes at their ends.
+func holesBetween(before, next *segment, gap time.Duration, trailing, leading []spool.Hole) []spool.Hole {
 	own := spool.Hole{Reason: spool.Paused}
 	if len(trailing) > 0 {
 		own.Wall = trailing[len(trailing)-1].Wall
@@ -109,7 +111,8 @@ func between(before, next *segment, gap time.Duration, trailing, leading []spool
 	return slices.Concat(trailing, []spool.Hole{own}, leading)
 }
 
-// addGaps shares the time between two frames out to the holes there, by when they were noticed.
+// addGaps divides the time between two frames among the holes there, according to when
+// each was detected.
 func (a *assembly) addGaps(kind string, from, to time.Duration, holes []spool.Hole) {
 	to = max(from, to)
 	for len(holes) > 0 {
@@ -118,7 +121,7 @@ func (a *assembly) addGaps(kind string, from, to time.Duration, holes []spool.Ho
 			g.add(holes[0])
 		}
 		until := to
-		if len(holes) > 0 && holes[0].Wall > a.begin { // the end of a file has no time
+		if len(holes) > 0 && holes[0].Wall > a.begin { // the hole at the end of a file has no time
 			until = min(max(from, holes[0].Wall), to)
 		}
 		g.Length, from = milliseconds(until-from), until

@@ -10,27 +10,28 @@ import (
 	"github.com/sluicemedia/sluice/recording/spool"
 )
 
-// bundle is spool files that go into one part.
+// bundle is a set of spool files that belong to one part.
 type bundle struct {
 	files    []*spool.File
 	formats  map[string]spool.Format // by kind
 	from, to time.Duration
-	area     int // of the largest picture
+	area     int // pixels in the largest frame
 }
 
-// group shares the files out to parts: one for each publication and layer, and another when
-// the codec or the identity changes, or after a long absence. The first is what a player of
-// the whole recording should show: the main publication in its best layer.
+// group assigns the files to parts. There is one part for each publication and layer,
+// and a new one when the codec or the identity changes or after a long absence. The
+// first part is the default for playback: the best layer of the main publication.
 func group(files []*spool.File, rejoin time.Duration) (parts [][]*spool.File) {
 	var bundles []*bundle
 	for _, f := range files {
 		bundles = append(bundles, bundleOf(f))
 	}
-	// Sessions first: one whose audio came before its video belongs where its video does.
+	// Merge by session first, so that an audio-only file from the start of a session
+	// stays with its video.
 	bundles = merge(bundles, math.MaxInt64, func(h spool.Head) spool.Head {
 		return spool.Head{Publication: h.Publication, RID: h.RID, Session: h.Session}
 	})
-	bundles = merge(bundles, rejoin+slack, func(h spool.Head) spool.Head {
+	bundles = merge(bundles, rejoin+rejoinSlack, func(h spool.Head) spool.Head {
 		return spool.Head{Publication: h.Publication, RID: h.RID}
 	})
 	rank := func(b *bundle) (other, smaller int) {
@@ -53,9 +54,9 @@ func group(files []*spool.File, rejoin time.Duration) (parts [][]*spool.File) {
 	return parts
 }
 
-// slack is added to the time that a publisher may be away: sync points do not tell exactly,
-// and a session that died is still on air for a while.
-const slack = 5 * time.Second
+// rejoinSlack is added to the time that a publisher may be absent. Sync points are not
+// exact, and a failed session stays live for a while.
+const rejoinSlack = 5 * time.Second
 
 func bundleOf(f *spool.File) *bundle {
 	b := &bundle{files: []*spool.File{f}, formats: make(map[string]spool.Format), from: math.MaxInt64}
@@ -69,12 +70,13 @@ func bundleOf(f *spool.File) *bundle {
 	return b
 }
 
-// merge joins each bundle to the last one with the same key, where it can go on there.
+// merge appends each bundle to the previous one with the same key, if they are
+// compatible and at most absence apart.
 func merge(bundles []*bundle, absence time.Duration, key func(spool.Head) spool.Head) (merged []*bundle) {
 	last := make(map[spool.Head]*bundle)
 	for _, next := range bundles {
 		k := key(next.files[0].Head)
-		if b := last[k]; b != nil && b.takes(next) && next.from-b.to <= absence {
+		if b := last[k]; b != nil && b.canAppend(next) && next.from-b.to <= absence {
 			b.files, b.to, b.area = append(b.files, next.files...), max(b.to, next.to), max(b.area, next.area)
 			maps.Copy(b.formats, next.formats)
 			continue
@@ -84,7 +86,7 @@ func merge(bundles []*bundle, absence time.Duration, key func(spool.Head) spool.
 	return merged
 }
 
-func (b *bundle) takes(next *bundle) bool {
+func (b *bundle) canAppend(next *bundle) bool {
 	for kind, format := range next.formats {
 		if have, ok := b.formats[kind]; ok && have != format {
 			return false

@@ -11,11 +11,13 @@ import (
 // never recovers, which distinguishes it from bursts and queues.
 
 const (
-	// arrivalWindow is the time from which the least delayed frame is taken as a measurement.
+	// arrivalWindow is the period from which the least delayed frame is taken as a
+	// measurement.
 	arrivalWindow = 500 * time.Millisecond
-	// minDrift is the least change of the delay that shows a wrong clock.
+	// minDrift is the smallest change in delay that indicates a wrong clock.
 	minDrift = 500 * time.Millisecond
-	// steadyDrift is the least drift, per second, that shows it if it lasts for most of a stream.
+	// steadyDrift is the smallest drift, in seconds per second, that indicates a wrong
+	// clock if it lasts for most of a stream.
 	steadyDrift = 0.01
 	// strongDrift is the same for a part of a stream: slowSeconds of a growing delay, or fastSeconds
 	// of a shrinking one, which may be a backlog that the publisher is sending.
@@ -41,7 +43,7 @@ func retime(audio, video []*segment) {
 		switch {
 		case len(s.delays) == 0:
 		case s.drifts() && !s.matchesLengths():
-			s.markWrong()
+			s.markWrongClock()
 			s.placeAudio()
 		default:
 			kept = append(kept, s)
@@ -49,7 +51,7 @@ func retime(audio, video []*segment) {
 	}
 	for _, s := range video {
 		if s.drifts() && !slices.ContainsFunc(kept, s.driftsWith) {
-			s.markWrong()
+			s.markWrongClock()
 			s.placeVideo()
 		}
 	}
@@ -57,7 +59,7 @@ func retime(audio, video []*segment) {
 		differs := func(v *segment) bool { return s.driftDuring(v).Abs() >= minDrift && !s.driftsWith(v) }
 		// A smaller drift is the sound card's, and place lets the video follow it.
 		if s.drifts() && math.Abs(s.speed()-1) > 1.0/maxSlew && slices.ContainsFunc(video, differs) {
-			if s.markWrong(); s.speed() < 1 { // more audio than time cannot be placed
+			if s.markWrongClock(); s.speed() < 1 { // more audio than time cannot be placed
 				s.placeAudio()
 			}
 		}
@@ -65,7 +67,7 @@ func retime(audio, video []*segment) {
 }
 
 // measureDelays takes the least delayed frame of each window, and the last frame before a pause. A
-// stream that is too short to judge, or has no arrival times, gets no measurements.
+// stream that is too short to measure, or has no arrival times, gets no measurements.
 func (s *segment) measureDelays() {
 	var opened time.Duration // when the current window began
 	newest := point{}
@@ -92,8 +94,8 @@ func (s *segment) measureDelays() {
 // timestamp is the media time of a point of delays.
 func (p point) timestamp() time.Duration { return p.at - p.offset }
 
-// lasting returns the delays without those that were recovered from.
-func lasting(delays curve) curve {
+// persistentDelays returns the delays without temporary excursions.
+func persistentDelays(delays curve) curve {
 	c := slices.Clone(delays)
 	for i := len(c) - 2; i >= 0; i-- {
 		c[i].offset = min(c[i].offset, c[i+1].offset)
@@ -106,7 +108,7 @@ func lasting(delays curve) curve {
 	return c
 }
 
-// slope is by how many seconds per second the offset grows between two points.
+// slope returns the growth of the offset between two points, in seconds per second.
 func slope(from, to point) float64 { return float64(to.offset-from.offset) / float64(to.at-from.at) }
 
 // speed is how fast the timestamps advance on average: 1 for real time.
@@ -118,7 +120,7 @@ func (s *segment) drifts() bool {
 	if len(s.delays) == 0 {
 		return false
 	}
-	c, reports := lasting(s.delays), s.reportedOffsets()
+	c, reports := persistentDelays(s.delays), s.reportedOffsets()
 	last := len(c) - 1
 	for sign, seconds := range map[float64]int{1: slowSeconds, -1: fastSeconds} {
 		parts, drifting := min(last, 8), 0
@@ -148,7 +150,7 @@ func (s *segment) driftDuring(other *segment) time.Duration {
 	if s.head != other.head || len(other.delays) == 0 {
 		return 0
 	}
-	return lasting(s.delays).changeDuring(other.delays)
+	return persistentDelays(s.delays).changeDuring(other.delays)
 }
 
 // driftsWith reports whether the delay of another stream of the same session changes about as much.
@@ -159,7 +161,7 @@ func (s *segment) driftsWith(other *segment) bool {
 
 // changeDuring returns how much the offset changes in the time that both curves cover.
 func (c curve) changeDuring(other curve) time.Duration {
-	return c.of(other[len(other)-1].at) - c.of(other[0].at)
+	return c.offsetAt(other[len(other)-1].at) - c.offsetAt(other[0].at)
 }
 
 // reportedOffsets is like the delays, but by the sender reports. It is empty without any.
@@ -187,7 +189,7 @@ func (s *segment) matchesLengths() bool {
 	return median(excess, func(d time.Duration) time.Duration { return d }).Abs() < 200*time.Microsecond
 }
 
-func (s *segment) markWrong() {
+func (s *segment) markWrongClock() {
 	s.wrongClock = max(1, int64(math.Round(s.speed()*float64(s.Track.Rate))))
 }
 
@@ -203,9 +205,9 @@ func (s *segment) placeVideo() {
 	for i := range s.samples {
 		t := s.samples[i].Time
 		within := min(max(t, first.timestamp()), last.timestamp())
-		s.samples[i].Time = within + byTimestamp.of(within) - first.at + time.Duration(float64(t-within)*stretch)
+		s.samples[i].Time = within + byTimestamp.offsetAt(within) - first.at + time.Duration(float64(t-within)*stretch)
 	}
-	s.follow(first.at)
+	s.useNodeClock(first.at)
 }
 
 // placeAudio joins the packets without gaps, except where all later ones arrived later than that.
@@ -226,15 +228,16 @@ func (s *segment) placeAudio() {
 	var shift time.Duration
 	for i := range s.samples {
 		if lag := delays[i] - delays[0] - shift; lag >= maxAudioLag || afterHole[i] {
-			shift += max(0, lag.Round(silenceTime))
+			shift += max(0, lag.Round(silenceDuration))
 		}
 		s.samples[i].Time += shift
 	}
-	s.follow(delays[0])
+	s.useNodeClock(delays[0])
 }
 
-// follow records that the samples now count the node's time since zero.
-func (s *segment) follow(zero time.Duration) {
+// useNodeClock updates the sync points after the samples were retimed to the node's
+// clock, relative to zero.
+func (s *segment) useNodeClock(zero time.Duration) {
 	for i := range s.Syncs {
 		sync := &s.Syncs[i]
 		sync.Clock, sync.Delay, sync.Reported = int64(math.Round((sync.Wall-zero).Seconds()*float64(s.Track.Rate))), 0, false

@@ -6,9 +6,9 @@ import (
 	"github.com/sluicemedia/sluice/recording/spool"
 )
 
-// usualRotation returns the rotation of most frames, in degrees. MP4 and Matroska hold
+// dominantRotation returns the rotation of most frames, in degrees. MP4 and Matroska hold
 // only one for a whole track.
-func usualRotation(segments []*segment) int {
+func dominantRotation(segments []*segment) int {
 	var rotated spool.Rotated
 	total := 0
 	for _, s := range segments {

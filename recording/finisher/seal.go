@@ -10,33 +10,33 @@ import (
 )
 
 const (
-	// blockSize is for how many bytes of a file a chain has a link.
+	// blockSize is the number of bytes that each link of the chain covers.
 	blockSize = 1 << 20
-	// linkSize is how many bytes of a hash a link keeps. Links only say where damage is;
-	// that there is none is proven by the hash of the whole.
+	// linkSize is the number of hash bytes kept in a link. Links only locate damage;
+	// the hash of the whole file proves integrity.
 	linkSize = 12
 )
 
-// Seal is what a file is proven by.
+// Seal holds the size and hashes against which a file is verified.
 type Seal struct {
 	Bytes  int64  `json:"bytes"`
 	SHA256 string `json:"sha256"` // in hexadecimal
-	// Chain has a link for each MiB: the first 12 bytes, in base64, of the SHA-256 of the link
-	// before it, as text, and the block.
+	// Chain has one link per MiB. A link is the base64 encoding of the first 12 bytes
+	// of the SHA-256 of the previous link's text followed by the block.
 	Chain []string `json:"chain,omitempty"`
 }
 
-// Span is the bytes of a file from one offset up to another.
+// Span is the byte range [From, To) of a file.
 type Span struct{ From, To int64 }
 
-// Compare reads a file and returns its SHA-256, and where it differs from the one that was
-// sealed: nowhere if it is the same.
+// Compare reads a file and returns its SHA-256 and the ranges in which it differs from
+// s. There are no ranges if the file matches.
 func (s *Seal) Compare(file io.Reader) (sum string, differs []Span, err error) {
-	w := newSealer(s.Chain)
+	w := newHasher(s.Chain)
 	if _, err := io.Copy(w, file); err != nil {
 		return "", nil, fmt.Errorf("finisher: %w", err)
 	}
-	found := w.seal()
+	found := w.finish()
 	if found.SHA256 == s.SHA256 {
 		return found.SHA256, nil, nil
 	}
@@ -51,26 +51,27 @@ func (s *Seal) Compare(file io.Reader) (sum string, differs []Span, err error) {
 			differs = append(differs, block)
 		}
 	}
-	if differs == nil { // it is the seal that was changed
+	if differs == nil { // the chain matches, so the Seal itself was altered
 		differs = []Span{{0, size}}
 	}
 	return found.SHA256, differs, nil
 }
 
-// sealer hashes what is written to it.
-type sealer struct {
+// hasher computes the Seal of the data written to it.
+type hasher struct {
 	Seal
 	whole, block hash.Hash
-	// expected is the chain that the file should have. Each block goes on from its link, so
-	// that damage does not show in all blocks after it.
+	// expected is the chain that the file should have. Each block is hashed with the
+	// expected previous link, so that damage in one block does not affect the links
+	// after it.
 	expected []string
 }
 
-func newSealer(expected []string) *sealer {
-	return &sealer{whole: sha256.New(), block: sha256.New(), expected: expected}
+func newHasher(expected []string) *hasher {
+	return &hasher{whole: sha256.New(), block: sha256.New(), expected: expected}
 }
 
-func (s *sealer) Write(b []byte) (int, error) {
+func (s *hasher) Write(b []byte) (int, error) {
 	for rest := b; len(rest) > 0; {
 		n := min(int64(len(rest)), blockSize-s.Bytes%blockSize)
 		s.block.Write(rest[:n])
@@ -81,7 +82,7 @@ func (s *sealer) Write(b []byte) (int, error) {
 	return s.whole.Write(b)
 }
 
-func (s *sealer) link() {
+func (s *hasher) link() {
 	link := base64.StdEncoding.EncodeToString(s.block.Sum(nil)[:linkSize])
 	if s.Chain = append(s.Chain, link); len(s.Chain) <= len(s.expected) {
 		link = s.expected[len(s.Chain)-1]
@@ -90,7 +91,7 @@ func (s *sealer) link() {
 	s.block.Write([]byte(link))
 }
 
-func (s *sealer) seal() Seal {
+func (s *hasher) finish() Seal {
 	if s.Bytes%blockSize != 0 {
 		s.link()
 	}

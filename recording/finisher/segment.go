@@ -9,21 +9,22 @@ import (
 	"github.com/sluicemedia/sluice/recording/spool"
 )
 
-// segment is what one node has recorded of one RTP stream, over all files of a part.
+// segment is one node's recording of one RTP stream, across all files of a part.
 type segment struct {
 	spool.Stream // without Frames
 	head         spool.Head
-	// samples have the time of their RTP timestamps, and after place the time since 1970.
+	// The times of samples are RTP times at first, and times since the Unix epoch after
+	// place.
 	samples []frames.Sample
-	lengths []time.Duration // of each audio sample; 0: unknown
-	spacing time.Duration   // how far apart they usually are
-	lag     time.Duration   // of the part's clock behind the node's, where it begins
+	lengths []time.Duration // duration of each audio sample; 0 if unknown
+	spacing time.Duration   // typical interval between samples
+	lag     time.Duration   // how far the part's clock is behind the node's at the start of the segment
 
-	arrivals   []time.Duration // of each sample, since 1970; 0: unknown
-	delays     curve           // from timestamp to arrival, by arrival; may be empty
+	arrivals   []time.Duration // of each sample, since the Unix epoch; 0 if unknown
+	delays     curve           // delay from timestamp to arrival, by arrival time; may be empty
 	wrongClock int64           // see Track.WrongClock
 
-	// from and to are the samples that go into the part.
+	// samples[from:to] go into the part.
 	from, to int
 }
 
@@ -53,7 +54,7 @@ func segmentsOf(files []*spool.File, kind string, torn spool.Reason) (all []*seg
 	return all
 }
 
-// extend appends what a file has of the stream.
+// extend appends one file's piece of the stream.
 func (s *segment) extend(more *spool.Stream, source uint16) {
 	for _, h := range more.Holes {
 		h.Before += len(s.samples)
@@ -83,26 +84,28 @@ func (s *segment) extend(more *spool.Stream, source uint16) {
 
 func (s *segment) ticks(n int64) time.Duration { return spool.Ticks(n, s.Track.Rate) }
 
-// maxReorder is more than the pictures that can be shown in another order than they come.
+// maxReorder is an upper limit on the frames whose presentation order differs from
+// their decoding order.
 const maxReorder = 16
 
-// first is when the first of the samples in the part is shown.
+// first returns the earliest presentation time of the samples in the part.
 func (s *segment) first() time.Duration {
 	return slices.Min(timesOf(s.samples[s.from:min(s.to, s.from+maxReorder)]))
 }
 
-// last is when the last of them is.
+// last returns the latest presentation time of the samples in the part.
 func (s *segment) last() time.Duration {
 	return slices.Max(timesOf(s.samples[max(s.from, s.to-maxReorder):s.to]))
 }
 
-// end is when the last of them is over.
+// end returns the time at which the last sample ends.
 func (s *segment) end() time.Duration { return s.last() + s.length(s.to-1) }
 
-// length is how long a sample lasts. Audio packets state it; for the others it is the usual distance.
+// length returns the duration of sample i. Audio packets state their duration; for
+// other samples it is the typical interval.
 func (s *segment) length(i int) time.Duration {
 	if s.Kind == spool.Audio {
-		return cmp.Or(s.lengths[i], min(s.spacing, silenceTime))
+		return cmp.Or(s.lengths[i], min(s.spacing, silenceDuration))
 	}
 	return s.spacing
 }
@@ -115,13 +118,14 @@ func timesOf(samples []frames.Sample) []time.Duration {
 	return times
 }
 
-// spacing is the usual distance of samples. It is the lower quartile and not the median:
-// silence and still pictures make most distances longer than a frame lasts.
+// spacing returns the typical interval between samples. It uses the lower quartile
+// instead of the median, because silence and static video make most intervals longer
+// than a frame.
 func spacing(samples []frames.Sample) time.Duration {
 	times := timesOf(samples)
 	slices.Sort(times)
 	if times = slices.Compact(times); len(times) < 2 {
-		return silenceTime
+		return silenceDuration
 	}
 	for i := range times[1:] {
 		times[i] = times[i+1] - times[i]

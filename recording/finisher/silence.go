@@ -9,51 +9,52 @@ import (
 )
 
 const (
-	// silenceTime is how long frames.Silence lasts.
-	silenceTime = 20 * time.Millisecond
-	// maxSilence bounds the silence of a part, whatever its notes say.
+	// silenceDuration is the duration of frames.Silence.
+	silenceDuration = 20 * time.Millisecond
+	// maxSilence limits the silence inserted into a part, regardless of the spool
+	// files' notes.
 	maxSilence = 25 * time.Hour
 	// maxOverlap is how far audio packets may overlap and still shorten the next gap.
 	maxOverlap = 120 * time.Millisecond
 )
 
-// filler puts silence into the gaps of an audio track. Without it, players that count samples
-// would run ahead of the video.
-type filler struct {
+// silenceFiller inserts silence into the gaps of an audio track. Without it, players
+// that count samples would run ahead of the video.
+type silenceFiller struct {
 	whole, half frames.Sample
 	left        int           // samples that may still be added
-	free        time.Duration // when the audio so far is over
+	end         time.Duration // end of the audio so far
 }
 
-// newFiller returns a filler for the next track, which begins at the given time. It adds nothing to
+// newSilenceFiller returns a filler for the next track, which begins at the given time. It adds nothing to
 // video, and to audio no more than the time that passed on the node, whatever the timestamps say.
-func (a *assembly) newFiller(desc *frames.Track, begin time.Duration) *filler {
+func (a *assembly) newSilenceFiller(desc *frames.Track, begin time.Duration) *silenceFiller {
 	if desc.Kind != spool.Audio {
-		return &filler{}
+		return &silenceFiller{}
 	}
 	sample := func(data []byte) frames.Sample {
 		a.movie.Sources = append(a.movie.Sources, bytes.NewReader(data))
 		return frames.Sample{Track: uint8(len(a.movie.Tracks)), Source: uint16(len(a.movie.Sources) - 1), Size: uint32(len(data)), Key: true}
 	}
-	return &filler{
+	return &silenceFiller{
 		whole: sample(frames.Silence(desc.Codec)), half: sample(frames.HalfSilence(desc.Codec)),
-		left: int(min(a.elapsed+time.Minute, maxSilence) / silenceTime), free: begin % silenceTime,
+		left: int(min(a.elapsed+time.Minute, maxSilence) / silenceDuration), end: begin % silenceDuration,
 	}
 }
 
 // fill appends the silence that belongs before a packet with the given time and length.
-func (f *filler) fill(samples []frames.Sample, at, length time.Duration) []frames.Sample {
+func (f *silenceFiller) fill(samples []frames.Sample, at, length time.Duration) []frames.Sample {
 	add := func(silence frames.Sample, d time.Duration) {
 		// Three quarters of a frame count as one: timestamps may jitter.
-		for ; f.left > 0 && f.free+d*3/4 <= at; f.free, f.left = f.free+d, f.left-1 {
-			silence.Time = f.free
+		for ; f.left > 0 && f.end+d*3/4 <= at; f.end, f.left = f.end+d, f.left-1 {
+			silence.Time = f.end
 			samples = append(samples, silence)
 		}
 	}
-	add(f.whole, silenceTime)
-	if length%silenceTime != 0 { // otherwise a shorter gap is jitter of the timestamps
-		add(f.half, silenceTime/2)
+	add(f.whole, silenceDuration)
+	if length%silenceDuration != 0 { // otherwise a shorter gap is jitter of the timestamps
+		add(f.half, silenceDuration/2)
 	}
-	f.free = min(max(f.free, at), at+maxOverlap) + length
+	f.end = min(max(f.end, at), at+maxOverlap) + length
 	return samples
 }

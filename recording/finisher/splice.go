@@ -6,19 +6,19 @@ import (
 	"time"
 )
 
-// splice lets segments follow each other. They overlap where a layer, a publisher or a node
-// took over, since each begins with the keyframe that was cached: then the later one goes on
-// at a keyframe, and every moment is in the track once. One that adds nothing is left out.
+// splice orders segments into a track without overlaps. Segments overlap at a change of
+// layer, publisher or node, because each starts with a cached keyframe. The later
+// segment then takes over at a keyframe. A segment that adds nothing is dropped.
 func splice(segments []*segment) (track []*segment) {
 	slices.SortStableFunc(segments, func(a, b *segment) int { return cmp.Compare(a.Syncs[0].Wall, b.Syncs[0].Wall) })
 	for _, next := range segments {
 		if len(track) > 0 {
-			track[len(track)-1].squeeze(next.lag)
+			track[len(track)-1].clampFutureFrames(next.lag)
 			end := track[len(track)-1].last() + next.tolerance()
 			if next.last() <= end {
 				continue
 			}
-			next.from = next.entry(end)
+			next.from = next.keyframeFor(end)
 		}
 		for start := next.first() - next.tolerance(); len(track) > 0; track = track[:len(track)-1] {
 			before := track[len(track)-1]
@@ -34,9 +34,10 @@ func splice(segments []*segment) (track []*segment) {
 	return track
 }
 
-// squeeze brings frames back that a publisher's timestamps have put later than they were
-// written, where the part's clock has that lag. They would hide those of the next segment.
-func (s *segment) squeeze(lag time.Duration) {
+// clampFutureFrames moves back frames whose timestamps lie after the time at which they
+// were written, because they would hide the frames of the next segment. lag is how far
+// the part's clock is behind the node's.
+func (s *segment) clampFutureFrames(lag time.Duration) {
 	latest := s.Syncs[len(s.Syncs)-1].Wall - lag
 	if s.last() < latest+time.Second {
 		return
@@ -47,11 +48,13 @@ func (s *segment) squeeze(lag time.Duration) {
 	}
 }
 
-// tolerance is how far apart two segments may have the same frame.
+// tolerance returns the largest difference between the times that two segments may give
+// the same frame.
 func (s *segment) tolerance() time.Duration { return min(s.spacing/2, 20*time.Millisecond) }
 
-// entry is the last keyframe from which the first frame after a time can be decoded.
-func (s *segment) entry(after time.Duration) (from int) {
+// keyframeFor returns the index of the keyframe needed to decode the first frame after
+// the given time.
+func (s *segment) keyframeFor(after time.Duration) (from int) {
 	for i := range s.samples {
 		if s.samples[i].Key {
 			from = i

@@ -12,33 +12,34 @@ import (
 	"github.com/sluicemedia/sluice/recording/spool"
 )
 
-// thumbnailTime bounds how long ffmpeg may take for one picture.
-const thumbnailTime = 10 * time.Second
+// thumbnailTimeout limits the run time of ffmpeg for one thumbnail.
+const thumbnailTimeout = 10 * time.Second
 
-// Thumbnail has the program ffmpeg make a JPEG, at most 480 pixels wide and high, of an early
-// keyframe of a part in a directory, and names it in the part. One without video gets none.
+// Thumbnail runs ffmpeg to create a JPEG of at most 480 by 480 pixels from an early
+// keyframe of the part in dir, and sets p.Thumbnail. It does nothing for a part without
+// video.
 func Thumbnail(ctx context.Context, ffmpeg, dir string, p *Part) error {
 	if p.Tracks[0].Kind != spool.Video {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, thumbnailTime)
+	ctx, cancel := context.WithTimeout(ctx, thumbnailTimeout)
 	defer cancel()
-	at := min(p.Duration/3, 10_000) // cameras begin dark
+	at := min(p.Duration/3, 10_000) // the first frames of a camera are often dark
 	//nolint:gosec // the operator names the program, and the file is ours
 	cmd := exec.CommandContext(ctx, ffmpeg, "-nostdin", "-v", "error", "-threads", "1", "-max_pixels", "40000000",
 		"-noaccurate_seek", "-ss", fmt.Sprintf("%dms", at), "-i", "file:"+filepath.Join(dir, p.File), "-frames:v", "1",
 		"-vf", "setpts=PTS-STARTPTS,scale='min(480,iw)':'min(480,ih)':force_original_aspect_ratio=decrease", "-pix_fmt", "yuvj420p", "-q:v", "4", "-f", "mjpeg", "-")
-	var said bytes.Buffer
-	cmd.Stderr, cmd.WaitDelay = &said, time.Second
-	picture, err := cmd.Output()
-	if err == nil && len(picture) == 0 {
+	var stderr bytes.Buffer
+	cmd.Stderr, cmd.WaitDelay = &stderr, time.Second
+	jpeg, err := cmd.Output()
+	if err == nil && len(jpeg) == 0 {
 		err = io.ErrUnexpectedEOF
 	}
 	if err != nil {
-		return fmt.Errorf("finisher: thumbnail of %s: %w: %.200s", p.File, err, said.Bytes())
+		return fmt.Errorf("finisher: thumbnail of %s: %w: %.200s", p.File, err, stderr.Bytes())
 	}
 	name := fmt.Sprintf("%d.jpg", p.N)
-	if err := spool.WriteFile(filepath.Join(dir, name), func(w io.Writer) error { _, err := w.Write(picture); return err }); err != nil {
+	if err := spool.WriteFile(filepath.Join(dir, name), func(w io.Writer) error { _, err := w.Write(jpeg); return err }); err != nil {
 		return fmt.Errorf("finisher: %w", err)
 	}
 	p.Thumbnail = name

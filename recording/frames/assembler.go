@@ -7,17 +7,19 @@ import (
 	"github.com/sluicemedia/sluice/egress"
 )
 
-// Assembler makes frames of one track's packets. It belongs to one goroutine, which
-// gives it packets as they come and takes out what has become ready:
+// Assembler reassembles the RTP packets of one track into frames. It is not safe for
+// concurrent use. The caller pushes packets as they arrive and takes the frames that
+// are ready:
 //
 //	a.Push(p)
 //	for u, ok := a.Next(time.Now()); ok; u, ok = a.Next(time.Now()) {
 //
-// Next must be called now and then while nothing comes, too: time alone makes frames ready.
+// Next must also be called periodically while no packets arrive, because timeouts make
+// frames ready too.
 //
-// A frame of video ends where another timestamp begins. Markers alone do not end it,
-// because some senders set them on every slice, or on none; so a frame is given out when
-// the next one begins, or after Config.Hold.
+// A video frame ends where the timestamp changes. The marker bit alone does not end a
+// frame, because some senders set it on every slice or on none. A frame is therefore
+// returned when the next one begins, or after Config.Hold.
 type Assembler struct {
 	cfg    Config
 	video  bool
@@ -25,30 +27,30 @@ type Assembler struct {
 	queue  queue
 	extent extent
 
-	next  uint64 // number after the last packet dealt with; 0: none yet
-	first uint64 // the next frame's first packet, or padding before it; 0: not known
-	gap   bool   // packets are missing right before next
-	time  int64  // of the frame dealt with last, wraps counted
-	any   bool   // time is valid
-	lost  bool   // that frame was dropped
-	carry []byte // what came without a picture and goes with the next frame
+	next    uint64 // sequence number after the last processed packet; 0 before the first
+	first   uint64 // first packet of the next frame, or of the padding before it; 0 if unknown
+	gap     bool   // packets are missing right before next
+	time    int64  // extended timestamp of the last processed frame
+	hasTime bool   // time is valid
+	lost    bool   // the last processed frame was dropped
+	carry   []byte // data without a picture, to be prepended to the next frame
 
-	waits   bool  // for a keyframe
-	misled  bool  // the last frame began like a keyframe and was none: parameter sets may precede any frame
-	leading bool  // decoding began in an open GOP, and no trailing picture has come since
-	entry   int64 // the time of that GOP's keyframe
+	awaitsKeyframe bool  // frames are dropped until the next keyframe
+	falseKeyframe  bool  // the last frame began like a keyframe but was not one; parameter sets may precede any frame
+	leading        bool  // decoding began in an open GOP, and no trailing picture has arrived since
+	gopTime        int64 // timestamp of that GOP's keyframe
 
-	stray    bool // markers are no proof that a frame is complete: one stood within a frame
-	unmarked bool // nor is their absence that it is not: the last frame had none
+	strayMarker bool // a marker bit was seen inside a frame, so markers do not prove completeness
+	unmarked    bool // the last frame had no marker bit, so its absence does not prove a loss
 
 	flushed bool
-	news    Unit // what the next unit will tell
+	pending Unit // the unit that Next returns next
 	track   *Track
 
 	rotation int // as the publisher last stated it, in degrees
 }
 
-// New makes an Assembler; ErrCodec when the codec cannot be recorded.
+// New returns an Assembler, or ErrCodec if the codec cannot be recorded.
 func New(cfg Config) (*Assembler, error) {
 	f, err := newFormat(cfg.Codec)
 	if err != nil {
@@ -57,72 +59,75 @@ func New(cfg Config) (*Assembler, error) {
 	if cfg.Hold <= 0 {
 		cfg.Hold = defaultHold
 	}
-	_, sound := f.(*audio)
-	return &Assembler{cfg: cfg, format: f, video: !sound, waits: !sound}, nil
+	_, isAudio := f.(*audio)
+	return &Assembler{cfg: cfg, format: f, video: !isAudio, awaitsKeyframe: !isAudio}, nil
 }
 
-// Push takes a packet, in the order of arrival: those that were late or sent again come
-// after others with higher numbers. It is kept, unchanged, until its frame is given out.
+// Push adds a packet. Packets may be out of order or retransmitted. The Assembler keeps
+// p, without modifying it, until its frame is returned.
 func (a *Assembler) Push(p *egress.Packet) {
 	if p.Seq >= a.next {
 		a.queue.put(p)
 	}
 }
 
-// Flush says that nothing more comes: Next gives all that is left, without waiting.
+// Flush marks the end of the stream. Next then returns the remaining frames without
+// waiting.
 func (a *Assembler) Flush() { a.flushed = true }
 
-// Next gives what comes next, as far as it is complete, or given up by now. Its Data
-// belongs to the caller.
+// Next returns the next complete frame, or a report of packets that timed out by now.
+// ok is false if nothing is ready. The caller owns u.Data.
 func (a *Assembler) Next(now time.Time) (u Unit, ok bool) {
-	for a.news.Data == nil && len(a.queue.packets) > 0 {
+	for a.pending.Data == nil && len(a.queue.packets) > 0 {
 		if !a.step(now) {
 			break
 		}
 	}
-	tell := a.news.Data != nil || a.news.Missing != nil || a.flushed && a.news.Dropped > 0
-	if tell {
-		u, a.news = a.news, Unit{}
+	ready := a.pending.Data != nil || a.pending.Missing != nil || a.flushed && a.pending.Dropped > 0
+	if ready {
+		u, a.pending = a.pending, Unit{}
 	}
-	return u, tell
+	return u, ready
 }
 
-// NeedKeyframe tells whether no frame can be given until a keyframe comes: at the start of
-// video, and after a hole. Ask for one then, and again if it does not come.
+// NeedKeyframe reports whether no frame can be returned until a keyframe arrives, as at
+// the start of video and after a loss. The caller should then request one, and repeat
+// the request if necessary.
 func (a *Assembler) NeedKeyframe() bool {
-	coming := len(a.queue.packets) > 0 && a.queue.packets[0].Key && !a.misled
-	return (a.waits || a.video && a.gap) && !coming
+	coming := len(a.queue.packets) > 0 && a.queue.packets[0].Key && !a.falseKeyframe
+	return (a.awaitsKeyframe || a.video && a.gap) && !coming
 }
 
-// step deals with what the queue begins with; false: it must be waited for.
+// step processes the head of the queue. It returns false if it has to wait for more
+// packets.
 func (a *Assembler) step(now time.Time) bool {
 	front := a.queue.packets[0]
 	switch {
 	case a.next != 0 && front.Seq != a.next:
-		if !a.over(a.queue.missed(a.next-1), now) {
+		if !a.timedOut(a.queue.missingSince(a.next-1), now) {
 			return false
 		}
-		a.news.Missing = append(a.news.Missing, Range{a.next, front.Seq - 1})
+		a.pending.Missing = append(a.pending.Missing, Range{a.next, front.Seq - 1})
 		a.next, a.first, a.gap, a.carry = front.Seq, 0, true, nil
 	case len(front.Payload) == 0:
-		a.pass(1)
+		a.consume(1)
 	default:
-		end := a.end(now)
-		if end == open {
+		end := a.findEnd(now)
+		if end == frameOpen {
 			return false
 		}
-		a.take(end == whole)
+		a.takeFrame(end == frameComplete)
 	}
 	return true
 }
 
-// over tells whether something has been waited for long enough.
-func (a *Assembler) over(since, now time.Time) bool {
+// timedOut reports whether to stop a wait that began at since.
+func (a *Assembler) timedOut(since, now time.Time) bool {
 	return a.flushed || now.Sub(since) >= a.cfg.Hold || a.queue.weight > maxHeld/2
 }
 
-// pass leaves the first n packets behind.
-func (a *Assembler) pass(n int) {
+// consume removes the first n packets from the queue.
+func (a *Assembler) consume(n int) {
 	if a.first == 0 {
 		a.first = a.queue.packets[0].Seq
 	}
@@ -130,55 +135,55 @@ func (a *Assembler) pass(n int) {
 	a.queue.drop(n)
 }
 
-// take deals with the frame that the queue begins with.
-func (a *Assembler) take(complete bool) {
+// takeFrame processes the frame at the head of the queue.
+func (a *Assembler) takeFrame(complete bool) {
 	packets := a.queue.packets[:a.extent.last+1]
 	front, arrived := packets[0], packets[len(packets)-1].Arrived
-	again := a.video && a.any && uint32(a.time) == front.Timestamp // the rest of one that was cut
+	isRemainder := a.video && a.hasTime && uint32(a.time) == front.Timestamp // the rest of a truncated frame
 	if a.gap {
-		complete = complete && a.format.begins(front.Payload)
-		a.waits, a.gap = a.video, false
+		complete = complete && a.format.isFrameStart(front.Payload)
+		a.awaitsKeyframe, a.gap = a.video, false
 	}
 	j := a.format.join(packets)
 	a.rotation = rotationOf(packets, a.rotation)
-	a.pass(len(packets))
-	a.clock(front.Timestamp)
+	a.consume(len(packets))
+	a.extendTimestamp(front.Timestamp)
 	key := j.ok && j.track != nil
-	a.misled = front.Key && !key
-	switch usable := complete && j.ok && !again; {
-	case usable && !j.picture && len(a.carry)+len(j.data) < maxCarry:
+	a.falseKeyframe = front.Key && !key
+	switch usable := complete && j.ok && !isRemainder; {
+	case usable && !j.hasMedia && len(a.carry)+len(j.data) < maxCarry:
 		a.carry = append(a.carry, j.data...)
 		return
-	case usable && !key && a.leading && a.time < a.entry:
-		a.news.Dropped++ // its references are missing, but no trailing picture refers to it
+	case usable && !key && a.leading && a.time < a.gopTime:
+		a.pending.Dropped++ // its references are missing, but no trailing picture refers to it
 		a.lost = true
-	case usable && j.picture && (key || !a.waits):
-		a.give(j, arrived)
+	case usable && j.hasMedia && (key || !a.awaitsKeyframe):
+		a.emit(j, arrived)
 	default:
-		a.lose(again)
+		a.dropFrame(isRemainder)
 	}
 	a.first, a.carry = 0, nil
 }
 
-// maxCarry bounds what is kept of frames without a picture.
+// maxCarry limits the bytes kept from frames without a picture.
 const maxCarry = 64 << 10
 
-// clock counts the wraps of timestamps. They may go back, where pictures are not sent in
-// the order in which they are shown.
-func (a *Assembler) clock(timestamp uint32) {
-	if !a.any {
-		a.any, a.time = true, int64(timestamp)
+// extendTimestamp updates a.time across wraparounds. Timestamps may go backwards when
+// frames are not sent in presentation order.
+func (a *Assembler) extendTimestamp(timestamp uint32) {
+	if !a.hasTime {
+		a.hasTime, a.time = true, int64(timestamp)
 	}
 	a.time += int64(int32(timestamp - uint32(a.time)))
 }
 
-// give makes a unit of a frame.
-func (a *Assembler) give(j joined, arrived time.Time) {
-	a.leading, a.entry = a.waits && j.open, a.time
+// emit stores a frame in the pending unit.
+func (a *Assembler) emit(j joinResult, arrived time.Time) {
+	a.leading, a.gopTime = a.awaitsKeyframe && j.open, a.time
 	if a.leading && j.track.Codec == H265 {
 		breakLink(j.data)
 	}
-	u := &a.news
+	u := &a.pending
 	u.Frame = Frame{Time: a.time, Key: j.track != nil, Data: j.data}
 	if len(a.carry) > 0 {
 		u.Data = slices.Concat(a.carry, j.data)
@@ -188,22 +193,23 @@ func (a *Assembler) give(j joined, arrived time.Time) {
 	if j.track != nil {
 		a.describe(*j.track)
 	}
-	a.waits, a.lost = false, false
+	a.awaitsKeyframe, a.lost = false, false
 }
 
-// describe tells what the track is, if that is not what was told last.
+// describe attaches t to the pending unit if it differs from the previous description.
 func (a *Assembler) describe(t Track) {
 	t.Rate = a.cfg.Codec.ClockRate
-	if a.track == nil || !a.track.same(&t) {
+	if a.track == nil || !a.track.equal(&t) {
 		a.track = new(t)
-		a.news.Track = a.track
+		a.pending.Track = a.track
 	}
 }
 
-// lose drops a frame. One of which a part was dropped before is counted once.
-func (a *Assembler) lose(again bool) {
-	if !again || !a.lost {
-		a.news.Dropped++
+// dropFrame drops a frame. A frame whose first part was already dropped is counted only
+// once.
+func (a *Assembler) dropFrame(isRemainder bool) {
+	if !isRemainder || !a.lost {
+		a.pending.Dropped++
 	}
-	a.lost, a.waits = true, a.video
+	a.lost, a.awaitsKeyframe = true, a.video
 }

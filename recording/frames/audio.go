@@ -8,8 +8,8 @@ import (
 	"github.com/sluicemedia/sluice/egress"
 )
 
-// Silence is a frame of 20 ms of silence in an audio codec, for G.711 and G.722 of one
-// channel; nil for any other codec. It belongs to the caller.
+// Silence returns a newly allocated frame of 20 ms of silence, in mono for G.711 and
+// G.722. It returns nil if codec is not a supported audio codec.
 func Silence(codec string) []byte {
 	const octets = 160 // at 64 kbit/s
 	switch codec {
@@ -75,7 +75,8 @@ func opusDuration(packet []byte) time.Duration {
 	return 0
 }
 
-// audio reads payloads of RFC 7587 and RFC 3551 section 4.5: each is a frame, DTX included.
+// audio depacketizes RFC 7587 and RFC 3551 section 4.5. Each payload is one frame, DTX
+// included.
 type audio struct{ track Track }
 
 func newAudio(codec string, channels uint16) *audio {
@@ -86,16 +87,17 @@ func newAudio(codec string, channels uint16) *audio {
 	return &audio{t}
 }
 
-func (*audio) begins([]byte) bool { return true }
+func (*audio) isFrameStart([]byte) bool { return true }
 
-func (a *audio) join(packets []*egress.Packet) joined {
-	return joined{data: bytes.Clone(packets[0].Payload), ok: true, picture: true, track: &a.track}
+func (a *audio) join(packets []*egress.Packet) joinResult {
+	return joinResult{data: bytes.Clone(packets[0].Payload), ok: true, hasMedia: true, track: &a.track}
 }
 
-// opusRecord makes the OpusSpecificBox (Encapsulation of Opus in ISO BMFF, section 4.3.2).
-// Nothing is skipped at the start: a recording begins in the middle of what the encoder makes.
+// opusRecord builds the OpusSpecificBox (Encapsulation of Opus in ISO BMFF, section
+// 4.3.2). The pre-skip is 0, because a recording starts in the middle of the encoder's
+// output.
 func opusRecord(channels int) []byte {
 	b := []byte{0, byte(channels), 0, 0}        // version, channels, pre-skip
-	b = binary.BigEndian.AppendUint32(b, 48000) // input rate: for information
+	b = binary.BigEndian.AppendUint32(b, 48000) // input sample rate, informational only
 	return append(b, 0, 0, 0)                   // gain; mapping family: mono or stereo
 }

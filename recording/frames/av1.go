@@ -19,34 +19,34 @@ const (
 	obuForbidden, obuExtended, obuSized = 0x80, 0x04, 0x02
 )
 
-// av1 reads payloads of the AV1 RTP specification.
+// av1 depacketizes the AV1 RTP payload format.
 type av1 struct{}
 
 // temporalUnit is a frame of AV1 that is being assembled.
 type temporalUnit struct {
-	joined
+	joinResult
 	obu       []byte // the fragments of the current OBU
-	continues bool   // in the next packet
-	sequence  *Track // what its sequence header says; nil: it has none
+	continues bool   // the current OBU continues in the next packet
+	sequence  *Track // from the sequence header; nil if there is none
 	reduced   bool   // frame headers have no frame type
 }
 
-func (av1) begins(payload []byte) bool { return bitstream.StartsKeyframe(bitstream.AV1, payload) }
+func (av1) isFrameStart(payload []byte) bool { return bitstream.StartsKeyframe(bitstream.AV1, payload) }
 
-func (av1) join(packets []*egress.Packet) joined {
+func (av1) join(packets []*egress.Packet) joinResult {
 	var u temporalUnit
-	u.data = make([]byte, 0, room(packets)+8)
+	u.data = make([]byte, 0, payloadSize(packets)+8)
 	for _, p := range packets {
 		if len(p.Payload) > 0 && !u.addPayload(p.Payload) {
-			return joined{}
+			return joinResult{}
 		}
 	}
 	u.ok = !u.continues
-	return u.joined
+	return u.joinResult
 }
 
-// addPayload reads the aggregation header and the OBU elements (RTP specification sections 4.4
-// and 4.5); false: they are malformed.
+// addPayload parses the aggregation header and the OBU elements (RTP specification
+// sections 4.4 and 4.5). It returns false if they are malformed.
 func (u *temporalUnit) addPayload(b []byte) bool {
 	z, y, w := b[0]&0x80 != 0, b[0]&0x40 != 0, int(b[0]>>4&3)
 	if z != u.continues || len(b) < 2 {
@@ -73,7 +73,8 @@ func (u *temporalUnit) addPayload(b []byte) bool {
 	return true
 }
 
-// addOBU appends an OBU with the size field that containers require; false: it is malformed.
+// addOBU appends an OBU with the size field that containers require. It returns false
+// if the OBU is malformed.
 func (u *temporalUnit) addOBU(obu []byte) bool {
 	kind, header := obu[0]>>3&0x0f, 1+int(bits(obu[0]&obuExtended != 0))
 	if obu[0]&obuForbidden != 0 || len(obu) < header {
@@ -96,7 +97,7 @@ func (u *temporalUnit) addOBU(obu []byte) bool {
 	switch kind {
 	case obuSequenceHeader:
 		s, ok := bitstream.ParseAV1Sequence(payload)
-		if !ok || len(payload) > maxSet {
+		if !ok || len(payload) > maxSetSize {
 			return false
 		}
 		u.sequence, u.reduced = describeAV1(s, u.data[start:]), s.Reduced
@@ -104,17 +105,17 @@ func (u *temporalUnit) addOBU(obu []byte) bool {
 		if len(payload) == 0 {
 			return false
 		}
-		// Decoding can begin at a sequence header that a shown key frame follows:
+		// Decoding can start at a sequence header followed by a shown key frame:
 		// show_existing_frame 0, frame_type 0, show_frame 1.
-		if !u.picture && (u.reduced || payload[0]>>4 == 1) {
+		if !u.hasMedia && (u.reduced || payload[0]>>4 == 1) {
 			u.track = u.sequence
 		}
-		u.picture = true
+		u.hasMedia = true
 	}
 	return true
 }
 
-// cutSized splits b after the field whose length it begins with, in LEB128.
+// cutSized splits off the field at the start of b, which has a LEB128 length prefix.
 func cutSized(b []byte) (field, rest []byte, ok bool) {
 	size, n := binary.Uvarint(b)
 	if n <= 0 || size > uint64(len(b)-n) {
@@ -123,7 +124,7 @@ func cutSized(b []byte) (field, rest []byte, ok bool) {
 	return b[n:][:size], b[n:][size:], true
 }
 
-// describeAV1 makes the AV1CodecConfigurationRecord (AV1 ISOBMFF binding section 2.3.3).
+// describeAV1 builds the AV1CodecConfigurationRecord (AV1 ISOBMFF binding section 2.3.3).
 func describeAV1(s bitstream.AV1Sequence, obu []byte) *Track {
 	samples := bits(s.BitDepth > 8, s.BitDepth == 12, s.Monochrome, s.SubsamplingX, s.SubsamplingY)
 	b := []byte{0x81, s.Profile<<5 | s.Level, s.Tier<<7 | samples<<2 | s.ChromaPosition, 0}

@@ -11,24 +11,25 @@ import (
 	"github.com/sluicemedia/sluice/sfu/bitstream"
 )
 
-// ErrCodec tells that a codec cannot be recorded.
+// ErrCodec means that a codec cannot be recorded.
 var ErrCodec = errors.New("frames: codec cannot be recorded")
 
-// defaultHold is more than retransmission takes on any way that a call can be held over.
+// defaultHold exceeds the retransmission time of any network path that is usable for a
+// call.
 const defaultHold = 400 * time.Millisecond
 
-// maxRate is the fastest clock that files can have, in Hz.
+// maxRate is the highest clock rate that files support, in Hz.
 const maxRate = 1e9
 
-// Config says what track an Assembler is for.
+// Config configures an Assembler.
 type Config struct {
 	Codec webrtc.RTPCodecCapability // as negotiated; parameter sets in its format parameters are used
-	// Hold is how long a missing packet is waited for after a later one has arrived, and
-	// the end of a frame after which nothing comes; 0: 400 ms.
+	// Hold is how long to wait for a missing packet after a later one has arrived, and
+	// for the end of a frame when no more packets arrive. Zero means 400 ms.
 	Hold time.Duration
 }
 
-// newFormat finds what reads the codec's payloads.
+// newFormat returns the depacketizer for a codec.
 func newFormat(c webrtc.RTPCodecCapability) (format, error) {
 	if c.ClockRate == 0 || c.ClockRate > maxRate {
 		return nil, fmt.Errorf("%w: %q at %d Hz", ErrCodec, c.MimeType, c.ClockRate)

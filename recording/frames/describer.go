@@ -20,7 +20,7 @@ type Describer struct {
 	spans   [][2]int // of the parameter sets in the last frame
 }
 
-// maxPending bounds the parameter sets before one slice.
+// maxPending limits the number of parameter sets before one slice.
 const maxPending = 4 * maxSets
 
 // NewDescriber returns a Describer for the frames of a codec.
@@ -35,9 +35,10 @@ func NewDescriber(codec string) *Describer {
 	return d
 }
 
-// Describe takes the next frame in decoding order and returns the configuration from that frame
-// on, without Rate, or nil if the frame says nothing new. Width and height are the size that RTP
-// announced: a keyframe of VP9 states only that of its lowest spatial layer.
+// Describe takes the next frame in decoding order and returns the configuration from
+// that frame on, without Rate, or nil if the frame carries no new configuration. Width
+// and height are the size that RTP announced, because a VP9 keyframe states only the
+// size of its lowest spatial layer.
 func (d *Describer) Describe(f Frame, width, height int) *Track {
 	switch {
 	case d.h26x != nil:
@@ -75,11 +76,11 @@ func (d *Describer) describeAccessUnit(f Frame) *Track {
 		}
 		switch role := h.role(nal); {
 		case role == roleSet && len(d.pending) < maxPending:
-			d.pending, d.spans = append(d.pending, bytes.Clone(nal)), append(d.spans, [2]int{at, at + prefix + len(nal)})
+			d.pending, d.spans = append(d.pending, bytes.Clone(nal)), append(d.spans, [2]int{at, at + lengthSize + len(nal)})
 		case role == roleSlice || role == roleKeySlice:
 			for _, next := range d.pending {
-				changed = changed || !slices.ContainsFunc(h.sets, func(s set) bool { return bytes.Equal(s.nal, next) })
-				h.see(&u, next)
+				changed = changed || !slices.ContainsFunc(h.sets, func(s paramSet) bool { return bytes.Equal(s.nal, next) })
+				h.inspect(&u, next)
 			}
 			d.pending = d.pending[:0]
 		}
@@ -100,17 +101,18 @@ func (d *Describer) describeAccessUnit(f Frame) *Track {
 // nalUnits yields the complete NAL units of a frame, each with the offset of its length prefix.
 func nalUnits(data []byte) iter.Seq2[int, []byte] {
 	return func(yield func(int, []byte) bool) {
-		for at := 0; len(data)-at >= prefix; {
-			size, rest := binary.BigEndian.Uint32(data[at:]), data[at+prefix:]
+		for at := 0; len(data)-at >= lengthSize; {
+			size, rest := binary.BigEndian.Uint32(data[at:]), data[at+lengthSize:]
 			if uint64(size) > uint64(len(rest)) || !yield(at, rest[:size]) {
 				return
 			}
-			at += prefix + int(size)
+			at += lengthSize + int(size)
 		}
 	}
 }
 
-// describeTemporalUnit returns what the sequence header of a stored AV1 frame says, or nil.
+// describeTemporalUnit returns the configuration in the sequence header of a stored AV1
+// frame, or nil.
 func describeTemporalUnit(data []byte) *Track {
 	var u temporalUnit
 	for u.sequence == nil && len(data) > 1 {

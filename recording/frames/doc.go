@@ -1,7 +1,7 @@
-// Package frames makes frames of a track's packets, as a decoder wants them, and
-// says which are missing.
+// Package frames reassembles a track's RTP packets into decodable frames and reports
+// losses.
 //
-// Its types are what the parts of recording share: a Track tells what a file has to say
-// of a track, a Frame is a piece of it, and a Movie is what a finished file is
-// written from.
+// It also defines the types that the recording packages share: a Track describes a
+// track's codec, a Frame is one frame of a track, and a Movie is the input from which a
+// finished file is written.
 package frames

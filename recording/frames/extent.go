@@ -2,78 +2,78 @@ package frames
 
 import "time"
 
-// extent is how much of the frame that the queue begins with was looked at, so that no
-// packet is looked at twice.
+// extent records how much of the frame at the head of the queue has been scanned, so
+// that no packet is scanned twice.
 type extent struct {
-	front  uint64 // its first packet's number
-	seen   int    // packets that follow each other without a gap, padding included
+	front  uint64 // sequence number of the frame's first packet
+	seen   int    // number of consecutive packets, padding included
 	last   int    // index of the last one with a payload
 	weight int
 }
 
-// ending is what is known of the end of a frame.
-type ending uint8
+// frameEnd is the state of a frame's end.
+type frameEnd uint8
 
 const (
-	open  ending = iota // more may come
-	whole               // its last packet is there
-	torn                // it is not, and is no longer waited for
+	frameOpen      frameEnd = iota // more packets may arrive
+	frameComplete                  // the last packet has arrived
+	frameTruncated                 // the last packet is missing and no longer awaited
 )
 
-// end finds the end of the frame that the queue begins with.
-func (a *Assembler) end(now time.Time) ending {
+// findEnd finds the end of the frame at the head of the queue.
+func (a *Assembler) findEnd(now time.Time) frameEnd {
 	packets, e := a.queue.packets, &a.extent
 	if e.seen == 0 || e.front != packets[0].Seq {
 		*e = extent{front: packets[0].Seq, seen: 1, weight: weight(packets[0])}
 	}
 	if !a.video {
-		return whole
+		return frameComplete
 	}
 	for ; e.seen < len(packets); e.seen++ {
 		p := packets[e.seen]
 		if p.Seq != packets[e.seen-1].Seq+1 {
-			return a.beforeHole(now)
+			return a.endBeforeHole(now)
 		}
 		if len(p.Payload) > 0 {
 			if p.Timestamp != packets[0].Timestamp {
 				a.unmarked = !packets[e.last].Marker
-				return whole
+				return frameComplete
 			}
-			a.stray = a.stray || packets[e.last].Marker
+			a.strayMarker = a.strayMarker || packets[e.last].Marker
 			e.last = e.seen
 		}
 		if e.weight += weight(p); e.weight > maxFrame {
 			e.last = e.seen
-			return torn
+			return frameTruncated
 		}
 	}
-	return a.beforeSilence(now)
+	return a.endAtTail(now)
 }
 
-// beforeHole judges a frame after which packets are missing. They may be its own, or
-// those of frames after it.
-func (a *Assembler) beforeHole(now time.Time) ending {
+// endBeforeHole classifies a frame that is followed by missing packets. They may belong
+// to this frame or to later ones.
+func (a *Assembler) endBeforeHole(now time.Time) frameEnd {
 	packets, last := a.queue.packets, a.queue.packets[a.extent.last]
 	next := packets[a.extent.seen]
-	if last.Marker && !a.stray && (len(next.Payload) == 0 || next.Timestamp != last.Timestamp) {
-		return whole
+	if last.Marker && !a.strayMarker && (len(next.Payload) == 0 || next.Timestamp != last.Timestamp) {
+		return frameComplete
 	}
-	if a.over(a.queue.missed(packets[a.extent.seen-1].Seq), now) {
-		return torn
+	if a.timedOut(a.queue.missingSince(packets[a.extent.seen-1].Seq), now) {
+		return frameTruncated
 	}
-	return open
+	return frameOpen
 }
 
-// beforeSilence judges a frame after which nothing has come yet.
-func (a *Assembler) beforeSilence(now time.Time) ending {
+// endAtTail classifies a frame that is followed by no packets yet.
+func (a *Assembler) endAtTail(now time.Time) frameEnd {
 	last := a.queue.packets[a.extent.last]
 	switch {
-	case !a.over(last.Arrived, now):
-		return open
+	case !a.timedOut(last.Arrived, now):
+		return frameOpen
 	case last.Marker || a.unmarked:
-		return whole
+		return frameComplete
 	case a.flushed:
-		return torn
+		return frameTruncated
 	}
-	return open // it was cut off, and its end may still come
+	return frameOpen // the rest of the frame may still arrive
 }

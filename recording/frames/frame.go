@@ -19,47 +19,46 @@ const (
 	G722 = "G722"
 )
 
-// Track says what the frames of a track are.
+// Track describes the codec and format of a track.
 type Track struct {
 	Kind          string // "audio" or "video"
 	Codec         string
-	Rate          uint32 // of Frame.Time, Hz: the RTP clock
-	Width, Height int    // of the first picture, in pixels; 0 for audio
+	Rate          uint32 // RTP clock rate in Hz; the unit of Frame.Time
+	Width, Height int    // of the first frame, in pixels; 0 for audio
 	Channels      int    // 0 for video
-	// Config is the codec's configuration record as MP4 has it in a box of its own,
-	// without the box's header: avcC (ISO/IEC 14496-15), hvcC, av1C, vpcC, dOps.
-	// VP8, G.711 and G.722 have none.
+	// Config is the codec's configuration record, which is the body of an MP4 box: avcC
+	// (ISO/IEC 14496-15), hvcC, av1C, vpcC or dOps. VP8, G.711 and G.722 have none.
 	Config []byte
 	// Rotation is how far a player must turn the video clockwise: 0, 90, 180 or 270
 	// degrees. Only finished files have it; see Unit.Rotation.
 	Rotation int
 }
 
-// same tells whether both describe the same.
-func (t *Track) same(o *Track) bool {
+// equal reports whether t and o are equal, ignoring Rotation.
+func (t *Track) equal(o *Track) bool {
 	return t.Kind == o.Kind && t.Codec == o.Codec && t.Rate == o.Rate && t.Width == o.Width && t.Height == o.Height &&
 		t.Channels == o.Channels && bytes.Equal(t.Config, o.Config)
 }
 
-// Frame is a picture with all that belongs to it, or a packet of sound.
+// Frame is a video frame with its associated data, or an audio packet.
 type Frame struct {
-	Time int64 // RTP timestamp with its wraps counted, in ticks of Track.Rate
-	Key  bool  // it can be decoded without any before it; always so of audio
-	// Data is what containers hold of it: of H264 and H265 NAL units with their length
-	// in four octets before each, parameter sets included; of AV1 OBUs with sizes and
-	// without temporal delimiters; of VP9 with spatial layers a superframe; of the others
-	// what the codec makes.
+	Time int64 // extended RTP timestamp, in ticks of Track.Rate
+	Key  bool  // decodable without earlier frames; always true for audio
+	// Data is the frame as containers store it. For H264 and H265 it is NAL units with
+	// four-byte length prefixes, parameter sets included. For AV1 it is OBUs with size
+	// fields and without temporal delimiters. For VP9 with spatial layers it is a
+	// superframe. For other codecs it is the encoder's output.
 	Data []byte
 }
 
-// Movie is what a finished file is written from. Its data stays where it is until its
-// turn comes.
+// Movie is the input for writing a finished file. Sample data is read from Sources only
+// when it is written.
 type Movie struct {
 	Created time.Time
 	Tracks  []Track
 	Sources []io.ReaderAt
-	Samples []Sample // in the order of the file: what is played together lies together
-	Changes []Change // those of one track in order; only MP4 stores them
+	Samples []Sample // in file order, which keeps samples that play together adjacent
+	Changes []Change // in order within each track; only MP4 stores them
 }
 
 // Change gives a video track another configuration from one of its samples on.
@@ -70,10 +69,10 @@ type Change struct {
 	To *Track
 }
 
-// Sample is a frame at its place in a Movie. Those of one track are in decoding order, and
-// no two of them have the same Time.
+// Sample locates a frame of a Movie. The samples of a track are in decoding order and
+// have distinct times.
 type Sample struct {
-	Time   time.Duration // when it is shown, since the movie begins; never negative
+	Time   time.Duration // presentation time from the start of the movie; never negative
 	Offset int64         // of the data in its source
 	Size   uint32
 	Source uint16 // index in Sources

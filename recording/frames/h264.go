@@ -14,7 +14,7 @@ const (
 	h264Fragment  = 28
 )
 
-// h264Syntax is RFC 6184 in packetization modes 0 and 1.
+// h264Syntax implements RFC 6184 in packetization modes 0 and 1.
 var h264Syntax = &syntax{
 	header: 1, mask: 0x1f, required: []uint8{h264SPS, h264PPS},
 	role: h264Role, open: h264Open, setID: h264SetID, describe: describeH264,
@@ -49,16 +49,16 @@ func h264SetID(nal []byte) (uint32, bool) {
 	return bitstream.H264SetID(nal)
 }
 
-// describeH264 makes the AVCDecoderConfigurationRecord (ISO/IEC 14496-15 section 5.3.3.1).
-func describeH264(known sets) *Track {
-	sps, pps := known.of(h264SPS), known.of(h264PPS)
+// describeH264 builds the AVCDecoderConfigurationRecord (ISO/IEC 14496-15 section 5.3.3.1).
+func describeH264(known paramSets) *Track {
+	sps, pps := known.ofKind(h264SPS), known.ofKind(h264PPS)
 	newest := sps[len(sps)-1]
 	s, _ := bitstream.ParseH264SPS(newest) // h264SetID has checked it
-	b := []byte{1, s.Profile, s.Constraints, newest[3], 0xfc | (prefix - 1), 0xe0 | byte(len(sps))}
+	b := []byte{1, s.Profile, s.Constraints, newest[3], 0xfc | (lengthSize - 1), 0xe0 | byte(len(sps))}
 	b = appendSets(b, sps)
 	b = appendSets(append(b, byte(len(pps))), pps)
 	if s.Profile != 66 && s.Profile != 77 && s.Profile != 88 {
-		more := known.of(h264Extension)
+		more := known.ofKind(h264Extension)
 		b = append(b, 0xfc|byte(s.Chroma), 0xf8|byte(s.LumaBits-8), 0xf8|byte(s.ChromaBits-8), byte(len(more)))
 		b = appendSets(b, more)
 	}

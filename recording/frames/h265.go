@@ -18,7 +18,8 @@ const (
 	h265Fragment  = 49
 )
 
-// h265Syntax is RFC 7798 without decoding order numbers, which WebRTC does not use.
+// h265Syntax implements RFC 7798 without decoding order numbers, which WebRTC does not
+// use.
 var h265Syntax = &syntax{
 	header: 2, shift: 1, mask: 0x3f, required: []uint8{h265VPS, h265SPS, h265PPS},
 	role: h265Role, open: h265Open, setID: bitstream.H265SetID, describe: describeH265,
@@ -55,25 +56,25 @@ func h265Open(nal []byte) bool {
 // breakLink turns a CRA picture into a BLA picture, as a splicer does. A decoder then does not
 // derive its picture order count from pictures before a gap (H.265 section 8.3.1).
 func breakLink(data []byte) {
-	for ; len(data) > 0; data = data[prefix+binary.BigEndian.Uint32(data):] {
-		if nal := data[prefix:]; h265Type(nal) == h265CRA {
+	for ; len(data) > 0; data = data[lengthSize+binary.BigEndian.Uint32(data):] {
+		if nal := data[lengthSize:]; h265Type(nal) == h265CRA {
 			nal[0] = nal[0]&0x81 | h265BLA<<1
 		}
 	}
 }
 
-// describeH265 makes the HEVCDecoderConfigurationRecord (ISO/IEC 14496-15 section 8.3.3.1).
-func describeH265(known sets) *Track {
-	sps := known.of(h265SPS)
+// describeH265 builds the HEVCDecoderConfigurationRecord (ISO/IEC 14496-15 section 8.3.3.1).
+func describeH265(known paramSets) *Track {
+	sps := known.ofKind(h265SPS)
 	s, _ := bitstream.ParseH265SPS(sps[len(sps)-1]) // H265SetID has checked it
 	b := append([]byte{1}, s.ProfileTierLevel[:]...)
 	b = append(b, 0xf0, 0, 0xfc) // spatial segmentation and parallelism: unknown
 	b = append(b, 0xfc|byte(s.Chroma), 0xf8|byte(s.LumaBits-8), 0xf8|byte(s.ChromaBits-8))
 	b = append(b, 0, 0) // frame rate: unspecified
-	b = append(b, byte(s.SubLayers)<<3|bits(s.Nested)<<2|(prefix-1), 3)
+	b = append(b, byte(s.SubLayers)<<3|bits(s.Nested)<<2|(lengthSize-1), 3)
 	for _, kind := range []uint8{h265VPS, h265SPS, h265PPS} {
 		const complete = 0x80 // array_completeness, which an hvc1 sample entry requires
-		nals := known.of(kind)
+		nals := known.ofKind(kind)
 		b = appendSets(append(b, complete|kind, 0, byte(len(nals))), nals)
 	}
 	return videoTrack(H265, s.Size, b)

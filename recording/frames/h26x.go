@@ -8,7 +8,7 @@ import (
 	"github.com/sluicemedia/sluice/sfu/bitstream"
 )
 
-// role is what a type of NAL unit or payload means for assembling frames.
+// role classifies a NAL unit or payload type for frame assembly.
 type role uint8
 
 const (
@@ -22,55 +22,57 @@ const (
 	roleKeySlice
 )
 
-// syntax is what differs between H.264 and H.265. Its functions are given at least a whole
-// NAL unit header.
+// syntax holds the differences between H.264 and H.265. Its functions receive at least
+// a complete NAL unit header.
 type syntax struct {
-	header      int     // octets of a NAL unit header
-	shift, mask uint8   // of the type in its first octet
+	header      int     // size of a NAL unit header in bytes
+	shift, mask uint8   // locate the type in the header's first byte
 	required    []uint8 // types of the parameter sets that a keyframe needs, in order
 
 	role func(nal []byte) role
-	// open tells whether a unit makes its picture the keyframe of an open GOP.
+	// open reports whether a NAL unit marks its picture as the keyframe of an open GOP.
 	open func(nal []byte) bool
-	// setID is false for a parameter set that cannot be parsed.
+	// setID returns the ID of a parameter set, or false if the set cannot be parsed.
 	setID func(nal []byte) (uint32, bool)
-	// describe is given valid sets of each required type.
-	describe func(sets) *Track
+	// describe builds a Track from valid parameter sets of each required type.
+	describe func(paramSets) *Track
 }
 
 func (s *syntax) kind(nal []byte) uint8 { return nal[0] >> s.shift & s.mask }
 
-// h26x reads payloads of H.264 and H.265: single NAL units, aggregation packets and
+// h26x depacketizes H.264 and H.265: single NAL units, aggregation packets and
 // fragmentation units.
 type h26x struct {
 	*syntax
-	sets   sets
+	sets   paramSets
 	inBand bool // the publisher has sent parameter sets in RTP
 }
 
 // accessUnit is a frame that is being assembled.
 type accessUnit struct {
 	nalWriter
-	sets      sets // its own
+	sets      paramSets // parameter sets in this access unit
 	slices    bool
-	first     bool // the picture's first slice is among them
+	first     bool // the picture's first slice is present
 	key, open bool
 }
 
 // Flags of the FU header.
 const fragmentStart, fragmentEnd = 0x80, 0x40
 
-// newH26x takes the parameter sets that the SDP announced.
+// newH26x returns a depacketizer that starts with the parameter sets announced in the
+// SDP.
 func newH26x(s *syntax, announced [][]byte) *h26x {
 	h := &h26x{syntax: s}
 	for _, nal := range announced {
-		h.see(&accessUnit{}, nal)
+		h.inspect(&accessUnit{}, nal)
 	}
 	return h
 }
 
-// begins only rules out that parameter sets were lost: join notices a missing first slice.
-func (h *h26x) begins(b []byte) bool {
+// isFrameStart only rules out lost parameter sets. A missing first slice is detected by
+// join.
+func (h *h26x) isFrameStart(b []byte) bool {
 	if len(b) > h.header && h.role(b) == roleAggregate {
 		b, _ = bitstream.NextNAL(b[h.header:])
 	}
@@ -80,28 +82,28 @@ func (h *h26x) begins(b []byte) bool {
 	return !h.inBand || h.role(b) == roleDelimiter || h.kind(b) == h.required[0]
 }
 
-func (h *h26x) join(packets []*egress.Packet) joined {
+func (h *h26x) join(packets []*egress.Packet) joinResult {
 	u := accessUnit{nalWriter: newNALWriter(packets)}
 	for _, p := range packets {
 		if len(p.Payload) > 0 && !h.add(&u, p.Payload) {
-			return joined{}
+			return joinResult{}
 		}
 	}
 	h.inBand = h.inBand || u.sets.has(h.required[0])
 	switch key := u.slices && (u.key || u.open); {
 	case u.fragment >= 0, key && !u.first, key && !h.sets.has(h.required...):
-		return joined{}
+		return joinResult{}
 	case !key:
-		return joined{data: u.out, ok: true, picture: u.slices}
+		return joinResult{data: u.out, ok: true, hasMedia: u.slices}
 	case u.sets.has(h.required...):
-		h.sets = u.sets // OpenH264 uses new ids for every keyframe: the old sets would pile up
+		h.sets = u.sets // OpenH264 uses new IDs for every keyframe, so old sets would accumulate
 	default:
 		u.out = h.insertSets(u.out)
 	}
-	return joined{data: u.out, ok: true, picture: true, open: u.open, track: h.describe(h.sets)}
+	return joinResult{data: u.out, ok: true, hasMedia: true, open: u.open, track: h.describe(h.sets)}
 }
 
-// add takes a payload; false: it is malformed.
+// add adds a payload to u. It returns false if the payload is malformed.
 func (h *h26x) add(u *accessUnit, b []byte) bool {
 	switch {
 	case len(b) < h.header:
@@ -111,31 +113,32 @@ func (h *h26x) add(u *accessUnit, b []byte) bool {
 	case u.fragment >= 0:
 		return false
 	case h.role(b) != roleAggregate:
-		return h.see(u, u.whole(b))
+		return h.inspect(u, u.appendUnit(b))
 	}
 	for b = b[h.header:]; len(b) > 0; {
 		var nal []byte
-		if nal, b = bitstream.NextNAL(b); !h.see(u, u.whole(nal)) {
+		if nal, b = bitstream.NextNAL(b); !h.inspect(u, u.appendUnit(nal)) {
 			return false
 		}
 	}
 	return true
 }
 
-// addFragment takes a fragmentation unit (RFC 6184 section 5.8, RFC 7798 section 4.4.3).
+// addFragment adds a fragmentation unit (RFC 6184 section 5.8, RFC 7798 section 4.4.3).
 func (h *h26x) addFragment(u *accessUnit, b []byte) (ok bool) {
 	fu, piece := b[h.header], b[h.header+1:]
 	if fu&fragmentStart != 0 {
 		header := [2]byte{b[0]&^(h.mask<<h.shift) | fu&h.mask<<h.shift, b[1]}
-		ok = u.begin(piece, header[:h.header]...)
+		ok = u.startFragment(piece, header[:h.header]...)
 	} else {
-		ok = u.more(piece)
+		ok = u.appendFragment(piece)
 	}
-	return ok && (fu&fragmentEnd == 0 || h.see(u, u.end()))
+	return ok && (fu&fragmentEnd == 0 || h.inspect(u, u.endFragment()))
 }
 
-// see takes note of a NAL unit; false: it is malformed.
-func (h *h26x) see(u *accessUnit, nal []byte) bool {
+// inspect updates u and the known parameter sets from a NAL unit. It returns false if
+// the NAL unit is malformed.
+func (h *h26x) inspect(u *accessUnit, nal []byte) bool {
 	if len(nal) < h.header {
 		return false
 	}
@@ -144,8 +147,8 @@ func (h *h26x) see(u *accessUnit, nal []byte) bool {
 		return false
 	case roleSet:
 		id, ok := h.setID(nal)
-		if !ok || len(nal) > maxSet {
-			h.sets.forget(h.kind(nal)) // it replaced one of them
+		if !ok || len(nal) > maxSetSize {
+			h.sets.forget(h.kind(nal)) // the invalid set replaced one of them
 			return false
 		}
 		h.sets.put(h.kind(nal), id, nal)
@@ -164,8 +167,8 @@ func (h *h26x) see(u *accessUnit, nal []byte) bool {
 // delimiter, which must be first.
 func (h *h26x) insertSets(data []byte) []byte {
 	at := 0
-	if h.role(data[prefix:]) == roleDelimiter {
-		at = prefix + int(binary.BigEndian.Uint32(data))
+	if h.role(data[lengthSize:]) == roleDelimiter {
+		at = lengthSize + int(binary.BigEndian.Uint32(data))
 	}
 	return slices.Insert(data, at, h.sets.units()...)
 }

@@ -6,12 +6,13 @@ import (
 	"time"
 )
 
-// lateVideo is less than the five seconds that ffmpeg reads to learn a file's pixel format.
-const lateVideo = 4 * time.Second
+// maxVideoDelay is less than the five seconds that ffmpeg reads to detect a file's
+// pixel format.
+const maxVideoDelay = 4 * time.Second
 
-// WithEarlyPictures returns a movie in which a video track that begins more than four seconds
-// after the earliest sample shows its first picture from that sample on. All other samples
-// keep their times, and m is not changed.
+// WithEarlyPictures returns a movie in which a video track that begins more than four
+// seconds after the earliest sample shows its first frame from that sample on. All
+// other samples keep their times, and m is not changed.
 func (m *Movie) WithEarlyPictures() *Movie {
 	if len(m.Samples) == 0 {
 		return m
@@ -25,7 +26,7 @@ func (m *Movie) WithEarlyPictures() *Movie {
 				first = i
 			}
 		}
-		if t.Kind == "video" && first >= 0 && m.Samples[first].Time-begin > lateVideo {
+		if t.Kind == "video" && first >= 0 && m.Samples[first].Time-begin > maxVideoDelay {
 			out.Samples = slices.Clone(out.Samples)
 			out.Samples[first].Time = begin
 		}

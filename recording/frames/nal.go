@@ -6,30 +6,30 @@ import (
 	"github.com/sluicemedia/sluice/egress"
 )
 
-// prefix is the length that stands before each NAL unit, in octets.
-const prefix = 4
+// lengthSize is the size in bytes of the length prefix of each NAL unit.
+const lengthSize = 4
 
-// nalWriter puts NAL units together.
+// nalWriter builds a sequence of length-prefixed NAL units.
 type nalWriter struct {
 	out      []byte
-	fragment int // where the one begins that comes in pieces, with its length; -1: none does
+	fragment int // offset of the length prefix of the incomplete fragmented unit, or -1
 }
 
 func newNALWriter(packets []*egress.Packet) nalWriter {
-	const each = 8 // what is added to a packet's payload at most, but for many small units in it
-	return nalWriter{out: make([]byte, 0, room(packets)+each*len(packets)), fragment: -1}
+	const perPacket = 8 // most bytes added per packet, unless it aggregates many small units
+	return nalWriter{out: make([]byte, 0, payloadSize(packets)+perPacket*len(packets)), fragment: -1}
 }
 
-// whole adds a unit and returns it as it stands now.
-func (w *nalWriter) whole(nal []byte) []byte {
+// appendUnit appends a complete NAL unit and returns its copy in w.out.
+func (w *nalWriter) appendUnit(nal []byte) []byte {
 	w.out = binary.BigEndian.AppendUint32(w.out, uint32(len(nal)))
 	w.out = append(w.out, nal...)
 	return w.out[len(w.out)-len(nal):]
 }
 
-// begin adds the header of a unit that comes in pieces, and the first; false: another is
-// not complete.
-func (w *nalWriter) begin(piece []byte, header ...byte) bool {
+// startFragment starts a fragmented NAL unit with its header and first piece. It
+// returns false if another one is incomplete.
+func (w *nalWriter) startFragment(piece []byte, header ...byte) bool {
 	if w.fragment >= 0 {
 		return false
 	}
@@ -40,15 +40,15 @@ func (w *nalWriter) begin(piece []byte, header ...byte) bool {
 	return true
 }
 
-// more adds another piece.
-func (w *nalWriter) more(piece []byte) bool {
+// appendFragment appends a piece and reports whether a fragmented unit was in progress.
+func (w *nalWriter) appendFragment(piece []byte) bool {
 	w.out = append(w.out, piece...)
 	return w.fragment >= 0
 }
 
-// end completes the unit and returns it.
-func (w *nalWriter) end() []byte {
-	nal := w.out[w.fragment+prefix:]
+// endFragment completes the fragmented unit and returns it.
+func (w *nalWriter) endFragment() []byte {
+	nal := w.out[w.fragment+lengthSize:]
 	binary.BigEndian.PutUint32(w.out[w.fragment:], uint32(len(nal)))
 	w.fragment = -1
 	return nal

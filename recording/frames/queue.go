@@ -9,32 +9,32 @@ import (
 )
 
 const (
-	maxFrame = 8 << 20      // octets of one frame, with overhead for each packet
-	maxHeld  = 2 * maxFrame // of all packets that wait
-	// overhead is what a packet takes in memory beside its payload, so that empty ones
-	// count, too.
+	maxFrame = 8 << 20      // largest weight of one frame
+	maxHeld  = 2 * maxFrame // largest weight of the whole queue
+	// overhead is the memory that a packet uses besides its payload, so that empty
+	// packets also count.
 	overhead = 256
 )
 
-// weight is what a packet counts against the limits.
+// weight returns the number of bytes that a packet counts towards the limits.
 func weight(p *egress.Packet) int { return len(p.Payload) + overhead }
 
-// queue holds packets in the order of their numbers.
+// queue holds packets in sequence number order.
 type queue struct {
-	packets []*egress.Packet
-	weight  int
-	newest  uint64    // the highest number that came; 0: none
-	began   time.Time // when the first packet came
-	holes   []hole    // in order, none before the packets that were dropped
+	packets      []*egress.Packet
+	weight       int
+	newest       uint64    // highest sequence number so far; 0 before the first packet
+	firstArrival time.Time // arrival time of the first packet
+	holes        []hole    // in order; drop removes those that it passes
 }
 
-// hole is what was passed over when a packet came too early.
+// hole is a range of sequence numbers that a later packet skipped.
 type hole struct {
-	last  uint64 // number
+	last  uint64 // last missing sequence number
 	since time.Time
 }
 
-// put takes a packet in; one that is there already, or for which there is no room, is not.
+// put inserts a packet, unless it is a duplicate or the queue is full.
 func (q *queue) put(p *egress.Packet) {
 	if q.weight+weight(p) > maxHeld {
 		return
@@ -53,14 +53,14 @@ func (q *queue) put(p *egress.Packet) {
 	case p.Seq <= q.newest:
 		return
 	case q.newest == 0:
-		q.began = p.Arrived
+		q.firstArrival = p.Arrived
 	case p.Seq > q.newest+1:
 		q.holes = append(q.holes, hole{p.Seq - 1, p.Arrived})
 	}
 	q.newest = p.Seq
 }
 
-// drop takes the first n packets out.
+// drop removes the first n packets.
 func (q *queue) drop(n int) {
 	for _, p := range q.packets[:n] {
 		q.weight -= weight(p)
@@ -75,12 +75,13 @@ func (q *queue) drop(n int) {
 	q.holes = q.holes[passed:]
 }
 
-// missed is when it was noticed that the packet after a number did not come.
-func (q *queue) missed(after uint64) time.Time {
+// missingSince returns when the packet that follows sequence number after was found to
+// be missing.
+func (q *queue) missingSince(after uint64) time.Time {
 	for _, h := range q.holes {
 		if h.last > after {
 			return h.since
 		}
 	}
-	return q.began // before the very first packets nothing is known to be missing
+	return q.firstArrival // holes before the first packet received are not tracked
 }

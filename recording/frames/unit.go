@@ -2,24 +2,24 @@ package frames
 
 import "time"
 
-// Range is some packets in a row, by their numbers.
+// Range is an inclusive range of packet sequence numbers.
 type Range struct{ First, Last uint64 }
 
-// Unit is a frame, or only news about what is missing. The numbers of packets are
+// Unit is a frame, a report of missing packets, or both. Sequence numbers are
 // egress.Packet.Seq.
 type Unit struct {
-	Frame        // without Data: there is only news
-	Track *Track // describes this frame and those after it; nil: as before
+	Frame        // Data is nil if the unit only reports a loss
+	Track *Track // describes this and later frames; nil if unchanged
 
 	// Rotation is how far the frame must be turned clockwise: 0, 90, 180 or 270 degrees.
 	Rotation int
 
-	// First and Last are the numbers of the frame's packets. Padding that came since the
-	// frame before is counted among them.
+	// First and Last are the sequence numbers of the frame's packets, including any
+	// padding since the previous frame.
 	First, Last uint64
-	Arrived     time.Time // when the last of them came
+	Arrived     time.Time // arrival time of the last packet
 
-	// What became of the packets between the unit before and this one:
-	Missing []Range // they did not come, or too late
-	Dropped int     // frames of which some or all packets came, but which cannot be decoded
+	// Losses between the previous unit and this one:
+	Missing []Range // packets that arrived too late or not at all
+	Dropped int     // frames that arrived in whole or in part but cannot be decoded
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/sluicemedia/sluice/sfu/bitstream"
 )
 
-// vp9 reads payloads of RFC 9628. The frames of a picture's spatial layers become one
+// vp9 depacketizes RFC 9628. The frames of a picture's spatial layers become one
 // superframe (VP9 bitstream specification annex B).
 type vp9 struct{}
 
@@ -16,13 +16,13 @@ const (
 	maxSuperframe    = 8    // frames
 )
 
-func (vp9) begins(payload []byte) bool {
+func (vp9) isFrameStart(payload []byte) bool {
 	d := bitstream.ParseVP9(payload)
 	return d.Begin && d.Spatial == 0
 }
 
-func (vp9) join(packets []*egress.Packet) joined {
-	data := make([]byte, 0, room(packets)+2+4*maxSuperframe)
+func (vp9) join(packets []*egress.Packet) joinResult {
+	data := make([]byte, 0, payloadSize(packets)+2+4*maxSuperframe)
 	var sizes []int
 	start := 0 // of the current frame in data
 	for _, p := range packets {
@@ -31,7 +31,7 @@ func (vp9) join(packets []*egress.Packet) joined {
 		}
 		d := bitstream.ParseVP9(p.Payload)
 		if d.Length == 0 || d.Begin != (start == len(data)) {
-			return joined{}
+			return joinResult{}
 		}
 		if data = append(data, p.Payload[d.Length:]...); d.End {
 			for _, size := range frameSizes(data[start:]) {
@@ -41,9 +41,9 @@ func (vp9) join(packets []*egress.Packet) joined {
 		}
 	}
 	if start != len(data) || len(sizes) > maxSuperframe {
-		return joined{}
+		return joinResult{}
 	}
-	j := joined{data: appendIndex(data, sizes), ok: true, picture: true}
+	j := joinResult{data: appendIndex(data, sizes), ok: true, hasMedia: true}
 	if k, key := bitstream.ParseVP9Keyframe(data[:sizes[0]]); key {
 		j.ok, j.track = k.Size.Area() > 0, describeVP9(k, bitstream.KeyframeSize(bitstream.VP9, packets[0].Payload))
 	}
@@ -59,8 +59,8 @@ func describeVP9(k bitstream.VP9Keyframe, size bitstream.Size) *Track {
 	return videoTrack(VP9, size, vp9Record(k, size))
 }
 
-// frameSizes are the sizes of the frames in b. Some publishers send a whole superframe as one
-// frame, and superframes do not nest.
+// frameSizes returns the sizes of the frames in b. Some publishers send a whole
+// superframe as one frame, and superframes do not nest.
 func frameSizes(b []byte) []int {
 	marker := b[len(b)-1]
 	count, width := int(marker&7)+1, int(marker>>3&3)+1
@@ -81,7 +81,8 @@ func frameSizes(b []byte) []int {
 	return sizes
 }
 
-// appendIndex makes a superframe of several frames. Three octets hold any size up to maxFrame.
+// appendIndex appends the superframe index if there are several frames. Three bytes
+// hold any size up to maxFrame.
 func appendIndex(b []byte, sizes []int) []byte {
 	if len(sizes) == 1 {
 		return b
@@ -94,7 +95,7 @@ func appendIndex(b []byte, sizes []int) []byte {
 	return append(b, marker)
 }
 
-// vp9Record makes the VPCodecConfigurationRecord (VP Codec ISO Media File Format Binding).
+// vp9Record builds the VPCodecConfigurationRecord (VP Codec ISO Media File Format Binding).
 func vp9Record(k bitstream.VP9Keyframe, size bitstream.Size) []byte {
 	const unspecified = 2 // ITU-T H.273; VP9 signals neither primaries nor transfer
 	matrix := [8]byte{unspecified, 5, 1, 6, 7, 9, unspecified, 0}[k.ColorSpace]
@@ -105,8 +106,8 @@ func vp9Record(k bitstream.VP9Keyframe, size bitstream.Size) []byte {
 	return []byte{k.Profile, vp9Level(size), k.BitDepth<<4 | chroma<<1 | bits(k.FullRange), unspecified, unspecified, matrix, 0, 0}
 }
 
-// vp9Level is the lowest level that allows a picture size (annex A). The bitstream has no level,
-// and the frame rate is not known yet.
+// vp9Level returns the lowest level that allows a picture size (annex A). The bitstream
+// has no level, and the frame rate is not known yet.
 func vp9Level(size bitstream.Size) byte {
 	for _, l := range []struct{ level, area int }{
 		{10, 36864}, {11, 73728}, {20, 122880}, {21, 245760}, {30, 552960}, {31, 983040}, {40, 2228224}, {50, 8912896},

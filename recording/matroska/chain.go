@@ -5,21 +5,22 @@ import (
 	"encoding/binary"
 )
 
-// chain ties clusters to their file and to each other.
+// chain links clusters to their file and to each other.
 type chain struct {
-	// mark is the file's own. Without it bytes are no cluster: publishers cannot put one into a
-	// frame for a Reader to find after damage.
+	// mark is a random value that every cluster of the file contains. It stops a
+	// publisher from embedding a fake cluster in a frame for a Reader to find after
+	// damage.
 	mark [8]byte
-	sum  [32]byte // SHA-256 of all before the first cluster, then of the last one
+	sum  [32]byte // SHA-256 of the last cluster or, at first, of the header
 }
 
-// A cluster begins with fields at fixed places:
+// A cluster starts with fields at fixed offsets:
 //
 //	0  Cluster, size
 //	8  CRC-32
 //	14 Timestamp
 //	24 Void, size
-//	29 mark, sum of the cluster before, note
+//	29 mark, hash of the previous cluster, note
 const (
 	timeAt      = 16
 	voidAt      = 24
@@ -29,18 +30,18 @@ const (
 	clusterHead = 8
 )
 
-// begin starts a cluster that endChecked closes.
-func (c *chain) begin(b []byte, time uint64, note []byte) ([]byte, int) {
+// beginCluster starts a cluster, which endChecked closes.
+func (c *chain) beginCluster(b []byte, time uint64, note []byte) ([]byte, int) {
 	b, body := beginChecked(b, idCluster)
 	b = appendUint(b, idTimestamp, time, 8)
-	b, void := begin(b, idVoid)
+	b, void := beginElement(b, idVoid)
 	b = append(append(append(b, c.mark[:]...), c.sum[:]...), note...)
-	end(b, void)
+	endElement(b, void)
 	return b, body
 }
 
-// clusterSize reads from the first noteAt octets of a cluster how long it is, all in all. It is
-// 0 if they are not those of a cluster of this file.
+// clusterSize returns the total size of a cluster given its first noteAt bytes, or 0 if
+// they do not start a cluster of this file.
 func (c *chain) clusterSize(b []byte) int64 {
 	if binary.BigEndian.Uint32(b) != idCluster || b[timeAt-2] != idTimestamp || b[timeAt-1] != 0x88 ||
 		b[voidAt] != idVoid || !bytes.Equal(b[markAt:sumAt], c.mark[:]) {

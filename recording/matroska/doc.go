@@ -1,23 +1,24 @@
-// Package matroska writes and reads recordings as Matroska: spool files, which grow while
-// media comes and lose nothing that was written when their writer dies, and finished WebM
+// Package matroska writes and reads the Matroska files of recordings: spool files,
+// which grow during a recording and survive a crash of their writer, and finished WebM
 // and Matroska files.
 //
 // # Spool files
 //
-// A spool file is Matroska that players open at any moment, also while it grows:
+// A spool file is valid Matroska that players can open at any time, even while it
+// grows:
 //
-//	front     EBML header, Segment, SeekHead, Info: always of one length
+//	front     EBML header, Segment, SeekHead, Info: fixed length
 //	Tracks    CRC-32 | Void with the tracks as JSON, and the recorder's note | TrackEntry...
-//	Cluster   CRC-32 | Timestamp | Void with the hash of what is before, and a note | SimpleBlock...
+//	Cluster   CRC-32 | Timestamp | Void with the previous hash, and a note | SimpleBlock...
 //	Cluster...
 //	Cues      when the file is closed
 //
-// Each cluster is written by one call and never touched again. Its CRC-32 tells whether
-// it is as it was written; the SHA-256 of the previous cluster that it holds tells whether one
-// was altered, taken out or moved. The first cluster holds the hash of the front, as it
-// was when the file began, with the tracks.
+// Each cluster is written with a single call and never modified. Its CRC-32 detects
+// corruption. It also holds the SHA-256 of the previous cluster, which detects a
+// cluster that was altered, removed or moved. The first cluster holds the hash of the
+// initial front and the tracks.
 //
-// Only closing changes what was written: the front, which then tells the length, the
-// duration and where the index is. Both follow from the clusters, so a Reader can tell whether
-// they are right.
+// Only closing modifies existing data: it rewrites the front with the file's length,
+// its duration and the position of the index. The front and the index can be derived
+// from the clusters, so a Reader can verify them.
 package matroska

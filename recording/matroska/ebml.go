@@ -7,8 +7,8 @@ import (
 	"math/bits"
 )
 
-// Ids of elements, with the bits that tell their length: RFC 8794 section 11 and
-// RFC 9559 section 5.
+// Element IDs, including their length marker bits (RFC 8794 section 11, RFC 9559
+// section 5).
 const (
 	idEBML               = 0x1A45DFA3
 	idEBMLVersion        = 0x4286
@@ -77,7 +77,8 @@ func appendID(b []byte, id uint32) []byte {
 	return b
 }
 
-// appendSize writes n in as few octets as hold it. All ones would mean "unknown".
+// appendSize appends n as a variable-size integer. It avoids the all-ones value, which
+// means "unknown".
 func appendSize(b []byte, n int) []byte {
 	switch v := uint64(n); {
 	case v < 1<<7-1:
@@ -99,8 +100,8 @@ func appendString(b []byte, id uint32, s string) []byte {
 	return append(appendSize(appendID(b, id), len(s)), s...)
 }
 
-// appendUint writes v in width octets, so that the length of a table is known before its
-// values are.
+// appendUint appends an element that holds v in width bytes. A fixed width makes the
+// size of a table independent of its values.
 func appendUint(b []byte, id uint32, v uint64, width int) []byte {
 	b = appendSize(appendID(b, id), width)
 	for shift := (width - 1) * 8; shift >= 0; shift -= 8 {
@@ -113,44 +114,44 @@ func appendFloat(b []byte, id uint32, v float64) []byte {
 	return appendUint(b, id, math.Float64bits(v), 8)
 }
 
-// appendVoid writes an element of n octets that says nothing; n is 2 to 128.
+// appendVoid appends a Void element of n bytes in total, where n is between 2 and 128.
 func appendVoid(b []byte, n int) []byte {
 	b = append(b, idVoid, 0x80|byte(n-2))
 	return append(b, make([]byte, n-2)...)
 }
 
-// begin starts an element that end closes: one of less than 256 MiB. It returns where its
-// body begins.
-func begin(b []byte, id uint32) ([]byte, int) {
+// beginElement starts an element of less than 256 MiB, which endElement closes. It also
+// returns the offset of the element's body.
+func beginElement(b []byte, id uint32) ([]byte, int) {
 	b = append(appendID(b, id), 0x10, 0, 0, 0)
 	return b, len(b)
 }
 
-func end(b []byte, body int) {
+func endElement(b []byte, body int) {
 	binary.BigEndian.PutUint32(b[body-4:], 1<<28|uint32(len(b)-body))
 }
 
-// beginChecked is begin for an element whose first child is the CRC-32 of all others.
-// endChecked closes it.
+// beginChecked is like beginElement, for an element whose first child is the CRC-32 of
+// the others. endChecked closes it.
 func beginChecked(b []byte, id uint32) ([]byte, int) {
-	b, body := begin(b, id)
+	b, body := beginElement(b, id)
 	return append(b, idCRC32, 0x84, 0, 0, 0, 0), body
 }
 
 func endChecked(b []byte, body int) {
-	end(b, body)
+	endElement(b, body)
 	// RFC 8794 section 11.3.1: little endian, unlike all other numbers.
 	binary.LittleEndian.PutUint32(b[body+2:], crc32.ChecksumIEEE(b[body+crcSize:]))
 }
 
-// checked tells whether body begins with the right CRC-32 of its rest.
-func checked(body []byte) bool {
+// hasValidCRC reports whether body starts with the correct CRC-32 of its remainder.
+func hasValidCRC(body []byte) bool {
 	return len(body) >= crcSize && body[0] == idCRC32 && body[1] == 0x84 &&
 		binary.LittleEndian.Uint32(body[2:]) == crc32.ChecksumIEEE(body[crcSize:])
 }
 
-// appendBlock writes a SimpleBlock up to its data, of which there are size octets: RFC 9559
-// section 10.2.
+// appendBlock appends the header of a SimpleBlock with size bytes of data (RFC 9559
+// section 10.2).
 func appendBlock(b []byte, track int, key bool, relative int64, size int) []byte {
 	flags := byte(0)
 	if key {
@@ -160,8 +161,8 @@ func appendBlock(b []byte, track int, key bool, relative int64, size int) []byte
 	return append(b, 0x80|byte(track+1), byte(relative>>8), byte(relative), flags)
 }
 
-// readSize reads a size that appendSize or begin wrote, and tells how many octets it took: 0 if
-// there is none.
+// readSize parses a variable-size integer and returns its value and its length in
+// bytes. The length is 0 if b does not start with one.
 func readSize(b []byte) (n uint64, octets int) {
 	if len(b) == 0 || b[0] == 0 {
 		return 0, 0
@@ -177,7 +178,8 @@ func readSize(b []byte) (n uint64, octets int) {
 	return n, octets
 }
 
-// readElement splits b behind its first element. The id is 0 if there is none that lies in b whole.
+// readElement splits off the first element of b. The ID is 0 if b does not start with a
+// complete element.
 func readElement(b []byte) (id uint32, body, rest []byte) {
 	if len(b) == 0 || b[0] < 0x10 {
 		return 0, nil, nil

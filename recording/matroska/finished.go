@@ -11,25 +11,27 @@ import (
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
-// WebM counts in milliseconds: its container guidelines ask for it.
+// Limits on clusters and cues. Finished files count in milliseconds, as the WebM
+// container guidelines require.
 const (
-	longest  = 5 * time.Second // of a cluster
-	shortest = time.Second     // of one that ends for a keyframe
-	// maxCues keeps the table before the frames of a long recording below 100 KB: in ten hours there are
-	// places to seek to every nine seconds.
+	maxClusterDuration = 5 * time.Second // longest cluster
+	minClusterDuration = time.Second     // shortest cluster that a keyframe ends
+	// maxCues keeps the index at the start of a long recording below 100 KB. Ten hours
+	// have a seek point every nine seconds.
 	maxCues = 4096
 )
 
-// webmCodecs are those that browsers play in WebM.
+// webmCodecs lists the codecs that browsers play in WebM.
 var webmCodecs = []string{frames.VP8, frames.VP9, frames.AV1, frames.Opus}
 
-// Write writes a movie as Matroska, front to back, with all tables before its frames: it plays,
-// and can be sought in, before it is whole. Tracks without samples are left out. Times are rounded
-// to milliseconds; a frame that would share one with another of its track gets the next. For
-// video that begins late, see [frames.Movie.WithEarlyPictures].
+// Write writes a movie as Matroska, sequentially and with all tables before the frames,
+// so that a partly downloaded file supports playback and seeking. Tracks without
+// samples are omitted. Times are rounded to milliseconds; a frame that would collide
+// with another of its track moves to the next millisecond. For video that begins late,
+// see [frames.Movie.WithEarlyPictures].
 func Write(w io.Writer, m *frames.Movie) error { return write(w, m, "matroska") }
 
-// WriteWebM is Write for WebM, which has only VP8, VP9, AV1 and Opus.
+// WriteWebM is like Write for WebM, which supports only VP8, VP9, AV1 and Opus.
 func WriteWebM(w io.Writer, m *frames.Movie) error {
 	for i, t := range m.Tracks {
 		if !slices.Contains(webmCodecs, t.Codec) {
@@ -61,16 +63,16 @@ func write(w io.Writer, m *frames.Movie, docType string) error {
 	return nil
 }
 
-// plan says how a movie's samples are put into clusters.
+// plan is the assignment of a movie's samples to clusters.
 type plan struct {
 	movie    *frames.Movie // normalized
-	track    int           // whose keyframes clusters begin with
-	clusters []stretch
+	track    int           // the track whose keyframes start clusters
+	clusters []plannedCluster
 	duration time.Duration
 }
 
-// stretch is a cluster to be written.
-type stretch struct {
+// plannedCluster describes a cluster to be written.
+type plannedCluster struct {
 	time   int64 // ms
 	size   int   // of its body
 	blocks int
@@ -94,15 +96,15 @@ func newPlan(m *frames.Movie) (*plan, error) {
 func (p *plan) add(s *frames.Sample, video bool) {
 	at := s.Time.Milliseconds()
 	key := s.Key && int(s.Track) == p.track
-	enough := true
+	startNew := true
 	if n := len(p.clusters); n > 0 {
 		c := &p.clusters[n-1]
 		lasted := time.Duration(at-c.time) * time.Millisecond
-		// A reordered picture may be shown before its cluster begins.
-		enough = lasted.Abs() >= longest || video && key && (!c.key || lasted >= shortest)
+		// A reordered frame may have a time before the start of its cluster.
+		startNew = lasted.Abs() >= maxClusterDuration || video && key && (!c.key || lasted >= minClusterDuration)
 	}
-	if enough {
-		p.clusters = append(p.clusters, stretch{time: at, key: key, size: len(appendUint(nil, idTimestamp, 0, 8))})
+	if startNew {
+		p.clusters = append(p.clusters, plannedCluster{time: at, key: key, size: len(appendUint(nil, idTimestamp, 0, 8))})
 	}
 	c := &p.clusters[len(p.clusters)-1]
 	c.blocks++
@@ -110,38 +112,38 @@ func (p *plan) add(s *frames.Sample, video bool) {
 	c.size += len(appendBlock(head[:0], 0, false, 0, int(s.Size))) + int(s.Size)
 }
 
-// head is all that comes before the clusters.
+// head returns everything that precedes the clusters.
 func (p *plan) head(docType string) ([]byte, error) {
 	info := p.info(p.movie.Created)
-	tracks, entries := begin(nil, idTracks)
+	tracks, entries := beginElement(nil, idTracks)
 	tracks, err := appendTracks(tracks, p.movie.Tracks, frameDurations(p.movie))
 	if err != nil {
 		return nil, err
 	}
-	end(tracks, entries)
-	points, size := p.points()
+	endElement(tracks, entries)
+	points, size := p.cuePoints()
 	const seekHead = 8 + 3*seekEntry
 	tracksAt := int64(seekHead + len(info))
 	cuesAt := tracksAt + int64(len(tracks))
 	clustersAt := cuesAt + int64(8+len(points)*cueSize)
 
 	b := binary.BigEndian.AppendUint64(appendID(appendDocType(nil, docType), idSegment), 1<<56|uint64(clustersAt+size))
-	b, seeks := begin(b, idSeekHead)
+	b, seeks := beginElement(b, idSeekHead)
 	b = appendSeek(b, idInfo, seekHead)
 	b = appendSeek(b, idTracks, tracksAt)
 	b = appendSeek(b, idCues, cuesAt)
-	end(b, seeks)
+	endElement(b, seeks)
 	b = append(append(b, info...), tracks...)
-	b, cues := begin(b, idCues)
+	b, cues := beginElement(b, idCues)
 	for _, c := range points {
 		b = appendCue(b, p.track+1, c.time, clustersAt+c.offset)
 	}
-	end(b, cues)
+	endElement(b, cues)
 	return b, nil
 }
 
 func (p *plan) info(created time.Time) []byte {
-	b, info := begin(nil, idInfo)
+	b, info := beginElement(nil, idInfo)
 	b = appendUint(b, idTimestampScale, uint64(time.Millisecond), 4)
 	b = appendFloat(b, idDuration, float64(p.duration)/float64(time.Millisecond))
 	if !created.IsZero() { // RFC 8794 section 7.6: nanoseconds since 2001
@@ -149,21 +151,21 @@ func (p *plan) info(created time.Time) []byte {
 	}
 	b = appendString(b, idMuxingApp, "Sluice")
 	b = appendString(b, idWritingApp, "Sluice")
-	end(b, info)
+	endElement(b, info)
 	return b
 }
 
-// points are the places to seek to, with offsets from the first cluster, and the size of all
-// clusters.
-func (p *plan) points() (points []point, size int64) {
-	apart := (p.duration / maxCues).Milliseconds()
+// cuePoints returns the seek points, with offsets from the first cluster, and the total
+// size of the clusters.
+func (p *plan) cuePoints() (cuePoints []point, size int64) {
+	minInterval := (p.duration / maxCues).Milliseconds()
 	for _, c := range p.clusters {
-		if c.key && (len(points) == 0 || c.time-int64(points[len(points)-1].time) > apart) {
-			points = append(points, point{uint64(c.time), size})
+		if c.key && (len(cuePoints) == 0 || c.time-int64(cuePoints[len(cuePoints)-1].time) > minInterval) {
+			cuePoints = append(cuePoints, point{uint64(c.time), size})
 		}
 		size += int64(4 + 8 + c.size)
 	}
-	return points, size
+	return cuePoints, size
 }
 
 func (p *plan) writeClusters(w *bufio.Writer) error {
@@ -179,7 +181,7 @@ func (p *plan) writeClusters(w *bufio.Writer) error {
 			if n, err := p.movie.Sources[s.Source].ReadAt(data, s.Offset); n < len(data) {
 				return fmt.Errorf("matroska: read sample at %s: %w", s.Time, err)
 			}
-			_, _ = w.Write(head) // the next one fails, too
+			_, _ = w.Write(head) // errors are sticky, so the next Write reports this one
 			if _, err := w.Write(data); err != nil {
 				return fmt.Errorf("matroska: write: %w", err)
 			}

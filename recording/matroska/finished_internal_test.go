@@ -174,7 +174,7 @@ func TestWebM(t *testing.T) {
 			if at, ok := w.cues[c.offset]; ok && (at != c.at || !c.key || c.track != 1) {
 				t.Errorf("place to seek to at %s is frame %+v", at, c)
 			}
-			if i > 0 && c.at-w.clusters[i-1].at > longest+40*time.Millisecond {
+			if i > 0 && c.at-w.clusters[i-1].at > maxClusterDuration+40*time.Millisecond {
 				t.Errorf("cluster at %s is %s long", w.clusters[i-1].at, c.at-w.clusters[i-1].at)
 			}
 		}

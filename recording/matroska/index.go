@@ -9,17 +9,17 @@ import (
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
-// maxPoints bounds the index: 18 hours of a keyframe each second. What is longer has
-// fewer places to seek to.
+// maxPoints limits the index to 18 hours at one keyframe per second. Longer files have
+// sparser seek points.
 const maxPoints = 1 << 16
 
-// index is what a file's end says of its clusters. Writer and Reader come to the same one,
-// each by itself.
+// index holds the seek points that are written at the end of a file. Writer and Reader
+// compute it independently, with the same result.
 type index struct {
-	track  int // whose keyframes are places to seek to
-	points []point
-	apart  uint64 // the least time from one to the next
-	last   uint64 // the greatest time of a frame
+	track       int // the track whose keyframes are seek points
+	points      []point
+	minInterval uint64 // least time between points, in ticks
+	last        uint64 // latest time of any frame
 }
 
 type point struct {
@@ -27,16 +27,17 @@ type point struct {
 	offset int64  // of the cluster
 }
 
-// newIndex makes the index of the first video track or, without any, the first.
+// newIndex returns an index for the first video track, or for the first track if there
+// is no video.
 func newIndex(tracks []frames.Track) index {
 	video := slices.IndexFunc(tracks, func(t frames.Track) bool { return t.Kind == "video" })
-	return index{track: max(video, 0), apart: ticks(time.Second)}
+	return index{track: max(video, 0), minInterval: ticks(time.Second)}
 }
 
 func (x *index) add(cluster int64, track int, key bool, at time.Duration) {
 	t := ticks(at)
 	x.last = max(x.last, t)
-	if !key || track != x.track || len(x.points) > 0 && t < x.points[len(x.points)-1].time+x.apart {
+	if !key || track != x.track || len(x.points) > 0 && t < x.points[len(x.points)-1].time+x.minInterval {
 		return
 	}
 	if len(x.points) == maxPoints {
@@ -44,12 +45,12 @@ func (x *index) add(cluster int64, track int, key bool, at time.Duration) {
 			x.points[i] = x.points[2*i]
 		}
 		x.points = x.points[:maxPoints/2]
-		x.apart *= 2
+		x.minInterval *= 2
 	}
 	x.points = append(x.points, point{t, cluster})
 }
 
-// appendCues writes the index, or nothing if there is no place to seek to.
+// appendCues appends the Cues element, unless there are no seek points.
 func (x *index) appendCues(b []byte) []byte {
 	if len(x.points) == 0 {
 		return b
@@ -62,8 +63,8 @@ func (x *index) appendCues(b []byte) []byte {
 	return b
 }
 
-// appendCue writes where a track can be entered: at a time in ticks of the file, in the cluster at
-// a position in the Segment. It has cueSize octets.
+// appendCue appends a CuePoint of cueSize bytes. time is in the file's ticks, and
+// position is that of the cluster in the Segment.
 func appendCue(b []byte, track int, time uint64, position int64) []byte {
 	b = append(b, idCuePoint, 0x80|(cueSize-2))
 	b = appendUint(b, idCueTime, time, 6)
@@ -74,7 +75,8 @@ func appendCue(b []byte, track int, time uint64, position int64) []byte {
 
 const cueSize = 2 + 8 + 2 + 11
 
-// front of a closed file whose clusters end at an offset and are followed by cues.
+// front returns the front of a closed file whose clusters end at the given offset and
+// are followed by cues.
 func (x *index) front(clusters int64, cues []byte) front {
 	f := front{size: clusters + int64(len(cues)), duration: x.last}
 	if len(cues) > 0 {
@@ -83,8 +85,8 @@ func (x *index) front(clusters int64, cues []byte) front {
 	return f
 }
 
-// finish makes a file whole whose clusters end at an offset. The front comes last: until it
-// says otherwise, players do not expect an index.
+// finish writes the index at the offset where the clusters end, and then the front.
+// Players do not expect an index until the front refers to it.
 func (x *index) finish(f File, clusters int64) error {
 	cues := x.appendCues(nil)
 	if _, err := f.WriteAt(cues, clusters); err != nil {

@@ -39,8 +39,8 @@ func normalize(m *frames.Movie) (*frames.Movie, time.Duration, error) {
 	return out, duration, nil
 }
 
-// round gives each sample of a track a millisecond of its own, keeping the presentation order,
-// and returns when the track ends.
+// round gives each sample of a track a distinct millisecond, preserving presentation
+// order, and returns the end time of the track.
 func round(samples []*frames.Sample) (end time.Duration) {
 	slices.SortStableFunc(samples, func(a, b *frames.Sample) int { return cmp.Compare(a.Time, b.Time) })
 	last := -time.Millisecond
@@ -52,7 +52,7 @@ func round(samples []*frames.Sample) (end time.Duration) {
 	return end
 }
 
-// frameDurations has the median duration of a frame for each video track. Without it ffmpeg
+// frameDurations returns the median duration of a frame for each video track. Without it ffmpeg
 // estimates the frame rate from the first 40 frames, and warns of any long pause meanwhile.
 func frameDurations(m *frames.Movie) map[int]time.Duration {
 	times := make([][]time.Duration, len(m.Tracks))

@@ -2,8 +2,8 @@ package matroska
 
 import "github.com/sluicemedia/sluice/recording/frames"
 
-// order goes through a movie's samples by time, whatever their order in it. Those of a track
-// keep theirs.
+// order iterates over a movie's samples by time, while keeping the samples of each
+// track in decoding order.
 type order struct {
 	samples []frames.Sample
 	next    []int // by track
@@ -17,7 +17,7 @@ func newOrder(m *frames.Movie) *order {
 	return o
 }
 
-// find looks for a track's next sample from i on.
+// find advances a track to its next sample at index i or later.
 func (o *order) find(track, i int) {
 	for i < len(o.samples) && int(o.samples[i].Track) != track {
 		i++

@@ -13,23 +13,24 @@ import (
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
-// What is wrong with a spool file, in a DamageError.
+// Kinds of damage to a spool file, reported in a DamageError.
 var (
-	// ErrCut says that the file ends in the middle: its writer died, or its disk was full.
+	// ErrCut means that the file is truncated, because its writer crashed or the disk
+	// was full.
 	ErrCut = errors.New("cut short")
-	// ErrAltered says that bytes are not those that were written.
+	// ErrAltered means that the bytes differ from those that were written.
 	ErrAltered = errors.New("altered")
-	// ErrChain says that a cluster is whole but does not follow the one before it: one
-	// was taken out, put in, or moved.
+	// ErrChain means that a cluster is intact but does not follow the previous one: a
+	// cluster was removed, inserted or moved.
 	ErrChain = errors.New("out of its chain")
-	// ErrIndex says that all clusters are whole, but not what was written when the file was closed.
-	// No frame is lost.
+	// ErrIndex means that all clusters are intact but the index or the front is not. No
+	// frame is lost.
 	ErrIndex = errors.New("index is wrong")
 )
 
-// DamageError says how far a spool file is as it was written.
+// DamageError reports where a spool file is damaged.
 type DamageError struct {
-	Good int64 // octets before the damage
+	Good int64 // number of intact bytes before the damage
 	Err  error // ErrCut, ErrAltered, ErrChain or ErrIndex
 }
 
@@ -39,7 +40,7 @@ func (e *DamageError) Error() string {
 
 func (e *DamageError) Unwrap() error { return e.Err }
 
-// Part is a cluster that was read, and is as it was written.
+// Part is an intact cluster read from a spool file.
 type Part struct {
 	Offset, Size int64         // of the cluster in the file
 	Time         time.Duration // as in Cluster
@@ -48,7 +49,7 @@ type Part struct {
 	Frames       []Stored
 }
 
-// Stored says where in the file a frame's data is.
+// Stored locates a frame's data in the file.
 type Stored struct {
 	At     time.Duration // since the file's beginning
 	Offset int64
@@ -59,7 +60,7 @@ type Stored struct {
 	Duration time.Duration
 }
 
-// Reader reads a spool file cluster by cluster, and holds one at a time.
+// Reader reads a spool file one cluster at a time.
 type Reader struct {
 	file   io.ReaderAt
 	size   int64
@@ -67,13 +68,13 @@ type Reader struct {
 	header Header
 	front  []byte
 	chain  chain
-	lost   bool // what is before the next cluster: it cannot be checked against that
+	lost   bool // the previous cluster was skipped, so the next one's chain cannot be checked
 	index  index
 	buf    []byte
 }
 
-// Open reads the header of a spool file that has size octets so far. An error that is a
-// DamageError says that nothing of it can be read.
+// Open reads the header of a spool file that currently has size bytes. A *DamageError
+// means that none of the file can be read.
 func Open(f io.ReaderAt, size int64) (*Reader, error) {
 	r := &Reader{file: f, size: size}
 	b, err := r.read(0, min(size, frontSize+8))
@@ -95,14 +96,14 @@ func Open(f io.ReaderAt, size int64) (*Reader, error) {
 	if b, err = r.read(frontSize, r.at-frontSize); err != nil {
 		return nil, err
 	}
-	if !checked(b[8:]) || !r.readHead(b[8+crcSize:]) {
+	if !hasValidCRC(b[8:]) || !r.readHead(b[8+crcSize:]) {
 		return nil, &DamageError{0, ErrAltered}
 	}
 	r.chain.sum = sha256.Sum256(append(front{}.bytes(), b...))
 	return r, nil
 }
 
-// readHead reads what appendHead put into the Void.
+// readHead parses the Void element written by appendHead.
 func (r *Reader) readHead(b []byte) bool {
 	id, void, _ := readElement(b)
 	text, note, found := bytes.Cut(void, []byte{'\n'})
@@ -120,23 +121,23 @@ func (r *Reader) readHead(b []byte) bool {
 	return true
 }
 
-// Header is what the file was created with.
+// Header returns the header that the file was created with.
 func (r *Reader) Header() Header { return r.header }
 
-// Next reads a cluster. It is io.EOF after the last, and a DamageError where there is none as it
-// was written.
+// Next reads the next cluster. It returns io.EOF after the last one, and a *DamageError
+// if the cluster is not intact.
 func (r *Reader) Next() (*Part, error) {
 	b, err := r.cluster(r.at)
 	if err != nil {
 		if errors.Is(err, ErrAltered) || errors.Is(err, ErrCut) {
-			return nil, r.end(err)
+			return nil, r.classifyEnd(err)
 		}
 		return nil, err
 	}
 	if !r.lost && !bytes.Equal(b[sumAt:noteAt], r.chain.sum[:]) {
 		return nil, &DamageError{r.at, ErrChain}
 	}
-	p, ok := r.part(b)
+	p, ok := r.parseCluster(b)
 	if !ok {
 		return nil, &DamageError{r.at, ErrAltered}
 	}
@@ -148,8 +149,7 @@ func (r *Reader) Next() (*Part, error) {
 	return p, nil
 }
 
-// cluster reads the whole cluster at an offset, if it is one of this file and has
-// the right CRC-32.
+// cluster reads the cluster at an offset and checks its mark and CRC-32.
 func (r *Reader) cluster(at int64) ([]byte, error) {
 	b, err := r.read(at, min(noteAt, r.size-at))
 	if err != nil {
@@ -168,14 +168,14 @@ func (r *Reader) cluster(at int64) ([]byte, error) {
 	if b, err = r.read(at, size); err != nil {
 		return nil, err
 	}
-	if !checked(b[clusterHead:]) {
+	if !hasValidCRC(b[clusterHead:]) {
 		return nil, &DamageError{at, ErrAltered}
 	}
 	return b, nil
 }
 
-// part reads a cluster that is as it was written.
-func (r *Reader) part(b []byte) (*Part, bool) {
+// parseCluster parses a cluster whose CRC-32 has been checked.
+func (r *Reader) parseCluster(b []byte) (*Part, bool) {
 	start := int64(binary.BigEndian.Uint64(b[timeAt:]))
 	if start < 0 || start > maxTime {
 		return nil, false
@@ -210,21 +210,22 @@ func (r *Reader) part(b []byte) (*Part, bool) {
 	return p, true
 }
 
-// end tells whether the clusters end here as they should. If not, that is what err says, or
-// that the index is wrong.
-func (r *Reader) end(err error) error {
+// classifyEnd is called when no cluster could be read. It returns io.EOF if the file
+// ends properly here, a *DamageError if the file is truncated or its index is wrong,
+// and err otherwise.
+func (r *Reader) classifyEnd(err error) error {
 	cues := r.index.appendCues(nil)
 	rest, readErr := r.read(r.at, min(r.size-r.at, int64(len(cues))+1))
 	if readErr != nil {
 		return readErr
 	}
-	said := readFront(r.front)
-	intact := bytes.Equal(r.front, said.bytes())
-	right := intact && (said == front{} || said == r.index.front(r.at, cues))
+	stated := readFront(r.front)
+	intact := bytes.Equal(r.front, stated.bytes())
+	consistent := intact && (stated == front{} || stated == r.index.front(r.at, cues))
 	switch {
-	case right && bytes.Equal(rest, cues), right && said == front{} && len(rest) == 0:
+	case consistent && bytes.Equal(rest, cues), consistent && stated == front{} && len(rest) == 0:
 		return io.EOF
-	case len(rest) == 0 && intact && said.size > r.size: // what followed when it was closed is gone
+	case len(rest) == 0 && intact && stated.size > r.size: // the file was longer when it was closed
 		return &DamageError{r.at, ErrCut}
 	case bytes.HasPrefix(cues, rest), len(rest) >= 4 && binary.BigEndian.Uint32(rest) == idCues:
 		return &DamageError{r.at, ErrIndex}
@@ -232,7 +233,7 @@ func (r *Reader) end(err error) error {
 	return err
 }
 
-// read reads n octets at an offset into the Reader's buffer.
+// read reads n bytes at an offset into the Reader's buffer.
 func (r *Reader) read(at, n int64) ([]byte, error) {
 	if int64(cap(r.buf)) < n {
 		r.buf = make([]byte, n+n/4)

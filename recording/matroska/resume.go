@@ -7,9 +7,9 @@ import (
 	"io"
 )
 
-// Resume goes on behind damage, at the next cluster that is whole, which Next then
-// reads. It is io.EOF if there is none. Whether that cluster followed what is lost cannot be told;
-// those behind it are checked against it again.
+// Resume skips damage and positions the Reader at the next intact cluster. It returns
+// io.EOF if there is none. That cluster's link in the hash chain cannot be checked, but
+// later links are.
 func (r *Reader) Resume() error {
 	id := binary.BigEndian.AppendUint32(nil, idCluster)
 	for from := r.at; from < r.size; {
@@ -25,7 +25,7 @@ func (r *Reader) Resume() error {
 		from += int64(i)
 		b, err = r.cluster(from)
 		if err == nil {
-			if _, ok := r.part(b); ok {
+			if _, ok := r.parseCluster(b); ok {
 				r.at, r.lost = from, true
 				return nil
 			}

@@ -10,14 +10,14 @@ import (
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
-// maxTracks is how many tracks have a number of one octet in each block.
+// maxTracks is the largest track number that fits in one byte of a block.
 const maxTracks = 126
 
-// opusPreRoll is how much must be decoded before a place for its sound to be right there:
-// RFC 7845 section 4.6.
+// opusPreRoll is how much audio a player must decode before a seek target (RFC 7845
+// section 4.6).
 const opusPreRoll = 80 * time.Millisecond
 
-// codecIDs are those of the Matroska codec registry.
+// codecIDs maps codecs to their IDs in the Matroska codec registry.
 var codecIDs = map[string]string{
 	frames.H264: "V_MPEG4/ISO/AVC",
 	frames.H265: "V_MPEGH/ISO/HEVC",
@@ -38,7 +38,8 @@ var waveFormats = map[string]struct{ tag, rate, bits uint32 }{
 	frames.G722: {0x028F, 16000, 4},
 }
 
-// appendTracks is given the usual duration of a frame for the tracks where it is known.
+// appendTracks appends a TrackEntry for each track. durations holds the typical frame
+// duration of the tracks where it is known.
 func appendTracks(b []byte, tracks []frames.Track, durations map[int]time.Duration) ([]byte, error) {
 	if len(tracks) == 0 || len(tracks) > maxTracks {
 		return nil, fmt.Errorf("matroska: %d tracks: want 1 to %d", len(tracks), maxTracks)
@@ -57,7 +58,7 @@ func appendTrack(b []byte, number int, t frames.Track, duration time.Duration) (
 	if !ok {
 		return nil, fmt.Errorf("codec %q has no place in Matroska", t.Codec)
 	}
-	b, entry := begin(b, idTrackEntry)
+	b, entry := beginElement(b, idTrackEntry)
 	b = appendUint(b, idTrackNumber, uint64(number), 1)
 	b = appendUint(b, idTrackUID, uint64(number), 1)
 	b = appendUint(b, idFlagLacing, 0, 1)
@@ -72,57 +73,58 @@ func appendTrack(b []byte, number int, t frames.Track, duration time.Duration) (
 		if err != nil {
 			return nil, err
 		}
-		b = appendSound(appendOpus(b, head), t, 48000)
+		b = appendAudio(appendOpus(b, head), t, 48000)
 	case frames.PCMU, frames.PCMA, frames.G722:
-		b = appendSound(appendBytes(b, idCodecPrivate, waveFormat(t)), t, waveFormats[t.Codec].rate)
+		b = appendAudio(appendBytes(b, idCodecPrivate, waveFormat(t)), t, waveFormats[t.Codec].rate)
 	case frames.H264, frames.H265, frames.AV1:
 		if len(t.Config) == 0 {
 			return nil, errors.New("no configuration record")
 		}
-		b = appendPicture(appendBytes(b, idCodecPrivate, t.Config), t)
-	default: // VP8 and VP9 say everything in their frames
-		b = appendPicture(b, t)
+		b = appendVideo(appendBytes(b, idCodecPrivate, t.Config), t)
+	default: // VP8 and VP9 carry their configuration in the frames
+		b = appendVideo(b, t)
 	}
-	end(b, entry)
+	endElement(b, entry)
 	return b, nil
 }
 
-func appendPicture(b []byte, t frames.Track) []byte {
+func appendVideo(b []byte, t frames.Track) []byte {
 	b = appendUint(b, idTrackType, 1, 1)
-	b, video := begin(b, idVideo)
+	b, video := beginElement(b, idVideo)
 	b = appendUint(b, idPixelWidth, uint64(t.Width), 4)
 	b = appendUint(b, idPixelHeight, uint64(t.Height), 4)
 	if t.Rotation != 0 {
 		var projection int
-		b, projection = begin(b, idProjection)
+		b, projection = beginElement(b, idProjection)
 		// The roll is counterclockwise, from -180 to 180 degrees.
 		b = appendFloat(b, idProjectionPoseRoll, math.Remainder(-float64(t.Rotation), 360))
-		end(b, projection)
+		endElement(b, projection)
 	}
-	end(b, video)
+	endElement(b, video)
 	return b
 }
 
 func appendOpus(b, head []byte) []byte {
-	// What the decoder holds back, which players take off its time. It is 0 for sound that came
-	// by RTP, where nobody tells it.
+	// Players subtract the codec delay from the timestamps. It is 0 for audio from RTP,
+	// which does not signal it.
 	delay := time.Duration(binary.LittleEndian.Uint16(head[10:])) * time.Second / 48000
 	b = appendBytes(b, idCodecPrivate, head)
 	b = appendUint(b, idCodecDelay, uint64(delay), 8)
 	return appendUint(b, idSeekPreRoll, uint64(opusPreRoll), 8)
 }
 
-func appendSound(b []byte, t frames.Track, rate uint32) []byte {
+func appendAudio(b []byte, t frames.Track, rate uint32) []byte {
 	b = appendUint(b, idTrackType, 2, 1)
-	b, audio := begin(b, idAudio)
+	b, audio := beginElement(b, idAudio)
 	b = appendFloat(b, idSamplingFrequency, float64(rate))
 	b = appendUint(b, idChannels, uint64(max(t.Channels, 1)), 1)
-	end(b, audio)
+	endElement(b, audio)
 	return b
 }
 
-// opusHead makes the head of RFC 7845 section 5.1 of MP4's dOps, which has the same fields with
-// the other octet first. Without one it says what RTP does: the number of channels.
+// opusHead converts MP4's dOps to the identification header of RFC 7845 section 5.1,
+// which has the same fields in little-endian order. Without a dOps it uses only the
+// channel count.
 func opusHead(t frames.Track) ([]byte, error) {
 	c := t.Config
 	if c == nil {
@@ -138,8 +140,8 @@ func opusHead(t frames.Track) ([]byte, error) {
 	return append(h, c[10:]...), nil
 }
 
-// waveFormat makes a WAVEFORMATEXTENSIBLE. The shorter WAVEFORMATEX has no channel layout, so
-// that ffmpeg warns that it guesses one.
+// waveFormat builds a WAVEFORMATEXTENSIBLE. The shorter WAVEFORMATEX has no channel
+// layout, which makes ffmpeg warn that it is guessing one.
 func waveFormat(t frames.Track) []byte {
 	f, le := waveFormats[t.Codec], binary.LittleEndian
 	channels, layout := uint16(1), uint32(4) // front centre

@@ -13,8 +13,8 @@ import (
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
-// tick is the unit of time in spool files: as fine as lets a cluster of 3 s have times of 16 bits
-// around its own.
+// tick is the time unit of spool files. It is the finest at which 16-bit block offsets
+// cover 3 s on either side of a cluster's time.
 const tick = 100 * time.Microsecond
 
 // maxTime keeps all times of a file within a time.Duration.
@@ -22,48 +22,51 @@ const maxTime = math.MaxInt64/int64(tick) - math.MaxInt16
 
 func ticks(d time.Duration) uint64 { return uint64((d + tick/2) / tick) }
 
-// maxCluster bounds what one cluster holds, and so what a Reader believes: 3 s of 170 Mbit/s.
+// maxCluster limits the size of a cluster, for both Writer and Reader. It holds 3 s at
+// 170 Mbit/s.
 const maxCluster = 64 << 20
 
-// Header is what a spool file says before any frame.
+// Header is the metadata at the start of a spool file.
 type Header struct {
 	Tracks []frames.Track
-	Note   []byte // the recorder's own; at most 1 MiB with the tracks
+	Note   []byte // opaque to this package; at most 1 MiB together with the tracks
 }
 
-// Cluster is what is written at once: frames of about a second.
+// Cluster is the unit of writing, with up to about a second of frames.
 type Cluster struct {
-	Time   time.Duration // since the file's beginning; those of its frames are within 3.2 s of it
-	Note   []byte        // the recorder's own, about these frames
-	Frames []Placed      // each track's in decoding order
+	Time   time.Duration // from the start of the file; its frames must be within 3.2 s of it
+	Note   []byte        // opaque to this package
+	Frames []Placed      // in decoding order within each track
 }
 
-// Placed is a frame that has its place in a file.
+// Placed is a frame with its track and time in a file.
 type Placed struct {
 	frames.Frame
 	Track int           // index in Header.Tracks
 	At    time.Duration // since the file's beginning, kept to 0.1 ms; never negative
 }
 
-// File is what a Writer needs of an *os.File, which must not be opened for appending.
+// File is the subset of *os.File that a Writer uses. The file must not be opened for
+// appending.
 type File interface {
 	io.WriterAt
 	Truncate(size int64) error
 }
 
-// Writer writes a spool file. It is for one goroutine; others may sync the file meanwhile.
+// Writer writes a spool file. It is not safe for concurrent use, but other goroutines
+// may sync the file.
 type Writer struct {
-	file  File
-	size  int64 // of what was written whole
-	chain chain
-	index index
-	many  int // tracks
-	buf   []byte
+	file      File
+	size      int64 // bytes written successfully
+	chain     chain
+	index     index
+	numTracks int
+	buf       []byte
 }
 
-// Create begins a spool file in an empty file, by one write.
+// Create writes the header of a spool file to an empty file, with a single write.
 func Create(f File, h Header) (*Writer, error) {
-	w := &Writer{file: f, index: newIndex(h.Tracks), many: len(h.Tracks)}
+	w := &Writer{file: f, index: newIndex(h.Tracks), numTracks: len(h.Tracks)}
 	if _, err := rand.Read(w.chain.mark[:]); err != nil {
 		return nil, fmt.Errorf("matroska: %w", err)
 	}
@@ -78,20 +81,21 @@ func Create(f File, h Header) (*Writer, error) {
 	return w, nil
 }
 
-// Sum is the hash of the last cluster, which holds that of the one before, and so on: who
-// knows it can tell whether anything in the file was altered.
+// Sum returns the hash of the last cluster. Each cluster holds the hash of the previous
+// one, so this value is enough to detect a change anywhere in the file.
 func (w *Writer) Sum() [32]byte { return w.chain.sum }
 
-// Size is how long the file is.
+// Size returns the length of the file.
 func (w *Writer) Size() int64 { return w.size }
 
-// Write appends a cluster by one write. After an error the file is as it was before, or ends
-// with a part of the cluster that the next write replaces; the Writer can go on.
+// Write appends a cluster with a single write. After an error, the file is unchanged or
+// ends with a partial cluster that the next write replaces, and the Writer remains
+// usable.
 func (w *Writer) Write(c Cluster) error {
 	if c.Time < 0 || len(c.Note) > maxCluster/2 {
 		return errors.New("matroska: cluster before the file's beginning, or with a note that is no note")
 	}
-	b, body := w.chain.begin(w.buf[:0], ticks(c.Time), c.Note)
+	b, body := w.chain.beginCluster(w.buf[:0], ticks(c.Time), c.Note)
 	for i := range c.Frames {
 		var err error
 		if b, err = w.appendFrame(b, c.Time, &c.Frames[i]); err != nil {
@@ -99,7 +103,7 @@ func (w *Writer) Write(c Cluster) error {
 		}
 	}
 	if w.buf = b; cap(b) > 4*len(b)+1<<20 {
-		w.buf = nil // one large cluster does not take memory for ever
+		w.buf = nil // do not keep the buffer of one unusually large cluster
 	}
 	endChecked(b, body)
 	at := w.size
@@ -117,8 +121,8 @@ func (w *Writer) Write(c Cluster) error {
 func (w *Writer) appendFrame(b []byte, cluster time.Duration, f *Placed) ([]byte, error) {
 	relative := int64(ticks(f.At)) - int64(ticks(cluster))
 	switch {
-	case f.Track < 0 || f.Track >= w.many:
-		return nil, fmt.Errorf("track %d of %d", f.Track, w.many)
+	case f.Track < 0 || f.Track >= w.numTracks:
+		return nil, fmt.Errorf("track %d of %d", f.Track, w.numTracks)
 	case f.At < 0:
 		return nil, errors.New("before the file's beginning")
 	case relative < math.MinInt16 || relative > math.MaxInt16:
@@ -129,15 +133,15 @@ func (w *Writer) appendFrame(b []byte, cluster time.Duration, f *Placed) ([]byte
 	return append(appendBlock(b, f.Track, f.Key, relative, len(f.Data)), f.Data...), nil
 }
 
-// Close makes the file whole: it appends the index, then says in the front where that is, how
-// long the file is and how long it plays. A file that was not closed has all its frames, too.
-// The file stays open, for its owner to sync and close. Close can be tried again, but
-// nothing can be written after it.
+// Close appends the index and then updates the front with the index's position and the
+// file's length and duration. A file that was never closed still has all its frames.
+// Close does not sync or close the underlying file. It may be retried, but Write must
+// not be called after it.
 func (w *Writer) Close() error {
 	return w.index.finish(w.file, w.size)
 }
 
-// write appends b whole or, as far as the file lets it, not at all.
+// write appends b. If that fails, it tries to truncate the file to its previous size.
 func (w *Writer) write(b []byte) error {
 	if _, err := w.file.WriteAt(b, w.size); err != nil {
 		return fmt.Errorf("matroska: write: %w", errors.Join(err, w.file.Truncate(w.size)))
@@ -146,13 +150,13 @@ func (w *Writer) write(b []byte) error {
 	return nil
 }
 
-// head is what the Void in Tracks holds as JSON, with the note in a line after it.
+// head is the JSON in the Void element of Tracks. The note follows it on the next line.
 type head struct {
 	Mark   []byte  `json:"mark"`
 	Tracks []track `json:"tracks"`
 }
 
-// track is frames.Track under the names that files have.
+// track is the JSON encoding of frames.Track.
 type track struct {
 	Kind     string `json:"kind"`
 	Codec    string `json:"codec"`
@@ -164,7 +168,7 @@ type track struct {
 	Rotation int    `json:"rotation,omitempty"`
 }
 
-// maxHead bounds Tracks.
+// maxHead limits the size of the Tracks element.
 const maxHead = 1 << 20
 
 func appendHead(b []byte, h Header, mark [8]byte) ([]byte, error) {
@@ -178,9 +182,9 @@ func appendHead(b []byte, h Header, mark [8]byte) ([]byte, error) {
 		return nil, fmt.Errorf("matroska: %w", err)
 	}
 	b, tracks := beginChecked(b, idTracks)
-	b, void := begin(b, idVoid)
+	b, void := beginElement(b, idVoid)
 	b = append(append(append(b, text...), '\n'), h.Note...)
-	end(b, void)
+	endElement(b, void)
 	if b, err = appendTracks(b, h.Tracks, nil); err != nil {
 		return nil, err
 	}

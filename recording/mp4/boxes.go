@@ -5,36 +5,37 @@ import (
 	"encoding/binary"
 )
 
-// boxes writes what stands before the data. It goes over everything twice: first to learn the
-// numbers that precede what they count, sizes of boxes and lengths of tables, then to write. So
-// the tables of a long movie are never in memory.
-type boxes struct {
-	w       *bufio.Writer // nil in the first pass
-	written int64         // octets so far
-	ahead   []int64       // numbers that precede what they count, in order
-	next    int           // index in ahead
-	scratch [8]byte
+// boxWriter writes the boxes that precede the media data. It makes two passes: the
+// first computes the box sizes and entry counts, which precede their content, and the
+// second writes. The tables of a long movie are therefore never held in memory.
+type boxWriter struct {
+	w        *bufio.Writer // nil in the first pass
+	written  int64         // bytes so far
+	prefixes []int64       // sizes and counts from the first pass, in order
+	next     int           // index in prefixes
+	scratch  [8]byte
 }
 
 // rewind begins the second pass.
-func (b *boxes) rewind(w *bufio.Writer) {
+func (b *boxWriter) rewind(w *bufio.Writer) {
 	b.w, b.written, b.next = w, 0, 0
 }
 
-// before writes a number of 32 bits that is known only after what follows it.
-func (b *boxes) before(follows func() int64) {
+// prefixed writes a 32-bit number followed by the output of content, which returns that
+// number.
+func (b *boxWriter) prefixed(content func() int64) {
 	i := b.next
 	b.next++
 	if b.w == nil {
-		b.ahead = append(b.ahead, 0)
+		b.prefixes = append(b.prefixes, 0)
 	}
-	b.u32(uint32(b.ahead[i]))
-	b.ahead[i] = follows()
+	b.u32(uint32(b.prefixes[i]))
+	b.prefixes[i] = content()
 }
 
 // box writes a box: its size, its type, its content.
-func (b *boxes) box(kind string, content func()) {
-	b.before(func() int64 {
+func (b *boxWriter) box(kind string, content func()) {
+	b.prefixed(func() int64 {
 		start := b.written - 4
 		b.text(kind)
 		content()
@@ -43,35 +44,35 @@ func (b *boxes) box(kind string, content func()) {
 }
 
 // full writes a box whose content begins with a version and flags.
-func (b *boxes) full(kind string, version uint8, flags uint32, content func()) {
+func (b *boxWriter) full(kind string, version uint8, flags uint32, content func()) {
 	b.box(kind, func() {
 		b.u32(uint32(version)<<24 | flags)
 		content()
 	})
 }
 
-// bytes leaves errors to the end: a bufio.Writer keeps the first.
-func (b *boxes) bytes(p []byte) {
+// bytes writes p. The bufio.Writer keeps the first error until Flush.
+func (b *boxWriter) bytes(p []byte) {
 	b.written += int64(len(p))
 	if b.w != nil {
-		_, _ = b.w.Write(p) // Flush tells
+		_, _ = b.w.Write(p) // Flush reports the error
 	}
 }
 
-func (b *boxes) text(s string) { b.bytes([]byte(s)) }
+func (b *boxWriter) text(s string) { b.bytes([]byte(s)) }
 
-func (b *boxes) u16(v uint16) { b.bytes(binary.BigEndian.AppendUint16(b.scratch[:0], v)) }
+func (b *boxWriter) u16(v uint16) { b.bytes(binary.BigEndian.AppendUint16(b.scratch[:0], v)) }
 
-func (b *boxes) u32(v ...uint32) {
+func (b *boxWriter) u32(v ...uint32) {
 	for _, v := range v {
 		b.bytes(binary.BigEndian.AppendUint32(b.scratch[:0], v))
 	}
 }
 
-func (b *boxes) u64(v uint64) { b.bytes(binary.BigEndian.AppendUint64(b.scratch[:0], v)) }
+func (b *boxWriter) u64(v uint64) { b.bytes(binary.BigEndian.AppendUint64(b.scratch[:0], v)) }
 
 // wide writes numbers of 64 bits in version 1 of a box, of 32 bits in version 0.
-func (b *boxes) wide(version uint8, v ...int64) {
+func (b *boxWriter) wide(version uint8, v ...int64) {
 	for _, v := range v {
 		if version == 0 {
 			b.u32(uint32(v))
@@ -81,7 +82,8 @@ func (b *boxes) wide(version uint8, v ...int64) {
 	}
 }
 
-// version is that of a box which has to hold these numbers: 1 when one needs more than 32 bits.
+// version returns the box version needed for the values: 1 if any exceeds 32 bits,
+// otherwise 0.
 func version(v ...int64) uint8 {
 	for _, v := range v {
 		if v > maxUint32 {

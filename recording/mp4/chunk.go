@@ -2,11 +2,11 @@ package mp4
 
 import "time"
 
-// together is how much of one track lies in one piece. A player that loads the file from its
-// beginning needs this much more than what it plays.
-const together = 500 * time.Millisecond
+// chunkDuration is how much of one track is stored contiguously. A player that streams
+// the file must load this far ahead.
+const chunkDuration = 500 * time.Millisecond
 
-// chunk is a run of samples of a track that lie one behind the other.
+// chunk is a run of contiguous samples of one track.
 type chunk struct {
 	track        *track
 	first, count int    // samples, by their number in the track
@@ -14,9 +14,9 @@ type chunk struct {
 	entry        uint32 // number of the sample entry of all its samples
 }
 
-// interleave lays out the data: of each half second what is decoded then, track by track. It also
-// says how many octets that is. Only decoding times and sample entries decide, so that the same
-// samples are always laid out the same way.
+// interleave lays out the media data in half-second periods of decoding time, track by
+// track, and returns the chunks and their total size in bytes. The layout depends only
+// on decoding times and sample entries, so it is deterministic.
 func interleave(tracks []*track) (chunks []chunk, size int64) {
 	next := make([]int, len(tracks))
 	for {
@@ -41,7 +41,7 @@ func interleave(tracks []*track) (chunks []chunk, size int64) {
 	}
 }
 
-// period is the number of the half second in which a sample is decoded.
+// period returns the number of the half-second period in which sample i is decoded.
 func (t *track) period(i int) time.Duration {
-	return (span(t.begin, movieRate) + span(t.decoded[i], t.Rate)) / together
+	return (span(t.begin, movieRate) + span(t.dts[i], t.Rate)) / chunkDuration
 }

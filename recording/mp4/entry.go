@@ -8,30 +8,30 @@ import (
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
-// codec is how a codec is called in MP4.
+// codec describes how MP4 stores a codec.
 type codec struct {
-	entry  string // type of the sample entry
-	config string // type of the box with the configuration
-	least  int    // octets of a configuration
-	brand  string // for ftyp, "" where there is none
+	entry     string // type of the sample entry
+	config    string // type of the box with the configuration
+	minConfig int    // smallest valid configuration, in bytes
+	brand     string // for ftyp, "" where there is none
 }
 
 var codecs = map[string]codec{
-	frames.H264: {entry: "avc1", config: "avcC", least: 7, brand: "avc1"},
+	frames.H264: {entry: "avc1", config: "avcC", minConfig: 7, brand: "avc1"},
 	// Safari plays hvc1 and not hev1.
-	frames.H265: {entry: "hvc1", config: "hvcC", least: 23},
-	frames.AV1:  {entry: "av01", config: "av1C", least: 4, brand: "av01"},
-	frames.VP9:  {entry: "vp09", config: "vpcC", least: 8},
-	frames.Opus: {entry: "Opus", config: "dOps", least: 11},
+	frames.H265: {entry: "hvc1", config: "hvcC", minConfig: 23},
+	frames.AV1:  {entry: "av01", config: "av1C", minConfig: 4, brand: "av01"},
+	frames.VP9:  {entry: "vp09", config: "vpcC", minConfig: 8},
+	frames.Opus: {entry: "Opus", config: "dOps", minConfig: 11},
 }
 
-// checkCodec says what keeps a track out of an MP4 file.
+// checkCodec returns an error if MP4 cannot hold the track.
 func checkCodec(t *frames.Track, number int) error {
 	c, ok := codecs[t.Codec]
 	switch {
 	case !ok:
 		return fmt.Errorf("mp4: track %d: %s has no place in MP4", number, t.Codec)
-	case len(t.Config) < c.least:
+	case len(t.Config) < c.minConfig:
 		return fmt.Errorf("mp4: track %d: a %s of %d octets", number, c.config, len(t.Config))
 	case t.Width < 0 || t.Width > 0xFFFF || t.Height < 0 || t.Height > 0xFFFF:
 		return fmt.Errorf("mp4: track %d: a picture of %dx%d", number, t.Width, t.Height)
@@ -91,7 +91,7 @@ func (t *track) entryOf(i int) uint32 {
 }
 
 // entries writes the content of stsd.
-func (b *boxes) entries(t *track) {
+func (b *boxWriter) entries(t *track) {
 	// Without pasp, ffmpeg stretches all frames by how the last entry differs from the track header.
 	resizes := slices.ContainsFunc(t.entries, func(e *frames.Track) bool { return e.Width != t.Width || e.Height != t.Height })
 	b.u32(uint32(len(t.entries)))
@@ -100,22 +100,22 @@ func (b *boxes) entries(t *track) {
 	}
 }
 
-// entry writes what a decoder has to know. Colours are in the stream itself and in vpcC; a colr
-// box would only say them again.
-func (b *boxes) entry(t *frames.Track, squarePixels bool) {
+// entry writes a sample entry. There is no colr box, because the bitstream and vpcC
+// already describe the colours.
+func (b *boxWriter) entry(t *frames.Track, squarePixels bool) {
 	c := codecs[t.Codec]
 	b.box(c.entry, func() {
 		b.u32(0, 1) // reserved; data reference 1
 		if t.Codec == frames.Opus {
-			b.sound(t)
+			b.audioEntry(t)
 		} else {
-			b.picture(t)
+			b.visualEntry(t)
 		}
 		switch t.Codec {
 		case frames.VP9:
 			b.full(c.config, 1, 0, func() { b.bytes(t.Config) })
 		case frames.Opus:
-			b.box(c.config, func() { b.bytes(unskipped(t.Config)) })
+			b.box(c.config, func() { b.bytes(withoutPreSkip(t.Config)) })
 		default:
 			b.box(c.config, func() { b.bytes(t.Config) })
 		}
@@ -125,31 +125,31 @@ func (b *boxes) entry(t *frames.Track, squarePixels bool) {
 	})
 }
 
-// picture writes the rest of a VisualSampleEntry, ISO/IEC 14496-12 section 12.1.3.
-func (b *boxes) picture(t *frames.Track) {
+// visualEntry writes the rest of a VisualSampleEntry (ISO/IEC 14496-12 section 12.1.3).
+func (b *boxWriter) visualEntry(t *frames.Track) {
 	b.u32(0, 0, 0, 0)
 	b.u16(uint16(t.Width))
 	b.u16(uint16(t.Height))
 	b.u32(72<<16, 72<<16, 0) // pixels per inch
-	b.u16(1)                 // frame in a sample
+	b.u16(1)                 // frames per sample
 	b.bytes(make([]byte, 32))
-	b.u16(24)     // bits of a pixel
+	b.u16(24)     // bits per pixel
 	b.u16(0xFFFF) // no palette
 }
 
-// sound writes the rest of an AudioSampleEntry, ISO/IEC 14496-12 section 12.2.3.
-func (b *boxes) sound(t *frames.Track) {
+// audioEntry writes the rest of an AudioSampleEntry (ISO/IEC 14496-12 section 12.2.3).
+func (b *boxWriter) audioEntry(t *frames.Track) {
 	b.u32(0, 0)
 	b.u16(uint16(t.Channels))
-	b.u16(16) // bits of a sample
+	b.u16(16) // bits per sample
 	b.u32(0)
 	b.u32(48000 << 16) // always, for Opus
 }
 
-// unskipped is a dOps without PreSkip. Players leave out that much of the beginning, and some move
-// all that follows forward by it, some do not. The times of a Movie are those of what the decoder
-// makes.
-func unskipped(dOps []byte) []byte {
+// withoutPreSkip returns a copy of a dOps with PreSkip set to 0. Players skip that much
+// audio, and only some of them shift the rest forward. The times of a Movie refer to
+// the decoder's full output.
+func withoutPreSkip(dOps []byte) []byte {
 	config := slices.Clone(dOps)
 	config[2], config[3] = 0, 0
 	return config

@@ -5,7 +5,7 @@ import (
 	"iter"
 )
 
-// fields reads numbers one after the other. Where there are no more octets it gives zeros.
+// fields reads big-endian numbers in sequence. It yields zeros past the end.
 type fields []byte
 
 func (f *fields) take(n int) []byte {
@@ -22,10 +22,10 @@ func (f *fields) u16() uint16 { return binary.BigEndian.Uint16(f.take(2)) }
 
 func (f *fields) u32() uint32 { return binary.BigEndian.Uint32(f.take(4)) }
 
-// version reads the version of a box and passes over its flags.
+// version reads the version of a box and skips its flags.
 func (f *fields) version() uint8 { return f.take(4)[0] }
 
-// wide reads a number as boxes.wide writes it.
+// wide reads a number written by boxWriter.wide.
 func (f *fields) wide(version uint8) int64 {
 	if version == 0 {
 		return int64(f.u32())
@@ -33,14 +33,15 @@ func (f *fields) wide(version uint8) int64 {
 	return int64(binary.BigEndian.Uint64(f.take(8)))
 }
 
-// table reads how many entries follow, but not more than there is place for.
+// table reads an entry count and limits it to the entries of the given size that fit in
+// f.
 func (f *fields) table(entry int) int {
 	n := f.u32()
 	return int(min(int64(n), int64(len(*f)/entry)))
 }
 
-// inside gives the type and content of each box in p, as far as they are whole.
-func inside(p []byte) iter.Seq2[string, fields] {
+// childBoxes yields the type and content of each complete box in p.
+func childBoxes(p []byte) iter.Seq2[string, fields] {
 	return func(yield func(string, fields) bool) {
 		for len(p) >= 8 {
 			size := int64(binary.BigEndian.Uint32(p))
@@ -52,12 +53,11 @@ func inside(p []byte) iter.Seq2[string, fields] {
 	}
 }
 
-// find gives the content of the first box of each type inside the one before. It is empty when
-// there is none.
+// find follows a path of box types and returns the content of the first match, or nil.
 func find(p fields, path ...string) fields {
 next:
 	for _, want := range path {
-		for kind, content := range inside(p) {
+		for kind, content := range childBoxes(p) {
 			if kind == want {
 				p = content
 				continue next

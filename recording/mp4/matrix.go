@@ -13,5 +13,5 @@ func (t *track) matrix() []uint32 {
 	case 270:
 		return []uint32{0, minusOne, 0, one, 0, 0, 0, width, w}
 	}
-	return unity
+	return identityMatrix
 }

@@ -6,17 +6,17 @@ import (
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
-// until1970 is how many seconds passed since 1904, where the time of MP4 begins.
-const until1970 = 2082844800
+// secondsFrom1904To1970 is the offset between the MP4 epoch and the Unix epoch.
+const secondsFrom1904To1970 = 2082844800
 
 // undetermined is the language "und": three letters of five bits.
 const undetermined = ('u'-0x60)<<10 | ('n'-0x60)<<5 | ('d' - 0x60)
 
-// unity is the matrix that leaves pictures where and as they are.
-var unity = []uint32{1 << 16, 0, 0, 0, 1 << 16, 0, 0, 0, 1 << 30}
+// identityMatrix is the transformation that leaves video unchanged.
+var identityMatrix = []uint32{1 << 16, 0, 0, 0, 1 << 16, 0, 0, 0, 1 << 30}
 
 // brands writes ftyp. Besides the usual ones it names codecs that have a brand of their own.
-func (f *file) brands(b *boxes) {
+func (f *file) brands(b *boxWriter) {
 	b.box("ftyp", func() {
 		b.text("isom")
 		b.u32(0x200)
@@ -31,8 +31,8 @@ func (f *file) brands(b *boxes) {
 	})
 }
 
-// moov writes all that players have to know before the data comes.
-func (f *file) moov(b *boxes) {
+// moov writes the movie box.
+func (f *file) moov(b *boxWriter) {
 	var end int64
 	for _, t := range f.tracks {
 		end = max(end, t.end())
@@ -45,7 +45,7 @@ func (f *file) moov(b *boxes) {
 			b.u32(movieRate)
 			b.wide(v, end)
 			b.u32(1<<16, 1<<24, 0, 0) // speed and volume are 1
-			b.u32(unity...)
+			b.u32(identityMatrix...)
 			b.u32(0, 0, 0, 0, 0, 0)
 			b.u32(uint32(len(f.tracks)) + 1) // next track ID
 		})
@@ -55,7 +55,7 @@ func (f *file) moov(b *boxes) {
 	})
 }
 
-func (f *file) trak(b *boxes, t *track, id uint32, created int64) {
+func (f *file) trak(b *boxWriter, t *track, id uint32, created int64) {
 	v := version(created, t.end())
 	b.full("tkhd", v, 3, func() { // enabled, part of the presentation
 		b.wide(v, created, created)
@@ -75,28 +75,29 @@ func (f *file) trak(b *boxes, t *track, id uint32, created int64) {
 	b.box("mdia", func() { f.mdia(b, t, created) })
 }
 
-// edits say when the track begins, and that it is shown delay after it is decoded.
-func (b *boxes) edits(t *track) {
+// edits writes the edit list, which gives the track's start time and compensates for
+// t.delay.
+func (b *boxWriter) edits(t *track) {
 	if t.begin == 0 && t.delay == 0 {
 		return
 	}
-	v := version(t.begin, t.played(), t.delay)
+	v := version(t.begin, t.movieLength(), t.delay)
 	b.box("edts", func() {
 		b.full("elst", v, 0, func() {
 			if t.begin == 0 {
 				b.u32(1)
 			} else {
 				b.u32(2)
-				b.wide(v, t.begin, -1) // nothing
+				b.wide(v, t.begin, -1) // empty edit
 				b.u32(1 << 16)
 			}
-			b.wide(v, t.played(), t.delay)
+			b.wide(v, t.movieLength(), t.delay)
 			b.u32(1 << 16) // speed
 		})
 	})
 }
 
-func (f *file) mdia(b *boxes, t *track, created int64) {
+func (f *file) mdia(b *boxWriter, t *track, created int64) {
 	v := version(created, t.length())
 	b.full("mdhd", v, 0, func() {
 		b.wide(v, created, created)
@@ -131,10 +132,10 @@ func (f *file) mdia(b *boxes, t *track, created int64) {
 	})
 }
 
-// since1904 is a time as MP4 counts it, in seconds; 0 is none.
+// since1904 returns t in seconds since the MP4 epoch, or 0 for the zero time.
 func since1904(t time.Time) int64 {
 	if t.IsZero() {
 		return 0
 	}
-	return max(0, t.Unix()+until1970)
+	return max(0, t.Unix()+secondsFrom1904To1970)
 }

@@ -12,13 +12,14 @@ import (
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
-// mostTables bounds what Read takes into memory: tables of this size are those of a week.
-const mostTables = 512 << 20
+// maxMoovSize limits the memory that Read uses for tables. It is enough for a week of
+// media.
+const maxMoovSize = 512 << 20
 
 var errForeign = errors.New("mp4: not a file of this package, or a damaged one")
 
-// Read finds the Movie in a file that Write has written, without reading the samples themselves.
-// Write makes the same file of it again. A file that lacks some of its end is an error.
+// Read parses the tables of a file produced by Write, without reading the samples.
+// Writing the returned Movie reproduces the file. A truncated file is an error.
 func Read(r io.ReaderAt, size int64) (*frames.Movie, error) {
 	moov, err := readMoov(r, size)
 	if err != nil {
@@ -27,9 +28,9 @@ func Read(r io.ReaderAt, size int64) (*frames.Movie, error) {
 	m := &frames.Movie{Sources: []io.ReaderAt{r}}
 	mvhd := find(moov, "mvhd")
 	if created := mvhd.wide(mvhd.version()); created > 0 {
-		m.Created = time.Unix(created-until1970, 0).UTC()
+		m.Created = time.Unix(created-secondsFrom1904To1970, 0).UTC()
 	}
-	for kind, trak := range inside(moov) {
+	for kind, trak := range childBoxes(moov) {
 		if kind != "trak" {
 			continue
 		}
@@ -66,7 +67,7 @@ func readMoov(r io.ReaderAt, size int64) (fields, error) {
 			return nil, fmt.Errorf("mp4: read %s: %w", want, err)
 		}
 		length := int64(binary.BigEndian.Uint32(head))
-		if string(head[4:]) != want || length < 8 || length > min(size-at, mostTables) {
+		if string(head[4:]) != want || length < 8 || length > min(size-at, maxMoovSize) {
 			return nil, errForeign
 		}
 		if want == "moov" {

@@ -19,7 +19,7 @@ func readSamples(m *frames.Movie, entries []*frames.Track, trak fields) error {
 	for i := range own {
 		own[i] = frames.Sample{Size: stsz.u32(), Track: number}
 	}
-	uses, ok := readPlaces(own, stbl)
+	uses, ok := readOffsets(own, stbl)
 	if !ok || !readTimes(own, entries[0].Rate, trak, stbl) {
 		return errForeign
 	}
@@ -35,7 +35,7 @@ func readSamples(m *frames.Movie, entries []*frames.Track, trak fields) error {
 	return nil
 }
 
-// run reads a table as boxes.runs writes it, value by value.
+// run decodes a run-length table written by boxWriter.runs.
 type run struct {
 	fields
 	left, value uint32
@@ -52,29 +52,30 @@ func (r *run) next() int64 {
 	return int64(r.value)
 }
 
-// readTimes says false if a time is none that Write knows.
+// readTimes sets the times of the samples. It returns false if a time is outside the
+// range of Write.
 func readTimes(own []frames.Sample, rate uint32, trak, stbl fields) bool {
 	begin, delay := readEdits(trak)
 	stts, ctts := run{fields: find(stbl, "stts")}, run{fields: find(stbl, "ctts")}
 	stts.take(8)
 	ctts.take(min(8, len(ctts.fields)))
-	if begin < 0 || begin > ticks(longest, movieRate) {
+	if begin < 0 || begin > ticks(maxDuration, movieRate) {
 		return false
 	}
-	most := ticks(longest-span(begin, movieRate), rate)
+	limit := ticks(maxDuration-span(begin, movieRate), rate)
 	var decoded int64
 	for i := range own {
-		shown := decoded + ctts.next() - delay
-		if shown < 0 || shown > most {
+		pts := decoded + ctts.next() - delay
+		if pts < 0 || pts > limit {
 			return false
 		}
-		own[i].Time = span(begin, movieRate) + span(shown, rate)
+		own[i].Time = span(begin, movieRate) + span(pts, rate)
 		decoded += stts.next()
 	}
 	return true
 }
 
-// readEdits reads what boxes.edits writes.
+// readEdits parses the edit list written by boxWriter.edits.
 func readEdits(trak fields) (begin, delay int64) {
 	elst := find(trak, "edts", "elst")
 	if len(elst) == 0 {
@@ -90,15 +91,15 @@ func readEdits(trak fields) (begin, delay int64) {
 	return begin, elst.wide(v)
 }
 
-// readPlaces sets the offsets and returns which sample entries are used. It returns false unless
-// each sample lies behind the one before.
-func readPlaces(own []frames.Sample, stbl fields) (uses []entryUse, ok bool) {
-	v, places := uint8(0), find(stbl, "stco")
-	if len(places) == 0 {
-		v, places = 1, find(stbl, "co64")
+// readOffsets sets the offsets of the samples and returns which sample entries they
+// use. It returns false unless each sample follows the previous one in the file.
+func readOffsets(own []frames.Sample, stbl fields) (uses []entryUse, ok bool) {
+	v, offsets := uint8(0), find(stbl, "stco")
+	if len(offsets) == 0 {
+		v, offsets = 1, find(stbl, "co64")
 	}
-	places.take(4)
-	chunks := places.table(4 + 4*int(v))
+	offsets.take(4)
+	chunks := offsets.table(4 + 4*int(v))
 	stsc := find(stbl, "stsc")
 	stsc.take(8)
 	var count, end int64
@@ -110,7 +111,7 @@ func readPlaces(own []frames.Sample, stbl fields) (uses []entryUse, ok bool) {
 			use.entry = stsc.u32()
 			change = int64(stsc.u32())
 		}
-		at := places.wide(v)
+		at := offsets.wide(v)
 		if at < end || at > math.MaxInt64/2 || count > int64(len(own)) {
 			return nil, false
 		}

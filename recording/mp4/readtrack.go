@@ -13,12 +13,12 @@ func readEntries(trak fields, number int) (entries []*frames.Track, err error) {
 	mdhd.wide(v)
 	mdhd.wide(v)
 	rate := mdhd.u32()
-	if rate == 0 || rate > fastest {
+	if rate == 0 || rate > maxRate {
 		return nil, errForeign
 	}
 	stsd := find(trak, "mdia", "minf", "stbl", "stsd")
 	stsd.take(8)
-	for kind, entry := range inside(stsd) {
+	for kind, entry := range childBoxes(stsd) {
 		var t frames.Track
 		for name, c := range codecs {
 			if c.entry == kind {
@@ -39,7 +39,7 @@ func readEntries(trak fields, number int) (entries []*frames.Track, err error) {
 	return entries, nil
 }
 
-// readEntry reads what boxes.entry writes.
+// readEntry parses a sample entry written by boxWriter.entry.
 func readEntry(codec string, entry fields) frames.Track {
 	entry.take(16)
 	t := frames.Track{Kind: "video", Codec: codec}

@@ -10,21 +10,21 @@ import (
 
 const (
 	blockSize = 256 << 10
-	// Of a file with pictures and sound half a second is read for the pictures, and then again
-	// for the sound. These blocks hold that of 64 Mbit/s.
+	// Each half second of a source is read once for video and again for audio. This
+	// many blocks cache half a second at 64 Mbit/s.
 	blockCount = 16
 )
 
-// block is a piece of a source, as it was read.
+// block is a cached piece of a source.
 type block struct {
 	source uint16
-	number int64  // its offset in blocks; -1: not used yet
+	number int64  // offset in blocks; -1 if unused
 	data   []byte // shorter than blockSize where the source ends or fails
 	err    error  // why it is shorter
-	used   int64  // by the count of uses: the block that was used longest ago is given up
+	used   int64  // reader.uses at the last access, for LRU eviction
 }
 
-// reader reads samples, many neighbours at a time.
+// reader reads samples through a block cache.
 type reader struct {
 	sources []io.ReaderAt
 	blocks  []block

@@ -7,13 +7,13 @@ import (
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
-// tables writes stbl: what each sample is, when it is, and where.
-func (f *file) tables(b *boxes, t *track) {
+// tables writes the sample tables in stbl.
+func (f *file) tables(b *boxWriter, t *track) {
 	b.full("stsd", 0, 0, func() { b.entries(t) })
 	b.full("stts", 0, 0, func() { b.runs(len(t.index), t.duration) })
 	if t.delay > 0 {
 		b.full("ctts", 0, 0, func() {
-			b.runs(len(t.index), func(i int) int64 { return t.shown[i] + t.delay - t.decoded[i] })
+			b.runs(len(t.index), func(i int) int64 { return t.pts[i] + t.delay - t.dts[i] })
 		})
 	}
 	b.keys(t)
@@ -29,9 +29,9 @@ func (f *file) tables(b *boxes, t *track) {
 	}
 }
 
-// runs writes a table of values in which neighbours that are equal share an entry.
-func (b *boxes) runs(n int, value func(i int) int64) {
-	b.before(func() (entries int64) {
+// runs writes a run-length encoded table of n values.
+func (b *boxWriter) runs(n int, value func(i int) int64) {
+	b.prefixed(func() (entries int64) {
 		for i := 0; i < n; entries++ {
 			v, first := value(i), i
 			for i < n && value(i) == v {
@@ -43,8 +43,8 @@ func (b *boxes) runs(n int, value func(i int) int64) {
 	})
 }
 
-// keys writes which samples can be decoded alone, unless all can.
-func (b *boxes) keys(t *track) {
+// keys writes the sync sample table, unless every sample is a keyframe.
+func (b *boxWriter) keys(t *track) {
 	all := true
 	for i := range t.index {
 		all = all && t.sample(i).Key
@@ -53,7 +53,7 @@ func (b *boxes) keys(t *track) {
 		return
 	}
 	b.full("stss", 0, 0, func() {
-		b.before(func() (entries int64) {
+		b.prefixed(func() (entries int64) {
 			for i := range t.index {
 				if t.sample(i).Key {
 					b.u32(uint32(i) + 1)
@@ -66,9 +66,9 @@ func (b *boxes) keys(t *track) {
 }
 
 // chunkTables writes how many samples are in each chunk, their sample entry, and where the chunk is.
-func (f *file) chunkTables(b *boxes, t *track) {
+func (f *file) chunkTables(b *boxWriter, t *track) {
 	b.full("stsc", 0, 0, func() {
-		b.before(func() (entries int64) {
+		b.prefixed(func() (entries int64) {
 			var number uint32
 			var before chunk
 			for _, c := range f.chunks {
@@ -86,11 +86,11 @@ func (f *file) chunkTables(b *boxes, t *track) {
 		})
 	})
 	kind, v := "stco", uint8(0)
-	if f.far {
+	if f.largeOffsets {
 		kind, v = "co64", 1
 	}
 	b.full(kind, 0, 0, func() {
-		b.before(func() (entries int64) {
+		b.prefixed(func() (entries int64) {
 			for _, c := range f.chunks {
 				if c.track != t {
 					continue
@@ -103,9 +103,10 @@ func (f *file) chunkTables(b *boxes, t *track) {
 	})
 }
 
-// roll says how many packets a decoder needs before what it makes is right: those of 80 ms.
-// Encapsulation of Opus in ISO Base Media File Format, section 4.3.6.
-func (b *boxes) roll(t *track) {
+// roll writes the roll recovery group: the number of packets that cover the 80 ms a
+// decoder needs to converge (Encapsulation of Opus in ISO Base Media File Format,
+// section 4.3.6).
+func (b *boxWriter) roll(t *track) {
 	shortest := t.last
 	for i := range t.index {
 		shortest = min(shortest, t.duration(i))
@@ -114,7 +115,7 @@ func (b *boxes) roll(t *track) {
 	packets := (ticks(80*time.Millisecond, t.Rate) + shortest - 1) / shortest
 	b.full("sgpd", 1, 0, func() {
 		b.text("roll")
-		b.u32(2, 1) // octets of an entry, entries
+		b.u32(2, 1) // entry size, entry count
 		b.u16(uint16(-min(packets, math.MaxInt16)))
 	})
 	b.full("sbgp", 0, 0, func() {

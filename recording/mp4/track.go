@@ -15,20 +15,20 @@ type track struct {
 	frames.Track
 	number int // index in Movie.Tracks, for errors
 	all    []frames.Sample
-	index  []uint32 // of the track's own in all, in decoding order
+	index  []uint32 // indexes of the track's samples in all, in decoding order
 
 	entries []*frames.Track // its sample entries; Width and Height of Track are those of the track header
 	uses    []entryUse      // in order; the first is from sample 0
 
-	begin int64 // when the first is shown, on the clock of the movie
-	// shown and decoded are ticks since the first picture. Where pictures are shown in the
-	// order in which they are decoded, both are one slice.
-	shown, decoded []int64
-	delay          int64 // ticks from decoding to showing that no picture comes too late
-	last           int64 // duration of the last sample
+	begin int64 // presentation time of the first sample, in the movie's timescale
+	// pts and dts are presentation and decoding times in ticks from the first frame.
+	// They share one slice if frames are not reordered.
+	pts, dts []int64
+	delay    int64 // smallest offset that keeps each pts at or after its dts, in ticks
+	last     int64 // duration of the last sample
 }
 
-// sample is the i-th of the track in decoding order.
+// sample returns the track's ith sample in decoding order.
 func (t *track) sample(i int) *frames.Sample { return &t.all[t.index[i]] }
 
 // split finds the samples of each track. Tracks without any are left out.
@@ -53,7 +53,7 @@ func split(m *frames.Movie) ([]*track, error) {
 		return nil, fmt.Errorf("mp4: a movie without samples")
 	}
 	for _, t := range tracks {
-		if err := t.time(); err != nil {
+		if err := t.setTimes(); err != nil {
 			return nil, err
 		}
 		if err := t.findEntries(m.Changes); err != nil {
@@ -74,16 +74,16 @@ func check(m *frames.Movie, i int) error {
 		return fmt.Errorf("mp4: sample %d: no source %d", i, s.Source)
 	case s.Offset < 0 || s.Offset > math.MaxInt64-int64(s.Size):
 		return fmt.Errorf("mp4: sample %d: no offset %d", i, s.Offset)
-	case s.Time < 0 || s.Time > longest:
-		return fmt.Errorf("mp4: sample %d: its time %v is not between 0 and %v", i, s.Time, longest)
+	case s.Time < 0 || s.Time > maxDuration:
+		return fmt.Errorf("mp4: sample %d: its time %v is not between 0 and %v", i, s.Time, maxDuration)
 	}
 	return nil
 }
 
-// time puts the samples on the track's clock. It counts from the first picture, so that what is
-// steady stays so whenever the track begins.
-func (t *track) time() error {
-	if t.Rate == 0 || t.Rate > fastest {
+// setTimes converts the sample times to the track's clock. It counts from the first
+// frame, so that a constant frame rate stays constant wherever the track begins.
+func (t *track) setTimes() error {
+	if t.Rate == 0 || t.Rate > maxRate {
 		return fmt.Errorf("mp4: track %d: a clock of %d Hz", t.number, t.Rate)
 	}
 	order := make([]uint32, len(t.index))
@@ -93,43 +93,44 @@ func (t *track) time() error {
 	slices.SortStableFunc(order, func(a, b uint32) int { return cmp.Compare(t.sample(int(a)).Time, t.sample(int(b)).Time) })
 	first := t.sample(int(order[0])).Time
 	t.begin = ticks(first, movieRate)
-	t.shown = make([]int64, len(order))
-	t.decoded = t.shown
+	t.pts = make([]int64, len(order))
+	t.dts = t.pts
 	if !slices.IsSorted(order) {
-		t.decoded = make([]int64, len(order))
+		t.dts = make([]int64, len(order))
 	}
 	for !t.place(order, first) {
 		t.Rate /= 2 // at 90 kHz, for a pause of more than 6.6 hours
 	}
-	t.last = t.usual()
+	t.last = t.typicalDuration()
 	return nil
 }
 
-// place gives each sample a tick of its own, going through them in presentation order. The n-th
-// picture is decoded when the n-th is shown: so steady pictures are steady here, too. It is false
-// if a duration or a composition offset needs more than 31 bits: players read them as signed.
+// place gives each sample a distinct tick, in presentation order. The nth decoding time
+// equals the nth presentation time, which preserves a constant frame rate. place
+// returns false if a duration or a composition offset needs more than 31 bits, because
+// players read them as signed.
 func (t *track) place(order []uint32, first time.Duration) bool {
 	var step, ahead int64
 	last := int64(-1)
 	for n, i := range order {
 		at := max(ticks(t.sample(int(i)).Time-first, t.Rate), last+1)
-		t.shown[i], t.decoded[n] = at, at
+		t.pts[i], t.dts[n] = at, at
 		step, last = max(step, at-last), at
 	}
 	t.delay = 0
-	for i, d := range t.decoded {
-		t.delay, ahead = max(t.delay, d-t.shown[i]), max(ahead, t.shown[i]-d)
+	for i, d := range t.dts {
+		t.delay, ahead = max(t.delay, d-t.pts[i]), max(ahead, t.pts[i]-d)
 	}
 	return max(step, t.delay+ahead) <= math.MaxInt32
 }
 
-// usual is the median of the last few durations: what the last sample may be thought to last.
-// A single one lasts as a packet of Opus does.
-func (t *track) usual() int64 {
-	end := len(t.decoded)
+// typicalDuration estimates the duration of the last sample as the median of the
+// preceding few. A single sample gets 20 ms, like an Opus packet.
+func (t *track) typicalDuration() int64 {
+	end := len(t.dts)
 	var recent []int64
 	for i := max(1, end-9); i < end; i++ {
-		recent = append(recent, t.decoded[i]-t.decoded[i-1])
+		recent = append(recent, t.dts[i]-t.dts[i-1])
 	}
 	if len(recent) == 0 {
 		return max(1, ticks(20*time.Millisecond, t.Rate))
@@ -138,24 +139,24 @@ func (t *track) usual() int64 {
 	return recent[len(recent)/2]
 }
 
-// length is how long the track is shown, in ticks of its own.
-func (t *track) length() int64 { return t.decoded[len(t.decoded)-1] + t.last }
+// length returns the duration of the track in its own ticks.
+func (t *track) length() int64 { return t.dts[len(t.dts)-1] + t.last }
 
-// end is when the track is over, on the clock of the movie.
-func (t *track) end() int64 { return t.begin + t.played() }
+// end returns the end time of the track in the movie's timescale.
+func (t *track) end() int64 { return t.begin + t.movieLength() }
 
-// played is length on the clock of the movie. It is rounded up: players leave out what a
-// track has after that.
-func (t *track) played() int64 {
+// movieLength returns length in the movie's timescale. It rounds up, because players
+// drop any samples beyond it.
+func (t *track) movieLength() int64 {
 	rate := int64(t.Rate)
 	n := t.length()
 	return n/rate*movieRate + (n%rate*movieRate+rate-1)/rate
 }
 
-// duration is that of the i-th sample, in ticks.
+// duration returns the duration of sample i in ticks.
 func (t *track) duration(i int) int64 {
-	if i == len(t.decoded)-1 {
+	if i == len(t.dts)-1 {
 		return t.last
 	}
-	return t.decoded[i+1] - t.decoded[i]
+	return t.dts[i+1] - t.dts[i]
 }

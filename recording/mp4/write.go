@@ -9,21 +9,21 @@ import (
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
-// file is what is known of a file before the first octet is written.
+// file is the layout of a file, computed before anything is written.
 type file struct {
-	created time.Time
-	tracks  []*track
-	chunks  []chunk
-	data    int64 // octets of all samples
-	start   int64 // of the data, in the file
-	far     bool  // places in the file need 64 bits
-	boxes   boxes
+	created      time.Time
+	tracks       []*track
+	chunks       []chunk
+	data         int64 // total bytes of the samples
+	start        int64 // file offset of the sample data
+	largeOffsets bool  // chunk offsets need 64 bits
+	boxes        boxWriter
 }
 
-// Write writes a whole file, front to back: first the tables of all samples, then the data, which
-// is read from m.Sources when its turn comes. Tracks without samples are left out. VP8 has no place
-// in MP4. Besides the samples of m it needs less memory than they do. For video that begins
-// late, see [frames.Movie.WithEarlyPictures].
+// Write writes a movie sequentially: first the sample tables, then the data, which it
+// reads from m.Sources as needed. Tracks without samples are omitted. MP4 cannot hold
+// VP8. Write allocates less memory than m.Samples occupies. For video that begins late,
+// see [frames.Movie.WithEarlyPictures].
 func Write(w io.Writer, m *frames.Movie) error {
 	f, err := plan(m.WithEarlyPictures())
 	if err != nil {
@@ -47,7 +47,7 @@ func Write(w io.Writer, m *frames.Movie) error {
 	return nil
 }
 
-// plan lays out a file and measures what stands before the data.
+// plan lays out a file and measures the boxes that precede the data.
 func plan(m *frames.Movie) (*file, error) {
 	tracks, err := split(m)
 	if err != nil {
@@ -57,7 +57,7 @@ func plan(m *frames.Movie) (*file, error) {
 	f.chunks, f.data = interleave(tracks)
 	f.measure()
 	if f.end() > maxUint32 {
-		f.far = true // and the tables of places are longer
+		f.largeOffsets = true // this enlarges the offset tables
 		f.measure()
 	}
 	if f.start > maxUint32 {
@@ -67,16 +67,16 @@ func plan(m *frames.Movie) (*file, error) {
 }
 
 func (f *file) measure() {
-	f.boxes = boxes{}
+	f.boxes = boxWriter{}
 	f.head(&f.boxes)
 	f.start = f.boxes.written
 }
 
-// end is the size of the file.
+// end returns the size of the file.
 func (f *file) end() int64 { return f.start + f.data }
 
-// head writes all that stands before the data.
-func (f *file) head(b *boxes) {
+// head writes everything that precedes the sample data.
+func (f *file) head(b *boxWriter) {
 	f.brands(b)
 	f.moov(b)
 	if size := f.data + 8; size <= maxUint32 {
@@ -84,7 +84,7 @@ func (f *file) head(b *boxes) {
 		b.text("mdat")
 		return
 	}
-	b.u32(1) // the size comes later, with 64 bits
+	b.u32(1) // a 64-bit size follows the type
 	b.text("mdat")
 	b.u64(uint64(f.data) + 16)
 }

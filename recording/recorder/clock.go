@@ -8,44 +8,47 @@ import (
 )
 
 const (
-	// maxJump is how far timestamps may part from arrivals between two frames. More is not
-	// the network's doing: the publisher has begun to count anew.
+	// maxJump is the largest difference between the timestamp step and the arrival step
+	// of two frames. The network cannot cause more, so the publisher must have reset
+	// its timestamps.
 	maxJump = 10 * time.Second
-	// maxBack is how far they may go back, as they do where pictures are reordered.
+	// maxBack is how far timestamps may go backwards, as they do when frames are
+	// reordered.
 	maxBack = time.Second
 )
 
-// clock makes one unbroken count of a stream's timestamps, over wraps and jumps.
+// clock converts a stream's RTP timestamps to a continuous count, across wraparounds
+// and jumps.
 type clock struct {
 	rate uint32 // Hz
 
-	// Of the newest frame:
-	wire    uint32    // its timestamp as it was sent
-	count   int64     // and as it is recorded
-	arrived time.Time // zero: there was none
+	// The newest frame:
+	wire    uint32    // timestamp as sent
+	count   int64     // timestamp as recorded
+	arrived time.Time // zero before the first frame
 }
 
-// place returns the count for the timestamp of the next frame.
-func (c *clock) place(timestamp uint32, arrived time.Time) int64 {
-	step, gone := int64(int32(timestamp-c.wire)), arrived.Sub(c.arrived)
-	switch said := spool.Ticks(step, c.rate); {
+// extend returns the continuous count for the timestamp of the next frame.
+func (c *clock) extend(timestamp uint32, arrived time.Time) int64 {
+	step, elapsed := int64(int32(timestamp-c.wire)), arrived.Sub(c.arrived)
+	switch mediaStep := spool.Ticks(step, c.rate); {
 	case c.arrived.IsZero():
 		step = int64(timestamp)
-	case said < -maxBack || (said-gone).Abs() > maxJump:
-		step = c.ticks(max(gone, time.Millisecond))
+	case mediaStep < -maxBack || (mediaStep-elapsed).Abs() > maxJump:
+		step = c.ticks(max(elapsed, time.Millisecond))
 	}
 	c.wire, c.count, c.arrived = timestamp, c.count+step, arrived
 	return c.count
 }
 
-// sync says which count belongs to now. Right after a jump the track may still go by the
-// old timestamps: then the arrival of the newest frame is all there is.
+// sync returns the sync point for now. Right after a jump the track may still use the
+// old timestamps, so sync falls back to the arrival time of the newest frame.
 func (c *clock) sync(track *sfu.Track, now time.Time) spool.Sync {
 	timestamp, reported, ok := track.Moment(now)
-	ahead, gone := int64(int32(timestamp-c.wire)), now.Sub(c.arrived)
-	delay := spool.Ticks(ahead, c.rate) - gone
+	ahead, elapsed := int64(int32(timestamp-c.wire)), now.Sub(c.arrived)
+	delay := spool.Ticks(ahead, c.rate) - elapsed
 	if !ok || delay.Abs() > maxJump {
-		return spool.Sync{Clock: c.count + c.ticks(gone), Wire: c.wire + uint32(c.ticks(gone))}
+		return spool.Sync{Clock: c.count + c.ticks(elapsed), Wire: c.wire + uint32(c.ticks(elapsed))}
 	}
 	return spool.Sync{Clock: c.count + ahead, Wire: timestamp, Delay: delay, Reported: reported}
 }

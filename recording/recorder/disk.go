@@ -12,49 +12,50 @@ import (
 )
 
 const (
-	// syncEvery is how often what was written is made to outlast a loss of power.
-	syncEvery = time.Second
-	// maxBehind is how many bytes may wait for the disk: 100 s of 2.5 Mbit/s. Frames that
-	// come then are dropped.
-	maxBehind = 32 << 20
-	// maxJobs bounds the notes about that. A disk that is so far behind counts as broken.
+	// syncInterval is how often written data is synced to disk.
+	syncInterval = time.Second
+	// maxBacklog is how many bytes may wait to be written: 100 s at 2.5 Mbit/s. Further
+	// frames are dropped.
+	maxBacklog = 32 << 20
+	// maxJobs limits the queue, which still grows by the notes about dropped frames. A
+	// disk that falls this far behind is treated as failed.
 	maxJobs = 1 << 14
 )
 
 var errHung = errors.New("recorder: the disk takes nothing any more")
 
-// job is runs to be written, or without any the end of a writer.
+// job is a request to write runs, or to close the writer if there are none.
 type job struct {
 	writer *spool.Writer
 	runs   []spool.Run
 	size   int64
 }
 
-// disk writes and syncs the spool files of a recorder, which takes as long as it takes.
+// disk writes and syncs a recorder's spool files in the background.
 type disk struct {
-	dir     string
-	leg     int
-	files   int           // begun so far; the writing goroutine's
-	wake    chan struct{} // capacity 1; full: the writing goroutine will look anyway
-	syncs   chan []*os.File
-	working sync.WaitGroup
+	dir   string
+	leg   int
+	files int           // files created so far; owned by the write goroutine
+	wake  chan struct{} // capacity 1; wakes the write goroutine
+	syncs chan []*os.File
+	wg    sync.WaitGroup
 
-	size, waiting atomic.Int64 // bytes of frames: all, and those not written yet
+	size, waiting atomic.Int64 // frame bytes in total, and not yet written
 	frames        atomic.Int64
 
-	mu   sync.Mutex // guards what follows
+	mu   sync.Mutex // guards the fields below
 	jobs []job
-	err  error // the first
+	err  error // the first error
 }
 
 func newDisk(dir string, leg int) *disk {
 	d := &disk{dir: dir, leg: leg, wake: make(chan struct{}, 1), syncs: make(chan []*os.File, 1)}
-	d.working.Go(d.write)
-	d.working.Go(d.sync)
+	d.wg.Go(d.write)
+	d.wg.Go(d.sync)
 	return d
 }
 
-// put does not wait.
+// put queues a job without blocking.
 func (d *disk) put(j job) {
 	for _, run := range j.runs {
 		d.frames.Add(int64(len(run.Units)))
@@ -75,13 +76,14 @@ func (d *disk) put(j job) {
 	}
 }
 
-// behind tells that no more frames may be put for now.
-func (d *disk) behind() bool { return d.waiting.Load() > maxBehind }
+// isBacklogged reports whether frames must be dropped because too many bytes are
+// queued.
+func (d *disk) isBacklogged() bool { return d.waiting.Load() > maxBacklog }
 
-// close waits until all jobs are done, and returns what went wrong first.
+// close waits until all jobs are done and returns the first error.
 func (d *disk) close() error {
 	close(d.wake)
-	d.working.Wait()
+	d.wg.Wait()
 	return d.failure()
 }
 
@@ -91,7 +93,7 @@ func (d *disk) failure() error {
 	return d.err
 }
 
-func (d *disk) note(err error) {
+func (d *disk) setErr(err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.err == nil {
@@ -107,7 +109,7 @@ func (d *disk) nextName() string {
 func (d *disk) write() {
 	defer close(d.syncs)
 	open := make(map[*spool.Writer]bool)
-	tick := time.NewTicker(syncEvery)
+	tick := time.NewTicker(syncInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -115,10 +117,10 @@ func (d *disk) write() {
 			if !ok {
 				return
 			}
-			d.work(open)
+			d.runJobs(open)
 		case <-tick.C:
 			if len(d.syncs) > 0 {
-				continue // the disk is slow: these files get the next turn
+				continue // the disk is slow; sync these files at the next tick
 			}
 			var files []*os.File
 			for w := range open {
@@ -131,8 +133,9 @@ func (d *disk) write() {
 	}
 }
 
-// work does the jobs that wait. After a failure files are only closed, without their end.
-func (d *disk) work(open map[*spool.Writer]bool) {
+// runJobs runs the queued jobs. After a failure it only closes the files, without their
+// end marker.
+func (d *disk) runJobs(open map[*spool.Writer]bool) {
 	d.mu.Lock()
 	jobs := d.jobs
 	d.jobs = nil
@@ -141,13 +144,13 @@ func (d *disk) work(open map[*spool.Writer]bool) {
 		switch {
 		case d.failure() != nil:
 			delete(open, j.writer)
-			d.note(j.writer.Abort())
+			d.setErr(j.writer.Abort())
 		case j.runs == nil:
 			delete(open, j.writer)
-			d.note(j.writer.Close())
+			d.setErr(j.writer.Close())
 		default:
 			open[j.writer] = true
-			d.note(j.writer.Write(j.runs))
+			d.setErr(j.writer.Write(j.runs))
 		}
 		d.waiting.Add(-j.size)
 	}
@@ -158,14 +161,14 @@ func (d *disk) sync() {
 	for files := range d.syncs {
 		known := newest
 		for _, f := range files {
-			if err := f.Sync(); !errors.Is(err, os.ErrClosed) { // who closed it has synced it
-				d.note(err)
+			if err := f.Sync(); !errors.Is(err, os.ErrClosed) { // Close has already synced a closed file
+				d.setErr(err)
 			}
 			newest = max(newest, f.Name())
 		}
 		if newest != known {
-			d.note(spool.SyncDir(d.dir))
+			d.setErr(spool.SyncDir(d.dir))
 		}
 	}
-	d.note(spool.SyncDir(d.dir))
+	d.setErr(spool.SyncDir(d.dir))
 }

@@ -1,11 +1,12 @@
-// Package recorder follows a room and writes what is published there to spool files.
+// Package recorder follows a room and writes its publications to spool files.
 //
-// It takes packets as another node does (sfu.Follow, sfu.Track.Feed), so the packet path
-// does no more for it than append a pointer. A Recorder has three goroutines, each of which
-// may stall without holding up the one before it: the first follows the room and makes
-// frames four times a second, the second writes them, the third syncs. What waits between
-// them is bounded; what does not fit is dropped and noted as a hole.
+// It receives packets in the same way as another node does (sfu.Follow,
+// sfu.Track.Feed), so the packet path only appends a pointer for it. A Recorder has
+// three goroutines: the first follows the room and assembles frames four times a
+// second, the second writes them, and the third syncs the files. Each may stall without
+// blocking the one before it. The queues between them are bounded, and anything dropped
+// is recorded as a hole.
 //
-// Locks: feed.mu is taken under a track's lock, disk.mu under none. Neither is held over
-// anything else.
+// feed.mu is acquired with a track's lock held, and disk.mu with no lock held. No other
+// lock is acquired while either is held.
 package recorder

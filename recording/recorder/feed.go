@@ -7,32 +7,32 @@ import (
 	"github.com/sluicemedia/sluice/sfu"
 )
 
-// Bounds of what waits for the recorder: more than a keyframe cache. Packets beyond them
-// are missed like those that the network lost.
+// Limits on a feed's queue, which is larger than a keyframe cache. Packets beyond them
+// are dropped and appear as network loss.
 const (
-	maxFedBytes = 24 << 20
-	maxFed      = 64 << 10
+	maxFeedBytes = 24 << 20
+	maxFeedItems = 64 << 10
 )
 
-// feed takes the packets of a track. The track writes to it with its lock held, so all
-// that it does is to keep them.
+// feed queues the packets of a track. The track calls it with its lock held, so it does
+// no other work.
 type feed struct {
-	mu      sync.Mutex // guards what follows
-	waiting []fed
+	mu      sync.Mutex // guards the fields below
+	waiting []feedItem
 	size    int
 }
 
-// fed is a packet, or else a break: what follows does not go on from what was.
-type fed struct {
+// feedItem is a packet or, if packet is nil, a discontinuity in the stream.
+type feedItem struct {
 	packet *egress.Packet
-	muted  bool // the break is a mute
+	muted  bool // the discontinuity is a mute
 }
 
 var _ sfu.Output = (*feed)(nil)
 
 // Bind implements sfu.Output.
 func (f *feed) Bind(_ egress.Source, _ egress.Format, backlog []*egress.Packet) {
-	f.keep(fed{})
+	f.enqueue(feedItem{})
 	for _, p := range backlog {
 		f.Write(p)
 	}
@@ -44,18 +44,18 @@ func (f *feed) Join(src egress.Source, format egress.Format, packets []*egress.P
 }
 
 // Write implements sfu.Output.
-func (f *feed) Write(p *egress.Packet) { f.keep(fed{packet: p}) }
+func (f *feed) Write(p *egress.Packet) { f.enqueue(feedItem{packet: p}) }
 
 // Hold implements sfu.Output.
-func (f *feed) Hold() { f.keep(fed{muted: true}) }
+func (f *feed) Hold() { f.enqueue(feedItem{muted: true}) }
 
-// Unbind implements sfu.Output. It comes only when the recorder has asked for it.
+// Unbind implements sfu.Output. It is only called at the recorder's request.
 func (*feed) Unbind(egress.Source) {}
 
-func (f *feed) keep(e fed) {
+func (f *feed) enqueue(e feedItem) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.size > maxFedBytes || len(f.waiting) >= maxFed {
+	if f.size > maxFeedBytes || len(f.waiting) >= maxFeedItems {
 		return
 	}
 	f.waiting = append(f.waiting, e)
@@ -64,10 +64,10 @@ func (f *feed) keep(e fed) {
 	}
 }
 
-// take returns what has come, and keeps spare to put the next in.
-func (f *feed) take(spare []fed) (come []fed) {
+// take returns the queued items and reuses spare as the new queue.
+func (f *feed) take(spare []feedItem) (items []feedItem) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	come, f.waiting, f.size = f.waiting, spare[:0], 0
-	return come
+	items, f.waiting, f.size = f.waiting, spare[:0], 0
+	return items
 }

@@ -10,21 +10,21 @@ import (
 )
 
 const (
-	// holdTime is how long a missing packet is waited for: five retransmission requests at a
-	// round trip of 50 ms. What waits is lost with the process, so together with stepTime it
-	// stays below a second.
-	holdTime = 600 * time.Millisecond
-	// askEvery is how often a keyframe is asked for while one is needed.
-	askEvery = time.Second
-	// keyframeTime is how long a keyframe may take after a mute before the frames until then
-	// count as missing.
-	keyframeTime = 10 * time.Second
-	// startTime is the same for a recording that begins in the middle of a stream: enough for a
-	// publisher to answer the second request.
-	startTime = 2 * askEvery
+	// reorderTimeout is how long to wait for a missing packet: five retransmission
+	// requests at a round-trip time of 50 ms. Waiting packets are lost in a crash, so
+	// its sum with stepInterval stays below a second.
+	reorderTimeout = 600 * time.Millisecond
+	// keyframeRequestInterval is the time between requests while a keyframe is needed.
+	keyframeRequestInterval = time.Second
+	// unmuteKeyframeTimeout is how long a keyframe may take after a mute before the
+	// frames that precede it count as missing.
+	unmuteKeyframeTimeout = 10 * time.Second
+	// firstKeyframeTimeout is the equivalent for a recording that starts mid-stream. It
+	// lets the publisher respond to the second request.
+	firstKeyframeTimeout = 2 * keyframeRequestInterval
 )
 
-// input is one track that is recorded: packets in, runs of frames out. It belongs to the
+// input converts the packets of one track to runs of frames. It is owned by the
 // recorder's goroutine.
 type input struct {
 	r      *Recorder
@@ -32,26 +32,27 @@ type input struct {
 	config frames.Config
 	stop   func()
 	feed   feed
-	spare  []fed
+	spare  []feedItem
 	asm    *frames.Assembler
 	clock  clock
 
-	run       spool.Run    // what is not given to the disk yet
-	began     time.Time    // when the first packet arrived
-	heard     time.Time    // when the last one did
-	restarted time.Time    // when the last break was
-	broken    bool         // no packet has come since
-	midstream bool         // it was on air before the recording began
-	cause     spool.Reason // of the last hole, until a frame comes
-	stale     bool         // frames were dropped for the disk: those before a keyframe are useless
-	asked     time.Time
+	run                 spool.Run    // not yet passed to the disk
+	firstArrival        time.Time    // of the first packet
+	lastArrival         time.Time    // of the latest packet
+	restarted           time.Time    // time of the last discontinuity
+	discontinuous       bool         // no packet has arrived since restarted
+	midstream           bool         // the track was live before the recording started
+	cause               spool.Reason // reason for the last hole; cleared by the next frame
+	stale               bool         // frames were dropped for a slow disk, so drop until the next keyframe
+	lastKeyframeRequest time.Time
 }
 
-// open begins with a track: from a time on, or without one from its last keyframe. frames.ErrCodec.
+// open starts recording a track from the time since, or from its last keyframe if since
+// is zero. It returns frames.ErrCodec for an unsupported codec.
 func (r *Recorder) open(track *sfu.Track, o *sfu.Offer, since, now time.Time) (*input, error) {
 	offer := track.Offer()
 	r.streams++
-	in := &input{r: r, track: track, config: frames.Config{Codec: offer.Codec, Hold: holdTime}, clock: clock{rate: offer.Codec.ClockRate}, asked: now}
+	in := &input{r: r, track: track, config: frames.Config{Codec: offer.Codec, Hold: reorderTimeout}, clock: clock{rate: offer.Codec.ClockRate}, lastKeyframeRequest: now}
 	in.run.Origin = spool.Origin{ID: r.streams, Kind: offer.Kind, SSRC: offer.SSRC, RID: offer.Layer.RID}
 	in.midstream = o.Since.Before(r.cfg.Since)
 	var err error
@@ -63,63 +64,66 @@ func (r *Recorder) open(track *sfu.Track, o *sfu.Offer, since, now time.Time) (*
 		after = track.Before(since)
 	}
 	if offer.Kind == spool.Audio && o.Muted.Audio || offer.Kind == spool.Video && o.Muted.Video {
-		in.miss(spool.Hole{Reason: spool.Muted}, now)
+		in.addHole(spool.Hole{Reason: spool.Muted}, now)
 	}
 	in.stop = track.Feed(&in.feed, after)
 	in.pull(now)
 	return in, nil
 }
 
-// pull makes frames of what has come.
+// pull assembles frames from the queued packets, and requests a keyframe if one is
+// needed.
 func (in *input) pull(now time.Time) {
-	come := in.feed.take(in.spare)
-	for _, e := range come {
+	items := in.feed.take(in.spare)
+	for _, e := range items {
 		if e.packet == nil {
 			in.restart(now)
 			if e.muted {
-				in.miss(spool.Hole{Reason: spool.Muted}, now)
+				in.addHole(spool.Hole{Reason: spool.Muted}, now)
 			}
 			continue
 		}
 		in.push(e.packet)
 	}
-	clear(come)
-	in.spare = come
+	clear(items)
+	in.spare = items
 	for u, ok := in.asm.Next(now); ok; u, ok = in.asm.Next(now) {
 		in.add(u, now)
 	}
-	if (in.asm.NeedKeyframe() || in.stale && !in.r.disk.behind()) && now.Sub(in.asked) >= askEvery {
-		in.asked = now
+	if (in.asm.NeedKeyframe() || in.stale && !in.r.disk.isBacklogged()) && now.Sub(in.lastKeyframeRequest) >= keyframeRequestInterval {
+		in.lastKeyframeRequest = now
 		in.track.RequestKeyframe()
 	}
 }
 
 func (in *input) push(p *egress.Packet) {
 	switch {
-	case in.began.IsZero():
-		in.began = p.Arrived
-	case in.broken && in.cause != spool.Muted && p.Arrived.Sub(in.heard) > holdTime:
-		// So many packets were lost that the track took it for a new numbering.
-		in.miss(spool.Hole{Reason: spool.Loss}, in.heard)
+	case in.firstArrival.IsZero():
+		in.firstArrival = p.Arrived
+	case in.discontinuous && in.cause != spool.Muted && p.Arrived.Sub(in.lastArrival) > reorderTimeout:
+		// So many packets were lost that the track treated it as a sequence number
+		// reset.
+		in.addHole(spool.Hole{Reason: spool.Loss}, in.lastArrival)
 	}
-	in.heard, in.broken = p.Arrived, false
+	in.lastArrival, in.discontinuous = p.Arrived, false
 	in.asm.Push(p)
 }
 
-// restart takes what is left of the packets so far, and begins anew.
+// restart flushes the assembler and replaces it with a new one.
 func (in *input) restart(now time.Time) {
 	in.asm.Flush()
 	for u, ok := in.asm.Next(now); ok; u, ok = in.asm.Next(now) {
-		// The frame that was just arriving lies beyond the end: it is not missing.
+		// A frame that was only partly received lies beyond the end, so it is not a
+		// hole.
 		if cut := u.Data == nil && u.Missing == nil && u.Dropped == 1; !cut {
 			in.add(u, now)
 		}
 	}
-	in.restarted, in.broken = now, true
-	in.asm, _ = frames.New(in.config) // open has seen that it takes the codec
+	in.restarted, in.discontinuous = now, true
+	in.asm, _ = frames.New(in.config) // open has checked the codec
 }
 
-// close ends the input; its run holds the rest.
+// close stops the input and leaves its remaining frames in in.run.
 func (in *input) close(now time.Time) {
 	in.stop()
 	in.pull(now)
@@ -129,16 +133,16 @@ func (in *input) close(now time.Time) {
 func (in *input) add(u frames.Unit, now time.Time) {
 	switch {
 	case u.Missing != nil:
-		in.miss(spool.Hole{Reason: spool.Loss, Packets: u.Missing, Frames: u.Dropped}, now)
+		in.addHole(spool.Hole{Reason: spool.Loss, Packets: u.Missing, Frames: u.Dropped}, now)
 	case u.Dropped == 0:
-	case in.cause == spool.Muted && now.Sub(in.restarted) > keyframeTime:
-		in.miss(spool.Hole{Reason: spool.NoKeyframe, Frames: u.Dropped}, in.restarted)
+	case in.cause == spool.Muted && now.Sub(in.restarted) > unmuteKeyframeTimeout:
+		in.addHole(spool.Hole{Reason: spool.NoKeyframe, Frames: u.Dropped}, in.restarted)
 	case in.cause != "": // a loss or a mute lasts until the next keyframe
-		in.miss(spool.Hole{Reason: in.cause, Frames: u.Dropped}, now)
-	case in.midstream && in.run.Track == nil && u.Data != nil && now.Sub(in.restarted) <= startTime:
+		in.addHole(spool.Hole{Reason: in.cause, Frames: u.Dropped}, now)
+	case in.midstream && in.run.Track == nil && u.Data != nil && now.Sub(in.restarted) <= firstKeyframeTimeout:
 		// No keyframe was cached: the video begins with this one.
 	default:
-		in.miss(spool.Hole{Reason: spool.NoKeyframe, Frames: u.Dropped}, now)
+		in.addHole(spool.Hole{Reason: spool.NoKeyframe, Frames: u.Dropped}, now)
 	}
 	if u.Data == nil {
 		return
@@ -146,16 +150,16 @@ func (in *input) add(u frames.Unit, now time.Time) {
 	if in.run.Track == nil {
 		in.run.Track = u.Track
 	}
-	u.Time = in.clock.place(uint32(u.Time), u.Arrived)
-	if in.stale = in.r.disk.behind() || in.stale && !u.Key; in.stale {
-		in.miss(spool.Hole{Reason: spool.Disk, Frames: 1}, now)
+	u.Time = in.clock.extend(uint32(u.Time), u.Arrived)
+	if in.stale = in.r.disk.isBacklogged() || in.stale && !u.Key; in.stale {
+		in.addHole(spool.Hole{Reason: spool.Disk, Frames: 1}, now)
 		return
 	}
 	in.run.Units, in.cause = append(in.run.Units, u), ""
 }
 
-// miss notes a hole before the next frame.
-func (in *input) miss(h spool.Hole, now time.Time) {
+// addHole records a hole before the next frame.
+func (in *input) addHole(h spool.Hole, now time.Time) {
 	h.Before, h.Wall, in.cause = len(in.run.Units), in.r.wall(now), h.Reason
 	if n := len(in.run.Holes); n > 0 {
 		if last := &in.run.Holes[n-1]; last.Before == h.Before && last.Reason == h.Reason {
@@ -166,7 +170,8 @@ func (in *input) miss(h spool.Hole, now time.Time) {
 	in.run.Holes = append(in.run.Holes, h)
 }
 
-// take gives the run away; false: there is nothing in it.
+// take returns the pending run, starts a new one, and reports whether the returned run
+// has any frames or holes.
 func (in *input) take(now time.Time) (spool.Run, bool) {
 	run := in.run
 	if len(run.Units) > 0 {

@@ -9,27 +9,27 @@ import (
 	"github.com/sluicemedia/sluice/sfu"
 )
 
-// publisher records one session, or its audio and one of its layers. It belongs to the
-// recorder's goroutine, its writer to the disk's.
+// publisher records one session, or its audio and one of its layers. It is owned by the
+// recorder's goroutine, except for writer, which the disk's write goroutine owns.
 type publisher struct {
 	r            *Recorder
 	head         spool.Head
 	writer       *spool.Writer
 	audio, video *input
-	next         *input // takes the place of video once it has a frame
-	written      bool   // a frame went to the disk
-	missed       bool   // one that should have did not
+	next         *input // replaces video once it has a frame
+	written      bool   // a frame was passed to the disk
+	missed       bool   // a frame that should have been recorded was lost
 }
 
-// follow takes up the tracks that the session has now.
+// follow updates the inputs to the session's current tracks.
 func (p *publisher) follow(o *sfu.Offer, now time.Time) {
-	audio, video := p.choose(o)
+	audio, video := p.selectTracks(o)
 	if p.next != nil && p.next.track != video {
 		p.next.stop()
 		p.next = nil
 	}
 	if p.video != nil && !slices.Contains(o.Tracks, p.video.track) {
-		p.leave(p.video, now)
+		p.closeInput(p.video, now)
 		p.video, p.next = p.next, nil
 	}
 	switch {
@@ -39,17 +39,18 @@ func (p *publisher) follow(o *sfu.Offer, now time.Time) {
 		p.next = p.open(video, o, p.video.clock.arrived, now)
 	}
 	if p.audio == nil || p.audio.track != audio {
-		p.leave(p.audio, now)
-		since := p.r.cfg.Since // sound from where the picture begins
-		if p.video != nil && !p.video.began.IsZero() && p.video.began.Before(since) {
-			since = p.video.began
+		p.closeInput(p.audio, now)
+		since := p.r.cfg.Since // start the audio where the video starts
+		if p.video != nil && !p.video.firstArrival.IsZero() && p.video.firstArrival.Before(since) {
+			since = p.video.firstArrival
 		}
 		p.audio = p.open(audio, o, since, now)
 	}
 }
 
-// choose picks the tracks to record: of several layers the best that comes, or its own.
-func (p *publisher) choose(o *sfu.Offer) (audio, video *sfu.Track) {
+// selectTracks returns the tracks to record. Among simulcast layers it selects the one
+// named by p.head.RID, or else the best active one.
+func (p *publisher) selectTracks(o *sfu.Offer) (audio, video *sfu.Track) {
 	active := false
 	for _, track := range o.Tracks {
 		switch offer := track.Offer(); {
@@ -63,7 +64,7 @@ func (p *publisher) choose(o *sfu.Offer) (audio, video *sfu.Track) {
 	return audio, video
 }
 
-// open returns nil for no track, and for one that cannot be recorded.
+// open returns an input for track, or nil if track is nil or cannot be recorded.
 func (p *publisher) open(track *sfu.Track, o *sfu.Offer, since, now time.Time) *input {
 	if track == nil {
 		return nil
@@ -75,7 +76,7 @@ func (p *publisher) open(track *sfu.Track, o *sfu.Offer, since, now time.Time) *
 	return in
 }
 
-// step gives the disk what has come.
+// step passes the new frames to the disk.
 func (p *publisher) step(now time.Time) {
 	for _, in := range []*input{p.audio, p.video, p.next} {
 		if in != nil {
@@ -83,16 +84,16 @@ func (p *publisher) step(now time.Time) {
 		}
 	}
 	if p.next != nil && len(p.next.run.Units) > 0 {
-		p.leave(p.video, now)
+		p.closeInput(p.video, now)
 		p.video, p.next = p.next, nil
 	} else if p.next != nil {
-		p.next.run.Holes = nil // the present layer has that time
+		p.next.run.Holes = nil // the current layer covers that time
 	}
 	p.write(now, p.video, p.audio)
 }
 
-// leave ends an input, if there is one, and writes its rest.
-func (p *publisher) leave(in *input, now time.Time) {
+// closeInput closes an input, which may be nil, and writes its remaining frames.
+func (p *publisher) closeInput(in *input, now time.Time) {
 	if in != nil {
 		in.close(now)
 		p.write(now, in)
@@ -116,12 +117,13 @@ func (p *publisher) write(now time.Time, inputs ...*input) {
 	}
 }
 
-// awaitsKeyframe tells whether there is video of which no frame could be made yet.
+// awaitsKeyframe reports whether an unmuted video track has yet to produce its first
+// frame.
 func (p *publisher) awaitsKeyframe() bool {
 	return p.video != nil && p.video.run.Track == nil && p.video.cause != spool.Muted
 }
 
-// end writes all that has come, and has the file closed.
+// end writes the remaining frames and queues the closing of the file.
 func (p *publisher) end(now time.Time) {
 	for _, in := range []*input{p.audio, p.video, p.next} {
 		if in != nil {
@@ -130,7 +132,7 @@ func (p *publisher) end(now time.Time) {
 	}
 	p.write(now, p.video, p.audio)
 	p.r.disk.put(job{writer: p.writer})
-	if p.missed && !p.written { // there is no file that could tell
+	if p.missed && !p.written { // there is no file to record the holes in
 		p.r.omit(fmt.Errorf("%s was on air, but not one frame of it could be recorded", p.head.Publication))
 	}
 }

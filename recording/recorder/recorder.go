@@ -12,70 +12,72 @@ import (
 )
 
 const (
-	// stepTime is how often frames are made and written. It is what a killed process loses.
-	stepTime = 250 * time.Millisecond
-	// layerTime is how long audio waits to learn the names of its publisher's layers, where
-	// each is recorded by itself. The track keeps it for longer than that.
-	layerTime = 2 * time.Second
+	// stepInterval is how often frames are assembled and written. A crash loses the
+	// frames of the current interval.
+	stepInterval = 250 * time.Millisecond
+	// layerTimeout is how long audio waits for the publisher's layer names when each
+	// layer is recorded separately. The track buffers audio for longer than this.
+	layerTimeout = 2 * time.Second
 )
 
-// Cause says why a recording ended.
+// Cause is the reason why a recording ended.
 type Cause string
 
-// The causes.
+// Values of Cause.
 const (
-	Stopped     Cause = "stopped"      // somebody asked for it
-	OffAir      Cause = "off-air"      // nobody published any more
+	Stopped     Cause = "stopped"      // a caller stopped it
+	OffAir      Cause = "off-air"      // no publisher was live for longer than Rejoin
 	RoomEnded   Cause = "room-ended"   // the room was deleted
-	Rotated     Cause = "rotated"      // it was long enough, and another goes on
-	Disk        Cause = "disk"         // the disk was about to be full, or refused
-	Moved       Cause = "moved"        // the room went to another node
-	NodeStopped Cause = "node-stopped" // the node stopped, and no other went on
+	Rotated     Cause = "rotated"      // it reached its maximum length and a new recording continues
+	Disk        Cause = "disk"         // the disk was nearly full, or a write failed
+	Moved       Cause = "moved"        // the room moved to another node
+	NodeStopped Cause = "node-stopped" // the node shut down and no other node took over
 	NodeLost    Cause = "node-lost"    // the node was killed
 )
 
-// Config says what is recorded, and where to.
+// Config configures a Recorder.
 type Config struct {
 	Rooms       *sfu.Rooms
 	Room        string
-	Publication string        // "": all there are and will be
-	AllLayers   bool          // each layer of a simulcast by itself; else the best that comes
-	Since       time.Time     // audio that arrived since then is recorded, too, if it is still there
-	Rejoin      time.Duration // how long to go on while nobody publishes
+	Publication string        // "" means all current and future publications
+	AllLayers   bool          // record each simulcast layer separately instead of the best active one
+	Since       time.Time     // buffered audio that arrived after this time is included
+	Rejoin      time.Duration // how long to keep running without a publisher
 
-	Dir  string // for the spool files; it must be there
+	Dir  string // existing directory for the spool files
 	Node string // see spool.Head
 	Leg  int
 }
 
-// Result is how a Recorder ended.
+// Result describes how a Recorder ended.
 type Result struct {
 	Cause Cause
 	Ended time.Time
-	// Err is what the disk said, or else the first thing that is missing though no spool
-	// file tells of it.
+	// Err is the disk error, if any, or else the first loss of media that no spool file
+	// records.
 	Err error
 }
 
-// Recorder records one room from Start until Stop, or until it ends by itself.
+// Recorder records one room until it is stopped or ends by itself.
 type Recorder struct {
 	cfg      Config
 	epoch    time.Time
 	follower *sfu.Follower
 	disk     *disk
-	stop     chan Cause // capacity 1; full: it was asked before
+	stop     chan Cause // capacity 1; holds the first stop request
 	rolling  chan struct{}
 	done     chan struct{}
-	onAir    atomic.Bool
+	isLive   atomic.Bool
 
-	// Its goroutine's.
+	// Owned by the run goroutine.
 	publishers map[spool.Head]*publisher
-	streams    int       // opened so far
-	live       time.Time // when somebody was last on air
+	streams    int       // number of streams opened so far
+	lastLive   time.Time // when a publisher was last live
 	result     Result
 }
 
-// Start begins to record. Whoever calls it calls Wait. sfu.ErrName, sfu.ErrClosed.
+// Start starts recording. The caller must call Wait. The error matches sfu.ErrName or
+// sfu.ErrClosed if the room cannot be followed.
 func Start(cfg Config) (*Recorder, error) {
 	follower, err := cfg.Rooms.Follow(cfg.Room)
 	if err != nil {
@@ -83,28 +85,29 @@ func Start(cfg Config) (*Recorder, error) {
 	}
 	now := time.Now()
 	r := &Recorder{
-		cfg: cfg, epoch: now, live: now, follower: follower, disk: newDisk(cfg.Dir, cfg.Leg), publishers: make(map[spool.Head]*publisher),
+		cfg: cfg, epoch: now, lastLive: now, follower: follower, disk: newDisk(cfg.Dir, cfg.Leg), publishers: make(map[spool.Head]*publisher),
 		stop: make(chan Cause, 1), rolling: make(chan struct{}), done: make(chan struct{}),
 	}
-	r.look(now)
+	r.reconcile(now)
 	go r.run() // Wait waits for it
 	return r, nil
 }
 
-// Rolling is closed once every picture that is on air is being recorded, or the Recorder
-// has ended: from then on another recorder of the same can end without a gap.
+// Rolling returns a channel that is closed once every live video track is being
+// recorded, or the Recorder has ended. After that, another recorder of the same media
+// can stop without leaving a gap.
 func (r *Recorder) Rolling() <-chan struct{} { return r.rolling }
 
-// Size is how many bytes of media were recorded so far.
+// Size returns the number of media bytes recorded so far.
 func (r *Recorder) Size() int64 { return r.disk.size.Load() }
 
-// Frames is how many those are.
+// Frames returns the number of frames recorded so far.
 func (r *Recorder) Frames() int64 { return r.disk.frames.Load() }
 
-// OnAir tells whether anybody publishes what is recorded.
-func (r *Recorder) OnAir() bool { return r.onAir.Load() }
+// OnAir reports whether any of the recorded publications is live.
+func (r *Recorder) OnAir() bool { return r.isLive.Load() }
 
-// Stop asks the Recorder to end. The first cause counts.
+// Stop asks the Recorder to end and does not wait. Only the first cause is kept.
 func (r *Recorder) Stop(cause Cause) {
 	select {
 	case r.stop <- cause:
@@ -122,13 +125,13 @@ func (r *Recorder) run() {
 	defer close(r.done)
 	roll := sync.OnceFunc(func() { close(r.rolling) })
 	defer roll()
-	step := time.NewTicker(stepTime)
+	step := time.NewTicker(stepInterval)
 	defer step.Stop()
 	for r.result.Cause == "" {
 		select {
 		case r.result.Cause = <-r.stop:
 		case <-r.follower.Changed():
-			r.look(time.Now())
+			r.reconcile(time.Now())
 		case <-step.C:
 			if r.step(time.Now()) {
 				roll()
@@ -145,9 +148,10 @@ func (r *Recorder) run() {
 	}
 }
 
-// step writes what has come and decides whether to end. It tells whether all pictures come.
+// step writes the new frames and decides whether to end. It reports whether every video
+// track is producing frames.
 func (r *Recorder) step(now time.Time) (rolling bool) {
-	r.look(now) // nobody tells of layers that fall silent
+	r.reconcile(now) // there is no notification when a layer becomes inactive
 	rolling = true
 	for _, p := range r.publishers {
 		p.step(now)
@@ -160,22 +164,23 @@ func (r *Recorder) step(now time.Time) (rolling bool) {
 		r.result.Cause = NodeStopped
 	case r.disk.failure() != nil:
 		r.result.Cause = Disk
-	case now.Sub(r.live) > r.cfg.Rejoin:
+	case now.Sub(r.lastLive) > r.cfg.Rejoin:
 		r.result.Cause = OffAir
 	}
 	return rolling
 }
 
-// look takes up who is on air now, and ends the files of those who are not.
-func (r *Recorder) look(now time.Time) {
+// reconcile starts recording the sessions that are live and closes the files of those
+// that are not.
+func (r *Recorder) reconcile(now time.Time) {
 	offers := slices.DeleteFunc(r.follower.Offers(), func(o sfu.Offer) bool {
 		return r.cfg.Publication != "" && o.Publication != r.cfg.Publication
 	})
-	r.onAir.Store(len(offers) > 0)
+	r.isLive.Store(len(offers) > 0)
 	wanted := make(map[spool.Head]*sfu.Offer, len(offers))
 	for i := range offers {
 		o := &offers[i]
-		r.live = now
+		r.lastLive = now
 		for _, rid := range r.layers(o, now) {
 			wanted[spool.Head{Publication: o.Publication, RID: rid, Session: o.Session, Identity: o.Identity, Node: r.cfg.Node, Leg: r.cfg.Leg, Room: r.cfg.Room}] = o
 		}
@@ -194,7 +199,8 @@ func (r *Recorder) look(now time.Time) {
 	}
 }
 
-// layers are those of a session that get files of their own; "" stands for the best.
+// layers returns the RIDs of a session's layers that get their own files. "" stands for
+// the best layer.
 func (r *Recorder) layers(o *sfu.Offer, now time.Time) (rids []string) {
 	if !r.cfg.AllLayers {
 		return []string{""}
@@ -209,20 +215,21 @@ func (r *Recorder) layers(o *sfu.Offer, now time.Time) (rids []string) {
 			rids = append(rids, offer.Layer.RID)
 		}
 	}
-	if len(rids) == 0 && (!o.Video || now.Sub(o.Since) > layerTime) {
+	if len(rids) == 0 && (!o.Video || now.Sub(o.Since) > layerTimeout) {
 		return []string{""}
 	}
 	return rids
 }
 
-// omit notes something that is missing though no spool file will tell.
+// omit records a loss of media that no spool file will show. Only the first is kept.
 func (r *Recorder) omit(err error) {
 	if r.result.Err == nil {
 		r.result.Err = err
 	}
 }
 
-// wall is a time since 1970, from one reading of the wall clock on: that may be set.
+// wall returns t as a duration since the Unix epoch. It adds monotonic time to a single
+// reading of the wall clock, so that clock adjustments have no effect.
 func (r *Recorder) wall(t time.Time) time.Duration {
 	return time.Duration(r.epoch.UnixNano()) + t.Sub(r.epoch)
 }

@@ -75,7 +75,7 @@ func TestDiskFallsBehind(t *testing.T) {
 		r.disk.put(job{writer: slow})
 		send(17 * time.Second)
 		r.Stop(Stopped)
-		if res := r.Wait(); res.Err != nil || waiting > maxBehind+1<<20 {
+		if res := r.Wait(); res.Err != nil || waiting > maxBacklog+1<<20 {
 			t.Fatalf("got %+v; %d bytes waited", res, waiting)
 		}
 		f, err := spool.Read(t.Context(), filepath.Join(dir, spool.Name(0, 1)))
@@ -103,7 +103,7 @@ func TestDiskRefuses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, send := record(t, filepath.Join(t.TempDir(), "none"), 100)
 		send(time.Second)
-		if res := r.Wait(); res.Cause != Disk || !errors.Is(res.Err, os.ErrNotExist) || time.Since(res.Ended) < stepTime {
+		if res := r.Wait(); res.Cause != Disk || !errors.Is(res.Err, os.ErrNotExist) || time.Since(res.Ended) < stepInterval {
 			t.Errorf("got %+v", res)
 		}
 	})
@@ -111,7 +111,7 @@ func TestDiskRefuses(t *testing.T) {
 
 func TestFeedAllocatesNothing(t *testing.T) {
 	var f feed
-	var spare []fed
+	var spare []feedItem
 	p := &egress.Packet{Payload: make([]byte, 1200)}
 	step := func() {
 		for range 100 {
@@ -126,7 +126,7 @@ func TestFeedAllocatesNothing(t *testing.T) {
 }
 
 func TestFeedIsBounded(t *testing.T) {
-	for size, want := range map[int]int{0: maxFed, 1 << 20: maxFedBytes>>20 + 1} {
+	for size, want := range map[int]int{0: maxFeedItems, 1 << 20: maxFeedBytes>>20 + 1} {
 		var f feed
 		p := &egress.Packet{Payload: make([]byte, size)}
 		for range 2 * want {
@@ -141,7 +141,7 @@ func TestFeedIsBounded(t *testing.T) {
 func TestClock(t *testing.T) {
 	c, now := clock{rate: 1000}, time.Unix(1, 0)
 	stamp := uint32(1<<32 - 10)
-	c.place(stamp, now)
+	c.extend(stamp, now)
 	for _, f := range []struct {
 		what       string
 		step       int32
@@ -157,7 +157,7 @@ func TestClock(t *testing.T) {
 	} {
 		before := c.count
 		stamp, now = stamp+uint32(f.step), now.Add(time.Duration(f.gone)*time.Millisecond)
-		if got := c.place(stamp, now) - before; got != f.want {
+		if got := c.extend(stamp, now) - before; got != f.want {
 			t.Errorf("%s: it goes on by %d, want %d", f.what, got, f.want)
 		}
 	}

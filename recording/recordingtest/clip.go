@@ -1,5 +1,5 @@
-// Package recordingtest makes media for tests of recordings, sends it as RTP by a clock that
-// can be wrong in known ways, and has ffmpeg judge the files that come of it.
+// Package recordingtest generates media for recording tests, sends it as RTP with
+// configurable clock errors, and checks the resulting files with ffmpeg.
 package recordingtest
 
 import (
@@ -17,7 +17,7 @@ import (
 	"github.com/pion/webrtc/v4"
 )
 
-// Clip is one second of media, to be sent over and over. Video has 30 frames, of which the
+// Clip is one second of media that is sent in a loop. Video has 30 frames, of which the
 // first is the only keyframe; audio has 50.
 type Clip struct {
 	Codec  webrtc.RTPCodecCapability
@@ -27,7 +27,7 @@ type Clip struct {
 // Picture is the size and the bit rate of video.
 type Picture struct{ Width, Height, Kbps int }
 
-// Sizes that cost little.
+// Sizes that are cheap to encode.
 var (
 	Small = Picture{160, 96, 100}
 	Large = Picture{320, 192, 400}
@@ -45,7 +45,7 @@ var encoders = map[string]string{
 	"G722": "g722 -ar 16000",
 }
 
-// Video encodes a moving picture that flashes white in the middle of the second.
+// Video encodes a moving test pattern that flashes white in the middle of the second.
 func Video(t testing.TB, codec string, p Picture) *Clip {
 	t.Helper()
 	source := fmt.Sprintf("testsrc2=s=%dx%d:r=30,noise=alls=20:allf=t,drawbox=c=white:t=fill:enable='between(n,15,17)'", p.Width, p.Height)
@@ -58,7 +58,7 @@ func Audio(t testing.TB, codec string) *Clip {
 	return encode(t, codec, "aevalsrc='0.8*sin(2*PI*1000*t)*between(t,0.5,0.6)':s=48000", 50)
 }
 
-// Tone is Opus that is never silent.
+// Tone encodes a continuous tone as Opus.
 func Tone(t testing.TB) *Clip {
 	t.Helper()
 	return encode(t, "opus", "sine=f=440:r=48000", 50)
@@ -85,8 +85,8 @@ func encode(t testing.TB, codec, source string, count int, args ...string) *Clip
 	return c
 }
 
-// FakeVideo is H264 or VP8 with true headers, which no decoder takes. It needs no ffmpeg.
-// H264 is Small or else Large.
+// FakeVideo returns H264 or VP8 with valid headers and undecodable data, without
+// running ffmpeg. H264 has the size Large unless p is Small.
 func FakeVideo(codec string, p Picture) *Clip {
 	key, delta := []byte{0, 0, 0, 0x9d, 1, 0x2a, byte(p.Width), byte(p.Width >> 8), byte(p.Height), byte(p.Height >> 8)}, []byte{1, 0, 0}
 	if codec == "H264" {
@@ -105,7 +105,7 @@ func FakeVideo(codec string, p Picture) *Clip {
 	return c
 }
 
-// FakeAudio is the same for Opus.
+// FakeAudio is like FakeVideo for Opus.
 func FakeAudio() *Clip {
 	c := &Clip{Codec: capability("opus")}
 	for n := range 50 {
@@ -124,7 +124,7 @@ func capability(codec string) webrtc.RTPCodecCapability {
 	return webrtc.RTPCodecCapability{MimeType: "video/" + codec, ClockRate: 90000}
 }
 
-// Kind is audio or video.
+// Kind returns "audio" or "video".
 func (c *Clip) Kind() string { return c.Codec.MimeType[:len("audio")] }
 
 func (c *Clip) payloader() rtp.Payloader {

@@ -9,48 +9,49 @@ import (
 	"github.com/pion/rtp"
 )
 
-// Sink takes what a Sender sends.
+// Sink receives the packets and sender reports of a Sender.
 type Sink interface {
 	Packet(p *rtp.Packet)
 	Report(ntp uint64, timestamp uint32)
 }
 
-// Never is when a Sender without sender reports begins with them.
+// Never is the value of Sender.Reports that disables sender reports.
 const Never = time.Duration(math.MaxInt64)
 
-// Sender sends a clip in real time, with a sender report each second. Sequence numbers and
-// timestamps wrap within its first second. Times are those of capture, since an epoch that
-// the senders of a publisher share.
+// Sender sends a clip in real time, with a sender report each second. Sequence numbers
+// and timestamps wrap within its first second. Times are capture times, relative to an
+// epoch that all senders of a publisher share.
 type Sender struct {
 	Clip     *Clip
 	RID      string
-	From, To time.Duration // To 0: until it is stopped
-	Late     time.Duration // from capture to sending
-	Drift    float64       // how much too fast its RTP clock runs: 100e-6
-	Reports  time.Duration // from when there are any
+	From, To time.Duration // a zero To means until it is stopped
+	Late     time.Duration // delay from capture to sending
+	Drift    float64       // relative error of the RTP clock, such as 100e-6
+	Reports  time.Duration // time at which sender reports begin
 
 	// Edit may change each frame before it is sent.
 	Edit func(at time.Duration, f *Frame)
-	// OnRequest is for whoever runs it, to tell of keyframe requests; nil: they are ignored.
+	// OnRequest is called by the code that runs the Sender on a keyframe request. It
+	// may be nil.
 	OnRequest func()
 
 	sent atomic.Int64
 }
 
-// Frame is what a Sender is about to send.
+// Frame is a frame that a Sender is about to send.
 type Frame struct {
-	N      int    // in the clip
-	Data   []byte // nil: nothing is sent
+	N      int    // index in the clip
+	Data   []byte // nil skips the frame
 	Offset uint32 // added to its timestamp, and to that of its report
-	Skip   uint16 // so many sequence numbers are left out before it
+	Skip   uint16 // number of sequence numbers to skip before the frame
 	// Network may lose, repeat and reorder its packets.
 	Network func([]*rtp.Packet) []*rtp.Packet
 }
 
-// Sent counts the frames.
+// Sent returns the number of frames sent.
 func (s *Sender) Sent() int { return int(s.sent.Load()) }
 
-// Run returns at To, or when ctx ends. A machine that was busy is caught up with.
+// Run sends until To or until ctx is done. It catches up if the machine falls behind.
 func (s *Sender) Run(ctx context.Context, epoch time.Time, to Sink) {
 	rate, perSecond := s.Clip.Codec.ClockRate, time.Duration(len(s.Clip.Frames))
 	stamp := func(at time.Duration) uint32 {
@@ -87,7 +88,7 @@ func (s *Sender) Run(ctx context.Context, epoch time.Time, to Sink) {
 		}
 		if f.N == 5 && at >= s.Reports {
 			now := time.Since(epoch)
-			to.Report(uint64((now.Seconds()+1000)*(1<<32)), stamp(now)+f.Offset) // not the time of day: it need not be
+			to.Report(uint64((now.Seconds()+1000)*(1<<32)), stamp(now)+f.Offset) // the NTP time need not be the time of day
 		}
 	}
 }

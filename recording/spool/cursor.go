@@ -2,15 +2,15 @@ package spool
 
 import "time"
 
-// cursor is how far a run is written.
+// cursor tracks how much of a run has been written.
 type cursor struct {
 	*Run
-	track    int // in the file
-	from, to int // the units of the cluster that is being filled
-	holes    int // how many are noted
+	track    int // track index in the file
+	from, to int // Units[from:to] are in the current cluster
+	holes    int // number of holes written
 }
 
-// note describes the units of the present cluster, and leaves them behind.
+// note returns the note for the units in the current cluster and advances past them.
 func (c *cursor) note() runNote {
 	n := runNote{Origin: c.Origin}
 	var before int64

@@ -1,9 +1,12 @@
-// Package spool keeps what a recorder sees in files that survive it.
+// Package spool reads and writes the crash-safe files in which a recorder stores
+// frames.
 //
-// A spool file is Matroska (package matroska) with the frames of one publisher's session.
-// Notes in JSON, one at its head and one in each cluster, say what the container cannot:
-// RTP timestamps, packet numbers, what is missing, and how the tracks' clocks relate to the
-// node's. With them a finished file is made from spool files alone.
+// A spool file is a Matroska file (see package matroska) with the frames of one
+// publisher's session. JSON notes, one in the header and one in each cluster, hold what
+// the container cannot: RTP timestamps, packet numbers, holes, and the mapping from
+// each track's clock to the node's. With them, a finished file can be built from spool
+// files alone.
 //
-// A Writer takes Runs, Read gives back Streams. There are no goroutines and no locks.
+// A Writer writes Runs, and Read returns Streams. The package uses no goroutines or
+// locks.
 package spool

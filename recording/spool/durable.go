@@ -8,8 +8,8 @@ import (
 	"runtime"
 )
 
-// WriteFile makes a file of what write writes. After a crash the name stands for the file
-// that was there before, or for all of the new one.
+// WriteFile atomically replaces the named file with the output of write. After a crash,
+// the file has either its old content or all of the new content.
 func WriteFile(name string, write func(io.Writer) error) error {
 	temporary := name + ".new"
 	f, err := os.OpenFile(temporary, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
@@ -28,10 +28,10 @@ func WriteFile(name string, write func(io.Writer) error) error {
 	return SyncDir(filepath.Dir(name))
 }
 
-// SyncDir makes the names in a directory outlast a loss of power.
+// SyncDir flushes the entries of a directory to disk.
 func SyncDir(dir string) error {
 	if runtime.GOOS == "windows" {
-		return nil // it cannot sync directories; NTFS journals them
+		return nil // Windows cannot sync directories; NTFS journals them
 	}
 	d, err := os.Open(dir)
 	if err != nil {

@@ -6,24 +6,25 @@ import (
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
-// The kinds of tracks.
+// Track kinds.
 const (
 	Audio = "audio"
 	Video = "video"
 )
 
-// Head says whose media a file holds.
+// Head identifies the source of the media in a file.
 type Head struct {
 	Publication string `json:"publication"`
-	RID         string `json:"rid,omitempty"` // the layer, where each is recorded by itself
+	RID         string `json:"rid,omitempty"` // the layer, if layers are recorded separately
 	Session     string `json:"session"`       // the publisher's public id
 	Identity    string `json:"identity,omitempty"`
 	Node        string `json:"node"`
-	Leg         int    `json:"leg"`            // how often the recording has changed its node before
+	Leg         int    `json:"leg"`            // number of times the recording has moved to another node
 	Room        string `json:"room,omitempty"` // identifies the recording's room if its manifest is lost
 }
 
-// Origin names an RTP stream. Its timestamps have one beginning in all files of a leg.
+// Origin identifies an RTP stream. Its timestamps have the same base in all files of a
+// leg.
 type Origin struct {
 	ID   int    `json:"id"` // unique within the leg
 	Kind string `json:"kind"`
@@ -31,69 +32,74 @@ type Origin struct {
 	RID  string `json:"rid,omitempty"`
 }
 
-// Sync ties a stream's clock to the node's. Those with the same Wall were taken at once.
+// Sync maps a stream's clock to the node's clock. Syncs with the same Wall were taken
+// together.
 type Sync struct {
-	Wall  time.Duration `json:"wall"`  // since 1970
-	Clock int64         `json:"clock"` // the RTP timestamp of that moment, counted as those of frames: over wraps and jumps
-	Wire  uint32        `json:"wire"`  // the same as the publisher has it
-	// Delay is how much later than this mapping says the newest frame arrived.
+	Wall  time.Duration `json:"wall"`  // since the Unix epoch
+	Clock int64         `json:"clock"` // RTP timestamp at Wall, extended across wraparounds and jumps like those of frames
+	Wire  uint32        `json:"wire"`  // the same timestamp as the publisher sends it
+	// Delay is how much later the newest frame arrived than this mapping predicts.
 	Delay    time.Duration `json:"delay"`
-	Reported bool          `json:"reported,omitempty"` // by sender reports, not by arrivals
+	Reported bool          `json:"reported,omitempty"` // derived from sender reports rather than arrival times
 }
 
-// Reason says why something is not in a recording.
+// Reason explains why media is absent from a recording.
 type Reason string
 
-// The reasons.
+// Values of Reason.
 const (
 	Muted      Reason = "muted"       // a moderator had muted the track
-	OffAir     Reason = "off-air"     // nobody published
+	OffAir     Reason = "off-air"     // no publisher was live
 	Paused     Reason = "paused"      // the publisher sent nothing
 	Jump       Reason = "jump"        // the publisher's timestamps skipped ahead while frames kept arriving
-	Loss       Reason = "loss"        // packets were lost on their way, for good
-	NoKeyframe Reason = "no-keyframe" // frames came that could not be decoded
-	Disk       Reason = "disk"        // the disk was too slow, or refused
-	Moved      Reason = "moved"       // neither node had it when the room changed its node
+	Loss       Reason = "loss"        // packets were lost and not recovered
+	NoKeyframe Reason = "no-keyframe" // frames arrived but could not be decoded
+	Disk       Reason = "disk"        // the disk was too slow, or a write failed
+	Moved      Reason = "moved"       // neither node recorded it while the room moved
 	Killed     Reason = "killed"      // the node was killed
-	Damaged    Reason = "damaged"     // the disk did not return what was written
+	Damaged    Reason = "damaged"     // the data on disk is corrupt
 )
 
-// Harmless tells that nothing was there to be recorded: the recording is still complete.
+// Harmless reports whether there was nothing to record, so that the recording is still
+// complete.
 func (r Reason) Harmless() bool { return r == Muted || r == OffAir || r == Paused || r == Jump }
 
-// Hole is what is missing at one place of a stream.
+// Hole describes missing media at one position in a stream.
 type Hole struct {
-	Before  int            `json:"before"` // index of the frame after it
+	Before  int            `json:"before"` // index of the next frame
 	Reason  Reason         `json:"reason"`
-	Wall    time.Duration  `json:"wall"`              // when it was noticed, since 1970
-	Packets []frames.Range `json:"packets,omitempty"` // that never came
-	Frames  int            `json:"frames,omitempty"`  // that came and were dropped
+	Wall    time.Duration  `json:"wall"`              // time of detection, since the Unix epoch
+	Packets []frames.Range `json:"packets,omitempty"` // packets that never arrived
+	Frames  int            `json:"frames,omitempty"`  // frames that arrived and were dropped
 }
 
-// Resize is the size that pictures have from a frame on.
+// Resize gives the video size from one frame onwards.
 type Resize struct {
 	From   int `json:"from"` // index of the frame
 	Width  int `json:"width"`
 	Height int `json:"height"`
 }
 
-// clusterNote is about a cluster. The frames of a kind belong to its runs in their order.
+// clusterNote describes a cluster. The frames of each kind are assigned to the runs in
+// order.
 type clusterNote struct {
 	Runs []runNote `json:"runs,omitempty"`
-	Last bool      `json:"last,omitempty"` // its writer ended the file here
+	Last bool      `json:"last,omitempty"` // the writer closed the file after this cluster
 }
 
-// runNote is about the frames of one stream in a cluster; indexes count those.
+// runNote describes the frames of one stream in a cluster. Its indexes are relative to
+// those frames.
 type runNote struct {
 	Origin
 	Sync Sync `json:"sync,omitzero"`
-	// Times are the RTP timestamps: the first as it is, the others as differences.
+	// Times holds the first RTP timestamp, followed by the differences between
+	// timestamps.
 	Times []int64 `json:"times,omitempty"`
 	// Ages are how many milliseconds before Sync.Wall each frame arrived. Older files lack them.
 	Ages    []int64  `json:"ages,omitempty"`
 	First   uint64   `json:"first,omitempty"` // number of the first packet
 	Last    uint64   `json:"last,omitempty"`
-	Packets int64    `json:"packets,omitempty"` // in the frames
+	Packets int64    `json:"packets,omitempty"` // number of packets in the frames
 	Holes   []Hole   `json:"holes,omitempty"`
 	Sizes   []Resize `json:"sizes,omitempty"`
 	Rotated Rotated  `json:"rotated,omitzero"`
@@ -109,14 +115,14 @@ func (r *Rotated) Add(other Rotated) {
 	}
 }
 
-// Ticks is how long n ticks of an RTP clock of rate Hz last.
+// Ticks returns the duration of n ticks of an RTP clock with the given rate in Hz.
 func Ticks(n int64, rate uint32) time.Duration {
 	whole, rest := n/int64(rate), n%int64(rate)
 	return time.Duration(whole)*time.Second + time.Duration(rest)*time.Second/time.Duration(rate)
 }
 
-// Format is what must stay the same within one track of a file: codec and profile. Sizes
-// may change, since keyframes carry them.
+// Format holds the properties that must not change within a track of a file: codec and
+// profile. The size may change, because keyframes carry it.
 type Format struct {
 	Codec   string
 	Profile byte

@@ -17,50 +17,52 @@ import (
 	"github.com/sluicemedia/sluice/recording/matroska"
 )
 
-// ErrUnreadable says that a file is no spool file, or one whose head is damaged.
+// ErrUnreadable means that a file is not a spool file or its header is damaged.
 var ErrUnreadable = errors.New("spool: not a spool file, or damaged at its beginning")
 
-// File is what was found in a spool file.
+// File is the parsed content of a spool file.
 type File struct {
 	Head
 	Name     string
 	Tracks   []frames.Track
-	Streams  []*Stream // in the order in which they begin
+	Streams  []*Stream // in order of first appearance
 	Clusters int
 	Sum      string // head of the hash chain over the clusters, in hexadecimal
-	Whole    bool   // its writer ended it
-	Damages  int    // places at which it is not as it was written; a cut end is none
+	Whole    bool   // the writer closed the file properly
+	Damages  int    // number of corrupt regions; a truncated end does not count
 }
 
-// Stream is what a file has of one RTP stream. It may have holes and no frames.
+// Stream is the part of one RTP stream that a file holds. It may have holes and no
+// frames.
 type Stream struct {
 	Origin
 	Track       *frames.Track // nil without frames
-	Frames      []Frame       // in decoding order; those that damage made useless are left out
+	Frames      []Frame       // in decoding order, without those that damage made undecodable
 	Syncs       []Sync
 	Holes       []Hole
 	Sizes       []Resize
 	Rotated     Rotated
-	First, Last uint64 // numbers of packets
+	First, Last uint64 // packet numbers
 	Packets     int64
 
-	damages int // of the file, as of the stream's last frame
+	damages int // File.Damages at the stream's last frame
 }
 
-// Frame says where in its file a frame is.
+// Frame locates a frame in its file.
 type Frame struct {
-	Time   int64 // RTP timestamp, wraps counted
+	Time   int64 // extended RTP timestamp
 	Offset int64
 	Size   uint32
 	Key    bool
 	// Duration is how long an audio frame lasts. It is 0 for video and for a malformed frame.
 	Duration time.Duration
-	// Arrived is when the frame's last packet arrived, since 1970, or 0 if the file does not say.
+	// Arrived is the arrival time of the frame's last packet, since the Unix epoch, or
+	// 0 if unknown.
 	Arrived time.Duration
 }
 
-// List returns the paths of the spool files in a directory, in the order in which they
-// were begun. A directory that is not there has none.
+// List returns the paths of the spool files in a directory, in order of creation. A
+// directory that does not exist is treated as empty.
 func List(dir string) (names []string, err error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -74,10 +76,11 @@ func List(dir string) (names []string, err error) {
 	return names, nil
 }
 
-// Name is that of the n-th file of a leg.
+// Name returns the name of the nth file of a leg.
 func Name(leg, n int) string { return fmt.Sprintf("%04d-%06d%s", leg, n, Suffix) }
 
-// Gone names a file that is missing before one of a List; "": none is.
+// Gone returns the name of a file that is missing from the numbered sequence in names,
+// a result of List, or "" if there is no gap.
 func Gone(names []string) string {
 	for i, name := range names {
 		var leg, n int
@@ -88,7 +91,8 @@ func Gone(names []string) string {
 	return ""
 }
 
-// Read reads all of a file that is as it was written, also behind damage. ErrUnreadable.
+// Read reads all intact clusters of a file, including those that follow damage. It
+// returns ErrUnreadable if the header is invalid.
 func Read(ctx context.Context, name string) (*File, error) {
 	file, err := os.Open(name)
 	if err != nil {
@@ -102,9 +106,9 @@ func Read(ctx context.Context, name string) (*File, error) {
 	f := &File{Name: name}
 	in, err := matroska.Open(file, info.Size())
 	switch {
-	case info.Size() == 0: // its writer died before the first write
+	case info.Size() == 0: // the process crashed before the first write
 		return f, nil
-	case errors.As(err, new(*matroska.DamageError)), err == nil && !f.begin(in.Header()):
+	case errors.As(err, new(*matroska.DamageError)), err == nil && !f.parseHeader(in.Header()):
 		return nil, fmt.Errorf("%w: %s", ErrUnreadable, filepath.Base(name))
 	case err != nil:
 		return nil, err
@@ -117,7 +121,7 @@ func Read(ctx context.Context, name string) (*File, error) {
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
-	f.end()
+	f.addTrailingHoles()
 	return f, nil
 }
 
@@ -133,18 +137,18 @@ func ReadHead(name string) (Head, error) {
 		return Head{}, fmt.Errorf("spool: %w", err)
 	}
 	var f File
-	if in, err := matroska.Open(file, info.Size()); err != nil || !f.begin(in.Header()) {
+	if in, err := matroska.Open(file, info.Size()); err != nil || !f.parseHeader(in.Header()) {
 		return Head{}, errors.Join(ErrUnreadable, err)
 	}
 	return f.Head, nil
 }
 
-func (f *File) begin(h matroska.Header) bool {
+func (f *File) parseHeader(h matroska.Header) bool {
 	f.Tracks = h.Tracks
 	return json.Unmarshal(h.Note, &f.Head) == nil && !slices.ContainsFunc(h.Tracks, func(t frames.Track) bool { return t.Rate == 0 })
 }
 
-// next reads a cluster, or passes over damage; io.EOF: nothing more can be read.
+// next reads a cluster or skips damage. It returns io.EOF if nothing more can be read.
 func (f *File) next(in *matroska.Reader) error {
 	cluster, err := in.Next()
 	if _, damaged := errors.AsType[*matroska.DamageError](err); damaged {
@@ -165,7 +169,7 @@ func (f *File) next(in *matroska.Reader) error {
 	return nil
 }
 
-// add takes a cluster; false: its note does not fit its frames.
+// add adds a cluster and reports whether its note is consistent with its frames.
 func (f *File) add(c *matroska.Part) bool {
 	var note clusterNote
 	if json.Unmarshal(c.Note, &note) != nil {
@@ -207,7 +211,7 @@ func (f *File) stream(o Origin) *Stream {
 	return s
 }
 
-// last is the stream of a kind that began last, nil: there is none.
+// last returns the most recently started stream of a kind, or nil.
 func (f *File) last(kind string) *Stream {
 	for _, s := range slices.Backward(f.Streams) {
 		if s.Kind == kind {
@@ -217,8 +221,8 @@ func (f *File) last(kind string) *Stream {
 	return nil
 }
 
-// end notes damage behind which a track has no frame any more.
-func (f *File) end() {
+// addTrailingHoles adds a hole to each track that has no frame after the last damage.
+func (f *File) addTrailingHoles() {
 	for _, t := range f.Tracks {
 		if s := f.last(t.Kind); s != nil && s.damages < f.Damages {
 			s.Holes = append(s.Holes, Hole{Before: len(s.Frames), Reason: Damaged})
@@ -226,7 +230,7 @@ func (f *File) end() {
 	}
 }
 
-// add appends a run. After damage the stream goes on with a keyframe.
+// add appends a run. After damage, it skips frames until the next keyframe.
 func (s *Stream) add(n *runNote, stored []matroska.Stored, damages int) {
 	base, skipped := len(s.Frames), 0
 	var timestamp int64

@@ -12,47 +12,49 @@ import (
 	"github.com/sluicemedia/sluice/recording/matroska"
 )
 
-// Suffix ends the names of spool files.
+// Suffix is the file name extension of spool files.
 const Suffix = ".mkv"
 
-// Bounds of a cluster. Most are far below them: each Write makes one.
+// Limits on a cluster. Most clusters are far smaller, because each Write starts a new
+// one.
 const (
 	clusterSpan  = time.Second
 	clusterBytes = 4 << 20
 )
 
-// Run is what has come of one stream since the last Write.
+// Run holds the frames and holes of one stream since the previous Write.
 type Run struct {
 	Origin
-	Track *frames.Track // as of the stream's first frame; nil: there was none yet
+	Track *frames.Track // as of the stream's first frame; nil before that
 	Sync  Sync          // set when there are Units
-	// Synced is the moment of Sync.Wall on the clock of the Units' Arrived. Zero: arrivals are not noted.
+	// Synced is the time of Sync.Wall on the clock of the Units' Arrived. If it is
+	// zero, arrival times are not written.
 	Synced time.Time
-	Units  []frames.Unit // each with a frame; its Track is set where the size changes
-	Holes  []Hole        // in order; Before is an index in Units, or their number
+	Units  []frames.Unit // each has a frame, and a Track if the size changes
+	Holes  []Hole        // in order; Before is an index into Units, or len(Units)
 }
 
-// Writer writes the spool files of one session. It begins another file when a track comes
-// that the present one has no place for. It belongs to one goroutine.
+// Writer writes the spool files of one session. It starts a new file when a track is
+// added or changes its format. It is not safe for concurrent use.
 type Writer struct {
 	head Head
 	name func() string
 
-	file   *os.File // nil: none is open
+	file   *os.File // nil if no file is open
 	out    *matroska.Writer
 	tracks []frames.Track
-	zeros  map[int]time.Duration // by stream: where its timestamp 0 lies, since 1970
-	begin  time.Duration         // of the file, since 1970
+	zeros  map[int]time.Duration // time of timestamp 0 since the Unix epoch, by stream
+	begin  time.Duration         // start of the file, since the Unix epoch
 	newest time.Duration         // time of the last cluster
-	early  []runNote             // holes from before there was a file
+	early  []runNote             // holes that precede the first file
 	dirty  bool
 }
 
-// NewWriter makes a Writer; name gives the path of each file that it begins.
+// NewWriter returns a Writer that calls name for the path of each new file.
 func NewWriter(head Head, name func() string) *Writer { return &Writer{head: head, name: name} }
 
-// Write appends runs, at most one of each kind. What it has written outlives the process;
-// see Unsynced for the machine. After an error only Abort is of use.
+// Write appends runs, at most one of each kind. The data survives a process crash; see
+// Unsynced for power loss. After an error, only Abort may be called.
 func (w *Writer) Write(runs []Run) error {
 	if err := w.prepare(runs); err != nil {
 		return err
@@ -83,8 +85,7 @@ func (w *Writer) Write(runs []Run) error {
 	return nil
 }
 
-// maxEarly bounds the notes that wait for a first frame. They are about the time before
-// the file begins.
+// maxEarly limits the notes that are buffered until the first frame creates the file.
 const maxEarly = 256
 
 // prepare makes sure that the file has a track for each run with frames.
@@ -102,13 +103,13 @@ func (w *Writer) prepare(runs []Run) error {
 	if fits {
 		return nil
 	}
-	// The next file first: syncing this one may take long, and one of them must be
-	// without its end if the process dies meanwhile.
-	before := *w
+	// Create the next file first. Syncing the current one may be slow, and if the
+	// process crashes meanwhile, one of the files must lack its end marker.
+	previous := *w
 	if err := w.create(tracks); err != nil {
 		return err
 	}
-	return before.Close()
+	return previous.Close()
 }
 
 func kindIn(tracks []frames.Track, kind string) int {
@@ -132,7 +133,8 @@ func (w *Writer) create(tracks []frames.Track) error {
 	return nil
 }
 
-// fill takes frames for one cluster, the earliest first, and tells whether any are left.
+// fill collects the frames of one cluster, earliest first, and reports whether any
+// remain.
 func (w *Writer) fill(cursors []cursor) (c matroska.Cluster, more bool) {
 	c.Time = w.newest
 	for size := 0; ; {
@@ -152,8 +154,9 @@ func (w *Writer) fill(cursors []cursor) (c matroska.Cluster, more bool) {
 	}
 }
 
-// earliest is the cursor whose next frame is shown first, and where in the file that is. These
-// times are for players that open a spool file; the finisher goes by the notes.
+// earliest returns the cursor whose next frame has the earliest presentation time, and
+// that time relative to the file. These times are for players that open a spool file;
+// the finisher uses the notes.
 func (w *Writer) earliest(cursors []cursor) (first *cursor, at time.Duration) {
 	for i := range cursors {
 		c := &cursors[i]
@@ -165,8 +168,8 @@ func (w *Writer) earliest(cursors []cursor) (first *cursor, at time.Duration) {
 			zero = c.Sync.Wall - Ticks(c.Sync.Clock, c.Track.Rate)
 			w.zeros[c.ID] = zero
 		}
-		if shown := zero + Ticks(c.Units[c.to].Time, c.Track.Rate); first == nil || shown < at {
-			first, at = c, shown
+		if pts := zero + Ticks(c.Units[c.to].Time, c.Track.Rate); first == nil || pts < at {
+			first, at = c, pts
 		}
 	}
 	if w.begin == 0 {
@@ -183,8 +186,9 @@ func (w *Writer) put(c matroska.Cluster, note clusterNote) (err error) {
 	return w.out.Write(c)
 }
 
-// Unsynced returns the file if it was written to since the last call, else nil. Another
-// goroutine may sync it; os.ErrClosed tells that one that Close has done so.
+// Unsynced returns the file if it was written to since the last call, and nil
+// otherwise. Another goroutine may sync it; os.ErrClosed then means that Close has
+// already done so.
 func (w *Writer) Unsynced() *os.File {
 	if !w.dirty {
 		return nil
@@ -193,7 +197,7 @@ func (w *Writer) Unsynced() *os.File {
 	return w.file
 }
 
-// Close marks the file as whole, syncs and closes it.
+// Close writes the end marker, then syncs and closes the file.
 func (w *Writer) Close() error {
 	if w.file == nil {
 		return nil
@@ -205,7 +209,7 @@ func (w *Writer) Close() error {
 	return errors.Join(err, w.Abort())
 }
 
-// Abort closes the file as it is: readers find that its end is missing.
+// Abort closes the file without an end marker, so readers see it as incomplete.
 func (w *Writer) Abort() error {
 	if w.file == nil {
 		return nil

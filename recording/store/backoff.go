@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// backoff is how long to wait after so many failures in a row. What was refused is
-// tried rarely: somebody has to change something first.
+// backoff returns the delay after a number of consecutive failures. A RefusedError gets
+// the longest delay, because an operator has to fix its cause first.
 func (c *Config) backoff(failures int, err error) time.Duration {
 	wait := c.MaxWait
 	if _, refused := errors.AsType[*RefusedError](err); !refused {
@@ -17,10 +17,10 @@ func (c *Config) backoff(failures int, err error) time.Duration {
 		}
 		wait = min(wait, c.MaxWait)
 	}
-	return wait/2 + rand.N(wait/2+1) //nolint:gosec // spreads load, keeps no secret
+	return wait/2 + rand.N(wait/2+1) //nolint:gosec // jitter needs no secure randomness
 }
 
-// sleep waits, or returns the error of ctx.
+// sleep waits for the given duration. It returns ctx.Err() if ctx is done first.
 func sleep(ctx context.Context, wait time.Duration) error {
 	timer := time.NewTimer(wait)
 	defer timer.Stop()

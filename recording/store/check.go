@@ -12,30 +12,29 @@ import (
 	"github.com/minio/minio-go/v7"
 )
 
-// Check tells whether recordings can be put here, read and deleted, by doing so with
-// a small object. It returns the first thing that stands in the way; a *[RefusedError]
-// says what to do.
+// Check verifies that the store works by writing, reading and deleting a small object.
+// It returns the first failure; a *[RefusedError] includes advice.
 func (s *Store) Check(ctx context.Context) error {
 	name, data := "check-"+rand.Text(), []byte("Sluice tries whether it can write here. This can be deleted.\n")
-	key, file := s.full(name), bytes.NewReader(data)
-	v, err := newSurvey(ctx, file, file.Size(), time.Time{})
+	key, file := s.fullKey(name), bytes.NewReader(data)
+	v, err := newFileSums(ctx, file, file.Size(), time.Time{})
 	if err != nil {
 		return err
 	}
-	upload := &job{Store: s, Upload: Upload{Key: name}, note: &note{survey: *v}}
+	upload := &job{Store: s, Upload: Upload{Key: name}, note: &note{fileSums: *v}}
 	steps := []struct {
-		what string
+		name string
 		do   func() error
 	}{
 		{"look up a missing object", func() error { return s.checkMissing(ctx, name) }},
 		{"put an object", func() error {
-			_, err := upload.inOne(ctx, file)
+			_, err := upload.putSingle(ctx, file)
 			return err
 		}},
 		{"read it", func() error {
-			body, _, _, err := s.core.GetObject(ctx, s.at.bucket, key, minio.GetObjectOptions{})
+			body, _, _, err := s.core.GetObject(ctx, s.loc.bucket, key, minio.GetObjectOptions{})
 			if err != nil {
-				return judge(err)
+				return classifyError(err)
 			}
 			defer body.Close()
 			if got, err := io.ReadAll(io.LimitReader(body, 1024)); err != nil || !bytes.Equal(got, data) {
@@ -44,8 +43,8 @@ func (s *Store) Check(ctx context.Context) error {
 			return nil
 		}},
 		{"list uploads", func() error {
-			_, err := s.core.ListMultipartUploads(ctx, s.at.bucket, key, "", "", "", 1)
-			return judge(err)
+			_, err := s.core.ListMultipartUploads(ctx, s.loc.bucket, key, "", "", "", 1)
+			return classifyError(err)
 		}},
 		{"delete an object", func() error { return s.Delete(ctx, name) }},
 	}
@@ -59,14 +58,14 @@ func (s *Store) Check(ctx context.Context) error {
 			if i > 0 {
 				_ = s.Delete(ctx, name) // the first error is the one to report
 			}
-			return fmt.Errorf("the store at %s, bucket %s: %s: %w", s.at.endpoint.Host, s.at.bucket, step.what, err)
+			return fmt.Errorf("the store at %s, bucket %s: %s: %w", s.loc.endpoint.Host, s.loc.bucket, step.name, err)
 		}
 	}
 	return nil
 }
 
-// checkMissing makes the request with which every upload begins. Without permission to list the
-// bucket, Amazon answers 403 instead of 404.
+// checkMissing sends the request with which every upload begins. Without permission to
+// list the bucket, Amazon returns 403 instead of 404.
 func (s *Store) checkMissing(ctx context.Context, key string) error {
 	_, err := s.stat(ctx, key, minio.StatObjectOptions{})
 	if errors.Is(err, errNoObject) {

@@ -12,36 +12,37 @@ import (
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
 
-// Config says where objects go. [DefaultConfig] sets everything that has a default.
+// Config configures a Store. Start from [DefaultConfig].
 type Config struct {
-	// URL is s3://bucket/prefix, or http(s)://host/bucket/prefix for a server of one's
-	// own. Without a prefix it is "recordings": what is under it belongs to Sluice.
+	// URL is s3://bucket/prefix, or http(s)://host/bucket/prefix for a self-hosted
+	// server. The default prefix is "recordings". Sluice owns everything under the
+	// prefix.
 	URL string
-	// Endpoint is the server of an s3 URL, as http(s)://host. None: Amazon's.
+	// Endpoint is the server of an s3 URL, as http(s)://host. The default is Amazon S3.
 	Endpoint string
-	Region   string // none: the server is asked
-	// AccessKey and SecretKey are the credentials. Neither: see [Open].
+	Region   string // if empty, it is requested from the server
+	// AccessKey and SecretKey are the credentials. If both are empty, see [Open].
 	AccessKey, SecretKey string
-	// CA is a file of PEM certificates that may vouch for the server, beside those of
-	// the system.
+	// CA is a file of PEM certificates that are trusted in addition to the system's.
 	CA  string
-	Log *slog.Logger // none: nothing is logged
+	Log *slog.Logger // nil disables logging
 
-	// MinWait and MaxWait bound the time between tries: it doubles from one to the
-	// other, and is drawn from its upper half.
+	// MinWait and MaxWait limit the retry delay, which doubles from MinWait up to
+	// MaxWait. The actual wait is a random value between half of the delay and all of
+	// it.
 	MinWait, MaxWait time.Duration
-	// Quiet is how long a connection may carry nothing before it is given up.
+	// Quiet is the idle timeout of a connection during a request.
 	Quiet time.Duration
 }
 
-// DefaultConfig has the defaults.
+// DefaultConfig returns a Config with the default timeouts.
 func DefaultConfig() Config {
 	return Config{MinWait: time.Second, MaxWait: 5 * time.Minute, Quiet: 2 * time.Minute}
 }
 
-// Validate tells what cannot work.
+// Validate reports all errors in the configuration.
 func (c *Config) Validate() error {
-	_, err := c.place()
+	_, err := c.parseLocation()
 	if (c.AccessKey == "") != (c.SecretKey == "") {
 		err = errors.Join(err, errors.New("the access key and the secret key must be set together"))
 	}
@@ -56,15 +57,16 @@ const (
 	defaultPrefix = "recordings"
 )
 
-// place is where objects are.
-type place struct {
+// location identifies the server, bucket and prefix of a store.
+type parseLocation struct {
 	endpoint *url.URL
 	bucket   string
-	prefix   string // with a slash at its end
+	prefix   string // ends with a slash
 }
 
-// place reads the URLs. Errors do not repeat them: people put passwords into URLs.
-func (c *Config) place() (p place, err error) {
+// parseLocation parses URL and Endpoint. Its errors do not quote them, because they may
+// contain passwords.
+func (c *Config) parseLocation() (p parseLocation, err error) {
 	u, err := url.Parse(c.URL)
 	if err != nil {
 		return p, errors.New("the URL of the store is malformed")

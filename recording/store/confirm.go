@@ -15,28 +15,28 @@ import (
 	"github.com/minio/minio-go/v7"
 )
 
-// inOne uploads a file of one part, which needs no id and leaves no parts.
-func (j *job) inOne(ctx context.Context, f io.ReaderAt) (Object, error) {
-	md, err := digest(j.note.part(f, 0))
+// putSingle uploads a file that fits in one part, without a multipart upload.
+func (j *job) putSingle(ctx context.Context, f io.ReaderAt) (Object, error) {
+	md, err := md5Sum(j.note.part(f, 0))
 	if err != nil {
 		return Object{}, fileError{err}
 	}
 	if o, err := j.find(ctx, f); !errors.Is(err, errNoObject) {
 		return o, err
 	}
-	j.note.Bare = j.isBare()
+	j.note.Bare = j.omitsChecksums()
 	opts, sum := j.options(), hex.EncodeToString(j.note.SHA256)
 	if !j.note.Bare {
 		opts.UserMetadata["x-amz-checksum-sha256"] = j.note.composite()
 	}
-	_, err = j.core.PutObject(ctx, j.at.bucket, j.full(j.Key), j.note.part(f, 0), j.note.Size, base64.StdEncoding.EncodeToString(md), sum, opts)
+	_, err = j.core.PutObject(ctx, j.loc.bucket, j.fullKey(j.Key), j.note.part(f, 0), j.note.Size, base64.StdEncoding.EncodeToString(md), sum, opts)
 	if err != nil {
-		return Object{}, j.blame(j.without(err), f, 0)
+		return Object{}, j.checkFileChanged(j.fallBackWithoutChecksums(err), f, 0)
 	}
 	return j.confirm(ctx, f)
 }
 
-// confirm compares the object with the file, after the server said that it is there.
+// confirm compares the object with the file after the server has accepted the upload.
 func (j *job) confirm(ctx context.Context, f io.ReaderAt) (Object, error) {
 	o, err := j.find(ctx, f)
 	if errors.Is(err, errNoObject) {
@@ -47,8 +47,8 @@ func (j *job) confirm(ctx context.Context, f io.ReaderAt) (Object, error) {
 	return o, err
 }
 
-// find returns the object if it is that of the file. Another under its key counts as
-// none: it is overwritten.
+// find returns the object if it matches the file. It returns errNoObject if the object
+// is missing or different, in which case it will be overwritten.
 func (j *job) find(ctx context.Context, f io.ReaderAt) (Object, error) {
 	info, err := j.stat(ctx, j.Key, minio.StatObjectOptions{Checksum: true})
 	if err != nil {
@@ -91,13 +91,13 @@ func (j *job) readBack(ctx context.Context) (Object, error) {
 	return j.object(r.ETag, "parts"), nil
 }
 
-// etag returns the ETag that most servers give the file: its MD5, or the MD5 of those of its
-// parts and their number. The ETags that the server returned for the parts are not used, because
-// they describe what it stored.
+// etag returns the ETag that most servers give the file: its MD5, or the MD5 of its
+// parts' MD5s followed by their number. The ETags that the server returned for the
+// parts are not used, because they describe what it stored.
 func (j *job) etag(ctx context.Context, f io.ReaderAt) (string, error) {
 	var sums []byte
 	for n := range j.note.count() {
-		sum, err := digest(j.note.part(f, n))
+		sum, err := md5Sum(j.note.part(f, n))
 		if err = errors.Join(err, ctx.Err()); err != nil {
 			return "", err
 		}
@@ -106,18 +106,18 @@ func (j *job) etag(ctx context.Context, f io.ReaderAt) (string, error) {
 	if j.note.count() == 1 {
 		return hex.EncodeToString(sums), nil
 	}
-	sum, err := digest(bytes.NewReader(sums))
+	sum, err := md5Sum(bytes.NewReader(sums))
 	return hex.EncodeToString(sum) + "-" + strconv.Itoa(j.note.count()), err
 }
 
-// isBare tells whether to omit checksum headers.
-func (j *job) isBare() bool { return j.fallback || j.bare.Load() }
+// omitsChecksums reports whether to omit checksum headers.
+func (j *job) omitsChecksums() bool { return j.fallback || j.bare.Load() }
 
-// without judges a refusal of what went with a checksum: some servers know no such
-// headers and say so. The next try is without them; the hash that is part of the
-// signature, and Content-MD5, remain.
-func (j *job) without(err error) error {
-	err = judge(err)
+// fallBackWithoutChecksums classifies the error of a request. If the server may have
+// rejected its checksum headers, which some do not support, the next attempt omits
+// them. The payload hash in the signature and Content-MD5 still protect the data.
+func (j *job) fallBackWithoutChecksums(err error) error {
+	err = classifyError(err)
 	refused, is := errors.AsType[*RefusedError](err)
 	if j.note.Bare || !is {
 		return err

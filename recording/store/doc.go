@@ -1,14 +1,13 @@
-// Package store brings finished recordings to object storage that speaks S3, and
-// gives them out again.
+// Package store uploads finished recordings to S3-compatible object storage and reads
+// them back.
 //
-// [Store.Put] takes a file there over any number of interruptions: of the network, of
-// the server and of this process. A note beside the file says what was begun, so that
-// whoever comes next goes on from there; what arrived already is not sent again. Each
-// part goes with its SHA-256, by which the server refuses what was changed on the way,
-// and the object is compared with the file once it is whole.
+// [Store.Put] survives any number of network failures, server outages and process
+// restarts. A note next to the file records the upload's progress, so that the next Put
+// resumes it without resending parts. Each part is sent with its SHA-256, which lets
+// the server reject corrupted data, and the completed object is compared with the file.
 //
-// What is kept for how long is decided elsewhere: nothing here deletes by itself.
+// Retention is the caller's job: the package deletes no recordings on its own.
 //
-// Goroutines: none but those of the connections, which [Store.Close] ends. Locks:
-// Store.mu guards the list of what is under way, and is not held over anything.
+// The only goroutines are those of the HTTP connections, which [Store.Close] closes.
+// Store.mu guards the set of active uploads and is never held during I/O.
 package store

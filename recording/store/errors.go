@@ -10,11 +10,11 @@ import (
 	"github.com/minio/minio-go/v7"
 )
 
-// RefusedError is what will stay as it is until somebody changes something: here, or
-// at the server.
+// RefusedError is an error that persists until an operator changes the configuration or
+// the server.
 type RefusedError struct {
-	Code   string // of the server, like AccessDenied; empty: it was not asked
-	Advice string // what to do
+	Code   string // S3 error code, such as AccessDenied; empty if the server sent none
+	Advice string // how to fix it
 	Err    error
 }
 
@@ -38,7 +38,7 @@ var (
 	errDamaged  = errors.New("the server got other bytes than were announced")
 )
 
-// advice has the codes of S3 that people cause, and what to do about them.
+// advice maps the S3 error codes that misconfiguration causes to their remedies.
 var advice = map[string]string{
 	"AccessDenied":                 "the credentials must be allowed to get, put, delete and list objects of the bucket, and to list and abort its multipart uploads",
 	"InvalidAccessKeyId":           "the server does not know the access key",
@@ -51,36 +51,37 @@ var advice = map[string]string{
 	"PermanentRedirect":            "the bucket is in another region, or at another endpoint",
 }
 
-// damaged are the codes that tell of a wrong checksum.
-var damaged = map[string]bool{"BadDigest": true, "XAmzContentSHA256Mismatch": true, "XAmzContentChecksumMismatch": true}
+// checksumCodes holds the S3 error codes for a checksum mismatch.
+var checksumCodes = map[string]bool{"BadDigest": true, "XAmzContentSHA256Mismatch": true, "XAmzContentChecksumMismatch": true}
 
-// later are the statuses below 500 that mean: not now.
-var later = map[int]bool{
+// transientStatus holds the HTTP status codes below 500 that are worth a retry.
+var transientStatus = map[int]bool{
 	http.StatusRequestTimeout: true, http.StatusConflict: true, http.StatusTooEarly: true,
-	http.StatusTooManyRequests: true, 499: true, // nginx: the client has gone
+	http.StatusTooManyRequests: true, 499: true, // nginx: client closed request
 }
 
-// judge tells refusals from what passes by itself, which it returns as it is.
-func judge(err error) error {
-	answer, is := errors.AsType[minio.ErrorResponse](err)
+// classifyError converts an S3 error to one of this package's errors. It returns
+// transient errors unchanged.
+func classifyError(err error) error {
+	resp, is := errors.AsType[minio.ErrorResponse](err)
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	switch {
 	case untrusted:
 		return &RefusedError{Err: err, Advice: "check the server's certificate, or configure the CA that issued it"}
 	case !is:
 		return err
-	case answer.Code == minio.NoSuchKey:
+	case resp.Code == minio.NoSuchKey:
 		return errNoObject
-	case answer.Code == minio.NoSuchUpload:
+	case resp.Code == minio.NoSuchUpload:
 		return errNoUpload
-	case damaged[answer.Code]:
+	case checksumCodes[resp.Code]:
 		return fmt.Errorf("%w: %w", errDamaged, err)
-	case advice[answer.Code] != "":
-		return &RefusedError{Code: answer.Code, Err: err, Advice: advice[answer.Code]}
-	case answer.Code == "ExpiredToken", answer.Code == "RequestTimeout", later[answer.StatusCode]:
+	case advice[resp.Code] != "":
+		return &RefusedError{Code: resp.Code, Err: err, Advice: advice[resp.Code]}
+	case resp.Code == "ExpiredToken", resp.Code == "RequestTimeout", transientStatus[resp.StatusCode]:
 		return err
-	case answer.StatusCode/100 == 4, answer.StatusCode/100 == 3, answer.StatusCode == http.StatusNotImplemented:
-		return &RefusedError{Code: answer.Code, Err: err}
+	case resp.StatusCode/100 == 4, resp.StatusCode/100 == 3, resp.StatusCode == http.StatusNotImplemented:
+		return &RefusedError{Code: resp.Code, Err: err}
 	}
 	return err
 }

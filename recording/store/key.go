@@ -6,19 +6,19 @@ import (
 	"strings"
 )
 
-// maxSegment is the longest a segment of a key may be, in bytes: servers that keep
+// maxSegment is the maximum length of a key segment in bytes. Servers that store
 // objects as files allow 255.
 const maxSegment = 200
 
-// Key is where the file of a recording is put: room/id/name. Each of them is one
-// segment, whatever is in it, and different ones stay different.
+// Key returns the object key room/id/name for a file of a recording. Each argument is
+// escaped to exactly one segment, and distinct arguments yield distinct keys.
 func Key(room, id, name string) string {
 	return segment(room) + "/" + segment(id) + "/" + segment(name)
 }
 
-// segment encodes by percent all but what is safe in files, URLs and object keys
-// alike. A dot at the beginning is encoded, too, so that there is no "..". What
-// is too long is cut, and told apart by a hash.
+// segment percent-encodes every byte that is not safe in file names, URLs and object
+// keys alike. It also encodes a leading dot, which rules out "..". Long text is
+// truncated and made unique with a hash.
 func segment(text string) string {
 	var b strings.Builder
 	for i := range len(text) {

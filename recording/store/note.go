@@ -11,31 +11,31 @@ import (
 	"time"
 )
 
-// NoteSuffix is what a file's name is followed by in the name of its note, which says
-// how far its upload is. Without the note an upload begins anew.
+// NoteSuffix is appended to a file's name to form the name of its note, which records
+// the progress of its upload. Without the note, an upload starts from the beginning.
 const NoteSuffix = ".upload"
 
-// noteDraft is the suffix of a note that is being written.
-const noteDraft = NoteSuffix + "~"
+// noteTempSuffix is the suffix of a note that is being written.
+const noteTempSuffix = NoteSuffix + "~"
 
-// maxNote bounds a note: that of 9,000 parts has 400 kB.
-const maxNote = mebi
+// maxNote limits the size of a note. A note for 9,000 parts has 400 kB.
+const maxNote = mib
 
-// note is what outlives the process that uploads a file.
+// note is the persistent state of an upload.
 type note struct {
 	Version int
-	Target  string // where the object will be; for another place the note is void
-	survey
-	Upload    string    `json:",omitempty"` // the id that the server gave it
-	Bare      bool      `json:",omitempty"` // it was begun without checksum headers
-	Completed time.Time `json:",omitzero"`  // when the server was told to join the parts
+	Target  string // destination of the object; the note is invalid for any other
+	fileSums
+	Upload    string    `json:",omitempty"` // multipart upload ID from the server
+	Bare      bool      `json:",omitempty"` // the upload was started without checksum headers
+	Completed time.Time `json:",omitzero"`  // when completion of the upload was requested
 }
 
 const noteVersion = 1
 
 var errNote = errors.New("the note of the upload contradicts itself")
 
-// parseNote reads a note, which anything may have happened to.
+// parseNote parses and validates a note, which may be corrupt.
 func parseNote(data []byte) (*note, error) {
 	n := new(note)
 	if err := json.Unmarshal(data, n); err != nil {
@@ -47,7 +47,7 @@ func parseNote(data []byte) (*note, error) {
 	return n, nil
 }
 
-// readNote returns the note of a file, an error if there is none to rely on.
+// readNote returns the note of a file, or an error if it is missing or invalid.
 func readNote(file string) (*note, error) {
 	f, err := os.Open(file + NoteSuffix)
 	if err != nil {
@@ -61,24 +61,24 @@ func readNote(file string) (*note, error) {
 	return parseNote(data)
 }
 
-// write replaces the note of a file by rename: there is the old one or the new one.
+// write replaces the note of a file atomically.
 func (n *note) write(file string) error {
 	data, err := json.Marshal(n)
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(file+noteDraft, data, 0o600); err != nil {
-		return errors.Join(err, removed(file+noteDraft))
+	if err := os.WriteFile(file+noteTempSuffix, data, 0o600); err != nil {
+		return errors.Join(err, removeIfExists(file+noteTempSuffix))
 	}
-	return os.Rename(file+noteDraft, file+NoteSuffix)
+	return os.Rename(file+noteTempSuffix, file+NoteSuffix)
 }
 
-// forget removes the note of a file, if there is one.
-func forget(file string) error {
-	return errors.Join(removed(file+noteDraft), removed(file+NoteSuffix))
+// removeNote removes the note of a file, if there is one.
+func removeNote(file string) error {
+	return errors.Join(removeIfExists(file+noteTempSuffix), removeIfExists(file+NoteSuffix))
 }
 
-func removed(file string) error {
+func removeIfExists(file string) error {
 	if err := os.Remove(file); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

@@ -14,7 +14,7 @@ import (
 
 func TestPartSize(t *testing.T) {
 	for _, size := range []int64{0, 1, minPart - 1, minPart, minPart + 1, maxParts * minPart, maxParts*minPart + 1, 1 << 40, 5 << 40} {
-		v := survey{Size: size, Part: partSize(size)}
+		v := fileSums{Size: size, Part: partSize(size)}
 		var sum int64
 		for n := range v.count() {
 			sum += v.length(n)
@@ -37,7 +37,7 @@ func TestLook(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	v, err := look(t.Context(), f)
+	v, err := hashFile(t.Context(), f)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,7 +51,7 @@ func aNote() *note {
 	size := int64(2*minPart + 5)
 	return &note{
 		Version: noteVersion, Target: "host s3://b/k", Upload: "id",
-		survey: survey{Size: size, Changed: time.Unix(1, 2).UTC(), SHA256: make([]byte, 32), Part: partSize(size), Sums: make([]byte, 96)},
+		fileSums: fileSums{Size: size, Changed: time.Unix(1, 2).UTC(), SHA256: make([]byte, 32), Part: partSize(size), Sums: make([]byte, 96)},
 	}
 }
 
@@ -71,7 +71,7 @@ func TestNote(t *testing.T) {
 		t.Errorf("got %+v, %v, want %+v", got, err, want)
 	}
 	for range 2 {
-		if err := forget(file); err != nil {
+		if err := removeNote(file); err != nil {
 			t.Error(err)
 		}
 	}

@@ -17,23 +17,23 @@ import (
 	"github.com/minio/minio-go/v7"
 )
 
-// settle is how long a server that was told to join the parts may be without both the
-// upload and the object.
-const settle = 10 * time.Minute
+// completeTimeout is how long a server may have neither the upload nor the object while
+// it completes a multipart upload.
+const completeTimeout = 10 * time.Minute
 
-var errSettling = errors.New("the server is joining the parts")
+var errCompleting = errors.New("the server is joining the parts")
 
-// inParts uploads what the server has not yet, and has it joined.
-func (j *job) inParts(ctx context.Context, f io.ReaderAt) (Object, error) {
+// putMultipart uploads the parts that the server lacks and completes the upload.
+func (j *job) putMultipart(ctx context.Context, f io.ReaderAt) (Object, error) {
 	if j.note.Upload == "" {
 		if o, err := j.find(ctx, f); !errors.Is(err, errNoObject) {
 			return o, err
 		}
-		if err := j.begin(ctx); err != nil {
+		if err := j.createUpload(ctx); err != nil {
 			return Object{}, err
 		}
 	} else if err := j.resume(ctx, f); errors.Is(err, errNoUpload) {
-		return j.lost(ctx, f)
+		return j.handleMissingUpload(ctx, f)
 	} else if err != nil {
 		return Object{}, err
 	}
@@ -41,30 +41,30 @@ func (j *job) inParts(ctx context.Context, f io.ReaderAt) (Object, error) {
 		if j.etags[n] != "" {
 			continue
 		}
-		if err := j.send(ctx, f, n); err != nil {
+		if err := j.putPart(ctx, f, n); err != nil {
 			return Object{}, err
 		}
 	}
-	if err := j.join(ctx); err != nil {
+	if err := j.complete(ctx); err != nil {
 		return Object{}, err
 	}
 	return j.confirm(ctx, f)
 }
 
-// begin has the server give the upload an id. A process that was killed before it
-// could write down one of these left an upload, of which the key alone is known.
-func (j *job) begin(ctx context.Context) error {
+// createUpload starts a multipart upload. It first aborts earlier uploads of the key,
+// which a process leaves behind if it is killed before it saves the upload ID.
+func (j *job) createUpload(ctx context.Context) error {
 	if err := j.abortEarlier(ctx); err != nil {
 		return err
 	}
-	j.note.Bare, j.note.Completed, j.etags = j.isBare(), time.Time{}, map[int]string{}
+	j.note.Bare, j.note.Completed, j.etags = j.omitsChecksums(), time.Time{}, map[int]string{}
 	opts := j.options()
 	if !j.note.Bare {
 		opts.UserMetadata["x-amz-checksum-algorithm"] = "SHA256"
 	}
-	id, err := j.core.NewMultipartUpload(ctx, j.at.bucket, j.full(j.Key), opts)
+	id, err := j.core.NewMultipartUpload(ctx, j.loc.bucket, j.fullKey(j.Key), opts)
 	if err != nil {
-		return j.without(err)
+		return j.fallBackWithoutChecksums(err)
 	}
 	j.note.Upload = id
 	j.save()
@@ -86,23 +86,22 @@ func (j *job) abortEarlier(ctx context.Context) error {
 
 func (j *job) options() minio.PutObjectOptions {
 	return minio.PutObjectOptions{
-		ContentType: j.Type, DisableContentSha256: true, // it is ours, not one for each chunk
+		ContentType: j.Type, DisableContentSha256: true, // we supply the payload hash instead of signing each chunk
 		UserMetadata: map[string]string{"sha256": hex.EncodeToString(j.note.SHA256)},
 	}
 }
 
-// resume asks what the server has, and believes it only of parts that are those of
-// the file.
+// resume lists the parts on the server and keeps those that match the file.
 func (j *job) resume(ctx context.Context, f io.ReaderAt) error {
 	listed := map[int]string{} // replaces j.etags only once the listing is complete
 	for marker := 0; ; {
-		page, err := j.core.ListObjectParts(ctx, j.at.bucket, j.full(j.Key), j.note.Upload, marker, 1000)
+		page, err := j.core.ListObjectParts(ctx, j.loc.bucket, j.fullKey(j.Key), j.note.Upload, marker, 1000)
 		if err != nil {
-			return judge(err)
+			return classifyError(err)
 		}
 		for _, p := range page.ObjectParts {
 			n, etag := p.PartNumber-1, strings.Trim(p.ETag, `"`)
-			if same, err := j.same(f, n, p, etag == j.etags[n]); err != nil {
+			if same, err := j.partMatches(f, n, p, etag == j.etags[n]); err != nil {
 				return err
 			} else if same {
 				listed[n] = etag
@@ -116,9 +115,10 @@ func (j *job) resume(ctx context.Context, f io.ReaderAt) error {
 	}
 }
 
-// same tells whether a part at the server is that of the file: by the checksum that the
-// server has of it, else because this process sent it, else by its ETag.
-func (j *job) same(f io.ReaderAt, n int, p minio.ObjectPart, sent bool) (bool, error) {
+// partMatches reports whether a part on the server matches the file. It uses the
+// server's checksum if there is one, then whether this process sent the part, then the
+// ETag.
+func (j *job) partMatches(f io.ReaderAt, n int, p minio.ObjectPart, sent bool) (bool, error) {
 	switch {
 	case n < 0 || n >= j.note.count() || p.Size != j.note.length(n) || p.ETag == "":
 		return false, nil
@@ -127,26 +127,26 @@ func (j *job) same(f io.ReaderAt, n int, p minio.ObjectPart, sent bool) (bool, e
 	case sent:
 		return true, nil
 	}
-	sum, err := digest(j.note.part(f, n))
+	sum, err := md5Sum(j.note.part(f, n))
 	if err != nil {
 		return false, fileError{err}
 	}
 	return strings.Trim(p.ETag, `"`) == hex.EncodeToString(sum), nil
 }
 
-// digest is the MD5 that servers check and tell if they know no better.
-func digest(r io.Reader) ([]byte, error) {
+// md5Sum returns the MD5 of r, for Content-MD5 headers and ETags.
+func md5Sum(r io.Reader) ([]byte, error) {
 	h := md5.New() //nolint:gosec // see the import
 	_, err := io.Copy(h, r)
 	return h.Sum(nil), err
 }
 
-// send uploads one part.
-func (j *job) send(ctx context.Context, f io.ReaderAt, n int) error {
+// putPart uploads part n.
+func (j *job) putPart(ctx context.Context, f io.ReaderAt, n int) error {
 	sum := j.note.sum(n)
 	opts := minio.PutObjectPartOptions{Sha256Hex: hex.EncodeToString(sum), DisableContentSha256: true, CustomHeader: http.Header{}}
 	if j.note.Bare {
-		md, err := digest(j.note.part(f, n))
+		md, err := md5Sum(j.note.part(f, n))
 		if err != nil {
 			return fileError{err}
 		}
@@ -154,17 +154,17 @@ func (j *job) send(ctx context.Context, f io.ReaderAt, n int) error {
 	} else {
 		opts.CustomHeader.Set("x-amz-checksum-sha256", base64.StdEncoding.EncodeToString(sum))
 	}
-	part, err := j.core.PutObjectPart(ctx, j.at.bucket, j.full(j.Key), j.note.Upload, n+1, j.note.part(f, n), j.note.length(n), opts)
+	part, err := j.core.PutObjectPart(ctx, j.loc.bucket, j.fullKey(j.Key), j.note.Upload, n+1, j.note.part(f, n), j.note.length(n), opts)
 	if err != nil {
-		return j.blame(j.without(err), f, n)
+		return j.checkFileChanged(j.fallBackWithoutChecksums(err), f, n)
 	}
-	j.etags[n], j.moved = part.ETag, true
+	j.etags[n], j.progressed = part.ETag, true
 	return nil
 }
 
-// blame finds out whether a part was refused because the file is not any more what it
-// was when it was read first.
-func (j *job) blame(err error, f io.ReaderAt, n int) error {
+// checkFileChanged returns ErrChanged if err is a checksum mismatch and part n has
+// changed since the file was hashed. It returns other errors unchanged.
+func (j *job) checkFileChanged(err error, f io.ReaderAt, n int) error {
 	if !errors.Is(err, errDamaged) {
 		return err
 	}
@@ -173,13 +173,13 @@ func (j *job) blame(err error, f io.ReaderAt, n int) error {
 		return fileError{err}
 	}
 	if !bytes.Equal(h.Sum(nil), j.note.sum(n)) {
-		return fileError{errors.Join(fmt.Errorf("%w: part %d", ErrChanged, n+1), forget(j.File))}
+		return fileError{errors.Join(fmt.Errorf("%w: part %d", ErrChanged, n+1), removeNote(j.File))}
 	}
 	return err
 }
 
-// join makes one object of the parts.
-func (j *job) join(ctx context.Context) error {
+// complete asks the server to assemble the parts into the object.
+func (j *job) complete(ctx context.Context) error {
 	parts := make([]minio.CompletePart, j.note.count())
 	for n := range parts {
 		parts[n] = minio.CompletePart{PartNumber: n + 1, ETag: j.etags[n]}
@@ -189,8 +189,8 @@ func (j *job) join(ctx context.Context) error {
 	}
 	j.note.Completed = time.Now()
 	j.save()
-	_, err := j.core.CompleteMultipartUpload(ctx, j.at.bucket, j.full(j.Key), j.note.Upload, parts, minio.PutObjectOptions{})
-	err = judge(err)
+	_, err := j.core.CompleteMultipartUpload(ctx, j.loc.bucket, j.fullKey(j.Key), j.note.Upload, parts, minio.PutObjectOptions{})
+	err = classifyError(err)
 	if errors.Is(err, errDamaged) { // every part was accepted: a quick retry would not help
 		err = &RefusedError{Err: err}
 	}
@@ -203,15 +203,15 @@ func (j *job) join(ctx context.Context) error {
 	return err
 }
 
-// lost decides what to do without the upload: the server joined the parts and nobody
-// noted it, or it gave them up.
-func (j *job) lost(ctx context.Context, f io.ReaderAt) (Object, error) {
+// handleMissingUpload handles an upload that the server no longer knows. Either it was
+// completed and the result was lost, or the server discarded it.
+func (j *job) handleMissingUpload(ctx context.Context, f io.ReaderAt) (Object, error) {
 	o, err := j.find(ctx, f)
 	if !errors.Is(err, errNoObject) {
 		return o, err
 	}
-	if time.Since(j.note.Completed) < settle {
-		return Object{}, errSettling
+	if time.Since(j.note.Completed) < completeTimeout {
+		return Object{}, errCompleting
 	}
 	j.note.Upload = ""
 	j.save()

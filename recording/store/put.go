@@ -9,45 +9,44 @@ import (
 	"time"
 )
 
-// Upload is a finished file that is to become an object.
+// Upload describes a file to upload.
 type Upload struct {
 	Key  string // see [Key]
 	File string
-	Type string // media type; none: application/octet-stream
-	// Trouble, if there is one, is told of each try that failed and when the next one
-	// will be. The error is a *[RefusedError] if somebody has to do something.
+	Type string // media type; the default is application/octet-stream
+	// Trouble, if not nil, is called after each failed attempt with the delay until the
+	// next one. The error is a *[RefusedError] if an operator has to intervene.
 	Trouble func(err error, next time.Duration)
 }
 
-// Object is what became of a file.
+// Object describes an uploaded file.
 type Object struct {
 	Key    string
 	URL    string // s3://bucket/key
 	Size   int64
-	SHA256 string // of the file, in hexadecimal; the object's metadata have it as sha256
+	SHA256 string // of the file, in hexadecimal; also stored in the object's metadata as sha256
 	ETag   string
-	// Proof is by what the object was compared with the file, beside its size: "sha256"
-	// or "md5" as the server told them for the whole, or "parts" if neither
-	// matched and all parts were read back and hashed.
+	// Proof is how the object was verified, in addition to its size: "sha256" or "md5"
+	// if the server's checksum or ETag matched, or "parts" if the object was read back
+	// and hashed.
 	Proof string
 }
 
-// ErrBusy is returned for a key that is being put already.
+// ErrBusy is returned for a key that is already being uploaded.
 var ErrBusy = errors.New("the object is being uploaded already")
 
-// ErrChanged is returned when a file has other bytes than when it was first read,
-// though nobody wrote to it since: the disk may be failing.
+// ErrChanged is returned when a file's content changes during an upload although its
+// size and modification time do not. The disk may be failing.
 var ErrChanged = errors.New("the content of the file changed during the upload")
 
-// fileError is an error on this side, which more tries do not mend.
+// fileError is an error in the local file, which retries cannot fix.
 type fileError struct{ error }
 
 func (e fileError) Unwrap() error { return e.error }
 
-// Put returns once the object is there and equal to the file, or when ctx ends: it
-// tries again as often as it takes. What it began is continued by the next Put of the
-// file, in this process or another, and what is finished already is found to be so.
-// Only an error of the file itself ends it earlier.
+// Put uploads a file and verifies the object. It retries until it succeeds, ctx is
+// done, or the file itself causes an error. The next Put of the same file, in any
+// process, resumes an interrupted upload and detects a completed one.
 func (s *Store) Put(ctx context.Context, u Upload) (Object, error) {
 	if !s.claim(u.Key) {
 		return Object{}, ErrBusy
@@ -55,12 +54,12 @@ func (s *Store) Put(ctx context.Context, u Upload) (Object, error) {
 	defer s.release(u.Key)
 	j := &job{Store: s, Upload: u}
 	for failures := 1; ; failures++ {
-		j.moved = false
-		o, err := j.try(ctx)
-		if _, mine := errors.AsType[fileError](err); err == nil || ctx.Err() != nil || mine {
+		j.progressed = false
+		o, err := j.attempt(ctx)
+		if _, isLocal := errors.AsType[fileError](err); err == nil || ctx.Err() != nil || isLocal {
 			return o, wrap(err, u)
 		}
-		if j.moved {
+		if j.progressed {
 			failures = 1
 		}
 		wait := s.cfg.backoff(failures, err)
@@ -94,8 +93,9 @@ func (s *Store) release(key string) {
 	delete(s.active, key)
 }
 
-// Forget ends an upload for good that no Put is working on: what the server has of it
-// is deleted, and so is the note. The file stays, and an object that is whole.
+// Forget abandons an interrupted upload: it deletes the uploaded parts and the note,
+// but not the file or a completed object. It returns ErrBusy if a Put of the key is
+// running.
 func (s *Store) Forget(ctx context.Context, key, file string) error {
 	if !s.claim(key) {
 		return ErrBusy
@@ -104,29 +104,29 @@ func (s *Store) Forget(ctx context.Context, key, file string) error {
 	if err := s.abort(ctx, key); err != nil {
 		return fmt.Errorf("forget the upload of %s: %w", key, err)
 	}
-	return forget(file)
+	return removeNote(file)
 }
 
-// job is a Put.
+// job is the state of one call to Put.
 type job struct {
 	*Store
 	Upload
-	note  *note
-	etags map[int]string // of parts that the server confirmed to this process
-	moved bool           // this try got something further
+	note       *note
+	etags      map[int]string // of parts that the server confirmed to this process
+	progressed bool           // the current attempt uploaded a part
 
 	fallback bool // a request with checksum headers was rejected
 	stale    bool // an upload of an earlier version of the file has yet to be aborted
 }
 
-// try goes as far as it gets.
-func (j *job) try(ctx context.Context) (Object, error) {
+// attempt makes one attempt to upload the file.
+func (j *job) attempt(ctx context.Context) (Object, error) {
 	f, err := os.Open(j.File)
 	if err != nil {
 		return Object{}, fileError{err}
 	}
 	defer func() { _ = f.Close() }() // it was only read
-	if err := j.read(ctx, f); err != nil {
+	if err := j.loadNote(ctx, f); err != nil {
 		return Object{}, fileError{err}
 	}
 	if j.stale {
@@ -134,9 +134,9 @@ func (j *job) try(ctx context.Context) (Object, error) {
 			return Object{}, err
 		}
 	}
-	send := j.inParts
+	send := j.putMultipart
 	if j.note.count() == 1 {
-		send = j.inOne
+		send = j.putSingle
 	}
 	o, err := send(ctx, f)
 	if err != nil {
@@ -145,39 +145,39 @@ func (j *job) try(ctx context.Context) (Object, error) {
 	if j.fallback {
 		j.bare.Store(true)
 	}
-	if err := forget(j.File); err != nil {
+	if err := removeNote(j.File); err != nil {
 		j.cfg.Log.Warn("note of an upload not removed", "file", j.File, "err", err)
 	}
 	return o, nil
 }
 
-// read makes sure that there is a note which is true of the file.
-func (j *job) read(ctx context.Context, f *os.File) error {
+// loadNote reads the file's note, or creates a new one if it is missing or out of date.
+func (j *job) loadNote(ctx context.Context, f *os.File) error {
 	info, err := f.Stat()
 	if err != nil {
 		return err
 	}
 	if j.note == nil {
-		if n, err := readNote(j.File); err == nil { // else there is none to go on from
+		if n, err := readNote(j.File); err == nil { // otherwise there is nothing to resume
 			j.note = n
 		}
 	}
-	target := j.at.endpoint.Host + " " + j.URL(j.Key)
-	if j.note != nil && j.note.Target == target && j.note.of(info) {
+	target := j.loc.endpoint.Host + " " + j.URL(j.Key)
+	if j.note != nil && j.note.Target == target && j.note.matches(info) {
 		return nil
 	}
-	v, err := look(ctx, f)
+	v, err := hashFile(ctx, f)
 	if err != nil {
 		return err
 	}
 	j.stale = j.stale || j.note != nil && j.note.Upload != ""
-	j.note, j.etags = &note{Version: noteVersion, Target: target, survey: *v}, map[int]string{}
+	j.note, j.etags = &note{Version: noteVersion, Target: target, fileSums: *v}, map[int]string{}
 	j.save()
 	return nil
 }
 
-// save writes the note. An upload goes on without one: it is what makes room on a
-// disk that is full.
+// save writes the note and only logs a failure. The upload must proceed on a full disk,
+// because it frees space.
 func (j *job) save() {
 	if j.note.count() == 1 {
 		return // nothing to continue

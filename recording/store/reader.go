@@ -11,27 +11,27 @@ import (
 	"github.com/minio/minio-go/v7"
 )
 
-// Reader reads an object from anywhere in it, as [net/http.ServeContent] wants it. It
-// is for one goroutine.
+// Reader is a seekable reader of an object, suitable for [net/http.ServeContent]. It is
+// not safe for concurrent use.
 type Reader struct {
 	Size    int64
 	ETag    string // without quotes
 	Type    string
 	ModTime time.Time
 
-	get  func(from, to int64) (io.ReadCloser, error) // both included
-	body io.ReadCloser                               // nil: nothing is asked for
-	at   int64                                       // of the next byte
-	left int64                                       // in body
+	get  func(from, to int64) (io.ReadCloser, error) // the range is inclusive
+	body io.ReadCloser                               // nil if no response is open
+	at   int64                                       // offset of the next byte
+	left int64                                       // bytes remaining in body
 }
 
 const (
-	window  = 8 * mebi // what is asked for at once: who seeks leaves the rest
-	rereads = 3        // tries in a row that brought nothing
+	window          = 8 * mib // bytes per range request; a seek discards the rest
+	maxReadAttempts = 3       // consecutive attempts that return no data
 )
 
-// Open finds an object; ctx bounds the reading, too. If there is none the error is
-// fs.ErrNotExist.
+// Open returns a Reader for an object. Its reads also use ctx. If there is no such
+// object, the error matches fs.ErrNotExist.
 func (s *Store) Open(ctx context.Context, key string) (*Reader, error) {
 	info, err := s.stat(ctx, key, minio.StatObjectOptions{})
 	if err != nil {
@@ -42,9 +42,9 @@ func (s *Store) Open(ctx context.Context, key string) (*Reader, error) {
 		if err := errors.Join(opts.SetRange(from, to), opts.SetMatchETag(info.ETag)); err != nil {
 			return nil, err
 		}
-		body, _, header, err := s.core.GetObject(ctx, s.at.bucket, s.full(key), opts)
+		body, _, header, err := s.core.GetObject(ctx, s.loc.bucket, s.fullKey(key), opts)
 		if err != nil {
-			return nil, judge(err)
+			return nil, classifyError(err)
 		}
 		// RFC 9110 section 14.2: a server may ignore Range and send the whole object.
 		if from > 0 && !strings.HasPrefix(header.Get("Content-Range"), fmt.Sprintf("bytes %d-", from)) {
@@ -56,16 +56,16 @@ func (s *Store) Open(ctx context.Context, key string) (*Reader, error) {
 	return &Reader{Size: info.Size, ETag: info.ETag, Type: info.ContentType, ModTime: info.LastModified, get: get}, nil
 }
 
-// Read asks again for what a broken connection did not bring.
+// Read implements io.Reader. It repeats the request if the connection breaks.
 func (r *Reader) Read(b []byte) (int, error) {
 	if r.at >= r.Size {
 		return 0, io.EOF
 	}
 	var failed error
-	for range rereads {
+	for range maxReadAttempts {
 		n, err := r.read(b)
 		if n > 0 || len(b) == 0 {
-			return n, nil // the error comes again, or does not matter any more
+			return n, nil // the next Read retries after an error
 		}
 		failed = err
 		if _, refused := errors.AsType[*RefusedError](err); refused || errors.Is(err, context.Canceled) {
@@ -103,7 +103,7 @@ func (r *Reader) drop() {
 	}
 }
 
-// Seek only remembers where to read next.
+// Seek implements io.Seeker. It sends no request.
 func (r *Reader) Seek(offset int64, whence int) (int64, error) {
 	switch whence {
 	case io.SeekCurrent:
@@ -121,7 +121,7 @@ func (r *Reader) Seek(offset int64, whence int) (int64, error) {
 	return offset, nil
 }
 
-// Close ends the reading.
+// Close closes the open response, if any.
 func (r *Reader) Close() error {
 	r.drop()
 	return nil

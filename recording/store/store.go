@@ -14,23 +14,23 @@ import (
 	"github.com/minio/minio-go/v7"
 )
 
-// Store is a bucket, or the part of one that is under a prefix. Keys are those of
-// [Key]; the prefix is put before them.
+// Store is a bucket, or the part of one under a prefix. Its methods take keys from
+// [Key] and prepend the prefix.
 type Store struct {
 	cfg    Config
-	at     place
+	loc    parseLocation
 	core   *minio.Core
 	client *http.Transport
 	bare   atomic.Bool // an upload succeeded only without checksum headers
 
-	mu     sync.Mutex          // guards what follows
-	active map[string]struct{} // keys that are being put
+	mu     sync.Mutex          // guards active
+	active map[string]struct{} // keys being uploaded
 }
 
-// Open prepares a store; it asks the server nothing, see [Store.Check]. Without
-// credentials in cfg they come from the environment (AWS_ACCESS_KEY_ID,
-// AWS_SECRET_ACCESS_KEY), from the file that AWS_SHARED_CREDENTIALS_FILE names or
-// ~/.aws/credentials, or, at Amazon, from the role of the machine.
+// Open returns a Store without contacting the server; see [Store.Check]. If cfg has no
+// credentials, they come from the environment (AWS_ACCESS_KEY_ID,
+// AWS_SECRET_ACCESS_KEY), from the file named by AWS_SHARED_CREDENTIALS_FILE or
+// ~/.aws/credentials, or, at Amazon, from the instance role.
 func Open(cfg Config) (*Store, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -41,7 +41,7 @@ func Open(cfg Config) (*Store, error) {
 	for _, v := range cfg.ignoredVariables(os.Getenv) { //nolint:forbidigo // the credentials come from the same environment
 		cfg.Log.Warn("the store of recordings ignores an environment variable", "variable", v.name, "effect", v.effect)
 	}
-	at, err := cfg.place()
+	at, err := cfg.parseLocation()
 	if err != nil {
 		return nil, err
 	}
@@ -55,45 +55,45 @@ func Open(cfg Config) (*Store, error) {
 	}
 	core, err := minio.NewCore(at.endpoint.Host, &minio.Options{
 		Creds: creds, Secure: at.endpoint.Scheme == "https", Transport: transport, Region: cfg.Region,
-		MaxRetries: 1, // who calls knows when to try again
+		MaxRetries: 1, // callers do their own retries
 	})
 	if err != nil {
 		return nil, fmt.Errorf("the store: %w", err)
 	}
-	return &Store{cfg: cfg, at: at, core: core, client: transport, active: map[string]struct{}{}}, nil
+	return &Store{cfg: cfg, loc: at, core: core, client: transport, active: map[string]struct{}{}}, nil
 }
 
-// Close ends what connections are left, once all calls have returned.
+// Close closes the idle connections. Call it after all other calls have returned.
 func (s *Store) Close() { s.client.CloseIdleConnections() }
 
-// full is the key in the bucket.
-func (s *Store) full(key string) string { return s.at.prefix + key }
+// fullKey returns key with the store's prefix.
+func (s *Store) fullKey(key string) string { return s.loc.prefix + key }
 
-// URL says where an object is, as s3://bucket/key: as programs for S3 take it, which
-// decode nothing.
-func (s *Store) URL(key string) string { return "s3://" + s.at.bucket + "/" + s.full(key) }
+// URL returns the address of an object as s3://bucket/key. The key is not escaped
+// further, because S3 tools do not decode it.
+func (s *Store) URL(key string) string { return "s3://" + s.loc.bucket + "/" + s.fullKey(key) }
 
 // stat returns the metadata of an object. A response to HEAD has no body and so no error
 // code: a wrong secret key looks like a missing permission, and a missing bucket like a
 // missing object. A GET of one byte tells them apart.
 func (s *Store) stat(ctx context.Context, key string, opts minio.StatObjectOptions) (minio.ObjectInfo, error) {
-	info, err := s.core.StatObject(ctx, s.at.bucket, s.full(key), opts)
+	info, err := s.core.StatObject(ctx, s.loc.bucket, s.fullKey(key), opts)
 	if minio.ToErrorResponse(err).StatusCode/100 != 4 {
-		return info, judge(err)
+		return info, classifyError(err)
 	}
 	var first minio.GetObjectOptions
 	first.Set("Range", "bytes=0-0")
-	body, _, _, cause := s.core.GetObject(ctx, s.at.bucket, s.full(key), first)
+	body, _, _, cause := s.core.GetObject(ctx, s.loc.bucket, s.fullKey(key), first)
 	if cause != nil {
-		return info, judge(cause)
+		return info, classifyError(cause)
 	}
 	body.Close()
-	return info, judge(err)
+	return info, classifyError(err)
 }
 
-// Delete deletes an object. There being none is no error.
+// Delete deletes an object. A missing object is not an error.
 func (s *Store) Delete(ctx context.Context, key string) error {
-	err := judge(s.core.RemoveObject(ctx, s.at.bucket, s.full(key), minio.RemoveObjectOptions{}))
+	err := classifyError(s.core.RemoveObject(ctx, s.loc.bucket, s.fullKey(key), minio.RemoveObjectOptions{}))
 	if err != nil && !errors.Is(err, errNoObject) {
 		return fmt.Errorf("delete %s: %w", key, err)
 	}

@@ -10,15 +10,15 @@ import (
 	"github.com/minio/minio-go/v7"
 )
 
-// Sweep aborts uploads that began so long ago and that nobody seems to continue, and
-// returns how many. Their parts cost money and are in no list of objects. Other nodes
-// may be uploading to the same place: an age of days is right. MinIO lists uploads of
-// whole keys only, and deletes them by itself after a day.
+// Sweep aborts the multipart uploads that are at least age old and not active in this
+// Store, and returns their number. Their parts incur costs but appear in no object
+// listing. Other nodes may be uploading to the same prefix, so age should be several
+// days. MinIO lists uploads only by exact key, and deletes them itself after a day.
 func (s *Store) Sweep(ctx context.Context, age time.Duration) (int, error) {
-	n, err := s.abortAll(ctx, s.at.prefix, func(u minio.ObjectMultipartInfo) bool {
+	n, err := s.abortAll(ctx, s.loc.prefix, func(u minio.ObjectMultipartInfo) bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		_, active := s.active[u.Key[len(s.at.prefix):]]
+		_, active := s.active[u.Key[len(s.loc.prefix):]]
 		return !active && time.Since(u.Initiated) >= age
 	})
 	if err != nil {
@@ -29,21 +29,21 @@ func (s *Store) Sweep(ctx context.Context, age time.Duration) (int, error) {
 
 // abort deletes the parts of all uploads of a key.
 func (s *Store) abort(ctx context.Context, key string) error {
-	_, err := s.abortAll(ctx, s.full(key), func(u minio.ObjectMultipartInfo) bool { return u.Key == s.full(key) })
+	_, err := s.abortAll(ctx, s.fullKey(key), func(u minio.ObjectMultipartInfo) bool { return u.Key == s.fullKey(key) })
 	return err
 }
 
-func (s *Store) abortAll(ctx context.Context, prefix string, which func(minio.ObjectMultipartInfo) bool) (aborted int, err error) {
+func (s *Store) abortAll(ctx context.Context, prefix string, match func(minio.ObjectMultipartInfo) bool) (aborted int, err error) {
 	for key, id := "", ""; ; {
-		page, err := s.core.ListMultipartUploads(ctx, s.at.bucket, prefix, key, id, "", 1000)
+		page, err := s.core.ListMultipartUploads(ctx, s.loc.bucket, prefix, key, id, "", 1000)
 		if err != nil {
-			return aborted, judge(err)
+			return aborted, classifyError(err)
 		}
 		for _, u := range page.Uploads {
-			if !strings.HasPrefix(u.Key, prefix) || !which(u) {
+			if !strings.HasPrefix(u.Key, prefix) || !match(u) {
 				continue
 			}
-			err := judge(s.core.AbortMultipartUpload(ctx, s.at.bucket, u.Key, u.UploadID))
+			err := classifyError(s.core.AbortMultipartUpload(ctx, s.loc.bucket, u.Key, u.UploadID))
 			if err != nil && !errors.Is(err, errNoUpload) {
 				return aborted, err
 			}

@@ -13,22 +13,22 @@ import (
 	"github.com/sluicemedia/sluice/internal/bounded"
 )
 
-// transport makes connections that are given up when nothing moves on them. Nothing
-// else limits a request: how long a part takes depends on the way to the server.
+// transport returns a transport whose connections fail when they are idle for c.Quiet.
+// Requests have no overall timeout, because the time for a part depends on the network.
 func (c *Config) transport() (*http.Transport, error) {
 	dialer := &net.Dialer{Timeout: 30 * time.Second}
 	tr := &http.Transport{
 		Proxy:               http.ProxyFromEnvironment,
 		TLSHandshakeTimeout: 30 * time.Second,
 		IdleConnTimeout:     time.Minute,
-		DisableCompression:  true, // lengths are those of objects
+		DisableCompression:  true, // lengths must match those of the objects
 		TLSClientConfig:     &tls.Config{MinVersion: tls.VersionTLS12},
 		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			conn, err := dialer.DialContext(ctx, network, addr)
 			if err != nil {
 				return nil, err
 			}
-			return &watched{conn, c.Quiet}, nil
+			return &idleTimeoutConn{conn, c.Quiet}, nil
 		},
 	}
 	if c.CA == "" {
@@ -49,22 +49,23 @@ func (c *Config) transport() (*http.Transport, error) {
 	return tr, nil
 }
 
-// watched is a connection that fails when nothing moves for a while. Who writes is
-// not yet answered, so writing also prolongs the reading.
-type watched struct {
+// idleTimeoutConn is a connection that fails when it is idle for too long. A write also
+// extends the read deadline, because no response is due while the request is being
+// sent.
+type idleTimeoutConn struct {
 	net.Conn
-	quiet time.Duration
+	timeout time.Duration
 }
 
-func (w *watched) Read(b []byte) (int, error) {
-	if err := w.SetReadDeadline(time.Now().Add(w.quiet)); err != nil {
+func (w *idleTimeoutConn) Read(b []byte) (int, error) {
+	if err := w.SetReadDeadline(time.Now().Add(w.timeout)); err != nil {
 		return 0, err
 	}
 	return w.Conn.Read(b)
 }
 
-func (w *watched) Write(b []byte) (int, error) {
-	if err := w.SetDeadline(time.Now().Add(w.quiet)); err != nil {
+func (w *idleTimeoutConn) Write(b []byte) (int, error) {
+	if err := w.SetDeadline(time.Now().Add(w.timeout)); err != nil {
 		return 0, err
 	}
 	return w.Conn.Write(b)

@@ -12,18 +12,18 @@ import (
 // Fault is what the proxy does to one request.
 type Fault int
 
-// The faults.
+// Values of Fault.
 const (
 	Pass           Fault = iota // forward it unchanged
-	Fail                        // answer 500 InternalError without forwarding
-	Deny                        // answer 403 AccessDenied without forwarding
-	NotImplemented              // answer 501 NotImplemented without forwarding
-	Stall                       // neither forward nor answer until the connection closes
+	Fail                        // return 500 InternalError without forwarding
+	Deny                        // return 403 AccessDenied without forwarding
+	NotImplemented              // return 501 NotImplemented without forwarding
+	Stall                       // neither forward nor respond until the connection closes
 	Corrupt                     // flip one bit of the request body
 	CutRequest                  // forward half of the request body, then close both connections
 	LoseResponse                // let the server finish, then close the connection without a response
 	CutResponse                 // close the connection after half of the response body
-	WrongRegion                 // answer 400 AuthorizationHeaderMalformed with the server's region
+	WrongRegion                 // return 400 AuthorizationHeaderMalformed with the server's region
 )
 
 // Down closes all connections, and until [Server.Up] each new one without a response.

@@ -23,7 +23,7 @@ const (
 	Other          Op = "Other"
 )
 
-// Request is what a hook is told of a request.
+// Request describes a request to a hook.
 type Request struct {
 	Op     Op
 	N      int    // 1 for the first request of this Op; see [Server.Count]

@@ -37,7 +37,7 @@ type Server struct {
 	direct  *minio.Core
 	proxy   *httptest.Server
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	down   bool
 	hook   func(Request) Fault
 	counts map[Op]int
@@ -96,9 +96,9 @@ func (s *Server) Uploads() int {
 	return len(page.Uploads)
 }
 
-func (s *Server) must(what string, err error) {
+func (s *Server) must(action string, err error) {
 	s.t.Helper()
 	if err != nil {
-		s.t.Fatalf("storetest: %s: %v", what, err)
+		s.t.Fatalf("storetest: %s: %v", action, err)
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// Program is the path of the ffmpeg that scripts/deps provides.
+// Program returns the path of the ffmpeg that scripts/deps installs.
 func Program(t testing.TB) string {
 	t.Helper()
 	for _, dir := range []string{os.Getenv("SLUICE_TOOLS"), ".tools", "../.tools", "../../.tools"} {
@@ -24,20 +24,21 @@ func Program(t testing.TB) string {
 	return ""
 }
 
-// FFmpeg returns what ffmpeg writes. Any word of complaint fails the test.
+// FFmpeg runs ffmpeg and returns its standard output. Any output on standard error
+// fails the test.
 func FFmpeg(t testing.TB, args ...string) string {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), Program(t), append([]string{"-nostdin"}, args...)...)
-	var said bytes.Buffer
-	cmd.Stderr = &said
+	var stderr bytes.Buffer
+	cmd.Stderr = &stderr
 	out, err := cmd.Output()
-	if err != nil || said.Len() > 0 {
-		t.Fatalf("ffmpeg %s: %v\n%.2000s", strings.Join(args, " "), err, &said)
+	if err != nil || stderr.Len() > 0 {
+		t.Fatalf("ffmpeg %s: %v\n%.2000s", strings.Join(args, " "), err, &stderr)
 	}
 	return string(out)
 }
 
-// rows are the fields of the lines that the muxer framecrc writes, one for each frame.
+// rows splits the output of the framecrc muxer into fields, with one row per frame.
 func rows(list string) (all [][]string) {
 	for line := range strings.Lines(list) {
 		if !strings.HasPrefix(line, "#") {
@@ -47,8 +48,8 @@ func rows(list string) (all [][]string) {
 	return all
 }
 
-// Decode has ffmpeg decode a file without a warning, and returns the frames of each track.
-// Args go before the input.
+// Decode decodes a file with ffmpeg and returns the number of frames in each track. Any
+// warning fails the test. args are input options.
 func Decode(t testing.TB, file string, args ...string) (frames []int) {
 	t.Helper()
 	list := FFmpeg(t, append(args, "-v", "warning", "-xerror", "-guess_layout_max", "0", "-i", file,
@@ -63,9 +64,9 @@ func Decode(t testing.TB, file string, args ...string) (frames []int) {
 
 var marks = regexp.MustCompile(`lavfi\.(black_start|silence_end)=([\d.]+)`)
 
-// Offsets decodes a file of Video and Audio, and returns how much later than each flash its
-// beep begins, in ascending order. Opus adds 6.5 ms, of which RTP does not tell. Flashes
-// without a beep are left out. Args go before the input.
+// Offsets decodes a recording of Video and Audio, and returns the delay from each flash
+// to its beep, in ascending order. Opus adds 6.5 ms, which RTP does not signal. Flashes
+// without a beep are skipped. args are input options.
 func Offsets(t testing.TB, file string, args ...string) (offsets []time.Duration) {
 	t.Helper()
 	out := FFmpeg(t, append(args, "-v", "error", "-i", file, "-fps_mode", "passthrough", "-enc_time_base", "demux",
