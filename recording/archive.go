@@ -16,13 +16,13 @@ import (
 // Errors returned by Archive and Catalog.
 var (
 	ErrNotFound = errors.New("recording: no such recording")
-	ErrRunning  = errors.New("recording: it is being recorded already")
-	ErrNotLive  = errors.New("recording: nothing is on air")
+	ErrRunning  = errors.New("recording: already being recorded")
+	ErrNotLive  = errors.New("recording: no publication is live")
 	ErrNoSpace  = errors.New("recording: the disk is too full")
-	ErrDisk     = errors.New("recording: the disk refuses")
+	ErrDisk     = errors.New("recording: cannot write to the disk")
 	ErrClosed   = errors.New("recording: closed")
-	ErrBusy     = errors.New("recording: it is not finished")
-	ErrStore    = errors.New("recording: the store does not answer")
+	ErrBusy     = errors.New("recording: not finished yet")
+	ErrStore    = errors.New("recording: the store is unavailable")
 )
 
 // Archive manages the running and finished recordings of a node.
@@ -203,7 +203,7 @@ func (a *Archive) Close() {
 	if a.await(ctx, func() bool {
 		return !a.anyActive(func(e *entry) bool { return e.State == Recording || e.State == Finishing || e.job == jobFinish })
 	}) != nil {
-		a.cfg.Log.Info("recordings are finished at the next start")
+		a.cfg.Log.Info("unfinished recordings will be finished at the next start")
 	}
 	a.cancel()
 	a.wg.Wait()

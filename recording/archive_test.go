@@ -17,7 +17,7 @@ import (
 	"github.com/sluicemedia/sluice/recording/recorder"
 )
 
-func (b *bed) wantErr(got, want error) {
+func (b *fixture) wantErr(got, want error) {
 	b.Helper()
 	if !errors.Is(got, want) {
 		b.Errorf("got %v, want %v", got, want)
@@ -26,8 +26,8 @@ func (b *bed) wantErr(got, want error) {
 
 func errOf[T any](_ T, err error) error { return err }
 
-// names are those in a directory, which need not be there.
-func (b *bed) names(dir ...string) (list []string) {
+// listDir returns the names in a directory, which need not exist.
+func (b *fixture) listDir(dir ...string) (list []string) {
 	b.Helper()
 	paths, err := filepath.Glob(filepath.Join(append(dir, "*")...))
 	b.must(err)
@@ -37,11 +37,11 @@ func (b *bed) names(dir ...string) (list []string) {
 	return list
 }
 
-func TestLife(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
+func TestLifecycle(t *testing.T) {
+	runFixture(t, func(b *fixture, n *node) {
 		ctx := b.Context()
 		b.wantErr(errOf(n.Start(recording.Options{Room: room})), recording.ErrNotLive)
-		n.publish(b.both(0, 0))
+		n.publish(b.avSenders(0, 0))
 		id := n.start()
 		b.wantErr(errOf(n.Start(recording.Options{Room: room})), recording.ErrRunning)
 		b.wantErr(errOf(n.Start(recording.Options{Room: room, Publication: "other"})), recording.ErrNotLive)
@@ -49,15 +49,15 @@ func TestLife(t *testing.T) {
 		b.wantErr(errOf(n.File(ctx, id, 0)), recording.ErrBusy)
 		b.until(2 * second)
 		if m := n.info(id); m.State != recording.Recording || m.Duration != 2000 || m.Bytes == 0 || len(n.Running(room)) != 1 || len(n.List("other")) != 0 {
-			b.Errorf("under way it is %+v", m)
+			b.Errorf("got %+v, want a running recording of 2000 ms", m)
 		}
 
 		m := n.finish(id, 1)
 		if again := n.finish(id, 1); m.Cause != recorder.Stopped || again.Ended != m.Ended || n.Stats().Bytes[recording.Ready] != m.Bytes {
-			b.Errorf("got %+v, and stopped again %+v", m, again)
+			b.Errorf("got %+v, and %+v after a second Stop; want them equal", m, again)
 		}
-		if got := b.names(n.cfg.Dir, id); !slices.Equal(got, []string{"0.mp4", "recording.json"}) {
-			b.Errorf("its directory has %v", got)
+		if got := b.listDir(n.cfg.Dir, id); !slices.Equal(got, []string{"0.mp4", "recording.json"}) {
+			b.Errorf("got files %v, want 0.mp4 and recording.json", got)
 		}
 		f, err := n.File(ctx, id, 0)
 		b.must(err)
@@ -73,14 +73,14 @@ func TestLife(t *testing.T) {
 		b.must(n.Delete(ctx, id))
 		b.wantErr(n.Delete(ctx, id), recording.ErrNotFound)
 		b.wantErr(errOf(n.Stop(ctx, id)), recording.ErrNotFound)
-		n.wantTold(recording.Recording, recording.Finishing, recording.Ready, recording.Deleted)
-		if left := b.names(n.cfg.Dir); left != nil {
-			b.Errorf("%v is left", left)
+		n.wantStates(recording.Recording, recording.Finishing, recording.Ready, recording.Deleted)
+		if left := b.listDir(n.cfg.Dir); left != nil {
+			b.Errorf("got files %v, want none", left)
 		}
 	})
 }
 
-func TestEndsByItself(t *testing.T) {
+func TestEndCauses(t *testing.T) {
 	for cause, end := range map[recorder.Cause]func(*node){
 		recorder.OffAir:      func(n *node) { n.b.until(36 * second) },
 		recorder.RoomEnded:   func(n *node) { n.b.must(n.cfg.Rooms.Delete(room)); n.b.after(second) },
@@ -88,8 +88,8 @@ func TestEndsByItself(t *testing.T) {
 		recorder.Stopped:     func(n *node) { n.b.must(n.StopAuto(n.b.Context(), room)) },
 	} {
 		t.Run(string(cause), func(t *testing.T) {
-			inBed(t, func(b *bed, n *node) {
-				n.publish(b.both(0, 5*second))
+			runFixture(t, func(b *fixture, n *node) {
+				n.publish(b.avSenders(0, 5*second))
 				id := n.start()
 				b.until(4 * second)
 				end(n)
@@ -101,11 +101,12 @@ func TestEndsByItself(t *testing.T) {
 	}
 }
 
-// Of those who do the same at once, one succeeds, whatever the finisher is just doing.
-func TestRaces(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
-		n.publish(b.both(0, 0))
-		race := func(lost error, do func() error) {
+// Of several concurrent identical calls exactly one succeeds, whatever the finisher is
+// doing.
+func TestConcurrentStartAndDelete(t *testing.T) {
+	runFixture(t, func(b *fixture, n *node) {
+		n.publish(b.avSenders(0, 0))
+		race := func(loserErr error, do func() error) {
 			var won atomic.Int32
 			var all sync.WaitGroup
 			for range 6 {
@@ -113,12 +114,12 @@ func TestRaces(t *testing.T) {
 					if err := do(); err == nil {
 						won.Add(1)
 					} else {
-						b.wantErr(err, lost)
+						b.wantErr(err, loserErr)
 					}
 				})
 			}
 			if all.Wait(); won.Load() != 1 {
-				b.Fatalf("%d succeeded", won.Load())
+				b.Fatalf("got %d successful calls, want 1", won.Load())
 			}
 		}
 		for range 10 {
@@ -133,15 +134,15 @@ func TestRaces(t *testing.T) {
 				return n.Delete(b.Context(), id)
 			})
 		}
-		if b.after(time.Minute); b.names(n.cfg.Dir) != nil {
-			b.Errorf("%v is left", b.names(n.cfg.Dir))
+		if b.after(time.Minute); b.listDir(n.cfg.Dir) != nil {
+			b.Errorf("got files %v, want none", b.listDir(n.cfg.Dir))
 		}
 	})
 }
 
 func TestRotation(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
-		n.publish(b.both(0, 0))
+	runFixture(t, func(b *fixture, n *node) {
+		n.publish(b.avSenders(0, 0))
 		first := n.start()
 		b.until(25 * second)
 		b.must(n.StopSeries(b.Context(), first))
@@ -153,7 +154,7 @@ func TestRotation(t *testing.T) {
 			m = n.finish(m.ID, 1)
 			from := m.Started.Add(time.Duration(m.Parts[0].Start) * ms)
 			if twice := covered.Sub(from); twice < 0 || twice > 1500*ms || !m.Complete || (m.Series == first) == (i == 0) || (m.Cause == recorder.Rotated) == (i == 2) {
-				b.Errorf("recording %d overlaps the one before by %v: %+v", i, twice, m)
+				b.Errorf("recording %d overlaps the previous one by %v: %+v", i, twice, m)
 			}
 			covered = from.Add(time.Duration(m.Duration) * ms)
 		}
@@ -164,11 +165,11 @@ func TestRotation(t *testing.T) {
 }
 
 func TestRetention(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
-		var all []recording.Manifest // the newest first
+	runFixture(t, func(b *fixture, n *node) {
+		var all []recording.Manifest // newest first
 		for hour := range time.Duration(4) {
 			b.until(hour * time.Hour)
-			n.publish(b.both(hour*time.Hour, hour*time.Hour+2*second))
+			n.publish(b.avSenders(hour*time.Hour, hour*time.Hour+2*second))
 			id := n.start()
 			b.after(3 * second)
 			all = slices.Insert(all, 0, n.finish(id, 1))
@@ -177,41 +178,41 @@ func TestRetention(t *testing.T) {
 			b.Helper()
 			b.after(2 * time.Minute)
 			got := n.List("")
-			if !slices.EqualFunc(got, all[:kept], func(x, y recording.Manifest) bool { return x.ID == y.ID }) || len(b.names(n.cfg.Dir)) != kept {
+			if !slices.EqualFunc(got, all[:kept], func(x, y recording.Manifest) bool { return x.ID == y.ID }) || len(b.listDir(n.cfg.Dir)) != kept {
 				b.Errorf("%s keeps %d recordings, want the newest %d", n.cfg.Node, len(got), kept)
 			}
 		}
 		want(n, 4)
-		want(b.node("by size", in(n.snapshot()), func(c *recording.Config) { c.KeepSize = all[0].Bytes * 5 / 2 }), 2)
-		want(b.node("too small for one", in(n.snapshot()), func(c *recording.Config) { c.KeepSize = 1 }), 1)
-		byAge := b.node("by age", in(n.snapshot()), func(c *recording.Config) { c.KeepTime = 150 * time.Minute })
+		want(b.node("by size", withDir(n.snapshot()), func(c *recording.Config) { c.KeepSize = all[0].Bytes * 5 / 2 }), 2)
+		want(b.node("too small for one", withDir(n.snapshot()), func(c *recording.Config) { c.KeepSize = 1 }), 1)
+		byAge := b.node("by age", withDir(n.snapshot()), func(c *recording.Config) { c.KeepTime = 150 * time.Minute })
 		want(byAge, 3)
 		b.after(2 * time.Hour)
 		want(byAge, 1)
-		byAge.wantTold(recording.Deleted, recording.Deleted, recording.Deleted)
+		byAge.wantStates(recording.Deleted, recording.Deleted, recording.Deleted)
 	})
 }
 
-func TestRefusals(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
+func TestStartErrors(t *testing.T) {
+	runFixture(t, func(b *fixture, n *node) {
 		full, broken := b.node("full", func(c *recording.Config) { c.MinFree = 1 << 60 }), b.node("broken")
 		b.must(os.WriteFile(broken.cfg.Dir, nil, 0o600))
 		n.Close()
-		video, _ := b.both(0, 0)
+		video, _ := b.avSenders(0, 0)
 		b.publish("main", "", []*node{n, full, broken}, video)
 		b.after(second)
 		for at, want := range map[*node]error{n: recording.ErrClosed, full: recording.ErrNoSpace, broken: recording.ErrDisk} {
 			b.wantErr(errOf(at.Start(recording.Options{Room: room})), want)
-			if at.wantTold(); len(at.List("")) > 0 || b.names(at.cfg.Dir) != nil {
-				b.Errorf("%s has something of it", at.cfg.Node)
+			if at.wantStates(); len(at.List("")) > 0 || b.listDir(at.cfg.Dir) != nil {
+				b.Errorf("%s kept a recording that failed to start", at.cfg.Node)
 			}
 		}
 	})
 }
 
-func TestFinishingIsTriedAgain(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
-		n.publish(b.both(0, 2*second))
+func TestFinishIsRetried(t *testing.T) {
+	runFixture(t, func(b *fixture, n *node) {
+		n.publish(b.avSenders(0, 2*second))
 		id := n.start()
 		obstacle := filepath.Join(n.cfg.Dir, id, "0.mp4.new")
 		b.must(os.Mkdir(obstacle, 0o700))
@@ -224,15 +225,15 @@ func TestFinishingIsTriedAgain(t *testing.T) {
 		if m := n.finish(id, 1); !m.Complete || m.Error != "" {
 			b.Errorf("got %+v", m)
 		}
-		n.wantTold(recording.Recording, recording.Finishing, recording.Failed, recording.Ready)
+		n.wantStates(recording.Recording, recording.Finishing, recording.Failed, recording.Ready)
 	})
 }
 
-// A publisher of whom there is no file is not passed over in silence.
-func TestNotOneFrame(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
-		n.publish(b.both(0, 2*second))
-		screen, _ := b.both(100*ms, 900*ms)
+// A publisher that yields no file is reported in Omitted.
+func TestPublisherWithoutFrames(t *testing.T) {
+	runFixture(t, func(b *fixture, n *node) {
+		n.publish(b.avSenders(0, 2*second))
+		screen, _ := b.avSenders(100*ms, 900*ms)
 		b.publish("screen", "", []*node{n}, screen)
 		b.until(200 * ms)
 		all, one := n.start(), n.start(func(o *recording.Options) { o.Publication = "screen" })
@@ -247,9 +248,9 @@ func TestNotOneFrame(t *testing.T) {
 }
 
 func TestRotationWithoutACachedKeyframe(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
-		v, a := b.both(0, 25*second)
-		v.Edit = during(second, 21*second, noKey)
+	runFixture(t, func(b *fixture, n *node) {
+		v, a := b.avSenders(0, 25*second)
+		v.Edit = during(second, 21*second, dropKeyframe)
 		n.publish(v, a)
 		n.start()
 		b.until(26 * second)
@@ -257,21 +258,21 @@ func TestRotationWithoutACachedKeyframe(t *testing.T) {
 	}, func(c *recording.Config) { c.Rotate = 20500 * ms })
 }
 
-func TestNoRotationOffAir(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
-		n.publish(b.both(0, 2*second))
+func TestNoRotationWithoutPublisher(t *testing.T) {
+	runFixture(t, func(b *fixture, n *node) {
+		n.publish(b.avSenders(0, 2*second))
 		n.start()
 		b.until(5*time.Minute + second)
 		if len(n.List("")) > 1 {
-			b.Errorf("%v", n.Stats())
+			b.Errorf("got %v, want one recording", n.Stats())
 		}
 	}, func(c *recording.Config) { c.Rotate = 20 * second })
 }
 
 func TestStopDuringRotation(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
-		v, a := b.both(0, 0)
-		v.Edit = during(second, time.Hour, noKey)
+	runFixture(t, func(b *fixture, n *node) {
+		v, a := b.avSenders(0, 0)
+		v.Edit = during(second, time.Hour, dropKeyframe)
 		n.publish(v, a)
 		id := n.start()
 		b.until(21 * second)
@@ -283,9 +284,9 @@ func TestStopDuringRotation(t *testing.T) {
 	}, func(c *recording.Config) { c.Rotate = 20 * second })
 }
 
-func TestRetentionKeepsWhatIsTriedAgain(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
-		n.publish(b.both(0, 2*second))
+func TestRetentionKeepsFailedRecording(t *testing.T) {
+	runFixture(t, func(b *fixture, n *node) {
+		n.publish(b.avSenders(0, 2*second))
 		id := n.start()
 		b.must(os.Mkdir(filepath.Join(n.cfg.Dir, id, "0.mp4.new"), 0o700))
 		b.until(12 * time.Minute)

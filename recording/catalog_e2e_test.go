@@ -18,7 +18,7 @@ import (
 	"github.com/sluicemedia/sluice/recording/store/storetest"
 )
 
-// bucket is an S3 server with recordings that no running archive has made.
+// bucket is an S3 server with recordings that no running archive has uploaded.
 type bucket struct {
 	*storetest.Server
 	t     *testing.T
@@ -210,16 +210,16 @@ func TestE2ECatalogDeletedRecordingTakesNoSpace(t *testing.T) {
 func TestE2ECatalogDeletionIsNotDamage(t *testing.T) {
 	b, ctx, dir := newBucket(t), t.Context(), t.TempDir()
 	deleted, damaged := b.addOwn(dir, 1), b.addOwn(dir, 1)
-	maker := b.open(dir)
+	uploader := b.open(dir)
 	b.must(b.open(t.TempDir()).Catalog().Delete(ctx, deleted))
 	b.remove(damaged, "0.mp4")
-	if _, err := maker.File(ctx, deleted, 0); !errors.Is(err, ErrNotFound) || errors.Is(err, ErrDamaged) || !maker.Catalog().IsGone(deleted) {
+	if _, err := uploader.File(ctx, deleted, 0); !errors.Is(err, ErrNotFound) || errors.Is(err, ErrDamaged) || !uploader.Catalog().IsGone(deleted) {
 		t.Errorf("deleted by another node: got %v, want ErrNotFound", err)
 	}
-	if _, err := maker.File(ctx, damaged, 0); !errors.Is(err, ErrDamaged) {
+	if _, err := uploader.File(ctx, damaged, 0); !errors.Is(err, ErrDamaged) {
 		t.Errorf("only the media is missing: got %v, want ErrDamaged", err)
 	}
-	if list := maker.List(""); len(list) != 1 || list[0].ID != damaged {
+	if list := uploader.List(""); len(list) != 1 || list[0].ID != damaged {
 		t.Errorf("got %+v, want only the damaged recording", list)
 	}
 }

@@ -14,7 +14,7 @@ import (
 
 // wantClocks compares the measured rate of each track's clock, as a multiple of the negotiated
 // rate. Zero means that the clock is not reported as wrong.
-func (b *bed) wantClocks(p recording.Part, video, audio float64) {
+func (b *fixture) wantClocks(p recording.Part, video, audio float64) {
 	b.Helper()
 	for i, want := range []float64{video * 90000, audio * 48000} {
 		if got := float64(p.Tracks[i].WrongClock); math.Abs(got-want) > want/25 {
@@ -57,13 +57,13 @@ func TestWrongClock(t *testing.T) {
 		{name: "with a burst", video: 3, audio: 0.5, edit: func() func(time.Duration, *frame) { return stall(3*second, 5*second) }},
 		{
 			name: "with a real pause", video: 0.5, audio: 2, frames: []int{210, 350},
-			edit: func() func(time.Duration, *frame) { return during(3*second, 6*second, silent) },
+			edit: func() func(time.Duration, *frame) { return during(3*second, 6*second, skipFrame) },
 			gaps: []string{"video paused 3000+3000", "audio paused 3000+3000"},
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			inBed(t, func(b *bed, n *node) {
-				video, audio := b.both(0, 10*second)
+			runFixture(t, func(b *fixture, n *node) {
+				video, audio := b.avSenders(0, 10*second)
 				video.Drift, audio.Drift, video.Reports, audio.Reports = cmp.Or(c.video, 1)-1, cmp.Or(c.audio, 1)-1, c.reports, c.reports
 				if c.edit != nil {
 					video.Edit, audio.Edit = c.edit(), c.edit()
@@ -80,17 +80,17 @@ func TestWrongClock(t *testing.T) {
 				b.wantClocks(m.Parts[0], c.video, c.audio)
 				b.wantInSync(n.file(m, 0))
 				if !m.Complete || m.Duration < 9980 || m.Duration > 10020 {
-					b.Errorf("complete %v, %d ms long", m.Complete, m.Duration)
+					b.Errorf("got complete %v and %d ms, want true and about 10000 ms", m.Complete, m.Duration)
 				}
 			})
 		})
 	}
 }
 
-// A camera that stamps every frame alike slows down in low light.
-func TestClockGoesWrongForAWhile(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
-		video, audio := b.both(0, 24*second)
+// A camera that uses a fixed timestamp step lowers its frame rate in low light.
+func TestTemporarilyWrongClock(t *testing.T) {
+	runFixture(t, func(b *fixture, n *node) {
+		video, audio := b.avSenders(0, 24*second)
 		video.Edit = func(at time.Duration, f *frame) {
 			f.Offset = -uint32(min(max(at-8*second, 0), 8*second).Seconds() * 45000)
 		}
@@ -126,8 +126,8 @@ func TestBurstsAreNotRetimed(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inBed(t, func(b *bed, n *node) {
-				video, audio := b.both(0, 10*second)
+			runFixture(t, func(b *fixture, n *node) {
+				video, audio := b.avSenders(0, 10*second)
 				if video.Edit = c.edit(); c.audioToo {
 					audio.Edit, audio.Reports, video.Reports = c.edit(), recordingtest.Never, recordingtest.Never
 				}
@@ -144,8 +144,8 @@ func TestBurstsAreNotRetimed(t *testing.T) {
 }
 
 func TestNoPauseWhileFramesArrive(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
-		video, audio := b.both(0, 10*second)
+	runFixture(t, func(b *fixture, n *node) {
+		video, audio := b.avSenders(0, 10*second)
 		video.Edit = during(9*second, time.Hour, func(f *frame) { f.Offset = 3 * 90000 })
 		n.publish(video, audio)
 		id := n.start()
@@ -158,9 +158,9 @@ func TestNoPauseWhileFramesArrive(t *testing.T) {
 
 // The frames around a pause may arrive together after a stall.
 func TestPauseWithinABurst(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
-		video, audio := b.both(0, 6*second)
-		pause, burst := during(2*second, 4*second, silent), stall(1500*ms, 4100*ms)
+	runFixture(t, func(b *fixture, n *node) {
+		video, audio := b.avSenders(0, 6*second)
+		pause, burst := during(2*second, 4*second, skipFrame), stall(1500*ms, 4100*ms)
 		video.Edit = func(at time.Duration, f *frame) { pause(at, f); burst(at, f) }
 		n.publish(video, audio)
 		id := n.start()

@@ -11,9 +11,9 @@ import (
 )
 
 func TestSecondArchiveLeavesRecordingAlone(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
-		early := b.node("opened before the directory existed", in(n.cfg.Dir))
-		video, audio := b.both(0, 2*second)
+	runFixture(t, func(b *fixture, n *node) {
+		early := b.node("opened before the directory existed", withDir(n.cfg.Dir))
+		video, audio := b.avSenders(0, 2*second)
 		b.publish("main", "", []*node{n, early}, video, audio)
 		id := n.start()
 		b.until(second)
@@ -28,13 +28,13 @@ func TestSecondArchiveLeavesRecordingAlone(t *testing.T) {
 }
 
 func TestEmptyManifestAfterCrash(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
-		n.publish(b.both(0, second))
+	runFixture(t, func(b *fixture, n *node) {
+		n.publish(b.avSenders(0, second))
 		id := n.start()
 		b.until(2 * second)
 		dir := n.snapshot()
 		b.must(os.Truncate(filepath.Join(dir, id, "recording.json"), 0))
-		next := b.node("next", in(dir), func(c *recording.Config) { c.KeepTime, c.KeepSize = second, 1 })
+		next := b.node("next", withDir(dir), func(c *recording.Config) { c.KeepTime, c.KeepSize = second, 1 })
 		b.after(time.Minute)
 		if page := next.Page(room, "", 9); len(page) != 1 || page[0].State != recording.Failed || page[0].Bytes == 0 {
 			b.Errorf("got %+v, want one failed recording with media", page)
@@ -45,20 +45,20 @@ func TestEmptyManifestAfterCrash(t *testing.T) {
 }
 
 func TestTruncatedFileIsFoundAtStart(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
-		n.publish(b.both(0, second))
+	runFixture(t, func(b *fixture, n *node) {
+		n.publish(b.avSenders(0, second))
 		id := n.start()
 		b.until(2 * second)
 		b.must(os.Truncate(n.file(n.finish(id, 1), 0), 100))
-		if got := b.node("next", in(n.snapshot())).info(id).Error; !strings.Contains(got, "0.mp4 has 100 bytes") {
+		if got := b.node("next", withDir(n.snapshot())).info(id).Error; !strings.Contains(got, "0.mp4 has 100 bytes") {
 			b.Errorf("got the error %q, want the size of the file", got)
 		}
 	})
 }
 
 func TestManifestSavedByPowerShell(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
-		n.publish(b.both(0, second))
+	runFixture(t, func(b *fixture, n *node) {
+		n.publish(b.avSenders(0, second))
 		id := n.start()
 		b.until(2 * second)
 		file, saved := n.file(n.finish(id, 1), 0), filepath.Join(b.TempDir(), "saved.json")

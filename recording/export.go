@@ -56,7 +56,7 @@ func Export(ctx context.Context, from, to string) (res finisher.Result, err erro
 		}
 	}
 	if len(job.Spools) == 0 {
-		return res, fmt.Errorf("recording: there is no spool file in %s; a finished recording has its MP4 or WebM already", from)
+		return res, fmt.Errorf("recording: no spool file in %s; a finished recording already has its MP4 or WebM", from)
 	}
 	if err := os.MkdirAll(to, 0o700); err != nil {
 		return res, fmt.Errorf("recording: %w", err)
@@ -66,7 +66,7 @@ func Export(ctx context.Context, from, to string) (res finisher.Result, err erro
 		return res, fmt.Errorf("recording: %w", err)
 	}
 	if i := slices.IndexFunc(existing, func(e os.DirEntry) bool { return partName.MatchString(e.Name()) }); i >= 0 {
-		return res, fmt.Errorf("recording: %s is there already: name another directory with --to", filepath.Join(to, existing[i].Name()))
+		return res, fmt.Errorf("recording: %s already exists: choose another directory with --to", filepath.Join(to, existing[i].Name()))
 	}
 	return finisher.Finish(ctx, job)
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
-// driftTime is for how long clocks part: by 30 ms.
-const driftTime = 5 * time.Minute
+// driftDuration is long enough for clocks to drift apart by 30 ms.
+const driftDuration = 5 * time.Minute
 
 func videoClip(_ *testing.T, codec string, p recordingtest.Picture) *recordingtest.Clip {
 	return recordingtest.FakeVideo(codec, p)
@@ -23,7 +23,7 @@ func videoClip(_ *testing.T, codec string, p recordingtest.Picture) *recordingte
 
 func audioClip(*testing.T) *recordingtest.Clip { return recordingtest.FakeAudio() }
 
-// eachFrame goes through an MP4 file; n is the frame's number in its clip.
+// eachFrame calls do for each frame of an MP4 file. n is the frame's index in its clip.
 func eachFrame(t *testing.T, file string, do func(kind string, n int, at time.Duration)) {
 	t.Helper()
 	data, err := os.ReadFile(file)
@@ -39,11 +39,12 @@ func eachFrame(t *testing.T, file string, do func(kind string, n int, at time.Du
 	}
 }
 
-// judge wants each picture to be a keyframe, or to follow the one that it depends on.
-func judge(t *testing.T, file string, p *recording.Part) {
+// checkPlayable checks that each video frame is a keyframe or follows the frame that it
+// depends on.
+func checkPlayable(t *testing.T, file string, p *recording.Part) {
 	t.Helper()
 	if p.Format != "mp4" {
-		return // only ffmpeg reads those
+		return // only ffmpeg can read the other formats
 	}
 	last := -1
 	eachFrame(t, file, func(kind string, n int, at time.Duration) {
@@ -51,13 +52,14 @@ func judge(t *testing.T, file string, p *recording.Part) {
 			return
 		}
 		if n != 0 && n != last+1 {
-			t.Errorf("picture %d at %v follows picture %d", n, at, last)
+			t.Errorf("frame %d at %v follows frame %d", n, at, last)
 		}
 		last = n
 	})
 }
 
-// offsets are those of the frames in the middle of each second, in ascending order.
+// offsets returns the audio-video offsets in the middle of each second, in ascending
+// order.
 func offsets(t *testing.T, file string) (all []time.Duration) {
 	t.Helper()
 	marks := make(map[string][]time.Duration)

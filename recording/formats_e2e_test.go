@@ -19,13 +19,13 @@ import (
 )
 
 func TestOpusPacketsGrow(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
-		_, audio := b.both(0, 6*second)
+	runFixture(t, func(b *fixture, n *node) {
+		_, audio := b.avSenders(0, 6*second)
 		audio.Edit = func(at time.Duration, f *frame) {
 			if f.Data = []byte{0xf8, 0xff, 0xfe}; at >= 3*second {
 				f.Data = []byte{0xfb, 3, 0xff, 0xfe, 0xff, 0xfe, 0xff, 0xfe} // three frames of 20 ms
 				if at%(60*ms) != 0 {
-					silent(f)
+					skipFrame(f)
 				}
 			}
 		}
@@ -40,7 +40,7 @@ func TestOpusPacketsGrow(t *testing.T) {
 	})
 }
 
-// entrySizes returns the picture size of each sample entry of the first track.
+// entrySizes returns the frame size of each sample entry of the first track.
 func entrySizes(file []byte) (sizes []string) {
 	stsd := file[bytes.Index(file, []byte("stsd"))+8:]
 	for n, entry := binary.BigEndian.Uint32(stsd), stsd[4:]; n > 0; n, entry = n-1, entry[binary.BigEndian.Uint32(entry):] {
@@ -53,7 +53,7 @@ func TestSampleEntryPerConfiguration(t *testing.T) {
 	ffprobe := filepath.Join(filepath.Dir(recordingtest.Program(t)), "ffprobe")
 	for _, codec := range []string{"H264", "H265", "VP9", "AV1"} {
 		t.Run(codec, func(t *testing.T) {
-			inBed(t, func(b *bed, n *node) {
+			runFixture(t, func(b *fixture, n *node) {
 				upright := videoClip(b.T, codec, recordingtest.Picture{Width: 128, Height: 160, Kbps: 100})
 				n.publish(&sender{
 					Clip: videoClip(b.T, codec, recordingtest.Small), To: 3 * second,
@@ -84,7 +84,7 @@ func TestSampleEntryPerConfiguration(t *testing.T) {
 	}
 }
 
-func (b *bed) wantNoH265Sets(file []byte) {
+func (b *fixture) wantNoH265Sets(file []byte) {
 	b.Helper()
 	movie, err := mp4.Read(bytes.NewReader(file), int64(len(file)))
 	b.must(err)

@@ -73,7 +73,7 @@ func (a *Archive) HandOver(ctx context.Context, room, node string) *Handover {
 		case <-time.After(saveTimeout):
 		}
 		if err := a.cfg.Reach(node).Continue(ctx, m); err != nil {
-			a.cfg.Log.Error("another node does not go on with a recording", "recording", m.ID, "room", room, "node", node, "err", err)
+			a.cfg.Log.Error("another node failed to take over a recording", "recording", m.ID, "room", room, "node", node, "err", err)
 			h.refused = append(h.refused, e)
 			continue
 		}
@@ -105,7 +105,7 @@ func (h *Handover) rollBack(ctx context.Context, entries []*entry) {
 			}
 		})
 		if h.a.saveAndRelease(e); err != nil && !moved && !errors.Is(err, ErrNotFound) {
-			h.a.cfg.Log.Warn("another node may record for a minute what it need not", "recording", id, "node", h.node, "err", err)
+			h.a.cfg.Log.Warn("cancelling a handover failed; the other node may keep recording for a minute", "recording", id, "node", h.node, "err", err)
 		}
 	}
 }
@@ -161,7 +161,7 @@ func (a *Archive) transfer(ctx context.Context, e *entry) error {
 		return err
 	}
 	id := newID()
-	a.cfg.Log.Warn("a part of a recording stays here under another id", "recording", r.ID, "room", r.Room, "id", id)
+	a.cfg.Log.Warn("spool files were not transferred and become a separate recording", "recording", r.ID, "room", r.Room, "id", id)
 	r.separate(id)
 	own := &entry{dir: filepath.Join(a.cfg.Dir, id), record: r, since: time.Now()}
 	if err := os.Rename(e.dir, own.dir); err != nil {

@@ -12,13 +12,13 @@ import (
 	"github.com/sluicemedia/sluice/recording"
 )
 
-// inCluster runs a test with three nodes that get 20 s of the same packets. The first has
-// recorded 3.4 s of them.
-func inCluster(t *testing.T, test func(b *bed, n []*node, id string)) {
+// runCluster runs a test with three nodes that receive the same 20 s of packets. The
+// first has recorded 3.4 s of them.
+func runCluster(t *testing.T, test func(b *fixture, n []*node, id string)) {
 	t.Helper()
-	inBed(t, func(b *bed, first *node) {
+	runFixture(t, func(b *fixture, first *node) {
 		n := []*node{first, b.node("n2"), b.node("n3")}
-		video, audio := b.both(0, 20*second)
+		video, audio := b.avSenders(0, 20*second)
 		b.publish("main", "", n, video, audio)
 		id := first.start()
 		b.until(3400 * ms)
@@ -26,15 +26,16 @@ func inCluster(t *testing.T, test func(b *bed, n []*node, id string)) {
 	})
 }
 
-func (b *bed) move(from, to *node) {
+func (b *fixture) move(from, to *node) {
 	b.must(to.Expect(b.Context(), room))
 	h := from.HandOver(b.Context(), room, to.cfg.Node)
 	b.owner.Store(to.cfg.Node)
 	h.Commit()
 }
 
-// wantWhole wants every frame once in one file, and nothing left at other nodes.
-func (b *bed) wantWhole(all []*node, at *node, id string, nodes ...string) {
+// wantSeamless checks that one file holds every frame exactly once, and that the other
+// nodes keep nothing.
+func (b *fixture) wantSeamless(all []*node, at *node, id string, nodes ...string) {
 	b.Helper()
 	b.after(2 * time.Minute)
 	m := at.finish(id, 1)
@@ -44,48 +45,49 @@ func (b *bed) wantWhole(all []*node, at *node, id string, nodes ...string) {
 		b.Errorf("got %+v", m)
 	}
 	for _, n := range all {
-		if left := b.names(n.cfg.Dir); n != at && left != nil || n.Pending() > 0 {
+		if left := b.listDir(n.cfg.Dir); n != at && left != nil || n.Pending() > 0 {
 			b.Errorf("%s has %v, %d pending", n.cfg.Node, left, n.Pending())
 		}
 	}
 }
 
 func TestRoomMoves(t *testing.T) {
-	inCluster(t, func(b *bed, n []*node, id string) {
+	runCluster(t, func(b *fixture, n []*node, id string) {
 		b.move(n[0], n[1])
 		if len(n[0].List("")) != 0 || len(n[1].List("")) != 1 || n[0].Pending() != 1 {
 			b.Errorf("the first node lists %v, the next %v", n[0].List(""), n[1].List(""))
 		}
-		b.wantWhole(n, n[1], id, "n1", "n2")
-		n[0].wantTold(recording.Recording)
-		n[1].wantTold(recording.Finishing, recording.Ready)
+		b.wantSeamless(n, n[1], id, "n1", "n2")
+		n[0].wantStates(recording.Recording)
+		n[1].wantStates(recording.Finishing, recording.Ready)
 	})
 }
 
-func TestRoomMovesOnAtOnce(t *testing.T) {
-	inCluster(t, func(b *bed, n []*node, id string) {
+func TestRoomMovesRepeatedly(t *testing.T) {
+	runCluster(t, func(b *fixture, n []*node, id string) {
 		b.move(n[0], n[1])
 		b.move(n[1], n[2])
 		b.move(n[2], n[0])
-		b.wantWhole(n, n[0], id, "n1", "n2", "n3", "n1")
+		b.wantSeamless(n, n[0], id, "n1", "n2", "n3", "n1")
 	})
 }
 
-func TestRoomStays(t *testing.T) {
-	inCluster(t, func(b *bed, n []*node, id string) {
+func TestHandoverCancel(t *testing.T) {
+	runCluster(t, func(b *fixture, n []*node, id string) {
 		h := n[0].HandOver(b.Context(), room, "n2")
 		b.wantErr(errOf(n[1].Info(id)), recording.ErrNotFound)
 		h.Cancel(b.Context())
-		b.must(n[2].Continue(b.Context(), n[0].info(id))) // and never hears of it again
-		b.wantWhole(n, n[0], id, "n1")
-		n[1].wantTold()
-		n[2].wantTold()
+		b.must(n[2].Continue(b.Context(), n[0].info(id))) // neither the room nor an Abandon follows
+		b.wantSeamless(n, n[0], id, "n1")
+		n[1].wantStates()
+		n[2].wantStates()
 	})
 }
 
-// Who stops a recording while it moves is sent after it: else it would go on there.
-func TestStopWhileItMoves(t *testing.T) {
-	inCluster(t, func(b *bed, n []*node, id string) {
+// A Stop during a handover returns ErrNotFound, so that the caller repeats it on the
+// new node.
+func TestStopDuringHandover(t *testing.T) {
+	runCluster(t, func(b *fixture, n []*node, id string) {
 		h := n[0].HandOver(b.Context(), room, "n2")
 		stopped := make(chan error)
 		go func() { stopped <- errOf(n[0].Stop(b.Context(), id)) }()
@@ -102,22 +104,22 @@ func TestStopWhileItMoves(t *testing.T) {
 }
 
 func TestSpoolIsSentAfterARestart(t *testing.T) {
-	inCluster(t, func(b *bed, n []*node, id string) {
-		n[1].deaf.Store(true)
+	runCluster(t, func(b *fixture, n []*node, id string) {
+		n[1].rejectSpool.Store(true)
 		b.move(n[0], n[1])
 		b.after(500 * ms)
 		dir := n[0].snapshot()
 		n[0].Close()
 		b.after(2 * time.Minute)
-		n[1].deaf.Store(false)
-		n[0] = b.node("n1", in(dir))
-		b.wantWhole(n, n[1], id, "n1", "n2")
+		n[1].rejectSpool.Store(false)
+		n[0] = b.node("n1", withDir(dir))
+		b.wantSeamless(n, n[1], id, "n1", "n2")
 	})
 }
 
 func TestSpoolNeverArrives(t *testing.T) {
-	inCluster(t, func(b *bed, n []*node, id string) {
-		n[1].deaf.Store(true)
+	runCluster(t, func(b *fixture, n []*node, id string) {
+		n[1].rejectSpool.Store(true)
 		b.move(n[0], n[1])
 		b.after(20 * time.Minute)
 		rest, first := n[1].finish(id, 1), n[0].finish(n[0].List("")[0].ID, 1)
@@ -128,7 +130,7 @@ func TestSpoolNeverArrives(t *testing.T) {
 }
 
 func TestSuccessorRefuses(t *testing.T) {
-	inCluster(t, func(b *bed, n []*node, id string) {
+	runCluster(t, func(b *fixture, n []*node, id string) {
 		b.move(n[0], b.node("full", func(c *recording.Config) { c.MinFree = 1 << 60 }))
 		b.until(21 * second)
 		m := n[0].finish(id, 1)
@@ -138,63 +140,63 @@ func TestSuccessorRefuses(t *testing.T) {
 	})
 }
 
-func TestNamesOfOtherNodes(t *testing.T) {
-	inCluster(t, func(b *bed, n []*node, id string) {
+func TestSuccessorRejectsInvalidNames(t *testing.T) {
+	runCluster(t, func(b *fixture, n []*node, id string) {
 		for _, m := range []recording.Manifest{{ID: "../" + id[3:], Nodes: []string{"n1"}}, {ID: id}} {
 			if n[1].Continue(b.Context(), m) == nil {
-				b.Errorf("%+v was taken", m)
+				b.Errorf("%+v was accepted", m)
 			}
 		}
 		b.move(n[0], n[1])
 		for _, name := range []string{"../0000-000009.mkv", "0000.json", "0001-000001.mkv", ""} {
 			if n[1].Take(b.Context(), id, name, strings.NewReader("x")) == nil {
-				b.Errorf("%q was taken", name)
+				b.Errorf("%q was accepted", name)
 			}
 		}
 		b.wantErr(n[2].Take(b.Context(), id, "0000-000001.mkv", strings.NewReader("x")), recording.ErrNotFound)
-		b.wantWhole(n, n[1], id, "n1", "n2")
+		b.wantSeamless(n, n[1], id, "n1", "n2")
 	})
 }
 
-func TestKilledAsTheRoomMoves(t *testing.T) {
-	inCluster(t, func(b *bed, n []*node, id string) {
+func TestKilledDuringHandover(t *testing.T) {
+	runCluster(t, func(b *fixture, n []*node, id string) {
 		n[0].HandOver(b.Context(), room, "n2")
 		b.owner.Store("n2")
 		b.after(second)
 		dir := n[0].snapshot()
 		n[0].Close()
-		again := b.node("n1", in(dir))
-		b.wantWhole([]*node{again}, n[1], id, "n1", "n2")
+		again := b.node("n1", withDir(dir))
+		b.wantSeamless([]*node{again}, n[1], id, "n1", "n2")
 	})
 }
 
-func TestRoomHasMovedAfterAll(t *testing.T) {
-	inCluster(t, func(b *bed, n []*node, id string) {
+func TestCancelAfterRoomMoved(t *testing.T) {
+	runCluster(t, func(b *fixture, n []*node, id string) {
 		h := n[0].HandOver(b.Context(), room, "n2")
 		b.owner.Store("n2")
 		b.after(second)
 		h.Cancel(b.Context())
-		b.wantWhole(n, n[1], id, "n1", "n2")
+		b.wantSeamless(n, n[1], id, "n1", "n2")
 	})
 }
 
 func TestStoppedRecordingDoesNotComeBack(t *testing.T) {
-	inCluster(t, func(b *bed, n []*node, id string) {
+	runCluster(t, func(b *fixture, n []*node, id string) {
 		b.must(n[1].Continue(b.Context(), n[0].info(id))) // Abandon is lost
 		n[0].finish(id, 1)
 		b.after(5 * second)
 		b.move(n[0], n[1])
 		b.after(second)
 		if len(n[1].Running(room)) > 0 {
-			b.Error("the stopped recording goes on at n2")
+			b.Error("the stopped recording is running on n2")
 		}
 	})
 }
 
-func TestSeriesIsStoppedWhileItMoves(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
+func TestStopSeriesDuringHandover(t *testing.T) {
+	runFixture(t, func(b *fixture, n *node) {
 		n2 := b.node("n2")
-		v, a := b.both(0, 0)
+		v, a := b.avSenders(0, 0)
 		b.publish("main", "", []*node{n, n2}, v, a)
 		id := n.start()
 		b.until(13 * second)
@@ -203,13 +205,13 @@ func TestSeriesIsStoppedWhileItMoves(t *testing.T) {
 		b.owner.Store("n2")
 		b.after(5 * second)
 		if e1 == nil && e2 == nil && len(n2.Running(room)) > 0 {
-			b.Error("both said stopped, and it goes on")
+			b.Error("StopSeries succeeded on both nodes, but the recording is running")
 		}
 	}, func(c *recording.Config) { c.Rotate = 10 * second })
 }
 
 func TestDeletedRecordingDoesNotComeBack(t *testing.T) {
-	inCluster(t, func(b *bed, n []*node, id string) {
+	runCluster(t, func(b *fixture, n []*node, id string) {
 		b.move(n[0], n[1])
 		b.must(errOf(n[1].Stop(b.Context(), id)))
 		b.wantErr(n[1].Delete(b.Context(), id), recording.ErrBusy)
@@ -217,23 +219,23 @@ func TestDeletedRecordingDoesNotComeBack(t *testing.T) {
 		b.must(n[1].Delete(b.Context(), id))
 		b.after(time.Minute)
 		for _, m := range n[0].List("") {
-			b.Errorf("back as %s, %d ms", m.State, m.Duration)
+			b.Errorf("the deleted recording reappeared as %s, %d ms", m.State, m.Duration)
 		}
 	})
 }
 
-func TestDrainWaitsForAnotherTry(t *testing.T) {
-	inCluster(t, func(b *bed, n []*node, id string) {
-		n[1].deaf.Store(true)
+func TestFailedTransferStaysPending(t *testing.T) {
+	runCluster(t, func(b *fixture, n []*node, id string) {
+		n[1].rejectSpool.Store(true)
 		b.move(n[0], n[1])
 		b.after(1600 * ms)
 		if n[0].Pending() == 0 {
-			b.Error("nothing pending after one failed try")
+			b.Error("got no pending recording after one failed transfer, want one")
 		}
 	})
 }
 
-// lossy loses the first answer to Settle.
+// lossy drops the response to the first Settle.
 type lossy struct {
 	recording.Successor
 	once *atomic.Bool
@@ -246,29 +248,29 @@ func (l lossy) Settle(ctx context.Context, m recording.Manifest) error {
 	return io.ErrUnexpectedEOF
 }
 
-func TestLastAnswerIsLost(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
+func TestSettleResponseLost(t *testing.T) {
+	runFixture(t, func(b *fixture, n *node) {
 		n2 := b.node("n2")
-		v, a := b.both(0, 20*second)
+		v, a := b.avSenders(0, 20*second)
 		b.publish("main", "", []*node{n, n2}, v, a)
 		id := n.start()
 		b.until(3400 * ms)
 		b.move(n, n2)
-		b.wantWhole([]*node{n, n2}, n2, id, "n1", "n2")
+		b.wantSeamless([]*node{n, n2}, n2, id, "n1", "n2")
 	}, func(c *recording.Config) {
 		reach, once := c.Reach, new(atomic.Bool)
 		c.Reach = func(s string) recording.Successor { return lossy{reach(s), once} }
 	})
 }
 
-// A drain that is asked for again ends the context of the first, whose rooms move on.
+// A second drain request cancels the context of the first, whose rooms keep moving.
 func TestMoveOutlivesItsContext(t *testing.T) {
-	inCluster(t, func(b *bed, n []*node, id string) {
+	runCluster(t, func(b *fixture, n []*node, id string) {
 		ctx, cancel := context.WithTimeout(b.Context(), 100*ms)
 		defer cancel()
 		h := n[0].HandOver(ctx, room, "n2")
 		b.owner.Store("n2")
 		h.Commit()
-		b.wantWhole(n, n[1], id, "n1", "n2")
+		b.wantSeamless(n, n[1], id, "n1", "n2")
 	})
 }

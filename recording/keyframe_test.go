@@ -12,7 +12,7 @@ import (
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
-// withSets returns an H264 clip that repeats SPS and PPS before every picture.
+// withSets returns an H264 clip that repeats SPS and PPS before every frame.
 func withSets(clip *recordingtest.Clip) *recordingtest.Clip {
 	startCode := []byte{0, 0, 1}
 	var sets []byte
@@ -39,9 +39,9 @@ func TestMissingVideoIsReported(t *testing.T) {
 		"the keyframe is late": {20 * second, []int{60, 400}, "video no-keyframe 0+6000"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inBed(t, func(b *bed, n *node) {
-				video, audio := b.both(0, 22*second)
-				video.Edit = during(second, c.keyframe, noKey)
+			runFixture(t, func(b *fixture, n *node) {
+				video, audio := b.avSenders(0, 22*second)
+				video.Edit = during(second, c.keyframe, dropKeyframe)
 				n.publish(video, audio)
 				b.until(13999 * ms)
 				id := n.start(func(o *recording.Options) { o.Auto = false })
@@ -54,14 +54,14 @@ func TestMissingVideoIsReported(t *testing.T) {
 	}
 }
 
-// Parameter sets before every picture, each packet with a marker, make no keyframe.
-func TestParameterSetsAreNoKeyframe(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
-		video, audio := b.both(0, 4*second)
+// Parameter sets before every frame, even with a marker bit, are not a keyframe.
+func TestParameterSetsAreNotAKeyframe(t *testing.T) {
+	runFixture(t, func(b *fixture, n *node) {
+		video, audio := b.avSenders(0, 4*second)
 		video.Clip = withSets(video.Clip)
 		video.Edit = func(at time.Duration, f *frame) {
 			if at < 2*second {
-				noKey(f)
+				dropKeyframe(f)
 			}
 			f.Network = func(packets []*rtp.Packet) []*rtp.Packet {
 				packets[0].Marker = true

@@ -203,11 +203,11 @@ func decodeRecord(data []byte) (r record, err error) {
 // directory.
 func (m *Manifest) check() error {
 	if !isValidID(m.ID) || len(m.Nodes) == 0 {
-		return errors.New("it has no id, or no node")
+		return errors.New("the ID or the node list is missing or invalid")
 	}
 	for i := range m.Parts {
 		if p := &m.Parts[i]; !filepath.IsLocal(p.File) || p.Thumbnail != "" && !filepath.IsLocal(p.Thumbnail) {
-			return fmt.Errorf("part %d has no file in its directory", i)
+			return fmt.Errorf("part %d names a file outside the recording's directory", i)
 		}
 	}
 	return nil

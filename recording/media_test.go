@@ -11,8 +11,8 @@ import (
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
-// wantInSync wants flashes and beeps together.
-func (b *bed) wantInSync(file string) {
+// wantInSync checks that the flashes and beeps coincide.
+func (b *fixture) wantInSync(file string) {
 	b.Helper()
 	all := offsets(b.T, file)
 	median, spread := all[len(all)/2], all[len(all)-1]-all[0]
@@ -32,12 +32,12 @@ func TestLipSync(t *testing.T) {
 		{"on time", 10 * second, 0, 0, 0, "reports"},
 		{"video 300 ms late", 10 * second, 300 * ms, 0, 0, "reports"},
 		{"and reports after 5 s", 10 * second, 300 * ms, 5 * second, 0, "reports"},
-		{"a clock 100 ppm off", driftTime, 0, 0, 100e-6, "reports"},
+		{"a clock 100 ppm off", driftDuration, 0, 0, 100e-6, "reports"},
 		{"no reports", 10 * second, 0, recordingtest.Never, 0, "arrival"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			inBed(t, func(b *bed, n *node) {
-				video, audio := b.both(0, c.length)
+			runFixture(t, func(b *fixture, n *node) {
+				video, audio := b.avSenders(0, c.length)
 				video.Late, video.Reports, audio.Reports, video.Drift = c.late, c.reports, c.reports, c.drift
 				n.publish(video, audio)
 				id := n.start()
@@ -47,15 +47,15 @@ func TestLipSync(t *testing.T) {
 				b.wantPart(p, []int{video.Sent(), audio.Sent()})
 				b.wantInSync(n.file(m, 0))
 				if !m.Complete || p.Sync != c.sync || (time.Duration(p.AVOffset)*ms-c.late).Abs() > 2*ms || (time.Duration(m.Duration)*ms-c.length).Abs() > 5*ms {
-					b.Errorf("complete %v, by %s, video %d ms late, %d ms long", m.Complete, p.Sync, p.AVOffset, m.Duration)
+					b.Errorf("got complete %v, sync %s, A/V offset %d ms, duration %d ms", m.Complete, p.Sync, p.AVOffset, m.Duration)
 				}
 			})
 		})
 	}
 }
 
-// TestWhatPublishersDo records ten seconds, of which something is odd.
-func TestWhatPublishersDo(t *testing.T) {
+// TestIrregularPublishers records ten seconds with one irregularity in each case.
+func TestIrregularPublishers(t *testing.T) {
 	type edit = func(time.Duration, *frame)
 	var held []*rtp.Packet
 	jump := func(by uint32) edit { return during(4300*ms, time.Hour, func(f *frame) { f.Offset = by }) }
@@ -68,8 +68,8 @@ func TestWhatPublishersDo(t *testing.T) {
 	}{
 		{name: "timestamps jump ahead", video: jump(1 << 30), audio: jump(1 << 29), frames: []int{300, 500}},
 		{name: "timestamps jump back", video: jump(3 << 30), frames: []int{300, 500}},
-		{name: "packets are numbered anew", video: during(4*second, 4010*ms, func(f *frame) { f.Skip = 20000 }), frames: []int{300, 500}},
-		{name: "packets come twice, and backwards", frames: []int{300, 500}, video: during(2*second, 8*second, func(f *frame) {
+		{name: "sequence numbers jump", video: during(4*second, 4010*ms, func(f *frame) { f.Skip = 20000 }), frames: []int{300, 500}},
+		{name: "packets are duplicated and reversed", frames: []int{300, 500}, video: during(2*second, 8*second, func(f *frame) {
 			f.Network = func(p []*rtp.Packet) (out []*rtp.Packet) {
 				if held = append(held, p...); f.N%10 == 9 {
 					out, held = slices.Repeat(held, 2), nil
@@ -78,30 +78,30 @@ func TestWhatPublishersDo(t *testing.T) {
 				return out
 			}
 		})},
-		{name: "a picture is lost", video: during(4500*ms, 4510*ms, lost), frames: []int{285, 500}, gaps: []string{"video loss 4500+500"}, incomplete: true},
-		{name: "one in the last group", video: during(9500*ms, 9510*ms, lost), frames: []int{285, 500}, gaps: []string{"video loss 9500+500"}, incomplete: true},
-		{name: "one packet of audio", audio: during(3*second, 3010*ms, lost), frames: []int{300, 499}, gaps: []string{"audio loss 3000+20"}, incomplete: true},
+		{name: "a video frame is lost", video: during(4500*ms, 4510*ms, losePackets), frames: []int{285, 500}, gaps: []string{"video loss 4500+500"}, incomplete: true},
+		{name: "a video frame in the last GOP is lost", video: during(9500*ms, 9510*ms, losePackets), frames: []int{285, 500}, gaps: []string{"video loss 9500+500"}, incomplete: true},
+		{name: "an audio packet is lost", audio: during(3*second, 3010*ms, losePackets), frames: []int{300, 499}, gaps: []string{"audio loss 3000+20"}, incomplete: true},
 		{
-			name: "the network is gone", video: during(3*second, 6*second, lost), audio: during(3*second, 6*second, lost),
+			name: "network outage", video: during(3*second, 6*second, losePackets), audio: during(3*second, 6*second, losePackets),
 			frames: []int{210, 350}, gaps: []string{"video loss 3000+3000", "audio loss 3000+3000"}, incomplete: true,
 		},
-		{name: "the first keyframe is not sent", video: during(0, ms, silent), frames: []int{270, 500}, gaps: []string{"video no-keyframe 0+1000"}, incomplete: true},
-		{name: "none ever is", frames: []int{500}, gaps: []string{"video no-keyframe 0+10000"}, incomplete: true, video: during(0, time.Hour, noKey)},
-		{name: "the camera pauses", video: during(3*second, 7*second, silent), frames: []int{180, 500}, gaps: []string{"video paused 3000+4000"}},
-		{name: "the camera comes late", video: during(0, 6*second, silent), frames: []int{120, 500}},
-		{name: "the microphone comes late", audio: during(0, 6*second, silent), frames: []int{300, 200}},
-		{name: "the microphone ends early", audio: during(6*second, time.Hour, silent), frames: []int{300, 300}, gaps: []string{"audio paused 6000+4000"}},
+		{name: "the first keyframe is not sent", video: during(0, ms, skipFrame), frames: []int{270, 500}, gaps: []string{"video no-keyframe 0+1000"}, incomplete: true},
+		{name: "no keyframe is sent", frames: []int{500}, gaps: []string{"video no-keyframe 0+10000"}, incomplete: true, video: during(0, time.Hour, dropKeyframe)},
+		{name: "the camera pauses", video: during(3*second, 7*second, skipFrame), frames: []int{180, 500}, gaps: []string{"video paused 3000+4000"}},
+		{name: "the camera starts late", video: during(0, 6*second, skipFrame), frames: []int{120, 500}},
+		{name: "the microphone starts late", audio: during(0, 6*second, skipFrame), frames: []int{300, 200}},
+		{name: "the microphone ends early", audio: during(6*second, time.Hour, skipFrame), frames: []int{300, 300}, gaps: []string{"audio paused 6000+4000"}},
 		{name: "DTX", frames: []int{300, 500 - 6*35}, audio: during(2*second, 8*second, func(f *frame) {
 			if f.N > 0 && f.N < 20 || f.N > 33 {
-				silent(f)
+				skipFrame(f)
 			}
 		})},
-		{name: "audio alone", video: during(0, time.Hour, silent), frames: []int{500}},
-		{name: "video alone", audio: during(0, time.Hour, silent), frames: []int{300}},
+		{name: "audio only", video: during(0, time.Hour, skipFrame), frames: []int{500}},
+		{name: "video only", audio: during(0, time.Hour, skipFrame), frames: []int{300}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			inBed(t, func(b *bed, n *node) {
-				video, audio := b.both(0, 10*second)
+			runFixture(t, func(b *fixture, n *node) {
+				video, audio := b.avSenders(0, 10*second)
 				video.Edit, audio.Edit = c.video, c.audio
 				n.publish(video, audio)
 				id := n.start()
@@ -109,7 +109,7 @@ func TestWhatPublishersDo(t *testing.T) {
 				m := n.finish(id, 1)
 				b.wantPart(m.Parts[0], c.frames, c.gaps...)
 				if m.Complete == c.incomplete || m.Duration < 9995 || m.Duration > 10005 {
-					b.Errorf("complete %v, %d ms long", m.Complete, m.Duration)
+					b.Errorf("got complete %v, duration %d ms", m.Complete, m.Duration)
 				}
 				if len(c.frames) == 2 {
 					b.wantInSync(n.file(m, 0))
@@ -119,10 +119,10 @@ func TestWhatPublishersDo(t *testing.T) {
 	}
 }
 
-func TestLostPacketsAreNamed(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
+func TestLostPacketRanges(t *testing.T) {
+	runFixture(t, func(b *fixture, n *node) {
 		var sent []uint16
-		_, audio := b.both(0, 3*second)
+		_, audio := b.avSenders(0, 3*second)
 		audio.Edit = during(second, 1060*ms, func(f *frame) {
 			f.Network = func(p []*rtp.Packet) []*rtp.Packet { sent = append(sent, p[0].SequenceNumber); return nil }
 		})
@@ -131,7 +131,7 @@ func TestLostPacketsAreNamed(t *testing.T) {
 		b.until(4 * second)
 		p := n.finish(id, 1).Parts[0]
 		if r := p.Missing[0].Ranges; len(r) != 1 || uint16(r[0][0]) != sent[0] || uint16(r[0][1]) != sent[2] {
-			b.Errorf("got the ranges %v, lost were %v", r, sent)
+			b.Errorf("got ranges %v, want packets %v", r, sent)
 		}
 		if got := p.Tracks[0]; got.Lost != 3 || got.Packets != 147 || got.Silence != 3 {
 			b.Errorf("got %+v", got)
@@ -140,21 +140,21 @@ func TestLostPacketsAreNamed(t *testing.T) {
 }
 
 func TestStartsWithTheLastKeyframe(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
-		n.publish(b.both(0, 0))
+	runFixture(t, func(b *fixture, n *node) {
+		n.publish(b.avSenders(0, 0))
 		b.until(5700 * ms)
 		id := n.start(func(o *recording.Options) { o.Auto = false })
 		b.until(7990 * ms)
 		m := n.finish(id, 1)
 		b.wantPart(m.Parts[0], []int{90, 150})
 		if got := m.Parts[0].Start; got != -700 || !m.Complete {
-			b.Errorf("it begins at %d ms, want -700; complete %v", got, m.Complete)
+			b.Errorf("got start %d ms and complete %v, want -700 and true", got, m.Complete)
 		}
 	})
 }
 
 func TestStopWithinAFrame(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
+	runFixture(t, func(b *fixture, n *node) {
 		n.publish(&sender{Clip: videoClip(b.T, "H264", recordingtest.Large), Edit: during(2*second, 3*second, func(f *frame) {
 			f.Network = func(p []*rtp.Packet) []*rtp.Packet { return p[:len(p)-1] }
 		})})
@@ -165,8 +165,8 @@ func TestStopWithinAFrame(t *testing.T) {
 }
 
 func TestSizeChanges(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
-		video, audio := b.both(0, 6*second)
+	runFixture(t, func(b *fixture, n *node) {
+		video, audio := b.avSenders(0, 6*second)
 		large := videoClip(b.T, "H264", recordingtest.Large)
 		video.Edit = during(2*second, 4*second, func(f *frame) { f.Data = large.Frames[f.N] })
 		n.publish(video, audio)
@@ -181,22 +181,22 @@ func TestSizeChanges(t *testing.T) {
 	})
 }
 
-// wantWidths compares the epochs of the video.
-func (b *bed) wantWidths(p recording.Part, want ...int) {
+// wantWidths checks the width of each video epoch.
+func (b *fixture) wantWidths(p recording.Part, want ...int) {
 	b.Helper()
 	var got []int
 	for _, e := range p.Tracks[0].Epochs {
 		got = append(got, e.Width)
 	}
 	if !slices.Equal(got, want) {
-		b.Errorf("part %d is %v pixels wide, want %v", p.N, got, want)
+		b.Errorf("part %d: got widths %v, want %v", p.N, got, want)
 	}
 }
 
-func TestAnotherSSRC(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
-		video, audio := b.both(0, 3*second)
-		video2, audio2 := b.both(3*second, 6*second)
+func TestSSRCChange(t *testing.T) {
+	runFixture(t, func(b *fixture, n *node) {
+		video, audio := b.avSenders(0, 3*second)
+		video2, audio2 := b.avSenders(3*second, 6*second)
 		n.publish(video, audio, video2, audio2)
 		id := n.start()
 		b.until(7 * second)
@@ -210,10 +210,10 @@ func TestAnotherSSRC(t *testing.T) {
 }
 
 func TestSimulcast(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
-		low, audio := b.both(0, 15*second)
+	runFixture(t, func(b *fixture, n *node) {
+		low, audio := b.avSenders(0, 15*second)
 		low.RID = "q"
-		n.publish(low, audio, &sender{Clip: videoClip(b.T, "H264", recordingtest.Large), RID: "f", To: 15 * second, Edit: during(4400*ms, 10*second, silent)})
+		n.publish(low, audio, &sender{Clip: videoClip(b.T, "H264", recordingtest.Large), RID: "f", To: 15 * second, Edit: during(4400*ms, 10*second, skipFrame)})
 		b.until(900 * ms)
 		best, all := n.start(), n.start(func(o *recording.Options) { o.Layers = recording.AllLayers })
 		b.until(14990 * ms)
@@ -235,22 +235,22 @@ func TestPublisherReturns(t *testing.T) {
 		name, codec, identity string
 		parts                 int
 	}{
-		{"the same", "H264", "", 1},
+		{"same publisher", "H264", "", 1},
 		{"with another codec", "VP8", "", 2},
-		{"somebody else", "H264", "bob", 2},
+		{"another identity", "H264", "bob", 2},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			inBed(t, func(b *bed, n *node) {
-				n.publish(b.both(0, 5*second))
+			runFixture(t, func(b *fixture, n *node) {
+				n.publish(b.avSenders(0, 5*second))
 				id := n.start()
 				b.until(15 * second)
-				video, audio := b.both(15*second, 20*second)
+				video, audio := b.avSenders(15*second, 20*second)
 				video.Clip, video.Late = videoClip(b.T, c.codec, recordingtest.Small), 400*ms // audio is written before the codec is known
 				b.publish("main", c.identity, []*node{n}, video, audio)
 				b.until(21 * second)
 				m := n.finish(id, c.parts)
 				if !m.Complete || m.Duration != 20000 {
-					b.Errorf("complete %v, %d ms long", m.Complete, m.Duration)
+					b.Errorf("got complete %v, duration %d ms", m.Complete, m.Duration)
 				}
 				if b.wantInSync(n.file(m, 0)); c.parts == 1 {
 					b.wantPart(m.Parts[0], []int{300, 500}, "video off-air 5000+10000", "audio off-air 5000+10000")
@@ -267,18 +267,18 @@ func TestPublisherReturns(t *testing.T) {
 }
 
 func TestScreenAndCamera(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
+	runFixture(t, func(b *fixture, n *node) {
 		share := func(from time.Duration) {
 			b.until(from)
-			screen, _ := b.both(from, from+2*second)
+			screen, _ := b.avSenders(from, from+2*second)
 			b.publish("screen", "", []*node{n}, screen)
 		}
 		share(0)
 		all := n.start()
 		b.until(second)
-		n.publish(b.both(second, 50*second))
+		n.publish(b.avSenders(second, 50*second))
 		one := n.start(func(o *recording.Options) { o.Publication = "main" })
-		share(45 * second) // later than anybody is waited for
+		share(45 * second) // after the rejoin time
 		b.until(51 * second)
 		b.wantPart(n.finish(one, 1).Parts[0], []int{1470, 2450})
 		m := n.finish(all, 3)
@@ -293,10 +293,10 @@ func TestScreenAndCamera(t *testing.T) {
 	})
 }
 
-// Timestamps that race ahead must not have hours of silence made for seconds of packets.
+// Timestamps that race ahead must not turn seconds of packets into hours of silence.
 func TestSilenceIsBounded(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
-		_, audio := b.both(0, 10*second)
+	runFixture(t, func(b *fixture, n *node) {
+		_, audio := b.avSenders(0, 10*second)
 		audio.Edit = func(at time.Duration, f *frame) { f.Offset = uint32(at/(20*ms)) * 9 * 48000 }
 		n.publish(audio)
 		id := n.start()
@@ -307,10 +307,10 @@ func TestSilenceIsBounded(t *testing.T) {
 	})
 }
 
-func TestOutageThatLooksLikeNewNumbers(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
-		v, _ := b.both(0, 12*second)
-		v.Edit = during(3*second, 9*second, func(f *frame) { lost(f); f.Skip = 19 }) // 600 packets/s
+func TestOutageResemblingSequenceReset(t *testing.T) {
+	runFixture(t, func(b *fixture, n *node) {
+		v, _ := b.avSenders(0, 12*second)
+		v.Edit = during(3*second, 9*second, func(f *frame) { losePackets(f); f.Skip = 19 }) // 600 packets/s
 		n.publish(v)
 		id := n.start()
 		b.until(13 * second)
@@ -319,9 +319,9 @@ func TestOutageThatLooksLikeNewNumbers(t *testing.T) {
 }
 
 func TestStartWithoutACachedKeyframe(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
-		v, a := b.both(0, 25*second)
-		v.Edit = during(second, 21*second, noKey)
+	runFixture(t, func(b *fixture, n *node) {
+		v, a := b.avSenders(0, 25*second)
+		v.Edit = during(second, 21*second, dropKeyframe)
 		n.publish(v, a)
 		b.until(20890 * ms)
 		id := n.start(func(o *recording.Options) { o.Auto = false })
@@ -330,17 +330,17 @@ func TestStartWithoutACachedKeyframe(t *testing.T) {
 	})
 }
 
-func TestTimestampsAheadHideNoSession(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
-		v, a := b.both(0, 10*second)
+func TestFutureTimestampsKeepNextSession(t *testing.T) {
+	runFixture(t, func(b *fixture, n *node) {
+		v, a := b.avSenders(0, 10*second)
 		v.Edit = during(8*second, time.Hour, func(f *frame) { f.Offset = 8 * 90000 })
 		n.publish(v, a)
 		id := n.start()
 		b.until(11 * second)
-		n.publish(b.both(11*second, 17*second))
+		n.publish(b.avSenders(11*second, 17*second))
 		b.until(18 * second)
 		if m := n.finish(id, 1); m.Parts[0].Tracks[0].Frames != 480 {
-			b.Errorf("got %+v, want all 480 pictures", m.Parts[0].Tracks[0])
+			b.Errorf("got %+v, want all 480 frames", m.Parts[0].Tracks[0])
 		}
 	})
 }

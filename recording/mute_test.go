@@ -16,8 +16,8 @@ func (n *node) mute(at time.Duration, m sfu.Muted) {
 }
 
 func TestMute(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
-		n.publish(b.both(0, 40*second))
+	runFixture(t, func(b *fixture, n *node) {
+		n.publish(b.avSenders(0, 40*second))
 		id := n.start()
 		n.mute(2990*ms, sfu.Muted{Audio: true, Video: true})
 		n.mute(32290*ms, sfu.Muted{})
@@ -27,15 +27,15 @@ func TestMute(t *testing.T) {
 		b.wantPart(m.Parts[0], []int{300, 435}, "video muted 3000+30000", "audio muted 3000+29300", "audio muted 38000+2000")
 		b.wantInSync(n.file(m, 0))
 		if !m.Complete {
-			b.Error("it is not complete")
+			b.Error("got an incomplete recording, want a complete one")
 		}
 	})
 }
 
-// A recording reaches back to the last keyframe, but never into what was muted.
-func TestWhatWasMutedStaysOut(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
-		n.publish(b.both(0, 4*second))
+// A recording starts at the last keyframe, but never includes muted media.
+func TestMutedMediaIsNotRecorded(t *testing.T) {
+	runFixture(t, func(b *fixture, n *node) {
+		n.publish(b.avSenders(0, 4*second))
 		n.mute(second, sfu.Muted{Audio: true})
 		n.mute(2590*ms, sfu.Muted{})
 		b.until(2900 * ms)
@@ -45,9 +45,9 @@ func TestWhatWasMutedStaysOut(t *testing.T) {
 	})
 }
 
-func TestMutedKeyframeThatComesLate(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
-		v, _ := b.both(0, 4*second)
+func TestLateMutedKeyframe(t *testing.T) {
+	runFixture(t, func(b *fixture, n *node) {
+		v, _ := b.avSenders(0, 4*second)
 		var held []*rtp.Packet
 		v.Edit = func(at time.Duration, f *frame) {
 			switch at.Milliseconds() {
@@ -69,9 +69,9 @@ func TestMutedKeyframeThatComesLate(t *testing.T) {
 	})
 }
 
-func TestMutedAudioThatComesLate(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
-		_, v := b.both(0, 4*second)
+func TestLateMutedAudio(t *testing.T) {
+	runFixture(t, func(b *fixture, n *node) {
+		_, v := b.avSenders(0, 4*second)
 		var held []*rtp.Packet
 		v.Edit = func(at time.Duration, f *frame) {
 			switch at.Milliseconds() {
@@ -91,9 +91,9 @@ func TestMutedAudioThatComesLate(t *testing.T) {
 }
 
 func TestNoKeyframeAfterAMute(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
-		v, a := b.both(0, 60*second)
-		v.Edit = during(2*second, time.Hour, noKey)
+	runFixture(t, func(b *fixture, n *node) {
+		v, a := b.avSenders(0, 60*second)
+		v.Edit = during(2*second, time.Hour, dropKeyframe)
 		n.publish(v, a)
 		id := n.start()
 		n.mute(1500*ms, sfu.Muted{Video: true})

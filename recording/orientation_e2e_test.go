@@ -27,7 +27,7 @@ func TestOrientation(t *testing.T) {
 		{"VP8", 0, 3, "transpose=cclock"},
 	} {
 		t.Run(tt.codec+" "+tt.filter, func(t *testing.T) {
-			inBed(t, func(b *bed, n *node) {
+			runFixture(t, func(b *fixture, n *node) {
 				video := &sender{Clip: videoClip(b.T, tt.codec, recordingtest.Small), To: 2 * second}
 				video.Edit = func(at time.Duration, f *frame) {
 					value := tt.value
@@ -51,7 +51,7 @@ func TestOrientation(t *testing.T) {
 					return recordingtest.FFmpeg(b.T, append(args, "-v", "error", "-frames:v", "1", "-f", "md5", "-")...)
 				}
 				if got, want := firstFrame("-i", file), firstFrame("-noautorotate", "-i", file, "-vf", tt.filter); got != want {
-					b.Errorf("got the picture %s, want %s as with %s", got, want, tt.filter)
+					b.Errorf("got frame hash %s, want %s as with %s", got, want, tt.filter)
 				}
 			})
 		})

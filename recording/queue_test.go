@@ -16,7 +16,7 @@ func queue(by func(at time.Duration) time.Duration) func(time.Duration, *frame) 
 }
 
 // A recording may begin or end while the uplink is congested, so that the delay never recovers.
-func TestCongestionIsNoWrongClock(t *testing.T) {
+func TestCongestionIsNotRetimed(t *testing.T) {
 	growing := func(from, divisor time.Duration) func(time.Duration, *frame) {
 		return queue(func(at time.Duration) time.Duration { return max(0, at-from) / divisor })
 	}
@@ -34,17 +34,17 @@ func TestCongestionIsNoWrongClock(t *testing.T) {
 			video.Edit = growing(0, 10)
 			audio.Edit = func(at time.Duration, f *frame) {
 				if video.Edit(at, f); at%(400*ms) != 0 {
-					silent(f)
+					skipFrame(f)
 				}
 			}
 		}},
 		"the camera is off, without reports": {12 * second, func(video, audio *sender) {
-			video.Edit, audio.Edit, audio.Reports = during(4*second, time.Hour, silent), growing(5*second, 3), recordingtest.Never
+			video.Edit, audio.Edit, audio.Reports = during(4*second, time.Hour, skipFrame), growing(5*second, 3), recordingtest.Never
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inBed(t, func(b *bed, n *node) {
-				video, audio := b.both(0, c.length)
+			runFixture(t, func(b *fixture, n *node) {
+				video, audio := b.avSenders(0, c.length)
 				c.setup(video, audio)
 				n.publish(video, audio)
 				id := n.start()
@@ -55,11 +55,12 @@ func TestCongestionIsNoWrongClock(t *testing.T) {
 	}
 }
 
-// Some publishers compute their sender reports from the time of day, whatever their frames say.
+// Some publishers compute their sender reports from the wall clock, regardless of their
+// frames' timestamps.
 func TestWrongClockWithPlausibleReports(t *testing.T) {
 	for speed, length := range map[float64]time.Duration{0.5: 5 * second, 0.8: 20 * second} {
-		inBed(t, func(b *bed, n *node) {
-			video, audio := b.both(0, length)
+		runFixture(t, func(b *fixture, n *node) {
+			video, audio := b.avSenders(0, length)
 			video.Edit = func(at time.Duration, f *frame) {
 				f.Network = func(packets []*rtp.Packet) []*rtp.Packet {
 					for _, p := range packets {

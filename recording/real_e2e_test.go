@@ -14,10 +14,11 @@ import (
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
-// driftTime is for how long clocks part: by 30 ms, or with SLUICE_LONG by 360.
-var driftTime = map[bool]time.Duration{false: 5 * time.Minute, true: time.Hour}[os.Getenv("SLUICE_LONG") != ""]
+// driftDuration is long enough for clocks to drift apart by 30 ms, or by 360 ms with
+// SLUICE_LONG.
+var driftDuration = map[bool]time.Duration{false: 5 * time.Minute, true: time.Hour}[os.Getenv("SLUICE_LONG") != ""]
 
-// clips are encoded once. The tests of this package do not run in parallel.
+// clips caches encoded clips. The tests of this package do not run in parallel.
 var clips = make(map[string]*recordingtest.Clip)
 
 func videoClip(t *testing.T, codec string, p recordingtest.Picture) *recordingtest.Clip {
@@ -37,8 +38,9 @@ func audioClip(t *testing.T) *recordingtest.Clip {
 	return clips["opus"]
 }
 
-// judge wants ffmpeg to decode every frame that the manifest tells of, without a warning.
-func judge(t *testing.T, file string, p *recording.Part) {
+// checkPlayable checks that ffmpeg decodes every frame in the manifest without a
+// warning.
+func checkPlayable(t *testing.T, file string, p *recording.Part) {
 	t.Helper()
 	var want []int
 	for _, track := range p.Tracks {
@@ -56,7 +58,7 @@ func offsets(t *testing.T, file string) []time.Duration {
 
 func TestThumbnails(t *testing.T) {
 	for _, codec := range []string{"H264", "VP8"} {
-		inBed(t, func(b *bed, n *node) {
+		runFixture(t, func(b *fixture, n *node) {
 			n.publish(&sender{Clip: videoClip(b.T, codec, recordingtest.Picture{Width: 640, Height: 360, Kbps: 300}), To: 4 * second})
 			id := n.start()
 			b.until(5 * second)
@@ -64,9 +66,9 @@ func TestThumbnails(t *testing.T) {
 			f, err := n.Thumbnail(b.Context(), id, 0)
 			b.must(err)
 			defer f.Close()
-			picture, err := jpeg.Decode(f)
+			img, err := jpeg.Decode(f)
 			b.must(err)
-			if size := picture.Bounds().Size(); size.X != 480 || size.Y != 270 {
+			if size := img.Bounds().Size(); size.X != 480 || size.Y != 270 {
 				b.Errorf("%s: got a thumbnail of %v", codec, size)
 			}
 		}, func(c *recording.Config) { c.FFmpeg = recordingtest.Program(t) })

@@ -18,8 +18,8 @@ import (
 
 func firstSpool(dir, id string) string { return filepath.Join(dir, id, "spool", spool.Name(0, 1)) }
 
-// rewrite changes a file.
-func (b *bed) rewrite(name string, edit func([]byte) []byte) {
+// rewrite applies edit to the content of a file.
+func (b *fixture) rewrite(name string, edit func([]byte) []byte) {
 	b.Helper()
 	data, err := os.ReadFile(name)
 	b.must(err)
@@ -27,51 +27,51 @@ func (b *bed) rewrite(name string, edit func([]byte) []byte) {
 }
 
 func TestKilledWhileRecording(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
-		video, audio := b.both(0, 0)
+	runFixture(t, func(b *fixture, n *node) {
+		video, audio := b.avSenders(0, 0)
 		n.publish(video, audio)
 		id := n.start()
 		for _, at := range []time.Duration{260 * ms, 1249 * ms, 3100 * ms} {
 			b.until(at)
-			next := b.node("next", in(n.snapshot()))
+			next := b.node("next", withDir(n.snapshot()))
 			m := next.finish(id, 1)
 			p := m.Parts[0]
-			if gone := video.Sent() - p.Tracks[0].Frames; gone > 9 || !m.Interrupted || m.Complete || m.Cause != recorder.NodeLost {
-				b.Errorf("killed at %v, %d pictures are gone: %+v", at, gone, m)
+			if missing := video.Sent() - p.Tracks[0].Frames; missing > 9 || !m.Interrupted || m.Complete || m.Cause != recorder.NodeLost {
+				b.Errorf("killed at %v, %d frames are missing: %+v", at, missing, m)
 			}
 			if len(p.Missing) != 2 || p.Missing[0].Reason != spool.Killed || p.Missing[1].At != p.Duration {
-				b.Errorf("killed at %v, it has the gaps %+v", at, p.Missing)
+				b.Errorf("killed at %v, got gaps %+v", at, p.Missing)
 			}
-			next.wantTold(recording.Finishing, recording.Ready)
+			next.wantStates(recording.Finishing, recording.Ready)
 		}
 	})
 }
 
-func TestKilledBeforeTheNewsWasOut(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
-		n.publish(b.both(0, second))
+func TestKilledBeforeAnnouncement(t *testing.T) {
+	runFixture(t, func(b *fixture, n *node) {
+		n.publish(b.avSenders(0, second))
 		id := n.start()
 		b.until(2 * second)
 		n.finish(id, 1)
-		early := b.node("early", in(n.snapshot()))
-		early.wantTold(recording.Ready)
+		early := b.node("early", withDir(n.snapshot()))
+		early.wantStates(recording.Ready)
 		early.Close()
-		b.node("after a clean stop", in(early.snapshot())).wantTold()
+		b.node("after a clean stop", withDir(early.snapshot())).wantStates()
 		b.after(time.Minute)
-		b.node("late", in(n.snapshot())).wantTold()
+		b.node("late", withDir(n.snapshot())).wantStates()
 	})
 }
 
-// TestCuts cuts a spool file that is being written at random places, 200 with SLUICE_LONG. All
-// clusters before the cut are in the finished file.
+// TestCuts truncates an open spool file at random offsets, 200 of them with
+// SLUICE_LONG. All clusters before the cut must be in the finished file.
 func TestCuts(t *testing.T) {
 	cuts := 10
 	if os.Getenv("SLUICE_LONG") != "" {
 		cuts = 200
 	}
-	inBed(t, func(b *bed, n *node) {
-		video, audio := b.both(0, 0)
-		video.Late, audio.Late = ms, ms // never at the very moment of a write
+	runFixture(t, func(b *fixture, n *node) {
+		video, audio := b.avSenders(0, 0)
+		video.Late, audio.Late = ms, ms // avoid sending at the same instant as a write
 		n.publish(video, audio)
 		b.until(2 * ms)
 		id := n.start()
@@ -81,14 +81,14 @@ func TestCuts(t *testing.T) {
 			b.after(250 * ms)
 			info, err := os.Stat(firstSpool(n.cfg.Dir, id))
 			b.must(err)
-			ends, frames = append(ends, info.Size()), append(frames, [2]int{video.Sent() - 1, audio.Sent()}) // a picture ends with the next
+			ends, frames = append(ends, info.Size()), append(frames, [2]int{video.Sent() - 1, audio.Sent()}) // a video frame is complete only when the next begins
 		}
 		random := rand.New(rand.NewPCG(1, 2))
 		for range cuts {
 			dir, cut := n.snapshot(), ends[0]+random.Int64N(ends[19]-ends[0])
 			b.must(os.Truncate(firstSpool(dir, id), cut))
 			whole, _ := slices.BinarySearch(ends, cut+1)
-			tracks := b.node("next", in(dir)).finish(id, 1).Parts[0].Tracks
+			tracks := b.node("next", withDir(dir)).finish(id, 1).Parts[0].Tracks
 			if got := [2]int{tracks[0].Frames, tracks[1].Frames}; got != frames[whole-1] {
 				b.Errorf("cut at %d: got %v frames, want %v", cut, got, frames[whole-1])
 			}
@@ -98,8 +98,8 @@ func TestCuts(t *testing.T) {
 }
 
 func TestDamagedSpool(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
-		video, audio := b.both(0, 6*second)
+	runFixture(t, func(b *fixture, n *node) {
+		video, audio := b.avSenders(0, 6*second)
 		video.Late, audio.Late = ms, ms
 		n.publish(video, audio)
 		b.until(2 * ms)
@@ -112,30 +112,30 @@ func TestDamagedSpool(t *testing.T) {
 		m := n.finish(id, 1)
 		b.wantPart(m.Parts[0], []int{157, 287}, "video damaged 2230+770", "audio damaged 2260+260")
 		if b.wantInSync(n.file(m, 0)); m.Complete {
-			b.Error("it is complete")
+			b.Error("got a complete recording, want an incomplete one")
 		}
 	})
 }
 
-// What cannot be read is told of, and kept for whoever knows better.
+// An unreadable spool file is reported and kept for manual recovery.
 func TestUnreadableSpool(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
-		n.publish(b.both(0, second))
+	runFixture(t, func(b *fixture, n *node) {
+		n.publish(b.avSenders(0, second))
 		id := n.start()
 		b.until(2 * second)
-		n.publish(b.both(2*second, 3*second))
+		n.publish(b.avSenders(2*second, 3*second))
 		b.until(4 * second)
 		b.rewrite(firstSpool(n.cfg.Dir, id), func(data []byte) []byte { clear(data[:400]); return data })
 		m := n.finish(id, 1)
 		b.wantPart(m.Parts[0], []int{30, 50})
-		if b.after(time.Minute); m.Complete || len(m.Omitted) != 1 || len(b.names(n.cfg.Dir, id, "spool")) != 2 {
+		if b.after(time.Minute); m.Complete || len(m.Omitted) != 1 || len(b.listDir(n.cfg.Dir, id, "spool")) != 2 {
 			b.Errorf("got %+v", m)
 		}
 	})
 }
 
-func TestStrangeThingsInTheDirectory(t *testing.T) {
-	inBed(t, func(b *bed, _ *node) {
+func TestUnexpectedDirectoryEntries(t *testing.T) {
+	runFixture(t, func(b *fixture, _ *node) {
 		dir, id := b.TempDir(), func(c string) string { return strings.Repeat(c, 26) }
 		for name, content := range map[string]string{
 			"holiday.deleted/film":       "",
@@ -148,24 +148,24 @@ func TestStrangeThingsInTheDirectory(t *testing.T) {
 			b.must(os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
 		}
 		b.must(os.MkdirAll(filepath.Join(dir, id("e"), "spool"), 0o700))
-		n := b.node("next", in(dir))
+		n := b.node("next", withDir(dir))
 		b.after(time.Minute)
-		if got := b.names(dir); len(n.List("")) > 0 || !slices.Equal(got, []string{id("b"), id("c"), id("d"), "holiday.deleted"}) {
+		if got := b.listDir(dir); len(n.List("")) > 0 || !slices.Equal(got, []string{id("b"), id("c"), id("d"), "holiday.deleted"}) {
 			b.Errorf("got %v in %v", n.List(""), got)
 		}
 	})
 }
 
 func TestExport(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
-		n.publish(b.both(0, 3*second))
+	runFixture(t, func(b *fixture, n *node) {
+		n.publish(b.avSenders(0, 3*second))
 		id := n.start()
 		b.until(4 * second)
 		dir := n.snapshot()
 		want := n.finish(id, 1).Parts[0]
 		played := want
 		played.Format = "mkv"
-		judge(b.T, firstSpool(dir, id), &played) // players take a spool file as it is
+		checkPlayable(b.T, firstSpool(dir, id), &played) // a spool file is playable as it is
 		for _, from := range []string{firstSpool(dir, id), filepath.Join(dir, id)} {
 			to := filepath.Join(b.TempDir(), "new")
 			res, err := recording.Export(b.Context(), from, to)
@@ -181,8 +181,8 @@ func TestExport(t *testing.T) {
 }
 
 func TestVerify(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
-		n.publish(b.both(0, 2*second))
+	runFixture(t, func(b *fixture, n *node) {
+		n.publish(b.avSenders(0, 2*second))
 		id := n.start()
 		b.until(3 * second)
 		m := n.finish(id, 1)
@@ -204,16 +204,16 @@ func TestVerify(t *testing.T) {
 	})
 }
 
-func TestSpoolFileVanishes(t *testing.T) {
-	inBed(t, func(b *bed, n *node) {
-		n.publish(b.both(0, 5*second))
+func TestMissingSpoolFile(t *testing.T) {
+	runFixture(t, func(b *fixture, n *node) {
+		n.publish(b.avSenders(0, 5*second))
 		id := n.start()
 		b.until(6 * second)
-		n.publish(b.both(6*second, 7*second))
+		n.publish(b.avSenders(6*second, 7*second))
 		b.until(8 * second)
 		dir := n.snapshot()
 		b.must(os.Remove(firstSpool(dir, id)))
-		if m := b.node("without it", in(dir)).finish(id, 1); len(m.Omitted) != 1 {
+		if m := b.node("without it", withDir(dir)).finish(id, 1); len(m.Omitted) != 1 {
 			b.Errorf("got %+v", m)
 		}
 		b.must(os.Truncate(firstSpool(n.cfg.Dir, id), 0))

@@ -22,7 +22,7 @@ func (a *Archive) runRetention(ctx context.Context) {
 				err = a.catalog.Delete(ctx, id)
 			}
 			if err != nil && !errors.Is(err, ErrNotFound) && ctx.Err() == nil {
-				a.cfg.Log.Warn("a recording that is not to be kept is still there", "recording", id, "err", err)
+				a.cfg.Log.Warn("an expired recording could not be deleted", "recording", id, "err", err)
 			}
 		}
 		select {

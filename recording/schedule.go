@@ -118,7 +118,7 @@ func (a *Archive) enforceLimits(now time.Time) {
 		return
 	}
 	if err := a.checkSpace(a.cfg.MinFree); err != nil {
-		a.cfg.Log.Error("recordings end: the disk is too full", "recordings", len(running), "err", err)
+		a.cfg.Log.Error("stopping recordings: the disk is too full", "recordings", len(running), "err", err)
 		for _, e := range running {
 			a.stopRecorder(e, recorder.Disk)
 		}
@@ -154,7 +154,7 @@ func (a *Archive) startJob(ctx context.Context, e *entry, j job, do func(context
 		err := do(ctx, e)
 		failed := err != nil && ctx.Err() == nil // otherwise the node is stopping or the recording is being deleted
 		if failed {
-			log.Error("a recording is held up", "err", err)
+			log.Error("a recording job failed and will be retried", "err", err)
 		}
 		a.change(func() {
 			if e.job = jobNone; !failed {

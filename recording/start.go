@@ -174,7 +174,7 @@ func (a *Archive) checkSpace(want int64) error {
 	}
 	a.mu.Unlock()
 	if known && free-largest < want {
-		return fmt.Errorf("%w: %d MiB are left, and %d MiB are to stay free", ErrNoSpace, max(0, free-largest)>>20, want>>20)
+		return fmt.Errorf("%w: %d MiB are left, and %d MiB must stay free", ErrNoSpace, max(0, free-largest)>>20, want>>20)
 	}
 	return nil
 }
@@ -195,7 +195,7 @@ func (a *Archive) awaitRecorder(e *entry, rec *recorder.Recorder) {
 	})
 	defer a.release(e)
 	if res.Err != nil {
-		a.cfg.Log.Error("a recording lacks something", "recording", r.ID, "room", r.Room, "err", res.Err)
+		a.cfg.Log.Error("a recording is incomplete", "recording", r.ID, "room", r.Room, "err", res.Err)
 	}
 	a.cfg.Log.Info("recording ended", "recording", r.ID, "room", r.Room, "cause", res.Cause, "bytes", r.Bytes)
 	if r.State == Finishing && !r.Tentative {

@@ -43,7 +43,7 @@ func (a *Archive) upload(ctx context.Context, e *entry) error {
 		return err
 	}
 	onRetry := func(err error, next time.Duration) {
-		a.cfg.Log.Warn("a recording waits for its store", "recording", r.ID, "room", r.Room, "err", err, "again_ms", next.Milliseconds())
+		a.cfg.Log.Warn("uploading a recording failed and will be retried", "recording", r.ID, "room", r.Room, "err", err, "again_ms", next.Milliseconds())
 		a.change(func() {
 			for waiting := range a.active { // queued uploads are delayed by the same error
 				if waiting.State == Uploading {
@@ -115,6 +115,6 @@ func (a *Archive) checkStore(ctx context.Context) {
 		_, err = a.cfg.Store.Sweep(checkCtx, abandonedUploadAge)
 	}
 	if err != nil && ctx.Err() == nil {
-		a.cfg.Log.Error("the store of recordings does not work: they wait here until it does", "err", err)
+		a.cfg.Log.Error("the recording store is unavailable; recordings stay on disk until it recovers", "err", err)
 	}
 }

@@ -16,8 +16,8 @@ import (
 
 // Errors returned by Verify.
 var (
-	ErrAltered    = errors.New("recording: the file is not as it was recorded")
-	ErrNoManifest = errors.New("recording: there is no manifest that knows the file")
+	ErrAltered    = errors.New("recording: the file differs from the recorded one")
+	ErrNoManifest = errors.New("recording: no manifest describes the file")
 )
 
 // Verdict is the result of Verify.
@@ -40,7 +40,7 @@ func Verify(file, manifest string) (*Verdict, error) {
 	defer func() { _ = f.Close() }() // it was only read
 	info, err := f.Stat()
 	if err != nil || info.IsDir() {
-		return nil, errors.Join(fmt.Errorf("recording: %s is no file: name one of a recording, like 0.mp4", file), err)
+		return nil, errors.Join(fmt.Errorf("recording: %s is not a file: name a recording's media file, such as 0.mp4", file), err)
 	}
 	manifest = cmp.Or(manifest, filepath.Join(filepath.Dir(file), manifestFile))
 	r, err := readRecord(manifest)

@@ -10,7 +10,8 @@ import (
 	"github.com/sluicemedia/sluice/recording/spool"
 )
 
-// audioSpool writes packets that last so many milliseconds. A negative number is a lost packet.
+// audioSpool writes packets with the given durations in milliseconds. A negative
+// duration is a lost packet.
 func audioSpool(t *testing.T, track *frames.Track, lengths ...int) finisher.Job {
 	t.Helper()
 	run := spool.Run{Origin: spool.Origin{Kind: spool.Audio}, Track: track, Sync: spool.Sync{Wall: 500_000 * time.Hour}}

@@ -11,7 +11,7 @@ import (
 
 // ffmpeg refuses a file with more than 1,024 sample entries in a track.
 func TestSampleEntriesAreBounded(t *testing.T) {
-	_, data, times := finish(t, scene{to: 21, edit: func(second int, runs []spool.Run) {
+	_, data, times := finish(t, spoolSpec{to: 21, edit: func(second int, runs []spool.Run) {
 		for n := range runs[0].Units {
 			runs[0].Units[n].Key, runs[0].Units[n].Data = true, []byte{
 				0, 0, 0, 8, 0x67, 0x42, 0xe0, 0x1f, 0xda, 0x0a, 0x36, 0x40, // SPS

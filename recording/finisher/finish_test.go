@@ -18,16 +18,17 @@ import (
 	"github.com/sluicemedia/sluice/recording/spool"
 )
 
-// The tests of package recording go all the way from RTP. These are for what one process
-// with one clock cannot bring about.
+// The tests of package recording cover the whole path from RTP. These cover cases that
+// one process with one clock cannot produce.
 
 var tracks = []frames.Track{
 	{Kind: spool.Video, Codec: frames.H264, Rate: 90000, Width: 32, Height: 16, Config: []byte{1, 0x42, 0xe0, 0x1f, 0xff, 0xe0, 0}},
 	{Kind: spool.Audio, Codec: frames.Opus, Rate: 48000, Channels: 2, Config: []byte{0, 2, 0, 0, 0, 0, 0xbb, 0x80, 0, 0, 0}},
 }
 
-// scene is a spool file with 50 frames a second in both tracks, and a keyframe each second.
-type scene struct {
+// spoolSpec describes a spool file with 50 frames per second in both tracks and a
+// keyframe each second.
+type spoolSpec struct {
 	spool.Head
 	from, to int           // seconds
 	skew     time.Duration // of the node's clock
@@ -43,10 +44,10 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-func job(t *testing.T, scenes ...scene) finisher.Job {
+func newJob(t *testing.T, specs ...spoolSpec) finisher.Job {
 	t.Helper()
 	dir := t.TempDir()
-	for i, s := range scenes {
+	for i, s := range specs {
 		w := spool.NewWriter(s.Head, func() string { return filepath.Join(dir, spool.Name(s.Leg, i)) })
 		for second := s.from; second < s.to; second++ {
 			runs := []spool.Run{s.run(2*i, second), s.run(2*i+1, second)}
@@ -60,7 +61,7 @@ func job(t *testing.T, scenes ...scene) finisher.Job {
 	return finisher.Job{Spools: must(spool.List(dir)), Dir: t.TempDir(), Rejoin: time.Minute}
 }
 
-func (s *scene) run(id, second int) spool.Run {
+func (s *spoolSpec) run(id, second int) spool.Run {
 	track := &tracks[id%2]
 	clock := int64(second) * int64(track.Rate)
 	wall := 500_000*time.Hour + s.skew + time.Duration(float64(second)*(1+s.drift)*1e9)
@@ -77,10 +78,10 @@ func (s *scene) run(id, second int) spool.Run {
 	return r
 }
 
-// finish returns the only part, its file, and when the frames of each track are shown.
-func finish(t *testing.T, scenes ...scene) (p finisher.Part, data []byte, times [2][]time.Duration) {
+// finish returns the only part, its file, and the presentation times of each track.
+func finish(t *testing.T, specs ...spoolSpec) (p finisher.Part, data []byte, times [2][]time.Duration) {
 	t.Helper()
-	j := job(t, scenes...)
+	j := newJob(t, specs...)
 	res := must(finisher.Finish(t.Context(), j))
 	if len(res.Parts) != 1 || res.Omitted != nil {
 		t.Fatalf("got %+v", res)
@@ -92,14 +93,14 @@ func finish(t *testing.T, scenes ...scene) (p finisher.Part, data []byte, times 
 	return res.Parts[0], data, times
 }
 
-// In all of these every frame is in the file once, 20 ms after the one before.
+// In each case every frame is in the file once, 20 ms after the previous one.
 func TestSeamless(t *testing.T) {
 	s1, s2 := spool.Head{Session: "s1"}, spool.Head{Session: "s2"}
 	s1Next, s2Next := spool.Head{Session: "s1", Leg: 1}, spool.Head{Session: "s2", Leg: 1}
-	moved := func(skew time.Duration) []scene {
-		return []scene{{Head: s1, to: 5}, {Head: s1Next, from: 3, to: 8, skew: skew}, {Head: s2Next, from: 7, to: 100, skew: skew}}
+	moved := func(skew time.Duration) []spoolSpec {
+		return []spoolSpec{{Head: s1, to: 5}, {Head: s1Next, from: 3, to: 8, skew: skew}, {Head: s2Next, from: 7, to: 100, skew: skew}}
 	}
-	for name, scenes := range map[string][]scene{
+	for name, specs := range map[string][]spoolSpec{
 		"the next node is an hour ahead":    moved(time.Hour),
 		"the next node is an hour behind":   moved(-time.Hour),
 		"the next session comes 7 ms later": {{Head: s1, to: 5}, {Head: s2, from: 4, to: 100, skew: 7 * time.Millisecond}},
@@ -117,13 +118,13 @@ func TestSeamless(t *testing.T) {
 		}}, {Head: s1Next, from: 4, to: 100}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p, _, times := finish(t, scenes...)
+			p, _, times := finish(t, specs...)
 			if !p.Complete || len(p.Missing) > 0 || p.Tracks[1].Silence > 0 || len(times[0]) != 5000 || len(times[1]) != 5000 {
 				t.Fatalf("got %+v", p)
 			}
 			for n := range 5000 {
 				if want := time.Duration(n) * 20 * time.Millisecond; times[0][n] != want || times[1][n] != want {
-					t.Fatalf("frame %d is shown at %v and %v, want %v", n, times[0][n], times[1][n], want)
+					t.Fatalf("frame %d: got times %v and %v, want %v", n, times[0][n], times[1][n], want)
 				}
 			}
 		})
@@ -131,7 +132,7 @@ func TestSeamless(t *testing.T) {
 }
 
 func TestGapBetweenNodes(t *testing.T) {
-	p, _, _ := finish(t, scene{Head: spool.Head{Node: "a"}, to: 2}, scene{Head: spool.Head{Node: "b", Leg: 1}, from: 3, to: 5, skew: time.Minute})
+	p, _, _ := finish(t, spoolSpec{Head: spool.Head{Node: "a"}, to: 2}, spoolSpec{Head: spool.Head{Node: "b", Leg: 1}, from: 3, to: 5, skew: time.Minute})
 	want := finisher.Gap{Kind: spool.Video, At: 2000, Length: 1000, Reason: spool.Moved, Packets: 50, Ranges: [][2]uint64{{1100, 1149}}}
 	if p.Complete || len(p.Missing) != 2 || !reflect.DeepEqual(p.Missing[0], want) || p.Tracks[1].Silence != 50 {
 		t.Errorf("got %+v, want the gap %+v", p, want)
@@ -142,7 +143,7 @@ func TestGapBetweenNodes(t *testing.T) {
 }
 
 func TestOneGapWithTwoReasons(t *testing.T) {
-	p, _, _ := finish(t, scene{to: 6, edit: func(second int, runs []spool.Run) {
+	p, _, _ := finish(t, spoolSpec{to: 6, edit: func(second int, runs []spool.Run) {
 		if reason := []spool.Reason{1: spool.Loss, spool.Loss, spool.Muted, 5: ""}[second]; reason != "" {
 			runs[0].Units, runs[0].Holes = nil, []spool.Hole{{Reason: reason, Wall: runs[0].Sync.Wall, Frames: second}}
 		}
@@ -156,19 +157,19 @@ func TestOneGapWithTwoReasons(t *testing.T) {
 	}
 }
 
-func TestGapsAreCountedBeyondTheList(t *testing.T) {
-	p, _, _ := finish(t, scene{to: 102, edit: func(_ int, runs []spool.Run) {
+func TestUnlistedGapsAreCounted(t *testing.T) {
+	p, _, _ := finish(t, spoolSpec{to: 102, edit: func(_ int, runs []spool.Run) {
 		for n := range 50 {
 			runs[1].Holes = append(runs[1].Holes, spool.Hole{Before: n, Reason: spool.Loss, Packets: []frames.Range{{}}})
 		}
 	}})
 	if len(p.Missing) != 5000 || p.Unlisted != 100 || p.Tracks[1].Lost != 5100 {
-		t.Errorf("%d gaps are listed and %d are not, of %d packets", len(p.Missing), p.Unlisted, p.Tracks[1].Lost)
+		t.Errorf("got %d listed gaps, %d unlisted and %d lost packets, want 5000, 100 and 5100", len(p.Missing), p.Unlisted, p.Tracks[1].Lost)
 	}
 }
 
-func TestReorderedPictures(t *testing.T) {
-	p, _, times := finish(t, scene{to: 2, edit: func(_ int, runs []spool.Run) {
+func TestReorderedFrames(t *testing.T) {
+	p, _, times := finish(t, spoolSpec{to: 2, edit: func(_ int, runs []spool.Run) {
 		for u, n := runs[0].Units, 2; n < 50; n += 2 {
 			u[n].Time, u[n+1].Time = u[n+1].Time, u[n].Time
 		}
@@ -178,20 +179,20 @@ func TestReorderedPictures(t *testing.T) {
 	}
 }
 
-func TestOnePublisherSpoilsNoOther(t *testing.T) {
-	res, err := finisher.Finish(t.Context(), job(t, scene{Head: spool.Head{Publication: "bad"}, to: 1, edit: func(_ int, runs []spool.Run) {
+func TestBadPublisherDoesNotAffectOthers(t *testing.T) {
+	res, err := finisher.Finish(t.Context(), newJob(t, spoolSpec{Head: spool.Head{Publication: "bad"}, to: 1, edit: func(_ int, runs []spool.Run) {
 		runs[0].Units[49].Time += 90000 * 3600 * 24 * 1000
-	}}, scene{Head: spool.Head{Publication: "good"}, to: 1}))
+	}}, spoolSpec{Head: spool.Head{Publication: "good"}, to: 1}))
 	if err != nil || res.Omitted == nil || len(res.Parts) != 1 || res.Parts[0].Publication != "good" || res.Parts[0].File != "0.mp4" {
 		t.Errorf("got %+v, %v", res, err)
 	}
 }
 
-func TestErrors(t *testing.T) {
-	if _, err := finisher.Finish(t.Context(), job(t)); !errors.Is(err, finisher.ErrNothing) {
+func TestFinishErrors(t *testing.T) {
+	if _, err := finisher.Finish(t.Context(), newJob(t)); !errors.Is(err, finisher.ErrNothing) {
 		t.Errorf("without files: got %v", err)
 	}
-	j := job(t, scene{to: 1})
+	j := newJob(t, spoolSpec{to: 1})
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := finisher.Finish(ctx, j); !errors.Is(err, context.Canceled) {
@@ -205,7 +206,7 @@ func TestErrors(t *testing.T) {
 
 func TestCompare(t *testing.T) {
 	const mib = 1 << 20
-	p, good, _ := finish(t, scene{to: 1, size: 45000})
+	p, good, _ := finish(t, spoolSpec{to: 1, size: 45000})
 	flip := func(at ...int) []byte {
 		data := bytes.Clone(good)
 		for _, i := range at {
@@ -231,7 +232,7 @@ func TestCompare(t *testing.T) {
 	}
 }
 
-// FuzzNotes finishes spool files whose checksums are right, and whose notes say anything.
+// FuzzNotes finishes spool files with valid checksums and arbitrary notes.
 func FuzzNotes(f *testing.F) {
 	f.Add(`{"runs":[{"id":1,"kind":"video","sync":{"wall":9,"clock":1},"times":[0,9],"holes":[{"before":7}],"sizes":[{"from":-1}]},{"id":2,"kind":"audio","times":[5,960]}]}`,
 		`{"runs":[{"id":3,"kind":"video","times":[-9000000000000000000,9000000000000000000]},{"id":1,"kind":"audio","times":[99,0]}],"last":true}`)

@@ -12,32 +12,32 @@ func clips(t testing.TB) []*clip {
 	return []*clip{
 		h264Clip(t, "../../sfu/testdata/gop300.h264"),
 		h264Clip(t, "../../sfu/testdata/bframes.h264"),
-		madeUp(frames.H264),
-		madeUp(frames.H265),
-		madeUp(frames.VP8),
-		madeUp(frames.VP9),
-		madeUp(frames.AV1),
-		madeUp(frames.Opus),
-		madeUp(frames.PCMU),
-		madeUp(frames.PCMA),
-		madeUp(frames.G722),
+		syntheticClip(frames.H264),
+		syntheticClip(frames.H265),
+		syntheticClip(frames.VP8),
+		syntheticClip(frames.VP9),
+		syntheticClip(frames.AV1),
+		syntheticClip(frames.Opus),
+		syntheticClip(frames.PCMU),
+		syntheticClip(frames.PCMA),
+		syntheticClip(frames.G722),
 	}
 }
 
-// Every picture comes out as the encoder made it, once and in order.
+// Every frame is returned exactly as encoded, once and in order.
 func TestRoundTrip(t *testing.T) {
 	for _, c := range clips(t) {
 		t.Run(c.name, func(t *testing.T) {
 			packets := c.send()
 			units := c.run(t, packets)
-			if len(units) != len(c.pictures) {
-				t.Fatalf("got %d units, want %d", len(units), len(c.pictures))
+			if len(units) != len(c.frames) {
+				t.Fatalf("got %d units, want %d", len(units), len(c.frames))
 			}
 			next := packets[0].Seq
 			for i, u := range units {
-				p := c.pictures[i]
+				p := c.frames[i]
 				if !bytes.Equal(u.Data, p.want) || u.Key != p.key {
-					t.Fatalf("frame %d: got %d octets, key %t; want %d, key %t", i, len(u.Data), u.Key, len(p.want), p.key)
+					t.Fatalf("frame %d: got %d bytes, key %t; want %d, key %t", i, len(u.Data), u.Key, len(p.want), p.key)
 				}
 				if want := int64(1<<32) + int64(i-5)*int64(c.step); u.Time != want {
 					t.Errorf("frame %d: time %d, want %d", i, u.Time, want)

@@ -19,23 +19,24 @@ import (
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
-// clip is what an encoder made, and how it is sent.
+// clip is a sequence of encoded frames and their packetization.
 type clip struct {
 	name     string
 	codec    webrtc.RTPCodecCapability
-	pictures []picture
-	payloads func(picture) [][]byte
+	frames   []clipFrame
+	payloads func(clipFrame) [][]byte
 	step     uint32   // between timestamps
-	times    []uint32 // of the pictures; nil: they are a step apart
+	times    []uint32 // of the frames; if nil, they are one step apart
 }
 
-type picture struct {
-	sent []byte // what the payloader is given
-	want []byte // what the frame is to hold
+type clipFrame struct {
+	sent []byte // input of the payloader
+	want []byte // expected Frame.Data
 	key  bool
 }
 
-// Headers that encoders made, in hexadecimal. The VPS and the PPS end after their ids.
+// Headers from real encoders, in hexadecimal. The VPS and the PPS are cut off after
+// their IDs.
 const (
 	avcSPS      = "6742c01f8c8d40501e900f08846a"
 	avcSets     = avcSPS + " 68ce "
@@ -49,7 +50,7 @@ const (
 // hold is the default of Config.Hold.
 const hold = 400 * time.Millisecond
 
-// newClip has no pictures yet. They are sent by pion's payloader, in small packets.
+// newClip returns an empty clip that uses pion's payloader with small packets.
 func newClip(codec string) *clip {
 	c := &clip{name: codec, codec: webrtc.RTPCodecCapability{MimeType: "video/" + codec, ClockRate: 90000}, step: 3000}
 	switch codec {
@@ -69,7 +70,7 @@ func newClip(codec string) *clip {
 		frames.PCMA: &codecs.G711Payloader{},
 		frames.G722: &codecs.G722Payloader{},
 	}[codec]
-	c.payloads = func(p picture) [][]byte { return payloader.Payload(200, p.sent) }
+	c.payloads = func(p clipFrame) [][]byte { return payloader.Payload(200, p.sent) }
 	return c
 }
 
@@ -83,7 +84,7 @@ func unhex(text string) []byte {
 	return b
 }
 
-// prefixed makes a frame of NAL units in hexadecimal.
+// prefixed builds a length-prefixed frame from NAL units in hexadecimal.
 func prefixed(nals string) (b []byte) {
 	for nal := range strings.FieldsSeq(nals) {
 		b = append(binary.BigEndian.AppendUint32(b, uint32(len(nal)/2)), unhex(nal)...)
@@ -110,33 +111,34 @@ func annexB(b []byte) (nals [][]byte) {
 	return nals
 }
 
-// h264Clip cuts a clip at its first slices and what stands before them.
+// h264Clip reads an Annex B file and splits it into access units.
 func h264Clip(t testing.TB, name string) *clip {
 	t.Helper()
 	c := newClip(frames.H264)
 	c.name = filepath.Base(name)
-	var p picture
+	var p clipFrame
 	sliced := false
 	for _, nal := range annexB(read(t, name)) {
 		kind := nal[0] & 0x1f
 		slice := kind == 1 || kind == 5
 		if sliced && (!slice || nal[1]&0x80 != 0) {
-			c.pictures, p, sliced = append(c.pictures, p), picture{}, false
+			c.frames, p, sliced = append(c.frames, p), clipFrame{}, false
 		}
 		sliced = sliced || slice
 		p.key = p.key || kind == 5
 		p.sent = append(append(p.sent, 0, 0, 0, 1), nal...)
 		p.want = append(binary.BigEndian.AppendUint32(p.want, uint32(len(nal))), nal...)
 	}
-	c.pictures = append(c.pictures, p)
+	c.frames = append(c.frames, p)
 	return c
 }
 
-// madeUp has real headers and filler for the rest. Pictures of H264 and H265 have two slices.
-func madeUp(codec string) *clip {
+// syntheticClip returns a clip with real headers and filler data. H264 and H265 frames
+// have two slices.
+func syntheticClip(codec string) *clip {
 	c := newClip(codec)
 	for i := range 60 {
-		p := picture{key: i%8 == 0 || !c.video()}
+		p := clipFrame{key: i%8 == 0 || !c.video()}
 		either := func(key, delta string) string { return map[bool]string{true: key, false: delta}[p.key] }
 		filler := hex.EncodeToString(bytes.Repeat([]byte{byte(i + 1)}, 50+(i+9)*37%600))
 		text := filler[:2*(1+i%50)]
@@ -158,7 +160,7 @@ func madeUp(codec string) *clip {
 		} else {
 			p.sent, p.want = unhex(text), unhex(text)
 		}
-		c.pictures = append(c.pictures, p)
+		c.frames = append(c.frames, p)
 	}
 	return c
 }
@@ -168,11 +170,11 @@ const firstSeq = 1<<16 + 65500 // the low 16 bits wrap soon
 // epoch is when the first packet arrives.
 var epoch = time.Unix(1e9, 0)
 
-// send makes the packets of a clip. The timestamp wraps after some pictures.
+// send packetizes a clip. The timestamp wraps after a few frames.
 func (c *clip) send() (packets []*egress.Packet) {
 	timestamp := -(5 * c.step)
 	now := epoch
-	for n, p := range c.pictures {
+	for n, p := range c.frames {
 		if c.times != nil {
 			timestamp = c.times[n] - 5*c.step
 		}
@@ -188,7 +190,7 @@ func (c *clip) send() (packets []*egress.Packet) {
 	return packets
 }
 
-// run gives packets to an assembler as they arrive, and takes out what is ready each time.
+// run pushes packets into an assembler and drains it after each one.
 func (c *clip) run(t testing.TB, packets []*egress.Packet) (units []frames.Unit) {
 	t.Helper()
 	a := c.assembler(t)
@@ -222,8 +224,8 @@ func withData(units []frames.Unit) []frames.Unit {
 	return slices.DeleteFunc(slices.Clone(units), func(u frames.Unit) bool { return u.Data == nil })
 }
 
-// outline has K for a keyframe, d for a delta frame, x for a dropped frame, _ for a hole and *
-// for a track description.
+// outline summarizes units with K for a keyframe, d for a delta frame, x for a dropped
+// frame, _ for a hole and * for a track description.
 func outline(units []frames.Unit) string {
 	var b strings.Builder
 	for _, u := range units {

@@ -15,14 +15,15 @@ import (
 )
 
 const (
-	x264 = testPicture + "libx264 -preset veryfast -x264-params scenecut=0:b-adapt=0"
-	x265 = testPicture + "libx265 -preset ultrafast -tag:v hvc1 -x265-params log-level=error:info=0:pools=none"
-	vp8  = testPicture + "libvpx -deadline realtime"
-	vp9  = testPicture + "libvpx-vp9 -deadline realtime -cpu-used 8"
-	aom  = testPicture + "libaom-av1 -flags +global_header -usage realtime -cpu-used 8"
+	x264 = testVideo + "libx264 -preset veryfast -x264-params scenecut=0:b-adapt=0"
+	x265 = testVideo + "libx265 -preset ultrafast -tag:v hvc1 -x265-params log-level=error:info=0:pools=none"
+	vp8  = testVideo + "libvpx -deadline realtime"
+	vp9  = testVideo + "libvpx-vp9 -deadline realtime -cpu-used 8"
+	aom  = testVideo + "libaom-av1 -flags +global_header -usage realtime -cpu-used 8"
 )
 
-// Our files decode to the same pictures at the same times as ffmpeg's own, also after a lost packet.
+// Our files decode to the same frames at the same times as ffmpeg's own, even after a
+// lost packet.
 func TestE2EVideo(t *testing.T) {
 	for name, tc := range map[string]struct{ codec, options string }{
 		"H264 slices":   {frames.H264, x264 + ":slices=3 -profile:v baseline"},
@@ -40,7 +41,7 @@ func TestE2EVideo(t *testing.T) {
 			t.Parallel()
 			c, reference := encode(t, tc.codec, tc.options)
 			units := c.run(t, c.send())
-			if !slices.EqualFunc(units, c.pictures, func(u frames.Unit, p picture) bool { return u.Key == p.key }) {
+			if !slices.EqualFunc(units, c.frames, func(u frames.Unit, p clipFrame) bool { return u.Key == p.key }) {
 				t.Fatalf("got %s, want the encoder's frames and keyframes", outline(units))
 			}
 			checkTrack(t, units[0].Track, read(t, reference))
@@ -94,12 +95,12 @@ func TestE2EAudio(t *testing.T) {
 		t.Run(codec, func(t *testing.T) {
 			t.Parallel()
 			c, _ := encode(t, codec, fmt.Sprintf(testTone, tc.rate, tc.rate/50, tc.encoder))
-			for i := 50; i < len(c.pictures); i++ {
-				c.pictures[i].sent = frames.Silence(codec)
+			for i := 50; i < len(c.frames); i++ {
+				c.frames[i].sent = frames.Silence(codec)
 			}
 			for _, file := range finish(t, movie(c.run(t, c.send()))) {
 				pcm := ffmpeg(t, "-i", file, "-ac", "1", "-f", "s16le", "-")
-				if got, want := len(pcm)/2, len(c.pictures)*tc.rate/50; got != want {
+				if got, want := len(pcm)/2, len(c.frames)*tc.rate/50; got != want {
 					t.Fatalf("%s: got %d samples, want %d", file, got, want)
 				}
 				// The tone has an eighth of full scale; 64 is -54 dBFS: G.722 has no code for zero.
@@ -121,7 +122,7 @@ func peak(pcm []byte) (p int) {
 
 func TestE2EIrregularTimes(t *testing.T) {
 	tone, _ := encode(t, frames.Opus, fmt.Sprintf(testTone, 48000, 960, "libopus"))
-	sound := tone.run(t, tone.send())
+	audioUnits := tone.run(t, tone.send())
 	delay := func(track uint8, from, by time.Duration) func(*frames.Sample) {
 		return func(s *frames.Sample) {
 			if s.Track == track && s.Time >= from {
@@ -131,7 +132,7 @@ func TestE2EIrregularTimes(t *testing.T) {
 	}
 	for codec, options := range map[string]string{frames.H264: x264 + ":bframes=3", frames.VP9: vp9} {
 		c, _ := encode(t, codec, options)
-		pictures := c.run(t, c.send())
+		videoUnits := c.run(t, c.send())
 		for name, change := range map[string]func(*frames.Sample){
 			"close video": delay(0, 80*time.Millisecond, time.Microsecond-40*time.Millisecond),
 			"close audio": delay(1, 80*time.Millisecond, time.Microsecond-20*time.Millisecond),
@@ -142,7 +143,7 @@ func TestE2EIrregularTimes(t *testing.T) {
 		} {
 			t.Run(codec+" "+name, func(t *testing.T) {
 				t.Parallel()
-				m := movie(pictures, sound)
+				m := movie(videoUnits, audioUnits)
 				var last [2]time.Duration
 				for i := range m.Samples {
 					s := &m.Samples[i]
@@ -151,7 +152,7 @@ func TestE2EIrregularTimes(t *testing.T) {
 				}
 				files := finish(t, m)
 				for i, got := range decode(t, files...) {
-					want := []int{len(pictures), len(sound)}[i%2]
+					want := []int{len(videoUnits), len(audioUnits)}[i%2]
 					if end := got[len(got)-1].at; len(got) != want || (end-last[i%2]).Abs() > time.Millisecond {
 						t.Errorf("%s, track %d: got %d frames until %s, want %d until %s", files[i/2], i%2, len(got), end, want, last[i%2])
 					}

@@ -11,7 +11,7 @@ import (
 // The configuration in a stored keyframe is the one that the assembler found in its packets.
 func TestDescriberAgreesWithAssembler(t *testing.T) {
 	for _, codec := range []string{frames.H264, frames.H265, frames.VP9, frames.AV1} {
-		c := madeUp(codec)
+		c := syntheticClip(codec)
 		u := c.run(t, c.send())[0]
 		got := frames.NewDescriber(codec).Describe(u.Frame, 0, 0)
 		if got == nil || got.Width != u.Track.Width || got.Height != u.Track.Height || !bytes.Equal(got.Config, u.Track.Config) {
@@ -20,7 +20,7 @@ func TestDescriberAgreesWithAssembler(t *testing.T) {
 	}
 }
 
-func TestDescriberTakesTheSizeOfSpatialLayers(t *testing.T) {
+func TestDescriberUsesSizeOfSpatialLayers(t *testing.T) {
 	got := frames.NewDescriber(frames.VP9).Describe(frames.Frame{Key: true, Data: unhex(vp9Key)}, 1280, 720)
 	if got.Width != 1280 || got.Height != 720 || got.Config[1] != 31 {
 		t.Errorf("got %+v, want 1280x720 at level 3.1", got)
@@ -53,8 +53,9 @@ func TestDescriberFollowsParameterSets(t *testing.T) {
 	}
 }
 
-// FuzzDescriber: whatever frames a spool file holds, the containers accept every configuration,
-// parameter sets lie within their frame, and no audio frame lasts more than Opus allows.
+// FuzzDescriber checks that for arbitrary frames the containers accept every
+// configuration, parameter sets lie within their frame, and no audio frame is longer
+// than Opus allows.
 func FuzzDescriber(f *testing.F) {
 	names := []string{frames.H264, frames.H265, frames.VP9, frames.AV1}
 	for i, key := range [][]byte{prefixed(avcSets + "6588"), prefixed(hevcSets + "2601af"), unhex(vp9Key), unhex("0a0b" + av1Sequence + "320110")} {

@@ -8,7 +8,7 @@ import (
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
-func TestLastFrameIsGivenOutAfterHold(t *testing.T) {
+func TestLastFrameIsReturnedAfterHold(t *testing.T) {
 	c := script(frames.VP8, "10"+vp8Key)
 	a, err := frames.New(frames.Config{Codec: c.codec, Hold: time.Second})
 	if err != nil {
@@ -16,7 +16,7 @@ func TestLastFrameIsGivenOutAfterHold(t *testing.T) {
 	}
 	a.Push(c.send()[0])
 	if _, ok := a.Next(epoch.Add(time.Second - 1)); ok {
-		t.Error("got the frame while more of it could come")
+		t.Error("got the frame before Hold expired")
 	}
 	if u, _ := a.Next(epoch.Add(time.Second)); !u.Key || !u.Arrived.Equal(epoch) {
 		t.Errorf("got %+v, want the keyframe", u)

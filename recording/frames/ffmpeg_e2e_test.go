@@ -42,7 +42,7 @@ type row struct {
 	key  bool
 }
 
-// rows reads that format, by stream.
+// rows parses framecrc output, by stream.
 func rows(text []byte) (streams [][]row) {
 	var bases []float64
 	for line := range strings.Lines(strings.ReplaceAll(string(text), ",", " ")) {
@@ -70,13 +70,14 @@ func decode(t *testing.T, files ...string) [][]row {
 	return rows(ffmpeg(t, append(in, out...)...))
 }
 
-// Sources of 30 pictures with a keyframe in 10, and of 8 s of sound in frames of 20 ms.
+// ffmpeg sources: 30 video frames with a keyframe every 10, and 8 s of audio in 20 ms
+// frames.
 const (
-	testPicture = "-i testsrc2=size=130x74:rate=25:duration=1.2 -g 10 -threads 1 -c:v "
-	testTone    = "-i sine=sample_rate=%d:samples_per_frame=%d:duration=8 -c:a %s"
+	testVideo = "-i testsrc2=size=130x74:rate=25:duration=1.2 -g 10 -threads 1 -c:v "
+	testTone  = "-i sine=sample_rate=%d:samples_per_frame=%d:duration=8 -c:a %s"
 )
 
-// encode returns what an encoder makes, and the file that ffmpeg itself muxes of it.
+// encode returns an encoder's output as a clip, and the file that ffmpeg muxes from it.
 func encode(t *testing.T, codec, options string) (c *clip, reference string) {
 	t.Helper()
 	dir := t.TempDir()
@@ -88,19 +89,19 @@ func encode(t *testing.T, codec, options string) (c *clip, reference string) {
 	list := ffmpeg(t, append(strings.Fields("-v error -f lavfi "+options+" -map 0 -f tee"), outputs)...)
 	c, data, packets := newClip(codec), read(t, dir+"/data"), rows(list)[0]
 	for _, r := range packets {
-		c.pictures = append(c.pictures, picture{sent: data[:r.size], key: r.key})
+		c.frames = append(c.frames, clipFrame{sent: data[:r.size], key: r.key})
 		c.times = append(c.times, uint32((r.at-packets[0].at)*time.Duration(c.codec.ClockRate)/time.Second))
 		data = data[r.size:]
 	}
 	return c, reference
 }
 
-// configBoxes has the codecs of MP4.
+// configBoxes maps the codecs of MP4 to their configuration boxes.
 var configBoxes = map[string]string{
 	frames.H264: "avcC", frames.H265: "hvcC", frames.VP9: "vpcC", frames.AV1: "av1C", frames.Opus: "dOps",
 }
 
-// movie makes a track of each list of units.
+// movie builds a movie with one track for each list of units.
 func movie(tracks ...[]frames.Unit) *frames.Movie {
 	m := &frames.Movie{}
 	var data []byte
@@ -118,7 +119,7 @@ func movie(tracks ...[]frames.Unit) *frames.Movie {
 	return m
 }
 
-// finish writes a movie in every container that has the codec of its first track.
+// finish writes a movie in every container that supports the codec of its first track.
 func finish(t *testing.T, m *frames.Movie) (files []string) {
 	t.Helper()
 	dir, codec := t.TempDir(), m.Tracks[0].Codec

@@ -13,10 +13,11 @@ import (
 	"github.com/sluicemedia/sluice/recording/mp4"
 )
 
-// FuzzAssembler: whatever arrives, no packet is accounted for twice, a keyframe follows every
-// hole, and the containers accept every track description.
+// FuzzAssembler checks that for arbitrary packets none is accounted for twice, a
+// keyframe follows every hole, and the containers accept every track description.
 //
-// A packet is an octet each of sequence number, timestamp with marker, and length, then its payload.
+// A packet is encoded as one byte each for the sequence number, the timestamp with
+// marker bit, and the length, followed by its payload.
 func FuzzAssembler(f *testing.F) {
 	names := []string{frames.H264, frames.H265, frames.VP8, frames.VP9, frames.AV1, frames.Opus}
 	for _, tc := range payloadCases {

@@ -52,7 +52,7 @@ func TestReorderingAndDuplicatesChangeNothing(t *testing.T) {
 	})
 }
 
-// Exactly the lost packets are reported, and exactly the decodable frames are given out.
+// Exactly the lost packets are reported, and exactly the decodable frames are returned.
 func TestRandomLoss(t *testing.T) {
 	eachClip(t, func(t *testing.T, c *clip) {
 		t.Helper()
@@ -70,14 +70,15 @@ func TestRandomLoss(t *testing.T) {
 			if !reflect.DeepEqual(missing, holes) {
 				t.Fatalf("seed %d: got holes %v, want %v", seed, missing, holes)
 			}
-			if want, useless := survivors(all, holes); !slices.EqualFunc(withData(got), want, sameFrame) || dropped != useless {
+			if want, useless := decodableFrames(all, holes); !slices.EqualFunc(withData(got), want, sameFrame) || dropped != useless {
 				t.Fatalf("seed %d: got %s, want %s and %d dropped", seed, outline(got), outline(want), useless)
 			}
 		}
 	})
 }
 
-// lose takes out bursts of packets, but not at either end, where no receiver could notice.
+// lose removes bursts of packets, except at either end, where a receiver could not
+// notice.
 func lose(random *rand.Rand, packets []*egress.Packet) (left []*egress.Packet, holes []frames.Range) {
 	for i := 0; i < len(packets); i++ {
 		left = append(left, packets[i])
@@ -89,9 +90,9 @@ func lose(random *rand.Rand, packets []*egress.Packet) (left []*egress.Packet, h
 	return left, holes
 }
 
-// survivors are the frames that are complete, as are all since their keyframe; dropped counts
-// the others of which something arrived.
-func survivors(all []frames.Unit, holes []frames.Range) (left []frames.Unit, dropped int) {
+// decodableFrames returns the frames with no loss since their keyframe. dropped counts
+// the other frames that arrived at least in part.
+func decodableFrames(all []frames.Unit, holes []frames.Range) (left []frames.Unit, dropped int) {
 	decodable := false
 	for _, u := range all {
 		hit := slices.ContainsFunc(holes, func(h frames.Range) bool { return h.First <= u.Last && u.First <= h.Last })
@@ -105,7 +106,7 @@ func survivors(all []frames.Unit, holes []frames.Range) (left []frames.Unit, dro
 	return left, dropped
 }
 
-func TestPaddingIsNoLoss(t *testing.T) {
+func TestPaddingIsNotLoss(t *testing.T) {
 	eachClip(t, func(t *testing.T, c *clip) {
 		t.Helper()
 		var padded []*egress.Packet
@@ -144,7 +145,7 @@ func TestMarkersOnAllPacketsOrNone(t *testing.T) {
 func TestHold(t *testing.T) {
 	eachClip(t, func(t *testing.T, c *clip) {
 		t.Helper()
-		c.pictures = c.pictures[:4]
+		c.frames = c.frames[:4]
 		packets := c.send()
 		late := c.run(t, packets)[2].Last - firstSeq
 		for _, wait := range []time.Duration{hold - 1, hold} {
@@ -169,7 +170,7 @@ func TestHold(t *testing.T) {
 	})
 }
 
-// flood makes packets of 64 KiB with one timestamp, which arrive at once.
+// flood returns packets of 64 KiB with the same timestamp and arrival time.
 func flood(from uint64, mebibytes int) (packets []*egress.Packet) {
 	payload := make([]byte, 64<<10)
 	for i := range uint64(16 * mebibytes) {

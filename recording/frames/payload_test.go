@@ -14,13 +14,14 @@ import (
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
-// script makes a clip of payloads in hexadecimal: spaces separate packets, "|" frames.
+// script builds a clip from payloads in hexadecimal. Spaces separate packets and "|"
+// separates frames.
 func script(codec, text string) *clip {
 	c := newClip(codec)
 	for frame := range strings.SplitSeq(text, "|") {
-		c.pictures = append(c.pictures, picture{sent: []byte(frame)})
+		c.frames = append(c.frames, clipFrame{sent: []byte(frame)})
 	}
-	c.payloads = func(p picture) (payloads [][]byte) {
+	c.payloads = func(p clipFrame) (payloads [][]byte) {
 		for payload := range strings.FieldsSeq(string(p.sent)) {
 			payloads = append(payloads, unhex(payload))
 		}
@@ -123,7 +124,7 @@ func TestSetsFromTheSDP(t *testing.T) {
 	}
 }
 
-func TestOldSetsMakeRoom(t *testing.T) {
+func TestOldSetsAreEvicted(t *testing.T) {
 	var sets []string
 	for id := 127; id < 227; id++ {
 		sets = append(sets, fmt.Sprintf("68%04x ", (id+1)<<1|1))
@@ -161,7 +162,7 @@ func TestSetsBeforeEveryFrameDoNotSuppressKeyframeRequests(t *testing.T) {
 	}
 }
 
-func TestRefusedCodecs(t *testing.T) {
+func TestUnsupportedCodecs(t *testing.T) {
 	for mime, rate := range map[string]uint32{"video/H266": 90000, "video/VP8": 0, "audio/opus": 1 << 31} {
 		_, err := frames.New(frames.Config{Codec: webrtc.RTPCodecCapability{MimeType: mime, ClockRate: rate}})
 		if !errors.Is(err, frames.ErrCodec) {

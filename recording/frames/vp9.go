@@ -12,7 +12,7 @@ import (
 type vp9 struct{}
 
 const (
-	superframeMarker = 0xc0 // the top three bits of the first and last octet of the index
+	superframeMarker = 0xc0 // the top three bits of the first and last byte of the index
 	maxSuperframe    = 8    // frames
 )
 

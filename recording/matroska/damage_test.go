@@ -21,9 +21,9 @@ func file(t testing.TB, all []matroska.Cluster, end func(*matroska.Writer) error
 	return b
 }
 
-// TestEveryBitCounts turns each bit of a file, one at a time.
-func TestEveryBitCounts(t *testing.T) {
-	for name, end := range map[string]func(*matroska.Writer) error{"open": open, "closed": (*matroska.Writer).Close} {
+// TestEveryBitFlipIsDetected flips each bit of a file, one at a time.
+func TestEveryBitFlipIsDetected(t *testing.T) {
+	for name, end := range map[string]func(*matroska.Writer) error{"open": leaveOpen, "closed": (*matroska.Writer).Close} {
 		t.Run(name, func(t *testing.T) {
 			b := file(t, clusters(3), end)
 			if _, err := read(b); !errors.Is(err, io.EOF) {
@@ -35,11 +35,11 @@ func TestEveryBitCounts(t *testing.T) {
 					parts, err := read(b)
 					var damage *matroska.DamageError
 					if !errors.As(err, &damage) {
-						t.Fatalf("octet %d bit %d: %v, want a DamageError", i, bit, err)
+						t.Fatalf("byte %d bit %d: %v, want a DamageError", i, bit, err)
 					}
 					for _, p := range parts {
 						if p.Offset+p.Size > damage.Good || p.Offset <= int64(i) && int64(i) < p.Offset+p.Size {
-							t.Fatalf("octet %d bit %d: gave out the cluster at %d, %s", i, bit, p.Offset, err)
+							t.Fatalf("byte %d bit %d: got the cluster at %d, %s", i, bit, p.Offset, err)
 						}
 					}
 					b[i] ^= 1 << bit
@@ -49,8 +49,8 @@ func TestEveryBitCounts(t *testing.T) {
 	}
 }
 
-// TestClustersKeepTheirOrder takes out each cluster, and swaps each two.
-func TestClustersKeepTheirOrder(t *testing.T) {
+// TestClusterOrderIsVerified removes each cluster and swaps each pair.
+func TestClusterOrderIsVerified(t *testing.T) {
 	b := file(t, clusters(5), (*matroska.Writer).Close)
 	parts, err := read(b)
 	if !errors.Is(err, io.EOF) {

@@ -35,7 +35,7 @@ func Write(w io.Writer, m *frames.Movie) error { return write(w, m, "matroska") 
 func WriteWebM(w io.Writer, m *frames.Movie) error {
 	for i, t := range m.Tracks {
 		if !slices.Contains(webmCodecs, t.Codec) {
-			return fmt.Errorf("matroska: track %d: WebM has no %s", i, t.Codec)
+			return fmt.Errorf("matroska: track %d: WebM does not support %s", i, t.Codec)
 		}
 	}
 	return write(w, m, "webm")

@@ -13,9 +13,9 @@ import (
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
-// film makes a movie with a picture every 40 ms, a keyframe after each gop of them, and sound
-// every 20 ms that lies half a second behind in the order of the file.
-func film(length time.Duration, gop int) *frames.Movie {
+// newTestMovie returns a movie with a video frame every 40 ms, a keyframe every gop
+// frames, and audio every 20 ms that lags by half a second in file order.
+func newTestMovie(length time.Duration, gop int) *frames.Movie {
 	m := &frames.Movie{Created: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), Tracks: []frames.Track{
 		{Kind: "audio", Codec: frames.Opus, Rate: 48000, Channels: 2},
 		{Kind: "video", Codec: frames.VP8, Rate: 90000, Width: 640, Height: 360},
@@ -34,22 +34,22 @@ func film(length time.Duration, gop int) *frames.Movie {
 		if at < length {
 			add(1, at, i%gop == 0)
 		}
-		if sound := at - 480*time.Millisecond; sound >= 0 {
-			add(0, sound, true)
-			add(0, sound+20*time.Millisecond, true)
+		if audioAt := at - 480*time.Millisecond; audioAt >= 0 {
+			add(0, audioAt, true)
+			add(0, audioAt+20*time.Millisecond, true)
 		}
 	}
 	m.Sources = []io.ReaderAt{bytes.NewReader(data)}
 	return m
 }
 
-// webm is what a WebM file says.
+// webm is a parsed WebM file.
 type webm struct {
 	duration time.Duration
 	cues     map[int64]time.Duration // by offset of the cluster
 	clusters []block                 // their first frames
 	blocks   []block
-	early    bool // a block is shown before its cluster begins
+	early    bool // a block's time precedes that of its cluster
 }
 
 type block struct {
@@ -65,7 +65,7 @@ func readWebM(t *testing.T, b []byte) webm {
 	id, _, b := readElement(b)
 	segment, body, rest := readElement(b)
 	if id != idEBML || segment != idSegment || len(rest) != 0 {
-		t.Fatalf("the file begins with %x and %x, with %d octets behind", id, segment, len(rest))
+		t.Fatalf("the file begins with %x and %x, with %d bytes behind", id, segment, len(rest))
 	}
 	w := webm{cues: map[int64]time.Duration{}}
 	for b := body; len(b) > 0; {
@@ -80,7 +80,7 @@ func readWebM(t *testing.T, b []byte) webm {
 			w.duration = time.Duration(math.Float64frombits(binary.BigEndian.Uint64(duration)) * float64(time.Millisecond))
 		case idCues:
 			if len(w.blocks) > 0 {
-				t.Error("the index is behind the clusters")
+				t.Error("the index follows the clusters")
 			}
 			for len(element) > 0 {
 				var cue []byte
@@ -120,7 +120,7 @@ func (w *webm) readCluster(t *testing.T, b []byte, offset int64) {
 	}
 }
 
-// checkSeeks wants every element where the SeekHead says.
+// checkSeeks checks that every element is at the position in the SeekHead.
 func checkSeeks(t *testing.T, seeks, body []byte) {
 	t.Helper()
 	for len(seeks) > 0 {
@@ -143,14 +143,14 @@ func number(b []byte) (n uint64) {
 
 func TestWebM(t *testing.T) {
 	for _, gop := range []int{10, 50, 300} {
-		m := film(30*time.Second, gop)
+		m := newTestMovie(30*time.Second, gop)
 		var out bytes.Buffer
 		if err := WriteWebM(&out, m); err != nil {
 			t.Fatal(err)
 		}
 		w := readWebM(t, out.Bytes())
 		if w.early {
-			t.Error("a frame is before its cluster: Chromium refuses it")
+			t.Error("a frame is before its cluster: Chromium rejects it")
 		}
 		if w.duration != 30*time.Second {
 			t.Errorf("duration %s, want 30s", w.duration)
@@ -166,13 +166,14 @@ func TestWebM(t *testing.T) {
 				t.Fatalf("frame at %s of track %d: data %x, want %x", b.at, b.track, b.data, want)
 			}
 		}
-		// A keyframe every 0.4 s, 2 s or 12 s: each second, or each of them, can be sought.
+		// With a keyframe every 0.4 s, 2 s or 12 s, each keyframe is a seek point, up
+		// to one per second.
 		if want := map[int]int{10: 25, 50: 15, 300: 3}[gop]; len(w.cues) != want {
-			t.Errorf("a keyframe in %d: %d places to seek to, want %d", gop, len(w.cues), want)
+			t.Errorf("GOP of %d: got %d seek points, want %d", gop, len(w.cues), want)
 		}
 		for i, c := range w.clusters {
 			if at, ok := w.cues[c.offset]; ok && (at != c.at || !c.key || c.track != 1) {
-				t.Errorf("place to seek to at %s is frame %+v", at, c)
+				t.Errorf("seek point at %s is frame %+v", at, c)
 			}
 			if i > 0 && c.at-w.clusters[i-1].at > maxClusterDuration+40*time.Millisecond {
 				t.Errorf("cluster at %s is %s long", w.clusters[i-1].at, c.at-w.clusters[i-1].at)
@@ -181,9 +182,9 @@ func TestWebM(t *testing.T) {
 	}
 }
 
-// TestWebMOfTenHours has tables that are sent quickly before the first frame.
+// TestWebMOfTenHours checks that the tables before the first frame stay small.
 func TestWebMOfTenHours(t *testing.T) {
-	m := film(0, 1)
+	m := newTestMovie(0, 1)
 	for at := time.Duration(0); at < 10*time.Hour; at += 2 * time.Second {
 		m.Samples = append(m.Samples, frames.Sample{Time: at, Track: 1, Key: true})
 	}
@@ -196,7 +197,7 @@ func TestWebMOfTenHours(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(head) > 100_000 || len(head) < 50_000 {
-		t.Errorf("%d octets before the first frame, want 50 to 100 thousand", len(head))
+		t.Errorf("%d bytes before the first frame, want 50 to 100 thousand", len(head))
 	}
 }
 
@@ -212,10 +213,10 @@ func (d *fullDisk) Write(b []byte) (int, error) {
 }
 
 func TestWebMErrors(t *testing.T) {
-	m := film(10*time.Minute, 50)
+	m := newTestMovie(10*time.Minute, 50)
 	for _, left := range []int{0, 100, 300_000} {
 		if err := WriteWebM(&fullDisk{left}, m); !errors.Is(err, errFull) {
-			t.Errorf("disk of %d octets: %v", left, err)
+			t.Errorf("disk of %d bytes: %v", left, err)
 		}
 	}
 	for name, change := range map[string]func(){
@@ -226,7 +227,7 @@ func TestWebMErrors(t *testing.T) {
 		"data":   func() { m.Samples[9].Size = 1 << 20 },
 		"none":   func() { m.Samples = nil },
 	} {
-		m = film(time.Minute, 50)
+		m = newTestMovie(time.Minute, 50)
 		change()
 		if err := WriteWebM(io.Discard, m); err == nil {
 			t.Errorf("%s: no error", name)
@@ -234,7 +235,7 @@ func TestWebMErrors(t *testing.T) {
 	}
 }
 
-// The video track alone has samples here, so it is the first of the file.
+// Only the video track has samples, so it becomes the file's first track.
 func TestBlockTimes(t *testing.T) {
 	const ms, hour = time.Millisecond, time.Hour
 	for name, tc := range map[string]struct{ times, want []time.Duration }{
@@ -243,7 +244,7 @@ func TestBlockTimes(t *testing.T) {
 		"leading picture":          {[]time.Duration{40 * ms, 0}, []time.Duration{40 * ms, 0}},
 		"reordered across a pause": {[]time.Duration{0, hour, 40 * ms, 2 * hour}, []time.Duration{0, hour, 40 * ms, 2 * hour}},
 	} {
-		m := film(0, 1)
+		m := newTestMovie(0, 1)
 		for i, at := range tc.times {
 			m.Samples = append(m.Samples, frames.Sample{Time: at, Track: 1, Key: i == 0})
 		}

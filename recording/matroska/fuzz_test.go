@@ -9,8 +9,8 @@ import (
 	"github.com/sluicemedia/sluice/recording/matroska"
 )
 
-// reseal corrects every CRC-32, so that mutations reach the parsers behind the check.
-func reseal(b []byte) []byte {
+// fixCRCs corrects every CRC-32, so that mutations reach the parsers behind the check.
+func fixCRCs(b []byte) []byte {
 	b = bytes.Clone(b)
 	for at := 4; at+6 <= len(b); at++ {
 		size := int(binary.BigEndian.Uint32(b[at-4:]) & (1<<28 - 1))
@@ -21,16 +21,17 @@ func reseal(b []byte) []byte {
 	return b
 }
 
-// FuzzReader: reading ends, clusters do not overlap, and frames lie within their clusters.
+// FuzzReader checks that reading terminates, clusters do not overlap, and frames lie
+// within their clusters.
 func FuzzReader(f *testing.F) {
-	f.Add(file(f, clusters(2), open))
+	f.Add(file(f, clusters(2), leaveOpen))
 	f.Add(file(f, clusters(3), (*matroska.Writer).Close))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		for _, b := range [][]byte{b, reseal(b)} {
+		for _, b := range [][]byte{b, fixCRCs(b)} {
 			var end int64
 			for _, p := range salvage(t, b) {
 				if p.Offset < end || p.Offset+p.Size > int64(len(b)) {
-					t.Fatalf("cluster %+v after octet %d of %d", p, end, len(b))
+					t.Fatalf("cluster %+v after byte %d of %d", p, end, len(b))
 				}
 				end = p.Offset + p.Size
 				for _, s := range p.Frames {

@@ -14,14 +14,14 @@ import (
 // samples, and their times are distinct whole milliseconds.
 func normalize(m *frames.Movie) (*frames.Movie, time.Duration, error) {
 	if len(m.Samples) == 0 {
-		return nil, 0, errors.New("matroska: a movie without samples")
+		return nil, 0, errors.New("matroska: movie has no samples")
 	}
 	out := &frames.Movie{Created: m.Created, Sources: m.Sources, Samples: slices.Clone(m.Samples)}
 	tracks := make([][]*frames.Sample, len(m.Tracks))
 	for i := range out.Samples {
 		s := &out.Samples[i]
 		if int(s.Track) >= len(tracks) || int(s.Source) >= len(m.Sources) || s.Time < 0 {
-			return nil, 0, fmt.Errorf("matroska: sample %d: no track %d, source %d or time %s", i, s.Track, s.Source, s.Time)
+			return nil, 0, fmt.Errorf("matroska: sample %d: invalid track %d, source %d or time %s", i, s.Track, s.Source, s.Time)
 		}
 		tracks[s.Track] = append(tracks[s.Track], s)
 	}

@@ -17,12 +17,12 @@ import (
 var (
 	// ErrCut means that the file is truncated, because its writer crashed or the disk
 	// was full.
-	ErrCut = errors.New("cut short")
+	ErrCut = errors.New("truncated")
 	// ErrAltered means that the bytes differ from those that were written.
 	ErrAltered = errors.New("altered")
 	// ErrChain means that a cluster is intact but does not follow the previous one: a
 	// cluster was removed, inserted or moved.
-	ErrChain = errors.New("out of its chain")
+	ErrChain = errors.New("hash chain is broken")
 	// ErrIndex means that all clusters are intact but the index or the front is not. No
 	// frame is lost.
 	ErrIndex = errors.New("index is wrong")
@@ -35,7 +35,7 @@ type DamageError struct {
 }
 
 func (e *DamageError) Error() string {
-	return fmt.Sprintf("matroska: spool file is good for %d octets, then %s", e.Good, e.Err)
+	return fmt.Sprintf("matroska: spool file is damaged after %d bytes: %s", e.Good, e.Err)
 }
 
 func (e *DamageError) Unwrap() error { return e.Err }

@@ -11,7 +11,7 @@ import (
 	"github.com/sluicemedia/sluice/recording/matroska"
 )
 
-// salvage reads all clusters that are whole, resuming after damage.
+// salvage reads all intact clusters, resuming after damage.
 func salvage(t *testing.T, b []byte) (parts []*matroska.Part) {
 	t.Helper()
 	r, err := matroska.Open(bytes.NewReader(b), int64(len(b)))
@@ -36,9 +36,10 @@ func salvage(t *testing.T, b []byte) (parts []*matroska.Part) {
 	return nil
 }
 
-// TestAnyCut cuts a file after each of its octets, as a writer does that dies.
-func TestAnyCut(t *testing.T) {
-	b := file(t, clusters(4), open)
+// TestTruncationAtEveryOffset truncates a file after each byte, as a crash of the
+// writer would.
+func TestTruncationAtEveryOffset(t *testing.T) {
+	b := file(t, clusters(4), leaveOpen)
 	all := salvage(t, b)
 	for cut := range int64(len(b)) {
 		whole := slices.IndexFunc(all, func(p *matroska.Part) bool { return p.Offset+p.Size > cut })
@@ -60,18 +61,18 @@ func TestResumeLosesOnlyTheDamagedCluster(t *testing.T) {
 			b := bytes.Clone(whole)
 			b[p.Offset+at] ^= 4
 			if got, want := salvage(t, b), slices.Delete(slices.Clone(all), i, i+1); !reflect.DeepEqual(got, want) {
-				t.Errorf("cluster %d, octet %d: got %d clusters, want the other %d", i, at, len(got), len(want))
+				t.Errorf("cluster %d, byte %d: got %d clusters, want the other %d", i, at, len(got), len(want))
 			}
 		}
 	}
 }
 
-func TestResumeSkipsInsertedOctets(t *testing.T) {
-	whole := file(t, clusters(3), open)
+func TestResumeSkipsInsertedBytes(t *testing.T) {
+	whole := file(t, clusters(3), leaveOpen)
 	second := int(salvage(t, whole)[1].Offset)
 	for _, n := range []int{1, 2, 1<<16 - 2} { // the last puts the cluster's id across two reads
 		if got := salvage(t, slices.Insert(bytes.Clone(whole), second, make([]byte, n)...)); len(got) != 3 {
-			t.Errorf("%d octets: got %d clusters, want 3", n, len(got))
+			t.Errorf("%d bytes: got %d clusters, want 3", n, len(got))
 		}
 	}
 }

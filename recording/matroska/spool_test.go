@@ -22,7 +22,8 @@ var header = matroska.Header{
 	Note: []byte(`{"room":"a"}`),
 }
 
-// clusters are n of a second each: a keyframe every other second, sound a little earlier.
+// clusters returns n clusters of one second, with a keyframe every other second and
+// audio slightly ahead.
 func clusters(n int) []matroska.Cluster {
 	var all []matroska.Cluster
 	for i := range n {
@@ -64,7 +65,7 @@ func spool(t testing.TB, all []matroska.Cluster, end func(*matroska.Writer) erro
 	return path, sums
 }
 
-func open(*matroska.Writer) error { return nil }
+func leaveOpen(*matroska.Writer) error { return nil }
 
 // read returns the parts of a file up to the end or an error.
 func read(b []byte) (parts []*matroska.Part, err error) {
@@ -78,8 +79,8 @@ func read(b []byte) (parts []*matroska.Part, err error) {
 	return parts, err
 }
 
-func TestWhatIsWrittenIsRead(t *testing.T) {
-	for name, end := range map[string]func(*matroska.Writer) error{"open": open, "closed": (*matroska.Writer).Close} {
+func TestSpoolRoundTrip(t *testing.T) {
+	for name, end := range map[string]func(*matroska.Writer) error{"open": leaveOpen, "closed": (*matroska.Writer).Close} {
 		t.Run(name, func(t *testing.T) {
 			all := clusters(7)
 			path, sums := spool(t, all, end)

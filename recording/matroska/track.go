@@ -56,7 +56,7 @@ func appendTracks(b []byte, tracks []frames.Track, durations map[int]time.Durati
 func appendTrack(b []byte, number int, t frames.Track, duration time.Duration) ([]byte, error) {
 	codec, ok := codecIDs[t.Codec]
 	if !ok {
-		return nil, fmt.Errorf("codec %q has no place in Matroska", t.Codec)
+		return nil, fmt.Errorf("codec %q is not supported in Matroska", t.Codec)
 	}
 	b, entry := beginElement(b, idTrackEntry)
 	b = appendUint(b, idTrackNumber, uint64(number), 1)
@@ -131,7 +131,7 @@ func opusHead(t frames.Track) ([]byte, error) {
 		c = []byte{0, byte(max(t.Channels, 1)), 0, 0, 0, 0, 0xBB, 0x80, 0, 0, 0}
 	}
 	if len(c) < 11 || c[0] != 0 {
-		return nil, errors.New("configuration record is not that of Opus")
+		return nil, errors.New("invalid Opus configuration record")
 	}
 	h := append([]byte("OpusHead"), 1, c[1])
 	h = binary.LittleEndian.AppendUint16(h, binary.BigEndian.Uint16(c[2:]))
@@ -151,10 +151,10 @@ func waveFormat(t frames.Track) []byte {
 	b := le.AppendUint16(nil, 0xFFFE)
 	b = le.AppendUint16(b, channels)
 	b = le.AppendUint32(b, f.rate)
-	b = le.AppendUint32(b, f.rate*f.bits/8*uint32(channels)) // octets per second
+	b = le.AppendUint32(b, f.rate*f.bits/8*uint32(channels)) // bytes per second
 	b = le.AppendUint16(b, channels)                         // block alignment
 	b = le.AppendUint16(b, uint16(f.bits))
-	b = le.AppendUint16(b, 22) // octets that follow
+	b = le.AppendUint16(b, 22) // bytes that follow
 	b = le.AppendUint16(b, uint16(f.bits))
 	b = le.AppendUint32(b, layout)
 	// The tag as a GUID: RFC 2361 section 4.

@@ -20,8 +20,8 @@ import (
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
-// movie is a reel as a finisher has it: frames at their places in a file.
-func (r reel) movie() *frames.Movie {
+// movie converts the media to the finisher's representation.
+func (r encodedMedia) movie() *frames.Movie {
 	m := &frames.Movie{Created: time.Now(), Tracks: r.tracks}
 	var data []byte
 	for _, f := range r.frames {
@@ -38,7 +38,7 @@ func checkWebM(t *testing.T, codecs ...string) {
 	t.Helper()
 	for _, codec := range codecs {
 		t.Run(codec, func(t *testing.T) {
-			r := newReel(t, codec, 12)
+			r := encodeMedia(t, codec, 12)
 			var out bytes.Buffer
 			if err := WriteWebM(&out, r.movie()); err != nil {
 				t.Fatal(err)
@@ -54,10 +54,10 @@ func checkWebM(t *testing.T, codecs ...string) {
 			if got := decoded(t, file); got != want {
 				t.Errorf("%d frames decoded, want %d", got, want)
 			}
-			said := run(t, "ffprobe", "-v", "warning", "-show_entries", "format=format_name,duration", "-of", "csv=p=0", file)
+			output := run(t, "ffprobe", "-v", "warning", "-show_entries", "format=format_name,duration", "-of", "csv=p=0", file)
 			var seconds float64
-			if _, err := fmt.Sscanf(strings.TrimSpace(said), `"matroska,webm",%g`, &seconds); err != nil || seconds < 11.95 || seconds > 12.05 {
-				t.Errorf("ffprobe says %q, want 12 s", said)
+			if _, err := fmt.Sscanf(strings.TrimSpace(output), `"matroska,webm",%g`, &seconds); err != nil || seconds < 11.95 || seconds > 12.05 {
+				t.Errorf("ffprobe: got %q, want 12 s", output)
 			}
 			playWebM(t, out.Bytes())
 		})
@@ -97,9 +97,9 @@ func playWebM(t *testing.T, movie []byte) {
 	// Four seconds play while the second half is held back.
 	at := evaluate[float64](t, page, until("timeupdate", "v.currentTime > 1"))
 	if duration := evaluate[float64](t, page, "v.duration"); duration < 11.95 || duration > 12.05 {
-		t.Errorf("Chromium says %g s, want 12 s", duration)
+		t.Errorf("Chromium: got %g s, want 12 s", duration)
 	}
-	t.Logf("played to %g s before the file was whole", at)
+	t.Logf("played to %g s before the file was fully loaded", at)
 	close(rest)
 	evaluate[string](t, page, "v.remove(); play('/movie.webm').then(() => '')")
 	for _, second := range []string{"10", "3.5", "7"} {
@@ -109,12 +109,13 @@ func playWebM(t *testing.T, movie []byte) {
 			v.currentTime = `+second+`;
 		})`)
 		if shown < -0.05 || shown > 0.05 {
-			t.Errorf("after a seek to %s s the picture is %g s away", second, shown)
+			t.Errorf("after a seek to %s s the frame is %g s away", second, shown)
 		}
 	}
 }
 
-// until waits for an event after which the condition holds, and gives the time played.
+// until returns a script that waits for an event after which the condition holds, and
+// yields the playback time.
 func until(event, condition string) string {
 	return `new Promise((resolve, reject) => {
 		v.onerror = () => reject(v.error.message);
@@ -146,7 +147,7 @@ func openPage(t *testing.T, url string) context.Context {
 	return ctx
 }
 
-// evaluate runs a script in the page and awaits what it promises.
+// evaluate runs a script in the page and awaits its promise.
 func evaluate[T any](t *testing.T, page context.Context, script string) T {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(page, 30*time.Second)

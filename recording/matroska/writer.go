@@ -93,7 +93,7 @@ func (w *Writer) Size() int64 { return w.size }
 // usable.
 func (w *Writer) Write(c Cluster) error {
 	if c.Time < 0 || len(c.Note) > maxCluster/2 {
-		return errors.New("matroska: cluster before the file's beginning, or with a note that is no note")
+		return errors.New("matroska: cluster has a negative time or an oversized note")
 	}
 	b, body := w.chain.beginCluster(w.buf[:0], ticks(c.Time), c.Note)
 	for i := range c.Frames {
@@ -124,11 +124,11 @@ func (w *Writer) appendFrame(b []byte, cluster time.Duration, f *Placed) ([]byte
 	case f.Track < 0 || f.Track >= w.numTracks:
 		return nil, fmt.Errorf("track %d of %d", f.Track, w.numTracks)
 	case f.At < 0:
-		return nil, errors.New("before the file's beginning")
+		return nil, errors.New("negative time")
 	case relative < math.MinInt16 || relative > math.MaxInt16:
 		return nil, fmt.Errorf("%s from the cluster's time: at most 3.2 s fit", f.At-cluster)
 	case len(b)+len(f.Data) > maxCluster-16:
-		return nil, fmt.Errorf("more than %d octets", maxCluster)
+		return nil, fmt.Errorf("more than %d bytes", maxCluster)
 	}
 	return append(appendBlock(b, f.Track, f.Key, relative, len(f.Data)), f.Data...), nil
 }
@@ -190,7 +190,7 @@ func appendHead(b []byte, h Header, mark [8]byte) ([]byte, error) {
 	}
 	endChecked(b, tracks)
 	if len(b)-start > maxHead {
-		return nil, fmt.Errorf("matroska: tracks and note of %d octets: at most %d", len(b)-start, maxHead)
+		return nil, fmt.Errorf("matroska: tracks and note of %d bytes: at most %d", len(b)-start, maxHead)
 	}
 	return b, nil
 }

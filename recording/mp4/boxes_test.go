@@ -14,19 +14,20 @@ import (
 
 const ms = time.Millisecond
 
-// box is read here without the package's reader, which could share a mistake with its writer.
+// box is parsed without the package's reader, which could share a mistake with its
+// writer.
 type box struct {
 	kind string
 	body []byte
 }
 
-// children says where the boxes inside a box begin.
+// children maps container boxes to the offset of their first child.
 var children = map[string]int{
 	"moov": 0, "trak": 0, "edts": 0, "mdia": 0, "minf": 0, "dinf": 0, "stbl": 0,
 	"dref": 8, "stsd": 8, "avc1": 78, "hvc1": 78, "vp09": 78, "av01": 78, "Opus": 28,
 }
 
-// walk lists all boxes, each before those inside it. The body of mdat is the rest of b.
+// walk lists all boxes in depth-first order. The body of mdat is the rest of b.
 func walk(t *testing.T, b []byte) (all []box) {
 	t.Helper()
 	for len(b) > 0 {
@@ -35,7 +36,7 @@ func walk(t *testing.T, b []byte) (all []box) {
 			size = len(b)
 		}
 		if size < 8 || size > len(b) {
-			t.Fatalf("box %q has %d octets where %d are left", kind, size, len(b))
+			t.Fatalf("box %q has %d bytes where %d are left", kind, size, len(b))
 		}
 		all = append(all, box{kind, b[8:size]})
 		if at, ok := children[kind]; ok {
@@ -46,7 +47,7 @@ func walk(t *testing.T, b []byte) (all []box) {
 	return all
 }
 
-// body is that of the first box of a type; nil: there is none.
+// body returns the body of the first box of a type, or nil.
 func body(t *testing.T, file []byte, kind string) []byte {
 	t.Helper()
 	for _, b := range walk(t, file) {
@@ -57,7 +58,7 @@ func body(t *testing.T, file []byte, kind string) []byte {
 	return nil
 }
 
-// words is the body as numbers of 32 bits.
+// words returns the body of a box as 32-bit numbers.
 func words(t *testing.T, file []byte, kind string) (all []uint32) {
 	t.Helper()
 	for b := range slices.Chunk(body(t, file, kind), 4) {
@@ -81,18 +82,18 @@ func checkHex(t *testing.T, file []byte, kind, want string) {
 	}
 }
 
-// timed is a movie of one track with samples of ten octets.
+// timed returns a movie of one track with 10-byte samples at the given times.
 func timed(track frames.Track, times ...time.Duration) *frames.Movie {
-	f := newFilm(track)
+	f := newMovieBuilder(track)
 	for _, at := range times {
 		f.add(0, at, 10)
 	}
 	return &f.Movie
 }
 
-// full is a small movie that needs every optional box.
-func full() *frames.Movie {
-	f := newFilm(video, audio)
+// fullMovie returns a small movie that needs every optional box.
+func fullMovie() *frames.Movie {
+	f := newMovieBuilder(video, audio)
 	for i, at := range []time.Duration{0, 800 * ms, 400 * ms} {
 		f.add(0, at, 10+i)
 		f.Samples[i].Key = i == 0
@@ -103,7 +104,7 @@ func full() *frames.Movie {
 }
 
 func TestTablesPrecedeTheData(t *testing.T) {
-	file := write(t, full())
+	file := write(t, fullMovie())
 	var got []string
 	for _, b := range walk(t, file) {
 		got = append(got, strings.TrimSpace(b.kind))
@@ -116,12 +117,12 @@ func TestTablesPrecedeTheData(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 	if got, want := string(file[len(file)-48:][:8]), "\x00\x00\x00\x30mdat"; got != want {
-		t.Errorf("before 40 octets of samples: got %q, want %q", got, want)
+		t.Errorf("before 40 bytes of samples: got %q, want %q", got, want)
 	}
 }
 
 func TestHeaders(t *testing.T) {
-	m := full()
+	m := fullMovie()
 	file := write(t, m)
 	created := uint32(m.Created.Sub(time.Date(1904, 1, 1, 0, 0, 0, 0, time.UTC)) / time.Second)
 	checkWords(t, file, "mvhd",
@@ -143,7 +144,7 @@ func TestCreationTime(t *testing.T) {
 		time.Date(2040, 2, 6, 6, 28, 15, 0, time.UTC): 0, // the last second of 32 bits
 		time.Date(2040, 2, 6, 6, 28, 16, 0, time.UTC): 1,
 	} {
-		m := full()
+		m := fullMovie()
 		m.Created = created
 		file := write(t, m)
 		for _, kind := range []string{"mvhd", "tkhd", "mdhd"} {
@@ -198,8 +199,8 @@ func TestOpusPreRollCovers80Milliseconds(t *testing.T) {
 	}
 }
 
-func TestEmptyTracksAreLeftOut(t *testing.T) {
-	f := newFilm(video, audio)
+func TestEmptyTracksAreOmitted(t *testing.T) {
+	f := newMovieBuilder(video, audio)
 	f.add(1, 0, 10)
 	if !bytes.Equal(write(t, &f.Movie), write(t, timed(audio, 0))) {
 		t.Error("the file differs from one of the audio track alone")

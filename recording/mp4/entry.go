@@ -30,11 +30,11 @@ func checkCodec(t *frames.Track, number int) error {
 	c, ok := codecs[t.Codec]
 	switch {
 	case !ok:
-		return fmt.Errorf("mp4: track %d: %s has no place in MP4", number, t.Codec)
+		return fmt.Errorf("mp4: track %d: %s is not supported in MP4", number, t.Codec)
 	case len(t.Config) < c.minConfig:
-		return fmt.Errorf("mp4: track %d: a %s of %d octets", number, c.config, len(t.Config))
+		return fmt.Errorf("mp4: track %d: %s of %d bytes is too short", number, c.config, len(t.Config))
 	case t.Width < 0 || t.Width > 0xFFFF || t.Height < 0 || t.Height > 0xFFFF:
-		return fmt.Errorf("mp4: track %d: a picture of %dx%d", number, t.Width, t.Height)
+		return fmt.Errorf("mp4: track %d: invalid frame size %dx%d", number, t.Width, t.Height)
 	case t.Channels < 0 || t.Channels > 0xFF:
 		return fmt.Errorf("mp4: track %d: %d channels", number, t.Channels)
 	}

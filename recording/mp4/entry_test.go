@@ -10,7 +10,7 @@ import (
 	"github.com/sluicemedia/sluice/recording/mp4"
 )
 
-// resized is a movie whose third and fourth of five frames are larger.
+// resized returns a movie whose third and fourth of five frames are larger.
 func resized() *frames.Movie {
 	small, large := video, video
 	large.Width, large.Height = 1280, 720

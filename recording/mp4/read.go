@@ -16,7 +16,7 @@ import (
 // media.
 const maxMoovSize = 512 << 20
 
-var errForeign = errors.New("mp4: not a file of this package, or a damaged one")
+var errForeign = errors.New("mp4: file is damaged or was not written by this package")
 
 // Read parses the tables of a file produced by Write, without reading the samples.
 // Writing the returned Movie reproduces the file. A truncated file is an error.
@@ -52,7 +52,7 @@ func Read(r io.ReaderAt, size int64) (*frames.Movie, error) {
 	slices.SortStableFunc(m.Samples, func(a, b frames.Sample) int { return cmp.Compare(a.Offset, b.Offset) })
 	for i := range m.Samples {
 		if s := &m.Samples[i]; s.Offset > size-int64(s.Size) {
-			return nil, fmt.Errorf("mp4: track %d: sample at %v: the file ends before octet %d", s.Track, s.Time, s.Offset+int64(s.Size))
+			return nil, fmt.Errorf("mp4: track %d: sample at %v: the file ends before byte %d", s.Track, s.Time, s.Offset+int64(s.Size))
 		}
 	}
 	return m, nil

@@ -16,7 +16,7 @@ import (
 	"github.com/sluicemedia/sluice/recording/mp4"
 )
 
-// checkSame compares movies track by track. Times may differ by what rounding takes.
+// checkSame compares movies track by track. Times may differ by rounding.
 func checkSame(t *testing.T, got, want *frames.Movie) {
 	t.Helper()
 	if !reflect.DeepEqual(got.Tracks, want.Tracks) || len(got.Samples) != len(want.Samples) {
@@ -29,7 +29,7 @@ func checkSame(t *testing.T, got, want *frames.Movie) {
 			t.Fatalf("sample %d: got %+v, want %+v", i, g, w)
 		}
 		if !bytes.Equal(content(t, got, g), content(t, want, w)) {
-			t.Fatalf("sample %d has other data", i)
+			t.Fatalf("sample %d has different data", i)
 		}
 	}
 }
@@ -47,11 +47,12 @@ func content(t *testing.T, m *frames.Movie, s frames.Sample) []byte {
 	return b
 }
 
-// randomMovie has tracks that begin at any time, jitter, pause and reorder their pictures.
+// randomMovie returns a movie whose tracks have random start times, jitter, pauses and
+// reordered frames.
 func randomMovie(seed uint64) *frames.Movie {
 	random := rand.New(rand.NewPCG(seed, 0))
 	upTo := func(d time.Duration) time.Duration { return time.Duration(random.Int64N(int64(d))) }
-	f := newFilm([]frames.Track{video, audio, video}[:1+seed%3]...)
+	f := newMovieBuilder([]frames.Track{video, audio, video}[:1+seed%3]...)
 	for track := range f.Tracks {
 		at := upTo(3 * time.Second)
 		for i := range 1 + random.IntN(100) {
@@ -68,7 +69,7 @@ func randomMovie(seed uint64) *frames.Movie {
 	return &f.Movie
 }
 
-func TestRandomMoviesSurvive(t *testing.T) {
+func TestRandomMoviesRoundTrip(t *testing.T) {
 	for seed := range uint64(60) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			m := randomMovie(seed)
@@ -79,27 +80,27 @@ func TestRandomMoviesSurvive(t *testing.T) {
 			got := read(t, file)
 			checkSame(t, got, m)
 			if !bytes.Equal(write(t, got), file) {
-				t.Error("what was read makes another file")
+				t.Error("rewriting the parsed movie produced a different file")
 			}
 		})
 	}
 }
 
-func TestEveryCutIsNoticed(t *testing.T) {
-	file := write(t, full())
+func TestEveryTruncationIsDetected(t *testing.T) {
+	file := write(t, fullMovie())
 	for size := range int64(len(file)) {
 		if _, err := mp4.Read(bytes.NewReader(file[:size]), size); err == nil {
-			t.Fatalf("%d of %d octets: no error", size, len(file))
+			t.Fatalf("%d of %d bytes: no error", size, len(file))
 		}
 	}
 }
 
 func TestReadNeedsOnlyTheTables(t *testing.T) {
-	file := write(t, full())
+	file := write(t, fullMovie())
 	tables := bytes.Index(file, []byte("mdat")) - 4
-	for readable, want := range map[int]error{0: errMedium, tables - 1: errMedium, tables: nil} {
-		if _, err := mp4.Read(&medium{data: file[:readable]}, int64(len(file))); !errors.Is(err, want) {
-			t.Errorf("%d octets can be read: got %v, want %v", readable, err, want)
+	for readable, want := range map[int]error{0: errIO, tables - 1: errIO, tables: nil} {
+		if _, err := mp4.Read(&flakySource{data: file[:readable]}, int64(len(file))); !errors.Is(err, want) {
+			t.Errorf("%d bytes can be read: got %v, want %v", readable, err, want)
 		}
 	}
 }
@@ -126,7 +127,7 @@ func TestDamagedTables(t *testing.T) {
 		"too few sizes":         {"stsz", 2, 1},
 		"sample beyond the end": {"stsz", 5, 1 << 31},
 	} {
-		file := write(t, full())
+		file := write(t, fullMovie())
 		binary.BigEndian.PutUint32(file[bytes.Index(file, []byte(tc.box))+4+4*tc.word:], tc.value)
 		if _, err := mp4.Read(bytes.NewReader(file), int64(len(file))); err == nil {
 			t.Errorf("%s: no error", name)
@@ -134,9 +135,10 @@ func TestDamagedTables(t *testing.T) {
 	}
 }
 
-// FuzzRead: what is read lies within the file, and can be written and read again.
+// FuzzRead checks that the samples of a parsed movie lie within the file, and that it
+// can be written and read again.
 func FuzzRead(f *testing.F) {
-	f.Add(write(f, full()))
+	f.Add(write(f, fullMovie()))
 	f.Add(write(f, resized()))
 	f.Add(write(f, timed(audio, 25*time.Hour, 60*time.Hour)))
 	f.Fuzz(func(t *testing.T, file []byte) {

@@ -45,7 +45,7 @@ func (r *reader) copy(w io.Writer, s *frames.Sample) error {
 		b := r.block(s.Source, at/blockSize)
 		from, to := at%blockSize, min(end-at/blockSize*blockSize, blockSize)
 		if to > int64(len(b.data)) {
-			return fmt.Errorf("source %d ends at octet %d, %d octets were to come from %d: %w",
+			return fmt.Errorf("source %d ends at byte %d, want %d bytes from offset %d: %w",
 				s.Source, b.number*blockSize+int64(len(b.data)), s.Size, s.Offset, b.err)
 		}
 		if _, err := w.Write(b.data[from:to]); err != nil {

@@ -13,32 +13,32 @@ import (
 	"github.com/sluicemedia/sluice/recording/mp4"
 )
 
-var errFull, errMedium = errors.New("no space left"), errors.New("input/output error")
+var errFull, errIO = errors.New("no space left"), errors.New("input/output error")
 
-// disk takes so many octets.
+// disk is a writer that fails after capacity bytes.
 type disk struct {
-	room int
-	data []byte
+	capacity int
+	data     []byte
 }
 
 func (d *disk) Write(b []byte) (int, error) {
-	n := min(len(b), d.room-len(d.data))
+	n := min(len(b), d.capacity-len(d.data))
 	if d.data = append(d.data, b[:n]...); n < len(b) {
 		return n, errFull
 	}
 	return n, nil
 }
 
-// medium counts reads, and fails beyond its data.
-type medium struct {
+// flakySource counts reads and fails beyond the end of its data.
+type flakySource struct {
 	data  []byte
 	reads int
 }
 
-func (m *medium) ReadAt(p []byte, at int64) (int, error) {
+func (m *flakySource) ReadAt(p []byte, at int64) (int, error) {
 	m.reads++
 	if n := copy(p, m.data[min(at, int64(len(m.data))):]); n < len(p) {
-		return n, errMedium
+		return n, errIO
 	}
 	return len(p), nil
 }
@@ -51,7 +51,7 @@ func noise(seed byte, size int) []byte {
 
 // The sources are larger than the cache, and samples span its blocks.
 func TestSamplesScatteredOverSources(t *testing.T) {
-	f := newFilm(video)
+	f := newMovieBuilder(video)
 	for seed := range byte(6) {
 		f.Sources = append(f.Sources, bytes.NewReader(noise(seed, 1<<20)))
 	}
@@ -65,7 +65,7 @@ func TestSamplesScatteredOverSources(t *testing.T) {
 }
 
 func TestNeighboursAreReadTogether(t *testing.T) {
-	source := &medium{data: noise(0, 1<<20)}
+	source := &flakySource{data: noise(0, 1<<20)}
 	m := &frames.Movie{Tracks: []frames.Track{video, audio}, Sources: []io.ReaderAt{source}}
 	for i := range int64(1024) {
 		m.Samples = append(m.Samples, frames.Sample{Time: time.Duration(i) * 10 * ms, Track: uint8(i % 2), Offset: i << 10, Size: 1 << 10})
@@ -81,8 +81,8 @@ func TestSourceErrors(t *testing.T) {
 		want   error
 	}{
 		"too short":               {bytes.NewReader(make([]byte, 19)), io.ErrUnexpectedEOF},
-		"fails within a sample":   {&medium{data: make([]byte, 19)}, errMedium},
-		"fails after the samples": {&medium{data: make([]byte, 20)}, nil},
+		"fails within a sample":   {&flakySource{data: make([]byte, 19)}, errIO},
+		"fails after the samples": {&flakySource{data: make([]byte, 20)}, nil},
 	} {
 		m := timed(video, 0, 40*ms)
 		m.Sources[0] = tc.source
@@ -93,12 +93,12 @@ func TestSourceErrors(t *testing.T) {
 }
 
 func TestFullDisk(t *testing.T) {
-	f := newFilm(video)
+	f := newMovieBuilder(video)
 	f.add(0, 0, 600_000)
 	size := len(write(t, &f.Movie))
-	for room, want := range map[int]error{0: errFull, 100: errFull, size / 2: errFull, size - 1: errFull, size: nil} {
-		if err := mp4.Write(&disk{room: room}, &f.Movie); !errors.Is(err, want) {
-			t.Errorf("room for %d of %d octets: got %v, want %v", room, size, err, want)
+	for capacity, want := range map[int]error{0: errFull, 100: errFull, size / 2: errFull, size - 1: errFull, size: nil} {
+		if err := mp4.Write(&disk{capacity: capacity}, &f.Movie); !errors.Is(err, want) {
+			t.Errorf("room for %d of %d bytes: got %v, want %v", capacity, size, err, want)
 		}
 	}
 }
@@ -121,11 +121,11 @@ func TestInvalidMoviesAreRefusedBeforeWriting(t *testing.T) {
 		"width":           func(m *frames.Movie) { m.Tracks[0].Width = 1 << 16 },
 		"channels":        func(m *frames.Movie) { m.Tracks[1].Channels = 256 },
 	} {
-		m := full()
+		m := fullMovie()
 		change(m)
 		var b bytes.Buffer
 		if err := mp4.Write(&b, m); err == nil || b.Len() > 0 {
-			t.Errorf("%s: got %d octets and %v, want only an error", name, b.Len(), err)
+			t.Errorf("%s: got %d bytes and %v, want only an error", name, b.Len(), err)
 		}
 	}
 }

@@ -102,7 +102,7 @@ func TestLongPausesLowerTheTimescale(t *testing.T) {
 
 // Durations that are rounded one by one would add up to 0.1 s here.
 func TestRoundingDoesNotAccumulate(t *testing.T) {
-	f := newFilm(video)
+	f := newMovieBuilder(video)
 	for i := range time.Duration(20000) {
 		f.add(0, i*time.Second/29, 1)
 	}
@@ -127,7 +127,7 @@ func TestSyncSamples(t *testing.T) {
 }
 
 func TestChunkTables(t *testing.T) {
-	f := newFilm(video, audio)
+	f := newMovieBuilder(video, audio)
 	for i, at := range []time.Duration{0, 499 * ms, 500 * ms, 700 * ms, time.Minute} {
 		f.add(0, at, 1+i)
 	}
@@ -144,7 +144,7 @@ func TestChunkTables(t *testing.T) {
 }
 
 func TestTracksAreInterleaved(t *testing.T) {
-	f := newFilm(video, audio)
+	f := newMovieBuilder(video, audio)
 	f.steady(0, 0, 300, 30)
 	f.steady(1, 2300*ms, 500, 50)
 	var latest time.Duration
@@ -160,7 +160,7 @@ type endless struct{}
 
 func (endless) ReadAt(p []byte, _ int64) (int, error) { return len(p), nil }
 
-// Only the beginning of these files is written: it has all tables.
+// Only the start of these files is written, which holds all the tables.
 func TestLargeFiles(t *testing.T) {
 	for name, tc := range map[string]struct {
 		first   uint32 // size of the first of two samples
@@ -174,7 +174,7 @@ func TestLargeFiles(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			m := timed(video, 0, time.Second)
 			m.Sources, m.Samples[0].Size = []io.ReaderAt{endless{}}, tc.first
-			d := &disk{room: 2000}
+			d := &disk{capacity: 2000}
 			if err := mp4.Write(d, m); !errors.Is(err, errFull) {
 				t.Fatal(err)
 			}

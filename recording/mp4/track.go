@@ -50,7 +50,7 @@ func split(m *frames.Movie) ([]*track, error) {
 	}
 	tracks = slices.DeleteFunc(tracks, func(t *track) bool { return len(t.index) == 0 })
 	if len(tracks) == 0 {
-		return nil, fmt.Errorf("mp4: a movie without samples")
+		return nil, fmt.Errorf("mp4: movie has no samples")
 	}
 	for _, t := range tracks {
 		if err := t.setTimes(); err != nil {
@@ -73,7 +73,7 @@ func check(m *frames.Movie, i int) error {
 	case int(s.Source) >= len(m.Sources):
 		return fmt.Errorf("mp4: sample %d: no source %d", i, s.Source)
 	case s.Offset < 0 || s.Offset > math.MaxInt64-int64(s.Size):
-		return fmt.Errorf("mp4: sample %d: no offset %d", i, s.Offset)
+		return fmt.Errorf("mp4: sample %d: invalid offset %d", i, s.Offset)
 	case s.Time < 0 || s.Time > maxDuration:
 		return fmt.Errorf("mp4: sample %d: its time %v is not between 0 and %v", i, s.Time, maxDuration)
 	}
@@ -84,7 +84,7 @@ func check(m *frames.Movie, i int) error {
 // frame, so that a constant frame rate stays constant wherever the track begins.
 func (t *track) setTimes() error {
 	if t.Rate == 0 || t.Rate > maxRate {
-		return fmt.Errorf("mp4: track %d: a clock of %d Hz", t.number, t.Rate)
+		return fmt.Errorf("mp4: track %d: invalid clock rate %d Hz", t.number, t.Rate)
 	}
 	order := make([]uint32, len(t.index))
 	for i := range order {

@@ -61,7 +61,7 @@ func plan(m *frames.Movie) (*file, error) {
 		f.measure()
 	}
 	if f.start > maxUint32 {
-		return nil, fmt.Errorf("mp4: tables of %d octets", f.start)
+		return nil, fmt.Errorf("mp4: tables of %d bytes are too large", f.start)
 	}
 	return f, nil
 }

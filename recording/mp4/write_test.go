@@ -16,19 +16,19 @@ var (
 	audio = frames.Track{Kind: "audio", Codec: frames.Opus, Rate: 48000, Channels: 2, Config: []byte{0, 2, 0, 0, 0, 0, 0xBB, 0x80, 0, 0, 0}}
 )
 
-// film makes movies for tests: samples of random octets in one source.
-type film struct {
+// movieBuilder builds a movie whose samples are random bytes in one source.
+type movieBuilder struct {
 	frames.Movie
 	data   []byte
 	random *rand.Rand
 }
 
-func newFilm(tracks ...frames.Track) *film {
-	return &film{Movie: frames.Movie{Created: time.Date(2026, 7, 1, 12, 0, 0, 0, time.UTC), Tracks: tracks}, random: rand.New(rand.NewPCG(1, 2))}
+func newMovieBuilder(tracks ...frames.Track) *movieBuilder {
+	return &movieBuilder{Movie: frames.Movie{Created: time.Date(2026, 7, 1, 12, 0, 0, 0, time.UTC), Tracks: tracks}, random: rand.New(rand.NewPCG(1, 2))}
 }
 
-// add appends a sample of so many octets; key is true.
-func (f *film) add(track uint8, at time.Duration, size int) {
+// add appends a keyframe of size bytes.
+func (f *movieBuilder) add(track uint8, at time.Duration, size int) {
 	f.Samples = append(f.Samples, frames.Sample{Time: at, Offset: int64(len(f.data)), Size: uint32(size), Track: track, Key: true})
 	for range size {
 		f.data = append(f.data, byte(f.random.Uint32()))
@@ -36,8 +36,8 @@ func (f *film) add(track uint8, at time.Duration, size int) {
 	f.Sources = []io.ReaderAt{bytes.NewReader(f.data)}
 }
 
-// steady appends n samples with the same distance.
-func (f *film) steady(track uint8, begin time.Duration, n, rate int) {
+// steady appends n evenly spaced samples.
+func (f *movieBuilder) steady(track uint8, begin time.Duration, n, rate int) {
 	for i := range n {
 		f.add(track, begin+time.Duration(i)*time.Second/time.Duration(rate), 1+f.random.IntN(300))
 	}
@@ -61,8 +61,8 @@ func read(t testing.TB, file []byte) *frames.Movie {
 	return m
 }
 
-func TestWrittenAgainIsTheSame(t *testing.T) {
-	f := newFilm(video, audio)
+func TestRewriteIsIdentical(t *testing.T) {
+	f := newMovieBuilder(video, audio)
 	f.steady(0, 0, 100, 30)
 	f.steady(1, 100*time.Millisecond, 170, 50)
 	file := write(t, &f.Movie)
@@ -71,6 +71,6 @@ func TestWrittenAgainIsTheSame(t *testing.T) {
 		t.Fatalf("got %d samples of %d tracks", len(m.Samples), len(m.Tracks))
 	}
 	if again := write(t, m); !bytes.Equal(file, again) {
-		t.Errorf("%d octets became %d others", len(file), len(again))
+		t.Errorf("a file of %d bytes was rewritten as a different one of %d", len(file), len(again))
 	}
 }

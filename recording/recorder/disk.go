@@ -22,7 +22,7 @@ const (
 	maxJobs = 1 << 14
 )
 
-var errHung = errors.New("recorder: the disk takes nothing any more")
+var errHung = errors.New("recorder: the disk has stopped accepting writes")
 
 // job is a request to write runs, or to close the writer if there are none.
 type job struct {

@@ -21,11 +21,11 @@ import (
 	"github.com/sluicemedia/sluice/sfu"
 )
 
-// What a recorder makes of publishers is tested in package recording, down to the files.
+// The recorder's handling of publishers is tested end to end in package recording.
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// source leads from a sender to a track.
+// source connects a sender to a track.
 type source chan *rtp.Packet
 
 func (s source) Packet(p *rtp.Packet)        { s <- p }
@@ -39,7 +39,8 @@ func (s source) Read(b []byte) (int, error) {
 	return 0, io.EOF
 }
 
-// record starts a recorder; send sends it so much video, and returns when that is done.
+// record starts a recorder. send sends it video for a duration and returns when that is
+// processed.
 func record(t *testing.T, dir string, kbps int) (r *Recorder, send func(time.Duration)) {
 	t.Helper()
 	rooms, src := sfu.NewRooms(sfu.DefaultConfig(), slog.New(slog.DiscardHandler)), make(source)
@@ -49,9 +50,9 @@ func record(t *testing.T, dir string, kbps int) (r *Recorder, send func(time.Dur
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, added := claim.AddTrack(sfu.TrackConfig{Kind: spool.Video, Codec: clip.Codec}, src)
+	_, addErr := claim.AddTrack(sfu.TrackConfig{Kind: spool.Video, Codec: clip.Codec}, src)
 	r, err = Start(Config{Rooms: rooms, Room: "demo", Dir: dir, Rejoin: time.Minute})
-	if err := errors.Join(err, added, claim.Start()); err != nil {
+	if err := errors.Join(err, addErr, claim.Start()); err != nil {
 		t.Fatal(err)
 	}
 	return r, func(d time.Duration) {
@@ -60,7 +61,7 @@ func record(t *testing.T, dir string, kbps int) (r *Recorder, send func(time.Dur
 	}
 }
 
-// A disk that takes nothing for 15 s, while 3 MB come each second.
+// The disk stalls for 15 s while 3 MB arrive each second.
 func TestDiskFallsBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
@@ -89,7 +90,7 @@ func TestDiskFallsBehind(t *testing.T) {
 			}
 		}
 		if dropped == 0 || dropped+len(s.Frames) != 17*30 {
-			t.Errorf("%d frames are there and %d told as dropped, of %d", len(s.Frames), dropped, 17*30)
+			t.Errorf("got %d frames and %d reported as dropped, want %d in total", len(s.Frames), dropped, 17*30)
 		}
 	})
 }
@@ -99,7 +100,7 @@ var oneFrame = spool.Run{
 	Units: []frames.Unit{{Frame: frames.Frame{Data: []byte{1}}}},
 }
 
-func TestDiskRefuses(t *testing.T) {
+func TestDiskWriteFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, send := record(t, filepath.Join(t.TempDir(), "none"), 100)
 		send(time.Second)
@@ -121,7 +122,7 @@ func TestFeedAllocatesNothing(t *testing.T) {
 	}
 	step()
 	if n := testing.AllocsPerRun(10, step); n != 0 {
-		t.Errorf("100 packets take %v allocations", n)
+		t.Errorf("got %v allocations for 100 packets, want 0", n)
 	}
 }
 
@@ -133,7 +134,7 @@ func TestFeedIsBounded(t *testing.T) {
 			f.Write(p)
 		}
 		if got := len(f.take(nil)); got != want {
-			t.Errorf("%d packets of %d bytes wait, want %d", got, size, want)
+			t.Errorf("got %d queued packets of %d bytes, want %d", got, size, want)
 		}
 	}
 }
@@ -143,12 +144,12 @@ func TestClock(t *testing.T) {
 	stamp := uint32(1<<32 - 10)
 	c.extend(stamp, now)
 	for _, f := range []struct {
-		what       string
-		step       int32
-		gone, want int64 // ms
+		name          string
+		step          int32
+		elapsed, want int64 // ms
 	}{
 		{"a wrap", 40, 40, 40},
-		{"a picture that is shown earlier", -120, 40, -120},
+		{"a reordered frame", -120, 40, -120},
 		{"a network that stalls", 40, 8000, 40},
 		{"a pause", 600_000, 600_050, 600_000},
 		{"a pause that the timestamps leave out", 40, 30_000, 30_000},
@@ -156,9 +157,9 @@ func TestClock(t *testing.T) {
 		{"a jump back", -2000, 0, 1},
 	} {
 		before := c.count
-		stamp, now = stamp+uint32(f.step), now.Add(time.Duration(f.gone)*time.Millisecond)
+		stamp, now = stamp+uint32(f.step), now.Add(time.Duration(f.elapsed)*time.Millisecond)
 		if got := c.extend(stamp, now) - before; got != f.want {
-			t.Errorf("%s: it goes on by %d, want %d", f.what, got, f.want)
+			t.Errorf("%s: got step %d, want %d", f.name, got, f.want)
 		}
 	}
 }

@@ -20,7 +20,7 @@ func Program(t testing.TB) string {
 			return path
 		}
 	}
-	t.Fatal("ffmpeg is not there: run scripts/deps")
+	t.Fatal("ffmpeg not found: run scripts/deps")
 	return ""
 }
 

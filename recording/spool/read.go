@@ -18,7 +18,7 @@ import (
 )
 
 // ErrUnreadable means that a file is not a spool file or its header is damaged.
-var ErrUnreadable = errors.New("spool: not a spool file, or damaged at its beginning")
+var ErrUnreadable = errors.New("spool: not a spool file, or its header is damaged")
 
 // File is the parsed content of a spool file.
 type File struct {

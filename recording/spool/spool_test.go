@@ -23,7 +23,8 @@ var (
 	audio = &frames.Track{Kind: spool.Audio, Codec: frames.Opus, Rate: 48000, Channels: 2}
 )
 
-// run has ten frames a second, of two packets each, and of video a keyframe each second.
+// run returns ten frames per second, of two packets each. Video has a keyframe each
+// second.
 func run(id int, track *frames.Track, from, to int, holes ...spool.Hole) spool.Run {
 	r := spool.Run{Origin: spool.Origin{ID: id, Kind: track.Kind}, Track: track, Sync: spool.Sync{Wall: time.Hour}, Holes: holes}
 	for n := from; n < to; n++ {
@@ -44,7 +45,7 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// write returns the names of the files that some writes make.
+// write performs the writes and returns the names of the resulting files.
 func write(t *testing.T, writes ...[]spool.Run) []string {
 	t.Helper()
 	dir, n := t.TempDir(), 0
@@ -55,7 +56,7 @@ func write(t *testing.T, writes ...[]spool.Run) []string {
 		}
 	}
 	if (w.Unsynced() != nil) != (n > 0) || w.Unsynced() != nil {
-		t.Error("the file is to be synced once")
+		t.Error("Unsynced did not return the file exactly once")
 	}
 	if err := w.Close(); err != nil {
 		t.Fatal(err)
@@ -90,7 +91,7 @@ func TestLongRunsAreSplit(t *testing.T) {
 	}
 }
 
-func TestWhenAnotherFileBegins(t *testing.T) {
+func TestNewFileOnTrackChange(t *testing.T) {
 	muted := run(1, vp8, 0, 0, spool.Hole{Reason: spool.Muted})
 	if names := write(t, []spool.Run{muted}); names != nil {
 		t.Errorf("got %v for no frame", names)
@@ -109,16 +110,16 @@ func TestWhenAnotherFileBegins(t *testing.T) {
 			ids = append(ids, s.ID)
 		}
 		if got = append(got, slices.Sorted(slices.Values(ids))); !f.Whole {
-			t.Errorf("%s lacks its end", name)
+			t.Errorf("%s has no end marker", name)
 		}
 	}
 	if want := [][]int{{1, 2}, {1, 2, 3}, {4}}; !reflect.DeepEqual(got, want) {
-		t.Errorf("the files have the streams %v, want %v", got, want)
+		t.Errorf("got streams %v, want %v", got, want)
 	}
 }
 
-// Whatever byte is changed, no frame is wrong or lacks the one before it, and none is missing
-// without a word.
+// Whichever byte is corrupted, every returned frame is correct and decodable, and
+// missing frames are reported as a hole.
 func TestEveryByteDamaged(t *testing.T) {
 	var writes [][]spool.Run
 	for n := 0; n < 20; n += 4 {
@@ -142,7 +143,7 @@ func TestEveryByteDamaged(t *testing.T) {
 		for _, frame := range s.Frames {
 			n := int(frame.Time / 9000)
 			if !bytes.Equal(data[frame.Offset:][:frame.Size], content(1, n)) || !frame.Key && n != last+1 {
-				t.Fatalf("byte %d: frame %d, after %d, is of no use", i, n, last)
+				t.Fatalf("byte %d: frame %d, after %d, is corrupt or undecodable", i, n, last)
 			}
 			last = n
 		}
@@ -152,7 +153,7 @@ func TestEveryByteDamaged(t *testing.T) {
 	}
 }
 
-func TestEveryCut(t *testing.T) {
+func TestTruncationAtEveryOffset(t *testing.T) {
 	name := write(t, []spool.Run{run(1, vp8, 0, 20)})[0]
 	clusters := 3
 	for size := must(os.Stat(name)).Size(); size >= 0; size-- {
@@ -161,7 +162,7 @@ func TestEveryCut(t *testing.T) {
 		}
 		f, err := spool.Read(t.Context(), name)
 		if clusters == 0 && size > 0 && errors.Is(err, spool.ErrUnreadable) {
-			continue // within its head
+			continue // truncated within the header
 		}
 		if err != nil || f.Damages > 0 || f.Whole != (f.Clusters == 3) || f.Clusters < clusters-1 {
 			t.Fatalf("cut at %d: got %+v, %v", size, f, err)
@@ -170,7 +171,7 @@ func TestEveryCut(t *testing.T) {
 	}
 }
 
-func TestReadEndsWithItsContext(t *testing.T) {
+func TestReadHonoursContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := spool.Read(ctx, write(t, []spool.Run{run(1, vp8, 0, 20)})[0]); !errors.Is(err, context.Canceled) {
@@ -178,7 +179,7 @@ func TestReadEndsWithItsContext(t *testing.T) {
 	}
 }
 
-func TestWriteFileIsAllOrNothing(t *testing.T) {
+func TestWriteFileIsAtomic(t *testing.T) {
 	dir := t.TempDir()
 	name := filepath.Join(dir, "file")
 	for i, want := range []error{nil, io.ErrShortWrite} {
@@ -201,7 +202,7 @@ func TestFormats(t *testing.T) {
 	} {
 		of := func(config []byte) spool.Format { return spool.FormatOf(&frames.Track{Codec: c.codec, Config: config}) }
 		if of(c.one) != of(c.level) || of(c.one) == of(c.profile) {
-			t.Errorf("%s: want another format for another profile, and not for another level", c.codec)
+			t.Errorf("%s: want the format to differ by profile but not by level", c.codec)
 		}
 	}
 }

@@ -38,7 +38,7 @@ func (s *Store) Check(ctx context.Context) error {
 			}
 			defer body.Close()
 			if got, err := io.ReadAll(io.LimitReader(body, 1024)); err != nil || !bytes.Equal(got, data) {
-				return errors.Join(errors.New("it is not what was put"), err)
+				return errors.Join(errors.New("the content differs from the upload"), err)
 			}
 			return nil
 		}},

@@ -11,9 +11,10 @@ import (
 	"github.com/sluicemedia/sluice/recording/store/storetest"
 )
 
-// TestE2ECheck: each missing permission is reported, and the probe object is removed.
+// TestE2ECheck checks that each missing permission is reported and that the probe
+// object is removed.
 func TestE2ECheck(t *testing.T) {
-	r := newRig(t, 0)
+	r := newFixture(t, 0)
 	must(t, r.store.Check(t.Context()))
 	ops := []storetest.Op{storetest.PutObject, storetest.GetObject, storetest.ListUploads, storetest.DeleteObject}
 	for _, op := range ops {
@@ -35,7 +36,7 @@ func TestE2ECheck(t *testing.T) {
 // TestE2EAdvice tries each mistake with and without a region: with one, the first request
 // is a HEAD, whose response has no body to name the error.
 func TestE2EAdvice(t *testing.T) {
-	r := newRig(t, 100)
+	r := newFixture(t, 100)
 	for want, mistake := range map[string]func(*store.Config){
 		"access key":        func(c *store.Config) { c.AccessKey = "wrong" },
 		"secret key":        func(c *store.Config) { c.SecretKey += "-wrong" },

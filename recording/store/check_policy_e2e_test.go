@@ -10,9 +10,9 @@ import (
 	"github.com/sluicemedia/sluice/recording/store/storetest"
 )
 
-// Without s3:ListBucket, Amazon answers 403 instead of 404 for a key that does not exist.
+// Without s3:ListBucket, Amazon returns 403 instead of 404 for a key that does not exist.
 func TestE2ECheckNeedsNotFound(t *testing.T) {
-	r := newRig(t, 100)
+	r := newFixture(t, 100)
 	var exists atomic.Bool
 	r.Inject(func(q storetest.Request) storetest.Fault {
 		if q.Op == storetest.PutObject || q.Op == storetest.DeleteObject {
@@ -46,7 +46,7 @@ func TestE2ECheckPassesWhereUploadsSucceed(t *testing.T) {
 		},
 	} {
 		server.Inject(policy)
-		cfg := quick(server.URL)
+		cfg := fastConfig(server.URL)
 		cfg.AccessKey, cfg.SecretKey = server.AccessKey, server.SecretKey
 		if err := open(t, cfg).Check(t.Context()); err != nil {
 			t.Errorf("%s: %v", name, err)

@@ -47,7 +47,7 @@ func (c *Config) Validate() error {
 		err = errors.Join(err, errors.New("the access key and the secret key must be set together"))
 	}
 	if c.MinWait <= 0 || c.MaxWait < c.MinWait || c.Quiet <= 0 {
-		err = errors.Join(err, errors.New("the waits are not positive, or contradict each other"))
+		err = errors.Join(err, errors.New("the retry delays and the idle timeout must be positive, and MinWait must not exceed MaxWait"))
 	}
 	return err
 }
@@ -74,7 +74,7 @@ func (c *Config) parseLocation() (p parseLocation, err error) {
 	endpoint, path := cmp.Or(c.Endpoint, amazon), u.Host+u.Path
 	if u.Scheme != "s3" {
 		if c.Endpoint != "" {
-			return p, errors.New("an endpoint goes with a URL like s3://bucket/prefix only")
+			return p, errors.New("an endpoint requires a URL of the form s3://bucket/prefix")
 		}
 		endpoint, path = u.Scheme+"://"+u.Host, strings.TrimPrefix(u.Path, "/")
 	}
@@ -83,12 +83,12 @@ func (c *Config) parseLocation() (p parseLocation, err error) {
 	case err != nil, p.endpoint.Scheme != "http" && p.endpoint.Scheme != "https", p.endpoint.Hostname() == "", strings.Trim(p.endpoint.Path, "/") != "":
 		return p, errors.New("the store is neither s3://bucket/prefix nor https://host/bucket/prefix")
 	case u.User != nil || p.endpoint.User != nil || u.RawQuery != "" || u.Fragment != "":
-		return p, errors.New("the URL of the store has more than a host, a bucket and a prefix")
+		return p, errors.New("the URL of the store must contain only a host, a bucket and a prefix")
 	}
 	p.bucket, p.prefix, _ = strings.Cut(path, "/")
 	p.prefix = cmp.Or(strings.Trim(p.prefix, "/"), defaultPrefix) + "/"
 	if host := p.endpoint.Hostname(); u.Scheme != "s3" && strings.HasSuffix(host, ".amazonaws.com") && !strings.HasPrefix(host, "s3") {
-		return p, fmt.Errorf("at %s the bucket is in the name of the host: write s3://bucket/prefix", host)
+		return p, fmt.Errorf("the host name %s contains the bucket: use s3://bucket/prefix", host)
 	}
 	if err := s3utils.CheckValidBucketName(p.bucket); err != nil {
 		return p, fmt.Errorf("the URL of the store names no bucket: %w", err)

@@ -9,7 +9,7 @@ import (
 	"github.com/sluicemedia/sluice/recording/store"
 )
 
-// config is one that works, with waits for tests.
+// config returns a valid Config for url.
 func config(url string) store.Config {
 	cfg := store.DefaultConfig()
 	cfg.URL, cfg.AccessKey, cfg.SecretKey = url, "access", "s3cret-s3cret"
@@ -54,12 +54,12 @@ func TestURLs(t *testing.T) {
 	}
 	cfg.URL = "https://host.example/bucket"
 	if _, err := store.Open(cfg); err == nil {
-		t.Error("two endpoints were taken")
+		t.Error("two endpoints were accepted")
 	}
 }
 
-// TestCredentials: they are found where AWS's programs look, and half of them are not
-// completed from elsewhere.
+// TestCredentials checks that credentials are found where the AWS tools look for them,
+// and that a partial pair is not completed from another source.
 func TestCredentials(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "credentials")
 	none := config("https://host.example/bucket")
@@ -84,6 +84,6 @@ func TestCredentials(t *testing.T) {
 	half := none
 	half.AccessKey = "a"
 	if _, err := store.Open(half); err == nil {
-		t.Error("an access key without a secret was taken")
+		t.Error("an access key without a secret was accepted")
 	}
 }

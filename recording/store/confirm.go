@@ -42,7 +42,7 @@ func (j *job) confirm(ctx context.Context, f io.ReaderAt) (Object, error) {
 	if errors.Is(err, errNoObject) {
 		j.note.Upload = ""
 		j.save()
-		return o, &RefusedError{Err: errors.New("the object is not what was uploaded"), Advice: "see what is between here and the store, or what else writes there"}
+		return o, &RefusedError{Err: errors.New("the stored object differs from the uploaded file"), Advice: "check for a proxy that modifies requests, or for another writer to the bucket"}
 	}
 	return o, err
 }
@@ -130,5 +130,5 @@ func (j *job) fallBackWithoutChecksums(err error) error {
 	j.fallback = true
 	j.note.Upload = ""
 	j.save()
-	return fmt.Errorf("the next try is without checksum headers: %w", refused.Err)
+	return fmt.Errorf("retrying without checksum headers: %w", refused.Err)
 }

@@ -10,29 +10,29 @@ import (
 	"github.com/sluicemedia/sluice/recording/store"
 )
 
-// TestWrongObject: an upload that the server accepted is repeated if the object differs.
+// TestWrongObject checks that an upload that the server accepted is repeated if the object differs.
 func TestWrongObject(t *testing.T) {
 	const path = "/bucket/p/k"
-	for name, spoil := range map[string]func(*shelf, http.Header){
-		"missing":  func(s *shelf, _ http.Header) { delete(s.objects, path) },
-		"size":     func(s *shelf, _ http.Header) { s.objects[path] = object{[]byte("he"), s.objects[path].header} },
-		"metadata": func(s *shelf, _ http.Header) { s.objects[path].header.Del("X-Amz-Meta-Sha256") },
-		"checksum": func(_ *shelf, h http.Header) { h.Set("X-Amz-Checksum-Sha256", "AAAA") },
+	for name, corrupt := range map[string]func(*fakeS3, http.Header){
+		"missing":  func(s *fakeS3, _ http.Header) { delete(s.objects, path) },
+		"size":     func(s *fakeS3, _ http.Header) { s.objects[path] = object{[]byte("he"), s.objects[path].header} },
+		"metadata": func(s *fakeS3, _ http.Header) { s.objects[path].header.Del("X-Amz-Meta-Sha256") },
+		"checksum": func(_ *fakeS3, h http.Header) { h.Set("X-Amz-Checksum-Sha256", "AAAA") },
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newShelf(t)
+			s := newFakeS3(t)
 			puts := 0
-			s.does(func(w http.ResponseWriter, r *http.Request) bool {
+			s.setHook(func(w http.ResponseWriter, r *http.Request) bool {
 				if r.Method == http.MethodPut {
 					puts++
 				} else if puts == 1 {
-					spoil(s, w.Header())
+					corrupt(s, w.Header())
 				}
 				return false
 			})
 			var failure error
 			u := store.Upload{Key: "k", File: write(t, "hello"), Trouble: func(err error, _ time.Duration) { failure = err }}
-			if _, err := open(t, quick(s.url)).Put(t.Context(), u); err != nil {
+			if _, err := open(t, fastConfig(s.url)).Put(t.Context(), u); err != nil {
 				t.Fatal(err)
 			}
 			if _, is := errors.AsType[*store.RefusedError](failure); !is || s.count("PUT "+path) != 2 {
@@ -42,13 +42,13 @@ func TestWrongObject(t *testing.T) {
 	}
 }
 
-// TestReadBack: an object whose ETag proves nothing is compared by its content.
+// TestReadBack checks that an object whose ETag proves nothing is compared by its content.
 func TestReadBack(t *testing.T) {
 	const path = "/bucket/p/k"
 	for first, wantPuts := range map[string]int{"hello": 1, "jello": 2} {
-		s := newShelf(t)
+		s := newFakeS3(t)
 		puts := 0
-		s.does(func(w http.ResponseWriter, r *http.Request) bool {
+		s.setHook(func(w http.ResponseWriter, r *http.Request) bool {
 			if r.Method == http.MethodPut {
 				puts++
 			}
@@ -60,7 +60,7 @@ func TestReadBack(t *testing.T) {
 			http.ServeContent(w, r, "", time.Unix(1_700_000_000, 0), strings.NewReader(first))
 			return true
 		})
-		_, err := open(t, quick(s.url)).Put(t.Context(), store.Upload{Key: "k", File: write(t, "hello")})
+		_, err := open(t, fastConfig(s.url)).Put(t.Context(), store.Upload{Key: "k", File: write(t, "hello")})
 		if got := s.count("PUT " + path); err != nil || got != wantPuts {
 			t.Errorf("stored as %q: got %d uploads (%v), want %d", first, got, err, wantPuts)
 		}

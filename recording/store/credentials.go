@@ -7,7 +7,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 )
 
-var errNoCredentials = errors.New("there are no credentials for the store: set them, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or name a file of them in AWS_SHARED_CREDENTIALS_FILE")
+var errNoCredentials = errors.New("there are no credentials for the store: configure them, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or set AWS_SHARED_CREDENTIALS_FILE")
 
 // credentials returns the configured credentials, or else those that the AWS tools
 // would use. The instance role is tried only for a store at Amazon, where a metadata

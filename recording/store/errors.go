@@ -19,7 +19,7 @@ type RefusedError struct {
 }
 
 func (e *RefusedError) Error() string {
-	text := "the store refuses: "
+	text := "the store refused the request: "
 	if e.Code != "" {
 		text += e.Code + ": "
 	}
@@ -34,8 +34,8 @@ func (e *RefusedError) Unwrap() error { return e.Err }
 
 var (
 	errNoObject = fmt.Errorf("the store has no such object: %w", fs.ErrNotExist)
-	errNoUpload = errors.New("the server does not know the upload any more")
-	errDamaged  = errors.New("the server got other bytes than were announced")
+	errNoUpload = errors.New("the multipart upload no longer exists")
+	errDamaged  = errors.New("the data that the server received does not match its checksum")
 )
 
 // advice maps the S3 error codes that misconfiguration causes to their remedies.

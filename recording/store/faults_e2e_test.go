@@ -12,7 +12,7 @@ import (
 )
 
 func TestE2EEveryThirdPartFails(t *testing.T) {
-	r := newRig(t, 3*partSize+twoParts)
+	r := newFixture(t, 3*partSize+twoParts)
 	r.Inject(func(q storetest.Request) storetest.Fault {
 		return when(q.Op == storetest.UploadPart && q.N%3 == 0, storetest.Fail)
 	})
@@ -21,7 +21,7 @@ func TestE2EEveryThirdPartFails(t *testing.T) {
 	t.Logf("R9: 500 on every third part: %d requests for 5 parts, SHA-256 equal, no orphan uploads", r.Count(storetest.UploadPart))
 }
 
-// TestE2EMultipartFaults: one fault costs one attempt, and no part that arrived is resent.
+// TestE2EMultipartFaults checks that one fault costs one attempt, and no part that arrived is resent.
 func TestE2EMultipartFaults(t *testing.T) {
 	for _, c := range []struct {
 		name  string
@@ -38,7 +38,7 @@ func TestE2EMultipartFaults(t *testing.T) {
 		{"403 on Complete", storetest.CompleteUpload, storetest.Deny, 2},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := newRig(t, twoParts)
+			r := newFixture(t, twoParts)
 			r.once(c.op, 1, c.fault)
 			if o := r.put(); o.Proof != "sha256" {
 				t.Errorf("got proof %q, want sha256", o.Proof)
@@ -53,7 +53,7 @@ func TestE2EMultipartFaults(t *testing.T) {
 }
 
 func TestE2ESinglePartFaults(t *testing.T) {
-	r := newRig(t, 100_000)
+	r := newFixture(t, 100_000)
 	faults := map[int]storetest.Fault{1: storetest.Fail, 2: storetest.CutRequest, 3: storetest.Corrupt, 4: storetest.LoseResponse}
 	r.Inject(func(q storetest.Request) storetest.Fault { return when(q.Op == storetest.PutObject, faults[q.N]) })
 	r.put()
@@ -62,7 +62,7 @@ func TestE2ESinglePartFaults(t *testing.T) {
 }
 
 func TestE2EStalledConnection(t *testing.T) {
-	r := newRig(t, 1000)
+	r := newFixture(t, 1000)
 	r.cfg.Quiet = 50 * time.Millisecond
 	r.Inject(func(storetest.Request) storetest.Fault { return storetest.Stall })
 	if err := firstFailure(t, open(t, r.cfg), r.upload); !strings.Contains(err.Error(), "timeout") {
@@ -71,10 +71,11 @@ func TestE2EStalledConnection(t *testing.T) {
 	t.Logf("a silent connection times out with a limit of %v", r.cfg.Quiet)
 }
 
-// TestE2EWithoutChecksumHeaders: with a server that rejects x-amz-checksum-*, corruption is
-// still detected, and parts and the object are recognized by their ETags.
+// TestE2EWithoutChecksumHeaders checks that corruption is still detected if the server
+// rejects x-amz-checksum-*, and that parts and the object are recognized by their
+// ETags.
 func TestE2EWithoutChecksumHeaders(t *testing.T) {
-	r := newRig(t, twoParts)
+	r := newFixture(t, twoParts)
 	faults := map[int]storetest.Fault{1: storetest.Corrupt, 2: storetest.LoseResponse}
 	r.Inject(func(q storetest.Request) storetest.Fault {
 		switch {
@@ -93,10 +94,10 @@ func TestE2EWithoutChecksumHeaders(t *testing.T) {
 	t.Logf("proof %s after %d failed attempts", o.Proof, len(r.failures))
 }
 
-// TestE2EChecksumsSurviveARefusal: an upload that is rejected for another reason must not
-// turn checksum headers off for all others.
+// TestE2EChecksumsSurviveARefusal checks that an upload rejected for another reason
+// does not turn checksum headers off for all others.
 func TestE2EChecksumsSurviveARefusal(t *testing.T) {
-	r := newRig(t, 1000)
+	r := newFixture(t, 1000)
 	r.Inject(func(q storetest.Request) storetest.Fault {
 		return when(q.Op == storetest.PutObject && q.Key == "bad", storetest.NotImplemented)
 	})

@@ -29,8 +29,8 @@ func TestKey(t *testing.T) {
 	}
 }
 
-// FuzzKey: whatever rooms are called, a key has three segments that are safe as files,
-// and says what it was made of unless that was too long.
+// FuzzKey checks that a key always has three segments that are safe as file names, and
+// that they decode to the input unless it was too long.
 func FuzzKey(f *testing.F) {
 	f.Add("../", "%2e%2e", "\x00")
 	f.Add("a/b", "", strings.Repeat("~", 300))

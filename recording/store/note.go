@@ -33,13 +33,13 @@ type note struct {
 
 const noteVersion = 1
 
-var errNote = errors.New("the note of the upload contradicts itself")
+var errNote = errors.New("the upload note is inconsistent")
 
 // parseNote parses and validates a note, which may be corrupt.
 func parseNote(data []byte) (*note, error) {
 	n := new(note)
 	if err := json.Unmarshal(data, n); err != nil {
-		return nil, fmt.Errorf("read the note of the upload: %w", err)
+		return nil, fmt.Errorf("read the upload note: %w", err)
 	}
 	if n.Version != noteVersion || n.Size < 0 || n.Part != partSize(n.Size) || len(n.SHA256) != sha256.Size || len(n.Sums) != n.count()*sha256.Size {
 		return nil, errNote

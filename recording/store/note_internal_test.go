@@ -25,8 +25,8 @@ func TestPartSize(t *testing.T) {
 	}
 }
 
-// TestLook: the sums are those of the bytes, also where parts meet.
-func TestLook(t *testing.T) {
+// TestHashFile checks the checksums of a file with two parts.
+func TestHashFile(t *testing.T) {
 	data := bytes.Repeat([]byte("0123456789abcde"), (minPart+minPart/2)/15)
 	name := filepath.Join(t.TempDir(), "f")
 	if err := os.WriteFile(name, data, 0o600); err != nil {
@@ -47,7 +47,7 @@ func TestLook(t *testing.T) {
 	}
 }
 
-func aNote() *note {
+func newTestNote() *note {
 	size := int64(2*minPart + 5)
 	return &note{
 		Version: noteVersion, Target: "host s3://b/k", Upload: "id",
@@ -60,7 +60,7 @@ func TestNote(t *testing.T) {
 	if _, err := readNote(file); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("without a note: %v", err)
 	}
-	want := aNote()
+	want := newTestNote()
 	for range 2 { // the second replaces the first
 		if err := want.write(file); err != nil {
 			t.Fatal(err)
@@ -80,10 +80,10 @@ func TestNote(t *testing.T) {
 	}
 }
 
-// FuzzNote: a note is either refused, or can be relied on for every part, and is the
-// same when it is written and read again.
+// FuzzNote checks that a note is either rejected or valid for every part, and that it
+// survives a round trip.
 func FuzzNote(f *testing.F) {
-	good, err := json.Marshal(aNote())
+	good, err := json.Marshal(newTestNote())
 	if err != nil {
 		f.Fatal(err)
 	}

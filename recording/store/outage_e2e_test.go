@@ -15,7 +15,7 @@ import (
 // TestE2EStoreDown takes the server away during the second of three parts: for a second,
 // or with SLUICE_LONG for ten minutes and with the default backoff.
 func TestE2EStoreDown(t *testing.T) {
-	r := newRig(t, partSize+twoParts)
+	r := newFixture(t, partSize+twoParts)
 	outage, cfg := time.Second, r.cfg
 	cfg.MaxWait = 100 * time.Millisecond
 	if os.Getenv("SLUICE_LONG") != "" {

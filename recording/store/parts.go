@@ -21,7 +21,7 @@ import (
 // it completes a multipart upload.
 const completeTimeout = 10 * time.Minute
 
-var errCompleting = errors.New("the server is joining the parts")
+var errCompleting = errors.New("the server is completing the multipart upload")
 
 // putMultipart uploads the parts that the server lacks and completes the upload.
 func (j *job) putMultipart(ctx context.Context, f io.ReaderAt) (Object, error) {

@@ -33,7 +33,7 @@ type Object struct {
 }
 
 // ErrBusy is returned for a key that is already being uploaded.
-var ErrBusy = errors.New("the object is being uploaded already")
+var ErrBusy = errors.New("the object is already being uploaded")
 
 // ErrChanged is returned when a file's content changes during an upload although its
 // size and modification time do not. The disk may be failing.
@@ -102,7 +102,7 @@ func (s *Store) Forget(ctx context.Context, key, file string) error {
 	}
 	defer s.release(key)
 	if err := s.abort(ctx, key); err != nil {
-		return fmt.Errorf("forget the upload of %s: %w", key, err)
+		return fmt.Errorf("abort the upload of %s: %w", key, err)
 	}
 	return removeNote(file)
 }
@@ -146,7 +146,7 @@ func (j *job) attempt(ctx context.Context) (Object, error) {
 		j.bare.Store(true)
 	}
 	if err := removeNote(j.File); err != nil {
-		j.cfg.Log.Warn("note of an upload not removed", "file", j.File, "err", err)
+		j.cfg.Log.Warn("upload note not removed", "file", j.File, "err", err)
 	}
 	return o, nil
 }
@@ -183,7 +183,7 @@ func (j *job) save() {
 		return // nothing to continue
 	}
 	if err := j.note.write(j.File); err != nil {
-		j.cfg.Log.Warn("note of an upload not written", "file", j.File, "err", err)
+		j.cfg.Log.Warn("upload note not written", "file", j.File, "err", err)
 	}
 }
 

@@ -23,18 +23,18 @@ func write(t *testing.T, text string) string {
 	return file
 }
 
-func quick(url string) store.Config {
+func fastConfig(url string) store.Config {
 	cfg := config(url)
 	cfg.MinWait, cfg.MaxWait = time.Millisecond, 4*time.Millisecond
 	return cfg
 }
 
 func TestPut(t *testing.T) {
-	s := newShelf(t)
-	st := open(t, quick(s.url))
+	s := newFakeS3(t)
+	st := open(t, fastConfig(s.url))
 	u := store.Upload{Key: "room/1/m.json", File: write(t, "hello"), Type: "application/json"}
 	const path, sum = "/bucket/p/room/1/m.json", "2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824"
-	for range 2 { // the second finds it
+	for range 2 { // the second Put finds the object
 		o, err := st.Put(t.Context(), u)
 		if err != nil || o.SHA256 != sum || o.Size != 5 || o.URL != "s3://bucket/p/room/1/m.json" || o.Proof != "md5" {
 			t.Errorf("got %+v, %v", o, err)
@@ -45,7 +45,7 @@ func TestPut(t *testing.T) {
 		t.Errorf("stored %q with %v", got.data, got.header)
 	}
 	if n := s.count("PUT " + path); n != 1 {
-		t.Errorf("it was sent %d times", n)
+		t.Errorf("got %d uploads, want 1", n)
 	}
 	if left, err := os.ReadDir(filepath.Dir(u.File)); err != nil || len(left) != 1 {
 		t.Errorf("beside the file: %v, %v", left, err)
@@ -58,14 +58,14 @@ func TestPut(t *testing.T) {
 	}
 }
 
-// TestTrouble: what a server says is told as something to mend or something that
-// passes, and either way it is tried again.
-func TestTrouble(t *testing.T) {
+// TestPutReportsAndRetriesErrors checks that server errors are classified as refusals
+// or as transient, and are retried either way.
+func TestPutReportsAndRetriesErrors(t *testing.T) {
 	for _, c := range []struct {
-		status int
-		code   string
-		advice string // none: not refused
-		mended bool   // no: it is refused for good reasons
+		status   int
+		code     string
+		advice   string // empty for a transient error
+		recovers bool
 	}{
 		{503, "SlowDown", "", true},
 		{500, "InternalError", "", true},
@@ -77,40 +77,41 @@ func TestTrouble(t *testing.T) {
 		{400, "BadDigest", "", true},
 	} {
 		t.Run(c.code, func(t *testing.T) {
-			s := newShelf(t)
+			s := newFakeS3(t)
 			refusals := 3
-			s.does(func(w http.ResponseWriter, r *http.Request) bool {
+			s.setHook(func(w http.ResponseWriter, r *http.Request) bool {
 				if r.Method != http.MethodPut || refusals == 0 {
 					return false
 				}
 				refusals--
-				refuse(w, c.status, c.code)
+				writeS3Error(w, c.status, c.code)
 				return true
 			})
-			var told []error
-			u := store.Upload{Key: "k", File: write(t, "x"), Trouble: func(err error, _ time.Duration) { told = append(told, err) }}
-			if _, err := open(t, quick(s.url)).Put(t.Context(), u); err != nil || len(told) != 3 {
-				t.Fatalf("%v after %d troubles", err, len(told))
+			var failures []error
+			u := store.Upload{Key: "k", File: write(t, "x"), Trouble: func(err error, _ time.Duration) { failures = append(failures, err) }}
+			if _, err := open(t, fastConfig(s.url)).Put(t.Context(), u); err != nil || len(failures) != 3 {
+				t.Fatalf("got %v after %d failures, want success after 3", err, len(failures))
 			}
 			var refused *store.RefusedError
-			if errors.As(told[0], &refused) != (c.advice != "") || !strings.Contains(told[0].Error(), c.advice) || strings.Contains(told[0].Error(), "s3cret") {
-				t.Errorf("told %v", told[0])
+			if errors.As(failures[0], &refused) != (c.advice != "") || !strings.Contains(failures[0].Error(), c.advice) || strings.Contains(failures[0].Error(), "s3cret") {
+				t.Errorf("got failure %v", failures[0])
 			}
 		})
 	}
 }
 
-// TestPlainServer: a server that knows no checksum headers gets none, from then on.
-func TestPlainServer(t *testing.T) {
-	s := newShelf(t)
-	s.does(func(w http.ResponseWriter, r *http.Request) bool {
+// TestServerWithoutChecksumHeaders checks that the store stops sending checksum headers
+// once the server has rejected them.
+func TestServerWithoutChecksumHeaders(t *testing.T) {
+	s := newFakeS3(t)
+	s.setHook(func(w http.ResponseWriter, r *http.Request) bool {
 		if r.Header.Get("X-Amz-Checksum-Sha256") == "" {
 			return false
 		}
-		refuse(w, http.StatusNotImplemented, "NotImplemented")
+		writeS3Error(w, http.StatusNotImplemented, "NotImplemented")
 		return true
 	})
-	st := open(t, quick(s.url))
+	st := open(t, fastConfig(s.url))
 	for _, key := range []string{"a", "b"} {
 		if _, err := st.Put(t.Context(), store.Upload{Key: key, File: write(t, key)}); err != nil {
 			t.Fatal(err)
@@ -121,18 +122,18 @@ func TestPlainServer(t *testing.T) {
 	}
 }
 
-func TestPutEnds(t *testing.T) {
-	s := newShelf(t)
-	st := open(t, quick(s.url))
+func TestPutStopsRetrying(t *testing.T) {
+	s := newFakeS3(t)
+	st := open(t, fastConfig(s.url))
 	if _, err := st.Put(t.Context(), store.Upload{Key: "k", File: filepath.Join(t.TempDir(), "none")}); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("without a file: %v", err)
 	}
-	s.does(func(w http.ResponseWriter, _ *http.Request) bool { refuse(w, 503, "SlowDown"); return true })
+	s.setHook(func(w http.ResponseWriter, _ *http.Request) bool { writeS3Error(w, 503, "SlowDown"); return true })
 	ctx, cancel := context.WithCancel(t.Context())
 	u := store.Upload{Key: "k", File: write(t, "x")}
 	u.Trouble = func(error, time.Duration) {
 		if _, err := st.Put(t.Context(), u); !errors.Is(err, store.ErrBusy) {
-			t.Errorf("a second upload of it: %v", err)
+			t.Errorf("concurrent Put: got %v, want ErrBusy", err)
 		}
 		cancel()
 	}

@@ -112,7 +112,7 @@ func (r *Reader) Seek(offset int64, whence int) (int64, error) {
 		offset += r.Size
 	}
 	if offset < 0 {
-		return 0, errors.New("seek before the beginning")
+		return 0, errors.New("seek to a negative offset")
 	}
 	if offset != r.at {
 		r.drop()

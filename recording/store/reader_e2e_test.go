@@ -17,7 +17,7 @@ import (
 	"github.com/sluicemedia/sluice/recording/store/storetest"
 )
 
-func (r *rig) reader() *store.Reader {
+func (r *fixture) reader() *store.Reader {
 	r.t.Helper()
 	reader, err := r.store.Open(r.t.Context(), r.upload.Key)
 	must(r.t, err)
@@ -26,7 +26,7 @@ func (r *rig) reader() *store.Reader {
 }
 
 // wantRest reads to the end, and compares that with the file from an offset on.
-func (r *rig) wantRest(reader io.Reader, from int) {
+func (r *fixture) wantRest(reader io.Reader, from int) {
 	r.t.Helper()
 	if got, err := io.ReadAll(reader); err != nil || !bytes.Equal(got, r.data[from:]) {
 		r.t.Errorf("got %d bytes, %v; want the file's last %d", len(got), err, len(r.data)-from)
@@ -34,7 +34,7 @@ func (r *rig) wantRest(reader io.Reader, from int) {
 }
 
 func TestE2EReaderRanges(t *testing.T) {
-	r := newRig(t, twoParts)
+	r := newFixture(t, twoParts)
 	o := r.put()
 	reader := r.reader()
 	if reader.Size != o.Size || reader.ETag != o.ETag || reader.Type != r.upload.Type || reader.ModTime.IsZero() {
@@ -59,7 +59,7 @@ func TestE2EReaderRanges(t *testing.T) {
 }
 
 func TestE2EReaderResumes(t *testing.T) {
-	r := newRig(t, 1<<20)
+	r := newFixture(t, 1<<20)
 	r.put()
 	reader := r.reader()
 	r.Down()
@@ -73,9 +73,9 @@ func TestE2EReaderResumes(t *testing.T) {
 	t.Logf("5 connections cut: %d bytes equal after %d requests", len(r.data), r.Count(storetest.GetObject))
 }
 
-// TestE2EReaderObjectChanges: a reader never returns bytes of another version of its object.
+// TestE2EReaderObjectChanges checks that a reader never returns bytes of another version of its object.
 func TestE2EReaderObjectChanges(t *testing.T) {
-	r := newRig(t, 1000)
+	r := newFixture(t, 1000)
 	r.put()
 	reader := r.reader()
 	r.fill(1000)

@@ -8,12 +8,12 @@ import (
 	"github.com/sluicemedia/sluice/recording/store"
 )
 
-// TestRangeIgnored: a server may answer a range request with the whole object (RFC 9110
-// section 14.2). Its first bytes must not be returned as those of another offset.
+// A server may respond to a range request with the whole object (RFC 9110 section
+// 14.2). Its first bytes must not be returned for another offset.
 func TestRangeIgnored(t *testing.T) {
-	s := newShelf(t)
-	s.does(func(_ http.ResponseWriter, r *http.Request) bool { r.Header.Del("Range"); return false })
-	st := open(t, quick(s.url))
+	s := newFakeS3(t)
+	s.setHook(func(_ http.ResponseWriter, r *http.Request) bool { r.Header.Del("Range"); return false })
+	st := open(t, fastConfig(s.url))
 	if _, err := st.Put(t.Context(), store.Upload{Key: "k", File: write(t, "0123456789")}); err != nil {
 		t.Fatal(err)
 	}

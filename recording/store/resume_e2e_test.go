@@ -29,7 +29,7 @@ func TestE2EKilledMidUpload(t *testing.T) {
 		must(t, json.Unmarshal([]byte(text), &job))
 		t.Fatal(firstFailure(t, open(t, job.Config), store.Upload{Key: job.Key, File: job.File}))
 	}
-	r := newRig(t, 2*partSize+twoParts)
+	r := newFixture(t, 2*partSize+twoParts)
 	job, err := json.Marshal(childJob{r.cfg, r.upload.Key, r.upload.File})
 	must(t, err)
 	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
@@ -60,16 +60,16 @@ func TestE2EKilledMidUpload(t *testing.T) {
 	t.Logf("R9: kill -9 in part 3 of 4: the next process sent %d parts, SHA-256 equal, no orphan uploads", r.Count(storetest.UploadPart)-3)
 }
 
-// TestE2ERestart: an upload that cannot be resumed starts again and leaves no orphan.
+// TestE2ERestart checks that an upload that cannot be resumed starts again and leaves no orphan.
 func TestE2ERestart(t *testing.T) {
-	for name, change := range map[string]func(*rig){
-		"note truncated":    func(r *rig) { must(r.t, os.Truncate(r.upload.File+store.NoteSuffix, 20)) },
-		"file replaced":     func(r *rig) { r.fill(twoParts + 1) },
-		"file now one part": func(r *rig) { r.fill(1000) },
-		"upload aborted":    func(r *rig) { r.sweep(r.store, anyAge, 1) },
+	for name, change := range map[string]func(*fixture){
+		"note truncated":    func(r *fixture) { must(r.t, os.Truncate(r.upload.File+store.NoteSuffix, 20)) },
+		"file replaced":     func(r *fixture) { r.fill(twoParts + 1) },
+		"file now one part": func(r *fixture) { r.fill(1000) },
+		"upload aborted":    func(r *fixture) { r.sweep(r.store, anyAge, 1) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := newRig(t, twoParts)
+			r := newFixture(t, twoParts)
 			r.interrupt(2)
 			r.wantUploads(1)
 			change(r)
@@ -81,7 +81,7 @@ func TestE2ERestart(t *testing.T) {
 
 // TestE2EFileCorrupted changes the file's content but neither its size nor its time.
 func TestE2EFileCorrupted(t *testing.T) {
-	r := newRig(t, twoParts)
+	r := newFixture(t, twoParts)
 	r.interrupt(2)
 	info, err := os.Stat(r.upload.File)
 	must(t, err)
@@ -97,7 +97,7 @@ func TestE2EFileCorrupted(t *testing.T) {
 
 // TestE2EPutIsIdempotent also covers the sizes at which the kind of upload changes.
 func TestE2EPutIsIdempotent(t *testing.T) {
-	r := newRig(t, 0)
+	r := newFixture(t, 0)
 	sizes := []int{0, 1, partSize, partSize + 1}
 	for _, size := range sizes {
 		r.fill(size)
@@ -110,9 +110,9 @@ func TestE2EPutIsIdempotent(t *testing.T) {
 	t.Logf("files of %v bytes: put twice, sent once", sizes)
 }
 
-// TestE2ENoteUnwritable: on a full disk an upload must still finish, since it frees space.
+// An upload must finish even on a full disk, because it frees space.
 func TestE2ENoteUnwritable(t *testing.T) {
-	r := newRig(t, twoParts)
+	r := newFixture(t, twoParts)
 	obstacle := r.upload.File + store.NoteSuffix
 	must(t, os.MkdirAll(obstacle+"/full", 0o700))
 	r.once(storetest.UploadPart, 2, storetest.Fail)
@@ -124,10 +124,10 @@ func TestE2ENoteUnwritable(t *testing.T) {
 	t.Logf("without a note: %d requests for 2 parts, of which one failed", r.Count(storetest.UploadPart))
 }
 
-// TestE2EStoppedAfterComplete: the server completed the upload, but Put ended without
-// learning of it. The next one finds the object.
+// The server completed the upload, but Put ended before it learned of that. The next
+// Put finds the object.
 func TestE2EStoppedAfterComplete(t *testing.T) {
-	r := newRig(t, twoParts)
+	r := newFixture(t, twoParts)
 	r.once(storetest.CompleteUpload, 1, storetest.LoseResponse)
 	if err := firstFailure(t, open(t, r.cfg), r.upload); refused(err) {
 		t.Fatal(err)
@@ -138,9 +138,9 @@ func TestE2EStoppedAfterComplete(t *testing.T) {
 	t.Logf("R9: stopped after Complete: %d parts resent", r.Count(storetest.UploadPart)-2)
 }
 
-// TestE2ECompleteRejected: an upload that the server will never complete is replaced.
+// TestE2ECompleteRejected checks that an upload that the server will never complete is replaced.
 func TestE2ECompleteRejected(t *testing.T) {
-	r := newRig(t, twoParts)
+	r := newFixture(t, twoParts)
 	r.once(storetest.CompleteUpload, 1, storetest.NotImplemented)
 	r.put()
 	r.wantCount(storetest.CreateUpload, 2)

@@ -12,10 +12,10 @@ import (
 	"github.com/sluicemedia/sluice/recording/store/storetest"
 )
 
-// anyAge makes Sweep take every upload, however the server rounds times.
+// anyAge makes Sweep abort every upload, however the server rounds times.
 const anyAge = -time.Hour
 
-func (r *rig) sweep(s *store.Store, age time.Duration, want int) {
+func (r *fixture) sweep(s *store.Store, age time.Duration, want int) {
 	r.t.Helper()
 	if got, err := s.Sweep(r.t.Context(), age); got != want || err != nil {
 		r.t.Errorf("swept %d uploads, %v; want %d", got, err, want)
@@ -23,7 +23,7 @@ func (r *rig) sweep(s *store.Store, age time.Duration, want int) {
 }
 
 func TestE2ESweep(t *testing.T) {
-	r := newRig(t, twoParts)
+	r := newFixture(t, twoParts)
 	r.interrupt(1)
 	r.sweep(r.store, time.Hour, 0)
 	r.cfg.URL = strings.TrimSuffix(r.URL, "fix")
@@ -42,7 +42,7 @@ func TestE2ESweep(t *testing.T) {
 }
 
 func TestE2EForget(t *testing.T) {
-	r := newRig(t, twoParts)
+	r := newFixture(t, twoParts)
 	keys := []string{"a", "ab"} // a listing of the first includes the second
 	for _, r.upload.Key = range keys {
 		r.interrupt(1)
@@ -62,9 +62,9 @@ func TestE2EForget(t *testing.T) {
 	t.Logf("%d uploads aborted, each by its own key", r.Count(storetest.AbortUpload))
 }
 
-// TestE2EOddKeys: any name stays below the prefix, and is stored, listed, read and deleted.
+// TestE2EOddKeys checks that any name stays below the prefix, and is stored, listed, read and deleted.
 func TestE2EOddKeys(t *testing.T) {
-	r := newRig(t, 0)
+	r := newFixture(t, 0)
 	names := []string{"", ".", "..", "../../x", "%2e%2e", "a/b", "a%2Fb", "a b+c", "?#&=", "\x00\n", `\`, "日本語", "\xff", ".sgwtmp", strings.Repeat("é", 2048)}
 	var keys []string
 	for _, name := range names {
@@ -87,9 +87,9 @@ func TestE2EOddKeys(t *testing.T) {
 	t.Logf("%d odd names stored, read and deleted", len(names))
 }
 
-// TestE2EOddKeysInParts: keys with percent signs survive the listing of uploads.
+// TestE2EOddKeysInParts checks that keys with percent signs survive the listing of uploads.
 func TestE2EOddKeysInParts(t *testing.T) {
-	r := newRig(t, twoParts)
+	r := newFixture(t, twoParts)
 	r.upload.Key = store.Key("../a b+%2F", "", strings.Repeat("é", 2048))
 	r.interrupt(1)
 	r.sweep(r.store, anyAge, 1)

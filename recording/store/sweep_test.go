@@ -7,14 +7,14 @@ import (
 	"time"
 )
 
-// TestSweepPages: Sweep follows a truncated listing, and leaves uploads outside its prefix
-// alone even if the server lists them.
+// TestSweepPages checks that Sweep follows a truncated listing, and ignores uploads
+// outside its prefix even if the server lists them.
 func TestSweepPages(t *testing.T) {
 	const page = `<ListMultipartUploadsResult><IsTruncated>%t</IsTruncated><NextKeyMarker>%[2]s</NextKeyMarker>
 <Upload><Key>%[2]s</Key><UploadId>1</UploadId><Initiated>2020-01-01T00:00:00Z</Initiated></Upload></ListMultipartUploadsResult>`
 	next := map[string]string{"": "other/a", "other/a": "p/a", "p/a": "p/b"}
-	s := newShelf(t)
-	s.does(func(w http.ResponseWriter, r *http.Request) bool {
+	s := newFakeS3(t)
+	s.setHook(func(w http.ResponseWriter, r *http.Request) bool {
 		if !r.URL.Query().Has("uploads") {
 			return false
 		}
@@ -22,7 +22,7 @@ func TestSweepPages(t *testing.T) {
 		fmt.Fprintf(w, page, next[key] != "", key)
 		return true
 	})
-	if n, err := open(t, quick(s.url)).Sweep(t.Context(), time.Hour); n != 2 || err != nil {
+	if n, err := open(t, fastConfig(s.url)).Sweep(t.Context(), time.Hour); n != 2 || err != nil {
 		t.Errorf("got %d, %v; want 2", n, err)
 	}
 	for key, want := range map[string]int{"other/a": 0, "p/a": 1, "p/b": 1} {

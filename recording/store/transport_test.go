@@ -12,11 +12,11 @@ import (
 )
 
 func TestPrivateCA(t *testing.T) {
-	server := httptest.NewUnstartedServer(&shelf{objects: map[string]object{}})
+	server := httptest.NewUnstartedServer(&fakeS3{objects: map[string]object{}})
 	server.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
 	server.StartTLS()
 	defer server.Close()
-	cfg := quick(server.URL + "/bucket/p")
+	cfg := fastConfig(server.URL + "/bucket/p")
 
 	err := open(t, cfg).Check(t.Context())
 	if refusal, is := errors.AsType[*store.RefusedError](err); !is || !strings.Contains(refusal.Advice, "CA") {

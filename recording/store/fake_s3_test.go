@@ -15,16 +15,16 @@ import (
 	"time"
 )
 
-// shelf is as much of S3 as small objects need, for what real servers do rarely: the
-// tests with a real one have the tag e2e.
-type shelf struct {
+// fakeS3 implements enough of S3 for small objects, to test behaviour that real servers
+// rarely show. The tests with a real server have the build tag e2e.
+type fakeS3 struct {
 	url string
 
 	mu      sync.Mutex
 	objects map[string]object // by path
 	calls   []string          // method and path
-	// answer, if set, may answer itself, and tells whether it did.
-	answer func(http.ResponseWriter, *http.Request) bool
+	// hook, if set, may write the response itself, and reports whether it did.
+	hook func(http.ResponseWriter, *http.Request) bool
 }
 
 type object struct {
@@ -32,16 +32,16 @@ type object struct {
 	header http.Header // of the request that put it
 }
 
-func newShelf(t *testing.T) *shelf {
+func newFakeS3(t *testing.T) *fakeS3 {
 	t.Helper()
-	s := &shelf{objects: map[string]object{}}
+	s := &fakeS3{objects: map[string]object{}}
 	server := httptest.NewServer(s)
 	t.Cleanup(server.Close)
 	s.url = server.URL + "/bucket/p"
 	return s
 }
 
-func (s *shelf) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (s *fakeS3) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
 		return
@@ -49,24 +49,24 @@ func (s *shelf) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.calls = append(s.calls, r.Method+" "+r.URL.Path)
-	if s.answer != nil && s.answer(w, r) {
+	if s.hook != nil && s.hook(w, r) {
 		return
 	}
-	o, there := s.objects[r.URL.Path]
+	o, exists := s.objects[r.URL.Path]
 	switch sum := sha256.Sum256(body); {
 	case r.URL.Query().Has("location"):
 		fmt.Fprint(w, "<LocationConstraint></LocationConstraint>")
 	case r.URL.Query().Has("uploads"):
 		fmt.Fprint(w, "<ListMultipartUploadsResult></ListMultipartUploadsResult>")
 	case r.Method == http.MethodPut && r.Header.Get("X-Amz-Content-Sha256") != hex.EncodeToString(sum[:]) && r.Header.Get("X-Amz-Content-Sha256") != "UNSIGNED-PAYLOAD":
-		refuse(w, http.StatusBadRequest, "XAmzContentSHA256Mismatch")
+		writeS3Error(w, http.StatusBadRequest, "XAmzContentSHA256Mismatch")
 	case r.Method == http.MethodPut:
 		s.objects[r.URL.Path] = object{body, r.Header}
 	case r.Method == http.MethodDelete:
 		delete(s.objects, r.URL.Path)
 		w.WriteHeader(http.StatusNoContent)
-	case !there:
-		refuse(w, http.StatusNotFound, "NoSuchKey")
+	case !exists:
+		writeS3Error(w, http.StatusNotFound, "NoSuchKey")
 	default:
 		w.Header().Set("Content-Type", o.header.Get("Content-Type"))
 		w.Header().Set("X-Amz-Meta-Sha256", o.header.Get("X-Amz-Meta-Sha256"))
@@ -75,20 +75,20 @@ func (s *shelf) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// refuse answers as S3 does.
-func refuse(w http.ResponseWriter, status int, code string) {
+// writeS3Error writes an S3 error response.
+func writeS3Error(w http.ResponseWriter, status int, code string) {
 	w.Header().Set("Content-Type", "application/xml")
 	w.WriteHeader(status)
-	fmt.Fprintf(w, "<Error><Code>%s</Code><Message>told so</Message></Error>", code)
+	fmt.Fprintf(w, "<Error><Code>%s</Code><Message>injected</Message></Error>", code)
 }
 
-func (s *shelf) does(answer func(http.ResponseWriter, *http.Request) bool) {
+func (s *fakeS3) setHook(hook func(http.ResponseWriter, *http.Request) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.answer = answer
+	s.hook = hook
 }
 
-func (s *shelf) count(call string) (n int) {
+func (s *fakeS3) count(call string) (n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, c := range s.calls {
@@ -99,7 +99,7 @@ func (s *shelf) count(call string) (n int) {
 	return n
 }
 
-func (s *shelf) get(path string) object {
+func (s *fakeS3) get(path string) object {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	o := s.objects[path]

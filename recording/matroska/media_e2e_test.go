@@ -17,21 +17,21 @@ import (
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
-// encoders make, of a test picture, what browsers send.
+// encoders holds ffmpeg options that produce video like a browser's.
 var encoders = map[string]string{
 	frames.VP8: "libvpx -deadline realtime -cpu-used 8",
 	frames.VP9: "libvpx-vp9 -deadline realtime -cpu-used 8",
 	frames.AV1: "libaom-av1 -usage realtime -cpu-used 8",
 }
 
-// reel is encoded media as a recorder has it.
-type reel struct {
+// encodedMedia is encoded media in the form that a recorder holds.
+type encodedMedia struct {
 	tracks []frames.Track
-	frames []Placed // in the order of the file that they come from
+	frames []Placed // in the order of the source file
 }
 
-// newReel lets ffmpeg encode seconds of a moving picture with a tone. Video is track 0.
-func newReel(t testing.TB, codec string, seconds int) reel {
+// encodeMedia has ffmpeg encode a moving test pattern with a tone. Video is track 0.
+func encodeMedia(t testing.TB, codec string, seconds int) encodedMedia {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "reel.mkv")
 	length := strconv.Itoa(seconds)
@@ -42,7 +42,7 @@ func newReel(t testing.TB, codec string, seconds int) reel {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := reel{tracks: []frames.Track{
+	r := encodedMedia{tracks: []frames.Track{
 		{Kind: "video", Codec: codec, Rate: 90000, Width: 160, Height: 90},
 		{Kind: "audio", Codec: frames.Opus, Rate: 48000, Channels: 2},
 	}}
@@ -53,8 +53,9 @@ func newReel(t testing.TB, codec string, seconds int) reel {
 	return r
 }
 
-// read collects what is in ffmpeg's Matroska; milliseconds are those of the cluster.
-func (r *reel) read(t testing.TB, b []byte, milliseconds uint64) {
+// read collects the tracks and frames of a Matroska file from ffmpeg. milliseconds is
+// the current cluster's time.
+func (r *encodedMedia) read(t testing.TB, b []byte, milliseconds uint64) {
 	t.Helper()
 	track := -1
 	for len(b) > 0 {
@@ -84,7 +85,8 @@ func (r *reel) read(t testing.TB, b []byte, milliseconds uint64) {
 	}
 }
 
-// run returns what a program of ffmpeg's prints. Any word of complaint fails the test.
+// run runs ffmpeg or ffprobe and returns its standard output. Any output on standard
+// error fails the test.
 func run(t testing.TB, program string, args ...string) string {
 	t.Helper()
 	dir := os.Getenv("SLUICE_TOOLS")
@@ -92,15 +94,16 @@ func run(t testing.TB, program string, args ...string) string {
 		dir = filepath.Join("..", "..", ".tools")
 	}
 	cmd := exec.CommandContext(t.Context(), filepath.Join(dir, "clients", program), args...)
-	var out, complaints bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &complaints
-	if err := cmd.Run(); err != nil || complaints.Len() > 0 {
-		t.Fatalf("%s %s: %v\n%s", program, strings.Join(args, " "), err, &complaints)
+	var out, stderr bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &out, &stderr
+	if err := cmd.Run(); err != nil || stderr.Len() > 0 {
+		t.Fatalf("%s %s: %v\n%s", program, strings.Join(args, " "), err, &stderr)
 	}
 	return out.String()
 }
 
-// decoded is how many frames of each of two tracks ffmpeg decodes, without a warning.
+// decoded returns the number of frames that ffmpeg decodes from each of two tracks. Any
+// warning fails the test.
 func decoded(t testing.TB, file string) [2]int {
 	t.Helper()
 	out := run(t, "ffmpeg", "-v", "warning", "-xerror", "-i", file, "-map", "0", "-fps_mode", "passthrough", "-f", "framecrc", "-")

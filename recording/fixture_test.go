@@ -26,8 +26,9 @@ import (
 	"github.com/sluicemedia/sluice/sfu"
 )
 
-// These tests send RTP through real rooms into real files, on the clock of testing/synctest.
-// With the build tag e2e the media is ffmpeg's, and ffmpeg decodes every file.
+// These tests send RTP through real rooms into real files, on the clock of
+// testing/synctest. With the build tag e2e, ffmpeg encodes the media and decodes every
+// file.
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
@@ -42,52 +43,52 @@ type (
 	frame  = recordingtest.Frame
 )
 
-// bed is a world in which time is the test's.
-type bed struct {
+// fixture is a set of nodes that run on virtual time.
+type fixture struct {
 	*testing.T
 	epoch    time.Time
 	sessions int
 	nodes    sync.Map     // by name
-	owner    atomic.Value // name of the room's
+	owner    atomic.Value // name of the node that owns the room
 }
 
-// inBed runs a test with a first node, n1, which has the room.
-func inBed(t *testing.T, test func(b *bed, n *node), options ...func(*recording.Config)) {
+// runFixture runs a test with one node, n1, which owns the room.
+func runFixture(t *testing.T, test func(b *fixture, n *node), options ...func(*recording.Config)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		b := &bed{T: t, epoch: time.Now()}
+		b := &fixture{T: t, epoch: time.Now()}
 		b.owner.Store("n1")
 		test(b, b.node("n1", options...))
 	})
 }
 
-// until lets time go by, and everybody do what there is to do then.
-func (b *bed) until(at time.Duration) {
+// until advances the clock to at, and waits until all goroutines are blocked.
+func (b *fixture) until(at time.Duration) {
 	time.Sleep(time.Until(b.epoch.Add(at)))
 	synctest.Wait()
 }
 
-func (b *bed) after(d time.Duration) { b.until(time.Since(b.epoch) + d) }
+func (b *fixture) after(d time.Duration) { b.until(time.Since(b.epoch) + d) }
 
-func (b *bed) must(err error) {
+func (b *fixture) must(err error) {
 	b.Helper()
 	if err != nil {
 		b.Fatal(err)
 	}
 }
 
-// node is rooms and their archive.
+// node is an SFU's rooms together with their archive.
 type node struct {
 	*recording.Archive
-	b    *bed
-	cfg  recording.Config
-	deaf atomic.Bool // spool files do not reach it
+	b           *fixture
+	cfg         recording.Config
+	rejectSpool atomic.Bool // makes Take fail
 
-	mu   sync.Mutex // guards told
-	told []recording.State
+	mu     sync.Mutex // guards states
+	states []recording.State
 }
 
-func (b *bed) node(name string, options ...func(*recording.Config)) *node {
+func (b *fixture) node(name string, options ...func(*recording.Config)) *node {
 	b.Helper()
 	n := &node{b: b}
 	n.cfg = recording.Config{
@@ -97,7 +98,7 @@ func (b *bed) node(name string, options ...func(*recording.Config)) *node {
 		OnChange: func(m recording.Manifest) {
 			n.mu.Lock()
 			defer n.mu.Unlock()
-			n.told = append(n.told, m.State)
+			n.states = append(n.states, m.State)
 		},
 		Owns: func(string) bool { return b.owner.Load() == name },
 		Reach: func(name string) recording.Successor {
@@ -120,17 +121,17 @@ func (b *bed) node(name string, options ...func(*recording.Config)) *node {
 }
 
 func (n *node) Continue(ctx context.Context, m recording.Manifest) error {
-	return errors.Join(n.Archive.Continue(ctx, m), ctx.Err()) // as a request would end
+	return errors.Join(n.Archive.Continue(ctx, m), ctx.Err()) // like an RPC, fail if ctx is done
 }
 
 func (n *node) Take(ctx context.Context, id, file string, body io.Reader) error {
-	if n.deaf.Load() {
+	if n.rejectSpool.Load() {
 		return io.ErrClosedPipe
 	}
 	return n.Archive.Take(ctx, id, file, body)
 }
 
-// snapshot is what a node would find if it were killed now.
+// snapshot copies the node's directory as a crash would leave it.
 func (n *node) snapshot() (dir string) {
 	synctest.Wait()
 	dir = n.b.TempDir()
@@ -138,19 +139,19 @@ func (n *node) snapshot() (dir string) {
 	return dir
 }
 
-func in(dir string) func(*recording.Config) { return func(c *recording.Config) { c.Dir = dir } }
+func withDir(dir string) func(*recording.Config) { return func(c *recording.Config) { c.Dir = dir } }
 
-func (n *node) wantTold(want ...recording.State) {
+func (n *node) wantStates(want ...recording.State) {
 	n.b.Helper()
 	synctest.Wait()
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if !slices.Equal(n.told, want) {
-		n.b.Errorf("%s told %v, want %v", n.cfg.Node, n.told, want)
+	if !slices.Equal(n.states, want) {
+		n.b.Errorf("%s: got states %v, want %v", n.cfg.Node, n.states, want)
 	}
 }
 
-// start records the room as if that said so.
+// start starts an automatic recording of the room.
 func (n *node) start(options ...func(*recording.Options)) (id string) {
 	n.b.Helper()
 	synctest.Wait()
@@ -171,7 +172,8 @@ func (n *node) info(id string) recording.Manifest {
 	return m
 }
 
-// finish stops a recording, and wants so many files that are what their manifest says.
+// finish stops a recording and checks that it has the given number of parts and that
+// each matches the manifest.
 func (n *node) finish(id string, parts int) recording.Manifest {
 	n.b.Helper()
 	_, err := n.Stop(n.b.Context(), id)
@@ -183,7 +185,7 @@ func (n *node) finish(id string, parts int) recording.Manifest {
 	for i := range m.Parts {
 		_, err := recording.Verify(n.file(m, i), "")
 		n.b.must(err)
-		judge(n.b.T, n.file(m, i), &m.Parts[i])
+		checkPlayable(n.b.T, n.file(m, i), &m.Parts[i])
 	}
 	return m
 }
@@ -192,11 +194,11 @@ func (n *node) file(m recording.Manifest, part int) string {
 	return filepath.Join(n.cfg.Dir, m.ID, m.Parts[part].File)
 }
 
-// publish is a session on the main publication that lasts as long as its senders do.
+// publish starts a session on the main publication, which lasts as long as its senders.
 func (n *node) publish(senders ...*sender) { n.b.publish("main", "", []*node{n}, senders...) }
 
 // publish sends the same packets to several nodes, as a relay between them does.
-func (b *bed) publish(publication, identity string, nodes []*node, senders ...*sender) {
+func (b *fixture) publish(publication, identity string, nodes []*node, senders ...*sender) {
 	b.Helper()
 	b.sessions++
 	cfg := sfu.ClaimConfig{Session: fmt.Sprint("s", b.sessions), Identity: identity, Ended: func(sfu.EndReason) {}}
@@ -210,7 +212,7 @@ func (b *bed) publish(publication, identity string, nodes []*node, senders ...*s
 	}
 	var sending, session sync.WaitGroup
 	for i, s := range senders {
-		w := &wire{claims: claims, cfg: sfu.TrackConfig{Kind: s.Clip.Kind(), Codec: s.Clip.Codec, SSRC: uint32(b.sessions*10 + i), RID: s.RID}}
+		w := &trackSink{claims: claims, cfg: sfu.TrackConfig{Kind: s.Clip.Kind(), Codec: s.Clip.Codec, SSRC: uint32(b.sessions*10 + i), RID: s.RID}}
 		w.cfg.Extensions = map[uint8]egress.ExtensionKind{orientationID: egress.ExtensionOrientation}
 		sending.Go(func() {
 			s.Run(b.Context(), b.epoch, w)
@@ -232,30 +234,30 @@ func (b *bed) publish(publication, identity string, nodes []*node, senders ...*s
 // orientationID is the id of the video orientation extension in packets of senders.
 const orientationID = 13
 
-// wire adds its track with the first packet, as a connection does.
-type wire struct {
+// trackSink adds its track when the first packet arrives, as a connection does.
+type trackSink struct {
 	claims  []*sfu.Claim
 	cfg     sfu.TrackConfig
 	tracks  []*sfu.Track
 	sources []source
 }
 
-func (w *wire) Packet(p *rtp.Packet) {
+func (w *trackSink) Packet(p *rtp.Packet) {
 	for ; len(w.claims) > 0; w.claims = w.claims[1:] {
 		src := make(source, 4096)
-		if track, err := w.claims[0].AddTrack(w.cfg, src); err == nil { // else the session was replaced
+		if track, err := w.claims[0].AddTrack(w.cfg, src); err == nil { // otherwise the session was replaced
 			w.tracks, w.sources = append(w.tracks, track), append(w.sources, src)
 		}
 	}
 	for _, src := range w.sources {
 		select {
 		case src <- p:
-		default: // nobody reads it any more
+		default: // the track no longer reads
 		}
 	}
 }
 
-func (w *wire) Report(ntp uint64, timestamp uint32) {
+func (w *trackSink) Report(ntp uint64, timestamp uint32) {
 	for _, track := range w.tracks {
 		track.SenderReport(ntp, timestamp, time.Now())
 	}
@@ -273,12 +275,12 @@ func (s source) Read(b []byte) (int, error) {
 
 func (source) WriteRTCP([]rtcp.Packet) error { return nil }
 
-// both are a camera and a microphone.
-func (b *bed) both(from, to time.Duration) (video, audio *sender) {
+// avSenders returns a video and an audio sender.
+func (b *fixture) avSenders(from, to time.Duration) (video, audio *sender) {
 	return &sender{Clip: videoClip(b.T, "H264", recordingtest.Small), From: from, To: to}, &sender{Clip: audioClip(b.T), From: from, To: to}
 }
 
-// during edits the frames of a time.
+// during returns an Edit function that applies edit to the frames in [from, to).
 func during(from, to time.Duration, edit func(*frame)) func(time.Duration, *frame) {
 	return func(at time.Duration, f *frame) {
 		if from <= at && at < to {
@@ -287,22 +289,23 @@ func during(from, to time.Duration, edit func(*frame)) func(time.Duration, *fram
 	}
 }
 
-func silent(f *frame) { f.Data = nil }
+func skipFrame(f *frame) { f.Data = nil }
 
-func lost(f *frame) { f.Network = func([]*rtp.Packet) []*rtp.Packet { return nil } }
+func losePackets(f *frame) { f.Network = func([]*rtp.Packet) []*rtp.Packet { return nil } }
 
-// wantPart compares the frames of each track, and the gaps as "video loss 1000+500", to 10 ms.
-func (b *bed) wantPart(p recording.Part, frames []int, gaps ...string) {
+// wantPart checks the frame count of each track and the gaps, written as "video loss
+// 1000+500" and rounded to 10 ms.
+func (b *fixture) wantPart(p recording.Part, frames []int, gaps ...string) {
 	b.Helper()
 	var got []int
 	for _, t := range p.Tracks {
 		got = append(got, t.Frames)
 	}
 	if !slices.Equal(got, frames) {
-		b.Errorf("part %d has %v frames, want %v", p.N, got, frames)
+		b.Errorf("part %d: got %v frames, want %v", p.N, got, frames)
 	}
 	if got := describe(p.Missing); !slices.Equal(got, slices.Sorted(slices.Values(gaps))) {
-		b.Errorf("part %d has the gaps %q, want %q", p.N, got, gaps)
+		b.Errorf("part %d: got gaps %q, want %q", p.N, got, gaps)
 	}
 }
 
@@ -314,15 +317,15 @@ func describe(gaps []finisher.Gap) (list []string) {
 	return list
 }
 
-func (b *bed) wantComplete(m recording.Manifest, want bool) {
+func (b *fixture) wantComplete(m recording.Manifest, want bool) {
 	b.Helper()
 	if p := m.Parts[0]; m.Complete != want {
-		b.Errorf("complete %v, %d frames, gaps %v", m.Complete, p.Tracks[0].Frames, describe(p.Missing))
+		b.Errorf("got complete %v, %d frames, gaps %v", m.Complete, p.Tracks[0].Frames, describe(p.Missing))
 	}
 }
 
-func noKey(f *frame) {
+func dropKeyframe(f *frame) {
 	if f.N == 0 {
-		silent(f)
+		skipFrame(f)
 	}
 }

@@ -22,8 +22,8 @@ const (
 	twoParts = partSize + 1000
 )
 
-// rig is a real server, a store that uses it, and a file of random bytes to upload.
-type rig struct {
+// fixture is a real server, a store that uses it, and a file of random bytes to upload.
+type fixture struct {
 	*storetest.Server
 	t        *testing.T
 	cfg      store.Config
@@ -33,12 +33,12 @@ type rig struct {
 	failures []error // of the attempts of put
 }
 
-// newRig also marks the test as parallel: each has its own server.
-func newRig(t *testing.T, size int) *rig {
+// newFixture also marks the test as parallel, because each test has its own server.
+func newFixture(t *testing.T, size int) *fixture {
 	t.Helper()
 	t.Parallel()
-	r := &rig{Server: storetest.Start(t), t: t}
-	r.cfg = quick(r.URL)
+	r := &fixture{Server: storetest.Start(t), t: t}
+	r.cfg = fastConfig(r.URL)
 	r.cfg.AccessKey, r.cfg.SecretKey = r.AccessKey, r.SecretKey
 	r.store = open(t, r.cfg)
 	r.upload = store.Upload{Key: store.Key("room", "id", "a.mp4"), File: filepath.Join(t.TempDir(), "a.mp4"), Type: "video/mp4"}
@@ -47,7 +47,7 @@ func newRig(t *testing.T, size int) *rig {
 }
 
 // fill gives the file new content.
-func (r *rig) fill(size int) {
+func (r *fixture) fill(size int) {
 	r.t.Helper()
 	r.data = make([]byte, size)
 	rand.Read(r.data)
@@ -55,7 +55,7 @@ func (r *rig) fill(size int) {
 }
 
 // put uploads the file and verifies the result.
-func (r *rig) put() store.Object {
+func (r *fixture) put() store.Object {
 	r.t.Helper()
 	u := r.upload
 	u.Trouble = func(err error, _ time.Duration) {
@@ -70,7 +70,7 @@ func (r *rig) put() store.Object {
 }
 
 // verify requires that the object equals the file and that nothing else is left.
-func (r *rig) verify(o store.Object) {
+func (r *fixture) verify(o store.Object) {
 	r.t.Helper()
 	got, want := sha256.Sum256(r.Object(r.upload.Key)), sha256.Sum256(r.data)
 	if got != want || o.SHA256 != fmt.Sprintf("%x", want) || o.Size != int64(len(r.data)) {
@@ -81,7 +81,7 @@ func (r *rig) verify(o store.Object) {
 }
 
 // interrupt leaves an unfinished upload: it fails at the given part and is not retried.
-func (r *rig) interrupt(part int) {
+func (r *fixture) interrupt(part int) {
 	r.t.Helper()
 	r.Inject(func(q storetest.Request) storetest.Fault { return when(q.Part == part, storetest.Fail) })
 	defer r.Inject(nil)
@@ -91,25 +91,25 @@ func (r *rig) interrupt(part int) {
 }
 
 // once injects a fault into the nth request of an operation.
-func (r *rig) once(op storetest.Op, n int, fault storetest.Fault) {
+func (r *fixture) once(op storetest.Op, n int, fault storetest.Fault) {
 	r.Inject(func(q storetest.Request) storetest.Fault { return when(q.Op == op && q.N == n, fault) })
 }
 
-func (r *rig) wantCount(op storetest.Op, want int) {
+func (r *fixture) wantCount(op storetest.Op, want int) {
 	r.t.Helper()
 	if got := r.Count(op); got != want {
 		r.t.Errorf("got %d %s requests, want %d; failures: %v", got, op, want, r.failures)
 	}
 }
 
-func (r *rig) wantUploads(want int) {
+func (r *fixture) wantUploads(want int) {
 	r.t.Helper()
 	if got := r.Uploads(); got != want {
 		r.t.Fatalf("got %d unfinished uploads, want %d", got, want)
 	}
 }
 
-func (r *rig) wantNoNote() {
+func (r *fixture) wantNoNote() {
 	r.t.Helper()
 	if left, err := os.ReadDir(filepath.Dir(r.upload.File)); err != nil || len(left) != 1 {
 		r.t.Errorf("got %v, %v in the directory, want only the file", left, err)

@@ -8,14 +8,14 @@ import (
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
-// A wrong RTP clock must not be taken for a difference between the clocks of two nodes.
+// A wrong RTP clock must not be mistaken for skew between the clocks of two nodes.
 func TestRoomMovesWithWrongClock(t *testing.T) {
 	for _, speed := range []float64{0.5, 2} {
 		for _, frames := range [][]int{{360, 600}, {360}} {
 			t.Run(fmt.Sprintf("speed %v, %d tracks", speed, len(frames)), func(t *testing.T) {
-				inBed(t, func(b *bed, first *node) {
+				runFixture(t, func(b *fixture, first *node) {
 					next := b.node("n2")
-					video, audio := b.both(0, 12*second)
+					video, audio := b.avSenders(0, 12*second)
 					video.Drift, video.Reports = speed-1, recordingtest.Never
 					b.publish("main", "", []*node{first, next}, []*sender{video, audio}[:len(frames)]...)
 					id := first.start()
