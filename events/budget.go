@@ -12,11 +12,11 @@ const (
 	maxUnknownPerSender = 64       // unknown rooms in which one sender sent the first message
 )
 
-// budget tracks what the logs of unknown rooms hold.
+// budget tracks the bytes held by the logs of unknown rooms.
 type budget struct {
 	maxBytes int
 
-	mu    sync.Mutex // guards what follows; taken after roomLog.mu
+	mu    sync.Mutex // guards the fields below; acquired after roomLog.mu
 	bytes int
 	rooms map[string]int // by sender
 }

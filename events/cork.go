@@ -7,76 +7,76 @@ import (
 	"sync"
 )
 
-// corker hands out the connection of a request as one whose writes can be held
-// back: WebSockets write every message by itself.
-type corker struct {
+// corkHijacker wraps a hijacked connection in a corkConn. Without it, every WebSocket
+// message would be a separate write.
+type corkHijacker struct {
 	http.ResponseWriter
-	conn *corked // once taken over
+	conn *corkConn // set by Hijack
 }
 
 // Hijack implements http.Hijacker.
-func (c *corker) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+func (c *corkHijacker) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	conn, rw, err := http.NewResponseController(c.ResponseWriter).Hijack()
 	if err != nil {
 		return nil, nil, err
 	}
-	c.conn = &corked{Conn: conn}
+	c.conn = &corkConn{Conn: conn}
 	rw.Writer.Reset(c.conn)
 	return c.conn, rw, nil
 }
 
-// maxHeld is how many bytes are held back.
-const maxHeld = 32 << 10
+// maxCorked is the most bytes that a corkConn buffers.
+const maxCorked = 32 << 10
 
-// corked is a connection that collects what is written between cork and uncork.
-type corked struct {
+// corkConn is a connection that buffers writes between cork and uncork.
+type corkConn struct {
 	net.Conn
 
-	mu   sync.Mutex // guards what follows; held while writing, so that nothing overtakes
-	held []byte     // nil: nothing is held back
+	mu  sync.Mutex // guards buf; held during writes to keep them in order
+	buf []byte     // nil while uncorked
 }
 
 // Write implements net.Conn.
-func (c *corked) Write(b []byte) (int, error) {
+func (c *corkConn) Write(b []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.held == nil {
+	if c.buf == nil {
 		return c.Conn.Write(b)
 	}
-	if len(c.held)+len(b) > maxHeld {
+	if len(c.buf)+len(b) > maxCorked {
 		if err := c.flush(); err != nil {
 			return 0, err
 		}
 	}
-	if len(b) > maxHeld {
+	if len(b) > maxCorked {
 		return c.Conn.Write(b)
 	}
-	c.held = append(c.held, b...)
+	c.buf = append(c.buf, b...)
 	return len(b), nil
 }
 
-// cork holds back what is written from now on.
-func (c *corked) cork() {
+// cork starts buffering writes.
+func (c *corkConn) cork() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.held = make([]byte, 0, 4096)
+	c.buf = make([]byte, 0, 4096)
 }
 
-// uncork writes what was held back.
-func (c *corked) uncork() error {
+// uncork flushes the buffer and stops buffering.
+func (c *corkConn) uncork() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	err := c.flush()
-	c.held = nil
+	c.buf = nil
 	return err
 }
 
-// flush is called with the lock held.
-func (c *corked) flush() error {
-	if len(c.held) == 0 {
+// flush writes the buffer. The caller must hold c.mu.
+func (c *corkConn) flush() error {
+	if len(c.buf) == 0 {
 		return nil
 	}
-	_, err := c.Conn.Write(c.held)
-	c.held = c.held[:0]
+	_, err := c.Conn.Write(c.buf)
+	c.buf = c.buf[:0]
 	return err
 }

@@ -1,17 +1,17 @@
-// Package events tells everybody in a room what happens in it. Each room has
-// one ordered log: whoever listens, by server-sent events, WebSocket or
-// webhook, sees the same events in the same order.
+// Package events delivers the events of a room to its subscribers. Each room has one
+// ordered log, so all subscribers see the same events in the same order, whether they
+// use server-sent events, WebSocket or webhooks.
 //
-// A [Hub] holds the logs. [Hub.Publish] numbers an event, encodes it once, puts
-// it into a ring and into the state of the room, and wakes who waits; it never
-// waits for a reader. A [Listener] is a place in a log. One that was left behind
-// by the ring gets the state of the room in place of what it missed, so the
-// slowest reader costs a room nothing but that.
+// A [Hub] holds the logs. [Hub.Publish] numbers an event, encodes it once, adds it to a
+// ring buffer and to the room's state, and wakes the listeners. It never waits for a
+// client. A [Listener] is a position in a log. A listener that falls behind the ring
+// buffer receives a snapshot of the state instead of the events that it missed, so a
+// slow client costs a room no more than that snapshot.
 //
-// Goroutines: those of the callers; [Hub.Run] forgets logs that nobody needs.
-// ServeSSE and ServeWebSocket run until the listener's end, and ServeWebSocket
-// waits for its reader.
+// The package runs on its callers' goroutines. [Hub.Run] removes idle logs. ServeSSE
+// and ServeWebSocket run until their listener ends, and ServeWebSocket waits for the
+// goroutine that reads the connection.
 //
-// Locks: a log's, then the hub's or that of the queue to the sink. None is held
-// when something outside is called.
+// The lock order is a log's mutex, then that of the hub or of the sink queue. No lock
+// is held during a callback.
 package events

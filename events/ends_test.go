@@ -115,12 +115,12 @@ func TestLogsAreForgotten(t *testing.T) {
 	}
 	h.Publish("demo", events.SessionJoined, session("a"))
 	later := time.Now()
-	rooms := func(why string, want int) {
+	rooms := func(reason string, want int) {
 		t.Helper()
 		later = later.Add(2 * time.Minute)
 		h.Sweep(later)
 		if got := h.Stats().Rooms; got != want {
-			t.Errorf("%s: %d logs, want %d", why, got, want)
+			t.Errorf("%s: %d logs, want %d", reason, got, want)
 		}
 	}
 	rooms("somebody is there and listens", 1)

@@ -5,119 +5,119 @@ import (
 	"time"
 )
 
-// Type names what happened, in the words of the control API.
+// Type is the type of an event, as named in the control API.
 type Type string
 
-// The types.
+// Event types, with the Go type of their data.
 const (
-	SessionJoined      Type = "session.joined"      // data: Session; with the 201
+	SessionJoined      Type = "session.joined"      // data: Session; sent with the 201 response
 	SessionLeft        Type = "session.left"        // data: Session with Cause
-	PublicationStarted Type = "publication.started" // data: Publication; with the first media
+	PublicationStarted Type = "publication.started" // data: Publication; sent with the first media
 	PublicationStopped Type = "publication.stopped" // data: Publication
-	PublicationMuted   Type = "publication.muted"   // data: Publication, Muted as it is now
+	PublicationMuted   Type = "publication.muted"   // data: Publication, with the new Muted
 	ProgramChanged     Type = "program.changed"     // data: Program
 	LayerChanged       Type = "layer.changed"       // data: Layer
 	QualityChanged     Type = "quality.changed"     // data: Quality
 	RoomChanged        Type = "room.changed"        // data: Settings; locked or unlocked
-	RoomEnded          Type = "room.ended"          // no data; the last of a log
+	RoomEnded          Type = "room.ended"          // no data; the last event of a log
 	RecordingStarted   Type = "recording.started"   // data: Recording
-	RecordingStopped   Type = "recording.stopped"   // data: Recording; its files are being made
-	RecordingReady     Type = "recording.ready"     // data: Recording; its files are there
-	RecordingStored    Type = "recording.stored"    // data: Recording; the store has them
+	RecordingStopped   Type = "recording.stopped"   // data: Recording; its files are being created
+	RecordingReady     Type = "recording.ready"     // data: Recording; its files are available
+	RecordingStored    Type = "recording.stored"    // data: Recording; its files are in the store
 	RecordingFailed    Type = "recording.failed"    // data: Recording
 	RecordingDeleted   Type = "recording.deleted"   // data: Recording
 	MessageSent        Type = "message"             // data: Message
-	Snapshot           Type = "snapshot"            // of a listener, not of the log; data: Beginning
+	Snapshot           Type = "snapshot"            // data: Beginning; sent to one listener and not part of the log
 )
 
-// Event is one line of a room's log.
+// Event is one entry in a room's log.
 type Event struct {
-	Seq  uint64          `json:"seq"`  // 1, 2, 3, ... within one life of the room
+	Seq  uint64          `json:"seq"`  // counts from 1 within one lifetime of the room
 	Time Time            `json:"time"` // when it happened
 	Room string          `json:"room"`
 	Type Type            `json:"type"`
-	Data json.RawMessage `json:"data"` // an object
+	Data json.RawMessage `json:"data"` // a JSON object
 }
 
-// Time is a moment as the API writes it: RFC 3339, UTC, milliseconds.
+// Time is a time that is encoded in JSON as RFC 3339 in UTC, with milliseconds.
 type Time time.Time
 
 const timeLayout = `"2006-01-02T15:04:05.000Z"`
 
-// MarshalJSON writes the moment.
+// MarshalJSON implements json.Marshaler.
 func (t Time) MarshalJSON() ([]byte, error) {
 	return []byte(time.Time(t).UTC().Format(timeLayout)), nil
 }
 
-// UnmarshalJSON reads what MarshalJSON writes, and every RFC 3339 time.
+// UnmarshalJSON implements json.Unmarshaler. It accepts any RFC 3339 time.
 func (t *Time) UnmarshalJSON(text []byte) error {
-	var moment time.Time
-	if err := moment.UnmarshalJSON(text); err != nil {
+	var parsed time.Time
+	if err := parsed.UnmarshalJSON(text); err != nil {
 		return err
 	}
-	*t = Time(moment)
+	*t = Time(parsed)
 	return nil
 }
 
-// Session is one who is in the room.
+// Session describes a publisher or viewer in the room.
 type Session struct {
 	Session     string `json:"session"` // public id
 	Role        string `json:"role"`    // publisher or viewer
 	Publication string `json:"publication"`
 	Identity    string `json:"identity,omitempty"`
-	Name        string `json:"name,omitempty"`    // to show to people
+	Name        string `json:"name,omitempty"`    // display name
 	Cause       string `json:"cause,omitempty"`   // why it left
 	Claimed     bool   `json:"claimed,omitempty"` // no token proves the identity
 }
 
-// Publication is what is on air.
+// Publication describes a live publication.
 type Publication struct {
 	Publication string `json:"publication"`
 	Session     string `json:"session"` // of its publisher
 	Identity    string `json:"identity,omitempty"`
-	Name        string `json:"name,omitempty"` // of its publisher, to show to people
-	WHEP        string `json:"whep"`           // where to play it
+	Name        string `json:"name,omitempty"` // display name of its publisher
+	WHEP        string `json:"whep"`           // URL for playback
 	Muted       Muted  `json:"muted"`
 }
 
-// Muted is what a moderator keeps from the viewers of a publication.
+// Muted lists the tracks of a publication that a moderator has muted.
 type Muted struct {
 	Audio bool `json:"audio"`
 	Video bool `json:"video"`
 }
 
-// Program is what viewers get who name no publication.
+// Program is the publication that viewers receive if they do not name one.
 type Program struct {
-	Publication *string `json:"publication"` // nil: nothing
+	Publication *string `json:"publication"` // nil if there is none
 }
 
-// Layer is a change of the video that a viewer gets.
+// Layer describes a change in the video layer that a viewer receives.
 type Layer struct {
 	Session     string `json:"session"`
 	Publication string `json:"publication"`
-	RID         string `json:"rid"`    // as in After
-	Before      *Video `json:"before"` // nil: it has just begun
+	RID         string `json:"rid"`    // same as After.RID
+	Before      *Video `json:"before"` // nil for the first layer
 	After       Video  `json:"after"`
 	Cause       string `json:"cause"`
-	Estimate    int64  `json:"estimate"` // of the viewer's link, bit/s; 0: not known
+	Estimate    int64  `json:"estimate"` // of the viewer's bandwidth, in bit/s; 0 if unknown
 }
 
-// Video is what a viewer gets of it.
+// Video identifies the layers that a viewer receives.
 type Video struct {
 	RID      string `json:"rid"`
-	Spatial  int    `json:"spatial_layers,omitempty"` // within the stream; 0: all
+	Spatial  int    `json:"spatial_layers,omitempty"` // within the stream; 0 means all
 	Temporal int    `json:"temporal_layers,omitempty"`
 	Paused   bool   `json:"paused"`
 }
 
-// Quality is how a session is.
+// Quality describes a change in the health of a session.
 type Quality struct {
 	Session string  `json:"session"`
 	Role    string  `json:"role"`
 	State   string  `json:"state"`
-	Cause   *string `json:"cause"` // nil: all is well
+	Cause   *string `json:"cause"` // nil if the session is healthy
 	Before  Health  `json:"before"`
-	After   Health  `json:"after"` // State and Cause once more
+	After   Health  `json:"after"` // repeats State and Cause
 }
 
 // Health is a session's state and cause at one time.
@@ -131,7 +131,7 @@ type Recording struct {
 	Recording   string `json:"recording"` // its id
 	Publication string `json:"publication,omitempty"`
 	State       string `json:"state"`
-	URL         string `json:"url"` // where the API tells more
+	URL         string `json:"url"` // of the recording in the API
 	Cause       string `json:"cause,omitempty"`
 	Duration    int64  `json:"duration_ms"`
 	Bytes       int64  `json:"bytes"`
@@ -139,42 +139,42 @@ type Recording struct {
 	Error       string `json:"error,omitempty"`
 }
 
-// Settings are those that everybody in a room is told of.
+// Settings holds the room settings that all participants can see.
 type Settings struct {
 	Locked bool `json:"locked"`
 }
 
-// Message is what one participant tells all, or a program tells other programs.
+// Message is a chat message or application data, sent to the whole room.
 type Message struct {
 	ID       string          `json:"id"`
-	Kind     string          `json:"kind"` // chat, or a name of the sender's choice
+	Kind     string          `json:"kind"` // "chat", or a name of the sender's choice
 	Identity string          `json:"identity,omitempty"`
 	Name     string          `json:"name,omitempty"`
 	Text     string          `json:"text,omitempty"`
-	Body     json.RawMessage `json:"body,omitempty"` // of other kinds: any JSON
+	Body     json.RawMessage `json:"body,omitempty"` // arbitrary JSON
 	// Claimed reports that the sender chose Identity and no credential proves it.
 	Claimed bool `json:"claimed,omitempty"`
 }
 
-// State is the room as the log leaves it: who takes it and reads the events
-// after its Seq misses nothing.
+// State is the state of a room after an event. Together with the events that follow, it
+// gives a complete view of the room.
 type State struct {
-	Sessions     []Session     `json:"sessions"`     // by when they joined
-	Publications []Publication `json:"publications"` // by when they started
+	Sessions     []Session     `json:"sessions"`     // in order of joining
+	Publications []Publication `json:"publications"` // in order of starting
 	Program      *string       `json:"program"`
 	Locked       bool          `json:"locked"`
-	Recordings   []Recording   `json:"recordings"` // under way, by when they started
-	Messages     []Event       `json:"messages"`   // the last ones, oldest first
+	Recordings   []Recording   `json:"recordings"` // running recordings, in order of starting
+	Messages     []Event       `json:"messages"`   // the most recent, oldest first
 }
 
-// Beginning is what a listener gets first, and again when events that he should
-// have had are no longer there.
+// Beginning is the data of a Snapshot event. A listener receives one first, and another
+// whenever the events that it needs are no longer buffered.
 type Beginning struct {
 	State
-	// Life tells this log from others of rooms of this name: with a seq it is
-	// the id of an event.
+	// Life distinguishes this log from those of other rooms with the same name. An
+	// event ID consists of Life and Seq.
 	Life string `json:"life"`
-	// Missed is how many events he will not get, because he was too slow or away
-	// for too long. What they changed is in the state.
+	// Missed is the number of events that the listener skipped because it was too slow
+	// or disconnected for too long. State includes their effects.
 	Missed uint64 `json:"missed,omitempty"`
 }

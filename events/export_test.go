@@ -34,21 +34,21 @@ func (h *Hub) Sweep(now time.Time) { h.sweep(now) }
 
 // Kept is how many events and bytes the log of a room keeps.
 func (h *Hub) Kept(room string) (events, bytes int) {
-	l, _ := h.enter(room, false, 0)
+	l, _ := h.lockLog(room, false, 0)
 	if l == nil {
 		return 0, 0
 	}
-	defer l.leave()
+	defer l.unlock()
 	return l.ring.count, l.ring.bytes
 }
 
 // EndPatience is how long a room waits for those who are in it.
-const EndPatience = endPatience
+const EndPatience = endTimeout
 
 // Obey does what the text of a client says.
 func (s Socket) Obey(text []byte) ([]byte, error) {
 	c := &socket{Socket: s}
-	return json.Marshal(c.obey(websocket.MessageText, text))
+	return json.Marshal(c.handleCommand(websocket.MessageText, text))
 }
 
 // SetUnknownBytes changes the byte budget of unknown rooms.

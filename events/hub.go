@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// Errors that callers act on.
+// Errors returned by Hub.
 var (
 	ErrTooManyListeners = errors.New("events: the room has too many listeners")
 	ErrTooManyRooms     = errors.New("events: too many room logs")
@@ -22,43 +22,44 @@ var (
 	ErrClosed           = errors.New("events: closed")
 )
 
-// Config is how a Hub is set up. Zero numbers stand for DefaultConfig's.
+// Config configures a Hub. Zero limits take their values from DefaultConfig.
 type Config struct {
-	Log *slog.Logger // nil: nothing is logged
+	Log *slog.Logger // nil disables logging
 
-	MaxEvents    int           // of a log that are kept for those who come back
-	MaxBytes     int           // of the same, and of the messages in a state
-	MaxListeners int           // of a room
-	MaxRooms     int           // logs that listeners may make; messages, half of them; rooms of Keep are never refused
-	Linger       time.Duration // how long a log is kept that nobody needs
+	MaxEvents    int           // events that each log buffers for reconnecting clients
+	MaxBytes     int           // size limit of that buffer, and of the messages in a State
+	MaxListeners int           // per room
+	MaxRooms     int           // limit on logs for Listen, and half of it for Send; rooms that Keep reports are exempt
+	Linger       time.Duration // how long an idle log is kept
 
-	// History is how many messages a room keeps for those who come later; nil:
-	// DefaultHistory. Called without locks.
+	// History returns how many messages a room keeps for clients that join later. If it
+	// is nil, DefaultHistory applies. It is called without locks.
 	History func(room string) int
-	// Keep tells whether a room exists although nothing happens in it: its log
-	// stays. nil: none does. Called without locks.
+	// Keep reports whether a room exists even while it is idle, in which case its log
+	// is kept. It may be nil, and is called without locks.
 	Keep func(room string) bool
-	// Sink is given every event, one at a time, in the order of each room; nil:
-	// nobody. Publish may call it, so it must not block.
+	// Sink, if not nil, receives every event, one at a time and in each room's order.
+	// Publish may call it, so it must not block.
 	Sink func(Event)
 }
 
-// DefaultHistory is how many messages are kept where nothing else is said.
+// DefaultHistory is the number of messages that a room keeps by default.
 const DefaultHistory = 50
 
-// DefaultConfig is what a node runs with when nothing is configured.
+// DefaultConfig returns the default limits.
 func DefaultConfig() Config {
 	return Config{MaxEvents: 1024, MaxBytes: 256 << 10, MaxListeners: 5000, MaxRooms: 10_000, Linger: time.Minute}
 }
 
-// Stats counts over the Hub's life; Rooms and Listeners are those of now.
+// Stats holds a Hub's counters. Rooms and Listeners are current values; the others are
+// totals.
 type Stats struct {
 	Rooms, Listeners int
-	Events           uint64 // published
-	Messages         uint64 // of those, messages
-	Snapshots        uint64 // sent to those who came, or came back too late
-	Missed           uint64 // events that readers were too slow for
-	Refused          uint64 // listeners
+	Events           uint64 // events published
+	Messages         uint64 // events that were messages
+	Snapshots        uint64 // snapshots sent
+	Missed           uint64 // events skipped by slow listeners
+	Refused          uint64 // listeners rejected
 }
 
 // Hub holds the logs of a node's rooms.
@@ -70,15 +71,15 @@ type Hub struct {
 	events, messages, snapshots, missed, refused atomic.Uint64
 	listeners                                    atomic.Int64
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	logs    map[string]*roomLog
-	cuts    map[*Listener]func() // end readers who cannot be reached
+	aborts  map[*Listener]func() // disconnect clients that do not read
 	closed  bool
 	closing chan struct{}  // closed by Close
-	reading sync.WaitGroup // listeners that are not closed
+	wg      sync.WaitGroup // counts open listeners
 }
 
-// NewHub makes a hub without logs.
+// NewHub returns an empty Hub.
 func NewHub(cfg Config) *Hub {
 	def := DefaultConfig()
 	cfg.MaxEvents = cmp.Or(cfg.MaxEvents, def.MaxEvents)
@@ -91,16 +92,16 @@ func NewHub(cfg Config) *Hub {
 	}
 	return &Hub{
 		cfg: cfg, sink: queue{hook: cfg.Sink}, unknown: budget{maxBytes: maxUnknownBytes, rooms: make(map[string]int)},
-		logs: make(map[string]*roomLog), cuts: make(map[*Listener]func()), closing: make(chan struct{}),
+		logs: make(map[string]*roomLog), aborts: make(map[*Listener]func()), closing: make(chan struct{}),
 	}
 }
 
-// Publish adds an event to a room's log and returns it. Data is what the
-// comment of the type says. It never waits for a reader.
+// Publish adds an event to a room's log and returns it. data must have the Go type
+// documented for t. Publish never waits for a client.
 //
-// What makes no sense is left out, and the zero Event returned: that somebody
-// left, stopped or is unwell who is not in the room. Sessions end on goroutines
-// of their own, and some do so after their room.
+// An event that contradicts the room's state, such as one about a session that is not
+// in the room, is dropped and the zero Event is returned. This is normal: sessions end
+// on their own goroutines, sometimes after their room has ended.
 func (h *Hub) Publish(room string, t Type, data any) Event {
 	if t == RoomEnded {
 		h.End(room)
@@ -113,9 +114,9 @@ func (h *Hub) Publish(room string, t Type, data any) Event {
 	return e
 }
 
-// publish adds an event unless admit, which runs with the log locked, returns an
-// error. A nil admit accepts every event. See enter for most.
-func (h *Hub) publish(room string, t Type, data any, most int, admit func(*roomLog) error) (Event, error) {
+// publish adds an event unless admit, which runs with the log locked, returns an error.
+// A nil admit accepts every event. See lockLog for maxLogs.
+func (h *Hub) publish(room string, t Type, data any, maxLogs int, admit func(*roomLog) error) (Event, error) {
 	text, err := json.Marshal(data)
 	if err != nil {
 		return Event{}, fmt.Errorf("events: write an event: %w", err)
@@ -125,13 +126,13 @@ func (h *Hub) publish(room string, t Type, data any, most int, admit func(*roomL
 		history = h.history(room)
 	}
 	for {
-		l, err := h.enter(room, t.begins() || t.Lasts(), most)
+		l, err := h.lockLog(room, t.startsLog() || t.Lasts(), maxLogs)
 		if l == nil {
 			return Event{}, err
 		}
-		if l.ending && t.begins() { // whoever comes now comes into the next room of that name
+		if l.endReason && t.startsLog() { // the event belongs to the next room of that name
 			l.finish()
-			l.leave()
+			l.unlock()
 			continue
 		}
 		var e Event
@@ -142,67 +143,66 @@ func (h *Hub) publish(room string, t Type, data any, most int, admit func(*roomL
 			e, err = l.put(t, data, text, history)
 		}
 		unused := err != nil && l.seq == 0 && l.idle() // a refused message leaves no log behind
-		if unused || l.ending && !l.state.occupied() {
+		if unused || l.endReason && !l.state.occupied() {
 			l.finish()
 		}
-		l.leave()
+		l.unlock()
 		return e, err
 	}
 }
 
-// End ends a room: RoomEnded is the last event of its log, once those who are
-// in the room have left, or have had their time to. The next event of a room of
-// this name begins another log.
+// End ends a room. RoomEnded becomes the last event of its log once all sessions have
+// left, or after a short timeout. The next event for the same room name starts a new
+// log.
 func (h *Hub) End(room string) {
-	l, err := h.enter(room, true, 0)
+	l, err := h.lockLog(room, true, 0)
 	if err != nil {
 		return
 	}
-	if !l.ending {
-		l.ending, l.endBy = true, time.Now().Add(endPatience)
+	if !l.endReason {
+		l.endReason, l.endBy = true, time.Now().Add(endTimeout)
 	}
 	if !l.state.occupied() {
 		l.finish()
 	}
-	l.leave()
+	l.unlock()
 }
 
-// SetLocked publishes RoomChanged where it is news whether a room is locked. The
-// room of that name that has ended before is another one, also while those who
-// were in it have not left yet.
+// SetLocked publishes RoomChanged if the room's lock state has changed. A room that is
+// ending counts as unlocked, because the call refers to its successor.
 func (h *Hub) SetLocked(room string, locked bool) {
 	known := false
-	if l, _ := h.enter(room, false, 0); l != nil {
-		known = l.state.locked && !l.ending
-		l.leave()
+	if l, _ := h.lockLog(room, false, 0); l != nil {
+		known = l.state.locked && !l.endReason
+		l.unlock()
 	}
 	if known != locked {
 		h.Publish(room, RoomChanged, Settings{Locked: locked})
 	}
 }
 
-// State returns the room as its log leaves it, and the number of the last event.
+// State returns the state of a room and the sequence number of its last event.
 func (h *Hub) State(room string) (State, uint64) {
-	l, _ := h.enter(room, false, 0)
+	l, _ := h.lockLog(room, false, 0)
 	if l == nil {
-		return (&roster{}).state(), 0
+		return (&roomState{}).state(), 0
 	}
-	defer l.leave()
+	defer l.unlock()
 	return l.state.state(), l.seq
 }
 
-// Occupied tells whether anybody is in a room by its log, or listens to it.
+// Occupied reports whether a room's log has any sessions, publications or listeners.
 func (h *Hub) Occupied(room string) bool {
-	l, _ := h.enter(room, false, 0)
+	l, _ := h.lockLog(room, false, 0)
 	if l == nil {
 		return false
 	}
-	defer l.leave()
+	defer l.unlock()
 	return !l.idle()
 }
 
-// Leave publishes that sessions have left which can no longer say so themselves, in
-// all rooms.
+// Leave publishes PublicationStopped and SessionLeft, in all rooms, for the sessions
+// that gone selects. It is for sessions that can no longer report their own end.
 func (h *Hub) Leave(gone func(session string) bool, cause string) {
 	for _, l := range h.all() {
 		l.mu.Lock()
@@ -222,7 +222,7 @@ func (h *Hub) Leave(gone func(session string) bool, cause string) {
 	}
 }
 
-// Stats counts.
+// Stats returns the Hub's counters.
 func (h *Hub) Stats() Stats {
 	h.mu.Lock()
 	rooms := len(h.logs)
@@ -234,9 +234,9 @@ func (h *Hub) Stats() Stats {
 	}
 }
 
-// Run forgets logs that nobody needs, until ctx ends.
+// Run removes idle and ended logs until ctx is done.
 func (h *Hub) Run(ctx context.Context) {
-	ticker := time.NewTicker(sweepGap)
+	ticker := time.NewTicker(sweepInterval)
 	defer ticker.Stop()
 	for {
 		select {
@@ -249,16 +249,16 @@ func (h *Hub) Run(ctx context.Context) {
 }
 
 const (
-	sweepGap    = time.Second
-	endPatience = 2 * time.Second
+	sweepInterval = time.Second
+	endTimeout    = 2 * time.Second
 )
 
-// sweep ends the logs that have been idle for the linger and those whose time
-// to end has come.
+// sweep removes the logs that have been idle for Config.Linger, and ending logs whose
+// deadline has passed.
 func (h *Hub) sweep(now time.Time) {
 	for _, l := range h.all() {
 		l.mu.Lock()
-		over := l.ending && !now.Before(l.endBy)
+		expired := l.endReason && !now.Before(l.endBy)
 		idle := l.idle() && now.Sub(l.active) >= h.cfg.Linger
 		charged := l.charge != nil
 		l.mu.Unlock()
@@ -268,32 +268,32 @@ func (h *Hub) sweep(now time.Time) {
 			l.mu.Unlock()
 		}
 		switch {
-		case !over && !idle:
-		case !over && h.keeps(l.room):
+		case !expired && !idle:
+		case !expired && h.keeps(l.room):
 			l.touch(now)
 		default:
-			h.drop(l, func() bool { return over || l.idle() && now.Sub(l.active) >= h.cfg.Linger })
+			h.drop(l, func() bool { return expired || l.idle() && now.Sub(l.active) >= h.cfg.Linger })
 		}
 	}
 }
 
-// touch lets the linger begin again.
+// touch restarts the log's idle time.
 func (l *roomLog) touch(now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.active = now
 }
 
-// drop ends a log if it is still what it was.
-func (h *Hub) drop(l *roomLog, still func() bool) {
+// drop ends a log if cond, which is called with the log locked, still holds.
+func (h *Hub) drop(l *roomLog, cond func() bool) {
 	l.mu.Lock()
-	if !l.gone && still() {
+	if !l.gone && cond() {
 		l.finish()
 	}
-	l.leave()
+	l.unlock()
 }
 
-// Close ends all listeners; Wait waits for them.
+// Close signals all listeners to end. Use Wait to wait for them.
 func (h *Hub) Close() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -303,20 +303,19 @@ func (h *Hub) Close() {
 	}
 }
 
-// Wait waits for all listeners to be closed after Close. WebSockets whose
-// clients do not read are cut off; streams of server-sent events end with their
-// server.
+// Wait waits after Close until all listeners are closed. It disconnects WebSocket
+// clients that do not read. Streams of server-sent events end with their HTTP server.
 func (h *Hub) Wait() {
-	late := time.AfterFunc(closeMax, func() {
+	timer := time.AfterFunc(closeTimeout, func() {
 		h.mu.Lock()
-		cuts := slices.Collect(maps.Values(h.cuts))
+		cuts := slices.Collect(maps.Values(h.aborts))
 		h.mu.Unlock()
-		for _, cut := range cuts {
-			cut()
+		for _, abort := range cuts {
+			abort()
 		}
 	})
-	h.reading.Wait()
-	late.Stop()
+	h.wg.Wait()
+	timer.Stop()
 }
 
 func (h *Hub) keeps(room string) bool { return h.cfg.Keep != nil && h.cfg.Keep(room) }
@@ -338,22 +337,23 @@ func (h *Hub) all() []*roomLog {
 	return logs
 }
 
-// enter returns the log of a room, locked; nil when there is none and none is
-// to begin. Where there are most of them none begins; 0: however many.
-// ErrTooManyRooms, ErrClosed.
-func (h *Hub) enter(room string, begin bool, most int) (*roomLog, error) {
+// lockLog returns the log of a room with its mutex held; the caller must call unlock.
+// If there is no log, lockLog creates one if create is true and returns nil otherwise.
+// With a positive maxLogs, it returns ErrTooManyRooms instead of exceeding that number
+// of logs, and ErrClosed instead of creating a log after Close.
+func (h *Hub) lockLog(room string, create bool, maxLogs int) (*roomLog, error) {
 	for {
 		h.mu.Lock()
 		l := h.logs[room]
 		switch {
 		case l != nil:
-		case !begin:
+		case !create:
 			h.mu.Unlock()
-			return nil, nil //nolint:nilnil // no log, and nothing wrong
-		case most > 0 && h.closed:
+			return nil, nil //nolint:nilnil // a missing log is not an error
+		case maxLogs > 0 && h.closed:
 			h.mu.Unlock()
 			return nil, ErrClosed
-		case most > 0 && len(h.logs) >= most:
+		case maxLogs > 0 && len(h.logs) >= maxLogs:
 			h.mu.Unlock()
 			return nil, ErrTooManyRooms
 		default:
@@ -369,7 +369,7 @@ func (h *Hub) enter(room string, begin bool, most int) (*roomLog, error) {
 	}
 }
 
-// remove forgets a log; called with the log's lock held.
+// remove removes a log from the hub. The caller must hold l.mu.
 func (h *Hub) remove(l *roomLog) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

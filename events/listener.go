@@ -8,69 +8,71 @@ import (
 	"time"
 )
 
-// Listener is somebody's place in a room's log. It is for one goroutine, but
-// for Close.
+// Listener is a client's position in a room's log. Only Close may be called
+// concurrently with other methods.
 type Listener struct {
-	log   *roomLog
-	fresh bool   // needs a snapshot before anything else
-	seq   uint64 // of the last event that was taken
-	once  sync.Once
+	log           *roomLog
+	needsSnapshot bool
+	seq           uint64 // of the last event returned by Take
+	once          sync.Once
 }
 
-// Batch is what a listener has to send.
+// Batch holds the events that a listener should send next.
 type Batch struct {
 	frames []*frame
-	// Ended says that nothing follows.
+	// Ended is true if the log has ended and no events follow.
 	Ended bool
-	// Moved says that nothing follows here: the log goes on elsewhere.
+	// Moved is true if the log continues in another hub, so that the client must
+	// reconnect.
 	Moved bool
-	// More is closed when it is time to look again; nil when there may be more now.
+	// More is closed when Take should be called again. It is nil if more events may be
+	// available now.
 	More <-chan struct{}
 }
 
-// maxBatch is how many events are taken in one go.
+// maxBatch is the most events in a Batch.
 const maxBatch = 256
 
-// Listen makes a listener, who must be closed. LastID is the id of the last
-// event he has, as it was sent, or its number; he goes on after it. Without it,
-// or if that is no longer possible, he begins with a snapshot.
-// ErrTooManyListeners, ErrTooManyRooms, ErrClosed.
+// Listen returns a listener, which the caller must close. lastID is the ID or the
+// sequence number of the last event that the client received, and the listener resumes
+// after it. If lastID is empty or resuming is no longer possible, the listener starts
+// with a snapshot. The error is ErrTooManyListeners, ErrTooManyRooms or ErrClosed.
 func (h *Hub) Listen(room, lastID string) (*Listener, error) {
-	most := h.cfg.MaxRooms
+	maxLogs := h.cfg.MaxRooms
 	if h.keeps(room) {
-		most = math.MaxInt
+		maxLogs = math.MaxInt
 	}
-	l, err := h.enter(room, true, most)
+	l, err := h.lockLog(room, true, maxLogs)
 	if err != nil {
 		h.refused.Add(1)
 		return nil, err
 	}
-	defer l.leave()
+	defer l.unlock()
 	if l.listeners >= h.cfg.MaxListeners {
 		h.refused.Add(1)
 		return nil, ErrTooManyListeners
 	}
-	if !h.open() {
+	if !h.addListener() {
 		return nil, ErrClosed
 	}
 	l.listeners++
 	h.listeners.Add(1)
-	seq, ok := l.after(lastID)
-	return &Listener{log: l, fresh: !ok, seq: seq}, nil
+	seq, ok := l.parseLastID(lastID)
+	return &Listener{log: l, needsSnapshot: !ok, seq: seq}, nil
 }
 
-// open counts a listener for Close; false after it.
-func (h *Hub) open() bool {
+// addListener registers a listener for Wait. It returns false if the hub is closed.
+func (h *Hub) addListener() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.closed {
 		return false
 	}
-	h.reading.Add(1)
+	h.wg.Add(1)
 	return true
 }
 
-// Close gives the place up.
+// Close releases the listener. It may be called more than once.
 func (l *Listener) Close() {
 	l.once.Do(func() {
 		l.log.mu.Lock()
@@ -78,51 +80,52 @@ func (l *Listener) Close() {
 		l.log.active = time.Now()
 		l.log.hub.unknown.update(l.log) // the listener may have left a snapshot
 		l.log.mu.Unlock()
-		l.onCut(nil)
+		l.setAbort(nil)
 		l.log.hub.listeners.Add(-1)
-		l.log.hub.reading.Done()
+		l.log.hub.wg.Done()
 	})
 }
 
-// onCut says how to end a reader who does not read; nil: in no way.
-func (l *Listener) onCut(f func()) {
+// setAbort sets the function that disconnects a client that does not read. A nil f
+// removes it.
+func (l *Listener) setAbort(f func()) {
 	h := l.log.hub
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if f == nil {
-		delete(h.cuts, l)
+		delete(h.aborts, l)
 	} else {
-		h.cuts[l] = f
+		h.aborts[l] = f
 	}
 }
 
-// Closing is closed when the hub is closed.
+// Closing returns a channel that is closed when the hub is closed.
 func (l *Listener) Closing() <-chan struct{} { return l.log.hub.closing }
 
-// Take returns what came since the last call.
+// Take returns the events since the previous call, or a snapshot. It does not block.
 func (l *Listener) Take() (Batch, error) {
 	log := l.log
 	log.mu.Lock()
-	if !l.fresh {
+	if !l.needsSnapshot {
 		frames, all := log.ring.from(l.seq, log.seq, maxBatch)
 		if all {
 			defer log.mu.Unlock()
-			return l.taken(frames), nil
+			return l.advance(frames), nil
 		}
 	}
 	seq, missed := log.seq, uint64(0)
 	if log.gone && !log.moved && seq > 0 {
-		seq-- // RoomEnded follows, whatever was missed
+		seq-- // RoomEnded is still delivered after the snapshot
 	}
-	if !l.fresh {
+	if !l.needsSnapshot {
 		missed = seq - l.seq
 	}
-	if f := log.snapshot; f != nil && missed == 0 && log.recent(f) {
+	if f := log.snapshot; f != nil && missed == 0 && log.isRecent(f) {
 		defer log.mu.Unlock()
 		log.hub.snapshots.Add(1)
-		return l.taken([]*frame{f}), nil
+		return l.advance([]*frame{f}), nil
 	}
-	// To write a large state takes time that a room must not wait for.
+	// Encoding a large state is slow, so do it without the lock.
 	state := log.state.state()
 	log.mu.Unlock()
 	f, err := newSnapshot(log, seq, state, missed)
@@ -136,14 +139,15 @@ func (l *Listener) Take() (Batch, error) {
 	if missed == 0 && (log.snapshot == nil || log.snapshot.seq < seq) {
 		log.snapshot = f
 	}
-	return l.taken([]*frame{f}), nil
+	return l.advance([]*frame{f}), nil
 }
 
-// taken moves the listener on; the log's lock is held.
-func (l *Listener) taken(frames []*frame) Batch {
+// advance moves the listener past frames and returns them as a Batch. The caller must
+// hold the log's mutex.
+func (l *Listener) advance(frames []*frame) Batch {
 	b := Batch{frames: frames}
 	if n := len(frames); n > 0 {
-		l.seq, l.fresh = frames[n-1].seq, false
+		l.seq, l.needsSnapshot = frames[n-1].seq, false
 	}
 	switch {
 	case l.seq < l.log.seq:

@@ -11,26 +11,26 @@ import (
 	"time"
 )
 
-// roomLog is the log of one room in one life of it.
+// roomLog is the log of one lifetime of a room.
 type roomLog struct {
 	hub  *Hub
 	room string
-	life string // tells this log from others of rooms of the same name
+	life string // distinguishes this log from those of other rooms with the same name
 
-	mu     sync.Mutex // guards what follows
-	gone   bool       // no longer in the Hub: enter again
-	moved  bool       // it goes on in another hub, or in another log of this one
-	ending bool       // RoomEnded follows as soon as nobody is left, or at endBy
-	endBy  time.Time
-	active time.Time // when something happened or somebody listened last
+	mu        sync.Mutex // guards the fields below
+	gone      bool       // removed from the Hub; callers must look the room up again
+	moved     bool       // continues in another hub, or in another log of this one
+	endReason bool       // RoomEnded follows once the room is empty, or at endBy
+	endBy     time.Time
+	active    time.Time // time of the last event or listener
 
 	seq       uint64 // of the last event
-	ring      ring   // the last events
-	state     roster
-	snapshot  *frame // of the state as it was lately, for all who come soon: see recent
+	ring      ring   // the most recent events
+	state     roomState
+	snapshot  *frame // cached for new listeners; see isRecent
 	changed   chan struct{}
 	listeners int
-	senders   senders
+	senders   senderLimiter
 	charge    *charge // nil unless the log counts against Hub.unknown
 }
 
@@ -41,20 +41,22 @@ func newRoomLog(h *Hub, room string) *roomLog {
 	}
 }
 
-// leave unlocks the log and hands on what was put into it.
-func (l *roomLog) leave() {
+// unlock unlocks the log and passes its new events to the sink.
+func (l *roomLog) unlock() {
 	l.hub.unknown.update(l)
 	l.mu.Unlock()
 	l.hub.sink.drain()
 }
 
-// idle tells whether nobody would miss the log.
+// idle reports whether the log is still in the hub but has no listeners, sessions or
+// publications.
 func (l *roomLog) idle() bool { return !l.gone && l.listeners == 0 && !l.state.occupied() }
 
-// put adds an event; the zero Event when it makes no sense.
+// put adds an event and queues it for the sink. It returns the zero Event if the event
+// contradicts the state.
 func (l *roomLog) put(t Type, data any, text json.RawMessage, history int) (Event, error) {
-	if who, ok := data.(Session); ok && t == SessionLeft {
-		if err := l.stop(who); err != nil {
+	if session, ok := data.(Session); ok && t == SessionLeft {
+		if err := l.stopPublication(session); err != nil {
 			return Event{}, err
 		}
 	}
@@ -65,23 +67,23 @@ func (l *roomLog) put(t Type, data any, text json.RawMessage, history int) (Even
 	return e, err
 }
 
-// stop ends the publication of a session that leaves. Word of the two comes by different
-// goroutines, and that of the session may be first.
-func (l *roomLog) stop(who Session) error {
-	p, in := l.state.publications[who.Publication]
-	if !in || p.what.Session != who.Session {
+// stopPublication stops the publication of a session that is leaving. The two events
+// come from different goroutines, and the session's may arrive first.
+func (l *roomLog) stopPublication(session Session) error {
+	p, in := l.state.publications[session.Publication]
+	if !in || p.value.Session != session.Session {
 		return nil
 	}
-	text, err := json.Marshal(p.what)
+	text, err := json.Marshal(p.value)
 	if err == nil {
-		_, err = l.put(PublicationStopped, p.what, text, 0)
+		_, err = l.put(PublicationStopped, p.value, text, 0)
 	}
 	return err
 }
 
-// record is put without word to the sink.
+// record is like put but does not queue the event for the sink.
 func (l *roomLog) record(t Type, data any, text json.RawMessage, history int) (Event, error) {
-	if !l.state.sensible(t, data) {
+	if !l.state.isConsistent(t, data) {
 		return Event{}, nil
 	}
 	e := Event{Seq: l.seq + 1, Time: Time(time.Now()), Room: l.room, Type: t, Data: text}
@@ -101,29 +103,31 @@ func (l *roomLog) record(t Type, data any, text json.RawMessage, history int) (E
 	return e, nil
 }
 
-// finish ends the log with RoomEnded, unless there never was anything in it.
+// finish removes the log from the hub. It first adds RoomEnded, unless the log is empty
+// and End was not called.
 func (l *roomLog) finish() {
-	if l.seq > 0 || l.ending {
-		_, _ = l.put(RoomEnded, nil, json.RawMessage("{}"), 0) // it can be written
+	if l.seq > 0 || l.endReason {
+		_, _ = l.put(RoomEnded, nil, json.RawMessage("{}"), 0) // encoding this event cannot fail
 	}
 	l.gone = true
 	l.hub.remove(l)
 	l.wake()
 }
 
-// snapshotWorth is how many bytes of a snapshot make it worth one event more that
-// has to be sent after it. While thousands come, each an event, a state of all
-// of them is not written anew for each, nor kept for each who is slow.
-const snapshotWorth = 4 << 10
+// snapshotBytesPerEvent sets how stale a cached snapshot may be: by one event for each
+// this many bytes of its size. When thousands of clients join, each causing an event,
+// the state is then not encoded again for each of them, nor kept in memory for each
+// slow one.
+const snapshotBytesPerEvent = 4 << 10
 
-// recent tells whether a snapshot still does for those who come now: what
-// happened since is there for them, and is little.
-func (l *roomLog) recent(f *frame) bool {
+// isRecent reports whether a cached snapshot can serve a new listener, which requires
+// that the events since are few and still buffered.
+func (l *roomLog) isRecent(f *frame) bool {
 	since := l.seq - f.seq
-	return since <= uint64(len(f.text)/snapshotWorth) && since <= uint64(l.ring.count)
+	return since <= uint64(len(f.text)/snapshotBytesPerEvent) && since <= uint64(l.ring.count)
 }
 
-// wake lets all listeners look.
+// wake wakes all waiting listeners.
 func (l *roomLog) wake() {
 	if l.changed != nil {
 		close(l.changed)
@@ -131,7 +135,7 @@ func (l *roomLog) wake() {
 	}
 }
 
-// wait is closed when there is something to look at again.
+// wait returns a channel that is closed at the next change of the log.
 func (l *roomLog) wait() <-chan struct{} {
 	if l.changed == nil {
 		l.changed = make(chan struct{})
@@ -139,15 +143,15 @@ func (l *roomLog) wait() <-chan struct{} {
 	return l.changed
 }
 
-// frame is an event as it is sent: encoded once, for all.
+// frame is an event that is encoded once and shared by all listeners.
 type frame struct {
 	seq  uint64
-	text []byte // as it stands in a stream of server-sent events
-	from int    // where in text the JSON begins; it ends two before the end
+	text []byte // in the format of server-sent events
+	from int    // offset of the JSON in text, which ends with two newlines
 }
 
-// newFrame encodes an event. JSON has no line ends in its texts, so that it is
-// one line of data.
+// newFrame encodes an event. Compact JSON contains no newlines, so it fits on one data
+// line.
 func newFrame(life string, e Event) (*frame, error) {
 	text, err := json.Marshal(e)
 	if err != nil {
@@ -162,12 +166,13 @@ func newFrame(life string, e Event) (*frame, error) {
 	return &frame{e.Seq, b.Bytes(), from}, nil
 }
 
-// json is the event alone.
+// json returns the event's JSON without the SSE framing.
 func (f *frame) json() []byte { return f.text[f.from : len(f.text)-2] }
 
-// after reads the id of the last event that a listener has. False when it is
-// not of this log, or of none: then he gets a snapshot.
-func (l *roomLog) after(lastID string) (seq uint64, ok bool) {
+// parseLastID parses the ID of the last event that a client received. It returns false
+// if the ID is invalid or belongs to another log, in which case the client needs a
+// snapshot.
+func (l *roomLog) parseLastID(lastID string) (seq uint64, ok bool) {
 	number := lastID
 	if life, rest, found := strings.Cut(lastID, "-"); found {
 		if life != l.life {
@@ -179,7 +184,7 @@ func (l *roomLog) after(lastID string) (seq uint64, ok bool) {
 	return seq, err == nil && seq <= l.seq
 }
 
-// ring holds the last frames, bounded in number and bytes.
+// ring buffers the most recent frames, limited by count and by bytes.
 type ring struct {
 	maxEvents, maxBytes int
 
@@ -204,7 +209,7 @@ func (r *ring) put(f *frame) {
 	}
 }
 
-// grow doubles the place: most rooms need little.
+// grow doubles the capacity. The ring starts small because most rooms have few events.
 func (r *ring) grow() {
 	frames := make([]*frame, min(r.maxEvents, max(16, 2*len(r.frames))))
 	for i := range r.count {
@@ -220,11 +225,11 @@ func (r *ring) drop() {
 	r.count--
 }
 
-// at is the i-th oldest.
+// at returns the ith oldest frame.
 func (r *ring) at(i int) *frame { return r.frames[(r.head+i)%len(r.frames)] }
 
-// from copies the frames after a seq, at most n; false when some of them are
-// no longer there.
+// from returns up to n frames that follow seq, where last is the newest frame's number.
+// It returns false if some of them are no longer buffered.
 func (r *ring) from(seq, last uint64, n int) ([]*frame, bool) {
 	behind := last - seq
 	if behind > uint64(r.count) {

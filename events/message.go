@@ -11,38 +11,39 @@ import (
 	"unicode/utf8"
 )
 
-// What a message may have.
+// Limits on a message.
 const (
 	MaxText = 4 << 10  // bytes
 	MaxBody = 16 << 10 // bytes of JSON
 	maxKind = 64
 )
 
-// chat is the kind of messages that name none.
+// chat is the default kind of a message.
 const chat = "chat"
 
-// Draft is a message before it is in the log.
+// Draft is a message that has not been validated and added to a log.
 type Draft struct {
-	Kind string          `json:"kind"` // "": chat
+	Kind string          `json:"kind"` // "" means chat
 	Text string          `json:"text"`
 	Body json.RawMessage `json:"body"` // any JSON
 
-	// Who sends it, by the word of the caller, not of the sender.
+	// The sender's identity. These fields are set by the caller, never decoded from the
+	// client's JSON.
 	Identity string `json:"-"`
 	Name     string `json:"-"`
 	Claimed  bool   `json:"-"` // see Message
-	// Sender is the key of the per-sender limits; "": they do not apply.
+	// Sender is the key for the per-sender limits, which do not apply if it is empty.
 	Sender string `json:"-"`
 }
 
-// DraftError says what is wrong with a message.
+// DraftError describes why a message is invalid.
 type DraftError struct{ Detail string }
 
 func (e *DraftError) Error() string { return "events: message: " + e.Detail }
 
-// message makes a draft a message. *DraftError.
+// message validates a draft and converts it to a Message. Errors are *DraftError.
 func (d Draft) message() (Message, error) {
-	refuse := func(format string, args ...any) (Message, error) {
+	invalid := func(format string, args ...any) (Message, error) {
 		return Message{}, &DraftError{fmt.Sprintf(format, args...)}
 	}
 	if d.Kind == "" {
@@ -52,20 +53,20 @@ func (d Draft) message() (Message, error) {
 		d.Body = nil
 	}
 	switch {
-	case !legalKind(d.Kind):
-		return refuse("kind is 1 to %d of A-Z a-z 0-9 . _ -", maxKind)
+	case !isValidKind(d.Kind):
+		return invalid("kind is 1 to %d of A-Z a-z 0-9 . _ -", maxKind)
 	case len(d.Text) > MaxText:
-		return refuse("text is at most %d bytes", MaxText)
+		return invalid("text is at most %d bytes", MaxText)
 	case !utf8.ValidString(d.Text):
-		return refuse("text is UTF-8")
+		return invalid("text is UTF-8")
 	case len(d.Body) > MaxBody:
-		return refuse("body is at most %d bytes of JSON", MaxBody)
+		return invalid("body is at most %d bytes of JSON", MaxBody)
 	case !utf8.Valid(d.Body): // RFC 8259, section 8.1
-		return refuse("body is UTF-8")
+		return invalid("body is UTF-8")
 	case d.Kind == chat && strings.TrimSpace(d.Text) == "":
-		return refuse("text must not be empty in a message of the kind chat")
+		return invalid("text must not be empty in a message of the kind chat")
 	case d.Text == "" && d.Body == nil:
-		return refuse("text or body is needed")
+		return invalid("text or body is needed")
 	}
 	m := Message{
 		ID: strings.ToLower(rand.Text()[:16]), Kind: d.Kind, Identity: d.Identity, Name: d.Name, Claimed: d.Claimed, Text: d.Text,
@@ -77,26 +78,26 @@ func (d Draft) message() (Message, error) {
 	return m, err
 }
 
-func legalKind(kind string) bool {
+func isValidKind(kind string) bool {
 	if kind == "" || len(kind) > maxKind {
 		return false
 	}
 	return strings.Trim(kind, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-") == ""
 }
 
-// Send puts a message into a room's log. *DraftError, ErrTooManyMessages,
-// ErrTooManyRooms, ErrClosed.
+// Send adds a message to a room's log. The error is a *DraftError, ErrTooManyMessages,
+// ErrTooManyRooms or ErrClosed.
 func (h *Hub) Send(room string, d Draft) (Event, error) {
 	m, err := d.message()
 	if err != nil {
 		return Event{}, err
 	}
 	// Messages may start only half of the logs, which leaves the rest to listeners.
-	created, most := h.keeps(room), max(1, h.cfg.MaxRooms/2)
+	created, maxLogs := h.keeps(room), max(1, h.cfg.MaxRooms/2)
 	if created {
-		most = math.MaxInt
+		maxLogs = math.MaxInt
 	}
-	return h.publish(room, MessageSent, m, most, func(l *roomLog) error {
+	return h.publish(room, MessageSent, m, maxLogs, func(l *roomLog) error {
 		switch {
 		case !l.senders.allow(d.Sender, time.Now()):
 			return ErrTooManyMessages
@@ -107,22 +108,23 @@ func (h *Hub) Send(room string, d Draft) (Event, error) {
 	})
 }
 
-// How many messages a second, and at once, one sender may send, and all of a
-// room together.
+// Rate limits in messages per second, and their bursts, for one sender and for a whole
+// room.
 const (
 	senderRate, senderBurst = 20, 60
 	roomRate, roomBurst     = 1000, 2000
-	maxSenders              = 4096 // that are told apart
+	maxSenders              = 4096 // senders tracked per room
 )
 
-// senders bounds who sends messages in a room. The log's lock guards it.
-type senders struct {
+// senderLimiter limits the rate of messages in a room. The log's mutex guards it.
+type senderLimiter struct {
 	all  *bucket
 	each map[string]*bucket
 }
 
-// allow takes a message of a sender; false when he or the room had too many.
-func (s *senders) allow(sender string, now time.Time) bool {
+// allow reports whether the limits of the sender and of the room permit another
+// message, and counts it.
+func (s *senderLimiter) allow(sender string, now time.Time) bool {
 	if s.all == nil {
 		s.all = &bucket{roomBurst, now}
 	}
@@ -131,7 +133,7 @@ func (s *senders) allow(sender string, now time.Time) bool {
 	}
 	b := s.each[sender]
 	if b == nil {
-		if len(s.each) >= maxSenders && !s.forget(now) {
+		if len(s.each) >= maxSenders && !s.evictIdle(now) {
 			return false
 		}
 		if s.each == nil {
@@ -143,9 +145,9 @@ func (s *senders) allow(sender string, now time.Time) bool {
 	return b.take(senderRate, senderBurst, now) && s.all.take(roomRate, roomBurst, now)
 }
 
-// forget drops senders who sent nothing for so long that it makes no
-// difference; false when there are none.
-func (s *senders) forget(now time.Time) bool {
+// evictIdle removes the senders whose buckets have refilled, and reports whether there
+// is space for another.
+func (s *senderLimiter) evictIdle(now time.Time) bool {
 	for sender, b := range s.each {
 		if now.Sub(b.at).Seconds()*senderRate >= senderBurst {
 			delete(s.each, sender)
@@ -154,7 +156,7 @@ func (s *senders) forget(now time.Time) bool {
 	return len(s.each) < maxSenders
 }
 
-// bucket is what was left at some time.
+// bucket is a token bucket.
 type bucket struct {
 	tokens float64
 	at     time.Time

@@ -7,31 +7,30 @@ import (
 	"slices"
 )
 
-// Moved is the log of a room on its way from one hub to another. It is written
-// as JSON.
+// Moved is a room's log in transit from one hub to another. It is encoded as JSON.
 type Moved struct {
 	Room   string  `json:"room"`
 	Life   string  `json:"life"`
 	Seq    uint64  `json:"seq"`    // of the last event
-	Events []Event `json:"events"` // the last ones, oldest first
+	Events []Event `json:"events"` // the most recent, oldest first
 	State  State   `json:"state"`
 }
 
-// MoveOut takes the log of a room out of the hub; false: there is none. Who listens
-// is sent what there is, and then away: whoever comes back with the id of his last
-// event finds the log at its new place and misses nothing.
+// MoveOut removes the log of a room from the hub and returns it, or false if there is
+// none. Its listeners receive the remaining events and are then told to reconnect. A
+// client that reconnects to the new hub with its last event ID misses nothing.
 func (h *Hub) MoveOut(room string) (Moved, bool) {
-	l, _ := h.enter(room, false, 0)
+	l, _ := h.lockLog(room, false, 0)
 	if l == nil {
 		return Moved{}, false
 	}
-	defer l.leave()
+	defer l.unlock()
 	m := Moved{Room: room, Life: l.life, Seq: l.seq, State: l.state.state(), Events: make([]Event, 0, l.ring.count)}
 	for i := range l.ring.count {
 		var e Event
 		if err := json.Unmarshal(l.ring.at(i).json(), &e); err != nil {
 			h.cfg.Log.Error("event could not be moved", "room", room, "err", err)
-			m.Events = m.Events[:0] // a gap would not be noticed: those who are behind get a snapshot
+			m.Events = m.Events[:0] // a gap would go unnoticed; without events, lagging clients get a snapshot
 			continue
 		}
 		m.Events = append(m.Events, e)
@@ -42,8 +41,8 @@ func (h *Hub) MoveOut(room string) (Moved, bool) {
 	return m, true
 }
 
-// MoveIn goes on with a log that another hub gave. What has been published here
-// under the name of the room before comes after it.
+// MoveIn continues a log from another hub's MoveOut. Events already published here for
+// the room are appended to it.
 func (h *Hub) MoveIn(m Moved) error {
 	if err := m.check(); err != nil {
 		return err
@@ -63,12 +62,13 @@ func (h *Hub) MoveIn(m Moved) error {
 	h.logs[m.Room] = l
 	h.mu.Unlock()
 	if early != nil {
-		return h.append(early, l)
+		return h.merge(early, l)
 	}
 	return nil
 }
 
-// check refuses what is no log: numbers with gaps would be given to listeners.
+// check validates a moved log, so that listeners never see a gap in the sequence
+// numbers.
 func (m *Moved) check() error {
 	if m.Room == "" || m.Life == "" || uint64(len(m.Events)) > m.Seq {
 		return fmt.Errorf("events: not the log of a room: %q, life %q, %d events of %d", m.Room, m.Life, len(m.Events), m.Seq)
@@ -81,38 +81,38 @@ func (m *Moved) check() error {
 	return nil
 }
 
-// append puts the events of a log that began too early behind those of the log
-// that it is part of. Who listens to it comes back, and gets a snapshot.
-func (h *Hub) append(early, to *roomLog) error {
+// merge appends the events of early, a log that started before the moved log arrived,
+// to that log. The listeners of early reconnect and get a snapshot.
+func (h *Hub) merge(early, to *roomLog) error {
 	early.mu.Lock()
 	var late []Event
 	for i := range early.ring.count {
 		var e Event
 		if err := json.Unmarshal(early.ring.at(i).json(), &e); err != nil {
-			early.leave()
+			early.unlock()
 			return fmt.Errorf("events: read an event: %w", err)
 		}
 		late = append(late, e)
 	}
 	early.gone, early.moved = true, true
 	early.wake()
-	early.leave()
+	early.unlock()
 	to.mu.Lock()
-	defer to.leave()
+	defer to.unlock()
 	for _, e := range late {
 		data, err := Decode(e.Type, e.Data)
 		if err != nil {
 			return err
 		}
-		if _, err := to.record(e.Type, data, e.Data, h.history(to.room)); err != nil { // the sink has had it
+		if _, err := to.record(e.Type, data, e.Data, h.history(to.room)); err != nil { // the sink has already received it
 			return err
 		}
 	}
 	return nil
 }
 
-// Decode reads the data of an event as the type that Publish wants. It takes
-// what a node of another version sends as far as it is known here.
+// Decode decodes the data of an event into the type that Publish expects. It ignores
+// unknown fields, which a node of another version may send.
 func Decode(t Type, text json.RawMessage) (data any, err error) {
 	switch t {
 	case SessionJoined, SessionLeft:
@@ -146,20 +146,20 @@ func decode[T any](text json.RawMessage) (T, error) {
 	return data, err
 }
 
-// restore makes a roster of the state that it was shown as. Places only have to
-// keep their order, and to lie before those of the events to come.
-func (r *roster) restore(s State) {
-	r.sessions = make(map[string]placed[Session], len(s.Sessions))
-	for i, who := range s.Sessions {
-		r.sessions[who.Session] = placed[Session]{uint64(i), who}
+// restore rebuilds the state from a State. The positions need only keep their order and
+// precede those of future events.
+func (r *roomState) restore(s State) {
+	r.sessions = make(map[string]ordered[Session], len(s.Sessions))
+	for i, session := range s.Sessions {
+		r.sessions[session.Session] = ordered[Session]{uint64(i), session}
 	}
-	r.publications = make(map[string]placed[Publication], len(s.Publications))
-	for i, what := range s.Publications {
-		r.publications[what.Publication] = placed[Publication]{uint64(i), what}
+	r.publications = make(map[string]ordered[Publication], len(s.Publications))
+	for i, publication := range s.Publications {
+		r.publications[publication.Publication] = ordered[Publication]{uint64(i), publication}
 	}
-	r.recordings = make(map[string]placed[Recording], len(s.Recordings))
-	for i, what := range s.Recordings {
-		r.recordings[what.Recording] = placed[Recording]{uint64(i), what}
+	r.recordings = make(map[string]ordered[Recording], len(s.Recordings))
+	for i, recording := range s.Recordings {
+		r.recordings[recording.Recording] = ordered[Recording]{uint64(i), recording}
 	}
 	r.program, r.locked, r.messages = s.Program, s.Locked, slices.Clone(s.Messages)
 	for _, m := range r.messages {

@@ -2,36 +2,35 @@ package events
 
 import "time"
 
-// pump takes from a listener what there is to send, and sees to it that
-// something is sent now and then.
+// pump sends a listener's events to a client, with keepalives while there are none.
 type pump struct {
 	listener *Listener
-	gone     <-chan struct{} // the reader is
-	over     <-chan struct{} // the reader's time is; nil: it never is
-	replies  <-chan []byte   // what else there is to send; nil: nothing
+	gone     <-chan struct{} // closed when the client disconnects
+	expired  <-chan struct{} // closed when the client may no longer listen; may be nil
+	replies  <-chan []byte   // replies to the client's commands; may be nil
 
-	// They return false when the reader cannot be reached.
-	send  func([]*frame) bool
-	reply func([]byte) bool
-	alive func() bool // gives a sign of life
+	// These return false if the client is unreachable.
+	send      func([]*frame) bool
+	reply     func([]byte) bool
+	keepalive func() bool
 }
 
-// ending is why a pump stopped.
-type ending int
+// endReason is the reason why a pump stopped.
+type endReason int
 
 const (
-	endLost   ending = iota // the reader left, or cannot be reached
-	endRoom                 // the log has ended
-	endOver                 // the reader's time is over
-	endClosed               // the hub is closed
-	endMoved                // the log goes on elsewhere: come back
+	endLost    endReason = iota // the client left or is unreachable
+	endRoom                     // the log has ended
+	endExpired                  // the client may no longer listen
+	endClosed                   // the hub is closed
+	endMoved                    // the log has moved; the client should reconnect
 )
 
-// run sends until there is a reason to end. When the hub is closed, what was
-// said before is sent as well: it tells how everything ended.
-func (p *pump) run() ending {
-	why := p.follow()
-	for more := why == endClosed; more; {
+// run sends events until the stream ends. If the hub was closed, it first sends the
+// remaining events, which report how the sessions ended.
+func (p *pump) run() endReason {
+	reason := p.follow()
+	for more := reason == endClosed; more; {
 		batch, err := p.listener.Take()
 		if err != nil || len(batch.frames) > 0 && !p.send(batch.frames) {
 			return endLost
@@ -41,13 +40,13 @@ func (p *pump) run() ending {
 		}
 		more = batch.More == nil && !batch.Moved
 	}
-	return why
+	return reason
 }
 
-// follow sends until there is a reason to end.
-func (p *pump) follow() ending {
-	quiet := time.NewTicker(keepaliveGap)
-	defer quiet.Stop()
+// follow sends events until there is a reason to stop.
+func (p *pump) follow() endReason {
+	idle := time.NewTicker(keepaliveInterval)
+	defer idle.Stop()
 	pause := time.NewTimer(time.Hour)
 	defer pause.Stop()
 	var sentAt time.Time
@@ -57,7 +56,7 @@ func (p *pump) follow() ending {
 			return endLost
 		}
 		if len(batch.frames) > 0 {
-			quiet.Reset(keepaliveGap)
+			idle.Reset(keepaliveInterval)
 			if !p.send(batch.frames) {
 				return endLost
 			}
@@ -70,23 +69,24 @@ func (p *pump) follow() ending {
 			return endMoved
 		}
 		if batch.More != nil {
-			if why, on := wait(p, batch.More, quiet.C); !on {
-				return why
+			if reason, ok := wait(p, batch.More, idle.C); !ok {
+				return reason
 			}
 		}
-		// Only who has something to send waits for the gap to be over: most events
-		// come alone, and then nobody is woken in vain.
-		if gap := time.Until(sentAt.Add(writeGap)); gap > 0 {
+		// Wait out the write interval only when there is something to send. Most events
+		// arrive alone, and then no timer has to fire.
+		if gap := time.Until(sentAt.Add(minWriteInterval)); gap > 0 {
 			pause.Reset(gap)
-			if why, on := wait(p, pause.C, quiet.C); !on {
-				return why
+			if reason, ok := wait(p, pause.C, idle.C); !ok {
+				return reason
 			}
 		}
 	}
 }
 
-// wait returns true when it is time to look for events again.
-func wait[T any](p *pump, next <-chan T, quiet <-chan time.Time) (why ending, on bool) {
+// wait sends replies and keepalives until next is ready, and then returns true.
+// Otherwise it returns the reason to stop.
+func wait[T any](p *pump, next <-chan T, idle <-chan time.Time) (reason endReason, ok bool) {
 	for {
 		select {
 		case <-next:
@@ -95,12 +95,12 @@ func wait[T any](p *pump, next <-chan T, quiet <-chan time.Time) (why ending, on
 			if !p.reply(text) {
 				return endLost, false
 			}
-		case <-quiet:
-			if !p.alive() {
+		case <-idle:
+			if !p.keepalive() {
 				return endLost, false
 			}
-		case <-p.over:
-			return endOver, false
+		case <-p.expired:
+			return endExpired, false
 		case <-p.listener.Closing():
 			return endClosed, false
 		case <-p.gone:

@@ -2,17 +2,17 @@ package events
 
 import "sync"
 
-// queue calls the sink in the order in which events were put, without the locks
-// of those who put them.
+// queue passes events to the sink in the order in which they were added, without
+// holding any log's lock.
 type queue struct {
 	hook func(Event)
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	waiting  []Event
 	draining bool
 }
 
-// put queues an event; called with a log's lock held.
+// put queues an event. The caller holds a log's mutex.
 func (q *queue) put(e Event) {
 	if q.hook == nil {
 		return
@@ -22,8 +22,8 @@ func (q *queue) put(e Event) {
 	q.waiting = append(q.waiting, e)
 }
 
-// drain calls the sink; called without locks. One caller at a time does the
-// work for all, so that the order holds.
+// drain passes the queued events to the sink. The caller must hold no locks. Only one
+// caller drains at a time, which preserves the order.
 func (q *queue) drain() {
 	if q.hook == nil {
 		return

@@ -6,38 +6,39 @@ import (
 )
 
 const (
-	retry        = "retry: 2000\n\n" // ms until a reader who lost the stream comes back
-	retrySoon    = "retry: 50\n\n"   // the same when the log has moved: it is there already
-	keepalive    = ":\n\n"
-	keepaliveGap = 15 * time.Second
-	// writeMax is how long a reader may block the stream, above the gap between
-	// two writes: HTTP/2 has one deadline for the stream, not one for each write.
-	writeMax = 10 * time.Second
-	// writeGap is the least time between two writes to a reader: events that come
-	// closer together share one. A room of a thousand messages a second costs
-	// each reader no more than a hundred writes.
-	writeGap = 10 * time.Millisecond
+	retry             = "retry: 2000\n\n" // reconnection delay in ms
+	retrySoon         = "retry: 50\n\n"   // the same after a move, when the log is already available at its new node
+	keepalive         = ":\n\n"
+	keepaliveInterval = 15 * time.Second
+	// writeTimeout is how long a client may block the stream. SSE adds it to
+	// keepaliveInterval, because HTTP/2 has one deadline per stream instead of one per
+	// write.
+	writeTimeout = 10 * time.Second
+	// minWriteInterval is the shortest time between two writes to a client. Events that
+	// arrive faster share a write, so a room with a thousand messages per second costs
+	// each client at most a hundred writes.
+	minWriteInterval = 10 * time.Millisecond
 )
 
-// WriteSSEHeader begins the answer that ServeSSE goes on with.
+// WriteSSEHeader writes the header of an event stream response.
 func WriteSSEHeader(w http.ResponseWriter) {
 	h := w.Header()
 	h.Set("Content-Type", "text/event-stream")
 	h.Set("Cache-Control", "no-store")
-	h.Set("X-Accel-Buffering", "no") // nginx would collect the events
+	h.Set("X-Accel-Buffering", "no") // otherwise nginx buffers the events
 	w.WriteHeader(http.StatusOK)
 }
 
-// ServeSSE sends a listener's events until the reader leaves, the room or the
-// hub ends, or over is closed, and closes the listener.
+// ServeSSE sends a listener's events until the client leaves, the room ends, the hub is
+// closed or over is closed. It then closes the listener.
 func ServeSSE(w http.ResponseWriter, r *http.Request, l *Listener, over <-chan struct{}) {
 	defer l.Close()
 	control := http.NewResponseController(w)
-	// The server's deadline is for requests that are read to an end; without
-	// word from it, net/http takes a silent reader for a slow one.
-	_ = control.SetReadDeadline(time.Time{}) // a writer without deadlines has none to lift
+	// The server's read timeout is meant for ordinary requests. Left in place, it would
+	// end the stream of a client that sends nothing.
+	_ = control.SetReadDeadline(time.Time{}) // fails only if the writer has no deadlines
 	send := func(texts ...[]byte) bool {
-		_ = control.SetWriteDeadline(time.Now().Add(keepaliveGap + writeMax)) // as above
+		_ = control.SetWriteDeadline(time.Now().Add(keepaliveInterval + writeTimeout)) // as above
 		for _, text := range texts {
 			if _, err := w.Write(text); err != nil {
 				return false
@@ -50,8 +51,8 @@ func ServeSSE(w http.ResponseWriter, r *http.Request, l *Listener, over <-chan s
 		return
 	}
 	p := pump{
-		listener: l, gone: r.Context().Done(), over: over,
-		alive: func() bool { return send([]byte(keepalive)) },
+		listener: l, gone: r.Context().Done(), expired: over,
+		keepalive: func() bool { return send([]byte(keepalive)) },
 		send: func(frames []*frame) bool {
 			texts := make([][]byte, len(frames))
 			for i, f := range frames {

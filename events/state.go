@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// begins tells the types that a log can begin with: something is there, where
-// the others say that it changed or is no more.
-func (t Type) begins() bool {
+// startsLog reports whether an event of this type can start a log. The other types
+// describe changes to something that already exists.
+func (t Type) startsLog() bool {
 	switch t {
 	case SessionJoined, PublicationStarted, MessageSent, RoomChanged:
 		return true
@@ -17,8 +17,9 @@ func (t Type) begins() bool {
 	}
 }
 
-// Lasts tells the types of what outlives its room: a log can begin with them, but whoever
-// is still in the room that ended has his end told first.
+// Lasts reports whether the type describes something that outlives its room, namely a
+// recording. Such an event can start a log, but unlike other events that can, it does
+// not cut short the log of a room that is ending.
 func (t Type) Lasts() bool {
 	switch t {
 	case RecordingStarted, RecordingStopped, RecordingReady, RecordingStored, RecordingFailed, RecordingDeleted:
@@ -28,36 +29,37 @@ func (t Type) Lasts() bool {
 	}
 }
 
-// roster is the state of a room, made for changing: rooms have thousands of
-// viewers, and they may all leave at once.
-type roster struct {
-	sessions     map[string]placed[Session]     // by id
-	publications map[string]placed[Publication] // by name
-	recordings   map[string]placed[Recording]   // under way, by id
+// roomState is the mutable form of State. It uses maps because a room can have
+// thousands of viewers, who may all leave at once.
+type roomState struct {
+	sessions     map[string]ordered[Session]     // by id
+	publications map[string]ordered[Publication] // by name
+	recordings   map[string]ordered[Recording]   // running recordings, by id
 	program      *string
 	locked       bool
 	messages     []Event
 	bytes        int // of the messages
 }
 
-// placed is something with its place among others.
-type placed[T any] struct {
-	place uint64 // seq of the event that brought it
-	what  T
+// ordered is a value with its position in a list.
+type ordered[T any] struct {
+	seq   uint64 // Seq of the event that added it
+	value T
 }
 
-// occupied tells whether anybody is in the room.
-func (r *roster) occupied() bool { return len(r.sessions) > 0 || len(r.publications) > 0 }
+// occupied reports whether the room has any sessions or publications.
+func (r *roomState) occupied() bool { return len(r.sessions) > 0 || len(r.publications) > 0 }
 
-// sensible tells whether an event is about somebody or something that is there.
-func (r *roster) sensible(t Type, data any) bool {
+// isConsistent reports whether an event is consistent with the sessions and
+// publications in the room.
+func (r *roomState) isConsistent(t Type, data any) bool {
 	switch d := data.(type) {
 	case Session:
 		_, in := r.sessions[d.Session]
 		return in == (t == SessionLeft)
 	case Publication:
 		p, in := r.publications[d.Publication]
-		return t == PublicationStarted || in && p.what.Session == d.Session
+		return t == PublicationStarted || in && p.value.Session == d.Session
 	case Layer:
 		_, in := r.sessions[d.Session]
 		return in
@@ -69,10 +71,10 @@ func (r *roster) sensible(t Type, data any) bool {
 	}
 }
 
-// apply puts a sensible event into the state.
-func (r *roster) apply(e Event, data any, history, maxBytes int) {
+// apply updates the state with a consistent event.
+func (r *roomState) apply(e Event, data any, history, maxBytes int) {
 	if e.Type == RoomEnded {
-		*r = roster{}
+		*r = roomState{}
 	}
 	switch d := data.(type) {
 	case Session:
@@ -81,47 +83,47 @@ func (r *roster) apply(e Event, data any, history, maxBytes int) {
 			return
 		}
 		if r.sessions == nil {
-			r.sessions = make(map[string]placed[Session])
+			r.sessions = make(map[string]ordered[Session])
 		}
-		r.sessions[d.Session] = placed[Session]{e.Seq, d}
+		r.sessions[d.Session] = ordered[Session]{e.Seq, d}
 	case Publication:
-		r.publication(e, d)
+		r.applyPublication(e, d)
 	case Recording:
 		if e.Type != RecordingStarted {
 			delete(r.recordings, d.Recording)
 			return
 		}
 		if r.recordings == nil {
-			r.recordings = make(map[string]placed[Recording])
+			r.recordings = make(map[string]ordered[Recording])
 		}
-		r.recordings[d.Recording] = placed[Recording]{e.Seq, d}
+		r.recordings[d.Recording] = ordered[Recording]{e.Seq, d}
 	case Program:
 		r.program = d.Publication
 	case Settings:
 		r.locked = d.Locked
 	case Message:
-		r.message(e, history, maxBytes)
+		r.addMessage(e, history, maxBytes)
 	}
 }
 
-func (r *roster) publication(e Event, d Publication) {
+func (r *roomState) applyPublication(e Event, d Publication) {
 	switch e.Type {
 	case PublicationStopped:
 		delete(r.publications, d.Publication)
 	case PublicationMuted:
 		p := r.publications[d.Publication]
-		p.what.Muted = d.Muted
+		p.value.Muted = d.Muted
 		r.publications[d.Publication] = p
 	default:
 		if r.publications == nil {
-			r.publications = make(map[string]placed[Publication])
+			r.publications = make(map[string]ordered[Publication])
 		}
-		r.publications[d.Publication] = placed[Publication]{e.Seq, d}
+		r.publications[d.Publication] = ordered[Publication]{e.Seq, d}
 	}
 }
 
-// message keeps a message, and as many before it as the history is long.
-func (r *roster) message(e Event, history, maxBytes int) {
+// addMessage appends a message and trims the history to its limits.
+func (r *roomState) addMessage(e Event, history, maxBytes int) {
 	r.messages = append(r.messages, e)
 	r.bytes += len(e.Data)
 	for len(r.messages) > max(0, history) || r.bytes > maxBytes {
@@ -131,19 +133,19 @@ func (r *roster) message(e Event, history, maxBytes int) {
 	}
 }
 
-// state is the roster as it is shown.
-func (r *roster) state() State {
+// state returns a copy in the form of the API.
+func (r *roomState) state() State {
 	return State{
 		Sessions: inOrder(r.sessions), Publications: inOrder(r.publications),
 		Program: r.program, Locked: r.locked, Recordings: inOrder(r.recordings), Messages: append([]Event{}, r.messages...),
 	}
 }
 
-func inOrder[T any](m map[string]placed[T]) []T {
-	sorted := slices.SortedFunc(maps.Values(m), func(a, b placed[T]) int { return cmp.Compare(a.place, b.place) })
+func inOrder[T any](m map[string]ordered[T]) []T {
+	sorted := slices.SortedFunc(maps.Values(m), func(a, b ordered[T]) int { return cmp.Compare(a.seq, b.seq) })
 	out := make([]T, len(sorted))
 	for i, p := range sorted {
-		out[i] = p.what
+		out[i] = p.value
 	}
 	return out
 }

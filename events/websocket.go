@@ -17,42 +17,42 @@ import (
 )
 
 const (
-	// Subprotocol is what a WebSocket speaks that names one. Browsers name those
-	// they offer a token with.
+	// Subprotocol is the WebSocket subprotocol that the server selects if the client
+	// offers it. Browsers offer it when they pass a token as another subprotocol.
 	Subprotocol = "sluice.events"
 
 	maxCommand    = 64 << 10 // bytes of a message from a client
-	commandRate   = 100      // of them a second
+	commandRate   = 100      // messages per second
 	commandBurst  = 300
 	replyCapacity = 16 // when full, the client's next message is not read
 
-	// closeMax is how long a client may take to answer the end of a WebSocket. A
-	// node that stops waits for it.
-	closeMax = 500 * time.Millisecond
+	// closeTimeout is how long a client may take to respond to a close frame. A node
+	// that shuts down waits this long.
+	closeTimeout = 500 * time.Millisecond
 )
 
-// Socket is what a WebSocket needs of the caller.
+// Socket holds the caller's hooks for ServeWebSocket.
 type Socket struct {
-	// Over is closed when the reader may listen no longer; nil: never.
+	// Over is closed when the client may no longer listen. It may be nil.
 	Over <-chan struct{}
-	// Send sends a message of the reader.
+	// Send publishes a message from the client.
 	Send func(Draft) (Event, error)
-	// Problem is what clients are told of an error, an object.
+	// Problem converts an error to the JSON object that the client receives.
 	Problem func(error) any
 }
 
-// ErrCommand is a message of a client that is not understood.
+// ErrCommand means that a client's message is not a valid command.
 var ErrCommand = errors.New("events: not a command")
 
-// command is what a client may say.
+// command is a message from a client.
 type command struct {
 	Type string `json:"type"` // message, ping
-	Ref  string `json:"ref"`  // comes back in the reply
+	Ref  string `json:"ref"`  // echoed in the reply
 	Draft
 }
 
-// reply is what a client is told about a command. It has no seq of its own, and
-// so is no event.
+// reply is the response to a command. It is not an event and has no sequence number of
+// its own.
 type reply struct {
 	Type    string `json:"type"` // ack, pong, error
 	Ref     string `json:"ref,omitempty"`
@@ -61,7 +61,7 @@ type reply struct {
 	Problem any    `json:"problem,omitempty"`
 }
 
-// IsWebSocket tells whether a request asks for one.
+// IsWebSocket reports whether r requests a WebSocket upgrade.
 func IsWebSocket(r *http.Request) bool {
 	for _, value := range r.Header.Values("Upgrade") {
 		for protocol := range strings.SplitSeq(value, ",") {
@@ -73,17 +73,17 @@ func IsWebSocket(r *http.Request) bool {
 	return false
 }
 
-// ServeWebSocket upgrades the connection and sends a listener's events, each as
-// a text message, until the client leaves, the room or the hub ends or its time
-// is over, and closes the listener. Messages of the client become messages of
-// the room. What is wrong with the upgrade is answered.
+// ServeWebSocket upgrades the connection and sends each of a listener's events as a
+// text message, until the client leaves, the room ends, the hub is closed or s.Over is
+// closed. It then closes the listener. The client's messages are passed to s.Send. If
+// the upgrade fails, ServeWebSocket writes the error response.
 func ServeWebSocket(w http.ResponseWriter, r *http.Request, l *Listener, s Socket) {
 	defer l.Close()
-	taken := &corker{ResponseWriter: w}
-	conn, err := websocket.Accept(taken, r, &websocket.AcceptOptions{
+	hijacker := &corkHijacker{ResponseWriter: w}
+	conn, err := websocket.Accept(hijacker, r, &websocket.AcceptOptions{
 		Subprotocols: []string{Subprotocol},
-		// Tokens say who may listen. Browsers send none by themselves, so a foreign
-		// page can do no more than any other program.
+		// Skip the origin check. Access requires a token, which browsers do not attach
+		// automatically, so a cross-origin page can do no more than any other client.
 		InsecureSkipVerify: true,
 	})
 	if err != nil {
@@ -91,13 +91,13 @@ func ServeWebSocket(w http.ResponseWriter, r *http.Request, l *Listener, s Socke
 	}
 	conn.SetReadLimit(maxCommand)
 	ctx, cancel := context.WithCancel(r.Context())
-	l.onCut(cancel)
-	c := &socket{Socket: s, conn: conn, wire: taken.conn, replies: make(chan []byte, replyCapacity), cancel: cancel}
+	l.setAbort(cancel)
+	c := &socket{Socket: s, conn: conn, wire: hijacker.conn, replies: make(chan []byte, replyCapacity), cancel: cancel}
 	defer c.running.Wait()
 	defer cancel()
 	c.running.Go(func() { c.read(ctx) })
 	p := pump{
-		listener: l, gone: ctx.Done(), over: s.Over, replies: c.replies,
+		listener: l, gone: ctx.Done(), expired: s.Over, replies: c.replies,
 		send: func(frames []*frame) bool {
 			texts := make([][]byte, len(frames))
 			for i, f := range frames {
@@ -105,33 +105,33 @@ func ServeWebSocket(w http.ResponseWriter, r *http.Request, l *Listener, s Socke
 			}
 			return c.write(ctx, texts...)
 		},
-		reply: func(text []byte) bool { return c.write(ctx, text) },
-		alive: func() bool { c.ping(ctx); return true },
+		reply:     func(text []byte) bool { return c.write(ctx, text) },
+		keepalive: func() bool { c.ping(ctx); return true },
 	}
 	c.end(p.run())
 }
 
-// socket is one WebSocket.
+// socket is the server side of one WebSocket connection.
 type socket struct {
 	Socket
 	conn    *websocket.Conn
-	wire    *corked // below conn
+	wire    *corkConn // the connection underlying conn
 	replies chan []byte
 	cancel  context.CancelFunc
 	running sync.WaitGroup
-	pinging sync.Mutex // held while a ping is under way
+	pinging sync.Mutex // held while a ping is outstanding
 }
 
-// write sends texts, all of them within the time that a reader may take, and in
-// one write to the connection.
+// write sends texts within writeTimeout, batching them into as few writes as possible.
+// It reports whether it succeeded.
 func (c *socket) write(ctx context.Context, texts ...[]byte) bool {
-	ctx, cancel := context.WithTimeout(ctx, writeMax)
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	if len(texts) == 1 {
 		return c.conn.Write(ctx, websocket.MessageText, texts[0]) == nil
 	}
-	late := context.AfterFunc(ctx, func() { _ = c.wire.Close() }) // the WebSocket would wait for nothing
-	defer late()
+	stop := context.AfterFunc(ctx, func() { _ = c.wire.Close() }) // uncork does not observe ctx
+	defer stop()
 	c.wire.cork()
 	failed := slices.ContainsFunc(texts, func(text []byte) bool {
 		return c.conn.Write(ctx, websocket.MessageText, text) != nil
@@ -139,14 +139,14 @@ func (c *socket) write(ctx context.Context, texts ...[]byte) bool {
 	return c.wire.uncork() == nil && !failed
 }
 
-// ping finds out whether the client is still there, without anybody waiting.
+// ping checks in the background whether the client is still connected.
 func (c *socket) ping(ctx context.Context) {
 	if !c.pinging.TryLock() {
 		return
 	}
 	c.running.Go(func() {
 		defer c.pinging.Unlock()
-		ctx, cancel := context.WithTimeout(ctx, writeMax)
+		ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 		defer cancel()
 		if c.conn.Ping(ctx) != nil {
 			c.cancel()
@@ -154,58 +154,58 @@ func (c *socket) ping(ctx context.Context) {
 	})
 }
 
-// end says why the WebSocket ends.
-func (c *socket) end(why ending) {
-	switch why {
+// end closes the WebSocket with the status for reason.
+func (c *socket) end(reason endReason) {
+	switch reason {
 	case endRoom:
 		c.close(websocket.StatusNormalClosure, "room ended")
-	case endOver:
+	case endExpired:
 		c.close(websocket.StatusPolicyViolation, "token ended")
 	case endClosed:
 		c.close(websocket.StatusGoingAway, "node stopping")
 	case endMoved:
 		c.close(websocket.StatusServiceRestart, "room moved: come back")
 	case endLost:
-		_ = c.conn.CloseNow() // nobody is there
+		_ = c.conn.CloseNow() // the client is gone
 	}
 }
 
 func (c *socket) close(code websocket.StatusCode, reason string) {
-	late := time.AfterFunc(closeMax, func() {
+	timer := time.AfterFunc(closeTimeout, func() {
 		c.cancel()
-		_ = c.wire.Close() // the WebSocket waits for an answer also when nobody reads any more
+		_ = c.wire.Close() // Close would otherwise keep waiting for the client's close frame
 	})
-	defer late.Stop()
+	defer timer.Stop()
 	_ = c.conn.Close(code, reason) // the client may be gone
 }
 
-// read does what the client says, until it leaves.
+// read handles the client's commands until it disconnects.
 func (c *socket) read(ctx context.Context) {
 	defer c.cancel()
-	allowed := bucket{commandBurst, time.Now()}
+	limiter := bucket{commandBurst, time.Now()}
 	for {
 		kind, text, err := c.conn.Read(ctx)
 		if err != nil {
 			return
 		}
-		if !allowed.take(commandRate, commandBurst, time.Now()) {
+		if !limiter.take(commandRate, commandBurst, time.Now()) {
 			c.close(websocket.StatusPolicyViolation, "too many messages")
 			return
 		}
-		answer, err := json.Marshal(c.obey(kind, text))
-		if err != nil { // texts, a number and a problem can be written
+		response, err := json.Marshal(c.handleCommand(kind, text))
+		if err != nil { // a reply can always be encoded
 			return
 		}
 		select {
-		case c.replies <- answer:
+		case c.replies <- response:
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// obey does one command.
-func (c *socket) obey(kind websocket.MessageType, text []byte) reply {
+// handleCommand executes one command and returns its reply.
+func (c *socket) handleCommand(kind websocket.MessageType, text []byte) reply {
 	cmd, err := parseCommand(kind, text)
 	switch {
 	case err != nil:

@@ -21,14 +21,14 @@ import (
 // clock of a bubble.
 func scripted(t *testing.T, cfg Config, do func(job) outcome) (e *endpoint, tries func() []time.Duration, buried func() []uint64) {
 	t.Helper()
-	began := time.Now()
+	start := time.Now()
 	var mu sync.Mutex
 	var at []time.Duration
 	var dead []uint64
 	e = newEndpoint("http://example.com", &cfg)
 	e.do = func(_ context.Context, _ *endpoint, j job) outcome {
 		mu.Lock()
-		at = append(at, time.Since(began))
+		at = append(at, time.Since(start))
 		mu.Unlock()
 		return do(j)
 	}
@@ -38,7 +38,7 @@ func scripted(t *testing.T, cfg Config, do func(job) outcome) (e *endpoint, trie
 		e.run(ctx, func(_ *endpoint, k key, o outcome, _ int) {
 			mu.Lock()
 			defer mu.Unlock()
-			if o.verdict != delivered {
+			if o.kind != delivered {
 				dead = append(dead, k.seq)
 			}
 		})
@@ -66,9 +66,9 @@ func TestBackOffOfAReceiverThatIsAway(t *testing.T) {
 		var back atomic.Bool
 		e, tries, buried := scripted(t, cfg, func(job) outcome {
 			if back.Load() {
-				return outcome{verdict: delivered}
+				return outcome{kind: delivered}
 			}
-			return outcome{verdict: away, class: classUnreachable}
+			return outcome{kind: unavailable, class: classUnreachable}
 		})
 		e.add([]key{{1, "a"}}, time.Now())
 		time.Sleep(3 * time.Hour)
@@ -93,11 +93,11 @@ func TestBackOffOfAReceiverThatIsAway(t *testing.T) {
 		}
 		// All is forgotten: the next failure begins at the first wait again.
 		back.Store(false)
-		began := len(tries())
+		start := len(tries())
 		e.add([]key{{4, "a"}}, time.Now())
 		time.Sleep(cfg.MinWait * 2)
 		synctest.Wait()
-		if at := tries()[began:]; len(at) < 2 || at[1]-at[0] > cfg.MinWait {
+		if at := tries()[start:]; len(at) < 2 || at[1]-at[0] > cfg.MinWait {
 			t.Errorf("after a success the tries were at %v", at)
 		}
 	})
@@ -108,9 +108,9 @@ func TestBackOffOfARefusedEvent(t *testing.T) {
 		cfg := DefaultConfig()
 		e, tries, buried := scripted(t, cfg, func(j job) outcome {
 			if j.key.room == "ill" && j.key.seq == 1 {
-				return outcome{verdict: refused, class: classServer}
+				return outcome{kind: rejected, class: classServer}
 			}
-			return outcome{verdict: delivered}
+			return outcome{kind: delivered}
 		})
 		e.add([]key{{1, "ill"}}, time.Now())
 		time.Sleep(10 * time.Second)
@@ -140,10 +140,10 @@ func TestSpecialEvent(t *testing.T) {
 		e, _, _ := scripted(t, cfg, func(j job) outcome {
 			if j.key.room == "slow" {
 				time.Sleep(cfg.Timeout)
-				return outcome{verdict: away, class: classTimeout}
+				return outcome{kind: unavailable, class: classTimeout}
 			}
 			time.Sleep(time.Second)
-			return outcome{verdict: delivered}
+			return outcome{kind: delivered}
 		})
 		var keys []key
 		for n := range uint64(100) {
@@ -162,7 +162,7 @@ func TestSpecialEvent(t *testing.T) {
 func TestReceiversWish(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e, tries, _ := scripted(t, DefaultConfig(), func(job) outcome {
-			return outcome{verdict: refused, class: classServer, wait: 5 * time.Minute}
+			return outcome{kind: rejected, class: classServer, wait: 5 * time.Minute}
 		})
 		e.add([]key{{1, "a"}}, time.Now())
 		time.Sleep(9 * time.Minute)
@@ -198,7 +198,7 @@ func TestQueueModel(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		e := newEndpoint("http://example.com", &cfg)
 		model := map[string][]uint64{} // what waits, in order
-		flying := map[string]job{}
+		inFlight := map[string]job{}
 		now, seq := time.Now(), uint64(0)
 		for range 300 {
 			now = now.Add(time.Duration(random.IntN(2000)) * time.Millisecond)
@@ -212,7 +212,7 @@ func TestQueueModel(t *testing.T) {
 				if waits := model[room]; len(waits) > 0 {
 					k := key{waits[random.IntN(len(waits))], room}
 					e.drop([]key{k})
-					if flying[room].key != k {
+					if inFlight[room].key != k {
 						model[room] = slices.DeleteFunc(waits, func(s uint64) bool { return s == k.seq })
 					}
 				}
@@ -224,26 +224,26 @@ func TestQueueModel(t *testing.T) {
 					}
 					continue
 				}
-				if _, twice := flying[j.key.room]; twice || len(flying) >= cfg.Workers || model[j.key.room][0] != j.key.seq {
-					t.Fatalf("seed %d: %v goes out, waiting are %v, in flight %v", seed, j.key, model[j.key.room], flying)
+				if _, twice := inFlight[j.key.room]; twice || len(inFlight) >= cfg.Workers || model[j.key.room][0] != j.key.seq {
+					t.Fatalf("seed %d: %v goes out, waiting are %v, in flight %v", seed, j.key, model[j.key.room], inFlight)
 				}
-				flying[j.key.room] = j
+				inFlight[j.key.room] = j
 			case 4:
-				j, is := flying[room]
+				j, is := inFlight[room]
 				if !is {
 					continue
 				}
-				delete(flying, room)
-				if over, _ := e.finish(j, outcome{verdict: verdict(random.IntN(4))}, now); over {
+				delete(inFlight, room)
+				if over, _ := e.finish(j, outcome{kind: outcomeKind(random.IntN(4))}, now); over {
 					model[room] = slices.DeleteFunc(model[room], func(s uint64) bool { return s == j.key.seq })
 				}
 			}
-			checkModel(t, seed, e, model, len(flying))
+			checkModel(t, seed, e, model, len(inFlight))
 		}
 	}
 }
 
-func checkModel(t *testing.T, seed uint64, e *endpoint, model map[string][]uint64, flying int) {
+func checkModel(t *testing.T, seed uint64, e *endpoint, model map[string][]uint64, inFlight int) {
 	t.Helper()
 	waiting := 0
 	for room, want := range model {
@@ -256,8 +256,8 @@ func checkModel(t *testing.T, seed uint64, e *endpoint, model map[string][]uint6
 			t.Fatalf("seed %d: %s has %v, want %v", seed, room, got, want)
 		}
 	}
-	if len(e.idle)+flying != waiting || e.flying != flying {
-		t.Fatalf("seed %d: %d idle and %d flying of %d rooms", seed, len(e.idle), e.flying, waiting)
+	if len(e.idle)+inFlight != waiting || e.inFlight != inFlight {
+		t.Fatalf("seed %d: %d idle and %d flying of %d rooms", seed, len(e.idle), e.inFlight, waiting)
 	}
 }
 
@@ -314,7 +314,7 @@ func FuzzSecrets(f *testing.F) {
 // TestClip: what receivers and resolvers say is shown within bounds.
 func TestClip(t *testing.T) {
 	for _, text := range []string{"", "plain", "two\nlines \x00\xff", strings.Repeat("ü", 500)} {
-		got := clip(text)
+		got := sanitize(text)
 		if len(got) > maxFailure || strings.ContainsAny(got, "\n\x00") || strings.ToValidUTF8(got, "?") != got {
 			t.Errorf("%q became %q", text, got)
 		}

@@ -14,41 +14,43 @@ import (
 // Config configures an Outbox. [DefaultConfig] sets everything that has a
 // default.
 type Config struct {
-	Path    string        // of the file
-	URLs    []string      // the endpoints: operators name them, never clients
-	Types   []events.Type // only these are sent; none: all
-	Secrets []Secret      // sign for the endpoints that are not in EndpointSecrets
+	Path    string        // of the outbox file
+	URLs    []string      // the endpoints; they come from the operator, never from clients
+	Types   []events.Type // event types to send; empty means all
+	Secrets []Secret      // for the endpoints that are not in EndpointSecrets
 	Log     *slog.Logger
 
-	// EndpointSecrets, by URL, keep one receiver from signing for another.
+	// EndpointSecrets holds separate secrets by URL, so that one receiver cannot forge
+	// requests to another.
 	EndpointSecrets map[string][]Secret
 
-	Timeout time.Duration // of one request, answer and all
-	// MinWait and MaxWait bound the time between tries: it doubles from one to
-	// the other, and is drawn from its upper half.
+	Timeout time.Duration // of one request, including its response
+	// MinWait and MaxWait limit the retry delay, which doubles from MinWait up to
+	// MaxWait. The actual wait is a random value between half of the delay and all of
+	// it.
 	MinWait, MaxWait time.Duration
-	// GoneWait is how long an endpoint that answered 410 is left alone.
+	// GoneWait is how long to pause an endpoint after a 410 response.
 	GoneWait time.Duration
-	// Tries is how often an event may be refused, by an endpoint that answers
-	// otherwise, before it is a dead letter.
+	// Tries is how often an available endpoint may reject an event before it becomes a
+	// dead letter.
 	Tries int
-	// MaxAge is how long an event is tried at all.
+	// MaxAge is how long an event may stay pending before it becomes a dead letter.
 	MaxAge  time.Duration
 	Workers int // requests in flight to one endpoint
 
-	MaxQueue   int   // bytes of events that wait in memory for the disk
-	MaxPending int   // events that wait on disk for one endpoint
-	MaxBytes   int64 // bytes of them
-	MaxDead    int   // dead letters kept of one endpoint
-	DeadBytes  int64 // bytes of them
+	MaxQueue   int   // bytes of events in memory that wait to be written
+	MaxPending int   // pending events on disk, per endpoint
+	MaxBytes   int64 // bytes of those events
+	MaxDead    int   // dead letters per endpoint
+	DeadBytes  int64 // bytes of those dead letters
 	DeadAge    time.Duration
 
-	Gather  time.Duration // how long the writer waits for more before it writes
-	Recover time.Duration // how long it waits after the disk refused
-	Sweep   time.Duration // how often it looks for what grew too old
+	Gather  time.Duration // how long the writer collects events before a commit
+	Recover time.Duration // delay before a failed commit is retried
+	Sweep   time.Duration // interval between checks for expired events
 }
 
-// DefaultConfig has the defaults.
+// DefaultConfig returns a Config with the default limits and timeouts.
 func DefaultConfig() Config {
 	return Config{
 		Timeout: 15 * time.Second, MinWait: time.Second, MaxWait: 10 * time.Minute, GoneWait: time.Hour,
@@ -59,7 +61,7 @@ func DefaultConfig() Config {
 	}
 }
 
-// Validate tells what cannot work.
+// Validate reports all errors in the configuration.
 func (c *Config) Validate() error {
 	var errs []error
 	for i, text := range c.URLs {
@@ -67,7 +69,7 @@ func (c *Config) Validate() error {
 			errs = append(errs, err)
 		}
 		if slices.Contains(c.URLs[:i], text) {
-			errs = append(errs, fmt.Errorf("%s is there twice", shown(text)))
+			errs = append(errs, fmt.Errorf("%s is there twice", redactURL(text)))
 		}
 	}
 	if len(c.URLs) > maxEndpoints {
@@ -92,21 +94,21 @@ func (c *Config) Validate() error {
 
 const maxEndpoints = 16
 
-// CheckURL tells whether a URL can be an endpoint. Errors do not repeat its
-// query, in which secrets may stand.
+// CheckURL returns an error if a URL is not a valid endpoint. The error omits the
+// query, which may contain secrets.
 func CheckURL(text string) error {
 	u, err := url.Parse(text)
 	switch {
 	case err != nil, u.Scheme != "http" && u.Scheme != "https", u.Hostname() == "":
-		return fmt.Errorf("%s is not an http or https URL", shown(text))
+		return fmt.Errorf("%s is not an http or https URL", redactURL(text))
 	case u.User != nil || u.Fragment != "":
-		return fmt.Errorf("%s: a user and a fragment do not belong into it", shown(text))
+		return fmt.Errorf("%s: a user and a fragment do not belong into it", redactURL(text))
 	default:
 		return nil
 	}
 }
 
-// KnownTypes are the types that may be chosen.
+// KnownTypes returns the event types that Config.Types may contain.
 func KnownTypes() []events.Type {
 	return []events.Type{
 		events.SessionJoined, events.SessionLeft, events.PublicationStarted, events.PublicationStopped, events.PublicationMuted,
@@ -115,8 +117,9 @@ func KnownTypes() []events.Type {
 	}
 }
 
-// shown is a URL as errors and lists have it: without user, query and fragment.
-func shown(text string) string {
+// redactURL removes the user, query and fragment from a URL, for errors and status
+// output.
+func redactURL(text string) string {
 	u, err := url.Parse(text)
 	if err != nil {
 		return "the URL"

@@ -13,22 +13,22 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// ErrNotFound says that there is no such dead letter, or no such endpoint for it.
+// ErrNotFound means that a dead letter or its endpoint does not exist.
 var ErrNotFound = errors.New("webhook: no such dead letter")
 
-const maxPage = 4 << 20 // bytes of dead letters in one answer
+const maxPage = 4 << 20 // bytes of dead letters in one page
 
-// DeadLetter is an event that was given up.
+// DeadLetter is an event whose delivery was abandoned.
 type DeadLetter struct {
-	ID        string // of the letter; sorts as Dead lists them
+	ID        string // of the dead letter; sorts in the order of Dead
 	MessageID string // the webhook-id
 	Endpoint  string // id
 	Room      string
 	Event     json.RawMessage
 	Died      time.Time
 	Reason    string // refused, expired or overflow
-	Failure   string // of the last try, when it was refused
-	Tries     int    // as Failure
+	Failure   string // of the last attempt, if Reason is refused
+	Tries     int    // number of attempts, if Reason is refused
 }
 
 func letterID(endpoint string, seq uint64) string { return fmt.Sprintf("%s-%016x", endpoint, seq) }
@@ -43,11 +43,11 @@ func parseLetter(id string) (endpoint string, seq uint64, err error) {
 	return "", 0, ErrNotFound
 }
 
-// Dead lists dead letters whose ids come after one, at most limit of them and
-// no more than a few megabytes. More says that others follow.
+// Dead returns up to limit dead letters, and at most a few megabytes, whose IDs follow
+// after. more reports whether others follow.
 func (o *Outbox) Dead(after string, limit int) (letters []DeadLetter, more bool, err error) {
 	size := 0
-	err = guarded(func() error {
+	err = recoverFault(func() error {
 		return o.store.db.View(func(tx *bbolt.Tx) error {
 			return tx.ForEach(func(name []byte, b *bbolt.Bucket) error {
 				endpoint := string(name)
@@ -61,11 +61,11 @@ func (o *Outbox) Dead(after string, limit int) (letters []DeadLetter, more bool,
 						return nil
 					}
 					size += len(v)
-					letter, whole, err := o.letter(endpoint, k, v)
+					letter, valid, err := o.letter(endpoint, k, v)
 					if err != nil {
 						return err
 					}
-					if whole && letter.ID > after {
+					if valid && letter.ID > after {
 						letters = append(letters, letter)
 					}
 				}
@@ -79,7 +79,7 @@ func (o *Outbox) Dead(after string, limit int) (letters []DeadLetter, more bool,
 	return letters, more, nil
 }
 
-// firstAfter is where in an endpoint's letters to begin.
+// firstAfter returns the key at which to start listing an endpoint's dead letters.
 func firstAfter(endpoint, after string) []byte {
 	if of, seq, err := parseLetter(after); err == nil && of == endpoint {
 		return binary.BigEndian.AppendUint64(nil, seq)
@@ -87,20 +87,20 @@ func firstAfter(endpoint, after string) []byte {
 	return nil
 }
 
-func (o *Outbox) letter(endpoint string, k, v []byte) (letter DeadLetter, whole bool, err error) {
-	at, err := keyOf(k)
+func (o *Outbox) letter(endpoint string, k, v []byte) (letter DeadLetter, valid bool, err error) {
+	at, err := parseKey(k)
 	if err != nil {
 		return DeadLetter{}, false, err
 	}
-	r, whole := read(v)
+	r, valid := decodeRecord(v)
 	return DeadLetter{
 		ID: letterID(endpoint, at.seq), MessageID: o.store.messageID(at.seq, r), Endpoint: endpoint, Room: at.room,
 		Event: r.Body, Died: time.UnixMilli(r.Died), Reason: r.Reason, Failure: r.Failure, Tries: r.Tries,
-	}, whole, nil
+	}, valid, nil
 }
 
-// Replay makes a dead letter an event that waits, as if it had come now. It is
-// sent under its old id, before everything of its room that came after it.
+// Replay makes a dead letter pending again, with its age reset. It is sent with its
+// original ID, before any later pending events of its room.
 func (o *Outbox) Replay(id string) error {
 	endpoint, seq, err := parseLetter(id)
 	e := o.endpoint(endpoint)
@@ -114,12 +114,13 @@ func (o *Outbox) Replay(id string) error {
 	return err
 }
 
-// ReplayAll replays every dead letter of the endpoints that are configured.
+// ReplayAll replays every dead letter of the configured endpoints and returns their
+// number.
 func (o *Outbox) ReplayAll() (int, error) {
 	n := 0
 	for _, e := range o.endpoints {
 		for from := uint64(0); ; {
-			// In parts, so that new events get to the disk in between.
+			// Use several transactions, so that new events can be written in between.
 			keys, err := o.replay(e, from, math.MaxUint64, maxBatch)
 			if err != nil {
 				return n, err
@@ -143,19 +144,20 @@ func (o *Outbox) endpoint(id string) *endpoint {
 	return nil
 }
 
-// replay moves dead letters of some numbers back to the pending events.
+// replay makes up to limit dead letters with sequence numbers in [from, to] pending
+// again.
 func (o *Outbox) replay(e *endpoint, from, to uint64, limit int) (keys []key, err error) {
 	now := time.Now()
-	o.store.writing.Lock()
-	defer o.store.writing.Unlock()
-	err = o.store.updateLocked(func(c *change) error {
+	o.store.writeMu.Lock()
+	defer o.store.writeMu.Unlock()
+	err = o.store.updateLocked(func(c *txn) error {
 		b, err := c.bucket(e.id, bucketDead)
 		if err != nil {
 			return err
 		}
 		cursor := b.Cursor()
 		for name, _ := cursor.Seek(binary.BigEndian.AppendUint64(nil, from)); name != nil && len(keys) < limit; name, _ = cursor.Next() {
-			k, err := keyOf(name)
+			k, err := parseKey(name)
 			if err != nil {
 				return err
 			}
@@ -165,9 +167,9 @@ func (o *Outbox) replay(e *endpoint, from, to uint64, limit int) (keys []key, er
 			keys = append(keys, k)
 		}
 		for _, k := range keys {
-			r, err := c.exhume(e.id, k)
+			r, err := c.removeDead(e.id, k)
 			if err == nil {
-				err = c.put(e.id, k, &record{ID: r.ID, Since: now.UnixMilli(), Again: true, Body: r.Body})
+				err = c.put(e.id, k, &record{ID: r.ID, Since: now.UnixMilli(), Replayed: true, Body: r.Body})
 			}
 			if err != nil {
 				return err

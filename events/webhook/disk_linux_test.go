@@ -50,9 +50,9 @@ func TestDiskFull(t *testing.T) {
 				return true
 			}
 			n++
-			began := time.Now()
+			start := time.Now()
 			o.Put(event("a", n))
-			if took := time.Since(began); took > testwait.Limit(time.Second) {
+			if took := time.Since(start); took > testwait.Limit(time.Second) {
 				t.Fatalf("Put took %v", took)
 			}
 		}
@@ -106,11 +106,11 @@ func TestStopWithAFullDisk(t *testing.T) {
 	for n := 1; o.Stats().FailedWrites == 0; n++ {
 		o.Put(event("a", n))
 	}
-	began := time.Now()
+	start := time.Now()
 	if err := o.Close(); err != nil {
 		t.Error(err)
 	}
-	if took := time.Since(began); took > testwait.Limit(5*time.Second) {
+	if took := time.Since(start); took > testwait.Limit(5*time.Second) {
 		t.Errorf("the stop took %v", took)
 	}
 	if o.Stats().Lost == 0 {

@@ -1,20 +1,19 @@
-// Package webhook tells other programs what happens in rooms: every event is
-// posted to every endpoint that the operator named, signed by the scheme of
-// Standard Webhooks (https://www.standardwebhooks.com).
+// Package webhook posts room events to the endpoints that the operator has configured,
+// signed according to Standard Webhooks (https://www.standardwebhooks.com).
 //
-// An [Outbox] owns a file in which each event waits, once for each endpoint,
-// until that endpoint took it. Nothing is sent that is not on disk, so a crash
-// loses what came in the last moment before it and nothing else; what was sent
-// in that moment is sent again, under the same id.
+// An [Outbox] owns a file that holds each event, once per endpoint, until that endpoint
+// has accepted it. Events are written to disk before they are sent. A crash therefore
+// loses only the events of the last moment, and events delivered in that moment are
+// sent again with the same ID.
 //
-// Events of one room reach an endpoint in order, one at a time; rooms do not
-// wait for each other. An event that an endpoint keeps refusing, or that grew
-// too old, becomes a dead letter: it is kept for the operator, and its room
-// goes on without it.
+// The events of a room reach an endpoint in order, one at a time, and rooms do not
+// block each other. An event that an endpoint keeps rejecting, or that is too old,
+// becomes a dead letter: it is kept for the operator, and its room continues without
+// it.
 //
-// Goroutines: one writer that alone changes the file (beside Replay), and for
-// each endpoint one that hands out work and a fixed number that do it. Locks,
-// in this order: store.writing, endpoint.mu, store.mu; Outbox.mu is held with
-// no other. None is held over network or disk, but writing, which is there for
-// that.
+// One writer goroutine modifies the file, apart from replays and handovers. Each
+// endpoint has a dispatcher goroutine and a fixed number of workers.
+//
+// The lock order is store.writeMu, endpoint.mu, store.mu. No other lock is acquired
+// while Outbox.mu is held. Only store.writeMu is held during I/O.
 package webhook

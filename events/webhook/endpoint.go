@@ -9,43 +9,43 @@ import (
 	"time"
 )
 
-// endpoint is one receiver and what waits for it.
+// endpoint is one receiver and its pending events.
 //
-// There are two kinds of failure. When the receiver is away - it cannot be
-// reached, does not answer in time, or says that it is busy - nothing is sent
-// for a while, and then one request tries. When it refuses an event, the room
-// of that event waits and all others go on.
+// There are two kinds of failure. If the receiver is unavailable (it is unreachable,
+// times out or reports that it is busy), all delivery pauses for a while and then a
+// single request probes it. If the receiver rejects an event, only that event's room
+// waits.
 type endpoint struct {
-	id  string // in the file: of the URL
+	id  string // hash of the URL; names the endpoint in the file
 	url string
 	cfg *Config
 	do  func(context.Context, *endpoint, job) outcome
-	// wake has room for one: a worker's result or a new event.
+	// wake has capacity 1 and signals a worker's result or a new event.
 	wake chan struct{}
 
-	mu       sync.Mutex // guards what follows
-	rooms    map[string]*queue
-	idle     waiting   // rooms with events of which none is in flight
-	flying   int       // requests
-	failures int       // in a row, of a receiver that is away
-	awayAt   time.Time // when the last of them was counted
-	paused   time.Time // until when nothing is sent
-	last     time.Time // of the last success
-	lastErr  string
-	failedAt time.Time
-	sent     uint64
-	failed   map[string]uint64 // by class
+	mu            sync.Mutex // guards the fields below
+	rooms         map[string]*roomQueue
+	idle          roomHeap  // rooms that have events but none in flight
+	inFlight      int       // number of requests
+	failures      int       // consecutive failures of an unavailable receiver
+	unavailableAt time.Time // when the last of those failures was counted
+	pausedUntil   time.Time // nothing is sent before this time
+	lastSuccess   time.Time
+	lastErr       string
+	failedAt      time.Time
+	sent          uint64
+	failed        map[string]uint64 // by class
 }
 
-// queue is what waits of one room.
-type queue struct {
-	room   string
-	seqs   []uint64 // ascending; the first is next
-	due    time.Time
-	index  int    // in endpoint.idle; -1: in flight
-	flying uint64 // of the event in flight
-	failed uint64 // of the event that tries is about
-	tries  int
+// roomQueue holds the pending events of one room.
+type roomQueue struct {
+	room     string
+	seqs     []uint64 // ascending; the first is next
+	due      time.Time
+	index    int    // in endpoint.idle; -1 while an event is in flight
+	inFlight uint64 // sequence number of the event in flight, or 0
+	failed   uint64 // sequence number of the event whose attempts tries counts
+	tries    int
 }
 
 // job is one event to send.
@@ -54,45 +54,45 @@ type job struct {
 	started time.Time
 }
 
-// verdict is what became of a try.
-type verdict int
+// outcomeKind classifies a delivery attempt.
+type outcomeKind int
 
 const (
-	delivered verdict = iota
-	gone              // not in the outbox any more
-	refused           // the receiver does not want this one
-	away              // the receiver wants nothing now
+	delivered   outcomeKind = iota
+	missing                 // the event is no longer in the outbox
+	rejected                // the receiver rejected this event
+	unavailable             // the receiver accepts no events at the moment
 )
 
-// outcome is a verdict with its circumstances.
+// outcome is the result of a delivery attempt.
 type outcome struct {
-	verdict verdict
+	kind    outcomeKind
 	class   string        // of the failure
-	failure string        // in words
-	wait    time.Duration // asked for by the receiver; 0: ours
+	failure string        // description of the failure
+	wait    time.Duration // delay requested by the receiver; 0 means the normal backoff
 }
 
 func newEndpoint(url string, cfg *Config) *endpoint {
 	return &endpoint{
 		id: endpointID(url), url: url, cfg: cfg, wake: make(chan struct{}, 1),
-		rooms: map[string]*queue{}, failed: map[string]uint64{},
+		rooms: map[string]*roomQueue{}, failed: map[string]uint64{},
 	}
 }
 
-// run sends until ctx ends. Done is told of each event that is over, with the
-// number of tries of a dead letter.
+// run delivers events until ctx is done. It calls done for each event that is no longer
+// pending, with the number of attempts if it is a dead letter.
 func (e *endpoint) run(ctx context.Context, done func(*endpoint, key, outcome, int)) {
 	var workers sync.WaitGroup
 	jobs := make(chan job)
 	for range e.cfg.Workers {
 		workers.Go(func() {
 			for j := range jobs {
-				if o := e.do(ctx, e, j); ctx.Err() == nil || o.verdict == delivered {
-					if over, tries := e.finish(j, o, time.Now()); over {
+				if o := e.do(ctx, e, j); ctx.Err() == nil || o.kind == delivered {
+					if final, tries := e.finish(j, o, time.Now()); final {
 						done(e, j.key, o, tries)
 					}
 				}
-				e.stir()
+				e.signal()
 			}
 		})
 	}
@@ -103,7 +103,7 @@ func (e *endpoint) run(ctx context.Context, done func(*endpoint, key, outcome, i
 	for ctx.Err() == nil {
 		j, wait, ok := e.next(time.Now())
 		if ok {
-			jobs <- j // next counts: a worker is free
+			jobs <- j // next has checked that a worker is free
 			continue
 		}
 		timer.Reset(wait)
@@ -115,94 +115,96 @@ func (e *endpoint) run(ctx context.Context, done func(*endpoint, key, outcome, i
 	}
 }
 
-func (e *endpoint) stir() {
+func (e *endpoint) signal() {
 	select {
 	case e.wake <- struct{}{}:
-	default: // it will look anyway
+	default: // a signal is already pending
 	}
 }
 
-// next takes the event that is to be sent now, or says when to look again.
+// next returns the event to send now or, if ok is false, how long to wait.
 func (e *endpoint) next(now time.Time) (j job, wait time.Duration, ok bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	const long = time.Hour // something stirs before
+	const long = time.Hour // a signal will end the wait earlier
 	switch {
-	case len(e.idle) == 0, e.flying >= e.cfg.Workers:
+	case len(e.idle) == 0, e.inFlight >= e.cfg.Workers:
 		return j, long, false
-	case e.failures > 0 && e.flying > 0: // one tries for all
+	case e.failures > 0 && e.inFlight > 0: // one request probes an unavailable receiver
 		return j, long, false
-	case now.Before(e.paused):
-		return j, e.paused.Sub(now), false
+	case now.Before(e.pausedUntil):
+		return j, e.pausedUntil.Sub(now), false
 	case now.Before(e.idle[0].due):
 		return j, e.idle[0].due.Sub(now), false
 	}
-	q, _ := heap.Pop(&e.idle).(*queue)
-	q.flying = q.seqs[0]
-	e.flying++
-	return job{key{q.flying, q.room}, now}, 0, true
+	q, _ := heap.Pop(&e.idle).(*roomQueue)
+	q.inFlight = q.seqs[0]
+	e.inFlight++
+	return job{key{q.inFlight, q.room}, now}, 0, true
 }
 
-// finish judges a try. Over means that the event waits no more.
-func (e *endpoint) finish(j job, o outcome, now time.Time) (over bool, tries int) {
+// finish records the outcome of an attempt. final reports whether the event is no
+// longer pending.
+func (e *endpoint) finish(j job, o outcome, now time.Time) (final bool, tries int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.flying--
+	e.inFlight--
 	q := e.rooms[j.key.room]
 	if q.failed != j.key.seq {
 		q.failed, q.tries = j.key.seq, 0
 	}
-	if o.verdict == refused || o.verdict == away {
+	if o.kind == rejected || o.kind == unavailable {
 		e.failed[o.class]++
 		e.lastErr, e.failedAt = o.failure, now
 	}
-	// Who took another event meanwhile is not away: this event is special.
-	if o.verdict == away && e.last.After(j.started) {
-		o.verdict = refused
+	// A receiver that accepted another event meanwhile is available, so the failure is
+	// specific to this event.
+	if o.kind == unavailable && e.lastSuccess.After(j.started) {
+		o.kind = rejected
 	}
 	q.due = now
-	switch o.verdict {
+	switch o.kind {
 	case delivered:
 		e.sent++
-		e.last, e.failures, e.paused = now, 0, time.Time{}
-		over = true
-	case gone:
-		over = true
-	case refused:
+		e.lastSuccess, e.failures, e.pausedUntil = now, 0, time.Time{}
+		final = true
+	case missing:
+		final = true
+	case rejected:
 		q.tries++
 		tries = q.tries
-		if over = tries >= e.cfg.Tries; !over {
+		if final = tries >= e.cfg.Tries; !final {
 			q.due = now.Add(max(backoff(e.cfg, q.tries), o.wait))
 		}
-	case away:
-		if !j.started.Before(e.awayAt) { // others of the same moment count once
+	case unavailable:
+		if !j.started.Before(e.unavailableAt) { // concurrent failures count once
 			e.failures++
-			e.awayAt = now
+			e.unavailableAt = now
 		}
-		if until := now.Add(max(backoff(e.cfg, e.failures), o.wait)); until.After(e.paused) {
-			e.paused = until
+		if until := now.Add(max(backoff(e.cfg, e.failures), o.wait)); until.After(e.pausedUntil) {
+			e.pausedUntil = until
 		}
 	}
-	if over {
+	if final {
 		q.remove(j.key.seq)
 	}
-	q.flying = 0
+	q.inFlight = 0
 	if len(q.seqs) == 0 {
 		delete(e.rooms, q.room)
 	} else {
 		heap.Push(&e.idle, q)
 	}
-	return over, tries
+	return final, tries
 }
 
-// add takes events that are on disk now. Most are the last of their room; one
-// that was replayed may come before others.
+// add queues events that have been written to disk. They usually go to the end of their
+// room's queue, but a replayed event may precede others.
 func (e *endpoint) add(keys []key, now time.Time) {
 	e.mu.Lock()
 	for _, k := range keys {
 		q := e.rooms[k.room]
 		if q == nil {
-			q = &queue{room: k.room, due: now}
+			q = &roomQueue{room: k.room, due: now}
 			e.rooms[k.room] = q
 			heap.Push(&e.idle, q)
 		}
@@ -211,40 +213,40 @@ func (e *endpoint) add(keys []key, now time.Time) {
 		}
 	}
 	e.mu.Unlock()
-	e.stir()
+	e.signal()
 }
 
-// drop forgets events that are on disk no more. One in flight is over when its
-// request is.
+// drop removes events that are no longer pending on disk. An event in flight is removed
+// when its request ends.
 func (e *endpoint) drop(keys []key) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, k := range keys {
 		q := e.rooms[k.room]
-		if q == nil || q.flying == k.seq {
+		if q == nil || q.inFlight == k.seq {
 			continue
 		}
 		q.remove(k.seq)
-		if len(q.seqs) == 0 && q.flying == 0 {
+		if len(q.seqs) == 0 && q.inFlight == 0 {
 			heap.Remove(&e.idle, q.index)
 			delete(e.rooms, k.room)
 		}
 	}
 }
 
-// resume ends all waiting: somebody knows that the receiver is back.
+// resume cancels all retry delays, once the receiver is known to be available.
 func (e *endpoint) resume(now time.Time) {
 	e.mu.Lock()
-	e.failures, e.paused = 0, time.Time{}
+	e.failures, e.pausedUntil = 0, time.Time{}
 	for _, q := range e.idle {
 		q.due = now
 	}
 	heap.Init(&e.idle)
 	e.mu.Unlock()
-	e.stir()
+	e.signal()
 }
 
-func (q *queue) remove(seq uint64) {
+func (q *roomQueue) remove(seq uint64) {
 	switch at, found := slices.BinarySearch(q.seqs, seq); {
 	case !found:
 	case at == 0:
@@ -254,36 +256,37 @@ func (q *queue) remove(seq uint64) {
 	}
 }
 
-// backoff is how long to wait after so many failures in a row. It is drawn
-// from half of it to all, so that rooms and nodes come back apart.
+// backoff returns the delay after a number of consecutive failures. It is randomized
+// between half and all of the nominal delay, so that rooms and nodes do not retry
+// together.
 func backoff(cfg *Config, failures int) time.Duration {
 	wait := cfg.MaxWait
 	if shift := failures - 1; shift < 40 && cfg.MinWait < cfg.MaxWait>>shift {
 		wait = cfg.MinWait << shift
 	}
-	return wait - rand.N(wait/2+1) //nolint:gosec // not a secret
+	return wait - rand.N(wait/2+1) //nolint:gosec // jitter needs no secure randomness
 }
 
-// waiting is a heap of rooms, the one that is due first on top.
-type waiting []*queue
+// roomHeap is a min-heap of rooms by due time.
+type roomHeap []*roomQueue
 
-func (w waiting) Len() int           { return len(w) }
-func (w waiting) Less(i, j int) bool { return w[i].due.Before(w[j].due) }
-func (w waiting) Swap(i, j int) {
+func (w roomHeap) Len() int           { return len(w) }
+func (w roomHeap) Less(i, j int) bool { return w[i].due.Before(w[j].due) }
+func (w roomHeap) Swap(i, j int) {
 	w[i], w[j] = w[j], w[i]
 	w[i].index, w[j].index = i, j
 }
 
 // Push implements heap.Interface.
-func (w *waiting) Push(x any) {
-	if q, ok := x.(*queue); ok {
+func (w *roomHeap) Push(x any) {
+	if q, ok := x.(*roomQueue); ok {
 		q.index = len(*w)
 		*w = append(*w, q)
 	}
 }
 
 // Pop implements heap.Interface.
-func (w *waiting) Pop() any {
+func (w *roomHeap) Pop() any {
 	last := len(*w) - 1
 	q := (*w)[last]
 	(*w)[last] = nil

@@ -25,10 +25,10 @@ type transferEvent struct {
 	Record record `json:"record"`
 }
 
-// HandOver stops the outbox for good and passes its queued events and dead
-// letters to send, in batches for another outbox's Adopt. A batch is deleted once
-// send has succeeded. After an error, another call continues with what is left.
-// Close must still be called.
+// HandOver stops the outbox permanently and passes its queued events and dead letters
+// to send, in batches for another outbox's Adopt. A batch is deleted once send has
+// succeeded. After an error, another call continues with the remaining events. Close
+// must still be called.
 func (o *Outbox) HandOver(ctx context.Context, send func(context.Context, json.RawMessage) error) error {
 	o.stop()
 	var errs []error
@@ -57,17 +57,17 @@ func (o *Outbox) handOverBucket(ctx context.Context, endpoint string, part []byt
 		if err != nil {
 			return fmt.Errorf("webhook: hand over events: %w", err)
 		}
-		err = o.store.update(func(c *change) error {
+		err = o.store.update(func(c *txn) error {
 			for _, k := range keys { // each is in one of the two buckets
 				_, pendingErr := c.remove(endpoint, k)
-				_, deadErr := c.exhume(endpoint, k)
+				_, deadErr := c.removeDead(endpoint, k)
 				if err := errors.Join(pendingErr, deadErr); err != nil {
 					return err
 				}
 			}
 			return nil
 		})
-		if err != nil { // as on a full disk, where the rest most needs to be handed over
+		if err != nil { // continue: on a full disk the rest most needs to be handed over
 			o.log.Warn("handed-over webhook events cannot be deleted and may be delivered twice", "events", len(keys), "err", err)
 		}
 	}
@@ -82,12 +82,12 @@ func (s *store) nextTransfer(endpoint string, part []byte, next *[]byte) (t tran
 		cursor, size := b.Cursor(), 0
 		name, value := cursor.Seek(*next)
 		for ; name != nil && size < maxTransferBytes; name, value = cursor.Next() {
-			k, err := keyOf(name)
+			k, err := parseKey(name)
 			if err != nil {
 				return err
 			}
 			keys, size = append(keys, k), size+len(name)+len(value)
-			if r, whole := read(value); whole {
+			if r, valid := decodeRecord(value); valid {
 				r.ID = s.messageID(k.seq, r)
 				t.Events = append(t.Events, transferEvent{k.room, *r})
 			}
@@ -110,15 +110,15 @@ func (o *Outbox) Adopt(batch json.RawMessage) error {
 	if e == nil {
 		return fmt.Errorf("webhook: endpoint %q is not configured", t.Endpoint)
 	}
-	o.store.writing.Lock()
-	defer o.store.writing.Unlock()
+	o.store.writeMu.Lock()
+	defer o.store.writeMu.Unlock()
 	if o.isStopped() {
 		return errors.New("webhook: the outbox has stopped")
 	}
 	var queued []key
-	err := o.store.updateLocked(func(c *change) error {
+	err := o.store.updateLocked(func(c *txn) error {
 		for _, event := range t.Events {
-			seq, err := c.number()
+			seq, err := c.nextSeq()
 			if err != nil {
 				return err
 			}
@@ -130,7 +130,7 @@ func (o *Outbox) Adopt(batch json.RawMessage) error {
 				return err
 			}
 		}
-		if n := c.tallies[e.id]; n.pendingExceeds(&o.cfg) || n.deadExceeds(&o.cfg) {
+		if n := c.usages[e.id]; n.pendingExceeds(&o.cfg) || n.deadExceeds(&o.cfg) {
 			return fmt.Errorf("no space for %d more events", len(t.Events))
 		}
 		return nil

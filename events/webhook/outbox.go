@@ -17,49 +17,49 @@ import (
 )
 
 const (
-	logEvery   = time.Minute
-	eventExtra = 200 // bytes that an event takes beside its data, about
+	logInterval   = time.Minute
+	eventOverhead = 200 // approximate bytes that an event uses besides its data
 )
 
-// Outbox is all endpoints and what waits for them.
+// Outbox stores events durably and delivers them to the endpoints.
 type Outbox struct {
-	cfg       Config
-	log       *slog.Logger
-	store     *store
-	client    *http.Client
-	endpoints []*endpoint // in the order of Config
-	secrets   atomic.Pointer[[]Secret]
-	own       atomic.Pointer[map[string][]Secret] // Config.EndpointSecrets
+	cfg             Config
+	log             *slog.Logger
+	store           *store
+	client          *http.Client
+	endpoints       []*endpoint // in the order of Config
+	secrets         atomic.Pointer[[]Secret]
+	endpointSecrets atomic.Pointer[map[string][]Secret] // Config.EndpointSecrets
 
-	wake    chan struct{} // room for one: the writer has work
-	sending context.CancelFunc
-	writing context.CancelFunc
-	senders sync.WaitGroup
-	writer  sync.WaitGroup
-	closing atomic.Bool // Close was called
+	wake          chan struct{} // capacity 1; wakes the writer
+	cancelSenders context.CancelFunc
+	cancelWriter  context.CancelFunc
+	senders       sync.WaitGroup
+	writer        sync.WaitGroup
+	closing       atomic.Bool // Close was called
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	queue   []events.Event
-	bytes   int      // of queue, and of what the writer took and could not write
-	results []result // of what was sent
+	bytes   int      // size of queue and of the writer's uncommitted batch
+	results []result // finished deliveries that are not yet committed
 	flushes []chan struct{}
-	closed  bool // to new events
+	closed  bool // no new events are accepted
 
-	untidy bool // something is left to tidy up; of Open, then of the writer
+	needsCleanup bool // the last cleanup was incomplete; owned by Open, then by the writer
 
 	lost, failedWrites atomic.Uint64
-	lostLogged         atomic.Int64 // when, Unix nanoseconds
+	lostLogged         atomic.Int64 // time of the last log entry about lost events, in Unix nanoseconds
 }
 
-// result is the end of an event at an endpoint.
+// result is the final outcome of an event at an endpoint.
 type result struct {
-	place
-	buried  bool
+	eventRef
+	dead    bool
 	failure string
 	tries   int
 }
 
-// Open opens the file and begins to send. Close must follow.
+// Open opens the outbox file and starts delivery. The caller must call Close.
 func Open(cfg Config) (*Outbox, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("webhook: %w", err)
@@ -78,7 +78,7 @@ func Open(cfg Config) (*Outbox, error) {
 	return o, nil
 }
 
-// load makes the endpoints, with what is on disk for them.
+// load creates the endpoints and queues their pending events from disk.
 func (o *Outbox) load() error {
 	now := time.Now()
 	for _, url := range o.cfg.URLs {
@@ -86,18 +86,18 @@ func (o *Outbox) load() error {
 		e.do = o.deliver
 		o.endpoints = append(o.endpoints, e)
 	}
-	err := o.store.update(func(c *change) error {
+	err := o.store.update(func(c *txn) error {
 		for _, e := range o.endpoints {
-			if err := c.open(e.id); err != nil {
+			if err := c.createBuckets(e.id); err != nil {
 				return err
 			}
 		}
-		for id := range c.tallies { // also those that are configured no more
+		for id := range c.usages { // includes endpoints that are no longer configured
 			if err := c.expire(id, &o.cfg, now); err != nil {
 				return err
 			}
 		}
-		o.untidy = c.more
+		o.needsCleanup = c.more
 		return nil
 	})
 	if err != nil {
@@ -117,25 +117,25 @@ func (o *Outbox) load() error {
 }
 
 func (o *Outbox) start() {
-	// Not of a caller's context: Close ends these, senders first.
-	sending, stopSending := context.WithCancel(context.Background()) //nolint:forbidigo // Close ends it
-	writing, stopWriting := context.WithCancel(context.Background()) //nolint:forbidigo // Close ends it
-	o.sending, o.writing = stopSending, stopWriting
+	// These contexts are independent of the caller. Close cancels them, senders first.
+	sending, stopSending := context.WithCancel(context.Background()) //nolint:forbidigo // Close cancels it
+	writing, stopWriting := context.WithCancel(context.Background()) //nolint:forbidigo // Close cancels it
+	o.cancelSenders, o.cancelWriter = stopSending, stopWriting
 	for _, e := range o.endpoints {
-		o.senders.Go(func() { e.run(sending, o.over) })
+		o.senders.Go(func() { e.run(sending, o.complete) })
 	}
 	o.writer.Go(func() { o.write(writing) })
 }
 
-// Close stops sending, writes what came, and closes the file. What was not
-// sent stays in it, and is counted in a warning.
+// Close stops delivery, writes the queued events and closes the file. Undelivered
+// events stay in the file, and their number is logged as a warning.
 func (o *Outbox) Close() error {
 	if o.closing.Swap(true) {
 		return nil
 	}
 	o.stop()
 	for _, e := range o.endpoints {
-		if t := o.store.tally(e.id); t.pending+t.dead > 0 {
+		if t := o.store.usage(e.id); t.pending+t.dead > 0 {
 			o.log.Warn("undelivered webhook events stay on this node: keep its data directory and start it again",
 				"endpoint", e.id, "events", t.pending, "dead_letters", t.dead)
 		}
@@ -146,17 +146,18 @@ func (o *Outbox) Close() error {
 	return nil
 }
 
-// stop ends deliveries and writes what is in memory. It may be called repeatedly.
+// stop ends delivery and writes the events in memory to disk. It may be called
+// repeatedly.
 func (o *Outbox) stop() {
-	o.store.writing.Lock() // waits for a running Adopt
+	o.store.writeMu.Lock() // waits for a running Adopt
 	o.mu.Lock()
 	o.closed = true
 	o.mu.Unlock()
-	o.store.writing.Unlock()
-	o.sending() // requests in flight end now; they are made again
+	o.store.writeMu.Unlock()
+	o.cancelSenders() // cancels requests in flight; their events stay pending
 	o.senders.Wait()
 	o.client.CloseIdleConnections()
-	o.writing() // after the senders: their last results are written, too
+	o.cancelWriter() // after the senders, so that their last results are written
 	o.writer.Wait()
 }
 
@@ -173,22 +174,24 @@ func (o *Outbox) SetSecrets(secrets []Secret) {
 }
 
 // SetEndpointSecrets replaces Config.EndpointSecrets for all later requests.
-func (o *Outbox) SetEndpointSecrets(byURL map[string][]Secret) { o.own.Store(new(maps.Clone(byURL))) }
+func (o *Outbox) SetEndpointSecrets(byURL map[string][]Secret) {
+	o.endpointSecrets.Store(new(maps.Clone(byURL)))
+}
 
 func (o *Outbox) secretsOf(e *endpoint) []Secret {
-	if own := (*o.own.Load())[e.url]; len(own) > 0 {
+	if own := (*o.endpointSecrets.Load())[e.url]; len(own) > 0 {
 		return own
 	}
 	return *o.secrets.Load()
 }
 
-// Put hands an event over. It never waits: when the disk has not kept up for so
-// long that memory is at its bound, the event is lost, counted and logged.
+// Put queues an event without blocking. If the disk has fallen so far behind that the
+// queue is full, the event is dropped, counted and logged.
 func (o *Outbox) Put(e events.Event) {
 	if len(o.cfg.Types) > 0 && !slices.Contains(o.cfg.Types, e.Type) {
 		return
 	}
-	size := len(e.Data) + eventExtra
+	size := len(e.Data) + eventOverhead
 	o.mu.Lock()
 	closed, full := o.closed, o.bytes+size > o.cfg.MaxQueue
 	if !closed && !full {
@@ -202,25 +205,25 @@ func (o *Outbox) Put(e events.Event) {
 	case full:
 		o.lose(1, "the disk does not keep up")
 	default:
-		o.stir()
+		o.signal()
 	}
 }
 
-func (o *Outbox) lose(n uint64, why string) {
+func (o *Outbox) lose(n uint64, reason string) {
 	o.lost.Add(n)
 	now := time.Now().UnixNano()
-	if last := o.lostLogged.Load(); now-last > int64(logEvery) && o.lostLogged.CompareAndSwap(last, now) {
-		o.log.Error("events for webhooks are lost", "why", why, "lost", o.lost.Load())
+	if last := o.lostLogged.Load(); now-last > int64(logInterval) && o.lostLogged.CompareAndSwap(last, now) {
+		o.log.Error("events for webhooks are lost", "why", reason, "lost", o.lost.Load())
 	}
 }
 
-// Sync waits until everything that was put is on disk.
+// Sync waits until all events passed to Put are on disk.
 func (o *Outbox) Sync(ctx context.Context) error {
 	flushed := make(chan struct{})
 	o.mu.Lock()
 	o.flushes = append(o.flushes, flushed)
 	o.mu.Unlock()
-	o.stir()
+	o.signal()
 	select {
 	case <-flushed:
 		return nil
@@ -229,28 +232,29 @@ func (o *Outbox) Sync(ctx context.Context) error {
 	}
 }
 
-func (o *Outbox) stir() {
+func (o *Outbox) signal() {
 	select {
 	case o.wake <- struct{}{}:
-	default: // the writer will look anyway
+	default: // a signal is already pending
 	}
 }
 
-// over takes an event that an endpoint is done with.
-func (o *Outbox) over(e *endpoint, k key, out outcome, tries int) {
-	// What is gone may be there still, and not readable: then it goes now.
-	buried := out.verdict != delivered && out.verdict != gone
-	r := result{place: place{e.id, k}, buried: buried, failure: out.failure, tries: tries}
-	if r.buried {
+// complete queues the final outcome of an event for the writer.
+func (o *Outbox) complete(e *endpoint, k key, out outcome, tries int) {
+	// A missing event may still be on disk as a corrupt record, which the writer then
+	// deletes.
+	dead := out.kind != delivered && out.kind != missing
+	r := result{eventRef: eventRef{e.id, k}, dead: dead, failure: out.failure, tries: tries}
+	if r.dead {
 		o.log.Warn("an event became a dead letter", "endpoint", e.id, "room", k.room, "err", out.failure)
 	}
 	o.mu.Lock()
 	o.results = append(o.results, r)
 	o.mu.Unlock()
-	o.stir()
+	o.signal()
 }
 
-// endpointID names an endpoint in the file and in the API.
+// endpointID returns the ID of an endpoint in the file and in the API.
 func endpointID(url string) string {
 	sum := sha256.Sum256([]byte(url))
 	return hex.EncodeToString(sum[:8])

@@ -274,16 +274,16 @@ func TestLongOutage(t *testing.T) {
 	if err := o.Close(); err != nil {
 		t.Fatal(err)
 	}
-	began := time.Now()
+	start := time.Now()
 	o = open(t, cfg)
-	t.Logf("opened with %d events in %v", only(t, o).Backlog, time.Since(began))
+	t.Logf("opened with %d events in %v", only(t, o).Backlog, time.Since(start))
 	if err := o.Close(); err != nil {
 		t.Fatal(err)
 	}
 	cfg.MaxAge = time.Nanosecond
-	began = time.Now()
+	start = time.Now()
 	o = open(t, cfg)
-	took := time.Since(began)
+	took := time.Since(start)
 	t.Logf("opened with as many that are too old in %v", took)
 	if took > 30*time.Second {
 		t.Errorf("the start took %v", took)

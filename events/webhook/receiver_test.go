@@ -35,12 +35,12 @@ type receiver struct {
 	server  *httptest.Server
 	overlap bool // several outboxes send events of one room
 
-	mu     sync.Mutex // guards what follows
-	secret string
-	answer func(w http.ResponseWriter, g got) // nil: 204
-	all    []got                              // every request
-	taken  []got                              // those answered with 2xx
-	flying map[string]int                     // by room
+	mu       sync.Mutex // guards what follows
+	secret   string
+	answer   func(w http.ResponseWriter, g got) // nil: 204
+	all      []got                              // every request
+	taken    []got                              // those answered with 2xx
+	inFlight map[string]int                     // by room
 }
 
 const (
@@ -50,7 +50,7 @@ const (
 
 func newReceiver(t *testing.T) *receiver {
 	t.Helper()
-	r := &receiver{t: t, secret: secretOne, flying: map[string]int{}}
+	r := &receiver{t: t, secret: secretOne, inFlight: map[string]int{}}
 	r.server = httptest.NewServer(r)
 	t.Cleanup(r.server.Close)
 	return r
@@ -71,7 +71,7 @@ func (r *receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	}
 	g := got{req.Header.Get("webhook-id"), e, data.N, time.Now()}
 	r.mu.Lock()
-	if r.flying[e.Room]++; r.flying[e.Room] > 1 && !r.overlap {
+	if r.inFlight[e.Room]++; r.inFlight[e.Room] > 1 && !r.overlap {
 		r.t.Errorf("%s: two events are in flight", e.Room)
 	}
 	answer, secret := r.answer, r.secret
@@ -79,7 +79,7 @@ func (r *receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	r.mu.Unlock()
 	defer func() {
 		r.mu.Lock()
-		r.flying[e.Room]--
+		r.inFlight[e.Room]--
 		r.mu.Unlock()
 	}()
 	verifier, err := standardwebhooks.NewWebhook(secret)
@@ -134,7 +134,7 @@ func (r *receiver) requests() []got {
 func (r *receiver) idle() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, n := range r.flying {
+	for _, n := range r.inFlight {
 		if n > 0 {
 			return false
 		}

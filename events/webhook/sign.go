@@ -21,11 +21,11 @@ const (
 	maxSecrets           = 16 // each makes the signature header longer
 )
 
-// Secret signs what is sent.
+// Secret is a key for signing requests.
 type Secret []byte
 
-// ParseSecrets reads secrets, a line each: whsec_ and base64. Blank lines,
-// comments and quotes are ignored. Errors name the line, not what is in it.
+// ParseSecrets reads one secret per line, each whsec_ followed by base64. Blank lines,
+// comments and quotes are ignored. Errors give the line number but not its content.
 func ParseSecrets(r io.Reader) ([]Secret, error) {
 	var secrets []Secret
 	lines, err := text.ReadLines(r)
@@ -55,8 +55,8 @@ func ParseSecrets(r io.Reader) ([]Secret, error) {
 	return secrets, nil
 }
 
-// sign is the value of webhook-signature: one signature for each secret, so
-// that a receiver that knows either of two is satisfied.
+// sign returns the value of the webhook-signature header. It has one signature per
+// secret, so a receiver needs to know only one of them.
 func sign(secrets []Secret, id string, at time.Time, body []byte) string {
 	var header strings.Builder
 	for i, secret := range secrets {
@@ -64,7 +64,7 @@ func sign(secrets []Secret, id string, at time.Time, body []byte) string {
 			header.WriteByte(' ')
 		}
 		mac := hmac.New(sha256.New, secret)
-		mac.Write([]byte(id + "." + strconv.FormatInt(at.Unix(), 10) + ".")) // a hash takes everything
+		mac.Write([]byte(id + "." + strconv.FormatInt(at.Unix(), 10) + ".")) // writing to a hash cannot fail
 		mac.Write(body)
 		header.WriteString("v1," + base64.StdEncoding.EncodeToString(mac.Sum(nil)))
 	}

@@ -12,47 +12,48 @@ import (
 	"github.com/sluicemedia/sluice/events"
 )
 
-// State is how an endpoint is.
+// State is the availability of an endpoint.
 type State string
 
-// The states.
+// Values of State.
 const (
-	StateWell State = "well" // the last request was taken, or none was made
-	StateAway State = "away" // it is tried again later
+	StateWell State = "well" // the receiver is not known to be unavailable
+	StateAway State = "away" // the receiver is unavailable and will be retried
 )
 
-// Status is an endpoint as it is now.
+// Status is the current status of an endpoint. Its counters and times cover the period
+// since Open.
 type Status struct {
 	ID           string
 	URL          string // without its query
 	State        State
-	Next         time.Time // of an endpoint that is away: when it is tried again
-	Backlog      int       // events that wait
+	Next         time.Time // time of the next attempt, in StateAway
+	Backlog      int       // pending events
 	BacklogBytes int64
-	Oldest       time.Time // since when the oldest of them waits; zero: none
+	Oldest       time.Time // when the oldest pending event was queued; zero if there is none
 	InFlight     int
-	Sent         uint64            // events since the start
-	Failed       map[string]uint64 // tries since the start, by class
-	LastSuccess  time.Time         // zero: none since the start
-	LastFailure  time.Time         // zero: none since the start
+	Sent         uint64            // events delivered
+	Failed       map[string]uint64 // failed attempts, by class
+	LastSuccess  time.Time         // zero if there was none
+	LastFailure  time.Time         // zero if there was none
 	LastError    string            // of LastFailure
-	Dead         int               // dead letters that are kept
-	Buried       uint64            // events that became one since the start
-	Dropped      uint64            // events that were let go since the start: dead letters, and what could not be read
+	Dead         int               // dead letters on disk
+	Buried       uint64            // events that became dead letters
+	Dropped      uint64            // dead letters and corrupt records that were deleted
 }
 
-// Stats is what happened before events got to endpoints.
+// Stats counts failures to write events to the outbox.
 type Stats struct {
-	Lost         uint64 // events that never got to the disk
-	FailedWrites uint64 // commits that the disk refused
+	Lost         uint64 // events that were never written
+	FailedWrites uint64 // commits that failed
 }
 
-// Stats counts since the start.
+// Stats returns the counters since Open.
 func (o *Outbox) Stats() Stats {
 	return Stats{Lost: o.lost.Load(), FailedWrites: o.failedWrites.Load()}
 }
 
-// Endpoints tells how each endpoint is, in the order of the configuration.
+// Endpoints returns the status of each endpoint, in the order of Config.URLs.
 func (o *Outbox) Endpoints() ([]Status, error) {
 	list := make([]Status, 0, len(o.endpoints))
 	for _, e := range o.endpoints {
@@ -60,9 +61,9 @@ func (o *Outbox) Endpoints() ([]Status, error) {
 		if err != nil {
 			return nil, err
 		}
-		s, t := e.status(), o.store.tally(e.id)
+		s, t := e.status(), o.store.usage(e.id)
 		s.Backlog, s.BacklogBytes, s.Oldest = t.pending, t.pendingBytes, oldest
-		s.Dead, s.Buried, s.Dropped = t.dead, t.buried, t.dropped
+		s.Dead, s.Buried, s.Dropped = t.dead, t.deadLettered, t.dropped
 		list = append(list, s)
 	}
 	return list, nil
@@ -72,19 +73,19 @@ func (e *endpoint) status() Status {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	s := Status{
-		ID: e.id, URL: shown(e.url), State: StateWell, InFlight: e.flying, Sent: e.sent, Failed: maps.Clone(e.failed),
-		LastSuccess: e.last, LastFailure: e.failedAt, LastError: e.lastErr,
+		ID: e.id, URL: redactURL(e.url), State: StateWell, InFlight: e.inFlight, Sent: e.sent, Failed: maps.Clone(e.failed),
+		LastSuccess: e.lastSuccess, LastFailure: e.failedAt, LastError: e.lastErr,
 	}
 	if e.failures > 0 {
-		s.State, s.Next = StateAway, e.paused
+		s.State, s.Next = StateAway, e.pausedUntil
 	}
 	return s
 }
 
-// Ping is the type of the event that a test sends. It is of no room.
+// Ping is the type of the test event that [Outbox.Ping] sends. It has no room.
 const Ping events.Type = "ping"
 
-// Pong is what an endpoint did with a ping.
+// Pong is the result of a ping to one endpoint.
 type Pong struct {
 	Endpoint string // id
 	URL      string // as in Status
@@ -94,8 +95,8 @@ type Pong struct {
 	Failure  string
 }
 
-// Ping sends every endpoint an event that says nothing, once and now. An
-// endpoint that takes it is sent what waits at once.
+// Ping sends an empty test event to every endpoint, without retries. An endpoint that
+// accepts it resumes delivery of its pending events immediately.
 func (o *Outbox) Ping(ctx context.Context) ([]Pong, error) {
 	body, err := marshalBody(events.Event{Time: events.Time(time.Now()), Type: Ping, Data: json.RawMessage(`{}`)})
 	if err != nil {
@@ -106,10 +107,10 @@ func (o *Outbox) Ping(ctx context.Context) ([]Pong, error) {
 	var pings sync.WaitGroup
 	for i, e := range o.endpoints {
 		pings.Go(func() {
-			began := time.Now()
+			start := time.Now()
 			out := o.post(ctx, e, id, body)
-			pongs[i] = Pong{e.id, shown(e.url), time.Since(began), out.verdict == delivered, out.class, out.failure}
-			if out.verdict == delivered {
+			pongs[i] = Pong{e.id, redactURL(e.url), time.Since(start), out.kind == delivered, out.class, out.failure}
+			if out.kind == delivered {
 				e.resume(time.Now())
 			}
 		})

@@ -23,43 +23,44 @@ import (
 	"github.com/sluicemedia/sluice/events"
 )
 
-// The file: bucket meta (its sequence is the number of the last event) and for
-// each endpoint a bucket with two in it, pending and dead. Both have keys of
-// the event's number, eight bytes, and its room, so that the rooms are known
-// without reading a value.
+// The file has a bucket meta, whose sequence is the number of the last event, and a
+// bucket for each endpoint that contains the buckets pending and dead. Their keys are
+// the event's eight-byte number followed by its room, so that rooms can be found
+// without reading values.
 var (
 	bucketMeta    = []byte("meta")
 	bucketPending = []byte("pending")
 	bucketDead    = []byte("dead")
 	keyOutbox     = []byte("outbox")
 	keyFormat     = []byte("format")
-	formatNow     = []byte("1")
+	currentFormat = []byte("1")
 )
 
-// ErrInUse says that another process has the file.
+// ErrInUse means that another process has the outbox file open.
 var ErrInUse = errors.New("webhook: the outbox is in use by another process")
 
-// errNewer says that the file is of a later version: that is no damage.
-var errNewer = errors.New("webhook: the outbox was written by a later version")
+// errNewerFormat means that a later version wrote the file, which must not be treated
+// as corruption.
+var errNewerFormat = errors.New("webhook: the outbox was written by a later version")
 
 const lockTimeout = 2 * time.Second
 
 // record is an event on disk.
 type record struct {
-	ID      string          `json:"id,omitempty"` // webhook-id of an event from another outbox
-	Since   int64           `json:"since"`        // when it came or was replayed, Unix milliseconds
-	Again   bool            `json:"again,omitempty"`
-	Body    json.RawMessage `json:"body"`             // what is sent, to the byte
-	Died    int64           `json:"died,omitempty"`   // of dead letters, Unix milliseconds
-	Tries   int             `json:"tries,omitempty"`  // of dead letters
-	Reason  string          `json:"reason,omitempty"` // of dead letters
-	Failure string          `json:"failure,omitempty"`
+	ID       string          `json:"id,omitempty"` // webhook-id of an event from another outbox
+	Since    int64           `json:"since"`        // when it was queued or replayed, in Unix milliseconds
+	Replayed bool            `json:"again,omitempty"`
+	Body     json.RawMessage `json:"body"`             // the exact request body
+	Died     int64           `json:"died,omitempty"`   // when it became a dead letter, in Unix milliseconds
+	Tries    int             `json:"tries,omitempty"`  // of dead letters
+	Reason   string          `json:"reason,omitempty"` // of dead letters
+	Failure  string          `json:"failure,omitempty"`
 }
 
-// read makes a record of what is on disk. Bytes that a damaged disk has changed
-// make an empty one, of an event that nobody can be sent any more: it must not
-// keep the node from starting, nor the events behind it from being sent.
-func read(value []byte) (r *record, whole bool) {
+// decodeRecord decodes a stored record. A corrupt one yields an empty record and false.
+// Its event is lost, but it must not prevent the node from starting or later events
+// from being sent.
+func decodeRecord(value []byte) (r *record, valid bool) {
 	r = &record{}
 	if err := json.Unmarshal(value, r); err != nil || len(r.Body) == 0 {
 		return &record{}, false
@@ -67,7 +68,7 @@ func read(value []byte) (r *record, whole bool) {
 	return r, true
 }
 
-// key is the place of an event.
+// key identifies an event within a bucket.
 type key struct {
 	seq  uint64
 	room string
@@ -75,62 +76,64 @@ type key struct {
 
 func (k key) bytes() []byte { return append(binary.BigEndian.AppendUint64(nil, k.seq), k.room...) }
 
-func keyOf(b []byte) (key, error) {
+func parseKey(b []byte) (key, error) {
 	if len(b) < 8 {
 		return key{}, fmt.Errorf("webhook: a key of %d bytes", len(b))
 	}
 	return key{binary.BigEndian.Uint64(b), string(b[8:])}, nil
 }
 
-// tally is what an endpoint has on disk.
-type tally struct {
+// usage counts an endpoint's records on disk.
+type usage struct {
 	pending, dead           int
 	pendingBytes, deadBytes int64
-	buried, dropped         uint64 // since the start: moved to the dead, lost from there
+	deadLettered, dropped   uint64 // since Open: events that became dead letters, and records that were discarded
 }
 
-func (t tally) pendingExceeds(cfg *Config) bool {
+func (t usage) pendingExceeds(cfg *Config) bool {
 	return t.pending > cfg.MaxPending || t.pendingBytes > cfg.MaxBytes
 }
 
-func (t tally) deadExceeds(cfg *Config) bool {
+func (t usage) deadExceeds(cfg *Config) bool {
 	return t.dead > cfg.MaxDead || t.deadBytes > cfg.DeadBytes
 }
 
-// store is the file.
+// store is the outbox file.
 type store struct {
 	db *bbolt.DB
-	id string // of this file, in the ids of what is sent
+	id string // of this file; part of each webhook-id
 
-	writing sync.Mutex // makes changes one at a time, with what is remembered of them
+	writeMu sync.Mutex // serializes transactions together with the updates to memory that follow them
 
-	mu      sync.Mutex       // guards tallies
-	tallies map[string]tally // by endpoint
+	mu     sync.Mutex       // guards usages
+	usages map[string]usage // by endpoint
 }
 
-// openStore opens the file, or sets one aside that cannot be read.
+// openStore opens the file. If it is corrupt, openStore renames it and starts a new
+// one.
 func openStore(path string, log *slog.Logger) (*store, error) {
-	s, err := tryStore(path)
-	if err == nil || errors.Is(err, ErrInUse) || errors.Is(err, errNewer) || !damaged(err) {
+	s, err := openDB(path)
+	if err == nil || errors.Is(err, ErrInUse) || errors.Is(err, errNewerFormat) || !isCorruption(err) {
 		return s, err
 	}
-	aside := path + ".damaged-" + time.Now().UTC().Format("20060102T150405.000")
-	if renameErr := os.Rename(path, aside); renameErr != nil {
+	backup := path + ".damaged-" + time.Now().UTC().Format("20060102T150405.000")
+	if renameErr := os.Rename(path, backup); renameErr != nil {
 		return nil, errors.Join(err, renameErr)
 	}
-	log.Error("the outbox of webhooks is damaged and was set aside: events that were in it are not sent", "file", aside, "err", err)
-	return tryStore(path)
+	log.Error("the outbox of webhooks is damaged and was set aside: events that were in it are not sent", "file", backup, "err", err)
+	return openDB(path)
 }
 
-// damaged tells a broken file from one that the system does not let us have.
-func damaged(err error) bool {
+// isCorruption reports whether err comes from the file's content rather than from the
+// operating system.
+func isCorruption(err error) bool {
 	var system syscall.Errno
 	return !errors.As(err, &system)
 }
 
-func tryStore(path string) (s *store, err error) {
-	s = &store{tallies: map[string]tally{}}
-	err = guarded(func() error {
+func openDB(path string) (s *store, err error) {
+	s = &store{usages: map[string]usage{}}
+	err = recoverFault(func() error {
 		s.db, err = bbolt.Open(path, 0o600, &bbolt.Options{Timeout: lockTimeout, FreelistType: bbolt.FreelistMapType})
 		if errors.Is(err, bolterrors.ErrTimeout) {
 			return ErrInUse
@@ -141,12 +144,12 @@ func tryStore(path string) (s *store, err error) {
 		return s.db.Update(s.prepare)
 	})
 	if err != nil && s.db != nil {
-		return nil, errors.Join(err, guarded(s.db.Close))
+		return nil, errors.Join(err, recoverFault(s.db.Close))
 	}
 	return s, err
 }
 
-// prepare makes or checks the file, and counts what is in it.
+// prepare initializes or validates the file and counts its records.
 func (s *store) prepare(tx *bbolt.Tx) error {
 	meta, err := tx.CreateBucketIfNotExists(bucketMeta)
 	if err != nil {
@@ -155,9 +158,9 @@ func (s *store) prepare(tx *bbolt.Tx) error {
 	switch format := meta.Get(keyFormat); {
 	case format == nil:
 		s.id = strings.ToLower(rand.Text()[:10])
-		return errors.Join(meta.Put(keyFormat, formatNow), meta.Put(keyOutbox, []byte(s.id)))
-	case !bytes.Equal(format, formatNow):
-		return errNewer
+		return errors.Join(meta.Put(keyFormat, currentFormat), meta.Put(keyOutbox, []byte(s.id)))
+	case !bytes.Equal(format, currentFormat):
+		return errNewerFormat
 	}
 	if s.id = string(meta.Get(keyOutbox)); s.id == "" {
 		return errors.New("webhook: the outbox has no id")
@@ -166,7 +169,7 @@ func (s *store) prepare(tx *bbolt.Tx) error {
 		if bytes.Equal(name, bucketMeta) {
 			return nil
 		}
-		var t tally
+		var t usage
 		for _, part := range []struct {
 			name  []byte
 			count *int
@@ -179,21 +182,21 @@ func (s *store) prepare(tx *bbolt.Tx) error {
 			err := inner.ForEach(func(k, v []byte) error {
 				*part.count++
 				*part.bytes += int64(len(k) + len(v))
-				_, err := keyOf(k)
+				_, err := parseKey(k)
 				return err
 			})
 			if err != nil {
 				return err
 			}
 		}
-		s.tallies[string(name)] = t
+		s.usages[string(name)] = t
 		return nil
 	})
 }
 
-// guarded turns what bbolt does on a damaged file, panic or touch memory that
-// is not there, into an error.
-func guarded(op func() error) (err error) {
+// recoverFault runs op and converts a panic or a memory fault, which bbolt can cause on
+// a corrupt file, to an error.
+func recoverFault(op func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if r := recover(); r != nil {
@@ -203,20 +206,20 @@ func guarded(op func() error) (err error) {
 	return op()
 }
 
-func (s *store) close() error { return guarded(s.db.Close) }
+func (s *store) close() error { return recoverFault(s.db.Close) }
 
-// update makes one durable change, and remembers what it did to the counts.
-func (s *store) update(op func(*change) error) error {
-	s.writing.Lock()
-	defer s.writing.Unlock()
+// update runs op in a durable transaction and then updates the counts.
+func (s *store) update(op func(*txn) error) error {
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
 	return s.updateLocked(op)
 }
 
-func (s *store) updateLocked(op func(*change) error) error {
+func (s *store) updateLocked(op func(*txn) error) error {
 	s.mu.Lock()
-	c := &change{tallies: maps.Clone(s.tallies)}
+	c := &txn{usages: maps.Clone(s.usages)}
 	s.mu.Unlock()
-	err := guarded(func() error {
+	err := recoverFault(func() error {
 		return s.db.Update(func(tx *bbolt.Tx) error {
 			c.tx = tx
 			return op(c)
@@ -226,19 +229,18 @@ func (s *store) updateLocked(op func(*change) error) error {
 		return fmt.Errorf("webhook: write the outbox: %w", err)
 	}
 	s.mu.Lock()
-	s.tallies = c.tallies
+	s.usages = c.usages
 	s.mu.Unlock()
 	return nil
 }
 
-func (s *store) tally(endpoint string) tally {
+func (s *store) usage(endpoint string) usage {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.tallies[endpoint]
+	return s.usages[endpoint]
 }
 
-// get reads one pending event; nil when it is not there any more, or cannot be
-// read.
+// get returns a pending event, or nil if it no longer exists or is corrupt.
 func (s *store) get(endpoint string, k key) (*record, error) {
 	var r *record
 	err := s.view(endpoint, bucketPending, func(b *bbolt.Bucket) error {
@@ -246,7 +248,7 @@ func (s *store) get(endpoint string, k key) (*record, error) {
 		if value == nil {
 			return nil
 		}
-		if found, whole := read(value); whole {
+		if found, valid := decodeRecord(value); valid {
 			r = found
 		}
 		return nil
@@ -254,11 +256,11 @@ func (s *store) get(endpoint string, k key) (*record, error) {
 	return r, err
 }
 
-// pending calls back with the key of every pending event, oldest first.
+// pending calls each with the key of every pending event, oldest first.
 func (s *store) pending(endpoint string, each func(key)) error {
 	return s.view(endpoint, bucketPending, func(b *bbolt.Bucket) error {
 		return b.ForEach(func(name, _ []byte) error {
-			k, err := keyOf(name)
+			k, err := parseKey(name)
 			if err == nil {
 				each(k)
 			}
@@ -267,7 +269,8 @@ func (s *store) pending(endpoint string, each func(key)) error {
 	})
 }
 
-// oldest is since when the oldest pending event waits; zero without one.
+// oldest returns when the oldest pending event was queued, or the zero time if there is
+// none.
 func (s *store) oldest(endpoint string) (time.Time, error) {
 	var at time.Time
 	err := s.view(endpoint, bucketPending, func(b *bbolt.Bucket) error {
@@ -275,7 +278,7 @@ func (s *store) oldest(endpoint string) (time.Time, error) {
 		if name == nil {
 			return nil
 		}
-		if r, whole := read(value); whole {
+		if r, valid := decodeRecord(value); valid {
 			at = time.UnixMilli(r.Since)
 		}
 		return nil
@@ -284,7 +287,7 @@ func (s *store) oldest(endpoint string) (time.Time, error) {
 }
 
 func (s *store) view(endpoint string, part []byte, op func(*bbolt.Bucket) error) error {
-	err := guarded(func() error {
+	err := recoverFault(func() error {
 		return s.db.View(func(tx *bbolt.Tx) error {
 			b := tx.Bucket([]byte(endpoint))
 			if b == nil {
@@ -299,9 +302,9 @@ func (s *store) view(endpoint string, part []byte, op func(*bbolt.Bucket) error)
 	return nil
 }
 
-// messageID is the webhook-id of an event: the same in every try, before and
-// after a restart and as a dead letter. What happens to a recording happens once, but
-// may be told again after a crash, even by another node: it is named by what it says.
+// messageID returns the webhook-id of an event, which stays the same across attempts,
+// restarts and replays. A recording event may be published again after a crash, even by
+// another node, so its ID is derived from its content.
 func (s *store) messageID(seq uint64, r *record) string {
 	if r.ID != "" {
 		return r.ID

@@ -78,7 +78,7 @@ func TestDamagedFile(t *testing.T) {
 		}
 		cases["noise "+itoa(i)] = noise
 	}
-	aside := 0
+	backup := 0
 	for name, content := range cases {
 		t.Run(name, func(t *testing.T) {
 			r := newReceiver(t)
@@ -99,7 +99,7 @@ func TestDamagedFile(t *testing.T) {
 				t.Fatal(err)
 			}
 			if len(found) > 0 {
-				aside++
+				backup++
 				if kept, err := os.ReadFile(found[0]); err != nil || len(kept) < len(content) {
 					t.Errorf("the file that was set aside has %d bytes, %v", len(kept), err)
 				}
@@ -112,8 +112,8 @@ func TestDamagedFile(t *testing.T) {
 			}
 		})
 	}
-	if aside < 5 {
-		t.Errorf("only %d of %d files were found to be damaged", aside, len(cases))
+	if backup < 5 {
+		t.Errorf("only %d of %d files were found to be damaged", backup, len(cases))
 	}
 }
 

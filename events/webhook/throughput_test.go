@@ -60,15 +60,15 @@ func BenchmarkEvents(b *testing.B) {
 	const count = 10_000
 	var putting, storing time.Duration
 	for b.Loop() {
-		began := time.Now()
+		start := time.Now()
 		for n := range count {
 			o.Put(event("room-"+itoa(n%100), n))
 		}
-		putting += time.Since(began)
+		putting += time.Since(start)
 		if err := o.Sync(b.Context()); err != nil {
 			b.Fatal(err)
 		}
-		storing += time.Since(began)
+		storing += time.Since(start)
 		for left := 1; left > 0; {
 			list, err := o.Endpoints()
 			if err != nil {

@@ -9,9 +9,9 @@ import (
 	"github.com/sluicemedia/sluice/events"
 )
 
-const maxBatch = 4096 // events of one commit
+const maxBatch = 4096 // events per commit
 
-// batch is what the writer writes at once.
+// batch holds the changes of one commit.
 type batch struct {
 	events  []events.Event
 	bodies  [][]byte
@@ -20,46 +20,47 @@ type batch struct {
 	bytes   int
 }
 
-// take moves what waits into the batch.
+// take moves queued events and results into the batch.
 func (o *Outbox) take(b *batch) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	n := min(len(o.queue), maxBatch-len(b.events))
 	for _, e := range o.queue[:n] {
-		b.bytes += len(e.Data) + eventExtra
+		b.bytes += len(e.Data) + eventOverhead
 	}
 	b.events = append(b.events, o.queue[:n]...)
 	b.results = append(b.results, o.results...)
 	o.queue, o.results = o.queue[n:], nil
 	if len(o.queue) == 0 {
-		o.queue = nil // its memory may have grown
+		o.queue = nil // release the backing array, which may have grown
 		b.flushes, o.flushes = append(b.flushes, o.flushes...), nil
 	} else {
-		o.stir()
+		o.signal()
 	}
 }
 
-func (o *Outbox) waits() bool {
+func (o *Outbox) hasWork() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return len(o.queue)+len(o.results) > 0
 }
 
-// left is how many events the writer has not taken.
-func (o *Outbox) left() int {
+// queued returns the number of events that the writer has not taken yet.
+func (o *Outbox) queued() int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return len(o.queue)
 }
 
-// write is the writer: it commits what waits, many events at once.
+// write is the writer goroutine. It commits events and results in batches until ctx is
+// done, and then commits the rest.
 func (o *Outbox) write(ctx context.Context) {
 	sweep := time.NewTicker(o.cfg.Sweep)
 	defer sweep.Stop()
 	b := &batch{}
 	var failedLog time.Time
 	for ctx.Err() == nil {
-		expire := o.untidy
+		expire := o.needsCleanup
 		if !expire {
 			select {
 			case <-o.wake:
@@ -72,7 +73,7 @@ func (o *Outbox) write(ctx context.Context) {
 		o.take(b)
 		for err := o.commit(b, expire); err != nil; err = o.commit(b, expire) {
 			o.failedWrites.Add(1)
-			if time.Since(failedLog) > logEvery {
+			if time.Since(failedLog) > logInterval {
 				failedLog = time.Now()
 				o.log.Error("the outbox of webhooks cannot be written: events wait in memory", "err", err)
 			}
@@ -82,16 +83,16 @@ func (o *Outbox) write(ctx context.Context) {
 			o.take(b)
 		}
 	}
-	for more := true; more; more = o.waits() {
+	for more := true; more; more = o.hasWork() {
 		o.take(b)
 		if err := o.commit(b, false); err != nil {
-			o.lose(uint64(len(b.events)+o.left()), err.Error())
+			o.lose(uint64(len(b.events)+o.queued()), err.Error())
 			return
 		}
 	}
 }
 
-// pause waits; false when ctx ended.
+// pause waits for d. It returns false if ctx is done first.
 func pause(ctx context.Context, d time.Duration) bool {
 	if d == 0 {
 		return ctx.Err() == nil
@@ -106,8 +107,8 @@ func pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// commit writes a batch, and empties it. When it fails, what only makes room is
-// tried alone: that may be what the rest needs.
+// commit writes a batch and resets it. If that fails, it tries the results alone,
+// because they free space that the events may need.
 func (o *Outbox) commit(b *batch, expire bool) error {
 	o.encode(b)
 	var err error
@@ -115,8 +116,8 @@ func (o *Outbox) commit(b *batch, expire bool) error {
 		err = o.transact(b, expire)
 	}
 	if err != nil && len(b.events) > 0 && len(b.results) > 0 {
-		alone := &batch{results: b.results}
-		if o.transact(alone, false) == nil {
+		resultsOnly := &batch{results: b.results}
+		if o.transact(resultsOnly, false) == nil {
 			b.results = nil
 		}
 	}
@@ -130,7 +131,7 @@ func (o *Outbox) commit(b *batch, expire bool) error {
 	return nil
 }
 
-// flushed tells those who wait, and makes the batch ready for the next.
+// flushed wakes the callers of Sync and resets the batch.
 func (b *batch) flushed() {
 	for _, f := range b.flushes {
 		close(f)
@@ -138,8 +139,8 @@ func (b *batch) flushed() {
 	*b = batch{}
 }
 
-// encode makes bodies of events. An event whose data is not JSON is lost: it
-// never becomes any.
+// encode encodes the request bodies of new events. It drops an event whose data is not
+// valid JSON, because a retry cannot succeed.
 func (o *Outbox) encode(b *batch) {
 	for i := len(b.bodies); i < len(b.events); {
 		body, err := marshalBody(b.events[i])
@@ -162,20 +163,20 @@ func marshalBody(e events.Event) ([]byte, error) {
 	}{e, e.Time})
 }
 
-// transact writes a batch and then tells the endpoints.
+// transact writes a batch and then updates the endpoints' queues.
 func (o *Outbox) transact(b *batch, expire bool) error {
 	now := time.Now()
 	added := make([]key, 0, len(b.events))
-	var moved []place
+	var moved []eventRef
 	more := false
-	o.store.writing.Lock()
-	defer o.store.writing.Unlock()
-	err := o.store.updateLocked(func(c *change) error {
+	o.store.writeMu.Lock()
+	defer o.store.writeMu.Unlock()
+	err := o.store.updateLocked(func(c *txn) error {
 		if err := c.finish(b.results, now); err != nil {
 			return err
 		}
 		for i, e := range b.events {
-			seq, err := c.number()
+			seq, err := c.nextSeq()
 			if err != nil {
 				return err
 			}
@@ -186,12 +187,12 @@ func (o *Outbox) transact(b *batch, expire bool) error {
 				}
 			}
 		}
-		tidy := c.trim
+		cleanup := c.trim
 		if expire {
-			tidy = c.expire
+			cleanup = c.expire
 		}
-		for id := range c.tallies { // also those that are configured no more
-			if err := tidy(id, &o.cfg, now); err != nil {
+		for id := range c.usages { // includes endpoints that are no longer configured
+			if err := cleanup(id, &o.cfg, now); err != nil {
 				return err
 			}
 		}
@@ -201,7 +202,7 @@ func (o *Outbox) transact(b *batch, expire bool) error {
 	if err != nil {
 		return err
 	}
-	o.untidy = more
+	o.needsCleanup = more
 	for _, e := range o.endpoints {
 		e.add(added, now)
 		e.drop(keysOf(moved, e.id))
@@ -212,12 +213,12 @@ func (o *Outbox) transact(b *batch, expire bool) error {
 	return nil
 }
 
-// finish takes what endpoints are done with off the pending events.
-func (c *change) finish(results []result, now time.Time) error {
+// finish removes the events in results from the pending events.
+func (c *txn) finish(results []result, now time.Time) error {
 	for _, r := range results {
 		var err error
-		if r.buried {
-			err = c.bury(r.endpoint, r.key, reasonRefused, r.failure, r.tries, now)
+		if r.dead {
+			err = c.deadLetter(r.endpoint, r.key, reasonRefused, r.failure, r.tries, now)
 		} else {
 			_, err = c.remove(r.endpoint, r.key)
 		}
@@ -228,7 +229,7 @@ func (c *change) finish(results []result, now time.Time) error {
 	return nil
 }
 
-func keysOf(places []place, endpoint string) []key {
+func keysOf(places []eventRef, endpoint string) []key {
 	var keys []key
 	for _, p := range places {
 		if p.endpoint == endpoint {
