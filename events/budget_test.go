@@ -73,7 +73,7 @@ func TestByteBudgetForUnknownRooms(t *testing.T) {
 	}
 }
 
-func TestUnknownRoomsDoNotCrowdOutRealOnes(t *testing.T) {
+func TestUnknownRoomsDoNotDisplaceCreatedOnes(t *testing.T) {
 	t.Parallel()
 	h := events.NewHub(events.Config{MaxRooms: 2, Keep: func(room string) bool { return room == "real" || room == "demo" }})
 	wantSend(t, h, "unknown", "", nil)

@@ -37,8 +37,8 @@ func (c countingConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// TestWebSocketSharesWrites has events that came together, small and large,
-// read over a WebSocket: they arrive as they are, in few writes.
+// TestWebSocketSharesWrites checks that a burst of small and large events arrives
+// intact over a WebSocket, in few writes.
 func TestWebSocketSharesWrites(t *testing.T) {
 	h := events.NewHub(events.Config{MaxBytes: 64 << 20, History: func(string) int { return 0 }})
 	inner, err := net.Listen("tcp", "127.0.0.1:0")
@@ -46,7 +46,7 @@ func TestWebSocketSharesWrites(t *testing.T) {
 		t.Fatal(err)
 	}
 	counted := &countingListener{Listener: inner}
-	// All events are there before the listener is served.
+	// All events are published before the listener is served.
 	srv := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		l, err := h.Listen("demo", "0")
 		if err != nil {
@@ -70,13 +70,13 @@ func TestWebSocketSharesWrites(t *testing.T) {
 	var want []string
 	for i := range 200 {
 		text := fmt.Sprint("message ", i)
-		if i%50 == 49 { // more than is held back at once
+		if i%50 == 49 { // larger than the cork buffer
 			text = strings.Repeat("x", 40<<10)
 		}
 		want = append(want, text)
 		h.Publish("demo", events.MessageSent, events.Message{Text: text})
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	r, err := openWebSocket(ctx, "http://"+inner.Addr().String(), "", (&net.Dialer{}).DialContext)
 	if err != nil {
@@ -90,6 +90,6 @@ func TestWebSocketSharesWrites(t *testing.T) {
 		}
 	}
 	if got := counted.writes.Load(); got > 20 {
-		t.Errorf("200 events took %d writes", got)
+		t.Errorf("got %d writes for 200 events, want at most 20", got)
 	}
 }

@@ -19,6 +19,6 @@ func TestTimesAreUTCInMilliseconds(t *testing.T) {
 		t.Errorf("got %v, %v back", time.Time(back), err)
 	}
 	if err := json.Unmarshal([]byte(`"yesterday"`), &back); err == nil {
-		t.Error("yesterday was taken for a time")
+		t.Error("an invalid time was accepted")
 	}
 }

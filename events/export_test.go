@@ -7,7 +7,7 @@ import (
 	"github.com/coder/websocket"
 )
 
-// Events are those of a batch.
+// Events decodes the events of a batch.
 func (b Batch) Events() ([]Event, error) {
 	list := make([]Event, len(b.frames))
 	for i, f := range b.frames {
@@ -18,7 +18,7 @@ func (b Batch) Events() ([]Event, error) {
 	return list, nil
 }
 
-// Bytes are what a batch keeps in memory.
+// Bytes returns the size of a batch's frames.
 func (b Batch) Bytes() (n int) {
 	for _, f := range b.frames {
 		n += len(f.text)
@@ -26,14 +26,14 @@ func (b Batch) Bytes() (n int) {
 	return n
 }
 
-// Same tells whether two batches share what they begin with.
+// Same reports whether two batches share their first frame.
 func (b Batch) Same(o Batch) bool { return b.frames[0] == o.frames[0] }
 
-// Sweep is what Run does now and then.
+// Sweep runs one iteration of Run.
 func (h *Hub) Sweep(now time.Time) { h.sweep(now) }
 
-// Kept is how many events and bytes the log of a room keeps.
-func (h *Hub) Kept(room string) (events, bytes int) {
+// Buffered returns the number of events and bytes in a room's ring buffer.
+func (h *Hub) Buffered(room string) (events, bytes int) {
 	l, _ := h.lockLog(room, false, 0)
 	if l == nil {
 		return 0, 0
@@ -42,11 +42,11 @@ func (h *Hub) Kept(room string) (events, bytes int) {
 	return l.ring.count, l.ring.bytes
 }
 
-// EndPatience is how long a room waits for those who are in it.
-const EndPatience = endTimeout
+// EndTimeout is how long an ending room waits for its sessions to leave.
+const EndTimeout = endTimeout
 
-// Obey does what the text of a client says.
-func (s Socket) Obey(text []byte) ([]byte, error) {
+// HandleCommand executes a client's command and returns the encoded reply.
+func (s Socket) HandleCommand(text []byte) ([]byte, error) {
 	c := &socket{Socket: s}
 	return json.Marshal(c.handleCommand(websocket.MessageText, text))
 }

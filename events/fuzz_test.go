@@ -8,8 +8,8 @@ import (
 	"github.com/sluicemedia/sluice/events"
 )
 
-// FuzzLastEventID comes back with whatever a client may send. It gets the
-// events after the one it names, or a snapshot: never anything else.
+// FuzzLastEventID reconnects with an arbitrary ID. The listener must get either the
+// events after that ID or a snapshot.
 func FuzzLastEventID(f *testing.F) {
 	for _, id := range []string{"", "0", "3", "x-3", "-3", "3-", "18446744073709551615", "18446744073709551616", "+3", "３", "a-b-3"} {
 		f.Add(id)
@@ -36,7 +36,7 @@ func FuzzLastEventID(f *testing.F) {
 		if len(list) > 0 && list[0].Type != events.Snapshot {
 			last = list[0].Seq - 1
 			if last < 3 {
-				t.Errorf("%q: goes on after %d, which is no longer there", id, last)
+				t.Errorf("%q: resumed after %d, which is no longer buffered", id, last)
 			}
 		}
 		for _, e := range list {
@@ -51,8 +51,8 @@ func FuzzLastEventID(f *testing.F) {
 	})
 }
 
-// FuzzCommand says whatever a client may say. Each command has one answer, and
-// only a message becomes an event.
+// FuzzCommand sends arbitrary commands. Each gets one reply, and only a message becomes
+// an event.
 func FuzzCommand(f *testing.F) {
 	for _, text := range []string{
 		`{"type":"message","text":"hello"}`, `{"type":"message","kind":"wave","body":[1,{"a":null}],"ref":"1"}`,
@@ -68,7 +68,7 @@ func FuzzCommand(f *testing.F) {
 			Send:    func(d events.Draft) (events.Event, error) { d.Identity = "me"; return h.Send("demo", d) },
 			Problem: func(err error) any { return map[string]bool{"command": errors.Is(err, events.ErrCommand)} },
 		}
-		answer, err := socket.Obey(text)
+		response, err := socket.HandleCommand(text)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -76,13 +76,13 @@ func FuzzCommand(f *testing.F) {
 			Type, ID string
 			Seq      uint64
 		}
-		if err := json.Unmarshal(answer, &reply); err != nil {
-			t.Fatalf("%s: %v", answer, err)
+		if err := json.Unmarshal(response, &reply); err != nil {
+			t.Fatalf("%s: %v", response, err)
 		}
 		switch reply.Type {
 		case "ack":
 			if len(sent) != 1 || reply.Seq != 1 || reply.ID == "" {
-				t.Fatalf("%q: got %s and %d events", text, answer, len(sent))
+				t.Fatalf("%q: got %s and %d events", text, response, len(sent))
 			}
 			m, err := read[events.Message](sent[0])
 			if err != nil || m.ID != reply.ID || m.Identity != "me" || len(m.Text) > events.MaxText || len(m.Body) > events.MaxBody {
@@ -90,10 +90,10 @@ func FuzzCommand(f *testing.F) {
 			}
 		case "pong", "error":
 			if len(sent) != 0 {
-				t.Errorf("%q: got %s, and it was sent", text, answer)
+				t.Errorf("%q: got %s, and it was sent", text, response)
 			}
 		default:
-			t.Errorf("%q: got %s", text, answer)
+			t.Errorf("%q: got %s", text, response)
 		}
 	})
 }

@@ -119,7 +119,7 @@ func (h *Hub) Publish(room string, t Type, data any) Event {
 func (h *Hub) publish(room string, t Type, data any, maxLogs int, admit func(*roomLog) error) (Event, error) {
 	text, err := json.Marshal(data)
 	if err != nil {
-		return Event{}, fmt.Errorf("events: write an event: %w", err)
+		return Event{}, fmt.Errorf("events: encode an event: %w", err)
 	}
 	history := 0
 	if t == MessageSent {

@@ -11,7 +11,7 @@ import (
 	"github.com/sluicemedia/sluice/events"
 )
 
-// listen makes a listener that the test closes.
+// listen returns a listener that is closed when the test ends.
 func listen(t *testing.T, h *events.Hub, lastID string) *events.Listener {
 	t.Helper()
 	l, err := h.Listen("demo", lastID)
@@ -22,8 +22,8 @@ func listen(t *testing.T, h *events.Hub, lastID string) *events.Listener {
 	return l
 }
 
-// taken are the events that a listener has to send now.
-func taken(t *testing.T, l *events.Listener) (list []events.Event, ended bool) {
+// takeAll returns all events that are available to a listener.
+func takeAll(t *testing.T, l *events.Listener) (list []events.Event, ended bool) {
 	t.Helper()
 	for {
 		b, err := l.Take()
@@ -41,7 +41,7 @@ func taken(t *testing.T, l *events.Listener) (list []events.Event, ended bool) {
 	}
 }
 
-// types are what happened, in short.
+// types summarizes events as their numbers and types.
 func types(list []events.Event) string {
 	var words []string
 	for _, e := range list {
@@ -68,15 +68,15 @@ func TestPublicationStopsBeforeItsSessionLeaves(t *testing.T) {
 	h.Publish("demo", events.SessionJoined, session("b"))
 	h.Publish("demo", events.PublicationStarted, p)
 	l := listen(t, h, "")
-	taken(t, l)
+	takeAll(t, l)
 	h.Publish("demo", events.SessionLeft, session("b"))
 	h.Publish("demo", events.SessionLeft, session("a"))
 	h.Publish("demo", events.PublicationStopped, p)
-	got, _ := taken(t, l)
+	got, _ := takeAll(t, l)
 	wantTypes(t, got, "4 session.left, 5 publication.stopped, 6 session.left")
 }
 
-func TestListenersSeeTheSame(t *testing.T) {
+func TestListenersSeeSameEvents(t *testing.T) {
 	h := events.NewHub(events.Config{})
 	early := listen(t, h, "")
 	h.Publish("demo", events.SessionJoined, session("a"))
@@ -85,22 +85,22 @@ func TestListenersSeeTheSame(t *testing.T) {
 	late := listen(t, h, "")
 	h.Publish("demo", events.SessionLeft, session("a"))
 
-	got, _ := taken(t, early)
-	// The snapshot is made when it is taken, so the late one's is all there is to see.
+	got, _ := takeAll(t, early)
+	// The snapshot is created by Take, so both listeners get the same one.
 	wantTypes(t, got, "3 snapshot")
-	got, _ = taken(t, late)
+	got, _ = takeAll(t, late)
 	wantTypes(t, got, "3 snapshot")
 	if s, err := read[events.Beginning](got[0]); err != nil || len(s.Sessions) != 0 || !s.Locked || s.Missed != 0 {
 		t.Errorf("the snapshot is %s, %v", got[0].Data, err)
 	}
 	h.Publish("demo", events.SessionJoined, session("b"))
 	for _, l := range []*events.Listener{early, late} {
-		got, _ = taken(t, l)
+		got, _ = takeAll(t, l)
 		wantTypes(t, got, "4 session.joined")
 	}
 }
 
-func TestNonsenseIsLeftOut(t *testing.T) {
+func TestInconsistentEventsAreDropped(t *testing.T) {
 	h := events.NewHub(events.Config{})
 	h.Publish("demo", events.SessionLeft, session("a"))
 	if got := h.Stats(); got.Rooms != 0 || got.Events != 0 {
@@ -124,7 +124,7 @@ func TestNonsenseIsLeftOut(t *testing.T) {
 		{events.PublicationStopped, events.Publication{Publication: "main", Session: "old"}, 0},
 		{events.PublicationMuted, pub, 5},
 		{events.PublicationStopped, pub, 6},
-		{events.MessageSent, events.Message{Body: json.RawMessage("{")}, 0}, // cannot be written
+		{events.MessageSent, events.Message{Body: json.RawMessage("{")}, 0}, // cannot be encoded
 	} {
 		if got := h.Publish("demo", c.t, c.data); got.Seq != c.want {
 			t.Errorf("%s %+v: got the number %d, want %d", c.t, c.data, got.Seq, c.want)
@@ -137,7 +137,7 @@ func TestResume(t *testing.T) {
 	for i := range 10 {
 		h.Publish("demo", events.SessionJoined, session(fmt.Sprint(i)))
 	}
-	first, _ := taken(t, listen(t, h, ""))
+	first, _ := takeAll(t, listen(t, h, ""))
 	b, err := read[events.Beginning](first[0])
 	if err != nil {
 		t.Fatal(err)
@@ -161,27 +161,27 @@ func TestResume(t *testing.T) {
 		id("99999999999999999999"): "10 snapshot",
 		"nonsense":                 "10 snapshot",
 	} {
-		got, _ := taken(t, listen(t, h, lastID))
+		got, _ := takeAll(t, listen(t, h, lastID))
 		if types(got) != want {
 			t.Errorf("after %q: got %q, want %q", lastID, types(got), want)
 		}
 	}
-	got, _ := taken(t, listen(t, h, id("2")))
+	got, _ := takeAll(t, listen(t, h, id("2")))
 	if b, err := read[events.Beginning](got[0]); err != nil || b.Missed != 8 {
-		t.Errorf("who has 2 of 10 events missed %d, want 8 (%v)", b.Missed, err)
+		t.Errorf("after event 2 of 10: got %d missed, want 8 (%v)", b.Missed, err)
 	}
-	got, _ = taken(t, listen(t, h, "other-2"))
+	got, _ = takeAll(t, listen(t, h, "other-2"))
 	if b, err := read[events.Beginning](got[0]); err != nil || b.Missed != 0 {
-		t.Errorf("who comes from another life missed %d of this, want 0 (%v)", b.Missed, err)
+		t.Errorf("with an ID from another log: got %d missed, want 0 (%v)", b.Missed, err)
 	}
 }
 
-func TestSlowReaderIsToldWhatItMissed(t *testing.T) {
+func TestSlowListenerGetsSnapshot(t *testing.T) {
 	h := events.NewHub(events.Config{MaxEvents: 8})
-	slow, quick := listen(t, h, ""), listen(t, h, "")
-	var s, q fold
-	follow := func(l *events.Listener, f *fold) []events.Event {
-		got, _ := taken(t, l)
+	slow, fast := listen(t, h, ""), listen(t, h, "")
+	var s, q replica
+	follow := func(l *events.Listener, f *replica) []events.Event {
+		got, _ := takeAll(t, l)
 		for _, e := range got {
 			if err := f.take(e); err != nil {
 				t.Fatal(err)
@@ -192,15 +192,15 @@ func TestSlowReaderIsToldWhatItMissed(t *testing.T) {
 	follow(slow, &s)
 	for i := range 100 {
 		h.Publish("demo", events.SessionJoined, session(fmt.Sprint(i)))
-		follow(quick, &q)
+		follow(fast, &q)
 	}
 	wantTypes(t, follow(slow, &s), "100 snapshot")
 	if s.missed != 100 || q.missed != 0 {
-		t.Errorf("the slow reader missed %d, the quick one %d, want 100 and 0", s.missed, q.missed)
+		t.Errorf("the slow listener missed %d and the fast one %d, want 100 and 0", s.missed, q.missed)
 	}
 	want, _ := h.State("demo")
-	if text(s.State) != text(want) || text(q.State) != text(want) {
-		t.Errorf("the readers differ from the room")
+	if stateJSON(s.State) != stateJSON(want) || stateJSON(q.State) != stateJSON(want) {
+		t.Errorf("the listeners' states differ from the room's")
 	}
 	if got := h.Stats(); got.Missed != 100 {
 		t.Errorf("%d events are counted as missed, want 100", got.Missed)
@@ -213,16 +213,16 @@ func TestLogsAreBounded(t *testing.T) {
 	for range 50 {
 		h.Publish("demo", events.MessageSent, events.Message{Kind: "chat", Text: long})
 	}
-	if n, bytes := h.Kept("demo"); n == 0 || bytes > 10_000 {
+	if n, bytes := h.Buffered("demo"); n == 0 || bytes > 10_000 {
 		t.Errorf("%d events of %d bytes are kept, want at most 10000 bytes", n, bytes)
 	}
 	if s, _ := h.State("demo"); len(s.Messages) < 5 || len(s.Messages) > 10 {
-		t.Errorf("%d messages of 1000 bytes are kept, want what 10000 bytes hold", len(s.Messages))
+		t.Errorf("%d messages of 1000 bytes are kept, want 5 to 10", len(s.Messages))
 	}
 	for i := range 500 {
 		h.Publish("demo", events.SessionJoined, session(fmt.Sprint(i)))
 	}
-	if n, _ := h.Kept("demo"); n == 0 || n > 100 {
+	if n, _ := h.Buffered("demo"); n == 0 || n > 100 {
 		t.Errorf("%d events are kept, want at most 100", n)
 	}
 }
@@ -243,8 +243,8 @@ func TestHistory(t *testing.T) {
 	}
 }
 
-// TestMessagesLeaveRoomForListeners sends messages to rooms that nobody has heard
-// of, as many as may be.
+// TestMessagesLeaveRoomForListeners sends messages to as many unknown rooms as the
+// limit allows.
 func TestMessagesLeaveRoomForListeners(t *testing.T) {
 	h := events.NewHub(events.Config{MaxRooms: 10})
 	sent := 0
@@ -256,7 +256,7 @@ func TestMessagesLeaveRoomForListeners(t *testing.T) {
 		}
 	}
 	if sent != 5 {
-		t.Errorf("messages made %d logs, want 5", sent)
+		t.Errorf("messages created %d logs, want 5", sent)
 	}
 	for range 2 {
 		listen(t, h, "").Close()
@@ -291,22 +291,22 @@ func TestListenersAreBounded(t *testing.T) {
 		t.Errorf("a message to a third room: got %v", err)
 	}
 	if e := h.Publish("third", events.SessionJoined, session("a")); e.Seq != 1 {
-		t.Error("what happens in a third room is not told")
+		t.Error("Publish to a third room was dropped")
 	}
 	if got := h.Stats(); got.Listeners != 3 || got.Refused != 3 {
 		t.Errorf("got %+v, want 3 listeners and 3 refused", got)
 	}
 }
 
-// TestSinkHasTheOrder publishes from many goroutines.
-func TestSinkHasTheOrder(t *testing.T) {
+// TestSinkPreservesOrder publishes from many goroutines.
+func TestSinkPreservesOrder(t *testing.T) {
 	last := map[string]uint64{}
 	n := 0
-	// Without a lock: the race detector sees to it that calls do not overlap.
+	// There is no lock, so the race detector catches overlapping calls.
 	h := events.NewHub(events.Config{Sink: func(e events.Event) {
 		n++
 		if e.Seq != last[e.Room]+1 {
-			t.Errorf("%s: after %d came %d", e.Room, last[e.Room], e.Seq)
+			t.Errorf("%s: after event %d, got %d", e.Room, last[e.Room], e.Seq)
 		}
 		last[e.Room] = e.Seq
 	}})
@@ -320,7 +320,7 @@ func TestSinkHasTheOrder(t *testing.T) {
 	}
 	wg.Wait()
 	if n != 4000 {
-		t.Errorf("%d events came, want 4000", n)
+		t.Errorf("got %d events, want 4000", n)
 	}
 }
 
@@ -331,10 +331,10 @@ func TestClose(t *testing.T) {
 	h.Close()
 	<-l.Closing()
 	if _, err := h.Listen("demo", ""); !errors.Is(err, events.ErrClosed) {
-		t.Errorf("got %v after the end, want ErrClosed", err)
+		t.Errorf("got %v after Close, want ErrClosed", err)
 	}
 	if _, err := h.Send("new", events.Draft{Text: "hello"}); !errors.Is(err, events.ErrClosed) {
-		t.Errorf("got %v after the end, want ErrClosed", err)
+		t.Errorf("got %v after Close, want ErrClosed", err)
 	}
 	waited := make(chan struct{})
 	go func() {

@@ -164,7 +164,7 @@ func (l *Listener) advance(frames []*frame) Batch {
 func newSnapshot(log *roomLog, seq uint64, state State, missed uint64) (*frame, error) {
 	data, err := json.Marshal(Beginning{State: state, Life: log.life, Missed: missed})
 	if err != nil {
-		return nil, fmt.Errorf("events: write a snapshot: %w", err)
+		return nil, fmt.Errorf("events: encode a snapshot: %w", err)
 	}
 	return newFrame(log.life, Event{Seq: seq, Time: Time(time.Now()), Room: log.room, Type: Snapshot, Data: data})
 }

@@ -155,7 +155,7 @@ type frame struct {
 func newFrame(life string, e Event) (*frame, error) {
 	text, err := json.Marshal(e)
 	if err != nil {
-		return nil, fmt.Errorf("events: write an event: %w", err)
+		return nil, fmt.Errorf("events: encode an event: %w", err)
 	}
 	var b bytes.Buffer
 	b.Grow(len(text) + 64)

@@ -15,7 +15,7 @@ func TestMessages(t *testing.T) {
 	h := events.NewHub(events.Config{})
 	for _, c := range []struct {
 		draft events.Draft
-		want  string // in the error; "": it is sent
+		want  string // substring of the error; "" if the draft is valid
 	}{
 		{events.Draft{Text: "hello"}, ""},
 		{events.Draft{Kind: "chat", Text: "hello"}, ""},
@@ -35,17 +35,17 @@ func TestMessages(t *testing.T) {
 		{events.Draft{Text: "\xff"}, "UTF-8"},
 	} {
 		e, err := h.Send("demo", c.draft)
-		var wrong *events.DraftError
+		var draftErr *events.DraftError
 		switch {
 		case c.want == "" && (err != nil || e.Seq == 0):
 			t.Errorf("%.60v: got %+v, %v", c.draft, e, err)
-		case c.want != "" && (!errors.As(err, &wrong) || !strings.Contains(wrong.Detail, c.want)):
+		case c.want != "" && (!errors.As(err, &draftErr) || !strings.Contains(draftErr.Detail, c.want)):
 			t.Errorf("%.60v: got %v, want an error about %s", c.draft, err, c.want)
 		}
 	}
 }
 
-func TestMessagesAreAsSent(t *testing.T) {
+func TestMessagesArePreserved(t *testing.T) {
 	h := events.NewHub(events.Config{})
 	ids := map[string]bool{}
 	for range 3 {
@@ -64,9 +64,9 @@ func TestMessagesAreAsSent(t *testing.T) {
 	}
 }
 
-// TestBodiesAreUTF8 sends bytes that are no text in a body: a browser that
-// got them in a text message would end its WebSocket (RFC 6455, 8.1), and again
-// with each snapshot.
+// TestBodiesAreUTF8 sends invalid UTF-8 in a body. A browser that received it in a text
+// message would close its WebSocket (RFC 6455, 8.1), and would do so again on every
+// snapshot.
 func TestBodiesAreUTF8(t *testing.T) {
 	h := events.NewHub(events.Config{})
 	for _, body := range []string{"\"\xff\"", "{\"\xc0\x80\":1}", "\"\xed\xa0\x80\""} {
@@ -80,8 +80,8 @@ func TestBodiesAreUTF8(t *testing.T) {
 	}
 }
 
-// TestSendersAreBounded floods a room, and waits.
-func TestSendersAreBounded(t *testing.T) {
+// TestSenderRateLimits floods a room and checks that the limits refill.
+func TestSenderRateLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := events.NewHub(events.Config{})
 		send := func(sender string, tries int) (sent int) {
@@ -100,7 +100,7 @@ func TestSendersAreBounded(t *testing.T) {
 			t.Errorf("%d of 100 messages of one sender were sent at once, want 60", got)
 		}
 		if got := send("bob", 10); got != 10 {
-			t.Errorf("%d of 10 messages of another were sent, want all", got)
+			t.Errorf("%d of 10 messages of another sender were sent, want all", got)
 		}
 		time.Sleep(time.Second)
 		if got := send("ann", 100); got != 20 {
@@ -111,17 +111,17 @@ func TestSendersAreBounded(t *testing.T) {
 			t.Errorf("%d of 3000 messages were sent to a room at once, want 2000", got)
 		}
 		if got := send("bob", 1); got != 0 {
-			t.Error("a room that has enough took another message")
+			t.Error("a room at its rate limit accepted another message")
 		}
 		time.Sleep(time.Minute)
-		for i := range 20_000 { // more than are told apart
+		for i := range 20_000 { // more than maxSenders
 			if i%500 == 0 {
 				time.Sleep(time.Second)
 			}
 			send(fmt.Sprint("sender", i), 1)
 		}
 		if got := send("ann", 1); got != 1 {
-			t.Error("a sender is refused after a crowd of others")
+			t.Error("a sender was rejected after many other senders")
 		}
 	})
 }

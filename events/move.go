@@ -71,11 +71,11 @@ func (h *Hub) MoveIn(m Moved) error {
 // numbers.
 func (m *Moved) check() error {
 	if m.Room == "" || m.Life == "" || uint64(len(m.Events)) > m.Seq {
-		return fmt.Errorf("events: not the log of a room: %q, life %q, %d events of %d", m.Room, m.Life, len(m.Events), m.Seq)
+		return fmt.Errorf("events: invalid moved log: room %q, life %q, %d events of %d", m.Room, m.Life, len(m.Events), m.Seq)
 	}
 	for i, e := range m.Events {
 		if want := m.Seq - uint64(len(m.Events)-1-i); e.Seq != want || e.Room != m.Room {
-			return fmt.Errorf("events: the log of %s has event %d of %s where %d is to be", m.Room, e.Seq, e.Room, want)
+			return fmt.Errorf("events: the log of %s has event %d of %s, want event %d", m.Room, e.Seq, e.Room, want)
 		}
 	}
 	return nil
@@ -90,7 +90,7 @@ func (h *Hub) merge(early, to *roomLog) error {
 		var e Event
 		if err := json.Unmarshal(early.ring.at(i).json(), &e); err != nil {
 			early.unlock()
-			return fmt.Errorf("events: read an event: %w", err)
+			return fmt.Errorf("events: decode an event: %w", err)
 		}
 		late = append(late, e)
 	}
@@ -132,7 +132,7 @@ func Decode(t Type, text json.RawMessage) (data any, err error) {
 	case MessageSent:
 		data, err = decode[Message](text)
 	default:
-		err = errors.New("not an event of a log")
+		err = errors.New("not a publishable event type")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("events: read %q: %w", t, err)

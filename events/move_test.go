@@ -8,11 +8,11 @@ import (
 	"github.com/sluicemedia/sluice/events"
 )
 
-// carry moves the log of demo from one hub to another, as JSON.
-func carry(t *testing.T, from, to *events.Hub) {
+// moveLog moves the log of the room "demo" from one hub to another, through JSON.
+func moveLog(t *testing.T, from, to *events.Hub) {
 	t.Helper()
-	m, there := from.MoveOut("demo")
-	if !there {
+	m, found := from.MoveOut("demo")
+	if !found {
 		t.Fatal("there is no log to move")
 	}
 	text, err := json.Marshal(m)
@@ -28,44 +28,44 @@ func carry(t *testing.T, from, to *events.Hub) {
 	}
 }
 
-// A listener who follows the log to another hub has every event once.
-func TestMovedLogGoesOn(t *testing.T) {
-	var sunk [2][]events.Event
+// A listener that follows the log to another hub receives every event once.
+func TestMovedLogContinues(t *testing.T) {
+	var delivered [2][]events.Event
 	hubs := [2]*events.Hub{}
 	for i := range hubs {
-		hubs[i] = events.NewHub(events.Config{Sink: func(e events.Event) { sunk[i] = append(sunk[i], e) }})
+		hubs[i] = events.NewHub(events.Config{Sink: func(e events.Event) { delivered[i] = append(delivered[i], e) }})
 	}
 	l := listen(t, hubs[0], "")
-	taken(t, l)
+	takeAll(t, l)
 	hubs[0].Publish("demo", events.SessionJoined, session("a"))
 	hubs[0].Publish("demo", events.SessionJoined, session("b"))
 	if _, err := hubs[0].Send("demo", events.Draft{Text: "hello"}); err != nil {
 		t.Fatal(err)
 	}
 	before, _ := hubs[0].State("demo")
-	carry(t, hubs[0], hubs[1])
+	moveLog(t, hubs[0], hubs[1])
 	batch, err := l.Take()
 	if err != nil || !batch.Moved || batch.Ended {
-		t.Errorf("got moved %t, ended %t, %v, want word that the log has moved", batch.Moved, batch.Ended, err)
+		t.Errorf("got moved %t, ended %t, %v, want only moved", batch.Moved, batch.Ended, err)
 	}
 	if got, err := batch.Events(); err != nil || types(got) != "1 session.joined, 2 session.joined, 3 message" {
 		t.Errorf("got %s, %v before the move", types(got), err)
 	}
 	after, seq := hubs[1].State("demo")
-	if text(after) != text(before) || seq != 3 {
-		t.Errorf("got %s at %d, want %s at 3", text(after), seq, text(before))
+	if stateJSON(after) != stateJSON(before) || seq != 3 {
+		t.Errorf("got %s at %d, want %s at 3", stateJSON(after), seq, stateJSON(before))
 	}
 	hubs[1].Publish("demo", events.SessionLeft, session("a"))
-	got, _ := taken(t, listen(t, hubs[1], "1"))
+	got, _ := takeAll(t, listen(t, hubs[1], "1"))
 	wantTypes(t, got, "2 session.joined, 3 message, 4 session.left")
-	wantTypes(t, sunk[0], "1 session.joined, 2 session.joined, 3 message")
-	wantTypes(t, sunk[1], "4 session.left")
+	wantTypes(t, delivered[0], "1 session.joined, 2 session.joined, 3 message")
+	wantTypes(t, delivered[1], "4 session.left")
 	if got := hubs[0].Stats().Rooms; got != 0 {
-		t.Errorf("%d logs are left where it was", got)
+		t.Errorf("got %d logs in the old hub, want 0", got)
 	}
 }
 
-// The id of an event is good at the new place: it names the life of the log.
+// An event ID stays valid in the new hub, because the log keeps its Life.
 func TestIDsOutliveTheMove(t *testing.T) {
 	from, to := events.NewHub(events.Config{}), events.NewHub(events.Config{})
 	from.Publish("demo", events.SessionJoined, session("a"))
@@ -74,37 +74,37 @@ func TestIDsOutliveTheMove(t *testing.T) {
 		t.Fatal(err)
 	}
 	to.Publish("demo", events.SessionJoined, session("b"))
-	got, _ := taken(t, listen(t, to, m.Life+"-1"))
+	got, _ := takeAll(t, listen(t, to, m.Life+"-1"))
 	wantTypes(t, got, "2 session.joined")
-	if got, _ := taken(t, listen(t, to, "another-1")); len(got) != 1 || got[0].Type != events.Snapshot {
+	if got, _ := takeAll(t, listen(t, to, "another-1")); len(got) != 1 || got[0].Type != events.Snapshot {
 		t.Errorf("got %s for the id of another log, want a snapshot", types(got))
 	}
 }
 
-// What came to the new place too early is told after what was before.
+// Events published in the new hub before the move are appended to the moved log.
 func TestEarlyEventsComeAfterTheLog(t *testing.T) {
-	var sunk []events.Event
-	from, to := events.NewHub(events.Config{}), events.NewHub(events.Config{Sink: func(e events.Event) { sunk = append(sunk, e) }})
+	var delivered []events.Event
+	from, to := events.NewHub(events.Config{}), events.NewHub(events.Config{Sink: func(e events.Event) { delivered = append(delivered, e) }})
 	from.Publish("demo", events.SessionJoined, session("a"))
 	early := listen(t, to, "")
-	taken(t, early)
+	takeAll(t, early)
 	to.Publish("demo", events.SessionJoined, session("b"))
-	carry(t, from, to)
-	got, _ := taken(t, listen(t, to, "0"))
+	moveLog(t, from, to)
+	got, _ := takeAll(t, listen(t, to, "0"))
 	wantTypes(t, got, "1 session.joined, 2 session.joined")
 	if s, _ := to.State("demo"); len(s.Sessions) != 2 || s.Sessions[0].Session != "a" {
 		t.Errorf("got %+v, want a and b", s.Sessions)
 	}
 	if b, err := early.Take(); err != nil || !b.Moved {
-		t.Errorf("who listened too early is not sent back: %v", err)
+		t.Errorf("the early listener was not told to reconnect: %v", err)
 	}
-	wantTypes(t, sunk, "1 session.joined")
+	wantTypes(t, delivered, "1 session.joined")
 }
 
-func TestMoveOfNothing(t *testing.T) {
+func TestInvalidMoves(t *testing.T) {
 	h := events.NewHub(events.Config{})
-	if _, there := h.MoveOut("demo"); there {
-		t.Error("a log was moved that there is not")
+	if _, found := h.MoveOut("demo"); found {
+		t.Error("MoveOut returned a log that does not exist")
 	}
 	joined := func(seq uint64, room string) events.Event {
 		return events.Event{Seq: seq, Room: room, Type: events.SessionJoined, Data: json.RawMessage(`{}`)}
@@ -117,11 +117,11 @@ func TestMoveOfNothing(t *testing.T) {
 		"too many":     {Room: "demo", Life: "x", Seq: 1, Events: []events.Event{joined(0, "demo"), joined(1, "demo")}},
 	} {
 		if err := h.MoveIn(m); err == nil {
-			t.Errorf("%s: it was taken for a log", name)
+			t.Errorf("%s: MoveIn accepted an invalid log", name)
 		}
 	}
 	if got := h.Stats().Rooms; got != 0 {
-		t.Errorf("%d logs were made of nothing", got)
+		t.Errorf("got %d logs, want 0", got)
 	}
 }
 
@@ -148,7 +148,7 @@ func TestDecode(t *testing.T) {
 	}
 	for _, kind := range []events.Type{"snapshot", "room.ended", "nonsense"} {
 		if _, err := events.Decode(kind, json.RawMessage("{}")); err == nil {
-			t.Errorf("%s was taken for an event that can be published", kind)
+			t.Errorf("Decode accepted the type %s", kind)
 		}
 	}
 	if _, err := events.Decode(events.SessionJoined, json.RawMessage("[")); err == nil || !strings.Contains(err.Error(), "session.joined") {

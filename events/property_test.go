@@ -10,22 +10,22 @@ import (
 	"github.com/sluicemedia/sluice/events"
 )
 
-// follower is a reader who may lose his connection.
-type follower struct {
-	fold
-	at     *events.Listener // nil: not connected
-	lastID string
+// modelClient is a client that may lose its connection.
+type modelClient struct {
+	replica
+	listener *events.Listener // nil while disconnected
+	lastID   string
 }
 
-// world is one room with some who read its events.
-type world struct {
-	hub       *events.Hub
-	log       []events.Event // of this life, by the sink
-	followers []*follower
+// model is one room and the clients that read its events.
+type model struct {
+	hub     *events.Hub
+	log     []events.Event // the current lifetime's events, from the sink
+	clients []*modelClient
 }
 
-func newWorld(small bool) *world {
-	w := &world{followers: []*follower{{}, {}, {}}}
+func newModel(small bool) *model {
+	w := &model{clients: []*modelClient{{}, {}, {}}}
 	cfg := events.Config{Sink: func(e events.Event) {
 		if e.Seq == 1 {
 			w.log = nil
@@ -39,28 +39,28 @@ func newWorld(small bool) *world {
 	return w
 }
 
-func (w *world) connect(t *rapid.T, f *follower) {
-	if f.at != nil {
+func (w *model) connect(t *rapid.T, f *modelClient) {
+	if f.listener != nil {
 		return
 	}
 	l, err := w.hub.Listen("demo", f.lastID)
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.at = l
+	f.listener = l
 }
 
-func (w *world) drop(f *follower) {
-	if f.at != nil {
-		f.at.Close()
-		f.at = nil
+func (w *model) drop(f *modelClient) {
+	if f.listener != nil {
+		f.listener.Close()
+		f.listener = nil
 	}
 }
 
-// read takes what there is for a follower, at most n batches.
-func (w *world) read(t *rapid.T, f *follower, n int) {
-	for ; f.at != nil && n > 0; n-- {
-		b, err := f.at.Take()
+// read applies up to n batches to a client.
+func (w *model) read(t *rapid.T, f *modelClient, n int) {
+	for ; f.listener != nil && n > 0; n-- {
+		b, err := f.listener.Take()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -79,7 +79,7 @@ func (w *world) read(t *rapid.T, f *follower, n int) {
 				t.Fatal("a log ended without room.ended")
 			}
 			w.drop(f)
-			f.fold = fold{}
+			f.replica = replica{}
 		}
 		if b.More != nil {
 			return
@@ -87,69 +87,68 @@ func (w *world) read(t *rapid.T, f *follower, n int) {
 	}
 }
 
-// TestStatesAreTheFoldOfTheLog does at random what can be done with a room:
-// whatever comes of it, the state of the room, what its log comes to and what
-// each reader makes of what he gets are the same.
-func TestStatesAreTheFoldOfTheLog(t *testing.T) {
+// TestStateMatchesReplayedLog performs random operations on a room. The room's state,
+// the replay of its log and every client's replica must agree.
+func TestStateMatchesReplayedLog(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := newWorld(rapid.Bool().Draw(t, "small"))
-		who := rapid.SampledFrom([]string{"a", "b", "c", "d"})
-		someone := rapid.SampledFrom(w.followers)
+		w := newModel(rapid.Bool().Draw(t, "small"))
+		names := rapid.SampledFrom([]string{"a", "b", "c", "d"})
+		anyClient := rapid.SampledFrom(w.clients)
 		publish := func(kind events.Type, data any) { w.hub.Publish("demo", kind, data) }
 		publication := func(t *rapid.T) events.Publication {
 			return events.Publication{
-				Publication: who.Draw(t, "publication"), Session: who.Draw(t, "session"),
+				Publication: names.Draw(t, "publication"), Session: names.Draw(t, "session"),
 				Muted: events.Muted{Audio: rapid.Bool().Draw(t, "audio")},
 			}
 		}
 		t.Repeat(map[string]func(*rapid.T){
-			"join":    func(t *rapid.T) { publish(events.SessionJoined, session(who.Draw(t, "who"))) },
-			"leave":   func(t *rapid.T) { publish(events.SessionLeft, session(who.Draw(t, "who"))) },
+			"join":    func(t *rapid.T) { publish(events.SessionJoined, session(names.Draw(t, "name"))) },
+			"leave":   func(t *rapid.T) { publish(events.SessionLeft, session(names.Draw(t, "name"))) },
 			"start":   func(t *rapid.T) { publish(events.PublicationStarted, publication(t)) },
 			"stop":    func(t *rapid.T) { publish(events.PublicationStopped, publication(t)) },
 			"mute":    func(t *rapid.T) { publish(events.PublicationMuted, publication(t)) },
-			"quality": func(t *rapid.T) { publish(events.QualityChanged, events.Quality{Session: who.Draw(t, "who")}) },
+			"quality": func(t *rapid.T) { publish(events.QualityChanged, events.Quality{Session: names.Draw(t, "name")}) },
 			"program": func(t *rapid.T) {
-				name := who.Draw(t, "who")
+				name := names.Draw(t, "name")
 				publish(events.ProgramChanged, events.Program{Publication: &name})
 			},
 			"lock": func(t *rapid.T) { publish(events.RoomChanged, events.Settings{Locked: rapid.Bool().Draw(t, "locked")}) },
 			"message": func(t *rapid.T) {
-				if _, err := w.hub.Send("demo", events.Draft{Text: who.Draw(t, "text")}); err != nil {
+				if _, err := w.hub.Send("demo", events.Draft{Text: names.Draw(t, "text")}); err != nil {
 					t.Fatal(err)
 				}
 			},
 			"end":     func(*rapid.T) { w.hub.End("demo") },
 			"sweep":   func(*rapid.T) { w.hub.Sweep(time.Now().Add(time.Hour)) },
-			"connect": func(t *rapid.T) { w.connect(t, someone.Draw(t, "reader")) },
-			"drop":    func(t *rapid.T) { w.drop(someone.Draw(t, "reader")) },
-			"read":    func(t *rapid.T) { w.read(t, someone.Draw(t, "reader"), rapid.IntRange(1, 3).Draw(t, "batches")) },
+			"connect": func(t *rapid.T) { w.connect(t, anyClient.Draw(t, "reader")) },
+			"drop":    func(t *rapid.T) { w.drop(anyClient.Draw(t, "reader")) },
+			"read":    func(t *rapid.T) { w.read(t, anyClient.Draw(t, "reader"), rapid.IntRange(1, 3).Draw(t, "batches")) },
 			"":        func(t *rapid.T) { w.compare(t) },
 		})
-		for _, f := range w.followers {
-			w.read(t, f, 1000) // one whose room ended has nothing to show
+		for _, f := range w.clients {
+			w.read(t, f, 1000) // finish the log of a room that has ended
 			w.connect(t, f)
 			w.read(t, f, 1000)
-			if want, last := w.hub.State("demo"); text(f.State) != text(want) || f.last != last {
-				t.Errorf("a reader has %s after %d, want %s after %d", text(f.State), f.last, text(want), last)
+			if want, last := w.hub.State("demo"); stateJSON(f.State) != stateJSON(want) || f.last != last {
+				t.Errorf("a reader has %s after %d, want %s after %d", stateJSON(f.State), f.last, stateJSON(want), last)
 			}
 			w.drop(f)
 		}
 	})
 }
 
-// compare holds the state of the room against what its log comes to.
-func (w *world) compare(t *rapid.T) {
-	var f fold
+// compare checks the room's state against a replay of its log.
+func (w *model) compare(t *rapid.T) {
+	var f replica
 	for _, e := range w.log {
 		if err := f.take(e); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if f.ended {
-		f = fold{}
+		f = replica{}
 	}
-	if got, last := w.hub.State("demo"); text(got) != text(f.State) || last != f.last {
-		t.Fatalf("the room is %s after %d, want %s after %d", text(got), last, text(f.State), f.last)
+	if got, last := w.hub.State("demo"); stateJSON(got) != stateJSON(f.State) || last != f.last {
+		t.Fatalf("the room is %s after %d, want %s after %d", stateJSON(got), last, stateJSON(f.State), f.last)
 	}
 }

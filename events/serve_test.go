@@ -18,15 +18,15 @@ import (
 	"github.com/sluicemedia/sluice/events"
 )
 
-// TestStreamsEndWithTheRoom reads rooms to their end in every way.
+// TestStreamsEndWithTheRoom reads a room to its end over every transport.
 func TestStreamsEndWithTheRoom(t *testing.T) {
-	for _, how := range ways {
-		t.Run(how.name, func(t *testing.T) {
+	for _, tr := range clientTransports {
+		t.Run(tr.name, func(t *testing.T) {
 			h := events.NewHub(events.Config{})
 			srv := serve(t, h)
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 			defer cancel()
-			r, err := how.open(ctx, srv.url, "", (&net.Dialer{}).DialContext)
+			r, err := tr.open(ctx, srv.url, "", (&net.Dialer{}).DialContext)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -47,15 +47,16 @@ func TestStreamsEndWithTheRoom(t *testing.T) {
 	}
 }
 
-// TestStreamsEndWithTheirTime ends the time of readers. A WebSocket is told why.
-func TestStreamsEndWithTheirTime(t *testing.T) {
-	for _, how := range ways {
-		t.Run(how.name, func(t *testing.T) {
+// TestStreamsEndOnExpiry closes the over channel. A WebSocket must receive the matching
+// status.
+func TestStreamsEndOnExpiry(t *testing.T) {
+	for _, tr := range clientTransports {
+		t.Run(tr.name, func(t *testing.T) {
 			h := events.NewHub(events.Config{})
 			srv := serve(t, h)
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 			defer cancel()
-			r, err := how.open(ctx, srv.url, "", (&net.Dialer{}).DialContext)
+			r, err := tr.open(ctx, srv.url, "", (&net.Dialer{}).DialContext)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -82,16 +83,16 @@ func TestStreamsEndWithTheirTime(t *testing.T) {
 	}
 }
 
-// TestStreamsTellOfTheEnd closes the hub right after the last events, as a node
-// does that stops: readers get them all.
-func TestStreamsTellOfTheEnd(t *testing.T) {
-	for _, how := range ways {
-		t.Run(how.name, func(t *testing.T) {
+// TestStreamsFlushOnClose closes the hub right after the last events, as a stopping
+// node does. Clients must receive them all.
+func TestStreamsFlushOnClose(t *testing.T) {
+	for _, tr := range clientTransports {
+		t.Run(tr.name, func(t *testing.T) {
 			h := events.NewHub(events.Config{})
 			srv := serve(t, h)
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 			defer cancel()
-			r, err := how.open(ctx, srv.url, "", (&net.Dialer{}).DialContext)
+			r, err := tr.open(ctx, srv.url, "", (&net.Dialer{}).DialContext)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -118,9 +119,9 @@ func TestStreamsTellOfTheEnd(t *testing.T) {
 	}
 }
 
-// TestStuckReadersHoldNobodyUp has readers who take nothing from their
-// connections: events flow on, and the end of the hub does not wait for them.
-func TestStuckReadersHoldNobodyUp(t *testing.T) {
+// TestStalledClientsDoNotBlockOthers connects clients that never read. Events must keep
+// flowing, and closing the hub must not wait for them.
+func TestStalledClientsDoNotBlockOthers(t *testing.T) {
 	h := events.NewHub(events.Config{MaxEvents: 5000, MaxBytes: 64 << 20, History: func(string) int { return 1 }})
 	srv := serve(t, h)
 	for _, request := range []string{
@@ -139,32 +140,32 @@ func TestStuckReadersHoldNobodyUp(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(testTimeout)
 	for h.Stats().Listeners < 2 {
 		if time.Now().After(deadline) {
-			t.Fatal("the readers do not come")
+			t.Fatal("the clients did not connect")
 		}
 		time.Sleep(time.Millisecond)
 	}
 	long := strings.Repeat("x", events.MaxText)
-	for range 4000 { // more than sockets hold
+	for range 4000 { // more than the socket buffers hold
 		h.Publish("demo", events.MessageSent, events.Message{Text: long})
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
-	r, err := ways[0].open(ctx, srv.url, "", (&net.Dialer{}).DialContext)
+	r, err := clientTransports[0].open(ctx, srv.url, "", (&net.Dialer{}).DialContext)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer r.close()
 	if e, err := r.next(); err != nil || e.Type != events.Snapshot {
-		t.Errorf("a reader beside stuck ones: got %v, %v", e.Type, err)
+		t.Errorf("a client next to stalled ones: got %v, %v", e.Type, err)
 	}
-	// The cleanup of serve ends them all, and does so before their deadlines.
+	// The cleanup in serve disconnects them before their write deadlines.
 }
 
-// TestSignsOfLife waits in a room in which nothing happens.
-func TestSignsOfLife(t *testing.T) {
+// TestKeepalives waits in an idle room.
+func TestKeepalives(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := events.NewHub(events.Config{})
 		l, err := h.Listen("demo", "")
@@ -179,13 +180,13 @@ func TestSignsOfLife(t *testing.T) {
 			events.ServeSSE(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil), l, over)
 		}()
 		time.Sleep(46 * time.Second)
-		close(over) // the token has ended
+		close(over) // the token has expired
 		<-done
 		if got := strings.Count(w.Body.String(), ":\n\n"); got != 3 {
-			t.Errorf("got %d signs of life in 46 s, want one in 15 s: %q", got, w.Body)
+			t.Errorf("got %d keepalives in 46 s, want one every 15 s: %q", got, w.Body)
 		}
 		if h.Stats().Listeners != 0 {
-			t.Error("the listener is still there")
+			t.Error("the listener was not closed")
 		}
 	})
 }
@@ -199,7 +200,7 @@ func TestEventsShareWrites(t *testing.T) {
 			t.Fatal(err)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
-		w := &flushes{ResponseRecorder: httptest.NewRecorder()}
+		w := &flushCounter{ResponseRecorder: httptest.NewRecorder()}
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
@@ -222,28 +223,28 @@ func TestEventsShareWrites(t *testing.T) {
 	})
 }
 
-// flushes counts how often something was sent.
-type flushes struct {
+// flushCounter counts the calls to Flush.
+type flushCounter struct {
 	*httptest.ResponseRecorder
 	n int
 }
 
-func (w *flushes) Flush() {
+func (w *flushCounter) Flush() {
 	w.n++
 	w.ResponseRecorder.Flush()
 }
 
-// TestFloodOverAWebSocket says more than a client may.
+// TestFloodOverAWebSocket exceeds the command rate limit.
 func TestFloodOverAWebSocket(t *testing.T) {
 	h := events.NewHub(events.Config{})
 	srv := serve(t, h)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	conn, _, err := websocket.Dial(ctx, srv.url, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = conn.CloseNow() }() // it has ended
+	defer func() { _ = conn.CloseNow() }() // it may already be closed
 	writing := make(chan struct{})
 	go func() {
 		defer close(writing)
@@ -257,7 +258,7 @@ func TestFloodOverAWebSocket(t *testing.T) {
 	for {
 		_, text, err := conn.Read(ctx)
 		if err != nil {
-			// The end may be seen as a reset, since more was said than was read.
+			// The close may appear as a reset, because the server left data unread.
 			if c := websocket.CloseStatus(err); c != websocket.StatusPolicyViolation && c != -1 || errors.Is(err, context.DeadlineExceeded) {
 				t.Errorf("got %v", err)
 			}
@@ -269,7 +270,7 @@ func TestFloodOverAWebSocket(t *testing.T) {
 		}
 		if reply.Type == "pong" {
 			if reply.Ref != fmt.Sprint(pongs) {
-				t.Fatalf("got %s, want the answer to %d", text, pongs)
+				t.Fatalf("got %s, want the reply to %d", text, pongs)
 			}
 			pongs++
 		}

@@ -23,7 +23,7 @@ import (
 type server struct {
 	hub  *events.Hub
 	url  string
-	over chan struct{} // closed: the time of all readers is over
+	over chan struct{} // closing it expires all clients
 }
 
 func serve(t *testing.T, h *events.Hub) *server {
@@ -61,22 +61,22 @@ func serve(t *testing.T, h *events.Hub) *server {
 	return &server{h, srv.URL, over}
 }
 
-// dialer makes connections to a server.
+// dialer opens connections to a server.
 type dialer func(ctx context.Context, network, addr string) (net.Conn, error)
 
-// reader gets events, one after the other, until an error.
+// reader returns events one at a time, until an error.
 type reader interface {
 	next() (events.Event, error)
 	close()
 }
 
-// way is how a reader is connected.
-type way struct {
+// clientTransport is a protocol by which a client receives events.
+type clientTransport struct {
 	name string
 	open func(ctx context.Context, url, lastID string, dial dialer) (reader, error)
 }
 
-var ways = []way{
+var clientTransports = []clientTransport{
 	{"SSE over HTTP/1.1", func(ctx context.Context, url, lastID string, dial dialer) (reader, error) {
 		return openSSE(ctx, url, lastID, dial, false)
 	}},
@@ -92,10 +92,10 @@ type sseReader struct {
 	lines     *bufio.Reader
 }
 
-func openSSE(ctx context.Context, url, lastID string, dial dialer, two bool) (reader, error) {
+func openSSE(ctx context.Context, url, lastID string, dial dialer, http2 bool) (reader, error) {
 	protocols := new(http.Protocols)
-	protocols.SetHTTP1(!two)
-	protocols.SetUnencryptedHTTP2(two)
+	protocols.SetHTTP1(!http2)
+	protocols.SetUnencryptedHTTP2(http2)
 	transport := &http.Transport{DialContext: dial, Protocols: protocols}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
@@ -116,7 +116,8 @@ func openSSE(ctx context.Context, url, lastID string, dial dialer, two bool) (re
 	return &sseReader{transport, response.Body, bufio.NewReader(response.Body)}, nil
 }
 
-// next waits for the empty line that ends an event: what was cut off is no event.
+// next reads up to the empty line that ends an event. A truncated event is not
+// returned.
 func (r *sseReader) next() (e events.Event, err error) {
 	var id, kind, data string
 	for {
@@ -181,4 +182,4 @@ func (r *socketReader) close() {
 	r.transport.CloseIdleConnections()
 }
 
-const patience = testwait.HangGuard
+const testTimeout = testwait.HangGuard

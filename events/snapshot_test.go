@@ -8,13 +8,13 @@ import (
 	"github.com/sluicemedia/sluice/events"
 )
 
-// TestLargeSnapshotsAreShared lets readers come while many sessions do: they
-// begin with the same state, written once, and come to what the room is.
+// TestLargeSnapshotsAreShared connects listeners while many sessions join. They must
+// start from the same encoded snapshot and converge on the room's state.
 func TestLargeSnapshotsAreShared(t *testing.T) {
 	h := events.NewHub(events.Config{MaxEvents: 16})
-	begin := func() events.Batch {
+	connect := func() events.Batch {
 		t.Helper()
-		var f fold
+		var f replica
 		l := listen(t, h, "")
 		first, err := l.Take()
 		if err != nil {
@@ -24,14 +24,14 @@ func TestLargeSnapshotsAreShared(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		rest, _ := taken(t, l)
+		rest, _ := takeAll(t, l)
 		for _, e := range append(list, rest...) {
 			if err := f.take(e); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if want, last := h.State("demo"); text(f.State) != text(want) || f.last != last || f.missed != 0 {
-			t.Errorf("a reader has %s after %d, want %s after %d", text(f.State), f.last, text(want), last)
+		if want, last := h.State("demo"); stateJSON(f.State) != stateJSON(want) || f.last != last || f.missed != 0 {
+			t.Errorf("a reader has %s after %d, want %s after %d", stateJSON(f.State), f.last, stateJSON(want), last)
 		}
 		return first
 	}
@@ -42,28 +42,28 @@ func TestLargeSnapshotsAreShared(t *testing.T) {
 		}
 	}
 	join(5)
-	small := begin()
+	small := connect()
 	join(1)
-	if begin().Same(small) {
-		t.Error("a small state is not the one of now")
+	if connect().Same(small) {
+		t.Error("a small snapshot was reused after an event")
 	}
 	join(1000)
-	large := begin()
+	large := connect()
 	for range 15 {
 		join(1)
-		if !begin().Same(large) {
-			t.Error("a large state was written again after an event")
+		if !connect().Same(large) {
+			t.Error("a large snapshot was encoded again after an event")
 			break
 		}
 	}
-	join(16) // what happened since is no longer there
-	next := begin()
+	join(16) // the events since the snapshot are no longer buffered
+	next := connect()
 	if next.Same(large) {
-		t.Error("a state is given that nothing follows")
+		t.Error("got a cached snapshot whose following events are no longer buffered")
 	}
 	h.End("demo")
-	h.Sweep(time.Now().Add(events.EndPatience))
-	if begin().Same(next) {
-		t.Error("the next room begins with the state of the one before")
+	h.Sweep(time.Now().Add(events.EndTimeout))
+	if connect().Same(next) {
+		t.Error("the next room starts with the previous room's snapshot")
 	}
 }

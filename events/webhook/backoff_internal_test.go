@@ -17,9 +17,8 @@ import (
 	standardwebhooks "github.com/standard-webhooks/standard-webhooks/libraries/go"
 )
 
-// scripted runs an endpoint whose requests are answered by a function, on the
-// clock of a bubble.
-func scripted(t *testing.T, cfg Config, do func(job) outcome) (e *endpoint, tries func() []time.Duration, buried func() []uint64) {
+// scripted runs an endpoint on synctest's clock, with do in place of HTTP requests.
+func scripted(t *testing.T, cfg Config, do func(job) outcome) (e *endpoint, tries func() []time.Duration, deadLetters func() []uint64) {
 	t.Helper()
 	start := time.Now()
 	var mu sync.Mutex
@@ -48,24 +47,24 @@ func scripted(t *testing.T, cfg Config, do func(job) outcome) (e *endpoint, trie
 		func() []uint64 { mu.Lock(); defer mu.Unlock(); return slices.Clone(dead) }
 }
 
-// checkDoubling checks that the gaps double from MinWait to MaxWait, each drawn
-// from the upper half.
+// checkDoubling checks that the delays double from MinWait to MaxWait, each within the
+// upper half of its nominal value.
 func checkDoubling(t *testing.T, cfg Config, at []time.Duration) {
 	t.Helper()
 	for i := 1; i < len(at); i++ {
-		most := min(cfg.MaxWait, cfg.MinWait<<(i-1))
-		if gap := at[i] - at[i-1]; gap < most/2 || gap > most {
-			t.Errorf("try %d came %v after the one before, want %v to %v", i+1, gap, most/2, most)
+		limit := min(cfg.MaxWait, cfg.MinWait<<(i-1))
+		if gap := at[i] - at[i-1]; gap < limit/2 || gap > limit {
+			t.Errorf("attempt %d came %v after the previous one, want %v to %v", i+1, gap, limit/2, limit)
 		}
 	}
 }
 
-func TestBackOffOfAReceiverThatIsAway(t *testing.T) {
+func TestBackoffOfUnavailableReceiver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := DefaultConfig()
-		var back atomic.Bool
+		var recovered atomic.Bool
 		e, tries, buried := scripted(t, cfg, func(job) outcome {
-			if back.Load() {
+			if recovered.Load() {
 				return outcome{kind: delivered}
 			}
 			return outcome{kind: unavailable, class: classUnreachable}
@@ -74,67 +73,68 @@ func TestBackOffOfAReceiverThatIsAway(t *testing.T) {
 		time.Sleep(3 * time.Hour)
 		synctest.Wait()
 		at := tries()
-		// Ten doublings are 17 minutes at most, then one each 5 to 10 minutes.
+		// Ten doublings take at most 17 minutes. After that there is an attempt every 5
+		// to 10 minutes.
 		if len(at) < 10+16 || len(at) > 12+34 {
-			t.Errorf("%d tries in three hours", len(at))
+			t.Errorf("got %d attempts in three hours, want 26 to 46", len(at))
 		}
 		checkDoubling(t, cfg, at[:12])
-		// Others come meanwhile: they wait as well.
+		// Events added meanwhile wait as well.
 		e.add([]key{{2, "b"}, {3, "a"}}, time.Now())
 		synctest.Wait()
 		if n := len(tries()); n != len(at) {
-			t.Errorf("%d more tries for new events", n-len(at))
+			t.Errorf("got %d more attempts for new events, want 0", n-len(at))
 		}
-		back.Store(true)
+		recovered.Store(true)
 		time.Sleep(cfg.MaxWait)
 		synctest.Wait()
 		if e.status().Sent != 3 || len(e.rooms) != 0 || len(buried()) != 0 {
 			t.Errorf("sent %d, %d rooms wait, %v are dead", e.status().Sent, len(e.rooms), buried())
 		}
-		// All is forgotten: the next failure begins at the first wait again.
-		back.Store(false)
+		// A success resets the backoff.
+		recovered.Store(false)
 		start := len(tries())
 		e.add([]key{{4, "a"}}, time.Now())
 		time.Sleep(cfg.MinWait * 2)
 		synctest.Wait()
 		if at := tries()[start:]; len(at) < 2 || at[1]-at[0] > cfg.MinWait {
-			t.Errorf("after a success the tries were at %v", at)
+			t.Errorf("after a success the attempts were at %v", at)
 		}
 	})
 }
 
-func TestBackOffOfARefusedEvent(t *testing.T) {
+func TestBackoffOfRejectedEvent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := DefaultConfig()
 		e, tries, buried := scripted(t, cfg, func(j job) outcome {
-			if j.key.room == "ill" && j.key.seq == 1 {
+			if j.key.room == "failing" && j.key.seq == 1 {
 				return outcome{kind: rejected, class: classServer}
 			}
 			return outcome{kind: delivered}
 		})
-		e.add([]key{{1, "ill"}}, time.Now())
+		e.add([]key{{1, "failing"}}, time.Now())
 		time.Sleep(10 * time.Second)
-		e.add([]key{{2, "well"}, {3, "ill"}}, time.Now())
+		e.add([]key{{2, "healthy"}, {3, "failing"}}, time.Now())
 		synctest.Wait()
 		if e.status().Sent != 1 || e.status().State != StateWell {
-			t.Errorf("got %+v: the other room must go on", e.status())
+			t.Errorf("got %+v: the other room must continue", e.status())
 		}
 		time.Sleep(3 * time.Hour)
 		synctest.Wait()
 		if got := buried(); len(got) != 1 || got[0] != 1 || e.status().Sent != 2 {
-			t.Errorf("dead are %v, sent %d", got, e.status().Sent)
+			t.Errorf("got dead letters %v and %d sent, want [1] and 2", got, e.status().Sent)
 		}
 		if n := len(tries()); n != cfg.Tries+2 {
 			t.Errorf("%d requests, want %d", n, cfg.Tries+2)
 		}
 		if last := tries()[len(tries())-1]; last < 45*time.Minute || last > 2*time.Hour {
-			t.Errorf("it was given up after %v", last)
+			t.Errorf("the event became a dead letter after %v, want 45m to 2h", last)
 		}
 	})
 }
 
-// TestSpecialEvent: a failure while others are taken is not that of the receiver.
-func TestSpecialEvent(t *testing.T) {
+// A timeout while other events succeed does not mark the receiver as unavailable.
+func TestEventSpecificTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := DefaultConfig()
 		e, _, _ := scripted(t, cfg, func(j job) outcome {
@@ -158,8 +158,8 @@ func TestSpecialEvent(t *testing.T) {
 	})
 }
 
-// TestReceiversWish: Retry-After of a refusal holds the room, of an absence all.
-func TestReceiversWish(t *testing.T) {
+// Retry-After on a rejection delays the event's room.
+func TestRetryAfterOnRejection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e, tries, _ := scripted(t, DefaultConfig(), func(job) outcome {
 			return outcome{kind: rejected, class: classServer, wait: 5 * time.Minute}
@@ -168,19 +168,19 @@ func TestReceiversWish(t *testing.T) {
 		time.Sleep(9 * time.Minute)
 		synctest.Wait()
 		if at := tries(); len(at) != 2 || at[1]-at[0] != 5*time.Minute {
-			t.Errorf("the tries were at %v", at)
+			t.Errorf("got attempts at %v, want two, 5m apart", at)
 		}
 	})
 }
 
-func TestBackOffIsSpread(t *testing.T) {
+func TestBackoffJitter(t *testing.T) {
 	cfg := DefaultConfig()
 	seen := map[time.Duration]bool{}
 	for range 100 {
 		seen[backoff(&cfg, 5)] = true
 	}
 	if len(seen) < 50 {
-		t.Errorf("100 waits have %d lengths", len(seen))
+		t.Errorf("got %d distinct delays in 100, want at least 50", len(seen))
 	}
 	for _, failures := range []int{1, 2, 10, 11, 40, 41, 64, 1000} {
 		if wait := backoff(&cfg, failures); wait < cfg.MinWait/2 || wait > cfg.MaxWait {
@@ -197,7 +197,7 @@ func TestQueueModel(t *testing.T) {
 	for seed := range uint64(200) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		e := newEndpoint("http://example.com", &cfg)
-		model := map[string][]uint64{} // what waits, in order
+		model := map[string][]uint64{} // pending events, in order
 		inFlight := map[string]job{}
 		now, seq := time.Now(), uint64(0)
 		for range 300 {
@@ -206,9 +206,9 @@ func TestQueueModel(t *testing.T) {
 			switch action := random.IntN(5); action {
 			case 0:
 				seq++
-				e.add([]key{{seq, room}, {seq, room}}, now) // twice is once
+				e.add([]key{{seq, room}, {seq, room}}, now) // duplicates are ignored
 				model[room] = append(model[room], seq)
-			case 1: // given up by the writer
+			case 1: // dropped by the writer
 				if waits := model[room]; len(waits) > 0 {
 					k := key{waits[random.IntN(len(waits))], room}
 					e.drop([]key{k})
@@ -225,7 +225,7 @@ func TestQueueModel(t *testing.T) {
 					continue
 				}
 				if _, twice := inFlight[j.key.room]; twice || len(inFlight) >= cfg.Workers || model[j.key.room][0] != j.key.seq {
-					t.Fatalf("seed %d: %v goes out, waiting are %v, in flight %v", seed, j.key, model[j.key.room], inFlight)
+					t.Fatalf("seed %d: next returned %v with %v pending and %v in flight", seed, j.key, model[j.key.room], inFlight)
 				}
 				inFlight[j.key.room] = j
 			case 4:
@@ -257,12 +257,12 @@ func checkModel(t *testing.T, seed uint64, e *endpoint, model map[string][]uint6
 		}
 	}
 	if len(e.idle)+inFlight != waiting || e.inFlight != inFlight {
-		t.Fatalf("seed %d: %d idle and %d flying of %d rooms", seed, len(e.idle), e.inFlight, waiting)
+		t.Fatalf("seed %d: %d idle and %d in flight of %d rooms", seed, len(e.idle), e.inFlight, waiting)
 	}
 }
 
-// FuzzSignature: whatever is signed, the foreign library takes it, by each
-// secret and by no other.
+// FuzzSignature checks that the Standard Webhooks library verifies every signature with
+// each secret, and with no other.
 func FuzzSignature(f *testing.F) {
 	f.Add([]byte(`{"seq":1}`), "evt_x_1", []byte("0123456789abcdef01234567"), int64(1_700_000_000))
 	f.Add([]byte{}, "", []byte{}, int64(0))
@@ -288,8 +288,8 @@ func FuzzSignature(f *testing.F) {
 	})
 }
 
-// FuzzSecrets: no text does harm, what is taken is within bounds, and no error
-// repeats it.
+// FuzzSecrets checks that parsed secrets are within the limits and that errors do not
+// quote the input.
 func FuzzSecrets(f *testing.F) {
 	good := "whsec_" + base64.StdEncoding.EncodeToString(make([]byte, 32))
 	for _, text := range []string{"", "# none\n\n", good, " " + good + "\r\n" + good, "whsec_c2hvcnQ=", "hidden-text", strings.Repeat("x", 9000), strings.Repeat(good+"\n", 17)} {
@@ -311,8 +311,8 @@ func FuzzSecrets(f *testing.F) {
 	})
 }
 
-// TestClip: what receivers and resolvers say is shown within bounds.
-func TestClip(t *testing.T) {
+// TestSanitize checks that untrusted text is escaped and truncated.
+func TestSanitize(t *testing.T) {
 	for _, text := range []string{"", "plain", "two\nlines \x00\xff", strings.Repeat("ü", 500)} {
 		got := sanitize(text)
 		if len(got) > maxFailure || strings.ContainsAny(got, "\n\x00") || strings.ToValidUTF8(got, "?") != got {

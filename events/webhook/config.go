@@ -69,7 +69,7 @@ func (c *Config) Validate() error {
 			errs = append(errs, err)
 		}
 		if slices.Contains(c.URLs[:i], text) {
-			errs = append(errs, fmt.Errorf("%s is there twice", redactURL(text)))
+			errs = append(errs, fmt.Errorf("%s is listed twice", redactURL(text)))
 		}
 	}
 	if len(c.URLs) > maxEndpoints {
@@ -84,10 +84,10 @@ func (c *Config) Validate() error {
 		}
 	}
 	if c.MaxWait < c.MinWait || c.Gather < 0 {
-		errs = append(errs, errors.New("the waits contradict each other"))
+		errs = append(errs, errors.New("MaxWait is less than MinWait, or Gather is negative"))
 	}
 	if min(c.Tries, c.Workers, c.MaxQueue, c.MaxPending, c.MaxDead) < 1 || min(c.MaxBytes, c.DeadBytes) < 1 {
-		errs = append(errs, errors.New("a bound is not positive"))
+		errs = append(errs, errors.New("a limit is not positive"))
 	}
 	return errors.Join(errs...)
 }
@@ -102,7 +102,7 @@ func CheckURL(text string) error {
 	case err != nil, u.Scheme != "http" && u.Scheme != "https", u.Hostname() == "":
 		return fmt.Errorf("%s is not an http or https URL", redactURL(text))
 	case u.User != nil || u.Fragment != "":
-		return fmt.Errorf("%s: a user and a fragment do not belong into it", redactURL(text))
+		return fmt.Errorf("%s: the URL must not have a user or a fragment", redactURL(text))
 	default:
 		return nil
 	}

@@ -45,7 +45,7 @@ func parseLetter(id string) (endpoint string, seq uint64, err error) {
 
 // Dead returns up to limit dead letters, and at most a few megabytes, whose IDs follow
 // after. more reports whether others follow.
-func (o *Outbox) Dead(after string, limit int) (letters []DeadLetter, more bool, err error) {
+func (o *Outbox) Dead(after string, limit int) (deadLetters []DeadLetter, more bool, err error) {
 	size := 0
 	err = recoverFault(func() error {
 		return o.store.db.View(func(tx *bbolt.Tx) error {
@@ -57,7 +57,7 @@ func (o *Outbox) Dead(after string, limit int) (letters []DeadLetter, more bool,
 				}
 				c := inner.Cursor()
 				for k, v := c.Seek(firstAfter(endpoint, after)); k != nil; k, v = c.Next() {
-					if more = len(letters) == limit || size > maxPage; more {
+					if more = len(deadLetters) == limit || size > maxPage; more {
 						return nil
 					}
 					size += len(v)
@@ -66,7 +66,7 @@ func (o *Outbox) Dead(after string, limit int) (letters []DeadLetter, more bool,
 						return err
 					}
 					if valid && letter.ID > after {
-						letters = append(letters, letter)
+						deadLetters = append(deadLetters, letter)
 					}
 				}
 				return nil
@@ -76,7 +76,7 @@ func (o *Outbox) Dead(after string, limit int) (letters []DeadLetter, more bool,
 	if err != nil {
 		return nil, false, fmt.Errorf("webhook: list dead letters: %w", err)
 	}
-	return letters, more, nil
+	return deadLetters, more, nil
 }
 
 // firstAfter returns the key at which to start listing an endpoint's dead letters.

@@ -12,12 +12,12 @@ import (
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
-// small mounts a disk of a few megabytes.
-func small(t *testing.T, size string) string {
+// smallDisk mounts a tmpfs of the given size.
+func smallDisk(t *testing.T, size string) string {
 	t.Helper()
 	dir := t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size="+size); err != nil {
-		t.Fatalf("mount a small disk, which takes root: %v", err)
+		t.Fatalf("mount a small disk, which requires root: %v", err)
 	}
 	t.Cleanup(func() {
 		if err := syscall.Unmount(dir, 0); err != nil {
@@ -27,14 +27,13 @@ func small(t *testing.T, size string) string {
 	return dir
 }
 
-// TestDiskFull: events wait in memory while the disk is full, Put does not wait,
-// what does not fit is counted, and all that was kept arrives in order when
-// there is room again.
+// While the disk is full, events wait in memory, Put does not block, and events that do
+// not fit are counted. The rest arrive in order once there is space.
 func TestDiskFull(t *testing.T) {
 	r := newReceiver(t)
-	r.does(status(http.StatusServiceUnavailable))
-	dir := small(t, "2m")
-	cfg := quick(t, r.server.URL)
+	r.respondWith(status(http.StatusServiceUnavailable))
+	dir := smallDisk(t, "2m")
+	cfg := fastConfig(t, r.server.URL)
 	cfg.Path, cfg.MaxQueue = filepath.Join(dir, "webhooks.db"), 200*1024
 	o := open(t, cfg)
 	o.Put(event("a", 1))
@@ -44,7 +43,7 @@ func TestDiskFull(t *testing.T) {
 	filler := filepath.Join(dir, "filler")
 	fill(t, filler)
 	n := 1
-	eventually(t, "the disk refuses and memory is full", func() bool {
+	eventually(t, "writes fail and the queue is full", func() bool {
 		for range 100 {
 			if o.Stats().Lost > 0 {
 				return true
@@ -66,15 +65,15 @@ func TestDiskFull(t *testing.T) {
 	if err := o.Sync(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	r.does(nil)
-	eventually(t, "what was kept arrives", func() bool { return only(t, o).Backlog == 0 && r.has() == kept })
-	if got := r.inOrder()["a"]; got != kept {
+	r.respondWith(nil)
+	eventually(t, "the queued events arrive", func() bool { return endpointStatus(t, o).Backlog == 0 && r.acceptedCount() == kept })
+	if got := r.checkOrder()["a"]; got != kept {
 		t.Errorf("the last is %d, want %d", got, kept)
 	}
 	t.Logf("%d kept, %d lost, %d writes failed", kept, o.Stats().Lost, o.Stats().FailedWrites)
 }
 
-// fill takes all room that a disk has.
+// fill uses up all space on a disk.
 func fill(t *testing.T, path string) {
 	t.Helper()
 	f, err := os.Create(path)
@@ -91,13 +90,13 @@ func fill(t *testing.T, path string) {
 	}
 }
 
-// TestStopWithAFullDisk: the stop does not wait for a disk that takes nothing.
+// Close does not wait for a full disk.
 func TestStopWithAFullDisk(t *testing.T) {
 	r := newReceiver(t)
-	dir := small(t, "1m")
-	cfg := quick(t, r.server.URL)
+	dir := smallDisk(t, "1m")
+	cfg := fastConfig(t, r.server.URL)
 	cfg.Path, cfg.Recover = filepath.Join(dir, "webhooks.db"), time.Hour
-	r.does(status(http.StatusServiceUnavailable))
+	r.respondWith(status(http.StatusServiceUnavailable))
 	o, err := webhook.Open(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -111,9 +110,9 @@ func TestStopWithAFullDisk(t *testing.T) {
 		t.Error(err)
 	}
 	if took := time.Since(start); took > testwait.Limit(5*time.Second) {
-		t.Errorf("the stop took %v", took)
+		t.Errorf("Close took %v", took)
 	}
 	if o.Stats().Lost == 0 {
-		t.Error("what was in memory is not counted as lost")
+		t.Error("the events in memory were not counted as lost")
 	}
 }

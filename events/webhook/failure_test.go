@@ -15,12 +15,12 @@ import (
 	"github.com/sluicemedia/sluice/events/webhook"
 )
 
-// TestAnswers: what each status does to the event and to the other rooms.
-func TestAnswers(t *testing.T) {
+// TestResponseStatuses checks how each status affects the event and the other rooms.
+func TestResponseStatuses(t *testing.T) {
 	for _, tc := range []struct {
-		status int
-		class  string
-		away   bool // else the event is refused, and only its room waits
+		status      int
+		class       string
+		unavailable bool // otherwise the event is rejected and only its room waits
 	}{
 		{301, "3xx", false},
 		{304, "3xx", false},
@@ -39,43 +39,43 @@ func TestAnswers(t *testing.T) {
 	} {
 		t.Run(http.StatusText(tc.status), func(t *testing.T) {
 			r := newReceiver(t)
-			cfg := quick(t, r.server.URL)
+			cfg := fastConfig(t, r.server.URL)
 			cfg.MinWait, cfg.MaxWait, cfg.GoneWait, cfg.Workers = time.Hour, time.Hour, time.Hour, 1
-			r.does(func(w http.ResponseWriter, g got) {
-				if g.event.Room == "ill" {
+			r.respondWith(func(w http.ResponseWriter, g receivedRequest) {
+				if g.event.Room == "failing" {
 					w.Header().Set("Location", "/elsewhere")
 					w.WriteHeader(tc.status)
 				}
 			})
 			o := open(t, cfg)
-			o.Put(event("ill", 1))
-			eventually(t, "the failure is counted", func() bool { return only(t, o).Failed[tc.class] == 1 })
-			o.Put(event("well", 1))
+			o.Put(event("failing", 1))
+			eventually(t, "the failure is counted", func() bool { return endpointStatus(t, o).Failed[tc.class] == 1 })
+			o.Put(event("healthy", 1))
 			if err := o.Sync(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			if tc.away {
-				if s := only(t, o); s.State != webhook.StateAway || time.Until(s.Next) < 25*time.Minute || s.Backlog != 2 {
-					t.Errorf("got %+v, want it away", s)
+			if tc.unavailable {
+				if s := endpointStatus(t, o); s.State != webhook.StateAway || time.Until(s.Next) < 25*time.Minute || s.Backlog != 2 {
+					t.Errorf("got %+v, want StateAway", s)
 				}
 			} else {
-				eventually(t, "the other room goes on", func() bool { return r.has() == 1 })
-				if s := only(t, o); s.State != webhook.StateWell {
-					t.Errorf("got %+v, want it well", s)
+				eventually(t, "the other room continues", func() bool { return r.acceptedCount() == 1 })
+				if s := endpointStatus(t, o); s.State != webhook.StateWell {
+					t.Errorf("got %+v, want StateWell", s)
 				}
 			}
-			if n := len(r.requests()); tc.away && n != 1 || n > 2 {
+			if n := len(r.requests()); tc.unavailable && n != 1 || n > 2 {
 				t.Errorf("got %d requests", n)
 			}
-			if s := only(t, o); !strings.HasPrefix(s.LastError, "the receiver answered ") || s.LastFailure.IsZero() {
-				t.Errorf("the failure is told as %q at %v", s.LastError, s.LastFailure)
+			if s := endpointStatus(t, o); !strings.HasPrefix(s.LastError, "the receiver answered ") || s.LastFailure.IsZero() {
+				t.Errorf("got last error %q at %v", s.LastError, s.LastFailure)
 			}
 		})
 	}
 }
 
-// raw is a server that writes what it likes.
-func raw(t *testing.T, serve func(net.Conn)) string {
+// rawServer starts a TCP server that passes each connection to serve.
+func rawServer(t *testing.T, serve func(net.Conn)) string {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -90,7 +90,7 @@ func raw(t *testing.T, serve func(net.Conn)) string {
 				return
 			}
 			serve(conn)
-			_ = conn.Close() // the test is over for it
+			_ = conn.Close() // the test is done with the connection
 		}
 	}()
 	t.Cleanup(func() {
@@ -100,16 +100,16 @@ func raw(t *testing.T, serve func(net.Conn)) string {
 	return "http://" + ln.Addr().String()
 }
 
-// request reads a request to its end.
-func request(conn net.Conn) {
+// readRequest reads a whole request.
+func readRequest(conn net.Conn) {
 	req, err := http.ReadRequest(bufio.NewReader(conn))
 	if err == nil {
-		_, _ = io.Copy(io.Discard, req.Body) // whatever it is
+		_, _ = io.Copy(io.Discard, req.Body) // the body is irrelevant
 	}
 }
 
-// TestNoAnswer: what is no answer at all leaves the event where it is.
-func TestNoAnswer(t *testing.T) {
+// An event stays pending if there is no valid response.
+func TestTransportFailures(t *testing.T) {
 	untrusted := httptest.NewUnstartedServer(http.NotFoundHandler())
 	untrusted.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
 	untrusted.StartTLS()
@@ -118,35 +118,35 @@ func TestNoAnswer(t *testing.T) {
 	closed.Close()
 	plain := newReceiver(t)
 	for name, tc := range map[string]struct{ url, class string }{
-		"nobody listens": {closed.URL, "unreachable"},
-		"no such host":   {"http://nothing.invalid/", "unreachable"},
-		"untrusted":      {untrusted.URL, "tls"},
-		"plain for TLS":  {strings.Replace(plain.server.URL, "http:", "https:", 1), "garbage"},
-		"hangs up":       {raw(t, request), "unreachable"},
-		"garbage":        {raw(t, func(c net.Conn) { request(c); _, _ = io.WriteString(c, "\x00\xffno HTTP\r\n\r\n") }), "garbage"},
-		"endless header": {raw(t, func(c net.Conn) {
-			request(c)
+		"connection refused": {closed.URL, "unreachable"},
+		"no such host":       {"http://nothing.invalid/", "unreachable"},
+		"untrusted":          {untrusted.URL, "tls"},
+		"plain for TLS":      {strings.Replace(plain.server.URL, "http:", "https:", 1), "garbage"},
+		"hangs up":           {rawServer(t, readRequest), "unreachable"},
+		"garbage":            {rawServer(t, func(c net.Conn) { readRequest(c); _, _ = io.WriteString(c, "\x00\xffno HTTP\r\n\r\n") }), "garbage"},
+		"endless header": {rawServer(t, func(c net.Conn) {
+			readRequest(c)
 			_, _ = io.WriteString(c, "HTTP/1.1 200 OK\r\nX: "+strings.Repeat("x", 200<<10))
 		}), "garbage"},
-		"too slow":         {raw(t, func(c net.Conn) { request(c); _, _ = c.Read(make([]byte, 1)) }), "timeout"},
-		"broken half way":  {raw(t, func(c net.Conn) { request(c); _, _ = io.WriteString(c, "HTTP/1.1 2") }), "garbage"},
-		"early hints only": {raw(t, func(c net.Conn) { request(c); _, _ = io.WriteString(c, "HTTP/1.1 103 Early Hints\r\n\r\n") }), "unreachable"},
+		"too slow":         {rawServer(t, func(c net.Conn) { readRequest(c); _, _ = c.Read(make([]byte, 1)) }), "timeout"},
+		"broken half way":  {rawServer(t, func(c net.Conn) { readRequest(c); _, _ = io.WriteString(c, "HTTP/1.1 2") }), "garbage"},
+		"early hints only": {rawServer(t, func(c net.Conn) { readRequest(c); _, _ = io.WriteString(c, "HTTP/1.1 103 Early Hints\r\n\r\n") }), "unreachable"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			cfg := quick(t, tc.url)
+			cfg := fastConfig(t, tc.url)
 			if tc.class == "timeout" {
 				cfg.Timeout = 300 * time.Millisecond
 			}
 			o := open(t, cfg)
 			o.Put(event("a", 1))
 			eventually(t, "it is tried twice", func() bool {
-				failed := only(t, o).Failed
+				failed := endpointStatus(t, o).Failed
 				if len(failed) > 0 && failed[tc.class] == 0 {
-					t.Fatalf("the failures are %v, want %s: %s", failed, tc.class, only(t, o).LastError)
+					t.Fatalf("the failures are %v, want %s: %s", failed, tc.class, endpointStatus(t, o).LastError)
 				}
 				return failed[tc.class] >= 2
 			})
-			s := only(t, o)
+			s := endpointStatus(t, o)
 			if s.Backlog != 1 || s.Dead != 0 || s.State != webhook.StateAway || s.LastError == "" || strings.Contains(s.LastError, "Post ") {
 				t.Errorf("got %+v", s)
 			}
@@ -154,9 +154,8 @@ func TestNoAnswer(t *testing.T) {
 	}
 }
 
-// TestLongAnswer: a receiver that took the event may say what it likes, and
-// not for ever.
-func TestLongAnswer(t *testing.T) {
+// The body of a successful response is read only up to a limit.
+func TestEndlessResponse(t *testing.T) {
 	var sent atomic.Int64
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		for {
@@ -167,28 +166,28 @@ func TestLongAnswer(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	o := open(t, quick(t, server.URL))
+	o := open(t, fastConfig(t, server.URL))
 	o.Put(event("a", 1))
-	eventually(t, "it counts as taken", func() bool { return only(t, o).Sent == 1 })
-	// Buffers of the kernel hold some megabytes at most.
+	eventually(t, "it counts as delivered", func() bool { return endpointStatus(t, o).Sent == 1 })
+	// Kernel buffers hold a few megabytes at most.
 	if n := sent.Load(); n > 32<<20 {
-		t.Errorf("%d bytes of the answer went out", n)
+		t.Errorf("the receiver wrote %d bytes of its response, want at most 32 MiB", n)
 	}
 }
 
-// TestNoProxy: the environment does not decide where events go.
+// Proxy settings in the environment are ignored.
 func TestNoProxy(t *testing.T) {
-	proxy := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("the proxy was asked") }))
+	proxy := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("the proxy received a request") }))
 	defer proxy.Close()
 	t.Setenv("HTTP_PROXY", proxy.URL)
 	t.Setenv("http_proxy", proxy.URL)
-	cfg := quick(t, "http://nothing.invalid/")
+	cfg := fastConfig(t, "http://nothing.invalid/")
 	o := open(t, cfg)
 	o.Put(event("a", 1))
-	eventually(t, "the host is looked for", func() bool { return only(t, o).Failed["unreachable"] > 0 })
+	eventually(t, "the host lookup fails", func() bool { return endpointStatus(t, o).Failed["unreachable"] > 0 })
 }
 
-// TestRetryAfter: the receiver's wish counts where it is longer than ours, up to an hour.
+// Retry-After applies if it is longer than the backoff, up to an hour.
 func TestRetryAfter(t *testing.T) {
 	for name, tc := range map[string]struct {
 		header   string
@@ -203,51 +202,51 @@ func TestRetryAfter(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newReceiver(t)
-			r.does(func(w http.ResponseWriter, _ got) {
+			r.respondWith(func(w http.ResponseWriter, _ receivedRequest) {
 				w.Header().Set("Retry-After", tc.header)
 				w.WriteHeader(http.StatusTooManyRequests)
 			})
-			o := open(t, quick(t, r.server.URL))
+			o := open(t, fastConfig(t, r.server.URL))
 			o.Put(event("a", 1))
-			eventually(t, "it is away", func() bool { return only(t, o).State == webhook.StateAway })
-			s := only(t, o)
+			eventually(t, "the endpoint is unavailable", func() bool { return endpointStatus(t, o).State == webhook.StateAway })
+			s := endpointStatus(t, o)
 			if wait := s.Next.Sub(s.LastFailure); wait < tc.from || wait > tc.to {
-				t.Errorf("it waits %v, want %v to %v", wait, tc.from, tc.to)
+				t.Errorf("got a delay of %v, want %v to %v", wait, tc.from, tc.to)
 			}
 		})
 	}
 }
 
-// TestAPingEndsTheWait: who mended the receiver need not wait for the next try.
-func TestAPingEndsTheWait(t *testing.T) {
+// After fixing the receiver, an operator can resume delivery with a ping.
+func TestPingResumesDelivery(t *testing.T) {
 	r := newReceiver(t)
-	r.does(status(http.StatusGone))
-	cfg := quick(t, r.server.URL)
+	r.respondWith(status(http.StatusGone))
+	cfg := fastConfig(t, r.server.URL)
 	cfg.GoneWait = time.Hour
 	o := open(t, cfg)
 	o.Put(event("a", 1))
-	eventually(t, "it is away", func() bool { return only(t, o).State == webhook.StateAway })
+	eventually(t, "the endpoint is unavailable", func() bool { return endpointStatus(t, o).State == webhook.StateAway })
 	if pongs, err := o.Ping(t.Context()); err != nil || len(pongs) != 1 || pongs[0].OK || pongs[0].Class != "410" {
 		t.Errorf("got %+v, %v", pongs, err)
 	}
-	if only(t, o).State != webhook.StateAway {
+	if endpointStatus(t, o).State != webhook.StateAway {
 		t.Error("a ping that failed ended the wait")
 	}
-	r.does(nil)
+	r.respondWith(nil)
 	if pongs, err := o.Ping(t.Context()); err != nil || len(pongs) != 1 || !pongs[0].OK || pongs[0].Took <= 0 {
 		t.Errorf("got %+v, %v", pongs, err)
 	}
-	eventually(t, "the event follows", func() bool { return only(t, o).Sent == 1 })
+	eventually(t, "the event follows", func() bool { return endpointStatus(t, o).Sent == 1 })
 	if last := r.requests()[len(r.requests())-1]; last.event.Room != "a" {
 		t.Errorf("the last request is %+v", last)
 	}
 }
 
-// TestOneTriesForAll: many rooms of a receiver that is away do not each knock.
-func TestOneTriesForAll(t *testing.T) {
+// An unavailable receiver gets one request at a time, however many rooms are pending.
+func TestSingleProbeWhileUnavailable(t *testing.T) {
 	r := newReceiver(t)
-	r.does(status(http.StatusServiceUnavailable))
-	cfg := quick(t, r.server.URL)
+	r.respondWith(status(http.StatusServiceUnavailable))
+	cfg := fastConfig(t, r.server.URL)
 	cfg.MinWait, cfg.MaxWait = 20*time.Millisecond, 20*time.Millisecond
 	o := open(t, cfg)
 	for room := range 500 {
@@ -255,13 +254,13 @@ func TestOneTriesForAll(t *testing.T) {
 	}
 	eventually(t, "it is tried six times", func() bool { return len(r.requests()) >= cfg.Workers+6 })
 	all := r.requests()
-	// The first went out together, before anybody knew.
+	// The first requests were sent concurrently, before any had failed.
 	for i := cfg.Workers + 1; i < len(all); i++ {
 		if gap := all[i].at.Sub(all[i-1].at); gap < 9*time.Millisecond {
-			t.Errorf("request %d came %v after the one before", i, gap)
+			t.Errorf("request %d came %v after the previous one", i, gap)
 		}
 	}
-	r.does(nil)
-	eventually(t, "all arrive", func() bool { return r.has() == 500 })
-	r.inOrder()
+	r.respondWith(nil)
+	eventually(t, "all arrive", func() bool { return r.acceptedCount() == 500 })
+	r.checkOrder()
 }

@@ -24,8 +24,8 @@ const (
 	childRooms = 5
 )
 
-// child puts events until it is killed, and prints how many rounds are on disk.
-// The rooms of each life have their own names: rounds begin at 1 again.
+// child puts events until it is killed, and prints the number of each round once it is
+// on disk. Each run uses its own room names, because rounds restart at 1.
 func child(dir, url string) int {
 	raw, err := base64.StdEncoding.DecodeString(secretOne[len("whsec_"):])
 	if err != nil {
@@ -51,7 +51,7 @@ func child(dir, url string) int {
 	}
 }
 
-// producer is a child that runs.
+// producer is a running child process.
 type producer struct {
 	cmd   *exec.Cmd
 	lines *bufio.Scanner
@@ -76,7 +76,7 @@ func produce(t *testing.T, dir, url, life string) *producer {
 	return &producer{cmd, bufio.NewScanner(out)}
 }
 
-// kill ends it with SIGKILL, and returns the last round that it said was on disk.
+// kill sends SIGKILL and returns the last round that the child reported as written.
 func (p *producer) kill(t *testing.T) int {
 	t.Helper()
 	if err := p.cmd.Process.Kill(); err != nil {
@@ -84,12 +84,12 @@ func (p *producer) kill(t *testing.T) int {
 	}
 	last := p.read(t, 1<<30)
 	if err := p.cmd.Wait(); err == nil {
-		t.Error("it ended by itself")
+		t.Error("the child exited before it was killed")
 	}
 	return last
 }
 
-// read reads until a round is on disk, or the child is dead.
+// read reads until the given round is on disk or the child has exited.
 func (p *producer) read(t *testing.T, until int) (last int) {
 	t.Helper()
 	for last < until && p.lines.Scan() {
@@ -101,34 +101,34 @@ func (p *producer) read(t *testing.T, until int) (last int) {
 	return last
 }
 
-// TestKilled: the receiver is down, and the process is killed in between, also
-// while it delivers. What was on disk arrives, in order in each room.
+// TestKilled kills the process repeatedly, first while the receiver is down and then
+// during delivery. All events on disk must arrive, in order within each room.
 func TestKilled(t *testing.T) {
 	r := newReceiver(t)
-	r.does(status(http.StatusServiceUnavailable))
+	r.respondWith(status(http.StatusServiceUnavailable))
 	dir := t.TempDir()
-	onDisk := map[string]int{} // by life
+	onDisk := map[string]int{} // by run
 	for i := range 4 {
 		if i == 2 {
-			r.does(nil) // from here on it is killed while it delivers
+			r.respondWith(nil) // from now on the child is killed during delivery
 		}
 		life := "life" + strconv.Itoa(i)
 		p := produce(t, dir, r.server.URL, life)
-		before := r.has()
+		before := r.acceptedCount()
 		acknowledged := p.read(t, 20)
 		if i >= 2 {
-			eventually(t, "it delivers", func() bool { return r.has() > before+20 })
+			eventually(t, "it delivers", func() bool { return r.acceptedCount() > before+20 })
 		}
 		onDisk[life] = max(acknowledged, p.kill(t))
 		if acknowledged < 20 {
 			t.Fatalf("%s: the child ended after %d rounds", life, acknowledged)
 		}
 	}
-	cfg := quick(t, r.server.URL)
+	cfg := fastConfig(t, r.server.URL)
 	cfg.Path = filepath.Join(dir, "webhooks.db")
 	o := open(t, cfg)
-	eventually(t, "everything on disk arrives", func() bool { return only(t, o).Backlog == 0 })
-	counts := r.inOrder()
+	eventually(t, "everything on disk arrives", func() bool { return endpointStatus(t, o).Backlog == 0 })
+	counts := r.checkOrder()
 	for life, want := range onDisk {
 		for room := range childRooms {
 			if n := counts[life+"-"+strconv.Itoa(room)]; n < want {
@@ -136,5 +136,5 @@ func TestKilled(t *testing.T) {
 			}
 		}
 	}
-	t.Logf("%d events, %d requests", r.has(), len(r.requests()))
+	t.Logf("%d events, %d requests", r.acceptedCount(), len(r.requests()))
 }

@@ -110,7 +110,7 @@ func (o *Outbox) load() error {
 		}
 		e.add(keys, now)
 		if len(keys) > 0 {
-			o.log.Info("events wait for a webhook", "endpoint", e.id, "events", len(keys))
+			o.log.Info("resuming delivery of pending webhook events", "endpoint", e.id, "events", len(keys))
 		}
 	}
 	return nil
@@ -203,7 +203,7 @@ func (o *Outbox) Put(e events.Event) {
 	case closed:
 		o.lose(1, "the outbox is closed")
 	case full:
-		o.lose(1, "the disk does not keep up")
+		o.lose(1, "the write queue is full")
 	default:
 		o.signal()
 	}

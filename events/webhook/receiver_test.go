@@ -20,27 +20,27 @@ import (
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
-// got is one request that the receiver had.
-type got struct {
+// receivedRequest is one request that the receiver handled.
+type receivedRequest struct {
 	id    string
 	event events.Event
-	n     int // the event's number in its room, as the test made it
+	n     int // the event's number in its room, assigned by the test
 	at    time.Time
 }
 
-// receiver is an endpoint. Every request is verified by the library of
-// Standard Webhooks, whatever the answer will be.
+// receiver is a test endpoint. It verifies every request with the Standard Webhooks
+// library before it responds.
 type receiver struct {
 	t       *testing.T
 	server  *httptest.Server
 	overlap bool // several outboxes send events of one room
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	secret   string
-	answer   func(w http.ResponseWriter, g got) // nil: 204
-	all      []got                              // every request
-	taken    []got                              // those answered with 2xx
-	inFlight map[string]int                     // by room
+	respond  func(w http.ResponseWriter, g receivedRequest) // nil responds with 204
+	all      []receivedRequest                              // every request
+	accepted []receivedRequest                              // requests that got a 2xx response
+	inFlight map[string]int                                 // by room
 }
 
 const (
@@ -59,7 +59,7 @@ func newReceiver(t *testing.T) *receiver {
 func (r *receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	body, err := io.ReadAll(req.Body)
 	if err != nil {
-		return // it went away
+		return // the client disconnected
 	}
 	var e events.Event
 	var data struct{ N int }
@@ -67,14 +67,14 @@ func (r *receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		r.t.Errorf("the body is not an event: %s: %v", body, err)
 	}
 	if err := json.Unmarshal(e.Data, &data); err != nil {
-		r.t.Errorf("the data is not that of the test: %s: %v", e.Data, err)
+		r.t.Errorf("unexpected event data: %s: %v", e.Data, err)
 	}
-	g := got{req.Header.Get("webhook-id"), e, data.N, time.Now()}
+	g := receivedRequest{req.Header.Get("webhook-id"), e, data.N, time.Now()}
 	r.mu.Lock()
 	if r.inFlight[e.Room]++; r.inFlight[e.Room] > 1 && !r.overlap {
 		r.t.Errorf("%s: two events are in flight", e.Room)
 	}
-	answer, secret := r.answer, r.secret
+	respond, secret := r.respond, r.secret
 	r.all = append(r.all, g)
 	r.mu.Unlock()
 	defer func() {
@@ -87,18 +87,18 @@ func (r *receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		err = verifier.Verify(body, req.Header)
 	}
 	if err != nil {
-		r.t.Errorf("the library refuses %s: %v", body, err)
+		r.t.Errorf("the library rejects %s: %v", body, err)
 		w.WriteHeader(http.StatusUnauthorized)
 		return
 	}
-	if answer == nil {
-		answer = func(w http.ResponseWriter, _ got) { w.WriteHeader(http.StatusNoContent) }
+	if respond == nil {
+		respond = func(w http.ResponseWriter, _ receivedRequest) { w.WriteHeader(http.StatusNoContent) }
 	}
 	recorder := &statusWriter{ResponseWriter: w, status: http.StatusOK}
-	answer(recorder, g)
+	respond(recorder, g)
 	if recorder.status/100 == 2 {
 		r.mu.Lock()
-		r.taken = append(r.taken, g)
+		r.accepted = append(r.accepted, g)
 		r.mu.Unlock()
 	}
 }
@@ -113,24 +113,24 @@ func (w *statusWriter) WriteHeader(status int) {
 	w.ResponseWriter.WriteHeader(status)
 }
 
-// does changes what the receiver does.
-func (r *receiver) does(answer func(w http.ResponseWriter, g got)) {
+// respondWith sets the receiver's response handler.
+func (r *receiver) respondWith(respond func(w http.ResponseWriter, g receivedRequest)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.answer = answer
+	r.respond = respond
 }
 
-func status(code int) func(http.ResponseWriter, got) {
-	return func(w http.ResponseWriter, _ got) { w.WriteHeader(code) }
+func status(code int) func(http.ResponseWriter, receivedRequest) {
+	return func(w http.ResponseWriter, _ receivedRequest) { w.WriteHeader(code) }
 }
 
-func (r *receiver) requests() []got {
+func (r *receiver) requests() []receivedRequest {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return append([]got{}, r.all...)
+	return append([]receivedRequest{}, r.all...)
 }
 
-// idle says that no request is being answered.
+// idle reports whether no request is in progress.
 func (r *receiver) idle() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -142,16 +142,16 @@ func (r *receiver) idle() bool {
 	return true
 }
 
-// has is how many different events were taken.
-func (r *receiver) has() int { return len(r.firsts()) }
+// acceptedCount returns the number of distinct events accepted.
+func (r *receiver) acceptedCount() int { return len(r.uniqueAccepted()) }
 
-// firsts are the events that were taken, each where it was taken first.
-func (r *receiver) firsts() []got {
+// uniqueAccepted returns the accepted events in order, without duplicates.
+func (r *receiver) uniqueAccepted() []receivedRequest {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	seen := map[string]bool{}
-	var list []got
-	for _, g := range r.taken {
+	var list []receivedRequest
+	for _, g := range r.accepted {
 		if !seen[g.id] {
 			seen[g.id] = true
 			list = append(list, g)
@@ -160,12 +160,12 @@ func (r *receiver) firsts() []got {
 	return list
 }
 
-// inOrder checks that each room's events came in order and without a gap, and
-// returns how many came of each.
-func (r *receiver) inOrder() map[string]int {
+// checkOrder checks that each room's events arrived in order and without gaps, and
+// returns the count for each room.
+func (r *receiver) checkOrder() map[string]int {
 	r.t.Helper()
 	last := map[string]int{}
-	for _, g := range r.firsts() {
+	for _, g := range r.uniqueAccepted() {
 		if g.n != last[g.event.Room]+1 {
 			r.t.Errorf("%s: %d came after %d", g.event.Room, g.n, last[g.event.Room])
 		}
@@ -174,7 +174,7 @@ func (r *receiver) inOrder() map[string]int {
 	return last
 }
 
-// event is the nth of a room.
+// event returns the nth event of a room.
 func event(room string, n int) events.Event {
 	return events.Event{
 		Seq: uint64(n), Time: events.Time(time.Now()), Room: room, Type: events.MessageSent,
@@ -182,8 +182,8 @@ func event(room string, n int) events.Event {
 	}
 }
 
-// quick is a configuration that does not let a test wait.
-func quick(t *testing.T, urls ...string) webhook.Config {
+// fastConfig returns a configuration with short delays.
+func fastConfig(t *testing.T, urls ...string) webhook.Config {
 	t.Helper()
 	cfg := webhook.DefaultConfig()
 	cfg.Path, cfg.URLs, cfg.Secrets = filepath.Join(t.TempDir(), "webhooks.db"), urls, []webhook.Secret{secret(t, secretOne)}
@@ -216,20 +216,20 @@ func open(t *testing.T, cfg webhook.Config) *webhook.Outbox {
 	return o
 }
 
-// eventually polls until something is so.
-func eventually(t *testing.T, what string, is func() bool) {
+// eventually polls until cond returns true.
+func eventually(t *testing.T, name string, cond func() bool) {
 	t.Helper()
 	deadline := time.Now().Add(testwait.HangGuard)
-	for !is() {
+	for !cond() {
 		if time.Now().After(deadline) {
-			t.Fatalf("%s: not within %v", what, testwait.HangGuard)
+			t.Fatalf("%s: not within %v", name, testwait.HangGuard)
 		}
 		time.Sleep(10 * time.Millisecond)
 	}
 }
 
-// only is the status of the one endpoint.
-func only(t *testing.T, o *webhook.Outbox) webhook.Status {
+// endpointStatus returns the status of the outbox's only endpoint.
+func endpointStatus(t *testing.T, o *webhook.Outbox) webhook.Status {
 	t.Helper()
 	list, err := o.Endpoints()
 	if err != nil || len(list) != 1 {

@@ -39,7 +39,7 @@ func ParseSecrets(r io.Reader) ([]Secret, error) {
 		}
 		secret, err := base64.RawStdEncoding.DecodeString(strings.TrimRight(encoded, "="))
 		if err != nil {
-			return nil, fmt.Errorf("line %d: what follows %s is not base64", n, secretPrefix)
+			return nil, fmt.Errorf("line %d: the text after %s is not base64", n, secretPrefix)
 		}
 		if len(secret) < minSecret || len(secret) > maxSecret {
 			return nil, fmt.Errorf("line %d: a secret has %d to %d bytes, this one has %d", n, minSecret, maxSecret, len(secret))

@@ -55,7 +55,7 @@ func (r delivery) signedOnlyBy(t *testing.T, secret string) {
 func TestBodyHasTimestamp(t *testing.T) {
 	t.Parallel()
 	url, next := capture(t)
-	o := open(t, quick(t, url))
+	o := open(t, fastConfig(t, url))
 	o.Put(event("garden", 1))
 	if _, err := o.Ping(t.Context()); err != nil {
 		t.Fatal(err)
@@ -74,7 +74,7 @@ func TestSecretsPerEndpoint(t *testing.T) {
 	t.Parallel()
 	shared, nextShared := capture(t)
 	own, nextOwn := capture(t)
-	cfg := quick(t, shared, own)
+	cfg := fastConfig(t, shared, own)
 	cfg.EndpointSecrets = map[string][]webhook.Secret{own: {secret(t, secretTwo)}}
 	o := open(t, cfg)
 	o.Put(event("garden", 1))

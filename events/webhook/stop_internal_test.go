@@ -12,9 +12,9 @@ import (
 	"github.com/sluicemedia/sluice/events"
 )
 
-// TestLossAtTheStop: every event that a disk which takes nothing keeps out at the
-// stop is counted, also those that the writer had no time to take.
-func TestLossAtTheStop(t *testing.T) {
+// Every event that Close cannot write is counted as lost, including those that the
+// writer had not taken yet.
+func TestLossOnClose(t *testing.T) {
 	receiver := httptest.NewServer(http.NotFoundHandler())
 	defer receiver.Close()
 	cfg := DefaultConfig()

@@ -78,7 +78,7 @@ func (k key) bytes() []byte { return append(binary.BigEndian.AppendUint64(nil, k
 
 func parseKey(b []byte) (key, error) {
 	if len(b) < 8 {
-		return key{}, fmt.Errorf("webhook: a key of %d bytes", len(b))
+		return key{}, fmt.Errorf("webhook: key of %d bytes is too short", len(b))
 	}
 	return key{binary.BigEndian.Uint64(b), string(b[8:])}, nil
 }
@@ -120,7 +120,7 @@ func openStore(path string, log *slog.Logger) (*store, error) {
 	if renameErr := os.Rename(path, backup); renameErr != nil {
 		return nil, errors.Join(err, renameErr)
 	}
-	log.Error("the outbox of webhooks is damaged and was set aside: events that were in it are not sent", "file", backup, "err", err)
+	log.Error("the webhook outbox is damaged and was set aside; its events will not be sent", "file", backup, "err", err)
 	return openDB(path)
 }
 

@@ -22,24 +22,25 @@ func itoa(n int) string { return strconv.Itoa(n) }
 
 func TestInUse(t *testing.T) {
 	r := newReceiver(t)
-	cfg := quick(t, r.server.URL)
+	cfg := fastConfig(t, r.server.URL)
 	open(t, cfg)
 	if _, err := webhook.Open(cfg); !errors.Is(err, webhook.ErrInUse) {
 		t.Errorf("got %v, want ErrInUse", err)
 	}
 }
 
-// filled makes an outbox with events that wait and one dead letter.
-func filled(t *testing.T) webhook.Config {
+// populatedConfig creates an outbox file with pending events and one dead letter, and
+// returns its configuration.
+func populatedConfig(t *testing.T) webhook.Config {
 	t.Helper()
 	r := newReceiver(t)
-	cfg := quick(t, r.server.URL)
+	cfg := fastConfig(t, r.server.URL)
 	cfg.Tries = 1
-	refuse(r, 1)
+	reject(r, 1)
 	o := open(t, cfg)
 	o.Put(event("a", 1))
-	eventually(t, "a dead letter", func() bool { return only(t, o).Dead == 1 })
-	r.does(status(http.StatusServiceUnavailable))
+	eventually(t, "a dead letter", func() bool { return endpointStatus(t, o).Dead == 1 })
+	r.respondWith(status(http.StatusServiceUnavailable))
 	for n := 2; n <= 200; n++ {
 		o.Put(event("a", n))
 	}
@@ -52,10 +53,10 @@ func filled(t *testing.T) webhook.Config {
 	return cfg
 }
 
-// TestDamagedFile: whatever is wrong with the file, the node starts, with that
-// file set aside or with what could be read of it, and new events are sent.
+// However the file is damaged, Open succeeds, by setting it aside or by reading what is
+// intact, and new events are sent.
 func TestDamagedFile(t *testing.T) {
-	source := filled(t)
+	source := populatedConfig(t)
 	good, err := os.ReadFile(source.Path)
 	if err != nil {
 		t.Fatal(err)
@@ -69,7 +70,7 @@ func TestDamagedFile(t *testing.T) {
 		"no meta":   append(make([]byte, 8192), good[8192:]...),
 		"only meta": append(append([]byte{}, good[:8192]...), make([]byte, len(good)-8192)...),
 	}
-	used := 16 * 4096 // pages that hold something
+	used := 16 * 4096 // pages in use
 	for i := range 20 {
 		noise := append([]byte{}, good...)
 		at := 8192 + rand.IntN(min(len(noise), used)-8192-600)
@@ -82,7 +83,7 @@ func TestDamagedFile(t *testing.T) {
 	for name, content := range cases {
 		t.Run(name, func(t *testing.T) {
 			r := newReceiver(t)
-			cfg := quick(t, r.server.URL)
+			cfg := fastConfig(t, r.server.URL)
 			var log strings.Builder
 			cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
 			if err := os.WriteFile(cfg.Path, content, 0o600); err != nil {
@@ -90,7 +91,7 @@ func TestDamagedFile(t *testing.T) {
 			}
 			o := open(t, cfg)
 			o.Put(event("new", 1))
-			eventually(t, "a new event arrives", func() bool { return r.has() > 0 })
+			eventually(t, "a new event arrives", func() bool { return r.acceptedCount() > 0 })
 			if _, _, err := o.Dead("", 10); err != nil {
 				t.Logf("dead letters: %v", err)
 			}
@@ -118,7 +119,7 @@ func TestDamagedFile(t *testing.T) {
 }
 
 func TestLaterFormat(t *testing.T) {
-	cfg := filled(t)
+	cfg := populatedConfig(t)
 	db, err := bbolt.Open(cfg.Path, 0o600, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -137,31 +138,31 @@ func TestLaterFormat(t *testing.T) {
 
 func TestNoDirectory(t *testing.T) {
 	r := newReceiver(t)
-	cfg := quick(t, r.server.URL)
+	cfg := fastConfig(t, r.server.URL)
 	cfg.Path = filepath.Join(cfg.Path, "nothing", "webhooks.db")
 	if _, err := webhook.Open(cfg); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("got %v", err)
 	}
 }
 
-// TestEndpointTakenAway: its events wait in the file for its return, until they
-// are too old.
-func TestEndpointTakenAway(t *testing.T) {
-	cfg := filled(t)
+// The events of a removed endpoint stay in the file until it is configured again or
+// they expire.
+func TestRemovedEndpoint(t *testing.T) {
+	cfg := populatedConfig(t)
 	old := cfg.URLs
 	other := newReceiver(t)
 	cfg.URLs = []string{other.server.URL}
 	o := open(t, cfg)
 	o.Put(event("b", 1))
-	eventually(t, "the other gets its event", func() bool { return other.has() == 1 })
-	if dead := letters(t, o); len(dead) != 1 || !errors.Is(o.Replay(dead[0].ID), webhook.ErrNotFound) {
+	eventually(t, "the other gets its event", func() bool { return other.acceptedCount() == 1 })
+	if dead := deadLetters(t, o); len(dead) != 1 || !errors.Is(o.Replay(dead[0].ID), webhook.ErrNotFound) {
 		t.Errorf("got %v", dead)
 	}
 	if err := o.Close(); err != nil {
 		t.Fatal(err)
 	}
 	cfg.URLs = old
-	if s := only(t, open(t, cfg)); s.Backlog != 199 || s.Dead != 1 {
+	if s := endpointStatus(t, open(t, cfg)); s.Backlog != 199 || s.Dead != 1 {
 		t.Errorf("got %+v", s)
 	}
 }
@@ -182,15 +183,15 @@ func TestValidate(t *testing.T) {
 				c.URLs = append(c.URLs, "https://example.com/"+itoa(i))
 			}
 		},
-		"no tries":      func(c *webhook.Config) { c.Tries = 0 },
-		"no workers":    func(c *webhook.Config) { c.Workers = 0 },
-		"no age":        func(c *webhook.Config) { c.MaxAge = 0 },
-		"waits crossed": func(c *webhook.Config) { c.MinWait = c.MaxWait + 1 },
-		"no room":       func(c *webhook.Config) { c.MaxBytes = 0 },
-		"no queue":      func(c *webhook.Config) { c.MaxQueue = 0 },
-		"no timeout":    func(c *webhook.Config) { c.Timeout = -time.Second },
+		"no tries":              func(c *webhook.Config) { c.Tries = 0 },
+		"no workers":            func(c *webhook.Config) { c.Workers = 0 },
+		"no age":                func(c *webhook.Config) { c.MaxAge = 0 },
+		"MinWait above MaxWait": func(c *webhook.Config) { c.MinWait = c.MaxWait + 1 },
+		"no space":              func(c *webhook.Config) { c.MaxBytes = 0 },
+		"no queue":              func(c *webhook.Config) { c.MaxQueue = 0 },
+		"no timeout":            func(c *webhook.Config) { c.Timeout = -time.Second },
 	} {
-		cfg := quick(t, "https://example.com/?key=secret")
+		cfg := fastConfig(t, "https://example.com/?key=secret")
 		if err := cfg.Validate(); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
@@ -200,31 +201,30 @@ func TestValidate(t *testing.T) {
 			t.Errorf("%s: got %v", name, err)
 		}
 		if _, err := webhook.Open(cfg); err == nil {
-			t.Errorf("%s: it was opened", name)
+			t.Errorf("%s: Open succeeded", name)
 		}
 	}
 }
 
-// TestSpoiledRecords: what a disk has changed within one record costs that record.
-// The node starts, and the events behind it are sent.
-func TestSpoiledRecords(t *testing.T) {
-	for _, rubbish := range [][]byte{{}, {0xc0, 1, 2}, []byte("null"), []byte("{}"), []byte(`{"body":`), []byte(`{"body":1,"since":"soon"}`)} {
-		t.Run(string(rubbish), func(t *testing.T) {
-			cfg := filled(t)
-			spoil(t, cfg.Path, rubbish)
+// A corrupt record loses only its own event. Open succeeds and later events are sent.
+func TestCorruptRecords(t *testing.T) {
+	for _, garbage := range [][]byte{{}, {0xc0, 1, 2}, []byte("null"), []byte("{}"), []byte(`{"body":`), []byte(`{"body":1,"since":"soon"}`)} {
+		t.Run(string(garbage), func(t *testing.T) {
+			cfg := populatedConfig(t)
+			corruptOldest(t, cfg.Path, garbage)
 			r := newReceiver(t)
-			cfg.URLs = []string{r.server.URL} // what it left is of another endpoint, and must not matter
+			cfg.URLs = []string{r.server.URL} // the corrupt records belong to another endpoint and must not matter
 			o := open(t, cfg)
 			o.Put(event("a", 1000))
-			eventually(t, "the new event arrives", func() bool { return r.has() > 0 })
+			eventually(t, "the new event arrives", func() bool { return r.acceptedCount() > 0 })
 			if err := o.Close(); err != nil {
 				t.Fatal(err)
 			}
 		})
-		t.Run(string(rubbish)+" at the same endpoint", func(t *testing.T) {
+		t.Run(string(garbage)+" at the same endpoint", func(t *testing.T) {
 			r := newReceiver(t)
-			r.does(status(http.StatusServiceUnavailable))
-			cfg := quick(t, r.server.URL)
+			r.respondWith(status(http.StatusServiceUnavailable))
+			cfg := fastConfig(t, r.server.URL)
 			o := open(t, cfg)
 			for n := range 10 {
 				o.Put(event("a", n+1))
@@ -232,11 +232,11 @@ func TestSpoiledRecords(t *testing.T) {
 			if err := errors.Join(o.Sync(t.Context()), o.Close()); err != nil {
 				t.Fatal(err)
 			}
-			spoil(t, cfg.Path, rubbish)
-			r.does(status(http.StatusNoContent))
+			corruptOldest(t, cfg.Path, garbage)
+			r.respondWith(status(http.StatusNoContent))
 			o = open(t, cfg)
-			eventually(t, "all but the spoiled one are taken", func() bool {
-				s := only(t, o)
+			eventually(t, "all but the corrupt event are delivered", func() bool {
+				s := endpointStatus(t, o)
 				return s.Backlog == 0 && s.Dropped == 1 && s.Dead == 0
 			})
 			if err := o.Close(); err != nil {
@@ -246,8 +246,8 @@ func TestSpoiledRecords(t *testing.T) {
 	}
 }
 
-// spoil overwrites the oldest record of every bucket of a file.
-func spoil(t *testing.T, path string, value []byte) {
+// corruptOldest overwrites the oldest record of every bucket in a file.
+func corruptOldest(t *testing.T, path string, value []byte) {
 	t.Helper()
 	db, err := bbolt.Open(path, 0o600, nil)
 	if err != nil {
@@ -272,6 +272,6 @@ func spoil(t *testing.T, path string, value []byte) {
 		})
 	})
 	if err := errors.Join(err, db.Close()); err != nil || n == 0 {
-		t.Fatalf("%d records spoiled, %v", n, err)
+		t.Fatalf("%d records corrupted, %v", n, err)
 	}
 }

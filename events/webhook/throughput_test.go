@@ -12,11 +12,11 @@ import (
 	"github.com/sluicemedia/sluice/events/webhook"
 )
 
-// TestManyWait: ten thousand events of a thousand rooms cost no goroutine each.
-func TestManyWait(t *testing.T) {
+// Ten thousand pending events in a thousand rooms do not need a goroutine each.
+func TestLargeBacklog(t *testing.T) {
 	r := newReceiver(t)
-	r.does(status(http.StatusServiceUnavailable))
-	o := open(t, quick(t, r.server.URL))
+	r.respondWith(status(http.StatusServiceUnavailable))
+	o := open(t, fastConfig(t, r.server.URL))
 	before := runtime.NumGoroutine()
 	for n := 1; n <= 10; n++ {
 		for room := range 1000 {
@@ -26,22 +26,22 @@ func TestManyWait(t *testing.T) {
 	if err := o.Sync(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if s := only(t, o); s.Backlog != 10_000 {
-		t.Errorf("%d wait", s.Backlog)
+	if s := endpointStatus(t, o); s.Backlog != 10_000 {
+		t.Errorf("got %d pending events, want 10000", s.Backlog)
 	}
 	if more := runtime.NumGoroutine() - before; more > 100 {
-		t.Errorf("%d goroutines more", more)
+		t.Errorf("got %d more goroutines, want at most 100", more)
 	}
-	r.does(nil)
-	eventually(t, "they begin to arrive", func() bool { return only(t, o).Sent >= 1000 })
+	r.respondWith(nil)
+	eventually(t, "they begin to arrive", func() bool { return endpointStatus(t, o).Sent >= 1000 })
 	if more := runtime.NumGoroutine() - before; more > 100 {
-		t.Errorf("%d goroutines more while they are sent", more)
+		t.Errorf("got %d more goroutines during delivery, want at most 100", more)
 	}
-	r.inOrder()
+	r.checkOrder()
 }
 
-// BenchmarkEvents puts ten thousand events of a hundred rooms, and waits until
-// a receiver on this machine has them and the file knows.
+// BenchmarkEvents puts ten thousand events in a hundred rooms, and waits until a local
+// receiver has accepted them and the backlog is empty.
 func BenchmarkEvents(b *testing.B) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) }))
 	defer server.Close()

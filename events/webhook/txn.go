@@ -62,14 +62,14 @@ func (c *txn) bucket(endpoint string, part []byte) (*bbolt.Bucket, error) {
 			return inner, nil
 		}
 	}
-	return nil, fmt.Errorf("no %s of %s", part, endpoint)
+	return nil, fmt.Errorf("missing bucket %s of endpoint %s", part, endpoint)
 }
 
 // nextSeq returns the sequence number for a new event. Numbers are never reused.
 func (c *txn) nextSeq() (uint64, error) {
 	meta := c.tx.Bucket(bucketMeta)
 	if meta == nil {
-		return 0, fmt.Errorf("no %s", bucketMeta)
+		return 0, fmt.Errorf("missing bucket %s", bucketMeta)
 	}
 	return meta.NextSequence()
 }

@@ -75,7 +75,7 @@ func (o *Outbox) write(ctx context.Context) {
 			o.failedWrites.Add(1)
 			if time.Since(failedLog) > logInterval {
 				failedLog = time.Now()
-				o.log.Error("the outbox of webhooks cannot be written: events wait in memory", "err", err)
+				o.log.Error("the webhook outbox cannot be written; events are queued in memory", "err", err)
 			}
 			if !pause(ctx, o.cfg.Recover) {
 				break
@@ -208,7 +208,7 @@ func (o *Outbox) transact(b *batch, expire bool) error {
 		e.drop(keysOf(moved, e.id))
 	}
 	if len(moved) > 0 {
-		o.log.Warn("events were given up: too old or too many", "events", len(moved))
+		o.log.Warn("webhook events became dead letters: too old or too many", "events", len(moved))
 	}
 	return nil
 }

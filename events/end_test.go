@@ -11,27 +11,27 @@ import (
 func TestRoomEnds(t *testing.T) {
 	h := events.NewHub(events.Config{})
 	l := listen(t, h, "")
-	taken(t, l)
+	takeAll(t, l)
 	h.Publish("demo", events.SessionJoined, session("a"))
 	h.Publish("demo", events.SessionJoined, session("b"))
 	h.End("demo")
 	h.Publish("demo", events.SessionLeft, session("a"))
 	h.Publish("demo", events.SessionLeft, session("b"))
-	got, ended := taken(t, l)
+	got, ended := takeAll(t, l)
 	wantTypes(t, got, "1 session.joined, 2 session.joined, 3 session.left, 4 session.left, 5 room.ended")
 	if !ended {
-		t.Error("the log goes on after the end of the room")
+		t.Error("the log did not end with the room")
 	}
 	h.Publish("demo", events.SessionJoined, session("c"))
-	got, ended = taken(t, listen(t, h, "5"))
+	got, ended = takeAll(t, listen(t, h, "5"))
 	wantTypes(t, got, "1 snapshot")
 	if ended {
-		t.Error("the next room of the name has ended")
+		t.Error("the next room with the same name has ended")
 	}
 }
 
-// TestRoomEndsWithoutThoseInIt ends rooms whose sessions are slow to end.
-func TestRoomEndsWithoutThoseInIt(t *testing.T) {
+// TestRoomEndsBeforeSessionsLeave ends rooms whose sessions are slow to leave.
+func TestRoomEndsBeforeSessionsLeave(t *testing.T) {
 	var list []events.Event
 	h := events.NewHub(events.Config{Sink: func(e events.Event) { list = append(list, e) }})
 	h.Publish("demo", events.SessionJoined, session("a"))
@@ -39,7 +39,7 @@ func TestRoomEndsWithoutThoseInIt(t *testing.T) {
 	h.End("demo")
 	h.Sweep(time.Now())
 	wantTypes(t, list, "1 session.joined")
-	h.Sweep(time.Now().Add(events.EndPatience))
+	h.Sweep(time.Now().Add(events.EndTimeout))
 	wantTypes(t, list, "1 session.joined, 2 room.ended")
 	h.Publish("demo", events.SessionLeft, session("a"))
 	wantTypes(t, list, "1 session.joined, 2 room.ended")
@@ -47,8 +47,8 @@ func TestRoomEndsWithoutThoseInIt(t *testing.T) {
 	list = nil
 	h.Publish("demo", events.SessionJoined, session("a"))
 	h.End("demo")
-	h.Publish("demo", events.SessionJoined, session("b")) // into the next room
-	h.Publish("demo", events.SessionLeft, session("a"))   // of the one before
+	h.Publish("demo", events.SessionJoined, session("b")) // joins the next room
+	h.Publish("demo", events.SessionLeft, session("a"))   // leaves the previous room
 	wantTypes(t, list, "1 session.joined, 2 room.ended, 1 session.joined")
 	if s, _ := h.State("demo"); len(s.Sessions) != 1 || s.Sessions[0].Session != "b" {
 		t.Errorf("got %+v in the next room, want b alone", s.Sessions)
@@ -59,21 +59,21 @@ func TestRoomEndsWithoutThoseInIt(t *testing.T) {
 	wantTypes(t, list, "1 room.ended")
 }
 
-// TestLockOfTheNextRoom makes a locked room again while somebody is still in the
-// one that was ended.
-func TestLockOfTheNextRoom(t *testing.T) {
+// TestLockOfRecreatedRoom recreates a locked room while a session is still in the room
+// that ended.
+func TestLockOfRecreatedRoom(t *testing.T) {
 	var list []events.Event
 	h := events.NewHub(events.Config{Sink: func(e events.Event) { list = append(list, e) }})
 	h.SetLocked("demo", false)
 	if got := h.Stats().Rooms; got != 0 {
-		t.Errorf("%d logs for a room in which nothing is news", got)
+		t.Errorf("got %d logs after an unchanged lock state, want 0", got)
 	}
 	h.SetLocked("demo", true)
 	h.SetLocked("demo", true)
 	h.Publish("demo", events.SessionJoined, session("a"))
 	h.End("demo")
 	h.SetLocked("demo", true)
-	h.Publish("demo", events.SessionLeft, session("a")) // of the one before
+	h.Publish("demo", events.SessionLeft, session("a")) // leaves the previous room
 	h.SetLocked("demo", false)
 	wantTypes(t, list, "1 room.changed, 2 session.joined, 3 room.ended, 1 room.changed, 2 room.changed")
 	for i, want := range map[int]bool{0: true, 3: true, 4: false} {
@@ -83,25 +83,25 @@ func TestLockOfTheNextRoom(t *testing.T) {
 	}
 }
 
-// TestEndReachesTheSlow lets a reader fall behind before the room ends.
-func TestEndReachesTheSlow(t *testing.T) {
+// TestSlowListenerReceivesRoomEnded lets a listener fall behind before the room ends.
+func TestSlowListenerReceivesRoomEnded(t *testing.T) {
 	h := events.NewHub(events.Config{MaxEvents: 4})
 	l, fresh := listen(t, h, ""), listen(t, h, "")
-	taken(t, l)
+	takeAll(t, l)
 	for i := range 10 {
 		h.Publish("demo", events.MessageSent, events.Message{Text: fmt.Sprint(i)})
 	}
 	h.End("demo")
 	for _, l := range []*events.Listener{l, fresh} {
-		got, ended := taken(t, l)
+		got, ended := takeAll(t, l)
 		wantTypes(t, got, "10 snapshot, 11 room.ended")
 		if !ended {
-			t.Error("the log goes on")
+			t.Error("the log did not end")
 		}
 	}
 }
 
-func TestLogsAreForgotten(t *testing.T) {
+func TestIdleLogsAreRemoved(t *testing.T) {
 	kept := true
 	var list []events.Event
 	h := events.NewHub(events.Config{
@@ -115,21 +115,21 @@ func TestLogsAreForgotten(t *testing.T) {
 	}
 	h.Publish("demo", events.SessionJoined, session("a"))
 	later := time.Now()
-	rooms := func(reason string, want int) {
+	rooms := func(name string, want int) {
 		t.Helper()
 		later = later.Add(2 * time.Minute)
 		h.Sweep(later)
 		if got := h.Stats().Rooms; got != want {
-			t.Errorf("%s: %d logs, want %d", reason, got, want)
+			t.Errorf("%s: got %d logs, want %d", name, got, want)
 		}
 	}
-	rooms("somebody is there and listens", 1)
+	rooms("a session and a listener", 1)
 	l.Close()
-	rooms("somebody is there", 1)
+	rooms("a session", 1)
 	h.Publish("demo", events.SessionLeft, session("a"))
 	rooms("the room is kept", 1)
 	kept = false
-	rooms("nobody is there", 0)
+	rooms("an empty room", 0)
 	wantTypes(t, list, "1 session.joined, 2 session.left, 3 room.ended")
 
 	l, err = h.Listen("silent", "")
@@ -137,8 +137,8 @@ func TestLogsAreForgotten(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.Close()
-	rooms("nothing ever happened", 0)
+	rooms("a log without events", 0)
 	if len(list) != 3 {
-		t.Errorf("a room in which nothing happened tells %v", list[3:])
+		t.Errorf("got %v from a log without events, want nothing", list[3:])
 	}
 }

@@ -13,9 +13,10 @@ import (
 	"github.com/sluicemedia/sluice/events"
 )
 
-// TestCrowd sends 50 messages a second to 30 listeners for 1 s, or to 500 for 10 s
-// with SLUICE_LONG=1. All get every message in the same order. Latency is logged.
-func TestCrowd(t *testing.T) {
+// TestFanOut sends 50 messages a second to 30 listeners for 1 s, or to 500 for 10 s
+// with SLUICE_LONG=1. All must receive every message in the same order. Latency is
+// logged.
+func TestFanOut(t *testing.T) {
 	const rate = 50
 	listeners, messages := 30, rate
 	if os.Getenv("SLUICE_LONG") != "" {
@@ -31,16 +32,16 @@ func TestCrowd(t *testing.T) {
 	ready.Add(listeners)
 	for i := range listeners {
 		reading.Go(func() {
-			how := ways[i%len(ways)]
-			r, err := how.open(ctx, srv.url, "", (&net.Dialer{}).DialContext)
+			tr := clientTransports[i%len(clientTransports)]
+			r, err := tr.open(ctx, srv.url, "", (&net.Dialer{}).DialContext)
 			if err != nil {
-				t.Errorf("%s: %v", how.name, err)
+				t.Errorf("%s: %v", tr.name, err)
 				ready.Done()
 				return
 			}
 			defer r.close()
 			if e, err := r.next(); err != nil || e.Type != events.Snapshot || e.Seq != 0 {
-				t.Errorf("%s: got %+v, %v first", how.name, e, err)
+				t.Errorf("%s: got %+v, %v first", tr.name, e, err)
 			}
 			ready.Done()
 			took[i] = readAll(t, r, messages)
@@ -66,7 +67,7 @@ func TestCrowd(t *testing.T) {
 	t.Logf("%d deliveries: median %v, p99 %v, p99.9 %v, worst %v", len(all), at(.5), at(.99), at(.999), at(1))
 }
 
-// readAll reads messages in their order, and returns how long each took.
+// readAll reads n messages in order and returns the latency of each.
 func readAll(t *testing.T, r reader, n int) []time.Duration {
 	t.Helper()
 	took := make([]time.Duration, 0, n)

@@ -8,9 +8,8 @@ import (
 	"github.com/sluicemedia/sluice/events"
 )
 
-// fold is the room as a page would keep it: by looking at nothing but events,
-// one after the other.
-type fold struct {
+// replica is a room's state as a client would maintain it, from events alone.
+type replica struct {
 	events.State
 	life   string
 	last   uint64
@@ -18,8 +17,8 @@ type fold struct {
 	ended  bool
 }
 
-// take looks at one event. An event that is not the next is an error.
-func (f *fold) take(e events.Event) error {
+// take applies one event. It returns an error if the event is out of sequence.
+func (f *replica) take(e events.Event) error {
 	if f.ended {
 		return fmt.Errorf("event %d of the type %s came after the end", e.Seq, e.Type)
 	}
@@ -29,19 +28,19 @@ func (f *fold) take(e events.Event) error {
 			return err
 		}
 		if b.Life == f.life && e.Seq != f.last+b.Missed {
-			return fmt.Errorf("after %d a snapshot at %d tells of %d missed", f.last, e.Seq, b.Missed)
+			return fmt.Errorf("after event %d, got a snapshot at %d with %d missed", f.last, e.Seq, b.Missed)
 		}
 		f.State, f.life, f.last, f.missed = b.State, b.Life, e.Seq, f.missed+b.Missed
 		return nil
 	}
 	if e.Seq != f.last+1 {
-		return fmt.Errorf("after %d came %d", f.last, e.Seq)
+		return fmt.Errorf("after event %d, got %d", f.last, e.Seq)
 	}
 	f.last = e.Seq
 	return f.apply(e)
 }
 
-func (f *fold) apply(e events.Event) error {
+func (f *replica) apply(e events.Event) error {
 	switch e.Type {
 	case events.SessionJoined:
 		s, err := read[events.Session](e)
@@ -80,7 +79,7 @@ func (f *fold) apply(e events.Event) error {
 		f.Messages = f.Messages[max(0, len(f.Messages)-events.DefaultHistory):]
 	case events.RoomEnded:
 		f.State, f.ended = events.State{}, true
-	default: // not of the state
+	default: // does not affect the state
 	}
 	return nil
 }
@@ -93,8 +92,8 @@ func read[T any](e events.Event) (v T, err error) {
 	return v, json.Unmarshal(e.Data, &v)
 }
 
-// text is a state as it is compared.
-func text(s events.State) string {
+// stateJSON encodes a state for comparison.
+func stateJSON(s events.State) string {
 	out, err := json.Marshal(events.State{
 		Sessions:     append([]events.Session{}, s.Sessions...),
 		Publications: append([]events.Publication{}, s.Publications...),

@@ -17,28 +17,28 @@ import (
 	"github.com/sluicemedia/sluice/events"
 )
 
-// killer is a TCP proxy whose connections die after some bytes.
-type killer struct {
+// killingProxy is a TCP proxy that cuts its connections after a random number of bytes.
+type killingProxy struct {
 	listener net.Listener
 	upstream string
 	running  sync.WaitGroup
 	killed   atomic.Int64
 }
 
-func newKiller(t *testing.T, upstream string) *killer {
+func newKillingProxy(t *testing.T, upstream string) *killingProxy {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	k := &killer{listener: l, upstream: upstream}
+	k := &killingProxy{listener: l, upstream: upstream}
 	k.running.Go(func() {
 		for {
 			conn, err := l.Accept()
 			if err != nil {
 				return
 			}
-			k.running.Go(func() { k.carry(conn) })
+			k.running.Go(func() { k.forward(conn) })
 		}
 	})
 	t.Cleanup(func() {
@@ -48,9 +48,9 @@ func newKiller(t *testing.T, upstream string) *killer {
 	return k
 }
 
-// carry copies until a random number of bytes went to the client, and then
-// ends both sides, each in its own way.
-func (k *killer) carry(client net.Conn) {
+// forward copies until a random number of bytes has reached the client, and then closes
+// or resets each side.
+func (k *killingProxy) forward(client net.Conn) {
 	server, err := net.Dial("tcp", k.upstream)
 	if err != nil {
 		client.Close()
@@ -64,21 +64,21 @@ func (k *killer) carry(client net.Conn) {
 	}
 	for _, conn := range []net.Conn{client, server} {
 		if tcp, ok := conn.(*net.TCPConn); ok && rand.IntN(2) == 0 {
-			_ = tcp.SetLinger(0) // a reset instead of an end
+			_ = tcp.SetLinger(0) // send RST instead of FIN
 		}
 		conn.Close()
 	}
 	copying.Wait()
 }
 
-func (k *killer) dial(ctx context.Context, network, _ string) (net.Conn, error) {
+func (k *killingProxy) dial(ctx context.Context, network, _ string) (net.Conn, error) {
 	return (&net.Dialer{}).DialContext(ctx, network, k.listener.Addr().String())
 }
 
-// client reads a log over connections that die, and writes it down.
+// client reads and records a log across reconnections.
 type client struct {
-	fold
-	log       []events.Event // but for snapshots
+	replica
+	log       []events.Event // without snapshots
 	snapshots int
 }
 
@@ -108,12 +108,11 @@ func (c *client) id() string {
 	return fmt.Sprintf("%s-%d", c.life, c.last)
 }
 
-// brokenError is about what came, and not about how it came.
+// brokenError is an error in the received events, as opposed to a connection error.
 type brokenError struct{ error }
 
-// TestKilledConnectionsLoseNothing kills 150 connections at random while events
-// flow, or 1,000 with SLUICE_LONG=1: the log that each client has in the end is
-// the server's.
+// TestKilledConnectionsLoseNothing kills 150 connections at random while events flow,
+// or 1,000 with SLUICE_LONG=1. Each client's log must end up equal to the server's.
 func TestKilledConnectionsLoseNothing(t *testing.T) {
 	const clients = 9
 	kills := int64(150)
@@ -123,12 +122,12 @@ func TestKilledConnectionsLoseNothing(t *testing.T) {
 	var log []events.Event
 	h := events.NewHub(events.Config{
 		MaxEvents: 1 << 20, MaxBytes: 1 << 30,
-		// A short one, so that most connections live to see the end of the snapshot.
+		// A short history lets most connections survive the snapshot.
 		History: func(string) int { return 2 },
 		Sink:    func(e events.Event) { log = append(log, e) },
 	})
 	srv := serve(t, h)
-	k := newKiller(t, srv.url[len("http://"):])
+	k := newKillingProxy(t, srv.url[len("http://"):])
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 
@@ -140,14 +139,14 @@ func TestKilledConnectionsLoseNothing(t *testing.T) {
 		c := &client{}
 		all[i] = c
 		reading.Go(func() {
-			how := ways[i%len(ways)]
+			tr := clientTransports[i%len(clientTransports)]
 			for ctx.Err() == nil && k.killed.Load() < kills {
-				r, err := how.open(ctx, srv.url, c.id(), k.dial)
+				r, err := tr.open(ctx, srv.url, c.id(), k.dial)
 				if err == nil {
 					err = c.read(r, 1<<62)
 				}
 				if _, broken := errors.AsType[brokenError](err); broken {
-					t.Errorf("%s: %v", how.name, err)
+					t.Errorf("%s: %v", tr.name, err)
 					return
 				}
 			}
@@ -159,20 +158,20 @@ func TestKilledConnectionsLoseNothing(t *testing.T) {
 
 	_, last := h.State("demo")
 	for i, c := range all {
-		how := ways[i%len(ways)]
-		r, err := how.open(ctx, srv.url, c.id(), (&net.Dialer{}).DialContext)
+		tr := clientTransports[i%len(clientTransports)]
+		r, err := tr.open(ctx, srv.url, c.id(), (&net.Dialer{}).DialContext)
 		if err == nil {
 			err = c.read(r, last)
 		}
 		if err != nil {
-			t.Errorf("%s: %v", how.name, err)
+			t.Errorf("%s: %v", tr.name, err)
 			continue
 		}
 		if c.snapshots != 1 {
-			t.Errorf("%s: got %d snapshots, want the first alone", how.name, c.snapshots)
+			t.Errorf("%s: got %d snapshots, want 1", tr.name, c.snapshots)
 		}
 		if n := len(c.log); n == 0 || !slices.EqualFunc(c.log, log[len(log)-n:], equal) || log[len(log)-n].Seq != c.log[0].Seq {
-			t.Errorf("%s: the %d events of the client are not the last %d of the server's %d", how.name, n, n, len(log))
+			t.Errorf("%s: the %d events of the client are not the last %d of the server's %d", tr.name, n, n, len(log))
 		}
 	}
 	if got := k.killed.Load(); got < kills {
@@ -186,7 +185,7 @@ func equal(a, b events.Event) bool {
 		time.Time(a.Time).Equal(time.Time(b.Time).Truncate(time.Millisecond))
 }
 
-// publishUntil lets sessions come and go and talk.
+// publishUntil publishes joins, messages and leaves until stop is closed.
 func publishUntil(h *events.Hub, stop <-chan struct{}) {
 	ticker := time.NewTicker(time.Millisecond)
 	defer ticker.Stop()
