@@ -84,9 +84,10 @@ func (r *loggedNode) refusalProbe(t *testing.T, path string, o peerOptions) caus
 
 // Predicates that select the datagrams to drop.
 
-func anyDatagram([]byte) bool                       { return true }
-func isMedia(b []byte) bool                         { return b[0] >= 128 && b[0] < 192 }
-func largerThan(n int) func([]byte) bool            { return func(b []byte) bool { return len(b) > n } }
+func anyDatagram([]byte) bool            { return true }
+func isMedia(b []byte) bool              { return b[0] >= 128 && b[0] < 192 }
+func largerThan(n int) func([]byte) bool { return func(b []byte) bool { return len(b) > n } }
+
 func isLargeDTLS(b []byte) bool                     { return len(b) > 300 && b[0] >= 20 && b[0] < 64 }
 func withLoss(share float64) gatewaytest.Impairment { return gatewaytest.Impairment{Loss: share} }
 
