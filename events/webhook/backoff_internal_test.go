@@ -63,7 +63,7 @@ func TestBackoffOfUnavailableReceiver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := DefaultConfig()
 		var recovered atomic.Bool
-		e, tries, buried := scripted(t, cfg, func(job) outcome {
+		e, tries, deadLetters := scripted(t, cfg, func(job) outcome {
 			if recovered.Load() {
 				return outcome{kind: delivered}
 			}
@@ -88,8 +88,8 @@ func TestBackoffOfUnavailableReceiver(t *testing.T) {
 		recovered.Store(true)
 		time.Sleep(cfg.MaxWait)
 		synctest.Wait()
-		if e.status().Sent != 3 || len(e.rooms) != 0 || len(buried()) != 0 {
-			t.Errorf("sent %d, %d rooms wait, %v are dead", e.status().Sent, len(e.rooms), buried())
+		if e.status().Sent != 3 || len(e.rooms) != 0 || len(deadLetters()) != 0 {
+			t.Errorf("got %d sent, %d pending rooms and dead letters %v, want 3, 0 and none", e.status().Sent, len(e.rooms), deadLetters())
 		}
 		// A success resets the backoff.
 		recovered.Store(false)
@@ -106,7 +106,7 @@ func TestBackoffOfUnavailableReceiver(t *testing.T) {
 func TestBackoffOfRejectedEvent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := DefaultConfig()
-		e, tries, buried := scripted(t, cfg, func(j job) outcome {
+		e, tries, deadLetters := scripted(t, cfg, func(j job) outcome {
 			if j.key.room == "failing" && j.key.seq == 1 {
 				return outcome{kind: rejected, class: classServer}
 			}
@@ -121,7 +121,7 @@ func TestBackoffOfRejectedEvent(t *testing.T) {
 		}
 		time.Sleep(3 * time.Hour)
 		synctest.Wait()
-		if got := buried(); len(got) != 1 || got[0] != 1 || e.status().Sent != 2 {
+		if got := deadLetters(); len(got) != 1 || got[0] != 1 || e.status().Sent != 2 {
 			t.Errorf("got dead letters %v and %d sent, want [1] and 2", got, e.status().Sent)
 		}
 		if n := len(tries()); n != cfg.Tries+2 {

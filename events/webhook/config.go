@@ -102,7 +102,7 @@ func CheckURL(text string) error {
 	case err != nil, u.Scheme != "http" && u.Scheme != "https", u.Hostname() == "":
 		return fmt.Errorf("%s is not an http or https URL", redactURL(text))
 	case u.User != nil || u.Fragment != "":
-		return fmt.Errorf("%s: the URL must not have a user or a fragment", redactURL(text))
+		return fmt.Errorf("%s: a user or a fragment is not allowed in the URL", redactURL(text))
 	default:
 		return nil
 	}

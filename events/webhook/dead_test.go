@@ -127,7 +127,7 @@ func TestReplay(t *testing.T) {
 	}
 	r.respondWith(nil)
 	if n, err := o.ReplayAll(); n != 3 || err != nil {
-		t.Errorf("replayed %d, %v", n, err)
+		t.Errorf("got %d replayed, %v", n, err)
 	}
 	eventually(t, "all arrive", func() bool { return r.acceptedCount() == 3 && endpointStatus(t, o).Backlog == 0 })
 	r.checkOrder()
@@ -137,7 +137,7 @@ func TestReplay(t *testing.T) {
 		}
 	}
 	if n, err := o.ReplayAll(); n != 0 || err != nil {
-		t.Errorf("replayed %d, %v", n, err)
+		t.Errorf("got %d replayed, %v", n, err)
 	}
 }
 
@@ -155,7 +155,7 @@ func TestReplayedGoFirst(t *testing.T) {
 	o.Put(event("a", 3))
 	eventually(t, "the next is tried", func() bool { all := r.requests(); return all[len(all)-1].n == 2 })
 	if n, err := o.ReplayAll(); n != 1 || err != nil {
-		t.Fatalf("replayed %d, %v", n, err)
+		t.Fatalf("got %d replayed, %v", n, err)
 	}
 	eventually(t, "the letter is tried before it", func() bool { all := r.requests(); return all[len(all)-1].n == 1 })
 	r.respondWith(nil)

@@ -79,7 +79,7 @@ func TestDamagedFile(t *testing.T) {
 		}
 		cases["noise "+itoa(i)] = noise
 	}
-	backup := 0
+	setAside := 0
 	for name, content := range cases {
 		t.Run(name, func(t *testing.T) {
 			r := newReceiver(t)
@@ -100,7 +100,7 @@ func TestDamagedFile(t *testing.T) {
 				t.Fatal(err)
 			}
 			if len(found) > 0 {
-				backup++
+				setAside++
 				if kept, err := os.ReadFile(found[0]); err != nil || len(kept) < len(content) {
 					t.Errorf("the file that was set aside has %d bytes, %v", len(kept), err)
 				}
@@ -113,8 +113,8 @@ func TestDamagedFile(t *testing.T) {
 			}
 		})
 	}
-	if backup < 5 {
-		t.Errorf("only %d of %d files were found to be damaged", backup, len(cases))
+	if setAside < 5 {
+		t.Errorf("only %d of %d files were found to be damaged", setAside, len(cases))
 	}
 }
 
