@@ -1,12 +1,12 @@
-// Package cert gets certificates by ACME (RFC 8555) and renews them.
+// Package cert obtains and renews certificates with ACME (RFC 8555).
 //
-// What must outlive a node, and what its neighbours need, is in a [Store]: the
-// account, the certificates, the challenges that are open. Whoever is asked then
-// can prove that the names are ours, behind a balancer too. One node at a time
-// orders for a name; the others find the certificate in the store.
+// The account key, the certificates and the pending challenges are kept in a [Store],
+// which survives restarts and is shared between nodes. Any node can therefore answer a
+// challenge, even behind a load balancer. Only one node at a time places an order for a
+// domain; the others load the certificate from the store.
 //
-// The goroutine that calls [Keeper.Run] does all the work. Handshakes read what
-// it found, and never wait for it.
+// All work is done on the goroutine that calls [Keeper.Run]. TLS handshakes read its
+// results and never wait for it.
 package cert
 
 import (
@@ -27,79 +27,79 @@ import (
 	"golang.org/x/crypto/acme"
 )
 
-// LetsEncrypt is the directory that is asked when none is named.
+// LetsEncrypt is the default ACME directory URL.
 const LetsEncrypt = acme.LetsEncryptURL
 
-// ALPN is the protocol in which an authority looks for the proof that a name is
-// ours (RFC 8737).
+// ALPN is the protocol name of the TLS-ALPN-01 challenge (RFC 8737).
 const ALPN = acme.ALPNProto
 
 // Config configures a Keeper.
 type Config struct {
-	Domains   []string       // each gets a certificate of its own
-	Email     string         // where the authority writes to; may be empty
-	Directory string         // of the authority; empty: LetsEncrypt
-	Roots     *x509.CertPool // who certifies the directory; nil: whom the system trusts
-	Plain     bool           // challenges can be answered over plain HTTP, too
-	Node      string         // name of this node, which no other has
+	Domains   []string       // each gets its own certificate
+	Email     string         // contact address of the account; may be empty
+	Directory string         // ACME directory URL; empty means LetsEncrypt
+	Roots     *x509.CertPool // roots that verify the directory's certificate; nil means the system's
+	Plain     bool           // whether HTTP-01 challenges can be answered too
+	Node      string         // unique name of this node
 	Store     Store
 	Log       *slog.Logger
 }
 
-// Store keeps texts by name. It is shared by all nodes that have the same names.
+// Store is a key-value store shared by all nodes that serve the same domains.
 type Store interface {
-	// Get gives a text, nil: there is none, or its time is over.
+	// Get returns the value stored under name, or nil if it is missing or expired.
 	Get(name string) []byte
-	// Put writes a text that counts until then; the zero time: for ever.
+	// Put stores a value that expires at until. The zero time means never.
 	Put(ctx context.Context, name string, text []byte, until time.Time) error
-	// Add is a Put for one of several who try: false, when there is a text.
+	// Add is like Put, but stores nothing and returns false if name has a value. Of
+	// several concurrent callers, only one succeeds.
 	Add(ctx context.Context, name string, text []byte, until time.Time) (bool, error)
-	// Remove removes a text, if there is one.
+	// Remove deletes the value stored under name, if any.
 	Remove(ctx context.Context, name string) error
 }
 
-// What is in the store for each domain, and the account, which has none.
+// Kinds of store entries. All but the account exist once per domain.
 const (
-	account     = "account"     // its key
-	certificate = "certificate" // key and chain as PEM
-	token       = "token"       // of the challenge that is open
-	turn        = "turn"        // who orders, or has failed and waits
-	failures    = "failures"    // how many orders failed in a row
+	kindAccount     = "account"     // account key
+	kindCertificate = "certificate" // private key and chain in PEM
+	kindToken       = "token"       // token of the pending challenge
+	kindLock        = "turn"        // held by the node that is ordering, or during a backoff
+	kindFailures    = "failures"    // number of consecutive failed orders
 )
 
 const (
-	orderTime     = 5 * time.Minute
-	lookAgain     = time.Minute // for what others have done, when nobody tells of it
-	shortestPause = time.Second
+	orderTimeout    = 5 * time.Minute
+	recheckInterval = time.Minute // finds changes by other nodes if Changed is not called
+	minPause        = time.Second
 )
 
-// Keeper keeps the certificates of one node.
+// Keeper obtains, renews and serves the certificates of one node.
 type Keeper struct {
-	cfg   Config
-	of    string        // the authority: what a test of one gave is nothing to another
-	wake  chan struct{} // one that waits says as much as ten
-	retry atomic.Bool   // somebody has mended something: wait no longer
+	cfg         Config
+	directoryID string        // hash of the directory URL; keeps the entries of different CAs apart
+	wake        chan struct{} // coalesces calls of Changed
+	retry       atomic.Bool   // set by Retry
 
 	certs atomic.Pointer[map[string]*tls.Certificate] // by domain
 
-	// What follows belongs to the goroutine of Run.
+	// The fields below are used only by the goroutine of Run.
 	client   *acme.Client
 	renewals map[string]renewal // by domain
 }
 
-// New makes a Keeper that has what is in the store.
+// New returns a Keeper with the certificates that are already in the store.
 func New(cfg Config) *Keeper {
 	if cfg.Directory == "" {
 		cfg.Directory = LetsEncrypt
 	}
-	of := sha256.Sum256([]byte(cfg.Directory))
-	k := &Keeper{of: hex.EncodeToString(of[:4]), cfg: cfg, wake: make(chan struct{}, 1), renewals: map[string]renewal{}}
+	directoryID := sha256.Sum256([]byte(cfg.Directory))
+	k := &Keeper{directoryID: hex.EncodeToString(directoryID[:4]), cfg: cfg, wake: make(chan struct{}, 1), renewals: map[string]renewal{}}
 	k.certs.Store(&map[string]*tls.Certificate{})
 	k.load(time.Now())
 	return k
 }
 
-// Changed tells that the store has something new.
+// Changed notifies the Keeper that the store has changed. It does not block.
 func (k *Keeper) Changed() {
 	select {
 	case k.wake <- struct{}{}:
@@ -114,13 +114,13 @@ func (k *Keeper) Retry() {
 	k.Changed()
 }
 
-// Run gets certificates and renews them until ctx ends.
+// Run obtains and renews certificates until ctx is done.
 func (k *Keeper) Run(ctx context.Context) {
-	k.release(ctx, k.cfg.Node) // of an earlier life
+	k.release(ctx, k.cfg.Node) // locks left by a previous run
 	defer k.release(ctx, k.cfg.Node)
 	k.logWaits()
 	for {
-		pause := k.round(ctx)
+		pause := k.runOnce(ctx)
 		timer := time.NewTimer(pause)
 		select {
 		case <-ctx.Done():
@@ -133,33 +133,35 @@ func (k *Keeper) Run(ctx context.Context) {
 	}
 }
 
-// release ends turns of a node or, with waits, of those that have failed: then
-// somebody may try at once.
-func (k *Keeper) release(ctx context.Context, whose string) {
+// release removes the order locks of a holder, so that any node may order at once. The
+// holder is a node name, or backoffMarker for all locks held after a failure.
+func (k *Keeper) release(ctx context.Context, holder string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
 	for _, domain := range k.cfg.Domains {
-		if !slices.Contains(strings.Fields(string(k.get(turn, domain))), whose) {
+		if !slices.Contains(strings.Fields(string(k.get(kindLock, domain))), holder) {
 			continue
 		}
-		if err := k.cfg.Store.Remove(ctx, k.name(turn, domain)); err != nil {
-			k.cfg.Log.Debug("turn not given back: it ends by itself", "domain", domain, "err", err)
+		if err := k.cfg.Store.Remove(ctx, k.storeKey(kindLock, domain)); err != nil {
+			k.cfg.Log.Debug("order lock not released: it will expire", "domain", domain, "err", err)
 		}
 	}
 }
 
-// name is that of a text in the store.
-func (k *Keeper) name(what, domain string) string { return what + " " + k.of + " " + domain }
+// storeKey returns the name of an entry in the store.
+func (k *Keeper) storeKey(kind, domain string) string {
+	return kind + " " + k.directoryID + " " + domain
+}
 
-func (k *Keeper) get(what, domain string) []byte { return k.cfg.Store.Get(k.name(what, domain)) }
+func (k *Keeper) get(kind, domain string) []byte { return k.cfg.Store.Get(k.storeKey(kind, domain)) }
 
-// round looks after every domain once, and tells when to look again.
-func (k *Keeper) round(ctx context.Context) time.Duration {
+// runOnce orders the certificates that are due and returns the time until the next run.
+func (k *Keeper) runOnce(ctx context.Context) time.Duration {
 	if k.retry.Swap(false) {
-		k.release(ctx, waits)
+		k.release(ctx, backoffMarker)
 		clear(k.renewals)
 	}
-	pause := lookAgain
+	pause := recheckInterval
 	for _, domain := range k.cfg.Domains {
 		k.load(time.Now())
 		k.pollRenewal(ctx, domain)
@@ -169,24 +171,24 @@ func (k *Keeper) round(ctx context.Context) time.Duration {
 			continue
 		}
 		if err := k.order(ctx, domain); err != nil && ctx.Err() == nil {
-			k.failed(ctx, domain, err)
+			k.handleFailure(ctx, domain, err)
 		}
 		k.load(time.Now())
 		if wait := time.Until(k.due(domain)); wait > 0 {
 			pause = min(pause, wait)
 		}
 	}
-	return max(pause, shortestPause)
+	return max(pause, minPause)
 }
 
-// load takes over what is in the store. A certificate that cannot be used counts for
-// nothing, and the one before stays as long as it lasts.
+// load reads the certificates from the store. It ignores an unusable certificate and
+// keeps the previous one until that expires.
 func (k *Keeper) load(now time.Time) {
 	before := *k.certs.Load()
 	certs := make(map[string]*tls.Certificate, len(k.cfg.Domains))
 	for _, domain := range k.cfg.Domains {
 		old := before[domain]
-		if text := k.get(certificate, domain); text != nil {
+		if text := k.get(kindCertificate, domain); text != nil {
 			c, err := tls.X509KeyPair(text, text)
 			if err == nil {
 				err = c.Leaf.VerifyHostname(domain)
@@ -205,15 +207,15 @@ func (k *Keeper) load(now time.Time) {
 	k.certs.Store(&certs)
 }
 
-// ErrNone is the answer to a handshake for a name without a certificate.
+// ErrNone is returned for a handshake whose server name has no certificate.
 var ErrNone = errors.New("there is no certificate for this name yet")
 
-// Certificate is what to show to a client; it never waits. Clients that name nobody
-// get that of the first domain.
+// Certificate returns the certificate for a handshake without blocking. A client that
+// sends no server name gets the certificate of the first domain.
 func (k *Keeper) Certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	name := strings.ToLower(strings.TrimSuffix(hello.ServerName, "."))
 	if slices.Equal(hello.SupportedProtos, []string{ALPN}) {
-		return k.proof(name)
+		return k.challengeCertificate(name)
 	}
 	if name == "" {
 		name = k.cfg.Domains[0]
@@ -224,8 +226,8 @@ func (k *Keeper) Certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, erro
 	return nil, fmt.Errorf("%q: %w", name, ErrNone)
 }
 
-// Expiry tells until when the certificate of each domain lasts; the zero time: it has
-// none.
+// Expiry returns the expiry time of each domain's certificate, or the zero time for a
+// domain that has none.
 func (k *Keeper) Expiry() map[string]time.Time {
 	certs, all := *k.certs.Load(), map[string]time.Time{}
 	for _, domain := range k.cfg.Domains {
@@ -237,7 +239,7 @@ func (k *Keeper) Expiry() map[string]time.Time {
 	return all
 }
 
-// Check tells what is wrong with names, an address and a directory.
+// Check validates the domains, the directory URL and the email address.
 func (c *Config) Check() error {
 	var errs []error
 	for _, domain := range c.Domains {
@@ -246,10 +248,10 @@ func (c *Config) Check() error {
 		}
 	}
 	if u, err := url.Parse(c.Directory); c.Directory != "" && (err != nil || u.Scheme != "https" || u.Host == "") {
-		errs = append(errs, fmt.Errorf("%q is no https URL of an ACME directory", c.Directory))
+		errs = append(errs, fmt.Errorf("%q is not an https URL of an ACME directory", c.Directory))
 	}
 	if c.Email != "" && strings.Count(c.Email, "@") != 1 {
-		errs = append(errs, fmt.Errorf("%q is no mail address", c.Email))
+		errs = append(errs, fmt.Errorf("%q is not an email address", c.Email))
 	}
 	return errors.Join(errs...)
 }

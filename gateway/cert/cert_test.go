@@ -30,90 +30,90 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// shared is a store in memory, as several nodes have it.
-type shared struct {
+// memStore is an in-memory Store that several Keepers can share.
+type memStore struct {
 	mu      sync.Mutex // guards the rest
-	texts   map[string]text
-	keepers []*cert.Keeper // are told of changes
+	entries map[string]entry
+	keepers []*cert.Keeper // notified of changes
 	failing error
 }
 
-type text struct {
+type entry struct {
 	value []byte
 	until time.Time
 }
 
-func newShared() *shared { return &shared{texts: map[string]text{}} }
+func newMemStore() *memStore { return &memStore{entries: map[string]entry{}} }
 
-func (s *shared) Get(name string) []byte {
+func (s *memStore) Get(name string) []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	t := s.texts[name]
+	t := s.entries[name]
 	if !t.until.IsZero() && time.Now().After(t.until) {
 		return nil
 	}
 	return t.value
 }
 
-func (s *shared) Put(_ context.Context, name string, value []byte, until time.Time) error {
+func (s *memStore) Put(_ context.Context, name string, value []byte, until time.Time) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.failing != nil {
 		return s.failing
 	}
-	s.texts[name] = text{value, until}
+	s.entries[name] = entry{value, until}
 	for _, k := range s.keepers {
 		k.Changed()
 	}
 	return nil
 }
 
-func (s *shared) Add(ctx context.Context, name string, value []byte, until time.Time) (bool, error) {
+func (s *memStore) Add(ctx context.Context, name string, value []byte, until time.Time) (bool, error) {
 	if s.Get(name) != nil {
 		return false, nil
 	}
 	return true, s.Put(ctx, name, value, until)
 }
 
-func (s *shared) Remove(_ context.Context, name string) error {
+func (s *memStore) Remove(_ context.Context, name string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.texts, name)
+	delete(s.entries, name)
 	return nil
 }
 
-// find gives the text whose name begins so.
-func (s *shared) find(name string) (text, bool) {
+// find returns an entry whose name has the given prefix.
+func (s *memStore) find(name string) (entry, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for n, t := range s.texts {
+	for n, t := range s.entries {
 		if strings.HasPrefix(n, name) {
 			return t, true
 		}
 	}
-	return text{}, false
+	return entry{}, false
 }
 
-// forget removes the texts whose names begin so.
-func (s *shared) forget(name string) {
+// removePrefix removes the entries whose names have the given prefix.
+func (s *memStore) removePrefix(name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	maps.DeleteFunc(s.texts, func(n string, _ text) bool { return strings.HasPrefix(n, name) })
+	maps.DeleteFunc(s.entries, func(n string, _ entry) bool { return strings.HasPrefix(n, name) })
 }
 
-// lines is a log that a test looks into.
-type lines struct {
+// logBuffer collects log output. It is safe for concurrent use.
+type logBuffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
 }
 
-func (l *lines) Write(b []byte) (int, error) {
+func (l *logBuffer) Write(b []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.text.Write(b)
 }
 
-func (l *lines) has(text string) bool {
+func (l *logBuffer) has(text string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return strings.Contains(l.text.String(), text)
@@ -126,7 +126,7 @@ func eventually(t *testing.T, what string, cond func() bool) {
 	for !cond() {
 		select {
 		case <-ctx.Done():
-			t.Fatalf("never: %s", what)
+			t.Fatalf("timed out waiting for %s", what)
 		case <-time.After(10 * time.Millisecond):
 		}
 	}
@@ -150,8 +150,8 @@ func run(t *testing.T, cfg cert.Config) (k *cert.Keeper, stop func()) {
 	return k, stop
 }
 
-// refusing is an authority that takes accounts and refuses orders.
-func refusing(t *testing.T, status int, kind string, retryAfter string) (directory string, roots *x509.CertPool, orders func() int) {
+// newRefusingCA starts a CA that creates accounts and refuses all orders.
+func newRefusingCA(t *testing.T, status int, kind string, retryAfter string) (directory string, roots *x509.CertPool, orders func() int) {
 	t.Helper()
 	var mu sync.Mutex
 	count := 0
@@ -188,8 +188,7 @@ func refusing(t *testing.T, status int, kind string, retryAfter string) (directo
 	}
 }
 
-// TestRefusals: the log says what to do, and nobody asks again before it makes sense.
-func TestRefusals(t *testing.T) {
+func TestRefusedOrderLogsRemedyAndBacksOff(t *testing.T) {
 	for _, c := range []struct {
 		kind, retryAfter string
 		status           int
@@ -198,18 +197,18 @@ func TestRefusals(t *testing.T) {
 	}{
 		{"rateLimited", "7200", 429, "too many orders", 2 * time.Hour},
 		{"rateLimited", "", 429, "too many orders", time.Minute},
-		{"dns", "", 400, "make an A or AAAA record that leads media.example.org to this node", time.Minute},
+		{"dns", "", 400, "create an A or AAAA record that points media.example.org to this node", time.Minute},
 		{"connection", "", 400, "port 443 of media.example.org must reach --http", time.Minute},
 		{"caa", "", 403, "a CAA record of media.example.org forbids this authority", time.Minute},
 		{"rejectedIdentifier", "", 400, "use another name", time.Minute},
-		{"externalAccountRequired", "", 403, "knows its customers", time.Minute},
+		{"externalAccountRequired", "", 403, "external account binding", time.Minute},
 		{"invalidContact", "", 400, "correct --acme-email", time.Minute},
 		{"malformed", "", 400, "see the error", time.Minute},
 	} {
 		t.Run(c.kind+c.retryAfter, func(t *testing.T) {
 			t.Parallel()
-			directory, roots, orders := refusing(t, c.status, c.kind, c.retryAfter)
-			store, log := newShared(), &lines{}
+			directory, roots, orders := newRefusingCA(t, c.status, c.kind, c.retryAfter)
+			store, log := newMemStore(), &logBuffer{}
 			cfg := cert.Config{
 				Domains: []string{"media.example.org"}, Directory: directory, Roots: roots, Node: "one", Store: store,
 				Log: slog.New(slog.NewTextHandler(log, nil)),
@@ -217,11 +216,12 @@ func TestRefusals(t *testing.T) {
 			begin := time.Now()
 			first, stop := run(t, cfg)
 			eventually(t, "a line with "+c.remedy, func() bool { return log.has(c.remedy) })
-			turn, ok := store.find("turn ")
-			if wait := turn.until.Sub(begin); !ok || wait < c.wait || wait > c.wait+20*time.Second {
+			lock, ok := store.find("turn ")
+			if wait := lock.until.Sub(begin); !ok || wait < c.wait || wait > c.wait+20*time.Second {
 				t.Errorf("the next try is after %s, want %s", wait, c.wait)
 			}
-			// Another node waits, too, and so does this one, whatever it is told.
+			// Neither another node nor a store change triggers an order during the
+			// backoff.
 			cfg.Node = "two"
 			_, stopSecond := run(t, cfg)
 			first.Changed()
@@ -229,35 +229,34 @@ func TestRefusals(t *testing.T) {
 			if got := orders(); got != 1 {
 				t.Errorf("%d orders, want 1", got)
 			}
-			// Whoever has mended it asks again at once, and so does who starts again.
+			// Retry ends the backoff, and so does a restart.
 			first.Retry()
 			eventually(t, "another order", func() bool { return orders() == 2 })
 			stop()
-			if _, waits := store.find("turn "); waits && c.status != http.StatusTooManyRequests { // a rate limit outlives the node
-				t.Error("a node that has ended holds others up")
+			if _, backoffMarker := store.find("turn "); backoffMarker && c.status != http.StatusTooManyRequests { // a rate limit outlives the node
+				t.Error("the order lock is still held after the node stopped")
 			}
 		})
 	}
 }
 
-// TestUnreachable: no authority, and no store.
-func TestUnreachable(t *testing.T) {
+func TestUnreachableCAAndFailingStore(t *testing.T) {
 	t.Parallel()
-	store, log := newShared(), &lines{}
+	store, log := newMemStore(), &logBuffer{}
 	cfg := cert.Config{
 		Domains: []string{"media.example.org"}, Directory: "https://127.0.0.1:1/", Node: "one", Store: store, Log: slog.New(slog.NewTextHandler(log, nil)),
 	}
 	run(t, cfg)
 	eventually(t, "a line that names the authority", func() bool { return log.has("the node must reach https://127.0.0.1:1/") })
-	store = newShared()
+	store = newMemStore()
 	store.failing = errors.New("the disk is full")
 	cfg.Store = store
 	run(t, cfg)
 	eventually(t, "a line about the disk", func() bool { return log.has("the disk is full") })
 }
 
-// made is a certificate and its key as the store has them.
-func made(t *testing.T, name string, until time.Time) []byte {
+// selfSigned returns a key and a certificate in the store's format.
+func selfSigned(t *testing.T, name string, until time.Time) []byte {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -268,18 +267,19 @@ func made(t *testing.T, name string, until time.Time) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
-	own, err := x509.MarshalECPrivateKey(key)
+	keyDER, err := x509.MarshalECPrivateKey(key)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return append(pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: own}), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
+	return append(pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: keyDER}), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
 }
 
-// TestStored: what another node got is shown without an order; what cannot be used is not.
-func TestStored(t *testing.T) {
+// TestStoredCertificates checks that a certificate stored by another node is served
+// without an order, and that an unusable one is ignored.
+func TestStoredCertificates(t *testing.T) {
 	t.Parallel()
-	directory, roots, orders := refusing(t, 400, "dns", "")
-	store := newShared()
+	directory, roots, orders := newRefusingCA(t, 400, "dns", "")
+	store := newMemStore()
 	cfg := cert.Config{
 		Domains: []string{"a.example.org", "b.example.org"}, Directory: directory, Roots: roots, Node: "one", Store: store, Log: slog.New(slog.DiscardHandler),
 	}
@@ -288,74 +288,76 @@ func TestStored(t *testing.T) {
 	store.keepers = append(store.keepers, k)
 	store.mu.Unlock()
 	eventually(t, "orders", func() bool { return orders() == 2 })
-	turn := ""
+	prefix := ""
 	store.mu.Lock()
-	for name := range store.texts {
+	for name := range store.entries {
 		if rest, ok := strings.CutPrefix(name, "turn "); ok && strings.HasSuffix(name, "a.example.org") {
-			turn = strings.TrimSuffix(rest, "a.example.org") // names the authority
+			prefix = strings.TrimSuffix(rest, "a.example.org") // the directory ID
 		}
 	}
 	store.mu.Unlock()
-	show := func(name string, protocols ...string) (*tls.Certificate, error) {
+	handshake := func(name string, protocols ...string) (*tls.Certificate, error) {
 		return k.Certificate(&tls.ClientHelloInfo{ServerName: name, SupportedProtos: protocols})
 	}
 	put := func(domain string, value []byte) {
-		if err := store.Put(t.Context(), "certificate "+turn+domain, value, time.Time{}); err != nil {
+		if err := store.Put(t.Context(), "certificate "+prefix+domain, value, time.Time{}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if _, err := show("a.example.org"); !errors.Is(err, cert.ErrNone) {
+	if _, err := handshake("a.example.org"); !errors.Is(err, cert.ErrNone) {
 		t.Errorf("got %v, want %v", err, cert.ErrNone)
 	}
-	put("b.example.org", made(t, "other.example.org", time.Now().Add(90*24*time.Hour)))
-	put("a.example.org", made(t, "a.example.org", time.Now().Add(90*24*time.Hour)))
+	put("b.example.org", selfSigned(t, "other.example.org", time.Now().Add(90*24*time.Hour)))
+	put("a.example.org", selfSigned(t, "a.example.org", time.Now().Add(90*24*time.Hour)))
 	eventually(t, "the certificate of another node", func() bool {
-		c, err := show("A.example.org.")
+		c, err := handshake("A.example.org.")
 		return err == nil && c.Leaf.VerifyHostname("a.example.org") == nil
 	})
-	if c, err := show(""); err != nil || c.Leaf.DNSNames[0] != "a.example.org" {
-		t.Errorf("who names nobody gets %v, want the first", err)
+	if c, err := handshake(""); err != nil || c.Leaf.DNSNames[0] != "a.example.org" {
+		t.Errorf("without a server name: got %v, want the first domain's certificate", err)
 	}
-	if _, err := show("b.example.org"); !errors.Is(err, cert.ErrNone) {
-		t.Errorf("a certificate of another name is shown: %v", err)
+	if _, err := handshake("b.example.org"); !errors.Is(err, cert.ErrNone) {
+		t.Errorf("got %v for a certificate with the wrong name, want ErrNone", err)
 	}
-	if _, err := show("c.example.org"); !errors.Is(err, cert.ErrNone) {
+	if _, err := handshake("c.example.org"); !errors.Is(err, cert.ErrNone) {
 		t.Errorf("got %v for a foreign name, want %v", err, cert.ErrNone)
 	}
 	for name, want := range map[string]bool{"a.example.org": true, "b.example.org": false} {
 		if until := k.Expiry()[name]; until.IsZero() == want {
-			t.Errorf("%s lasts until %s", name, until)
+			t.Errorf("%s: unexpected expiry %s", name, until)
 		}
 	}
-	// Garbage does not take away what is there.
+	// An invalid entry does not replace the current certificate.
 	put("a.example.org", []byte("-----BEGIN NONSENSE-----"))
-	if _, err := show("a.example.org"); err != nil {
+	if _, err := handshake("a.example.org"); err != nil {
 		t.Error(err)
 	}
-	// Challenges: for our names only, and only while there is one.
+	// A challenge is answered only for a configured domain, and only while it is
+	// pending.
 	for _, name := range []string{"a.example.org", "c.example.org"} {
-		if _, err := show(name, cert.ALPN); err == nil {
-			t.Errorf("a proof for %s that nobody has asked for", name)
+		if _, err := handshake(name, cert.ALPN); err == nil {
+			t.Errorf("got a challenge certificate for %s, want none without a pending challenge", name)
 		}
 	}
-	if err := store.Put(t.Context(), "token "+turn+"a.example.org", []byte("a-token"), time.Time{}); err != nil {
+	if err := store.Put(t.Context(), "token "+prefix+"a.example.org", []byte("a-token"), time.Time{}); err != nil {
 		t.Fatal(err)
 	}
-	proof, err := show("a.example.org", cert.ALPN)
+	challengeCertificate, err := handshake("a.example.org", cert.ALPN)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if leaf, err := x509.ParseCertificate(proof.Certificate[0]); err != nil || leaf.VerifyHostname("a.example.org") != nil || len(leaf.UnhandledCriticalExtensions) != 1 {
-		t.Errorf("got %v, want a certificate for the name with the proof in it", err)
+	if leaf, err := x509.ParseCertificate(challengeCertificate.Certificate[0]); err != nil || leaf.VerifyHostname("a.example.org") != nil || len(leaf.UnhandledCriticalExtensions) != 1 {
+		t.Errorf("got %v, want a certificate for the name with the acmeIdentifier extension", err)
 	}
 }
 
-// TestPlainChallenges: tokens are answered, and nothing that could be a page.
-func TestPlainChallenges(t *testing.T) {
+// TestHTTPChallenges checks that only GET requests with a well-formed token are
+// answered.
+func TestHTTPChallenges(t *testing.T) {
 	t.Parallel()
-	directory, roots, orders := refusing(t, 400, "dns", "")
+	directory, roots, orders := newRefusingCA(t, 400, "dns", "")
 	k, _ := run(t, cert.Config{
-		Domains: []string{"a.example.org"}, Directory: directory, Roots: roots, Node: "one", Store: newShared(), Log: slog.New(slog.DiscardHandler),
+		Domains: []string{"a.example.org"}, Directory: directory, Roots: roots, Node: "one", Store: newMemStore(), Log: slog.New(slog.DiscardHandler),
 	})
 	eventually(t, "an account", func() bool { return orders() == 1 })
 	h := k.Handler(http.NotFoundHandler())
@@ -383,15 +385,15 @@ func TestCheck(t *testing.T) {
 	for domain, want := range map[string]string{
 		"media.example.org": "", "localhost": "", "xn--bcher-kva.example": "",
 		"192.0.2.1": "is an address", "2001:db8::1": "is an address", "*.example.org": "wildcard", "": "host names", "Media.example.org": "lower case",
-		"media_1.example.org": "no host name", "-a.example.org": "no host name", "a..b": "no host name", "https://a.example.org": "no host name",
-		strings.Repeat("a", 64) + ".org": "no host name", strings.Repeat("a.", 120) + "org": "host names",
+		"media_1.example.org": "not a host name", "-a.example.org": "not a host name", "a..b": "not a host name", "https://a.example.org": "not a host name",
+		strings.Repeat("a", 64) + ".org": "not a host name", strings.Repeat("a.", 120) + "org": "host names",
 	} {
 		err := (&cert.Config{Domains: []string{domain}}).Check()
 		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%q: got %v, want %q", domain, err, want)
 		}
 	}
-	if err := (&cert.Config{Directory: "http://ca.example.org/", Email: "nobody"}).Check(); err == nil || !strings.Contains(err.Error(), "https URL") || !strings.Contains(err.Error(), "mail") {
-		t.Errorf("got %v, want both faults", err)
+	if err := (&cert.Config{Directory: "http://ca.example.org/", Email: "invalid"}).Check(); err == nil || !strings.Contains(err.Error(), "https URL") || !strings.Contains(err.Error(), "mail") {
+		t.Errorf("got %v, want both errors", err)
 	}
 }

@@ -21,8 +21,8 @@ const (
 	maxRequestWait = 10 * time.Second
 )
 
-// newClient returns a client of the authority. A longer wait fails the order, so
-// that the wait is stored.
+// newClient returns an ACME client. A Retry-After above maxRequestWait fails the order,
+// so that the wait is stored.
 func (k *Keeper) newClient() *acme.Client {
 	return &acme.Client{
 		DirectoryURL: k.cfg.Directory, UserAgent: userAgent, HTTPClient: k.httpClient(),

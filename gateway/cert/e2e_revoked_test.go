@@ -18,9 +18,9 @@ import (
 
 // TestE2ERevokedCertificateIsReplaced revokes a 90-day certificate at pebble.
 func TestE2ERevokedCertificateIsReplaced(t *testing.T) {
-	pebble, log := gatewaytest.NewPebble(t), &lines{}
+	pebble, log := gatewaytest.NewPebble(t), &logBuffer{}
 	k := cert.New(cert.Config{
-		Domains: []string{"localhost"}, Directory: pebble.Directory, Roots: pebble.Trusted(), Node: "one", Store: newShared(),
+		Domains: []string{"localhost"}, Directory: pebble.Directory, Roots: pebble.Trusted(), Node: "one", Store: newMemStore(),
 		Log: slog.New(slog.NewTextHandler(log, nil)),
 	})
 	node := httptest.NewUnstartedServer(http.NotFoundHandler())

@@ -15,22 +15,22 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// TestE2ENeighbours: the node that orders is not the one that the authority finds behind
-// the name. First nothing but plain HTTP gets through, then nothing but TLS.
-func TestE2ENeighbours(t *testing.T) {
+// TestE2EOtherNodeAnswersChallenge has the CA validate against a node other than the
+// one that orders, first with only HTTP reachable, then with only TLS.
+func TestE2EOtherNodeAnswersChallenge(t *testing.T) {
 	pebble := gatewaytest.NewPebble(t)
-	store, log := newShared(), &lines{}
+	store, log := newMemStore(), &logBuffer{}
 	cfg := cert.Config{
 		Domains: []string{"localhost"}, Directory: pebble.Directory, Roots: pebble.Trusted(), Plain: true, Node: "orders", Store: store,
 		Log: slog.New(slog.NewTextHandler(log, nil)),
 	}
-	asked := cfg
-	asked.Node = "asked"
-	neighbour := cert.New(asked) // it never runs: the store is all that it knows
+	otherCfg := cfg
+	otherCfg.Node = "answers"
+	neighbour := cert.New(otherCfg) // never runs; it only reads the store
 	plain := httptest.NewServer(neighbour.Handler(http.NotFoundHandler()))
 	defer plain.Close()
 	closed := httptest.NewUnstartedServer(http.NotFoundHandler()).Listener
-	_ = closed.Close() // nobody listens there at first
+	_ = closed.Close() // the TLS port is closed at first
 	pebble.Start(gatewaytest.PebbleOptions{TLSPort: port(closed.Addr()), HTTPPort: port(plain.Listener.Addr()), Life: time.Hour})
 
 	k, stop := run(t, cfg)
@@ -39,7 +39,7 @@ func TestE2ENeighbours(t *testing.T) {
 	eventually(t, "a certificate by plain HTTP", func() bool { return !k.Expiry()["localhost"].IsZero() })
 	stop()
 
-	// A new life of both, of which the authority sees TLS alone.
+	// Restart with only TLS reachable.
 	plain.Close()
 	ln, err := tls.Listen("tcp", closed.Addr().String(), &tls.Config{
 		MinVersion: tls.VersionTLS12, NextProtos: []string{cert.ALPN}, GetCertificate: neighbour.Certificate,
@@ -55,7 +55,7 @@ func TestE2ENeighbours(t *testing.T) {
 			if err != nil {
 				return
 			}
-			_ = c.(*tls.Conn).HandshakeContext(t.Context()) // the authority says what was wrong
+			_ = c.(*tls.Conn).HandshakeContext(t.Context()) // the CA reports a failure
 			_ = c.Close()
 		}
 	}()
@@ -63,7 +63,7 @@ func TestE2ENeighbours(t *testing.T) {
 		_ = ln.Close()
 		<-done
 	}()
-	store.forget("certificate ")
+	store.removePrefix("certificate ")
 	k, _ = run(t, cfg)
 	eventually(t, "a certificate by TLS", func() bool { return !k.Expiry()["localhost"].IsZero() })
 }

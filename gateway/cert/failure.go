@@ -8,7 +8,7 @@ import (
 	"golang.org/x/crypto/acme"
 )
 
-// cause finds what the authority said.
+// cause returns the ACME problem inside err, or err itself if there is none.
 func cause(err error) error {
 	var authorization *acme.AuthorizationError
 	var order *acme.OrderError
@@ -24,38 +24,38 @@ func cause(err error) error {
 	return err
 }
 
-// remedy says what an operator can do.
+// remedy returns advice for the operator on how to fix a failed order.
 func (k *Keeper) remedy(domain string, err error) string {
-	const atOnce = "; SIGHUP tries again at once"
+	const retryHint = "; SIGHUP tries again at once"
 	err = cause(err)
 	if _, limited := acme.RateLimit(err); limited {
-		return "the authority has had too many orders: wait, or try with its staging directory by --acme-directory"
+		return "the authority limits the rate after too many orders: wait, or test against its staging directory with --acme-directory"
 	}
-	if _, asked := requestedWait(err); asked {
+	if _, mustWait := requestedWait(err); mustWait {
 		return "the authority is busy or in maintenance: wait"
 	}
 	if problem, ok := errors.AsType[*acme.Error](err); ok {
 		switch kind := problem.ProblemType[strings.LastIndexByte(problem.ProblemType, ':')+1:]; kind {
 		case "dns":
-			return "make an A or AAAA record that leads " + domain + " to this node" + atOnce
+			return "create an A or AAAA record that points " + domain + " to this node" + retryHint
 		case "connection", "tls", "unauthorized", "incorrectResponse":
-			where := "port 443 of " + domain + " must reach --http of this node, with TLS left as it is"
+			where := "port 443 of " + domain + " must reach --http of this node, without TLS termination"
 			if k.cfg.Plain {
 				where += ", or port 80 its --http-redirect"
 			}
-			return where + ": look at the DNS record, the firewall and what is in between" + atOnce
+			return where + ": check the DNS record, the firewall and any proxy" + retryHint
 		case "caa":
-			return "a CAA record of " + domain + " forbids this authority: change it, or name another one by --acme-directory" + atOnce
+			return "a CAA record of " + domain + " forbids this authority: change it, or choose another authority with --acme-directory" + retryHint
 		case "rejectedIdentifier":
-			return "the authority gives nobody a certificate for " + domain + ": use another name"
+			return "the authority does not issue certificates for " + domain + ": use another name"
 		case "externalAccountRequired":
-			return "the authority knows its customers: this version cannot register there, name another one by --acme-directory"
+			return "the authority requires external account binding, which is not supported: choose another authority with --acme-directory"
 		case "invalidContact", "unsupportedContact":
 			return "correct --acme-email"
 		}
 	}
 	if _, unreachable := errors.AsType[net.Error](err); unreachable {
-		return "the node must reach " + k.cfg.Directory + ", or name another authority by --acme-directory; one of your own needs --acme-ca" + atOnce
+		return "the node must reach " + k.cfg.Directory + ", or choose another authority with --acme-directory; a private one needs --acme-ca" + retryHint
 	}
-	return "see the error" + atOnce
+	return "see the error" + retryHint
 }

@@ -17,15 +17,15 @@ import (
 	"golang.org/x/crypto/acme"
 )
 
-// order gets a certificate for a domain, unless another node does.
+// order obtains and stores a certificate for a domain, unless the order lock is held.
 func (k *Keeper) order(ctx context.Context, domain string) error {
-	if k.get(turn, domain) != nil { // saves a write to the store in each round of a long wait
+	if k.get(kindLock, domain) != nil { // saves a write to the store in each round of a long wait
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, orderTime)
+	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
 	defer cancel()
-	mine, err := k.cfg.Store.Add(ctx, k.name(turn, domain), []byte(k.cfg.Node), time.Now().Add(orderTime))
-	if err != nil || !mine {
+	acquired, err := k.cfg.Store.Add(ctx, k.storeKey(kindLock, domain), []byte(k.cfg.Node), time.Now().Add(orderTimeout))
+	if err != nil || !acquired {
 		return err
 	}
 	k.cfg.Log.Info("certificate ordered", "domain", domain, "directory", k.cfg.Directory)
@@ -33,15 +33,16 @@ func (k *Keeper) order(ctx context.Context, domain string) error {
 	if err != nil {
 		return err
 	}
-	if err := k.cfg.Store.Put(ctx, k.name(certificate, domain), text, until); err != nil {
-		return fmt.Errorf("keep the certificate: %w", err)
+	if err := k.cfg.Store.Put(ctx, k.storeKey(kindCertificate, domain), text, until); err != nil {
+		return fmt.Errorf("store the certificate: %w", err)
 	}
 	k.cfg.Log.Info("certificate received", "domain", domain, "valid_until", until)
-	return errors.Join(k.cfg.Store.Remove(ctx, k.name(failures, domain)), k.cfg.Store.Remove(ctx, k.name(turn, domain)))
+	return errors.Join(k.cfg.Store.Remove(ctx, k.storeKey(kindFailures, domain)), k.cfg.Store.Remove(ctx, k.storeKey(kindLock, domain)))
 }
 
-// obtain goes through an order (RFC 8555 section 7.1): prove that the name is ours, send
-// a request, fetch the certificate.
+// obtain runs an order (RFC 8555 section 7.1): it authorizes the domain, sends the CSR
+// and fetches the certificate. It returns the key and the chain in PEM, and their
+// expiry.
 func (k *Keeper) obtain(ctx context.Context, domain string) (text []byte, until time.Time, err error) {
 	if err := k.register(ctx); err != nil {
 		return nil, until, err
@@ -51,7 +52,7 @@ func (k *Keeper) obtain(ctx context.Context, domain string) (text []byte, until 
 		return nil, until, err
 	}
 	for _, u := range order.AuthzURLs {
-		if err := k.prove(ctx, u, domain); err != nil {
+		if err := k.authorize(ctx, u, domain); err != nil {
 			return nil, until, err
 		}
 	}
@@ -67,7 +68,7 @@ func (k *Keeper) obtain(ctx context.Context, domain string) (text []byte, until 
 	if err != nil {
 		return nil, until, err
 	}
-	chain, err := k.finish(ctx, ready.FinalizeURL, order.URI, request)
+	chain, err := k.finalize(ctx, ready.FinalizeURL, order.URI, request)
 	if err != nil {
 		return nil, until, err
 	}
@@ -76,70 +77,70 @@ func (k *Keeper) obtain(ctx context.Context, domain string) (text []byte, until 
 		return nil, until, err
 	}
 	var out bytes.Buffer
-	own, err := encodeKey(key)
+	keyPEM, err := encodeKey(key)
 	if err != nil {
 		return nil, until, err
 	}
-	out.Write(own)
+	out.Write(keyPEM)
 	for _, der := range chain {
-		_ = pem.Encode(&out, &pem.Block{Type: "CERTIFICATE", Bytes: der}) // a Buffer takes everything
+		_ = pem.Encode(&out, &pem.Block{Type: "CERTIFICATE", Bytes: der}) // writing to a Buffer cannot fail
 	}
 	return out.Bytes(), leaf.NotAfter, nil
 }
 
-// finish sends the request and fetches the certificate. The package acme waits for an
-// authority that takes its time only if that repeats where the order is, which it
-// need not do.
-func (k *Keeper) finish(ctx context.Context, finalize, order string, request []byte) ([][]byte, error) {
-	chain, _, err := k.client.CreateOrderCert(ctx, finalize, request, true)
-	if _, asked := requestedWait(err); err == nil || asked {
+// finalize sends the CSR and fetches the certificate chain. Package acme waits for a
+// slow CA only if the response repeats the order URL, which is optional, so finalize
+// polls the order itself after an error.
+func (k *Keeper) finalize(ctx context.Context, finalizeURL, orderURL string, csr []byte) ([][]byte, error) {
+	chain, _, err := k.client.CreateOrderCert(ctx, finalizeURL, csr, true)
+	if _, mustWait := requestedWait(err); err == nil || mustWait {
 		return chain, err
 	}
-	made, waitErr := k.client.WaitOrder(ctx, order)
-	if waitErr != nil || made.Status != acme.StatusValid {
+	final, waitErr := k.client.WaitOrder(ctx, orderURL)
+	if waitErr != nil || final.Status != acme.StatusValid {
 		return nil, errors.Join(err, waitErr)
 	}
-	return k.client.FetchCert(ctx, made.CertURL, true)
+	return k.client.FetchCert(ctx, final.CertURL, true)
 }
 
-// register makes the account, or finds it. All nodes have the same.
+// register creates or looks up the ACME account, which all nodes share.
 func (k *Keeper) register(ctx context.Context) error {
 	if k.client != nil {
 		return nil
 	}
 	key := k.accountKey()
 	if key == nil {
-		made, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+		newKey, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 		if err != nil {
 			return err
 		}
-		text, err := encodeKey(made)
+		text, err := encodeKey(newKey)
 		if err != nil {
 			return err
 		}
-		if _, err := k.cfg.Store.Add(ctx, k.name(account, ""), text, time.Time{}); err != nil {
-			return fmt.Errorf("keep the key of the account: %w", err)
+		if _, err := k.cfg.Store.Add(ctx, k.storeKey(kindAccount, ""), text, time.Time{}); err != nil {
+			return fmt.Errorf("store the account key: %w", err)
 		}
 		if key = k.accountKey(); key == nil {
-			return errors.New("the key of the account is not there yet")
+			return errors.New("the account key is not in the store yet")
 		}
 	}
 	client := k.newClient()
 	client.Key = key
-	own := &acme.Account{}
+	account := &acme.Account{}
 	if k.cfg.Email != "" {
-		own.Contact = []string{"mailto:" + k.cfg.Email}
+		account.Contact = []string{"mailto:" + k.cfg.Email}
 	}
-	if _, err := client.Register(ctx, own, acme.AcceptTOS); err != nil && !errors.Is(err, acme.ErrAccountAlreadyExists) {
+	if _, err := client.Register(ctx, account, acme.AcceptTOS); err != nil && !errors.Is(err, acme.ErrAccountAlreadyExists) {
 		return err
 	}
 	k.client = client
 	return nil
 }
 
-// prove answers one challenge. Each try takes the next kind that can be answered, since a
-// network may let only one of them through.
-func (k *Keeper) prove(ctx context.Context, authorization, domain string) error {
+// authorize answers one challenge for a domain. Consecutive attempts alternate between
+// the challenge types, because the network may let only one of them through.
+func (k *Keeper) authorize(ctx context.Context, authorization, domain string) error {
 	z, err := k.client.GetAuthorization(ctx, authorization)
 	if err != nil || z.Status == acme.StatusValid {
 		return err
@@ -151,14 +152,14 @@ func (k *Keeper) prove(ctx context.Context, authorization, domain string) error 
 	kind := kinds[k.failureCount(domain)%len(kinds)]
 	i := slices.IndexFunc(z.Challenges, func(c *acme.Challenge) bool { return c.Type == kind })
 	if i < 0 {
-		return fmt.Errorf("the authority offers no challenge of the kind %s", kind)
+		return fmt.Errorf("the authority offers no %s challenge", kind)
 	}
 	challenge := z.Challenges[i]
 	if kind == "tls-alpn-01" {
-		if err := k.cfg.Store.Put(ctx, k.name(token, domain), []byte(challenge.Token), time.Now().Add(orderTime)); err != nil {
-			return fmt.Errorf("keep a challenge: %w", err)
+		if err := k.cfg.Store.Put(ctx, k.storeKey(kindToken, domain), []byte(challenge.Token), time.Now().Add(orderTimeout)); err != nil {
+			return fmt.Errorf("store the challenge token: %w", err)
 		}
-		defer func() { _ = k.cfg.Store.Remove(ctx, k.name(token, domain)) }() // it ends by itself, too
+		defer func() { _ = k.cfg.Store.Remove(ctx, k.storeKey(kindToken, domain)) }() // it also expires
 	}
 	if _, err := k.client.Accept(ctx, challenge); err != nil {
 		return err
@@ -167,9 +168,9 @@ func (k *Keeper) prove(ctx context.Context, authorization, domain string) error 
 	return err
 }
 
-// accountKey is the key of the account, nil: there is none yet.
+// accountKey returns the account key, or nil if the store has no usable one.
 func (k *Keeper) accountKey() crypto.Signer {
-	block, _ := pem.Decode(k.get(account, ""))
+	block, _ := pem.Decode(k.get(kindAccount, ""))
 	if block == nil {
 		return nil
 	}

@@ -22,7 +22,7 @@ const (
 	minPoll, maxPoll = time.Minute, 24 * time.Hour
 )
 
-// renewal is what the authority said about a domain's certificate.
+// renewal is the state of the renewal information for a domain's certificate.
 type renewal struct {
 	certID   string
 	early    time.Time // when to renew ahead of the schedule; zero: keep the schedule
@@ -92,7 +92,7 @@ func (info *renewalInfo) early(leaf *x509.Certificate) (time.Time, error) {
 	return start.Add(end.Sub(start) / steps * time.Duration(crc32.ChecksumIEEE(leaf.Raw)%steps)), nil
 }
 
-// pollRenewal asks the authority, if it is time to, whether to renew a certificate early.
+// pollRenewal fetches the renewal information for a domain if a poll is due.
 func (k *Keeper) pollRenewal(ctx context.Context, domain string) {
 	c, now := (*k.certs.Load())[domain], time.Now()
 	if _, waiting := k.authorityWait(domain); c == nil || waiting {
@@ -133,7 +133,7 @@ func (r *renewal) countUrgent(now time.Time) {
 	if r.early.IsZero() || r.early.After(now.Add(time.Hour)) {
 		r.urgent = 0
 	} else if r.urgent++; r.urgent > 1 {
-		r.notBefore = now.Add(pauseAfter(r.urgent - 1))
+		r.notBefore = now.Add(backoffAfter(r.urgent - 1))
 	}
 }
 

@@ -42,7 +42,7 @@ func window(start, end time.Duration, retryAfter string) reply {
 type scripted struct {
 	*cert.Keeper
 	t     *testing.T
-	store *shared
+	store *memStore
 
 	mu       sync.Mutex // guards the fields below
 	polled   []string   // certificate IDs
@@ -53,7 +53,7 @@ type scripted struct {
 // orders with the given replies, and then as malformed.
 func newScripted(t *testing.T, info reply, refusals ...reply) *scripted {
 	t.Helper()
-	s := &scripted{t: t, store: newShared()}
+	s := &scripted{t: t, store: newMemStore()}
 	srv := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s.mu.Lock()
 		defer s.mu.Unlock()

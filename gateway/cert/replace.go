@@ -22,7 +22,7 @@ func (k *Keeper) newOrder(ctx context.Context, domain string) (*acme.Order, erro
 				return order, nil
 			}
 		}
-		if _, asked := requestedWait(err); asked {
+		if _, mustWait := requestedWait(err); mustWait {
 			return nil, err
 		}
 		// The certificate may have been replaced already, by an order that was not finished.

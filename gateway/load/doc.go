@@ -1,22 +1,21 @@
-// Package load knows how much this node carries, and who else it has room for.
+// Package load measures the load of a node and decides whether to admit new sessions.
 //
-// A [Monitor] samples what the process and its media path do about ten times a
-// second and asks a judge, for every offer, whether its sender may come in. The
-// judge is arithmetic without a clock of its own: samples and requests in,
-// verdicts out.
+// A [Monitor] samples the process and its media path about ten times a second and
+// consults the admission controller for every offer. The controller is pure arithmetic
+// with no clock of its own: it takes samples and requests and returns decisions.
 //
-// What is foreseen is kept apart from what hurts already. Foreseen is the share
-// of processor time, of the process and of the busiest shard, with everybody who
-// was let in and is not in the measurement yet counted at the price of a viewer.
-// What hurts, in packets that wait, goroutines that wait and datagrams that
-// sockets drop, means that the limit was set too high for this machine at this
-// hour: it comes down to what is carried, and goes back up slowly.
+// The controller separates predicted load from observed overload. It predicts the CPU
+// share of the process and of the busiest shard, adding the cost of a viewer for each
+// admitted session that the measurements do not include yet. Overload shows as delayed
+// packets, delayed goroutines and datagrams dropped by sockets. It means that the limit
+// is currently too high for this machine, so the limit falls to the present load and
+// then recovers slowly.
 //
-// A node that carries little takes everybody, however slow its machine is: it
-// would not get any faster by sending viewers away. How little is judged by
-// counts of packets and not by times, which others on the machine stretch.
-// A full link (link.go) and the memory limit (limits.go) count at any load.
+// A lightly loaded node admits all sessions, however slow its machine is, because
+// refusing viewers would not make it faster. Light load is determined from packet
+// counts rather than from times, which other processes inflate. A full link (link.go)
+// and the memory limit (limits.go) apply at any load.
 //
-// Monitor.Run is the one goroutine. Monitor.mu guards the judge; nothing is
-// called with it held but Source.Census, which takes no lock.
+// Monitor.Run is the only goroutine. Monitor.mu guards the controller. The only
+// callback made with it held is Source.Census, which takes no lock.
 package load

@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// limitsEvery is how often the limits are read. They can change at run time.
-	limitsEvery = 500 * time.Millisecond
+	// limitsInterval is how often the limits are read. They can change at run time.
+	limitsInterval = 500 * time.Millisecond
 
 	// Memory that a session is expected to need, in bytes. That of a publisher is
 	// mostly its keyframe cache.
@@ -28,14 +28,14 @@ type limitReader struct {
 func newLimitReader() limitReader { return limitReader{groups: host.System()} }
 
 func (r *limitReader) read(now time.Time) Limits {
-	if now.Sub(r.at) < limitsEvery {
+	if now.Sub(r.at) < limitsInterval {
 		return r.last
 	}
 	cpu, runtime := r.groups.CPU(), host.ReadRuntime()
 	memory := r.groups.Budget(runtime).Within(runtime.Limit)
 	r.last = Limits{Quota: cpu.Quota, Memory: memory.Used, MemoryLimit: memory.Limit}
-	if periods := gain(r.cpu.Periods, cpu.Periods); periods > 0 && r.cpu.Quota > 0 {
-		r.last.Throttled = gain(r.cpu.Throttled, cpu.Throttled) / periods
+	if periods := increase(r.cpu.Periods, cpu.Periods); periods > 0 && r.cpu.Quota > 0 {
+		r.last.Throttled = increase(r.cpu.Throttled, cpu.Throttled) / periods
 	}
 	r.at, r.cpu = now, cpu
 	return r.last
@@ -43,17 +43,17 @@ func (r *limitReader) read(now time.Time) Limits {
 
 // freeMemory returns the bytes that are left for new sessions of a role, after those
 // that are still joining. Publishers may use half of the reserve.
-func (j *judge) freeMemory(role Role, r request) float64 {
-	if j.last.MemoryLimit == 0 {
+func (c *controller) freeMemory(role Role, r request) float64 {
+	if c.last.MemoryLimit == 0 {
 		return math.Inf(1)
 	}
-	reserve := float64(host.Memory{Limit: j.last.MemoryLimit}.Reserve())
+	reserve := float64(host.Memory{Limit: c.last.MemoryLimit}.Reserve())
 	if role == Publisher {
 		reserve /= 2
 	}
-	if j.gates[role].closed && j.gates[role].why == ReasonMemory {
+	if c.gates[role].closed && c.gates[role].reason == ReasonMemory {
 		reserve *= 1.25 // hysteresis
 	}
-	joining := j.joining(Viewer, r)*viewerMemory + j.joining(Publisher, r)*publisherMemory
-	return float64(j.last.MemoryLimit) - reserve - float64(j.last.Memory) - float64(joining)
+	joining := c.joining(Viewer, r)*viewerMemory + c.joining(Publisher, r)*publisherMemory
+	return float64(c.last.MemoryLimit) - reserve - float64(c.last.Memory) - float64(joining)
 }

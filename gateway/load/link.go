@@ -3,9 +3,9 @@ package load
 import "time"
 
 const (
-	// backlogBound is how long the sockets may have unsent data without a break. The
+	// maxSendBacklog is how long the sockets may have unsent data without a break. The
 	// queue behind a keyframe lasts that long on a link that is about 85 % full.
-	backlogBound = time.Second
+	maxSendBacklog = time.Second
 	// dropsSustained is how long drops must continue; a single burst is not a full link.
 	dropsSustained = 500 * time.Millisecond
 	// linkHold is how long the link counts as full after the last sign of it. It
@@ -22,8 +22,8 @@ type link struct {
 	lastDrop  time.Time
 }
 
-// observe takes a sample into account. dropped is whether packets were dropped
-// since the previous one, and heavy whether their rate is above the limit.
+// observe updates the state with a sample. dropped is whether packets were dropped
+// since the previous sample, and heavy whether their rate is above the limit.
 func (l *link) observe(s Sample, dropped, heavy bool) {
 	if dropped {
 		if s.At.Sub(l.lastDrop) > linkHold {
@@ -34,7 +34,7 @@ func (l *link) observe(s Sample, dropped, heavy bool) {
 	switch {
 	case dropped && heavy && s.At.Sub(l.firstDrop) >= dropsSustained:
 		l.full, l.fullAt = ReasonSendDrops, s.At
-	case s.Backlog >= backlogBound:
+	case s.Backlog >= maxSendBacklog:
 		if s.At.Sub(l.lastDrop) > linkHold || l.full == ReasonNone {
 			l.full = ReasonSendQueue
 		}

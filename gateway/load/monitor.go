@@ -7,55 +7,55 @@ import (
 	"time"
 )
 
-// every is the time between two samples.
-const every = 100 * time.Millisecond
+// sampleInterval is the time between two samples.
+const sampleInterval = 100 * time.Millisecond
 
-// Source is where a Monitor looks.
+// Source provides the measurements of a Monitor.
 type Source struct {
-	// Media is called by Run alone, with no lock held.
+	// Media is called only by Run, with no lock held.
 	Media func() Media
-	// Census is called for every offer, with a lock held: offers that come
-	// together must each see those before them. It reads counters and no more.
+	// Census is called for every offer with the Monitor's lock held, so that each of
+	// several concurrent offers sees the earlier ones. It must only read counters.
 	Census func() Census
-	// Process replaces what is read of this process; nil: nothing does.
+	// Process, if not nil, replaces the measurements of the current process.
 	Process func() Process
 }
 
-// Process is what a process used and waited for.
+// Process describes the resource usage of a process.
 type Process struct {
 	Limits
-	CPU   time.Duration // so far
+	CPU   time.Duration // cumulative
 	Cores int
-	Sched time.Duration // wait of goroutines, p99 since the last call
+	Sched time.Duration // p99 scheduling latency since the last call
 }
 
-// Change is when a role begins to be refused, or is let in again.
+// Change reports that a role is now refused, or is admitted again.
 type Change struct {
 	Role   Role
 	Closed bool
-	Why    Reason // it was closed
+	Why    Reason // why the role is or was refused
 	Status Status
 }
 
-// Monitor watches the load and decides who is let in.
+// Monitor samples the load and decides which sessions are admitted.
 type Monitor struct {
-	source Source
-	told   func(Change)
+	source   Source
+	onChange func(Change)
 
 	admitted [roles]atomic.Uint64
-	refused  [roles]map[Reason]*atomic.Uint64 // the map is not changed
+	refused  [roles]map[Reason]*atomic.Uint64 // the maps are read-only
 
-	mu      sync.Mutex // guards what follows
-	judge   judge
-	posting [roles]int // let in, and their offer is being answered
+	mu         sync.Mutex // guards the fields below
+	controller controller
+	pending    [roles]int // admitted offers that are still being answered
 }
 
-// NewMonitor makes a monitor that lets everybody in until Run has measured
-// something. Told is called on every change, by whoever made it.
-func NewMonitor(source Source, told func(Change)) *Monitor {
-	m := &Monitor{source: source, told: told}
+// NewMonitor returns a Monitor that admits all sessions until the first sample.
+// onChange is called for every Change, on the goroutine that caused it.
+func NewMonitor(source Source, onChange func(Change)) *Monitor {
+	m := &Monitor{source: source, onChange: onChange}
 	if m.source.Process == nil {
-		m.source.Process = newReader().read
+		m.source.Process = newProcessReader().read
 	}
 	for role := range m.refused {
 		m.refused[role] = make(map[Reason]*atomic.Uint64)
@@ -68,7 +68,7 @@ func NewMonitor(source Source, told func(Change)) *Monitor {
 
 // Run samples until ctx ends.
 func (m *Monitor) Run(ctx context.Context) {
-	tick := time.NewTicker(every)
+	tick := time.NewTicker(sampleInterval)
 	defer tick.Stop()
 	m.Sample(time.Now())
 	for {
@@ -81,91 +81,92 @@ func (m *Monitor) Run(ctx context.Context) {
 	}
 }
 
-// Sample is one look at everything.
+// Sample takes one sample of all sources.
 func (m *Monitor) Sample(now time.Time) {
 	p := m.source.Process()
 	s := Sample{Media: m.source.Media(), Census: m.source.Census(), Limits: p.Limits, At: now, CPU: p.CPU, Cores: max(1, p.Cores), Sched: p.Sched}
 	var changes []Change
 	m.mu.Lock()
-	before := m.judge.gates
-	if m.judge.observe(s) {
-		for role, g := range m.judge.gates {
+	before := m.controller.gates
+	if m.controller.observe(s) {
+		for role, g := range m.controller.gates {
 			if g.closed != before[role].closed {
-				changes = append(changes, Change{Role: Role(role), Closed: g.closed, Why: before[role].why})
+				changes = append(changes, Change{Role: Role(role), Closed: g.closed, Why: before[role].reason})
 			}
 		}
 	}
 	m.mu.Unlock()
-	m.tell(changes...)
+	m.notify(changes...)
 }
 
-// Admit lets somebody in, or says why not. Done is to be called when the offer
-// was answered, or was not; from then on the session counts by itself.
-func (m *Monitor) Admit(role Role) (done func(), why Reason) {
+// Admit admits a session, or returns the reason for refusing it. After an admission the
+// caller must call done once the offer is answered or has failed. From then on the
+// session is counted through Source.Census.
+func (m *Monitor) Admit(role Role) (done func(), reason Reason) {
 	now := time.Now()
 	m.mu.Lock()
-	why, changed := m.judge.admit(role, m.request(now))
-	if why == ReasonNone {
-		m.posting[role]++
+	reason, changed := m.controller.admit(role, m.request(now))
+	if reason == ReasonNone {
+		m.pending[role]++
 	}
 	m.mu.Unlock()
-	if why != ReasonNone {
-		m.refused[role][why].Add(1)
+	if reason != ReasonNone {
+		m.refused[role][reason].Add(1)
 		if changed {
-			m.tell(Change{Role: role, Closed: true, Why: why})
+			m.notify(Change{Role: role, Closed: true, Why: reason})
 		}
-		return nil, why
+		return nil, reason
 	}
 	m.admitted[role].Add(1)
 	return func() {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		m.posting[role]--
+		m.pending[role]--
 	}, ReasonNone
 }
 
-// request is called with mu held.
+// request returns the current state for an admission. The caller must hold mu.
 func (m *Monitor) request(now time.Time) request {
-	return request{Census: m.source.Census(), now: now, posting: m.posting}
+	return request{Census: m.source.Census(), now: now, pending: m.pending}
 }
 
-func (m *Monitor) tell(changes ...Change) {
+func (m *Monitor) notify(changes ...Change) {
 	for _, c := range changes {
 		c.Status = m.Status()
-		m.told(c)
+		m.onChange(c)
 	}
 }
 
-// Status is what a Monitor knows.
+// Status is a snapshot of a Monitor.
 type Status struct {
-	CPU, Shards float64       // shares used, 0 to 1
+	CPU, Shards float64       // utilization, 0 to 1
 	Memory      float64       // share of the memory limit that is needed; 0 without a limit
-	Limit       float64       // of both, for viewers
-	Delay       time.Duration // longest that a packet waited lately
-	Sched       time.Duration // wait of goroutines, p99
+	Limit       float64       // limit on CPU and Shards for viewers
+	Delay       time.Duration // longest recent packet delay
+	Sched       time.Duration // p99 scheduling latency
 	RecvDrops   uint64        // of the media socket
 	ViewerCost  float64       // share of the node that one more viewer takes
-	Room        int           // viewers who would be let in, one after the other
+	Room        int           // how many more viewers would be admitted if they arrived gradually
 	Closed      [roles]bool
 	Admitted    [roles]uint64
 	Refused     [roles]map[Reason]uint64
 }
 
-// Status returns a copy.
+// Status returns the current state.
 func (m *Monitor) Status() Status {
 	m.mu.Lock()
-	r, j := m.request(time.Now()), &m.judge
+	r, c := m.request(time.Now()), &m.controller
 	s := Status{
-		CPU: float64(j.cpu.level), Shards: float64(j.shards.level), Limit: j.trouble.ceiling,
-		Delay: j.last.Delay, Sched: j.sched, RecvDrops: j.last.RecvDrops, Room: j.room(r),
+		CPU: float64(c.cpu.level), Shards: float64(c.shards.level), Limit: c.overload.ceiling,
+		Delay: c.last.Delay, Sched: c.sched, RecvDrops: c.last.RecvDrops, Room: c.headroom(r),
 	}
-	if j.began {
-		s.ViewerCost = max(j.cpu.cost(j.last.capacity()), j.shards.cost(float64(j.last.Cores)))
+	if c.started {
+		s.ViewerCost = max(c.cpu.cost(c.last.capacity()), c.shards.cost(float64(c.last.Cores)))
 	}
-	if j.last.MemoryLimit > 0 {
-		s.Memory = float64(j.last.Memory) / float64(j.last.MemoryLimit)
+	if c.last.MemoryLimit > 0 {
+		s.Memory = float64(c.last.Memory) / float64(c.last.MemoryLimit)
 	}
-	for role, g := range j.gates {
+	for role, g := range c.gates {
 		s.Closed[role] = g.closed
 	}
 	m.mu.Unlock()

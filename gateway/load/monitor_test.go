@@ -14,14 +14,14 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// node is a node that a test makes up.
-type node struct {
+// fakeNode provides measurements that the test controls.
+type fakeNode struct {
 	cpu       atomic.Int64
 	connected atomic.Int64
 	packets   atomic.Uint64
 }
 
-func (n *node) source() load.Source {
+func (n *fakeNode) source() load.Source {
 	return load.Source{
 		Media: func() load.Media { return load.Media{PacketsOut: n.packets.Load()} },
 		Census: func() (c load.Census) {
@@ -32,8 +32,8 @@ func (n *node) source() load.Source {
 	}
 }
 
-// work lets the node work for so long, of a core's time so much.
-func (n *node) work(m *load.Monitor, at *time.Time, d time.Duration, share float64) {
+// work simulates running for d at the given share of one core.
+func (n *fakeNode) work(m *load.Monitor, at *time.Time, d time.Duration, share float64) {
 	const step = 100 * time.Millisecond
 	for range d / step {
 		*at = at.Add(step)
@@ -43,35 +43,35 @@ func (n *node) work(m *load.Monitor, at *time.Time, d time.Duration, share float
 	}
 }
 
-// Six hundred offers at once, each seeing those before it.
-func TestMonitorCountsACrowd(t *testing.T) {
-	n := &node{}
+// Each of 600 concurrent offers must see the earlier ones.
+func TestMonitorCountsConcurrentOffers(t *testing.T) {
+	n := &fakeNode{}
 	n.connected.Store(1000)
 	changes := make(chan load.Change, 10)
 	m := load.NewMonitor(n.source(), func(c load.Change) { changes <- c })
 	at := time.Now().Add(-time.Minute)
 	n.work(m, &at, 20*time.Second, 0.6)
-	var crowd sync.WaitGroup
+	var offers sync.WaitGroup
 	var admitted atomic.Int64
 	leave := make(chan struct{})
-	var asked sync.WaitGroup
-	asked.Add(600)
+	var decided sync.WaitGroup
+	decided.Add(600)
 	for range 600 {
-		crowd.Go(func() {
-			done, why := m.Admit(load.Viewer)
-			asked.Done()
-			if why == load.ReasonNone {
+		offers.Go(func() {
+			done, reason := m.Admit(load.Viewer)
+			decided.Done()
+			if reason == load.ReasonNone {
 				admitted.Add(1)
 				<-leave
 				done()
 			}
 		})
 	}
-	asked.Wait()
+	decided.Wait()
 	// A viewer takes 0.6 / 1000 of the core: there is room for 400, and for the
 	// joins of 400 in the second.
 	if got := admitted.Load(); got < 350 || got > 420 {
-		t.Errorf("%d of 600 were let in, want about 400", got)
+		t.Errorf("%d of 600 were admitted, want about 400", got)
 	}
 	c := <-changes
 	if !c.Closed || c.Role != load.Viewer || c.Why == load.ReasonNone {
@@ -89,33 +89,33 @@ func TestMonitorCountsACrowd(t *testing.T) {
 		t.Errorf("%d refusals were counted", refused)
 	}
 	close(leave)
-	crowd.Wait()
+	offers.Wait()
 	at = time.Now()
 	n.work(m, &at, 20*time.Second, 0.3)
 	if len(changes) != 1 {
-		t.Fatalf("told of %d changes, want one", len(changes))
+		t.Fatalf("got %d changes, want one", len(changes))
 	}
 	if c := <-changes; c.Closed || c.Role != load.Viewer {
-		t.Errorf("got %+v, want viewers to be let in again", c)
+		t.Errorf("got %+v, want viewers to be admitted again", c)
 	}
 }
 
-// Before anything was measured everybody is welcome.
+// All sessions are admitted before the first sample.
 func TestMonitorBeforeItRuns(t *testing.T) {
-	m := load.NewMonitor((&node{}).source(), func(load.Change) {})
+	m := load.NewMonitor((&fakeNode{}).source(), func(load.Change) {})
 	if got := m.Status(); got.Room != 0 || got.ViewerCost != 0 {
-		t.Errorf("it knows something: %+v", got)
+		t.Errorf("got %+v, want no estimates", got)
 	}
-	done, why := m.Admit(load.Publisher)
-	if why != load.ReasonNone {
-		t.Fatal(why)
+	done, reason := m.Admit(load.Publisher)
+	if reason != load.ReasonNone {
+		t.Fatal(reason)
 	}
 	done()
 }
 
-// The monitor of a process that works sees that it does.
+// Run measures the CPU usage of the real process.
 func TestMonitorRuns(t *testing.T) {
-	source := (&node{}).source()
+	source := (&fakeNode{}).source()
 	source.Process = nil
 	m := load.NewMonitor(source, func(load.Change) {})
 	ctx, cancel := context.WithCancel(t.Context())

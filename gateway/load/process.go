@@ -8,21 +8,21 @@ import (
 	"time"
 )
 
-// schedLatencies is how long goroutines were runnable before they ran.
+// schedLatencies is the runtime metric for how long goroutines wait to run.
 const schedLatencies = "/sched/latencies:seconds"
 
-// reader reads what this process uses and waits for.
-type reader struct {
+// processReader reads the resource usage of the current process.
+type processReader struct {
 	sample []metrics.Sample
 	before []uint64 // counts of the last histogram
 	limits limitReader
 }
 
-func newReader() *reader {
-	return &reader{sample: []metrics.Sample{{Name: schedLatencies}}, limits: newLimitReader()}
+func newProcessReader() *processReader {
+	return &processReader{sample: []metrics.Sample{{Name: schedLatencies}}, limits: newLimitReader()}
 }
 
-func (r *reader) read() Process {
+func (r *processReader) read() Process {
 	metrics.Read(r.sample)
 	p := Process{Limits: r.limits.read(time.Now()), CPU: processTime(), Cores: runtime.GOMAXPROCS(0)}
 	if r.sample[0].Value.Kind() == metrics.KindFloat64Histogram {
@@ -31,8 +31,8 @@ func (r *reader) read() Process {
 	return p
 }
 
-// p99 is of what came since the last call.
-func (r *reader) p99(h *metrics.Float64Histogram) time.Duration {
+// p99 returns the 99th percentile of the values added to h since the last call.
+func (r *processReader) p99(h *metrics.Float64Histogram) time.Duration {
 	if len(r.before) != len(h.Counts) {
 		r.before = make([]uint64, len(h.Counts))
 	}
@@ -41,7 +41,7 @@ func (r *reader) p99(h *metrics.Float64Histogram) time.Duration {
 		r.before[i], total = n-r.before[i], total+n-r.before[i]
 	}
 	defer copy(r.before, h.Counts)
-	var above uint64 // of the bucket that is looked at
+	var above uint64 // count in the current bucket and above
 	for i, n := range slices.Backward(r.before) {
 		above += n
 		if above > 0 && above*100 >= total {

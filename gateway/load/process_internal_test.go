@@ -7,7 +7,7 @@ import (
 )
 
 func TestP99(t *testing.T) {
-	r := newReader()
+	r := newProcessReader()
 	buckets := []float64{0, 0.001, 0.010, 0.100, 1}
 	counts := make([]uint64, 4)
 	for _, tc := range []struct {
@@ -31,12 +31,11 @@ func TestP99(t *testing.T) {
 	}
 }
 
-// Work is seen as work.
 func TestProcessTime(t *testing.T) {
 	before, until := processTime(), time.Now().Add(30*time.Second)
 	for processTime()-before < 20*time.Millisecond {
 		if time.Now().After(until) {
-			t.Fatalf("half a minute of work took %v of the processor", processTime()-before)
+			t.Fatalf("got %v of CPU time in 30 s of spinning, want 20ms", processTime()-before)
 		}
 	}
 }

@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// processTime is what the process used so far, in user and system mode; 0 when
-// the system does not say.
+// processTime returns the user and system CPU time of the process, or 0 on error.
 func processTime() time.Duration {
 	var u syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {

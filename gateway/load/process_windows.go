@@ -5,8 +5,7 @@ import (
 	"time"
 )
 
-// processTime is what the process used so far, in user and kernel mode; 0 when
-// the system does not say.
+// processTime returns the user and kernel CPU time of the process, or 0 on error.
 func processTime() time.Duration {
 	self, err := syscall.GetCurrentProcess()
 	if err != nil {
@@ -19,7 +18,8 @@ func processTime() time.Duration {
 	return ticks(kernel) + ticks(user)
 }
 
-// ticks are of 100 ns. Filetime.Nanoseconds is since 1970, and this is no date.
+// ticks converts a count of 100 ns ticks to a duration. Filetime.Nanoseconds does not
+// fit, because it treats the value as a date.
 func ticks(f syscall.Filetime) time.Duration {
 	return time.Duration(int64(f.HighDateTime)<<32|int64(f.LowDateTime)) * 100
 }

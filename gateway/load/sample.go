@@ -2,11 +2,11 @@ package load
 
 import "time"
 
-// Role is what somebody wants to be let in for.
+// Role is the kind of session to be admitted.
 type Role uint8
 
-// The roles. Publishers are let in when viewers are not any more: without its
-// publisher a room is nothing.
+// The roles. Publishers are still admitted after viewers are refused, because a room is
+// useless without its publisher.
 const (
 	Viewer Role = iota
 	Publisher
@@ -20,21 +20,21 @@ func (r Role) String() string {
 	return "viewer"
 }
 
-// Media is what the media path tells of itself. Counters are over its life.
+// Media holds the statistics of the media path. Counters are cumulative.
 type Media struct {
 	Busy       float64       // share of the time that the busiest shard worked
-	Delay      time.Duration // longest that a packet waited lately
+	Delay      time.Duration // longest recent packet delay
 	PacketsIn  uint64        // from publishers
 	PacketsOut uint64        // to viewers
 	SendDrops  uint64        // of PacketsOut, dropped because the link was full; not those of one slow viewer
 	Backlog    time.Duration // for how long most sockets have had unsent data without a break
 	RecvDrops  uint64        // datagrams that the media socket had no room for
-	Joins      uint64        // viewers who connected
-	Publishes  uint64        // publishers who did
-	Idle       int           // connected viewers who are sent nothing now
+	Joins      uint64        // viewers that have connected
+	Publishes  uint64        // publishers that have connected
+	Idle       int           // connected viewers that currently receive no media
 }
 
-// Sample is one look at everything.
+// Sample holds all measurements taken at one time.
 type Sample struct {
 	Media
 	Census
@@ -45,7 +45,7 @@ type Sample struct {
 	Sched time.Duration // how long goroutines waited for a processor, p99 since the last sample
 }
 
-// Limits are those that the environment sets for the process. The zero value means none.
+// Limits are the resource limits of the process. The zero value means none.
 type Limits struct {
 	Quota       float64 // CPU quota, in cores
 	Throttled   float64 // share of the recent periods in which the quota was used up
@@ -53,8 +53,8 @@ type Limits struct {
 	MemoryLimit uint64  // bytes that it may use
 }
 
-// capacity returns the processor time that the process may use, in cores. Cores
-// alone does not say: the runtime rounds a quota up, to at least two.
+// capacity returns the CPU time that the process may use, in cores. Cores alone is not
+// enough, because the runtime rounds a quota up, to at least two.
 func (s *Sample) capacity() float64 {
 	if s.Quota > 0 {
 		return min(s.Quota, float64(s.Cores))
@@ -68,15 +68,15 @@ type Census struct {
 	Connecting [roles]int // answered, and not connected yet
 }
 
-// Reason is why somebody was refused.
+// Reason is the reason for refusing a session.
 type Reason string
 
-// The reasons. The first two foresee that the node would carry too much.
+// The reasons. ReasonCPU and ReasonShards are based on predicted load.
 const (
 	ReasonNone      Reason = ""
 	ReasonCPU       Reason = "cpu"           // of the process
 	ReasonShards    Reason = "shards"        // of the busiest shard
-	ReasonJoins     Reason = "joins"         // who was let in before would keep the processors busy for too long
+	ReasonJoins     Reason = "joins"         // pending joins would keep the CPUs busy for too long
 	ReasonDelay     Reason = "packet_delay"  // packets wait too long
 	ReasonSched     Reason = "sched_delay"   // goroutines wait too long
 	ReasonSendDrops Reason = "send_drops"    // packets to viewers are dropped because the link is full
@@ -86,7 +86,7 @@ const (
 	ReasonRecvDrops Reason = "receive_drops" // the media socket is not read fast enough
 )
 
-// Reasons are all there are.
+// Reasons returns all reasons except ReasonNone.
 func Reasons() []Reason {
 	return []Reason{
 		ReasonCPU, ReasonShards, ReasonJoins, ReasonDelay, ReasonSched, ReasonSendDrops, ReasonRecvDrops,

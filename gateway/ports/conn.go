@@ -6,11 +6,11 @@ import (
 	"slices"
 )
 
-// conn is a connection whose first bytes were read already. It is given to those
-// who asked for its protocol, and read by one goroutine at a time.
+// conn is a connection whose first bytes have been read to detect its protocol. Read
+// returns them again. Only one goroutine at a time may read.
 type conn struct {
 	net.Conn
-	first   []byte   // read and not yet given
+	peeked  []byte   // read from Conn but not yet returned by Read
 	limiter *limiter // nil inside TLS, where the connection below is the one counted
 	proxied *Proxied // nil: there was no PROXY protocol header
 }
@@ -45,40 +45,39 @@ func (c *conn) Close() error {
 }
 
 func (c *conn) Read(b []byte) (int, error) {
-	if len(c.first) > 0 && len(b) > 0 {
-		n := copy(b, c.first)
-		if c.first = c.first[n:]; len(c.first) == 0 {
-			c.first = nil
+	if len(c.peeked) > 0 && len(b) > 0 {
+		n := copy(b, c.peeked)
+		if c.peeked = c.peeked[n:]; len(c.peeked) == 0 {
+			c.peeked = nil
 		}
 		return n, nil
 	}
 	return c.Conn.Read(b)
 }
 
-// NetConn is the connection below, for those who set socket options. Nobody may
-// read from it.
+// NetConn returns the underlying connection, for setting socket options. The caller
+// must not read from it.
 func (c *conn) NetConn() net.Conn { return c.Conn }
 
-// sealed is a conn in TLS.
-type sealed struct {
+// peekedTLSConn is a conn whose peeked bytes were read from a TLS connection.
+type peekedTLSConn struct {
 	conn
 	tls *tls.Conn
 }
 
 // ConnectionState lets net/http set Request.TLS.
-func (c *sealed) ConnectionState() tls.ConnectionState { return c.tls.ConnectionState() }
+func (c *peekedTLSConn) ConnectionState() tls.ConnectionState { return c.tls.ConnectionState() }
 
-// look reads until the first bytes say what the connection is for. They stay to
-// be read.
-func (c *conn) look() (kind, error) {
+// sniff reads until the first bytes identify the protocol. It keeps them for Read.
+func (c *conn) sniff() (kind, error) {
 	for {
-		if k := tell(c.first); k != more {
+		if k := classify(c.peeked); k != kindIncomplete {
 			return k, nil
 		}
-		c.first = slices.Grow(c.first, enough)
-		n, err := c.Conn.Read(c.first[len(c.first):cap(c.first)])
-		if c.first = c.first[:len(c.first)+n]; err != nil {
-			return more, err
+		c.peeked = slices.Grow(c.peeked, sniffLen)
+		n, err := c.Conn.Read(c.peeked[len(c.peeked):cap(c.peeked)])
+		if c.peeked = c.peeked[:len(c.peeked)+n]; err != nil {
+			return kindIncomplete, err
 		}
 	}
 }

@@ -32,7 +32,7 @@ func TestLimiterEvictsLongestIdle(t *testing.T) {
 	ConnState(conns[1], http.StateIdle) // reported after its eviction
 	ConnState(conns[0], http.StateHijacked)
 	inner := tls.Server(conns[2], nil)
-	ConnState(&sealed{conn{Conn: inner}, inner}, http.StateActive)
+	ConnState(&peekedTLSConn{conn{Conn: inner}, inner}, http.StateActive)
 	admit(3, conns[3])
 	conns[0].Close()
 	admit(4, nil)

@@ -12,39 +12,39 @@ import (
 	"time"
 )
 
-// The protocols that ALPN has for HTTP, and for STUN and TURN (RFC 7443).
+// ALPN protocol names for HTTP, and for STUN and TURN (RFC 7443).
 var (
 	alpnHTTP = []string{"h2", "http/1.1"}
 	alpnSTUN = []string{"stun.turn", "stun.nat-discovery"}
 )
 
-// port is one that is open, and whoever listens there.
+// port is an open TCP port with its per-protocol listeners.
 type port struct {
 	cfg     *Config
 	stats   *counters
 	ln      net.Listener
 	addr    netip.AddrPort
-	places  *places
+	pending *pending
 	limiter *limiter
 
 	warnInvalid, warnUnexpected sync.Once // about PROXY protocol headers
 
-	// ctx ends with the port.
-	ctx  context.Context //nolint:containedctx // it is the life of the port, not of a call
+	// ctx is canceled when the port closes.
+	ctx  context.Context //nolint:containedctx // it spans the lifetime of the port, not a call
 	stop context.CancelFunc
-	wg   sync.WaitGroup // who accepts, and all that is undecided
+	wg   sync.WaitGroup // the accept loop and one goroutine per pending connection
 
 	mu        sync.Mutex // guards the rest
 	closed    bool
 	accepting bool
 	listeners [protocols]*listener
-	tls       *tls.Config // with the protocols that are listened for
+	tls       *tls.Config // NextProtos matches the listeners
 }
 
 func newPort(ln net.Listener, cfg *Config, stats *counters, limiter *limiter) *port {
-	p := &port{cfg: cfg, stats: stats, ln: ln, places: newPlaces(), limiter: limiter}
+	p := &port{cfg: cfg, stats: stats, ln: ln, pending: newPendingSet(), limiter: limiter}
 	p.addr = ln.Addr().(*net.TCPAddr).AddrPort()
-	p.ctx, p.stop = context.WithCancel(context.Background()) //nolint:forbidigo // close ends it
+	p.ctx, p.stop = context.WithCancel(context.Background()) //nolint:forbidigo // remove cancels it
 	return p
 }
 
@@ -54,7 +54,7 @@ func (p *port) isClosed() bool {
 	return p.closed
 }
 
-// add gives the listener of a protocol.
+// add creates the listener for a protocol.
 func (p *port) add(proto Protocol) (net.Listener, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -62,7 +62,7 @@ func (p *port) add(proto Protocol) (net.Listener, error) {
 		return nil, net.ErrClosed
 	}
 	if p.listeners[proto] != nil {
-		return nil, fmt.Errorf("%s is listened for at %s already", proto, p.addr)
+		return nil, fmt.Errorf("%s already has a listener at %s", proto, p.addr)
 	}
 	l := &listener{port: p, proto: proto, conns: make(chan net.Conn), done: make(chan struct{})}
 	p.listeners[proto] = l
@@ -70,7 +70,7 @@ func (p *port) add(proto Protocol) (net.Listener, error) {
 	return l, nil
 }
 
-// setTLS offers by ALPN what somebody listens for. The caller holds mu.
+// setTLS updates the ALPN protocols to match the listeners. The caller must hold mu.
 func (p *port) setTLS() {
 	if p.cfg.TLS == nil {
 		return
@@ -84,14 +84,14 @@ func (p *port) setTLS() {
 	}
 }
 
-// listenerOf is who takes the connections of a protocol, nil: nobody.
+// listenerOf returns the listener for a protocol, or nil.
 func (p *port) listenerOf(proto Protocol) *listener {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.listeners[proto]
 }
 
-// start accepts connections, from the first time on that somebody waits for one.
+// start starts the accept loop on the first call.
 func (p *port) start() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -101,7 +101,7 @@ func (p *port) start() {
 	}
 }
 
-// remove takes a listener away, and closes the port behind the last one.
+// remove removes a listener, and closes the port if it was the last one.
 func (p *port) remove(l *listener) error {
 	p.mu.Lock()
 	p.listeners[l.proto] = nil
@@ -115,7 +115,7 @@ func (p *port) remove(l *listener) error {
 	p.mu.Unlock()
 	p.stop()
 	err := p.ln.Close()
-	p.places.close()
+	p.pending.close()
 	p.wg.Wait()
 	return err
 }
@@ -126,7 +126,7 @@ func (p *port) accept() {
 		c, err := p.ln.Accept()
 		if err == nil {
 			pause = 0
-			p.meet(c)
+			p.handle(c)
 			continue
 		}
 		if errors.Is(err, net.ErrClosed) {
@@ -144,47 +144,49 @@ func (p *port) accept() {
 	}
 }
 
-// meet finds a place for a connection until it is known what it is for.
-func (p *port) meet(raw net.Conn) {
+// handle applies the connection limits to a new connection and starts a goroutine that
+// dispatches it.
+func (p *port) handle(raw net.Conn) {
 	c := &conn{Conn: raw, limiter: p.limiter}
 	if evicted := p.limiter.admit(c); evicted != nil {
-		p.stats.crowded.Add(1)
+		p.stats.overLimit.Add(1)
 		if evicted == c {
 			return
 		}
 	}
-	from, isProxy := partyOf(c.RemoteAddr()), p.isProxy(c)
+	source, isProxy := sourcePrefix(c.RemoteAddr()), p.isProxy(c)
 	if isProxy {
-		from = netip.Prefix{} // it connects for all its clients
+		source = netip.Prefix{} // it connects for all its clients
 	}
-	held := p.takePlace(from, c)
-	if held == nil {
+	entry := p.addPending(source, c)
+	if entry == nil {
 		return
 	}
 	p.wg.Go(func() {
-		if err := p.dispatch(c, held, isProxy); err != nil {
-			_ = c.Close() // nobody else has it
+		if err := p.dispatch(c, entry, isProxy); err != nil {
+			_ = c.Close() // it was not delivered
 			p.stats.unknown.Add(1)
-			p.cfg.Log.Debug("connection ended before it was known what it is for", "err", err)
+			p.cfg.Log.Debug("connection closed before its protocol was identified", "err", err)
 		}
 	})
 }
 
-// takePlace returns a place for a connection, or closes it and returns nil.
-func (p *port) takePlace(from netip.Prefix, c *conn) *place {
-	held, crowded := p.places.take(from, c, time.Now())
-	if crowded {
-		p.stats.crowded.Add(1)
+// addPending adds a connection to the pending set, or closes it and returns nil.
+func (p *port) addPending(source netip.Prefix, c *conn) *pendingConn {
+	entry, overLimit := p.pending.add(source, c, time.Now())
+	if overLimit {
+		p.stats.overLimit.Add(1)
 	}
-	if held == nil {
-		_ = c.Close() // nobody has seen it
+	if entry == nil {
+		_ = c.Close() // it was not delivered
 	}
-	return held
+	return entry
 }
 
-// dispatch gives a connection to the listener of its protocol, and frees its place.
-func (p *port) dispatch(c *conn, held *place, isProxy bool) error {
-	defer p.places.leave(held)
+// dispatch delivers a connection to the listener for its protocol and removes it from
+// the pending set.
+func (p *port) dispatch(c *conn, entry *pendingConn, isProxy bool) error {
+	defer p.pending.release(entry)
 	if err := c.SetDeadline(time.Now().Add(p.cfg.Patience)); err != nil {
 		return err
 	}
@@ -194,32 +196,33 @@ func (p *port) dispatch(c *conn, held *place, isProxy bool) error {
 			return err
 		}
 		// From here on the connection counts against the client's address.
-		p.places.leave(held)
-		if held = p.takePlace(partyOf(c.RemoteAddr()), c); held == nil {
+		p.pending.release(entry)
+		if entry = p.addPending(sourcePrefix(c.RemoteAddr()), c); entry == nil {
 			return nil
 		}
-		defer p.places.leave(held)
+		defer p.pending.release(entry)
 	}
-	found, l, err := p.decide(c)
+	found, l, err := p.identify(c)
 	if err != nil {
 		return err
 	}
-	if !p.places.keep(held) {
+	if !p.pending.markIdentified(entry) {
 		return net.ErrClosed
 	}
 	p.limiter.setIdle(c, false)
-	if err := l.give(found); err != nil {
+	if err := l.deliver(found); err != nil {
 		return err
 	}
-	p.stats.taken[l.proto].Add(1)
+	p.stats.accepted[l.proto].Add(1)
 	return nil
 }
 
-var errForeign = errors.New("nobody here speaks its protocol")
+var errUnknownProtocol = errors.New("no listener for the protocol")
 
-// decide finds who is meant by a connection.
-func (p *port) decide(c *conn) (net.Conn, *listener, error) {
-	k, err := c.look()
+// identify detects the protocol of c. It returns the connection to deliver and its
+// listener.
+func (p *port) identify(c *conn) (net.Conn, *listener, error) {
+	k, err := c.sniff()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -227,34 +230,34 @@ func (p *port) decide(c *conn) (net.Conn, *listener, error) {
 	var found net.Conn = c
 	var proto Protocol
 	switch k {
-	case record:
-		found, proto, err = p.unseal(c)
-	case request:
+	case kindTLS:
+		found, proto, err = p.handshakeTLS(c)
+	case kindHTTP:
 		proto = HTTP
-	case message:
+	case kindSTUN:
 		proto = TURN
-	case frame:
+	case kindICE:
 		proto = ICE
 	default:
-		err = errForeign
+		err = errUnknownProtocol
 	}
 	if err != nil {
 		return nil, nil, err
 	}
 	l := p.listenerOf(proto)
 	if l == nil {
-		return nil, nil, errForeign
+		return nil, nil, errUnknownProtocol
 	}
 	return found, l, c.SetDeadline(time.Time{})
 }
 
-// unseal makes the handshake of TLS and finds out what comes in it.
-func (p *port) unseal(c *conn) (net.Conn, Protocol, error) {
+// handshakeTLS performs the TLS handshake and detects the protocol inside.
+func (p *port) handshakeTLS(c *conn) (net.Conn, Protocol, error) {
 	p.mu.Lock()
 	cfg, web, turn := p.tls, p.listeners[HTTPS] != nil, p.listeners[TURNS] != nil
 	p.mu.Unlock()
 	if !web && !turn {
-		return nil, 0, errForeign
+		return nil, 0, errUnknownProtocol
 	}
 	inner := tls.Server(c, cfg)
 	if err := inner.HandshakeContext(p.ctx); err != nil {
@@ -265,32 +268,32 @@ func (p *port) unseal(c *conn) (net.Conn, Protocol, error) {
 		return inner, HTTPS, nil
 	case slices.Contains(alpnSTUN, alpn):
 		return inner, TURNS, nil
-	case alpn != "": // a challenge of ACME: the handshake was all of it
-		return nil, 0, errors.Join(errForeign, inner.Close())
+	case alpn != "": // an ACME challenge ends with the handshake
+		return nil, 0, errors.Join(errUnknownProtocol, inner.Close())
 	case !turn:
 		return inner, HTTPS, nil
 	case !web:
 		return inner, TURNS, nil
 	}
-	read := &sealed{conn{Conn: inner}, inner}
-	k, err := read.look()
+	read := &peekedTLSConn{conn{Conn: inner}, inner}
+	k, err := read.sniff()
 	switch {
 	case err != nil:
 		return nil, 0, err
-	case k == request:
+	case k == kindHTTP:
 		return read, HTTPS, nil
-	case k == message:
+	case k == kindSTUN:
 		return read, TURNS, nil
 	default:
-		return nil, 0, errForeign
+		return nil, 0, errUnknownProtocol
 	}
 }
 
-// listener is the part of a port that one protocol has.
+// listener accepts the connections of one protocol on a port.
 type listener struct {
 	port  *port
 	proto Protocol
-	conns chan net.Conn // nothing waits in it: who gives waits for who accepts
+	conns chan net.Conn // unbuffered: deliver waits for Accept
 	once  sync.Once
 	done  chan struct{} // closed by Close
 }
@@ -306,21 +309,21 @@ func (l *listener) Accept() (net.Conn, error) {
 	}
 }
 
-// give hands a connection over to who accepts.
-func (l *listener) give(c net.Conn) error {
-	late := time.NewTimer(l.port.cfg.Patience)
-	defer late.Stop()
+// deliver passes a connection to Accept. It waits for at most Config.Patience.
+func (l *listener) deliver(c net.Conn) error {
+	timeout := time.NewTimer(l.port.cfg.Patience)
+	defer timeout.Stop()
 	select {
 	case l.conns <- c:
 		return nil
-	case <-late.C:
-		return errors.New("nobody takes it")
+	case <-timeout.C:
+		return errors.New("timed out waiting for Accept")
 	case <-l.done:
 		return net.ErrClosed
 	}
 }
 
-// Close ends the listener; connections that it gave go on.
+// Close closes the listener. Accepted connections stay open.
 func (l *listener) Close() (err error) {
 	l.once.Do(func() {
 		close(l.done)

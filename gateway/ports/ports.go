@@ -1,16 +1,16 @@
-// Package ports lets services share TCP ports. Whoever asks for a listener names
-// a protocol and an address; those who name the same address get the same port,
-// and each of them the connections of its own protocol.
+// Package ports lets several services share a TCP port. Each service listens for a
+// protocol on an address. Listeners with the same address share one port, and each
+// accepts only the connections of its protocol.
 //
-// A connection says by its first bytes what it is for: TLS, HTTP, STUN (which
-// TURN begins with) or a frame of ICE-TCP. What comes in TLS is told apart by
-// ALPN, and without that by its first decrypted bytes. Connections from
-// configured proxies begin with a PROXY protocol header, which comes before all that.
+// The first bytes of a connection identify it as TLS, HTTP, STUN (which includes TURN)
+// or ICE-TCP. The protocol inside TLS is identified by ALPN or, failing that, by the
+// first decrypted bytes. A connection from a configured proxy begins with a PROXY
+// protocol header, which is read first.
 //
-// Each port has a goroutine that accepts, and one for each connection that has
-// not said yet what it is for. Both how many of these there are and how long
-// they take is bounded, and all connections together stay below the limit on
-// open files. Locks: Ports.mu, then port.mu, then places.mu, then limiter.mu.
+// Each port has one goroutine that accepts, and one for each pending connection, whose
+// protocol is not known yet. Pending connections are limited in number and in time, and
+// all connections together stay below the limit on open files. The lock order is
+// Ports.mu, port.mu, pendingSet.mu, limiter.mu.
 package ports
 
 import (
@@ -29,17 +29,17 @@ import (
 	"time"
 )
 
-// Protocol is what a connection is for.
+// Protocol identifies the application protocol of a connection.
 type Protocol uint8
 
-// What listeners can be asked for.
+// The supported protocols.
 const (
-	HTTP      Protocol = iota // in clear text, HTTP/1 and HTTP/2
-	HTTPS                     // the same in TLS
+	HTTP      Protocol = iota // cleartext HTTP/1 and HTTP/2
+	HTTPS                     // HTTP over TLS
 	TURN                      // STUN and TURN over TCP
-	TURNS                     // the same in TLS
-	ICE                       // media: ICE-TCP in the frames of RFC 4571
-	protocols                 // how many there are
+	TURNS                     // STUN and TURN over TLS
+	ICE                       // ICE-TCP with RFC 4571 framing
+	protocols                 // number of protocols
 )
 
 func (p Protocol) String() string {
@@ -48,14 +48,14 @@ func (p Protocol) String() string {
 
 func (p Protocol) inTLS() bool { return p == HTTPS || p == TURNS }
 
-// ErrNoCertificate is the answer to asking for TLS where there is none.
+// ErrNoCertificate is returned by Listen for a TLS protocol if Config.TLS is nil.
 var ErrNoCertificate = errors.New("there is no certificate for TLS")
 
 // Config configures the ports.
 type Config struct {
-	TLS *tls.Config // for what comes in TLS; the ports add to NextProtos. nil: nothing does
-	// Patience bounds all that a connection does before it is known what it is for,
-	// a handshake of TLS among it. 0: 10 s.
+	TLS *tls.Config // nil disables TLS; each port adds its protocols to a copy of NextProtos
+	// Patience is the timeout for identifying the protocol of a connection, including
+	// the TLS handshake. Zero means 10 s.
 	Patience time.Duration
 	// Proxies contains the addresses whose connections must begin with a PROXY
 	// protocol header. Other peers may not send one. nil: there are none.
@@ -63,7 +63,7 @@ type Config struct {
 	Log     *slog.Logger
 }
 
-// Ports is the TCP ports of a node.
+// Ports manages the TCP ports of a node.
 type Ports struct {
 	cfg     Config
 	stats   counters
@@ -73,20 +73,20 @@ type Ports struct {
 	open []*port
 }
 
-// counters is what Stats copies.
+// counters holds the values behind Stats.
 type counters struct {
-	taken            [protocols]atomic.Uint64
-	unknown, crowded atomic.Uint64
+	accepted           [protocols]atomic.Uint64
+	unknown, overLimit atomic.Uint64
 }
 
 // Stats counts connections.
 type Stats struct {
-	Taken   map[string]uint64 // by protocol
-	Unknown uint64            // ended before they said what they are for, or for something that is not here
-	Crowded uint64            // ended since too many were open, or had not said it
+	Taken   map[string]uint64 // accepted, by protocol
+	Unknown uint64            // closed before the protocol was identified, or because it has no listener
+	Crowded uint64            // closed because too many connections were open or pending
 }
 
-// New makes no port yet.
+// New returns a Ports. It opens no port until Listen is called.
 func New(cfg Config) *Ports {
 	if cfg.Patience == 0 {
 		cfg.Patience = 10 * time.Second
@@ -94,9 +94,9 @@ func New(cfg Config) *Ports {
 	return &Ports{cfg: cfg, limiter: limiter{limit: connectionLimit(), open: map[*conn]*list.Element{}}}
 }
 
-// Listen gives a listener for the connections of one protocol to an address. Port
-// 0 is a free one, and therefore never that of another listener. The port closes
-// with its last listener.
+// Listen returns a listener for the connections of one protocol to an address. Port 0
+// selects a free port and so never shares that of another listener. A port closes with
+// its last listener.
 func (s *Ports) Listen(proto Protocol, address string) (net.Listener, error) {
 	if proto.inTLS() && s.cfg.TLS == nil {
 		return nil, ErrNoCertificate
@@ -125,7 +125,7 @@ func (s *Ports) Listen(proto Protocol, address string) (net.Listener, error) {
 	return p.add(proto)
 }
 
-// explain adds what to do to the error of a port that cannot be opened.
+// explain adds advice to an error from opening a port.
 func (s *Ports) explain(err error, want netip.AddrPort) error {
 	if errors.Is(err, fs.ErrPermission) && want.Port() < 1024 {
 		return fmt.Errorf("%w: ports below 1024 need the capability CAP_NET_BIND_SERVICE (docs/https.md)", err)
@@ -136,27 +136,28 @@ func (s *Ports) explain(err error, want netip.AddrPort) error {
 		}
 	}
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return fmt.Errorf("%w: another node on this machine? ss -lntp 'sport = :%d' tells who has it; take another port, or end that", err, want.Port())
+		return fmt.Errorf("%w: another node on this machine? ss -lntp 'sport = :%d' shows the process; stop it or use another port", err, want.Port())
 	}
 	return err
 }
 
-// Same tells whether two addresses are one: they are equal, and no port 0.
+// Same reports whether two addresses denote the same port: they are equal and the port
+// is not 0.
 func Same(a, b netip.AddrPort) bool {
-	plain := func(ip netip.Addr) netip.Addr {
+	normalize := func(ip netip.Addr) netip.Addr {
 		if !ip.IsValid() { // of ":443"
 			return netip.IPv6Unspecified()
 		}
 		return ip.Unmap()
 	}
-	return a.Port() != 0 && a.Port() == b.Port() && plain(a.Addr()) == plain(b.Addr())
+	return a.Port() != 0 && a.Port() == b.Port() && normalize(a.Addr()) == normalize(b.Addr())
 }
 
-// Stats tells what came so far.
+// Stats returns the connection counters.
 func (s *Ports) Stats() Stats {
-	stats := Stats{Taken: map[string]uint64{}, Unknown: s.stats.unknown.Load(), Crowded: s.stats.crowded.Load()}
+	stats := Stats{Taken: map[string]uint64{}, Unknown: s.stats.unknown.Load(), Crowded: s.stats.overLimit.Load()}
 	for p := range protocols {
-		stats.Taken[p.String()] = s.stats.taken[p].Load()
+		stats.Taken[p.String()] = s.stats.accepted[p].Load()
 	}
 	return stats
 }

@@ -25,7 +25,8 @@ import (
 
 var limit = testwait.Limit(10 * time.Second)
 
-// certificates gives a certificate and a client's configuration that trusts it.
+// certificates returns a server configuration and a client configuration that trusts
+// it.
 func certificates(t *testing.T) (server, client *tls.Config) {
 	t.Helper()
 	srv := httptest.NewTLSServer(http.NotFoundHandler())
@@ -62,9 +63,9 @@ func dial(t *testing.T, ln net.Listener) net.Conn {
 	return c
 }
 
-// named answers every connection with the name of the protocol it was given as,
-// and with what it said.
-func named(t *testing.T, ln net.Listener, name string, said int) {
+// serveName replies to every connection with name and the first prefixLen bytes
+// received.
+func serveName(t *testing.T, ln net.Listener, name string, prefixLen int) {
 	t.Helper()
 	done := make(chan struct{})
 	go func() {
@@ -74,7 +75,7 @@ func named(t *testing.T, ln net.Listener, name string, said int) {
 			if err != nil {
 				return
 			}
-			b := make([]byte, said)
+			b := make([]byte, prefixLen)
 			if _, err := io.ReadFull(c, b); err == nil {
 				_, _ = c.Write(append([]byte(name+" "), b...))
 			}
@@ -100,55 +101,55 @@ func framed(packet []byte) []byte {
 	return append(binary.BigEndian.AppendUint16(nil, uint16(len(packet))), packet...)
 }
 
-// TestOnePort: five services at one address, each with its clients.
+// TestOnePort serves all five protocols on one address.
 func TestOnePort(t *testing.T) {
 	serverTLS, clientTLS := certificates(t)
 	s := ports.New(ports.Config{TLS: serverTLS, Log: slog.New(slog.DiscardHandler)})
 	first := listen(t, s, ports.HTTPS, "127.0.0.1:0")
-	const said = 22 // all of them say more
-	named(t, first, "https", said)
+	const prefixLen = 22 // every client sends at least this much
+	serveName(t, first, "https", prefixLen)
 	for _, proto := range []ports.Protocol{ports.HTTP, ports.TURN, ports.TURNS, ports.ICE} {
 		ln := listen(t, s, proto, first.Addr().String())
 		if ln.Addr().String() != first.Addr().String() {
 			t.Fatalf("%s listens at %s, want %s", proto, ln.Addr(), first.Addr())
 		}
-		named(t, ln, proto.String(), said)
+		serveName(t, ln, proto.String(), prefixLen)
 	}
 	get := []byte("GET /healthz HTTP/1.1\r\nHost: example.com\r\n\r\n")
 	for name, c := range map[string]struct {
 		inTLS bool
 		alpn  []string
-		say   []byte
+		send  []byte
 		want  string
 	}{
-		"HTTP/1":                 {say: get, want: "http"},
-		"HTTP/2 in clear text":   {say: []byte("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"), want: "http"},
-		"HTTPS of a browser":     {inTLS: true, alpn: []string{"h2", "http/1.1"}, say: get, want: "https"},
-		"HTTPS of an encoder":    {inTLS: true, say: get, want: "https"},
-		"TURN":                   {say: message(t), want: "turn"},
-		"TURN in TLS":            {inTLS: true, say: message(t), want: "turns"},
-		"TURN in TLS, with ALPN": {inTLS: true, alpn: []string{"stun.turn"}, say: message(t), want: "turns"},
-		"ICE-TCP":                {say: framed(message(t)), want: "ice-tcp"},
+		"HTTP/1":                 {send: get, want: "http"},
+		"HTTP/2 in clear text":   {send: []byte("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"), want: "http"},
+		"HTTPS of a browser":     {inTLS: true, alpn: []string{"h2", "http/1.1"}, send: get, want: "https"},
+		"HTTPS of an encoder":    {inTLS: true, send: get, want: "https"},
+		"TURN":                   {send: message(t), want: "turn"},
+		"TURN in TLS":            {inTLS: true, send: message(t), want: "turns"},
+		"TURN in TLS, with ALPN": {inTLS: true, alpn: []string{"stun.turn"}, send: message(t), want: "turns"},
+		"ICE-TCP":                {send: framed(message(t)), want: "ice-tcp"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			client := dial(t, first)
 			if c.inTLS {
-				own := clientTLS.Clone()
-				own.NextProtos = c.alpn
-				client = tls.Client(client, own)
+				cfg := clientTLS.Clone()
+				cfg.NextProtos = c.alpn
+				client = tls.Client(client, cfg)
 			}
-			// As slow networks have it: byte by byte.
-			for _, b := range c.say {
+			// Send byte by byte, as on a slow network.
+			for _, b := range c.send {
 				if _, err := client.Write([]byte{b}); err != nil {
-					break // the answer has come already
+					break // the server has already responded
 				}
 			}
-			answer := make([]byte, len(c.want)+1+said)
-			if _, err := io.ReadFull(client, answer); err != nil {
+			response := make([]byte, len(c.want)+1+prefixLen)
+			if _, err := io.ReadFull(client, response); err != nil {
 				t.Fatal(err)
 			}
-			if want := append([]byte(c.want+" "), c.say[:said]...); !bytes.Equal(answer, want) {
-				t.Errorf("got %q, want %q", answer, want)
+			if want := append([]byte(c.want+" "), c.send[:prefixLen]...); !bytes.Equal(response, want) {
+				t.Errorf("got %q, want %q", response, want)
 			}
 		})
 	}
@@ -161,8 +162,8 @@ func TestOnePort(t *testing.T) {
 	}
 }
 
-// TestHTTPServer: HTTP/1 and HTTP/2 of real clients, and the server knows of TLS
-// also where it is not the first to read.
+// TestHTTPServer checks HTTP/1 and HTTP/2 with real clients, and that Request.TLS is
+// set even if the port has peeked inside TLS.
 func TestHTTPServer(t *testing.T) {
 	serverTLS, clientTLS := certificates(t)
 	s := ports.New(ports.Config{TLS: serverTLS, Log: slog.New(slog.DiscardHandler)})
@@ -184,12 +185,12 @@ func TestHTTPServer(t *testing.T) {
 	served := make(chan error, 1)
 	go func() { served <- srv.Serve(ln) }()
 	for want, alpn := range map[string][]string{"HTTP/2.0": {"h2"}, "HTTP/1.1": {"http/1.1"}, "HTTP/1.1 ": nil} {
-		own := clientTLS.Clone()
-		own.NextProtos = alpn
+		cfg := clientTLS.Clone()
+		cfg.NextProtos = alpn
 		transport := &http.Transport{
 			ForceAttemptHTTP2: alpn != nil && alpn[0] == "h2",
 			DialTLSContext: func(ctx context.Context, network, address string) (net.Conn, error) {
-				return (&tls.Dialer{Config: own}).DialContext(ctx, network, address)
+				return (&tls.Dialer{Config: cfg}).DialContext(ctx, network, address)
 			},
 		}
 		client := &http.Client{Transport: transport, Timeout: limit}
@@ -197,12 +198,12 @@ func TestHTTPServer(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		answer, err := client.Do(req)
+		response, err := client.Do(req)
 		if err != nil {
 			t.Fatalf("%v: %v", alpn, err)
 		}
-		body, err := io.ReadAll(answer.Body)
-		if err := errors.Join(err, answer.Body.Close()); err != nil {
+		body, err := io.ReadAll(response.Body)
+		if err := errors.Join(err, response.Body.Close()); err != nil {
 			t.Fatal(err)
 		}
 		if string(body) != strings.TrimSpace(want) {
@@ -214,43 +215,43 @@ func TestHTTPServer(t *testing.T) {
 		t.Error(err)
 	}
 	if err := <-served; !errors.Is(err, http.ErrServerClosed) {
-		t.Errorf("got %v, want the end of the server", err)
+		t.Errorf("got %v, want ErrServerClosed", err)
 	}
 }
 
-// ended waits until the other end closes a connection.
-func ended(t *testing.T, c net.Conn) {
+// wantClosed waits until the peer closes a connection.
+func wantClosed(t *testing.T, c net.Conn) {
 	t.Helper()
 	_, err := c.Read(make([]byte, 1))
 	if !errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET) {
-		t.Errorf("got %v, want the end of the connection", err)
+		t.Errorf("got %v, want EOF or a reset", err)
 	}
 }
 
-// TestNobodyMeant: who says nothing, too little or nothing that is spoken here is
-// not kept.
-func TestNobodyMeant(t *testing.T) {
+// TestUnidentifiedConnectionsAreClosed covers clients that send nothing, too little, or
+// a protocol without a listener.
+func TestUnidentifiedConnectionsAreClosed(t *testing.T) {
 	s := ports.New(ports.Config{Patience: 50 * time.Millisecond, Log: slog.New(slog.DiscardHandler)})
 	ln := listen(t, s, ports.HTTP, "127.0.0.1:0")
-	named(t, ln, "http", 1)
-	for name, say := range map[string]string{
+	serveName(t, ln, "http", 1)
+	for name, send := range map[string]string{
 		"silent":              "",
 		"too slow":            "\x00\x01",
 		"of another protocol": "\x80nothing that is known",
-		"for nobody here":     string(framed(message(t))),
-		"TLS without any":     "\x16\x03\x01\x00\x05hello",
+		"without a listener":  string(framed(message(t))),
+		"TLS not configured":  "\x16\x03\x01\x00\x05hello",
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := dial(t, ln)
-			if _, err := io.WriteString(c, say); err != nil {
+			if _, err := io.WriteString(c, send); err != nil {
 				t.Fatal(err)
 			}
-			ended(t, c)
+			wantClosed(t, c)
 		})
 	}
-	_ = ln.Close() // waits for all that was undecided
+	_ = ln.Close() // waits for the pending connections
 	if got := s.Stats().Unknown; got != 5 {
-		t.Errorf("%d connections were for nobody, want 5", got)
+		t.Errorf("got %d unknown connections, want 5", got)
 	}
 }
 
@@ -262,7 +263,7 @@ func TestListen(t *testing.T) {
 	ln := listen(t, s, ports.HTTP, "127.0.0.1:0")
 	address := ln.Addr().String()
 	if other := listen(t, s, ports.TURN, "127.0.0.1:0"); other.Addr().String() == address {
-		t.Error("a free port is one that another listener has")
+		t.Error("port 0 shared the port of another listener")
 	}
 	if _, err := s.Listen(ports.HTTP, address); err == nil {
 		t.Error("two listeners for the same protocol and address, want an error")
@@ -275,10 +276,10 @@ func TestListen(t *testing.T) {
 		t.Errorf("got %v, want an error that names %s", err, address)
 	}
 	if _, err = ports.New(ports.Config{}).Listen(ports.HTTP, address); !errors.Is(err, syscall.EADDRINUSE) || !strings.Contains(err.Error(), "another node") {
-		t.Errorf("got %v, want an error that says who may have the port", err)
+		t.Errorf("got %v, want an error that mentions another node", err)
 	}
 
-	// One that ends leaves the port to the other; the last one closes it.
+	// The port stays open until its last listener closes.
 	turn := listen(t, s, ports.TURN, address)
 	if err := ln.Close(); err != nil {
 		t.Error(err)
@@ -286,24 +287,24 @@ func TestListen(t *testing.T) {
 	if _, err := ln.Accept(); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("got %v, want %v", err, net.ErrClosed)
 	}
-	named(t, turn, "turn", 1)
+	serveName(t, turn, "turn", 1)
 	client := dial(t, turn)
 	if _, err := client.Write(message(t)); err != nil {
 		t.Fatal(err)
 	}
-	if answer := make([]byte, 5); true {
-		if _, err := io.ReadFull(client, answer); err != nil || string(answer) != "turn " {
-			t.Errorf("got %q, %v", answer, err)
+	if response := make([]byte, 5); true {
+		if _, err := io.ReadFull(client, response); err != nil || string(response) != "turn " {
+			t.Errorf("got %q, %v", response, err)
 		}
 	}
 	silent := dial(t, turn)
 	if err := turn.Close(); err != nil {
 		t.Error(err)
 	}
-	ended(t, silent)
+	wantClosed(t, silent)
 	again, err := s.Listen(ports.HTTP, address)
 	if err != nil {
-		t.Fatalf("after the end of all: %v", err)
+		t.Fatalf("listen after closing all listeners: %v", err)
 	}
 	if err := again.Close(); err != nil {
 		t.Error(err)

@@ -47,7 +47,7 @@ func (c *conn) readProxyHeader() error {
 		c.proxied.client = client
 	}
 	rest, err := r.Peek(r.Buffered())
-	c.first = rest
+	c.peeked = rest
 	return err
 }
 
@@ -89,7 +89,7 @@ func (p *port) warnOfInvalidHeader(c *conn, err error) {
 // warnOfUnexpectedHeader logs once per port if the first bytes are a header
 // that the peer may not send. Such a connection fails as any malformed one does.
 func (p *port) warnOfUnexpectedHeader(c *conn) {
-	if c.proxied == nil && (bytes.HasPrefix(c.first, []byte("PROXY ")) || bytes.HasPrefix(c.first, proxyproto.SIGV2[:enough])) {
+	if c.proxied == nil && (bytes.HasPrefix(c.peeked, []byte("PROXY ")) || bytes.HasPrefix(c.peeked, proxyproto.SIGV2[:sniffLen])) {
 		p.warnUnexpected.Do(func() {
 			p.cfg.Log.Warn("a PROXY protocol header was refused: if the peer is your proxy, set --proxy-protocol and add it to --trusted-proxies",
 				"addr", p.addr, "peer", c.RemoteAddr().String())

@@ -34,7 +34,7 @@ func FuzzProxyHeader(f *testing.F) {
 			if c.readProxyHeader() != nil {
 				return "refused"
 			}
-			k, _ := c.look() // the input may end first
+			k, _ := c.sniff() // the input may end first
 			payload, err := io.ReadAll(c)
 			if err != nil || !bytes.HasSuffix(data, payload) || !bytes.HasPrefix(data, []byte("PROXY ")) && !bytes.HasPrefix(data, []byte("\r\n")) {
 				t.Fatalf("got the payload %q, %v", payload, err)
@@ -47,20 +47,20 @@ func FuzzProxyHeader(f *testing.F) {
 	})
 }
 
-// TestProxyIsNotCountedByAddress checks that undecided connections count against clients, and time out.
+// TestProxyIsNotCountedByAddress checks that pending connections count against clients, and time out.
 func TestProxyIsNotCountedByAddress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := &port{
 			cfg:   &Config{Patience: time.Second, Proxies: netip.MustParsePrefix("10.0.0.0/8"), Log: slog.New(slog.DiscardHandler)},
-			stats: &counters{}, places: newPlaces(), limiter: &limiter{limit: maxPlaces, open: map[*conn]*list.Element{}},
+			stats: &counters{}, pending: newPendingSet(), limiter: &limiter{limit: maxPending, open: map[*conn]*list.Element{}},
 		}
 		var proxies []net.Conn
-		for range maxFromOne + 1 {
+		for range maxPendingPerSource + 1 {
 			proxy, node := net.Pipe()
 			proxies = append(proxies, proxy)
-			p.meet(&from{Conn: node, at: "10.0.0.1:1000"})
+			p.handle(&fakeConn{Conn: node, at: "10.0.0.1:1000"})
 		}
-		if got := p.stats.crowded.Load(); got != 0 {
+		if got := p.stats.overLimit.Load(); got != 0 {
 			t.Errorf("%d connections of the proxy were refused, want 0", got)
 		}
 		for _, proxy := range proxies {
@@ -69,8 +69,8 @@ func TestProxyIsNotCountedByAddress(t *testing.T) {
 			}
 		}
 		p.wg.Wait()
-		if got := p.stats.crowded.Load(); got != 1 || p.places.held.Len() != 0 || len(p.places.from) != 0 {
-			t.Errorf("%d connections of one client were refused, want 1; %d places remain", got, p.places.held.Len())
+		if got := p.stats.overLimit.Load(); got != 1 || p.pending.conns.Len() != 0 || len(p.pending.perSource) != 0 {
+			t.Errorf("%d connections of one client were refused, want 1; %d remain pending", got, p.pending.conns.Len())
 		}
 	})
 }

@@ -102,7 +102,7 @@ func TestProxyHeaderIsRequiredOrRefused(t *testing.T) {
 			var log bytes.Buffer
 			s := ports.New(ports.Config{Proxies: tc.proxies, Log: slog.New(slog.NewTextHandler(&log, nil))})
 			ln := listen(t, s, ports.TURN, "127.0.0.1:0")
-			named(t, ln, "turn", 1)
+			serveName(t, ln, "turn", 1)
 			for range 2 {
 				c := &prefixed{dial(t, ln), tc.header}
 				if _, err := c.Write(message(t)); err != nil {

@@ -23,13 +23,13 @@ func restart(t *testing.T, cfg cert.Config) *cert.Keeper {
 }
 
 // wantWait runs a round and checks the wait that it stores.
-func wantWait(t *testing.T, k *cert.Keeper, store *shared, want time.Duration) {
+func wantWait(t *testing.T, k *cert.Keeper, store *memStore, want time.Duration) {
 	t.Helper()
 	began := time.Now()
 	k.Round(t.Context())
-	turn, _ := store.find("turn ")
-	if turn.until.Before(began.Add(want)) || turn.until.After(time.Now().Add(want)) {
-		t.Errorf("got a wait of %v, want %v", turn.until.Sub(began), want)
+	lock, _ := store.find("turn ")
+	if lock.until.Before(began.Add(want)) || lock.until.After(time.Now().Add(want)) {
+		t.Errorf("got a wait of %v, want %v", lock.until.Sub(began), want)
 	}
 }
 
@@ -49,8 +49,8 @@ func TestRetryAfterSurvivesRestarts(t *testing.T) {
 	} {
 		t.Run(tc.kind+" "+tc.retryAfter, func(t *testing.T) {
 			t.Parallel()
-			directory, roots, orders := refusing(t, tc.status, tc.kind, tc.retryAfter)
-			store, log := newShared(), &lines{}
+			directory, roots, orders := newRefusingCA(t, tc.status, tc.kind, tc.retryAfter)
+			store, log := newMemStore(), &logBuffer{}
 			cfg := cert.Config{Domains: []string{domain}, Directory: directory, Roots: roots, Node: "one", Store: store, Log: slog.New(slog.NewTextHandler(log, nil))}
 			wantWait(t, cert.New(cfg), store, tc.want)
 			k := restart(t, cfg)
@@ -69,8 +69,8 @@ func TestRetryAfterSurvivesRestarts(t *testing.T) {
 
 func TestBackoffReachesOneDay(t *testing.T) {
 	t.Parallel()
-	directory, roots, _ := refusing(t, http.StatusBadRequest, "dns", "")
-	store := newShared()
+	directory, roots, _ := newRefusingCA(t, http.StatusBadRequest, "dns", "")
+	store := newMemStore()
 	cfg := cert.Config{Domains: []string{domain}, Directory: directory, Roots: roots, Node: "one", Store: store, Log: slog.New(slog.DiscardHandler)}
 	for _, minutes := range []time.Duration{1, 5, 20, 60, 3 * 60, 8 * 60, 24 * 60, 24 * 60} {
 		wantWait(t, restart(t, cfg), store, minutes*time.Minute) // a restart ends the wait but keeps the count

@@ -11,45 +11,45 @@ import (
 	"golang.org/x/crypto/acme"
 )
 
-// pauses are the waits after consecutive failures. Let's Encrypt allows five failures
+// backoffs are the waits after consecutive failures. Let's Encrypt allows five failures
 // per name and hour, and recommends backing off to one try a day.
-var pauses = []time.Duration{time.Minute, 5 * time.Minute, 20 * time.Minute, time.Hour, 3 * time.Hour, 8 * time.Hour, 24 * time.Hour}
+var backoffs = []time.Duration{time.Minute, 5 * time.Minute, 20 * time.Minute, time.Hour, 3 * time.Hour, 8 * time.Hour, 24 * time.Hour}
 
 // maxRetryAfter limits a Retry-After to the longest period of Let's Encrypt's rate limits.
 const maxRetryAfter = 7 * 24 * time.Hour
 
-// waits marks a turn that is held after a failure; no node name has a dot. The turn
-// is "NODE .waits" for a node's own backoff, which ends when that node stops, and
-// ".waits TIME" for a wait that the authority set, which no node owns.
-const waits = ".waits"
+// backoffMarker marks an order lock that is held after a failure; no node name contains
+// a dot. The lock's value is "NODE .waits" for a node's own backoff, which ends when
+// that node stops, and ".waits TIME" for a wait that the CA set, which no node owns.
+const backoffMarker = ".waits"
 
-func pauseAfter(failed int) time.Duration { return pauses[min(failed, len(pauses))-1] }
+func backoffAfter(failed int) time.Duration { return backoffs[min(failed, len(backoffs))-1] }
 
 // failureCount returns how many orders for a domain failed in a row, on any node.
 func (k *Keeper) failureCount(domain string) int {
-	n, _ := strconv.ParseUint(string(k.get(failures, domain)), 10, 16) // 0 if absent
+	n, _ := strconv.ParseUint(string(k.get(kindFailures, domain)), 10, 16) // 0 if absent
 	return int(n)
 }
 
-// failed logs the remedy and makes all nodes wait before the next order.
-func (k *Keeper) failed(ctx context.Context, domain string, err error) {
+// handleFailure logs the remedy and makes all nodes wait before the next order.
+func (k *Keeper) handleFailure(ctx context.Context, domain string, err error) {
 	count, log := k.failureCount(domain)+1, k.cfg.Log.Error
-	pause := pauseAfter(count)
+	pause := backoffAfter(count)
 	if c := (*k.certs.Load())[domain]; c != nil {
-		log = k.cfg.Log.Warn // there is time
+		log = k.cfg.Log.Warn // the current certificate is still valid
 		// Leave several tries before the certificate expires.
 		pause = min(pause, max(time.Hour, time.Until(c.Leaf.NotAfter)/4))
 	}
-	wait, asked := requestedWait(err)
-	next, holder := time.Now().Add(max(pause, wait)), k.cfg.Node+" "+waits
-	if asked {
-		holder = waits + " " + next.UTC().Format(time.RFC3339)
+	wait, mustWait := requestedWait(err)
+	next, holder := time.Now().Add(max(pause, wait)), k.cfg.Node+" "+backoffMarker
+	if mustWait {
+		holder = backoffMarker + " " + next.UTC().Format(time.RFC3339)
 	}
-	if string(k.get(turn, domain)) != k.cfg.Node { // the store failed, or the turn has expired
-		next = time.Now().Add(lookAgain)
+	if string(k.get(kindLock, domain)) != k.cfg.Node { // the store failed, or the lock has expired
+		next = time.Now().Add(recheckInterval)
 	} else if err := errors.Join(
-		k.cfg.Store.Put(ctx, k.name(turn, domain), []byte(holder), next),
-		k.cfg.Store.Put(ctx, k.name(failures, domain), []byte(strconv.Itoa(count)), next.Add(maxRetryAfter)),
+		k.cfg.Store.Put(ctx, k.storeKey(kindLock, domain), []byte(holder), next),
+		k.cfg.Store.Put(ctx, k.storeKey(kindFailures, domain), []byte(strconv.Itoa(count)), next.Add(maxRetryAfter)),
 	); err != nil {
 		k.cfg.Log.Warn("other nodes may order the certificate too soon", "domain", domain, "err", err)
 	}
@@ -58,7 +58,7 @@ func (k *Keeper) failed(ctx context.Context, domain string, err error) {
 
 // authorityWait returns the end of the wait that the authority set, if one is in force.
 func (k *Keeper) authorityWait(domain string) (until string, ok bool) {
-	return strings.CutPrefix(string(k.get(turn, domain)), waits+" ")
+	return strings.CutPrefix(string(k.get(kindLock, domain)), backoffMarker+" ")
 }
 
 // logWaits explains why a node that has just started orders nothing.
@@ -72,7 +72,7 @@ func (k *Keeper) logWaits() {
 
 // requestedWait reports whether an error is a rate limit or a server error with
 // Retry-After, and how long the authority asks to wait; 0 if it does not say.
-func requestedWait(err error) (wait time.Duration, asked bool) {
+func requestedWait(err error) (wait time.Duration, mustWait bool) {
 	problem, ok := errors.AsType[*acme.Error](cause(err))
 	if !ok {
 		return 0, false

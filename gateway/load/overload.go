@@ -1,0 +1,86 @@
+package load
+
+import "time"
+
+const (
+	// maxDelay is how long packets and goroutines may wait. It exceeds the duration of
+	// a frame, so a packet that waits longer is still unsent when the next frame
+	// arrives.
+	maxDelay = 50 * time.Millisecond
+	// sustainedFor is how long a delay must persist to count. Sending a keyframe to a
+	// thousand viewers causes a delay too, but a short one.
+	sustainedFor = 3 * time.Second
+	// dropShare is the fraction of packets that may be dropped.
+	dropShare = 0.001
+	// minDrops is the number of drops per second that is always tolerated.
+	minDrops = 5
+	// throttledShare is the fraction of periods in which the CPU quota may be
+	// exhausted.
+	throttledShare = 0.25
+
+	// backOff is the factor applied to the current load to get the limit after an
+	// overload.
+	backOff = 0.95
+	// recovery is how much the limit rises per second afterwards.
+	recovery = 0.005
+)
+
+// overloadDetector detects overload and adapts the viewer limit to it.
+type overloadDetector struct {
+	reason  Reason
+	ceiling float64 // current load limit for viewers
+
+	late, starved time.Time // since when packets and goroutines, respectively, wait too long
+	last          time.Time // when either last did
+	throttled     time.Time // since when the CPU quota is used up too often
+}
+
+// recentlyDelayed reports whether packets or goroutines were delayed within delayHold.
+func (t *overloadDetector) recentlyDelayed(s Sample) bool {
+	if s.Delay > maxDelay || s.Sched > maxDelay {
+		t.last = s.At
+	}
+	return !t.last.IsZero() && s.At.Sub(t.last) < delayHold
+}
+
+// update sets the reason and the ceiling after the controller has observed a sample.
+func (t *overloadDetector) update(c *controller, dt time.Duration) {
+	now := c.last.At
+	late := isSustained(&t.late, c.last.Delay > maxDelay, now)
+	starved := isSustained(&t.starved, c.sched > maxDelay, now)
+	throttled := isSustained(&t.throttled, c.throttled > throttledShare, now)
+	t.reason = ReasonNone
+	switch {
+	case c.isLightlyLoaded(0): // viewers are not the cause
+	case tooManyDrops(c.sendDrops, c.out):
+		t.reason = ReasonSendDrops
+	case tooManyDrops(c.recvDrops, c.in):
+		t.reason = ReasonRecvDrops
+	case throttled:
+		t.reason = ReasonThrottled
+	case late:
+		t.reason = ReasonDelay
+	case starved:
+		t.reason = ReasonSched
+	}
+	if t.reason == ReasonNone {
+		t.ceiling = min(viewerLimit, t.ceiling+recovery*dt.Seconds())
+		return
+	}
+	level := max(float64(c.cpu.level), float64(c.shards.level))
+	t.ceiling = min(t.ceiling, level*backOff)
+}
+
+// tooManyDrops reports whether the drop rate is too high for the packet rate.
+func tooManyDrops(drops, packets ewma) bool { return drops > minDrops && drops > dropShare*packets }
+
+// isSustained reports whether a signal has been above its limit for sustainedFor.
+func isSustained(since *time.Time, above bool, now time.Time) bool {
+	switch {
+	case !above:
+		*since = time.Time{}
+	case since.IsZero():
+		*since = now
+	}
+	return !since.IsZero() && now.Sub(*since) >= sustainedFor
+}
