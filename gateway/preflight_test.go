@@ -50,7 +50,7 @@ func TestPreflightWarnings(t *testing.T) {
 	cert, key := filepath.Join(t.TempDir(), "cert"), filepath.Join(t.TempDir(), "key")
 	writeCertificate(t, cert, key)
 	text := run(func(c *gateway.Config) { c.TLSCert, c.TLSKey = cert, key }).String()
-	for _, want := range []string{"host check found a problem", "check=certificate", "only who was told to trust it", "certbot certonly"} {
+	for _, want := range []string{"host check found a problem", "check=certificate", "do not trust it by default", "certbot certonly"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%q is not in\n%s", want, text)
 		}

@@ -11,58 +11,59 @@ import (
 	"time"
 )
 
-// shared are addresses that providers give to several customers (RFC 6598).
-var shared = netip.MustParsePrefix("100.64.0.0/10")
+// sharedSpace is the address range for carrier-grade NAT (RFC 6598).
+var sharedSpace = netip.MustParsePrefix("100.64.0.0/10")
 
-// isPublic tells whether an address is reached from everywhere, as far as it shows.
+// isPublic reports whether an address appears to be reachable from the Internet.
 func isPublic(a netip.Addr) bool {
 	a = a.Unmap()
-	return a.IsGlobalUnicast() && !a.IsPrivate() && !shared.Contains(a)
+	return a.IsGlobalUnicast() && !a.IsPrivate() && !sharedSpace.Contains(a)
 }
 
 func anyPublic(list []netip.Addr) bool {
 	return slices.ContainsFunc(list, isPublic)
 }
 
-// firefoxNeeds is reported when every candidate is loopback, to which Firefox sends no checks.
-const firefoxNeeds = "Firefox needs --media 0.0.0.0:8189, which opens the media port to the network"
+// firefoxHint is reported when every candidate is loopback, to which Firefox sends no checks.
+const firefoxHint = "Firefox needs --media 0.0.0.0:8189, which opens the media port to the network"
 
-// lookAtAddresses compares what clients are told with what the world sees.
-func lookAtAddresses(ctx context.Context, n *Node) []Result {
-	told := listed(n.Addresses)
+// checkAddresses compares the advertised media addresses with the node's public
+// address.
+func checkAddresses(ctx context.Context, n *Node) []Result {
+	advertised := joinAddrs(n.Addresses)
 	switch {
 	case !n.Exposed:
-		return []Result{well("media comes to %s, from this machine alone. %s", told, firefoxNeeds)}
+		return []Result{pass("media is received at %s, from this machine only. %s", advertised, firefoxHint)}
 	case len(n.Addresses) > 0 && allLoopback(n.Addresses):
-		return []Result{fault("--media 0.0.0.0:8189, also behind a proxy on this machine: media does not go through it", "clients are told to send media to %s, which is themselves", told)}
+		return []Result{fault("use --media 0.0.0.0:8189, even behind a proxy on this machine: media does not pass through the proxy", "clients are told to send media to %s, which is their own loopback address", advertised)}
 	case len(n.Addresses) == 0:
-		return []Result{fault("ip address shows what there is; --advertise names an address", "there is no address to tell clients")}
+		return []Result{fault("set --advertise; ip address lists the addresses of this machine", "there is no address to advertise to clients")}
 	}
 	began := time.Now()
-	if seen, server, err := n.seenFrom(ctx); err == nil {
+	if seen, server, err := n.reflexiveAddr(ctx); err == nil {
 		for _, a := range n.Addresses {
 			if a.Unmap() == seen {
-				return []Result{well("%s sees this machine as %s, and that is what clients are told", server, seen).took(began)}
+				return []Result{pass("%s sees this machine as %s, which is advertised to clients", server, seen).withDuration(began)}
 			}
 		}
-		return []Result{warning("--advertise "+seen.String()+", if UDP from there is forwarded to this machine",
-			"clients are told %s, and %s sees this machine as %s", told, server, seen).took(began)}
+		return []Result{warning("--advertise "+seen.String()+", if UDP is forwarded from that address to this machine",
+			"the node advertises %s, but %s sees this machine as %s", advertised, server, seen).withDuration(began)}
 	}
 	switch {
 	case anyPublic(n.Addresses):
-		return []Result{well("clients are told %s", told)}
-	case publicName(ctx, n.URL):
-		return []Result{fault("--advertise with the address that "+n.URL+" leads to, if UDP is forwarded from there too",
-			"the service is public, and clients are told to send media to %s", told)}
-	case contained():
-		return []Result{warning("--advertise with the address of the host, and its port published: docker run -p 8189:8189/udp -p 8189:8189/tcp; or --network host",
-			"clients are told %s, which is known inside of the container's network alone", told)}
+		return []Result{pass("the node advertises %s", advertised)}
+	case resolvesToPublic(ctx, n.URL):
+		return []Result{fault("set --advertise to the address that "+n.URL+" resolves to, if UDP is forwarded from there too",
+			"the service is public, but clients are told to send media to %s", advertised)}
+	case inContainer():
+		return []Result{warning("set --advertise to the address of the host and publish the port (docker run -p 8189:8189/udp -p 8189:8189/tcp), or use --network host",
+			"the node advertises %s, which is reachable only inside the container's network", advertised)}
 	default:
-		return []Result{well("clients are told %s: those of this network reach it. For others, --advertise names the public address", told)}
+		return []Result{pass("the node advertises %s, which clients on this network can reach. For other clients, set --advertise to the public address", advertised)}
 	}
 }
 
-func listed(list []netip.Addr) string {
+func joinAddrs(list []netip.Addr) string {
 	texts := make([]string, 0, len(list))
 	for _, a := range list {
 		texts = append(texts, a.String())
@@ -70,24 +71,25 @@ func listed(list []netip.Addr) string {
 	return strings.Join(texts, ", ")
 }
 
-// seenFrom asks the STUN servers that are configured what address they see.
-func (n *Node) seenFrom(ctx context.Context) (seen netip.Addr, server string, err error) {
-	err = errNoAnswer
+// reflexiveAddr returns this machine's address as seen by the first configured STUN or
+// TURN server that responds over UDP, and that server's URI.
+func (n *Node) reflexiveAddr(ctx context.Context) (seen netip.Addr, server string, err error) {
+	err = errNoResponse
 	for _, s := range n.Servers {
 		at, parseErr := parseServer(s.URI)
 		if parseErr != nil || at.transport != "udp" {
 			continue
 		}
 		var mapped netip.AddrPort
-		if mapped, err = at.bind(ctx, patience); err == nil {
+		if mapped, err = at.bind(ctx, defaultTimeout); err == nil {
 			return mapped.Addr().Unmap(), s.URI, nil
 		}
 	}
 	return seen, "", err
 }
 
-// contained tells whether this is a container.
-func contained() bool {
+// inContainer reports whether the process runs in a container.
+func inContainer() bool {
 	for _, sign := range []string{"/.dockerenv", "/run/.containerenv", "/var/run/secrets/kubernetes.io"} {
 		if _, err := os.Stat(sign); err == nil {
 			return true
@@ -96,8 +98,8 @@ func contained() bool {
 	return false
 }
 
-// publicName tells whether a URL leads to a public address.
-func publicName(ctx context.Context, base string) bool {
+// resolvesToPublic reports whether the host of a URL resolves to a public address.
+func resolvesToPublic(ctx context.Context, base string) bool {
 	host := hostOf(base)
 	if host == "" {
 		return false
@@ -108,60 +110,60 @@ func publicName(ctx context.Context, base string) bool {
 	return err == nil && anyPublic(list)
 }
 
-// minMTU is what every IPv6 link carries (RFC 8200 section 5), and what media packets fit.
+// minMTU is the minimum MTU of IPv6 (RFC 8200 section 5). Media packets fit into it.
 const minMTU = 1280
 
-// lookAtInterfaces looks for links that media packets do not fit.
-func lookAtInterfaces(_ context.Context, n *Node) []Result {
+// checkMTU reports the media interfaces whose MTU is too small.
+func checkMTU(_ context.Context, n *Node) []Result {
 	all, err := net.Interfaces()
 	if err != nil {
-		return []Result{unjudged("ip link shows them", "interfaces cannot be listed: %v", err)}
+		return []Result{unjudged("list them with ip link", "interfaces cannot be listed: %v", err)}
 	}
-	var narrow []Result
+	var faults []Result
 	least := 0
 	for _, i := range all {
-		if i.Flags&net.FlagUp == 0 || !carries(i, n.Addresses) {
+		if i.Flags&net.FlagUp == 0 || !carriesMedia(i, n.Addresses) {
 			continue
 		}
 		if least == 0 || i.MTU < least {
 			least = i.MTU
 		}
 		if i.MTU < minMTU {
-			narrow = append(narrow, fault(fmt.Sprintf("ip link set dev %s mtu 1500, or %d at least", i.Name, minMTU),
-				"packets over %d bytes do not fit: media does not arrive, though connecting works", i.MTU).of(i.Name))
+			faults = append(faults, fault(fmt.Sprintf("ip link set dev %s mtu 1500 (at least %d)", i.Name, minMTU),
+				"packets over %d bytes do not fit: clients connect but receive no media", i.MTU).withTarget(i.Name))
 		}
 	}
-	if len(narrow) > 0 {
-		return narrow
+	if len(faults) > 0 {
+		return faults
 	}
 	if least == 0 {
-		return []Result{unjudged("ip address shows what there is", "no interface of this machine has the address that clients are told")}
+		return []Result{unjudged("list the addresses with ip address", "no interface of this machine has an advertised address")}
 	}
-	return []Result{well("packets of %d bytes fit", least)}
+	return []Result{pass("packets of %d bytes fit", least)}
 }
 
-// carries tells whether media goes over an interface: one with an address that clients are
-// told. Behind a NAT none has it, and then each counts that leads out.
-func carries(i net.Interface, told []netip.Addr) bool {
+// carriesMedia reports whether an interface has an advertised address. Behind a NAT no
+// interface has one, and then every interface but loopback counts.
+func carriesMedia(i net.Interface, advertised []netip.Addr) bool {
 	addrs, err := i.Addrs()
 	if err != nil || len(addrs) == 0 {
 		return false
 	}
-	own := map[netip.Addr]bool{}
+	local := map[netip.Addr]bool{}
 	if all, err := net.InterfaceAddrs(); err == nil {
 		for _, a := range all {
-			own[addressOf(a)] = true
+			local[addressOf(a)] = true
 		}
 	}
-	here := false
-	for _, a := range told {
-		here = here || own[a.Unmap()]
+	anyLocal := false
+	for _, a := range advertised {
+		anyLocal = anyLocal || local[a.Unmap()]
 	}
-	if !here {
+	if !anyLocal {
 		return i.Flags&net.FlagLoopback == 0
 	}
 	for _, a := range addrs {
-		for _, t := range told {
+		for _, t := range advertised {
 			if addressOf(a) == t.Unmap() {
 				return true
 			}

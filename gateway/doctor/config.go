@@ -12,55 +12,55 @@ import (
 	"time"
 )
 
-// lookAtConfig tells what keeps the node from starting at all.
-func lookAtConfig(_ context.Context, n *Node) []Result {
+// checkConfig reports the configuration errors that prevent the node from starting.
+func checkConfig(_ context.Context, n *Node) []Result {
 	if len(n.Refused) == 0 {
-		return []Result{well("nothing speaks against it")}
+		return []Result{pass("the configuration is valid")}
 	}
 	var all []Result
 	for _, err := range n.Refused {
 		names, text, _ := strings.Cut(err.Error(), ": ")
-		remedy := "see what it takes: sluice serve --help"
+		remedy := "see sluice serve --help"
 		if text == "" {
 			text = names
 		} else {
-			remedy = "change --" + strings.ReplaceAll(names, ", ", " or --") + ": sluice serve --help tells what it takes"
+			remedy = "change --" + strings.ReplaceAll(names, ", ", " or --") + "; see sluice serve --help"
 		}
-		all = append(all, fault(remedy, "sluice serve does not start: %s", text).of("--"+names))
+		all = append(all, fault(remedy, "sluice serve does not start: %s", text).withTarget("--"+names))
 	}
 	return all
 }
 
-// lookAtAccess tells who may come in.
-func lookAtAccess(_ context.Context, n *Node) []Result {
+// checkAccess warns if remote clients can use the node without authentication.
+func checkAccess(_ context.Context, n *Node) []Result {
 	switch {
 	case n.Asks:
-		return []Result{well("clients need a token")}
+		return []Result{pass("clients need a token")}
 	case (!n.Exposed || n.MediaOnly) && !n.Proxied:
-		return []Result{well("nobody needs a token, and only this machine gets in")}
+		return []Result{pass("no token is required, and only this machine can connect")}
 	default:
 		return []Result{warning(`echo "$(openssl rand -hex 16) * publish,subscribe" > keys.txt && sluice --auth-token-file keys.txt`,
-			"everybody who reaches the node may publish, play and end rooms: no authentication is configured")}
+			"no authentication is configured: any client that reaches the node can publish, play and end rooms")}
 	}
 }
 
-// lookAtPorts opens what the node would, and closes it again. What is taken may be taken by
-// the node itself.
-func lookAtPorts(ctx context.Context, n *Node) []Result {
-	runs := ""
+// checkPorts opens and closes each port of the node. A port in use is accepted if a
+// node is already running here.
+func checkPorts(ctx context.Context, n *Node) []Result {
+	nodeRunning := ""
 	var all []Result
 	for _, p := range n.Ports {
 		began := time.Now()
 		target := "--" + p.Setting + " " + p.Address + " (" + strings.ToUpper(p.Network) + ")"
 		err := p.open(ctx)
-		if errors.Is(err, syscall.EADDRINUSE) && runs == "" {
-			runs = "no"
-			if answers(ctx, n.Local) {
-				runs = "yes"
+		if errors.Is(err, syscall.EADDRINUSE) && nodeRunning == "" {
+			nodeRunning = "no"
+			if isNodeRunning(ctx, n.Local) {
+				nodeRunning = "yes"
 			}
 		}
-		r := p.judge(err, runs == "yes")
-		all = append(all, r.of(target).took(began))
+		r := p.evaluate(err, nodeRunning == "yes")
+		all = append(all, r.withTarget(target).withDuration(began))
 	}
 	return all
 }
@@ -81,63 +81,63 @@ func (p *Port) open(ctx context.Context) error {
 	return c.Close()
 }
 
-func (p *Port) judge(err error, runs bool) Result {
-	_, port, _ := net.SplitHostPort(p.Address) // an address without one has its error already
+func (p *Port) evaluate(err error, nodeRunning bool) Result {
+	_, port, _ := net.SplitHostPort(p.Address) // err already reports a missing port
 	switch {
 	case err == nil:
-		return well("free")
-	case errors.Is(err, syscall.EADDRINUSE) && runs:
-		return well("in use, and a node answers here")
+		return pass("free")
+	case errors.Is(err, syscall.EADDRINUSE) && nodeRunning:
+		return pass("in use, and a node is running here")
 	case errors.Is(err, syscall.EADDRINUSE):
 		list := "ss -lntp"
 		if p.Network == "udp" {
 			list = "ss -lnup"
 		}
 		if p.Spare {
-			return warning("--turn with another port, or off", "another process has the port, and the node does without it")
+			return warning("set --turn to another port or to off", "another process uses the port; the node runs without it")
 		}
-		return fault(fmt.Sprintf("%s 'sport = :%s' names the process: end it, or give --%s another port", list, port, p.Setting),
-			"another process has the port")
+		return fault(fmt.Sprintf("find the process with %s 'sport = :%s' and stop it, or set --%s to another port", list, port, p.Setting),
+			"another process uses the port")
 	case errors.Is(err, syscall.EACCES):
 		return fault("setcap cap_net_bind_service=+ep /usr/local/bin/sluice; with systemd AmbientCapabilities=CAP_NET_BIND_SERVICE",
-			"ports below 1024 are not for everybody")
+			"ports below 1024 need a privilege")
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		return fault(fmt.Sprintf("--%s 0.0.0.0:%s, and --advertise with the address that clients reach", p.Setting, port),
+		return fault(fmt.Sprintf("use --%s 0.0.0.0:%s, and set --advertise to the address that clients can reach", p.Setting, port),
 			"this machine has no such address")
 	default:
-		return fault(fmt.Sprintf("give --%s an address of this machine: ip address", p.Setting), "%s", reason(err))
+		return fault(fmt.Sprintf("set --%s to an address of this machine; ip address lists them", p.Setting), "%s", shortError(err))
 	}
 }
 
-// answers tells whether a node runs there.
-func answers(ctx context.Context, base string) bool {
+// isNodeRunning reports whether a node responds at the base URL.
+func isNodeRunning(ctx context.Context, base string) bool {
 	if base == "" {
 		return false
 	}
-	client := newClient(nil) // its certificate is looked at elsewhere
+	client := newClient(nil) // checkCertificate covers the certificate
 	defer client.CloseIdleConnections()
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	r, err := fetch(ctx, client, http.MethodGet, base+"/healthz", nil, nil)
 	if plain, ok := strings.CutPrefix(base, "https://"); ok && err != nil {
-		// One that waits for its certificate tells only in clear text that it is there.
+		// A node that is still waiting for its certificate responds only over plain
+		// HTTP.
 		r, err = fetch(ctx, client, http.MethodOptions, "http://"+plain+"/whip/doctor", nil, nil)
 		return err == nil && r.status == http.StatusUpgradeRequired
 	}
 	return err == nil && r.status == http.StatusOK
 }
 
-// silence says that nothing came back, and why if that is known.
-func silence(err error) string {
-	if errors.Is(err, errNoAnswer) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) {
-		return "no answer"
+// describeTimeout describes a missing response, with the cause unless it is a timeout.
+func describeTimeout(err error) string {
+	if errors.Is(err, errNoResponse) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) {
+		return "no response"
 	}
-	return "no answer: " + reason(err)
+	return "no response: " + shortError(err)
 }
 
-// reason is the last part of an error, which says what is the matter; what comes before
-// repeats addresses.
-func reason(err error) string {
+// shortError returns the text of err without the addresses that net.OpError adds.
+func shortError(err error) string {
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Err != nil {
 		return op.Err.Error()
 	}

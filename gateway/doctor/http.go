@@ -15,34 +15,34 @@ import (
 )
 
 const (
-	maxAnswer   = 64 << 10 // bytes of a response that are read
-	requestTime = 8 * time.Second
+	maxResponseSize = 64 << 10 // bytes of a response that are read
+	requestTimeout  = 8 * time.Second
 )
 
-// newClient is a client with connections of its own, to be closed. Certificates are judged by
-// checks: roots nil takes any.
+// newClient returns a client with its own connections, which the caller must close. A
+// nil config accepts any certificate, because certificates have their own check.
 func newClient(config *tls.Config) *http.Client {
 	if config == nil {
-		config = &tls.Config{InsecureSkipVerify: true} //nolint:gosec // as said above
+		config = &tls.Config{InsecureSkipVerify: true} //nolint:gosec // the certificate has its own check
 	}
 	return &http.Client{Transport: &http.Transport{
 		Proxy: http.ProxyFromEnvironment, TLSClientConfig: config, ForceAttemptHTTP2: true,
 	}}
 }
 
-// response is a response that was read to its end.
+// response is an HTTP response whose body has been read.
 type response struct {
 	status int
 	header http.Header
-	from   *url.URL // what answered, after redirects
+	from   *url.URL // final URL, after redirects
 	body   []byte
 	took   time.Duration
 
-	certificate *x509.Certificate // of who answered, nil without TLS
+	certificate *x509.Certificate // the server's; nil without TLS
 }
 
 func fetch(ctx context.Context, client *http.Client, method, to string, header http.Header, body []byte) (*response, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTime)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	r, err := http.NewRequestWithContext(ctx, method, to, bytes.NewReader(body))
 	if err != nil {
@@ -52,22 +52,22 @@ func fetch(ctx context.Context, client *http.Client, method, to string, header h
 		r.Header = header.Clone()
 	}
 	began := time.Now()
-	answer, err := client.Do(r)
+	resp, err := client.Do(r)
 	if err != nil {
 		return nil, err
 	}
-	text, err := io.ReadAll(io.LimitReader(answer.Body, maxAnswer))
-	if err := errors.Join(err, answer.Body.Close()); err != nil {
+	text, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseSize))
+	if err := errors.Join(err, resp.Body.Close()); err != nil {
 		return nil, err
 	}
-	got := &response{status: answer.StatusCode, header: answer.Header, from: answer.Request.URL, body: text, took: time.Since(began)}
-	if answer.TLS != nil && len(answer.TLS.PeerCertificates) > 0 {
-		got.certificate = answer.TLS.PeerCertificates[0]
+	got := &response{status: resp.StatusCode, header: resp.Header, from: resp.Request.URL, body: text, took: time.Since(began)}
+	if resp.TLS != nil && len(resp.TLS.PeerCertificates) > 0 {
+		got.certificate = resp.TLS.PeerCertificates[0]
 	}
 	return got, nil
 }
 
-// hostOf is the host of a URL without its port, "" when it has none.
+// hostOf returns the host of a URL without the port, or "" if it has none.
 func hostOf(address string) string {
 	u, err := url.Parse(address)
 	if err != nil {
@@ -76,13 +76,15 @@ func hostOf(address string) string {
 	return u.Hostname()
 }
 
-// A link of a Link header (RFC 8288) and its parameters, as servers write those of ICE servers.
+// Patterns for a link in a Link header (RFC 8288) and for its parameters. They cover
+// the forms that servers use for ICE servers.
 var (
 	linkValue = regexp.MustCompile(`<([^>]*)>((?:\s*;\s*[\w-]+\s*(?:=\s*(?:"(?:[^"\\]|\\.)*"|[^\s;,"]*))?)*)`)
 	linkParam = regexp.MustCompile(`;\s*([\w-]+)\s*=\s*(?:"((?:[^"\\]|\\.)*)"|([^\s;,"]*))`)
 )
 
-// serversOf are the ICE servers that a response names (RFC 9725 section 4.6).
+// serversOf returns the ICE servers in a response's Link headers (RFC 9725 section
+// 4.6).
 func serversOf(h http.Header) []Server {
 	var list []Server
 	for _, line := range h.Values("Link") {
@@ -107,7 +109,7 @@ func serversOf(h http.Header) []Server {
 	return list
 }
 
-// unquote takes the backslashes out of a quoted string.
+// unquote removes the backslash escapes from the content of a quoted string.
 func unquote(text string) string {
 	var b strings.Builder
 	for i := 0; i < len(text); i++ {

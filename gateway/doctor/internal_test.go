@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestMemoryLimit reads what kernels write: control groups can be made by root alone.
+// TestMemoryLimit uses fake kernel files, because only root can create control groups.
 func TestMemoryLimit(t *testing.T) {
 	const machine = "MemTotal:        8000000 kB\nMemFree:         1000 kB\n"
 	for _, tc := range []struct {
@@ -77,7 +77,7 @@ func TestReadCandidates(t *testing.T) {
 	p := new(probe)
 	p.readCandidates("v=0\r\n" +
 		"a=candidate:1 1 udp 2130706431 198.51.100.7 8189 typ host\r\n" +
-		"a=candidate:1 1 UDP 2130706431 198.51.100.7 8189 typ host\r\n" + // again, as in each section
+		"a=candidate:1 1 UDP 2130706431 198.51.100.7 8189 typ host\r\n" + // a duplicate, as in each media section
 		"a=candidate:1 2 udp 2130706431 198.51.100.7 8190 typ host\r\n" + // RTCP
 		"a=candidate:2 1 tcp 1671430143 2001:db8::7 8189 typ host tcptype passive\r\n" +
 		"a=candidate:3 1 tcp 1671430143 198.51.100.7 9 typ host tcptype active\r\n" +
@@ -87,7 +87,7 @@ func TestReadCandidates(t *testing.T) {
 	}
 }
 
-// FuzzAnswer: no answer of a server may end the doctor, or keep him for ever.
+// FuzzAnswer checks that no answer or Link header causes a panic or unbounded work.
 func FuzzAnswer(f *testing.F) {
 	f.Add("a=ice-ufrag:x\r\na=candidate:1 1 udp 1 127.0.0.1 1 typ host\r\n", `<turn:a>; rel="ice-server"; username="b"`)
 	f.Fuzz(func(t *testing.T, sdp, link string) {

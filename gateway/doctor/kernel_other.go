@@ -8,14 +8,14 @@ import (
 	"syscall"
 )
 
-// What Linux tells, other systems are not asked.
+// The kernel checks are implemented only on Linux.
 
-var errNotHere = errors.New("not told on this system")
+var errUnsupported = errors.New("not supported on this system")
 
-func fileLimit() (uint64, error)       { return 0, errNotHere }
-func freeSpace(string) (uint64, error) { return 0, errNotHere }
-func keepWhole(syscall.Conn) error     { return errNotHere }
+func fileLimit() (uint64, error)         { return 0, errUnsupported }
+func freeSpace(string) (uint64, error)   { return 0, errUnsupported }
+func setDontFragment(syscall.Conn) error { return errUnsupported }
 
-func lookAtClock(context.Context, *Node) []Result        { return nil }
-func lookAtBuffers(context.Context, *Node) []Result      { return nil }
-func lookAtSegmentation(context.Context, *Node) []Result { return nil }
+func checkClock(context.Context, *Node) []Result        { return nil }
+func checkBuffers(context.Context, *Node) []Result      { return nil }
+func checkSegmentation(context.Context, *Node) []Result { return nil }

@@ -14,50 +14,50 @@ import (
 )
 
 const (
-	// fewFiles are enough for the node itself and some requests; manyFiles for a crowd:
-	// media takes none, each connection of HTTP takes one.
-	fewFiles, manyFiles = 256, 4096
-	// littleMemory holds a node and next to nobody.
-	littleMemory = 256 << 20
-	// fullSpace is less than what the registry may write before it tidies up.
-	fullSpace, littleSpace = 64 << 20, 1 << 30
-	// Each room that begins waits for the disk; above slowSync people notice, above
-	// hungSync nodes take it for dead.
+	// minFiles is enough for the node itself and a few requests, recommendedFiles for
+	// many clients. Each HTTP connection takes a file descriptor; media takes none.
+	minFiles, recommendedFiles = 256, 4096
+	// lowMemory is enough for a node with hardly any clients.
+	lowMemory = 256 << 20
+	// minDiskSpace is less than the registry may write between compactions.
+	minDiskSpace, lowDiskSpace = 64 << 20, 1 << 30
+	// Creating a room waits for an fsync. Users notice one above slowSync, and above
+	// hungSync other nodes consider this one dead.
 	slowSync, hungSync = 500 * time.Millisecond, 2 * time.Second
 )
 
-func lookAtFiles(context.Context, *Node) []Result {
+func checkFileLimit(context.Context, *Node) []Result {
 	limit, err := fileLimit()
 	const remedy = "LimitNOFILE=1048576 in the systemd unit; docker run --ulimit nofile=1048576; ulimit -n 1048576 in a shell"
 	switch {
 	case err != nil:
-		return []Result{unjudged("ulimit -n shows it", "the limit of open files cannot be read: %v", err)}
-	case limit < fewFiles:
-		return []Result{fault(remedy, "the process may have %d files open: it refuses connections soon", limit)}
-	case limit < manyFiles:
-		return []Result{warning(remedy, "the process may have %d files open, and every HTTP connection is one", limit)}
+		return []Result{unjudged("check it with ulimit -n", "the limit on open files cannot be read: %v", err)}
+	case limit < minFiles:
+		return []Result{fault(remedy, "the process may open only %d files and will soon refuse connections", limit)}
+	case limit < recommendedFiles:
+		return []Result{warning(remedy, "the process may open only %d files, and each HTTP connection takes one", limit)}
 	default:
-		return []Result{well("%d may be open", limit)}
+		return []Result{pass("the limit is %d open files", limit)}
 	}
 }
 
-func lookAtMemory(context.Context, *Node) []Result {
+func checkMemory(context.Context, *Node) []Result {
 	limit, by, err := memoryLimit("/proc", "/sys/fs/cgroup")
 	switch {
 	case err != nil:
-		return []Result{unjudged("free -m shows it", "the memory cannot be told: %v", err)}
-	case limit < littleMemory:
+		return []Result{unjudged("check it with free -m", "the memory limit cannot be read: %v", err)}
+	case limit < lowMemory:
 		return []Result{warning("give it 512 MiB or more: docker run --memory 512m, resources.limits.memory in Kubernetes, MemoryMax=512M in the systemd unit",
-			"%s allows %s: the process is killed when a crowd comes", by, size(limit))}
+			"%s allows only %s: the process will be killed under load", by, formatSize(limit))}
 	default:
-		return []Result{well("%s, by %s", size(limit), by)}
+		return []Result{pass("%s, limited by %s", formatSize(limit), by)}
 	}
 }
 
-// memoryLimit is the least of the memory of the machine and of the control groups around this
-// process (cgroups(7)), of version 1 or 2.
+// memoryLimit returns the smaller of the machine's memory and the limit of the
+// process's control groups (cgroups(7), version 1 or 2), and which of the two it is.
 func memoryLimit(proc, groups string) (limit uint64, by string, err error) {
-	info, err := os.ReadFile(filepath.Join(proc, "meminfo")) //nolint:gosec // of the kernel
+	info, err := os.ReadFile(filepath.Join(proc, "meminfo")) //nolint:gosec // a procfs path
 	if err != nil {
 		return 0, "", err
 	}
@@ -79,33 +79,33 @@ func memoryLimit(proc, groups string) (limit uint64, by string, err error) {
 	return limit, by, nil
 }
 
-// lookAtSpace looks at the disk of --data.
-func lookAtSpace(_ context.Context, n *Node) []Result {
-	at := existing(n.Data)
-	free, err := freeSpace(at)
-	remedy := fmt.Sprintf("make room there (du -xh %s | sort -h | tail), or name another --data", at)
+// checkDiskSpace checks the free space in the --data directory.
+func checkDiskSpace(_ context.Context, n *Node) []Result {
+	at := nearestExistingDir(n.Data)
+	freeAddr, err := freeSpace(at)
+	remedy := fmt.Sprintf("free some space (du -xh %s | sort -h | tail), or choose another --data", at)
 	switch {
 	case err != nil:
-		return []Result{unjudged("df -h "+at, "the free space of %s cannot be told: %v", at, err)}
-	case free < fullSpace:
-		return []Result{fault(remedy, "%s has %s left: rooms and keys cannot be kept", at, size(free))}
-	case free < littleSpace:
-		return []Result{warning(remedy, "%s has %s left", at, size(free))}
+		return []Result{unjudged("df -h "+at, "the free space of %s cannot be read: %v", at, err)}
+	case freeAddr < minDiskSpace:
+		return []Result{fault(remedy, "%s has %s left: rooms and keys cannot be stored", at, formatSize(freeAddr))}
+	case freeAddr < lowDiskSpace:
+		return []Result{warning(remedy, "%s has %s left", at, formatSize(freeAddr))}
 	default:
-		return []Result{well("%s has %s left", at, size(free))}
+		return []Result{pass("%s has %s left", at, formatSize(freeAddr))}
 	}
 }
 
-// lookAtSync writes a little where the registry will, and waits until it is on the disk. The
-// quickest of three counts: the others may have waited for somebody else.
-func lookAtSync(_ context.Context, n *Node) []Result {
-	at := existing(n.Data)
+// checkFsync times a small synced write in the registry's directory. It takes the
+// fastest of three, because the others may have waited for another process.
+func checkFsync(_ context.Context, n *Node) []Result {
+	at := nearestExistingDir(n.Data)
 	best := time.Duration(-1)
 	for range 3 {
 		began := time.Now()
 		if err := syncedWrite(at); err != nil {
-			return []Result{fault(fmt.Sprintf("chown -R sluice %s, or name another --data; sluice doctor has to be run by the user of the node, too", at),
-				"%s cannot be written to: %s", at, lastOf(err))}
+			return []Result{fault(fmt.Sprintf("chown -R sluice %s, or choose another --data; run sluice doctor as the same user as the node", at),
+				"%s cannot be written to: %s", at, pathErrorText(err))}
 		}
 		if took := time.Since(began); best < 0 || took < best {
 			best = took
@@ -114,14 +114,14 @@ func lookAtSync(_ context.Context, n *Node) []Result {
 			break
 		}
 	}
-	const remedy = "put --data on a local disk: network and SD storage is often slow; iostat -x 1 tells who keeps it busy"
+	const remedy = "put --data on a local disk: network and SD storage are often slow; iostat -x 1 shows how busy it is"
 	switch {
 	case best >= hungSync:
-		return []Result{fault(remedy, "%s takes %s for a write: other nodes take this one for dead", at, best.Round(time.Millisecond))}
+		return []Result{fault(remedy, "%s takes %s for a write: other nodes will consider this one dead", at, best.Round(time.Millisecond))}
 	case best >= slowSync:
 		return []Result{warning(remedy, "%s takes %s for a write, and each new room waits for one", at, best.Round(time.Millisecond))}
 	default:
-		return []Result{well("%s takes %s for a write", at, best.Round(10*time.Microsecond))}
+		return []Result{pass("%s takes %s for a write", at, best.Round(10*time.Microsecond))}
 	}
 }
 
@@ -134,16 +134,18 @@ func syncedWrite(dir string) error {
 	return errors.Join(err, f.Sync(), f.Close(), os.Remove(f.Name()))
 }
 
-// lastOf is what the system says, without the path, which is told already.
-func lastOf(err error) string {
+// pathErrorText returns the text of err without the path, which the result already
+// names.
+func pathErrorText(err error) string {
 	if path, ok := errors.AsType[*os.PathError](err); ok {
 		return path.Err.Error()
 	}
 	return err.Error()
 }
 
-// existing is a directory, or the nearest one above that exists: the node makes the rest.
-func existing(dir string) string {
+// nearestExistingDir returns dir or its nearest existing parent. The node creates the
+// rest.
+func nearestExistingDir(dir string) string {
 	at, err := filepath.Abs(dir)
 	if err != nil {
 		return dir
@@ -157,7 +159,7 @@ func existing(dir string) string {
 	return at
 }
 
-func size(bytes uint64) string {
+func formatSize(bytes uint64) string {
 	switch {
 	case bytes >= 10<<30:
 		return fmt.Sprintf("%d GiB", bytes>>30)

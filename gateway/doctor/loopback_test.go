@@ -8,15 +8,15 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-const firefoxNeeds = "Firefox needs --media 0.0.0.0:8189, which opens the media port to the network"
+const firefoxHint = "Firefox needs --media 0.0.0.0:8189, which opens the media port to the network"
 
 func TestLoopbackMediaMentionsFirefox(t *testing.T) {
 	t.Parallel()
-	expect(t, doctor.Examine(t.Context(), healthy(t)), "address", doctor.OK, firefoxNeeds, "")
-	expect(t, visit(t, doctor.Target{URL: gatewaytest.Start(t).URL()}), "candidates", doctor.OK, firefoxNeeds, "")
+	expect(t, doctor.Examine(t.Context(), healthy(t)), "address", doctor.OK, firefoxHint, "")
+	expect(t, visit(t, doctor.Target{URL: gatewaytest.Start(t).URL()}), "candidates", doctor.OK, firefoxHint, "")
 }
 
-// Following the advice for Firefox does not let anyone else send requests.
+// Following the advice for Firefox opens only the media port, not the HTTP API.
 func TestOpenMediaPortNeedsNoAuthentication(t *testing.T) {
 	t.Parallel()
 	cfg, err := gateway.DefaultConfig()

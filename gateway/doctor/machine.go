@@ -6,87 +6,89 @@ import (
 	"time"
 )
 
-// Node is what a node runs with, or would.
+// Node describes the configuration of the node to be checked.
 type Node struct {
-	// Refused is what the node says against its configuration and does not start for.
+	// Refused holds the configuration errors that prevent the node from starting.
 	Refused []error
 	Ports   []Port
-	// URL is where clients are told to go, "" when that is Ports' own address.
+	// URL is the base URL announced to clients, or "" if they use the listen address.
 	URL string
-	// Addresses are what candidates tell clients to send media to.
+	// Addresses are the addresses advertised in ICE candidates.
 	Addresses []netip.Addr
-	// Exposed says that others than this machine are to reach the node.
+	// Exposed is whether other machines are meant to reach the node.
 	Exposed bool
 	// MediaOnly limits Exposed to the media port: HTTP stays on loopback.
 	MediaOnly bool
-	// Cert and Key are files in PEM; "": none.
+	// Cert and Key are the paths of PEM files, or "" if there are none.
 	Cert, Key string
-	// Local is the base URL where the node answers if it runs.
+	// Local is the base URL at which a running node responds on this machine.
 	Local string
-	Data  string // directory
-	// Asks says that clients need a token.
+	Data  string // data directory
+	// Asks is whether clients need a token.
 	Asks bool
-	// MembersByName says that, by default, a member joins a room by name alone.
+	// MembersByName is whether, by default, a member joins a room by name alone.
 	MembersByName bool
-	// Proxied says that remote clients reach the node even if it listens on loopback.
+	// Proxied is whether remote clients reach the node even if it listens on loopback.
 	Proxied bool
 	// AccessWarnings are unsafe settings that the node starts with anyway.
 	AccessWarnings []Result
-	// Dated says that others date what this node has to believe: tokens, say.
+	// Dated is whether the node validates timestamps issued elsewhere, as in tokens.
 	Dated bool
-	// Buffer is what the media socket wants of the kernel in each direction, in bytes.
+	// Buffer is the size that the media socket requests for each of its buffers, in
+	// bytes.
 	Buffer  int
 	Servers []Server
 }
 
 // Port is an address that the node listens on.
 type Port struct {
-	Setting string // that names it, without dashes
+	Setting string // name of the flag, without dashes
 	Network string // tcp or udp
 	Address string // HOST:PORT
-	Spare   bool   // the node does without it
+	Spare   bool   // the node can run without this port
 }
 
-// Server is a STUN or TURN server that clients are told of.
+// Server is a STUN or TURN server that is announced to clients.
 type Server struct {
 	URI                  string // RFC 7064 or 7065
 	Username, Credential string
 }
 
-// check is one look at the machine.
+// check is one check of the machine or the configuration.
 type check struct {
 	id    string
-	quick bool // belongs to Glance
-	look  func(context.Context, *Node) []Result
+	quick bool // also run by Glance
+	run   func(context.Context, *Node) []Result
 }
 
-// checks in the order in which they are told.
+// checks lists the checks in report order.
 var checks = []check{
-	{"config", false, lookAtConfig},
-	{"port", false, lookAtPorts},
-	{"access", false, lookAtAccess},
+	{"config", false, checkConfig},
+	{"port", false, checkPorts},
+	{"access", false, checkAccess},
 	{"access", false, func(_ context.Context, n *Node) []Result { return n.AccessWarnings }},
 	{"members", false, checkMemberProof},
-	{"certificate", true, lookAtCertificate},
-	{"address", false, lookAtAddresses},
-	{"turn", false, lookAtServers},
-	{"clock", true, lookAtClock},
-	{"mtu", true, lookAtInterfaces},
-	{"buffers", true, lookAtBuffers},
-	{"segmentation", true, lookAtSegmentation},
-	{"files", true, lookAtFiles},
-	{"memory", true, lookAtMemory},
-	{"disk", true, lookAtSpace},
-	{"fsync", false, lookAtSync},
+	{"certificate", true, checkCertificate},
+	{"address", false, checkAddresses},
+	{"turn", false, checkICEServers},
+	{"clock", true, checkClock},
+	{"mtu", true, checkMTU},
+	{"buffers", true, checkBuffers},
+	{"segmentation", true, checkSegmentation},
+	{"files", true, checkFileLimit},
+	{"memory", true, checkMemory},
+	{"disk", true, checkDiskSpace},
+	{"fsync", false, checkFsync},
 }
 
-// Examine judges this machine and what a node is to run with on it. The node may run or not.
+// Examine checks a node's configuration and this machine. The node may or may not be
+// running.
 func Examine(ctx context.Context, n Node) *Report {
 	return n.examine(ctx, func(check) bool { return true })
 }
 
-// Glance is what of Examine takes milliseconds, and disturbs nothing. Who starts a node has
-// been told of the rest by errors.
+// Glance runs the checks of Examine that take milliseconds and have no side effects. A
+// node that starts reports the other problems as errors.
 func Glance(ctx context.Context, n Node) *Report {
 	return n.examine(ctx, func(c check) bool { return c.quick })
 }
@@ -99,7 +101,7 @@ func (n *Node) examine(ctx context.Context, wanted func(check) bool) *Report {
 			continue
 		}
 		start := time.Now()
-		r.add(c.id, start, c.look(ctx, n)...)
+		r.add(c.id, start, c.run(ctx, n)...)
 	}
 	r.Summary.Duration = time.Since(began).Milliseconds()
 	return r

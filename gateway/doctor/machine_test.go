@@ -21,26 +21,26 @@ func addresses(texts ...string) (list []netip.Addr) {
 func TestHealthyMachine(t *testing.T) {
 	t.Parallel()
 	r := doctor.Examine(t.Context(), healthy(t))
-	only(t, r)
+	expectOnly(t, r)
 	if r.Summary.Checks != len(r.Results) || r.Summary.OK != len(r.Results) || !r.Well() {
 		t.Errorf("got %+v", r.Summary)
 	}
 	for _, c := range doctor.Glance(t.Context(), healthy(t)).Results {
 		if c.Verdict != doctor.OK || c.ID == "port" || c.ID == "fsync" {
-			t.Errorf("at a start: %+v", c)
+			t.Errorf("Glance: unexpected result %+v", c)
 		}
 	}
 }
 
-// TestBrokenMachines breaks the machine itself, as it happens to operators.
+// TestBrokenMachines runs the checks against real faults in a namespace.
 func TestBrokenMachines(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
-		name, breaking string
-		change         func(*doctor.Node)
-		id             string
-		verdict        doctor.Verdict
-		seen, remedy   string
+		name, setup  string
+		change       func(*doctor.Node)
+		id           string
+		verdict      doctor.Verdict
+		seen, remedy string
 	}{
 		{"few files", "prlimit --nofile=100:100", nil, "files", doctor.Fault, "100 files", "LimitNOFILE="},
 		{"not many files", "prlimit --nofile=1000:1000", nil, "files", doctor.Warning, "1000 files", "LimitNOFILE="},
@@ -56,14 +56,14 @@ func TestBrokenMachines(t *testing.T) {
 			if tc.change != nil {
 				tc.change(&n)
 			}
-			r := elsewhere(t, tc.breaking, n)
+			r := examineIsolated(t, tc.setup, n)
 			expect(t, r, tc.id, tc.verdict, tc.seen, tc.remedy)
-			only(t, r, tc.id)
+			expectOnly(t, r, tc.id)
 		})
 	}
 }
 
-func TestTakenPorts(t *testing.T) {
+func TestPortsInUse(t *testing.T) {
 	t.Parallel()
 	tcp, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -86,19 +86,19 @@ func TestTakenPorts(t *testing.T) {
 	expect(t, r, "port", doctor.Fault, "--http "+tcp.Addr().String()+" (TCP): another process", "ss -lntp 'sport = :")
 	expect(t, r, "port", doctor.Fault, "--media "+udp.LocalAddr().String()+" (UDP): another process", "ss -lnup 'sport = :")
 	expect(t, r, "port", doctor.Fault, "no such address", "--advertise")
-	expect(t, r, "port", doctor.Warning, "does without it", "--turn")
-	only(t, r, "port")
+	expect(t, r, "port", doctor.Warning, "runs without it", "--turn")
+	expectOnly(t, r, "port")
 }
 
-func TestOpenToTheWorld(t *testing.T) {
+func TestExposedWithoutAuthentication(t *testing.T) {
 	t.Parallel()
 	n := healthy(t)
 	n.Exposed, n.Addresses = true, addresses("198.51.100.7")
 	r := doctor.Examine(t.Context(), n)
 	expect(t, r, "access", doctor.Warning, "no authentication", "--auth-token-file keys.txt")
-	only(t, r, "access")
+	expectOnly(t, r, "access")
 	n.Asks = true
-	only(t, doctor.Examine(t.Context(), n))
+	expectOnly(t, doctor.Examine(t.Context(), n))
 }
 
 func TestRefusedConfiguration(t *testing.T) {
@@ -113,12 +113,12 @@ func TestRefusedConfiguration(t *testing.T) {
 func TestSmallBuffers(t *testing.T) {
 	t.Parallel()
 	n := healthy(t)
-	n.Buffer = 1 << 30 // more than any kernel gives
-	only(t, doctor.Examine(t.Context(), n))
+	n.Buffer = 1 << 30 // more than any kernel grants
+	expectOnly(t, doctor.Examine(t.Context(), n))
 	n.Exposed, n.Asks, n.Addresses = true, true, addresses("198.51.100.7")
 	r := doctor.Examine(t.Context(), n)
-	expect(t, r, "buffers", doctor.Warning, "where 1024 MiB are wanted", "sysctl -w net.core.rmem_max=1073741824")
-	only(t, r, "buffers")
+	expect(t, r, "buffers", doctor.Warning, "instead of 1024 MiB", "sysctl -w net.core.rmem_max=1073741824")
+	expectOnly(t, r, "buffers")
 }
 
 func TestAddresses(t *testing.T) {
@@ -130,12 +130,12 @@ func TestAddresses(t *testing.T) {
 		verdict      doctor.Verdict
 		seen, remedy string
 	}{
-		{"behind a proxy, and media forgotten", func(n *doctor.Node) { n.URL, n.Addresses = "https://127.0.0.1", addresses("127.0.0.1") }, doctor.Fault, "which is themselves", "--media 0.0.0.0:8189"},
+		{"loopback media behind a proxy", func(n *doctor.Node) { n.URL, n.Addresses = "https://127.0.0.1", addresses("127.0.0.1") }, doctor.Fault, "their own loopback", "--media 0.0.0.0:8189"},
 		{"a public name", func(n *doctor.Node) { n.URL, n.Addresses = "https://198.51.100.7", addresses("10.0.0.7") }, doctor.Fault, "send media to 10.0.0.7", "--advertise"},
-		{"seen by STUN otherwise", func(n *doctor.Node) { n.Servers = []doctor.Server{{URI: "stun:" + seen.udp}} }, doctor.Warning, "sees this machine as 127.0.0.1", "--advertise 127.0.0.1"},
-		{"seen by STUN as told", func(n *doctor.Node) {
+		{"STUN reports another address", func(n *doctor.Node) { n.Servers = []doctor.Server{{URI: "stun:" + seen.udp}} }, doctor.Warning, "sees this machine as 127.0.0.1", "--advertise 127.0.0.1"},
+		{"STUN confirms the address", func(n *doctor.Node) {
 			n.Servers, n.Addresses = []doctor.Server{{URI: "stun:" + seen.udp}}, addresses("10.0.0.7", "127.0.0.1")
-		}, doctor.OK, "what clients are told", ""},
+		}, doctor.OK, "advertised to clients", ""},
 		{"none", func(n *doctor.Node) { n.Addresses = nil }, doctor.Fault, "no address", "--advertise"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -151,47 +151,47 @@ func TestAddresses(t *testing.T) {
 func TestCertificateFiles(t *testing.T) {
 	t.Parallel()
 	a := newAuthority(t)
-	other, _ := a.make(t, "other", func(*x509.Certificate) {})
+	other, _ := a.issue(t, "other", func(*x509.Certificate) {})
 	for _, tc := range []struct {
 		name         string
 		change       func(*x509.Certificate)
 		verdict      doctor.Verdict
 		seen, remedy string
 	}{
-		{"expired", func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Hour) }, doctor.Fault, "the certificate of localhost, 127.0.0.1 ended", "certbot renew"},
-		{"early", func(c *x509.Certificate) { c.NotBefore = time.Now().Add(time.Hour) }, doctor.Fault, "is good from", "timedatectl"},
+		{"expired", func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Hour) }, doctor.Fault, "the certificate of localhost, 127.0.0.1 expired", "certbot renew"},
+		{"early", func(c *x509.Certificate) { c.NotBefore = time.Now().Add(time.Hour) }, doctor.Fault, "is not valid before", "timedatectl"},
 		{"misnamed", func(c *x509.Certificate) { c.DNSNames = []string{"other.example"} }, doctor.Fault, "for other.example, 127.0.0.1, not for localhost", "certbot certonly -d localhost"},
-		{"private", func(*x509.Certificate) {}, doctor.Warning, "only who was told to trust it", "Let's Encrypt"},
-		{"alone", func(c *x509.Certificate) { c.IssuingCertificateURL = []string{"http://ca.example/ca.crt"} }, doctor.Fault, "without that of its issuer", "fullchain.pem"},
+		{"private", func(*x509.Certificate) {}, doctor.Warning, "do not trust it by default", "Let's Encrypt"},
+		{"no chain", func(c *x509.Certificate) { c.IssuingCertificateURL = []string{"http://ca.example/ca.crt"} }, doctor.Fault, "without that of its issuer", "fullchain.pem"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			n := healthy(t)
 			n.URL = "https://localhost:8443"
-			n.Cert, n.Key = a.make(t, tc.name, tc.change)
+			n.Cert, n.Key = a.issue(t, tc.name, tc.change)
 			r := doctor.Examine(t.Context(), n)
 			expect(t, r, "certificate", tc.verdict, tc.seen, tc.remedy)
-			only(t, r, "certificate")
+			expectOnly(t, r, "certificate")
 			n.Cert = other
 			expect(t, doctor.Examine(t.Context(), n), "certificate", doctor.Fault, "private key does not match", "--tls-key")
 		})
 	}
-	// A process reads the authorities that it trusts once.
+	// A process loads its trusted roots only once.
 	trusted := func(change func(*x509.Certificate)) *doctor.Report {
 		n := healthy(t)
-		n.Cert, n.Key = a.make(t, "trusted", change)
-		return elsewhere(t, "SSL_CERT_FILE="+a.file, n)
+		n.Cert, n.Key = a.issue(t, "trusted", change)
+		return examineIsolated(t, "SSL_CERT_FILE="+a.file, n)
 	}
-	only(t, trusted(func(*x509.Certificate) {}))
-	expect(t, trusted(func(c *x509.Certificate) { c.NotAfter = time.Now().Add(72 * time.Hour) }), "certificate", doctor.Warning, "ends", "certbot renew")
+	expectOnly(t, trusted(func(*x509.Certificate) {}))
+	expect(t, trusted(func(c *x509.Certificate) { c.NotAfter = time.Now().Add(72 * time.Hour) }), "certificate", doctor.Warning, "expires", "certbot renew")
 }
 
 func TestClock(t *testing.T) {
 	t.Parallel()
 	n := healthy(t)
 	n.Dated = true
-	// Whether the clock of this machine is kept right is not for the test to say.
-	for _, c := range of(doctor.Examine(t.Context(), n), "clock") {
+	// The test machine's clock may or may not be synchronized.
+	for _, c := range resultsOf(doctor.Examine(t.Context(), n), "clock") {
 		if c.Verdict == doctor.Fault || c.Verdict != doctor.OK && c.Remedy == "" {
 			t.Errorf("got %+v", c)
 		}

@@ -24,11 +24,12 @@ import (
 	"github.com/sluicemedia/sluice/gateway/doctor"
 )
 
-// examined is what a process of [elsewhere] examines, in JSON.
-const examined = "SLUICE_TEST_EXAMINED"
+// nodeEnv holds the JSON of the Node that a child process of [examineIsolated]
+// examines.
+const nodeEnv = "SLUICE_TEST_EXAMINED"
 
 func TestMain(m *testing.M) {
-	if text := os.Getenv(examined); text != "" {
+	if text := os.Getenv(nodeEnv); text != "" {
 		var n doctor.Node
 		if err := json.Unmarshal([]byte(text), &n); err != nil {
 			panic(err)
@@ -41,7 +42,7 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// healthy is a node with nothing wrong, on this machine alone.
+// healthy returns a valid, loopback-only node.
 func healthy(t *testing.T) doctor.Node {
 	t.Helper()
 	return doctor.Node{
@@ -50,49 +51,51 @@ func healthy(t *testing.T) doctor.Node {
 	}
 }
 
-// elsewhere examines a node in a process of its own, with a network and mounts of its own that a
-// line of shell has broken.
-func elsewhere(t *testing.T, breaking string, n doctor.Node) *doctor.Report {
+// examineIsolated examines a node in a child process with its own network and mount
+// namespaces, which the shell command setup prepares.
+func examineIsolated(t *testing.T, setup string, n doctor.Node) *doctor.Report {
 	t.Helper()
 	text, err := json.Marshal(n)
 	if err != nil {
 		t.Fatal(err)
 	}
 	r := new(doctor.Report)
-	if err := json.Unmarshal(apart(t, breaking, examined+"="+string(text)), r); err != nil {
+	if err := json.Unmarshal(runIsolated(t, setup, nodeEnv+"="+string(text)), r); err != nil {
 		t.Fatal(err)
 	}
 	return r
 }
 
-// apart runs this program as elsewhere does, and returns what it wrote.
-func apart(t *testing.T, breaking, environment string, args ...string) []byte {
+// runIsolated runs the test binary in new namespaces after setup, and returns its
+// output.
+func runIsolated(t *testing.T, setup, environment string, args ...string) []byte {
 	t.Helper()
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
 	}
-	script := "set -e; ip link set lo up; " + breaking + ` "$0" "$@"`
+	script := "set -e; ip link set lo up; " + setup + ` "$0" "$@"`
 	cmd := exec.CommandContext(t.Context(), "unshare", append([]string{"--user", "--map-root-user", "--mount", "--net", "sh", "-c", script, self}, args...)...)
 	cmd.Env = append(os.Environ(), "PATH="+os.Getenv("PATH")+":/usr/sbin:/sbin", environment)
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
-		t.Fatalf("%q: %v\n%s%s", breaking, err, out, stderr.String())
+		t.Fatalf("%q: %v\n%s%s", setup, err, out, stderr.String())
 	}
 	return out
 }
 
-// of are the results of one check.
-func of(r *doctor.Report, id string) []doctor.Result {
+// resultsOf returns the results of one check.
+func resultsOf(r *doctor.Report, id string) []doctor.Result {
 	return slices.DeleteFunc(slices.Clone(r.Results), func(c doctor.Result) bool { return c.ID != id })
 }
 
-// expect wants one result of the check to have the verdict, with words in what was seen and in the remedy.
+// expect asserts that a result of the check has the verdict and contains the given
+// finding and remedy.
 func expect(t *testing.T, r *doctor.Report, id string, verdict doctor.Verdict, seen, remedy string) {
 	t.Helper()
-	for _, c := range of(r, id) {
+	for _, c := range resultsOf(r, id) {
 		if c.Verdict == verdict && strings.Contains(c.Target+": "+c.Seen, seen) && strings.Contains(c.Remedy, remedy) {
 			return
 		}
@@ -101,11 +104,12 @@ func expect(t *testing.T, r *doctor.Report, id string, verdict doctor.Verdict, s
 	if err := r.WriteText(&text); err != nil {
 		t.Error(err)
 	}
-	t.Errorf("want %s to be %q with %q, to be mended by %q; got\n%s", id, verdict, seen, remedy, text.String())
+	t.Errorf("want %s to be %q with %q, and the remedy %q; got\n%s", id, verdict, seen, remedy, text.String())
 }
 
-// only wants nothing else to be wrong than these checks.
-func only(t *testing.T, r *doctor.Report, ids ...string) {
+// expectOnly asserts that no other check has a fault or warning, and that every result
+// but OK has a remedy.
+func expectOnly(t *testing.T, r *doctor.Report, ids ...string) {
 	t.Helper()
 	for _, c := range r.Results {
 		if (c.Verdict == doctor.Fault || c.Verdict == doctor.Warning) && !slices.Contains(ids, c.ID) {
@@ -117,25 +121,26 @@ func only(t *testing.T, r *doctor.Report, ids ...string) {
 	}
 }
 
-// authority makes certificates.
+// authority is a test CA.
 type authority struct {
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
 	dir  string
-	file string // of its own certificate
+	file string // path of the CA certificate
 }
 
 func newAuthority(t *testing.T) *authority {
 	t.Helper()
 	a := &authority{dir: t.TempDir()}
-	a.file, _ = a.make(t, "authority", func(c *x509.Certificate) {
+	a.file, _ = a.issue(t, "authority", func(c *x509.Certificate) {
 		c.IsCA, c.BasicConstraintsValid, c.KeyUsage = true, true, x509.KeyUsageCertSign
 	})
 	return a
 }
 
-// make makes a certificate for localhost and its key, good now, and then changed.
-func (a *authority) make(t *testing.T, name string, change func(*x509.Certificate)) (cert, key string) {
+// issue writes a currently valid certificate for localhost, modified by change, and its
+// key. It returns their paths.
+func (a *authority) issue(t *testing.T, name string, change func(*x509.Certificate)) (cert, key string) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

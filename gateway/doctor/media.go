@@ -19,15 +19,16 @@ import (
 )
 
 const (
-	// mediaTime is how long media may take to come back: with TURN over TLS on a bad link, too.
-	mediaTime = 15 * time.Second
-	frameTime = 20 * time.Millisecond
+	// mediaTimeout limits the media round trip. It allows for TURN over TLS on a bad
+	// link.
+	mediaTimeout  = 15 * time.Second
+	frameDuration = 20 * time.Millisecond
 )
 
-// frame is silence in Opus (RFC 6716 section 3.1: fullband, 20 ms).
-var frame = []byte{0xf8, 0xff, 0xfe}
+// silenceFrame is a silent Opus frame (RFC 6716 section 3.1: fullband, 20 ms).
+var silenceFrame = []byte{0xf8, 0xff, 0xfe}
 
-// newPeer makes a client that uses what browsers do: UDP, TCP and relays.
+// newPeer returns a peer connection that uses UDP, TCP and relays, as browsers do.
 func newPeer(servers []Server) (*webrtc.PeerConnection, error) {
 	set := webrtc.SettingEngine{}
 	set.SetIncludeLoopbackCandidate(true)
@@ -46,7 +47,7 @@ func newPeer(servers []Server) (*webrtc.PeerConnection, error) {
 	return webrtc.NewAPI(webrtc.WithSettingEngine(set), webrtc.WithMediaEngine(engine)).NewPeerConnection(config)
 }
 
-// addSilence gives a connection a sound to send. Every server takes one without a picture.
+// addSilence adds an audio track to send. Every server accepts audio without video.
 func addSilence(pc *webrtc.PeerConnection) (*webrtc.TrackLocalStaticSample, error) {
 	opus := webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypeOpus, ClockRate: 48000, Channels: 2}
 	track, err := webrtc.NewTrackLocalStaticSample(opus, "audio", "doctor")
@@ -57,8 +58,8 @@ func addSilence(pc *webrtc.PeerConnection) (*webrtc.TrackLocalStaticSample, erro
 	return track, err
 }
 
-// addPlaying makes a connection ask for sound and picture.
-func addPlaying(pc *webrtc.PeerConnection) error {
+// addReceivers adds receive-only audio and video transceivers.
+func addReceivers(pc *webrtc.PeerConnection) error {
 	for _, kind := range []webrtc.RTPCodecType{webrtc.RTPCodecTypeAudio, webrtc.RTPCodecTypeVideo} {
 		if _, err := pc.AddTransceiverFromKind(kind, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionRecvonly}); err != nil {
 			return err
@@ -67,101 +68,101 @@ func addPlaying(pc *webrtc.PeerConnection) error {
 	return nil
 }
 
-// unlinked is a client that hears of no ICE servers: those that work are known by now, and the others
-// would be waited for.
-func (v *visit) unlinked() *http.Client {
-	return &http.Client{Transport: without{v.client.Transport, "Link"}}
+// clientWithoutLinks returns an HTTP client that hides the server's ICE server links.
+// The working servers are already known, and the others would only cause timeouts.
+func (v *remoteCheck) clientWithoutLinks() *http.Client {
+	return &http.Client{Transport: stripHeader{v.client.Transport, "Link"}}
 }
 
-// without takes a header off responses.
-type without struct {
+// stripHeader is an http.RoundTripper that removes a header from responses.
+type stripHeader struct {
 	http.RoundTripper
 
 	name string
 }
 
 // RoundTrip implements http.RoundTripper.
-func (w without) RoundTrip(r *http.Request) (*http.Response, error) {
-	answer, err := w.RoundTripper.RoundTrip(r)
+func (w stripHeader) RoundTrip(r *http.Request) (*http.Response, error) {
+	resp, err := w.RoundTripper.RoundTrip(r)
 	if err == nil {
-		answer.Header.Del(w.name)
+		resp.Header.Del(w.name)
 	}
-	return answer, err
+	return resp, err
 }
 
-// media publishes silence and plays it, in a room where nobody else is.
-func (v *visit) media(ctx context.Context, servers []Server) {
+// checkMedia publishes silence and plays it back, but only in a generated room.
+func (v *remoteCheck) checkMedia(ctx context.Context, servers []Server) {
 	began := time.Now()
-	if !v.own {
-		v.report.add("media", began, unjudged("leave --room out and give the base URL, with a token that is good for any room",
-			"media is sent in rooms of our own alone: somebody may be on air here"))
+	if !v.ownRoom {
+		v.report.add("media", began, unjudged("omit --room and use the base URL, with a token that is valid for any room",
+			"test media is sent only to a generated room, because this one may be in use"))
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, mediaTime)
+	ctx, cancel := context.WithTimeout(ctx, mediaTimeout)
 	defer cancel()
-	v.report.add("media", began, v.loop(ctx, servers))
+	v.report.add("media", began, v.roundTrip(ctx, servers))
 }
 
-// end is one end of the loop.
-type end struct {
-	pc      *webrtc.PeerConnection
-	session *whip.ClientSession
-	up      chan struct{} // closed when it has connected
-	heard   chan struct{} // has one when a packet has come
-	once    sync.Once     // closes up
+// mediaPeer is the publisher or the viewer of the media round trip.
+type mediaPeer struct {
+	pc        *webrtc.PeerConnection
+	session   *whip.ClientSession
+	connected chan struct{} // closed when the peer has connected
+	received  chan struct{} // signaled when a packet has arrived
+	once      sync.Once     // closes connected
 }
 
-func newEnd(servers []Server) (*end, error) {
+func newMediaPeer(servers []Server) (*mediaPeer, error) {
 	pc, err := newPeer(servers)
 	if err != nil {
 		return nil, err
 	}
-	e := &end{pc: pc, up: make(chan struct{}), heard: make(chan struct{}, 1)}
+	e := &mediaPeer{pc: pc, connected: make(chan struct{}), received: make(chan struct{}, 1)}
 	pc.OnTrack(func(t *webrtc.TrackRemote, _ *webrtc.RTPReceiver) {
 		if _, _, err := t.ReadRTP(); err == nil {
 			select {
-			case e.heard <- struct{}{}:
-			default: // sound and picture: one is enough
+			case e.received <- struct{}{}:
+			default: // one track is enough
 			}
 		}
 	})
 	pc.OnConnectionStateChange(func(s webrtc.PeerConnectionState) {
 		if s == webrtc.PeerConnectionStateConnected {
-			e.once.Do(func() { close(e.up) })
+			e.once.Do(func() { close(e.connected) })
 		}
 	})
 	return e, nil
 }
 
-// close leaves nothing behind, also when the caller has had enough.
-func (e *end) close(ctx context.Context) {
+// close ends the session and the connection, even if ctx is done.
+func (e *mediaPeer) close(ctx context.Context) {
 	if e.session != nil {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTime)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 		defer cancel()
-		_ = e.session.Close(ctx) // what DELETE does has been judged
+		_ = e.session.Close(ctx) // DELETE has its own check
 	}
-	_ = e.pc.Close() // it has nothing to say any more
+	_ = e.pc.Close() // the result is already known
 }
 
-// loop sends silence to the server and waits until it comes back.
-func (v *visit) loop(ctx context.Context, servers []Server) Result {
+// roundTrip publishes silence and waits until a viewer receives it.
+func (v *remoteCheck) roundTrip(ctx context.Context, servers []Server) Result {
 	began := time.Now()
-	out, err := newEnd(servers)
+	out, err := newMediaPeer(servers)
 	if err != nil {
-		return unjudged("", "no connection can be made here: %v", err)
+		return unjudged("", "cannot create a peer connection: %v", err)
 	}
 	defer out.close(ctx)
 	track, err := addSilence(out.pc)
 	if err != nil {
-		return unjudged("", "no sound can be made here: %v", err)
+		return unjudged("", "cannot create an audio track: %v", err)
 	}
-	if out.session, err = (&whip.Client{URL: v.whip, Token: v.target.Token, HTTP: v.unlinked(), Trickle: true}).Publish(ctx, out.pc); err != nil {
-		return v.refusedMedia("publish", err)
+	if out.session, err = (&whip.Client{URL: v.whip, Token: v.target.Token, HTTP: v.clientWithoutLinks(), Trickle: true}).Publish(ctx, out.pc); err != nil {
+		return v.mediaRefused("publish", err)
 	}
 	select {
-	case <-out.up:
+	case <-out.connected:
 	case <-ctx.Done():
-		return v.stuck(ctx, out, "publishing does not connect")
+		return v.diagnose(ctx, out, "the publisher does not connect")
 	}
 	published := time.Since(began)
 	sending, stop := context.WithCancel(ctx)
@@ -173,48 +174,48 @@ func (v *visit) loop(ctx context.Context, servers []Server) Result {
 	began = time.Now()
 	in, err := v.play(ctx, servers)
 	if err != nil {
-		return v.refusedMedia("play", err)
+		return v.mediaRefused("play", err)
 	}
 	defer in.close(ctx)
 	select {
-	case <-in.heard:
-		return well("sound goes there and comes back: publishing connected after %d ms by %s, the first packet was played after %d ms by %s",
-			published.Milliseconds(), way(out.pc), time.Since(began).Milliseconds(), way(in.pc))
+	case <-in.received:
+		return pass("audio makes the round trip: the publisher connected after %d ms over %s, and the viewer received the first packet after %d ms over %s",
+			published.Milliseconds(), selectedTransport(out.pc), time.Since(began).Milliseconds(), selectedTransport(in.pc))
 	case <-ctx.Done():
 	}
 	select {
-	case <-in.up:
-		return v.stuck(ctx, in, "playing connects, and no packet comes")
+	case <-in.connected:
+		return v.diagnose(ctx, in, "the viewer connects but receives no packet")
 	default:
-		return v.stuck(ctx, in, "playing does not connect")
+		return v.diagnose(ctx, in, "the viewer does not connect")
 	}
 }
 
-// send sends silence until ctx ends.
+// send sends silence until ctx is done.
 func send(ctx context.Context, track *webrtc.TrackLocalStaticSample) {
-	tick := time.NewTicker(frameTime)
+	tick := time.NewTicker(frameDuration)
 	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-			_ = track.WriteSample(media.Sample{Data: frame, Duration: frameTime}) // the other end says whether any comes
+			_ = track.WriteSample(media.Sample{Data: silenceFrame, Duration: frameDuration}) // the viewer detects missing media
 		}
 	}
 }
 
-// play plays once the server has heard of the publication.
-func (v *visit) play(ctx context.Context, servers []Server) (*end, error) {
-	client := &whep.Client{URL: v.whep, Token: v.target.Token, HTTP: v.unlinked(), Trickle: true}
-	again := time.NewTicker(200 * time.Millisecond)
-	defer again.Stop()
+// play starts a viewer. It retries until the server knows of the publication.
+func (v *remoteCheck) play(ctx context.Context, servers []Server) (*mediaPeer, error) {
+	client := &whep.Client{URL: v.whep, Token: v.target.Token, HTTP: v.clientWithoutLinks(), Trickle: true}
+	retry := time.NewTicker(200 * time.Millisecond)
+	defer retry.Stop()
 	for {
-		e, err := newEnd(servers)
+		e, err := newMediaPeer(servers)
 		if err != nil {
 			return nil, err
 		}
-		if err = addPlaying(e.pc); err == nil {
+		if err = addReceivers(e.pc); err == nil {
 			e.session, err = client.Play(ctx, e.pc)
 		}
 		if err == nil {
@@ -226,41 +227,42 @@ func (v *visit) play(ctx context.Context, servers []Server) (*end, error) {
 			return nil, err
 		}
 		select {
-		case <-again.C:
+		case <-retry.C:
 		case <-ctx.Done():
 			return nil, err
 		}
 	}
 }
 
-func (v *visit) refusedMedia(verb string, err error) Result {
+func (v *remoteCheck) mediaRefused(verb string, err error) Result {
 	refused, ok := errors.AsType[*whip.ResponseError](err)
 	if ok && (refused.Status == http.StatusUnauthorized || refused.Status == http.StatusForbidden) {
-		return unjudged("with a token that may publish and subscribe, sound is sent there and back", "the token may not %s", verb)
+		return unjudged("use a token that may publish and subscribe to test the media round trip", "the token may not %s", verb)
 	}
 	return fault("see the log of the server", "an offer to %s is refused: %v", verb, err)
 }
 
-// stuck asks the server what it has seen of a session that does not work.
-func (v *visit) stuck(ctx context.Context, e *end, what string) Result {
-	remedy := "what is wrong with udp, tcp, turn and mtu above is the reason; the log of the server names a cause, too"
+// diagnose returns the fault for a failed session, with the cause from its status URL
+// if there is one.
+func (v *remoteCheck) diagnose(ctx context.Context, e *mediaPeer, what string) Result {
+	remedy := "fix the udp, tcp, turn and mtu problems above; the server's log also names a cause"
 	at := e.session.Location()
 	r, err := fetch(context.WithoutCancel(ctx), v.client, http.MethodGet, at+"/status", nil, nil)
 	var status struct{ Cause string }
 	if at != "" && err == nil && r.status == http.StatusOK && json.Unmarshal(r.body, &status) == nil && status.Cause != "" {
-		what += ", and the server says " + status.Cause
-		remedy = fmt.Sprintf("%s://%s/problems/%s says what to do", v.base.Scheme, v.base.Host, status.Cause)
+		what += " (the server reports " + status.Cause + ")"
+		remedy = fmt.Sprintf("see %s://%s/problems/%s", v.base.Scheme, v.base.Host, status.Cause)
 	}
-	return fault(remedy, "%s within %s", what, mediaTime)
+	return fault(remedy, "%s within %s", what, mediaTimeout)
 }
 
-// way is how a connection goes: udp, tcp, or relay with the transport up to there.
-func way(pc *webrtc.PeerConnection) string {
-	// The transport of all that is bundled, data channels or not.
+// selectedTransport describes the selected candidate pair: UDP, TCP or a relay.
+func selectedTransport(pc *webrtc.PeerConnection) string {
+	// All bundled media shares this transport, even without data channels.
 	pair, err := pc.SCTP().Transport().ICETransport().GetSelectedCandidatePair()
 	switch {
 	case err != nil || pair == nil:
-		return "an unknown way"
+		return "an unknown transport"
 	case pair.Local.Typ == webrtc.ICECandidateTypeRelay:
 		return "a relay"
 	default:

@@ -10,24 +10,24 @@ import (
 	"github.com/sluicemedia/sluice/internal/printable"
 )
 
-// Verdict is what a check comes to.
+// Verdict is the outcome of a check.
 type Verdict string
 
 // The verdicts.
 const (
 	OK       Verdict = "ok"
-	Warning  Verdict = "warning"  // it works, and not for everybody or not for ever
+	Warning  Verdict = "warning"  // it works, but not for all clients or not for long
 	Fault    Verdict = "fault"    // it does not work
-	Unjudged Verdict = "unjudged" // Seen says why
+	Unjudged Verdict = "unjudged" // the check could not be made; Seen gives the reason
 )
 
-// Result is what one check saw. ID and Verdict stay the same from version to version.
+// Result is the finding of one check. ID and Verdict are stable across versions.
 type Result struct {
 	ID       string  `json:"id"`
-	Target   string  `json:"target,omitempty"` // which of several things the check looked at
+	Target   string  `json:"target,omitempty"` // the port, address or server checked, if there are several
 	Verdict  Verdict `json:"verdict"`
 	Seen     string  `json:"seen"`
-	Remedy   string  `json:"remedy,omitempty"` // a command or a setting; of all that is not OK
+	Remedy   string  `json:"remedy,omitempty"` // a command or setting, if the verdict is not OK
 	Duration int64   `json:"duration_ms"`
 }
 
@@ -41,16 +41,17 @@ type Summary struct {
 	Duration int64 `json:"duration_ms"`
 }
 
-// Report is all that was seen.
+// Report holds the results of all checks.
 type Report struct {
-	URL string `json:"url,omitempty"` // "": this machine
-	// Partial says that most could not be judged: the server wants another token, say.
+	URL string `json:"url,omitempty"` // "" for a check of this machine
+	// Partial is set if most checks could not run, for example for lack of a valid
+	// token.
 	Partial bool     `json:"partial"`
 	Summary Summary  `json:"summary"`
 	Results []Result `json:"checks"`
 }
 
-func well(seen string, args ...any) Result {
+func pass(seen string, args ...any) Result {
 	return Result{Verdict: OK, Seen: fmt.Sprintf(seen, args...)}
 }
 
@@ -62,28 +63,29 @@ func fault(remedy, seen string, args ...any) Result {
 	return Result{Verdict: Fault, Remedy: remedy, Seen: fmt.Sprintf(seen, args...)}
 }
 
-func unjudged(remedy, why string, args ...any) Result {
-	return Result{Verdict: Unjudged, Remedy: remedy, Seen: fmt.Sprintf(why, args...)}
+func unjudged(remedy, seen string, args ...any) Result {
+	return Result{Verdict: Unjudged, Remedy: remedy, Seen: fmt.Sprintf(seen, args...)}
 }
 
-// of says which of several things a result is about.
-func (r Result) of(target string) Result {
+// withTarget returns r with its Target set.
+func (r Result) withTarget(target string) Result {
 	r.Target = target
 	return r
 }
 
-// took says how long the check took, if it has not been said.
-func (r Result) took(since time.Time) Result {
+// withDuration returns r with the time elapsed since then, unless it already has a
+// duration.
+func (r Result) withDuration(since time.Time) Result {
 	if r.Duration == 0 {
 		r.Duration = time.Since(since).Milliseconds()
 	}
 	return r
 }
 
-// add adds what a check saw that began then.
+// add appends the results of the check id, which started at began.
 func (r *Report) add(id string, began time.Time, results ...Result) {
 	for _, one := range results {
-		one = one.took(began)
+		one = one.withDuration(began)
 		one.ID = id
 		r.Results = append(r.Results, one)
 		r.Summary.count(one)
@@ -104,18 +106,17 @@ func (s *Summary) count(r Result) {
 	}
 }
 
-// Well tells whether there is no fault.
+// Well reports whether the report has no faults.
 func (r *Report) Well() bool { return r.Summary.Faults == 0 }
 
-// verdicts as people read them, as long as each other.
-var verdicts = map[Verdict]string{OK: "ok", Warning: "WARNING", Fault: "FAULT", Unjudged: "not judged"}
+// verdictLabels are the verdicts as WriteText prints them.
+var verdictLabels = map[Verdict]string{OK: "ok", Warning: "WARNING", Fault: "FAULT", Unjudged: "not judged"}
 
-// WriteText writes the report for people: a line for what was seen, and one below it for
-// what to do.
+// WriteText writes the report as text: one line per result, followed by its remedy.
 func (r *Report) WriteText(w io.Writer) error {
-	wide := 0
+	idWidth := 0
 	for _, c := range r.Results {
-		wide = max(wide, len(c.ID))
+		idWidth = max(idWidth, len(c.ID))
 	}
 	var b strings.Builder
 	for _, c := range r.Results {
@@ -123,10 +124,10 @@ func (r *Report) WriteText(w io.Writer) error {
 		if c.Target != "" {
 			seen = c.Target + ": " + seen
 		}
-		fmt.Fprintf(&b, "%-10s  %-*s  %s\n", verdicts[c.Verdict], wide, c.ID, printable.String(seen))
+		fmt.Fprintf(&b, "%-10s  %-*s  %s\n", verdictLabels[c.Verdict], idWidth, c.ID, printable.String(seen))
 		for line := range strings.SplitSeq(c.Remedy, "\n") {
 			if line != "" {
-				fmt.Fprintf(&b, "%-10s  %-*s    -> %s\n", "", wide, "", printable.String(line))
+				fmt.Fprintf(&b, "%-10s  %-*s    -> %s\n", "", idWidth, "", printable.String(line))
 			}
 		}
 	}
@@ -137,7 +138,7 @@ func (r *Report) WriteText(w io.Writer) error {
 	return err
 }
 
-// WriteJSON writes the report for programs.
+// WriteJSON writes the report as indented JSON.
 func (r *Report) WriteJSON(w io.Writer) error {
 	enc := json.NewEncoder(w)
 	enc.SetIndent("", "  ")

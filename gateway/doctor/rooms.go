@@ -35,21 +35,21 @@ func checkMemberProof(_ context.Context, n *Node) []Result {
 
 // roomWarnings returns the warnings that the server gives for its rooms, and
 // nothing if the token may not list rooms or the server has no such list.
-func (v *visit) roomWarnings(ctx context.Context) []Result {
+func (v *remoteCheck) roomWarnings(ctx context.Context) []Result {
 	const listAll = "GET /v1/rooms shows the warnings of all rooms"
 	var results []Result
 	cursor := ""
 	for range maxRoomPages {
 		page, err := v.listRooms(ctx, cursor)
 		if err != nil {
-			return append(results, unjudged(listAll, "the list of rooms cannot be read: %s", reason(err)))
+			return append(results, unjudged(listAll, "the list of rooms cannot be read: %s", shortError(err)))
 		}
 		for _, room := range page.Items {
 			for _, text := range room.Warnings {
 				if len(results) == maxRoomWarnings {
 					return append(results, warning(listAll, "there are more than %d warnings", maxRoomWarnings))
 				}
-				results = append(results, warning("change its settings with PATCH /v1/rooms/"+url.PathEscape(room.Name), "%s", text).of(room.Name))
+				results = append(results, warning("change its settings with PATCH /v1/rooms/"+url.PathEscape(room.Name), "%s", text).withTarget(room.Name))
 			}
 		}
 		if cursor = page.Next; cursor == "" {
@@ -60,8 +60,8 @@ func (v *visit) roomWarnings(ctx context.Context) []Result {
 }
 
 // listRooms returns an empty page if the server refuses the first request.
-func (v *visit) listRooms(ctx context.Context, cursor string) (page roomPage, err error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTime)
+func (v *remoteCheck) listRooms(ctx context.Context, cursor string) (page roomPage, err error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("%s?limit=%d&cursor=%s", v.rooms, roomsPerPage, url.QueryEscape(cursor)), nil)
 	if err != nil {

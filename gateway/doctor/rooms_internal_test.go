@@ -22,7 +22,7 @@ func TestRoomWarningsAreBounded(t *testing.T) {
 			}
 			w.Write([]byte(page))
 		}))
-		v := visit{rooms: server.URL, client: server.Client()}
+		v := remoteCheck{rooms: server.URL, client: server.Client()}
 		if got := v.roomWarnings(t.Context()); len(got) == 0 || !strings.Contains(got[len(got)-1].Seen, want) {
 			t.Errorf("%s: got %+v, want %q last", laterPages, got, want)
 		}

@@ -19,32 +19,34 @@ import (
 	"github.com/pion/stun/v4"
 )
 
-// probe is a session that is opened to look at its answer and at the ways to it. It never sends DTLS, so
-// that it takes the place of nobody.
+// probe is a session that is opened to check the SDP answer and the network paths. It
+// never starts DTLS, so it does not replace a live publisher.
 type probe struct {
 	user, pwd string // for connectivity checks
 	udp, tcp  []netip.AddrPort
 	servers   []Server
-	working   []Server // of servers, once they have been tried
-	session   string   // URL, "" when there is none
-	location  Result   // what is to be said of that URL
+	working   []Server // the servers that passed their check
+	session   string   // session URL, or ""
+	location  Result   // result of checking that URL
 }
 
-// connect opens a session and tries every way to it.
-func (v *visit) connect(ctx context.Context) {
-	p := v.open(ctx)
+// checkSession opens a session, tests every path to it, and tests media if a path
+// works.
+func (v *remoteCheck) checkSession(ctx context.Context) {
+	p := v.openProbe(ctx)
 	if p == nil {
 		return
 	}
-	open := v.ways(ctx, p)
-	v.leave(ctx, p)
-	if open {
-		v.media(ctx, p.working)
+	reachable := v.checkPaths(ctx, p)
+	v.deleteSession(ctx, p)
+	if reachable {
+		v.checkMedia(ctx, p.working)
 	}
 }
 
-// open offers to publish, or where that is refused, to play.
-func (v *visit) open(ctx context.Context) *probe {
+// openProbe posts an offer to the target's endpoint and, if that refuses it, to the
+// other one. It returns nil if neither gives a usable answer.
+func (v *remoteCheck) openProbe(ctx context.Context) *probe {
 	began := time.Now()
 	var refused *response
 	for _, publish := range []bool{!v.viewer, v.viewer} {
@@ -52,40 +54,41 @@ func (v *visit) open(ctx context.Context) *probe {
 		if publish {
 			verb, endpoint = "publish", v.whip
 		}
-		offer, err := makeOffer(publish)
+		offer, err := createOffer(publish)
 		if err != nil {
-			v.report.add("session", began, unjudged("run it elsewhere", "no offer can be made here: %v", err))
+			v.report.add("session", began, unjudged("run sluice doctor on another machine", "cannot create an offer: %v", err))
 			return nil
 		}
 		r, err := v.post(ctx, endpoint, offer)
 		if err != nil {
-			v.report.add("session", began, fault("see the log of the server, and of what stands before it", "an offer to %s gets no answer: %s", verb, reason(err)))
+			v.report.add("session", began, fault("see the logs of the server and of any proxy in front of it", "an offer to %s gets no response: %s", verb, shortError(err)))
 			return nil
 		}
 		if r.status == http.StatusCreated {
-			p, err := v.read(r, offer)
+			p, err := v.parseAnswer(r, offer)
 			if err == nil {
-				v.report.add("session", began, well("an offer to %s is answered", verb).took(began))
+				v.report.add("session", began, pass("an offer to %s is answered", verb).withDuration(began))
 				v.report.add("location", began, p.location)
 				return p
 			}
-			v.report.add("session", began, fault("let the answer through as it is: docs/reverse-proxy.md", "an offer to %s is accepted, and the answer cannot be used: %v", verb, err))
-			v.leave(ctx, p)
+			v.report.add("session", began, fault("make the proxy pass the answer unchanged: docs/reverse-proxy.md", "an offer to %s is accepted, but the answer is unusable: %v", verb, err))
+			v.deleteSession(ctx, p)
 			return nil
 		}
-		if refused == nil || r.status == http.StatusConflict { // nobody on air says more than a token that may only play
+		if refused == nil || r.status == http.StatusConflict { // "no stream" is more informative than "may not publish"
 			refused = r
 		}
-		if !v.otherwise(r.status) {
+		if !v.shouldTryOther(r.status) {
 			break
 		}
 	}
-	v.report.add("session", began, v.judgeRefusal(refused))
+	v.report.add("session", began, v.evaluateRefusal(refused))
 	return nil
 }
 
-// otherwise tells whether the other endpoint may take an offer where one refuses it.
-func (v *visit) otherwise(status int) bool {
+// shouldTryOther reports whether the other endpoint may accept an offer after a refusal
+// with this status.
+func (v *remoteCheck) shouldTryOther(status int) bool {
 	switch status {
 	case http.StatusUnauthorized:
 		return v.target.Token != ""
@@ -96,7 +99,7 @@ func (v *visit) otherwise(status int) bool {
 	}
 }
 
-func (v *visit) post(ctx context.Context, endpoint, offer string) (*response, error) {
+func (v *remoteCheck) post(ctx context.Context, endpoint, offer string) (*response, error) {
 	h := http.Header{"Content-Type": {"application/sdp"}, "Origin": {"https://doctor.invalid"}}
 	if v.target.Token != "" {
 		h.Set("Authorization", "Bearer "+v.target.Token)
@@ -104,8 +107,9 @@ func (v *visit) post(ctx context.Context, endpoint, offer string) (*response, er
 	return fetch(ctx, v.client, http.MethodPost, endpoint, h, []byte(offer))
 }
 
-// makeOffer makes an offer without candidates: a server with addresses that are reached needs none.
-func makeOffer(publish bool) (string, error) {
+// createOffer returns an offer without candidates, which a reachable server does not
+// need.
+func createOffer(publish bool) (string, error) {
 	pc, err := newPeer(nil)
 	if err != nil {
 		return "", err
@@ -114,7 +118,7 @@ func makeOffer(publish bool) (string, error) {
 	if publish {
 		_, err = addSilence(pc)
 	} else {
-		err = addPlaying(pc)
+		err = addReceivers(pc)
 	}
 	if err != nil {
 		return "", err
@@ -123,52 +127,53 @@ func makeOffer(publish bool) (string, error) {
 	return offer.SDP, err
 }
 
-// judgeRefusal says what keeps the offer out.
-func (v *visit) judgeRefusal(r *response) Result {
-	says := fmt.Sprintf("%d %s", r.status, http.StatusText(r.status))
+// evaluateRefusal returns the result for a refused offer.
+func (v *remoteCheck) evaluateRefusal(r *response) Result {
+	status := fmt.Sprintf("%d %s", r.status, http.StatusText(r.status))
 	var problem struct{ Title, Detail string }
 	if json.Unmarshal(r.body, &problem) == nil && problem.Title+problem.Detail != "" {
-		says += " (" + strings.TrimSpace(problem.Title+" "+problem.Detail) + ")"
+		status += " (" + strings.TrimSpace(problem.Title+" "+problem.Detail) + ")"
 	}
 	room := "the room"
-	if v.own {
-		room = "any room (*); where it is good for one alone, name that: --room NAME"
+	if v.ownRoom {
+		room = "any room (*); for a token limited to one room, use --room NAME"
 	}
 	switch {
 	case r.status == http.StatusUnauthorized && v.target.Token == "":
 		v.report.Partial = true
-		return unjudged("give it in the environment, SLUICE_TOKEN, or by --token-file FILE: one with the grants publish and subscribe on "+room+
-			"\nsluice token --key-file KEY --room '*' --publish --subscribe --identity doctor --ttl 10m makes one",
-			"the server wants a token, and without one nothing further can be tried")
+		return unjudged("set SLUICE_TOKEN or --token-file FILE to a token with the publish and subscribe grants on "+room+
+			"\ncreate one with sluice token --key-file KEY --room '*' --publish --subscribe --identity doctor --ttl 10m",
+			"the server requires a token, so no further checks can run")
 	case r.status == http.StatusUnauthorized, r.status == http.StatusForbidden:
-		return fault("it has to be good now, and have the grant publish or subscribe on "+room, "the token is refused: %s", says)
+		return fault("the token must be valid now and have the publish or subscribe grant on "+room, "the token is refused: %s", status)
 	case r.status == http.StatusNotFound, r.status == http.StatusMethodNotAllowed:
-		return fault("give the base URL of a node, or the URL of a WHIP endpoint; a proxy has to pass on /whip/, /whep/ and /s/: docs/reverse-proxy.md",
-			"there is no WHIP endpoint at %s: %s", v.whip, says)
+		return fault("use the base URL of a node or the URL of a WHIP endpoint; a proxy must forward /whip/, /whep/ and /s/: docs/reverse-proxy.md",
+			"there is no WHIP endpoint at %s: %s", v.whip, status)
 	case r.status == http.StatusConflict:
 		v.report.Partial = true
-		return unjudged("try again while somebody publishes there, or with a token that may publish", "nothing is on air there, and the token may only play: %s", says)
+		return unjudged("try again while a publisher is live, or with a token that may publish", "no stream is live there, and the token may only play: %s", status)
 	case r.status == http.StatusBadGateway, r.status == http.StatusGatewayTimeout:
-		return fault("start the node, and see that the proxy has its address right: docs/reverse-proxy.md", "the proxy does not reach the node: %s", says)
+		return fault("start the node, and check its address in the proxy: docs/reverse-proxy.md", "the proxy does not reach the node: %s", status)
 	case r.status == http.StatusServiceUnavailable, r.status == http.StatusTooManyRequests:
-		return warning("try again later; more nodes serve more: docs/cluster.md", "the server is full or is about to stop: %s", says)
+		return warning("try again later, or add nodes: docs/cluster.md", "the server is full or shutting down: %s", status)
 	default:
-		return fault("see what stands before the node: it lets POST with application/sdp through as it is", "an offer is refused: %s", says)
+		return fault("check that the proxy in front of the node forwards POST with application/sdp unchanged", "an offer is refused: %s", status)
 	}
 }
 
-// read takes the answer apart. What it returns can be left in any case.
-func (v *visit) read(r *response, offer string) (*probe, error) {
+// parseAnswer parses the response to an offer. The probe is valid for deleteSession
+// even if there is an error.
+func (v *remoteCheck) parseAnswer(r *response, offer string) (*probe, error) {
 	p := &probe{servers: serversOf(r.header)}
 	at, err := r.from.Parse(r.header.Get("Location"))
-	const remedy = "--url https://NAME, as clients write it; a proxy passes Location on unchanged"
+	const remedy = "set --url https://NAME to the URL that clients use; a proxy must pass Location unchanged"
 	switch {
 	case r.header.Get("Location") == "" || err != nil:
 		p.location = fault(remedy, "the answer has no session URL: clients cannot end their sessions or change networks")
 	case at.Scheme != r.from.Scheme || at.Host != r.from.Host:
-		p.session, p.location = at.String(), v.judgeLocation(at, r.from, remedy)
+		p.session, p.location = at.String(), v.evaluateLocation(at, r.from, remedy)
 	default:
-		p.session, p.location = at.String(), well("sessions are at %s://%s, as the service", at.Scheme, at.Host)
+		p.session, p.location = at.String(), pass("session URLs are at %s://%s, like the service", at.Scheme, at.Host)
 	}
 	text := string(r.body)
 	p.user, p.pwd = attribute(text, "ice-ufrag")+":"+attribute(offer, "ice-ufrag"), attribute(text, "ice-pwd")
@@ -179,17 +184,17 @@ func (v *visit) read(r *response, offer string) (*probe, error) {
 	return p, nil
 }
 
-func (v *visit) judgeLocation(at, from *url.URL, remedy string) Result {
+func (v *remoteCheck) evaluateLocation(at, from *url.URL, remedy string) Result {
 	if from.Scheme == "https" && at.Scheme == "http" {
-		return fault(remedy, "session URLs begin with http://%s: pages of https may not use them", at.Host)
+		return fault(remedy, "session URLs begin with http://%s, which https pages may not use", at.Host)
 	}
-	if a, err := netip.ParseAddr(at.Hostname()); err == nil && !isPublic(a) && !v.local() && hostOf(from.String()) != at.Hostname() {
-		return fault(remedy, "session URLs begin with %s://%s, which clients do not reach", at.Scheme, at.Host)
+	if a, err := netip.ParseAddr(at.Hostname()); err == nil && !isPublic(a) && !v.isLocal() && hostOf(from.String()) != at.Hostname() {
+		return fault(remedy, "session URLs begin with %s://%s, which clients cannot reach", at.Scheme, at.Host)
 	}
-	return well("sessions are at %s://%s", at.Scheme, at.Host)
+	return pass("session URLs are at %s://%s", at.Scheme, at.Host)
 }
 
-// attribute is the first value of an SDP attribute.
+// attribute returns the first value of an SDP attribute, or "".
 func attribute(sdp, name string) string {
 	for line := range strings.Lines(sdp) {
 		if value, ok := strings.CutPrefix(strings.TrimSpace(line), "a="+name+":"); ok {
@@ -199,7 +204,7 @@ func attribute(sdp, name string) string {
 	return ""
 }
 
-// maxCandidates bounds what one answer can make us ask of others.
+// maxCandidates limits how many addresses one answer can make doctor contact.
 const maxCandidates = 16
 
 func (p *probe) readCandidates(sdp string) {
@@ -227,72 +232,74 @@ func (p *probe) readCandidates(sdp string) {
 	}
 }
 
-// ways tries all ways to the media address at once, and tells whether there is one.
-func (v *visit) ways(ctx context.Context, p *probe) bool {
-	check, err := connectivity(p.user, p.pwd, 0)
+// checkPaths tests UDP, TCP and TURN concurrently and reports whether any reaches the
+// media address.
+func (v *remoteCheck) checkPaths(ctx context.Context, p *probe) bool {
+	check, err := connectivityCheck(p.user, p.pwd, 0)
 	if err != nil {
-		v.report.add("udp", time.Now(), fault("", "no connectivity check can be made of the answer: %v", err))
+		v.report.add("udp", time.Now(), fault("", "cannot build a connectivity check from the answer: %v", err))
 		return false
 	}
 	began := time.Now()
-	v.report.add("candidates", began, v.judgeCandidates(p))
-	soon, cancel := context.WithTimeout(ctx, v.target.Patience)
+	v.report.add("candidates", began, v.evaluateCandidates(p))
+	timeoutCtx, cancel := context.WithTimeout(ctx, v.target.Patience)
 	defer cancel()
-	through := trial{tls: v.tls, patience: v.target.Patience, peers: p.udp, question: check}
+	tester := serverTester{tls: v.tls, timeout: v.target.Patience, peers: p.udp, request: check}
 	var tcp, relays []Result
-	var width Result
-	var trying sync.WaitGroup
-	trying.Go(func() { tcp = v.tryTCP(soon, p, check) })
-	trying.Go(func() { relays = through.try(ctx, p.servers) })
-	udp, open := v.tryUDP(soon, p, check)
-	if open.IsValid() {
-		wide, cancel := context.WithTimeout(ctx, v.target.Patience)
-		width = measureWidth(wide, open, p)
+	var mtu Result
+	var wg sync.WaitGroup
+	wg.Go(func() { tcp = v.tryTCP(timeoutCtx, p, check) })
+	wg.Go(func() { relays = tester.try(ctx, p.servers) })
+	udp, udpAddr := v.tryUDP(timeoutCtx, p, check)
+	if udpAddr.IsValid() {
+		mtuCtx, cancel := context.WithTimeout(ctx, v.target.Patience)
+		mtu = checkPathMTU(mtuCtx, udpAddr, p)
 		cancel()
 	}
-	trying.Wait()
+	wg.Wait()
 	v.report.add("udp", began, udp...)
-	if open.IsValid() {
-		v.report.add("mtu", began, width)
+	if udpAddr.IsValid() {
+		v.report.add("mtu", began, mtu)
 	}
 	v.report.add("tcp", began, tcp...)
-	// Those that do not work would only hold up what comes next.
+	// Broken servers would only delay the media check.
 	for i, r := range relays {
 		if r.Verdict == OK {
 			p.working = append(p.working, p.servers[i])
 		}
 	}
 	if len(relays) == 0 {
-		relays = []Result{unjudged("--turn and --turn-tls are the way through firewalls; --ice-servers-file names other servers", "the server names no TURN server")}
+		relays = []Result{unjudged("enable --turn and --turn-tls for clients behind firewalls, or list other servers in --ice-servers-file", "the server announces no TURN server")}
 	}
 	v.report.add("turn", began, relays...)
-	return open.IsValid() || slices.ContainsFunc(append(tcp, relays...), func(r Result) bool {
+	return udpAddr.IsValid() || slices.ContainsFunc(append(tcp, relays...), func(r Result) bool {
 		return r.Verdict == OK && !strings.HasPrefix(r.Target, "stun")
 	})
 }
 
-// judgeCandidates compares where media is to go with where the service is.
-func (v *visit) judgeCandidates(p *probe) Result {
+// evaluateCandidates compares the candidate addresses with the addresses of the
+// service.
+func (v *remoteCheck) evaluateCandidates(p *probe) Result {
 	var list []netip.Addr
 	for _, c := range append(slices.Clip(p.udp), p.tcp...) {
 		if !slices.Contains(list, c.Addr()) {
 			list = append(list, c.Addr())
 		}
 	}
-	const remedy = "--advertise with the public address of the server; in a container that of its host"
+	const remedy = "set --advertise to the public address of the server; in a container, to that of its host"
 	switch {
 	case len(list) == 0:
-		return fault(remedy, "the answer says nowhere where media is to go")
-	case !anyPublic(v.addresses) && !v.local() && allLoopback(list):
-		return fault("--media with an address that others reach, such as 0.0.0.0:8189", "clients are told to send media to %s, which is themselves", listed(list))
+		return fault(remedy, "the answer has no usable candidates")
+	case !anyPublic(v.addresses) && !v.isLocal() && allLoopback(list):
+		return fault("set --media to an address that other machines can reach, such as 0.0.0.0:8189", "clients are told to send media to %s, which is their own loopback address", joinAddrs(list))
 	case anyPublic(v.addresses) && !anyPublic(list):
-		return fault(remedy, "the service is at %s, and clients are told to send media to %s, where only its own network gets", listed(v.addresses), listed(list))
+		return fault(remedy, "the service is at %s, but clients are told to send media to %s, which only its own network can reach", joinAddrs(v.addresses), joinAddrs(list))
 	case anyPublic(v.addresses) && !isPublic(list[0]):
-		return warning(remedy+": that one alone", "clients are told %s first, where only its own network gets: ffmpeg tries no other", list[0])
+		return warning(remedy+", and to no other", "the first candidate is %s, which only the server's own network can reach: ffmpeg tries no other", list[0])
 	case allLoopback(list):
-		return well("media goes to %s. %s", listed(list), firefoxNeeds)
+		return pass("media goes to %s. %s", joinAddrs(list), firefoxHint)
 	default:
-		return well("media goes to %s", listed(list))
+		return pass("media goes to %s", joinAddrs(list))
 	}
 }
 
@@ -305,31 +312,32 @@ func allLoopback(list []netip.Addr) bool {
 	return true
 }
 
-// tryUDP sends a connectivity check to every address, and returns the first that answers.
-func (v *visit) tryUDP(ctx context.Context, p *probe, check *stun.Message) ([]Result, netip.AddrPort) {
+// tryUDP sends a connectivity check to every UDP candidate. It returns the results and
+// the first address that responded.
+func (v *remoteCheck) tryUDP(ctx context.Context, p *probe, check *stun.Message) ([]Result, netip.AddrPort) {
 	if len(p.udp) == 0 {
-		return []Result{warning("--media takes an address for UDP and TCP", "the answer has no UDP address: media takes the slower way")}, netip.AddrPort{}
+		return []Result{warning("set --media to an address for both UDP and TCP", "the answer has no UDP candidate: media takes a slower path")}, netip.AddrPort{}
 	}
 	results := tryEach(p.udp, func(at netip.AddrPort) Result {
-		_, err := askUDP(ctx, at, check)
+		_, err := exchangeUDP(ctx, at, check)
 		switch {
 		case err == nil:
-			return well("answers")
-		case isNoWay(err) && len(p.udp) > 1:
-			return unjudged("", "this machine has no way there: %s", reason(err))
+			return pass("responds")
+		case isUnreachable(err) && len(p.udp) > 1:
+			return unjudged("", "no route from this machine: %s", shortError(err))
 		default:
-			remedy := openUDP(at.Port())
+			remedy := openUDPRemedy(at.Port())
 			if !slices.Contains(v.addresses, at.Addr()) {
-				remedy = fmt.Sprintf("see whether %s is the server's address: --advertise says what clients are told; if it is, %s", at.Addr(), remedy)
+				remedy = fmt.Sprintf("check that %s is the server's address (--advertise sets it); if it is, %s", at.Addr(), remedy)
 			}
-			return fault(remedy, "%s", silence(err))
+			return fault(remedy, "%s", describeTimeout(err))
 		}
 	})
 	for i, r := range results {
 		if r.Verdict != OK {
 			continue
 		}
-		for j := range results { // clients find the one that works, and lose time
+		for j := range results { // clients find the working address, but lose time
 			if results[j].Verdict == Fault {
 				results[j].Verdict = Warning
 			}
@@ -339,93 +347,94 @@ func (v *visit) tryUDP(ctx context.Context, p *probe, check *stun.Message) ([]Re
 	return results, netip.AddrPort{}
 }
 
-func openUDP(port uint16) string {
-	return fmt.Sprintf("let UDP port %d in, on the server (ufw allow %d/udp) and where the provider has a firewall; from a container it has to be published: docker run -p %d:%d/udp",
+func openUDPRemedy(port uint16) string {
+	return fmt.Sprintf("open UDP port %d on the server (ufw allow %d/udp) and in the provider's firewall; a container must publish it: docker run -p %d:%d/udp",
 		port, port, port, port)
 }
 
-func (v *visit) tryTCP(ctx context.Context, p *probe, check *stun.Message) []Result {
+func (v *remoteCheck) tryTCP(ctx context.Context, p *probe, check *stun.Message) []Result {
 	if len(p.tcp) == 0 {
-		return []Result{unjudged("where UDP is dropped, clients need TURN over TCP or TLS, then", "the answer has no TCP address")}
+		return []Result{unjudged("clients whose network blocks UDP need TURN over TCP or TLS", "the answer has no TCP candidate")}
 	}
 	return tryEach(p.tcp, func(at netip.AddrPort) Result {
-		_, err := askTCP(ctx, at, check)
+		_, err := exchangeTCP(ctx, at, check)
 		switch {
 		case err == nil:
-			return well("answers")
-		case isNoWay(err) && len(p.tcp) > 1:
-			return unjudged("", "this machine has no way there: %s", reason(err))
+			return pass("responds")
+		case isUnreachable(err) && len(p.tcp) > 1:
+			return unjudged("", "no route from this machine: %s", shortError(err))
 		default:
-			return warning(fmt.Sprintf("let TCP port %d in: ufw allow %d/tcp; docker run -p %d:%d/tcp", at.Port(), at.Port(), at.Port(), at.Port()),
-				"%s: clients whose network drops UDP get nothing here", silence(err))
+			return warning(fmt.Sprintf("open TCP port %d: ufw allow %d/tcp; docker run -p %d:%d/tcp", at.Port(), at.Port(), at.Port(), at.Port()),
+				"%s: clients whose network blocks UDP cannot use this address", describeTimeout(err))
 		}
 	})
 }
 
 func tryEach(list []netip.AddrPort, try func(netip.AddrPort) Result) []Result {
 	results := make([]Result, len(list))
-	var trying sync.WaitGroup
+	var wg sync.WaitGroup
 	for i, at := range list {
-		trying.Go(func() {
+		wg.Go(func() {
 			began := time.Now()
-			results[i] = try(at).of(at.String()).took(began)
+			results[i] = try(at).withTarget(at.String()).withDuration(began)
 		})
 	}
-	trying.Wait()
+	wg.Wait()
 	return results
 }
 
-// isNoWay tells whether this machine could not even send, as without IPv6.
-func isNoWay(err error) bool {
+// isUnreachable reports whether this machine could not even send, for example for lack
+// of IPv6.
+func isUnreachable(err error) bool {
 	return errors.Is(err, syscall.ENETUNREACH) || errors.Is(err, syscall.EHOSTUNREACH) || errors.Is(err, syscall.EADDRNOTAVAIL)
 }
 
-func isRefusedByHost(err error) bool { return errors.Is(err, syscall.ECONNREFUSED) }
+func isConnRefused(err error) bool { return errors.Is(err, syscall.ECONNREFUSED) }
 
-// widths are sizes of UDP datagrams: those that fill packets of usual links, and below them what media
-// packets need.
-var widths = []int{1472, 1452, 1412, 1372, 1312, 1252, 1232, 1200, 1000}
+// probeSizes are UDP payload sizes in descending order: first those that fill the
+// packets of common links, then those that media needs.
+var probeSizes = []int{1472, 1452, 1412, 1372, 1312, 1252, 1232, 1200, 1000}
 
-// measureWidth finds the largest datagram that arrives there whole.
-func measureWidth(ctx context.Context, at netip.AddrPort, p *probe) Result {
+// checkPathMTU finds the largest datagram that reaches the server unfragmented.
+func checkPathMTU(ctx context.Context, at netip.AddrPort, p *probe) Result {
 	began := time.Now()
 	c, err := net.ListenUDP("udp", nil)
 	if err != nil {
 		return unjudged("", "%v", err)
 	}
 	defer func() { _ = c.Close() }() // nothing is left to be sent
-	cut := ""
-	if keepWhole(c) != nil {
-		cut = ", maybe in parts"
+	caveat := ""
+	if setDontFragment(c) != nil {
+		caveat = ", possibly fragmented"
 	}
-	var questions []*stun.Message
-	for _, size := range widths {
-		m, err := sized(p.user, p.pwd, size)
+	var requests []*stun.Message
+	for _, size := range probeSizes {
+		m, err := paddedCheck(p.user, p.pwd, size)
 		if err != nil {
 			return unjudged("", "%v", err)
 		}
-		questions = append(questions, m)
+		requests = append(requests, m)
 	}
-	answers, err := ask(ctx, c, net.UDPAddrFromAddrPort(at), questions...)
+	answers, err := exchange(ctx, c, net.UDPAddrFromAddrPort(at), requests...)
 	if err != nil {
-		return fault("look for a tunnel on the way, and set the MTU of its interface: ip link set dev NAME mtu 1280",
-			"small packets arrive, and none of %d bytes: it connects, and no picture comes", widths[len(widths)-1]).took(began)
+		return fault("look for a tunnel on the path and set its MTU: ip link set dev NAME mtu 1280",
+			"small packets arrive, but none of %d bytes: clients connect but receive no video", probeSizes[len(probeSizes)-1]).withDuration(began)
 	}
-	for i, size := range widths {
+	for i, size := range probeSizes {
 		if answers[i] == nil {
 			continue
 		}
-		if size < 1232 { // what packets of media are made for, on any link of IPv6
-			return fault("look for a tunnel on the way, and set the MTU of its interface to 1280 or more: ip link set dev NAME mtu 1280",
-				"datagrams of %d bytes arrive, and none of %d: it connects, and no picture comes", size, widths[i-1]).took(began)
+		if size < 1232 { // the UDP payload that any IPv6 link carries; media packets are sized for it
+			return fault("look for a tunnel on the path and set its MTU to 1280 or more: ip link set dev NAME mtu 1280",
+				"datagrams of %d bytes arrive, but none of %d: clients connect but receive no video", size, probeSizes[i-1]).withDuration(began)
 		}
-		return well("datagrams of %d bytes arrive there%s", size, cut).took(began)
+		return pass("datagrams of %d bytes arrive%s", size, caveat).withDuration(began)
 	}
-	return unjudged("", "no datagram was answered").took(began)
+	return unjudged("", "no datagram was answered").withDuration(began)
 }
 
-// leave ends the session, and tells whether that is possible.
-func (v *visit) leave(ctx context.Context, p *probe) {
+// deleteSession ends the probe's session and reports the result as the check "end".
+func (v *remoteCheck) deleteSession(ctx context.Context, p *probe) {
 	if p == nil || p.session == "" {
 		return
 	}
@@ -434,16 +443,16 @@ func (v *visit) leave(ctx context.Context, p *probe) {
 	if v.target.Token != "" && hostOf(p.session) == v.base.Hostname() {
 		h.Set("Authorization", "Bearer "+v.target.Token)
 	}
-	// Also when the caller has had enough: nothing is to stay behind.
+	// Clean up even if ctx is done.
 	r, err := fetch(context.WithoutCancel(ctx), v.client, http.MethodDelete, p.session, h, nil)
 	switch {
 	case err != nil:
-		v.report.add("end", began, fault("let the session URL through to the node: --url, and /s/ in the proxy", "the session cannot be ended: %s", reason(err)))
+		v.report.add("end", began, fault("make the session URL reach the node: check --url, and forward /s/ in the proxy", "the session cannot be ended: %s", shortError(err)))
 	case r.status/100 != 2:
-		v.report.add("end", began, fault("let DELETE and PATCH through to the node: docs/reverse-proxy.md", "the session cannot be ended: DELETE is answered with %d", r.status))
+		v.report.add("end", began, fault("forward DELETE and PATCH to the node: docs/reverse-proxy.md", "the session cannot be ended: DELETE returns %d", r.status))
 	case r.certificate != nil && hostOf(p.session) != v.base.Hostname() && !v.target.Insecure && r.certificate.VerifyHostname(hostOf(p.session)) != nil:
-		v.report.add("end", began, fault("--url with a name that the certificate is for", "clients cannot end their sessions: the certificate at %s is for %s", hostOf(p.session), strings.Join(namesOf(r.certificate), ", ")))
+		v.report.add("end", began, fault("set --url to a name that the certificate covers", "clients cannot end their sessions: the certificate at %s is for %s", hostOf(p.session), strings.Join(namesOf(r.certificate), ", ")))
 	default:
-		v.report.add("end", began, well("sessions can be ended"))
+		v.report.add("end", began, pass("sessions can be ended"))
 	}
 }

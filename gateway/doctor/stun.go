@@ -15,25 +15,27 @@ import (
 )
 
 const (
-	// Checks are sent again after this, as ICE agents do it.
-	sendAgain = 250 * time.Millisecond
-	maxRounds = 100
-	// patience is how long a way may take to answer. Clients wait longer, and nobody likes to.
-	patience = 3 * time.Second
-	// paddingType is an attribute that nobody knows and that may be ignored (RFC 8489 section 14).
+	// Unanswered requests are retransmitted at this interval, as an ICE agent does.
+	retransmitInterval = 250 * time.Millisecond
+	maxRounds          = 100
+	// defaultTimeout is how long a path may take to respond. Clients wait longer, but
+	// users notice.
+	defaultTimeout = 3 * time.Second
+	// paddingType is an unassigned, comprehension-optional attribute (RFC 8489 section
+	// 14).
 	paddingType = 0xC0DE
 )
 
-var errNoAnswer = errors.New("no answer")
+var errNoResponse = errors.New("no response")
 
-// binding makes a plain question to a STUN server.
-func binding() (*stun.Message, error) {
+// bindingRequest returns a STUN binding request without credentials.
+func bindingRequest() (*stun.Message, error) {
 	return stun.Build(stun.TransactionID, stun.BindingRequest, stun.Fingerprint)
 }
 
-// connectivity makes a check of the controlling side (RFC 8445 section 7.2.4) that nominates
-// nothing, with so many bytes that say nothing.
-func connectivity(user, pwd string, padding int) (*stun.Message, error) {
+// connectivityCheck returns a non-nominating check of the controlling agent (RFC 8445
+// section 7.2.4) with the given bytes of padding.
+func connectivityCheck(user, pwd string, padding int) (*stun.Message, error) {
 	set := []stun.Setter{
 		stun.TransactionID, stun.BindingRequest, stun.NewUsername(user),
 		stun.RawAttribute{Type: stun.AttrPriority, Value: binary.BigEndian.AppendUint32(nil, 1853824767)},
@@ -45,18 +47,18 @@ func connectivity(user, pwd string, padding int) (*stun.Message, error) {
 	return stun.Build(append(set, stun.NewShortTermIntegrity(pwd), stun.Fingerprint)...)
 }
 
-// sized makes a check of so many bytes in all.
-func sized(user, pwd string, size int) (*stun.Message, error) {
-	plain, err := connectivity(user, pwd, 4)
+// paddedCheck returns a connectivity check with a total length of size bytes.
+func paddedCheck(user, pwd string, size int) (*stun.Message, error) {
+	plain, err := connectivityCheck(user, pwd, 4)
 	if err != nil {
 		return nil, err
 	}
-	return connectivity(user, pwd, max(4, size-len(plain.Raw)+4))
+	return connectivityCheck(user, pwd, max(4, size-len(plain.Raw)+4))
 }
 
-// isAnswerTo tells whether a datagram answers a question, be it by an error: then it has
-// arrived, too.
-func isAnswerTo(b []byte, m *stun.Message) (*stun.Message, bool) {
+// parseResponse decodes b and reports whether it is a response to m. An error response
+// counts, because it also proves that m arrived.
+func parseResponse(b []byte, m *stun.Message) (*stun.Message, bool) {
 	a := &stun.Message{Raw: slices.Clone(b)}
 	if a.Decode() != nil || a.TransactionID != m.TransactionID {
 		return nil, false
@@ -64,30 +66,30 @@ func isAnswerTo(b []byte, m *stun.Message) (*stun.Message, bool) {
 	return a, a.Type.Class == stun.ClassSuccessResponse || a.Type.Class == stun.ClassErrorResponse
 }
 
-// ask sends questions over a connection of datagrams, again and again, until each of them is
-// answered or ctx ends, and returns the answers by the place of their questions. Once there
-// is one, the others get two more rounds. No answer at all is an error.
-func ask(ctx context.Context, c net.PacketConn, to net.Addr, questions ...*stun.Message) (map[int]*stun.Message, error) {
-	answers := map[int]*stun.Message{}
+// exchange retransmits the requests until each has a response or ctx is done, and
+// returns the responses by request index. After the first response, the other requests
+// get two more rounds. It returns an error if there is no response at all.
+func exchange(ctx context.Context, c net.PacketConn, to net.Addr, requests ...*stun.Message) (map[int]*stun.Message, error) {
+	responses := map[int]*stun.Message{}
 	var failed error
 	buf := make([]byte, 2048)
-	for rounds := maxRounds; rounds > 0 && len(answers) < len(questions) && ctx.Err() == nil; rounds-- {
-		for i, q := range questions {
-			if answers[i] != nil {
+	for rounds := maxRounds; rounds > 0 && len(responses) < len(requests) && ctx.Err() == nil; rounds-- {
+		for i, q := range requests {
+			if responses[i] != nil {
 				continue
 			}
 			_, err := c.WriteTo(q.Raw, to)
 			if errors.As(err, new(*stun.TurnError)) {
-				return nil, err // the relay says no, and will again
+				return nil, err // the relay refused, and a retry would not help
 			}
 			if err != nil {
-				failed = err // too large for the interface, or no way: the others may have one
+				failed = err // too large for the interface, or no route; other requests may still succeed
 			}
 		}
-		if err := c.SetReadDeadline(time.Now().Add(sendAgain)); err != nil {
+		if err := c.SetReadDeadline(time.Now().Add(retransmitInterval)); err != nil {
 			return nil, err
 		}
-		for len(answers) < len(questions) {
+		for len(responses) < len(requests) {
 			n, _, err := c.ReadFrom(buf)
 			if err != nil {
 				if timeout, ok := errors.AsType[net.Error](err); !ok || !timeout.Timeout() {
@@ -95,39 +97,40 @@ func ask(ctx context.Context, c net.PacketConn, to net.Addr, questions ...*stun.
 				}
 				break
 			}
-			for i, q := range questions {
-				if a, ok := isAnswerTo(buf[:n], q); ok {
-					answers[i] = a
+			for i, q := range requests {
+				if a, ok := parseResponse(buf[:n], q); ok {
+					responses[i] = a
 				}
 			}
 		}
-		if len(answers) > 0 {
+		if len(responses) > 0 {
 			rounds = min(rounds, 3)
 		}
 	}
 	switch {
-	case len(answers) > 0:
-		return answers, nil
+	case len(responses) > 0:
+		return responses, nil
 	case failed != nil:
 		return nil, failed
 	default:
-		return nil, errNoAnswer
+		return nil, errNoResponse
 	}
 }
 
-// askUDP asks an address one question, from a socket of its own.
-func askUDP(ctx context.Context, to netip.AddrPort, m *stun.Message) (*stun.Message, error) {
+// exchangeUDP sends one request from a new socket and returns the response.
+func exchangeUDP(ctx context.Context, to netip.AddrPort, m *stun.Message) (*stun.Message, error) {
 	c, err := net.ListenUDP("udp", nil)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = c.Close() }() // nothing is left to be sent
-	answers, err := ask(ctx, c, net.UDPAddrFromAddrPort(to), m)
-	return answers[0], err
+	responses, err := exchange(ctx, c, net.UDPAddrFromAddrPort(to), m)
+	return responses[0], err
 }
 
-// askTCP asks over a connection with the framing of RFC 4571, as ICE has it over TCP (RFC 6544).
-func askTCP(ctx context.Context, to netip.AddrPort, m *stun.Message) (*stun.Message, error) {
+// exchangeTCP sends one request over ICE-TCP (RFC 6544, with RFC 4571 framing) and
+// returns the response.
+func exchangeTCP(ctx context.Context, to netip.AddrPort, m *stun.Message) (*stun.Message, error) {
 	var d net.Dialer
 	c, err := d.DialContext(ctx, "tcp", to.String())
 	if err != nil {
@@ -141,22 +144,22 @@ func askTCP(ctx context.Context, to netip.AddrPort, m *stun.Message) (*stun.Mess
 	for {
 		var head [2]byte
 		if _, err := io.ReadFull(c, head[:]); err != nil {
-			return nil, fmt.Errorf("it connects, and %w", errNoAnswer)
+			return nil, fmt.Errorf("connected, but %w", errNoResponse)
 		}
 		b := make([]byte, binary.BigEndian.Uint16(head[:]))
 		if _, err := io.ReadFull(c, b); err != nil {
-			return nil, fmt.Errorf("it connects, and %w", errNoAnswer)
+			return nil, fmt.Errorf("connected, but %w", errNoResponse)
 		}
-		if a, ok := isAnswerTo(b, m); ok {
+		if a, ok := parseResponse(b, m); ok {
 			return a, nil
 		}
 	}
 }
 
-func mappedBy(m *stun.Message) (netip.AddrPort, error) {
+func mappedAddr(m *stun.Message) (netip.AddrPort, error) {
 	var x stun.XORMappedAddress
 	if err := x.GetFrom(m); err != nil {
-		return netip.AddrPort{}, fmt.Errorf("an answer without an address: %w", err)
+		return netip.AddrPort{}, fmt.Errorf("the response has no mapped address: %w", err)
 	}
 	ip, _ := netip.AddrFromSlice(x.IP)
 	return netip.AddrPortFrom(ip.Unmap(), uint16(x.Port)), nil

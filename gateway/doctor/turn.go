@@ -17,12 +17,12 @@ import (
 	"github.com/pion/turn/v5"
 )
 
-// maxServers bounds what one server can make us ask of others.
+// maxServers limits how many ICE servers one server can make doctor contact.
 const maxServers = 16
 
-// iceServer is a URI taken apart.
+// iceServer is a parsed STUN or TURN URI.
 type iceServer struct {
-	relays     bool // TURN
+	isTURN     bool
 	transport  string
 	host, port string
 }
@@ -33,12 +33,12 @@ func parseServer(uri string) (s iceServer, err error) {
 		return s, err
 	}
 	s = iceServer{host: u.Host, port: strconv.Itoa(u.Port), transport: "udp"}
-	s.relays = u.Scheme == stun.SchemeTypeTURN || u.Scheme == stun.SchemeTypeTURNS
-	secure := u.Scheme == stun.SchemeTypeTURNS || u.Scheme == stun.SchemeTypeSTUNS
+	s.isTURN = u.Scheme == stun.SchemeTypeTURN || u.Scheme == stun.SchemeTypeTURNS
+	checkTLS := u.Scheme == stun.SchemeTypeTURNS || u.Scheme == stun.SchemeTypeSTUNS
 	switch {
-	case secure && u.Proto == stun.ProtoTypeUDP:
+	case checkTLS && u.Proto == stun.ProtoTypeUDP:
 		s.transport = "dtls"
-	case secure:
+	case checkTLS:
 		s.transport = "tls"
 	case u.Proto == stun.ProtoTypeTCP:
 		s.transport = "tcp"
@@ -48,11 +48,11 @@ func parseServer(uri string) (s iceServer, err error) {
 
 func (s *iceServer) address() string { return net.JoinHostPort(s.host, s.port) }
 
-// bind asks over UDP what address the server sees.
-func (s *iceServer) bind(ctx context.Context, patience time.Duration) (netip.AddrPort, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+// bind sends a binding request over UDP and returns the mapped address.
+func (s *iceServer) bind(ctx context.Context, timeout time.Duration) (netip.AddrPort, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	m, err := binding()
+	m, err := bindingRequest()
 	if err != nil {
 		return netip.AddrPort{}, err
 	}
@@ -60,14 +60,14 @@ func (s *iceServer) bind(ctx context.Context, patience time.Duration) (netip.Add
 	if err != nil {
 		return netip.AddrPort{}, err
 	}
-	answer, err := askUDP(ctx, at.AddrPort(), m)
+	resp, err := exchangeUDP(ctx, at.AddrPort(), m)
 	if err != nil {
 		return netip.AddrPort{}, err
 	}
-	return mappedBy(answer)
+	return mappedAddr(resp)
 }
 
-// dial opens the way to a server, with datagrams on it.
+// dial opens a packet connection for talking to the server over its transport.
 func (s *iceServer) dial(ctx context.Context, roots *tls.Config) (net.PacketConn, error) {
 	switch s.transport {
 	case "udp":
@@ -97,22 +97,23 @@ func (s *iceServer) dial(ctx context.Context, roots *tls.Config) (net.PacketConn
 	}
 }
 
-// errPeer says that the server relays, and not to where media is.
+// errPeer means that the allocation succeeded but the relay does not reach the media
+// address.
 var errPeer = errors.New("nothing comes back through it")
 
-// trial is how STUN and TURN servers are tried.
-type trial struct {
-	tls      *tls.Config
-	patience time.Duration
-	// Through a relay the question is sent to each of the peers until one answers. Without peers an
-	// allocation is all that is proven.
-	peers    []netip.AddrPort
-	question *stun.Message
+// serverTester tests STUN and TURN servers.
+type serverTester struct {
+	tls     *tls.Config
+	timeout time.Duration
+	// request is sent through the relay to each of peers until one responds. Without
+	// peers, only the allocation is tested.
+	peers   []netip.AddrPort
+	request *stun.Message
 }
 
-// relay allocates at a server and sends the question through it.
-func (t *trial) relay(ctx context.Context, s *iceServer, login Server) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*t.patience) // there are up to six ways to go
+// relay creates an allocation and sends the request through it.
+func (t *serverTester) relay(ctx context.Context, s *iceServer, login Server) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*t.timeout) // this takes up to six exchanges
 	defer cancel()
 	conn, err := s.dial(ctx, t.tls)
 	if err != nil {
@@ -131,119 +132,120 @@ func (t *trial) relay(ctx context.Context, s *iceServer, login Server) (err erro
 		for buf := make([]byte, 65535); ; {
 			n, from, err := conn.ReadFrom(buf)
 			if err != nil {
-				client.Close() // whoever waits for an answer waits in vain
+				client.Close() // fails the pending transactions
 				return
 			}
-			_, _ = client.HandleInbound(buf[:n], from) // what is no STUN is none of ours
+			_, _ = client.HandleInbound(buf[:n], from) // ignore data that is not STUN
 		}
 	})
 	defer reading.Wait()
-	defer func() { _ = conn.Close() }() // the end of reading
+	defer func() { _ = conn.Close() }() // stops the reader
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	relay, err := client.Allocate()
 	if err != nil {
 		if ctx.Err() != nil {
-			return errNoAnswer
+			return errNoResponse
 		}
 		return err
 	}
-	defer func() { _ = relay.Close() }() // the server ends it sooner or later
+	defer func() { _ = relay.Close() }() // the allocation expires anyway
 	if len(t.peers) == 0 {
 		return nil
 	}
 	err = errPeer
 	for _, peer := range t.peers {
-		soon, stop := context.WithTimeout(ctx, t.patience/2)
-		_, failed := ask(soon, relay, net.UDPAddrFromAddrPort(peer), t.question)
+		timeoutCtx, stop := context.WithTimeout(ctx, t.timeout/2)
+		_, failed := exchange(timeoutCtx, relay, net.UDPAddrFromAddrPort(peer), t.request)
 		stop()
 		if failed == nil {
 			return nil
 		}
-		err = fmt.Errorf("%w from %s: %s", errPeer, peer, told(failed))
+		err = fmt.Errorf("%w from %s: %s", errPeer, peer, turnErrorText(failed))
 	}
 	return err
 }
 
-// told is what a TURN server says, in its words.
-func told(err error) string {
+// turnErrorText returns the code and reason of a TURN error, or else the error's short
+// text.
+func turnErrorText(err error) string {
 	if refused, ok := errors.AsType[*stun.TurnError](err); ok {
 		return fmt.Sprintf("%d %s", refused.ErrorCodeAttr.Code, refused.ErrorCodeAttr.Reason)
 	}
-	return reason(err)
+	return shortError(err)
 }
 
-// lookAtServers tries the servers that clients are told of, from here.
-func lookAtServers(ctx context.Context, n *Node) []Result {
-	t := trial{tls: &tls.Config{MinVersion: tls.VersionTLS12}, patience: patience}
+// checkICEServers tests the configured ICE servers from this machine.
+func checkICEServers(ctx context.Context, n *Node) []Result {
+	t := serverTester{tls: &tls.Config{MinVersion: tls.VersionTLS12}, timeout: defaultTimeout}
 	return t.try(ctx, n.Servers)
 }
 
-// try does what clients do with STUN and TURN servers, with all of them at once.
-func (t *trial) try(ctx context.Context, servers []Server) []Result {
+// try tests all servers concurrently and returns a result for each.
+func (t *serverTester) try(ctx context.Context, servers []Server) []Result {
 	results := make([]Result, min(len(servers), maxServers))
-	var trying sync.WaitGroup
+	var wg sync.WaitGroup
 	for i := range results {
-		trying.Go(func() {
+		wg.Go(func() {
 			began := time.Now()
-			results[i] = t.one(ctx, servers[i]).of(servers[i].URI).took(began)
+			results[i] = t.tryOne(ctx, servers[i]).withTarget(servers[i].URI).withDuration(began)
 		})
 	}
-	trying.Wait()
+	wg.Wait()
 	return results
 }
 
-func (t *trial) one(ctx context.Context, server Server) Result {
+func (t *serverTester) tryOne(ctx context.Context, server Server) Result {
 	at, err := parseServer(server.URI)
 	if err != nil {
-		return fault("write it as turn:HOST:PORT?transport=udp or stun:HOST:PORT", "no client can read this URI: %v", err)
+		return fault("write it as turn:HOST:PORT?transport=udp or stun:HOST:PORT", "clients cannot parse this URI: %v", err)
 	}
-	if at.transport == "dtls" || at.transport != "udp" && !at.relays {
-		return unjudged("browsers do not use such servers: turns:HOST:443?transport=tcp is the way through firewalls", "%s over %s is not tried", at.kind(), strings.ToUpper(at.transport))
+	if at.transport == "dtls" || at.transport != "udp" && !at.isTURN {
+		return unjudged("browsers do not use such servers; use turns:HOST:443?transport=tcp to get through firewalls", "%s over %s is not tested", at.kind(), strings.ToUpper(at.transport))
 	}
-	if !at.relays {
-		seen, err := at.bind(ctx, t.patience)
+	if !at.isTURN {
+		seen, err := at.bind(ctx, t.timeout)
 		if err != nil {
-			return fault(at.open(), "%s", silence(err))
+			return fault(at.firewallRemedy(), "%s", describeTimeout(err))
 		}
-		return well("sees us as %s", seen.Addr())
+		return pass("sees this machine as %s", seen.Addr())
 	}
 	err = t.relay(ctx, &at, server)
 	refused, isRefusal := errors.AsType[*stun.TurnError](err)
 	switch {
 	case err == nil && len(t.peers) == 0:
-		return well("gives a relay address")
+		return pass("allocates a relay address")
 	case err == nil:
-		return well("relays to the server's media address and back")
+		return pass("relays to the server's media address and back")
 	case errors.Is(err, errPeer):
-		return fault("let the TURN server send UDP to the media port and get answers: its peer addresses (coturn: allowed-peer-ip), and the firewall between both",
-			"it gives a relay address, and %v", err)
+		return fault("allow UDP between the TURN server and the media port, in its peer addresses (coturn: allowed-peer-ip) and in the firewall",
+			"it allocates a relay address, but %v", err)
 	case isRefusal && (refused.ErrorCodeAttr.Code == stun.CodeUnauthorized || refused.ErrorCodeAttr.Code == stun.CodeBadRequest):
-		return fault("give node and TURN server the same secret and the right time (--ice-servers-file: secret=TEXT; coturn: static-auth-secret)",
-			"it refuses the credentials that clients are given: %s", told(err))
+		return fault("give the node and the TURN server the same secret (--ice-servers-file: secret=TEXT; coturn: static-auth-secret), and check their clocks",
+			"it refuses the credentials that clients are given: %s", turnErrorText(err))
 	case isRefusal:
-		return fault("its log says why", "it refuses an allocation: %s", told(err))
+		return fault("see the TURN server's log", "it refuses an allocation: %s", turnErrorText(err))
 	case at.transport == "tls" && errors.As(err, new(*tls.CertificateVerificationError)):
-		return fault("give it a certificate for "+at.host+" that browsers know, with the whole chain", "its certificate does not hold: %v", err)
+		return fault("give it a certificate for "+at.host+" that browsers trust, with the whole chain", "its certificate is invalid: %v", err)
 	case errors.As(err, new(*net.DNSError)):
-		return fault("make a DNS record for "+at.host+"; the node's own server goes by the name in --node-url or --url", "%s has no address: %s", at.host, reason(err))
+		return fault("create a DNS record for "+at.host+"; the built-in TURN server uses the name in --node-url or --url", "%s has no address: %s", at.host, shortError(err))
 	default:
-		return fault(at.open(), "%s", silence(err))
+		return fault(at.firewallRemedy(), "%s", describeTimeout(err))
 	}
 }
 
 func (s *iceServer) kind() string {
-	if s.relays {
+	if s.isTURN {
 		return "TURN"
 	}
 	return "STUN"
 }
 
-// open says how the way to the server is opened.
-func (s *iceServer) open() string {
+// firewallRemedy returns advice for a server that does not respond.
+func (s *iceServer) firewallRemedy() string {
 	network := "tcp"
 	if s.transport == "udp" {
 		network = "udp"
 	}
-	return fmt.Sprintf("see that it runs (ss -ln 'sport = :%s') and that the firewall of %s lets %s port %s in: ufw allow %s/%s",
+	return fmt.Sprintf("check that it is running (ss -ln 'sport = :%s') and that the firewall of %s allows %s port %s: ufw allow %s/%s",
 		s.port, s.host, strings.ToUpper(network), s.port, s.port, network)
 }

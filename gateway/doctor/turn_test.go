@@ -16,17 +16,17 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// turnServer is a TURN server of another make than the node.
+// turnServer is a pion TURN server, independent of the node's own.
 type turnServer struct {
 	udp, tcp, tls string // HOST:PORT
 	secret        string
 }
 
-// newTURN starts one, which relays to those who are permitted; nil: to everybody.
+// newTURN starts a turnServer. A nil permit allows all peers.
 func newTURN(t *testing.T, permit turn.PermissionHandler) *turnServer {
 	t.Helper()
 	s := &turnServer{secret: "between-us"}
-	cert, key := newAuthority(t).make(t, "turn", func(*x509.Certificate) {})
+	cert, key := newAuthority(t).issue(t, "turn", func(*x509.Certificate) {})
 	pair, err := tls.LoadX509KeyPair(cert, key)
 	if err != nil {
 		t.Fatal(err)
@@ -39,16 +39,16 @@ func newTURN(t *testing.T, permit turn.PermissionHandler) *turnServer {
 	if err != nil {
 		t.Fatal(err)
 	}
-	secure, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12})
+	checkTLS, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12})
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.udp, s.tcp, s.tls = udp.LocalAddr().String(), tcp.Addr().String(), secure.Addr().String()
+	s.udp, s.tcp, s.tls = udp.LocalAddr().String(), tcp.Addr().String(), checkTLS.Addr().String()
 	relays := &turn.RelayAddressGeneratorStatic{RelayAddress: net.IPv4(127, 0, 0, 1), Address: "127.0.0.1"}
 	server, err := turn.NewServer(turn.ServerConfig{
 		Realm: "test", AuthHandler: turn.LongTermTURNRESTAuthHandler(s.secret, nil), PacketConnConfigs: []turn.PacketConnConfig{{PacketConn: udp, RelayAddressGenerator: relays, PermissionHandler: permit}},
 		ListenerConfigs: []turn.ListenerConfig{
-			{Listener: tcp, RelayAddressGenerator: relays, PermissionHandler: permit}, {Listener: secure, RelayAddressGenerator: relays, PermissionHandler: permit},
+			{Listener: tcp, RelayAddressGenerator: relays, PermissionHandler: permit}, {Listener: checkTLS, RelayAddressGenerator: relays, PermissionHandler: permit},
 		},
 	})
 	if err != nil {
@@ -62,16 +62,16 @@ func newTURN(t *testing.T, permit turn.PermissionHandler) *turnServer {
 	return s
 }
 
-// told is the configuration of a node that tells its clients of the server.
-func (s *turnServer) told(t *testing.T, secret string) func(*gateway.Config) {
+// configure returns an option that makes a node announce the server.
+func (s *turnServer) configure(t *testing.T, secret string) func(*gateway.Config) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "servers")
 	save(t, path, "stun:"+s.udp+"\nturn:"+s.udp+" secret="+secret+"\nturn:"+s.tcp+"?transport=tcp secret="+secret+"\nturns:"+s.tls+"?transport=tcp secret="+secret+"\n")
 	return func(c *gateway.Config) { c.ICEServersFile, c.TURN = path, "off" }
 }
 
-// relays wants a verdict on each way to the server.
-func (s *turnServer) relays(t *testing.T, r *doctor.Report, verdict doctor.Verdict, seen, remedy string) {
+// expectRelays asserts the verdict for each transport of the server.
+func (s *turnServer) expectRelays(t *testing.T, r *doctor.Report, verdict doctor.Verdict, seen, remedy string) {
 	t.Helper()
 	for _, uri := range []string{"turn:" + s.udp, "turn:" + s.tcp, "turns:" + s.tls} {
 		expect(t, r, "turn", verdict, uri, remedy)
@@ -83,24 +83,24 @@ func (s *turnServer) relays(t *testing.T, r *doctor.Report, verdict doctor.Verdi
 func TestRelayWithoutAddress(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "ice.txt")
-	if err := os.WriteFile(file, []byte("turn:nobody..invalid:3478 name word\n"), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte("turn:relay..invalid:3478 name word\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	n := gatewaytest.Start(t, func(c *gateway.Config) { c.ICEServersFile = file })
-	expect(t, visit(t, doctor.Target{URL: n.URL()}), "turn", doctor.Fault, "nobody..invalid has no address", "DNS record")
+	expect(t, visit(t, doctor.Target{URL: n.URL()}), "turn", doctor.Fault, "relay..invalid has no address", "DNS record")
 }
 
 func TestRelays(t *testing.T) {
 	t.Parallel()
 	s := newTURN(t, nil)
-	n := gatewaytest.Start(t, s.told(t, s.secret))
+	n := gatewaytest.Start(t, s.configure(t, s.secret))
 	r := visit(t, doctor.Target{URL: n.URL(), Insecure: true})
-	s.relays(t, r, doctor.OK, "relays to the server's media address and back", "")
-	expect(t, r, "turn", doctor.OK, "stun:"+s.udp+": sees us as 127.0.0.1", "")
-	only(t, r)
+	s.expectRelays(t, r, doctor.OK, "relays to the server's media address and back", "")
+	expect(t, r, "turn", doctor.OK, "stun:"+s.udp+": sees this machine as 127.0.0.1", "")
+	expectOnly(t, r)
 	r = visit(t, doctor.Target{URL: n.URL()})
-	expect(t, r, "turn", doctor.Fault, "turns:"+s.tls+"?transport=tcp: its certificate does not hold", "certificate for 127.0.0.1")
-	if got := len(of(r, "turn")); got != 4 {
+	expect(t, r, "turn", doctor.Fault, "turns:"+s.tls+"?transport=tcp: its certificate is invalid", "certificate for 127.0.0.1")
+	if got := len(resultsOf(r, "turn")); got != 4 {
 		t.Errorf("got %d results, want one for each server", got)
 	}
 }
@@ -110,24 +110,24 @@ func TestBrokenRelays(t *testing.T) {
 	t.Run("another secret", func(t *testing.T) {
 		t.Parallel()
 		s := newTURN(t, nil)
-		n := gatewaytest.Start(t, s.told(t, "another"))
-		s.relays(t, visit(t, doctor.Target{URL: n.URL(), Insecure: true}), doctor.Fault, "refuses the credentials", "the same secret")
+		n := gatewaytest.Start(t, s.configure(t, "another"))
+		s.expectRelays(t, visit(t, doctor.Target{URL: n.URL(), Insecure: true}), doctor.Fault, "refuses the credentials", "the same secret")
 	})
-	t.Run("not to us", func(t *testing.T) {
+	t.Run("peer not permitted", func(t *testing.T) {
 		t.Parallel()
 		s := newTURN(t, func(net.Addr, net.IP) bool { return false })
-		n := gatewaytest.Start(t, s.told(t, s.secret))
-		s.relays(t, visit(t, doctor.Target{URL: n.URL(), Insecure: true}), doctor.Fault, "nothing comes back through it from "+n.MediaAddr().String(), "allowed-peer-ip")
+		n := gatewaytest.Start(t, s.configure(t, s.secret))
+		s.expectRelays(t, visit(t, doctor.Target{URL: n.URL(), Insecure: true}), doctor.Fault, "nothing comes back through it from "+n.MediaAddr().String(), "allowed-peer-ip")
 	})
-	t.Run("nobody there", func(t *testing.T) {
+	t.Run("server down", func(t *testing.T) {
 		t.Parallel()
-		s := &turnServer{udp: free(t, "udp"), tcp: free(t, "tcp"), tls: free(t, "tcp")}
-		n := gatewaytest.Start(t, s.told(t, "any"))
-		s.relays(t, visit(t, doctor.Target{URL: n.URL(), Patience: time.Second}), doctor.Fault, "no answer", "ufw allow")
+		s := &turnServer{udp: freeAddr(t, "udp"), tcp: freeAddr(t, "tcp"), tls: freeAddr(t, "tcp")}
+		n := gatewaytest.Start(t, s.configure(t, "any"))
+		s.expectRelays(t, visit(t, doctor.Target{URL: n.URL(), Patience: time.Second}), doctor.Fault, "no response", "ufw allow")
 	})
 }
 
-// TestConfiguredRelays: without a URL the servers of the configuration are tried, too.
+// TestConfiguredRelays checks that Examine tests the configured servers.
 func TestConfiguredRelays(t *testing.T) {
 	t.Parallel()
 	s := newTURN(t, nil)
@@ -138,8 +138,8 @@ func TestConfiguredRelays(t *testing.T) {
 	}
 	n.Servers = []doctor.Server{{"turn:" + s.udp, username, credential}, {"turn:" + s.tcp + "?transport=tcp", username, "wrong"}, {URI: "nonsense"}, {URI: "turns:127.0.0.1:1?transport=udp"}}
 	r := doctor.Examine(t.Context(), n)
-	expect(t, r, "turn", doctor.OK, "turn:"+s.udp+": gives a relay address", "")
+	expect(t, r, "turn", doctor.OK, "turn:"+s.udp+": allocates a relay address", "")
 	expect(t, r, "turn", doctor.Fault, "turn:"+s.tcp+"?transport=tcp: it refuses the credentials", "the same secret")
-	expect(t, r, "turn", doctor.Fault, "no client can read", "turn:HOST:PORT")
+	expect(t, r, "turn", doctor.Fault, "cannot parse", "turn:HOST:PORT")
 	expect(t, r, "turn", doctor.Unjudged, "TURN over DTLS", "turns:HOST:443")
 }

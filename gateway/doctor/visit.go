@@ -17,47 +17,49 @@ import (
 	"time"
 )
 
-// Target is a server as its clients know it.
+// Target describes the server that Visit checks.
 type Target struct {
 	// URL is the base URL of a node, or that of a WHIP or WHEP endpoint of any server.
 	URL string
-	// Room is where the token is good; "": one is made up, in which media is tried, too.
+	// Room is a room for which the token is valid. If it is empty, Visit generates a
+	// room and also tests media in it.
 	Room  string
 	Token string
-	// Insecure goes on where the certificate does not hold, with the token, too.
+	// Insecure continues, and sends the token, even if the certificate is invalid.
 	Insecure bool
-	// Patience is how long a way may take to answer; 0: 3 s.
+	// Patience is the timeout for each network path. Zero means 3 s.
 	Patience time.Duration
 }
 
-// visit is one look at a server.
-type visit struct {
+// remoteCheck holds the state of one call of Visit.
+type remoteCheck struct {
 	target     Target
 	base       *url.URL
 	whip, whep string // endpoints
 	rooms      string // URL of the room list; empty if the target is an endpoint
-	own        bool   // the room was made up
-	viewer     bool   // the URL is where viewers go
+	ownRoom    bool   // the room was generated
+	viewer     bool   // the URL is a WHEP endpoint
 	client     *http.Client
 	tls        *tls.Config // for TURN
 	report     *Report
-	addresses  []netip.Addr // that the host has
+	addresses  []netip.Addr // of the URL's host
 }
 
-// Visit judges a running server from outside. An error says that the URL is none; what is wrong with the
-// server is in the report. Sessions that it opens it ends.
+// Visit checks a running server from outside and ends every session that it opens. It
+// returns an error only for an invalid Target; problems with the server are in the
+// report.
 func Visit(ctx context.Context, t Target) (*Report, error) {
-	t.Patience = cmp.Or(t.Patience, patience)
-	v := &visit{target: t, report: &Report{URL: t.URL, Results: []Result{}}}
-	if err := v.aim(); err != nil {
+	t.Patience = cmp.Or(t.Patience, defaultTimeout)
+	v := &remoteCheck{target: t, report: &Report{URL: t.URL, Results: []Result{}}}
+	if err := v.resolveEndpoints(); err != nil {
 		return nil, err
 	}
 	began := time.Now()
-	v.tls = &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: t.Insecure} //nolint:gosec // the operator says so
+	v.tls = &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: t.Insecure} //nolint:gosec // requested by the operator
 	v.client = newClient(nil)
 	defer v.client.CloseIdleConnections()
-	if v.reach(ctx) && v.secure(ctx) && v.greet(ctx) {
-		v.connect(ctx)
+	if v.checkReachable(ctx) && v.checkTLS(ctx) && v.checkPreflight(ctx) {
+		v.checkSession(ctx)
 		if v.rooms != "" {
 			v.report.add("rooms", time.Now(), v.roomWarnings(ctx)...)
 		}
@@ -66,21 +68,22 @@ func Visit(ctx context.Context, t Target) (*Report, error) {
 	return v.report, nil
 }
 
-// aim finds the endpoints. A path with a segment whip or whep is that of an endpoint, of which the other
-// one has the same path with the other word: most servers have it so.
-func (v *visit) aim() error {
+// resolveEndpoints derives the WHIP and WHEP endpoints from the target URL. A path with
+// a "whip" or "whep" segment is an endpoint. The other endpoint then has the same path
+// with that segment swapped, as on most servers.
+func (v *remoteCheck) resolveEndpoints() error {
 	u, err := url.Parse(v.target.URL)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
 		return fmt.Errorf("%q is not an http or https URL, such as https://media.example.org", v.target.URL)
 	}
 	if u.User != nil || u.Fragment != "" {
-		return errors.New("the URL: a user and a fragment have no place there")
+		return errors.New("the URL must not contain a user or a fragment")
 	}
 	v.base = u
 	segments := strings.Split(u.Path, "/")
 	if i := slices.IndexFunc(segments, func(s string) bool { return s == "whip" || s == "whep" }); i >= 0 {
 		if v.target.Room != "" {
-			return errors.New("the URL names an endpoint, so it says the room, too: leave --room out, or give the base URL")
+			return errors.New("an endpoint URL already includes the room: omit --room, or use the base URL")
 		}
 		v.viewer = segments[i] == "whep"
 		at := func(word string) string {
@@ -91,13 +94,13 @@ func (v *visit) aim() error {
 		return nil
 	}
 	base, room, name := strings.TrimRight(u.Scheme+"://"+u.Host+u.Path, "/"), v.target.Room, "doctor-"+strings.ToLower(rand.Text()[:8])
-	if v.own = room == ""; v.own {
+	if v.ownRoom = room == ""; v.ownRoom {
 		room = name
 	}
 	v.whip, v.whep = base+"/whip/"+url.PathEscape(room), base+"/whep/"+url.PathEscape(room)
 	v.rooms = base + "/v1/rooms"
-	if !v.own {
-		v.whip += "/" + name // beside what is on air there
+	if !v.ownRoom {
+		v.whip += "/" + name // a separate publication, so that a live one is not replaced
 	}
 	return nil
 }
@@ -109,7 +112,7 @@ func query(u *url.URL) string {
 	return "?" + u.RawQuery
 }
 
-func (v *visit) port() string {
+func (v *remoteCheck) port() string {
 	if p := v.base.Port(); p != "" {
 		return p
 	}
@@ -119,14 +122,14 @@ func (v *visit) port() string {
 	return "80"
 }
 
-// reach tries every address that the name stands for.
-func (v *visit) reach(ctx context.Context) bool {
+// checkReachable dials every address of the host and reports whether any accepts.
+func (v *remoteCheck) checkReachable(ctx context.Context) bool {
 	began, host := time.Now(), v.base.Hostname()
-	ctx, cancel := context.WithTimeout(ctx, requestTime)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	var err error
 	if v.addresses, err = net.DefaultResolver.LookupNetIP(ctx, "ip", host); err != nil || len(v.addresses) == 0 {
-		v.report.add("name", began, fault(fmt.Sprintf("give the name an A or AAAA record with the address of the server: dig %s shows what it has", host),
+		v.report.add("name", began, fault(fmt.Sprintf("create an A or AAAA record with the address of the server; dig %s shows the current records", host),
 			"%s has no address: %v", host, err))
 		return false
 	}
@@ -144,53 +147,54 @@ func (v *visit) reach(ctx context.Context) bool {
 		case err == nil:
 			_ = c.Close() // nothing was sent
 			reached = true
-			r = well("answers")
-		case isNoWay(err) && len(v.addresses) > 1:
-			r = unjudged("", "this machine has no way there: %s", reason(err))
-		case isRefusedByHost(err):
-			r = fault(fmt.Sprintf("see on the server who listens (ss -lntp 'sport = :%s'): --http takes an address that others reach, not 127.0.0.1", v.port()), "nobody listens there")
+			r = pass("responds")
+		case isUnreachable(err) && len(v.addresses) > 1:
+			r = unjudged("", "no route from this machine: %s", shortError(err))
+		case isConnRefused(err):
+			r = fault(fmt.Sprintf("check the listener on the server (ss -lntp 'sport = :%s'): --http needs an address that other machines can reach, not 127.0.0.1", v.port()), "connection refused")
 		default:
-			r = fault(fmt.Sprintf("let TCP port %s in: ufw allow %s/tcp, and the same where the provider has a firewall", v.port(), v.port()), "%s", silence(err))
+			r = fault(fmt.Sprintf("open TCP port %s on the server (ufw allow %s/tcp) and in the provider's firewall", v.port(), v.port()), "%s", describeTimeout(err))
 		}
-		results = append(results, r.of(net.JoinHostPort(a.String(), v.port())).took(start))
+		results = append(results, r.withTarget(net.JoinHostPort(a.String(), v.port())).withDuration(start))
 	}
 	v.report.add("http", began, results...)
 	return reached
 }
 
-// secure judges the certificate. A token is not shown to who may be anybody.
-func (v *visit) secure(ctx context.Context) bool {
+// checkTLS evaluates the certificate and reports whether the checks may continue. A
+// token is never sent to an unverified server, unless Insecure is set.
+func (v *remoteCheck) checkTLS(ctx context.Context) bool {
 	began := time.Now()
 	if v.base.Scheme == "http" {
-		r := well("none: the server is this machine, or trusted like it")
-		if !v.local() {
-			r = warning("--acme-domains NAME, or --tls-cert and --tls-key, or a proxy with a certificate before the node", "there is none: browsers give cameras to https pages only, and tokens can be read on their way")
+		r := pass("none needed: the server is on this machine")
+		if !v.isLocal() {
+			r = warning("use --acme-domains NAME, or --tls-cert and --tls-key, or a TLS proxy in front of the node", "there is none: browsers allow camera access only on https pages, and tokens are sent in clear text")
 		}
 		v.report.add("certificate", began, r)
 		return true
 	}
-	dial, stop := context.WithTimeout(ctx, requestTime)
+	dial, stop := context.WithTimeout(ctx, requestTimeout)
 	defer stop()
 	var chain []*x509.Certificate
 	c, err := (&tls.Dialer{Config: &tls.Config{
-		InsecureSkipVerify: true, //nolint:gosec // the certificate is judged below, by name
+		InsecureSkipVerify: true, //nolint:gosec // the certificate is evaluated below
 		ServerName:         v.base.Hostname(),
 		VerifyConnection: func(s tls.ConnectionState) error {
 			chain = s.PeerCertificates
 			return nil
 		},
 	}}).DialContext(dial, "tcp", net.JoinHostPort(v.base.Hostname(), v.port()))
-	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" { // an alert of TLS
-		v.report.add("certificate", began, fault("with --acme-domains, its log says \"certificate not received\" and why; else see that --tls-cert and the name in the URL are right",
-			"the server has no certificate to show for %s: %v", v.base.Hostname(), reason(err)))
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" { // a TLS alert
+		v.report.add("certificate", began, fault("with --acme-domains, look for \"certificate not received\" in the server's log; otherwise check --tls-cert and the name in the URL",
+			"the server has no certificate for %s: %v", v.base.Hostname(), shortError(err)))
 		return false
 	}
 	if err != nil || len(chain) == 0 {
-		v.report.add("certificate", began, fault("see whether the port speaks HTTPS: --tls-cert and --tls-key, or use http:// in the URL", "no TLS: %v", reason(err)))
+		v.report.add("certificate", began, fault("check that the port serves HTTPS (--tls-cert and --tls-key), or use http:// in the URL", "no TLS: %v", shortError(err)))
 		return false
 	}
-	_ = c.Close() // nothing was asked
-	r := judgeCertificate(chain, v.base.Hostname(), "", time.Now())
+	_ = c.Close() // no request was sent
+	r := evaluateCertificate(chain, v.base.Hostname(), "", time.Now())
 	if r.Verdict == OK || v.target.Insecure || v.target.Token == "" {
 		v.report.add("certificate", began, r)
 		return true
@@ -200,7 +204,7 @@ func (v *visit) secure(ctx context.Context) bool {
 	if err == nil {
 		return true
 	}
-	v.report.add("token", time.Now(), unjudged("mend the certificate, or say --insecure", "the token is not shown to a server that cannot prove who it is"))
+	v.report.add("token", time.Now(), unjudged("fix the certificate, or use --insecure", "the token is not sent to a server whose certificate cannot be verified"))
 	v.report.Partial = true
 	return false
 }
@@ -213,57 +217,59 @@ func pool(list []*x509.Certificate) *x509.CertPool {
 	return p
 }
 
-// local tells whether the server is reached by an address of this machine alone.
-func (v *visit) local() bool {
+// isLocal reports whether all addresses of the server are loopback.
+func (v *remoteCheck) isLocal() bool {
 	return !slices.ContainsFunc(v.addresses, func(a netip.Addr) bool { return !a.Unmap().IsLoopback() })
 }
 
 const (
-	// A Date has whole seconds, and the answer may have waited.
-	rightClock = 5 * time.Second
-	wrongClock = 60 * time.Second
+	// The Date header has a resolution of one second, and the response may have been
+	// delayed.
+	clockWarning = 5 * time.Second
+	clockFault   = 60 * time.Second
 )
 
-// greet asks as a page of another site does before it sends an offer, and reads the clock.
-func (v *visit) greet(ctx context.Context) bool {
+// checkPreflight sends a CORS preflight request and checks the response's CORS and Date
+// headers. It reports whether there was a response.
+func (v *remoteCheck) checkPreflight(ctx context.Context) bool {
 	began := time.Now()
 	const origin = "https://doctor.invalid"
 	r, err := fetch(ctx, v.client, http.MethodOptions, v.whip, http.Header{
 		"Origin": {origin}, "Access-Control-Request-Method": {http.MethodPost}, "Access-Control-Request-Headers": {"authorization,content-type"},
 	}, nil)
 	if err != nil {
-		v.report.add("cors", began, fault("see the log of the server and of what stands before it", "the port is open, and no answer comes to a request: %v", reason(err)))
+		v.report.add("cors", began, fault("see the logs of the server and of any proxy in front of it", "the port is open, but a request gets no response: %v", shortError(err)))
 		return false
 	}
-	v.report.add("clock", began, judgeDate(r.header.Get("Date"), time.Now(), r.took))
+	v.report.add("clock", began, evaluateDate(r.header.Get("Date"), time.Now(), r.took))
 	allowed, methods, headers := r.header.Get("Access-Control-Allow-Origin"), r.header.Get("Access-Control-Allow-Methods"), strings.ToLower(r.header.Get("Access-Control-Allow-Headers"))
-	const remedy = "let OPTIONS through to the node, and the Access-Control headers of its answers back; the proxy has none of its own: docs/reverse-proxy.md"
+	const remedy = "forward OPTIONS to the node and its Access-Control headers to the client; the proxy must not add its own: docs/reverse-proxy.md"
 	switch {
 	case r.status/100 != 2:
-		v.report.add("cors", began, warning(remedy, "pages of other sites cannot publish and play: their OPTIONS is answered with %d", r.status))
+		v.report.add("cors", began, warning(remedy, "pages on other origins cannot publish or play: OPTIONS returns %d", r.status))
 	case allowed != "*" && allowed != origin:
-		v.report.add("cors", began, warning(remedy, "pages of other sites cannot publish and play: Access-Control-Allow-Origin is %q", allowed))
+		v.report.add("cors", began, warning(remedy, "pages on other origins cannot publish or play: Access-Control-Allow-Origin is %q", allowed))
 	case !strings.Contains(headers, "authorization") || !strings.Contains(headers, "content-type") && headers != "*" || methods != "" && methods != "*" && !strings.Contains(methods, http.MethodPost):
-		v.report.add("cors", began, warning(remedy, "pages of other sites may not send POST with Authorization and Content-Type: %q, %q", methods, headers))
+		v.report.add("cors", began, warning(remedy, "pages on other origins may not send POST with Authorization and Content-Type: %q, %q", methods, headers))
 	default:
-		v.report.add("cors", began, well("pages of any site may publish and play"))
+		v.report.add("cors", began, pass("pages on any origin may publish and play"))
 	}
 	return true
 }
 
-func judgeDate(text string, now time.Time, took time.Duration) Result {
+func evaluateDate(text string, now time.Time, took time.Duration) Result {
 	date, err := http.ParseTime(text)
 	if err != nil {
-		return unjudged("date -u on both machines", "the server does not tell the time")
+		return unjudged("compare date -u on both machines", "the server sends no valid Date header")
 	}
 	off := date.Sub(now.Add(-took / 2)).Round(time.Second)
-	const remedy = "timedatectl set-ntp true, on the one that is wrong"
+	const remedy = "run timedatectl set-ntp true on the machine whose clock is wrong"
 	switch distance := off.Abs(); {
-	case distance > wrongClock:
+	case distance > clockFault:
 		return fault(remedy, "the server's clock and that of this machine are %s apart: tokens and TURN credentials are refused", distance)
-	case distance > rightClock:
+	case distance > clockWarning:
 		return warning(remedy, "the server's clock and that of this machine are %s apart", distance)
 	default:
-		return well("that of the server agrees with this one")
+		return pass("the server's clock matches this machine's")
 	}
 }

@@ -34,8 +34,8 @@ func save(t *testing.T, path, text string) {
 	}
 }
 
-// free is an address where nobody is.
-func free(t *testing.T, network string) string {
+// freeAddr returns a loopback address with no listener.
+func freeAddr(t *testing.T, network string) string {
 	t.Helper()
 	if network == "udp" {
 		c, err := net.ListenPacket(network, "127.0.0.1:0")
@@ -53,8 +53,8 @@ func free(t *testing.T, network string) string {
 	return c.Addr().String()
 }
 
-// empty wants that the doctor has left nothing behind.
-func empty(t *testing.T, n *gatewaytest.Node) {
+// expectNoLeftovers asserts that doctor left no session or room behind.
+func expectNoLeftovers(t *testing.T, n *gatewaytest.Node) {
 	t.Helper()
 	if left := n.Sessions().List(); len(left) != 0 {
 		t.Errorf("sessions are left: %+v", left)
@@ -70,11 +70,11 @@ func TestHealthyNode(t *testing.T) {
 	t.Parallel()
 	n := gatewaytest.Start(t)
 	r := visit(t, doctor.Target{URL: n.URL()})
-	only(t, r)
+	expectOnly(t, r)
 	expect(t, r, "udp", doctor.OK, n.MediaAddr().String(), "")
 	expect(t, r, "mtu", doctor.OK, "1472 bytes", "")
-	expect(t, r, "media", doctor.OK, "sound goes there and comes back", "")
-	empty(t, n)
+	expect(t, r, "media", doctor.OK, "audio makes the round trip", "")
+	expectNoLeftovers(t, n)
 }
 
 func TestTokens(t *testing.T) {
@@ -82,24 +82,23 @@ func TestTokens(t *testing.T) {
 	path := t.TempDir() + "/tokens"
 	save(t, path, "any-room1 * publish,subscribe\nstudio-only studio publish,subscribe\nviewer-only * subscribe\n")
 	n := gatewaytest.Start(t, func(c *gateway.Config) { c.AuthTokenFile = path })
-	only(t, visit(t, doctor.Target{URL: n.URL(), Token: "any-room1"}))
+	expectOnly(t, visit(t, doctor.Target{URL: n.URL(), Token: "any-room1"}))
 	r := visit(t, doctor.Target{URL: n.URL()})
-	expect(t, r, "session", doctor.Unjudged, "wants a token", "SLUICE_TOKEN")
+	expect(t, r, "session", doctor.Unjudged, "requires a token", "SLUICE_TOKEN")
 	if !r.Partial {
 		t.Error("a report without a session is not partial")
 	}
-	expect(t, visit(t, doctor.Target{URL: n.URL(), Token: "nonsense1"}), "session", doctor.Fault, "401", "has to be good now")
+	expect(t, visit(t, doctor.Target{URL: n.URL(), Token: "nonsense1"}), "session", doctor.Fault, "401", "must be valid now")
 	expect(t, visit(t, doctor.Target{URL: n.URL(), Token: "studio-only"}), "session", doctor.Fault, "403", "--room NAME")
 	r = visit(t, doctor.Target{URL: n.URL(), Token: "studio-only", Room: "studio"})
-	expect(t, r, "udp", doctor.OK, "answers", "")
-	expect(t, r, "media", doctor.Unjudged, "rooms of our own", "--room")
-	only(t, r)
-	expect(t, visit(t, doctor.Target{URL: n.URL(), Token: "viewer-only"}), "session", doctor.Unjudged, "nothing is on air", "while somebody publishes")
-	empty(t, n)
+	expect(t, r, "udp", doctor.OK, "responds", "")
+	expect(t, r, "media", doctor.Unjudged, "a generated room", "--room")
+	expectOnly(t, r)
+	expect(t, visit(t, doctor.Target{URL: n.URL(), Token: "viewer-only"}), "session", doctor.Unjudged, "no stream is live", "while a publisher is live")
+	expectNoLeftovers(t, n)
 }
 
-// TestWhoIsOnAir: a room with people in it is looked at, and nobody there notices.
-func TestWhoIsOnAir(t *testing.T) {
+func TestLiveRoomIsNotDisturbed(t *testing.T) {
 	t.Parallel()
 	n := gatewaytest.Start(t)
 	pub := gatewaytest.Publish(t, n.URL(), "studio", 25, gatewaytest.Codecs()[2])
@@ -110,7 +109,7 @@ func TestWhoIsOnAir(t *testing.T) {
 	}
 	for _, target := range []doctor.Target{{URL: n.URL(), Room: "studio"}, {URL: n.URL() + "/whep/studio"}, {URL: n.URL() + "/whip/studio"}} {
 		r := visit(t, target)
-		only(t, r)
+		expectOnly(t, r)
 		expect(t, r, "udp", doctor.OK, n.MediaAddr().String(), "")
 	}
 	list := n.Sessions().List()
@@ -121,31 +120,31 @@ func TestWhoIsOnAir(t *testing.T) {
 
 func TestClosedMediaPort(t *testing.T) {
 	t.Parallel()
-	// Nobody listens on 127.0.0.9: as with a port that is not forwarded.
+	// 127.0.0.9 has no listener, like a port that is not forwarded.
 	t.Run("the only one", func(t *testing.T) {
 		t.Parallel()
 		n := gatewaytest.Start(t, func(c *gateway.Config) { c.Advertise = []string{"127.0.0.9"} })
 		r := visit(t, doctor.Target{URL: n.URL(), Patience: time.Second})
-		expect(t, r, "udp", doctor.Fault, "127.0.0.9:", "whether 127.0.0.9 is the server's address: --advertise")
+		expect(t, r, "udp", doctor.Fault, "127.0.0.9:", "that 127.0.0.9 is the server's address (--advertise")
 		expect(t, r, "udp", doctor.Fault, "127.0.0.9:", "ufw allow ")
-		only(t, r, "udp", "tcp", "turn")
-		empty(t, n)
+		expectOnly(t, r, "udp", "tcp", "turn")
+		expectNoLeftovers(t, n)
 	})
 	t.Run("one of two", func(t *testing.T) {
 		t.Parallel()
 		n := gatewaytest.Start(t, func(c *gateway.Config) { c.Advertise, c.TURN = []string{"127.0.0.9", "127.0.0.1"}, "off" })
 		r := visit(t, doctor.Target{URL: n.URL()})
 		expect(t, r, "udp", doctor.Warning, "127.0.0.9:", "ufw allow ")
-		expect(t, r, "media", doctor.OK, "comes back", "")
+		expect(t, r, "media", doctor.OK, "round trip", "")
 	})
 }
 
-func TestNobodyThere(t *testing.T) {
+func TestUnreachableServer(t *testing.T) {
 	t.Parallel()
-	r := visit(t, doctor.Target{URL: "http://" + free(t, "tcp")})
-	expect(t, r, "http", doctor.Fault, "nobody listens", "ss -lntp")
-	r = visit(t, doctor.Target{URL: "http://nobody.invalid"})
-	expect(t, r, "name", doctor.Fault, "nobody.invalid has no address", "dig nobody.invalid")
+	r := visit(t, doctor.Target{URL: "http://" + freeAddr(t, "tcp")})
+	expect(t, r, "http", doctor.Fault, "connection refused", "ss -lntp")
+	r = visit(t, doctor.Target{URL: "http://unknown.invalid"})
+	expect(t, r, "name", doctor.Fault, "unknown.invalid has no address", "dig unknown.invalid")
 	plain := gatewaytest.Start(t)
 	r = visit(t, doctor.Target{URL: strings.Replace(plain.URL(), "http:", "https:", 1)})
 	expect(t, r, "certificate", doctor.Fault, "no TLS", "--tls-cert")
@@ -154,25 +153,26 @@ func TestNobodyThere(t *testing.T) {
 func TestServedCertificate(t *testing.T) {
 	t.Parallel()
 	a := newAuthority(t)
-	cert, key := a.make(t, "expired", func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Hour) })
+	cert, key := a.issue(t, "expired", func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Hour) })
 	n := gatewaytest.Start(t, func(c *gateway.Config) { c.TLSCert, c.TLSKey = cert, key })
 	r := visit(t, doctor.Target{URL: n.URL()})
-	expect(t, r, "certificate", doctor.Fault, "ended", "certbot renew")
-	only(t, r, "certificate")
-	expect(t, r, "media", doctor.OK, "comes back", "")
-	// Whoever cannot prove who he is sees no token.
+	expect(t, r, "certificate", doctor.Fault, "expired on", "certbot renew")
+	expectOnly(t, r, "certificate")
+	expect(t, r, "media", doctor.OK, "round trip", "")
+	// The token is not sent to an unverified server.
 	r = visit(t, doctor.Target{URL: n.URL(), Token: "secret-token"})
-	expect(t, r, "token", doctor.Unjudged, "is not shown", "--insecure")
-	if len(of(r, "session")) != 0 || !r.Partial {
+	expect(t, r, "token", doctor.Unjudged, "is not sent", "--insecure")
+	if len(resultsOf(r, "session")) != 0 || !r.Partial {
 		t.Error("a session was tried with the token")
 	}
-	expect(t, visit(t, doctor.Target{URL: n.URL(), Token: "secret-token", Insecure: true}), "media", doctor.OK, "comes back", "")
+	expect(t, visit(t, doctor.Target{URL: n.URL(), Token: "secret-token", Insecure: true}), "media", doctor.OK, "round trip", "")
 }
 
-// TestSessionsUnderAnotherName: clients would refuse the certificate there, and the doctor's own does not.
+// TestSessionsUnderAnotherName checks the certificate of the session URL, which clients
+// verify although doctor's HTTP client does not.
 func TestSessionsUnderAnotherName(t *testing.T) {
 	t.Parallel()
-	cert, key := newAuthority(t).make(t, "localhost", func(c *x509.Certificate) { c.IPAddresses = nil })
+	cert, key := newAuthority(t).issue(t, "localhost", func(c *x509.Certificate) { c.IPAddresses = nil })
 	n := gatewaytest.Start(t, func(c *gateway.Config) { c.TLSCert, c.TLSKey = cert, key })
 	address := strings.Replace(n.LocalURL(), "127.0.0.1", "localhost", 1)
 	expect(t, visit(t, doctor.Target{URL: address}), "end", doctor.Fault, "the certificate at 127.0.0.1 is for localhost", "--url")
@@ -180,22 +180,23 @@ func TestSessionsUnderAnotherName(t *testing.T) {
 	expect(t, visit(t, doctor.Target{URL: n.LocalURL()}), "certificate", doctor.Fault, "is for localhost, not for 127.0.0.1", "use a URL with a name")
 }
 
-// TestCertificateStillToCome: the authority cannot be reached, and the node runs.
-func TestCertificateStillToCome(t *testing.T) {
+// TestPendingACMECertificate checks a running node whose CA is unreachable.
+func TestPendingACMECertificate(t *testing.T) {
 	t.Parallel()
 	var cfg gateway.Config
 	n := gatewaytest.Start(t, func(c *gateway.Config) {
-		c.ACMEDomains, c.ACMEDirectory = []string{"media.example.org"}, "https://"+free(t, "tcp")+"/directory"
+		c.ACMEDomains, c.ACMEDirectory = []string{"media.example.org"}, "https://"+freeAddr(t, "tcp")+"/directory"
 		cfg = *c
 	})
 	r := visit(t, doctor.Target{URL: n.LocalURL()})
-	expect(t, r, "certificate", doctor.Fault, "no certificate to show for 127.0.0.1", "certificate not received")
+	expect(t, r, "certificate", doctor.Fault, "no certificate for 127.0.0.1", "certificate not received")
 	cfg.HTTP = strings.TrimPrefix(n.LocalURL(), "https://")
-	expect(t, doctor.Examine(t.Context(), cfg.Examined(t.Context())), "port", doctor.OK, "a node answers here", "")
+	expect(t, doctor.Examine(t.Context(), cfg.Examined(t.Context())), "port", doctor.OK, "a node is running here", "")
 }
 
-// before puts a proxy before a node, which does to requests and responses what it should not.
-func before(t *testing.T, n *gatewaytest.Node, refuse func(*http.Request) bool, change func(*http.Response) error) string {
+// startProxy starts a proxy in front of a node that refuses some requests and changes
+// responses. It returns the proxy's URL.
+func startProxy(t *testing.T, n *gatewaytest.Node, refuse func(*http.Request) bool, change func(*http.Response) error) string {
 	t.Helper()
 	to, err := url.Parse(n.URL())
 	if err != nil {
@@ -217,8 +218,8 @@ func before(t *testing.T, n *gatewaytest.Node, refuse func(*http.Request) bool, 
 	return s.URL
 }
 
-// relative makes session URLs lead through the proxy.
-func relative(r *http.Response) error {
+// relativeLocation makes session URLs point at the proxy.
+func relativeLocation(r *http.Response) error {
 	at, err := url.Parse(r.Header.Get("Location"))
 	if err == nil && at.Path != "" {
 		r.Header.Set("Location", at.Path)
@@ -249,58 +250,60 @@ func TestBadProxies(t *testing.T) {
 		verdict      doctor.Verdict
 		seen, remedy string
 	}{
-		{name: "no preflight", refuse: method(http.MethodOptions), id: "cors", verdict: doctor.Warning, seen: "answered with 405", remedy: "let OPTIONS through"},
-		{name: "CORS of its own", change: header("Access-Control-Allow-Origin", "https://own.example"), id: "cors", verdict: doctor.Warning, seen: "own.example", remedy: "none of its own"},
-		{name: "no DELETE", refuse: method(http.MethodDelete), change: relative, id: "end", verdict: doctor.Fault, seen: "405", remedy: "let DELETE and PATCH through"},
+		{name: "no preflight", refuse: method(http.MethodOptions), id: "cors", verdict: doctor.Warning, seen: "returns 405", remedy: "forward OPTIONS"},
+		{name: "CORS of its own", change: header("Access-Control-Allow-Origin", "https://own.example"), id: "cors", verdict: doctor.Warning, seen: "own.example", remedy: "must not add its own"},
+		{name: "no DELETE", refuse: method(http.MethodDelete), change: relativeLocation, id: "end", verdict: doctor.Fault, seen: "405", remedy: "forward DELETE and PATCH"},
 		{name: "no Location", change: header("Location", ""), id: "location", verdict: doctor.Fault, seen: "no session URL", remedy: "--url https://NAME"},
 		{name: "no POST", refuse: method(http.MethodPost), id: "session", verdict: doctor.Fault, seen: "no WHIP endpoint", remedy: "docs/reverse-proxy.md"},
 		{name: "a wrong clock", change: header("Date", time.Now().Add(-time.Hour).UTC().Format(http.TimeFormat)), id: "clock", verdict: doctor.Fault, seen: "1h0m", remedy: "timedatectl set-ntp true"},
-		{name: "nobody behind it", change: func(r *http.Response) error { r.StatusCode = http.StatusBadGateway; return nil }, id: "session", verdict: doctor.Fault, seen: "does not reach the node", remedy: "start the node"},
+		{name: "bad gateway", change: func(r *http.Response) error { r.StatusCode = http.StatusBadGateway; return nil }, id: "session", verdict: doctor.Fault, seen: "does not reach the node", remedy: "start the node"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			r := visit(t, doctor.Target{URL: before(t, n, tc.refuse, tc.change)})
+			r := visit(t, doctor.Target{URL: startProxy(t, n, tc.refuse, tc.change)})
 			expect(t, r, tc.id, tc.verdict, tc.seen, tc.remedy)
 		})
 	}
 }
 
-// narrowed says that this process has a narrow network, made by TestNarrowLink.
-const narrowed = "SLUICE_TEST_NARROW"
+// narrowEnv is set in the child process of TestNarrowLink.
+const narrowEnv = "SLUICE_TEST_NARROW"
 
-// TestNarrowLink: small packets connect, and those of pictures get lost.
+// TestNarrowLink uses a small MTU, so that connectivity checks pass but video packets
+// would not.
 func TestNarrowLink(t *testing.T) {
-	if os.Getenv(narrowed) == "" {
+	if os.Getenv(narrowEnv) == "" {
 		t.Parallel()
-		apart(t, "ip link set lo mtu 1100;", narrowed+"=1", "-test.run=^TestNarrowLink$")
+		runIsolated(t, "ip link set lo mtu 1100;", narrowEnv+"=1", "-test.run=^TestNarrowLink$")
 		return
 	}
 	n := gatewaytest.Start(t)
 	r := visit(t, doctor.Target{URL: n.URL()})
-	expect(t, r, "mtu", doctor.Fault, "datagrams of 1000 bytes arrive, and none of 1200", "ip link set dev NAME mtu 1280")
-	only(t, r, "mtu")
+	expect(t, r, "mtu", doctor.Fault, "datagrams of 1000 bytes arrive, but none of 1200", "ip link set dev NAME mtu 1280")
+	expectOnly(t, r, "mtu")
 }
 
-// dropped says that this process has a network that drops UDP to port 8189, made by TestDroppedUDP.
-const dropped = "SLUICE_TEST_DROPPED"
+// dropEnv is set in the child process of TestDroppedUDP.
+const dropEnv = "SLUICE_TEST_DROPPED"
 
-// TestDroppedUDP: the usual firewall. It is told of, and media is seen to go by TCP.
+// TestDroppedUDP checks that a firewall that drops UDP is reported and that media falls
+// back to TCP.
 func TestDroppedUDP(t *testing.T) {
-	if os.Getenv(dropped) == "" {
+	if os.Getenv(dropEnv) == "" {
 		t.Parallel()
-		apart(t, "nft 'add table inet f; add chain inet f i { type filter hook input priority 0; }; add rule inet f i udp dport 8189 drop';",
-			dropped+"=1", "-test.run=^TestDroppedUDP$")
+		runIsolated(t, "nft 'add table inet f; add chain inet f i { type filter hook input priority 0; }; add rule inet f i udp dport 8189 drop';",
+			dropEnv+"=1", "-test.run=^TestDroppedUDP$")
 		return
 	}
 	n := gatewaytest.Start(t, func(c *gateway.Config) { c.Media = "127.0.0.1:8189" })
 	r := visit(t, doctor.Target{URL: n.URL()})
-	expect(t, r, "udp", doctor.Fault, "127.0.0.1:8189: no answer", "ufw allow 8189/udp")
-	expect(t, r, "tcp", doctor.OK, "127.0.0.1:8189: answers", "")
-	expect(t, r, "media", doctor.OK, "by TCP", "")
-	only(t, r, "udp")
+	expect(t, r, "udp", doctor.Fault, "127.0.0.1:8189: no response", "ufw allow 8189/udp")
+	expect(t, r, "tcp", doctor.OK, "127.0.0.1:8189: responds", "")
+	expect(t, r, "media", doctor.OK, "over TCP", "")
+	expectOnly(t, r, "udp")
 }
 
-func TestNoURL(t *testing.T) {
+func TestInvalidTarget(t *testing.T) {
 	for _, text := range []string{"", "media.example", "ftp://media.example", "http://", "http://user@media.example", "http://media.example/#x", "http://[::1"} {
 		if _, err := doctor.Visit(t.Context(), doctor.Target{URL: text}); err == nil {
 			t.Errorf("%q: no error", text)

@@ -57,13 +57,13 @@ func TestDoctorDiagnosesMisconfiguration(t *testing.T) {
 		id, seen, remedy string
 	}{
 		{"correct setup", nil, 0, "", "", ""},
-		{"port in use", []string{"--http", taken.Addr().String()}, 1, "port", "another process has the port", "ss -lntp 'sport = :"},
-		{"loopback media behind a proxy", []string{"--url", "https://media.example", "--auth-token-file", tokenFile(t)}, 1, "address", "which is themselves", "--media 0.0.0.0:8189"},
+		{"port in use", []string{"--http", taken.Addr().String()}, 1, "port", "another process uses the port", "ss -lntp 'sport = :"},
+		{"loopback media behind a proxy", []string{"--url", "https://media.example", "--auth-token-file", tokenFile(t)}, 1, "address", "their own loopback", "--media 0.0.0.0:8189"},
 		{"invalid token file", []string{"--auth-token-file", file}, 1, "config", "line 1", "--auth-token-file"},
-		{"public without authentication", []string{"--http", "0.0.0.0:0", "--media", "0.0.0.0:0", "--advertise", "198.51.100.7"}, 0, "access", "everybody", "--auth-token-file"},
+		{"public without authentication", []string{"--http", "0.0.0.0:0", "--media", "0.0.0.0:0", "--advertise", "198.51.100.7"}, 0, "access", "any client", "--auth-token-file"},
 		{"no certificate", []string{"--tls-cert", file, "--tls-key", file}, 1, "certificate", "cannot be served", "openssl x509"},
-		{"a node without a token", []string{protectedURL}, 2, "session", "wants a token", "SLUICE_TOKEN"},
-		{"connection refused", []string{"http://127.0.0.1:1"}, 1, "http", "nobody listens there", "ss -lntp"},
+		{"a node without a token", []string{protectedURL}, 2, "session", "requires a token", "SLUICE_TOKEN"},
+		{"connection refused", []string{"http://127.0.0.1:1"}, 1, "http", "connection refused", "ss -lntp"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			status, r := examineHere(t, append(slices.Clip(base), tc.args...)...)
@@ -117,7 +117,7 @@ func TestDoctorSettingSources(t *testing.T) {
 		t.Fatalf("running node: got %d, %+v", status, r)
 	}
 	for _, c := range r.Results {
-		if c.ID == "port" && (strings.Contains(c.Target, "admin") || !strings.Contains(c.Seen, "a node answers here")) {
+		if c.ID == "port" && (strings.Contains(c.Target, "admin") || !strings.Contains(c.Seen, "a node is running here")) {
 			t.Errorf("got %+v", c)
 		}
 	}
