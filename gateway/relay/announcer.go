@@ -10,87 +10,87 @@ import (
 	"github.com/sluicemedia/sluice/sfu"
 )
 
-// teller knows what the other node was told of the room. It belongs to the
-// teller's goroutine.
-type teller struct {
-	have         map[string]uint64 // by session and key of the track: the last packet that is there
-	publications map[string]*toldPublication
+// announcer tracks the state of the room as announced to the other node. Only the
+// announce goroutine uses it.
+type announcer struct {
+	have         map[string]uint64 // last packet that the other node has, by session and track key
+	publications map[string]*announcedPublication
 	lastID       uint32
 	lastTrack    uint16
 	tracks       map[uint16]*output
-	clocks       time.Time // when they were told last
+	clocksSent   time.Time // when the clocks were last sent
 	watching     map[string]int
-	viewers      time.Time // when watching was told
-	first        bool      // the first look was taken
+	viewersSent  time.Time // when watching was last sent
+	synced       bool      // sync has run at least once
 }
 
-type toldPublication struct {
+type announcedPublication struct {
 	publication
 	outputs map[*sfu.Track]*output
 }
 
-func (t *teller) init(h *hello) {
+func (t *announcer) init(h *hello) {
 	t.have = make(map[string]uint64, len(h.Have))
 	for _, p := range h.Have {
 		t.have[p.Session+" "+p.Track] = p.Seq
 	}
-	t.publications = make(map[string]*toldPublication)
+	t.publications = make(map[string]*announcedPublication)
 	t.tracks = make(map[uint16]*output)
 }
 
-// tell keeps the other node up to date until the context ends.
-func (l *link) tell(ctx context.Context, h *hello) error {
-	l.told.init(h)
+// announce keeps the other node up to date until ctx is done.
+func (l *link) announce(ctx context.Context, h *hello) error {
+	l.announced.init(h)
 	defer l.stopAll()
-	tick := time.NewTicker(beat)
+	tick := time.NewTicker(heartbeatInterval)
 	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case m := <-l.asks:
-			l.answer(m)
+		case m := <-l.requests:
+			l.handleRequest(m)
 			continue
-		case <-l.followed.Changed():
+		case <-l.follower.Changed():
 		case <-tick.C:
-			l.say(new(message))
+			l.send(new(message))
 		}
-		if gone, deleted := l.followed.Gone(); gone {
-			why := &refusal{Reason: reasonStop}
+		if gone, deleted := l.follower.Gone(); gone {
+			reason := &refusal{Reason: reasonStop}
 			if deleted {
-				why.Reason = reasonGone
+				reason.Reason = reasonGone
 			}
-			l.leave(why, why.err())
+			l.leave(reason, reason.err())
 			<-ctx.Done()
 			return ctx.Err()
 		}
-		l.look(time.Now(), h.Eager)
+		l.sync(time.Now(), h.Eager)
 	}
 }
 
-// leave ends the link after a last word.
-func (l *link) leave(why *refusal, err error) {
+// leave sends a refusal and then ends the link with err.
+func (l *link) leave(reason *refusal, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.sayLocked(&message{Refusal: why})
-	l.last = err
-	l.stir()
+	l.sendLocked(&message{Refusal: reason})
+	l.finalErr = err
+	l.notify()
 }
 
 func (l *link) stopAll() {
-	for _, o := range l.told.tracks {
+	for _, o := range l.announced.tracks {
 		if o.stop != nil {
 			o.stop()
 		}
 	}
 }
 
-// look compares what is on air with what was told.
-func (l *link) look(now time.Time, eager bool) {
-	t := &l.told
+// sync announces the differences between the room and its last announced state.
+func (l *link) sync(now time.Time, eager bool) {
+	t := &l.announced
 	seen := make(map[string]bool)
 	var withheld []string
-	for _, o := range l.followed.Offers() {
+	for _, o := range l.follower.Offers() {
 		if len(o.Path) >= maxDepth || slices.Contains(o.Path, l.node) {
 			withheld = append(withheld, o.Session)
 			continue
@@ -104,35 +104,36 @@ func (l *link) look(now time.Time, eager bool) {
 			l.withdraw(key, p)
 		}
 	}
-	if !t.first {
-		t.first = true
+	if !t.synced {
+		t.synced = true
 		l.mu.Lock()
 		l.complete, l.withheld = true, withheld
 		l.mu.Unlock()
-		l.stir()
+		l.notify()
 	}
-	l.tellClocks(now)
-	l.tellViewers(now)
+	l.announceClocks(now)
+	l.announceViewers(now)
 }
 
-// offer tells of a publication, when there is news, and feeds its new tracks.
+// offer announces a publication if it is new or has changed, and starts sending its new
+// tracks.
 func (l *link) offer(key string, o *sfu.Offer, now time.Time, eager bool) {
-	t := &l.told
+	t := &l.announced
 	p := t.publications[key]
 	fresh := p == nil
 	if fresh {
 		t.lastID++
-		p = &toldPublication{outputs: make(map[*sfu.Track]*output)}
+		p = &announcedPublication{outputs: make(map[*sfu.Track]*output)}
 		p.ID = t.lastID
 		t.publications[key] = p
 	}
 	next := publication{
 		ID: p.ID, Name: o.Publication, Session: o.Session, Identity: o.Identity, Title: o.Name, Live: o.Live,
-		Age: max(0, now.Sub(o.Since).Milliseconds()), Audio: o.Muted.Audio, Video: o.Muted.Video, Seen: o.Video,
+		Age: max(0, now.Sub(o.Since).Milliseconds()), MutedAudio: o.Muted.Audio, MutedVideo: o.Muted.Video, HasVideo: o.Video,
 		Path: append(slices.Clone(o.Path), l.relay.cfg.Node),
 	}
 	var feeds []*output
-	best := true // the first layer of the video is sent from the start
+	best := true // the first video layer is sent unrequested
 	for _, tr := range o.Tracks[:min(len(o.Tracks), maxTracks)] {
 		out := p.outputs[tr]
 		described := tr.Offer()
@@ -150,12 +151,12 @@ func (l *link) offer(key string, o *sfu.Offer, now time.Time, eager bool) {
 		d.On = slices.Contains(feeds, out)
 		next.Tracks = append(next.Tracks, d)
 	}
-	if fresh || !p.same(&next) {
+	if fresh || !p.equivalent(&next) {
 		p.publication = next
-		l.say(&message{Publication: &next})
+		l.send(&message{Publication: &next})
 	}
-	if len(feeds) > 0 { // or else what comes first would be taken for the clock
-		l.sayClocks(maps.Values(p.outputs), now)
+	if len(feeds) > 0 { // send the clocks first, or the other node would derive them from the first packet
+		l.sendClocks(maps.Values(p.outputs), now)
 	}
 	for _, out := range feeds {
 		l.feed(out, t.have[o.Session+" "+p.trackKey(out.id)])
@@ -172,13 +173,13 @@ func (p *publication) trackKey(id uint16) string {
 	return ""
 }
 
-// feed begins to send a track.
+// feed starts sending a track after the given sequence number.
 func (l *link) feed(o *output, after uint64) {
 	if o.stop != nil {
 		return
 	}
 	l.mu.Lock()
-	o.over = false
+	o.ended = false
 	if !slices.Contains(l.outputs, o) {
 		l.outputs = append(l.outputs, o)
 		slices.SortStableFunc(l.outputs, func(a, b *output) int { return rank(a) - rank(b) })
@@ -187,7 +188,7 @@ func (l *link) feed(o *output, after uint64) {
 	o.stop = o.track.Feed(o, after)
 }
 
-// rank puts sound before all else.
+// rank sorts audio before video.
 func rank(o *output) int {
 	if o.video {
 		return 1
@@ -195,82 +196,82 @@ func rank(o *output) int {
 	return 0
 }
 
-// retire stops tracks that the publication has no more.
-func (l *link) retire(p *toldPublication, tracks []*sfu.Track) {
+// retire stops the tracks that the publication no longer has.
+func (l *link) retire(p *announcedPublication, tracks []*sfu.Track) {
 	for tr, out := range p.outputs {
 		if slices.Contains(tracks, tr) {
 			continue
 		}
-		l.rest(out)
+		l.pause(out)
 		delete(p.outputs, tr)
-		delete(l.told.tracks, out.id)
-		l.after([]*output{out}, &message{Ended: &out.id})
+		delete(l.announced.tracks, out.id)
+		l.sendAfter([]*output{out}, &message{Ended: &out.id})
 	}
 }
 
-// after says something once all of some tracks was sent.
-func (l *link) after(outputs []*output, m *message) {
+// sendAfter sends m once the queued packets of outputs have been sent.
+func (l *link) sendAfter(outputs []*output, m *message) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.leaving = append(l.leaving, leaving{outputs, m})
-	l.stir()
+	l.endings = append(l.endings, ending{outputs, m})
+	l.notify()
 }
 
-// rest stops sending a track; what waits is sent.
-func (l *link) rest(o *output) {
+// pause stops queueing a track's packets. Those already queued are still sent.
+func (l *link) pause(o *output) {
 	if o.stop != nil {
 		o.stop()
 		o.stop = nil
 	}
 }
 
-// withdraw tells that a publication is over, after its last packets.
-func (l *link) withdraw(key string, p *toldPublication) {
+// withdraw announces the end of a publication after its last packets.
+func (l *link) withdraw(key string, p *announcedPublication) {
 	var outputs []*output
 	for _, out := range p.outputs {
-		l.rest(out)
-		delete(l.told.tracks, out.id)
+		l.pause(out)
+		delete(l.announced.tracks, out.id)
 		outputs = append(outputs, out)
 	}
-	delete(l.told.publications, key)
-	l.after(outputs, &message{Gone: &p.ID})
+	delete(l.announced.publications, key)
+	l.sendAfter(outputs, &message{Gone: &p.ID})
 }
 
-// answer does what the other node asks for.
-func (l *link) answer(m *message) {
+// handleRequest handles a message from the other node.
+func (l *link) handleRequest(m *message) {
 	if m.Below != nil {
-		l.relay.toldBelow(l, *m.Below)
+		l.relay.setDescendants(l, *m.Below)
 	}
 	if m.Watching != nil {
-		l.followed.Watching(l.node, m.Watching)
+		l.follower.Watching(l.node, m.Watching)
 	}
 	if m.Keyframe != nil {
-		if o := l.told.tracks[*m.Keyframe]; o != nil {
+		if o := l.announced.tracks[*m.Keyframe]; o != nil {
 			o.track.RequestKeyframe()
 		}
 	}
 	if w := m.Want; w != nil {
-		switch o := l.told.tracks[w.Track]; {
-		case o == nil: // it has ended meanwhile
+		switch o := l.announced.tracks[w.Track]; {
+		case o == nil: // the track has ended
 		case w.On:
 			l.feed(o, w.After)
 		default:
-			l.rest(o)
+			l.pause(o)
 		}
 	}
 }
 
-// tellClocks says which timestamps of the tracks belong together.
-func (l *link) tellClocks(now time.Time) {
-	t := &l.told
-	if now.Sub(t.clocks) < clockEvery {
+// announceClocks sends each track's mapping of RTP to NTP time, once per clockInterval.
+func (l *link) announceClocks(now time.Time) {
+	t := &l.announced
+	if now.Sub(t.clocksSent) < clockInterval {
 		return
 	}
-	t.clocks = now
-	l.sayClocks(maps.Values(t.tracks), now)
+	t.clocksSent = now
+	l.sendClocks(maps.Values(t.tracks), now)
 }
 
-func (l *link) sayClocks(tracks iter.Seq[*output], now time.Time) {
+func (l *link) sendClocks(tracks iter.Seq[*output], now time.Time) {
 	var b []byte
 	for o := range tracks {
 		if ntp, timestamp, ok := o.track.Report(now); ok {
@@ -280,17 +281,18 @@ func (l *link) sayClocks(tracks iter.Seq[*output], now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.messages = append(l.messages, b...)
-	l.stir()
+	l.notify()
 }
 
-// tellViewers says who watches elsewhere. At first it does so even when that is nobody:
-// the other node goes by what its last source told.
-func (l *link) tellViewers(now time.Time) {
-	t := &l.told
-	others := l.followed.Others()
-	if t.watching != nil && sameViewers(others, t.watching) || now.Sub(t.viewers) < viewersEvery {
+// announceViewers sends the number of viewers on other nodes when it changes. The first
+// count is sent even if it is zero, because it replaces that of the other node's
+// previous source.
+func (l *link) announceViewers(now time.Time) {
+	t := &l.announced
+	others := l.follower.Others()
+	if t.watching != nil && sameViewers(others, t.watching) || now.Sub(t.viewersSent) < viewerCountInterval {
 		return
 	}
-	t.watching, t.viewers = others, now
-	l.say(&message{Watching: others})
+	t.watching, t.viewersSent = others, now
+	l.send(&message{Watching: others})
 }

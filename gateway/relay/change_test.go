@@ -10,7 +10,8 @@ import (
 	"github.com/sluicemedia/sluice/sfu"
 )
 
-// run lets a publisher send a frame each 5 ms until stop.
+// run sends a frame every 5 ms, with a keyframe every so many frames, until stop is
+// called.
 func (p *publisher) run(every int) (stop func()) {
 	quit, done := make(chan struct{}), make(chan struct{})
 	go func() {
@@ -29,8 +30,9 @@ func (p *publisher) run(every int) (stop func()) {
 	return func() { close(quit); <-done }
 }
 
-// whole fails when something is missing or came twice.
-func (w *watcher) whole(t *testing.T, what string) {
+// wantGapless fails the test if a packet is missing or duplicated, or the track was
+// rebound.
+func (w *trackRecorder) wantGapless(t *testing.T, what string) {
 	t.Helper()
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -43,8 +45,8 @@ func (w *watcher) whole(t *testing.T, what string) {
 	for i := 1; i < len(seqs); i++ {
 		missing += int(seqs[i] - seqs[i-1] - 1)
 	}
-	if missing > 0 || w.twice > 0 || w.binds != 1 {
-		t.Errorf("%s: %d packets, %d missing, %d twice, bound %d times", what, len(seqs), missing, w.twice, w.binds)
+	if missing > 0 || w.duplicates > 0 || w.binds != 1 {
+		t.Errorf("%s: %d packets, %d missing, %d twice, bound %d times", what, len(seqs), missing, w.duplicates, w.binds)
 	}
 }
 
@@ -57,7 +59,7 @@ func TestChangeOfSourceLosesNothing(t *testing.T) {
 	ready(t, c.pull("c", "a"))
 	pull := c.pull("d", "b")
 	ready(t, pull)
-	sound, picture := watch(t, c.at("d"), "main", "audio"), watch(t, c.at("d"), "main", "")
+	audio, video := watch(t, c.at("d"), "main", "audio"), watch(t, c.at("d"), "main", "")
 	for _, next := range []string{"c", "a", "b", "c"} {
 		pull.From(next)
 		ready(t, pull)
@@ -65,18 +67,18 @@ func TestChangeOfSourceLosesNothing(t *testing.T) {
 			s := pull.State()
 			return len(s.Sources) == 1 && s.Sources[0].Node == next
 		})
-		n := picture.count()
-		eventually(t, "it goes on", func() bool { return picture.count() > n+20 })
+		n := video.count()
+		eventually(t, "more video arrives", func() bool { return video.count() > n+20 })
 	}
-	sound.whole(t, "sound")
-	picture.whole(t, "picture")
+	audio.wantGapless(t, "audio")
+	video.wantGapless(t, "video")
 	if path := pull.State().Publications[0].Path; !slices.Equal(path, []string{"a", "c"}) {
-		t.Errorf("it comes by way of %v, want a and c", path)
+		t.Errorf("got the path %v, want a and c", path)
 	}
 }
 
-// A node dies through which another gets the room: what is on air stays so, and
-// what was sent meanwhile comes afterwards.
+// When an intermediate node dies, publications stay live, and the packets sent in the
+// meantime arrive from the new source.
 func TestLostSourceIsReplacedWithoutAGap(t *testing.T) {
 	c := newCluster(t, 0, "a", "b", "c")
 	p := publish(t, c.at("a"), "main", "s1")
@@ -85,18 +87,18 @@ func TestLostSourceIsReplacedWithoutAGap(t *testing.T) {
 	ready(t, c.pull("b", "a"))
 	pull := c.pull("c", "b")
 	ready(t, pull)
-	sound, picture := watch(t, c.at("c"), "main", "audio"), watch(t, c.at("c"), "main", "")
+	audio, video := watch(t, c.at("c"), "main", "audio"), watch(t, c.at("c"), "main", "")
 	c.at("b").stop()
 	eventually(t, "the loss is noticed", func() bool { return pull.State().Err != nil })
 	if len(pull.State().Publications) != 1 {
-		t.Error("the publication went off the air with its source")
+		t.Error("the publication ended when its source was lost")
 	}
 	pull.From("a")
 	ready(t, pull)
-	n := picture.count()
-	eventually(t, "it goes on", func() bool { return picture.count() > n+20 })
-	sound.whole(t, "sound")
-	picture.whole(t, "picture")
+	n := video.count()
+	eventually(t, "more video arrives", func() bool { return video.count() > n+20 })
+	audio.wantGapless(t, "audio")
+	video.wantGapless(t, "video")
 }
 
 func TestPublicationEndsWithItsPublisher(t *testing.T) {
@@ -110,12 +112,12 @@ func TestPublicationEndsWithItsPublisher(t *testing.T) {
 		p.step(false)
 	}
 	p.stop()
-	eventually(t, "it is off the air", func() bool {
+	eventually(t, "the publication ends", func() bool {
 		info, err := c.at("b").rooms.Info("room")
 		return err == nil && len(info.Publications) == 0
 	})
 	if here.count() != there.count() {
-		t.Errorf("%d packets at the source, %d here: the last are missing", here.count(), there.count())
+		t.Errorf("got %d packets at the source and %d here, want the same", here.count(), there.count())
 	}
 }
 
@@ -127,26 +129,26 @@ func session(n *node) string {
 	return info.Publications[0].Session
 }
 
-func TestRelayedPublicationGivesWay(t *testing.T) {
+func TestLocalPublisherReplacesRelayed(t *testing.T) {
 	c := newCluster(t, 0, "a", "b")
 	old := publish(t, c.at("a"), "main", "s1")
 	old.step(true)
 	ready(t, c.pull("b", "a"))
-	back := c.pull("a", "b") // what is published there from now on
+	back := c.pull("a", "b") // relays b's future publications
 	ready(t, back)
 	if got := session(c.at("b")); got != "s1" {
 		t.Fatalf("session %q at b, want s1", got)
 	}
 	newer := publish(t, c.at("b"), "main", "s2")
 	newer.step(true)
-	eventually(t, "the publisher who is here has it", func() bool { return session(c.at("b")) == "s2" })
+	eventually(t, "the publisher who is here has it", func() bool { return session(c.at("b")) == "the local publisher takes over" })
 	if got := session(c.at("a")); got != "s1" {
-		t.Errorf("the publisher at a lost to one elsewhere: %q", got)
+		t.Errorf("got session %q at a, want its local publisher s1", got)
 	}
 	old.stop()
-	eventually(t, "the newer is at both", func() bool { return session(c.at("a")) == "s2" })
-	if why := len(newer.gone); why != 0 {
-		t.Error("the newer was turned out")
+	eventually(t, "the newer session reaches both nodes", func() bool { return session(c.at("a")) == "s2" })
+	if reason := len(newer.gone); reason != 0 {
+		t.Error("the newer publisher was ended")
 	}
 }
 
@@ -166,7 +168,7 @@ func TestLoops(t *testing.T) {
 	if err := self.Ready(t.Context()); !errors.Is(err, ErrLoop) {
 		t.Errorf("a node from itself: %v", err)
 	}
-	// The publisher's own node gets nothing that it has itself.
+	// The publisher's node is not offered its own publication.
 	ready(t, c.pull("a", "c"))
 	info, err := c.at("a").rooms.Info("room")
 	if err != nil || len(info.Publications) != 1 || len(info.Publications[0].Path) != 0 {
@@ -174,14 +176,14 @@ func TestLoops(t *testing.T) {
 	}
 }
 
-// A node that has just started again finds nothing at the owner but what it had
-// published itself. That is over with the first other publication.
+// A restarted node finds only its own former publication at the owner, which is a loop.
+// The error clears with the first other publication.
 func TestLoopEndsWithAnotherPublication(t *testing.T) {
 	c := newCluster(t, 0, "a", "b")
 	publish(t, c.at("a"), "main", "s1").step(true)
 	pull := c.pull("b", "a")
 	ready(t, pull)
-	pull.From("nobody") // or else it would learn at once that the publisher is gone
+	pull.From("unreachable") // otherwise b would learn at once that the publisher is gone
 	c.at("a").stop()
 	c.add("a", 0)
 	back := c.pull("a", "b")
@@ -189,14 +191,14 @@ func TestLoopEndsWithAnotherPublication(t *testing.T) {
 		t.Fatalf("while b holds what a had: %v, want ErrLoop", err)
 	}
 	publish(t, c.at("b"), "other", "s2").step(true)
-	eventually(t, "it is on air here", func() bool { return session(c.at("a")) == "s2" })
+	eventually(t, "the new publication is live at a", func() bool { return session(c.at("a")) == "s2" })
 	if err := back.Ready(t.Context()); err != nil {
 		t.Errorf("with a publication from there: %v", err)
 	}
 }
 
-// A source refuses at first, and then names the node that the room comes from already.
-func TestRefusalEndsWithTheRightPlace(t *testing.T) {
+// A source first refuses, and then redirects to the node that is already the parent.
+func TestRedirectToCurrentParentClearsRefusal(t *testing.T) {
 	c := newCluster(t, 1, "old", "middle", "edge", "new", "next")
 	middle := c.pull("middle", "old")
 	ready(t, middle)
@@ -212,13 +214,13 @@ func TestRefusalEndsWithTheRightPlace(t *testing.T) {
 	c.mu.Lock()
 	c.nodes["next"] = c.nodes["new"]
 	c.mu.Unlock()
-	eventually(t, "it is ready where it is", func() bool { return edge.Ready(t.Context()) == nil })
+	eventually(t, "the pull is ready", func() bool { return edge.Ready(t.Context()) == nil })
 	if s := edge.State().Sources; len(s) != 1 || s[0].Node != "middle" {
 		t.Errorf("sources %+v, want the one in the middle", s)
 	}
 }
 
-// What an old source says at its end is not about the one that has taken its place.
+// A refusal from an old source does not affect the source that replaced it.
 func TestOldSourceStops(t *testing.T) {
 	c := newCluster(t, 0, "a", "b", "c")
 	publish(t, c.at("a"), "main", "s1").step(true)
@@ -245,13 +247,13 @@ func TestRoomDeletedAtTheSource(t *testing.T) {
 	if err := c.at("a").rooms.Delete("room"); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the pull knows", func() bool { return errors.Is(pull.State().Err, ErrGone) })
-	eventually(t, "nothing is on air", func() bool { return session(c.at("b")) == "" })
+	eventually(t, "the pull reports ErrGone", func() bool { return errors.Is(pull.State().Err, ErrGone) })
+	eventually(t, "the publication ends", func() bool { return session(c.at("b")) == "" })
 }
 
 func TestUnreachableSource(t *testing.T) {
 	c := newCluster(t, 0, "a")
-	pull := c.pull("a", "nobody")
+	pull := c.pull("a", "unreachable")
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 	if err := pull.Ready(ctx); !errors.Is(err, context.DeadlineExceeded) || err.Error() == context.DeadlineExceeded.Error() {
@@ -263,7 +265,7 @@ func TestUnreachableSource(t *testing.T) {
 	}
 }
 
-func TestMuteTravels(t *testing.T) {
+func TestMuteIsRelayed(t *testing.T) {
 	c := newCluster(t, 0, "a", "b")
 	p := publish(t, c.at("a"), "main", "s1")
 	p.step(true)
@@ -272,13 +274,13 @@ func TestMuteTravels(t *testing.T) {
 		if _, err := c.at("a").rooms.Mute("room", "main", muted); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "it is muted here, too", func() bool {
+		eventually(t, "the mute is relayed", func() bool {
 			info, err := c.at("b").rooms.Info("room")
 			return err == nil && info.Publications[0].Muted == muted
 		})
 	}
 	w := watch(t, c.at("b"), "main", "")
-	eventually(t, "a keyframe is asked for", func() bool { return len(p.tracks[1].asked) > 0 })
+	eventually(t, "a keyframe is requested", func() bool { return len(p.tracks[1].keyframeRequests) > 0 })
 	p.step(true)
-	eventually(t, "it goes on", func() bool { return w.count() == 3 })
+	eventually(t, "more video arrives", func() bool { return w.count() == 3 })
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/sluicemedia/sluice/sfu"
 )
 
-// Sound that was sent later than its picture belongs to it on every node alike.
+// Audio that lags its video has the same offset to it on every node.
 func TestClocksAreTheSame(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newPipeCluster(t, "a", "b", "c")
@@ -32,7 +32,7 @@ func TestClocksAreTheSame(t *testing.T) {
 			}
 			return list
 		}
-		for i, tr := range p.here { // before the first packet: a later one is approached slowly
+		for i, tr := range p.sfuTracks { // before the first packet, because later reports are applied gradually
 			rate, lag := 48000.0, late
 			if i == 1 {
 				rate, lag = 90000, 0
@@ -58,10 +58,10 @@ func TestClocksAreTheSame(t *testing.T) {
 			return time.Duration(float64(int32(want-got)) / rate * float64(time.Second))
 		}
 		for _, name := range []string{"b", "c"} {
-			sound, picture := behind(name, "audio", 48000), behind(name, "video", 90000)
-			// What both are behind is the way.
-			if apart := (sound - picture).Abs(); apart > 5*time.Millisecond || sound < -time.Millisecond || sound > 200*time.Millisecond {
-				t.Errorf("at %s sound is %v behind and the picture %v", name, sound, picture)
+			audio, video := behind(name, "audio", 48000), behind(name, "video", 90000)
+			// Both lag by the transit time.
+			if apart := (audio - video).Abs(); apart > 5*time.Millisecond || audio < -time.Millisecond || audio > 200*time.Millisecond {
+				t.Errorf("at %s audio is %v behind and video %v, want the same small lag", name, audio, video)
 			}
 		}
 	})

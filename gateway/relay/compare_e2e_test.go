@@ -29,15 +29,16 @@ import (
 	"github.com/sluicemedia/sluice/whep"
 )
 
-// What was measured for the decision how rooms go from node to node: run with -v.
+// These tests reproduce the measurements behind the choice of relay protocol. Run them
+// with -v.
 
 const (
-	frameEvery   = time.Second / 30
-	framePackets = 9 // of 1150 octets: 2.5 Mbit/s
-	keyEvery     = 60
+	frameInterval    = time.Second / 30
+	framePackets     = 9 // of 1150 bytes each: 2.5 Mbit/s
+	keyframeInterval = 60
 )
 
-// camera is a publisher whose packets say when they were sent.
+// camera is a publisher whose packets carry their send time.
 type camera struct {
 	tick  *time.Ticker
 	ended chan struct{}
@@ -63,7 +64,7 @@ func (c *camera) Read(b []byte) (int, error) {
 	payload := b[12:1162]
 	switch {
 	case part > 0:
-	case frame%keyEvery == 0:
+	case frame%keyframeInterval == 0:
 		copy(payload, []byte{0x10, 0x00, 0, 0, 0x9d, 0x01, 0x2a, 0x40, 0x01, 0xb4, 0x00})
 	default:
 		copy(payload, []byte{0x10, 0x01})
@@ -75,13 +76,13 @@ func (c *camera) Read(b []byte) (int, error) {
 
 func (*camera) WriteRTCP([]rtcp.Packet) error { return nil }
 
-func film(t *testing.T, rooms *sfu.Rooms) {
+func publishCamera(t *testing.T, rooms *sfu.Rooms) {
 	t.Helper()
 	claim, err := rooms.Publish("demo", "", sfu.ClaimConfig{Session: "s"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &camera{tick: time.NewTicker(frameEvery), ended: make(chan struct{})}
+	c := &camera{tick: time.NewTicker(frameInterval), ended: make(chan struct{})}
 	t.Cleanup(func() { close(c.ended); claim.Close(); c.tick.Stop() })
 	codec := webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypeVP8, ClockRate: 90000}
 	if _, err := claim.AddTrack(sfu.TrackConfig{Kind: "video", SSRC: 7, Codec: codec}, c); err != nil {
@@ -92,16 +93,16 @@ func film(t *testing.T, rooms *sfu.Rooms) {
 	}
 }
 
-// clockwork measures what arrives.
-type clockwork struct {
-	mu      sync.Mutex
-	start   time.Time
-	picture time.Duration // until the first frame was whole
-	live    time.Duration // until what came was new
-	delays  []time.Duration
+// latencyMeter measures the startup time and the delay of received packets.
+type latencyMeter struct {
+	mu         sync.Mutex
+	start      time.Time
+	firstFrame time.Duration // until the first frame was complete
+	live       time.Duration // until the backlog was caught up
+	delays     []time.Duration
 }
 
-func (c *clockwork) packet(payload []byte, last bool) {
+func (c *latencyMeter) packet(payload []byte, last bool) {
 	if len(payload) < 28 {
 		return
 	}
@@ -109,8 +110,8 @@ func (c *clockwork) packet(payload []byte, last bool) {
 	delay := time.Duration(now.UnixNano() - int64(binary.BigEndian.Uint64(payload[20:])))
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if last && c.picture == 0 {
-		c.picture = now.Sub(c.start)
+	if last && c.firstFrame == 0 {
+		c.firstFrame = now.Sub(c.start)
 	}
 	if c.live == 0 && delay < 200*time.Millisecond {
 		c.live = now.Sub(c.start)
@@ -120,19 +121,19 @@ func (c *clockwork) packet(payload []byte, last bool) {
 	}
 }
 
-func (c *clockwork) report(t *testing.T, what string, cpu time.Duration) {
+func (c *latencyMeter) report(t *testing.T, what string, cpu time.Duration) {
 	t.Helper()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.delays) == 0 {
-		t.Fatalf("%s: nothing came", what)
+		t.Fatalf("%s: no packets arrived", what)
 	}
 	slices.Sort(c.delays)
 	at := func(share float64) time.Duration {
 		return c.delays[int(share*float64(len(c.delays)-1))].Round(10 * time.Microsecond)
 	}
-	t.Logf("%-22s first picture %6.1f ms, live after %6.1f ms, delay p50 %v p99 %v max %v, %d packets, CPU %.2f %%", what,
-		c.picture.Seconds()*1e3, c.live.Seconds()*1e3, at(0.5), at(0.99), at(1), len(c.delays), 100*cpu.Seconds()/measured.Seconds())
+	t.Logf("%-22s first frame %6.1f ms, live after %6.1f ms, delay p50 %v p99 %v max %v, %d packets, CPU %.2f %%", what,
+		c.firstFrame.Seconds()*1e3, c.live.Seconds()*1e3, at(0.5), at(0.99), at(1), len(c.delays), 100*cpu.Seconds()/measured.Seconds())
 }
 
 const measured = 10 * time.Second
@@ -146,18 +147,20 @@ func cpuTime(t *testing.T) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// Output of a relayed track.
-func (c *clockwork) Bind(_ egress.Source, _ egress.Format, backlog []*egress.Packet) {
+// Bind implements sfu.Output.
+func (c *latencyMeter) Bind(_ egress.Source, _ egress.Format, backlog []*egress.Packet) {
 	for _, p := range backlog {
 		c.Write(p)
 	}
 }
-func (c *clockwork) Join(s egress.Source, f egress.Format, b []*egress.Packet) { c.Bind(s, f, b) }
-func (c *clockwork) Write(p *egress.Packet)                                    { c.packet(p.Payload, p.Marker) }
-func (c *clockwork) Hold()                                                     {}
-func (c *clockwork) Unbind(egress.Source)                                      {}
 
-// relayed pulls the room over connections of dial and listen, and measures.
+func (c *latencyMeter) Join(s egress.Source, f egress.Format, b []*egress.Packet) { c.Bind(s, f, b) }
+
+func (c *latencyMeter) Write(p *egress.Packet) { c.packet(p.Payload, p.Marker) }
+func (c *latencyMeter) Hold()                  {}
+func (c *latencyMeter) Unbind(egress.Source)   {}
+
+// relayed pulls the room over the given listener and dialer, and logs the measurements.
 func relayed(t *testing.T, from *sfu.Rooms, what string, port net.Listener, dial func(context.Context) (net.Conn, error)) {
 	t.Helper()
 	log := slog.New(slog.DiscardHandler)
@@ -177,7 +180,7 @@ func relayed(t *testing.T, from *sfu.Rooms, what string, port net.Listener, dial
 	source := relay.New(relay.Config{Rooms: from, Node: "n0", Log: log})
 	defer func() { _ = port.Close(); _ = source.Close() }()
 	serve(source, port)
-	c := &clockwork{start: time.Now()}
+	c := &latencyMeter{start: time.Now()}
 	rooms := sfu.NewRooms(sfu.DefaultConfig(), log)
 	defer rooms.Close()
 	here := relay.New(relay.Config{Rooms: rooms, Node: "next", Log: log})
@@ -215,7 +218,7 @@ func TestE2ERelayAgainstWHEP(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
 	rooms := sfu.NewRooms(sfu.DefaultConfig(), log)
 	defer rooms.Close()
-	film(t, rooms)
+	publishCamera(t, rooms)
 	time.Sleep(3500 * time.Millisecond) // so the last keyframe is 1.5 s old
 	before := cpuTime(t)
 	time.Sleep(measured)
@@ -254,7 +257,7 @@ func pulledByWHEP(t *testing.T, rooms *sfu.Rooms) {
 	set.SetICEMulticastDNSMode(ice.MulticastDNSModeDisabled)
 	set.SetNetworkTypes([]webrtc.NetworkType{webrtc.NetworkTypeUDP4})
 	set.SetInterfaceFilter(func(name string) bool { return name == "lo" })
-	c := &clockwork{start: time.Now()}
+	c := &latencyMeter{start: time.Now()}
 	pc, err := webrtc.NewAPI(webrtc.WithMediaEngine(&media), webrtc.WithSettingEngine(set)).NewPeerConnection(webrtc.Configuration{})
 	if err != nil {
 		t.Fatal(err)
@@ -285,14 +288,14 @@ func pulledByWHEP(t *testing.T, rooms *sfu.Rooms) {
 	}
 }
 
-// TestE2ERelayWithLoss: 20 ms each way, and one packet in a hundred is lost.
+// TestE2ERelayWithLoss measures a link with 20 ms of delay each way and up to 5 % loss.
 func TestE2ERelayWithLoss(t *testing.T) {
 	lab := gatewaytest.NewLab(t)
 	a, b := lab.Namespace("source"), lab.Namespace("edge")
 	link := lab.Link(a, netip.MustParsePrefix("10.77.0.1/24"), b, netip.MustParsePrefix("10.77.0.2/24"), 1, nil, nil)
 	rooms := sfu.NewRooms(sfu.DefaultConfig(), slog.New(slog.DiscardHandler))
 	defer rooms.Close()
-	film(t, rooms)
+	publishCamera(t, rooms)
 	time.Sleep(3500 * time.Millisecond)
 	for _, loss := range []float64{0, 0.01, 0.05} {
 		link.Set(gatewaytest.Impairment{Delay: 20 * time.Millisecond, Loss: loss})

@@ -1,38 +1,38 @@
-// Package relay carries rooms from node to node, so that each of them serves its
-// own viewers from one copy.
+// Package relay forwards rooms between nodes, so that each node serves its own viewers
+// from a single copy of the media.
 //
-// A [Pull] brings a room here. What is on air at its source is on air in this node's
-// [sfu.Rooms] as claims whose publisher is elsewhere, so that viewers, layers,
-// keyframe caches and retransmission know no difference. [Relay.Serve] is the other
-// end: there a room is followed and fed to another node as if that were a viewer.
+// A [Pull] brings a room to this node. Each publication at its source appears in the
+// local [sfu.Rooms] as a claim with a remote publisher, so viewers, layers, keyframe
+// caches and retransmission work as for a local one. [Relay.Serve] is the other end: it
+// follows a room and sends it to another node as if that node were a viewer.
 //
 // # Connections
 //
-// There is one for each room and pair of nodes. Packets travel with the numbers,
-// timestamps and clock of the publisher's node (wire.go), so any number of
-// connections may bring the same: the track takes each packet once. A change of
-// source is a second connection until it has all that the first one had (Pull.retire).
-// One that broke is replaced by another that goes on after the last packet that
-// is here.
+// There is one connection per room and pair of nodes. Packets keep the sequence
+// numbers, timestamps and clock of the publisher's node (wire.go), so several
+// connections may deliver the same packets and the track drops the duplicates. To
+// change its source, a Pull opens a second connection and closes the first once the
+// second has caught up (Pull.retire). A broken connection is replaced by one that
+// resumes after the last packet received.
 //
-// A layer of a simulcast is sent while somebody wants it, here or below, and some
-// seconds more. Keyframes are asked for by tracks, which merge the requests of all who wait.
+// A simulcast layer is sent while this node or one downstream needs it, and for a few
+// seconds after that. Tracks request keyframes and merge concurrent requests.
 //
 // # The tree
 //
-// Every publication carries the way that it came. No node is offered what came by way
-// of it, so two nodes may pull a room from each other, each what the other has the
-// publishers of. A node that feeds as many others as it may names one of those
-// instead (tree.go).
+// Every publication carries the path of nodes that it came through, and is never
+// offered to a node on that path. Two nodes may therefore pull a room from each other,
+// each receiving the other's publishers. A node that has reached its fan-out limit
+// redirects new nodes to one of its children (tree.go).
 //
 // # Goroutines
 //
-// A Pull has one, and two for each connection, of which the reader hands packets
-// to the tracks' own. Serve uses the caller's to write, one to read and one
-// to tell what is on air. Close of either waits for them.
+// A Pull has one goroutine, plus a reader and a writer per connection. The reader hands
+// packets to the tracks' goroutines. Serve writes on the caller's goroutine and starts
+// one to read and one to announce publications. Closing a Pull or the Relay waits for them.
 //
 // # Locks
 //
-// In this order: Pull.mu, Relay.mu or the locks of package sfu, link.mu. The last
-// is taken by the packet path, so it is held for moments only, never over a write.
+// The lock order is Pull.mu, then Relay.mu or the locks of package sfu, then link.mu. The
+// packet path takes link.mu, so it is held only briefly and never across a write.
 package relay

@@ -10,51 +10,51 @@ import (
 	"github.com/sluicemedia/sluice/sfu"
 )
 
-// feedRoom is how many packets wait at most for a track to take them: it does
-// so at once, but for the time that it takes to write one to thousands of viewers.
-const feedRoom = 64
+// feedCapacity is how many packets may wait for a track to read them. The track reads
+// at once, except while it writes a packet to thousands of viewers.
+const feedCapacity = 64
 
-// feed is the source of a relayed track. Any number of connections may push the
-// same packets: the track takes each once.
+// feed is the source of a relayed track. Several connections may push the same packets;
+// the track drops duplicates.
 type feed struct {
-	stir     func()      // lets those look who talk to the sources
-	keyframe atomic.Bool // one is needed
+	notify   func()      // wakes the Pull's goroutine
+	keyframe atomic.Bool // set while a keyframe is needed
 
-	mu      sync.Mutex // guards the fields below
-	changed *sync.Cond
-	ring    [feedRoom]numbered
-	head, n int
-	idle    bool   // the track has taken all and waits
-	over    bool   // nothing more comes
-	then    func() // called once the last packet was taken, if anything
-	closed  bool   // the track is gone
-	newest  uint64
+	mu        sync.Mutex // guards the fields below
+	changed   *sync.Cond
+	ring      [feedCapacity]numberedPacket
+	head, n   int
+	idle      bool   // the track has read everything and is waiting
+	ended     bool   // no more packets will be pushed
+	onDrained func() // if not nil, called after the last packet was read
+	closed    bool   // the track is gone
+	newest    uint64
 }
 
-type numbered struct {
-	b  []byte // used again and again
+type numberedPacket struct {
+	b  []byte // reused between packets
 	at sfu.Number
 }
 
 var _ sfu.Numbered = (*feed)(nil)
 
-func newFeed(stir func()) *feed {
-	f := &feed{stir: stir}
+func newFeed(notify func()) *feed {
+	f := &feed{notify: notify}
 	f.changed = sync.NewCond(&f.mu)
 	return f
 }
 
-// push hands a packet to the track; it waits while the track is behind.
+// push queues a packet for the track. It blocks while the queue is full.
 func (f *feed) push(b []byte, at sfu.Number) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for f.n == feedRoom && !f.closed && !f.over {
+	for f.n == feedCapacity && !f.closed && !f.ended {
 		f.changed.Wait()
 	}
-	if f.closed || f.over {
+	if f.closed || f.ended {
 		return
 	}
-	slot := &f.ring[(f.head+f.n)%feedRoom]
+	slot := &f.ring[(f.head+f.n)%feedCapacity]
 	slot.b, slot.at = append(slot.b[:0], b...), at
 	f.n++
 	f.newest = max(f.newest, at.Seq)
@@ -65,7 +65,7 @@ func (f *feed) push(b []byte, at sfu.Number) {
 func (f *feed) ReadNumbered(b []byte) (n int, at sfu.Number, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for f.n == 0 && !f.closed && !f.over {
+	for f.n == 0 && !f.closed && !f.ended {
 		f.idle = true
 		f.changed.Broadcast()
 		f.changed.Wait()
@@ -74,44 +74,44 @@ func (f *feed) ReadNumbered(b []byte) (n int, at sfu.Number, err error) {
 	if f.closed || f.n == 0 {
 		f.idle = true
 		f.changed.Broadcast()
-		if then := f.then; then != nil && !f.closed {
-			f.then = nil
+		if onDrained := f.onDrained; onDrained != nil && !f.closed {
+			f.onDrained = nil
 			f.mu.Unlock()
-			then()
+			onDrained()
 			f.mu.Lock()
 		}
 		return 0, at, io.EOF
 	}
 	slot := &f.ring[f.head]
 	n, at = copy(b, slot.b), slot.at
-	f.head = (f.head + 1) % feedRoom
+	f.head = (f.head + 1) % feedCapacity
 	f.n--
 	f.changed.Broadcast()
 	return n, at, nil
 }
 
-// settle waits until the track has forwarded everything that was pushed.
-func (f *feed) settle() {
+// flush waits until the track has forwarded everything that was pushed.
+func (f *feed) flush() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for !f.closed && !f.over && (f.n > 0 || !f.idle) {
+	for !f.closed && !f.ended && (f.n > 0 || !f.idle) {
 		f.changed.Wait()
 	}
 }
 
-// last is the number of the newest packet.
+// last returns the highest sequence number pushed.
 func (f *feed) last() uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.newest
 }
 
-// end lets the track end once it has taken what is there; then is called on its
-// goroutine, unless the track is gone before.
-func (f *feed) end(then func()) {
+// end ends the track once it has read the queued packets. onDrained is then called on
+// the track's goroutine, unless the feed is closed first.
+func (f *feed) end(onDrained func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.over, f.then = true, then
+	f.ended, f.onDrained = true, onDrained
 	f.changed.Broadcast()
 }
 
@@ -129,9 +129,10 @@ func (f *feed) Read(b []byte) (n int, err error) {
 	return n, err
 }
 
-// WriteRTCP implements sfu.Source. All that a relayed track ever asks for is a keyframe.
+// WriteRTCP implements sfu.Source. The only feedback of a relayed track is a keyframe
+// request.
 func (f *feed) WriteRTCP([]rtcp.Packet) error {
 	f.keyframe.Store(true)
-	f.stir()
+	f.notify()
 	return nil
 }

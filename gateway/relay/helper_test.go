@@ -30,7 +30,7 @@ var (
 	opus        = webrtc.RTPCodecCapability{MimeType: "audio/opus", ClockRate: 48000, Channels: 2}
 )
 
-// cluster is some nodes in one process that reach each other over TCP.
+// cluster is a set of nodes in one process that connect over TCP.
 type cluster struct {
 	pipes bool // nodes are connected by net.Pipe instead of TCP
 	t     testing.TB
@@ -43,7 +43,7 @@ type node struct {
 	name  string
 	rooms *sfu.Rooms
 	port  net.Listener
-	stop  func() // as a node that dies
+	stop  func() // simulates the death of the node
 	wrap  func(net.Conn) net.Conn
 }
 
@@ -74,7 +74,7 @@ func (c *cluster) add(name string, fanout int) *node {
 				return
 			}
 			done.Go(func() {
-				var from [16]byte // the name of who calls, as TLS would tell
+				var from [16]byte // the caller's name, which TLS would provide
 				if _, err := io.ReadFull(conn, from[:]); err != nil {
 					_ = conn.Close()
 					return
@@ -107,7 +107,7 @@ func (c *cluster) at(name string) *node {
 	return c.nodes[name]
 }
 
-// pull lets one node pull a room from another, or from whom that names.
+// pull makes the node to pull the room from the node from.
 func (c *cluster) pull(to, from string) *Pull {
 	c.t.Helper()
 	p := c.at(to).Pull("room", func(ctx context.Context, name string) (net.Conn, error) {
@@ -139,14 +139,14 @@ func ready(t testing.TB, p *Pull) {
 
 // source is a publisher's track.
 type source struct {
-	packets chan []byte
-	done    chan struct{}
-	close   func()
-	asked   chan struct{} // keyframes
+	packets          chan []byte
+	done             chan struct{}
+	close            func()
+	keyframeRequests chan struct{}
 }
 
 func newSource() *source {
-	s := &source{packets: make(chan []byte), done: make(chan struct{}), asked: make(chan struct{}, 100)}
+	s := &source{packets: make(chan []byte), done: make(chan struct{}), keyframeRequests: make(chan struct{}, 100)}
 	s.close = sync.OnceFunc(func() { close(s.done) })
 	return s
 }
@@ -163,7 +163,7 @@ func (s *source) Read(b []byte) (int, error) {
 func (s *source) WriteRTCP(pkts []rtcp.Packet) error {
 	for _, p := range pkts {
 		if _, ok := p.(*rtcp.PictureLossIndication); ok {
-			s.asked <- struct{}{}
+			s.keyframeRequests <- struct{}{}
 		}
 	}
 	return nil
@@ -176,24 +176,24 @@ func (s *source) write(b []byte) {
 	}
 }
 
-// publisher sends sound and a video in any number of layers, in lock-step.
+// publisher sends audio and any number of video layers in lockstep.
 type publisher struct {
-	t      testing.TB
-	claim  *sfu.Claim
-	tracks []*source // sound, then video
-	here   []*sfu.Track
-	seq    []uint16
-	frame  int
-	frames atomic.Uint64 // the same, for others
-	gone   chan sfu.EndReason
+	t         testing.TB
+	claim     *sfu.Claim
+	tracks    []*source // audio, then video
+	sfuTracks []*sfu.Track
+	seq       []uint16
+	frame     int
+	frames    atomic.Uint64 // copy of frame for other goroutines
+	gone      chan sfu.EndReason
 }
 
 func publish(t testing.TB, n *node, name, session string, rids ...string) *publisher {
 	t.Helper()
 	p := &publisher{t: t, gone: make(chan sfu.EndReason, 1)}
-	claim, err := n.rooms.Publish("room", name, sfu.ClaimConfig{Session: session, Identity: "someone", Name: "Someone", Video: true, Ended: func(why sfu.EndReason) {
+	claim, err := n.rooms.Publish("room", name, sfu.ClaimConfig{Session: session, Identity: "someone", Name: "Someone", Video: true, Ended: func(reason sfu.EndReason) {
 		p.end()
-		p.gone <- why
+		p.gone <- reason
 	}})
 	if err != nil {
 		t.Fatalf("publish: %v", err)
@@ -220,7 +220,7 @@ func (p *publisher) add(cfg sfu.TrackConfig) {
 	if err != nil {
 		p.t.Fatalf("add track: %v", err)
 	}
-	p.here = append(p.here, tr)
+	p.sfuTracks = append(p.sfuTracks, tr)
 	p.tracks, p.seq = append(p.tracks, s), append(p.seq, uint16(65500+len(p.tracks)))
 }
 
@@ -232,7 +232,7 @@ func (p *publisher) end() {
 
 func (p *publisher) stop() { p.end(); p.claim.Close() }
 
-// step sends a frame of each track: one packet of sound, three of each layer.
+// step sends one frame on each track: one audio packet and three packets per layer.
 func (p *publisher) step(key bool) {
 	for i, s := range p.tracks {
 		if i == 0 {
@@ -242,7 +242,7 @@ func (p *publisher) step(key bool) {
 			continue
 		}
 		for part := range 3 {
-			payload := []byte{0x00, 0x01, byte(i), byte(part)} // goes on
+			payload := []byte{0x00, 0x01, byte(i), byte(part)} // continuation packet
 			if part == 0 {
 				payload = vp8Frame(key, 160*i, 90*i)
 			}
@@ -257,7 +257,7 @@ func (p *publisher) step(key bool) {
 
 func (p *publisher) sent() uint64 { return p.frames.Load() }
 
-// vp8Frame begins a frame (RFC 7741, RFC 6386 section 9.1).
+// vp8Frame returns the start of a frame (RFC 7741, RFC 6386 section 9.1).
 func vp8Frame(key bool, width, height int) []byte {
 	if !key {
 		return []byte{0x10, 0x01, 0, 0}
@@ -278,15 +278,15 @@ func datagram(seq uint16, timestamp uint32, marker bool, payload []byte) []byte 
 	return append(b, payload...)
 }
 
-// watcher keeps what a track gives out.
-type watcher struct {
-	mu           sync.Mutex
-	got          map[uint64]string
-	more         chan struct{}
-	twice, binds int
+// trackRecorder is an sfu.Output that records the packets of a track.
+type trackRecorder struct {
+	mu                sync.Mutex
+	got               map[uint64]string
+	more              chan struct{}
+	duplicates, binds int
 }
 
-func (w *watcher) Bind(_ egress.Source, _ egress.Format, backlog []*egress.Packet) {
+func (w *trackRecorder) Bind(_ egress.Source, _ egress.Format, backlog []*egress.Packet) {
 	w.mu.Lock()
 	w.binds++
 	w.mu.Unlock()
@@ -295,16 +295,16 @@ func (w *watcher) Bind(_ egress.Source, _ egress.Format, backlog []*egress.Packe
 	}
 }
 
-func (w *watcher) Join(s egress.Source, f egress.Format, packets []*egress.Packet) {
+func (w *trackRecorder) Join(s egress.Source, f egress.Format, packets []*egress.Packet) {
 	w.Bind(s, f, packets)
 }
-func (w *watcher) Hold()                {}
-func (w *watcher) Unbind(egress.Source) {}
-func (w *watcher) Write(p *egress.Packet) {
+func (w *trackRecorder) Hold()                {}
+func (w *trackRecorder) Unbind(egress.Source) {}
+func (w *trackRecorder) Write(p *egress.Packet) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if _, ok := w.got[p.Seq]; ok {
-		w.twice++
+		w.duplicates++
 	}
 	w.got[p.Seq] = fmt.Sprint(p.Timestamp, p.Marker, p.Key, p.PictureID, p.Extensions, p.Redundant, string(p.Payload))
 	select {
@@ -313,22 +313,22 @@ func (w *watcher) Write(p *egress.Packet) {
 	}
 }
 
-func (w *watcher) count() int {
+func (w *trackRecorder) count() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return len(w.got)
 }
 
-// watch follows a track of a node's room: "audio", or a rid.
-func watch(t testing.TB, n *node, publication, track string) *watcher {
+// watch records a track of a node's room, selected by kind or by RID.
+func watch(t testing.TB, n *node, publication, track string) *trackRecorder {
 	t.Helper()
 	f, err := n.rooms.Follow("room")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(f.Close)
-	w := &watcher{got: make(map[uint64]string), more: make(chan struct{}, 1)}
-	eventually(t, fmt.Sprintf("%s has the track %q of %s", n.name, track, publication), func() bool { // they come one by one
+	w := &trackRecorder{got: make(map[uint64]string), more: make(chan struct{}, 1)}
+	eventually(t, fmt.Sprintf("%s has the track %q of %s", n.name, track, publication), func() bool { // tracks are added one by one
 		for _, o := range f.Offers() {
 			for _, tr := range o.Tracks {
 				if d := tr.Offer(); o.Publication == publication && (d.Kind == track || d.Kind == "video" && d.Layer.RID == track) {
@@ -342,13 +342,13 @@ func watch(t testing.TB, n *node, publication, track string) *watcher {
 	return w
 }
 
-// eventually waits for a condition, which is looked at again whenever something may have changed.
+// eventually polls until ok returns true, and fails the test on timeout.
 func eventually(t testing.TB, what string, ok func() bool) {
 	t.Helper()
 	deadline := time.Now().Add(testwait.HangGuard)
 	for !ok() {
 		if time.Now().After(deadline) {
-			t.Fatalf("never: %s", what)
+			t.Fatalf("timed out waiting until %s", what)
 		}
 		time.Sleep(2 * time.Millisecond)
 	}

@@ -17,8 +17,8 @@ func TestVideoWithoutKeyframes(t *testing.T) {
 			for range 2 * seconds {
 				p.step(false)
 				time.Sleep(time.Second / 2)
-				for len(p.tracks[1].asked) > 0 {
-					<-p.tracks[1].asked
+				for len(p.tracks[1].keyframeRequests) > 0 {
+					<-p.tracks[1].keyframeRequests
 				}
 			}
 		}

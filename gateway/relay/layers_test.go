@@ -8,7 +8,7 @@ import (
 	"github.com/sluicemedia/sluice/sfu"
 )
 
-// received is how many packets a node got.
+// received returns how many packets a node has received.
 func received(n *node) uint64 { return n.Stats().Received.Packets }
 
 func layers(t *testing.T, n *node) []sfu.LayerInfo {
@@ -41,21 +41,21 @@ func TestLayersComeOnDemand(t *testing.T) {
 	for range 10 {
 		p.step(false)
 	}
-	eventually(t, "sound and the best layer come", func() bool { return received(c.at("c")) >= before+40 })
+	eventually(t, "audio and the best layer arrive", func() bool { return received(c.at("c")) >= before+40 })
 	if n := received(c.at("c")) - before; n != 40 {
-		t.Errorf("%d packets of 10 frames, want sound and one layer: 40", n)
+		t.Errorf("%d packets of 10 frames, want audio and one layer: 40", n)
 	}
 	low := watch(t, c.at("c"), "main", "low")
-	eventually(t, "the layer comes from its keyframe on", func() bool { return low.count() == 33 })
+	eventually(t, "the layer arrives from its last keyframe", func() bool { return low.count() == 33 })
 	p.step(false)
-	eventually(t, "it goes on", func() bool { return low.count() == 36 })
-	low.whole(t, "low")
+	eventually(t, "more video arrives", func() bool { return low.count() == 36 })
+	low.wantGapless(t, "low")
 	if n := c.at("b").Stats().Sent.Packets; n != received(c.at("c")) {
 		t.Errorf("b sent %d, c got %d", n, received(c.at("c")))
 	}
 }
 
-func TestLayersStopWhenNobodyWantsThem(t *testing.T) {
+func TestUnusedLayersStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newPipeCluster(t, "a", "b")
 		p := publish(t, c.at("a"), "main", "s1", "low", "high")
@@ -66,22 +66,23 @@ func TestLayersStopWhenNobodyWantsThem(t *testing.T) {
 		ready(t, pull)
 		start := time.Now()
 		defer p.run(40)()
-		eventually(t, "nothing but sound comes", func() bool {
+		eventually(t, "only audio arrives", func() bool {
 			before, frames := received(c.at("b")), p.sent()
 			time.Sleep(100 * time.Millisecond)
 			came, sent := received(c.at("b"))-before, p.sent()-frames
 			return came > 5 && came <= sent+2
 		})
-		if gone := time.Since(start); gone < lingering-time.Second {
+		if gone := time.Since(start); gone < layerLinger-time.Second {
 			t.Errorf("the layer stopped after %v", gone)
 		}
 		pull.Eager(true)
 		before, frames := received(c.at("b")), p.sent()
-		eventually(t, "all comes", func() bool { return received(c.at("b"))-before > 7*(p.sent()-frames) && p.sent() > frames+20 })
+		eventually(t, "all layers arrive", func() bool { return received(c.at("b"))-before > 7*(p.sent()-frames) && p.sent() > frames+20 })
 	})
 }
 
-// What a layer had while nobody wanted it would only stand before the keyframe that is waited for.
+// A resumed layer does not request the packets that it missed, which would only delay
+// its keyframe.
 func TestLayerComesBackWithItsLastKeyframe(t *testing.T) {
 	f := newFeed(func() {})
 	f.push(nil, sfu.Number{Seq: 70000})
@@ -90,30 +91,30 @@ func TestLayerComesBackWithItsLastKeyframe(t *testing.T) {
 	pull := c.pull("b", "a")
 	ready(t, pull)
 
-	// A connection of the test's own, to a copy of one layer.
-	r := &route{of: &publication{Name: "main", Session: "s1"}}
-	layer := &mirrored{feed: f, optional: true}
+	// Build a separate upstream with a route to a copy of one layer.
+	r := &route{publication: &publication{Name: "main", Session: "s1"}}
+	layer := &localTrack{feed: f, optional: true}
 	pull.mu.Lock()
-	for _, other := range pull.ups[0].routes {
-		if m := pull.mirrored(other); m.optional {
+	for _, other := range pull.upstreams[0].routes {
+		if m := pull.localTrack(other); m.optional {
 			r.track, layer.track = other.track, m.track
 		}
 	}
 	pull.mu.Unlock()
-	p := &Pull{relay: pull.relay, mirrors: map[string]*mirror{"main": {session: "s1", tracks: map[string]*mirrored{r.track.key(): layer}}}}
+	p := &Pull{relay: pull.relay, mirrors: map[string]*mirror{"main": {session: "s1", tracks: map[string]*localTrack{r.track.key(): layer}}}}
 	u := &upstream{pull: p, routes: map[uint16]*route{1: r}}
 	for _, w := range []want{{Track: 1, On: true, After: 70000}, {Track: 1}, {Track: 1, On: true}} {
 		p.eager = w.On
-		if got := *u.wishes(time.Now(), new(saying))[0].Want; got != w {
+		if got := *u.pendingRequests(time.Now(), new(sentState))[0].Want; got != w {
 			t.Errorf("got %+v, want %+v", got, w)
 		}
 	}
 }
 
-func TestBitRatesThatAreNews(t *testing.T) {
-	told := publication{Tracks: []track{{RID: "h", Bitrate: 1000}}}
+func TestBitrateChangeThreshold(t *testing.T) {
+	announced := publication{Tracks: []track{{RID: "h", Bitrate: 1000}}}
 	for rate, same := range map[uint64]bool{850: false, 950: true, 1050: true, 1150: false} {
-		if told.same(&publication{Tracks: []track{{RID: "h", Bitrate: rate}}}) != same {
+		if announced.equivalent(&publication{Tracks: []track{{RID: "h", Bitrate: rate}}}) != same {
 			t.Errorf("%d after 1000: want the same: %v", rate, same)
 		}
 	}

@@ -12,59 +12,62 @@ import (
 )
 
 const (
-	// beat is how often each end says something, and silence how long the other
-	// may say nothing.
-	beat    = 500 * time.Millisecond
-	silence = 4 * time.Second
-	// clockEvery is how often the clocks of the tracks are told.
-	clockEvery = time.Second
-	// viewersEvery is how often at most it is told who watches. Thousands may come at once,
-	// and what one node says makes the next one speak.
-	viewersEvery = beat / 2
-	// batchSize is what is written at once: sound that comes meanwhile waits for it.
+	// Each end sends a heartbeat every heartbeatInterval, and closes the connection if
+	// it receives nothing for idleTimeout.
+	heartbeatInterval = 500 * time.Millisecond
+	idleTimeout       = 4 * time.Second
+	// clockInterval is how often the clocks of the tracks are sent.
+	clockInterval = time.Second
+	// viewerCountInterval is the minimum time between two viewer count updates.
+	// Thousands of viewers may join at once, and each update triggers another on the
+	// next node.
+	viewerCountInterval = heartbeatInterval / 2
+	// batchSize is the size of one write, in bytes. Audio that arrives during the write
+	// waits for it.
 	batchSize = 16 << 10
 )
 
-var errSlow = errors.New("relay: the other node takes nothing")
+var errSlow = errors.New("relay: the other node is not reading")
 
-// link is a connection through which another node pulls a room from here. Three
-// goroutines belong to it: reader, teller and writer.
+// link is a connection through which another node pulls a room from this one. It has
+// three goroutines: reader, announcer and writer.
 type link struct {
-	relay  *Relay
-	conn   net.Conn
-	room   string
-	node   string // at the other end
-	urgent bool
-	cancel context.CancelCauseFunc
-	wake   chan struct{} // capacity 1; full: the writer will look anyway
-	asks   chan *message // from the reader to the teller
-	began  time.Time
+	relay    *Relay
+	conn     net.Conn
+	room     string
+	node     string // at the other end
+	urgent   bool
+	cancel   context.CancelCauseFunc
+	wake     chan struct{} // capacity 1; wakes the writer
+	requests chan *message // from the reader to the announcer
+	began    time.Time
 
-	followed *sfu.Follower
-	told     teller
+	follower  *sfu.Follower
+	announced announcer
 
-	// Guarded by Relay.mu: how many nodes get the room through the other, as it
-	// told, and as it will tell when those have arrived that were sent there.
-	below, expected int
-	expectedUntil   time.Time
+	// Guarded by Relay.mu. descendants is the number of nodes downstream of the other
+	// node, as it last reported. expected also counts the nodes just redirected to it.
+	descendants, expected int
+	expectedUntil         time.Time
 
-	mu       sync.Mutex // guards the fields below; held for moments only
-	messages []byte     // frames that go before all packets
-	outputs  []*output  // sound first
-	turn     int        // which of the videos begins the next batch
-	leaving  []leaving
-	complete bool     // to be told once no backlog is left
-	withheld []string // to be told with it
-	last     error    // ends the link once all was sent
+	mu       sync.Mutex // guards the fields below; held only briefly
+	messages []byte     // frames that are sent before any packets
+	outputs  []*output  // audio first
+	turn     int        // index of the video that starts the next batch
+	endings  []ending
+	complete bool     // send Complete once no backlog is left
+	withheld []string // sent with Complete
+	finalErr error    // ends the link once everything is sent
 }
 
-// leaving is what is over, and what is told of that after its last packets.
-type leaving struct {
+// ending holds outputs that have ended, and the message to send after their last
+// packets.
+type ending struct {
 	outputs []*output
-	then    *message
+	notice  *message
 }
 
-func (l *link) stir() {
+func (l *link) notify() {
 	select {
 	case l.wake <- struct{}{}:
 	default:
@@ -78,42 +81,42 @@ func (l *link) drop(n int) {
 	l.relay.count.dropped.Add(uint64(n))
 }
 
-// say queues a message.
-func (l *link) say(m *message) {
+// send queues a message.
+func (l *link) send(m *message) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.sayLocked(m)
-	l.stir()
+	l.sendLocked(m)
+	l.notify()
 }
 
-func (l *link) sayLocked(m *message) {
+func (l *link) sendLocked(m *message) {
 	b, err := appendMessage(l.messages, m)
-	if err != nil { // a publication that cannot be described: the others go on
+	if err != nil { // skip this publication; the others continue
 		l.relay.log.Warn("message to another node", "room", l.room, "node", l.node, "error", err)
 		return
 	}
 	l.messages = b
 }
 
-// serve carries the room until the connection or the context ends.
+// serve relays the room until the connection fails or ctx is done.
 func (l *link) serve(ctx context.Context, in *frameReader, h *hello) error {
 	ctx, l.cancel = context.WithCancelCause(ctx)
 	defer l.cancel(nil)
 	var done sync.WaitGroup
 	defer done.Wait()
 	defer l.cancel(nil)
-	stop := context.AfterFunc(ctx, func() { _ = l.conn.Close() }) // what is blocked there fails
+	stop := context.AfterFunc(ctx, func() { _ = l.conn.Close() }) // unblocks the reader and the writer
 	defer stop()
 	done.Go(func() { l.cancel(l.read(ctx, in)) })
-	done.Go(func() { l.cancel(l.tell(ctx, h)) })
+	done.Go(func() { l.cancel(l.announce(ctx, h)) })
 	l.cancel(l.write(ctx))
 	return context.Cause(ctx)
 }
 
-// read takes what the other node says.
+// read passes the other node's messages to the announcer.
 func (l *link) read(ctx context.Context, in *frameReader) error {
 	for {
-		if err := l.conn.SetReadDeadline(time.Now().Add(silence)); err != nil {
+		if err := l.conn.SetReadDeadline(time.Now().Add(idleTimeout)); err != nil {
 			return err
 		}
 		m, err := in.message()
@@ -121,19 +124,19 @@ func (l *link) read(ctx context.Context, in *frameReader) error {
 			return err
 		}
 		select {
-		case l.asks <- m:
+		case l.requests <- m:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
 }
 
-// write sends what there is, in the order of its worth.
+// write sends the queued messages and packets in order of priority.
 func (l *link) write(ctx context.Context) error {
-	batch := make([]sending, 0, 64)
+	batch := make([]outgoingPacket, 0, 64)
 	buf := make([]byte, 0, 2*batchSize)
 	for {
-		buf, batch = l.pick(buf[:0], batch[:0])
+		buf, batch = l.nextBatch(buf[:0], batch[:0])
 		now := time.Now()
 		for i := range batch {
 			s := &batch[i]
@@ -147,7 +150,7 @@ func (l *link) write(ctx context.Context) error {
 			clear(batch)
 			continue
 		}
-		if err := l.over(); err != nil {
+		if err := l.endError(); err != nil {
 			return err
 		}
 		select {
@@ -158,65 +161,67 @@ func (l *link) write(ctx context.Context) error {
 	}
 }
 
-// over tells why the link is to end when nothing is left to be sent; nil: it is not.
-func (l *link) over() error {
+// endError returns the error that ends the link once everything is sent, or nil.
+func (l *link) endError() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.last
+	return l.finalErr
 }
 
-// sending is a packet that is about to be written.
-type sending struct {
-	waiting
+// outgoingPacket is a packet in the batch being written.
+type outgoingPacket struct {
+	queuedPacket
 	track uint16
 }
 
-// pick takes what is to be written next: messages, sound, then video in turn.
-func (l *link) pick(buf []byte, batch []sending) ([]byte, []sending) {
+// nextBatch dequeues the next data to write: messages, then audio, then the videos in
+// round-robin order.
+func (l *link) nextBatch(buf []byte, batch []outgoingPacket) ([]byte, []outgoingPacket) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.conclude()
+	l.flushDeferred()
 	buf = append(buf, l.messages...)
 	l.messages = l.messages[:0]
-	size, sounds := len(buf), 0
-	for sounds < len(l.outputs) && !l.outputs[sounds].video {
-		batch, size = l.outputs[sounds].fill(batch, size)
-		sounds++
+	size, audioCount := len(buf), 0
+	for audioCount < len(l.outputs) && !l.outputs[audioCount].video {
+		batch, size = l.outputs[audioCount].fill(batch, size)
+		audioCount++
 	}
-	videos := l.outputs[sounds:]
+	videos := l.outputs[audioCount:]
 	for i := 0; i < len(videos) && size < batchSize; i++ {
 		at := (l.turn + i) % len(videos)
 		if batch, size = videos[at].fill(batch, size); size >= batchSize {
-			l.turn = at + 1 // or else one that always has more would leave nothing to the others
+			l.turn = at + 1 // otherwise a busy video would starve the others
 			break
 		}
 	}
 	return buf, batch
 }
 
-// fill adds what waits of the track to a batch until that is full.
-func (o *output) fill(batch []sending, size int) (_ []sending, after int) {
+// fill moves the output's queued packets to a batch until that is full.
+func (o *output) fill(batch []outgoingPacket, size int) (_ []outgoingPacket, after int) {
 	for size < batchSize {
 		w, ok := o.next()
 		if !ok {
 			break
 		}
-		batch = append(batch, sending{w, o.id})
-		size += len(w.p.Payload) + packetHead + 16
+		batch = append(batch, outgoingPacket{w, o.id})
+		size += len(w.p.Payload) + packetHeaderSize + 16
 	}
 	return batch, size
 }
 
-// conclude tells what is to be told once the packets before it have been sent.
-func (l *link) conclude() {
-	for len(l.leaving) > 0 && !slices.ContainsFunc(l.leaving[0].outputs, (*output).waits) {
-		over := l.leaving[0]
-		l.leaving = l.leaving[1:]
-		l.outputs = slices.DeleteFunc(l.outputs, func(o *output) bool { return slices.Contains(over.outputs, o) })
-		l.sayLocked(over.then)
+// flushDeferred queues the messages that were waiting for earlier packets to be sent.
+// The caller must hold mu.
+func (l *link) flushDeferred() {
+	for len(l.endings) > 0 && !slices.ContainsFunc(l.endings[0].outputs, (*output).hasPending) {
+		done := l.endings[0]
+		l.endings = l.endings[1:]
+		l.outputs = slices.DeleteFunc(l.outputs, func(o *output) bool { return slices.Contains(done.outputs, o) })
+		l.sendLocked(done.notice)
 	}
 	if l.complete && !slices.ContainsFunc(l.outputs, func(o *output) bool { return len(o.backlog) > 0 }) {
 		l.complete = false
-		l.sayLocked(&message{Complete: true, Withheld: l.withheld})
+		l.sendLocked(&message{Complete: true, Withheld: l.withheld})
 	}
 }

@@ -9,47 +9,46 @@ import (
 	"github.com/sluicemedia/sluice/sfu"
 )
 
-// version is that of what is told between nodes. Fields may be added without a
-// new one: who does not know them leaves them out.
+// version is the version of the relay protocol. Adding a field needs no new version,
+// because older nodes ignore it.
 const version = 1
 
-// message is one of what nodes tell each other beside packets. An empty one says
-// that the other end is alive.
+// message is a control message between nodes. An empty message is a heartbeat.
 type message struct {
-	// From the node that pulls.
+	// Sent by the node that pulls.
 	Hello    *hello  `json:"hello,omitempty"`
 	Want     *want   `json:"want,omitempty"`
-	Keyframe *uint16 `json:"keyframe,omitempty"` // a track that needs one
-	Below    *int    `json:"below,omitempty"`    // how many nodes it feeds, and they
+	Keyframe *uint16 `json:"keyframe,omitempty"` // ID of a track that needs a keyframe
+	Below    *int    `json:"below,omitempty"`    // number of nodes downstream of the sender
 
-	// From the one that is pulled from.
+	// Sent by the node that serves.
 	Welcome     *welcome     `json:"welcome,omitempty"`
 	Refusal     *refusal     `json:"refusal,omitempty"`
 	Publication *publication `json:"publication,omitempty"`
-	Ended       *uint16      `json:"ended,omitempty"`    // a track that is over
-	Gone        *uint32      `json:"gone,omitempty"`     // a publication that is over
-	Complete    bool         `json:"complete,omitempty"` // all that was on air has been sent, from the last keyframes on
-	Withheld    []string     `json:"withheld,omitempty"` // with Complete: sessions that came from the other node itself
+	Ended       *uint16      `json:"ended,omitempty"`    // ID of a track that has ended
+	Gone        *uint32      `json:"gone,omitempty"`     // ID of a publication that has ended
+	Complete    bool         `json:"complete,omitempty"` // all current publications have been sent, from their last keyframes
+	Withheld    []string     `json:"withheld,omitempty"` // with Complete: sessions not offered because of their path
 
-	// From both: who watches elsewhere, by publication.
-	Watching map[string]int `json:"watching,omitzero"` // empty: nobody
+	// Sent by both: the number of viewers on other nodes, by publication.
+	Watching map[string]int `json:"watching,omitzero"` // an empty map means no viewers
 }
 
 type hello struct {
 	Version int    `json:"version"`
 	Node    string `json:"node"`
 	Room    string `json:"room"`
-	// Urgent: its parent was lost, and it will soon ask for another.
+	// Urgent is set by a node that lost its parent and will soon ask for another.
 	Urgent bool `json:"urgent,omitempty"`
-	// Again: it has looked for places below this node, and there are none.
+	// Eager requests all simulcast layers from the start.
 	Eager bool       `json:"eager,omitempty"`
 	Have  []position `json:"have,omitempty"`
 }
 
-// position is the last packet of a track that a node has.
+// position is the last packet of a track that a node has received.
 type position struct {
 	Session string `json:"session"`
-	Track   string `json:"track"` // trackOffer.key
+	Track   string `json:"track"` // track.key
 	Seq     uint64 `json:"seq"`
 }
 
@@ -58,48 +57,48 @@ type welcome struct {
 	Node    string `json:"node"`
 }
 
-// refusal says why a room is not to be had here, and where it is.
+// refusal tells a node why it cannot pull a room from here, and where to try instead.
 type refusal struct {
 	Reason  string `json:"reason"`
 	Parent  string `json:"parent,omitempty"`
 	Standby string `json:"standby,omitempty"`
 }
 
-// Reasons of refusals.
+// Reasons for a refusal.
 const (
-	reasonFull = "full" // ask the parent
-	reasonGone = "gone" // the room was deleted
-	reasonStop = "stopping"
-	reasonLoop = "loop"
-	reasonTalk = "version"
+	reasonFull    = "full" // connect to Parent instead
+	reasonGone    = "gone" // the room was deleted
+	reasonStop    = "stopping"
+	reasonLoop    = "loop"
+	reasonVersion = "version"
 )
 
 type want struct {
 	Track uint16 `json:"track"`
 	On    bool   `json:"on"`
-	After uint64 `json:"after,omitempty"` // the last packet that is there
+	After uint64 `json:"after,omitempty"` // last packet already received
 }
 
 type publication struct {
-	ID       uint32   `json:"id"`
-	Name     string   `json:"name"`
-	Session  string   `json:"session"`
-	Identity string   `json:"identity,omitempty"`
-	Title    string   `json:"title,omitempty"` // the publisher's name, to show to people
-	Live     bool     `json:"live,omitempty"`
-	Age      int64    `json:"age"` // milliseconds since its publisher began
-	Audio    bool     `json:"muted_audio,omitempty"`
-	Video    bool     `json:"muted_video,omitempty"`
-	Seen     bool     `json:"video,omitempty"` // the publisher announced video
-	Path     []string `json:"path"`
-	Tracks   []track  `json:"tracks,omitempty"`
+	ID         uint32   `json:"id"`
+	Name       string   `json:"name"`
+	Session    string   `json:"session"`
+	Identity   string   `json:"identity,omitempty"`
+	Title      string   `json:"title,omitempty"` // the publisher's display name
+	Live       bool     `json:"live,omitempty"`
+	Age        int64    `json:"age"` // milliseconds since the publisher started
+	MutedAudio bool     `json:"muted_audio,omitempty"`
+	MutedVideo bool     `json:"muted_video,omitempty"`
+	HasVideo   bool     `json:"video,omitempty"` // the publisher announced video
+	Path       []string `json:"path"`
+	Tracks     []track  `json:"tracks,omitempty"`
 
-	since time.Time // by the clock of who received it
+	since time.Time // start time by the receiver's clock
 }
 
 type track struct {
 	ID       uint16  `json:"id"`
-	SSRC     uint32  `json:"ssrc"` // at the first node; a track that was replaced has another
+	SSRC     uint32  `json:"ssrc"` // at the publisher's node; changes when a track is replaced
 	Kind     string  `json:"kind"`
 	MimeType string  `json:"codec"`
 	Rate     uint32  `json:"rate"`
@@ -111,17 +110,18 @@ type track struct {
 	FPS      float64 `json:"fps,omitempty"`
 	Bitrate  uint64  `json:"bitrate,omitempty"`
 	Active   bool    `json:"active,omitempty"`
-	On       bool    `json:"on,omitempty"` // it is sent from the start
+	On       bool    `json:"on,omitempty"` // sent without being requested
 }
 
-// key tells the tracks of a session apart, on all nodes alike.
+// key identifies a track within its session, identically on all nodes.
 func (t *track) key() string { return fmt.Sprintf("%s/%s/%d", t.Kind, t.RID, t.SSRC) }
 
 func (t *track) layer() sfu.LayerInfo {
 	return sfu.LayerInfo{RID: t.RID, Width: t.Width, Height: t.Height, FPS: t.FPS, Bitrate: t.Bitrate, Active: t.Active}
 }
 
-// codec is that of a track, with keyframe requests alone: nothing is lost on the way.
+// codec returns the track's codec. Its only feedback is PLI, because a link loses no
+// packets.
 func (t *track) codec() webrtc.RTPCodecCapability {
 	c := webrtc.RTPCodecCapability{MimeType: t.MimeType, ClockRate: t.Rate, Channels: t.Channels, SDPFmtpLine: t.Format}
 	if t.Kind == "video" {
@@ -138,9 +138,9 @@ func describe(id uint16, o sfu.TrackOffer) track {
 	}
 }
 
-// same tells whether two descriptions say as good as the same.
-func (p *publication) same(o *publication) bool {
-	if p.Live != o.Live || p.Audio != o.Audio || p.Video != o.Video || len(p.Path) != len(o.Path) || len(p.Tracks) != len(o.Tracks) {
+// equivalent reports whether two descriptions differ too little to be worth an update.
+func (p *publication) equivalent(o *publication) bool {
+	if p.Live != o.Live || p.MutedAudio != o.MutedAudio || p.MutedVideo != o.MutedVideo || len(p.Path) != len(o.Path) || len(p.Tracks) != len(o.Tracks) {
 		return false
 	}
 	for i := range p.Path {
@@ -151,7 +151,7 @@ func (p *publication) same(o *publication) bool {
 	for i := range p.Tracks {
 		a, b := p.Tracks[i], o.Tracks[i]
 		tenths := uint64(15)
-		if a.RID != "" { // the links of viewers there are held against this rate
+		if a.RID != "" { // the other node compares its viewers' bandwidth with this rate
 			tenths = 11
 		}
 		if 10*max(a.Bitrate, b.Bitrate) > tenths*min(a.Bitrate, b.Bitrate) {
@@ -173,8 +173,9 @@ const (
 	maxText         = 4096
 )
 
-// check bounds what another node says.
-func (m *message) check() error {
+// validate enforces the limits on a received message and sets the publication's start
+// time.
+func (m *message) validate() error {
 	if h := m.Hello; h != nil && len(h.Have) > maxPositions {
 		return fmt.Errorf("%w: %d positions", errFrame, len(h.Have))
 	}
@@ -186,11 +187,11 @@ func (m *message) check() error {
 		return nil
 	}
 	if len(p.Tracks) > maxTracks || len(p.Path) == 0 || len(p.Path) > maxDepth || p.Age < 0 {
-		return fmt.Errorf("%w: publication with %d tracks by way of %d nodes", errFrame, len(p.Tracks), len(p.Path))
+		return fmt.Errorf("%w: publication with %d tracks and a path of %d nodes", errFrame, len(p.Tracks), len(p.Path))
 	}
 	for _, text := range []string{p.Session, p.Identity, p.Title} {
 		if len(text) > maxText {
-			return fmt.Errorf("%w: a text of %d octets", errFrame, len(text))
+			return fmt.Errorf("%w: string of %d bytes", errFrame, len(text))
 		}
 	}
 	p.since = time.Now().Add(-time.Duration(min(p.Age, 1<<40)) * time.Millisecond)

@@ -10,39 +10,39 @@ import (
 	"github.com/sluicemedia/sluice/sfu"
 )
 
-// lingering is how long a layer still comes that nobody here wants any more.
-const lingering = 10 * time.Second
+// layerLinger is how long a layer is still received after this node stops needing it.
+const layerLinger = 10 * time.Second
 
-// mirror is a publication of the source that is on air here. Its fields are
-// guarded by Pull.mu.
+// mirror is the local copy of a publication of the source. Its fields are guarded by
+// Pull.mu.
 type mirror struct {
-	session string
-	claim   *sfu.Claim
-	tracks  map[string]*mirrored // by track.key
-	path    []string
-	muted   sfu.Muted
-	left    atomic.Int32 // tracks that have packets to forward after the end
+	session  string
+	claim    *sfu.Claim
+	tracks   map[string]*localTrack // by track.key
+	path     []string
+	muted    sfu.Muted
+	draining atomic.Int32 // tracks that still have packets to forward after the end
 }
 
-type mirrored struct {
+type localTrack struct {
 	feed     *feed
 	track    *sfu.Track
-	optional bool // a layer of a simulcast
+	optional bool // a simulcast layer, received only on demand
 	until    time.Time
 }
 
-// wanted tells whether the source is to send the track.
-func (t *mirrored) wanted(now time.Time) bool {
+// isWanted reports whether the source should send the track.
+func (t *localTrack) isWanted(now time.Time) bool {
 	if !t.optional {
 		return true
 	}
 	if t.track.Wanted() {
-		t.until = now.Add(lingering)
+		t.until = now.Add(layerLinger)
 	}
 	return now.Before(t.until)
 }
 
-// sameViewers ignores who has none.
+// sameViewers reports whether two viewer counts are equal, ignoring zero entries.
 func sameViewers(a, b map[string]int) bool {
 	for name, n := range a {
 		if b[name] != n {
@@ -57,17 +57,17 @@ func sameViewers(a, b map[string]int) bool {
 	return true
 }
 
-// mirrored is the track here that a route leads to, nil: none.
-func (p *Pull) mirrored(r *route) *mirrored {
-	if m := p.mirrors[r.of.Name]; m != nil && m.session == r.of.Session {
+// localTrack returns the local track that a route feeds, or nil.
+func (p *Pull) localTrack(r *route) *localTrack {
+	if m := p.mirrors[r.publication.Name]; m != nil && m.session == r.publication.Session {
 		return m.tracks[r.track.key()]
 	}
 	return nil
 }
 
-// routed tells whether some connection still feeds a track.
-func (p *Pull) routed(f *feed) bool {
-	for _, u := range p.ups {
+// isRouted reports whether any connection still feeds f.
+func (p *Pull) isRouted(f *feed) bool {
+	for _, u := range p.upstreams {
 		for _, r := range u.routes {
 			if r.feed.Load() == f {
 				return true
@@ -77,24 +77,25 @@ func (p *Pull) routed(f *feed) bool {
 	return false
 }
 
-// apply makes what is on air here what the sources offer; called with Pull.mu held.
+// apply reconciles the mirrors with the publications that the sources offer. The caller
+// must hold Pull.mu.
 func (p *Pull) apply() {
 	chosen := make(map[string]*publication)
-	for _, u := range p.ups {
+	for _, u := range p.upstreams {
 		for _, o := range u.offers {
-			// The later connection knows better what has become of a session.
+			// For the same session, the newer connection has the more recent state.
 			if c := chosen[o.Name]; c == nil || c.Session == o.Session || o.since.After(c.since) {
 				chosen[o.Name] = o
 			}
 		}
 	}
-	if p.over {
+	if p.finished {
 		clear(chosen)
 	}
 	for name, o := range chosen {
 		m := p.mirrors[name]
 		if m == nil || m.session != o.Session {
-			if m = p.begin(o); m == nil {
+			if m = p.startMirror(o); m == nil {
 				continue
 			}
 			if old := p.mirrors[name]; old != nil {
@@ -110,32 +111,33 @@ func (p *Pull) apply() {
 			delete(p.mirrors, name)
 		}
 	}
-	for _, u := range p.ups {
+	for _, u := range p.upstreams {
 		for _, r := range u.routes {
 			var f *feed
-			if t := p.mirrored(r); t != nil {
+			if t := p.localTrack(r); t != nil {
 				f = t.feed
 			}
 			r.feed.Store(f)
 		}
-		u.stir()
+		u.notify()
 	}
 }
 
-// begin claims a publication here; nil: a publisher is here who has it.
-func (p *Pull) begin(o *publication) *mirror {
-	m := &mirror{session: o.Session, tracks: make(map[string]*mirrored)}
+// startMirror claims a publication locally. It returns nil if the claim fails, usually
+// because a local publisher holds the name.
+func (p *Pull) startMirror(o *publication) *mirror {
+	m := &mirror{session: o.Session, tracks: make(map[string]*localTrack)}
 	c, err := p.relay.cfg.Rooms.Publish(p.room, o.Name, sfu.ClaimConfig{
-		Session: o.Session, Identity: o.Identity, Name: o.Title, Video: o.Seen,
+		Session: o.Session, Identity: o.Identity, Name: o.Title, Video: o.HasVideo,
 		Relayed: &sfu.Relayed{Path: slices.Clone(o.Path), Since: o.since},
-		Ended:   func(why sfu.EndReason) { p.dismissed(o.Name, m, why) },
+		Ended:   func(reason sfu.EndReason) { p.claimEnded(o.Name, m, reason) },
 	})
 	if err == nil {
 		m.claim = c
 		p.addTracks(m, o)
 		if err = c.Start(); err == nil {
 			// The name may still be muted here because of its previous publisher.
-			m.muted = sfu.Muted{Audio: o.Audio, Video: o.Video}
+			m.muted = sfu.Muted{Audio: o.MutedAudio, Video: o.MutedVideo}
 			c.Mute(m.muted)
 			return m
 		}
@@ -147,7 +149,7 @@ func (p *Pull) begin(o *publication) *mirror {
 	return nil
 }
 
-// update does what has changed about a publication.
+// update applies the changes in a publication's description to its mirror.
 func (p *Pull) update(m *mirror, o *publication) {
 	m.path = o.Path
 	m.claim.Reroute(o.Path)
@@ -160,7 +162,7 @@ func (p *Pull) update(m *mirror, o *publication) {
 	if o.Live {
 		m.claim.OnAir()
 	}
-	if muted := (sfu.Muted{Audio: o.Audio, Video: o.Video}); muted != m.muted {
+	if muted := (sfu.Muted{Audio: o.MutedAudio, Video: o.MutedVideo}); muted != m.muted {
 		m.muted = muted
 		m.claim.Mute(muted)
 	}
@@ -172,7 +174,7 @@ func (p *Pull) addTracks(m *mirror, o *publication) {
 		if m.tracks[t.key()] != nil {
 			continue
 		}
-		f := newFeed(p.stir)
+		f := newFeed(p.notify)
 		added, err := m.claim.AddTrack(sfu.TrackConfig{
 			Kind: t.Kind, Codec: t.codec(), SSRC: t.SSRC, RID: t.RID, Extensions: extensions,
 		}, f)
@@ -180,18 +182,18 @@ func (p *Pull) addTracks(m *mirror, o *publication) {
 			p.log.Warn("relayed track refused", "publication", o.Name, "error", err)
 			continue
 		}
-		here := &mirrored{feed: f, track: added, optional: t.Kind == "video" && t.RID != ""}
-		if here.optional {
+		local := &localTrack{feed: f, track: added, optional: t.Kind == "video" && t.RID != ""}
+		if local.optional {
 			added.Describe(t.layer())
 		}
-		if t.On { // it comes from the start: until somebody has had the time to want it
-			here.until = time.Now().Add(lingering)
+		if t.On { // sent unrequested: keep it until a viewer has had time to select it
+			local.until = time.Now().Add(layerLinger)
 		}
-		m.tracks[t.key()] = here
+		m.tracks[t.key()] = local
 	}
 }
 
-// extensions are numbered by their kind between nodes.
+// extensions maps the header extension IDs used between nodes, which equal their kinds.
 var extensions = map[uint8]egress.ExtensionKind{
 	uint8(egress.ExtensionAudioLevel):     egress.ExtensionAudioLevel,
 	uint8(egress.ExtensionOrientation):    egress.ExtensionOrientation,
@@ -199,13 +201,13 @@ var extensions = map[uint8]egress.ExtensionKind{
 	uint8(egress.ExtensionPlayoutDelay):   egress.ExtensionPlayoutDelay,
 }
 
-// end takes the publication off the air once its last packets were forwarded.
+// end closes the publication once its last packets have been forwarded.
 func (m *mirror) end() {
 	if len(m.tracks) == 0 {
 		m.claim.Close()
 		return
 	}
-	m.left.Store(int32(len(m.tracks)))
+	m.draining.Store(int32(len(m.tracks)))
 	for _, t := range m.tracks {
 		t.feed.end(m.drained)
 	}
@@ -213,12 +215,12 @@ func (m *mirror) end() {
 
 // drained is called by each track that has forwarded its last packet.
 func (m *mirror) drained() {
-	if m.left.Add(-1) == 0 {
+	if m.draining.Add(-1) == 0 {
 		m.claim.Close()
 	}
 }
 
-// close takes the publication off the air at once.
+// close closes the publication at once.
 func (m *mirror) close() {
 	for _, t := range m.tracks {
 		t.feed.close()
@@ -226,8 +228,8 @@ func (m *mirror) close() {
 	m.claim.Close()
 }
 
-// dismissed is told when a publication was taken over, or the room has ended.
-func (p *Pull) dismissed(name string, m *mirror, why sfu.EndReason) {
+// claimEnded is called when a mirror's claim is taken over or its room ends.
+func (p *Pull) claimEnded(name string, m *mirror, reason sfu.EndReason) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, t := range m.tracks {
@@ -236,13 +238,13 @@ func (p *Pull) dismissed(name string, m *mirror, why sfu.EndReason) {
 	if p.mirrors[name] == m {
 		delete(p.mirrors, name)
 	}
-	if why == sfu.EndRoomEnded {
+	if reason == sfu.EndRoomEnded {
 		p.finish(ErrGone)
 	}
-	p.stir()
+	p.notify()
 }
 
-// onAir tells whether one of some sessions is on air here, whatever way it came.
-func (p *Pull) onAir(sessions []string) bool {
-	return slices.ContainsFunc(p.followed.Offers(), func(o sfu.Offer) bool { return slices.Contains(sessions, o.Session) })
+// isLive reports whether the local room has any of the sessions, from any source.
+func (p *Pull) isLive(sessions []string) bool {
+	return slices.ContainsFunc(p.follower.Offers(), func(o sfu.Offer) bool { return slices.Contains(sessions, o.Session) })
 }

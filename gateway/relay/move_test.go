@@ -4,8 +4,8 @@ import (
 	"testing"
 )
 
-// A publisher moves to the node that has its publication from elsewhere until now: the
-// old picture goes on until there is a new one.
+// A publisher moves to a node that so far relayed its publication. The old video
+// continues until the new one has a keyframe.
 func TestPublisherMoves(t *testing.T) {
 	c := newCluster(t, 0, "a", "b")
 	old := publish(t, c.at("a"), "main", "s1")
@@ -18,19 +18,19 @@ func TestPublisherMoves(t *testing.T) {
 	newer.step(false)
 	old.step(false)
 	if got := session(c.at("b")); got != "s1" {
-		t.Errorf("%q is on air before it has a picture", got)
+		t.Errorf("got session %q before the new one has a keyframe, want s1", got)
 	}
 	newer.step(true)
 	newer.step(false)
-	eventually(t, "the newer is on air", func() bool { return session(c.at("b")) == "s2" })
-	// What was withheld at a comes with its keyframe, though that has long gone by.
+	eventually(t, "the newer session is live", func() bool { return session(c.at("b")) == "s2" })
+	// The publication that a could not accept earlier arrives with its cached keyframe.
 	old.stop()
-	eventually(t, "the newer is at a, too", func() bool { return session(c.at("a")) == "s2" })
+	eventually(t, "the newer session reaches a", func() bool { return session(c.at("a")) == "s2" })
 	w := watch(t, c.at("a"), "main", "")
-	eventually(t, "it comes from its keyframe on", func() bool { return w.count() >= 6 })
+	eventually(t, "the video arrives from its keyframe", func() bool { return w.count() >= 6 })
 }
 
-func TestEagerIsWhole(t *testing.T) {
+func TestEagerReceivesAllLayers(t *testing.T) {
 	c := newCluster(t, 0, "a", "b")
 	p := publish(t, c.at("a"), "main", "s1", "low", "mid", "high")
 	p.step(true)
@@ -40,12 +40,13 @@ func TestEagerIsWhole(t *testing.T) {
 	ready(t, pull)
 	for _, rid := range []string{"low", "mid", "high"} {
 		w := watch(t, c.at("b"), "main", rid)
-		eventually(t, "it is here", func() bool { return w.count() == 6 })
+		eventually(t, "the layer arrives", func() bool { return w.count() == 6 })
 	}
 }
 
-// A room moves from a to b and on to c, and its publishers stay at a and b: b is fed by a
-// and c at the same time, each with what the other does not have from elsewhere.
+// A room moves from a to b and on to c, while its publishers stay on a and b. Node b
+// then pulls from both a and c, because each offers a publication that the other does
+// not.
 func TestRoomMovesTwice(t *testing.T) {
 	c := newCluster(t, 0, "a", "b", "c")
 	first, second := publish(t, c.at("a"), "one", "s1"), publish(t, c.at("b"), "two", "s2")
@@ -70,10 +71,10 @@ func TestRoomMovesTwice(t *testing.T) {
 	third := publish(t, c.at("c"), "three", "s3")
 	third.step(true)
 	for i, name := range []string{"a", "b", "c"} {
-		eventually(t, "all are everywhere", func() bool { return len(at(name)) == 3 })
+		eventually(t, "every node has all publications", func() bool { return len(at(name)) == 3 })
 		w := watch(t, c.at(name), "one", "")
 		first.step(false)
-		eventually(t, "it goes on", func() bool { return w.count() == 3*(i+2) }) // earlier frames may have been on their way
+		eventually(t, "more video arrives", func() bool { return w.count() == 3*(i+2) }) // earlier frames may still be in transit
 	}
 	if s := old.State().Sources; len(s) != 2 {
 		t.Errorf("b has %d sources, want a and c", len(s))

@@ -8,38 +8,40 @@ import (
 )
 
 const (
-	// lateAfter is how long a packet may wait for a link until its video leaps to
-	// the next keyframe that comes, and hopeless until it does not even wait for that.
+	// Once the oldest queued packet has waited for lateAfter, the video skips ahead
+	// when the next keyframe arrives. After dropAfter the queue is dropped without
+	// waiting for one.
 	lateAfter = time.Second
-	hopeless  = 3 * time.Second
-	// mostWaiting bounds what waits of one track.
-	mostWaiting = 16 << 20
-	// mostSound is the packets of sound that may wait: who takes none for so long is gone.
-	mostSound = 4096
+	dropAfter = 3 * time.Second
+	// maxQueuedBytes limits the queue of one video track.
+	maxQueuedBytes = 16 << 20
+	// maxQueuedAudio limits the queued packets of an audio track. A node that falls so
+	// far behind is considered dead.
+	maxQueuedAudio = 4096
 )
 
-// output is what a link sends of one track. The track writes to it with its lock
-// held, so all that is done here takes moments.
+// output queues the packets of one track for a link. The track calls it with its lock
+// held, so its methods must not block.
 type output struct {
 	link  *link
 	id    uint16
 	track *sfu.Track
 	video bool
-	stop  func() // set and used by the teller
+	stop  func() // set and used by the announcer
 
 	// Guarded by link.mu.
-	backlog []*egress.Packet // goes first; the track's own, never written to
-	leap    bool             // as cut, of the first packet of the backlog
-	began   time.Time        // when the backlog was given
-	queue   fifo
-	size    int  // octets in queue
-	waitKey bool // drop what comes before a keyframe
-	initial bool // waitKey was set by begin, not by a slow link
-	cut     bool // the next packet does not follow the one sent last
-	over    bool // nothing will come any more
+	backlog    []*egress.Packet // sent first; owned by the track, read-only
+	backlogCut bool             // the value of cut for the first packet of the backlog
+	began      time.Time        // when the backlog was set
+	queue      fifo
+	size       int  // payload bytes in queue
+	waitKey    bool // drop packets until a keyframe
+	initial    bool // waitKey was set by begin, not by a slow link
+	cut        bool // the next packet follows a gap
+	ended      bool // no more packets will be written
 }
 
-type waiting struct {
+type queuedPacket struct {
 	p   *egress.Packet
 	at  time.Time
 	cut bool
@@ -47,27 +49,27 @@ type waiting struct {
 
 var _ sfu.Output = (*output)(nil)
 
-// Bind implements sfu.Output: what is sent goes on with a keyframe.
+// Bind implements sfu.Output. The stream restarts at a keyframe.
 func (o *output) Bind(_ egress.Source, _ egress.Format, backlog []*egress.Packet) {
 	o.begin(backlog, true)
 }
 
-// Join implements sfu.Output: what is sent goes on where the other node is.
+// Join implements sfu.Output. The stream resumes at the other node's position.
 func (o *output) Join(_ egress.Source, _ egress.Format, packets []*egress.Packet) {
 	o.begin(packets, false)
 }
 
-func (o *output) begin(backlog []*egress.Packet, anew bool) {
+func (o *output) begin(backlog []*egress.Packet, restart bool) {
 	l := o.link
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(backlog) > 0 {
-		o.backlog, o.leap, o.began = backlog, anew, time.Now()
+		o.backlog, o.backlogCut, o.began = backlog, restart, time.Now()
 	}
-	o.cut = anew && len(backlog) == 0
-	o.waitKey = anew && o.video && len(backlog) == 0
+	o.cut = restart && len(backlog) == 0
+	o.waitKey = restart && o.video && len(backlog) == 0
 	o.initial = o.waitKey
-	l.stir()
+	l.notify()
 }
 
 // Write implements sfu.Output.
@@ -75,25 +77,25 @@ func (o *output) Write(p *egress.Packet) {
 	now := time.Now()
 	l := o.link
 	l.mu.Lock()
-	ask := o.take(p, now)
+	needKeyframe := o.enqueue(p, now)
 	l.mu.Unlock()
-	l.stir()
-	if ask {
+	l.notify()
+	if needKeyframe {
 		o.track.RequestKeyframe()
 	}
 }
 
-// take queues a packet, or drops it; ask: a keyframe is needed.
-func (o *output) take(p *egress.Packet, now time.Time) (ask bool) {
-	if o.over {
+// enqueue queues or drops a packet, and reports whether a keyframe should be requested.
+func (o *output) enqueue(p *egress.Packet, now time.Time) (needKeyframe bool) {
+	if o.ended {
 		return false
 	}
 	if !o.video {
-		if o.queue.len() >= mostSound {
+		if o.queue.len() >= maxQueuedAudio {
 			o.link.fail(errSlow)
 			return false
 		}
-		o.queue.push(waiting{p, now, o.cut})
+		o.queue.push(queuedPacket{p, now, o.cut})
 		o.cut = false
 		return false
 	}
@@ -105,9 +107,9 @@ func (o *output) take(p *egress.Packet, now time.Time) (ask bool) {
 		o.link.drop(1)
 		return false
 	}
-	if o.waits() {
+	if o.hasPending() {
 		late := now.Sub(o.oldest())
-		if p.Key && late > lateAfter || late > hopeless || o.size > mostWaiting {
+		if p.Key && late > lateAfter || late > dropAfter || o.size > maxQueuedBytes {
 			o.link.drop(len(o.backlog) + o.queue.len())
 			o.queue.clear()
 			o.backlog, o.size, o.cut, o.waitKey = nil, 0, true, !p.Key
@@ -118,17 +120,17 @@ func (o *output) take(p *egress.Packet, now time.Time) (ask bool) {
 		}
 	}
 	o.waitKey = false
-	o.queue.push(waiting{p, now, o.cut})
+	o.queue.push(queuedPacket{p, now, o.cut})
 	o.size += len(p.Payload)
 	o.cut = false
 	return false
 }
 
-// next takes the next packet to send; called with link.mu held.
-func (o *output) next() (w waiting, ok bool) {
+// next dequeues the next packet to send. The caller must hold link.mu.
+func (o *output) next() (w queuedPacket, ok bool) {
 	if len(o.backlog) > 0 {
-		w = waiting{p: o.backlog[0], cut: o.leap}
-		o.backlog, o.leap = o.backlog[1:], false
+		w = queuedPacket{p: o.backlog[0], cut: o.backlogCut}
+		o.backlog, o.backlogCut = o.backlog[1:], false
 		return w, true
 	}
 	if o.queue.len() == 0 {
@@ -139,9 +141,9 @@ func (o *output) next() (w waiting, ok bool) {
 	return w, true
 }
 
-func (o *output) waits() bool { return len(o.backlog) > 0 || o.queue.len() > 0 }
+func (o *output) hasPending() bool { return len(o.backlog) > 0 || o.queue.len() > 0 }
 
-// oldest is since when the next packet waits, if one does.
+// oldest returns when the next packet was queued. The output must have one.
 func (o *output) oldest() time.Time {
 	if len(o.backlog) > 0 {
 		return o.began
@@ -149,30 +151,31 @@ func (o *output) oldest() time.Time {
 	return o.queue.first().at
 }
 
-// Hold implements sfu.Output: the track is muted, and the other node knows.
+// Hold implements sfu.Output. It does nothing, because the other node is told of the
+// mute.
 func (o *output) Hold() {}
 
-// Unbind implements sfu.Output: what waits is still sent.
+// Unbind implements sfu.Output. Queued packets are still sent.
 func (o *output) Unbind(egress.Source) {
 	o.link.mu.Lock()
 	defer o.link.mu.Unlock()
-	o.over = true
-	o.link.stir()
+	o.ended = true
+	o.link.notify()
 }
 
-// fifo is a queue that needs no memory once it has reached its size.
+// fifo is a growable ring buffer that does not allocate in steady state.
 type fifo struct {
-	ring    []waiting // its length is a power of two
+	ring    []queuedPacket // its length is a power of two
 	head, n int
 }
 
 func (q *fifo) len() int { return q.n }
 
-func (q *fifo) first() *waiting { return &q.ring[q.head] }
+func (q *fifo) first() *queuedPacket { return &q.ring[q.head] }
 
-func (q *fifo) push(w waiting) {
+func (q *fifo) push(w queuedPacket) {
 	if q.n == len(q.ring) {
-		ring := make([]waiting, max(64, 2*len(q.ring)))
+		ring := make([]queuedPacket, max(64, 2*len(q.ring)))
 		n := copy(ring, q.ring[q.head:])
 		copy(ring[n:], q.ring[:q.head])
 		q.ring, q.head = ring, 0
@@ -181,9 +184,9 @@ func (q *fifo) push(w waiting) {
 	q.n++
 }
 
-func (q *fifo) pop() waiting {
+func (q *fifo) pop() queuedPacket {
 	w := q.ring[q.head]
-	q.ring[q.head] = waiting{}
+	q.ring[q.head] = queuedPacket{}
 	q.head = (q.head + 1) & (len(q.ring) - 1)
 	q.n--
 	return w

@@ -13,65 +13,67 @@ import (
 )
 
 const (
-	// holding is how long what was on air stays so after its source was lost.
-	holding = 5 * time.Second
-	// firstRetry and lastRetry bound the time between two attempts to reach a source.
-	firstRetry = 50 * time.Millisecond
-	lastRetry  = time.Second
-	// settling is how long a node stays with its standby before it asks for another place.
-	settling = time.Second
-	// joinTime is how long an old source is kept for what the new one does not have yet.
-	joinTime = 5 * time.Second
+	// lostSourceHold is how long publications stay live after their source is lost.
+	lostSourceHold = 5 * time.Second
+	// minRetry and maxRetry limit the backoff between attempts to reach a source.
+	minRetry = 50 * time.Millisecond
+	maxRetry = time.Second
+	// standbyTime is how long a node stays on its standby before it asks the source for
+	// a new parent.
+	standbyTime = time.Second
+	// catchUpTimeout is the longest that an old source is kept while the new one
+	// catches up.
+	catchUpTimeout = 5 * time.Second
 )
 
-// Pull brings a room here from another node, and keeps it coming. One goroutine
-// belongs to it and two to each connection.
+// Pull receives a room from another node and reconnects when necessary. It has one
+// goroutine, plus two per connection.
 type Pull struct {
 	relay *Relay
 	room  string
 	dial  func(ctx context.Context, node string) (net.Conn, error)
 	log   *slog.Logger
 
-	ctx      context.Context //nolint:containedctx // the life of the Pull, not of a call
+	ctx      context.Context //nolint:containedctx // it spans the lifetime of the Pull, not a call
 	cancel   context.CancelFunc
 	done     sync.WaitGroup
-	wake     chan struct{} // capacity 1; full: the goroutine will look anyway
-	followed *sfu.Follower
+	wake     chan struct{} // capacity 1; wakes run
+	follower *sfu.Follower
 
-	mu      sync.Mutex // guards the fields below; no Rooms' callback is made with it held
-	source  string     // where the room is to come from, or whoever is named there
-	eager   bool
-	over    bool
-	ups     []*upstream // the newest last
-	dialing bool
-	retry   time.Duration
-	retryAt time.Time
-	mirrors map[string]*mirror // by publication
-	err     error              // why the source cannot be had; nil: it can, or it is not known yet
-	news    chan struct{}      // closed and replaced when something has changed
+	mu        sync.Mutex // guards the fields below; no callback of Rooms is made with it held
+	source    string     // node to ask for the room; it may redirect
+	eager     bool
+	finished  bool
+	upstreams []*upstream // newest last
+	dialing   bool
+	retry     time.Duration
+	retryAt   time.Time
+	mirrors   map[string]*mirror // by publication
+	err       error              // why the source is unavailable; nil if it is available or not tried yet
+	changed   chan struct{}      // closed and replaced on every change
 }
 
-// Pull begins to bring a room here. Dial connects to a node; source is the one
-// that owns the room, or the one to get it from.
+// Pull starts receiving a room. dial connects to a node by name. source is the room's
+// owner, or another node to get the room from.
 func (r *Relay) Pull(room string, dial func(ctx context.Context, node string) (net.Conn, error), source string) *Pull {
 	p := &Pull{
 		relay: r, room: room, dial: dial, source: source, log: r.log.With("room", room),
-		wake: make(chan struct{}, 1), mirrors: make(map[string]*mirror), news: make(chan struct{}),
+		wake: make(chan struct{}, 1), mirrors: make(map[string]*mirror), changed: make(chan struct{}),
 	}
-	p.ctx, p.cancel = context.WithCancel(context.Background()) //nolint:forbidigo // Close ends it
+	p.ctx, p.cancel = context.WithCancel(context.Background()) //nolint:forbidigo // Close cancels it
 	var err error
-	if p.followed, err = r.cfg.Rooms.Follow(room); err != nil {
+	if p.follower, err = r.cfg.Rooms.Follow(room); err != nil {
 		p.finish(errors.Join(ErrClosed, err))
 		return p
 	}
 	if !r.register(p) {
 		p.finish(ErrClosed)
-		p.followed.Close()
+		p.follower.Close()
 	}
 	return p
 }
 
-// register lets a Pull run; false: it is too late for that.
+// register starts a Pull's goroutine. It returns false if the Relay is closed.
 func (r *Relay) register(p *Pull) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -83,7 +85,7 @@ func (r *Relay) register(p *Pull) bool {
 	return true
 }
 
-// Close ends it: what came this way is off the air.
+// Close stops the Pull and ends the publications that it received.
 func (p *Pull) Close() {
 	p.mu.Lock()
 	p.finish(ErrClosed)
@@ -94,46 +96,45 @@ func (p *Pull) Close() {
 	delete(p.relay.pulls, p)
 }
 
-// finish ends everything; called with the lock held.
-func (p *Pull) finish(why error) {
-	if !p.over {
-		p.over, p.err = true, why
+// finish stops the Pull with the given error. The caller must hold mu.
+func (p *Pull) finish(reason error) {
+	if !p.finished {
+		p.finished, p.err = true, reason
 	}
 	p.cancel()
-	p.tell()
+	p.broadcast()
 }
 
-// From changes the source. What comes from the old one goes on until the new one
-// has caught up with it.
+// From changes the source. The old source is used until the new one has caught up.
 func (p *Pull) From(source string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.source != source {
 		p.source, p.err, p.retry, p.retryAt = source, nil, 0, time.Time{}
-		p.stir()
+		p.notify()
 	}
 }
 
-// Eager sets whether all layers come, whoever wants them: for a node that is to
-// own the room next.
+// Eager sets whether all simulcast layers are received, whether or not a viewer needs
+// them. It is for a node that is about to own the room.
 func (p *Pull) Eager(yes bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.eager = yes
-	for _, u := range p.ups {
-		u.stir()
+	for _, u := range p.upstreams {
+		u.notify()
 	}
 }
 
-// Ready waits until what is on air at the source is on air here, with keyframes to begin
-// with; nothing may be. ErrGone, ErrLoop, ErrRefused, ErrClosed; an error of the
-// context together with why the source was not reached.
+// Ready waits until all publications of the source, if it has any, are live here and
+// have a keyframe to start from. It returns ErrGone, ErrLoop, ErrRefused or ErrClosed,
+// or the context's error joined with the reason that the source was not reached.
 func (p *Pull) Ready(ctx context.Context) error {
 	for {
 		p.mu.Lock()
-		u, err, news := p.primary(), p.err, p.news
-		ready := u != nil && u.complete && u.asked == p.source && (!p.eager || u.whole(time.Now()))
-		final := p.over || errors.Is(err, ErrGone) || errors.Is(err, ErrLoop) || errors.Is(err, ErrRefused)
+		u, err, changed := p.primary(), p.err, p.changed
+		ready := u != nil && u.complete && u.source == p.source && (!p.eager || u.hasAllLayers(time.Now()))
+		final := p.finished || errors.Is(err, ErrGone) || errors.Is(err, ErrLoop) || errors.Is(err, ErrRefused)
 		p.mu.Unlock()
 		switch {
 		case final:
@@ -142,43 +143,44 @@ func (p *Pull) Ready(ctx context.Context) error {
 			return nil
 		}
 		select {
-		case <-news:
+		case <-changed:
 		case <-ctx.Done():
 			return errors.Join(ctx.Err(), err)
 		}
 	}
 }
 
-// wholeTime is how long a layer may take to come that was asked for.
-const wholeTime = 2 * time.Second
+// layerTimeout is how long Ready waits for a requested layer.
+const layerTimeout = 2 * time.Second
 
-// whole tells whether something came of every layer that the source says is sent.
-func (u *upstream) whole(now time.Time) bool {
-	if now.Sub(u.since) > wholeTime {
+// hasAllLayers reports whether a packet of every active layer has arrived, or
+// layerTimeout has passed.
+func (u *upstream) hasAllLayers(now time.Time) bool {
+	if now.Sub(u.since) > layerTimeout {
 		return true
 	}
 	for _, r := range u.routes {
-		if r.track.Active && r.first.Load() == 0 && u.pull.mirrored(r) != nil {
+		if r.track.Active && r.first.Load() == 0 && u.pull.localTrack(r) != nil {
 			return false
 		}
 	}
 	return true
 }
 
-// tell wakes those who wait for a change; called with the lock held.
-func (p *Pull) tell() {
-	close(p.news)
-	p.news = make(chan struct{})
+// broadcast wakes the callers of Ready. The caller must hold mu.
+func (p *Pull) broadcast() {
+	close(p.changed)
+	p.changed = make(chan struct{})
 }
 
-func (p *Pull) stir() {
+func (p *Pull) notify() {
 	select {
 	case p.wake <- struct{}{}:
 	default:
 	}
 }
 
-// run keeps the room coming until the end.
+// run maintains the connections and mirrors until the Pull is closed.
 func (p *Pull) run() {
 	defer p.stop()
 	timer := time.NewTimer(time.Hour)
@@ -190,50 +192,50 @@ func (p *Pull) run() {
 		case <-p.ctx.Done():
 			return
 		case <-p.wake:
-		case <-p.followed.Changed():
+		case <-p.follower.Changed():
 		case <-timer.C:
 		}
 	}
 }
 
-// stop takes everything off the air.
+// stop closes all mirrors and connections.
 func (p *Pull) stop() {
-	defer p.followed.Close()
+	defer p.follower.Close()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, m := range p.mirrors {
 		m.close()
 	}
 	clear(p.mirrors)
-	for _, u := range p.ups {
+	for _, u := range p.upstreams {
 		_ = u.conn.Close()
 	}
 }
 
-// step does what is due, and returns when to look again.
+// step does the pending work and returns the time until the next step.
 func (p *Pull) step(now time.Time) (next time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if gone, _ := p.followed.Gone(); gone {
+	if gone, _ := p.follower.Gone(); gone {
 		p.finish(ErrGone)
 		return time.Hour
 	}
 	p.retire(now)
-	p.heed()
+	p.updateViewerCounts()
 	p.apply()
 	if p.eager {
-		p.tell() // of what has come
+		p.broadcast() // Ready may be waiting for a layer
 	}
-	if !p.dialing && p.due(now) {
+	if !p.dialing && p.shouldConnect(now) {
 		p.dialing = true
 		p.done.Go(p.connect)
 	}
-	return beat
+	return heartbeatInterval
 }
 
-// primary is the connection that counts: the newest that lives.
+// primary returns the newest live connection, or nil.
 func (p *Pull) primary() *upstream {
-	for _, u := range slices.Backward(p.ups) {
+	for _, u := range slices.Backward(p.upstreams) {
 		if u.lost.IsZero() {
 			return u
 		}
@@ -241,42 +243,43 @@ func (p *Pull) primary() *upstream {
 	return nil
 }
 
-// heed counts here who watches at the source and beyond it; called with the lock held.
-func (p *Pull) heed() {
+// updateViewerCounts passes the source's viewer counts to the local room. The caller
+// must hold mu.
+func (p *Pull) updateViewerCounts() {
 	if u := p.primary(); u != nil {
-		p.followed.Watching(u.node, u.watching)
-	} else if len(p.ups) == 0 { // nothing is kept that came from there
-		p.followed.Watching("", nil)
+		p.follower.Watching(u.node, u.watching)
+	} else if len(p.upstreams) == 0 { // no lost source is being held
+		p.follower.Watching("", nil)
 	}
 }
 
-// due tells whether to connect now.
-func (p *Pull) due(now time.Time) bool {
+// shouldConnect reports whether a new connection should be opened now.
+func (p *Pull) shouldConnect(now time.Time) bool {
 	u := p.primary()
 	switch {
 	case now.Before(p.retryAt):
 		return false
 	case u == nil:
 		return true
-	case u.asked == "": // with its standby
-		return u.complete && now.Sub(u.since) >= settling
+	case u.source == "": // connected to the standby
+		return u.complete && now.Sub(u.since) >= standbyTime
 	}
-	return u.asked != p.source
+	return u.source != p.source
 }
 
-// retire closes connections that are not needed any more, and forgets lost ones.
+// retire closes connections that are no longer needed and removes lost ones.
 func (p *Pull) retire(now time.Time) {
 	newest := p.primary()
-	p.ups = slices.DeleteFunc(p.ups, func(u *upstream) bool {
+	p.upstreams = slices.DeleteFunc(p.upstreams, func(u *upstream) bool {
 		switch {
 		case u == newest:
 			return false
-		case newest != nil && newest.complete && (!u.lost.IsZero() || newest.follows(u, now)):
-			if u.kept = u.lost.IsZero() && newest.hasFromHere(u); u.kept {
-				u.stir()
+		case newest != nil && newest.complete && (!u.lost.IsZero() || newest.hasCaughtUp(u, now)):
+			if u.kept = u.lost.IsZero() && newest.needsOlder(u); u.kept {
+				u.notify()
 				return false
 			}
-		case !u.lost.IsZero() && now.Sub(u.lost) >= holding:
+		case !u.lost.IsZero() && now.Sub(u.lost) >= lostSourceHold:
 		default:
 			return false
 		}
@@ -285,14 +288,14 @@ func (p *Pull) retire(now time.Time) {
 	})
 	if newest != nil {
 		newest.kept = false
-		newest.joining.Store(slices.ContainsFunc(p.ups, func(u *upstream) bool { return u != newest && !u.kept }))
+		newest.joining.Store(slices.ContainsFunc(p.upstreams, func(u *upstream) bool { return u != newest && !u.kept }))
 	}
 }
 
-// hasFromHere tells whether an older connection brings something that this one's end
-// gets from here: then both are needed. That is so when a room has moved twice, and a
-// publisher stayed where it was first.
-func (u *upstream) hasFromHere(old *upstream) bool {
+// needsOlder reports whether old delivers a session that u's node receives from this
+// node, in which case both connections are needed. That happens when a room has moved
+// twice and a publisher stayed on the first node.
+func (u *upstream) needsOlder(old *upstream) bool {
 	for _, o := range old.offers {
 		if slices.Contains(u.withheld, o.Session) {
 			return true
@@ -301,8 +304,8 @@ func (u *upstream) hasFromHere(old *upstream) bool {
 	return false
 }
 
-// offersToo tells whether a connection brings a session.
-func (u *upstream) offersToo(session string) bool {
+// offersSession reports whether the connection offers a session.
+func (u *upstream) offersSession(session string) bool {
 	for _, o := range u.offers {
 		if o.Session == session {
 			return true
@@ -311,18 +314,19 @@ func (u *upstream) offersToo(session string) bool {
 	return false
 }
 
-// follows tells whether nothing is missing when an older connection ends now.
-func (u *upstream) follows(old *upstream, now time.Time) bool {
-	if now.Sub(u.since) > joinTime {
+// hasCaughtUp reports whether old can be closed without losing packets, or
+// catchUpTimeout has passed.
+func (u *upstream) hasCaughtUp(old *upstream, now time.Time) bool {
+	if now.Sub(u.since) > catchUpTimeout {
 		return true
 	}
 	for _, before := range old.routes {
 		last := before.last.Load()
 		if last == 0 || now.Sub(time.Unix(0, before.at.Load())) > time.Second {
-			continue // nothing comes of it
+			continue // the route is idle
 		}
 		for _, r := range u.routes {
-			if r.of.Session != before.of.Session || r.track.key() != before.track.key() {
+			if r.publication.Session != before.publication.Session || r.track.key() != before.track.key() {
 				continue
 			}
 			first := r.first.Load()
@@ -340,8 +344,8 @@ func (u *upstream) follows(old *upstream, now time.Time) bool {
 	return true
 }
 
-// connect finds a source: the one that is asked for, whoever that names, or the
-// standby of one that was lost.
+// connect opens a connection to the source, to the node that the source redirects to,
+// or to the standby of a lost parent.
 func (p *Pull) connect() {
 	p.mu.Lock()
 	h := &hello{Version: version, Node: p.relay.cfg.Node, Room: p.room, Eager: p.eager, Have: p.positions()}
@@ -349,57 +353,58 @@ func (p *Pull) connect() {
 	var current string
 	if u := p.primary(); u != nil {
 		current = u.node
-	} else if n := len(p.ups); n > 0 && p.retry == 0 && p.ups[n-1].asked == source && p.ups[n-1].standby != "" {
-		node, h.Urgent = p.ups[n-1].standby, true
+	} else if n := len(p.upstreams); n > 0 && p.retry == 0 && p.upstreams[n-1].source == source && p.upstreams[n-1].standby != "" {
+		node, h.Urgent = p.upstreams[n-1].standby, true
 	}
 	p.mu.Unlock()
 	u, err := p.find(node, current, h)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.dialing = false
-	defer p.stir()
+	defer p.notify()
 	now := time.Now()
 	switch {
-	case p.over:
+	case p.finished:
 		if u != nil {
 			_ = u.conn.Close()
 		}
 		return
 	case err != nil && source != p.source && !errors.Is(err, ErrGone):
-		return // it is about a source that nobody asks for any more
+		return // the source has changed in the meantime
 	case err != nil:
-		p.retry = min(max(2*p.retry, firstRetry), lastRetry)
+		p.retry = min(max(2*p.retry, minRetry), maxRetry)
 		p.retryAt = now.Add(p.retry)
 		p.err = err
 		if errors.Is(err, ErrGone) {
 			p.finish(err)
 		}
-		p.tell()
+		p.broadcast()
 		return
 	}
 	p.retry, p.retryAt = 0, time.Time{}
-	if u == nil { // the place that it has is the one that it is to have
+	if u == nil { // redirected to the current parent
 		if u = p.primary(); u != nil {
-			u.asked = source
+			u.source = source
 			if source == p.source {
-				p.works()
+				p.clearError()
 			}
 		}
 		return
 	}
 	if !h.Urgent {
-		u.asked = source
+		u.source = source
 	}
 	u.since = now
-	if n := len(p.ups); n > 0 {
-		u.watching = p.ups[n-1].watching
+	if n := len(p.upstreams); n > 0 {
+		u.watching = p.upstreams[n-1].watching
 	}
-	p.ups = append(p.ups, u)
-	p.heed()
-	p.done.Go(func() { p.attend(u) })
+	p.upstreams = append(p.upstreams, u)
+	p.updateViewerCounts()
+	p.done.Go(func() { p.runUpstream(u) })
 }
 
-// find connects to a node or to whomever it names; nil: to the one that is connected.
+// find connects to a node, following its redirects. It returns nil and no error if they
+// lead to current, the node that is already connected.
 func (p *Pull) find(node, current string, h *hello) (*upstream, error) {
 	standby := ""
 	for range maxDepth + 1 {
@@ -409,7 +414,7 @@ func (p *Pull) find(node, current string, h *hello) (*upstream, error) {
 		if node == current && standby != "" {
 			return nil, nil
 		}
-		u, why, err := p.open(p.ctx, node, h)
+		u, reason, err := p.open(p.ctx, node, h)
 		if err != nil {
 			return nil, err
 		}
@@ -417,14 +422,14 @@ func (p *Pull) find(node, current string, h *hello) (*upstream, error) {
 			u.standby = standby
 			return u, nil
 		}
-		if why.Reason != reasonFull || why.Parent == "" {
-			return nil, why.err()
+		if reason.Reason != reasonFull || reason.Parent == "" {
+			return nil, reason.err()
 		}
 		standby = node
-		if why.Standby != "" {
-			standby = why.Standby
+		if reason.Standby != "" {
+			standby = reason.Standby
 		}
-		node = why.Parent
+		node = reason.Parent
 	}
 	return nil, ErrLoop
 }
@@ -439,29 +444,29 @@ func (r *refusal) err() error {
 	return errors.Join(ErrRefused, errors.New(r.Reason))
 }
 
-// refused is told when a source ends the connection with a reason.
-func (p *Pull) refused(u *upstream, why *refusal) {
+// refused handles a refusal with which a source ends an established connection.
+func (p *Pull) refused(u *upstream, reason *refusal) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if why.Reason == reasonGone {
+	if reason.Reason == reasonGone {
 		p.finish(ErrGone)
 	}
-	if p.over || u != p.primary() { // an old source says nothing about the one that counts
+	if p.finished || u != p.primary() { // only the primary connection's refusal matters
 		return
 	}
-	p.err = why.err()
-	p.tell()
+	p.err = reason.err()
+	p.broadcast()
 }
 
-// works forgets why the source could not be had; called with the lock held.
-func (p *Pull) works() {
-	if !p.over {
+// clearError records that the source is available. The caller must hold mu.
+func (p *Pull) clearError() {
+	if !p.finished {
 		p.err = nil
 	}
-	p.tell()
+	p.broadcast()
 }
 
-// positions is what of the tracks is here.
+// positions returns the last packet received of each track.
 func (p *Pull) positions() (have []position) {
 	for _, m := range p.mirrors {
 		for key, t := range m.tracks {
@@ -473,34 +478,34 @@ func (p *Pull) positions() (have []position) {
 	return have
 }
 
-// attend runs a connection until it ends.
-func (p *Pull) attend(u *upstream) {
+// runUpstream runs a connection until it ends.
+func (p *Pull) runUpstream(u *upstream) {
 	ctx, cancel := context.WithCancel(p.ctx)
 	stop := context.AfterFunc(ctx, func() { _ = u.conn.Close() })
 	defer stop()
-	var told sync.WaitGroup
-	told.Go(func() {
-		_ = u.speak(ctx) // the reader finds out, too
+	var writer sync.WaitGroup
+	writer.Go(func() {
+		_ = u.writeRequests(ctx) // the reader fails too, and its error is logged
 		cancel()
 	})
 	err := u.read()
 	cancel()
-	told.Wait()
+	writer.Wait()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	u.lost = time.Now()
-	if !p.over {
+	if !p.finished {
 		p.log.Info("source of a relayed room ended", "node", u.node, "reason", err)
 	}
-	p.stir()
-	p.tell()
+	p.notify()
+	p.broadcast()
 }
 
-// nodes are those at the other ends of the connections that live.
+// nodes returns the names of the nodes with a live connection.
 func (p *Pull) nodes() (names []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, u := range p.ups {
+	for _, u := range p.upstreams {
 		if u.lost.IsZero() {
 			names = append(names, u.node)
 		}

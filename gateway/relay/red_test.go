@@ -26,12 +26,12 @@ func TestRedundancyCrossesNodes(t *testing.T) {
 	}
 }
 
-// Nodes that know no RED must find plain Opus, whatever the payload type.
+// Nodes without RED support must see plain Opus, whatever the payload type.
 func TestRedundancyChangesThePayloadTypeAlone(t *testing.T) {
 	now := time.Now()
 	p := &egress.Packet{Seq: 1 << 16, Marker: true, Payload: []byte("opus"), Arrived: now}
 	want := appendPacket(nil, 1, p, false, now)
-	want[frameHead+packetHead+1]++
+	want[frameHeaderSize+packetHeaderSize+1]++
 	p.Redundant = []egress.Block{{Age: 960, Payload: []byte("before")}}
 	if got := appendPacket(nil, 1, p, false, now); !bytes.Equal(got, want) {
 		t.Errorf("got %x, want %x", got, want)

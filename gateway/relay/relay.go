@@ -16,40 +16,41 @@ import (
 
 // Errors that callers act on.
 var (
-	// ErrGone: the room was deleted at the source.
+	// ErrGone means that the room was deleted at the source.
 	ErrGone = errors.New("relay: the room is gone")
-	// ErrLoop: the source has what is on air there from this node.
+	// ErrLoop means that the source gets its publications from this node, or that the
+	// chain of nodes is too long.
 	ErrLoop = errors.New("relay: the source gets the room from here")
-	// ErrClosed: the Pull or the Relay was closed.
+	// ErrClosed means that the Pull or the Relay was closed.
 	ErrClosed = errors.New("relay: closed")
-	// ErrRefused: the source does not talk to this node.
+	// ErrRefused means that the source refused this node.
 	ErrRefused = errors.New("relay: refused")
 )
 
 const defaultFanout = 16
 
-// Config is what a Relay needs.
+// Config configures a Relay.
 type Config struct {
 	Rooms  *sfu.Rooms
 	Node   string // name of this node
 	Log    *slog.Logger
-	Fanout int // the most nodes that this one feeds with a room; 0: 16
+	Fanout int // maximum number of nodes that this one sends a room to; 0 means 16
 }
 
-// Relay is a node's share in carrying rooms from node to node.
+// Relay sends rooms to other nodes and receives rooms from them.
 type Relay struct {
 	cfg   Config
 	log   *slog.Logger
 	count counters
 
-	mu     sync.Mutex // guards the fields below; taken with a Pull's lock held, never the other way
+	mu     sync.Mutex // guards the fields below; taken after Pull.mu, never before
 	closed bool
 	links  map[string]map[*link]struct{} // by room: the nodes that pull it from here
 	pulls  map[*Pull]struct{}
 	served sync.WaitGroup
 }
 
-// New makes a Relay. The caller must Close it, before the Rooms.
+// New returns a Relay. The caller must close it before closing the Rooms.
 func New(cfg Config) *Relay {
 	if cfg.Fanout <= 0 {
 		cfg.Fanout = defaultFanout
@@ -60,11 +61,11 @@ func New(cfg Config) *Relay {
 	return &Relay{cfg: cfg, log: cfg.Log, links: make(map[string]map[*link]struct{}), pulls: make(map[*Pull]struct{})}
 }
 
-// helloTime is how long the other end may take to say what it wants.
-const helloTime = 5 * time.Second
+// helloTimeout limits the handshake of a connection.
+const helloTimeout = 5 * time.Second
 
-// Serve lets another node pull a room from here, and returns when that has
-// ended; it closes the connection. Peer is the other node's name.
+// Serve sends a room to the node named peer, which requests it over conn. It returns
+// when the link ends, and closes conn.
 func (r *Relay) Serve(ctx context.Context, conn net.Conn, peer string) error {
 	defer func() { _ = conn.Close() }()
 	r.mu.Lock()
@@ -75,10 +76,10 @@ func (r *Relay) Serve(ctx context.Context, conn net.Conn, peer string) error {
 	r.served.Add(1)
 	r.mu.Unlock()
 	defer r.served.Done()
-	prepare(conn)
+	configureConn(conn)
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	defer stop()
-	if err := conn.SetDeadline(time.Now().Add(helloTime)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(helloTimeout)); err != nil {
 		return err
 	}
 	in := newFrameReader(conn)
@@ -92,18 +93,18 @@ func (r *Relay) Serve(ctx context.Context, conn net.Conn, peer string) error {
 	}
 	l := &link{
 		relay: r, conn: conn, room: h.Room, node: peer, urgent: h.Urgent, began: time.Now(),
-		wake: make(chan struct{}, 1), asks: make(chan *message, 16),
+		wake: make(chan struct{}, 1), requests: make(chan *message, 16),
 	}
-	if why := r.admit(l, h, r.sources(h.Room)); why != nil {
-		return refuse(conn, why)
+	if reason := r.admit(l, h, r.sources(h.Room)); reason != nil {
+		return refuse(conn, reason)
 	}
 	defer r.forget(l)
-	if l.followed, err = r.cfg.Rooms.Follow(h.Room); err != nil {
+	if l.follower, err = r.cfg.Rooms.Follow(h.Room); err != nil {
 		return errors.Join(err, refuse(conn, &refusal{Reason: reasonStop}))
 	}
-	defer l.followed.Close()
-	l.followed.Watching(peer, nil) // it has not said yet; but it is told nothing that came from there
-	l.say(&message{Welcome: &welcome{Version: version, Node: r.cfg.Node}})
+	defer l.follower.Close()
+	l.follower.Watching(peer, nil) // registers the peer, so that its own viewer counts are not echoed to it
+	l.send(&message{Welcome: &welcome{Version: version, Node: r.cfg.Node}})
 	if err := conn.SetDeadline(time.Time{}); err != nil {
 		return err
 	}
@@ -113,16 +114,16 @@ func (r *Relay) Serve(ctx context.Context, conn net.Conn, peer string) error {
 	return err
 }
 
-// refuse says why a room is not to be had here.
-func refuse(conn net.Conn, why *refusal) error {
-	b, err := appendMessage(nil, &message{Refusal: why})
+// refuse sends a refusal and returns it as an error.
+func refuse(conn net.Conn, reason *refusal) error {
+	b, err := appendMessage(nil, &message{Refusal: reason})
 	if err != nil {
 		return err
 	}
 	if _, err := conn.Write(b); err != nil {
 		return err
 	}
-	return fmt.Errorf("%w: %s", ErrRefused, why.Reason)
+	return fmt.Errorf("%w: %s", ErrRefused, reason.Reason)
 }
 
 // Close ends all links and pulls and waits for them.
@@ -132,7 +133,7 @@ func (r *Relay) Close() error {
 	pulls := maps.Clone(r.pulls)
 	for _, links := range r.links {
 		for l := range links {
-			_ = l.conn.Close() // its Serve tells
+			_ = l.conn.Close() // Serve returns the error
 		}
 	}
 	r.mu.Unlock()
@@ -143,18 +144,18 @@ func (r *Relay) Close() error {
 	return nil
 }
 
-// Stats is what was carried since the start, but for Links and Pulls.
+// Stats holds the counters of a Relay. All but Links and Pulls are cumulative.
 type Stats struct {
-	Links, Pulls int // nodes that are fed, and connections to nodes that feed this one, by room
+	Links, Pulls int // current connections to downstream and upstream nodes, one per room and node
 	Sent         Traffic
 	Received     Traffic
-	Dropped      uint64 // packets of video that a link was too slow for
+	Dropped      uint64 // video packets dropped because a link was too slow
 }
 
 // Traffic counts one direction.
 type Traffic struct{ Packets, Bytes uint64 }
 
-// Stats counts what is carried between nodes.
+// Stats returns the Relay's counters.
 func (r *Relay) Stats() Stats {
 	s := Stats{
 		Sent:     Traffic{r.count.packetsOut.Load(), r.count.bytesOut.Load()},

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestPacketsArriveAsTheyWere(t *testing.T) {
+func TestPacketsArriveUnchanged(t *testing.T) {
 	c := newCluster(t, 0, "a", "b")
 	p := publish(t, c.at("a"), "main", "s1")
 	p.step(true)
@@ -21,8 +21,8 @@ func TestPacketsArriveAsTheyWere(t *testing.T) {
 		if !maps.Equal(from.got, to.got) {
 			t.Errorf("%q: %d packets at the source, %d here, not the same: %v %v", track, len(from.got), len(to.got), from.got, to.got)
 		}
-		if to.twice > 0 {
-			t.Errorf("%q: %d packets came twice", track, to.twice)
+		if to.duplicates > 0 {
+			t.Errorf("%q: %d packets came twice", track, to.duplicates)
 		}
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/sluicemedia/sluice/egress"
 )
 
-// narrow is a connection that takes so many octets in a second, and none while it is held.
-type narrow struct {
+// throttledConn limits writes to rate bytes per second.
+type throttledConn struct {
 	net.Conn
 	rate int
 
@@ -20,7 +20,7 @@ type narrow struct {
 	next time.Time
 }
 
-func (c *narrow) Write(b []byte) (int, error) {
+func (c *throttledConn) Write(b []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if wait := time.Until(c.next); wait > 0 {
@@ -32,43 +32,43 @@ func (c *narrow) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// A link that is too slow for the video carries all of the sound, and of the video
-// groups of pictures from their keyframes on.
+// A link that is too slow for the video still carries all audio, and restarts the video
+// at keyframes.
 func TestSlowLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newPipeCluster(t, "a", "b")
-		c.at("a").wrap = func(conn net.Conn) net.Conn { return &narrow{Conn: conn, rate: 40 << 10} }
+		c.at("a").wrap = func(conn net.Conn) net.Conn { return &throttledConn{Conn: conn, rate: 40 << 10} }
 		p := publish(t, c.at("a"), "main", "s1")
 		p.step(true)
 		ready(t, c.pull("b", "a"))
-		sound, picture := watch(t, c.at("b"), "main", "audio"), watch(t, c.at("b"), "main", "")
+		audio, video := watch(t, c.at("b"), "main", "audio"), watch(t, c.at("b"), "main", "")
 		all := watch(t, c.at("a"), "main", "audio")
-		stop := p.run(40) // some 100 kB/s
+		stop := p.run(40) // about 100 kB/s
 		eventually(t, "video is dropped", func() bool { return c.at("a").Stats().Dropped > 500 })
-		eventually(t, "video begins anew", func() bool {
-			picture.mu.Lock()
-			defer picture.mu.Unlock()
-			return picture.binds >= 2
+		eventually(t, "video restarts", func() bool {
+			video.mu.Lock()
+			defer video.mu.Unlock()
+			return video.binds >= 2
 		})
 		stop()
-		eventually(t, "all sound arrives", func() bool { return sound.count() == all.count() })
-		sound.whole(t, "sound")
-		picture.mu.Lock()
-		defer picture.mu.Unlock()
-		if picture.binds < 2 || picture.twice > 0 {
-			t.Errorf("the viewer was bound %d times, and got %d packets twice", picture.binds, picture.twice)
+		eventually(t, "all audio arrives", func() bool { return audio.count() == all.count() })
+		audio.wantGapless(t, "audio")
+		video.mu.Lock()
+		defer video.mu.Unlock()
+		if video.binds < 2 || video.duplicates > 0 {
+			t.Errorf("the viewer was bound %d times, and got %d packets twice", video.binds, video.duplicates)
 		}
 	})
 }
 
-func TestLateVideoLeapsToAKeyframe(t *testing.T) {
+func TestLateVideoSkipsToKeyframe(t *testing.T) {
 	l := &link{relay: New(Config{}), wake: make(chan struct{}, 1)}
 	o := &output{link: l, video: true}
 	now := time.Now()
-	take := func(seq uint64, key bool, after time.Duration) {
-		o.take(&egress.Packet{Seq: seq, Key: key, Payload: make([]byte, 1000)}, now.Add(after))
+	enqueue := func(seq uint64, key bool, after time.Duration) {
+		o.enqueue(&egress.Packet{Seq: seq, Key: key, Payload: make([]byte, 1000)}, now.Add(after))
 	}
-	rest := func() (seqs []uint64) {
+	pause := func() (seqs []uint64) {
 		for w, ok := o.next(); ok; w, ok = o.next() {
 			if w.cut {
 				seqs = append(seqs, 0)
@@ -77,31 +77,31 @@ func TestLateVideoLeapsToAKeyframe(t *testing.T) {
 		}
 		return seqs
 	}
-	take(1, true, 0)
-	take(2, false, lateAfter/2)
-	take(3, true, lateAfter/2)
-	if got := rest(); !slices.Equal(got, []uint64{1, 2, 3}) {
+	enqueue(1, true, 0)
+	enqueue(2, false, lateAfter/2)
+	enqueue(3, true, lateAfter/2)
+	if got := pause(); !slices.Equal(got, []uint64{1, 2, 3}) {
 		t.Errorf("in time: %v", got)
 	}
-	take(4, false, 0)
-	take(5, false, lateAfter+1)
-	take(6, true, lateAfter+2)
-	if got := rest(); !slices.Equal(got, []uint64{0, 6}) {
+	enqueue(4, false, 0)
+	enqueue(5, false, lateAfter+1)
+	enqueue(6, true, lateAfter+2)
+	if got := pause(); !slices.Equal(got, []uint64{0, 6}) {
 		t.Errorf("a keyframe comes late: %v, want a cut and 6", got)
 	}
-	take(7, false, 0)
-	take(8, false, hopeless+1)
-	take(9, false, hopeless+2)
-	take(10, true, hopeless+3)
-	if got := rest(); !slices.Equal(got, []uint64{0, 10}) {
-		t.Errorf("after a hopeless wait: %v, want a cut and 10", got)
+	enqueue(7, false, 0)
+	enqueue(8, false, dropAfter+1)
+	enqueue(9, false, dropAfter+2)
+	enqueue(10, true, dropAfter+3)
+	if got := pause(); !slices.Equal(got, []uint64{0, 10}) {
+		t.Errorf("after dropAfter: got %v, want a cut and 10", got)
 	}
 	if n := l.relay.Stats().Dropped; n != 5 {
 		t.Errorf("%d counted as dropped, want 5", n)
 	}
 }
 
-// group is some packets of a video that begin with a keyframe.
+// group returns n video packets, the first of which is a keyframe.
 func group(from uint64, n int) (packets []*egress.Packet) {
 	for i := range n {
 		packets = append(packets, &egress.Packet{Seq: from + uint64(i), Key: i == 0, Payload: make([]byte, 1000)})
@@ -109,7 +109,7 @@ func group(from uint64, n int) (packets []*egress.Packet) {
 	return packets
 }
 
-// One video alone is more than the link carries: the others get their share of it.
+// A video that exceeds the link's capacity does not starve the other videos.
 func TestVideosTakeTurns(t *testing.T) {
 	l := &link{relay: New(Config{}), wake: make(chan struct{}, 1), complete: true}
 	for id := range uint16(3) {
@@ -119,14 +119,14 @@ func TestVideosTakeTurns(t *testing.T) {
 	}
 	sent := make(map[uint16]int)
 	for n := range 60 {
-		buf, batch := l.pick(nil, nil)
+		buf, batch := l.nextBatch(nil, nil)
 		for _, s := range batch {
 			sent[s.track]++
 		}
 		for seq := range uint64(20) {
 			l.outputs[0].Write(&egress.Packet{Seq: 101 + uint64(n)*20 + seq, Payload: make([]byte, 1000)})
 		}
-		if len(buf) > 0 { // that all was sent once
+		if len(buf) > 0 { // the Complete message
 			if sent[0] < 100 || sent[1] != 100 || sent[2] != 100 {
 				t.Errorf("complete after %v packets, want all 100 of each", sent)
 			}
@@ -136,26 +136,25 @@ func TestVideosTakeTurns(t *testing.T) {
 	t.Errorf("never complete: %v packets were sent", sent)
 }
 
-// What was there before the link is no better than what came since: it is dropped, too,
-// when the link is too slow for it.
+// The initial backlog is dropped like any other late video.
 func TestLateBacklogIsDropped(t *testing.T) {
 	for name, c := range map[string]struct {
-		key   bool
-		after time.Duration
-		want  []uint64 // 0: a cut
-		asks  bool
+		key         bool
+		after       time.Duration
+		want        []uint64 // 0: a cut
+		wantRequest bool
 	}{
 		"in time":            {true, lateAfter / 2, []uint64{2, 3, 4, 5}, false},
 		"late":               {false, lateAfter * 2, []uint64{2, 3, 4, 5}, false},
 		"a keyframe is late": {true, lateAfter * 2, []uint64{0, 5}, false},
-		"hopeless":           {false, hopeless * 2, nil, true},
+		"too late":           {false, dropAfter * 2, nil, true},
 	} {
 		l := &link{relay: New(Config{}), wake: make(chan struct{}, 1)}
 		o := &output{link: l, video: true}
 		o.Bind(nil, egress.Format{}, group(1, 4))
 		o.next()
-		if ask := o.take(&egress.Packet{Seq: 5, Key: c.key}, time.Now().Add(c.after)); ask != c.asks {
-			t.Errorf("%s: asks for a keyframe: %v", name, ask)
+		if requested := o.enqueue(&egress.Packet{Seq: 5, Key: c.key}, time.Now().Add(c.after)); requested != c.wantRequest {
+			t.Errorf("%s: got a keyframe request: %v", name, requested)
 		}
 		var got []uint64
 		for w, ok := o.next(); ok; w, ok = o.next() {
@@ -170,22 +169,22 @@ func TestLateBacklogIsDropped(t *testing.T) {
 	}
 }
 
-func TestAPacketCostsNoMemory(t *testing.T) {
+func TestPacketPathDoesNotAllocate(t *testing.T) {
 	l := &link{relay: New(Config{}), wake: make(chan struct{}, 1)}
 	o := &output{link: l, video: true}
 	l.outputs = []*output{o}
 	p := &egress.Packet{Seq: 1 << 16, Key: true, Payload: make([]byte, 1100), Arrived: time.Now()}
-	buf, batch := make([]byte, 0, 2*batchSize), make([]sending, 0, 64)
+	buf, batch := make([]byte, 0, 2*batchSize), make([]outgoingPacket, 0, 64)
 	f := newFeed(func() {})
 	in := make([]byte, 8192)
 	step := func() {
 		for range 10 {
 			o.Write(p)
 		}
-		buf, batch = l.pick(buf[:0], batch[:0])
+		buf, batch = l.nextBatch(buf[:0], batch[:0])
 		for i := range batch {
 			buf = appendPacket(buf[:0], 1, batch[i].p, false, p.Arrived)
-			got, ok := parsePacket(buf[frameHead:])
+			got, ok := parsePacket(buf[frameHeaderSize:])
 			if !ok {
 				t.Fatal("not a packet")
 			}

@@ -2,15 +2,15 @@ package relay
 
 import "net"
 
-// prepare makes a connection suit media, if it is one of the kernel's in the end.
-func prepare(conn net.Conn) {
+// configureConn tunes the TCP socket under conn, if there is one, for media.
+func configureConn(conn net.Conn) {
 	for {
 		switch c := conn.(type) {
 		case *net.TCPConn:
-			_ = c.SetNoDelay(true) // it is the default; else only slower
+			_ = c.SetNoDelay(true) // already the default; a failure only adds latency
 			tune(c)
 			return
-		case interface{ NetConn() net.Conn }: // TLS, and those of cluster/link
+		case interface{ NetConn() net.Conn }: // TLS and the wrappers of cluster/link
 			conn = c.NetConn()
 		default:
 			return

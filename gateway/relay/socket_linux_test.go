@@ -13,8 +13,8 @@ import (
 	port "github.com/sluicemedia/sluice/cluster/link"
 )
 
-// secured makes two nodes of a cluster with TLS.
-func secured(t *testing.T) (ids []*port.Identity) {
+// tlsIdentities returns the identities of two nodes of a TLS cluster.
+func tlsIdentities(t *testing.T) (ids []*port.Identity) {
 	t.Helper()
 	text, err := port.NewAuthority("test")
 	if err != nil {
@@ -34,8 +34,8 @@ func secured(t *testing.T) (ids []*port.Identity) {
 	return ids
 }
 
-// heldBack is how much the kernel may hold of a connection that has not left yet.
-func heldBack(t *testing.T, conn net.Conn) (n int) {
+// unsentLimit returns the TCP_NOTSENT_LOWAT of the socket under conn.
+func unsentLimit(t *testing.T, conn net.Conn) (n int) {
 	t.Helper()
 	for {
 		c, ok := conn.(interface{ NetConn() net.Conn })
@@ -46,7 +46,7 @@ func heldBack(t *testing.T, conn net.Conn) (n int) {
 	}
 	c, ok := conn.(*net.TCPConn)
 	if !ok {
-		t.Fatalf("below the connection is a %T", conn)
+		t.Fatalf("the underlying connection is a %T, want TCP", conn)
 	}
 	raw, err := c.SyscallConn()
 	if err != nil {
@@ -62,9 +62,9 @@ func heldBack(t *testing.T, conn net.Conn) (n int) {
 	return n
 }
 
-// The connections are those that nodes really have, with all that is around the kernel's.
-func TestConnectionsSuitMedia(t *testing.T) {
-	for name, ids := range map[string][]*port.Identity{"plain": {port.Plain("a"), port.Plain("b")}, "tls": secured(t)} {
+// The test uses real cluster connections, with all their wrappers around the socket.
+func TestConnectionsAreTuned(t *testing.T) {
+	for name, ids := range map[string][]*port.Identity{"plain": {port.Plain("a"), port.Plain("b")}, "tls": tlsIdentities(t)} {
 		t.Run(name, func(t *testing.T) {
 			var ports []*port.Port
 			for _, id := range ids {
@@ -85,9 +85,9 @@ func TestConnectionsSuitMedia(t *testing.T) {
 				t.Fatal(err)
 			}
 			for end, conn := range map[string]net.Conn{"dialled": out, "accepted": in} {
-				prepare(conn)
-				if n := heldBack(t, conn); n != unsent {
-					t.Errorf("%s: %d octets may wait in the kernel, want %d", end, n, unsent)
+				configureConn(conn)
+				if n := unsentLimit(t, conn); n != maxUnsent {
+					t.Errorf("%s: got a limit of %d unsent bytes, want %d", end, n, maxUnsent)
 				}
 			}
 		})

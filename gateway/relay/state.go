@@ -8,33 +8,34 @@ import (
 // State is a snapshot of a Pull.
 type State struct {
 	Room         string
-	Source       string // where it is to come from
+	Source       string // the node that is asked for the room
 	Sources      []Source
 	Publications []Publication
-	Err          error // why the source cannot be had; nil: it can
+	Err          error // why the source is unavailable, or nil
 }
 
-// Source is a node that the room comes from. There are two while one takes over.
+// Source is a node that the room is received from. There are two during a change of
+// source.
 type Source struct {
 	Node           string
-	Standby        string // who takes its place when it is lost; "": the source is asked
-	Complete       bool   // all that is on air there is so here
-	Lost           bool   // what came from it is kept for a moment
+	Standby        string // node to use if this one is lost; "" means ask State.Source again
+	Complete       bool   // all of its publications are live here
+	Lost           bool   // the connection has ended; its publications are kept briefly
 	Packets, Bytes uint64
 }
 
-// Publication is one that came this way.
+// Publication is a publication that the Pull receives.
 type Publication struct {
 	Name, Session string
-	Path          []string // the nodes that it came through, its publisher's first
+	Path          []string // nodes that it came through, starting with the publisher's
 }
 
-// State tells how things are.
+// State returns a snapshot of the Pull.
 func (p *Pull) State() State {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s := State{Room: p.room, Source: p.source, Err: p.err}
-	for _, u := range p.ups {
+	for _, u := range p.upstreams {
 		s.Sources = append(s.Sources, Source{
 			Node: u.node, Standby: u.standby, Complete: u.complete, Lost: !u.lost.IsZero(),
 			Packets: u.packets.Load(), Bytes: u.bytes.Load(),
@@ -47,5 +48,5 @@ func (p *Pull) State() State {
 	return s
 }
 
-// Feeds tells how many nodes get a room through this one.
-func (r *Relay) Feeds(room string) int { return r.below(room, "") }
+// Feeds returns how many nodes receive a room through this one, directly or indirectly.
+func (r *Relay) Feeds(room string) int { return r.descendants(room, "") }

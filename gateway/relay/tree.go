@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-// A room's nodes form a tree below its owner. Each knows the nodes that it feeds and how
-// many hang below each of them, no more: who asks a node that has no place left
-// is sent on to the child with the fewest, which may send it on in turn.
+// The nodes of a room form a tree whose root is the owner. Each node knows only its
+// children and how many descendants each has. A node at its fan-out limit redirects a
+// new node to the child with the fewest descendants, which may redirect it again.
 
-// sources are the nodes that this one gets a room from.
+// sources returns the nodes from which this node receives a room.
 func (r *Relay) sources(room string) (nodes []string) {
 	r.mu.Lock()
 	pulls := maps.Clone(r.pulls)
@@ -23,35 +23,35 @@ func (r *Relay) sources(room string) (nodes []string) {
 	return nodes
 }
 
-// admit counts a link among those of its room, or tells why not. The sources of the room
-// always have a place, and none is sent on to them. Below another child such a node would
-// close a circle: viewers would be counted round and round.
+// admit registers a link with its room, or returns a refusal. The room's sources are
+// always admitted and are never the target of a redirect. Placing a source below a
+// child would form a cycle, in which viewers would be counted over and over.
 func (r *Relay) admit(l *link, h *hello, sources []string) *refusal {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	links := r.links[l.room]
 	switch {
 	case h.Version != version:
-		return &refusal{Reason: reasonTalk}
+		return &refusal{Reason: reasonVersion}
 	case l.node == r.cfg.Node:
 		return &refusal{Reason: reasonLoop}
 	case r.closed:
 		return &refusal{Reason: reasonStop}
 	}
-	children, again := make(map[string]*link), false
+	children, reconnect := make(map[string]*link), false
 	for o := range links {
-		if o.node == l.node { // it has come again before the old connection was missed
-			again = true
+		if o.node == l.node { // it reconnected before its old connection timed out
+			reconnect = true
 		} else if !slices.Contains(sources, o.node) {
 			children[o.node] = o
 		}
 	}
-	places := r.cfg.Fanout
+	limit := r.cfg.Fanout
 	if l.urgent {
-		places *= 2 // it will not stay
+		limit *= 2 // it stays only briefly
 	}
-	if len(children) >= places && !again && !slices.Contains(sources, l.node) {
-		return sendOn(children)
+	if len(children) >= limit && !reconnect && !slices.Contains(sources, l.node) {
+		return redirect(children)
 	}
 	if links == nil {
 		links = make(map[*link]struct{})
@@ -61,8 +61,9 @@ func (r *Relay) admit(l *link, h *hello, sources []string) *refusal {
 	return nil
 }
 
-// sendOn names the child with the fewest nodes below it as parent, and the next as standby.
-func sendOn(children map[string]*link) *refusal {
+// redirect names the child with the fewest descendants as parent, and the next as
+// standby.
+func redirect(children map[string]*link) *refusal {
 	now := time.Now()
 	least := func() (name string) {
 		for node, l := range children {
@@ -72,23 +73,24 @@ func sendOn(children map[string]*link) *refusal {
 		}
 		return name
 	}
-	why := &refusal{Reason: reasonFull, Parent: least()}
-	parent := children[why.Parent]
-	parent.expected, parent.expectedUntil = parent.load(now)+1, now.Add(arrival)
+	reason := &refusal{Reason: reasonFull, Parent: least()}
+	parent := children[reason.Parent]
+	parent.expected, parent.expectedUntil = parent.load(now)+1, now.Add(redirectTimeout)
 	children = maps.Clone(children)
-	delete(children, why.Parent)
-	why.Standby = least()
-	return why
+	delete(children, reason.Parent)
+	reason.Standby = least()
+	return reason
 }
 
-// arrival is how long a node may take to the parent that it was sent to.
-const arrival = 3 * time.Second
+// redirectTimeout is how long a redirected node is expected to take to reach its
+// parent.
+const redirectTimeout = 3 * time.Second
 
 func (l *link) load(now time.Time) int {
 	if now.Before(l.expectedUntil) {
-		return max(l.below, l.expected)
+		return max(l.descendants, l.expected)
 	}
-	return l.below
+	return l.descendants
 }
 
 func (r *Relay) forget(l *link) {
@@ -100,21 +102,22 @@ func (r *Relay) forget(l *link) {
 	}
 }
 
-// toldBelow notes how many nodes hang below another.
-func (r *Relay) toldBelow(l *link, n int) {
+// setDescendants records the number of descendants that a link's node reported.
+func (r *Relay) setDescendants(l *link, n int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	l.below = max(0, n)
+	l.descendants = max(0, n)
 }
 
-// below is how many nodes get a room through this one, but for one of them and those
-// below it: that is who is told, and may feed this node, too.
-func (r *Relay) below(room, but string) (n int) {
+// descendants returns how many nodes receive a room through this one, excluding the
+// subtree of except. That is the node the count is sent to, which may itself be a
+// child.
+func (r *Relay) descendants(room, except string) (n int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for l := range r.links[room] {
-		if l.node != but {
-			n += 1 + l.below
+		if l.node != except {
+			n += 1 + l.descendants
 		}
 	}
 	return n

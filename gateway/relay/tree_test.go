@@ -10,8 +10,8 @@ import (
 	"github.com/sluicemedia/sluice/sfu"
 )
 
-// One owner, two nodes in the middle, four edges: whoever asks the owner is sent
-// to where there is a place, and each link carries the room once, however many watch.
+// With a fan-out of two, the owner feeds two nodes and redirects four edges to them.
+// Each link carries the room once, regardless of the number of viewers.
 func TestTree(t *testing.T) {
 	c := newCluster(t, 2, "owner", "m1", "m2", "e1", "e2", "e3", "e4")
 	p := publish(t, c.at("owner"), "main", "s1")
@@ -26,20 +26,20 @@ func TestTree(t *testing.T) {
 			t.Errorf("%s gets the room from %s, want %s", name, got, want)
 		}
 	}
-	eventually(t, "the owner knows of all", func() bool { return c.at("owner").Feeds("room") == 6 })
+	eventually(t, "the owner counts all nodes", func() bool { return c.at("owner").Feeds("room") == 6 })
 
 	sent := func(frames int) (packets uint64) {
 		before := c.at("owner").Stats().Sent.Packets
 		for range frames {
 			p.step(false)
 		}
-		eventually(t, "all have all", func() bool {
+		eventually(t, "the owner has sent all packets", func() bool {
 			return c.at("owner").Stats().Sent.Packets-before >= uint64(frames*8)
 		})
 		return c.at("owner").Stats().Sent.Packets - before
 	}
 	few := sent(50)
-	var watchers []*watcher
+	var watchers []*trackRecorder
 	for i := range 20 {
 		watchers = append(watchers, watch(t, c.at(fmt.Sprintf("e%d", 1+i%4)), "main", ""))
 	}
@@ -47,12 +47,13 @@ func TestTree(t *testing.T) {
 		t.Errorf("the owner sent %d packets, %d with twenty viewers more, want 400 each time", few, many)
 	}
 	for i, w := range watchers {
-		eventually(t, "all arrives", func() bool { return w.count() == 3*101 })
-		w.whole(t, fmt.Sprint("viewer ", i))
+		eventually(t, "all packets arrive", func() bool { return w.count() == 3*101 })
+		w.wantGapless(t, fmt.Sprint("viewer ", i))
 	}
 }
 
-// The parent of an edge dies: it goes on from its standby, and then where the owner says.
+// When an edge's parent dies, the edge switches to its standby, and then to the parent
+// that the owner assigns.
 func TestStandby(t *testing.T) {
 	c := newCluster(t, 2, "owner", "m1", "m2", "e1")
 	p := publish(t, c.at("owner"), "main", "s1")
@@ -68,13 +69,13 @@ func TestStandby(t *testing.T) {
 	}
 	w := watch(t, c.at("e1"), "main", "")
 	c.at("m1").stop()
-	eventually(t, "the owner has a place", func() bool {
+	eventually(t, "the edge pulls from the owner", func() bool {
 		s := pull.State().Sources
 		return len(s) == 1 && s[0].Node == "owner" && s[0].Complete
 	})
 	n := w.count()
-	eventually(t, "it goes on", func() bool { return w.count() > n+20 })
-	w.whole(t, "the edge's viewer")
+	eventually(t, "more video arrives", func() bool { return w.count() > n+20 })
+	w.wantGapless(t, "the edge's viewer")
 }
 
 func TestViewersAreCountedEverywhere(t *testing.T) {
@@ -91,13 +92,13 @@ func TestViewersAreCountedEverywhere(t *testing.T) {
 		all = append(all, s)
 	}
 	for _, s := range all {
-		eventually(t, "everybody is counted", func() bool { return s.Viewers() == len(all) })
+		eventually(t, "all viewers are counted", func() bool { return s.Viewers() == len(all) })
 	}
 	for _, s := range all[1:] {
 		s.Close()
 	}
-	eventually(t, "those who left are not", func() bool { return all[0].Viewers() == 1 })
-	eventually(t, "c knows it, too", func() bool { return beyond(t, c.at("c")) == 1 })
+	eventually(t, "closed viewers are no longer counted", func() bool { return all[0].Viewers() == 1 })
+	eventually(t, "c counts the remaining viewer", func() bool { return remoteViewers(t, c.at("c")) == 1 })
 }
 
 // subscribe adds a viewer to a node's room.
@@ -111,8 +112,8 @@ func subscribe(t *testing.T, n *node) *sfu.Subscription {
 	return s
 }
 
-// beyond is how many viewers a node knows of that are elsewhere.
-func beyond(t *testing.T, n *node) int {
+// remoteViewers returns how many viewers a node counts on other nodes.
+func remoteViewers(t *testing.T, n *node) int {
 	t.Helper()
 	info, err := n.rooms.Info("room")
 	if err != nil {
@@ -121,9 +122,9 @@ func beyond(t *testing.T, n *node) int {
 	return info.Beyond
 }
 
-// While a room moves, its old node and its new one get it from each other: what one knows
-// from the other does not come back to it.
-func TestTwoThatPullFromEachOtherCountOnce(t *testing.T) {
+// While a room moves, its old and new nodes pull from each other. Viewer counts must
+// not echo between them.
+func TestMutualPullsCountViewersOnce(t *testing.T) {
 	c := newCluster(t, 0, "a", "b", "c")
 	a, b, edge := c.at("a"), c.at("b"), c.at("c")
 	publish(t, a, "main", "s1").step(true)
@@ -135,9 +136,9 @@ func TestTwoThatPullFromEachOtherCountOnce(t *testing.T) {
 		beyond [3]int // a, b and the edge
 	}{{a, [3]int{0, 1, 1}}, {a, [3]int{0, 2, 2}}, {b, [3]int{1, 2, 3}}, {edge, [3]int{2, 3, 3}}} {
 		s := subscribe(t, next.at)
-		// In a loop the numbers only grow: one of these is never reached.
+		// With an echo the counts would only grow and miss one of these values.
 		eventually(t, "each is counted once", func() bool {
-			return s.Viewers() == i+1 && [3]int{beyond(t, a), beyond(t, b), beyond(t, edge)} == next.beyond
+			return s.Viewers() == i+1 && [3]int{remoteViewers(t, a), remoteViewers(t, b), remoteViewers(t, edge)} == next.beyond
 		})
 	}
 	if n, m := a.Feeds("room"), b.Feeds("room"); n != 2 || m != 2 {
@@ -145,9 +146,9 @@ func TestTwoThatPullFromEachOtherCountOnce(t *testing.T) {
 	}
 }
 
-// A node without a place left has one for the node that feeds it. Sent on to another it
-// would close a circle of three, in which nobody can tell whose viewers are whose.
-func TestPlaceForTheSource(t *testing.T) {
+// A node at its fan-out limit still admits its own source. A redirect would form a
+// cycle of three nodes, in which viewers cannot be counted.
+func TestSourceIsAlwaysAdmitted(t *testing.T) {
 	c := newCluster(t, 1, "a", "b", "c")
 	publish(t, c.at("a"), "main", "s1").step(true)
 	ready(t, c.pull("b", "a"))
@@ -159,18 +160,18 @@ func TestPlaceForTheSource(t *testing.T) {
 	}
 }
 
-// Who watches elsewhere is what the present source says, also when that is nobody.
+// The remote viewer count comes from the current source, even if it is zero.
 func TestViewersOfAnOldSourceAreForgotten(t *testing.T) {
 	c := newCluster(t, 0, "a", "b", "c")
 	publish(t, c.at("a"), "main", "s1").step(true)
 	s := subscribe(t, c.at("a"))
 	pull := c.pull("c", "a")
 	ready(t, pull)
-	eventually(t, "he is counted", func() bool { return beyond(t, c.at("c")) == 1 })
+	eventually(t, "the viewer is counted", func() bool { return remoteViewers(t, c.at("c")) == 1 })
 	publish(t, c.at("b"), "main", "s2").step(true)
 	pull.From("b")
 	ready(t, pull)
-	eventually(t, "he is not", func() bool { return beyond(t, c.at("c")) == 0 })
+	eventually(t, "the viewer is no longer counted", func() bool { return remoteViewers(t, c.at("c")) == 0 })
 	if s.Viewers() != 1 {
 		t.Errorf("%d viewers at a, want 1", s.Viewers())
 	}
@@ -184,18 +185,18 @@ func TestKeyframeRequestsAreMerged(t *testing.T) {
 		ready(t, c.pull("b", "a"))
 		ready(t, c.pull("c", "b"))
 		ready(t, c.pull("d", "b"))
-		asked := func() (n int) {
-			for len(p.tracks[1].asked) > 0 {
-				<-p.tracks[1].asked
+		takeRequests := func() (n int) {
+			for len(p.tracks[1].keyframeRequests) > 0 {
+				<-p.tracks[1].keyframeRequests
 				n++
 			}
 			return n
 		}
-		for range 20 { // who joins gets the cached one
+		for range 20 { // new viewers get the cached keyframe
 			watch(t, c.at("c"), "main", "")
 		}
-		if n := asked(); n > 0 {
-			t.Errorf("%d keyframes asked for although there was one", n)
+		if n := takeRequests(); n > 0 {
+			t.Errorf("got %d keyframe requests despite a cached keyframe, want 0", n)
 		}
 		start := time.Now()
 		for time.Since(start) < 1200*time.Millisecond {
@@ -204,8 +205,8 @@ func TestKeyframeRequestsAreMerged(t *testing.T) {
 			}
 			time.Sleep(10 * time.Millisecond)
 		}
-		if n := asked(); n < 1 || n > 3 {
-			t.Errorf("%d keyframes asked for in 1.2 s, want 1 to 3", n)
+		if n := takeRequests(); n < 1 || n > 3 {
+			t.Errorf("got %d keyframe requests in 1.2 s, want 1 to 3", n)
 		}
 	})
 }

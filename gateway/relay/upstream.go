@@ -10,63 +10,64 @@ import (
 	"github.com/sluicemedia/sluice/sfu"
 )
 
-// upstream is a connection through which a room comes here. Two goroutines belong
-// to it: reader and teller.
+// upstream is a connection through which this node receives a room. It has two
+// goroutines: a reader and a writer.
 type upstream struct {
 	pull    *Pull
 	conn    net.Conn
 	in      *frameReader
 	node    string // at the other end
-	asked   string // the source that led there; "": none, it is a standby
-	standby string // where to go when it is lost
+	source  string // the source that led to node; "" for a standby
+	standby string // node to connect to if this one is lost
 	wake    chan struct{}
-	joining atomic.Bool // another is to be closed once this one has caught up with it
+	joining atomic.Bool // an older connection is closed once this one has caught up
 
 	packets, bytes atomic.Uint64
 
-	// Written by the reader with Pull.mu held, so that it may read them without.
+	// The reader writes routes with Pull.mu held, so it may read them without the lock.
 	routes map[uint16]*route
 
 	// Guarded by Pull.mu.
 	offers   map[uint32]*publication
 	complete bool
-	withheld []string       // sessions that the other end has from here, when it was complete
-	kept     bool           // another has taken its place, but for what that has from here
-	watching map[string]int // who watches there and beyond, as it told; until then, as the one before did
-	lost     time.Time      // when it ended; zero: it lives
-	since    time.Time      // when another began to be joined to it
+	withheld []string       // from Complete: sessions that the other node did not offer
+	kept     bool           // replaced by a newer connection, but still needed for the sessions that it withholds
+	watching map[string]int // viewers on that node and beyond; inherited from the previous connection until reported
+	lost     time.Time      // when the connection ended; zero while it is live
+	since    time.Time      // when the connection was established
 }
 
-// route is a track of a connection.
+// route is a track as received over one connection.
 type route struct {
-	track  track
-	of     *publication
-	on     bool // it is asked for; guarded by Pull.mu
-	rested bool // nobody here wanted it: what it had meanwhile is not missed
-	mark   uint64
-	feed   atomic.Pointer[feed] // nil: nobody takes it
+	track       track
+	publication *publication
+	on          bool // requested from the source; guarded by Pull.mu
+	paused      bool // stopped for lack of demand, so the missed packets are not requested
+	mark        uint64
+	feed        atomic.Pointer[feed] // nil if the packets are discarded
 
-	first, last atomic.Uint64 // numbers that came
-	at          atomic.Int64  // when the last came, unix nanoseconds
+	first, last atomic.Uint64 // first and highest sequence numbers received
+	at          atomic.Int64  // arrival of the last packet, in Unix nanoseconds
 }
 
-func (u *upstream) stir() {
+func (u *upstream) notify() {
 	select {
 	case u.wake <- struct{}{}:
 	default:
 	}
 }
 
-// open asks a node for the room.
+// open connects to a node and requests the room. It returns the connection or the
+// node's refusal.
 func (p *Pull) open(ctx context.Context, node string, h *hello) (*upstream, *refusal, error) {
-	ctx, cancel := context.WithTimeout(ctx, helloTime)
+	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
 	conn, err := p.dial(ctx, node)
 	if err != nil {
 		return nil, nil, err
 	}
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
-	in, m, err := greet(conn, h)
+	in, m, err := handshake(conn, h)
 	if !stop() && err == nil {
 		err = ctx.Err()
 	}
@@ -87,8 +88,8 @@ func (p *Pull) open(ctx context.Context, node string, h *hello) (*upstream, *ref
 	}, nil, nil
 }
 
-func greet(conn net.Conn, h *hello) (*frameReader, *message, error) {
-	prepare(conn)
+func handshake(conn net.Conn, h *hello) (*frameReader, *message, error) {
+	configureConn(conn)
 	b, err := appendMessage(nil, &message{Hello: h})
 	if err != nil {
 		return nil, nil, err
@@ -101,13 +102,13 @@ func greet(conn net.Conn, h *hello) (*frameReader, *message, error) {
 	return in, m, err
 }
 
-// read takes what comes until the connection ends.
+// read handles incoming frames until the connection ends.
 func (u *upstream) read() error {
-	var allowed time.Time
+	var extended time.Time
 	for {
-		if now := time.Now(); now.Sub(allowed) > beat {
-			allowed = now
-			if err := u.conn.SetReadDeadline(now.Add(silence)); err != nil {
+		if now := time.Now(); now.Sub(extended) > heartbeatInterval {
+			extended = now
+			if err := u.conn.SetReadDeadline(now.Add(idleTimeout)); err != nil {
 				return err
 			}
 		}
@@ -128,7 +129,7 @@ func (u *upstream) read() error {
 			if err := u.message(m); err != nil {
 				return err
 			}
-		default: // of a later version
+		default: // ignore frame types of later versions
 		}
 	}
 }
@@ -149,16 +150,16 @@ func (u *upstream) packet(body []byte, cut bool, now time.Time) {
 		f.push(p.rtp, sfu.Number{Seq: p.seq, Arrived: now.Add(-p.age), Cut: cut, Redundant: p.redundant()})
 	}
 	if r.first.CompareAndSwap(0, p.seq) {
-		u.pull.stir()
+		u.pull.notify()
 	}
 	r.last.Store(max(r.last.Load(), p.seq))
 	r.at.Store(now.UnixNano())
 	if u.joining.Load() {
-		u.pull.stir()
+		u.pull.notify()
 	}
 }
 
-// clock tells a track which of its timestamps belongs to a moment.
+// clock passes a clock frame to its track as a sender report.
 func (u *upstream) clock(body []byte, now time.Time) {
 	id, ntp, timestamp, ok := parseClock(body)
 	if !ok {
@@ -168,13 +169,13 @@ func (u *upstream) clock(body []byte, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if r := u.routes[id]; r != nil {
-		if t := p.mirrored(r); t != nil {
+		if t := p.localTrack(r); t != nil {
 			t.track.SenderReport(ntp, timestamp, now)
 		}
 	}
 }
 
-// message does what the source says.
+// message handles a control message from the source.
 func (u *upstream) message(m *message) error {
 	p := u.pull
 	switch {
@@ -182,7 +183,7 @@ func (u *upstream) message(m *message) error {
 		p.refused(u, m.Refusal)
 		return fmt.Errorf("%w: %s", ErrRefused, m.Refusal.Reason)
 	case m.Publication != nil:
-		return u.offered(m.Publication)
+		return u.handlePublication(m.Publication)
 	case m.Ended != nil:
 		u.ended(*m.Ended)
 	case m.Gone != nil:
@@ -194,18 +195,18 @@ func (u *upstream) message(m *message) error {
 			p.apply()
 		}
 	case m.Complete:
-		u.settle(m.Withheld)
+		u.handleComplete(m.Withheld)
 	case m.Watching != nil:
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		u.watching = m.Watching
-		p.heed()
+		p.updateViewerCounts()
 	}
 	return nil
 }
 
-// offered takes note of a publication, or of what has changed about it.
-func (u *upstream) offered(o *publication) error {
+// handlePublication records a new or changed publication.
+func (u *upstream) handlePublication(o *publication) error {
 	p := u.pull
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -213,8 +214,8 @@ func (u *upstream) offered(o *publication) error {
 		return fmt.Errorf("%w: more than %d publications", errFrame, maxPublications)
 	}
 	u.offers[o.ID] = o
-	if u.asked == p.source { // it has something for this node after all
-		p.works()
+	if u.source == p.source { // the source has something to offer, so there is no loop
+		p.clearError()
 	}
 	for i := range o.Tracks {
 		t := &o.Tracks[i]
@@ -223,7 +224,7 @@ func (u *upstream) offered(o *publication) error {
 			r = &route{on: t.On}
 			u.routes[t.ID] = r
 		}
-		r.track, r.of = *t, o
+		r.track, r.publication = *t, o
 	}
 	p.apply()
 	return nil
@@ -231,13 +232,13 @@ func (u *upstream) offered(o *publication) error {
 
 func (u *upstream) unroute(o *publication) {
 	for id, r := range u.routes {
-		if r.of.ID == o.ID {
+		if r.publication.ID == o.ID {
 			delete(u.routes, id)
 		}
 	}
 }
 
-// ended takes note of a track that is over.
+// ended handles the end of a track.
 func (u *upstream) ended(id uint16) {
 	p := u.pull
 	p.mu.Lock()
@@ -247,35 +248,36 @@ func (u *upstream) ended(id uint16) {
 		return
 	}
 	delete(u.routes, id)
-	if t := p.mirrored(r); t != nil && !p.routed(t.feed) {
-		delete(p.mirrors[r.of.Name].tracks, r.track.key())
+	if t := p.localTrack(r); t != nil && !p.isRouted(t.feed) {
+		delete(p.mirrors[r.publication.Name].tracks, r.track.key())
 		t.feed.end(nil)
 	}
 }
 
-// settle waits until all that was on air at the source is so here.
-func (u *upstream) settle(withheld []string) {
+// handleComplete waits until the tracks have forwarded the initial backlog, and then
+// marks the connection complete.
+func (u *upstream) handleComplete(withheld []string) {
 	p := u.pull
 	for _, r := range u.routes {
 		if f := r.feed.Load(); f != nil {
-			f.settle()
+			f.flush()
 		}
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	u.complete, u.withheld = true, withheld
-	p.works()
-	if !p.over && len(u.offers) == 0 && len(withheld) > 0 && !p.onAir(withheld) {
+	p.clearError()
+	if !p.finished && len(u.offers) == 0 && len(withheld) > 0 && !p.isLive(withheld) {
 		p.err = ErrLoop
 	}
-	p.stir()
+	p.notify()
 }
 
-// speak tells the source what is wanted of it, until the connection ends.
-func (u *upstream) speak(ctx context.Context) error {
-	tick := time.NewTicker(beat)
+// writeRequests sends requests and heartbeats to the source until the connection ends.
+func (u *upstream) writeRequests(ctx context.Context) error {
+	tick := time.NewTicker(heartbeatInterval)
 	defer tick.Stop()
-	said := saying{below: -1}
+	sent := sentState{descendants: -1}
 	for {
 		var b []byte
 		select {
@@ -283,9 +285,9 @@ func (u *upstream) speak(ctx context.Context) error {
 			return ctx.Err()
 		case <-u.wake:
 		case <-tick.C:
-			b, _ = appendMessage(b, new(message)) // it has nothing that could fail
+			b, _ = appendMessage(b, new(message)) // an empty message cannot fail
 		}
-		for _, m := range u.wishes(time.Now(), &said) {
+		for _, m := range u.pendingRequests(time.Now(), &sent) {
 			var err error
 			if b, err = appendMessage(b, m); err != nil {
 				return err
@@ -300,51 +302,51 @@ func (u *upstream) speak(ctx context.Context) error {
 	}
 }
 
-// saying is what the source was told last.
-type saying struct {
-	below    int
-	watching map[string]int
-	viewers  time.Time // when watching was told
+// sentState holds the counts last sent to the source.
+type sentState struct {
+	descendants int
+	watching    map[string]int
+	viewersSent time.Time // when watching was sent
 }
 
-// wishes is what the source is to be told now.
-func (u *upstream) wishes(now time.Time, said *saying) (list []*message) {
+// pendingRequests returns the messages to send to the source now.
+func (u *upstream) pendingRequests(now time.Time, sent *sentState) (list []*message) {
 	p := u.pull
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	newest := p.primary()
 	primary := newest == u
 	for id, r := range u.routes {
-		t := p.mirrored(r)
-		// Nobody takes what a publisher here has under its name. Once he has gone it
-		// comes from its last keyframe on.
-		on := t != nil && (p.eager || t.wanted(now))
-		if u.kept && newest != nil && newest.offersToo(r.of.Session) {
+		t := p.localTrack(r)
+		// t is nil while a local publisher holds the publication's name. When that
+		// publisher leaves, the track resumes from its last keyframe.
+		on := t != nil && (p.eager || t.isWanted(now))
+		if u.kept && newest != nil && newest.offersSession(r.publication.Session) {
 			on = false
 		}
 		if on != r.on {
 			r.on = on
 			w := &want{Track: id, On: on}
-			if on && (!r.rested || u.kept) {
+			if on && (!r.paused || u.kept) {
 				w.After = t.feed.last()
 			}
-			r.rested = !on && t != nil
+			r.paused = !on && t != nil
 			list = append(list, &message{Want: w})
 		}
 		if t != nil && primary && r.on && t.feed.keyframe.Swap(false) {
 			list = append(list, &message{Keyframe: &id})
 		}
 	}
-	if n := p.relay.below(p.room, u.node); n != said.below {
-		said.below = n
+	if n := p.relay.descendants(p.room, u.node); n != sent.descendants {
+		sent.descendants = n
 		list = append(list, &message{Below: &n})
 	}
 	watching := map[string]int{}
 	if primary {
-		watching = p.followed.Others()
+		watching = p.follower.Others()
 	}
-	if !sameViewers(watching, said.watching) && now.Sub(said.viewers) >= viewersEvery {
-		said.watching, said.viewers = watching, now
+	if !sameViewers(watching, sent.watching) && now.Sub(sent.viewersSent) >= viewerCountInterval {
+		sent.watching, sent.viewersSent = watching, now
 		list = append(list, &message{Watching: watching})
 	}
 	return list

@@ -12,38 +12,40 @@ import (
 	"github.com/sluicemedia/sluice/egress"
 )
 
-// Frames, in both directions: what it is (1 octet), the length of the rest (3),
-// the rest. Numbers are in network order.
+// frame is the type of a frame. In both directions a frame consists of its type (1
+// byte), the length of its body (3 bytes) and the body. Numbers are big-endian.
 type frame byte
 
 const (
-	// framePacket is an RTP packet behind a packetHead. With frameCut what is
-	// missing before it will not come.
+	// framePacket is a packet header followed by an RTP packet. frameCut is the same
+	// after a gap that will not be filled.
 	framePacket frame = iota + 1
 	frameCut
-	// frameClock is a track (2), an NTP time (8) and the RTP timestamp (4) of that moment.
+	// frameClock is a track ID (2 bytes), an NTP time (8) and the matching RTP
+	// timestamp (4).
 	frameClock
 	frameMessage // a message, in JSON
 )
 
 const (
-	frameHead = 4
-	// packetHead is the track (2), how long ago the packet came to the first
-	// node (2, in units of ageUnit), and its number but for the last 16 bits (4).
-	packetHead = 8
-	clockSize  = 14
-	ageUnit    = 250 * time.Microsecond
+	frameHeaderSize = 4
+	// The packet header is the track ID (2 bytes), the time since the packet reached
+	// the first node (2, in ageUnit) and the extended sequence number without its low
+	// 16 bits (4).
+	packetHeaderSize = 8
+	clockSize        = 14
+	ageUnit          = 250 * time.Microsecond
 
-	// maxPacket is more than a publisher's largest packet, and maxMessage more
-	// than what a publication with all its layers takes.
+	// maxPacket exceeds the largest packet of a publisher, and maxMessage the
+	// description of a publication with all its layers.
 	maxPacket  = 16 << 10
 	maxMessage = 256 << 10
 )
 
-var errFrame = errors.New("relay: not a frame")
+var errFrame = errors.New("relay: invalid frame")
 
-// appendPacket writes a packet as a frame. Header extensions get the number of their
-// kind, whatever the publisher called them.
+// appendPacket appends a packet as a frame. Header extensions use their kind as ID,
+// whichever ID the publisher used.
 func appendPacket(b []byte, track uint16, p *egress.Packet, cut bool, now time.Time) []byte {
 	kind := framePacket
 	if cut {
@@ -74,12 +76,13 @@ func appendPacket(b []byte, track uint16, p *egress.Packet, cut bool, now time.T
 	return b
 }
 
-// payloadType is that of packets between nodes: the track says what they are. Added to
-// it is how many earlier packets one repeats (ADR 58), which the other node has already.
-// Nodes that know no RED ignore that.
+// payloadType is the base payload type between nodes; the track determines the codec.
+// The number of earlier packets that a packet repeats (ADR 58) is added to it, because
+// the other node already has their payloads. Nodes without RED support ignore it.
 const payloadType = 96
 
-// appendExtensions uses the two-byte form (RFC 8285 section 4.3), which holds any.
+// appendExtensions uses the two-byte form (RFC 8285 section 4.3), which fits any
+// extension.
 func appendExtensions(b []byte, extensions []egress.HeaderExtension) []byte {
 	b = append(b, 0x10, 0x00, 0, 0)
 	start := len(b)
@@ -94,9 +97,9 @@ func appendExtensions(b []byte, extensions []egress.HeaderExtension) []byte {
 	return b
 }
 
-// putLength completes a frame.
+// putLength fills in the length of the frame that b holds.
 func putLength(b []byte) {
-	n := len(b) - frameHead
+	n := len(b) - frameHeaderSize
 	b[1], b[2], b[3] = byte(n>>16), byte(n>>8), byte(n)
 }
 
@@ -113,7 +116,7 @@ func appendMessage(b []byte, m *message) ([]byte, error) {
 		return nil, err
 	}
 	if len(text) > maxMessage {
-		return nil, fmt.Errorf("relay: a message of %d octets", len(text))
+		return nil, fmt.Errorf("relay: message of %d bytes is too large", len(text))
 	}
 	start := len(b)
 	b = append(b, byte(frameMessage), 0, 0, 0)
@@ -122,7 +125,7 @@ func appendMessage(b []byte, m *message) ([]byte, error) {
 	return b, nil
 }
 
-// packet is what a frame says of an RTP packet.
+// packet is a parsed packet frame.
 type packet struct {
 	track uint16
 	seq   uint64
@@ -131,17 +134,17 @@ type packet struct {
 }
 
 func parsePacket(b []byte) (p packet, ok bool) {
-	if len(b) < packetHead+12 {
+	if len(b) < packetHeaderSize+12 {
 		return p, false
 	}
 	p.track = binary.BigEndian.Uint16(b)
 	p.age = time.Duration(binary.BigEndian.Uint16(b[2:])) * ageUnit
-	p.rtp = b[packetHead:]
+	p.rtp = b[packetHeaderSize:]
 	p.seq = uint64(binary.BigEndian.Uint32(b[4:]))<<16 | uint64(binary.BigEndian.Uint16(p.rtp[2:]))
 	return p, true
 }
 
-// redundant is how many earlier packets it repeats.
+// redundant returns how many earlier packets p repeats.
 func (p packet) redundant() int { return max(0, int(p.rtp[1]&0x7f)-payloadType) }
 
 func parseClock(b []byte) (track uint16, ntp uint64, timestamp uint32, ok bool) {
@@ -151,10 +154,10 @@ func parseClock(b []byte) (track uint16, ntp uint64, timestamp uint32, ok bool) 
 	return binary.BigEndian.Uint16(b), binary.BigEndian.Uint64(b[2:]), binary.BigEndian.Uint32(b[10:]), true
 }
 
-// frameReader reads frames; what it returns is valid until the next.
+// frameReader reads frames. A returned body is valid until the next read.
 type frameReader struct {
 	r    *bufio.Reader
-	skip int // of the frame before
+	skip int // unread bytes of the previous frame
 }
 
 func newFrameReader(r io.Reader) *frameReader {
@@ -166,7 +169,7 @@ func (f *frameReader) next() (kind frame, body []byte, err error) {
 		return 0, nil, err
 	}
 	f.skip = 0
-	head, err := f.r.Peek(frameHead)
+	head, err := f.r.Peek(frameHeaderSize)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -174,31 +177,31 @@ func (f *frameReader) next() (kind frame, body []byte, err error) {
 	size := int(head[1])<<16 | int(head[2])<<8 | int(head[3])
 	switch {
 	case kind == frameMessage && size <= maxMessage:
-		if _, err := f.r.Discard(frameHead); err != nil {
+		if _, err := f.r.Discard(frameHeaderSize); err != nil {
 			return 0, nil, err
 		}
 		body = make([]byte, size)
 		_, err := io.ReadFull(f.r, body)
 		return kind, body, err
 	case kind == frameMessage, size > maxPacket:
-		return 0, nil, fmt.Errorf("%w: %d octets of kind %d", errFrame, size, kind)
+		return 0, nil, fmt.Errorf("%w: %d bytes of kind %d", errFrame, size, kind)
 	}
-	whole, err := f.r.Peek(frameHead + size)
+	whole, err := f.r.Peek(frameHeaderSize + size)
 	if err != nil {
 		return 0, nil, err
 	}
 	f.skip = len(whole)
-	return kind, whole[frameHead:], nil
+	return kind, whole[frameHeaderSize:], nil
 }
 
-// message reads one that must be next.
+// message reads the next frame, which must be a message.
 func (f *frameReader) message() (*message, error) {
 	kind, body, err := f.next()
 	if err != nil {
 		return nil, err
 	}
 	if kind != frameMessage {
-		return nil, fmt.Errorf("%w: kind %d where a message is due", errFrame, kind)
+		return nil, fmt.Errorf("%w: got kind %d, want a message", errFrame, kind)
 	}
 	return parseMessage(body)
 }
@@ -208,5 +211,5 @@ func parseMessage(body []byte) (*message, error) {
 	if err := json.Unmarshal(body, m); err != nil {
 		return nil, fmt.Errorf("%w: %w", errFrame, err)
 	}
-	return m, m.check()
+	return m, m.validate()
 }

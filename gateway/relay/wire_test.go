@@ -68,14 +68,14 @@ func FuzzFrames(f *testing.F) {
 			switch kind {
 			case framePacket, frameCut:
 				if p, ok := parsePacket(body); ok && len(p.rtp) < 12 {
-					t.Errorf("%d octets of RTP", len(p.rtp))
+					t.Errorf("%d bytes of RTP", len(p.rtp))
 				}
 			case frameClock:
 				parseClock(body)
 			case frameMessage:
 				if m, err := parseMessage(body); err == nil {
 					if _, err := appendMessage(nil, m); err != nil {
-						t.Errorf("read but not written: %v", err)
+						t.Errorf("cannot encode a parsed message: %v", err)
 					}
 				}
 			default:
