@@ -337,7 +337,7 @@ func TestEventRequests(t *testing.T) {
 		{"another media type", "POST", events, []string{"Content-Type", "text/plain"}, `["active"]`, 415, "media-type", ""},
 		{"too large", "POST", events, asJSON, strings.Repeat(" ", 65<<10), 413, "too-large", ""},
 		{"no such session", "POST", "/s/n1.nothing/events", asJSON, `["active"]`, 404, "session-not-found", ""},
-		{"a type that publishers do not get", "POST", publisher + "/events", asJSON, `["active"]`, 400, "events-unknown", "Sent are reconnect, demand."},
+		{"a type that publishers do not get", "POST", publisher + "/events", asJSON, `["active"]`, 400, "events-unknown", "The supported types are reconnect, demand."},
 		{"no such stream", "GET", events + "/nothing", nil, "", 404, "stream-not-found", ""},
 		{"deleting no such stream", "DELETE", events + "/nothing", nil, "", 404, "stream-not-found", ""},
 		{"wrong method", "PATCH", stream, nil, "", 405, "method-not-allowed", ""},

@@ -11,47 +11,46 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// slow is a client who does not read what it is answered.
-type slow struct {
+// blockedWriter simulates a client that does not read its response.
+type blockedWriter struct {
 	http.ResponseWriter
 	writing chan<- struct{}
-	read    <-chan struct{} // closed when it reads at last
+	read    <-chan struct{} // closed to unblock Write
 }
 
-func (s slow) Write(b []byte) (int, error) {
+func (s blockedWriter) Write(b []byte) (int, error) {
 	s.writing <- struct{}{}
 	<-s.read
 	return s.ResponseWriter.Write(b)
 }
 
-// Clients who do not read their answers keep nobody from having his.
-func TestSlowReadersHoldNoTurn(t *testing.T) {
+func TestSlowReadersDoNotBlockAdmission(t *testing.T) {
 	n := newNode(t)
 	n.publish(t)
 	offer, err := newViewer(t).pc.CreateOffer(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	crowd := 2 * runtime.GOMAXPROCS(0)
-	writing, read := make(chan struct{}, crowd), make(chan struct{})
+	clients := 2 * runtime.GOMAXPROCS(0)
+	writing, read := make(chan struct{}, clients), make(chan struct{})
 	var posts sync.WaitGroup
 	defer posts.Wait()
 	defer close(read)
-	for range crowd {
+	for range clients {
 		posts.Go(func() {
 			request := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/whep/demo", strings.NewReader(offer.SDP))
 			request.Header.Set("Content-Type", "application/sdp")
-			if err := n.Post(slow{httptest.NewRecorder(), writing, read}, request, session.Labels{Room: "demo"}); err != nil {
+			if err := n.Post(blockedWriter{httptest.NewRecorder(), writing, read}, request, session.Labels{Room: "demo"}); err != nil {
 				t.Error(err)
 			}
 		})
 	}
-	for range crowd {
+	for range clients {
 		<-writing
 	}
 	release, err := n.Sessions.Admit(t.Context(), session.RoleViewer)
 	if err != nil {
-		t.Fatalf("while %d answers are not read: %v", crowd, err)
+		t.Fatalf("while %d responses are unread: %v", clients, err)
 	}
 	release()
 }

@@ -10,58 +10,60 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// Client opens WHEP sessions at an endpoint of any make.
+// Client opens WHEP sessions at any WHEP endpoint.
 type Client struct {
-	URL   string       // of the endpoint
-	Token string       // bearer token; "": none
-	HTTP  *http.Client // nil: http.DefaultClient
-	// Trickle sends the offer without candidates and gathers them after the answer, with the
-	// TURN servers that came with it: the way for clients behind firewalls. They may follow by
-	// ClientSession.Trickle. Pion uses TCP when its SettingEngine names it as a network type.
+	URL   string       // endpoint URL
+	Token string       // bearer token; may be empty
+	HTTP  *http.Client // nil means http.DefaultClient
+	// Trickle sends the offer without candidates and gathers them after the answer,
+	// using the TURN servers that the response announces. Clients behind firewalls need
+	// this. ClientSession.Trickle sends the candidates. Pion uses TCP only if its
+	// SettingEngine lists that network type.
 	Trickle bool
 }
 
-// ClientSession is a session as its viewer sees it.
+// ClientSession is the viewer's side of a session.
 type ClientSession = session.ClientSession
 
-// Step is something that happened to a session that Stay keeps.
+// Step is a state change that Stay reports.
 type Step = session.StayStep
 
-// What happens to a session that Stay keeps.
+// The kinds of Step.
 const (
-	Up     = session.StayUp     // the first session is there, or one after a loss
-	Moving = session.StayMoving // the server said to go elsewhere
+	Up     = session.StayUp     // the first session is open, or a new one after a loss
+	Moving = session.StayMoving // the server asked the client to reconnect
 	Moved  = session.StayMoved  // the new session has taken over
-	Lost   = session.StayLost   // the session is gone, and another one is being opened
-	Failed = session.StayFailed // an attempt to open one failed; the next one follows
+	Lost   = session.StayLost   // the session was lost, and another one is being opened
+	Failed = session.StayFailed // an attempt to open a session failed and will be retried
 )
 
-// ResponseError is a response of the server that says no.
+// ResponseError is an error response from the server.
 type ResponseError = session.ResponseError
 
-// Play plays into pc, which says by its transceivers what it wants. It leaves pc to the
-// caller, also on error. Redirects by 307 and 308 are followed. Errors of the
-// server are *ResponseError.
+// Play opens a session that receives the media for which pc has transceivers. The
+// caller must close pc, even after an error. Play follows 307 and 308 redirects, and
+// returns a *ResponseError if the server refuses.
 func (c *Client) Play(ctx context.Context, pc *webrtc.PeerConnection) (*ClientSession, error) {
-	return c.shared().Open(ctx, pc)
+	return c.sessionClient().Open(ctx, pc)
 }
 
-func (c *Client) shared() *session.Client {
+func (c *Client) sessionClient() *session.Client {
 	return &session.Client{URL: c.URL, Token: c.Token, HTTP: c.HTTP, Trickle: c.Trickle}
 }
 
-// Stay plays until ctx ends, also when the server says to go elsewhere and when a
-// session is lost. Connect makes the connection of each session, with its
-// transceivers; Stay sets its OnTrack and closes it. On a move the old session goes
-// on until the new one has caught up with it, so that no packet is missed.
+// Stay plays until ctx is done. It reconnects when the server asks it to and when a
+// session is lost. During a move the old session continues until the new one has caught
+// up, so that no packet is missed.
 //
-// Read gets the packets of all sessions as if they were one: each once, with
-// unbroken sequence numbers and timestamps. Told hears of what happens, nil: nobody.
-// Both are called by one goroutine. Stay returns nil at the end of ctx, else why the
-// server does not want the viewer: *ResponseError.
+// connect creates the peer connection of each session, with its transceivers; Stay sets
+// its OnTrack handler and closes it. read receives the packets of all sessions as one
+// stream, without duplicates and with continuous sequence numbers and timestamps.
+// notify, if not nil, is called for each Step. Both are called from the same goroutine.
+// Stay returns nil when ctx is done, or a *ResponseError if the server refuses the
+// viewer.
 func (c *Client) Stay(
 	ctx context.Context, connect func() (*webrtc.PeerConnection, error),
-	read func(*webrtc.TrackRemote, *rtp.Packet), told func(Step),
+	read func(*webrtc.TrackRemote, *rtp.Packet), notify func(Step),
 ) error {
-	return c.shared().Stay(ctx, session.Staying{Connect: connect, Read: read, Told: told})
+	return c.sessionClient().Stay(ctx, session.Staying{Connect: connect, Read: read, Told: notify})
 }

@@ -1,10 +1,8 @@
-// Package whep lets viewers play rooms by WHEP (draft-ietf-wish-whep).
+// Package whep implements WHEP (draft-ietf-wish-whep), with which viewers play a room.
 //
-// An [Endpoint] answers the POST that opens a session; PATCH and DELETE on the
-// session URL are package session's. What a session has besides, such as its
-// event streams and the choice of a layer (WHEP events and layer selection
-// extensions), is here. A [Client] is the other side: it plays
-// into a PeerConnection.
+// An [Endpoint] handles the POST that opens a session, and the WHEP extensions for
+// events and layer selection. Package session handles PATCH and DELETE on the session
+// URL. A [Client] is the other side: it plays into a PeerConnection.
 package whep
 
 import (
@@ -18,28 +16,28 @@ import (
 	"github.com/sluicemedia/sluice/sfu"
 )
 
-// Endpoint answers WHEP requests.
+// Endpoint handles WHEP requests.
 type Endpoint struct {
 	Rooms    *sfu.Rooms
 	Sessions *session.Table
 
-	// CounterOffer answers an offer that cannot be served as it is with 406 and
-	// an offer of ours (WHEP section 4.3.2), also when the viewer did not ask for
-	// it: many players in use take a 406 for a refusal.
+	// CounterOffer makes the endpoint respond to an unacceptable offer with 406 and its
+	// own offer (WHEP section 4.3.2), even if the viewer did not ask for that. Many
+	// existing players treat a 406 as a refusal.
 	CounterOffer bool
-	// ServerOffer answers an empty POST with an offer of ours, as the first
-	// drafts of WHEP had it.
+	// ServerOffer makes the endpoint respond to an empty POST with its own offer, as in
+	// the first drafts of WHEP.
 	ServerOffer bool
 
-	viewers sse.ByID[*viewer]
-	listed  sse.ByID[*sfu.Subscription] // by public id
+	viewers       sse.ByID[*viewer]
+	subscriptions sse.ByID[*sfu.Subscription] // by public ID
 }
 
-// Post creates a viewer's session as its labels say; publication "" is the room's program. It
-// answers with 201, or with an offer of the gateway's (see CounterOffer and
-// ServerOffer), or writes nothing and returns an error: those of
-// [session.ReadOffer], [session.Table.Admit], [session.ParseOffer], [sfu.Rooms.Subscribe],
-// [session.Table.OpenViewer] and [session.Table.ProposeViewer].
+// Post creates a viewer's session with the given labels. An empty publication means the
+// room's program. Post responds with 201 or with the server's own offer (see
+// CounterOffer and ServerOffer). Otherwise it writes nothing and returns an error from
+// [session.ReadOffer], [session.Table.Admit], [session.ParseOffer],
+// [sfu.Rooms.Subscribe], [session.Table.OpenViewer] or [session.Table.ProposeViewer].
 func (e *Endpoint) Post(w http.ResponseWriter, r *http.Request, labels session.Labels) error {
 	setup := session.ViewerSetup{
 		ID:     e.Sessions.NewID(),
@@ -54,14 +52,14 @@ func (e *Endpoint) Post(w http.ResponseWriter, r *http.Request, labels session.L
 	if err != nil {
 		return err
 	}
-	wished := wishesCounterOffer(r.Header)
-	s, countered, err := e.begin(r.Context(), body, setup, wished || e.CounterOffer)
+	preferred := prefersCounterOffer(r.Header)
+	s, countered, err := e.admitAndOpen(r.Context(), body, setup, preferred || e.CounterOffer)
 	if err != nil {
 		return err
 	}
 	e.addLinks(w.Header(), s.ID())
 	if countered {
-		if wished {
+		if preferred {
 			w.Header().Set("Preference-Applied", counterOffer)
 		}
 		err = e.Sessions.WriteCounterOffer(w, s)
@@ -69,15 +67,15 @@ func (e *Endpoint) Post(w http.ResponseWriter, r *http.Request, labels session.L
 		err = e.Sessions.WriteCreated(w, s)
 	}
 	if err != nil {
-		s.Close(session.CauseInternal) // its viewer will never know of it
+		s.Close(session.CauseInternal) // the client never learns the session URL
 	}
 	return err
 }
 
-// begin opens a session when its turn comes; countered: by an offer against the
-// one that came. The turn ends before anything is written: a client who is slow
-// to read must not keep others waiting.
-func (e *Endpoint) begin(
+// admitAndOpen waits for an admission slot and opens a session. countered reports
+// whether the session has a counter-offer. The slot is released before the response is
+// written, so that a slow reader cannot block other clients.
+func (e *Endpoint) admitAndOpen(
 	ctx context.Context, body []byte, setup session.ViewerSetup, mayCounter bool,
 ) (s *session.Session, countered bool, err error) {
 	release, err := e.Sessions.Admit(ctx, session.RoleViewer)
@@ -90,7 +88,7 @@ func (e *Endpoint) begin(
 		return s, false, err
 	}
 	s, err = e.answer(body, setup)
-	if mayCounter && mendable(err) {
+	if mayCounter && isRecoverable(err) {
 		s, err = e.propose(setup)
 		return s, true, err
 	}
@@ -111,13 +109,13 @@ func (e *Endpoint) answer(body []byte, setup session.ViewerSetup) (*session.Sess
 	})
 }
 
-// open subscribes and ties the subscription's life to that of the session that
-// begin makes. Video is the number of its section, -1: none.
+// open subscribes to the room and calls newSession, tying the lifetime of the
+// subscription to that of the session. video is the index of the video section, or -1.
 func (e *Endpoint) open(
-	setup session.ViewerSetup, video int, begin func(session.ViewerSetup) (*session.Session, error),
+	setup session.ViewerSetup, video int, newSession func(session.ViewerSetup) (*session.Session, error),
 ) (*session.Session, error) {
 	var s *session.Session
-	opened := make(chan struct{}) // closed once s is what it will be
+	opened := make(chan struct{}) // closed once s has its final value
 	defer close(opened)
 	v := newViewer(video)
 	sub, err := e.Rooms.Subscribe(setup.Labels.Room, setup.Labels.Publication, sfu.SubscriptionConfig{
@@ -129,18 +127,18 @@ func (e *Endpoint) open(
 				s.Close(session.CauseRoomEnded)
 			}
 		},
-		OnAir:         v.onAir,
-		LayersChanged: v.tellLayers,
+		OnAir:         v.onLiveChanged,
+		LayersChanged: v.emitLayers,
 	})
 	if err != nil {
 		return nil, err
 	}
 	v.sub = sub
 	e.viewers.Add(setup.ID, v)
-	e.listed.Add(session.PublicID(setup.ID), sub)
-	leave := func() {
+	e.subscriptions.Add(session.PublicID(setup.ID), sub)
+	cleanup := func() {
 		e.viewers.Remove(setup.ID)
-		e.listed.Remove(session.PublicID(setup.ID))
+		e.subscriptions.Remove(session.PublicID(setup.ID))
 		v.end()
 		sub.Close()
 	}
@@ -152,16 +150,17 @@ func (e *Endpoint) open(
 		sub.Start(sink("audio", media, sections), sink("video", media, sections))
 	}
 	setup.Diagnose = func(now time.Time) session.Cause { return profile.diagnose(sub, now) }
-	setup.Closed = func(session.Cause) { leave() }
-	if s, err = begin(setup); err != nil {
+	setup.Closed = func(session.Cause) { cleanup() }
+	if s, err = newSession(setup); err != nil {
 		s = nil
-		leave()
+		cleanup()
 		return nil, err
 	}
 	return s, nil
 }
 
-// sink is where a viewer takes one kind of media, nil when it does not.
+// sink returns the viewer's sink for a kind of media, or nil if it does not receive
+// that kind.
 func sink(kind string, v *egress.Viewer, sections []session.ViewerSection) *sfu.Sink {
 	stream := v.Stream(kind)
 	if stream == nil {

@@ -10,38 +10,37 @@ import (
 // EventType names an event of a session (WHEP events extension).
 type EventType = sse.Type
 
-// The events that a viewer's session tells of.
+// The event types of a viewer's session.
 const (
-	EventActive      EventType = "active"      // what is watched went on air
-	EventInactive    EventType = "inactive"    // and off it
-	EventLayers      EventType = "layers"      // what layers there are
-	EventLayer       EventType = "layer"       // which of them the viewer gets, and why
-	EventViewerCount EventType = "viewercount" // about how many watch
+	EventActive      EventType = "active"      // the publication went live
+	EventInactive    EventType = "inactive"    // the publication is no longer live
+	EventLayers      EventType = "layers"      // the available layers
+	EventLayer       EventType = "layer"       // the layer that the viewer receives, and why
+	EventViewerCount EventType = "viewercount" // the approximate number of viewers
 	EventReconnect             = sse.Reconnect // open another session, then end this one
 )
 
-// advertised are the types in the Link of a session, in that order.
-var advertised = []EventType{EventActive, EventInactive, EventLayers, EventViewerCount, EventReconnect}
+// advertisedEvents are the types listed in a session's Link header, in order.
+var advertisedEvents = []EventType{EventActive, EventInactive, EventLayers, EventViewerCount, EventReconnect}
 
-// known are those, and ours: the extension has a closed list, so they go only to who asks.
-var known = append([]EventType{EventLayer}, advertised...)
+// knownEvents adds EventLayer, which is not advertised because the extension defines a
+// closed list of types.
+var knownEvents = append([]EventType{EventLayer}, advertisedEvents...)
 
-// states are worth nothing once a newer one is there.
-var states = []EventType{EventLayers, EventLayer}
+// stateEvents are the types of which only the newest event matters.
+var stateEvents = []EventType{EventLayers, EventLayer}
 
 type viewerCount struct {
 	ViewerCount int `json:"viewercount"`
 }
 
-// addLinks announces the extensions of a session in the header of its 201, each
-// in a line of its own.
+// addLinks adds a Link header line for each extension of a session.
 func (e *Endpoint) addLinks(h http.Header, id string) {
-	sse.AddLink(h, e.Sessions.EventsURL(id), session.RelViewerEvents, advertised)
+	sse.AddLink(h, e.Sessions.EventsURL(id), session.RelViewerEvents, advertisedEvents)
 	session.AddLink(h, e.layerURL(id), relLayer)
 }
 
-// Events are the event streams of a viewer's session. session.ErrNotFound when
-// there is no such viewer.
+// Events returns the event streams of a viewer's session, or session.ErrNotFound.
 func (e *Endpoint) Events(id string) (*sse.Session, error) {
 	v, err := e.viewers.Find(id)
 	if err != nil {
@@ -50,10 +49,11 @@ func (e *Endpoint) Events(id string) (*sse.Session, error) {
 	return &v.events, nil
 }
 
-// Reconnect tells a viewer to open a session at a URL, "": where this one was
-// opened, and then to end this one. Told: somebody reads that now; else it is told
-// to who comes to read. session.ErrNotFound when there is no such viewer.
-func (e *Endpoint) Reconnect(id, url string) (told bool, err error) {
+// Reconnect asks a viewer to open a new session at url and then end this one. An empty
+// url means the original endpoint. notified reports whether a client is reading the
+// event now; if not, the next reader gets it. The error is session.ErrNotFound if there
+// is no such viewer.
+func (e *Endpoint) Reconnect(id, url string) (notified bool, err error) {
 	v, err := e.viewers.Find(id)
 	if err != nil {
 		return false, err
@@ -61,7 +61,8 @@ func (e *Endpoint) Reconnect(id, url string) (told bool, err error) {
 	return v.events.Reconnect(sse.Move{URL: url, Offsets: v.offsets()})
 }
 
-// Offsets are those of a viewer's timestamps; none when there is no such viewer.
+// Offsets returns the RTP timestamp offsets of a viewer, or the zero value if there is
+// no such viewer.
 func (e *Endpoint) Offsets(id string) sse.Offsets {
 	v, err := e.viewers.Find(id)
 	if err != nil {

@@ -14,15 +14,14 @@ import (
 
 const relLayer = "urn:ietf:params:whep:ext:core:layer"
 
-// ProblemLayer is the problem of a request for a layer that is not there.
+// ProblemLayer is the problem type of a request for a layer that does not exist.
 const ProblemLayer = "layer-unknown"
 
-// layerRequest is the body that selects a layer. Keys that are not known here
-// say nothing.
+// layerRequest is the body of a layer selection request. Unknown keys are ignored.
 type layerRequest struct {
 	MediaID          *string `json:"mediaId"`
 	RID              string  `json:"rid"`
-	EncodingID       string  `json:"encodingId"` // what older drafts call rid
+	EncodingID       string  `json:"encodingId"` // the name of rid in older drafts
 	SpatialLayerID   *uint8  `json:"spatialLayerId"`
 	TemporalLayerID  *uint8  `json:"temporalLayerId"`
 	MaxSpatialLayer  *uint8  `json:"maxSpatialLayerId"`
@@ -31,8 +30,7 @@ type layerRequest struct {
 	MaxHeight        uint32  `json:"maxHeight"`
 }
 
-// layerView is an item of EventLayers. A layer from which nothing comes has no
-// bit rate.
+// layerView is an item of EventLayers. An inactive layer has a bit rate of 0.
 type layerView struct {
 	RID      string  `json:"rid,omitempty"`
 	Spatial  *int    `json:"spatialLayerId,omitempty"`
@@ -42,15 +40,15 @@ type layerView struct {
 	FPS      float64 `json:"fps,omitempty"`
 	Bitrate  uint64  `json:"bitrate"`
 	Active   bool    `json:"active"`
-	Selected bool    `json:"selected"` // the viewer gets it
+	Selected bool    `json:"selected"` // the viewer receives this layer
 }
 
 func (e *Endpoint) layerURL(id string) string { return e.Sessions.SessionURL(id) + "/layer" }
 
-// PostLayer selects the layer of a viewer's video (WHEP layer selection
-// extension): 200 when the change can be made, which then happens with the
-// layer's next keyframe. Errors are those of [session.ReadJSON] and
-// [sfu.Subscription.Select], session.ErrNotFound and *session.OfferError.
+// PostLayer selects the layer of a viewer's video (WHEP layer selection extension). It
+// responds with 200, and the switch happens at the layer's next keyframe. It returns
+// session.ErrNotFound, a *session.OfferError, or an error from [session.ReadJSON] or
+// [sfu.Subscription.Select].
 func (e *Endpoint) PostLayer(w http.ResponseWriter, r *http.Request, id string) error {
 	v, err := e.viewers.Find(id)
 	if err != nil {
@@ -60,18 +58,19 @@ func (e *Endpoint) PostLayer(w http.ResponseWriter, r *http.Request, id string) 
 	if err != nil {
 		return err
 	}
-	var asked layerRequest
-	if malformed, ok := errors.AsType[*jsonbody.Error](jsonbody.DecodeKnown(body, &asked)); ok {
+	var req layerRequest
+	if malformed, ok := errors.AsType[*jsonbody.Error](jsonbody.DecodeKnown(body, &req)); ok {
 		return refuse(session.ProblemJSON, "%s Send a JSON object such as {\"mediaId\":\"0\",\"rid\":\"h\"}.", malformed.Detail)
 	}
-	want, err := v.selection(&asked)
+	want, err := v.selection(&req)
 	if err != nil {
 		return err
 	}
 	return v.choose(w, want)
 }
 
-// DeleteLayer leaves the choice to the gateway again. session.ErrNotFound.
+// DeleteLayer restores automatic layer selection. It returns session.ErrNotFound if
+// there is no such viewer.
 func (e *Endpoint) DeleteLayer(w http.ResponseWriter, _ *http.Request, id string) error {
 	v, err := e.viewers.Find(id)
 	if err != nil {
@@ -91,62 +90,62 @@ func (v *viewer) choose(w http.ResponseWriter, want sfu.Selection) error {
 	return nil
 }
 
-// selection is what a request asks for.
-func (v *viewer) selection(asked *layerRequest) (want sfu.Selection, err error) {
-	if asked.RID != "" && asked.EncodingID != "" && asked.RID != asked.EncodingID {
-		return want, refuse(ProblemLayer, "rid and encodingId name two layers.")
+// selection validates a request and converts it to an sfu.Selection.
+func (v *viewer) selection(req *layerRequest) (want sfu.Selection, err error) {
+	if req.RID != "" && req.EncodingID != "" && req.RID != req.EncodingID {
+		return want, refuse(ProblemLayer, "rid and encodingId name different layers.")
 	}
 	want = sfu.Selection{
-		RID:      cmp.Or(asked.RID, asked.EncodingID),
-		MaxWidth: int(asked.MaxWidth), MaxHeight: int(asked.MaxHeight),
+		RID:      cmp.Or(req.RID, req.EncodingID),
+		MaxWidth: int(req.MaxWidth), MaxHeight: int(req.MaxHeight),
 	}
-	if want.Spatial, err = limitOf("spatialLayerId", asked.SpatialLayerID, asked.MaxSpatialLayer); err != nil {
+	if want.Spatial, err = limitOf("spatialLayerId", req.SpatialLayerID, req.MaxSpatialLayer); err != nil {
 		return want, err
 	}
-	if want.Temporal, err = limitOf("temporalLayerId", asked.TemporalLayerID, asked.MaxTemporalLayer); err != nil {
+	if want.Temporal, err = limitOf("temporalLayerId", req.TemporalLayerID, req.MaxTemporalLayer); err != nil {
 		return want, err
 	}
 	media := v.video
-	if asked.MediaID != nil {
-		if media, err = strconv.Atoi(*asked.MediaID); err != nil {
-			return want, refuse(ProblemLayer, "The media %.20q is not the number of a section of the offer, counted from 0.", *asked.MediaID)
+	if req.MediaID != nil {
+		if media, err = strconv.Atoi(*req.MediaID); err != nil {
+			return want, refuse(ProblemLayer, "The mediaId %.20q is not the zero-based index of a section of the offer.", *req.MediaID)
 		}
 	}
 	if media < 0 || media != v.video {
-		return want, refuse(ProblemLayer, "The section %d of the offer is not video that is played here.", media)
+		return want, refuse(ProblemLayer, "Section %d of the offer is not the video that this session plays.", media)
 	}
 	return want, nil
 }
 
-// limitOf joins the two ways to ask for the layers of scalable video: one that
-// must be there, and a most.
-func limitOf(key string, id, most *uint8) (limit sfu.LayerLimit, err error) {
+// limitOf combines the two ways to select the layers of scalable video: an exact layer
+// ID and a maximum.
+func limitOf(key string, id, maxID *uint8) (limit sfu.LayerLimit, err error) {
 	switch {
-	case id == nil && most == nil:
+	case id == nil && maxID == nil:
 	case id == nil:
-		limit = sfu.LayerLimit{Layers: int(*most) + 1}
-	case most != nil && *id > *most:
-		return limit, refuse(ProblemLayer, "%s is above the most that is asked for.", key)
+		limit = sfu.LayerLimit{Layers: int(*maxID) + 1}
+	case maxID != nil && *id > *maxID:
+		return limit, refuse(ProblemLayer, "%s exceeds the requested maximum.", key)
 	default:
 		limit = sfu.LayerLimit{Layers: int(*id) + 1, Exact: true}
 	}
 	return limit, nil
 }
 
-// tellLayers emits what layers there are and which the viewer gets. Most viewers
-// have nobody who reads that, and there may be thousands of them: then it is done
-// when somebody comes.
-func (v *viewer) tellLayers() {
-	v.telling.Lock()
-	defer v.telling.Unlock()
+// emitLayers emits the available layers and the viewer's current one. Most of possibly
+// thousands of viewers have no event stream, so for those the work is deferred until
+// one opens.
+func (v *viewer) emitLayers() {
+	v.emitMu.Lock()
+	defer v.emitMu.Unlock()
 	v.mu.Lock()
-	v.untold = !v.events.Heard(EventLayers) && !v.events.Heard(EventLayer)
-	untold := v.untold
+	v.layersStale = !v.events.Heard(EventLayers) && !v.events.Heard(EventLayer)
+	layersStale := v.layersStale
 	v.mu.Unlock()
-	if untold {
+	if layersStale {
 		return
 	}
-	v.tellLayer()
+	v.emitLayer()
 	layers, selected := v.sub.Layers()
 	list := make([]layerView, 0, len(layers))
 	for _, l := range layers {
@@ -163,22 +162,23 @@ func (v *viewer) tellLayers() {
 		list = append(list, view)
 	}
 	if len(list) == 0 || v.video < 0 {
-		return // every item needs a name, and a layer of its own has none
+		return // items need a RID, which a single layer lacks
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.live {
-		_ = v.events.Stand(EventLayers, map[string][]layerView{strconv.Itoa(v.video): list}) // numbers that are finite can be written
+		_ = v.events.Stand(EventLayers, map[string][]layerView{strconv.Itoa(v.video): list}) // finite numbers always encode
 	}
 }
 
-// catchUp tells the first who reads of what there was nobody to be told of.
-func (v *viewer) catchUp() {
+// emitStaleLayers emits the layer changes that were skipped while there was no event
+// stream.
+func (v *viewer) emitStaleLayers() {
 	v.mu.Lock()
-	due := v.untold && v.live
+	due := v.layersStale && v.live
 	v.mu.Unlock()
 	if due {
-		v.tellLayers()
+		v.emitLayers()
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 	"github.com/sluicemedia/sluice/sfu"
 )
 
-// stream opens an event stream and returns what it says within a moment, again and again.
+// stream opens an event stream. Each call of read returns the events that are pending.
 func stream(t *testing.T, v *viewer, types string) (read func() string) {
 	t.Helper()
 	request := httptest.NewRequest(http.MethodPost, "/", strings.NewReader(types))
@@ -39,7 +39,7 @@ func stream(t *testing.T, v *viewer, types string) (read func() string) {
 	}
 }
 
-// layerSource is a layer of one keyframe, and then nothing.
+// layerSource is a layer that sends a single keyframe.
 type layerSource struct {
 	first sync.Once
 	done  chan struct{}
@@ -58,8 +58,8 @@ func (s *layerSource) Read(b []byte) (n int, err error) {
 
 func (*layerSource) WriteRTCP([]rtcp.Packet) error { return nil }
 
-// TestLayersAreLookedUpForReadersOnly: a viewer without a reader costs nothing
-// when layers change, and the first who reads is told how they are.
+// TestLayersAreLookedUpForReadersOnly checks that layer changes cost nothing without a
+// reader, and that the first reader gets the current layers.
 func TestLayersAreLookedUpForReadersOnly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rooms := sfu.NewRooms(sfu.Config{}, slog.New(slog.DiscardHandler))
@@ -79,13 +79,13 @@ func TestLayersAreLookedUpForReadersOnly(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := claim.Start(); err != nil { // before the only packet comes
+		if err := claim.Start(); err != nil { // before the only packet arrives
 			t.Fatal(err)
 		}
 		add("h")
 		synctest.Wait()
 		v := newViewer(1)
-		v.sub, err = rooms.Subscribe("r", "", sfu.SubscriptionConfig{OnAir: v.onAir, LayersChanged: v.tellLayers})
+		v.sub, err = rooms.Subscribe("r", "", sfu.SubscriptionConfig{OnAir: v.onLiveChanged, LayersChanged: v.emitLayers})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -93,10 +93,10 @@ func TestLayersAreLookedUpForReadersOnly(t *testing.T) {
 		v.sub.Start(nil, nil)
 		time.Sleep(2 * time.Second)
 		v.mu.Lock()
-		untold := v.untold
+		layersStale := v.layersStale
 		v.mu.Unlock()
-		if !untold {
-			t.Error("nobody reads, and layers were told of")
+		if !layersStale {
+			t.Error("layers were emitted without a reader")
 		}
 
 		read := stream(t, v, `["layers"]`)

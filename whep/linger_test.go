@@ -18,7 +18,7 @@ import (
 // events reads a session's event stream until it ends.
 type events struct {
 	kinds   chan string // closed when the stream has ended
-	err     error       // of the end; read when kinds is closed
+	err     error       // read error; valid once kinds is closed
 	reading sync.WaitGroup
 }
 
@@ -50,11 +50,11 @@ func (n *node) listen(t *testing.T, session string) *events {
 	return e
 }
 
-// want waits for one of these events, and for no other but counts of viewers;
-// "" is the end of the stream.
+// want waits for an event of the given kind and fails on any other but viewercount. An
+// empty kind means the end of the stream.
 func (e *events) want(t *testing.T, kind string) {
 	t.Helper()
-	limit := time.After(patience)
+	limit := time.After(hangGuard)
 	for {
 		select {
 		case got, ok := <-e.kinds:
@@ -70,8 +70,8 @@ func (e *events) want(t *testing.T, kind string) {
 	}
 }
 
-// TestViewersLinger: without a publisher viewers stay for a while, are told,
-// and then are sent away properly.
+// TestViewersLinger checks that viewers are notified when the publisher leaves, stay
+// for the linger time, and are then closed cleanly.
 func TestViewersLinger(t *testing.T) {
 	const linger = 300 * time.Millisecond
 	n := newNodeWith(t, sfu.Config{Linger: linger})
@@ -82,7 +82,7 @@ func TestViewersLinger(t *testing.T) {
 	}
 	e := n.listen(t, s.Location())
 	e.want(t, "active")
-	v.plays(t)
+	v.waitPlaying(t)
 	left := time.Now()
 	end()
 	e.want(t, "inactive")
@@ -91,13 +91,14 @@ func TestViewersLinger(t *testing.T) {
 		t.Errorf("the stream ended with %v", e.err)
 	}
 	if stayed := time.Since(left); stayed < linger-50*time.Millisecond {
-		t.Errorf("sent away after %v, want %v", stayed, linger)
+		t.Errorf("closed after %v, want %v", stayed, linger)
 	}
 	poll(t, "close_notify", func() bool { return v.pc.ConnectionState() == webrtc.PeerConnectionStateClosed })
-	n.gone(t)
+	n.waitEmpty(t)
 }
 
-// TestPublisherBackInTime: the same sessions go on, as one stream of packets.
+// TestPublisherBackInTime checks that viewers get one continuous stream when the
+// publisher returns within the linger time.
 func TestPublisherBackInTime(t *testing.T) {
 	n := newNode(t)
 	end := n.publish(t)
@@ -114,7 +115,7 @@ func TestPublisherBackInTime(t *testing.T) {
 		end = n.publish(t)
 		e.want(t, "active")
 		next := v.newest(t, last)
-		// A second is far more than the gap, and far less than a new random start.
+		// The limit is far above the real gap and far below a new random offset.
 		if gap := next.Timestamp - last.Timestamp; next.SSRC != last.SSRC || next.SequenceNumber-last.SequenceNumber > 1000 || gap == 0 || gap > 20*90000 {
 			t.Errorf("%v came after %v", next, last)
 		}
@@ -122,10 +123,10 @@ func TestPublisherBackInTime(t *testing.T) {
 	}
 }
 
-// newest waits for the first packets after a given one, and returns the last.
+// newest waits for five packets newer than after, and returns the last.
 func (v *viewer) newest(t *testing.T, after *rtp.Packet) (p *rtp.Packet) {
 	t.Helper()
-	limit := time.After(patience)
+	limit := time.After(hangGuard)
 	for fresh := 0; fresh < 5; {
 		select {
 		case p = <-v.packets:
@@ -139,9 +140,9 @@ func (v *viewer) newest(t *testing.T, after *rtp.Packet) (p *rtp.Packet) {
 	return p
 }
 
-// TestDataChannelIsLeftOut: players exist that always open one. Its section is
-// rejected, stays in the answer, and nothing else suffers.
-func TestDataChannelIsLeftOut(t *testing.T) {
+// TestDataChannelIsRejected covers players that always open a data channel. Its section
+// stays in the answer as rejected, and media is unaffected.
+func TestDataChannelIsRejected(t *testing.T) {
 	n := newNode(t)
 	n.publish(t)
 	v := newViewer(t)
@@ -156,9 +157,9 @@ func TestDataChannelIsLeftOut(t *testing.T) {
 	if !strings.Contains(answer, "m=application 0 ") || strings.Count(answer, "m=") != 3 {
 		t.Errorf("the answer is\n%s", answer)
 	}
-	v.plays(t)
+	v.waitPlaying(t)
 	if err := s.Close(t.Context()); err != nil {
 		t.Error(err)
 	}
-	n.gone(t)
+	n.waitEmpty(t)
 }

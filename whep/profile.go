@@ -11,15 +11,16 @@ import (
 )
 
 const (
-	// requestPause ends a series of keyframe requests. A decoder that fails asks several times
-	// a second; some healthy clients ask every three seconds.
+	// requestPause is the silence that ends a series of keyframe requests. A failing
+	// decoder sends several a second; some healthy clients send one every three
+	// seconds.
 	requestPause = 2500 * time.Millisecond
 	// decodeTime is how long requests may go on after a keyframe was sent.
 	decodeTime = 1500 * time.Millisecond
 )
 
-// profileWatch finds a viewer that cannot decode the H264 profile on air: its offer lacks
-// the profile, and keyframes do not stop its keyframe requests.
+// profileWatch detects a viewer that cannot decode the published H264 profile: its
+// offer lacks the profile, and keyframes do not stop its keyframe requests.
 type profileWatch struct {
 	mu       sync.Mutex // guards the fields below
 	media    *egress.Viewer

@@ -8,12 +8,12 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// counterOffer is the preference (RFC 7240) of a viewer who can answer an offer
-// of ours.
+// counterOffer is the preference (RFC 7240) of a viewer that can answer a
+// counter-offer.
 const counterOffer = "whep-counter-offer"
 
-// wishesCounterOffer tells whether a request has the preference.
-func wishesCounterOffer(h http.Header) bool {
+// prefersCounterOffer reports whether a request has the counterOffer preference.
+func prefersCounterOffer(h http.Header) bool {
 	for _, line := range h.Values("Prefer") {
 		for preference := range strings.SplitSeq(line, ",") {
 			name, _, _ := strings.Cut(preference, ";")
@@ -25,10 +25,10 @@ func wishesCounterOffer(h http.Header) bool {
 	return false
 }
 
-// mendable tells whether an error is of an offer that another offer could
-// replace: one that was understood and asks for what is not done here. What
-// could not be read, or was too much, is no reason to go on.
-func mendable(err error) bool {
+// isRecoverable reports whether a counter-offer could resolve err, that is, whether the
+// offer was understood but asks for something unsupported. Malformed and oversized
+// offers are not recoverable.
+func isRecoverable(err error) bool {
 	var refused *session.OfferError
 	if !errors.As(err, &refused) {
 		return false
@@ -40,8 +40,8 @@ func mendable(err error) bool {
 	return false
 }
 
-// propose opens a session with an offer of ours. What is refused for other
-// reasons than the offer is refused here too.
+// propose opens a session with the server's own offer. Errors unrelated to the client's
+// offer, such as a missing room, still apply.
 func (e *Endpoint) propose(setup session.ViewerSetup) (*session.Session, error) {
 	return e.open(setup, session.ProposedVideo, e.Sessions.ProposeViewer)
 }

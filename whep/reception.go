@@ -2,7 +2,8 @@ package whep
 
 import "github.com/sluicemedia/sluice/sfu"
 
-// Layer is what a viewer gets of the video, and why: the data of EventLayer.
+// Layer describes the video layer that a viewer receives, and why. It is the data of
+// EventLayer.
 type Layer struct {
 	RID      string `json:"rid"`
 	Width    int    `json:"width"`
@@ -16,9 +17,10 @@ type Layer struct {
 	Feedback string `json:"feedback"`
 }
 
-// Layer is that of the viewer with a public id; nil: there is none, or it has had no video.
+// Layer returns the current layer of the viewer with the given public ID. It returns
+// nil if there is no such viewer or it has had no video.
 func (e *Endpoint) Layer(publicID string) *Layer {
-	sub, err := e.listed.Find(publicID)
+	sub, err := e.subscriptions.Find(publicID)
 	if err != nil {
 		return nil
 	}
@@ -33,12 +35,12 @@ func layerOf(sub *sfu.Subscription) *Layer {
 	return &Layer{r.RID, r.Width, r.Height, r.Spatial, r.Temporal, r.Paused, r.Auto, string(r.Cause), r.Estimate, string(r.Feedback)}
 }
 
-// tellLayer emits what the viewer gets. Called with telling held.
-func (v *viewer) tellLayer() {
+// emitLayer emits the viewer's current layer. The caller must hold emitMu.
+func (v *viewer) emitLayer() {
 	l := layerOf(v.sub)
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if l != nil && v.live {
-		_ = v.events.Stand(EventLayer, l) // numbers and texts can be written
+		_ = v.events.Stand(EventLayer, l) // numbers and strings always encode
 	}
 }

@@ -8,54 +8,54 @@ import (
 	"github.com/sluicemedia/sluice/sfu"
 )
 
-// viewer is what belongs to a viewer's session beside its media.
+// viewer holds the subscription and the event state of a viewer's session.
 type viewer struct {
-	sub    *sfu.Subscription // set before anybody finds the viewer
-	video  int               // section of the offer that video is played on, counted from 0; -1: none
+	sub    *sfu.Subscription // set before the viewer is registered
+	video  int               // index of the offer's video section, or -1
 	events sse.Session
 
-	// telling is held while layers are looked up and told of; taken before mu.
-	telling sync.Mutex
+	// emitMu is held while layers are looked up and emitted. It is taken before mu.
+	emitMu sync.Mutex
 
-	// mu guards what follows; taken before the lock of events.
-	mu     sync.Mutex
-	media  *egress.Viewer // nil: not connected yet
-	live   bool
-	ended  bool
-	untold bool // there was news of layers when nobody was there to read it
+	// mu guards the fields below. It is taken before the lock of events.
+	mu          sync.Mutex
+	media       *egress.Viewer // nil: not connected yet
+	live        bool
+	ended       bool
+	layersStale bool // the layers changed while there was no event stream
 }
 
-// newViewer makes a viewer whose video is played on a section of the offer.
+// newViewer returns a viewer whose video uses the section with the given index.
 func newViewer(video int) *viewer {
 	v := &viewer{video: video}
-	v.events.Types, v.events.States = known, states
+	v.events.Types, v.events.States = knownEvents, stateEvents
 	v.events.Gauge = &sse.Gauge{Type: EventViewerCount, Look: func() any { return viewerCount{v.sub.Viewers()} }}
-	v.events.Opened = v.catchUp
+	v.events.Opened = v.emitStaleLayers
 	return v
 }
 
-// onAir tells the streams that something is on air now, or no longer. New
-// streams begin with the former, and not with the latter.
-func (v *viewer) onAir(live bool) {
+// onLiveChanged emits EventActive or EventInactive. Only the former is replayed to new
+// streams.
+func (v *viewer) onLiveChanged(live bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.setLive(live)
 }
 
-// setLive is onAir with the lock held.
+// setLive implements onLiveChanged. The caller must hold mu.
 func (v *viewer) setLive(live bool) {
 	if v.ended || v.live == live {
 		return
 	}
 	v.live = live
 	if live {
-		_ = v.events.Stand(EventActive, struct{}{}) // an empty object can be written
+		_ = v.events.Stand(EventActive, struct{}{}) // an empty object always encodes
 	} else {
 		_ = v.events.Clear(EventInactive, struct{}{}, EventActive, EventLayers, EventLayer) // as above
 	}
 }
 
-// connected is told where the viewer's media goes.
+// connected records the viewer's egress once it has connected.
 func (v *viewer) connected(media *egress.Viewer) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -80,7 +80,8 @@ func (v *viewer) offsets() sse.Offsets {
 	return sse.Offsets{Video: of("video"), Audio: of("audio")}
 }
 
-// end ends all streams, after what waits in them; what was on air no longer is.
+// end emits EventInactive if the publication was live, and ends all streams after their
+// queued events.
 func (v *viewer) end() {
 	v.mu.Lock()
 	defer v.mu.Unlock()

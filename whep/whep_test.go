@@ -25,16 +25,16 @@ import (
 	"github.com/sluicemedia/sluice/whep"
 )
 
-const patience = testwait.HangGuard
+const hangGuard = testwait.HangGuard
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// node is an endpoint with all that is behind it, served on loopback.
+// node serves an Endpoint with its rooms and sessions on loopback.
 type node struct {
 	*whep.Endpoint
 	url    string
 	client *http.Client
-	failed chan error // what Post returned
+	failed chan error // errors returned by the handlers
 }
 
 func newNode(t *testing.T) *node {
@@ -105,15 +105,14 @@ func (s *source) Read(b []byte) (int, error) {
 	s.seq++
 	p := rtp.Packet{
 		Header:  rtp.Header{Version: 2, PayloadType: 96, SequenceNumber: s.seq, Timestamp: uint32(s.seq) * 900, SSRC: 7, Marker: true},
-		Payload: []byte("\x10\x00\x00\x00\x9d\x01\x2akey"), // a VP8 keyframe as far as its header goes
+		Payload: []byte("\x10\x00\x00\x00\x9d\x01\x2akey"), // only the header is a valid VP8 keyframe
 	}
 	return p.MarshalTo(b)
 }
 
 func (*source) WriteRTCP([]rtcp.Packet) error { return nil }
 
-// publish puts VP8 on air in the room "demo", until the test ends or end is
-// called.
+// publish publishes VP8 in the room "demo" until the test ends or end is called.
 func (n *node) publish(t *testing.T) (end func()) {
 	t.Helper()
 	claim, err := n.Rooms.Publish("demo", "", sfu.ClaimConfig{Session: "s"})
@@ -132,7 +131,7 @@ func (n *node) publish(t *testing.T) (end func()) {
 	}
 	end = sync.OnceFunc(func() { close(src.ended); claim.Close() })
 	t.Cleanup(end)
-	poll(t, "the room live", func() bool {
+	poll(t, "the room to be live", func() bool {
 		info, err := n.Rooms.Info("demo")
 		return err == nil && info.Live
 	})
@@ -141,14 +140,14 @@ func (n *node) publish(t *testing.T) (end func()) {
 
 func poll(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	for limit := time.Now().Add(patience); !ok(); time.Sleep(5 * time.Millisecond) {
+	for limit := time.Now().Add(hangGuard); !ok(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(limit) {
-			t.Fatalf("not within %v: %s", patience, what)
+			t.Fatalf("timed out after %v waiting for %s", hangGuard, what)
 		}
 	}
 }
 
-// viewer is a PeerConnection that wants audio and video.
+// viewer is a PeerConnection that receives audio and video.
 type viewer struct {
 	pc      *webrtc.PeerConnection
 	packets chan *rtp.Packet
@@ -195,13 +194,13 @@ func newViewer(t *testing.T) *viewer {
 	return v
 }
 
-// plays waits for some packets in a row.
-func (v *viewer) plays(t *testing.T) {
+// waitPlaying waits for five new packets.
+func (v *viewer) waitPlaying(t *testing.T) {
 	t.Helper()
 	for len(v.packets) > 0 {
 		<-v.packets
 	}
-	limit := time.After(patience)
+	limit := time.After(hangGuard)
 	for range 5 {
 		select {
 		case p := <-v.packets:
@@ -227,9 +226,9 @@ func (n *node) playInto(t *testing.T, v *viewer) (*whep.ClientSession, error) {
 	return c.Play(t.Context(), v.pc)
 }
 
-func (n *node) gone(t *testing.T) {
+func (n *node) waitEmpty(t *testing.T) {
 	t.Helper()
-	poll(t, "all gone", func() bool {
+	poll(t, "all sessions to end", func() bool {
 		return len(n.Sessions.List()) == 0 && n.Rooms.Stats().Subscriptions == 0
 	})
 }
@@ -241,19 +240,19 @@ func TestPlay(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	v.plays(t)
+	v.waitPlaying(t)
 	if err := s.Restart(t.Context()); err != nil {
 		t.Fatalf("restart: %v", err)
 	}
-	v.plays(t)
+	v.waitPlaying(t)
 	if err := s.Close(t.Context()); err != nil {
 		t.Errorf("close: %v", err)
 	}
-	n.gone(t)
+	n.waitEmpty(t)
 	poll(t, "close_notify", func() bool { return v.pc.ConnectionState() == webrtc.PeerConnectionStateClosed })
 }
 
-// A viewer who waits begins by himself when the publisher comes.
+// A waiting viewer starts to play when the publisher arrives.
 func TestViewerFirst(t *testing.T) {
 	n := newNode(t)
 	if _, err := n.Rooms.Create("demo", sfu.Settings{Wait: true}); err != nil {
@@ -263,12 +262,12 @@ func TestViewerFirst(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	poll(t, "the viewer live", func() bool {
+	poll(t, "the viewer to be live", func() bool {
 		l := n.Sessions.List()
 		return len(l) == 1 && l[0].Info().State == "live"
 	})
 	n.publish(t)
-	v.plays(t)
+	v.waitPlaying(t)
 }
 
 func TestViewerLeaves(t *testing.T) {
@@ -278,11 +277,11 @@ func TestViewerLeaves(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	v.plays(t)
+	v.waitPlaying(t)
 	if err := v.pc.Close(); err != nil {
 		t.Fatal(err)
 	}
-	n.gone(t)
+	n.waitEmpty(t)
 }
 
 func TestRoomDeleted(t *testing.T) {
@@ -292,19 +291,19 @@ func TestRoomDeleted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	v.plays(t)
+	v.waitPlaying(t)
 	if err := n.Rooms.Delete("demo"); err != nil {
 		t.Fatal(err)
 	}
-	n.gone(t)
+	n.waitEmpty(t)
 	poll(t, "close_notify", func() bool { return v.pc.ConnectionState() == webrtc.PeerConnectionStateClosed })
 }
 
-// What is refused leaves neither a session nor a subscription behind.
+// A refused offer leaves neither a session nor a subscription behind.
 func TestRefused(t *testing.T) {
 	n := newNode(t)
 	if _, _, err := n.play(t); err == nil {
-		t.Error("a room that is not there was played")
+		t.Error("playing a missing room succeeded")
 	}
 	if err := <-n.failed; !errors.Is(err, sfu.ErrRoomNotFound) && !errors.Is(err, sfu.ErrNotLive) {
 		t.Errorf("got %v", err)
@@ -327,7 +326,7 @@ func TestRefused(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			body := c.body
-			if c.name == "no codec" { // those that need no rtpmap
+			if c.name == "no codec" { // also remove the static payload types, which need no rtpmap
 				body = strings.NewReplacer(" 9 0 8\r\n", "\r\n").Replace(body)
 			}
 			request := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/whep/demo", strings.NewReader(body))
@@ -345,7 +344,7 @@ func TestRefused(t *testing.T) {
 				t.Errorf("wrote %q besides the error", response.Body)
 			}
 			if len(n.Sessions.List()) > 0 || n.Rooms.Stats().Subscriptions > 0 {
-				t.Error("something was left behind")
+				t.Error("a session or a subscription was left behind")
 			}
 		})
 	}

@@ -9,51 +9,54 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// Client opens WHIP sessions at an endpoint of any make.
+// Client opens WHIP sessions at any WHIP endpoint.
 type Client struct {
-	URL   string       // of the endpoint
-	Token string       // bearer token; "": none
-	HTTP  *http.Client // nil: http.DefaultClient
-	// Trickle sends the offer without candidates and gathers them after the answer, with the
-	// TURN servers that came with it: the way for clients behind firewalls. They may follow by
-	// ClientSession.Trickle. Pion uses TCP when its SettingEngine names it as a network type.
+	URL   string       // endpoint URL
+	Token string       // bearer token; may be empty
+	HTTP  *http.Client // nil means http.DefaultClient
+	// Trickle sends the offer without candidates and gathers them after the answer,
+	// using the TURN servers that the response announces. Clients behind firewalls need
+	// this. ClientSession.Trickle sends the candidates. Pion uses TCP only if its
+	// SettingEngine lists that network type.
 	Trickle bool
 }
 
-// ClientSession is a session as its publisher sees it.
+// ClientSession is the publisher's side of a session.
 type ClientSession = session.ClientSession
 
-// Step is something that happened to a session that Stay keeps.
+// Step is a state change that Stay reports.
 type Step = session.StayStep
 
-// What happens to a session that Stay keeps.
+// The kinds of Step.
 const (
-	Up     = session.StayUp     // the first session is there, or one after a loss
-	Moving = session.StayMoving // the server said to go elsewhere
+	Up     = session.StayUp     // the first session is open, or a new one after a loss
+	Moving = session.StayMoving // the server asked the client to reconnect
 	Moved  = session.StayMoved  // the new session has taken over
-	Lost   = session.StayLost   // the session is gone, and another one is being opened
-	Failed = session.StayFailed // an attempt to open one failed; the next one follows
+	Lost   = session.StayLost   // the session was lost, and another one is being opened
+	Failed = session.StayFailed // an attempt to open a session failed and will be retried
 )
 
-// ResponseError is a response of the server that says no.
+// ResponseError is an error response from the server.
 type ResponseError = session.ResponseError
 
-// Publish publishes what pc has to send. It leaves pc to the
-// caller, also on error. Redirects by 307 and 308 are followed. Errors of the
-// server are *ResponseError.
+// Publish opens a session that sends the tracks of pc. The caller must close pc, even
+// after an error. Publish follows 307 and 308 redirects, and returns a *ResponseError
+// if the server refuses.
 func (c *Client) Publish(ctx context.Context, pc *webrtc.PeerConnection) (*ClientSession, error) {
-	return c.shared().Open(ctx, pc)
+	return c.sessionClient().Open(ctx, pc)
 }
 
-func (c *Client) shared() *session.Client {
+func (c *Client) sessionClient() *session.Client {
 	return &session.Client{URL: c.URL, Token: c.Token, HTTP: c.HTTP, Trickle: c.Trickle}
 }
 
-// Stay publishes until ctx ends, also when the server says to go elsewhere and when
-// a session is lost. Connect makes the connection of each session with the tracks to
-// send: the same ones each time, which then send to both sessions during a move. Stay
-// closes it. Told hears of what happens, nil: nobody. Stay returns nil at the end of
-// ctx, else why the server does not want the publisher: *ResponseError.
-func (c *Client) Stay(ctx context.Context, connect func() (*webrtc.PeerConnection, error), told func(Step)) error {
-	return c.shared().Stay(ctx, session.Staying{Connect: connect, Told: told})
+// Stay publishes until ctx is done. It reconnects when the server asks it to and when a
+// session is lost.
+//
+// connect creates the peer connection of each session, which Stay closes. It must add
+// the same tracks each time; they send to both sessions during a move. notify, if not
+// nil, is called for each Step. Stay returns nil when ctx is done, or a *ResponseError
+// if the server refuses the publisher.
+func (c *Client) Stay(ctx context.Context, connect func() (*webrtc.PeerConnection, error), notify func(Step)) error {
+	return c.sessionClient().Stay(ctx, session.Staying{Connect: connect, Told: notify})
 }

@@ -1,8 +1,8 @@
-// Package whip lets publishers into rooms by WHIP (RFC 9725).
+// Package whip implements WHIP (RFC 9725), with which publishers send media to a room.
 //
-// An [Endpoint] answers the POST that opens a session; PATCH and DELETE on the
-// session URL are package session's. A [Client] is the other side: it publishes
-// from a PeerConnection.
+// An [Endpoint] handles the POST that opens a session. Package session handles PATCH
+// and DELETE on the session URL. A [Client] is the other side: it publishes from a
+// PeerConnection.
 package whip
 
 import (
@@ -17,10 +17,10 @@ import (
 	"github.com/sluicemedia/sluice/sfu"
 )
 
-// mainPublication is the name of a publication that was not named.
+// mainPublication is the default publication name.
 const mainPublication = "main"
 
-// Endpoint answers WHIP requests.
+// Endpoint handles WHIP requests.
 type Endpoint struct {
 	Rooms    *sfu.Rooms
 	Sessions *session.Table
@@ -28,10 +28,10 @@ type Endpoint struct {
 	publishers sse.ByID[*publisher]
 }
 
-// Post creates a publisher's session as its labels say; publication "" is "main". It
-// answers with 201, or writes nothing and returns an error: those of
-// [session.ReadOffer], [session.Table.Admit], [session.ParseOffer], [sfu.Rooms.Publish] and
-// [session.Table.OpenPublisher].
+// Post creates a publisher's session with the given labels. An empty publication means
+// "main". Post responds with 201, or writes nothing and returns an error from
+// [session.ReadOffer], [session.Table.Admit], [session.ParseOffer], [sfu.Rooms.Publish]
+// or [session.Table.OpenPublisher].
 func (e *Endpoint) Post(w http.ResponseWriter, r *http.Request, labels session.Labels) error {
 	if labels.Publication == "" {
 		labels.Publication = mainPublication
@@ -40,7 +40,7 @@ func (e *Endpoint) Post(w http.ResponseWriter, r *http.Request, labels session.L
 	if err != nil {
 		return err
 	}
-	s, err := e.begin(r.Context(), body, session.PublisherSetup{
+	s, err := e.admitAndOpen(r.Context(), body, session.PublisherSetup{
 		ID:     e.Sessions.NewID(),
 		Labels: labels,
 		Remote: session.RemoteAddr(r),
@@ -48,17 +48,18 @@ func (e *Endpoint) Post(w http.ResponseWriter, r *http.Request, labels session.L
 	if err != nil {
 		return err
 	}
-	sse.AddLink(w.Header(), e.Sessions.EventsURL(s.ID()), session.RelPublisherEvents, advertised)
+	sse.AddLink(w.Header(), e.Sessions.EventsURL(s.ID()), session.RelPublisherEvents, advertisedEvents)
 	if err := e.Sessions.WriteCreated(w, s); err != nil {
-		s.Close(session.CauseInternal) // its publisher will never know of it
+		s.Close(session.CauseInternal) // the client never learns the session URL
 		return err
 	}
 	return nil
 }
 
-// begin opens a session for an offer when its turn comes. The turn ends before
-// anything is written: a client who is slow to read must not keep others waiting.
-func (e *Endpoint) begin(ctx context.Context, body []byte, setup session.PublisherSetup) (*session.Session, error) {
+// admitAndOpen waits for an admission slot and opens a session for an offer. It
+// releases the slot before the response is written, so that a slow reader cannot block
+// other clients.
+func (e *Endpoint) admitAndOpen(ctx context.Context, body []byte, setup session.PublisherSetup) (*session.Session, error) {
 	release, err := e.Sessions.Admit(ctx, session.RolePublisher)
 	if err != nil {
 		return nil, err
@@ -74,10 +75,11 @@ func (e *Endpoint) begin(ctx context.Context, body []byte, setup session.Publish
 	return e.open(offer, setup)
 }
 
-// open claims the publication and ties the claim's life to the session's.
+// open claims the publication and opens a session whose lifetime is tied to the
+// claim's.
 func (e *Endpoint) open(offer *session.Offer, setup session.PublisherSetup) (*session.Session, error) {
 	var s *session.Session
-	opened := make(chan struct{}) // closed once s is what it will be
+	opened := make(chan struct{}) // closed once s has its final value
 	defer close(opened)
 	end := func(c session.Cause) {
 		<-opened
@@ -90,8 +92,8 @@ func (e *Endpoint) open(offer *session.Offer, setup session.PublisherSetup) (*se
 		Identity: setup.Labels.Identity,
 		Name:     setup.Labels.Name,
 		Video:    slices.ContainsFunc(offer.Sections, func(s session.Section) bool { return s.Kind == "video" }),
-		Ended: func(why sfu.EndReason) {
-			switch why {
+		Ended: func(reason sfu.EndReason) {
+			switch reason {
 			case sfu.EndReplaced:
 				end(session.CauseReplaced)
 			case sfu.EndRoomEnded:
@@ -108,7 +110,7 @@ func (e *Endpoint) open(offer *session.Offer, setup session.PublisherSetup) (*se
 		case errors.Is(err, sfu.ErrPublicationBusy):
 			end(session.CauseBusy)
 		case errors.Is(err, sfu.ErrClosed):
-			return nil // Ended says why
+			return nil // Ended closes the session with the cause
 		}
 		return err
 	}
@@ -127,25 +129,25 @@ func (e *Endpoint) open(offer *session.Offer, setup session.PublisherSetup) (*se
 			end(session.CauseTooMany)
 			return
 		case errors.Is(err, sfu.ErrClosed):
-			return // Ended says why
+			return // Ended closes the session with the cause
 		case err != nil:
-			end(session.CauseInternal) // a track that nobody reads is no use
+			end(session.CauseInternal) // the track would never be read
 			return
 		}
 		in.OnSenderReport = track.SenderReport
 	}
 	p := &publisher{claim: claim}
-	p.events.Types, p.events.Gauge = advertised, &sse.Gauge{Type: EventDemand, Look: p.demand}
+	p.events.Types, p.events.Gauge = advertisedEvents, &sse.Gauge{Type: EventDemand, Look: p.demand}
 	e.publishers.Add(setup.ID, p)
-	leave := func() {
+	cleanup := func() {
 		e.publishers.Remove(setup.ID)
 		p.events.End()
 		claim.Close()
 	}
-	setup.Closed = func(session.Cause) { leave() }
+	setup.Closed = func(session.Cause) { cleanup() }
 	if s, err = e.Sessions.OpenPublisher(offer, setup); err != nil {
 		s = nil
-		leave()
+		cleanup()
 		return nil, err
 	}
 	return s, nil

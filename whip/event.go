@@ -5,18 +5,19 @@ import (
 	"github.com/sluicemedia/sluice/sfu"
 )
 
-// publisher is what belongs to a publisher's session beside its media.
+// publisher holds the event streams and the claim of a publisher's session.
 type publisher struct {
 	events sse.Session
 	claim  *sfu.Claim
 }
 
-// advertised are the events that a publisher's session tells of. WHIP has no
-// word on them: they are found as those of WHEP are.
-var advertised = []sse.Type{sse.Reconnect, EventDemand}
+// advertisedEvents are the event types of a publisher's session. WHIP does not define
+// events, so they are announced in the same way as those of WHEP.
+var advertisedEvents = []sse.Type{sse.Reconnect, EventDemand}
 
-// EventDemand tells a publisher the best layer that anybody needs, so that it can switch
-// off those above: {"rid":"h"}, or null when nobody needs video.
+// EventDemand reports the best layer that any viewer needs, so that the publisher can
+// switch off higher ones. Its data is {"rid":"h"}, with a null rid if no video is
+// needed.
 const EventDemand sse.Type = "demand"
 
 func (p *publisher) demand() any {
@@ -29,8 +30,7 @@ func (p *publisher) demand() any {
 	return d
 }
 
-// Events are the event streams of a publisher's session. session.ErrNotFound
-// when there is no such publisher.
+// Events returns the event streams of a publisher's session, or session.ErrNotFound.
 func (e *Endpoint) Events(id string) (*sse.Session, error) {
 	p, err := e.publishers.Find(id)
 	if err != nil {
@@ -39,10 +39,12 @@ func (e *Endpoint) Events(id string) (*sse.Session, error) {
 	return &p.events, nil
 }
 
-// Reconnect tells a publisher to open a session at a URL, "": where this one was
-// opened, and then to end this one, which the new one may replace for some time.
-// Told: somebody reads that now; else it is told to who comes to read. session.ErrNotFound when there is no such publisher.
-func (e *Endpoint) Reconnect(id, url string) (told bool, err error) {
+// Reconnect asks a publisher to open a new session at url and then end this one. An
+// empty url means the original endpoint. For a limited time, the new session may
+// replace this one. notified reports whether a client is reading the event now; if not,
+// the next reader gets it. The error is session.ErrNotFound if there is no such
+// publisher.
+func (e *Endpoint) Reconnect(id, url string) (notified bool, err error) {
 	p, err := e.publishers.Find(id)
 	if err != nil {
 		return false, err

@@ -25,16 +25,16 @@ import (
 	"github.com/sluicemedia/sluice/whip"
 )
 
-const patience = testwait.HangGuard
+const hangGuard = testwait.HangGuard
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// node is an endpoint with all that is behind it, served on loopback.
+// node serves an Endpoint with its rooms and sessions on loopback.
 type node struct {
 	*whip.Endpoint
 	url    string
 	client *http.Client
-	failed chan error // what Post returned
+	failed chan error // errors returned by the handlers
 }
 
 func newNode(t *testing.T) *node {
@@ -140,33 +140,34 @@ func (p *publisher) send(t *testing.T) {
 
 func poll(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	for limit := time.Now().Add(patience); !ok(); time.Sleep(5 * time.Millisecond) {
+	for limit := time.Now().Add(hangGuard); !ok(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(limit) {
-			t.Fatalf("not within %v: %s", patience, what)
+			t.Fatalf("timed out after %v waiting for %s", hangGuard, what)
 		}
 	}
 }
 
-// goesLive sends until the room is live from that publisher.
-func (n *node) goesLive(t *testing.T, p *publisher, s *whip.ClientSession) {
+// waitLive sends until the room is live with that publisher.
+func (n *node) waitLive(t *testing.T, p *publisher, s *whip.ClientSession) {
 	t.Helper()
-	poll(t, "the room live", func() bool {
+	poll(t, "the room to be live", func() bool {
 		p.send(t)
 		info, err := n.Rooms.Info("demo")
 		return err == nil && info.Live && strings.Contains(s.Location(), "/s/"+info.Publications[0].Session)
 	})
 }
 
-// gone waits until no session and no publication is left.
-func (n *node) gone(t *testing.T) {
+// waitEmpty waits until no session and no publication is left.
+func (n *node) waitEmpty(t *testing.T) {
 	t.Helper()
-	poll(t, "all gone", func() bool {
+	poll(t, "all sessions to end", func() bool {
 		return len(n.Sessions.List()) == 0 && n.Rooms.Stats().Publications == 0
 	})
 }
 
-// ended checks that one publisher's session ended, for that cause.
-func (n *node) ended(t *testing.T, want session.Cause) {
+// wantEnded checks that exactly one publisher's session has ended, with the given
+// cause.
+func (n *node) wantEnded(t *testing.T, want session.Cause) {
 	t.Helper()
 	if got := n.Sessions.Stats().Ended[session.RolePublisher]; len(got) != 1 || got[want] != 1 {
 		t.Errorf("publishers' sessions ended by cause: got %v, want one %q", got, want)
@@ -192,7 +193,7 @@ func TestPublish(t *testing.T) {
 			if !strings.HasPrefix(s.Location(), n.url+"/s/n1.") || !strings.HasPrefix(s.ETag(), `"`) {
 				t.Errorf("Location %q, ETag %q", s.Location(), s.ETag())
 			}
-			n.goesLive(t, p, s)
+			n.waitLive(t, p, s)
 			info, err := n.Rooms.Info("demo")
 			if err != nil {
 				t.Fatal(err)
@@ -216,25 +217,25 @@ func TestPublish(t *testing.T) {
 				p.send(t)
 				return n.Rooms.Stats().Packets > packets+5
 			})
-			for range 2 { // OBS says DELETE again when it exits
+			for range 2 { // OBS sends DELETE again when it exits
 				if err := s.Close(t.Context()); err != nil {
 					t.Errorf("close: %v", err)
 				}
 			}
-			n.gone(t)
+			n.waitEmpty(t)
 			poll(t, "close_notify", func() bool { return p.pc.ConnectionState() == webrtc.PeerConnectionStateClosed })
 		})
 	}
 }
 
-// A publisher who took over ends the session of the one before.
+// A takeover ends the session of the previous publisher.
 func TestTakeover(t *testing.T) {
 	n := newNode(t)
 	p1, s1, err := n.connect(t, "/whip/demo", "alice")
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.goesLive(t, p1, s1)
+	n.waitLive(t, p1, s1)
 	var refused *whip.ResponseError
 	if _, _, err := n.connect(t, "/whip/demo", "bob"); !errors.As(err, &refused) {
 		t.Fatalf("another's publication: %v, want a refusal", err)
@@ -249,14 +250,14 @@ func TestTakeover(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.goesLive(t, p2, s2)
-	poll(t, "the first publisher sent away", func() bool {
+	n.waitLive(t, p2, s2)
+	poll(t, "the first publisher to be closed", func() bool {
 		return p1.pc.ConnectionState() == webrtc.PeerConnectionStateClosed
 	})
 	if l := n.Sessions.List(); len(l) != 1 || l[0].Info().State != "live" {
 		t.Errorf("%d sessions, want the second alone", len(l))
 	}
-	n.ended(t, session.CauseReplaced)
+	n.wantEnded(t, session.CauseReplaced)
 }
 
 func TestRoomDeleted(t *testing.T) {
@@ -265,12 +266,12 @@ func TestRoomDeleted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.goesLive(t, p, s)
+	n.waitLive(t, p, s)
 	if err := n.Rooms.Delete("demo"); err != nil {
 		t.Fatal(err)
 	}
-	n.gone(t)
-	n.ended(t, session.CauseRoomEnded)
+	n.waitEmpty(t)
+	n.wantEnded(t, session.CauseRoomEnded)
 }
 
 func TestPublisherLeaves(t *testing.T) {
@@ -279,14 +280,14 @@ func TestPublisherLeaves(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.goesLive(t, p, s)
+	n.waitLive(t, p, s)
 	if err := p.pc.Close(); err != nil {
 		t.Fatal(err)
 	}
-	n.gone(t)
+	n.waitEmpty(t)
 }
 
-// What is refused leaves neither a session nor a claim behind.
+// A refused offer leaves neither a session nor a claim behind.
 func TestRefused(t *testing.T) {
 	n := newNode(t)
 	p := newPublisher(t)
@@ -321,13 +322,13 @@ func TestRefused(t *testing.T) {
 				t.Errorf("wrote %q besides the error", response.Body)
 			}
 			if len(n.Sessions.List()) > 0 || n.Rooms.Stats().Publications > 0 {
-				t.Error("something was left behind")
+				t.Error("a session or a publication was left behind")
 			}
 		})
 	}
 }
 
-// brokenWriter fails as when the client has gone.
+// brokenWriter fails like a connection that the client has closed.
 type brokenWriter struct{ http.ResponseWriter }
 
 func (brokenWriter) Write([]byte) (int, error) { return 0, io.ErrClosedPipe }
@@ -344,10 +345,10 @@ func TestAnswerNotDelivered(t *testing.T) {
 	if err := n.Post(brokenWriter{httptest.NewRecorder()}, request, session.Labels{Room: "demo"}); !errors.Is(err, io.ErrClosedPipe) {
 		t.Errorf("got %v", err)
 	}
-	n.gone(t)
+	n.waitEmpty(t)
 }
 
-func TestClientRefusesToLoseTheOffer(t *testing.T) {
+func TestClientRejectsRedirectToGET(t *testing.T) {
 	n := newNode(t)
 	if _, _, err := n.connect(t, "/lost", ""); err == nil {
 		t.Error("a redirect that turns POST into GET was followed")
@@ -356,19 +357,19 @@ func TestClientRefusesToLoseTheOffer(t *testing.T) {
 	cancel()
 	c := whip.Client{URL: n.url + "/whip/demo", HTTP: n.client}
 	if _, err := c.Publish(ctx, newPublisher(t).pc); !errors.Is(err, context.Canceled) {
-		t.Errorf("got %v, want the context's end", err)
+		t.Errorf("got %v, want context.Canceled", err)
 	}
-	n.gone(t)
+	n.waitEmpty(t)
 }
 
-// What package sfu finds wrong is a cause that sessions can have.
+// Every sfu.Trouble must be a known session.Cause.
 func TestTroublesAreCauses(t *testing.T) {
 	for _, trouble := range []sfu.Trouble{
 		sfu.NoRTP, sfu.Silent, sfu.NoVideo, sfu.NoKeyframe, sfu.BFrames, sfu.ProfileDiffers, sfu.NotLive, sfu.CodecRefused,
 		sfu.PoorLink, sfu.PathMTU, sfu.MutedMedia, sfu.HiddenFrames,
 	} {
 		if _, ok := session.Cause(trouble).Advice(); !ok {
-			t.Errorf("%s is not of the closed list", trouble)
+			t.Errorf("%s is not a known cause", trouble)
 		}
 	}
 }

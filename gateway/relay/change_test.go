@@ -141,7 +141,7 @@ func TestLocalPublisherReplacesRelayed(t *testing.T) {
 	}
 	newer := publish(t, c.at("b"), "main", "s2")
 	newer.step(true)
-	eventually(t, "the publisher who is here has it", func() bool { return session(c.at("b")) == "the local publisher takes over" })
+	eventually(t, "the local publisher takes over", func() bool { return session(c.at("b")) == "s2" })
 	if got := session(c.at("a")); got != "s1" {
 		t.Errorf("got session %q at a, want its local publisher s1", got)
 	}

@@ -12,47 +12,46 @@ import (
 // Type names an event of a session.
 type Type string
 
-// Reconnect is the event of every session that may have to move: its client
-// opens another session, then ends this one.
+// Reconnect asks the client to open another session and then end this one. Every
+// session that may have to move supports it.
 const Reconnect Type = "reconnect"
 
 // Move is the data of Reconnect.
 type Move struct {
-	URL string `json:"url,omitempty"` // where to; "": where the session was opened
+	URL string `json:"url,omitempty"` // endpoint for the new session; "" means the original one
 	Offsets
 }
 
-// Offsets are what the timestamps of a viewer's session are ahead of the
-// publisher's, modulo 2^32; nil: nothing is sent. With them a client can tell which
-// picture of one session is which of another.
+// Offsets are the differences between the RTP timestamps of a viewer's session and the
+// publisher's, modulo 2^32. A field is nil if that kind is not sent. They let a client
+// match the frames of two sessions.
 type Offsets struct {
 	Video *uint32 `json:"rtp_offset,omitempty"`
 	Audio *uint32 `json:"audio_rtp_offset,omitempty"`
 }
 
-// ProblemTypes is the problem of a request for events that are not sent.
+// ProblemTypes is the problem type of a request for unknown event types.
 const ProblemTypes = "events-unknown"
 
-const maxNamed = 8 // unknown types that an answer names
+const maxUnknownListed = 8 // unknown types listed in an error response
 
-// event is one event of a session, with its place among them.
+// event is an encoded event with its sequence number.
 type event struct {
 	id   uint64
 	kind Type
-	text []byte // as it stands in a stream
+	text []byte // in text/event-stream format
 }
 
-// newEvent writes an event. JSON has no line ends in its texts, so that it is
-// one line of data.
+// newEvent encodes an event. JSON escapes line breaks, so the data is a single line.
 func newEvent(id uint64, kind Type, data any) (event, error) {
 	text, err := json.Marshal(data)
 	if err != nil {
-		return event{}, fmt.Errorf("sse: write an event: %w", err)
+		return event{}, fmt.Errorf("sse: encode an event: %w", err)
 	}
 	return event{id, kind, fmt.Appendf(nil, "id: %d\nevent: %s\ndata: %s\n\n", id, kind, text)}, nil
 }
 
-// join makes one text of types.
+// join concatenates types with a separator.
 func join(types []Type, separator string) string {
 	names := make([]string, len(types))
 	for i, t := range types {
@@ -61,19 +60,19 @@ func join(types []Type, separator string) string {
 	return strings.Join(names, separator)
 }
 
-// parseTypes reads the body of the request for a stream: an array of the
-// advertised types, or nothing, which asks for all.
+// parseTypes parses the body of a stream request: a JSON array of advertised types, or
+// an empty body for all of them.
 func parseTypes(body []byte, advertised []Type) ([]Type, error) {
 	if len(body) == 0 {
 		return advertised, nil
 	}
-	var asked []Type
-	if err := json.Unmarshal(body, &asked); err != nil || len(asked) == 0 {
+	var requested []Type
+	if err := json.Unmarshal(body, &requested); err != nil || len(requested) == 0 {
 		return nil, refuse(session.ProblemJSON, "Send a JSON array of event types, or no body for all of them: %s.", join(advertised, ", "))
 	}
 	var types []Type
 	var unknown []string
-	for _, t := range asked {
+	for _, t := range requested {
 		switch {
 		case !slices.Contains(advertised, t):
 			unknown = append(unknown, fmt.Sprintf("%.40q", string(t)))
@@ -81,11 +80,11 @@ func parseTypes(body []byte, advertised []Type) ([]Type, error) {
 			types = append(types, t)
 		}
 	}
-	if len(unknown) > maxNamed {
-		unknown = append(unknown[:maxNamed], "and more")
+	if len(unknown) > maxUnknownListed {
+		unknown = append(unknown[:maxUnknownListed], "and more")
 	}
 	if len(unknown) > 0 {
-		return nil, refuse(ProblemTypes, "Not sent here: %s. Sent are %s.", strings.Join(unknown, ", "), join(advertised, ", "))
+		return nil, refuse(ProblemTypes, "Unknown event types: %s. The supported types are %s.", strings.Join(unknown, ", "), join(advertised, ", "))
 	}
 	return types, nil
 }

@@ -10,43 +10,43 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// Errors that callers act on.
+// Errors returned for stream requests.
 var (
 	ErrNoStream       = errors.New("sse: no such event stream")
 	ErrTooManyStreams = errors.New("sse: too many event streams")
 )
 
 const (
-	maxStreams = 4  // of a session, that of the Link URL not counted
-	maxQueue   = 64 // events of a stream that wait for its reader
+	maxStreams = 4  // per session, not counting the stream of the Link URL
+	maxQueue   = 64 // queued events per stream
 )
 
-// Session is what a session tells, and who reads it. What it tells before
-// somebody has opened a stream is not written at all: most sessions have none.
+// Session holds the event streams of one session. Events are not even encoded while
+// there is no stream, which is the case for most sessions.
 type Session struct {
-	Types []Type // all that it may tell of, in the order of the Link
-	// States are those of Types that are worth nothing once a newer one is there.
+	Types []Type // supported event types, in the order of the Link header
+	// States are the types of which only the newest event matters.
 	States []Type
-	Gauge  *Gauge // nil: none
-	// Opened is called when there is another stream, before it is read; nil: nobody.
+	Gauge  *Gauge // optional
+	// Opened, if not nil, is called when a stream is opened, before it is read.
 	Opened func()
 
-	// mu guards what follows, and the streams. Nothing is called under it.
+	// mu guards the fields below and the streams. No callback is made with it held.
 	mu       sync.Mutex
 	ended    bool
-	last     uint64 // id of the newest event
-	standing []standing
-	streams  map[string]*stream // by secret; "" is that of the Link URL
+	last     uint64 // ID of the newest event
+	retained []retainedEvent
+	streams  map[string]*stream // by secret; "" is the stream of the Link URL
 }
 
-// Gauge is a state that is looked up now and then while somebody reads.
+// Gauge is a state that is polled periodically while a client is reading.
 type Gauge struct {
 	Type Type
-	Look func() any // data of the event
+	Look func() any // returns the event's data
 }
 
-// standing is an event that new streams begin with.
-type standing struct {
+// retainedEvent is an event that is replayed to new streams.
+type retainedEvent struct {
 	kind Type
 	data any
 }
@@ -55,25 +55,25 @@ func (s *Session) isState(t Type) bool {
 	return slices.Contains(s.States, t) || s.Gauge != nil && s.Gauge.Type == t
 }
 
-// Emit queues an event for all streams that want it; data is written as JSON.
+// Emit queues an event for all streams that subscribe to its type. data is encoded as
+// JSON.
 func (s *Session) Emit(kind Type, data any) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.put(kind, data)
 }
 
-// Stand is Emit of how things are from now on: streams that are opened later
-// begin with it.
+// Stand is like Emit, but also retains the event, so that streams opened later begin
+// with it. It replaces a retained event of the same type.
 func (s *Session) Stand(kind Type, data any) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.forget(kind)
-	s.standing = append(s.standing, standing{kind, data})
+	s.retained = append(s.retained, retainedEvent{kind, data})
 	return s.put(kind, data)
 }
 
-// Clear is Emit of what ends something that stood: new streams no longer begin
-// with events of these types.
+// Clear is like Emit, but first discards the retained events of the types in ended.
 func (s *Session) Clear(kind Type, data any, ended ...Type) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -83,8 +83,8 @@ func (s *Session) Clear(kind Type, data any, ended ...Type) error {
 	return s.put(kind, data)
 }
 
-// Heard tells whether there is a stream. If not, what stood of a type is
-// forgotten: it is about to grow old, with nobody to be told.
+// Heard reports whether the session has any stream. If it has none, Heard discards the
+// retained event of the given type, which the caller will not keep up to date.
 func (s *Session) Heard(kind Type) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -95,22 +95,23 @@ func (s *Session) Heard(kind Type) bool {
 }
 
 func (s *Session) forget(kind Type) {
-	s.standing = slices.DeleteFunc(s.standing, func(o standing) bool { return o.kind == kind })
+	s.retained = slices.DeleteFunc(s.retained, func(o retainedEvent) bool { return o.kind == kind })
 }
 
-// Read tells whether somebody reads a stream that has events of a type.
+// Read reports whether a client is currently reading a stream that includes the given
+// type.
 func (s *Session) Read(kind Type) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, x := range s.streams {
-		if x.turn != nil && slices.Contains(x.types, kind) {
+		if x.reader != nil && slices.Contains(x.types, kind) {
 			return true
 		}
 	}
 	return false
 }
 
-// put queues an event, which most sessions have no stream for; the lock is held.
+// put queues an event on all streams, if there are any. The caller must hold mu.
 func (s *Session) put(kind Type, data any) error {
 	if s.ended || len(s.streams) == 0 {
 		return nil
@@ -126,7 +127,7 @@ func (s *Session) put(kind Type, data any) error {
 	return nil
 }
 
-// open makes a stream of some types. It begins with how things are.
+// open creates a stream for the given types, which begins with the retained events.
 func (s *Session) open(types []Type) (secret string, err error) {
 	s.mu.Lock()
 	named := len(s.streams)
@@ -139,7 +140,7 @@ func (s *Session) open(types []Type) (secret string, err error) {
 	case named >= maxStreams:
 		err = ErrTooManyStreams
 	default:
-		secret = strings.ToLower(rand.Text() + rand.Text()) // as much as protects the session URL
+		secret = strings.ToLower(rand.Text() + rand.Text()) // as strong as the secret of the session URL
 		_, err = s.add(secret, types)
 	}
 	s.mu.Unlock()
@@ -149,7 +150,7 @@ func (s *Session) open(types []Type) (secret string, err error) {
 	return secret, err
 }
 
-// openLink returns the stream of the Link URL, which is made by its first GET.
+// openLink returns the stream of the Link URL, creating it on first use.
 func (s *Session) openLink() (x *stream, err error) {
 	s.mu.Lock()
 	switch x = s.streams[""]; {
@@ -165,10 +166,10 @@ func (s *Session) openLink() (x *stream, err error) {
 	return x, err
 }
 
-// add makes a stream; the lock is held.
+// add creates a stream. The caller must hold mu.
 func (s *Session) add(secret string, types []Type) (*stream, error) {
-	x := &stream{of: s, types: slices.Clone(types), sent: s.last}
-	for _, first := range s.standing {
+	x := &stream{session: s, types: slices.Clone(types), sent: s.last}
+	for _, first := range s.retained {
 		e, err := newEvent(s.last+1, first.kind, first.data)
 		if err != nil {
 			return nil, err
@@ -183,7 +184,7 @@ func (s *Session) add(secret string, types []Type) (*stream, error) {
 	return x, nil
 }
 
-// stream finds a stream by its secret.
+// stream returns the stream with the given secret, or ErrNoStream.
 func (s *Session) stream(secret string) (*stream, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -193,7 +194,7 @@ func (s *Session) stream(secret string) (*stream, error) {
 	return nil, ErrNoStream
 }
 
-// closeStream ends a stream and forgets it.
+// closeStream ends and removes a stream.
 func (s *Session) closeStream(secret string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -207,7 +208,7 @@ func (s *Session) closeStream(secret string) error {
 	return nil
 }
 
-// End ends all streams, after what waits in them.
+// End ends all streams after their queued events.
 func (s *Session) End() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -218,9 +219,9 @@ func (s *Session) End() {
 	s.streams = nil
 }
 
-// Reconnect tells the client to move. Told: somebody reads that now; else it is
-// told to who comes to read.
-func (s *Session) Reconnect(to Move) (told bool, err error) {
+// Reconnect asks the client to move to a new session. notified reports whether a client
+// is reading the event now; if not, the next reader gets it.
+func (s *Session) Reconnect(to Move) (notified bool, err error) {
 	if err := s.Stand(Reconnect, to); err != nil {
 		return false, err
 	}

@@ -1,8 +1,8 @@
-// Package sse lets sessions tell their clients what happens: by event streams
-// over HTTP, as the events extension of WHEP has them.
+// Package sse sends the events of a session to its client as server-sent events,
+// following the WHEP events extension.
 //
-// A [Session] is what one of them tells, and answers the requests of who reads
-// it. There are no goroutines but those of the requests.
+// A [Session] holds the events of one session and handles the requests for its streams.
+// The package starts no goroutines.
 package sse
 
 import (
@@ -14,23 +14,23 @@ import (
 )
 
 const (
-	retry        = "retry: 2000\n\n" // ms until a reader who lost the stream comes back
-	keepalive    = ":\n\n"
-	keepaliveGap = 15 * time.Second
-	gaugeGap     = 5 * time.Second
-	// writeMax is how long a reader may block the stream, above the gap between
-	// two writes: HTTP/2 has one deadline for the stream, not one for each write.
-	writeMax = 10 * time.Second
+	retry             = "retry: 2000\n\n" // reconnection delay for the client, in ms
+	keepalive         = ":\n\n"
+	keepaliveInterval = 15 * time.Second
+	gaugeInterval     = 5 * time.Second
+	// writeTimeout is how long a client may block a write. It is added to the interval
+	// between writes, because HTTP/2 has one deadline per stream, not per write.
+	writeTimeout = 10 * time.Second
 )
 
-// ByID is what an endpoint keeps of its sessions beside their media. It has no
-// more entries than session.Table has sessions, so it needs no bound of its own.
+// ByID is a concurrency-safe map in which an endpoint keeps per-session state. It needs
+// no size limit, because session.Table limits the number of sessions.
 type ByID[T any] struct {
 	mu   sync.Mutex // guards byID; no other lock is taken under it
 	byID map[string]T
 }
 
-// Add makes a session known, until Remove.
+// Add stores the state of a session until Remove is called.
 func (m *ByID[T]) Add(id string, t T) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -40,14 +40,14 @@ func (m *ByID[T]) Add(id string, t T) {
 	m.byID[id] = t
 }
 
-// Remove forgets a session.
+// Remove deletes the state of a session.
 func (m *ByID[T]) Remove(id string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	delete(m.byID, id)
 }
 
-// Find returns session.ErrNotFound when there is no such session.
+// Find returns the state of a session, or session.ErrNotFound.
 func (m *ByID[T]) Find(id string) (T, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -58,15 +58,14 @@ func (m *ByID[T]) Find(id string) (T, error) {
 	return t, nil
 }
 
-// AddLink announces the events of a session in the header of its 201; url is
-// that of its events.
+// AddLink adds the Link header that announces a session's events URL and event types.
 func AddLink(h http.Header, url, rel string, types []Type) {
 	session.AddLink(h, url, rel, "events", join(types, ","))
 }
 
-// Post opens an event stream: 201, its URL in Location; url is that of the
-// session's events. Errors are those of [session.ReadJSON],
-// session.ErrNotFound, ErrTooManyStreams and *session.OfferError.
+// Post creates an event stream and responds with 201 and the stream's URL in Location.
+// url is the session's events URL. Post returns session.ErrNotFound, ErrTooManyStreams,
+// a *session.OfferError or an error from [session.ReadJSON].
 func (s *Session) Post(w http.ResponseWriter, r *http.Request, url string) error {
 	body, err := session.ReadJSON(w, r)
 	if err != nil {
@@ -88,8 +87,8 @@ func (s *Session) Post(w http.ResponseWriter, r *http.Request, url string) error
 	return nil
 }
 
-// Get streams all events, without a POST before: players exist that know no
-// other way. session.ErrNotFound when the session has ended.
+// Get streams all event types without a preceding POST, which some players require. It
+// returns session.ErrNotFound if the session has ended.
 func (s *Session) Get(w http.ResponseWriter, r *http.Request) error {
 	if r.Method == http.MethodHead {
 		writeStreamHeader(w)
@@ -103,8 +102,8 @@ func (s *Session) Get(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// GetStream is the event stream of a POST before. A reader who comes while
-// another is there takes the stream over. ErrNoStream.
+// GetStream serves a stream that Post created. A new reader replaces the current one.
+// It returns ErrNoStream for an unknown secret.
 func (s *Session) GetStream(w http.ResponseWriter, r *http.Request, secret string) error {
 	x, err := s.stream(secret)
 	if err != nil {
@@ -118,7 +117,7 @@ func (s *Session) GetStream(w http.ResponseWriter, r *http.Request, secret strin
 	return nil
 }
 
-// DeleteStream ends an event stream. ErrNoStream.
+// DeleteStream ends an event stream. It returns ErrNoStream for an unknown secret.
 func (s *Session) DeleteStream(w http.ResponseWriter, secret string) error {
 	if err := s.closeStream(secret); err != nil {
 		return err
@@ -131,20 +130,21 @@ func writeStreamHeader(w http.ResponseWriter) {
 	h := w.Header()
 	h.Set("Content-Type", "text/event-stream")
 	h.Set("Cache-Control", "no-store")
-	h.Set("X-Accel-Buffering", "no") // nginx would collect the events
+	h.Set("X-Accel-Buffering", "no") // otherwise nginx buffers the events
 	w.WriteHeader(http.StatusOK)
 }
 
-// serve sends a stream until the reader leaves, another comes, or it ends.
+// serve writes a stream until it ends, the client disconnects or another reader
+// replaces it.
 func (s *stream) serve(w http.ResponseWriter, r *http.Request) {
-	t := s.take(r.Header.Get("Last-Event-ID"))
-	defer s.release(t)
+	t := s.attach(r.Header.Get("Last-Event-ID"))
+	defer s.detach(t)
 	control := http.NewResponseController(w)
-	// The server's deadline is for requests that are read to an end; without
-	// word from it, net/http takes a silent reader for a slow one.
-	_ = control.SetReadDeadline(time.Time{}) // a writer without deadlines has none to lift
+	// Lift the server's read deadline, which is meant for finite requests. Otherwise
+	// net/http would time out a client that sends nothing.
+	_ = control.SetReadDeadline(time.Time{}) // fails only if the writer has no deadlines
 	send := func(text []byte) bool {
-		_ = control.SetWriteDeadline(time.Now().Add(keepaliveGap + writeMax)) // as above
+		_ = control.SetWriteDeadline(time.Now().Add(keepaliveInterval + writeTimeout)) // as above
 		_, err := w.Write(text)
 		return err == nil && control.Flush() == nil
 	}
@@ -152,37 +152,37 @@ func (s *stream) serve(w http.ResponseWriter, r *http.Request) {
 	if !send([]byte(retry)) {
 		return
 	}
-	quiet := time.NewTimer(keepaliveGap)
+	quiet := time.NewTimer(keepaliveInterval)
 	defer quiet.Stop()
-	var looking <-chan time.Time
-	if s.gauges() {
-		ticker := time.NewTicker(gaugeGap)
+	var gaugeTick <-chan time.Time
+	if s.hasGauge() {
+		ticker := time.NewTicker(gaugeInterval)
 		defer ticker.Stop()
-		looking = ticker.C
-		_ = s.gauge() // a number can be written
+		gaugeTick = ticker.C
+		_ = s.pollGauge() // a number always encodes
 	}
 	for {
 		text, upTo, last := s.next(t)
 		if len(text) > 0 {
-			quiet.Reset(keepaliveGap)
+			quiet.Reset(keepaliveInterval)
 			if !send(text) {
 				return
 			}
-			s.wrote(t, upTo)
+			s.markSent(t, upTo)
 		}
 		if last {
 			return
 		}
 		select {
 		case <-t.wake:
-		case <-looking:
-			_ = s.gauge() // as above
+		case <-gaugeTick:
+			_ = s.pollGauge() // as above
 		case <-quiet.C:
-			quiet.Reset(keepaliveGap)
+			quiet.Reset(keepaliveInterval)
 			if !send([]byte(keepalive)) {
 				return
 			}
-		case <-t.over:
+		case <-t.replaced:
 			return
 		case <-r.Context().Done():
 			return

@@ -10,7 +10,7 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// active, news and layers are what the sessions of these tests tell of beside Reconnect.
+// Event types that these tests use in addition to Reconnect.
 const (
 	active   Type = "active"
 	inactive Type = "inactive"
@@ -21,10 +21,10 @@ var advertised = []Type{active, inactive, layers, Reconnect}
 
 func newSession() *Session { return &Session{Types: advertised, States: []Type{layers}} }
 
-// read takes what a stream has for a reader who comes now.
+// read returns the events that a new reader of the stream gets.
 func read(s *stream, lastID string) (events []string, last bool) {
-	t := s.take(lastID)
-	defer s.release(t)
+	t := s.attach(lastID)
+	defer s.detach(t)
 	text, upTo, last := s.next(t)
 	for block := range strings.SplitSeq(strings.TrimSuffix(string(text), "\n\n"), "\n\n") {
 		if block != "" {
@@ -32,12 +32,12 @@ func read(s *stream, lastID string) (events []string, last bool) {
 		}
 	}
 	if len(text) > 0 {
-		s.wrote(t, upTo)
+		s.markSent(t, upTo)
 	}
 	return events, last
 }
 
-func opened(t *testing.T, v *Session, types ...Type) *stream {
+func openStream(t *testing.T, v *Session, types ...Type) *stream {
 	t.Helper()
 	secret, err := v.open(types)
 	if err != nil {
@@ -64,7 +64,7 @@ func stand(t *testing.T, v *Session, kind Type, data any) {
 	}
 }
 
-func off(t *testing.T, v *Session) {
+func setInactive(t *testing.T, v *Session) {
 	t.Helper()
 	if err := v.Clear(inactive, struct{}{}, active, layers); err != nil {
 		t.Fatal(err)
@@ -75,27 +75,27 @@ func text(id int, kind Type, data string) string {
 	return fmt.Sprintf("id: %d\nevent: %s\ndata: %s", id, kind, data)
 }
 
-func TestTheNewestEventsWait(t *testing.T) {
+func TestQueueKeepsNewestEvents(t *testing.T) {
 	v := newSession()
-	s := opened(t, v, Reconnect)
+	s := openStream(t, v, Reconnect)
 	for n := range maxQueue + 10 {
 		emit(t, v, Reconnect, Move{URL: fmt.Sprint(n)})
-		emit(t, v, active, struct{}{}) // not of this stream
+		emit(t, v, active, struct{}{}) // not subscribed by this stream
 	}
 	got, _ := read(s, "")
 	if want := text(2*10+1, Reconnect, `{"url":"10"}`); len(got) != maxQueue || got[0] != want {
-		t.Errorf("%d events wait, the first is %q, want %d from %q", len(got), got[0], maxQueue, want)
+		t.Errorf("got %d events starting with %q, want %d from %q", len(got), got[0], maxQueue, want)
 	}
 	if got, _ = read(s, ""); len(got) != 0 {
 		t.Errorf("sent again: %q", got)
 	}
 }
 
-// TestLastEventID: the reader's word counts, be it that he missed events or has
-// them from elsewhere.
+// TestLastEventID checks that a stream resumes at the client's ID, whether that is
+// behind or ahead of the last event sent.
 func TestLastEventID(t *testing.T) {
 	v := newSession()
-	s := opened(t, v, Reconnect)
+	s := openStream(t, v, Reconnect)
 	for n := range 4 {
 		emit(t, v, Reconnect, Move{URL: fmt.Sprint(n)})
 	}
@@ -109,10 +109,9 @@ func TestLastEventID(t *testing.T) {
 	}
 }
 
-// TestStatesReplaceOlderOnes: nobody wants to know how many watched a while ago.
 func TestStatesReplaceOlderOnes(t *testing.T) {
 	v := newSession()
-	s := opened(t, v, advertised...)
+	s := openStream(t, v, advertised...)
 	stand(t, v, active, struct{}{})
 	stand(t, v, layers, map[string]any{"1": []int{1}})
 	emit(t, v, Reconnect, Move{})
@@ -122,72 +121,71 @@ func TestStatesReplaceOlderOnes(t *testing.T) {
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	late := opened(t, v, advertised...)
+	late := openStream(t, v, advertised...)
 	if got, _ = read(late, ""); !slices.Equal(got, []string{text(5, active, "{}"), text(6, layers, `{"1":[2]}`)}) {
 		t.Errorf("a late stream begins with %q", got)
 	}
-	off(t, v)
-	for _, x := range []*stream{s, late, opened(t, v, advertised...)} {
+	setInactive(t, v)
+	for _, x := range []*stream{s, late, openStream(t, v, advertised...)} {
 		got, _ = read(x, "")
 		if fresh := x != s && x != late; fresh && len(got) != 0 || !fresh && !slices.Equal(got, []string{text(7, inactive, "{}")}) {
-			t.Errorf("off air: got %q", got)
+			t.Errorf("after inactive: got %q", got)
 		}
 	}
 	stand(t, v, active, struct{}{})
-	if got, _ = read(opened(t, v, layers), ""); len(got) != 0 {
-		t.Errorf("layers of what was on air before: %q", got)
+	if got, _ = read(openStream(t, v, layers), ""); len(got) != 0 {
+		t.Errorf("got %q, want no layers of the previous publication", got)
 	}
 }
 
-// TestOnlyTheReaderIsWoken: an event must not wait because it woke somebody
-// whose turn is over.
+// TestOnlyTheReaderIsWoken checks that a replaced reader does not consume the wake-up
+// for an event.
 func TestOnlyTheReaderIsWoken(t *testing.T) {
 	v := newSession()
-	s := opened(t, v, Reconnect)
-	before := s.take("")
-	now := s.take("")
+	s := openStream(t, v, Reconnect)
+	before := s.attach("")
+	now := s.attach("")
 	emit(t, v, Reconnect, Move{})
 	if len(before.wake) != 0 || len(now.wake) != 1 {
-		t.Errorf("%d calls for who read before and %d for who reads, want 0 and 1", len(before.wake), len(now.wake))
+		t.Errorf("got %d wake-ups for the old reader and %d for the new one, want 0 and 1", len(before.wake), len(now.wake))
 	}
-	s.release(now)
-	emit(t, v, Reconnect, Move{}) // nobody is there
+	s.detach(now)
+	emit(t, v, Reconnect, Move{}) // there is no reader
 	if got, _ := read(s, ""); len(got) != 2 {
 		t.Errorf("got %q, want both", got)
 	}
 }
 
-// TestNothingIsWrittenForNobody: most viewers have no stream.
-func TestNothingIsWrittenForNobody(t *testing.T) {
+func TestNoEncodingWithoutStreams(t *testing.T) {
 	v := newSession()
 	stand(t, v, active, struct{}{})
 	stand(t, v, layers, map[string]any{"1": []int{1}})
 	if v.last != 0 {
-		t.Errorf("%d events were written", v.last)
+		t.Errorf("%d events were encoded", v.last)
 	}
 	want := []string{text(1, active, "{}"), text(2, layers, `{"1":[1]}`)}
-	if got, _ := read(opened(t, v, advertised...), ""); !slices.Equal(got, want) {
+	if got, _ := read(openStream(t, v, advertised...), ""); !slices.Equal(got, want) {
 		t.Errorf("the first stream begins with %q, want %q", got, want)
 	}
 }
 
 func TestEventsAreOneLine(t *testing.T) {
 	v := newSession()
-	s := opened(t, v, Reconnect)
+	s := openStream(t, v, Reconnect)
 	emit(t, v, Reconnect, Move{URL: "a\nb\rc\u2028d"})
 	if got, _ := read(s, ""); len(got) != 1 || strings.Count(got[0], "\n") != 2 || strings.Contains(got[0], "\r") {
 		t.Errorf("got %q", got)
 	}
 	if err := v.Emit(layers, func() {}); err == nil {
-		t.Error("what cannot be written was taken")
+		t.Error("Emit accepted data that cannot be encoded")
 	}
 }
 
 func TestStreamsEndWithTheSession(t *testing.T) {
 	v := newSession()
-	s := opened(t, v, advertised...)
+	s := openStream(t, v, advertised...)
 	stand(t, v, active, struct{}{})
-	off(t, v)
+	setInactive(t, v)
 	v.End()
 	got, last := read(s, "")
 	if !slices.Equal(got, []string{text(1, active, "{}"), text(2, inactive, "{}")}) || !last {
@@ -232,8 +230,8 @@ func TestStreamsAreBounded(t *testing.T) {
 	}
 }
 
-// FuzzTypes: any body asks for advertised types, each once, or is refused with
-// a bounded text.
+// FuzzTypes checks that any body yields only advertised types, or an error of bounded
+// length.
 func FuzzTypes(f *testing.F) {
 	for _, seed := range []string{"", `["active"]`, `["active","bogus"]`, `[]`, `{}`, `[1]`, "null", `["active","active"]`, `["\u0000"]`, strings.Repeat(`["`, 9)} {
 		f.Add([]byte(seed))
@@ -258,57 +256,56 @@ func FuzzTypes(f *testing.F) {
 	})
 }
 
-// TestMovesAreTold: to who reads, and to who comes later.
-func TestMovesAreTold(t *testing.T) {
+// TestReconnect checks that the event reaches both current and later readers.
+func TestReconnect(t *testing.T) {
 	v := newSession()
-	told := func(to Move, want bool) {
+	reconnect := func(to Move, want bool) {
 		t.Helper()
 		if got, err := v.Reconnect(to); err != nil || got != want {
-			t.Errorf("told: got %t, %v, want %t", got, err, want)
+			t.Errorf("notified: got %t, %v, want %t", got, err, want)
 		}
 	}
-	told(Move{URL: "1"}, false)
-	s := opened(t, v, Reconnect)
+	reconnect(Move{URL: "1"}, false)
+	s := openStream(t, v, Reconnect)
 	if got, _ := read(s, ""); !slices.Equal(got, []string{text(1, Reconnect, `{"url":"1"}`)}) {
-		t.Errorf("who came later got %q", got)
+		t.Errorf("a later reader got %q", got)
 	}
-	told(Move{URL: "2"}, false)
-	other := opened(t, v, active)
-	defer other.release(other.take(""))
-	told(Move{URL: "3"}, false)
-	defer s.release(s.take(""))
+	reconnect(Move{URL: "2"}, false)
+	other := openStream(t, v, active)
+	defer other.detach(other.attach(""))
+	reconnect(Move{URL: "3"}, false)
+	defer s.detach(s.attach(""))
 	offset := uint32(0)
-	told(Move{URL: "4", Offsets: Offsets{Video: &offset}}, true)
+	reconnect(Move{URL: "4", Offsets: Offsets{Video: &offset}}, true)
 	if got, _ := read(s, ""); len(got) != 3 || got[2] != text(5, Reconnect, `{"url":"4","rtp_offset":0}`) {
 		t.Errorf("the reader got %q", got)
 	}
 }
 
-// TestGaugesAreReadOnce: what a gauge says is told to each stream when it is news to it.
-func TestGaugesAreReadOnce(t *testing.T) {
+func TestGaugeEmitsOnlyChanges(t *testing.T) {
 	n := 1
 	v := newSession()
 	v.Gauge = &Gauge{Type: "count", Look: func() any { return n }}
 	v.Types = append(slices.Clone(advertised), "count")
-	look := func(s *stream, want ...string) {
+	poll := func(s *stream, want ...string) {
 		t.Helper()
-		if !s.gauges() {
+		if !s.hasGauge() {
 			t.Fatal("the stream has no gauge")
 		}
-		if err := s.gauge(); err != nil {
+		if err := s.pollGauge(); err != nil {
 			t.Fatal(err)
 		}
 		if got, _ := read(s, ""); !slices.Equal(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
-	s := opened(t, v, "count")
-	look(s, text(1, "count", "1"))
-	look(s)
+	s := openStream(t, v, "count")
+	poll(s, text(1, "count", "1"))
+	poll(s)
 	n = 2
-	look(s, text(2, "count", "2"))
-	look(opened(t, v, "count"), text(3, "count", "2"))
-	if opened(t, v, active).gauges() {
+	poll(s, text(2, "count", "2"))
+	poll(openStream(t, v, "count"), text(3, "count", "2"))
+	if openStream(t, v, active).hasGauge() {
 		t.Error("a stream without the type has the gauge")
 	}
 }

@@ -6,89 +6,91 @@ import (
 	"strconv"
 )
 
-// stream is a stream of a session's events for one reader at a time. Its
-// fields are guarded by the session's lock.
+// stream is one event stream of a session, with at most one reader at a time. Its
+// fields are guarded by Session.mu.
 type stream struct {
-	of    *Session
-	types []Type
+	session *Session
+	types   []Type
 
-	// queue holds the newest events, also some that were sent: a reader who lost
-	// his connection says which he has.
-	queue  []event
-	sent   uint64 // id of the last event sent
-	gauged []byte // data of the last event of Gauge.Type, nil: none
-	turn   *turn  // of the reader, nil: none
-	ended  bool
+	// queue holds the newest events, including sent ones, so that a client can resume
+	// with Last-Event-ID.
+	queue     []event
+	sent      uint64  // ID of the last event sent
+	lastGauge []byte  // data of the last Gauge event, or nil
+	reader    *reader // current reader, or nil
+	ended     bool
 }
 
-// turn is the time of one reader.
-type turn struct {
-	over chan struct{} // closed when another reader came
-	wake chan struct{} // capacity 1; full: the reader will look anyway
+// reader is a request that is attached to a stream.
+type reader struct {
+	replaced chan struct{} // closed when another reader attaches
+	wake     chan struct{} // capacity 1; signals new events
 }
 
-// put queues an event that the stream wants; the session's lock is held.
+// put queues an event if the stream subscribes to its type. The caller must hold
+// Session.mu.
 func (s *stream) put(e event) {
 	if s.ended || !slices.Contains(s.types, e.kind) {
 		return
 	}
-	if s.of.isState(e.kind) {
+	if s.session.isState(e.kind) {
 		s.queue = slices.DeleteFunc(s.queue, func(o event) bool { return o.kind == e.kind && o.id > s.sent })
 	}
 	if len(s.queue) == maxQueue {
 		s.queue = slices.Delete(s.queue, 0, 1)
 	}
 	s.queue = append(s.queue, e)
-	s.poke()
+	s.wakeReader()
 }
 
-// end lets the reader send what waits, and no more; the session's lock is held.
+// end ends the stream after its queued events. The caller must hold Session.mu.
 func (s *stream) end() {
 	s.ended = true
-	s.poke()
+	s.wakeReader()
 }
 
-// poke lets the reader look. Who was the reader before is not woken in his place.
-func (s *stream) poke() {
-	if s.turn == nil {
+// wakeReader wakes the current reader, never a replaced one.
+func (s *stream) wakeReader() {
+	if s.reader == nil {
 		return
 	}
 	select {
-	case s.turn.wake <- struct{}{}:
+	case s.reader.wake <- struct{}{}:
 	default:
 	}
 }
 
-// take makes the caller the reader in place of whoever is; he has to look at
-// once. LastID is his Last-Event-ID, "" if he sent none: he goes on after that one.
-func (s *stream) take(lastID string) *turn {
-	s.of.mu.Lock()
-	defer s.of.mu.Unlock()
-	if s.turn != nil {
-		close(s.turn.over)
+// attach makes the caller the stream's reader, replacing the current one. The caller
+// must call next before it waits. The stream resumes after lastID, the client's
+// Last-Event-ID, if that is valid.
+func (s *stream) attach(lastID string) *reader {
+	s.session.mu.Lock()
+	defer s.session.mu.Unlock()
+	if s.reader != nil {
+		close(s.reader.replaced)
 	}
-	s.turn = &turn{over: make(chan struct{}), wake: make(chan struct{}, 1)}
-	if id, err := strconv.ParseUint(lastID, 10, 64); err == nil && id <= s.of.last {
+	s.reader = &reader{replaced: make(chan struct{}), wake: make(chan struct{}, 1)}
+	if id, err := strconv.ParseUint(lastID, 10, 64); err == nil && id <= s.session.last {
 		s.sent = id
 	}
-	return s.turn
+	return s.reader
 }
 
-// release ends a reader's turn, if it is still his.
-func (s *stream) release(t *turn) {
-	s.of.mu.Lock()
-	defer s.of.mu.Unlock()
-	if s.turn == t {
-		s.turn = nil
+// detach removes t if it is still the stream's reader.
+func (s *stream) detach(t *reader) {
+	s.session.mu.Lock()
+	defer s.session.mu.Unlock()
+	if s.reader == t {
+		s.reader = nil
 	}
 }
 
-// next returns what the reader has to send, up to which event, and whether that
-// is the last.
-func (s *stream) next(t *turn) (text []byte, upTo uint64, last bool) {
-	s.of.mu.Lock()
-	defer s.of.mu.Unlock()
-	if s.turn != t {
+// next returns the unsent events, the ID of the last of them, and whether the reader
+// should stop afterwards.
+func (s *stream) next(t *reader) (text []byte, upTo uint64, last bool) {
+	s.session.mu.Lock()
+	defer s.session.mu.Unlock()
+	if s.reader != t {
 		return nil, 0, true
 	}
 	for _, e := range s.queue {
@@ -100,40 +102,40 @@ func (s *stream) next(t *turn) (text []byte, upTo uint64, last bool) {
 	return text, upTo, s.ended
 }
 
-// wrote notes what the reader has sent.
-func (s *stream) wrote(t *turn, upTo uint64) {
-	s.of.mu.Lock()
-	defer s.of.mu.Unlock()
-	if s.turn == t {
+// markSent records that the reader has sent the events up to the given ID.
+func (s *stream) markSent(t *reader, upTo uint64) {
+	s.session.mu.Lock()
+	defer s.session.mu.Unlock()
+	if s.reader == t {
 		s.sent = upTo
 	}
 }
 
-// gauges tells whether the stream has events of the session's gauge.
-func (s *stream) gauges() bool {
-	return s.of.Gauge != nil && slices.Contains(s.types, s.of.Gauge.Type)
+// hasGauge reports whether the stream subscribes to the session's gauge.
+func (s *stream) hasGauge() bool {
+	return s.session.Gauge != nil && slices.Contains(s.types, s.session.Gauge.Type)
 }
 
-// gauge looks at the session's gauge, and queues what it says when that is news
-// to this stream.
-func (s *stream) gauge() error {
-	g := s.of.Gauge
+// pollGauge reads the session's gauge and queues an event if the value has changed for
+// this stream.
+func (s *stream) pollGauge() error {
+	g := s.session.Gauge
 	data := g.Look()
-	s.of.mu.Lock()
-	defer s.of.mu.Unlock()
+	s.session.mu.Lock()
+	defer s.session.mu.Unlock()
 	if s.ended {
 		return nil
 	}
-	e, err := newEvent(s.of.last+1, g.Type, data)
+	e, err := newEvent(s.session.last+1, g.Type, data)
 	if err != nil {
 		return err
 	}
-	_, said, _ := bytes.Cut(e.text, []byte("\ndata: "))
-	if bytes.Equal(s.gauged, said) {
+	_, encoded, _ := bytes.Cut(e.text, []byte("\ndata: "))
+	if bytes.Equal(s.lastGauge, encoded) {
 		return nil
 	}
-	s.gauged = said
-	s.of.last++
+	s.lastGauge = encoded
+	s.session.last++
 	s.put(e)
 	return nil
 }
