@@ -9,11 +9,11 @@ import (
 	"github.com/pion/webrtc/v4"
 )
 
-// Answer makes a viewer who answers an offer of the server's with the codecs
-// given. The session is the caller's to end.
+// Answer returns a viewer that has answered a server's offer with the given codecs, and
+// its answer. The caller must end the session.
 func Answer(t testing.TB, offer string, tune func(*webrtc.SettingEngine), list ...Codec) (v *Viewer, answer string) {
 	t.Helper()
-	list = numberedAs(t, offer, list)
+	list = withOfferedPayloadTypes(t, offer, list)
 	pc, err := newAPI(t, list, func(s *webrtc.SettingEngine) {
 		// The server refuses checks until it has the answer, and pion gives up after seven.
 		s.SetICEMaxBindingRequests(1000)
@@ -26,14 +26,14 @@ func Answer(t testing.TB, offer string, tune func(*webrtc.SettingEngine), list .
 	}
 	v = newViewer(t, pc, list)
 	if err := pc.SetRemoteDescription(webrtc.SessionDescription{Type: webrtc.SDPTypeOffer, SDP: offer}); err != nil {
-		t.Fatalf("take the offer: %v\n%s", err, offer)
+		t.Fatalf("set the offer: %v\n%s", err, offer)
 	}
-	made, err := pc.CreateAnswer(nil)
+	local, err := pc.CreateAnswer(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	gathered := webrtc.GatheringCompletePromise(pc)
-	if err := pc.SetLocalDescription(made); err != nil {
+	if err := pc.SetLocalDescription(local); err != nil {
 		t.Fatal(err)
 	}
 	select {
@@ -44,8 +44,9 @@ func Answer(t testing.TB, offer string, tune func(*webrtc.SettingEngine), list .
 	return v, pc.LocalDescription().SDP
 }
 
-// numberedAs gives codecs the payload types that an offer has for them.
-func numberedAs(t testing.TB, offer string, list []Codec) []Codec {
+// withOfferedPayloadTypes returns the codecs that an offer contains, with the offer's
+// payload types.
+func withOfferedPayloadTypes(t testing.TB, offer string, list []Codec) []Codec {
 	t.Helper()
 	var parsed sdp.SessionDescription
 	if err := parsed.UnmarshalString(offer); err != nil {

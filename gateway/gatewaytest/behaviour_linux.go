@@ -11,37 +11,36 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Behaviour is how the way from a site's client to its servers was found to
-// behave, by trying.
+// Behaviour is the measured behaviour of the path from a site's client to its servers.
 type Behaviour struct {
 	UDP        bool // datagrams arrive
-	Translated bool // from another address than the client's
-	Symmetric  bool // and from another port for each destination
-	// Whose datagrams reach a client that has sent to one port of one address:
-	// those of another port there, and those of another address.
+	Translated bool // the source address is translated
+	Symmetric  bool // the source port differs for each destination
+	// After the client has sent to one address and port: whether datagrams from another
+	// port of that address reach it, and whether those from another address do.
 	OtherPort, OtherAddress bool
 
 	TCP443, TCP8080 bool
 
-	// Long datagrams of 1400 bytes arrive whole at the client; else whether the server was told
-	// that they are too long.
+	// Long is whether a datagram of 1400 bytes reaches the client unfragmented. TooBig
+	// is whether the server received an ICMP error for it instead.
 	Long, TooBig bool
 }
 
-// Patience: what is expected comes at once, but the machine may be busy. What is
-// not expected is waited for only until something sent later has come.
+// Expected packets arrive at once, but the machine may be busy. The absence of a packet
+// is established by a short timeout, or by the arrival of a later packet.
 const (
-	expected = 5 * time.Second
-	absent   = 300 * time.Millisecond
+	deliveryTimeout = 5 * time.Second
+	dropTimeout     = 300 * time.Millisecond
 )
 
-// Try finds out how the way behaves over one family. Nothing may listen on the
-// server's ports 443 and 8080 yet. A test on a lab that is not what it should be would prove nothing.
+// Try measures the behaviour of the path over one address family, so that tests can
+// verify the lab before they rely on it. The server's ports 443 and 8080 must be free.
 func (s *Site) Try(family Families) Behaviour {
 	s.t.Helper()
 	b, err := s.try(family)
 	if err != nil {
-		s.t.Fatalf("lab: try the way: %v", err)
+		s.t.Fatalf("lab: probe the path: %v", err)
 	}
 	return b
 }
@@ -74,10 +73,10 @@ func (s *Site) try(family Families) (b Behaviour, err error) {
 	if err := p.mappings(&b, family, main, port, address); err != nil || !b.UDP {
 		return b, err
 	}
-	return b, p.answers(&b, family, main, port, address)
+	return b, p.filtering(&b, family, main, port, address)
 }
 
-// prober holds what a trial has open.
+// prober holds the sockets of one call of Try.
 type prober struct {
 	site  *Site
 	conns []*net.UDPConn
@@ -102,7 +101,7 @@ func (p *prober) listen(n *Namespace, at netip.Addr) (conn *net.UDPConn, err err
 	return conn, err
 }
 
-// tcp tells whether the client can connect to a port of the server.
+// tcp reports whether the client can connect to a port of the server.
 func (p *prober) tcp(at netip.AddrPort) (bool, error) {
 	var l net.Listener
 	err := p.site.Server.Do(func() (err error) {
@@ -114,11 +113,11 @@ func (p *prober) tcp(at netip.AddrPort) (bool, error) {
 	}
 	defer l.Close()
 	connected := false
-	// A connection that is dropped takes all the time there is.
+	// A dropped connection attempt takes the whole timeout.
 	err = p.site.Client.Do(func() error {
-		conn, err := net.DialTimeout("tcp", at.String(), 4*absent)
+		conn, err := net.DialTimeout("tcp", at.String(), 4*dropTimeout)
 		if err != nil {
-			return nil //nolint:nilerr // that is what is asked
+			return nil //nolint:nilerr // a failed dial is a result, not an error
 		}
 		connected = true
 		return conn.Close()
@@ -126,7 +125,8 @@ func (p *prober) tcp(at netip.AddrPort) (bool, error) {
 	return connected, err
 }
 
-// mappings sends from one port of the client to all of the server's.
+// mappings measures the NAT mapping by sending from one client port to each server
+// socket.
 func (p *prober) mappings(b *Behaviour, family Families, servers ...*net.UDPConn) error {
 	client, err := p.listen(p.site.Client, p.site.at(family, 0, 0))
 	if err != nil {
@@ -138,9 +138,9 @@ func (p *prober) mappings(b *Behaviour, family Families, servers ...*net.UDPConn
 		if _, err := client.WriteToUDPAddrPort([]byte("?"), addressOf(c)); err != nil && !errors.Is(err, unix.EPERM) {
 			return err
 		}
-		wait := expected
+		wait := deliveryTimeout
 		if i == 0 {
-			wait = 2 * absent // UDP may be dropped
+			wait = 2 * dropTimeout // UDP may be dropped
 		}
 		_, from, err := receive(c, wait)
 		if err != nil && i == 0 {
@@ -157,8 +157,9 @@ func (p *prober) mappings(b *Behaviour, family Families, servers ...*net.UDPConn
 	return nil
 }
 
-// answers sends back to a port of the client that has sent to main alone.
-func (p *prober) answers(b *Behaviour, family Families, main, port, address *net.UDPConn) error {
+// filtering measures NAT filtering and the MTU by replying to a client port that has
+// sent only to main.
+func (p *prober) filtering(b *Behaviour, family Families, main, port, address *net.UDPConn) error {
 	client, err := p.listen(p.site.Client, p.site.at(family, 0, 0))
 	if err != nil {
 		return err
@@ -166,7 +167,7 @@ func (p *prober) answers(b *Behaviour, family Families, main, port, address *net
 	if _, err := client.WriteToUDPAddrPort([]byte("?"), addressOf(main)); err != nil {
 		return err
 	}
-	_, to, err := receive(main, expected)
+	_, to, err := receive(main, deliveryTimeout)
 	if err != nil {
 		return err
 	}
@@ -184,7 +185,7 @@ func (p *prober) answers(b *Behaviour, family Families, main, port, address *net
 		}
 	}
 	for {
-		text, _, err := receive(client, expected)
+		text, _, err := receive(client, deliveryTimeout)
 		switch {
 		case err != nil:
 			return fmt.Errorf("no answer came: %w", err)
@@ -220,7 +221,7 @@ func onlyTimeout(err error) error {
 	return err
 }
 
-// doNotFragment has the kernel send whole datagrams or none.
+// doNotFragment sets the don't-fragment bit on a socket's datagrams.
 func doNotFragment(c *net.UDPConn) error {
 	raw, err := c.SyscallConn()
 	if err != nil {

@@ -15,27 +15,26 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Binary is a node that runs as users run it: the built program, in a process
-// and a folder of its own.
+// Binary is a node that runs as the built program, in its own process and directory.
 type Binary struct {
 	*Process
-	URL   string // base URL, without a slash at its end
+	URL   string // base URL, without a trailing slash
 	Admin string // HOST:PORT of metrics and health
 	Media netip.AddrPort
 }
 
-// BinaryOptions say how a program is started.
+// BinaryOptions configures StartBinary.
 type BinaryOptions struct {
-	Host      string     // "" is 127.0.0.1; [::1] with its brackets
-	Namespace *Namespace // nil: here
+	Host      string     // "" means 127.0.0.1; IPv6 needs brackets, as in [::1]
+	Namespace *Namespace // nil means the test's own
 	Flags     []string
-	// Command runs the node; nil: the program built from this tree. The flags
-	// are added to it.
+	// Command runs the node, with the flags appended. Nil means the program built from
+	// this tree.
 	Command []string
-	Dir     string // working folder; "": an empty one
+	Dir     string // working directory; "" means a new empty one
 }
 
-const binaryStart = 2 * time.Minute // "go run" compiles first
+const binaryStartTimeout = 2 * time.Minute // "go run" compiles first
 
 var (
 	published = regexp.MustCompile(`^publish +(https?://\S+)/whip/demo`)
@@ -65,18 +64,18 @@ func StartBinary(t testing.TB, o BinaryOptions) *Binary {
 	if cmd.Dir == "" {
 		cmd.Dir = t.TempDir()
 	}
-	lines := make(chan string, 64) // what is said before the node is up
+	lines := make(chan string, 64) // output during startup
 	up := make(chan struct{})
 	b := &Binary{}
 	b.Process = StartProcess(t, "sluice", cmd, func(line string) bool {
 		select {
-		case <-up: // nobody reads any more
+		case <-up: // startup is over
 		case lines <- line:
 		}
 		return true
 	})
 	defer close(up)
-	timeout := time.After(binaryStart)
+	timeout := time.After(binaryStartTimeout)
 	for b.URL == "" || b.Admin == "" {
 		select {
 		case line := <-lines:
@@ -92,14 +91,14 @@ func StartBinary(t testing.TB, o BinaryOptions) *Binary {
 		case <-b.Done():
 			t.Fatalf("the node ended at once: %v", b.Err())
 		case <-timeout:
-			t.Fatalf("the node announced nothing within %v", binaryStart)
+			t.Fatalf("the node printed no addresses within %v", binaryStartTimeout)
 		}
 	}
 	return b
 }
 
-// Build builds the program from this tree and returns its path. When nothing
-// changed, it is there already.
+// Build builds the program from this tree, unless it is up to date, and returns its
+// path.
 func Build(t testing.TB) string {
 	t.Helper()
 	// Not in Tools, which several checkouts may share.
@@ -125,14 +124,14 @@ func Build(t testing.TB) string {
 	return path
 }
 
-// Stop ends the node by SIGTERM and returns how it ended.
+// Stop sends SIGTERM and returns the exit error of the process.
 func (b *Binary) Stop() error { return b.Process.Stop(syscall.SIGTERM, 30*time.Second) }
 
-// CPU is the processor time that the node has taken, to the nanosecond.
+// CPU returns the CPU time that the node has used, with nanosecond resolution.
 func (b *Binary) CPU(t testing.TB) time.Duration {
 	t.Helper()
 	var took unix.Timespec
-	if err := unix.ClockGettime(int32(^b.cmd.Process.Pid<<3|2), &took); err != nil { // as clock_getcpuclockid(3) names it
+	if err := unix.ClockGettime(int32(^b.cmd.Process.Pid<<3|2), &took); err != nil { // the clock ID that clock_getcpuclockid(3) returns
 		t.Error(err)
 	}
 	return time.Duration(took.Nano())

@@ -28,18 +28,18 @@ type Browser struct {
 	ctx context.Context // chromedp keeps its state in contexts
 }
 
-// BrowserOptions say how a browser is started.
+// BrowserOptions configures StartBrowser.
 type BrowserOptions struct {
-	Namespace *Namespace // nil: here
-	// Trusted origins may use the camera although they are plain HTTP off
-	// loopback.
+	Namespace *Namespace // nil means the test's own
+	// Trusted lists plain HTTP origins, other than loopback, that may use the camera.
 	Trusted []string
-	// Certificates are taken although nobody vouches for them: base64 of the SHA-256 of their public keys.
+	// Certificates lists untrusted certificates to accept, each as the base64 SHA-256
+	// of its public key.
 	Certificates []string
 }
 
-// StartBrowser starts a browser that the test's end closes. A test needs one,
-// with as many pages as it likes.
+// StartBrowser starts a browser that is closed when the test ends. One browser can open
+// any number of pages.
 func StartBrowser(t testing.TB, o BrowserOptions) *Browser {
 	t.Helper()
 	options := []chromedp.ExecAllocatorOption{
@@ -54,7 +54,7 @@ func StartBrowser(t testing.TB, o BrowserOptions) *Browser {
 		"use-fake-ui-for-media-stream",
 		"disable-gpu", "disable-quic", "disable-background-networking", "disable-component-update", "disable-sync",
 		"disable-extensions", "disable-dev-shm-usage",
-		// Every page is to run as if it were looked at.
+		// Run every page as if it were in the foreground.
 		"disable-background-timer-throttling", "disable-backgrounding-occluded-windows", "disable-renderer-backgrounding",
 	} {
 		options = append(options, chromedp.Flag(name, true))
@@ -66,7 +66,7 @@ func StartBrowser(t testing.TB, o BrowserOptions) *Browser {
 		options = append(options, chromedp.Flag("ignore-certificate-errors-spki-list", strings.Join(o.Certificates, ",")))
 	}
 	if o.Namespace != nil {
-		// The browser is spoken to through a pipe, which knows no namespaces.
+		// The browser is controlled through a pipe, which works across namespaces.
 		options = append(options, chromedp.ModifyCmdFunc(func(cmd *exec.Cmd) {
 			inside := o.Namespace.Command(context.Background(), cmd.Path, cmd.Args[1:]...)
 			cmd.Path, cmd.Args = inside.Path, inside.Args
@@ -89,21 +89,22 @@ func StartBrowser(t testing.TB, o BrowserOptions) *Browser {
 	return &Browser{t: t, ctx: ctx}
 }
 
-// PageOptions change what a page sees.
+// PageOptions configures a page and its probe.
 type PageOptions struct {
-	Passive bool // offers say a=setup:passive: the gateway must be DTLS client
+	Passive bool // offer a=setup:passive, which makes the gateway the DTLS client
 	Barcode bool // read the frame numbers that FFmpegOptions.Barcode writes
-	Light   bool // watch the first frames of each video alone: for pages with many
-	// Decoded reads the frame numbers of all that is decoded, painted or not.
+	Light   bool // observe only the first frames of each video, for pages with many videos
+	// Decoded reads the number of every decoded frame, even if it is not painted.
 	Decoded bool
-	// Cell is the size of what BarcodeFilter draws, 0: that of FFmpegOptions.Barcode.
+	// Cell is the barcode's cell size in pixels. Zero means that of
+	// FFmpegOptions.Barcode.
 	Cell    int
-	Private bool      // in a browser context of its own: another person's browser
-	Relay   bool      // media goes by TURN alone
-	Via     *UDPRelay // media goes through it
+	Private bool      // use a separate browser context, like another user
+	Relay   bool      // send media only through TURN
+	Via     *UDPRelay // if not nil, send media through this relay
 }
 
-// Page is one page, in a window of its own.
+// Page is a page in its own window.
 type Page struct {
 	t      testing.TB
 	ctx    context.Context // chromedp keeps its state in contexts
@@ -113,7 +114,7 @@ type Page struct {
 	firefox *firefoxWindow // nil in Chromium
 }
 
-// Open opens a page in a window of its own and waits until it has loaded.
+// Open opens a page in its own window and waits until it has loaded.
 func (b *Browser) Open(url string, o PageOptions) *Page {
 	b.t.Helper()
 	var private []chromedp.ContextOption
@@ -132,10 +133,11 @@ func (b *Browser) Open(url string, o PageOptions) *Page {
 		_, err := cdp.Call(ctx, t, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: script})
 		return err
 	}))
-	for again := 5; err == nil; again-- {
+	for retries := 5; err == nil; retries-- {
 		err = chromedp.Do(ctx, chromedp.Navigate(url))
-		// Chromium breaks off what it loads when an interface comes or goes, as they do in tests.
-		if err == nil || again == 0 || !strings.Contains(err.Error(), "ERR_NETWORK_CHANGED") {
+		// Chromium aborts a load when a network interface appears or disappears, as
+		// they do in tests.
+		if err == nil || retries == 0 || !strings.Contains(err.Error(), "ERR_NETWORK_CHANGED") {
 			break
 		}
 		err = nil
@@ -160,8 +162,8 @@ func (o PageOptions) settings() map[string]any {
 	return s
 }
 
-// Report is what the probe knows of a page. Times are in milliseconds on the
-// page's clock; Origin is where that clock began, in Unix time.
+// Report is the state of a page as the probe sees it. Times are in milliseconds on the
+// page's clock, which started at the Unix time Origin.
 type Report struct {
 	Now, Origin         float64
 	State               string // of the newest RTCPeerConnection
@@ -172,7 +174,7 @@ type Report struct {
 	Session             string // URL
 	Errors              []string
 	Inbound, Outbound   []RTPStats
-	Offer, Answer       string // descriptions in force
+	Offer, Answer       string // current descriptions
 }
 
 // RTPStats is the part of RTCInboundRtpStreamStats and
@@ -200,7 +202,8 @@ type RTPStats struct {
 	JitterBufferEmittedCount     float64
 }
 
-// ConcealedSince is how many per cent of the samples since then the decoder had to make up.
+// ConcealedSince returns the percentage of samples that the decoder has concealed since
+// before.
 func (s RTPStats) ConcealedSince(before RTPStats) float64 {
 	return 100 * (s.ConcealedSamples - before.ConcealedSamples) / (s.TotalSamplesReceived - before.TotalSamplesReceived)
 }
@@ -220,7 +223,7 @@ func ofKind(all []RTPStats, kind string) RTPStats {
 	return RTPStats{}
 }
 
-// Report asks the probe.
+// Report returns the probe's current report.
 func (p *Page) Report() Report {
 	p.t.Helper()
 	var r Report
@@ -255,7 +258,7 @@ func (p *Page) evaluate(ctx context.Context, expression string) (string, error) 
 	return chromedp.Run(ctx, chromedp.Evaluate[string](expression, chromedp.EvalAwaitPromise))
 }
 
-// Wait asks the probe until ok holds, at most for limit; then the test fails.
+// Wait polls the probe until ok returns true. It fails the test after limit.
 func (p *Page) Wait(what string, limit time.Duration, ok func(Report) bool) Report {
 	p.t.Helper()
 	deadline := time.Now().Add(limit)
@@ -265,10 +268,10 @@ func (p *Page) Wait(what string, limit time.Duration, ok func(Report) bool) Repo
 			return r
 		}
 		if time.Now().After(deadline) {
-			var said string
-			p.Eval("document.body.innerText", &said)
-			p.t.Fatalf("%s: no %s within %v: state %s, in %+v, out %+v, errors %v\nthe page says: %s",
-				p.URL, what, limit, r.State, r.Inbound, r.Outbound, r.Errors, strings.Join(strings.Fields(said), " "))
+			var text string
+			p.Eval("document.body.innerText", &text)
+			p.t.Fatalf("%s: no %s within %v: state %s, in %+v, out %+v, errors %v\npage text: %s",
+				p.URL, what, limit, r.State, r.Inbound, r.Outbound, r.Errors, strings.Join(strings.Fields(text), " "))
 		}
 		select {
 		case <-p.ctx.Done():
@@ -287,12 +290,12 @@ func (p *Page) WaitFrames(n int, limit time.Duration) Report {
 // Frame is one frame as it was presented.
 type Frame struct {
 	At        time.Time
-	Presented int // frames presented until then: a page may be told of some only
-	Number    int // read from the picture, -1 without a barcode
+	Presented int // frames presented so far; the page may get callbacks for only some
+	Number    int // from the barcode, or -1
 	Width     int
 }
 
-// Frames returns the newest frames that were presented, at most some thousand.
+// Frames returns the most recently presented frames, a few thousand at most.
 func (p *Page) Frames() []Frame {
 	p.t.Helper()
 	var origin float64
@@ -307,11 +310,11 @@ func (p *Page) Frames() []Frame {
 	return frames
 }
 
-// Decoded is one frame as it came out of a decoder.
+// Decoded is a frame that a decoder has produced.
 type Decoded struct {
 	At         time.Time
-	Number     int // read from the picture, -1: none there
-	Connection int // which of the page's, from 0 on
+	Number     int // from the barcode, or -1
+	Connection int // zero-based index among the page's connections
 }
 
 // Decoded returns all frames that were decoded.
@@ -334,7 +337,7 @@ func (p *Page) RestartICE() {
 	p.Eval("window.__probe.restart()", nil)
 }
 
-// Close closes the page as a user would: it ends its session.
+// Close navigates away from the page, so that it ends its session, and closes it.
 func (p *Page) Close() {
 	p.t.Helper()
 	if p.firefox != nil {
@@ -349,8 +352,8 @@ func (p *Page) Close() {
 	p.cancel()
 }
 
-// CloseTab closes the tab as a user does by its cross: the page gets no time to
-// say anything that it does not say at once.
+// CloseTab closes the tab at once, as its close button does. The page has no time for
+// asynchronous cleanup.
 func (p *Page) CloseTab() {
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(p.ctx, 10*time.Second)
@@ -363,7 +366,7 @@ func (p *Page) CloseTab() {
 	}
 }
 
-// Resize gives the page another size, such as that of a phone.
+// Resize sets the size of the viewport, for example to that of a phone.
 func (p *Page) Resize(width, height int64) {
 	p.t.Helper()
 	if err := chromedp.Do(p.ctx, chromedp.EmulateViewport(width, height)); err != nil {
@@ -371,8 +374,8 @@ func (p *Page) Resize(width, height int64) {
 	}
 }
 
-// WaitFor waits until an expression is true, at most for limit; then the test
-// fails and tells what the page shows.
+// WaitFor waits until an expression is true. After limit it fails the test with the
+// page's text.
 func (p *Page) WaitFor(expression string, limit time.Duration) {
 	p.t.Helper()
 	for deadline := time.Now().Add(limit); ; {
@@ -381,9 +384,9 @@ func (p *Page) WaitFor(expression string, limit time.Duration) {
 			return
 		}
 		if time.Now().After(deadline) {
-			var said string
-			p.Eval("document.body.innerText", &said)
-			p.t.Fatalf("%s: waited %v in vain for %s\nthe page says: %s", p.URL, limit, expression, strings.Join(strings.Fields(said), " "))
+			var text string
+			p.Eval("document.body.innerText", &text)
+			p.t.Fatalf("%s: timed out after %v waiting for %s\npage text: %s", p.URL, limit, expression, strings.Join(strings.Fields(text), " "))
 		}
 		select {
 		case <-p.ctx.Done():
@@ -393,14 +396,13 @@ func (p *Page) WaitFor(expression string, limit time.Duration) {
 	}
 }
 
-// Picture is a video on the page that can be heard, that is one of somebody
-// else.
+// Picture describes an unmuted video element, which shows another participant.
 type Picture struct {
 	Frames int     // presented
-	Moving float64 // Unix time in milliseconds of the second frame; 0: it does not move
+	Moving float64 // Unix time of the second frame in milliseconds, or 0 if there was none
 }
 
-// Pictures lists the videos of others that are on the page, in its order.
+// Pictures returns the videos of other participants, in document order.
 func (p *Page) Pictures() []Picture {
 	p.t.Helper()
 	var all []Picture
@@ -408,8 +410,8 @@ func (p *Page) Pictures() []Picture {
 	return all
 }
 
-// Screenshot saves a picture of the page as name.png in $SLUICE_SHOTS, for
-// people to look at; without that variable it only proves that one can be made.
+// Screenshot saves the page as name.png in $SLUICE_SHOTS. If that is not set, it takes
+// the screenshot and discards it.
 func (p *Page) Screenshot(name string) {
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(p.ctx, 30*time.Second)

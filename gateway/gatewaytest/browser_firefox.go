@@ -53,9 +53,9 @@ type Firefox struct {
 	lastID int
 }
 
-// StartFirefox starts a Firefox that the end of the test stops. It runs in a
-// namespace, so it can reach nothing but the test's network. Firefox does not
-// use loopback for media: the namespace needs another address and a default route.
+// StartFirefox starts a Firefox that is stopped when the test ends. It runs in a
+// namespace, so it can reach only the test's network. Firefox does not use loopback for
+// media, so the namespace needs another address and a default route.
 func StartFirefox(t testing.TB, ns *Namespace) *Firefox {
 	t.Helper()
 	profile := t.TempDir()

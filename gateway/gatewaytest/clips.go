@@ -19,8 +19,9 @@ import (
 	"github.com/sluicemedia/sluice/whip"
 )
 
-// ClipPublisher publishes clips with this product's client: it answers NACKs and follows its
-// room to another node. Senders with a rid, which must come first, are layers of one video.
+// ClipPublisher publishes clips with package whip's client. It answers NACKs and
+// follows its room to another node. Senders with a RID are the layers of one video and
+// must come first.
 type ClipPublisher struct {
 	api     *webrtc.API
 	tracks  []*clipTrack
@@ -29,8 +30,8 @@ type ClipPublisher struct {
 	working sync.WaitGroup
 }
 
-// PublishClips returns once the session is up; the senders' times count from a moment later.
-// It ends with the test or by Close.
+// PublishClips starts a ClipPublisher and returns once it is connected. The senders
+// start shortly afterwards. It runs until Close or the end of the test.
 func PublishClips(t testing.TB, url string, way Way, senders ...*recordingtest.Sender) *ClipPublisher {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
@@ -44,13 +45,13 @@ func PublishClips(t testing.TB, url string, way Way, senders ...*recordingtest.S
 		if err != nil {
 			t.Fatal(err)
 		}
-		if c.Kind == webrtc.RTPCodecTypeAudio { // which browsers do not offer
+		if c.Kind == webrtc.RTPCodecTypeAudio { // NACK for audio, which browsers do not offer
 			c.Parameters.RTCPFeedback = []webrtc.RTCPFeedback{{Type: "nack"}}
 		}
 		list, p.tracks = append(list, c), append(p.tracks, &clipTrack{track: track, request: s.OnRequest})
 	}
 	p.api = newAPIWith(t, list, way.Tune, func(m *webrtc.MediaEngine, r *interceptor.Registry) error {
-		return errors.Join(webrtc.ConfigureNack(m, r), webrtc.ConfigureSimulcastExtensionHeaders(m)) // sender reports are the senders' own
+		return errors.Join(webrtc.ConfigureNack(m, r), webrtc.ConfigureSimulcastExtensionHeaders(m)) // the senders write their own sender reports
 	})
 	p.working.Go(func() {
 		err := (&whip.Client{URL: url, HTTP: way.HTTP, Token: way.Token}).Stay(ctx, p.connect, func(whip.Step) {})
@@ -93,7 +94,7 @@ func (p *ClipPublisher) connect() (*webrtc.PeerConnection, error) {
 	return pc, nil
 }
 
-// Wait returns when all senders have come to their end.
+// Wait waits until all senders have finished.
 func (p *ClipPublisher) Wait() { p.sending.Wait() }
 
 // Close ends the session.
@@ -103,17 +104,17 @@ func (p *ClipPublisher) Close() {
 	p.working.Wait()
 }
 
-// clipTrack sends over the connections there are. What a connection that ends does not take
-// is lost, as it should be.
+// clipTrack writes to all current connections. Packets for a closing connection are
+// lost, as intended.
 type clipTrack struct {
 	track   *webrtc.TrackLocalStaticRTP
-	sender  atomic.Pointer[webrtc.RTPSender] // of the newest
+	sender  atomic.Pointer[webrtc.RTPSender] // of the newest connection
 	request func()
 	packets int
 }
 
 func (t *clipTrack) Packet(p *rtp.Packet) {
-	if t.packets++; t.packets <= 10*named && t.track.RID() != "" {
+	if t.packets++; t.packets <= 10*ridPackets && t.track.RID() != "" {
 		for _, e := range t.sender.Load().GetParameters().HeaderExtensions {
 			if value := map[string]string{uriMID: "0", uriRID: t.track.RID()}[e.URI]; value != "" {
 				_ = p.SetExtension(uint8(e.ID), []byte(value)) // both are short

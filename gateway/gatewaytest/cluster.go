@@ -20,61 +20,62 @@ import (
 	"time"
 )
 
-// Cluster is several nodes as operators run them: the built program, each in a
-// process with addresses and a folder of its own, behind a balancer. With a lab
-// each is in a network namespace, with one network to the world and one to the
-// other nodes, so that a node can be cut off from the others alone.
+// Cluster runs several nodes as the built program behind a load balancer, each with its
+// own process, addresses and data directory. With a lab, each node is in a network
+// namespace with a public and a private network, so that it can be cut off from the
+// other nodes and still be reached by clients.
 type Cluster struct {
 	Nodes    []*Member
 	Balancer *Balancer
-	// Outside is where publishers and viewers are, nil: here.
+	// Outside is the namespace of publishers and viewers. Nil means the test's own.
 	Outside *Namespace
 
 	t       testing.TB
 	o       ClusterOptions
 	program string
 	mesh    *mesh  // nil without a lab
-	net     string // first three numbers of the addresses that the world sees
-	ca      string // file of the authority, "" on loopback
+	net     string // first three octets of the public addresses
+	ca      string // CA file; "" on loopback
 }
 
-// ClusterOptions say what a cluster is like.
+// ClusterOptions configures StartCluster.
 type ClusterOptions struct {
-	Nodes int // that are started at once; 0: 3
-	// Lab puts every node into a namespace. Without, all are on loopback, each
-	// with an address of its own.
+	Nodes int // number of initial nodes; 0 means 3
+	// Lab puts every node into a namespace. Otherwise each node has its own loopback
+	// address.
 	Lab bool
-	// Proxied nodes have no URL of their own: the balancer reaches them alone.
+	// Proxied omits --node-url, so that clients reach the nodes only through the
+	// balancer.
 	Proxied bool
 	Flags   []string // for every node, after those of the harness
-	// Data is the folder of a node's data; nil: one that ends with the test.
+	// Data returns a node's data directory. Nil means a temporary one.
 	Data func(node string) string
 }
 
-// Member is one node of a cluster. It may run, or not, any number of times.
+// Member is a node of a Cluster. It can be stopped and started repeatedly.
 type Member struct {
 	Name  string
-	URL   string // of its own, not the balancer's
+	URL   string // the node's own URL, not the balancer's
 	Admin string // HOST:PORT of metrics and profiles
 	Data  string
-	// Link is its cable to the other nodes, nil without a lab: AB leads away
-	// from it.
+	// Link connects the node to the other nodes; AB is its outgoing direction. It is
+	// nil without a lab.
 	Link *Link
 
 	c       *Cluster
-	space   *Namespace // nil on loopback
-	host    string     // address that the world sees
-	process *Process   // of the present life, nil before the first
+	ns      *Namespace // nil on loopback
+	host    string     // public address
+	process *Process   // current process; nil before the first start
 	log     *memberLog
 }
 
-// clusters tells the clusters of this process apart.
+// clusters counts the clusters of this process, to give each its own addresses.
 var clusters atomic.Int64
 
 const (
 	meshPort = "7946"
-	// clusterStart is how long a cluster may take to form, on a busy machine.
-	clusterStart = 60 * time.Second
+	// clusterStartTimeout is how long a cluster may take to form on a busy machine.
+	clusterStartTimeout = 60 * time.Second
 )
 
 // StartCluster runs a cluster until the test ends. It returns when every node
@@ -90,7 +91,7 @@ func StartCluster(t testing.TB, o ClusterOptions) *Cluster {
 		c.net, c.Outside = publicNet, c.mesh.outside
 		c.ca = c.authority()
 	} else {
-		// Whoever tests on this machine at the same time has other addresses.
+		// Use other addresses than concurrent test processes do.
 		pid := os.Getpid()
 		c.net = fmt.Sprintf("127.%d.%d", 16+pid>>8%200, (pid+int(clusters.Add(1))*7)%256)
 	}
@@ -102,12 +103,12 @@ func StartCluster(t testing.TB, o ClusterOptions) *Cluster {
 		n.Start()
 	}
 	for _, n := range c.Nodes {
-		n.WaitReady(clusterStart)
+		n.WaitReady(clusterStartTimeout)
 	}
 	return c
 }
 
-// authority makes what nodes know each other by.
+// authority creates the cluster's CA and returns its file.
 func (c *Cluster) authority() string {
 	c.t.Helper()
 	file := filepath.Join(c.t.TempDir(), "ca.pem")
@@ -117,14 +118,14 @@ func (c *Cluster) authority() string {
 	return file
 }
 
-// Add makes one more node. It does not run yet.
+// Add adds a node without starting it.
 func (c *Cluster) Add() *Member {
 	c.t.Helper()
 	number := len(c.Nodes) + 1
 	n := &Member{Name: fmt.Sprintf("n%d", number), c: c, host: fmt.Sprintf("%s.%d", c.net, number)}
 	n.URL, n.Admin = "http://"+n.host+":8080", n.host+":9090"
 	if c.mesh != nil {
-		n.space, n.Link = c.mesh.join(n.Name, number)
+		n.ns, n.Link = c.mesh.join(n.Name, number)
 	}
 	if c.o.Data != nil {
 		n.Data = c.o.Data(n.Name)
@@ -137,8 +138,8 @@ func (c *Cluster) Add() *Member {
 	return n
 }
 
-// meshAddress is where other nodes reach this one: by name where there are
-// names.
+// meshAddress returns the address at which other nodes reach this one. In a lab it uses
+// the node's name.
 func (n *Member) meshAddress() string {
 	if n.c.mesh != nil {
 		return n.Name + ":" + meshPort
@@ -146,8 +147,8 @@ func (n *Member) meshAddress() string {
 	return n.host + ":" + meshPort
 }
 
-// flags are the same at every start. The list of whom to join is that of the
-// first nodes, with the node itself in it.
+// flags returns the node's flags, which are the same at every start. --join lists all
+// initial nodes, including this one.
 func (n *Member) flags() []string {
 	var join []string
 	for _, other := range n.c.Nodes[:n.c.o.Nodes] {
@@ -168,13 +169,13 @@ func (n *Member) flags() []string {
 	return append(flags, n.c.o.Flags...)
 }
 
-// Start runs the node, again if it ran before: with the same data and the same
-// flags. It does not wait for anything.
+// Start starts or restarts the node with the same data and flags. It does not wait for
+// the node to be ready.
 func (n *Member) Start() {
 	n.c.t.Helper()
 	cmd := exec.Command(n.c.program, n.flags()...)
-	if n.space != nil {
-		cmd = n.space.Command(context.WithoutCancel(n.c.t.Context()), n.c.program, n.flags()...)
+	if n.ns != nil {
+		cmd = n.ns.Command(context.WithoutCancel(n.c.t.Context()), n.c.program, n.flags()...)
 	}
 	n.process = StartProcess(n.c.t, n.Name, cmd, func(line string) bool {
 		n.log.add(line)
@@ -182,13 +183,13 @@ func (n *Member) Start() {
 	})
 }
 
-// Running tells whether the node's process is there.
+// Running reports whether the node's process is running.
 func (n *Member) Running() bool { return n.process != nil && n.process.Running() }
 
-// Done is closed when the present process has ended.
+// Done returns a channel that is closed when the current process has exited.
 func (n *Member) Done() <-chan struct{} { return n.process.Done() }
 
-// Terminate asks the node to leave, and does not wait for it.
+// Terminate sends SIGTERM to the node without waiting for it to exit.
 func (n *Member) Terminate() {
 	n.c.t.Helper()
 	if err := n.process.Signal(syscall.SIGTERM); err != nil && !errors.Is(err, os.ErrProcessDone) {
@@ -196,8 +197,8 @@ func (n *Member) Terminate() {
 	}
 }
 
-// Stop ends the node by SIGTERM and returns how long that took; it must end by
-// itself, and well, within limit.
+// Stop sends SIGTERM and returns how long the node took to exit. It fails the test
+// unless the node exits cleanly within limit.
 func (n *Member) Stop(limit time.Duration) time.Duration {
 	n.c.t.Helper()
 	began := time.Now()
@@ -207,26 +208,25 @@ func (n *Member) Stop(limit time.Duration) time.Duration {
 	return time.Since(began)
 }
 
-// Kill ends the node by SIGKILL.
+// Kill sends SIGKILL and waits for the node to exit.
 func (n *Member) Kill() {
 	n.process.signal(syscall.SIGKILL)
 	<-n.process.Done()
 }
 
-// Freeze stops the node's process as a machine does that is put to sleep, and
-// Thaw wakes it.
+// Freeze suspends the node's process until Thaw, as if its machine were asleep.
 func (n *Member) Freeze() { n.process.signal(syscall.SIGSTOP) }
 
-// Thaw lets a frozen node go on.
+// Thaw resumes a frozen node.
 func (n *Member) Thaw() { n.process.signal(syscall.SIGCONT) }
 
-// Ready asks the node whether it takes sessions.
+// Ready reports whether the node's /readyz succeeds.
 func (n *Member) Ready(ctx context.Context) bool {
 	status, _, err := n.c.Ask(ctx, http.MethodGet, n.URL+"/readyz", "")
 	return err == nil && status == http.StatusOK
 }
 
-// WaitReady waits until the node takes sessions, and the balancer knows.
+// WaitReady waits until the node is ready and the balancer has noticed.
 func (n *Member) WaitReady(limit time.Duration) {
 	n.c.t.Helper()
 	ctx, cancel := context.WithTimeout(n.c.t.Context(), limit)
@@ -240,10 +240,10 @@ func (n *Member) WaitReady(limit time.Duration) {
 		case <-time.After(20 * time.Millisecond):
 		}
 	}
-	n.c.Balancer.knows(n)
+	n.c.Balancer.waitUp(n)
 }
 
-// HTTP is a client for requests from outside.
+// HTTP returns a client for requests from outside the cluster.
 func (c *Cluster) HTTP() *http.Client {
 	if c.Outside != nil {
 		return c.Outside.Client()
@@ -251,7 +251,8 @@ func (c *Cluster) HTTP() *http.Client {
 	return &http.Client{Timeout: 30 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 }
 
-// Ask makes one request from outside and reads the answer. A body is JSON.
+// Ask sends a request from outside the cluster and returns the status and the response
+// body. A non-empty body is sent as JSON.
 func (c *Cluster) Ask(ctx context.Context, method, url, body string) (status int, answer []byte, err error) {
 	req, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
 	if err != nil {
@@ -269,7 +270,7 @@ func (c *Cluster) Ask(ctx context.Context, method, url, body string) (status int
 	return resp.StatusCode, answer, err
 }
 
-// Node is the node of that name; the test fails without one.
+// Node returns the node with the given name, and fails the test if there is none.
 func (c *Cluster) Node(name string) *Member {
 	c.t.Helper()
 	for _, n := range c.Nodes {
@@ -281,10 +282,10 @@ func (c *Cluster) Node(name string) *Member {
 	return nil
 }
 
-// memberLog keeps the newest lines of all lives of a node, for a test that
-// fails. With $SLUICE_LOGS, a folder, all of them go there.
+// memberLog keeps a node's most recent log lines across restarts, and prints them if
+// the test fails. If $SLUICE_LOGS names a directory, the full log is written there.
 type memberLog struct {
-	mu    sync.Mutex // guards the rest
+	mu    sync.Mutex // guards the fields below
 	lines []string
 	next  int
 	file  *os.File
@@ -308,7 +309,7 @@ func newMemberLog(t testing.TB, name string) *memberLog {
 			l.file.Close()
 		}
 		if t.Failed() {
-			t.Logf("%s said:\n%s", name, strings.Join(append(l.lines[l.next:len(l.lines):len(l.lines)], l.lines[:l.next]...), "\n"))
+			t.Logf("%s logged:\n%s", name, strings.Join(append(l.lines[l.next:len(l.lines):len(l.lines)], l.lines[:l.next]...), "\n"))
 		}
 	})
 	return l
@@ -318,7 +319,7 @@ func (l *memberLog) add(line string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.file != nil {
-		_, _ = fmt.Fprintf(l.file, "%s %s\n", time.Now().Format("15:04:05.000"), line) // for people to read
+		_, _ = fmt.Fprintf(l.file, "%s %s\n", time.Now().Format("15:04:05.000"), line) // best effort
 	}
 	if len(l.lines) < cap(l.lines) {
 		l.lines = append(l.lines, line)
@@ -328,7 +329,7 @@ func (l *memberLog) add(line string) {
 	l.next = (l.next + 1) % len(l.lines)
 }
 
-// listenIn listens in a namespace, nil: here.
+// listenIn listens in a namespace, or in the test's own if n is nil.
 func listenIn(n *Namespace, address string) (net.Listener, error) {
 	if n == nil {
 		return net.Listen("tcp", address)

@@ -14,13 +14,14 @@ import (
 	"time"
 )
 
-// Placement says who has a room.
+// Placement is the owner of a room and its epoch.
 type Placement struct {
 	Owner string
 	Epoch uint64
 }
 
-// Placement asks a node who has a room.
+// Placement returns a room's placement as this node sees it, or the zero value if the
+// room has none.
 func (n *Member) Placement(ctx context.Context, room string) (p Placement, err error) {
 	status, answer, err := n.c.Ask(ctx, http.MethodGet, n.URL+"/v1/rooms/"+room+"/placement", "")
 	switch {
@@ -34,10 +35,10 @@ func (n *Member) Placement(ctx context.Context, room string) (p Placement, err e
 	return p, json.Unmarshal(answer, &p)
 }
 
-// Leader is the node that leads the registry, waited for when there is none.
+// Leader waits until exactly one node leads the registry, and returns it.
 func (c *Cluster) Leader() *Member {
 	c.t.Helper()
-	for limit := time.Now().Add(clusterStart); time.Now().Before(limit); time.Sleep(10 * time.Millisecond) {
+	for limit := time.Now().Add(clusterStartTimeout); time.Now().Before(limit); time.Sleep(10 * time.Millisecond) {
 		var leaders []*Member
 		for _, n := range c.Nodes {
 			if !n.Running() {
@@ -51,11 +52,11 @@ func (c *Cluster) Leader() *Member {
 			return leaders[0]
 		}
 	}
-	c.t.Fatal("no node leads")
+	c.t.Fatal("the registry has no leader")
 	return nil
 }
 
-// claimOffer is an offer that is good enough to be answered. Nobody connects.
+// claimOffer is a minimal offer that the server accepts. It never connects.
 const claimOffer = `v=0
 o=- 1 1 IN IP4 127.0.0.1
 s=-
@@ -74,9 +75,8 @@ a=rtpmap:96 VP8/90000
 a=ssrc:1234 cname:sluice
 `
 
-// Claim opens a publisher's session at a URL, which gives the room an owner if
-// it has none, and ends it at once. It returns the status and, with 201, the
-// node that has the room.
+// Claim opens and at once ends a publisher's session, which gives the room an owner if
+// it has none. It returns the status and, for 201, the owner.
 func (c *Cluster) Claim(ctx context.Context, base, room string) (status int, owner string, err error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, base+"/whip/"+room, strings.NewReader(strings.ReplaceAll(claimOffer, "\n", "\r\n")))
 	if err != nil {
@@ -96,7 +96,8 @@ func (c *Cluster) Claim(ctx context.Context, base, room string) (status int, own
 		return 0, "", fmt.Errorf("claim: %w", err)
 	}
 	owner, _, _ = strings.Cut(path.Base(at.Path), ".")
-	// The session's own host is the balancer's: the node that was asked knows the way, too.
+	// The session URL points at the balancer, but the node at base can route the
+	// request too.
 	status, _, err = c.Ask(ctx, http.MethodDelete, base+at.Path, "")
 	if err == nil && status != http.StatusOK {
 		err = fmt.Errorf("claim: DELETE answered %d", status)
@@ -104,8 +105,8 @@ func (c *Cluster) Claim(ctx context.Context, base, room string) (status int, own
 	return http.StatusCreated, owner, err
 }
 
-// Metric sums the samples of a metric of a node, those with a label's value if
-// that is not empty.
+// Metric returns the sum of a metric's samples. If value is not empty, only samples
+// whose labels contain it count.
 func (n *Member) Metric(ctx context.Context, name, value string) (sum float64, err error) {
 	status, answer, err := n.c.Ask(ctx, http.MethodGet, "http://"+n.Admin+"/metrics", "")
 	if err != nil || status != http.StatusOK {

@@ -15,52 +15,51 @@ import (
 	"time"
 )
 
-// Balancer is an HTTP load balancer as operators have one: it asks every node
-// for /readyz each 100 ms, takes those in turn that say yes, passes on bodies
-// and events as they come, and goes to the next node when one cannot be
-// connected to. Media does not pass through it.
+// Balancer is a typical HTTP load balancer. It probes each node's /readyz every 100 ms,
+// distributes requests round-robin among the ready nodes, streams bodies without
+// buffering, and tries the next node if a dial fails. Media does not pass through it.
 type Balancer struct {
 	URL string
 
-	space   *Namespace
+	ns      *Namespace
 	server  *http.Server
 	probing sync.WaitGroup
 	ctx     context.Context // ends with the test
 	probes  *http.Client
 
-	mu    sync.Mutex // guards the rest
-	nodes []*balanced
+	mu    sync.Mutex // guards the fields below
+	nodes []*backend
 	next  int
 }
 
-// balanced is a node as a balancer knows it.
-type balanced struct {
+// backend is a node behind the balancer.
+type backend struct {
 	member    *Member
 	transport *http.Transport
 	up        bool
 }
 
 const (
-	probeEvery = 100 * time.Millisecond
-	probeLimit = 500 * time.Millisecond
+	probeInterval = 100 * time.Millisecond
+	probeTimeout  = 500 * time.Millisecond
 )
 
 var errNoNode = errors.New("no node is ready")
 
 // startBalancer runs a balancer until the test ends.
-func startBalancer(t testing.TB, space *Namespace, address string) *Balancer {
+func startBalancer(t testing.TB, ns *Namespace, address string) *Balancer {
 	t.Helper()
-	listener, err := listenIn(space, address)
+	listener, err := listenIn(ns, address)
 	if err != nil {
 		t.Fatalf("balancer: %v", err)
 	}
 	ctx, stop := context.WithCancel(context.WithoutCancel(t.Context()))
-	b := &Balancer{URL: "http://" + address, space: space, ctx: ctx}
-	b.probes = &http.Client{Timeout: probeLimit, Transport: b.newTransport()}
+	b := &Balancer{URL: "http://" + address, ns: ns, ctx: ctx}
+	b.probes = &http.Client{Timeout: probeTimeout, Transport: b.newTransport()}
 	b.server = &http.Server{Handler: &httputil.ReverseProxy{
 		Transport:     b,
 		FlushInterval: -1,
-		ErrorLog:      slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug), // of answers that end with their node
+		ErrorLog:      slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug), // responses are cut off when a node exits
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetXForwarded()
 			r.Out.URL.Scheme, r.Out.URL.Host = "http", r.In.Host // RoundTrip chooses the node
@@ -69,7 +68,7 @@ func startBalancer(t testing.TB, space *Namespace, address string) *Balancer {
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) },
 	}}
 	var serving sync.WaitGroup
-	serving.Go(func() { _ = b.server.Serve(listener) }) // it ends by Close
+	serving.Go(func() { _ = b.server.Serve(listener) }) // returns on Close
 	t.Cleanup(func() {
 		stop()
 		b.server.Close()
@@ -85,20 +84,20 @@ func startBalancer(t testing.TB, space *Namespace, address string) *Balancer {
 
 func (b *Balancer) newTransport() *http.Transport {
 	dial := (&net.Dialer{Timeout: time.Second}).DialContext
-	if b.space != nil {
-		dial = b.space.Dial
+	if b.ns != nil {
+		dial = b.ns.Dial
 	}
 	return &http.Transport{DialContext: dial, MaxIdleConnsPerHost: 64, IdleConnTimeout: 10 * time.Second}
 }
 
-// add makes a node one of those behind the balancer.
+// add adds a backend and starts probing it.
 func (b *Balancer) add(m *Member) {
-	n := &balanced{member: m, transport: b.newTransport()}
+	n := &backend{member: m, transport: b.newTransport()}
 	b.mu.Lock()
 	b.nodes = append(b.nodes, n)
 	b.mu.Unlock()
 	b.probing.Go(func() {
-		tick := time.NewTicker(probeEvery)
+		tick := time.NewTicker(probeInterval)
 		defer tick.Stop()
 		for {
 			up := b.probe(m.URL + "/readyz")
@@ -128,8 +127,8 @@ func (b *Balancer) probe(url string) bool {
 	return err == nil && resp.StatusCode == http.StatusOK
 }
 
-// knows waits until the balancer has seen that a node is up.
-func (b *Balancer) knows(m *Member) {
+// waitUp waits until the balancer has seen that a node is ready.
+func (b *Balancer) waitUp(m *Member) {
 	for b.ctx.Err() == nil {
 		b.mu.Lock()
 		for _, n := range b.nodes {
@@ -139,13 +138,12 @@ func (b *Balancer) knows(m *Member) {
 			}
 		}
 		b.mu.Unlock()
-		time.Sleep(probeEvery / 10)
+		time.Sleep(probeInterval / 10)
 	}
 }
 
-// choose takes the nodes that are up in turn; those that were tried only when
-// there is no other.
-func (b *Balancer) choose(tried map[*balanced]bool) *balanced {
+// choose returns the next ready backend that has not been tried, or nil.
+func (b *Balancer) choose(tried map[*backend]bool) *backend {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for range b.nodes {
@@ -158,14 +156,14 @@ func (b *Balancer) choose(tried map[*balanced]bool) *balanced {
 	return nil
 }
 
-// RoundTrip sends a request to a node that is up. One that cannot be connected
-// to has seen nothing of the request, so the next may have it.
+// RoundTrip sends a request to a ready node. After a failed dial it tries the next
+// node, which is safe because nothing was sent.
 func (b *Balancer) RoundTrip(r *http.Request) (*http.Response, error) {
 	body := r.Body
 	if body != nil {
 		defer body.Close()
 	}
-	tried := map[*balanced]bool{}
+	tried := map[*backend]bool{}
 	err := errNoNode
 	for {
 		n := b.choose(tried)

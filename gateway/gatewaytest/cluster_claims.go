@@ -10,29 +10,28 @@ import (
 	"time"
 )
 
-// Claims asks some nodes for new rooms all the time, one after the other, as
-// publishers who come do.
+// Claims continuously claims new rooms on some nodes, as arriving publishers do.
 type Claims struct {
 	end  context.CancelFunc
 	work sync.WaitGroup
 
-	mu    sync.Mutex // guards the rest
+	mu    sync.Mutex // guards the fields below
 	taken []ClaimTaken
 }
 
-// ClaimTaken is one claim.
+// ClaimTaken is the outcome of one claim.
 type ClaimTaken struct {
 	From   string
 	Begun  time.Time
 	Took   time.Duration
-	Status int // 0: no answer
+	Status int // 0 if there was no response
 	Err    error
 }
 
-// claimEvery is how often each node is asked.
-const claimEvery = 100 * time.Millisecond
+// claimInterval is the pause between two claims on a node.
+const claimInterval = 100 * time.Millisecond
 
-// Claiming asks nodes for rooms until Stop or the end of the test.
+// Claiming claims rooms on the given nodes until Stop or the end of the test.
 func (c *Cluster) Claiming(prefix string, nodes ...*Member) *Claims {
 	c.t.Helper()
 	ctx, cancel := context.WithCancel(context.WithoutCancel(c.t.Context()))
@@ -40,18 +39,18 @@ func (c *Cluster) Claiming(prefix string, nodes ...*Member) *Claims {
 	for _, n := range nodes {
 		l.work.Go(func() {
 			for i := 0; ctx.Err() == nil; i++ {
-				asking, cancel := context.WithTimeout(ctx, 10*time.Second)
-				begun := time.Now()
-				status, _, err := c.Claim(asking, n.URL, fmt.Sprintf("%s-%s-%d", prefix, n.Name, i))
+				reqCtx, cancel := context.WithTimeout(ctx, 10*time.Second)
+				began := time.Now()
+				status, _, err := c.Claim(reqCtx, n.URL, fmt.Sprintf("%s-%s-%d", prefix, n.Name, i))
 				cancel()
 				if ctx.Err() != nil {
 					return
 				}
 				l.mu.Lock()
-				l.taken = append(l.taken, ClaimTaken{n.Name, begun, time.Since(begun), status, err})
+				l.taken = append(l.taken, ClaimTaken{n.Name, began, time.Since(began), status, err})
 				l.mu.Unlock()
 				select {
-				case <-time.After(claimEvery):
+				case <-time.After(claimInterval):
 				case <-ctx.Done():
 				}
 			}
@@ -61,7 +60,7 @@ func (c *Cluster) Claiming(prefix string, nodes ...*Member) *Claims {
 	return l
 }
 
-// Stop ends the claims and returns them in the order in which they ended.
+// Stop stops claiming and returns the claims in order of completion.
 func (l *Claims) Stop() []ClaimTaken {
 	l.end()
 	l.work.Wait()
@@ -70,8 +69,8 @@ func (l *Claims) Stop() []ClaimTaken {
 	return l.taken
 }
 
-// Away is the longest time without a room that was granted, and how many were
-// and were not.
+// Away returns the longest time without a successful claim, and the numbers of
+// successful and failed claims.
 func Away(all []ClaimTaken) (longest time.Duration, granted, refused int) {
 	var last time.Time
 	for i, c := range all {

@@ -13,8 +13,7 @@ import (
 	"time"
 )
 
-// Disk is a small file system of its own, in a file, that can fail in the ways
-// disks do.
+// Disk is a small loop-mounted file system that can simulate disk failures.
 type Disk struct {
 	Dir string
 
@@ -25,8 +24,7 @@ type Disk struct {
 	frozen bool
 }
 
-// NewDisk makes a disk of so many MiB that the test's end takes away. It needs
-// root.
+// NewDisk creates a disk of size MiB that is removed when the test ends. It needs root.
 func NewDisk(t testing.TB, size int) *Disk {
 	t.Helper()
 	at := t.TempDir()
@@ -64,7 +62,7 @@ func (d *Disk) run(name string, args ...string) string {
 	return string(out)
 }
 
-// Available is how many bytes can still be written.
+// Available returns the number of free bytes.
 func (d *Disk) Available() int64 {
 	d.t.Helper()
 	var s syscall.Statfs_t
@@ -74,7 +72,7 @@ func (d *Disk) Available() int64 {
 	return int64(s.Bavail * uint64(s.Bsize))
 }
 
-// Fill writes to the disk until nothing more fits on it. Free undoes it.
+// Fill fills the disk completely, until Free is called.
 func (d *Disk) Fill() {
 	d.t.Helper()
 	file, err := os.Create(filepath.Join(d.Dir, "filler"))
@@ -87,10 +85,10 @@ func (d *Disk) Fill() {
 			size /= 2
 		}
 	}
-	_ = file.Sync() // it says again that the disk is full
+	_ = file.Sync() // fails because the disk is full
 }
 
-// Free makes room again.
+// Free undoes Fill.
 func (d *Disk) Free() {
 	d.t.Helper()
 	if err := os.Remove(filepath.Join(d.Dir, "filler")); err != nil {
@@ -98,8 +96,8 @@ func (d *Disk) Free() {
 	}
 }
 
-// Break lets the kernel find an error on the disk: from then on every write
-// fails, also to files that are open.
+// Break triggers a file system error, after which every write fails, even to open
+// files.
 func (d *Disk) Break() {
 	d.t.Helper()
 	if err := os.WriteFile("/sys/fs/ext4/"+d.device+"/trigger_fs_error", []byte("sluice test\n"), 0); err != nil {
@@ -107,8 +105,7 @@ func (d *Disk) Break() {
 	}
 }
 
-// Freeze lets every write hang until Thaw. A process that writes cannot even be
-// killed meanwhile.
+// Freeze blocks all writes until Thaw. A blocked process cannot even be killed.
 func (d *Disk) Freeze() {
 	d.t.Helper()
 	d.t.Cleanup(d.Thaw) // before anything waits for the processes
@@ -118,7 +115,7 @@ func (d *Disk) Freeze() {
 	d.frozen = true
 }
 
-// Thaw lets the writes go on.
+// Thaw undoes Freeze.
 func (d *Disk) Thaw() {
 	d.t.Helper()
 	d.mu.Lock()
@@ -129,7 +126,7 @@ func (d *Disk) Thaw() {
 	}
 }
 
-// Slow lets writes take up to so long, for a time.
+// Slow delays writes by up to by. It returns after during has passed.
 func (d *Disk) Slow(by, during time.Duration) {
 	d.t.Helper()
 	for end := time.Now().Add(during); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {

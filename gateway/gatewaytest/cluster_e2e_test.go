@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// A disk that did not fail as it says would let every test of such faults pass.
+// Tests of disk faults would pass vacuously if Disk did not really fail.
 func TestE2EDisk(t *testing.T) {
 	d := NewDisk(t, 16)
 	file, err := os.Create(filepath.Join(d.Dir, "file"))
@@ -37,7 +37,7 @@ func TestE2EDisk(t *testing.T) {
 		t.Errorf("with room again: %v", err)
 	}
 	d.Freeze()
-	begun := time.Now()
+	began := time.Now()
 	written := make(chan error, 1)
 	go func() { written <- write() }() // received below
 	select {
@@ -49,24 +49,23 @@ func TestE2EDisk(t *testing.T) {
 	if err := <-written; err != nil {
 		t.Errorf("after it hung: %v", err)
 	}
-	t.Logf("a write on a hung disk took %v", time.Since(begun).Round(time.Millisecond))
+	t.Logf("a write on a hung disk took %v", time.Since(began).Round(time.Millisecond))
 	d.Break()
 	if err := write(); !errors.Is(err, syscall.EROFS) && !errors.Is(err, syscall.EIO) {
 		t.Errorf("broken: got %v", err)
 	}
 }
 
-// Nodes find each other by name, also after all addresses have changed, and a
-// cut cable carries nothing.
+// Nodes reach each other by name, even after Readdress, and a cut link carries nothing.
 func TestE2EMesh(t *testing.T) {
 	c := &Cluster{t: t, mesh: newMesh(t)}
 	var nodes []*Member
 	for i, name := range []string{"n1", "n2"} {
 		n := &Member{Name: name, c: c}
-		n.space, n.Link = c.mesh.join(name, i+1)
+		n.ns, n.Link = c.mesh.join(name, i+1)
 		nodes = append(nodes, n)
 	}
-	listener, err := listenIn(nodes[1].space, ":"+meshPort)
+	listener, err := listenIn(nodes[1].ns, ":"+meshPort)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -88,8 +87,8 @@ func TestE2EMesh(t *testing.T) {
 	})
 	reach := func() bool {
 		t.Helper()
-		// Name look-ups need the hosts file of the namespace: only a program has it.
-		cmd := nodes[0].space.Command(t.Context(), "timeout", "1", "bash", "-c", "read -n 5 x < /dev/tcp/n2/"+meshPort+"; test $x = hello")
+		// Only a process started in the namespace sees its hosts file.
+		cmd := nodes[0].ns.Command(t.Context(), "timeout", "1", "bash", "-c", "read -n 5 x < /dev/tcp/n2/"+meshPort+"; test $x = hello")
 		return cmd.Run() == nil
 	}
 	if !reach() {
@@ -107,7 +106,7 @@ func TestE2EMesh(t *testing.T) {
 	if !reach() {
 		t.Error("n1 does not reach n2 at its new address")
 	}
-	if err := nodes[0].space.Do(func() error {
+	if err := nodes[0].ns.Do(func() error {
 		conn, err := net.DialTimeout("tcp", publicNet+".2:1", time.Second)
 		if err == nil {
 			conn.Close()
@@ -117,6 +116,6 @@ func TestE2EMesh(t *testing.T) {
 		}
 		return nil
 	}); err != nil {
-		t.Errorf("the world: %v", err)
+		t.Errorf("public network: %v", err)
 	}
 }

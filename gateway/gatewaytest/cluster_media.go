@@ -16,9 +16,9 @@ import (
 	"github.com/pion/webrtc/v4"
 )
 
-// Studio makes numbered frames in a fixed rhythm, whatever connections there
-// are, and puts them on a track that any number of them can carry at a time: so
-// a publisher can move without leaving out a frame.
+// Studio generates numbered frames at a fixed rate, independently of any connection.
+// Several connections can send its track at once, so a publisher can move without
+// skipping a frame.
 type Studio struct {
 	Track *webrtc.TrackLocalStaticRTP
 	Sent  Reel
@@ -28,12 +28,11 @@ type Studio struct {
 	work  sync.WaitGroup
 }
 
-// StartStudio makes frames until the test ends: fake ones, or those of a film
-// in H264 that is shown over and over. There is a keyframe each second and
-// none on request.
+// StartStudio generates frames until the test ends: fake VP8 if film is nil, or else
+// the H264 stream film in a loop. There is a keyframe every second and none on request.
 func StartStudio(t testing.TB, film []byte) *Studio {
 	t.Helper()
-	s := &Studio{codec: numbered(film != nil)}
+	s := &Studio{codec: numberedCodec(film != nil)}
 	var err error
 	if s.Track, err = webrtc.NewTrackLocalStaticRTP(s.codec.Parameters.RTPCodecCapability, "video", "studio"); err != nil {
 		t.Fatal(err)
@@ -42,9 +41,9 @@ func StartStudio(t testing.TB, film []byte) *Studio {
 	if film != nil {
 		units := accessUnits(film)
 		frame = func(n int) []byte {
-			// Decoders leave alone what comes after the end of a slice.
+			// Decoders ignore data after the end of a slice.
 			unit := units[n%len(units)]
-			return append(slices.Clip(unit), filler(n, fillerHead)...)
+			return append(slices.Clip(unit), filler(n, frameNumberLen)...)
 		}
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
@@ -54,14 +53,14 @@ func StartStudio(t testing.TB, film []byte) *Studio {
 	return s
 }
 
-// Stop ends the frames.
+// Stop stops generating frames.
 func (s *Studio) Stop() {
 	s.end()
 	s.work.Wait()
 }
 
-// numbered is the codec of numbered frames: a film is in H264.
-func numbered(film bool) Codec {
+// numberedCodec returns the codec of a Studio: H264 for a film, otherwise VP8.
+func numberedCodec(film bool) Codec {
 	name := "VP8"
 	if film {
 		name = "H264"
@@ -80,11 +79,11 @@ func (s *Studio) run(ctx context.Context, frame func(int) []byte) {
 		payloader = &codecs.H264Payloader{}
 	}
 	packetizer := rtp.NewPacketizer(1200, 0, 0, payloader, rtp.NewRandomSequencer(), s.codec.Parameters.ClockRate)
-	begun := time.Now()
+	began := time.Now()
 	for n := 0; ; n++ {
-		// By the clock, not by a ticker: a machine that was busy is caught up with.
+		// Use the clock rather than a ticker, to catch up after the machine was busy.
 		select {
-		case <-time.After(time.Until(begun.Add(time.Duration(n) * frameTime))):
+		case <-time.After(time.Until(began.Add(time.Duration(n) * frameTime))):
 		case <-ctx.Done():
 			return
 		}
@@ -92,16 +91,16 @@ func (s *Studio) run(ctx context.Context, frame func(int) []byte) {
 		s.Sent.Saw(n, time.Now())
 		for _, p := range packets {
 			if err := s.Track.WriteRTP(p); err != nil && !errors.Is(err, io.ErrClosedPipe) {
-				break // a connection that ends: its frames are lost, as they should be
+				break // a closing connection loses its frames, as intended
 			}
 		}
 	}
 }
 
-// Peer makes a pion connection that reaches the cluster from outside. It offers
-// what a studio makes, or with nil all that studios make.
+// Peer returns a peer connection that reaches the cluster from outside. It offers the
+// codec of s, or both Studio codecs if s is nil.
 func (c *Cluster) Peer(s *Studio) (*webrtc.PeerConnection, error) {
-	list := []Codec{numbered(true), numbered(false)}
+	list := []Codec{numberedCodec(true), numberedCodec(false)}
 	if s != nil {
 		list = []Codec{s.codec}
 	}
@@ -113,10 +112,9 @@ func (c *Cluster) Peer(s *Studio) (*webrtc.PeerConnection, error) {
 	return api.NewPeerConnection(webrtc.Configuration{})
 }
 
-// Watch notes every whole frame of a track until it ends, at the moment when the
-// last of its packets is there.
+// Watch records the completion time of every frame of a track, until the track ends.
 func (r *Reel) Watch(track *webrtc.TrackRemote) {
-	var a assembly
+	var a frameAssembler
 	for {
 		packet, _, err := track.ReadRTP()
 		if err != nil {
@@ -128,29 +126,28 @@ func (r *Reel) Watch(track *webrtc.TrackRemote) {
 	}
 }
 
-// assembly knows the newest packets of a track.
-type assembly [1024]struct {
-	there        bool
+// frameAssembler detects complete frames among the most recent packets of a track.
+type frameAssembler [1024]struct {
+	present      bool
 	seq          uint16
 	timestamp    uint32
 	head, marker bool
-	tail         []byte // the last bytes of the frame's that it has
+	tail         []byte // the last media bytes of the packet
 }
 
-// add takes a packet and returns the number of the frame that is whole by it,
-// -1: none is.
-func (a *assembly) add(p *rtp.Packet, mimeType string) int {
+// add records a packet and returns the number of the frame that it completes, or -1.
+func (a *frameAssembler) add(p *rtp.Packet, mimeType string) int {
 	if len(p.Payload) < 2 {
-		return -1 // padding: a payload ends in a part of a number at least
+		return -1 // padding; a real payload has at least part of a frame number
 	}
 	at := func(seq uint16) (i int, same bool) {
 		i = int(seq) % len(a)
-		return i, a[i].there && a[i].seq == seq && a[i].timestamp == p.Timestamp
+		return i, a[i].present && a[i].seq == seq && a[i].timestamp == p.Timestamp
 	}
-	head, media := opened(p.Payload, mimeType == webrtc.MimeTypeH264)
+	head, media := parsePayload(p.Payload, mimeType == webrtc.MimeTypeH264)
 	i, _ := at(p.SequenceNumber)
-	a[i].there, a[i].seq, a[i].timestamp, a[i].head, a[i].marker = true, p.SequenceNumber, p.Timestamp, head, p.Marker
-	a[i].tail = media[max(0, len(media)-fillerHead):]
+	a[i].present, a[i].seq, a[i].timestamp, a[i].head, a[i].marker = true, p.SequenceNumber, p.Timestamp, head, p.Marker
+	a[i].tail = media[max(0, len(media)-frameNumberLen):]
 	last, first := p.SequenceNumber, p.SequenceNumber
 	for !a[int(last)%len(a)].marker {
 		last++
@@ -167,17 +164,17 @@ func (a *assembly) add(p *rtp.Packet, mimeType string) int {
 	if !a[int(first)%len(a)].head {
 		return -1
 	}
-	// The number may lie across two packets.
+	// The number may span two packets.
 	tail := a[int(last)%len(a)].tail
-	if i, same := at(last - 1); same && len(tail) < fillerHead {
+	if i, same := at(last - 1); same && len(tail) < frameNumberLen {
 		tail = append(slices.Clip(a[i].tail), tail...)
 	}
 	return FrameNumber(tail)
 }
 
-// opened takes off what a payload begins with and tells whether a part of a frame
-// begins with it: as the payloaders of pion write H264 and VP8.
-func opened(payload []byte, h264 bool) (head bool, media []byte) {
+// parsePayload strips the payload header, as pion's H264 and VP8 payloaders write it,
+// and reports whether the payload starts a NAL unit or a partition.
+func parsePayload(payload []byte, h264 bool) (head bool, media []byte) {
 	const fragment, begins = 28, 0x80 // RFC 6184 section 5.8
 	switch {
 	case !h264:

@@ -12,7 +12,7 @@ import (
 )
 
 func TestAssembly(t *testing.T) {
-	codec := numbered(false)
+	codec := numberedCodec(false)
 	packetizer := rtp.NewPacketizer(1200, 96, 1, &codecs.VP8Payloader{}, rtp.NewFixedSequencer(65530), 90000)
 	var packets []*rtp.Packet
 	parts := make([]int, 600) // packets of each frame
@@ -22,7 +22,7 @@ func TestAssembly(t *testing.T) {
 		packets = append(packets, frame...)
 	}
 	seen := func(list []*rtp.Packet) (numbers []int) {
-		var a assembly
+		var a frameAssembler
 		for _, p := range list {
 			if n := a.add(p, webrtc.MimeTypeVP8); n >= 0 {
 				numbers = append(numbers, n)
@@ -45,7 +45,7 @@ func TestAssembly(t *testing.T) {
 	for _, n := range parts[:10] {
 		first += n
 	}
-	for i := range parts[10] { // each packet of a frame is missed
+	for i := range parts[10] { // drop each packet of the frame in turn
 		got := seen(slices.Delete(slices.Clone(packets), first+i, first+i+1))
 		if len(got) != len(parts)-1 || slices.Contains(got, 10) {
 			t.Errorf("without packet %d of frame 10: got %v", i, got)

@@ -12,28 +12,27 @@ import (
 	"testing"
 )
 
-// mesh is the two networks of a cluster in a lab. Both are a switch in a
-// namespace of its own: the world's has real cables, that between the nodes has
-// emulated ones, which lose and delay what they are told to.
+// mesh holds the two networks of a cluster in a lab, each a bridge in the hub
+// namespace. The public network uses veth pairs. The private one, between the nodes,
+// uses emulated links that can lose and delay packets.
 type mesh struct {
 	t       testing.TB
 	lab     *Lab
-	hub     *Namespace // both switches
+	hub     *Namespace // holds both bridges
 	outside *Namespace // where publishers and viewers are
 	nodes   []meshNode
-	moves   int // how often all addresses were changed
+	moves   int // number of calls of Readdress
 }
 
 type meshNode struct {
 	name   string
 	number int
-	space  *Namespace
+	ns     *Namespace
 }
 
 const (
 	publicNet = "10.7.1"
-	// The networks between nodes are 10.7.2 and, after a change of all addresses,
-	// those that follow.
+	// The private network is 10.7.2. Each Readdress moves it to the next one.
 	meshNet = 2
 )
 
@@ -50,16 +49,16 @@ func newMesh(t testing.TB) *mesh {
 	return m
 }
 
-// plug joins a namespace to the world's switch.
+// plug connects a namespace to the public bridge.
 func (m *mesh) plug(n *Namespace, port, address string) {
 	m.t.Helper()
 	m.lab.run("-n", n.Name, "link", "add", "world", "type", "veth", "peer", "name", port, "netns", m.hub.Name)
 	m.lab.run("-n", m.hub.Name, "link", "set", port, "master", "world", "up")
 	m.lab.up(n, "world", netip.MustParsePrefix(address+"/24"))
-	m.lab.running(n, "world")
+	m.lab.waitRunning(n, "world")
 }
 
-// join makes the namespace of a node.
+// join creates a node's namespace and connects it to both networks.
 func (m *mesh) join(name string, number int) (*Namespace, *Link) {
 	m.t.Helper()
 	n := m.lab.Namespace(name)
@@ -67,7 +66,7 @@ func (m *mesh) join(name string, number int) (*Namespace, *Link) {
 	link := m.lab.cable(n, "mesh", m.hub, "mesh-"+name, uint64(number), nil, nil)
 	m.lab.run("-n", m.hub.Name, "link", "set", "mesh-"+name, "master", "mesh", "up")
 	m.lab.up(n, "mesh", m.address(number))
-	m.lab.running(n, "mesh")
+	m.lab.waitRunning(n, "mesh")
 
 	dir := filepath.Join("/etc/netns", n.Name)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -77,7 +76,7 @@ func (m *mesh) join(name string, number int) (*Namespace, *Link) {
 		if err := os.RemoveAll(dir); err != nil {
 			m.t.Error(err)
 		}
-		// Whoever else uses this folder keeps it.
+		// This fails if another test still uses the directory.
 		_ = os.Remove(filepath.Dir(dir))
 	})
 	m.nodes = append(m.nodes, meshNode{name, number, n})
@@ -85,13 +84,13 @@ func (m *mesh) join(name string, number int) (*Namespace, *Link) {
 	return n, link
 }
 
-// address is that of a node for the others, at present.
+// address returns a node's current private address.
 func (m *mesh) address(number int) netip.Prefix {
 	return netip.MustParsePrefix(fmt.Sprintf("10.7.%d.%d/24", meshNet+m.moves, number))
 }
 
-// writeHosts tells every node the addresses of all. The files are written in
-// place: a running process sees those alone that were there at its start.
+// writeHosts writes the hosts file of every node. It writes in place, because a running
+// process sees only the file that was mounted at its start.
 func (m *mesh) writeHosts() {
 	m.t.Helper()
 	var text strings.Builder
@@ -101,28 +100,28 @@ func (m *mesh) writeHosts() {
 	}
 	var errs []error
 	for _, n := range m.nodes {
-		errs = append(errs, os.WriteFile(filepath.Join("/etc/netns", n.space.Name, "hosts"), []byte(text.String()), 0o644))
+		errs = append(errs, os.WriteFile(filepath.Join("/etc/netns", n.ns.Name, "hosts"), []byte(text.String()), 0o644))
 	}
 	if err := errors.Join(errs...); err != nil {
 		m.t.Fatal(err)
 	}
 }
 
-// Readdress gives all nodes other addresses for each other at once, and tells
-// them by name alone.
+// Readdress changes the private addresses of all nodes at once. The nodes can learn
+// them only by resolving names.
 func (c *Cluster) Readdress() {
 	c.t.Helper()
 	m := c.mesh
 	m.moves++
 	for _, n := range m.nodes {
-		m.lab.run("-n", n.space.Name, "addr", "flush", "dev", "mesh", "scope", "global")
-		m.lab.run("-n", n.space.Name, "addr", "add", m.address(n.number).String(), "dev", "mesh")
+		m.lab.run("-n", n.ns.Name, "addr", "flush", "dev", "mesh", "scope", "global")
+		m.lab.run("-n", n.ns.Name, "addr", "add", m.address(n.number).String(), "dev", "mesh")
 	}
 	m.writeHosts()
 }
 
-// Cut takes a node from the network of the nodes; the world still reaches it.
+// Cut disconnects a node from the private network. Clients can still reach it.
 func (n *Member) Cut() { n.Link.Set(Impairment{Down: true}) }
 
-// Heal undoes whatever was done to the node's cable.
+// Heal removes all impairments from the node's private link.
 func (n *Member) Heal() { n.Link.Set(Impairment{}) }

@@ -12,15 +12,15 @@ import (
 	"github.com/pion/webrtc/v4"
 )
 
-// spacedNet is what pion knows of the network inside a namespace.
-type spacedNet struct {
+// namespaceNet is a pion transport.Net that opens its sockets in a namespace.
+type namespaceNet struct {
 	*stdnet.Net
-	space *Namespace
+	ns *Namespace
 }
 
 // ListenUDP opens the socket inside the namespace, where it stays.
-func (n spacedNet) ListenUDP(network string, address *net.UDPAddr) (conn transport.UDPConn, err error) {
-	return conn, n.space.Do(func() error {
+func (n namespaceNet) ListenUDP(network string, address *net.UDPAddr) (conn transport.UDPConn, err error) {
+	return conn, n.ns.Do(func() error {
 		var err error
 		conn, err = n.Net.ListenUDP(network, address)
 		return err
@@ -28,15 +28,15 @@ func (n spacedNet) ListenUDP(network string, address *net.UDPAddr) (conn transpo
 }
 
 // ListenPacket is like ListenUDP.
-func (n spacedNet) ListenPacket(network, address string) (conn net.PacketConn, err error) {
-	return conn, n.space.Do(func() error {
+func (n namespaceNet) ListenPacket(network, address string) (conn net.PacketConn, err error) {
+	return conn, n.ns.Do(func() error {
 		var err error
 		conn, err = n.Net.ListenPacket(network, address)
 		return err
 	})
 }
 
-// tune makes pion reach the cluster from outside.
+// tune configures pion to reach the cluster from outside.
 func (c *Cluster) tune(s *webrtc.SettingEngine) error {
 	s.SetICEMulticastDNSMode(ice.MulticastDNSModeDisabled)
 	s.SetNetworkTypes([]webrtc.NetworkType{webrtc.NetworkTypeUDP4})
@@ -51,6 +51,6 @@ func (c *Cluster) tune(s *webrtc.SettingEngine) error {
 		inside, err = stdnet.NewNet()
 		return err
 	})
-	s.SetNet(spacedNet{inside, c.Outside})
+	s.SetNet(namespaceNet{inside, c.Outside})
 	return errors.Join(err)
 }

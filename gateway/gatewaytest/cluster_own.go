@@ -16,23 +16,23 @@ import (
 	"github.com/sluicemedia/sluice/whip"
 )
 
-// OwnClient is a viewer or a publisher that uses this product's client, which
-// goes where the server says and comes back after a loss.
+// OwnClient is a viewer or publisher that uses the Stay method of package whep or whip,
+// so it follows reconnect events and recovers from a lost session.
 type OwnClient struct {
-	Seen Reel // by a viewer
+	Seen Reel // frames that a viewer has received
 
 	t    testing.TB
 	name string
 	end  context.CancelFunc
 	work sync.WaitGroup
-	up   chan struct{} // closed when the first session is there
+	up   chan struct{} // closed when the first session is open
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	isUp  bool       // up is closed
 	steps []OwnStep
 }
 
-// OwnStep is what happened to such a client, and when.
+// OwnStep is a step of an OwnClient with its time.
 type OwnStep struct {
 	whep.Step
 	At time.Time
@@ -46,7 +46,7 @@ func (s OwnStep) String() string {
 	return text
 }
 
-// start runs one of the two kinds of Stay until the test ends.
+// start runs stay until the test ends.
 func (c *Cluster) start(name string, stay func(ctx context.Context, o *OwnClient) error) *OwnClient {
 	c.t.Helper()
 	ctx, cancel := context.WithCancel(context.WithoutCancel(c.t.Context()))
@@ -60,7 +60,7 @@ func (c *Cluster) start(name string, stay func(ctx context.Context, o *OwnClient
 	return o
 }
 
-func (o *OwnClient) told(s whep.Step) {
+func (o *OwnClient) record(s whep.Step) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if s.What == whep.Up && !o.isUp {
@@ -70,14 +70,14 @@ func (o *OwnClient) told(s whep.Step) {
 	o.steps = append(o.steps, OwnStep{s, time.Now()})
 }
 
-// Steps are all that happened.
+// Steps returns all steps so far.
 func (o *OwnClient) Steps() []OwnStep {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return append([]OwnStep(nil), o.steps...)
 }
 
-// Count is how often a step happened.
+// Count returns how many steps of a kind have occurred.
 func (o *OwnClient) Count(what string) (n int) {
 	for _, s := range o.Steps() {
 		if string(s.What) == what {
@@ -103,7 +103,7 @@ func (o *OwnClient) Stop() {
 	o.work.Wait()
 }
 
-// Play starts a viewer at a URL. It ends with the test.
+// Play starts a viewer that runs until the test ends.
 func (c *Cluster) Play(url string) *OwnClient {
 	c.t.Helper()
 	return c.start("viewer of "+url, func(ctx context.Context, o *OwnClient) error {
@@ -115,18 +115,18 @@ func (c *Cluster) Play(url string) *OwnClient {
 			_, err = pc.AddTransceiverFromKind(webrtc.RTPCodecTypeVideo, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionRecvonly})
 			return pc, err
 		}
-		var a assembly
+		var a frameAssembler
 		read := func(track *webrtc.TrackRemote, p *rtp.Packet) {
 			if n := a.add(p, track.Codec().MimeType); n >= 0 {
 				o.Seen.Saw(n, time.Now())
 			}
 		}
-		return (&whep.Client{URL: url, HTTP: c.HTTP()}).Stay(ctx, connect, read, o.told)
+		return (&whep.Client{URL: url, HTTP: c.HTTP()}).Stay(ctx, connect, read, o.record)
 	})
 }
 
-// Publish sends what a studio makes to a URL. It returns once there is a
-// session, and ends with the test.
+// Publish publishes a Studio's frames until the test ends. It returns once the session
+// is open.
 func (c *Cluster) Publish(url string, s *Studio) *OwnClient {
 	c.t.Helper()
 	o := c.start("publisher at "+url, func(ctx context.Context, o *OwnClient) error {
@@ -141,7 +141,7 @@ func (c *Cluster) Publish(url string, s *Studio) *OwnClient {
 			}
 			return pc, err
 		}
-		return (&whip.Client{URL: url, HTTP: c.HTTP()}).Stay(ctx, connect, o.told)
+		return (&whip.Client{URL: url, HTTP: c.HTTP()}).Stay(ctx, connect, o.record)
 	})
 	o.WaitUp()
 	return o

@@ -15,9 +15,8 @@ import (
 	"github.com/sluicemedia/sluice/whip"
 )
 
-// PlainPlayer is a viewer that knows WHEP and nothing of events: when ICE says
-// that the connection is gone, which takes 5 s as in browsers, it opens another
-// session at the URL it was given.
+// PlainPlayer is a WHEP viewer without support for events. When ICE reports a lost
+// connection, which takes 5 s as in browsers, it opens a new session at the same URL.
 type PlainPlayer struct {
 	Seen Reel
 
@@ -26,12 +25,12 @@ type PlainPlayer struct {
 	end  context.CancelFunc
 	work sync.WaitGroup
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	sessions int
-	refused  []error // by POSTs that were not answered with a session
+	refused  []error // errors of failed attempts to open a session
 }
 
-// PlayPlainly starts a plain player at a URL. It ends with the test.
+// PlayPlainly starts a PlainPlayer that runs until the test ends.
 func (c *Cluster) PlayPlainly(url string) *PlainPlayer {
 	c.t.Helper()
 	ctx, cancel := context.WithCancel(context.WithoutCancel(c.t.Context()))
@@ -53,11 +52,12 @@ func (c *Cluster) PlayPlainly(url string) *PlainPlayer {
 	return p
 }
 
-// browserNotices is how long Chromium takes to say that a connection is lost whose other
-// end has said goodbye.
-const browserNotices = 5200 * time.Millisecond
+// browserDisconnectDelay is how long Chromium takes to report a lost connection after
+// the peer's close_notify.
+const browserDisconnectDelay = 5200 * time.Millisecond
 
-// session plays until the connection is lost, as a page finds out that looks at its state alone.
+// session plays until the connection is lost, as seen by a page that watches only the
+// connection state.
 func (p *PlainPlayer) session(ctx context.Context) (err error) {
 	pc, err := p.c.Peer(nil)
 	if err != nil {
@@ -75,11 +75,11 @@ func (p *PlainPlayer) session(ctx context.Context) (err error) {
 			once.Do(func() { close(gone) })
 		}
 	})
-	// Pion tells of the goodbye of the other end at once, and its ICE goes on; a browser's
-	// connection state says so after a good five seconds.
+	// Pion reports a close_notify at once, and its ICE agent continues. A browser's
+	// connection state changes only after about five seconds.
 	pc.OnConnectionStateChange(func(s webrtc.PeerConnectionState) {
 		if s == webrtc.PeerConnectionStateClosed && ctx.Err() == nil {
-			time.AfterFunc(browserNotices, func() { once.Do(func() { close(gone) }) })
+			time.AfterFunc(browserDisconnectDelay, func() { once.Do(func() { close(gone) }) })
 		}
 	})
 	pc.OnTrack(func(track *webrtc.TrackRemote, receiver *webrtc.RTPReceiver) {
@@ -108,7 +108,7 @@ func (p *PlainPlayer) session(ctx context.Context) (err error) {
 	return nil
 }
 
-// Sessions is how many were opened, and what was said by those that were not.
+// Sessions returns the number of sessions opened and the errors of the failed attempts.
 func (p *PlainPlayer) Sessions() (opened int, refused []error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -121,14 +121,14 @@ func (p *PlainPlayer) Stop() {
 	p.work.Wait()
 }
 
-// PlainPublisher is a session of a publisher that stays where it is.
+// PlainPublisher is a publisher that ignores reconnect events.
 type PlainPublisher struct {
 	PC      *webrtc.PeerConnection
 	Session *whip.ClientSession
 }
 
-// PublishPlainly sends what a studio makes to a URL. It returns once it is
-// connected, and ends with the test.
+// PublishPlainly publishes a Studio's frames until the test ends. It returns once it is
+// connected.
 func (c *Cluster) PublishPlainly(url string, s *Studio) *PlainPublisher {
 	c.t.Helper()
 	pc, err := c.Peer(s)

@@ -6,17 +6,17 @@ import (
 	"time"
 )
 
-// Reel is when the numbered frames of a publication were seen in one place, by
-// the publisher or by a viewer.
+// Reel records when each numbered frame was sent by a publisher or received by a
+// viewer.
 type Reel struct {
 	mu sync.Mutex // guards at
 	at []time.Time
 }
 
-// Saw notes a frame; the first time counts.
+// Saw records the time of a frame, unless it already has one.
 func (r *Reel) Saw(number int, at time.Time) {
 	if number < 0 || number >= 1<<22 {
-		return // not of a numbered frame
+		return // not a frame number
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -28,14 +28,14 @@ func (r *Reel) Saw(number int, at time.Time) {
 	}
 }
 
-// Last is the newest frame seen, -1: none yet.
+// Last returns the highest frame number recorded, or -1.
 func (r *Reel) Last() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return len(r.at) - 1
 }
 
-// Newest is the last frame seen at some time, -1: none yet.
+// Newest returns the highest frame number recorded up to the given time, or -1.
 func (r *Reel) Newest(at time.Time) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -47,25 +47,25 @@ func (r *Reel) Newest(at time.Time) int {
 	return -1
 }
 
-// Watched is what a viewer got in some time.
+// Watched summarizes what a viewer received during a period.
 type Watched struct {
-	Frames  int // that there were to see
+	Frames  int // frames sent in the period
 	Missing []int
-	// Pause is the longest time from one new frame to the next, and PauseAt
-	// when it began. What the publisher itself paused there is taken off.
+	// Pause is the longest time between two new frames, less any pause of the publisher
+	// itself. PauseAt is when it began.
 	Pause   time.Duration
 	PauseAt time.Time
 }
 
-// Compare holds what a viewer saw against what was sent between two times.
+// Compare compares the received frames with those sent between from and to.
 func (r *Reel) Compare(sent *Reel, from, to time.Time) Watched {
 	sent.mu.Lock()
 	defer sent.mu.Unlock()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var w Watched
-	last := -1        // the newest frame that was in time
-	var end time.Time // when the newest was sent
+	last := -1        // the newest frame that arrived in order
+	var end time.Time // when the last frame was sent
 	for n, at := range sent.at {
 		if at.Before(from) || at.After(to) {
 			continue
@@ -88,17 +88,17 @@ func (r *Reel) Compare(sent *Reel, from, to time.Time) Watched {
 			last = n
 		}
 	}
-	if last >= 0 && end.Sub(r.at[last]) > w.Pause { // it is not over yet
+	if last >= 0 && end.Sub(r.at[last]) > w.Pause { // the pause is still going on
 		w.Pause, w.PauseAt = end.Sub(r.at[last]), r.at[last]
 	}
 	return w
 }
 
-// frameTime is from one numbered frame to the next.
+// frameTime is the interval between numbered frames.
 const frameTime = time.Second / 30
 
-// Back tells when, after some time, frames came again: the arrival of the first
-// frame that was sent after it. false: none.
+// Back returns how long after the given time the first frame sent after it arrived. It
+// returns false if none did.
 func (r *Reel) Back(sent *Reel, after time.Time) (time.Duration, bool) {
 	sent.mu.Lock()
 	defer sent.mu.Unlock()
@@ -112,7 +112,7 @@ func (r *Reel) Back(sent *Reel, after time.Time) (time.Duration, bool) {
 	return 0, false
 }
 
-// Delays are how long frames that were sent after some time were on their way.
+// Delays returns the transit times of the frames sent after the given time.
 func (r *Reel) Delays(sent *Reel, after time.Time) (list []time.Duration) {
 	sent.mu.Lock()
 	defer sent.mu.Unlock()

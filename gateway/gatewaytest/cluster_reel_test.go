@@ -6,31 +6,31 @@ import (
 )
 
 func TestReel(t *testing.T) {
-	begun := time.Now()
+	began := time.Now()
 	var sent, got Reel
 	sentAt := func(n int) time.Time {
-		if n >= 50 { // the publisher itself stands still for a second
-			return begun.Add(time.Duration(n)*frameTime + time.Second)
+		if n >= 50 { // the publisher itself stalls for a second
+			return began.Add(time.Duration(n)*frameTime + time.Second)
 		}
-		return begun.Add(time.Duration(n) * frameTime)
+		return began.Add(time.Duration(n) * frameTime)
 	}
 	for n := range 100 {
 		sent.Saw(n, sentAt(n))
 		switch n {
 		case 20, 21: // lost
-		case 30: // late, with what follows
+		case 30: // delayed
 			got.Saw(n, sentAt(n).Add(300*time.Millisecond))
 		default:
 			got.Saw(n, sentAt(n).Add(5*time.Millisecond))
-			got.Saw(n, sentAt(n).Add(time.Hour)) // again by another way
+			got.Saw(n, sentAt(n).Add(time.Hour)) // a duplicate
 		}
 	}
-	w := got.Compare(&sent, begun, begun.Add(time.Hour))
+	w := got.Compare(&sent, began, began.Add(time.Hour))
 	if w.Frames != 100 || len(w.Missing) != 2 || w.Missing[0] != 20 || w.Missing[1] != 21 {
 		t.Errorf("got %d frames, missing %v", w.Frames, w.Missing)
 	}
 	if want := 295*time.Millisecond + frameTime; w.Pause != want || !w.PauseAt.Equal(sentAt(29).Add(5*time.Millisecond)) {
-		t.Errorf("got a pause of %v at %v, want %v", w.Pause, w.PauseAt.Sub(begun), want)
+		t.Errorf("got a pause of %v at %v, want %v", w.Pause, w.PauseAt.Sub(began), want)
 	}
 	if w := got.Compare(&sent, sentAt(22), sentAt(29)); w.Frames != 8 || len(w.Missing) != 0 || w.Pause != frameTime {
 		t.Errorf("a quiet time: %+v", w)

@@ -9,19 +9,19 @@ import (
 	"time"
 )
 
-// Witness asks all nodes all the time who has some rooms. Two answers that name
-// different owners for one epoch of a room cannot both be right.
+// Witness continuously polls all nodes for the owners of some rooms, and detects
+// responses that name different owners for the same epoch.
 type Witness struct {
 	end  context.CancelFunc
 	work sync.WaitGroup
 
-	mu     sync.Mutex // guards the rest
-	owners map[string]map[uint64]string
-	wrong  []string
-	asked  int
+	mu        sync.Mutex // guards the fields below
+	owners    map[string]map[uint64]string
+	conflicts []string
+	responses int
 }
 
-// Watch starts a witness of rooms. It ends with the test, or by Stop.
+// Watch starts a Witness that runs until Stop or the end of the test.
 func (c *Cluster) Watch(rooms ...string) *Witness {
 	c.t.Helper()
 	ctx, cancel := context.WithCancel(context.WithoutCancel(c.t.Context()))
@@ -33,11 +33,11 @@ func (c *Cluster) Watch(rooms ...string) *Witness {
 		w.work.Go(func() {
 			for ctx.Err() == nil {
 				for _, room := range rooms {
-					asking, cancel := context.WithTimeout(ctx, time.Second)
-					p, err := n.Placement(asking, room)
+					reqCtx, cancel := context.WithTimeout(ctx, time.Second)
+					p, err := n.Placement(reqCtx, room)
 					cancel()
 					if err == nil && p.Owner != "" {
-						w.heard(n.Name, room, p)
+						w.record(n.Name, room, p)
 					}
 				}
 				select {
@@ -51,29 +51,29 @@ func (c *Cluster) Watch(rooms ...string) *Witness {
 	return w
 }
 
-func (w *Witness) heard(from, room string, p Placement) {
+func (w *Witness) record(from, room string, p Placement) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.asked++
+	w.responses++
 	before, known := w.owners[room][p.Epoch]
 	if known && before != p.Owner {
-		w.wrong = append(w.wrong, fmt.Sprintf("%s says that %s has epoch %d of %s, which is %s's", from, p.Owner, p.Epoch, room, before))
+		w.conflicts = append(w.conflicts, fmt.Sprintf("%s says that %s has epoch %d of %s, which is %s's", from, p.Owner, p.Epoch, room, before))
 	}
 	w.owners[room][p.Epoch] = p.Owner
 }
 
-// Epochs is how many epochs of a room were seen.
+// Epochs returns how many epochs of a room were seen.
 func (w *Witness) Epochs(room string) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return len(w.owners[room])
 }
 
-// Stop ends the questions and returns the contradictions among so many answers.
+// Stop stops polling and returns the number of responses and the conflicts among them.
 func (w *Witness) Stop() (answers int, wrong []string) {
 	w.end()
 	w.work.Wait()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.asked, w.wrong
+	return w.responses, w.conflicts
 }

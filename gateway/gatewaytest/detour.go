@@ -8,10 +8,11 @@ import (
 	"strings"
 )
 
-// Way leads the media of a client through the relay.
+// Way returns client settings that send media through the relay.
 func (r *UDPRelay) Way() Way { return Way{HTTP: &http.Client{Transport: detour{r}}} }
 
-// detour makes the relay the only candidate of answers.
+// detour is an http.RoundTripper that replaces the candidates of SDP answers with the
+// relay's address.
 type detour struct{ relay *UDPRelay }
 
 var candidates = regexp.MustCompile(`(?m)^a=candidate:.*\r$`)
@@ -26,8 +27,8 @@ func (d detour) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	own := d.relay.candidate() + "\r"
-	resp.Body, resp.ContentLength = io.NopCloser(strings.NewReader(candidates.ReplaceAllString(string(answer), own))), -1
+	candidate := d.relay.candidate() + "\r"
+	resp.Body, resp.ContentLength = io.NopCloser(strings.NewReader(candidates.ReplaceAllString(string(answer), candidate))), -1
 	return resp, nil
 }
 
@@ -35,7 +36,8 @@ func (r *UDPRelay) candidate() string {
 	return fmt.Sprintf("a=candidate:1 1 udp 2130706431 %s %d typ host", r.Addr.Addr(), r.Addr.Port())
 }
 
-// Downlink makes the relay the link of a viewer, whose way back has the delay and the outages alone.
+// Downlink applies i to the direction towards the viewer. The other direction gets only
+// its delay and outages.
 func (r *UDPRelay) Downlink(i Impairment) {
 	r.Down.Set(i)
 	r.Up.Set(Impairment{Delay: i.Delay, Down: i.Down})

@@ -25,34 +25,34 @@ import (
 	"github.com/sluicemedia/sluice/whip"
 )
 
-// Far is a pion publisher, a pion viewer, or both, inside of a namespace and in a
-// process of their own: pion opens sockets of TCP wherever its goroutines happen to be.
+// Far runs a pion publisher, a viewer or both in a namespace. It uses a separate
+// process, because pion opens TCP sockets on arbitrary threads.
 type Far struct {
 	*Process
 
-	t       testing.TB
-	orders  *os.File
-	reports chan FarReport
+	t        testing.TB
+	commands *os.File
+	reports  chan FarReport
 }
 
-// FarOptions say what they do.
+// FarOptions configures StartFar.
 type FarOptions struct {
 	URL, Room string // of the node
 	Publishes bool
 	Plays     bool
-	Relay     bool // media goes by TURN alone
-	Size      int  // bytes of VP8 in each packet; 0: 1000
+	Relay     bool // send media only through TURN
+	Size      int  // bytes of VP8 per packet; 0 means 1000
 }
 
-// FarReport is what they say: at first of their start, then of each restart.
+// FarReport is the result of the clients' start or of an ICE restart.
 type FarReport struct {
 	Error string `json:",omitempty"`
-	// Published and Played are how long it took until the node had media of the publisher, and
-	// the viewer some of the node. After a restart only Played counts: until the viewer had a
-	// frame that was made after it.
+	// Published is how long it took until the node received the publisher's media, and
+	// Played until the viewer received media. After a restart only Played is set: the
+	// time until the viewer received a frame sent after the restart.
 	Published, Played time.Duration
 	Sessions          []string // URLs
-	Pairs             []string // candidates in use, of the same
+	Pairs             []string // selected candidate pair of each session
 }
 
 const (
@@ -60,8 +60,8 @@ const (
 	farPrefix   = "far: "
 )
 
-// StartFar starts both. The test binary has to have a test of the name TestFar, which
-// calls RunFar. Roots is a PEM file of certificates that are trusted, "" for the system's.
+// StartFar starts the clients. The test binary must have a test named TestFar that
+// calls RunFar. roots is a PEM file of trusted certificates, or "" for the system's.
 func StartFar(t testing.TB, n *Namespace, o FarOptions, roots string) *Far {
 	t.Helper()
 	text, err := json.Marshal(o)
@@ -72,7 +72,7 @@ func StartFar(t testing.TB, n *Namespace, o FarOptions, roots string) *Far {
 	if err != nil {
 		t.Fatal(err)
 	}
-	in, orders, err := os.Pipe()
+	in, commands, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,8 +83,8 @@ func StartFar(t testing.TB, n *Namespace, o FarOptions, roots string) *Far {
 		cmd.Env = append(cmd.Env, "SSL_CERT_FILE="+roots)
 	}
 	cmd.Stdin = in
-	f := &Far{t: t, orders: orders, reports: make(chan FarReport, 16)}
-	t.Cleanup(func() { orders.Close() })
+	f := &Far{t: t, commands: commands, reports: make(chan FarReport, 16)}
+	t.Cleanup(func() { commands.Close() })
 	f.Process = StartProcess(t, "far", cmd, func(line string) bool {
 		text, isReport := strings.CutPrefix(line, farPrefix)
 		if isReport {
@@ -105,27 +105,27 @@ func (f *Far) Report(limit time.Duration) FarReport {
 	select {
 	case r := <-f.reports:
 		if r.Error != "" {
-			f.t.Fatalf("the client far away: %s", r.Error)
+			f.t.Fatalf("far client: %s", r.Error)
 		}
 		return r
 	case <-f.Done():
-		f.t.Fatalf("the client far away ended: %v", f.Err())
+		f.t.Fatalf("the far client exited: %v", f.Err())
 	case <-time.After(limit):
-		f.t.Fatalf("the client far away says nothing within %v", limit)
+		f.t.Fatalf("the far client sent no report within %v", limit)
 	}
 	return FarReport{}
 }
 
-// Restart has both restart ICE by PATCH; a report follows.
+// Restart makes the clients restart ICE by PATCH. A report follows.
 func (f *Far) Restart() {
 	f.t.Helper()
-	if _, err := io.WriteString(f.orders, "restart\n"); err != nil {
+	if _, err := io.WriteString(f.commands, "restart\n"); err != nil {
 		f.t.Fatal(err)
 	}
 }
 
-// RunFar is what the process of StartFar does, until it is told nothing any more. In
-// other processes it does nothing.
+// RunFar runs the clients in the process that StartFar started, until its standard
+// input is closed. In any other process it does nothing.
 func RunFar(t testing.TB) {
 	t.Helper()
 	text := os.Getenv(farVariable)
@@ -133,7 +133,7 @@ func RunFar(t testing.TB) {
 		return
 	}
 	var c farClient
-	say := func(r FarReport, err error) {
+	writeReport := func(r FarReport, err error) {
 		if err != nil {
 			r.Error = err.Error()
 		}
@@ -146,17 +146,17 @@ func RunFar(t testing.TB) {
 		}
 	}
 	if err := json.Unmarshal([]byte(text), &c.o); err != nil {
-		say(FarReport{}, err)
+		writeReport(FarReport{}, err)
 		return
 	}
 	defer c.close()
-	say(c.start(t))
-	for orders := bufio.NewScanner(os.Stdin); orders.Scan(); {
-		say(c.restart(t.Context()))
+	writeReport(c.start(t))
+	for commands := bufio.NewScanner(os.Stdin); commands.Scan(); {
+		writeReport(c.restart(t.Context()))
 	}
 }
 
-// farClient is the clients in their own process.
+// farClient is the state of the clients in the child process.
 type farClient struct {
 	o       FarOptions
 	sending context.CancelFunc
@@ -165,15 +165,15 @@ type farClient struct {
 	peers    []*webrtc.PeerConnection
 	sessions []*session.ClientSession
 
-	made atomic.Int64 // frames
-	seen chan int     // their numbers, as they came: the newest alone is kept
+	framesSent atomic.Int64
+	seen       chan int // holds the number of the newest frame received
 }
 
-const farLimit = 30 * time.Second
+const farTimeout = 30 * time.Second
 
 func (c *farClient) start(t testing.TB) (r FarReport, err error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), farLimit)
+	ctx, cancel := context.WithTimeout(t.Context(), farTimeout)
 	defer cancel()
 	began := time.Now()
 	if c.o.Publishes {
@@ -239,11 +239,11 @@ func (c *farClient) play(ctx context.Context, t testing.TB) error {
 	return nil
 }
 
-// restart restarts all at once.
+// restart restarts ICE on all sessions concurrently.
 func (c *farClient) restart(ctx context.Context) (r FarReport, err error) {
-	ctx, cancel := context.WithTimeout(ctx, farLimit)
+	ctx, cancel := context.WithTimeout(ctx, farTimeout)
 	defer cancel()
-	began, next := time.Now(), int(c.made.Load())
+	began, next := time.Now(), int(c.framesSent.Load())
 	restarted := make(chan error, len(c.sessions))
 	for _, s := range c.sessions {
 		go func() { restarted <- s.Restart(ctx) }() // waited for below
@@ -257,7 +257,8 @@ func (c *farClient) restart(ctx context.Context) (r FarReport, err error) {
 	return c.wait(ctx, r, began, next)
 }
 
-// wait waits for a frame of this number or a later one, and for 25 more: one could be luck.
+// wait waits for 25 frames numbered next or higher, because a single one could be
+// chance.
 func (c *farClient) wait(ctx context.Context, r FarReport, began time.Time, next int) (FarReport, error) {
 	for more := 25; more > 0 && c.o.Plays; {
 		select {
@@ -297,15 +298,15 @@ func farCodec() Codec {
 	return Codecs()[i]
 }
 
-// connection makes a connection that may use all there is.
+// connection returns a peer connection that may use all network types.
 func (c *farClient) connection(t testing.TB) (*webrtc.PeerConnection, error) {
 	t.Helper()
 	api := newAPI(t, []Codec{farCodec()}, func(s *webrtc.SettingEngine) {
 		s.SetIncludeLoopbackCandidate(false)
 		s.SetNetworkTypes([]webrtc.NetworkType{webrtc.NetworkTypeUDP4, webrtc.NetworkTypeUDP6, webrtc.NetworkTypeTCP4, webrtc.NetworkTypeTCP6})
 		if c.o.Relay {
-			s.SetRelayAcceptanceMinWait(0) // there is no better way to wait for
-			s.DisableActiveTCP(true)       // pion uses it whatever the policy says
+			s.SetRelayAcceptanceMinWait(0) // there is no better candidate to wait for
+			s.DisableActiveTCP(true)       // pion uses it regardless of the policy
 		}
 	})
 	config := webrtc.Configuration{}
@@ -319,18 +320,18 @@ func (c *farClient) connection(t testing.TB) (*webrtc.PeerConnection, error) {
 	return pc, err
 }
 
-// send sends frames of one packet each from the start on: those before the connection is up are lost.
+// send sends single-packet frames. Those sent before the connection is up are lost.
 func (c *farClient) send(ctx context.Context, track *webrtc.TrackLocalStaticRTP) {
 	length := farCodec().FrameLength
 	tick := time.NewTicker(length)
 	defer tick.Stop()
 	for {
-		n := int(c.made.Load())
-		_ = track.WriteRTP(&rtp.Packet{ // the viewer tells what is missing
+		n := int(c.framesSent.Load())
+		_ = track.WriteRTP(&rtp.Packet{ // the viewer detects missing frames
 			Header:  rtp.Header{Version: 2, Marker: true, SequenceNumber: uint16(n), Timestamp: uint32(n) * uint32(90000*length/time.Second)},
 			Payload: farPayload(n, cmp.Or(c.o.Size, 1000)),
 		})
-		c.made.Add(1)
+		c.framesSent.Add(1)
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -339,21 +340,21 @@ func (c *farClient) send(ctx context.Context, track *webrtc.TrackLocalStaticRTP)
 	}
 }
 
-// farPayload is a whole frame of VP8 (RFC 7741) that ends in its number.
+// farPayload returns a complete VP8 frame (RFC 7741) that ends in its number.
 func farPayload(n, size int) []byte {
 	b := filler(n, size)
 	copy(b, vp8Frame(n, n%15 == 0)[:10])
 	return append([]byte{0x10}, b...)
 }
 
-// watch tells of the newest frame that came to its end.
+// watch publishes the number of the newest complete frame on c.seen.
 func (c *farClient) watch(track *webrtc.TrackRemote) {
 	for {
 		p, _, err := track.ReadRTP()
 		if err != nil {
 			return
 		}
-		if !p.Marker || len(p.Payload) < fillerHead {
+		if !p.Marker || len(p.Payload) < frameNumberLen {
 			continue
 		}
 		select {
@@ -364,7 +365,7 @@ func (c *farClient) watch(track *webrtc.TrackRemote) {
 	}
 }
 
-// hasTracks waits until the node has media of a session.
+// hasTracks waits until the node receives media from a session.
 func hasTracks(ctx context.Context, session string) error {
 	for {
 		status, err := statusOf(ctx, session)
@@ -377,7 +378,7 @@ func hasTracks(ctx context.Context, session string) error {
 		select {
 		case <-time.After(10 * time.Millisecond):
 		case <-ctx.Done():
-			return fmt.Errorf("the node gets no media from the publisher, who is %s", status.State)
+			return fmt.Errorf("the node gets no media from the publisher, whose state is %s", status.State)
 		}
 	}
 }
@@ -408,7 +409,7 @@ func (c *farClient) close() {
 		c.sending()
 	}
 	for _, pc := range c.peers {
-		_ = pc.Close() // the process ends
+		_ = pc.Close() // the process is exiting
 	}
 	c.work.Wait()
 }

@@ -15,30 +15,29 @@ import (
 	"github.com/sluicemedia/sluice/internal/ffmpegcmd"
 )
 
-// BarcodeBits is how many bits of the frame number a publisher with Barcode
-// writes into its picture. A black and a white cell stand before and after
-// them, so that other pictures are not taken for numbers.
+// BarcodeBits is how many bits of the frame number a barcode holds. A black and a white
+// cell on either side distinguish a barcode from other content.
 const BarcodeBits = 12
 
-// barcodeCell is the edge of one cell in pixels.
+// barcodeCell is the side length of one cell in pixels.
 const barcodeCell = 24
 
-// FFmpegOptions describe what ffmpeg publishes: a moving test picture in H264
-// and a tone in Opus.
+// FFmpegOptions configures what ffmpeg publishes: an H264 test pattern and an Opus
+// tone.
 type FFmpegOptions struct {
 	Size    string // "" is 640x360
 	FPS     int    // 0 is 30
-	GOP     int    // frames between keyframes, 0 is 60; ffmpeg makes no others
+	GOP     int    // frames between keyframes; 0 is 60; ffmpeg ignores keyframe requests
 	Bitrate string // of the video, "" is 800k
 	Token   string // for the Authorization header
-	Barcode bool   // write the frame number into the picture, at its top left
-	Muted   bool   // no sound
-	// DTLSActive makes ffmpeg the DTLS client; by itself it is the server.
+	Barcode bool   // draw the frame number at the top left
+	Muted   bool   // no audio
+	// DTLSActive makes ffmpeg the DTLS client. By default it is the server.
 	DTLSActive bool
-	// Recovers publishes by way of ffmpeg's fifo, which opens another session
-	// when one ends.
+	// Recovers publishes through ffmpeg's fifo muxer, which opens a new session when
+	// one ends.
 	Recovers  bool
-	Namespace *Namespace // nil: here
+	Namespace *Namespace // nil means the test's own
 }
 
 // FFmpeg is an ffmpeg that publishes by WHIP.
@@ -46,7 +45,7 @@ type FFmpeg struct {
 	*Process
 
 	mu   sync.Mutex  // guards sent
-	sent []time.Time // by frame number: when the encoder got it
+	sent []time.Time // when each frame reached the encoder, by frame number
 }
 
 // StartFFmpeg publishes to a WHIP URL until Stop or the end of the test.
@@ -100,8 +99,8 @@ func (o FFmpegOptions) args(url string) []string {
 		args = append(args, "-whip_flags", "dtls_active")
 	}
 	if o.Recovers {
-		// A muxer that is opened again knows the stream by its global header alone, and
-		// then leaves it out of the stream: nobody could decode that.
+		// A reopened muxer needs the global header, which removes the parameter sets
+		// from the stream. dump_extra puts them back, so that viewers can decode it.
 		return append(args, "-flags:v", "+global_header", "-bsf:v", "dump_extra=freq=keyframe",
 			"-f", "fifo", "-fifo_format", "whip", "-format_opts", "ts_buffer_size="+ffmpegcmd.SendBuffer, "-attempt_recovery", "1", "-recover_any_error", "1",
 			"-recovery_wait_time", "0.5", "-drop_pkts_on_overflow", "1", "-restart_with_keyframe", "1", "-map", "0:v", url)
@@ -128,7 +127,7 @@ func SmallBarcodeFilter(first, size int) string {
 	return strings.Join(filters, ",")
 }
 
-// line notes when a frame went by: showinfo writes lines for each.
+// line records the time of each frame from the output of showinfo.
 func (f *FFmpeg) line(line string) (keep bool) {
 	if !strings.Contains(line, "showinfo") {
 		return true
@@ -148,8 +147,8 @@ func (f *FFmpeg) line(line string) (keep bool) {
 	return false
 }
 
-// Sent returns when the encoder got a frame; the number may have lost the bits
-// that a barcode does not hold. False when there was no such frame yet.
+// Sent returns when a frame reached the encoder, or false if it has not yet. frame may
+// be truncated to BarcodeBits.
 func (f *FFmpeg) Sent(frame int) (time.Time, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -162,7 +161,7 @@ func (f *FFmpeg) Sent(frame int) (time.Time, bool) {
 	return f.sent[n], true
 }
 
-// Frames returns how many frames the encoder has got.
+// Frames returns how many frames have reached the encoder.
 func (f *FFmpeg) Frames() int {
 	f.mu.Lock()
 	defer f.mu.Unlock()

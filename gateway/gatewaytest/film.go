@@ -16,33 +16,31 @@ import (
 	"github.com/sluicemedia/sluice/whip"
 )
 
-// Film is what a FilmPublisher shows: pictures and sound that a decoder can
-// decode, over and over.
+// Film is decodable video and audio that a FilmPublisher sends in a loop.
 type Film struct {
-	Video []byte   // H264 in Annex B, as of LoopH264
+	Video []byte   // H264 in Annex B, as for LoopH264
 	Audio [][]byte // Opus in frames of 20 ms
 }
 
-// FilmPublisher is a pion publisher that shows a film. Asked for a keyframe it
-// goes on with the next group of pictures at once: as quick an answer as an
-// encoder's, at no cost.
+// FilmPublisher is a pion publisher that sends a Film. On a keyframe request it skips
+// to the next group of pictures, which is as fast as an encoder and costs nothing.
 type FilmPublisher struct {
 	PC      *webrtc.PeerConnection
 	Session *whip.ClientSession
 
-	stop     context.CancelFunc
-	sending  sync.WaitGroup
-	asked    atomic.Bool
-	requests atomic.Int64
+	stop        context.CancelFunc
+	sending     sync.WaitGroup
+	keyframeDue atomic.Bool
+	requests    atomic.Int64
 
-	mu   sync.Mutex // guards what follows
+	mu   sync.Mutex // guards the fields below
 	errs []error
-	last time.Time     // when a picture was sent
-	gap  time.Duration // the longest between two
+	last time.Time     // when the last video frame was sent
+	gap  time.Duration // longest time between two video frames
 }
 
-// PublishFilm starts a publisher at a WHIP URL. It ends with the test or by
-// Close.
+// PublishFilm starts a publisher at a WHIP URL. It runs until Close or the end of the
+// test.
 func PublishFilm(t testing.TB, url string, f Film) *FilmPublisher {
 	t.Helper()
 	var list []Codec
@@ -64,7 +62,7 @@ func PublishFilm(t testing.TB, url string, f Film) *FilmPublisher {
 		webrtc.RTPCodecTypeVideo: func() func(int) []byte {
 			at := -1
 			return func(int) []byte {
-				at = p.nextPicture(units, at)
+				at = p.nextFrame(units, at)
 				return units[at]
 			}
 		}(),
@@ -89,27 +87,27 @@ func PublishFilm(t testing.TB, url string, f Film) *FilmPublisher {
 	return p
 }
 
-// nextPicture is which access unit is shown after another.
-func (p *FilmPublisher) nextPicture(units [][]byte, at int) int {
-	p.paced(time.Now())
+// nextFrame returns the index of the access unit to send after at.
+func (p *FilmPublisher) nextFrame(units [][]byte, at int) int {
+	p.recordSend(time.Now())
 	at = (at + 1) % len(units)
-	for p.asked.Load() && !startsGroup(units[at]) {
+	for p.keyframeDue.Load() && !startsGroup(units[at]) {
 		at = (at + 1) % len(units)
 	}
 	if startsGroup(units[at]) {
-		p.asked.Store(false)
+		p.keyframeDue.Store(false)
 	}
 	return at
 }
 
-// startsGroup tells whether an access unit begins with parameter sets, which
-// come before every keyframe.
+// startsGroup reports whether an access unit begins with parameter sets, which precede
+// every keyframe.
 func startsGroup(unit []byte) bool {
 	at := nextStart(unit, 0)
 	return at >= 0 && at+3 < len(unit) && unit[at+3]&0x1f == 7
 }
 
-// listen notes what is asked for.
+// listen handles keyframe requests.
 func (p *FilmPublisher) listen(sender *webrtc.RTPSender) {
 	for {
 		packets, _, err := sender.ReadRTCP()
@@ -120,7 +118,7 @@ func (p *FilmPublisher) listen(sender *webrtc.RTPSender) {
 			switch packet.(type) {
 			case *rtcp.PictureLossIndication, *rtcp.FullIntraRequest:
 				p.requests.Add(1)
-				p.asked.Store(true)
+				p.keyframeDue.Store(true)
 			}
 		}
 	}
@@ -152,11 +150,11 @@ func (p *FilmPublisher) send(
 	}
 }
 
-// Requests counts the keyframe requests.
+// Requests returns the number of keyframe requests received.
 func (p *FilmPublisher) Requests() int { return int(p.requests.Load()) }
 
-// paced notes that a picture is sent.
-func (p *FilmPublisher) paced(now time.Time) {
+// recordSend records that a video frame is sent.
+func (p *FilmPublisher) recordSend(now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.last.IsZero() {
@@ -165,8 +163,8 @@ func (p *FilmPublisher) paced(now time.Time) {
 	p.last = now
 }
 
-// Gap is the longest time between two pictures sent, since it was asked last: on
-// a busy machine a publisher stands still, too.
+// Gap returns the longest time between two video frames since the previous call. On a
+// busy machine the publisher stalls too.
 func (p *FilmPublisher) Gap() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -175,7 +173,7 @@ func (p *FilmPublisher) Gap() time.Duration {
 	return gap
 }
 
-// Close ends the session as a good client does: DELETE, then the connection.
+// Close sends DELETE and then closes the connection.
 func (p *FilmPublisher) Close(t testing.TB) {
 	t.Helper()
 	p.stop()

@@ -9,17 +9,17 @@ import (
 	"github.com/pion/webrtc/v4"
 )
 
-// Codec makes test media of one codec: frames that are legal enough for
-// packetizers and keyframe detection, and otherwise filled with bytes that tell
-// every frame from every other.
+// Codec generates test media for one codec. Its frames are valid enough for packetizers
+// and keyframe detection, and are otherwise filled with bytes that are unique to each
+// frame.
 type Codec struct {
 	Name        string
 	Kind        webrtc.RTPCodecType
 	Parameters  webrtc.RTPCodecParameters
 	FrameLength time.Duration
-	// Frame makes frame n; key frames are self-contained.
+	// Frame returns frame n. Keyframes are self-contained.
 	Frame func(n int, key bool) []byte
-	// Depacketizer turns payloads back into what Frame made.
+	// Depacketizer returns a depacketizer that restores the output of Frame.
 	Depacketizer func() rtp.Depacketizer
 }
 
@@ -58,23 +58,24 @@ func Codecs() []Codec {
 	}
 }
 
-// FrameNumber reads the number back that the generators put into every frame.
+// FrameNumber returns the number embedded in a generated frame, or -1 if the frame is
+// too short.
 func FrameNumber(frame []byte) int {
-	if len(frame) < fillerHead {
+	if len(frame) < frameNumberLen {
 		return -1
 	}
-	// The number stands at the end, seven bits a byte, so that no byte is zero
-	// and no start code can arise.
+	// The number is at the end, seven bits per byte, so that no byte is zero and no
+	// start code can occur.
 	n := 0
-	for _, b := range frame[len(frame)-fillerHead:] {
+	for _, b := range frame[len(frame)-frameNumberLen:] {
 		n = n<<7 | int(b&0x7f)
 	}
 	return n
 }
 
-const fillerHead = 5
+const frameNumberLen = 5
 
-// filler makes size bytes without zeros that depend on n, ending in n itself.
+// filler returns size non-zero bytes that are derived from n and end in n itself.
 func filler(n, size int) []byte {
 	b := make([]byte, size)
 	x := uint32(n)*2654435761 + 12345
@@ -82,13 +83,13 @@ func filler(n, size int) []byte {
 		x = x*1664525 + 1013904223
 		b[i] = byte(x>>24) | 0x80
 	}
-	for i := range fillerHead {
+	for i := range frameNumberLen {
 		b[len(b)-1-i] = byte(n>>(7*i))&0x7f | 0x80
 	}
 	return b
 }
 
-// frameSize spreads the sizes so that frames of one and of many packets occur.
+// frameSize varies the size so that both single-packet and multi-packet frames occur.
 func frameSize(n int, key bool) int {
 	if key {
 		return 6000 + n%1000

@@ -17,14 +17,14 @@ import (
 // ICE by PATCH.
 type GStreamer struct{ *Process }
 
-// StartGStreamer publishes a moving ball in codec "H264" or "VP8", 640x360 at
-// 30 frames/s, and noise in Opus to a WHIP URL. libnice uses no loopback
-// address: the node must have another one, for instance in a namespace.
+// StartGStreamer publishes to a WHIP URL: a moving ball in codec "H264" or "VP8" at
+// 640x360 and 30 frames/s, and noise in Opus. libnice does not use loopback addresses,
+// so the node needs another one, for instance in a namespace.
 func StartGStreamer(t testing.TB, n *Namespace, url, token, codec string) *GStreamer {
 	t.Helper()
 	root := filepath.Join(Tools(t), "clients", "root")
 	if _, err := os.Stat(filepath.Join(root, "usr/bin/whip-client")); err != nil {
-		t.Fatalf("simple-whip-client is not there: run scripts/deps gst: %v", err)
+		t.Fatalf("simple-whip-client is not installed: run scripts/deps gst: %v", err)
 	}
 	args := []string{
 		"-i", "PATH=/usr/sbin:/usr/bin", "HOME=/tmp", "GIO_USE_PROXY_RESOLVER=dummy", "LD_LIBRARY_PATH=" + libraries(t, root),
@@ -52,13 +52,13 @@ func gstVideo(t testing.TB, codec string) string {
 	}
 	encoder := encoders[codec]
 	if encoder == "" {
-		t.Fatalf("whip-client is not prepared for %s", codec)
+		t.Fatalf("whip-client has no pipeline for %s", codec)
 	}
 	return fmt.Sprintf("videotestsrc is-live=true pattern=ball ! video/x-raw,width=640,height=360,framerate=30/1 ! queue ! "+
 		"%s pt=96 ssrc=2 ! queue ! application/x-rtp,media=video,encoding-name=%s,payload=96", encoder, codec)
 }
 
-// libraries is the library path inside of the unpacked tree.
+// libraries returns the library path inside the unpacked tree.
 func libraries(t testing.TB, root string) string {
 	t.Helper()
 	found, err := filepath.Glob(filepath.Join(root, "usr/lib/*-linux-gnu"))

@@ -18,7 +18,7 @@ var gstViewerScript string
 type GStreamerViewer struct {
 	*Process
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	session string
 	frames  map[string]bool // by checksum
 	audible int

@@ -25,7 +25,7 @@ DECODERS = {
 }
 
 
-def say(line):
+def emit(line):
     sys.stdout.write(line + "\n")  # one write: several threads print
     sys.stdout.flush()
 
@@ -46,7 +46,7 @@ def call(signal, argument):
 def on_decoded(_sink, buffer, _pad, kind):
     data = buffer.extract_dup(0, buffer.get_size())
     value = zlib.crc32(data) if kind == "video" else max(array.array("h", data), default=0)
-    say(f"{kind} {value}")
+    emit(f"{kind} {value}")
 
 
 def on_pad(_webrtc, pad):
@@ -76,10 +76,10 @@ while webrtc.props.ice_gathering_state != GstWebRTC.WebRTCICEGatheringState.COMP
     time.sleep(0.02)
 local = webrtc.props.local_description
 offer = local.sdp.as_text()
-say(offer)
+emit(offer)
 request = urllib.request.Request(sys.argv[1], offer.encode(), {"Content-Type": "application/sdp"})
 with urllib.request.urlopen(request) as response:
-    say("session " + response.headers["Location"])
+    emit("session " + response.headers["Location"])
     _, answer = GstSdp.SDPMessage.new_from_text(response.read().decode())
 call("set-remote-description", GstWebRTC.WebRTCSessionDescription.new(GstWebRTC.WebRTCSDPType.ANSWER, answer))
 

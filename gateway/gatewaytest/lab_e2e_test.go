@@ -14,10 +14,9 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// The lab proves here that it does what it says: a test on a broken lab would
-// prove nothing.
+// These tests verify the lab itself, on which other tests rely.
 
-// echoIn answers UDP in a namespace.
+// echoIn starts a UDP echo server in a namespace.
 func echoIn(t *testing.T, n *gatewaytest.Namespace, addr string) {
 	t.Helper()
 	var conn net.PacketConn
@@ -45,7 +44,8 @@ func echoIn(t *testing.T, n *gatewaytest.Namespace, addr string) {
 	}()
 }
 
-// roundTrip sends one packet from a namespace; 0 when no answer came in wait.
+// roundTrip returns the round-trip time of one packet from a namespace, or 0 if there
+// is no reply within wait.
 func roundTrip(t *testing.T, from *gatewaytest.Namespace, addr string, wait time.Duration) time.Duration {
 	t.Helper()
 	conn, err := from.Dial(t.Context(), "udp", addr)
@@ -54,7 +54,7 @@ func roundTrip(t *testing.T, from *gatewaytest.Namespace, addr string, wait time
 	}
 	defer conn.Close()
 	sent := time.Now()
-	if !answers(t, conn, wait) {
+	if !isEchoed(t, conn, wait) {
 		return 0
 	}
 	return time.Since(sent)
@@ -65,8 +65,8 @@ const (
 	absentAnswer   = 200 * time.Millisecond
 )
 
-// answers sends a packet of one byte; it tells whether something came back in wait.
-func answers(t *testing.T, conn net.Conn, wait time.Duration) bool {
+// isEchoed sends one byte and reports whether a reply arrives within wait.
+func isEchoed(t *testing.T, conn net.Conn, wait time.Duration) bool {
 	t.Helper()
 	if _, err := conn.Write([]byte("?")); err != nil {
 		return false
@@ -130,7 +130,7 @@ func TestE2ELabLink(t *testing.T) {
 	if after := link.AB.Counts(); after.Lost == before.Lost {
 		t.Errorf("the link counts %+v, before %+v", after, before)
 	}
-	// RTP is told from the rest inside of Ethernet frames.
+	// The observer finds RTP inside Ethernet frames.
 	link.Set(gatewaytest.Impairment{})
 	conn, err := a.Dial(t.Context(), "udp", "10.9.0.2:4000")
 	if err != nil {

@@ -19,9 +19,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Lab is a set of network namespaces for one test. Their names begin with
-// $SLUICE_NS, or with one made of the process id, so that test runs on one
-// machine do not meet; the test's end removes them.
+// Lab is a set of network namespaces that are removed when the test ends. Their names
+// begin with $SLUICE_NS, or else contain the process ID, so that concurrent test runs
+// do not collide.
 type Lab struct {
 	t      testing.TB
 	ip     string // path of the ip command
@@ -29,12 +29,12 @@ type Lab struct {
 	taps   int
 }
 
-// labs tells the labs of this process apart.
+// labs counts the labs of this process, to give each its own names.
 var labs atomic.Int64
 
 const labPrefix = "sluice"
 
-// NewLab prepares a lab. Without root or the ip command the test fails.
+// NewLab returns an empty lab. It fails the test without root or the ip command.
 func NewLab(t testing.TB) *Lab {
 	t.Helper()
 	if os.Geteuid() != 0 {
@@ -69,7 +69,7 @@ func (l *Lab) sweep() {
 	}
 }
 
-// run runs an ip command; the test fails when it does.
+// run runs an ip command and fails the test on error.
 func (l *Lab) run(args ...string) {
 	l.t.Helper()
 	if out, err := exec.Command(l.ip, args...).CombinedOutput(); err != nil {
@@ -79,11 +79,11 @@ func (l *Lab) run(args ...string) {
 
 // Namespace is one network namespace of a lab.
 type Namespace struct {
-	Name string // as ip netns knows it
+	Name string // as used by ip netns
 	ip   string
 }
 
-// Namespace makes a namespace with loopback up.
+// Namespace creates a namespace with loopback up.
 func (l *Lab) Namespace(name string) *Namespace {
 	l.t.Helper()
 	n := &Namespace{Name: l.prefix + name, ip: l.ip}
@@ -93,20 +93,19 @@ func (l *Lab) Namespace(name string) *Namespace {
 	return n
 }
 
-// Veth joins two namespaces by a cable without faults. Device is the name of
-// its end in each.
+// Veth connects two namespaces with a veth pair, whose ends are both named device.
 func (l *Lab) Veth(device string, a *Namespace, addrA netip.Prefix, b *Namespace, addrB netip.Prefix) {
 	l.t.Helper()
 	l.run("-n", a.Name, "link", "add", device, "type", "veth", "peer", "name", device, "netns", b.Name)
 	l.up(a, device, addrA)
 	l.up(b, device, addrB)
-	l.running(a, device)
-	l.running(b, device)
+	l.waitRunning(a, device)
+	l.waitRunning(b, device)
 }
 
-// running waits until a device passes packets. The kernel may take a second to
-// say so after both ends are up, and libnice looks for it once only.
-func (l *Lab) running(n *Namespace, device string) {
+// waitRunning waits until a device is operational. The kernel may take a second to
+// report that after both ends are up, and libnice checks only once.
+func (l *Lab) waitRunning(n *Namespace, device string) {
 	l.t.Helper()
 	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(10 * time.Millisecond) {
 		out, err := exec.Command(l.ip, "-n", n.Name, "-oneline", "link", "show", "dev", device).CombinedOutput()
@@ -120,7 +119,7 @@ func (l *Lab) running(n *Namespace, device string) {
 	}
 }
 
-// up gives a device its address and switches it on.
+// up assigns an address to a device and brings it up.
 func (l *Lab) up(n *Namespace, device string, addr netip.Prefix) {
 	l.t.Helper()
 	args := []string{"-n", n.Name, "addr", "add", addr.String(), "dev", device}
@@ -140,8 +139,8 @@ func (l *Link) Set(i Impairment) {
 	l.BA.Set(i)
 }
 
-// Link joins two namespaces by an emulated link. The observers, which may be
-// nil, see the payload of each UDP packet that enters a direction.
+// Link connects two namespaces with an emulated link. The optional observers ab and ba
+// see the payload of each UDP packet that enters their direction.
 func (l *Lab) Link(a *Namespace, addrA netip.Prefix, b *Namespace, addrB netip.Prefix, seed uint64, ab, ba func([]byte, Fate)) *Link {
 	l.t.Helper()
 	device := fmt.Sprintf("tap%d", l.taps)
@@ -149,13 +148,13 @@ func (l *Lab) Link(a *Namespace, addrA netip.Prefix, b *Namespace, addrB netip.P
 	link := l.cable(a, device, b, device, seed, ab, ba)
 	l.up(a, device, addrA)
 	l.up(b, device, addrB)
-	l.running(a, device)
-	l.running(b, device)
+	l.waitRunning(a, device)
+	l.waitRunning(b, device)
 	return link
 }
 
-// cable makes a device in each of two namespaces and an emulated link between
-// them. The devices have no addresses and are down.
+// cable creates a TAP device in each of two namespaces and an emulated link between
+// them. The devices are down and have no addresses.
 func (l *Lab) cable(a *Namespace, deviceA string, b *Namespace, deviceB string, seed uint64, ab, ba func([]byte, Fate)) *Link {
 	l.t.Helper()
 	tapA, tapB := l.tap(a, deviceA), l.tap(b, deviceB)
@@ -174,7 +173,7 @@ func (l *Lab) cable(a *Namespace, deviceA string, b *Namespace, deviceB string, 
 	return link
 }
 
-// pump carries frames from one device into a direction until it is closed.
+// pump forwards frames from one device to another through d, until from is closed.
 func pump(from, to *os.File, d *Direction, done chan<- struct{}) {
 	defer func() { done <- struct{}{} }()
 	b := make([]byte, 65536)
@@ -188,7 +187,7 @@ func pump(from, to *os.File, d *Direction, done chan<- struct{}) {
 	}
 }
 
-// udpOnly makes an observer of frames from one of UDP payloads.
+// udpOnly adapts an observer of UDP payloads to Ethernet frames.
 func udpOnly(observe func([]byte, Fate)) func([]byte, Fate) {
 	if observe == nil {
 		return nil
@@ -215,7 +214,7 @@ func (l *Lab) tap(n *Namespace, device string) *os.File {
 		}
 		request.SetUint16(unix.IFF_TAP | unix.IFF_NO_PI)
 		if err := unix.IoctlIfreq(fd, unix.TUNSETIFF, request); err != nil {
-			return errors.Join(fmt.Errorf("make %s: %w", device, err), unix.Close(fd))
+			return errors.Join(fmt.Errorf("create %s: %w", device, err), unix.Close(fd))
 		}
 		file = os.NewFile(uintptr(fd), device)
 		return nil
@@ -226,13 +225,13 @@ func (l *Lab) tap(n *Namespace, device string) *os.File {
 	return file
 }
 
-// Do runs f in the namespace: sockets that f itself opens belong to it, those
-// of goroutines that f starts do not.
+// Do runs f in the namespace. Sockets that f opens belong to the namespace; those of
+// goroutines that f starts do not.
 func (n *Namespace) Do(f func() error) error {
 	result := make(chan error, 1)
 	go func() {
-		// The thread is never unlocked, so it ends with the goroutine: no
-		// other goroutine may find itself in the namespace.
+		// The thread is never unlocked, so it exits with the goroutine and no other
+		// goroutine runs in the namespace.
 		runtime.LockOSThread()
 		result <- n.enter(f)
 	}()
@@ -256,7 +255,7 @@ func (n *Namespace) Command(ctx context.Context, name string, args ...string) *e
 	return exec.CommandContext(ctx, n.ip, append([]string{"netns", "exec", n.Name, name}, args...)...)
 }
 
-// Dial connects from inside the namespace. The address must be a number.
+// Dial connects from inside the namespace. The host in addr must be an IP address.
 func (n *Namespace) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	var conn net.Conn
 	err := n.Do(func() error {
@@ -269,7 +268,7 @@ func (n *Namespace) Dial(ctx context.Context, network, addr string) (net.Conn, e
 	return conn, err
 }
 
-// Client is an HTTP client inside the namespace.
+// Client returns an HTTP client that connects from inside the namespace.
 func (n *Namespace) Client() *http.Client {
 	return &http.Client{Timeout: 30 * time.Second, Transport: &http.Transport{DialContext: n.Dial, DisableKeepAlives: true}}
 }

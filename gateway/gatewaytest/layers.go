@@ -23,9 +23,9 @@ import (
 const (
 	uriMID = "urn:ietf:params:rtp-hdrext:sdes:mid"
 	uriRID = "urn:ietf:params:rtp-hdrext:sdes:rtp-stream-id"
-	// named is how many packets of a layer say which it is. Publishers stop
-	// saying so once a receiver must have understood.
-	named = 10
+	// ridPackets is how many packets of a layer carry its MID and RID. Real publishers
+	// also stop sending them once the receiver must have seen them.
+	ridPackets = 10
 )
 
 // Layer is one encoding of a LayerPublisher.
@@ -35,13 +35,13 @@ type Layer struct {
 
 	track    *webrtc.TrackLocalStaticRTP
 	paused   atomic.Bool
-	keyframe atomic.Bool // the next frame is to be one
+	keyframe atomic.Bool // the next frame is a keyframe
 	requests atomic.Int64
 }
 
-// LayerPublisher sends VP8 in several layers, which only the header extensions
-// of their first packets tell apart. Its frames say of which layer they are
-// (LayerOf), and its keyframes come on request only, on that layer alone.
+// LayerPublisher sends simulcast VP8, whose layers are identified only by the header
+// extensions of their first packets. LayerOf reads a frame's layer. After the first
+// frame, a layer sends a keyframe only on request.
 type LayerPublisher struct {
 	PC      *webrtc.PeerConnection
 	Session *whip.ClientSession
@@ -55,7 +55,7 @@ type LayerPublisher struct {
 	errs []error
 }
 
-// PublishLayers starts a publisher that ends with the test or by Close.
+// PublishLayers starts a publisher that runs until Close or the end of the test.
 func PublishLayers(t testing.TB, base, room string, layers ...*Layer) *LayerPublisher {
 	t.Helper()
 	vp8 := vp8Codec()
@@ -98,17 +98,16 @@ func vp8Codec() Codec {
 	panic("gatewaytest: no VP8")
 }
 
-// Pause stops a layer, as a browser does whose processor is too slow, and
-// Resume goes on with a keyframe.
+// Pause stops a layer, as a browser does when its CPU is too slow.
 func (p *LayerPublisher) Pause(rid string) { p.layer(rid).paused.Store(true) }
 
-// Resume goes on with a layer.
+// Resume restarts a paused layer with a keyframe.
 func (p *LayerPublisher) Resume(rid string) {
 	p.layer(rid).keyframe.Store(true)
 	p.layer(rid).paused.Store(false)
 }
 
-// Requests counts the keyframe requests for a layer.
+// Requests returns the number of keyframe requests for a layer.
 func (p *LayerPublisher) Requests(rid string) int { return int(p.layer(rid).requests.Load()) }
 
 func (p *LayerPublisher) layer(rid string) *Layer {
@@ -120,7 +119,7 @@ func (p *LayerPublisher) layer(rid string) *Layer {
 	panic("gatewaytest: no layer " + rid)
 }
 
-// listen makes keyframes of what is asked for.
+// listen handles the keyframe requests for a layer.
 func (p *LayerPublisher) listen(l *Layer) {
 	for {
 		packets, _, err := p.sender.ReadSimulcastRTCP(l.RID)
@@ -146,7 +145,7 @@ func (p *LayerPublisher) run(ctx context.Context, connected <-chan struct{}) {
 	extensions := p.extensions()
 	packetizers := make([]rtp.Packetizer, len(p.layers))
 	for i := range p.layers {
-		// The picture ids of layers have nothing to do with each other.
+		// Give each layer an unrelated picture ID.
 		payloader := &codecs.VP8Payloader{EnablePictureID: true}
 		for range 200 * (len(p.layers) - i) {
 			payloader.Payload(1200, []byte{1})
@@ -164,7 +163,7 @@ func (p *LayerPublisher) run(ctx context.Context, connected <-chan struct{}) {
 			}
 			key := l.keyframe.Swap(false) || n == 0
 			for _, packet := range packetizers[i].Packetize(layerFrame(n, i, key, l), 3000) {
-				if sent[i] < named {
+				if sent[i] < ridPackets {
 					p.fail(packet.SetExtension(extensions[uriMID], []byte("0")))
 					p.fail(packet.SetExtension(extensions[uriRID], []byte(l.RID)))
 				}
@@ -180,7 +179,7 @@ func (p *LayerPublisher) run(ctx context.Context, connected <-chan struct{}) {
 	}
 }
 
-// extensions are the ids that were agreed to.
+// extensions returns the negotiated header extension IDs by URI.
 func (p *LayerPublisher) extensions() map[string]uint8 {
 	ids := map[string]uint8{}
 	for _, e := range p.sender.GetParameters().HeaderExtensions {
@@ -198,7 +197,7 @@ func (p *LayerPublisher) fail(err error) {
 	p.errs = append(p.errs, err)
 }
 
-// Close ends the session as a good client does.
+// Close sends DELETE and then closes the connection.
 func (p *LayerPublisher) Close(t testing.TB) {
 	t.Helper()
 	p.stop()
@@ -213,7 +212,7 @@ func (p *LayerPublisher) Close(t testing.TB) {
 	p.errs = nil
 }
 
-// layerFrame is frame n of the i-th layer. Its size grows with the picture.
+// layerFrame returns frame n of layer i. Its size grows with the layer's width.
 func layerFrame(n, i int, key bool, l *Layer) []byte {
 	size := l.Width / 2
 	if key {
@@ -231,20 +230,19 @@ func layerFrame(n, i int, key bool, l *Layer) []byte {
 	return b
 }
 
-// Numbered adds to an encoded frame what LayerOf reads.
+// Numbered appends the frame number and layer that LayerOf reads to an encoded frame.
 func Numbered(frame []byte, n, layer int) []byte {
-	return append(frame, filler(n*16+layer, fillerHead)...)
+	return append(frame, filler(n*16+layer, frameNumberLen)...)
 }
 
-// LayerOf reads from the last packet of a frame which frame of which layer, in
-// the order given to PublishLayers, it belongs to.
+// LayerOf returns the frame number and layer in the last packet of a frame. Layers are
+// numbered in the order given to PublishLayers.
 func LayerOf(p *rtp.Packet) (frame, layer int) {
 	n := FrameNumber(p.Payload)
 	return n >> 4, n & 15
 }
 
-// PacketViewer is a viewer that hands out every RTP packet of the video, in
-// order of arrival.
+// PacketViewer is a viewer that delivers every video RTP packet in order of arrival.
 type PacketViewer struct {
 	PC      *webrtc.PeerConnection
 	Session *whep.ClientSession
@@ -253,7 +251,7 @@ type PacketViewer struct {
 	reading sync.WaitGroup
 }
 
-// ViewPackets starts one; it ends with the test.
+// ViewPackets starts a PacketViewer that runs until the test ends.
 func ViewPackets(t testing.TB, base, room string, list ...Codec) *PacketViewer {
 	t.Helper()
 	pc, err := newAPI(t, list, nil).NewPeerConnection(webrtc.Configuration{})
@@ -272,7 +270,7 @@ func ViewPackets(t testing.TB, base, room string, list ...Codec) *PacketViewer {
 				}
 				select {
 				case v.Packets <- p:
-				default: // the test has long stopped reading
+				default: // the test has stopped reading
 				}
 			}
 		})

@@ -7,31 +7,31 @@ import (
 	"time"
 )
 
-// Impairment is what one direction of an emulated link does to packets. The
-// zero value passes everything at once.
+// Impairment describes the faults of one direction of an emulated link. The zero value
+// passes all packets at once.
 type Impairment struct {
 	Delay  time.Duration
-	Jitter time.Duration // uniform, up to this much either way: reorders
+	Jitter time.Duration // uniform within plus or minus this; reorders packets
 
 	Loss      float64 // probability that a packet is lost, 0 to 1
-	Duplicate float64 // probability that a packet comes twice, 0 to 1
+	Duplicate float64 // probability that a packet is duplicated, 0 to 1
 
-	// Gilbert-Elliott bursts: the probabilities to enter and to leave, at each
-	// packet, the state in which everything is lost. Enter 0: no bursts.
+	// Gilbert-Elliott bursts: the per-packet probabilities of entering and leaving the
+	// state in which all packets are lost. A BurstEnter of 0 disables bursts.
 	BurstEnter, BurstLeave float64
 
 	Rate     int           // bit/s; 0: no limit
-	Overhead int           // bytes that count for each packet besides its own
-	Queue    time.Duration // longest wait for the rate, more is dropped; 0: 200 ms
+	Overhead int           // bytes added to each packet's size for the rate limit
+	Queue    time.Duration // maximum queueing delay before packets are dropped; 0: 200 ms
 
-	Down bool // nothing passes
+	Down bool // drop all packets
 }
 
-// Counts says what one direction of a link did.
+// Counts holds the packet counters of one direction of a link.
 type Counts struct {
 	In         uint64 // packets that entered
-	Lost       uint64 // of those, lost by Loss, a burst or Down
-	Overflowed uint64 // of those, dropped because the queue of the rate was full
+	Lost       uint64 // lost through Loss, a burst or Down
+	Overflowed uint64 // dropped because the rate limiter's queue was full
 	Out        uint64 // delivered, duplicates included
 }
 
@@ -52,23 +52,23 @@ const defaultQueue = 200 * time.Millisecond
 type Direction struct {
 	observe func(packet []byte, f Fate) // set before the first packet
 
-	mu     sync.Mutex // guards all below
-	imp    Impairment
-	rng    *rand.Rand
-	bad    bool      // in a burst
-	free   time.Time // when the rate has sent all it was given
-	queue  packetQueue
-	seq    uint64
-	counts Counts
+	mu      sync.Mutex // guards the fields below
+	imp     Impairment
+	rng     *rand.Rand
+	inBurst bool
+	idleAt  time.Time // when the rate limiter will have sent its queue
+	queue   packetQueue
+	seq     uint64
+	counts  Counts
 
 	kick   chan struct{} // capacity 1: the queue has a new head
 	done   chan struct{}
 	closed sync.WaitGroup
 }
 
-// NewDirection starts a direction; the same seed loses the same packets.
-// Observe, when not nil, sees each packet as it enters with its fate; it must
-// not keep it.
+// NewDirection starts a direction. The same seed loses the same packets. observe, if
+// not nil, is called with each entering packet and its fate, and must not retain the
+// packet.
 func NewDirection(seed uint64, observe func(packet []byte, f Fate)) *Direction {
 	d := &Direction{
 		observe: observe,
@@ -80,38 +80,38 @@ func NewDirection(seed uint64, observe func(packet []byte, f Fate)) *Direction {
 	return d
 }
 
-// Set changes what the direction does to packets that enter from now on.
+// Set changes the impairment for packets that enter from now on.
 func (d *Direction) Set(i Impairment) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.imp = i
 }
 
-// Counts returns what the direction did so far.
+// Counts returns the direction's counters.
 func (d *Direction) Counts() Counts {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.counts
 }
 
-// Close drops what is on its way and ends the direction.
+// Close stops the direction and drops the packets in transit.
 func (d *Direction) Close() {
 	close(d.done)
 	d.closed.Wait()
 }
 
-// Queued is how long a packet would wait for the rate now.
+// Queued returns the current queueing delay of the rate limiter.
 func (d *Direction) Queued() time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return max(0, time.Until(d.free))
+	return max(0, time.Until(d.idleAt))
 }
 
-// Send lets a packet enter; deliver is called, on another goroutine, when it
-// comes out, once or twice or never. Send keeps the packet.
+// Send submits a packet and takes ownership of it. deliver is called on another
+// goroutine for each copy that leaves the link: never, once or twice.
 func (d *Direction) Send(packet []byte, deliver func([]byte)) {
 	d.mu.Lock()
-	fate, at := d.judge(len(packet), time.Now())
+	fate, at := d.schedule(len(packet), time.Now())
 	if fate == Passed {
 		copies := 1
 		if d.imp.Duplicate > 0 && d.rng.Float64() < d.imp.Duplicate {
@@ -119,7 +119,7 @@ func (d *Direction) Send(packet []byte, deliver func([]byte)) {
 		}
 		for range copies {
 			d.seq++
-			heap.Push(&d.queue, travelling{at: at, seq: d.seq, packet: packet, deliver: deliver})
+			heap.Push(&d.queue, queuedPacket{at: at, seq: d.seq, packet: packet, deliver: deliver})
 		}
 	}
 	d.mu.Unlock()
@@ -128,23 +128,24 @@ func (d *Direction) Send(packet []byte, deliver func([]byte)) {
 	}
 	select {
 	case d.kick <- struct{}{}:
-	default: // already told
+	default: // already signaled
 	}
 }
 
-// judge decides about one packet of n bytes; d.mu is held.
-func (d *Direction) judge(n int, now time.Time) (Fate, time.Time) {
+// schedule returns the fate and the delivery time of a packet of n bytes. The caller
+// must hold d.mu.
+func (d *Direction) schedule(n int, now time.Time) (Fate, time.Time) {
 	i := d.imp
 	d.counts.In++
 	switch {
 	case i.BurstEnter <= 0:
-		d.bad = false
-	case d.bad:
-		d.bad = d.rng.Float64() >= i.BurstLeave
+		d.inBurst = false
+	case d.inBurst:
+		d.inBurst = d.rng.Float64() >= i.BurstLeave
 	default:
-		d.bad = d.rng.Float64() < i.BurstEnter
+		d.inBurst = d.rng.Float64() < i.BurstEnter
 	}
-	if i.Down || d.bad || i.Loss > 0 && d.rng.Float64() < i.Loss {
+	if i.Down || d.inBurst || i.Loss > 0 && d.rng.Float64() < i.Loss {
 		d.counts.Lost++
 		return Lost, now
 	}
@@ -154,15 +155,15 @@ func (d *Direction) judge(n int, now time.Time) (Fate, time.Time) {
 		if longest == 0 {
 			longest = defaultQueue
 		}
-		if d.free.Before(now) {
-			d.free = now
+		if d.idleAt.Before(now) {
+			d.idleAt = now
 		}
-		if d.free.Sub(now) > longest {
+		if d.idleAt.Sub(now) > longest {
 			d.counts.Overflowed++
 			return Overflowed, now
 		}
-		d.free = d.free.Add(time.Duration(float64((n+i.Overhead)*8) / float64(i.Rate) * float64(time.Second)))
-		at = d.free
+		d.idleAt = d.idleAt.Add(time.Duration(float64((n+i.Overhead)*8) / float64(i.Rate) * float64(time.Second)))
+		at = d.idleAt
 	}
 	at = at.Add(i.Delay)
 	if i.Jitter > 0 {
@@ -171,7 +172,7 @@ func (d *Direction) judge(n int, now time.Time) (Fate, time.Time) {
 	return Passed, at
 }
 
-// deliver hands packets out when their time has come, until Close.
+// deliver delivers packets when they are due, until Close.
 func (d *Direction) deliver() {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
@@ -191,8 +192,9 @@ func (d *Direction) deliver() {
 	}
 }
 
-// due takes the next packet whose time has come, or tells how long to wait.
-func (d *Direction) due() (*travelling, time.Duration) {
+// due removes and returns the next packet that is due, or returns how long to wait for
+// one.
+func (d *Direction) due() (*queuedPacket, time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if len(d.queue) == 0 {
@@ -201,21 +203,21 @@ func (d *Direction) due() (*travelling, time.Duration) {
 	if wait := time.Until(d.queue[0].at); wait > 0 {
 		return nil, wait
 	}
-	p := heap.Pop(&d.queue).(travelling)
+	p := heap.Pop(&d.queue).(queuedPacket)
 	d.counts.Out++
 	return &p, 0
 }
 
-// travelling is a packet on its way.
-type travelling struct {
+// queuedPacket is a packet in transit.
+type queuedPacket struct {
 	at      time.Time
 	seq     uint64 // keeps the order of packets that arrive together
 	packet  []byte
 	deliver func([]byte)
 }
 
-// packetQueue is a heap by arrival.
-type packetQueue []travelling
+// packetQueue is a heap ordered by delivery time.
+type packetQueue []queuedPacket
 
 func (q packetQueue) Len() int { return len(q) }
 func (q packetQueue) Less(i, j int) bool {
@@ -225,11 +227,11 @@ func (q packetQueue) Less(i, j int) bool {
 	return q[i].seq < q[j].seq
 }
 func (q packetQueue) Swap(i, j int) { q[i], q[j] = q[j], q[i] }
-func (q *packetQueue) Push(x any)   { *q = append(*q, x.(travelling)) }
+func (q *packetQueue) Push(x any)   { *q = append(*q, x.(queuedPacket)) }
 func (q *packetQueue) Pop() any {
 	old := *q
 	last := old[len(old)-1]
-	old[len(old)-1] = travelling{} // let the packet go
+	old[len(old)-1] = queuedPacket{} // release the packet
 	*q = old[:len(old)-1]
 	return last
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// travel sends n packets, one every gap, and returns how long each copy that
-// came out was under way, by the number of its packet.
-func travel(t *testing.T, imp gatewaytest.Impairment, n, size int, gap time.Duration) (map[int][]time.Duration, []int, gatewaytest.Counts) {
+// sendThrough sends n packets through a Direction, one every gap. It returns the
+// transit times of each packet's copies, the delivery order and the counters.
+func sendThrough(t *testing.T, imp gatewaytest.Impairment, n, size int, gap time.Duration) (map[int][]time.Duration, []int, gatewaytest.Counts) {
 	t.Helper()
 	took := map[int][]time.Duration{}
 	var order []int
@@ -36,7 +36,7 @@ func travel(t *testing.T, imp gatewaytest.Impairment, n, size int, gap time.Dura
 }
 
 func TestDirectionDelay(t *testing.T) {
-	took, order, counts := travel(t, gatewaytest.Impairment{Delay: 40 * time.Millisecond}, 100, 100, time.Millisecond)
+	took, order, counts := sendThrough(t, gatewaytest.Impairment{Delay: 40 * time.Millisecond}, 100, 100, time.Millisecond)
 	if counts != (gatewaytest.Counts{In: 100, Out: 100}) {
 		t.Errorf("got %+v", counts)
 	}
@@ -52,7 +52,7 @@ func TestDirectionDelay(t *testing.T) {
 
 func TestDirectionJitterReorders(t *testing.T) {
 	imp := gatewaytest.Impairment{Delay: 30 * time.Millisecond, Jitter: 15 * time.Millisecond}
-	took, order, _ := travel(t, imp, 500, 100, time.Millisecond)
+	took, order, _ := sendThrough(t, imp, 500, 100, time.Millisecond)
 	reordered := false
 	for i := 1; i < len(order); i++ {
 		reordered = reordered || order[i] < order[i-1]
@@ -81,7 +81,7 @@ func TestDirectionLoss(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			took, _, counts := travel(t, tt.imp, n, 100, 0)
+			took, _, counts := sendThrough(t, tt.imp, n, 100, 0)
 			if counts.In != n || int(counts.Out) != len(took) || counts.Lost+counts.Out != n {
 				t.Errorf("the counts do not add up: %+v, %d came", counts, len(took))
 			}
@@ -93,7 +93,7 @@ func TestDirectionLoss(t *testing.T) {
 }
 
 func TestDirectionBurstsAreLong(t *testing.T) {
-	took, _, counts := travel(t, gatewaytest.Impairment{BurstEnter: 0.01, BurstLeave: 0.2}, 20000, 100, 0)
+	took, _, counts := sendThrough(t, gatewaytest.Impairment{BurstEnter: 0.01, BurstLeave: 0.2}, 20000, 100, 0)
 	runs := 0
 	for i := 1; i < 20000; i++ {
 		if took[i] == nil && took[i-1] != nil {
@@ -106,7 +106,7 @@ func TestDirectionBurstsAreLong(t *testing.T) {
 }
 
 func TestDirectionDuplicates(t *testing.T) {
-	took, _, counts := travel(t, gatewaytest.Impairment{Duplicate: 0.5}, 1000, 100, time.Millisecond)
+	took, _, counts := sendThrough(t, gatewaytest.Impairment{Duplicate: 0.5}, 1000, 100, time.Millisecond)
 	twice := 0
 	for _, all := range took {
 		if len(all) == 2 {
@@ -119,10 +119,10 @@ func TestDirectionDuplicates(t *testing.T) {
 }
 
 func TestDirectionRate(t *testing.T) {
-	// 1250 bytes at 1 Mbit/s are 10 ms; one comes every 5 ms, so the queue
-	// grows by 5 ms each until its 100 ms are full, then every second is lost.
+	// 1250 bytes take 10 ms at 1 Mbit/s. With a packet every 5 ms, the queue grows by 5
+	// ms per packet up to its 100 ms, and then every second packet is dropped.
 	imp := gatewaytest.Impairment{Rate: 1_000_000, Queue: 100 * time.Millisecond}
-	took, _, counts := travel(t, imp, 1000, 1250, 5*time.Millisecond)
+	took, _, counts := sendThrough(t, imp, 1000, 1250, 5*time.Millisecond)
 	if counts.Overflowed < 450 || counts.Overflowed > 500 || counts.Lost != 0 {
 		t.Errorf("got %+v, want about 480 overflowed", counts)
 	}
@@ -137,9 +137,9 @@ func TestDirectionChangesWhileRunning(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := gatewaytest.NewDirection(1, nil)
 		defer d.Close()
-		came := 0
+		delivered := 0
 		send := func() {
-			d.Send(nil, func([]byte) { came++ })
+			d.Send(nil, func([]byte) { delivered++ })
 			synctest.Wait()
 		}
 		send()
@@ -147,8 +147,8 @@ func TestDirectionChangesWhileRunning(t *testing.T) {
 		send()
 		d.Set(gatewaytest.Impairment{})
 		send()
-		if came != 2 {
-			t.Errorf("%d came, want 2 of 3", came)
+		if delivered != 2 {
+			t.Errorf("%d came, want 2 of 3", delivered)
 		}
 	})
 }

@@ -1,4 +1,5 @@
-// Package gatewaytest runs whole nodes inside tests.
+// Package gatewaytest provides nodes, clusters, clients and emulated networks for
+// tests.
 package gatewaytest
 
 import (
@@ -19,7 +20,7 @@ import (
 // Node is a node that runs in this process.
 type Node struct {
 	*gateway.Gateway
-	// Client talks to the node; its connections end with the node.
+	// Client is an HTTP client whose idle connections are closed when the node stops.
 	Client *http.Client
 
 	stop    context.CancelFunc
@@ -51,8 +52,8 @@ func StartOn(tb testing.TB, host string, options ...func(*gateway.Config)) *Node
 	return Run(tb, cfg, slog.New(slog.NewTextHandler(tb.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})))
 }
 
-// Run runs a node with all of its configuration given, and with a log of the
-// test's own. Prepare is called before the node runs.
+// Run runs a node with the given configuration and logger. The prepare functions are
+// called before the node starts.
 func Run(tb testing.TB, cfg gateway.Config, log *slog.Logger, prepare ...func(*gateway.Gateway)) *Node {
 	tb.Helper()
 	g, err := gateway.New(cfg, log)
@@ -81,7 +82,7 @@ func Run(tb testing.TB, cfg gateway.Config, log *slog.Logger, prepare ...func(*g
 	return n
 }
 
-// Stop ends the node as SIGTERM does, and returns what Run returned.
+// Stop stops the node as SIGTERM does, and returns the error of Gateway.Run.
 func (n *Node) Stop() error {
 	n.Client.CloseIdleConnections()
 	n.stop()
@@ -89,7 +90,7 @@ func (n *Node) Stop() error {
 	return n.err
 }
 
-// OpenAPI is the document of this repository.
+// OpenAPI returns the repository's openapi.yaml.
 func OpenAPI(tb testing.TB) []byte {
 	tb.Helper()
 	dir, err := os.Getwd()
@@ -109,7 +110,7 @@ func OpenAPI(tb testing.TB) []byte {
 	}
 }
 
-// Waiting is the settings of a room that viewers may enter before a publisher.
+// Waiting returns the settings of a room that viewers may join before a publisher.
 func Waiting() sfu.Settings { return sfu.Settings{Wait: true} }
 
 // defaultConfig parses the defaults once for all nodes.

@@ -9,16 +9,16 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 )
 
-// StartNodes runs several nodes of one cluster in this process until the test ends.
-// They are called n1, n2 and so on, and have all heard of each other. Options are for
-// each of them, after what makes it a node of the cluster.
+// StartNodes runs a cluster of count nodes in this process until the test ends, and
+// waits until all are ready. They are named n1, n2 and so on. The options are applied
+// to each node after its cluster settings.
 func StartNodes(tb testing.TB, count int, options ...func(*gateway.Config)) []*Node {
 	tb.Helper()
 	nodes := make([]*Node, count)
 	for i := range nodes {
 		nodes[i] = Start(tb, append([]func(*gateway.Config){func(c *gateway.Config) {
 			c.Node, c.Cluster = fmt.Sprintf("n%d", i+1), "127.0.0.1:0"
-			c.DrainDeadline = 300 * time.Millisecond // they end one after the other
+			c.DrainDeadline = 300 * time.Millisecond // they stop one after the other
 			if i == 0 {
 				c.BootstrapExpect = 1
 			} else {
@@ -32,13 +32,13 @@ func StartNodes(tb testing.TB, count int, options ...func(*gateway.Config)) []*N
 	return nodes
 }
 
-// WaitReady waits until the node says that it is ready.
+// WaitReady waits until the node is ready.
 func (n *Node) WaitReady(tb testing.TB) {
 	tb.Helper()
 	Eventually(tb, "the node is ready", func() bool { return n.Ready(tb) })
 }
 
-// Ready asks the node whether it is.
+// Ready reports whether the node's /readyz succeeds.
 func (n *Node) Ready(tb testing.TB) bool {
 	tb.Helper()
 	r, err := http.NewRequestWithContext(tb.Context(), http.MethodGet, n.AdminURL()+"/readyz", nil)
@@ -50,19 +50,19 @@ func (n *Node) Ready(tb testing.TB) bool {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	_ = resp.Body.Close() // the status says it all
+	_ = resp.Body.Close() // only the status matters
 	return resp.StatusCode == http.StatusOK
 }
 
-// Eventually asks again and again until something holds.
+// Eventually polls until holds returns true, and fails the test after 30 s.
 func Eventually(tb testing.TB, what string, holds func() bool) {
 	tb.Helper()
-	const limit, look = 30 * time.Second, 20 * time.Millisecond
-	tick := time.NewTicker(look)
+	const limit, interval = 30 * time.Second, 20 * time.Millisecond
+	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for began := time.Now(); !holds(); <-tick.C {
 		if time.Since(began) > limit {
-			tb.Fatalf("after %v it does not hold that %s", limit, what)
+			tb.Fatalf("timed out after %v waiting until %s", limit, what)
 		}
 	}
 }

@@ -18,44 +18,44 @@ import (
 
 const obsTimeout = 8 * time.Second // of each request, connecting included
 
-// OBSOptions say how an OBS is set up.
+// OBSOptions configures StartOBS.
 type OBSOptions struct {
 	URL, Token string
 	HTTP       *http.Client  // nil: a new one
 	RetryDelay time.Duration // from a loss of the connection to the next POST; 0: 2 s
-	// Video makes the access unit n in Annex B, nil: none is sent. It is called
-	// 30 times a second. OBS sends keyframes in its own rhythm only.
+	// Video returns access unit n in Annex B, and is called 30 times a second. Nil
+	// sends no video. OBS sends keyframes only at its own interval.
 	Video func(n int) []byte
-	// Layers makes it of each layer of a simulcast instead, the largest first.
+	// Layers is like Video for each layer of a simulcast, largest first.
 	Layers []func(n int) []byte
-	// Audio makes the Opus frame n of 20 ms, nil: none is sent.
+	// Audio returns Opus frame n, of 20 ms. Nil sends no audio.
 	Audio func(n int) []byte
-	// Settings changes how pion reaches the network, nil: loopback only.
+	// Settings configures pion's network access. Nil means loopback only.
 	Settings func(*webrtc.SettingEngine)
 }
 
-// OBS publishes as OBS Studio 32 was seen to do: no candidates in the offer, no
-// PATCH, H264 announced as 42e01f whatever is sent, keyframe requests ignored,
-// exactly 201 with a Location wanted, 8 s for everything. When the server says
-// close_notify, it sends DELETE, waits and comes back with a new offer and the
-// same SSRCs. When the server falls silent it gives up.
+// OBS mimics the observed behaviour of OBS Studio 32. It sends no candidates and no
+// PATCH, always announces H264 as 42e01f, ignores keyframe requests, requires a 201
+// with a Location, and times out after 8 s. On close_notify it sends DELETE, waits, and
+// reconnects with a new offer and the same SSRCs. If the server stops responding, it
+// gives up.
 type OBS struct {
 	options OBSOptions
-	ssrc    [2]uint32 // audio, video; those of all sessions
+	ssrc    [2]uint32 // audio and video; the same in all sessions
 	media   *obsMedia
 	cancel  context.CancelFunc
 	done    chan struct{} // closed when run has ended
 
-	mu        sync.Mutex // guards what follows
-	err       error      // why it stopped by itself
+	mu        sync.Mutex // guards the fields below
+	err       error      // why it stopped on its own
 	sessions  int
 	deletes   []int // statuses of the DELETEs
 	keyframes int   // keyframe requests, all ignored
-	nacks     int   // packets asked for
+	nacks     int   // packets requested by NACK
 	state     webrtc.PeerConnectionState
 }
 
-// StartOBS publishes until Stop. It returns once the first session is there.
+// StartOBS publishes until Stop. It returns once the first session is open.
 func StartOBS(ctx context.Context, o OBSOptions) (*OBS, error) {
 	if o.HTTP == nil {
 		o.HTTP = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
@@ -101,7 +101,7 @@ func (b *OBS) run(ctx context.Context, s *obsSession) {
 			b.fail(errors.Join(closing, deleting))
 			return
 		case state == webrtc.PeerConnectionStateFailed:
-			b.fail(errors.New("obs: the server fell silent"))
+			b.fail(errors.New("obs: the server stopped responding"))
 			return
 		}
 		var err error
@@ -150,7 +150,7 @@ func (b *OBS) play(ctx context.Context, s *obsSession) (state webrtc.PeerConnect
 	}
 }
 
-// every calls f in a fixed rhythm until ctx ends.
+// every calls f at a fixed interval until ctx is done.
 func every(ctx context.Context, interval time.Duration, f func(n int)) {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
@@ -164,7 +164,7 @@ func every(ctx context.Context, interval time.Duration, f func(n int)) {
 	}
 }
 
-// reconnect tries as often and as slowly as OBS does.
+// reconnect retries with the same count and backoff as OBS.
 func (b *OBS) reconnect(ctx context.Context) (*obsSession, error) {
 	delay := b.options.RetryDelay
 	var err error
@@ -216,7 +216,7 @@ func (b *OBS) connect(ctx context.Context) (*obsSession, error) {
 	return s, nil
 }
 
-// negotiate does the one POST of a session.
+// negotiate sends the session's only POST and applies the answer.
 func (b *OBS) negotiate(ctx context.Context, s *obsSession) error {
 	offer, err := s.pc.CreateOffer(nil)
 	if err != nil {
@@ -233,7 +233,7 @@ func (b *OBS) negotiate(ctx context.Context, s *obsSession) error {
 	if r.status != http.StatusCreated || r.location == "" || len(answer) == 0 {
 		return fmt.Errorf("obs: POST answered %d with Location %q and %d bytes", r.status, r.location, len(answer))
 	}
-	if err := sameLayers(string(answer), len(b.options.Layers)); err != nil {
+	if err := checkLayers(string(answer), len(b.options.Layers)); err != nil {
 		return err
 	}
 	if strings.HasPrefix(r.location, "http") {
@@ -256,15 +256,15 @@ func (b *OBS) negotiate(ctx context.Context, s *obsSession) error {
 	return nil
 }
 
-// obsResponse is a response that was read to its end.
+// obsResponse is an HTTP response whose body has been read.
 type obsResponse struct {
 	status   int
 	location string
-	from     *url.URL // what answered, after redirects
+	from     *url.URL // final URL, after redirects
 	body     []byte
 }
 
-// do sends one request; the token goes wherever a redirect leads.
+// do sends one request. Like OBS, it sends the token to any redirect target.
 func (b *OBS) do(ctx context.Context, method, at string, body []byte) (*obsResponse, error) {
 	request, err := http.NewRequestWithContext(ctx, method, at, bytes.NewReader(body))
 	if err != nil {
@@ -318,15 +318,15 @@ func (b *OBS) fail(err error) {
 	b.err = err
 }
 
-// WriteVideo sends one access unit in Annex B, as the frame that follows a 30th
-// of a second after the last. Without a connection it is lost.
+// WriteVideo sends one access unit in Annex B, timestamped 1/30 s after the previous
+// one. Without a connection it is lost.
 func (b *OBS) WriteVideo(unit []byte) { b.media.video(0, unit) }
 
 // WriteAudio sends one Opus frame of 20 ms.
 func (b *OBS) WriteAudio(frame []byte) { b.media.audio(frame) }
 
-// Stop ends the stream as OBS does: close_notify, then DELETE. It returns what
-// went wrong then, or why OBS had stopped by itself before.
+// Stop ends the stream as OBS does, with close_notify and then DELETE. It returns any
+// error from that, or the reason that OBS had already stopped.
 func (b *OBS) Stop() error {
 	b.cancel()
 	<-b.done
@@ -335,20 +335,21 @@ func (b *OBS) Stop() error {
 	return b.err
 }
 
-// Done is closed when OBS has stopped, by itself or by Stop.
+// Done returns a channel that is closed when OBS has stopped, on its own or through
+// Stop.
 func (b *OBS) Done() <-chan struct{} { return b.done }
 
-// OBSReport is what an OBS has seen so far.
+// OBSReport holds the counters and the state of an OBS.
 type OBSReport struct {
 	Sessions         int   // POSTs that were answered with 201
 	Deletes          []int // statuses of the DELETEs
 	KeyframeRequests int   // all ignored
-	NACKs            int   // packets asked for
+	NACKs            int   // packets requested by NACK
 	State            webrtc.PeerConnectionState
 	SSRC             [2]uint32 // audio, video
 }
 
-// Report returns what was seen so far.
+// Report returns the current counters and state.
 func (b *OBS) Report() OBSReport {
 	b.mu.Lock()
 	defer b.mu.Unlock()

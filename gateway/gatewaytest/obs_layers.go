@@ -9,8 +9,8 @@ import (
 	"github.com/pion/interceptor/pkg/nack"
 )
 
-// layeredTemplate is what OBS offers with so many layers: their rids stand
-// where the SSRCs do without.
+// layeredTemplate returns the offer template for the given number of layers. With
+// simulcast, RIDs replace the video's SSRC lines.
 func layeredTemplate(layers int) string {
 	if layers == 0 {
 		return obsTemplate
@@ -27,10 +27,9 @@ func layeredTemplate(layers int) string {
 	).Replace(obsTemplate)
 }
 
-// sameLayers is how OBS looks whether all its layers were taken: it counts the
-// semicolons of the answer's first simulcast line, which it takes to end in
-// CRLF. With fewer it stops.
-func sameLayers(answer string, layers int) error {
+// checkLayers checks that all layers were accepted, as OBS does: it counts the
+// semicolons in the answer's first simulcast line, which must end in CRLF.
+func checkLayers(answer string, layers int) error {
 	if layers == 0 {
 		return nil
 	}
@@ -42,29 +41,29 @@ func sameLayers(answer string, layers int) error {
 	return nil
 }
 
-// someRepaired answers NACKs for some streams: of a simulcast, OBS sends
-// nothing again but of the largest layer.
-type someRepaired struct {
+// selectiveNACKFactory creates a NACK responder for only some SSRCs, because OBS
+// retransmits only the largest layer of a simulcast.
+type selectiveNACKFactory struct {
 	*nack.ResponderInterceptorFactory
 	ssrc [2]uint32
 }
 
-// NewInterceptor makes the one of a connection.
-func (f someRepaired) NewInterceptor(id string) (interceptor.Interceptor, error) {
+// NewInterceptor implements interceptor.Factory.
+func (f selectiveNACKFactory) NewInterceptor(id string) (interceptor.Interceptor, error) {
 	responder, err := f.ResponderInterceptorFactory.NewInterceptor(id)
 	if err != nil {
 		return nil, fmt.Errorf("obs: %w", err)
 	}
-	return someRepairing{responder, f.ssrc}, nil
+	return selectiveNACK{responder, f.ssrc}, nil
 }
 
-type someRepairing struct {
+type selectiveNACK struct {
 	interceptor.Interceptor
 	ssrc [2]uint32
 }
 
-// BindLocalStream keeps other streams from the responder.
-func (i someRepairing) BindLocalStream(info *interceptor.StreamInfo, w interceptor.RTPWriter) interceptor.RTPWriter {
+// BindLocalStream bypasses the responder for all other streams.
+func (i selectiveNACK) BindLocalStream(info *interceptor.StreamInfo, w interceptor.RTPWriter) interceptor.RTPWriter {
 	if !slices.Contains(i.ssrc[:], info.SSRC) {
 		return w
 	}

@@ -21,7 +21,7 @@ import (
 const (
 	obsOpus    = 111
 	obsH264    = 96
-	obsPayload = 1200 // bytes of an RTP payload at most
+	obsPayload = 1200 // maximum RTP payload, in bytes
 	// Header extension ids of the mid and the rid.
 	obsMIDID = 1
 	obsRIDID = 2
@@ -39,8 +39,8 @@ var (
 	}
 )
 
-// obsEngine knows what OBS knows: two codecs, sender reports, and a NACK
-// responder that sends again under the same SSRC, of some streams only.
+// obsEngine returns the capabilities of OBS: two codecs, sender reports, and
+// retransmission without RTX for the SSRCs in repaired.
 func obsEngine(repaired [2]uint32) (*webrtc.MediaEngine, *interceptor.Registry, error) {
 	var engine webrtc.MediaEngine
 	var chain interceptor.Registry
@@ -61,25 +61,25 @@ func obsEngine(repaired [2]uint32) (*webrtc.MediaEngine, *interceptor.Registry, 
 	if err != nil {
 		return nil, nil, fmt.Errorf("obs: %w", err)
 	}
-	chain.Add(someRepaired{responder, repaired})
+	chain.Add(selectiveNACKFactory{responder, repaired})
 	chain.Add(reports)
 	return &engine, &chain, nil
 }
 
-// obsMedia packetizes. Like the encoders of OBS it outlives connections, so
-// sequence numbers and timestamps run on.
+// obsMedia packetizes media. Like the encoders of OBS it outlives connections, so
+// sequence numbers and timestamps continue across them.
 type obsMedia struct {
-	mu          sync.Mutex // guards the packetizers
-	sound       rtp.Packetizer
-	screens     []rtp.Packetizer // of each layer
-	audioTrack  *webrtc.TrackLocalStaticRTP
-	videoTracks []*webrtc.TrackLocalStaticRTP
+	mu               sync.Mutex // guards the packetizers
+	audioPacketizer  rtp.Packetizer
+	videoPacketizers []rtp.Packetizer // one per layer
+	audioTrack       *webrtc.TrackLocalStaticRTP
+	videoTracks      []*webrtc.TrackLocalStaticRTP
 }
 
-// newOBSMedia is for so many layers; 0: no simulcast.
+// newOBSMedia returns an obsMedia for the given number of layers; 0 means no simulcast.
 func newOBSMedia(layers int) (*obsMedia, error) {
 	m := &obsMedia{
-		sound: rtp.NewPacketizer(obsPayload+12, obsOpus, 0, &codecs.OpusPayloader{}, rtp.NewRandomSequencer(), 48000),
+		audioPacketizer: rtp.NewPacketizer(obsPayload+12, obsOpus, 0, &codecs.OpusPayloader{}, rtp.NewRandomSequencer(), 48000),
 	}
 	var err error
 	if m.audioTrack, err = webrtc.NewTrackLocalStaticRTP(obsAudioCodec, "audio", "obs"); err != nil {
@@ -95,7 +95,7 @@ func newOBSMedia(layers int) (*obsMedia, error) {
 			return nil, fmt.Errorf("obs: %w", err)
 		}
 		m.videoTracks = append(m.videoTracks, track)
-		m.screens = append(m.screens, rtp.NewPacketizer(obsPayload+12, obsH264, 0, &codecs.H264Payloader{}, rtp.NewRandomSequencer(), 90000))
+		m.videoPacketizers = append(m.videoPacketizers, rtp.NewPacketizer(obsPayload+12, obsH264, 0, &codecs.H264Payloader{}, rtp.NewRandomSequencer(), 90000))
 	}
 	return m, nil
 }
@@ -103,7 +103,7 @@ func newOBSMedia(layers int) (*obsMedia, error) {
 func (m *obsMedia) audio(frame []byte) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, p := range m.sound.Packetize(frame, 960) {
+	for _, p := range m.audioPacketizer.Packetize(frame, 960) {
 		_ = m.audioTrack.WriteRTP(p) // fails without a connection: the frame is lost
 	}
 }
@@ -112,7 +112,7 @@ func (m *obsMedia) video(layer int, unit []byte) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	track := m.videoTracks[layer]
-	for _, p := range m.screens[layer].Packetize(unit, 3000) {
+	for _, p := range m.videoPacketizers[layer].Packetize(unit, 3000) {
 		_ = p.SetExtension(obsMIDID, []byte("1")) // one byte always fits
 		if rid := track.RID(); rid != "" {
 			_ = p.SetExtension(obsRIDID, []byte(rid)) // as above
@@ -165,7 +165,8 @@ a=ice-ufrag:UFRAG
 a=ice-pwd:PWD
 `
 
-// obsOffer is the template with the secrets of pion's own offer.
+// obsOffer fills the template with the credentials and the fingerprint of pion's own
+// offer.
 func obsOffer(own string, ssrc [2]uint32, layers int) string {
 	value := func(key string) string {
 		m := regexp.MustCompile(`(?m)^a=` + key + `:(\S.*?)\r?$`).FindStringSubmatch(own)
@@ -181,9 +182,9 @@ func obsOffer(own string, ssrc [2]uint32, layers int) string {
 	).Replace(layeredTemplate(layers))
 }
 
-// FakeH264 makes access units in Annex B that look like H264 to everything but
-// a decoder: every interval-th is a keyframe with parameter sets. The last four
-// bytes of a unit are its number.
+// FakeH264 returns a generator of Annex B access units that look like H264 to
+// everything but a decoder. Every interval-th unit is a keyframe with parameter sets.
+// The last four bytes of a unit are its number.
 func FakeH264(interval, size int) func(n int) []byte {
 	start := []byte{0, 0, 0, 1}
 	return func(n int) []byte {
@@ -204,9 +205,9 @@ func FakeH264(interval, size int) func(n int) []byte {
 	}
 }
 
-// LoopH264 plays the access units of a file in Annex B (ffmpeg's -f h264) for
-// ever. The file begins with a keyframe; its keyframe interval is what the
-// viewer gets.
+// LoopH264 returns a generator that loops over the access units of an Annex B file
+// (ffmpeg's -f h264). The file must begin with a keyframe, and determines the keyframe
+// interval.
 func LoopH264(file []byte) func(n int) []byte {
 	units := accessUnits(file)
 	return func(n int) []byte {
@@ -217,34 +218,34 @@ func LoopH264(file []byte) func(n int) []byte {
 	}
 }
 
-// accessUnits splits a stream in Annex B where pictures begin: before the first
-// unit that is not part of a picture, or before a slice whose first macroblock
-// is number 0 (ITU-T H.264, 7.4.1.2.3, as far as encoders in use need it).
+// accessUnits splits an Annex B stream into access units. A new one starts at the first
+// non-VCL unit after a slice, or at a slice whose first macroblock is 0. That is the
+// part of ITU-T H.264 section 7.4.1.2.3 that common encoders need.
 func accessUnits(stream []byte) [][]byte {
 	var units [][]byte
-	begin, pictured := 0, false
+	begin, hasSlice := 0, false
 	for at := nextStart(stream, 0); at >= 0 && at+4 < len(stream); at = nextStart(stream, at+3) {
 		header := at + 3
 		kind := stream[header] & 0x1f
 		slice := kind == 1 || kind == 5
 		first := slice && stream[header+1]&0x80 != 0
-		if pictured && (first || !slice && kind >= 6 && kind <= 9) {
+		if hasSlice && (first || !slice && kind >= 6 && kind <= 9) {
 			cut := at
 			if cut > 0 && stream[cut-1] == 0 {
 				cut-- // a start code of four bytes
 			}
 			units = append(units, stream[begin:cut])
-			begin, pictured = cut, false
+			begin, hasSlice = cut, false
 		}
-		pictured = pictured || slice
+		hasSlice = hasSlice || slice
 	}
-	if pictured {
+	if hasSlice {
 		units = append(units, stream[begin:])
 	}
 	return units
 }
 
-// nextStart is where the next start code of three bytes is, -1: nowhere.
+// nextStart returns the offset of the next three-byte start code, or -1.
 func nextStart(stream []byte, from int) int {
 	i := bytes.Index(stream[min(from, len(stream)):], []byte{0, 0, 1})
 	if i < 0 {

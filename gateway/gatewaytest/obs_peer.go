@@ -41,8 +41,8 @@ func (b *OBS) newPeer() (*webrtc.PeerConnection, error) {
 	return pc, nil
 }
 
-// add makes a section of one kind, of several tracks when it has layers. Pion
-// gives all layers but the first an SSRC of its own choice.
+// add adds a media section, with several tracks for simulcast. Pion chooses the SSRCs
+// of all layers but the first.
 func (b *OBS) add(pc *webrtc.PeerConnection, ssrc uint32, tracks []*webrtc.TrackLocalStaticRTP) error {
 	transceiver, err := pc.AddTransceiverFromTrack(tracks[0], webrtc.RTPTransceiverInit{
 		Direction: webrtc.RTPTransceiverDirectionSendonly,
@@ -59,7 +59,7 @@ func (b *OBS) add(pc *webrtc.PeerConnection, ssrc uint32, tracks []*webrtc.Track
 			return err
 		}
 	}
-	// What listens ends with pc.
+	// The listeners exit when pc is closed.
 	if len(tracks) == 1 {
 		go b.listen(sender.ReadRTCP)
 		return nil
@@ -70,8 +70,8 @@ func (b *OBS) add(pc *webrtc.PeerConnection, ssrc uint32, tracks []*webrtc.Track
 	return nil
 }
 
-// listen counts what the server asks for. Keyframe requests are ignored: OBS
-// has nothing that handles them. NACKs are answered by an interceptor.
+// listen counts the server's feedback. Like OBS, it ignores keyframe requests. An
+// interceptor answers NACKs.
 func (b *OBS) listen(read func() ([]rtcp.Packet, interceptor.Attributes, error)) {
 	for {
 		packets, _, err := read()

@@ -14,19 +14,19 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-const obsPatience = testwait.HangGuard
+const obsWait = testwait.HangGuard
 
 func waitFor(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	for limit := time.Now().Add(obsPatience); !ok(); time.Sleep(5 * time.Millisecond) {
+	for limit := time.Now().Add(obsWait); !ok(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(limit) {
-			t.Fatalf("not within %v: %s", obsPatience, what)
+			t.Fatalf("timed out after %v waiting for %s", obsWait, what)
 		}
 	}
 }
 
-// OBS publishes, is sent away by close_notify, comes back with the same SSRCs,
-// and leaves with a DELETE that is answered by 200.
+// OBS publishes, is disconnected by close_notify, reconnects with the same SSRCs, and
+// ends with a DELETE that returns 200.
 func TestOBS(t *testing.T) {
 	n := gatewaytest.Start(t)
 	obs, err := gatewaytest.StartOBS(t.Context(), gatewaytest.OBSOptions{
@@ -62,7 +62,7 @@ func TestOBS(t *testing.T) {
 	waitFor(t, "the end of the last session", func() bool { return len(n.Sessions().List()) == 0 })
 }
 
-// OBS leaves when the answer has fewer layers than it offered.
+// OBS gives up if the answer has fewer layers than it offered.
 func TestOBSLayers(t *testing.T) {
 	options := func(n *gatewaytest.Node) gatewaytest.OBSOptions {
 		fake := gatewaytest.FakeH264(60, 1000)
@@ -89,7 +89,7 @@ func TestOBSLayers(t *testing.T) {
 	}
 }
 
-// What OBS does not accept.
+// OBS accepts only a 201 with a Location.
 func TestOBSRefuses(t *testing.T) {
 	for name, answer := range map[string]http.HandlerFunc{
 		"200": func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("v=0")) },
@@ -123,7 +123,7 @@ func TestOBSRefuses(t *testing.T) {
 	}
 }
 
-// Access units that are cut from a stream make up the stream.
+// Splitting a stream returns the access units that it was built from.
 func TestLoopH264(t *testing.T) {
 	fake := gatewaytest.FakeH264(3, 40)
 	var stream []byte

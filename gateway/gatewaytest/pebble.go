@@ -24,12 +24,12 @@ import (
 	"time"
 )
 
-// Pebble is an authority that gives certificates by ACME, as Let's Encrypt tests
-// clients with. It believes in names that lead to 127.0.0.1.
+// Pebble is Let's Encrypt's ACME test server. It validates names that resolve to
+// 127.0.0.1.
 type Pebble struct {
 	Directory string         // URL
-	CA        string         // file that Directory is verified with
-	Roots     *x509.CertPool // what the certificates are verified with; set by Start
+	CA        string         // PEM file that verifies the certificate of Directory
+	Roots     *x509.CertPool // verifies the issued certificates; set by Start
 
 	t          testing.TB
 	management string
@@ -38,16 +38,17 @@ type Pebble struct {
 	client     *http.Client
 }
 
-// Trusted is what CA has.
+// Trusted returns a pool with the certificate in CA.
 func (p *Pebble) Trusted() *x509.CertPool { return p.trusted }
 
-// PebbleOptions says where the authority looks for proof, and how long certificates last.
+// PebbleOptions sets the ports on which challenges are validated, and the lifetime of
+// certificates.
 type PebbleOptions struct {
 	TLSPort, HTTPPort int
 	Life              time.Duration
 }
 
-// NewPebble chooses the addresses of an authority, which Start opens.
+// NewPebble prepares a Pebble and chooses its addresses. Start runs it.
 func NewPebble(t testing.TB) *Pebble {
 	t.Helper()
 	dir := t.TempDir()
@@ -64,12 +65,12 @@ func NewPebble(t testing.TB) *Pebble {
 	if err != nil {
 		t.Fatal(err)
 	}
-	own, err := x509.MarshalECPrivateKey(key)
+	keyDER, err := x509.MarshalECPrivateKey(key)
 	if err != nil {
 		t.Fatal(err)
 	}
 	writePEM(t, p.CA, "CERTIFICATE", der)
-	writePEM(t, filepath.Join(dir, "key.pem"), "EC PRIVATE KEY", own)
+	writePEM(t, filepath.Join(dir, "key.pem"), "EC PRIVATE KEY", keyDER)
 	cert, err := x509.ParseCertificate(der)
 	if err != nil {
 		t.Fatal(err)
@@ -89,8 +90,8 @@ func writePEM(t testing.TB, file, kind string, der []byte) {
 	}
 }
 
-// freeAddress is one that nobody listens to. Whoever is faster gets it: tests that use it
-// must not run beside others that do.
+// freeAddress returns an unused loopback address. The port is not reserved, so tests
+// that use it must not run in parallel.
 func freeAddress(t testing.TB) string {
 	t.Helper()
 	ln, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
@@ -101,7 +102,7 @@ func freeAddress(t testing.TB) string {
 	return ln.Addr().String()
 }
 
-// Start runs the authority until the test ends, and returns when it answers.
+// Start runs the server until the test ends, and returns once it responds.
 func (p *Pebble) Start(o PebbleOptions) {
 	p.t.Helper()
 	config, err := json.Marshal(map[string]any{"pebble": map[string]any{
@@ -120,7 +121,7 @@ func (p *Pebble) Start(o PebbleOptions) {
 	cmd := exec.Command(Tool(p.t, "pebble"), "-config", p.config)
 	cmd.Env = append(os.Environ(), "PEBBLE_VA_NOSLEEP=1", "PEBBLE_AUTHZREUSE=0")
 	process := StartProcess(p.t, "pebble", cmd, nil)
-	p.t.Cleanup(func() { _ = process.Stop(syscall.SIGTERM, 5*time.Second) }) // it has no other end than by a signal
+	p.t.Cleanup(func() { _ = process.Stop(syscall.SIGTERM, 5*time.Second) }) // it always exits by the signal
 	ctx, cancel := context.WithTimeout(p.t.Context(), 20*time.Second)
 	defer cancel()
 	for {
@@ -128,13 +129,13 @@ func (p *Pebble) Start(o PebbleOptions) {
 		if err == nil {
 			p.Roots = x509.NewCertPool()
 			if !p.Roots.AppendCertsFromPEM(root) {
-				p.t.Fatal("pebble: its root is no certificate")
+				p.t.Fatal("pebble: its root is not a certificate")
 			}
 			return
 		}
 		select {
 		case <-ctx.Done():
-			p.t.Fatalf("pebble does not answer: %v", err)
+			p.t.Fatalf("pebble does not respond: %v", err)
 		case <-process.Done():
 			p.t.Fatalf("pebble has ended: %v", process.Err())
 		case <-time.After(20 * time.Millisecond):
@@ -142,8 +143,7 @@ func (p *Pebble) Start(o PebbleOptions) {
 	}
 }
 
-// root asks for the certificate that all others are verified with. By then the directory
-// answers, too: it is asked first.
+// root fetches the root certificate, after checking that the directory responds.
 func (p *Pebble) root(ctx context.Context) (text []byte, err error) {
 	for _, url := range []string{p.Directory, p.management + "/roots/0"} {
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
@@ -155,7 +155,7 @@ func (p *Pebble) root(ctx context.Context) (text []byte, err error) {
 			return nil, err
 		}
 		text, err = io.ReadAll(resp.Body)
-		_ = resp.Body.Close() // it was read, or failed
+		_ = resp.Body.Close() // the read error is reported
 		if err == nil && resp.StatusCode != http.StatusOK {
 			err = fmt.Errorf("%s: %s", url, resp.Status)
 		}

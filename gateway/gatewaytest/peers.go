@@ -19,8 +19,8 @@ import (
 	"github.com/sluicemedia/sluice/whip"
 )
 
-// newAPI makes a pion API that offers just these codecs, with pion's usual
-// interceptors, on loopback too.
+// newAPI returns a pion API with only the given codecs, the default interceptors and
+// loopback candidates.
 func newAPI(t testing.TB, list []Codec, tune func(*webrtc.SettingEngine)) *webrtc.API {
 	t.Helper()
 	return newAPIWith(t, list, tune, webrtc.RegisterDefaultInterceptors)
@@ -63,29 +63,29 @@ type Publisher struct {
 	errs []error
 }
 
-// Publish starts a publisher in a room: a track for each codec (at most one of
-// a kind), a keyframe every interval frames, none on request. It ends with the
-// test or by Close.
+// Publish starts a publisher in a room, with one track per codec and at most one per
+// kind. It sends a keyframe every interval frames and none on request, and runs until
+// Close or the end of the test.
 func Publish(t testing.TB, base, room string, interval int, list ...Codec) *Publisher {
 	t.Helper()
 	return PublishWith(t, base, room, interval, nil, list...)
 }
 
-// PublishWith is Publish with changed settings.
+// PublishWith is like Publish, but lets tune change pion's settings.
 func PublishWith(t testing.TB, base, room string, interval int, tune func(*webrtc.SettingEngine), list ...Codec) *Publisher {
 	t.Helper()
 	return PublishBy(t, base, room, interval, Way{Tune: tune}, list...)
 }
 
-// Way is how a publisher or a viewer gets to a node.
+// Way holds the settings with which a publisher or a viewer connects to a node.
 type Way struct {
 	HTTP  *http.Client // nil: http.DefaultClient
 	Token string
 	ICE   webrtc.Configuration
-	Tune  func(*webrtc.SettingEngine) // nil: settings are as they are
+	Tune  func(*webrtc.SettingEngine) // optional
 }
 
-// PublishBy is Publish by another way.
+// PublishBy is like Publish, but connects with the given settings.
 func PublishBy(t testing.TB, base, room string, interval int, way Way, list ...Codec) *Publisher {
 	t.Helper()
 	pc, err := newAPI(t, list, way.Tune).NewPeerConnection(way.ICE)
@@ -164,7 +164,7 @@ func (p *Publisher) send(ctx context.Context, connected <-chan struct{}, c Codec
 	}
 }
 
-// Sent returns frame n of a codec, nil when it was not sent yet.
+// Sent returns frame n of a codec, or nil if it has not been sent.
 func (p *Publisher) Sent(codec string, n int) []byte {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -174,7 +174,7 @@ func (p *Publisher) Sent(codec string, n int) []byte {
 	return p.sent[codec][n]
 }
 
-// Close ends the session as a good client does: DELETE, then the connection.
+// Close sends DELETE and then closes the connection.
 func (p *Publisher) Close(t testing.TB) {
 	t.Helper()
 	p.stop()
@@ -202,14 +202,14 @@ func closeSession[S interface {
 	if s != none {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), 5*time.Second)
 		defer cancel()
-		_ = s.Close(ctx) // the node may be gone already: not what a test asks
+		_ = s.Close(ctx) // the node may already be gone
 	}
 	if err := pc.Close(); err != nil {
 		t.Errorf("close: %v", err)
 	}
 }
 
-// Sample is one frame as a viewer got it.
+// Sample is a frame that a viewer has received.
 type Sample struct {
 	Codec  string
 	Number int
@@ -217,7 +217,7 @@ type Sample struct {
 	At     time.Time
 }
 
-// Viewer is a pion viewer that puts frames together again.
+// Viewer is a pion viewer that reassembles frames.
 type Viewer struct {
 	PC      *webrtc.PeerConnection
 	Session *whep.ClientSession
@@ -229,19 +229,19 @@ type Viewer struct {
 	reading sync.WaitGroup
 }
 
-// View starts a viewer of a room that offers the codecs given.
+// View starts a viewer of a room that offers the given codecs.
 func View(t testing.TB, base, room string, list ...Codec) *Viewer {
 	t.Helper()
 	return ViewWith(t, base, room, nil, list...)
 }
 
-// ViewWith is View with changed settings.
+// ViewWith is like View, but lets tune change pion's settings.
 func ViewWith(t testing.TB, base, room string, tune func(*webrtc.SettingEngine), list ...Codec) *Viewer {
 	t.Helper()
 	return ViewBy(t, base, room, Way{Tune: tune}, list...)
 }
 
-// ViewBy is View by another way.
+// ViewBy is like View, but connects with the given settings.
 func ViewBy(t testing.TB, base, room string, way Way, list ...Codec) *Viewer {
 	t.Helper()
 	pc, err := newAPI(t, list, way.Tune).NewPeerConnection(way.ICE)
@@ -266,7 +266,7 @@ func ViewBy(t testing.TB, base, room string, way Way, list ...Codec) *Viewer {
 	return v
 }
 
-// newViewer reads what comes over pc, until the test ends.
+// newViewer returns a Viewer that reads the tracks of pc until the test ends.
 func newViewer(t testing.TB, pc *webrtc.PeerConnection, list []Codec) *Viewer {
 	t.Helper()
 	v := &Viewer{PC: pc, Up: watchState(pc), Frames: make(chan Sample, 4096)}
@@ -278,7 +278,8 @@ func newViewer(t testing.TB, pc *webrtc.PeerConnection, list []Codec) *Viewer {
 	return v
 }
 
-// read follows the payload type: a publisher may come back with another codec.
+// read reassembles frames. It follows the payload type, because a publisher may return
+// with another codec.
 func (v *Viewer) read(track *webrtc.TrackRemote, list []Codec) {
 	var codec Codec
 	var builder *samplebuilder.SampleBuilder
@@ -309,7 +310,7 @@ func (v *Viewer) read(track *webrtc.TrackRemote, list []Codec) {
 	}
 }
 
-// Close ends the session: DELETE, then the connection.
+// Close sends DELETE and then closes the connection.
 func (v *Viewer) Close(t testing.TB) {
 	t.Helper()
 	closeSession(t, v.Session, v.PC)

@@ -14,21 +14,21 @@ import (
 	"github.com/sluicemedia/sluice/sfu/bitstream"
 )
 
-// Player receives the video of FakeEncoders as a browser would: it asks for what is lost,
-// reports, and shows a frame once that and all that it depends on are there. It has no
-// transport and no clock.
+// Player simulates a browser that receives the video of FakeEncoders. It sends NACKs
+// and reports, and shows a frame once the frame and its dependencies are complete. It
+// has no transport and no clock.
 type Player struct {
-	SSRC        uint32 // of the video; all else is taken for its retransmissions
-	TransportID uint8  // of the header extension; 0: it sends receiver reports alone
+	SSRC        uint32 // of the video; any other SSRC is treated as its RTX stream
+	TransportID uint8  // ID of the transport-cc extension; 0 sends only receiver reports
 
-	mu           sync.Mutex // guards what follows
-	arrivals     *twcc.Recorder
-	packets      map[int64]*rtp.Packet // not shown yet, by number
-	missing      map[int64]int         // how many more times each is asked for
-	next, newest int64
-	came, gone   int // since the last receiver report
-	ticks, stuck int
-	shown        []Shown
+	mu             sync.Mutex // guards the fields below
+	arrivals       *twcc.Recorder
+	packets        map[int64]*rtp.Packet // not shown yet, by number
+	missing        map[int64]int         // remaining NACK attempts per packet
+	next, newest   int64
+	received, lost int // since the last receiver report
+	ticks, stuck   int
+	shown          []Shown
 }
 
 // Shown is a frame that could be decoded.
@@ -38,10 +38,10 @@ type Shown struct {
 	Timestamp     uint32
 }
 
-// PlayerTick is how often a Player's Tick is to be called.
+// PlayerTick is the interval at which Tick must be called.
 const PlayerTick = 100 * time.Millisecond
 
-// Receive takes a packet, and returns what is to be sent at once.
+// Receive processes a packet and returns the RTCP to send at once.
 func (p *Player) Receive(packet *rtp.Packet, now time.Time) []rtcp.Packet {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -64,7 +64,7 @@ func (p *Player) Receive(packet *rtp.Packet, now time.Time) []rtcp.Packet {
 		p.missing[gap], lost = 10, append(lost, gap)
 	}
 	if n > p.newest {
-		p.newest, p.came, p.gone = n, p.came+1, p.gone+len(lost)
+		p.newest, p.received, p.lost = n, p.received+1, p.lost+len(lost)
 	}
 	if delete(p.missing, n); n >= p.next {
 		p.packets[n] = packet
@@ -73,7 +73,7 @@ func (p *Player) Receive(packet *rtp.Packet, now time.Time) []rtcp.Packet {
 	return p.nack(lost)
 }
 
-// decode shows what packet n has made whole.
+// decode shows the frames that packet n completes.
 func (p *Player) decode(n int64, now time.Time) {
 	for p.packets[n-1] != nil && p.packets[n-1].Timestamp == p.packets[n].Timestamp {
 		n--
@@ -101,7 +101,7 @@ func (p *Player) nack(numbers []int64) []rtcp.Packet {
 	return []rtcp.Packet{&rtcp.TransportLayerNack{SenderSSRC: 1, MediaSSRC: p.SSRC, Nacks: rtcp.NackPairsFromSequenceNumbers(seqs)}}
 }
 
-// Tick returns what is to be sent by the clock.
+// Tick returns the periodic RTCP to send.
 func (p *Player) Tick() []rtcp.Packet {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -118,31 +118,31 @@ func (p *Player) Tick() []rtcp.Packet {
 		out = append(out, &rtcp.PictureLossIndication{SenderSSRC: 1, MediaSSRC: p.SSRC})
 	}
 	if p.ticks++; p.ticks%10 == 0 {
-		report := rtcp.ReceptionReport{SSRC: p.SSRC, FractionLost: uint8(255 * p.gone / max(1, p.gone+p.came)), LastSequenceNumber: uint32(p.newest)}
-		out, p.came, p.gone = append(out, &rtcp.ReceiverReport{SSRC: 1, Reports: []rtcp.ReceptionReport{report}}), 0, 0
+		report := rtcp.ReceptionReport{SSRC: p.SSRC, FractionLost: uint8(255 * p.lost / max(1, p.lost+p.received)), LastSequenceNumber: uint32(p.newest)}
+		out, p.received, p.lost = append(out, &rtcp.ReceiverReport{SSRC: 1, Reports: []rtcp.ReceptionReport{report}}), 0, 0
 	}
 	return out
 }
 
-// Seen is what the player has shown between two times.
+// Seen returns the frames shown between from and to.
 func (p *Player) Seen(from, to time.Time) Viewing {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return NewViewing(p.shown, from, to)
 }
 
-// Viewing is the frames that were shown in some time.
+// Viewing holds the frames shown during a period.
 type Viewing struct {
 	From, To time.Time
 	Frames   []Shown
 }
 
-// NewViewing picks them.
+// NewViewing selects the frames shown between from and to.
 func NewViewing(all []Shown, from, to time.Time) Viewing {
 	return Viewing{from, to, slices.DeleteFunc(slices.Clone(all), func(f Shown) bool { return f.At.Before(from) || f.At.After(to) })}
 }
 
-// Until is how long it took for a layer to be shown; an hour: it was not.
+// Until returns the time until a layer was first shown, or an hour if it never was.
 func (v Viewing) Until(layer int) time.Duration {
 	if i := slices.IndexFunc(v.Frames, func(f Shown) bool { return f.Layer == layer }); i >= 0 {
 		return v.Frames[i].At.Sub(v.From).Round(time.Millisecond)
@@ -150,7 +150,7 @@ func (v Viewing) Until(layer int) time.Duration {
 	return time.Hour
 }
 
-// Freeze is the longest time without a new frame.
+// Freeze returns the longest time without a new frame.
 func (v Viewing) Freeze() (longest time.Duration) {
 	last := v.From
 	for _, f := range v.Frames {
@@ -159,7 +159,7 @@ func (v Viewing) Freeze() (longest time.Duration) {
 	return max(longest, v.To.Sub(last)).Round(time.Millisecond)
 }
 
-// Layers are those that were shown, in their order.
+// Layers returns the sequence of layers shown.
 func (v Viewing) Layers() (layers []int) {
 	for _, f := range v.Frames {
 		layers = append(layers, f.Layer)
@@ -167,8 +167,9 @@ func (v Viewing) Layers() (layers []int) {
 	return slices.Compact(layers)
 }
 
-// Quality is the mean over time of 1 for the lowest layer, 2 for the next and so on. A frame
-// counts until the next, for 200 ms at most: then the picture is frozen, and counts 0.
+// Quality returns the time-weighted mean of the layer shown, counting 1 for the lowest,
+// 2 for the next and so on. A frame counts until the next one, but for at most 200 ms;
+// after that the video is frozen and counts 0.
 func (v Viewing) Quality() (mean float64) {
 	for i := 1; i < len(v.Frames); i++ {
 		f := v.Frames[i-1]

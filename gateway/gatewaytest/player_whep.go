@@ -15,7 +15,7 @@ import (
 	"github.com/sluicemedia/sluice/whep"
 )
 
-// WHEPPlayer is a Player with a session, for video alone.
+// WHEPPlayer is a Player with a video-only WHEP session.
 type WHEPPlayer struct {
 	Player
 	Session *whep.ClientSession
@@ -27,7 +27,7 @@ func (p *WHEPPlayer) AskKeyframe() {
 	p.tap.send([]rtcp.Packet{&rtcp.PictureLossIndication{SenderSSRC: 1, MediaSSRC: p.SSRC}})
 }
 
-// Play starts one, which ends with the test.
+// Play starts a WHEPPlayer that runs until the test ends.
 func Play(t testing.TB, url string, way Way) *WHEPPlayer {
 	t.Helper()
 	p := &WHEPPlayer{}
@@ -57,7 +57,8 @@ func Play(t testing.TB, url string, way Way) *WHEPPlayer {
 	return p
 }
 
-// playerTap hands packets to a Player as they are on the wire: tracks hide padding and RTX.
+// playerTap is an interceptor that passes raw packets to a Player, because pion's
+// tracks hide padding and RTX.
 type playerTap struct {
 	interceptor.NoOp
 	player *Player
@@ -78,7 +79,7 @@ func (t *playerTap) NewInterceptor(string) (interceptor.Interceptor, error) { re
 func (t *playerTap) BindRemoteStream(info *interceptor.StreamInfo, next interceptor.RTPReader) interceptor.RTPReader {
 	t.player.mu.Lock()
 	defer t.player.mu.Unlock()
-	if t.player.SSRC == 0 { // its retransmissions are bound next
+	if t.player.SSRC == 0 { // the RTX stream is bound next
 		t.player.SSRC = info.SSRC
 	}
 	for _, e := range info.RTPHeaderExtensions {

@@ -1,6 +1,6 @@
-// Put into every page of a test before the page's own scripts. It watches from
-// outside what the page does (connections, requests, frames on the screen), so
-// that a test does not have to believe the page. Settings come in
+// Injected into every test page before the page's own scripts. It observes the page's
+// connections, requests and presented frames, so that tests need not rely on the page's
+// own reporting. It reads its settings from
 // window.__settings: {passive, bits, cell, light, decoded, relay, via}.
 (() => {
   const settings = window.__settings ?? {};
@@ -10,29 +10,29 @@
     connections: [],
     posts: 0, // POSTs of an offer
     session: null, // URL of the newest session
-    frames: [], // [performance.now(), presentedFrames, number in the picture or -1, width]
+    frames: [], // [performance.now(), presentedFrames, barcode number or -1, width]
     presented: 0, // frames presented, also those without a callback
-    decoded: [], // with settings.decoded: [performance.now(), number in the picture or -1, index of the connection]
+    decoded: [], // with settings.decoded: [performance.now(), barcode number or -1, index of the connection]
     errors: [],
   };
   window.__probe = probe;
   window.addEventListener('error', (e) => {
-    // Chromium breaks off what it loads when an interface comes or goes, as they do in tests.
+    // Chromium aborts a load when a network interface appears or disappears, as they do in tests.
     if (e.target instanceof HTMLScriptElement) location.reload();
     else probe.errors.push(String(e.message));
   }, true);
   window.addEventListener('unhandledrejection', (e) => probe.errors.push(String(e.reason)));
 
-  // Without a window, Chromium may let a page rest for two seconds that had nothing
-  // new to draw, and its camera with it. No page that is looked at rests so: it is
-  // kept awake until its connections are made.
+  // Headless Chromium may pause a page with nothing new to draw, and its camera, for two
+  // seconds. A visible page never pauses like that, so keep drawing until the page's
+  // connections have been created.
   const AWAKE_MS = 2000;
   let awake = Infinity;
   const draw = () => { if (performance.now() < awake) requestAnimationFrame(draw); };
   const stayAwake = () => {
-    const rests = awake < performance.now();
+    const idle = awake < performance.now();
     awake = performance.now() + AWAKE_MS;
-    if (rests) draw();
+    if (idle) draw();
   };
   if (settings.light) draw();
 
@@ -73,7 +73,7 @@
 
   const canvas = new OffscreenCanvas(1, 1);
   /** @type {OffscreenCanvasRenderingContext2D | null} */
-  let brush = null;
+  let context = null;
 
   /** @param {boolean[]} bits */
   const decodeBits = (bits) => {
@@ -81,26 +81,26 @@
     return bits.slice(2, -2).reduce((n, bit, i) => n + (bit ? 2 ** i : 0), 0);
   };
 
-  // The number that the publisher wrote into the picture, -1 when there is none.
+  // Returns the frame number in the video's barcode, or -1 if there is none.
   /** @param {HTMLVideoElement} video */
   const number = (video) => {
     if (!settings.bits) return -1;
     const cells = settings.bits + 4;
-    if (!brush) {
+    if (!context) {
       canvas.width = cells * settings.cell;
       canvas.height = settings.cell;
-      brush = canvas.getContext('2d', { willReadFrequently: true });
-      if (!brush) throw new Error('the canvas has no 2D context');
+      context = canvas.getContext('2d', { willReadFrequently: true });
+      if (!context) throw new Error('the canvas has no 2D context');
     }
-    brush.drawImage(video, 0, 0);
-    const row = brush.getImageData(0, settings.cell / 2, canvas.width, 1).data;
+    context.drawImage(video, 0, 0);
+    const row = context.getImageData(0, settings.cell / 2, canvas.width, 1).data;
     const bits = Array.from({ length: cells }, (_, i) => row[(i + 0.5) * settings.cell * 4] > 127);
     return decodeBits(bits);
   };
 
-  // The same from the bytes of a decoded frame, which need not be painted for that.
+  // Reads the barcode from the pixels of a decoded frame, without painting it.
   /** @param {VideoFrame} frame */
-  const written = async (frame) => {
+  const decodedNumber = async (frame) => {
     if (!settings.bits) return -1;
     const cells = settings.bits + 4;
     const rect = { x: 0, y: settings.cell / 2, width: cells * settings.cell, height: 2 };
@@ -110,19 +110,19 @@
     return decodeBits(Array.from({ length: cells }, (_, i) => luma[Math.floor((i + 0.5) * settings.cell)] > 127));
   };
 
-  // Reads every frame that the decoder gives, also those that come while nothing is painted.
+  // Reads every frame that the decoder produces, even while nothing is painted.
   /** @param {MediaStreamTrack} track @param {number} index */
   const decode = async (track, index) => {
     const reader = new MediaStreamTrackProcessor({ track, maxBufferSize: 100 }).readable.getReader();
     for (;;) {
       const { done, value: frame } = await reader.read();
       if (done) return;
-      probe.decoded.push([performance.now(), await written(frame), index]);
+      probe.decoded.push([performance.now(), await decodedNumber(frame), index]);
       frame.close();
     }
   };
 
-  const pictures = new Map(); // of every video that was ever there
+  const pictures = new Map(); // statistics of every video element seen so far
   const watched = new WeakSet();
   /** @param {HTMLVideoElement} video */
   const watch = (video) => {
@@ -131,7 +131,7 @@
     const seen = { frames: 0, moving: 0 };
     pictures.set(video, seen);
     /** @type {number | null} */
-    let before = null; // what was presented of another stream
+    let before = null; // frames that the element presented of an earlier stream
     /** @type {VideoFrameRequestCallback} */
     const onFrame = (_, meta) => {
       before ??= meta.presentedFrames - 1;
@@ -140,7 +140,7 @@
       probe.presented = meta.presentedFrames;
       probe.frames.push([performance.now(), meta.presentedFrames, number(video), meta.width]);
       if (probe.frames.length > 4000) probe.frames.splice(0, 1000);
-      // Many videos with a callback each keep a page busier than showing them does.
+      // With many videos, the callbacks cost more than the playback.
       if (!settings.light || !seen.moving) video.requestVideoFrameCallback(onFrame);
     };
     video.requestVideoFrameCallback(onFrame);
@@ -152,7 +152,7 @@
 
   const newest = () => probe.connections.at(-1);
 
-  // All there is to know of the newest connection and its frames.
+  // Returns the state and statistics of the newest connection and its frames.
   probe.report = async () => {
     const stats = [...((await newest()?.getStats())?.values() ?? [])];
     /** @param {RTCRtpStreamStats} s */
@@ -178,11 +178,11 @@
     };
   };
 
-  // The videos of others, in the order of the page.
+  // Returns the videos of other participants, in document order.
   probe.pictures = () => [...document.querySelectorAll('video')].filter((video) => !video.muted)
     .map((video) => ({ ...pictures.get(video), ...(settings.light ? { frames: video.getVideoPlaybackQuality().totalVideoFrames } : {}) }));
 
-  // An ICE restart by PATCH as RFC 9725 section 4.3.3 has it.
+  // Restarts ICE by PATCH (RFC 9725 section 4.3.3).
   probe.restart = async () => {
     const pc = newest();
     if (!pc?.localDescription || !pc.remoteDescription || !probe.session) throw new Error('there is no session to restart');

@@ -16,29 +16,29 @@ import (
 	"time"
 )
 
-// Process is a program that a test runs. The test's end kills it and what it
-// started; when the test failed, its output is shown.
+// Process is a program that a test runs. It is killed, with its children, when the test
+// ends, and its output is logged if the test failed.
 type Process struct {
 	Name string
 
 	cmd  *exec.Cmd
 	done chan struct{} // closed when it has ended
-	err  error         // of its end; read after done
+	err  error         // exit error; valid once done is closed
 
 	mu     sync.Mutex // guards output
-	output []string   // the last lines of both outputs
+	output []string   // the last lines of stdout and stderr
 
 	onLine func(line string) (keep bool) // nil: keep all
 }
 
 const keptLines = 400
 
-// StartProcess runs cmd. OnLine, when not nil, sees each line of its output,
-// both streams together, as it comes, and tells which to keep for Output.
+// StartProcess starts cmd. onLine, if not nil, is called with each line of stdout and
+// stderr, and reports whether to keep it for Output.
 func StartProcess(t testing.TB, name string, cmd *exec.Cmd, onLine func(line string) (keep bool)) *Process {
 	t.Helper()
 	p := &Process{Name: name, cmd: cmd, done: make(chan struct{}), onLine: onLine}
-	// A group of its own, so that its children can be ended with it.
+	// Use a new process group, so that the children can be killed too.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	r, w, err := os.Pipe()
 	if err != nil {
@@ -71,7 +71,7 @@ func StartProcess(t testing.TB, name string, cmd *exec.Cmd, onLine func(line str
 	return p
 }
 
-// read takes the output line by line until the pipe is closed.
+// read reads the output line by line until the pipe is closed.
 func (p *Process) read(r io.Reader) {
 	lines := bufio.NewScanner(r)
 	lines.Buffer(nil, 1<<20)
@@ -86,7 +86,7 @@ func (p *Process) read(r io.Reader) {
 		p.output = append(p.output, lines.Text())
 		p.mu.Unlock()
 	}
-	_, _ = io.Copy(io.Discard, r) // after an endless line: the process must not block
+	_, _ = io.Copy(io.Discard, r) // after an overlong line, keep the process from blocking
 }
 
 // Output returns the last lines that the process wrote.
@@ -96,10 +96,10 @@ func (p *Process) Output() []string {
 	return append([]string(nil), p.output...)
 }
 
-// Done is closed when the process has ended.
+// Done returns a channel that is closed when the process has exited.
 func (p *Process) Done() <-chan struct{} { return p.done }
 
-// Running tells whether the process has not ended.
+// Running reports whether the process is still running.
 func (p *Process) Running() bool {
 	select {
 	case <-p.done:
@@ -109,17 +109,17 @@ func (p *Process) Running() bool {
 	}
 }
 
-// Err says how the process ended; nil means status 0. It waits for the end.
+// Err waits for the process to exit and returns its exit error.
 func (p *Process) Err() error {
 	<-p.done
 	return p.err
 }
 
-// Signal sends a signal to the process alone.
+// Signal sends a signal to the process, but not to its children.
 func (p *Process) Signal(s syscall.Signal) error { return p.cmd.Process.Signal(s) }
 
-// Stop asks the process to end by s and kills it when it did not within wait.
-// It returns how the process ended.
+// Stop sends s and returns the exit error. It kills the process if that has not exited
+// within wait.
 func (p *Process) Stop(s syscall.Signal, wait time.Duration) error {
 	if err := p.Signal(s); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return fmt.Errorf("%s: %w", p.Name, err)
@@ -150,12 +150,12 @@ func Tool(t testing.TB, name string) string {
 			return path
 		}
 	}
-	t.Fatalf("%s is not there: run scripts/deps", name)
+	t.Fatalf("%s is not installed: run scripts/deps", name)
 	return ""
 }
 
-// Tools is the folder where scripts/deps keeps what it unpacks and builds:
-// $SLUICE_TOOLS, else .tools beside go.mod.
+// Tools returns the directory of scripts/deps: $SLUICE_TOOLS, or else .tools next to
+// go.mod.
 func Tools(t testing.TB) string {
 	t.Helper()
 	if dir := os.Getenv("SLUICE_TOOLS"); dir != "" {
@@ -164,7 +164,7 @@ func Tools(t testing.TB) string {
 	return filepath.Join(Root(t), ".tools")
 }
 
-// Root is the folder of go.mod.
+// Root returns the directory of go.mod.
 func Root(t testing.TB) string {
 	t.Helper()
 	dir, err := os.Getwd()

@@ -8,8 +8,9 @@ import (
 	"testing"
 )
 
-// UDPRelay is an emulated link on loopback that needs no privileges: what is
-// sent to Addr goes to the target and back, each sender from a port of its own.
+// UDPRelay is an emulated link on loopback that needs no privileges. It forwards
+// packets between the senders to Addr and the target, using a separate port for each
+// sender.
 type UDPRelay struct {
 	Addr     netip.AddrPort
 	Up, Down *Direction // towards the target, and back
@@ -23,8 +24,8 @@ type UDPRelay struct {
 	closed bool                            // guarded by mu
 }
 
-// NewUDPRelay starts a relay in front of target; the test's end stops it.
-// Observers, which may be nil, see each packet as it enters a direction.
+// NewUDPRelay starts a relay in front of target that runs until the test ends. The
+// optional observers up and down see each packet that enters their direction.
 func NewUDPRelay(t testing.TB, target netip.AddrPort, seed uint64, up, down func([]byte, Fate)) *UDPRelay {
 	t.Helper()
 	conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(target.Addr(), 0)))
@@ -83,8 +84,8 @@ func (r *UDPRelay) close() {
 	r.Down.Close()
 }
 
-// readAll hands on copies of all packets until conn is closed. Other errors
-// (ICMP: the target is not there yet) are passed over.
+// readAll calls f with a copy of each packet until conn is closed. It ignores other
+// errors, such as ICMP errors while the target is not listening yet.
 func readAll(conn *net.UDPConn, f func(packet []byte, from netip.AddrPort)) {
 	b := make([]byte, 65536)
 	for {

@@ -34,8 +34,8 @@ func echo(t *testing.T) netip.AddrPort {
 	return conn.LocalAddr().(*net.UDPAddr).AddrPort()
 }
 
-// ask sends one packet and returns the answer, "" after the wait.
-func ask(t *testing.T, conn *net.UDPConn, wait time.Duration) string {
+// ask sends one packet and returns the reply, or "" after the wait.
+func exchange(t *testing.T, conn *net.UDPConn, wait time.Duration) string {
 	t.Helper()
 	if _, err := conn.Write([]byte("?")); err != nil {
 		t.Fatal(err)
@@ -62,15 +62,15 @@ func TestUDPRelay(t *testing.T) {
 		return conn
 	}
 	a, b := dial(), dial()
-	seenA, seenB := ask(t, a, 10*time.Second), ask(t, b, 10*time.Second)
+	seenA, seenB := exchange(t, a, 10*time.Second), exchange(t, b, 10*time.Second)
 	if seenA == "" || seenB == "" || seenA == seenB {
 		t.Fatalf("two senders are seen as %q and %q, want two addresses", seenA, seenB)
 	}
-	if again := ask(t, a, 10*time.Second); again != seenA {
+	if again := exchange(t, a, 10*time.Second); again != seenA {
 		t.Errorf("the same sender is seen as %q, then as %q", seenA, again)
 	}
 	relay.Down.Set(gatewaytest.Impairment{Down: true})
-	if got := ask(t, a, 100*time.Millisecond); got != "" {
+	if got := exchange(t, a, 100*time.Millisecond); got != "" {
 		t.Errorf("got %q through a link that is down", got)
 	}
 	if up, down := relay.Up.Counts(), relay.Down.Counts(); up.In != 4 || down.Out != 3 || down.Lost != 1 {

@@ -11,15 +11,15 @@ import (
 
 var serverLink = regexp.MustCompile(`^<(turns?:[^>]+)>; rel="ice-server"; username="([^"]+)"; credential="([^"]+)"`)
 
-// Relayed is what a client is configured with that media reaches by TURN alone: by
-// those servers that an endpoint tells of whose URIs contain what is given, such as
+// Relayed returns a configuration that sends media only through TURN. It uses the
+// servers announced by the endpoint whose URIs contain the given text, such as
 // "transport=tcp".
 func Relayed(t testing.TB, endpoint, contains string) webrtc.Configuration {
 	t.Helper()
 	return RelayedBy(t, &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}, endpoint, contains).ICE
 }
 
-// RelayedBy is Relayed for those who talk to the node by a client of their own.
+// RelayedBy is like Relayed, but uses the given HTTP client and returns a Way.
 func RelayedBy(t testing.TB, client *http.Client, endpoint, contains string) Way {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodOptions, endpoint, http.NoBody)
@@ -33,29 +33,30 @@ func RelayedBy(t testing.TB, client *http.Client, endpoint, contains string) Way
 	if err := resp.Body.Close(); err != nil {
 		t.Fatal(err)
 	}
-	way := webrtc.Configuration{ICETransportPolicy: webrtc.ICETransportPolicyRelay}
+	config := webrtc.Configuration{ICETransportPolicy: webrtc.ICETransportPolicyRelay}
 	for _, link := range resp.Header.Values("Link") {
 		if m := serverLink.FindStringSubmatch(link); m != nil && strings.Contains(m[1], contains) {
-			way.ICEServers = append(way.ICEServers, webrtc.ICEServer{URLs: []string{m[1]}, Username: m[2], Credential: m[3]})
+			config.ICEServers = append(config.ICEServers, webrtc.ICEServer{URLs: []string{m[1]}, Username: m[2], Credential: m[3]})
 		}
 	}
-	if len(way.ICEServers) == 0 {
-		t.Fatalf("%s tells of no TURN server with %q: %q", endpoint, contains, resp.Header.Values("Link"))
+	if len(config.ICEServers) == 0 {
+		t.Fatalf("%s announces no TURN server with %q: %q", endpoint, contains, resp.Header.Values("Link"))
 	}
-	return Way{HTTP: client, ICE: way, Tune: atOnce}
+	return Way{HTTP: client, ICE: config, Tune: acceptRelayAtOnce}
 }
 
-// PublishRelayed is Publish by TURN alone, as Relayed has it.
+// PublishRelayed is like Publish, with the configuration of Relayed.
 func PublishRelayed(t testing.TB, base, room, contains string, interval int, list ...Codec) *Publisher {
 	t.Helper()
-	return PublishBy(t, base, room, interval, Way{ICE: Relayed(t, base+"/whip/"+room, contains), Tune: atOnce}, list...)
+	return PublishBy(t, base, room, interval, Way{ICE: Relayed(t, base+"/whip/"+room, contains), Tune: acceptRelayAtOnce}, list...)
 }
 
-// ViewRelayed is View by TURN alone, as Relayed has it.
+// ViewRelayed is like View, with the configuration of Relayed.
 func ViewRelayed(t testing.TB, base, room, contains string, list ...Codec) *Viewer {
 	t.Helper()
-	return ViewBy(t, base, room, Way{ICE: Relayed(t, base+"/whep/"+room, contains), Tune: atOnce}, list...)
+	return ViewBy(t, base, room, Way{ICE: Relayed(t, base+"/whep/"+room, contains), Tune: acceptRelayAtOnce}, list...)
 }
 
-// atOnce does not wait for better ways before it takes one by TURN.
-func atOnce(s *webrtc.SettingEngine) { s.SetRelayAcceptanceMinWait(0) }
+// acceptRelayAtOnce makes ICE select a relay candidate without waiting for a better
+// one.
+func acceptRelayAtOnce(s *webrtc.SettingEngine) { s.SetRelayAcceptanceMinWait(0) }

@@ -5,29 +5,29 @@ import (
 	"sync"
 )
 
-// RTPCounter counts the RTP packets on a link by SSRC, from the headers alone:
-// SRTP leaves them readable. It is what a test knows of retransmissions without
-// asking either end.
+// RTPCounter counts the RTP packets on a link by SSRC, using only the headers, which
+// SRTP does not encrypt. It lets a test observe retransmissions independently of both
+// ends.
 type RTPCounter struct {
 	mu      sync.Mutex // guards streams
 	streams map[uint32]*rtpStream
 }
 
-// RTPCount is what was seen of one SSRC.
+// RTPCount holds the counters of one SSRC.
 type RTPCount struct {
-	Packets uint64 // all that entered the link
-	Lost    uint64 // of those, lost on it
-	Repeats uint64 // of Packets, those whose sequence number came before
+	Packets uint64 // packets that entered the link
+	Lost    uint64 // packets lost on the link
+	Repeats uint64 // packets with a sequence number seen before
 
 	PayloadType uint8 // of the newest packet
 }
 
 type rtpStream struct {
 	RTPCount
-	seen [65536]uint64 // by sequence number: Packets when it came, 0 never
+	seen [65536]uint64 // value of Packets when each sequence number was last seen; 0 if never
 }
 
-// Observe takes one packet of a link; it suits [NewUDPRelay] and [Lab.Link].
+// Observe counts one packet. It is an observer for [NewUDPRelay] and [Lab.Link].
 func (c *RTPCounter) Observe(packet []byte, f Fate) {
 	ssrc, seq, ok := rtpHeader(packet)
 	if !ok {
@@ -48,14 +48,14 @@ func (c *RTPCounter) Observe(packet []byte, f Fate) {
 	if f != Passed {
 		s.Lost++
 	}
-	// A number that came less than half a cycle ago is a repeat, not a wrap.
+	// A number seen less than half a cycle ago is a repeat, not a wrap.
 	if at := s.seen[seq]; at != 0 && s.Packets-at < 32768 {
 		s.Repeats++
 	}
 	s.seen[seq] = s.Packets
 }
 
-// Counts returns what was seen so far, by SSRC.
+// Counts returns the counters by SSRC.
 func (c *RTPCounter) Counts() map[uint32]RTPCount {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -66,8 +66,8 @@ func (c *RTPCounter) Counts() map[uint32]RTPCount {
 	return all
 }
 
-// rtpHeader reads an RTP header; RTCP, STUN and DTLS are told apart by their
-// first bytes (RFC 7983, RFC 5761 section 4).
+// rtpHeader parses an RTP header. It rejects RTCP, STUN and DTLS by their first bytes
+// (RFC 7983, RFC 5761 section 4).
 func rtpHeader(b []byte) (ssrc uint32, seq uint16, ok bool) {
 	if len(b) < 12 || b[0]>>6 != 2 || b[1] >= 192 && b[1] < 224 {
 		return 0, 0, false

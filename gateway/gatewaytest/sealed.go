@@ -21,17 +21,17 @@ import (
 	"github.com/pion/transport/v4/packetio"
 )
 
-// SealedOptions are what tells one SealedViewer from another.
+// SealedOptions configures a SealedViewer.
 type SealedOptions struct {
-	Profile     dtls.SRTPProtectionProfile // the only one offered
-	RTX         bool                       // of video; audio is never offered with it
+	Profile     dtls.SRTPProtectionProfile // the only profile offered
+	RTX         bool                       // for video only
 	Passive     bool                       // offer setup:passive: the node is the DTLS client
 	TransportCC bool                       // offer transport-wide sequence numbers
 }
 
-// SealedViewer is a viewer whose every datagram is opened by hand, with pion's
-// srtp.Context, and held against what was sent: see sealedstream.go. Nothing of
-// what comes is left out of its counts.
+// SealedViewer is a viewer that decrypts every datagram itself, with pion's
+// srtp.Context, and compares it with what was published (sealedstream.go). Its counts
+// include every datagram received.
 type SealedViewer struct {
 	t       testing.TB
 	options SealedOptions
@@ -49,26 +49,26 @@ type SealedViewer struct {
 	closed       sync.Once
 	disconnected bool
 
-	mu      sync.Mutex // guards what follows
-	conn    *net.UDPConn
-	conns   []*net.UDPConn
-	checked chan struct{} // capacity 1: a check was answered
-	in, out *srtp.Context // nil until the handshake is over
-	early   [][]byte      // what came before
-	streams map[uint32]*sealedStream
-	again   map[uint32]*sealedStream // by the SSRC of retransmissions
-	counts  SealedCounts
-	faults  []string
+	mu         sync.Mutex // guards the fields below
+	conn       *net.UDPConn
+	conns      []*net.UDPConn
+	checked    chan struct{} // capacity 1; signals a response to a connectivity check
+	in, out    *srtp.Context // nil until the handshake is complete
+	early      [][]byte      // media received before that
+	streams    map[uint32]*sealedStream
+	rtxStreams map[uint32]*sealedStream // by RTX SSRC
+	counts     SealedCounts
+	faults     []string
 }
 
-// ViewSealed joins a room and returns once the keys are there.
+// ViewSealed joins a room and returns once the SRTP keys are established.
 func ViewSealed(t testing.TB, n *Node, room string, o SealedOptions) *SealedViewer {
 	t.Helper()
 	v := &SealedViewer{
 		t: t, options: o, client: n.Client, base: n.LocalURL(),
 		ufrag: fmt.Sprintf("u%07d", time.Now().UnixNano()%1e7), pwd: strings.Repeat("password", 3),
 		fromDTLS: packetio.NewBuffer(), done: make(chan struct{}), checked: make(chan struct{}, 1),
-		streams: map[uint32]*sealedStream{}, again: map[uint32]*sealedStream{},
+		streams: map[uint32]*sealedStream{}, rtxStreams: map[uint32]*sealedStream{},
 	}
 	t.Cleanup(v.Close)
 	certificate, err := selfsign.GenerateSelfSigned()
@@ -80,18 +80,18 @@ func ViewSealed(t testing.TB, n *Node, room string, o SealedOptions) *SealedView
 		s := newSealedStream(v, kind, ssrcs[0])
 		v.streams[s.ssrc] = s
 		if len(ssrcs) > 1 {
-			v.again[ssrcs[1]] = s
+			v.rtxStreams[ssrcs[1]] = s
 		}
 	}
 	v.open()
 	if err := v.handshake(certificate); err != nil {
 		t.Fatal(err)
 	}
-	v.reading.Go(v.live)
+	v.reading.Go(v.keepAlive)
 	return v
 }
 
-// post offers and reads the answer.
+// post sends the offer and parses the answer.
 func (v *SealedViewer) post(room string, certificate []byte) {
 	v.t.Helper()
 	resp, err := v.client.Post(v.base+"/whep/"+room, "application/sdp", strings.NewReader(v.offer(certificate)))
@@ -110,7 +110,7 @@ func (v *SealedViewer) post(room string, certificate []byte) {
 	}
 }
 
-// open makes a socket, checks the path from it and nominates it.
+// open opens a new socket, and checks and nominates its path.
 func (v *SealedViewer) open() {
 	v.t.Helper()
 	conn, err := net.DialUDP("udp", nil, v.remote.addr)
@@ -134,17 +134,17 @@ func (v *SealedViewer) open() {
 	v.t.Fatal("no check was answered")
 }
 
-// Move goes on from another port.
+// Move continues the session from a new port.
 func (v *SealedViewer) Move() {
 	v.t.Helper()
 	select {
-	case <-v.checked: // of an earlier check
+	case <-v.checked: // discard the response to an earlier check
 	default:
 	}
 	v.open()
 }
 
-// Vanish closes the socket and says nothing to anybody.
+// Vanish closes the sockets without notifying the node.
 func (v *SealedViewer) Vanish() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -163,7 +163,7 @@ func (v *SealedViewer) check() {
 		v.t.Error(err)
 		return
 	}
-	_, _ = v.socket().Write(m.Raw) // the next one may have more luck
+	_, _ = v.socket().Write(m.Raw) // checks are repeated
 }
 
 func (v *SealedViewer) socket() *net.UDPConn {
@@ -172,7 +172,7 @@ func (v *SealedViewer) socket() *net.UDPConn {
 	return v.conn
 }
 
-// handshake runs DTLS and takes the keys.
+// handshake runs DTLS and derives the SRTP keys.
 func (v *SealedViewer) handshake(certificate tls.Certificate) (err error) {
 	pipe := sealedPipe{v}
 	ctx, cancel := context.WithTimeout(v.t.Context(), 15*time.Second)
@@ -229,8 +229,8 @@ func (v *SealedViewer) handshake(certificate tls.Certificate) (err error) {
 	return nil
 }
 
-// live keeps the session alive: consent checks and receiver reports.
-func (v *SealedViewer) live() {
+// keepAlive sends consent checks and receiver reports.
+func (v *SealedViewer) keepAlive() {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	for {
@@ -246,7 +246,7 @@ func (v *SealedViewer) live() {
 	}
 }
 
-// send seals and sends RTCP; v.mu is held.
+// send encrypts and sends an RTCP packet. The caller must hold v.mu.
 func (v *SealedViewer) send(p rtcp.Packet) {
 	raw, err := p.Marshal()
 	if err == nil {
@@ -256,10 +256,10 @@ func (v *SealedViewer) send(p rtcp.Packet) {
 		v.t.Error(err)
 		return
 	}
-	_, _ = v.conn.Write(raw) // as the network would lose it
+	_, _ = v.conn.Write(raw) // a failure is like packet loss
 }
 
-// read takes all that comes to one socket.
+// read demultiplexes the datagrams of one socket.
 func (v *SealedViewer) read(conn *net.UDPConn) {
 	buf := make([]byte, 1<<16)
 	for {
@@ -279,7 +279,7 @@ func (v *SealedViewer) read(conn *net.UDPConn) {
 				}
 			}
 		case b[0] < 64:
-			_, _ = v.fromDTLS.Write(b) // full: lost
+			_, _ = v.fromDTLS.Write(b) // dropped if the buffer is full
 		default:
 			v.mu.Lock()
 			if v.in == nil {
@@ -292,7 +292,7 @@ func (v *SealedViewer) read(conn *net.UDPConn) {
 	}
 }
 
-// Close ends the session, once.
+// Close ends the session. Further calls do nothing.
 func (v *SealedViewer) Close() {
 	v.closed.Do(func() {
 		close(v.done)
@@ -314,7 +314,7 @@ func (v *SealedViewer) Close() {
 	})
 }
 
-// sealedPipe gives DTLS its datagrams.
+// sealedPipe is the net.PacketConn of a SealedViewer's DTLS connection.
 type sealedPipe struct{ v *SealedViewer }
 
 func (p sealedPipe) ReadFrom(b []byte) (int, net.Addr, error) {

@@ -12,11 +12,11 @@ import (
 // Payload types of a SealedViewer's offer.
 const (
 	sealedOpus = 111
-	sealedVP8  = 96 // and one more for its retransmissions, as with H264
+	sealedVP8  = 96 // its RTX type is one higher, as for H264
 	sealedH264 = 102
 )
 
-// sealedAnswer is what a SealedViewer reads from an answer.
+// sealedAnswer holds the parts of an answer that a SealedViewer uses.
 type sealedAnswer struct {
 	ufrag, pwd string
 	addr       *net.UDPAddr

@@ -11,45 +11,45 @@ import (
 	"github.com/pion/rtp"
 )
 
-// SealedCounts is what a SealedViewer was sent.
+// SealedCounts holds the counters of a SealedViewer.
 type SealedCounts struct {
-	Datagrams int // of RTP and RTCP
-	Media     int // RTP packets that came for the first time
-	Again     int // those that were asked for, and came as they were
+	Datagrams int // RTP and RTCP
+	Media     int // RTP packets received for the first time
+	Again     int // retransmissions that matched the original
 	Reports   int // RTCP datagrams
-	Wraps     int // of the outgoing sequence numbers of video
-	Sources   int // changes of what feeds a stream
+	Wraps     int // sequence number wraps of the video
+	Sources   int // changes of a stream's source
 	Sizes     map[int]int
 }
 
-// remembered is how many packets back a SealedViewer knows what it got.
-const remembered = 4096
+// historySize is how many packets a SealedViewer remembers per stream.
+const historySize = 4096
 
-// overtaken is by how many packets those of a viewer's shard may be that another
-// goroutine sends to it (package egress), or the kernel on another processor.
-const overtaken = 256
+// maxReorder is by how many packets a viewer's shard may be overtaken, by another
+// goroutine of package egress or by the kernel on another CPU.
+const maxReorder = 256
 
-// publisherJump is the least step in sequence numbers that is one of the
-// publisher's own making. What is less was lost.
+// publisherJump is the smallest sequence number gap that is attributed to the
+// publisher. Smaller gaps count as loss.
 const publisherJump = 1000
 
-// sealedStream follows one outgoing SSRC.
+// sealedStream verifies the packets of one SSRC that the node sends.
 type sealedStream struct {
-	v       *SealedViewer
-	kind    string
-	ssrc    uint32
-	started bool
-	first   uint64               // extended sequence number of what came first
-	newest  uint64               // the highest
-	kept    [remembered]sealedIn // by newest
-	at      stamp                // of the newest packet
-	missing map[uint64]bool
-	asked   map[uint64]bool // not answered yet
-	done    map[uint64]bool // was asked for and has come
+	v         *SealedViewer
+	kind      string
+	ssrc      uint32
+	started   bool
+	first     uint64                      // extended sequence number of the first packet
+	newest    uint64                      // highest extended sequence number
+	kept      [historySize]receivedPacket // by extended sequence number
+	at        stamp                       // of the newest packet
+	missing   map[uint64]bool
+	requested map[uint64]bool // NACKed and not received yet
+	recovered map[uint64]bool // NACKed and received
 }
 
-// sealedIn is one packet as it came.
-type sealedIn struct {
+// receivedPacket is a packet in encrypted and decrypted form.
+type receivedPacket struct {
 	index   uint64
 	wire    []byte
 	packet  *rtp.Packet
@@ -57,17 +57,17 @@ type sealedIn struct {
 }
 
 func newSealedStream(v *SealedViewer, kind string, ssrc uint32) *sealedStream {
-	return &sealedStream{v: v, kind: kind, ssrc: ssrc, missing: map[uint64]bool{}, asked: map[uint64]bool{}, done: map[uint64]bool{}}
+	return &sealedStream{v: v, kind: kind, ssrc: ssrc, missing: map[uint64]bool{}, requested: map[uint64]bool{}, recovered: map[uint64]bool{}}
 }
 
-// fault takes note of what must not be; v.mu is held.
+// fault records a violation. The caller must hold v.mu.
 func (v *SealedViewer) fault(format string, args ...any) {
 	if len(v.faults) < 20 {
 		v.faults = append(v.faults, fmt.Sprintf(format, args...))
 	}
 }
 
-// media opens one datagram; v.mu is held.
+// media decrypts and verifies one datagram. The caller must hold v.mu.
 func (v *SealedViewer) media(b []byte) {
 	v.counts.Datagrams++
 	if b[1] >= 192 && b[1] < 224 {
@@ -76,7 +76,7 @@ func (v *SealedViewer) media(b []byte) {
 			_, err = rtcp.Unmarshal(plain)
 		}
 		if err != nil {
-			v.fault("RTCP of %d bytes does not open: %v", len(b), err)
+			v.fault("RTCP of %d bytes cannot be decrypted: %v", len(b), err)
 			return
 		}
 		v.counts.Reports++
@@ -84,7 +84,7 @@ func (v *SealedViewer) media(b []byte) {
 	}
 	plain, err := v.in.DecryptRTP(nil, b, nil)
 	if err != nil {
-		v.fault("RTP %x of %d bytes does not open: %v", b[:min(12, len(b))], len(b), err)
+		v.fault("RTP %x of %d bytes cannot be decrypted: %v", b[:min(12, len(b))], len(b), err)
 		return
 	}
 	p := &rtp.Packet{}
@@ -94,19 +94,19 @@ func (v *SealedViewer) media(b []byte) {
 	}
 	if s := v.streams[p.SSRC]; s != nil {
 		s.arrived(b, p)
-	} else if s := v.again[p.SSRC]; s != nil {
+	} else if s := v.rtxStreams[p.SSRC]; s != nil {
 		s.repeated(p)
 	} else {
 		v.fault("SSRC %d was not announced", p.SSRC)
 	}
 }
 
-// extend is the index nearest to the newest with this number.
+// extend returns the extended sequence number that is closest to the newest.
 func (s *sealedStream) extend(seq uint16) uint64 {
 	return s.newest + uint64(int64(int16(seq-uint16(s.newest))))
 }
 
-// arrived takes a packet of the media SSRC.
+// arrived handles a packet of the media SSRC.
 func (s *sealedStream) arrived(wire []byte, p *rtp.Packet) {
 	v := s.v
 	if !s.started {
@@ -135,40 +135,40 @@ func (s *sealedStream) arrived(wire []byte, p *rtp.Packet) {
 	before := s.at
 	is := s.identify(p, step)
 	if step >= publisherJump && before.valid && before.source == is.source {
-		// The numbers of what was published tell what has not come since the jump.
-		for i := range min(overtaken, max(0, is.number-before.number-1)) {
+		// The stamps show which packets since the jump are still missing.
+		for i := range min(maxReorder, max(0, is.number-before.number-1)) {
 			s.missing[index-1-uint64(i)] = true
 		}
 	}
 	s.keep(index, wire, p, is)
 }
 
-// late takes one that is not newer than all before it: it was asked for.
+// late handles a packet that is not the newest: a reordered or retransmitted one.
 func (s *sealedStream) late(index uint64, wire []byte, p *rtp.Packet) {
-	before := &s.kept[index%remembered]
+	before := &s.kept[index%historySize]
 	switch {
 	case s.missing[index]:
 		delete(s.missing, index)
-		s.done[index] = true
+		s.recovered[index] = true
 		s.keep(index, wire, p, readStamp(p))
-	case index < s.first && s.first-index < overtaken && before.index != index:
+	case index < s.first && s.first-index < maxReorder && before.index != index:
 		s.keep(index, wire, p, readStamp(p))
 	case before.index != index:
 		s.v.fault("%s %d came late and was not missing: newest %d, first %d", s.kind, index, s.newest, s.first)
-	case before.wire == nil: // was repaired when it was on its way
+	case before.wire == nil: // its RTX copy arrived first
 		if !bytes.Equal(before.packet.Payload, p.Payload) {
-			s.v.fault("%s %d was not what was sent again", s.kind, index)
+			s.v.fault("%s %d differs from its retransmission", s.kind, index)
 		}
 		before.wire = wire
 		s.v.counts.Again++
 	case !bytes.Equal(before.wire, wire):
-		s.v.fault("%s %d was sealed twice, differently", s.kind, index)
+		s.v.fault("%s %d was encrypted twice with different results", s.kind, index)
 	default:
 		s.answered(index)
 	}
 }
 
-// repeated takes a packet of the retransmission SSRC (RFC 4588 section 4).
+// repeated handles a packet of the RTX SSRC (RFC 4588 section 4).
 func (s *sealedStream) repeated(p *rtp.Packet) {
 	if len(p.Payload) < 2 {
 		s.v.fault("a retransmission of %d bytes", len(p.Payload))
@@ -178,11 +178,11 @@ func (s *sealedStream) repeated(p *rtp.Packet) {
 	original := *p
 	original.Payload = p.Payload[2:]
 	original.PayloadType--
-	before := &s.kept[index%remembered]
+	before := &s.kept[index%historySize]
 	switch {
 	case s.missing[index]:
 		delete(s.missing, index)
-		s.done[index] = true
+		s.recovered[index] = true
 		s.keep(index, nil, &original, readStamp(&original))
 	case before.index != index:
 		s.v.fault("%s %d was sent again and had not been sent", s.kind, index)
@@ -194,29 +194,29 @@ func (s *sealedStream) repeated(p *rtp.Packet) {
 	}
 }
 
-// answered counts what is the same as before. It may be so more than once: an
-// answer was on its way when it was asked for again.
+// answered counts a retransmission that matches the original. There may be several, if
+// a NACK was repeated while the first was in transit.
 func (s *sealedStream) answered(index uint64) {
 	s.v.counts.Again++
 	switch {
-	case s.asked[index]:
-		delete(s.asked, index)
-		s.done[index] = true
-	case !s.done[index]:
-		s.v.fault("%s %d was sent again and not asked for", s.kind, index)
+	case s.requested[index]:
+		delete(s.requested, index)
+		s.recovered[index] = true
+	case !s.recovered[index]:
+		s.v.fault("%s %d was retransmitted without a NACK", s.kind, index)
 	}
 }
 
-// identify says which published packet this is. What is too short for a stamp
-// follows the one before.
+// identify returns the stamp of a packet. For a packet that is too short to hold one,
+// it is derived from the previous packet.
 func (s *sealedStream) identify(p *rtp.Packet, step uint64) stamp {
 	got := readStamp(p)
 	before := s.at
 	switch {
 	case got.valid && before.valid && got.source == before.source:
 		want := before.number + int(step)
-		// Who catches up goes on with a keyframe when that is soon enough there.
-		if caughtUp := got.number%keyEvery == 0 && got.number > want; step < publisherJump && got.number != want && !caughtUp {
+		// A viewer that is catching up may skip to a newer keyframe.
+		if caughtUp := got.number%keyframeInterval == 0 && got.number > want; step < publisherJump && got.number != want && !caughtUp {
 			s.v.fault("%s %d of %d follows %d by %d numbers", s.kind, got.number, got.source, before.number, step)
 		}
 	case got.valid:
@@ -231,14 +231,14 @@ func (s *sealedStream) identify(p *rtp.Packet, step uint64) stamp {
 	return got
 }
 
-// keep holds a packet that came for the first time against what was published.
+// keep records a new packet and compares it with what was published.
 func (s *sealedStream) keep(index uint64, wire []byte, p *rtp.Packet, is stamp) {
 	s.v.counts.Media++
 	if s.v.counts.Sizes == nil {
 		s.v.counts.Sizes = map[int]int{}
 	}
 	s.v.counts.Sizes[len(p.Payload)]++
-	s.kept[index%remembered] = sealedIn{index, wire, p, is}
+	s.kept[index%historySize] = receivedPacket{index, wire, p, is}
 	if !is.valid {
 		return
 	}
@@ -248,18 +248,17 @@ func (s *sealedStream) keep(index uint64, wire []byte, p *rtp.Packet, is stamp) 
 	}
 }
 
-// Ask pretends to have lost packets: of each stream the last n, and as many as
-// that before and behind the last wrap if it was seen not long ago. It returns
-// how many.
-func (v *SealedViewer) Ask(n int) (asked int) {
+// Ask sends NACKs for packets that were not lost: the last n of each stream, and n on
+// either side of a recent sequence number wrap. It returns how many it requested.
+func (v *SealedViewer) Ask(n int) (requested int) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for _, s := range v.streams {
 		var seqs []uint16
 		ask := func(from, to uint64) {
 			for i := from; i < to; i++ {
-				if k := &s.kept[i%remembered]; k.index == i && !s.asked[i] && k.wire != nil {
-					s.asked[i] = true
+				if k := &s.kept[i%historySize]; k.index == i && !s.requested[i] && k.wire != nil {
+					s.requested[i] = true
 					seqs = append(seqs, uint16(i))
 				}
 			}
@@ -272,12 +271,13 @@ func (v *SealedViewer) Ask(n int) (asked int) {
 			ask(wrap-uint64(n), wrap+uint64(n))
 		}
 		v.nack(s.ssrc, seqs)
-		asked += len(seqs)
+		requested += len(seqs)
 	}
-	return asked
+	return requested
 }
 
-// Repair asks for what is really missing, and again for what Ask did.
+// Repair sends NACKs for the packets that are really missing, and repeats the
+// unanswered ones of Ask.
 func (v *SealedViewer) Repair() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -286,14 +286,14 @@ func (v *SealedViewer) Repair() {
 		for i := range s.missing {
 			seqs = append(seqs, uint16(i))
 		}
-		for i := range s.asked {
+		for i := range s.requested {
 			seqs = append(seqs, uint16(i))
 		}
 		v.nack(s.ssrc, seqs)
 	}
 }
 
-// nack is called with v.mu held.
+// nack sends NACKs for seqs. The caller must hold v.mu.
 func (v *SealedViewer) nack(ssrc uint32, seqs []uint16) {
 	slices.Sort(seqs)
 	for some := range slices.Chunk(seqs, 16) { // a NACK holds 31 pairs
@@ -301,17 +301,17 @@ func (v *SealedViewer) nack(ssrc uint32, seqs []uint16) {
 	}
 }
 
-// Unanswered is how many packets were asked for and have not come.
+// Unanswered returns how many packets that Ask requested have not arrived.
 func (v *SealedViewer) Unanswered() (n int) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for _, s := range v.streams {
-		n += len(s.asked)
+		n += len(s.requested)
 	}
 	return n
 }
 
-// Missing is how many packets have not come that others came after.
+// Missing returns the number of gaps in the received sequence numbers.
 func (v *SealedViewer) Missing() (n int) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -321,7 +321,7 @@ func (v *SealedViewer) Missing() (n int) {
 	return n
 }
 
-// Newest is the published packet of a kind that came last.
+// Newest returns the source and number of the newest packet of a kind, or -1 and -1.
 func (v *SealedViewer) Newest(kind string) (source, number int) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -333,7 +333,7 @@ func (v *SealedViewer) Newest(kind string) (source, number int) {
 	return -1, -1
 }
 
-// Counts returns what came so far, and what was wrong with it.
+// Counts returns the counters and the violations found so far.
 func (v *SealedViewer) Counts() (SealedCounts, []string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -8,7 +8,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// Every kind of way to the world behaves as its name says.
+// Each combination of NAT, firewall and MTU behaves as configured.
 func TestE2ESites(t *testing.T) {
 	const v4, v6 = gatewaytest.IPv4, gatewaytest.IPv6
 	type router = gatewaytest.Router
@@ -46,8 +46,8 @@ func TestE2ESites(t *testing.T) {
 	}
 }
 
-// A firewall that changes meets what is connected already, and the kernel's
-// counters tell by which ports things went.
+// A firewall change affects established flows, and the kernel's counters show which
+// ports were used.
 func TestE2ESiteChanges(t *testing.T) {
 	site := gatewaytest.NewLab(t).Site(gatewaytest.DualStack, gatewaytest.Router{NAT: gatewaytest.PortRestricted})
 	for _, family := range []gatewaytest.Families{gatewaytest.IPv4, gatewaytest.IPv6} {
@@ -67,11 +67,11 @@ func TestE2ESiteChanges(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	if !answers(t, conn, expectedAnswer) {
+	if !isEchoed(t, conn, expectedAnswer) {
 		t.Fatal("no answer through an open firewall")
 	}
 	site.Block(gatewaytest.NoUDP)
-	if answers(t, conn, absentAnswer) {
+	if isEchoed(t, conn, absentAnswer) {
 		t.Error("an answer through a firewall that drops UDP")
 	}
 	port := gatewaytest.Port{Protocol: "udp", Number: 4000}
@@ -79,7 +79,7 @@ func TestE2ESiteChanges(t *testing.T) {
 		t.Errorf("one packet of 29 bytes went each way, counted are %+v", c)
 	}
 	site.Block(gatewaytest.OpenOut)
-	if !answers(t, conn, expectedAnswer) {
+	if !isEchoed(t, conn, expectedAnswer) {
 		t.Error("no answer after the firewall was opened again")
 	}
 }

@@ -10,31 +10,32 @@ import (
 	"testing"
 )
 
-// NAT is how a router translates the addresses of UDP over IPv4, by the names
-// of RFC 3489. TCP is always translated by connection, IPv6 never.
+// NAT is a router's type of address translation for UDP over IPv4, named as in RFC
+// 3489. TCP is always translated per connection, and IPv6 never.
 type NAT uint8
 
-// The translations. All but Symmetric keep one mapping for all destinations;
-// they differ in who may answer.
+// The NAT types. All but Symmetric use one mapping for all destinations, and differ in
+// which hosts may send to it.
 const (
 	NoNAT          NAT = iota
-	FullCone           // anybody
-	RestrictedCone     // whoever has been sent to, from any port
-	PortRestricted     // only the very address and port that have been sent to
-	Symmetric          // the same, and each destination sees another port
+	FullCone           // any host
+	RestrictedCone     // any port of a host that the client has sent to
+	PortRestricted     // only an address and port that the client has sent to
+	Symmetric          // like PortRestricted, with a new mapping per destination
 )
 
-// Firewall is what a router lets pass.
+// Firewall is a router's policy for outgoing traffic.
 type Firewall uint8
 
-// The firewalls. All let in only what belongs to something that went out.
+// The firewall policies. All admit only incoming traffic that belongs to an outgoing
+// flow.
 const (
 	OpenOut    Firewall = iota // everything may go out
 	NoUDP                      // UDP is dropped
 	OnlyTCP443                 // everything is dropped but TCP to port 443
 )
 
-// Families are the versions of IP of a Site.
+// Families is the set of IP versions of a Site.
 type Families uint8
 
 // The families. DualStack is both.
@@ -44,23 +45,23 @@ const (
 	DualStack = IPv4 | IPv6
 )
 
-// Router is one box between clients and the world.
+// Router configures a router between the client and the servers.
 type Router struct {
 	NAT      NAT
 	Firewall Firewall
-	// MTU is that of the cable on its inner side; 0: 1500.
+	// MTU is the MTU of its inner link. Zero means 1500.
 	MTU int
-	// Mute routers drop what is too long for that cable and tell nobody. Like real ones they
-	// keep TCP out of that trouble, by its maximum segment size.
+	// Mute makes the router drop oversized packets without an ICMP error. Like real
+	// routers of that kind, it clamps the TCP maximum segment size.
 	Mute bool
 }
 
-// Site is clients behind routers, and servers in the world. Servers have no way
-// to addresses behind a NAT, so what comes back was translated.
+// Site is a client behind routers, and servers on a public network. The servers have no
+// route to addresses behind a NAT, so any reply that arrives was translated.
 type Site struct {
 	Client *Namespace
 	Server *Namespace
-	// Routers are what lies between, from the client outwards. Their devices are called in and out.
+	// Routers are ordered from the client outwards. Their devices are named in and out.
 	Routers []*Namespace
 
 	t        testing.TB
@@ -77,7 +78,8 @@ var (
 	OtherServer6 = netip.MustParseAddr("2001:db8::3")
 )
 
-// Site builds a site. The routers are named from the client outwards: there is one at least.
+// Site builds a site with at least one router. The routers are given from the client
+// outwards.
 func (l *Lab) Site(families Families, routers ...Router) *Site {
 	l.t.Helper()
 	s := &Site{t: l.t, lab: l, families: families, profile: routers}
@@ -87,8 +89,8 @@ func (l *Lab) Site(families Families, routers ...Router) *Site {
 	}
 	s.Client = l.Namespace("cli")
 	for _, n := range append([]*Namespace{s.Client, s.Server}, s.Routers...) {
-		// Routers ask for neighbours by their link-local addresses, which would else be of no
-		// use for their first second.
+		// Routers solicit neighbours from their link-local addresses, which duplicate
+		// address detection would block for the first second.
 		s.sysctl(n, "ipv6/conf/default/accept_dad", "0")
 	}
 	inner := s.Client
@@ -110,8 +112,8 @@ func (l *Lab) Site(families Families, routers ...Router) *Site {
 	return s
 }
 
-// outer is the name of a namespace's device on the side of the world. The client's and the
-// servers' only devices are called eth0.
+// outer returns the name of a namespace's outward device. The only device of the client
+// and of the server is named eth0.
 func (s *Site) outer(n *Namespace) string {
 	if n == s.Client {
 		return "eth0"
@@ -126,7 +128,7 @@ func (s *Site) inner(n *Namespace) string {
 	return "in"
 }
 
-// cable joins two neighbours by cable number i.
+// cable connects two adjacent namespaces with link number i.
 func (s *Site) cable(a, b *Namespace, i, mtu int) {
 	s.t.Helper()
 	from, to := s.outer(a), s.inner(b)
@@ -136,8 +138,8 @@ func (s *Site) cable(a, b *Namespace, i, mtu int) {
 		s.lab.up(a, from, netip.PrefixFrom(s.at(family, i, i), bits))
 		s.lab.up(b, to, netip.PrefixFrom(s.at(family, i, i+1), bits))
 	}
-	s.lab.running(a, from)
-	s.lab.running(b, to)
+	s.lab.waitRunning(a, from)
+	s.lab.waitRunning(b, to)
 }
 
 func (s *Site) list() []Families {
@@ -150,7 +152,8 @@ func (s *Site) list() []Families {
 	return all
 }
 
-// network is that of a cable: at home, of the carrier, or, the last one, the world's.
+// network returns the prefix of a link: the home network, a carrier network or, for the
+// last link, the public one.
 func (s *Site) network(family Families, cable int) netip.Prefix {
 	world := cable == len(s.profile)
 	switch {
@@ -178,7 +181,7 @@ func (s *Site) address() {
 	}
 }
 
-// route leads everybody out, and back in where nothing is translated.
+// route adds default routes outwards, and routes inwards where there is no NAT.
 func (s *Site) route() {
 	s.t.Helper()
 	chain := append([]*Namespace{s.Client}, s.Routers...)
@@ -201,7 +204,7 @@ func (s *Site) route() {
 	}
 }
 
-// sysctl sets what the kernel keeps for each namespace.
+// sysctl sets a network parameter of a namespace.
 func (s *Site) sysctl(n *Namespace, name, value string) {
 	s.t.Helper()
 	if err := n.Do(func() error { return os.WriteFile("/proc/sys/net/"+name, []byte(value), 0) }); err != nil {
@@ -209,8 +212,8 @@ func (s *Site) sysctl(n *Namespace, name, value string) {
 	}
 }
 
-// at is the address that member i of the chain, the client being 0, has on a cable. Clients and
-// servers have the second address of their network.
+// at returns the address of namespace i on a link, counting from the client as 0. The
+// client and the server have the second address of their network.
 func (s *Site) at(family Families, cable, i int) netip.Addr {
 	first := s.network(family, cable).Addr().Next()
 	isInner := i == cable
@@ -220,8 +223,8 @@ func (s *Site) at(family Families, cable, i int) netip.Addr {
 	return first
 }
 
-// translates tells whether what comes from a cable has another address when it leaves router
-// number last, from 1 on.
+// translates reports whether traffic from a link has been translated when it leaves
+// router number last, counting from 1.
 func (s *Site) translates(cable, last int) bool {
 	for _, r := range s.profile[cable:last] {
 		if r.NAT != NoNAT {
@@ -241,7 +244,8 @@ func (s *Site) NFT(n *Namespace, rules string) {
 	}
 }
 
-// rules are those of a router. What arrives from outside for nobody is dropped without a word.
+// rules returns a router's nftables rules. Unsolicited traffic from outside is dropped
+// silently.
 func (r Router) rules() string {
 	var b strings.Builder
 	b.WriteString(`table inet wall {
@@ -274,7 +278,7 @@ insert rule inet wall forward tcp flags syn tcp option maxseg size set 1200
 	return b.String()
 }
 
-// rules replace those of the firewall before.
+// rules returns nftables rules that replace the previous firewall policy.
 func (f Firewall) rules() string {
 	rules := "flush chain inet wall blocked\n"
 	switch f {
@@ -291,8 +295,9 @@ add rule inet wall blocked drop
 	return rules
 }
 
-// rules of cones rely on the kernel keeping a source port that nobody else has: what went out
-// is remembered under that port, and what comes in for it is sent there.
+// rules returns the nftables rules of a NAT type. The cone types rely on the kernel
+// preserving an unused source port: they record the sender under that port and forward
+// incoming packets for it there.
 func (n NAT) rules() string {
 	const table = `table ip nat {
   map open { %s; flags dynamic,timeout; timeout 5m; size 65535; }
@@ -327,13 +332,14 @@ func (n NAT) rules() string {
 	}
 }
 
-// Block changes the firewall of the outermost router, also for what is connected already.
+// Block changes the firewall of the outermost router, including for established flows.
 func (s *Site) Block(f Firewall) {
 	s.t.Helper()
 	s.NFT(s.Routers[len(s.Routers)-1], f.rules())
 }
 
-// countRules count at the server what comes and goes, by protocol and its own port.
+// countRules counts the server's incoming and outgoing traffic by protocol and local
+// port.
 const countRules = `table inet count {
   set in { type inet_proto . inet_service; flags dynamic; size 65535; counter; }
   set out { type inet_proto . inet_service; flags dynamic; size 65535; counter; }
@@ -348,16 +354,16 @@ const countRules = `table inet count {
 }
 `
 
-// Port is one of the server's.
+// Port identifies a port of the server.
 type Port struct {
 	Protocol string // tcp or udp
 	Number   uint16
 }
 
-// Traffic is what a port of the server has received and sent.
+// Traffic holds the counters of one port of the server.
 type Traffic struct{ PacketsIn, BytesIn, PacketsOut, BytesOut uint64 }
 
-// Traffic tells of all ports of the server, from the start on. The kernel counts.
+// Traffic returns the kernel's cumulative counters for all ports of the server.
 func (s *Site) Traffic() map[Port]Traffic {
 	s.t.Helper()
 	all := map[Port]Traffic{}
@@ -397,7 +403,7 @@ func (s *Site) count(set string, each func(p Port, packets, bytes uint64)) {
 			protocol, isText := e.Elem.Val.Concat[0].(string)
 			number, isNumber := e.Elem.Val.Concat[1].(float64)
 			if !isText || !isNumber {
-				s.t.Fatalf("lab: read the counters: %+v is no port", e.Elem.Val)
+				s.t.Fatalf("lab: read the counters: %+v is not a port", e.Elem.Val)
 			}
 			each(Port{protocol, uint16(number)}, e.Elem.Counter.Packets, e.Elem.Counter.Bytes)
 		}

@@ -17,32 +17,32 @@ import (
 	"github.com/sluicemedia/sluice/whip"
 )
 
-// Sources of stamped packets with a meaning of their own.
+// Source numbers with a special meaning.
 const (
-	// NumberedSource and those above have picture ids, as layers do.
+	// NumberedSource and higher sources have VP8 picture IDs, as simulcast layers do.
 	NumberedSource = 100
-	// OddSource has payloads of all lengths that somebody sends: StampedSizes.
+	// OddSource and higher sources use the payload sizes in StampedSizes.
 	OddSource = 200
-	// audioSource is added to the source of the video.
+	// audioSource is added to the video's source number to get the audio's.
 	audioSource = 1000
 )
 
-// StampedSizes are the lengths of the payloads of an OddSource: one byte, those
-// about the packet of 1280 bytes that IPv6 guarantees, GStreamer's 1388, and
-// those that leave no room in an Ethernet frame.
+// StampedSizes are the payload sizes of an OddSource. They include one byte, sizes
+// around the IPv6 minimum MTU of 1280, GStreamer's 1388, and sizes that exceed an
+// Ethernet frame.
 var StampedSizes = []int{
 	60, 1, 2, 15, 40, 100, 101, 250, 250, 250, 251, 500, 900, 1100, 1187, 1188, 1188, 1200, 1200, 1204, 1216, 1217, 1232, 1233,
 	1388, 1388, 1388, 1440, 1459, 1460, 1472, 1500, 1, 1200, 1700, 1800,
 }
 
-// keyEvery is how many packets lie from keyframe to keyframe; all packets are
-// frames of their own.
-const keyEvery = 36
+// keyframeInterval is the number of packets between keyframes. Each packet is a whole
+// frame.
+const keyframeInterval = 36
 
-// stamp is what a packet says of itself.
+// stamp identifies a published packet. It is embedded in the payload.
 type stamp struct {
 	source, number int
-	valid          bool // it was long enough to say it
+	valid          bool // the payload was long enough to hold it
 }
 
 type stampedCodec uint8
@@ -53,10 +53,11 @@ const (
 	stampedH264
 )
 
-// headLength is what comes before the filler that ends in the stamp.
+// headLength returns the size of the codec header before the filler, which ends in the
+// stamp.
 func (c stampedCodec) headLength() int { return [...]int{0, 14, 19}[c] }
 
-// codecOfType goes by the payload types of a SealedViewer.
+// codecOfType returns the codec for a payload type of a SealedViewer.
 func codecOfType(pt uint8) stampedCodec {
 	switch pt {
 	case sealedVP8:
@@ -69,7 +70,7 @@ func codecOfType(pt uint8) stampedCodec {
 }
 
 func readStamp(p *rtp.Packet) stamp {
-	if len(p.Payload) < codecOfType(p.PayloadType).headLength()+fillerHead {
+	if len(p.Payload) < codecOfType(p.PayloadType).headLength()+frameNumberLen {
 		return stamp{}
 	}
 	n := FrameNumber(p.Payload)
@@ -83,11 +84,11 @@ func stampedSize(source, n int) int {
 	return 30 + n*7%90
 }
 
-// stampedPayload is packet n of a source, in full.
+// stampedPayload returns the payload of packet n of a source.
 func stampedPayload(c stampedCodec, source, n int) []byte {
 	size := stampedSize(source, n)
 	head := make([]byte, c.headLength())
-	key := n%keyEvery == 0
+	key := n%keyframeInterval == 0
 	switch c {
 	case stampedOpus:
 	case stampedVP8:
@@ -113,13 +114,14 @@ func stampedPayload(c stampedCodec, source, n int) []byte {
 		}
 	}
 	number := source<<18 | n
-	if size < len(head)+fillerHead {
-		return append(head, filler(number, fillerHead)...)[:size]
+	if size < len(head)+frameNumberLen {
+		return append(head, filler(number, frameNumberLen)...)[:size]
 	}
 	return append(head, filler(number, size-len(head))...)
 }
 
-// unnumbered is a payload without what the gateway may renumber.
+// unnumbered returns a payload with its VP8 picture ID zeroed, because the gateway may
+// rewrite it.
 func unnumbered(pt uint8, payload []byte) []byte {
 	if codecOfType(pt) != stampedVP8 || len(payload) < 4 || payload[0]&0x80 == 0 {
 		return payload
@@ -127,8 +129,8 @@ func unnumbered(pt uint8, payload []byte) []byte {
 	return append([]byte{payload[0], payload[1], 0, 0}, payload[4:]...)
 }
 
-// StampedPublisher sends packets as fast as it is told to, each of which says
-// which it is.
+// StampedPublisher sends one packet per call of Write and layer, each with a stamp that
+// identifies it.
 type StampedPublisher struct {
 	Session *whip.ClientSession
 
@@ -149,9 +151,9 @@ type stampedTrack struct {
 	clock, last    uint32
 }
 
-// PublishStamped publishes audio and video, the video as H264 or VP8 and in as
-// many layers as there are rids; it returns once it is connected. The source is
-// that of the video's first layer. Sequence numbers begin at first.
+// PublishStamped publishes audio and video and returns once it is connected. codec is
+// "H264" or "VP8", with one layer per RID. source is the source number of the first
+// layer, and sequence numbers begin at first.
 func PublishStamped(t testing.TB, n *Node, room, codec string, source int, first uint16, rids ...string) *StampedPublisher {
 	t.Helper()
 	var opus, chosen Codec
@@ -165,7 +167,7 @@ func PublishStamped(t testing.TB, n *Node, room, codec string, source int, first
 	}
 	api := newAPI(t, []Codec{opus, chosen}, nil)
 	if source >= OddSource {
-		// pion's memory for retransmissions takes 1460 bytes.
+		// pion's retransmission buffer holds at most 1460 bytes per packet.
 		api = newAPIWith(t, []Codec{opus, chosen}, nil, func(_ *webrtc.MediaEngine, r *interceptor.Registry) error {
 			return webrtc.ConfigureRTCPReports(r)
 		})
@@ -229,8 +231,8 @@ func PublishStamped(t testing.TB, n *Node, room, codec string, source int, first
 	return p
 }
 
-// Write sends the next packet of every layer of the video, and now and then of
-// the audio, and returns the number of the video's.
+// Write sends the next packet of every video layer, and an audio packet on every fourth
+// call. It returns the number of the video packet.
 func (p *StampedPublisher) Write() (number int) {
 	p.t.Helper()
 	if p.tracks[1].number%4 == 0 {
@@ -262,8 +264,8 @@ func (p *StampedPublisher) write(track *stampedTrack) {
 	}
 }
 
-// Jump leaves sequence numbers out, as if as many packets had been lost, and
-// goes on with the packet that would have come next.
+// Jump skips the given count of sequence numbers, as if that many packets had been
+// lost. The stamps continue without a gap.
 func (p *StampedPublisher) Jump(by uint16) {
 	for _, track := range p.tracks {
 		track.next += by

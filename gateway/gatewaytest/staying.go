@@ -15,12 +15,12 @@ import (
 	"github.com/sluicemedia/sluice/whip"
 )
 
-// Staying is a viewer or a publisher that goes where the server says, and comes back
-// after a loss.
+// Staying is a viewer or publisher that follows reconnect events and recovers from a
+// lost session.
 type Staying struct {
 	// Frames receives every frame of a viewer, in order; a full channel drops the newest.
 	Frames chan Sample
-	// Steps are what happened; a full channel drops the newest.
+	// Steps receives the client's steps; a full channel drops the newest.
 	Steps chan whep.Step
 
 	stop    context.CancelFunc
@@ -28,7 +28,7 @@ type Staying struct {
 	err     error // of Stay; read after working
 }
 
-func (s *Staying) told(step whep.Step) {
+func (s *Staying) record(step whep.Step) {
 	select {
 	case s.Steps <- step:
 	default:
@@ -41,36 +41,36 @@ func newStaying(t testing.TB) (s *Staying, ctx context.Context) {
 	ctx, s.stop = context.WithCancel(context.WithoutCancel(t.Context()))
 	t.Cleanup(func() {
 		if err := s.Close(); err != nil {
-			t.Errorf("a client that stays: %v", err)
+			t.Errorf("reconnecting client: %v", err)
 		}
 	})
 	return s, ctx
 }
 
-// Close ends the session; it returns why the server had refused it, if it had.
+// Close ends the session and returns the error of Stay, if any.
 func (s *Staying) Close() error {
 	s.stop()
 	s.working.Wait()
 	return s.err
 }
 
-// Wait waits for a step.
+// Wait waits for a step of the given kind, and fails the test after limit.
 func (s *Staying) Wait(t testing.TB, what string, limit time.Duration) whep.Step {
 	t.Helper()
-	over := time.After(limit)
+	timeout := time.After(limit)
 	for {
 		select {
 		case step := <-s.Steps:
 			if string(step.What) == what {
 				return step
 			}
-		case <-over:
+		case <-timeout:
 			t.Fatalf("waited %v for %q", limit, what)
 		}
 	}
 }
 
-// ViewStaying starts a viewer of one codec that stays.
+// ViewStaying starts a Staying viewer of one codec.
 func ViewStaying(t testing.TB, base, room string, c Codec) *Staying {
 	t.Helper()
 	s, ctx := newStaying(t)
@@ -94,12 +94,12 @@ func ViewStaying(t testing.TB, base, room string, c Codec) *Staying {
 		}
 	}
 	client := &whep.Client{URL: base + "/whep/" + room}
-	s.working.Go(func() { s.err = client.Stay(ctx, connect, read, s.told) })
+	s.working.Go(func() { s.err = client.Stay(ctx, connect, read, s.record) })
 	return s
 }
 
-// PublishStaying publishes numbered frames of one codec to several nodes at once, the
-// same packets to each, by publishers that stay.
+// PublishStaying starts a Staying publisher for each base URL. All send the same
+// numbered frames of one codec.
 func PublishStaying(t testing.TB, room string, interval int, c Codec, bases ...string) []*Staying {
 	t.Helper()
 	track, err := webrtc.NewTrackLocalStaticSample(c.Parameters.RTPCodecCapability, c.Kind.String(), "test")
@@ -122,7 +122,7 @@ func PublishStaying(t testing.TB, room string, interval int, c Codec, bases ...s
 			return pc, err
 		}
 		client := &whip.Client{URL: base + "/whip/" + room}
-		s.working.Go(func() { s.err = client.Stay(ctx, connect, s.told) })
+		s.working.Go(func() { s.err = client.Stay(ctx, connect, s.record) })
 		s.Wait(t, string(whip.Up), 20*time.Second)
 		all = append(all, s)
 	}
