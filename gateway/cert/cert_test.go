@@ -32,7 +32,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // memStore is an in-memory Store that several Keepers can share.
 type memStore struct {
-	mu      sync.Mutex // guards the rest
+	mu      sync.Mutex // guards the fields below
 	entries map[string]entry
 	keepers []*cert.Keeper // notified of changes
 	failing error
@@ -342,11 +342,11 @@ func TestStoredCertificates(t *testing.T) {
 	if err := store.Put(t.Context(), "token "+prefix+"a.example.org", []byte("a-token"), time.Time{}); err != nil {
 		t.Fatal(err)
 	}
-	challengeCertificate, err := handshake("a.example.org", cert.ALPN)
+	challenge, err := handshake("a.example.org", cert.ALPN)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if leaf, err := x509.ParseCertificate(challengeCertificate.Certificate[0]); err != nil || leaf.VerifyHostname("a.example.org") != nil || len(leaf.UnhandledCriticalExtensions) != 1 {
+	if leaf, err := x509.ParseCertificate(challenge.Certificate[0]); err != nil || leaf.VerifyHostname("a.example.org") != nil || len(leaf.UnhandledCriticalExtensions) != 1 {
 		t.Errorf("got %v, want a certificate for the name with the acmeIdentifier extension", err)
 	}
 }

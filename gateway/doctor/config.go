@@ -100,7 +100,7 @@ func (p *Port) evaluate(err error, nodeRunning bool) Result {
 			"another process uses the port")
 	case errors.Is(err, syscall.EACCES):
 		return fault("setcap cap_net_bind_service=+ep /usr/local/bin/sluice; with systemd AmbientCapabilities=CAP_NET_BIND_SERVICE",
-			"ports below 1024 need a privilege")
+			"binding a port below 1024 requires privileges")
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
 		return fault(fmt.Sprintf("use --%s 0.0.0.0:%s, and set --advertise to the address that clients can reach", p.Setting, port),
 			"this machine has no such address")

@@ -82,17 +82,17 @@ func memoryLimit(proc, groups string) (limit uint64, by string, err error) {
 // checkDiskSpace checks the free space in the --data directory.
 func checkDiskSpace(_ context.Context, n *Node) []Result {
 	at := nearestExistingDir(n.Data)
-	freeAddr, err := freeSpace(at)
+	free, err := freeSpace(at)
 	remedy := fmt.Sprintf("free some space (du -xh %s | sort -h | tail), or choose another --data", at)
 	switch {
 	case err != nil:
 		return []Result{unjudged("df -h "+at, "the free space of %s cannot be read: %v", at, err)}
-	case freeAddr < minDiskSpace:
-		return []Result{fault(remedy, "%s has %s left: rooms and keys cannot be stored", at, formatSize(freeAddr))}
-	case freeAddr < lowDiskSpace:
-		return []Result{warning(remedy, "%s has %s left", at, formatSize(freeAddr))}
+	case free < minDiskSpace:
+		return []Result{fault(remedy, "%s has %s left: rooms and keys cannot be stored", at, formatSize(free))}
+	case free < lowDiskSpace:
+		return []Result{warning(remedy, "%s has %s left", at, formatSize(free))}
 	default:
-		return []Result{pass("%s has %s left", at, formatSize(freeAddr))}
+		return []Result{pass("%s has %s left", at, formatSize(free))}
 	}
 }
 

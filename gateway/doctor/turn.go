@@ -34,11 +34,11 @@ func parseServer(uri string) (s iceServer, err error) {
 	}
 	s = iceServer{host: u.Host, port: strconv.Itoa(u.Port), transport: "udp"}
 	s.isTURN = u.Scheme == stun.SchemeTypeTURN || u.Scheme == stun.SchemeTypeTURNS
-	checkTLS := u.Scheme == stun.SchemeTypeTURNS || u.Scheme == stun.SchemeTypeSTUNS
+	secure := u.Scheme == stun.SchemeTypeTURNS || u.Scheme == stun.SchemeTypeSTUNS
 	switch {
-	case checkTLS && u.Proto == stun.ProtoTypeUDP:
+	case secure && u.Proto == stun.ProtoTypeUDP:
 		s.transport = "dtls"
-	case checkTLS:
+	case secure:
 		s.transport = "tls"
 	case u.Proto == stun.ProtoTypeTCP:
 		s.transport = "tcp"

@@ -39,16 +39,16 @@ func newTURN(t *testing.T, permit turn.PermissionHandler) *turnServer {
 	if err != nil {
 		t.Fatal(err)
 	}
-	checkTLS, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12})
+	secure, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12})
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.udp, s.tcp, s.tls = udp.LocalAddr().String(), tcp.Addr().String(), checkTLS.Addr().String()
+	s.udp, s.tcp, s.tls = udp.LocalAddr().String(), tcp.Addr().String(), secure.Addr().String()
 	relays := &turn.RelayAddressGeneratorStatic{RelayAddress: net.IPv4(127, 0, 0, 1), Address: "127.0.0.1"}
 	server, err := turn.NewServer(turn.ServerConfig{
 		Realm: "test", AuthHandler: turn.LongTermTURNRESTAuthHandler(s.secret, nil), PacketConnConfigs: []turn.PacketConnConfig{{PacketConn: udp, RelayAddressGenerator: relays, PermissionHandler: permit}},
 		ListenerConfigs: []turn.ListenerConfig{
-			{Listener: tcp, RelayAddressGenerator: relays, PermissionHandler: permit}, {Listener: checkTLS, RelayAddressGenerator: relays, PermissionHandler: permit},
+			{Listener: tcp, RelayAddressGenerator: relays, PermissionHandler: permit}, {Listener: secure, RelayAddressGenerator: relays, PermissionHandler: permit},
 		},
 	})
 	if err != nil {

@@ -391,7 +391,7 @@ func TestIdleViewersAreCounted(t *testing.T) {
 	w.wantUsed(0.7, 0.9)
 }
 
-// Those who were admitted and never came are not waited for.
+// Admitted viewers that never connect stop counting after joinWindow.
 func TestUnconnectedViewersExpire(t *testing.T) {
 	w := newSimulation(t, 1)
 	w.offer(1000, 0)

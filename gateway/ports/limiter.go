@@ -12,7 +12,7 @@ import (
 type limiter struct {
 	limit int
 
-	mu   sync.Mutex              // guards the rest; no other lock is taken under it
+	mu   sync.Mutex              // guards the fields below; no other lock is taken under it
 	open map[*conn]*list.Element // the element in idle, or nil while the connection is in use
 	idle list.List               // of *conn, longest idle first
 }

@@ -22,7 +22,7 @@ const (
 // pendingSet holds the connections of a port whose protocol is not known yet. When it
 // is full, the oldest connection is evicted for a new one.
 type pending struct {
-	mu        sync.Mutex // guards the rest
+	mu        sync.Mutex // guards the fields below
 	closed    bool
 	conns     list.List // of *pendingConn, oldest first
 	perSource map[netip.Prefix]int

@@ -34,7 +34,7 @@ type port struct {
 	stop context.CancelFunc
 	wg   sync.WaitGroup // the accept loop and one goroutine per pending connection
 
-	mu        sync.Mutex // guards the rest
+	mu        sync.Mutex // guards the fields below
 	closed    bool
 	accepting bool
 	listeners [protocols]*listener

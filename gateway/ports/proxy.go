@@ -21,7 +21,8 @@ type Proxied struct {
 	client net.Addr // nil: the header has none, as in a health check
 }
 
-// ProxiedOf returns what the header of an accepted connection said, or nil if it had none.
+// ProxiedOf returns the PROXY protocol information of an accepted connection, or nil if
+// it had no header.
 func ProxiedOf(c net.Conn) *Proxied {
 	if c := unwrap(c); c != nil {
 		return c.proxied

@@ -68,7 +68,7 @@ func TestLateVideoSkipsToKeyframe(t *testing.T) {
 	enqueue := func(seq uint64, key bool, after time.Duration) {
 		o.enqueue(&egress.Packet{Seq: seq, Key: key, Payload: make([]byte, 1000)}, now.Add(after))
 	}
-	pause := func() (seqs []uint64) {
+	drain := func() (seqs []uint64) {
 		for w, ok := o.next(); ok; w, ok = o.next() {
 			if w.cut {
 				seqs = append(seqs, 0)
@@ -80,20 +80,20 @@ func TestLateVideoSkipsToKeyframe(t *testing.T) {
 	enqueue(1, true, 0)
 	enqueue(2, false, lateAfter/2)
 	enqueue(3, true, lateAfter/2)
-	if got := pause(); !slices.Equal(got, []uint64{1, 2, 3}) {
+	if got := drain(); !slices.Equal(got, []uint64{1, 2, 3}) {
 		t.Errorf("in time: %v", got)
 	}
 	enqueue(4, false, 0)
 	enqueue(5, false, lateAfter+1)
 	enqueue(6, true, lateAfter+2)
-	if got := pause(); !slices.Equal(got, []uint64{0, 6}) {
+	if got := drain(); !slices.Equal(got, []uint64{0, 6}) {
 		t.Errorf("a keyframe comes late: %v, want a cut and 6", got)
 	}
 	enqueue(7, false, 0)
 	enqueue(8, false, dropAfter+1)
 	enqueue(9, false, dropAfter+2)
 	enqueue(10, true, dropAfter+3)
-	if got := pause(); !slices.Equal(got, []uint64{0, 10}) {
+	if got := drain(); !slices.Equal(got, []uint64{0, 10}) {
 		t.Errorf("after dropAfter: got %v, want a cut and 10", got)
 	}
 	if n := l.relay.Stats().Dropped; n != 5 {
