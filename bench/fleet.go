@@ -9,8 +9,8 @@ import (
 type fleet struct {
 	mu      sync.Mutex // guards the fields below and the viewer fields marked so
 	viewers []*viewer
-	latency *histogram // of settled viewers
-	removed totals     // of viewers that have left
+	latency *histogram // samples from settled viewers
+	removed totals     // counters of viewers that have left
 	joining int        // number of joins in progress
 }
 

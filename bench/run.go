@@ -21,7 +21,7 @@ type generator struct {
 	fleet     *fleet
 	joiner    *joiner
 	publisher *publisher // nil if another client publishes
-	before    usage      // of the server, without viewers
+	before    usage      // usage of the server without viewers
 	joined    int        // joins attempted so far; selects the sampled viewers
 	mu        sync.Mutex // guards joined
 }

@@ -19,52 +19,51 @@ import (
 	"github.com/pion/stun/v4"
 )
 
-// Agent is a client made by hand over a UDP socket of its own: it says what a
-// check wants said and nothing else, and keeps all that the server sends. It is
-// a full ICE agent that controls; checks of a server that is one too are
-// answered by itself.
+// Agent is a low-level WebRTC client on its own UDP socket. It sends only what a check
+// tells it to send and records everything that the server sends. It acts as a full,
+// controlling ICE agent and answers the server's connectivity checks automatically.
 //
-// The fields down to candidates are set before post, by the functions given to
-// [T.agent].
+// The options passed to [T.agent] set the fields from setup to optional, before the
+// offer is posted.
 type Agent struct {
 	t *T
 
-	setup            string // a=setup of the offer; "": actpass
-	wrongFingerprint bool   // the offer names another certificate
+	setup            string // a=setup of the offer; empty means actpass
+	wrongFingerprint bool   // offer the fingerprint of another certificate
 	profiles         []dtls.SRTPProtectionProfile
 	ciphers          []dtls.CipherSuiteID
 	candidates       string // lines added to each section
 	edit             func(offer string) string
-	optional         bool // a server that does not play the codec is not judged
+	optional         bool // skip the check if the server cannot play the codec
 
-	Session   *Session
-	Offer     string
-	cert      tls.Certificate
-	ice       atomic.Pointer[iceSession]
-	to        netip.AddrPort // the server's first UDP candidate
-	active    bool           // we are the DTLS client
-	tie       uint64
-	conn      *dtls.Conn
-	profile   srtp.ProtectionProfile
-	pipe      *agentPipe
-	running   sync.WaitGroup
-	stop      chan struct{} // closed by shut
-	muted     atomic.Bool   // nothing is sent any more: the client vanished
-	deaf      atomic.Bool   // the server's own checks are not answered
-	sock      atomic.Pointer[net.UDPConn]
-	sockets   []*net.UDPConn // all there ever were
-	sealing   sync.Mutex     // guards out
-	out       *srtp.Context
-	keyframes atomic.Int64 // keyframe requests that came
-	tells     *bool        // whether GET tells a session from none; nil: not known yet
+	Session        *Session
+	Offer          string
+	cert           tls.Certificate
+	ice            atomic.Pointer[iceSession]
+	to             netip.AddrPort // the server's first UDP candidate
+	active         bool           // we are the DTLS client
+	tieBreaker     uint64
+	conn           *dtls.Conn
+	profile        srtp.ProtectionProfile
+	pipe           *agentPipe
+	running        sync.WaitGroup
+	stop           chan struct{} // closed by shutdown
+	muted          atomic.Bool   // send nothing, to simulate a lost client
+	ignoreChecks   atomic.Bool   // do not answer the server's connectivity checks
+	sock           atomic.Pointer[net.UDPConn]
+	sockets        []*net.UDPConn // every socket opened so far
+	outMu          sync.Mutex     // guards out
+	out            *srtp.Context
+	keyframes      atomic.Int64 // keyframe requests received
+	detectsMissing *bool        // whether GET fails for an unknown session; nil until probed
 
-	heard
+	receiveLog
 }
 
-// credentials are one side's of an ICE session.
+// credentials are the ICE credentials of one side.
 type credentials struct{ ufrag, pwd string }
 
-// iceSession are both sides' credentials; a restart gives new ones.
+// iceSession holds the credentials of both sides. An ICE restart replaces them.
 type iceSession struct{ own, server credentials }
 
 func (a *Agent) own() credentials    { return a.ice.Load().own }
@@ -74,36 +73,36 @@ func credentialsOf(sdp string) credentials {
 	return credentials{sdpLine(sdp, "a=ice-ufrag:"), sdpLine(sdp, "a=ice-pwd:")}
 }
 
-// agentCertificate is shared by all agents: making one takes a while.
+// agentCertificate is shared by all agents, because generating a certificate is slow.
 var agentCertificate = sync.OnceValues(selfsign.GenerateSelfSigned)
 
-// agent makes a client for the sections. It has posted nothing yet; it is shut
-// when the check is over.
+// agent returns an Agent with an offer for the sections. It does not post the offer.
+// The agent is shut down when the check ends.
 func (t *T) agent(sections []Media, change ...func(*Agent)) *Agent {
 	cert, err := agentCertificate()
 	if err != nil {
-		t.Fatalf("a certificate could not be made: %v", err)
+		t.Fatalf("generate certificate: %v", err)
 	}
 	a := &Agent{
 		t: t, cert: cert, stop: make(chan struct{}),
 		profiles: []dtls.SRTPProtectionProfile{dtls.SRTP_AEAD_AES_128_GCM, dtls.SRTP_AES128_CM_HMAC_SHA1_80},
 	}
 	a.prepare()
-	var tie [8]byte
-	_, _ = rand.Read(tie[:]) // never fails
-	a.tie = binary.BigEndian.Uint64(tie[:])
+	var tieBreaker [8]byte
+	_, _ = rand.Read(tieBreaker[:]) // never fails
+	a.tieBreaker = binary.BigEndian.Uint64(tieBreaker[:])
 	for _, c := range change {
 		c(a)
 	}
-	a.Offer = a.compose(sections)
+	a.Offer = a.buildOffer(sections)
 	a.ice.Store(&iceSession{own: credentialsOf(a.Offer)})
 	a.pipe = newAgentPipe(a)
-	t.Cleanup(a.shut)
+	t.Cleanup(a.shutdown)
 	return a
 }
 
-// compose makes the offer.
-func (a *Agent) compose(sections []Media) string {
+// buildOffer returns the agent's offer for the sections.
+func (a *Agent) buildOffer(sections []Media) string {
 	for i := range sections {
 		sections[i].Extra += a.candidates
 	}
@@ -120,14 +119,14 @@ func (a *Agent) compose(sections []Media) string {
 	return offer
 }
 
-// fingerprintOf is the SHA-256 of a certificate as SDP writes it.
+// fingerprintOf returns the SHA-256 fingerprint of a certificate in SDP syntax.
 func fingerprintOf(der []byte) string {
 	sum := sha256.Sum256(der)
-	return colons(sum[:])
+	return colonHex(sum[:])
 }
 
-// colons are bytes as SDP writes those of a fingerprint.
-func colons(b []byte) string {
+// colonHex formats b as colon-separated hex bytes.
+func colonHex(b []byte) string {
 	pairs := make([]string, len(b))
 	for i, v := range b {
 		pairs[i] = fmt.Sprintf("%02X", v)
@@ -135,14 +134,13 @@ func colons(b []byte) string {
 	return strings.Join(pairs, ":")
 }
 
-// post opens the session and reads the answer. Nothing is sent to the media
-// address yet.
+// post opens the session and applies the answer. It sends nothing to the media address.
 func (a *Agent) post(endpoint string) *Agent {
 	a.adopt(a.t.Open(endpoint, a.Offer))
 	return a
 }
 
-// adopt takes the answer of a session that was opened with the agent's offer.
+// adopt applies the answer of a session that was opened with the agent's offer.
 func (a *Agent) adopt(s *Session) {
 	a.Session = s
 	a.ice.Store(&iceSession{own: a.own(), server: credentialsOf(s.Answer)})
@@ -154,7 +152,7 @@ func (a *Agent) adopt(s *Session) {
 	a.rebind()
 }
 
-// firstUDP is the address of the first UDP candidate of component 1.
+// firstUDP returns the address of the first UDP candidate of component 1.
 func firstUDP(sdp string) (netip.AddrPort, bool) {
 	for line := range strings.SplitSeq(sdp, "\n") {
 		rest, ok := strings.CutPrefix(strings.TrimSpace(line), "a=candidate:")
@@ -170,8 +168,8 @@ func firstUDP(sdp string) (netip.AddrPort, bool) {
 	return netip.AddrPort{}, false
 }
 
-// rebind goes on from another port, as after a change of network; the old
-// socket stays open, and what comes to it is noted with its own address.
+// rebind switches to a new local port, as after a network change. The old socket stays
+// open, and packets that arrive on it are recorded with its address.
 func (a *Agent) rebind() {
 	host := &net.UDPAddr{}
 	if a.to.Addr().IsLoopback() {
@@ -179,22 +177,22 @@ func (a *Agent) rebind() {
 	}
 	sock, err := net.ListenUDP("udp", host)
 	if err != nil {
-		a.t.Fatalf("a socket could not be opened: %v", err)
+		a.t.Fatalf("open socket: %v", err)
 	}
 	a.sockets = append(a.sockets, sock)
 	a.sock.Store(sock)
 	a.running.Go(func() { a.read(sock) })
 }
 
-// addr is the local address that the agent sends from.
+// addr returns the local address that the agent sends from.
 func (a *Agent) addr() netip.AddrPort { return localOf(a.sock.Load()) }
 
-// host is the address by which the server's network may reach the agent.
+// host returns the IP address at which the server can reach the agent.
 func (a *Agent) host() netip.Addr {
 	if own := a.addr().Addr().Unmap(); !own.IsUnspecified() {
 		return own
 	}
-	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(a.to)) // sends nothing: it looks at the routes
+	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(a.to)) // only a route lookup; sends nothing
 	if err != nil {
 		a.t.Fatalf("expected a route to %v, got none: %v", a.to, err)
 	}
@@ -217,19 +215,19 @@ func (a *Agent) sendFrom(sock *net.UDPConn, b []byte, to netip.AddrPort) {
 	if a.muted.Load() {
 		return
 	}
-	_, _ = sock.WriteToUDPAddrPort(b, to) // lost, as networks lose
+	_, _ = sock.WriteToUDPAddrPort(b, to) // a failed send is equivalent to packet loss
 }
 
-// check describes a connectivity check. The zero value is a plain, right one.
+// check describes a connectivity check. The zero value is a valid check.
 type check struct {
-	local, remote, pwd string // other than those of the session
+	local, remote, pwd string // override the session's credentials
 	nominate           bool   // with USE-CANDIDATE
 	controlled         bool   // with ICE-CONTROLLED in place of ICE-CONTROLLING
-	bare               bool   // without PRIORITY and role, as some ffmpeg
+	bare               bool   // without PRIORITY and role, as some ffmpeg versions send
 	unprotected        bool   // neither MESSAGE-INTEGRITY nor FINGERPRINT
 	badFingerprint     bool
 	extra              []stun.Setter // before MESSAGE-INTEGRITY
-	patience           time.Duration // for the response; 0: two seconds
+	timeout            time.Duration // for the response; 0 means two seconds
 }
 
 func (a *Agent) build(c check) *stun.Message {
@@ -248,7 +246,7 @@ func (a *Agent) build(c check) *stun.Message {
 		}
 		set = append(set,
 			stun.RawAttribute{Type: stun.AttrPriority, Value: binary.BigEndian.AppendUint32(nil, 1853824767)},
-			stun.RawAttribute{Type: role, Value: binary.BigEndian.AppendUint64(nil, a.tie)})
+			stun.RawAttribute{Type: role, Value: binary.BigEndian.AppendUint64(nil, a.tieBreaker)})
 	}
 	if c.nominate {
 		set = append(set, stun.RawAttribute{Type: stun.AttrUseCandidate})
@@ -259,7 +257,7 @@ func (a *Agent) build(c check) *stun.Message {
 	}
 	m, err := stun.Build(set...)
 	if err != nil {
-		a.t.Fatalf("the check could not be built: %v", err)
+		a.t.Fatalf("build connectivity check: %v", err)
 	}
 	if c.badFingerprint {
 		m.Raw[len(m.Raw)-1] ^= 1
@@ -267,25 +265,25 @@ func (a *Agent) build(c check) *stun.Message {
 	return m
 }
 
-// check sends a check, again every 250 ms as agents do, and returns the
-// response, nil when none came.
+// check sends a connectivity check, retransmits it every 250 ms and returns the
+// response, or nil on timeout.
 func (a *Agent) check(c check) *stun.Message {
 	m := a.build(c)
-	if c.patience == 0 {
-		c.patience = 2 * time.Second
+	if c.timeout == 0 {
+		c.timeout = 2 * time.Second
 	}
 	responses := a.expect(m.TransactionID)
 	defer a.forget(m.TransactionID)
-	limit := time.NewTimer(c.patience)
+	limit := time.NewTimer(c.timeout)
 	defer limit.Stop()
-	again := time.NewTicker(250 * time.Millisecond)
-	defer again.Stop()
+	retransmit := time.NewTicker(250 * time.Millisecond)
+	defer retransmit.Stop()
 	for {
 		a.send(m.Raw)
 		select {
 		case r := <-responses:
 			return r
-		case <-again.C:
+		case <-retransmit.C:
 		case <-limit.C:
 			return nil
 		case <-a.t.ctx.Done():
@@ -294,17 +292,18 @@ func (a *Agent) check(c check) *stun.Message {
 	}
 }
 
-// answered tells whether a plain check has a success response.
+// answered reports whether a valid check gets a success response.
 func (a *Agent) answered() bool { return successful(a.check(check{})) }
 
-// unanswered tells whether a plain check stays without success for half a second.
+// unanswered reports whether a valid check gets no success response within half a
+// second.
 func (a *Agent) unanswered() bool {
-	return !successful(a.check(check{patience: 500 * time.Millisecond}))
+	return !successful(a.check(check{timeout: 500 * time.Millisecond}))
 }
 
 func successful(m *stun.Message) bool { return m != nil && m.Type == stun.BindingSuccess }
 
-// responseText says what a response is.
+// responseText describes a STUN response for a failure message.
 func responseText(m *stun.Message) string {
 	if m == nil {
 		return "no response"
@@ -316,13 +315,13 @@ func responseText(m *stun.Message) string {
 	return m.Type.String()
 }
 
-// keepAlive sends a check in each interval until the agent is shut.
+// keepAlive sends a check at every interval until the agent is shut down.
 func (a *Agent) keepAlive(every time.Duration) {
-	a.again(every, func() { a.send(a.build(check{}).Raw) })
+	a.repeat(every, func() { a.send(a.build(check{}).Raw) })
 }
 
-// again does something in each interval until the agent is shut.
-func (a *Agent) again(every time.Duration, f func()) {
+// repeat calls f at every interval until the agent is shut down.
+func (a *Agent) repeat(every time.Duration, f func()) {
 	a.running.Go(func() {
 		tick := time.NewTicker(every)
 		defer tick.Stop()
@@ -337,12 +336,12 @@ func (a *Agent) again(every time.Duration, f func()) {
 	})
 }
 
-// shut ends all that the agent runs, without a word to the server.
-func (a *Agent) shut() {
+// shutdown stops the agent's goroutines without notifying the server.
+func (a *Agent) shutdown() {
 	a.muted.Store(true)
 	close(a.stop)
 	if a.conn != nil {
-		_ = a.conn.Close() // says close_notify to nobody
+		_ = a.conn.Close() // muted, so close_notify is not sent
 	}
 	a.pipe.end()
 	for _, sock := range a.sockets {

@@ -21,16 +21,17 @@ import (
 	"github.com/pion/transport/v4/deadline"
 )
 
-// connectPatience bounds ICE and DTLS together: generous, since machines are slow.
-const connectPatience = 10 * time.Second
+// connectTimeout limits ICE and the DTLS handshake. It is generous to allow for slow
+// machines.
+const connectTimeout = 10 * time.Second
 
-// errPeerCertificate is a certificate that the answer does not name.
+// errPeerCertificate reports a certificate that matches no fingerprint in the answer.
 var errPeerCertificate = errors.New("the server's certificate does not match the fingerprint of its answer")
 
-// connect nominates a pair, shakes hands and begins to read media.
+// connect nominates a pair, runs the DTLS handshake and starts decrypting media.
 func (a *Agent) connect() *Agent {
 	a.nominate()
-	if err := a.shake(); err != nil {
+	if err := a.handshake(); err != nil {
 		a.t.Fatalf("expected the DTLS handshake to succeed, got: %v", err)
 	}
 	return a
@@ -38,23 +39,22 @@ func (a *Agent) connect() *Agent {
 
 // nominate sends checks with USE-CANDIDATE until one is answered.
 func (a *Agent) nominate() {
-	if m := a.check(check{nominate: true, patience: connectPatience}); !successful(m) {
+	if m := a.check(check{nominate: true, timeout: connectTimeout}); !successful(m) {
 		a.t.Fatalf("expected a success response to a check, got %s", responseText(m))
 	}
 }
 
-// shake does the DTLS handshake in the role that the answer left to us, and
-// derives the SRTP keys.
-func (a *Agent) shake() error {
-	ctx, cancel := context.WithTimeout(a.t.ctx, connectPatience)
+// handshake runs the DTLS handshake in the negotiated role and derives the SRTP keys.
+func (a *Agent) handshake() error {
+	ctx, cancel := context.WithTimeout(a.t.ctx, connectTimeout)
 	defer cancel()
-	return a.shakeUntil(ctx)
+	return a.handshakeContext(ctx)
 }
 
-func (a *Agent) shakeUntil(ctx context.Context) error {
+func (a *Agent) handshakeContext(ctx context.Context) error {
 	conn, err := a.newConn()
 	if err != nil {
-		return fmt.Errorf("conformance: begin handshake: %w", err)
+		return fmt.Errorf("conformance: start handshake: %w", err)
 	}
 	a.conn = conn
 	if err := conn.HandshakeContext(ctx); err != nil {
@@ -62,7 +62,7 @@ func (a *Agent) shakeUntil(ctx context.Context) error {
 	}
 	st, ok := conn.ConnectionState()
 	if !ok {
-		return errors.New("conformance: a connection without a state")
+		return errors.New("conformance: connection state is not available")
 	}
 	profile, ok := conn.SelectedSRTPProtectionProfile()
 	if !ok {
@@ -81,11 +81,11 @@ func (a *Agent) shakeUntil(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("conformance: derive keys: %w", err)
 	}
-	a.sealing.Lock()
+	a.outMu.Lock()
 	a.out = out
-	a.sealing.Unlock()
-	a.arm(in)
-	a.running.Go(a.listen)
+	a.outMu.Unlock()
+	a.installKeys(in)
+	a.running.Go(a.waitClose)
 	return nil
 }
 
@@ -124,15 +124,15 @@ func (a *Agent) verify(certs [][]byte, _ [][]*x509.Certificate) error {
 			"sha-384": func(der []byte) []byte { sum := sha512.Sum384(der); return sum[:] },
 			"sha-512": func(der []byte) []byte { sum := sha512.Sum512(der); return sum[:] },
 		}[strings.ToLower(hash)]
-		if digest != nil && len(certs) > 0 && strings.EqualFold(value, colons(digest(certs[0]))) {
+		if digest != nil && len(certs) > 0 && strings.EqualFold(value, colonHex(digest(certs[0]))) {
 			return nil
 		}
 	}
 	return errPeerCertificate
 }
 
-// listen waits for the end of the DTLS connection.
-func (a *Agent) listen() {
+// waitClose records when and why the DTLS connection ends.
+func (a *Agent) waitClose() {
 	buf := make([]byte, 2048)
 	for {
 		_, err := a.conn.Read(buf)
@@ -146,52 +146,52 @@ func (a *Agent) listen() {
 	}
 }
 
-// hangsUp tells whether the server says close_notify within d.
-func (a *Agent) hangsUp(d time.Duration) bool {
+// receivesCloseNotify reports whether the server sends close_notify within d.
+func (a *Agent) receivesCloseNotify(d time.Duration) bool {
 	return a.t.Until(d, func() bool {
-		_, err := a.farewell()
+		_, err := a.closeState()
 		return errors.Is(err, io.EOF)
 	})
 }
 
-// hangUp says close_notify.
-func (a *Agent) hangUp() { _ = a.conn.Close() }
+// sendCloseNotify closes the DTLS connection.
+func (a *Agent) sendCloseNotify() { _ = a.conn.Close() }
 
-// writeRTP seals and sends a media packet.
+// writeRTP encrypts and sends an RTP packet.
 func (a *Agent) writeRTP(p *rtp.Packet) {
 	plain, err := p.Marshal()
 	if err != nil {
-		a.t.Errorf("a media packet could not be made: %v", err)
+		a.t.Errorf("marshal RTP packet: %v", err)
 		return
 	}
-	a.sealing.Lock()
-	defer a.sealing.Unlock()
+	a.outMu.Lock()
+	defer a.outMu.Unlock()
 	if a.out == nil {
 		return
 	}
-	if sealed, err := a.out.EncryptRTP(nil, plain, nil); err == nil { // else out of keys, in hours
-		a.send(sealed)
+	if encrypted, err := a.out.EncryptRTP(nil, plain, nil); err == nil { // fails only when the key is exhausted, after hours
+		a.send(encrypted)
 	}
 }
 
-// writeRTCP seals and sends RTCP in one datagram.
+// writeRTCP encrypts and sends RTCP packets in one datagram.
 func (a *Agent) writeRTCP(packets ...rtcp.Packet) {
 	plain, err := rtcp.Marshal(packets)
 	if err != nil {
-		a.t.Errorf("an RTCP packet could not be made: %v", err)
+		a.t.Errorf("marshal RTCP packet: %v", err)
 		return
 	}
-	a.sealing.Lock()
-	defer a.sealing.Unlock()
+	a.outMu.Lock()
+	defer a.outMu.Unlock()
 	if a.out == nil {
 		return
 	}
-	if sealed, err := a.out.EncryptRTCP(nil, plain, nil); err == nil { // as above
-		a.send(sealed)
+	if encrypted, err := a.out.EncryptRTCP(nil, plain, nil); err == nil { // as above
+		a.send(encrypted)
 	}
 }
 
-// agentPipe is the packet connection under an agent's DTLS.
+// agentPipe is the net.PacketConn on which an agent's DTLS connection runs.
 type agentPipe struct {
 	a        *Agent
 	in       chan []byte
@@ -204,7 +204,7 @@ func newAgentPipe(a *Agent) *agentPipe {
 	return &agentPipe{a: a, in: make(chan []byte, 64), done: make(chan struct{}), deadline: deadline.New()}
 }
 
-// push drops what nobody reads fast enough, as a network would.
+// push queues a datagram, or drops it if the queue is full.
 func (p *agentPipe) push(b []byte) {
 	select {
 	case p.in <- b:

@@ -12,7 +12,8 @@ import (
 	"github.com/pion/rtp/codecs"
 )
 
-// An old ClientHello is one that a DTLS stack can read, and says what it should.
+// TestHelloDTLS10 checks that pion can parse the DTLS 1.0 ClientHello and finds the
+// expected fields.
 func TestHelloDTLS10(t *testing.T) {
 	cookie := []byte("a cookie of twenty b")
 	for _, want := range [][]byte{nil, cookie} {
@@ -36,14 +37,14 @@ func TestHelloDTLS10(t *testing.T) {
 	if got := verifyCookie(verify); !slices.Equal(got, cookie) {
 		t.Errorf("got cookie %q, want %q", got, cookie)
 	}
-	for n := range verify { // cut short it is none, and nothing breaks
+	for n := range verify { // a truncated record has no cookie and must not panic
 		if got := verifyCookie(verify[:n]); len(got) == len(cookie) {
 			t.Errorf("got a cookie of %d bytes of a HelloVerifyRequest", n)
 		}
 	}
 }
 
-// The NAL units of a picture are found however it is packed.
+// TestNALTypes checks that NAL units are found in every H264 packet type.
 func TestNALTypes(t *testing.T) {
 	var p codecs.H264Payloader
 	var got []byte
@@ -71,7 +72,7 @@ func TestVP8Width(t *testing.T) {
 	}
 }
 
-// The payloads of both spatial layers say which they are, and pion reads the same.
+// TestSVC checks the layer indices of both spatial layers against pion's parser.
 func TestSVC(t *testing.T) {
 	var p svcPayloader
 	frame := svcFeed().frame(1, true)
@@ -111,13 +112,13 @@ func TestFirstUDP(t *testing.T) {
 	}
 }
 
-// Gaps are counted over the wrap of sequence numbers, in any order of arrival,
-// and not what is too young to have been repaired.
+// TestMissing checks that gaps are counted across wraparound and reordering, and that
+// recent packets are ignored.
 func TestMissing(t *testing.T) {
-	var h heard
+	var h receiveLog
 	now := time.Now()
 	add := func(seq uint16, age time.Duration) {
-		h.packetsIn = append(h.packetsIn, heardRTP{at: now.Add(-age), Packet: rtp.Packet{Header: rtp.Header{PayloadType: ptH264, SequenceNumber: seq}}})
+		h.packetsIn = append(h.packetsIn, receivedRTP{at: now.Add(-age), Packet: rtp.Packet{Header: rtp.Header{PayloadType: ptH264, SequenceNumber: seq}}})
 	}
 	for _, seq := range []uint16{65533, 65535, 65534, 1, 3} { // 0 and 2 are lost
 		add(seq, time.Minute)
@@ -128,17 +129,18 @@ func TestMissing(t *testing.T) {
 		t.Errorf("got %d of %d missing, want 2 of 7", missing, all)
 	}
 	if missing, all := h.missing(ptOpus, 0); missing+all != 0 {
-		t.Errorf("got %d of %d missing of nothing", missing, all)
+		t.Errorf("got %d of %d missing without packets, want 0 of 0", missing, all)
 	}
 }
 
-// What is kept is bounded, and the newest stays.
-func TestKeep(t *testing.T) {
+// TestAppendLimited checks that the list stays within its limit and keeps the newest
+// element.
+func TestAppendLimited(t *testing.T) {
 	var list []int
-	for n := range 3 * maxHeard {
-		list = keep(list, n)
+	for n := range 3 * maxReceived {
+		list = appendLimited(list, n)
 	}
-	if len(list) > maxHeard || list[len(list)-1] != 3*maxHeard-1 {
-		t.Errorf("kept %d, the last %d", len(list), list[len(list)-1])
+	if len(list) > maxReceived || list[len(list)-1] != 3*maxReceived-1 {
+		t.Errorf("got %d elements ending in %d, want at most maxReceived ending in the newest", len(list), list[len(list)-1])
 	}
 }

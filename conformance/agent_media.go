@@ -20,8 +20,8 @@ const (
 	ptVP8       = 98
 )
 
-// feed is one RTP stream that an agent sends. Its fields down to reports are
-// set before it is started.
+// feed is an RTP stream that an agent sends. The fields above mu must be set before it
+// is started.
 type feed struct {
 	pt, rtxPT  uint8
 	ssrc, rtx  uint32
@@ -29,24 +29,24 @@ type feed struct {
 	every      time.Duration
 	payloader  rtp.Payloader
 	frame      func(n int, key bool) []byte
-	keyEvery   int              // frames from keyframe to keyframe; 0: on request only, and the first
-	disobeys   bool             // keyframe requests are ignored
-	extensions []headerElement  // of every packet; under mu once started
-	wideCC     bool             // the value of extension 0 is the transport-wide number
-	lose       func(n int) bool // which packets are not sent at first, by their number from 0
-	reports    bool             // sender reports are sent, each half second
+	keyEvery   int              // keyframe interval in frames; 0 means only the first frame and on request
+	ignoresPLI bool             // ignore keyframe requests
+	extensions []headerElement  // added to every packet; guarded by mu once started
+	wideCC     bool             // extensions[0] carries the transport-wide sequence number
+	lose       func(n int) bool // selects packets, numbered from 0, whose first transmission is dropped
+	reports    bool             // send a sender report every half second
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	seq     uint16
-	base    uint32    // timestamp at began
-	began   time.Time // timestamps follow the clock, however late a frame is
+	base    uint32    // RTP timestamp at start
+	start   time.Time // timestamps follow the wall clock, even for late frames
 	frames  int       // sent so far
 	keys    []time.Time
 	packets uint32
 	octets  uint32
 	rtxSeq  uint16
-	kept    []*rtp.Packet
-	sent    []uint16 // sequence numbers that went out at first
+	history []*rtp.Packet
+	sent    []uint16 // sequence numbers of first transmissions
 }
 
 // headerElement is one header extension element.
@@ -77,30 +77,30 @@ func opusFeed() *feed {
 	}
 }
 
-// start sends a feed until the agent is shut.
+// start sends the feeds until the agent is shut down.
 func (a *Agent) start(feeds ...*feed) {
 	for _, f := range feeds {
-		f.seq, f.base, f.began = uint16(rand.Uint32()>>17), rand.Uint32(), time.Now() //nolint:gosec // not a secret
-		a.running.Go(func() { a.feed(f) })
+		f.seq, f.base, f.start = uint16(rand.Uint32()>>17), rand.Uint32(), time.Now() //nolint:gosec // not a secret
+		a.running.Go(func() { a.runFeed(f) })
 	}
 }
 
-func (a *Agent) feed(f *feed) {
+func (a *Agent) runFeed(f *feed) {
 	tick := time.NewTicker(f.every)
 	defer tick.Stop()
-	asked := a.keyframes.Load()
-	served := 0 // RTCP datagrams looked at for NACKs
+	handled := a.keyframes.Load()
+	served := 0 // RTCP datagrams already scanned for NACKs
 	var reported time.Time
 	for n := 0; ; n++ {
 		requests := a.keyframes.Load()
-		key := f.due(n) || requests != asked && !f.disobeys
-		asked = requests
+		key := f.isKeyframe(n) || requests != handled && !f.ignoresPLI
+		handled = requests
 		a.sendFrame(f, n, key)
 		if f.reports && time.Since(reported) >= 500*time.Millisecond {
 			reported = time.Now()
 			a.sendReport(f, reported)
 		}
-		served = a.repair(f, served)
+		served = a.answerNACKs(f, served)
 		select {
 		case <-tick.C:
 		case <-a.stop:
@@ -109,8 +109,8 @@ func (a *Agent) feed(f *feed) {
 	}
 }
 
-// due tells whether frame n is a keyframe by itself.
-func (f *feed) due(n int) bool {
+// isKeyframe reports whether frame n is a scheduled keyframe.
+func (f *feed) isKeyframe(n int) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return n == 0 || f.keyEvery > 0 && n%f.keyEvery == 0
@@ -130,19 +130,19 @@ func (a *Agent) sendFrame(f *feed, n int, key bool) {
 			if i == 0 && f.wideCC {
 				e.value = []byte{byte(f.packets >> 8), byte(f.packets)}
 			}
-			_ = p.SetExtension(e.id, e.value) // ids and lengths are ours
+			_ = p.SetExtension(e.id, e.value) // the IDs and lengths are valid
 		}
 		f.seq++
-		f.kept = keep(f.kept, p)
+		f.history = appendLimited(f.history, p)
 		if f.lose == nil || !f.lose(int(f.packets)) {
 			out = append(out, p)
-			f.sent = keep(f.sent, p.SequenceNumber)
+			f.sent = appendLimited(f.sent, p.SequenceNumber)
 		}
 		f.packets++
 		f.octets += uint32(len(payload))
 	}
 	if key {
-		f.keys = keep(f.keys, time.Now())
+		f.keys = appendLimited(f.keys, time.Now())
 	}
 	f.frames++
 	f.mu.Unlock()
@@ -151,12 +151,12 @@ func (a *Agent) sendFrame(f *feed, n int, key bool) {
 	}
 }
 
-// timestamp is the RTP time of an instant. f.mu is held.
+// timestamp returns the RTP timestamp of the given time. The caller must hold f.mu.
 func (f *feed) timestamp(at time.Time) uint32 {
-	return f.base + uint32(at.Sub(f.began).Seconds()*float64(f.clock))
+	return f.base + uint32(at.Sub(f.start).Seconds()*float64(f.clock))
 }
 
-// sendReport sends a sender report with a name (RFC 3550 section 6.4.1).
+// sendReport sends a sender report with a CNAME (RFC 3550 section 6.4.1).
 func (a *Agent) sendReport(f *feed, now time.Time) {
 	f.mu.Lock()
 	sr := &rtcp.SenderReport{SSRC: f.ssrc, NTPTime: ntpTime(now), RTPTime: f.timestamp(now), PacketCount: f.packets, OctetCount: f.octets}
@@ -166,17 +166,18 @@ func (a *Agent) sendReport(f *feed, now time.Time) {
 	}}})
 }
 
-// ntpTime is an instant in the format of NTP.
+// ntpTime converts t to a 64-bit NTP timestamp.
 func ntpTime(t time.Time) uint64 {
 	const epoch = 2208988800 // seconds from 1900 to 1970
 	return uint64(t.Unix()+epoch)<<32 | uint64(t.Nanosecond())<<32/1e9
 }
 
-// repair answers the NACKs in what came since, on RTX where the feed has it.
-func (a *Agent) repair(f *feed, served int) int {
+// answerNACKs retransmits the packets requested in the RTCP datagrams from index served
+// on, using RTX if the feed has it. It returns the next index.
+func (a *Agent) answerNACKs(f *feed, served int) int {
 	reports := a.reports()
 	if served > len(reports) {
-		served = 0 // the oldest were forgotten
+		served = 0 // the oldest datagrams were discarded
 	}
 	for _, r := range reports[served:] {
 		for _, p := range r.packets {
@@ -194,12 +195,12 @@ func (a *Agent) repair(f *feed, served int) int {
 
 func (a *Agent) resend(f *feed, seq uint16) {
 	f.mu.Lock()
-	i := slices.IndexFunc(f.kept, func(p *rtp.Packet) bool { return p.SequenceNumber == seq })
+	i := slices.IndexFunc(f.history, func(p *rtp.Packet) bool { return p.SequenceNumber == seq })
 	if i < 0 {
 		f.mu.Unlock()
 		return
 	}
-	p := f.kept[i].Clone()
+	p := f.history[i].Clone()
 	if f.rtxPT != 0 { // RFC 4588 section 4
 		p.PayloadType, p.SSRC = f.rtxPT, f.rtx
 		p.Payload = append([]byte{byte(seq >> 8), byte(seq)}, p.Payload...)
@@ -210,36 +211,36 @@ func (a *Agent) resend(f *feed, seq uint16) {
 	a.writeRTP(p)
 }
 
-// bare leaves out the header extensions from now on.
-func (f *feed) bare() {
+// dropExtensions omits the header extensions from later packets.
+func (f *feed) dropExtensions() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.extensions = nil
 }
 
-// progress is how many frames were sent.
-func (f *feed) progress() int {
+// framesSent returns the number of frames sent.
+func (f *feed) framesSent() int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.frames
 }
 
-// pli asks for a keyframe of what the agent receives.
+// pli sends a keyframe request for ssrc.
 func (a *Agent) pli(ssrc uint32) {
 	a.writeRTCP(&rtcp.PictureLossIndication{SenderSSRC: 1, MediaSSRC: ssrc})
 }
 
-// nack asks for packets again.
+// nack requests the retransmission of packets.
 func (a *Agent) nack(ssrc uint32, lost ...uint16) {
 	a.writeRTCP(&rtcp.TransportLayerNack{SenderSSRC: 1, MediaSSRC: ssrc, Nacks: rtcp.NackPairsFromSequenceNumbers(lost)})
 }
 
-// receive reports what was received in each interval, as players do.
-func (a *Agent) receive(every time.Duration) {
-	a.again(every, func() { a.writeRTCP(&rtcp.ReceiverReport{SSRC: 1, Reports: a.receptions()}) })
+// sendReceiverReports sends a receiver report at every interval, as players do.
+func (a *Agent) sendReceiverReports(every time.Duration) {
+	a.repeat(every, func() { a.writeRTCP(&rtcp.ReceiverReport{SSRC: 1, Reports: a.receptions()}) })
 }
 
-// receptions are report blocks without loss.
+// receptions returns report blocks, without loss, for the recently received streams.
 func (a *Agent) receptions() []rtcp.ReceptionReport {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -253,8 +254,9 @@ func (a *Agent) receptions() []rtcp.ReceptionReport {
 	return blocks
 }
 
-// publish goes on air with Opus and H264 by hand and returns the video feed.
-func (t *T) publish() (*Agent, *feed) {
+// connectPublisher connects an agent that publishes Opus and H264. It returns the agent
+// and its video feed.
+func (t *T) connectPublisher() (*Agent, *feed) {
 	a := t.agent([]Media{opusSection("sendonly"), h264Section("sendonly")})
 	a.post(t.Room.WHIP).connect()
 	video := h264Feed()
@@ -263,25 +265,24 @@ func (t *T) publish() (*Agent, *feed) {
 	return a, video
 }
 
-// view plays what is on air by hand: Opus and H264.
-func (t *T) view() *Agent {
+// connectViewer connects an agent that plays Opus and H264.
+func (t *T) connectViewer() *Agent {
 	a := t.agent([]Media{opusSection("recvonly"), h264Section("recvonly")})
 	t.openLive(a)
 	a.connect()
 	a.keepAlive(2 * time.Second)
-	a.receive(500 * time.Millisecond)
+	a.sendReceiverReports(500 * time.Millisecond)
 	return a
 }
 
-// openLive posts a viewer's offer until the server says that somebody is on
-// air: a publisher is so when its first packet has arrived, which takes a
-// moment.
+// openLive posts a viewer's offer until the server accepts it. A publisher becomes live
+// only when its first packet has arrived, which takes a moment.
 func (t *T) openLive(a *Agent) {
 	if t.Room.WHEP == "" {
-		t.Skipf("the target has no WHEP endpoint to watch the publisher by")
+		t.Skipf("the target has no WHEP endpoint for playing the stream")
 	}
 	var resp *Response
-	live := t.Until(connectPatience, func() bool {
+	live := t.Until(connectTimeout, func() bool {
 		resp = t.PostOffer(t.Room.WHEP, a.Offer)
 		return resp.Status == http.StatusCreated || a.optional && resp.Status >= 500
 	})
@@ -292,17 +293,17 @@ func (t *T) openLive(a *Agent) {
 	if !live {
 		t.Fatalf("expected 201 to a viewer's offer, got %v", resp)
 	}
-	a.adopt(t.opened(resp, a.Offer))
+	a.adopt(t.sessionOf(resp, a.Offer))
 }
 
-// plays waits until media of a payload type comes, later than now.
+// plays reports whether a new packet of the payload type arrives within d.
 func (a *Agent) plays(payloadType int, d time.Duration) bool {
 	from := time.Now()
 	return a.t.Until(d, func() bool { return a.count(payloadType, from) > 0 })
 }
 
-// reported tells whether a receiver report for a stream came.
-func (a *Agent) reported(ssrc uint32) bool {
+// hasReceiverReport reports whether a receiver report for ssrc has arrived.
+func (a *Agent) hasReceiverReport(ssrc uint32) bool {
 	for _, r := range a.reports() {
 		for _, p := range r.packets {
 			rr, ok := p.(*rtcp.ReceiverReport)
@@ -314,8 +315,8 @@ func (a *Agent) reported(ssrc uint32) bool {
 	return false
 }
 
-// slow changes how often keyframes come by themselves.
-func (f *feed) slow(every int) {
+// setKeyframeInterval changes the interval of scheduled keyframes, in frames.
+func (f *feed) setKeyframeInterval(every int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.keyEvery = every

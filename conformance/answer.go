@@ -6,18 +6,18 @@ import (
 	"strings"
 )
 
-// This file compares an answer with its offer. Each function judges one matter
-// and returns what is wrong with it; nil when nothing is. Both protocols' checks
-// are made of them.
+// The functions in this file compare an answer with its offer. Each checks one property
+// and returns the violations, or nil. The WHIP and WHEP checks share them.
 
-// wrong fails the check with each of the faults.
-func (t *T) wrong(faults []string) {
+// reportFaults fails the check with each of the faults.
+func (t *T) reportFaults(faults []string) {
 	for _, f := range faults {
 		t.Errorf("%s", f)
 	}
 }
 
-// sectionFaults wants the offer's sections back: number, order, kind, protocol and mid.
+// sectionFaults checks that the answer's sections match the offer's in number, order,
+// kind, protocol and mid.
 func sectionFaults(offer, answer *description) []string {
 	if len(offer.sections) != len(answer.sections) {
 		return []string{fmt.Sprintf("expected %d media sections as in the offer, got %d", len(offer.sections), len(answer.sections))}
@@ -35,8 +35,8 @@ func sectionFaults(offer, answer *description) []string {
 	return faults
 }
 
-// directionFaults wants one direction in each section of sound or picture that
-// was accepted.
+// directionFaults checks that every accepted audio and video section has the direction
+// want.
 func directionFaults(answer *description, want string) []string {
 	var faults []string
 	for i := range answer.sections {
@@ -51,7 +51,7 @@ func directionFaults(answer *description, want string) []string {
 	return faults
 }
 
-// rejectionFaults wants no section refused.
+// rejectionFaults checks that no section is rejected.
 func rejectionFaults(answer *description) []string {
 	var faults []string
 	for i := range answer.sections {
@@ -62,7 +62,8 @@ func rejectionFaults(answer *description) []string {
 	return faults
 }
 
-// bundleFaults wants one group of all sections that were offered in one and accepted.
+// bundleFaults checks that the answer has one BUNDLE group with all accepted sections
+// of the offered group.
 func bundleFaults(offer, answer *description) []string {
 	groups, offered := answer.bundles(), offer.bundles()
 	if len(offered) == 0 {
@@ -83,7 +84,8 @@ func bundleFaults(offer, answer *description) []string {
 	return nil
 }
 
-// bundled are the sections that share one transport: those of the group, else all.
+// bundled returns the accepted sections in the BUNDLE group, or all accepted sections
+// if there is no group.
 func (d *description) bundled() []*section {
 	var list []*section
 	groups := d.bundles()
@@ -97,10 +99,12 @@ func (d *description) bundled() []*section {
 	return list
 }
 
-// muxFaults wants rtcp-mux in the tagged section; everywhere when all is set.
+// muxFaults checks for rtcp-mux in the tagged section or, if all is set, in every
+// bundled section.
 func muxFaults(answer *description, all bool) []string { return flagFaults(answer, "rtcp-mux", all) }
 
-// flagFaults wants an attribute without a value in the tagged section, or in all.
+// flagFaults checks for a property attribute in the tagged section or, if all is set,
+// in every bundled section.
 func flagFaults(answer *description, name string, all bool) []string {
 	var faults []string
 	tagged := answer.tagged()
@@ -112,10 +116,10 @@ func flagFaults(answer *description, name string, all bool) []string {
 	return faults
 }
 
-// setupFaults wants the DTLS role that fits the offer's.
+// setupFaults checks that the answer's DTLS role complements the offer's.
 func setupFaults(offer, answer *description) []string {
 	allowed := []string{"active", "passive"}
-	switch offer.icePart("setup") {
+	switch offer.transportAttr("setup") {
 	case "active":
 		allowed = []string{"passive"}
 	case "passive":
@@ -125,30 +129,30 @@ func setupFaults(offer, answer *description) []string {
 	tagged := answer.tagged()
 	for _, s := range answer.bundled() {
 		got := answer.inherited(s, "setup")
-		if len(got) == 0 && s != tagged { // the tagged one speaks for all
+		if len(got) == 0 && s != tagged { // inherited from the tagged section
 			continue
 		}
 		if len(got) != 1 || !slices.Contains(allowed, got[0]) {
 			faults = append(faults, fmt.Sprintf("section with mid %q: expected setup %s to an offer of %q, got %q",
-				s.mid(), strings.Join(allowed, " or "), offer.icePart("setup"), strings.Join(got, " ")))
+				s.mid(), strings.Join(allowed, " or "), offer.transportAttr("setup"), strings.Join(got, " ")))
 		}
 	}
 	return faults
 }
 
-// fingerprintFaults wants a fingerprint that a client may trust.
+// fingerprintFaults checks for a fingerprint of SHA-256 or stronger.
 func fingerprintFaults(answer *description) []string {
-	if f := answer.icePart("fingerprint"); !fingerprintForm.MatchString(f) {
+	if f := answer.transportAttr("fingerprint"); !fingerprintForm.MatchString(f) {
 		return []string{fmt.Sprintf("expected a fingerprint of sha-256 or longer, got %q", f)}
 	}
 	return nil
 }
 
-// credentialFaults wants ICE credentials of at least the length of RFC 8839
-// section 5.4.
+// credentialFaults checks the length and characters of the ICE credentials (RFC 8839
+// section 5.4).
 func credentialFaults(d *description) []string {
 	var faults []string
-	ufrag, pwd := d.icePart("ice-ufrag"), d.icePart("ice-pwd")
+	ufrag, pwd := d.transportAttr("ice-ufrag"), d.transportAttr("ice-pwd")
 	if len(ufrag) < 4 || len(ufrag) > 256 || !iceChars.MatchString(ufrag) {
 		faults = append(faults, fmt.Sprintf("expected an ice-ufrag of 4 to 256 ICE characters, got %q", ufrag))
 	}
@@ -158,7 +162,7 @@ func credentialFaults(d *description) []string {
 	return faults
 }
 
-// sizeFaults wants an answer that the smallest known buffer holds.
+// sizeFaults checks that the answer fits in 8 KiB, the smallest known client buffer.
 func sizeFaults(answer *description) []string {
 	if n := len(answer.text); n > 8<<10 {
 		return []string{fmt.Sprintf("expected at most 8192 bytes, got %d", n)}

@@ -11,8 +11,8 @@ const answerHead = "v=0\r\no=- 7 1 IN IP4 127.0.0.1\r\ns=-\r\nt=0 0\r\na=group:B
 const answerICE = "a=ice-ufrag:abcd\r\na=ice-pwd:abcdefghijklmnopqrstuv\r\na=setup:passive\r\na=fingerprint:sha-256 " +
 	"00:11:22:33:44:55:66:77:88:99:AA:BB:CC:DD:EE:FF:00:11:22:33:44:55:66:77:88:99:AA:BB:CC:DD:EE:FF\r\n"
 
-// rightAnswer answers browserOffer as it should be.
-const rightAnswer = answerHead +
+// validAnswer is a correct answer to browserOffer.
+const validAnswer = answerHead +
 	"m=audio 9 UDP/TLS/RTP/SAVPF 111\r\nc=IN IP4 0.0.0.0\r\na=mid:0\r\n" + answerICE +
 	"a=recvonly\r\na=rtcp-mux\r\na=rtcp-mux-only\r\na=extmap:4 " + uriMID + "\r\n" +
 	"a=rtpmap:111 opus/48000/2\r\na=rtcp-fb:111 transport-cc\r\na=fmtp:111 stereo=1\r\n" +
@@ -23,8 +23,8 @@ const rightAnswer = answerHead +
 	"a=rtpmap:104 H264/90000\r\na=rtcp-fb:104 nack\r\na=rtcp-fb:104 nack pli\r\n" +
 	"a=fmtp:104 packetization-mode=1;profile-level-id=42c01f\r\na=rtpmap:105 rtx/90000\r\na=fmtp:105 apt=104\r\n"
 
-// judges are all that answer.go and its neighbours can tell, by name.
-var judges = map[string]func(o, a *description) []string{
+// validators holds every answer validator by name.
+var validators = map[string]func(o, a *description) []string{
 	"sections":    sectionFaults,
 	"direction":   func(_, a *description) []string { return directionFaults(a, "recvonly") },
 	"rejection":   func(_, a *description) []string { return rejectionFaults(a) },
@@ -39,7 +39,7 @@ var judges = map[string]func(o, a *description) []string{
 	"subset":      subsetFaults,
 	"primary":     func(_, a *description) []string { return primaryFaults(a) },
 	"candidates":  func(_, a *description) []string { return candidateFaults(a) },
-	"order":       func(_, a *description) []string { return orderOfCandidatesFaults(a) },
+	"order":       func(_, a *description) []string { return candidateOrderFaults(a) },
 	"component":   func(_, a *description) []string { return componentFaults(a) },
 	"end":         func(_, a *description) []string { return endFaults(a) },
 	"options":     func(_, a *description) []string { return optionFaults(a) },
@@ -48,20 +48,20 @@ var judges = map[string]func(o, a *description) []string{
 	"track":       func(_, a *description) []string { return trackFaults(a) },
 }
 
-// TestRightAnswer finds nothing wrong with an answer that is right.
-func TestRightAnswer(t *testing.T) {
-	for name, judge := range judges {
-		if got := judge(describe(browserOffer("sendonly")), describe(rightAnswer)); len(got) > 0 {
+// TestValidAnswer checks that no validator finds a fault in a correct answer.
+func TestValidAnswer(t *testing.T) {
+	for name, validate := range validators {
+		if got := validate(parseSDP(browserOffer("sendonly")), parseSDP(validAnswer)); len(got) > 0 {
 			t.Errorf("%s: got %q, want nothing", name, got)
 		}
 	}
 }
 
-// TestWrongAnswers breaks a right answer in one place and wants that judge to
-// tell who looks after it.
-func TestWrongAnswers(t *testing.T) {
+// TestInvalidAnswers breaks a valid answer in one way and checks that the responsible
+// validator reports it.
+func TestInvalidAnswers(t *testing.T) {
 	line := func(text string) string { return text + "\r\n" }
-	for _, tc := range []struct{ name, judge, old, replacement string }{
+	for _, tc := range []struct{ name, validator, old, replacement string }{
 		{"section missing", "sections", "m=video", "x=video"},
 		{"kinds differ", "sections", "m=audio", "m=video"},
 		{"mid differs", "sections", "a=mid:1", "a=mid:2"},
@@ -117,23 +117,22 @@ func TestWrongAnswers(t *testing.T) {
 		{"msid", "track", "a=mid:0", "a=msid:x y\r\na=mid:0"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			// Everywhere or in the first place: what is broken is broken.
-			broken := strings.ReplaceAll(rightAnswer, tc.old, tc.replacement)
-			if broken == rightAnswer {
+			broken := strings.ReplaceAll(validAnswer, tc.old, tc.replacement)
+			if broken == validAnswer {
 				t.Fatalf("the answer has no %q", tc.old)
 			}
-			if got := judges[tc.judge](describe(browserOffer("sendonly")), describe(broken)); len(got) == 0 {
-				t.Errorf("%s finds nothing wrong", tc.judge)
+			if got := validators[tc.validator](parseSDP(browserOffer("sendonly")), parseSDP(broken)); len(got) == 0 {
+				t.Errorf("%s: got no fault, want one", tc.validator)
 			}
 		})
 	}
 }
 
-// TestSetupOfOffer wants the answer's role to fit the offer's.
+// TestSetupOfOffer checks that the answer's role must complement the offer's.
 func TestSetupOfOffer(t *testing.T) {
 	for _, tc := range []struct {
 		offer, answer string
-		right         bool
+		valid         bool
 	}{
 		{"actpass", "active", true},
 		{"actpass", "passive", true},
@@ -142,17 +141,17 @@ func TestSetupOfOffer(t *testing.T) {
 		{"passive", "active", true},
 		{"passive", "passive", false},
 	} {
-		o := describe(Edit(browserOffer("sendonly"), "setup:actpass", "setup:"+tc.offer))
-		a := describe(Edit(rightAnswer, "setup:passive", "setup:"+tc.answer))
-		if got := len(setupFaults(o, a)) == 0; got != tc.right {
-			t.Errorf("%s to %s: got %v, want %v", tc.answer, tc.offer, got, tc.right)
+		o := parseSDP(Edit(browserOffer("sendonly"), "setup:actpass", "setup:"+tc.offer))
+		a := parseSDP(Edit(validAnswer, "setup:passive", "setup:"+tc.answer))
+		if got := len(setupFaults(o, a)) == 0; got != tc.valid {
+			t.Errorf("%s to %s: got %v, want %v", tc.answer, tc.offer, got, tc.valid)
 		}
 	}
 }
 
-// TestBundleOnlyShape wants the offer in the form that RFC 9725 prints.
+// TestBundleOnlyShape checks that bundleOnly produces the form shown in RFC 9725.
 func TestBundleOnlyShape(t *testing.T) {
-	d := describe(bundleOnly(PublishOffer()))
+	d := parseSDP(bundleOnly(PublishOffer()))
 	if faults := d.grammarFaults(); len(faults) > 0 {
 		t.Errorf("grammar: %q", faults)
 	}
@@ -165,12 +164,13 @@ func TestBundleOnlyShape(t *testing.T) {
 	}
 }
 
-// TestInSection edits one section and leaves the other and the line ends alone.
+// TestInSection checks that editing one section leaves the other and the line endings
+// unchanged.
 func TestInSection(t *testing.T) {
 	offer := PublishOffer()
 	for n := range 2 {
 		got := inSection(offer, n, func(s string) string { return Edit(s, "a=rtcp-mux\r\n", "") })
-		d := describe(got)
+		d := parseSDP(got)
 		if faults := d.grammarFaults(); len(faults) > 0 {
 			t.Errorf("grammar: %q", faults)
 		}
@@ -180,7 +180,7 @@ func TestInSection(t *testing.T) {
 	}
 }
 
-// TestProfileH264 reads the ways to write the profiles that browsers offer.
+// TestProfileH264 checks the profile-level-id values that browsers offer.
 func TestProfileH264(t *testing.T) {
 	for id, want := range map[string]string{
 		"42e01f": "42 constrained baseline", "42C01F": "42 constrained baseline", "4d8028": "42 constrained baseline",
@@ -192,7 +192,7 @@ func TestProfileH264(t *testing.T) {
 	}
 }
 
-// TestEntropy knows identifiers of known strength.
+// TestEntropy checks the estimate for identifiers of known strength.
 func TestEntropy(t *testing.T) {
 	var hex, counted []string
 	for n := range sessionsCompared {

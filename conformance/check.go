@@ -5,12 +5,12 @@ import (
 	"strings"
 )
 
-// Level is how strongly a requirement binds.
+// Level is the requirement level of a check.
 type Level string
 
-// The levels. Client marks what the standard leaves to clients and a server has
-// to cope with; Choice where it leaves a choice to the server: then a check
-// accepts all that the standard allows, unless it is asked to be strict.
+// The levels. Client marks client behaviour that the standard allows or forbids and
+// that a server must handle. Choice marks behaviour that the standard leaves to the
+// server; such a check accepts every permitted option unless Target.Strict is set.
 const (
 	Must      Level = "MUST"
 	MustNot   Level = "MUST NOT"
@@ -21,40 +21,41 @@ const (
 	Choice    Level = "PROD"
 )
 
-// Binding tells whether a server that fails does not conform.
+// Binding reports whether l is MUST or MUST NOT, so that a failure means that the
+// server does not conform.
 func (l Level) Binding() bool { return l == Must || l == MustNot }
 
-// Advised tells whether a server should have a reason to fail.
+// Advised reports whether l is SHOULD or SHOULD NOT.
 func (l Level) Advised() bool { return l == Should || l == ShouldNot }
 
-// Stage says what a check needs of the room that it runs in.
+// Stage is the room state that a check needs.
 type Stage uint8
 
-// The stages, in the order in which they run when there is one room only.
+// The stages, in the order in which they run when there is only one room.
 const (
-	Idle  Stage = iota // nobody publishes; sessions may be opened, none connects as a publisher
-	Alone              // the check has the room to itself, and may publish
-	Live               // the suite's own publisher is on air, H264 and Opus; the check only watches
-	Last               // brings the server to its limits, and would disturb others: one by one, after all of them
+	Idle  Stage = iota // no publisher is live; the check may open sessions but does not connect as a publisher
+	Alone              // the check has exclusive use of the room and may publish
+	Live               // the suite publishes H264 and Opus; the check only plays
+	Last               // the check overloads the server, so it runs by itself after all others
 )
 
-// Check is one requirement and how it is tried.
+// Check is a requirement and the function that tests it.
 type Check struct {
 	ID      string // "WHIP-POST-01"
 	Section string // "RFC 9725 4.2"
 	Level   Level
 	What    string // the requirement, in one sentence
 	Stage   Stage
-	// Patient checks wait for timers of the server, up to a minute; they run
-	// beside all others.
+	// Patient marks a check that waits up to a minute for a server timeout. It runs
+	// concurrently with the other checks.
 	Patient bool
 	Run     func(*T)
 }
 
-// protocol is "WHIP" or "WHEP".
+// protocol returns "WHIP" or "WHEP".
 func (c *Check) protocol() string { return c.ID[:4] }
 
-// Checks lists all checks in the order of their ids.
+// Checks returns all checks in the order of their IDs.
 func Checks() []Check {
 	list := slices.Concat(whipChecks(), whepChecks(), redirectChecks())
 	order := make(map[string]int, len(list))
@@ -65,7 +66,6 @@ func Checks() []Check {
 	return list
 }
 
-// whipChecks are all checks of WHIP.
 func whipChecks() []Check {
 	return slices.Concat(
 		whipHTTPChecks(),
@@ -89,19 +89,18 @@ func whipChecks() []Check {
 	)
 }
 
-// whepChecks are all checks of WHEP.
 func whepChecks() []Check {
 	return slices.Concat(
 		whepHTTPChecks(),
 		whepPostChecks(),
-		whepOfferedChecks(),
+		whepOfferChecks(),
 		whepAnswerChecks(),
 		whepCounterChecks(),
 		whepCounterAnswerChecks(),
-		whepOldChecks(),
+		whepLegacyChecks(),
 		whepIdleChecks(),
 		whepPatchChecks(),
-		whepEndChecks(),
+		whepDeleteChecks(),
 		whepLinkChecks(),
 		whepEventChecks(),
 		whepStreamChecks(),
@@ -111,8 +110,8 @@ func whepChecks() []Check {
 	)
 }
 
-// selected tells whether a check was asked for: by its id or by the beginning
-// of it ("WHIP-POST"). Nothing asked for is all.
+// selected reports whether only contains id or a prefix of it, such as "WHIP-POST". An
+// empty list selects every check.
 func selected(id string, only []string) bool {
 	return len(only) == 0 || slices.ContainsFunc(only, func(o string) bool {
 		return id == o || strings.HasPrefix(id, strings.TrimSuffix(o, "-")+"-")

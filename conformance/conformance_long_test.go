@@ -15,13 +15,13 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// TestNode judges our own node.
+// TestNode runs the whole suite against a Sluice node.
 func TestNode(t *testing.T) {
 	checkNode(t, targetOf(gatewaytest.Start(t)))
 }
 
-// TestOneRoom judges our node by a room that is the only one: the checks take
-// turns in it, and still come to their end.
+// TestOneRoom runs the suite against a node that exposes a single room, and checks that
+// it still finishes in time.
 func TestOneRoom(t *testing.T) {
 	t.Parallel()
 	n := gatewaytest.Start(t)
@@ -38,7 +38,7 @@ func TestOneRoom(t *testing.T) {
 		proxy.ServeHTTP(w, r)
 	}))
 	t.Cleanup(front.Close)
-	began := time.Now()
+	start := time.Now()
 	report, err := conformance.Run(t.Context(), conformance.Target{WHIP: front.URL + "/whip/only", WHEP: front.URL + "/whep/only"})
 	if err != nil {
 		t.Fatal(err)
@@ -48,11 +48,11 @@ func TestOneRoom(t *testing.T) {
 			t.Errorf("%s (%s): %s: %s", r.ID, r.Level, r.What, r.Detail)
 		}
 	}
-	if took := time.Since(began); took > 240*time.Second {
+	if took := time.Since(start); took > 240*time.Second {
 		t.Errorf("the suite took %v, want 240 s at most", took)
 	}
 }
 
-func TestLesserServersTimed(t *testing.T) {
-	checkLesserServers(t, func(c conformance.Check) bool { return !c.Patient })
+func TestLimitedServersTimed(t *testing.T) {
+	checkLimitedServers(t, func(c conformance.Check) bool { return !c.Patient })
 }

@@ -17,12 +17,12 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	// Pion's reader waits for ever to hand over a stream that begins just as its
-	// connection is closed. Faulty servers make the suite close many at such moments.
+	// pion's reader blocks forever when a stream starts just as its connection is
+	// closed. With faulty servers the suite closes many connections at such moments.
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/pion/srtp/v3.(*SessionSRTP).decrypt"))
 }
 
-// targetOf is a node as the suite sees it.
+// targetOf returns a strict Target for the node.
 func targetOf(n *gatewaytest.Node) conformance.Target {
 	return conformance.Target{WHIP: n.URL() + "/whip/demo", WHEP: n.URL() + "/whep/demo", Strict: true}
 }
@@ -70,7 +70,7 @@ func checkNode(t *testing.T, target conformance.Target) {
 		}
 	}
 	if s := report.Summary; s.Checks < 180 || s.Judged < 170 {
-		t.Errorf("got %d checks and %d judged, want 180 and 170 at least", s.Checks, s.Judged)
+		t.Errorf("got %d checks of which %d ran, want at least 180 and 170", s.Checks, s.Judged)
 	}
 	var text bytes.Buffer
 	if err := report.WriteText(&text); err != nil {
@@ -80,7 +80,7 @@ func checkNode(t *testing.T, target conformance.Target) {
 	t.Log(lines[len(lines)-1])
 }
 
-// TestReportFormats writes one report in the formats for programs and reads it again.
+// TestReportFormats writes a report as JSON and JUnit XML and parses both.
 func TestReportFormats(t *testing.T) {
 	n := gatewaytest.Start(t)
 	target := targetOf(n)
@@ -124,7 +124,7 @@ func TestReportFormats(t *testing.T) {
 	}
 }
 
-// TestTargetCheck lists what cannot be judged.
+// TestTargetCheck checks that Run rejects invalid and unreachable targets.
 func TestTargetCheck(t *testing.T) {
 	for name, target := range map[string]conformance.Target{
 		"nothing":    {},
@@ -143,9 +143,9 @@ func TestTargetCheck(t *testing.T) {
 	}
 }
 
-// TestEveryRow wants each requirement of testdata/rows.tsv (id, clause, level)
-// judged by one check of that clause and level, or exempt with a reason, and
-// nothing else judged.
+// TestEveryRow checks that each requirement in testdata/rows.tsv (ID, clause, level)
+// has exactly one matching check or an exemption with a reason, and that there are no
+// others.
 func TestEveryRow(t *testing.T) {
 	exempt := map[string]string{}
 	for _, e := range conformance.Exempts() {
@@ -168,14 +168,14 @@ func TestEveryRow(t *testing.T) {
 		if len(f) != 3 {
 			t.Fatalf("got %q, want an id, a clause and a level", row)
 		}
-		c, judged := checks[f[0]]
-		why, excused := exempt[f[0]]
+		c, checked := checks[f[0]]
+		reason, isExempt := exempt[f[0]]
 		switch {
-		case judged == excused:
-			t.Errorf("%s: got judged %v and exempt %v, want one of the two", f[0], judged, excused)
-		case excused && !strings.Contains(why, ": ") && !strings.Contains(why, " unless "):
-			t.Errorf("%s: exempt for %q, want an owner and a reason", f[0], why)
-		case judged && (c.Section != f[1] || string(c.Level) != f[2] || c.Run == nil):
+		case checked == isExempt:
+			t.Errorf("%s: got checked %v and exempt %v, want exactly one", f[0], checked, isExempt)
+		case isExempt && !strings.Contains(reason, ": ") && !strings.Contains(reason, " unless "):
+			t.Errorf("%s: exempt for %q, want an owner and a reason", f[0], reason)
+		case checked && (c.Section != f[1] || string(c.Level) != f[2] || c.Run == nil):
 			t.Errorf("%s: got %s by %q, want %s by %q", f[0], c.Level, c.Section, f[2], f[1])
 		}
 	}
@@ -184,9 +184,9 @@ func TestEveryRow(t *testing.T) {
 	}
 }
 
-// TestWhat wants each check to say what it wants in the same way: one sentence
-// that begins in lower case, but for names, and has no full stop.
-func TestWhat(t *testing.T) {
+// TestCheckTitles checks that each title is one sentence without a full stop that
+// starts in lower case or with a name.
+func TestCheckTitles(t *testing.T) {
 	sentence := regexp.MustCompile(`^([a-z]|[A-Z0-9]{2}|[A-Z]+[a-z]*-|Location ).*[^.]$`)
 	for _, c := range conformance.Checks() {
 		if !sentence.MatchString(c.What) || strings.Contains(c.What, ". ") {

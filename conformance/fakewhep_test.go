@@ -13,20 +13,20 @@ import (
 	"time"
 )
 
-// fakeWHEP is a WHEP server without media whose room is always on air. It does
-// right what requests alone can see, but for one fault.
+// fakeWHEP is a WHEP server without media whose room is always live. Its HTTP behaviour
+// conforms, apart from one optional fault.
 type fakeWHEP struct {
 	fault string
 	base  string
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards sessions
 	sessions map[string]*fakeSession
 }
 
-// fakeSession is a session of a fakeWHEP; Fakes do not restart ICE.
+// fakeSession is a session of a fakeWHEP. It does not support ICE restarts.
 type fakeSession struct {
 	patches int
-	open    bool // an offer of the server's waits for its answer
+	open    bool // a server offer is waiting for its answer
 	until   time.Time
 	streams map[string]chan struct{} // closed when the stream ends
 }
@@ -94,12 +94,13 @@ func (f *fakeWHEP) endpoint(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// head writes by hand what net/http would not let a handler write.
+// head serves GET and HEAD. It hijacks the connection to send a body in response to
+// HEAD.
 func (f *fakeWHEP) head(w http.ResponseWriter, r *http.Request) {
 	if r.Method == http.MethodHead && f.is("head-body") {
 		conn, _, err := http.NewResponseController(w).Hijack()
 		if err == nil {
-			_, _ = io.WriteString(conn, "HTTP/1.1 200 OK\r\nContent-Type: application/sdp\r\nContent-Length: 4\r\n\r\nbody") // the client will tell
+			_, _ = io.WriteString(conn, "HTTP/1.1 200 OK\r\nContent-Type: application/sdp\r\nContent-Length: 4\r\n\r\nbody") // the client reports any failure
 			_ = conn.Close()                                                                                                 // as above
 		}
 		return
@@ -113,9 +114,9 @@ func (f *fakeWHEP) head(w http.ResponseWriter, r *http.Request) {
 }
 
 func (f *fakeWHEP) post(w http.ResponseWriter, r *http.Request) {
-	body, _ := io.ReadAll(r.Body) // what did not come is malformed
+	body, _ := io.ReadAll(r.Body) // a truncated body is malformed
 	offer := string(body)
-	o := describe(offer)
+	o := parseSDP(offer)
 	vp8Alone := !strings.Contains(offer, "H264") && !strings.Contains(offer, "opus")
 	own := Offer(opusSection("sendonly"), h264Section("sendonly"))
 	switch {
@@ -139,7 +140,7 @@ func (f *fakeWHEP) post(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// create makes a session.
+// create creates a session and writes the response.
 func (f *fakeWHEP) create(w http.ResponseWriter, status int, text string, open bool) {
 	id := randomText(16)
 	s := &fakeSession{open: open, streams: map[string]chan struct{}{}, until: time.Now().Add(3 * time.Second)}
@@ -170,7 +171,7 @@ func (f *fakeWHEP) create(w http.ResponseWriter, status int, text string, open b
 		h.Add("Link", `<stun://stun.example:3478>; rel="ice-server"`)
 	}
 	w.WriteHeader(status)
-	_, _ = io.WriteString(w, text) // the client will tell
+	_, _ = io.WriteString(w, text) // the client reports any failure
 }
 
 func (f *fakeWHEP) session(w http.ResponseWriter, r *http.Request, id string, s *fakeSession) {
@@ -199,7 +200,7 @@ func (f *fakeWHEP) session(w http.ResponseWriter, r *http.Request, id string, s 
 }
 
 func (f *fakeWHEP) patch(w http.ResponseWriter, r *http.Request, s *fakeSession) {
-	body, _ := io.ReadAll(r.Body) // what did not come is malformed
+	body, _ := io.ReadAll(r.Body) // a truncated body is malformed
 	text, match := string(body), r.Header.Get("If-Match")
 	kind := mediaType(r.Header.Get("Content-Type"))
 	if s.patches++; s.patches > 100 && !f.is("unlimited") || s.patches > 12 && f.is("burst-refused") {
@@ -243,7 +244,7 @@ func (f *fakeWHEP) events(w http.ResponseWriter, r *http.Request, parts []string
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if r.Method == http.MethodPost {
-		body, _ := io.ReadAll(r.Body) // what did not come is unknown
+		body, _ := io.ReadAll(r.Body) // a truncated body lists no unknown type
 		if strings.Contains(string(body), "bogus") && !f.is("bogus-taken") {
 			w.WriteHeader(http.StatusBadRequest)
 			return
@@ -281,7 +282,7 @@ func (f *fakeWHEP) stream(w http.ResponseWriter, r *http.Request, id string, end
 	case f.is("no-event"), !strings.Contains(id, ",") && strings.HasPrefix(id, "inactive") && !f.is("all-types"):
 		event = ":\n\n"
 	}
-	_, _ = io.WriteString(w, event) // the client will tell
+	_, _ = io.WriteString(w, event) // the client reports any failure
 	_ = http.NewResponseController(w).Flush()
 	select {
 	case <-end:
@@ -289,8 +290,8 @@ func (f *fakeWHEP) stream(w http.ResponseWriter, r *http.Request, id string, end
 	}
 }
 
-// judgeFake runs one check, or those of a group, and returns the results.
-func judgeFake(t *testing.T, endpoint string, only ...string) []Result {
+// runAgainstFake runs the selected checks and returns the results.
+func runAgainstFake(t *testing.T, endpoint string, only ...string) []Result {
 	t.Helper()
 	report, err := Run(t.Context(), Target{WHEP: endpoint, Only: only})
 	if err != nil {
@@ -299,9 +300,9 @@ func judgeFake(t *testing.T, endpoint string, only ...string) []Result {
 	return report.Results
 }
 
-// TestFakeIsRight wants nothing that binds to fail on the server without a fault:
-// else the next test would prove nothing.
-func TestFakeIsRight(t *testing.T) {
+// TestFakeConforms checks that the fake without a fault fails no MUST or SHOULD check.
+// TestChecksFindFaults relies on that.
+func TestFakeConforms(t *testing.T) {
 	t.Parallel()
 	only := []string{"WHEP-CTR-05"}
 	for _, c := range Checks() {
@@ -309,12 +310,12 @@ func TestFakeIsRight(t *testing.T) {
 			"WHEP-HTTP", "WHEP-POST", "WHEP-CTR", "WHEP-OLD", "WHEP-PATCH", "WHEP-TRK", "WHEP-DEL",
 			"WHEP-LB", "WHEP-EXT", "WHEP-LINK", "WHEP-SEC", "WHEP-SSE",
 		})
-		if ours && !c.Patient && c.ID != "WHEP-CTR-08" && c.ID != "WHEP-DEL-04" && c.ID != "WHEP-DEL-05" { // those want media
+		if ours && !c.Patient && c.ID != "WHEP-CTR-08" && c.ID != "WHEP-DEL-04" && c.ID != "WHEP-DEL-05" { // those need media
 			only = append(only, c.ID)
 		}
 	}
 	passed := 0
-	for _, r := range judgeFake(t, newFakeWHEP(t, ""), only...) {
+	for _, r := range runAgainstFake(t, newFakeWHEP(t, ""), only...) {
 		switch {
 		case r.Result == Pass:
 			passed++
@@ -327,7 +328,7 @@ func TestFakeIsRight(t *testing.T) {
 	}
 }
 
-// TestChecksFindFaults breaks one rule at a time and wants its check to tell.
+// TestChecksFindFaults breaks one rule at a time and expects its check to fail.
 func TestChecksFindFaults(t *testing.T) {
 	for fault, check := range map[string]string{
 		"head-405": "WHEP-HTTP-02", "get-type": "WHEP-HTTP-04", "head-body": "WHEP-HTTP-05", "no-allow": "WHEP-HTTP-09",
@@ -342,7 +343,7 @@ func TestChecksFindFaults(t *testing.T) {
 	} {
 		t.Run(fault, func(t *testing.T) {
 			t.Parallel()
-			r := judgeFake(t, newFakeWHEP(t, fault), check)[0]
+			r := runAgainstFake(t, newFakeWHEP(t, fault), check)[0]
 			if r.Result != Fail {
 				t.Errorf("%s: got %s (%s), want a failure", check, r.Result, r.Detail)
 			}

@@ -6,22 +6,21 @@ import (
 	"sync"
 )
 
-// floodWorkers is how many requests of a flood are under way.
+// floodWorkers is the number of concurrent requests in a flood.
 const floodWorkers = 16
 
-// tooMany is how servers slow clients down.
+// tooMany matches the statuses with which a server throttles clients.
 var tooMany = Is(http.StatusTooManyRequests, http.StatusServiceUnavailable)
 
-// flood sends up to n requests, several at a time, until one is answered as
-// wanted, and returns that answer; nil when none was. Sessions that come of it
-// are ended with the check.
+// flood sends up to n requests concurrently and returns the first response whose status
+// is in wanted, or nil. Sessions that it creates are deleted when the check ends.
 func (t *T) flood(n int, request func(int) Request, wanted Codes) *Response {
 	var (
-		wg    sync.WaitGroup
-		mu    sync.Mutex // guards what follows
-		next  int
-		found *Response
-		made  []string
+		wg      sync.WaitGroup
+		mu      sync.Mutex // guards the variables below
+		next    int
+		found   *Response
+		created []string
 	)
 	take := func() (int, bool) {
 		mu.Lock()
@@ -34,16 +33,16 @@ func (t *T) flood(n int, request func(int) Request, wanted Codes) *Response {
 			for i, ok := take(); ok; i, ok = take() {
 				q := request(i)
 				r, err := t.Try(q)
-				if err == nil && leads(r.Status) && r.Location() != "" {
+				if err == nil && isRedirect(r.Status) && r.Location() != "" {
 					q.URL = r.Location()
 					r, err = t.Try(q)
 				}
-				if err != nil { // a connection that is refused is a way to be full, too, but not one to judge
+				if err != nil { // an overloaded server may refuse connections, which is not checked here
 					continue
 				}
 				mu.Lock()
 				if at := r.Location(); at != "" && r.Status == http.StatusCreated {
-					made = append(made, at)
+					created = append(created, at)
 				}
 				if found == nil && wanted(r.Status) {
 					found = r
@@ -53,18 +52,18 @@ func (t *T) flood(n int, request func(int) Request, wanted Codes) *Response {
 		})
 	}
 	wg.Wait()
-	t.Cleanup(func() { t.deleteAll(made) })
+	t.Cleanup(func() { t.deleteAll(created) })
 	return found
 }
 
-// deleteAll ends the sessions of a flood.
+// deleteAll deletes the sessions concurrently.
 func (t *T) deleteAll(urls []string) {
 	var wg sync.WaitGroup
 	work := make(chan string)
 	for range floodWorkers {
 		wg.Go(func() {
 			for at := range work {
-				t.end(at)
+				t.cleanupSession(at)
 			}
 		})
 	}
@@ -75,7 +74,7 @@ func (t *T) deleteAll(urls []string) {
 	wg.Wait()
 }
 
-// wantRetryAfter wants to be told when to come back.
+// wantRetryAfter checks that r has a Retry-After of at least one second.
 func (t *T) wantRetryAfter(r *Response) {
 	got := r.Header.Get("Retry-After")
 	if n, err := strconv.Atoi(got); err != nil || n < 1 {

@@ -2,14 +2,14 @@ package conformance
 
 import "encoding/binary"
 
-// Frames of H264 that are legal enough to be judged by their headers: constrained
-// baseline, level 3.1, 1280x720. The slices hold no picture.
+// H264 parameter sets for constrained baseline, level 3.1, 1280x720. The generated
+// frames have valid headers but no image data.
 var (
 	spsH264 = []byte{0x67, 0x42, 0xc0, 0x1f, 0xda, 0x01, 0x40, 0x16, 0xe8, 0x06, 0xd0, 0xa1, 0x35}
 	ppsH264 = []byte{0x68, 0xce, 0x06, 0xe2}
 )
 
-// frameH264 is frame n as an Annex B byte sequence.
+// frameH264 returns frame n in Annex B format.
 func frameH264(n int, key bool) []byte {
 	if key {
 		idr := append([]byte{0x65, 0x88, 0x84}, noise(n, 3000)...) // first_mb 0, slice type 7: I
@@ -18,8 +18,8 @@ func frameH264(n int, key bool) []byte {
 	return annexB(append([]byte{0x41, 0x9a}, noise(n, 400)...)) // first_mb 0, slice type 5: P
 }
 
-// frameVP8 is frame n of a VP8 stream of a size: the header that RFC 6386 section
-// 9.1 describes, and noise. Wider pictures have more of it.
+// frameVP8 returns frame n of a VP8 stream: the header of RFC 6386 section 9.1,
+// followed by noise in proportion to the width.
 func frameVP8(n int, key bool, width, height int) []byte {
 	if !key {
 		return append([]byte{0x11, 0, 0}, noise(n, width/4)...)
@@ -28,7 +28,7 @@ func frameVP8(n int, key bool, width, height int) []byte {
 	return append(head, noise(n, width)...)
 }
 
-// widthVP8 is the width that a keyframe of VP8 says; 0 for other frames.
+// widthVP8 returns the width in a VP8 keyframe header, or 0 for other frames.
 func widthVP8(frame []byte) int {
 	if len(frame) < 10 || frame[0]&1 != 0 || frame[3] != 0x9d || frame[4] != 0x01 || frame[5] != 0x2a {
 		return 0
@@ -42,7 +42,7 @@ var (
 	ppsHigh = []byte{0x68, 0xeb, 0xe3, 0xcb, 0x22, 0xc0}
 )
 
-// frameHigh is frameH264 of High profile.
+// frameHigh is like frameH264 but uses High profile.
 func frameHigh(n int, key bool) []byte {
 	if !key {
 		return frameH264(n, false)
@@ -50,7 +50,7 @@ func frameHigh(n int, key bool) []byte {
 	return annexB(spsHigh, ppsHigh, append([]byte{0x65, 0x88, 0x84}, noise(n, 3000)...))
 }
 
-// frameOpus is one packet of 20 ms: CELT, fullband, stereo.
+// frameOpus returns one 20 ms packet: CELT, fullband, stereo.
 func frameOpus(n int) []byte { return append([]byte{0xfc}, noise(n, 79)...) }
 
 func annexB(nals ...[]byte) []byte {
@@ -61,7 +61,8 @@ func annexB(nals ...[]byte) []byte {
 	return b
 }
 
-// noise is size bytes that depend on n. None is zero, so that no start code arises.
+// noise returns size pseudo-random bytes seeded by n. No byte is zero, so they contain
+// no start code.
 func noise(n, size int) []byte {
 	b := make([]byte, size)
 	x := uint32(n)*2654435761 + 12345

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// FuzzLinks: what any server puts into a Link header is read to its end, and
-// links that were read are read again the same.
+// FuzzLinks checks that parseLinks handles any Link header and that parsed links
+// survive a round trip.
 func FuzzLinks(f *testing.F) {
 	f.Add(`<stun:a>; rel="ice-server", <turn:b?transport=udp>; rel=ice-server; username="u\"x"; credential=c`)
 	f.Add(`<https://a/b>;rel="x y";events="a,b";;a=`)
@@ -33,7 +33,7 @@ func FuzzLinks(f *testing.F) {
 	})
 }
 
-// FuzzEvents: whatever a server streams, its events end where a line is empty.
+// FuzzEvents checks that the event reader splits any stream only at empty lines.
 func FuzzEvents(f *testing.F) {
 	f.Add("id: 1\nevent: active\ndata: {}\n\n: still here\n\n")
 	f.Add("data\r\ndata:  x\r\n\r\nretry:9\n")
@@ -52,13 +52,13 @@ func FuzzEvents(f *testing.F) {
 	})
 }
 
-// FuzzAnswers: whatever a server answers, it can be judged.
+// FuzzAnswers checks that the validators handle any answer.
 func FuzzAnswers(f *testing.F) {
 	offer := PublishOffer()
 	f.Add(offer)
 	f.Add("v=0\r\nm=audio 9 x\r\na=group:BUNDLE\r\na=mid\r\nm=\r\na=candidate:\r\na=ssrc:\r\na=rid:\r\n")
 	f.Fuzz(func(t *testing.T, text string) {
-		offered, answered := describe(offer), describe(text)
+		offered, answered := parseSDP(offer), parseSDP(text)
 		faults := sectionFaults(offered, answered)
 		faults = append(faults, directionFaults(answered, "recvonly")...)
 		faults = append(faults, rejectionFaults(answered)...)
@@ -69,7 +69,7 @@ func FuzzAnswers(f *testing.F) {
 		}
 		for _, fault := range faults {
 			if fault == "" {
-				t.Error("a fault without words")
+				t.Error("got an empty fault message")
 			}
 		}
 	})

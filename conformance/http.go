@@ -18,22 +18,23 @@ const (
 	typeSDP      = "application/sdp"
 	typeFragment = "application/trickle-ice-sdpfrag"
 	typeProblem  = "application/problem+json"
-	maxResponse  = 1 << 20 // bytes of a response that are read
+	maxResponse  = 1 << 20 // maximum bytes read from a response body
 )
 
 // Request is one HTTP request of a check.
 type Request struct {
 	Method, URL string
-	Type        string // Content-Type; "": none is sent
+	Type        string // Content-Type; omitted if empty
 	Body        string
-	Header      http.Header // added to the rest
-	// Reader, when not nil, stands for Body and is sent in chunks.
+	Header      http.Header // additional header fields
+	// Reader, if not nil, replaces Body and is sent with chunked encoding.
 	Reader io.Reader
-	// Anonymous sends no Authorization; by itself the target's token goes along.
+	// Anonymous omits the Authorization header, which otherwise carries the target's
+	// token.
 	Anonymous bool
 }
 
-// With adds a header field and returns the request.
+// With returns a copy of r with a header field added.
 func (r Request) With(name, value string) Request {
 	h := r.Header.Clone()
 	if h == nil {
@@ -44,7 +45,7 @@ func (r Request) With(name, value string) Request {
 	return r
 }
 
-// Response is what came of a request.
+// Response is an HTTP response with its body and the request that caused it.
 type Response struct {
 	Request Request
 	Status  int
@@ -54,7 +55,8 @@ type Response struct {
 	Took    time.Duration
 }
 
-// Location is the Location resolved against the URL of the request; "" without one.
+// Location returns the Location header resolved against the request URL, or "" if there
+// is none.
 func (r *Response) Location() string {
 	base, err := url.Parse(r.Request.URL)
 	if err != nil {
@@ -79,15 +81,15 @@ func (r *Response) String() string {
 	return text
 }
 
-// Try sends a request. Redirects are not followed. Where the server limits what
-// one address may get wrong, which is not what the check is about, it is sent again
-// after the time that the server asks for.
+// Try sends a request without following redirects. If the server rate-limits the
+// client's address and the check is not about that limit, Try retries after the
+// Retry-After delay.
 func (t *T) Try(r Request) (*Response, error) {
 	for try := 0; ; try++ {
 		ctx, cancel := context.WithTimeout(t.ctx, 15*time.Second)
 		resp, err := send(ctx, t.client, r, t.Token())
 		cancel()
-		if err != nil || try == maxTries || !t.limited(resp) {
+		if err != nil || try == maxTries || !t.isRateLimited(resp) {
 			return resp, err
 		}
 		t.Sleep(resp.retryAfter())
@@ -96,18 +98,17 @@ func (t *T) Try(r Request) (*Response, error) {
 
 const (
 	maxTries = 3
-	maxWait  = 5 * time.Second // for a limit to pass
+	maxWait  = 5 * time.Second // longest Retry-After that Try honours
 )
 
-// limited tells whether a response says nothing but that its address has sent too much.
-func (t *T) limited(r *Response) bool {
+// isRateLimited reports whether r is a per-address 429 that Try should retry.
+func (t *T) isRateLimited(r *Response) bool {
 	return r.Status == http.StatusTooManyRequests && t.check.Stage != Last &&
-		r.Request.Method != http.MethodPatch && // a session's own limit, and the matter of a check
+		r.Request.Method != http.MethodPatch && // a per-session limit, which some checks test
 		r.Request.Reader == nil && r.retryAfter() > 0
 }
 
-// retryAfter is how long the response asks to wait; 0 when it does not, or for
-// longer than a check can wait.
+// retryAfter returns the Retry-After delay, or 0 if it is absent or above maxWait.
 func (r *Response) retryAfter() time.Duration {
 	seconds, err := strconv.Atoi(r.Header.Get("Retry-After"))
 	if d := time.Duration(seconds) * time.Second; err == nil && d <= maxWait {
@@ -116,13 +117,13 @@ func (r *Response) retryAfter() time.Duration {
 	return 0
 }
 
-// maxLeads is how many redirects are followed.
-const maxLeads = 5
+// maxRedirects limits the number of redirects that are followed.
+const maxRedirects = 5
 
-// sendOn is send where redirects are no matter of the check.
-func sendOn(ctx context.Context, client *http.Client, r Request, token string) (resp *Response, err error) {
-	for range maxLeads {
-		if resp, err = send(ctx, client, r, token); err != nil || !leads(resp.Status) || resp.Location() == "" {
+// sendFollowing is like send but follows 307 and 308 redirects.
+func sendFollowing(ctx context.Context, client *http.Client, r Request, token string) (resp *Response, err error) {
+	for range maxRedirects {
+		if resp, err = send(ctx, client, r, token); err != nil || !isRedirect(resp.Status) || resp.Location() == "" {
 			break
 		}
 		r.URL = resp.Location()
@@ -137,10 +138,10 @@ func send(ctx context.Context, client *http.Client, r Request, token string) (*R
 	}
 	req, err := http.NewRequestWithContext(ctx, r.Method, r.URL, body)
 	if err != nil {
-		return nil, fmt.Errorf("conformance: make request: %w", err)
+		return nil, fmt.Errorf("conformance: create request: %w", err)
 	}
 	maps.Copy(req.Header, r.Header)
-	if host := req.Header.Get("Host"); host != "" { // net/http keeps it elsewhere
+	if host := req.Header.Get("Host"); host != "" { // net/http sends req.Host instead of the header
 		req.Host = host
 		req.Header.Del("Host")
 	}
@@ -150,11 +151,11 @@ func send(ctx context.Context, client *http.Client, r Request, token string) (*R
 	if token != "" && !r.Anonymous && req.Header.Get("Authorization") == "" {
 		req.Header.Set("Authorization", "Bearer "+token)
 	}
-	began := time.Now()
+	start := time.Now()
 	resp, err := client.Do(req)
 	if err != nil {
 		if errors.Is(err, io.EOF) || strings.Contains(err.Error(), "connection reset") {
-			err = errNoAnswer
+			err = errNoResponse
 		}
 		return nil, err
 	}
@@ -165,11 +166,11 @@ func send(ctx context.Context, client *http.Client, r Request, token string) (*R
 	}
 	return &Response{
 		Request: r, Status: resp.StatusCode, Header: resp.Header, Body: string(text),
-		Proto: resp.Proto, Took: time.Since(began),
+		Proto: resp.Proto, Took: time.Since(start),
 	}, nil
 }
 
-// Do is Try for requests that must be answered, with whatever status.
+// Do is like Try but ends the check with a failure if there is no response.
 func (t *T) Do(r Request) *Response {
 	resp, err := t.Try(r)
 	if err != nil {
@@ -181,7 +182,7 @@ func (t *T) Do(r Request) *Response {
 // Codes is a set of statuses.
 type Codes func(status int) bool
 
-// Is is the set of those codes.
+// Is returns the set that contains the given status codes.
 func Is(codes ...int) Codes {
 	return func(status int) bool { return slices.Contains(codes, status) }
 }
@@ -192,8 +193,8 @@ var (
 	ClientError Codes = func(s int) bool { return s >= 400 && s < 500 }
 )
 
-// Want fails the check unless the status is in the set; expected is the set in
-// words. It returns whether it was.
+// Want reports whether the status of r is in the set, and fails the check if it is not.
+// expected describes the set in the failure message.
 func (t *T) Want(r *Response, expected string, in Codes) bool {
 	if in(r.Status) {
 		return true
@@ -202,8 +203,9 @@ func (t *T) Want(r *Response, expected string, in Codes) bool {
 	return false
 }
 
-// WantChoice is Want where the standard leaves a choice: ours when the check is
-// strict, the wider class when not. What follows " to " in the class is the case.
+// WantChoice is like Want for cases where the standard allows several statuses. A
+// strict check requires ours; otherwise any status in the set passes. class describes
+// the set, optionally followed by " to " and a description of the request.
 func (t *T) WantChoice(r *Response, ours int, class string, in Codes) bool {
 	if t.Strict() {
 		expected := fmt.Sprint(ours)
@@ -215,18 +217,18 @@ func (t *T) WantChoice(r *Response, ours int, class string, in Codes) bool {
 	return t.Want(r, class, in)
 }
 
-// leads are the redirects that keep the offer.
-var leads = Is(http.StatusTemporaryRedirect, http.StatusPermanentRedirect)
+// isRedirect matches the redirects that preserve the method and the body.
+var isRedirect = Is(http.StatusTemporaryRedirect, http.StatusPermanentRedirect)
 
 // follow sends a POST and follows 307 and 308 as clients do.
 func (t *T) follow(r Request) *Response {
-	for range maxLeads {
+	for range maxRedirects {
 		resp := t.Do(r)
-		if !leads(resp.Status) {
+		if !isRedirect(resp.Status) {
 			return resp
 		}
 		r.URL = resp.Location()
 	}
-	t.Fatalf("expected an end of redirects of POST %s, got more than 5", r.URL)
+	t.Fatalf("expected at most 5 redirects of POST %s, got more", r.URL)
 	return nil
 }

@@ -9,17 +9,17 @@ import (
 
 // Link is one link of a Link header (RFC 8288 section 3).
 type Link struct {
-	URL    string            // resolved against that of the request
-	Target string            // as it was written
+	URL    string            // resolved against the request URL
+	Target string            // unresolved, as in the header
 	Params map[string]string // names in lower case, without rel
-	Rel    []string          // relation types, in lower case where they are no URIs
+	Rel    []string          // relation types, in lower case
 }
 
-// Has tells whether a link is of a relation type.
+// Has reports whether the link has the relation type rel.
 func (l *Link) Has(rel string) bool { return slices.Contains(l.Rel, rel) }
 
-// Links reads all Link fields of a response; what follows the first thing in a
-// field that is no link is left out.
+// Links parses all Link fields of the response. It ignores the rest of a field after a
+// syntax error.
 func (r *Response) Links() []Link {
 	base, err := url.Parse(r.Request.URL)
 	if err != nil {
@@ -35,7 +35,7 @@ func (r *Response) Links() []Link {
 	return list
 }
 
-// linksOf are the links of one relation type.
+// linksOf returns the links with the relation type rel.
 func (r *Response) linksOf(rel string) []Link {
 	var list []Link
 	for _, l := range r.Links() {
@@ -65,7 +65,7 @@ func parseLinks(h http.Header) []Link {
 	return list
 }
 
-// parseLink reads one link and returns what follows it.
+// parseLink parses one link and returns the remaining input.
 func parseLink(s string) (l Link, rest string, ok bool) {
 	s = strings.TrimLeft(s, " \t")
 	s, ok = strings.CutPrefix(s, "<")
@@ -96,12 +96,11 @@ func parseLink(s string) (l Link, rest string, ok bool) {
 	}
 }
 
-// relations are the types of a rel parameter. Registered names compare without
-// case, and so do these URIs.
+// relations splits a rel parameter into lower-case relation types. Both registered
+// names and URIs are case-insensitive.
 func relations(value string) []string { return strings.Fields(strings.ToLower(value)) }
 
-// parseParam reads a parameter, whose value may be a token, a quoted string or
-// missing.
+// parseParam parses a parameter whose value is a token, a quoted string or absent.
 func parseParam(s string) (name, value, rest string, ok bool) {
 	end := strings.IndexAny(s, "=;,")
 	if end < 0 {
@@ -133,5 +132,5 @@ func parseParam(s string) (name, value, rest string, ok bool) {
 			b.WriteByte(c)
 		}
 	}
-	return name, "", "", false // the string has no end
+	return name, "", "", false // unterminated string
 }

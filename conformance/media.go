@@ -2,21 +2,21 @@ package conformance
 
 import "slices"
 
-// whipMediaChecks are the checks of WHIP that need more than HTTP.
+// whipMediaChecks returns the WHIP checks that need a media connection.
 func whipMediaChecks() []Check {
 	return slices.Concat(
 		whipTransportChecks(),
 		whipICEChecks(),
-		whipEndChecks(),
-		whipRevivalChecks(),
-		whipMediaRows(),
+		whipLifecycleChecks(),
+		whipRestartMediaChecks(),
+		whipRTPChecks(),
 	)
 }
 
-// whepMediaChecks are the checks of WHEP that need more than HTTP.
+// whepMediaChecks returns the WHEP checks that need a media connection.
 func whepMediaChecks() []Check {
 	return slices.Concat(
-		whepLifeChecks(),
+		whepLifecycleChecks(),
 		whepPublisherChecks(),
 		whepPlayChecks(),
 	)

@@ -10,13 +10,13 @@ import (
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
-// poll waits until ok holds.
+// poll waits until ok returns true, and fails the test on timeout.
 func poll(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	limit := time.Now().Add(testwait.HangGuard)
 	for !ok() {
 		if time.Now().After(limit) {
-			t.Fatalf("not within 10 s: %s", what)
+			t.Fatalf("timed out waiting for: %s", what)
 		}
 		<-time.After(20 * time.Millisecond)
 	}
@@ -37,7 +37,7 @@ func TestViewerSeesPublisher(t *testing.T) {
 			}
 			t.Cleanup(p.Close)
 			var v *conformance.Viewer
-			poll(t, "somebody is on air", func() bool {
+			poll(t, "the publisher is live", func() bool {
 				v, err = conformance.Play(t.Context(), target.WHEP, &target)
 				return err == nil
 			})

@@ -14,10 +14,10 @@ type Media struct {
 	Direction string
 	Codecs    string // the lines from a=rtpmap on
 	Formats   string // payload types of the m-line
-	Extra     string // more lines, each ended by CRLF
+	Extra     string // additional lines, each ending in CRLF
 }
 
-// The sections that most offers are made of.
+// opusSection returns the audio section that most offers use.
 func opusSection(direction string) Media {
 	return Media{
 		Kind: "audio", MID: "0", Direction: direction, Formats: "111",
@@ -34,8 +34,8 @@ func h264Section(direction string) Media {
 	}
 }
 
-// Offer writes the SDP of an offer with fresh credentials: BUNDLE over all
-// sections, actpass, a fingerprint that no handshake will meet.
+// Offer returns an SDP offer with fresh ICE credentials, one BUNDLE group,
+// setup:actpass and a random fingerprint that matches no certificate.
 func Offer(sections ...Media) string {
 	var b, mids strings.Builder
 	for _, s := range sections {
@@ -58,15 +58,15 @@ func Offer(sections ...Media) string {
 	return b.String()
 }
 
-// PublishOffer is an offer that every WHIP server must take: Opus and H264.
+// PublishOffer returns an Opus and H264 offer that every WHIP server must accept.
 func PublishOffer() string { return Offer(opusSection("sendonly"), h264Section("sendonly")) }
 
-// PlayOffer is an offer that every WHEP server must take when H264 or nothing
-// is on air.
+// PlayOffer returns an offer that every WHEP server must accept when the room has an
+// H264 publisher or none.
 func PlayOffer() string { return Offer(opusSection("recvonly"), h264Section("recvonly")) }
 
-// Edit replaces text of an offer and panics when it is not there: a check that
-// changes nothing would judge something else.
+// Edit replaces every occurrence of old in offer. It panics if there is none, because
+// the check would otherwise test an unmodified offer.
 func Edit(offer, old, replacement string) string {
 	if !strings.Contains(offer, old) {
 		panic("conformance: the offer has no " + old) //nolint:forbidigo // becomes a failure of the check, see T.run
@@ -85,7 +85,8 @@ func DropLines(offer, prefix string) string {
 	return b.String()
 }
 
-// onlyTagged keeps the lines that begin with prefix in the first section alone.
+// onlyTagged returns an edit that keeps lines with the prefix only in the first
+// section.
 func onlyTagged(prefix string) func(offer string) string {
 	return func(offer string) string {
 		head, second, _ := strings.Cut(offer, "m=video")
@@ -93,23 +94,23 @@ func onlyTagged(prefix string) func(offer string) string {
 	}
 }
 
-// TrickleOf is a fragment with the credentials of an offer and one candidate.
+// TrickleOf returns a trickle fragment with the offer's credentials and one candidate.
 func TrickleOf(offer string) string {
 	return Fragment(sdpLine(offer, "a=ice-ufrag:"), sdpLine(offer, "a=ice-pwd:"), sdpLine(offer, "a=mid:"),
 		"a=candidate:1 1 udp 2130706431 127.0.0.1 40000 typ host\r\n")
 }
 
-// RestartOf is a fragment with new credentials for an offer.
+// RestartOf returns an ICE restart fragment with new credentials for the offer.
 func RestartOf(offer string) string {
 	return Fragment(randomText(4), randomText(12), sdpLine(offer, "a=mid:"), "")
 }
 
-// Fragment is a trickle-ice-sdpfrag with credentials at session level.
+// Fragment returns a trickle-ice-sdpfrag body with credentials at session level.
 func Fragment(ufrag, pwd, mid, candidates string) string {
 	return "a=ice-ufrag:" + ufrag + "\r\na=ice-pwd:" + pwd + "\r\nm=audio 9 UDP/TLS/RTP/SAVPF 0\r\na=mid:" + mid + "\r\n" + candidates
 }
 
-// randomText is n random bytes in hexadecimal.
+// randomText returns n random bytes in hex.
 func randomText(n int) string {
 	b := make([]byte, n)
 	_, _ = rand.Read(b) // never fails
@@ -119,5 +120,5 @@ func randomText(n int) string {
 func randomFingerprint() string {
 	b := make([]byte, 32)
 	_, _ = rand.Read(b) // never fails
-	return colons(b)
+	return colonHex(b)
 }

@@ -19,7 +19,7 @@ import (
 // keyframeInterval is in frames: one second.
 const keyframeInterval = 30
 
-// Publisher sends H264 and Opus by pion until it is closed.
+// Publisher sends H264 and Opus with pion until it is closed.
 type Publisher struct {
 	PC      *webrtc.PeerConnection
 	Session *whip.ClientSession
@@ -30,21 +30,21 @@ type Publisher struct {
 	up      chan struct{} // closed once connected
 }
 
-// Publish goes on air at a WHIP endpoint and returns when media flows. The
-// context bounds the call, not the publisher.
+// Publish starts a publisher at a WHIP endpoint and returns once it is connected. ctx
+// limits the call, not the lifetime of the publisher.
 func Publish(ctx context.Context, endpoint string, target *Target) (*Publisher, error) {
-	return publish(ctx, endpoint, target, func(p *Publisher, life context.Context) error {
-		return p.add(life, webrtc.MimeTypeH264, "video", time.Second/30, func(n int) []byte { return frameH264(n, n%keyframeInterval == 0) })
+	return publish(ctx, endpoint, target, func(p *Publisher, sendCtx context.Context) error {
+		return p.add(sendCtx, webrtc.MimeTypeH264, "video", time.Second/30, func(n int) []byte { return frameH264(n, n%keyframeInterval == 0) })
 	})
 }
 
-// publish goes on air with Opus and with what addVideo adds.
+// publish starts a publisher with Opus and the video that addVideo adds.
 func publish(ctx context.Context, endpoint string, target *Target, addVideo func(*Publisher, context.Context) error) (*Publisher, error) {
 	pc, err := newPionAPI().NewPeerConnection(webrtc.Configuration{})
 	if err != nil {
-		return nil, fmt.Errorf("conformance: make peer connection: %w", err)
+		return nil, fmt.Errorf("conformance: create peer connection: %w", err)
 	}
-	life, stop := context.WithCancel(context.WithoutCancel(ctx))
+	sendCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	p := &Publisher{PC: pc, http: target.newClient(), stop: stop, up: make(chan struct{})}
 	var once sync.Once
 	pc.OnConnectionStateChange(func(s webrtc.PeerConnectionState) {
@@ -53,11 +53,11 @@ func publish(ctx context.Context, endpoint string, target *Target, addVideo func
 		}
 	})
 	err = errors.Join(
-		p.add(life, webrtc.MimeTypeOpus, "audio", 20*time.Millisecond, func(n int) []byte { return frameOpus(n) }),
-		addVideo(p, life))
+		p.add(sendCtx, webrtc.MimeTypeOpus, "audio", 20*time.Millisecond, func(n int) []byte { return frameOpus(n) }),
+		addVideo(p, sendCtx))
 	if err == nil {
 		following := *p.http
-		following.CheckRedirect = nil // the client knows what to do
+		following.CheckRedirect = nil // let the WHIP client follow redirects
 		client := whip.Client{URL: endpoint, Token: target.Token, HTTP: &following}
 		p.Session, err = client.Publish(ctx, pc)
 	}
@@ -65,7 +65,7 @@ func publish(ctx context.Context, endpoint string, target *Target, addVideo func
 		select {
 		case <-p.up:
 		case <-ctx.Done():
-			err = fmt.Errorf("conformance: the publisher's DTLS did not come up: %w", ctx.Err())
+			err = fmt.Errorf("conformance: the publisher did not connect: %w", ctx.Err())
 		}
 	}
 	if err != nil {
@@ -75,11 +75,11 @@ func publish(ctx context.Context, endpoint string, target *Target, addVideo func
 	return p, nil
 }
 
-// add sends frames of one codec, from the moment of the connection on.
+// add adds a track that sends frames of one codec once the connection is up.
 func (p *Publisher) add(ctx context.Context, mime, kind string, every time.Duration, frame func(int) []byte) error {
 	track, err := webrtc.NewTrackLocalStaticSample(webrtc.RTPCodecCapability{MimeType: mime}, kind, "conformance")
 	if err != nil {
-		return fmt.Errorf("conformance: make track: %w", err)
+		return fmt.Errorf("conformance: create track: %w", err)
 	}
 	sender, err := p.PC.AddTrack(track)
 	if err == nil {
@@ -88,7 +88,7 @@ func (p *Publisher) add(ctx context.Context, mime, kind string, every time.Durat
 	if err != nil {
 		return fmt.Errorf("conformance: add track: %w", err)
 	}
-	p.running.Go(func() { // pion answers NACKs only when somebody reads RTCP
+	p.running.Go(func() { // pion answers NACKs only while RTCP is being read
 		buf := make([]byte, 1500)
 		for {
 			if _, _, err := sender.Read(buf); err != nil {
@@ -105,7 +105,7 @@ func (p *Publisher) add(ctx context.Context, mime, kind string, every time.Durat
 		tick := time.NewTicker(every)
 		defer tick.Stop()
 		for n := 0; ; n++ {
-			// A connection that has ended is what some checks are about.
+			// Ignore errors: some checks end the connection on purpose.
 			_ = track.WriteSample(media.Sample{Data: frame(n), Duration: every})
 			select {
 			case <-tick.C:
@@ -117,8 +117,8 @@ func (p *Publisher) add(ctx context.Context, mime, kind string, every time.Durat
 	return nil
 }
 
-// offerOnly leaves one codec and its retransmission in a sender's section: a
-// server keeps one of what is offered, and it has to be this.
+// offerOnly restricts a sender's section to one codec and its RTX, so that the server
+// has to select that codec.
 func offerOnly(pc *webrtc.PeerConnection, sender *webrtc.RTPSender, mime string) error {
 	var list []webrtc.RTPCodecParameters
 	for _, c := range sender.GetParameters().Codecs {
@@ -143,20 +143,21 @@ func offerOnly(pc *webrtc.PeerConnection, sender *webrtc.RTPSender, mime string)
 	return errors.New("conformance: a sender without a transceiver")
 }
 
-// Close says DELETE and ends the connection.
+// Close deletes the session and closes the connection.
 func (p *Publisher) Close() {
 	p.stop()
 	if p.Session != nil {
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second) //nolint:forbidigo // the caller's may be over
-		_ = p.Session.Close(ctx)                                                // it may be gone already
+		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second) //nolint:forbidigo // the caller's context may be done
+		_ = p.Session.Close(ctx)                                                // the session may already have ended
 		cancel()
 	}
 	p.http.CloseIdleConnections()
-	_ = p.PC.Close() // nothing to be done about it
+	_ = p.PC.Close() // best effort
 	p.running.Wait()
 }
 
-// newPionAPI is pion with its usual codecs and interceptors, on loopback too.
+// newPionAPI returns a pion API with the default codecs and interceptors that also
+// gathers loopback candidates.
 func newPionAPI(change ...func(*webrtc.SettingEngine)) *webrtc.API {
 	engine, registry := &webrtc.MediaEngine{}, &interceptor.Registry{}
 	settings := webrtc.SettingEngine{}
@@ -164,7 +165,8 @@ func newPionAPI(change ...func(*webrtc.SettingEngine)) *webrtc.API {
 	for _, c := range change {
 		c(&settings)
 	}
-	// Both only fail for codecs or extensions that collide; pion's own do not.
+	// Both calls fail only on conflicting codecs or extensions, and pion's defaults
+	// have none.
 	_ = engine.RegisterDefaultCodecs()
 	_ = webrtc.RegisterDefaultInterceptors(engine, registry)
 	return webrtc.NewAPI(webrtc.WithMediaEngine(engine), webrtc.WithInterceptorRegistry(registry), webrtc.WithSettingEngine(settings))

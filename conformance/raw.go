@@ -11,11 +11,11 @@ import (
 	"time"
 )
 
-// dialRaw connects to the host of a URL for HTTP/1.1 that is written by hand.
+// dialRaw opens a connection to the host of endpoint for raw HTTP/1.1.
 func (t *T) dialRaw(endpoint string) (net.Conn, *url.URL) {
 	u, err := url.Parse(endpoint)
 	if err != nil {
-		t.Fatalf("%s is no URL: %v", endpoint, err)
+		t.Fatalf("%s is not a URL: %v", endpoint, err)
 	}
 	port := u.Port()
 	if port == "" {
@@ -25,7 +25,7 @@ func (t *T) dialRaw(endpoint string) (net.Conn, *url.URL) {
 	var conn net.Conn
 	if u.Scheme == "https" {
 		d := tls.Dialer{Config: &tls.Config{
-			InsecureSkipVerify: t.suite.target.Insecure, //nolint:gosec // asked for
+			InsecureSkipVerify: t.suite.target.Insecure, //nolint:gosec // opt-in through Target.Insecure
 			NextProtos:         []string{"http/1.1"},
 		}}
 		conn, err = d.DialContext(t.ctx, "tcp", at)
@@ -39,7 +39,7 @@ func (t *T) dialRaw(endpoint string) (net.Conn, *url.URL) {
 	return conn, u
 }
 
-// rawHead is a request line and fields, with the target's token.
+// rawHead returns a request line and header fields, including the target's token.
 func (t *T) rawHead(method string, u *url.URL, fields ...string) string {
 	lines := []string{method + " " + u.RequestURI() + " HTTP/1.1", "Host: " + u.Host}
 	if t.Token() != "" {
@@ -48,11 +48,12 @@ func (t *T) rawHead(method string, u *url.URL, fields ...string) string {
 	return strings.Join(append(lines, fields...), "\r\n") + "\r\n\r\n"
 }
 
-// raw sends text and reads until the server closes or ten seconds have passed.
+// raw sends a raw request and reads until the server closes the connection or ten
+// seconds have passed.
 func (t *T) raw(endpoint string, text func(*url.URL) string) (head, body string) {
 	conn, u := t.dialRaw(endpoint)
 	if err := conn.SetDeadline(time.Now().Add(10 * time.Second)); err != nil {
-		t.Fatalf("bound a connection: %v", err)
+		t.Fatalf("set deadline: %v", err)
 	}
 	if _, err := io.WriteString(conn, text(u)); err != nil {
 		t.Fatalf("send a request: %v", err)

@@ -8,23 +8,23 @@ import (
 	"testing"
 )
 
-// TestReach: where every check would fail for one reason, that reason is said
-// instead.
-func TestReach(t *testing.T) {
+// TestCheckReachable checks that a problem that would fail every check is reported as a
+// single error.
+func TestCheckReachable(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
-		status int // of every answer
+		status int // of every response
 		target Target
 		want   string
 	}{
 		{"nothing there", http.StatusNotFound, Target{WHIP: "/whip/x"}, "--whip"},
-		{"a file server", http.StatusNotImplemented, Target{WHIP: "/x"}, "no such endpoint: it says 501"},
-		{"no player's endpoint", http.StatusMethodNotAllowed, Target{WHEP: "/x"}, "no such endpoint: it says 405"},
-		{"a token is needed", http.StatusUnauthorized, Target{WHIP: "/x"}, "wants a token"},
-		{"another token is needed", http.StatusForbidden, Target{WHIP: "/x", Token: "t"}, "refuses the token with 403"},
-		{"the checks of tokens", http.StatusUnauthorized, Target{WHIP: "/x", Token: "t", Only: []string{"WHIP-AUTH"}}, ""},
-		{"nobody on air", http.StatusNotFound, Target{WHEP: "/x"}, ""},
-		{"nobody on air, by the draft", http.StatusConflict, Target{WHEP: "/x"}, ""},
+		{"a file server", http.StatusNotImplemented, Target{WHIP: "/x"}, "not an endpoint: it returns 501"},
+		{"not a WHEP endpoint", http.StatusMethodNotAllowed, Target{WHEP: "/x"}, "not an endpoint: it returns 405"},
+		{"a token is needed", http.StatusUnauthorized, Target{WHIP: "/x"}, "requires a token"},
+		{"another token is needed", http.StatusForbidden, Target{WHIP: "/x", Token: "t"}, "rejects the token with 403"},
+		{"auth checks selected", http.StatusUnauthorized, Target{WHIP: "/x", Token: "t", Only: []string{"WHIP-AUTH"}}, ""},
+		{"no publisher, 404", http.StatusNotFound, Target{WHEP: "/x"}, ""},
+		{"no publisher, 409", http.StatusConflict, Target{WHEP: "/x"}, ""},
 		{"a server that is broken", http.StatusInternalServerError, Target{WHIP: "/x"}, ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -38,10 +38,10 @@ func TestReach(t *testing.T) {
 			}
 			client := tc.target.newClient()
 			defer client.CloseIdleConnections()
-			err := tc.target.reach(t.Context(), client)
+			err := tc.target.checkReachable(t.Context(), client)
 			switch {
 			case tc.want == "" && err != nil:
-				t.Errorf("got %v, want it judged", err)
+				t.Errorf("got %v, want no error", err)
 			case tc.want != "" && (err == nil || !strings.Contains(err.Error(), tc.want)):
 				t.Errorf("got %v, want %q", err, tc.want)
 			}
@@ -49,9 +49,9 @@ func TestReach(t *testing.T) {
 	}
 }
 
-// TestLimitIsWaitedFor: a limit on the suite's address is not a verdict, but for
-// the checks that are about limits.
-func TestLimitIsWaitedFor(t *testing.T) {
+// TestRateLimitIsRetried checks that a per-address 429 is retried, except in checks
+// that test rate limits.
+func TestRateLimitIsRetried(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
 		stage  Stage
@@ -59,7 +59,7 @@ func TestLimitIsWaitedFor(t *testing.T) {
 		want   int32 // requests that arrive
 	}{
 		{"a check", Idle, http.MethodPost, 2},
-		{"one about limits", Last, http.MethodPost, 1},
+		{"a rate limit check", Last, http.MethodPost, 1},
 		{"a session's own limit", Idle, http.MethodPatch, 1},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

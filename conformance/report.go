@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Result is what one check found.
+// Result is the outcome of one check.
 type Result struct {
 	ID       string  `json:"id"`
 	Section  string  `json:"section"`
@@ -20,7 +20,7 @@ type Result struct {
 	Duration int64   `json:"duration_ms"`
 }
 
-// Summary counts the results. Judged is passed and failed.
+// Summary counts the results. Judged is the sum of Passed and Failed.
 type Summary struct {
 	Checks       int   `json:"checks"`
 	Judged       int   `json:"judged"`
@@ -32,7 +32,7 @@ type Summary struct {
 	Duration     int64 `json:"duration_ms"`
 }
 
-// Report is all that one run found.
+// Report holds the results of a run.
 type Report struct {
 	WHIP    string   `json:"whip,omitempty"`
 	WHEP    string   `json:"whep,omitempty"`
@@ -83,11 +83,11 @@ func (s *Summary) count(r Result) {
 	}
 }
 
-// Conforms tells whether no binding requirement failed.
+// Conforms reports whether no MUST or MUST NOT requirement failed.
 func (r *Report) Conforms() bool { return r.Summary.FailedMust == 0 }
 
-// WriteText writes the report for people: failures and skips with their
-// reasons, then the sums.
+// WriteText writes a human-readable report: failures and skips with their reasons, then
+// the totals.
 func (r *Report) WriteText(w io.Writer) error {
 	var b strings.Builder
 	for _, group := range []struct {
@@ -107,7 +107,7 @@ func (r *Report) WriteText(w io.Writer) error {
 		}
 	}
 	if len(r.Exempt) > 0 {
-		fmt.Fprintf(&b, "Not judged by this suite:\n")
+		fmt.Fprintf(&b, "Not tested by this suite:\n")
 		for _, e := range r.Exempt {
 			fmt.Fprintf(&b, "  %-13s %s\n", e.ID, e.Reason)
 		}
@@ -119,7 +119,7 @@ func (r *Report) WriteText(w io.Writer) error {
 	return err
 }
 
-// WriteJSON writes the report for programs.
+// WriteJSON writes the report as indented JSON.
 func (r *Report) WriteJSON(w io.Writer) error {
 	enc := json.NewEncoder(w)
 	enc.SetIndent("", "  ")
@@ -127,7 +127,7 @@ func (r *Report) WriteJSON(w io.Writer) error {
 	return enc.Encode(r)
 }
 
-// The JUnit format, as far as build servers agree on it.
+// junitSuite is the root of the commonly supported subset of JUnit XML.
 type junitSuite struct {
 	XMLName  xml.Name    `xml:"testsuite"`
 	Name     string      `xml:"name,attr"`
@@ -152,8 +152,8 @@ type junitNote struct {
 	Text    string `xml:",chardata"`
 }
 
-// WriteJUnit writes the report for build servers. Failures of what is not
-// binding are failures there, too: their type tells the level.
+// WriteJUnit writes the report as JUnit XML. Failures of every level count as failures;
+// the type attribute holds the level.
 func (r *Report) WriteJUnit(w io.Writer) error {
 	s := r.Summary
 	out := junitSuite{

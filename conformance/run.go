@@ -8,16 +8,16 @@ import (
 )
 
 const (
-	checkLimit   = 45 * time.Second  // of a check
-	patientLimit = 150 * time.Second // of one that waits for timers
+	checkTimeout   = 45 * time.Second
+	patientTimeout = 150 * time.Second // for Patient checks
 )
 
-// suite is one run.
+// suite holds the state of one run.
 type suite struct {
-	target   *Target
-	siblings bool // each check has a room of its own
-	alone    bool // the one room takes one session of a publisher at a time, connected or not
-	slots    chan struct{}
+	target          *Target
+	roomPerCheck    bool // each check gets its own room
+	singlePublisher bool // the only room allows one publisher session at a time, connected or not
+	slots           chan struct{}
 
 	live liveRoom
 
@@ -25,7 +25,8 @@ type suite struct {
 	results map[string]Result
 }
 
-// Run judges the target. The error says that it could not be judged at all.
+// Run tests the target. It returns an error only if the suite could not run or was
+// interrupted; failed checks are in the report.
 func Run(ctx context.Context, target Target) (*Report, error) {
 	if err := target.Check(); err != nil {
 		return nil, err
@@ -33,15 +34,15 @@ func Run(ctx context.Context, target Target) (*Report, error) {
 	if target.Parallel <= 0 {
 		target.Parallel = 8
 	}
-	began := time.Now()
+	start := time.Now()
 	s := &suite{target: &target, slots: make(chan struct{}, target.Parallel), results: map[string]Result{}}
 	client := target.newClient()
 	defer client.CloseIdleConnections()
-	if err := target.reach(ctx, client); err != nil {
+	if err := target.checkReachable(ctx, client); err != nil {
 		return nil, err
 	}
-	s.siblings = target.hasSiblings(ctx, client)
-	s.alone = !s.siblings && target.takesOne(ctx, client)
+	s.roomPerCheck = target.supportsRoomPerCheck(ctx, client)
+	s.singlePublisher = !s.roomPerCheck && target.allowsOnePublisher(ctx, client)
 	var checks []Check
 	for _, c := range Checks() {
 		if selected(c.ID, target.Only) {
@@ -53,13 +54,13 @@ func Run(ctx context.Context, target Target) (*Report, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, fmt.Errorf("conformance: interrupted: %w", err)
 	}
-	return s.report(checks, time.Since(began)), nil
+	return s.report(checks, time.Since(start)), nil
 }
 
-// schedule runs the checks: all at once where each has a room of its own, else
-// stage by stage, with those that want the room for themselves one by one.
-// Patient checks wait for the server's timers beside everything else, without a slot.
-// What brings the server to its limits comes last, when nobody is left to suffer.
+// schedule runs the checks. With a room per check they run concurrently. With one room
+// they run stage by stage, and checks that need exclusive use of the room run one at a
+// time. Patient checks that can run concurrently do not occupy a slot. The Last stage
+// runs after all others, because it overloads the server.
 func (s *suite) schedule(ctx context.Context, checks []Check) {
 	var wg, stage sync.WaitGroup
 	for _, phase := range []Stage{Idle, Alone, Live} {
@@ -69,37 +70,37 @@ func (s *suite) schedule(ctx context.Context, checks []Check) {
 				continue
 			}
 			switch {
-			case c.Patient && (s.siblings || c.Stage == Idle && !s.alone):
-				wg.Go(func() { s.one(ctx, c) })
-			case !s.siblings && (c.Stage == Alone || s.alone && c.Stage == Idle):
-				s.one(ctx, c)
+			case c.Patient && (s.roomPerCheck || c.Stage == Idle && !s.singlePublisher):
+				wg.Go(func() { s.runCheck(ctx, c) })
+			case !s.roomPerCheck && (c.Stage == Alone || s.singlePublisher && c.Stage == Idle):
+				s.runCheck(ctx, c)
 			default:
 				s.slots <- struct{}{}
 				stage.Go(func() {
 					defer func() { <-s.slots }()
-					s.one(ctx, c)
+					s.runCheck(ctx, c)
 				})
 			}
 		}
-		if !s.siblings {
+		if !s.roomPerCheck {
 			stage.Wait()
 		}
 	}
 	stage.Wait()
 	wg.Wait()
-	s.live.close() // those that are left may want the room
+	s.live.close() // the remaining checks may need the room
 	for i := range checks {
 		if checks[i].Stage == Last {
-			s.one(ctx, &checks[i])
+			s.runCheck(ctx, &checks[i])
 		}
 	}
 }
 
-// one runs one check.
-func (s *suite) one(ctx context.Context, c *Check) {
-	limit := checkLimit
+// runCheck runs one check and records its result.
+func (s *suite) runCheck(ctx context.Context, c *Check) {
+	limit := checkTimeout
 	if c.Patient {
-		limit = patientLimit
+		limit = patientTimeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -118,29 +119,30 @@ func (s *suite) one(ctx context.Context, c *Check) {
 	}
 }
 
-// prepare gives the check its room; a result instead when it cannot be run.
+// prepare assigns the check's room. If the check cannot run, it returns the result
+// instead.
 func (s *suite) prepare(ctx context.Context, t *T) *Result {
 	c := t.check
-	not := func(o Outcome, why string) *Result {
-		return &Result{ID: c.ID, Section: c.Section, Level: c.Level, What: c.What, Result: o, Detail: why}
+	notRun := func(o Outcome, reason string) *Result {
+		return &Result{ID: c.ID, Section: c.Section, Level: c.Level, What: c.What, Result: o, Detail: reason}
 	}
 	if c.protocol() == "WHIP" && s.target.WHIP == "" {
-		return not(Skip, "no WHIP endpoint was named")
+		return notRun(Skip, "no WHIP endpoint was given")
 	}
 	if c.protocol() == "WHEP" && s.target.WHEP == "" {
-		return not(Skip, "no WHEP endpoint was named")
+		return notRun(Skip, "no WHEP endpoint was given")
 	}
 	switch {
 	case c.Stage == Live:
 		if err := s.live.open(ctx, s); err != nil {
-			// The checks of publishers tell what is wrong; here nothing was judged.
-			return not(Skip, "nobody could be put on air for this check: "+err.Error())
+			// The publisher checks report the cause, so skip this one.
+			return notRun(Skip, "the publisher for this check could not be started: "+err.Error())
 		}
 		t.Room = s.live.room
-	case s.siblings:
+	case s.roomPerCheck:
 		t.Room = s.target.room("c" + randomText(5))
 	default:
-		t.Room = s.target.own()
+		t.Room = s.target.defaultRoom()
 	}
 	return nil
 }

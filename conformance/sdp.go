@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// description is an SDP as it is judged: line by line, with nothing repaired.
+// description is an SDP split into lines, without any normalization.
 type description struct {
 	text     string
 	session  []string // lines before the first section
@@ -23,9 +23,9 @@ type section struct {
 	lines       []string // all but the m-line
 }
 
-// describe reads an SDP. What cannot be understood is left out here: grammarFaults
-// tells of it.
-func describe(text string) *description {
+// parseSDP splits an SDP into sections. It skips malformed parts, which grammarFaults
+// reports.
+func parseSDP(text string) *description {
 	d := &description{text: text}
 	for line := range strings.SplitSeq(text, "\n") {
 		line = strings.TrimSuffix(line, "\r")
@@ -35,7 +35,7 @@ func describe(text string) *description {
 			var s section
 			if f := strings.Fields(line[2:]); len(f) >= 4 {
 				s = section{kind: f[0], proto: f[2], formats: f[3:]}
-				s.port, _ = strconv.Atoi(f[1]) // no number: grammarFaults tells
+				s.port, _ = strconv.Atoi(f[1]) // grammarFaults reports a malformed port
 			}
 			d.sections = append(d.sections, s)
 		case len(d.sections) == 0:
@@ -48,7 +48,7 @@ func describe(text string) *description {
 	return d
 }
 
-// values are the values of an attribute among lines: "" for one that has none.
+// values returns the values of an attribute in lines, with "" for a property attribute.
 func values(lines []string, name string) []string {
 	var list []string
 	for _, line := range lines {
@@ -64,7 +64,7 @@ func (d *description) has(name string) bool        { return len(d.values(name)) 
 func (s *section) values(name string) []string     { return values(s.lines, name) }
 func (s *section) has(name string) bool            { return len(s.values(name)) > 0 }
 
-// value is the first value of an attribute, "" when there is none.
+// value returns the first value of an attribute, or "".
 func (s *section) value(name string) string {
 	if all := s.values(name); len(all) > 0 {
 		return all[0]
@@ -74,11 +74,12 @@ func (s *section) value(name string) string {
 
 func (s *section) mid() string { return s.value("mid") }
 
-// rejected tells whether the section is refused (RFC 3264 section 6), rather than
-// carried by another one's transport.
+// rejected reports whether the section is rejected (RFC 3264 section 6), as opposed to
+// bundle-only.
 func (s *section) rejected() bool { return s.port == 0 && !s.has("bundle-only") }
 
-// inherited are the values of an attribute of a section, or those of the session.
+// inherited returns the values of an attribute in s or, if there are none, at session
+// level.
 func (d *description) inherited(s *section, name string) []string {
 	if all := s.values(name); len(all) > 0 {
 		return all
@@ -86,8 +87,8 @@ func (d *description) inherited(s *section, name string) []string {
 	return d.values(name)
 }
 
-// directions are the direction attributes of a section; the session's, or what
-// silence means, when it has none.
+// directions returns the direction attributes of s. It falls back to those of the
+// session and then to sendrecv.
 func (d *description) directions(s *section) []string {
 	find := func(lines []string) []string {
 		var list []string
@@ -108,7 +109,7 @@ func (d *description) directions(s *section) []string {
 	return []string{"sendrecv"}
 }
 
-// bundles are the mids of each BUNDLE group.
+// bundles returns the mids of each BUNDLE group.
 func (d *description) bundles() [][]string {
 	var list [][]string
 	for _, g := range d.values("group") {
@@ -119,7 +120,7 @@ func (d *description) bundles() [][]string {
 	return list
 }
 
-// byMID is the section with a mid; the only one when mid is "" and there is one.
+// byMID returns the first section with the given mid, or nil.
 func (d *description) byMID(mid string) *section {
 	for i := range d.sections {
 		if d.sections[i].mid() == mid {
@@ -129,7 +130,8 @@ func (d *description) byMID(mid string) *section {
 	return nil
 }
 
-// tagged is the section whose transport all bundled ones use; nil without any.
+// tagged returns the section whose transport the BUNDLE group uses, or the first
+// section if there is no group. It returns nil if there is no such section.
 func (d *description) tagged() *section {
 	if groups := d.bundles(); len(groups) > 0 && len(groups[0]) > 0 {
 		return d.byMID(groups[0][0])
@@ -140,7 +142,7 @@ func (d *description) tagged() *section {
 	return nil
 }
 
-// candidates are the candidate lines of all sections, by their values.
+// candidates returns the values of all candidate attributes.
 func (d *description) candidates() []string {
 	list := d.values("candidate")
 	for i := range d.sections {
@@ -149,9 +151,9 @@ func (d *description) candidates() []string {
 	return list
 }
 
-// icePart is an ICE attribute where it counts: in the tagged section or else at
-// session level.
-func (d *description) icePart(name string) string {
+// transportAttr returns a transport attribute of the tagged section or, failing that,
+// of the session.
+func (d *description) transportAttr(name string) string {
 	if s := d.tagged(); s != nil {
 		if v := d.inherited(s, name); len(v) > 0 {
 			return v[0]
@@ -164,7 +166,7 @@ func (d *description) icePart(name string) string {
 	return ""
 }
 
-// codec is the encoding name of a payload type in upper case, "" when it has none.
+// codec returns the encoding name of a payload type in upper case, or "".
 func (s *section) codec(format string) string {
 	for _, v := range s.values("rtpmap") {
 		if pt, rest, _ := strings.Cut(v, " "); pt == format {
@@ -175,7 +177,7 @@ func (s *section) codec(format string) string {
 	return ""
 }
 
-// parameters are the format parameters of a payload type.
+// parameters returns the format parameters of a payload type.
 func (s *section) parameters(format string) map[string]string {
 	list := map[string]string{}
 	for _, v := range s.values("fmtp") {
@@ -191,7 +193,8 @@ func (s *section) parameters(format string) map[string]string {
 	return list
 }
 
-// isMedia tells primary codecs from repair and from what rides along with them.
+// isMedia reports whether codec is a primary codec, as opposed to RTX, FEC, DTMF or
+// comfort noise.
 func isMedia(codec string) bool {
 	switch codec {
 	case "RTX", "RED", "ULPFEC", "FLEXFEC", "FLEXFEC-03", "TELEPHONE-EVENT", "CN", "":
@@ -208,18 +211,18 @@ var (
 	connForm   = regexp.MustCompile(`^c=IN IP[46] \S+$`)
 )
 
-// grammarFaults judges the form by RFC 8866: line ends, order and presence of the
-// lines that must be there.
+// grammarFaults checks the RFC 8866 syntax: line endings, line formats, order and
+// required lines.
 func (d *description) grammarFaults() []string {
 	var faults []string
 	if !strings.HasPrefix(d.text, "v=0\r\n") {
-		faults = append(faults, fmt.Sprintf("expected v=0 and CRLF at the very beginning, got %.20q", d.text))
+		faults = append(faults, fmt.Sprintf("expected v=0 and CRLF at the start, got %.20q", d.text))
 	}
 	if n := strings.Count(d.text, "\n") - strings.Count(d.text, "\r\n"); n > 0 {
-		faults = append(faults, fmt.Sprintf("expected CRLF after every line, got %d lines that end in LF alone", n))
+		faults = append(faults, fmt.Sprintf("expected CRLF after every line, got %d lines that end in a bare LF", n))
 	}
 	if !strings.HasSuffix(d.text, "\n") {
-		faults = append(faults, "expected a line end at the end, got none")
+		faults = append(faults, "expected a final line ending, got none")
 	}
 	for i, line := range strings.Split(strings.TrimSuffix(strings.ReplaceAll(d.text, "\r\n", "\n"), "\n"), "\n") {
 		form := lineForm
@@ -240,8 +243,8 @@ func (d *description) grammarFaults() []string {
 	return append(faults, d.orderFaults()...)
 }
 
-// orderFaults wants the session's lines in the order of RFC 8866 section 5, and
-// an address for each section.
+// orderFaults checks the order of the session lines (RFC 8866 section 5) and that every
+// section has a connection address.
 func (d *description) orderFaults() []string {
 	var faults []string
 	var kinds strings.Builder

@@ -13,13 +13,13 @@ type Session struct {
 	Created   *Response
 }
 
-// PostOffer sends an offer to an endpoint. A session that comes of it is
-// deleted when the check is over.
+// PostOffer posts an offer to an endpoint and follows redirects. Any resulting session
+// is deleted when the check ends.
 func (t *T) PostOffer(endpoint, offer string, change ...func(*Request)) *Response {
 	return t.offer(t.follow, endpoint, offer, change)
 }
 
-// offer sends an offer by send, which follows redirects or does not.
+// offer posts an offer using send, which decides whether redirects are followed.
 func (t *T) offer(send func(Request) *Response, endpoint, offer string, change []func(*Request)) *Response {
 	if endpoint == "" {
 		t.Skipf("the target has no such endpoint")
@@ -29,27 +29,27 @@ func (t *T) offer(send func(Request) *Response, endpoint, offer string, change [
 		c(&r)
 	}
 	resp := send(r)
-	t.discard(resp)
+	t.deleteOnCleanup(resp)
 	return resp
 }
 
-// discard ends the session of a response, if it made one, when the check is over,
-// also when the check's time is up: nothing stays behind on the server.
-func (t *T) discard(r *Response) {
+// deleteOnCleanup deletes the session that r created, if any, when the check ends or
+// times out.
+func (t *T) deleteOnCleanup(r *Response) {
 	at := r.Location()
 	if at == "" || r.Status != http.StatusCreated && r.Status != http.StatusNotAcceptable {
 		return
 	}
 	t.Cleanup(func() {
-		if !t.over[at] {
-			t.end(at)
+		if !t.deleted[at] {
+			t.cleanupSession(at)
 		}
 	})
 }
 
-// ask is PostOffer where the response is all that is wanted: its session is ended
-// at once, since many servers have but one publisher in a room.
-func (t *T) ask(endpoint, offer string, change ...func(*Request)) *Response {
+// postAndDelete is like PostOffer but deletes the session immediately, because many
+// servers allow only one publisher per room.
+func (t *T) postAndDelete(endpoint, offer string, change ...func(*Request)) *Response {
 	r := t.PostOffer(endpoint, offer, change...)
 	if at := r.Location(); at != "" && r.Status == http.StatusCreated {
 		t.Delete(&Session{URL: at})
@@ -57,18 +57,21 @@ func (t *T) ask(endpoint, offer string, change ...func(*Request)) *Response {
 	return r
 }
 
-// end is the DELETE of a clean-up. The session may have ended by itself.
-func (t *T) end(at string) {
-	_, _ = send(t.parting, t.client, Request{Method: http.MethodDelete, URL: at}, t.Token())
+// cleanupSession deletes a session during cleanup. It ignores errors, because the
+// session may already have ended.
+func (t *T) cleanupSession(at string) {
+	_, _ = send(t.cleanupCtx, t.client, Request{Method: http.MethodDelete, URL: at}, t.Token())
 }
 
-// Open is PostOffer for offers that must be taken.
+// Open is like PostOffer but ends the check with a failure unless the offer is
+// accepted.
 func (t *T) Open(endpoint, offer string, change ...func(*Request)) *Session {
-	return t.opened(t.PostOffer(endpoint, offer, change...), offer)
+	return t.sessionOf(t.PostOffer(endpoint, offer, change...), offer)
 }
 
-// opened is the session of a 201.
-func (t *T) opened(resp *Response, offer string) *Session {
+// sessionOf returns the session of a 201 response. It ends the check with a failure for
+// any other response.
+func (t *T) sessionOf(resp *Response, offer string) *Session {
 	if resp.Status != http.StatusCreated {
 		t.Fatalf("expected 201, got %v", resp)
 	}
@@ -79,7 +82,7 @@ func (t *T) opened(resp *Response, offer string) *Session {
 	return s
 }
 
-// Patch sends a fragment to a session; ifMatch "" sends no If-Match.
+// Patch sends a fragment to a session. An empty ifMatch omits the If-Match header.
 func (t *T) Patch(s *Session, fragment, ifMatch string, change ...func(*Request)) *Response {
 	r := Request{Method: http.MethodPatch, URL: s.URL, Type: typeFragment, Body: fragment}
 	if ifMatch != "" {
@@ -95,48 +98,49 @@ func (t *T) Patch(s *Session, fragment, ifMatch string, change ...func(*Request)
 func (t *T) Delete(s *Session) *Response {
 	r := t.Do(Request{Method: http.MethodDelete, URL: s.URL})
 	if Success(r.Status) {
-		if t.over == nil {
-			t.over = map[string]bool{}
+		if t.deleted == nil {
+			t.deleted = map[string]bool{}
 		}
-		t.over[s.URL] = true
+		t.deleted[s.URL] = true
 	}
 	return r
 }
 
-// WantIntact fails the check when the session does not take a trickle with its
-// tag any more.
+// WantIntact fails the check unless the session still accepts a trickle fragment with
+// its ETag.
 func (t *T) WantIntact(s *Session) {
 	r := t.Patch(s, TrickleOf(s.Offer), or(s.ETag, "*"))
 	if unsupported(r) || r.Status == http.StatusUnprocessableEntity && !t.Strict() {
-		return // no PATCH, or restarts alone: then 422 is what a living session says (RFC 9725 section 4.3.1)
+		return // no PATCH support, or only restarts, where a live session returns 422 (RFC 9725 section 4.3.1)
 	}
 	if r.Status != http.StatusNoContent {
 		t.Errorf("expected the session to be intact (204 to a trickle), got %v", r)
 	}
 }
 
-// unsupported tells whether a server has no PATCH of sessions.
+// unsupported reports whether r shows that the server does not support PATCH.
 func unsupported(r *Response) bool {
 	return r.Status == http.StatusMethodNotAllowed || r.Status == http.StatusNotImplemented
 }
 
-// unknownKind are the answers of a server that does not know a kind of fragment.
-var unknownKind = Is(http.StatusUnprocessableEntity, http.StatusMethodNotAllowed, http.StatusNotImplemented)
+// fragmentUnsupported matches the statuses of a server that does not support a kind of
+// fragment.
+var fragmentUnsupported = Is(http.StatusUnprocessableEntity, http.StatusMethodNotAllowed, http.StatusNotImplemented)
 
-// supports tells whether a server takes a kind of fragment, by a session of its
-// own, and what it said.
+// supports sends a fragment to a temporary session. It returns the response and whether
+// the server supports that kind of fragment.
 func (t *T) supports(fragment func(offer string) string) (*Response, bool) {
 	s := t.Open(t.Room.WHIP, PublishOffer())
 	r := t.Patch(s, fragment(s.Offer), or(s.ETag, "*"))
 	t.Delete(s)
-	return r, !unknownKind(r.Status)
+	return r, !fragmentUnsupported(r.Status)
 }
 
-// anonymous sends no token.
+// anonymous omits the token from a request.
 func anonymous(r *Request) { r.Anonymous = true }
 
-// typed sends another Content-Type.
-func typed(mediaType string) func(*Request) {
+// contentType sets the Content-Type of a request.
+func contentType(mediaType string) func(*Request) {
 	return func(r *Request) { r.Type = mediaType }
 }
 
@@ -145,7 +149,7 @@ func header(name, value string) func(*Request) {
 	return func(r *Request) { *r = r.With(name, value) }
 }
 
-// sdpLine is the value of the first line that begins with prefix, "" when there is none.
+// sdpLine returns the rest of the first line that begins with prefix, or "".
 func sdpLine(text, prefix string) string {
 	for line := range strings.SplitSeq(text, "\n") {
 		if v, ok := strings.CutPrefix(strings.TrimSuffix(line, "\r"), prefix); ok {
@@ -155,7 +159,7 @@ func sdpLine(text, prefix string) string {
 	return ""
 }
 
-// hasLine tells whether a line is there as it is.
+// hasLine reports whether text contains exactly this line.
 func hasLine(text, line string) bool {
 	for l := range strings.SplitSeq(text, "\n") {
 		if strings.TrimSuffix(l, "\r") == line {
@@ -165,7 +169,7 @@ func hasLine(text, line string) bool {
 	return false
 }
 
-// lineWith is the first line that begins with prefix and has part, "" when there is none.
+// lineWith returns the first line that begins with prefix and contains part, or "".
 func lineWith(text, prefix, part string) string {
 	for l := range strings.SplitSeq(text, "\n") {
 		if strings.HasPrefix(l, prefix) && strings.Contains(l, part) {

@@ -10,12 +10,12 @@ import (
 	"github.com/pion/webrtc/v4"
 )
 
-// simulcastWidths are the layers of PublishSimulcast by rid: VP8 of so many pixels.
+// simulcastWidths maps the rids of PublishSimulcast to frame widths in pixels.
 var simulcastWidths = map[string]int{"l": 320, "m": 640, "h": 1280}
 
-// PublishSimulcast goes on air with Opus and VP8 in three layers, rids l, m and
-// h, that only the header extension tells apart, and returns when media flows.
-// The context bounds the call, not the publisher.
+// PublishSimulcast starts a publisher with Opus and three VP8 layers, rids l, m and h,
+// which are identified only by the RID header extension. It returns once the publisher
+// is connected. ctx limits the call, not the lifetime of the publisher.
 func PublishSimulcast(ctx context.Context, endpoint string, target *Target) (*Publisher, error) {
 	return publish(ctx, endpoint, target, (*Publisher).addLayers)
 }
@@ -27,7 +27,7 @@ func (p *Publisher) addLayers(ctx context.Context) error {
 		track, err := webrtc.NewTrackLocalStaticRTP(webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypeVP8}, "video", "conformance",
 			webrtc.WithRTPStreamID(rid))
 		if err != nil {
-			return fmt.Errorf("conformance: make layer: %w", err)
+			return fmt.Errorf("conformance: create layer: %w", err)
 		}
 		if sender == nil {
 			sender, err = p.PC.AddTrack(track)
@@ -42,7 +42,7 @@ func (p *Publisher) addLayers(ctx context.Context) error {
 	if err := offerOnly(p.PC, sender, webrtc.MimeTypeVP8); err != nil {
 		return err
 	}
-	p.running.Go(func() { // pion answers NACKs only when somebody reads RTCP
+	p.running.Go(func() { // pion answers NACKs only while RTCP is being read
 		buf := make([]byte, 1500)
 		for {
 			if _, _, err := sender.Read(buf); err != nil {
@@ -75,9 +75,9 @@ func (p *Publisher) sendLayer(ctx context.Context, sender *webrtc.RTPSender, tra
 	for n := 0; ; n++ {
 		for _, packet := range packetizer.Packetize(frameVP8(n, n%keyframeInterval == 0, width, width*9/16), 3000) {
 			for _, e := range extensions {
-				_ = packet.SetExtension(e.id, e.value) // ids and lengths are ours
+				_ = packet.SetExtension(e.id, e.value) // the IDs and lengths are valid
 			}
-			// A connection that has ended is what some checks are about.
+			// Ignore errors: some checks end the connection on purpose.
 			_ = track.WriteRTP(packet)
 		}
 		select {
@@ -88,7 +88,7 @@ func (p *Publisher) sendLayer(ctx context.Context, sender *webrtc.RTPSender, tra
 	}
 }
 
-// midOf is the mid of a sender's section.
+// midOf returns the mid of a sender's section.
 func midOf(pc *webrtc.PeerConnection, sender *webrtc.RTPSender) string {
 	for _, t := range pc.GetTransceivers() {
 		if t.Sender() == sender {

@@ -13,28 +13,28 @@ import (
 	"time"
 )
 
-// sseEvent is one event of a text/event-stream, or one comment, as it stood there.
+// sseEvent is an event or a comment of a text/event-stream.
 type sseEvent struct {
 	Comment   bool
-	Type      string // "": the stream named none
-	ID        string // of this event, not of one before
+	Type      string // empty if there was no event field
+	ID        string // not inherited from earlier events
 	Data      string // lines joined by line feeds
 	DataLines int
 	Retry     string
-	Other     []string // names of fields that the HTML standard does not know
+	Other     []string // names of fields that the HTML standard does not define
 }
 
 // sseReader reads a text/event-stream line by line (HTML standard, section 9.2).
 type sseReader struct {
-	lines *bufio.Reader
-	next  sseEvent
-	any   bool // a field of next was read
+	lines     *bufio.Reader
+	next      sseEvent
+	hasFields bool // whether next has any field yet
 }
 
 func newSSEReader(r io.Reader) *sseReader { return &sseReader{lines: bufio.NewReader(r)} }
 
-// read returns the next comment, or the next block of fields at its end. A block
-// that the stream breaks off in is none.
+// read returns the next comment or complete event. It discards an incomplete event at
+// the end of the stream.
 func (r *sseReader) read() (sseEvent, error) {
 	for {
 		line, err := r.lines.ReadString('\n')
@@ -43,9 +43,9 @@ func (r *sseReader) read() (sseEvent, error) {
 		}
 		line = strings.TrimRight(line, "\r\n")
 		switch {
-		case line == "" && r.any:
+		case line == "" && r.hasFields:
 			e := r.next
-			r.next, r.any = sseEvent{}, false
+			r.next, r.hasFields = sseEvent{}, false
 			return e, nil
 		case line == "":
 		case line[0] == ':':
@@ -59,7 +59,7 @@ func (r *sseReader) read() (sseEvent, error) {
 func (r *sseReader) field(line string) {
 	name, value, _ := strings.Cut(line, ":")
 	value = strings.TrimPrefix(value, " ")
-	r.any = true
+	r.hasFields = true
 	e := &r.next
 	switch name {
 	case "event":
@@ -78,7 +78,7 @@ func (r *sseReader) field(line string) {
 	}
 }
 
-// eventStream is an open GET of a stream.
+// eventStream is an open server-sent event stream.
 type eventStream struct {
 	Header http.Header
 
@@ -87,27 +87,27 @@ type eventStream struct {
 	done   sync.WaitGroup
 }
 
-// maxStreamed bounds what one stream may send: it is judged, not played.
+// maxStreamed limits the bytes read from one stream.
 const maxStreamed = 4 << 20
 
-// openStream sends the GET of an event stream and reads on until the check is
-// over. A response other than 200 is returned without a stream.
+// openStream opens an event stream and reads it until the check ends. For a status
+// other than 200 it returns only the response.
 func (t *T) openStream(at string, change ...func(*Request)) (*eventStream, *Response) {
 	r := Request{Method: http.MethodGet, URL: at}.With("Accept", "text/event-stream")
 	for _, c := range change {
 		c(&r)
 	}
 	ctx, cancel := context.WithCancel(t.ctx)
-	slow := time.AfterFunc(10*time.Second, cancel)
+	headerTimer := time.AfterFunc(10*time.Second, cancel)
 	resp, err := stream(ctx, t.client, r, t.Token())
-	if err != nil || !slow.Stop() {
+	if err != nil || !headerTimer.Stop() {
 		cancel()
 		t.Fatalf("GET of the event stream: expected a response within 10 s, got %v", err)
 	}
 	head := &Response{Request: r, Status: resp.StatusCode, Header: resp.Header, Proto: resp.Proto}
 	if resp.StatusCode != http.StatusOK {
-		text, _ := io.ReadAll(io.LimitReader(resp.Body, maxResponse)) // what came of it is in the message
-		_ = resp.Body.Close()                                         // nothing more is wanted of it
+		text, _ := io.ReadAll(io.LimitReader(resp.Body, maxResponse)) // a partial body is enough for the message
+		_ = resp.Body.Close()
 		cancel()
 		head.Body = string(bytes.TrimSpace(text))
 		return nil, head
@@ -133,11 +133,11 @@ func (t *T) openStream(at string, change ...func(*Request)) (*eventStream, *Resp
 	return s, head
 }
 
-// stream is send for a response whose body is read by somebody else.
+// stream is like send but leaves the response body for the caller to read.
 func stream(ctx context.Context, client *http.Client, r Request, token string) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, r.Method, r.URL, nil)
 	if err != nil {
-		return nil, fmt.Errorf("conformance: make request: %w", err)
+		return nil, fmt.Errorf("conformance: create request: %w", err)
 	}
 	req.Header = r.Header.Clone()
 	if token != "" && !r.Anonymous {
@@ -146,14 +146,14 @@ func stream(ctx context.Context, client *http.Client, r Request, token string) (
 	return client.Do(req)
 }
 
-// Close ends the stream; more than once is well.
+// Close ends the stream. It may be called more than once.
 func (s *eventStream) Close() {
 	s.cancel()
 	s.done.Wait()
 }
 
-// next waits for an event of one of some types, or of any when none is named. It
-// returns false after d, and when the stream ends.
+// next waits for an event of one of the types, or of any type if none is given. It
+// returns false after d or when the stream ends.
 func (s *eventStream) next(d time.Duration, types ...string) (e sseEvent, ok bool) {
 	ok = s.until(d, func(got sseEvent) bool {
 		e = got
@@ -166,7 +166,7 @@ func (e *sseEvent) is(types []string) bool {
 	return !e.Comment && e.DataLines > 0 && (len(types) == 0 || slices.Contains(types, e.Type))
 }
 
-// until waits for an event or a comment that ok takes for the last one.
+// until reports whether an event or comment that satisfies ok arrives within d.
 func (s *eventStream) until(d time.Duration, ok func(sseEvent) bool) bool {
 	limit := time.NewTimer(d)
 	defer limit.Stop()
@@ -185,7 +185,7 @@ func (s *eventStream) until(d time.Duration, ok func(sseEvent) bool) bool {
 	}
 }
 
-// ended waits for the end of the stream.
+// ended reports whether the stream ends within d.
 func (s *eventStream) ended(d time.Duration) bool {
 	limit := time.NewTimer(d)
 	defer limit.Stop()

@@ -25,11 +25,11 @@ func TestSSEReader(t *testing.T) {
 		}
 	}
 	if e, err := r.read(); !errors.Is(err, io.EOF) {
-		t.Errorf("what was broken off: got %+v, %v, want the end", e, err)
+		t.Errorf("truncated event: got %+v, %v, want io.EOF", e, err)
 	}
 }
 
-// newT is a check under way outside of a suite.
+// newT returns a T for use outside a suite.
 func newT(t *testing.T, id string) *T {
 	t.Helper()
 	c := Check{ID: id, Run: func(*T) {}}

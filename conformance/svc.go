@@ -14,7 +14,7 @@ func vp9Section(direction string) Media {
 	}
 }
 
-// svcFeed is VP9 with two spatial layers in one stream.
+// svcFeed returns a VP9 feed with two spatial layers in one stream.
 func svcFeed() *feed {
 	return &feed{
 		pt: ptVP9, ssrc: rand.Uint32(), clock: 90000, every: time.Second / 30, keyEvery: keyframeInterval, reports: true, //nolint:gosec // not a secret
@@ -28,14 +28,14 @@ func svcFeed() *feed {
 	}
 }
 
-// svcPayloader writes each frame twice, as the pictures of two spatial layers,
-// with the payload descriptor of RFC 9628 section 4.2 in non-flexible mode.
-type svcPayloader struct{ picture byte }
+// svcPayloader packetizes each frame twice, once per spatial layer, with the payload
+// descriptor of RFC 9628 section 4.2 in non-flexible mode.
+type svcPayloader struct{ pictureID byte }
 
 func (p *svcPayloader) Payload(mtu uint16, frame []byte) [][]byte {
 	const i, inter, l, b, e, v = 0x80, 0x40, 0x20, 0x08, 0x04, 0x02
 	key := frame[0] == 0x82
-	p.picture = (p.picture + 1) & 0x7f
+	p.pictureID = (p.pictureID + 1) & 0x7f
 	var out [][]byte
 	for spatial := range byte(2) {
 		for rest := frame; len(rest) > 0; {
@@ -55,7 +55,7 @@ func (p *svcPayloader) Payload(mtu uint16, frame []byte) [][]byte {
 				head |= v
 			}
 			d := spatial // D: the layer is predicted from the one below
-			packet := []byte{head, p.picture, spatial<<1 | d, p.picture}
+			packet := []byte{head, p.pictureID, spatial<<1 | d, p.pictureID}
 			if structured {
 				packet = append(packet, 1<<5|1<<4, 640>>8, 640&0xff, 360>>8, 360&0xff, 1280>>8, 1280&0xff, 720>>8, 720&0xff)
 			}
@@ -66,7 +66,8 @@ func (p *svcPayloader) Payload(mtu uint16, frame []byte) [][]byte {
 	return out
 }
 
-// spatialOf is the spatial layer of a VP9 payload with layer indices.
+// spatialOf returns the spatial layer of a VP9 payload, or 0 if it has no layer
+// indices.
 func spatialOf(payload []byte) int {
 	if len(payload) < 4 || payload[0]&0xa0 != 0xa0 {
 		return 0
@@ -82,9 +83,9 @@ func checkSVC(t *T) {
 	a := t.agent([]Media{opusSection("sendonly"), vp9Section("sendonly")})
 	resp := t.PostOffer(t.Room.WHIP, a.Offer)
 	if unprocessable(resp.Status) {
-		t.Skipf("the server takes no VP9: %v", resp)
+		t.Skipf("the server does not support VP9: %v", resp)
 	}
-	a.adopt(t.opened(resp, a.Offer))
+	a.adopt(t.sessionOf(resp, a.Offer))
 	a.connect()
 	a.start(opusFeed(), svcFeed())
 	v := t.viewVP9()
@@ -96,10 +97,10 @@ func checkSVC(t *T) {
 		}
 		return false
 	}
-	if !v.plays(ptVP9, connectPatience) {
+	if !v.plays(ptVP9, connectTimeout) {
 		t.Errorf("expected VP9 with spatial layers to be played, got none")
 	} else if !t.Until(5*time.Second, upper) {
-		t.Errorf("expected the upper spatial layer to come along, got the lower one alone")
+		t.Errorf("expected the upper spatial layer to be forwarded, got only the lower one")
 	}
 	t.Until(time.Second, func() bool { _, all := v.missing(ptVP9, 0); return all > 50 })
 	if missing, all := v.missing(ptVP9, 200*time.Millisecond); missing > 0 {
@@ -107,12 +108,12 @@ func checkSVC(t *T) {
 	}
 }
 
-// viewVP9 plays Opus and VP9 by hand.
+// viewVP9 connects an agent that plays Opus and VP9.
 func (t *T) viewVP9(change ...func(*Agent)) *Agent {
 	v := t.agent([]Media{opusSection("recvonly"), vp9Section("recvonly")}, change...)
 	t.openLive(v)
 	v.connect()
 	v.keepAlive(2 * time.Second)
-	v.receive(500 * time.Millisecond)
+	v.sendReceiverReports(500 * time.Millisecond)
 	return v
 }

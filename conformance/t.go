@@ -12,52 +12,53 @@ import (
 	"time"
 )
 
-// Outcome is what became of a check.
+// Outcome is the result status of a check.
 type Outcome string
 
-// The outcomes. A check that does not apply to the server is skipped, and says
-// why; it counts as neither passed nor failed.
+// The outcomes. A check that does not apply to the server is skipped with a reason, and
+// counts as neither passed nor failed.
 const (
 	Pass Outcome = "pass"
 	Fail Outcome = "fail"
 	Skip Outcome = "skip"
 )
 
-// Room is where a check does its work: both endpoints of one room.
+// Room holds the endpoint URLs of one room.
 type Room struct{ WHIP, WHEP string }
 
-// T is a check under way. Its methods are for the check's goroutine, except
-// Errorf and Context.
+// T is the state of a running check, similar to testing.T. Only Errorf and Context may
+// be called from other goroutines.
 type T struct {
-	Room   Room // "" where the target has no such endpoint
+	Room   Room // a URL is empty if the target has no such endpoint
 	check  *Check
 	suite  *suite
-	ctx    context.Context //nolint:containedctx // as testing.T: a check is one call
+	ctx    context.Context //nolint:containedctx // like testing.T, a T lives for one call
 	client *http.Client
 
-	cleanups []func()
-	over     map[string]bool // URLs of sessions that were ended
-	parting  context.Context //nolint:containedctx // of the clean-ups: the check's own time may be up by then
+	cleanups   []func()
+	deleted    map[string]bool // URLs of deleted sessions
+	cleanupCtx context.Context //nolint:containedctx // for cleanup functions, which may run after ctx is done
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	outcome  Outcome
 	messages []string
 }
 
-// Context ends when the check's time is up.
+// Context returns a context that is done when the check times out.
 func (t *T) Context() context.Context { return t.ctx }
 
-// Strict tells whether choices that the standard leaves open are judged by
-// Sluice's own.
+// Strict reports whether the check requires Sluice's behaviour where the standard
+// leaves a choice.
 func (t *T) Strict() bool { return t.suite.target.Strict }
 
-// Token is the bearer token that the target takes; "" when it needs none.
+// Token returns the target's bearer token, or "".
 func (t *T) Token() string { return t.suite.target.Token }
 
-// Cleanup runs f when the check is over, the last one first.
+// Cleanup registers f to run when the check ends. Cleanup functions run in reverse
+// order.
 func (t *T) Cleanup(f func()) { t.cleanups = append(t.cleanups, f) }
 
-// Errorf says what was expected and what came instead, and goes on.
+// Errorf records a failure and continues.
 func (t *T) Errorf(format string, args ...any) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -65,14 +66,13 @@ func (t *T) Errorf(format string, args ...any) {
 	t.messages = append(t.messages, fmt.Sprintf(format, args...))
 }
 
-// Fatalf is Errorf and the end of the check.
+// Fatalf records a failure and ends the check.
 func (t *T) Fatalf(format string, args ...any) {
 	t.Errorf(format, args...)
 	runtime.Goexit()
 }
 
-// Skipf ends a check that does not apply to this server, unless it has failed
-// already.
+// Skipf ends a check that does not apply to this server. An earlier failure remains.
 func (t *T) Skipf(format string, args ...any) {
 	t.mu.Lock()
 	if t.outcome != Fail {
@@ -83,18 +83,18 @@ func (t *T) Skipf(format string, args ...any) {
 	runtime.Goexit()
 }
 
-// Sleep waits for the passing of time that is itself what a check is about.
+// Sleep pauses for d. It ends the check with a failure if the check times out.
 func (t *T) Sleep(d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
 	case <-timer.C:
 	case <-t.ctx.Done():
-		t.Fatalf("the check's time ran out")
+		t.Fatalf("the check timed out")
 	}
 }
 
-// Until polls ok until it holds or d has passed, and returns which.
+// Until polls ok and reports whether it became true within d.
 func (t *T) Until(d time.Duration, ok func() bool) bool {
 	limit := time.Now().Add(d)
 	for !ok() {
@@ -106,9 +106,9 @@ func (t *T) Until(d time.Duration, ok func() bool) bool {
 	return true
 }
 
-// run runs the check and its clean-ups and returns the result.
+// run runs the check and its cleanup functions and returns the result.
 func (t *T) run() Result {
-	began := time.Now()
+	start := time.Now()
 	done := make(chan struct{})
 	go func() { // waited for just below; Goexit ends it
 		defer close(done)
@@ -125,25 +125,25 @@ func (t *T) run() Result {
 	c := t.check
 	return Result{
 		ID: c.ID, Section: c.Section, Level: c.Level, What: c.What,
-		Result: t.outcome, Detail: strings.Join(t.messages, "; "), Duration: time.Since(began).Milliseconds(),
+		Result: t.outcome, Detail: strings.Join(t.messages, "; "), Duration: time.Since(start).Milliseconds(),
 	}
 }
 
-// recover makes a failure of a check that panicked: what a server sends must
-// not end the suite.
+// recover turns a panic into a failure, so that a server's response cannot crash the
+// suite.
 func (t *T) recover() {
 	if v := recover(); v != nil {
-		t.Errorf("the check itself broke: %v at %s", v, firstFrames(debug.Stack()))
+		t.Errorf("the check panicked: %v at %s", v, firstFrames(debug.Stack()))
 	}
 }
 
-// partingLimit bounds the clean-ups of a check together.
-const partingLimit = 20 * time.Second
+// cleanupTimeout limits the total time of a check's cleanup functions.
+const cleanupTimeout = 20 * time.Second
 
 func (t *T) clean() {
-	parting, cancel := context.WithTimeout(context.WithoutCancel(t.ctx), partingLimit)
+	cleanupCtx, cancel := context.WithTimeout(context.WithoutCancel(t.ctx), cleanupTimeout)
 	defer cancel()
-	t.parting = parting
+	t.cleanupCtx = cleanupCtx
 	for len(t.cleanups) > 0 {
 		last := len(t.cleanups) - 1
 		f := t.cleanups[last]
@@ -160,5 +160,5 @@ func firstFrames(stack []byte) string {
 	return strings.Join(lines[:min(len(lines), 12)], " | ")
 }
 
-// errNoAnswer is a connection that ended without a response.
-var errNoAnswer = errors.New("the connection ended without a response")
+// errNoResponse reports a connection that was closed without a response.
+var errNoResponse = errors.New("the connection ended without a response")

@@ -12,26 +12,26 @@ import (
 	"time"
 )
 
-// Target is the server to be judged.
+// Target describes the server under test.
 type Target struct {
-	// WHIP and WHEP are endpoint URLs of one room. Either may be empty. "{room}"
-	// in them stands for the name of a room, which the suite then makes up; it
-	// also tries whether the last path element may be changed, and gives each
-	// check a room of its own when it may.
+	// WHIP and WHEP are the endpoint URLs of one room. Either may be empty. The suite
+	// replaces "{room}" in them with generated room names. Without that placeholder it
+	// probes whether it can vary the last path element. In both cases each check gets
+	// its own room.
 	WHIP, WHEP string
-	Token      string   // bearer token for both; "": none
-	Only       []string // ids of checks, or beginnings of ids; empty: all
-	Strict     bool     // where the standard leaves a choice, want Sluice's
-	Insecure   bool     // take any TLS certificate
-	Parallel   int      // checks at a time; 0: 8
-	// Progress is called with every result, one at a time, nil: not.
+	Token      string   // optional bearer token for both endpoints
+	Only       []string // check IDs or ID prefixes; empty selects all
+	Strict     bool     // require Sluice's behaviour where the standard leaves a choice
+	Insecure   bool     // skip TLS certificate verification
+	Parallel   int      // number of concurrent checks; 0 means 8
+	// Progress, if not nil, is called with every result. Calls are serialized.
 	Progress func(Result)
 }
 
-// Check tells what is wrong with the target.
+// Check returns an error if the target is invalid.
 func (t *Target) Check() error {
 	if t.WHIP == "" && t.WHEP == "" {
-		return errors.New("conformance: no endpoint: name --whip, --whep or both")
+		return errors.New("conformance: no endpoint: set --whip, --whep or both")
 	}
 	for name, text := range map[string]string{"--whip": t.WHIP, "--whep": t.WHEP} {
 		if text == "" {
@@ -43,11 +43,11 @@ func (t *Target) Check() error {
 		}
 	}
 	if t.WHIP != "" && t.WHEP != "" && strings.Contains(t.WHIP, "{room}") != strings.Contains(t.WHEP, "{room}") {
-		return errors.New("conformance: {room} stands in one of --whip and --whep only: they would be of different rooms")
+		return errors.New("conformance: {room} must appear in both --whip and --whep or in neither")
 	}
 	for _, o := range t.Only {
 		if !knownID(o) {
-			return fmt.Errorf("conformance: no check has the id %q or begins with it", o)
+			return fmt.Errorf("conformance: no check ID equals or begins with %q", o)
 		}
 	}
 	return nil
@@ -62,21 +62,22 @@ func knownID(only string) bool {
 	return false
 }
 
-// room fills in or changes the name of the room.
+// room returns the endpoints of a room derived from name.
 func (t *Target) room(name string) Room {
-	return Room{WHIP: siblingURL(t.WHIP, name), WHEP: siblingURL(t.WHEP, name)}
+	return Room{WHIP: roomURL(t.WHIP, name), WHEP: roomURL(t.WHEP, name)}
 }
 
-// own is the room that was asked for.
-func (t *Target) own() Room {
+// defaultRoom returns the room that the target's URLs name.
+func (t *Target) defaultRoom() Room {
 	if strings.Contains(t.WHIP+t.WHEP, "{room}") {
 		return t.room("conformance")
 	}
 	return Room{WHIP: t.WHIP, WHEP: t.WHEP}
 }
 
-// siblingURL is the endpoint of another room.
-func siblingURL(endpoint, name string) string {
+// roomURL replaces "{room}" in endpoint with name, or else appends name to the last
+// path element.
+func roomURL(endpoint, name string) string {
 	if endpoint == "" {
 		return ""
 	}
@@ -91,11 +92,11 @@ func siblingURL(endpoint, name string) string {
 	return u.String()
 }
 
-// newClient makes an HTTP client that follows no redirect and keeps no cookie.
+// newClient returns an HTTP client that follows no redirects and stores no cookies.
 func (t *Target) newClient() *http.Client {
 	return &http.Client{
 		Transport: &http.Transport{
-			TLSClientConfig:     &tls.Config{InsecureSkipVerify: t.Insecure}, //nolint:gosec // asked for
+			TLSClientConfig:     &tls.Config{InsecureSkipVerify: t.Insecure}, //nolint:gosec // opt-in through Target.Insecure
 			ForceAttemptHTTP2:   true,
 			MaxIdleConnsPerHost: 4,
 			DisableCompression:  true,
@@ -104,9 +105,9 @@ func (t *Target) newClient() *http.Client {
 	}
 }
 
-// hasSiblings finds out whether every check may have a room of its own: two
-// rooms that nobody made must both take an offer.
-func (t *Target) hasSiblings(ctx context.Context, client *http.Client) bool {
+// supportsRoomPerCheck reports whether each check can have its own room. It probes
+// whether two rooms that do not exist yet both accept an offer.
+func (t *Target) supportsRoomPerCheck(ctx context.Context, client *http.Client) bool {
 	if strings.Contains(t.WHIP+t.WHEP, "{room}") {
 		return true
 	}
@@ -121,13 +122,13 @@ func (t *Target) hasSiblings(ctx context.Context, client *http.Client) bool {
 		if err != nil || resp.Status != http.StatusCreated || resp.Location() == "" {
 			return false
 		}
-		// Ended so that nothing stays behind; a failure shows in the checks.
+		// Best effort; the checks report a failing DELETE.
 		_, _ = send(ctx, client, Request{Method: http.MethodDelete, URL: resp.Location()}, t.Token)
 	}
 	return true
 }
 
-// probe sends an offer, and once more to where it is led: without the token, as
+// probe posts an offer and follows one redirect. It drops the token on the redirect, as
 // browsers do between origins.
 func (t *Target) probe(ctx context.Context, client *http.Client, post Request) (*Response, error) {
 	resp, err := send(ctx, client, post, t.Token)
@@ -138,9 +139,9 @@ func (t *Target) probe(ctx context.Context, client *http.Client, post Request) (
 	return resp, err
 }
 
-// takesOne finds out whether the room refuses a second publisher although the
-// first has not connected: then checks take turns.
-func (t *Target) takesOne(ctx context.Context, client *http.Client) bool {
+// allowsOnePublisher reports whether the room refuses a second publisher even before
+// the first has connected. If so, the checks must run one at a time.
+func (t *Target) allowsOnePublisher(ctx context.Context, client *http.Client) bool {
 	if t.WHIP == "" {
 		return false
 	}
@@ -148,17 +149,17 @@ func (t *Target) takesOne(ctx context.Context, client *http.Client) bool {
 	defer cancel()
 	post := Request{Method: http.MethodPost, URL: t.WHIP, Type: typeSDP}
 	refused := false
-	var made []string
+	var created []string
 	for range 2 {
 		post.Body = PublishOffer()
 		resp, err := t.probe(ctx, client, post)
 		refused = err != nil || resp.Status != http.StatusCreated
 		if err == nil && resp.Location() != "" {
-			made = append(made, resp.Location())
+			created = append(created, resp.Location())
 		}
 	}
-	for _, at := range made {
-		// Ended so that nothing stays behind; a failure shows in the checks.
+	for _, at := range created {
+		// Best effort; the checks report a failing DELETE.
 		_, _ = send(ctx, client, Request{Method: http.MethodDelete, URL: at}, t.Token)
 	}
 	return refused

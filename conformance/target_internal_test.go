@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// TestSiblings: whether checks may have rooms of their own is seen through a
-// redirect, too, and that gets no token.
-func TestSiblings(t *testing.T) {
+// TestSupportsRoomPerCheck checks that the probe follows a redirect and does not send
+// the token there.
+func TestSupportsRoomPerCheck(t *testing.T) {
 	for _, tc := range []struct {
 		name     string
 		redirect bool
@@ -37,23 +37,23 @@ func TestSiblings(t *testing.T) {
 			}
 			owner := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				if r.Method == http.MethodPost && r.Header.Get("Authorization") != "" {
-					t.Error("the token went along with the redirect")
+					t.Error("the token was sent to the redirect target")
 				}
 				publish(w, r)
 			}))
 			defer owner.Close()
-			asked := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				if tc.redirect {
 					http.Redirect(w, r, owner.URL+r.URL.Path+"?ticket=x", http.StatusTemporaryRedirect)
 					return
 				}
 				publish(w, r)
 			}))
-			defer asked.Close()
-			target := Target{WHIP: asked.URL + "/whip/demo", Token: "secret"}
+			defer front.Close()
+			target := Target{WHIP: front.URL + "/whip/demo", Token: "secret"}
 			client := target.newClient()
 			defer client.CloseIdleConnections()
-			if got := target.hasSiblings(t.Context(), client); got != tc.want {
+			if got := target.supportsRoomPerCheck(t.Context(), client); got != tc.want {
 				t.Errorf("got %t", got)
 			}
 			if opened == 0 || ended != opened {

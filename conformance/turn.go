@@ -13,13 +13,14 @@ import (
 	"github.com/pion/stun/v4"
 )
 
-// turnServer is one that an endpoint tells of.
+// turnServer is a TURN server from a Link header.
 type turnServer struct {
 	uri, transport, host, port string
 	username, credential       string
 }
 
-// turnServers are those that a 201 tells of; the check is skipped without any.
+// turnServers returns the TURN servers in a 201 response. It skips the check if there
+// are none.
 func (t *T) turnServers() []turnServer {
 	_, created := t.iceServers()
 	var list []turnServer
@@ -30,12 +31,12 @@ func (t *T) turnServers() []turnServer {
 		}
 	}
 	if len(list) == 0 {
-		t.Skipf("the server names no TURN servers")
+		t.Skipf("the server lists no TURN servers")
 	}
 	return list
 }
 
-// parseTURN reads a URI of RFC 7065.
+// parseTURN parses a TURN URI (RFC 7065).
 func parseTURN(uri string) (s turnServer, ok bool) {
 	s = turnServer{uri: uri, transport: "udp", port: "3478"}
 	rest, secure := strings.CutPrefix(uri, "turns:")
@@ -56,7 +57,7 @@ func parseTURN(uri string) (s turnServer, ok bool) {
 	return s, s.host != ""
 }
 
-// turnClient asks one TURN server from one port.
+// turnClient sends requests to one TURN server from one local port.
 type turnClient struct {
 	t            *T
 	server       turnServer
@@ -66,10 +67,10 @@ type turnClient struct {
 
 const (
 	turnTries = 6
-	turnWait  = 500 * time.Millisecond // for an answer by UDP, and six times that by TCP
+	turnWait  = 500 * time.Millisecond // per attempt over UDP; TCP has one attempt of turnTries times this
 )
 
-// dialTURN begins anew from another port.
+// dialTURN connects to s from a new local port.
 func (t *T) dialTURN(s turnServer) *turnClient {
 	c, err := t.tryTURN(s)
 	if err != nil {
@@ -87,18 +88,18 @@ func (t *T) tryTURN(s turnServer) (*turnClient, error) {
 	if err != nil {
 		return nil, err
 	}
-	t.Cleanup(func() { _ = conn.Close() }) // the server ends what it has for it
+	t.Cleanup(func() { _ = conn.Close() }) // the server releases the allocation itself
 	if s.transport == "tls" {
-		conn = tls.Client(conn, &tls.Config{ServerName: s.host, InsecureSkipVerify: t.suite.target.Insecure}) //nolint:gosec // asked for
+		conn = tls.Client(conn, &tls.Config{ServerName: s.host, InsecureSkipVerify: t.suite.target.Insecure}) //nolint:gosec // opt-in through Target.Insecure
 	}
 	return &turnClient{t: t, server: s, conn: conn}, nil
 }
 
-// ask sends a request and returns the answer, nil for none.
-func (c *turnClient) ask(method stun.Method, attributes ...stun.Setter) *stun.Message {
+// roundTrip sends a request and returns the response, or nil if there is none.
+func (c *turnClient) roundTrip(method stun.Method, attributes ...stun.Setter) *stun.Message {
 	m, err := stun.Build(append([]stun.Setter{stun.TransactionID, stun.NewType(method, stun.ClassRequest)}, attributes...)...)
 	if err != nil {
-		c.t.Fatalf("a request could not be made: %v", err)
+		c.t.Fatalf("build TURN request: %v", err)
 	}
 	tries, wait := turnTries, turnWait
 	if c.server.transport != "udp" {
@@ -109,20 +110,21 @@ func (c *turnClient) ask(method stun.Method, attributes ...stun.Setter) *stun.Me
 			return nil
 		}
 		for limit := time.Now().Add(wait); ; {
-			_ = c.conn.SetReadDeadline(limit) // fails as Read does
-			answer, err := c.read()
+			_ = c.conn.SetReadDeadline(limit) // Read reports the same error
+			resp, err := c.read()
 			if err != nil {
 				break
 			}
-			if answer.TransactionID == m.TransactionID {
-				return answer
+			if resp.TransactionID == m.TransactionID {
+				return resp
 			}
 		}
 	}
 	return nil
 }
 
-// read reads one message. By TCP they follow each other (RFC 8656 section 3.1).
+// read reads one STUN message. Over TCP, messages are framed by their length field (RFC
+// 8656 section 3.1).
 func (c *turnClient) read() (*stun.Message, error) {
 	b := make([]byte, 1<<16)
 	if c.server.transport == "udp" {
@@ -148,26 +150,28 @@ func (c *turnClient) read() (*stun.Message, error) {
 	return m, m.Decode()
 }
 
-// signed is ask with credentials, once the server has told its realm and a nonce.
+// signed is like roundTrip but adds long-term credentials. It first fetches the realm
+// and nonce if necessary.
 func (c *turnClient) signed(method stun.Method, attributes ...stun.Setter) *stun.Message {
 	if c.nonce == "" {
 		c.challenge()
 	}
 	s := &c.server
-	return c.ask(method, append(slices.Clip(attributes),
+	return c.roundTrip(method, append(slices.Clip(attributes),
 		stun.NewUsername(s.username), stun.NewRealm(c.realm), stun.NewNonce(c.nonce),
 		stun.NewLongTermIntegrity(s.username, c.realm, s.credential))...)
 }
 
-// challenge asks for an allocation without credentials.
+// challenge sends an Allocate request without credentials to obtain the realm and
+// nonce.
 func (c *turnClient) challenge() *stun.Message {
-	m := c.ask(stun.MethodAllocate, overUDP)
-	c.learn(m)
+	m := c.roundTrip(stun.MethodAllocate, overUDP)
+	c.storeNonce(m)
 	return m
 }
 
-// learn takes the realm and the nonce of an answer.
-func (c *turnClient) learn(m *stun.Message) {
+// storeNonce stores the realm and nonce of a response.
+func (c *turnClient) storeNonce(m *stun.Message) {
 	var realm stun.Realm
 	var nonce stun.Nonce
 	if m != nil && realm.GetFrom(m) == nil && nonce.GetFrom(m) == nil {
@@ -175,11 +179,12 @@ func (c *turnClient) learn(m *stun.Message) {
 	}
 }
 
-// allocate wants an allocation, and returns the answer.
+// allocate creates an allocation and returns the response. It ends the check on
+// failure.
 func (c *turnClient) allocate() *stun.Message {
 	m := c.signed(stun.MethodAllocate, overUDP)
 	if got := codeOf(m); got != 0 {
-		c.t.Fatalf("expected an allocation from %s with the credentials of the 201, got %s", c.server.uri, named(got))
+		c.t.Fatalf("expected an allocation from %s with the credentials of the 201, got %s", c.server.uri, codeName(got))
 	}
 	return m
 }
@@ -208,20 +213,20 @@ func (p peerAttribute) AddTo(m *stun.Message) error {
 	return stun.XORMappedAddress{IP: at.Addr().AsSlice(), Port: int(at.Port())}.AddToAs(m, stun.AttrXORPeerAddress)
 }
 
-// silence is the code of no answer.
-const silence = -1
+// noResponse is the code that codeOf returns for a missing or malformed response.
+const noResponse = -1
 
-// codeOf is the error code of an answer, 0 for success.
+// codeOf returns the error code of a response, or 0 for success.
 func codeOf(m *stun.Message) int {
 	if m == nil {
-		return silence
+		return noResponse
 	}
 	if m.Type.Class == stun.ClassSuccessResponse {
 		return 0
 	}
 	var code stun.ErrorCodeAttribute
 	if code.GetFrom(m) != nil {
-		return silence
+		return noResponse
 	}
 	return int(code.Code)
 }

@@ -23,7 +23,7 @@ func TestParseTURN(t *testing.T) {
 	}
 	for _, uri := range []string{"stun:example.org", "turn:", "turns:?transport=tcp", "", "http://example.org"} {
 		if got, ok := parseTURN(uri); ok {
-			t.Errorf("%q is taken for %+v", uri, got)
+			t.Errorf("parseTURN(%q) = %+v, want failure", uri, got)
 		}
 	}
 }
@@ -36,14 +36,15 @@ func TestCodeOf(t *testing.T) {
 		of   *stun.Message
 		want int
 		name string
-	}{{success, 0, "success"}, {refused, 438, "438"}, {bare, silence, "no answer"}, {nil, silence, "no answer"}} {
-		if got := codeOf(tt.of); got != tt.want || named(got) != tt.name {
-			t.Errorf("got %d, %q, want %d, %q", got, named(got), tt.want, tt.name)
+	}{{success, 0, "success"}, {refused, 438, "438"}, {bare, noResponse, "no response"}, {nil, noResponse, "no response"}} {
+		if got := codeOf(tt.of); got != tt.want || codeName(got) != tt.name {
+			t.Errorf("got %d, %q, want %d, %q", got, codeName(got), tt.want, tt.name)
 		}
 	}
 }
 
-// What a request says of a peer is read again as that (RFC 8656 section 18.3).
+// TestPeerAttribute checks that XOR-PEER-ADDRESS survives a round trip (RFC 8656
+// section 18.3).
 func TestPeerAttribute(t *testing.T) {
 	for _, text := range []string{"192.0.2.1:80", "[2001:db8::1]:443"} {
 		want := netip.MustParseAddrPort(text)

@@ -16,8 +16,8 @@ import (
 	"github.com/sluicemedia/sluice/whep"
 )
 
-// Viewer plays audio and video by pion until it is closed, and keeps the
-// packets and sender reports that came.
+// Viewer plays audio and video with pion until it is closed, and records the packets
+// and sender reports that it receives.
 type Viewer struct {
 	PC      *webrtc.PeerConnection
 	Session *whep.ClientSession
@@ -26,24 +26,24 @@ type Viewer struct {
 	reading sync.WaitGroup
 	up      chan struct{} // closed once connected
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	packets map[string][]ViewerPacket
 	reports map[string][]rtcp.SenderReport
 	ssrcs   map[string]webrtc.SSRC
 }
 
-// ViewerPacket is one packet that came.
+// ViewerPacket is a received packet with its arrival time.
 type ViewerPacket struct {
 	At time.Time
 	rtp.Packet
 }
 
-// Play plays a WHEP endpoint and returns when it is connected. The context
-// bounds the call, not the viewer.
+// Play starts a viewer at a WHEP endpoint and returns once it is connected. ctx limits
+// the call, not the lifetime of the viewer.
 func Play(ctx context.Context, endpoint string, target *Target) (*Viewer, error) {
 	pc, err := newPionAPI().NewPeerConnection(webrtc.Configuration{})
 	if err != nil {
-		return nil, fmt.Errorf("conformance: make peer connection: %w", err)
+		return nil, fmt.Errorf("conformance: create peer connection: %w", err)
 	}
 	v := &Viewer{
 		PC: pc, http: target.newClient(), up: make(chan struct{}), packets: map[string][]ViewerPacket{},
@@ -72,7 +72,7 @@ func Play(ctx context.Context, endpoint string, target *Target) (*Viewer, error)
 		select {
 		case <-v.up:
 		case <-ctx.Done():
-			err = fmt.Errorf("conformance: the viewer's DTLS did not come up: %w", ctx.Err())
+			err = fmt.Errorf("conformance: the viewer did not connect: %w", ctx.Err())
 		}
 	}
 	if err != nil {
@@ -93,7 +93,7 @@ func (v *Viewer) readMedia(track *webrtc.TrackRemote) {
 			return
 		}
 		v.mu.Lock()
-		v.packets[kind] = keep(v.packets[kind], ViewerPacket{time.Now(), *p})
+		v.packets[kind] = appendLimited(v.packets[kind], ViewerPacket{time.Now(), *p})
 		v.mu.Unlock()
 	}
 }
@@ -107,21 +107,21 @@ func (v *Viewer) readReports(kind string, receiver *webrtc.RTPReceiver) {
 		for _, p := range packets {
 			if sr, ok := p.(*rtcp.SenderReport); ok {
 				v.mu.Lock()
-				v.reports[kind] = keep(v.reports[kind], *sr)
+				v.reports[kind] = appendLimited(v.reports[kind], *sr)
 				v.mu.Unlock()
 			}
 		}
 	}
 }
 
-// Packets are those of a kind ("audio", "video") that came so far.
+// Packets returns the packets of a kind ("audio" or "video") received so far.
 func (v *Viewer) Packets(kind string) []ViewerPacket {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return slices.Clone(v.packets[kind])
 }
 
-// Reports are the sender reports of a kind that came so far.
+// Reports returns the sender reports of a kind received so far.
 func (v *Viewer) Reports(kind string) []rtcp.SenderReport {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -136,14 +136,14 @@ func (v *Viewer) RequestKeyframe() error {
 	return v.PC.WriteRTCP([]rtcp.Packet{&rtcp.PictureLossIndication{MediaSSRC: uint32(ssrc)}})
 }
 
-// Close says DELETE and ends the connection.
+// Close deletes the session and closes the connection.
 func (v *Viewer) Close() {
 	if v.Session != nil {
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second) // the caller's may be over
-		_ = v.Session.Close(ctx)                                                // it may be gone already
+		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second) // the caller's context may be done
+		_ = v.Session.Close(ctx)                                                // the session may already have ended
 		cancel()
 	}
 	v.http.CloseIdleConnections()
-	_ = v.PC.Close() // nothing to be done about it
+	_ = v.PC.Close() // best effort
 	v.reading.Wait()
 }

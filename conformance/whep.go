@@ -8,25 +8,26 @@ import (
 	"strings"
 )
 
-// watch opens a session of a viewer that the room must take: somebody is on air.
-func (t *T) watch(offer string, change ...func(*Request)) *Session {
+// openViewer opens a viewer session in a live room. It ends the check with a failure if
+// the offer is refused.
+func (t *T) openViewer(offer string, change ...func(*Request)) *Session {
 	resp := t.PostOffer(t.Room.WHEP, offer, change...)
 	if t.Room.WHIP == "" && (resp.Status == http.StatusConflict || resp.Status == http.StatusNotFound) {
-		t.Skipf("nobody is on air, and no WHIP endpoint was named to change that")
+		t.Skipf("no publisher is live, and there is no WHIP endpoint to start one")
 	}
-	return t.opened(resp, offer)
+	return t.sessionOf(resp, offer)
 }
 
-// differsf tells of what the standard leaves to the server: a failure where the
-// check is strict, and otherwise no verdict, which ends the check.
-func (t *T) differsf(format string, args ...any) {
+// strictErrorf reports a deviation from Sluice's behaviour that the standard permits. A
+// strict check fails; any other check is skipped.
+func (t *T) strictErrorf(format string, args ...any) {
 	if !t.Strict() {
 		t.Skipf("the standard leaves this to the server: "+format, args...)
 	}
 	t.Errorf(format, args...)
 }
 
-// options asks for a resource's options.
+// options sends an OPTIONS request.
 func (t *T) options(url string, change ...func(*Request)) *Response {
 	r := Request{Method: http.MethodOptions, URL: url}
 	for _, c := range change {
@@ -35,8 +36,7 @@ func (t *T) options(url string, change ...func(*Request)) *Response {
 	return t.Do(r)
 }
 
-// problemType is the last element of the type of a problem document; "" when the
-// response has none.
+// problemType returns the last path element of the problem type in r, or "".
 func problemType(r *Response) string {
 	p, ok := problemOf(r)
 	if !ok || p.Type == nil {
@@ -45,7 +45,7 @@ func problemType(r *Response) string {
 	return path.Base(*p.Type)
 }
 
-// mediaType is a Content-Type without its parameters, "" when it is none.
+// mediaType returns a Content-Type without its parameters, or "" if it is malformed.
 func mediaType(value string) string {
 	name, _, err := mime.ParseMediaType(value)
 	if err != nil {
@@ -54,7 +54,7 @@ func mediaType(value string) string {
 	return name
 }
 
-// wantListed wants all of some names in a header field that holds a list.
+// wantListed checks that a list-valued header field contains all the given members.
 func (t *T) wantListed(r *Response, name string, all ...string) {
 	list := listed(r, name)
 	for _, want := range all {

@@ -8,67 +8,66 @@ import (
 	"time"
 )
 
-// whepAnswerChecks judge the SDP that a viewer gets.
+// whepAnswerChecks returns the checks of the SDP answer to a viewer.
 func whepAnswerChecks() []Check {
 	row := func(n int, section string, level Level, what string, run func(*T)) Check {
 		return Check{ID: fmt.Sprintf("WHEP-ANS-%02d", n), Section: section, Level: level, What: what, Stage: Live, Run: run}
 	}
-	alone := func(c Check) Check {
+	exclusive := func(c Check) Check {
 		c.Stage = Alone
 		return c
 	}
 	return []Check{
-		row(1, "WHEP 4.3.5", Must, "every accepted section of the answer is sendonly, to an offer of sendrecv too", checkPlayDirection),
-		row(2, "WHEP 4.6", Must, "every section that is sent names its track and one media stream for all",
+		row(1, "WHEP 4.3.5", Must, "every accepted section of the answer is sendonly, even for a sendrecv offer", checkPlayDirection),
+		row(2, "WHEP 4.6", Must, "every sending section has an msid, and all belong to one media stream",
 			eachPlayAnswer(func(t *T, _, a *description) []string {
 				if len(a.sending()) == 0 {
-					t.Skipf("WHEP-ANS-01 does not hold: nothing is sent")
+					t.Skipf("WHEP-ANS-01 failed: no section is sending")
 				}
 				return streamFaults(a)
 			})),
-		row(3, "WHEP 4.6", MustNot, "two tracks of a kind are never sent", checkOneOfAKind),
+		row(3, "WHEP 4.6", MustNot, "the server never sends two tracks of the same kind", checkOneOfAKind),
 		row(4, "WHEP 4.6", Must, "the answer bundles all sections and multiplexes RTP and RTCP",
 			eachPlayAnswer(bundledFaults)),
-		row(5, "WHEP 4.5.2", Must, "the answer holds the server's candidates and its credentials",
+		row(5, "WHEP 4.5.2", Must, "the answer contains the server's candidates and credentials",
 			eachPlayAnswer(func(_ *T, _, a *description) []string {
 				return slices.Concat(candidateFaults(a), credentialFaults(a), fingerprintFaults(a))
 			})),
-		row(6, "WHEP 4.6", Must, "a lite server says so, and answers where its candidates are",
-			func(t *T) { t.wantLiteTold(t.watch(PlayOffer())) }),
-		row(7, "RFC 8842 5.3", Must, "the answer takes the DTLS role that the offer leaves; an offer of active is taken", checkPlaySetups),
-		row(8, "Sluice", Choice, "candidates are in the order that simple clients need, of component 1 and with an end, in at most 8 KiB",
+		row(6, "WHEP 4.6", Must, "a lite server declares ice-lite, and the server responds at its candidates",
+			func(t *T) { t.wantLiteDeclared(t.openViewer(PlayOffer())) }),
+		row(7, "RFC 8842 5.3", Must, "the answer's DTLS role complements the offer's, and setup:active is accepted", checkPlaySetups),
+		row(8, "Sluice", Choice, "candidates are ordered for simple clients, use component 1 and end with end-of-candidates, in at most 8 KiB",
 			func(t *T) {
-				a := describe(t.watch(browserOffer("recvonly")).Answer)
-				for _, faults := range [][]string{orderOfCandidatesFaults(a), componentFaults(a), sizeFaults(a), endFaults(a), optionFaults(a)} {
+				a := parseSDP(t.openViewer(browserOffer("recvonly")).Answer)
+				for _, faults := range [][]string{candidateOrderFaults(a), componentFaults(a), sizeFaults(a), endFaults(a), optionFaults(a)} {
 					if len(faults) > 0 {
-						t.differsf("%s", strings.Join(faults, "; "))
+						t.strictErrorf("%s", strings.Join(faults, "; "))
 					}
 				}
 			}),
-		alone(row(9, "Sluice", Choice, "a kind that nobody publishes yet is answered all the same, for a track that comes late", checkLateTrack)),
-		row(10, "Sluice", Choice, "where somebody is on air the codec on air comes first; where nobody is, all common ones are kept", checkCodecsKept),
-		alone(row(11, "RFC 6184 8.1", Choice, "of the H264 profiles that are offered one is answered that decodes what is really sent", checkTrueProfile)),
-		row(12, "RFC 9429 5.3.1", Must, "payload types, repair, feedback and header extensions of the answer were offered",
+		exclusive(row(9, "Sluice", Choice, "a kind that is not published yet is still accepted, so that a track can start later", checkLateTrack)),
+		row(10, "Sluice", Choice, "the published codec comes first; without a publisher all common codecs are kept", checkCodecsKept),
+		exclusive(row(11, "RFC 6184 8.1", Choice, "the answer selects an offered H264 profile that can decode the actual stream", checkTrueProfile)),
+		row(12, "RFC 9429 5.3.1", Must, "payload types, RTX, feedback and header extensions of the answer were offered",
 			eachPlayAnswer(func(_ *T, o, a *description) []string {
 				return slices.Concat(sectionFaults(o, a), payloadFaults(o, a), subsetFaults(o, a))
 			})),
-		row(13, "RFC 8830 2, RFC 5576 6.1", Must, "SSRC lines have a CNAME, one for all, and agree with the msid", checkSourceLines),
-		row(14, "Sluice", Choice, "players are offered no simulcast: one stream in each section",
+		row(13, "RFC 8830 2, RFC 5576 6.1", Must, "SSRC lines share one CNAME and agree with the msid", checkSourceLines),
+		row(14, "Sluice", Choice, "the answer has no simulcast, only one stream per section",
 			eachPlayAnswer(func(_ *T, _, a *description) []string { return simulcastFaults(a) })),
 	}
 }
 
-// eachPlayAnswer makes a check that judges the answers to viewers' offers of
-// several shapes. A shape that the server refuses is no matter here, except the
-// plainest.
-func eachPlayAnswer(judge func(t *T, offer, answer *description) []string) func(*T) {
+// eachPlayAnswer returns a check that validates the answers to several forms of viewer
+// offer. Only the plainest form must be accepted.
+func eachPlayAnswer(validate func(t *T, offer, answer *description) []string) func(*T) {
 	return func(t *T) {
-		s := t.watch(PlayOffer())
-		t.wantSections(describe(s.Answer))
-		t.wrong(judge(t, describe(s.Offer), describe(s.Answer)))
+		s := t.openViewer(PlayOffer())
+		t.wantSections(parseSDP(s.Answer))
+		t.reportFaults(validate(t, parseSDP(s.Offer), parseSDP(s.Answer)))
 		for _, offer := range []string{browserOffer("recvonly"), bundleOnly(browserOffer("recvonly"))} {
 			if r := t.PostOffer(t.Room.WHEP, offer); r.Status == http.StatusCreated {
-				t.wrong(judge(t, describe(offer), describe(r.Body)))
+				t.reportFaults(validate(t, parseSDP(offer), parseSDP(r.Body)))
 			}
 		}
 	}
@@ -76,15 +75,15 @@ func eachPlayAnswer(judge func(t *T, offer, answer *description) []string) func(
 
 func checkPlayDirection(t *T) {
 	for _, offered := range []string{"recvonly", "sendrecv"} {
-		s := t.watch(Offer(opusSection(offered), h264Section(offered)))
-		t.wantSections(describe(s.Answer))
-		for _, f := range directionFaults(describe(s.Answer), "sendonly") {
+		s := t.openViewer(Offer(opusSection(offered), h264Section(offered)))
+		t.wantSections(parseSDP(s.Answer))
+		for _, f := range directionFaults(parseSDP(s.Answer), "sendonly") {
 			t.Errorf("offered %s: %s", offered, f)
 		}
 	}
 }
 
-// sending are the sections of sound or picture that the answer sends.
+// sending returns the audio and video sections that send media.
 func (d *description) sending() []*section {
 	var list []*section
 	for i := range d.sections {
@@ -99,7 +98,8 @@ func (d *description) sending() []*section {
 	return list
 }
 
-// streamFaults wants an msid in each section that is sent, of one media stream.
+// streamFaults checks that every sending section has an msid and that all use the same
+// media stream.
 func streamFaults(answer *description) []string {
 	var faults []string
 	stream := ""
@@ -121,8 +121,8 @@ func streamFaults(answer *description) []string {
 	return faults
 }
 
-// bundledFaults are those of BUNDLE and of multiplexing. Three RFCs disagree about
-// rtcp-mux-only in answers: without it nobody is said to be wrong.
+// bundledFaults checks BUNDLE and RTCP multiplexing. Three RFCs disagree about
+// rtcp-mux-only in answers, so only a strict check requires it.
 func bundledFaults(t *T, offer, answer *description) []string {
 	faults := slices.Concat(bundleFaults(offer, answer), muxFaults(answer, t.Strict()))
 	if t.Strict() {
@@ -140,7 +140,7 @@ func checkOneOfAKind(t *T) {
 			t.Want(r, "201 or 4xx", ClientError)
 			continue
 		}
-		if n := len(describe(r.Body).sending()); n > 1 {
+		if n := len(parseSDP(r.Body).sending()); n > 1 {
 			t.Errorf("two sections of %s: expected one to be sent, got %d", first.Kind, n)
 		}
 	}
@@ -156,25 +156,25 @@ func checkPlaySetups(t *T) {
 			}
 			continue
 		}
-		t.wrong(setupFaults(describe(offer), describe(r.Body)))
+		t.reportFaults(setupFaults(parseSDP(offer), parseSDP(r.Body)))
 	}
 }
 
 func checkLateTrack(t *T) {
 	if t.Room.WHIP == "" {
-		t.Skipf("nobody can be put on air: no WHIP endpoint was named")
+		t.Skipf("cannot start a publisher: no WHIP endpoint was given")
 	}
 	a := t.agent([]Media{opusSection("sendonly")})
 	a.post(t.Room.WHIP).connect()
 	a.keepAlive(2 * time.Second)
 	a.start(opusFeed())
-	t.awaitViewers()
-	if n := len(describe(t.watch(PlayOffer()).Answer).sending()); n != 2 {
-		t.differsf("expected audio and video to be sent where audio is on air, got %d sections", n)
+	t.waitRoomLive()
+	if n := len(parseSDP(t.openViewer(PlayOffer()).Answer).sending()); n != 2 {
+		t.strictErrorf("expected audio and video to be accepted while only audio is published, got %d sections", n)
 	}
 }
 
-// codecs are the codecs of a section that carry media, each once, in its order.
+// codecs returns the distinct media codecs of a section, in order.
 func (s *section) codecs() []string {
 	var list []string
 	for _, pt := range s.formats {
@@ -185,9 +185,9 @@ func (s *section) codecs() []string {
 	return list
 }
 
-// videoCodecs are those of the video section of an answer.
+// videoCodecs returns the media codecs of the first video section of an answer.
 func videoCodecs(answer string) []string {
-	d := describe(answer)
+	d := parseSDP(answer)
 	for i := range d.sections {
 		if d.sections[i].kind == "video" {
 			return d.sections[i].codecs()
@@ -198,31 +198,31 @@ func videoCodecs(answer string) []string {
 
 func checkCodecsKept(t *T) {
 	if t.Room.WHIP == "" {
-		t.Skipf("what is on air is not known: no WHIP endpoint was named")
+		t.Skipf("the published codec is unknown: no WHIP endpoint was given")
 	}
-	live := videoCodecs(t.watch(browserOffer("recvonly")).Answer)
+	live := videoCodecs(t.openViewer(browserOffer("recvonly")).Answer)
 	if len(live) == 0 || live[0] != "H264" {
-		t.differsf("expected H264 first, which is on air, got %v", live)
+		t.strictErrorf("expected the published codec H264 first, got %v", live)
 	}
-	if !t.suite.siblings {
+	if !t.suite.roomPerCheck {
 		return
 	}
 	idle := t.PostOffer(t.suite.target.room("i"+randomText(5)).WHEP, browserOffer("recvonly"))
 	if idle.Status != http.StatusCreated {
-		return // nobody waits here
+		return // the server does not let viewers wait
 	}
 	for _, want := range []string{"H264", "VP8"} {
 		if got := videoCodecs(idle.Body); !slices.Contains(got, want) {
-			t.differsf("expected all common codecs where nobody is on air yet, got %v", got)
+			t.strictErrorf("expected all common codecs in a room without a publisher, got %v", got)
 		}
 	}
 }
 
-// checkTrueProfile publishes High where the SDP says constrained baseline, as one
-// widely used encoder does.
+// checkTrueProfile publishes High profile although the SDP declares constrained
+// baseline, as a widely used encoder does.
 func checkTrueProfile(t *T) {
 	if t.Room.WHIP == "" {
-		t.Skipf("nobody can be put on air: no WHIP endpoint was named")
+		t.Skipf("cannot start a publisher: no WHIP endpoint was given")
 	}
 	a := t.agent([]Media{opusSection("sendonly"), h264Section("sendonly")})
 	a.post(t.Room.WHIP).connect()
@@ -230,14 +230,14 @@ func checkTrueProfile(t *T) {
 	video := h264Feed()
 	video.frame = frameHigh
 	a.start(opusFeed(), video)
-	t.awaitViewers()
+	t.waitRoomLive()
 	offered := Media{Kind: "video", MID: "1", Direction: "recvonly", Formats: "102 103"}
 	offered.Codecs = sdpLines("rtpmap:102 H264/90000", "rtcp-fb:102 nack pli", "fmtp:102 packetization-mode=1;profile-level-id=42e01f",
 		"rtpmap:103 H264/90000", "rtcp-fb:103 nack pli", "fmtp:103 packetization-mode=1;profile-level-id=640c1f")
 	var first *section
-	high := t.Until(3*time.Second, func() bool { // the server has to have seen a keyframe
-		s := t.watch(Offer(offered))
-		d := describe(s.Answer)
+	high := t.Until(3*time.Second, func() bool { // the server must first see a keyframe
+		s := t.openViewer(Offer(offered))
+		d := parseSDP(s.Answer)
 		t.Delete(s)
 		if len(d.sections) != 1 || len(d.sections[0].formats) == 0 {
 			t.Fatalf("expected one section with a codec, got %d", len(d.sections))
@@ -246,24 +246,24 @@ func checkTrueProfile(t *T) {
 		return first.formats[0] == "103"
 	})
 	if !high {
-		t.differsf("expected payload type 103, which is High, for a stream of High, got %s", first.formats[0])
+		t.strictErrorf("expected payload type 103 (High) for a High profile stream, got %s", first.formats[0])
 		return
 	}
 	if got := first.parameters("103")["profile-level-id"]; profileH264(got) != profileH264("640c1f") {
-		t.Errorf("expected the profile-level-id of payload type 103 to stay of its profile, got %q", got)
+		t.Errorf("expected payload type 103 to keep its profile in profile-level-id, got %q", got)
 	}
 }
 
 func checkSourceLines(t *T) {
-	a := describe(t.watch(browserOffer("recvonly")).Answer)
+	a := parseSDP(t.openViewer(browserOffer("recvonly")).Answer)
 	var faults, cnames []string
 	lines := 0
 	for _, s := range a.sending() {
-		named := map[string]bool{} // SSRCs, and whether they have a CNAME
+		hasCNAME := map[string]bool{} // by SSRC
 		for _, v := range s.values("ssrc") {
 			lines++
 			id, attribute, _ := strings.Cut(v, " ")
-			named[id] = named[id] || strings.HasPrefix(attribute, "cname:")
+			hasCNAME[id] = hasCNAME[id] || strings.HasPrefix(attribute, "cname:")
 			if name, ok := strings.CutPrefix(attribute, "cname:"); ok {
 				cnames = append(cnames, name)
 			}
@@ -271,7 +271,7 @@ func checkSourceLines(t *T) {
 				faults = append(faults, fmt.Sprintf("expected the msid %q of the section for SSRC %s, got %q", s.value("msid"), id, msid))
 			}
 		}
-		for id, has := range named {
+		for id, has := range hasCNAME {
 			if !has {
 				faults = append(faults, fmt.Sprintf("expected a cname for SSRC %s, got none", id))
 			}
@@ -281,12 +281,12 @@ func checkSourceLines(t *T) {
 		t.Skipf("the answer has no SSRC lines")
 	}
 	if slices.Sort(cnames); len(slices.Compact(cnames)) > 1 {
-		faults = append(faults, fmt.Sprintf("expected one cname for all that is played together, got %v", cnames))
+		faults = append(faults, fmt.Sprintf("expected one cname for all streams, got %v", cnames))
 	}
-	t.wrong(faults)
+	t.reportFaults(faults)
 }
 
-// simulcastFaults wants no layers in the sections.
+// simulcastFaults checks that no section has simulcast or rid attributes.
 func simulcastFaults(answer *description) []string {
 	var faults []string
 	for i := range answer.sections {

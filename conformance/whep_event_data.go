@@ -8,81 +8,81 @@ import (
 	"time"
 )
 
-// whepEventDataChecks are those of the data of events and of how streams are read.
+// whepEventDataChecks returns the checks of event payloads and stream access.
 func whepEventDataChecks() []Check {
 	return []Check{
 		{
 			ID: "WHEP-SSE-16", Section: "WHEP events", Level: Must, Stage: Alone,
-			What: "the data of layers is an object of arrays by section, whose items name a layer each",
+			What: "the layers event is an object that maps each section to an array of layers",
 			Run:  whepLayersData,
 		},
 		{
 			ID: "WHEP-SSE-19", Section: "WHEP events", Level: May, Stage: Live,
-			What: "the data of viewercount is an object with that number",
+			What: "the viewercount event is an object with the number of viewers",
 			Run:  whepViewerCount,
 		},
 		{
 			ID: "WHEP-SSE-21", Section: "Sluice", Level: Choice, Stage: Live,
-			What: "the URL of a stream is a secret of its own: browsers cannot send a token with it",
+			What: "the stream URL needs no token, because browsers cannot send one with it",
 			Run: func(t *T) {
 				_, link := t.withEvents()
 				s, r := t.openStream(t.subscribe(link, `["active"]`), anonymous)
 				if s == nil {
-					t.differsf("expected 200 without a token, got %v", r)
+					t.strictErrorf("expected 200 without a token, got %v", r)
 					return
 				}
-				if _, ok := s.next(eventPatience, "active"); !ok {
-					t.Errorf("expected the event active, got none within %v", eventPatience)
+				if _, ok := s.next(eventTimeout, "active"); !ok {
+					t.Errorf("expected an active event, got none within %v", eventTimeout)
 				}
 			},
 		},
 		{
 			ID: "WHEP-SSE-22", Section: "Sluice", Level: Choice, Stage: Live, Patient: true,
-			What: "a quiet stream has a comment every 15 s, events have ids, and a reader who comes back goes on behind the last one",
-			Run:  whepStreamUpkeep,
+			What: "an idle stream sends a comment every 15 s, events have IDs, and Last-Event-ID resumes the stream",
+			Run:  whepStreamKeepalive,
 		},
 		{
 			ID: "WHEP-SSE-23", Section: "Sluice", Level: Choice, Stage: Live,
-			What: "GET of the link is a stream of all events: some players know no other way",
+			What: "GET on the link streams all events, because some players support nothing else",
 			Run: func(t *T) {
 				_, link := t.withEvents()
 				s, r := t.openStream(link.URL)
 				if s == nil {
-					t.differsf("expected a stream, got %v", r)
+					t.strictErrorf("expected a stream, got %v", r)
 					return
 				}
-				if _, ok := s.next(eventPatience, "active"); !ok {
-					t.Errorf("expected the event active, since somebody is on air, got none within %v", eventPatience)
+				if _, ok := s.next(eventTimeout, "active"); !ok {
+					t.Errorf("expected an active event, since a publisher is live, got none within %v", eventTimeout)
 				}
 			},
 		},
 	}
 }
 
-// whepLayersData looks at the event of a publisher with layers, as a viewer who
-// is connected: before that, a server may have nothing to say of them.
+// whepLayersData checks the layers event of a simulcast publisher. The viewer connects
+// first, because a server may report no layers before that.
 func whepLayersData(t *T) {
-	t.goOnAirInLayers()
+	t.startSimulcastPublisher()
 	link := t.eventsOf(t.viewVP8(func(a *Agent) { a.optional = true }).Session)
 	if !link.sends("layers") {
-		t.Skipf("the server does not announce the event layers")
+		t.Skipf("the server does not announce the layers event")
 	}
 	r := t.postEvents(link, `["layers"]`)
 	if r.Status == http.StatusBadRequest {
-		t.Skipf("the server does not have the event layers: %v", r)
+		t.Skipf("the server does not support the layers event: %v", r)
 	}
-	s, _ := t.reads(r.Location())
-	e, ok := s.next(eventPatience, "layers")
+	s, _ := t.mustOpenStream(r.Location())
+	e, ok := s.next(eventTimeout, "layers")
 	if !ok {
-		t.Fatalf("expected the event layers of a publisher that has some, got none within %v", eventPatience)
+		t.Fatalf("expected a layers event for a simulcast publisher, got none within %v", eventTimeout)
 	}
 	t.wantEventForm(e)
 	if err := checkLayers(e.Data); err != nil {
-		t.Errorf("expected layers as the extension has them, got %q: %v", e.Data, err)
+		t.Errorf("expected layers in the format of the extension, got %q: %v", e.Data, err)
 	}
 }
 
-// layer is an item of the event layers; what is missing is nil.
+// layer is an item of the layers event. Absent fields are nil.
 type layer struct {
 	RID      *string  `json:"rid"`
 	Encoding *string  `json:"encodingId"`
@@ -93,18 +93,18 @@ type layer struct {
 	Height   *int     `json:"height"`
 }
 
-// checkLayers reads the data of the event layers.
+// checkLayers validates the data of a layers event.
 func checkLayers(data string) error {
 	var sections map[string][]layer
 	if err := json.Unmarshal([]byte(data), &sections); err != nil {
-		return fmt.Errorf("no object of arrays: %w", err)
+		return fmt.Errorf("not an object of arrays: %w", err)
 	}
 	if len(sections) == 0 {
 		return fmt.Errorf("no section has layers")
 	}
 	for at, layers := range sections {
 		if n, err := strconv.Atoi(at); err != nil || n < 0 {
-			return fmt.Errorf("%q is no index of a section", at)
+			return fmt.Errorf("%q is not a section index", at)
 		}
 		for i, l := range layers {
 			if l.RID == nil && l.Spatial == nil && l.Temporal == nil {
@@ -121,16 +121,16 @@ func checkLayers(data string) error {
 func whepViewerCount(t *T) {
 	_, link := t.withEvents()
 	if !link.sends("viewercount") {
-		t.Skipf("the server does not announce the event viewercount")
+		t.Skipf("the server does not announce the viewercount event")
 	}
 	r := t.postEvents(link, `["viewercount"]`)
 	if r.Status == http.StatusBadRequest {
-		t.Skipf("the server does not have the event viewercount: %v", r)
+		t.Skipf("the server does not support the viewercount event: %v", r)
 	}
-	s, _ := t.reads(r.Location())
+	s, _ := t.mustOpenStream(r.Location())
 	e, ok := s.next(15*time.Second, "viewercount")
 	if !ok {
-		t.Skipf("no viewercount came within 15 s")
+		t.Skipf("no viewercount event arrived within 15 s")
 	}
 	t.wantEventForm(e)
 	var data struct {
@@ -141,12 +141,12 @@ func whepViewerCount(t *T) {
 	}
 }
 
-func whepStreamUpkeep(t *T) {
+func whepStreamKeepalive(t *T) {
 	_, link := t.withEvents()
 	at := t.subscribe(link, `["active","inactive"]`)
-	s, _ := t.reads(at)
+	s, _ := t.mustOpenStream(at)
 	var retry, id string
-	quiet := s.until(22*time.Second, func(e sseEvent) bool { // 15 and some for a slow machine
+	quiet := s.until(22*time.Second, func(e sseEvent) bool { // 15 s plus a margin for slow machines
 		if e.Retry != "" {
 			retry = e.Retry
 		}
@@ -156,18 +156,18 @@ func whepStreamUpkeep(t *T) {
 		return e.Comment && id != ""
 	})
 	if !quiet {
-		t.differsf("expected a comment within 22 s of silence, got none")
+		t.strictErrorf("expected a comment within 22 s of silence, got none")
 	}
 	if retry != "2000" {
-		t.differsf("expected retry: 2000, got %q", retry)
+		t.strictErrorf("expected retry: 2000, got %q", retry)
 	}
 	if id == "" {
-		t.differsf("expected an id on the event active, got none")
+		t.strictErrorf("expected an id on the active event, got none")
 		return
 	}
 	s.Close()
-	again, _ := t.reads(at, header("Last-Event-ID", id))
-	if e, ok := again.next(2 * time.Second); ok && e.ID == id {
-		t.differsf("expected nothing again up to the event %s, got %s", id, e.Type)
+	resumed, _ := t.mustOpenStream(at, header("Last-Event-ID", id))
+	if e, ok := resumed.next(2 * time.Second); ok && e.ID == id {
+		t.strictErrorf("expected no replay up to event %s, got %s", id, e.Type)
 	}
 }

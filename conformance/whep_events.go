@@ -8,44 +8,44 @@ import (
 	"time"
 )
 
-// eventPatience is how long an event may take that is due at once.
-const eventPatience = 8 * time.Second
+// eventTimeout limits the wait for an event that should be sent immediately.
+const eventTimeout = 8 * time.Second
 
 // knownEvents are the types of the events extension.
 var knownEvents = []string{"active", "inactive", "layers", "viewercount", "reconnect", "scte35"}
 
-// whepEventChecks are those of the subscription to events of a session.
+// whepEventChecks returns the checks of event subscription.
 func whepEventChecks() []Check {
 	return []Check{
 		{
 			ID: "WHEP-SSE-01", Section: "WHEP events", Level: Must, Stage: Live,
 			What: "the 201 links to the events of the session",
 			Run: func(t *T) {
-				s := t.watch(PlayOffer())
+				s := t.openViewer(PlayOffer())
 				if len(s.Created.linksOf(relEvents)) == 0 {
-					t.differsf("expected a Link of the type %s in the 201, got %q", relEvents, s.Created.Header.Values("Link"))
+					t.strictErrorf("expected a Link of the type %s in the 201, got %q", relEvents, s.Created.Header.Values("Link"))
 				}
 			},
 		},
 		{
 			ID: "WHEP-SSE-02", Section: "WHEP events", Level: May, Stage: Live,
-			What: "the link lists the types of events in one parameter, with commas",
+			What: "the link lists the event types in one comma-separated parameter",
 			Run: func(t *T) {
 				_, link := t.withEvents()
 				list, ok := link.Params["events"]
 				if !ok {
-					t.Skipf("the link has no parameter events")
+					t.Skipf("the link has no events parameter")
 				}
 				for name := range strings.SplitSeq(list, ",") {
 					if !slices.Contains(knownEvents, strings.TrimSpace(name)) {
-						t.Errorf("expected types of the extension with commas between them, got %q", list)
+						t.Errorf("expected a comma-separated list of known event types, got %q", list)
 					}
 				}
 			},
 		},
 		{
 			ID: "WHEP-SSE-03", Section: "WHEP events", Level: Must, Stage: Live,
-			What: "POST of a list of types gives 201 and the Location of a stream",
+			What: "POST of a list of types returns 201 and the Location of a stream",
 			Run: func(t *T) {
 				_, link := t.withEvents()
 				t.subscribe(link, `["active","inactive"]`)
@@ -53,12 +53,12 @@ func whepEventChecks() []Check {
 		},
 		{
 			ID: "WHEP-SSE-04", Section: "WHEP events", Level: May, Stage: Live,
-			What: "POST without a body asks for all types",
+			What: "POST without a body subscribes to all types",
 			Run:  eventsWithoutBody,
 		},
 		{
 			ID: "WHEP-SSE-05", Section: "WHEP events", Level: Must, Stage: Live,
-			What: "a list with a type that the server does not have is 400, and makes no stream",
+			What: "a list with an unsupported type gets 400 and creates no stream",
 			Run: func(t *T) {
 				_, link := t.withEvents()
 				r := t.postEvents(link, `["active","bogus"]`)
@@ -70,15 +70,15 @@ func whepEventChecks() []Check {
 		},
 		{
 			ID: "WHEP-SSE-06", Section: "WHEP events", Level: May, Stage: Live,
-			What: "the body of that 400 says which type it was",
+			What: "the body of that 400 names the unsupported type",
 			Run: func(t *T) {
 				_, link := t.withEvents()
 				r := t.postEvents(link, `["active","bogus"]`)
 				if !strings.Contains(r.Body, "bogus") {
-					t.differsf("expected a body that names bogus, got %q", r.Body)
+					t.strictErrorf("expected a body that names bogus, got %q", r.Body)
 				}
 				if problemType(r) == "" {
-					t.differsf("expected application/problem+json, got %q", r.Header.Get("Content-Type"))
+					t.strictErrorf("expected application/problem+json, got %q", r.Header.Get("Content-Type"))
 				}
 			},
 		},
@@ -89,26 +89,26 @@ func eventsWithoutBody(t *T) {
 	_, link := t.withEvents()
 	r := t.Do(Request{Method: http.MethodPost, URL: link.URL})
 	if ClientError(r.Status) {
-		t.Skipf("the server wants a body: %v", r)
+		t.Skipf("the server requires a body: %v", r)
 	}
 	t.Want(r, "201", Is(http.StatusCreated))
 	if r.Location() == "" {
 		t.Fatalf("expected a Location, got none")
 	}
-	s, _ := t.reads(r.Location())
-	if _, ok := s.next(eventPatience, "active"); !ok {
-		t.Errorf("expected the event active, since somebody is on air, got none within %v", eventPatience)
+	s, _ := t.mustOpenStream(r.Location())
+	if _, ok := s.next(eventTimeout, "active"); !ok {
+		t.Errorf("expected an active event, since a publisher is live, got none within %v", eventTimeout)
 	}
 }
 
-// withEvents is a session of a room on air with the link to its events. Servers
-// that have none are not judged by what hangs on it.
+// withEvents opens a viewer session in a live room and returns it with its events link.
+// It skips the check if there is no such link.
 func (t *T) withEvents() (*Session, *Link) {
-	s := t.watch(PlayOffer())
+	s := t.openViewer(PlayOffer())
 	return s, t.eventsOf(s)
 }
 
-// eventsOf is the link to the events of a session.
+// eventsOf returns the events link of a session, or skips the check.
 func (t *T) eventsOf(s *Session) *Link {
 	links := s.Created.linksOf(relEvents)
 	if len(links) == 0 {
@@ -117,23 +117,23 @@ func (t *T) eventsOf(s *Session) *Link {
 	return &links[0]
 }
 
-// sends tells whether a type is among those of the link; a link that lists none
-// may have any.
+// sends reports whether the link lists the event type. A link without a list may send
+// any type.
 func (l *Link) sends(kind string) bool {
 	list, ok := l.Params["events"]
 	return !ok || slices.Contains(strings.Split(strings.ReplaceAll(list, " ", ""), ","), kind)
 }
 
-// postEvents asks for a stream of events.
+// postEvents requests an event stream.
 func (t *T) postEvents(l *Link, types string) *Response {
 	return t.Do(Request{Method: http.MethodPost, URL: l.URL, Type: "application/json", Body: types})
 }
 
-// subscribe makes a stream and returns its URL.
+// subscribe creates an event stream and returns its URL.
 func (t *T) subscribe(l *Link, types string) string {
 	r := t.postEvents(l, types)
 	if !t.Want(r, "201", Is(http.StatusCreated)) {
-		t.Skipf("no stream was made")
+		t.Skipf("no stream was created")
 	}
 	at := r.Location()
 	if at == "" {
@@ -142,8 +142,9 @@ func (t *T) subscribe(l *Link, types string) string {
 	return at
 }
 
-// reads opens a stream that must be there.
-func (t *T) reads(at string, change ...func(*Request)) (*eventStream, *Response) {
+// mustOpenStream is like openStream but ends the check with a failure unless the status
+// is 200.
+func (t *T) mustOpenStream(at string, change ...func(*Request)) (*eventStream, *Response) {
 	s, r := t.openStream(at, change...)
 	if s == nil {
 		t.Fatalf("GET of the event stream: expected 200, got %v", r)
@@ -151,34 +152,34 @@ func (t *T) reads(at string, change ...func(*Request)) (*eventStream, *Response)
 	return s, r
 }
 
-// whepStreamChecks are those of the streams themselves.
+// whepStreamChecks returns the checks of event streams.
 func whepStreamChecks() []Check {
 	return []Check{
 		{
 			ID: "WHEP-SSE-07", Section: "HTML 9.2", Level: Must, Stage: Live,
-			What: "GET of the stream is text/event-stream, which nobody may keep, and comes as it happens",
+			What: "the stream is text/event-stream, is not cacheable and is not buffered",
 			Run:  whepStreamResponse,
 		},
 		{
 			ID: "WHEP-SSE-08", Section: "WHEP events", Level: Must, Stage: Live,
-			What: "the type of an event is in its event field, and its data is JSON in one line",
+			What: "an event has its type in the event field and one line of JSON as data",
 			Run:  whepEventForm,
 		},
 		{
 			ID: "WHEP-SSE-09", Section: "WHEP events", Level: Must, Stage: Live,
-			What: "a stream has no types but those that were chosen",
+			What: "a stream carries only the subscribed types",
 			Run:  whepChosenTypes,
 		},
 		{
 			ID: "WHEP-SSE-10", Section: "WHEP events", Level: Must, Stage: Live,
-			What: "events wait for a reader who is late",
+			What: "events are queued until the client opens the stream",
 			Run: func(t *T) {
 				_, link := t.withEvents()
 				at := t.subscribe(link, `["active"]`)
-				t.Sleep(1500 * time.Millisecond) // late is what this is about
-				s, _ := t.reads(at)
-				if _, ok := s.next(eventPatience, "active"); !ok {
-					t.Errorf("expected the event active, queued since the POST, got none within %v", eventPatience)
+				t.Sleep(1500 * time.Millisecond) // open the stream late on purpose
+				s, _ := t.mustOpenStream(at)
+				if _, ok := s.next(eventTimeout, "active"); !ok {
+					t.Errorf("expected an active event, queued since the POST, got none within %v", eventTimeout)
 				}
 			},
 		},
@@ -191,7 +192,7 @@ func whepStreamChecks() []Check {
 		},
 		{
 			ID: "WHEP-SSE-12", Section: "WHEP events", Level: Must, Stage: Live,
-			What: "a stream that was ended is 404",
+			What: "a deleted stream returns 404",
 			Run: func(t *T) {
 				at := t.deletedStream()
 				s, r := t.openStream(at)
@@ -207,7 +208,7 @@ func whepStreamChecks() []Check {
 		},
 		{
 			ID: "WHEP-SSE-14", Section: "WHEP events", Level: MustNot, Stage: Alone,
-			What: "a stream does not begin with inactive when nobody is on air",
+			What: "a stream does not begin with inactive when no publisher is live",
 			Run:  whepNoInactiveFirst,
 		},
 	}
@@ -215,34 +216,34 @@ func whepStreamChecks() []Check {
 
 func whepStreamResponse(t *T) {
 	_, link := t.withEvents()
-	s, r := t.reads(t.subscribe(link, `["active","inactive"]`))
+	s, r := t.mustOpenStream(t.subscribe(link, `["active","inactive"]`))
 	if got := r.Header.Get("Content-Type"); mediaType(got) != "text/event-stream" {
 		t.Errorf("expected Content-Type text/event-stream, got %q", got)
 	}
-	if kept := listed(r, "Cache-Control"); !slices.Contains(kept, "no-store") {
-		if t.Strict() || !slices.Contains(kept, "no-cache") {
-			t.Errorf("expected Cache-Control: no-store, got %q", kept)
+	if cacheControl := listed(r, "Cache-Control"); !slices.Contains(cacheControl, "no-store") {
+		if t.Strict() || !slices.Contains(cacheControl, "no-cache") {
+			t.Errorf("expected Cache-Control: no-store, got %q", cacheControl)
 		}
 	}
-	if _, ok := s.next(eventPatience); !ok {
-		t.Errorf("expected an event while the stream is open, since somebody is on air, got none within %v", eventPatience)
+	if _, ok := s.next(eventTimeout); !ok {
+		t.Errorf("expected an event while the stream is open, since a publisher is live, got none within %v", eventTimeout)
 	}
 }
 
 func whepEventForm(t *T) {
 	_, link := t.withEvents()
-	s, _ := t.reads(t.subscribe(link, `["active","inactive"]`))
-	e, ok := s.next(eventPatience)
+	s, _ := t.mustOpenStream(t.subscribe(link, `["active","inactive"]`))
+	e, ok := s.next(eventTimeout)
 	if !ok {
-		t.Fatalf("expected an event, since somebody is on air, got none within %v", eventPatience)
+		t.Fatalf("expected an event, since a publisher is live, got none within %v", eventTimeout)
 	}
 	t.wantEventForm(e)
 }
 
-// wantEventForm wants a type and one line of JSON.
+// wantEventForm checks that an event has a known type and one line of JSON.
 func (t *T) wantEventForm(e sseEvent) {
 	if !slices.Contains(knownEvents, e.Type) {
-		t.Errorf("expected a type of the extension, got %q", e.Type)
+		t.Errorf("expected a known event type, got %q", e.Type)
 	}
 	if e.DataLines != 1 {
 		t.Errorf("%s: expected one data line, got %d", e.Type, e.DataLines)
@@ -252,27 +253,27 @@ func (t *T) wantEventForm(e sseEvent) {
 	}
 }
 
-// whepChosenTypes reads two streams of one session: what one got of types that
-// the other did not choose must not be there.
+// whepChosenTypes opens two streams of one session and checks that an event on one does
+// not appear on the other, which did not subscribe to it.
 func whepChosenTypes(t *T) {
 	_, link := t.withEvents()
-	chosen, _ := t.reads(t.subscribe(link, `["inactive"]`))
-	all, _ := t.reads(t.subscribe(link, `["active","inactive"]`))
-	if _, ok := all.next(eventPatience, "active"); !ok {
-		t.Fatalf("expected the event active, since somebody is on air, got none within %v", eventPatience)
+	chosen, _ := t.mustOpenStream(t.subscribe(link, `["inactive"]`))
+	all, _ := t.mustOpenStream(t.subscribe(link, `["active","inactive"]`))
+	if _, ok := all.next(eventTimeout, "active"); !ok {
+		t.Fatalf("expected an active event, since a publisher is live, got none within %v", eventTimeout)
 	}
 	if e, ok := chosen.next(time.Second); ok && e.Type != "inactive" {
-		t.Errorf("expected inactive alone, got %s", e.Type)
+		t.Errorf("expected only inactive events, got %s", e.Type)
 	}
 }
 
-// deletedStream is the URL of a stream that was ended.
+// deletedStream creates and deletes a stream and returns its URL.
 func (t *T) deletedStream() string {
 	_, link := t.withEvents()
 	at := t.subscribe(link, `["active"]`)
 	r := t.Do(Request{Method: http.MethodDelete, URL: at})
 	if r.Status == http.StatusMethodNotAllowed || r.Status == http.StatusNotImplemented {
-		t.Skipf("the server has no DELETE of streams: %v", r)
+		t.Skipf("the server does not support DELETE of streams: %v", r)
 	}
 	t.WantChoice(r, http.StatusOK, "2xx", Success)
 	return at
@@ -282,10 +283,10 @@ func whepStreamsEnd(t *T) {
 	session, link := t.withEvents()
 	open := t.subscribe(link, `["active"]`)
 	late := t.subscribe(link, `["inactive"]`)
-	s, _ := t.reads(open)
+	s, _ := t.mustOpenStream(open)
 	t.Delete(session)
-	if !s.ended(eventPatience) {
-		t.Errorf("expected the stream to end with the session, got none of it within %v", eventPatience)
+	if !s.ended(eventTimeout) {
+		t.Errorf("expected the stream to end with the session, but it was still open after %v", eventTimeout)
 	}
 	for _, at := range []string{open, late} {
 		if s, r := t.openStream(at); s != nil || r.Status != http.StatusNotFound && r.Status != http.StatusGone {
@@ -294,28 +295,28 @@ func whepStreamsEnd(t *T) {
 	}
 }
 
-// whepNoInactiveFirst subscribes when nobody is on air: before a publisher came
-// where the server lets viewers wait, else after one has left.
+// whepNoInactiveFirst subscribes while no publisher is live: before one starts if the
+// server lets viewers wait, otherwise after one has left.
 func whepNoInactiveFirst(t *T) {
 	const types = `["active","inactive"]`
 	r := t.PostOffer(t.Room.WHEP, PlayOffer())
 	var link *Link
 	if r.Status == http.StatusCreated {
-		link = t.eventsOf(t.opened(r, ""))
+		link = t.eventsOf(t.sessionOf(r, ""))
 	} else {
-		p := t.goOnAir()
+		p := t.startPublisher()
 		_, link = t.withEvents()
-		before, _ := t.reads(t.subscribe(link, types))
-		if _, ok := before.next(eventPatience, "active"); !ok {
-			t.Fatalf("expected the event active, since somebody is on air, got none within %v", eventPatience)
+		before, _ := t.mustOpenStream(t.subscribe(link, types))
+		if _, ok := before.next(eventTimeout, "active"); !ok {
+			t.Fatalf("expected an active event, since a publisher is live, got none within %v", eventTimeout)
 		}
 		p.Close()
-		if _, ok := before.next(eventPatience, "inactive"); !ok {
-			t.Skipf("viewers are not told within %v that the publisher has left", eventPatience)
+		if _, ok := before.next(eventTimeout, "inactive"); !ok {
+			t.Skipf("viewers are not notified within %v that the publisher has left", eventTimeout)
 		}
 	}
-	s, _ := t.reads(t.subscribe(link, types))
+	s, _ := t.mustOpenStream(t.subscribe(link, types))
 	if e, ok := s.next(2 * time.Second); ok && e.Type == "inactive" {
-		t.Errorf("expected nothing, since nobody was on air at the POST, got inactive")
+		t.Errorf("expected no event, since no publisher was live at the POST, got inactive")
 	}
 }

@@ -11,25 +11,25 @@ import (
 	"time"
 )
 
-// whepHTTPChecks are those of the methods of an endpoint and a session of a
-// viewer.
+// whepHTTPChecks returns the checks of HTTP methods on the WHEP endpoint and its
+// sessions.
 func whepHTTPChecks() []Check {
 	return []Check{
 		{
 			ID: "WHEP-HTTP-01", Section: "WHEP 4.1", Level: Must, Stage: Live,
-			What: "GET on the endpoint and on a session is a success without content",
+			What: "GET on the endpoint and on a session succeeds with no content",
 			Run:  whepGet,
 		},
 		{
 			ID: "WHEP-HTTP-02", Section: "WHEP 4.2", Level: Should, Stage: Idle,
-			What: "HEAD on the endpoint is a success",
+			What: "HEAD on the endpoint succeeds",
 			Run: func(t *T) {
 				t.Want(t.Do(Request{Method: http.MethodHead, URL: t.Room.WHEP}), "2xx", Success)
 			},
 		},
 		{
 			ID: "WHEP-HTTP-03", Section: "WHEP 4.2", Level: Should, Stage: Idle,
-			What: "HEAD on the endpoint is answered with 200 and names application/sdp",
+			What: "HEAD on the endpoint returns 200 with Content-Type application/sdp",
 			Run: func(t *T) {
 				r := t.Do(Request{Method: http.MethodHead, URL: t.Room.WHEP})
 				t.Want(r, "200", Is(http.StatusOK))
@@ -50,7 +50,7 @@ func whepHTTPChecks() []Check {
 		},
 		{
 			ID: "WHEP-HTTP-06", Section: "WHEP 4.2", Level: Client, Stage: Idle,
-			What: "players find out what a URL is by HEAD before they have a token",
+			What: "players can probe a URL with HEAD before they have a token",
 			Run: func(t *T) {
 				r := t.Do(Request{Method: http.MethodHead, URL: t.Room.WHEP, Anonymous: true})
 				t.WantChoice(r, http.StatusOK, "2xx or 401", func(s int) bool { return Success(s) || s == http.StatusUnauthorized })
@@ -58,35 +58,35 @@ func whepHTTPChecks() []Check {
 		},
 		{
 			ID: "WHEP-HTTP-07", Section: "WHEP 4.2", Level: Choice, Stage: Alone,
-			What: "HEAD does not tell whether anybody is on air or whether the room exists",
-			Run:  whepHeadTellsNothing,
+			What: "HEAD does not reveal whether a publisher is live or whether the room exists",
+			Run:  whepHeadRevealsNothing,
 		},
 		{
 			ID: "WHEP-HTTP-09", Section: "RFC 9110 15.5.6", Level: Must, Stage: Live,
-			What: "other methods on the endpoint and on a session are refused, and 405 lists those that are not",
+			What: "other methods on the endpoint and on a session are refused, and 405 lists the allowed ones",
 			Run:  whepOtherMethods,
 		},
 		{
 			ID: "WHEP-HTTP-10", Section: "WHEP 4.1", Level: Client, Stage: Live,
-			What: "each kind of error is a 4xx that players who know no more than the class can handle, with its cause in the body",
+			What: "every client error gets a 4xx status, with its cause in the body",
 			Run:  whepErrors,
 		},
 	}
 }
 
 func whepGet(t *T) {
-	s := t.watch(PlayOffer())
+	s := t.openViewer(PlayOffer())
 	t.wantEmptySuccess(t.Room.WHEP)
 	t.wantEmptySuccess(s.URL)
 	t.WantIntact(s)
 }
 
-// unlike are fields that need not be alike in two responses: of the moment, of
-// the connection, and the length, which HEAD may leave out (RFC 9110 section 9.3.2).
-var unlike = []string{"Date", "Age", "Connection", "Keep-Alive", "Transfer-Encoding", "Content-Length", "Alt-Svc", "Set-Cookie"}
+// volatileHeaders may differ between two responses. They depend on the time or the
+// connection, and HEAD may omit Content-Length (RFC 9110 section 9.3.2).
+var volatileHeaders = []string{"Date", "Age", "Connection", "Keep-Alive", "Transfer-Encoding", "Content-Length", "Alt-Svc", "Set-Cookie"}
 
-// compareHead tells in what two responses differ: the status, which fields there
-// are, and the values of those that say something of the resource.
+// compareHead returns an error if two responses differ in status, in the set of header
+// fields, or in the values of fields that describe the resource.
 func compareHead(a, b *Response) error {
 	var list []error
 	if a.Status != b.Status {
@@ -99,12 +99,12 @@ func compareHead(a, b *Response) error {
 		}
 	}
 	for name := range names {
-		if slices.Contains(unlike, name) {
+		if slices.Contains(volatileHeaders, name) {
 			continue
 		}
 		av, bv := a.Header.Values(name), b.Header.Values(name)
-		says := slices.Contains([]string{"Content-Type", "Accept-Post", "Allow", "Vary", "Cache-Control", "Link", "Etag", "Location"}, name)
-		if len(av) != len(bv) || says && !slices.Equal(av, bv) {
+		describesResource := slices.Contains([]string{"Content-Type", "Accept-Post", "Allow", "Vary", "Cache-Control", "Link", "Etag", "Location"}, name)
+		if len(av) != len(bv) || describesResource && !slices.Equal(av, bv) {
 			list = append(list, fmt.Errorf("%s %q and %q", name, av, bv))
 		}
 	}
@@ -118,11 +118,11 @@ func whepHeadAsGet(t *T) {
 	}
 	get := t.Do(Request{Method: http.MethodGet, URL: t.Room.WHEP})
 	if err := compareHead(head, get); err != nil {
-		t.Errorf("expected HEAD and GET to be alike, got %v", err)
+		t.Errorf("expected HEAD and GET to match, got %v", err)
 	}
 }
 
-// whepHeadBody looks at the bytes: an HTTP client would throw a body away.
+// whepHeadBody reads the raw response, because an HTTP client would discard the body.
 func whepHeadBody(t *T) {
 	_, body := t.raw(t.Room.WHEP, func(u *url.URL) string { return t.rawHead(http.MethodHead, u, "Connection: close") })
 	if body != "" {
@@ -130,45 +130,45 @@ func whepHeadBody(t *T) {
 	}
 }
 
-func whepHeadTellsNothing(t *T) {
+func whepHeadRevealsNothing(t *T) {
 	head := func(at string) *Response { return t.Do(Request{Method: http.MethodHead, URL: at}) }
 	idle := head(t.Room.WHEP)
-	if t.suite.siblings {
+	if t.suite.roomPerCheck {
 		if err := compareHead(idle, head(t.suite.target.room("n"+randomText(5)).WHEP)); err != nil {
-			t.differsf("expected another room that nobody made to be alike, got %v", err)
+			t.strictErrorf("expected the same response for a room that does not exist, got %v", err)
 		}
 	}
-	t.goOnAir()
+	t.startPublisher()
 	if err := compareHead(idle, head(t.Room.WHEP)); err != nil {
-		t.differsf("expected HEAD to be alike without and with a publisher, got %v", err)
+		t.strictErrorf("expected the same response with and without a publisher, got %v", err)
 	}
 }
 
-// goOnAir publishes into the check's room until the check is over.
-func (t *T) goOnAir() *Publisher {
+// startPublisher publishes to the check's room until the check ends.
+func (t *T) startPublisher() *Publisher {
 	if t.Room.WHIP == "" {
-		t.Skipf("nobody can be put on air: no WHIP endpoint was named")
+		t.Skipf("cannot start a publisher: no WHIP endpoint was given")
 	}
 	p, err := Publish(t.ctx, t.Room.WHIP, t.suite.target)
 	if err != nil {
-		t.Fatalf("nobody could be put on air: %v", err)
+		t.Fatalf("start publisher: %v", err)
 	}
 	t.Cleanup(p.Close)
-	t.awaitViewers()
+	t.waitRoomLive()
 	return p
 }
 
-// awaitViewers returns when the check's room takes viewers.
-func (t *T) awaitViewers() {
+// waitRoomLive waits until the check's room accepts viewers.
+func (t *T) waitRoomLive() {
 	ctx, cancel := context.WithTimeout(t.ctx, 15*time.Second)
 	defer cancel()
-	if err := awaitOnAir(ctx, t.suite.target, t.Room); err != nil {
-		t.Fatalf("nobody could be put on air: %v", err)
+	if err := waitLive(ctx, t.suite.target, t.Room); err != nil {
+		t.Fatalf("start publisher: %v", err)
 	}
 }
 
 func whepOtherMethods(t *T) {
-	s := t.watch(PlayOffer())
+	s := t.openViewer(PlayOffer())
 	some := false
 	for _, r := range []Request{
 		{Method: http.MethodPut, URL: t.Room.WHEP},
@@ -190,7 +190,7 @@ func whepOtherMethods(t *T) {
 				t.Errorf("%s on %s: expected Allow in the 405, got none", r.Method, where)
 			}
 			if slices.Contains(allowed, strings.ToLower(r.Method)) {
-				t.Errorf("%s on %s: expected Allow without it, got %q", r.Method, where, allowed)
+				t.Errorf("%s on %s: expected Allow to omit that method, got %q", r.Method, where, allowed)
 			}
 		case t.Strict() || resp.Status < 400 || resp.Status >= 500 && resp.Status != http.StatusNotImplemented:
 			t.Errorf("%s on %s: expected 405, got %v", r.Method, where, resp)
@@ -198,22 +198,22 @@ func whepOtherMethods(t *T) {
 	}
 	t.WantIntact(s)
 	if !some {
-		t.Skipf("the server never answers 405")
+		t.Skipf("the server never returns 405")
 	}
 }
 
 func whepErrors(t *T) {
-	s := t.watch(PlayOffer())
+	s := t.openViewer(PlayOffer())
 	requests := map[string]Request{
 		"wrong type":      {Method: http.MethodPost, URL: t.Room.WHEP, Type: "text/plain", Body: PlayOffer()},
 		"malformed offer": {Method: http.MethodPost, URL: t.Room.WHEP, Type: typeSDP, Body: "hello"},
 		"no If-Match":     {Method: http.MethodPatch, URL: s.URL, Type: typeFragment, Body: TrickleOf(s.Offer)},
-		"no such session": {Method: http.MethodPatch, URL: guess(s.URL), Type: typeFragment, Body: TrickleOf(s.Offer)},
+		"no such session": {Method: http.MethodPatch, URL: unknownSession(s.URL), Type: typeFragment, Body: TrickleOf(s.Offer)},
 	}
 	kinds := map[string]string{}
 	for name, request := range requests {
 		r := t.follow(request)
-		t.discard(r)
+		t.deleteOnCleanup(r)
 		if !t.Want(r, "4xx to "+name, ClientError) {
 			continue
 		}

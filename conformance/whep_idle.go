@@ -7,18 +7,18 @@ import (
 	"strconv"
 )
 
-// whepIdleChecks are those of a room where nobody publishes. A server either
-// tells viewers to come again or lets them wait; which of the two is its choice.
+// whepIdleChecks returns the checks of a room without a publisher. A server may either
+// ask viewers to retry or let them wait.
 func whepIdleChecks() []Check {
 	return []Check{
 		{
 			ID: "WHEP-IDLE-01", Section: "WHEP 4.3.8", Level: May, Stage: Idle,
-			What: "the endpoint may demand that somebody is on air",
+			What: "the endpoint may require a live publisher",
 			Run:  func(t *T) { t.refusedIdle() },
 		},
 		{
 			ID: "WHEP-IDLE-02", Section: "WHEP 4.3.8", Level: Must, Stage: Idle,
-			What: "an endpoint that demands somebody on air says 409 when nobody is",
+			What: "an endpoint that requires a live publisher returns 409 when there is none",
 			Run: func(t *T) {
 				r := t.PostOffer(t.Room.WHEP, PlayOffer())
 				if r.Status == http.StatusCreated {
@@ -29,22 +29,22 @@ func whepIdleChecks() []Check {
 		},
 		{
 			ID: "WHEP-IDLE-03", Section: "WHEP 4.3.8", Level: Must, Stage: Idle,
-			What: "the 409 has Retry-After in seconds, and not the same for all who wait",
+			What: "the 409 has a Retry-After in seconds that varies between responses",
 			Run:  whepRetryAfter,
 		},
 		{
 			ID: "WHEP-IDLE-04", Section: "WHEP 4.3.8", Level: Client, Stage: Idle,
-			What: "players that come again and again are told each time when to come next",
-			Run:  whepComeAgain,
+			What: "every retry of a player gets a Retry-After",
+			Run:  whepRepeatedRetries,
 		},
 		{
 			ID: "WHEP-IDLE-06", Section: "Sluice", Level: Choice, Stage: Idle,
-			What: "404 is for rooms that cannot be, never for those where nobody is on air",
+			What: "404 is used for invalid rooms, never for rooms without a publisher",
 			Run:  whepNoSuchRoom,
 		},
 		{
 			ID: "WHEP-IDLE-08", Section: "FETCH", Level: Choice, Stage: Idle,
-			What: "pages of other origins may read the Retry-After of the 409",
+			What: "cross-origin pages can read the Retry-After of the 409",
 			Run: func(t *T) {
 				r := t.refusedIdle(header("Origin", origin))
 				t.wantListed(r, "Access-Control-Expose-Headers", "Retry-After")
@@ -52,14 +52,14 @@ func whepIdleChecks() []Check {
 		},
 		{
 			ID: "WHEP-IDLE-09", Section: "Sluice", Level: Choice, Stage: Alone,
-			What: "the 409 of a room where nobody is on air has another problem type than that of a room that is taken",
+			What: "the 409 for an idle room has a different problem type from the 409 for a busy one",
 			Run:  whepNotLiveIsNotBusy,
 		},
 	}
 }
 
-// refusedIdle is the 409 of a room where nobody is on air. Servers that let
-// viewers wait have none.
+// refusedIdle returns the 409 of a room without a publisher. It skips the check if the
+// server lets viewers wait.
 func (t *T) refusedIdle(change ...func(*Request)) *Response {
 	r := t.PostOffer(t.Room.WHEP, PlayOffer(), change...)
 	switch r.Status {
@@ -67,13 +67,13 @@ func (t *T) refusedIdle(change ...func(*Request)) *Response {
 	case http.StatusCreated:
 		t.Skipf("the server lets viewers wait for a publisher")
 	default:
-		t.Skipf("WHEP-IDLE-02 does not hold: %v", r)
+		t.Skipf("WHEP-IDLE-02 failed: %v", r)
 	}
 	return r
 }
 
-// retryAfter is the delay that a response asks for; 0 when it is not a number
-// of seconds above zero.
+// retryAfter returns the Retry-After of r in seconds, or 0 unless it is a positive
+// integer.
 func retryAfter(r *Response) int {
 	n, err := strconv.Atoi(r.Header.Get("Retry-After"))
 	if err != nil || n < 1 {
@@ -91,15 +91,15 @@ func whepRetryAfter(t *T) {
 	if !t.Strict() {
 		return
 	}
-	for range 40 { // of three values, all alike by chance: never seen
+	for range 40 { // with three possible values, 40 equal ones by chance are negligible
 		if retryAfter(t.refusedIdle()) != first {
 			return
 		}
 	}
-	t.Errorf("expected Retry-After to vary, so that a crowd does not come back at once, got %d each time", first)
+	t.Errorf("expected Retry-After to vary, so that viewers do not all retry at once, got %d each time", first)
 }
 
-func whepComeAgain(t *T) {
+func whepRepeatedRetries(t *T) {
 	t.refusedIdle()
 	for n := range 30 {
 		r := t.PostOffer(t.Room.WHEP, PlayOffer())
@@ -115,7 +115,7 @@ func whepComeAgain(t *T) {
 
 func whepNoSuchRoom(t *T) {
 	if r := t.PostOffer(t.Room.WHEP, PlayOffer()); r.Status == http.StatusNotFound {
-		t.differsf("expected no 404 for a room where nobody is on air, got %v", r)
+		t.strictErrorf("expected no 404 for a room without a publisher, got %v", r)
 	}
 	u, err := url.Parse(t.Room.WHEP)
 	if err != nil {
@@ -123,21 +123,21 @@ func whepNoSuchRoom(t *T) {
 	}
 	u.Path = path.Join(path.Dir(u.Path), ".no room")
 	if r := t.PostOffer(u.String(), PlayOffer()); r.Status != http.StatusNotFound {
-		t.differsf("expected 404 for a name that no room can have, got %v", r)
+		t.strictErrorf("expected 404 for an invalid room name, got %v", r)
 	}
 }
 
 func whepNotLiveIsNotBusy(t *T) {
 	idle := problemType(t.refusedIdle())
 	if idle != "not-live" {
-		t.differsf("expected the problem type not-live, got %q", idle)
+		t.strictErrorf("expected the problem type not-live, got %q", idle)
 	}
-	t.goOnAir()
+	t.startPublisher()
 	r := t.PostOffer(t.Room.WHIP, PublishOffer())
 	if r.Status != http.StatusConflict {
 		t.Skipf("a second publisher is not refused with 409: %v", r)
 	}
 	if busy := problemType(r); busy == idle {
-		t.Errorf("expected another problem type for a room that is taken, got %q for both", busy)
+		t.Errorf("expected a different problem type for a busy room, got %q for both", busy)
 	}
 }

@@ -6,25 +6,25 @@ import (
 	"time"
 )
 
-// whepLayerChecks are those of layer selection by players.
+// whepLayerChecks returns the checks of layer selection.
 func whepLayerChecks() []Check {
 	return []Check{
 		{
 			ID: "WHEP-LAY-01", Section: "WHEP layers", Level: Must, Stage: Live,
-			What: "the 201 links to the choice of a layer",
+			What: "the 201 links to the layer selection resource",
 			Run: func(t *T) {
-				if s := t.watch(PlayOffer()); len(s.Created.linksOf(relLayer)) == 0 {
-					t.differsf("expected a Link of the type %s in the 201, got %q", relLayer, s.Created.Header.Values("Link"))
+				if s := t.openViewer(PlayOffer()); len(s.Created.linksOf(relLayer)) == 0 {
+					t.strictErrorf("expected a Link of the type %s in the 201, got %q", relLayer, s.Created.Header.Values("Link"))
 				}
 			},
 		},
 		{
 			ID: "WHEP-LAY-02", Section: "WHEP layers", Level: Must, Stage: Live,
-			What: "a server that lets players choose a layer tells them of layers by events",
+			What: "a server that supports layer selection also sends layers events",
 			Run: func(t *T) {
-				s := t.watch(PlayOffer())
+				s := t.openViewer(PlayOffer())
 				if len(s.Created.linksOf(relLayer)) == 0 {
-					t.Skipf("the server offers no choice of a layer")
+					t.Skipf("the server does not offer layer selection")
 				}
 				events := s.Created.linksOf(relEvents)
 				if len(events) == 0 || !events[0].sends("layers") {
@@ -34,99 +34,100 @@ func whepLayerChecks() []Check {
 		},
 		{
 			ID: "WHEP-LAY-03", Section: "WHEP layers", Level: Must, Stage: Alone,
-			What: "POST of a layer that is there is 200",
+			What: "POST of an existing layer returns 200",
 			Run: func(t *T) {
 				l := t.withLayers()
 				for _, rid := range []string{"h", "m", "l"} {
-					t.wantChosen(l, fmt.Sprintf(`{"mediaId":"1","rid":%q}`, rid))
+					t.wantSelected(l, fmt.Sprintf(`{"mediaId":"1","rid":%q}`, rid))
 				}
 			},
 		},
 		{
 			ID: "WHEP-LAY-04", Section: "WHEP layers", Level: Must, Stage: Alone,
-			What: "the section is named by its index in the SDP, and is the first one of video where it is not named",
+			What: "mediaId is the section's index in the SDP and defaults to the first video section",
 			Run: func(t *T) {
 				l := t.withLayers()
-				t.wantChosen(l, `{"rid":"l"}`)
-				t.wantChosen(l, `{"mediaId":"1","rid":"m"}`)
-				t.Want(t.choose(l, `{"mediaId":"0","rid":"l"}`), "4xx to a layer of the audio section", ClientError)
+				t.wantSelected(l, `{"rid":"l"}`)
+				t.wantSelected(l, `{"mediaId":"1","rid":"m"}`)
+				t.Want(t.selectLayer(l, `{"mediaId":"0","rid":"l"}`), "4xx to a layer of the audio section", ClientError)
 			},
 		},
 		{
 			ID: "WHEP-LAY-05", Section: "WHEP layers", Level: Must, Stage: Alone,
-			What: "an object without constraints leaves the choice to the server again",
+			What: "an object without constraints restores automatic selection",
 			Run: func(t *T) {
 				l := t.withLayers()
-				t.wantChosen(l, `{"mediaId":"1","rid":"l"}`)
-				t.wantChosen(l, `{"mediaId":"1"}`)
-				t.wantChosen(l, `{}`)
+				t.wantSelected(l, `{"mediaId":"1","rid":"l"}`)
+				t.wantSelected(l, `{"mediaId":"1"}`)
+				t.wantSelected(l, `{}`)
 			},
 		},
 		{
 			ID: "WHEP-LAY-07", Section: "Sluice", Level: Choice, Stage: Alone,
-			What: "a layer or section that is not there is 422, broken JSON 400, another type 415, and 409 where nobody is on air",
+			What: "an unknown layer or section gets 422, malformed JSON 400, another media type 415, and a room without a publisher 409",
 			Run:  whepLayerErrors,
 		},
 		{
 			ID: "WHEP-LAY-08", Section: "Sluice", Level: Choice, Stage: Alone,
-			What: "encodingId is taken for rid, as older drafts had it, and DELETE for no constraint",
+			What: "encodingId is an alias of rid, as in older drafts, and DELETE removes the constraints",
 			Run: func(t *T) {
 				l := t.withLayers()
-				t.wantChosen(l, `{"mediaId":"1","rid":"m"}`) // which waits for it to be there
-				if r := t.choose(l, `{"mediaId":"1","encodingId":"m"}`); r.Status != http.StatusOK {
-					t.differsf("encodingId: expected 200, got %v", r)
+				t.wantSelected(l, `{"mediaId":"1","rid":"m"}`) // waits until the layer exists
+				if r := t.selectLayer(l, `{"mediaId":"1","encodingId":"m"}`); r.Status != http.StatusOK {
+					t.strictErrorf("encodingId: expected 200, got %v", r)
 				}
-				if r := t.choose(l, `{"mediaId":"1","encodingId":"nope"}`); r.Status == http.StatusOK {
-					t.differsf("an encodingId that is not there: expected 422, got %v", r)
+				if r := t.selectLayer(l, `{"mediaId":"1","encodingId":"nope"}`); r.Status == http.StatusOK {
+					t.strictErrorf("unknown encodingId: expected 422, got %v", r)
 				}
 				if r := t.Do(Request{Method: http.MethodDelete, URL: l.URL}); r.Status != http.StatusOK {
-					t.differsf("DELETE: expected 200, got %v", r)
+					t.strictErrorf("DELETE: expected 200, got %v", r)
 				}
 			},
 		},
 	}
 }
 
-// withLayers is the link to the choice of a layer in a room where three are on air.
+// withLayers starts a publisher with three layers and returns a viewer's layer
+// selection link.
 func (t *T) withLayers() *Link {
-	_, l := t.inLayers()
+	_, l := t.simulcastViewer()
 	return l
 }
 
-func (t *T) inLayers() (*Publisher, *Link) {
-	p := t.goOnAirInLayers()
-	v := t.viewVP8(func(a *Agent) { a.optional = true }) // connected: before, a server may have nothing to switch
+func (t *T) simulcastViewer() (*Publisher, *Link) {
+	p := t.startSimulcastPublisher()
+	v := t.viewVP8(func(a *Agent) { a.optional = true }) // a server may have no layers to select before the viewer connects
 	links := v.Session.Created.linksOf(relLayer)
 	if len(links) == 0 {
-		t.Skipf("the server offers no choice of a layer")
+		t.Skipf("the server does not offer layer selection")
 	}
 	return p, &links[0]
 }
 
-func (t *T) choose(l *Link, body string) *Response {
+func (t *T) selectLayer(l *Link, body string) *Response {
 	return t.Do(Request{Method: http.MethodPost, URL: l.URL, Type: "application/json", Body: body})
 }
 
-// wantChosen wants a choice taken. The layer may not have come yet when the
-// publisher has just begun.
-func (t *T) wantChosen(l *Link, body string) {
+// wantSelected checks that a layer selection succeeds. It retries, because the layer
+// may not have arrived yet.
+func (t *T) wantSelected(l *Link, body string) {
 	var r *Response
 	t.Until(5*time.Second, func() bool {
-		r = t.choose(l, body)
+		r = t.selectLayer(l, body)
 		return r.Status == http.StatusOK
 	})
 	t.Want(r, "200 to "+body, Is(http.StatusOK))
 }
 
 func whepLayerErrors(t *T) {
-	p, l := t.inLayers()
-	t.wantChosen(l, `{"mediaId":"1","rid":"l"}`)
+	p, l := t.simulcastViewer()
+	t.wantSelected(l, `{"mediaId":"1","rid":"l"}`)
 	for _, c := range []struct {
 		name, body, kind string
 		code             int
 	}{
-		{"a rid that is not there", `{"mediaId":"1","rid":"nope"}`, "application/json", http.StatusUnprocessableEntity},
-		{"a section that is not there", `{"mediaId":"9","rid":"l"}`, "application/json", http.StatusUnprocessableEntity},
+		{"an unknown rid", `{"mediaId":"1","rid":"nope"}`, "application/json", http.StatusUnprocessableEntity},
+		{"an unknown section", `{"mediaId":"9","rid":"l"}`, "application/json", http.StatusUnprocessableEntity},
 		{"keys without quotes", `{mediaId:"1",rid:"l"}`, "application/json", http.StatusBadRequest},
 		{"broken JSON", `{"mediaId":"1"`, "application/json", http.StatusBadRequest},
 		{"another type", `{"mediaId":"1","rid":"l"}`, "text/plain", http.StatusUnsupportedMediaType},
@@ -136,23 +137,23 @@ func whepLayerErrors(t *T) {
 	}
 	p.Close()
 	var r *Response
-	t.Until(5*time.Second, func() bool { // a while may pass before the room is told
-		r = t.choose(l, `{"mediaId":"1","rid":"l"}`)
+	t.Until(5*time.Second, func() bool { // the room may take a moment to notice
+		r = t.selectLayer(l, `{"mediaId":"1","rid":"l"}`)
 		return r.Status != http.StatusOK
 	})
-	t.WantChoice(r, http.StatusConflict, "4xx to a choice where nobody is on air", ClientError)
+	t.WantChoice(r, http.StatusConflict, "4xx to a selection without a publisher", ClientError)
 }
 
-// goOnAirInLayers publishes three layers of VP8 into the check's room.
-func (t *T) goOnAirInLayers() *Publisher {
+// startSimulcastPublisher publishes three VP8 layers to the check's room.
+func (t *T) startSimulcastPublisher() *Publisher {
 	if t.Room.WHIP == "" {
-		t.Skipf("nobody can be put on air: no WHIP endpoint was named")
+		t.Skipf("cannot start a publisher: no WHIP endpoint was given")
 	}
 	p, err := PublishSimulcast(t.ctx, t.Room.WHIP, t.suite.target)
 	if err != nil {
-		t.Skipf("the server does not take a publisher with layers: %v", err)
+		t.Skipf("the server does not accept a simulcast publisher: %v", err)
 	}
 	t.Cleanup(p.Close)
-	t.awaitViewers()
+	t.waitRoomLive()
 	return p
 }

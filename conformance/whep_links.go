@@ -17,8 +17,7 @@ const (
 	relICE    = "ice-server"
 )
 
-// whepLinkChecks are those of Link headers, tokens and of what protects a
-// server and its sessions.
+// whepLinkChecks returns the checks of Link headers, authentication and security.
 func whepLinkChecks() []Check {
 	return slices.Concat(whepICEServerChecks(), whepTokenChecks(), whepExtensionChecks(), whepSecurityChecks())
 }
@@ -27,20 +26,20 @@ func whepICEServerChecks() []Check {
 	return []Check{
 		{
 			ID: "WHEP-LINK-01", Section: "WHEP 4.8", Level: May, Stage: Live,
-			What: "the 201 may name ICE servers",
+			What: "the 201 may list ICE servers",
 			Run: func(t *T) {
-				if len(t.watch(PlayOffer()).Created.linksOf(relICE)) == 0 {
-					t.Skipf("the server names no ICE servers")
+				if len(t.openViewer(PlayOffer()).Created.linksOf(relICE)) == 0 {
+					t.Skipf("the server lists no ICE servers")
 				}
 			},
 		},
 		{
 			ID: "WHEP-LINK-02", Section: "WHEP 4.8", Level: Must, Stage: Live,
-			What: "ICE servers are links with a stun or turn URI, and with a user name and a credential where it is turn",
+			What: "ICE servers are links with a stun or turn URI, and turn links have a username and a credential",
 			Run: func(t *T) {
-				list := t.watch(PlayOffer()).Created.linksOf(relICE)
+				list := t.openViewer(PlayOffer()).Created.linksOf(relICE)
 				if len(list) == 0 {
-					t.Skipf("the server names no ICE servers")
+					t.Skipf("the server lists no ICE servers")
 				}
 				for _, l := range list {
 					t.wantICEServer(&l)
@@ -49,13 +48,13 @@ func whepICEServerChecks() []Check {
 		},
 		{
 			ID: "WHEP-LINK-03", Section: "Sluice", Level: Choice, Stage: Live,
-			What: "OPTIONS names the ICE servers of the 201 to players that want them before they offer",
+			What: "OPTIONS lists the same ICE servers as the 201, for players that need them before they offer",
 			Run:  whepServersByOptions,
 		},
 	}
 }
 
-// wantICEServer wants a URI of RFC 7064 or 7065 and what goes with it.
+// wantICEServer checks that l has a URI of RFC 7064 or 7065 and, for TURN, credentials.
 func (t *T) wantICEServer(l *Link) {
 	u, err := url.Parse(l.Target)
 	if err != nil || !slices.Contains([]string{"stun", "stuns", "turn", "turns"}, u.Scheme) || u.Opaque == "" ||
@@ -69,13 +68,13 @@ func (t *T) wantICEServer(l *Link) {
 }
 
 func whepServersByOptions(t *T) {
-	named := t.watch(PlayOffer()).Created.linksOf(relICE)
+	named := t.openViewer(PlayOffer()).Created.linksOf(relICE)
 	if len(named) == 0 {
-		t.Skipf("the server names no ICE servers")
+		t.Skipf("the server lists no ICE servers")
 	}
 	r := t.options(t.Room.WHEP)
 	if got := len(r.linksOf(relICE)); got != len(named) {
-		t.differsf("expected the %d ICE servers of the 201 in the answer to OPTIONS, got %d", len(named), got)
+		t.strictErrorf("expected the %d ICE servers of the 201 in the response to OPTIONS, got %d", len(named), got)
 	}
 	r = t.options(t.Room.WHEP, header("Origin", origin))
 	t.wantListed(r, "Access-Control-Expose-Headers", "Link")
@@ -85,14 +84,14 @@ func whepTokenChecks() []Check {
 	return []Check{
 		{
 			ID: "WHEP-AUTH-01", Section: "WHEP 4.9", Level: Must, Stage: Live,
-			What: "bearer tokens are taken, whatever the case of the scheme, and a viewer without one is told that it is needed",
+			What: "bearer tokens are accepted with the scheme in any case, and a viewer without one gets a challenge",
 			Run:  whepBearer,
 		},
 		{
 			ID: "WHEP-AUTH-02", Section: "Sluice", Level: Choice, Stage: Live,
-			What: "a token without its scheme is none",
+			What: "a token without a scheme counts as no token",
 			Run: func(t *T) {
-				t.guarded()
+				t.requireViewerAuth()
 				r := t.PostOffer(t.Room.WHEP, PlayOffer(), anonymous, header("Authorization", t.Token()))
 				t.WantChoice(r, http.StatusUnauthorized, "401, 400 or 201", Is(http.StatusUnauthorized, http.StatusBadRequest, http.StatusCreated))
 			},
@@ -100,11 +99,11 @@ func whepTokenChecks() []Check {
 	}
 }
 
-// guarded is the answer to a viewer without a token; servers that are open to
-// everybody have none.
-func (t *T) guarded() *Response {
+// requireViewerAuth returns the response to a viewer without a token. It skips the
+// check if the endpoint needs none.
+func (t *T) requireViewerAuth() *Response {
 	if t.Token() == "" {
-		t.Skipf("no token was given: the endpoint is open to everybody")
+		t.Skipf("no token was given: the endpoint is treated as public")
 	}
 	r := t.PostOffer(t.Room.WHEP, PlayOffer(), anonymous)
 	if r.Status == http.StatusCreated {
@@ -114,7 +113,7 @@ func (t *T) guarded() *Response {
 }
 
 func whepBearer(t *T) {
-	r := t.guarded()
+	r := t.requireViewerAuth()
 	t.Want(r, "401 to an offer without a token", Is(http.StatusUnauthorized))
 	challenges := r.Header.Values("WWW-Authenticate")
 	if !slices.ContainsFunc(challenges, func(c string) bool { return strings.HasPrefix(strings.ToLower(c), "bearer") }) {
@@ -124,15 +123,15 @@ func whepBearer(t *T) {
 		r := t.PostOffer(t.Room.WHEP, PlayOffer(), header("Authorization", scheme+" "+t.Token()))
 		t.Want(r, "201 to "+scheme, Is(http.StatusCreated))
 	}
-	wrong := t.PostOffer(t.Room.WHEP, PlayOffer(), header("Authorization", "Bearer "+randomText(16)))
-	t.Want(wrong, "401 or 403 to another token", Is(http.StatusUnauthorized, http.StatusForbidden))
+	invalid := t.PostOffer(t.Room.WHEP, PlayOffer(), header("Authorization", "Bearer "+randomText(16)))
+	t.Want(invalid, "401 or 403 to another token", Is(http.StatusUnauthorized, http.StatusForbidden))
 }
 
 func whepExtensionChecks() []Check {
 	return []Check{
 		{
 			ID: "WHEP-EXT-01", Section: "WHEP 4.10", Level: Must, Stage: Live,
-			What: "each extension that is supported is announced in the 201 by one link with a URL",
+			What: "each supported extension is announced in the 201 by one link with a URL",
 			Run: func(t *T) {
 				times := map[string]int{}
 				for _, l := range t.extensionLinks() {
@@ -152,9 +151,9 @@ func whepExtensionChecks() []Check {
 		},
 		{
 			ID: "WHEP-EXT-02", Section: "WHEP 4.10", Level: MustNot, Stage: Live,
-			What: "no extension is needed by a player that knows none",
+			What: "a player that supports no extensions can still use the server",
 			Run: func(t *T) {
-				s := t.watch(PlayOffer())
+				s := t.openViewer(PlayOffer())
 				if s.ETag != "" {
 					t.Want(t.Patch(s, TrickleOf(s.Offer), s.ETag), "204 or 422 to a trickle", Is(http.StatusNoContent, http.StatusUnprocessableEntity))
 				}
@@ -163,7 +162,7 @@ func whepExtensionChecks() []Check {
 		},
 		{
 			ID: "WHEP-EXT-03", Section: "WHEP 4.10", Level: Must, Stage: Live,
-			What: "the names of extensions below " + extPrefix + " are registered ones",
+			What: "extension names under " + extPrefix + " are registered",
 			Run: func(t *T) {
 				for _, l := range t.extensionLinks() {
 					for _, rel := range l.Rel {
@@ -177,11 +176,11 @@ func whepExtensionChecks() []Check {
 	}
 }
 
-// extensionLinks are the links to extensions of WHEP, and of WHIP, which do not
-// belong here.
+// extensionLinks returns the links to WHEP extensions, including any misplaced WHIP
+// ones.
 func (t *T) extensionLinks() []Link {
 	var list []Link
-	for _, l := range t.watch(PlayOffer()).Created.Links() {
+	for _, l := range t.openViewer(PlayOffer()).Created.Links() {
 		if slices.ContainsFunc(l.Rel, func(rel string) bool { return strings.HasPrefix(rel, "urn:ietf:params:wh") }) {
 			list = append(list, l)
 		}
@@ -196,34 +195,34 @@ func whepSecurityChecks() []Check {
 	return []Check{
 		{
 			ID: "WHEP-SEC-01", Section: "WHEP 5", Level: Should, Stage: Live,
-			What: "the rate of requests is limited, with Retry-After, and the session goes on",
+			What: "requests are rate-limited with Retry-After, and the session survives",
 			Run:  whepRateLimit,
 		},
 		{
 			ID: "WHEP-SEC-02", Section: "WHEP 5", Level: Should, Stage: Live,
-			What: "the URLs of sessions cannot be guessed",
-			Run:  func(t *T) { t.wantUnguessable(func() *Session { return t.watch(PlayOffer()) }) },
+			What: "session URLs cannot be guessed",
+			Run:  func(t *T) { t.wantUnguessable(func() *Session { return t.openViewer(PlayOffer()) }) },
 		},
 		{
 			ID: "WHEP-SEC-03", Section: "WHEP 5", Level: Must, Stage: Idle,
-			What: "HTTPS is used outside of laboratories",
+			What: "HTTPS is used outside private networks",
 			Run:  func(t *T) { t.wantHTTPS(t.Room.WHEP) },
 		},
 	}
 }
 
-// whepRateLimit patches one session, because limits by address would shut out
-// the other checks, too.
+// whepRateLimit floods one session with PATCH requests, because triggering a
+// per-address limit would block the other checks.
 func whepRateLimit(t *T) {
-	s := t.trickling()
-	const requests, at, atATime = 400, "PATCH", 8
+	s := t.openTrickleViewer()
+	const requests, method, concurrency = 400, "PATCH", 8
 	var mu sync.Mutex // guards limited
 	var limited *Response
 	var senders sync.WaitGroup
-	for range atATime {
+	for range concurrency {
 		senders.Go(func() {
-			for range requests / atATime {
-				r, err := t.Try(Request{Method: at, URL: s.URL, Type: typeFragment, Body: TrickleOf(s.Offer)}.With("If-Match", s.ETag))
+			for range requests / concurrency {
+				r, err := t.Try(Request{Method: method, URL: s.URL, Type: typeFragment, Body: TrickleOf(s.Offer)}.With("If-Match", s.ETag))
 				mu.Lock()
 				if err == nil && (r.Status == http.StatusTooManyRequests || r.Status == http.StatusServiceUnavailable) {
 					limited = r
@@ -248,18 +247,18 @@ func whepRateLimit(t *T) {
 	t.WantIntact(s)
 }
 
-// wantHTTPS wants TLS of an endpoint that is not in a laboratory.
+// wantHTTPS checks that an endpoint outside a private network uses TLS.
 func (t *T) wantHTTPS(endpoint string) {
 	u, err := url.Parse(endpoint)
 	if err != nil {
 		t.Fatalf("expected a URL, got %q", endpoint)
 	}
 	if u.Scheme == "https" {
-		return // and it answered, or there would be no check
+		return // checkReachable has shown that it responds
 	}
 	ip := net.ParseIP(u.Hostname())
 	if u.Hostname() == "localhost" || ip != nil && (ip.IsLoopback() || ip.IsPrivate() || ip.IsLinkLocalUnicast()) {
-		t.Skipf("%s is a laboratory", u.Hostname())
+		t.Skipf("%s is a local or private address", u.Hostname())
 	}
 	t.Errorf("expected https, got %s", u.Scheme)
 }

@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// whepPatchChecks are those of trickle ICE and ICE restarts of viewers.
+// whepPatchChecks returns the checks of trickle ICE and ICE restarts for viewers.
 func whepPatchChecks() []Check {
 	return slices.Concat(whepPreconditionChecks(), whepTrickleChecks(), whepRestartChecks())
 }
@@ -16,24 +16,24 @@ func whepPreconditionChecks() []Check {
 	return []Check{
 		{
 			ID: "WHEP-PATCH-01", Section: "WHEP 4.5.1", Level: Must, Stage: Live,
-			What: "PATCH of another type and malformed fragments are refused with 4xx, and the session goes on",
+			What: "PATCH with another media type or a malformed fragment gets 4xx, and the session survives",
 			Run:  whepPatchMalformed,
 		},
 		{
 			ID: "WHEP-PATCH-02", Section: "WHEP 4.5.1", Level: Must, Stage: Live,
-			What: "a server that supports one of trickle ICE and ICE restart says 422 to the other",
-			Run:  func(t *T) { t.wantHalves(t.watch(PlayOffer())) },
+			What: "a server that supports only one of trickle ICE and ICE restart returns 422 for the other",
+			Run:  func(t *T) { t.wantPartialSupport(t.openViewer(PlayOffer())) },
 		},
 		{
 			ID: "WHEP-PATCH-03", Section: "WHEP 4.5.1", Level: Must, Stage: Live,
-			What: "the 201 has a strong ETag when ICE restarts are supported, and a trickle leaves it as it is",
+			What: "the 201 has a strong ETag when ICE restarts are supported, and trickle does not change it",
 			Run:  whepETag,
 		},
 		{
 			ID: "WHEP-PATCH-04", Section: "WHEP 4.5.1", Level: Must, Stage: Live,
-			What: "PATCH without If-Match is 428, and 412 with one that does not match",
+			What: "PATCH gets 428 without If-Match and 412 with one that does not match",
 			Run: func(t *T) {
-				s := t.trickling()
+				s := t.openTrickleViewer()
 				t.Want(t.Patch(s, TrickleOf(s.Offer), ""), "428 to a fragment without If-Match", Is(http.StatusPreconditionRequired))
 				t.Want(t.Patch(s, TrickleOf(s.Offer), `"nope"`), "412 to another tag", Is(http.StatusPreconditionFailed))
 				t.WantIntact(s)
@@ -41,51 +41,52 @@ func whepPreconditionChecks() []Check {
 		},
 		{
 			ID: "WHEP-PATCH-05", Section: "RFC 9110 13.1.1", Level: Must, Stage: Live,
-			What: "If-Match: * matches whatever the tag is, for a trickle too",
+			What: "If-Match: * matches any ETag, also for trickle",
 			Run: func(t *T) {
-				s := t.trickling()
+				s := t.openTrickleViewer()
 				t.Want(t.Patch(s, TrickleOf(s.Offer), "*"), "204", Is(http.StatusNoContent))
 			},
 		},
 		{
 			ID: "WHEP-PATCH-06", Section: "Sluice", Level: Choice, Stage: Live,
-			What: "a quoted star is a star, lists of tags match by one, weak tags never do, and errors have an order",
+			What: "a quoted star matches like a star, a list matches by any tag, weak tags never match, and errors have a fixed precedence",
 			Run:  whepPatchRules,
 		},
 	}
 }
 
-// trickling is a session that takes a trickle; checks of what goes with one are
-// skipped on servers that know none.
-func (t *T) trickling() *Session {
-	s := t.watch(PlayOffer())
+// openTrickleViewer opens a viewer session. It skips the check if the server does not
+// support trickle ICE.
+func (t *T) openTrickleViewer() *Session {
+	s := t.openViewer(PlayOffer())
 	if s.ETag == "" {
-		t.Skipf("the server gives no ETag")
+		t.Skipf("the server sends no ETag")
 	}
 	r := t.Patch(s, TrickleOf(s.Offer), s.ETag)
-	if unknownKind(r.Status) {
+	if fragmentUnsupported(r.Status) {
 		t.Skipf("the server does not support trickle ICE: %v", r)
 	}
 	return s
 }
 
-// restarting is a session that has been restarted, and the answer to that.
-func (t *T) restarting() (*Session, *Response) {
-	s := t.watch(PlayOffer())
+// restartViewer opens a viewer session, restarts ICE and returns the session and the
+// response.
+func (t *T) restartViewer() (*Session, *Response) {
+	s := t.openViewer(PlayOffer())
 	r := t.Patch(s, RestartOf(s.Offer), "*")
-	if unknownKind(r.Status) {
+	if fragmentUnsupported(r.Status) {
 		t.Skipf("the server does not support ICE restarts: %v", r)
 	}
 	return s, r
 }
 
 func whepPatchMalformed(t *T) {
-	s := t.watch(PlayOffer())
+	s := t.openViewer(PlayOffer())
 	if r := t.Patch(s, TrickleOf(s.Offer), or(s.ETag, "*")); unsupported(r) {
-		t.Skipf("the server takes no fragments: %v", r)
+		t.Skipf("the server does not support fragments: %v", r)
 	}
 	for _, other := range []string{"text/plain", typeSDP, "application/json"} {
-		t.Want(t.Patch(s, TrickleOf(s.Offer), s.ETag, typed(other)), "4xx to "+other, ClientError)
+		t.Want(t.Patch(s, TrickleOf(s.Offer), s.ETag, contentType(other)), "4xx to "+other, ClientError)
 	}
 	pwd := "a=ice-pwd:" + sdpLine(s.Offer, "a=ice-pwd:") + "\r\n"
 	for name, body := range map[string]string{"no fragment": "hello", "empty": "", "pwd without ufrag": pwd} {
@@ -97,15 +98,15 @@ func whepPatchMalformed(t *T) {
 }
 
 func whepETag(t *T) {
-	s := t.watch(PlayOffer())
+	s := t.openViewer(PlayOffer())
 	if !strongForm.MatchString(s.ETag) {
 		restart := t.Patch(s, RestartOf(s.Offer), "*")
 		if s.ETag == "" && !Success(restart.Status) {
-			t.Skipf("the server supports no ICE restart: %v", restart)
+			t.Skipf("the server does not support ICE restarts: %v", restart)
 		}
 		t.Fatalf("expected a strong entity tag, got %q", s.ETag)
 	}
-	if other := t.watch(s.Offer); other.ETag == s.ETag {
+	if other := t.openViewer(s.Offer); other.ETag == s.ETag {
 		t.Errorf("expected two sessions of one offer to differ in their tags, got %s twice", s.ETag)
 	}
 	for range 2 {
@@ -114,23 +115,23 @@ func whepETag(t *T) {
 }
 
 func whepPatchRules(t *T) {
-	s := t.trickling()
+	s := t.openTrickleViewer()
 	fragment := TrickleOf(s.Offer)
 	noContent := Is(http.StatusNoContent)
 	t.WantChoice(t.Patch(s, fragment, `"*"`), http.StatusNoContent, "204 or 412 to a quoted star",
 		Is(http.StatusNoContent, http.StatusPreconditionFailed))
 	t.Want(t.Patch(s, fragment, `"a", `+s.ETag), "204 to a list with the tag", noContent)
-	t.Want(t.Patch(s, fragment, "W/"+s.ETag), "412 to the tag made weak", Is(http.StatusPreconditionFailed))
-	ended := t.watch(PlayOffer())
+	t.Want(t.Patch(s, fragment, "W/"+s.ETag), "412 to the weak form of the tag", Is(http.StatusPreconditionFailed))
+	ended := t.openViewer(PlayOffer())
 	t.Delete(ended)
-	for name, at := range map[string]string{"no such session": guess(s.URL), "an ended session": ended.URL} {
+	for name, at := range map[string]string{"no such session": unknownSession(s.URL), "an ended session": ended.URL} {
 		r := t.Patch(&Session{URL: at}, fragment, s.ETag)
 		t.WantChoice(r, http.StatusNotFound, "404 or 410 to "+name, Is(http.StatusNotFound, http.StatusGone))
 	}
-	// With two faults, the one that is looked at first is told.
-	t.WantChoice(t.Patch(&Session{URL: guess(s.URL)}, "hello", "", typed("text/plain")), http.StatusNotFound,
+	// A request with two errors gets the status of the one that is checked first.
+	t.WantChoice(t.Patch(&Session{URL: unknownSession(s.URL)}, "hello", "", contentType("text/plain")), http.StatusNotFound,
 		"4xx to another type for no such session", ClientError)
-	t.WantChoice(t.Patch(s, "hello", "", typed("text/plain")), http.StatusUnsupportedMediaType, "4xx to another type without a tag", ClientError)
+	t.WantChoice(t.Patch(s, "hello", "", contentType("text/plain")), http.StatusUnsupportedMediaType, "4xx to another type without a tag", ClientError)
 	t.WantChoice(t.Patch(s, "hello", ""), http.StatusPreconditionRequired, "4xx to a malformed fragment without a tag", ClientError)
 	t.WantChoice(t.Patch(s, "hello", s.ETag), http.StatusBadRequest, "4xx to a malformed fragment", ClientError)
 	t.WantIntact(s)
@@ -140,9 +141,9 @@ func whepTrickleChecks() []Check {
 	return []Check{
 		{
 			ID: "WHEP-TRK-01", Section: "WHEP 4.5.2", Level: Must, Stage: Live,
-			What: "a trickle is answered with 204 and no content",
+			What: "a trickle fragment gets 204 with no content",
 			Run: func(t *T) {
-				s := t.trickling()
+				s := t.openTrickleViewer()
 				r := t.Patch(s, TrickleOf(s.Offer), s.ETag)
 				t.Want(r, "204", Is(http.StatusNoContent))
 				if r.Body != "" {
@@ -152,9 +153,9 @@ func whepTrickleChecks() []Check {
 		},
 		{
 			ID: "WHEP-TRK-02", Section: "WHEP 4.5.2", Level: MustNot, Stage: Live,
-			What: "the answer to a trickle has no ETag",
+			What: "the response to a trickle fragment has no ETag",
 			Run: func(t *T) {
-				s := t.trickling()
+				s := t.openTrickleViewer()
 				r := t.Patch(s, TrickleOf(s.Offer), s.ETag)
 				if got := r.Header.Get("ETag"); Success(r.Status) && got != "" {
 					t.Errorf("expected no ETag, got %s", got)
@@ -163,9 +164,9 @@ func whepTrickleChecks() []Check {
 		},
 		{
 			ID: "WHEP-TRK-03", Section: "WHEP 4.5.2", Level: Must, Stage: Live,
-			What: "candidates of an unknown transport and of an address that cannot be resolved are passed over",
+			What: "candidates with an unknown transport or an unresolvable address are ignored",
 			Run: func(t *T) {
-				s := t.trickling()
+				s := t.openTrickleViewer()
 				for _, bad := range []string{
 					"a=candidate:1 1 sctp 2130706431 127.0.0.1 40000 typ host\r\n",
 					"a=candidate:1 1 udp 2130706431 6b8f3f1c-8e4d-4c7b-9a7e-000000000000.local 40000 typ host\r\n",
@@ -177,19 +178,19 @@ func whepTrickleChecks() []Check {
 		},
 		{
 			ID: "WHEP-TRK-04", Section: "RFC 8840 4.4, 9.2", Level: Must, Stage: Live,
-			What: "fragments are read whichever of the forms that their grammar allows they have",
+			What: "fragments are accepted in every form that their grammar allows",
 			Run:  whepFragmentForms,
 		},
 		{
 			ID: "WHEP-TRK-06", Section: "Sluice", Level: Choice, Stage: Live,
-			What: "a burst of twenty PATCHes with a candidate each is taken",
+			What: "a burst of twenty PATCH requests with one candidate each is accepted",
 			Run:  whepTrickleBurst,
 		},
 	}
 }
 
 func whepFragmentForms(t *T) {
-	s := t.trickling()
+	s := t.openTrickleViewer()
 	credentials := "a=ice-ufrag:" + sdpLine(s.Offer, "a=ice-ufrag:") + "\r\na=ice-pwd:" + sdpLine(s.Offer, "a=ice-pwd:") + "\r\n"
 	candidate := "a=candidate:1 1 udp 2130706431 127.0.0.1 40000 typ host\r\n"
 	mids := sdpValues(s.Offer, "a=mid:")
@@ -197,11 +198,11 @@ func whepFragmentForms(t *T) {
 	type form struct{ name, body string }
 	forms := []form{
 		{"credentials at session level", credentials + audio + candidate},
-		{"one more time", credentials + audio + candidate},
+		{"the same fragment again", credentials + audio + candidate},
 		{"credentials in the section", audio + credentials + candidate},
 		{"a section for each mid", audio + credentials + candidate + video + credentials + candidate},
 	}
-	if t.Strict() { // what RFC 8840 does not decide
+	if t.Strict() { // forms that RFC 8840 leaves open
 		forms = append(forms, form{"m=audio for a video section", credentials + video + candidate},
 			form{"another generation", credentials + audio + strings.TrimSuffix(candidate, "\r\n") + " ufrag else\r\n"},
 			form{"component 0", credentials + audio + candidate + "a=candidate:2 0 udp 2130706430 127.0.0.1 40001 typ host\r\n"})
@@ -216,7 +217,7 @@ func whepFragmentForms(t *T) {
 }
 
 func whepTrickleBurst(t *T) {
-	s := t.trickling()
+	s := t.openTrickleViewer()
 	var burst sync.WaitGroup
 	for range 20 {
 		burst.Go(func() {
@@ -236,34 +237,34 @@ func whepRestartChecks() []Check {
 	return []Check{
 		{
 			ID: "WHEP-RST-01", Section: "WHEP 4.5.3", Level: Must, Stage: Live,
-			What: "an ICE restart is answered with 200, a fragment and new credentials of the server",
+			What: "an ICE restart gets 200 and a fragment with new server credentials",
 			Run:  whepRestart,
 		},
 		{
 			ID: "WHEP-RST-02", Section: "WHEP 4.5.3", Level: Must, Stage: Live,
-			What: "the answer to an ICE restart has a new ETag, and the former one is over",
+			What: "the response to an ICE restart has a new ETag and invalidates the previous one",
 			Run: func(t *T) {
-				s, r := t.restarting()
+				s, r := t.restartViewer()
 				tag := r.Header.Get("ETag")
 				if !strongForm.MatchString(tag) || tag == s.ETag {
 					t.Fatalf("expected a new strong tag in place of %s, got %q", s.ETag, tag)
 				}
-				t.Want(t.Patch(s, RestartOf(s.Offer), s.ETag), "412 to another restart with the former tag", Is(http.StatusPreconditionFailed))
+				t.Want(t.Patch(s, RestartOf(s.Offer), s.ETag), "412 to another restart with the previous tag", Is(http.StatusPreconditionFailed))
 			},
 		},
 		{
 			ID: "WHEP-RST-03", Section: "WHEP 4.5.3", Level: Must, Stage: Live,
-			What: "the answer to an ICE restart has the ice-lite, ice-options and ice-pacing of the first answer",
+			What: "the response to an ICE restart repeats the ice-lite, ice-options and ice-pacing of the answer",
 			Run: func(t *T) {
-				s, r := t.restarting()
-				t.wrong(optionChanges(describe(s.Answer), describe(r.Body)))
+				s, r := t.restartViewer()
+				t.reportFaults(optionChanges(parseSDP(s.Answer), parseSDP(r.Body)))
 			},
 		},
 	}
 }
 
 func whepRestart(t *T) {
-	s, r := t.restarting()
+	s, r := t.restartViewer()
 	t.Want(r, "200", Is(http.StatusOK))
 	if got := r.Header.Get("Content-Type"); mediaType(got) != typeFragment {
 		t.Errorf("expected Content-Type %s, got %q", typeFragment, got)

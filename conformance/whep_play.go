@@ -9,66 +9,66 @@ import (
 	"github.com/pion/rtcp"
 )
 
-// whepPlayChecks are those of what viewers are sent.
+// whepPlayChecks returns the checks of the media sent to viewers.
 func whepPlayChecks() []Check {
 	return []Check{
 		{
 			ID: "WHEP-PLAY-01", Section: "Sluice", Level: Choice, Stage: Alone,
-			What: "a new viewer begins with a keyframe at once, also when the publisher sends none for a long time",
-			Run:  checkFirstPicture,
+			What: "a new viewer gets a keyframe immediately, even if the publisher rarely sends one",
+			Run:  checkFirstKeyframe,
 		},
 		{
 			ID: "WHEP-PLAY-02", Section: "Sluice", Level: Choice, Stage: Alone,
-			What: "the keyframe requests of many viewers become one to the publisher in half a second",
+			What: "keyframe requests from viewers are merged into at most one per half second",
 			Run:  checkMergedRequests,
 		},
 		{
 			ID: "WHEP-PLAY-03", Section: "RFC 3550 5.1", Level: Choice, Stage: Alone,
-			What: "numbers and times go on without a jump when another publisher takes over",
+			What: "sequence numbers and timestamps stay continuous when another publisher takes over",
 			Run:  checkContinuity,
 		},
 		{
 			ID: "WHEP-PLAY-04", Section: "RFC 4588 4", Level: Should, Stage: Alone,
-			What: "a packet that a viewer asks for again within a second is sent again, on RTX where negotiated",
-			Run:  checkResent,
+			What: "a packet that a viewer NACKs within a second is retransmitted, on RTX if negotiated",
+			Run:  checkRetransmission,
 		},
 		{
 			ID: "WHEP-PLAY-05", Section: "RFC 3550 6.4", Level: Must, Stage: Alone,
-			What: "sender reports give audio and video one clock",
+			What: "sender reports map audio and video to the same clock",
 			Run:  checkLipSync,
 		},
 		{
 			ID: "WHEP-PLAY-07", Section: "Sluice", Level: Choice, Stage: Alone,
-			What: "parameter sets come with every keyframe, also when the publisher sent them once",
+			What: "parameter sets accompany every keyframe, even if the publisher sent them only once",
 			Run:  checkParameterSets,
 		},
 		{
 			ID: "WHEP-LAY-06", Section: "WHEP layers", Level: Must, Stage: Alone,
-			What: "a choice that names no spatial or temporal layer leaves the highest",
+			What: "a selection without a spatial or temporal layer forwards the highest",
 			Run:  checkHighestByDefault,
 		},
 		{
 			ID: "WHEP-LAY-09", Section: "Sluice", Level: Choice, Stage: Alone,
-			What: "a chosen layer is switched to at a keyframe of its own, which is asked for upstream",
+			What: "a layer switch happens at a keyframe of that layer, which the server requests from the publisher",
 			Run:  checkLayerSwitch,
 		},
 	}
 }
 
-func checkFirstPicture(t *T) {
+func checkFirstKeyframe(t *T) {
 	a := t.idlePublisher()
 	video := h264Feed()
-	video.disobeys, video.keyEvery = true, 0
+	video.ignoresPLI, video.keyEvery = true, 0
 	a.start(opusFeed(), video)
-	t.Until(3*time.Second, func() bool { return video.progress() > 30 })
-	v := t.view()
+	t.Until(3*time.Second, func() bool { return video.framesSent() > 30 })
+	v := t.connectViewer()
 	joined := time.Now()
 	if !t.Until(3*time.Second, func() bool { return len(v.keyframesH264()) > 0 }) {
-		t.differsf("expected a keyframe at once, got none in three seconds")
+		t.strictErrorf("expected a keyframe immediately, got none in three seconds")
 		return
 	}
 	if took := v.keyframesH264()[0].Sub(joined); took > time.Second {
-		t.differsf("expected a keyframe within a second, got one after %d ms", took.Milliseconds())
+		t.strictErrorf("expected a keyframe within a second, got one after %d ms", took.Milliseconds())
 	}
 	t.wantKeyframeFirst(v.packets(ptH264))
 }
@@ -76,18 +76,18 @@ func checkFirstPicture(t *T) {
 func checkMergedRequests(t *T) {
 	a := t.idlePublisher()
 	video := h264Feed()
-	video.disobeys, video.keyEvery = true, 300
+	video.ignoresPLI, video.keyEvery = true, 300
 	a.start(opusFeed(), video)
 	var viewers []*Agent
 	for range 5 {
-		v := t.view()
-		if !v.plays(ptH264, connectPatience) {
+		v := t.connectViewer()
+		if !v.plays(ptH264, connectTimeout) {
 			t.Fatalf("expected media, got none")
 		}
 		viewers = append(viewers, v)
 	}
-	began, before := time.Now(), a.keyframes.Load()
-	for time.Since(began) < 2*time.Second {
+	start, before := time.Now(), a.keyframes.Load()
+	for time.Since(start) < 2*time.Second {
 		for _, v := range viewers {
 			v.pli(v.lastOf(ptH264).SSRC)
 		}
@@ -97,40 +97,40 @@ func checkMergedRequests(t *T) {
 	if n == 0 {
 		t.Errorf("expected the viewers' requests to reach the publisher, got none in two seconds")
 	}
-	if most := int64(time.Since(began)/(500*time.Millisecond)) + 2; n > most {
-		t.differsf("expected %d requests to the publisher at most in two seconds of five viewers' requests, got %d", most, n)
+	if most := int64(time.Since(start)/(500*time.Millisecond)) + 2; n > most {
+		t.strictErrorf("expected at most %d requests to the publisher while five viewers sent requests for two seconds, got %d", most, n)
 	}
 }
 
 func checkContinuity(t *T) {
-	first, _ := t.publish()
-	v := t.view()
-	if !v.plays(ptH264, connectPatience) {
+	first, _ := t.connectPublisher()
+	v := t.connectViewer()
+	if !v.plays(ptH264, connectTimeout) {
 		t.Fatalf("expected the publisher's media to reach a viewer, got none")
 	}
 	before := v.lastOf(ptH264)
-	first.hangUp()
+	first.sendCloseNotify()
 	t.Sleep(500 * time.Millisecond)
 	if p := v.lastOf(ptH264); p.at.After(before.at) {
 		before = p
 	}
-	t.publish()
-	if !v.plays(ptH264, connectPatience) {
-		t.differsf("expected another publisher to be played in the same session, got no media")
+	t.connectPublisher()
+	if !v.plays(ptH264, connectTimeout) {
+		t.strictErrorf("expected another publisher to be played in the same session, got no media")
 		return
 	}
 	t.wantContinued(v, before)
 }
 
-// checkResent asks for what it has received, as if it were lost: young packets
-// and some of nearly a second ago.
-func checkResent(t *T) {
-	t.publish()
-	v := t.view()
+// checkRetransmission sends a NACK for received packets that are up to 0.9 s old and
+// expects them again.
+func checkRetransmission(t *T) {
+	t.connectPublisher()
+	v := t.connectViewer()
 	if !v.negotiated("nack") {
 		t.Skipf("the server does not negotiate NACK")
 	}
-	if !t.Until(connectPatience, func() bool { return v.count(ptH264, time.Time{}) > 40 }) {
+	if !t.Until(connectTimeout, func() bool { return v.count(ptH264, time.Time{}) > 40 }) {
 		t.Fatalf("expected media, got too little")
 	}
 	t.Sleep(200 * time.Millisecond)
@@ -143,16 +143,16 @@ func checkResent(t *T) {
 		}
 	}
 	if len(lost) == 0 {
-		t.Fatalf("expected media of the last 0.9 s, got none")
+		t.Fatalf("expected packets from the last 0.9 s, got none")
 	}
 	rtx := hasLine(v.Session.Answer, fmt.Sprintf("a=fmtp:%d apt=%d", ptRTX, ptH264))
-	asked := time.Now()
+	nackTime := time.Now()
 	v.nack(newest.SSRC, lost...)
-	again := func() map[uint16]bool {
+	retransmitted := func() map[uint16]bool {
 		got := map[uint16]bool{}
 		for _, p := range v.packets(-1) {
 			switch {
-			case p.at.Before(asked):
+			case p.at.Before(nackTime):
 			case int(p.PayloadType) == ptRTX && len(p.Payload) > 2:
 				got[uint16(p.Payload[0])<<8|uint16(p.Payload[1])] = true
 			case int(p.PayloadType) == ptH264 && !rtx:
@@ -162,7 +162,7 @@ func checkResent(t *T) {
 		return got
 	}
 	if !t.Until(2*time.Second, func() bool {
-		got := again()
+		got := retransmitted()
 		for _, seq := range lost {
 			if !got[seq] {
 				return false
@@ -170,15 +170,15 @@ func checkResent(t *T) {
 		}
 		return true
 	}) {
-		t.Errorf("expected the %d packets asked for, of the last 0.9 s, to be sent again (RTX negotiated: %v), got %d", len(lost), rtx, len(again()))
+		t.Errorf("expected the %d NACKed packets from the last 0.9 s to be retransmitted (RTX negotiated: %v), got %d", len(lost), rtx, len(retransmitted()))
 	}
 }
 
-// checkLipSync compares, for audio and video, when packets came with when the
-// sender reports say that they were made.
+// checkLipSync compares the delay of audio and video, each measured from the capture
+// time in the sender reports to the arrival time.
 func checkLipSync(t *T) {
-	t.publish()
-	v := t.view()
+	t.connectPublisher()
+	v := t.connectViewer()
 	byType := map[int]float64{}
 	for name, pt := range map[string]int{"audio": ptOpus, "video": ptH264} {
 		if !t.Until(8*time.Second, func() bool { return v.reportFor(pt) != nil }) {
@@ -193,8 +193,8 @@ func checkLipSync(t *T) {
 		}
 		least := math.Inf(1)
 		for _, p := range v.packets(pt) {
-			made := ntpSeconds(sr.NTPTime) + float64(int32(p.Timestamp-sr.RTPTime))/clock
-			least = min(least, ntpSeconds(ntpTime(p.at))-made)
+			captured := ntpSeconds(sr.NTPTime) + float64(int32(p.Timestamp-sr.RTPTime))/clock
+			least = min(least, ntpSeconds(ntpTime(p.at))-captured)
 		}
 		byType[pt] = least
 	}
@@ -205,9 +205,8 @@ func checkLipSync(t *T) {
 
 func ntpSeconds(ntp uint64) float64 { return float64(ntp>>32) + float64(ntp&0xffffffff)/(1<<32) }
 
-// reportFor is the latest sender report for the stream of a payload type, nil
-// when there is none.
-func (h *heard) reportFor(payloadType int) *rtcp.SenderReport {
+// reportFor returns the latest sender report for the stream of a payload type, or nil.
+func (h *receiveLog) reportFor(payloadType int) *rtcp.SenderReport {
 	ssrc := h.lastOf(payloadType).SSRC
 	var last *rtcp.SenderReport
 	for _, r := range h.reports() {
@@ -223,30 +222,31 @@ func (h *heard) reportFor(payloadType int) *rtcp.SenderReport {
 func checkParameterSets(t *T) {
 	a := t.idlePublisher()
 	video := h264Feed()
-	video.disobeys, video.keyEvery = true, 20
-	whole := video.frame
+	video.ignoresPLI, video.keyEvery = true, 20
+	full := video.frame
 	video.frame = func(n int, key bool) []byte {
 		if key && n > 0 {
 			return annexB(append([]byte{0x65, 0x88, 0x84}, noise(n, 3000)...))
 		}
-		return whole(n, key)
+		return full(n, key)
 	}
 	a.start(opusFeed(), video)
-	t.Until(3*time.Second, func() bool { return video.progress() > 5 })
-	v := t.view()
-	if !t.Until(5*time.Second, func() bool { return len(v.pictures()) >= 3 }) {
-		t.Fatalf("expected keyframes each 0.7 s, got %d in five seconds", len(v.pictures()))
+	t.Until(3*time.Second, func() bool { return video.framesSent() > 5 })
+	v := t.connectViewer()
+	if !t.Until(5*time.Second, func() bool { return len(v.keyframeNALTypes()) >= 3 }) {
+		t.Fatalf("expected a keyframe every 0.7 s, got %d in five seconds", len(v.keyframeNALTypes()))
 	}
-	for _, p := range v.pictures()[:3] {
+	for _, p := range v.keyframeNALTypes()[:3] {
 		if !p[7] || !p[8] {
-			t.differsf("expected SPS and PPS with every IDR, got one with SPS: %v, PPS: %v", p[7], p[8])
+			t.strictErrorf("expected SPS and PPS with every IDR, got one with SPS: %v, PPS: %v", p[7], p[8])
 			return
 		}
 	}
 }
 
-// pictures are, for each H264 picture with an IDR, the types of NAL units in it.
-func (h *heard) pictures() []map[byte]bool {
+// keyframeNALTypes returns the set of NAL unit types in each H264 frame that contains
+// an IDR slice.
+func (h *receiveLog) keyframeNALTypes() []map[byte]bool {
 	var list []map[byte]bool
 	byTime := map[uint32]map[byte]bool{}
 	for _, p := range h.packets(ptH264) {
@@ -269,20 +269,20 @@ func checkHighestByDefault(t *T) {
 	a := t.agent([]Media{opusSection("sendonly"), vp9Section("sendonly")})
 	resp := t.PostOffer(t.Room.WHIP, a.Offer)
 	if resp.Status == http.StatusBadRequest || resp.Status == http.StatusUnprocessableEntity {
-		t.Skipf("the server takes no VP9: %v", resp)
+		t.Skipf("the server does not support VP9: %v", resp)
 	}
-	a.adopt(t.opened(resp, a.Offer))
+	a.adopt(t.sessionOf(resp, a.Offer))
 	a.connect()
 	a.start(opusFeed(), svcFeed())
 	v := t.viewVP9(func(a *Agent) { a.optional = true })
 	links := v.Session.Created.linksOf(relLayer)
 	if len(links) == 0 {
-		t.Skipf("the server offers no choice of a layer")
+		t.Skipf("the server does not offer layer selection")
 	}
-	t.wantChosen(&links[0], `{"mediaId":"1"}`)
+	t.wantSelected(&links[0], `{"mediaId":"1"}`)
 	for _, choice := range []string{`{"mediaId":"1"}`, `{"mediaId":"1","temporalLayerId":0}`, `{"mediaId":"1","maxHeight":2160}`} {
-		if r := t.choose(&links[0], choice); r.Status != http.StatusOK {
-			continue // an error says that it cannot be done
+		if r := t.selectLayer(&links[0], choice); r.Status != http.StatusOK {
+			continue // the server does not support this selection
 		}
 		from := time.Now()
 		if !t.Until(5*time.Second, func() bool {
@@ -298,41 +298,42 @@ func checkHighestByDefault(t *T) {
 	}
 }
 
-// atOnce is far less than the keyframe interval of checkLayerSwitch, and more
-// than a switch takes that waits for nothing.
-const atOnce = time.Second
+// immediateSwitch is far below the keyframe interval in checkLayerSwitch and above the
+// duration of a switch that waits for nothing.
+const immediateSwitch = time.Second
 
 func checkLayerSwitch(t *T) {
 	widths := map[string]int{"q": 320, "h": 640, "f": 1280}
 	a, feeds := t.simulcast([]string{"q", "h", "f"}, widths)
 	for _, f := range feeds {
-		f.slow(90)
+		f.setKeyframeInterval(90)
 	}
 	v := t.viewVP8(func(a *Agent) { a.optional = true })
 	links := v.Session.Created.linksOf(relLayer)
 	if len(links) == 0 {
-		t.Skipf("the server offers no choice of a layer")
+		t.Skipf("the server does not offer layer selection")
 	}
-	if !t.Until(connectPatience, func() bool { return v.width(time.Time{}) > 0 }) {
+	if !t.Until(connectTimeout, func() bool { return v.width(time.Time{}) > 0 }) {
 		t.Fatalf("expected a layer to be played, got none")
 	}
 	for _, rid := range []string{"q", "f", "h", "q"} {
 		if v.width(time.Time{}) == widths[rid] {
-			continue // it is there already, and nothing has to be seen
+			continue // already on this layer
 		}
-		asked := a.keyframes.Load()
+		requests := a.keyframes.Load()
 		from := time.Now()
-		t.wantChosen(&links[0], fmt.Sprintf(`{"mediaId":"1","rid":%q}`, rid))
+		t.wantSelected(&links[0], fmt.Sprintf(`{"mediaId":"1","rid":%q}`, rid))
 		if !t.Until(7*time.Second, func() bool { return v.width(from) == widths[rid] }) {
 			t.Errorf("expected the layer of %d pixels within two intervals of 3 s, got width %d", widths[rid], v.width(from))
 			continue
 		}
-		// One that has just come needs no request, and shows by how soon it is seen.
-		if took := time.Since(from); a.keyframes.Load() == asked && took > atOnce {
-			t.differsf("expected a keyframe of the layer to be asked for, got no request and a switch after %d ms", took.Milliseconds())
+		// A keyframe that has just arrived needs no request, which shows as an
+		// immediate switch.
+		if took := time.Since(from); a.keyframes.Load() == requests && took > immediateSwitch {
+			t.strictErrorf("expected a keyframe request for the layer, got none and a switch after %d ms", took.Milliseconds())
 		}
 	}
 	if missing, all := v.missing(ptVP8, 200*time.Millisecond); missing > 0 {
-		t.differsf("expected numbers without gaps over the switches, got %d of %d missing", missing, all)
+		t.strictErrorf("expected no sequence gaps across the switches, got %d of %d missing", missing, all)
 	}
 }

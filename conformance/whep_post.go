@@ -8,39 +8,39 @@ import (
 	"time"
 )
 
-// whepPostChecks are those of the POST that opens a session of a viewer.
+// whepPostChecks returns the checks of the POST that creates a viewer session.
 func whepPostChecks() []Check {
 	return []Check{
 		{
 			ID: "WHEP-POST-01", Section: "WHEP 4.3.1", Level: Must, Stage: Live,
-			What: "an offer that is taken gives 201, the SDP answer and the Location of the session",
+			What: "an accepted offer gets 201, the SDP answer and the Location of the session",
 			Run:  whepCreated,
 		},
 		{
 			ID: "WHEP-POST-02", Section: "WHEP 4.3.4", Level: Must, Stage: Live,
-			What: "a body of another type and a malformed offer are refused with 4xx",
+			What: "another media type or a malformed offer gets 4xx",
 			Run: func(t *T) {
 				for name, r := range t.badOffers() {
-					t.Want(t.PostOffer(r.URL, r.Body, typed(r.Type)), "4xx to "+name, ClientError)
+					t.Want(t.PostOffer(r.URL, r.Body, contentType(r.Type)), "4xx to "+name, ClientError)
 				}
 			},
 		},
 		{
 			ID: "WHEP-POST-03", Section: "Sluice", Level: Choice, Stage: Live,
-			What: "another type is 415, and a malformed offer 422: some players take 400 for an invitation to another protocol",
+			What: "another media type gets 415 and a malformed offer 422, because 400 makes some players try another protocol",
 			Run: func(t *T) {
 				for name, r := range t.badOffers() {
 					code := http.StatusUnprocessableEntity
 					if r.Type != typeSDP {
 						code = http.StatusUnsupportedMediaType
 					}
-					t.WantChoice(t.PostOffer(r.URL, r.Body, typed(r.Type)), code, "4xx to "+name, ClientError)
+					t.WantChoice(t.PostOffer(r.URL, r.Body, contentType(r.Type)), code, "4xx to "+name, ClientError)
 				}
 			},
 		},
 		{
 			ID: "WHEP-POST-04", Section: "WHEP 4.3.5", Level: Client, Stage: Live,
-			What: "players offer recvonly or sendrecv, and both are taken",
+			What: "both recvonly and sendrecv offers are accepted",
 			Run: func(t *T) {
 				for _, direction := range []string{"recvonly", "sendrecv"} {
 					r := t.PostOffer(t.Room.WHEP, Offer(opusSection(direction), h264Section(direction)))
@@ -50,7 +50,7 @@ func whepPostChecks() []Check {
 		},
 		{
 			ID: "WHEP-POST-05", Section: "WHEP 4.3.5", Level: Client, Stage: Live,
-			What: "players must not offer sendonly or inactive, and such an offer is refused",
+			What: "sendonly and inactive offers are refused",
 			Run: func(t *T) {
 				for _, direction := range []string{"sendonly", "inactive"} {
 					r := t.PostOffer(t.Room.WHEP, Offer(opusSection(direction), h264Section(direction)))
@@ -60,14 +60,14 @@ func whepPostChecks() []Check {
 		},
 		{
 			ID: "WHEP-POST-06", Section: "RFC 9110 8.3, 15.5.14", Level: Choice, Stage: Live, Patient: true,
-			What: "offers are bounded in size and time, types compare without case and parameters, line ends may be bare",
+			What: "offers are limited in size and time, media types ignore case and parameters, and LF line endings are tolerated",
 			Run:  whepPostRules,
 		},
 	}
 }
 
 func whepCreated(t *T) {
-	r := t.watch(PlayOffer()).Created
+	r := t.openViewer(PlayOffer()).Created
 	if got := r.Header.Get("Content-Type"); mediaType(got) != typeSDP {
 		t.Errorf("expected Content-Type %s, got %q", typeSDP, got)
 	}
@@ -76,7 +76,7 @@ func whepCreated(t *T) {
 	}
 }
 
-// badOffers are requests whose type or body is wrong.
+// badOffers returns requests with a wrong media type or a malformed body, by name.
 func (t *T) badOffers() map[string]Request {
 	offer := PlayOffer()
 	list := map[string]Request{}
@@ -84,10 +84,10 @@ func (t *T) badOffers() map[string]Request {
 		list[other] = Request{Method: http.MethodPost, URL: t.Room.WHEP, Type: other, Body: offer}
 	}
 	for name, body := range map[string]string{
-		"no SDP at all":         "hello",
-		"a version and no more": "v=0\r\n",
-		"cut in mid-line":       offer[:strings.Index(offer, "a=fingerprint")+8],
-		"NUL bytes":             Edit(offer, "s=-\r\n", "s=\x00\x00\r\n"),
+		"plain text":          "hello",
+		"only a version line": "v=0\r\n",
+		"a truncated offer":   offer[:strings.Index(offer, "a=fingerprint")+8],
+		"NUL bytes":           Edit(offer, "s=-\r\n", "s=\x00\x00\r\n"),
 	} {
 		list[name] = Request{Method: http.MethodPost, URL: t.Room.WHEP, Type: typeSDP, Body: body}
 	}
@@ -101,12 +101,12 @@ func whepPostRules(t *T) {
 	offer := PlayOffer()
 	bad := Is(http.StatusBadRequest, http.StatusUnprocessableEntity)
 	created := Is(http.StatusCreated)
-	t.Want(post(offer, typed("Application/SDP")), "201 to Application/SDP", created)
-	t.Want(post(PlayOffer(), typed("application/sdp; charset=utf-8")), "201 to a type with a parameter", created)
-	t.WantChoice(post(PlayOffer(), typed("")), http.StatusUnsupportedMediaType, "4xx to an offer without a type", ClientError)
-	takenOrBad := func(s int) bool { return created(s) || bad(s) }
-	t.WantChoice(post(strings.ReplaceAll(PlayOffer(), "\r\n", "\n")), http.StatusCreated, "201, 400 or 422 to bare line feeds", takenOrBad)
-	t.WantChoice(post(strings.TrimSuffix(PlayOffer(), "\r\n")), http.StatusCreated, "201, 400 or 422 to an offer without the last line end", takenOrBad)
+	t.Want(post(offer, contentType("Application/SDP")), "201 to Application/SDP", created)
+	t.Want(post(PlayOffer(), contentType("application/sdp; charset=utf-8")), "201 to a type with a parameter", created)
+	t.WantChoice(post(PlayOffer(), contentType("")), http.StatusUnsupportedMediaType, "4xx to an offer without a type", ClientError)
+	createdOrBad := func(s int) bool { return created(s) || bad(s) }
+	t.WantChoice(post(strings.ReplaceAll(PlayOffer(), "\r\n", "\n")), http.StatusCreated, "201, 400 or 422 to bare line feeds", createdOrBad)
+	t.WantChoice(post(strings.TrimSuffix(PlayOffer(), "\r\n")), http.StatusCreated, "201, 400 or 422 to an offer without the last line end", createdOrBad)
 	large := PlayOffer() + strings.Repeat("a=x-padding:"+strings.Repeat("0", 1000)+"\r\n", 2048)
 	for name, r := range map[string]Request{
 		"2 MiB":           {Body: large},
@@ -115,26 +115,26 @@ func whepPostRules(t *T) {
 		r.Method, r.URL, r.Type = http.MethodPost, t.Room.WHEP, typeSDP
 		resp, err := t.Try(r)
 		if err != nil {
-			// A server that has said no may close before all was sent, and the
-			// client then may not get to read it.
+			// The server may close the connection before the body is sent, so the
+			// client may not see the response.
 			continue
 		}
-		t.discard(resp)
-		if leads(resp.Status) {
-			t.Skipf("the server redirects offers without reading them")
+		t.deleteOnCleanup(resp)
+		if isRedirect(resp.Status) {
+			t.Skipf("the server redirects offers without reading the body")
 		}
 		t.WantChoice(resp, http.StatusRequestEntityTooLarge, "413, 400 or 422 to "+name, func(s int) bool { return bad(s) || s == http.StatusRequestEntityTooLarge })
 	}
 	t.wantSlowRefused()
 }
 
-// drip is a body that comes a byte a second.
-type drip struct {
+// slowReader yields one byte per second.
+type slowReader struct {
 	rest []byte
 	done <-chan struct{}
 }
 
-func (d *drip) Read(b []byte) (int, error) {
+func (d *slowReader) Read(b []byte) (int, error) {
 	if len(d.rest) == 0 {
 		return 0, io.EOF
 	}
@@ -149,21 +149,22 @@ func (d *drip) Read(b []byte) (int, error) {
 	return 1, nil
 }
 
-// wantSlowRefused wants an offer given up on that would take minutes to come.
+// wantSlowRefused checks that the server times out an offer that would take minutes to
+// arrive.
 func (t *T) wantSlowRefused() {
 	r := Request{
 		Method: http.MethodPost, URL: t.Room.WHEP, Type: typeSDP,
-		Reader: &drip{rest: []byte(PlayOffer()), done: t.ctx.Done()},
+		Reader: &slowReader{rest: []byte(PlayOffer()), done: t.ctx.Done()},
 	}
-	resp, err := t.Try(r) // within 15 seconds
+	resp, err := t.Try(r) // times out after 15 seconds
 	switch {
 	case t.ctx.Err() != nil:
-		t.Fatalf("the check's time ran out")
+		t.Fatalf("the check timed out")
 	case err == nil:
-		t.discard(resp)
-		t.WantChoice(resp, http.StatusRequestTimeout, "4xx or a closed connection to a byte a second", ClientError)
+		t.deleteOnCleanup(resp)
+		t.WantChoice(resp, http.StatusRequestTimeout, "4xx or a closed connection to an offer sent at one byte per second", ClientError)
 	case isTimeout(err):
-		t.differsf("a byte a second: expected 408 or a closed connection within 15 s, got neither")
+		t.strictErrorf("offer sent at one byte per second: expected 408 or a closed connection within 15 s, got neither")
 	}
 }
 

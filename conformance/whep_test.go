@@ -7,11 +7,11 @@ import (
 	"testing"
 )
 
-// TestAnswerTo wants an answer that fits its offer by the suite's own measure.
+// TestAnswerTo checks that the result of answerTo passes the suite's own validators.
 func TestAnswerTo(t *testing.T) {
 	offer := Offer(opusSection("sendonly"), h264Section("sendonly"))
 	answer := answerTo(offer, "recvonly")
-	o, a := describe(offer), describe(answer)
+	o, a := parseSDP(offer), parseSDP(answer)
 	faults := slices.Concat(a.grammarFaults(), sectionFaults(o, a), directionFaults(a, "recvonly"), bundleFaults(o, a),
 		muxFaults(a, true), setupFaults(o, a), credentialFaults(a), fingerprintFaults(a), payloadFaults(o, a), subsetFaults(o, a))
 	if len(faults) > 0 {
@@ -20,7 +20,7 @@ func TestAnswerTo(t *testing.T) {
 }
 
 func TestStreamFaults(t *testing.T) {
-	answer := Offer(opusSection("sendonly"), h264Section("sendonly")) // has what an answer needs here
+	answer := Offer(opusSection("sendonly"), h264Section("sendonly")) // close enough to an answer for this test
 	for name, c := range map[string]struct {
 		text   string
 		faults int
@@ -31,7 +31,7 @@ func TestStreamFaults(t *testing.T) {
 		"no stream":   {Edit(answer, "a=msid:stream", "a=msid:-"), 2},
 		"not sent":    {Edit(answer, "a=sendonly", "a=recvonly"), 0},
 	} {
-		if got := streamFaults(describe(c.text)); len(got) != c.faults {
+		if got := streamFaults(parseSDP(c.text)); len(got) != c.faults {
 			t.Errorf("%s: got %q, want %d faults", name, got, c.faults)
 		}
 	}
@@ -39,10 +39,10 @@ func TestStreamFaults(t *testing.T) {
 
 func TestSimulcastFaults(t *testing.T) {
 	answer := Offer(h264Section("sendonly"))
-	if got := simulcastFaults(describe(answer)); got != nil {
+	if got := simulcastFaults(parseSDP(answer)); got != nil {
 		t.Errorf("got %q, want none", got)
 	}
-	if got := simulcastFaults(describe(answer + "a=rid:h send\r\na=simulcast:send h;l\r\n")); len(got) != 2 {
+	if got := simulcastFaults(parseSDP(answer + "a=rid:h send\r\na=simulcast:send h;l\r\n")); len(got) != 2 {
 		t.Errorf("got %q, want two", got)
 	}
 }
@@ -56,7 +56,7 @@ func TestVideoCodecs(t *testing.T) {
 	}
 }
 
-// TestEntropyOfURLs estimates what is random in URLs of several forms.
+// TestEntropyOfURLs checks the estimate for several forms of session URL.
 func TestEntropyOfURLs(t *testing.T) {
 	var uuids, nine, counted []string
 	for n := range sessionsCompared {
@@ -116,7 +116,7 @@ func TestCompareHead(t *testing.T) {
 }
 
 func TestCheckLayers(t *testing.T) {
-	for data, right := range map[string]bool{
+	for data, valid := range map[string]bool{
 		`{"1":[{"rid":"h","bitrate":1000,"width":1280,"height":720},{"rid":"l","new":true}]}`: true,
 		`{"0":[{"spatialLayerId":0,"temporalLayerId":1}]}`:                                    true,
 		`{"0":[]}`:                         true,
@@ -128,7 +128,7 @@ func TestCheckLayers(t *testing.T) {
 		`{"0":{"rid":"h"}}`:                false,
 		`{"0":[{"rid":"h","bitrate":-1}]}`: false,
 	} {
-		if err := checkLayers(data); (err == nil) != right {
+		if err := checkLayers(data); (err == nil) != valid {
 			t.Errorf("%s: got %v", data, err)
 		}
 	}

@@ -6,16 +6,16 @@ import (
 	"time"
 )
 
-// whipConcurrentChecks judge what happens to a second publisher as far as HTTP
-// shows it.
+// whipConcurrentChecks returns the HTTP-level checks of a second publisher.
 func whipConcurrentChecks() []Check {
 	return []Check{{
 		ID: "WHIP-CONC-02", Section: "Sluice", Level: Choice, Stage: Alone,
-		What: "a second publisher who is refused gets 409 and is told when to come back", Run: checkBusy,
+		What: "a refused second publisher gets 409 with Retry-After", Run: checkBusy,
 	}}
 }
 
-// checkBusy asks again until the first publisher's media has been seen.
+// checkBusy repeats the second offer until the server has seen the first publisher's
+// media.
 func checkBusy(t *T) {
 	p, err := Publish(t.ctx, t.Room.WHIP, t.suite.target)
 	if err != nil {
@@ -27,7 +27,7 @@ func checkBusy(t *T) {
 		r = t.PostOffer(t.Room.WHIP, PublishOffer())
 		return r.Status != http.StatusCreated
 	}) {
-		t.Skipf("the server lets a newcomer take over")
+		t.Skipf("the server lets a second publisher take over")
 	}
 	t.Want(r, "409 to a second publisher", Is(http.StatusConflict))
 	t.wantRetryAfter(r)

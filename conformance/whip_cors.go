@@ -6,18 +6,18 @@ import (
 	"strings"
 )
 
-// origin is where the pages are that checks pretend to be.
+// origin is the Origin header that the CORS checks send.
 const origin = "https://page.conformance.example"
 
-// whipCORSChecks judge what browsers need to be told.
+// whipCORSChecks returns the checks of CORS.
 func whipCORSChecks() []Check {
-	row := rows("WHIP-CORS")
+	row := checkBuilder("WHIP-CORS")
 	return []Check{
 		row(1, "RFC 9725 4.2", Must, "the endpoint answers CORS preflights of POST", func(t *T) {
 			r := t.preflight(t.Room.WHIP, http.MethodPost, "authorization,content-type", origin)
 			t.wantPreflight(r, http.MethodPost, "content-type")
 		}),
-		row(2, "RFC 9725 4.2", Should, "OPTIONS on the endpoint is 200 with Accept-Post", func(t *T) {
+		row(2, "RFC 9725 4.2", Should, "OPTIONS on the endpoint returns 200 with Accept-Post", func(t *T) {
 			for _, r := range []*Response{
 				t.preflight(t.Room.WHIP, http.MethodPost, "content-type", origin), t.Do(Request{Method: http.MethodOptions, URL: t.Room.WHIP}),
 			} {
@@ -35,14 +35,14 @@ func whipCORSChecks() []Check {
 				t.Want(r, "2xx without a token", Success)
 			}
 		}),
-		row(4, "FETCH", Must, "every response allows its origin, errors too", checkOriginEverywhere),
-		row(5, "FETCH", Choice, "the request fields that clients send are allowed one by one", func(t *T) {
+		row(4, "FETCH", Must, "every response, including errors, allows the request's origin", checkOriginEverywhere),
+		row(5, "FETCH", Choice, "the request headers that clients send are allowed by name", func(t *T) {
 			s := t.Open(t.Room.WHIP, PublishOffer())
 			for _, at := range []string{t.Room.WHIP, s.URL} {
 				allowed := listed(t.preflight(at, http.MethodPost, "authorization", origin), "Access-Control-Allow-Headers")
 				for _, name := range []string{"Authorization", "Content-Type", "If-Match", "If-None-Match", "ETag", "Link"} {
 					if !slices.Contains(allowed, strings.ToLower(name)) {
-						t.Errorf("expected %s among the allowed fields of %s, got %v", name, at, allowed)
+						t.Errorf("expected %s among the allowed headers of %s, got %v", name, at, allowed)
 					}
 				}
 			}
@@ -58,7 +58,7 @@ func whipCORSChecks() []Check {
 				}
 			}
 		}),
-		row(7, "FETCH", Choice, "the response fields that clients read are exposed", checkExposed),
+		row(7, "FETCH", Choice, "the response headers that clients read are exposed", checkExposed),
 		row(8, "FETCH", Must, "a session answers preflights of PATCH and DELETE", func(t *T) {
 			s := t.Open(t.Room.WHIP, PublishOffer())
 			if !unsupported(t.Patch(s, TrickleOf(s.Offer), or(s.ETag, "*"))) {
@@ -67,13 +67,13 @@ func whipCORSChecks() []Check {
 			t.wantPreflight(t.preflight(s.URL, http.MethodDelete, "authorization", origin), http.MethodDelete)
 			t.WantIntact(s)
 		}),
-		row(9, "Sluice", Choice, "a preflight on a session that is not there succeeds", func(t *T) {
+		row(9, "Sluice", Choice, "a preflight on an unknown session succeeds", func(t *T) {
 			s := t.Open(t.Room.WHIP, PublishOffer())
-			for _, at := range []string{guess(s.URL), malformedSession(s.URL)} {
+			for _, at := range []string{unknownSession(s.URL), malformedSession(s.URL)} {
 				t.Want(t.preflight(at, http.MethodPatch, "if-match", origin), "2xx", Success)
 			}
 		}),
-		row(10, "Sluice", Choice, "preflights may be kept for a day, and vary with an origin that is echoed", func(t *T) {
+		row(10, "Sluice", Choice, "preflights are cacheable for a day, and have Vary: Origin if the origin is echoed", func(t *T) {
 			r := t.preflight(t.Room.WHIP, http.MethodPost, "content-type", origin)
 			if got := r.Header.Get("Access-Control-Max-Age"); t.Strict() && got != "86400" {
 				t.Errorf("expected Access-Control-Max-Age: 86400, got %q", got)
@@ -82,20 +82,20 @@ func whipCORSChecks() []Check {
 				t.Errorf("expected Vary: Origin where the origin is echoed, got %q", r.Header.Get("Vary"))
 			}
 		}),
-		row(11, "FETCH", Choice, "the origin null, as after a redirect, is allowed", func(t *T) {
+		row(11, "FETCH", Choice, "the origin null, which follows a redirect, is allowed", func(t *T) {
 			t.wantReadable(t.preflight(t.Room.WHIP, http.MethodPost, "content-type", "null"), "null")
 			t.wantReadable(t.PostOffer(t.Room.WHIP, PublishOffer(), header("Origin", "null")), "null")
 		}),
 	}
 }
 
-// preflight asks as browsers do, without a token.
+// preflight sends a CORS preflight without a token, as browsers do.
 func (t *T) preflight(at, method, fields, from string) *Response {
 	return t.Do(Request{Method: http.MethodOptions, URL: at, Anonymous: true}.With("Origin", from).
 		With("Access-Control-Request-Method", method).With("Access-Control-Request-Headers", fields))
 }
 
-// listed are the members of a list field, in lower case.
+// listed returns the members of a list-valued header field, in lower case.
 func listed(r *Response, name string) []string {
 	var list []string
 	for member := range strings.SplitSeq(strings.Join(r.Header.Values(name), ","), ",") {
@@ -106,14 +106,15 @@ func listed(r *Response, name string) []string {
 	return list
 }
 
-// wantReadable wants a response that scripts of an origin may read.
+// wantReadable checks that scripts of the origin from may read r.
 func (t *T) wantReadable(r *Response, from string) {
 	if got := r.Header.Values("Access-Control-Allow-Origin"); len(got) != 1 || got[0] != "*" && got[0] != from {
 		t.Errorf("expected Access-Control-Allow-Origin of * or %s on the %d to %s, got %q", from, r.Status, r.Request.Method, got)
 	}
 }
 
-// wantPreflight wants a preflight that lets a method with some fields pass.
+// wantPreflight checks that a preflight response allows the method and the header
+// fields.
 func (t *T) wantPreflight(r *Response, method string, fields ...string) {
 	t.Want(r, "2xx to a preflight of "+method, Success)
 	t.wantReadable(r, origin)
@@ -122,18 +123,18 @@ func (t *T) wantPreflight(r *Response, method string, fields ...string) {
 		t.Errorf("expected %s among the allowed methods, got %v", method, methods)
 	}
 	allowed := listed(r, "Access-Control-Allow-Headers")
-	if t.Token() != "" && !slices.Contains(allowed, "authorization") { // a star does not stand for it
-		t.Errorf("expected authorization among the allowed fields, got %v", allowed)
+	if t.Token() != "" && !slices.Contains(allowed, "authorization") { // the wildcard does not cover Authorization
+		t.Errorf("expected authorization among the allowed headers, got %v", allowed)
 	}
 	for _, f := range fields {
 		if !slices.Contains(allowed, f) && !slices.Contains(allowed, "*") {
-			t.Errorf("expected %s among the allowed fields, got %v", f, allowed)
+			t.Errorf("expected %s among the allowed headers, got %v", f, allowed)
 		}
 	}
 }
 
-// checkOriginEverywhere looks at successes and at every kind of error that can
-// be had from outside.
+// checkOriginEverywhere checks successful responses and every error that a client can
+// provoke.
 func checkOriginEverywhere(t *T) {
 	s := t.Open(t.Room.WHIP, PublishOffer(), header("Origin", origin))
 	t.wantReadable(s.Created, origin)
@@ -145,10 +146,10 @@ func checkOriginEverywhere(t *T) {
 	} {
 		t.wantReadable(t.Do(q.With("Origin", origin)), origin)
 	}
-	for _, m := range mistakes() {
+	for _, m := range invalidRequests() {
 		q := m.request(t, s)
 		r := t.Do(q.With("Origin", origin))
-		t.discard(r)
+		t.deleteOnCleanup(r)
 		if r.Status >= 400 {
 			t.wantReadable(r, origin)
 		}
@@ -166,7 +167,7 @@ func checkExposed(t *T) {
 		s.Created, t.Patch(s, RestartOf(s.Offer), "*", header("Origin", origin)),
 		t.Do(Request{Method: http.MethodOptions, URL: t.Room.WHIP}.With("Origin", origin)),
 	} {
-		if unknownKind(r.Status) {
+		if fragmentUnsupported(r.Status) {
 			continue
 		}
 		exposed := listed(r, "Access-Control-Expose-Headers")

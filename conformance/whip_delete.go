@@ -5,25 +5,25 @@ import (
 	"time"
 )
 
-// whipDeleteChecks judge the end of a session as far as HTTP shows it.
+// whipDeleteChecks returns the HTTP-level checks of DELETE.
 func whipDeleteChecks() []Check {
-	row := rows("WHIP-DEL")
-	twice := row(5, "RFC 9110 9.2.2", Choice, "a second DELETE is no error for a minute, and 404 afterwards", checkDeleteTwice)
+	row := checkBuilder("WHIP-DEL")
+	twice := row(5, "RFC 9110 9.2.2", Choice, "a second DELETE succeeds for a minute and gets 404 afterwards", checkDeleteTwice)
 	twice.Patient = true
 	return []Check{
-		row(2, "RFC 9725 3", Choice, "DELETE is answered with 200 and no content", func(t *T) {
+		row(2, "RFC 9725 3", Choice, "DELETE returns 200 with no content", func(t *T) {
 			r := t.Delete(t.Open(t.Room.WHIP, PublishOffer()))
 			t.WantChoice(r, http.StatusOK, "2xx", Success)
 			if r.Body != "" {
 				t.Errorf("expected no content, got %d bytes", len(r.Body))
 			}
 		}),
-		row(3, "RFC 9725 4.3.1", Must, "DELETE does not look at If-Match", func(t *T) {
+		row(3, "RFC 9725 4.3.1", Must, "DELETE ignores If-Match", func(t *T) {
 			s := t.Open(t.Room.WHIP, PublishOffer())
 			t.Want(t.Do(Request{Method: http.MethodDelete, URL: s.URL}.With("If-Match", `"nope"`)), "2xx with a wrong If-Match", Success)
 			t.wantGone(s)
 		}),
-		row(4, "RFC 9725 4.3.1", Client, "a client that sends its tag with DELETE ends its session", func(t *T) {
+		row(4, "RFC 9725 4.3.1", Client, "DELETE with the session's ETag ends the session", func(t *T) {
 			for _, star := range []bool{false, true} {
 				s := t.Open(t.Room.WHIP, PublishOffer())
 				tag := or(s.ETag, "*")
@@ -35,30 +35,30 @@ func whipDeleteChecks() []Check {
 			}
 		}),
 		twice,
-		row(6, "Sluice", Choice, "DELETE of a session that never was is 404", func(t *T) {
+		row(6, "Sluice", Choice, "DELETE of an unknown session returns 404", func(t *T) {
 			s := t.Open(t.Room.WHIP, PublishOffer())
-			for _, at := range []string{guess(s.URL), malformedSession(s.URL)} {
+			for _, at := range []string{unknownSession(s.URL), malformedSession(s.URL)} {
 				t.Want(t.Do(Request{Method: http.MethodDelete, URL: at}), "404 to "+at, Is(http.StatusNotFound))
 			}
 			t.WantIntact(s)
 		}),
 		{
 			ID: "WHIP-DEL-11", Section: "RFC 9725 5", Level: Should, Stage: Last,
-			What: "guessing at session URLs is slowed down", Run: checkGuessing,
+			What: "attempts to guess session URLs are rate-limited", Run: checkGuessing,
 		},
 	}
 }
 
-// wantGone wants the session to take no fragment any more.
+// wantGone checks that the session no longer accepts fragments.
 func (t *T) wantGone(s *Session) {
 	r := t.Patch(s, TrickleOf(s.Offer), or(s.ETag, "*"))
-	if r.Status == http.StatusUnprocessableEntity { // to a trickle, where there are restarts alone
+	if r.Status == http.StatusUnprocessableEntity { // the server supports only restarts
 		r = t.Patch(s, RestartOf(s.Offer), or(s.ETag, "*"))
 	}
 	if unsupported(r) {
-		return // of living sessions, too
+		return // live sessions get the same status
 	}
-	t.Want(r, "404 or 410 from a session that is over", Is(http.StatusNotFound, http.StatusGone))
+	t.Want(r, "404 or 410 from a deleted session", Is(http.StatusNotFound, http.StatusGone))
 }
 
 func checkDeleteTwice(t *T) {
@@ -72,17 +72,17 @@ func checkDeleteTwice(t *T) {
 	t.Want(t.Delete(s), "404 to a DELETE 61 s after the end", Is(http.StatusNotFound))
 }
 
-// guesses is how often a session URL is guessed at.
+// guesses is the number of attempts to guess a session URL.
 const guesses = 1000
 
 func checkGuessing(t *T) {
 	s := t.Open(t.Room.WHIP, PublishOffer())
-	limited := t.flood(guesses, func(int) Request { return Request{Method: http.MethodDelete, URL: guess(s.URL)} }, tooMany)
+	limited := t.flood(guesses, func(int) Request { return Request{Method: http.MethodDelete, URL: unknownSession(s.URL)} }, tooMany)
 	if limited == nil {
 		t.Errorf("expected 429 to some of %d guesses, got none", guesses)
 		return
 	}
 	t.wantRetryAfter(limited)
-	// Whoever does nothing wrong is not held up.
-	t.Want(t.Delete(s), "2xx to the right URL meanwhile", Success)
+	// The limit must not affect valid requests.
+	t.Want(t.Delete(s), "2xx to the valid URL meanwhile", Success)
 }

@@ -11,27 +11,28 @@ import (
 	"strings"
 )
 
-// whipHTTPChecks are those of the endpoint's and the session's methods.
+// whipHTTPChecks returns the checks of HTTP methods on the WHIP endpoint and its
+// sessions.
 func whipHTTPChecks() []Check {
-	row := rows("WHIP-HTTP")
+	row := checkBuilder("WHIP-HTTP")
 	return []Check{
-		row(1, "RFC 9725 4.1", Must, "GET on the endpoint is a success without content",
+		row(1, "RFC 9725 4.1", Must, "GET on the endpoint succeeds with no content",
 			func(t *T) { t.wantEmptySuccess(t.Room.WHIP) }),
-		row(2, "RFC 9725 4.1", Must, "GET on a living session is a success without content", func(t *T) {
+		row(2, "RFC 9725 4.1", Must, "GET on an active session succeeds with no content", func(t *T) {
 			s := t.Open(t.Room.WHIP, PublishOffer())
 			t.wantEmptySuccess(s.URL)
 			t.WantIntact(s)
 		}),
-		row(3, "RFC 9110 9.3.2", Must, "HEAD answers as GET does, without content", func(t *T) {
+		row(3, "RFC 9110 9.3.2", Must, "HEAD gets the same response as GET, without content", func(t *T) {
 			s := t.Open(t.Room.WHIP, PublishOffer())
 			t.wantHeadAsGet(t.Room.WHIP)
 			t.wantHeadAsGet(s.URL)
 		}),
-		row(4, "RFC 9110 15.5.6", Must, "405 names the methods that there are", checkAllow),
-		row(5, "Sluice", Choice, "methods that a resource does not know are 405", checkMethods),
-		row(7, "RFC 9725 5", Must, "HTTPS is used outside of laboratories", func(t *T) { t.wantHTTPS(t.Room.WHIP) }),
-		row(8, "Sluice", Choice, "HTTP/1.1 and HTTP/2 work, with field names in any case and a space before each value", checkVersions),
-		row(9, "Sluice", Choice, "responses with ICE credentials are not to be stored", func(t *T) {
+		row(4, "RFC 9110 15.5.6", Must, "405 lists the allowed methods", checkAllow),
+		row(5, "Sluice", Choice, "unsupported methods get 405", checkMethods),
+		row(7, "RFC 9725 5", Must, "HTTPS is used outside private networks", func(t *T) { t.wantHTTPS(t.Room.WHIP) }),
+		row(8, "Sluice", Choice, "HTTP/1.1 and HTTP/2 work, header names are case-insensitive, and a space precedes each header value", checkVersions),
+		row(9, "Sluice", Choice, "responses with ICE credentials have Cache-Control: no-store", func(t *T) {
 			s := t.Open(t.Room.WHIP, PublishOffer())
 			restarted := t.Patch(s, RestartOf(s.Offer), "*")
 			for _, r := range []*Response{s.Created, restarted} {
@@ -43,14 +44,14 @@ func whipHTTPChecks() []Check {
 	}
 }
 
-// rows makes the checks of one group.
-func rows(group string) func(n int, section string, level Level, what string, run func(*T)) Check {
+// checkBuilder returns a constructor for the checks of one group.
+func checkBuilder(group string) func(n int, section string, level Level, what string, run func(*T)) Check {
 	return func(n int, section string, level Level, what string, run func(*T)) Check {
 		return Check{ID: fmt.Sprintf("%s-%02d", group, n), Section: section, Level: level, What: what, Run: run}
 	}
 }
 
-// wantEmptySuccess wants 2xx and no content to GET.
+// wantEmptySuccess checks that GET returns 2xx with no content.
 func (t *T) wantEmptySuccess(at string) {
 	r := t.Do(Request{Method: http.MethodGet, URL: at})
 	t.Want(r, "2xx", Success)
@@ -59,8 +60,8 @@ func (t *T) wantEmptySuccess(at string) {
 	}
 }
 
-// wantHeadAsGet wants the status and the fields of GET for HEAD, except those
-// that a server may leave out, and no content.
+// wantHeadAsGet checks that HEAD returns no content and the same status and header
+// names as GET, apart from those that a server may omit.
 func (t *T) wantHeadAsGet(at string) {
 	get, head := t.Do(Request{Method: http.MethodGet, URL: at}), t.Do(Request{Method: http.MethodHead, URL: at})
 	if head.Status != get.Status {
@@ -68,8 +69,8 @@ func (t *T) wantHeadAsGet(at string) {
 	}
 	names := func(r *Response) []string {
 		h := maps.Clone(r.Header)
-		for _, own := range []string{"Content-Length", "Transfer-Encoding", "Date", "Connection", "Vary"} {
-			delete(h, own)
+		for _, optional := range []string{"Content-Length", "Transfer-Encoding", "Date", "Connection", "Vary"} {
+			delete(h, optional)
 		}
 		return slices.Sorted(maps.Keys(h))
 	}
@@ -82,8 +83,9 @@ func (t *T) wantHeadAsGet(at string) {
 	}
 }
 
-// misplaced are requests with methods that endpoints and sessions do not have.
-func (t *T) misplaced() (requests []Request, session *Session) {
+// unsupportedRequests opens a session and returns requests with methods that the
+// endpoint and the session do not support.
+func (t *T) unsupportedRequests() (requests []Request, session *Session) {
 	s := t.Open(t.Room.WHIP, PublishOffer())
 	for _, m := range []string{http.MethodPut, http.MethodPatch, http.MethodDelete} {
 		requests = append(requests, Request{Method: m, URL: t.Room.WHIP})
@@ -93,7 +95,7 @@ func (t *T) misplaced() (requests []Request, session *Session) {
 }
 
 func checkAllow(t *T) {
-	requests, s := t.misplaced()
+	requests, s := t.unsupportedRequests()
 	some := false
 	for _, q := range requests {
 		r := t.Do(q)
@@ -101,9 +103,9 @@ func checkAllow(t *T) {
 			continue
 		}
 		some = true
-		where, whole, needed := "the endpoint", []string{"GET", "HEAD", "OPTIONS", "POST"}, []string{"POST"}
+		where, full, needed := "the endpoint", []string{"GET", "HEAD", "OPTIONS", "POST"}, []string{"POST"}
 		if q.URL == s.URL {
-			where, whole, needed = "a session", []string{"DELETE", "GET", "HEAD", "OPTIONS", "PATCH"}, []string{"DELETE"}
+			where, full, needed = "a session", []string{"DELETE", "GET", "HEAD", "OPTIONS", "PATCH"}, []string{"DELETE"}
 		}
 		var got []string
 		for m := range strings.SplitSeq(strings.Join(r.Header.Values("Allow"), ","), ",") {
@@ -113,32 +115,32 @@ func checkAllow(t *T) {
 		}
 		slices.Sort(got)
 		switch {
-		case t.Strict() && !slices.Equal(got, whole):
-			t.Errorf("expected Allow to list %v on the 405 to %s on %s, got %v", whole, q.Method, where, got)
+		case t.Strict() && !slices.Equal(got, full):
+			t.Errorf("expected Allow to list %v on the 405 to %s on %s, got %v", full, q.Method, where, got)
 		case !slices.Contains(got, needed[0]) || slices.Contains(got, q.Method):
 			t.Errorf("expected Allow with %s and without %s on the 405 to %[2]s on %s, got %v", needed[0], q.Method, where, got)
 		}
 	}
 	if !some {
-		t.Skipf("the server never answers 405")
+		t.Skipf("the server never returns 405")
 	}
 }
 
 func checkMethods(t *T) {
-	requests, s := t.misplaced()
+	requests, s := t.unsupportedRequests()
 	for _, q := range requests {
 		t.WantChoice(t.Do(q), http.StatusMethodNotAllowed, "405 or 501", Is(http.StatusMethodNotAllowed, http.StatusNotImplemented))
 	}
 	t.WantIntact(s)
 }
 
-// checkVersions speaks each version of HTTP that browsers and encoders speak.
+// checkVersions posts an offer over each HTTP version that browsers and encoders use.
 func checkVersions(t *T) {
 	for _, version := range []string{"HTTP/1.1", "HTTP/2.0"} {
 		r, err := t.postBy(version)
 		switch {
 		case err != nil && version == "HTTP/2.0" && !t.Strict() && strings.HasPrefix(t.Room.WHIP, "http:"):
-			// Without TLS only proxies speak it, and not all of them.
+			// Only some proxies speak HTTP/2 without TLS.
 		case err != nil:
 			t.Errorf("expected 201 over %s, got %v", version, err)
 		case r.Status != http.StatusCreated || r.Proto != version:
@@ -152,21 +154,21 @@ func checkVersions(t *T) {
 	})
 	lines := strings.Split(head, "\r\n")
 	if !strings.HasPrefix(lines[0], "HTTP/1.1 201") && !strings.HasPrefix(lines[0], "HTTP/1.1 307") {
-		t.Errorf("expected 201 with field names in odd case, got %s %.200s", lines[0], body)
+		t.Errorf("expected 201 with mixed-case header names, got %s %.200s", lines[0], body)
 	}
 	for _, line := range lines[1:] {
 		if !fieldForm.MatchString(line) {
-			t.Errorf("expected a field as a name, a colon, a space and a value, got %q", line)
+			t.Errorf("expected a header line of the form \"Name: value\", got %q", line)
 		}
 		if name, value, _ := strings.Cut(line, ": "); strings.EqualFold(name, "Location") {
-			t.discard(&Response{Request: Request{URL: t.Room.WHIP}, Status: http.StatusCreated, Header: http.Header{"Location": {value}}})
+			t.deleteOnCleanup(&Response{Request: Request{URL: t.Room.WHIP}, Status: http.StatusCreated, Header: http.Header{"Location": {value}}})
 		}
 	}
 }
 
 var fieldForm = regexp.MustCompile(`^[!#$%&'*+\-.^_|~0-9A-Za-z]+: \S.*$`)
 
-// postBy opens a session over one version of HTTP.
+// postBy posts an offer over the given HTTP version.
 func (t *T) postBy(version string) (*Response, error) {
 	client := t.suite.target.newClient()
 	transport, ok := client.Transport.(*http.Transport)
@@ -179,9 +181,9 @@ func (t *T) postBy(version string) (*Response, error) {
 	transport.Protocols.SetUnencryptedHTTP2(version == "HTTP/2.0")
 	transport.ForceAttemptHTTP2 = version == "HTTP/2.0"
 	defer client.CloseIdleConnections()
-	r, err := sendOn(t.ctx, client, Request{Method: http.MethodPost, URL: t.Room.WHIP, Type: typeSDP, Body: PublishOffer()}, t.Token())
+	r, err := sendFollowing(t.ctx, client, Request{Method: http.MethodPost, URL: t.Room.WHIP, Type: typeSDP, Body: PublishOffer()}, t.Token())
 	if err == nil {
-		t.discard(r)
+		t.deleteOnCleanup(r)
 	}
 	return r, err
 }

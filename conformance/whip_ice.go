@@ -6,18 +6,18 @@ import (
 	"github.com/pion/stun/v4"
 )
 
-// Types of an attribute and of a code that the STUN library has no names for.
+// Values that the STUN library does not define.
 const (
-	attrUnassigned stun.AttrType = 0x7fff // must be understood, and nobody does
-	maxTie                       = ^uint64(0)
+	attrUnassigned stun.AttrType = 0x7fff // comprehension-required and unassigned
+	maxTieBreaker                = ^uint64(0)
 )
 
-// whipICEChecks are those of connectivity checks, consent and multiplexing.
+// whipICEChecks returns the checks of connectivity checks, consent and demultiplexing.
 func whipICEChecks() []Check {
 	return []Check{
 		{
 			ID: "WHIP-RTP-05", Section: "RFC 8445 7.3", Level: Must, Stage: Alone,
-			What: "a right check from an address that no candidate named is answered, and one with a wrong password, fingerprint or none is not",
+			What: "a valid check from an unsignalled address succeeds, and one with a wrong password, a wrong fingerprint or no integrity does not",
 			Run:  checkPeerReflexive,
 		},
 		{
@@ -26,52 +26,52 @@ func whipICEChecks() []Check {
 			Run: func(t *T) {
 				a := t.agent([]Media{opusSection("sendonly"), h264Section("sendonly")})
 				a.post(t.Room.WHIP).connect()
-				t.wantMediaTaken(a)
+				t.wantMediaAccepted(a)
 			},
 		},
 		{
 			ID: "WHIP-RTP-07", Section: "RFC 8445 7.1.1", Level: Choice, Stage: Alone,
-			What: "checks without PRIORITY and role, as some encoders send them, are taken",
+			What: "checks without PRIORITY and role, as some encoders send, are accepted",
 			Run:  checkBare,
 		},
 		{
 			ID: "WHIP-RTP-08", Section: "RFC 7675 5.1", Level: Must, Stage: Alone, Patient: true,
-			What: "consent checks are answered for as long as the session lives",
+			What: "consent checks are answered for the lifetime of the session",
 			Run:  checkConsent,
 		},
 		{
 			ID: "WHIP-ICE-01", Section: "RFC 8445 6.1.1", Level: Must, Stage: Alone,
-			What: "the server does not control: a full agent says so in its checks, and a lite one sends none that say otherwise",
+			What: "the server is the controlled agent: a full agent sends ICE-CONTROLLED, and no agent sends ICE-CONTROLLING",
 			Run:  checkRole,
 		},
 		{
 			ID: "WHIP-ICE-02", Section: "RFC 8445 7.3.1.1", Level: Must, Stage: Alone,
-			What: "a check that claims to be controlled, with the greater tie-breaker, is answered with 487",
+			What: "a check with ICE-CONTROLLED and the greater tie-breaker gets 487",
 			Run:  checkRoleConflict,
 		},
 		{
 			ID: "WHIP-ICE-03", Section: "RFC 8445 2.5", Level: MustNot, Stage: Alone,
-			What: "a lite server neither sends checks nor offers candidates other than host",
+			What: "a lite server sends no checks and offers only host candidates",
 			Run:  checkLiteSilent,
 		},
 		{
 			ID: "WHIP-ICE-04", Section: "RFC 8489 6.3.1", Level: Must, Stage: Alone,
-			What: "a check with an attribute that has to be understood and is not is answered with 420",
+			What: "a check with an unknown comprehension-required attribute gets 420",
 			Run:  checkUnknownAttribute,
 		},
 		{
-			ID: "WHIP-ICE-05", Section: "RFC 8445 11", Level: Must, Stage: Alone, Patient: true, // a publisher who comes beside it would take over
-			What: "with nothing else to send the server keeps the selected pair alive, each 15 s at least",
+			ID: "WHIP-ICE-05", Section: "RFC 8445 11", Level: Must, Stage: Alone, Patient: true, // Alone, because a concurrent publisher would take over
+			What: "an otherwise idle server sends a keepalive on the selected pair at least every 15 s",
 			Run:  checkKeepalive,
 		},
 		{
 			ID: "WHIP-ICE-06", Section: "RFC 7983 7", Level: Must, Stage: Alone,
-			What: "STUN, DTLS, channel data, media and what is none of them are told apart on one socket",
+			What: "STUN, DTLS, channel data, media and invalid datagrams are demultiplexed on one socket",
 			Run:  checkMixedTraffic,
 		},
 		{
 			ID: "WHIP-ICE-07", Section: "Sluice", Level: Choice, Stage: Alone,
-			What: "all sessions share one UDP port, and a check for nobody gets no answer",
+			What: "all sessions share one UDP port, and a check with an unknown ufrag gets no response",
 			Run:  checkForeignUfrag,
 		},
 	}
@@ -82,17 +82,17 @@ func (t *T) idlePublisher() *Agent {
 	return t.agent([]Media{opusSection("sendonly"), h264Section("sendonly")}).post(t.Room.WHIP).connect()
 }
 
-// postedPublisher has an answer and has sent nothing to its address.
+// postedPublisher returns a publisher that has an answer but has sent no packets yet.
 func (t *T) postedPublisher() *Agent {
 	return t.agent([]Media{opusSection("sendonly"), h264Section("sendonly")}).post(t.Room.WHIP)
 }
 
-// lite tells whether the server says that it is a lite agent.
-func (a *Agent) lite() bool { return hasLine(a.Session.Answer, "a=ice-lite") }
+// serverIsLite reports whether the answer declares ice-lite.
+func (a *Agent) serverIsLite() bool { return hasLine(a.Session.Answer, "a=ice-lite") }
 
 func checkPeerReflexive(t *T) {
 	a := t.postedPublisher()
-	wrong := []struct {
+	invalid := []struct {
 		what string
 		check
 	}{
@@ -100,16 +100,16 @@ func checkPeerReflexive(t *T) {
 		{"a wrong FINGERPRINT", check{badFingerprint: true}},
 		{"neither MESSAGE-INTEGRITY nor FINGERPRINT", check{unprotected: true}},
 	}
-	if t.Strict() { // RFC 8445 section 7.3 has the server look at its own ufrag alone
-		wrong = append(wrong, struct {
+	if t.Strict() { // RFC 8445 section 7.3 requires the server to check only its own ufrag
+		invalid = append(invalid, struct {
 			what string
 			check
-		}{"somebody else's ufrag on our side", check{remote: "somebodyelse"}})
+		}{"a wrong client ufrag", check{remote: "anotherufrag"}})
 	}
-	for _, bad := range wrong {
-		bad.patience = 300 * time.Millisecond
+	for _, bad := range invalid {
+		bad.timeout = 300 * time.Millisecond
 		if m := a.check(bad.check); successful(m) {
-			t.Errorf("expected no success to a check with %s, got %s", bad.what, responseText(m))
+			t.Errorf("expected a check with %s to fail, got %s", bad.what, responseText(m))
 		}
 	}
 	a.connect()
@@ -125,7 +125,7 @@ func checkPeerReflexive(t *T) {
 		t.Errorf("expected XOR-MAPPED-ADDRESS with port %d, got %d", a.addr().Port(), mapped.Port)
 	}
 	if stun.NewShortTermIntegrity(a.server().pwd).Check(m) != nil {
-		t.Errorf("expected a response protected by MESSAGE-INTEGRITY, got one that is not")
+		t.Errorf("expected MESSAGE-INTEGRITY in the response, got none or an invalid one")
 	}
 }
 
@@ -134,11 +134,11 @@ func checkBare(t *T) {
 	m := a.check(check{bare: true, nominate: true})
 	if !successful(m) {
 		if !t.Strict() {
-			t.Skipf("the standard wants both attributes, and the server insists on it: %s", responseText(m))
+			t.Skipf("the standard requires both attributes, and the server enforces that: %s", responseText(m))
 		}
 		t.Fatalf("expected success to a check without PRIORITY and role, got %s", responseText(m))
 	}
-	if err := a.shake(); err != nil {
+	if err := a.handshake(); err != nil {
 		t.Errorf("expected the handshake to succeed after it, got: %v", err)
 	}
 }
@@ -146,7 +146,7 @@ func checkBare(t *T) {
 func checkConsent(t *T) {
 	a := t.idlePublisher()
 	times := 6
-	if !t.suite.siblings { // all others wait for the room
+	if !t.suite.roomPerCheck { // the other checks are waiting for the room
 		times = 3
 	}
 	for n := range times {
@@ -161,27 +161,27 @@ func checkConsent(t *T) {
 
 func checkRole(t *T) {
 	a := t.idlePublisher()
-	t.Sleep(time.Second) // in which a full agent would send checks
-	said := false
-	look := func() bool {
+	t.Sleep(time.Second) // enough time for a full agent to send checks
+	sawControlled := false
+	scan := func() bool {
 		for _, c := range a.serverChecks() {
 			if c.message.Contains(stun.AttrICEControlling) {
 				t.Fatalf("expected no check of the server to claim control, got ICE-CONTROLLING")
 			}
-			said = said || c.message.Contains(stun.AttrICEControlled)
+			sawControlled = sawControlled || c.message.Contains(stun.AttrICEControlled)
 		}
-		return said
+		return sawControlled
 	}
-	if !look() && !a.lite() && !t.Until(5*time.Second, look) {
+	if !scan() && !a.serverIsLite() && !t.Until(5*time.Second, scan) {
 		t.Errorf("expected checks with ICE-CONTROLLED from a server that is not lite, got %d checks without", len(a.serverChecks()))
 	}
 }
 
 func checkRoleConflict(t *T) {
 	a := t.postedPublisher()
-	a.tie = maxTie
+	a.tieBreaker = maxTieBreaker
 	m := a.check(check{controlled: true})
-	if successful(m) && a.lite() && !t.Strict() {
+	if successful(m) && a.serverIsLite() && !t.Strict() {
 		t.Skipf("the server is lite, and RFC 8445 section 7.3.1.1 is for full agents")
 	}
 	var code stun.ErrorCodeAttribute
@@ -192,7 +192,7 @@ func checkRoleConflict(t *T) {
 
 func checkLiteSilent(t *T) {
 	a := t.idlePublisher()
-	if !a.lite() {
+	if !a.serverIsLite() {
 		t.Skipf("the server is a full agent")
 	}
 	for _, kind := range []string{"typ srflx", "typ prflx", "typ relay"} {
@@ -200,7 +200,7 @@ func checkLiteSilent(t *T) {
 			t.Errorf("expected host candidates only, got %s", line)
 		}
 	}
-	t.Sleep(time.Second) // in which a full agent would send checks
+	t.Sleep(time.Second) // enough time for a full agent to send checks
 	if n := len(a.serverChecks()); n > 0 {
 		t.Errorf("expected no check from a lite agent, got %d", n)
 	}
@@ -217,7 +217,7 @@ func checkUnknownAttribute(t *T) {
 	if unknown.GetFrom(m) != nil || len(unknown) != 1 || unknown[0] != attrUnassigned {
 		t.Errorf("expected UNKNOWN-ATTRIBUTES with %#04x, got %v", uint16(attrUnassigned), unknown)
 	}
-	// One that need not be understood is ignored.
+	// A comprehension-optional attribute must be ignored.
 	if m := a.check(check{extra: []stun.Setter{stun.RawAttribute{Type: 0xc0fe, Value: []byte{1, 2, 3, 4}}}}); !successful(m) {
 		t.Errorf("expected success to a check with an optional attribute, got %s", responseText(m))
 	}
@@ -225,14 +225,14 @@ func checkUnknownAttribute(t *T) {
 
 func checkKeepalive(t *T) {
 	a := t.idlePublisher()
-	t.Sleep(time.Second) // what belongs to the handshake is over
+	t.Sleep(time.Second) // let the handshake traffic end
 	from := time.Now()
-	if !t.Until(17*time.Second, func() bool { return a.silentSince().After(from) }) {
+	if !t.Until(17*time.Second, func() bool { return a.lastReceived().After(from) }) {
 		t.Errorf("expected a datagram from the server within 15 s, got none in 17 s")
 	}
 }
 
-// junk is one datagram for each range of first bytes, none of them valid.
+// junk returns invalid datagrams that cover every first-byte range of RFC 7983.
 func junk() [][]byte {
 	var list [][]byte
 	for _, first := range []byte{0, 3, 4, 15, 16, 19, 20, 22, 23, 63, 64, 79, 80, 127, 128, 191, 192, 255} {
@@ -254,7 +254,7 @@ func checkMixedTraffic(t *T) {
 	for _, b := range junk() {
 		a.send(b)
 	}
-	if err := a.shake(); err != nil {
+	if err := a.handshake(); err != nil {
 		t.Fatalf("expected the handshake to succeed amid other traffic, got: %v", err)
 	}
 	for _, b := range junk() {
@@ -263,23 +263,23 @@ func checkMixedTraffic(t *T) {
 	if m := a.check(check{}); !successful(m) {
 		t.Errorf("expected success to a check amid other traffic, got %s", responseText(m))
 	}
-	t.wantMediaTaken(a)
+	t.wantMediaAccepted(a)
 }
 
 func checkForeignUfrag(t *T) {
 	a := t.postedPublisher()
-	m := a.check(check{local: randomText(6), patience: 500 * time.Millisecond})
+	m := a.check(check{local: randomText(6), timeout: 500 * time.Millisecond})
 	if successful(m) || m != nil && t.Strict() {
 		t.Errorf("expected no response to a check for an unknown ufrag, got %s", responseText(m))
 	}
 	b := t.agent([]Media{opusSection("sendonly"), h264Section("sendonly")})
-	if t.suite.siblings {
+	if t.suite.roomPerCheck {
 		b.post(t.suite.target.room("c" + randomText(5)).WHIP)
 	} else {
 		b.post(t.Room.WHIP)
 	}
-	if m := a.check(check{local: b.server().ufrag, patience: 500 * time.Millisecond}); successful(m) {
-		t.Errorf("expected no success to a check for another session with this one's password, got %s", responseText(m))
+	if m := a.check(check{local: b.server().ufrag, timeout: 500 * time.Millisecond}); successful(m) {
+		t.Errorf("expected a check for another session with this one's password to fail, got %s", responseText(m))
 	}
 	if a.to.Port() == b.to.Port() {
 		return

@@ -8,21 +8,21 @@ import (
 	"testing"
 )
 
-// groupsByHTTP are those that need HTTP alone.
-var groupsByHTTP = []string{
+// httpGroups lists the groups whose checks need only HTTP.
+var httpGroups = []string{
 	"WHIP-HTTP", "WHIP-POST", "WHIP-OFFER", "WHIP-ANS", "WHIP-LOC", "WHIP-ETAG", "WHIP-PATCH", "WHIP-TRK",
 	"WHIP-RST", "WHIP-DEL", "WHIP-CORS", "WHIP-LINK", "WHIP-LB", "WHIP-AUTH", "WHIP-PROB", "WHIP-SIM", "WHIP-EXT",
 }
 
-// passing runs the checks by HTTP that wait for no timers against a handler, and
-// returns the ids of those that pass.
-func passing(t *testing.T, h http.HandlerFunc) []string {
+// passingChecks runs the quick HTTP-only checks against a handler and returns the IDs
+// of those that pass.
+func passingChecks(t *testing.T, h http.HandlerFunc) []string {
 	t.Helper()
 	server := httptest.NewServer(h)
 	defer server.Close()
 	target := Target{WHIP: server.URL + "/whip/demo", Token: "token", Strict: true}
 	for _, c := range Checks() {
-		if selected(c.ID, groupsByHTTP) && !c.Patient && c.Stage == Idle {
+		if selected(c.ID, httpGroups) && !c.Patient && c.Stage == Idle {
 			target.Only = append(target.Only, c.ID)
 		}
 	}
@@ -32,7 +32,7 @@ func passing(t *testing.T, h http.HandlerFunc) []string {
 	}
 	var list []string
 	for _, r := range report.Results {
-		if strings.Contains(r.Detail, "the check itself broke") {
+		if strings.Contains(r.Detail, "the check panicked") {
 			t.Errorf("%s: %s", r.ID, r.Detail)
 		}
 		if r.Result == Pass {
@@ -42,25 +42,25 @@ func passing(t *testing.T, h http.HandlerFunc) []string {
 	return list
 }
 
-// TestYesServer judges a server that agrees to everything and does nothing. What
-// passes is what asks for no more than that.
-func TestYesServer(t *testing.T) {
-	got := passing(t, func(w http.ResponseWriter, r *http.Request) {
+// TestAcceptAllServer checks that a server that accepts everything and does nothing
+// passes only the checks that need no more than that.
+func TestAcceptAllServer(t *testing.T) {
+	got := passingChecks(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPost {
 			w.Header().Set("Location", "/s/1")
 			w.WriteHeader(http.StatusCreated)
 		}
-		_, _ = w.Write([]byte("yes")) // to HEAD too: net/http leaves it out
+		_, _ = w.Write([]byte("yes")) // net/http omits the body for HEAD
 	})
 	want := []string{
 		"WHIP-HTTP-03",
-		// Offers that are to be taken.
+		// Offers that must be accepted.
 		"WHIP-POST-01", "WHIP-POST-06", "WHIP-POST-11", "WHIP-POST-15", "WHIP-POST-17",
 		"WHIP-OFFER-05", "WHIP-OFFER-06", "WHIP-OFFER-07", "WHIP-OFFER-11", "WHIP-OFFER-20", "WHIP-OFFER-25",
 		"WHIP-LOC-03", "WHIP-RST-01", "WHIP-RST-12",
-		// Preflights, which any success answers.
+		// Preflights, for which any success is enough.
 		"WHIP-CORS-03", "WHIP-CORS-09",
-		// It never redirects, asks nobody for anything and has no extensions.
+		// It never redirects, requires no token and has no extensions.
 		"WHIP-LB-02", "WHIP-LB-04", "WHIP-LB-07", "WHIP-AUTH-08", "WHIP-EXT-02",
 	}
 	if !slices.Equal(got, want) {
@@ -68,17 +68,16 @@ func TestYesServer(t *testing.T) {
 	}
 }
 
-// TestNoServer judges a server that refuses everything: nothing can be said for it.
-func TestNoServer(t *testing.T) {
-	got := passing(t, func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "no", http.StatusInternalServerError) })
+// TestRefuseAllServer checks that a server that refuses everything passes no check.
+func TestRefuseAllServer(t *testing.T) {
+	got := passingChecks(t, func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "no", http.StatusInternalServerError) })
 	if len(got) > 0 {
 		t.Errorf("got %v to pass, want none", got)
 	}
 }
 
-// TestBoundless judges a server without bounds: the checks of the last stage must
-// tell.
-func TestBoundless(t *testing.T) {
+// TestUnlimitedServer checks that the Last stage detects a server without limits.
+func TestUnlimitedServer(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.Method {
 		case http.MethodPost:
@@ -103,12 +102,12 @@ func TestBoundless(t *testing.T) {
 	}
 }
 
-// TestLayerFaults reads answers to offers of layers.
+// TestLayerFaults checks the validation of simulcast answers.
 func TestLayerFaults(t *testing.T) {
 	offered := []string{"h", "m", "l"}
 	for name, tc := range map[string]struct {
 		lines []string
-		right bool
+		valid bool
 	}{
 		"all":             {[]string{"a=rid:h recv", "a=rid:m recv", "a=rid:l recv", "a=simulcast:recv h;m;l"}, true},
 		"some":            {[]string{"a=rid:h recv", "a=simulcast:recv h"}, true},
@@ -122,21 +121,21 @@ func TestLayerFaults(t *testing.T) {
 		"two lines":       {[]string{"a=rid:h recv", "a=simulcast:recv h", "a=simulcast:recv h"}, false},
 		"nothing":         {nil, false},
 	} {
-		if got := layerFaults(&section{lines: tc.lines}, offered); len(got) == 0 != tc.right {
-			t.Errorf("%s: got %q, want it right: %v", name, got, tc.right)
+		if got := layerFaults(&section{lines: tc.lines}, offered); len(got) == 0 != tc.valid {
+			t.Errorf("%s: got %q, want valid: %v", name, got, tc.valid)
 		}
 	}
 }
 
-// TestGuess keeps the form of a session URL and changes its secret.
-func TestGuess(t *testing.T) {
+// TestUnknownSession checks that the URL keeps its form and gets a different secret.
+func TestUnknownSession(t *testing.T) {
 	const at = "http://127.0.0.1:8080/s/n1.abcdefghijklmnopqrstuvwxyz"
-	got := guess(at)
+	got := unknownSession(at)
 	if got == at || len(got) != len(at) || !strings.HasPrefix(got, at[:len(at)-16]) || strings.ContainsAny(got[len(at)-16:], "./") {
 		t.Errorf("got %s for %s", got, at)
 	}
-	for range 200 { // short ones must not be hit by chance
-		if got := guess("http://127.0.0.1/s/1"); got == "http://127.0.0.1/s/1" || !strings.HasPrefix(got, "http://127.0.0.1/s/") {
+	for range 200 { // a short secret must not be reproduced by chance
+		if got := unknownSession("http://127.0.0.1/s/1"); got == "http://127.0.0.1/s/1" || !strings.HasPrefix(got, "http://127.0.0.1/s/") {
 			t.Fatalf("got %s, want another session", got)
 		}
 	}
@@ -145,24 +144,24 @@ func TestGuess(t *testing.T) {
 	}
 }
 
-// TestMistakesAreWrong wants each mistake to differ from a right request in one way
-// and to have a name of its own.
-func TestMistakesAreWrong(t *testing.T) {
+// TestInvalidRequests checks that each invalid request differs from a valid one and has
+// a unique name and problem type.
+func TestInvalidRequests(t *testing.T) {
 	run := &T{Room: Room{WHIP: "http://127.0.0.1/whip/demo"}}
 	s := &Session{URL: "http://127.0.0.1/s/n.abcdefghijklmnopqrstuvwxyz", ETag: `"1"`, Offer: PublishOffer()}
 	names, problems := map[string]bool{}, map[string]bool{}
-	for _, m := range mistakes() {
+	for _, m := range invalidRequests() {
 		if names[m.name] || problems[m.problem] {
-			t.Errorf("%s, %s: there twice", m.name, m.problem)
+			t.Errorf("%s, %s: listed twice", m.name, m.problem)
 		}
 		names[m.name], problems[m.problem] = true, true
 		if r := m.request(run, s); r.Method == http.MethodPost && r.Type == typeSDP && r.Body == PublishOffer() {
-			t.Errorf("%s: nothing is wrong with it", m.name)
+			t.Errorf("%s: the request is valid", m.name)
 		}
 	}
 }
 
-// TestLinkForms tells the forms of Link lines that simple clients can split.
+// TestLinkForms checks the patterns for Link lines that simple clients can split.
 func TestLinkForms(t *testing.T) {
 	for line, want := range map[string]bool{
 		`<stun:example.org:3478>; rel="ice-server"`: true,

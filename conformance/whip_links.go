@@ -8,27 +8,27 @@ import (
 	"strings"
 )
 
-// whipLinkChecks judge Link fields: ICE servers and extensions.
+// whipLinkChecks returns the checks of Link headers for ICE servers and extensions.
 func whipLinkChecks() []Check {
-	link, ext := rows("WHIP-LINK"), rows("WHIP-EXT")
+	link, ext := checkBuilder("WHIP-LINK"), checkBuilder("WHIP-EXT")
 	return []Check{
-		link(1, "RFC 9725 4.6", May, "201 may name ICE servers", func(t *T) { t.iceServers() }),
+		link(1, "RFC 9725 4.6", May, "201 may list ICE servers", func(t *T) { t.iceServers() }),
 		link(2, "RFC 9725 4.6", Must, "ICE servers are links with stun or turn URIs, and turn ones have credentials", func(t *T) {
 			_, created := t.iceServers()
 			for _, l := range created.linksOf(relICE) {
 				t.wantICEServer(&l)
 			}
 		}),
-		link(3, "RFC 9725 4.6", Choice, "credential-type=\"password\" follows credentials, for players of the drafts", func(t *T) {
+		link(3, "RFC 9725 4.6", Choice, "credential-type=\"password\" follows the credentials, for clients of the drafts", func(t *T) {
 			lines, _ := t.iceServers()
 			for _, line := range lines {
 				if strings.Contains(line, "credential=") && !strings.HasSuffix(line, `; credential-type="password"`) {
-					t.differsf("expected credential-type=\"password\" at the end, got %q", withoutSecrets(line))
+					t.strictErrorf("expected credential-type=\"password\" at the end, got %q", withoutSecrets(line))
 				}
 			}
 		}),
-		link(4, "Sluice", Choice, "each ICE server has a header line of its own, over HTTP/1.1 and HTTP/2", checkLinkLines),
-		link(5, "Sluice", Choice, "values are quoted and free of what simple clients split at", func(t *T) {
+		link(4, "Sluice", Choice, "each ICE server has its own header line, over HTTP/1.1 and HTTP/2", checkLinkLines),
+		link(5, "Sluice", Choice, "values are quoted and contain no characters at which simple clients split", func(t *T) {
 			lines, _ := t.iceServers()
 			for _, line := range lines {
 				if !plainLink.MatchString(line) {
@@ -36,33 +36,33 @@ func whipLinkChecks() []Check {
 				}
 			}
 		}),
-		link(6, "Sluice", Choice, "parameters come as rel, username, credential, credential-type", func(t *T) {
+		link(6, "Sluice", Choice, "parameters are in the order rel, username, credential, credential-type", func(t *T) {
 			lines, _ := t.iceServers()
 			for _, line := range lines {
 				if !orderedLink.MatchString(line) {
-					t.differsf("expected rel, username, credential, credential-type, split by a semicolon and a space, got %q", withoutSecrets(line))
+					t.strictErrorf("expected rel, username, credential, credential-type, separated by a semicolon and a space, got %q", withoutSecrets(line))
 				}
 			}
 		}),
 		link(7, "Sluice", Choice, "TURN over UDP comes first, then TCP, then TLS", checkLinkOrder),
-		link(9, "RFC 9725 4.6", May, "OPTIONS may name the ICE servers", func(t *T) {
+		link(9, "RFC 9725 4.6", May, "OPTIONS may list the ICE servers", func(t *T) {
 			lines, _ := t.iceServers()
 			r := t.options(t.Room.WHIP)
 			if got := len(r.linksOf(relICE)); got == 0 {
-				t.Skipf("OPTIONS names no ICE servers")
+				t.Skipf("OPTIONS lists no ICE servers")
 			} else if got != len(lines) {
 				t.Errorf("expected the %d ICE servers of the 201 in OPTIONS, got %d", len(lines), got)
 			}
 		}),
-		link(10, "RFC 9725 4.6", ShouldNot, "a preflight names no ICE servers", func(t *T) {
+		link(10, "RFC 9725 4.6", ShouldNot, "a preflight response lists no ICE servers", func(t *T) {
 			r := t.preflight(t.Room.WHIP, http.MethodPost, "authorization,content-type", origin)
 			if got := r.linksOf(relICE); len(got) > 0 {
 				t.Errorf("expected no ICE servers on a preflight, got %d", len(got))
 			}
-			t.iceServers() // a server without any has nothing to leave out
+			t.iceServers() // skip if the server has no ICE servers to omit
 		}),
-		link(11, "RFC 9725 4.6", Choice, "nobody is told ICE servers without a valid token", func(t *T) {
-			t.closedToStrangers()
+		link(11, "RFC 9725 4.6", Choice, "ICE servers are not disclosed without a valid token", func(t *T) {
+			t.requireAuth()
 			t.iceServers()
 			r := t.options(t.Room.WHIP, anonymous)
 			t.Want(r, "2xx to OPTIONS without a token", Success)
@@ -70,7 +70,7 @@ func whipLinkChecks() []Check {
 				t.Errorf("expected no ICE servers without a token, got %d", len(got))
 			}
 		}),
-		link(13, "RFC 7065", Choice, "URIs of ICE servers have no // and no user in them", func(t *T) {
+		link(13, "RFC 7065", Choice, "ICE server URIs contain no // and no userinfo", func(t *T) {
 			_, created := t.iceServers()
 			for _, l := range created.linksOf(relICE) {
 				if !iceURI.MatchString(l.Target) {
@@ -80,13 +80,13 @@ func whipLinkChecks() []Check {
 		}),
 		ext(1, "RFC 9725 4.9", Must, "each extension is announced once, with a URL", checkExtensionLinks),
 		ext(2, "RFC 9725 4.9", MustNot, "no extension is needed for plain WHIP", func(t *T) {
-			s := t.Open(t.Room.WHIP, PublishOffer()) // whoever reads no Link gets through all of it
+			s := t.Open(t.Room.WHIP, PublishOffer()) // a client that ignores Link must succeed
 			if s.ETag != "" {
 				t.Want(t.Patch(s, TrickleOf(s.Offer), s.ETag), "204 or 422 to a trickle", Is(http.StatusNoContent, http.StatusUnprocessableEntity))
 			}
 			t.Want(t.Delete(s), "2xx to DELETE", Success)
 		}),
-		ext(3, "RFC 9725 4.9", Must, "the names of extensions are registered, or URIs of the server's own", checkExtensionNames),
+		ext(3, "RFC 9725 4.9", Must, "extension names are registered, or are the server's own URIs", checkExtensionNames),
 	}
 }
 
@@ -97,11 +97,11 @@ var (
 	secretParam = regexp.MustCompile(`(username|credential)="[^"]*"`)
 )
 
-// withoutSecrets is a line that may stand in a report.
+// withoutSecrets redacts the credentials in a Link line for the report.
 func withoutSecrets(line string) string { return secretParam.ReplaceAllString(line, `$1="…"`) }
 
-// iceServers are the header lines of a 201 that name ICE servers; the check is
-// skipped without any.
+// iceServers opens a session and returns its ice-server Link lines and the 201. It
+// skips the check if there are none.
 func (t *T) iceServers() (lines []string, created *Response) {
 	created = t.Open(t.Room.WHIP, PublishOffer()).Created
 	for _, line := range created.Header.Values("Link") {
@@ -110,7 +110,7 @@ func (t *T) iceServers() (lines []string, created *Response) {
 		}
 	}
 	if len(lines) == 0 {
-		t.Skipf("the server names no ICE servers")
+		t.Skipf("the server lists no ICE servers")
 	}
 	return lines, created
 }
@@ -123,7 +123,7 @@ func checkLinkLines(t *T) {
 	for _, version := range []string{"HTTP/1.1", "HTTP/2.0"} {
 		r, err := t.postBy(version)
 		if err != nil || r.Status != http.StatusCreated {
-			continue // WHIP-HTTP-08 tells
+			continue // reported by WHIP-HTTP-08
 		}
 		got := 0
 		for _, line := range r.Header.Values("Link") {
@@ -151,15 +151,16 @@ func checkLinkOrder(t *T) {
 		}
 	}
 	if len(turn) == 0 {
-		t.Skipf("the server names no TURN servers")
+		t.Skipf("the server lists no TURN servers")
 	}
 	if !slices.IsSorted(turn) {
 		t.Errorf("expected TURN over UDP, then TCP, then TLS, got them as %v", turn)
 	}
 }
 
-// announced are the links of a 201 that are no ICE servers.
-func (t *T) announced() []Link {
+// announcedExtensions returns the extension links of a 201. It skips the check if there
+// are none.
+func (t *T) announcedExtensions() []Link {
 	var list []Link
 	for _, l := range t.Open(t.Room.WHIP, PublishOffer()).Created.Links() {
 		if !l.Has(relICE) && slices.ContainsFunc(l.Rel, isExtension) {
@@ -172,12 +173,13 @@ func (t *T) announced() []Link {
 	return list
 }
 
-// isExtension tells names of extensions from registered relations, such as "help".
+// isExtension reports whether rel is a URI, as opposed to a registered relation such as
+// "help".
 func isExtension(rel string) bool { return strings.Contains(rel, ":") }
 
 func checkExtensionLinks(t *T) {
 	seen := map[string]bool{}
-	for _, l := range t.announced() {
+	for _, l := range t.announcedExtensions() {
 		if u, err := url.Parse(l.URL); err != nil || u.Scheme != "http" && u.Scheme != "https" {
 			t.Errorf("%v: expected an http or https URL, got %q", l.Rel, l.Target)
 		}
@@ -190,13 +192,13 @@ func checkExtensionLinks(t *T) {
 	}
 }
 
-// checkExtensionNames: the registry of WHIP extensions was empty when this was
-// written.
+// checkExtensionNames rejects every name under urn:ietf:params:wh, because the registry
+// of WHIP extensions was empty when this was written.
 func checkExtensionNames(t *T) {
-	for _, l := range t.announced() {
+	for _, l := range t.announcedExtensions() {
 		for _, rel := range l.Rel {
 			if strings.HasPrefix(rel, "urn:ietf:params:wh") {
-				t.Errorf("expected a registered extension of WHIP or a URI of the server's own, got %s", rel)
+				t.Errorf("expected a registered WHIP extension or the server's own URI, got %s", rel)
 			}
 		}
 	}

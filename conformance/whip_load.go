@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// whipLoadChecks judge redirects, and what a server does when it has too much to do.
+// whipLoadChecks returns the checks of redirects and overload.
 func whipLoadChecks() []Check {
-	row := rows("WHIP-LB")
+	row := checkBuilder("WHIP-LB")
 	last := func(c Check) Check {
 		c.Stage = Last
 		return c
@@ -26,37 +26,37 @@ func whipLoadChecks() []Check {
 				t.Want(r, "no redirect", func(status int) bool { return status < 300 || status >= 400 })
 			}
 		}),
-		last(row(9, "RFC 9725 4.5", May, "a server that is full says 503", func(t *T) {
+		last(row(9, "RFC 9725 4.5", May, "a full server returns 503", func(t *T) {
 			r := t.fill()
 			if r == nil {
-				t.Skipf("%d sessions at a time did not fill the server", fullAt)
+				t.Skipf("%d sessions at a time did not fill the server", fillSessions)
 			}
 			t.WantChoice(r, http.StatusServiceUnavailable, "503 or 429", tooMany)
 		})),
-		last(row(10, "RFC 9725 4.5", May, "a server that is full says when to come back", func(t *T) {
+		last(row(10, "RFC 9725 4.5", May, "a full server sends Retry-After", func(t *T) {
 			r := t.fill()
 			if r == nil {
-				t.Skipf("%d sessions at a time did not fill the server", fullAt)
+				t.Skipf("%d sessions at a time did not fill the server", fillSessions)
 			}
 			t.wantRetryAfter(r)
 		})),
-		last(row(12, "RFC 9725 5", Should, "a burst of POSTs is slowed down", checkBurst)),
+		last(row(12, "RFC 9725 5", Should, "a burst of POSTs is rate-limited", checkBurst)),
 		{
 			ID: "WHIP-PATCH-14", Section: "RFC 9725 5", Level: Should, Stage: Last,
-			What: "a burst of fragments to one session is slowed down, and the session lives on", Run: checkPatchBurst,
+			What: "a burst of fragments to one session is rate-limited, and the session survives", Run: checkPatchBurst,
 		},
 	}
 }
 
-// noRedirect sends what servers and proxies like to redirect, and wants none of
-// the codes.
+// noRedirect requests URLs that servers and proxies often redirect, and checks that no
+// response has one of the codes.
 func (t *T) noRedirect(codes ...int) {
 	s := t.Open(t.Room.WHIP, PublishOffer())
 	for _, endpoint := range []string{t.Room.WHIP, s.URL} {
-		for _, at := range oddPaths(endpoint) {
+		for _, at := range pathVariants(endpoint) {
 			for _, method := range []string{http.MethodPost, http.MethodGet, http.MethodHead, http.MethodPatch, http.MethodDelete, http.MethodOptions} {
 				if method == http.MethodDelete && at == s.URL {
-					continue // it would end what is tried
+					continue // it would end the session under test
 				}
 				q := Request{Method: method, URL: at}
 				if method == http.MethodPost {
@@ -66,36 +66,37 @@ func (t *T) noRedirect(codes ...int) {
 				if Is(codes...)(r.Status) {
 					t.Errorf("expected no %d, got one to %s %s", r.Status, method, at)
 				}
-				t.discard(r)
+				t.deleteOnCleanup(r)
 			}
 		}
 	}
 }
 
-// oddPaths are a URL and what is nearly it: servers "correct" such paths.
-func oddPaths(at string) []string {
+// pathVariants returns a URL and variants of its path that servers tend to normalize
+// with a redirect.
+func pathVariants(at string) []string {
 	list := []string{at}
 	u, err := url.Parse(at)
 	if err != nil {
 		return list
 	}
 	for _, p := range []string{u.Path + "/", strings.ToUpper(u.Path), strings.Replace(u.Path, "/", "//", 1), "/." + u.Path} {
-		odd := *u
-		odd.Path, odd.RawPath = p, ""
-		list = append(list, odd.String())
+		variant := *u
+		variant.Path, variant.RawPath = p, ""
+		list = append(list, variant.String())
 	}
 	return list
 }
 
-// fullAt is how many sessions are opened, none of which connects, to see
-// whether there is a bound.
-const fullAt = 600
+// fillSessions is the number of unconnected sessions that are opened to find a session
+// limit.
+const fillSessions = 600
 
-// fill opens sessions until one is refused for their number, and returns that
-// answer; nil when none was.
+// fill opens sessions until one is refused with 429 or 503, and returns that response
+// or nil.
 func (t *T) fill() *Response {
-	rooms := t.suite.siblings
-	return t.flood(fullAt, func(int) Request {
+	rooms := t.suite.roomPerCheck
+	return t.flood(fillSessions, func(int) Request {
 		q := Request{Method: http.MethodPost, URL: t.Room.WHIP, Type: typeSDP, Body: PublishOffer()}
 		if rooms {
 			q.URL = t.suite.target.room("c" + randomText(5)).WHIP
@@ -104,8 +105,8 @@ func (t *T) fill() *Response {
 	}, tooMany)
 }
 
-// checkBurst sends offers that cannot be read: they cost the server least. Only
-// when all are answered, it sends right ones.
+// checkBurst first sends malformed offers, which are cheapest for the server. It sends
+// valid ones only if those are not rate-limited.
 func checkBurst(t *T) {
 	r := t.flood(guesses, func(int) Request {
 		return Request{Method: http.MethodPost, URL: t.Room.WHIP, Type: typeSDP, Body: "hello"}
@@ -114,17 +115,17 @@ func checkBurst(t *T) {
 		r = t.fill()
 	}
 	if r == nil {
-		t.Errorf("expected 429 or 503 in a burst of %d malformed and %d right offers, got none", guesses, fullAt)
+		t.Errorf("expected 429 or 503 in a burst of %d malformed and %d valid offers, got none", guesses, fillSessions)
 		return
 	}
 	t.wantRetryAfter(r)
 }
 
-// patchBurst is how many fragments a session is sent at once.
+// patchBurst is the number of fragments sent to one session in a burst.
 const patchBurst = 200
 
 func checkPatchBurst(t *T) {
-	s := t.takesTrickle()
+	s := t.openTricklable()
 	r := t.flood(patchBurst, func(int) Request {
 		return Request{Method: http.MethodPatch, URL: s.URL, Type: typeFragment, Body: TrickleOf(s.Offer)}.With("If-Match", or(s.ETag, "*"))
 	}, Is(http.StatusTooManyRequests))
@@ -133,9 +134,9 @@ func checkPatchBurst(t *T) {
 		return
 	}
 	t.wantRetryAfter(r)
-	if !t.Until(checkLimit/4, func() bool {
+	if !t.Until(checkTimeout/4, func() bool {
 		return t.Patch(s, TrickleOf(s.Offer), or(s.ETag, "*")).Status == http.StatusNoContent
 	}) {
-		t.Errorf("expected the session to take fragments again after a while, got none taken")
+		t.Errorf("expected the session to accept fragments again after a while, but it accepted none")
 	}
 }

@@ -5,62 +5,62 @@ import (
 	"strings"
 )
 
-// whipOfferChecks judge what offers are taken and which are refused.
+// whipOfferChecks returns the checks of which offers are accepted and refused.
 func whipOfferChecks() []Check {
-	row := rows("WHIP-OFFER")
+	row := checkBuilder("WHIP-OFFER")
 	return []Check{
-		row(1, "RFC 9725 4.2", Client, "sendonly and sendrecv are taken, and answered recvonly", checkDirections),
+		row(1, "RFC 9725 4.2", Client, "sendonly and sendrecv are accepted and answered with recvonly", checkDirections),
 		row(2, "RFC 9725 4.2", Client, "recvonly is refused", func(t *T) {
 			t.wantRefused("recvonly", Offer(opusSection("recvonly"), h264Section("recvonly")), http.StatusUnprocessableEntity)
 		}),
-		row(3, "RFC 9725 4.2", Client, "inactive is refused, in one section too", func(t *T) {
+		row(3, "RFC 9725 4.2", Client, "inactive is refused, even in only one section", func(t *T) {
 			t.wantRefused("an inactive section", Offer(opusSection("sendonly"), h264Section("inactive")), http.StatusUnprocessableEntity)
 			t.wantRefused("inactive sections", Offer(opusSection("inactive"), h264Section("inactive")), http.StatusUnprocessableEntity)
 		}),
-		row(4, "RFC 9725 4.4.2", Must, "two tracks of a kind are refused; two streams are refused or accepted whole", checkTooMany),
-		row(5, "RFC 9725 4.4.2", Client, "sound alone and picture alone are taken", func(t *T) {
-			t.wantTaken("audio alone", Offer(opusSection("sendonly")))
-			t.wantTaken("video alone", Offer(h264Section("sendonly")))
+		row(4, "RFC 9725 4.4.2", Must, "two tracks of the same kind are refused; two streams are refused or accepted completely", checkTooMany),
+		row(5, "RFC 9725 4.4.2", Client, "audio-only and video-only offers are accepted", func(t *T) {
+			t.wantAccepted("audio alone", Offer(opusSection("sendonly")))
+			t.wantAccepted("video alone", Offer(h264Section("sendonly")))
 		}),
-		row(6, "RFC 9725 4.4.2", Client, "an offer without msid is taken", checkNoMSID),
+		row(6, "RFC 9725 4.4.2", Client, "an offer without msid is accepted", checkNoMSID),
 		row(7, "Sluice", Choice, "tracks without a stream count as one stream", func(t *T) {
-			t.wantTaken("msid of -", Edit(PublishOffer(), "a=msid:stream ", "a=msid:- "))
+			t.wantAccepted("msid of -", Edit(PublishOffer(), "a=msid:stream ", "a=msid:- "))
 		}),
-		row(8, "RFC 9725 4.4.1", Must, "BUNDLE over all sections is answered in kind", func(t *T) {
+		row(8, "RFC 9725 4.4.1", Must, "a BUNDLE group of all sections is answered with the same group", func(t *T) {
 			s := t.Open(t.Room.WHIP, PublishOffer())
-			a := describe(s.Answer)
+			a := parseSDP(s.Answer)
 			t.wantSections(a)
-			t.wrong(bundleFaults(describe(s.Offer), a))
+			t.reportFaults(bundleFaults(parseSDP(s.Offer), a))
 		}),
-		row(9, "RFC 9725 4.4.1", Choice, "two sections without BUNDLE are refused, one is taken", func(t *T) {
+		row(9, "RFC 9725 4.4.1", Choice, "without BUNDLE, two sections are refused and one is accepted", func(t *T) {
 			t.wantRefused("two sections without BUNDLE", DropLines(PublishOffer(), "a=group:"), http.StatusUnprocessableEntity)
-			t.wantTaken("one section without BUNDLE", DropLines(Offer(opusSection("sendonly")), "a=group:"))
+			t.wantAccepted("one section without BUNDLE", DropLines(Offer(opusSection("sendonly")), "a=group:"))
 		}),
-		row(10, "RFC 9725 4.4.1", Must, "rtcp-mux is demanded in the section that speaks for all, and there alone", func(t *T) {
+		row(10, "RFC 9725 4.4.1", Must, "rtcp-mux is required in the tagged section and only there", func(t *T) {
 			drop := func(s string) string { return DropLines(s, "a=rtcp-mux") }
 			t.wantRefused("no rtcp-mux in the first section", inSection(PublishOffer(), 0, drop), http.StatusUnprocessableEntity)
 			t.wantRefused("no rtcp-mux", DropLines(PublishOffer(), "a=rtcp-mux"), http.StatusUnprocessableEntity)
-			t.wantTaken("no rtcp-mux in the second section", inSection(PublishOffer(), 1, drop))
+			t.wantAccepted("no rtcp-mux in the second section", inSection(PublishOffer(), 1, drop))
 		}),
-		row(11, "RFC 8858", Client, "rtcp-mux-only is taken and not demanded", func(t *T) {
-			t.wantTaken("no rtcp-mux-only", PublishOffer())
-			t.wantTaken("rtcp-mux-only", Edit(PublishOffer(), "a=rtcp-mux\r\n", "a=rtcp-mux\r\na=rtcp-mux-only\r\n"))
+		row(11, "RFC 8858", Client, "rtcp-mux-only is accepted but not required", func(t *T) {
+			t.wantAccepted("no rtcp-mux-only", PublishOffer())
+			t.wantAccepted("rtcp-mux-only", Edit(PublishOffer(), "a=rtcp-mux\r\n", "a=rtcp-mux\r\na=rtcp-mux-only\r\n"))
 		}),
-		row(12, "RFC 9725 4.4.4", Client, "setup:actpass is taken", func(t *T) {
+		row(12, "RFC 9725 4.4.4", Client, "setup:actpass is accepted", func(t *T) {
 			s := t.Open(t.Room.WHIP, PublishOffer())
-			a := describe(s.Answer)
+			a := parseSDP(s.Answer)
 			t.wantSections(a)
-			t.wrong(setupFaults(describe(s.Offer), a))
+			t.reportFaults(setupFaults(parseSDP(s.Offer), a))
 		}),
-		row(13, "RFC 9725 4.4.4", Should, "setup:active is taken, or refused with 422 or 400", checkActive),
+		row(13, "RFC 9725 4.4.4", Should, "setup:active is accepted, or refused with 422 or 400", checkActive),
 		row(15, "RFC 8842", Choice, "no setup counts as actpass, holdconn is refused", func(t *T) {
-			t.wantTaken("no setup", DropLines(PublishOffer(), "a=setup:"))
+			t.wantAccepted("no setup", DropLines(PublishOffer(), "a=setup:"))
 			t.wantRefused("holdconn", Edit(PublishOffer(), "a=setup:actpass", "a=setup:holdconn"), http.StatusUnprocessableEntity)
 		}),
-		row(17, "RFC 8122 5", Choice, "long hashes are taken, several fingerprints too; sha-1 alone is refused", checkHashes),
+		row(17, "RFC 8122 5", Choice, "sha-384, sha-512 and multiple fingerprints are accepted; sha-1 alone is refused", checkHashes),
 		row(18, "RFC 8839 5.4", Must, "ICE credentials that are too short or missing are refused", checkOfferedCredentials),
-		row(20, "RFC 9725 4.3.2", Must, "candidates that cannot be used are skipped", func(t *T) {
-			t.wantTaken("candidates of odd kinds", inSection(PublishOffer(), 0, func(s string) string {
+		row(20, "RFC 9725 4.3.2", Must, "unusable candidates are ignored", func(t *T) {
+			t.wantAccepted("unusable candidates", inSection(PublishOffer(), 0, func(s string) string {
 				return s + sdpLines("candidate:1 1 sctp 2130706431 192.0.2.1 9 typ host",
 					"candidate:2 1 udp 2130706431 3b2f9a52-0c3e-4a5e-9d5e-2b6c7a0f1d11.local 40000 typ host",
 					"candidate:3 1 udp 1 no-such-host.invalid 40000 typ host",
@@ -68,70 +68,70 @@ func whipOfferChecks() []Check {
 					"candidate:5 1 udp 2130706431 127.0.0.1 40000 typ host")
 			}))
 		}),
-		row(21, "RFC 8445", Client, "a client that is lite is refused", checkLiteClient),
-		row(22, "RFC 9725 4.4.3", Should, "an offer with a section that cannot be taken is refused as a whole", func(t *T) {
+		row(21, "RFC 8445", Client, "an ice-lite client is refused", checkLiteClient),
+		row(22, "RFC 9725 4.4.3", Should, "an offer with an unsupported section is refused as a whole", func(t *T) {
 			theora := Media{Kind: "video", MID: "1", Direction: "sendonly", Formats: "96", Codecs: "a=rtpmap:96 THEORA/90000\r\n"}
 			t.wantRefused("Opus and Theora", Offer(opusSection("sendonly"), theora), http.StatusUnprocessableEntity)
 		}),
 		row(23, "Sluice", Choice, "a data channel is answered or refused", checkDataChannel),
-		row(24, "RFC 8866", Choice, "mids that contradict each other are 400", checkMIDs),
-		row(25, "RFC 6184 8.2.2", Choice, "H264 of any profile is taken, in both packetization modes", checkProfiles),
-		row(26, "RFC 8285", Choice, "a header extension of a number that was not allowed is not taken up", checkExtensionIDs),
+		row(24, "RFC 8866", Choice, "inconsistent mids get 400", checkMIDs),
+		row(25, "RFC 6184 8.2.2", Choice, "H264 is accepted in any profile and in both packetization modes", checkProfiles),
+		row(26, "RFC 8285", Choice, "header extensions that are unknown or have an unusable ID are not negotiated", checkExtensionIDs),
 	}
 }
 
-// unprocessable is what RFC 9725 lets a server say to an offer it will not take.
+// unprocessable matches the statuses that RFC 9725 allows for an unacceptable offer.
 var unprocessable = Is(http.StatusBadRequest, http.StatusUnprocessableEntity)
 
-// wantRefused wants an offer refused: with our code when the check is strict.
+// wantRefused checks that an offer is refused. A strict check requires the status ours.
 func (t *T) wantRefused(name, offer string, ours int) {
-	t.WantChoice(t.ask(t.Room.WHIP, offer), ours, "400 or 422 to "+name, unprocessable)
+	t.WantChoice(t.postAndDelete(t.Room.WHIP, offer), ours, "400 or 422 to "+name, unprocessable)
 }
 
 func checkDirections(t *T) {
 	for _, direction := range []string{"sendonly", "sendrecv"} {
-		r := t.wantTaken(direction, Offer(opusSection(direction), h264Section(direction)))
-		a := describe(r.Body)
+		r := t.wantAccepted(direction, Offer(opusSection(direction), h264Section(direction)))
+		a := parseSDP(r.Body)
 		t.wantSections(a)
-		t.wrong(directionFaults(a, "recvonly"))
+		t.reportFaults(directionFaults(a, "recvonly"))
 	}
 }
 
 func checkNoMSID(t *T) {
 	offer := DropLines(PublishOffer(), "a=msid:")
-	t.wantTaken("an offer without msid", offer)
+	t.wantAccepted("an offer without msid", offer)
 	for n, ssrc := range []string{"1234", "5678"} {
 		offer = inSection(offer, n, func(s string) string {
 			return s + sdpLines("ssrc:"+ssrc+" cname:x", "ssrc:"+ssrc+" msid:stream track"+ssrc)
 		})
 	}
-	t.wantTaken("an offer with msid in ssrc lines", offer)
+	t.wantAccepted("an offer with msid in ssrc lines", offer)
 }
 
 func checkTooMany(t *T) {
 	second := h264Section("sendonly")
 	second.MID = "2"
 	two := Offer(opusSection("sendonly"), h264Section("sendonly"), second)
-	t.Want(t.ask(t.Room.WHIP, two), "400 or 422 to two video sections", unprocessable)
+	t.Want(t.postAndDelete(t.Room.WHIP, two), "400 or 422 to two video sections", unprocessable)
 
 	streams := inSection(PublishOffer(), 1, func(s string) string { return Edit(s, "a=msid:stream ", "a=msid:another ") })
-	r := t.ask(t.Room.WHIP, streams)
+	r := t.postAndDelete(t.Room.WHIP, streams)
 	if r.Status != http.StatusCreated {
 		t.Want(r, "201, 400 or 422 to two streams", unprocessable)
 		return
 	}
-	a := describe(r.Body)
-	t.wrong(sectionFaults(describe(streams), a))
-	t.wrong(rejectionFaults(a))
+	a := parseSDP(r.Body)
+	t.reportFaults(sectionFaults(parseSDP(streams), a))
+	t.reportFaults(rejectionFaults(a))
 }
 
 func checkActive(t *T) {
 	offer := Edit(PublishOffer(), "a=setup:actpass", "a=setup:active")
 	r := t.PostOffer(t.Room.WHIP, offer)
 	if r.Status == http.StatusCreated {
-		a := describe(r.Body)
+		a := parseSDP(r.Body)
 		t.wantSections(a)
-		t.wrong(setupFaults(describe(offer), a))
+		t.reportFaults(setupFaults(parseSDP(offer), a))
 		return
 	}
 	t.WantChoice(r, http.StatusCreated, "201, 400 or 422", unprocessable)
@@ -141,9 +141,9 @@ func checkHashes(t *T) {
 	offer := PublishOffer()
 	line := "a=fingerprint:" + sdpLine(offer, "a=fingerprint:") + "\r\n"
 	bytes := func(n int) string { return strings.TrimSuffix(strings.Repeat("AB:", n), ":") }
-	t.wantTaken("sha-384", Edit(offer, line, "a=fingerprint:sha-384 "+bytes(48)+"\r\n"))
-	t.wantTaken("sha-512", Edit(offer, line, "a=fingerprint:sha-512 "+bytes(64)+"\r\n"))
-	t.wantTaken("sha-1 and sha-256", Edit(offer, line, "a=fingerprint:sha-1 "+bytes(20)+"\r\n"+line))
+	t.wantAccepted("sha-384", Edit(offer, line, "a=fingerprint:sha-384 "+bytes(48)+"\r\n"))
+	t.wantAccepted("sha-512", Edit(offer, line, "a=fingerprint:sha-512 "+bytes(64)+"\r\n"))
+	t.wantAccepted("sha-1 and sha-256", Edit(offer, line, "a=fingerprint:sha-1 "+bytes(20)+"\r\n"+line))
 	t.wantRefused("sha-1 alone", Edit(offer, line, "a=fingerprint:sha-1 "+bytes(20)+"\r\n"), http.StatusUnprocessableEntity)
 	t.wantRefused("md5 alone", Edit(offer, line, "a=fingerprint:md5 "+bytes(16)+"\r\n"), http.StatusUnprocessableEntity)
 }
@@ -162,8 +162,8 @@ func checkOfferedCredentials(t *T) {
 	}
 	atSession := Edit(DropLines(DropLines(offer, "a=ice-ufrag:"), "a=ice-pwd:"), "t=0 0\r\n",
 		"t=0 0\r\na=ice-ufrag:"+ufrag+"\r\na=ice-pwd:"+pwd+"\r\n")
-	t.wantTaken("credentials at session level", atSession)
-	t.wantTaken("credentials in the first section alone", bundleOnly(offer))
+	t.wantAccepted("credentials at session level", atSession)
+	t.wantAccepted("credentials in the first section alone", bundleOnly(offer))
 }
 
 func checkLiteClient(t *T) {
@@ -183,16 +183,16 @@ func checkDataChannel(t *T) {
 		t.WantChoice(r, http.StatusUnprocessableEntity, "201, 400 or 422", unprocessable)
 		return
 	}
-	a := describe(r.Body)
-	t.wrong(sectionFaults(describe(data), a))
-	t.wrong(rejectionFaults(a))
+	a := parseSDP(r.Body)
+	t.reportFaults(sectionFaults(parseSDP(data), a))
+	t.reportFaults(rejectionFaults(a))
 }
 
 func checkMIDs(t *T) {
 	offer := PublishOffer()
 	for name, bad := range map[string]string{
 		"a mid twice":                     Edit(offer, "a=mid:1", "a=mid:0"),
-		"BUNDLE of an unknown mid":        Edit(offer, "a=group:BUNDLE 0 1", "a=group:BUNDLE 0 1 nobody"),
+		"BUNDLE of an unknown mid":        Edit(offer, "a=group:BUNDLE 0 1", "a=group:BUNDLE 0 1 unknown"),
 		"two sections, one without a mid": DropLines(offer, "a=mid:1"),
 	} {
 		t.wantRefused(name, bad, http.StatusBadRequest)
@@ -201,9 +201,9 @@ func checkMIDs(t *T) {
 
 func checkProfiles(t *T) {
 	for _, profile := range []string{"42e01f", "42c01f", "42001f", "42401f", "4d001f", "4d4028", "4d401f", "640028", "640c1f", "64001f", "f4001f"} {
-		t.wantTaken("profile-level-id "+profile, Offer(opusSection("sendonly"), h264As(profile, "1")))
+		t.wantAccepted("profile-level-id "+profile, Offer(opusSection("sendonly"), h264As(profile, "1")))
 	}
-	t.wantTaken("packetization-mode 0", Offer(opusSection("sendonly"), h264As("42e01f", "0")))
+	t.wantAccepted("packetization-mode 0", Offer(opusSection("sendonly"), h264As("42e01f", "0")))
 }
 
 func h264As(profile, mode string) Media {
@@ -212,12 +212,12 @@ func h264As(profile, mode string) Media {
 	return s
 }
 
-// checkExtensionIDs offers an extension that needs two-byte headers without
-// saying that both forms may be mixed, and one that nobody knows.
+// checkExtensionIDs offers an unknown extension, and one that needs two-byte headers
+// without extmap-allow-mixed.
 func checkExtensionIDs(t *T) {
 	offer := Edit(PublishOffer(), "a=rtcp-mux\r\n", "a=rtcp-mux\r\na=extmap:20 "+uriWideCC+"\r\na=extmap:5 urn:example:conformance:unheard-of\r\n")
 	s := t.Open(t.Room.WHIP, offer)
-	a := describe(s.Answer)
+	a := parseSDP(s.Answer)
 	t.wantSections(a)
 	for i := range a.sections {
 		for _, v := range a.sections[i].values("extmap") {

@@ -8,59 +8,59 @@ import (
 	"sync"
 )
 
-// whipPatchChecks judge what is common to all PATCH requests.
+// whipPatchChecks returns the checks that apply to all PATCH requests.
 func whipPatchChecks() []Check {
-	row := rows("WHIP-PATCH")
+	row := checkBuilder("WHIP-PATCH")
 	return []Check{
 		row(1, "RFC 9725 4.3.1", Must, "a fragment of another media type is refused and changes nothing", func(t *T) {
-			s := t.tagged()
+			s := t.openPatchable()
 			for _, mediaType := range []string{"text/plain", typeSDP, ""} {
-				t.Want(t.Patch(s, TrickleOf(s.Offer), s.ETag, typed(mediaType)), "4xx to type "+mediaType, ClientError)
+				t.Want(t.Patch(s, TrickleOf(s.Offer), s.ETag, contentType(mediaType)), "4xx to type "+mediaType, ClientError)
 			}
 			t.WantIntact(s)
 		}),
-		row(2, "RFC 5789 2.2", Choice, "another media type is 415, with Accept-Patch", func(t *T) {
-			s := t.tagged()
-			r := t.Patch(s, TrickleOf(s.Offer), s.ETag, typed("text/plain"))
+		row(2, "RFC 5789 2.2", Choice, "another media type gets 415 with Accept-Patch", func(t *T) {
+			s := t.openPatchable()
+			r := t.Patch(s, TrickleOf(s.Offer), s.ETag, contentType("text/plain"))
 			t.WantChoice(r, http.StatusUnsupportedMediaType, "4xx", ClientError)
 			if got := r.Header.Get("Accept-Patch"); r.Status == http.StatusUnsupportedMediaType && got != typeFragment {
 				t.Errorf("expected Accept-Patch: %s on the 415, got %q", typeFragment, got)
 			}
 		}),
-		row(3, "RFC 9725 4.3.1", Must, "a fragment that cannot be read is refused and changes nothing", checkMalformedFragments),
-		row(4, "RFC 9725 4.3.1", Must, "of trickle and restart, the one that is not supported is 422",
-			func(t *T) { t.wantHalves(t.Open(t.Room.WHIP, PublishOffer())) }),
-		row(5, "RFC 9725 4.3.1", Must, "a fragment without If-Match is 428", func(t *T) {
-			for _, kind := range t.kinds() {
-				s := t.tagged()
+		row(3, "RFC 9725 4.3.1", Must, "a malformed fragment is refused and changes nothing", checkMalformedFragments),
+		row(4, "RFC 9725 4.3.1", Must, "a server that supports only one of trickle ICE and ICE restart returns 422 for the other",
+			func(t *T) { t.wantPartialSupport(t.Open(t.Room.WHIP, PublishOffer())) }),
+		row(5, "RFC 9725 4.3.1", Must, "a fragment without If-Match gets 428", func(t *T) {
+			for _, kind := range t.supportedKinds() {
+				s := t.openPatchable()
 				t.Want(t.Patch(s, kind.of(s.Offer), ""), "428 without If-Match", Is(http.StatusPreconditionRequired))
 				t.WantIntact(s)
 				t.Delete(s)
 			}
 		}),
-		row(6, "RFC 9110 13.1.1", Must, "an If-Match that does not match is 412", func(t *T) {
-			for _, kind := range t.kinds() {
-				s := t.tagged()
+		row(6, "RFC 9110 13.1.1", Must, "an If-Match that does not match gets 412", func(t *T) {
+			for _, kind := range t.supportedKinds() {
+				s := t.openPatchable()
 				t.Want(t.Patch(s, kind.of(s.Offer), `"nope"`), "412 to a wrong If-Match", Is(http.StatusPreconditionFailed))
 				t.WantIntact(s)
 				t.Delete(s)
 			}
 		}),
-		row(7, "RFC 9110 13.1.1", Must, "If-Match: * matches, with a trickle too", func(t *T) {
-			for _, kind := range t.kinds() {
-				s := t.tagged()
-				t.Want(t.Patch(s, kind.of(s.Offer), "*"), kind.expected+" with If-Match: *", kind.taken)
+		row(7, "RFC 9110 13.1.1", Must, "If-Match: * matches, also for trickle", func(t *T) {
+			for _, kind := range t.supportedKinds() {
+				s := t.openPatchable()
+				t.Want(t.Patch(s, kind.of(s.Offer), "*"), kind.expected+" with If-Match: *", kind.accepted)
 				t.Delete(s)
 			}
 		}),
-		row(8, "RFC 9725 4.3.3", Choice, "If-Match with the star in quotes, as the RFC prints it, is a star", func(t *T) {
-			s := t.takesTrickle()
+		row(8, "RFC 9725 4.3.3", Choice, "a quoted star in If-Match, as the RFC shows it, matches like a star", func(t *T) {
+			s := t.openTricklable()
 			t.WantChoice(t.Patch(s, TrickleOf(s.Offer), `"*"`), http.StatusNoContent, "204 or 412", Is(http.StatusNoContent, http.StatusPreconditionFailed))
 			t.WantChoice(t.Patch(s, RestartOf(s.Offer), `"*"`), http.StatusOK, "200, 412 or 422",
 				Is(http.StatusOK, http.StatusPreconditionFailed, http.StatusUnprocessableEntity))
 		}),
-		row(9, "RFC 9110 13.1.1", Must, "a list of tags matches by any of them, and weak tags never match", func(t *T) {
-			s := t.takesTrickle()
+		row(9, "RFC 9110 13.1.1", Must, "a list of tags matches by any member, and weak tags never match", func(t *T) {
+			s := t.openTricklable()
 			if s.ETag == "" {
 				t.Skipf("201 has no ETag")
 			}
@@ -70,17 +70,17 @@ func whipPatchChecks() []Check {
 			t.Want(t.Patch(s, TrickleOf(s.Offer), "W/"+s.ETag), "412 to the weak tag", Is(http.StatusPreconditionFailed))
 			t.Want(t.Patch(s, TrickleOf(s.Offer), `"a", "b"`), "412 to a list of others", Is(http.StatusPreconditionFailed))
 		}),
-		row(10, "Sluice", Choice, "a trickle without If-Match is not taken, unless the server says so", func(t *T) {
-			s := t.takesTrickle()
+		row(10, "Sluice", Choice, "a trickle fragment without If-Match is refused, unless the server allows it", func(t *T) {
+			s := t.openTricklable()
 			t.WantChoice(t.Patch(s, TrickleOf(s.Offer), ""), http.StatusPreconditionRequired, "204 or 428",
 				Is(http.StatusNoContent, http.StatusPreconditionRequired))
 		}),
-		row(11, "RFC 9725 4.3.1", Client, "fragments that overlap are all taken", checkParallelTrickle),
-		row(12, "RFC 9110 13.2.1", Choice, "of several faults of one request the first in the usual order is told", checkFaultOrder),
-		row(13, "Sluice", Choice, "a session that never was or is over is 404", func(t *T) {
-			s := t.tagged()
+		row(11, "RFC 9725 4.3.1", Client, "concurrent fragments are all accepted", checkParallelTrickle),
+		row(12, "RFC 9110 13.2.1", Choice, "a request with several errors gets the status of the first in the usual order", checkErrorPrecedence),
+		row(13, "Sluice", Choice, "an unknown or ended session gets 404", func(t *T) {
+			s := t.openPatchable()
 			t.Delete(s)
-			for _, at := range []string{s.URL, guess(s.URL), malformedSession(s.URL)} {
+			for _, at := range []string{s.URL, unknownSession(s.URL), malformedSession(s.URL)} {
 				r := t.Do(Request{Method: http.MethodPatch, URL: at, Type: typeFragment, Body: TrickleOf(s.Offer)}.With("If-Match", s.ETag))
 				t.WantChoice(r, http.StatusNotFound, "404 or 410", Is(http.StatusNotFound, http.StatusGone))
 			}
@@ -88,32 +88,35 @@ func whipPatchChecks() []Check {
 	}
 }
 
-// tagged opens a session that takes fragments of one kind or the other.
-func (t *T) tagged() *Session {
+// openPatchable opens a session. It skips the check if the server does not support
+// PATCH.
+func (t *T) openPatchable() *Session {
 	s := t.Open(t.Room.WHIP, PublishOffer())
 	if s.ETag != "" {
 		return s
 	}
 	if r := t.Patch(s, TrickleOf(s.Offer), "*"); unsupported(r) {
-		t.Skipf("the server takes no fragments: %v", r)
+		t.Skipf("the server does not support fragments: %v", r)
 	}
 	return s
 }
 
-// kind is a kind of fragment and what tells that it was taken.
-type kind struct {
+// fragmentKind is a kind of fragment, trickle or restart, and the statuses that show
+// its acceptance.
+type fragmentKind struct {
 	of       func(offer string) string
 	expected string
-	taken    Codes
+	accepted Codes
 }
 
-// kinds are those that the server takes; the check is skipped when there are none.
-func (t *T) kinds() []kind {
-	var list []kind
+// supportedKinds returns the kinds of fragment that the server supports. It skips the
+// check if there are none.
+func (t *T) supportedKinds() []fragmentKind {
+	var list []fragmentKind
 	var refused *Response
-	for _, kind := range []kind{
+	for _, kind := range []fragmentKind{
 		{TrickleOf, "204 to a trickle", Is(http.StatusNoContent)},
-		{RestartOf, "2xx to a restart", Success}, // which one is WHIP-RST-01
+		{RestartOf, "2xx to a restart", Success}, // WHIP-RST-01 checks the exact status
 	} {
 		if r, ok := t.supports(kind.of); ok {
 			list = append(list, kind)
@@ -122,29 +125,29 @@ func (t *T) kinds() []kind {
 		}
 	}
 	if len(list) == 0 {
-		t.Skipf("the server takes no fragments: %v", refused)
+		t.Skipf("the server does not support fragments: %v", refused)
 	}
 	return list
 }
 
-// guess is a session URL of the same form with another secret.
-func guess(at string) string {
-	for range 8 { // a short secret may be hit
-		if other := anySecret(at); other != at {
+// unknownSession returns a URL of the same form as at with a different secret.
+func unknownSession(at string) string {
+	for range 8 { // a short secret may be reproduced by chance
+		if other := randomizeSecret(at); other != at {
 			return other
 		}
 	}
 	return at + randomText(4)
 }
 
-// anySecret replaces up to 16 characters at the end of the last element of a path.
-func anySecret(at string) string {
+// randomizeSecret replaces up to 16 characters at the end of the last path element.
+func randomizeSecret(at string) string {
 	b := []byte(at)
 	random := randomText(16)
 	for i := range min(16, len(b)) {
 		c := b[len(b)-1-i]
 		if c == '/' {
-			break // beyond the last element it would be another resource, or host
+			break // earlier characters would name another resource or host
 		}
 		if c == '.' || c == '-' || c == '=' || c == '?' {
 			continue
@@ -154,7 +157,7 @@ func anySecret(at string) string {
 	return string(b)
 }
 
-// malformedSession is beside a session URL, and of no form that servers use.
+// malformedSession returns a sibling of a session URL whose ID no server would issue.
 func malformedSession(at string) string {
 	u, err := url.Parse(at)
 	if err != nil {
@@ -165,16 +168,16 @@ func malformedSession(at string) string {
 }
 
 func checkMalformedFragments(t *T) {
-	s := t.tagged()
+	s := t.openPatchable()
 	ufrag, pwd := sdpLine(s.Offer, "a=ice-ufrag:"), sdpLine(s.Offer, "a=ice-pwd:")
 	for name, body := range map[string]string{
-		"a greeting":           "hello",
-		"nothing":              "",
-		"a pwd without ufrag":  "a=ice-pwd:" + pwd + "\r\nm=audio 9 RTP/AVP 0\r\na=mid:0\r\n",
-		"a ufrag without pwd":  "a=ice-ufrag:" + ufrag + "\r\nm=audio 9 RTP/AVP 0\r\na=mid:0\r\n",
-		"a fragment with NUL":  TrickleOf(s.Offer) + "a=x\x00\r\n",
-		"a pwd that is short":  Fragment("abcdef", "short", "0", ""),
-		"a ufrag that is tiny": Fragment("ab", randomText(12), "0", ""),
+		"plain text":          "hello",
+		"an empty body":       "",
+		"a pwd without ufrag": "a=ice-pwd:" + pwd + "\r\nm=audio 9 RTP/AVP 0\r\na=mid:0\r\n",
+		"a ufrag without pwd": "a=ice-ufrag:" + ufrag + "\r\nm=audio 9 RTP/AVP 0\r\na=mid:0\r\n",
+		"a fragment with NUL": TrickleOf(s.Offer) + "a=x\x00\r\n",
+		"a short pwd":         Fragment("abcdef", "short", "0", ""),
+		"a short ufrag":       Fragment("ab", randomText(12), "0", ""),
 	} {
 		r := t.Patch(s, body, or(s.ETag, "*"))
 		t.WantChoice(r, http.StatusBadRequest, "4xx to "+name, ClientError)
@@ -182,15 +185,16 @@ func checkMalformedFragments(t *T) {
 	t.WantIntact(s)
 }
 
-// wantHalves applies to sessions of servers that do one of two things.
-func (t *T) wantHalves(s *Session) {
+// wantPartialSupport checks that a server that supports only trickle or only restarts
+// returns 422 for the other.
+func (t *T) wantPartialSupport(s *Session) {
 	trickle := t.Patch(s, TrickleOf(s.Offer), or(s.ETag, "*"))
 	restart := t.Patch(s, RestartOf(s.Offer), "*")
 	switch {
 	case Success(trickle.Status) && Success(restart.Status):
-		t.Skipf("the server supports both")
+		t.Skipf("the server supports both trickle and restarts")
 	case !Success(trickle.Status) && !Success(restart.Status):
-		t.Skipf("the server supports neither: %v", trickle)
+		t.Skipf("the server supports neither trickle nor restarts: %v", trickle)
 	case Success(trickle.Status):
 		t.Want(restart, "422 to a restart", Is(http.StatusUnprocessableEntity))
 	default:
@@ -199,7 +203,7 @@ func (t *T) wantHalves(s *Session) {
 }
 
 func checkParallelTrickle(t *T) {
-	s := t.takesTrickle()
+	s := t.openTricklable()
 	var wg sync.WaitGroup
 	for n := range 20 {
 		wg.Go(func() {
@@ -217,10 +221,10 @@ func checkParallelTrickle(t *T) {
 	t.WantIntact(s)
 }
 
-// checkFaultOrder sends requests with two faults each, of which the first is to
-// be told.
-func checkFaultOrder(t *T) {
-	s := t.tagged()
+// checkErrorPrecedence sends requests with two errors each and expects the status of
+// the first.
+func checkErrorPrecedence(t *T) {
+	s := t.openPatchable()
 	bad := Request{Method: http.MethodPatch, URL: s.URL, Type: typeFragment, Body: "hello"}
 	with := func(change ...func(*Request)) Request {
 		r := bad
@@ -229,23 +233,23 @@ func checkFaultOrder(t *T) {
 		}
 		return r
 	}
-	elsewhere := func(r *Request) { r.URL = guess(s.URL) }
+	elsewhere := func(r *Request) { r.URL = unknownSession(s.URL) }
 	large := func(r *Request) { r.Body = strings.Repeat("a=x\r\n", 40<<10) }
 	for _, tc := range []struct {
 		name    string
 		request Request
 		want    int
 	}{
-		{"of an unknown session and a wrong type", with(elsewhere, typed("text/plain")), http.StatusNotFound},
-		{"of an unknown session and no If-Match", with(elsewhere), http.StatusNotFound},
-		{"of a wrong type and a large body", with(typed("text/plain"), large), http.StatusUnsupportedMediaType},
-		{"of a wrong type and no If-Match", with(typed("text/plain")), http.StatusUnsupportedMediaType},
-		{"of a large body and no If-Match", with(large), http.StatusRequestEntityTooLarge},
-		{"of no If-Match and a malformed body", with(), http.StatusPreconditionRequired},
-		{"of a wrong If-Match and a malformed body", with(header("If-Match", `"nope"`)), http.StatusPreconditionFailed},
-		{"of a malformed body alone", with(header("If-Match", s.ETag)), http.StatusBadRequest},
+		{"an unknown session and a wrong type", with(elsewhere, contentType("text/plain")), http.StatusNotFound},
+		{"an unknown session and no If-Match", with(elsewhere), http.StatusNotFound},
+		{"a wrong type and a large body", with(contentType("text/plain"), large), http.StatusUnsupportedMediaType},
+		{"a wrong type and no If-Match", with(contentType("text/plain")), http.StatusUnsupportedMediaType},
+		{"a large body and no If-Match", with(large), http.StatusRequestEntityTooLarge},
+		{"no If-Match and a malformed body", with(), http.StatusPreconditionRequired},
+		{"a wrong If-Match and a malformed body", with(header("If-Match", `"nope"`)), http.StatusPreconditionFailed},
+		{"a malformed body alone", with(header("If-Match", s.ETag)), http.StatusBadRequest},
 	} {
-		t.WantChoice(t.Do(tc.request), tc.want, "4xx to the faults "+tc.name, ClientError)
+		t.WantChoice(t.Do(tc.request), tc.want, "4xx to a request with "+tc.name, ClientError)
 	}
 	t.WantIntact(s)
 }

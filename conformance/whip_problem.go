@@ -9,18 +9,18 @@ import (
 	"strings"
 )
 
-// mistake is a request that is wrong in one way.
-type mistake struct {
+// invalidRequest is a request with exactly one error.
+type invalidRequest struct {
 	name    string
-	problem string // what Sluice calls it
+	problem string // the problem type that Sluice returns
 	request func(t *T, s *Session) Request
 }
 
-// mistakes are all that can be made without knowing the server. None harms the
-// session.
-func mistakes() []mistake {
-	post := func(name, problem string, offer func() string, change ...func(*Request)) mistake {
-		return mistake{name, problem, func(t *T, _ *Session) Request {
+// invalidRequests returns the invalid requests that need no knowledge of the server.
+// None of them harms the session.
+func invalidRequests() []invalidRequest {
+	post := func(name, problem string, offer func() string, change ...func(*Request)) invalidRequest {
+		return invalidRequest{name, problem, func(t *T, _ *Session) Request {
 			r := Request{Method: http.MethodPost, URL: t.Room.WHIP, Type: typeSDP, Body: offer()}
 			for _, c := range change {
 				c(&r)
@@ -28,8 +28,8 @@ func mistakes() []mistake {
 			return r
 		}}
 	}
-	patch := func(name, problem, tag string, change ...func(*Request)) mistake {
-		return mistake{name, problem, func(_ *T, s *Session) Request {
+	patch := func(name, problem, tag string, change ...func(*Request)) invalidRequest {
+		return invalidRequest{name, problem, func(_ *T, s *Session) Request {
 			r := Request{Method: http.MethodPatch, URL: s.URL, Type: typeFragment, Body: TrickleOf(s.Offer)}
 			if tag != "" {
 				r = r.With("If-Match", tag)
@@ -43,9 +43,9 @@ func mistakes() []mistake {
 	directed := func(d string) func() string {
 		return func() string { return Offer(opusSection(d), h264Section(d)) }
 	}
-	return []mistake{
+	return []invalidRequest{
 		post("a malformed offer", "sdp-malformed", func() string { return "hello" }),
-		post("an offer that receives", "sdp-direction", directed("recvonly")),
+		post("a recvonly offer", "sdp-direction", directed("recvonly")),
 		post("two video sections", "sdp-too-many-tracks", func() string {
 			second := h264Section("sendonly")
 			second.MID = "2"
@@ -57,18 +57,18 @@ func mistakes() []mistake {
 		post("no BUNDLE", "sdp-no-bundle", func() string { return DropLines(PublishOffer(), "a=group:") }),
 		post("no rtcp-mux", "sdp-no-rtcp-mux", func() string { return DropLines(PublishOffer(), "a=rtcp-mux") }),
 		post("holdconn", "dtls-setup", func() string { return Edit(PublishOffer(), "a=setup:actpass", "a=setup:holdconn") }),
-		post("another media type", "media-type", PublishOffer, typed("text/plain")),
+		post("another media type", "media-type", PublishOffer, contentType("text/plain")),
 		post("a large offer", "too-large", func() string { return PublishOffer() + strings.Repeat("a=x-filler\r\n", 12<<10) }),
 		patch("no If-Match", "precondition-missing", ""),
 		patch("a wrong If-Match", "precondition-failed", `"nope"`),
-		patch("an unknown session", "session-not-found", "*", func(r *Request) { r.URL = guess(r.URL) }),
-		{"a method that is not there", "method-not-allowed", func(t *T, _ *Session) Request {
+		patch("an unknown session", "session-not-found", "*", func(r *Request) { r.URL = unknownSession(r.URL) }),
+		{"an unsupported method", "method-not-allowed", func(t *T, _ *Session) Request {
 			return Request{Method: http.MethodPut, URL: t.Room.WHIP}
 		}},
 	}
 }
 
-// problem is the body of an error by RFC 9457.
+// problem is an RFC 9457 problem document.
 type problem struct {
 	Type   *string `json:"type"`
 	Title  *string `json:"title"`
@@ -76,7 +76,7 @@ type problem struct {
 	Detail *string `json:"detail"`
 }
 
-// problemOf reads the problem of an error; ok is false when it has none.
+// problemOf parses the problem document in r and reports whether there is one.
 func problemOf(r *Response) (p problem, ok bool) {
 	if mediaType(r.Header.Get("Content-Type")) != typeProblem {
 		return p, false
@@ -84,13 +84,13 @@ func problemOf(r *Response) (p problem, ok bool) {
 	return p, json.Unmarshal([]byte(r.Body), &p) == nil
 }
 
-// refusals are the errors that came of all mistakes, by name.
+// refusals sends every invalid request and returns the error responses by name.
 func (t *T) refusals() map[string]*Response {
 	s := t.Open(t.Room.WHIP, PublishOffer())
 	list := map[string]*Response{}
-	for _, m := range mistakes() {
+	for _, m := range invalidRequests() {
 		r := t.Do(m.request(t, s))
-		t.discard(r)
+		t.deleteOnCleanup(r)
 		if r.Status >= 400 {
 			list[m.name] = r
 		}
@@ -98,7 +98,8 @@ func (t *T) refusals() map[string]*Response {
 	return list
 }
 
-// problems are the refusals that carry a problem; the check is skipped without any.
+// problems returns the refusals that carry a problem document. It skips the check if
+// there are none.
 func (t *T) problems() map[string]*Response {
 	list := t.refusals()
 	for name, r := range list {
@@ -112,9 +113,9 @@ func (t *T) problems() map[string]*Response {
 	return list
 }
 
-// whipProblemChecks judge what errors say.
+// whipProblemChecks returns the checks of error bodies.
 func whipProblemChecks() []Check {
-	row := rows("WHIP-PROB")
+	row := checkBuilder("WHIP-PROB")
 	return []Check{
 		row(1, "RFC 9725 4.1", May, "every error is application/problem+json", func(t *T) {
 			list := t.refusals()
@@ -122,7 +123,7 @@ func whipProblemChecks() []Check {
 				t.Skipf("the server refused nothing")
 			}
 			if !t.Strict() {
-				list = t.problems() // a server without any is within its rights
+				list = t.problems() // problem documents are optional
 			}
 			for name, r := range list {
 				if _, ok := problemOf(r); !ok {
@@ -130,17 +131,17 @@ func whipProblemChecks() []Check {
 				}
 			}
 		}),
-		row(2, "RFC 9457 3", Must, "a problem has the response's status, a URI for its type, and texts", checkProblemForm),
-		row(3, "Sluice", Choice, "each cause has a problem type of its own", checkProblemTypes),
-		row(4, "Sluice", Choice, "problems tell nothing of the server's inside", checkNoInternals),
-		row(5, "RFC 9110 9.3.2", Must, "an error to HEAD has no content", func(t *T) {
+		row(2, "RFC 9457 3", Must, "a problem has the response's status, a type URI, a title and a detail", checkProblemForm),
+		row(3, "Sluice", Choice, "each cause has its own problem type", checkProblemTypes),
+		row(4, "Sluice", Choice, "problems reveal no server internals", checkNoInternals),
+		row(5, "RFC 9110 9.3.2", Must, "an error response to HEAD has no content", func(t *T) {
 			s := t.Open(t.Room.WHIP, PublishOffer())
 			head, body := t.raw(s.URL, func(*url.URL) string {
-				u, _ := url.Parse(guess(s.URL)) // of the same form as a URL that could be read
+				u, _ := url.Parse(unknownSession(s.URL)) // derived from a valid URL
 				return t.rawHead(http.MethodHead, u, "Connection: close")
 			})
 			if line, _, _ := strings.Cut(head, "\r\n"); !strings.Contains(line, " 4") && !strings.Contains(line, " 5") {
-				t.Skipf("HEAD of an unknown session is no error: %s", line)
+				t.Skipf("HEAD of an unknown session is not an error: %s", line)
 			}
 			if body != "" {
 				t.Errorf("expected no content to HEAD, got %d bytes", len(body))
@@ -176,7 +177,7 @@ func checkProblemForm(t *T) {
 func checkProblemTypes(t *T) {
 	seen := map[string]string{}
 	list := t.problems()
-	for _, m := range mistakes() {
+	for _, m := range invalidRequests() {
 		r, refused := list[m.name]
 		if !refused {
 			continue
@@ -187,7 +188,7 @@ func checkProblemTypes(t *T) {
 			continue
 		}
 		if other, twice := seen[*p.Type]; twice {
-			t.differsf("expected types of their own for %s and %s, got %q for both", other, m.name, *p.Type)
+			t.strictErrorf("expected different types for %s and %s, got %q for both", other, m.name, *p.Type)
 		}
 		seen[*p.Type] = m.name
 		if got := path.Base(*p.Type); t.Strict() && got != m.problem {
@@ -196,13 +197,13 @@ func checkProblemTypes(t *T) {
 	}
 }
 
-// internals is what only a careless server lets out.
+// internals matches stack traces, source locations, file paths and IP addresses.
 var internals = regexp.MustCompile(`(?i)goroutine \d|\.(go|py|rs|js|cpp|java):\d+|0x[0-9a-f]{8}|panic|stack ?trace|traceback|/(home|root|usr|var|src)/|\b\d{1,3}(\.\d{1,3}){3}\b`)
 
 func checkNoInternals(t *T) {
 	for name, r := range t.problems() {
 		if found := internals.FindString(r.Body); found != "" {
-			t.Errorf("%s: expected nothing of the server's inside, got %q", name, found)
+			t.Errorf("%s: expected no server internals, got %q", name, found)
 		}
 		if token := t.Token(); token != "" && strings.Contains(r.Body, token) {
 			t.Errorf("%s: expected no token in a problem, got it", name)

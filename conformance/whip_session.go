@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// whipSessionChecks judge what a 201 says of its session: its URL and its tag.
+// whipSessionChecks returns the checks of the Location and ETag of a 201.
 func whipSessionChecks() []Check {
-	location, etag := rows("WHIP-LOC"), rows("WHIP-ETAG")
+	location, etag := checkBuilder("WHIP-LOC"), checkBuilder("WHIP-ETAG")
 	return []Check{
 		location(1, "RFC 9725 5", Should, "session URLs cannot be guessed", checkUnguessable),
 		location(2, "Sluice", Choice, "Location is an absolute URL without a query", func(t *T) {
@@ -18,7 +18,7 @@ func whipSessionChecks() []Check {
 				t.Errorf("expected an absolute URL without a query in Location, got %q", got)
 			}
 		}),
-		location(3, "Sluice", Choice, "Location does not follow the Host and the forwarding fields of a request", checkForgedHost),
+		location(3, "Sluice", Choice, "Location does not depend on the request's Host and forwarding headers", checkForgedHost),
 		etag(1, "RFC 9725 4.3.1", Must, "201 carries an ETag where ICE restarts are supported", checkETag(restartOf)),
 		etag(2, "RFC 9725 4.3.1", Must, "the ETag is a strong entity tag", func(t *T) {
 			s := t.Open(t.Room.WHIP, PublishOffer())
@@ -29,7 +29,7 @@ func whipSessionChecks() []Check {
 		}),
 		etag(3, "RFC 9725 4.3.1", Must, "a restart changes the ETag and nothing else does", checkTagChanges),
 		etag(4, "RFC 9725 4.3.2", Must, "201 carries an ETag where trickle ICE is supported", checkETag(TrickleOf)),
-		etag(5, "Sluice", Choice, "the ETag says nothing of the session and never comes back", checkOpaque),
+		etag(5, "Sluice", Choice, "the ETag is opaque and never reused", checkOpaque),
 	}
 }
 
@@ -39,7 +39,7 @@ func checkUnguessable(t *T) {
 	t.wantUnguessable(func() *Session { return t.Open(t.Room.WHIP, PublishOffer()) })
 }
 
-// wantUnguessable wants URLs with enough in them that nobody can foretell.
+// wantUnguessable checks that session URLs contain at least 122 random bits.
 func (t *T) wantUnguessable(open func() *Session) {
 	var urls []string
 	for range sessionsCompared {
@@ -52,35 +52,35 @@ func (t *T) wantUnguessable(open func() *Session) {
 	}
 }
 
-// checkForgedHost: a server behind a name of its own may also refuse such requests.
+// checkForgedHost sends forged host headers. A server may also refuse such requests.
 func checkForgedHost(t *T) {
 	const evil = "evil.conformance.invalid"
 	fields := map[string]string{
 		"Host": evil, "X-Forwarded-Host": evil, "Forwarded": "host=" + evil + ";proto=gopher", "X-Forwarded-Server": evil,
 	}
-	judged := 0
+	accepted := 0
 	for name, value := range fields {
 		r := t.PostOffer(t.Room.WHIP, PublishOffer(), header(name, value))
 		if r.Status != http.StatusCreated {
 			continue
 		}
-		judged++
+		accepted++
 		if got := r.Header.Get("Location"); strings.Contains(got, evil) || strings.HasPrefix(got, "gopher:") {
-			t.Errorf("expected a Location that does not follow %s, got %q", name, got)
-			// Not to be deleted there, but where it came from.
+			t.Errorf("expected a Location that does not depend on %s, got %q", name, got)
+			// Delete the session at the real host, not the forged one.
 			if u, err := url.Parse(got); err == nil {
 				at := r.Request
 				at.URL, at.Method = strings.TrimSuffix(originOf(t.Room.WHIP), "/")+u.Path, http.MethodDelete
-				_, _ = t.Try(Request{Method: at.Method, URL: at.URL}) // it ends by itself otherwise
+				_, _ = t.Try(Request{Method: at.Method, URL: at.URL}) // on failure the session times out
 			}
 		}
 	}
-	if judged == 0 {
+	if accepted == 0 {
 		t.Skipf("the server refuses requests for other hosts")
 	}
 }
 
-// originOf is scheme and host of a URL.
+// originOf returns the scheme and host of a URL.
 func originOf(text string) string {
 	u, err := url.Parse(text)
 	if err != nil {
@@ -89,7 +89,8 @@ func originOf(text string) string {
 	return u.Scheme + "://" + u.Host
 }
 
-// checkETag wants a tag in the 201 of servers that take a kind of fragment.
+// checkETag returns a check that requires an ETag in the 201 if the server supports the
+// kind of fragment.
 func checkETag(fragment func(offer string) string) func(*T) {
 	return func(t *T) {
 		s := t.Open(t.Room.WHIP, PublishOffer())
@@ -97,7 +98,7 @@ func checkETag(fragment func(offer string) string) func(*T) {
 			return
 		}
 		if r := t.Patch(s, fragment(s.Offer), "*"); !Success(r.Status) {
-			t.Skipf("the server does not support it: %v", r)
+			t.Skipf("the server does not support this kind of fragment: %v", r)
 		}
 		t.Errorf("expected an ETag in the 201, got none")
 	}
@@ -117,12 +118,12 @@ func checkTagChanges(t *T) {
 		t.Skipf("201 has no ETag")
 	}
 	t.WantIntact(s)
-	t.WantIntact(s) // the trickle before has not changed the tag
+	t.WantIntact(s) // the previous trickle must not have changed the ETag
 	t.Do(Request{Method: http.MethodGet, URL: s.URL})
 	t.WantIntact(s)
 	r := t.Patch(s, RestartOf(s.Offer), s.ETag)
 	if r.Status != http.StatusOK {
-		t.Skipf("the server does not restart: %v", r)
+		t.Skipf("the server does not support ICE restarts: %v", r)
 	}
 	if got := r.Header.Get("ETag"); got == s.ETag || got == "" {
 		t.Errorf("expected another ETag after a restart, got %q after %q", got, s.ETag)
@@ -138,13 +139,13 @@ func checkOpaque(t *T) {
 		t.Skipf("201 has no ETag")
 	}
 	if first.ETag == second.ETag {
-		t.Errorf("expected each session to have an ETag of its own, got %s for two of the same offer", first.ETag)
+		t.Errorf("expected a distinct ETag for each session, got %s for two sessions with the same offer", first.ETag)
 	}
 	for _, text := range []string{offer, first.Answer} {
-		d := describe(text)
-		for _, part := range []string{d.icePart("ice-ufrag"), d.icePart("ice-pwd")} {
+		d := parseSDP(text)
+		for _, part := range []string{d.transportAttr("ice-ufrag"), d.transportAttr("ice-pwd")} {
 			if part != "" && strings.Contains(first.ETag, part) {
-				t.Errorf("expected an ETag that says nothing, got %s, with ICE credentials in it", first.ETag)
+				t.Errorf("expected an opaque ETag, got %s, which contains ICE credentials", first.ETag)
 			}
 		}
 	}

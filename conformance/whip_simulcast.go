@@ -7,64 +7,64 @@ import (
 	"strings"
 )
 
-// whipSimulcastChecks judge the answers to offers of several layers.
+// whipSimulcastChecks returns the checks of answers to simulcast offers.
 func whipSimulcastChecks() []Check {
-	row := rows("WHIP-SIM")
+	row := checkBuilder("WHIP-SIM")
 	return []Check{
-		row(1, "RFC 9725 4.8", May, "simulcast is answered in kind", func(t *T) {
-			a := t.layered("0;1;2", "0", "1", "2")
+		row(1, "RFC 9725 4.8", May, "a simulcast offer gets a simulcast answer", func(t *T) {
+			a := t.simulcastAnswer("0;1;2", "0", "1", "2")
 			if got := a.value("simulcast"); got != "recv 0;1;2" {
 				t.Errorf("expected simulcast:recv 0;1;2, got %q", got)
 			}
 		}),
-		row(2, "RFC 8853 5.3.2", Must, "the answer turns the direction round, and adds and renames no layer", func(t *T) {
+		row(2, "RFC 8853 5.3.2", Must, "the answer reverses the direction and neither adds nor renames layers", func(t *T) {
 			for _, rids := range [][]string{{"0", "1", "2"}, {"q", "h", "f"}, {"hi", "lo"}} {
-				t.wrong(layerFaults(t.layered(strings.Join(rids, ";"), rids...), rids))
+				t.reportFaults(layerFaults(t.simulcastAnswer(strings.Join(rids, ";"), rids...), rids))
 			}
 		}),
 		row(3, "RFC 8853 5.1", Must, "alternatives and paused layers are understood", func(t *T) {
-			t.wrong(layerFaults(t.layered("h,m;~l", "h", "m", "l"), []string{"h", "m", "l"}))
+			t.reportFaults(layerFaults(t.simulcastAnswer("h,m;~l", "h", "m", "l"), []string{"h", "m", "l"}))
 		}),
-		row(4, "Sluice", Choice, "all layers that are offered are taken, up to four", func(t *T) {
+		row(4, "Sluice", Choice, "all offered layers are accepted, up to four", func(t *T) {
 			for _, rids := range [][]string{{"0", "1"}, {"0", "1", "2"}, {"0", "1", "2", "3"}} {
-				a := t.layered(strings.Join(rids, ";"), rids...)
+				a := t.simulcastAnswer(strings.Join(rids, ";"), rids...)
 				_, list, _ := strings.Cut(a.value("simulcast"), " ")
 				if got := len(strings.Split(list, ";")); got != len(rids) {
 					t.Errorf("expected %d layers as offered, got %d", len(rids), got)
 				}
 			}
 		}),
-		row(5, "RFC 8852", Choice, "simulcast without the header extension that names layers is refused", func(t *T) {
-			t.layered("0;1;2", "0", "1", "2")
+		row(5, "RFC 8852", Choice, "simulcast without the RID header extension is refused", func(t *T) {
+			t.simulcastAnswer("0;1;2", "0", "1", "2")
 			offer := DropLines(simulcastOffer("0;1;2", "0", "1", "2"), "a=extmap:10 ")
-			r := t.ask(t.Room.WHIP, offer)
-			if a := describe(r.Body); r.Status == http.StatusCreated && !t.Strict() {
+			r := t.postAndDelete(t.Room.WHIP, offer)
+			if a := parseSDP(r.Body); r.Status == http.StatusCreated && !t.Strict() {
 				if a.byMID("1") != nil && a.byMID("1").has("simulcast") {
-					t.Errorf("expected no simulcast in the answer, since nothing could tell layers apart, got %q", a.byMID("1").value("simulcast"))
+					t.Errorf("expected no simulcast in the answer, since the layers cannot be identified, got %q", a.byMID("1").value("simulcast"))
 				}
 				return
 			}
 			t.WantChoice(r, http.StatusUnprocessableEntity, "201 without simulcast, 400 or 422", unprocessable)
 		}),
-		row(6, "RFC 8852", Must, "the header extensions of mid and layer are answered, that of repair only if offered", checkLayerExtensions),
-		row(9, "RFC 8851", Should, "restrictions of a layer that nobody knows are dropped", func(t *T) {
-			a := t.layered("0;1", "0", "1 max-width=640;foo=1")
+		row(6, "RFC 8852", Must, "the answer has the MID and RID header extensions, and repaired RID only if offered", checkLayerExtensions),
+		row(9, "RFC 8851", Should, "unknown rid restrictions are dropped", func(t *T) {
+			a := t.simulcastAnswer("0;1", "0", "1 max-width=640;foo=1")
 			for _, v := range a.values("rid") {
 				if strings.Contains(v, "foo") {
 					t.Errorf("expected the unknown restriction to be dropped, got rid:%s", v)
 				}
 			}
-			t.wrong(layerFaults(a, []string{"0", "1"}))
+			t.reportFaults(layerFaults(a, []string{"0", "1"}))
 		}),
-		row(11, "Sluice", Choice, "a server without simulcast takes the offer and leaves the attribute out", func(t *T) {
+		row(11, "Sluice", Choice, "a server without simulcast accepts the offer and omits the attribute", func(t *T) {
 			r := t.PostOffer(t.Room.WHIP, simulcastOffer("0;1;2", "0", "1", "2"))
 			t.Want(r, "201", Is(http.StatusCreated))
-			s := describe(r.Body).byMID("1")
+			s := parseSDP(r.Body).byMID("1")
 			switch {
 			case s == nil:
 				t.Errorf("expected a section with mid 1, got none")
 			case s.has("simulcast"):
-				t.Skipf("the server takes simulcast")
+				t.Skipf("the server supports simulcast")
 			case s.has("rid"):
 				t.Errorf("expected no rid without simulcast, got %q", s.values("rid"))
 			}
@@ -72,7 +72,7 @@ func whipSimulcastChecks() []Check {
 	}
 }
 
-// simulcastOffer offers VP8 in layers; a rid may be followed by restrictions.
+// simulcastOffer returns a VP8 simulcast offer. A rid may be followed by restrictions.
 func simulcastOffer(list string, rids ...string) string {
 	video := Media{Kind: "video", MID: "1", Direction: "sendonly", Formats: "96 97", Codecs: videoCodec("96", "97", "VP8", "")}
 	video.Extra = sdpLines("extmap:4 "+uriMID, "extmap:10 "+uriRID, "extmap:11 "+uriRepairRID)
@@ -84,27 +84,27 @@ func simulcastOffer(list string, rids ...string) string {
 	return Offer(opusSection("sendonly"), video)
 }
 
-// layered is the video section of the answer to an offer of layers; the check is
-// skipped when the server takes but one.
-func (t *T) layered(list string, rids ...string) *section {
-	r := t.ask(t.Room.WHIP, simulcastOffer(list, rids...))
+// simulcastAnswer posts a simulcast offer and returns the video section of the answer.
+// It skips the check if the server does not support simulcast.
+func (t *T) simulcastAnswer(list string, rids ...string) *section {
+	r := t.postAndDelete(t.Room.WHIP, simulcastOffer(list, rids...))
 	if unprocessable(r.Status) && !t.Strict() { // more tracks than it supports
 		t.Skipf("the server refuses simulcast of %s: %v", list, r)
 	}
 	if !t.Want(r, "201 to simulcast of "+list, Is(http.StatusCreated)) {
-		t.Fatalf("no answer to judge")
+		t.Fatalf("no answer to check")
 	}
-	s := describe(r.Body).byMID("1")
+	s := parseSDP(r.Body).byMID("1")
 	if s == nil {
 		t.Fatalf("expected a section with mid 1, got none")
 	}
 	if !s.has("simulcast") {
-		t.Skipf("the server takes no simulcast")
+		t.Skipf("the server does not support simulcast")
 	}
 	return s
 }
 
-// layerFaults wants layers of the offer alone, received, each with a rid line.
+// layerFaults checks that s receives only offered layers, each with one rid line.
 func layerFaults(s *section, offered []string) []string {
 	var faults []string
 	lines := s.values("simulcast")
@@ -141,7 +141,7 @@ func layerFaults(s *section, offered []string) []string {
 }
 
 func checkLayerExtensions(t *T) {
-	a := t.layered("0;1;2", "0", "1", "2")
+	a := t.simulcastAnswer("0;1;2", "0", "1", "2")
 	extensions := strings.Join(a.values("extmap"), "\n")
 	for _, uri := range []string{uriMID, uriRID} {
 		if !strings.Contains(extensions, uri) {

@@ -13,8 +13,8 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// file writes a file for a node.
-func file(t *testing.T, text string) string {
+// writeFile writes text to a temporary file and returns its path.
+func writeFile(t *testing.T, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
@@ -23,10 +23,9 @@ func file(t *testing.T, text string) string {
 	return path
 }
 
-// TestGuardedNode judges a node that asks for tokens and names ICE servers, with
-// a token for one room alone: the checks of these matters, skipped elsewhere,
-// and in one room.
-func TestGuardedNode(t *testing.T) {
+// TestNodeWithAuth runs the checks that need tokens and ICE servers, which other tests
+// skip. The token is valid for a single room.
+func TestNodeWithAuth(t *testing.T) {
 	const secret = "a secret that only this test knows"
 	keys, err := auth.ParseKeys([]byte(secret))
 	if err != nil {
@@ -34,8 +33,8 @@ func TestGuardedNode(t *testing.T) {
 	}
 	n := gatewaytest.Start(t, func(c *gateway.Config) {
 		c.Open = false
-		c.AuthKeyFile = file(t, secret)
-		c.ICEServersFile = file(t, "stun:stun.example.org:3478\nturn:turn.example.org:3478?transport=udp secret=abcdefgh\n"+
+		c.AuthKeyFile = writeFile(t, secret)
+		c.ICEServersFile = writeFile(t, "stun:stun.example.org:3478\nturn:turn.example.org:3478?transport=udp secret=abcdefgh\n"+
 			"turns:turn.example.org:5349?transport=tcp secret=abcdefgh\nturn:turn.example.org:3478?transport=tcp secret=abcdefgh\n")
 	})
 	target := targetOf(n)
@@ -49,7 +48,7 @@ func TestGuardedNode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The node is in a laboratory, and the token stands in no URL.
+	// The node is on loopback and accepts no token in the URL.
 	skipped := []string{"WHIP-HTTP-07", "WHIP-AUTH-07"}
 	for _, r := range report.Results {
 		want := conformance.Pass

@@ -9,7 +9,7 @@ import (
 	"github.com/pion/srtp/v3"
 )
 
-// whipTransportChecks are those of DTLS and SRTP of publishers.
+// whipTransportChecks returns the checks of DTLS and SRTP for publishers.
 func whipTransportChecks() []Check {
 	return []Check{
 		{
@@ -19,63 +19,63 @@ func whipTransportChecks() []Check {
 		},
 		{
 			ID: "WHIP-RTP-02", Section: "RFC 5764 4.1.2", Level: Must, Stage: Alone,
-			What: "a client that has SRTP_AES128_CM_HMAC_SHA1_80 alone is served with it",
+			What: "a client that supports only SRTP_AES128_CM_HMAC_SHA1_80 can connect",
 			Run: func(t *T) {
 				a := t.publisherWith(dtls.SRTP_AES128_CM_HMAC_SHA1_80)
 				if a.profile != srtp.ProtectionProfileAes128CmHmacSha1_80 {
 					t.Errorf("expected SRTP_AES128_CM_HMAC_SHA1_80, got profile %#04x", uint16(a.profile))
 				}
-				t.wantMediaTaken(a)
+				t.wantMediaAccepted(a)
 			},
 		},
 		{
 			ID: "WHIP-RTP-03", Section: "RFC 7714 14.2", Level: Should, Stage: Alone,
-			What: "AEAD_AES_128_GCM is chosen where both sides have it, and AEAD_AES_256_GCM is taken",
+			What: "AEAD_AES_128_GCM is preferred when both sides support it, and AEAD_AES_256_GCM is accepted",
 			Run:  checkGCM,
 		},
 		{
 			ID: "WHIP-RTP-04", Section: "RFC 8842 7.1", Level: Must, Stage: Alone,
-			What: "a ClientHello that comes before the first check is repeated until it counts, and the handshake succeeds",
+			What: "the handshake succeeds when the ClientHello precedes the first connectivity check",
 			Run:  checkEarlyHello,
 		},
 		{
 			ID: "WHIP-OFFER-14", Section: "RFC 8842 5.3", Level: Choice, Stage: Alone,
-			What: "an offer of setup:passive is taken, answered active, and the ClientHello comes from the server",
+			What: "setup:passive is answered with active, and the server sends the ClientHello",
 			Run:  checkPassive,
 		},
 		{
 			ID: "WHIP-OFFER-16", Section: "RFC 8122 5", Level: Must, Stage: Alone,
-			What: "an offer without a fingerprint is refused, one in the tagged section is enough, and a certificate that does not match ends the session",
+			What: "an offer without a fingerprint is refused, one in the tagged section suffices, and a mismatched certificate ends the session",
 			Run:  checkFingerprint,
 		},
 		{
 			ID: "WHIP-OFFER-19", Section: "RFC 9725 4.3.2", Level: Client, Stage: Alone,
-			What: "an offer with no candidate is taken and connects, and one with all of them and their end is taken",
+			What: "offers with no candidates and with a complete list of them both connect",
 			Run:  checkCandidatesOffered,
 		},
 	}
 }
 
-// publisherWith connects a publisher that offers those SRTP profiles.
+// publisherWith connects a publisher that offers the given SRTP profiles.
 func (t *T) publisherWith(profiles ...dtls.SRTPProtectionProfile) *Agent {
 	a := t.agent([]Media{opusSection("sendonly"), h264Section("sendonly")}, func(a *Agent) { a.profiles = profiles })
 	return a.post(t.Room.WHIP).connect()
 }
 
-// wantMediaTaken sends media and wants a viewer to see it. Without a WHEP
-// endpoint a receiver report that counts the packets has to do.
-func (t *T) wantMediaTaken(a *Agent) {
+// wantMediaAccepted sends media and checks that a viewer receives it. Without a WHEP
+// endpoint it accepts a receiver report instead.
+func (t *T) wantMediaAccepted(a *Agent) {
 	video := h264Feed()
 	a.start(opusFeed(), video)
 	if t.Room.WHEP != "" {
-		v := t.view()
-		if !v.plays(ptH264, connectPatience) {
+		v := t.connectViewer()
+		if !v.plays(ptH264, connectTimeout) {
 			t.Errorf("expected the publisher's media to reach a viewer, got none")
 		}
 		return
 	}
-	if !t.Until(connectPatience, func() bool { return a.reported(video.ssrc) }) {
-		t.Errorf("expected a receiver report for what was sent, got none")
+	if !t.Until(connectTimeout, func() bool { return a.hasReceiverReport(video.ssrc) }) {
+		t.Errorf("expected a receiver report for the video stream, got none")
 	}
 }
 
@@ -84,7 +84,7 @@ func checkDTLSVersion(t *T) {
 		a.ciphers = []dtls.CipherSuiteID{dtls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256}
 	})
 	a.post(t.Room.WHIP).connect()
-	t.Delete(a.Session) // the room may have one publisher at a time
+	t.Delete(a.Session) // the room may allow only one publisher at a time
 	old := t.agent([]Media{opusSection("sendonly"), h264Section("sendonly")}, func(a *Agent) { a.setup = "active" })
 	if !t.postActive(old) {
 		return // DTLS 1.0 cannot be offered to a server that is always the client
@@ -102,46 +102,46 @@ func checkGCM(t *T) {
 		a.profiles = []dtls.SRTPProtectionProfile{dtls.SRTP_AES128_CM_HMAC_SHA1_80, dtls.SRTP_AEAD_AES_128_GCM}
 	})
 	if !t.postActive(both) {
-		t.Skipf("the server takes no setup:active, and the profile is the DTLS server's to choose")
+		t.Skipf("the server does not accept setup:active, and the DTLS server chooses the profile")
 	}
 	both.connect()
 	if both.profile != srtp.ProtectionProfileAeadAes128Gcm {
-		t.Errorf("expected AEAD_AES_128_GCM where both sides have it, got profile %#04x", uint16(both.profile))
+		t.Errorf("expected AEAD_AES_128_GCM when both sides support it, got profile %#04x", uint16(both.profile))
 	}
 	t.Delete(both.Session)
 	wide := t.agent([]Media{opusSection("sendonly"), h264Section("sendonly")}, func(a *Agent) {
 		a.profiles = []dtls.SRTPProtectionProfile{dtls.SRTP_AEAD_AES_256_GCM}
 	})
 	wide.post(t.Room.WHIP).nominate()
-	if err := wide.shake(); err != nil {
+	if err := wide.handshake(); err != nil {
 		t.Errorf("expected a client with AEAD_AES_256_GCM alone to be served, got: %v", err)
 	}
 }
 
-// postActive posts an offer of setup:active, which a server may refuse (RFC 9725
-// section 4.4.4).
+// postActive posts a setup:active offer and reports whether it was accepted. A server
+// may refuse it (RFC 9725 section 4.4.4).
 func (t *T) postActive(a *Agent) bool {
 	resp := t.PostOffer(t.Room.WHIP, a.Offer)
 	if unprocessable(resp.Status) {
 		return false
 	}
-	a.adopt(t.opened(resp, a.Offer))
+	a.adopt(t.sessionOf(resp, a.Offer))
 	return true
 }
 
-// checkEarlyHello begins the handshake before there is any check, so that the
-// first flight meets a server that knows no address of ours.
+// checkEarlyHello starts the handshake before the first connectivity check, so the
+// first flight comes from an address that the server does not know yet.
 func checkEarlyHello(t *T) {
 	a := t.agent([]Media{opusSection("sendonly"), h264Section("sendonly")}, func(a *Agent) { a.setup = "active" })
 	if !t.postActive(a) {
-		t.Skipf("the server takes no setup:active, so that the ClientHello may be its own")
+		t.Skipf("the server does not accept setup:active, so it may always be the DTLS client")
 	}
 	if !a.active {
 		t.Fatalf("expected setup:passive to an offer of active, got %q", sdpLine(a.Session.Answer, "a=setup:"))
 	}
 	done := make(chan error, 1)
-	a.running.Go(func() { done <- a.shake() })
-	t.Sleep(300 * time.Millisecond) // one flight and its first repetition go to nobody
+	a.running.Go(func() { done <- a.handshake() })
+	t.Sleep(300 * time.Millisecond) // the first flight and one retransmission come from an unknown address
 	a.nominate()
 	if err := <-done; err != nil {
 		t.Errorf("expected the handshake to succeed after an early ClientHello, got: %v", err)
@@ -154,12 +154,12 @@ func checkPassive(t *T) {
 	if !t.WantChoice(resp, 201, "201, 400 or 422", Is(201, 400, 422)) || resp.Status != 201 {
 		return
 	}
-	a.adopt(t.opened(resp, a.Offer))
+	a.adopt(t.sessionOf(resp, a.Offer))
 	if got := sdpLine(resp.Body, "a=setup:"); got != "active" {
 		t.Fatalf("expected setup:active, got %q", got)
 	}
 	a.nominate()
-	if err := a.shake(); err != nil {
+	if err := a.handshake(); err != nil {
 		t.Fatalf("expected a handshake with the server as client, got: %v", err)
 	}
 	if _, kind := a.firstRecord(); kind != 1 {
@@ -168,23 +168,23 @@ func checkPassive(t *T) {
 }
 
 func checkFingerprint(t *T) {
-	none := t.ask(t.Room.WHIP, DropLines(PublishOffer(), "a=fingerprint:"))
+	none := t.postAndDelete(t.Room.WHIP, DropLines(PublishOffer(), "a=fingerprint:"))
 	if t.Strict() {
 		t.Want(none, "400", Is(400))
 	} else {
 		t.Want(none, "4xx", ClientError)
 	}
 	tagged := t.agent([]Media{opusSection("sendonly"), h264Section("sendonly")}, func(a *Agent) { a.edit = onlyTagged("a=fingerprint:") })
-	t.Want(t.ask(t.Room.WHIP, tagged.Offer), "201 to a fingerprint in the tagged section alone", Is(201))
+	t.Want(t.postAndDelete(t.Room.WHIP, tagged.Offer), "201 to a fingerprint in the tagged section alone", Is(201))
 
-	wrong := t.agent([]Media{opusSection("sendonly"), h264Section("sendonly")}, func(a *Agent) { a.wrongFingerprint = true })
-	wrong.post(t.Room.WHIP).nominate()
-	err := wrong.shake()
+	invalid := t.agent([]Media{opusSection("sendonly"), h264Section("sendonly")}, func(a *Agent) { a.wrongFingerprint = true })
+	invalid.post(t.Room.WHIP).nominate()
+	err := invalid.handshake()
 	if errors.Is(err, errPeerCertificate) {
 		t.Errorf("%v", err)
 	}
-	if !t.ends(wrong, 10*time.Second) {
-		t.Errorf("expected a certificate that the offer does not name to end the session, got a session that goes on (handshake: %v)", err)
+	if !t.ends(invalid, 10*time.Second) {
+		t.Errorf("expected a mismatched certificate to end the session, but it is still active (handshake: %v)", err)
 	}
 }
 
@@ -198,13 +198,13 @@ func checkCandidatesOffered(t *T) {
 			"a=candidate:3 1 tcp 1518280447 192.0.2.7 9 typ host tcptype active\r\na=end-of-candidates\r\n"
 	})
 	full.post(t.Room.WHIP)
-	if m := full.check(check{nominate: true, patience: connectPatience}); !successful(m) {
+	if m := full.check(check{nominate: true, timeout: connectTimeout}); !successful(m) {
 		t.Errorf("expected an offer with all candidates to connect, got %s to a check", responseText(m))
 	}
 }
 
-// ends tells whether the session is over within d: its URL is gone, or where
-// the server has no GET on sessions, its checks go unanswered.
+// ends reports whether the session ends within d. It uses GET on the session URL or, if
+// that is inconclusive, connectivity checks.
 func (t *T) ends(a *Agent, d time.Duration) bool {
 	return t.Until(d, func() bool { return t.gone(a) })
 }
@@ -212,11 +212,11 @@ func (t *T) ends(a *Agent, d time.Duration) bool {
 func (t *T) gone(a *Agent) bool {
 	status := t.status(a)
 	if status == http.StatusNotFound || status == http.StatusGone {
-		// Servers without GET say that of living sessions, too.
-		return !successful(a.check(check{patience: 250 * time.Millisecond}))
+		// Servers without GET also return this for live sessions.
+		return !successful(a.check(check{timeout: 250 * time.Millisecond}))
 	}
-	if Success(status) && t.tellsMissing(a) {
+	if Success(status) && t.getDetectsMissing(a) {
 		return false
 	}
-	return !successful(a.check(check{patience: time.Second}))
+	return !successful(a.check(check{timeout: time.Second}))
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// floorResult is the cost of a packet in CPU time of the sending thread.
+// floorResult is the CPU time per packet of the sending thread.
 type floorResult struct {
 	// PacedNanos is measured at the stream's rate, BusyNanos at full speed.
 	PacedNanos float64 `json:"paced_ns"`

@@ -295,7 +295,7 @@ func (s *floorSender) flush() error {
 // threadTime returns the user and system CPU time of the calling thread.
 func threadTime() time.Duration {
 	var t unix.Timespec
-	// It cannot fail: the clock exists and the pointer is good.
+	// The call cannot fail with a valid clock and pointer.
 	_ = unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &t)
 	return time.Duration(t.Nano())
 }

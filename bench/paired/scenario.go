@@ -86,7 +86,7 @@ func (b target) String() string {
 	}
 }
 
-// The figures that several scenarios share.
+// cpu returns the measure of CPU time per packet, which several scenarios share.
 func cpu(b target) measure {
 	return measure{"CPU per packet", "µs", "%.2f", func(f figures) float64 { return f.MicrosPerPacket }, b}
 }

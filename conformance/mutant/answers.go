@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// answering is a fault of the answers to publishers.
-func answering(f func(*description)) behaviour {
+// answerFault returns a fault that edits the answers to publishers.
+func answerFault(f func(*description)) behaviour {
 	return behaviour{after: func(x *exchange) {
 		if x.created() {
 			x.editAnswer(f)
@@ -14,18 +14,18 @@ func answering(f func(*description)) behaviour {
 	}}
 }
 
-// dropping is a fault that leaves lines out of the answers to publishers.
-func dropping(prefixes ...string) behaviour {
-	return answering(func(d *description) { d.drop(prefixes...) })
+// dropFault returns a fault that removes lines from the answers to publishers.
+func dropFault(prefixes ...string) behaviour {
+	return answerFault(func(d *description) { d.drop(prefixes...) })
 }
 
-// excused adds the checks that rightly fail with a fault.
-func (b behaviour) excused(why string, also ...string) behaviour {
-	b.also, b.why = also, why
+// alsoFails returns b with the other checks that are expected to fail, and the reason.
+func (b behaviour) alsoFails(reason string, also ...string) behaviour {
+	b.also, b.reason = also, reason
 	return b
 }
 
-// beforeCandidate puts a line before the first candidate.
+// beforeCandidate inserts a line before the first candidate.
 func beforeCandidate(d *description, line func(first string) string) {
 	for i, m := range d.media {
 		if at := slices.IndexFunc(m, func(l string) bool { return strings.HasPrefix(l, "a=candidate:") }); at >= 0 {
@@ -35,8 +35,8 @@ func beforeCandidate(d *description, line func(first string) string) {
 	}
 }
 
-// sameUfrag answers all sessions with one ufrag of the server. The relay tells
-// them apart by that of the client, so that they work all the same.
+// sameUfrag shows the same server ufrag to all sessions. The relay tells the sessions
+// apart by the client's ufrag, so they still connect.
 func sameUfrag() behaviour {
 	const shared = "sharedUfrag"
 	return behaviour{
@@ -48,18 +48,18 @@ func sameUfrag() behaviour {
 			d.set("a=ice-ufrag:", shared)
 			x.text = []byte(d.String())
 			if x.session != nil {
-				x.session.learn(func(f *facts) { f.shownUfrag = shared })
-				x.proxy.relay.knowRemote(x.session)
+				x.session.update(func(f *sessionState) { f.shownUfrag = shared })
+				x.proxy.relay.registerRemote(x.session)
 			}
 		},
-		swallow: func(d *datagram) bool {
+		intercept: func(d *datagram) bool {
 			server, client, _ := strings.Cut(d.username(), ":")
 			if !d.up || d.kind != stunRequest || server != shared {
 				return false
 			}
 			if s := d.leg.relay.find(client); s != nil {
 				d.leg.session.Store(s)
-				if f := s.know(); d.genuine(f.pwd) {
+				if f := s.snapshot(); d.isAuthentic(f.pwd) {
 					d.rewrite(f.ufrag+":"+client, f.pwd)
 				}
 			}
@@ -70,60 +70,60 @@ func sameUfrag() behaviour {
 
 func answerFaults() map[string]behaviour {
 	return map[string]behaviour{
-		"no-sections": answering(func(d *description) { d.media = nil }).
-			excused("there is nothing to judge or to connect to", append(connecting(), "WHIP-ANS", "WHIP-OFFER")...),
-		"mids-swapped":     answering(swapMids),
-		"answer-sendrecv":  answering(func(d *description) { d.swap("a=recvonly", "a=sendrecv") }),
-		"answer-unbundled": dropping("a=group:BUNDLE ").excused("it is about the same line", "WHIP-OFFER-08"),
-		"bundle-first-only": answering(func(d *description) {
+		"no-sections": answerFault(func(d *description) { d.media = nil }).
+			alsoFails("there are no sections to check or to connect", append(mediaChecks(), "WHIP-ANS", "WHIP-OFFER")...),
+		"mids-swapped":     answerFault(swapMids),
+		"answer-sendrecv":  answerFault(func(d *description) { d.swap("a=recvonly", "a=sendrecv") }),
+		"answer-unbundled": dropFault("a=group:BUNDLE ").alsoFails("it checks the same line", "WHIP-OFFER-08"),
+		"bundle-first-only": answerFault(func(d *description) {
 			if mids := d.mids(); len(mids) > 1 {
 				d.set("a=group:BUNDLE ", mids[0])
 			}
-		}).excused("it is about the same line", "WHIP-ANS-04"),
-		"section-refused": answering(func(d *description) {
+		}).alsoFails("it checks the same line", "WHIP-ANS-04"),
+		"section-refused": answerFault(func(d *description) {
 			if last := len(d.media) - 1; last > 0 {
 				fields := strings.Fields(d.media[last][0])
 				fields[1] = "0"
 				d.media[last][0] = strings.Join(fields, " ")
 			}
-		}).excused("what is refused is in no group", "WHIP-ANS-04", "WHIP-OFFER-08"),
-		"answer-no-mux": dropping("a=rtcp-mux"),
-		"no-mux-only":   dropping("a=rtcp-mux-only"),
-		"answer-actpass": answering(func(d *description) { d.set("a=setup:", "actpass") }).
-			excused("both sides wait for the other, or both begin", connecting()...),
-		"lite-unsaid":          dropping("a=ice-lite").excused("a server that is not lite has to check, and its restarts say that it is", "WHIP-ICE-01", "WHIP-TRK-03", "WHIP-RST-06"),
-		"no-candidates":        dropping("a=candidate:").excused("nobody can connect", connecting()...),
-		"no-end-of-candidates": dropping("a=end-of-candidates"),
-		"no-ice-options":       dropping("a=ice-options:").excused("its restarts have them", "WHIP-RST-06"),
-		"tcp-first": answering(func(d *description) {
+		}).alsoFails("a rejected section is in no BUNDLE group", "WHIP-ANS-04", "WHIP-OFFER-08"),
+		"answer-no-mux": dropFault("a=rtcp-mux"),
+		"no-mux-only":   dropFault("a=rtcp-mux-only"),
+		"answer-actpass": answerFault(func(d *description) { d.set("a=setup:", "actpass") }).
+			alsoFails("both sides take the same DTLS role", mediaChecks()...),
+		"lite-unsaid":          dropFault("a=ice-lite").alsoFails("a server that is not lite must send checks, and its restart responses still declare ice-lite", "WHIP-ICE-01", "WHIP-TRK-03", "WHIP-RST-06"),
+		"no-candidates":        dropFault("a=candidate:").alsoFails("no client can connect", mediaChecks()...),
+		"no-end-of-candidates": dropFault("a=end-of-candidates"),
+		"no-ice-options":       dropFault("a=ice-options:").alsoFails("restart responses still have ice-options", "WHIP-RST-06"),
+		"tcp-first": answerFault(func(d *description) {
 			beforeCandidate(d, func(string) string {
 				return "a=candidate:9 1 tcp 1671430143 127.0.0.1 9 typ host tcptype passive"
 			})
 		}),
-		"component-2": answering(func(d *description) {
+		"component-2": answerFault(func(d *description) {
 			beforeCandidate(d, func(first string) string {
 				fields := strings.Fields(first)
 				fields[1] = "2"
 				return strings.Join(fields, " ")
 			})
 		}),
-		"answer-large": answering(func(d *description) {
+		"answer-large": answerFault(func(d *description) {
 			d.add(slices.Repeat([]string{"a=x-padding:" + strings.Repeat("x", 200)}, 45)...)
 		}),
-		"foreign-payload-type": answering(func(d *description) {
+		"foreign-payload-type": answerFault(func(d *description) {
 			for i, m := range d.media {
 				d.media[i] = append(m, "a=rtpmap:77 foreign/90000")
 				d.media[i][0] += " 77"
 			}
 		}),
-		"feedback-added": answering(func(d *description) {
+		"feedback-added": answerFault(func(d *description) {
 			for i, m := range d.media {
 				if list := formats(m); len(list) > 0 {
 					d.media[i] = append(m, "a=rtcp-fb:"+list[0]+" ack ccfb")
 				}
 			}
 		}),
-		"rsize-added": answering(func(d *description) {
+		"rsize-added": answerFault(func(d *description) {
 			d.drop("a=rtcp-rsize")
 			d.add("a=rtcp-rsize")
 		}),
@@ -132,7 +132,7 @@ func answerFaults() map[string]behaviour {
 				x.text = []byte(strings.ReplaceAll(string(x.text), "\r\n", "\n"))
 			}
 		}},
-		"same-credentials": sameUfrag().excused("restarts have the same one, too", "WHIP-RST-03"),
+		"same-credentials": sameUfrag().alsoFails("restart responses have the same ufrag", "WHIP-RST-03"),
 	}
 }
 
@@ -151,9 +151,9 @@ func swapMids(d *description) {
 	}
 }
 
-// knowRemote makes a session known by the ufrag of its client.
-func (r *relay) knowRemote(s *session) {
-	f := s.know()
+// registerRemote registers a session under its client's ufrag.
+func (r *relay) registerRemote(s *session) {
+	f := s.snapshot()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.byUfrag[f.remoteUfrag] = s

@@ -5,28 +5,28 @@ import (
 	"slices"
 )
 
-// behaviour is what a fault does.
+// behaviour holds the hooks that implement a fault.
 type behaviour struct {
-	before  func(*exchange)      // may change the request
-	after   func(*exchange)      // may change the response; body and status are there, except of event streams
-	swallow func(*datagram) bool // takes a datagram off its way
-	relayed func(*turnReply)     // may change what the TURN server answers
-	// also are checks, or beginnings of ids, that rightly fail with the fault,
-	// and why they do.
-	also []string
-	why  string
-	// needs is what the backend has to be set up with, "": nothing.
+	before    func(*exchange)      // may change the request
+	after     func(*exchange)      // may change the response; the body is not available for event streams
+	intercept func(*datagram) bool // reports whether to drop a datagram
+	relayed   func(*turnReply)     // may change a response of the TURN server
+	// also lists the IDs or ID prefixes of other checks that the fault is expected to
+	// fail, and reason explains why.
+	also   []string
+	reason string
+	// needs is the backend configuration that the fault requires, or "".
 	needs string
 }
 
-// What a backend may have to be set up with.
+// Backend configurations that a fault may require.
 const (
 	NeedsTokens = "tokens" // authentication by bearer token
 	NeedsReject = "reject" // a second publisher is refused
-	NeedsRest   = "rest"   // nothing else: its check exhausts what an address may do
+	NeedsRest   = "rest"   // a separate backend, because the check exhausts the per-address rate limits
 )
 
-// behaviours are those of all faults by name.
+// behaviours returns the behaviours of all faults by name.
 func behaviours() map[string]behaviour {
 	all := map[string]behaviour{}
 	for _, group := range []map[string]behaviour{
@@ -40,23 +40,24 @@ func behaviours() map[string]behaviour {
 	return all
 }
 
-// connecting are the checks of WHIP that begin with media that flows.
-func connecting() []string {
+// mediaChecks returns the IDs and ID prefixes of the WHIP checks that need a media
+// connection.
+func mediaChecks() []string {
 	return []string{"WHIP-RTP", "WHIP-ICE", "WHIP-DEL-01", "WHIP-DEL-07", "WHIP-DEL-10", "WHIP-RST-08", "WHIP-RST-09", "WHIP-RST-10", "WHIP-TRK-03", "WHIP-OFFER-16", "WHIP-SIM"}
 }
 
-// Excuse is which other checks rightly fail with a fault, as ids or beginnings
-// of ids, and why.
-func Excuse(name string) (also []string, why string) {
+// Excuse returns the IDs or ID prefixes of the other checks that the named fault is
+// expected to fail, and the reason.
+func Excuse(name string) (also []string, reason string) {
 	b := behaviours()[name]
-	return b.also, b.why
+	return b.also, b.reason
 }
 
-// TouchesMedia tells whether a fault is one of datagrams.
-func TouchesMedia(name string) bool { return behaviours()[name].swallow != nil }
+// TouchesMedia reports whether the named fault intercepts datagrams.
+func TouchesMedia(name string) bool { return behaviours()[name].intercept != nil }
 
-// Needs is what the backend of a fault has to be set up with.
+// Needs returns the backend configuration that the named fault requires, or "".
 func Needs(name string) string { return behaviours()[name].needs }
 
-// Names lists what is implemented.
+// Names returns the sorted names of the implemented faults.
 func Names() []string { return slices.Sorted(maps.Keys(behaviours())) }

@@ -12,12 +12,12 @@ func corsFaults() map[string]behaviour {
 				x.fail(http.StatusUnauthorized, "unauthorized")
 				x.reply.Set("WWW-Authenticate", "Bearer")
 			}
-		}}.excused("they send preflights, too", "WHIP-CORS-01", "WHIP-CORS-08"),
+		}}.alsoFails("they also send preflights", "WHIP-CORS-01", "WHIP-CORS-08"),
 		"preflight-404": behaviour{after: func(x *exchange) {
-			if x.preflight() && x.at(endpoint, http.MethodOptions) {
+			if x.preflight() && x.isWHIP(endpoint, http.MethodOptions) {
 				x.fail(http.StatusNotFound, "not-found")
 			}
-		}}.excused("it sends preflights, too", "WHIP-CORS-03"),
+		}}.alsoFails("it also sends preflights", "WHIP-CORS-03"),
 		"accept-post-misspelt": {after: func(x *exchange) {
 			if v := x.reply.Get("Accept-Post"); v != "" && x.protocol == "WHIP" {
 				x.reply.Del("Accept-Post")
@@ -45,9 +45,9 @@ func corsFaults() map[string]behaviour {
 			}
 		}},
 		"options-session-404": behaviour{after: func(x *exchange) {
-			if x.at(resource, http.MethodOptions) {
+			if x.isWHIP(resource, http.MethodOptions) {
 				x.fail(http.StatusNotFound, "session-not-found")
 			}
-		}}.excused("it sends preflights, too", "WHIP-CORS-03"),
+		}}.alsoFails("it also sends preflights", "WHIP-CORS-03"),
 	}
 }

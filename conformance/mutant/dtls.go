@@ -2,7 +2,7 @@ package mutant
 
 import "encoding/binary"
 
-// DTLS, as far as it is in the clear.
+// Constants of the cleartext parts of DTLS.
 const (
 	contentAlert     = 21
 	contentHandshake = 22
@@ -15,14 +15,14 @@ const (
 	profileCM80 = 0x0001 // SRTP_AES128_CM_HMAC_SHA1_80
 )
 
-// record is one of a DTLS datagram.
+// record is a DTLS record.
 type record struct {
 	content byte
 	epoch   uint16
 	body    []byte
 }
 
-// records reads the records of a datagram, as far as they are whole.
+// records returns the complete records of a datagram.
 func records(b []byte) []record {
 	var list []record
 	for len(b) >= recordHeader {
@@ -36,9 +36,9 @@ func records(b []byte) []record {
 	return list
 }
 
-// closes tells whether a datagram holds an alert of the encrypted epoch: that
-// of an end, as nothing else is said by alerts once a handshake is over.
-func closes(b []byte) bool {
+// hasCloseAlert reports whether a datagram contains an encrypted alert. After the
+// handshake an alert always ends the connection.
+func hasCloseAlert(b []byte) bool {
 	for _, r := range records(b) {
 		if r.content == contentAlert && r.epoch > 0 {
 			return true
@@ -47,8 +47,8 @@ func closes(b []byte) bool {
 	return false
 }
 
-// srtpProfiles are those that a ClientHello in the datagram offers, or the one
-// that a ServerHello has chosen; nil when neither is in it.
+// srtpProfiles returns the profiles that a ClientHello in the datagram offers, or the
+// one that a ServerHello selects. It returns nil if there is no hello.
 func srtpProfiles(b []byte) []uint16 {
 	for _, r := range records(b) {
 		if r.content != contentHandshake || r.epoch != 0 || len(r.body) < handshakeHeader {
@@ -61,8 +61,8 @@ func srtpProfiles(b []byte) []uint16 {
 	return nil
 }
 
-// helloProfiles reads the body of a hello (RFC 6347 section 4.2.1, RFC 5764
-// section 4.1.1).
+// helloProfiles returns the SRTP profiles in the body of a hello (RFC 6347 section
+// 4.2.1, RFC 5764 section 4.1.1).
 func helloProfiles(handshake byte, b []byte) []uint16 {
 	c := cursor{b}
 	c.skip(2 + 32) // version, random
@@ -77,7 +77,7 @@ func helloProfiles(handshake byte, b []byte) []uint16 {
 	default:
 		return nil
 	}
-	c.size16() // of all extensions
+	c.size16() // length of all extensions
 	for len(c.rest) >= 4 {
 		id, body := c.size16(), cursor{}
 		body.rest = c.take(c.size16())
@@ -94,7 +94,7 @@ func helloProfiles(handshake byte, b []byte) []uint16 {
 	return nil
 }
 
-// cursor reads bytes that may be too few: what is missing is zero.
+// cursor reads from a buffer that may be truncated. Missing numbers read as zero.
 type cursor struct{ rest []byte }
 
 func (c *cursor) take(n int) []byte {
@@ -115,8 +115,8 @@ func (c *cursor) size8() int {
 
 func (c *cursor) size16() int { return c.size8()<<8 | c.size8() }
 
-// oldHello tells whether a datagram begins with a ClientHello of DTLS 1.0.
-func oldHello(b []byte) bool {
+// isDTLS10Hello reports whether a datagram contains a DTLS 1.0 ClientHello.
+func isDTLS10Hello(b []byte) bool {
 	for _, r := range records(b) {
 		if r.content == contentHandshake && r.epoch == 0 && len(r.body) > handshakeHeader+2 && r.body[0] == clientHello {
 			return r.body[handshakeHeader] == 0xfe && r.body[handshakeHeader+1] == 0xff
@@ -125,8 +125,8 @@ func oldHello(b []byte) bool {
 	return false
 }
 
-// oldAnswer is the beginning of a ServerHello of DTLS 1.0.
-var oldAnswer = append([]byte{
+// dtls10ServerHello is the start of a DTLS 1.0 ServerHello.
+var dtls10ServerHello = append([]byte{
 	contentHandshake, 0xfe, 0xff, 0, 0, 0, 0, 0, 0, 0, 0, 0, handshakeHeader + 38,
 	serverHello, 0, 0, 38, 0, 0, 0, 0, 0, 0, 0, 38, 0xfe, 0xff,
 }, make([]byte, 36)...)

@@ -15,30 +15,30 @@ const (
 
 var knownEvents = []string{"active", "inactive", "layers", "viewercount", "reconnect", "scte35"}
 
-// ofEvents tells whether the request is one to the events of a session.
-func (x *exchange) ofEvents(method string) bool {
-	return x.views(below, method) && strings.Contains(x.url.Path, "/events")
+// isEvents reports whether the request uses method on the events resource of a session.
+func (x *exchange) isEvents(method string) bool {
+	return x.isWHEP(subresource, method) && strings.Contains(x.url.Path, "/events")
 }
 
 func eventFaults() map[string]behaviour {
 	return map[string]behaviour{
 		"events-post-405": behaviour{after: func(x *exchange) {
-			if x.ofEvents(http.MethodPost) {
+			if x.isEvents(http.MethodPost) {
 				x.refuse("GET, OPTIONS")
 			}
-		}}.excused("no stream can be opened", "WHEP-SSE"),
+		}}.alsoFails("no stream can be opened", "WHEP-SSE"),
 		"events-unknown-taken": {before: func(x *exchange) {
-			var asked []string
-			if !x.ofEvents(http.MethodPost) || json.Unmarshal([]byte(x.offer()), &asked) != nil {
+			var types []string
+			if !x.isEvents(http.MethodPost) || json.Unmarshal([]byte(x.readBody()), &types) != nil {
 				return
 			}
-			asked = slices.DeleteFunc(asked, func(e string) bool { return !slices.Contains(knownEvents, e) })
-			if b, err := json.Marshal(asked); err == nil {
-				x.send(string(b))
+			types = slices.DeleteFunc(types, func(e string) bool { return !slices.Contains(knownEvents, e) })
+			if b, err := json.Marshal(types); err == nil {
+				x.setBody(string(b))
 			}
 		}},
 		"events-type": {after: func(x *exchange) {
-			if x.ofEvents(http.MethodGet) && x.status == http.StatusOK {
+			if x.isEvents(http.MethodGet) && x.status == http.StatusOK {
 				x.reply.Set("Content-Type", "text/plain")
 			}
 		}},
@@ -63,17 +63,17 @@ func eventFaults() map[string]behaviour {
 			}
 		}},
 		"events-undeletable": {before: func(x *exchange) {
-			if x.ofEvents(http.MethodDelete) {
-				x.method = http.MethodOptions // answered with 200, and nothing happens
+			if x.isEvents(http.MethodDelete) {
+				x.method = http.MethodOptions // returns 200 without deleting the stream
 			}
 		}},
 		"events-inactive-first": {after: func(x *exchange) {
-			begun := false
+			started := false
 			x.line = func(line string) string {
-				if begun {
+				if started {
 					return line
 				}
-				begun = true
+				started = true
 				return "event: inactive\ndata: {}\n\n" + line
 			}
 		}},
@@ -85,16 +85,16 @@ func eventFaults() map[string]behaviour {
 			}
 		}},
 		"events-unqueued": {after: func(x *exchange) {
-			began := time.Now()
+			started := time.Now()
 			x.line = func(line string) string {
-				if time.Since(began) < 500*time.Millisecond {
+				if time.Since(started) < 500*time.Millisecond {
 					return ""
 				}
 				return line
 			}
-		}, also: []string{"WHEP-SSE"}, why: "they read what was queued"},
+		}, also: []string{"WHEP-SSE"}, reason: "they read queued events"},
 		"events-outlive": {after: func(x *exchange) {
-			if x.ofEvents(http.MethodGet) && x.status == http.StatusNotFound && x.session.know().ended {
+			if x.isEvents(http.MethodGet) && x.status == http.StatusNotFound && x.session.snapshot().ended {
 				x.succeed(http.StatusOK)
 				x.reply.Set("Content-Type", "text/event-stream")
 			}
@@ -102,33 +102,33 @@ func eventFaults() map[string]behaviour {
 	}
 }
 
-// extensionNeeded takes fragments only from viewers that have subscribed to events.
+// extensionNeeded accepts fragments only from viewers that have subscribed to events.
 func extensionNeeded() behaviour {
 	return behaviour{after: func(x *exchange) {
 		switch {
-		case x.ofEvents(http.MethodPost) && x.session != nil:
-			x.session.learn(func(f *facts) { f.subscribed = true })
-		case x.views(resource, http.MethodPatch) && x.session != nil && x.trickled() && !x.session.know().subscribed:
+		case x.isEvents(http.MethodPost) && x.session != nil:
+			x.session.update(func(f *sessionState) { f.subscribed = true })
+		case x.isWHEP(resource, http.MethodPatch) && x.session != nil && x.trickled() && !x.session.snapshot().subscribed:
 			x.fail(http.StatusForbidden, "extension-needed")
 		}
-	}, also: trickling, why: "they patch without it"}
+	}, also: trickleChecks, reason: "they patch without subscribing"}
 }
 
-// extensionFaults are those of how extensions are announced.
+// extensionFaults returns the faults in the announcement of extensions.
 func extensionFaults() map[string]behaviour {
 	return map[string]behaviour{
 		"no-events-link": behaviour{after: func(x *exchange) {
-			if x.viewed() {
+			if x.viewerCreated() {
 				x.unlink(relEvents)
 			}
-		}}.excused("layers need them", "WHEP-LAY-02"),
+		}}.alsoFails("layer selection requires events", "WHEP-LAY-02"),
 		"extension-linked-twice": {after: func(x *exchange) {
-			if x.viewed() {
+			if x.viewerCreated() {
 				x.reply["Link"] = slices.Repeat(x.reply["Link"], 2)
 			}
 		}},
 		"extension-unregistered": {after: func(x *exchange) {
-			if x.viewed() {
+			if x.viewerCreated() {
 				x.reply.Add("Link", "<"+x.reply.Get("Location")+`/statistics>; rel="urn:ietf:params:whep:ext:statistics"`)
 			}
 		}},

@@ -11,14 +11,14 @@ import (
 	"time"
 )
 
-// place is what a URL stands for.
-type place uint8
+// urlKind is the kind of resource that a URL names.
+type urlKind uint8
 
 const (
-	elsewhere place = iota
-	endpoint        // of WHIP or WHEP
-	resource        // a session
-	below           // what belongs to a session: events, layers
+	otherURL    urlKind = iota
+	endpoint            // a WHIP or WHEP endpoint
+	resource            // a session
+	subresource         // the events or layers of a session
 )
 
 const (
@@ -26,81 +26,82 @@ const (
 	typeFragment = "application/trickle-ice-sdpfrag"
 	typeProblem  = "application/problem+json"
 
-	largestBody = 4 << 20         // of a request that is read whole
-	slowestBody = 5 * time.Second // of the same
-	kept        = 64 << 10        // bytes of a body that are kept although nobody asked
+	maxBody     = 4 << 20         // limit for a buffered request body
+	bodyTimeout = 5 * time.Second // timeout for reading a buffered request body
+	maxRecorded = 64 << 10        // bytes recorded of a request body that is streamed
 )
 
-// exchange is one request and its response on their way through.
+// exchange is a request and its response as they pass through the proxy.
 type exchange struct {
 	proxy   *Proxy
 	writer  http.ResponseWriter
-	request *http.Request // as it came
+	request *http.Request // the client's unmodified request
 
-	protocol string // of the endpoint or the session; "" elsewhere
-	place    place
-	session  *session // nil at endpoints, and when nobody knows it
+	protocol string // of the endpoint or the session; empty for other URLs
+	urlKind  urlKind
+	session  *session // nil for endpoints and unknown sessions
 
-	// The request to the backend, to be changed before it is sent.
+	// The request to the backend, which a fault may change before it is sent.
 	method string
 	url    *url.URL
 	header http.Header
-	body   []byte // read whole if read is set, else what was kept of it in passing
+	body   []byte // the whole body if read is set, otherwise its recorded start
 	read   bool
 
 	changed bool               // the fault changed the offer
-	unfold  func(*description) // puts back into the answer what the fault took from the offer
+	restore func(*description) // restores in the answer the sections that the fault removed from the offer
 
-	// The response, to be changed before it is sent.
+	// The response, which a fault may change before it is sent.
 	status int
 	reply  http.Header
 	text   []byte
-	// line, when not nil, changes each line of an event stream.
+	// line, if not nil, rewrites each line of an event stream.
 	line func(string) string
-	// quit ends the connection without a response.
+	// quit closes the connection without a response.
 	quit bool
 }
 
-// at tells whether the request is one with the method, there, in WHIP.
-func (x *exchange) at(p place, method string) bool {
-	return x.place == p && x.request.Method == method && x.protocol == "WHIP"
+// isWHIP reports whether this is a WHIP request with the given method and URL kind.
+func (x *exchange) isWHIP(p urlKind, method string) bool {
+	return x.urlKind == p && x.request.Method == method && x.protocol == "WHIP"
 }
 
-// views is at for WHEP.
-func (x *exchange) views(p place, method string) bool {
-	return x.place == p && x.request.Method == method && x.protocol == "WHEP"
+// isWHEP reports whether this is a WHEP request with the given method and URL kind.
+func (x *exchange) isWHEP(p urlKind, method string) bool {
+	return x.urlKind == p && x.request.Method == method && x.protocol == "WHEP"
 }
 
-// offer reads the body whole and returns it; "" when it was none in time.
-func (x *exchange) offer() string {
+// readBody buffers the request body and returns the part that arrived within
+// bodyTimeout.
+func (x *exchange) readBody() string {
 	if !x.read {
 		x.read = true
-		// A writer without deadlines serves a test.
-		_ = http.NewResponseController(x.writer).SetReadDeadline(time.Now().Add(slowestBody))
-		x.body, _ = io.ReadAll(io.LimitReader(x.request.Body, largestBody)) // what came in time is judged by the backend
+		// Test writers may not support deadlines.
+		_ = http.NewResponseController(x.writer).SetReadDeadline(time.Now().Add(bodyTimeout))
+		x.body, _ = io.ReadAll(io.LimitReader(x.request.Body, maxBody)) // the backend validates a truncated body
 		_ = http.NewResponseController(x.writer).SetReadDeadline(time.Time{})
 	}
 	return string(x.body)
 }
 
-// send replaces the body.
-func (x *exchange) send(text string) { x.read, x.body = true, []byte(text) }
+// setBody replaces the request body.
+func (x *exchange) setBody(text string) { x.read, x.body = true, []byte(text) }
 
-// editOffer lets f change the SDP that a POST to an endpoint brings; it stays
-// as it is, malformed or not, when f changes nothing.
+// editOffer applies f to the SDP of a POST to an endpoint. If f returns false, the body
+// is forwarded byte for byte, even if it is malformed.
 func (x *exchange) editOffer(f func(*description) bool) {
-	if x.place != endpoint || x.request.Method != http.MethodPost {
+	if x.urlKind != endpoint || x.request.Method != http.MethodPost {
 		return
 	}
-	text := x.offer()
+	text := x.readBody()
 	if d := parse(text); f(d) {
-		x.send(d.String())
+		x.setBody(d.String())
 	}
 }
 
-// editAnswer lets f change the SDP of a 201.
+// editAnswer applies f to the SDP of a 201.
 func (x *exchange) editAnswer(f func(*description)) {
-	if x.status != http.StatusCreated || x.place != endpoint {
+	if x.status != http.StatusCreated || x.urlKind != endpoint {
 		return
 	}
 	d := parse(string(x.text))
@@ -108,7 +109,7 @@ func (x *exchange) editAnswer(f func(*description)) {
 	x.text = []byte(d.String())
 }
 
-// editRestart lets f change the fragment of an ICE restart.
+// editRestart applies f to the fragment in the response to an ICE restart.
 func (x *exchange) editRestart(f func(*description)) {
 	if !x.restarted() {
 		return
@@ -118,32 +119,32 @@ func (x *exchange) editRestart(f func(*description)) {
 	x.text = []byte(d.String())
 }
 
-// restarted tells whether the response is that to an ICE restart.
+// restarted reports whether the response is a successful ICE restart.
 func (x *exchange) restarted() bool {
-	return x.place == resource && x.request.Method == http.MethodPatch && x.status == http.StatusOK
+	return x.urlKind == resource && x.request.Method == http.MethodPatch && x.status == http.StatusOK
 }
 
-// trickled tells whether the response is that to a trickle.
+// trickled reports whether the response is a successful trickle.
 func (x *exchange) trickled() bool {
-	return x.place == resource && x.request.Method == http.MethodPatch && x.status == http.StatusNoContent && x.mediaType() != typeSDP
+	return x.urlKind == resource && x.request.Method == http.MethodPatch && x.status == http.StatusNoContent && x.mediaType() != typeSDP
 }
 
-// preflight tells whether the request is one by FETCH.
+// preflight reports whether the request is a CORS preflight.
 func (x *exchange) preflight() bool {
 	h := x.request.Header
 	return x.request.Method == http.MethodOptions && h.Get("Origin") != "" && h.Get("Access-Control-Request-Method") != ""
 }
 
-// problemIs tells whether the backend answered with the problem of that name.
+// problemIs reports whether the response is a problem of the named type.
 func (x *exchange) problemIs(name string) bool {
 	return x.status >= 400 && strings.HasSuffix(x.problem()["type"], "/"+name)
 }
 
-// problem reads the texts of a problem.
+// problem returns the members of the problem document as strings.
 func (x *exchange) problem() map[string]string {
 	var all map[string]any
 	texts := map[string]string{}
-	if json.Unmarshal(x.text, &all) == nil { // not JSON: no texts
+	if json.Unmarshal(x.text, &all) == nil { // empty if the body is not JSON
 		for k, v := range all {
 			texts[k] = fmt.Sprint(v)
 		}
@@ -151,8 +152,8 @@ func (x *exchange) problem() map[string]string {
 	return texts
 }
 
-// fail makes the response an error, in the form of the backend's and with its
-// CORS headers.
+// fail turns the response into a problem document like the backend's, keeping the CORS
+// headers.
 func (x *exchange) fail(status int, name string) {
 	x.status = status
 	for _, h := range []string{"Location", "ETag", "Link", "Retry-After", "Allow"} {
@@ -162,32 +163,33 @@ func (x *exchange) fail(status int, name string) {
 	x.text = fmt.Appendf(nil, `{"type":"/problems/%s","title":"%s","status":%d,"detail":"This is a fault."}`, name, http.StatusText(status), status)
 }
 
-// succeed makes the response a success without content.
+// succeed turns the response into a success without content.
 func (x *exchange) succeed(status int) {
 	x.status, x.text = status, nil
 	x.reply.Del("Content-Type")
 }
 
-// again sends the request once more with another body and takes that response.
-func (x *exchange) again(body string) {
-	x.send(body)
+// retryWith repeats the request with another body and uses that response.
+func (x *exchange) retryWith(body string) {
+	x.setBody(body)
 	x.header.Set("Content-Type", typeSDP)
-	x.ask()
+	x.roundTrip()
 	if !x.quit {
 		x.proxy.record(x)
 	}
 }
 
-// show makes the client see another ETag; the backend gets its own back.
-func (x *exchange) show(etag string) {
+// setETag sends the client a different ETag. The proxy translates it back in later
+// requests.
+func (x *exchange) setETag(etag string) {
 	x.reply.Set("ETag", etag)
 	if x.session != nil {
-		x.session.learn(func(f *facts) { f.shown = etag })
+		x.session.update(func(f *sessionState) { f.shown = etag })
 	}
 }
 
-// ask sends the request to the backend and reads the response.
-func (x *exchange) ask() {
+// roundTrip sends the request to the backend and reads the response.
+func (x *exchange) roundTrip() {
 	resp, err := x.proxy.forward(x)
 	if err != nil {
 		x.quit = true
@@ -200,21 +202,21 @@ func (x *exchange) ask() {
 	}
 }
 
-// keeper keeps the beginning of what is read through it.
-type keeper struct {
+// recordingReader records the first maxRecorded bytes that are read through it.
+type recordingReader struct {
 	io.ReadCloser
 	to *[]byte
 }
 
-func (k keeper) Read(b []byte) (int, error) {
+func (k recordingReader) Read(b []byte) (int, error) {
 	n, err := k.ReadCloser.Read(b)
-	if room := kept - len(*k.to); room > 0 {
-		*k.to = append(*k.to, b[:min(n, room)]...)
+	if free := maxRecorded - len(*k.to); free > 0 {
+		*k.to = append(*k.to, b[:min(n, free)]...)
 	}
 	return n, err
 }
 
-// outgoing is the body of the request to the backend and its length.
+// outgoing returns the body of the request to the backend and its length.
 func (x *exchange) outgoing() (io.ReadCloser, int64) {
 	switch {
 	case x.read && len(x.body) == 0, !x.read && x.request.ContentLength == 0:
@@ -222,5 +224,5 @@ func (x *exchange) outgoing() (io.ReadCloser, int64) {
 	case x.read:
 		return io.NopCloser(bytes.NewReader(x.body)), int64(len(x.body))
 	}
-	return keeper{x.request.Body, &x.body}, x.request.ContentLength
+	return recordingReader{x.request.Body, &x.body}, x.request.ContentLength
 }

@@ -19,10 +19,10 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// token has the shape of a JWT, which some checks ask for.
+// token has the form of a JWT, which some checks require.
 const token = "e30.e30.conformance-token"
 
-// backend runs a node that is set up with what faults need.
+// backend starts a node with the configuration that a fault needs.
 func backend(t *testing.T, needs string) *gatewaytest.Node {
 	t.Helper()
 	cfg, err := gateway.DefaultConfig()
@@ -40,8 +40,8 @@ func backend(t *testing.T, needs string) *gatewaytest.Node {
 	return gatewaytest.Run(t, cfg, slog.New(slog.DiscardHandler))
 }
 
-// judge runs checks against a node behind a proxy with a fault.
-func judge(t *testing.T, node *gatewaytest.Node, fault string, only []string) map[string]conformance.Result {
+// runWithFault runs checks against a node behind a proxy with the fault.
+func runWithFault(t *testing.T, node *gatewaytest.Node, fault string, only []string) map[string]conformance.Result {
 	t.Helper()
 	p, err := mutant.Start(t.Context(), node.URL(), fault)
 	if err != nil {
@@ -55,23 +55,22 @@ func judge(t *testing.T, node *gatewaytest.Node, fault string, only []string) ma
 	return run(t, target)
 }
 
-// chosen are the check that has to find a fault and those that must not fail
-// with it: all that bind and are not excused or, with -short, those of them
-// that are quick.
-func chosen(f mutant.Fault) []string {
+// checksFor returns the check that must detect f and the MUST checks that f should not
+// fail. With -short it includes only the quick ones of the latter.
+func checksFor(f mutant.Fault) []string {
 	list := []string{f.Check}
 	also, _ := mutant.Excuse(f.Name)
 	for _, c := range conformance.Checks() {
-		if c.Level.Binding() && c.ID != f.Check && !excused(c.ID, also) && (!testing.Short() || accompanies(&c, f)) {
+		if c.Level.Binding() && c.ID != f.Check && !matchesID(c.ID, also) && (!testing.Short() || isQuick(&c, f)) {
 			list = append(list, c.ID)
 		}
 	}
 	return list
 }
 
-// accompanies tells whether a check is quick enough to be tried with a fault
-// that it is not named by.
-func accompanies(c *conformance.Check, f mutant.Fault) bool {
+// isQuick reports whether c is quick enough to run with a fault that targets another
+// check.
+func isQuick(c *conformance.Check, f mutant.Fault) bool {
 	switch {
 	case c.Patient, c.ID[:4] != f.Check[:4]:
 		return false
@@ -81,9 +80,9 @@ func accompanies(c *conformance.Check, f mutant.Fault) bool {
 	return c.Stage != conformance.Alone || mutant.TouchesMedia(f.Name)
 }
 
-// direct judges a node without a proxy: what fails there is told by the tests of
-// package conformance, and is no matter of a fault.
-func direct(t *testing.T, node *gatewaytest.Node) map[string]conformance.Result {
+// runDirect runs the checks against a node without a proxy. Failures there are
+// unrelated to any fault, and the tests of package conformance report them.
+func runDirect(t *testing.T, node *gatewaytest.Node) map[string]conformance.Result {
 	t.Helper()
 	var only []string
 	for _, c := range conformance.Checks() {
@@ -108,20 +107,19 @@ func run(t *testing.T, target conformance.Target) map[string]conformance.Result 
 	return results
 }
 
-// TestE2EUnmutated wants the proxy without a fault to be as right as what is
-// behind it.
+// TestE2EUnmutated checks that a proxy without a fault does not change any result.
 func TestE2EUnmutated(t *testing.T) {
-	want := direct(t, backend(t, ""))
-	// Another node: the first has had its fill of failures from this address.
-	for id, got := range judge(t, backend(t, ""), "", slices.Collect(maps.Keys(want))) {
+	want := runDirect(t, backend(t, ""))
+	// Use a new node, because the first one now rate-limits this address.
+	for id, got := range runWithFault(t, backend(t, ""), "", slices.Collect(maps.Keys(want))) {
 		if got.Result != want[id].Result && want[id].Result != conformance.Fail {
 			t.Errorf("%s (%s): got %s behind the proxy, want %s: %s", id, got.Level, got.Result, want[id].Result, got.Detail)
 		}
 	}
 }
 
-// TestE2EFaults wants each fault found by the check that names it, and no other
-// check that binds to fail without a reason. With -short it tries one fault in three.
+// TestE2EFaults checks that each fault is detected by its check and fails no other MUST
+// check unexpectedly. With -short it tests every third fault.
 func TestE2EFaults(t *testing.T) {
 	tried := mutant.Faults
 	if testing.Short() {
@@ -131,10 +129,10 @@ func TestE2EFaults(t *testing.T) {
 		}
 	}
 	faults := make(chan mutant.Fault)
-	without := direct(t, backend(t, ""))
+	without := runDirect(t, backend(t, ""))
 	var workers sync.WaitGroup
 	for range 6 * runtime.GOMAXPROCS(0) { // nearly all of it is waiting
-		nodes := map[string]*gatewaytest.Node{} // of its own: none is to be overloaded
+		nodes := map[string]*gatewaytest.Node{} // separate nodes per worker, to avoid overload
 		for _, f := range tried {
 			if needs := mutant.Needs(f.Name); nodes[needs] == nil {
 				nodes[needs] = backend(t, needs)
@@ -146,7 +144,7 @@ func TestE2EFaults(t *testing.T) {
 			}
 		})
 	}
-	// Those that wait longest begin first, so that nobody waits for them alone.
+	// Start the slowest faults first, so that they do not delay the end of the test.
 	patient := make(map[string]bool)
 	for _, c := range conformance.Checks() {
 		patient[c.ID] = c.Patient
@@ -164,27 +162,27 @@ func TestE2EFaults(t *testing.T) {
 
 func tryFault(t *testing.T, node *gatewaytest.Node, f mutant.Fault, without map[string]conformance.Result) {
 	t.Helper()
-	if !checked(f.Check) {
+	if !hasCheck(f.Check) {
 		t.Fatalf("%s has no check", f.Check)
 	}
-	results := judge(t, node, f.Name, chosen(f))
+	results := runWithFault(t, node, f.Name, checksFor(f))
 	named := results[f.Check]
 	if named.Result == conformance.Skip && without[f.Check].Result == conformance.Skip {
-		t.Fatalf("%s is not judged on this node, so nothing shows that it finds its fault: %s", f.Check, named.Detail)
+		t.Fatalf("%s is skipped on this node, so it cannot detect its fault: %s", f.Check, named.Detail)
 	}
 	if named.Result != conformance.Fail {
 		t.Errorf("%s: %s: got %s %q, want fail: %s", f.Name, f.Check, named.Result, named.Detail, f.What)
 	}
-	// What fails beside others for lack of time passes by itself.
+	// Rerun failed checks alone, because they may have timed out under load.
 	for _, id := range failing(results, f.Check, without) {
-		if r := judge(t, node, f.Name, []string{id})[id]; r.Result == conformance.Fail {
+		if r := runWithFault(t, node, f.Name, []string{id})[id]; r.Result == conformance.Fail {
 			t.Errorf("%s: %s fails as well: %s", f.Name, id, r.Detail)
 		}
 	}
 }
 
-// failing are the checks that failed, but the one that had to and those that
-// fail without a fault.
+// failing returns the failed checks other than named and those that also fail without a
+// fault.
 func failing(results map[string]conformance.Result, named string, without map[string]conformance.Result) []string {
 	var list []string
 	for _, id := range slices.Sorted(maps.Keys(results)) {
@@ -195,12 +193,12 @@ func failing(results map[string]conformance.Result, named string, without map[st
 	return list
 }
 
-// checked tells whether a check has the id.
-func checked(id string) bool {
+// hasCheck reports whether a check has the ID.
+func hasCheck(id string) bool {
 	return slices.ContainsFunc(conformance.Checks(), func(c conformance.Check) bool { return c.ID == id })
 }
 
-// excused tells whether an id is one of the list, or begins with one.
-func excused(id string, list []string) bool {
+// matchesID reports whether list contains id or a prefix of it.
+func matchesID(id string, list []string) bool {
 	return slices.ContainsFunc(list, func(e string) bool { return id == e || strings.HasPrefix(id, e+"-") })
 }

@@ -6,19 +6,19 @@ import (
 	"strings"
 )
 
-// choosing tells whether the request is the choice of a layer, and reads it:
-// what is not JSON chooses nothing.
-func (x *exchange) choosing() (choice map[string]any, ok bool) {
-	if !x.views(below, http.MethodPost) || strings.Contains(x.url.Path, "/events") {
+// layerSelection parses the body of a layer selection request. It returns false for
+// other requests and for invalid JSON.
+func (x *exchange) layerSelection() (choice map[string]any, ok bool) {
+	if !x.isWHEP(subresource, http.MethodPost) || strings.Contains(x.url.Path, "/events") {
 		return nil, false
 	}
 	return choice, json.Unmarshal(x.body, &choice) == nil
 }
 
-// unchosen is a fault that refuses choices that are right.
-func unchosen(wrongly func(choice map[string]any) bool) behaviour {
+// refuseSelection returns a fault that refuses the valid selections that satisfy match.
+func refuseSelection(match func(choice map[string]any) bool) behaviour {
 	return behaviour{after: func(x *exchange) {
-		if choice, ok := x.choosing(); ok && x.status == http.StatusOK && wrongly(choice) {
+		if choice, ok := x.layerSelection(); ok && x.status == http.StatusOK && match(choice) {
 			x.fail(http.StatusBadRequest, "json-malformed")
 		}
 	}}
@@ -27,15 +27,15 @@ func unchosen(wrongly func(choice map[string]any) bool) behaviour {
 func layerFaults() map[string]behaviour {
 	return map[string]behaviour{
 		"no-layer-link": {after: func(x *exchange) {
-			if x.viewed() {
+			if x.viewerCreated() {
 				x.unlink(relLayer)
 			}
 		}},
-		"layer-refused": unchosen(func(choice map[string]any) bool { return choice["rid"] != nil }).
-			excused("they choose a layer first", "WHEP-LAY-04", "WHEP-LAY-05"),
-		"layer-section-asked": unchosen(func(choice map[string]any) bool { return choice["mediaId"] == nil }).
-			excused("one of its objects names none", "WHEP-LAY-05"),
-		"layer-kept": unchosen(func(choice map[string]any) bool { return choice["rid"] == nil }),
+		"layer-refused": refuseSelection(func(choice map[string]any) bool { return choice["rid"] != nil }).
+			alsoFails("they select a layer first", "WHEP-LAY-04", "WHEP-LAY-05"),
+		"layer-section-asked": refuseSelection(func(choice map[string]any) bool { return choice["mediaId"] == nil }).
+			alsoFails("one of its selections has no mediaId", "WHEP-LAY-05"),
+		"layer-kept": refuseSelection(func(choice map[string]any) bool { return choice["rid"] == nil }),
 		"layers-unkeyed": {after: func(x *exchange) {
 			layers := false
 			x.line = func(line string) string {
@@ -49,14 +49,14 @@ func layerFaults() map[string]behaviour {
 			}
 		}},
 		"layer-unlinked-events": behaviour{after: func(x *exchange) {
-			if x.viewed() {
+			if x.viewerCreated() {
 				x.unlink(relEvents)
 				x.unlink(relLayer)
 				x.reply.Add("Link", "<"+x.reply.Get("Location")+`/layer>; rel="`+relLayer+`"`)
 			}
-		}}.excused("it is about the link that is missing", "WHEP-SSE-01"),
+		}}.alsoFails("it checks the missing link", "WHEP-SSE-01"),
 		"layer-unknown-200": {after: func(x *exchange) {
-			if x.views(below, http.MethodPost) && !strings.Contains(x.url.Path, "/events") && x.status == http.StatusUnprocessableEntity {
+			if x.isWHEP(subresource, http.MethodPost) && !strings.Contains(x.url.Path, "/events") && x.status == http.StatusUnprocessableEntity {
 				x.succeed(http.StatusOK)
 			}
 		}},

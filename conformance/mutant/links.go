@@ -5,13 +5,13 @@ import (
 	"strings"
 )
 
-// server is a Link to an ICE server, as it should be.
-func server(uri, credential string) string {
+// iceServerLink returns a well-formed Link value for an ICE server.
+func iceServerLink(uri, credential string) string {
 	return "<" + uri + `>; rel="ice-server"; username="someone"; credential="` + credential + `"; credential-type="password"`
 }
 
-// linking is a fault of the ICE servers in a publisher's 201.
-func linking(values ...string) behaviour {
+// iceLinkFault returns a fault that replaces the ICE server links in a publisher's 201.
+func iceLinkFault(values ...string) behaviour {
 	return behaviour{after: func(x *exchange) {
 		if x.created() {
 			x.unlink(`rel="ice-server"`)
@@ -19,10 +19,10 @@ func linking(values ...string) behaviour {
 				x.reply.Add("Link", v)
 			}
 		}
-	}}.excused("the TURN server that it names is none", "WHIP-TURN")
+	}}.alsoFails("the listed TURN server does not exist", "WHIP-TURN")
 }
 
-// unlink removes the Links that have the text in them.
+// unlink removes the Link values that contain text.
 func (x *exchange) unlink(text string) {
 	all := x.reply.Values("Link")
 	x.reply.Del("Link")
@@ -36,30 +36,30 @@ func (x *exchange) unlink(text string) {
 func linkFaults() map[string]behaviour {
 	const udp, tcp = "turn:127.0.0.1:3478?transport=udp", "turn:127.0.0.1:3478?transport=tcp"
 	return map[string]behaviour{
-		"link-escaped-quotes":     linking(server(udp, `one\"two`)),
-		"link-without-credential": linking("<" + udp + `>; rel="ice-server"`),
+		"link-escaped-quotes":     iceLinkFault(iceServerLink(udp, `one\"two`)),
+		"link-without-credential": iceLinkFault("<" + udp + `>; rel="ice-server"`),
 		"whip-extension-twice": behaviour{after: func(x *exchange) {
 			for range 2 {
 				if x.created() {
 					x.reply.Add("Link", "<"+x.reply.Get("Location")+`/x>; rel="urn:ietf:params:whip:ext:example"`)
 				}
 			}
-		}}.excused("it is not registered either", "WHIP-EXT-03"),
+		}}.alsoFails("it is not registered either", "WHIP-EXT-03"),
 		"whip-extension-needed": behaviour{after: func(x *exchange) {
-			if x.patching() && x.trickled() {
+			if x.isPatch() && x.trickled() {
 				x.fail(http.StatusForbidden, "extension-needed")
 			}
-		}}.excused("they trickle to see whether a session is intact",
+		}}.alsoFails("they trickle to see whether a session is intact",
 			"WHIP-CORS-08", "WHIP-ETAG-03", "WHIP-HTTP-02", "WHIP-PATCH", "WHIP-TRK"),
-		"link-joined":  linking(server(udp, "secret") + ", " + server(tcp, "secret")),
-		"link-slashes": linking(server("turn://127.0.0.1:3478", "secret")).excused("it is about the same URI, and there is no such server", "WHIP-LINK-02", "WHIP-TURN"),
+		"link-joined":  iceLinkFault(iceServerLink(udp, "secret") + ", " + iceServerLink(tcp, "secret")),
+		"link-slashes": iceLinkFault(iceServerLink("turn://127.0.0.1:3478", "secret")).alsoFails("it checks the same URI, and the server does not exist", "WHIP-LINK-02", "WHIP-TURN"),
 		"link-on-preflight": {after: func(x *exchange) {
-			if x.preflight() && x.place == endpoint && x.protocol == "WHIP" {
-				x.reply.Add("Link", server(udp, "secret"))
+			if x.preflight() && x.urlKind == endpoint && x.protocol == "WHIP" {
+				x.reply.Add("Link", iceServerLink(udp, "secret"))
 			}
 		}},
 		"redirect-301": {after: func(x *exchange) {
-			if path := x.request.URL.Path; x.protocol == "WHIP" && x.place == endpoint && strings.HasSuffix(path, "/") {
+			if path := x.request.URL.Path; x.protocol == "WHIP" && x.urlKind == endpoint && strings.HasSuffix(path, "/") {
 				x.fail(http.StatusMovedPermanently, "moved")
 				x.reply.Set("Location", x.proxy.URL+strings.TrimRight(path, "/"))
 			}

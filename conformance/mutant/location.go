@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// locating is a fault of the Location of a publisher's session.
-func locating(f func(x *exchange, location string) string) behaviour {
+// locationFault returns a fault that rewrites the Location of a publisher's session.
+func locationFault(f func(x *exchange, location string) string) behaviour {
 	return behaviour{after: func(x *exchange) {
 		if x.created() {
 			x.reply.Set("Location", f(x, x.reply.Get("Location")))
@@ -18,73 +18,74 @@ func locating(f func(x *exchange, location string) string) behaviour {
 	}}
 }
 
-// tagging is a fault of the ETag of a publisher's session, also after restarts.
-func tagging(f func(x *exchange, etag string) string) behaviour {
+// etagFault returns a fault that rewrites the ETag of a publisher's session, including
+// after restarts.
+func etagFault(f func(x *exchange, etag string) string) behaviour {
 	return behaviour{after: func(x *exchange) {
 		if x.protocol == "WHIP" && (x.created() || x.restarted()) {
-			x.show(f(x, x.reply.Get("ETag")))
+			x.setETag(f(x, x.reply.Get("ETag")))
 		}
 	}}
 }
 
 func locationFaults() map[string]behaviour {
 	return map[string]behaviour{
-		"location-guessable": locating(func(x *exchange, location string) string {
+		"location-guessable": locationFault(func(x *exchange, location string) string {
 			short := "/s/" + strings.ToLower(rand.Text()[:9])
 			if u, err := url.Parse(location); err == nil {
 				x.proxy.alias(short, u.Path)
 			}
 			return x.proxy.URL + short
 		}),
-		"location-relative": locating(func(x *exchange, location string) string {
+		"location-relative": locationFault(func(x *exchange, location string) string {
 			return strings.TrimPrefix(location, x.proxy.URL)
 		}),
-		"location-query": locating(func(_ *exchange, location string) string { return location + "?secret=1" }),
-		"location-host": locating(func(x *exchange, location string) string {
+		"location-query": locationFault(func(_ *exchange, location string) string { return location + "?secret=1" }),
+		"location-host": locationFault(func(x *exchange, location string) string {
 			return strings.Replace(location, x.proxy.URL, "http://"+x.request.Host, 1)
 		}),
 		"etag-none": behaviour{after: func(x *exchange) {
 			if x.created() {
 				x.reply.Del("ETag")
 			}
-		}}.excused("nothing can be patched without it", "WHIP-ETAG", "WHIP-PATCH", "WHIP-TRK", "WHIP-RST", "WHIP-HTTP-02", "WHIP-CORS-08"),
-		"etag-none-trickle": trickleAlone().excused("there are no tags", "WHIP-ETAG-01", "WHIP-PATCH", "WHIP-RST", "WHIP-CORS-08"),
-		"etag-star": tagging(func(*exchange, string) string { return "*" }).
-			excused("it never changes", "WHIP-ETAG-03", "WHIP-RST-04"),
-		"etag-unquoted": tagging(func(_ *exchange, etag string) string { return strings.Trim(etag, `"`) }).
-			excused("that of a restart is as wrong", "WHIP-RST-04"),
-		"etag-weak": tagging(func(_ *exchange, etag string) string { return "W/" + etag }).
-			excused("that of a restart is as wrong", "WHIP-RST-04"),
+		}}.alsoFails("nothing can be patched without it", "WHIP-ETAG", "WHIP-PATCH", "WHIP-TRK", "WHIP-RST", "WHIP-HTTP-02", "WHIP-CORS-08"),
+		"etag-none-trickle": trickleOnly().alsoFails("there are no tags", "WHIP-ETAG-01", "WHIP-PATCH", "WHIP-RST", "WHIP-CORS-08"),
+		"etag-star": etagFault(func(*exchange, string) string { return "*" }).
+			alsoFails("it never changes", "WHIP-ETAG-03", "WHIP-RST-04"),
+		"etag-unquoted": etagFault(func(_ *exchange, etag string) string { return strings.Trim(etag, `"`) }).
+			alsoFails("the ETag of a restart has the same fault", "WHIP-RST-04"),
+		"etag-weak": etagFault(func(_ *exchange, etag string) string { return "W/" + etag }).
+			alsoFails("the ETag of a restart has the same fault", "WHIP-RST-04"),
 		"etag-kept": behaviour{after: func(x *exchange) {
 			if x.protocol == "WHIP" && x.restarted() && x.session != nil {
-				x.show(x.session.know().first)
+				x.setETag(x.session.snapshot().first)
 			}
-		}}.excused("it is about the same header", "WHIP-RST-04"),
-		"etag-of-offer": tagging(func(x *exchange, _ string) string {
+		}}.alsoFails("it checks the same header", "WHIP-RST-04"),
+		"etag-of-offer": etagFault(func(x *exchange, _ string) string {
 			sum := sha256.Sum256(x.body)
 			return `"` + hex.EncodeToString(sum[:8]) + `"`
 		}),
-		"etag-ufrag": tagging(func(x *exchange, etag string) string {
+		"etag-ufrag": etagFault(func(x *exchange, etag string) string {
 			if x.session == nil {
 				return etag
 			}
-			return `"` + x.session.know().ufrag + `"`
+			return `"` + x.session.snapshot().ufrag + `"`
 		}),
 	}
 }
 
-// trickleAlone is a server that takes trickles without any ETag, and restarts
-// not at all.
-func trickleAlone() behaviour {
+// trickleOnly simulates a server that supports trickle without ETags and does not
+// support restarts.
+func trickleOnly() behaviour {
 	return behaviour{before: func(x *exchange) {
-		if x.patching() {
-			x.satisfy()
+		if x.isPatch() {
+			x.fixIfMatch()
 		}
 	}, after: func(x *exchange) {
 		switch {
 		case x.created():
 			x.reply.Del("ETag")
-		case x.patching() && x.restarted():
+		case x.isPatch() && x.restarted():
 			x.fail(http.StatusUnprocessableEntity, "restart-unsupported")
 		}
 	}}

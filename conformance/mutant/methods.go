@@ -6,18 +6,20 @@ import (
 	"strings"
 )
 
-// isGet tells whether the request is GET or HEAD of the place, in WHIP.
-func (x *exchange) isGet(p place) bool { return x.at(p, http.MethodGet) || x.at(p, http.MethodHead) }
+// isGet reports whether this is a WHIP GET or HEAD request for the URL kind.
+func (x *exchange) isGet(p urlKind) bool {
+	return x.isWHIP(p, http.MethodGet) || x.isWHIP(p, http.MethodHead)
+}
 
-// refuse makes the response a 405 that names the methods.
+// refuse turns the response into a 405 with the given Allow header.
 func (x *exchange) refuse(allow string) {
 	x.fail(http.StatusMethodNotAllowed, "method-not-allowed")
 	x.reply.Set("Allow", allow)
-	x.headLength()
+	x.dropHeadLength()
 }
 
-// headLength lets the response to a HEAD tell the size of that to a GET.
-func (x *exchange) headLength() {
+// dropHeadLength removes the stale Content-Length from a changed response to HEAD.
+func (x *exchange) dropHeadLength() {
 	if x.request.Method == http.MethodHead {
 		x.reply.Del("Content-Length")
 	}
@@ -34,17 +36,17 @@ func methodFaults() map[string]behaviour {
 			if x.isGet(endpoint) {
 				x.status, x.text = http.StatusOK, []byte("This is WHIP.\n")
 				x.reply.Set("Content-Type", "text/plain")
-				x.headLength()
+				x.dropHeadLength()
 			}
 		}},
 		"get-session-404": {after: func(x *exchange) {
 			if x.isGet(resource) {
 				x.fail(http.StatusNotFound, "session-not-found")
-				x.headLength()
+				x.dropHeadLength()
 			}
 		}},
 		"head-endpoint-405": {after: func(x *exchange) {
-			if x.at(endpoint, http.MethodHead) {
+			if x.isWHIP(endpoint, http.MethodHead) {
 				x.refuse("GET, POST, OPTIONS")
 			}
 		}},
@@ -54,13 +56,13 @@ func methodFaults() map[string]behaviour {
 			}
 		}},
 		"put-session-404": {after: func(x *exchange) {
-			if x.place == resource && x.protocol == "WHIP" && x.status == http.StatusMethodNotAllowed {
+			if x.urlKind == resource && x.protocol == "WHIP" && x.status == http.StatusMethodNotAllowed {
 				x.fail(http.StatusNotFound, "not-found")
 			}
 		}},
 		"head-error-body": {after: func(x *exchange) {
 			if x.request.Method == http.MethodHead && x.status >= 400 && x.protocol != "WHEP" {
-				x.chatter()
+				x.sendHeadBody()
 			}
 		}},
 		"201-cacheable": {after: func(x *exchange) {
@@ -71,17 +73,18 @@ func methodFaults() map[string]behaviour {
 	}
 }
 
-// mediaType is the type of the request's body in small letters, without parameters.
+// mediaType returns the request's media type in lower case, without parameters.
 func (x *exchange) mediaType() string {
 	t, _, _ := strings.Cut(x.request.Header.Get("Content-Type"), ";")
 	return strings.ToLower(strings.TrimSpace(t))
 }
 
-// chatter answers a HEAD with content, which net/http would leave out.
-func (x *exchange) chatter() {
+// sendHeadBody responds to HEAD with a body. It hijacks the connection, because
+// net/http would omit the body.
+func (x *exchange) sendHeadBody() {
 	conn, out, err := http.NewResponseController(x.writer).Hijack()
 	if err != nil {
-		return // HTTP/2: there is no way to be wrong in this
+		return // not possible over HTTP/2
 	}
 	x.quit = true
 	x.reply.Set("Content-Length", "5")

@@ -8,9 +8,10 @@ import (
 
 const someFingerprint = "sha-256 00:11:22:33:44:55:66:77:88:99:AA:BB:CC:DD:EE:FF:00:11:22:33:44:55:66:77:88:99:AA:BB:CC:DD:EE:FF"
 
-// offering is a fault that takes offers it should refuse: it makes them right
-// before the backend sees them, and the answer fit what was offered.
-func offering(protocol string, change func(*description) bool, answer func(*description)) behaviour {
+// acceptInvalid returns a fault that accepts offers that should be refused. change
+// makes the offer valid for the backend, and answer, if not nil, adapts the answer to
+// the original offer.
+func acceptInvalid(protocol string, change func(*description) bool, answer func(*description)) behaviour {
 	return behaviour{
 		before: func(x *exchange) {
 			if x.protocol == protocol {
@@ -28,11 +29,11 @@ func offering(protocol string, change func(*description) bool, answer func(*desc
 	}
 }
 
-// folding is a fault that takes sections it should refuse: those that extra
-// picks are kept from the backend, and answered with what like makes of them
-// and of the answer.
-func folding(protocol string, extra func(d *description, i int) bool, like func(answer *description, section []string) []string) behaviour {
-	type folded struct {
+// acceptExtraSections returns a fault that accepts sections that should be refused. It
+// hides the sections that extra selects from the backend and answers them with the
+// result of like.
+func acceptExtraSections(protocol string, extra func(d *description, i int) bool, like func(answer *description, section []string) []string) behaviour {
+	type hiddenSection struct {
 		at      int
 		section []string
 	}
@@ -41,36 +42,37 @@ func folding(protocol string, extra func(d *description, i int) bool, like func(
 			if x.protocol != protocol {
 				return
 			}
-			var list []folded
+			var list []hiddenSection
 			x.editOffer(func(d *description) bool {
 				for i := range slices.Backward(d.media) {
 					if extra(d, i) {
-						list = append(list, folded{i, d.take(i)})
+						list = append(list, hiddenSection{i, d.take(i)})
 					}
 				}
 				return len(list) > 0
 			})
-			x.unfold = func(d *description) {
+			x.restore = func(d *description) {
 				for _, f := range slices.Backward(list) {
 					d.insert(f.at, like(d, f.section))
 				}
 			}
 		},
 		after: func(x *exchange) {
-			if x.unfold != nil {
-				x.editAnswer(x.unfold)
+			if x.restore != nil {
+				x.editAnswer(x.restore)
 			}
 		},
 	}
 }
 
-// anotherVideo picks video sections that are not the first.
-func anotherVideo(d *description, i int) bool {
+// isExtraVideo reports whether section i is a video section other than the first.
+func isExtraVideo(d *description, i int) bool {
 	first := slices.IndexFunc(d.media, func(m []string) bool { return kindOf(m) == "video" })
 	return kindOf(d.media[i]) == "video" && i != first
 }
 
-// asFirstVideo answers a section as the first of its kind was answered.
+// asFirstVideo answers a section with a copy of the answer's first section of the same
+// kind.
 func asFirstVideo(d *description, section []string) []string {
 	i := slices.IndexFunc(d.media, func(m []string) bool { return kindOf(m) == kindOf(section) })
 	if i < 0 {
@@ -87,8 +89,8 @@ func asFirstVideo(d *description, section []string) []string {
 	return twin
 }
 
-// isForeign tells whether a section has no codec that anybody carries.
-func isForeign(d *description, i int) bool {
+// isUnknownCodec reports whether section i has only codecs that no server supports.
+func isUnknownCodec(d *description, i int) bool {
 	if valueOf(d.media[i], "a=rtpmap:") == "" {
 		return false
 	}
@@ -102,9 +104,8 @@ func isForeign(d *description, i int) bool {
 	return kindOf(d.media[i]) == "audio" || kindOf(d.media[i]) == "video"
 }
 
-// useless tells whether a text has a candidate that nobody can use: of a name,
-// or of a transport that is not there.
-func useless(text string) bool {
+// hasUnusableCandidate reports whether text has an mDNS or SCTP candidate.
+func hasUnusableCandidate(text string) bool {
 	for line := range strings.Lines(text) {
 		if fields := strings.Fields(line); strings.HasPrefix(line, "a=candidate:") && len(fields) > 4 {
 			if strings.HasSuffix(fields[4], ".local") || strings.EqualFold(fields[2], "sctp") {
@@ -115,8 +116,9 @@ func useless(text string) bool {
 	return false
 }
 
-// anotherStream picks sections whose MediaStream is not that of the first section.
-func anotherStream(d *description, i int) bool {
+// isOtherStream reports whether section i belongs to a different MediaStream from the
+// first section.
+func isOtherStream(d *description, i int) bool {
 	first, _, _ := strings.Cut(valueOf(d.media[0], "a=msid:"), " ")
 	stream, _, _ := strings.Cut(valueOf(d.media[i], "a=msid:"), " ")
 	return first != "" && stream != "" && stream != first
@@ -131,20 +133,20 @@ func asRejected(_ *description, section []string) []string {
 
 func offerFaults() map[string]behaviour {
 	return map[string]behaviour{
-		"recvonly-taken": offering("WHIP",
+		"recvonly-taken": acceptInvalid("WHIP",
 			func(d *description) bool { return d.swap("a=recvonly", "a=sendonly") },
 			func(d *description) { d.swap("a=recvonly", "a=sendonly") }),
-		"inactive-taken": offering("WHIP", func(d *description) bool { return d.swap("a=inactive", "a=sendonly") }, nil),
-		"two-videos":     folding("WHIP", anotherVideo, asFirstVideo),
-		"two-streams":    folding("WHIP", anotherStream, asRejected),
-		"no-bundle": offering("WHIP", func(d *description) bool {
+		"inactive-taken": acceptInvalid("WHIP", func(d *description) bool { return d.swap("a=inactive", "a=sendonly") }, nil),
+		"two-videos":     acceptExtraSections("WHIP", isExtraVideo, asFirstVideo),
+		"two-streams":    acceptExtraSections("WHIP", isOtherStream, asRejected),
+		"no-bundle": acceptInvalid("WHIP", func(d *description) bool {
 			if len(d.media) < 2 || d.first("a=group:BUNDLE") != "" || slices.Contains(d.mids(), "") {
 				return false
 			}
 			d.bundle()
 			return true
 		}, nil),
-		"no-mux": offering("WHIP", func(d *description) bool {
+		"no-mux": acceptInvalid("WHIP", func(d *description) bool {
 			if d.has("a=rtcp-mux") || len(d.media) == 0 {
 				return false
 			}
@@ -155,21 +157,21 @@ func offerFaults() map[string]behaviour {
 			if x.created() && parse(string(x.body)).has("a=setup:active") {
 				x.fail(http.StatusInternalServerError, "internal")
 			}
-		}}.excused("their client is active", "WHIP-RTP-01", "WHIP-RTP-04"),
-		"no-fingerprint": offering("WHIP", func(d *description) bool {
+		}}.alsoFails("their client is active", "WHIP-RTP-01", "WHIP-RTP-04"),
+		"no-fingerprint": acceptInvalid("WHIP", func(d *description) bool {
 			if d.first("a=fingerprint:") != "" || d.first("a=ice-ufrag:") == "" {
 				return false
 			}
 			d.add("a=fingerprint:" + someFingerprint)
 			return true
 		}, nil),
-		"short-ufrag": offering("WHIP", func(d *description) bool {
+		"short-ufrag": acceptInvalid("WHIP", func(d *description) bool {
 			u := d.first("a=ice-ufrag:")
 			return u != "" && len(u) < 4 && d.set("a=ice-ufrag:", u+"long")
 		}, nil),
-		"partial-answer": folding("WHIP", isForeign, asRejected),
+		"partial-answer": acceptExtraSections("WHIP", isUnknownCodec, asRejected),
 		"mdns-refused": {after: func(x *exchange) {
-			if x.created() && useless(string(x.body)) {
+			if x.created() && hasUnusableCandidate(string(x.body)) {
 				x.fail(http.StatusBadRequest, "sdp-malformed")
 			}
 		}},

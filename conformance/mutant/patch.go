@@ -6,36 +6,37 @@ import (
 	"strings"
 )
 
-// patching tells whether the request is the PATCH of a publisher's session.
-func (x *exchange) patching() bool { return x.at(resource, http.MethodPatch) }
+// isPatch reports whether the request is a PATCH of a publisher's session.
+func (x *exchange) isPatch() bool { return x.isWHIP(resource, http.MethodPatch) }
 
-// satisfy makes the request's If-Match the right one.
-func (x *exchange) satisfy() {
+// fixIfMatch sets If-Match to the session's current ETag.
+func (x *exchange) fixIfMatch() {
 	if x.session != nil {
-		x.header.Set("If-Match", x.session.know().etag)
+		x.header.Set("If-Match", x.session.snapshot().etag)
 	}
 }
 
-// ignoring is a fault that takes any If-Match in a protocol.
-func ignoring(protocol string) behaviour {
+// ignoreIfMatch returns a fault that accepts any If-Match in the protocol.
+func ignoreIfMatch(protocol string) behaviour {
 	return behaviour{before: func(x *exchange) {
-		if match := x.request.Header.Get("If-Match"); x.place == resource && x.protocol == protocol && match != "" && match != "*" {
-			x.satisfy()
+		if match := x.request.Header.Get("If-Match"); x.urlKind == resource && x.protocol == protocol && match != "" && match != "*" {
+			x.fixIfMatch()
 		}
 	}}
 }
 
-// mismatching is a fault that refuses an If-Match that is right.
-func mismatching(wrongly func(match string) bool) behaviour {
+// refuseIfMatch returns a fault that refuses the valid If-Match values that satisfy
+// shouldRefuse.
+func refuseIfMatch(shouldRefuse func(match string) bool) behaviour {
 	return behaviour{after: func(x *exchange) {
-		if x.patching() && x.status < 300 && wrongly(x.request.Header.Get("If-Match")) {
+		if x.isPatch() && x.status < 300 && shouldRefuse(x.request.Header.Get("If-Match")) {
 			x.fail(http.StatusPreconditionFailed, "precondition-failed")
 		}
 	}}
 }
 
-// restarting is a fault of the response to an ICE restart of a publisher.
-func restarting(f func(*exchange)) behaviour {
+// restartFault returns a fault that edits the response to a publisher's ICE restart.
+func restartFault(f func(*exchange)) behaviour {
 	return behaviour{after: func(x *exchange) {
 		if x.protocol == "WHIP" && x.restarted() {
 			f(x)
@@ -46,71 +47,71 @@ func restarting(f func(*exchange)) behaviour {
 func patchFaults() map[string]behaviour {
 	return map[string]behaviour{
 		"patch-any-type": {before: func(x *exchange) {
-			if x.patching() {
+			if x.isPatch() {
 				x.header.Set("Content-Type", typeFragment)
 			}
 		}},
 		"patch-malformed-204": {after: func(x *exchange) {
-			if x.patching() && x.status == http.StatusBadRequest {
+			if x.isPatch() && x.status == http.StatusBadRequest {
 				x.succeed(http.StatusNoContent)
 			}
 		}},
 		"if-match-unasked": {before: func(x *exchange) {
-			if x.patching() && x.request.Header.Get("If-Match") == "" {
-				x.satisfy()
+			if x.isPatch() && x.request.Header.Get("If-Match") == "" {
+				x.fixIfMatch()
 			}
 		}},
-		"if-match-ignored": ignoring("WHIP").excused("it sends tags that do not match", "WHIP-PATCH-09"),
-		"star-refused":     mismatching(func(match string) bool { return match == "*" }).excused("they restart with it", "WHIP-PATCH-04", "WHIP-RST"),
-		"list-refused":     mismatching(func(match string) bool { return strings.Contains(match, ",") }),
+		"if-match-ignored": ignoreIfMatch("WHIP").alsoFails("it sends tags that do not match", "WHIP-PATCH-09"),
+		"star-refused":     refuseIfMatch(func(match string) bool { return match == "*" }).alsoFails("they restart with it", "WHIP-PATCH-04", "WHIP-RST"),
+		"list-refused":     refuseIfMatch(func(match string) bool { return strings.Contains(match, ",") }),
 		"patch-ended-204": behaviour{after: func(x *exchange) {
-			if x.patching() && x.status == http.StatusNotFound && x.session != nil {
+			if x.isPatch() && x.status == http.StatusNotFound && x.session != nil {
 				x.succeed(http.StatusNoContent)
 			}
-		}}.excused("it patches a session that is over", "WHIP-DEL-03"),
+		}}.alsoFails("it patches a deleted session", "WHIP-DEL-03"),
 		"patch-unlimited": {after: func(x *exchange) {
-			if x.patching() && x.status == http.StatusTooManyRequests {
+			if x.isPatch() && x.status == http.StatusTooManyRequests {
 				x.reply.Del("Retry-After")
 				x.succeed(http.StatusNoContent)
 			}
 		}},
 		"trickle-400": behaviour{after: func(x *exchange) {
-			if x.patching() && x.trickled() {
+			if x.isPatch() && x.trickled() {
 				x.fail(http.StatusBadRequest, "fragment-malformed")
 			}
-		}}.excused("they trickle to see whether a session is intact", "WHIP-CORS-08", "WHIP-ETAG-03", "WHIP-EXT-02", "WHIP-HTTP-02", "WHIP-PATCH", "WHIP-TRK"),
+		}}.alsoFails("they trickle to see whether a session is intact", "WHIP-CORS-08", "WHIP-ETAG-03", "WHIP-EXT-02", "WHIP-HTTP-02", "WHIP-PATCH", "WHIP-TRK"),
 		"etag-on-204": {after: func(x *exchange) {
-			if x.patching() && x.trickled() && x.session != nil {
-				x.reply.Set("ETag", x.session.know().shown)
+			if x.isPatch() && x.trickled() && x.session != nil {
+				x.reply.Set("ETag", x.session.snapshot().shown)
 			}
 		}},
 		"session-level-refused": behaviour{after: func(x *exchange) {
-			if x.patching() && x.trickled() && valueOf(parse(string(x.body)).session, "a=ice-ufrag:") != "" {
+			if x.isPatch() && x.trickled() && valueOf(parse(string(x.body)).session, "a=ice-ufrag:") != "" {
 				x.fail(http.StatusBadRequest, "fragment-malformed")
 			}
-		}}.excused("their fragments have the credentials there", "WHIP-CORS-08", "WHIP-ETAG-03", "WHIP-EXT-02", "WHIP-HTTP-02", "WHIP-PATCH", "WHIP-TRK"),
-		"duplicate-candidate-400": duplicates().excused("they send one fragment twice", "WHIP-ETAG-03", "WHIP-PATCH-07", "WHIP-PATCH-09", "WHIP-TRK", "WHIP-CORS-08"),
+		}}.alsoFails("their fragments have session-level credentials", "WHIP-CORS-08", "WHIP-ETAG-03", "WHIP-EXT-02", "WHIP-HTTP-02", "WHIP-PATCH", "WHIP-TRK"),
+		"duplicate-candidate-400": refuseDuplicates().alsoFails("they send one fragment twice", "WHIP-ETAG-03", "WHIP-PATCH-07", "WHIP-PATCH-09", "WHIP-TRK", "WHIP-CORS-08"),
 		"bad-candidate-400": {after: func(x *exchange) {
-			if x.patching() && x.trickled() && useless(string(x.body)) {
+			if x.isPatch() && x.trickled() && hasUnusableCandidate(string(x.body)) {
 				x.fail(http.StatusBadRequest, "fragment-malformed")
 			}
 		}},
 		"end-of-candidates-400": {after: func(x *exchange) {
-			if x.patching() && x.trickled() && parse(string(x.body)).has("a=end-of-candidates") {
+			if x.isPatch() && x.trickled() && parse(string(x.body)).has("a=end-of-candidates") {
 				x.fail(http.StatusBadRequest, "fragment-malformed")
 			}
 		}},
 	}
 }
 
-// duplicates is the fault that takes a candidate for an error that it knows.
-func duplicates() behaviour {
+// refuseDuplicates returns a fault that refuses fragments with a known candidate.
+func refuseDuplicates() behaviour {
 	return behaviour{before: func(x *exchange) {
-		if !x.patching() || x.session == nil {
+		if !x.isPatch() || x.session == nil {
 			return
 		}
-		known := x.session.know().candidates
-		for line := range strings.Lines(x.offer()) {
+		known := x.session.snapshot().candidates
+		for line := range strings.Lines(x.readBody()) {
 			v, ok := strings.CutPrefix(strings.TrimSpace(line), "a=candidate:")
 			if ok && slices.Contains(known, v) {
 				x.changed = true
@@ -123,13 +124,14 @@ func duplicates() behaviour {
 	}}
 }
 
-// formerCredentials answers checks of the generation before a restart.
+// formerCredentials returns a fault that answers checks with the credentials from
+// before a restart.
 func formerCredentials(protocol string) behaviour {
-	return behaviour{swallow: func(d *datagram) bool {
+	return behaviour{intercept: func(d *datagram) bool {
 		if !d.up || d.kind != stunRequest || !d.of(protocol) {
 			return false
 		}
-		f := d.session().know()
+		f := d.session().snapshot()
 		former := f.formerUfrag != "" && d.ufrag() == f.formerUfrag
 		if former {
 			d.forge(f.formerPwd)
@@ -138,44 +140,45 @@ func formerCredentials(protocol string) behaviour {
 	}}
 }
 
-// restartStopsMedia loses what a publisher sends after a restart.
+// restartStopsMedia returns a fault that drops a publisher's RTP after a restart.
 func restartStopsMedia() behaviour {
-	return behaviour{swallow: func(d *datagram) bool {
-		return d.up && d.kind == rtpPacket && d.of("WHIP") && d.session().know().formerUfrag != ""
+	return behaviour{intercept: func(d *datagram) bool {
+		return d.up && d.kind == rtpPacket && d.of("WHIP") && d.session().snapshot().formerUfrag != ""
 	}}
 }
 
-// refusedRestartEnds hears nothing from a publisher any more whose PATCH was refused.
+// refusedRestartEnds returns a fault that drops a client's datagrams once one of its
+// PATCH requests was refused.
 func refusedRestartEnds(protocol string) behaviour {
 	return behaviour{after: func(x *exchange) {
-		if x.place == resource && x.request.Method == http.MethodPatch && x.session != nil && x.status >= 400 {
-			x.session.learn(func(f *facts) { f.cut = true })
+		if x.urlKind == resource && x.request.Method == http.MethodPatch && x.session != nil && x.status >= 400 {
+			x.session.update(func(f *sessionState) { f.cut = true })
 		}
-	}, swallow: func(d *datagram) bool { return d.up && d.of(protocol) && d.session().know().cut }}
+	}, intercept: func(d *datagram) bool { return d.up && d.of(protocol) && d.session().snapshot().cut }}
 }
 
-// restartFaults are those of ICE restarts.
+// restartFaults returns the faults in ICE restarts.
 func restartFaults() map[string]behaviour {
 	return map[string]behaviour{
-		"restart-204":  restarting(func(x *exchange) { x.succeed(http.StatusNoContent) }).excused("there is no restart", "WHIP-RST", "WHIP-ETAG-03"),
-		"restart-type": restarting(func(x *exchange) { x.reply.Set("Content-Type", typeSDP) }),
-		"restart-same-ufrag": restarting(func(x *exchange) {
+		"restart-204":  restartFault(func(x *exchange) { x.succeed(http.StatusNoContent) }).alsoFails("there is no restart", "WHIP-RST", "WHIP-ETAG-03"),
+		"restart-type": restartFault(func(x *exchange) { x.reply.Set("Content-Type", typeSDP) }),
+		"restart-same-ufrag": restartFault(func(x *exchange) {
 			if x.session != nil {
-				f := x.session.know()
+				f := x.session.snapshot()
 				x.editRestart(func(d *description) {
 					d.set("a=ice-ufrag:", f.formerUfrag)
 					d.set("a=ice-pwd:", f.formerPwd)
 				})
 			}
 		}),
-		"restart-no-etag": restarting(func(x *exchange) { x.reply.Del("ETag") }).excused("it is about the same header", "WHIP-ETAG-03"),
-		"restart-no-candidates": restarting(func(x *exchange) {
+		"restart-no-etag": restartFault(func(x *exchange) { x.reply.Del("ETag") }).alsoFails("it checks the same header", "WHIP-ETAG-03"),
+		"restart-no-candidates": restartFault(func(x *exchange) {
 			x.editRestart(func(d *description) { d.drop("a=candidate:") })
 		}),
-		"restart-ice-options": restarting(func(x *exchange) {
+		"restart-ice-options": restartFault(func(x *exchange) {
 			x.editRestart(func(d *description) { d.set("a=ice-options:", "trickle") })
 		}),
-		"restart-lf": restarting(func(x *exchange) {
+		"restart-lf": restartFault(func(x *exchange) {
 			x.text = []byte(strings.ReplaceAll(string(x.text), "\r\n", "\n"))
 		}),
 		"former-credentials":   formerCredentials("WHIP"),

@@ -6,30 +6,30 @@ import (
 	"time"
 )
 
-// created tells whether the response is the 201 of a publisher.
+// created reports whether the response is a 201 to a publisher.
 func (x *exchange) created() bool {
-	return x.at(endpoint, http.MethodPost) && x.status == http.StatusCreated
+	return x.isWHIP(endpoint, http.MethodPost) && x.status == http.StatusCreated
 }
 
-// cannedOffer is an offer that a publisher might make.
+// cannedOffer is a valid publisher offer.
 const cannedOffer = "v=0\r\no=- 1 1 IN IP4 127.0.0.1\r\ns=-\r\nt=0 0\r\n" +
 	"m=audio 9 UDP/TLS/RTP/SAVPF 111\r\nc=IN IP4 0.0.0.0\r\na=mid:0\r\na=ice-ufrag:canned01\r\na=ice-pwd:cannedcannedcannedcanned\r\n" +
 	"a=fingerprint:sha-256 00:11:22:33:44:55:66:77:88:99:AA:BB:CC:DD:EE:FF:00:11:22:33:44:55:66:77:88:99:AA:BB:CC:DD:EE:FF\r\n" +
 	"a=setup:actpass\r\na=rtcp-mux\r\na=sendonly\r\na=rtpmap:111 opus/48000/2\r\n"
 
-const limit = 64 << 10 // of an offer
+const maxOffer = 64 << 10
 
 func postFaults() map[string]behaviour {
-	post := func(x *exchange) bool { return x.at(endpoint, http.MethodPost) }
+	post := func(x *exchange) bool { return x.isWHIP(endpoint, http.MethodPost) }
 	asSDP := func(x *exchange) { x.header.Set("Content-Type", typeSDP) }
 	asText := func(x *exchange) { x.header.Set("Content-Type", "text/plain") }
-	const lacking = "they send malformed offers, such as lack ICE or DTLS parameters"
+	const lacking = "they send malformed offers, such as those without ICE or DTLS parameters"
 	return map[string]behaviour{
 		"created-200": {after: func(x *exchange) {
 			if x.created() {
 				x.status = http.StatusOK
 			}
-		}, also: []string{"WHIP", "WHEP"}, why: "no check takes the session for created"},
+		}, also: []string{"WHIP", "WHEP"}, reason: "no check considers the session created"},
 		"answer-type": {after: func(x *exchange) {
 			if x.created() {
 				x.reply.Set("Content-Type", "text/plain")
@@ -39,12 +39,12 @@ func postFaults() map[string]behaviour {
 			if x.created() {
 				x.text = append([]byte("\ufeff"), x.text...)
 			}
-		}}.excused("no line of SDP begins so", "WHIP-ANS-19"),
+		}}.alsoFails("no SDP line may start with a byte order mark", "WHIP-ANS-19"),
 		"no-location": {after: func(x *exchange) {
 			if x.created() {
 				x.reply.Del("Location")
 			}
-		}, also: []string{"WHIP", "WHEP"}, why: "no session can be reached"},
+		}, also: []string{"WHIP", "WHEP"}, reason: "no session can be reached"},
 		"any-type": {before: func(x *exchange) {
 			if post(x) {
 				asSDP(x)
@@ -72,12 +72,12 @@ func postFaults() map[string]behaviour {
 		}},
 		"malformed-closed": behaviour{after: func(x *exchange) {
 			x.quit = post(x) && x.problemIs("sdp-malformed")
-		}}.excused(lacking, "WHIP-OFFER-16", "WHIP-OFFER-18", "WHIP-CORS-04", "WHIP-PROB-02"),
+		}}.alsoFails(lacking, "WHIP-OFFER-16", "WHIP-OFFER-18", "WHIP-CORS-04", "WHIP-PROB-02"),
 		"malformed-201": behaviour{after: func(x *exchange) {
 			if post(x) && x.problemIs("sdp-malformed") {
-				x.again(cannedOffer)
+				x.retryWith(cannedOffer)
 			}
-		}}.excused(lacking, "WHIP-OFFER-16", "WHIP-OFFER-18", "WHIP-CORS-04", "WHIP-PROB-02"),
+		}}.alsoFails(lacking, "WHIP-OFFER-16", "WHIP-OFFER-18", "WHIP-CORS-04", "WHIP-PROB-02"),
 		"empty-406": {after: func(x *exchange) {
 			if post(x) && len(x.body) == 0 && x.status == http.StatusBadRequest {
 				x.fail(http.StatusNotAcceptable, "sdp-malformed")
@@ -89,14 +89,14 @@ func postFaults() map[string]behaviour {
 			}
 		}},
 		"oversize-taken": {before: func(x *exchange) {
-			if post(x) && len(x.offer()) > limit {
-				x.send(cannedOffer)
+			if post(x) && len(x.readBody()) > maxOffer {
+				x.setBody(cannedOffer)
 			}
 		}},
 		"slow": behaviour{before: func(x *exchange) {
 			if post(x) {
 				x.quit = x.proxy.wait(2*time.Second) != nil
 			}
-		}}.excused("it opens a hundred sessions, which takes too long", "WHIP-ANS-20"),
+		}}.alsoFails("it opens a hundred sessions, which takes too long", "WHIP-ANS-20"),
 	}
 }

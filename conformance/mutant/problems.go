@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 )
 
-// denied is a fault of what is said to those without a token.
-func denied(f func(*exchange)) behaviour {
+// unauthorizedFault returns a fault that edits 401 responses to publishers.
+func unauthorizedFault(f func(*exchange)) behaviour {
 	return behaviour{needs: NeedsTokens, after: func(x *exchange) {
 		if x.status == http.StatusUnauthorized && x.protocol == "WHIP" {
 			f(x)
@@ -17,27 +17,28 @@ func denied(f func(*exchange)) behaviour {
 	}}
 }
 
-// forgetful takes every JWT for the one that was right before.
-func forgetful() behaviour {
-	var right atomic.Pointer[string]
+// acceptAnyJWT returns a fault that replaces every JWT with the first one that the
+// backend accepted.
+func acceptAnyJWT() behaviour {
+	var valid atomic.Pointer[string]
 	return behaviour{
 		needs: NeedsTokens,
 		before: func(x *exchange) {
-			sent, good := x.request.Header.Get("Authorization"), right.Load()
+			sent, good := x.request.Header.Get("Authorization"), valid.Load()
 			if good != nil && strings.Count(sent, ".") >= 2 {
 				x.header.Set("Authorization", *good)
 			}
 		},
 		after: func(x *exchange) {
 			if sent := x.request.Header.Get("Authorization"); x.created() && strings.Count(sent, ".") == 2 {
-				right.CompareAndSwap(nil, &sent)
+				valid.CompareAndSwap(nil, &sent)
 			}
 		},
 	}
 }
 
-// erring is a fault of the problems of WHIP.
-func erring(f func(*exchange)) behaviour {
+// problemFault returns a fault that edits WHIP error responses.
+func problemFault(f func(*exchange)) behaviour {
 	return behaviour{after: func(x *exchange) {
 		if x.protocol != "WHEP" && x.status >= 400 && x.request.Method != http.MethodHead {
 			f(x)
@@ -52,27 +53,27 @@ var (
 
 func problemFaults() map[string]behaviour {
 	return map[string]behaviour{
-		"auth-400":   denied(func(x *exchange) { x.fail(http.StatusBadRequest, "unauthorized") }).excused("a forged token is denied likewise", "WHIP-AUTH-09"),
-		"auth-403":   denied(func(x *exchange) { x.fail(http.StatusForbidden, "unauthorized") }),
-		"auth-basic": denied(func(x *exchange) { x.reply.Set("WWW-Authenticate", `Basic realm="whip"`) }),
+		"auth-400":   unauthorizedFault(func(x *exchange) { x.fail(http.StatusBadRequest, "unauthorized") }).alsoFails("a forged token is denied likewise", "WHIP-AUTH-09"),
+		"auth-403":   unauthorizedFault(func(x *exchange) { x.fail(http.StatusForbidden, "unauthorized") }),
+		"auth-basic": unauthorizedFault(func(x *exchange) { x.reply.Set("WWW-Authenticate", `Basic realm="whip"`) }),
 		"auth-scheme-case": {needs: NeedsTokens, before: func(x *exchange) {
 			if a := x.request.Header.Get("Authorization"); x.protocol == "WHIP" && !strings.HasPrefix(a, "Bearer ") {
 				x.header.Del("Authorization")
 			}
 		}},
-		"token-error-lost": denied(func(x *exchange) { x.reply.Set("WWW-Authenticate", "Bearer") }),
-		"jwt-forged":       forgetful(),
+		"token-error-lost": unauthorizedFault(func(x *exchange) { x.reply.Set("WWW-Authenticate", "Bearer") }),
+		"jwt-forged":       acceptAnyJWT(),
 		"token-refused": behaviour{needs: NeedsTokens, before: func(x *exchange) {
-			if x.at(endpoint, http.MethodPost) {
+			if x.isWHIP(endpoint, http.MethodPost) {
 				x.header.Del("Authorization")
 			}
-		}}.excused("nobody can publish", "WHIP"),
+		}}.alsoFails("no client can publish", "WHIP"),
 		"alternatives-refused": {after: func(x *exchange) {
 			if x.created() && strings.Contains(parse(string(x.body)).first("a=simulcast:send "), ",") {
 				x.fail(http.StatusUnprocessableEntity, "sdp-malformed")
 			}
 		}},
-		"layer-extension-lost": answering(func(d *description) {
+		"layer-extension-lost": answerFault(func(d *description) {
 			d.edit(func(line string) string {
 				if strings.HasPrefix(line, "a=extmap:") && strings.HasSuffix(line, ":rtp-stream-id") {
 					return ""
@@ -81,37 +82,37 @@ func problemFaults() map[string]behaviour {
 			})
 		}),
 		"wrong-token-deletes": {needs: NeedsTokens, before: func(x *exchange) {
-			if x.deleting() {
+			if x.isDelete() {
 				x.header.Del("Authorization") // the URL alone is enough for the backend
 			}
 		}},
-		"text-errors": erring(func(x *exchange) {
+		"text-errors": problemFault(func(x *exchange) {
 			x.text = []byte(x.problem()["title"] + "\n")
 			x.reply.Set("Content-Type", "text/plain; charset=utf-8")
 		}),
-		"problem-status": erring(func(x *exchange) {
+		"problem-status": problemFault(func(x *exchange) {
 			x.text = problemStatus.ReplaceAll(x.text, fmt.Appendf(nil, `"status":%d`, http.StatusTeapot))
 		}),
-		"one-problem": erring(func(x *exchange) {
+		"one-problem": problemFault(func(x *exchange) {
 			x.text = problemType.ReplaceAll(x.text, []byte(`"type":"/problems/error"`))
-		}).excused("nothing explains that type", "WHIP-PROB-02"),
-		"rid-renamed": answering(func(d *description) {
+		}).alsoFails("that type has no documentation page", "WHIP-PROB-02"),
+		"rid-renamed": answerFault(func(d *description) {
 			rid, _, _ := strings.Cut(d.first("a=rid:"), " ")
 			renameLayer(d, rid, "renamed")
-		}).excused("it is about the same line", "WHIP-SIM-03"),
-		"layers-dropped": answering(func(d *description) {
+		}).alsoFails("it checks the same line", "WHIP-SIM-03"),
+		"layers-dropped": answerFault(func(d *description) {
 			rid, _, _ := strings.Cut(d.first("a=rid:"), " ")
 			renameLayer(d, rid, "")
 		}),
 		"busy-400": {needs: NeedsReject, after: func(x *exchange) {
-			if x.at(endpoint, http.MethodPost) && x.status == http.StatusConflict {
+			if x.isWHIP(endpoint, http.MethodPost) && x.status == http.StatusConflict {
 				x.fail(http.StatusBadRequest, "publication-busy")
 			}
 		}},
 	}
 }
 
-// renameLayer gives a layer of a simulcast answer another name; "" drops it.
+// renameLayer renames a layer of a simulcast answer, or drops it if name is empty.
 func renameLayer(d *description, rid, name string) {
 	if rid == "" {
 		return

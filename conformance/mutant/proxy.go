@@ -14,35 +14,35 @@ import (
 	"time"
 )
 
-// Proxy is a server with one fault.
+// Proxy is a reverse proxy that injects one fault.
 type Proxy struct {
-	URL string // without a slash at its end
+	URL string // without a trailing slash
 
 	backend   *url.URL
 	fault     behaviour
 	server    *http.Server
 	transport *http.Transport
-	relay     *relay // of media
-	turn      *relay // of what goes to the backend's TURN server
+	relay     *relay // for media
+	turn      *relay // for the backend's TURN server
 	served    sync.WaitGroup
-	life      context.Context //nolint:containedctx // bounds what outlives no request: faults that wait
+	ctx       context.Context //nolint:containedctx // done on Close; cancels faults that wait
 	end       context.CancelFunc
 
-	mu       sync.Mutex          // guards what follows
+	mu       sync.Mutex          // guards the fields below
 	sessions map[string]*session // by path at the backend
-	aliases  map[string]string   // paths that a fault made up, to those of the backend
+	aliases  map[string]string   // paths invented by a fault, mapped to backend paths
 }
 
-// Start runs a proxy on a free port of 127.0.0.1 before the server whose base
-// URL is backend. The fault "" is none. Close ends it.
+// Start starts a proxy on a free port of 127.0.0.1 in front of the server with the base
+// URL backend. An empty fault selects a transparent proxy. The caller must call Close.
 func Start(ctx context.Context, backend, fault string) (*Proxy, error) {
-	does, ok := behaviours()[fault]
+	b, ok := behaviours()[fault]
 	if !ok && fault != "" {
-		return nil, fmt.Errorf("mutant: there is no fault %q", fault)
+		return nil, fmt.Errorf("mutant: unknown fault %q", fault)
 	}
 	base, err := url.Parse(backend)
 	if err != nil {
-		return nil, fmt.Errorf("mutant: read backend: %w", err)
+		return nil, fmt.Errorf("mutant: parse backend URL: %w", err)
 	}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -51,13 +51,13 @@ func Start(ctx context.Context, backend, fault string) (*Proxy, error) {
 	p := &Proxy{
 		URL:       "http://" + listener.Addr().String(),
 		backend:   base,
-		fault:     does,
+		fault:     b,
 		transport: &http.Transport{DisableCompression: true, MaxIdleConnsPerHost: 16},
 		sessions:  map[string]*session{},
 		aliases:   map[string]string{},
 	}
 	if p.relay, err = startRelay(p, (*leg).pass); err != nil {
-		_ = listener.Close() // what failed is told
+		_ = listener.Close() // the first error is returned
 		return nil, err
 	}
 	if p.turn, err = startRelay(p, (*leg).passTURN); err != nil {
@@ -65,7 +65,7 @@ func Start(ctx context.Context, backend, fault string) (*Proxy, error) {
 		p.relay.close()
 		return nil, err
 	}
-	p.life, p.end = context.WithCancel(context.WithoutCancel(ctx))
+	p.ctx, p.end = context.WithCancel(context.WithoutCancel(ctx))
 	protocols := &http.Protocols{}
 	protocols.SetHTTP1(true)
 	protocols.SetUnencryptedHTTP2(true)
@@ -74,7 +74,7 @@ func Start(ctx context.Context, backend, fault string) (*Proxy, error) {
 	return p, nil
 }
 
-// Close ends the proxy and all that passes through it.
+// Close stops the proxy and closes its connections.
 func (p *Proxy) Close() {
 	p.end()
 	_ = p.server.Close() // connections are cut on purpose
@@ -84,7 +84,7 @@ func (p *Proxy) Close() {
 	p.transport.CloseIdleConnections()
 }
 
-// ServeHTTP passes one request through.
+// ServeHTTP proxies one request and applies the fault.
 func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	x := p.newExchange(w, r)
 	if p.fault.before != nil {
@@ -115,10 +115,11 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	p.respond(x)
 }
 
-// abort ends the connection without a response, in the way that net/http asks for.
+// abort closes the connection without a response by panicking with
+// http.ErrAbortHandler.
 func abort() { panic(http.ErrAbortHandler) } //nolint:forbidigo // see above
 
-// newExchange finds out what a request is about.
+// newExchange classifies a request and looks up its session.
 func (p *Proxy) newExchange(w http.ResponseWriter, r *http.Request) *exchange {
 	x := &exchange{
 		proxy: p, writer: w, request: r, method: r.Method, header: r.Header.Clone(), reply: http.Header{},
@@ -131,14 +132,14 @@ func (p *Proxy) newExchange(w http.ResponseWriter, r *http.Request) *exchange {
 	}
 	switch first, rest, _ := strings.Cut(strings.TrimPrefix(x.url.Path, "/"), "/"); first {
 	case "whip":
-		x.protocol, x.place = "WHIP", endpoint
+		x.protocol, x.urlKind = "WHIP", endpoint
 	case "whep":
-		x.protocol, x.place = "WHEP", endpoint
+		x.protocol, x.urlKind = "WHEP", endpoint
 	case "s":
-		x.place = resource
+		x.urlKind = resource
 		id, _, deeper := strings.Cut(rest, "/")
 		if deeper {
-			x.place = below
+			x.urlKind = subresource
 		}
 		if x.session = p.sessions["/s/"+id]; x.session != nil {
 			x.protocol = x.session.protocol
@@ -152,7 +153,7 @@ func (p *Proxy) forward(x *exchange) (*http.Response, error) {
 	body, length := x.outgoing()
 	req, err := http.NewRequestWithContext(x.request.Context(), x.method, x.url.String(), body) //nolint:gosec // only the path is the client's
 	if err != nil {
-		return nil, fmt.Errorf("mutant: make request: %w", err)
+		return nil, fmt.Errorf("mutant: create request: %w", err)
 	}
 	req.ContentLength = length
 	req.Header = x.header.Clone()
@@ -163,7 +164,7 @@ func (p *Proxy) forward(x *exchange) (*http.Response, error) {
 		req.Header.Set("User-Agent", "") // or net/http adds its own
 	}
 	if x.request.Host != p.URL[len("http://"):] {
-		req.Host = x.request.Host // forged: the backend is to see it
+		req.Host = x.request.Host // pass a forged Host on to the backend
 	}
 	x.translate(req.Header)
 	resp, err := p.transport.RoundTrip(req)
@@ -173,17 +174,17 @@ func (p *Proxy) forward(x *exchange) (*http.Response, error) {
 	return resp, nil
 }
 
-// translate turns the ETag that the client was shown into the backend's.
+// translate replaces the ETag that the client knows with the backend's in If-Match.
 func (x *exchange) translate(h http.Header) {
 	if x.session == nil {
 		return
 	}
-	if s := x.session.know(); s.shown != "" && s.shown != s.etag && h.Get("If-Match") != "" {
+	if s := x.session.snapshot(); s.shown != "" && s.shown != s.etag && h.Get("If-Match") != "" {
 		h.Set("If-Match", strings.ReplaceAll(h.Get("If-Match"), s.shown, s.etag))
 	}
 }
 
-// stream passes events on as they come.
+// stream forwards an event stream line by line.
 func (p *Proxy) stream(x *exchange, from io.Reader) {
 	if p.fault.after != nil {
 		p.fault.after(x)
@@ -226,18 +227,18 @@ func (p *Proxy) respond(x *exchange) {
 	}
 	p.header(x)
 	if x.request.Method != http.MethodHead && x.status != http.StatusNoContent {
-		x.writer.Write(x.text) //nolint:gosec // what the backend says, for tests
+		x.writer.Write(x.text) //nolint:gosec // a test proxy forwards the backend's body
 	}
 }
 
-// wait lets a fault take its time, or tells that the proxy ends.
+// wait sleeps for d. It returns an error if the proxy is closed first.
 func (p *Proxy) wait(d time.Duration) error {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
 	case <-timer.C:
 		return nil
-	case <-p.life.Done():
-		return errors.New("mutant: the proxy ended")
+	case <-p.ctx.Done():
+		return errors.New("mutant: the proxy was closed")
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/sluicemedia/sluice/conformance/mutant"
 )
 
-// start runs a proxy before a handler and returns its URL.
+// start starts a proxy in front of a handler and returns its URL.
 func start(t *testing.T, fault string, backend http.HandlerFunc) string {
 	t.Helper()
 	server := httptest.NewServer(backend)
@@ -47,7 +47,8 @@ func TestUnknownFault(t *testing.T) {
 	}
 }
 
-// TestSessionStaysBehindTheProxy follows what a 201 names.
+// TestSessionStaysBehindTheProxy checks that the URLs and candidates of a 201 point at
+// the proxy.
 func TestSessionStaysBehindTheProxy(t *testing.T) {
 	var base string
 	seen := make(chan string, 4)
@@ -96,12 +97,12 @@ func TestSessionStaysBehindTheProxy(t *testing.T) {
 	}
 	patched.Body.Close()
 	if got, want := <-seen, `PATCH /s/1 "one"`; got != want {
-		t.Errorf("got %s at the backend, want %s: it knows its own tag", got, want)
+		t.Errorf("got %s at the backend, want %s", got, want)
 	}
 }
 
-// TestEventsPassAtOnce wants each event before the next one is sent.
-func TestEventsPassAtOnce(t *testing.T) {
+// TestEventsAreNotBuffered checks that each event arrives before the next one is sent.
+func TestEventsAreNotBuffered(t *testing.T) {
 	next := make(chan struct{})
 	url := start(t, "", func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "text/event-stream")
@@ -129,7 +130,8 @@ func TestEventsPassAtOnce(t *testing.T) {
 	}
 }
 
-// TestClosedConnection wants the end of a connection passed on as such.
+// TestClosedConnection checks that the proxy closes the connection when the backend
+// does.
 func TestClosedConnection(t *testing.T) {
 	url := start(t, "", func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url+"/", nil)

@@ -7,28 +7,28 @@ import (
 	"time"
 )
 
-// record keeps what later requests and the relay need, and makes the client
-// come back to the proxy: Location, Link and candidates name it from here on.
+// record stores the session state that later requests and the relay need. It rewrites
+// Location, Link and candidates to point at the proxy.
 func (p *Proxy) record(x *exchange) {
 	if sdp := x.reply.Get("Content-Type"); strings.HasPrefix(sdp, typeSDP) || strings.HasPrefix(sdp, typeFragment) {
 		p.recordSDP(x)
 	}
-	if x.session != nil && x.place == resource && x.status < 300 {
+	if x.session != nil && x.urlKind == resource && x.status < 300 {
 		switch x.request.Method {
 		case http.MethodPatch:
-			x.session.learn(func(f *facts) { f.offered(string(x.body)) })
+			x.session.update(func(f *sessionState) { f.recordClientSDP(string(x.body)) })
 		case http.MethodDelete:
-			x.session.learn(func(f *facts) { f.ended = true })
+			x.session.update(func(f *sessionState) { f.ended = true })
 		}
 	}
 	for _, name := range []string{"Location", "Link"} {
 		for i, v := range x.reply.Values(name) {
-			x.reply[name][i] = p.leadTURN(strings.ReplaceAll(v, p.backend.String(), p.URL))
+			x.reply[name][i] = p.rewriteTURNLink(strings.ReplaceAll(v, p.backend.String(), p.URL))
 		}
 	}
 }
 
-// recordSDP reads a description of the backend.
+// recordSDP records an SDP from the backend and points its candidates at the relay.
 func (p *Proxy) recordSDP(x *exchange) {
 	d := parse(string(x.text))
 	moved := d.edit(func(line string) string {
@@ -43,13 +43,13 @@ func (p *Proxy) recordSDP(x *exchange) {
 		return relocate(line, p.relay.addr)
 	})
 	s := x.session
-	if at := x.reply.Get("Location"); at != "" && x.place == endpoint {
-		s = p.enter(x, at)
+	if at := x.reply.Get("Location"); at != "" && x.urlKind == endpoint {
+		s = p.addSession(x, at)
 	}
 	if s != nil {
 		etag := x.reply.Get("ETag")
-		s.learn(func(f *facts) {
-			f.answered(string(x.text))
+		s.update(func(f *sessionState) {
+			f.recordServerSDP(string(x.text))
 			f.answer = string(x.text)
 			if etag != "" {
 				f.etag, f.shown = etag, etag
@@ -58,23 +58,23 @@ func (p *Proxy) recordSDP(x *exchange) {
 				}
 			}
 		})
-		p.relay.know(s)
+		p.relay.register(s)
 	}
 	if moved {
 		x.text = []byte(d.String())
 	}
 }
 
-// enter remembers a new session.
-func (p *Proxy) enter(x *exchange, location string) *session {
+// addSession registers a new session.
+func (p *Proxy) addSession(x *exchange, location string) *session {
 	u, err := url.Parse(location)
 	if err != nil {
 		return nil
 	}
 	_, room, _ := strings.Cut(strings.TrimPrefix(x.url.Path, "/"), "/")
-	s := &session{protocol: x.protocol, room: room, path: u.Path, began: time.Now()}
+	s := &session{protocol: x.protocol, room: room, path: u.Path, started: time.Now()}
 	s.state.offer = string(x.body)
-	s.state.offered(string(x.body))
+	s.state.recordClientSDP(string(x.body))
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.sessions[u.Path] = s
@@ -82,7 +82,7 @@ func (p *Proxy) enter(x *exchange, location string) *session {
 	return s
 }
 
-// live tells whether a publisher's session of a room has begun and not ended.
+// live reports whether the room has a publisher session that has not been deleted.
 func (p *Proxy) live(room string) bool {
 	p.mu.Lock()
 	var list []*session
@@ -93,14 +93,14 @@ func (p *Proxy) live(room string) bool {
 	}
 	p.mu.Unlock()
 	for _, s := range list {
-		if !s.know().ended {
+		if !s.snapshot().ended {
 			return true
 		}
 	}
 	return false
 }
 
-// alias makes another path stand for a session.
+// alias maps path to the backend path of a session.
 func (p *Proxy) alias(path, backend string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -12,36 +12,36 @@ import (
 	"github.com/pion/stun/v4"
 )
 
-// relay passes the datagrams of all sessions: each address that sends to it
-// reaches the backend from a port of its own.
+// relay forwards the datagrams of all sessions. Each client address reaches the backend
+// from its own port.
 type relay struct {
 	proxy *Proxy
-	pass  func(*leg, *datagram) // sends a datagram on
+	pass  func(*leg, *datagram) // forwards a datagram
 	addr  netip.AddrPort
 	conn  *net.UDPConn
 	done  sync.WaitGroup
 
-	target atomic.Pointer[netip.AddrPort] // of the backend, from its candidates
+	target atomic.Pointer[netip.AddrPort] // the backend's address, from its candidates
 
-	mu      sync.Mutex              // guards what follows
+	mu      sync.Mutex              // guards the fields below
 	legs    map[netip.AddrPort]*leg // by address of the client
-	byUfrag map[string]*session     // by ufrag of the server, and by that of the client
+	byUfrag map[string]*session     // by server ufrag, and by client ufrag
 	closed  bool
 }
 
-// leg is one address of a client.
+// leg is the path from one client address to the backend.
 type leg struct {
 	relay    *relay
 	client   netip.AddrPort
 	conn     *net.UDPConn // to the backend
 	session  atomic.Pointer[session]
-	plain    atomic.Bool                  // a check without USE-CANDIDATE has come
-	doomed   atomic.Bool                  // a fault lets no more through
-	reported atomic.Bool                  // a sender report has come
-	asked    atomic.Pointer[stun.Message] // the last request to TURN
+	plain    atomic.Bool                  // a check without USE-CANDIDATE has arrived
+	blocked  atomic.Bool                  // a fault blocks all further traffic
+	reported atomic.Bool                  // a sender report has arrived
+	request  atomic.Pointer[stun.Message] // the last TURN request
 }
 
-// kind is what a datagram is, by its first byte (RFC 7983) and its payload type.
+// kind classifies a datagram by its first byte (RFC 7983) and its payload type.
 type kind uint8
 
 const (
@@ -53,7 +53,7 @@ const (
 	rtcpPacket
 )
 
-// datagram is one on its way.
+// datagram is a datagram in transit.
 type datagram struct {
 	leg  *leg
 	kind kind
@@ -68,7 +68,7 @@ func startRelay(p *Proxy, pass func(*leg, *datagram)) (*relay, error) {
 	}
 	at, err := netip.ParseAddrPort(conn.LocalAddr().String())
 	if err != nil {
-		_ = conn.Close() // what failed is told
+		_ = conn.Close() // the first error is returned
 		return nil, fmt.Errorf("mutant: read own address: %w", err)
 	}
 	r := &relay{proxy: p, pass: pass, addr: at, conn: conn, legs: map[netip.AddrPort]*leg{}, byUfrag: map[string]*session{}}
@@ -82,26 +82,26 @@ func startRelay(p *Proxy, pass func(*leg, *datagram)) (*relay, error) {
 	return r, nil
 }
 
-// setTarget says where the backend's media is.
+// setTarget sets the backend's address.
 func (r *relay) setTarget(at netip.AddrPort) { r.target.Store(&at) }
 
-// know makes the ICE sessions of a session known.
-func (r *relay) know(s *session) {
-	f := s.know()
+// register registers a session under its current server ufrag.
+func (r *relay) register(s *session) {
+	f := s.snapshot()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.byUfrag[f.ufrag] = s
 }
 
-// find is the session of a ufrag of the server, nil when nobody knows it.
+// find returns the session with the ufrag, or nil.
 func (r *relay) find(ufrag string) *session {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.byUfrag[ufrag]
 }
 
-// leg returns that of an address, a new one if need be; nil at the end and
-// before there is a backend.
+// leg returns the leg of a client address, creating it if necessary. It creates none,
+// and returns nil, after close or while the backend's address is unknown.
 func (r *relay) leg(from netip.AddrPort) *leg {
 	target := r.target.Load()
 	r.mu.Lock()
@@ -127,14 +127,14 @@ func (r *relay) close() {
 	r.mu.Lock()
 	r.closed = true
 	for _, l := range r.legs {
-		_ = l.conn.Close() // ends its reader; nothing else is to be done
+		_ = l.conn.Close() // ends its reader
 	}
 	r.mu.Unlock()
 	_ = r.conn.Close()
 	r.done.Wait()
 }
 
-// pass sends a datagram on unless the fault drops it.
+// pass forwards a datagram unless the fault drops it.
 func (l *leg) pass(d *datagram) {
 	if d.kind == stunRequest && d.up {
 		if s := l.relay.find(d.ufrag()); s != nil {
@@ -142,7 +142,7 @@ func (l *leg) pass(d *datagram) {
 			s.firstCheck()
 		}
 	}
-	if f := l.relay.proxy.fault.swallow; f != nil && f(d) {
+	if f := l.relay.proxy.fault.intercept; f != nil && f(d) {
 		return
 	}
 	switch {
@@ -155,20 +155,20 @@ func (l *leg) pass(d *datagram) {
 	}
 }
 
-// Datagrams that cannot be sent are lost, as on any link.
+// Send errors are equivalent to packet loss.
 func (l *leg) toServer(b []byte) { _, _ = l.conn.Write(b) }
 func (l *leg) toClient(b []byte) { _, _ = l.relay.conn.WriteToUDPAddrPort(b, l.client) }
 
-// session is that of the address, nil until its first check.
+// session returns the session of the client address, or nil before its first check.
 func (d *datagram) session() *session { return d.leg.session.Load() }
 
-// of tells whether the datagram belongs to a session of the protocol.
+// of reports whether the datagram belongs to a session of the protocol.
 func (d *datagram) of(protocol string) bool {
 	s := d.session()
 	return s != nil && s.protocol == protocol
 }
 
-// ufrag is the server's in the USERNAME of a check.
+// ufrag returns the server's ufrag from the USERNAME of a check.
 func (d *datagram) ufrag() string {
 	server, _, _ := strings.Cut(d.username(), ":")
 	return server
@@ -181,7 +181,7 @@ func (d *datagram) username() string {
 	}
 	var u stun.Username
 	if u.GetFrom(m) != nil {
-		return "" // a check without one
+		return "" // no USERNAME
 	}
 	return u.String()
 }
@@ -194,7 +194,7 @@ func (d *datagram) message() (*stun.Message, error) {
 	return m, nil
 }
 
-// kindOfDatagram tells what a datagram is.
+// kindOfDatagram classifies a datagram.
 func kindOfDatagram(b []byte) kind {
 	switch {
 	case len(b) < 2:
@@ -217,8 +217,8 @@ func kindOfDatagram(b []byte) kind {
 	return other
 }
 
-// readAll hands on copies of all packets until conn is closed. Other errors
-// (ICMP: nobody is there) are passed over.
+// readAll calls f with a copy of every packet until conn is closed. It ignores other
+// errors, such as ICMP port unreachable.
 func readAll(conn *net.UDPConn, f func(packet []byte, from netip.AddrPort)) {
 	b := make([]byte, 65536)
 	for {

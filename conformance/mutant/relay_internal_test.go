@@ -40,7 +40,7 @@ func TestKindOfDatagram(t *testing.T) {
 	}
 }
 
-// dtlsPacket is a datagram of one record.
+// dtlsPacket returns a datagram with one record.
 func dtlsPacket(content byte, epoch uint16, body []byte) []byte {
 	b := []byte{content, 0xfe, 0xfd}
 	b = binary.BigEndian.AppendUint16(b, epoch)
@@ -49,7 +49,7 @@ func dtlsPacket(content byte, epoch uint16, body []byte) []byte {
 	return append(b, body...)
 }
 
-// hello is a handshake message that offers or chooses SRTP profiles.
+// hello returns a handshake message that offers or selects SRTP profiles.
 func hello(handshake byte, profiles ...uint16) []byte {
 	body := append([]byte{0xfe, 0xfd}, make([]byte, 32)...)
 	body = append(body, 0) // session id
@@ -72,11 +72,11 @@ func hello(handshake byte, profiles ...uint16) []byte {
 }
 
 func TestDTLS(t *testing.T) {
-	if !closes(append(dtlsPacket(23, 1, []byte{1}), dtlsPacket(contentAlert, 1, make([]byte, 26))...)) {
-		t.Error("an encrypted alert is not seen behind another record")
+	if !hasCloseAlert(append(dtlsPacket(23, 1, []byte{1}), dtlsPacket(contentAlert, 1, make([]byte, 26))...)) {
+		t.Error("missed an encrypted alert after another record")
 	}
-	if closes(dtlsPacket(contentAlert, 0, []byte{2, 40})) {
-		t.Error("an alert of the handshake is taken for the end")
+	if hasCloseAlert(dtlsPacket(contentAlert, 0, []byte{2, 40})) {
+		t.Error("treated a handshake alert as close_notify")
 	}
 	for _, handshake := range []byte{clientHello, serverHello} {
 		packet := dtlsPacket(contentHandshake, 0, hello(handshake, profileCM80, 7))
@@ -84,7 +84,7 @@ func TestDTLS(t *testing.T) {
 			t.Errorf("handshake %d: got profiles %v, want %v", handshake, got, want)
 		}
 		for n := range packet {
-			srtpProfiles(packet[:n]) // whatever is missing, nothing breaks
+			srtpProfiles(packet[:n]) // must not panic on truncated input
 			helloProfiles(handshake, packet[min(n, recordHeader+handshakeHeader):n])
 		}
 	}
@@ -93,7 +93,7 @@ func TestDTLS(t *testing.T) {
 	}
 }
 
-// TestRelay sends through a relay, and lets its fault answer, change and drop.
+// TestRelay checks that a fault can answer, rewrite and drop datagrams.
 func TestRelay(t *testing.T) {
 	server, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
@@ -101,13 +101,13 @@ func TestRelay(t *testing.T) {
 	}
 	defer server.Close()
 	p := &Proxy{}
-	p.fault.swallow = func(d *datagram) bool {
+	p.fault.intercept = func(d *datagram) bool {
 		switch {
 		case d.kind != stunRequest:
 			return d.kind == rtpPacket
 		case d.has(stun.AttrType(0x7fff)):
 			d.forge("password")
-		case d.genuine("password"):
+		case d.isAuthentic("password"):
 			d.rewrite("real:client", "password", stun.AttrUseCandidate)
 		}
 		return true
@@ -139,7 +139,7 @@ func TestRelay(t *testing.T) {
 	send(stun.NewUsername("shown:client"), stun.RawAttribute{Type: stun.AttrUseCandidate}, stun.NewShortTermIntegrity("password"), stun.Fingerprint)
 	got, from := receive(t, server)
 	d := &datagram{data: got}
-	if d.username() != "real:client" || !d.genuine("password") || d.has(stun.AttrUseCandidate) {
+	if d.username() != "real:client" || !d.isAuthentic("password") || d.has(stun.AttrUseCandidate) {
 		t.Errorf("got a check of %q, want it rewritten and signed", d.username())
 	}
 	if _, err := server.WriteToUDP([]byte{0x81, 200, 0, 0}, from); err != nil {
@@ -150,8 +150,8 @@ func TestRelay(t *testing.T) {
 	}
 	send(stun.NewUsername("shown:client"), stun.RawAttribute{Type: 0x7fff, Value: []byte{1, 2, 3, 4}})
 	forged, _ := receive(t, client)
-	if d := (&datagram{data: forged}); kindOfDatagram(forged) != stunResponse || !d.genuine("password") {
-		t.Errorf("got %v, want a forged answer with integrity", forged)
+	if d := (&datagram{data: forged}); kindOfDatagram(forged) != stunResponse || !d.isAuthentic("password") {
+		t.Errorf("got %v, want a forged response with valid integrity", forged)
 	}
 }
 

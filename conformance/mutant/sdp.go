@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// description is the lines of an SDP, or of a fragment, without their ends: the
-// session's and those of each section, the m-line first. It is text on purpose:
-// what the proxy does not change passes unread.
+// description holds the lines of an SDP or a fragment, without line endings: those of
+// the session and those of each section, starting with its m= line. It stays text so
+// that unmodified lines pass through unparsed.
 type description struct {
 	session []string
 	media   [][]string
@@ -41,7 +41,8 @@ func (d *description) String() string {
 	return b.String()
 }
 
-// parts are the session and the sections, to be changed in place.
+// parts returns pointers to the session lines and to each section, for editing in
+// place.
 func (d *description) parts() []*[]string {
 	list := []*[]string{&d.session}
 	for i := range d.media {
@@ -50,8 +51,8 @@ func (d *description) parts() []*[]string {
 	return list
 }
 
-// edit replaces every line by what f makes of it; "" drops it. It tells
-// whether a line changed.
+// edit replaces every line with f(line) and removes it if the result is empty. It
+// reports whether any line changed.
 func (d *description) edit(f func(line string) string) bool {
 	changed := false
 	for _, part := range d.parts() {
@@ -64,7 +65,8 @@ func (d *description) edit(f func(line string) string) bool {
 	return changed
 }
 
-// drop removes the lines that begin with one of the prefixes, or are one.
+// drop removes the lines that equal one of the prefixes, or begin with one that ends in
+// a colon or a space.
 func (d *description) drop(prefixes ...string) {
 	d.edit(func(line string) string {
 		if slices.ContainsFunc(prefixes, func(p string) bool {
@@ -76,7 +78,7 @@ func (d *description) drop(prefixes ...string) {
 	})
 }
 
-// swap replaces lines that are old.
+// swap replaces the lines that equal old.
 func (d *description) swap(old, replacement string) bool {
 	return d.edit(func(line string) string {
 		if line == old {
@@ -96,14 +98,14 @@ func (d *description) set(prefix, value string) bool {
 	})
 }
 
-// add puts lines at the end of every section.
+// add appends lines to every section.
 func (d *description) add(lines ...string) {
 	for i := range d.media {
 		d.media[i] = append(d.media[i], lines...)
 	}
 }
 
-// first is the value of the first line that begins with prefix, "" without one.
+// first returns the value of the first line that begins with prefix, or "".
 func (d *description) first(prefix string) string {
 	for _, part := range d.parts() {
 		if v := valueOf(*part, prefix); v != "" {
@@ -113,12 +115,12 @@ func (d *description) first(prefix string) string {
 	return ""
 }
 
-// has tells whether a line stands anywhere.
+// has reports whether the description contains line.
 func (d *description) has(line string) bool {
 	return slices.ContainsFunc(d.parts(), func(part *[]string) bool { return slices.Contains(*part, line) })
 }
 
-// mids are those of the sections, in their order.
+// mids returns the mids of the sections in order.
 func (d *description) mids() []string {
 	var list []string
 	for _, m := range d.media {
@@ -127,13 +129,13 @@ func (d *description) mids() []string {
 	return list
 }
 
-// bundle makes one group of all sections.
+// bundle replaces the BUNDLE group with one that has all sections.
 func (d *description) bundle() {
 	d.drop("a=group:BUNDLE ", "a=group:BUNDLE")
 	d.session = append(d.session, "a=group:BUNDLE "+strings.Join(d.mids(), " "))
 }
 
-// take removes section i, from the group too, and returns it.
+// take removes section i from the description and the BUNDLE group, and returns it.
 func (d *description) take(i int) []string {
 	section := d.media[i]
 	d.media = slices.Delete(d.media, i, i+1)
@@ -143,7 +145,7 @@ func (d *description) take(i int) []string {
 	return section
 }
 
-// insert adds a section at i, and to the group.
+// insert inserts a section at index i and adds it to the BUNDLE group.
 func (d *description) insert(i int, section []string) {
 	d.media = slices.Insert(d.media, min(i, len(d.media)), section)
 	if d.first("a=group:BUNDLE ") != "" {
@@ -151,13 +153,13 @@ func (d *description) insert(i int, section []string) {
 	}
 }
 
-// kindOf is the first word of an m-line.
+// kindOf returns the media type of a section.
 func kindOf(section []string) string {
 	kind, _, _ := strings.Cut(strings.TrimPrefix(section[0], "m="), " ")
 	return kind
 }
 
-// formats are the payload types of an m-line.
+// formats returns the payload types of a section.
 func formats(section []string) []string {
 	fields := strings.Fields(section[0])
 	if len(fields) < 4 {

@@ -12,7 +12,7 @@ const sample = "v=0\r\no=- 1 1 IN IP4 127.0.0.1\r\na=group:BUNDLE 0 1 2\r\n" +
 	"m=video 9 UDP/TLS/RTP/SAVPF 96\r\na=mid:1\r\na=recvonly\r\na=rtpmap:96 H264/90000\r\na=candidate:1 1 udp 2130706431 127.0.0.1 40000 typ host\r\n" +
 	"m=video 9 UDP/TLS/RTP/SAVPF 97\r\na=mid:2\r\na=recvonly\r\na=rtpmap:97 theora/90000\r\n"
 
-func TestParseKeepsAll(t *testing.T) {
+func TestParseRoundTrip(t *testing.T) {
 	if got := parse(sample).String(); got != sample {
 		t.Errorf("got %q, want %q", got, sample)
 	}
@@ -21,7 +21,7 @@ func TestParseKeepsAll(t *testing.T) {
 	}
 }
 
-// TestEdit tries the ways to change a description.
+// TestEdit checks each editing method of description.
 func TestEdit(t *testing.T) {
 	for name, c := range map[string]struct {
 		change        func(*description)
@@ -49,14 +49,14 @@ func TestEdit(t *testing.T) {
 	}
 }
 
-// TestSections takes sections out and answers for them.
+// TestSections removes a section and inserts an answer for it.
 func TestSections(t *testing.T) {
 	d := parse(sample)
-	if !anotherVideo(d, 2) || anotherVideo(d, 1) || anotherVideo(d, 0) {
-		t.Error("the second video section is not told from the others")
+	if !isExtraVideo(d, 2) || isExtraVideo(d, 1) || isExtraVideo(d, 0) {
+		t.Error("isExtraVideo: want true for section 2 only")
 	}
-	if !isForeign(d, 2) || isForeign(d, 1) || isForeign(d, 0) {
-		t.Error("the section that nobody can carry is not told from the others")
+	if !isUnknownCodec(d, 2) || isUnknownCodec(d, 1) || isUnknownCodec(d, 0) {
+		t.Error("isUnknownCodec: want true for section 2 only")
 	}
 	taken := d.take(2)
 	if got := d.mids(); !slices.Equal(got, []string{"0", "1"}) {

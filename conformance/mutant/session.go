@@ -10,51 +10,52 @@ import (
 	"time"
 )
 
-// session is what a proxy knows of a session that a POST opened.
+// session is the proxy's record of a session.
 type session struct {
 	protocol string // "WHIP" or "WHEP"
 	room     string // path of the endpoint below /whip or /whep
 	path     string // of the session URL at the backend
-	began    time.Time
+	started  time.Time
 
-	mu     sync.Mutex // guards what follows
-	state  facts
-	checks time.Time // when the first STUN request came
+	mu     sync.Mutex // guards the fields below
+	state  sessionState
+	checks time.Time // arrival time of the first STUN request
 }
 
-// facts is what is known of a session at one moment.
-type facts struct {
-	offer, answer string // the newest of each, as the backend has them
+// sessionState is a snapshot of a session.
+type sessionState struct {
+	offer, answer string // the latest of each, as the backend sees them
 	first         string // ETag of the 201
-	etag          string // the newest, as the backend wants it
+	etag          string // the backend's current ETag
 	shown         string // the ETag as the client knows it
-	ended         bool   // DELETE was answered
-	cut           bool   // a fault lets nothing through any more
-	subscribed    bool   // a stream of events was opened
+	ended         bool   // DELETE succeeded
+	cut           bool   // a fault blocks all further traffic
+	subscribed    bool   // an event stream was created
 
-	ufrag, pwd             string // of the server's present ICE session
-	shownUfrag             string // the server's as the client knows it
+	ufrag, pwd             string // the server's current credentials
+	shownUfrag             string // the server's ufrag as the client knows it
 	remoteUfrag, remotePwd string // of the client
-	formerUfrag, formerPwd string // the server's before a restart
+	formerUfrag, formerPwd string // the server's credentials before the last restart
 	candidates             []string
 	addresses              []netip.AddrPort // of the client's candidates
 }
 
-// know returns what is known now.
-func (s *session) know() facts {
+// snapshot returns the current state.
+func (s *session) snapshot() sessionState {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.state
 }
 
-// learn changes what is known.
-func (s *session) learn(f func(*facts)) {
+// update calls f on the state with the lock held.
+func (s *session) update(f func(*sessionState)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f(&s.state)
 }
 
-// firstCheck is when the first STUN request of the session came: now, if none did.
+// firstCheck returns the time of the session's first STUN request. The first call sets
+// it to now.
 func (s *session) firstCheck() time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -64,8 +65,9 @@ func (s *session) firstCheck() time.Time {
 	return s.checks
 }
 
-// offered reads an offer, an answer of a viewer or a fragment.
-func (f *facts) offered(text string) {
+// recordClientSDP records the credentials and candidates in a client's offer, answer or
+// fragment.
+func (f *sessionState) recordClientSDP(text string) {
 	d := parse(text)
 	if u, p := d.first("a=ice-ufrag:"), d.first("a=ice-pwd:"); u != "" && p != "" {
 		f.remoteUfrag, f.remotePwd = u, p
@@ -82,8 +84,9 @@ func (f *facts) offered(text string) {
 	}
 }
 
-// answered reads an answer, an offer of the server or the fragment of a restart.
-func (f *facts) answered(text string) {
+// recordServerSDP records the credentials in the server's answer, offer or restart
+// fragment.
+func (f *sessionState) recordServerSDP(text string) {
 	d := parse(text)
 	if u, p := d.first("a=ice-ufrag:"), d.first("a=ice-pwd:"); u != "" && p != "" && u != f.ufrag {
 		f.formerUfrag, f.formerPwd = f.ufrag, f.pwd
@@ -91,7 +94,7 @@ func (f *facts) answered(text string) {
 	}
 }
 
-// candidateAddress is where a candidate line of UDP points.
+// candidateAddress returns the address of a UDP candidate line.
 func candidateAddress(line string) (netip.AddrPort, bool) {
 	fields := strings.Fields(line)
 	if len(fields) < 8 || !strings.EqualFold(fields[2], "udp") {
@@ -101,7 +104,7 @@ func candidateAddress(line string) (netip.AddrPort, bool) {
 	return a, err == nil
 }
 
-// relocate points a candidate line of UDP elsewhere.
+// relocate replaces the address of a UDP candidate line.
 func relocate(line string, to netip.AddrPort) string {
 	fields := strings.Fields(line)
 	fields[4], fields[5] = to.Addr().String(), strconv.Itoa(int(to.Port()))

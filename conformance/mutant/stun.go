@@ -7,7 +7,8 @@ import (
 	"github.com/pion/stun/v4"
 )
 
-// forge answers a check with success, as the server would.
+// forge sends the client a success response to a check, signed with pwd unless that is
+// empty.
 func (d *datagram) forge(pwd string) {
 	m, err := d.message()
 	if err != nil {
@@ -25,22 +26,22 @@ func (d *datagram) forge(pwd string) {
 	}
 }
 
-// mapped is a response that tells the client its own address, and not that
-// of the relay which the server saw, signed anew. What is no success, or is
-// signed with an unknown password, is left as it is.
+// mapped returns the response with XOR-MAPPED-ADDRESS changed from the relay's address
+// to the client's, and signed again. Error responses and those signed with an unknown
+// password are returned unchanged.
 func (d *datagram) mapped() []byte {
 	m, err := d.message()
 	if err != nil || !m.Contains(stun.AttrXORMappedAddress) {
 		return d.data
 	}
-	f := d.session().know()
+	f := d.session().snapshot()
 	for _, pwd := range []string{f.pwd, f.formerPwd} {
-		if pwd == "" || !d.genuine(pwd) {
+		if pwd == "" || !d.isAuthentic(pwd) {
 			continue
 		}
 		out, err := stun.Build(stun.NewTransactionIDSetter(m.TransactionID), m.Type,
 			&stun.XORMappedAddress{IP: net.IP(d.leg.client.Addr().AsSlice()), Port: int(d.leg.client.Port())},
-			others(m, stun.AttrXORMappedAddress), stun.NewShortTermIntegrity(pwd), stun.Fingerprint)
+			attributesExcept(m, stun.AttrXORMappedAddress), stun.NewShortTermIntegrity(pwd), stun.Fingerprint)
 		if err == nil {
 			return out.Raw
 		}
@@ -48,7 +49,7 @@ func (d *datagram) mapped() []byte {
 	return d.data
 }
 
-// attributes are some of a message, to be put into another.
+// attributes is a stun.Setter that copies raw attributes into a message.
 type attributes []stun.RawAttribute
 
 func (list attributes) AddTo(m *stun.Message) error {
@@ -58,43 +59,43 @@ func (list attributes) AddTo(m *stun.Message) error {
 	return nil
 }
 
-// others are the attributes of a message but those of some types, and but those
-// that sign it.
-func others(m *stun.Message, but ...stun.AttrType) attributes {
-	but = append(but, stun.AttrMessageIntegrity, stun.AttrFingerprint)
-	return slices.DeleteFunc(slices.Clone(attributes(m.Attributes)), func(a stun.RawAttribute) bool { return slices.Contains(but, a.Type) })
+// attributesExcept returns the attributes of m without the given types,
+// MESSAGE-INTEGRITY and FINGERPRINT.
+func attributesExcept(m *stun.Message, except ...stun.AttrType) attributes {
+	except = append(except, stun.AttrMessageIntegrity, stun.AttrFingerprint)
+	return slices.DeleteFunc(slices.Clone(attributes(m.Attributes)), func(a stun.RawAttribute) bool { return slices.Contains(except, a.Type) })
 }
 
-// has tells whether a STUN message has an attribute.
+// has reports whether the STUN message has the attribute.
 func (d *datagram) has(a stun.AttrType) bool {
 	m, err := d.message()
 	return err == nil && m.Contains(a)
 }
 
-// genuine tells whether a message has the integrity that the password gives,
-// and no wrong fingerprint.
-func (d *datagram) genuine(pwd string) bool {
+// isAuthentic reports whether the message has a valid MESSAGE-INTEGRITY for pwd and no
+// invalid FINGERPRINT.
+func (d *datagram) isAuthentic(pwd string) bool {
 	m, err := d.message()
 	return err == nil && stun.NewShortTermIntegrity(pwd).Check(m) == nil &&
 		(!m.Contains(stun.AttrFingerprint) || stun.Fingerprint.Check(m) == nil)
 }
 
-// rewrite sends a check to the server that names another ufrag of it, signed
-// anew; attributes in drop are left out.
+// rewrite forwards a check to the server with another username and a new signature,
+// omitting the attributes in drop.
 func (d *datagram) rewrite(username, pwd string, drop ...stun.AttrType) {
 	m, err := d.message()
 	if err != nil {
 		return
 	}
 	out, err := stun.Build(stun.NewTransactionIDSetter(m.TransactionID), m.Type, stun.NewUsername(username),
-		others(m, append(drop, stun.AttrUsername)...), stun.NewShortTermIntegrity(pwd), stun.Fingerprint)
+		attributesExcept(m, append(drop, stun.AttrUsername)...), stun.NewShortTermIntegrity(pwd), stun.Fingerprint)
 	if err == nil {
 		d.leg.toServer(out.Raw)
 	}
 }
 
 // check sends a connectivity check to the client, which a lite server never does.
-func (l *leg) check(f facts, role stun.AttrType) {
+func (l *leg) check(f sessionState, role stun.AttrType) {
 	out, err := stun.Build(stun.TransactionID, stun.BindingRequest, stun.NewUsername(f.remoteUfrag+":"+f.ufrag),
 		stun.RawAttribute{Type: role, Value: []byte("tiebreak")}, stun.NewShortTermIntegrity(f.remotePwd), stun.Fingerprint)
 	if err == nil {

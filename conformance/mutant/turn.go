@@ -11,23 +11,24 @@ import (
 	"github.com/pion/stun/v4"
 )
 
-// The backend's TURN server by UDP is reached through a relay like that of media. What
-// it answers is changed without a new signature: checks look at what is said.
+// UDP traffic to the backend's TURN server passes through a relay like that for media.
+// Faults change responses without signing them again, because the checks do not verify
+// MESSAGE-INTEGRITY.
 
-// turnReply is an answer of the TURN server on its way to a client.
+// turnReply is a response of the TURN server in transit to a client.
 type turnReply struct {
 	*stun.Message
-	asked *stun.Message // the request
-	lost  bool          // it does not arrive
+	request *stun.Message
+	lost    bool // drop the response
 }
 
-// turnFault is a fault of the TURN server.
+// turnFault returns a fault that edits the responses of the TURN server.
 func turnFault(f func(*turnReply)) behaviour { return behaviour{relayed: f} }
 
 var turnByUDP = regexp.MustCompile(`<turn:([0-9.]+:\d+)\?transport=udp>`)
 
-// leadTURN makes a Link to the backend's TURN server one to the relay before it.
-func (p *Proxy) leadTURN(link string) string {
+// rewriteTURNLink points a Link to the backend's TURN server at the relay.
+func (p *Proxy) rewriteTURNLink(link string) string {
 	m := turnByUDP.FindStringSubmatch(link)
 	if m == nil {
 		return link
@@ -40,34 +41,34 @@ func (p *Proxy) leadTURN(link string) string {
 	return strings.Replace(link, m[1], p.turn.addr.String(), 1)
 }
 
-// passTURN sends on what belongs to TURN.
+// passTURN forwards a TURN datagram and applies the fault to responses.
 func (l *leg) passTURN(d *datagram) {
 	fault := l.relay.proxy.fault.relayed
 	m, err := d.message()
 	switch {
 	case d.up:
 		if err == nil {
-			l.asked.Store(m)
+			l.request.Store(m)
 		}
 		l.toServer(d.data)
 		return
-	case fault == nil || err != nil || l.asked.Load() == nil:
+	case fault == nil || err != nil || l.request.Load() == nil:
 		l.toClient(d.data)
 		return
 	}
-	r := &turnReply{Message: m, asked: l.asked.Load()}
+	r := &turnReply{Message: m, request: l.request.Load()}
 	if fault(r); !r.lost {
 		l.toClient(r.Raw)
 	}
 }
 
-// refuses tells whether a request of that kind is answered with an error.
+// refuses reports whether r is an error response with the given method and code.
 func (r *turnReply) refuses(method stun.Method, code stun.ErrorCode) bool {
 	var got stun.ErrorCodeAttribute
 	return r.Type.Method == method && r.Type.Class == stun.ClassErrorResponse && got.GetFrom(r.Message) == nil && got.Code == code
 }
 
-// succeed makes a success of an error.
+// succeed turns an error response into a success response.
 func (r *turnReply) succeed() {
 	r.Type.Class = stun.ClassSuccessResponse
 	r.WriteType()
@@ -76,15 +77,15 @@ func (r *turnReply) succeed() {
 // recode changes the code of an error.
 func (r *turnReply) recode(code stun.ErrorCode) {
 	if a, err := r.Get(stun.AttrErrorCode); err == nil && len(a) >= 4 {
-		a[2], a[3] = byte(code/100), byte(code%100) // of Raw
+		a[2], a[3] = byte(code/100), byte(code%100) // a aliases r.Raw
 	}
 }
 
-// signed tells whether the request had credentials.
-func (r *turnReply) signed() bool { return r.asked.Contains(stun.AttrUsername) }
+// signed reports whether the request had credentials.
+func (r *turnReply) signed() bool { return r.request.Contains(stun.AttrUsername) }
 
 func turnFaults() map[string]behaviour {
-	const noLogin = "nobody can sign without it"
+	const noLogin = "requests cannot be signed without a nonce"
 	return map[string]behaviour{
 		"turn-challenge-400": turnFault(func(r *turnReply) {
 			if r.refuses(stun.MethodAllocate, stun.CodeUnauthorized) && !r.signed() {
@@ -95,7 +96,7 @@ func turnFaults() map[string]behaviour {
 			if !r.signed() {
 				r.rename(stun.AttrNonce)
 			}
-		}).excused(noLogin, "WHIP-TURN"),
+		}).alsoFails(noLogin, "WHIP-TURN"),
 		"turn-nonce-401": turnFault(func(r *turnReply) {
 			if r.refuses(stun.MethodAllocate, stun.CodeStaleNonce) {
 				r.recode(stun.CodeUnauthorized)
@@ -103,7 +104,7 @@ func turnFaults() map[string]behaviour {
 		}),
 		"turn-past-taken": turnFault(func(r *turnReply) {
 			var name stun.Username
-			if r.refuses(stun.MethodAllocate, stun.CodeUnauthorized) && name.GetFrom(r.asked) == nil {
+			if r.refuses(stun.MethodAllocate, stun.CodeUnauthorized) && name.GetFrom(r.request) == nil {
 				until, _, _ := strings.Cut(name.String(), ":")
 				if s, err := strconv.ParseInt(until, 10, 64); err == nil && s < time.Now().Unix() {
 					r.succeed()
@@ -147,11 +148,11 @@ func turnFaults() map[string]behaviour {
 			for i, v := range x.reply.Values("Link") {
 				x.reply["Link"][i] = strings.Replace(v, `credential="`, `credential="x`, 1)
 			}
-		}}.excused("nobody gets an allocation", "WHIP-TURN"),
+		}}.alsoFails("no allocation succeeds", "WHIP-TURN"),
 	}
 }
 
-// rename takes an attribute away by giving it a type that nobody looks for.
+// rename hides an attribute by changing its type to an unassigned one.
 func (r *turnReply) rename(kind stun.AttrType) {
 	for at := 20; at+4 <= len(r.Raw); at += 4 + (int(binary.BigEndian.Uint16(r.Raw[at+2:]))+3)&^3 {
 		if stun.AttrType(binary.BigEndian.Uint16(r.Raw[at:])) == kind {

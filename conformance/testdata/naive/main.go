@@ -1,6 +1,6 @@
-// Command naive is a WHIP and WHEP forwarder as a tutorial would write it: stock
-// pion, no rule of the standards but those that pion keeps by itself. The suite
-// is run against it to see that it tells such a server from a conforming one.
+// Command naive is a tutorial-style WHIP and WHEP forwarder. It uses stock pion and
+// follows only the rules that pion enforces itself. The tests run the suite against it
+// to verify that the suite distinguishes such a server from a conforming one.
 package main
 
 import (
@@ -36,13 +36,13 @@ func (s *server) room(name string) *room {
 	return r.(*room)
 }
 
-// publish forwards what comes.
+// publish forwards the publisher's tracks to the room.
 func publish(pc *webrtc.PeerConnection, r *room) error {
 	pc.OnTrack(func(track *webrtc.TrackRemote, _ *webrtc.RTPReceiver) {
 		out := r.audio
 		if track.Kind() == webrtc.RTPCodecTypeVideo {
 			out = r.video
-			go func() { // viewers who join need keyframes
+			go func() { // new viewers need keyframes
 				for range time.Tick(2 * time.Second) {
 					if pc.WriteRTCP([]rtcp.Packet{&rtcp.PictureLossIndication{MediaSSRC: uint32(track.SSRC())}}) != nil {
 						return
@@ -60,14 +60,14 @@ func publish(pc *webrtc.PeerConnection, r *room) error {
 	return nil
 }
 
-// play sends both tracks, whatever the offer wants.
+// play sends both tracks regardless of the offer.
 func play(pc *webrtc.PeerConnection, r *room) error {
 	for _, track := range []*webrtc.TrackLocalStaticRTP{r.audio, r.video} {
 		sender, err := pc.AddTrack(track)
 		if err != nil {
 			return err
 		}
-		go func() { // pion answers NACKs when somebody reads
+		go func() { // pion answers NACKs only while RTCP is being read
 			buf := make([]byte, 1500)
 			for {
 				if _, _, err := sender.Read(buf); err != nil {
@@ -142,6 +142,6 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	fmt.Println(l.Addr()) // for whoever has started it
+	fmt.Println(l.Addr()) // read by the test
 	log.Fatal(http.Serve(l, nil))
 }

@@ -14,7 +14,7 @@ const (
 
 const feedbackVideo = "goog-remb|transport-cc|ccm fir|nack|nack pli"
 
-// browserOffer has what a browser offers: many codecs with repair, feedback and
+// browserOffer returns an offer like a browser's, with many codecs, RTX, feedback and
 // header extensions.
 func browserOffer(direction string) string {
 	audio := Media{Kind: "audio", MID: "0", Direction: direction, Formats: "111 63 9 0 8 13 110 126"}
@@ -35,8 +35,8 @@ func browserOffer(direction string) string {
 	return Edit(Offer(audio, video), "t=0 0\r\n", "t=0 0\r\na=extmap-allow-mixed\r\n")
 }
 
-// videoCodec is a codec with its feedback and its repair.
-func videoCodec(pt, repair, name, parameters string) string {
+// videoCodec returns the SDP lines of a codec with its feedback and RTX payload type.
+func videoCodec(pt, rtxPT, name, parameters string) string {
 	list := []string{"rtpmap:" + pt + " " + name + "/90000"}
 	for f := range strings.SplitSeq(feedbackVideo, "|") {
 		list = append(list, "rtcp-fb:"+pt+" "+f)
@@ -44,16 +44,16 @@ func videoCodec(pt, repair, name, parameters string) string {
 	if parameters != "" {
 		list = append(list, "fmtp:"+pt+" "+parameters)
 	}
-	return sdpLines(append(list, "rtpmap:"+repair+" rtx/90000", "fmtp:"+repair+" apt="+pt)...)
+	return sdpLines(append(list, "rtpmap:"+rtxPT+" rtx/90000", "fmtp:"+rtxPT+" apt="+pt)...)
 }
 
 func sdpLines(attributes ...string) string {
 	return "a=" + strings.Join(attributes, "\r\na=") + "\r\n"
 }
 
-// bundleOnly gives all sections but the first port 0 and bundle-only, and takes
-// from them what the first one says for all: the form of the offer that RFC 9725
-// prints.
+// bundleOnly rewrites an offer into the form shown in RFC 9725: every section but the
+// first gets port 0 and bundle-only, and loses the attributes that it inherits from the
+// first.
 func bundleOnly(offer string) string {
 	var b strings.Builder
 	section := -1
@@ -69,7 +69,7 @@ func bundleOnly(offer string) string {
 		}
 		b.WriteString(line)
 	}
-	// c= stands before the attributes of a section.
+	// c= must precede the attributes of a section.
 	return strings.ReplaceAll(b.String(), "a=bundle-only\r\nc=IN IP4 0.0.0.0\r\n", "c=IN IP4 0.0.0.0\r\na=bundle-only\r\n")
 }
 
@@ -82,7 +82,7 @@ func hasAnyPrefix(text string, prefixes ...string) bool {
 	return false
 }
 
-// inSection edits section n of an offer and leaves the rest as it is.
+// inSection applies edit to section n of an offer.
 func inSection(offer string, n int, edit func(string) string) string {
 	parts := strings.Split(offer, "\r\nm=")
 	parts[n+1] = strings.TrimPrefix(edit("m="+parts[n+1]+"\r\n"), "m=")

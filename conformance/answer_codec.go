@@ -12,8 +12,8 @@ var (
 	iceChars        = regexp.MustCompile(`^[A-Za-z0-9+/]+$`)
 )
 
-// eachPair calls f with the sections of offer and answer that belong together
-// and were accepted.
+// eachPair calls f for every accepted section of the answer, together with the
+// corresponding section of the offer.
 func eachPair(offer, answer *description, f func(i int, o, a *section)) {
 	for i := range min(len(offer.sections), len(answer.sections)) {
 		if a := &answer.sections[i]; !a.rejected() {
@@ -22,8 +22,8 @@ func eachPair(offer, answer *description, f func(i int, o, a *section)) {
 	}
 }
 
-// payloadFaults wants only payload types of the offer, for the same codec, and
-// repair only for what is kept.
+// payloadFaults checks that the answer uses only offered payload types with their
+// offered codecs, and has RTX only for codecs that it keeps.
 func payloadFaults(offer, answer *description) []string {
 	var faults []string
 	eachPair(offer, answer, func(i int, o, a *section) {
@@ -45,9 +45,9 @@ func payloadFaults(offer, answer *description) []string {
 			apt, repairs := a.parameters(pt)["apt"]
 			switch {
 			case repairs && !slices.Contains(a.formats, apt):
-				add("expected repair of a payload type that is kept, got %s for %s", pt, apt)
+				add("expected RTX only for payload types in the answer, got %s for %s", pt, apt)
 			case o.codec(pt) == "RTX" && !repairs:
-				add("expected an apt for the repair %s, got none", pt)
+				add("expected an apt for RTX payload type %s, got none", pt)
 			}
 		}
 		if media == 0 {
@@ -64,7 +64,8 @@ func payloadFaults(offer, answer *description) []string {
 	return faults
 }
 
-// mapping is the rtpmap of a payload type without case; one channel is the default.
+// mapping returns the rtpmap of a payload type in upper case, without the default
+// channel count of 1.
 func mapping(s *section, format string) string {
 	for _, v := range s.values("rtpmap") {
 		if pt, rest, _ := strings.Cut(v, " "); pt == format {
@@ -78,8 +79,8 @@ func mapping(s *section, format string) string {
 	return ""
 }
 
-// subsetFaults wants feedback, header extensions, parameters that have to agree
-// and rtcp-rsize only as they were offered.
+// subsetFaults checks that feedback, header extensions, symmetric parameters and
+// rtcp-rsize appear only as offered.
 func subsetFaults(offer, answer *description) []string {
 	var faults []string
 	eachPair(offer, answer, func(i int, o, a *section) {
@@ -96,7 +97,7 @@ func subsetFaults(offer, answer *description) []string {
 	return faults
 }
 
-// feedbackFaults wants each kind of feedback to have been offered for its payload type.
+// feedbackFaults checks that each kind of feedback was offered for its payload type.
 func feedbackFaults(o, a *section) []string {
 	offered := o.values("rtcp-fb")
 	var faults []string
@@ -115,7 +116,7 @@ func feedbackFaults(o, a *section) []string {
 	return faults
 }
 
-// extensionFaults wants header extensions of the offer, under its numbers.
+// extensionFaults checks that each header extension was offered with the same ID.
 func extensionFaults(offer *description, o, a *section) []string {
 	split := func(v string) (id, uri string) {
 		f := strings.Fields(v)
@@ -143,8 +144,8 @@ func extensionFaults(offer *description, o, a *section) []string {
 	return faults
 }
 
-// parameterFaults wants the parameters that both sides have in common to agree:
-// the others say what each receiver can do, and are its own affair.
+// parameterFaults checks the format parameters that must be equal on both sides. The
+// others describe a receiver's capabilities and may differ.
 func parameterFaults(o, a *section) []string {
 	var faults []string
 	for _, pt := range a.formats {
@@ -152,7 +153,7 @@ func parameterFaults(o, a *section) []string {
 			continue
 		}
 		want, got := o.parameters(pt), a.parameters(pt)
-		keys := map[string]string{} // with what silence means
+		keys := map[string]string{} // parameter name to default value
 		switch o.codec(pt) {
 		case "H264":
 			keys["packetization-mode"] = "0"
@@ -166,8 +167,8 @@ func parameterFaults(o, a *section) []string {
 		case "RTX":
 			keys["apt"] = ""
 		}
-		for key, silence := range keys {
-			if w, g := or(want[key], silence), or(got[key], silence); w != g {
+		for key, fallback := range keys {
+			if w, g := or(want[key], fallback), or(got[key], fallback); w != g {
 				faults = append(faults, fmt.Sprintf("expected %s=%s for payload type %s, got %s", key, w, pt, g))
 			}
 		}
@@ -182,11 +183,11 @@ func or(value, fallback string) string {
 	return value
 }
 
-// profileH264 is the profile of a profile-level-id (RFC 6184 section 8.1), with
-// the ways to write constrained baseline made one.
+// profileH264 returns the profile of a profile-level-id (RFC 6184 section 8.1). All
+// encodings of constrained baseline give the same result.
 func profileH264(id string) string {
 	if len(id) != 6 {
-		return "42 baseline" // what silence means
+		return "42 baseline" // the default
 	}
 	idc, flags := strings.ToLower(id[:2]), strings.ToLower(id[2:4])
 	set := func(bit byte) bool {
@@ -204,7 +205,7 @@ func profileH264(id string) string {
 	return idc + " " + flags
 }
 
-// primaryFaults wants one codec that carries media in each section.
+// primaryFaults checks that each video section keeps exactly one media codec.
 func primaryFaults(answer *description) []string {
 	var faults []string
 	for i := range answer.sections {

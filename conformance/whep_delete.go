@@ -7,51 +7,50 @@ import (
 	"strings"
 )
 
-// whepEndChecks are those of the end of a viewer's session and of what browsers
-// ask before requests.
-func whepEndChecks() []Check {
+// whepDeleteChecks returns the checks of DELETE, CORS and redirects for viewers.
+func whepDeleteChecks() []Check {
 	return []Check{
 		{
 			ID: "WHEP-DEL-01", Section: "WHEP 4.4", Level: Must, Stage: Live,
 			What: "DELETE ends the session",
 			Run: func(t *T) {
-				s := t.watch(PlayOffer())
+				s := t.openViewer(PlayOffer())
 				t.WantChoice(t.Delete(s), http.StatusOK, "2xx", Success)
 				r := t.Patch(s, TrickleOf(s.Offer), "*")
-				if !unsupported(r) { // else of living sessions, too
-					t.Want(r, "404 or 410 to PATCH of a session that is over", Is(http.StatusNotFound, http.StatusGone))
+				if !unsupported(r) { // otherwise live sessions get the same status
+					t.Want(r, "404 or 410 to PATCH of a deleted session", Is(http.StatusNotFound, http.StatusGone))
 				}
 			},
 		},
 		{
 			ID: "WHEP-DEL-02", Section: "WHEP 4.5.1", Level: Must, Stage: Live,
-			What: "If-Match on DELETE is not looked at",
+			What: "DELETE ignores If-Match",
 			Run: func(t *T) {
-				s := t.watch(PlayOffer())
+				s := t.openViewer(PlayOffer())
 				r := t.Do(Request{Method: http.MethodDelete, URL: s.URL}.With("If-Match", `"nope"`))
 				if r.Status == http.StatusMethodNotAllowed {
-					t.Skipf("the server has no DELETE: %v", r)
+					t.Skipf("the server does not support DELETE: %v", r)
 				}
 				t.WantChoice(r, http.StatusOK, "2xx", Success)
 			},
 		},
 		{
 			ID: "WHEP-DEL-03", Section: "Sluice", Level: Choice, Stage: Live,
-			What: "DELETE may be said twice, and is 404 for sessions that never were",
+			What: "DELETE may be repeated, and returns 404 for unknown sessions",
 			Run: func(t *T) {
-				s := t.watch(PlayOffer())
+				s := t.openViewer(PlayOffer())
 				unknown := Is(http.StatusNotFound, http.StatusGone)
 				t.WantChoice(t.Delete(s), http.StatusOK, "2xx", Success)
 				t.WantChoice(t.Delete(s), http.StatusOK, "200 or 404 to a second DELETE", func(c int) bool { return Success(c) || unknown(c) })
-				r := t.Delete(&Session{URL: guess(s.URL)})
-				t.WantChoice(r, http.StatusNotFound, "404 to a session that never was", unknown)
+				r := t.Delete(&Session{URL: unknownSession(s.URL)})
+				t.WantChoice(r, http.StatusNotFound, "404 to an unknown session", unknown)
 				r = t.Delete(&Session{URL: s.URL[:strings.LastIndexByte(s.URL, '/')+1] + "x"})
-				t.WantChoice(r, http.StatusNotFound, "404 to an id of another form", unknown)
+				t.WantChoice(r, http.StatusNotFound, "404 to a malformed session ID", unknown)
 			},
 		},
 		{
 			ID: "WHEP-DEL-07", Section: "WHEP 4.4", Level: Must, Stage: Live,
-			What: "pages of other origins may open, change and end sessions, and are told before without a token",
+			What: "cross-origin pages can create, patch and delete sessions, and preflights need no token",
 			Run:  whepCORS,
 		},
 		{
@@ -63,7 +62,7 @@ func whepEndChecks() []Check {
 }
 
 func whepCORS(t *T) {
-	s := t.watch(PlayOffer(), header("Origin", origin))
+	s := t.openViewer(PlayOffer(), header("Origin", origin))
 	open := t.preflight(t.Room.WHEP, http.MethodPost, "authorization,content-type", origin)
 	t.wantPreflight(open, http.MethodPost, "content-type")
 	if !unsupported(t.Patch(s, TrickleOf(s.Offer), or(s.ETag, "*"))) {
@@ -71,7 +70,7 @@ func whepCORS(t *T) {
 	}
 	t.wantPreflight(t.preflight(s.URL, http.MethodDelete, "authorization", origin), http.MethodDelete)
 	t.wantReadable(s.Created, origin)
-	refused := t.ask(t.Room.WHEP, "x", typed("text/plain"), header("Origin", origin))
+	refused := t.postAndDelete(t.Room.WHEP, "x", contentType("text/plain"), header("Origin", origin))
 	t.wantReadable(refused, origin)
 	if t.Strict() {
 		t.wantListed(s.Created, "Access-Control-Expose-Headers", "Location", "ETag")
@@ -81,7 +80,7 @@ func whepCORS(t *T) {
 }
 
 func whepNoPermanentRedirect(t *T) {
-	s := t.watch(PlayOffer())
+	s := t.openViewer(PlayOffer())
 	u, err := url.Parse(t.Room.WHEP)
 	if err != nil {
 		t.Fatalf("expected a URL, got %q", t.Room.WHEP)

@@ -7,24 +7,25 @@ import (
 	"time"
 )
 
-// viewed tells whether the response is the 201 of a viewer.
-func (x *exchange) viewed() bool {
-	return x.views(endpoint, http.MethodPost) && x.status == http.StatusCreated
+// viewerCreated reports whether the response is a 201 to a viewer.
+func (x *exchange) viewerCreated() bool {
+	return x.isWHEP(endpoint, http.MethodPost) && x.status == http.StatusCreated
 }
 
-// showing is a fault of the answers to viewers.
-func showing(f func(*description)) behaviour {
+// viewerAnswerFault returns a fault that edits the answers to viewers.
+func viewerAnswerFault(f func(*description)) behaviour {
 	return behaviour{after: func(x *exchange) {
-		if x.viewed() {
+		if x.viewerCreated() {
 			x.editAnswer(f)
 		}
 	}}
 }
 
-// codecProblem is a fault of what is said where no codec is common.
+// codecProblem returns a fault that changes the status for an offer without a common
+// codec.
 func codecProblem(status int) behaviour {
 	return behaviour{after: func(x *exchange) {
-		if x.views(endpoint, http.MethodPost) && x.problemIs("sdp-no-common-codec") {
+		if x.isWHEP(endpoint, http.MethodPost) && x.problemIs("sdp-no-common-codec") {
 			x.fail(status, "sdp-no-common-codec")
 		}
 	}}
@@ -32,24 +33,24 @@ func codecProblem(status int) behaviour {
 
 func whepFaults() map[string]behaviour {
 	return map[string]behaviour{
-		"whep-sendonly-taken": offering("WHEP", func(d *description) bool { return d.swap("a=sendonly", "a=recvonly") },
+		"whep-sendonly-taken": acceptInvalid("WHEP", func(d *description) bool { return d.swap("a=sendonly", "a=recvonly") },
 			func(d *description) { d.swap("a=sendonly", "a=recvonly") }),
 		"whep-codec-406": codecProblem(http.StatusNotAcceptable),
 		"whep-codec-500": codecProblem(http.StatusInternalServerError),
 		"whep-sendrecv": {after: func(x *exchange) {
-			if x.viewed() && parse(string(x.body)).has("a=sendrecv") {
+			if x.viewerCreated() && parse(string(x.body)).has("a=sendrecv") {
 				x.editAnswer(func(d *description) { d.swap("a=sendonly", "a=sendrecv") })
 			}
 		}},
-		"whep-no-msid": showing(func(d *description) {
+		"whep-no-msid": viewerAnswerFault(func(d *description) {
 			if last := len(d.media) - 1; last >= 0 {
 				d.media[last] = slices.DeleteFunc(d.media[last], func(line string) bool {
 					return strings.HasPrefix(line, "a=msid:") || strings.HasPrefix(line, "a=ssrc:") && strings.Contains(line, " msid:")
 				})
 			}
 		}),
-		"whep-two-videos": folding("WHEP", anotherVideo, asFirstVideo),
-		"whep-no-cname": showing(func(d *description) {
+		"whep-two-videos": acceptExtraSections("WHEP", isExtraVideo, asFirstVideo),
+		"whep-no-cname": viewerAnswerFault(func(d *description) {
 			d.edit(func(line string) string {
 				if ssrc, _, ok := strings.Cut(line, " cname:"); ok && strings.HasPrefix(line, "a=ssrc:") {
 					return ssrc + " label:none"
@@ -57,7 +58,7 @@ func whepFaults() map[string]behaviour {
 				return line
 			})
 		}),
-		"whep-simulcast": showing(func(d *description) {
+		"whep-simulcast": viewerAnswerFault(func(d *description) {
 			for i, m := range d.media {
 				if kindOf(m) == "video" {
 					d.media[i] = append(m, "a=rid:0 send", "a=rid:1 send", "a=simulcast:send 0;1")
@@ -74,57 +75,57 @@ func whepFaults() map[string]behaviour {
 				x.reply.Del("Retry-After")
 			}
 		}},
-		"whep-if-match-ignored": ignoring("WHEP").excused("they use a tag that is over", "WHEP-RST-02", "WHEP-RST-05"),
+		"whep-if-match-ignored": ignoreIfMatch("WHEP").alsoFails("they use a stale ETag", "WHEP-RST-02", "WHEP-RST-05"),
 		"whep-delete-405": behaviour{after: func(x *exchange) {
-			if x.views(resource, http.MethodDelete) {
+			if x.isWHEP(resource, http.MethodDelete) {
 				x.refuse("PATCH, OPTIONS")
 			}
-		}}.excused("they delete", "WHEP-DEL", "WHEP-EXT-02"),
-		"nack-unanswered": {swallow: func(d *datagram) bool {
-			// A generic NACK that leads its datagram, RFC 4585 section 6.2.1.
+		}}.alsoFails("they delete sessions", "WHEP-DEL", "WHEP-EXT-02"),
+		"nack-unanswered": {intercept: func(d *datagram) bool {
+			// A generic NACK at the start of the datagram (RFC 4585 section 6.2.1).
 			return d.up && d.kind == rtcpPacket && d.of("WHEP") && d.data[1] == 205 && d.data[0]&0x1f == 1
 		}},
-		"late-viewer-lost": {swallow: func(d *datagram) bool {
-			return d.up && d.of("WHEP") && d.session().firstCheck().Sub(d.session().began) > 15*time.Second
+		"late-viewer-lost": {intercept: func(d *datagram) bool {
+			return d.up && d.of("WHEP") && d.session().firstCheck().Sub(d.session().started) > 15*time.Second
 		}},
 		"whep-former-credentials":   formerCredentials("WHEP"),
 		"whep-refused-restart-ends": refusedRestartEnds("WHEP"),
-		"whep-close-unheard":        {swallow: closing(true, "WHEP")},
-		"whep-no-close-notify":      {swallow: closing(false, "WHEP")},
-		"no-sender-reports": {swallow: func(d *datagram) bool {
+		"whep-close-unheard":        {intercept: matchCloseNotify(true, "WHEP")},
+		"whep-no-close-notify":      {intercept: matchCloseNotify(false, "WHEP")},
+		"no-sender-reports": {intercept: func(d *datagram) bool {
 			return !d.up && d.kind == rtcpPacket && d.of("WHEP") && d.data[1] == 200
 		}},
 	}
 }
 
-// headFaults are those of what players find out before they offer.
+// headFaults returns the faults in GET and HEAD on the WHEP endpoint.
 func headFaults() map[string]behaviour {
-	isHead := func(x *exchange) bool { return x.views(endpoint, http.MethodHead) }
+	isHead := func(x *exchange) bool { return x.isWHEP(endpoint, http.MethodHead) }
 	return map[string]behaviour{
 		"whep-get-405": {after: func(x *exchange) {
-			if isHead(x) || x.views(endpoint, http.MethodGet) {
+			if isHead(x) || x.isWHEP(endpoint, http.MethodGet) {
 				x.refuse("POST, OPTIONS")
 			}
 		}},
 		"whep-get-type": {after: func(x *exchange) {
-			if x.views(endpoint, http.MethodGet) {
+			if x.isWHEP(endpoint, http.MethodGet) {
 				x.reply.Del("Content-Type")
 			}
 		}},
 		"whep-head-body": {after: func(x *exchange) {
 			if isHead(x) {
-				x.chatter()
+				x.sendHeadBody()
 			}
 		}},
 		"whep-head-type": behaviour{after: func(x *exchange) {
 			if isHead(x) {
 				x.reply.Del("Content-Type")
 			}
-		}}.excused("it is not like GET any more", "WHEP-HTTP-04"),
+		}}.alsoFails("HEAD no longer matches GET", "WHEP-HTTP-04"),
 		"whep-head-live": {after: func(x *exchange) {
 			if _, room, _ := strings.Cut(strings.TrimPrefix(x.url.Path, "/"), "/"); isHead(x) && !x.proxy.live(room) {
 				x.fail(http.StatusNotFound, "not-live")
-				x.headLength()
+				x.dropHeadLength()
 			}
 		}},
 	}

@@ -19,14 +19,15 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// lesser stands before a node and leaves out what RFC 9725 leaves to servers.
-type lesser struct {
-	refuse  func(r *http.Request, body string) int // a status, or 0 to let it through
+// limitedServer is a proxy in front of a node that removes features that RFC 9725 makes
+// optional.
+type limitedServer struct {
+	refuse  func(r *http.Request, body string) int // returns a status, or 0 to forward the request
 	change  func(r *http.Response)
 	backend http.Handler
 }
 
-func (l *lesser) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (l *limitedServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
 		return // the client has gone, or was too slow
@@ -45,8 +46,8 @@ func (l *lesser) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	l.backend.ServeHTTP(w, r)
 }
 
-// start runs a node behind l and returns the suite's view of it.
-func (l *lesser) start(t *testing.T) conformance.Target {
+// start starts a node behind l and returns a Target for it.
+func (l *limitedServer) start(t *testing.T) conformance.Target {
 	t.Helper()
 	front := httptest.NewServer(l)
 	t.Cleanup(front.Close)
@@ -72,17 +73,17 @@ func (l *lesser) start(t *testing.T) conformance.Target {
 	return conformance.Target{WHIP: front.URL + "/whip/demo", WHEP: front.URL + "/whep/demo"}
 }
 
-// ufragOf is the ice-ufrag of an SDP or a fragment.
+// ufragOf returns the ice-ufrag of an SDP or a fragment.
 func ufragOf(text string) string {
 	_, rest, _ := strings.Cut(text, "a=ice-ufrag:")
 	ufrag, _, _ := strings.Cut(rest, "\r\n")
 	return ufrag
 }
 
-// trickleAlone refuses fragments with another ufrag than the offer's.
-func trickleAlone() *lesser {
+// trickleOnly returns a server that refuses fragments whose ufrag was not in an offer.
+func trickleOnly() *limitedServer {
 	var offered sync.Map // ufrags of offers
-	return &lesser{
+	return &limitedServer{
 		refuse: func(r *http.Request, body string) int {
 			if r.Method == http.MethodPost {
 				offered.Store(ufragOf(body), true)
@@ -95,12 +96,12 @@ func trickleAlone() *lesser {
 	}
 }
 
-// onePublisher refuses a second session in a room, as three of the servers that
-// were measured do, with the status of one of them.
-func onePublisher() *lesser {
+// onePublisher returns a server that refuses a second publisher in a room. Three of the
+// measured servers do so, one of them with this status.
+func onePublisher() *limitedServer {
 	var mu sync.Mutex // guards rooms
 	rooms := map[string]string{}
-	return &lesser{
+	return &limitedServer{
 		refuse: func(r *http.Request, _ string) int {
 			mu.Lock()
 			defer mu.Unlock()
@@ -126,11 +127,11 @@ func onePublisher() *lesser {
 	}
 }
 
-// TestLesserServers judges servers that do less than ours and are right: nothing
-// that binds may fail.
-func TestLesserServers(t *testing.T) { checkLesserServers(t, untimed) }
+// TestLimitedServers checks that conforming servers with fewer features than Sluice
+// fail no requirement.
+func TestLimitedServers(t *testing.T) { checkLimitedServers(t, untimed) }
 
-func checkLesserServers(t *testing.T, include func(conformance.Check) bool) {
+func checkLimitedServers(t *testing.T, include func(conformance.Check) bool) {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("runs a part of the suite six times")
@@ -140,12 +141,12 @@ func checkLesserServers(t *testing.T, include func(conformance.Check) bool) {
 		"WHEP-PATCH", "WHEP-TRK", "WHEP-RST", "WHEP-DEL", "WHEP-EXT",
 	}
 	for name, tc := range map[string]struct {
-		server *lesser
+		server *limitedServer
 		only   []string
-		passed []string // judged all the same
+		passed []string // must pass and not be skipped
 	}{
 		"no PATCH": {
-			&lesser{
+			&limitedServer{
 				refuse: func(r *http.Request, _ string) int {
 					if r.Method == http.MethodPatch && strings.HasPrefix(r.URL.Path, "/s/") {
 						return http.StatusMethodNotAllowed
@@ -157,8 +158,8 @@ func checkLesserServers(t *testing.T, include func(conformance.Check) bool) {
 			fragments,
 			[]string{"WHIP-HTTP-01", "WHIP-DEL-03"},
 		},
-		"restarts alone": {
-			&lesser{change: func(r *http.Response) {
+		"restarts only": {
+			&limitedServer{change: func(r *http.Response) {
 				if r.Request.Method == http.MethodPatch && r.StatusCode == http.StatusNoContent {
 					r.StatusCode = http.StatusUnprocessableEntity
 				}
@@ -166,12 +167,12 @@ func checkLesserServers(t *testing.T, include func(conformance.Check) bool) {
 			fragments,
 			[]string{"WHIP-PATCH-04", "WHIP-PATCH-05", "WHIP-PATCH-06", "WHIP-PATCH-07", "WHIP-RST-01", "WHIP-RST-09", "WHEP-RST-01"},
 		},
-		"trickle alone": {
-			trickleAlone(), fragments,
+		"trickle only": {
+			trickleOnly(), fragments,
 			[]string{"WHIP-PATCH-04", "WHIP-PATCH-05", "WHIP-PATCH-06", "WHIP-PATCH-07", "WHIP-TRK-01", "WHEP-TRK-01"},
 		},
 		"no setup:active": {
-			&lesser{refuse: func(r *http.Request, body string) int {
+			&limitedServer{refuse: func(r *http.Request, body string) int {
 				if r.Method == http.MethodPost && strings.Contains(body, "a=setup:active") && strings.HasPrefix(r.URL.Path, "/whip/") {
 					return http.StatusBadRequest
 				}
@@ -188,8 +189,8 @@ func checkLesserServers(t *testing.T, include func(conformance.Check) bool) {
 			},
 			[]string{"WHIP-POST-03", "WHIP-OFFER-16", "WHIP-OFFER-19", "WHIP-ANS-20", "WHIP-ETAG-05", "WHIP-RTP-01", "WHIP-RTP-03"},
 		},
-		"texts for errors": {
-			&lesser{change: func(r *http.Response) {
+		"plain-text errors": {
+			&limitedServer{change: func(r *http.Response) {
 				if r.StatusCode >= 400 {
 					r.Header.Set("Content-Type", "text/plain")
 				}
@@ -216,7 +217,7 @@ func checkLesserServers(t *testing.T, include func(conformance.Check) bool) {
 					t.Errorf("%s (%s): %s: %s", r.ID, r.Level, r.What, r.Detail)
 				}
 				if slices.Contains(tc.passed, r.ID) && r.Result != conformance.Pass {
-					t.Errorf("%s: got %s %q, want it judged and passed", r.ID, r.Result, r.Detail)
+					t.Errorf("%s: got %s %q, want pass", r.ID, r.Result, r.Detail)
 				}
 			}
 		})

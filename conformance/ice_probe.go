@@ -9,15 +9,14 @@ import (
 	"github.com/pion/stun/v4"
 )
 
-// probeTime is how long checks are sent to see what comes: a full agent sends
-// its own within some tens of milliseconds.
+// probeTime is how long probeICE sends checks. A full agent sends its own within tens
+// of milliseconds.
 const probeTime = time.Second
 
-// probeICE sends connectivity checks to the first UDP candidate of a session's
-// answer, and tells whether they are answered and whether the server sends checks
-// of its own.
-func (t *T) probeICE(s *Session) (answers, asks bool) {
-	answer, offer := describe(s.Answer), describe(s.Offer)
+// probeICE sends connectivity checks to the first UDP candidate of the answer. It
+// reports whether the server responds and whether it sends checks of its own.
+func (t *T) probeICE(s *Session) (answers, sendsChecks bool) {
+	answer, offer := parseSDP(s.Answer), parseSDP(s.Offer)
 	to := ""
 	for _, v := range answer.candidates() {
 		if c, ok := parseCandidate(v); ok && c.transport == "udp" {
@@ -34,17 +33,17 @@ func (t *T) probeICE(s *Session) (answers, asks bool) {
 	if err != nil {
 		return false, false
 	}
-	t.Cleanup(func() { _ = conn.Close() }) // nothing is left to be said
-	user := answer.icePart("ice-ufrag") + ":" + offer.icePart("ice-ufrag")
+	t.Cleanup(func() { _ = conn.Close() })
+	user := answer.transportAttr("ice-ufrag") + ":" + offer.transportAttr("ice-ufrag")
 	buf := make([]byte, 1500)
 	for end := time.Now().Add(probeTime); time.Now().Before(end); {
-		check, err := connectivityCheck(user, answer.icePart("ice-pwd"))
+		check, err := connectivityCheck(user, answer.transportAttr("ice-pwd"))
 		if err != nil {
-			t.Fatalf("make a connectivity check: %v", err)
+			t.Fatalf("build connectivity check: %v", err)
 		}
-		// An ICMP error of an earlier one may come back here: then nobody answers.
+		// Write may return the ICMP error of an earlier check, which means no response.
 		_, _ = conn.Write(check)
-		_ = conn.SetReadDeadline(time.Now().Add(100 * time.Millisecond)) // fails on closed sockets alone
+		_ = conn.SetReadDeadline(time.Now().Add(100 * time.Millisecond)) // fails only on a closed socket
 		for {
 			n, err := conn.Read(buf)
 			if err != nil {
@@ -55,13 +54,14 @@ func (t *T) probeICE(s *Session) (answers, asks bool) {
 				continue
 			}
 			answers = answers || m.Type == stun.BindingSuccess
-			asks = asks || m.Type == stun.BindingRequest
+			sendsChecks = sendsChecks || m.Type == stun.BindingRequest
 		}
 	}
-	return answers, asks
+	return answers, sendsChecks
 }
 
-// connectivityCheck is a check of the controlling side (RFC 8445 section 7.2.4).
+// connectivityCheck returns a Binding request of the controlling agent (RFC 8445
+// section 7.2.4).
 func connectivityCheck(user, pwd string) ([]byte, error) {
 	m, err := stun.Build(stun.TransactionID, stun.BindingRequest, stun.NewUsername(user),
 		stun.RawAttribute{Type: stun.AttrPriority, Value: []byte{0x6e, 0x7f, 0xff, 0xff}},

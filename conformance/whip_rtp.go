@@ -10,13 +10,13 @@ import (
 	"github.com/pion/rtp/codecs"
 )
 
-// whipMediaRows are the checks of what publishers send and are sent.
-func whipMediaRows() []Check {
+// whipRTPChecks returns the checks of RTP and RTCP for publishers.
+func whipRTPChecks() []Check {
 	return []Check{
 		{
 			ID: "WHIP-RTP-09", Section: "RFC 4585 6.3.1", Level: Choice, Stage: Alone,
-			What: "a publisher that ignores keyframe requests is played within one of its own intervals",
-			Run:  checkDisobedient,
+			What: "a viewer starts within one keyframe interval even if the publisher ignores keyframe requests",
+			Run:  checkIgnoredKeyframeRequests,
 		},
 		{
 			ID: "WHIP-RTP-10", Section: "RFC 4585 6.2.1", Level: Choice, Stage: Alone,
@@ -25,25 +25,25 @@ func whipMediaRows() []Check {
 		},
 		{
 			ID: "WHIP-RTP-11", Section: "RFC 4588 4", Level: Should, Stage: Alone,
-			What: "packets that a publisher repeats on a stream of their own are put back into the media",
+			What: "packets that a publisher retransmits on RTX are restored to the media stream",
 			Run:  checkRTX,
 		},
 		{
 			ID: "WHIP-RTP-12", Section: "RFC 8888 6", Level: Should, Stage: Alone,
-			What: "congestion feedback is sent in the kind that was negotiated only",
+			What: "only the negotiated kind of congestion feedback is sent",
 			Run:  checkFeedbackKind,
 		},
 		{
 			ID: "WHIP-RTP-13", Section: "RFC 3550 6.4", Level: Must, Stage: Alone,
-			What: "media without sender reports is played all the same",
+			What: "media without sender reports is still forwarded",
 			Run: func(t *T) {
 				a := t.idlePublisher()
 				audio, video := opusFeed(), h264Feed()
 				audio.reports, video.reports = false, false
 				a.start(audio, video)
-				v := t.view()
+				v := t.connectViewer()
 				for name, pt := range map[string]int{"audio": ptOpus, "video": ptH264} {
-					if !v.plays(pt, connectPatience) {
+					if !v.plays(pt, connectTimeout) {
 						t.Errorf("expected %s without sender reports to be played, got none", name)
 					}
 				}
@@ -51,46 +51,47 @@ func whipMediaRows() []Check {
 		},
 		{
 			ID: "WHIP-SIM-07", Section: "RFC 8853 6", Level: Client, Stage: Alone,
-			What: "layers whose SSRCs nobody announced are found by their RID, which may be left out later",
+			What: "layers with unsignalled SSRCs are identified by their RID, which may be omitted later",
 			Run:  checkLayersByRID,
 		},
 		{
 			ID: "WHIP-SIM-08", Section: "Sluice", Level: Choice, Stage: Alone,
-			What: "layers are ranked by what they carry, not by the order of their rids",
+			What: "layers are ranked by their content, not by the order of their rids",
 			Run:  checkLayerOrder,
 		},
 		{
 			ID: "WHIP-SIM-10", Section: "RFC 9725 4.8", Level: Client, Stage: Alone,
-			What: "VP9 with spatial layers in one stream is taken and played",
+			What: "VP9 with spatial layers in one stream is accepted and forwarded",
 			Run:  checkSVC,
 		},
 	}
 }
 
-// negotiated tells whether the answer has feedback of a kind for H264.
+// negotiated reports whether the answer has the given rtcp-fb value for H264.
 func (a *Agent) negotiated(feedback string) bool {
 	return hasLine(a.Session.Answer, fmt.Sprintf("a=rtcp-fb:%d %s", ptH264, feedback)) || hasLine(a.Session.Answer, "a=rtcp-fb:* "+feedback)
 }
 
-func checkDisobedient(t *T) {
+func checkIgnoredKeyframeRequests(t *T) {
 	a := t.idlePublisher()
 	video := h264Feed()
-	video.disobeys, video.keyEvery = true, 45
+	video.ignoresPLI, video.keyEvery = true, 45
 	a.start(opusFeed(), video)
-	t.Until(3*time.Second, func() bool { return video.progress() > 5 })
-	v := t.view()
+	t.Until(3*time.Second, func() bool { return video.framesSent() > 5 })
+	v := t.connectViewer()
 	joined := time.Now()
 	if !t.Until(6*time.Second, func() bool { return len(v.keyframesH264()) > 0 }) {
-		t.Errorf("expected a keyframe within 1.5 s and a margin, the publisher's own interval, got none in 6 s")
+		t.Errorf("expected a keyframe within the 1.5 s keyframe interval plus a margin, got none in 6 s")
 		return
 	}
 	if took := v.keyframesH264()[0].Sub(joined); took > 4500*time.Millisecond {
-		t.Errorf("expected a keyframe within 1.5 s and a margin, the publisher's own interval, got one after %d ms", took.Milliseconds())
+		t.Errorf("expected a keyframe within the 1.5 s keyframe interval plus a margin, got one after %d ms", took.Milliseconds())
 	}
 }
 
-// lossy is a publisher that leaves out one packet of every at first.
-func (t *T) lossy(every int) (*Agent, *feed) {
+// lossyPublisher starts a publisher that drops the first transmission of one packet in
+// every.
+func (t *T) lossyPublisher(every int) (*Agent, *feed) {
 	a := t.idlePublisher()
 	if !a.negotiated("nack") {
 		t.Skipf("the server does not negotiate NACK")
@@ -105,7 +106,7 @@ func (t *T) lossy(every int) (*Agent, *feed) {
 }
 
 func checkNACKFirst(t *T) {
-	a, _ := t.lossy(20)
+	a, _ := t.lossyPublisher(20)
 	var found bool
 	if !t.Until(5*time.Second, func() bool {
 		for _, r := range a.reports() {
@@ -125,12 +126,12 @@ func checkNACKFirst(t *T) {
 }
 
 func checkRTX(t *T) {
-	a, video := t.lossy(20)
+	a, video := t.lossyPublisher(20)
 	if video.rtxPT == 0 {
 		t.Skipf("the server does not negotiate RTX")
 	}
-	v := t.view()
-	if !v.plays(ptH264, connectPatience) {
+	v := t.connectViewer()
+	if !v.plays(ptH264, connectTimeout) {
 		t.Fatalf("expected media, got none")
 	}
 	t.Sleep(3 * time.Second)
@@ -144,19 +145,19 @@ func checkRTX(t *T) {
 	if !nacked {
 		t.Fatalf("expected NACKs for lost packets, got none")
 	}
-	// The last ones may still be on their way round.
+	// The latest retransmissions may still be in flight.
 	complete := func() bool { missing, _ := v.missing(ptH264, 500*time.Millisecond); return missing == 0 }
 	if t.Until(5*time.Second, complete) {
 		return
 	}
 	if missing, all := v.missing(ptH264, 500*time.Millisecond); missing > 0 {
-		t.Errorf("expected every packet that was repeated on RTX to reach the viewer, got %d of %d missing", missing, all)
+		t.Errorf("expected every packet retransmitted on RTX to reach the viewer, got %d of %d missing", missing, all)
 	}
 }
 
-// missing counts the gaps in the sequence numbers of a payload type, but for
-// what is younger than age.
-func (h *heard) missing(payloadType int, age time.Duration) (missing, all int) {
+// missing returns the number of missing and of expected sequence numbers of a payload
+// type. It ignores packets younger than age.
+func (h *receiveLog) missing(payloadType int, age time.Duration) (missing, all int) {
 	limit := time.Now().Add(-age)
 	seen := map[uint16]bool{}
 	var first, last uint16
@@ -184,7 +185,7 @@ func (h *heard) missing(payloadType int, age time.Duration) (missing, all int) {
 	return missing, all
 }
 
-// feedbackKinds are the kinds of congestion feedback by their name in SDP.
+// feedbackKinds lists the kinds of congestion feedback by their SDP names.
 var feedbackKinds = []struct {
 	name, line string
 	is         func(rtcp.Packet) bool
@@ -203,7 +204,7 @@ func checkFeedbackKind(t *T) {
 		}
 		if offered == "transport-cc" {
 			section.Extra += "a=extmap:3 " + uriWideCC + "\r\n"
-			ext = []headerElement{{id: 3}} // its value is the packet's number, see wideCC
+			ext = []headerElement{{id: 3}} // feed.wideCC fills in the value
 		}
 		a := t.agent([]Media{opusSection("sendonly"), section})
 		a.post(t.Room.WHIP).connect()
@@ -224,8 +225,8 @@ func checkFeedbackKind(t *T) {
 	}
 }
 
-// countRTCP counts packets of a kind.
-func (h *heard) countRTCP(is func(rtcp.Packet) bool) int {
+// countRTCP returns the number of received RTCP packets that satisfy is.
+func (h *receiveLog) countRTCP(is func(rtcp.Packet) bool) int {
 	n := 0
 	for _, r := range h.reports() {
 		for _, p := range r.packets {
@@ -237,8 +238,8 @@ func (h *heard) countRTCP(is func(rtcp.Packet) bool) int {
 	return n
 }
 
-// keyframesH264 is when packets with an IDR, or the beginning of one, came.
-func (h *heard) keyframesH264() []time.Time {
+// keyframesH264 returns the arrival times of the packets that start an IDR slice.
+func (h *receiveLog) keyframesH264() []time.Time {
 	var list []time.Time
 	for _, p := range h.packets(ptH264) {
 		if slices.Contains(nalTypes(p.Payload), 5) {
@@ -248,7 +249,8 @@ func (h *heard) keyframesH264() []time.Time {
 	return list
 }
 
-// nalTypes are the types of the NAL units that begin in a payload (RFC 6184 5.6 to 5.8).
+// nalTypes returns the types of the NAL units that start in a payload (RFC 6184
+// sections 5.6 to 5.8).
 func nalTypes(b []byte) []byte {
 	if len(b) < 2 {
 		return nil
@@ -275,7 +277,8 @@ func nalTypes(b []byte) []byte {
 	}
 }
 
-// simulcastSection is VP8 in layers, told apart by header extensions alone.
+// simulcastSection returns a VP8 section whose layers are identified only by header
+// extensions.
 func simulcastSection(rids ...string) Media {
 	var extra strings.Builder
 	extra.WriteString("a=extmap:1 " + uriMID + "\r\na=extmap:2 " + uriRID + "\r\n")
@@ -289,13 +292,13 @@ func simulcastSection(rids ...string) Media {
 	}
 }
 
-// simulcast goes on air by hand with a layer of VP8 for each rid, so wide. It
-// skips the check where the server takes no simulcast.
+// simulcast connects an agent that publishes one VP8 layer per rid with the given
+// widths. It skips the check if the server does not support simulcast.
 func (t *T) simulcast(rids []string, widths map[string]int) (*Agent, map[string]*feed) {
 	a := t.agent([]Media{opusSection("sendonly"), simulcastSection(rids...)})
 	a.post(t.Room.WHIP)
 	if sdpLine(a.Session.Answer, "a=simulcast:recv") == "" {
-		t.Skipf("the server answers no simulcast")
+		t.Skipf("the server does not negotiate simulcast")
 	}
 	a.connect()
 	a.keepAlive(2 * time.Second)
@@ -310,18 +313,19 @@ func (t *T) simulcast(rids []string, widths map[string]int) (*Agent, map[string]
 	return a, feeds
 }
 
-// viewVP8 plays Opus and VP8 by hand.
+// viewVP8 connects an agent that plays Opus and VP8.
 func (t *T) viewVP8(change ...func(*Agent)) *Agent {
 	v := t.agent([]Media{opusSection("recvonly"), vp8Section()}, change...)
 	t.openLive(v)
 	v.connect()
 	v.keepAlive(2 * time.Second)
-	v.receive(500 * time.Millisecond)
+	v.sendReceiverReports(500 * time.Millisecond)
 	return v
 }
 
-// width is that of the latest VP8 keyframe that came after an instant, 0 when none did.
-func (h *heard) width(after time.Time) int {
+// width returns the width of the latest VP8 keyframe that arrived after the given time,
+// or 0.
+func (h *receiveLog) width(after time.Time) int {
 	list := h.packets(ptVP8)
 	for i := len(list) - 1; i >= 0 && list[i].at.After(after); i-- {
 		var p codecs.VP8Packet
@@ -339,16 +343,16 @@ func checkLayersByRID(t *T) {
 	widths := map[string]int{"q": 320, "h": 640, "f": 1280}
 	_, feeds := t.simulcast([]string{"q", "h", "f"}, widths)
 	v := t.viewVP8()
-	if !v.plays(ptVP8, connectPatience) {
+	if !v.plays(ptVP8, connectTimeout) {
 		t.Fatalf("expected a layer of the simulcast to be played, got none")
 	}
 	for _, f := range feeds {
-		f.bare()
+		f.dropExtensions()
 	}
 	t.Sleep(500 * time.Millisecond)
 	from := time.Now()
 	if !t.Until(5*time.Second, func() bool { return v.width(from) > 0 }) {
-		t.Errorf("expected the layer to be played on without RIDs, got no keyframe")
+		t.Errorf("expected the layer to continue without RIDs, got no keyframe")
 	}
 	if ssrcs := v.ssrcs(ptVP8); len(ssrcs) != 1 {
 		t.Errorf("expected one stream for the viewer, got SSRCs %v", ssrcs)
@@ -361,19 +365,19 @@ func checkLayerOrder(t *T) {
 		v := t.viewVP8()
 		from := time.Now()
 		if !t.Until(8*time.Second, func() bool { return v.width(from) == 1280 }) {
-			t.differsf("expected the widest layer where nothing keeps it back (rids 0, 1, 2 of %d, %d, %d pixels), got width %d",
+			t.strictErrorf("expected the widest layer for an unconstrained viewer (rids 0, 1, 2 of %d, %d, %d pixels), got width %d",
 				widths["0"], widths["1"], widths["2"], v.width(from))
 		}
 		t.Delete(v.Session)
 		t.Delete(a.Session)
 		if !t.ends(a, 3*time.Second) {
-			t.Fatalf("expected DELETE to end the publisher, got one that lives on")
+			t.Fatalf("expected DELETE to end the publisher, but it is still active")
 		}
 	}
 }
 
-// ssrcs are those that carried a payload type.
-func (h *heard) ssrcs(payloadType int) map[uint32]int {
+// ssrcs returns the packet count of each SSRC that carried the payload type.
+func (h *receiveLog) ssrcs(payloadType int) map[uint32]int {
 	set := map[uint32]int{}
 	for _, p := range h.packets(payloadType) {
 		set[p.SSRC]++

@@ -9,43 +9,44 @@ import (
 	"time"
 )
 
-// whepOfferedChecks are those of what an offer may have in it.
-func whepOfferedChecks() []Check {
+// whepOfferChecks returns the checks of the contents of a viewer's offer.
+func whepOfferChecks() []Check {
 	return []Check{
 		{
 			ID: "WHEP-POST-07", Section: "WHEP 4.3.6", Level: Client, Stage: Live,
-			What: "players offer every codec they have, thirty payload types and more, and are answered soon",
+			What: "an offer with every codec of a browser, thirty payload types or more, is answered quickly",
 			Run:  whepManyCodecs,
 		},
 		{
 			ID: "WHEP-POST-08", Section: "Sluice", Level: Choice, Stage: Live,
-			What: "a data channel section beside the media is answered, not refused",
+			What: "an offer with an additional data channel section is accepted",
 			Run:  whepDataChannel,
 		},
 		{
 			ID: "WHEP-POST-09", Section: "Sluice", Level: Choice, Stage: Live,
-			What: "an offer of audio alone or video alone is served with that kind",
+			What: "an audio-only or video-only offer is served with that kind",
 			Run:  whepOneKind,
 		},
 		{
 			ID: "WHEP-POST-10", Section: "Sluice", Level: Choice, Stage: Live,
-			What: "a room has one URL for viewers beside that for publishers",
+			What: "the WHEP URL of a room parallels its WHIP URL",
 			Run:  whepOneURL,
 		},
 		{
 			ID: "WHEP-POST-11", Section: "WHEP 4.3.2", Level: Choice, Stage: Live,
-			What: "an offer without a codec that is on air is 422, which says what would do; not 406, which is an offer in turn",
+			What: "an offer without the published codec gets a 422 that names the codec, and not 406, which is a counter-offer",
 			Run:  whepNoCommonCodec,
 		},
 		{
 			ID: "WHEP-POST-12", Section: "Sluice", Level: Choice, Stage: Live,
-			What: "the order of the sections is the player's",
+			What: "the answer keeps the player's section order",
 			Run:  whepOrder,
 		},
 	}
 }
 
-// manyCodecs is what a browser offers: every codec, with RTX each.
+// manyCodecs returns a video section with every codec that a browser offers, each with
+// RTX.
 func manyCodecs() Media {
 	m := Media{Kind: "video", MID: "1", Direction: "recvonly"}
 	var lines, formats strings.Builder
@@ -64,7 +65,7 @@ func manyCodecs() Media {
 	} {
 		pt := 35 + 2*i
 		if pt > 63 {
-			pt += 33 // 64 to 95 are taken by RTCP
+			pt += 33 // 64 to 95 conflict with RTCP
 		}
 		fmt.Fprintf(&formats, "%d %d ", pt, pt+1)
 		fmt.Fprintf(&lines, "a=rtpmap:%d %s/90000\r\n", pt, codec.name)
@@ -82,9 +83,9 @@ func manyCodecs() Media {
 	return m
 }
 
-// fewestTries are the attempts at an answer that is quick: one of them falls
-// between whatever else the machine does.
-const fewestTries = 6
+// latencyAttempts is the number of attempts to get a quick answer, so that other load
+// on the machine does not fail the check.
+const latencyAttempts = 6
 
 func whepManyCodecs(t *T) {
 	limit := 2 * time.Second
@@ -92,7 +93,7 @@ func whepManyCodecs(t *T) {
 		limit = 300 * time.Millisecond
 	}
 	var best time.Duration
-	for n := range fewestTries {
+	for n := range latencyAttempts {
 		r := t.PostOffer(t.Room.WHEP, Offer(opusSection("recvonly"), manyCodecs()))
 		if !t.Want(r, "201", Is(http.StatusCreated)) {
 			return
@@ -104,27 +105,27 @@ func whepManyCodecs(t *T) {
 			return
 		}
 	}
-	t.Errorf("expected an answer within %v in one of %d tries, got %v", limit, fewestTries, best)
+	t.Errorf("expected an answer within %v in one of %d tries, got %v", limit, latencyAttempts, best)
 }
 
-// dataSection is the section of a data channel.
+// dataSection returns a data channel section.
 func dataSection() Media {
 	return Media{Kind: "application", MID: "2", Direction: "sendrecv", Formats: "webrtc-datachannel", Codecs: "a=sctp-port:5000\r\na=max-message-size:262144\r\n"}
 }
 
-// withData is an offer with a data channel between other sections or behind them.
+// withData returns an offer for sections that include a dataSection.
 func withData(sections ...Media) string {
 	return Edit(Edit(Offer(sections...), "m=application 9 UDP/TLS/RTP/SAVPF", "m=application 9 UDP/DTLS/SCTP"), "a=rtcp-mux\r\na=sendrecv\r\na=msid:stream track2\r\n", "")
 }
 
 func whepDataChannel(t *T) {
-	s := t.watch(withData(opusSection("recvonly"), h264Section("recvonly"), dataSection()))
+	s := t.openViewer(withData(opusSection("recvonly"), h264Section("recvonly"), dataSection()))
 	t.wantOrder(s)
 }
 
 func whepOneKind(t *T) {
 	for _, m := range []Media{opusSection("recvonly"), h264Section("recvonly")} {
-		s := t.watch(Offer(m))
+		s := t.openViewer(Offer(m))
 		sections := mediaLines(s.Answer)
 		switch {
 		case len(sections) != 1 || !strings.HasPrefix(sections[0], m.Kind+" "):
@@ -137,20 +138,20 @@ func whepOneKind(t *T) {
 
 func whepOneURL(t *T) {
 	if t.Room.WHIP == "" {
-		t.Skipf("no WHIP endpoint was named to compare with")
+		t.Skipf("no WHIP endpoint was given to compare with")
 	}
-	t.watch(PlayOffer())
+	t.openViewer(PlayOffer())
 	whip, err := url.Parse(t.Room.WHIP)
 	if err != nil {
 		t.Fatalf("expected a URL, got %q", t.Room.WHIP)
 	}
 	whip.Path = strings.Replace(whip.Path, "whip", "whep", 1)
 	if whip.String() != t.Room.WHEP {
-		t.differsf("expected the URL for viewers to differ from %s in whep alone, got %s", t.Room.WHIP, t.Room.WHEP)
+		t.strictErrorf("expected the WHEP URL to be %s with whip replaced by whep, got %s", t.Room.WHIP, t.Room.WHEP)
 	}
 }
 
-// vp8Section is a section of a codec that nobody publishes in the live room.
+// vp8Section returns a section whose codec the live room does not publish.
 func vp8Section() Media {
 	return Media{
 		Kind: "video", MID: "1", Direction: "recvonly", Formats: "98",
@@ -160,11 +161,11 @@ func vp8Section() Media {
 
 func whepNoCommonCodec(t *T) {
 	if t.Room.WHIP == "" {
-		t.Skipf("what is on air is not known: no WHIP endpoint was named")
+		t.Skipf("the published codec is unknown: no WHIP endpoint was given")
 	}
 	r := t.PostOffer(t.Room.WHEP, Offer(vp8Section()))
 	if r.Status == http.StatusCreated {
-		t.differsf("expected 422 to an offer of VP8 where H264 is on air, got 201")
+		t.strictErrorf("expected 422 to a VP8 offer while H264 is published, got 201")
 		return
 	}
 	if r.Status == http.StatusNotAcceptable {
@@ -187,12 +188,12 @@ func whepNoCommonCodec(t *T) {
 
 func whepOrder(t *T) {
 	audio, video := opusSection("recvonly"), h264Section("recvonly")
-	t.wantOrder(t.watch(Offer(audio, video)))
-	t.wantOrder(t.watch(Offer(video, audio)))
-	t.wantOrder(t.watch(withData(video, dataSection(), audio)))
+	t.wantOrder(t.openViewer(Offer(audio, video)))
+	t.wantOrder(t.openViewer(Offer(video, audio)))
+	t.wantOrder(t.openViewer(withData(video, dataSection(), audio)))
 }
 
-// wantOrder wants the sections of the offer in the answer: kinds and mids, one by one.
+// wantOrder checks that the answer has the offer's kinds and mids in the same order.
 func (t *T) wantOrder(s *Session) {
 	offered, answered := mediaLines(s.Offer), mediaLines(s.Answer)
 	if len(offered) != len(answered) {
@@ -210,10 +211,10 @@ func (t *T) wantOrder(s *Session) {
 	}
 }
 
-// mediaLines are the values of the m-lines of an SDP.
+// mediaLines returns the values of the m= lines of an SDP.
 func mediaLines(text string) []string { return sdpValues(text, "m=") }
 
-// sdpValues are the values of the lines that begin with prefix.
+// sdpValues returns the rest of every line that begins with prefix.
 func sdpValues(text, prefix string) []string {
 	var list []string
 	for line := range strings.SplitSeq(text, "\n") {

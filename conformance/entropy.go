@@ -8,10 +8,9 @@ import (
 
 func keys(set map[string]bool) []string { return slices.Sorted(maps.Keys(set)) }
 
-// entropy estimates the random bits in texts of one maker: positions where all
-// are alike count nothing, the others for the size of the alphabet that is seen
-// there, made up to a power of two. With a hundred texts that is within a bit or
-// two of the truth for the usual codings.
+// entropy estimates the number of random bits in strings from one generator. Each
+// position contributes log2, rounded up, of the number of distinct characters seen
+// there. With a hundred strings in a common encoding the estimate is within two bits.
 func entropy(texts []string) int {
 	if len(texts) == 0 {
 		return 0

@@ -14,7 +14,7 @@ type candidate struct {
 	port                                int
 }
 
-// parseCandidate reads the value of a candidate attribute.
+// parseCandidate parses the value of a candidate attribute.
 func parseCandidate(value string) (c candidate, ok bool) {
 	f := strings.Fields(value)
 	if len(f) < 8 || f[6] != "typ" {
@@ -27,7 +27,7 @@ func parseCandidate(value string) (c candidate, ok bool) {
 	return candidate{component: f[1], transport: strings.ToLower(f[2]), address: f[4], port: port, kind: f[7]}, true
 }
 
-// rank is where a candidate stands in the order that the simplest clients want.
+// rank returns the candidate's position in the order that simple clients need.
 func (c candidate) rank() int {
 	ip, err := netip.ParseAddr(c.address)
 	switch {
@@ -41,8 +41,8 @@ func (c candidate) rank() int {
 	return 3
 }
 
-// candidateFaults wants at least one candidate, each of them legal, and never the
-// same one twice.
+// candidateFaults checks that there is at least one candidate and that all are
+// well-formed.
 func candidateFaults(answer *description) []string {
 	all := answer.candidates()
 	if len(all) == 0 {
@@ -57,8 +57,8 @@ func candidateFaults(answer *description) []string {
 	return faults
 }
 
-// orderOfCandidatesFaults wants UDP host candidates first, IPv4 before IPv6.
-func orderOfCandidatesFaults(answer *description) []string {
+// candidateOrderFaults checks that UDP host candidates come first, IPv4 before IPv6.
+func candidateOrderFaults(answer *description) []string {
 	last := 0
 	for i, v := range answer.candidates() {
 		c, ok := parseCandidate(v)
@@ -69,24 +69,25 @@ func orderOfCandidatesFaults(answer *description) []string {
 			return []string{fmt.Sprintf("expected a UDP host candidate first, got %q", v)}
 		}
 		if c.rank() < last {
-			return []string{fmt.Sprintf("expected UDP IPv4, UDP IPv6, TCP, then reflexive and relayed candidates, got %q late", v)}
+			return []string{fmt.Sprintf("expected UDP IPv4, UDP IPv6, TCP, then reflexive and relayed candidates, got %q out of order", v)}
 		}
 		last = c.rank()
 	}
 	return nil
 }
 
-// componentFaults wants nothing for a component that multiplexing does away with.
+// componentFaults checks that all candidates are for component 1, since RTCP is
+// multiplexed.
 func componentFaults(answer *description) []string {
 	for _, v := range answer.candidates() {
 		if c, ok := parseCandidate(v); ok && c.component != "1" {
-			return []string{fmt.Sprintf("expected candidates of component 1 alone, got %q", v)}
+			return []string{fmt.Sprintf("expected only candidates of component 1, got %q", v)}
 		}
 	}
 	return nil
 }
 
-// endFaults wants the list of candidates closed.
+// endFaults checks for a=end-of-candidates.
 func endFaults(answer *description) []string {
 	if answer.has("end-of-candidates") {
 		return nil
@@ -97,9 +98,9 @@ func endFaults(answer *description) []string {
 	return []string{"expected a=end-of-candidates, got none"}
 }
 
-// optionFaults wants trickle ICE announced.
+// optionFaults checks that ice-options lists trickle and ice2.
 func optionFaults(d *description) []string {
-	options := strings.Fields(d.icePart("ice-options"))
+	options := strings.Fields(d.transportAttr("ice-options"))
 	var faults []string
 	for _, want := range []string{"trickle", "ice2"} {
 		if !slices.Contains(options, want) {
@@ -109,11 +110,11 @@ func optionFaults(d *description) []string {
 	return faults
 }
 
-// liteFaults wants ice-lite at session level or nowhere (RFC 8839 section 5.3).
+// liteFaults checks that ice-lite appears only at session level (RFC 8839 section 5.3).
 func liteFaults(answer *description) []string {
 	for i := range answer.sections {
 		if answer.sections[i].has("ice-lite") {
-			return []string{fmt.Sprintf("expected ice-lite at session level alone, got it in section %d", i)}
+			return []string{fmt.Sprintf("expected ice-lite only at session level, got it in section %d", i)}
 		}
 	}
 	return nil

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// What a record and a handshake message begin with.
+// DTLS record content types and handshake message types.
 const (
 	recordAlert     = 21
 	recordHandshake = 22
@@ -14,8 +14,8 @@ const (
 	helloVerify     = 3
 )
 
-// helloDTLS10 is the ClientHello of a client that knows nothing newer than
-// DTLS 1.0 (RFC 4347), with suites of that time and use_srtp.
+// helloDTLS10 returns a DTLS 1.0 ClientHello (RFC 4347) with cipher suites of that
+// version and use_srtp.
 func helloDTLS10(sequence byte, cookie []byte) []byte {
 	body := []byte{0xfe, 0xff}
 	random := make([]byte, 32)
@@ -38,7 +38,7 @@ func helloDTLS10(sequence byte, cookie []byte) []byte {
 	return append(record, message...)
 }
 
-// verifyCookie is the cookie of a HelloVerifyRequest, nil when the record is none.
+// verifyCookie returns the cookie of a HelloVerifyRequest, or nil for any other record.
 func verifyCookie(record []byte) []byte {
 	const at = 13 + 12 + 2 // record and handshake headers, version
 	if len(record) <= at || record[0] != recordHandshake || record[13] != helloVerify {
@@ -51,12 +51,12 @@ func verifyCookie(record []byte) []byte {
 	return record[at+1 : at+1+n]
 }
 
-// offerDTLS10 begins a handshake of DTLS 1.0 and tells whether the server goes
-// along: with a ServerHello. A cookie is given back, since asking for one is
-// not yet to agree (RFC 6347 section 4.2.1).
-func (a *Agent) offerDTLS10(patience time.Duration) bool {
+// offerDTLS10 starts a DTLS 1.0 handshake and reports whether the server responds with
+// a ServerHello. It echoes a cookie, because a HelloVerifyRequest does not yet accept
+// the version (RFC 6347 section 4.2.1).
+func (a *Agent) offerDTLS10(timeout time.Duration) bool {
 	a.send(helloDTLS10(0, nil))
-	limit := time.NewTimer(patience)
+	limit := time.NewTimer(timeout)
 	defer limit.Stop()
 	for {
 		select {
