@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 )
@@ -116,4 +117,11 @@ func selected(id string, only []string) bool {
 	return len(only) == 0 || slices.ContainsFunc(only, func(o string) bool {
 		return id == o || strings.HasPrefix(id, strings.TrimSuffix(o, "-")+"-")
 	})
+}
+
+// checkBuilder returns a constructor for the checks of one group.
+func checkBuilder(group string) func(n int, section string, level Level, what string, run func(*T)) Check {
+	return func(n int, section string, level Level, what string, run func(*T)) Check {
+		return Check{ID: fmt.Sprintf("%s-%02d", group, n), Section: section, Level: level, What: what, Run: run}
+	}
 }

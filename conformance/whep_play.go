@@ -5,8 +5,6 @@ import (
 	"math"
 	"net/http"
 	"time"
-
-	"github.com/pion/rtcp"
 )
 
 // whepPlayChecks returns the checks of the media sent to viewers.
@@ -205,20 +203,6 @@ func checkLipSync(t *T) {
 
 func ntpSeconds(ntp uint64) float64 { return float64(ntp>>32) + float64(ntp&0xffffffff)/(1<<32) }
 
-// reportFor returns the latest sender report for the stream of a payload type, or nil.
-func (h *receiveLog) reportFor(payloadType int) *rtcp.SenderReport {
-	ssrc := h.lastOf(payloadType).SSRC
-	var last *rtcp.SenderReport
-	for _, r := range h.reports() {
-		for _, p := range r.packets {
-			if sr, ok := p.(*rtcp.SenderReport); ok && sr.SSRC == ssrc && ssrc != 0 {
-				last = sr
-			}
-		}
-	}
-	return last
-}
-
 func checkParameterSets(t *T) {
 	a := t.idlePublisher()
 	video := h264Feed()
@@ -242,27 +226,6 @@ func checkParameterSets(t *T) {
 			return
 		}
 	}
-}
-
-// keyframeNALTypes returns the set of NAL unit types in each H264 frame that contains
-// an IDR slice.
-func (h *receiveLog) keyframeNALTypes() []map[byte]bool {
-	var list []map[byte]bool
-	byTime := map[uint32]map[byte]bool{}
-	for _, p := range h.packets(ptH264) {
-		types := byTime[p.Timestamp]
-		if types == nil {
-			types = map[byte]bool{}
-			byTime[p.Timestamp] = types
-		}
-		for _, n := range nalTypes(p.Payload) {
-			if n == 5 && !types[5] {
-				list = append(list, types)
-			}
-			types[n] = true
-		}
-	}
-	return list
 }
 
 func checkHighestByDefault(t *T) {

@@ -1,7 +1,6 @@
 package conformance
 
 import (
-	"fmt"
 	"maps"
 	"net/http"
 	"net/url"
@@ -41,13 +40,6 @@ func whipHTTPChecks() []Check {
 				}
 			}
 		}),
-	}
-}
-
-// checkBuilder returns a constructor for the checks of one group.
-func checkBuilder(group string) func(n int, section string, level Level, what string, run func(*T)) Check {
-	return func(n int, section string, level Level, what string, run func(*T)) Check {
-		return Check{ID: fmt.Sprintf("%s-%02d", group, n), Section: section, Level: level, What: what, Run: run}
 	}
 }
 
