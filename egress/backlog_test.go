@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// A backlog belongs to all who join since its keyframe: a stream reads it and
-// keeps nothing of its own but what comes behind it.
+// A backlog is shared by all viewers that join after its keyframe. A stream neither
+// copies nor modifies it.
 func TestCatchupSharesItsBacklog(t *testing.T) {
 	const packets = 3000
 	backlog := make([]*Packet, packets)
@@ -18,11 +18,11 @@ func TestCatchupSharesItsBacklog(t *testing.T) {
 	before := slices.Clone(backlog)
 	s := &Stream{kind: "video", viewer: &Viewer{}, current: &binding{format: videoFormat}}
 	if got := testing.AllocsPerRun(100, func() { newCatchup(s, backlog) }); got > 1 {
-		t.Errorf("%v allocations to begin, want 1 of fixed size", got)
+		t.Errorf("got %v allocations to start, want 1 of fixed size", got)
 	}
 	c := newCatchup(s, backlog)
 	if c.len() != packets || c.bytes != 10*packets || c.total != 10*packets {
-		t.Errorf("%d packets of %d bytes in all wait, want %d of %d", c.len(), c.bytes, packets, 10*packets)
+		t.Errorf("got %d queued packets of %d bytes, want %d of %d", c.len(), c.bytes, packets, 10*packets)
 	}
 	live := &Packet{Seq: 1<<16 + packets, Timestamp: packets * 1000, Payload: make([]byte, 5)}
 	if !c.push(live) {
@@ -34,12 +34,12 @@ func TestCatchupSharesItsBacklog(t *testing.T) {
 		}
 	}
 	if c.len() != 2 || c.bytes != 15 {
-		t.Errorf("%d packets of %d bytes wait, want the last of the backlog and the live one", c.len(), c.bytes)
+		t.Errorf("got %d queued packets of %d bytes, want the last of the backlog and the live one", c.len(), c.bytes)
 	}
 	if first, second := c.pop(), c.pop(); first != before[packets-1] || second != live || c.len() != 0 || c.bytes != 0 {
 		t.Errorf("got %d and %d, want the end of the backlog and the live packet", first.Seq, second.Seq)
 	}
-	// A jump leaves the rest of the backlog out, but for a frame sent in part.
+	// Skipping to a keyframe drops the backlog, except the rest of a partly sent frame.
 	c = newCatchup(s, backlog)
 	c.pop()
 	c.push(&Packet{Seq: 1<<16 + packets, Timestamp: packets * 1000, Key: true, Payload: make([]byte, 7)})
@@ -51,7 +51,7 @@ func TestCatchupSharesItsBacklog(t *testing.T) {
 	}
 }
 
-// BenchmarkJoin is the beginning of a stream with a backlog of twelve seconds.
+// BenchmarkJoin measures starting a stream with a backlog of twelve seconds.
 func BenchmarkJoin(b *testing.B) {
 	backlog := newCamera(2_500_000, 12*30).backlog(12 * time.Second)
 	s := &Stream{viewer: &Viewer{}, kind: "video", current: &binding{format: videoFormat}}

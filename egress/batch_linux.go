@@ -112,7 +112,7 @@ func (c *systemCalls) init(b *batch) {
 		n, _, errno := unix.RawSyscall6(unix.SYS_SENDMMSG, fd, uintptr(unsafe.Pointer(&c.headers[c.from])), //nolint:gosec // for the kernel
 			uintptr(c.to-c.from), unix.MSG_DONTWAIT, 0, 0)
 		c.done, c.errno = int(n), errno
-		return true // never block: what does not fit goes to the overflow queue
+		return true // never block: unsent messages go to the overflow queue
 	}
 }
 

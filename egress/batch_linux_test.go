@@ -17,7 +17,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
-// listen opens a UDP socket and tells where it is.
+// listen opens a UDP socket and returns it with its address.
 func listen(t testing.TB, network, at string) (*net.UDPConn, netip.AddrPort) {
 	t.Helper()
 	conn, err := net.ListenUDP(network, net.UDPAddrFromAddrPort(netip.MustParseAddrPort(at)))
@@ -35,7 +35,6 @@ func listen(t testing.TB, network, at string) (*net.UDPConn, netip.AddrPort) {
 	return conn, local
 }
 
-// setOption sets an option of a socket.
 func setOption(t testing.TB, conn *net.UDPConn, level, option, value int) {
 	t.Helper()
 	raw, err := conn.SyscallConn()
@@ -48,15 +47,15 @@ func setOption(t testing.TB, conn *net.UDPConn, level, option, value int) {
 	}
 }
 
-// The kernel is given the datagrams of one viewer as one message: a receiver who
-// asks for runs (UDP_GRO) sees it.
-func TestKernelCutsRuns(t *testing.T) {
+// One viewer's datagrams reach the kernel as one message, which a receiver with UDP_GRO
+// observes.
+func TestKernelSegmentsRuns(t *testing.T) {
 	conn, _ := listen(t, "udp4", "127.0.0.1:0")
 	peer, to := listen(t, "udp4", "127.0.0.1:0")
 	setOption(t, peer, unix.IPPROTO_UDP, unix.UDP_GRO, 1)
 	s := newSocket(conn)
 	if s.kernel == nil || !s.kernel.segments {
-		t.Fatal("this kernel cuts no runs")
+		t.Fatal("the kernel does not support UDP_SEGMENT")
 	}
 	count := new(counters)
 	b := newBatch(s, count, shardArena, shardMessages)
@@ -83,11 +82,11 @@ func TestKernelCutsRuns(t *testing.T) {
 	}
 	for i := range 9 {
 		if want := bytes.Repeat([]byte{byte('0' + i)}, 1200); !bytes.Equal(buf[i*1200:(i+1)*1200], want) {
-			t.Errorf("datagram %d is another", i)
+			t.Errorf("datagram %d has the wrong content", i)
 		}
 	}
 	if count.failed.Load()+count.dropped.Load() != 0 {
-		t.Error("counted as lost")
+		t.Error("got dropped or failed datagrams, want none")
 	}
 }
 
@@ -121,8 +120,7 @@ func TestKernelAddresses(t *testing.T) {
 	}
 }
 
-// A link-local address is of one interface, that some call by its name and others
-// by its number.
+// The zone of a link-local address may be an interface name or an index.
 func TestRawAddressScope(t *testing.T) {
 	lo, err := net.InterfaceByName("lo")
 	if err != nil {
@@ -137,9 +135,9 @@ func TestRawAddressScope(t *testing.T) {
 	}
 }
 
-// Where the kernel refuses a run, its datagrams go one by one, and the next time
-// it is not asked again. (It cuts nothing for a socket without checksums.)
-func TestKernelRefusesRuns(t *testing.T) {
+// If the kernel rejects a run, its datagrams are sent one by one and that segment size
+// is not tried again. SO_NO_CHECK makes the kernel reject all runs.
+func TestKernelRejectsRuns(t *testing.T) {
 	conn, _ := listen(t, "udp4", "127.0.0.1:0")
 	peer, to := listen(t, "udp4", "127.0.0.1:0")
 	setOption(t, conn, unix.SOL_SOCKET, unix.SO_NO_CHECK, 1)
@@ -179,21 +177,21 @@ func TestKernelRefusesRuns(t *testing.T) {
 	b.flush()
 	read("de")
 	if count.failed.Load()+count.dropped.Load() != 0 {
-		t.Error("counted as lost")
+		t.Error("got dropped or failed datagrams, want none")
 	}
 }
 
-// scripted answers system calls by a script of errors; what is not refused goes
-// to nowhere.
-type scripted struct {
+// scriptedConn is a RawConn whose system calls return a script of errors. It sends
+// nothing.
+type scriptedConn struct {
 	calls  *systemCalls
 	script []unix.Errno
 	sizes  []int // messages offered in each call
 }
 
-func (s *scripted) Control(func(uintptr)) error   { return nil }
-func (s *scripted) Read(func(uintptr) bool) error { return nil }
-func (s *scripted) Write(func(uintptr) bool) error {
+func (s *scriptedConn) Control(func(uintptr)) error   { return nil }
+func (s *scriptedConn) Read(func(uintptr) bool) error { return nil }
+func (s *scriptedConn) Write(func(uintptr) bool) error {
 	n := s.calls.to - s.calls.from
 	s.sizes = append(s.sizes, n)
 	s.calls.done, s.calls.errno = n, 0
@@ -214,7 +212,7 @@ func TestKernelErrors(t *testing.T) {
 		script          []unix.Errno
 		calls           string
 		dropped, failed uint64
-		longest         int32
+		segmentLimit    int32
 	}{
 		{"none", nil, "4", 0, 0, maxSegment},
 		{"interrupted", []unix.Errno{unix.EINTR, unix.EINTR}, "4 4 4", 0, 0, maxSegment},
@@ -222,14 +220,14 @@ func TestKernelErrors(t *testing.T) {
 		{"full", []unix.Errno{unix.EAGAIN}, "4", 6, 0, maxSegment},
 		{"full later", []unix.Errno{0, unix.ENOBUFS}, "4 1", 1, 0, maxSegment},
 		{"one cannot be reached", []unix.Errno{unix.EPERM, unix.EPERM, unix.EPERM, unix.EPERM}, "4 1 1 1 3", 0, 3, 0},
-		{"no run by this device", []unix.Errno{unix.EIO}, "4 1 1 1 3", 0, 0, 0},
-		{"a shorter path", []unix.Errno{unix.EINVAL}, "4 1 1 1 3", 0, 0, 99},
-		{"a shorter path, newer kernel", []unix.Errno{unix.EMSGSIZE}, "4 1 1 1 3", 0, 0, 99},
+		{"device cannot segment", []unix.Errno{unix.EIO}, "4 1 1 1 3", 0, 0, 0},
+		{"smaller path MTU", []unix.Errno{unix.EINVAL}, "4 1 1 1 3", 0, 0, 99},
+		{"smaller path MTU, newer kernel", []unix.Errno{unix.EMSGSIZE}, "4 1 1 1 3", 0, 0, 99},
 		{"the qdisc drops one viewer's run", []unix.Errno{unix.ENOBUFS}, "4 3", 3, 0, maxSegment},
 		{"the last cannot be reached", []unix.Errno{0, unix.EHOSTUNREACH}, "4 1", 0, 1, maxSegment},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			conn := &scripted{script: tc.script}
+			conn := &scriptedConn{script: tc.script}
 			s := &socket{kernel: &kernelSocket{conn: conn, segments: true}}
 			count := new(counters)
 			b := newBatch(s, count, shardArena, shardMessages)
@@ -252,16 +250,16 @@ func TestKernelErrors(t *testing.T) {
 			if d, f := count.dropped.Load(), count.failed.Load(); d != tc.dropped || f != tc.failed {
 				t.Errorf("got %d dropped and %d failed, want %d and %d", d, f, tc.dropped, tc.failed)
 			}
-			if got := first.segmentLimit.Load(); got != tc.longest {
-				t.Errorf("got runs of up to %d bytes, want %d", got, tc.longest)
+			if got := first.segmentLimit.Load(); got != tc.segmentLimit {
+				t.Errorf("got runs of up to %d bytes, want %d", got, tc.segmentLimit)
 			}
 		})
 	}
 }
 
-// A kernel that does not know UDP_SEGMENT gets the datagrams one by one.
+// Without UDP_SEGMENT, datagrams are sent one by one.
 func TestKernelWithoutRuns(t *testing.T) {
-	conn := &scripted{}
+	conn := &scriptedConn{}
 	s := &socket{kernel: &kernelSocket{conn: conn}}
 	b := newBatch(s, new(counters), shardArena, shardMessages)
 	conn.calls = &b.calls
@@ -290,8 +288,7 @@ func TestClosedSocket(t *testing.T) {
 	}
 }
 
-// Viewers of a plane on a real socket get what they would get of a fake one,
-// whatever the lengths of the packets.
+// Packets of any length arrive intact and in order through a real socket.
 func TestPlaneOnSocket(t *testing.T) {
 	for _, tc := range profiles {
 		t.Run(tc.name, func(t *testing.T) {
@@ -300,9 +297,9 @@ func TestPlaneOnSocket(t *testing.T) {
 			setOption(t, peer, unix.SOL_SOCKET, unix.SO_RCVBUF, 4<<20)
 			plane := NewPlane(discard, conn)
 			defer plane.Close()
-			far := newFarEnd(t, tc.profile)
+			client := newFakeClient(t, tc.profile)
 			v := plane.NewViewer(ViewerConfig{CNAME: "gateway", Streams: defaultStreams()})
-			if err := v.Start(far.keys, to); err != nil {
+			if err := v.Start(client.keys, to); err != nil {
 				t.Fatal(err)
 			}
 			src := newTrack(90000)
@@ -327,8 +324,8 @@ func TestPlaneOnSocket(t *testing.T) {
 				if err != nil {
 					t.Fatalf("%v after %d packets", err, len(got))
 				}
-				_, _ = far.WriteToUDPAddrPort(buf[:n], to)
-				got = append(got, far.takeRTP(videoSSRC)...)
+				_, _ = client.WriteToUDPAddrPort(buf[:n], to)
+				got = append(got, client.takeRTP(videoSSRC)...)
 			}
 			inSequence(t, got)
 			for i, p := range got {
@@ -340,8 +337,7 @@ func TestPlaneOnSocket(t *testing.T) {
 	}
 }
 
-// TestFanOutAllocations: nothing is allocated from a track's Write to the kernel,
-// for any number of viewers and packets.
+// The path from Write to the kernel does not allocate.
 func TestFanOutAllocations(t *testing.T) {
 	const viewers, frame = 20, 9
 	for _, tc := range profiles {
@@ -372,7 +368,7 @@ func TestFanOutAllocations(t *testing.T) {
 						s.Write(p)
 					}
 				}
-				plane.flushQueue()
+				plane.flushAll()
 			}
 			round()
 			before := plane.Stats().Packets

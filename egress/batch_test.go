@@ -11,7 +11,7 @@ import (
 	"github.com/pion/rtp"
 )
 
-// collector is a PacketWriter that keeps what it is given.
+// collector is a PacketWriter that records its datagrams.
 type collector struct {
 	got  []string
 	to   []netip.AddrPort
@@ -32,8 +32,8 @@ func (b *batch) put(to *endpoint, c byte, n int) {
 	b.add(to, n)
 }
 
-// runs describes what is in a batch: "endpoint:segment*count" with the last
-// datagram's length behind it when it is shorter.
+// runs describes a batch's messages as "endpoint:segment*count", followed by the last
+// datagram's length if it is shorter.
 func (b *batch) runs(endpoints ...*endpoint) string {
 	var all []string
 	for _, m := range b.messages {
@@ -59,9 +59,9 @@ func TestBatchMerges(t *testing.T) {
 		{"a shorter one ends the run", []datagram{{0, 100}, {0, 100}, {0, 60}, {0, 60}}, "0:100*3,60 0:60*1"},
 		{"a longer one begins another", []datagram{{0, 60}, {0, 100}, {0, 100}}, "0:60*1 0:100*2"},
 		{"viewers do not share", []datagram{{0, 100}, {1, 100}, {0, 100}}, "0:100*1 1:100*1 0:100*1"},
-		{"what is too long for a frame goes alone", []datagram{{0, 1453}, {0, 1453}, {0, 1452}, {0, 1452}}, "0:1453*1 0:1453*1 0:1452*2"},
-		{"not more than the kernel cuts up", repeat(datagram{0, 100}, 70), "0:100*64 0:100*6"},
-		{"not more than it takes at once", repeat(datagram{0, 1400}, 50), "0:1400*46 0:1400*4"},
+		{"datagrams above maxSegment are sent alone", []datagram{{0, 1453}, {0, 1453}, {0, 1452}, {0, 1452}}, "0:1453*1 0:1453*1 0:1452*2"},
+		{"at most maxRun datagrams", repeat(datagram{0, 100}, 70), "0:100*64 0:100*6"},
+		{"at most maxRunBytes", repeat(datagram{0, 1400}, 50), "0:1400*46 0:1400*4"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			s := newSocket(&collector{})
@@ -77,9 +77,8 @@ func TestBatchMerges(t *testing.T) {
 	}
 }
 
-// What goes out is what was put in, in the same order, however it was merged and
-// whenever the batch was full.
-func TestBatchKeepsAll(t *testing.T) {
+// A batch preserves contents and order across merges and flushes.
+func TestBatchPreservesDatagrams(t *testing.T) {
 	c := &collector{}
 	s := newSocket(c)
 	count := new(counters)
@@ -97,7 +96,7 @@ func TestBatchKeepsAll(t *testing.T) {
 		b.put(to, byte('a'+i%26), n)
 	}
 	b.flush()
-	b.flush() // of nothing
+	b.flush() // empty
 	if len(c.got) != len(want) {
 		t.Fatalf("got %d datagrams, want %d", len(c.got), len(want))
 	}
@@ -110,7 +109,7 @@ func TestBatchKeepsAll(t *testing.T) {
 		t.Errorf("%d counted as lost, want none", n)
 	}
 	if len(b.messages) != 0 || b.messages[:1][0].to != nil {
-		t.Error("a flushed batch still knows viewers, who may have left")
+		t.Error("a flushed batch still references endpoints")
 	}
 }
 
@@ -133,7 +132,7 @@ func TestBatchCountsLosses(t *testing.T) {
 	}
 }
 
-// slowPipe is a DatagramWriter with room for some datagrams.
+// slowPipe is a DatagramWriter that accepts a limited number of datagrams.
 type slowPipe struct {
 	room int
 	got  []string
@@ -147,34 +146,34 @@ func (p *slowPipe) WriteDatagram(b []byte) bool {
 	return true
 }
 
-// A viewer reached another way gets the same stream, sealed by the same keys
-// under the same numbers; what does not fit is dropped like on a full socket.
+// After MoveTo, the stream keeps its keys and sequence numbers. Datagrams that do not
+// fit are dropped as on a full socket.
 func TestMoveTo(t *testing.T) {
 	for _, tc := range profiles {
 		t.Run(tc.name, func(t *testing.T) {
-			plane, v, far := start(t, tc.profile, defaultStreams())
+			plane, v, client := start(t, tc.profile, defaultStreams())
 			src := newTrack(90000)
 			src.silent = true // no sender reports in between
 			s := v.Stream("video")
 			s.Bind(src, videoFormat, nil)
 			s.Write(src.key(base, 0, "over UDP"))
-			plane.flushQueue()
+			plane.flushAll()
 			pipe := &slowPipe{room: 2}
 			v.MoveTo(pipe)
 			for i, payload := range []string{"one", "two", "none"} {
 				s.Write(src.packet(base+1+uint64(i), 0, payload))
 			}
-			plane.flushQueue()
+			plane.flushAll()
 			if st := plane.Stats(); len(pipe.got) != 2 || st.Dropped != 1 {
 				t.Fatalf("got %d datagrams and %d dropped, want 2 and 1", len(pipe.got), st.Dropped)
 			}
 			v.Move(viewerAddr)
 			s.Write(src.packet(base+4, 0, "UDP again"))
-			plane.flushQueue()
-			for _, sealed := range pipe.got {
-				_, _ = far.WriteToUDPAddrPort([]byte(sealed), viewerAddr) // opens it
+			plane.flushAll()
+			for _, ciphertext := range pipe.got {
+				_, _ = client.WriteToUDPAddrPort([]byte(ciphertext), viewerAddr) // decrypts it
 			}
-			got := far.takeRTP(videoSSRC)
+			got := client.takeRTP(videoSSRC)
 			slices.SortFunc(got, func(a, b *rtp.Packet) int { return int(int16(a.SequenceNumber - b.SequenceNumber)) })
 			if p := payloads(got); p != "over UDP one two UDP again" {
 				t.Errorf("got packets %q", p)

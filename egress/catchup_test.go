@@ -11,8 +11,8 @@ import (
 	"github.com/pion/rtp"
 )
 
-// camera makes the packets of a video source at 30 frames a second: a keyframe
-// of keySize bytes every gop frames, the rest of the rate in the other frames.
+// camera generates video packets at 30 fps: a keyframe every gop frames, and the rest
+// of the bitrate in the other frames.
 type camera struct {
 	*track
 	seq     uint64
@@ -25,14 +25,14 @@ type camera struct {
 
 func newCamera(bitrate, gop int) *camera {
 	perGOP := bitrate / 8 * gop / 30
-	key := min(perGOP/10, bitrate/8*2/5) // longer ones come at no lower rate
+	key := min(perGOP/10, bitrate/8*2/5) // cap the keyframe size for long GOPs
 	return &camera{
 		track: newTrack(90000), seq: base, gop: gop,
 		key: key, other: (perGOP - key) / (gop - 1), started: time.Now(),
 	}
 }
 
-// next makes the packets of the next frame, as if they had come in at a time.
+// next returns the packets of the next frame, with the arrival time at.
 func (c *camera) next(at time.Time) []*Packet {
 	size := c.other
 	if c.frame%c.gop == 0 {
@@ -53,7 +53,7 @@ func (c *camera) next(at time.Time) []*Packet {
 	return out
 }
 
-// backlog makes what a cache holds after a time of the group of pictures.
+// backlog returns the packets that a cache holds after length of a GOP.
 func (c *camera) backlog(length time.Duration) []*Packet {
 	var out []*Packet
 	for t := time.Duration(0); t < length; t += time.Second / 30 {
@@ -68,43 +68,43 @@ type arrival struct {
 	packet *rtp.Packet
 }
 
-// narrowLink carries what a far end is sent: so many bit/s, so long a queue, 20 ms
-// each way. The viewer behind it sends transport-wide feedback every 100 ms.
-type narrowLink struct {
-	far   *farEnd
-	rate  float64       // bit/s, 0: no limit
-	queue time.Duration // longest wait
+// simLink simulates a link to a fakeClient with a limited rate, a bounded queue and a
+// 20 ms one-way delay. The client sends transport-wide feedback every 100 ms.
+type simLink struct {
+	client *fakeClient
+	rate   float64       // bit/s, 0: no limit
+	queue  time.Duration // maximum queueing delay
 
-	// Guarded by far.mu.
-	busy    time.Time // the link is, until then
-	came    []arrival
-	longest time.Duration // wait
-	dropped int
-	pending []arrival // to be reported
-	missing []uint16  // to be asked for
+	// Guarded by client.mu.
+	busy      time.Time // the link is busy until then
+	delivered []arrival
+	maxWait   time.Duration // longest queueing delay seen
+	dropped   int
+	pending   []arrival // to be reported
+	missing   []uint16  // to be NACKed
 }
 
 const oneWay = 20 * time.Millisecond
 
-func newLink(far *farEnd, rate float64, queue time.Duration) *narrowLink {
-	l := &narrowLink{far: far, rate: rate, queue: queue}
-	far.onRTP = func(sealed []byte, p *rtp.Packet) {
+func newLink(client *fakeClient, rate float64, queue time.Duration) *simLink {
+	l := &simLink{client: client, rate: rate, queue: queue}
+	client.onRTP = func(ciphertext []byte, p *rtp.Packet) {
 		now := time.Now()
 		if l.busy.Before(now) {
 			l.busy = now
 		}
 		wait := l.busy.Sub(now)
-		l.longest = max(l.longest, wait)
+		l.maxWait = max(l.maxWait, wait)
 		if wait > l.queue {
 			l.dropped++
 			l.missing = append(l.missing, p.SequenceNumber)
 			return
 		}
 		if l.rate > 0 {
-			l.busy = l.busy.Add(time.Duration(float64(len(sealed)+28) * 8 / l.rate * float64(time.Second)))
+			l.busy = l.busy.Add(time.Duration(float64(len(ciphertext)+28) * 8 / l.rate * float64(time.Second)))
 		}
 		a := arrival{l.busy.Add(oneWay), p}
-		l.came = append(l.came, a)
+		l.delivered = append(l.delivered, a)
 		if p.GetExtension(3) != nil {
 			l.pending = append(l.pending, a)
 		}
@@ -112,51 +112,52 @@ func newLink(far *farEnd, rate float64, queue time.Duration) *narrowLink {
 	return l
 }
 
-// feedback reports what has arrived; it returns nil when nothing has.
-func (l *narrowLink) feedback(clock time.Time) []byte {
+// feedback returns transport-wide feedback for the packets that have arrived, or nil if
+// there are none.
+func (l *simLink) feedback(clock time.Time) []byte {
 	now := time.Now()
-	l.far.mu.Lock()
-	var told []arrival
+	l.client.mu.Lock()
+	var arrived []arrival
 	for len(l.pending) > 0 && !l.pending[0].at.After(now) {
-		told = append(told, l.pending[0])
+		arrived = append(arrived, l.pending[0])
 		l.pending = l.pending[1:]
 	}
-	l.far.mu.Unlock()
-	if len(told) == 0 {
+	l.client.mu.Unlock()
+	if len(arrived) == 0 {
 		return nil
 	}
 	number := func(a arrival) uint16 { return binary.BigEndian.Uint16(a.packet.GetExtension(3)) }
-	first := number(told[0])
-	// The far end's clock has nothing to do with ours.
-	reference := uint32(told[0].at.Sub(clock) / (64 * time.Millisecond))
+	first := number(arrived[0])
+	// The client's clock is unrelated to the sender's.
+	reference := uint32(arrived[0].at.Sub(clock) / (64 * time.Millisecond))
 	origin := clock.Add(time.Duration(reference) * 64 * time.Millisecond)
-	arrivals := make([]time.Duration, number(told[len(told)-1])-first+1)
+	arrivals := make([]time.Duration, number(arrived[len(arrived)-1])-first+1)
 	for i := range arrivals {
 		arrivals[i] = -1
 	}
-	for _, a := range told {
+	for _, a := range arrived {
 		arrivals[number(a)-first] = a.at.Sub(origin)
 	}
-	return l.far.encrypt(pionFeedback(first, reference, arrivals))
+	return l.client.encrypt(pionFeedback(first, reference, arrivals))
 }
 
-// nack asks for what the queue dropped; it returns nil when nothing was.
-func (l *narrowLink) nack() []byte {
-	l.far.mu.Lock()
+// nack returns a NACK for the packets that the queue dropped, or nil if there are none.
+func (l *simLink) nack() []byte {
+	l.client.mu.Lock()
 	missing := l.missing
 	l.missing = nil
-	l.far.mu.Unlock()
+	l.client.mu.Unlock()
 	if len(missing) == 0 {
 		return nil
 	}
-	return l.far.encrypt(&rtcp.TransportLayerNack{
+	return l.client.encrypt(&rtcp.TransportLayerNack{
 		SenderSSRC: 1, MediaSSRC: videoSSRC, Nacks: rtcp.NackPairsFromSequenceNumbers(missing),
 	})
 }
 
-// joining binds a backlog to a viewer behind a link, keeps the camera running
-// for a time, and returns when the stream was live, if it was.
-func joining(t *testing.T, v *Viewer, l *narrowLink, cam *camera, f Format, length, watch time.Duration) (live time.Duration) {
+// runCatchup binds a backlog of the given length and runs the camera for the duration
+// watch. It returns how long the stream took to go live, or 0 if it did not.
+func runCatchup(t *testing.T, v *Viewer, l *simLink, cam *camera, f Format, length, watch time.Duration) (live time.Duration) {
 	t.Helper()
 	s := v.Stream("video")
 	backlog := cam.backlog(length)
@@ -190,7 +191,7 @@ func joining(t *testing.T, v *Viewer, l *narrowLink, cam *camera, f Format, leng
 			live = time.Since(start)
 		}
 	}
-	synctest.Wait() // the shard has done what is due
+	synctest.Wait() // let the shard finish
 	return live
 }
 
@@ -198,10 +199,10 @@ func TestCatchupOnSlowLink(t *testing.T) {
 	for _, age := range []time.Duration{500 * time.Millisecond, 2 * time.Second, 3900 * time.Millisecond} {
 		t.Run(age.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				plane, v, far := start(t, gcm, defaultStreams())
-				l := newLink(far, 3e6, 300*time.Millisecond)
-				live := joining(t, v, l, newCamera(1.5e6, 120), videoFormat, age, 8*time.Second)
-				t.Logf("live after %v, longest wait %v", live, l.longest)
+				plane, v, client := start(t, gcm, defaultStreams())
+				l := newLink(client, 3e6, 300*time.Millisecond)
+				live := runCatchup(t, v, l, newCamera(1.5e6, 120), videoFormat, age, 8*time.Second)
+				t.Logf("live after %v, longest wait %v", live, l.maxWait)
 				if l.dropped > 0 {
 					t.Errorf("the queue dropped %d packets, want none", l.dropped)
 				}
@@ -209,7 +210,7 @@ func TestCatchupOnSlowLink(t *testing.T) {
 					t.Error("still catching up after 8 s")
 				}
 				var all []*rtp.Packet
-				for _, a := range l.came {
+				for _, a := range l.delivered {
 					all = append(all, a.packet)
 				}
 				inSequence(t, all)
@@ -222,24 +223,24 @@ func TestCatchupOnSlowLink(t *testing.T) {
 	}
 }
 
-// Without transport-wide feedback, NACKs are all there is to tell of a queue
-// that overflows. They come late: there is loss, but it stops and is repaired.
+// Without transport-wide feedback, only NACKs signal an overflowing queue. They arrive
+// late, so some loss occurs, but it stops and is repaired.
 func TestCatchupBlindOnSlowLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		plane, v, far := start(t, gcm, defaultStreams())
-		l := newLink(far, 3e6, 300*time.Millisecond)
+		plane, v, client := start(t, gcm, defaultStreams())
+		l := newLink(client, 3e6, 300*time.Millisecond)
 		cam := newCamera(1.5e6, 300)
-		live := joining(t, v, l, cam, plainFormat, 3*time.Second, 12*time.Second)
-		t.Logf("live after %v, %d dropped of %d", live, l.dropped, len(l.came))
+		live := runCatchup(t, v, l, cam, plainFormat, 3*time.Second, 12*time.Second)
+		t.Logf("live after %v, %d dropped of %d", live, l.dropped, len(l.delivered))
 		if live < 2*time.Second { // zero: never
 			t.Errorf("live after %v, want slower than what such a link carries", live)
 		}
-		came := map[uint16]bool{}
-		for _, a := range l.came {
-			came[a.packet.SequenceNumber] = true
+		delivered := map[uint16]bool{}
+		for _, a := range l.delivered {
+			delivered[a.packet.SequenceNumber] = true
 		}
-		if n := int(v.Stats().Packets); len(came) < n-1 || l.dropped > n/5 {
-			t.Errorf("got %d of %d packets and %d dropped, want all, and not many dropped", len(came), n, l.dropped)
+		if n := int(v.Stats().Packets); len(delivered) < n-1 || l.dropped > n/5 {
+			t.Errorf("got %d of %d packets and %d dropped, want all, and not many dropped", len(delivered), n, l.dropped)
 		}
 		_ = plane.Close()
 	})
@@ -249,18 +250,18 @@ func TestCatchupOnGoodLink(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
 		format Format
-	}{{"steered", videoFormat}, {"blind", plainFormat}} {
+	}{{"with feedback", videoFormat}, {"blind", plainFormat}} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				plane, v, far := start(t, gcm, defaultStreams())
-				l := newLink(far, 0, time.Hour)
-				live := joining(t, v, l, newCamera(0.8e6, 300), tc.format, 9*time.Second, 3*time.Second)
+				plane, v, client := start(t, gcm, defaultStreams())
+				l := newLink(client, 0, time.Hour)
+				live := runCatchup(t, v, l, newCamera(0.8e6, 300), tc.format, 9*time.Second, 3*time.Second)
 				t.Logf("live after %v", live)
 				if live == 0 || live > 1500*time.Millisecond {
 					t.Errorf("live after %v, want within 1.5 s", live)
 				}
-				first, n := l.came[0].at, 0
-				for _, a := range l.came {
+				first, n := l.delivered[0].at, 0
+				for _, a := range l.delivered {
 					if a.at.Sub(first) < 100*time.Millisecond {
 						n += len(a.packet.Payload)
 					}
@@ -274,10 +275,10 @@ func TestCatchupOnGoodLink(t *testing.T) {
 	}
 }
 
-// A viewer who is still behind when the next keyframe comes goes on with that.
+// A viewer that is still behind at the next keyframe skips to it.
 func TestCatchupJumpsToKeyframe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		plane, v, far := start(t, gcm, defaultStreams())
+		plane, v, client := start(t, gcm, defaultStreams())
 		src := newTrack(90000)
 		s := v.Stream("video")
 		frame := func(seq uint64, n uint32, name string) []*Packet {
@@ -291,7 +292,7 @@ func TestCatchupJumpsToKeyframe(t *testing.T) {
 		}
 		backlog[0].Key = true
 		s.Bind(src, videoFormat, backlog)
-		time.Sleep(paceTick) // some are out, in the middle of a frame or not
+		time.Sleep(paceTick) // some packets have been sent, possibly part of a frame
 		synctest.Wait()
 		k := frame(base+200, 100, "k")
 		k[0].Key = true
@@ -301,7 +302,7 @@ func TestCatchupJumpsToKeyframe(t *testing.T) {
 		time.Sleep(time.Second)
 		synctest.Wait()
 		s.Write(src.packet(base+202, 101*3000, "live"))
-		got := far.takeRTP(videoSSRC)
+		got := client.takeRTP(videoSSRC)
 		inSequence(t, got)
 		n := len(got)
 		if n < 5 || n > 60 || got[n-3].Payload[0] != 'k' || string(got[n-1].Payload) != "live" {
@@ -310,8 +311,8 @@ func TestCatchupJumpsToKeyframe(t *testing.T) {
 		if !got[n-4].Marker || got[n-4].Payload[0] != 'a' {
 			t.Error("the frame before the jump is not complete")
 		}
-		// What was left out must not show in the timestamps: a receiver would
-		// wait for the moment that they tell.
+		// The skipped media must not show in the timestamps, or the receiver would
+		// delay the keyframe.
 		if d := int32(got[n-3].Timestamp - got[n-4].Timestamp); d < 1 || d > 9000 {
 			t.Errorf("got the new keyframe %d ticks after the frame before it, want it at once", d)
 		}
@@ -321,26 +322,26 @@ func TestCatchupJumpsToKeyframe(t *testing.T) {
 		if plane.Stats().CatchingUp != 0 {
 			t.Error("still catching up")
 		}
-		far.nack(v, videoSSRC, got[n-3].SequenceNumber, got[n-4].SequenceNumber)
-		again := far.takeRTP(videoRTX)
+		client.nack(v, videoSSRC, got[n-3].SequenceNumber, got[n-4].SequenceNumber)
+		again := client.takeRTP(videoRTX)
 		if len(again) != 2 || again[0].Payload[2] == again[1].Payload[2] {
-			t.Fatalf("got %d retransmissions around the jump, want the two packets asked for", len(again))
+			t.Fatalf("got %d retransmissions around the jump, want the two NACKed packets", len(again))
 		}
 		for _, p := range again {
 			if first := got[n-3]; p.Payload[2] == 'k' && p.Timestamp != first.Timestamp {
-				t.Errorf("the keyframe was sent again as of %d, first as of %d", p.Timestamp, first.Timestamp)
+				t.Errorf("the keyframe was retransmitted with timestamp %d, want %d", p.Timestamp, first.Timestamp)
 			} else if first := got[n-4]; p.Payload[2] == 'a' && p.Timestamp != first.Timestamp {
-				t.Errorf("the frame before the jump was sent again as of %d, first as of %d", p.Timestamp, first.Timestamp)
+				t.Errorf("the frame before the jump was retransmitted with timestamp %d, want %d", p.Timestamp, first.Timestamp)
 			}
 		}
 		_ = plane.Close()
 	})
 }
 
-// Near the end of the queue there is no reason to skip anything.
+// A short queue is not skipped.
 func TestCatchupKeepsShortQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		plane, v, far := start(t, gcm, defaultStreams())
+		plane, v, client := start(t, gcm, defaultStreams())
 		cam := newCamera(4e6, 12)
 		backlog := cam.backlog(400 * time.Millisecond)
 		s := v.Stream("video")
@@ -354,7 +355,7 @@ func TestCatchupKeepsShortQueue(t *testing.T) {
 		}
 		time.Sleep(3 * time.Second)
 		synctest.Wait()
-		if got := far.takeRTP(videoSSRC); len(got) != want {
+		if got := client.takeRTP(videoSSRC); len(got) != want {
 			t.Errorf("got %d packets, want all %d", len(got), want)
 		}
 		_ = plane.Close()
@@ -363,9 +364,9 @@ func TestCatchupKeepsShortQueue(t *testing.T) {
 
 func TestCatchupBeforeStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		far := newFarEnd(t, gcm)
-		plane := NewPlane(discard, far)
-		far.plane = plane
+		client := newFakeClient(t, gcm)
+		plane := NewPlane(discard, client)
+		client.plane = plane
 		v := plane.NewViewer(ViewerConfig{CNAME: "gateway", Streams: defaultStreams()})
 		src := newTrack(90000)
 		s := v.Stream("video")
@@ -373,14 +374,14 @@ func TestCatchupBeforeStart(t *testing.T) {
 		s.Write(src.packet(base+1, 3000, "d"))
 		time.Sleep(time.Second)
 		synctest.Wait()
-		if got := far.take(); len(got) != 0 {
+		if got := client.take(); len(got) != 0 {
 			t.Fatalf("got %d datagrams before the keys", len(got))
 		}
-		if err := v.Start(far.keys, viewerAddr); err != nil {
+		if err := v.Start(client.keys, viewerAddr); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		if got := far.takeRTP(videoSSRC); payloads(got) != "k d" {
+		if got := client.takeRTP(videoSSRC); payloads(got) != "k d" {
 			t.Errorf("got packets %q after Start", payloads(got))
 		}
 		_ = plane.Close()
@@ -388,22 +389,22 @@ func TestCatchupBeforeStart(t *testing.T) {
 }
 
 func TestCatchupOverflow(t *testing.T) {
-	_, v, far := start(t, gcm, defaultStreams())
+	_, v, client := start(t, gcm, defaultStreams())
 	src := newTrack(90000)
 	s := v.Stream("video")
-	// The pacer does not get at the stream before it is full: it is not told.
+	// v2 is not started, so the pacer cannot drain its queue.
 	v2 := v.plane.NewViewer(ViewerConfig{Streams: defaultStreams()})
 	s2 := v2.Stream("video")
 	s2.Bind(src, videoFormat, []*Packet{src.key(base, 0, "k")})
 	for i := range uint64(maxWaiting + 1) {
 		s2.Write(src.packet(base+1+i, 0, "x"))
 		if i%maxQueue == maxQueue-1 {
-			v.plane.flushQueue()
+			v.plane.flushAll()
 		}
 	}
-	v.plane.flushQueue()
-	if s2.catchup != nil || !s2.waitKey || src.asked() != 1 {
-		t.Errorf("got %d keyframe requests, want the queue given up and one request", src.asked())
+	v.plane.flushAll()
+	if s2.catchup != nil || !s2.waitKey || src.keyframeRequests() != 1 {
+		t.Errorf("got %d keyframe requests, want the catch-up abandoned and one request", src.keyframeRequests())
 	}
 
 	s.Bind(src, videoFormat, []*Packet{src.key(base, 0, "k")})
@@ -413,69 +414,69 @@ func TestCatchupOverflow(t *testing.T) {
 	v.mu.Unlock()
 	s.Write(src.packet(base+1, 3000, "lost"))
 	s.Write(src.key(base+2, 6000, "k2"))
-	got := far.takeRTP(videoSSRC)
+	got := client.takeRTP(videoSSRC)
 	if payloads(got) != "k k2" || got[1].Timestamp-got[0].Timestamp != 6000 {
-		t.Fatalf("got packets %q, want to go on with the next keyframe on the same clock", payloads(got))
+		t.Fatalf("got packets %q, want to resume at the next keyframe on the same clock", payloads(got))
 	}
 	inSequence(t, got)
 }
 
-// Audio has no keyframes to wait for: given up, it goes on with what comes next.
-func TestCatchupOverflowOfAudio(t *testing.T) {
-	far := newFarEnd(t, gcm)
-	far.plane = NewPlane(discard, far)
-	t.Cleanup(func() { _ = far.plane.Close() })
-	v := far.plane.NewViewer(ViewerConfig{Streams: defaultStreams()})
+// After an abandoned catch-up, audio resumes with the next packet.
+func TestAudioCatchupOverflow(t *testing.T) {
+	client := newFakeClient(t, gcm)
+	client.plane = NewPlane(discard, client)
+	t.Cleanup(func() { _ = client.plane.Close() })
+	v := client.plane.NewViewer(ViewerConfig{Streams: defaultStreams()})
 	src, s := newTrack(48000), v.Stream("audio")
 	s.Bind(src, audioFormat, []*Packet{src.packet(base, 0, "first")})
 	for i := range uint64(maxWaiting + 1) { // before there are keys
 		s.Write(src.packet(base+1+i, 0, "x"))
 		if i%1024 == 1023 {
-			v.plane.flushQueue()
+			v.plane.flushAll()
 		}
 	}
-	if err := v.Start(far.keys, viewerAddr); err != nil {
+	if err := v.Start(client.keys, viewerAddr); err != nil {
 		t.Fatal(err)
 	}
 	s.Write(src.packet(base+maxWaiting+2, 960, "next"))
-	if got := payloads(far.takeRTP(audioSSRC)); got != "next" {
-		t.Errorf("got %.40q, want what came after the queue was given up", got)
+	if got := payloads(client.takeRTP(audioSSRC)); got != "next" {
+		t.Errorf("got %.40q, want the packet after the abandoned catch-up", got)
 	}
 }
 
 func TestCatchupReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		plane, v, far := start(t, gcm, defaultStreams())
+		plane, v, client := start(t, gcm, defaultStreams())
 		s := v.Stream("video")
 		first, second := newCamera(8e6, 120), newTrack(90000)
 		s.Bind(first, videoFormat, first.backlog(3*time.Second))
 		time.Sleep(20 * time.Millisecond)
-		synctest.Wait() // the tick of this moment is over
-		far.take()
+		synctest.Wait() // let the current tick finish
+		client.take()
 		s.Bind(second, videoFormat, []*Packet{second.key(base, 0, "k")})
 		time.Sleep(time.Second)
 		synctest.Wait()
-		if got := far.takeRTP(videoSSRC); payloads(got) != "k" {
+		if got := client.takeRTP(videoSSRC); payloads(got) != "k" {
 			t.Errorf("got %d packets, want only that of the new source", len(got))
 		}
 		s.Bind(first, videoFormat, newCamera(8e6, 120).backlog(3*time.Second))
 		time.Sleep(20 * time.Millisecond)
-		synctest.Wait() // the tick of this moment is over
+		synctest.Wait() // let the current tick finish
 		s.Unbind(first)
-		far.take()
+		client.take()
 		time.Sleep(500 * time.Millisecond)
 		synctest.Wait()
-		if got := far.takeRTP(videoSSRC); len(got) != 0 {
+		if got := client.takeRTP(videoSSRC); len(got) != 0 {
 			t.Errorf("got %d packets after Unbind", len(got))
 		}
 		_ = plane.Close()
 	})
 }
 
-// Audio needs no pacing: it is small, and goes before the picture.
-func TestCatchupOfAudio(t *testing.T) {
+// Audio backlogs are small and are not paced.
+func TestAudioCatchupIsNotPaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		plane, v, far := start(t, gcm, defaultStreams())
+		plane, v, client := start(t, gcm, defaultStreams())
 		src := newTrack(48000)
 		var backlog []*Packet
 		for i := range uint64(500) {
@@ -483,21 +484,21 @@ func TestCatchupOfAudio(t *testing.T) {
 		}
 		v.Stream("audio").Bind(src, audioFormat, backlog)
 		synctest.Wait()
-		if got := far.takeRTP(audioSSRC); len(got) != 500 {
+		if got := client.takeRTP(audioSSRC); len(got) != 500 {
 			t.Errorf("got %d packets at once, want 500", len(got))
 		}
 		_ = plane.Close()
 	})
 }
 
-// A busy shard comes by late at every tick; viewers catch up all the same.
+// Viewers catch up even if a busy shard is late for every tick.
 func TestCatchupOnBusyShard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		far := newFarEnd(t, gcm)
-		plane := newPlane(discard, far)
-		far.plane = plane
+		client := newFakeClient(t, gcm)
+		plane := newPlane(discard, client)
+		client.plane = plane
 		v := plane.NewViewer(ViewerConfig{CNAME: "gateway", Streams: defaultStreams()})
-		if err := v.Start(far.keys, viewerAddr); err != nil {
+		if err := v.Start(client.keys, viewerAddr); err != nil {
 			t.Fatal(err)
 		}
 		cam := newCamera(2.5e6, 600)
@@ -515,7 +516,7 @@ func TestCatchupOnBusyShard(t *testing.T) {
 				t.Fatal("still catching up after 4 s")
 			}
 		}
-		inSequence(t, far.takeRTP(videoSSRC))
+		inSequence(t, client.takeRTP(videoSSRC))
 		_ = plane.Close()
 	})
 }

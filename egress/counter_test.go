@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// A kept stream gives what a new one would, for any counter and length, in any
-// order; and so does one whose counter was not found.
+// The reused stream and the fallback both match a new stream, for any counter, length
+// and order.
 func TestCounterMode(t *testing.T) {
 	block, err := aes.NewCipher([]byte("sixteen byte key"))
 	if err != nil {
@@ -19,7 +19,7 @@ func TestCounterMode(t *testing.T) {
 	if kept.at == nil {
 		t.Error("the counter was not found in this Go: AES_CM costs an allocation for each packet")
 	}
-	for name, m := range map[string]counterMode{"kept": kept, "made anew": {block: block}} {
+	for name, m := range map[string]counterMode{"reused": kept, "fallback": {block: block}} {
 		t.Run(name, func(t *testing.T) {
 			random := newRand(11)
 			for range 300 {
@@ -52,23 +52,23 @@ type (
 	signed struct {
 		x *struct{ ivlo, ivhi, offset int64 }
 	}
-	misled struct {
+	ignoresCounter struct {
 		x *struct{ ivlo, ivhi, offset uint64 }
 	}
-	streamsOnly struct{}
+	emptyStream struct{}
 )
 
-func (other) XORKeyStream(_, _ []byte)       {}
-func (signed) XORKeyStream(_, _ []byte)      {}
-func (misled) XORKeyStream(_, _ []byte)      {}
-func (streamsOnly) XORKeyStream(_, _ []byte) {}
+func (other) XORKeyStream(_, _ []byte)          {}
+func (signed) XORKeyStream(_, _ []byte)         {}
+func (ignoresCounter) XORKeyStream(_, _ []byte) {}
+func (emptyStream) XORKeyStream(_, _ []byte)    {}
 
-// What is laid out otherwise is left alone.
+// findCounter rejects streams with a different layout.
 func TestCounterNotFound(t *testing.T) {
 	for name, s := range map[string]cipher.Stream{
-		"an interface": stream{streamsOnly{}}, "nothing inside": streamsOnly{}, "a pointer": &streamsOnly{},
+		"an interface": stream{emptyStream{}}, "nothing inside": emptyStream{}, "a pointer": &emptyStream{},
 		"a field less": other{new(struct{ ivlo, ivhi uint64 })}, "another type": signed{new(struct{ ivlo, ivhi, offset int64 })},
-		"nil": misled{},
+		"nil": ignoresCounter{},
 	} {
 		if at := findCounter(s); at != nil {
 			t.Errorf("%s: a counter was found", name)
@@ -78,9 +78,9 @@ func TestCounterNotFound(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := misled{new(struct{ ivlo, ivhi, offset uint64 })}
+	s := ignoresCounter{new(struct{ ivlo, ivhi, offset uint64 })}
 	m := counterMode{block: block, stream: s, at: findCounter(s)}
 	if m.at == nil || m.selfTest() {
-		t.Error("a stream that does not mind its counter was believed")
+		t.Error("a stream that ignores its counter passed the self-test")
 	}
 }

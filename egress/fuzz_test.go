@@ -11,8 +11,8 @@ import (
 	"github.com/pion/rtp"
 )
 
-// FuzzHeader: whatever is to be forwarded, the header is one that pion reads,
-// and says what it was told.
+// FuzzHeader checks that pion parses every header and finds only the given values in
+// it.
 func FuzzHeader(f *testing.F) {
 	f.Add([]byte{4, 3, 1, 13, 0, 0, 12, 0}, "audio", []byte("\x03\x01a\x07\x02bc"), uint16(7), true)
 	f.Add([]byte{14, 14, 14, 1, 15, 200}, "0123456789abcdef", bytes.Repeat([]byte("\x07\x10aaaaaaaaaaaaaaaa"), 9), uint16(0), false)
@@ -45,48 +45,48 @@ func FuzzHeader(f *testing.F) {
 				known = known || e.Kind < extensionKinds && id == ids[e.Kind] && bytes.Equal(value, e.Value)
 			}
 			if !known {
-				t.Errorf("the extension %d is %x, which nobody said", id, value)
+				t.Errorf("got unexpected extension %d with value %x", id, value)
 			}
 		}
 	})
 }
 
-// rewriting drives the video stream of one viewer by the bytes of a fuzzer, with
-// two sources that take turns, and looks at what arrives.
-type rewriting struct {
+// rewriteFuzzer drives one viewer's video stream from fuzz input, with two alternating
+// sources, and checks the output.
+type rewriteFuzzer struct {
 	t      *testing.T
 	plane  *Plane
 	v      *Viewer
-	far    *farEnd
+	client *fakeClient
 	now    time.Time
 	tracks [2]*track
 	newest [2]uint64
 	bound  int
 
 	highest map[uint32]uint64            // by SSRC, unwrapped
-	sent    map[uint32]map[uint64][]byte // what went out under a number
+	sent    map[uint32]map[uint64][]byte // by SSRC and packet index
 }
 
-func newRewriting(t *testing.T) *rewriting {
+func newRewriteFuzzer(t *testing.T) *rewriteFuzzer {
 	t.Helper()
-	far := newFarEnd(t, gcm)
-	r := &rewriting{
-		t: t, far: far, now: time.Now(),
-		plane:   newPlane(slog.New(slog.DiscardHandler), far),
+	client := newFakeClient(t, gcm)
+	r := &rewriteFuzzer{
+		t: t, client: client, now: time.Now(),
+		plane:   newPlane(slog.New(slog.DiscardHandler), client),
 		tracks:  [2]*track{newTrack(90000), newTrack(90000)},
 		newest:  [2]uint64{base, 5 << 16},
 		highest: map[uint32]uint64{}, sent: map[uint32]map[uint64][]byte{},
 	}
-	far.plane, far.onRTP = r.plane, r.arrived
+	client.plane, client.onRTP = r.plane, r.arrived
 	r.v = r.plane.NewViewer(ViewerConfig{CNAME: "gateway", Streams: defaultStreams()})
-	if err := r.v.Start(far.keys, viewerAddr); err != nil {
+	if err := r.v.Start(client.keys, viewerAddr); err != nil {
 		t.Fatal(err)
 	}
 	return r
 }
 
-// arrived holds a packet to what is promised of every one.
-func (r *rewriting) arrived(sealed []byte, p *rtp.Packet) {
+// arrived checks the invariants of an outgoing packet.
+func (r *rewriteFuzzer) arrived(ciphertext []byte, p *rtp.Packet) {
 	if want := map[uint32]string{videoSSRC: "\x60\x66", videoRTX: "\x61"}[p.SSRC]; !strings.Contains(want, string(rune(p.PayloadType))) || want == "" {
 		r.t.Errorf("payload type %d on SSRC %x", p.PayloadType, p.SSRC)
 	}
@@ -96,14 +96,14 @@ func (r *rewriting) arrived(sealed []byte, p *rtp.Packet) {
 	number := r.highest[p.SSRC] + uint64(int64(int16(p.SequenceNumber-uint16(r.highest[p.SSRC]))))
 	r.highest[p.SSRC] = max(number, r.highest[p.SSRC])
 	before, again := r.sent[p.SSRC][number]
-	if again && !bytes.Equal(before, sealed) {
+	if again && !bytes.Equal(before, ciphertext) {
 		r.t.Errorf("number %d of SSRC %x went out as two different packets", number, p.SSRC)
 	}
-	r.sent[p.SSRC][number] = bytes.Clone(sealed)
+	r.sent[p.SSRC][number] = bytes.Clone(ciphertext)
 }
 
-// step does what four bytes say.
-func (r *rewriting) step(b []byte) {
+// step performs the operation encoded in four bytes.
+func (r *rewriteFuzzer) step(b []byte) {
 	s, i := r.v.Stream("video"), r.bound
 	src := r.tracks[i]
 	write := func(gap uint64, payload string, key bool) *Packet {
@@ -128,7 +128,7 @@ func (r *rewriting) step(b []byte) {
 		s.Bind(src, format, backlog)
 	case 2:
 		s.Unbind(r.tracks[b[1]&1])
-	case 3: // a hole of any size that sfu lets through
+	case 3: // a gap of any size that sfu accepts
 		s.Write(write(1+uint64(b[1])<<4, "after a hole", b[3]&1 != 0))
 	case 4:
 		s.Write(write(1+uint64(b[1])<<4, "", false))
@@ -138,32 +138,32 @@ func (r *rewriting) step(b []byte) {
 		if p := src.Packet(r.newest[i] - uint64(b[1])); p != nil {
 			s.Write(p)
 		}
-	case 7: // asked for again, also what never was
+	case 7: // a NACK, possibly for unsent packets
 		highest := uint16(r.highest[videoSSRC])
 		r.now = r.now.Add(time.Duration(b[3]) * time.Millisecond)
 		nack := &rtcp.TransportLayerNack{SenderSSRC: 1, MediaSSRC: videoSSRC, Nacks: rtcp.NackPairsFromSequenceNumbers(
 			[]uint16{highest - uint16(b[1]), highest - uint16(b[2]), highest + uint16(b[3])})}
-		_ = r.v.HandleRTCP(r.far.encrypt(nack)) // refused after too many senders
+		_ = r.v.HandleRTCP(r.client.encrypt(nack)) // refused after too many senders
 	case 8:
 		r.now = r.now.Add(time.Duration(b[1]) * time.Millisecond)
 		r.plane.paceNow(r.now)
 	case 9:
 		r.v.reportNow(r.now.Add(time.Duration(b[1]) * time.Second))
-	case 10: // anything under the viewer's keys
-		_ = r.v.HandleRTCP(r.far.sealRaw(append([]byte{0x80 | b[1]&0x1f, 200 + b[2]%8, 0, 1}, 0x11, 0x11, 0x11, b[3])))
+	case 10: // arbitrary authenticated RTCP
+		_ = r.v.HandleRTCP(r.client.encryptRaw(append([]byte{0x80 | b[1]&0x1f, 200 + b[2]%8, 0, 1}, 0x11, 0x11, 0x11, b[3])))
 	default:
 		s.Write(write(1, string(b), b[3]&1 != 0))
 	}
 }
 
-// FuzzRewrite: no order of packets, holes, sources and reports makes a stream
-// send what the viewer cannot open, or two packets under one number.
+// FuzzRewrite checks that no sequence of packets, gaps, sources and reports yields a
+// packet that fails to decrypt, or two packets with one index.
 func FuzzRewrite(f *testing.F) {
 	f.Add([]byte("\x00\x00\x00\x00\x05\x01\x00\x00\x0b\x00\x01\x00\x0b\x00\x02\x02\x07\x01\x02\x00\x00\x01\x03\x05\x08\x10\x00\x00\x06\x02\x00\x00"))
 	f.Add([]byte("\x00\x02\x00\x00\x05\x01\x00\x00\x03\xff\x01\x00\x04\xff\x01\x00\x04\xff\x01\x00\x0b\x00\x02\x02\x07\x01\x02\x00\x02\x00\x00\x00\x09\x05\x00\x00"))
 	f.Add(append([]byte("\x00\x00\x00\x00\x05\x01\x00\x00"), bytes.Repeat([]byte("\x04\xff\x00\x00"), 40)...))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		r := newRewriting(t)
+		r := newRewriteFuzzer(t)
 		for ; len(b) >= 4 && !t.Failed(); b = b[4:] {
 			r.step(b[:4])
 		}

@@ -40,36 +40,36 @@ var (
 	audioFormat = Format{PayloadType: 111, ClockRate: 48000, NACK: true}
 )
 
-// received is one datagram as the far end sees it.
+// received is one datagram as the client sees it.
 type received struct {
-	at      time.Time
-	to      netip.AddrPort
-	rtp     *rtp.Packet // nil: RTCP
-	rtcp    []rtcp.Packet
-	sealed  []byte
-	payload []byte
+	at         time.Time
+	to         netip.AddrPort
+	rtp        *rtp.Packet // nil: RTCP
+	rtcp       []rtcp.Packet
+	ciphertext []byte
+	payload    []byte
 }
 
-// farEnd is the viewer's side of the wire: it opens what is sent with pion, and
-// keeps it. It is the PacketWriter of a plane.
-type farEnd struct {
+// fakeClient is the viewer's end of the connection. As a plane's PacketWriter, it
+// decrypts datagrams with pion and records them.
+type fakeClient struct {
 	t     testing.TB
 	keys  Keys
-	plane *Plane // which is made to send before anything is looked at
+	plane *Plane // flushed before the datagrams are inspected
 
 	mu    sync.Mutex
 	in    *srtp.Context
 	out   *srtp.Context
 	got   []received
 	fail  error
-	onRTP func(sealed []byte, p *rtp.Packet) // called with mu held
+	onRTP func(ciphertext []byte, p *rtp.Packet) // called with mu held
 }
 
-func newFarEnd(t testing.TB, profile srtp.ProtectionProfile) *farEnd {
+func newFakeClient(t testing.TB, profile srtp.ProtectionProfile) *fakeClient {
 	t.Helper()
-	f := &farEnd{t: t, keys: testKeys(t, profile)}
+	f := &fakeClient{t: t, keys: testKeys(t, profile)}
 	var err error
-	// No replay protection: what is sealed twice is to be seen.
+	// Disable replay protection, so that the tests see reused indexes.
 	if f.in, err = srtp.CreateContext(f.keys.LocalKey, f.keys.LocalSalt, profile); err != nil {
 		t.Fatal(err)
 	}
@@ -79,25 +79,25 @@ func newFarEnd(t testing.TB, profile srtp.ProtectionProfile) *farEnd {
 	return f
 }
 
-func (f *farEnd) WriteToUDPAddrPort(b []byte, to netip.AddrPort) (int, error) {
+func (f *fakeClient) WriteToUDPAddrPort(b []byte, to netip.AddrPort) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.fail != nil {
 		return 0, f.fail
 	}
-	r := received{at: time.Now(), to: to, sealed: bytes.Clone(b)}
+	r := received{at: time.Now(), to: to, ciphertext: bytes.Clone(b)}
 	if b[1] >= 192 && b[1] < 224 {
 		plain, err := f.in.DecryptRTCP(nil, b, nil)
 		if err == nil {
 			r.rtcp, err = rtcp.Unmarshal(plain)
 		}
 		if err != nil {
-			f.t.Errorf("RTCP does not open: %v", err)
+			f.t.Errorf("RTCP does not decrypt: %v", err)
 		}
 	} else {
 		plain, err := f.in.DecryptRTP(nil, b, nil)
 		if err != nil {
-			f.t.Errorf("RTP does not open: %v", err)
+			f.t.Errorf("RTP does not decrypt: %v", err)
 			return len(b), nil
 		}
 		r.rtp = &rtp.Packet{}
@@ -113,9 +113,9 @@ func (f *farEnd) WriteToUDPAddrPort(b []byte, to netip.AddrPort) (int, error) {
 	return len(b), nil
 }
 
-// take returns what came since the last call.
-func (f *farEnd) take() []received {
-	f.flushQueue()
+// take returns the datagrams received since the last call.
+func (f *fakeClient) take() []received {
+	f.flushAll()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	got := f.got
@@ -123,15 +123,15 @@ func (f *farEnd) take() []received {
 	return got
 }
 
-// flushQueue lets the plane send what it holds back.
-func (f *farEnd) flushQueue() {
+// flushAll makes the plane send all queued packets.
+func (f *fakeClient) flushAll() {
 	if f.plane != nil {
-		f.plane.flushQueue()
+		f.plane.flushAll()
 	}
 }
 
-// flushQueue does what the shards would do within moments.
-func (p *Plane) flushQueue() {
+// flushAll synchronously sends all packets queued in the shards.
+func (p *Plane) flushAll() {
 	for _, sh := range p.shards {
 		sh.owner.Lock()
 		sh.mu.Lock()
@@ -147,9 +147,9 @@ func (p *Plane) flushQueue() {
 	}
 }
 
-// paceNow does what the shards do at a tick of their pacers.
+// paceNow runs one pacer tick on every shard.
 func (p *Plane) paceNow(now time.Time) {
-	p.flushQueue()
+	p.flushAll()
 	for _, sh := range p.shards {
 		sh.owner.Lock()
 		sh.pace(now)
@@ -158,7 +158,7 @@ func (p *Plane) paceNow(now time.Time) {
 	}
 }
 
-// paceNow is a tick of the pacer for one stream.
+// paceNow runs one pacer tick for the stream.
 func (s *Stream) paceNow() {
 	out := s.viewer.plane.borrowBatch(s.viewer)
 	defer s.viewer.plane.returnBatch(out)
@@ -167,15 +167,14 @@ func (s *Stream) paceNow() {
 
 // reportNow sends the reports of a viewer.
 func (v *Viewer) reportNow(now time.Time) {
-	v.plane.flushQueue()
+	v.plane.flushAll()
 	out := v.plane.borrowBatch(v)
 	defer v.plane.returnBatch(out)
 	v.report(out, now)
 }
 
-// takeRTP returns the RTP packets of an SSRC that came since the last call;
-// everything else is dropped.
-func (f *farEnd) takeRTP(ssrc uint32) []*rtp.Packet {
+// takeRTP is like take but returns only the RTP packets of ssrc.
+func (f *fakeClient) takeRTP(ssrc uint32) []*rtp.Packet {
 	var out []*rtp.Packet
 	for _, r := range f.take() {
 		if r.rtp != nil && r.rtp.SSRC == ssrc {
@@ -185,30 +184,30 @@ func (f *farEnd) takeRTP(ssrc uint32) []*rtp.Packet {
 	return out
 }
 
-// encrypt makes an SRTCP datagram of the viewer.
-func (f *farEnd) encrypt(packets ...rtcp.Packet) []byte {
+// encrypt returns an SRTCP datagram from the viewer.
+func (f *fakeClient) encrypt(packets ...rtcp.Packet) []byte {
 	f.t.Helper()
 	raw, err := rtcp.Marshal(packets)
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	return f.sealRaw(raw)
+	return f.encryptRaw(raw)
 }
 
-func (f *farEnd) sealRaw(raw []byte) []byte {
+func (f *fakeClient) encryptRaw(raw []byte) []byte {
 	f.t.Helper()
-	f.flushQueue()
+	f.flushAll()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	sealed, err := f.out.EncryptRTCP(nil, raw, nil)
+	ciphertext, err := f.out.EncryptRTCP(nil, raw, nil)
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	return sealed
+	return ciphertext
 }
 
-// nack asks for sequence numbers and fails the test when it is refused.
-func (f *farEnd) nack(v *Viewer, ssrc uint32, seqs ...uint16) {
+// nack sends a NACK and fails the test if it is rejected.
+func (f *fakeClient) nack(v *Viewer, ssrc uint32, seqs ...uint16) {
 	f.t.Helper()
 	err := v.HandleRTCP(f.encrypt(&rtcp.TransportLayerNack{
 		SenderSSRC: 1, MediaSSRC: ssrc, Nacks: rtcp.NackPairsFromSequenceNumbers(seqs),
@@ -218,7 +217,7 @@ func (f *farEnd) nack(v *Viewer, ssrc uint32, seqs ...uint16) {
 	}
 }
 
-// track is a Source made by hand.
+// track is a fake Source.
 type track struct {
 	mu        sync.Mutex
 	ring      map[uint64]*Packet
@@ -259,13 +258,13 @@ func (t *track) RequestKeyframe() {
 	t.keyframes++
 }
 
-func (t *track) asked() int {
+func (t *track) keyframeRequests() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.keyframes
 }
 
-// packet makes a packet that the track remembers.
+// packet returns a new packet and stores it for retransmission.
 func (t *track) packet(seq uint64, ts uint32, payload string) *Packet {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -274,30 +273,30 @@ func (t *track) packet(seq uint64, ts uint32, payload string) *Packet {
 	return p
 }
 
-// key is packet with the first packet of a keyframe.
+// key is like packet but marks the start of a keyframe.
 func (t *track) key(seq uint64, ts uint32, payload string) *Packet {
 	p := t.packet(seq, ts, payload)
 	p.Key = true
 	return p
 }
 
-// start makes a plane with one started viewer; both end with the test.
-func start(t testing.TB, profile srtp.ProtectionProfile, streams []StreamConfig) (*Plane, *Viewer, *farEnd) {
+// start returns a plane with one started viewer. Both are closed when the test ends.
+func start(t testing.TB, profile srtp.ProtectionProfile, streams []StreamConfig) (*Plane, *Viewer, *fakeClient) {
 	t.Helper()
-	far := newFarEnd(t, profile)
-	plane := NewPlane(slog.New(slog.DiscardHandler), far)
-	far.plane = plane
+	client := newFakeClient(t, profile)
+	plane := NewPlane(slog.New(slog.DiscardHandler), client)
+	client.plane = plane
 	t.Cleanup(func() { _ = plane.Close() })
 	v := plane.NewViewer(ViewerConfig{CNAME: "gateway", Streams: streams})
-	if err := v.Start(far.keys, viewerAddr); err != nil {
+	if err := v.Start(client.keys, viewerAddr); err != nil {
 		t.Fatal(err)
 	}
-	return plane, v, far
+	return plane, v, client
 }
 
 const gcm = srtp.ProtectionProfileAeadAes128Gcm
 
-// base is a sequence number whose wire form is near its wrap.
+// base is a sequence number whose low 16 bits are about to wrap.
 const base = uint64(2<<16 - 3)
 
 // inSequence checks that packets have consecutive sequence numbers.

@@ -56,7 +56,7 @@ func TestHeaderExtensions(t *testing.T) {
 					payloadType: 0xff, marker: true, seq: 65535, timestamp: 1 << 31, ssrc: 0xfedcba98,
 					mid: tc.mid, ids: &ids, forward: tc.forward, transportSeq: 0xabcd, hasTransport: transport,
 				}
-				b := bytes.Repeat([]byte{0xee}, bufferSize) // as pooled: not zero
+				b := bytes.Repeat([]byte{0xee}, bufferSize) // pooled buffers are not zeroed
 				n := h.put(b)
 				if n > maxHeader {
 					t.Fatalf("got %d bytes, want at most %d", n, maxHeader)
@@ -88,9 +88,9 @@ func TestHeaderExtensions(t *testing.T) {
 	}
 }
 
-// rewritten is a header as browsers get it: a mid, a transport number, and what
-// the publisher sent along.
-func rewritten() (h header, b []byte) {
+// typicalHeader returns a header with a MID, a transport-wide sequence number and a
+// forwarded extension, and a buffer for it.
+func typicalHeader() (h header, b []byte) {
 	ids := newExtensionIDs(map[ExtensionKind]uint8{ExtensionMID: 1, ExtensionTransportCC: 2, ExtensionOrientation: 3})
 	return header{
 		payloadType: 96, marker: true, ssrc: 1, mid: "1", ids: &ids, hasTransport: true,
@@ -99,17 +99,17 @@ func rewritten() (h header, b []byte) {
 }
 
 func BenchmarkHeader(b *testing.B) {
-	h, room := rewritten()
+	h, buf := typicalHeader()
 	b.ReportAllocs()
 	for b.Loop() {
 		h.seq++
-		h.put(room)
+		h.put(buf)
 	}
 }
 
 func TestHeaderAllocations(t *testing.T) {
-	h, room := rewritten()
-	if got := testing.AllocsPerRun(500, func() { h.put(room) }); got != 0 {
+	h, buf := typicalHeader()
+	if got := testing.AllocsPerRun(500, func() { h.put(buf) }); got != 0 {
 		t.Errorf("got %v allocations, want none", got)
 	}
 }

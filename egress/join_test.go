@@ -9,10 +9,10 @@ import (
 	"github.com/pion/rtcp"
 )
 
-// A keyframe that is there when its source becomes the stream's is sent at
-// once, behind what the stream sent before, and no other is asked for.
+// Join sends its keyframe immediately, continues the stream, and requests no other
+// keyframe.
 func TestStreamJoin(t *testing.T) {
-	_, v, far := start(t, gcm, defaultStreams())
+	_, v, client := start(t, gcm, defaultStreams())
 	from, to := newTrack(90000), newTrack(90000)
 	s := v.Stream("video")
 	s.Bind(from, videoFormat, nil)
@@ -25,7 +25,7 @@ func TestStreamJoin(t *testing.T) {
 	burst[0].Key = true
 	s.Join(to, videoFormat, burst)
 	s.Write(to.packet(9000+base+200, 503000, "d2"))
-	got := far.takeRTP(videoSSRC)
+	got := client.takeRTP(videoSSRC)
 	if len(got) != 2+200+1 {
 		t.Fatalf("got %d packets, want 203", len(got))
 	}
@@ -33,34 +33,34 @@ func TestStreamJoin(t *testing.T) {
 	if step := int32(got[2].Timestamp - got[1].Timestamp); step <= 0 || step > 90000 {
 		t.Errorf("the timestamp steps by %d", step)
 	}
-	if from.asked() != 1 || to.asked() != 0 {
-		t.Errorf("asked for %d and %d keyframes, want 1 and 0", from.asked(), to.asked())
+	if from.keyframeRequests() != 1 || to.keyframeRequests() != 0 {
+		t.Errorf("got %d and %d keyframe requests, want 1 and 0", from.keyframeRequests(), to.keyframeRequests())
 	}
-	// Without one it is asked for, and waited for.
+	// Without packets, Join requests a keyframe and waits for it.
 	s.Join(from, videoFormat, nil)
 	s.Write(from.packet(base+2, 7000, "d"))
-	if got := far.takeRTP(videoSSRC); len(got) != 0 || from.asked() != 2 {
-		t.Errorf("got %d packets, %d requests", len(got), from.asked())
+	if got := client.takeRTP(videoSSRC); len(got) != 0 || from.keyframeRequests() != 2 {
+		t.Errorf("got %d packets, %d requests", len(got), from.keyframeRequests())
 	}
 }
 
-// A stream that is held sends nothing of what it was to catch up with, and goes
-// on in its sender reports. It goes on with a keyframe.
+// Hold discards the backlog but keeps sender reports going. The stream resumes at a
+// keyframe.
 func TestStreamHold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		plane, v, far := start(t, gcm, defaultStreams())
+		plane, v, client := start(t, gcm, defaultStreams())
 		cam := newCamera(2_000_000, 60)
 		s := v.Stream("video")
 		s.Bind(cam.track, videoFormat, cam.backlog(2*time.Second))
 		time.Sleep(50 * time.Millisecond)
 		synctest.Wait()
-		sent := len(far.takeRTP(videoSSRC))
+		sent := len(client.takeRTP(videoSSRC))
 		s.Hold()
 		s.Hold()
 		time.Sleep(5 * time.Second)
 		synctest.Wait()
 		packets, reports := 0, 0
-		for _, r := range far.take() {
+		for _, r := range client.take() {
 			if r.rtp != nil {
 				packets++
 			}
@@ -79,8 +79,8 @@ func TestStreamHold(t *testing.T) {
 		s.Write(cam.packet(1<<40, 0, "d"))
 		s.Write(cam.track.key(1<<40+1, 3000, "k"))
 		time.Sleep(10 * time.Millisecond)
-		if got := far.takeRTP(videoSSRC); payloads(got) != "k" {
-			t.Errorf("goes on with %q", payloads(got))
+		if got := client.takeRTP(videoSSRC); payloads(got) != "k" {
+			t.Errorf("got packets %q, want k", payloads(got))
 		}
 		_ = plane.Close()
 	})

@@ -17,7 +17,7 @@ type Load struct {
 	// Dropped is the cumulative number of datagrams dropped because a socket was full.
 	Dropped uint64
 	// SharedDrops is the part of Dropped that indicates a full link. It leaves out
-	// what one slow viewer can cause.
+	// drops that one slow viewer can cause.
 	SharedDrops uint64
 	// Backlog is how long most sockets have continuously had unsent data, which means
 	// that the link is not keeping up. It needs at least two sockets, so that one slow

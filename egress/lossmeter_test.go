@@ -13,13 +13,13 @@ func TestLossMeter(t *testing.T) {
 		shares []float64 // a second apart
 		want   string    // p: poor
 	}{
-		{"all is well", []float64{0, 0, 0.01, 0}, "...."},
+		{"no loss", []float64{0, 0, 0.01, 0}, "...."},
 		{"one burst", []float64{0, 0.4, 0, 0.3, 0.2, 0}, "......"},
-		{"poor from the third look on", []float64{0.05, 0.06, 0.2, 0.2}, "..pp"},
-		{"in between changes nothing", []float64{0.1, 0.1, 0.1, 0.03, 0.03, 0.03, 0.03}, "..ppppp"},
-		{"in between begins nothing", []float64{0.03, 0.03, 0.03, 0.03}, "...."},
-		{"well again", []float64{0.1, 0.1, 0.1, 0, 0.01, 0, 0}, "..ppp.."},
-		{"almost well again", []float64{0.1, 0.1, 0.1, 0, 0, 0.1, 0, 0}, "..pppppp"},
+		{"poor from the third sample", []float64{0.05, 0.06, 0.2, 0.2}, "..pp"},
+		{"moderate loss stays poor", []float64{0.1, 0.1, 0.1, 0.03, 0.03, 0.03, 0.03}, "..ppppp"},
+		{"moderate loss stays healthy", []float64{0.03, 0.03, 0.03, 0.03}, "...."},
+		{"recovery", []float64{0.1, 0.1, 0.1, 0, 0.01, 0, 0}, "..ppp.."},
+		{"interrupted recovery", []float64{0.1, 0.1, 0.1, 0, 0, 0.1, 0, 0}, "..pppppp"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -31,7 +31,7 @@ func TestLossMeter(t *testing.T) {
 					mark = "p"
 				}
 				if m.Observe(now.Add(300*time.Millisecond), 1-share) != (mark == "p") || m.Poor() != (mark == "p") {
-					t.Error("a look too soon counted")
+					t.Error("a sample that was not due changed the state")
 				}
 				got, now = got+mark, now.Add(time.Second)
 			}

@@ -12,11 +12,11 @@ import (
 	"github.com/pion/rtp"
 )
 
-// playing starts a viewer whose video stream was sent n packets, numbered from
-// base on, and returns the wire form of the first sequence number.
-func playing(t *testing.T, f Format, n int) (v *Viewer, far *farEnd, src *track, first uint16) {
+// startPlaying starts a viewer, sends it n video packets numbered from base, and
+// returns the first outgoing sequence number.
+func startPlaying(t *testing.T, f Format, n int) (v *Viewer, client *fakeClient, src *track, first uint16) {
 	t.Helper()
-	_, v, far = start(t, gcm, defaultStreams())
+	_, v, client = start(t, gcm, defaultStreams())
 	src = newTrack(90000)
 	s := v.Stream("video")
 	s.Bind(src, f, nil)
@@ -25,17 +25,17 @@ func playing(t *testing.T, f Format, n int) (v *Viewer, far *farEnd, src *track,
 		p.Key = i == 0
 		s.Write(p)
 	}
-	got := far.takeRTP(videoSSRC)
+	got := client.takeRTP(videoSSRC)
 	if len(got) != n {
 		t.Fatalf("got %d packets, want %d", len(got), n)
 	}
-	return v, far, src, got[0].SequenceNumber
+	return v, client, src, got[0].SequenceNumber
 }
 
 func TestNACKAnsweredByRTX(t *testing.T) {
-	v, far, _, first := playing(t, videoFormat, 8)
-	far.nack(v, videoSSRC, first+2, first+5) // before and after the wrap of the incoming numbers
-	got := far.takeRTP(videoRTX)
+	v, client, _, first := startPlaying(t, videoFormat, 8)
+	client.nack(v, videoSSRC, first+2, first+5) // before and after the wrap of the incoming numbers
+	got := client.takeRTP(videoRTX)
 	if len(got) != 2 {
 		t.Fatalf("got %d retransmissions, want 2", len(got))
 	}
@@ -63,7 +63,7 @@ func TestNACKAnsweredByRTX(t *testing.T) {
 func TestNACKAnsweredByIdenticalPacket(t *testing.T) {
 	for _, tc := range profiles {
 		t.Run(tc.name, func(t *testing.T) {
-			_, v, far := start(t, tc.profile, defaultStreams())
+			_, v, client := start(t, tc.profile, defaultStreams())
 			s := v.Stream("video")
 			s.next = 1<<16 - 2 // the outgoing numbers wrap: the resend needs the old rollover counter
 			src := newTrack(90000)
@@ -74,10 +74,10 @@ func TestNACKAnsweredByIdenticalPacket(t *testing.T) {
 				p.Extensions = []HeaderExtension{{ExtensionOrientation, []byte{byte(i)}}}
 				s.Write(p)
 			}
-			sent := far.take()[1:]
-			far.nack(v, videoSSRC, 65535)
-			again := far.take()
-			if len(again) != 1 || !bytes.Equal(again[0].sealed, sent[1].sealed) {
+			sent := client.take()[1:]
+			client.nack(v, videoSSRC, 65535)
+			again := client.take()
+			if len(again) != 1 || !bytes.Equal(again[0].ciphertext, sent[1].ciphertext) {
 				t.Fatalf("got %d datagrams, want one, identical to the first transmission", len(again))
 			}
 		})
@@ -85,7 +85,7 @@ func TestNACKAnsweredByIdenticalPacket(t *testing.T) {
 }
 
 func TestNACKIgnored(t *testing.T) {
-	v, far, src, first := playing(t, videoFormat, 4)
+	v, client, src, first := startPlaying(t, videoFormat, 4)
 	for _, tc := range []struct {
 		name string
 		ssrc uint32
@@ -99,8 +99,8 @@ func TestNACKIgnored(t *testing.T) {
 		{"half the numbers away", videoSSRC, first + 1<<15},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			far.nack(v, tc.ssrc, tc.seq)
-			if got := far.take(); len(got) != 0 {
+			client.nack(v, tc.ssrc, tc.seq)
+			if got := client.take(); len(got) != 0 {
 				t.Errorf("got %d datagrams, want none", len(got))
 			}
 		})
@@ -108,51 +108,51 @@ func TestNACKIgnored(t *testing.T) {
 	src.mu.Lock()
 	delete(src.ring, base+1)
 	src.mu.Unlock()
-	far.nack(v, videoSSRC, first+1)
-	if got := far.take(); len(got) != 0 {
+	client.nack(v, videoSSRC, first+1)
+	if got := client.take(); len(got) != 0 {
 		t.Errorf("got %d datagrams for a packet that is gone", len(got))
 	}
 
 	f := plainFormat
 	f.NACK = false
-	v, far, _, first = playing(t, f, 2)
-	far.nack(v, videoSSRC, first)
-	if got := far.take(); len(got) != 0 {
+	v, client, _, first = startPlaying(t, f, 2)
+	client.nack(v, videoSSRC, first)
+	if got := client.take(); len(got) != 0 {
 		t.Errorf("got %d datagrams where NACK was not negotiated", len(got))
 	}
 }
 
 func TestNACKLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		v, far, _, first := playing(t, videoFormat, 4)
-		far.nack(v, videoSSRC, first+1, first+1)
-		far.nack(v, videoSSRC, first+1)
-		if got := far.takeRTP(videoRTX); len(got) != 1 {
-			t.Errorf("got %d answers at once, want 1", len(got))
+		v, client, _, first := startPlaying(t, videoFormat, 4)
+		client.nack(v, videoSSRC, first+1, first+1)
+		client.nack(v, videoSSRC, first+1)
+		if got := client.takeRTP(videoRTX); len(got) != 1 {
+			t.Errorf("got %d retransmissions at once, want 1", len(got))
 		}
 		for range 10 {
 			time.Sleep(minRetransmitInterval)
-			far.nack(v, videoSSRC, first+1)
+			client.nack(v, videoSSRC, first+1)
 		}
-		if got := far.takeRTP(videoRTX); len(got) != maxRetransmits-1 {
-			t.Errorf("got %d further answers, want %d", len(got), maxRetransmits-1)
+		if got := client.takeRTP(videoRTX); len(got) != maxRetransmits-1 {
+			t.Errorf("got %d further retransmissions, want %d", len(got), maxRetransmits-1)
 		}
-		// Once the round trip is known, half of it must go by.
+		// Once the RTT is known, retransmissions are half an RTT apart.
 		v.mu.Lock()
 		v.stats.RTT = 200 * time.Millisecond
 		v.mu.Unlock()
 		for range 10 { // 90 ms
-			far.nack(v, videoSSRC, first+2)
+			client.nack(v, videoSSRC, first+2)
 			time.Sleep(minRetransmitInterval)
 		}
-		if got := far.takeRTP(videoRTX); len(got) != 1 {
-			t.Errorf("got %d answers within half a round trip, want 1", len(got))
+		if got := client.takeRTP(videoRTX); len(got) != 1 {
+			t.Errorf("got %d retransmissions within half a round trip, want 1", len(got))
 		}
-		// The table of answers goes when nobody has asked for a while.
+		// The log is freed after a period without NACKs.
 		time.Sleep(keepRetransmitLog + 3*time.Second)
 		v.mu.Lock()
 		if v.Stream("video").retransmits != nil {
-			t.Error("the answers are kept for ever")
+			t.Error("the retransmit log was not freed")
 		}
 		v.mu.Unlock()
 		_ = v.plane.Close()
@@ -161,7 +161,7 @@ func TestNACKLimits(t *testing.T) {
 
 func TestNACKBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, v, far := start(t, gcm, defaultStreams())
+		_, v, client := start(t, gcm, defaultStreams())
 		src := newTrack(90000)
 		s := v.Stream("video")
 		s.Bind(src, videoFormat, nil)
@@ -173,47 +173,46 @@ func TestNACKBudget(t *testing.T) {
 			s.Write(p)
 			sent += len(payload)
 		}
-		packets := far.takeRTP(videoSSRC)
+		packets := client.takeRTP(videoSSRC)
 		for range 5 {
 			for i := 0; i < len(packets); i += 16 {
 				var seqs []uint16
 				for _, p := range packets[i:min(i+16, len(packets))] {
 					seqs = append(seqs, p.SequenceNumber)
 				}
-				far.nack(v, videoSSRC, seqs...)
+				client.nack(v, videoSSRC, seqs...)
 			}
 			time.Sleep(minRetransmitInterval)
 		}
 		var again int
-		for _, p := range far.takeRTP(videoRTX) {
+		for _, p := range client.takeRTP(videoRTX) {
 			again += len(p.Payload) - 2
 		}
-		// What the reserve holds cannot be more than its cap.
+		// The budget is capped.
 		if again == 0 || again > maxRepair+repairPerSec {
-			t.Errorf("got %d bytes again for %d sent, want at most %d", again, sent, maxRepair)
+			t.Errorf("got %d retransmitted bytes for %d sent, want at most %d", again, sent, maxRepair)
 		}
 		_ = v.plane.Close()
 	})
 }
 
-func TestNACKNamesThousands(t *testing.T) {
-	v, far, _, first := playing(t, videoFormat, 4)
+func TestNACKWithThousandsOfEntries(t *testing.T) {
+	v, client, _, first := startPlaying(t, videoFormat, 4)
 	pairs := make([]rtcp.NackPair, 250)
 	for i := range pairs {
 		pairs[i] = rtcp.NackPair{PacketID: first, LostPackets: 0xffff}
 	}
-	if err := v.HandleRTCP(far.encrypt(&rtcp.TransportLayerNack{MediaSSRC: videoSSRC, Nacks: pairs})); err != nil {
+	if err := v.HandleRTCP(client.encrypt(&rtcp.TransportLayerNack{MediaSSRC: videoSSRC, Nacks: pairs})); err != nil {
 		t.Fatal(err)
 	}
 	if st := v.Stats(); st.NACKs > maxNACKs || st.Retransmitted != 4 {
-		t.Errorf("got %d numbers looked at and %d packets sent, want at most %d and 4", st.NACKs, st.Retransmitted, maxNACKs)
+		t.Errorf("got %d sequence numbers handled and %d packets sent, want at most %d and 4", st.NACKs, st.Retransmitted, maxNACKs)
 	}
 }
 
-// A NACK after changes of numbering must find the right packet of the right
-// source.
+// A NACK finds the right packet and source across renumberings.
 func TestNACKAfterRebase(t *testing.T) {
-	_, v, far := start(t, gcm, defaultStreams())
+	_, v, client := start(t, gcm, defaultStreams())
 	s := v.Stream("video")
 	first, second := newTrack(90000), newTrack(90000)
 	s.Bind(first, videoFormat, nil)
@@ -225,13 +224,13 @@ func TestNACKAfterRebase(t *testing.T) {
 	s.Write(second.packet(base+2, 0, "b2"))
 	s.Write(second.packet(base+30000, 0, "far"))
 
-	sent := far.takeRTP(videoSSRC)
+	sent := client.takeRTP(videoSSRC)
 	for i, want := range strings.Fields("a0 a2 b0 b2 far") {
 		if got := string(sent[i].Payload); got != want {
 			t.Fatalf("got packets %q", payloads(sent))
 		}
-		far.nack(v, videoSSRC, sent[i].SequenceNumber)
-		got := far.takeRTP(videoRTX)
+		client.nack(v, videoSSRC, sent[i].SequenceNumber)
+		got := client.takeRTP(videoRTX)
 		if len(got) != 1 || string(got[0].Payload[2:]) != want {
 			t.Errorf("NACK of %q: got %q", want, payloads(got))
 			continue
@@ -240,20 +239,20 @@ func TestNACKAfterRebase(t *testing.T) {
 			t.Errorf("NACK of %q: got timestamp %d, want %d", want, got[0].Timestamp, sent[i].Timestamp)
 		}
 	}
-	// The hole that was left for a packet that came late is filled on demand.
+	// A NACK for the gap of a late packet triggers its first transmission.
 	second.packet(base+1, 0, "b1")
-	far.nack(v, videoSSRC, sent[3].SequenceNumber-1)
-	if got := far.takeRTP(videoSSRC); payloads(got) != "b1" {
+	client.nack(v, videoSSRC, sent[3].SequenceNumber-1)
+	if got := client.takeRTP(videoSSRC); payloads(got) != "b1" {
 		t.Errorf("got %q for the hole, want b1 as a first transmission", payloads(got))
 	}
 	s.Write(second.Packet(base + 1))
-	if got := far.take(); len(got) != 0 {
+	if got := client.take(); len(got) != 0 {
 		t.Errorf("got %d datagrams when it came late, want none: it was sent", len(got))
 	}
 }
 
-// A source that gives another packet under an old number must not get it sealed
-// under the old index.
+// If a source returns a different packet for an old sequence number, that packet must
+// not be encrypted under the old index.
 func TestNACKOfChangedPacket(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
@@ -265,45 +264,45 @@ func TestNACKOfChangedPacket(t *testing.T) {
 		{"extension added", func(p *Packet) { p.Extensions = []HeaderExtension{{ExtensionOrientation, []byte{1}}} }},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			v, far, src, first := playing(t, plainFormat, 3)
+			v, client, src, first := startPlaying(t, plainFormat, 3)
 			changed := new(Packet)
 			src.Packet(base + 1).CopyTo(changed)
 			tc.change(changed)
 			src.mu.Lock()
 			src.ring[base+1] = changed
 			src.mu.Unlock()
-			far.nack(v, videoSSRC, first+1)
-			if got := far.take(); len(got) != 0 {
+			client.nack(v, videoSSRC, first+1)
+			if got := client.take(); len(got) != 0 {
 				t.Errorf("got %d datagrams, want none", len(got))
 			}
-			far.nack(v, videoSSRC, first+2)
-			if got := far.take(); len(got) != 1 {
+			client.nack(v, videoSSRC, first+2)
+			if got := client.take(); len(got) != 1 {
 				t.Errorf("got %d datagrams for a packet that is unchanged, want 1", len(got))
 			}
 		})
 	}
 }
 
-// A source bound again may have begun anew: its numbers mean other packets.
+// A source that is bound again may have restarted its sequence numbers.
 func TestNACKAfterSameSourceIsBoundAgain(t *testing.T) {
-	v, far, src, first := playing(t, videoFormat, 3)
+	v, client, src, first := startPlaying(t, videoFormat, 3)
 	s := v.Stream("video")
 	s.Bind(src, videoFormat, nil)
-	s.Write(src.key(base, 0, "anew"))
-	far.take()
-	far.nack(v, videoSSRC, first)
-	if got := far.take(); len(got) != 0 {
-		t.Errorf("got %d datagrams for a packet of before, want none", len(got))
+	s.Write(src.key(base, 0, "fresh"))
+	client.take()
+	client.nack(v, videoSSRC, first)
+	if got := client.take(); len(got) != 0 {
+		t.Errorf("got %d datagrams for a packet of the old binding, want none", len(got))
 	}
-	far.nack(v, videoSSRC, first+3)
-	if got := far.takeRTP(videoRTX); len(got) != 1 || string(got[0].Payload[2:]) != "anew" {
-		t.Errorf("got %q, want the packet of now", payloads(got))
+	client.nack(v, videoSSRC, first+3)
+	if got := client.takeRTP(videoRTX); len(got) != 1 || string(got[0].Payload[2:]) != "fresh" {
+		t.Errorf("got %q, want the packet of the new binding", payloads(got))
 	}
 }
 
-// It may be bound again while a NACK is being answered, too.
+// The source may also be bound again while a NACK is being handled.
 func TestNACKWhileSameSourceIsBoundAgain(t *testing.T) {
-	v, far, src, first := playing(t, videoFormat, 3)
+	v, client, src, first := startPlaying(t, videoFormat, 3)
 	s := v.Stream("video")
 	v.mu.Lock()
 	lost, ok := v.find(videoSSRC, first+1)
@@ -313,13 +312,13 @@ func TestNACKWhileSameSourceIsBoundAgain(t *testing.T) {
 	}
 	s.Bind(src, videoFormat, nil)
 	v.resend(videoSSRC, []lookup{lost}, time.Now())
-	if got := far.take(); len(got) != 0 {
+	if got := client.take(); len(got) != 0 {
 		t.Errorf("got %d datagrams, want none", len(got))
 	}
 }
 
 func TestHistoryIsBounded(t *testing.T) {
-	_, v, far := start(t, gcm, defaultStreams())
+	_, v, client := start(t, gcm, defaultStreams())
 	s := v.Stream("audio")
 	src := newTrack(48000)
 	s.Bind(src, audioFormat, nil)
@@ -328,7 +327,7 @@ func TestHistoryIsBounded(t *testing.T) {
 		s.Write(src.packet(base+3*i+1, 0, ""))
 		s.Write(src.packet(base+3*i+2, 0, "y"))
 	}
-	if got := far.takeRTP(audioSSRC); len(got) != 8*maxSegments {
+	if got := client.takeRTP(audioSSRC); len(got) != 8*maxSegments {
 		t.Fatalf("got %d packets, want %d", len(got), 8*maxSegments)
 	} else {
 		inSequence(t, got)
@@ -338,18 +337,17 @@ func TestHistoryIsBounded(t *testing.T) {
 	}
 }
 
-// No two packets may ever be sealed under one index: with GCM that gives the
-// authentication key away.
+// Encrypting two packets under one index would reveal the GCM authentication key.
 func TestIndexIsNeverUsedTwice(t *testing.T) {
 	for _, f := range []Format{videoFormat, plainFormat} {
-		_, v, far := start(t, gcm, defaultStreams())
+		_, v, client := start(t, gcm, defaultStreams())
 		seen := map[uint64]string{} // SSRC and sequence number; fewer than 65536 packets
-		far.onRTP = func(sealed []byte, p *rtp.Packet) {
+		client.onRTP = func(ciphertext []byte, p *rtp.Packet) {
 			id := uint64(p.SSRC)<<16 | uint64(p.SequenceNumber)
-			if was, ok := seen[id]; ok && was != string(sealed) {
-				t.Errorf("SSRC %x sequence number %d was sealed with two contents", p.SSRC, p.SequenceNumber)
+			if was, ok := seen[id]; ok && was != string(ciphertext) {
+				t.Errorf("SSRC %x sequence number %d was used for two different packets", p.SSRC, p.SequenceNumber)
 			}
-			seen[id] = string(sealed)
+			seen[id] = string(ciphertext)
 		}
 		s := v.Stream("video")
 		rng := newRand(7)
@@ -378,7 +376,7 @@ func TestIndexIsNeverUsedTwice(t *testing.T) {
 					v.mu.Lock()
 					next := s.next
 					v.mu.Unlock()
-					far.nack(v, videoSSRC, uint16(next-rng(30)))
+					client.nack(v, videoSSRC, uint16(next-rng(30)))
 				}
 				if rng(3) == 0 {
 					s.paceNow()
@@ -387,15 +385,15 @@ func TestIndexIsNeverUsedTwice(t *testing.T) {
 			}
 		}
 		_ = v.plane.Close()
-		far.mu.Lock()
+		client.mu.Lock()
 		if len(seen) < 300 {
-			t.Errorf("got %d packets, want enough to mean something", len(seen))
+			t.Errorf("got %d packets, want at least 300", len(seen))
 		}
-		far.mu.Unlock()
+		client.mu.Unlock()
 	}
 }
 
-// newRand is a small generator with a fixed seed: the same test each time.
+// newRand returns a deterministic pseudo-random generator.
 func newRand(seed uint64) func(n uint64) uint64 {
 	return func(n uint64) uint64 {
 		seed = seed*6364136223846793005 + 1442695040888963407

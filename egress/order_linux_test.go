@@ -5,12 +5,11 @@ import (
 	"testing"
 )
 
-// TestOrderWithoutSegments: where the kernel cuts no runs, what one viewer gets
-// still leaves in the order it was sealed in, whatever was a run.
+// A viewer's datagrams keep their order with and without UDP_SEGMENT.
 func TestOrderWithoutSegments(t *testing.T) {
 	for _, segments := range []bool{false, true} {
 		conn, _ := listen(t, "udp4", "127.0.0.1:0")
-		far, at := listen(t, "udp4", "127.0.0.1:0")
+		client, at := listen(t, "udp4", "127.0.0.1:0")
 		s := newSocket(conn)
 		s.kernel.segments = s.kernel.segments && segments
 		b := newBatch(s, new(counters), shardArena, shardMessages)
@@ -23,7 +22,7 @@ func TestOrderWithoutSegments(t *testing.T) {
 		b.flush()
 		buf := make([]byte, 2048)
 		for range want {
-			if _, err := far.Read(buf); err != nil {
+			if _, err := client.Read(buf); err != nil {
 				t.Fatal(err)
 			}
 			got = append(got, buf[0])

@@ -13,15 +13,15 @@ import (
 	"github.com/sluicemedia/sluice/internal/udp"
 )
 
-// gated is a real socket whose send buffer can be declared full, which never
-// happens on loopback.
-type gated struct {
+// gatedConn is a real socket that can simulate a full send buffer, which never happens
+// on loopback.
+type gatedConn struct {
 	syscall.RawConn
 	shard *shard
 	room  int // system calls that still succeed; negative: all
 }
 
-func (g *gated) Write(call func(uintptr) bool) error {
+func (g *gatedConn) Write(call func(uintptr) bool) error {
 	if g.room != 0 {
 		g.room--
 		return g.RawConn.Write(call)
@@ -33,8 +33,8 @@ func (g *gated) Write(call func(uintptr) bool) error {
 	return nil
 }
 
-// fullPlane returns a plane that does nothing by itself and whose sockets are full.
-func fullPlane(t *testing.T, sockets int) (*Plane, []*gated) {
+// fullPlane returns a plane without goroutines whose sockets are full.
+func fullPlane(t *testing.T, sockets int) (*Plane, []*gatedConn) {
 	t.Helper()
 	var writers []PacketWriter
 	for range sockets {
@@ -42,9 +42,9 @@ func fullPlane(t *testing.T, sockets int) (*Plane, []*gated) {
 		writers = append(writers, conn)
 	}
 	p := newPlane(discard, writers...)
-	var gates []*gated
+	var gates []*gatedConn
 	for _, sh := range p.shards {
-		g := &gated{RawConn: sh.socket.kernel.conn, shard: sh}
+		g := &gatedConn{RawConn: sh.socket.kernel.conn, shard: sh}
 		sh.socket.kernel.conn, gates = g, append(gates, g)
 	}
 	return p, gates
@@ -55,7 +55,7 @@ func TestFullSocketDelaysInOrder(t *testing.T) {
 		peer, addr := listen(t, "udp4", "127.0.0.1:0")
 		const datagrams = 150
 		size := func(i int) int { return 20 + i/2 } // runs of two
-		synctest.Test(t, func(t *testing.T) {       // the clock stands still, so nothing expires
+		synctest.Test(t, func(t *testing.T) {       // virtual time does not advance, so nothing expires
 			p, gates := fullPlane(t, 1)
 			sh := p.shards[0]
 			sh.socket.kernel.segments = segments
@@ -104,7 +104,7 @@ func TestOverflowLimits(t *testing.T) {
 		}
 		sh.out.flush()
 		if got := p.Stats().Dropped; got != extra || !q.congested() {
-			t.Errorf("got %d dropped, crowded %t, want %d and true", got, q.congested(), extra)
+			t.Errorf("got %d dropped, congested %t, want %d and true", got, q.congested(), extra)
 		}
 		sh.work(time.Now().Add(udp.MaxWait + 1))
 		if got := p.Stats().Dropped; got != fit+extra || q.active.Load() {
@@ -153,7 +153,7 @@ func TestSharedDrops(t *testing.T) {
 		for range 5 {
 			first.out.countFailure(unix.ENOBUFS, slow, 1)
 			expire(first)
-			first.out.put(&endpoint{via: refusing{}}, 'x', 100)
+			first.out.put(&endpoint{via: droppingWriter{}}, 'x', 100)
 			first.out.flush()
 		}
 		if got := p.Load(); got.Dropped != 15 || got.SharedDrops != 0 {
@@ -167,9 +167,9 @@ func TestSharedDrops(t *testing.T) {
 	})
 }
 
-type refusing struct{}
+type droppingWriter struct{}
 
-func (refusing) WriteDatagram([]byte) bool { return false }
+func (droppingWriter) WriteDatagram([]byte) bool { return false }
 
 func TestBacklogNeedsMostSockets(t *testing.T) {
 	p, _ := fullPlane(t, 2)
@@ -240,8 +240,8 @@ func TestSourceAddress(t *testing.T) {
 	}
 }
 
-// BenchmarkSendFrom compares a socket on all addresses, which names the source of
-// each message, with one that leaves it to the routes.
+// BenchmarkSendFrom compares setting each message's source address with leaving it to
+// the routing table.
 func BenchmarkSendFrom(b *testing.B) {
 	for _, run := range []int{1, 8} {
 		for _, local := range []netip.Addr{{}, netip.MustParseAddr("127.0.0.1")} {
@@ -255,7 +255,7 @@ func BenchmarkSendFrom(b *testing.B) {
 				b.ReportAllocs()
 				for i := 0; b.Loop(); i++ {
 					out.reserve()
-					out.add(to[i/run%2], sealedLength)
+					out.add(to[i/run%2], encryptedLength)
 				}
 			})
 		}

@@ -9,16 +9,16 @@ import (
 	"github.com/pion/rtp/codecs"
 )
 
-// numbering is what a source calls its pictures: ids of 15 bits or of 7, or
-// none, and TL0PICIDX or none.
+// numbering describes a source's VP8 descriptor: a 15-bit, 7-bit or no picture ID, and
+// an optional TL0PICIDX.
 type numbering struct {
 	id    uint16
 	tl0   uint8
 	kinds string // of "i" or "I" (15 bits), and "l"
 }
 
-// picture is a packet of VP8 that says so.
-func (n numbering) picture(src *track, seq uint64, timestamp uint32, body string) *Packet {
+// packet returns a VP8 packet with this descriptor.
+func (n numbering) packet(src *track, seq uint64, timestamp uint32, body string) *Packet {
 	b := []byte{0x90, 0}
 	p := src.packet(seq, timestamp, "")
 	if strings.ContainsAny(n.kinds, "iI") {
@@ -40,8 +40,8 @@ func (n numbering) picture(src *track, seq uint64, timestamp uint32, body string
 	return p
 }
 
-// parsed reads a payload as receivers do.
-func parsed(t *testing.T, payload []byte) *codecs.VP8Packet {
+// parseVP8 parses a payload with pion.
+func parseVP8(t *testing.T, payload []byte) *codecs.VP8Packet {
 	t.Helper()
 	var v codecs.VP8Packet
 	if _, err := v.Unmarshal(payload); err != nil {
@@ -50,13 +50,13 @@ func parsed(t *testing.T, payload []byte) *codecs.VP8Packet {
 	return &v
 }
 
-// TestPicturesGoOn: the numbers of pictures go on over every change of source,
-// whatever the sources call theirs, and what is shared stays as it is.
-func TestPicturesGoOn(t *testing.T) {
+// Picture IDs and TL0PICIDX continue across source changes, and the shared payload is
+// not modified.
+func TestPictureIDsContinue(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
 		second numbering
-		ids    []uint16 // of all pictures: two, then two of the second source
+		ids    []uint16 // of all frames: two, then two of the second source
 		tl0    []uint8
 	}{
 		{"a step back", numbering{5, 7, "Il"}, []uint16{32766, 32767, 0, 1}, []uint8{254, 255, 0, 1}},
@@ -67,13 +67,13 @@ func TestPicturesGoOn(t *testing.T) {
 		{"none", numbering{0, 0, ""}, []uint16{32766, 32767, 0, 0}, []uint8{254, 255, 0, 0}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			_, v, far := start(t, gcm, defaultStreams())
+			_, v, client := start(t, gcm, defaultStreams())
 			s := v.Stream("video")
 			var shared []*Packet
 			var before [][]byte
 			play := func(src *track, n numbering) {
 				for i := range 2 {
-					p := n.picture(src, base+uint64(i), uint32(i)*3000, "content")
+					p := n.packet(src, base+uint64(i), uint32(i)*3000, "content")
 					p.Key = i == 0
 					shared, before = append(shared, p), append(before, bytes.Clone(p.Payload))
 					s.Write(p)
@@ -85,39 +85,39 @@ func TestPicturesGoOn(t *testing.T) {
 			play(first, numbering{32766, 254, "Il"})
 			s.Bind(second, videoFormat, nil)
 			play(second, tc.second)
-			got := far.takeRTP(videoSSRC)
+			got := client.takeRTP(videoSSRC)
 			if len(got) != 4 {
 				t.Fatalf("got %d packets", len(got))
 			}
 			for i, p := range got {
-				v := parsed(t, p.Payload)
+				v := parseVP8(t, p.Payload)
 				if v.PictureID != tc.ids[i] || v.TL0PICIDX != tc.tl0[i] || string(v.Payload) != "content" {
-					t.Errorf("picture %d: id %d, TL0PICIDX %d, %q, want %d and %d", i, v.PictureID, v.TL0PICIDX, v.Payload, tc.ids[i], tc.tl0[i])
+					t.Errorf("frame %d: id %d, TL0PICIDX %d, %q, want %d and %d", i, v.PictureID, v.TL0PICIDX, v.Payload, tc.ids[i], tc.tl0[i])
 				}
 				if !bytes.Equal(shared[i].Payload, before[i]) {
-					t.Errorf("picture %d: the payload, which others have too, is %x and was %x", i, shared[i].Payload, before[i])
+					t.Errorf("frame %d: the shared payload is %x and was %x", i, shared[i].Payload, before[i])
 				}
 			}
 		})
 	}
 }
 
-// TestPicturesSentAgain: a lost packet comes again with the numbers that it had,
-// byte for byte where there is no other SSRC for it, also after the next change.
-func TestPicturesSentAgain(t *testing.T) {
+// A retransmission keeps its picture IDs, even after another source change. Without RTX
+// it is byte for byte identical.
+func TestPictureIDsInRetransmissions(t *testing.T) {
 	for name, format := range map[string]Format{"RTX": videoFormat, "plain": plainFormat} {
 		t.Run(name, func(t *testing.T) {
-			_, v, far := start(t, gcm, defaultStreams())
+			_, v, client := start(t, gcm, defaultStreams())
 			s := v.Stream("video")
 			for i, n := range []numbering{{100, 50, "Il"}, {9000, 200, "Il"}, {3, 20, "Il"}} {
 				src := newTrack(90000)
 				s.Bind(src, format, nil)
-				p := n.picture(src, base+uint64(i), 0, "content")
+				p := n.packet(src, base+uint64(i), 0, "content")
 				p.Key = true
 				s.Write(p)
 			}
 			var sent []received
-			for _, r := range far.take() {
+			for _, r := range client.take() {
 				if r.rtp != nil {
 					sent = append(sent, r)
 				}
@@ -127,55 +127,55 @@ func TestPicturesSentAgain(t *testing.T) {
 				nacks = append(nacks, r.rtp.SequenceNumber)
 			}
 			request := &rtcp.TransportLayerNack{MediaSSRC: videoSSRC, Nacks: rtcp.NackPairsFromSequenceNumbers(nacks)}
-			if err := v.HandleRTCP(far.encrypt(request)); err != nil {
+			if err := v.HandleRTCP(client.encrypt(request)); err != nil {
 				t.Fatal(err)
 			}
-			again := far.take()
+			again := client.take()
 			if len(sent) != 3 || len(again) != 3 {
-				t.Fatalf("%d packets sent, %d again", len(sent), len(again))
+				t.Fatalf("got %d packets and %d retransmissions, want 3 and 3", len(sent), len(again))
 			}
 			for i, r := range again {
-				if got := parsed(t, sent[i].payload); got.PictureID != 100+uint16(i) || got.TL0PICIDX != 50+uint8(i) {
-					t.Errorf("picture %d: got %+v", i, got)
+				if got := parseVP8(t, sent[i].payload); got.PictureID != 100+uint16(i) || got.TL0PICIDX != 50+uint8(i) {
+					t.Errorf("frame %d: got %+v", i, got)
 				}
-				if name == "plain" && !bytes.Equal(r.sealed, sent[i].sealed) {
-					t.Errorf("picture %d came again as %x, was %x", i, r.sealed, sent[i].sealed)
+				if name == "plain" && !bytes.Equal(r.ciphertext, sent[i].ciphertext) {
+					t.Errorf("frame %d was retransmitted as %x, want %x", i, r.ciphertext, sent[i].ciphertext)
 				}
 				if name == "RTX" && !bytes.Equal(r.payload[2:], sent[i].payload) {
-					t.Errorf("picture %d came again as %x, was %x", i, r.payload, sent[i].payload)
+					t.Errorf("frame %d was retransmitted as %x, want %x", i, r.payload, sent[i].payload)
 				}
 			}
 		})
 	}
 }
 
-// TestPicturesOutside: positions that the payload does not have are left alone.
-func TestPicturesOutside(t *testing.T) {
-	_, v, far := start(t, gcm, defaultStreams())
+// Offsets beyond the payload are ignored.
+func TestPictureIDOffsetsOutOfRange(t *testing.T) {
+	_, v, client := start(t, gcm, defaultStreams())
 	s := v.Stream("video")
 	for range 2 {
 		for n := range 6 {
 			src := newTrack(90000)
 			s.Bind(src, videoFormat, nil)
-			p := numbering{5, 7, "Il"}.picture(src, base, 0, "")
+			p := numbering{5, 7, "Il"}.packet(src, base, 0, "")
 			p.Key, p.Payload = true, p.Payload[:n+1]
 			s.Write(p)
 		}
 	}
-	if got := far.takeRTP(videoSSRC); len(got) != 12 {
+	if got := client.takeRTP(videoSSRC); len(got) != 12 {
 		t.Errorf("got %d packets", len(got))
 	}
 }
 
-// TestPicturesCost: other numbers cost a copy, and nothing to be collected.
-func TestPicturesCost(t *testing.T) {
-	if got := testing.AllocsPerRun(500, renumbering(t)); got > 0 {
+// Rewriting picture IDs does not allocate.
+func TestPictureIDAllocations(t *testing.T) {
+	if got := testing.AllocsPerRun(500, newRenumberedSender(t)); got > 0 {
 		t.Errorf("got %v allocations a packet, want none", got)
 	}
 }
 
 func BenchmarkWriteRenumbered(b *testing.B) {
-	next := renumbering(b)
+	next := newRenumberedSender(b)
 	b.SetBytes(1200)
 	b.ReportAllocs()
 	for b.Loop() {
@@ -183,10 +183,11 @@ func BenchmarkWriteRenumbered(b *testing.B) {
 	}
 }
 
-// renumbering is sending to a viewer whose source is not the first.
-func renumbering(t testing.TB) (next func()) {
+// newRenumberedSender returns a function that sends one packet whose picture IDs are
+// rewritten.
+func newRenumberedSender(t testing.TB) (next func()) {
 	t.Helper()
-	plane := newPlane(discard, nowhere{})
+	plane := newPlane(discard, discardSocket{})
 	t.Cleanup(func() { _ = plane.Close() })
 	v := plane.NewViewer(ViewerConfig{CNAME: "gateway", Streams: defaultStreams()})
 	if err := v.Start(testKeys(t, gcm), viewerAddr); err != nil {
@@ -196,7 +197,7 @@ func renumbering(t testing.TB) (next func()) {
 	var p *Packet
 	for id := range uint16(2) {
 		src := newTrack(90000)
-		p = numbering{100 * id, 7, "Il"}.picture(src, base, 0, strings.Repeat("v", 1194))
+		p = numbering{100 * id, 7, "Il"}.packet(src, base, 0, strings.Repeat("v", 1194))
 		p.Key = true
 		s.Bind(src, videoFormat, nil)
 		s.Write(p)
@@ -205,6 +206,6 @@ func renumbering(t testing.TB) (next func()) {
 		p.Seq++
 		p.Timestamp += 3000
 		s.Write(p)
-		plane.flushQueue()
+		plane.flushAll()
 	}
 }

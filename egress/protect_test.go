@@ -9,11 +9,11 @@ import (
 	"github.com/pion/srtp/v3"
 )
 
-// profiles are those that a viewer may have.
+// profiles lists the supported SRTP profiles.
 var profiles = []struct {
 	name    string
 	profile srtp.ProtectionProfile
-	allocs  float64 // per packet sealed
+	allocs  float64 // per encrypted packet
 }{
 	{"AEAD_AES_128_GCM", srtp.ProtectionProfileAeadAes128Gcm, 0},
 	{"AEAD_AES_256_GCM", srtp.ProtectionProfileAeadAes256Gcm, 0},
@@ -64,20 +64,20 @@ func TestProtectorAgreesWithPion(t *testing.T) {
 			for _, index := range indexes {
 				if index == 131000 { // come near the second wrap in steps a receiver can follow
 					for i := uint64(70000); i < index; i += 20000 {
-						sealAndOpen(t, p, peer, 0xa1a2a3a4, i, false)
+						encryptAndDecrypt(t, p, peer, 0xa1a2a3a4, i, false)
 					}
 				}
-				sealAndOpen(t, p, peer, 0xa1a2a3a4, index, index%2 == 0)
-				sealAndOpen(t, p, peer, 0xb1b2b3b4, rtx, true)
+				encryptAndDecrypt(t, p, peer, 0xa1a2a3a4, index, index%2 == 0)
+				encryptAndDecrypt(t, p, peer, 0xb1b2b3b4, rtx, true)
 				rtx++
 			}
 		})
 	}
 }
 
-// sealAndOpen seals a packet in both ways that the payload may lie and has
-// pion open it.
-func sealAndOpen(t *testing.T, p protector, peer *srtp.Context, ssrc uint32, index uint64, extensions bool) {
+// encryptAndDecrypt encrypts a packet both from a shared payload and in place, and
+// decrypts it with pion.
+func encryptAndDecrypt(t *testing.T, p protector, peer *srtp.Context, ssrc uint32, index uint64, extensions bool) {
 	t.Helper()
 	payload := fmt.Appendf(nil, "payload of packet %d, and some more to cross AES blocks", index)
 	ids := newExtensionIDs(map[ExtensionKind]uint8{ExtensionMID: 3, ExtensionTransportCC: 4})
@@ -87,19 +87,19 @@ func sealAndOpen(t *testing.T, p protector, peer *srtp.Context, ssrc uint32, ind
 	}
 	var shared, inPlace [bufferSize]byte
 	n := h.put(shared[:])
-	sealed := shared[:p.encrypt(shared[:], n, payload, ssrc, index)]
+	ciphertext := shared[:p.encrypt(shared[:], n, payload, ssrc, index)]
 
 	m := h.put(inPlace[:])
 	copy(inPlace[m:], payload)
 	same := inPlace[:p.encrypt(inPlace[:], m, inPlace[m:m+len(payload)], ssrc, index)]
-	if !bytes.Equal(sealed, same) {
-		t.Fatalf("index %d: sealed in place differs", index)
+	if !bytes.Equal(ciphertext, same) {
+		t.Fatalf("index %d: encrypting in place gives a different result", index)
 	}
 
 	var got rtp.Header
-	plain, err := peer.DecryptRTP(nil, sealed, &got)
+	plain, err := peer.DecryptRTP(nil, ciphertext, &got)
 	if err != nil {
-		t.Fatalf("index %d: pion does not open it: %v", index, err)
+		t.Fatalf("index %d: pion cannot decrypt it: %v", index, err)
 	}
 	headerLen, err := got.Unmarshal(plain)
 	if err != nil {
@@ -113,7 +113,7 @@ func sealAndOpen(t *testing.T, p protector, peer *srtp.Context, ssrc uint32, ind
 	}
 }
 
-func TestProtectorRefusesKeys(t *testing.T) {
+func TestProtectorRejectsBadKeys(t *testing.T) {
 	gcm := testKeys(t, srtp.ProtectionProfileAeadAes128Gcm)
 	for _, tc := range []struct {
 		name      string
@@ -135,7 +135,7 @@ func TestProtectorRefusesKeys(t *testing.T) {
 	}
 }
 
-func TestSealAllocations(t *testing.T) {
+func TestEncryptAllocations(t *testing.T) {
 	for _, tc := range profiles {
 		t.Run(tc.name, func(t *testing.T) {
 			k := testKeys(t, tc.profile)

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// epoch is where the tests of pure functions begin.
+// epoch is the start time for tests of pure functions.
 var epoch = time.Unix(1000, 0)
 
 func TestRateControl(t *testing.T) {
@@ -29,12 +29,12 @@ func TestRateControl(t *testing.T) {
 	}{
 		{"slow start", []step{{100, clean(50), 6e6}, {200, clean(150), 9e6}}},
 		{"no growth on packets sent before the last change", []step{{100, clean(50), 6e6}, {110, clean(60), 6e6}, {120, clean(100), 6e6}, {220, clean(101), 9e6}}},
-		{"a queue that begins holds", []step{{100, with(clean(50), func(r *linkReport) { r.queued = 20 * time.Millisecond }), 4e6}}},
-		{"a queue cuts below what came through", []step{
+		{"a short queue holds the rate", []step{{100, with(clean(50), func(r *linkReport) { r.queued = 20 * time.Millisecond }), 4e6}}},
+		{"a queue cuts below the acknowledged rate", []step{
 			{100, with(clean(50), func(r *linkReport) { r.queued = 41 * time.Millisecond }), 2.4e6},
 			{200, clean(150), 2.4e6 * growSlow},
 		}},
-		{"what came through is no reason to go faster in a queue", []step{
+		{"a queue never raises the rate", []step{
 			{100, with(clean(50), func(r *linkReport) { r.queued, r.acknowledged = 50*time.Millisecond, 50e6 }), 4e6},
 		}},
 		{"a queue of unknown rate halves", []step{
@@ -43,9 +43,9 @@ func TestRateControl(t *testing.T) {
 		{"never below the floor", []step{
 			{100, with(clean(50), func(r *linkReport) { r.queued, r.acknowledged = time.Second, 1e5 }), floorFactor * media},
 		}},
-		{"a bad radio holds", []step{{100, with(clean(50), func(r *linkReport) { r.lost = 3 }), 4e6}}},
-		{"one lost of many is nothing", []step{{100, with(clean(50), func(r *linkReport) { r.lost = 1 }), 6e6}}},
-		{"a flood cuts", []step{{100, with(clean(50), func(r *linkReport) { r.lost = 10 }), 2.4e6}}},
+		{"light loss holds the rate", []step{{100, with(clean(50), func(r *linkReport) { r.lost = 3 }), 4e6}}},
+		{"a single loss is ignored", []step{{100, with(clean(50), func(r *linkReport) { r.lost = 1 }), 6e6}}},
+		{"heavy loss cuts", []step{{100, with(clean(50), func(r *linkReport) { r.lost = 10 }), 2.4e6}}},
 		{"loss with a queue cuts", []step{
 			{100, with(clean(50), func(r *linkReport) { r.lost, r.queued = 3, 20*time.Millisecond }), 2.4e6},
 		}},
@@ -95,10 +95,10 @@ func TestRateControlWithoutReports(t *testing.T) {
 
 	quiet := run(newRateControl(1e6, false, epoch), 0, blindAfter-paceTick)
 	if quiet.rate != 4e6 {
-		t.Errorf("reports to be expected: got %.0f bit/s, want no growth before %v", quiet.rate, blindAfter)
+		t.Errorf("awaiting reports: got %.0f bit/s, want no growth before %v", quiet.rate, blindAfter)
 	}
 	if quiet = run(quiet, blindAfter, blindAfter+paceTick); quiet.rate <= 4e6 {
-		t.Error("reports to be expected, none came: want growth as without")
+		t.Error("got no growth after blindAfter without reports")
 	}
 	quiet.observe(linkReport{received: 10, newest: epoch}, epoch.Add(time.Second))
 	rate := quiet.rate
@@ -135,7 +135,7 @@ func TestSendLog(t *testing.T) {
 		t.Errorf("got %.0f bit/s acknowledged, want %.0f", r.acknowledged, want)
 	}
 	if r, ok := feed(65530, 0xffffff, 0, 10*ms); ok {
-		t.Errorf("told again: got %+v, want nothing", r)
+		t.Errorf("repeated feedback: got %+v, want nothing", r)
 	}
 	// The reference time wraps; it is 64 ms later. All queue for 25 ms more.
 	r, ok = feed(65534, 0, 1*ms, 11*ms, 21*ms)

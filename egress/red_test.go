@@ -8,8 +8,8 @@ import (
 
 var redFormat = Format{PayloadType: 109, REDPayloadType: 63, ClockRate: 48000, NACK: true}
 
-// repeating is the packet n of 20 ms with blocks, newest first.
-func (t *track) repeating(n uint64, payload string, blocks ...string) *Packet {
+// redPacket returns the n-th 20 ms packet with redundant blocks, newest first.
+func (t *track) redPacket(n uint64, payload string, blocks ...string) *Packet {
 	p := t.packet(base+n, uint32(n)*960, payload)
 	for i, b := range blocks {
 		p.Redundant = append(p.Redundant, Block{Age: uint32(i+1) * 960, Payload: []byte(b)})
@@ -23,7 +23,7 @@ func TestREDPayloads(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		format Format
-		first  uint64 // the viewer's first packet of the source; the one looked at is 5
+		first  uint64 // the source's first packet for this viewer; packet 5 is checked
 		change func(*Packet)
 		pt     uint8
 		want   string
@@ -39,22 +39,22 @@ func TestREDPayloads(t *testing.T) {
 		{"long packet", redFormat, 3, func(p *Packet) { p.Payload, p.Redundant[0].Payload = long[:600], long[:600] }, 109, strings.Repeat("x", 600)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			_, v, far := start(t, gcm, defaultStreams())
+			_, v, client := start(t, gcm, defaultStreams())
 			s, before, src := v.Stream("audio"), newTrack(48000), newTrack(48000)
 			s.Bind(before, c.format, nil)
-			s.Write(before.repeating(0, "-"))
+			s.Write(before.redPacket(0, "-"))
 			s.Bind(src, c.format, nil)
 			for n := c.first; n < 5; n++ {
-				s.Write(src.repeating(n, "-"))
+				s.Write(src.redPacket(n, "-"))
 			}
-			far.take()
+			client.take()
 			counted := v.Stats().Bytes
-			p := src.repeating(5, "c", "bb", "a")
+			p := src.redPacket(5, "c", "bb", "a")
 			if c.change != nil {
 				c.change(p)
 			}
 			s.Write(p)
-			got := far.takeRTP(audioSSRC)
+			got := client.takeRTP(audioSSRC)
 			if len(got) != 1 {
 				t.Fatalf("got %d packets, want 1", len(got))
 			}
@@ -68,44 +68,44 @@ func TestREDPayloads(t *testing.T) {
 	}
 }
 
-func TestREDIsSentAgainAsItWas(t *testing.T) {
+func TestREDRetransmissionIsIdentical(t *testing.T) {
 	for _, tc := range profiles {
 		t.Run(tc.name, func(t *testing.T) {
-			_, v, far := start(t, tc.profile, defaultStreams())
+			_, v, client := start(t, tc.profile, defaultStreams())
 			s, src, next := v.Stream("audio"), newTrack(48000), newTrack(48000)
-			var sealed [][]byte
+			var ciphertext [][]byte
 			var seqs []uint16
 			s.Bind(src, redFormat, nil)
 			for n := range uint64(5) {
-				s.Write(src.repeating(n, "c", "b", "a"))
+				s.Write(src.redPacket(n, "c", "b", "a"))
 			}
-			for _, r := range far.take() {
+			for _, r := range client.take() {
 				if r.rtp != nil {
-					sealed, seqs = append(sealed, r.sealed), append(seqs, r.rtp.SequenceNumber)
+					ciphertext, seqs = append(ciphertext, r.ciphertext), append(seqs, r.rtp.SequenceNumber)
 				}
 			}
 			s.Bind(next, audioFormat, nil)
-			s.Write(next.repeating(100, "d"))
-			far.take()
-			// The source has other blocks under the last two numbers by now.
-			src.repeating(3, "c", "b", "x")
-			src.repeating(4, "c", "b", "a").Redundant[0].Age++
-			far.nack(v, audioSSRC, seqs...)
+			s.Write(next.redPacket(100, "d"))
+			client.take()
+			// The source now returns different blocks for the last two packets.
+			src.redPacket(3, "c", "b", "x")
+			src.redPacket(4, "c", "b", "a").Redundant[0].Age++
+			client.nack(v, audioSSRC, seqs...)
 			var again [][]byte
-			for _, r := range far.take() {
+			for _, r := range client.take() {
 				if r.rtp != nil {
-					again = append(again, r.sealed)
+					again = append(again, r.ciphertext)
 				}
 			}
-			if !bytes.Equal(bytes.Join(again, nil), bytes.Join(sealed[:3], nil)) {
-				t.Errorf("got %x, want %x", again, sealed[:3])
+			if !bytes.Equal(bytes.Join(again, nil), bytes.Join(ciphertext[:3], nil)) {
+				t.Errorf("got %x, want %x", again, ciphertext[:3])
 			}
 		})
 	}
 }
 
 func TestREDAllocations(t *testing.T) {
-	plane := newPlane(discard, nowhere{})
+	plane := newPlane(discard, discardSocket{})
 	t.Cleanup(func() { _ = plane.Close() })
 	v := plane.NewViewer(ViewerConfig{CNAME: "gateway", Streams: defaultStreams()})
 	if err := v.Start(testKeys(t, gcm), viewerAddr); err != nil {
@@ -113,12 +113,12 @@ func TestREDAllocations(t *testing.T) {
 	}
 	s, src := v.Stream("audio"), newTrack(48000)
 	s.Bind(src, redFormat, nil)
-	p := src.repeating(0, "c", "b", "a")
+	p := src.redPacket(0, "c", "b", "a")
 	got := testing.AllocsPerRun(500, func() {
 		p.Seq++
 		p.sum.Store(0)
 		s.Write(p)
-		plane.flushQueue()
+		plane.flushAll()
 	})
 	if st := v.Stats(); got != 0 || st.Bytes <= st.Packets {
 		t.Errorf("got %v allocations a packet and %d bytes in %d packets, want none, and blocks", got, st.Bytes, st.Packets)

@@ -12,7 +12,7 @@ const (
 	// The pause after a replay is one round trip plus replayMargin, at most maxReplayPause.
 	replayMargin   = 50 * time.Millisecond
 	maxReplayPause = time.Second
-	// maxReplays limits what one viewer can cause in its whole session.
+	// maxReplays limits the replays of one session.
 	maxReplays = 2
 )
 

@@ -30,17 +30,17 @@ func TestLostStartIsLimited(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				_, v, far := start(t, gcm, defaultStreams())
+				_, v, client := start(t, gcm, defaultStreams())
 				s, src, start := v.Stream("video"), newTrack(90000), time.Now()
 				var got []time.Duration
 				s.OnLostStart(func() { got = append(got, time.Since(start)) })
 				s.Bind(src, videoFormat, nil)
-				requestKeyframe(t, v, far, tc.ssrc) // nothing was sent, so nothing was lost
+				requestKeyframe(t, v, client, tc.ssrc) // nothing was sent, so nothing was lost
 				s.Write(src.key(base, 0, "k"))
-				far.flushQueue()
+				client.flushAll()
 				for _, at := range tc.requests {
 					time.Sleep(time.Until(start.Add(at)))
-					requestKeyframe(t, v, far, tc.ssrc)
+					requestKeyframe(t, v, client, tc.ssrc)
 				}
 				if !slices.Equal(got, tc.want) {
 					t.Errorf("got replays at %v, want %v", got, tc.want)
@@ -50,49 +50,50 @@ func TestLostStartIsLimited(t *testing.T) {
 	}
 }
 
-func requestKeyframe(t *testing.T, v *Viewer, far *farEnd, ssrc uint32) {
+func requestKeyframe(t *testing.T, v *Viewer, client *fakeClient, ssrc uint32) {
 	t.Helper()
-	if err := v.HandleRTCP(far.encrypt(&rtcp.PictureLossIndication{MediaSSRC: ssrc})); err != nil {
+	if err := v.HandleRTCP(client.encrypt(&rtcp.PictureLossIndication{MediaSSRC: ssrc})); err != nil {
 		t.Fatal(err)
 	}
 }
 
 func TestNoReplayWhileTheKeyframeIsSent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, v, far := start(t, gcm, defaultStreams())
+		_, v, client := start(t, gcm, defaultStreams())
 		s, cam := v.Stream("video"), newCamera(4e6, 300) // a keyframe of 200 kB takes about 0.4 s
 		replays := 0
 		s.OnLostStart(func() { replays++ })
 		s.Bind(cam.track, videoFormat, cam.backlog(time.Second/30))
 		time.Sleep(20 * time.Millisecond)
-		if requestKeyframe(t, v, far, videoSSRC); replays != 0 || len(far.takeRTP(videoSSRC)) == 0 {
+		if requestKeyframe(t, v, client, videoSSRC); replays != 0 || len(client.takeRTP(videoSSRC)) == 0 {
 			t.Fatalf("got %d replays in the middle of the keyframe, want 0", replays)
 		}
 		time.Sleep(time.Second)
-		if requestKeyframe(t, v, far, videoSSRC); replays != 1 {
+		if requestKeyframe(t, v, client, videoSSRC); replays != 1 {
 			t.Errorf("got %d replays after the keyframe, want 1", replays)
 		}
 	})
 }
 
-// A replay moves the timestamps ahead. The next change of source must not take that back.
+// A replay advances the timestamps. The next source change must not compensate for
+// that.
 func TestReplayLeavesNoTimestampDebt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, v, far := start(t, gcm, defaultStreams())
+		_, v, client := start(t, gcm, defaultStreams())
 		s, cam := v.Stream("video"), newCamera(100e3, 300)
 		backlog := cam.backlog(2 * time.Second)
 		for range 2 {
 			s.Bind(cam.track, videoFormat, backlog)
 			time.Sleep(time.Second)
 		}
-		sent := far.takeRTP(videoSSRC)
+		sent := client.takeRTP(videoSSRC)
 		if len(sent) != 2*len(backlog) {
 			t.Fatalf("got %d packets, want %d", len(sent), 2*len(backlog))
 		}
 		next := newTrack(90000)
 		next.silent = true
 		s.Join(next, videoFormat, []*Packet{next.key(base, 0, "k")})
-		step := far.takeRTP(videoSSRC)[0].Timestamp - sent[len(sent)-1].Timestamp
+		step := client.takeRTP(videoSSRC)[0].Timestamp - sent[len(sent)-1].Timestamp
 		if step < 2*90000 || step > 2*90000+6000 {
 			t.Errorf("got a step of %d ticks, want the two seconds that have passed", step)
 		}

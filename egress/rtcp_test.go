@@ -14,8 +14,8 @@ import (
 )
 
 func TestKeyframeRequests(t *testing.T) {
-	v, far, src, _ := playing(t, videoFormat, 1)
-	before := src.asked()
+	v, client, src, _ := startPlaying(t, videoFormat, 1)
+	before := src.keyframeRequests()
 	for _, tc := range []struct {
 		name string
 		pkt  rtcp.Packet
@@ -26,13 +26,13 @@ func TestKeyframeRequests(t *testing.T) {
 		{"unknown SSRC", &rtcp.PictureLossIndication{MediaSSRC: 4711}, 0},
 		{"nothing bound", &rtcp.PictureLossIndication{MediaSSRC: audioSSRC}, 0},
 	} {
-		if err := v.HandleRTCP(far.encrypt(tc.pkt)); err != nil {
+		if err := v.HandleRTCP(client.encrypt(tc.pkt)); err != nil {
 			t.Errorf("%s: %v", tc.name, err)
 		}
-		if got := src.asked() - before; got != tc.want {
+		if got := src.keyframeRequests() - before; got != tc.want {
 			t.Errorf("%s: got %d requests at the source, want %d", tc.name, got, tc.want)
 		}
-		before = src.asked()
+		before = src.keyframeRequests()
 	}
 	if got := v.Stats().KeyframeRequests; got != 3 {
 		t.Errorf("got %d keyframe requests counted, want 3", got)
@@ -41,22 +41,22 @@ func TestKeyframeRequests(t *testing.T) {
 
 func TestReceiverReports(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, v, far := start(t, gcm, defaultStreams())
+		_, v, client := start(t, gcm, defaultStreams())
 		src := newTrack(90000)
 		s := v.Stream("video")
 		s.Bind(src, videoFormat, nil)
 		s.Write(src.key(base, 0, "k"))
-		sr, ok := far.take()[0].rtcp[0].(*rtcp.SenderReport)
+		sr, ok := client.take()[0].rtcp[0].(*rtcp.SenderReport)
 		if !ok {
 			t.Fatal("no sender report")
 		}
-		time.Sleep(150 * time.Millisecond) // 80 on the way, 70 at the viewer
+		time.Sleep(150 * time.Millisecond) // 80 ms in the network, 70 ms at the viewer
 		rr := &rtcp.ReceiverReport{SSRC: 1, Reports: []rtcp.ReceptionReport{
 			{SSRC: videoSSRC, FractionLost: 64, TotalLost: 12, Jitter: 900, LastSenderReport: uint32(sr.NTPTime >> 16), Delay: 70 * 65536 / 1000},
 			{SSRC: audioSSRC, TotalLost: 3, FractionLost: 255},
 			{SSRC: 4711, TotalLost: 1000},
 		}}
-		if err := v.HandleRTCP(far.encrypt(rr, &rtcp.ReceiverEstimatedMaximumBitrate{Bitrate: 1e6, SSRCs: []uint32{videoSSRC}})); err != nil {
+		if err := v.HandleRTCP(client.encrypt(rr, &rtcp.ReceiverEstimatedMaximumBitrate{Bitrate: 1e6, SSRCs: []uint32{videoSSRC}})); err != nil {
 			t.Fatal(err)
 		}
 		st := v.Stats()
@@ -66,16 +66,16 @@ func TestReceiverReports(t *testing.T) {
 		if d := st.RTT - 80*time.Millisecond; d < -time.Millisecond || d > time.Millisecond {
 			t.Errorf("got round trip %v, want 80 ms", st.RTT)
 		}
-		// More lost than sent is nonsense, fewer than none is duplicates; a
-		// report from the future is no round trip.
+		// A negative loss count, caused by duplicates, and a report from the future are
+		// ignored.
 		rr = &rtcp.ReceiverReport{SSRC: 1, Reports: []rtcp.ReceptionReport{
 			{SSRC: videoSSRC, TotalLost: 0xffffff, LastSenderReport: uint32(sr.NTPTime>>16) + 1<<20},
 		}}
-		if err := v.HandleRTCP(far.encrypt(rr)); err != nil {
+		if err := v.HandleRTCP(client.encrypt(rr)); err != nil {
 			t.Fatal(err)
 		}
 		if got := v.Stats(); got.Lost != 15 || got.RTT != st.RTT {
-			t.Errorf("got lost %d and round trip %v after nonsense, want them unchanged", got.Lost, got.RTT)
+			t.Errorf("got lost %d and round trip %v after an invalid report, want them unchanged", got.Lost, got.RTT)
 		}
 		_ = v.plane.Close()
 	})
@@ -84,8 +84,8 @@ func TestReceiverReports(t *testing.T) {
 func TestRTCPRefused(t *testing.T) {
 	for _, tc := range profiles {
 		t.Run(tc.name, func(t *testing.T) {
-			_, v, far := start(t, tc.profile, defaultStreams())
-			good := far.encrypt(&rtcp.PictureLossIndication{SenderSSRC: 1, MediaSSRC: videoSSRC})
+			_, v, client := start(t, tc.profile, defaultStreams())
+			good := client.encrypt(&rtcp.PictureLossIndication{SenderSSRC: 1, MediaSSRC: videoSSRC})
 			forged := bytes.Clone(good)
 			forged[len(forged)-1] ^= 1
 			malformed, err := (&rtcp.PictureLossIndication{SenderSSRC: 1, MediaSSRC: videoSSRC}).Marshal()
@@ -103,7 +103,7 @@ func TestRTCPRefused(t *testing.T) {
 				{"cut", good[:len(good)-1]},
 				{"forged", forged},
 				{"in the clear", malformed},
-				{"malformed inside", far.sealRaw(malformed)},
+				{"malformed inside", client.encryptRaw(malformed)},
 			} {
 				refused++
 				if err := v.HandleRTCP(bytes.Clone(bad.datagram)); err == nil {
@@ -136,11 +136,11 @@ func TestRTCPCipherAgreesWithPion(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			opening, err := srtp.CreateContext(k.LocalKey, k.LocalSalt, k.Profile)
+			decrypter, err := srtp.CreateContext(k.LocalKey, k.LocalSalt, k.Profile)
 			if err != nil {
 				t.Fatal(err)
 			}
-			sealing, err := srtp.CreateContext(k.LocalKey, k.LocalSalt, k.Profile)
+			encrypter, err := srtp.CreateContext(k.LocalKey, k.LocalSalt, k.Profile)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -153,29 +153,29 @@ func TestRTCPCipherAgreesWithPion(t *testing.T) {
 					t.Fatal(err)
 				}
 				for _, at := range []uint32{uint32(index) + 1, 0x12345678, 0x7fffffff} {
-					room := append(make([]byte, 0, bufferSize), plain...)
-					sealed := ours.encryptRTCP(room, at)
-					if &sealed[0] != &room[0] || len(sealed) > len(plain)+rtcpOverhead {
-						t.Errorf("index %#x: got %d bytes of %d, want them in place", at, len(sealed), len(plain))
+					buf := append(make([]byte, 0, bufferSize), plain...)
+					ciphertext := ours.encryptRTCP(buf, at)
+					if &ciphertext[0] != &buf[0] || len(ciphertext) > len(plain)+rtcpOverhead {
+						t.Errorf("index %#x: got %d bytes of %d, want them in place", at, len(ciphertext), len(plain))
 					}
-					if got, err := opening.DecryptRTCP(nil, sealed, nil); err != nil || !bytes.Equal(got, plain) {
-						t.Errorf("index %#x: pion opens %x, %v", at, got, err)
+					if got, err := decrypter.DecryptRTCP(nil, ciphertext, nil); err != nil || !bytes.Equal(got, plain) {
+						t.Errorf("index %#x: pion decrypts %x, %v", at, got, err)
 					}
 				}
-				sealed, err := sealing.EncryptRTCP(nil, plain, nil)
+				ciphertext, err := encrypter.EncryptRTCP(nil, plain, nil)
 				if err != nil {
 					t.Fatal(err)
 				}
-				got, at, err := ours.decryptRTCP(bytes.Clone(sealed))
+				got, at, err := ours.decryptRTCP(bytes.Clone(ciphertext))
 				if err != nil || at != uint32(index)+1 || !bytes.Equal(got, plain) {
 					t.Errorf("got %x, index %d, %v", got, at, err)
 				}
-				for i := range sealed { // every bit counts
-					sealed[i] ^= 0x10
-					if _, _, err := ours.decryptRTCP(bytes.Clone(sealed)); err == nil {
+				for i := range ciphertext { // every byte is authenticated
+					ciphertext[i] ^= 0x10
+					if _, _, err := ours.decryptRTCP(bytes.Clone(ciphertext)); err == nil {
 						t.Errorf("byte %d changed: got no error", i)
 					}
-					sealed[i] ^= 0x10
+					ciphertext[i] ^= 0x10
 				}
 			}
 		})
@@ -212,33 +212,33 @@ func TestReplayWindow(t *testing.T) {
 }
 
 func TestRTCPSendersAreBounded(t *testing.T) {
-	_, v, far := start(t, gcm, defaultStreams())
+	_, v, client := start(t, gcm, defaultStreams())
 	for ssrc := range uint32(maxSenders) {
-		if err := v.HandleRTCP(far.encrypt(&rtcp.ReceiverReport{SSRC: ssrc})); err != nil {
+		if err := v.HandleRTCP(client.encrypt(&rtcp.ReceiverReport{SSRC: ssrc})); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := v.HandleRTCP(far.encrypt(&rtcp.ReceiverReport{SSRC: 1000})); !errors.Is(err, errManySenders) {
+	if err := v.HandleRTCP(client.encrypt(&rtcp.ReceiverReport{SSRC: 1000})); !errors.Is(err, errManySenders) {
 		t.Errorf("got %v, want %v", err, errManySenders)
 	}
-	if err := v.HandleRTCP(far.encrypt(&rtcp.ReceiverReport{SSRC: 0})); err != nil {
+	if err := v.HandleRTCP(client.encrypt(&rtcp.ReceiverReport{SSRC: 0})); err != nil {
 		t.Errorf("a known sender: %v", err)
 	}
 }
 
 func TestRTCPBeforeStartAndAfterStop(t *testing.T) {
-	plane, v, far := start(t, gcm, defaultStreams())
-	if err := plane.NewViewer(ViewerConfig{}).HandleRTCP(far.encrypt(&rtcp.ReceiverReport{})); !errors.Is(err, errNoKeys) {
+	plane, v, client := start(t, gcm, defaultStreams())
+	if err := plane.NewViewer(ViewerConfig{}).HandleRTCP(client.encrypt(&rtcp.ReceiverReport{})); !errors.Is(err, errNoKeys) {
 		t.Errorf("before Start: got %v, want %v", err, errNoKeys)
 	}
 	v.Stop()
-	if err := v.HandleRTCP(far.encrypt(&rtcp.ReceiverReport{})); !errors.Is(err, ErrClosed) {
+	if err := v.HandleRTCP(client.encrypt(&rtcp.ReceiverReport{})); !errors.Is(err, ErrClosed) {
 		t.Errorf("after Stop: got %v, want %v", err, ErrClosed)
 	}
 }
 
-// pionFeedback makes the transport-wide feedback of a receiver, for numbers
-// from base on that arrived after the given times; negative: not received.
+// pionFeedback returns transport-wide feedback for the sequence numbers from base, with
+// the given arrival times. A negative time means not received.
 func pionFeedback(base uint16, reference uint32, arrivals []time.Duration) *rtcp.TransportLayerCC {
 	cc := &rtcp.TransportLayerCC{
 		BaseSequenceNumber: base, PacketStatusCount: uint16(len(arrivals)),
@@ -274,7 +274,7 @@ func pionFeedback(base uint16, reference uint32, arrivals []time.Duration) *rtcp
 	return cc
 }
 
-// eachPacket tells of packets that did not come one by one, too.
+// eachPacket is like transportFeedback.each but also reports lost packets individually.
 func eachPacket(f *transportFeedback, fn func(seq uint16, received bool, arrival time.Duration)) {
 	f.each(func(seq uint16, n int) {
 		for i := range n {

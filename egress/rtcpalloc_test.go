@@ -10,18 +10,18 @@ import (
 	"github.com/pion/srtp/v3"
 )
 
-// startTo starts a viewer who plays audio and video, catches up on another
-// video after it, and whose datagrams go to a writer; nil: to the far end.
-func startTo(t testing.TB, to PacketWriter, profile srtp.ProtectionProfile) (*Plane, *Viewer, *farEnd) {
+// startTo starts a viewer with audio and video whose datagrams go to the writer to, or
+// to the returned client if that is nil.
+func startTo(t testing.TB, to PacketWriter, profile srtp.ProtectionProfile) (*Plane, *Viewer, *fakeClient) {
 	t.Helper()
-	far := newFarEnd(t, profile)
+	client := newFakeClient(t, profile)
 	if to == nil {
-		to = far
+		to = client
 	}
 	plane := newPlane(slog.New(slog.DiscardHandler), to)
 	t.Cleanup(func() { _ = plane.Close() })
 	v := plane.NewViewer(ViewerConfig{CNAME: "gateway", Streams: defaultStreams()})
-	if err := v.Start(far.keys, viewerAddr); err != nil {
+	if err := v.Start(client.keys, viewerAddr); err != nil {
 		t.Fatal(err)
 	}
 	src := newTrack(90000)
@@ -33,15 +33,15 @@ func startTo(t testing.TB, to PacketWriter, profile srtp.ProtectionProfile) (*Pl
 	for i := range uint64(40) {
 		s.Write(src.packet(base+1+i, uint32(i), payload))
 	}
-	sound := newTrack(48000)
-	v.Stream("audio").Bind(sound, audioFormat, nil)
-	v.Stream("audio").Write(sound.packet(base, 0, "s"))
-	far.plane = plane
-	plane.flushQueue()
-	return plane, v, far
+	audioSrc := newTrack(48000)
+	v.Stream("audio").Bind(audioSrc, audioFormat, nil)
+	v.Stream("audio").Write(audioSrc.packet(base, 0, "s"))
+	client.plane = plane
+	plane.flushAll()
+	return plane, v, client
 }
 
-// datagrams are what a browser sends most, by name.
+// datagrams returns the most common RTCP datagrams of a browser, by name.
 func datagrams() map[string][]rtcp.Packet {
 	return map[string][]rtcp.Packet{
 		"RR": {&rtcp.ReceiverReport{SSRC: 1, Reports: []rtcp.ReceptionReport{
@@ -60,21 +60,21 @@ func datagrams() map[string][]rtcp.Packet {
 	}
 }
 
-// repeatable is a viewer whom the same datagram can be given again and again,
-// with the same effect.
+// repeatable returns a viewer and a function that handles the same datagram with the
+// same effect on every call.
 func repeatable(t testing.TB, profile srtp.ProtectionProfile, packets []rtcp.Packet) (v *Viewer, handle func()) {
 	t.Helper()
-	_, v, far := startTo(t, nowhere{}, profile)
+	_, v, client := startTo(t, discardSocket{}, profile)
 	s := v.Stream("video")
 	s.catchup = &catchup{running: true, pacing: true, log: &sendLog{}}
 	now := time.Now()
 	for i := range uint16(30) {
 		s.catchup.log.sent(i, 1000, now.Add(time.Duration(i)*time.Millisecond))
 	}
-	sealed := far.encrypt(packets...)
-	datagram := make([]byte, len(sealed))
+	ciphertext := client.encrypt(packets...)
+	datagram := make([]byte, len(ciphertext))
 	return v, func() {
-		copy(datagram, sealed)
+		copy(datagram, ciphertext)
 		for i := range v.rtcpIn.senders {
 			v.rtcpIn.senders[i] = replayWindow{ssrc: v.rtcpIn.senders[i].ssrc}
 		}
@@ -94,13 +94,13 @@ func TestHandleRTCPAllocations(t *testing.T) {
 		for name, packets := range datagrams() {
 			t.Run(tc.name+"/"+name, func(t *testing.T) {
 				v, handle := repeatable(t, tc.profile, packets)
-				handle() // what is kept of a sender is made once
+				handle() // the first call allocates the sender's state
 				if st := v.Stats(); (st.Retransmitted == 1) != (name == "NACK") {
-					t.Errorf("got %d packets sent again", st.Retransmitted)
+					t.Errorf("got %d retransmissions", st.Retransmitted)
 				}
 				want := 0.0
 				if name == "NACK" {
-					want = tc.allocs // the packet sent again
+					want = tc.allocs // the retransmission
 				}
 				if got := testing.AllocsPerRun(200, handle); got > want {
 					t.Errorf("got %v allocations a datagram, want %v", got, want)
@@ -110,19 +110,19 @@ func TestHandleRTCPAllocations(t *testing.T) {
 	}
 }
 
-// What is refused, who sends it can send without end.
+// Rejecting a datagram must not allocate, because a client can send any number of them.
 func TestRefusedRTCPAllocations(t *testing.T) {
 	for _, tc := range profiles {
 		t.Run(tc.name, func(t *testing.T) {
-			_, v, far := startTo(t, nowhere{}, tc.profile)
-			forged := far.encrypt(&rtcp.PictureLossIndication{SenderSSRC: 1, MediaSSRC: videoSSRC})
+			_, v, client := startTo(t, discardSocket{}, tc.profile)
+			forged := client.encrypt(&rtcp.PictureLossIndication{SenderSSRC: 1, MediaSSRC: videoSSRC})
 			forged[len(forged)-1] ^= 1
-			malformed := far.sealRaw([]byte{0x81, typeReceiverReport, 0, 1, 0, 0, 0, 1})
+			malformed := client.encryptRaw([]byte{0x81, typeReceiverReport, 0, 1, 0, 0, 0, 1})
 			datagram := make([]byte, max(len(forged), len(malformed)))
-			for name, sealed := range map[string][]byte{"forged": forged, "malformed": malformed, "short": forged[:9]} {
+			for name, ciphertext := range map[string][]byte{"forged": forged, "malformed": malformed, "short": forged[:9]} {
 				got := testing.AllocsPerRun(200, func() {
-					v.rtcpIn.senders = v.rtcpIn.senders[:0] // whatever was seen of it
-					if v.HandleRTCP(datagram[:copy(datagram, sealed)]) == nil {
+					v.rtcpIn.senders = v.rtcpIn.senders[:0] // reset the replay windows
+					if v.HandleRTCP(datagram[:copy(datagram, ciphertext)]) == nil {
 						t.Fatalf("%s: got no error", name)
 					}
 				})

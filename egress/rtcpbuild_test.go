@@ -9,7 +9,7 @@ import (
 	"github.com/pion/rtcp"
 )
 
-// What is built is, byte for byte, what pion builds.
+// The builders produce the same bytes as pion.
 func TestBuiltRTCPAgreesWithPion(t *testing.T) {
 	chunk := func(ssrc uint32, cname string) rtcp.SourceDescriptionChunk {
 		return rtcp.SourceDescriptionChunk{Source: ssrc, Items: []rtcp.SourceDescriptionItem{{Type: rtcp.SDESCNAME, Text: cname}}}
@@ -25,12 +25,12 @@ func TestBuiltRTCPAgreesWithPion(t *testing.T) {
 			SSRC: report.ssrc, NTPTime: report.ntp, RTPTime: report.timestamp, PacketCount: report.packets, OctetCount: report.octets,
 		}},
 		{"empty report", appendEmptyReport(nil, 7), &rtcp.ReceiverReport{SSRC: 7}},
-		{"goodbye", appendBye(nil, []uint32{1, 0xffffffff}), &rtcp.Goodbye{Sources: []uint32{1, 0xffffffff}}},
-		{"too long a name", appendSDES(nil, strings.Repeat("n", 300), []uint32{1}), &rtcp.SourceDescription{
+		{"BYE", appendBye(nil, []uint32{1, 0xffffffff}), &rtcp.Goodbye{Sources: []uint32{1, 0xffffffff}}},
+		{"overlong CNAME", appendSDES(nil, strings.Repeat("n", 300), []uint32{1}), &rtcp.SourceDescription{
 			Chunks: []rtcp.SourceDescriptionChunk{chunk(1, strings.Repeat("n", maxCNAME))},
 		}},
 	}
-	for n := range 9 { // every filling
+	for n := range 9 { // every padding length
 		cname := strings.Repeat("c", n)
 		tests = append(tests, test{"description of " + cname, appendSDES(nil, cname, []uint32{1, 0xfedcba98}), &rtcp.SourceDescription{
 			Chunks: []rtcp.SourceDescriptionChunk{chunk(1, cname), chunk(0xfedcba98, cname)},
@@ -47,7 +47,7 @@ func TestBuiltRTCPAgreesWithPion(t *testing.T) {
 	}
 }
 
-// The longest compounds fit a datagram.
+// The longest compound packets fit in a datagram.
 func TestBuiltRTCPIsBounded(t *testing.T) {
 	var long []byte
 	for range maxStreams {
@@ -60,22 +60,21 @@ func TestBuiltRTCPIsBounded(t *testing.T) {
 	}
 }
 
-// Both streams report in one datagram, which says of each what its own would,
-// and in an order that pion calls valid.
-func TestReportsTogether(t *testing.T) {
+// Both streams' sender reports share one compound packet, which pion accepts as valid.
+func TestReportsShareDatagram(t *testing.T) {
 	for _, tc := range profiles {
 		t.Run(tc.name, func(t *testing.T) {
-			_, v, far := startTo(t, nil, tc.profile)
-			far.take()
+			_, v, client := startTo(t, nil, tc.profile)
+			client.take()
 			out := v.plane.borrowBatch(v)
 			now := time.Now()
 			for range 2 {
 				if !v.report(out, now) {
-					t.Error("the viewer is said to have stopped")
+					t.Error("report returned false for a running viewer")
 				}
 			}
 			v.plane.returnBatch(out)
-			got := far.take()
+			got := client.take()
 			if len(got) != 2 {
 				t.Fatalf("got %d datagrams of two times two reports, want 2", len(got))
 			}
@@ -97,12 +96,12 @@ func TestReportsTogether(t *testing.T) {
 					t.Errorf("got times %x and %x, want %x", a.NTPTime, b.NTPTime, ntpTime(now))
 				}
 			}
-			// One of them alone, once the other is not sent any more.
+			// After the audio is unbound, only the video is reported.
 			v.Stream("audio").Unbind(v.Stream("audio").current.source)
 			out = v.plane.borrowBatch(v)
 			v.report(out, now)
 			v.plane.returnBatch(out)
-			got = far.take()
+			got = client.take()
 			if len(got) != 1 || len(got[0].rtcp) != 2 {
 				t.Fatalf("got %v, want one report", got)
 			}
@@ -116,7 +115,7 @@ func TestReportsTogether(t *testing.T) {
 func TestReportAllocations(t *testing.T) {
 	for _, tc := range profiles {
 		t.Run(tc.name, func(t *testing.T) {
-			_, v, _ := startTo(t, nowhere{}, tc.profile)
+			_, v, _ := startTo(t, discardSocket{}, tc.profile)
 			out := newBatch(v.shard.socket, &v.plane.count, pooledArena, pooledMessages)
 			now := time.Now()
 			got := testing.AllocsPerRun(200, func() {
@@ -136,7 +135,7 @@ func TestReportAllocations(t *testing.T) {
 func BenchmarkReport(b *testing.B) {
 	for _, tc := range profiles {
 		b.Run(tc.name, func(b *testing.B) {
-			_, v, _ := startTo(b, nowhere{}, tc.profile)
+			_, v, _ := startTo(b, discardSocket{}, tc.profile)
 			out := newBatch(v.shard.socket, &v.plane.count, pooledArena, pooledMessages)
 			now := time.Now()
 			b.ReportAllocs()

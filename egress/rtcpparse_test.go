@@ -10,20 +10,20 @@ import (
 	"github.com/pion/rtcp"
 )
 
-// oracle is what pion says of one packet of a compound, in the terms of
-// feedback. Where pion is known to be wrong, or to know less, it is put right.
+// oracle is pion's interpretation of one RTCP packet, corrected where pion is known to
+// be wrong or incomplete.
 type oracle struct {
 	refused bool
 	reports []receptionReport
 	lost    []uint16
-	media   []uint32 // to be asked for a keyframe, or of a NACK
+	media   []uint32 // SSRCs of a keyframe request or NACK
 	cc      *rtcp.TransportLayerCC
 	bitrate float32
 }
 
-// ask gives pion a packet whose header is whole, with the padding taken off:
-// pion reads it as if it were more of the packet.
-func ask(packet []byte) oracle {
+// parseWithPion parses a packet with a valid header. It strips the padding first,
+// because pion would read that as content.
+func parseWithPion(packet []byte) oracle {
 	kind, format := packet[1], packet[0]&0x1f
 	feedbackOf := func(k, f uint8) bool { return kind == k && format == f }
 	b := slices.Clone(packet)
@@ -52,16 +52,16 @@ func ask(packet []byte) oracle {
 		feedbackOf(typeTransport, formatTransportCC), feedbackOf(typePayload, formatPLI),
 		feedbackOf(typePayload, formatFIR), feedbackOf(typePayload, formatApplication):
 	default:
-		return oracle{} // not looked at
+		return oracle{} // ignored packet type
 	}
 	packets, err := rtcp.Unmarshal(b)
 	if err != nil {
 		return oracle{refused: true}
 	}
-	return understood(packets[0])
+	return newOracle(packets[0])
 }
 
-func understood(p rtcp.Packet) (o oracle) {
+func newOracle(p rtcp.Packet) (o oracle) {
 	reports := func(all []rtcp.ReceptionReport) {
 		for _, r := range all {
 			o.reports = append(o.reports, receptionReport{r.SSRC, r.FractionLost, r.TotalLost, r.LastSequenceNumber, r.Jitter, r.LastSenderReport, r.Delay})
@@ -91,11 +91,11 @@ func understood(p rtcp.Packet) (o oracle) {
 	return o
 }
 
-// compare holds what was read of a packet against pion.
+// compare checks the result of nextFeedback against pion's.
 func (o oracle) compare(t *testing.T, f feedback, err error) {
 	t.Helper()
 	if o.refused && f.kind == feedbackTransport {
-		return // pion wants deltas for what lies after the count, too
+		return // pion also expects deltas for statuses beyond the count
 	}
 	if o.cc != nil && o.cc.Header.Padding && errors.Is(err, errTransportShort) {
 		return // pion takes padding for deltas
@@ -177,13 +177,13 @@ func compareTransport(t *testing.T, f transportFeedback, cc *rtcp.TransportLayer
 	}
 }
 
-// inTheClear is the cipher of a viewer who needs no keys: tests that want to say
-// anything say it directly.
-type inTheClear struct{ index uint32 }
+// nullCipher is an rtcpCipher without encryption, so that tests can pass arbitrary
+// RTCP.
+type nullCipher struct{ index uint32 }
 
-func (*inTheClear) encryptRTCP(plain []byte, _ uint32) []byte { return plain }
+func (*nullCipher) encryptRTCP(plain []byte, _ uint32) []byte { return plain }
 
-func (c *inTheClear) decryptRTCP(datagram []byte) ([]byte, uint32, error) {
+func (c *nullCipher) decryptRTCP(datagram []byte) ([]byte, uint32, error) {
 	if len(datagram) < rtcpHeader {
 		return nil, 0, errShortRTCP
 	}
@@ -191,8 +191,8 @@ func (c *inTheClear) decryptRTCP(datagram []byte) ([]byte, uint32, error) {
 	return datagram, c.index, nil
 }
 
-// FuzzFeedback: of whatever a viewer who has the keys says, that is read which
-// pion reads, and acting on it ends.
+// FuzzFeedback checks that authenticated RTCP is parsed as by pion and handled with
+// bounded work.
 func FuzzFeedback(f *testing.F) {
 	for _, packets := range feedbackSeeds() {
 		raw, err := rtcp.Marshal(packets)
@@ -205,8 +205,8 @@ func FuzzFeedback(f *testing.F) {
 	f.Add([]byte{0xa0, 201, 0, 2, 0, 0, 0, 1, 0, 0, 0, 4})             // padded
 	f.Add([]byte{0xa0 | 1, 205, 0, 3, 0, 0, 0, 1, 0, 0, 0, 1, 0, 4})   // cut
 	f.Add([]byte{0x8f, 206, 0, 3, 0, 0, 0, 1, 0, 0, 0, 1, 1, 2, 3, 4}) // another application
-	_, v, _ := startTo(f, nowhere{}, gcm)
-	v.rtcpIn.cipher = &inTheClear{}
+	_, v, _ := startTo(f, discardSocket{}, gcm)
+	v.rtcpIn.cipher = &nullCipher{}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if len(b) > bufferSize {
 			return
@@ -226,7 +226,7 @@ func FuzzFeedback(f *testing.F) {
 				whole = false
 				break
 			}
-			ask(rest[:n]).compare(t, got, err)
+			parseWithPion(rest[:n]).compare(t, got, err)
 			if whole = err == nil; !whole {
 				break
 			}
@@ -236,18 +236,18 @@ func FuzzFeedback(f *testing.F) {
 			rest = next
 		}
 		v.rtcpIn.senders = nil
-		asked := v.Stats().NACKs
+		before := v.Stats().NACKs
 		err := v.HandleRTCP(slices.Clone(b))
 		if want := whole && len(b) >= rtcpHeader; (err == nil) != want {
-			t.Errorf("got %v, want it taken: %v", err, want)
+			t.Errorf("got %v, want accepted: %v", err, want)
 		}
-		if got := v.Stats().NACKs - asked; got > uint64(maxNACKs*(1+len(b)/(feedbackHeader+nackPair))) {
-			t.Errorf("%d bytes made it look for %d packets", len(b), got)
+		if got := v.Stats().NACKs - before; got > uint64(maxNACKs*(1+len(b)/(feedbackHeader+nackPair))) {
+			t.Errorf("%d bytes caused %d NACK lookups", len(b), got)
 		}
 	})
 }
 
-// feedbackSeeds are datagrams as receivers send them.
+// feedbackSeeds returns typical datagrams from receivers.
 func feedbackSeeds() [][]rtcp.Packet {
 	return [][]rtcp.Packet{
 		{
@@ -266,8 +266,7 @@ func feedbackSeeds() [][]rtcp.Packet {
 	}
 }
 
-// What receivers send is understood as by pion, and so is what is left of it
-// when it is cut.
+// Typical packets and their truncations are parsed as by pion.
 func TestFeedbackAgreesWithPion(t *testing.T) {
 	for _, packets := range feedbackSeeds() {
 		for _, p := range packets {
@@ -279,13 +278,13 @@ func TestFeedbackAgreesWithPion(t *testing.T) {
 			if err != nil || len(rest) != 0 {
 				t.Errorf("%T: got %v, %d bytes left", p, err, len(rest))
 			}
-			ask(raw).compare(t, got, err)
-			for n := commonHeader; n < len(raw); n += 4 { // whole, by its length
+			parseWithPion(raw).compare(t, got, err)
+			for n := commonHeader; n < len(raw); n += 4 { // truncated, with a matching length field
 				short := slices.Clone(raw[:n])
 				short[0] &^= 0x20
 				binary.BigEndian.PutUint16(short[2:], uint16(n/4-1))
 				got, _, err := nextFeedback(short)
-				ask(short).compare(t, got, err)
+				parseWithPion(short).compare(t, got, err)
 			}
 			for n := range len(raw) {
 				if _, _, err := nextFeedback(raw[:n]); err == nil {
@@ -310,10 +309,10 @@ func TestFeedbackRefused(t *testing.T) {
 		{"the report is padding", []byte{0xa0, 201, 0, 1, 0, 0, 0, 4}, errReport},
 		{"fewer blocks", []byte{0x81, 201, 0, 1, 0, 0, 0, 1}, errReport},
 		{"sender", []byte{0x80, 200, 0, 1, 0, 0, 0, 1}, errReport},
-		{"NACK of nothing", []byte{0x81, 205, 0, 2, 0, 0, 0, 1, 0, 0, 0, 2}, errNACK},
+		{"empty NACK", []byte{0x81, 205, 0, 2, 0, 0, 0, 1, 0, 0, 0, 2}, errNACK},
 		{"PLI", []byte{0x81, 206, 0, 1, 0, 0, 0, 1}, errPLI},
-		{"FIR of nothing", []byte{0x84, 206, 0, 2, 0, 0, 0, 1, 0, 0, 0, 2}, errFIR},
-		{"FIR of half", []byte{0x84, 206, 0, 3, 0, 0, 0, 1, 0, 0, 0, 2, 0, 0, 0, 3}, errFIR},
+		{"empty FIR", []byte{0x84, 206, 0, 2, 0, 0, 0, 1, 0, 0, 0, 2}, errFIR},
+		{"half a FIR entry", []byte{0x84, 206, 0, 3, 0, 0, 0, 1, 0, 0, 0, 2, 0, 0, 0, 3}, errFIR},
 		{"REMB", []byte{0x8f, 206, 0, 3, 0, 0, 0, 1, 0, 0, 0, 0, 'R', 'E', 'M', 'B'}, errREMB},
 		{"transport-wide", []byte{0x8f, 205, 0, 3, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0}, errTransportShort},
 	} {
@@ -323,8 +322,7 @@ func TestFeedbackRefused(t *testing.T) {
 	}
 }
 
-// Padding is no part of what is said: with pion, four bytes of it were a lost
-// packet.
+// Padding is not content. pion reads four bytes of it as a NACK entry.
 func TestFeedbackPadding(t *testing.T) {
 	f, rest, err := nextFeedback([]byte{
 		0xa0 | formatNACK, typeTransport, 0, 5, 0, 0, 0, 1, 0, 0, 0, 2, 0, 7, 0, 1, 0, 0, 0, 0, 0, 0, 0, 8, 0x80,
@@ -342,22 +340,21 @@ func TestFeedbackPadding(t *testing.T) {
 	}
 }
 
-// What comes before a malformed packet is acted upon; what is not known is
-// skipped.
+// Packets before a malformed one are handled, and unknown ones are skipped.
 func TestCompoundFeedback(t *testing.T) {
-	v, far, src, _ := playing(t, videoFormat, 1)
-	before := src.asked()
+	v, client, src, _ := startPlaying(t, videoFormat, 1)
+	before := src.keyframeRequests()
 	pli := []byte{0x81, 206, 0, 2, 0, 0, 0, 1, 0x11, 0x11, 0x11, 0x11}
 	unknown := []byte{0x9e, 206, 0, 2, 0, 0, 0, 1, 0, 0, 0, 0}
 	app := []byte{0x80, 204, 0, 2, 0, 0, 0, 1, 'n', 'a', 'm', 'e'}
-	if err := v.HandleRTCP(far.sealRaw(slices.Concat(unknown, app, pli))); err != nil || src.asked() != before+1 {
-		t.Errorf("after what is not known: got %v, %d requests, want 1", err, src.asked()-before)
+	if err := v.HandleRTCP(client.encryptRaw(slices.Concat(unknown, app, pli))); err != nil || src.keyframeRequests() != before+1 {
+		t.Errorf("after unknown packets: got %v, %d requests, want 1", err, src.keyframeRequests()-before)
 	}
-	if err := v.HandleRTCP(far.sealRaw(slices.Concat(pli, pli, pli))); err != nil || src.asked() != before+2 {
-		t.Errorf("three at once: got %v, %d requests, want 1", err, src.asked()-before-1)
+	if err := v.HandleRTCP(client.encryptRaw(slices.Concat(pli, pli, pli))); err != nil || src.keyframeRequests() != before+2 {
+		t.Errorf("three at once: got %v, %d requests, want 1", err, src.keyframeRequests()-before-1)
 	}
-	if err := v.HandleRTCP(far.sealRaw(slices.Concat(pli, []byte{0x81, 206, 0, 9}))); !errors.Is(err, errLength) || src.asked() != before+3 {
-		t.Errorf("before a malformed one: got %v, %d requests, want %v and 1", err, src.asked()-before-2, errLength)
+	if err := v.HandleRTCP(client.encryptRaw(slices.Concat(pli, []byte{0x81, 206, 0, 9}))); !errors.Is(err, errLength) || src.keyframeRequests() != before+3 {
+		t.Errorf("before a malformed one: got %v, %d requests, want %v and 1", err, src.keyframeRequests()-before-2, errLength)
 	}
 	if got := v.Stats().KeyframeRequests; got != 5 {
 		t.Errorf("got %d requests counted, want 5", got)

@@ -9,11 +9,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// sendBuffer is that of the sockets that benchmarks send by.
+// sendBuffer is the SO_SNDBUF of the benchmarks' sockets.
 const sendBuffer = 4 << 20
 
-// sink is a socket to send by, and receivers who read nothing: their buffers are
-// full at once, so that receiving costs the sender no more than the attempt.
+// sink returns a sending socket and receivers that never read. Their buffers fill
+// immediately, which minimizes the cost of delivery.
 func sink(t testing.TB, receivers int) (*net.UDPConn, []netip.AddrPort) {
 	t.Helper()
 	conn, _ := listen(t, "udp4", "127.0.0.1:0")
@@ -27,9 +27,9 @@ func sink(t testing.TB, receivers int) (*net.UDPConn, []netip.AddrPort) {
 	return conn, to
 }
 
-// batching returns a function that adds one packet to a batch, made by fill in
-// the space that it is given: run after run, each to the next viewer.
-func batching(t testing.TB, viewers, run int, fill func(viewer int, b []byte) int) (next func(), batch *batch) {
+// newBatchSender returns a function that adds one packet, written by fill, to a batch.
+// It moves to the next viewer after each run.
+func newBatchSender(t testing.TB, viewers, run int, fill func(viewer int, b []byte) int) (next func(), batch *batch) {
 	t.Helper()
 	conn, addresses := sink(t, viewers)
 	s := newSocket(conn)
@@ -48,18 +48,19 @@ func batching(t testing.TB, viewers, run int, fill func(viewer int, b []byte) in
 	return func() {
 		viewer := n / run % viewers
 		n++
-		room := batch.reserve()
-		batch.add(to[viewer], fill(viewer, room))
+		buf := batch.reserve()
+		batch.add(to[viewer], fill(viewer, buf))
 	}, batch
 }
 
-const sealedLength = 1228 // of a packet of 1,200 bytes under AES-GCM
+const encryptedLength = 1228 // of a packet of 1,200 bytes under AES-GCM
 
-// BenchmarkSend is what a packet costs by each way of sending, nothing sealed.
+// BenchmarkSend measures the cost of a packet for each sending method, without
+// encryption.
 func BenchmarkSend(b *testing.B) {
 	b.Run("sendto", func(b *testing.B) {
 		conn, to := sink(b, 1)
-		packet := make([]byte, sealedLength)
+		packet := make([]byte, encryptedLength)
 		b.ReportAllocs()
 		for b.Loop() {
 			if _, err := conn.WriteToUDPAddrPort(packet, to[0]); err != nil {
@@ -70,7 +71,7 @@ func BenchmarkSend(b *testing.B) {
 	for _, run := range []int{1, 2, 4, 8, 16, 32} {
 		name := fmt.Sprintf("sendmmsg-runs-of-%d", run)
 		b.Run(name, func(b *testing.B) {
-			next, _ := batching(b, 64, run, func(int, []byte) int { return sealedLength })
+			next, _ := newBatchSender(b, 64, run, func(int, []byte) int { return encryptedLength })
 			b.ReportAllocs()
 			for b.Loop() {
 				next()
@@ -79,9 +80,9 @@ func BenchmarkSend(b *testing.B) {
 	}
 }
 
-// sealing returns a fill for batching that seals packets of a size for each of
-// the viewers.
-func sealing(t testing.TB, name string, viewers, size int) func(viewer int, b []byte) int {
+// newEncryptingFill returns a fill function for newBatchSender that encrypts packets of
+// the given size.
+func newEncryptingFill(t testing.TB, name string, viewers, size int) func(viewer int, b []byte) int {
 	t.Helper()
 	var all []protector
 	for _, tc := range profiles {
@@ -105,8 +106,8 @@ func sealing(t testing.TB, name string, viewers, size int) func(viewer int, b []
 	}
 }
 
-// BenchmarkSealAndSend is the least that a packet of a frame, and one of audio,
-// can cost: what the rest of the path adds to it is ours.
+// BenchmarkSealAndSend measures encrypting and sending alone, the lower bound on the
+// cost of a video or audio packet.
 func BenchmarkSealAndSend(b *testing.B) {
 	const viewers = 200
 	for _, tc := range profiles {
@@ -115,7 +116,7 @@ func BenchmarkSealAndSend(b *testing.B) {
 			run, size int
 		}{{"video", 8, 1200}, {"audio", 1, 160}} {
 			b.Run(tc.name+"/"+kind.name, func(b *testing.B) {
-				next, _ := batching(b, viewers, kind.run, sealing(b, tc.name, viewers, kind.size))
+				next, _ := newBatchSender(b, viewers, kind.run, newEncryptingFill(b, tc.name, viewers, kind.size))
 				b.ReportAllocs()
 				for b.Loop() {
 					next()
@@ -125,12 +126,11 @@ func BenchmarkSealAndSend(b *testing.B) {
 	}
 }
 
-// TestSealAndSendAllocations holds that the kernel's way allocates no more than
-// the sealing does.
-func TestSealAndSendAllocations(t *testing.T) {
+// Sending through the kernel adds no allocations to those of encryption.
+func TestEncryptAndSendAllocations(t *testing.T) {
 	for _, tc := range profiles {
 		t.Run(tc.name, func(t *testing.T) {
-			next, batch := batching(t, 4, 8, sealing(t, tc.name, 4, 1200))
+			next, batch := newBatchSender(t, 4, 8, newEncryptingFill(t, tc.name, 4, 1200))
 			got := testing.AllocsPerRun(500, func() {
 				next()
 				if len(batch.messages) == 4 {

@@ -9,12 +9,12 @@ import (
 	"github.com/pion/rtcp"
 )
 
-// A log is as large as what is in flight needs, and no larger than its bound.
+// The log grows to hold the packets in flight, up to maxSendLog.
 func TestSendLogGrows(t *testing.T) {
 	for _, tc := range []struct {
 		name  string
 		every time.Duration
-		told  bool // reported 50 packets later
+		acked bool // reported 50 packets later
 		want  int
 	}{
 		{"reported in time", time.Millisecond, true, minSendLog},
@@ -25,11 +25,11 @@ func TestSendLogGrows(t *testing.T) {
 		l := &sendLog{}
 		for i := range 5000 {
 			l.sent(uint16(63000+i), 1200, epoch.Add(time.Duration(i)*tc.every))
-			if e := l.find(uint16(63000 + i - 50)); tc.told && e != nil {
+			if e := l.find(uint16(63000 + i - 50)); tc.acked && e != nil {
 				e.acked = true
 			}
 			newest := min(i+1, minSendLog)
-			for back := range newest { // what it grew by was kept
+			for back := range newest { // growing preserves the entries
 				e := l.find(uint16(63000 + i - back))
 				if want := time.Duration(i-back) * tc.every; e == nil || l.sentAt(e) != want || e.size != 1200 {
 					t.Fatalf("%s: packet %d of %d: got %+v, want it sent after %v", tc.name, i-back, i, e, want)
@@ -45,7 +45,7 @@ func TestSendLogGrows(t *testing.T) {
 	}
 }
 
-// The time of sending is kept in 32 bits, and right beyond these.
+// Send times stay correct when their 32 bits wrap.
 func TestSendLogTimeWraps(t *testing.T) {
 	l := &sendLog{}
 	for i := range 3 {
@@ -59,8 +59,7 @@ func TestSendLogTimeWraps(t *testing.T) {
 	}
 }
 
-// Of packets that did not come, those count which were sent; a run of them is
-// not walked.
+// Only packets that were sent count as lost.
 func TestSendLogMissing(t *testing.T) {
 	l := &sendLog{}
 	if got := l.countUnacked(0, 65535); got != 0 {
@@ -90,9 +89,9 @@ func TestSendLogMissing(t *testing.T) {
 	}
 }
 
-// A datagram that tells of millions of packets costs about what any other does.
-func TestTransportFeedbackOfMillions(t *testing.T) {
-	_, v, far := startTo(t, nowhere{}, gcm)
+// Feedback that lists millions of packets costs about as much as any other.
+func TestTransportFeedbackWithLongRuns(t *testing.T) {
+	_, v, client := startTo(t, discardSocket{}, gcm)
 	log := &sendLog{}
 	v.Stream("video").catchup = &catchup{running: true, pacing: true, log: log}
 	for i := range uint16(40) {
@@ -114,7 +113,7 @@ func TestTransportFeedbackOfMillions(t *testing.T) {
 	if visits != 8 {
 		t.Errorf("got %d visits, want one for each of 8 chunks", visits)
 	}
-	if err := v.HandleRTCP(far.sealRaw(slices.Repeat(raw, 40))); err != nil {
+	if err := v.HandleRTCP(client.encryptRaw(slices.Repeat(raw, 40))); err != nil {
 		t.Fatal(err)
 	}
 	if r, ok := log.report(f); ok || r.lost != 40 {

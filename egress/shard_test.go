@@ -9,18 +9,18 @@ import (
 	"time"
 )
 
-// came waits for the shard to have done what is due, and returns what was sent.
-func came(far *farEnd) []received {
+// waitAndTake waits until the shard is idle and returns the datagrams that it sent.
+func waitAndTake(client *fakeClient) []received {
 	synctest.Wait()
-	far.mu.Lock()
-	defer far.mu.Unlock()
-	got := far.got
-	far.got = nil
+	client.mu.Lock()
+	defer client.mu.Unlock()
+	got := client.got
+	client.got = nil
 	return got
 }
 
-// rtpOf is how many packets of an SSRC are among what came.
-func rtpOf(got []received, ssrc uint32) (n int) {
+// countRTP returns the number of RTP packets of ssrc in got.
+func countRTP(got []received, ssrc uint32) (n int) {
 	for _, r := range got {
 		if r.rtp != nil && r.rtp.SSRC == ssrc {
 			n++
@@ -29,10 +29,10 @@ func rtpOf(got []received, ssrc uint32) (n int) {
 	return n
 }
 
-// watching is a viewer of a video and an audio track that have begun.
-func watching(t *testing.T) (plane *Plane, v *Viewer, far *farEnd, video, audio *track) {
+// startAV starts a viewer that has received its first video and audio packets.
+func startAV(t *testing.T) (plane *Plane, v *Viewer, client *fakeClient, video, audio *track) {
 	t.Helper()
-	plane, v, far = start(t, gcm, defaultStreams())
+	plane, v, client = start(t, gcm, defaultStreams())
 	video, audio = newTrack(90000), newTrack(48000)
 	v.Stream("video").Bind(video, videoFormat, nil)
 	v.Stream("audio").Bind(audio, audioFormat, nil)
@@ -40,24 +40,24 @@ func watching(t *testing.T) (plane *Plane, v *Viewer, far *farEnd, video, audio 
 	p.Marker = true
 	v.Stream("video").Write(p)
 	v.Stream("audio").Write(audio.packet(base, 0, "s"))
-	came(far)
-	return plane, v, far, video, audio
+	waitAndTake(client)
+	return plane, v, client, video, audio
 }
 
-// The first packets of a frame wait for the rest, a millisecond at most. The last
-// one, and audio, waits for nothing.
-func TestShardHolds(t *testing.T) {
+// The first packets of a frame wait at most holdTime for the rest. The last packet and
+// audio do not wait.
+func TestShardHoldsIncompleteFrames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		plane, v, far, video, audio := watching(t)
+		plane, v, client, video, audio := startAV(t)
 		s := v.Stream("video")
 		s.Write(video.packet(base+1, 3000, "first"))
 		time.Sleep(holdTime / 2)
 		s.Write(video.packet(base+2, 3000, "second"))
-		if n := rtpOf(came(far), videoSSRC); n != 0 {
+		if n := countRTP(waitAndTake(client), videoSSRC); n != 0 {
 			t.Errorf("got %d packets before the frame was complete, want 0", n)
 		}
 		time.Sleep(holdTime / 2)
-		if n := rtpOf(came(far), videoSSRC); n != 2 {
+		if n := countRTP(waitAndTake(client), videoSSRC); n != 2 {
 			t.Errorf("got %d packets after %v, want 2", n, holdTime)
 		}
 
@@ -65,32 +65,32 @@ func TestShardHolds(t *testing.T) {
 		last := video.packet(base+4, 3000, "last")
 		last.Marker = true
 		s.Write(last)
-		if n := rtpOf(came(far), videoSSRC); n != 2 {
+		if n := countRTP(waitAndTake(client), videoSSRC); n != 2 {
 			t.Errorf("got %d packets when the frame was complete, want 2", n)
 		}
 
 		s.Write(video.packet(base+5, 6000, "held"))
 		v.Stream("audio").Write(audio.packet(base+1, 960, "s"))
-		got := came(far)
-		if rtpOf(got, audioSSRC) != 1 {
+		got := waitAndTake(client)
+		if countRTP(got, audioSSRC) != 1 {
 			t.Error("audio waited")
 		}
-		if rtpOf(got, videoSSRC) != 0 {
-			t.Error("audio cut the beginning of a frame off from the rest")
+		if countRTP(got, videoSSRC) != 0 {
+			t.Error("audio flushed an incomplete frame")
 		}
 		time.Sleep(holdTime)
-		if n := rtpOf(came(far), videoSSRC); n != 1 {
-			t.Errorf("got %d packets of what was held, want 1", n)
+		if n := countRTP(waitAndTake(client), videoSSRC); n != 1 {
+			t.Errorf("got %d held packets, want 1", n)
 		}
 		_ = plane.Close()
 	})
 }
 
-// A keyframe of several hundred packets is spread over some milliseconds, and
-// audio that comes meanwhile goes before the rest of it.
+// A large keyframe is spread over a few milliseconds, and audio overtakes the rest of
+// it.
 func TestShardSpreadsLargeFrames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		plane, v, far, video, audio := watching(t)
+		plane, v, client, video, audio := startAV(t)
 		s := v.Stream("video")
 		const packets = 300
 		for i := range uint64(packets) {
@@ -99,18 +99,18 @@ func TestShardSpreadsLargeFrames(t *testing.T) {
 			s.Write(p)
 		}
 		var bursts []int
-		got := came(far)
-		sum := rtpOf(got, videoSSRC)
+		got := waitAndTake(client)
+		sum := countRTP(got, videoSSRC)
 		bursts = append(bursts, sum)
 		v.Stream("audio").Write(audio.packet(base+1, 960, "s"))
-		if got := came(far); rtpOf(got, audioSSRC) != 1 || rtpOf(got, videoSSRC) != 0 {
+		if got := waitAndTake(client); countRTP(got, audioSSRC) != 1 || countRTP(got, videoSSRC) != 0 {
 			t.Error("audio waited for the rest of a keyframe")
 		}
 		all := got
 		for sum < packets && len(bursts) < 20 {
 			time.Sleep(spreadTick)
-			got := came(far)
-			n := rtpOf(got, videoSSRC)
+			got := waitAndTake(client)
+			n := countRTP(got, videoSSRC)
 			bursts, sum, all = append(bursts, n), sum+n, append(all, got...)
 		}
 		t.Logf("bursts of %v", bursts)
@@ -139,14 +139,14 @@ func TestShardSpreadsLargeFrames(t *testing.T) {
 	})
 }
 
-// What cannot be sent for seconds is given up, counted, and leaves a gap that the
-// viewer asks for.
+// Packets beyond maxQueue are dropped and counted. They leave a gap that the viewer can
+// NACK.
 func TestQueueIsBounded(t *testing.T) {
-	far := newFarEnd(t, gcm)
-	plane := newPlane(discard, far) // nobody empties the queue
-	far.plane = plane
+	client := newFakeClient(t, gcm)
+	plane := newPlane(discard, client) // no shard goroutine drains the queue
+	client.plane = plane
 	v := plane.NewViewer(ViewerConfig{Streams: defaultStreams()})
-	if err := v.Start(far.keys, viewerAddr); err != nil {
+	if err := v.Start(client.keys, viewerAddr); err != nil {
 		t.Fatal(err)
 	}
 	src := newTrack(90000)
@@ -156,29 +156,29 @@ func TestQueueIsBounded(t *testing.T) {
 		s.Write(src.key(base+i, 0, "x"))
 	}
 	if got := plane.Stats().Dropped; got != 10 {
-		t.Errorf("got %d packets given up, want 10", got)
+		t.Errorf("got %d dropped packets, want 10", got)
 	}
-	if got := far.takeRTP(videoSSRC); len(got) != maxQueue {
+	if got := client.takeRTP(videoSSRC); len(got) != maxQueue {
 		t.Errorf("got %d packets, want %d", len(got), maxQueue)
 	}
 	s.Write(src.packet(base+maxQueue+10, 0, "on"))
-	got := far.takeRTP(videoSSRC)
+	got := client.takeRTP(videoSSRC)
 	if len(got) != 1 {
 		t.Fatalf("got %d packets after it, want 1", len(got))
 	}
-	far.nack(v, videoSSRC, got[0].SequenceNumber-1) // it was never sent: now it is, under its number
-	if late := far.takeRTP(videoSSRC); len(late) != 1 || late[0].SequenceNumber != got[0].SequenceNumber-1 {
-		t.Errorf("got %d packets for one that was given up, want it", len(late))
+	client.nack(v, videoSSRC, got[0].SequenceNumber-1) // triggers its first transmission
+	if late := client.takeRTP(videoSSRC); len(late) != 1 || late[0].SequenceNumber != got[0].SequenceNumber-1 {
+		t.Errorf("got %d packets for a dropped one, want 1", len(late))
 	}
 }
 
-// A change of source does not lose what was written before it.
-func TestBindSendsWhatWaits(t *testing.T) {
-	far := newFarEnd(t, gcm)
-	plane := newPlane(discard, far)
-	far.plane = plane
+// A source change sends the packets that were queued before it.
+func TestBindFlushesQueue(t *testing.T) {
+	client := newFakeClient(t, gcm)
+	plane := newPlane(discard, client)
+	client.plane = plane
 	v := plane.NewViewer(ViewerConfig{Streams: defaultStreams()})
-	if err := v.Start(far.keys, viewerAddr); err != nil {
+	if err := v.Start(client.keys, viewerAddr); err != nil {
 		t.Fatal(err)
 	}
 	one, other := newTrack(90000), newTrack(90000)
@@ -187,22 +187,21 @@ func TestBindSendsWhatWaits(t *testing.T) {
 	s.Write(one.key(base, 0, "a"))
 	s.Write(one.packet(base+1, 0, "b"))
 	s.Bind(other, videoFormat, nil)
-	s.Write(one.packet(base+2, 0, "of nobody now")) // dropped: no keyframe
+	s.Write(one.packet(base+2, 0, "old source")) // dropped: no keyframe
 	s.Write(other.key(base+900, 0, "c"))
 	s.Unbind(other)
-	s.Write(other.packet(base+901, 0, "of nobody"))
-	got := far.takeRTP(videoSSRC)
+	s.Write(other.packet(base+901, 0, "unbound"))
+	got := client.takeRTP(videoSSRC)
 	if p := payloads(got); p != "a b c" {
 		t.Errorf("got packets %q", p)
 	}
 	inSequence(t, got)
 }
 
-// Every viewer gets a report about every second, whenever it came, and none
-// after it has left.
+// Every viewer gets a report about once a second until it stops.
 func TestReportWheel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		plane := NewPlane(discard, nowhere{})
+		plane := NewPlane(discard, discardSocket{})
 		keys := testKeys(t, gcm)
 		src := newTrack(48000)
 		const viewers = 60
@@ -262,8 +261,8 @@ func TestReportWheel(t *testing.T) {
 }
 
 // Viewers are spread over the shards, and leave them.
-func TestPlacement(t *testing.T) {
-	plane := NewPlane(discard, nowhere{}, nowhere{}, nowhere{})
+func TestShardAssignment(t *testing.T) {
+	plane := NewPlane(discard, discardSocket{}, discardSocket{}, discardSocket{})
 	defer plane.Close()
 	var viewers []*Viewer
 	for range 30 {
@@ -308,10 +307,10 @@ func TestLoadMeter(t *testing.T) {
 	}
 }
 
-// A shard that does not get on shows what waits for it.
+// A stalled shard's delay includes the packets that are still queued.
 func TestPlaneLoadOfStalledShard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		plane := newPlane(discard, nowhere{}) // nobody does the shard's work
+		plane := newPlane(discard, discardSocket{}) // no shard goroutine runs
 		v := plane.NewViewer(ViewerConfig{Streams: defaultStreams()})
 		v.Stream("audio").Write(newTrack(48000).packet(base, 0, "waits"))
 		time.Sleep(300 * time.Millisecond)
@@ -324,10 +323,10 @@ func TestPlaneLoadOfStalledShard(t *testing.T) {
 
 func TestPlaneLoad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		plane, v, far, video, _ := watching(t)
-		far.mu.Lock()
-		far.fail = syscall.EAGAIN
-		far.mu.Unlock()
+		plane, v, client, video, _ := startAV(t)
+		client.mu.Lock()
+		client.fail = syscall.EAGAIN
+		client.mu.Unlock()
 		v.Stream("video").Write(video.packet(base+1, 3000, "held"))
 		time.Sleep(5 * holdTime)
 		synctest.Wait()

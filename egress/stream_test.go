@@ -20,7 +20,7 @@ func payloads(packets []*rtp.Packet) string {
 func TestStreamRewrites(t *testing.T) {
 	for _, tc := range profiles {
 		t.Run(tc.name, func(t *testing.T) {
-			plane, v, far := start(t, tc.profile, defaultStreams())
+			plane, v, client := start(t, tc.profile, defaultStreams())
 			src := newTrack(90000)
 			s := v.Stream("video")
 			s.Bind(src, videoFormat, nil)
@@ -37,7 +37,7 @@ func TestStreamRewrites(t *testing.T) {
 			s.Write(p)
 			s.Write(src.packet(base+5, 7000, "d")) // over the wrap, two missing
 
-			all := far.take()
+			all := client.take()
 			if len(all) == 0 || all[0].rtp != nil {
 				t.Fatal("the first datagram is not a sender report")
 			}
@@ -74,8 +74,8 @@ func TestStreamRewrites(t *testing.T) {
 			if got[0].GetExtension(3) != nil {
 				t.Error("a live packet carries a transport-wide sequence number")
 			}
-			if src.asked() != 1 {
-				t.Errorf("got %d keyframe requests, want one at Bind", src.asked())
+			if src.keyframeRequests() != 1 {
+				t.Errorf("got %d keyframe requests, want one at Bind", src.keyframeRequests())
 			}
 			if st := v.Stats(); st.Packets != 3 || st.Bytes != 5 || st.FirstVideo.IsZero() {
 				t.Errorf("got statistics %+v", st)
@@ -88,8 +88,9 @@ func TestStreamRewrites(t *testing.T) {
 }
 
 func TestStreamOrder(t *testing.T) {
-	// Each step is a sequence number behind base; negative: padding only. Want
-	// is what arrives, as payload@sequence relative to the first.
+	// Each step is a sequence number relative to base, negative for a padding-only
+	// packet. want lists each payload received and its sequence number relative to the
+	// first.
 	type out struct {
 		payload string
 		seq     uint16
@@ -111,7 +112,7 @@ func TestStreamOrder(t *testing.T) {
 		{"loss over the wrap", []int64{1, 9, 2}, []out{{"1", 0}, {"9", 8}, {"2", 1}}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			_, v, far := start(t, gcm, defaultStreams())
+			_, v, client := start(t, gcm, defaultStreams())
 			src := newTrack(48000)
 			s := v.Stream("audio")
 			s.Bind(src, audioFormat, nil)
@@ -123,7 +124,7 @@ func TestStreamOrder(t *testing.T) {
 				n = max(n, -n)
 				s.Write(src.packet(base+uint64(n), uint32(n)*960, payload))
 			}
-			got := far.takeRTP(audioSSRC)
+			got := client.takeRTP(audioSSRC)
 			if len(got) != len(tc.want) {
 				t.Fatalf("got packets %q, want %v", payloads(got), tc.want)
 			}
@@ -145,7 +146,7 @@ func itoa(n int64) string {
 }
 
 func TestStreamRebind(t *testing.T) {
-	_, v, far := start(t, gcm, defaultStreams())
+	_, v, client := start(t, gcm, defaultStreams())
 	s := v.Stream("video")
 	first, second := newTrack(90000), newTrack(48000)
 	at := time.Now()
@@ -165,14 +166,14 @@ func TestStreamRebind(t *testing.T) {
 	p = second.packet(1<<16+8, 99+1600, "b2")
 	s.Write(p)
 
-	// A source whose first packet came before the last of the one before.
+	// This source's first packet arrived before the previous source's last.
 	third := newTrack(90000)
 	s.Bind(third, videoFormat, nil)
 	p = third.key(1<<16+500, 70, "c1")
 	p.Arrived = at
 	s.Write(p)
 
-	got := far.takeRTP(videoSSRC)
+	got := client.takeRTP(videoSSRC)
 	if payloads(got) != "a1 a2 b1 b2 c1" {
 		t.Fatalf("got packets %q", payloads(got))
 	}
@@ -190,20 +191,20 @@ func TestStreamRebind(t *testing.T) {
 	s.Write(third.packet(1<<16+501, 3070, "c2"))
 	s.Unbind(third)
 	s.Write(third.packet(1<<16+502, 6070, "c3"))
-	if got := far.takeRTP(videoSSRC); payloads(got) != "c2" {
+	if got := client.takeRTP(videoSSRC); payloads(got) != "c2" {
 		t.Errorf("got packets %q after Unbind, want only c2", payloads(got))
 	}
 }
 
 func TestStreamSkipsOversize(t *testing.T) {
-	plane, v, far := start(t, gcm, defaultStreams())
+	plane, v, client := start(t, gcm, defaultStreams())
 	src := newTrack(48000)
 	s := v.Stream("audio")
 	s.Bind(src, audioFormat, nil)
 	s.Write(src.packet(base, 0, "1"))
 	s.Write(src.packet(base+1, 960, strings.Repeat("x", maxPayload+1)))
 	s.Write(src.packet(base+2, 1920, strings.Repeat("y", maxPayload)))
-	got := far.takeRTP(audioSSRC)
+	got := client.takeRTP(audioSSRC)
 	if len(got) != 2 || got[1].SequenceNumber-got[0].SequenceNumber != 2 || len(got[1].Payload) != maxPayload {
 		t.Errorf("got %d packets, want the first and the last with a gap", len(got))
 	}
@@ -212,10 +213,10 @@ func TestStreamSkipsOversize(t *testing.T) {
 	}
 }
 
-// TestPaddingWithHoles: lost packets and padding alone must not carry the
-// numbers further than a receiver can follow.
+// Loss and padding alone must not advance the sequence numbers further than a receiver
+// can follow.
 func TestPaddingWithHoles(t *testing.T) {
-	_, v, far := start(t, gcm, defaultStreams())
+	_, v, client := start(t, gcm, defaultStreams())
 	src := newTrack(90000)
 	s := v.Stream("video")
 	s.Bind(src, videoFormat, nil)
@@ -226,11 +227,11 @@ func TestPaddingWithHoles(t *testing.T) {
 		s.Write(src.packet(seq, 1000, ""))
 	}
 	s.Write(src.packet(seq+1, 4000, "d"))
-	got := far.takeRTP(videoSSRC)
+	got := client.takeRTP(videoSSRC)
 	if payloads(got) != "k d" {
 		t.Fatalf("got packets %q, want both", payloads(got))
 	}
 	if gap := got[1].SequenceNumber - got[0].SequenceNumber; gap > maxGap+1 {
-		t.Errorf("the numbers went on by %d", gap)
+		t.Errorf("got a sequence number gap of %d", gap)
 	}
 }

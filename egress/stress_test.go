@@ -22,28 +22,26 @@ import (
 	"github.com/pion/srtp/v3"
 )
 
-// TestStress lets viewers join, leave, move, change over and ask for packets
-// again, all at once and while tracks are written, and closes the plane in the
-// midst of it. Everything that leaves is opened with pion. No index of an SSRC
-// may be sealed with two contents, what is sent for the first time must be in
-// order as far as doc.go promises, and nothing may be sent once the plane is
-// closed.
+// TestStress concurrently starts, stops and moves viewers, switches their sources and
+// sends NACKs while tracks are written, and then closes the plane. pion decrypts all
+// output. No index may be used for two different packets, first transmissions must keep
+// the order that the package comment promises, and nothing may be sent after Close.
 func TestStress(t *testing.T) {
 	t.Run("one by one", func(t *testing.T) {
-		w := &wire{}
-		s := newStress(t, func(int) *end { return w.end(t) }, w, w)
+		w := &fakeNetwork{}
+		s := newStress(t, func(int) *stressClient { return w.newClient(t) }, w, w)
 		s.run(w.close)
 	})
-	t.Run("sockets of the kernel", func(t *testing.T) {
+	t.Run("kernel sockets", func(t *testing.T) {
 		var sockets []PacketWriter
 		for range 2 {
 			sockets = append(sockets, stressSocket(t))
 		}
 		var reading sync.WaitGroup
-		s := newStress(t, func(int) *end { return readEnd(t, &reading) }, sockets...)
+		s := newStress(t, func(int) *stressClient { return newSocketClient(t, &reading) }, sockets...)
 		s.run(func() {})
-		for _, e := range s.ends {
-			e.hangUp()
+		for _, e := range s.clients {
+			e.close()
 		}
 		reading.Wait()
 	})
@@ -59,40 +57,40 @@ func stressSocket(t *testing.T) *net.UDPConn {
 	return conn
 }
 
-// end is where one viewer's datagrams arrive.
-type end struct {
-	t     *testing.T
-	keys  Keys
-	addrs [2]netip.AddrPort
-	conns []*net.UDPConn // nil: a wire
-	wired bool           // the way here keeps the order
+// stressClient receives one viewer's datagrams.
+type stressClient struct {
+	t       *testing.T
+	keys    Keys
+	addrs   [2]netip.AddrPort
+	conns   []*net.UDPConn // nil for a fakeNetwork
+	ordered bool           // the path preserves order
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	in, out *srtp.Context
-	streams map[uint32]*endStream
+	streams map[uint32]*clientStream
 	packets int
 	again   int
-	// strict: the viewer's packets have one way out, the shard, so they leave in
-	// order. Those that a change of source sends may overtake it by a batch.
+	// strict is set while only the shard sends the viewer's packets, so that they are
+	// in order. Packets sent by a source change may overtake the shard by a batch.
 	strict bool
 }
 
-// reordered is by how many packets at most.
-const reordered = 4 * shardMessages
+// maxReorder is the most packets by which one may be overtaken.
+const maxReorder = 4 * shardMessages
 
-// endStream is what came under one SSRC.
-type endStream struct {
-	newest uint64
-	sealed map[uint64][]byte
+// clientStream holds the packets received on one SSRC.
+type clientStream struct {
+	newest     uint64
+	ciphertext map[uint64][]byte
 }
 
-func newEnd(t *testing.T) *end {
+func newStressClient(t *testing.T) *stressClient {
 	t.Helper()
 	profiles := []srtp.ProtectionProfile{
 		srtp.ProtectionProfileAeadAes128Gcm, srtp.ProtectionProfileAeadAes256Gcm, srtp.ProtectionProfileAes128CmHmacSha1_80,
 	}
 	profile := profiles[mrand.N(len(profiles))]
-	e := &end{t: t, keys: testKeys(t, profile), streams: map[uint32]*endStream{}}
+	e := &stressClient{t: t, keys: testKeys(t, profile), streams: map[uint32]*clientStream{}}
 	_, _ = rand.Read(e.keys.LocalKey) // every viewer has its own
 	var err, other error
 	e.in, err = srtp.CreateContext(e.keys.LocalKey, e.keys.LocalSalt, profile)
@@ -103,13 +101,13 @@ func newEnd(t *testing.T) *end {
 	return e
 }
 
-// arrived opens a datagram.
-func (e *end) arrived(b []byte) {
+// arrived decrypts and checks a datagram.
+func (e *stressClient) arrived(b []byte) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if b[1] >= 192 && b[1] < 224 {
 		if plain, err := e.in.DecryptRTCP(nil, b, nil); err != nil {
-			e.t.Errorf("RTCP does not open: %v", err)
+			e.t.Errorf("RTCP does not decrypt: %v", err)
 		} else if _, err := rtcp.Unmarshal(plain); err != nil {
 			e.t.Errorf("RTCP does not parse: %v", err)
 		}
@@ -122,37 +120,37 @@ func (e *end) arrived(b []byte) {
 		err = p.Unmarshal(plain)
 	}
 	if err != nil {
-		e.t.Errorf("RTP %x does not open: %v", b[:12], err)
+		e.t.Errorf("RTP %x does not decrypt: %v", b[:12], err)
 		return
 	}
 	s := e.streams[p.SSRC]
 	if s == nil {
-		s = &endStream{newest: 1<<16 + uint64(p.SequenceNumber) - 1, sealed: map[uint64][]byte{}}
+		s = &clientStream{newest: 1<<16 + uint64(p.SequenceNumber) - 1, ciphertext: map[uint64][]byte{}}
 		e.streams[p.SSRC] = s
 	}
 	index := s.newest + uint64(int64(int16(p.SequenceNumber-uint16(s.newest))))
-	before := s.sealed[index]
+	before := s.ciphertext[index]
 	switch {
 	case before != nil && !bytes.Equal(before, b):
-		e.t.Errorf("SSRC %x, index %d: sealed twice, differently", p.SSRC, index)
+		e.t.Errorf("SSRC %x, index %d: used for two different packets", p.SSRC, index)
 	case before != nil:
 		e.again++
 		if p.SSRC == videoRTX {
 			e.t.Errorf("retransmission %d came twice", index)
 		}
-	case index < s.newest && e.wired && (e.strict || s.newest-index > reordered):
+	case index < s.newest && e.ordered && (e.strict || s.newest-index > maxReorder):
 		e.t.Errorf("SSRC %x: %d comes after %d", p.SSRC, index, s.newest)
 	}
 	s.newest = max(s.newest, index)
-	s.sealed[index] = bytes.Clone(b)
-	delete(s.sealed, s.newest-windowSize)
+	s.ciphertext[index] = bytes.Clone(b)
+	delete(s.ciphertext, s.newest-windowSize)
 	if text := string(p.Payload); p.SSRC != videoRTX && !bytes.HasPrefix(p.Payload, []byte("packet ")) {
 		e.t.Errorf("SSRC %x, index %d: the payload is %q", p.SSRC, index, text)
 	}
 }
 
-// nack seals a request for some of what came last.
-func (e *end) nack() []byte {
+// nack returns an encrypted NACK for some recent packets.
+func (e *stressClient) nack() []byte {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for ssrc, s := range e.streams {
@@ -182,17 +180,17 @@ func (e *end) nack() []byte {
 	return nil
 }
 
-// hangUp closes what an end reads.
-func (e *end) hangUp() {
+// close closes the client's sockets.
+func (e *stressClient) close() {
 	for _, c := range e.conns {
 		_ = c.Close()
 	}
 }
 
-// readEnd makes an end behind two sockets.
-func readEnd(t *testing.T, reading *sync.WaitGroup) *end {
+// newSocketClient returns a client that reads from two sockets.
+func newSocketClient(t *testing.T, reading *sync.WaitGroup) *stressClient {
 	t.Helper()
-	e := newEnd(t)
+	e := newStressClient(t)
 	for i := range e.addrs {
 		conn, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
 		if err != nil {
@@ -215,46 +213,46 @@ func readEnd(t *testing.T, reading *sync.WaitGroup) *end {
 	return e
 }
 
-// wire is a PacketWriter that hands datagrams to the ends at once.
-type wire struct {
-	ends   sync.Map // of *end by netip.AddrPort
-	ports  atomic.Uint32
-	closed atomic.Bool
+// fakeNetwork is a PacketWriter that delivers datagrams to clients synchronously.
+type fakeNetwork struct {
+	clients sync.Map // of *stressClient by netip.AddrPort
+	ports   atomic.Uint32
+	closed  atomic.Bool
 }
 
-func (w *wire) end(t *testing.T) *end {
+func (w *fakeNetwork) newClient(t *testing.T) *stressClient {
 	t.Helper()
-	e := newEnd(t)
-	e.wired = true
+	e := newStressClient(t)
+	e.ordered = true
 	for i := range e.addrs {
 		e.addrs[i] = netip.AddrPortFrom(viewerAddr.Addr(), uint16(w.ports.Add(1)))
-		w.ends.Store(e.addrs[i], e)
+		w.clients.Store(e.addrs[i], e)
 	}
 	return e
 }
 
-func (w *wire) WriteToUDPAddrPort(b []byte, to netip.AddrPort) (int, error) {
-	e, ok := w.ends.Load(to)
+func (w *fakeNetwork) WriteToUDPAddrPort(b []byte, to netip.AddrPort) (int, error) {
+	e, ok := w.clients.Load(to)
 	if !ok {
-		return 0, fmt.Errorf("nobody is at %v", to)
+		return 0, fmt.Errorf("no client at %v", to)
 	}
 	if w.closed.Load() {
-		e.(*end).t.Errorf("%d bytes were sent after the plane was closed", len(b))
+		e.(*stressClient).t.Errorf("%d bytes were sent after the plane was closed", len(b))
 	}
-	e.(*end).arrived(b)
+	e.(*stressClient).arrived(b)
 	return len(b), nil
 }
 
-func (w *wire) close() { w.closed.Store(true) }
+func (w *fakeNetwork) close() { w.closed.Store(true) }
 
-// stressTrack is a source that is written to whoever is bound, as package sfu
-// does: a lock keeps Bind apart from the packets.
+// stressTrack is a Source that writes to its bound streams. As in package sfu, a lock
+// serializes Bind and Write.
 type stressTrack struct {
-	kind  string
-	asked atomic.Int64
-	ring  [1024]atomic.Pointer[Packet]
+	kind             string
+	keyframeRequests atomic.Int64
+	ring             [1024]atomic.Pointer[Packet]
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	seq     uint64
 	group   []*Packet // from the last keyframe on
 	targets map[*Stream]bool
@@ -275,9 +273,9 @@ func (t *stressTrack) Expected(now time.Time) (uint32, bool) { return t.Clock(no
 
 func (t *stressTrack) Timeline() any { return t }
 
-func (t *stressTrack) RequestKeyframe() { t.asked.Add(1) }
+func (t *stressTrack) RequestKeyframe() { t.keyframeRequests.Add(1) }
 
-// write forwards the next packet. One in forty is lost before it gets here.
+// write forwards the next packet. One in forty is lost upstream.
 func (t *stressTrack) write() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -290,7 +288,7 @@ func (t *stressTrack) write() {
 		Seq: t.seq, Timestamp: uint32(now.UnixMilli() * 90), Marker: t.seq%5 == 0, Arrived: now,
 		Payload: fmt.Appendf(nil, "packet %d of %p %s", t.seq, t, bytes.Repeat([]byte{'x'}, mrand.N(900))),
 	}
-	if t.kind == "video" && (t.seq%250 == 0 || t.asked.Swap(0) > 0) {
+	if t.kind == "video" && (t.seq%250 == 0 || t.keyframeRequests.Swap(0) > 0) {
 		p.Key, t.group = true, nil
 	}
 	t.ring[p.Seq%uint64(len(t.ring))].Store(p)
@@ -318,21 +316,21 @@ func (t *stressTrack) detach(s *Stream) {
 	s.Unbind(t)
 }
 
-// stress is one run.
+// stress is the state of one run.
 type stress struct {
-	t       *testing.T
-	plane   *Plane
-	tracks  []*stressTrack // the first is audio
-	newEnd  func(int) *end
-	stopped chan struct{}
+	t               *testing.T
+	plane           *Plane
+	tracks          []*stressTrack // the first is audio
+	newStressClient func(int) *stressClient
+	stopped         chan struct{}
 
-	mu   sync.Mutex // guards ends
-	ends []*end
+	mu      sync.Mutex // guards clients
+	clients []*stressClient
 }
 
-func newStress(t *testing.T, ends func(int) *end, sockets ...PacketWriter) *stress {
+func newStress(t *testing.T, clients func(int) *stressClient, sockets ...PacketWriter) *stress {
 	t.Helper()
-	s := &stress{t: t, plane: NewPlane(slog.New(slog.DiscardHandler), sockets...), newEnd: ends, stopped: make(chan struct{})}
+	s := &stress{t: t, plane: NewPlane(slog.New(slog.DiscardHandler), sockets...), newStressClient: clients, stopped: make(chan struct{})}
 	for i := range 4 {
 		kind := "video"
 		if i == 0 {
@@ -344,7 +342,7 @@ func newStress(t *testing.T, ends func(int) *end, sockets ...PacketWriter) *stre
 	return s
 }
 
-func (s *stress) over() bool {
+func (s *stress) isStopped() bool {
 	select {
 	case <-s.stopped:
 		return true
@@ -353,7 +351,7 @@ func (s *stress) over() bool {
 	}
 }
 
-// run lasts a moment, or with SLUICE_LONG for half a minute.
+// run runs for 1.5 s, or for 30 s with SLUICE_LONG.
 func (s *stress) run(closed func()) {
 	s.t.Helper()
 	length := 1500 * time.Millisecond
@@ -365,7 +363,7 @@ func (s *stress) run(closed func()) {
 		actors.Go(func() {
 			tick := time.NewTicker(time.Millisecond)
 			defer tick.Stop()
-			for n := 0; !s.over(); n++ {
+			for n := 0; !s.isStopped(); n++ {
 				for range 1 + mrand.N(1+4*min(i, 1)) {
 					track.write()
 				}
@@ -375,14 +373,14 @@ func (s *stress) run(closed func()) {
 	}
 	for i := range 12 {
 		actors.Go(func() {
-			for !s.over() {
-				s.live(i)
+			for !s.isStopped() {
+				s.runViewer(i)
 			}
 		})
 	}
 	<-time.After(length)
 	s.mu.Lock()
-	for _, e := range s.ends {
+	for _, e := range s.clients {
 		e.mu.Lock()
 		e.strict = false
 		e.mu.Unlock()
@@ -392,7 +390,7 @@ func (s *stress) run(closed func()) {
 		s.t.Error(err)
 	}
 	closed()
-	// The others have not noticed yet.
+	// Keep writing after Close.
 	for range 5 {
 		for _, track := range s.tracks {
 			track.write()
@@ -402,22 +400,22 @@ func (s *stress) run(closed func()) {
 	actors.Wait()
 	st := s.plane.Stats()
 	packets, again := 0, 0
-	for _, e := range s.ends {
+	for _, e := range s.clients {
 		e.mu.Lock()
 		packets, again = packets+e.packets, again+e.again
 		e.mu.Unlock()
 	}
-	s.t.Logf("%d viewers were sent %d packets, %d identical ones; the plane: %+v", len(s.ends), packets, again, st)
+	s.t.Logf("%d viewers were sent %d packets, %d identical ones; the plane: %+v", len(s.clients), packets, again, st)
 	if packets == 0 || again == 0 || st.Retransmitted == 0 || st.Viewers != 0 {
-		s.t.Error("the run shows nothing")
+		s.t.Error("the run did not exercise sending, retransmission and cleanup")
 	}
 }
 
-// live is the life of one viewer.
-func (s *stress) live(i int) {
-	e := s.newEnd(i)
+// runViewer runs one viewer from start to stop.
+func (s *stress) runViewer(i int) {
+	e := s.newStressClient(i)
 	s.mu.Lock()
-	s.ends = append(s.ends, e)
+	s.clients = append(s.clients, e)
 	s.mu.Unlock()
 	v := s.plane.NewViewer(ViewerConfig{CNAME: "stress", Streams: defaultStreams()})
 	bound := map[*Stream]*stressTrack{}
@@ -435,7 +433,7 @@ func (s *stress) live(i int) {
 		track.attach(out, f, mrand.N(2) == 0)
 		bound[out] = track
 	}
-	strict := i%3 == 0 // does not change over
+	strict := i%3 == 0 // never changes source
 	e.mu.Lock()
 	e.strict = strict
 	e.mu.Unlock()
@@ -452,7 +450,7 @@ func (s *stress) live(i int) {
 	}
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
-	for n := 0; n < 400 && !s.over(); n++ {
+	for n := 0; n < 400 && !s.isStopped(); n++ {
 		switch mrand.N(40) {
 		case 0:
 			if strict {

@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// A picture that a viewer is moved on to follows at once what was shown last,
-// however much was left out, also after an earlier change between sources.
-func TestTimestampOverASkipAfterAChangeOfLayer(t *testing.T) {
+// The keyframe that a catch-up skips to directly follows the last frame sent, even
+// after an earlier source change.
+func TestTimestampSkipAfterLayerSwitch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		plane, v, far := start(t, gcm, defaultStreams())
+		plane, v, client := start(t, gcm, defaultStreams())
 		s := v.Stream("video")
 		low, high := newTrack(90000), newTrack(90000)
 		s.Bind(low, videoFormat, nil)
@@ -31,7 +31,7 @@ func TestTimestampOverASkipAfterAChangeOfLayer(t *testing.T) {
 		s.Write(high.key(1<<17+54, 27*3000, "key"))
 		time.Sleep(time.Second)
 		synctest.Wait()
-		got := far.takeRTP(videoSSRC)
+		got := client.takeRTP(videoSSRC)
 		n := len(got)
 		if n < 3 || n > 30 || string(got[n-1].Payload) != "key" {
 			t.Fatalf("got %d packets, want a few of the backlog and the keyframe", n)
@@ -43,30 +43,30 @@ func TestTimestampOverASkipAfterAChangeOfLayer(t *testing.T) {
 	})
 }
 
-// What is sent first keeps its timestamp, so that one picture is known by it in
-// every session. After a change of source the offset says what belongs together.
-func TestOffsetOfTimestamps(t *testing.T) {
+// The first source keeps its timestamps, so a frame has the same one in every session.
+// After a source change, Offset gives the mapping.
+func TestTimestampOffset(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, v, far := start(t, gcm, defaultStreams())
+		_, v, client := start(t, gcm, defaultStreams())
 		s := v.Stream("video")
 		first, second := newTrack(90000), newTrack(90000)
 		s.Bind(first, videoFormat, nil)
 		if _, ok := s.Offset(); ok {
-			t.Error("nothing was sent, and there is an offset")
+			t.Error("got an offset before anything was sent")
 		}
 		s.Write(first.key(1<<16, 4_000_000_000, "a"))
-		got := far.takeRTP(videoSSRC)
+		got := client.takeRTP(videoSSRC)
 		if offset, ok := s.Offset(); offset != 0 || !ok {
 			t.Errorf("of the first source: got %d, %t, want 0", offset, ok)
 		}
 		time.Sleep(40 * time.Millisecond)
 		s.Unbind(first)
 		if _, ok := s.Offset(); ok {
-			t.Error("nothing is bound, and there is an offset")
+			t.Error("got an offset without a source")
 		}
 		s.Bind(second, videoFormat, nil)
 		s.Write(second.key(1<<17, 5000, "b"))
-		got = append(got, far.takeRTP(videoSSRC)...)
+		got = append(got, client.takeRTP(videoSSRC)...)
 		if len(got) != 2 || got[0].Timestamp != 4_000_000_000 {
 			t.Fatalf("got %v", got)
 		}
@@ -76,22 +76,21 @@ func TestOffsetOfTimestamps(t *testing.T) {
 	})
 }
 
-// Two sources of one publisher share a clock: a picture of the second follows
-// one of the first by the time between the two, however long each was under
-// way. A clock that cannot be that of what comes is not believed.
-func TestTimestampOverAChangeOfLayer(t *testing.T) {
+// Layers of one publisher share a clock, so the timestamp step between them is the
+// capture interval regardless of network delay. An implausible clock is ignored.
+func TestTimestampAcrossLayerSwitch(t *testing.T) {
 	for _, c := range []struct {
-		name string
-		made time.Duration // the second picture, after the first, by the clocks
-		want time.Duration // by what the viewer is told
+		name     string
+		captured time.Duration // capture interval according to the clocks
+		want     time.Duration // interval in the outgoing timestamps
 	}{
 		{"one clock", 40 * time.Millisecond, 40 * time.Millisecond},
-		{"made before what was sent", -20 * time.Millisecond, 0},
+		{"captured before the last frame sent", -20 * time.Millisecond, 0},
 		{"another publisher's clock", time.Hour, 90 * time.Millisecond},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				_, v, far := start(t, gcm, defaultStreams())
+				_, v, client := start(t, gcm, defaultStreams())
 				s := v.Stream("video")
 				low, high := newTrack(90000), newTrack(90000)
 				high.epoch = low.epoch.Add(-10 * time.Second) // its timestamps are ahead
@@ -100,7 +99,7 @@ func TestTimestampOverAChangeOfLayer(t *testing.T) {
 				}
 				time.Sleep(time.Second)
 				s.Bind(low, videoFormat, nil)
-				// Both pictures are under way for some time.
+				// Both frames are delayed in the network.
 				first := low.packet(1<<16, stamp(low, time.Second), "low")
 				first.Key, first.Arrived = true, low.epoch.Add(time.Second+10*time.Millisecond)
 				time.Sleep(10 * time.Millisecond)
@@ -108,26 +107,25 @@ func TestTimestampOverAChangeOfLayer(t *testing.T) {
 				time.Sleep(90 * time.Millisecond)
 				s.Unbind(low)
 				s.Bind(high, videoFormat, nil)
-				second := high.packet(1<<17, stamp(high, time.Second+c.made), "high")
+				second := high.packet(1<<17, stamp(high, time.Second+c.captured), "high")
 				second.Key, second.Arrived = true, time.Now()
 				s.Write(second)
-				got := far.takeRTP(videoSSRC)
+				got := client.takeRTP(videoSSRC)
 				if len(got) != 2 || got[1].SequenceNumber != got[0].SequenceNumber+1 {
 					t.Fatalf("got %v", got)
 				}
 				ticks := int32(got[1].Timestamp - got[0].Timestamp)
 				if want := max(1, int32(c.want.Seconds()*90000)); ticks < want-2 || ticks > want+2 {
-					t.Errorf("the second picture is %d ticks after the first, want %d", ticks, want)
+					t.Errorf("the second frame is %d ticks after the first, want %d", ticks, want)
 				}
 			})
 		})
 	}
 }
 
-// Hundreds of changes to and fro between two sources whose packets are under way
-// for different times: what the viewer is told does not run away from the time
-// gone by, and no step is much longer than the time between two pictures.
-func TestTimestampsOverManyChanges(t *testing.T) {
+// Across hundreds of switches between sources with different delays, timestamps track
+// the elapsed time and no step greatly exceeds the frame interval.
+func TestTimestampsAcrossManySwitches(t *testing.T) {
 	const changes, interval = 400, 40 * time.Millisecond
 	for _, c := range []struct {
 		name      string
@@ -141,7 +139,7 @@ func TestTimestampsOverManyChanges(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				_, v, far := start(t, gcm, defaultStreams())
+				_, v, client := start(t, gcm, defaultStreams())
 				s := v.Stream("video")
 				sources := [2]*track{newTrack(90000), newTrack(90000)}
 				sources[1].publisher, sources[1].delay = c.publisher, c.delay
@@ -155,7 +153,7 @@ func TestTimestampsOverManyChanges(t *testing.T) {
 					}
 					s.Join(src, videoFormat, []*Packet{src.key(base+i, stamp, "k")})
 				}
-				got := far.takeRTP(videoSSRC)
+				got := client.takeRTP(videoSSRC)
 				if len(got) != changes {
 					t.Fatalf("got %d packets, want %d", len(got), changes)
 				}

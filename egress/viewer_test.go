@@ -22,29 +22,29 @@ import (
 
 var discard = slog.New(slog.DiscardHandler)
 
-func TestViewerLife(t *testing.T) {
-	plane, v, far := start(t, gcm, defaultStreams())
+func TestViewerLifecycle(t *testing.T) {
+	plane, v, client := start(t, gcm, defaultStreams())
 	if v.Stream("video") == nil || v.Stream("audio") == nil || v.Stream("text") != nil {
 		t.Fatal("the streams are not those of the configuration")
 	}
-	if err := v.Start(far.keys, viewerAddr); err == nil {
-		t.Error("a second Start gave no error: sealing would begin anew under the same keys")
+	if err := v.Start(client.keys, viewerAddr); err == nil {
+		t.Error("a second Start succeeded, which would reuse packet indexes with the same keys")
 	}
 	src := newTrack(48000)
 	s := v.Stream("audio")
 	s.Bind(src, audioFormat, nil)
 	s.Write(src.packet(base, 0, "1"))
-	far.take()
+	client.take()
 
 	moved := netip.MustParseAddrPort("[2001:db8::1]:6000")
 	v.Move(moved)
 	s.Write(src.packet(base+1, 960, "2"))
-	if got := far.take(); len(got) != 1 || got[0].to != moved {
+	if got := client.take(); len(got) != 1 || got[0].to != moved {
 		t.Errorf("got %d datagrams, want one to the new address", len(got))
 	}
 
 	v.Stop()
-	got := far.take()
+	got := client.take()
 	if len(got) != 1 || got[0].rtcp == nil {
 		t.Fatalf("got %d datagrams at Stop, want one of RTCP", len(got))
 	}
@@ -56,10 +56,10 @@ func TestViewerLife(t *testing.T) {
 	s.Write(src.packet(base+2, 1920, "3"))
 	s.Bind(src, audioFormat, []*Packet{src.packet(base+3, 0, "4")})
 	s.Write(src.packet(base+4, 0, "5"))
-	if got := far.take(); len(got) != 0 {
+	if got := client.take(); len(got) != 0 {
 		t.Errorf("got %d datagrams after Stop", len(got))
 	}
-	if err := v.Start(far.keys, viewerAddr); !errors.Is(err, ErrClosed) {
+	if err := v.Start(client.keys, viewerAddr); !errors.Is(err, ErrClosed) {
 		t.Errorf("Start after Stop: got %v, want %v", err, ErrClosed)
 	}
 	if st := plane.Stats(); st.Viewers != 0 || st.CatchingUp != 0 {
@@ -67,8 +67,8 @@ func TestViewerLife(t *testing.T) {
 	}
 }
 
-func TestViewerStartRefusesKeys(t *testing.T) {
-	plane := NewPlane(discard, newFarEnd(t, gcm))
+func TestViewerStartRejectsBadKeys(t *testing.T) {
+	plane := NewPlane(discard, newFakeClient(t, gcm))
 	defer plane.Close()
 	good := testKeys(t, gcm)
 	for _, tc := range []struct {
@@ -95,32 +95,32 @@ func TestViewerStartRefusesKeys(t *testing.T) {
 	}
 }
 
-func TestViewerAsksAgainAtStart(t *testing.T) {
-	far := newFarEnd(t, gcm)
-	plane := NewPlane(discard, far)
-	far.plane = plane
+func TestStartRequestsKeyframeAgain(t *testing.T) {
+	client := newFakeClient(t, gcm)
+	plane := NewPlane(discard, client)
+	client.plane = plane
 	defer plane.Close()
 	v := plane.NewViewer(ViewerConfig{Streams: defaultStreams()})
 	src := newTrack(90000)
 	s := v.Stream("video")
 	s.Bind(src, videoFormat, nil)
-	s.Write(src.key(base, 0, "nobody gets this"))
-	if err := v.Start(far.keys, viewerAddr); err != nil {
+	s.Write(src.key(base, 0, "dropped"))
+	if err := v.Start(client.keys, viewerAddr); err != nil {
 		t.Fatal(err)
 	}
-	if src.asked() != 2 {
-		t.Errorf("got %d keyframe requests, want one at Bind and one at Start", src.asked())
+	if src.keyframeRequests() != 2 {
+		t.Errorf("got %d keyframe requests, want one at Bind and one at Start", src.keyframeRequests())
 	}
-	s.Write(src.packet(base+1, 0, "nor this"))
+	s.Write(src.packet(base+1, 0, "also dropped"))
 	s.Write(src.key(base+2, 0, "k"))
-	if got := far.takeRTP(videoSSRC); payloads(got) != "k" {
+	if got := client.takeRTP(videoSSRC); payloads(got) != "k" {
 		t.Errorf("got packets %q", payloads(got))
 	}
 }
 
 func TestSenderReports(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		plane, v, far := start(t, gcm, defaultStreams())
+		plane, v, client := start(t, gcm, defaultStreams())
 		src := newTrack(90000)
 		src.silent = true // nothing received at Bind
 		s := v.Stream("video")
@@ -131,7 +131,7 @@ func TestSenderReports(t *testing.T) {
 		time.Sleep(100 * time.Millisecond)
 		p := src.key(base, 90*100, "four") // captured and received now
 		s.Write(p)
-		got := far.take()
+		got := client.take()
 		if len(got) != 2 || got[0].rtcp == nil {
 			t.Fatalf("got %d datagrams, want a report and the packet", len(got))
 		}
@@ -139,7 +139,7 @@ func TestSenderReports(t *testing.T) {
 		start := time.Now()
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
-		reports := append(got[:1:1], far.take()...)
+		reports := append(got[:1:1], client.take()...)
 		if n := len(reports); n < 9 || n > 14 {
 			t.Errorf("got %d reports in 10 s, want about one a second", n)
 		}
@@ -153,7 +153,7 @@ func TestSenderReports(t *testing.T) {
 			if !ok || sdes.Chunks[0].Source != videoSSRC || sdes.Chunks[0].Items[0].Text != "gateway" {
 				t.Errorf("report %d: got %v, want the CNAME", i, r.rtcp[1])
 			}
-			// Media time and wall-clock time must tell the same.
+			// The RTP and NTP times must agree.
 			elapsed := float64(int64(sr.NTPTime-ntpTime(start))) / (1 << 32)
 			if d := float64(int32(sr.RTPTime-media)) - elapsed*90000; d < -2 || d > 2 {
 				t.Errorf("report %d: timestamp is %v ticks off the clock", i, d)
@@ -173,13 +173,13 @@ func TestSenderReports(t *testing.T) {
 		src.mu.Unlock()
 		time.Sleep(3 * time.Second)
 		synctest.Wait()
-		if got := far.take(); len(got) != 0 {
+		if got := client.take(); len(got) != 0 {
 			t.Errorf("got %d reports of a source that has no clock", len(got))
 		}
 		s.Unbind(src)
 		time.Sleep(2 * keepPast)
 		synctest.Wait()
-		if got := far.take(); len(got) != 0 {
+		if got := client.take(); len(got) != 0 {
 			t.Errorf("got %d reports without a source", len(got))
 		}
 		v.mu.Lock()
@@ -199,12 +199,12 @@ func TestNTPTime(t *testing.T) {
 }
 
 func TestWriteErrors(t *testing.T) {
-	plane, v, far := start(t, gcm, defaultStreams())
+	plane, v, client := start(t, gcm, defaultStreams())
 	src := newTrack(48000)
 	s := v.Stream("audio")
 	s.Bind(src, audioFormat, nil)
 	s.Write(src.packet(base, 0, "0"))
-	plane.flushQueue()
+	plane.flushAll()
 	for i, tc := range []struct {
 		err             error
 		dropped, failed uint64
@@ -214,26 +214,26 @@ func TestWriteErrors(t *testing.T) {
 		{&net.OpError{Op: "write", Err: syscall.EPERM}, 2, 1},
 		{errBroken, 2, 2},
 	} {
-		far.mu.Lock()
-		far.fail = tc.err
-		far.mu.Unlock()
+		client.mu.Lock()
+		client.fail = tc.err
+		client.mu.Unlock()
 		s.Write(src.packet(base+1+uint64(i), 0, "x"))
-		plane.flushQueue()
+		plane.flushAll()
 		if st := plane.Stats(); st.Dropped != tc.dropped || st.WriteErrors != tc.failed {
 			t.Errorf("%v: got %d dropped and %d failed, want %d and %d", tc.err, st.Dropped, st.WriteErrors, tc.dropped, tc.failed)
 		}
 	}
-	far.mu.Lock()
-	far.fail = nil
-	far.mu.Unlock()
+	client.mu.Lock()
+	client.fail = nil
+	client.mu.Unlock()
 	s.Write(src.packet(base+5, 0, "5"))
-	if got := far.takeRTP(audioSSRC); len(got) != 2 || got[1].SequenceNumber-got[0].SequenceNumber != 5 {
-		t.Error("what was given up left no gap: the viewer would not ask for it")
+	if got := client.takeRTP(audioSSRC); len(got) != 2 || got[1].SequenceNumber-got[0].SequenceNumber != 5 {
+		t.Error("the failed packets left no gap for the viewer to NACK")
 	}
 }
 
 func TestPlaneClose(t *testing.T) {
-	plane, v, far := start(t, gcm, defaultStreams())
+	plane, v, client := start(t, gcm, defaultStreams())
 	src := newTrack(48000)
 	s := v.Stream("audio")
 	s.Bind(src, audioFormat, nil)
@@ -255,25 +255,25 @@ func TestPlaneClose(t *testing.T) {
 	if err := plane.Close(); err != nil {
 		t.Fatal(err)
 	}
-	sent := len(far.take())
+	sent := len(client.take())
 	for range 1000 {
 		runtime.Gosched()
 	}
 	close(stop)
 	wg.Wait()
-	if got := far.take(); sent == 0 || len(got) != 0 {
+	if got := client.take(); sent == 0 || len(got) != 0 {
 		t.Errorf("got %d datagrams after Close", len(got))
 	}
 	if err := plane.Close(); err != nil {
 		t.Errorf("second Close: %v", err)
 	}
 	late := plane.NewViewer(ViewerConfig{Streams: defaultStreams()})
-	if err := late.Start(far.keys, viewerAddr); !errors.Is(err, ErrClosed) {
+	if err := late.Start(client.keys, viewerAddr); !errors.Is(err, ErrClosed) {
 		t.Errorf("Start on a closed plane: got %v, want %v", err, ErrClosed)
 	}
 }
 
-// The plane on a real socket, towards one that opens with pion.
+// A plane on a real socket sends packets that pion can decrypt.
 func TestPlaneOnLoopback(t *testing.T) {
 	loopback := &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)}
 	conn, err := net.ListenUDP("udp4", loopback)
@@ -292,9 +292,9 @@ func TestPlaneOnLoopback(t *testing.T) {
 	}
 	plane := NewPlane(discard, conn)
 	defer plane.Close()
-	far := newFarEnd(t, gcm)
+	client := newFakeClient(t, gcm)
 	v := plane.NewViewer(ViewerConfig{CNAME: "gateway", Streams: defaultStreams()})
-	if err := v.Start(far.keys, to); err != nil {
+	if err := v.Start(client.keys, to); err != nil {
 		t.Fatal(err)
 	}
 	src := newTrack(90000)
@@ -308,24 +308,25 @@ func TestPlaneOnLoopback(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := far.WriteToUDPAddrPort(buf[:n], to); err != nil {
+		if _, err := client.WriteToUDPAddrPort(buf[:n], to); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if got := far.takeRTP(videoSSRC); payloads(got) != "k d" {
+	if got := client.takeRTP(videoSSRC); payloads(got) != "k d" {
 		t.Errorf("got packets %q", payloads(got))
 	}
 }
 
-// nowhere is a PacketWriter that takes everything.
-type nowhere struct{}
+// discardSocket is a PacketWriter that drops all datagrams.
+type discardSocket struct{}
 
-func (nowhere) WriteToUDPAddrPort(b []byte, _ netip.AddrPort) (int, error) { return len(b), nil }
+func (discardSocket) WriteToUDPAddrPort(b []byte, _ netip.AddrPort) (int, error) { return len(b), nil }
 
-// sending starts a viewer that is sent one video packet by each call of next.
-func sending(t testing.TB, profile srtp.ProtectionProfile) (next func()) {
+// newPacketSender starts a viewer and returns a function that sends it one video
+// packet.
+func newPacketSender(t testing.TB, profile srtp.ProtectionProfile) (next func()) {
 	t.Helper()
-	plane := newPlane(discard, nowhere{})
+	plane := newPlane(discard, discardSocket{})
 	t.Cleanup(func() { _ = plane.Close() })
 	v := plane.NewViewer(ViewerConfig{CNAME: "gateway", Streams: defaultStreams()})
 	if err := v.Start(testKeys(t, profile), viewerAddr); err != nil {
@@ -337,18 +338,18 @@ func sending(t testing.TB, profile srtp.ProtectionProfile) (next func()) {
 	p.Extensions = []HeaderExtension{{ExtensionOrientation, []byte{1}}}
 	s.Bind(src, videoFormat, nil)
 	s.Write(p)
-	return func() { // one packet is changed over and over: nobody else has it
+	return func() { // reuse the packet, which no other viewer shares
 		p.Seq++
 		p.Timestamp += 3000
 		s.Write(p)
-		plane.flushQueue()
+		plane.flushAll()
 	}
 }
 
 func TestWriteAllocations(t *testing.T) {
 	for _, tc := range profiles {
 		t.Run(tc.name, func(t *testing.T) {
-			if got := testing.AllocsPerRun(500, sending(t, tc.profile)); got > tc.allocs {
+			if got := testing.AllocsPerRun(500, newPacketSender(t, tc.profile)); got > tc.allocs {
 				t.Errorf("got %v allocations a packet, want at most %v", got, tc.allocs)
 			}
 		})
@@ -358,7 +359,7 @@ func TestWriteAllocations(t *testing.T) {
 func BenchmarkWrite(b *testing.B) {
 	for _, tc := range profiles {
 		b.Run(tc.name, func(b *testing.B) {
-			next := sending(b, tc.profile)
+			next := newPacketSender(b, tc.profile)
 			b.SetBytes(1200)
 			b.ReportAllocs()
 			for b.Loop() {
@@ -368,35 +369,35 @@ func BenchmarkWrite(b *testing.B) {
 	}
 }
 
-// TestViewerMemory holds what a viewer costs who has caught up, is live and has
-// reported.
+// TestViewerMemory limits the memory of a live viewer that has caught up and sent a
+// report.
 func TestViewerMemory(t *testing.T) {
 	const viewers, limit = 300, 6 << 10
-	sounding := Format{PayloadType: 111, ClockRate: 48000} // browsers offer no NACK for Opus
+	opusFormat := Format{PayloadType: 111, ClockRate: 48000} // browsers offer no NACK for Opus
 	for _, tc := range profiles {
 		t.Run(tc.name, func(t *testing.T) {
-			far := newFarEnd(t, tc.profile)
-			plane := NewPlane(discard, nowhere{})
+			client := newFakeClient(t, tc.profile)
+			plane := NewPlane(discard, discardSocket{})
 			defer plane.Close()
 			audio, video := newTrack(48000), newTrack(90000)
 			backlog := []*Packet{video.key(base, 0, "k"), video.packet(base+1, 0, "d")}
 			live := video.packet(base+2, 3000, "e")
-			sound := audio.packet(base, 0, "s")
-			report := far.encrypt(&rtcp.ReceiverReport{SSRC: 1})
+			audioSample := audio.packet(base, 0, "s")
+			report := client.encrypt(&rtcp.ReceiverReport{SSRC: 1})
 			goroutines := runtime.NumGoroutine()
 			before := heap()
 			all := make([]*Viewer, viewers)
 			for i := range all {
 				v := plane.NewViewer(ViewerConfig{CNAME: "gateway", Streams: defaultStreams()})
-				if err := v.Start(far.keys, viewerAddr); err != nil {
+				if err := v.Start(client.keys, viewerAddr); err != nil {
 					t.Fatal(err)
 				}
-				v.Stream("audio").Bind(audio, sounding, nil)
-				v.Stream("audio").Write(sound)
+				v.Stream("audio").Bind(audio, opusFormat, nil)
+				v.Stream("audio").Write(audioSample)
 				v.Stream("video").Bind(video, videoFormat, backlog)
 				v.Stream("video").paceNow()
 				v.Stream("video").Write(live)
-				plane.flushQueue()
+				plane.flushAll()
 				if err := v.HandleRTCP(bytes.Clone(report)); err != nil {
 					t.Fatal(err)
 				}
@@ -416,7 +417,7 @@ func TestViewerMemory(t *testing.T) {
 	}
 }
 
-// heap is the live heap in bytes; pools need two collections to be emptied.
+// heap returns the live heap in bytes. Pools need two collections to be emptied.
 func heap() uint64 {
 	runtime.GC()
 	runtime.GC()
@@ -425,7 +426,7 @@ func heap() uint64 {
 	return m.HeapAlloc
 }
 
-// slowSocket lets somebody look at what is being sent.
+// slowSocket is a PacketWriter that calls a function for each datagram.
 type slowSocket func(b []byte)
 
 func (s slowSocket) WriteToUDPAddrPort(b []byte, _ netip.AddrPort) (int, error) {
@@ -433,13 +434,13 @@ func (s slowSocket) WriteToUDPAddrPort(b []byte, _ netip.AddrPort) (int, error) 
 	return len(b), nil
 }
 
-// Nothing is sent after Close: not even the good-bye of a viewer who is just
-// leaving by himself.
-func TestCloseWaitsForWhoLeaves(t *testing.T) {
+// Nothing is sent after Close, not even the BYE of a viewer that is stopping
+// concurrently.
+func TestCloseWaitsForStoppingViewer(t *testing.T) {
 	sending, closed := make(chan struct{}), make(chan struct{})
 	early := false
 	plane := NewPlane(discard, slowSocket(func(b []byte) {
-		if b[1] != typeReceiverReport { // the first of the good-bye
+		if b[1] != typeReceiverReport { // the first packet of the BYE compound
 			return
 		}
 		close(sending)
@@ -459,7 +460,7 @@ func TestCloseWaitsForWhoLeaves(t *testing.T) {
 	v.Stream("audio").Write(src.packet(base, 0, "s"))
 	left := make(chan struct{})
 	go func() {
-		v.Stop() // sends what waits, too
+		v.Stop() // also flushes the queue
 		close(left)
 	}()
 	<-sending
@@ -467,6 +468,6 @@ func TestCloseWaitsForWhoLeaves(t *testing.T) {
 	close(closed)
 	<-left
 	if early {
-		t.Error("the plane was closed before the good-bye was sent")
+		t.Error("the plane was closed before the BYE was sent")
 	}
 }

@@ -39,7 +39,7 @@ type TrackInfo struct {
 	Layers []LayerInfo // best first; a single entry without simulcast
 }
 
-// TrackStats counts what was received on one track.
+// TrackStats holds the receive counters of one track.
 type TrackStats struct {
 	Packets, Bytes uint64 // Bytes counts payload only
 	Lost           uint64 // never recovered

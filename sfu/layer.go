@@ -192,7 +192,7 @@ func (t *Track) readFrameSize(nals *bitstream.NALs, payload []byte) {
 	case nals.SPS != nil && t.codec == bitstream.H265:
 		s = bitstream.H265Size(nals.SPS)
 	case nals.SPS != nil && t.codec == bitstream.AV1:
-		sequence, _ := bitstream.ParseAV1Sequence(nals.SPS) // what follows the size may be missing
+		sequence, _ := bitstream.ParseAV1Sequence(nals.SPS) // the fields after the size may be missing
 		s = sequence.Size
 	case nals.Intra:
 		s = bitstream.KeyframeSize(t.codec, payload)

@@ -48,7 +48,7 @@ func (p *avFixture) run(d time.Duration, payload []byte) {
 	for end := time.Now().Add(d); time.Now().Before(end); payload = append(vp8Delta[:3:3], make([]byte, p.padding)...) {
 		time.Sleep(40 * time.Millisecond)
 		p.seqA, p.seqV, p.ticksA, p.tick = p.seqA+1, p.seqV+1, p.ticksA+1920, p.tick+3600
-		p.audioSrc.write(datagram(p.seqA, p.ticksA, []byte("sound")))
+		p.audioSrc.write(datagram(p.seqA, p.ticksA, []byte("audio")))
 		b := datagram(p.seqV, p.tick, payload)
 		b[1] |= 0x80
 		p.src.write(b)

@@ -13,12 +13,12 @@ func TestPosition(t *testing.T) {
 		Choice
 		want int
 	}{
-		"the best":           {Choice{}, 0},
-		"paused":             {Choice{Limited: true}, 3},
-		"by id, not by rate": {Choice{Limited: true, Rung: Rung{2, 9_000_000}}, 1},
-		"one like it":        {Choice{Limited: true, Rung: Rung{7, 480_000}}, 1},
-		"not one above":      {Choice{Limited: true, Rung: Rung{7, 300_000}}, 2},
-		"at least some":      {Choice{Limited: true, Rung: Rung{7, 1}}, 2},
+		"the best":            {Choice{}, 0},
+		"paused":              {Choice{Limited: true}, 3},
+		"by id, not by rate":  {Choice{Limited: true, Rung: Rung{2, 9_000_000}}, 1},
+		"similar rate":        {Choice{Limited: true, Rung: Rung{7, 480_000}}, 1},
+		"never a higher rate": {Choice{Limited: true, Rung: Rung{7, 300_000}}, 2},
+		"lowest as fallback":  {Choice{Limited: true, Rung: Rung{7, 1}}, 2},
 	} {
 		if got := c.Position(rungs); got != c.want || c.Position(nil) != 0 {
 			t.Errorf("%s: got %d", name, got)
@@ -33,14 +33,14 @@ func TestREMB(t *testing.T) {
 		kbps   int64
 		want   int
 	}{
-		{1, 300, 0}, // it begins low
+		{1, 300, 0}, // REMB starts low
 		{2, 3500, 0},
-		{3, 2400, 0}, // a hiccup
+		{3, 2400, 0}, // a brief dip
 		{4, 680, 1},
 		{8, 750, 1},
-		{13, 490, 1}, // no room even for this one
-		{14, 750, 0}, // a try
-		{15, 40, 2},  // never none: nothing would tell when to go on
+		{13, 490, 1}, // too low even for the current rung
+		{14, 750, 0}, // trial of the next rung
+		{15, 40, 2},  // never paused, because nothing would signal when to resume
 		{18, 20, 2},
 	} {
 		d := c.Step(&Input{Now: s.second * time.Second, Ladder: rungs, REMB: s.kbps * 1000})
@@ -50,7 +50,7 @@ func TestREMB(t *testing.T) {
 	}
 }
 
-func TestFailedTriesBecomeRare(t *testing.T) {
+func TestFailedTrialsBackOff(t *testing.T) {
 	var c Controller
 	var tries []int
 	at := 0
@@ -69,7 +69,8 @@ func TestFailedTriesBecomeRare(t *testing.T) {
 	}
 }
 
-// FuzzController is a viewer who reports what it likes.
+// FuzzController checks that arbitrary feedback yields decisions in range, without
+// allocations.
 func FuzzController(f *testing.F) {
 	f.Add(slices.Repeat([]byte{10, 30, 20, 9, 0}, 40))
 	f.Add(append(slices.Repeat([]byte{10, 40, 5, 9, 0}, 20), slices.Repeat([]byte{10, 10, 99, 0, 0}, 90)...))

@@ -22,14 +22,15 @@ func long(short, full int) int {
 	return short
 }
 
-// want compares the layers that were shown, how soon the last one was, and the longest freeze.
-func (w *world) want(what string, v gatewaytest.Viewing, within, freeze time.Duration, layers ...int) {
+// want checks the sequence of layers shown, the time until the last one, and the
+// longest freeze.
+func (w *simulation) want(what string, v gatewaytest.Viewing, within, freeze time.Duration, layers ...int) {
 	w.Helper()
 	until := v.Until(layers[len(layers)-1])
 	w.Logf("%s: layers %v after %v, longest freeze %v", what, v.Layers(), until, v.Freeze())
 	got := v.Layers()
 	if len(got) == 3 && got[1] == middle && got[0] != got[2] && len(layers) == 2 {
-		got = slices.Delete(got, 1, 2) // a stop on the way
+		got = slices.Delete(got, 1, 2) // allow an intermediate step
 	}
 	if !slices.Equal(got, layers) || until > within || v.Freeze() > freeze {
 		w.Errorf("want %v within %v, and %v at most", layers, within, freeze)
@@ -38,9 +39,9 @@ func (w *world) want(what string, v gatewaytest.Viewing, within, freeze time.Dur
 
 func TestDownAndUp(t *testing.T) {
 	for _, c := range []struct {
-		wide, constrained int
-		queue, freeze     time.Duration
-		layer             int
+		fast, slow    int
+		queue, freeze time.Duration
+		layer         int
 	}{
 		{5000, 800, 200 * ms, 500 * ms, middle},
 		{3000, 500, 200 * ms, 800 * ms, low},
@@ -48,25 +49,25 @@ func TestDownAndUp(t *testing.T) {
 		{5000, 800, 60 * ms, 800 * ms, middle},
 		{5000, 800, 2 * second, 800 * ms, middle},
 	} {
-		for phase := range time.Duration(long(1, 8)) { // of keyframes and feedback
-			t.Run(fmt.Sprint(c.wide, c.constrained, c.queue), func(t *testing.T) {
-				inWorld(t, simulcast(), func(w *world) {
-					link := constrained(c.constrained)
+		for phase := range time.Duration(long(1, 8)) { // vary the phase of keyframes and feedback
+			t.Run(fmt.Sprint(c.fast, c.slow, c.queue), func(t *testing.T) {
+				simulate(t, simulcast(), func(w *simulation) {
+					link := constrained(c.slow)
 					link.Queue = c.queue
-					v := w.view(constrained(c.wide))
+					v := w.addViewer(constrained(c.fast))
 					v.watch(5*second + phase*237*ms)
-					w.want("down", v.over(link, 20*second+phase*300*ms), 2*second+c.queue/2, c.freeze, high, c.layer)
-					if r := v.reception(); r.Estimate < int64(c.constrained)*800 || r.Estimate > int64(c.constrained)*1100 || w.rooms.Stats().Lowered != 1 {
+					w.want("down", v.watchOver(link, 20*second+phase*300*ms), 2*second+c.queue/2, c.freeze, high, c.layer)
+					if r := v.reception(); r.Estimate < int64(c.slow)*800 || r.Estimate > int64(c.slow)*1100 || w.rooms.Stats().Lowered != 1 {
 						w.Errorf("got %+v and %+v", r, w.rooms.Stats())
 					}
-					w.want("up", v.over(constrained(c.wide), 12*second), 10*second, 300*ms, c.layer, high)
+					w.want("up", v.watchOver(constrained(c.fast), 12*second), 10*second, 300*ms, c.layer, high)
 				})
 			})
 		}
 	}
 }
 
-// None of these is a reason to send less.
+// None of these impairments causes a downgrade.
 func TestNoFalseAlarm(t *testing.T) {
 	for name, link := range map[string]gatewaytest.Impairment{
 		"10 % loss":      {Delay: 25 * ms, Loss: 0.1},
@@ -77,44 +78,44 @@ func TestNoFalseAlarm(t *testing.T) {
 		"just enough":    constrained(2900),
 	} {
 		t.Run(name, func(t *testing.T) {
-			inWorld(t, simulcast(), func(w *world) {
-				v := w.view(constrained(0))
+			simulate(t, simulcast(), func(w *simulation) {
+				v := w.addViewer(constrained(0))
 				v.watch(2 * second)
-				w.want(name, v.over(link, time.Duration(long(20, 300))*second), 3*second, 5*second, high)
+				w.want(name, v.watchOver(link, time.Duration(long(20, 300))*second), 3*second, 5*second, high)
 			})
 		})
 	}
 }
 
-func TestRepairsGoTwiceWhereThereIsRoom(t *testing.T) {
+func TestRetransmissionsAreDoubledOnLossyLink(t *testing.T) {
 	for kbps, twice := range map[int]bool{0: true, 800: false} {
-		inWorld(t, simulcast(), func(w *world) {
+		simulate(t, simulcast(), func(w *simulation) {
 			link := constrained(kbps)
 			link.Loss = 0.08
-			v := w.view(link)
+			v := w.addViewer(link)
 			v.watch(5 * second)
 			before := v.media.Stats()
 			v.watch(10 * second)
 			after := v.media.Stats()
-			if asked, sent := after.NACKs-before.NACKs, after.Retransmitted-before.Retransmitted; sent == 0 || sent > asked*5/4 != twice {
-				w.Errorf("%d kbit/s: %d answers to %d requests", kbps, sent, asked)
+			if nacks, sent := after.NACKs-before.NACKs, after.Retransmitted-before.Retransmitted; sent == 0 || sent > nacks*5/4 != twice {
+				w.Errorf("%d kbit/s: got %d retransmissions for %d NACKs", kbps, sent, nacks)
 			}
 		})
 	}
 }
 
-func TestJoinOverANarrowLink(t *testing.T) {
-	inWorld(t, simulcast(), func(w *world) {
-		v := w.view(constrained(400))
+func TestJoinOnConstrainedLink(t *testing.T) {
+	simulate(t, simulcast(), func(w *simulation) {
+		v := w.addViewer(constrained(400))
 		w.want("join", v.watch(10*second), 1500*ms, 1500*ms, low)
 	})
 }
 
-// A link that is not filled has no estimate beyond what it carries, and is not probed.
+// An unsaturated link is not probed, and its estimate does not exceed its traffic.
 func TestApplicationLimited(t *testing.T) {
-	inWorld(t, simulcast()[:2], func(w *world) {
-		v := w.view(constrained(1_000_000))
-		for v.watch(3 * second); len(v.watch(second).Frames) > 0 && v.heard.Load() < 60*50; {
+	simulate(t, simulcast()[:2], func(w *simulation) {
+		v := w.addViewer(constrained(1_000_000))
+		for v.watch(3 * second); len(v.watch(second).Frames) > 0 && v.audioPackets.Load() < 60*50; {
 			if got := v.reception().Estimate; got < 450_000 || got > 750_000 || w.plane.Stats().Probes > 0 {
 				w.Fatalf("the estimate is %d after %d probes", got, w.plane.Stats().Probes)
 			}
@@ -122,21 +123,21 @@ func TestApplicationLimited(t *testing.T) {
 	})
 }
 
-func TestAudioAlone(t *testing.T) {
+func TestAudioOnlyFallback(t *testing.T) {
 	for name, encoders := range map[string][]*gatewaytest.Encoder{"simulcast": simulcast(), "one layer": {gatewaytest.FakeEncoder("", high, 2500)}} {
 		t.Run(name, func(t *testing.T) {
-			inWorld(t, encoders, func(w *world) {
-				v := w.view(constrained(5000))
+			simulate(t, encoders, func(w *simulation) {
+				v := w.addViewer(constrained(5000))
 				v.watch(3 * second)
-				v.over(constrained(100), 5*second)
-				heard := v.heard.Load()
-				if seen := v.watch(20 * second); len(seen.Frames) > 0 || v.heard.Load()-heard < 985 {
-					w.Errorf("%d pictures, and %d of 1000 packets of audio", len(seen.Frames), v.heard.Load()-heard)
+				v.watchOver(constrained(100), 5*second)
+				audioPackets := v.audioPackets.Load()
+				if seen := v.watch(20 * second); len(seen.Frames) > 0 || v.audioPackets.Load()-audioPackets < 985 {
+					w.Errorf("got %d frames and %d of 1000 packets of audio", len(seen.Frames), v.audioPackets.Load()-audioPackets)
 				}
 				if !v.reception().Paused || v.Diagnose(time.Now()) != sfu.PoorLink || w.rooms.Stats().Paused != 1 {
 					w.Errorf("got %+v, %q", v.reception(), v.Diagnose(time.Now()))
 				}
-				w.want("back", v.over(constrained(5000), 12*second), 10*second, 10*second, high)
+				w.want("back", v.watchOver(constrained(5000), 12*second), 10*second, 10*second, high)
 				w.mu.Lock()
 				defer w.mu.Unlock()
 				off, on := w.events[len(w.events)-2], w.events[len(w.events)-1]
@@ -148,8 +149,8 @@ func TestAudioAlone(t *testing.T) {
 	}
 }
 
-// In a full queue so little video gets its rate by pushing audio out.
-func TestLittleVideoYieldsToAudio(t *testing.T) {
+// Low-rate video in a full queue is paused, because it displaces audio.
+func TestLowRateVideoYieldsToAudio(t *testing.T) {
 	var c adapt.Controller
 	var d adapt.Decision
 	for i := range time.Duration(40) {
@@ -165,7 +166,7 @@ func TestLittleVideoYieldsToAudio(t *testing.T) {
 	}
 }
 
-func TestFewerFramesBeforeNone(t *testing.T) {
+func TestTemporalLayersDropBeforePause(t *testing.T) {
 	e := gatewaytest.FakeEncoder("", middle, 500)
 	encode, n := e.Edit, 0
 	e.Edit = func(at time.Duration, f *recordingtest.Frame) { // every other frame is of temporal layer 1
@@ -181,11 +182,11 @@ func TestFewerFramesBeforeNone(t *testing.T) {
 			return packets
 		}
 	}
-	inWorld(t, []*gatewaytest.Encoder{e}, func(w *world) {
-		v := w.view(constrained(2000))
+	simulate(t, []*gatewaytest.Encoder{e}, func(w *simulation) {
+		v := w.addViewer(constrained(2000))
 		v.watch(3 * second)
 		for _, c := range []struct{ kbps, fps, layers int }{{450, 15, 1}, {2000, 30, 0}} {
-			v.over(constrained(c.kbps), 8*second)
+			v.watchOver(constrained(c.kbps), 8*second)
 			if got := len(v.watch(10 * second).Frames); got < 10*c.fps-5 || got > 10*c.fps+5 || v.reception().Temporal != c.layers {
 				w.Errorf("%d kbit/s: %d frames in 10 s, %+v", c.kbps, got, v.reception())
 			}
@@ -193,44 +194,45 @@ func TestFewerFramesBeforeNone(t *testing.T) {
 	})
 }
 
-// OBS makes no keyframe on request. The old layer stops, so that audio gets through meanwhile.
-func TestPublisherWhoIgnoresRequests(t *testing.T) {
-	inWorld(t, simulcast(), func(w *world) {
+// OBS ignores keyframe requests. The old layer stops anyway, so that audio gets
+// through.
+func TestPublisherIgnoresKeyframeRequests(t *testing.T) {
+	simulate(t, simulcast(), func(w *simulation) {
 		for _, e := range w.encoders {
 			e.Deaf.Store(true)
 		}
-		v := w.view(constrained(5000))
+		v := w.addViewer(constrained(5000))
 		v.watch(3700 * ms)
-		heard := v.heard.Load()
-		if w.want("down", v.over(constrained(800), 10*second), 2500*ms, 2500*ms, high, middle); v.heard.Load()-heard < 470 {
-			w.Errorf("%d of 500 packets of audio", v.heard.Load()-heard)
+		audioPackets := v.audioPackets.Load()
+		if w.want("down", v.watchOver(constrained(800), 10*second), 2500*ms, 2500*ms, high, middle); v.audioPackets.Load()-audioPackets < 470 {
+			w.Errorf("%d of 500 packets of audio", v.audioPackets.Load()-audioPackets)
 		}
 	})
 }
 
 func TestPartition(t *testing.T) {
-	inWorld(t, simulcast(), func(w *world) {
-		v := w.view(constrained(5000))
+	simulate(t, simulcast(), func(w *simulation) {
+		v := w.addViewer(constrained(5000))
 		v.watch(2800 * ms)
-		v.over(gatewaytest.Impairment{Down: true}, 3*second)
-		w.want("healed", v.over(constrained(5000), 5*second), second, second, high)
+		v.watchOver(gatewaytest.Impairment{Down: true}, 3*second)
+		w.want("healed", v.watchOver(constrained(5000), 5*second), second, second, high)
 	})
 }
 
 func TestWithoutTransportFeedback(t *testing.T) {
-	inWorld(t, simulcast(), func(w *world) {
-		v := w.view(constrained(5000), reportsAlone)
+	simulate(t, simulcast(), func(w *simulation) {
+		v := w.addViewer(constrained(5000), withoutTransportCC)
 		v.watch(3 * second)
-		seen := v.over(constrained(1000), 2*time.Minute)
+		seen := v.watchOver(constrained(1000), 2*time.Minute)
 		if r := v.reception(); seen.Until(middle) > 4*second || len(seen.Layers()) > 8 || seen.Quality() < 1.7 || r.Feedback != adapt.Reports || r.Cause != "loss" {
 			w.Errorf("got the layers %v, %.2f in the mean, and %+v", seen.Layers(), seen.Quality(), r)
 		}
-		w.want("up", v.over(constrained(5000), 65*second), 65*second, 300*ms, middle, high)
+		w.want("up", v.watchOver(constrained(5000), 65*second), 65*second, 300*ms, middle, high)
 	})
 }
 
-func TestChoiceAndHint(t *testing.T) {
-	inWorld(t, simulcast(), func(w *world) {
+func TestSelectionAndSizeHint(t *testing.T) {
+	simulate(t, simulcast(), func(w *simulation) {
 		demand := func(want string) {
 			w.Helper()
 			if got, needed := w.claim.Demand(); got != want || needed != (want != "") {
@@ -238,34 +240,34 @@ func TestChoiceAndHint(t *testing.T) {
 			}
 		}
 		demand("")
-		v := w.view(constrained(5000))
+		v := w.addViewer(constrained(5000))
 		v.watch(2 * second)
 		demand("h")
 		must(0, v.Select(sfu.Selection{MaxWidth: 320}))
 		w.want("hint", v.watch(3*second), second, 100*ms, high, middle)
 		demand("m")
-		w.want("below the hint", v.over(constrained(350), 10*second), 2*second, 800*ms, middle, low)
+		w.want("below the hint", v.watchOver(constrained(350), 10*second), 2*second, 800*ms, middle, low)
 		demand("m")
-		w.want("not above it", v.over(constrained(5000), 20*second), 10*second, 200*ms, low, middle)
+		w.want("not above it", v.watchOver(constrained(5000), 20*second), 10*second, 200*ms, low, middle)
 
 		must(0, v.Select(sfu.Selection{RID: "h"}))
-		v.over(constrained(350), 8*second)
+		v.watchOver(constrained(350), 8*second)
 		if r := v.reception(); r.RID != "h" || r.Auto || r.Cause != sfu.CauseSelected {
-			w.Errorf("by hand: got %+v", r)
+			w.Errorf("pinned: got %+v", r)
 		}
 		must(0, v.Select(sfu.Selection{}))
 		v.watch(4 * second)
-		w.want("by itself again", v.watch(5*second), second, 300*ms, low)
+		w.want("automatic again", v.watch(5*second), second, 300*ms, low)
 		if v.Close(); w.rooms.Stats().Lowered != 0 {
 			w.Errorf("got %+v", w.rooms.Stats())
 		}
 	})
 }
 
-func TestLayersComeAndGo(t *testing.T) {
-	inWorld(t, simulcast(), func(w *world) {
-		v, wide := w.view(constrained(900)), w.view(constrained(0))
-		v.watch(5*second + 5*ms) // not the very moment of a frame: one is on its way
+func TestLayersStopAndResume(t *testing.T) {
+	simulate(t, simulcast(), func(w *simulation) {
+		v, wide := w.addViewer(constrained(900)), w.addViewer(constrained(0))
+		v.watch(5*second + 5*ms) // between frames, so that one is in flight
 		w.encoders[middle].Off.Store(true)
 		w.want("its layer ends", v.watch(5*second), second, second, middle, low)
 		w.encoders[middle].Off.Store(false)
@@ -273,7 +275,7 @@ func TestLayersComeAndGo(t *testing.T) {
 		w.encoders[high].Off.Store(true)
 		w.want("the best one ends", wide.watch(5*second), second, second, high, middle)
 		w.encoders[high].Off.Store(false)
-		w.want("which is too much when it is back", v.watch(10*second), second, 300*ms, middle)
+		w.want("the best one resumes but does not fit", v.watch(10*second), second, 300*ms, middle)
 		w.publish(simulcast())
 		if seen := v.watch(15 * second); slices.Contains(seen.Layers(), high) || seen.Freeze() > second || v.reception().RID != "m" {
 			w.Errorf("another publisher: layers %v, a freeze of %v", seen.Layers(), seen.Freeze())
@@ -281,10 +283,10 @@ func TestLayersComeAndGo(t *testing.T) {
 	})
 }
 
-// However often the layer changes, each picture keeps its place beside the audio.
+// Video stays in sync with audio across many layer changes.
 func TestManyChanges(t *testing.T) {
-	inWorld(t, simulcast(), func(w *world) {
-		v := w.view(constrained(0))
+	simulate(t, simulcast(), func(w *simulation) {
+		v := w.addViewer(constrained(0))
 		v.watch(2 * second)
 		changes, from := long(60, 1000), time.Now()
 		for i := range changes {
@@ -304,24 +306,25 @@ func TestManyChanges(t *testing.T) {
 	})
 }
 
-// TestBadLinks holds a viewer against three on the same trace who each stay on one layer.
+// TestBadLinks compares an adaptive viewer with viewers pinned to each layer, on the
+// same link traces.
 func TestBadLinks(t *testing.T) {
 	traces, better, near, most := long(3, 50), 0, 0, 0
 	var sums [2]float64
 	for seed := range uint64(traces) {
 		trace := gatewaytest.BadLink(seed)
 		play := func(options ...func(*viewer)) (seen gatewaytest.Viewing) {
-			inWorld(t, simulcast(), func(w *world) {
-				v, from := w.view(trace[0].Impairment, options...), time.Now()
+			simulate(t, simulcast(), func(w *simulation) {
+				v, from := w.addViewer(trace[0].Impairment, options...), time.Now()
 				for _, s := range trace {
-					v.over(s.Impairment, s.Lasts)
+					v.watchOver(s.Impairment, s.Lasts)
 				}
 				seen = v.player.Seen(from, time.Now())
 			})
 			return seen
 		}
 		seen, best := play(), 0.0
-		for _, rid := range []string{"l", "m", "h"}[:long(2, 3)] { // the last is more than any trace carries
+		for _, rid := range []string{"l", "m", "h"}[:long(2, 3)] { // no trace can carry "h"
 			best = max(best, play(pinned(rid)).Quality())
 		}
 		got := seen.Quality()
@@ -337,6 +340,6 @@ func TestBadLinks(t *testing.T) {
 	t.Logf("of %d traces %d are at least as good as the best fixed layer, %d within 5 %% of it; %.2f against %.2f in the mean; %d changes a minute at most",
 		traces, better, near, sums[0]/float64(traces), sums[1]/float64(traces), most)
 	if sums[0] < 0.9*sums[1] {
-		t.Error("want 90 % of it in the mean")
+		t.Error("mean quality is below 90% of the best fixed layer")
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/sluicemedia/sluice/sfu"
 )
 
-// A screen on which nothing moves sends a picture now and then, or only when it is asked to.
-func TestPauseEndsOnAStillScreen(t *testing.T) {
+// A static screen share sends frames rarely, or only on request.
+func TestPauseEndsOnStaticScreen(t *testing.T) {
 	for name, c := range map[string]struct {
 		encoders []*gatewaytest.Encoder
 		every    int // frames
@@ -33,37 +33,37 @@ func TestPauseEndsOnAStillScreen(t *testing.T) {
 					}
 				}
 			}
-			inWorld(t, c.encoders, func(w *world) {
-				v := w.view(constrained(5000))
+			simulate(t, c.encoders, func(w *simulation) {
+				v := w.addViewer(constrained(5000))
 				v.watch(3 * second)
-				if v.over(constrained(100), 8*second); !v.reception().Paused {
+				if v.watchOver(constrained(100), 8*second); !v.reception().Paused {
 					w.Fatalf("got %+v", v.reception())
 				}
 				still.Store(true)
 				from := time.Now()
 				v.watch(2 * second)
-				v.over(constrained(5000), 70*second)
+				v.watchOver(constrained(5000), 70*second)
 				if seen := v.player.Seen(from, time.Now()); len(seen.Frames) == 0 || v.reception().Paused {
-					w.Errorf("%d pictures, and %+v", len(seen.Frames), v.reception())
+					w.Errorf("got %d frames and %+v", len(seen.Frames), v.reception())
 				}
 			})
 		})
 	}
 }
 
-func TestMuteWhileAKeyframeIsWaitedFor(t *testing.T) {
-	inWorld(t, simulcast(), func(w *world) {
+func TestMuteWhileAwaitingKeyframe(t *testing.T) {
+	simulate(t, simulcast(), func(w *simulation) {
 		for _, e := range w.encoders {
 			e.Deaf.Store(true)
 		}
-		v := w.view(constrained(5000))
+		v := w.addViewer(constrained(5000))
 		v.watch(3800 * ms)
-		if v.over(constrained(800), 1200*ms); w.rooms.Stats().Lowered != 1 || v.reception().RID != "h" {
+		if v.watchOver(constrained(800), 1200*ms); w.rooms.Stats().Lowered != 1 || v.reception().RID != "h" {
 			w.Fatalf("got %+v and %+v", v.reception(), w.rooms.Stats())
 		}
 		must(w.rooms.Mute("demo", "main", sfu.Muted{Video: true}))
 		v.watch(3300 * ms)
-		must(w.rooms.Mute("demo", "main", sfu.Muted{Audio: true, Video: true})) // the ladder is looked at
+		must(w.rooms.Mute("demo", "main", sfu.Muted{Audio: true, Video: true})) // forces a ladder lookup
 		must(w.rooms.Mute("demo", "main", sfu.Muted{}))
 		if got := w.rooms.Stats(); got.Lowered != 1 {
 			w.Errorf("got %+v", got)

@@ -56,6 +56,6 @@ func av1Sequence(b []byte) []byte {
 // av1SequenceSize reads max_frame_width and max_frame_height (AV1 bitstream
 // specification section 5.5.1).
 func av1SequenceSize(obu []byte) Size {
-	s, _ := ParseAV1Sequence(obuPayload(obu)) // what follows the size may be missing
+	s, _ := ParseAV1Sequence(obuPayload(obu)) // the fields after the size may be missing
 	return s.Size
 }

@@ -129,6 +129,6 @@ const spsSize = 256
 
 // H265Size reads the size from a sequence parameter set (H.265 section 7.3.2.2.1).
 func H265Size(sps []byte) Size {
-	s, _ := ParseH265SPS(sps) // what follows the size may be missing
+	s, _ := ParseH265SPS(sps) // the fields after the size may be missing
 	return s.Size
 }

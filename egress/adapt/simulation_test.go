@@ -25,8 +25,8 @@ import (
 	"github.com/sluicemedia/sluice/sfu"
 )
 
-// These tests close the loop: real rooms and a real plane, the link emulator and a player, on
-// the clock of testing/synctest. SLUICE_TRACE=1 prints every step of the controllers.
+// These tests run the whole control loop under testing/synctest: real rooms, a real
+// plane, the link emulator and a player. SLUICE_TRACE=1 prints every controller step.
 
 const (
 	second = time.Second
@@ -39,7 +39,7 @@ const (
 
 var constrained, simulcast = gatewaytest.Narrow, gatewaytest.FakeSimulcast
 
-type world struct {
+type simulation struct {
 	*testing.T
 	rooms    *sfu.Rooms
 	claim    *sfu.Claim
@@ -47,17 +47,18 @@ type world struct {
 	encoders []*gatewaytest.Encoder
 	viewers  sync.Map // by port
 	ports    uint16
-	working  sync.WaitGroup
+	wg       sync.WaitGroup
 
 	mu     sync.Mutex // guards events
 	events []sfu.Event
 }
 
-// inWorld runs a test when the encoders and some audio have been on air for a while.
-func inWorld(t *testing.T, encoders []*gatewaytest.Encoder, test func(*world)) {
+// simulate runs a test after the encoders and an audio track have been live for a few
+// seconds.
+func simulate(t *testing.T, encoders []*gatewaytest.Encoder, test func(*simulation)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		w, log := &world{T: t}, slog.New(slog.DiscardHandler)
+		w, log := &simulation{T: t}, slog.New(slog.DiscardHandler)
 		cfg := sfu.Config{Adapt: true, OnEvent: func(e sfu.Event) {
 			w.mu.Lock()
 			defer w.mu.Unlock()
@@ -70,7 +71,7 @@ func inWorld(t *testing.T, encoders []*gatewaytest.Encoder, test func(*world)) {
 		}
 		w.rooms, w.plane = sfu.NewRooms(cfg, log), egress.NewPlane(log, w)
 		t.Cleanup(func() {
-			w.working.Wait()
+			w.wg.Wait()
 			w.rooms.Close()
 			w.plane.Close()
 		})
@@ -93,23 +94,23 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-func (w *world) publish(encoders []*gatewaytest.Encoder) {
+func (w *simulation) publish(encoders []*gatewaytest.Encoder) {
 	w.encoders, w.claim = encoders, must(w.rooms.Publish("demo", "", sfu.ClaimConfig{Video: true, Identity: "anna"}))
 	must(0, w.claim.Start())
 	for i, s := range gatewaytest.Senders(encoders, recordingtest.FakeAudio()) {
-		s.Late = time.Duration(i+1) * 37 * time.Microsecond // what happens at one instant has no order
+		s.Late = time.Duration(i+1) * 37 * time.Microsecond // stagger the senders, because simultaneous events have no defined order
 		codec := s.Clip.Codec
 		codec.RTCPFeedback = []webrtc.RTCPFeedback{{Type: "nack", Parameter: "pli"}}
 		src := &source{packets: make(chan *rtp.Packet, 256), request: s.OnRequest}
 		src.track = must(w.claim.AddTrack(sfu.TrackConfig{Kind: s.Clip.Kind(), Codec: codec, SSRC: uint32(i + 1), RID: s.RID}, src))
-		w.working.Go(func() {
+		w.wg.Go(func() {
 			s.Run(w.Context(), time.Now(), src)
 			close(src.packets)
 		})
 	}
 }
 
-// source leads from a sender to a track.
+// source connects a sender to a track.
 type source struct {
 	packets chan *rtp.Packet
 	track   *sfu.Track
@@ -135,28 +136,28 @@ func (s *source) Read(b []byte) (int, error) {
 }
 
 func (s *source) WriteRTCP([]rtcp.Packet) error {
-	s.request() // nothing else was agreed to
+	s.request() // only PLI was negotiated
 	return nil
 }
 
 type viewer struct {
 	*sfu.Subscription
-	player     gatewaytest.Player
-	media      *egress.Viewer
-	down, up   *gatewaytest.Direction
-	open, seal *srtp.Context
-	sealing    sync.Mutex
-	heard      atomic.Int64 // packets of audio
+	player               gatewaytest.Player
+	media                *egress.Viewer
+	down, up             *gatewaytest.Direction
+	decrypter, encrypter *srtp.Context
+	encryptMu            sync.Mutex
+	audioPackets         atomic.Int64
 }
 
-func reportsAlone(v *viewer) { v.player.TransportID = 0 }
+func withoutTransportCC(v *viewer) { v.player.TransportID = 0 }
 
 func pinned(rid string) func(*viewer) {
 	return func(v *viewer) { must(0, v.Select(sfu.Selection{RID: rid})) }
 }
 
-// view lets somebody join over a link.
-func (w *world) view(link gatewaytest.Impairment, options ...func(*viewer)) *viewer {
+// addViewer adds a viewer behind link.
+func (w *simulation) addViewer(link gatewaytest.Impairment, options ...func(*viewer)) *viewer {
 	const profile = srtp.ProtectionProfileAeadAes128Gcm
 	key, salt := make([]byte, 16), make([]byte, 12)
 	w.ports++
@@ -164,7 +165,7 @@ func (w *world) view(link gatewaytest.Impairment, options ...func(*viewer)) *vie
 		Subscription: must(w.rooms.Subscribe("demo", "", sfu.SubscriptionConfig{LayersChanged: func() {}})),
 		player:       gatewaytest.Player{SSRC: videoSSRC, TransportID: 3},
 		down:         gatewaytest.NewDirection(uint64(w.ports), nil), up: gatewaytest.NewDirection(0, nil),
-		open: must(srtp.CreateContext(key, salt, profile)), seal: must(srtp.CreateContext(key, salt, profile)),
+		decrypter: must(srtp.CreateContext(key, salt, profile)), encrypter: must(srtp.CreateContext(key, salt, profile)),
 	}
 	for _, o := range options {
 		o(v)
@@ -180,7 +181,7 @@ func (w *world) view(link gatewaytest.Impairment, options ...func(*viewer)) *vie
 		return egress.Format{PayloadType: 96, RTXPayloadType: 97, ClockRate: c.ClockRate}, true
 	}
 	v.Start(&sfu.Sink{Stream: v.media.Stream("audio"), Format: format}, &sfu.Sink{Stream: v.media.Stream("video"), Format: format})
-	w.working.Go(func() {
+	w.wg.Go(func() {
 		for time.Sleep(16011 * time.Microsecond); w.Context().Err() == nil; time.Sleep(gatewaytest.PlayerTick) {
 			v.send(v.player.Tick())
 		}
@@ -191,7 +192,7 @@ func (w *world) view(link gatewaytest.Impairment, options ...func(*viewer)) *vie
 }
 
 // WriteToUDPAddrPort implements egress.PacketWriter.
-func (w *world) WriteToUDPAddrPort(b []byte, to netip.AddrPort) (int, error) {
+func (w *simulation) WriteToUDPAddrPort(b []byte, to netip.AddrPort) (int, error) {
 	found, _ := w.viewers.Load(to.Port())
 	v := found.(*viewer)
 	v.down.Send(bytes.Clone(b), v.receive)
@@ -203,8 +204,8 @@ func (v *viewer) receive(b []byte) {
 		return // RTCP
 	}
 	p := new(rtp.Packet)
-	if must(0, p.Unmarshal(must(v.open.DecryptRTP(b[:0], b, nil)))); p.SSRC == audioSSRC {
-		v.heard.Add(1)
+	if must(0, p.Unmarshal(must(v.decrypter.DecryptRTP(b[:0], b, nil)))); p.SSRC == audioSSRC {
+		v.audioPackets.Add(1)
 		return
 	}
 	v.send(v.player.Receive(p, time.Now()))
@@ -214,9 +215,9 @@ func (v *viewer) send(packets []rtcp.Packet) {
 	if len(packets) == 0 {
 		return
 	}
-	v.sealing.Lock()
-	defer v.sealing.Unlock()
-	v.up.Send(must(v.seal.EncryptRTCP(nil, must(rtcp.Marshal(packets)), nil)), func(b []byte) { must(0, v.media.HandleRTCP(b)) })
+	v.encryptMu.Lock()
+	defer v.encryptMu.Unlock()
+	v.up.Send(must(v.encrypter.EncryptRTCP(nil, must(rtcp.Marshal(packets)), nil)), func(b []byte) { must(0, v.media.HandleRTCP(b)) })
 }
 
 func (v *viewer) set(link gatewaytest.Impairment) {
@@ -224,15 +225,15 @@ func (v *viewer) set(link gatewaytest.Impairment) {
 	v.up.Set(gatewaytest.Impairment{Delay: link.Delay, Down: link.Down})
 }
 
-// watch returns what is shown in the time to come.
+// watch returns what the player shows during the next d.
 func (v *viewer) watch(d time.Duration) gatewaytest.Viewing {
 	from := time.Now()
 	time.Sleep(d)
 	return v.player.Seen(from, time.Now())
 }
 
-// over is watch over another link.
-func (v *viewer) over(link gatewaytest.Impairment, d time.Duration) gatewaytest.Viewing {
+// watchOver switches to link and then calls watch.
+func (v *viewer) watchOver(link gatewaytest.Impairment, d time.Duration) gatewaytest.Viewing {
 	v.set(link)
 	return v.watch(d)
 }
