@@ -13,7 +13,7 @@ import (
 )
 
 // benchCmd holds the flags of `sluice bench`.
-type loading struct {
+type benchCmd struct {
 	WHIP  string `name:"whip" placeholder:"URL" env:"-" help:"WHIP endpoint to publish a stream to. If omitted, another client must publish."`
 	WHEP  string `name:"whep" placeholder:"URL" env:"-" help:"WHEP endpoint of the same room. If omitted, no viewers join."`
 	Token string `placeholder:"T" help:"Bearer token with the publish and subscribe grants. Set SLUICE_TOKEN instead to keep it out of the process list."`
@@ -40,7 +40,7 @@ type loading struct {
 	Verbose     bool          `short:"v" env:"-" help:"Report each step when it finishes."`
 }
 
-func (cmd *loading) config(stderr io.Writer) bench.Config {
+func (cmd *benchCmd) config(stderr io.Writer) bench.Config {
 	c := bench.Config{
 		WHIP: cmd.WHIP, WHEP: cmd.WHEP, Token: cmd.Token,
 		Viewers: cmd.Viewers, Duration: cmd.Duration, Settle: cmd.Settle, FindLimit: cmd.FindLimit, MaxLatency: cmd.MaxLatency,
@@ -58,7 +58,7 @@ func (cmd *loading) config(stderr io.Writer) bench.Config {
 
 // runBench runs `sluice bench`. The exit status is 1 if the server admitted a viewer
 // but could not serve it.
-func runBench(ctx context.Context, cmd loading, stdout, stderr io.Writer) error {
+func runBench(ctx context.Context, cmd benchCmd, stdout, stderr io.Writer) error {
 	// One thread reads for all viewers and rarely yields, so with a single processor
 	// the joins would wait for it. Less frequent garbage collection disturbs the
 	// measurement less.

@@ -19,16 +19,16 @@ import (
 type Commands struct {
 	Serve  gateway.Config `cmd:"" default:"withargs" help:"Run a node. This is the default command."`
 	Config struct {
-		Check  configCheck `cmd:"" help:"Validate a configuration file and the files that it references."`
-		Sample struct{}    `cmd:"" help:"Print a configuration file with every setting and its default."`
+		Check  configCheckCmd `cmd:"" help:"Validate a configuration file and the files that it references."`
+		Sample struct{}       `cmd:"" help:"Print a configuration file with every setting and its default."`
 	} `cmd:"" help:"Validate a configuration file or print a sample."`
-	Conformance judging    `cmd:"" help:"Test any WHIP and WHEP server for conformance. Exit status: 0 no MUST check failed, 1 a MUST check failed, 2 could not run."`
-	Doctor      examining  `cmd:"" help:"Diagnose why media does not arrive and suggest fixes, either on this machine with the settings of serve, or at a URL from a client's view. Exit status: 0 no fault, 1 fault found, 2 could not run."`
-	Bench       loading    `cmd:"" help:"Load-test any WHIP and WHEP server. Exit status: 0 every viewer was served, 1 a viewer was not served, 2 could not run."`
-	Token       minting    `cmd:"" help:"Create and print a JSON Web Token with an identity, rooms and grants."`
-	Cluster     clustering `cmd:"" help:"Inspect and manage a cluster. Exit status: 0 success, 1 rejected by the cluster, 2 could not run."`
-	Recording   recorded   `cmd:"" help:"List, verify and convert recordings without a running node. Exit status: 0 success, 1 a file was altered, 2 could not run."`
-	Version     struct{}   `cmd:"" help:"Print the version, commit, Go version and module versions."`
+	Conformance conformanceCmd `cmd:"" help:"Test any WHIP and WHEP server for conformance. Exit status: 0 no MUST check failed, 1 a MUST check failed, 2 could not run."`
+	Doctor      doctorCmd      `cmd:"" help:"Diagnose why media does not arrive and suggest fixes, either on this machine with the settings of serve, or at a URL from a client's view. Exit status: 0 no fault, 1 fault found, 2 could not run."`
+	Bench       benchCmd       `cmd:"" help:"Load-test any WHIP and WHEP server. Exit status: 0 every viewer was served, 1 a viewer was not served, 2 could not run."`
+	Token       tokenCmd       `cmd:"" help:"Create and print a JSON Web Token with an identity, rooms and grants."`
+	Cluster     clusterCmd     `cmd:"" help:"Inspect and manage a cluster. Exit status: 0 success, 1 rejected by the cluster, 2 could not run."`
+	Recording   recordingCmd   `cmd:"" help:"List, verify and convert recordings without a running node. Exit status: 0 success, 1 a file was altered, 2 could not run."`
+	Version     struct{}       `cmd:"" help:"Print the version, commit, Go version and module versions."`
 }
 
 // Run executes the command in args, reports any error on stderr and returns
@@ -73,14 +73,14 @@ func execute(ctx context.Context, args []string, openAPI []byte, stdout, stderr 
 	case "config sample":
 		_, err = io.WriteString(stdout, gateway.Sample())
 	case "conformance":
-		err = judge(ctx, cmd.Conformance, stdout, stderr)
+		err = runConformance(ctx, cmd.Conformance, stdout, stderr)
 	case "doctor", "doctor <url>":
-		warnOfUnknownVariables(newLogger(logOutput, cmd.Doctor.LogFormat, slog.LevelWarn))
-		err = examine(ctx, cmd.Doctor, stdout)
+		warnUnknownEnvVars(newLogger(logOutput, cmd.Doctor.LogFormat, slog.LevelWarn))
+		err = runDoctor(ctx, cmd.Doctor, stdout)
 	case "bench":
 		err = runBench(ctx, cmd.Bench, stdout, stderr)
 	case "token":
-		err = mintToken(cmd.Token, stdout, stderr)
+		err = runToken(cmd.Token, stdout, stderr)
 	case "recording ls", "recording verify <file>", "recording export <file>":
 		err = runRecording(ctx, name, &cmd.Recording, stdout)
 	case "version":
@@ -118,14 +118,14 @@ func parse(args []string, stdout io.Writer) (cmd Commands, name string, err erro
 // ParseWith is like parse, but takes additional kong options and does not read
 // the configuration file.
 func ParseWith(args []string, stdout io.Writer, options ...kong.Option) (cmd Commands, name string, err error) {
-	helped := false
+	helpShown := false
 	options = append(options,
 		flagvalue.Tolerant(),
 		kong.Name("sluice"),
 		kong.Description("A WebRTC media gateway: WHIP in, WHEP out."),
 		kong.DefaultEnvars(gateway.EnvPrefix),
 		kong.Writers(stdout, io.Discard),
-		kong.Exit(func(int) { helped = true }), // only --help calls Exit
+		kong.Exit(func(int) { helpShown = true }), // only --help calls Exit
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true}),
 	)
 	parser, err := kong.New(&cmd, options...)
@@ -133,7 +133,7 @@ func ParseWith(args []string, stdout io.Writer, options ...kong.Option) (cmd Com
 		return cmd, "", fmt.Errorf("read the command line: %w", err)
 	}
 	kctx, err := parser.Parse(args)
-	if helped {
+	if helpShown {
 		return cmd, "help", nil
 	}
 	if err != nil {

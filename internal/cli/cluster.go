@@ -14,19 +14,19 @@ import (
 )
 
 // clusterCmd holds the subcommands of `sluice cluster`.
-type clustering struct {
+type clusterCmd struct {
 	Status struct {
-		nodeAPI `embed:""`
+		apiClient `embed:""`
 	} `cmd:"" help:"Show the leader and the state of every node. Exit status 1: no quorum."`
-	Drain   draining `cmd:"" help:"Move a node's rooms and sessions to the other nodes."`
+	Drain   drainCmd `cmd:"" help:"Move a node's rooms and sessions to the other nodes."`
 	Undrain struct {
-		nodeAPI `embed:""`
-		Node    string `arg:"" help:"Name of the node."`
+		apiClient `embed:""`
+		Node      string `arg:"" help:"Name of the node."`
 	} `cmd:"" help:"Cancel a drain and return the node to service."`
 	Remove struct {
-		nodeAPI `embed:""`
-		Node    string `arg:"" help:"Name of the node."`
-		Force   bool   `env:"-" help:"Remove the node even if it is neither drained nor dead. Its sessions are cut off."`
+		apiClient `embed:""`
+		Node      string `arg:"" help:"Name of the node."`
+		Force     bool   `env:"-" help:"Remove the node even if it is neither drained nor dead. Its sessions are cut off."`
 	} `cmd:"" help:"Permanently remove a node from the cluster."`
 	Init struct {
 		Out       string `default:"cluster-ca.pem" placeholder:"FILE" env:"-" help:"File to create."`
@@ -39,18 +39,18 @@ type clustering struct {
 		TTL       time.Duration `name:"ttl" default:"15m" env:"-" help:"Lifetime of the token, at most 24h."`
 	} `cmd:"" help:"Create and print a join token for new nodes (--cluster-token-file)."`
 	Recover struct {
-		Data     string `required:"" placeholder:"DIR" env:"-" help:"The --data directory of the node, which must be stopped."`
-		Sure     bool   `name:"yes-i-lost-the-majority" env:"-" help:"Confirm that a majority of the voters is permanently lost. Changes that were not replicated to this node are lost too."`
-		Snapshot string `placeholder:"FILE" env:"-" help:"Backup to restore (GET /v1/cluster/snapshot). --data must not contain a registry."`
+		Data      string `required:"" placeholder:"DIR" env:"-" help:"The --data directory of the node, which must be stopped."`
+		Confirmed bool   `name:"yes-i-lost-the-majority" env:"-" help:"Confirm that a majority of the voters is permanently lost. Changes that were not replicated to this node are lost too."`
+		Snapshot  string `placeholder:"FILE" env:"-" help:"Backup to restore (GET /v1/cluster/snapshot). --data must not contain a registry."`
 	} `cmd:"" help:"Create a single-node cluster from a node's data or a backup, after a majority of the voters is permanently lost. The other nodes then join with an empty --data."`
 }
 
 // maxJoinTokenTTL limits how long a forgotten join token can admit nodes.
-const maxTokenLife = 24 * time.Hour
+const maxJoinTokenTTL = 24 * time.Hour
 
 // runCluster runs a subcommand of `sluice cluster`. The exit status is 1 if the cluster
 // rejects the request, and 2 if it is unreachable or the command line is invalid.
-func runCluster(ctx context.Context, name string, c *clustering, stdout io.Writer) error {
+func runCluster(ctx context.Context, name string, c *clusterCmd, stdout io.Writer) error {
 	switch name {
 	case "cluster init":
 		if _, err := os.Stat(c.Init.Out); err == nil && c.Init.IfMissing {
@@ -58,13 +58,13 @@ func runCluster(ctx context.Context, name string, c *clustering, stdout io.Write
 		}
 		return initCluster(c.Init.Out, c.Init.Name, stdout)
 	case "cluster token":
-		return joinToken(c, stdout)
+		return printJoinToken(c, stdout)
 	case "cluster status":
 		return c.Status.status(ctx, stdout)
 	case "cluster drain <node>":
 		return c.Drain.run(ctx, stdout)
 	case "cluster undrain <node>":
-		if _, err := c.Undrain.ask(ctx, "POST", nodePath(c.Undrain.Node, "undrain"), nil); err != nil {
+		if _, err := c.Undrain.call(ctx, "POST", nodePath(c.Undrain.Node, "undrain"), nil); err != nil {
 			return err
 		}
 		return c.Undrain.printStatus(stdout, "%s is back in service", c.Undrain.Node)
@@ -73,7 +73,7 @@ func runCluster(ctx context.Context, name string, c *clustering, stdout io.Write
 		if c.Remove.Force {
 			path += "?force=1"
 		}
-		if err := removeNode(ctx, &c.Remove.nodeAPI, path); err != nil {
+		if err := removeNode(ctx, &c.Remove.apiClient, path); err != nil {
 			return err
 		}
 		return c.Remove.printStatus(stdout, "%s was removed from the cluster; do not reuse its --data", c.Remove.Node)
@@ -81,27 +81,27 @@ func runCluster(ctx context.Context, name string, c *clustering, stdout io.Write
 		if c.Recover.Snapshot != "" {
 			return restoreCluster(c.Recover.Data, c.Recover.Snapshot, stdout)
 		}
-		return recoverCluster(c.Recover.Data, c.Recover.Sure, stdout)
+		return recoverCluster(c.Recover.Data, c.Recover.Confirmed, stdout)
 	default:
 		return fmt.Errorf("%s: no such command", name)
 	}
 }
 
 // deadNodeTimeout is the longest time until a stopped node is declared dead.
-const missedAfter = 3 * time.Second
+const deadNodeTimeout = 3 * time.Second
 
 // removeNode removes a node from the cluster. It retries a rejected request for
 // deadNodeTimeout, because a node that has just stopped is not yet declared dead.
-func removeNode(ctx context.Context, api *nodeAPI, path string) error {
-	look := time.NewTicker(followEvery)
-	defer look.Stop()
-	for began := time.Now(); ; {
-		_, err := api.ask(ctx, "DELETE", path, nil)
-		if status, ok := errors.AsType[*statusError](err); !ok || status.status != statusFailed || time.Since(began) > missedAfter {
+func removeNode(ctx context.Context, api *apiClient, path string) error {
+	ticker := time.NewTicker(pollInterval)
+	defer ticker.Stop()
+	for start := time.Now(); ; {
+		_, err := api.call(ctx, "DELETE", path, nil)
+		if status, ok := errors.AsType[*statusError](err); !ok || status.status != statusFailed || time.Since(start) > deadNodeTimeout {
 			return err
 		}
 		select {
-		case <-look.C:
+		case <-ticker.C:
 		case <-ctx.Done():
 			return err
 		}
@@ -129,9 +129,9 @@ func initCluster(out, name string, stdout io.Writer) error {
 }
 
 // printJoinToken creates a join token and prints it without any other output.
-func joinToken(c *clustering, stdout io.Writer) error {
-	if c.Token.TTL < time.Second || c.Token.TTL > maxTokenLife {
-		return &statusError{statusNotRun, fmt.Errorf("--ttl %v: want 1s to %v", c.Token.TTL, maxTokenLife)}
+func printJoinToken(c *clusterCmd, stdout io.Writer) error {
+	if c.Token.TTL < time.Second || c.Token.TTL > maxJoinTokenTTL {
+		return &statusError{statusNotRun, fmt.Errorf("--ttl %v: want 1s to %v", c.Token.TTL, maxJoinTokenTTL)}
 	}
 	authority, err := link.ReadAuthority(c.Token.ClusterCA)
 	if err != nil {
@@ -146,8 +146,8 @@ func joinToken(c *clustering, stdout io.Writer) error {
 }
 
 // recoverCluster turns the registry of a stopped node into a single-node cluster.
-func recoverCluster(data string, sure bool, stdout io.Writer) error {
-	if !sure {
+func recoverCluster(data string, confirmed bool, stdout io.Writer) error {
+	if !confirmed {
 		return &statusError{statusNotRun, errors.New("this creates a new cluster, which the remaining nodes must join with an empty --data. " +
 			"If most voters can come back, start them instead. Otherwise pass --yes-i-lost-the-majority")}
 	}
@@ -158,7 +158,7 @@ func recoverCluster(data string, sure bool, stdout io.Writer) error {
 	if err := cluster.Recover(dir); err != nil {
 		return err
 	}
-	return tellAlone(stdout)
+	return printRecoveryHint(stdout)
 }
 
 // restoreCluster creates a registry from a backup.
@@ -182,10 +182,10 @@ func restoreCluster(data, backup string, stdout io.Writer) error {
 	if _, err := fmt.Fprintf(stdout, "Restored rooms: %d, revocations: %d. %s\n", restored.Rooms, restored.Revocations, checksum); err != nil {
 		return err
 	}
-	return tellAlone(stdout)
+	return printRecoveryHint(stdout)
 }
 
-func tellAlone(stdout io.Writer) error {
+func printRecoveryHint(stdout io.Writer) error {
 	_, err := fmt.Fprintln(stdout, "The node is now a single-node cluster. Start it, then start the others with an empty --data and --join.")
 	return err
 }

@@ -17,15 +17,15 @@ import (
 )
 
 // apiClient calls the control API. Any node of the cluster can serve its requests.
-type nodeAPI struct {
+type apiClient struct {
 	URL       string `name:"url" default:"http://127.0.0.1:8080" placeholder:"URL" env:"-" help:"Base URL of any node in the cluster."`
 	TokenFile string `placeholder:"FILE" env:"-" help:"File with a token that has the admin grant on all rooms."`
 	JSON      bool   `name:"json" env:"-" help:"Print machine-readable JSON."`
 }
 
 const (
-	askTime   = 15 * time.Second // a change may wait 3 s for a new leader, on each of two nodes
-	maxAnswer = 16 << 20
+	requestTimeout  = 15 * time.Second // a change may wait 3 s for a new leader, on each of two nodes
+	maxResponseSize = 16 << 20
 )
 
 func nodePath(node, action string) string {
@@ -37,8 +37,8 @@ func nodePath(node, action string) string {
 }
 
 // call sends a request with an optional JSON body and returns the response body.
-func (a *nodeAPI) ask(ctx context.Context, method, path string, body any) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+func (a *apiClient) call(ctx context.Context, method, path string, body any) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	var content io.Reader
 	if body != nil {
@@ -67,7 +67,7 @@ func (a *nodeAPI) ask(ctx context.Context, method, path string, body any) ([]byt
 		return nil, &statusError{statusNotRun, fmt.Errorf("contact the node (--url): %w", err)}
 	}
 	defer func() { _ = res.Body.Close() }() // read-only
-	text, err := io.ReadAll(io.LimitReader(res.Body, maxAnswer))
+	text, err := io.ReadAll(io.LimitReader(res.Body, maxResponseSize))
 	if err != nil {
 		return nil, &statusError{statusNotRun, fmt.Errorf("read the node's response: %w", err)}
 	}
@@ -93,7 +93,7 @@ func responseError(res *http.Response, text []byte) error {
 }
 
 // printStatus prints a message, unless --json is set: scripts use the exit status.
-func (a *nodeAPI) printStatus(stdout io.Writer, format string, args ...any) error {
+func (a *apiClient) printStatus(stdout io.Writer, format string, args ...any) error {
 	if a.JSON {
 		return nil
 	}

@@ -14,11 +14,11 @@ import (
 )
 
 // drainCmd holds the flags of `sluice cluster drain`.
-type draining struct {
-	nodeAPI  `embed:""`
-	Node     string        `arg:"" help:"Name of the node."`
-	Deadline time.Duration `env:"-" placeholder:"DURATION" help:"Maximum duration of the drain. Defaults to the node's --drain-deadline."`
-	Wait     bool          `env:"-" help:"Wait for the drain to finish. Exit status 1: the drain was canceled."`
+type drainCmd struct {
+	apiClient `embed:""`
+	Node      string        `arg:"" help:"Name of the node."`
+	Deadline  time.Duration `env:"-" placeholder:"DURATION" help:"Maximum duration of the drain. Defaults to the node's --drain-deadline."`
+	Wait      bool          `env:"-" help:"Wait for the drain to finish. Exit status 1: the drain was canceled."`
 }
 
 // drainView is the progress of a drain.
@@ -31,20 +31,20 @@ type drainView struct {
 // With --wait, the drain is polled every pollInterval until maxPollFailures consecutive
 // polls fail. Polls can fail while the node waits for a new leader.
 const (
-	followEvery    = 500 * time.Millisecond
-	followFailures = 10
+	pollInterval    = 500 * time.Millisecond
+	maxPollFailures = 10
 )
 
-func (d *draining) run(ctx context.Context, stdout io.Writer) error {
+func (d *drainCmd) run(ctx context.Context, stdout io.Writer) error {
 	body := map[string]string{}
 	if d.Deadline != 0 {
 		body["deadline"] = d.Deadline.String()
 	}
-	var begun uint64
+	var startInc uint64
 	if d.Wait {
-		begun = d.incarnation(ctx)
+		startInc = d.incarnation(ctx)
 	}
-	if _, err := d.ask(ctx, http.MethodPost, nodePath(d.Node, "drain"), body); err != nil {
+	if _, err := d.call(ctx, http.MethodPost, nodePath(d.Node, "drain"), body); err != nil {
 		return err
 	}
 	if !d.Wait {
@@ -54,14 +54,14 @@ func (d *draining) run(ctx context.Context, stdout io.Writer) error {
 		}
 		return d.printStatus(stdout, "%s is draining; to cancel: sluice cluster undrain %s --url %s%s", d.Node, d.Node, d.URL, tokenFlag)
 	}
-	look := time.NewTicker(followEvery)
-	defer look.Stop()
+	ticker := time.NewTicker(pollInterval)
+	defer ticker.Stop()
 	failures := 0
 	for before := (drainView{}); ; {
 		text, now, err := d.progress(ctx)
 		if err == nil {
 			failures = 0
-		} else if failures++; failures == followFailures || ctx.Err() != nil {
+		} else if failures++; failures == maxPollFailures || ctx.Err() != nil {
 			return err
 		}
 		if err == nil && now != before {
@@ -73,13 +73,13 @@ func (d *draining) run(ctx context.Context, stdout io.Writer) error {
 		switch {
 		case err == nil && now.Phase == "drained":
 			return nil
-		case err == nil && now.Phase == "none" && begun != 0 && d.incarnation(ctx) != begun:
+		case err == nil && now.Phase == "none" && startInc != 0 && d.incarnation(ctx) != startInc:
 			return d.printStatus(stdout, "%s has restarted", d.Node)
 		case err == nil && now.Phase == "none":
 			return &statusError{statusFailed, errors.New("the drain was canceled")}
 		}
 		select {
-		case <-look.C:
+		case <-ticker.C:
 		case <-ctx.Done():
 			return &statusError{statusNotRun, fmt.Errorf("%s is still draining", d.Node)}
 		}
@@ -88,17 +88,17 @@ func (d *draining) run(ctx context.Context, stdout io.Writer) error {
 
 // incarnation returns the node's incarnation number, which changes when the node
 // restarts, or 0 if the request fails.
-func (d *draining) incarnation(ctx context.Context) uint64 {
+func (d *drainCmd) incarnation(ctx context.Context) uint64 {
 	var n nodeView
-	text, err := d.ask(ctx, http.MethodGet, nodePath(d.Node, ""), nil)
+	text, err := d.call(ctx, http.MethodGet, nodePath(d.Node, ""), nil)
 	if err != nil || json.Unmarshal(text, &n) != nil {
 		return 0
 	}
 	return n.Inc
 }
 
-func (d *draining) progress(ctx context.Context) (text []byte, now drainView, err error) {
-	text, err = d.ask(ctx, http.MethodGet, nodePath(d.Node, "drain"), nil)
+func (d *drainCmd) progress(ctx context.Context) (text []byte, now drainView, err error) {
+	text, err = d.call(ctx, http.MethodGet, nodePath(d.Node, "drain"), nil)
 	if err != nil {
 		return nil, now, err
 	}
@@ -108,7 +108,7 @@ func (d *draining) progress(ctx context.Context) (text []byte, now drainView, er
 	return text, now, nil
 }
 
-func (d *draining) report(stdout io.Writer, text []byte, now drainView) error {
+func (d *drainCmd) report(stdout io.Writer, text []byte, now drainView) error {
 	if d.JSON {
 		_, err := fmt.Fprintf(stdout, "%s\n", bytes.TrimSpace(text))
 		return err

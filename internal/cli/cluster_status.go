@@ -32,12 +32,12 @@ type nodeView struct {
 	Sessions int     `json:"sessions"`
 }
 
-func (a *nodeAPI) status(ctx context.Context, stdout io.Writer) error {
-	clusterBody, err := a.ask(ctx, http.MethodGet, "/v1/cluster", nil)
+func (a *apiClient) status(ctx context.Context, stdout io.Writer) error {
+	clusterBody, err := a.call(ctx, http.MethodGet, "/v1/cluster", nil)
 	if err != nil {
 		return err
 	}
-	nodes, err := a.ask(ctx, http.MethodGet, "/v1/nodes?limit=1000", nil)
+	nodes, err := a.call(ctx, http.MethodGet, "/v1/nodes?limit=1000", nil)
 	if err != nil {
 		return err
 	}

@@ -18,7 +18,7 @@ import (
 )
 
 // exitStatus returns the exit status for a command's error.
-func exit(err error) int {
+func exitStatus(err error) int {
 	if status, ok := errors.AsType[*statusError](err); ok {
 		return status.status
 	}
@@ -66,8 +66,8 @@ func TestClusterFiles(t *testing.T) {
 		{"token", "--cluster-ca", ca, "--ttl", "48h"},
 		{"token", "--cluster-ca", ca, "--node", "a.b"},
 	} {
-		if err := run(t.Context(), append([]string{"cluster"}, args...), io.Discard, io.Discard); exit(err) != 2 {
-			t.Errorf("%q: got %v with status %d, want 2", args, err, exit(err))
+		if err := run(t.Context(), append([]string{"cluster"}, args...), io.Discard, io.Discard); exitStatus(err) != 2 {
+			t.Errorf("%q: got %v with status %d, want 2", args, err, exitStatus(err))
 		}
 	}
 	if _, err := os.Stat(ca + "2"); err == nil {
@@ -78,34 +78,34 @@ func TestClusterFiles(t *testing.T) {
 // fakeCluster starts a server that maps "METHOD path" to a response body. A body that
 // starts with a status code is an error response. It returns the URL and the requests
 // received.
-func fakeCluster(t *testing.T, answers map[string]string) (url string, asked *[]string) {
+func fakeCluster(t *testing.T, responses map[string]string) (url string, requests *[]string) {
 	t.Helper()
-	asked = new([]string)
+	requests = new([]string)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
 		if err != nil {
 			t.Error(err)
 		}
 		key := r.Method + " " + r.URL.RequestURI()
-		*asked = append(*asked, strings.TrimSpace(key+" "+string(body)))
-		answer, ok := answers[key]
+		*requests = append(*requests, strings.TrimSpace(key+" "+string(body)))
+		response, ok := responses[key]
 		if r.Header.Get("Authorization") != "Bearer secret" {
-			answer = `401 {"title":"A token is needed.","detail":"Send one."}`
+			response = `401 {"title":"A token is needed.","detail":"Send one."}`
 		} else if !ok {
-			answer = `404 {"title":"There is no such node.","detail":"See /v1/nodes."}`
+			response = `404 {"title":"There is no such node.","detail":"See /v1/nodes."}`
 		}
-		switch answer[0] {
+		switch response[0] {
 		case '4':
 			w.Header().Set("Content-Type", "application/problem+json")
-			w.WriteHeader(map[string]int{"401": 401, "404": 404, "409": 409}[answer[:3]])
-			answer = answer[4:]
+			w.WriteHeader(map[string]int{"401": 401, "404": 404, "409": 409}[response[:3]])
+			response = response[4:]
 		}
-		if _, err := io.WriteString(w, answer); err != nil {
+		if _, err := io.WriteString(w, response); err != nil {
 			t.Error(err)
 		}
 	}))
 	t.Cleanup(server.Close)
-	return server.URL, asked
+	return server.URL, requests
 }
 
 func TestClusterCommands(t *testing.T) {
@@ -117,7 +117,7 @@ func TestClusterCommands(t *testing.T) {
 	for _, tc := range []struct {
 		name         string
 		args         string
-		answers      map[string]string
+		responses    map[string]string
 		firstRequest string
 		want         []string
 		status       int
@@ -175,15 +175,15 @@ func TestClusterCommands(t *testing.T) {
 		{"no node", "status", map[string]string{"GET /v1/cluster": "404 <html>"}, "GET /v1/cluster", []string{"is it a sluice node"}, 2},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			url, asked := fakeCluster(t, tc.answers)
+			url, requests := fakeCluster(t, tc.responses)
 			args := append([]string{"cluster"}, strings.Fields(tc.args)...)
 			if !strings.Contains(tc.args, "--token-file") {
 				args = append(args, "--token-file", token)
 			}
 			var out strings.Builder
 			err := run(t.Context(), append(args, "--url", url+"/"), &out, io.Discard)
-			if exit(err) != tc.status {
-				t.Errorf("got %v with status %d, want %d", err, exit(err), tc.status)
+			if exitStatus(err) != tc.status {
+				t.Errorf("got %v with status %d, want %d", err, exitStatus(err), tc.status)
 			}
 			if err != nil {
 				out.WriteString(err.Error())
@@ -193,25 +193,25 @@ func TestClusterCommands(t *testing.T) {
 					t.Errorf("got\n%s\nwant %q in it", out.String(), want)
 				}
 			}
-			if len(*asked) == 0 || (*asked)[0] != tc.firstRequest {
-				t.Errorf("got requests %q, want %q first", *asked, tc.firstRequest)
+			if len(*requests) == 0 || (*requests)[0] != tc.firstRequest {
+				t.Errorf("got requests %q, want %q first", *requests, tc.firstRequest)
 			}
 		})
 	}
-	if err := run(t.Context(), []string{"cluster", "status", "--url", "http://127.0.0.1:1"}, io.Discard, io.Discard); exit(err) != 2 {
-		t.Errorf("connection refused: got %v with status %d, want 2", err, exit(err))
+	if err := run(t.Context(), []string{"cluster", "status", "--url", "http://127.0.0.1:1"}, io.Discard, io.Discard); exitStatus(err) != 2 {
+		t.Errorf("connection refused: got %v with status %d, want 2", err, exitStatus(err))
 	}
 }
 
 // TestDrainOfRestartedNode checks that a restart is not reported as a canceled drain.
 func TestDrainOfRestartedNode(t *testing.T) {
-	var looks atomic.Int64
+	var polls atomic.Int64
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		answer := `{"phase":"none"}`
+		response := `{"phase":"none"}`
 		if r.URL.Path == "/v1/nodes/n2" {
-			answer = fmt.Sprintf(`{"inc":%d}`, looks.Add(1))
+			response = fmt.Sprintf(`{"inc":%d}`, polls.Add(1))
 		}
-		if _, err := io.WriteString(w, answer); err != nil {
+		if _, err := io.WriteString(w, response); err != nil {
 			t.Error(err)
 		}
 	}))
@@ -234,22 +234,22 @@ func TestClusterRecover(t *testing.T) {
 		}
 		return n
 	}
-	sure := []string{"cluster", "recover", "--data", data, "--yes-i-lost-the-majority"}
-	if err := run(t.Context(), sure, io.Discard, io.Discard); exit(err) != 2 {
-		t.Errorf("no registry: got %v with status %d, want 2", err, exit(err))
+	confirmed := []string{"cluster", "recover", "--data", data, "--yes-i-lost-the-majority"}
+	if err := run(t.Context(), confirmed, io.Discard, io.Discard); exitStatus(err) != 2 {
+		t.Errorf("no registry: got %v with status %d, want 2", err, exitStatus(err))
 	}
 	n := open()
 	before := n.Status()
-	if err := run(t.Context(), sure, io.Discard, io.Discard); exit(err) != 1 {
-		t.Errorf("running node: got %v with status %d, want 1", err, exit(err))
+	if err := run(t.Context(), confirmed, io.Discard, io.Discard); exitStatus(err) != 1 {
+		t.Errorf("running node: got %v with status %d, want 1", err, exitStatus(err))
 	}
 	if err := n.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if err := run(t.Context(), sure[:4], io.Discard, io.Discard); exit(err) != 2 {
-		t.Errorf("unconfirmed: got %v with status %d, want 2", err, exit(err))
+	if err := run(t.Context(), confirmed[:4], io.Discard, io.Discard); exitStatus(err) != 2 {
+		t.Errorf("unconfirmed: got %v with status %d, want 2", err, exitStatus(err))
 	}
-	if err := run(t.Context(), sure, io.Discard, io.Discard); err != nil {
+	if err := run(t.Context(), confirmed, io.Discard, io.Discard); err != nil {
 		t.Fatal(err)
 	}
 	n = open()
@@ -290,8 +290,8 @@ func TestClusterRestore(t *testing.T) {
 		{"existing registry", backup, 2},
 	} {
 		var out strings.Builder
-		if err := run(t.Context(), append(restore, step.file), &out, io.Discard); exit(err) != step.want {
-			t.Errorf("%s: got %v with status %d, want %d", step.name, err, exit(err), step.want)
+		if err := run(t.Context(), append(restore, step.file), &out, io.Discard); exitStatus(err) != step.want {
+			t.Errorf("%s: got %v with status %d, want %d", step.name, err, exitStatus(err), step.want)
 		}
 		if want := "rooms: 1, revocations: 0. Checksum verified."; step.want == 0 && !strings.Contains(out.String(), want) {
 			t.Errorf("got %q, want %q", out.String(), want)

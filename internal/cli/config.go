@@ -10,12 +10,12 @@ import (
 )
 
 // configCheckCmd holds the flags of `sluice config check`.
-type configCheck struct {
+type configCheckCmd struct {
 	File   string `arg:"" placeholder:"FILE" help:"Configuration file."`
 	Strict bool   `env:"-" help:"Fail if serve would not start with this file and the current environment. By default, problems in referenced files are only warnings."`
 }
 
-func (c configCheck) run(ctx context.Context, stdout, stderr io.Writer) error {
+func (c configCheckCmd) run(ctx context.Context, stdout, stderr io.Writer) error {
 	cfg, err := c.load()
 	if err != nil {
 		return err
@@ -36,7 +36,7 @@ func (c configCheck) run(ctx context.Context, stdout, stderr io.Writer) error {
 	return err
 }
 
-func (c configCheck) load() (gateway.Config, error) {
+func (c configCheckCmd) load() (gateway.Config, error) {
 	if !c.Strict {
 		return gateway.LoadFile(c.File)
 	}

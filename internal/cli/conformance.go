@@ -10,7 +10,7 @@ import (
 )
 
 // conformanceCmd holds the flags of `sluice conformance`.
-type judging struct {
+type conformanceCmd struct {
 	WHIP     string   `name:"whip" placeholder:"URL" env:"-" help:"WHIP endpoint of a room that the suite may publish to. The suite replaces {room} with room names of its choice."`
 	WHEP     string   `name:"whep" placeholder:"URL" env:"-" help:"WHEP endpoint of the same room."`
 	Token    string   `placeholder:"T" help:"Bearer token with the publish and subscribe grants. Set SLUICE_TOKEN instead to keep it out of the process list."`
@@ -24,7 +24,7 @@ type judging struct {
 }
 
 // runConformance runs the conformance suite and writes the report.
-func judge(ctx context.Context, c judging, stdout, stderr io.Writer) error {
+func runConformance(ctx context.Context, c conformanceCmd, stdout, stderr io.Writer) error {
 	target := conformance.Target{
 		WHIP: c.WHIP, WHEP: c.WHEP, Token: c.Token, Only: c.Only,
 		Strict: c.Strict, Insecure: c.Insecure, Parallel: c.Parallel,

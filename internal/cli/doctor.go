@@ -12,7 +12,7 @@ import (
 )
 
 // doctorCmd holds the flags of `sluice doctor`.
-type examining struct {
+type doctorCmd struct {
 	Target    string `arg:"" optional:"" name:"url" placeholder:"URL" help:"Public URL of a running node, or the WHIP endpoint of any server. If omitted, this machine is checked with the settings of serve."`
 	Token     string `placeholder:"T" help:"Bearer token with the publish and subscribe grants. Set SLUICE_TOKEN instead to keep it out of the process list."`
 	TokenFile string `placeholder:"FILE" env:"-" help:"File that contains the bearer token."`
@@ -25,7 +25,7 @@ type examining struct {
 
 // runDoctor runs `sluice doctor`. The exit status is 1 if it finds a fault, and 2 if it
 // cannot complete the checks.
-func examine(ctx context.Context, cmd examining, stdout io.Writer) error {
+func runDoctor(ctx context.Context, cmd doctorCmd, stdout io.Writer) error {
 	report, err := cmd.report(ctx)
 	if err != nil {
 		return &statusError{statusNotRun, err}
@@ -48,7 +48,7 @@ func examine(ctx context.Context, cmd examining, stdout io.Writer) error {
 	return nil
 }
 
-func (cmd *examining) report(ctx context.Context) (*doctor.Report, error) {
+func (cmd *doctorCmd) report(ctx context.Context) (*doctor.Report, error) {
 	if cmd.Target == "" {
 		if cmd.Room != "" || cmd.TokenFile != "" || cmd.Insecure {
 			return nil, errors.New("--room, --token-file and --insecure require a URL: sluice doctor URL")

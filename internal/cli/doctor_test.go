@@ -16,8 +16,8 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// examineHere runs `sluice doctor --json` and returns its exit status and its report.
-func examineHere(t *testing.T, args ...string) (status int, r *doctor.Report) {
+// runDoctorJSON runs `sluice doctor --json` and returns its exit status and its report.
+func runDoctorJSON(t *testing.T, args ...string) (status int, r *doctor.Report) {
 	t.Helper()
 	var out strings.Builder
 	err := run(t.Context(), append([]string{"doctor", "--json"}, args...), &out, io.Discard)
@@ -66,7 +66,7 @@ func TestDoctorDiagnosesMisconfiguration(t *testing.T) {
 		{"connection refused", []string{"http://127.0.0.1:1"}, 1, "http", "connection refused", "ss -lntp"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			status, r := examineHere(t, append(slices.Clip(base), tc.args...)...)
+			status, r := runDoctorJSON(t, append(slices.Clip(base), tc.args...)...)
 			if status != tc.status {
 				t.Errorf("exit status %d, want %d", status, tc.status)
 			}
@@ -102,17 +102,17 @@ func TestDoctorSettingSources(t *testing.T) {
 	if err := os.WriteFile(token, []byte("any-room1\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if status, r := examineHere(t, n.URL(), "--token-file", token); status != 0 || r.Partial {
+	if status, r := runDoctorJSON(t, n.URL(), "--token-file", token); status != 0 || r.Partial {
 		t.Errorf("--token-file: got %d, %+v", status, r)
 	}
 	t.Setenv("SLUICE_TOKEN", "any-room1")
-	if status, r := examineHere(t, n.URL()); status != 0 || r.Partial {
+	if status, r := runDoctorJSON(t, n.URL()); status != 0 || r.Partial {
 		t.Errorf("SLUICE_TOKEN: got %d, %+v", status, r)
 	}
 	t.Setenv("SLUICE_DATA", t.TempDir())
 	t.Setenv("SLUICE_ADMIN", "off")
 	t.Setenv("SLUICE_TURN", "off")
-	status, r := examineHere(t, "--config", configFile(t, "http: "+strings.TrimPrefix(n.LocalURL(), "http://")+"\nmedia: "+n.MediaAddr().String()+"\n"))
+	status, r := runDoctorJSON(t, "--config", configFile(t, "http: "+strings.TrimPrefix(n.LocalURL(), "http://")+"\nmedia: "+n.MediaAddr().String()+"\n"))
 	if status != 0 || len(r.Results) == 0 {
 		t.Fatalf("running node: got %d, %+v", status, r)
 	}
@@ -122,7 +122,7 @@ func TestDoctorSettingSources(t *testing.T) {
 		}
 	}
 	for _, args := range [][]string{{"--config", configFile(t, "nonsense: 1\n")}, {"ftp://media.example"}, {"--room", "demo"}, {n.URL(), "--token-file", token + "x"}} {
-		if status, _ := examineHere(t, args...); status != statusNotRun {
+		if status, _ := runDoctorJSON(t, args...); status != statusNotRun {
 			t.Errorf("%q: exit status %d, want %d", args, status, statusNotRun)
 		}
 	}
@@ -133,15 +133,15 @@ func TestDoctorReportsRoomWarnings(t *testing.T) {
 	n := gatewaytest.Start(t, func(c *gateway.Config) {
 		c.AuthTokenFile = keyFile(t, "admin-token * all\nmedia-token * publish,subscribe\n")
 	})
-	api := nodeAPI{URL: n.URL(), TokenFile: keyFile(t, "admin-token")}
+	api := apiClient{URL: n.URL(), TokenFile: keyFile(t, "admin-token")}
 	for _, proof := range []string{"name", "token"} {
 		room := map[string]any{"name": "by-" + proof, "members": []string{"ann"}, "member_proof": proof}
-		if _, err := api.ask(t.Context(), "POST", "/v1/rooms", room); err != nil {
+		if _, err := api.call(t.Context(), "POST", "/v1/rooms", room); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for token, want := range map[string][]string{"admin-token": {"by-name"}, "media-token": nil} {
-		_, report := examineHere(t, n.URL(), "--token", token)
+		_, report := runDoctorJSON(t, n.URL(), "--token", token)
 		var got []string
 		for _, r := range report.Results {
 			if r.ID != "rooms" {

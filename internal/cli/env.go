@@ -18,9 +18,9 @@ var serviceLink = regexp.MustCompile(`^SLUICE_PORT$|_SERVICE_(HOST|PORT)|_PORT_\
 
 // warnUnknownEnvVars logs the SLUICE_* variables that no command reads, because a
 // misspelled one could leave authentication off. Values are never logged.
-func warnOfUnknownVariables(log *slog.Logger) {
+func warnUnknownEnvVars(log *slog.Logger) {
 	const prefix = gateway.EnvPrefix + "_"
-	known, settings := variablesOf(&Commands{}), variablesOf(&gateway.Config{})
+	known, settings := envVarsOf(&Commands{}), envVarsOf(&gateway.Config{})
 	for i, name := range settings {
 		settings[i] = strings.TrimPrefix(name, prefix) // the shared prefix would make every name look close
 	}
@@ -38,8 +38,8 @@ func warnOfUnknownVariables(log *slog.Logger) {
 	}
 }
 
-// variablesOf lists the environment variables of a grammar that parse has already accepted.
-func variablesOf(grammar any) []string {
+// envVarsOf lists the environment variables of a grammar that parse has already accepted.
+func envVarsOf(grammar any) []string {
 	var names []string
 	var collect func(*kong.Node)
 	collect = func(n *kong.Node) {

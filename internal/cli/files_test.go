@@ -30,12 +30,12 @@ func encodeUTF16(s string, order binary.AppendByteOrder) string {
 }
 
 // encodePowerShell encodes s as the > operator of Windows PowerShell does.
-func powerShell(s string) string {
+func encodePowerShell(s string) string {
 	return encodeUTF16("\ufeff"+strings.ReplaceAll(s, "\n", "\r\n"), binary.LittleEndian)
 }
 
-// serving runs a node until the test ends. It returns the node's URL and a function that reads its log.
-func serving(t *testing.T, flags ...string) (url string, log func() string) {
+// startNode runs a node until the test ends. It returns the node's URL and a function that reads its log.
+func startNode(t *testing.T, flags ...string) (url string, log func() string) {
 	t.Helper()
 	logFile, err := os.Create(filepath.Join(t.TempDir(), "log"))
 	if err != nil {
@@ -82,7 +82,7 @@ func request(t *testing.T, method, url, token string) (status int, header http.H
 	return resp.StatusCode, resp.Header, string(text)
 }
 
-func signedWith(t *testing.T, secret string) string {
+func signedToken(t *testing.T, secret string) string {
 	t.Helper()
 	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{
 		"sub": "a", "rooms": []string{"*"}, "can": []auth.Grant{auth.Admin}, "iat": time.Now().Unix(), "exp": time.Now().Add(time.Hour).Unix(),
@@ -95,17 +95,17 @@ func signedWith(t *testing.T, secret string) string {
 
 func TestNodeReadsFilesAsSaved(t *testing.T) {
 	t.Parallel()
-	tokens := keyFile(t, powerShell("# keys\n\"quoted-key\" * admin, subscribe # OBS\n"))
+	tokens := keyFile(t, encodePowerShell("# keys\n\"quoted-key\" * admin, subscribe # OBS\n"))
 	secret := keyFile(t, "\ufeff# secret\n'"+tokenSecret+"' \n\n")
-	ice := keyFile(t, powerShell("stun:127.0.0.1:1 # office\nturn:127.0.0.1:2 # backup\nturn:127.0.0.1:3 username=ann credential=#pw\n"))
-	url, log := serving(t, "--config", configFile(t, powerShell(fmt.Sprintf(
+	ice := keyFile(t, encodePowerShell("stun:127.0.0.1:1 # office\nturn:127.0.0.1:2 # backup\nturn:127.0.0.1:3 username=ann credential=#pw\n"))
+	url, log := startNode(t, "--config", configFile(t, encodePowerShell(fmt.Sprintf(
 		"auth-token-file: %s\nauth-key-file: %s\nice-servers-file: %s\nlog-level: INFO\n", tokens, secret, ice))))
 
 	var minted strings.Builder
 	if err := run(t.Context(), []string{"token", "--key-file", secret, "--room", "*", "--admin", "--identity", "a", "--ttl", "1d"}, &minted, io.Discard); err != nil {
 		t.Fatal(err)
 	}
-	for _, token := range []string{"quoted-key", `"quoted-key"`, signedWith(t, tokenSecret), strings.TrimSpace(minted.String())} {
+	for _, token := range []string{"quoted-key", `"quoted-key"`, signedToken(t, tokenSecret), strings.TrimSpace(minted.String())} {
 		if status, _, body := request(t, "GET", url+"/v1/rooms", token); status != http.StatusOK {
 			t.Errorf("%s: got %d %s, want 200", token, status, body)
 		}
@@ -117,7 +117,7 @@ func TestNodeReadsFilesAsSaved(t *testing.T) {
 	}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	if err := run(t.Context(), []string{"cluster", "status", "--url", url, "--token-file", keyFile(t, powerShell("# admin\nquoted-key\n"))}, io.Discard, io.Discard); err != nil {
+	if err := run(t.Context(), []string{"cluster", "status", "--url", url, "--token-file", keyFile(t, encodePowerShell("# admin\nquoted-key\n"))}, io.Discard, io.Discard); err != nil {
 		t.Errorf("cluster status: %v", err)
 	}
 
@@ -151,7 +151,7 @@ func TestConfigCheckAgreesWithServe(t *testing.T) {
 	}
 	const clustered = "\ncluster: 127.0.0.1:0\nbootstrap-expect: 1"
 	fill := strings.NewReplacer("MISSING", filepath.Join(t.TempDir(), "missing"), "BROKEN", keyFile(t, "do-not print\n"), "EMPTY", keyFile(t, ""),
-		"WIDE", keyFile(t, powerShell(string(pem))), "HOOK", keyFile(t, powerShell("whsec_"+tokenSecret+"\n")))
+		"WIDE", keyFile(t, encodePowerShell(string(pem))), "HOOK", keyFile(t, encodePowerShell("whsec_"+tokenSecret+"\n")))
 	for settings, wantErr := range map[string]string{
 		"auth-token-file: EMPTY":                                      "",
 		"tls-cert: WIDE\ntls-key: WIDE":                               "",

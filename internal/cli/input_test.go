@@ -138,7 +138,7 @@ func TestRiskySettingsAreReported(t *testing.T) {
 			if got := strings.Contains(startupLog(t, tc.flags...), tc.text); got != tc.inLog {
 				t.Errorf("%q in the log: got %t, want %t", tc.text, got, tc.inLog)
 			}
-			_, report := examineHere(t, loopbackFlags(t, tc.flags...)...)
+			_, report := runDoctorJSON(t, loopbackFlags(t, tc.flags...)...)
 			if got := strings.Contains(fmt.Sprint(report.Results), tc.text); got != tc.inDoctor {
 				t.Errorf("%q in the report: got %t, want %t", tc.text, got, tc.inDoctor)
 			}

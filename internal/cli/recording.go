@@ -17,12 +17,12 @@ import (
 )
 
 // recordingCmd holds the subcommands of `sluice recording`.
-type recorded struct {
+type recordingCmd struct {
 	LS struct {
 		Data      string `default:"./sluice-data" placeholder:"DIR" env:"SLUICE_DATA" help:"The --data directory of the node."`
 		RecordDir string `placeholder:"DIR" env:"SLUICE_RECORD_DIR" help:"The --record-dir of the node, if it has one."`
 	} `cmd:"" name:"ls" help:"List a node's recordings, newest first."`
-	Verify verifying `cmd:"" help:"Verify that a file is unchanged since it was recorded, and list the gaps in the recording."`
+	Verify verifyCmd `cmd:"" help:"Verify that a file is unchanged since it was recorded, and list the gaps in the recording."`
 	Export struct {
 		File string `arg:"" help:"A spool file (.mkv), or the directory of a recording."`
 		To   string `default:"." placeholder:"DIR" env:"-" help:"Directory to write to."`
@@ -30,7 +30,7 @@ type recorded struct {
 }
 
 // verifyCmd holds the flags of `sluice recording verify`.
-type verifying struct {
+type verifyCmd struct {
 	File     string `arg:"" help:"A finished recording."`
 	Manifest string `placeholder:"FILE" env:"-" help:"Manifest of the recording, as returned by GET /v1/recordings/{id}. Empty: recording.json next to the file."`
 	Complete bool   `env:"-" help:"Also exit with status 1 if published media is missing from the recording."`
@@ -38,7 +38,7 @@ type verifying struct {
 
 // runRecording runs a subcommand of `sluice recording`. The exit status is 1 for an
 // altered or incomplete recording, and 2 for any other error.
-func runRecording(ctx context.Context, name string, r *recorded, stdout io.Writer) error {
+func runRecording(ctx context.Context, name string, r *recordingCmd, stdout io.Writer) error {
 	var out strings.Builder
 	var err error
 	switch name {
@@ -49,8 +49,8 @@ func runRecording(ctx context.Context, name string, r *recorded, stdout io.Write
 	default:
 		err = verifyRecording(&out, r.Verify)
 	}
-	_, unwritten := io.WriteString(stdout, out.String())
-	if err = errors.Join(err, unwritten); err == nil || errors.Is(err, recording.ErrAltered) || errors.Is(err, errIncomplete) {
+	_, writeErr := io.WriteString(stdout, out.String())
+	if err = errors.Join(err, writeErr); err == nil || errors.Is(err, recording.ErrAltered) || errors.Is(err, errIncomplete) {
 		return err
 	}
 	return &statusError{statusNotRun, err}
@@ -69,18 +69,18 @@ func listRecordings(out *strings.Builder, data, dir string) error {
 	_, _ = fmt.Fprintln(w, "ID\tROOM\tSTARTED\tLENGTH\tMIB\tSTATE\tCOMPLETE") // Flush returns the error
 	for _, m := range list {
 		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%.1f\t%s\t%v\n", m.ID, printable.String(m.Room), m.Started.UTC().Format(time.RFC3339), // as above
-			length(m.Duration).Round(time.Second), float64(m.Bytes)/(1<<20), printable.String(string(m.State)), m.Complete)
+			millis(m.Duration).Round(time.Second), float64(m.Bytes)/(1<<20), printable.String(string(m.State)), m.Complete)
 	}
 	return errors.Join(err, w.Flush())
 }
 
-func length(ms int64) time.Duration { return time.Duration(ms) * time.Millisecond }
+func millis(ms int64) time.Duration { return time.Duration(ms) * time.Millisecond }
 
 func exportRecording(ctx context.Context, out *strings.Builder, from, to string) error {
 	res, err := recording.Export(ctx, from, to)
 	for i := range res.Parts {
 		p := &res.Parts[i]
-		fmt.Fprintf(out, "%s: publication %s, %s, %d bytes\n", filepath.Join(to, p.File), printable.String(p.Publication), length(p.Duration), p.Bytes)
+		fmt.Fprintf(out, "%s: publication %s, %s, %d bytes\n", filepath.Join(to, p.File), printable.String(p.Publication), millis(p.Duration), p.Bytes)
 		describePart(out, p)
 	}
 	if err == nil && res.Omitted != nil {
@@ -89,14 +89,14 @@ func exportRecording(ctx context.Context, out *strings.Builder, from, to string)
 	return err
 }
 
-func verifyRecording(out *strings.Builder, cmd verifying) error {
+func verifyRecording(out *strings.Builder, cmd verifyCmd) error {
 	v, err := recording.Verify(cmd.File, cmd.Manifest)
 	if v == nil {
 		return err
 	}
 	m, p := v.Recording, v.Part
 	fmt.Fprintf(out, "recording %s of room %s, begun %s\npart %d: publication %s, %s\n",
-		m.ID, printable.String(m.Room), m.Started.UTC().Format(time.RFC3339), p.N, printable.String(p.Publication), length(p.Duration))
+		m.ID, printable.String(m.Room), m.Started.UTC().Format(time.RFC3339), p.N, printable.String(p.Publication), millis(p.Duration))
 	describePart(out, p)
 	for _, item := range m.Omitted {
 		fmt.Fprintf(out, "omitted: %s\n", printable.String(item))
@@ -128,9 +128,9 @@ func describePart(out *strings.Builder, p *recording.Part) {
 	for _, g := range p.Missing {
 		kind, reason := printable.String(g.Kind), printable.String(string(g.Reason))
 		if g.At+g.Length >= p.Duration {
-			fmt.Fprintf(out, "  at %s: no more %s (%s)\n", length(g.At), kind, reason)
+			fmt.Fprintf(out, "  at %s: no more %s (%s)\n", millis(g.At), kind, reason)
 		} else {
-			fmt.Fprintf(out, "  at %s: no %s for %s (%s)\n", length(g.At), kind, length(g.Length), reason)
+			fmt.Fprintf(out, "  at %s: no %s for %s (%s)\n", millis(g.At), kind, millis(g.Length), reason)
 		}
 	}
 	if p.Unlisted > 0 {

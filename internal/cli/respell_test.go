@@ -59,7 +59,7 @@ func sampleFiles(t *testing.T) map[string]sampleFile {
 	if err != nil {
 		t.Fatal(err)
 	}
-	jwt := signedWith(t, tokenSecret)
+	jwt := signedToken(t, tokenSecret)
 	return map[string]sampleFile{
 		"config": {`«log-level: warn|log-level:	WARN|log-level: "Warning"»
 turn: «off|false|No|'OFF'»
@@ -141,7 +141,7 @@ func TestRespelledFiles(t *testing.T) {
 				if name == "JWT secret" { // any bytes are a valid secret
 					continue
 				}
-				content += []string{"\n" + powerShell("more text\n"), "\nstray words\n", "\n"}[seed%3]
+				content += []string{"\n" + encodePowerShell("more text\n"), "\nstray words\n", "\n"}[seed%3]
 				got, err := read(content)
 				if text := fmt.Sprint(err); err == nil && got != want || err != nil && (!namesLine.MatchString(text) || strings.Contains(text, "secret#") || strings.Contains(text, tokenSecret)) {
 					t.Fatalf("seed %d, %q: got %s, %v, want the canonical result or an error with a line", seed, content, got, err)

@@ -17,7 +17,7 @@ func serve(ctx context.Context, cfg gateway.Config, args []string, openAPI []byt
 	level := new(slog.LevelVar)
 	setLevel(level, cfg.LogLevel)
 	log := newLogger(stderr, cfg.LogFormat, level)
-	warnOfUnknownVariables(log)
+	warnUnknownEnvVars(log)
 	cfg.OpenAPI = openAPI
 	g, err := gateway.New(cfg, log)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 )
 
 // tokenCmd holds the flags of `sluice token`.
-type minting struct {
+type tokenCmd struct {
 	KeyFile string   `required:"" placeholder:"FILE" env:"-" help:"Signing secret or PEM private key. Nodes verify with the same secret or the public key (--auth-key-file)."`
 	Room    []string `placeholder:"PATTERN,..." env:"-" help:"Room name, or a prefix followed by an asterisk: studio, event-*, *."`
 
@@ -32,7 +32,7 @@ type minting struct {
 
 // runToken runs `sluice token`. It writes only the token to stdout. The exit status is
 // 2 if the command line or the key file is invalid.
-func mintToken(cmd minting, stdout, stderr io.Writer) error {
+func runToken(cmd tokenCmd, stdout, stderr io.Writer) error {
 	claims, err := cmd.claims(time.Now())
 	if err != nil {
 		return &statusError{statusNotRun, err}
@@ -55,7 +55,7 @@ func mintToken(cmd minting, stdout, stderr io.Writer) error {
 	return err
 }
 
-func (cmd *minting) claims(now time.Time) (auth.Claims, error) {
+func (cmd *tokenCmd) claims(now time.Time) (auth.Claims, error) {
 	c := auth.Claims{Issuer: cmd.Issuer, Audience: cmd.Audience, Identity: cmd.Identity, Name: cmd.Name, Issued: now, Expires: now.Add(cmd.TTL)}
 	for _, g := range []struct {
 		wanted bool
