@@ -17,20 +17,20 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// patience bounds every wait of these tests; it is no measure of speed.
-const patience = 30 * time.Second
+// waitTimeout guards every wait against hanging. It is not a performance limit.
+const waitTimeout = 30 * time.Second
 
-// tab is one page in a browser. Whatever the page complains about fails the test at its end.
+// tab is one page in a browser. Unexpected console errors fail the test at cleanup.
 type tab struct {
 	t   *testing.T
 	ctx context.Context
 
-	mu         sync.Mutex
-	complaints []string
-	allowed    []string
+	mu            sync.Mutex
+	consoleErrors []string
+	allowed       []string
 }
 
-// newBrowser starts Chromium with a camera that blinks and beeps.
+// newBrowser starts Chromium with a fake camera and microphone.
 func newBrowser(t *testing.T) context.Context {
 	t.Helper()
 	path := os.Getenv("CHROMIUM")
@@ -52,7 +52,7 @@ func newBrowser(t *testing.T) context.Context {
 		chromedp.Flag("autoplay-policy", "no-user-gesture-required"),
 		chromedp.Flag("use-fake-ui-for-media-stream", true),
 		chromedp.Flag("use-fake-device-for-media-stream", "fps=30"),
-		// A name that is not localhost: pages there are not in a secure context.
+		// Pages on this name are not in a secure context.
 		chromedp.Flag("host-resolver-rules", "MAP insecure.test 127.0.0.1"),
 		chromedp.WindowSize(1280, 800),
 	)
@@ -66,8 +66,8 @@ func newBrowser(t *testing.T) context.Context {
 	return ctx
 }
 
-// openTab opens a page in a new tab. Console errors that contain one of allowed are
-// expected, such as "409": browsers log every refused request.
+// openTab opens a page in a new tab. It ignores console errors that contain one of
+// allowed, such as "409", because browsers log every failed request.
 func openTab(t *testing.T, browser context.Context, url string, allowed ...string) *tab {
 	t.Helper()
 	ctx, cancel := chromedp.NewContext(browser)
@@ -79,8 +79,8 @@ func openTab(t *testing.T, browser context.Context, url string, allowed ...strin
 		cancel()
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		for _, complaint := range p.complaints {
-			t.Errorf("the page complained: %s", complaint)
+		for _, message := range p.consoleErrors {
+			t.Errorf("console error: %s", message)
 		}
 	})
 	if err := chromedp.Do(ctx, chromedp.Navigate(url)); err != nil {
@@ -91,32 +91,32 @@ func openTab(t *testing.T, browser context.Context, url string, allowed ...strin
 
 // listen collects errors, warnings and policy violations.
 func (p *tab) listen(event any) {
-	var complaint string
+	var message string
 	switch e := event.(type) {
 	case *log.EventEntryAdded:
 		if e.Entry.Level == log.EntryLevelError || e.Entry.Source == log.EntrySourceSecurity {
-			complaint = fmt.Sprintf("%s %s", e.Entry.Text, e.Entry.URL)
+			message = fmt.Sprintf("%s %s", e.Entry.Text, e.Entry.URL)
 		}
 	case *runtime.EventExceptionThrown:
-		complaint = exceptionText(e.ExceptionDetails)
+		message = exceptionText(e.ExceptionDetails)
 	}
-	if complaint == "" {
+	if message == "" {
 		return
 	}
 	for _, allowed := range p.allowed {
-		if strings.Contains(complaint, allowed) {
+		if strings.Contains(message, allowed) {
 			return
 		}
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.complaints = append(p.complaints, complaint)
+	p.consoleErrors = append(p.consoleErrors, message)
 }
 
 // eval runs an expression, awaits it, and decodes its JSON.
 func eval[T any](p *tab, expression string) T {
 	p.t.Helper()
-	ctx, cancel := context.WithTimeout(p.ctx, patience)
+	ctx, cancel := context.WithTimeout(p.ctx, waitTimeout)
 	defer cancel()
 	wrapped := "(async () => JSON.stringify((await (" + expression + ")) ?? null))()"
 	raw, err := chromedp.Run(ctx, chromedp.Evaluate[string](wrapped, chromedp.EvalAwaitPromise))
@@ -130,11 +130,12 @@ func eval[T any](p *tab, expression string) T {
 	return value
 }
 
-// until waits for an expression to be true, and tells the page's history when it does not
-// become so. It asks from outside: the page's own policy forbids what chromedp.Poll does inside.
+// until waits for an expression to become true, and reports the session history on
+// timeout. It polls from Go, because the page's Content-Security-Policy blocks
+// chromedp.Poll.
 func (p *tab) until(expression string) {
 	p.t.Helper()
-	deadline := time.NewTimer(patience)
+	deadline := time.NewTimer(waitTimeout)
 	defer deadline.Stop()
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
@@ -144,24 +145,24 @@ func (p *tab) until(expression string) {
 		case <-deadline.C:
 			history := eval[json.RawMessage](p, "window.sluice?.session")
 			text := eval[string](p, "document.body.innerText")
-			p.t.Fatalf("waited in vain for %s\nhistory %s\npage %s", expression, history, text)
+			p.t.Fatalf("timed out waiting for %s\nhistory %s\npage %s", expression, history, text)
 		}
 	}
 }
 
 func (p *tab) run(actions ...chromedp.Action[chromedp.Void]) {
 	p.t.Helper()
-	ctx, cancel := context.WithTimeout(p.ctx, patience)
+	ctx, cancel := context.WithTimeout(p.ctx, waitTimeout)
 	defer cancel()
 	if err := chromedp.Do(ctx, actions...); err != nil {
 		p.t.Fatalf("drive the page: %v", err)
 	}
 }
 
-// eventually polls a condition of the test's own side.
+// eventually polls a Go condition until it is true.
 func eventually(t *testing.T, what string, condition func() bool) {
 	t.Helper()
-	deadline := time.NewTimer(patience)
+	deadline := time.NewTimer(waitTimeout)
 	defer deadline.Stop()
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
@@ -169,7 +170,7 @@ func eventually(t *testing.T, what string, condition func() bool) {
 		select {
 		case <-tick.C:
 		case <-deadline.C:
-			t.Fatalf("waited in vain: %s", what)
+			t.Fatalf("timed out waiting for %s", what)
 		}
 	}
 }

@@ -9,29 +9,29 @@ import (
 )
 
 const (
-	isPlaying = `window.sluice?.session.state === 'playing' && window.sluice.session.presentedFrames > 5`
-	isOnAir   = `window.sluice?.session.state === 'connected'`
-	// The energy is that of what is played, not of what comes.
-	isHeard = `(await window.sluice.raw()).some((s) => s.type === 'inbound-rtp' && s.kind === 'audio' && s.totalAudioEnergy > 0)`
+	isPlaying    = `window.sluice?.session.state === 'playing' && window.sluice.session.presentedFrames > 5`
+	isPublishing = `window.sluice?.session.state === 'connected'`
+	// totalAudioEnergy counts audio that is played, not merely received.
+	isAudible = `(await window.sluice.raw()).some((s) => s.type === 'inbound-rtp' && s.kind === 'audio' && s.totalAudioEnergy > 0)`
 )
 
-// onAir opens a publisher and waits until it is on air.
-func onAir(t *testing.T, f *fake) *tab {
+// startPublisher opens the publish page and waits until both tracks arrive.
+func startPublisher(t *testing.T, f *fakeGateway) *tab {
 	t.Helper()
 	p := openTab(t, newBrowser(t), f.url+"/publish/garden?auto=1&codec=vp8&width=640&height=360&fps=30")
-	p.until(isOnAir)
+	p.until(isPublishing)
 	eventually(t, "both tracks", func() bool { f.mu.Lock(); defer f.mu.Unlock(); return len(f.tracks) == 2 })
 	return p
 }
 
-func TestRefusalsInWords(t *testing.T) {
+func TestPlayShowsRejections(t *testing.T) {
 	tests := []struct {
 		name, page string
 		refusal    refusal
 		title      string
 		button     bool
 	}{
-		{"full", "/play/garden", refusal{status: http.StatusServiceUnavailable, header: map[string]string{"Retry-After": "20"}}, "There is no place left at the moment.", true},
+		{"full", "/play/garden", refusal{status: http.StatusServiceUnavailable, header: map[string]string{"Retry-After": "20"}}, "There is no capacity at the moment.", true},
 		{"no such room", "/play/garden", refusal{status: http.StatusNotFound}, "There is no such room.", false},
 		{
 			"codec", "/play/garden",
@@ -39,7 +39,7 @@ func TestRefusalsInWords(t *testing.T) {
 			"This browser cannot play the codec on air.", true,
 		},
 	}
-	f := newFake(t)
+	f := newFakeGateway(t)
 	browser := newBrowser(t)
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -47,9 +47,9 @@ func TestRefusalsInWords(t *testing.T) {
 			p := openTab(t, browser, f.url+tt.page, "Failed to load resource")
 			p.until(`document.querySelector('#notice-title').textContent === ` + jsString(tt.title))
 			if shown := eval[bool](p, "!document.querySelector('#again').hidden"); shown != tt.button {
-				t.Errorf("button to try again shown: %v, want %v", shown, tt.button)
+				t.Errorf("retry button shown: got %v, want %v", shown, tt.button)
 			}
-			if body, is := tt.refusal.body.(map[string]string); is {
+			if body, ok := tt.refusal.body.(map[string]string); ok {
 				if detail := eval[string](p, "document.querySelector('#notice-detail').textContent"); detail != body["detail"] {
 					t.Errorf("detail is %q, want the gateway's own %q", detail, body["detail"])
 				}
@@ -59,17 +59,17 @@ func TestRefusalsInWords(t *testing.T) {
 }
 
 func TestPublishExplainsAnInsecureAddress(t *testing.T) {
-	f := newFake(t)
+	f := newFakeGateway(t)
 	url := strings.Replace(f.url, "127.0.0.1", "insecure.test", 1)
 	p := openTab(t, newBrowser(t), url+"/publish/garden", "Cross-Origin-Opener-Policy", "Permissions-Policy")
 	p.until(`document.querySelector('#notice-title').textContent === 'This address is not secure.'`)
 	if disabled := eval[bool](p, "document.querySelector('#start').disabled"); !disabled {
-		t.Error("the page offers to go live without anything to send")
+		t.Error("the start button is enabled without media, want it disabled")
 	}
 }
 
 func TestModules(t *testing.T) {
-	f := newFake(t)
+	f := newFakeGateway(t)
 	p := openTab(t, newBrowser(t), f.url+"/")
 	failures := eval[[]string](p, "import('/testdata/unit.js').then((unit) => unit.run())")
 	for _, failure := range failures {

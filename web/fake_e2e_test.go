@@ -23,28 +23,28 @@ import (
 	"github.com/sluicemedia/sluice/web"
 )
 
-// fake is a gateway small enough to be bent at will: one publication, real media, and
-// switches for what a test wants to go wrong.
-type fake struct {
+// fakeGateway is a minimal gateway with one publication, real media and fault
+// injection.
+type fakeGateway struct {
 	url string
 	api *webrtc.API
-	// deaf makes the media socket lose everything, both ways.
-	deaf *atomic.Bool
+	// dropping makes the media socket drop all packets in both directions.
+	dropping *atomic.Bool
 
-	mu       sync.Mutex
-	token    string // "" lets everybody in
-	refusal  *refusal
-	sessions map[string]*fakeSession
-	advice   any  // what it says of every session; nil: all is well
-	dark     bool // viewers get the sound alone
-	tracks   map[webrtc.RTPCodecType]*webrtc.TrackLocalStaticRTP
-	ask      func() // asks the publisher for a keyframe
-	requests []string
-	number   int
-	move     chan bool     // true tells a viewer to move, false breaks its events off; nil: no session has any
-	lost     string        // the session that is not known any longer
-	held     chan struct{} // viewers get their answers when it is closed; nil: at once
-	layers   *fakeLayers   // nil: sessions are told of none
+	mu              sync.Mutex
+	token           string // "" disables authentication
+	refusal         *refusal
+	sessions        map[string]*fakeSession
+	advice          any  // the advice in every session's status, or nil
+	dropVideo       bool // viewers receive only audio
+	tracks          map[webrtc.RTPCodecType]*webrtc.TrackLocalStaticRTP
+	requestKeyframe func() // sends a PLI to the publisher
+	requests        []string
+	number          int
+	move            chan bool     // true sends a reconnect event, false breaks the stream; nil disables events
+	lost            string        // ID of a session whose status is 404
+	held            chan struct{} // if not nil, viewers' answers wait until it is closed
+	layers          *fakeLayers   // nil disables layer events
 }
 
 type refusal struct {
@@ -58,42 +58,42 @@ type fakeSession struct {
 	offer string
 }
 
-// lossyConn loses everything while deaf is set.
+// lossyConn drops all packets while dropping is set.
 type lossyConn struct {
 	net.PacketConn
-	deaf *atomic.Bool
+	dropping *atomic.Bool
 }
 
 func (c lossyConn) ReadFrom(b []byte) (int, net.Addr, error) {
 	for {
 		n, addr, err := c.PacketConn.ReadFrom(b)
-		if err != nil || !c.deaf.Load() {
+		if err != nil || !c.dropping.Load() {
 			return n, addr, err
 		}
 	}
 }
 
 func (c lossyConn) WriteTo(b []byte, addr net.Addr) (int, error) {
-	if c.deaf.Load() {
+	if c.dropping.Load() {
 		return len(b), nil
 	}
 	return c.PacketConn.WriteTo(b, addr)
 }
 
-func newFake(t *testing.T, more ...func(*http.ServeMux)) *fake {
+func newFakeGateway(t *testing.T, more ...func(*http.ServeMux)) *fakeGateway {
 	t.Helper()
-	f := &fake{
-		deaf:     new(atomic.Bool),
-		sessions: make(map[string]*fakeSession),
-		tracks:   make(map[webrtc.RTPCodecType]*webrtc.TrackLocalStaticRTP),
-		ask:      func() {},
+	f := &fakeGateway{
+		dropping:        new(atomic.Bool),
+		sessions:        make(map[string]*fakeSession),
+		tracks:          make(map[webrtc.RTPCodecType]*webrtc.TrackLocalStaticRTP),
+		requestKeyframe: func() {},
 	}
 	var lc net.ListenConfig
 	socket, err := lc.ListenPacket(t.Context(), "udp4", "127.0.0.1:0")
 	if err != nil {
 		t.Fatalf("open the media socket: %v", err)
 	}
-	mux := webrtc.NewICEUDPMux(nil, lossyConn{PacketConn: socket, deaf: f.deaf})
+	mux := webrtc.NewICEUDPMux(nil, lossyConn{PacketConn: socket, dropping: f.dropping})
 	var settings webrtc.SettingEngine
 	settings.SetLite(true)
 	settings.SetICEUDPMux(mux)
@@ -128,10 +128,10 @@ func newFake(t *testing.T, more ...func(*http.ServeMux)) *fake {
 	routes.HandleFunc("DELETE /s/{id}", f.end)
 	routes.HandleFunc("GET /s/{id}/status", f.status)
 	routes.HandleFunc("GET /s/{id}/events", f.events)
-	routes.HandleFunc("GET /s/{id}/told", f.layerEvents)
+	routes.HandleFunc("GET /s/{id}/layer-events", f.layerEvents)
 	routes.HandleFunc("/s/{id}/layer", f.selectLayer)
 	routes.HandleFunc("GET /v1/rooms", f.guard(f.rooms))
-	// No room has a password here; where one has, the path of join goes before.
+	// Rooms have no password. A fakeRoom's more specific join route takes precedence.
 	routes.HandleFunc("POST /v1/rooms/{room}/{action}", func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusForbidden)
 	})
@@ -150,7 +150,7 @@ func newFake(t *testing.T, more ...func(*http.ServeMux)) *fake {
 	return f
 }
 
-func (f *fake) log(next http.Handler) http.Handler {
+func (f *fakeGateway) log(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		f.mu.Lock()
 		f.requests = append(f.requests, r.Method+" "+r.URL.RequestURI())
@@ -159,8 +159,9 @@ func (f *fake) log(next http.Handler) http.Handler {
 	})
 }
 
-// seen counts the requests that begin with a prefix such as "PATCH /s/".
-func (f *fake) seen(prefix string) int {
+// countRequests returns the number of requests that start with prefix, such as "PATCH
+// /s/".
+func (f *fakeGateway) countRequests(prefix string) int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return len(slices.Collect(func(yield func(string) bool) {
@@ -172,20 +173,20 @@ func (f *fake) seen(prefix string) int {
 	}))
 }
 
-func (f *fake) refuse(r *refusal) {
+func (f *fakeGateway) refuse(r *refusal) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.refusal = r
 }
 
-func (f *fake) want(token string) {
+func (f *fakeGateway) requireToken(token string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.token = token
 }
 
-// advise makes the gateway say that something is wrong; "": all is well.
-func (f *fake) advise(title, next string) {
+// advise sets the advice in every session's status. An empty title clears it.
+func (f *fakeGateway) advise(title, next string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.advice = nil
@@ -194,33 +195,33 @@ func (f *fake) advise(title, next string) {
 	}
 }
 
-func (f *fake) status(w http.ResponseWriter, r *http.Request) {
+func (f *fakeGateway) status(w http.ResponseWriter, r *http.Request) {
 	f.mu.Lock()
-	advice, lost, layer := f.advice, f.lost, f.layers.now()
+	advice, lost, layer := f.advice, f.lost, f.layers.current()
 	f.mu.Unlock()
 	if r.PathValue("id") == lost {
 		problem(w, http.StatusNotFound, map[string]string{})
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(map[string]any{"state": "live", "cause": nil, "advice": advice, "layer": layer}) // the browser went away
+	_ = json.NewEncoder(w).Encode(map[string]any{"state": "live", "cause": nil, "advice": advice, "layer": layer}) // the browser may have disconnected
 }
 
-// guide gives the sessions of viewers that begin from now on a stream of events.
-func (f *fake) guide() {
+// enableEvents gives new viewer sessions an event stream.
+func (f *fakeGateway) enableEvents() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.move = make(chan bool)
 }
 
-// reconnect tells a viewer to move.
-func (f *fake) reconnect(t *testing.T) {
+// reconnect sends a reconnect event to a viewer.
+func (f *fakeGateway) reconnect(t *testing.T) {
 	t.Helper()
-	f.tell(t, true)
+	f.signalViewer(t, true)
 }
 
-// lose forgets the session of a viewer without a word, as a node does that is killed.
-func (f *fake) lose(t *testing.T, id string) {
+// lose drops a viewer's session without notice, like a killed node.
+func (f *fakeGateway) lose(t *testing.T, id string) {
 	t.Helper()
 	f.mu.Lock()
 	f.lost = id
@@ -231,19 +232,19 @@ func (f *fake) lose(t *testing.T, id string) {
 			t.Fatal(err)
 		}
 	}
-	f.tell(t, false)
+	f.signalViewer(t, false)
 }
 
-func (f *fake) tell(t *testing.T, move bool) {
+func (f *fakeGateway) signalViewer(t *testing.T, move bool) {
 	t.Helper()
 	select {
 	case f.move <- move:
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Fatal("no viewer reads its events")
 	}
 }
 
-func (f *fake) events(w http.ResponseWriter, r *http.Request) {
+func (f *fakeGateway) events(w http.ResponseWriter, r *http.Request) {
 	f.mu.Lock()
 	move := f.move
 	f.mu.Unlock()
@@ -255,8 +256,8 @@ func (f *fake) events(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		select {
-		case told := <-move:
-			if !told {
+		case reconnect := <-move:
+			if !reconnect {
 				return
 			}
 			text = "event: reconnect\ndata: {}\n\n"
@@ -266,8 +267,8 @@ func (f *fake) events(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// hold keeps the answers of viewers back until release is called.
-func (f *fake) hold() (release func()) {
+// hold delays the answers to viewers until release is called.
+func (f *fakeGateway) hold() (release func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	held := make(chan struct{})
@@ -275,26 +276,26 @@ func (f *fake) hold() (release func()) {
 	return sync.OnceFunc(func() { close(held) })
 }
 
-// blind keeps the video from viewers.
-func (f *fake) blind(yes bool) {
+// setDropVideo stops or resumes forwarding video to viewers.
+func (f *fakeGateway) setDropVideo(drop bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.dark = yes
+	f.dropVideo = drop
 }
 
-// closeAll says goodbye to everybody, as a draining gateway does.
-func (f *fake) closeAll() {
+// closeAll closes all sessions, like a draining gateway.
+func (f *fakeGateway) closeAll() {
 	f.mu.Lock()
 	sessions := f.sessions
 	f.sessions = make(map[string]*fakeSession)
 	clear(f.tracks)
 	f.mu.Unlock()
 	for _, s := range sessions {
-		_ = s.pc.Close() // nothing depends on how it ends
+		_ = s.pc.Close() // the error is irrelevant
 	}
 }
 
-func (f *fake) guard(next http.HandlerFunc) http.HandlerFunc {
+func (f *fakeGateway) guard(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		f.mu.Lock()
 		token, refusal := f.token, f.refusal
@@ -321,10 +322,10 @@ func (f *fake) guard(next http.HandlerFunc) http.HandlerFunc {
 func problem(w http.ResponseWriter, status int, body any) {
 	w.Header().Set("Content-Type", "application/problem+json")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(body) // the browser went away
+	_ = json.NewEncoder(w).Encode(body) // the browser may have disconnected
 }
 
-func (f *fake) publish(w http.ResponseWriter, r *http.Request) {
+func (f *fakeGateway) publish(w http.ResponseWriter, r *http.Request) {
 	f.answer(w, r, func(pc *webrtc.PeerConnection) error {
 		pc.OnTrack(func(remote *webrtc.TrackRemote, _ *webrtc.RTPReceiver) {
 			local, err := webrtc.NewTrackLocalStaticRTP(remote.Codec().RTPCodecCapability, remote.Kind().String(), "main")
@@ -335,7 +336,7 @@ func (f *fake) publish(w http.ResponseWriter, r *http.Request) {
 			f.tracks[remote.Kind()] = local
 			if remote.Kind() == webrtc.RTPCodecTypeVideo {
 				ssrc := uint32(remote.SSRC())
-				f.ask = func() { _ = pc.WriteRTCP([]rtcp.Packet{&rtcp.PictureLossIndication{MediaSSRC: ssrc}}) }
+				f.requestKeyframe = func() { _ = pc.WriteRTCP([]rtcp.Packet{&rtcp.PictureLossIndication{MediaSSRC: ssrc}}) }
 			}
 			f.mu.Unlock()
 			for {
@@ -345,12 +346,12 @@ func (f *fake) publish(w http.ResponseWriter, r *http.Request) {
 				}
 				packet.Extension, packet.Extensions = false, nil
 				f.mu.Lock()
-				dark := f.dark && remote.Kind() == webrtc.RTPCodecTypeVideo
-				if f.layers.now()["paused"] == true && remote.Kind() == webrtc.RTPCodecTypeVideo {
-					packet.Payload, packet.Marker = make([]byte, 8), false // like a probe: a packet, but no picture
+				dropVideo := f.dropVideo && remote.Kind() == webrtc.RTPCodecTypeVideo
+				if f.layers.current()["paused"] == true && remote.Kind() == webrtc.RTPCodecTypeVideo {
+					packet.Payload, packet.Marker = make([]byte, 8), false // like a probe: a packet without a frame
 				}
 				f.mu.Unlock()
-				if dark {
+				if dropVideo {
 					continue
 				}
 				_ = local.WriteRTP(packet) // a viewer that left is not an error
@@ -360,13 +361,13 @@ func (f *fake) publish(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
-func (f *fake) play(w http.ResponseWriter, r *http.Request) {
+func (f *fakeGateway) play(w http.ResponseWriter, r *http.Request) {
 	f.mu.Lock()
 	tracks := []*webrtc.TrackLocalStaticRTP{}
 	for _, track := range f.tracks {
 		tracks = append(tracks, track)
 	}
-	ask, held, guided := f.ask, f.held, f.move != nil
+	requestKeyframe, held, hasEvents := f.requestKeyframe, f.held, f.move != nil
 	f.mu.Unlock()
 	if held != nil {
 		select {
@@ -380,7 +381,7 @@ func (f *fake) play(w http.ResponseWriter, r *http.Request) {
 		problem(w, http.StatusConflict, map[string]string{"type": "/problems/not-live", "title": "not live"})
 		return
 	}
-	if guided {
+	if hasEvents {
 		w.Header().Set("Link", `</s/any/events>; rel="urn:ietf:params:whep:ext:core:server-sent-events"`)
 	}
 	f.answer(w, r, func(pc *webrtc.PeerConnection) error {
@@ -396,21 +397,21 @@ func (f *fake) play(w http.ResponseWriter, r *http.Request) {
 						return
 					}
 					if slices.ContainsFunc(packets, func(p rtcp.Packet) bool { _, is := p.(*rtcp.PictureLossIndication); return is }) {
-						ask()
+						requestKeyframe()
 					}
 				}
 			}()
 		}
 		pc.OnConnectionStateChange(func(state webrtc.PeerConnectionState) {
 			if state == webrtc.PeerConnectionStateConnected {
-				ask()
+				requestKeyframe()
 			}
 		})
 		return nil
 	})
 }
 
-func (f *fake) answer(w http.ResponseWriter, r *http.Request, prepare func(*webrtc.PeerConnection) error) {
+func (f *fakeGateway) answer(w http.ResponseWriter, r *http.Request, prepare func(*webrtc.PeerConnection) error) {
 	offer, err := io.ReadAll(io.LimitReader(r.Body, 1<<16))
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
@@ -426,7 +427,7 @@ func (f *fake) answer(w http.ResponseWriter, r *http.Request, prepare func(*webr
 	id := strconv.Itoa(f.number)
 	f.sessions[id] = &fakeSession{pc: pc, offer: string(offer)}
 	if f.layers != nil {
-		w.Header().Add("Link", `</s/`+id+`/told>; rel="urn:ietf:params:whep:ext:core:server-sent-events"`)
+		w.Header().Add("Link", `</s/`+id+`/layer-events>; rel="urn:ietf:params:whep:ext:core:server-sent-events"`)
 		w.Header().Add("Link", `</s/`+id+`/layer>; rel="urn:ietf:params:whep:ext:core:layer"`)
 	}
 	f.mu.Unlock()
@@ -443,7 +444,7 @@ func (f *fake) answer(w http.ResponseWriter, r *http.Request, prepare func(*webr
 	w.Header().Set("Location", "/s/"+id)
 	w.Header().Set("Etag", `"1"`)
 	w.WriteHeader(http.StatusCreated)
-	_, _ = io.WriteString(w, answer) // the browser went away
+	_, _ = io.WriteString(w, answer) // the browser may have disconnected
 }
 
 func negotiate(pc *webrtc.PeerConnection, offer string) (string, error) {
@@ -462,8 +463,9 @@ func negotiate(pc *webrtc.PeerConnection, offer string) (string, error) {
 	return pc.LocalDescription().SDP, nil
 }
 
-// restart takes the credentials of a fragment into the old offer and answers that.
-func (f *fake) restart(w http.ResponseWriter, r *http.Request) {
+// restart handles an ICE restart by renegotiating the original offer with the
+// fragment's credentials.
+func (f *fakeGateway) restart(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(io.LimitReader(r.Body, 1<<16)) // an empty body fails below
 	f.mu.Lock()
 	s := f.sessions[r.PathValue("id")]
@@ -505,7 +507,7 @@ func replaceLines(sdp, prefix, with string) string {
 	return strings.Join(lines, "\r\n")
 }
 
-func (f *fake) end(w http.ResponseWriter, r *http.Request) {
+func (f *fakeGateway) end(w http.ResponseWriter, r *http.Request) {
 	f.mu.Lock()
 	s := f.sessions[r.PathValue("id")]
 	delete(f.sessions, r.PathValue("id"))
@@ -514,10 +516,10 @@ func (f *fake) end(w http.ResponseWriter, r *http.Request) {
 		problem(w, http.StatusNotFound, map[string]string{})
 		return
 	}
-	_ = s.pc.Close() // nothing depends on how it ends
+	_ = s.pc.Close() // the error is irrelevant
 }
 
-func (f *fake) rooms(w http.ResponseWriter, _ *http.Request) {
+func (f *fakeGateway) rooms(w http.ResponseWriter, _ *http.Request) {
 	f.mu.Lock()
 	live := len(f.tracks) > 0
 	f.mu.Unlock()

@@ -14,31 +14,31 @@ import (
 const threeLayers = `{"1":[{"rid":"h","width":1280,"height":720,"active":true},` +
 	`{"rid":"m","width":640,"height":360,"active":true},{"rid":"l","width":320,"height":180,"active":true}]}`
 
-// fakeLayers is what a fake says of layers; the media stay as they are published.
-// The fake's mutex guards it.
+// fakeLayers is the layer state that a fakeGateway reports. It does not affect the
+// forwarded media. The fakeGateway's mutex guards it.
 type fakeLayers struct {
-	paused  bool
-	leaving string        // the session that is to move
-	changed chan struct{} // closed when either changes
-	asked   chan string   // requests to layer URLs
+	paused   bool
+	leaving  string        // ID of the session that gets a reconnect event
+	changed  chan struct{} // closed when either changes
+	requests chan string   // requests to layer URLs
 }
 
-// now is the layer of every viewer.
-func (l *fakeLayers) now() map[string]any {
+// current returns the layer that every viewer is reported to receive.
+func (l *fakeLayers) current() map[string]any {
 	if l == nil {
 		return nil
 	}
 	return map[string]any{"rid": "m", "width": 640, "height": 360, "paused": l.paused, "auto": true, "cause": "congestion", "estimate": 800000}
 }
 
-// layered tells the sessions that begin from now on of layers.
-func (f *fake) layered() {
+// enableLayers gives new sessions layer events and a layer URL.
+func (f *fakeGateway) enableLayers() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.layers = &fakeLayers{changed: make(chan struct{}), asked: make(chan string, 64)}
+	f.layers = &fakeLayers{changed: make(chan struct{}), requests: make(chan string, 64)}
 }
 
-func (f *fake) changeLayers(change func(*fakeLayers)) {
+func (f *fakeGateway) changeLayers(change func(*fakeLayers)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	change(f.layers)
@@ -46,14 +46,14 @@ func (f *fake) changeLayers(change func(*fakeLayers)) {
 	f.layers.changed = make(chan struct{})
 }
 
-// layerEvents tells everything anew at each change, to viewers and publishers alike.
-func (f *fake) layerEvents(w http.ResponseWriter, r *http.Request) {
+// layerEvents sends the full layer state on every change, to viewers and publishers.
+func (f *fakeGateway) layerEvents(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/event-stream")
 	for {
 		f.mu.Lock()
 		l := *f.layers
 		f.mu.Unlock()
-		layer, err := json.Marshal(l.now())
+		layer, err := json.Marshal(l.current())
 		if err != nil {
 			return
 		}
@@ -73,22 +73,23 @@ func (f *fake) layerEvents(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (f *fake) selectLayer(_ http.ResponseWriter, r *http.Request) {
+func (f *fakeGateway) selectLayer(_ http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(io.LimitReader(r.Body, 1<<10)) // a short one fails the comparison
 	f.mu.Lock()
-	asked := f.layers.asked
+	requests := f.layers.requests
 	f.mu.Unlock()
 	select {
-	case asked <- strings.TrimSpace(fmt.Sprintf("%s %s %s", r.Method, r.PathValue("id"), body)):
+	case requests <- strings.TrimSpace(fmt.Sprintf("%s %s %s", r.Method, r.PathValue("id"), body)):
 	case <-r.Context().Done():
 	}
 }
 
-// isAsked checks the next request to a layer URL: method, session and body.
-func (f *fake) isAsked(t *testing.T, want string) {
+// expectLayerRequest checks the method, session and body of the next request to a layer
+// URL.
+func (f *fakeGateway) expectLayerRequest(t *testing.T, want string) {
 	t.Helper()
-	eventually(t, want, func() bool { return len(f.layers.asked) > 0 })
-	if got := <-f.layers.asked; got != want {
-		t.Fatalf("the page asked %s, want %s", got, want)
+	eventually(t, want, func() bool { return len(f.layers.requests) > 0 })
+	if got := <-f.layers.requests; got != want {
+		t.Fatalf("got request %s, want %s", got, want)
 	}
 }

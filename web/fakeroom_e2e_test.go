@@ -12,30 +12,30 @@ import (
 	"time"
 )
 
-// fakeRoom is the part of a gateway that knows who is in a room, as small as
-// fake is: events are what a test says they are.
+// fakeRoom adds joins, messages and room events to a fakeGateway. Tests emit the
+// events.
 type fakeRoom struct {
-	*fake
+	*fakeGateway
 
 	mu       sync.Mutex
 	password string
-	refusal  *refusal      // of joins
-	life     time.Duration // of tokens
-	joins    []joinSeen
+	refusal  *refusal      // if set, the response to joins
+	life     time.Duration // token lifetime
+	joins    []joinRequest
 	log      []roomEvent
 	changed  chan struct{} // closed when the log grows or streams are cut
-	cut      int           // streams that began before this many cuts end
-	streams  []streamSeen
+	cut      int           // number of cutStreams calls; a stream ends when it changes
+	streams  []streamRequest
 	messages []map[string]any
-	refresh  []string // tokens that sessions were given
+	refresh  []string // tokens received by session refreshes
 }
 
-type joinSeen struct {
+type joinRequest struct {
 	Identity, Name, Password string
 	Authorization            string `json:"-"`
 }
 
-type streamSeen struct{ token, last string }
+type streamRequest struct{ token, last string }
 
 type roomEvent struct {
 	Seq  int    `json:"seq"`
@@ -48,7 +48,7 @@ type roomEvent struct {
 func newFakeRoom(t *testing.T) *fakeRoom {
 	t.Helper()
 	r := &fakeRoom{life: time.Hour, changed: make(chan struct{})}
-	r.fake = newFake(t, func(routes *http.ServeMux) {
+	r.fakeGateway = newFakeGateway(t, func(routes *http.ServeMux) {
 		routes.HandleFunc("POST /v1/rooms/{room}/join", r.join)
 		routes.HandleFunc("GET /v1/rooms/{room}/events", r.events)
 		routes.HandleFunc("POST /v1/rooms/{room}/messages", r.message)
@@ -58,28 +58,28 @@ func newFakeRoom(t *testing.T) *fakeRoom {
 	return r
 }
 
-// set changes what the room does.
+// set calls change with r.mu held.
 func (r *fakeRoom) set(change func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	change()
 }
 
-// wake tells the streams to look again. The lock is held.
+// wake wakes the event streams. The caller must hold r.mu.
 func (r *fakeRoom) wake() {
 	close(r.changed)
 	r.changed = make(chan struct{})
 }
 
-// say puts an event into the log.
-func (r *fakeRoom) say(kind string, data any) {
+// emit appends an event to the log.
+func (r *fakeRoom) emit(kind string, data any) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.log = append(r.log, roomEvent{len(r.log) + 1, time.Now().UTC().Format("2006-01-02T15:04:05.000Z"), "garden", kind, data})
 	r.wake()
 }
 
-// cutStreams ends every event stream, as a network that goes away does.
+// cutStreams ends every event stream, like a network failure.
 func (r *fakeRoom) cutStreams() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -88,7 +88,7 @@ func (r *fakeRoom) cutStreams() {
 }
 
 func (r *fakeRoom) join(w http.ResponseWriter, req *http.Request) {
-	var seen joinSeen
+	var seen joinRequest
 	if err := json.NewDecoder(req.Body).Decode(&seen); err != nil {
 		problem(w, http.StatusBadRequest, map[string]string{"type": "/problems/json-malformed"})
 		return
@@ -108,18 +108,18 @@ func (r *fakeRoom) join(w http.ResponseWriter, req *http.Request) {
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(http.StatusCreated)
-	_ = json.NewEncoder(w).Encode(map[string]any{ // the browser went away
+	_ = json.NewEncoder(w).Encode(map[string]any{ // the browser may have disconnected
 		"token": fmt.Sprintf("token-%d", len(r.joins)), "expires": time.Now().Add(r.life).UTC().Format(time.RFC3339Nano), "identity": seen.Identity,
 		"whip": r.url + "/whip/garden/" + seen.Identity, "whep": []any{}, "events": r.url + "/v1/rooms/garden/events", "ice_servers": []any{},
 	})
 }
 
-// events begins with a snapshot that is empty, or after the event that the
-// reader has.
+// events serves the event stream. It starts with an empty snapshot, or resumes after
+// Last-Event-ID.
 func (r *fakeRoom) events(w http.ResponseWriter, req *http.Request) {
 	r.mu.Lock()
 	last := req.Header.Get("Last-Event-ID")
-	r.streams = append(r.streams, streamSeen{strings.TrimPrefix(req.Header.Get("Authorization"), "Bearer "), last})
+	r.streams = append(r.streams, streamRequest{strings.TrimPrefix(req.Header.Get("Authorization"), "Bearer "), last})
 	cut, at := r.cut, 0
 	if n, err := fmt.Sscanf(last, "life-%d", &at); n != 1 || err != nil {
 		at = -1
@@ -159,7 +159,7 @@ func (r *fakeRoom) events(w http.ResponseWriter, req *http.Request) {
 func (r *fakeRoom) write(w http.ResponseWriter, e roomEvent) {
 	text, err := json.Marshal(e)
 	if err != nil {
-		return // cannot happen with what tests say
+		return // test events always marshal
 	}
 	_, _ = fmt.Fprintf(w, "id: life-%d\nevent: %s\ndata: %s\n\n", e.Seq, e.Type, text) // the flush fails, too
 }
@@ -174,7 +174,7 @@ func (r *fakeRoom) message(w http.ResponseWriter, req *http.Request) {
 	r.messages = append(r.messages, m)
 	m["id"] = fmt.Sprintf("m%d", len(r.messages))
 	r.mu.Unlock()
-	r.say("message", m)
+	r.emit("message", m)
 	w.WriteHeader(http.StatusCreated)
 }
 
@@ -182,11 +182,11 @@ func (r *fakeRoom) renew(w http.ResponseWriter, req *http.Request) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.refresh = append(r.refresh, strings.TrimPrefix(req.Header.Get("Authorization"), "Bearer "))
-	_, _ = w.Write([]byte("{}")) // the browser went away
+	_, _ = w.Write([]byte("{}")) // the browser may have disconnected
 }
 
-// joined returns what the n-th join said, after waiting for it.
-func (r *fakeRoom) joined(t *testing.T, n int) joinSeen {
+// joined waits for the nth join and returns its request.
+func (r *fakeRoom) joined(t *testing.T, n int) joinRequest {
 	t.Helper()
 	eventually(t, fmt.Sprintf("join %d", n), func() bool { r.mu.Lock(); defer r.mu.Unlock(); return len(r.joins) >= n })
 	r.mu.Lock()
@@ -194,10 +194,10 @@ func (r *fakeRoom) joined(t *testing.T, n int) joinSeen {
 	return r.joins[n-1]
 }
 
-// onAirAs says that somebody publishes.
-func (r *fakeRoom) onAirAs(publication, name string) {
-	r.say("session.joined", map[string]any{"session": "s-" + publication, "role": "publisher", "publication": publication, "identity": publication, "name": name})
-	r.say("publication.started", map[string]any{
+// addPublisher emits the events of a new publisher.
+func (r *fakeRoom) addPublisher(publication, name string) {
+	r.emit("session.joined", map[string]any{"session": "s-" + publication, "role": "publisher", "publication": publication, "identity": publication, "name": name})
+	r.emit("publication.started", map[string]any{
 		"publication": publication, "session": "s-" + publication, "identity": publication, "name": name,
 		"whep": r.url + "/whep/garden/" + publication, "muted": map[string]bool{"audio": false, "video": false},
 	})

@@ -10,77 +10,77 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// A room that has sound alone is heard, and seen as soon as there is a picture.
-func TestPlaySoundAlone(t *testing.T) {
-	f := newFake(t)
-	publisher := onAir(t, f)
-	f.blind(true)
+// Audio plays while there is no video, and video appears as soon as it arrives.
+func TestPlayAudioOnly(t *testing.T) {
+	f := newFakeGateway(t)
+	publisher := startPublisher(t, f)
+	f.setDropVideo(true)
 	viewer := openTab(t, publisher.ctx, f.url+"/play/garden")
-	viewer.until(isHeard)
-	f.blind(false)
+	viewer.until(isAudible)
+	f.setDropVideo(false)
 	viewer.until(isPlaying)
-	viewer.until(isHeard)
+	viewer.until(isAudible)
 }
 
 func TestPlayEndsItsSessionWithThePage(t *testing.T) {
-	f := newFake(t)
-	publisher := onAir(t, f)
+	f := newFakeGateway(t)
+	publisher := startPublisher(t, f)
 	viewer := openTab(t, publisher.ctx, f.url+"/play/garden")
 	viewer.until(isPlaying)
 	viewer.run(chromedp.Navigate("about:blank"))
-	eventually(t, "DELETE of the viewer", func() bool { return f.seen("DELETE /s/2") == 1 })
+	eventually(t, "DELETE of the viewer", func() bool { return f.countRequests("DELETE /s/2") == 1 })
 }
 
 func TestPlayWaitsForThePublisher(t *testing.T) {
-	f := newFake(t)
+	f := newFakeGateway(t)
 	viewer := openTab(t, newBrowser(t), f.url+"/play/garden", "409")
-	viewer.until(`document.querySelector('#notice-title').textContent === 'Nobody is on air yet.'`)
-	eventually(t, "a second attempt", func() bool { return f.seen("POST /whep/garden") >= 2 })
-	onAir(t, f)
+	viewer.until(`document.querySelector('#notice-title').textContent === 'The stream has not started yet.'`)
+	eventually(t, "a second attempt", func() bool { return f.countRequests("POST /whep/garden") >= 2 })
+	startPublisher(t, f)
 	viewer.until(isPlaying)
-	if title := eval[bool](viewer, "document.querySelector('#notice').hidden"); !title {
-		t.Error("the notice is still there over the picture")
+	if hidden := eval[bool](viewer, "document.querySelector('#notice').hidden"); !hidden {
+		t.Error("the notice still covers the video")
 	}
 }
 
-func TestPlayComesBackAfterAGoodbye(t *testing.T) {
-	f := newFake(t)
-	publisher := onAir(t, f)
+func TestPlayReconnectsAfterGatewayClose(t *testing.T) {
+	f := newFakeGateway(t)
+	publisher := startPublisher(t, f)
 	viewer := openTab(t, publisher.ctx, f.url+"/play/garden", "409") // until the publisher is back
 	viewer.until(isPlaying)
 	f.closeAll()
 	viewer.until(`window.sluice.session.attempts >= 2 && ` + isPlaying)
-	// The DTLS transport tells at once; connectionState alone would take 7 s and say "disconnected".
+	// The DTLS transport closes immediately; connectionState alone would take 7 s and
+	// report "disconnected".
 	cause := eval[string](viewer, `window.sluice.session.history.find((entry) => entry.state === 'lost').detail`)
 	if cause != "ended" {
-		t.Errorf("the session was lost because of %q, want the goodbye", cause)
+		t.Errorf("got cause %q, want ended", cause)
 	}
-	publisher.until(`window.sluice.session.attempts >= 2 && ` + isOnAir)
+	publisher.until(`window.sluice.session.attempts >= 2 && ` + isPublishing)
 }
 
-// The gateway knows more than the browser of why there is no picture: what it
-// says stands on both pages, with the next step, until it is over.
-func TestPagesSayWhy(t *testing.T) {
+// Both pages show the gateway's diagnosis and advice until the problem is resolved.
+func TestPagesShowDiagnosis(t *testing.T) {
 	const title, next = "The video has B-frames.", "Switch them off."
-	f := newFake(t)
-	publisher := onAir(t, f)
+	f := newFakeGateway(t)
+	publisher := startPublisher(t, f)
 	viewer := openTab(t, publisher.ctx, f.url+"/play/garden", "409")
 	viewer.until(isPlaying)
-	says := func(prefix string) string {
+	shows := func(prefix string) string {
 		return `document.querySelector('#` + prefix + `-title').textContent === ` + jsString(title) +
 			` && document.querySelector('#` + prefix + `-next').textContent === ` + jsString(next)
 	}
 	f.advise(title, next)
-	publisher.until(says("trouble") + ` && !document.querySelector('#trouble').hidden`)
+	publisher.until(shows("trouble") + ` && !document.querySelector('#trouble').hidden`)
 	if state := eval[string](viewer, "window.sluice.session.state"); state != "playing" {
-		t.Errorf("a viewer who has a picture is told: it is %s", state)
+		t.Errorf("viewer with video: got state %s, want playing", state)
 	}
-	f.blind(true)
-	viewer.until(says("notice") + ` && window.sluice.session.state === 'stalled'`)
+	f.setDropVideo(true)
+	viewer.until(shows("notice") + ` && window.sluice.session.state === 'stalled'`)
 	late := openTab(t, publisher.ctx, f.url+"/play/garden", "409")
-	late.until(says("notice"))
+	late.until(shows("notice"))
 
-	f.blind(false)
+	f.setDropVideo(false)
 	f.advise("", "")
 	publisher.until(`document.querySelector('#trouble').hidden`)
 	viewer.until(isPlaying)
@@ -92,49 +92,49 @@ func TestPagesSayWhy(t *testing.T) {
 }
 
 func TestPlayRestartsICE(t *testing.T) {
-	f := newFake(t)
-	publisher := onAir(t, f)
+	f := newFakeGateway(t)
+	publisher := startPublisher(t, f)
 	viewer := openTab(t, publisher.ctx, f.url+"/play/garden")
 	viewer.until(isPlaying)
-	f.deaf.Store(true)
-	eventually(t, "PATCH of the viewer", func() bool { return f.seen("PATCH /s/2") >= 1 })
-	f.deaf.Store(false)
+	f.dropping.Store(true)
+	eventually(t, "PATCH of the viewer", func() bool { return f.countRequests("PATCH /s/2") >= 1 })
+	f.dropping.Store(false)
 	viewer.until(`window.sluice.session.history.at(-1).state === 'connected' || ` + isPlaying + ` && window.sluice.session.history.some((e) => e.state === 'interrupted')`)
 	frames := eval[int](viewer, "window.sluice.session.presentedFrames")
 	viewer.until(`window.sluice.session.state === 'playing' && window.sluice.session.presentedFrames > ` + jsNumber(frames+5))
 	if attempts := eval[int](viewer, "window.sluice.session.attempts"); attempts != 1 {
-		t.Errorf("%d attempts, want the first session mended", attempts)
+		t.Errorf("%d attempts, want 1", attempts)
 	}
 }
 
-func TestPublishChangesSourceOnAir(t *testing.T) {
-	f := newFake(t)
+func TestPublishChangesSourceWhileLive(t *testing.T) {
+	f := newFakeGateway(t)
 	p := openTab(t, newBrowser(t), f.url+"/publish/garden?auto=1&codec=vp8&width=640&height=360")
-	p.until(isOnAir)
+	p.until(isPublishing)
 	eventually(t, "both tracks", func() bool { f.mu.Lock(); defer f.mu.Unlock(); return len(f.tracks) == 2 })
 	p.run(chromedp.Click(chromedp.CSS(`#source input[value="none"] + span`)))
 	p.until(`document.querySelector('#placeholder h2').textContent === 'Sound only' && !document.querySelector('#placeholder').hidden`)
-	if n := f.seen("POST /whip/"); n != 1 {
-		t.Errorf("%d offers, want the first session to go on", n)
+	if n := f.countRequests("POST /whip/"); n != 1 {
+		t.Errorf("%d offers, want 1", n)
 	}
 }
 
-func TestPublishAddsAPictureOnAir(t *testing.T) {
-	f := newFake(t)
+func TestPublishAddsVideoWhileLive(t *testing.T) {
+	f := newFakeGateway(t)
 	p := openTab(t, newBrowser(t), f.url+"/publish/garden?auto=1&video=none&codec=vp8")
-	p.until(isOnAir)
+	p.until(isPublishing)
 	p.run(chromedp.Click(chromedp.CSS(`#source input[value="camera"] + span`)))
 	eventually(t, "both tracks", func() bool { f.mu.Lock(); defer f.mu.Unlock(); return len(f.tracks) == 2 })
-	if n := f.seen("POST /whip/"); n != 1 {
-		t.Errorf("%d offers, want the first session to go on", n)
+	if n := f.countRequests("POST /whip/"); n != 1 {
+		t.Errorf("%d offers, want 1", n)
 	}
 	viewer := openTab(t, p.ctx, f.url+"/play/garden")
 	viewer.until(isPlaying)
 }
 
 func TestPublishAndPlay(t *testing.T) {
-	f := newFake(t)
-	publisher := onAir(t, f)
+	f := newFakeGateway(t)
+	publisher := startPublisher(t, f)
 	viewer := openTab(t, publisher.ctx, f.url+"/play/garden?stats=1")
 	viewer.until(isPlaying)
 
@@ -148,20 +148,20 @@ func TestPublishAndPlay(t *testing.T) {
 	viewer.until(`/VP8, [\d.]+ [kM]bit/.test(document.querySelector('#stats-rows').innerText)`)
 	publisher.until(`/VP8, [\d.]+ [kM]bit/.test(document.querySelector('#stats-rows').innerText)`)
 	if codec := eval[string](viewer, "window.sluice.stats().then((flow) => flow.audio.codec)"); !strings.EqualFold(codec, "opus") {
-		t.Errorf("sound is %q, want opus", codec)
+		t.Errorf("got audio codec %q, want opus", codec)
 	}
 
 	publisher.run(chromedp.Click(chromedp.ID("stop")))
-	eventually(t, "DELETE of the publisher", func() bool { return f.seen("DELETE /s/") == 1 })
+	eventually(t, "DELETE of the publisher", func() bool { return f.countRequests("DELETE /s/") == 1 })
 	publisher.until(`document.querySelector('#state').textContent === 'Off air'`)
-	// The viewer's session goes on, but a still picture is not "Live".
+	// The viewer's session continues, but a frozen frame must not be labelled "Live".
 	viewer.until(`window.sluice.session.state === 'stalled' && !document.querySelector('#notice').hidden && document.querySelector('#state').textContent !== 'Live'`)
 }
 
-func TestPlayAsksForAToken(t *testing.T) {
-	f := newFake(t)
-	publisher := onAir(t, f)
-	f.want("secret")
+func TestPlayPromptsForToken(t *testing.T) {
+	f := newFakeGateway(t)
+	publisher := startPublisher(t, f)
+	f.requireToken("secret")
 	viewer := openTab(t, publisher.ctx, f.url+"/play/garden", "401", "403")
 	viewer.until(`!document.querySelector('#token-form').hidden`)
 	viewer.run(chromedp.SendKeys(chromedp.ID("token"), "wrong\r"))
@@ -184,41 +184,41 @@ func TestPlayAsksForAToken(t *testing.T) {
 }
 
 func TestPublishIsRefused(t *testing.T) {
-	f := newFake(t)
+	f := newFakeGateway(t)
 	f.refuse(&refusal{status: http.StatusConflict, body: map[string]string{"type": "/problems/publication-busy"}})
 	p := openTab(t, newBrowser(t), f.url+"/publish/garden?auto=1", "409")
-	p.until(`document.querySelector('#trouble-title').textContent === 'Somebody is already publishing here.'`)
+	p.until(`document.querySelector('#trouble-title').textContent === 'This publication name is already in use.'`)
 	f.refuse(nil)
 	p.run(chromedp.Click(chromedp.ID("start")))
-	p.until(isOnAir)
+	p.until(isPublishing)
 }
 
 func TestPublishNamesAndMutes(t *testing.T) {
-	f := newFake(t)
+	f := newFakeGateway(t)
 	p := openTab(t, newBrowser(t), f.url+"/publish/garden?publication=cam-2&audio=1")
 	p.until(`!document.querySelector('#start').disabled`)
 	if link := eval[string](p, "document.querySelector('#play-link').textContent"); link != f.url+"/play/garden?publication=cam-2" {
 		t.Errorf("play link is %q", link)
 	}
 	p.run(chromedp.Click(chromedp.ID("mute-mic")), chromedp.Click(chromedp.ID("start")))
-	p.until(isOnAir)
-	if n := f.seen("POST /whip/garden/cam-2"); n != 1 {
+	p.until(isPublishing)
+	if n := f.countRequests("POST /whip/garden/cam-2"); n != 1 {
 		t.Errorf("%d offers to the named publication, want 1", n)
 	}
 	if text := eval[string](p, "document.querySelector('#mute-mic .label').textContent"); text != "Microphone off" {
-		t.Errorf("button says %q", text)
+		t.Errorf("got label %q, want Microphone off", text)
 	}
 	if enabled := eval[bool](p, "document.querySelector('#video').srcObject.getAudioTracks()[0].enabled"); enabled {
-		t.Error("the microphone is muted on the page only")
+		t.Error("the audio track is enabled, want it disabled")
 	}
 }
 
 func TestIndexListsRooms(t *testing.T) {
-	f := newFake(t)
+	f := newFakeGateway(t)
 	browser := newBrowser(t)
 	p := openTab(t, browser, f.url+"/", "401")
 	p.until(`!document.querySelector('#empty').hidden`)
-	onAir(t, f)
+	startPublisher(t, f)
 	p.until(`document.querySelectorAll('.room-row').length === 2`)
 	text := eval[string](p, "document.querySelector('#rooms').innerText")
 	for _, want := range []string{"garden", "1 viewer", "stage-2.main", "1208 viewers, 2 publications"} {
@@ -226,12 +226,12 @@ func TestIndexListsRooms(t *testing.T) {
 			t.Errorf("the list lacks %q:\n%s", want, text)
 		}
 	}
-	f.want("secret")
+	f.requireToken("secret")
 	p.until(`!document.querySelector('#token-form').hidden`)
 	p.run(chromedp.SendKeys(chromedp.ID("token"), "secret\r"))
 	p.until(`document.querySelectorAll('.room-row').length === 2`)
 	p.run(chromedp.SendKeys(chromedp.ID("name"), "my-room"))
 	if url := eval[string](p, "document.querySelector('#obs-url').textContent"); url != f.url+"/whip/my-room" {
-		t.Errorf("OBS is told %q", url)
+		t.Errorf("wrong OBS server URL %q", url)
 	}
 }

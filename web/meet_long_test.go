@@ -10,7 +10,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 )
 
-// The keyboard alone gets somebody into a call, through the chat and out again.
+// A user can join, chat and leave with only the keyboard.
 func TestMeetByKeyboard(t *testing.T) {
 	r := newFakeRoom(t)
 	p := openTab(t, newBrowser(t), r.url+"/meet/garden?width=320&height=180&fps=15")
@@ -23,7 +23,7 @@ func TestMeetByKeyboard(t *testing.T) {
 	p.until(`document.activeElement.id === 'switch-microphone'`)
 	p.run(chromedp.KeyEvent(" "))
 	p.until(`document.querySelector('#switch-microphone .label').textContent === 'Unmute'`)
-	eventually(t, "word of the mute", func() bool {
+	eventually(t, "the mute message", func() bool {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		return len(r.messages) == 1 && r.messages[0]["kind"] == "meet.state" && r.messages[0]["body"].(map[string]any)["microphone"] == false
@@ -36,13 +36,13 @@ func TestMeetByKeyboard(t *testing.T) {
 	p.until(`document.querySelector('#panel').hidden && document.activeElement.id === 'open-chat'`)
 	p.run(chromedp.KeyEvent(strings.Repeat(kb.Tab, 3) + kb.Enter))
 	p.until(isOver + `'You left the call.'`)
-	eventually(t, "DELETE", func() bool { return r.seen("DELETE /s/1") == 1 })
+	eventually(t, "DELETE", func() bool { return r.countRequests("DELETE /s/1") == 1 })
 	if name := eval[string](p, `JSON.parse(localStorage.getItem('sluice.meet')).name`); name != "Ann Lee" {
 		t.Errorf("remembers the name %q", name)
 	}
 }
 
-func TestMeetEndsInWords(t *testing.T) {
+func TestMeetShowsEndReason(t *testing.T) {
 	r := newFakeRoom(t)
 	browser := newBrowser(t)
 	for _, tt := range []struct{ name, cause, title string }{
@@ -53,16 +53,16 @@ func TestMeetEndsInWords(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			p := openTab(t, browser, r.url+meeting+"&auto=1", "404")
 			p.until(inCall + ` && window.sluice.call.camera.state === 'connected'`)
-			posts := r.seen("POST /whip/")
+			posts := r.countRequests("POST /whip/")
 			me := identityOf(p)
 			if tt.cause == "" {
-				r.say("room.ended", nil)
+				r.emit("room.ended", nil)
 			} else {
-				r.say("session.left", map[string]any{"session": "x", "role": "publisher", "publication": me, "identity": me, "cause": "deleted"}) // of an old session
-				r.say("session.left", map[string]any{"session": "y", "role": "publisher", "publication": me, "identity": me, "cause": tt.cause})
+				r.emit("session.left", map[string]any{"session": "x", "role": "publisher", "publication": me, "identity": me, "cause": "deleted"}) // of an old session
+				r.emit("session.left", map[string]any{"session": "y", "role": "publisher", "publication": me, "identity": me, "cause": tt.cause})
 			}
 			p.until(isOver + jsString(tt.title))
-			if n := r.seen("POST /whip/"); n != posts {
+			if n := r.countRequests("POST /whip/"); n != posts {
 				t.Errorf("%d offers after the end", n-posts)
 			}
 			if live := eval[bool](p, `document.querySelector('#preview').srcObject?.getTracks().some((track) => track.readyState === 'live') ?? false`); live {
@@ -72,12 +72,12 @@ func TestMeetEndsInWords(t *testing.T) {
 	}
 }
 
-// A closed tab says goodbye by itself.
+// Closing the tab deletes its sessions.
 func TestMeetEndsWithThePage(t *testing.T) {
 	r := newFakeRoom(t)
-	p := inTheCall(t, r)
-	r.onAirAs("ben-000001", "Ben")
+	p := joinCall(t, r)
+	r.addPublisher("ben-000001", "Ben")
 	p.until(`window.sluice.call.players.get('ben-000001')?.state === 'connected'`)
 	p.run(chromedp.Navigate("about:blank"))
-	eventually(t, "DELETE of both sessions", func() bool { return r.seen("DELETE /s/1") == 1 && r.seen("DELETE /s/2") == 1 })
+	eventually(t, "DELETE of both sessions", func() bool { return r.countRequests("DELETE /s/1") == 1 && r.countRequests("DELETE /s/2") == 1 })
 }

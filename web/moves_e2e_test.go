@@ -10,15 +10,15 @@ import (
 
 const hasMoved = `window.sluice.session.moves.length === 1 && document.querySelectorAll('.cover').length === 0`
 
-// The time that a new session has to take over begins with its answer: what a busy
-// gateway is asked for must not be thrown away for being late.
+// The takeover timeout starts with the answer, so that a slow answer from a busy
+// gateway is not discarded.
 func TestPlayMovesAfterASlowAnswer(t *testing.T) {
-	f := newFake(t)
-	f.guide()
-	publisher := onAir(t, f)
+	f := newFakeGateway(t)
+	f.enableEvents()
+	publisher := startPublisher(t, f)
 	viewer := openTab(t, publisher.ctx, f.url+"/play/garden")
 	viewer.until(isPlaying)
-	// Limits of eight seconds end when the test says so.
+	// Let the test fire the eight-second timers.
 	eval[any](viewer, `(() => {
 		const [set, limits] = [window.setTimeout, []];
 		window.setTimeout = (action, ms, ...more) => (ms === 8000 ? limits.push(action) : set(action, ms, ...more));
@@ -27,42 +27,42 @@ func TestPlayMovesAfterASlowAnswer(t *testing.T) {
 	release := f.hold()
 	defer release()
 	f.reconnect(t)
-	eventually(t, "the offer of the new session", func() bool { return f.seen("POST /whep/garden") == 2 })
+	eventually(t, "the offer of the new session", func() bool { return f.countRequests("POST /whep/garden") == 2 })
 	eval[any](viewer, "window.endLimits()")
 	release()
 	viewer.until(hasMoved)
-	if n := f.seen("POST /whep/garden"); n != 2 {
+	if n := f.countRequests("POST /whep/garden"); n != 2 {
 		t.Errorf("%d offers, want the first and the one that was answered late", n)
 	}
 }
 
-// Nobody draws the pictures of a page in the background, and sound has none: such a
-// page must take a new session over all the same, or it falls silent with the old one.
-func TestPlayMovesUnseen(t *testing.T) {
+// Background pages and audio-only streams present no frames. They must still switch to
+// the new session, or they would fall silent when the old one ends.
+func TestPlayMovesWithoutFrames(t *testing.T) {
 	tests := []struct {
-		name        string
-		sound, lost bool // sound alone; the old session is lost
+		name            string
+		audioOnly, lost bool // lost: the old session is gone
 	}{
-		{"sound alone", true, false},
-		{"sound alone, lost", true, true},
+		{"audio only", true, false},
+		{"audio only, lost", true, true},
 		{"in the background", false, false},
 		{"in the background, lost", false, true},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			f := newFake(t)
-			f.guide()
+			f := newFakeGateway(t)
+			f.enableEvents()
 			var viewer *tab
-			if tt.sound {
+			if tt.audioOnly {
 				publisher := openTab(t, newBrowser(t), f.url+"/publish/garden?auto=1&video=none")
-				publisher.until(isOnAir)
-				eventually(t, "the sound", func() bool { f.mu.Lock(); defer f.mu.Unlock(); return len(f.tracks) == 1 })
+				publisher.until(isPublishing)
+				eventually(t, "the audio track", func() bool { f.mu.Lock(); defer f.mu.Unlock(); return len(f.tracks) == 1 })
 				viewer = openTab(t, publisher.ctx, f.url+"/play/garden", "404")
-				viewer.until(isHeard)
+				viewer.until(isAudible)
 			} else {
-				viewer = openTab(t, onAir(t, f).ctx, f.url+"/play/garden", "404")
+				viewer = openTab(t, startPublisher(t, f).ctx, f.url+"/play/garden", "404")
 				viewer.until(isPlaying)
-				front, cancel := chromedp.NewContext(viewer.ctx, chromedp.WithNewWindow(false)) // a tab before it
+				front, cancel := chromedp.NewContext(viewer.ctx, chromedp.WithNewWindow(false)) // opens a tab in front of the viewer
 				defer cancel()
 				if err := chromedp.Do(front); err != nil {
 					t.Fatal(err)
@@ -75,11 +75,11 @@ func TestPlayMovesUnseen(t *testing.T) {
 				f.reconnect(t)
 			}
 			viewer.until(hasMoved)
-			if n := f.seen("POST /whep/garden"); n != 2 {
+			if n := f.countRequests("POST /whep/garden"); n != 2 {
 				t.Errorf("%d offers, want one for each session", n)
 			}
-			eventually(t, "the end of the old session", func() bool { return f.seen("DELETE /s/2") == 1 })
-			viewer.until(isHeard)
+			eventually(t, "the end of the old session", func() bool { return f.countRequests("DELETE /s/2") == 1 })
+			viewer.until(isAudible)
 			t.Logf("moved: %v", eval[any](viewer, "window.sluice.session.moves"))
 		})
 	}

@@ -8,11 +8,11 @@ import (
 	"strings"
 )
 
-// Cache policies. Pages are asked for again each time, which costs an empty 304:
-// they name the version of everything else.
+// Cache policies. Pages are revalidated on every load, at the cost of an empty 304,
+// because they name the version of all other assets.
 const (
-	cacheAsk     = "no-cache"
-	cacheForever = "public, max-age=31536000, immutable"
+	cacheRevalidate = "no-cache"
+	cacheForever    = "public, max-age=31536000, immutable"
 )
 
 // pageHeader returns the header of every page but the embedded player.
@@ -21,7 +21,7 @@ func pageHeader(cfg Config) http.Header {
 		return policyHeader(cfg, "(self)", "frame-ancestors "+strings.Join(cfg.FrameAncestors, " "))
 	}
 	h := policyHeader(cfg, "(self)", "frame-ancestors 'none'")
-	h.Set("X-Frame-Options", "DENY") // for browsers that do not know frame-ancestors
+	h.Set("X-Frame-Options", "DENY") // for browsers without frame-ancestors
 	return h
 }
 
@@ -53,11 +53,11 @@ func policyHeader(cfg Config, capture string, directives ...string) http.Header 
 	h.Set("Permissions-Policy", "camera="+capture+", microphone="+capture+", display-capture="+capture+", "+
 		"autoplay=(self), fullscreen=(self), picture-in-picture=(self), "+
 		"geolocation=(), midi=(), payment=(), usb=(), serial=(), hid=()")
-	h.Set("Cache-Control", cacheAsk)
+	h.Set("Cache-Control", cacheRevalidate)
 	return h
 }
 
-// pageHandler serves one page, whatever the path: routing is the gateway's.
+// pageHandler serves one page for any path; the gateway does the routing.
 type pageHandler struct {
 	header  http.Header
 	file    file
@@ -74,15 +74,15 @@ func (p *pageHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	serve(w, r, p.file)
 }
 
-// assetHandler serves the embedded files but not the pages among them.
+// assetHandler serves the embedded files, except the HTML pages.
 type assetHandler struct {
 	files   map[string]file
 	version string
 }
 
-// ServeHTTP implements http.Handler. Both /assets/NAME and /assets/VERSION/NAME are
-// served. Any version will do, because during a rolling update a page of one node asks
-// another one; but only the true version may be kept.
+// ServeHTTP serves /assets/NAME and /assets/VERSION/NAME. It accepts any version,
+// because during a rolling update a page from one node may load assets from another.
+// Only the current version is cacheable without revalidation.
 func (a *assetHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
 	h.Set("X-Content-Type-Options", "nosniff")
@@ -96,20 +96,20 @@ func (a *assetHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.NotFound(w, r)
 		return
 	}
-	h.Set("Cache-Control", cacheAsk)
+	h.Set("Cache-Control", cacheRevalidate)
 	if version == a.version {
 		h.Set("Cache-Control", cacheForever)
 	}
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	if path.Ext(name) == ".svg" {
-		// Opened as a document of its own, a picture must not be able to do more.
+		// Sandbox the image in case it is opened as a document.
 		h.Set("Content-Security-Policy", "default-src 'none'; sandbox")
 	}
 	serve(w, r, f)
 }
 
-// serve answers GET and HEAD with the file: compressed where that is accepted, and
-// 304 when the browser has it already (RFC 9110 section 13.1.2).
+// serve responds to GET and HEAD with f, compressed if the client accepts gzip. It
+// responds with 304 if the client's copy is current (RFC 9110 section 13.1.2).
 func serve(w http.ResponseWriter, r *http.Request, f file) {
 	h := w.Header()
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
@@ -119,13 +119,13 @@ func serve(w http.ResponseWriter, r *http.Request, f file) {
 	}
 	body, etag := f.plain, `"`+f.etag+`"`
 	h.Add("Vary", "Accept-Encoding")
-	if len(f.zipped()) > 0 && acceptsGzip(r.Header.Values("Accept-Encoding")) {
-		// Two representations, two strong tags.
-		body, etag = f.zipped(), `"`+f.etag+`-gzip"`
+	if len(f.gzipped()) > 0 && acceptsGzip(r.Header.Values("Accept-Encoding")) {
+		// Each representation needs its own strong ETag.
+		body, etag = f.gzipped(), `"`+f.etag+`-gzip"`
 		h.Set("Content-Encoding", "gzip")
 	}
 	h.Set("Etag", etag)
-	if matches(r.Header.Values("If-None-Match"), etag) {
+	if etagMatches(r.Header.Values("If-None-Match"), etag) {
 		h.Del("Content-Encoding")
 		w.WriteHeader(http.StatusNotModified)
 		return
@@ -134,12 +134,12 @@ func serve(w http.ResponseWriter, r *http.Request, f file) {
 	h.Set("Content-Length", strconv.Itoa(len(body)))
 	w.WriteHeader(http.StatusOK)
 	if r.Method == http.MethodGet {
-		_, _ = w.Write(body) // the browser went away: nobody to tell
+		_, _ = w.Write(body) // fails only if the client has disconnected
 	}
 }
 
-// acceptsGzip reports whether an Accept-Encoding header names gzip, and not with
-// weight zero (RFC 9110 section 12.5.3).
+// acceptsGzip reports whether an Accept-Encoding header lists gzip with a nonzero
+// weight (RFC 9110 section 12.5.3).
 func acceptsGzip(values []string) bool {
 	for item := range strings.SplitSeq(strings.Join(values, ","), ",") {
 		coding, weight, _ := strings.Cut(item, ";")
@@ -156,8 +156,8 @@ func acceptsGzip(values []string) bool {
 	return false
 }
 
-// matches reports whether If-None-Match names the tag; the comparison is the weak one.
-func matches(values []string, etag string) bool {
+// etagMatches reports whether If-None-Match lists etag, using weak comparison.
+func etagMatches(values []string, etag string) bool {
 	for item := range strings.SplitSeq(strings.Join(values, ","), ",") {
 		item = strings.TrimSpace(item)
 		if item == "*" || strings.TrimPrefix(item, "W/") == etag {

@@ -15,15 +15,15 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// TestScreenshots writes a picture of every state of every page into the directory
-// SLUICE_WEB_SHOTS, for people to look at. It has a build tag of its own: it checks nothing.
+// TestScreenshots saves screenshots of the pages in their main states to the directory
+// SLUICE_WEB_SHOTS. It asserts nothing, so it has its own build tag.
 func TestScreenshots(t *testing.T) {
 	dir := os.Getenv("SLUICE_WEB_SHOTS")
 	if dir == "" {
-		t.Fatal("SLUICE_WEB_SHOTS names no directory")
+		t.Fatal("SLUICE_WEB_SHOTS is not set")
 	}
 	r := newFakeRoom(t)
-	f := r.fake
+	f := r.fakeGateway
 	browser := newBrowser(t)
 	shoot := func(name, page, ready string) {
 		p := openTab(t, browser, f.url+page, "Failed to load resource")
@@ -46,20 +46,20 @@ func TestScreenshots(t *testing.T) {
 	shoot("index-empty", "/", `!document.querySelector('#empty').hidden`)
 	shoot("play-waiting", "/play/garden", noticed)
 	shoot("publish-preview", "/publish/garden", `document.querySelector('#video').videoWidth > 0`)
-	f.want("secret")
+	f.requireToken("secret")
 	shoot("index-token", "/", `!document.querySelector('#token-form').hidden`)
 	shoot("play-token", "/play/garden", `!document.querySelector('#token-form').hidden`)
 	shoot("publish-token", "/publish/garden?auto=1", `!document.querySelector('#trouble').hidden`)
-	f.want("")
+	f.requireToken("")
 	f.refuse(&refusal{status: http.StatusServiceUnavailable, header: map[string]string{"Retry-After": "20"}})
 	shoot("play-full", "/play/garden", noticed)
 	f.refuse(nil)
-	live := onAir(t, f)
+	live := startPublisher(t, f)
 	shoot("play-live", "/play/garden", isPlaying)
 	shoot("play-stats", "/play/garden?stats=1", isPlaying+` && /VP8, [\d.]+ [kM]bit/.test(document.querySelector('#stats-rows').innerText)`)
 	shoot("index-live", "/", `document.querySelectorAll('.room-row').length === 2`)
 	live.run(chromedp.Navigate("about:blank"))
-	shoot("publish-live", "/publish/garden?auto=1&codec=vp8", isOnAir+` && /VP8, [\d.]+ [kM]bit/.test(document.querySelector('#stats-rows').innerText)`)
+	shoot("publish-live", "/publish/garden?auto=1&codec=vp8", isPublishing+` && /VP8, [\d.]+ [kM]bit/.test(document.querySelector('#stats-rows').innerText)`)
 	shoot("meet-lobby", meeting, `document.querySelector('#preview').videoWidth > 0`)
 	shoot("meet-alone", meeting+"&auto=1", inCall+` && !document.querySelector('#alone').hidden`)
 	shoot("meet-nothing", "/meet/garden?name=Ann&auto=1&video=none&audio=0", inCall+` && !document.querySelector('#alone').hidden`)

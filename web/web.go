@@ -1,13 +1,13 @@
-// Package web holds the pages that come with the gateway: the list of rooms, a
-// player, a publisher, a call and recordings. They are plain ES modules and style
-// sheets, embedded as written: no build step, nothing from another origin.
+// Package web serves the gateway's built-in pages: the room list, the player, the
+// publisher, calls, recordings and administration. They are plain ES modules and style
+// sheets, embedded as written, with no build step and no third-party resources.
 //
-// The pages are the same bytes for every room; their scripts read the room from the
-// address. New changes two things, once: the index gets its ffmpeg command, and the
-// paths of the assets get a version in front, so that browsers may keep them for
-// ever and still never mix the scripts of two releases.
+// A page is identical for every room; its script reads the room from the URL. New makes
+// two changes: it inserts the ffmpeg command into the index, and it adds a version to
+// the asset paths, so that browsers can cache assets indefinitely without mixing the
+// scripts of two releases.
 //
-// The package starts no goroutines and everything in it is immutable after New.
+// The package starts no goroutines, and everything is immutable after New.
 package web
 
 import (
@@ -30,17 +30,18 @@ import (
 //go:embed assets
 var assets embed.FS
 
-// Config says what New may not decide by itself. Its zero value is the strict one.
+// Config configures the pages' security headers. The zero value is the strictest.
 type Config struct {
 	// FrameAncestors are the origins that may show the pages in a frame, such as
 	// "https://example.org" or "'self'". Empty forbids framing. Pages.Embed ignores it.
 	FrameAncestors []string
-	// ConnectOrigins are origins besides its own that the pages may send requests to:
-	// the public URLs of the other nodes, where a cluster redirects sessions. None: none.
+	// ConnectOrigins are the other origins that the pages may send requests to, such as
+	// the public URLs of the nodes that a cluster redirects sessions to.
 	ConnectOrigins []string
 }
 
-// Pages are the handlers. They answer GET and HEAD; other methods get 405.
+// Pages holds the handlers. They serve GET and HEAD, and respond to other methods with
+// 405.
 type Pages struct {
 	// Index lists the rooms; for "/".
 	Index http.Handler
@@ -48,18 +49,18 @@ type Pages struct {
 	Play, Publish http.Handler
 	// Embed is the player alone, which any site may put in a frame; for "/embed/{room}".
 	Embed http.Handler
-	// Meet serves every room, too; for "/meet/{room}".
+	// Meet is the call page; for "/meet/{room}".
 	Meet http.Handler
-	// Admin shows all rooms to their operator; for "/admin".
+	// Admin is the operator's view of all rooms; for "/admin".
 	Admin http.Handler
-	// Recordings lists and plays those of a room; for "/recordings/{room}".
+	// Recordings lists and plays a room's recordings; for "/recordings/{room}".
 	Recordings http.Handler
-	// Assets serves what the pages refer to; for every path below "/assets/".
+	// Assets serves scripts, styles and images; for every path below "/assets/".
 	Assets http.Handler
 }
 
-// New prepares the pages. It fails when an origin of the configuration could break
-// out of its place in the policy header, or when an embedded file cannot be read.
+// New prepares the pages. It returns an error if an origin in cfg could inject a
+// Content-Security-Policy directive, or if an embedded file cannot be read.
 func New(cfg Config) (*Pages, error) {
 	for _, origin := range append(append([]string{}, cfg.FrameAncestors...), cfg.ConnectOrigins...) {
 		if origin == "" || strings.ContainsAny(origin, " ;,\r\n\t") {
@@ -89,11 +90,11 @@ func New(cfg Config) (*Pages, error) {
 	}, nil
 }
 
-// file is one thing to serve, plain and compressed.
+// file is an embedded file in plain and compressed form.
 type file struct {
 	contentType string
 	plain       []byte
-	zipped      func() []byte // compresses on first use; returns nil if that fails
+	gzipped     func() []byte // compresses on first use; returns nil if that fails
 	etag        string
 }
 
@@ -102,25 +103,25 @@ func newFile(name string, content []byte) file {
 	return file{
 		contentType: contentTypes[path.Ext(name)],
 		plain:       content,
-		zipped:      sync.OnceValue(func() []byte { return compress(content) }),
+		gzipped:     sync.OnceValue(func() []byte { return compress(content) }),
 		etag:        base64.RawURLEncoding.EncodeToString(sum[:12]),
 	}
 }
 
 func compress(content []byte) []byte {
-	var zipped bytes.Buffer
-	w, err := gzip.NewWriterLevel(&zipped, gzip.BestCompression)
+	var gzipped bytes.Buffer
+	w, err := gzip.NewWriterLevel(&gzipped, gzip.BestCompression)
 	if err != nil {
 		return nil
 	}
 	if _, err := w.Write(content); err != nil || w.Close() != nil {
 		return nil
 	}
-	return zipped.Bytes()
+	return gzipped.Bytes()
 }
 
-// contentTypes is not left to the mime package: that one asks the machine, and a
-// machine that calls a script text/plain would stop every page.
+// contentTypes replaces the mime package, which reads the system's MIME tables: a
+// system that maps .js to text/plain would break every page.
 var contentTypes = map[string]string{
 	".css":  "text/css; charset=utf-8",
 	".html": "text/html; charset=utf-8",
@@ -128,8 +129,8 @@ var contentTypes = map[string]string{
 	".svg":  "image/svg+xml",
 }
 
-// readAssets reads every embedded file and makes one version out of all of them:
-// a script may only meet the scripts it was written with.
+// readAssets returns the embedded files by name, and a version that is a hash of all of
+// them, so that modules of different releases are never combined.
 func readAssets() (map[string]file, string, error) {
 	files := make(map[string]file)
 	all := sha256.New()
@@ -147,13 +148,13 @@ func readAssets() (map[string]file, string, error) {
 			return nil, "", fmt.Errorf("web: no content type for %s", entry.Name())
 		}
 		files[entry.Name()] = f
-		_, _ = fmt.Fprintf(all, "%s %s\n", entry.Name(), f.etag) // a hash takes everything
+		_, _ = fmt.Fprintf(all, "%s %s\n", entry.Name(), f.etag) // writing to a hash cannot fail
 	}
 	return files, base64.RawURLEncoding.EncodeToString(all.Sum(nil)[:9]), nil
 }
 
-// versioned puts the version into the asset paths of a page. The paths stay
-// relative, so that a proxy may put the gateway below a path of its own.
+// versioned inserts version into a page's asset paths. The paths stay relative, so that
+// a proxy can serve the gateway below a path prefix.
 func versioned(page []byte, version string) []byte {
 	return bytes.ReplaceAll(page, []byte(`assets/`), []byte("assets/"+version+"/"))
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/sluicemedia/sluice/web"
 )
 
-// pagesOf lists the pages with a path that each is served at.
+// pagesOf returns the pages, keyed by a path at which each is served.
 func pagesOf(p *web.Pages) map[string]http.Handler {
 	return map[string]http.Handler{
 		"/": p.Index, "/play/room": p.Play, "/publish/room": p.Publish, "/meet/room": p.Meet, "/admin": p.Admin, "/recordings/room": p.Recordings,
@@ -54,7 +54,7 @@ func bodyOf(t *testing.T, response *http.Response) string {
 	return string(body)
 }
 
-func TestPagesAreLockedDown(t *testing.T) {
+func TestPageSecurityHeaders(t *testing.T) {
 	for target, page := range pagesOf(newPages(t)) {
 		response := get(t, page, http.MethodGet, target)
 		if response.StatusCode != http.StatusOK {
@@ -91,7 +91,7 @@ func TestPagesAreLockedDown(t *testing.T) {
 	}
 }
 
-func TestPolicyTakesConfiguredOrigins(t *testing.T) {
+func TestPolicyIncludesConfiguredOrigins(t *testing.T) {
 	pages, err := web.New(web.Config{
 		FrameAncestors: []string{"'self'", "https://example.org"},
 		ConnectOrigins: []string{"https://b.example.org:8443"},
@@ -134,13 +134,13 @@ func TestEmbedIsFrameableAndCannotCapture(t *testing.T) {
 	}
 }
 
-func TestConfigCannotBreakOutOfThePolicy(t *testing.T) {
+func TestNewRejectsPolicyInjection(t *testing.T) {
 	for _, origin := range []string{"", "https://a; script-src *", "https://a https://b", "https://a,https://b", "a\r\nX: y"} {
 		if _, err := web.New(web.Config{FrameAncestors: []string{origin}}); err == nil {
-			t.Errorf("frame ancestor %q was taken", origin)
+			t.Errorf("frame ancestor %q was accepted, want an error", origin)
 		}
 		if _, err := web.New(web.Config{ConnectOrigins: []string{origin}}); err == nil {
-			t.Errorf("connect origin %q was taken", origin)
+			t.Errorf("connect origin %q was accepted, want an error", origin)
 		}
 	}
 }
@@ -160,13 +160,13 @@ func TestMethods(t *testing.T) {
 	handlers := pagesOf(pages)
 	handlers["/assets/style.css"] = pages.Assets
 	for target, h := range handlers {
-		whole := get(t, h, http.MethodGet, target)
+		full := get(t, h, http.MethodGet, target)
 		head := get(t, h, http.MethodHead, target)
 		if body := bodyOf(t, head); body != "" || head.StatusCode != http.StatusOK {
 			t.Errorf("HEAD %s: status %d, %d bytes", target, head.StatusCode, len(body))
 		}
-		for name := range whole.Header {
-			if got, want := head.Header.Get(name), whole.Header.Get(name); got != want {
+		for name := range full.Header {
+			if got, want := head.Header.Get(name), full.Header.Get(name); got != want {
 				t.Errorf("HEAD %s: %s is %q, GET has %q", target, name, got, want)
 			}
 		}
@@ -186,7 +186,7 @@ func TestConditionalRequests(t *testing.T) {
 	for target, h := range handlers {
 		etag := get(t, h, http.MethodGet, target).Header.Get("Etag")
 		if !regexp.MustCompile(`^"[\w-]+"$`).MatchString(etag) {
-			t.Fatalf("%s: tag %q is not a strong one", target, etag)
+			t.Fatalf("%s: got ETag %q, want a strong one", target, etag)
 		}
 		tests := []struct {
 			header string
@@ -218,8 +218,8 @@ func TestCompression(t *testing.T) {
 	plain := get(t, pages.Play, http.MethodGet, "/play/room")
 	want := bodyOf(t, plain)
 	tests := []struct {
-		accept string
-		zipped bool
+		accept  string
+		gzipped bool
 	}{
 		{"gzip", true},
 		{"deflate, GZIP;q=0.5, br", true},
@@ -231,14 +231,14 @@ func TestCompression(t *testing.T) {
 	}
 	for _, tt := range tests {
 		response := get(t, pages.Play, http.MethodGet, "/play/room", "Accept-Encoding", tt.accept)
-		if got := response.Header.Get("Content-Encoding") == "gzip"; got != tt.zipped {
-			t.Errorf("Accept-Encoding %q: compressed %v, want %v", tt.accept, got, tt.zipped)
+		if got := response.Header.Get("Content-Encoding") == "gzip"; got != tt.gzipped {
+			t.Errorf("Accept-Encoding %q: compressed %v, want %v", tt.accept, got, tt.gzipped)
 			continue
 		}
 		if response.Header.Get("Vary") != "Accept-Encoding" {
 			t.Errorf("Accept-Encoding %q: Vary is %q", tt.accept, response.Header.Get("Vary"))
 		}
-		if !tt.zipped {
+		if !tt.gzipped {
 			continue
 		}
 		if response.Header.Get("Etag") == plain.Header.Get("Etag") {
@@ -250,7 +250,7 @@ func TestCompression(t *testing.T) {
 		}
 		got, err := io.ReadAll(zr)
 		if err != nil || string(got) != want {
-			t.Errorf("Accept-Encoding %q: another page came out (%v)", tt.accept, err)
+			t.Errorf("Accept-Encoding %q: the decompressed page differs (%v)", tt.accept, err)
 		}
 	}
 }
@@ -274,14 +274,14 @@ func TestEveryReferencedAssetIsServed(t *testing.T) {
 				t.Errorf("%s refers to %s: status %d", target, asset, response.StatusCode)
 			}
 			if got := response.Header.Get("Cache-Control"); !strings.Contains(got, "immutable") {
-				t.Errorf("%s: %s is not kept by browsers: %q", target, asset, got)
+				t.Errorf("%s: %s has Cache-Control %q, want immutable", target, asset, got)
 			}
 			if got := response.Header.Get("X-Content-Type-Options"); got != "nosniff" {
 				t.Errorf("%s: X-Content-Type-Options is %q", asset, got)
 			}
 		}
 		if seen < 4 {
-			t.Errorf("%s refers to %d assets: the test looks for the wrong thing", target, seen)
+			t.Errorf("%s refers to %d assets, want at least 4", target, seen)
 		}
 	}
 }
@@ -300,7 +300,7 @@ func TestAssetPaths(t *testing.T) {
 		{"/assets/none.js", http.StatusNotFound, ""},
 		{"/assets/v/", http.StatusNotFound, ""},
 		{"/assets/v/w/style.css", http.StatusNotFound, ""},
-		{"/assets/play.html", http.StatusNotFound, ""}, // it would be without its policy
+		{"/assets/play.html", http.StatusNotFound, ""}, // it would be served without its security headers
 		{"/assets/../web.go", http.StatusNotFound, ""},
 		{"/assets/..%2fweb.go", http.StatusNotFound, ""},
 		{"/style.css", http.StatusNotFound, ""},
@@ -330,11 +330,11 @@ func sources(t *testing.T, f func(name string, content []byte)) {
 	}
 }
 
-func TestNothingComesFromElsewhere(t *testing.T) {
-	other := regexp.MustCompile(`(?i)(https?:)?//[a-z0-9][a-z0-9.-]*\.[a-z]{2,}[^\s"')]*`)
+func TestNoThirdPartyResources(t *testing.T) {
+	externalURL := regexp.MustCompile(`(?i)(https?:)?//[a-z0-9][a-z0-9.-]*\.[a-z]{2,}[^\s"')]*`)
 	names := []string{"http://www.w3.org/2000/svg", session.RelPublisherEvents} // never fetched
 	sources(t, func(name string, content []byte) {
-		for _, found := range other.FindAllString(string(content), -1) {
+		for _, found := range externalURL.FindAllString(string(content), -1) {
 			if !slices.Contains(names, found) {
 				t.Errorf("%s refers to %s", name, found)
 			}
@@ -342,15 +342,15 @@ func TestNothingComesFromElsewhere(t *testing.T) {
 	})
 }
 
-func TestNothingIsInline(t *testing.T) {
+func TestNoInlineScriptsOrStyles(t *testing.T) {
 	tests := map[string]*regexp.Regexp{
-		"an event handler":   regexp.MustCompile(`(?i)<[^>]*\son[a-z]+\s*=`),
-		"a style attribute":  regexp.MustCompile(`(?i)<[^>]*\sstyle\s*=`),
-		"a style element":    regexp.MustCompile(`(?i)<style`),
-		"a script in place":  regexp.MustCompile(`(?i)<script(?:\s[^>]*)?>\s*[^<\s]`),
-		"a script URL":       regexp.MustCompile(`(?i)["']javascript:`),
-		"a classic script":   regexp.MustCompile(`(?i)<script src`),
-		"a template of ours": regexp.MustCompile(`\{\{`),
+		"an event handler":  regexp.MustCompile(`(?i)<[^>]*\son[a-z]+\s*=`),
+		"a style attribute": regexp.MustCompile(`(?i)<[^>]*\sstyle\s*=`),
+		"a style element":   regexp.MustCompile(`(?i)<style`),
+		"an inline script":  regexp.MustCompile(`(?i)<script(?:\s[^>]*)?>\s*[^<\s]`),
+		"a script URL":      regexp.MustCompile(`(?i)["']javascript:`),
+		"a classic script":  regexp.MustCompile(`(?i)<script src`),
+		"a template action": regexp.MustCompile(`\{\{`),
 	}
 	sources(t, func(name string, content []byte) {
 		if path.Ext(name) != ".html" {
@@ -364,7 +364,7 @@ func TestNothingIsInline(t *testing.T) {
 	})
 }
 
-func TestScriptsMakeNoHTML(t *testing.T) {
+func TestScriptsDoNotParseHTML(t *testing.T) {
 	dangerous := regexp.MustCompile(`innerHTML|outerHTML|insertAdjacentHTML|document\.write|\beval\(|new Function|DOMParser|setAttribute\('(style|on)`)
 	sources(t, func(name string, content []byte) {
 		if path.Ext(name) != ".js" {
@@ -377,14 +377,15 @@ func TestScriptsMakeNoHTML(t *testing.T) {
 }
 
 var (
-	importing = regexp.MustCompile(`(?m)^(?:import|export)?[^'\n]*\bfrom '([^']+)';`)
-	preload   = regexp.MustCompile(`rel="modulepreload" href="[^"]*/([^"/]+)"`)
-	entry     = regexp.MustCompile(`<script type="module" src="[^"]*/([^"/]+)"`)
+	importStatement = regexp.MustCompile(`(?m)^(?:import|export)?[^'\n]*\bfrom '([^']+)';`)
+	preload         = regexp.MustCompile(`rel="modulepreload" href="[^"]*/([^"/]+)"`)
+	entry           = regexp.MustCompile(`<script type="module" src="[^"]*/([^"/]+)"`)
 )
 
-// TestPreloadsAreTheImports keeps the list in each page equal to what its script
-// imports, directly or not: a missing one costs a round trip before the picture.
-func TestPreloadsAreTheImports(t *testing.T) {
+// TestPreloadsMatchImports checks that each page preloads exactly the modules that its
+// script imports, directly or indirectly. A missing preload delays the first frame by a
+// round trip.
+func TestPreloadsMatchImports(t *testing.T) {
 	files := make(map[string][]byte)
 	sources(t, func(name string, content []byte) { files[name] = content })
 	for name, content := range files {
@@ -415,7 +416,7 @@ func imports(t *testing.T, files map[string][]byte, name string, found map[strin
 	if files[name] == nil {
 		t.Errorf("%s is imported and does not exist", name)
 	}
-	for _, match := range importing.FindAllSubmatch(bytes.ReplaceAll(files[name], []byte("\n  "), []byte(" ")), -1) {
+	for _, match := range importStatement.FindAllSubmatch(bytes.ReplaceAll(files[name], []byte("\n  "), []byte(" ")), -1) {
 		imported := strings.TrimPrefix(string(match[1]), "./")
 		if !found[imported] {
 			found[imported] = true
@@ -424,10 +425,10 @@ func imports(t *testing.T, files map[string][]byte, name string, found map[strin
 	}
 }
 
-func TestEveryElementTheScriptsNameExists(t *testing.T) {
+func TestReferencedElementsExist(t *testing.T) {
 	files := make(map[string][]byte)
 	sources(t, func(name string, content []byte) { files[name] = content })
-	asked := regexp.MustCompile(`\$[a-z]*\('([a-z-]+)'[,)]`)
+	lookup := regexp.MustCompile(`\$[a-z]*\('([a-z-]+)'[,)]`)
 	scripts := map[string][]string{
 		"index": {"index.js"}, "play": {"play.js"}, "publish": {"publish.js"},
 		"meet": {"meet.js", "lobby.js", "panel.js", "tiles.js"}, "admin": {"admin.js", "roomform.js", "widgets.js"},
@@ -435,9 +436,9 @@ func TestEveryElementTheScriptsNameExists(t *testing.T) {
 	}
 	for page, names := range scripts {
 		for _, name := range names {
-			for _, match := range asked.FindAllSubmatch(files[name], -1) {
+			for _, match := range lookup.FindAllSubmatch(files[name], -1) {
 				if !bytes.Contains(files[page+".html"], []byte(`id="`+string(match[1])+`"`)) {
-					t.Errorf("%s asks for #%s, which %s.html lacks", name, match[1], page)
+					t.Errorf("%s refers to #%s, which %s.html lacks", name, match[1], page)
 				}
 			}
 		}
@@ -454,7 +455,7 @@ func TestButtonsAndFieldsHaveNames(t *testing.T) {
 				t.Errorf("%s: a button without a name: %s", name, match[0])
 			}
 			if !bytes.Contains(match[1], []byte(` type="`)) {
-				t.Errorf("%s: a button without a type submits forms by surprise: %s", name, match[0])
+				t.Errorf("%s: a button without a type submits its form: %s", name, match[0])
 			}
 		}
 	})

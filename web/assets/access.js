@@ -6,7 +6,10 @@ import { TabValue } from './credentials.js';
 import { Membership } from './membership.js';
 import { guestIdentity, tokenFor } from './password.js';
 
-/** Exchanges an invite for a room token and keeps it fresh. Fires "renewed" with the new token as detail. */
+/**
+ * Access provides the bearer token for a page. It exchanges an invite for a room token and renews it, firing "renewed"
+ * with the new token as detail.
+ */
 export class Access extends EventTarget {
   #base;
   #room;
@@ -14,14 +17,14 @@ export class Access extends EventTarget {
   #fallbacks;
   #token;
   #invite;
-  #entries = 0;
+  #inputCount = 0;
   /** @type {Membership | null} */
   #membership = null;
 
   /**
    * @param {string} base @param {string} room
    * @param {import('./credentials.js').Credentials} credentials
-   * @param {string[]} [fallbacks] tokens to try in turn when the credentials are missing or refused; '' is no token
+   * @param {string[]} [fallbacks] tokens to try in order if the credentials are missing or rejected; '' means no token
    */
   constructor(base, room, credentials, fallbacks = []) {
     super();
@@ -34,7 +37,7 @@ export class Access extends EventTarget {
   }
 
   /**
-   * @returns {Promise<string>} '' for none
+   * @returns {Promise<string>} the current token, or '' if there is none
    * @throws {import('./problem.js').Problem} when joining with the invite fails
    */
   async token() {
@@ -59,9 +62,9 @@ export class Access extends EventTarget {
   }
 
   /**
-   * Switches to the next credential after a refusal.
+   * Switches to the next credential after the gateway rejected the current one.
    * @param {import('./problem.js').Problem | undefined} problem
-   * @returns {boolean} whether there is one to try
+   * @returns {boolean} whether there is another credential to try
    */
   next(problem) {
     if (!problem || ![401, 403].includes(problem.status) || problem.problem === 'room-locked') return false;
@@ -76,14 +79,14 @@ export class Access extends EventTarget {
   }
 
   /**
-   * Replaces every credential with what the user typed.
-   * @param {string} typed a token or the room's password
-   * @returns {Promise<boolean>} false when a later entry overtook this one
+   * Replaces all credentials with the user's input.
+   * @param {string} input a token or the room's password
+   * @returns {Promise<boolean>} false if a later call superseded this one
    */
-  async enter(typed) {
-    const entry = ++this.#entries;
-    const token = await tokenFor(this.#base, this.#room, typed);
-    if (entry !== this.#entries) return false;
+  async useInput(input) {
+    const inputNumber = ++this.#inputCount;
+    const token = await tokenFor(this.#base, this.#room, input);
+    if (inputNumber !== this.#inputCount) return false;
     this.#leave();
     this.#credentials.token = token;
     this.#token = this.#credentials.token;

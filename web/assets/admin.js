@@ -1,5 +1,5 @@
 /**
- * The page /admin: every room, who is in it, how they fare, and what an operator can do about it.
+ * The /admin page: lists all rooms with their sessions and statistics, and offers the operator's actions.
  * @module
  */
 /** @import * as API from '../types/api.js' */
@@ -10,17 +10,17 @@ import { InviteDialog } from './invites.js';
 import { asProblem } from './problem.js';
 import { snapshotOf } from './roomevents.js';
 import { RoomForm } from './roomform.js';
-import { $, $input, place, setText, show } from './ui.js';
-import { problemText, sure } from './widgets.js';
+import { $, $input, parseLocation, setText, show } from './ui.js';
+import { problemText, confirmDialog } from './widgets.js';
 
 const REFRESH_MS = 1000;
 const SNAPSHOT_MS = 3000;
 /** Each refresh looks up the token's grants in at most this many rooms. */
 const GRANT_LOOKUPS = 10;
-/** So many rooms are unfolded by themselves. */
-const UNFOLDED = 3;
+/** The first this many rooms start expanded. */
+const AUTO_EXPANDED = 3;
 
-const { base } = place('');
+const { base } = parseLocation('');
 const credentials = new Credentials('admin');
 const api = new AdminAPI(base, () => credentials.token);
 
@@ -33,44 +33,44 @@ let me = null;
 let grants = new WeakMap();
 const authenticates = () => me?.authentication ?? credentials.token !== '';
 
-// ---- acts ----------------------------------------------------------------------
+// ---- actions -------------------------------------------------------------------
 
-/** Does something to a room, tells when it could not be done, and looks again. @param {() => Promise<unknown>} act */
-async function doing(act) {
+/** Runs an action, shows its error if it fails, and refreshes the page. @param {() => Promise<unknown>} action */
+async function runAction(action) {
   try {
-    await act();
+    await action();
     show($('notice'), false);
   } catch (error) {
-    tell(error);
+    showError(error);
   }
   await refresh();
 }
 
 /** @param {unknown} error */
-function tell(error) {
+function showError(error) {
   setText($('notice'), problemText(error));
   show($('notice'), true);
 }
 
-/** @param {string} room @returns {import('./adminroom.js').Acts} */
-function actsOn(room) {
+/** @param {string} room @returns {import('./adminroom.js').Actions} */
+function actionsFor(room) {
   return {
-    lock: (locked) => doing(() => api.change(room, { locked })),
+    lock: (locked) => runAction(() => api.change(room, { locked })),
     end: async () => {
-      if (await sure(`End ${room}?`, 'Everybody in it is turned out, and its settings are gone.', 'End the room')) await doing(() => api.end(room));
+      if (await confirmDialog(`End ${room}?`, 'All participants are disconnected, and the room’s settings are deleted.', 'End the room')) await runAction(() => api.end(room));
     },
-    program: (publication) => doing(() => api.change(room, { program: publication })),
-    mute: (publication, muted) => doing(() => api.mute(room, publication, muted)),
-    kick: async (session, who) => {
-      if (await sure(`Kick ${who}?`, 'The session ends at once. Who has a token of the room cannot come back with it.', 'Kick')) await doing(() => api.kick(room, session));
+    program: (publication) => runAction(() => api.change(room, { program: publication })),
+    mute: (publication, muted) => runAction(() => api.mute(room, publication, muted)),
+    kick: async (session, label) => {
+      if (await confirmDialog(`Kick ${label}?`, 'The session ends at once. A room token that it used cannot be used to rejoin.', 'Kick')) await runAction(() => api.kick(room, session));
     },
     invite: () => new InviteDialog({ api, base, room, pages: ['meet', 'play', 'publish', 'embed'] }).open(),
     access: (settings) => form.open(settings, authenticates()),
-    unfold: () => { refresh(); },
+    onExpand: () => { refresh(); },
   };
 }
 
-// ---- what is shown ------------------------------------------------------------------
+// ---- rendering ----------------------------------------------------------------------
 
 /** @param {API.Room[]} rooms */
 function drawRooms(rooms) {
@@ -84,9 +84,9 @@ function drawRooms(rooms) {
   rooms.forEach((room, i) => {
     let view = views.get(room.name);
     if (!view) {
-      view = new RoomView(room.name, base, actsOn(room.name));
+      view = new RoomView(room.name, base, actionsFor(room.name));
       views.set(room.name, view);
-      if (views.size <= UNFOLDED) view.fold(false);
+      if (views.size <= AUTO_EXPANDED) view.setCollapsed(false);
     }
     view.drawRoom(room, grants.get(view) ?? me?.grants);
     if (list.children[i] !== view.element) list.insertBefore(view.element, list.children[i] ?? null);
@@ -105,26 +105,27 @@ async function drawBody(name, view) {
   try {
     const [publications, sessions] = await Promise.all([api.publications(name), api.sessions(name)]);
     view.drawBody(publications, sessions);
-    drawRecordings(name, view); // not waited for: a proxy may hold event streams back
+    drawRecordings(name, view); // not awaited: a proxy may buffer event streams
   } catch (error) {
-    if (asProblem(error).status !== 404) throw error; // the room went while it was asked for
+    if (asProblem(error).status !== 404) throw error; // 404: the room ended during the request
   }
 }
 
-/** @type {WeakSet<RoomView>} whose snapshot is being read, or was a moment ago */
-const fresh = new WeakSet();
+/** @type {WeakSet<RoomView>} rooms whose snapshot is being read or was read recently */
+const recentSnapshots = new WeakSet();
 
 /**
- * The list of recordings needs the grant "record", the snapshot does not. The stream is not kept
- * open: over HTTP/1.1, six of them would take all connections of the browser.
+ * Shows a room's recording badge. It reads the event snapshot, which unlike the list of recordings does not need the
+ * "record" grant. The stream is closed afterwards, because over HTTP/1.1 six open streams would use all of the
+ * browser's connections.
  * @param {string} name @param {RoomView} view
  */
 async function drawRecordings(name, view) {
-  if (fresh.has(view)) return;
-  fresh.add(view);
+  if (recentSnapshots.has(view)) return;
+  recentSnapshots.add(view);
   const snapshot = await snapshotOf(`${base}v1/rooms/${encodeURIComponent(name)}/events`, () => credentials.token);
   if (snapshot) view.drawRecordings(snapshot.recordings ?? []);
-  setTimeout(() => fresh.delete(view), SNAPSHOT_MS);
+  setTimeout(() => recentSnapshots.delete(view), SNAPSHOT_MS);
 }
 
 /** @param {'live' | 'warn' | 'bad'} tone @param {string} text */
@@ -136,49 +137,52 @@ function drawState(tone, text) {
 /** @param {import('./problem.js').Problem} error */
 function drawProblem(error) {
   const refused = error.status === 401 || error.status === 403;
-  drawState('bad', refused ? 'No access' : 'No answer');
+  drawState('bad', refused ? 'No access' : 'No response');
   show($('ask'), refused);
   show($('board'), !refused);
   if (!refused) return;
-  setText($('ask-title'), error.status === 401 ? 'This page needs a token.' : 'This token may not see rooms.');
-  setText($('ask-detail'), 'It must have the grant “admin” on the rooms that are to be shown. It is kept until this tab is closed.');
+  setText($('ask-title'), error.status === 401 ? 'This page needs a token.' : 'This token cannot list rooms.');
+  setText($('ask-detail'), 'The token needs the “admin” grant on the rooms to show. It is kept until this tab is closed.');
 }
 
-/** A token's grants can differ between rooms. Until a room's are known, it shows those that the token has anywhere. */
+/**
+ * Loads the token's grants for each room, because they can differ. Until a room's grants are known, it uses those that
+ * the token has in any room.
+ */
 async function loadGrants() {
   me ??= await api.me();
   if (!me?.authentication) return;
   const known = grants;
   await Promise.all([...views].filter(([, view]) => !known.has(view)).slice(0, GRANT_LOOKUPS).map(async ([name, view]) => {
-    const here = await api.me(name);
-    if (here) known.set(view, here.grants);
+    const inRoom = await api.me(name);
+    if (inRoom) known.set(view, inRoom.grants);
   }));
 }
 
-let asking = false;
-let again = false; // somebody wants to see what is there now, not a moment ago
+let refreshing = false;
+let refreshQueued = false; // a refresh was requested while one was running
 
 async function refresh() {
-  if (asking) {
-    again = true;
+  if (refreshing) {
+    refreshQueued = true;
     return;
   }
-  asking = true;
+  refreshing = true;
   try {
     do {
-      again = false;
+      refreshQueued = false;
       const rooms = await api.rooms();
       await loadGrants();
       drawRooms(rooms);
-      await Promise.all([...views].filter(([, view]) => view.unfolded).map(([name, view]) => drawBody(name, view)));
+      await Promise.all([...views].filter(([, view]) => view.expanded).map(([name, view]) => drawBody(name, view)));
       show($('ask'), false);
       show($('board'), true);
       drawState('live', 'Live');
-    } while (again);
+    } while (refreshQueued);
   } catch (error) {
     drawProblem(asProblem(error));
   } finally {
-    asking = false;
+    refreshing = false;
   }
 }
 

@@ -1,5 +1,5 @@
 /**
- * The control API as the operator's pages use it.
+ * A client for the control API.
  * @module
  */
 /** @import * as API from '../types/api.js' */
@@ -7,23 +7,23 @@ import { Problem, problemOf } from './problem.js';
 import { bearer } from './session.js';
 
 const TIMEOUT_MS = 8000;
-/** Rooms in a list beyond which nobody looks through them. */
-const MAX_ROOMS = 1000;
+/** List calls stop fetching pages after this many items. */
+const MAX_ITEMS = 1000;
 
-/** Calls the API with whatever token is in force. */
+/** AdminAPI calls the control API with the current token. */
 export class AdminAPI {
   #base;
   #token;
 
-  /** @param {string} base of all URLs, with a slash @param {() => string} token '' for none */
+  /** @param {string} base base URL, with a trailing slash @param {() => string} token returns '' for none */
   constructor(base, token) {
     this.#base = base;
     this.#token = token;
   }
 
   /**
-   * The caller's grants in a room, or those that it has in at least one room.
-   * @param {string} [room] @returns {Promise<API.Me | null>} null when unknown: the token is refused, or the node is older or down
+   * Returns the caller's grants in a room or, without a room, the grants that it has in at least one.
+   * @param {string} [room] @returns {Promise<API.Me | null>} null if the token is rejected, or the node is down or too old
    */
   async me(room) {
     try {
@@ -48,7 +48,7 @@ export class AdminAPI {
     return this.#send('DELETE', `${roomPath(room)}/invites/${encodeURIComponent(id)}`);
   }
 
-  /** @returns {Promise<API.Room[]>} all rooms, by name */
+  /** @returns {Promise<API.Room[]>} all rooms, sorted by name */
   rooms() {
     return this.#list('v1/rooms');
   }
@@ -89,8 +89,8 @@ export class AdminAPI {
   }
 
   /**
-   * All of them, however many: the API has the newest on its last page.
-   * @param {string} room @returns {Promise<{items: API.Recording[], unreachable: string[]}>} the newest first
+   * Returns all recordings of a room. It fetches every page, because the newest are on the last one.
+   * @param {string} room @returns {Promise<{items: API.Recording[], unreachable: string[]}>} newest first
    */
   async recordings(room) {
     /** @type {{items: API.Recording[], unreachable: string[]}} */
@@ -98,7 +98,7 @@ export class AdminAPI {
     return { items: items.reverse(), unreachable };
   }
 
-  /** @param {string} id @returns {Promise<API.Recording>} with the hashes that the list leaves out */
+  /** @param {string} id @returns {Promise<API.Recording>} including the hashes that the list omits */
   recording(id) {
     return this.#send('GET', recordingPath(id));
   }
@@ -120,15 +120,15 @@ export class AdminAPI {
 
   /** @template T @param {string} path @returns {Promise<T[]>} */
   async #list(path) {
-    return (await this.#pages(path, MAX_ROOMS)).items;
+    return (await this.#pages(path, MAX_ITEMS)).items;
   }
 
   /**
    * @template T
-   * @param {string} path @param {number} enough items after which no further page is asked for
+   * @param {string} path @param {number} limit stop fetching pages after this many items
    * @returns {Promise<{items: T[], unreachable: string[]}>}
    */
-  async #pages(path, enough) {
+  async #pages(path, limit) {
     const unreachable = new Set();
     /** @type {T[]} */
     const items = [];
@@ -139,7 +139,7 @@ export class AdminAPI {
       items.push(...(Array.isArray(page?.items) ? page.items : []));
       for (const node of page?.unreachable ?? []) unreachable.add(node);
       next = typeof page?.next === 'string' ? page.next : '';
-    } while (next && items.length < enough);
+    } while (next && items.length < limit);
     return { items, unreachable: [...unreachable] };
   }
 
@@ -156,7 +156,7 @@ export class AdminAPI {
         signal: AbortSignal.timeout(TIMEOUT_MS),
       });
     } catch {
-      throw new Problem({ status: 0, title: 'The gateway does not answer.' });
+      throw new Problem({ status: 0, title: 'The gateway does not respond.' });
     }
     if (!response.ok) throw await problemOf(response);
     return response.status === 204 ? /** @type {T} */ (null) : response.json();

@@ -1,21 +1,21 @@
 /**
- * One room on the operator's page: its line, and what is in it while it is unfolded.
+ * One room on the /admin page: its summary row and, when expanded, its publications and sessions.
  * @module
  */
 /** @import * as API from '../types/api.js' */
 import { layerLine } from './layers.js';
 import { pageLink } from './links.js';
-import { bitrateText, find, msText, percentText, setText, show, stamp } from './ui.js';
-import { Lines, count, drawPill, onClick } from './widgets.js';
+import { bitrateText, find, msText, percentText, setText, show, cloneTemplate } from './ui.js';
+import { KeyedList, count, drawPill, onClick } from './widgets.js';
 
 /**
- * @typedef {object} Acts what a reader can do to a room; each resolves once it is done, or was called off
+ * @typedef {object} Actions the operator's actions on a room; each promise resolves when the action is done or canceled
  * @property {(locked: boolean) => Promise<void>} lock
  * @property {() => Promise<void>} end
  * @property {(publication: string | null) => Promise<void>} program
  * @property {(publication: string, muted: {audio: boolean, video: boolean}) => Promise<void>} mute
- * @property {(session: string, who: string) => Promise<void>} kick
- * @property {() => void} unfold was folded or unfolded
+ * @property {(session: string, label: string) => Promise<void>} kick
+ * @property {() => void} onExpand called when the room is expanded
  * @property {() => void} invite
  * @property {(room: API.Room) => void} access
  */
@@ -26,78 +26,78 @@ function drawToggle(button, pressed, text) {
   setText(button, text);
 }
 
-/** @param {HTMLElement} control @param {string} missing the grant that it lacks, '' to enable it */
+/** @param {HTMLElement} control @param {string} missing the missing grant, or '' to enable the control */
 function restrict(control, missing) {
   control.title = missing && `Requires the “${missing}” grant`;
   if (control instanceof HTMLButtonElement) control.disabled = missing !== '';
   else control.ariaDisabled = missing ? 'true' : null;
 }
 
-/** The element of one room. */
+/** RoomView renders one room. */
 export class RoomView {
-  #acts;
+  #actions;
   #room = /** @type {API.Room | null} */ (null);
   #base;
   /** @type {string[] | undefined} */
   #grants;
   /** @type {Map<string, string | undefined>} display names by session */
   #names = new Map();
-  /** @type {Lines<API.Publication>} */
+  /** @type {KeyedList<API.Publication>} */
   #publications;
-  /** @type {Lines<API.Session>} */
+  /** @type {KeyedList<API.Session>} */
   #sessions;
 
-  /** @param {string} name @param {string} base @param {Acts} acts */
-  constructor(name, base, acts) {
+  /** @param {string} name @param {string} base @param {Actions} actions */
+  constructor(name, base, actions) {
     this.#base = base;
-    this.#acts = acts;
-    this.element = stamp('room-template');
+    this.#actions = actions;
+    this.element = cloneTemplate('room-template');
     this.element.dataset.room = name;
     /** @param {string} selector */
-    const at = (selector) => find(this.element, selector);
-    setText(at('.fold .name'), name);
-    for (const [selector, words] of [['.watch', 'Watch'], ['.meet', 'Meet in'], ['.recordings', 'Recordings of'], ['.invite', 'Invite to'], ['.access', 'Access to'], ['.end-room', 'End']]) {
-      at(selector).setAttribute('aria-label', `${words} ${name}`);
+    const child = (selector) => find(this.element, selector);
+    setText(child('.fold .name'), name);
+    for (const [selector, label] of [['.watch', 'Watch'], ['.meet', 'Meet in'], ['.recordings', 'Recordings of'], ['.invite', 'Invite to'], ['.access', 'Access to'], ['.end-room', 'End']]) {
+      child(selector).setAttribute('aria-label', `${label} ${name}`);
     }
     for (const link of this.element.querySelectorAll('a')) {
       link.addEventListener('click', (event) => { if (link.ariaDisabled) event.preventDefault(); });
     }
-    at('.fold').addEventListener('click', () => this.fold(this.unfolded));
-    at('.invite').addEventListener('click', acts.invite);
-    at('.access').addEventListener('click', () => { if (this.#room) acts.access(this.#room); });
-    onClick(at('.lock'), () => acts.lock(!this.#room?.locked));
-    onClick(at('.end-room'), () => acts.end());
-    this.#publications = new Lines(at('.publications'), (key, item) => this.#beginPublication(key, item), (line, p) => this.#drawPublication(line, p));
-    this.#sessions = new Lines(at('.sessions'), (key, item) => this.#beginSession(key, item), drawSession);
+    child('.fold').addEventListener('click', () => this.setCollapsed(this.expanded));
+    child('.invite').addEventListener('click', actions.invite);
+    child('.access').addEventListener('click', () => { if (this.#room) actions.access(this.#room); });
+    onClick(child('.lock'), () => actions.lock(!this.#room?.locked));
+    onClick(child('.end-room'), () => actions.end());
+    this.#publications = new KeyedList(child('.publications'), (key, item) => this.#createPublicationRow(key, item), (row, p) => this.#drawPublication(row, p));
+    this.#sessions = new KeyedList(child('.sessions'), (key, item) => this.#createSessionRow(key, item), drawSession);
   }
 
-  get unfolded() {
+  get expanded() {
     return find(this.element, '.fold').getAttribute('aria-expanded') === 'true';
   }
 
-  /** @param {boolean} folded */
-  fold(folded) {
-    find(this.element, '.fold').setAttribute('aria-expanded', String(!folded));
-    show(find(this.element, '.room-body'), !folded);
-    if (folded) this.drawRecordings([]); // nobody asks any more whether it is still so
-    else this.#acts.unfold();
+  /** @param {boolean} collapsed */
+  setCollapsed(collapsed) {
+    find(this.element, '.fold').setAttribute('aria-expanded', String(!collapsed));
+    show(find(this.element, '.room-body'), !collapsed);
+    if (collapsed) this.drawRecordings([]); // the badge is not updated while collapsed
+    else this.#actions.onExpand();
   }
 
-  /** @param {API.Room} room @param {string[]} [grants] of the token in this room; when unknown, nothing is disabled */
+  /** @param {API.Room} room @param {string[]} [grants] the token's grants in this room; if unknown, nothing is disabled */
   drawRoom(room, grants) {
     this.#grants = grants;
     this.#room = room;
     /** @param {string} selector */
-    const at = (selector) => find(this.element, selector);
-    drawPill(at('.pill.live'), room.live ? 'live' : '', room.live ? 'Live' : 'Off air');
-    const facts = [count(room.publications ?? 0, 'publication'), count(room.viewers ?? 0, 'viewer')];
-    if (room.program) facts.push(`program: ${room.program}`);
-    setText(at('.facts'), facts.join(', '));
-    drawToggle(at('.lock'), Boolean(room.locked), room.locked ? 'Locked' : 'Lock');
-    at('.lock').setAttribute('aria-label', `Lock ${room.name}`);
-    show(at('.public'), Boolean(room.public));
-    setText(at('.warnings'), room.warnings?.join('\n') ?? '');
-    show(at('.warnings'), Boolean(room.warnings?.length));
+    const child = (selector) => find(this.element, selector);
+    drawPill(child('.pill.live'), room.live ? 'live' : '', room.live ? 'Live' : 'Off air');
+    const details = [count(room.publications ?? 0, 'publication'), count(room.viewers ?? 0, 'viewer')];
+    if (room.program) details.push(`program: ${room.program}`);
+    setText(child('.facts'), details.join(', '));
+    drawToggle(child('.lock'), Boolean(room.locked), room.locked ? 'Locked' : 'Lock');
+    child('.lock').setAttribute('aria-label', `Lock ${room.name}`);
+    show(child('.public'), Boolean(room.public));
+    setText(child('.warnings'), room.warnings?.join('\n') ?? '');
+    show(child('.warnings'), Boolean(room.warnings?.length));
     this.#drawGrants(room);
   }
 
@@ -135,80 +135,80 @@ export class RoomView {
     for (const button of this.element.querySelectorAll('button')) {
       if (button.matches('.kick, .audio, .video')) restrict(button, this.#missing('moderate'));
     }
-    const troubled = sessions.filter((s) => s.cause).length;
-    show(find(this.element, '.trouble'), troubled > 0);
-    setText(find(this.element, '.trouble .text'), `${troubled} in trouble`);
+    const problemCount = sessions.filter((s) => s.cause).length;
+    show(find(this.element, '.trouble'), problemCount > 0);
+    setText(find(this.element, '.trouble .text'), `${problemCount} in trouble`);
   }
 
-  /** @param {{recording: string}[]} recordings under way */
+  /** @param {{recording: string}[]} recordings the recordings in progress */
   drawRecordings(recordings) {
-    show(find(this.element, '.recorded'), this.unfolded && recordings.length > 0);
+    show(find(this.element, '.recorded'), this.expanded && recordings.length > 0);
   }
 
   /** @param {string} name @param {() => API.Publication} item */
-  #beginPublication(name, item) {
-    const line = stamp('publication-template');
-    setText(find(line, '.name'), name);
-    onClick(find(line, '.program'), () => this.#acts.program(this.#room?.program === name ? null : name));
+  #createPublicationRow(name, item) {
+    const row = cloneTemplate('publication-template');
+    setText(find(row, '.name'), name);
+    onClick(find(row, '.program'), () => this.#actions.program(this.#room?.program === name ? null : name));
     for (const kind of /** @type {const} */ (['audio', 'video'])) {
-      onClick(find(line, `.${kind}`), () => {
+      onClick(find(row, `.${kind}`), () => {
         const muted = { audio: Boolean(item().muted?.audio), video: Boolean(item().muted?.video) };
-        return this.#acts.mute(name, { ...muted, [kind]: !muted[kind] });
+        return this.#actions.mute(name, { ...muted, [kind]: !muted[kind] });
       });
     }
-    return line;
+    return row;
   }
 
-  /** @param {HTMLElement} line @param {API.Publication} p */
-  #drawPublication(line, p) {
-    setText(find(line, '.identity'), this.#names.get(p.session) || p.identity || '');
-    drawPill(find(line, '.pill.live'), p.live ? 'live' : 'warn', p.live ? 'Live' : 'Silent');
-    setText(find(line, '.what'), (p.tracks ?? []).map(trackText).join(' · '));
-    drawToggle(find(line, '.program'), this.#room?.program === p.name, this.#room?.program === p.name ? 'On program' : 'Program');
-    drawToggle(find(line, '.audio'), Boolean(p.muted?.audio), p.muted?.audio ? 'Sound muted' : 'Mute sound');
-    drawToggle(find(line, '.video'), Boolean(p.muted?.video), p.muted?.video ? 'Picture muted' : 'Mute picture');
+  /** @param {HTMLElement} row @param {API.Publication} p */
+  #drawPublication(row, p) {
+    setText(find(row, '.identity'), this.#names.get(p.session) || p.identity || '');
+    drawPill(find(row, '.pill.live'), p.live ? 'live' : 'warn', p.live ? 'Live' : 'Silent');
+    setText(find(row, '.what'), (p.tracks ?? []).map(trackText).join(' · '));
+    drawToggle(find(row, '.program'), this.#room?.program === p.name, this.#room?.program === p.name ? 'On program' : 'Program');
+    drawToggle(find(row, '.audio'), Boolean(p.muted?.audio), p.muted?.audio ? 'Sound muted' : 'Mute sound');
+    drawToggle(find(row, '.video'), Boolean(p.muted?.video), p.muted?.video ? 'Picture muted' : 'Mute picture');
   }
 
   /** @param {string} id @param {() => API.Session} item */
-  #beginSession(id, item) {
-    const line = stamp('session-template');
-    line.dataset.session = id;
-    onClick(find(line, '.kick'), () => this.#acts.kick(id, whoIs(item())));
-    return line;
+  #createSessionRow(id, item) {
+    const row = cloneTemplate('session-template');
+    row.dataset.session = id;
+    onClick(find(row, '.kick'), () => this.#actions.kick(id, sessionLabel(item())));
+    return row;
   }
 }
 
 /** @param {API.Session} s */
-const whoIs = (s) => s.name || s.identity || (s.role === 'publisher' ? `publisher of ${s.publication || 'main'}` : `viewer ${String(s.id).slice(-6)}`);
+const sessionLabel = (s) => s.name || s.identity || (s.role === 'publisher' ? `publisher of ${s.publication || 'main'}` : `viewer ${String(s.id).slice(-6)}`);
 
 /** @param {string} text */
-const capital = (text) => text.charAt(0).toUpperCase() + text.slice(1);
+const capitalize = (text) => text.charAt(0).toUpperCase() + text.slice(1);
 
-/** @param {HTMLElement} line @param {API.Session} s */
-function drawSession(line, s) {
-  setText(find(line, '.who .name'), whoIs(s));
-  setText(find(line, '.identity'), [s.role === 'publisher' ? `publishes ${s.publication || 'main'}` : `watches ${s.publication || 'the program'}`, s.claimed && 'unverified', s.name && s.identity].filter(Boolean).join(', '));
-  find(line, '.kick').setAttribute('aria-label', `Kick ${whoIs(s)}`);
+/** @param {HTMLElement} row @param {API.Session} s */
+function drawSession(row, s) {
+  setText(find(row, '.who .name'), sessionLabel(s));
+  setText(find(row, '.identity'), [s.role === 'publisher' ? `publishes ${s.publication || 'main'}` : `watches ${s.publication || 'the program'}`, s.claimed && 'unverified', s.name && s.identity].filter(Boolean).join(', '));
+  find(row, '.kick').setAttribute('aria-label', `Kick ${sessionLabel(s)}`);
   const tone = s.cause ? 'bad' : { live: 'live', connecting: 'warn' }[s.state] ?? '';
-  drawPill(find(line, '.pill.state'), tone, capital(s.cause ? s.cause.replaceAll('-', ' ') : s.state));
-  setText(find(line, '.what'), figuresOf(s));
-  show(find(line, '.layer'), Boolean(s.layer));
-  if (s.layer) setText(find(line, '.layer'), layerLine(s.layer));
-  show(find(line, '.why'), Boolean(s.cause));
+  drawPill(find(row, '.pill.state'), tone, capitalize(s.cause ? s.cause.replaceAll('-', ' ') : s.state));
+  setText(find(row, '.what'), statsText(s));
+  show(find(row, '.layer'), Boolean(s.layer));
+  if (s.layer) setText(find(row, '.layer'), layerLine(s.layer));
+  show(find(row, '.why'), Boolean(s.cause));
   if (!s.cause) return;
-  setText(find(line, '.cause'), s.advice?.title ?? '');
-  setText(find(line, '.next'), s.advice?.next ?? '');
-  find(line, '.more', HTMLAnchorElement).href = `problems/${encodeURIComponent(s.cause)}`;
+  setText(find(row, '.cause'), s.advice?.title ?? '');
+  setText(find(row, '.next'), s.advice?.next ?? '');
+  find(row, '.more', HTMLAnchorElement).href = `problems/${encodeURIComponent(s.cause)}`;
 }
 
 /** @param {API.Session} s */
-function figuresOf(s) {
+function statsText(s) {
   const stats = s.stats ?? {};
-  const facts = [stats.rtt_ms ? `${msText(stats.rtt_ms)} away` : '', `${percentText(stats.loss)} lost`];
-  if (s.role === 'publisher') facts.push(bitrateText(stats.bitrate));
-  else facts.push(`${msText(stats.jitter_ms)} jitter`);
-  facts.push(s.transport?.toUpperCase() ?? '', `since ${new Date(s.since).toLocaleTimeString()}`);
-  return facts.filter(Boolean).join(' · ');
+  const details = [stats.rtt_ms ? `${msText(stats.rtt_ms)} round trip` : '', `${percentText(stats.loss)} lost`];
+  if (s.role === 'publisher') details.push(bitrateText(stats.bitrate));
+  else details.push(`${msText(stats.jitter_ms)} jitter`);
+  details.push(s.transport?.toUpperCase() ?? '', `since ${new Date(s.since).toLocaleTimeString()}`);
+  return details.filter(Boolean).join(' · ');
 }
 
 /** @param {API.Track} t */

@@ -1,10 +1,9 @@
 /**
- * Waiting times between attempts: exponential, with jitter, so that a thousand
- * pages that lost the same gateway do not come back in the same instant.
+ * Exponential backoff with jitter, so that pages that lost the same gateway do not all reconnect at once.
  * @module
  */
 
-/** Gives one waiting time after another. */
+/** Backoff computes the delays between attempts. */
 export class Backoff {
   #firstMs;
   #maxMs;
@@ -14,10 +13,10 @@ export class Backoff {
 
   /**
    * @param {object} [options]
-   * @param {number} [options.firstMs] the first wait, in milliseconds
-   * @param {number} [options.maxMs] the longest wait that the growth leads to
-   * @param {number} [options.factor] growth from one wait to the next
-   * @param {() => number} [options.random] 0 to 1; a test puts its own here
+   * @param {number} [options.firstMs] the first delay, in milliseconds
+   * @param {number} [options.maxMs] the maximum delay before jitter
+   * @param {number} [options.factor] growth factor between delays
+   * @param {() => number} [options.random] returns 0 to 1; replaced in tests
    */
   constructor({ firstMs = 500, maxMs = 15000, factor = 2, random = Math.random } = {}) {
     this.#firstMs = firstMs;
@@ -28,18 +27,18 @@ export class Backoff {
   }
 
   /**
-   * @param {number} [atLeastMs] what the gateway asked for with Retry-After: never undercut
+   * @param {number} [atLeastMs] minimum delay, from Retry-After
    * @returns {number} milliseconds to wait
    */
   next(atLeastMs = 0) {
-    const spread = 0.5 + this.#random(); // half to one and a half
+    const spread = 0.5 + this.#random(); // 0.5 to 1.5
     const wait = this.#nextMs * spread;
     this.#nextMs = Math.min(this.#nextMs * this.#factor, this.#maxMs);
-    // Jitter goes on top of the gateway's figure: everybody was told the same one.
+    // Add jitter on top of Retry-After, because all clients receive the same value.
     return Math.round(Math.max(wait, atLeastMs + (atLeastMs > 0 ? wait * 0.3 : 0)));
   }
 
-  /** Starts over: the last attempt went well. */
+  /** Resets the delay after a successful attempt. */
   reset() {
     this.#nextMs = this.#firstMs;
   }

@@ -1,6 +1,6 @@
 /**
- * A call: publishes what the reader sends, plays everything else in the room, and follows the room's
- * events. It knows nothing of the page but the video elements that it is given.
+ * A call: publishes the user's media, plays the other publications in the room and follows the room's events. It does
+ * not touch the DOM, apart from the video elements that it is given.
  * @module
  */
 import { Problem, problemOf } from './problem.js';
@@ -9,12 +9,12 @@ import { STATE_KIND, emptyRoom, keyOf, people, reduce } from './roster.js';
 import { bearer } from './session.js';
 import { Player } from './whep.js';
 import { Publisher } from './whip.js';
-import { ownPublications, reachable } from './membership.js';
-import { WORDS, wordsForEnd, wordsForRefusal } from './callwords.js';
+import { ownPublications, sameOriginURL } from './membership.js';
+import { NOTICES, noticeForEnd, noticeForRejection } from './callnotices.js';
 
 const MESSAGE_TIMEOUT_MS = 8000;
-const TELL_MS = 400; // at most, until newcomers are told what is switched off
-const RENEWED_MS = 10000; // refused again so soon after a renewal: it does not help
+const STATE_JITTER_MS = 400; // maximum delay before newcomers are sent the mute state
+const RECENT_RENEWAL_MS = 10000; // a rejection this soon after a renewal is not retried
 
 /**
  * @typedef {object} Events the detail of each event of a Call
@@ -22,12 +22,13 @@ const RENEWED_MS = 10000; // refused again so soon after a renewal: it does not 
  * @property {undefined} up
  * @property {undefined} down
  * @property {{which: 'camera' | 'screen', change: import('./connection.js').Change}} publishing
- * @property {import('./problem.js').Words} ended
+ * @property {import('./problem.js').Notice} ended
  */
 
 /**
- * Fires "room" after each change of the room, "up" and "down" of the event stream, "publishing" with {which, change} when a publication of the reader's changes,
- * and "ended" with Words as detail: then nothing goes on.
+ * Call fires "room" after each change to the room, "up" and "down" when the event stream connects and disconnects,
+ * "publishing" with {which, change} when one of the user's publications changes state, and finally "ended" with a
+ * Notice as detail.
  */
 export class Call extends EventTarget {
   #membership;
@@ -36,10 +37,10 @@ export class Call extends EventTarget {
   #video;
   #events;
   #own;
-  #over = false;
+  #stopped = false;
   #renewedAt = -Infinity;
   #state = { microphone: true, camera: true };
-  #telling = 0;
+  #stateTimer = 0;
   /** @type {import('./roster.js').Room} */
   room = emptyRoom();
   /** @type {Map<string, Player>} by publication */
@@ -51,10 +52,10 @@ export class Call extends EventTarget {
 
   /**
    * @param {object} options
-   * @param {import('./membership.js').Membership} options.membership after join()
+   * @param {import('./membership.js').Membership} options.membership must have joined already
    * @param {string} options.base
-   * @param {string} options.name of the reader
-   * @param {(publication: string) => HTMLVideoElement} options.video gives the element of a publication
+   * @param {string} options.name the user's display name
+   * @param {(publication: string) => HTMLVideoElement} options.video returns the video element for a publication
    */
   constructor({ membership, base, name, video }) {
     super();
@@ -67,7 +68,7 @@ export class Call extends EventTarget {
     this.#listen();
   }
 
-  /** @returns {string} key of the reader among people() */
+  /** @returns {string} the user's key in people() */
   get key() {
     const mine = this.room.publications.find((p) => p.publication === this.#own.camera.name);
     return mine && !mine.identity ? mine.publication : keyOf(this.room, this.#membership.identity, this.#ownSession()?.claimed);
@@ -78,8 +79,11 @@ export class Call extends EventTarget {
     return this.room.sessions.find((s) => s.identity === this.#membership.identity && connections.some((c) => c?.hasSession(s.session)));
   }
 
-  /** A guest can claim the identity that another participant has proved. @param {{identity?: string, claimed?: boolean}} sender */
-  #isMe({ identity, claimed }) {
+  /**
+   * Reports whether the sender is the user. A guest can claim an identity that another participant has proved.
+   * @param {{identity?: string, claimed?: boolean}} sender
+   */
+  #isUser({ identity, claimed }) {
     if (identity !== this.#membership.identity) return false;
     const own = this.#ownSession();
     return !own || Boolean(own.claimed) === Boolean(claimed);
@@ -90,19 +94,19 @@ export class Call extends EventTarget {
     return this.#membership.grants.includes(grant);
   }
 
-  /** Public id of the session that publishes the reader's camera, '' when there is none. */
+  /** The public ID of the session that publishes the user's camera, or ''. */
   get session() {
     return this.room.publications.find((p) => p.publication === this.#own.camera.name)?.session ?? '';
   }
 
-  /** @param {string} publication @returns {boolean} whether it is the reader's */
+  /** @param {string} publication @returns {boolean} whether the user publishes it */
   isOwn(publication) {
     return publication === this.#own.camera.name || publication === this.#own.screen.name;
   }
 
-  /** @param {import('./roster.js').Message} message @returns {boolean} whether the reader wrote it */
+  /** @param {import('./roster.js').Message} message @returns {boolean} whether the user sent it */
   isMine({ data }) {
-    return data.identity ? this.#isMe(data) : data.body?.publication === this.#own.camera.name;
+    return data.identity ? this.#isUser(data) : data.body?.publication === this.#own.camera.name;
   }
 
   start() {
@@ -115,34 +119,34 @@ export class Call extends EventTarget {
     for (const type of ['up', 'down']) events.addEventListener(type, () => this.dispatchEvent(new Event(type)));
     events.addEventListener('refused', (event) => this.#onRefused(/** @type {CustomEvent} */ (event).detail, () => events.start()));
     this.#membership.addEventListener('renewed', () => this.#onRenewed());
-    this.#membership.addEventListener('lost', (event) => this.#end(wordsForRefusal(/** @type {CustomEvent} */ (event).detail)));
+    this.#membership.addEventListener('lost', (event) => this.#end(noticeForRejection(/** @type {CustomEvent} */ (event).detail)));
   }
 
   /** @param {import('./roster.js').RoomEvent} event */
   #onEvent(event) {
-    if (this.#over) return;
-    const words = this.#endOf(event);
+    if (this.#stopped) return;
+    const notice = this.#endNotice(event);
     const before = this.room;
     this.room = reduce(before, event);
-    if (words) return this.#end(words);
-    this.#play();
-    this.#tellNewcomers(before);
+    if (notice) return this.#end(notice);
+    this.#syncPlayers();
+    this.#resendState(before);
     this.dispatchEvent(new Event('room'));
     return undefined;
   }
 
-  /** @param {import('./roster.js').RoomEvent} event @returns {import('./problem.js').Words | null} why it ends the call */
-  #endOf({ type, data }) {
-    if (type === 'room.ended') return WORDS.ended;
+  /** @param {import('./roster.js').RoomEvent} event @returns {import('./problem.js').Notice | null} the reason if the event ends the call, else null */
+  #endNotice({ type, data }) {
+    if (type === 'room.ended') return NOTICES.ended;
     if (type !== 'session.left') return null;
-    const mine = data.identity ? this.#isMe(data) : data.role === 'publisher' && this.isOwn(data.publication ?? '');
-    return mine ? wordsForEnd(data.cause) : null;
+    const mine = data.identity ? this.#isUser(data) : data.role === 'publisher' && this.isOwn(data.publication ?? '');
+    return mine ? noticeForEnd(data.cause) : null;
   }
 
   // ---- playing --------------------------------------------------------------------
 
-  /** Plays what is on air and not the reader's own; stops what no longer is. */
-  #play() {
+  /** Starts a player for each live publication of the other participants, and stops the remaining players. */
+  #syncPlayers() {
     const wanted = new Map(this.room.publications.filter((p) => this.can('subscribe') && !this.isOwn(p.publication)).map((p) => [p.publication, p]));
     for (const name of this.players.keys()) if (!wanted.has(name)) this.#stopPlaying(name);
     for (const [name, publication] of wanted) if (!this.players.has(name)) this.#startPlaying(name, publication);
@@ -151,7 +155,7 @@ export class Call extends EventTarget {
   /** @param {string} name @param {import('./roster.js').Publication} publication */
   #startPlaying(name, publication) {
     const player = new Player({
-      url: reachable(publication.whep, this.#base),
+      url: sameOriginURL(publication.whep, this.#base),
       token: () => this.#membership.token,
       iceServers: () => this.#membership.iceServers,
       video: this.#video(name),
@@ -178,13 +182,13 @@ export class Call extends EventTarget {
   // ---- publishing ------------------------------------------------------------------
 
   /**
-   * Publishes the reader's camera or screen; again with other tracks: without a new session.
+   * Publishes the user's camera or screen. If it is already published, replaces the tracks without a new session.
    * @param {'camera' | 'screen'} which
    * @param {MediaStream} stream
    * @param {{maxFramerate?: number, maxBitrate?: number}} [sending]
    */
   async publish(which, stream, { maxFramerate = 0, maxBitrate = 0 } = {}) {
-    if (this.#over || !this.can('publish')) return;
+    if (this.#stopped || !this.can('publish')) return;
     const running = this[which];
     if (running && running.state !== 'refused') {
       await running.replaceTracks(stream);
@@ -200,10 +204,10 @@ export class Call extends EventTarget {
     this[which] = publisher;
     publisher.addEventListener('state', (event) => {
       const change = /** @type {CustomEvent} */ (event).detail;
-      if (this[which] !== publisher || this.#over) return;
-      // A kick takes the token, too, and with it the events that would tell of it.
-      const words = change.state === 'retrying' ? wordsForEnd(publisher.cause) : null;
-      if (words) return this.#end(words);
+      if (this[which] !== publisher || this.#stopped) return;
+      // A kick also revokes the token, so the room event that reports it does not arrive.
+      const notice = change.state === 'retrying' ? noticeForEnd(publisher.cause) : null;
+      if (notice) return this.#end(notice);
       if (change.state === 'refused' && change.problem) this.#onRefused(change.problem, () => this[which]?.start());
       this.dispatchEvent(new CustomEvent('publishing', { detail: { which, change } }));
       return undefined;
@@ -220,39 +224,42 @@ export class Call extends EventTarget {
 
   // ---- messages ---------------------------------------------------------------------
 
-  /** @param {string} text @throws {Problem} */
-  say(text) {
-    // The name is for rooms where the gateway knows none: its own word goes first.
+  /** Sends a chat message. @param {string} text @throws {Problem} */
+  sendChat(text) {
+    // The name is a fallback for rooms in which the gateway has no display name.
     return this.#post({ kind: 'chat', text, body: { name: this.#name, publication: this.#own.camera.name } });
   }
 
-  /** Tells the others what the reader switched on or off. @param {{microphone: boolean, camera: boolean}} state */
-  tell(state) {
+  /**
+   * Sends the user's microphone and camera state to the others if it has changed.
+   * @param {{microphone: boolean, camera: boolean}} state
+   */
+  setMediaState(state) {
     const same = state.microphone === this.#state.microphone && state.camera === this.#state.camera;
     this.#state = { ...state };
-    if (!same) this.#tellState();
+    if (!same) this.#sendState();
   }
 
-  #tellState() {
-    // Nothing much is lost when it fails: silence and a black picture speak for themselves.
+  #sendState() {
+    // A failure is ignored: the others still receive silence and black video.
     this.#post({ kind: STATE_KIND, body: { publication: this.#own.camera.name, name: this.#name, ...this.#state } }).catch(() => {});
   }
 
   /**
-   * Those who come later have not heard what is off, nor the reader's name where the gateway does not
-   * tell it. Not all of a large room speak at once.
+   * Resends the state when participants join, because they have missed earlier mutes and, if the gateway does not
+   * report it, the user's name. A random delay spreads the messages of a large room.
    * @param {import('./roster.js').Room} before
    */
-  #tellNewcomers(before) {
+  #resendState(before) {
     const mine = this.room.publications.find((p) => p.publication === this.#own.camera.name);
     const nameless = mine !== undefined && !mine.name;
     if (!nameless && this.#state.microphone && this.#state.camera) return;
-    const known = new Set(people(before).map((one) => one.key));
-    const fresh = people(this.room).filter((one) => !known.has(one.key));
-    const me = fresh.some((one) => one.key === this.key);
-    if (fresh.length === 0 || (me && !nameless)) return;
-    clearTimeout(this.#telling);
-    this.#telling = window.setTimeout(() => { if (!this.#over) this.#tellState(); }, Math.random() * TELL_MS);
+    const known = new Set(people(before).map((person) => person.key));
+    const newcomers = people(this.room).filter((person) => !known.has(person.key));
+    const userIsNew = newcomers.some((person) => person.key === this.key);
+    if (newcomers.length === 0 || (userIsNew && !nameless)) return;
+    clearTimeout(this.#stateTimer);
+    this.#stateTimer = window.setTimeout(() => { if (!this.#stopped) this.#sendState(); }, Math.random() * STATE_JITTER_MS);
   }
 
   /** @param {object} message @throws {Problem} */
@@ -266,46 +273,47 @@ export class Call extends EventTarget {
     if (!response.ok) throw await problemOf(response);
   }
 
-  // ---- tokens and ends -----------------------------------------------------------------
+  // ---- tokens and leaving ---------------------------------------------------------------
 
   /**
-   * Somebody refused the token: a newer one may help, once.
-   * @param {Problem} problem @param {() => void} again
+   * Handles a rejected token by renewing it once and calling retry.
+   * @param {Problem} problem @param {() => void} retry
    */
-  async #onRefused(problem, again) {
-    if (this.#over || ![401, 403].includes(problem.status)) return undefined;
-    const recent = performance.now() - this.#renewedAt < RENEWED_MS;
+  async #onRefused(problem, retry) {
+    if (this.#stopped || ![401, 403].includes(problem.status)) return undefined;
+    const recent = performance.now() - this.#renewedAt < RECENT_RENEWAL_MS;
     // A token that lacks one grant is still valid for the rest of the call.
-    if (recent) return problem.problem === 'insufficient-scope' ? undefined : this.#end(wordsForRefusal(problem));
+    if (recent) return problem.problem === 'insufficient-scope' ? undefined : this.#end(noticeForRejection(problem));
     await this.#membership.renew();
-    if (!this.#over) again();
+    if (!this.#stopped) retry();
     return undefined;
   }
 
   #onRenewed() {
-    this.#play();
+    this.#syncPlayers();
     this.#renewedAt = performance.now();
     for (const connection of [this.camera, this.screen, ...this.players.values()]) connection?.refresh(this.#membership.token);
   }
 
-  /** @param {import('./problem.js').Words} words */
-  #end(words) {
-    if (this.#over) return;
+  /** @param {import('./problem.js').Notice} notice */
+  #end(notice) {
+    if (this.#stopped) return;
     this.stop();
-    this.dispatchEvent(new CustomEvent('ended', { detail: words }));
+    this.dispatchEvent(new CustomEvent('ended', { detail: notice }));
   }
 
   /**
-   * Leaves. Also right in a pagehide listener: every request outlives the page. They go first, for a browser
-   * grants a page that closes little time, and closing connections takes some; before them the event
-   * stream, which holds one of the few connections that a browser makes to a host.
+   * Leaves the call. It is safe in a pagehide listener, because the DELETE requests outlive the page.
+   *
+   * The order matters, as a closing page has little time. The event stream is closed first, to free one of the
+   * browser's few connections to the host. The requests come next, before the slower closing of peer connections.
    */
   stop() {
-    this.#over = true;
-    clearTimeout(this.#telling);
+    this.#stopped = true;
+    clearTimeout(this.#stateTimer);
     this.#membership.stop();
     this.#events.stop();
-    for (const connection of [this.camera, this.screen, ...this.players.values()]) connection?.goodbye();
+    for (const connection of [this.camera, this.screen, ...this.players.values()]) connection?.closeSessions();
     for (const which of /** @type {const} */ (['camera', 'screen'])) this.unpublish(which);
     for (const name of [...this.players.keys()]) this.#stopPlaying(name);
   }

@@ -1,10 +1,10 @@
 /**
- * Cameras, microphones, screens, and how loud it is.
+ * Camera, microphone and screen capture, and audio level metering.
  * @module
  */
 
 /**
- * @typedef {object} Wish what to capture
+ * @typedef {object} CaptureOptions
  * @property {'camera' | 'screen' | 'none'} source
  * @property {boolean} audio
  * @property {string} cameraId "" for the browser's choice
@@ -12,10 +12,10 @@
  * @property {number} width pixels
  * @property {number} height pixels
  * @property {number} fps
- * @property {boolean} [voice] false: the microphone does not stand in for a screen without sound
+ * @property {boolean} [voice] false: do not fall back to the microphone if the screen has no audio
  */
 
-/** @returns {boolean} whether this page may ask for cameras at all */
+/** @returns {boolean} whether this page can request a camera or microphone */
 export function canCapture() {
   return Boolean(window.isSecureContext && navigator.mediaDevices?.getUserMedia);
 }
@@ -26,90 +26,90 @@ export function canShareScreen() {
 }
 
 /**
- * @param {Wish} wish
+ * @param {CaptureOptions} options
  * @returns {Promise<MediaStream>} one video track and one audio track at most
  */
-export async function capture(wish) {
-  return wish.source === 'screen' ? captureScreen(wish) : captureCamera(wish);
+export async function capture(options) {
+  return options.source === 'screen' ? captureScreen(options) : captureCamera(options);
 }
 
-/** @param {Wish} wish */
-async function captureCamera(wish) {
-  const video = wish.source === 'camera' && {
-    width: { ideal: wish.width },
-    height: { ideal: wish.height },
-    frameRate: { ideal: wish.fps },
-    ...(wish.cameraId ? { deviceId: { exact: wish.cameraId } } : {}),
+/** @param {CaptureOptions} options */
+async function captureCamera(options) {
+  const video = options.source === 'camera' && {
+    width: { ideal: options.width },
+    height: { ideal: options.height },
+    frameRate: { ideal: options.fps },
+    ...(options.cameraId ? { deviceId: { exact: options.cameraId } } : {}),
   };
-  const stream = await navigator.mediaDevices.getUserMedia({ video, audio: wish.audio && microphone(wish) });
+  const stream = await navigator.mediaDevices.getUserMedia({ video, audio: options.audio && microphone(options) });
   for (const track of stream.getVideoTracks()) track.contentHint = 'motion';
   return stream;
 }
 
-/** @param {Wish} wish */
-async function captureScreen(wish) {
+/** @param {CaptureOptions} options */
+async function captureScreen(options) {
   const stream = await navigator.mediaDevices.getDisplayMedia({
-    video: { frameRate: { ideal: wish.fps }, width: { max: wish.width }, height: { max: wish.height } },
-    audio: wish.audio,
+    video: { frameRate: { ideal: options.fps }, width: { max: options.width }, height: { max: options.height } },
+    audio: options.audio,
   });
-  // Text has to stay sharp: rather fewer frames than a blurred screen.
+  // Keep text sharp by dropping frames rather than resolution.
   for (const track of stream.getVideoTracks()) track.contentHint = 'detail';
-  // The screen's own sound if the reader shared it; else the microphone, if there is one.
-  if (wish.audio && wish.voice !== false && stream.getAudioTracks().length === 0) {
+  // Use the screen's audio if the user shared it, and otherwise the microphone.
+  if (options.audio && options.voice !== false && stream.getAudioTracks().length === 0) {
     try {
-      const voice = await navigator.mediaDevices.getUserMedia({ audio: microphone(wish) });
+      const voice = await navigator.mediaDevices.getUserMedia({ audio: microphone(options) });
       for (const track of voice.getAudioTracks()) stream.addTrack(track);
     } catch {
-      // A screen without sound is still worth showing; the page says that there is none.
+      // Share the screen without audio; the page shows that there is none.
     }
   }
   return stream;
 }
 
-/** @param {Wish} wish @returns {MediaTrackConstraints | true} */
-function microphone(wish) {
-  return wish.microphoneId ? { deviceId: { exact: wish.microphoneId } } : true;
+/** @param {CaptureOptions} options @returns {MediaTrackConstraints | true} */
+function microphone(options) {
+  return options.microphoneId ? { deviceId: { exact: options.microphoneId } } : true;
 }
 
 /**
- * Why capturing failed, in words.
+ * Returns the notice for a capture error.
  * @param {unknown} error
- * @param {Wish['source']} source
- * @returns {import('./problem.js').Words}
+ * @param {CaptureOptions['source']} source
+ * @returns {import('./problem.js').Notice}
  */
-export function wordsForCapture(error, source) {
-  const what = source === 'screen' ? 'screen' : source === 'camera' ? 'camera or microphone' : 'microphone';
+export function noticeForCapture(error, source) {
+  const device = source === 'screen' ? 'screen' : source === 'camera' ? 'camera or microphone' : 'microphone';
   switch (error instanceof Error ? error.name : '') {
     case 'NotAllowedError':
       return source === 'screen'
         ? { title: 'No screen was chosen.', detail: '', next: 'Press the button and choose a screen, a window or a tab.' }
         : {
-          title: `The ${what} is not allowed.`,
-          detail: 'You, or a setting of this browser or system, said no.',
+          title: `The ${device} is not allowed.`,
+          detail: 'Access was denied by you or by a browser or system setting.',
           next: 'Allow it with the icon beside the address, then try again.',
         };
     case 'NotFoundError':
     case 'OverconstrainedError':
-      return { title: `No ${what} was found.`, detail: '', next: 'Plug one in, or choose another source.' };
+      return { title: `No ${device} was found.`, detail: '', next: 'Plug one in, or choose another source.' };
     case 'NotReadableError':
     case 'AbortError':
-      return { title: `The ${what} does not start.`, detail: 'Another program may be using it.', next: 'Close that program and try again.' };
+      return { title: `The ${device} does not start.`, detail: 'Another program may be using it.', next: 'Close that program and try again.' };
     case 'InvalidStateError':
       return { title: 'Ready to share.', detail: 'Browsers share a screen only after a click.', next: 'Press the button and choose a screen, a window or a tab.' };
     default:
-      return { title: `The ${what} does not start.`, detail: error instanceof Error ? error.message : String(error), next: '' };
+      return { title: `The ${device} does not start.`, detail: error instanceof Error ? error.message : String(error), next: '' };
   }
 }
 
-/** What the page says where browsers hide cameras from it. */
+/** The notice for an insecure context, where browsers do not allow capture. */
 export const INSECURE = {
   title: 'This address is not secure.',
-  detail: 'Browsers open the camera, the microphone and the screen only to pages over https, or on localhost.',
-  next: 'Open this page with https, or publish with OBS or ffmpeg. The operator sets --tls-cert and --tls-key, or puts a proxy with TLS in front.',
+  detail: 'Browsers allow camera, microphone and screen access only over https or on localhost.',
+  next: 'Open this page with https, or publish with OBS or ffmpeg. The operator can set --tls-cert and --tls-key, or use a TLS proxy.',
 };
 
-/** Measures how loud a stream is. */
-export class Level {
+/** LevelMeter measures the audio level of a stream. */
+export class LevelMeter {
   /** @type {AudioContext | null} */
   #context = null;
   /** @type {AnalyserNode | null} */
@@ -118,7 +118,7 @@ export class Level {
   #source = null;
   #samples = new Float32Array(1024);
 
-  /** @param {MediaStream | null} stream null or one without sound: silence */
+  /** @param {MediaStream | null} stream null, or a stream without audio, measures as silence */
   listen(stream) {
     this.#source?.disconnect();
     this.#source = null;
@@ -129,10 +129,10 @@ export class Level {
     this.#source.connect(this.#analyser);
   }
 
-  /** @returns {number} 0 to 1 over the 60 dB that matter */
+  /** @returns {number} the current level; 0 to 1 covers -60 dB to 0 dB */
   now() {
     if (!this.#source || !this.#analyser) return 0;
-    if (this.#context?.state === 'suspended') this.#context.resume().catch(() => {}); // until the first click
+    if (this.#context?.state === 'suspended') this.#context.resume().catch(() => {}); // fails until the first click
     this.#analyser.getFloatTimeDomainData(this.#samples);
     const power = this.#samples.reduce((sum, sample) => sum + sample * sample, 0) / this.#samples.length;
     const decibels = 10 * Math.log10(power + 1e-9);

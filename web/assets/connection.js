@@ -1,24 +1,23 @@
 /**
- * A connection to the gateway that stays up: opens a session, watches it, comes back
- * after a loss, waits when nobody is on air, stops when the gateway says no.
- * whip.js and whep.js say what is sent and received.
+ * A connection to the gateway that reconnects. It opens and monitors a session, retries after a loss, waits for a
+ * publisher, and stops on a permanent rejection. The subclasses in whip.js and whep.js add the media.
  * @module
  */
 import { Backoff } from './backoff.js';
-import { destination, listen } from './notices.js';
-import { Problem, wordsFor, wordsForLoss, wordsForStatus } from './problem.js';
+import { reconnectURL, listen } from './sessionevents.js';
+import { Problem, noticeFor, noticeForLoss, noticeForStatus } from './problem.js';
 import { mediaAddresses } from './sdp.js';
 import { openSession } from './session.js';
 import { watch } from './watch.js';
 
-const STABLE_MS = 10000; // connected this long: the next loss starts with a short wait again
-const MAX_TAKEOVERS = 3; // two publishers that replace each other must not do so for ever
-const COME_MS = 8000; // from the answer until a new session has taken over from the one that is to end
-const SILENT_MS = 500; // without a packet: is the gateway still there?
-const SEEKING_MS = 20000; // a session that is gone is replaced in place for so long
-const GOODBYE_MS = 300; // after the gateway's own goodbye: drained viewers come back spread out
+const STABLE_MS = 10000; // after this long connected, the backoff is reset
+const MAX_TAKEOVERS = 3; // stops two publishers from replacing each other forever
+const TAKEOVER_TIMEOUT_MS = 8000; // from the answer until the new session has taken over
+const SILENCE_MS = 500; // after this long without a packet, check that the session still exists
+const REPLACE_LOST_MS = 20000; // how long to try replacing a lost session in place
+const SERVER_CLOSE_DELAY_MS = 300; // after the gateway closes a session; jittered so that drained viewers spread out
 
-const OUTDONE = {
+const REPLACED = {
   title: 'The gateway keeps ending this publication.',
   detail: 'Another publisher of the same name may be taking its place.',
   next: 'Stop the other one or choose another publication name, then go live again.',
@@ -29,36 +28,37 @@ const OUTDONE = {
  *
  * @typedef {object} Change detail of a "state" event
  * @property {State} state
- * @property {import('./problem.js').Words} [words] for waiting, retrying and refused
+ * @property {import('./problem.js').Notice} [notice] for waiting, retrying and refused
  * @property {number} [retryMs] until the next attempt, for waiting and retrying
- * @property {Problem} [problem] the gateway's own word, for refused
+ * @property {Problem} [problem] the gateway's response, for refused
  */
 
 /**
- * What support and tests read of a page, through window.sluice.session. Times are
- * milliseconds; those in history count from the start of the page (performance.now()).
- * @typedef {object} Facts
- * @property {number} attempts sessions that were in force so far, and attempts to get one
- * @property {number} t0 performance.now() just before the newest new RTCPeerConnection
+ * Diagnostics for support and tests, exposed as window.sluice.session. Times are in milliseconds; those in history are
+ * performance.now() values.
+ * @typedef {object} Diagnostics
+ * @property {number} attempts number of connection attempts and completed moves
+ * @property {number} t0 performance.now() just before the latest attempt created its RTCPeerConnection
  * @property {number | null} answerMs from t0 to the answer
  * @property {number | null} connectedMs from t0 to ICE and DTLS being up
- * @property {number | null} firstFrameMs from t0 to the first frame handed to the screen
- * @property {number} presentedFrames frames handed to the screen in this attempt
+ * @property {number | null} firstFrameMs from t0 to the first presented frame
+ * @property {number} presentedFrames frames presented in this attempt
  * @property {string} state as shown on the page
- * @property {{at: number, ms: number, lost: boolean, missed: number}[]} moves from one session to another without a
- *     break: when, how long after the word or the loss, whether the old session was gone, pictures left out
- * @property {{at: number, rtp: number, presented: number}[]} frames newest pictures on the screen, 2000 at most, with
- *     the publisher's timestamp, where the browser tells it
+ * @property {{at: number, ms: number, lost: boolean, missed: number}[]} moves seamless session changes: the time, the
+ *     duration since the reconnect event or the loss, whether the old session was lost, and the number of skipped frames
+ * @property {{at: number, rtp: number, presented: number}[]} frames the last 2000 presented frames, with the publisher's RTP
+ *     timestamp if the browser reports it
  * @property {{at: number, state: string, detail: string}[]} history newest last, 200 at most
  */
 
-/** @returns {Facts} */
-export function newFacts() {
+/** @returns {Diagnostics} */
+export function newDiagnostics() {
   return { attempts: 0, t0: 0, answerMs: null, connectedMs: null, firstFrameMs: null, presentedFrames: 0, state: 'idle', history: [], moves: [], frames: [] };
 }
 
 /**
- * @param {Facts} facts
+ * Appends an entry to the history.
+ * @param {Diagnostics} facts
  * @param {string} state
  * @param {string} [detail]
  */
@@ -75,23 +75,23 @@ export function note(facts, state, detail = '') {
  * @property {string} url endpoint
  * @property {Promise<import('./watch.js').Cause>} lost
  * @property {Promise<void>} up
- * @property {number} ahead what its video's timestamps are ahead of the publisher's
- * @property {number} missed pictures that were left out when it took over
+ * @property {number} rtpOffset offset of its video timestamps from the publisher's
+ * @property {number} missed frames skipped when it took over
  * @property {() => void} close
  */
 
 /**
  * How an attempt ended.
  * @typedef {object} Outcome
- * @property {import('./problem.js').Words} words
+ * @property {import('./problem.js').Notice} notice
  * @property {boolean} [refused] retrying would not help
  * @property {boolean} [waiting] there is no publisher yet
- * @property {boolean} [goodbye] the gateway closed the session
+ * @property {boolean} [closedByGateway] the gateway closed the session
  * @property {Problem} [problem]
  * @property {number} [afterMs] from Retry-After
  */
 
-/** Fires "state" events with a Change as detail. */
+/** Connection fires "state" events with a Change as detail. */
 export class Connection extends EventTarget {
   #options;
   #stop = new AbortController();
@@ -99,28 +99,28 @@ export class Connection extends EventTarget {
   #running = false;
   /** @type {import('./session.js').Session | null} */
   #session = null;
-  /** @type {Leg | null} the session that is to take over */
+  /** @type {Leg | null} the session that is taking over */
   #next = null;
-  /** @type {RTCPeerConnection | null} the newest, also while it connects */
+  /** @type {RTCPeerConnection | null} the current peer connection, even while it is connecting */
   pc = null;
   /** @type {State} */
   state = 'idle';
-  /** What the gateway last said is wrong with the session, or why it ended; '' when it said nothing. */
+  /** The cause code that the gateway last reported for the session, or ''. */
   cause = '';
-  /** Answer in force, '' when there is none. */
+  /** The current SDP answer, or ''. */
   answer = '';
-  facts = newFacts();
+  facts = newDiagnostics();
 
   /**
    * @param {object} options
    * @param {string} options.url endpoint
    * @param {'viewer' | 'publisher'} options.role
-   * @param {() => string | Promise<string>} options.token asked at each attempt
-   * @param {(pc: RTCPeerConnection, first: boolean) => void} options.prepare adds the transceivers; not first: what
-   *     comes is shown when takeOver says so
-   * @param {() => RTCIceServer[]} [options.iceServers] known before the answer, asked at each attempt
-   * @param {(sdp: string) => string} [options.offered] last change to the offer
-   * @param {(sdp: string) => string} [options.answered] last change to the answer
+   * @param {() => string | Promise<string>} options.token called for each attempt
+   * @param {(pc: RTCPeerConnection, first: boolean) => void} options.prepare adds the transceivers; if first is false, the
+   *     media must not be shown before takeOver
+   * @param {() => RTCIceServer[]} [options.iceServers] servers known before the answer; called for each attempt
+   * @param {(sdp: string) => string} [options.offered] modifies the offer
+   * @param {(sdp: string) => string} [options.answered] modifies the answer
    */
   constructor(options) {
     super();
@@ -129,13 +129,13 @@ export class Connection extends EventTarget {
     this.#options = { offered: unchanged, answered: unchanged, iceServers: () => [], ...options };
   }
 
-  /** Stops and reports why. A listener may call start() at once. @param {Partial<Change>} change */
+  /** Stops with the state "refused". A listener may call start() immediately. @param {Partial<Change>} change */
   #refuse(change) {
     this.#running = false;
-    this.#set('refused', change);
+    this.#setState('refused', change);
   }
 
-  /** Connects and stays connected until stop(). Does nothing while running. */
+  /** Connects and stays connected until stop(). If already running, it skips the current backoff delay. */
   start() {
     if (this.#running) return this.retryNow();
     this.#running = true;
@@ -145,48 +145,48 @@ export class Connection extends EventTarget {
     return undefined;
   }
 
-  /** @param {string} id a public session id @returns {boolean} whether it names this connection's newest session */
+  /** @param {string} id a public session id @returns {boolean} whether it is this connection's current session */
   hasSession(id) {
     return this.#session?.url.includes(`/s/${id}`) ?? false;
   }
 
-  /** Ends a wait between two attempts. */
+  /** Skips the current backoff delay. */
   retryNow() {
     this.#wake();
   }
 
   /**
-   * What the gateway says is wrong with the session.
-   * @returns {Promise<import('./problem.js').Words | null>} null when all is well, or nobody knows
+   * Fetches the session's status and returns the gateway's diagnosis.
+   * @returns {Promise<import('./problem.js').Notice | null>} null if there is no problem or no status
    */
-  async why() {
+  async diagnose() {
     const session = this.#session;
     const status = await session?.status();
     if (session !== this.#session) return null;
     this.cause = typeof status?.cause === 'string' ? status.cause : '';
-    return wordsForStatus(status);
+    return noticeForStatus(status);
   }
 
   /**
-   * There is a newer token: the session in force takes it, too.
+   * Passes a renewed token to the open sessions.
    * @param {string} token
    */
   async refresh(token) {
     await Promise.all([this.#session?.refresh(token), this.#next?.session.refresh(token)]);
   }
 
-  /** Tells the gateway that the session is over, and no more: for who has many to end and little time. stop() follows. */
-  goodbye() {
+  /** Only sends the DELETE requests, so that a closing page can send all of them first. Call stop() afterwards. */
+  closeSessions() {
     this.#session?.close();
     this.#next?.session.close();
   }
 
-  /** Ends the session and tells the gateway. Also right in a pagehide listener. */
+  /** Ends the session and notifies the gateway. It is safe in a pagehide listener. */
   stop() {
-    this.goodbye();
+    this.closeSessions();
     this.#stop.abort();
     this.pc?.close();
-    this.#set('stopped');
+    this.#setState('stopped');
     this.#running = false;
   }
 
@@ -194,33 +194,33 @@ export class Connection extends EventTarget {
   async #run(signal) {
     const lost = new Backoff({ firstMs: 500, maxMs: 15000 });
     const idle = new Backoff({ firstMs: 1000, maxMs: 4000, factor: 1.5 });
-    let takeovers = 0; // short sessions in a row that the gateway ended
+    let takeovers = 0; // consecutive short sessions that the gateway ended
     while (!signal.aborted) {
-      this.#set('connecting');
-      const began = performance.now();
+      this.#setState('connecting');
+      const start = performance.now();
       const outcome = await this.#attempt(signal);
       if (signal.aborted) return;
       if (outcome.refused) {
-        this.#refuse({ words: outcome.words, problem: outcome.problem });
+        this.#refuse({ notice: outcome.notice, problem: outcome.problem });
         return;
       }
-      const stable = performance.now() - began > STABLE_MS;
+      const stable = performance.now() - start > STABLE_MS;
       if (stable) lost.reset();
-      takeovers = outcome.goodbye && !stable ? takeovers + 1 : 0;
+      takeovers = outcome.closedByGateway && !stable ? takeovers + 1 : 0;
       if (takeovers > MAX_TAKEOVERS && this.#options.role === 'publisher') {
-        this.#refuse({ words: OUTDONE });
+        this.#refuse({ notice: REPLACED });
         return;
       }
       if (!outcome.waiting) idle.reset();
       let wait = outcome.waiting ? idle.next(outcome.afterMs) : lost.next(outcome.afterMs);
-      if (outcome.goodbye) wait = Math.min(wait, GOODBYE_MS * (1 + Math.random()));
-      this.#set(outcome.waiting ? 'waiting' : 'retrying', { words: outcome.words, retryMs: wait });
+      if (outcome.closedByGateway) wait = Math.min(wait, SERVER_CLOSE_DELAY_MS * (1 + Math.random()));
+      this.#setState(outcome.waiting ? 'waiting' : 'retrying', { notice: outcome.notice, retryMs: wait });
       await this.#sleep(wait, signal);
     }
   }
 
   /**
-   * From an offer to a loss: one session, or several that took over from each other without a break.
+   * Runs one attempt, from the offer until the connection is lost. Moves between sessions belong to the same attempt.
    * @param {AbortSignal} signal
    * @returns {Promise<Outcome>}
    */
@@ -232,7 +232,7 @@ export class Connection extends EventTarget {
     try {
       leg = await this.#open(this.#options.url, signal, true);
       for (;;) {
-        const { next, cause = 'stopped' } = await this.#follow(leg, signal);
+        const { next, cause = 'stopped' } = await this.#monitor(leg, signal);
         if (next) {
           leg.close();
           leg = next;
@@ -240,13 +240,13 @@ export class Connection extends EventTarget {
         }
         note(facts, 'lost', cause);
         if (cause === 'ended') leg.session.ended();
-        const own = wordsForLoss(cause, mediaAddresses(leg.session.answer));
-        // Without a network there is nobody to ask.
-        const words = cause === 'network' || cause === 'stopped' ? null : await this.why();
-        return { words: words ? { ...words, detail: own.detail } : own, goodbye: cause === 'ended' && facts.connectedMs !== null };
+        const local = noticeForLoss(cause, mediaAddresses(leg.session.answer));
+        // Without a network, the status request would fail.
+        const notice = cause === 'network' || cause === 'stopped' ? null : await this.diagnose();
+        return { notice: notice ? { ...notice, detail: local.detail } : local, closedByGateway: cause === 'ended' && facts.connectedMs !== null };
       }
     } catch (error) {
-      return this.#judge(error);
+      return this.#classify(error);
     } finally {
       leg?.close();
     }
@@ -256,13 +256,13 @@ export class Connection extends EventTarget {
    * Opens a session.
    * @param {string} url
    * @param {AbortSignal} signal
-   * @param {boolean} first it takes over from none
+   * @param {boolean} first false if it replaces another session
    * @returns {Promise<Leg>}
    */
   async #open(url, signal, first) {
     const facts = this.facts;
     const t0 = performance.now();
-    const since = () => Math.round(performance.now() - t0);
+    const elapsed = () => Math.round(performance.now() - t0);
     if (first) Object.assign(facts, { attempts: facts.attempts + 1, t0 });
     const pc = new RTCPeerConnection({ bundlePolicy: 'max-bundle' });
     if (first) {
@@ -271,11 +271,11 @@ export class Connection extends EventTarget {
     }
     /** @type {import('./session.js').Session | null} */
     let session = null;
-    const over = new AbortController();
-    const stop = () => over.abort();
+    const done = new AbortController();
+    const stop = () => done.abort();
     const close = () => {
       signal.removeEventListener('abort', stop);
-      over.abort();
+      done.abort();
       session?.close();
       pc.close();
     };
@@ -283,11 +283,11 @@ export class Connection extends EventTarget {
       this.#options.prepare(pc, first);
       const offer = await pc.createOffer();
       const sdp = this.#options.offered(offer.sdp ?? '');
-      // The offer goes out before it is set: the gateway is ICE-lite and needs no candidate of ours.
+      // Send the offer before setting it locally: the gateway is ICE-lite and needs no candidates.
       session = await openSession(url, sdp, { token: await this.#options.token(), signal });
       if (first) {
         this.#session = session;
-        facts.answerMs = since();
+        facts.answerMs = elapsed();
       }
       signal.addEventListener('abort', stop);
       if (signal.aborted) stop();
@@ -301,119 +301,119 @@ export class Connection extends EventTarget {
       throw error;
     }
     if (first) this.answer = session.answer;
-    let isUp = () => {};
-    const up = /** @type {Promise<void>} */ (new Promise((resolve) => { isUp = () => resolve(undefined); }));
+    let markUp = () => {};
+    const up = /** @type {Promise<void>} */ (new Promise((resolve) => { markUp = () => resolve(undefined); }));
     const lost = watch(pc, session, {
-      signal: over.signal,
+      signal: done.signal,
       onUp: () => {
-        isUp();
+        markUp();
         if (this.pc !== pc) return;
-        facts.connectedMs ??= since();
-        this.#set('connected');
+        facts.connectedMs ??= elapsed();
+        this.#setState('connected');
       },
       relay: () => useServers(pc, session.iceServers.length > 0 ? session.iceServers : this.#options.iceServers()),
-      onTrouble: () => { if (this.pc === pc) this.#set('interrupted'); },
+      onInterrupted: () => { if (this.pc === pc) this.#setState('interrupted'); },
       onChange: () => note(facts, 'transport', `ice ${pc.iceConnectionState}, connection ${pc.connectionState}`),
     });
-    return { pc, session, url, lost, up, ahead: 0, missed: 0, close };
+    return { pc, session, url, lost, up, rtpOffset: 0, missed: 0, close };
   }
 
   /**
-   * Follows a session until it is lost or another one has taken over.
+   * Monitors a session until it is lost or another one has taken over.
    * @param {Leg} leg
    * @param {AbortSignal} signal
    * @returns {Promise<{next?: Leg, cause?: import('./watch.js').Cause}>}
    */
-  async #follow(leg, signal) {
-    const over = new AbortController();
+  async #monitor(leg, signal) {
+    const done = new AbortController();
     /** @type {Promise<Leg | null> | null} */
-    let coming = null;
+    let replacement = null;
     let gone = false;
-    let asking = false;
+    let checking = false;
     return new Promise((resolve) => {
       /** @param {{next?: Leg, cause?: import('./watch.js').Cause}} result */
       const finish = (result) => {
-        over.abort();
+        done.abort();
         resolve(result);
       };
       /** @param {string} url @param {boolean} isGone */
-      const succeed = (url, isGone) => {
+      const replace = (url, isGone) => {
         gone ||= isGone;
-        coming ??= this.#succeed(leg, url, () => gone, signal).then((next) => {
-          coming = null;
+        replacement ??= this.#replace(leg, url, () => gone, signal).then((next) => {
+          replacement = null;
           if (next) finish({ next });
           else if (gone) finish({ cause: signal.aborted ? 'stopped' : 'network' });
           return next;
         });
       };
-      const suspect = async () => {
-        if (asking || gone || over.signal.aborted) return;
-        asking = true;
-        // Who was asked may be cut off from the gateway that has the session.
-        const alive = await leg.session.alive() || await receives(leg.pc);
-        asking = false;
-        if (alive || over.signal.aborted || leg.pc.connectionState === 'new') return;
+      const checkAlive = async () => {
+        if (checking || gone || done.signal.aborted) return;
+        checking = true;
+        // The node that responded may be cut off from the one that holds the session.
+        const alive = await leg.session.alive() || await isReceiving(leg.pc);
+        checking = false;
+        if (alive || done.signal.aborted || leg.pc.connectionState === 'new') return;
         note(this.facts, 'gone');
-        succeed(leg.url, true);
+        replace(leg.url, true);
       };
-      this.onSession(leg.session, over.signal);
+      this.onSession(leg.session, done.signal);
       listen(leg.session.events, {
-        signal: over.signal,
+        signal: done.signal,
         onMove: (move) => {
-          leg.ahead = Number(move.rtp_offset) || 0;
+          leg.rtpOffset = Number(move.rtp_offset) || 0;
           note(this.facts, 'told to move');
-          succeed(destination(this.#options.url, move.url), false);
+          replace(reconnectURL(this.#options.url, move.url), false);
         },
         onEvent: (type, data) => this.onEvent(type, data),
-        onBroken: suspect,
+        onBroken: checkAlive,
       });
-      if (this.#options.role === 'viewer') this.#listenForSilence(leg, suspect, over.signal);
+      if (this.#options.role === 'viewer') this.#detectSilence(leg, checkAlive, done.signal);
       leg.lost.then((cause) => {
-        if (cause === 'stopped' || !coming) finish({ cause });
-        else gone = true; // the next one is on its way
+        if (cause === 'stopped' || !replacement) finish({ cause });
+        else gone = true; // a replacement is already being opened
       });
     });
   }
 
   /**
-   * Calls when nothing comes any more, seldom when that lasts.
+   * Calls onSilent when packets stop arriving, and again at growing intervals while the silence lasts.
    * @param {Leg} leg @param {() => void} onSilent @param {AbortSignal} signal
    */
-  async #listenForSilence(leg, onSilent, signal) {
+  async #detectSilence(leg, onSilent, signal) {
     await leg.up;
     let packets = -1;
-    let patience = SILENT_MS;
-    let heard = performance.now();
+    let timeout = SILENCE_MS;
+    let lastPacketAt = performance.now();
     while (!signal.aborted) {
-      await new Promise((resolve) => { setTimeout(resolve, SILENT_MS / 2); });
+      await new Promise((resolve) => { setTimeout(resolve, SILENCE_MS / 2); });
       if (signal.aborted || document.hidden) continue;
       const report = await leg.pc.getStats().catch(() => new Map());
       const now = [...report.values()].reduce((sum, stat) => sum + (stat.type === 'inbound-rtp' ? stat.packetsReceived ?? 0 : 0), 0);
       if (now !== packets) {
         packets = now;
-        patience = SILENT_MS;
-        heard = performance.now();
-      } else if (performance.now() - heard >= patience) {
-        patience = Math.min(2 * patience + SILENT_MS, 15000);
+        timeout = SILENCE_MS;
+        lastPacketAt = performance.now();
+      } else if (performance.now() - lastPacketAt >= timeout) {
+        timeout = Math.min(2 * timeout + SILENCE_MS, 15000);
         onSilent();
       }
     }
   }
 
   /**
-   * Opens another session and lets it take over, again and again until one does.
-   * @param {Leg} leg which lives on meanwhile, unless it is gone
+   * Opens a replacement session and switches to it, retrying until that succeeds.
+   * @param {Leg} leg the old session, which continues meanwhile unless it is gone
    * @param {string} url
    * @param {() => boolean} gone
    * @param {AbortSignal} signal
-   * @returns {Promise<Leg | null>} null: given up
+   * @returns {Promise<Leg | null>} null if it gave up
    */
-  async #succeed(leg, url, gone, signal) {
-    const began = performance.now();
+  async #replace(leg, url, gone, signal) {
+    const start = performance.now();
     const backoff = new Backoff({ firstMs: 300, maxMs: 10000 });
-    let hopeless = false;
-    leg.lost.then((cause) => { hopeless = cause === 'stopped'; });
-    while (!signal.aborted && !hopeless && !(gone() && performance.now() - began > SEEKING_MS)) {
+    let stopped = false;
+    leg.lost.then((cause) => { stopped = cause === 'stopped'; });
+    while (!signal.aborted && !stopped && !(gone() && performance.now() - start > REPLACE_LOST_MS)) {
       const limit = new AbortController();
       const stop = () => limit.abort();
       signal.addEventListener('abort', stop);
@@ -421,18 +421,18 @@ export class Connection extends EventTarget {
       /** @type {Leg | null} */
       let next = null;
       try {
-        next = await this.#open(url, signal, false); // a slow answer is none the worse: it has a limit of its own
-        timer = window.setTimeout(stop, COME_MS);
+        next = await this.#open(url, signal, false); // not subject to TAKEOVER_TIMEOUT_MS: the request has its own timeout
+        timer = window.setTimeout(stop, TAKEOVER_TIMEOUT_MS);
         this.#next = next;
         next.lost.then(stop);
         await this.takeOver(leg, next, { gone, signal: limit.signal });
-        this.facts.moves.push({ at: Math.round(performance.now()), ms: Math.round(performance.now() - began), lost: gone(), missed: next.missed });
+        this.facts.moves.push({ at: Math.round(performance.now()), ms: Math.round(performance.now() - start), lost: gone(), missed: next.missed });
         this.#adopt(next);
         return next;
       } catch (error) {
         note(this.facts, 'not moved', error instanceof Error ? error.message : String(error));
         next?.close();
-        // Who is refused for good while the old session is gone hears of it from the next attempt.
+        // After a permanent rejection with the old session gone, the next attempt reports the problem.
         if (gone() && error instanceof Problem && [400, 401, 403, 404, 410, 422].includes(error.status)) return null;
       } finally {
         this.#next = null;
@@ -451,12 +451,12 @@ export class Connection extends EventTarget {
     this.pc = next.pc;
     this.#session = next.session;
     this.answer = next.session.answer;
-    if (this.state !== 'connected') this.#set('connected');
+    if (this.state !== 'connected') this.#setState('connected');
   }
 
   /**
-   * Lets a new session take the place of an old one; to be said more about by who shows something. Throws when the
-   * signal has come, also when it came before: nothing else ends the wait for a session that does not come up.
+   * Waits until the new session can replace the old one. Subclasses extend it to switch their media. It throws if the
+   * signal is or becomes aborted, which is the only way out if the session never connects.
    * @param {Leg} _old
    * @param {Leg} next
    * @param {{gone: () => boolean, signal: AbortSignal}} options
@@ -471,42 +471,45 @@ export class Connection extends EventTarget {
   }
 
   /**
-   * For subclasses: another session is in force.
-   * @param {import('./session.js').Session} _session @param {AbortSignal} _signal comes when it no longer is
+   * Hook for subclasses, called when a session becomes current.
+   * @param {import('./session.js').Session} _session @param {AbortSignal} _signal aborts when it is no longer current
    */
   onSession(_session, _signal) {}
 
   /**
-   * For subclasses: the session in force has an event.
+   * Hook for subclasses, called for each event of the current session.
    * @param {string} _type @param {object} _data
    */
   onEvent(_type, _data) {}
 
-  /** What follows from an error: give up, wait for a publisher, or try again. @param {unknown} error @returns {Outcome} */
-  #judge(error) {
+  /**
+   * Decides whether an error means giving up, waiting for a publisher or retrying.
+   * @param {unknown} error @returns {Outcome}
+   */
+  #classify(error) {
     if (!(error instanceof Problem)) {
       const detail = error instanceof Error ? error.message : String(error);
       note(this.facts, 'error', detail);
       return {
         refused: true,
-        words: { title: 'This browser could not set up the connection.', detail, next: 'Update the browser or try another one.' },
+        notice: { title: 'This browser could not set up the connection.', detail, next: 'Update the browser or try another one.' },
       };
     }
     note(this.facts, 'problem', `${error.status} ${error.problem}`);
-    const words = wordsFor(error, this.#options.role);
+    const notice = noticeFor(error, this.#options.role);
     const conflict = error.status === 409;
     const viewer = this.#options.role === 'viewer';
-    // A publisher that lost its network may meet its own old session for a moment.
-    const ownGhost = conflict && !viewer && this.facts.history.some((entry) => entry.state === 'connected');
+    // A publisher that lost its network may briefly conflict with its own old session.
+    const ownOldSession = conflict && !viewer && this.facts.history.some((entry) => entry.state === 'connected');
     const waiting = conflict && viewer;
-    const passing = error.status === 0 || error.status === 408 || error.status === 429 || error.status >= 500;
-    return { refused: !waiting && !ownGhost && !passing, waiting, words, problem: error, afterMs: error.retryAfterMs };
+    const transient = error.status === 0 || error.status === 408 || error.status === 429 || error.status >= 500;
+    return { refused: !waiting && !ownOldSession && !transient, waiting, notice, problem: error, afterMs: error.retryAfterMs };
   }
 
   /** @param {State} state @param {Partial<Change>} [more] */
-  #set(state, more = {}) {
+  #setState(state, more = {}) {
     this.state = state;
-    note(this.facts, state, more.words?.title);
+    note(this.facts, state, more.notice?.title);
     this.dispatchEvent(new CustomEvent('state', { detail: { state, ...more } }));
   }
 
@@ -529,9 +532,9 @@ export class Connection extends EventTarget {
 }
 
 /**
- * Lets TURN servers help from the next gathering on.
+ * Configures ICE servers for the next candidate gathering.
  * @param {RTCPeerConnection} pc @param {RTCIceServer[]} servers
- * @returns {boolean} false: there are none
+ * @returns {boolean} false if there are no usable servers
  */
 function useServers(pc, servers) {
   if (servers.length === 0) return false;
@@ -545,14 +548,14 @@ function useServers(pc, servers) {
 }
 
 /**
- * Tells whether anything comes from the gateway, be it reports, within a moment.
+ * Reports whether any packet, including RTCP, arrives within SILENCE_MS.
  * @param {RTCPeerConnection} pc
  * @returns {Promise<boolean>}
  */
-async function receives(pc) {
+async function isReceiving(pc) {
   const packets = async () => [...(await pc.getStats().catch(() => new Map())).values()]
     .reduce((sum, stat) => sum + (stat.type === 'transport' ? stat.packetsReceived ?? 0 : 0), 0);
   const before = await packets();
-  await new Promise((resolve) => { setTimeout(resolve, SILENT_MS); });
+  await new Promise((resolve) => { setTimeout(resolve, SILENCE_MS); });
   return await packets() !== before;
 }

@@ -1,9 +1,10 @@
 /**
- * Tokens and invite secrets: taken from the URL's fragment, which no server sees, and kept in the tab.
+ * Tokens and invite secrets. They are read from the URL fragment, which browsers do not send to servers, and kept in
+ * session storage.
  * @module
  */
 
-/** A value that lasts as long as the tab. */
+/** TabValue is a string that lasts as long as the tab. */
 export class TabValue {
   #key;
   #value = '';
@@ -14,7 +15,7 @@ export class TabValue {
     try {
       if (key) this.#value = sessionStorage.getItem(key) ?? '';
     } catch {
-      // Where storage is forbidden, the value lasts as long as the page.
+      // If storage is blocked, the value lasts only as long as the page.
     }
   }
 
@@ -44,7 +45,8 @@ export class Credentials {
   #admin;
 
   /**
-   * Credentials in the fragment replace the stored ones and are removed from the address, so that a copy of it has none.
+   * Credentials in the fragment replace the stored ones, and are removed from the URL so that a copied link does not
+   * leak them.
    * @param {string} scope such as "play:room". With '', nothing is shared with other pages and the fragment stays.
    */
   constructor(scope) {
@@ -68,7 +70,7 @@ export class Credentials {
     return this.#token.value;
   }
 
-  /** A token replaces the invite. */
+  /** Setting a token discards the invite. */
   set token(token) {
     this.#token.value = token.trim().replace(/^Bearer\s+/i, '');
     if (this.token) this.forgetInvite();
@@ -82,7 +84,7 @@ export class Credentials {
     this.#invite.value = '';
   }
 
-  /** The token that /admin was given in this tab. */
+  /** The token entered on /admin in this tab. */
   get adminToken() {
     return this.#admin.value;
   }

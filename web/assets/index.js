@@ -1,34 +1,34 @@
 /**
- * The page /: what is on air, a form to name a room, settings for other programs.
+ * The index page: lists the live rooms, opens a room by name, and shows settings for OBS and ffmpeg.
  * @module
  */
 import { Credentials } from './credentials.js';
 import { pageLink } from './links.js';
 import { asProblem, problemOf } from './problem.js';
 import { bearer } from './session.js';
-import { $, $input, NAME, copyOnClick, endpoint, make, place, setText, show } from './ui.js';
+import { $, $input, NAME, copyOnClick, endpoint, createElement, parseLocation, setText, show } from './ui.js';
 
 const REFRESH_MS = 2000;
 
-const { base } = place('');
+const { base } = parseLocation('');
 const credentials = new Credentials('rooms');
 
 // ---- rooms ----------------------------------------------------------------------
 
 /**
- * @typedef {object} Room as much of it as this page reads
+ * @typedef {object} Room the fields that this page reads
  * @property {string} name
  * @property {boolean} live
  * @property {number} [publications]
  * @property {number} [viewers]
  */
 
-/** @returns {Promise<Room[]>} live ones, by name */
+/** @returns {Promise<Room[]>} the live rooms, sorted by name */
 async function fetchRooms() {
   /** @type {Room[]} */
   const rooms = [];
   let next = '';
-  do { // a list of many rooms comes in parts; ten of them are more than anybody reads
+  do { // fetch pages until 500 rooms are read
     const url = new URL('v1/rooms', base);
     if (next) url.searchParams.set('cursor', next);
     const response = await fetch(url, { headers: { Accept: 'application/json', ...bearer(credentials.token) }, credentials: 'omit' });
@@ -40,7 +40,7 @@ async function fetchRooms() {
   return rooms.filter((room) => room.live && NAME.test(room.name)).sort((a, b) => a.name.localeCompare(b.name));
 }
 
-/** @type {Map<string, HTMLElement>} kept between refreshes, with the focus in them */
+/** @type {Map<string, HTMLElement>} reused between refreshes to keep the focus */
 const rows = new Map();
 
 /** @param {Room[]} rooms */
@@ -55,52 +55,52 @@ function drawRooms(rooms) {
   rooms.forEach((room, i) => {
     let row = rows.get(room.name);
     if (!row) {
-      row = makeRow(room.name);
+      row = createRow(room.name);
       rows.set(room.name, row);
     }
     const list = $('rooms');
     if (list.children[i] !== row) list.insertBefore(row, list.children[i] ?? null);
-    setText(/** @type {HTMLElement} */ (row.querySelector('.facts')), factsOf(room));
+    setText(/** @type {HTMLElement} */ (row.querySelector('.facts')), summaryOf(room));
   });
   setText($('rooms-note'), rooms.length ? `${rooms.length} room${rooms.length === 1 ? '' : 's'}` : '');
-  empty(rooms.length ? null : {
-    title: 'Nobody is on air.',
+  showEmpty(rooms.length ? null : {
+    title: 'No room is live.',
     detail: 'Name a room above and publish from this browser, or use OBS or ffmpeg with the settings below.',
   });
 }
 
 /** @param {Room} room */
-function factsOf(room) {
+function summaryOf(room) {
   /** @param {number} n @param {string} word */
   const count = (n, word) => `${n} ${word}${n === 1 ? '' : 's'}`;
-  const facts = [count(room.viewers ?? 0, 'viewer')];
-  if ((room.publications ?? 1) > 1) facts.push(count(room.publications ?? 0, 'publication'));
-  return facts.join(', ');
+  const parts = [count(room.viewers ?? 0, 'viewer')];
+  if ((room.publications ?? 1) > 1) parts.push(count(room.publications ?? 0, 'publication'));
+  return parts.join(', ');
 }
 
 /** @param {string} name */
-function makeRow(name) {
-  const row = make('li', 'card room-row');
-  const pill = make('span', 'pill');
+function createRow(name) {
+  const row = createElement('li', 'card room-row');
+  const pill = createElement('span', 'pill');
   pill.dataset.tone = 'live';
-  pill.append(make('span', 'dot'), document.createTextNode('Live'));
+  pill.append(createElement('span', 'dot'), document.createTextNode('Live'));
   const links = [['play', 'Watch', 'primary'], ['publish', 'Publish', 'secondary'], ['meet', 'Meet', 'secondary']].map(([page, text, tone]) => {
-    const link = make('a', `button ${tone}`, text);
+    const link = createElement('a', `button ${tone}`, text);
     link.href = pageLink(base, page, name);
     link.setAttribute('aria-label', `${text}: ${name}`);
     return link;
   });
-  row.append(pill, make('span', 'name', name), make('span', 'facts'), ...links);
+  row.append(pill, createElement('span', 'name', name), createElement('span', 'facts'), ...links);
   return row;
 }
 
-/** @param {{title: string, detail: string} | null} words @param {boolean} [askToken] */
-function empty(words, askToken = false) {
-  show($('empty'), words !== null);
+/** @param {{title: string, detail: string} | null} notice @param {boolean} [askToken] */
+function showEmpty(notice, askToken = false) {
+  show($('empty'), notice !== null);
   show($('token-form'), askToken);
-  if (!words) return;
-  setText($('empty-title'), words.title);
-  setText($('empty-detail'), words.detail);
+  if (!notice) return;
+  setText($('empty-title'), notice.title);
+  setText($('empty-detail'), notice.detail);
 }
 
 /** @param {import('./problem.js').Problem} error */
@@ -108,19 +108,19 @@ function drawProblem(error) {
   const { status } = error;
   if (status === 401 || status === 403) {
     drawRooms([]);
-    empty({
-      title: status === 401 ? 'The list of rooms needs a token.' : 'This token may not see the list of rooms.',
+    showEmpty({
+      title: status === 401 ? 'The list of rooms needs a token.' : 'This token cannot list rooms.',
       detail: 'Only a token with the grant “admin” lists every room. To watch or publish, open the room by its name above.',
     }, true);
     return;
   }
-  if (rows.size > 0) { // what was there a moment ago is better than nothing
-    setText($('rooms-note'), 'The gateway does not answer. Trying again.');
+  if (rows.size > 0) { // keep showing the previous list
+    setText($('rooms-note'), 'The gateway does not respond. Trying again.');
     return;
   }
   const unknown = status === 404 || status === 501;
-  empty({
-    title: unknown ? 'This gateway does not list its rooms.' : 'The gateway does not answer.',
+  showEmpty({
+    title: unknown ? 'This gateway does not list its rooms.' : 'The gateway does not respond.',
     detail: unknown ? 'Open a room by its name above.' : error?.title || 'Trying again every few seconds.',
   });
 }
@@ -156,8 +156,8 @@ function drawTools() {
 
 $('go').addEventListener('submit', (event) => {
   event.preventDefault();
-  const asked = event.submitter?.getAttribute('value') ?? '';
-  const page = ['play', 'meet', 'recordings'].includes(asked) ? asked : 'publish';
+  const action = event.submitter?.getAttribute('value') ?? '';
+  const page = ['play', 'meet', 'recordings'].includes(action) ? action : 'publish';
   location.href = pageLink(base, page, $input('name').value.trim());
 });
 $('name').addEventListener('input', drawTools);

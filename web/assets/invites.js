@@ -4,17 +4,20 @@
  */
 /** @import * as API from '../types/api.js' */
 import { embedCode, pageLink } from './links.js';
-import { copyOnClick, make, setText, show } from './ui.js';
+import { copyOnClick, createElement, setText, show } from './ui.js';
 import { onClick, problemText } from './widgets.js';
 
 const HOUR_MS = 3600000;
 const HOURS = { '1 hour': 1, '1 day': 24, '7 days': 168, '30 days': 720, '1 year': 8760 };
-const WHEN = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'short' });
+const DATE_FORMAT = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'short' });
 
 /** The pages that accept an invite. */
 const PAGES = { meet: 'Call link', play: 'Player link', publish: 'Publishing link', embed: 'Embed code' };
 
-/** A moderator can pass on only grants that it has itself. @param {string[]} grants */
+/**
+ * Reports whether the grants allow creating invites. A moderator can pass on only grants that it has itself.
+ * @param {string[]} grants
+ */
 export const canInvite = (grants) => grants.includes('admin') || (grants.includes('moderate') && grants.includes('subscribe'));
 
 /**
@@ -24,34 +27,34 @@ export const canInvite = (grants) => grants.includes('admin') || (grants.include
  * @property {string} room
  * @property {(keyof typeof PAGES)[]} pages to show links for
  * @property {boolean} [viewOnly] create only invites that cannot publish
- * @property {string} [publication] that the links name
+ * @property {string} [publication] the publication that the links refer to
  */
 
 /** @param {string} className @param {...Node} children */
 function group(className, ...children) {
-  const element = make('div', className);
+  const element = createElement('div', className);
   element.append(...children);
   return element;
 }
 
 /** @param {string} text @param {HTMLElement} control */
 function labelled(text, control) {
-  const label = make('label', '', text);
+  const label = createElement('label', '', text);
   label.append(control);
   return label;
 }
 
 /** @param {string} text @param {string} [ariaLabel] */
-const button = (text, ariaLabel = text) => Object.assign(make('button', 'secondary', text), { type: 'button', ariaLabel });
+const button = (text, ariaLabel = text) => Object.assign(createElement('button', 'secondary', text), { type: 'button', ariaLabel });
 
 /** A modal dialog. Closing it removes it, and with it the secret that it showed. */
 export class InviteDialog {
   #options;
   #links = group('stack invite-links');
   #list = group('invite-list');
-  #problem = Object.assign(make('p', 'bad-text small'), { role: 'alert', hidden: true });
+  #problem = Object.assign(createElement('p', 'bad-text small'), { role: 'alert', hidden: true });
   /** The id of the invite whose links are shown. */
-  #shown = '';
+  #shownId = '';
 
   /** @param {Options} options */
   constructor(options) {
@@ -60,26 +63,26 @@ export class InviteDialog {
 
   open() {
     const title = `Invite to ${this.#options.room}`;
-    const dialog = Object.assign(make('dialog', 'card invites'), { ariaLabel: title });
+    const dialog = Object.assign(createElement('dialog', 'card invites'), { ariaLabel: title });
     const done = button('Done');
     done.addEventListener('click', () => dialog.close());
     dialog.addEventListener('close', () => dialog.remove());
-    dialog.append(group('stack', make('h2', '', title), this.#form(), this.#problem, this.#links, this.#list, group('row end', done)));
+    dialog.append(group('stack', createElement('h2', '', title), this.#form(), this.#problem, this.#links, this.#list, group('row end', done)));
     document.body.append(dialog);
     dialog.showModal();
     this.#update();
   }
 
   #form() {
-    const name = Object.assign(make('input'), { name: 'label', maxLength: 40, placeholder: 'Optional', autocomplete: 'off' });
-    const hours = make('select');
+    const name = Object.assign(createElement('input'), { name: 'label', maxLength: 40, placeholder: 'Optional', autocomplete: 'off' });
+    const hours = createElement('select');
     hours.append(...Object.entries(HOURS).map(([text, value]) => new Option(text, String(value))));
     hours.value = String(HOURS['7 days']);
     const fixed = Boolean(this.#options.viewOnly);
-    const viewOnly = Object.assign(make('input'), { type: 'checkbox', checked: fixed, disabled: fixed });
-    const check = make('label', 'check', 'View only');
+    const viewOnly = Object.assign(createElement('input'), { type: 'checkbox', checked: fixed, disabled: fixed });
+    const check = createElement('label', 'check', 'View only');
     check.prepend(viewOnly);
-    const create = make('button', 'primary', 'Create invite');
+    const create = createElement('button', 'primary', 'Create invite');
     onClick(create, () => this.#update(async () => {
       this.#drawLinks(await this.#options.api.createInvite(this.#options.room, {
         name: name.value.trim() || undefined,
@@ -87,7 +90,7 @@ export class InviteDialog {
         grants: viewOnly.checked ? ['subscribe'] : undefined,
       }));
     }));
-    const form = make('form', 'stack');
+    const form = createElement('form', 'stack');
     form.addEventListener('submit', (event) => event.preventDefault()); // Enter clicks the button
     form.append(group('pair', labelled('Label', name), labelled('Valid for', hours)), check, create);
     return form;
@@ -99,7 +102,7 @@ export class InviteDialog {
     try {
       await change?.();
       const invites = await this.#options.api.invites(this.#options.room);
-      this.#list.replaceChildren(make('h3', 'muted small', invites.length ? 'Active invites' : 'No active invites'), ...invites.map((invite) => this.#row(invite)));
+      this.#list.replaceChildren(createElement('h3', 'muted small', invites.length ? 'Active invites' : 'No active invites'), ...invites.map((invite) => this.#row(invite)));
     } catch (error) {
       setText(this.#problem, problemText(error));
       show(this.#problem, true);
@@ -113,13 +116,13 @@ export class InviteDialog {
     const suitable = grants.includes('publish') ? ['meet', 'publish'] : ['meet', 'play', 'embed'];
     const rows = pages.filter((page) => suitable.includes(page)).map((page) => {
       const link = pageLink(base, page, room, { publication, invite: secret });
-      const field = Object.assign(make('input'), { name: page, readOnly: true, value: page === 'embed' ? embedCode(link) : link });
+      const field = Object.assign(createElement('input'), { name: page, readOnly: true, value: page === 'embed' ? embedCode(link) : link });
       const copy = button('Copy', `Copy: ${PAGES[page]}`);
       copyOnClick(copy, () => field.value);
       return group('row copy-field', labelled(PAGES[page], field), copy);
     });
-    this.#shown = id;
-    this.#links.replaceChildren(...rows, make('p', 'muted small', 'Copy it now: it is shown only once. Anyone who has it can enter unless the room is locked.'));
+    this.#shownId = id;
+    this.#links.replaceChildren(...rows, createElement('p', 'muted small', 'Copy it now: it is shown only once. Anyone who has it can enter unless the room is locked.'));
     this.#links.querySelector('button')?.focus();
   }
 
@@ -130,9 +133,9 @@ export class InviteDialog {
     revoke.title = 'Also disconnects its guests';
     onClick(revoke, () => this.#update(async () => {
       await this.#options.api.revokeInvite(this.#options.room, id);
-      if (id === this.#shown) this.#links.replaceChildren();
+      if (id === this.#shownId) this.#links.replaceChildren();
     }));
-    const facts = `${grants.includes('publish') ? 'Can publish' : 'View only'}, until ${WHEN.format(new Date(expires))}`;
-    return group('row', group('spring', make('strong', '', label), make('p', 'muted small', facts)), revoke);
+    const summary = `${grants.includes('publish') ? 'Can publish' : 'View only'}, until ${DATE_FORMAT.format(new Date(expires))}`;
+    return group('row', group('spring', createElement('strong', '', label), createElement('p', 'muted small', summary)), revoke);
   }
 }

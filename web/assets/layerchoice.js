@@ -1,14 +1,14 @@
 /**
- * A viewer's part in the choice of its layer: what the gateway tells, the hint of the element's size,
- * and the choice by hand. The last two outlive a session.
+ * The viewer's side of layer selection: the gateway's layer events, the size hint and the manual choice. The hint and
+ * the choice carry over to the next session.
  * @module
  */
 import { hintFor } from './layers.js';
 
-const SETTLE_MS = 300; // a window that is being resized asks once
-const AGAIN_MS = 3000;
+const DEBOUNCE_MS = 300; // debounces resizing
+const RETRY_MS = 3000;
 
-/** Fires "change". */
+/** LayerChoice fires "change". */
 export class LayerChoice extends EventTarget {
   #video;
   #fit;
@@ -16,129 +16,129 @@ export class LayerChoice extends EventTarget {
   #session = null;
   /** @type {import('./layers.js').Announced[]} */
   #announced = [];
-  #offAir = false;
-  /** @type {{rid?: string, maxWidth?: number, maxHeight?: number} | null} what the session was last asked for */
-  #asked = null;
-  #release = false; // a choice by hand is to be taken back
-  #requests = Promise.resolve(); // one at a time, so that the last one holds
+  #inactive = false;
+  /** @type {{rid?: string, maxWidth?: number, maxHeight?: number} | null} the last selection that the session accepted */
+  #requested = null;
+  #release = false; // the manual choice has to be cleared
+  #requests = Promise.resolve(); // serializes requests, so that the last one wins
   #timer = 0;
   /** @type {import('./layers.js').Layer | null} */
   current = null;
-  /** The rid that the reader chose, '' for none. */
+  /** The rid that the user chose, or '' for automatic selection. */
   chosen = '';
 
-  /** @param {HTMLVideoElement} video @param {boolean} fit hint its size */
+  /** @param {HTMLVideoElement} video @param {boolean} fit whether to send size hints */
   constructor(video, fit) {
     super();
     this.#video = video;
     this.#fit = fit;
   }
 
-  /** The link carries only sound. */
+  /** Whether video is paused because the bandwidth allows only audio. */
   get paused() {
-    return Boolean(this.current?.paused) && !this.#offAir;
+    return Boolean(this.current?.paused) && !this.#inactive;
   }
 
-  /** What there is to choose from. No event "layers" comes when a publication without simulcast follows one with. */
+  /** The selectable layers. No "layers" event arrives when a publication without simulcast replaces one with it. */
   get announced() {
     return this.current?.rid === '' && !this.current.paused ? [] : this.#announced;
   }
 
-  /** @param {import('./session.js').Session} session in force from now on @param {AbortSignal} signal its end */
+  /** @param {import('./session.js').Session} session the new current session @param {AbortSignal} signal aborts when the session ends */
   follow(session, signal) {
     this.#session = session;
     this.#announced = [];
-    this.#asked = null;
-    this.#offAir = this.#release = false;
-    const sizes = new ResizeObserver(() => this.#askIn(SETTLE_MS));
+    this.#requested = null;
+    this.#inactive = this.#release = false;
+    const observer = new ResizeObserver(() => this.#scheduleRequest(DEBOUNCE_MS));
     try {
-      sizes.observe(this.#video, { box: 'device-pixel-content-box' });
+      observer.observe(this.#video, { box: 'device-pixel-content-box' });
     } catch { // Safari
-      sizes.observe(this.#video);
+      observer.observe(this.#video);
     }
     for (const type of ['enterpictureinpicture', 'leavepictureinpicture', 'webkitpresentationmodechanged']) {
-      this.#video.addEventListener(type, () => this.#askIn(SETTLE_MS), { signal });
+      this.#video.addEventListener(type, () => this.#scheduleRequest(DEBOUNCE_MS), { signal });
     }
     signal.addEventListener('abort', () => {
-      sizes.disconnect();
+      observer.disconnect();
       this.#session = null;
     });
-    // What the old session got stands until the new one tells: a notice does not flicker in a move.
+    // Keep the old session's layer until the new one reports, so that notices do not flicker during a move.
     this.current &&= { ...this.current, auto: true };
     if (this.current) this.refresh();
   }
 
-  /** @param {string} type of an event of the session @param {object | null} data */
-  hear(type, data) {
-    if (type === 'layer') this.#take(/** @type {import('./layers.js').Layer | null} */ (data));
+  /** @param {string} type the type of a session event @param {object | null} data */
+  handleEvent(type, data) {
+    if (type === 'layer') this.#setCurrent(/** @type {import('./layers.js').Layer | null} */ (data));
     else if (type === 'layers') this.#announced = Object.values(data ?? {}).find(Array.isArray) ?? [];
-    else if (type === 'active' || type === 'inactive') this.#offAir = type === 'inactive';
+    else if (type === 'active' || type === 'inactive') this.#inactive = type === 'inactive';
     else return;
-    this.#askIn(SETTLE_MS);
+    this.#scheduleRequest(DEBOUNCE_MS);
     this.dispatchEvent(new Event('change'));
   }
 
-  /** Reads the status: no event tells of a new estimate. */
+  /** Polls the status, because no event reports a new bandwidth estimate. */
   async refresh() {
     const [session, before] = [this.#session, this.current];
     const status = await session?.status();
-    if (status && session === this.#session && before === this.current) this.hear('layer', status.layer ?? null);
+    if (status && session === this.#session && before === this.current) this.handleEvent('layer', status.layer ?? null);
   }
 
   /** @param {string} rid '' leaves the choice to the gateway */
   choose(rid) {
     this.chosen = rid;
     this.#release = rid === '';
-    this.#askIn(0);
+    this.#scheduleRequest(0);
   }
 
   /** @param {import('./layers.js').Layer | null} layer */
-  #take(layer) {
-    if (this.current?.auto === false && layer?.auto) { // the choice by hand is over: its layer stopped, for one
-      if (this.#asked?.rid === this.chosen) this.chosen = '';
-      this.#asked = null;
+  #setCurrent(layer) {
+    if (this.current?.auto === false && layer?.auto) { // the gateway dropped the manual choice, e.g. because the layer stopped
+      if (this.#requested?.rid === this.chosen) this.chosen = '';
+      this.#requested = null;
     }
     this.current = layer;
   }
 
   /** @param {number} ms */
-  #askIn(ms) {
+  #scheduleRequest(ms) {
     clearTimeout(this.#timer);
-    this.#timer = window.setTimeout(() => { this.#requests = this.#requests.then(() => this.#ask()); }, ms);
+    this.#timer = window.setTimeout(() => { this.#requests = this.#requests.then(() => this.#request()); }, ms);
   }
 
-  async #ask() {
+  async #request() {
     const session = this.#session;
     if (!session?.layer) return;
     const release = this.#release;
-    const wish = release ? null : this.#wish();
-    if (!release && JSON.stringify(wish) === JSON.stringify(this.#asked)) return;
-    const status = await session.select(wish);
+    const selection = release ? null : this.#desiredSelection();
+    if (!release && JSON.stringify(selection) === JSON.stringify(this.#requested)) return;
+    const status = await session.select(selection);
     if (session !== this.#session) return;
     if (status === 0 || status === 429 || status >= 500) {
-      this.#askIn(AGAIN_MS);
+      this.#scheduleRequest(RETRY_MS);
       return;
     }
-    if (status < 300) this.#asked = wish;
-    else if (wish?.rid === this.chosen) this.chosen = this.#asked?.rid ?? '';
+    if (status < 300) this.#requested = selection;
+    else if (selection?.rid === this.chosen) this.chosen = this.#requested?.rid ?? '';
     if (release) {
       this.#release = false;
       this.current &&= { ...this.current, auto: true };
-      this.#askIn(0);
+      this.#scheduleRequest(0);
     }
     this.dispatchEvent(new Event('change'));
   }
 
   /** @returns {{rid?: string, maxWidth?: number, maxHeight?: number} | null} */
-  #wish() {
+  #desiredSelection() {
     const { announced } = this;
-    if (this.#offAir) return this.#asked;
+    if (this.#inactive) return this.#requested;
     if (announced.some((l) => l.active && l.rid === this.chosen)) return { rid: this.chosen };
-    // Whoever has the session URL may have chosen by hand, too.
-    if (this.#asked?.rid || this.current?.auto === false) return this.#asked;
+    // Another client with the session URL may have made a manual choice.
+    if (this.#requested?.rid || this.current?.auto === false) return this.#requested;
     const video = this.#video;
-    const elsewhere = document.pictureInPictureElement === video || video.webkitDisplayingFullscreen;
-    if (!this.#fit || elsewhere) return null;
+    const detached = document.pictureInPictureElement === video || video.webkitDisplayingFullscreen;
+    if (!this.#fit || detached) return null;
     return hintFor(announced, {
       width: Math.floor(video.clientWidth * devicePixelRatio),
       height: Math.floor(video.clientHeight * devicePixelRatio),

@@ -1,5 +1,5 @@
 /**
- * Layers of video: which to send, which fits an element, and the words for them. Pure functions.
+ * Pure functions for video layers: simulcast encodings, size hints and display text.
  * @module
  */
 import { bitrateText, sizeText } from './ui.js';
@@ -11,19 +11,19 @@ import { bitrateText, sizeText } from './ui.js';
  * @property {number} [height]
  * @property {boolean} active
  *
- * @typedef {object} Layer what a viewer gets: the event "layer", and the same in a session's status
+ * @typedef {object} Layer the layer that a viewer receives, from the "layer" event or the session status
  * @property {string} rid "" without simulcast
  * @property {number} width
  * @property {number} height
  * @property {number} [spatial_layers] when fewer than all are sent
  * @property {number} [temporal_layers] when fewer than all are sent
- * @property {boolean} paused the link carries only sound
- * @property {boolean} auto false: chosen by hand
+ * @property {boolean} paused the bandwidth allows only audio
+ * @property {boolean} auto false if chosen manually
  * @property {string} cause of the last change
- * @property {number} estimate of the link, bit/s; 0: unknown
+ * @property {number} estimate bandwidth estimate in bit/s, or 0 if unknown
  */
 
-/** @type {import('./problem.js').Words} */
+/** @type {import('./problem.js').Notice} */
 export const PAUSED = {
   title: 'Sound only for now.',
   detail: 'Your connection carries only sound at the moment.',
@@ -41,22 +41,22 @@ const CAUSES = {
 };
 
 /**
- * What to send of a picture, the smallest layer first. Chromium sends no third layer of one below 960 by 540.
- * @param {number} width of the picture
- * @param {import('./whip.js').Sending} sending
+ * Returns the encodings to send, smallest first. Chromium sends no third layer for video below 960x540.
+ * @param {number} width of the source video
+ * @param {import('./whip.js').SendOptions} sending
  * @returns {RTCRtpEncodingParameters[]}
  */
 export function encodingsFor(width, { simulcast, codec, maxBitrate, maxFramerate }) {
   const common = maxFramerate > 0 ? { maxFramerate } : {};
   if (!simulcast || width < 640) return withBitrate([common], maxBitrate);
-  // Without a mode Chromium takes several encodings of these codecs for layers within one stream.
+  // Without a scalability mode, Chromium treats several encodings of these codecs as SVC layers of one stream.
   const mode = ['VP9', 'AV1'].includes(codec) ? { scalabilityMode: 'L1T3' } : {};
   const scales = Object.entries(width < 960 ? { l: 2, h: 1 } : { l: 4, m: 2, h: 1 });
   return withBitrate(scales.map(([rid, scaleResolutionDownBy]) => ({ rid, scaleResolutionDownBy, ...common, ...mode })), maxBitrate);
 }
 
 /**
- * Shares a limit out: each layer gets three times as much as the one below it.
+ * Divides a bitrate limit among the encodings. Each layer gets three times as much as the one below it.
  * @param {RTCRtpEncodingParameters[]} encodings the smallest first
  * @param {number} total bit/s; 0 for no limit
  * @returns {RTCRtpEncodingParameters[]}
@@ -67,22 +67,23 @@ export function withBitrate(encodings, total) {
 }
 
 /**
- * The size of the smallest layer that an element shows without enlarging it. The gateway refuses a size
- * that no active layer is within.
+ * Returns the size of the smallest active layer that an element can show without upscaling. The hint is a layer's own
+ * size, because the gateway rejects a limit that no active layer satisfies.
  * @param {Announced[]} layers
- * @param {{width: number, height: number, cropped: boolean}} box in device pixels; cropped: the picture fills it both ways
- * @returns {{maxWidth: number, maxHeight: number} | null} null: no layer is too large
+ * @param {{width: number, height: number, cropped: boolean}} box in device pixels; cropped means that the video fills both
+ *     dimensions
+ * @returns {{maxWidth: number, maxHeight: number} | null} null if no layer is too large
  */
 export function hintFor(layers, box) {
   /** @param {{width: number, height: number}} size */
   const covers = ({ width, height }) => (box.cropped ? width >= box.width && height >= box.height : width >= box.width || height >= box.height);
   const sized = layers.map(({ active, width = NaN, height = NaN }) => ({ active, width, height }));
-  const [enough] = sized.filter((l) => l.active && l.width > 0 && covers(l)).sort((a, b) => a.width - b.width);
-  if (!enough || sized.every((l) => l.width <= enough.width)) return null;
-  return { maxWidth: enough.width, maxHeight: enough.height };
+  const [smallest] = sized.filter((l) => l.active && l.width > 0 && covers(l)).sort((a, b) => a.width - b.width);
+  if (!smallest || sized.every((l) => l.width <= smallest.width)) return null;
+  return { maxWidth: smallest.width, maxHeight: smallest.height };
 }
 
-/** @param {Omit<Announced, 'active'>} layer @returns {string} "360p", also of an upright picture */
+/** @param {Omit<Announced, 'active'>} layer @returns {string} such as "360p", also for portrait video */
 export function layerName({ rid, width, height }) {
   return width && height ? `${Math.min(width, height)}p` : rid;
 }
@@ -93,7 +94,7 @@ export function autoText(layer) {
   return name ? `Auto (${name})` : 'Auto';
 }
 
-/** @param {Layer} layer @returns {string} "640 × 360 (m), by hand" */
+/** @param {Layer} layer @returns {string} such as "640 × 360 (m), manual" */
 export function layerText(layer) {
   if (layer.paused) return 'sound only';
   const size = layer.width ? sizeText(layer) : 'video';
@@ -101,16 +102,16 @@ export function layerText(layer) {
     layer.rid ? `${size} (${layer.rid})` : size,
     layer.spatial_layers && 'reduced size',
     layer.temporal_layers && 'reduced frame rate',
-    !layer.auto && 'by hand',
+    !layer.auto && 'manual',
   ].filter(Boolean).join(', ');
 }
 
-/** @param {Layer} layer @returns {string} why it last changed */
+/** @param {Layer} layer @returns {string} the reason for the last change */
 export function causeText({ cause }) {
   return CAUSES[cause] ?? cause;
 }
 
-/** @param {Layer} layer @returns {string} all of it in one line */
+/** @param {Layer} layer @returns {string} a one-line summary */
 export function layerLine(layer) {
   return [
     `Gets ${layerText(layer)}`,
@@ -120,8 +121,8 @@ export function layerLine(layer) {
 }
 
 /**
- * @param {{rid: string | null} | null} demand the highest layer that anybody needs; null: not told
- * @param {Announced[]} layers that are sent
+ * @param {{rid: string | null} | null} demand the highest layer that any viewer needs, or null if not reported
+ * @param {Announced[]} layers the layers being sent
  */
 export function demandText(demand, layers) {
   if (!demand) return '–';

@@ -14,5 +14,5 @@ export function pageLink(base, page, room, { publication = '', invite = '' } = {
   return url.href;
 }
 
-/** @param {string} link to /embed/{room} */
+/** @param {string} link a link to /embed/{room} */
 export const embedCode = (link) => `<iframe src="${link}" title="Live stream" width="640" height="360" allow="autoplay; fullscreen; picture-in-picture"></iframe>`;

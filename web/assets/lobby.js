@@ -1,39 +1,39 @@
 /**
- * Before the call: name, password, devices, and how the reader looks and sounds.
+ * The lobby before a call: name, password, device selection and a preview of the user's media.
  * @module
  */
-import { Level } from './capture.js';
-import { NONE, canChooseSpeaker, devices, remember, remembered } from './media.js';
+import { LevelMeter } from './capture.js';
+import { NONE, canChooseSpeaker, devices, saveChoice, loadChoice } from './media.js';
 import { $, $button, $input, $select, find, setText, show } from './ui.js';
 
 const LEVEL_MS = 66;
 
 /** @typedef {import('./media.js').Choice} Choice */
 
-/** What is chosen, where it is shown. The fields stay the same in the lobby and in the dialog of the call. */
+/** Lobby manages the device fields and the preview. The call's device dialog reuses the same fields. */
 export class Lobby {
   #media;
-  #level = new Level();
+  #level = new LevelMeter();
   /** @type {(choice: Choice) => void} */
   #onSpeaker;
 
   /**
    * @param {import('./media.js').Media} media
    * @param {URLSearchParams} query ?name=, ?video=none, ?audio=0
-   * @param {(choice: Choice) => void} onSpeaker another speaker was chosen
+   * @param {(choice: Choice) => void} onSpeaker called when the user selects another speaker
    */
   constructor(media, query, onSpeaker) {
     this.#media = media;
     this.#onSpeaker = onSpeaker;
-    const before = remembered();
-    $input('name').value = query.get('name') ?? before.name;
-    choose($select('camera'), query.get('video') === 'none' ? NONE : before.camera, 'camera');
-    choose($select('microphone'), query.get('audio') === '0' ? NONE : before.microphone, 'microphone');
-    choose($select('speaker'), before.speaker, 'speaker');
+    const saved = loadChoice();
+    $input('name').value = query.get('name') ?? saved.name;
+    preselect($select('camera'), query.get('video') === 'none' ? NONE : saved.camera, 'camera');
+    preselect($select('microphone'), query.get('audio') === '0' ? NONE : saved.microphone, 'microphone');
+    preselect($select('speaker'), saved.speaker, 'speaker');
     media.addEventListener('change', () => this.#onMedia());
     for (const id of ['camera', 'microphone']) $(id).addEventListener('change', () => this.#onDevice());
     $('speaker').addEventListener('change', () => {
-      remember(this.choice);
+      saveChoice(this.choice);
       this.#onSpeaker(this.choice);
     });
     $('retry-media').addEventListener('click', () => this.#media.open(this.choice));
@@ -49,16 +49,16 @@ export class Lobby {
     return { name: $input('name').value.trim(), camera: $select('camera').value, microphone: $select('microphone').value, speaker: $select('speaker').value };
   }
 
-  /** How loud the reader is: 0 to 1, linear. */
-  get loudness() {
+  /** The user's audio level: 0 to 1, linear. */
+  get audioLevel() {
     if (!this.#media.microphone) return 0;
     const now = this.#level.now();
-    return now > 0 ? 10 ** (3 * (now - 1)) : 0; // the meter's 60 dB
+    return now > 0 ? 10 ** (3 * (now - 1)) : 0; // converts from the meter's 60 dB scale
   }
 
   async open() {
-    // The list comes after: until one device is allowed, browsers tell neither names nor ids, and what
-    // is remembered would not be found in it.
+    // List the devices after opening them: browsers hide names and IDs until the user grants access, so the saved
+    // choice would not be found.
     await this.#media.open(this.choice);
     await this.list();
   }
@@ -72,45 +72,45 @@ export class Lobby {
   }
 
   async #onDevice() {
-    remember(this.choice);
+    saveChoice(this.choice);
     await this.#media.open(this.choice);
     await this.list();
   }
 
   #onMedia() {
-    const { stream, words, busy } = this.#media;
+    const { stream, notice, busy } = this.#media;
     const video = $('preview', HTMLVideoElement);
-    const picture = this.#media.track('video');
-    // An element that waits for a stream without tracks keeps the page from ever being loaded.
+    const videoTrack = this.#media.track('video');
+    // An element that waits on a stream without tracks blocks the page's load event.
     const source = stream.getTracks().length ? stream : null;
     if (video.srcObject !== source) {
       video.srcObject = source;
-      video.play().catch(() => {}); // muted: browsers start it without a click
+      video.play().catch(() => {}); // muted video plays without a user gesture
       this.#level.listen(stream);
     }
-    this.#drawPlaceholder(busy ? { title: 'Starting the camera', detail: '', next: 'Your browser may ask you to allow it.' } : words, Boolean(picture) && this.#media.camera);
-    show($('retry-media'), Boolean(words) && !busy);
+    this.#drawPlaceholder(busy ? { title: 'Starting the camera', detail: '', next: 'Your browser may ask you to allow it.' } : notice, Boolean(videoTrack) && this.#media.camera);
+    show($('retry-media'), Boolean(notice) && !busy);
     for (const [which, kind, name] of /** @type {const} */ ([['microphone', 'audio', 'Microphone'], ['camera', 'video', 'Camera']])) {
-      const there = this.#media.track(kind) !== undefined;
-      const on = there && this.#media[which];
+      const available = this.#media.track(kind) !== undefined;
+      const on = available && this.#media[which];
       const button = $button(`lobby-${which}`);
-      button.disabled = !there;
+      button.disabled = !available;
       button.setAttribute('aria-pressed', String(!on));
-      setText(find(button, '.label'), there ? `${name} ${on ? 'on' : 'off'}` : `No ${name.toLowerCase()}`);
+      setText(find(button, '.label'), available ? `${name} ${on ? 'on' : 'off'}` : `No ${name.toLowerCase()}`);
     }
-    setText($('devices-words'), words ? [words.title, words.detail, words.next].filter(Boolean).join(' ') : '');
+    setText($('devices-words'), notice ? [notice.title, notice.detail, notice.next].filter(Boolean).join(' ') : '');
   }
 
-  /** @param {Partial<import('./problem.js').Words> | null} words @param {boolean} picture */
-  #drawPlaceholder(words, picture) {
-    const own = this.#media.track('audio')
+  /** @param {Partial<import('./problem.js').Notice> | null} notice @param {boolean} hasVideo */
+  #drawPlaceholder(notice, hasVideo) {
+    const fallback = this.#media.track('audio')
       ? { title: this.#media.track('video') ? 'Your camera is off.' : 'No camera', detail: 'The others hear you and see your initials.', next: '' }
       : { title: 'Nothing is sent.', detail: 'You see and hear the others.', next: '' };
-    const shown = words ?? own;
-    show($('placeholder'), !picture);
+    const shown = notice ?? fallback;
+    show($('placeholder'), !hasVideo);
     setText($('notice-title'), shown.title ?? '');
     setText($('notice-detail'), shown.detail ?? '');
-    setText($('notice-next'), words && words !== own && !this.#media.busy ? `${shown.next ?? ''} You can join without it.`.trim() : shown.next ?? '');
+    setText($('notice-next'), notice && notice !== fallback && !this.#media.busy ? `${shown.next ?? ''} You can join without it.`.trim() : shown.next ?? '');
   }
 
   #drawLevel() {
@@ -121,18 +121,21 @@ export class Lobby {
   }
 }
 
-/** Selects a value before there is a list. @param {HTMLSelectElement} select @param {string} value @param {string} what */
-function choose(select, value, what) {
-  const text = value === NONE ? `No ${what}` : `${value ? 'Last used' : 'Default'} ${what}`;
+/**
+ * Selects a value before the device list is available.
+ * @param {HTMLSelectElement} select @param {string} value @param {string} kind
+ */
+function preselect(select, value, kind) {
+  const text = value === NONE ? `No ${kind}` : `${value ? 'Last used' : 'Default'} ${kind}`;
   select.replaceChildren(new Option(text, value));
   select.value = value;
 }
 
-/** @param {HTMLSelectElement} select @param {{id: string, label: string}[]} list @param {string} first @param {string} [none] */
-function fill(select, list, first, none) {
+/** @param {HTMLSelectElement} select @param {{id: string, label: string}[]} list @param {string} defaultLabel @param {string} [noneLabel] */
+function fill(select, list, defaultLabel, noneLabel) {
   const chosen = select.value;
-  const options = [new Option(first, ''), ...list.map(({ id, label }, i) => new Option(label || `${first.replace('Default ', '')} ${i + 1}`, id))];
-  if (none) options.push(new Option(none, NONE));
+  const options = [new Option(defaultLabel, ''), ...list.map(({ id, label }, i) => new Option(label || `${defaultLabel.replace('Default ', '')} ${i + 1}`, id))];
+  if (noneLabel) options.push(new Option(noneLabel, NONE));
   select.replaceChildren(...options);
   select.value = options.some((option) => option.value === chosen) ? chosen : '';
 }

@@ -1,15 +1,15 @@
 /**
- * The reader's own camera and microphone in a call: which ones, on or off, and why there are none.
+ * The user's camera and microphone in a call: device selection, muting and capture errors.
  * @module
  */
-import { INSECURE, canCapture, capture, wordsForCapture } from './capture.js';
+import { INSECURE, canCapture, capture, noticeForCapture } from './capture.js';
 
-const STORE = 'sluice.meet';
-/** The choice of no device at all. */
+const STORAGE_KEY = 'sluice.meet';
+/** The device ID that means no device. */
 export const NONE = 'off';
 
 /**
- * @typedef {object} Choice what is remembered from one call to the next
+ * @typedef {object} Choice the settings saved between calls
  * @property {string} name
  * @property {string} camera device id, "" for the default one, NONE for none
  * @property {string} microphone
@@ -17,48 +17,48 @@ export const NONE = 'off';
  */
 
 /** @returns {Choice} */
-export function remembered() {
-  const nothing = { name: '', camera: '', microphone: '', speaker: '' };
+export function loadChoice() {
+  const choice = { name: '', camera: '', microphone: '', speaker: '' };
   try {
-    const stored = JSON.parse(localStorage.getItem(STORE) ?? '{}');
-    for (const key of /** @type {(keyof Choice)[]} */ (Object.keys(nothing))) if (typeof stored?.[key] === 'string') nothing[key] = stored[key];
+    const stored = JSON.parse(localStorage.getItem(STORAGE_KEY) ?? '{}');
+    for (const key of /** @type {(keyof Choice)[]} */ (Object.keys(choice))) if (typeof stored?.[key] === 'string') choice[key] = stored[key];
   } catch {
-    // Storage may be forbidden, or hold something else.
+    // Storage may be blocked or hold invalid data.
   }
-  return nothing;
+  return choice;
 }
 
 /** @param {Choice} choice */
-export function remember(choice) {
+export function saveChoice(choice) {
   try {
-    localStorage.setItem(STORE, JSON.stringify(choice));
+    localStorage.setItem(STORAGE_KEY, JSON.stringify(choice));
   } catch {
-    // Then it is asked again.
+    // Without storage, the user chooses again next time.
   }
 }
 
 /**
- * What to try, one after another, when the devices that were asked for are not there.
- * @param {import('./capture.js').Wish} wish
- * @returns {import('./capture.js').Wish[]}
+ * Returns the capture options to try in order, falling back when the requested devices are missing.
+ * @param {import('./capture.js').CaptureOptions} options
+ * @returns {import('./capture.js').CaptureOptions[]}
  */
-export function attempts(wish) {
-  const list = [wish];
-  if (wish.cameraId || wish.microphoneId) list.push({ ...wish, cameraId: '', microphoneId: '' });
-  if (wish.source === 'camera' && wish.audio) list.push({ ...wish, source: 'none', cameraId: '' }, { ...wish, audio: false, microphoneId: '' });
+export function captureFallbacks(options) {
+  const list = [options];
+  if (options.cameraId || options.microphoneId) list.push({ ...options, cameraId: '', microphoneId: '' });
+  if (options.source === 'camera' && options.audio) list.push({ ...options, source: 'none', cameraId: '' }, { ...options, audio: false, microphoneId: '' });
   return list;
 }
 
-/** Fires "change" when the stream, a switch or the reason for having none has changed. */
+/** Media fires "change" when the stream, a mute state or the error notice changes. */
 export class Media extends EventTarget {
   #size;
-  #number = 0; // of the newest attempt
+  #generation = 0; // identifies the latest open() call
   stream = new MediaStream();
-  /** @type {import('./problem.js').Words | null} why something is missing */
-  words = null;
+  /** @type {import('./problem.js').Notice | null} why a device is unavailable */
+  notice = null;
   microphone = true;
   camera = true;
-  /** The stream is being asked for. */
+  /** Whether a capture request is pending. */
   busy = false;
 
   /** @param {{width: number, height: number, fps: number}} size */
@@ -73,13 +73,13 @@ export class Media extends EventTarget {
   }
 
   /**
-   * Opens the chosen devices in place of those that are open.
+   * Opens the chosen devices and closes the previous ones.
    * @param {Choice} choice
    */
   async open(choice) {
-    const number = ++this.#number;
-    /** @type {import('./capture.js').Wish} */
-    const wish = {
+    const generation = ++this.#generation;
+    /** @type {import('./capture.js').CaptureOptions} */
+    const options = {
       ...this.#size,
       source: choice.camera === NONE ? 'none' : 'camera',
       audio: choice.microphone !== NONE,
@@ -88,14 +88,14 @@ export class Media extends EventTarget {
     };
     this.busy = true;
     this.dispatchEvent(new Event('change'));
-    const { stream, words } = await ask(wish);
-    if (number !== this.#number) { // a later choice overtook this one
+    const { stream, notice } = await captureWithFallback(options);
+    if (generation !== this.#generation) { // superseded by a later call
       for (const track of stream.getTracks()) track.stop();
       return;
     }
     for (const track of this.stream.getTracks()) track.stop();
     this.busy = false;
-    this.words = words;
+    this.notice = notice;
     this.stream = stream;
     for (const track of stream.getTracks()) {
       track.addEventListener('ended', () => this.#onEnded(track));
@@ -103,12 +103,12 @@ export class Media extends EventTarget {
     this.#apply();
   }
 
-  /** A device was unplugged. @param {MediaStreamTrack} track */
+  /** Handles an unplugged device. @param {MediaStreamTrack} track */
   #onEnded(track) {
     if (!this.stream.getTracks().includes(track)) return;
     this.stream.removeTrack(track);
-    this.words = {
-      title: track.kind === 'video' ? 'The camera is gone.' : 'The microphone is gone.', detail: '', next: 'Plug it in and choose it again.',
+    this.notice = {
+      title: track.kind === 'video' ? 'The camera was disconnected.' : 'The microphone was disconnected.', detail: '', next: 'Plug it in and choose it again.',
     };
     this.dispatchEvent(new Event('change'));
   }
@@ -125,7 +125,7 @@ export class Media extends EventTarget {
   }
 
   close() {
-    this.#number++;
+    this.#generation++;
     this.busy = false;
     for (const track of this.stream.getTracks()) track.stop();
     this.stream = new MediaStream();
@@ -133,27 +133,28 @@ export class Media extends EventTarget {
 }
 
 /**
- * @param {import('./capture.js').Wish} wish
- * @returns {Promise<{stream: MediaStream, words: import('./problem.js').Words | null}>} what there is, and why that is not all
+ * @param {import('./capture.js').CaptureOptions} options
+ * @returns {Promise<{stream: MediaStream, notice: import('./problem.js').Notice | null}>} the available tracks, and a notice
+ *     if any are missing
  */
-async function ask(wish) {
-  if (wish.source === 'none' && !wish.audio) return { stream: new MediaStream(), words: null };
-  if (!canCapture()) return { stream: new MediaStream(), words: INSECURE };
-  let words = null;
-  for (const attempt of attempts(wish)) {
+async function captureWithFallback(options) {
+  if (options.source === 'none' && !options.audio) return { stream: new MediaStream(), notice: null };
+  if (!canCapture()) return { stream: new MediaStream(), notice: INSECURE };
+  let notice = null;
+  for (const attempt of captureFallbacks(options)) {
     try {
-      return { stream: await capture(attempt), words };
+      return { stream: await capture(attempt), notice };
     } catch (error) {
-      words ??= wordsForCapture(error, wish.source);
+      notice ??= noticeForCapture(error, options.source);
       const absent = error instanceof Error && ['NotFoundError', 'OverconstrainedError', 'NotReadableError'].includes(error.name);
-      if (!absent) break; // who said no is not asked again for less
+      if (!absent) break; // do not prompt again after the user denied access
     }
   }
-  return { stream: new MediaStream(), words };
+  return { stream: new MediaStream(), notice };
 }
 
 /**
- * The devices by kind. Names are told only after the reader allowed one.
+ * Returns the devices by kind. Browsers provide labels only after the user has granted access.
  * @returns {Promise<Record<'videoinput' | 'audioinput' | 'audiooutput', {id: string, label: string}[]>>}
  */
 export async function devices() {

@@ -1,83 +1,83 @@
 /**
- * The page /meet/{room}: a lobby, a call, and a word after it.
+ * The /meet/{room} page: the lobby, the call and the end screen.
  *
- * Query, for links and tests: ?name=, ?auto=1 (joins at once), ?width= and ?height= (pixels), ?fps=,
- * ?bitrate= (kbit/s), ?video=none, ?audio=0, ?identity= (for members of the room). Fragment: #token=… or #invite=….
+ * Query: ?name=, ?auto=1 (joins immediately), ?width= and ?height= (pixels), ?fps=, ?bitrate= (kbit/s), ?video=none,
+ * ?audio=0, ?identity= (for members of the room). Fragment: #token=… or #invite=….
  *
- * Hook, for tests and support: window.sluice.call is the Call, or null; window.sluice.figures()
- * promises for each publication that is played what stats.js makes of it.
+ * Hooks for tests and support: window.sluice.call is the Call, or null. window.sluice.figures() resolves to the
+ * statistics of each played publication (see stats.js).
  * @module
  */
 import { AdminAPI } from './adminapi.js';
 import { Call } from './call.js';
-import { Gauge, SELF, peopleOf, viewsOf } from './callview.js';
-import { WORDS, wordsForJoin } from './callwords.js';
-import { canShareScreen, capture, wordsForCapture } from './capture.js';
+import { CallMonitor, SELF, peopleOf, viewsOf } from './callview.js';
+import { NOTICES, noticeForJoin } from './callnotices.js';
+import { canShareScreen, capture, noticeForCapture } from './capture.js';
 import { Credentials, TabValue } from './credentials.js';
 import { InviteDialog, canInvite } from './invites.js';
 import { pageLink } from './links.js';
 import { Lobby } from './lobby.js';
-import { Media, remember } from './media.js';
+import { Media, saveChoice } from './media.js';
 import { Membership, identityFor } from './membership.js';
 import { Panel } from './panel.js';
 import { Problem } from './problem.js';
 import { changes, marksGuests, people } from './roster.js';
 import { received } from './stats.js';
 import { Tiles } from './tiles.js';
-import { $, $button, $input, NAME, copyOnClick, find, place, secondsText, setText, show } from './ui.js';
+import { $, $button, $input, NAME, copyOnClick, find, parseLocation, secondsText, setText, show } from './ui.js';
 
 const LEVEL_MS = 200;
 const QUALITY_MS = 2000;
-const ANNOUNCE_MS = 1200; // several people who come at once are one announcement
+const ANNOUNCE_MS = 1200; // batches announcements, e.g. of several joins
 
-const { base, room, query } = place('meet');
-/** @param {string} name @param {number} otherwise */
-const number = (name, otherwise) => Math.max(0, Math.round(Number(query.get(name)) || 0)) || otherwise;
-const size = { width: number('width', 640), height: number('height', 360), fps: number('fps', 24) };
-const sending = { maxFramerate: size.fps, maxBitrate: number('bitrate', 0) * 1000 };
+const { base, room, query } = parseLocation('meet');
+/** @param {string} name @param {number} fallback */
+const queryNumber = (name, fallback) => Math.max(0, Math.round(Number(query.get(name)) || 0)) || fallback;
+const size = { width: queryNumber('width', 640), height: queryNumber('height', 360), fps: queryNumber('fps', 24) };
+const sending = { maxFramerate: size.fps, maxBitrate: queryNumber('bitrate', 0) * 1000 };
 const credentials = new Credentials(`meet:${room}`);
 const token = () => (credentials.invite ? '' : credentials.token || credentials.adminToken);
 const api = new AdminAPI(base, token);
 // A moderator's mute follows the identity, so a reload must not change it.
 const ownIdentity = new TabValue(`sluice.identity:${room}`);
 const media = new Media(size);
-const lobby = new Lobby(media, query, ({ speaker }) => tiles.speak(speaker));
+const lobby = new Lobby(media, query, ({ speaker }) => tiles.setOutputDevice(speaker));
 const tiles = new Tiles(() => show($('sound-hint'), true));
-const panel = new Panel((text) => call?.say(text) ?? Promise.resolve());
+const panel = new Panel((text) => call?.sendChat(text) ?? Promise.resolve());
 
 /** @type {Call | null} */
 let call = null;
 /** @type {MediaStream | null} the screen that is shared */
-let shared = null;
-let gauge = new Gauge();
+let screenStream = null;
+let monitor = new CallMonitor();
 let name = '';
 let viewOnly = false;
 
 // ---- phases -------------------------------------------------------------------------
 
 /** @param {'lobby' | 'call' | 'over'} phase */
-function enter(phase) {
+function setPhase(phase) {
   document.body.dataset.phase = phase;
   for (const id of ['lobby', 'call', 'over']) show($(id), id === phase);
-  show($('recorded'), false); // until the room's snapshot says so
-  if (phase !== 'call') pill('Not in the call', 'quiet');
+  show($('recorded'), false); // until the room's snapshot arrives
+  if (phase !== 'call') setStatus('Not in the call', 'quiet');
 }
 
 /** @param {string} text @param {string} tone */
-function pill(text, tone) {
+function setStatus(text, tone) {
   setText($('state'), text);
   $('pill').dataset.tone = tone;
 }
 
-/** @param {string} prefix of the elements' ids @param {Partial<import('./problem.js').Words> | null} words */
-function writeWords(prefix, words) {
-  for (const part of /** @type {const} */ (['title', 'detail', 'next'])) setText($(`${prefix}-${part}`), words?.[part] ?? '');
+/** @param {string} prefix of the elements' ids @param {Partial<import('./problem.js').Notice> | null} notice */
+function writeNotice(prefix, notice) {
+  for (const part of /** @type {const} */ (['title', 'detail', 'next'])) setText($(`${prefix}-${part}`), notice?.[part] ?? '');
 }
 
-/** @param {Partial<import('./problem.js').Words> | null} words */
-function refusal(words) {
-  show($('refusal'), words !== null);
-  writeWords('refusal', words);
+/** @param {Partial<import('./problem.js').Notice> | null} notice */
+function showJoinError(notice) {
+  show($('refusal'), notice !== null);
+  writeNotice('refusal', notice);
 }
 
 /** @param {string} displayName @param {string} password */
@@ -87,18 +87,18 @@ function membershipFor(displayName, password) {
   return new Membership({ base, room, name: displayName, identity, password, token: token(), invite: credentials.invite });
 }
 
-/** @returns {Promise<string[] | undefined>} the grants that joining will give, if a token or invite tells */
+/** @returns {Promise<string[] | undefined>} the grants that joining will give, if a token or invite reveals them */
 async function expectedGrants() {
   if (!credentials.invite) return token() ? (await api.me(room))?.grants : undefined;
-  const trial = membershipFor('', ''); // the room sees a participant only once it has a session
-  trial.stop();
-  await trial.join();
-  return trial.grants;
+  const probe = membershipFor('', ''); // the room sees a participant only once it has a session
+  probe.stop();
+  await probe.join();
+  return probe.grants;
 }
 
 /** Opens the lobby, and the devices unless the user can only watch. @returns {Promise<boolean>} false after a refusal */
 async function openLobby() {
-  enter('lobby');
+  setPhase('lobby');
   try {
     const grants = await expectedGrants() ?? [];
     if (document.body.dataset.phase !== 'lobby') return false;
@@ -106,7 +106,7 @@ async function openLobby() {
     return true;
   } catch (error) {
     document.body.dataset.role = 'unknown';
-    refuse(error, '');
+    onJoinError(error, '');
     return false;
   }
 }
@@ -124,15 +124,18 @@ async function setViewOnly(only) {
   return stopSharing();
 }
 
-/** Offers what gets others into this call: invites, the plain link, or neither. @param {string} password that the user joined with */
+/**
+ * Shows how the user can invite others: with invites, with the plain link, or not at all.
+ * @param {string} password that the user joined with
+ */
 async function drawInviting(password) {
   for (const id of ['invite', 'open-invites', 'copy-link']) show($(id), false);
   setText($('alone-hint'), '');
   const me = token() ? await api.me(room) : null;
-  const inviting = canInvite(me?.grants ?? []);
+  const mayInvite = canInvite(me?.grants ?? []);
   const open = !password && !token() && !credentials.invite && !query.has('identity');
-  for (const id of ['invite', 'open-invites']) show($(id), inviting);
-  if (inviting) return;
+  for (const id of ['invite', 'open-invites']) show($(id), mayInvite);
+  if (mayInvite) return;
   const withPassword = password !== '' && !token();
   show($('copy-link'), open || withPassword);
   if (open) setText($('alone-hint'), 'Anyone with the link can join.');
@@ -146,9 +149,9 @@ async function join() {
   }
   const { choice } = lobby;
   name = choice.name;
-  remember(choice);
+  saveChoice(choice);
   credentials.token = $input('token').value;
-  refusal(null);
+  showJoinError(null);
   $button('join').disabled = true;
   setText($('join'), 'Joining');
   const password = $input('password').value;
@@ -156,10 +159,10 @@ async function join() {
   const membership = membershipFor(name, password);
   try {
     await membership.join();
-    begin(membership);
+    startCall(membership);
     drawInviting(password);
   } catch (error) {
-    refuse(error, password);
+    onJoinError(error, password);
   } finally {
     $button('join').disabled = false;
     setText($('join'), 'Join the call');
@@ -167,48 +170,48 @@ async function join() {
 }
 
 /** @param {unknown} error @param {string} password that was tried */
-function refuse(error, password) {
+function onJoinError(error, password) {
   const problem = error instanceof Problem ? error : new Problem({ status: 400, title: 'Joining failed.', detail: String(error) });
-  const words = wordsForJoin(problem, password !== '', credentials.invite !== '');
+  const notice = noticeForJoin(problem, password !== '', credentials.invite !== '');
   if (problem.problem === 'join-refused') credentials.forgetInvite(); // the next attempt may use a password
-  refusal(words);
-  if (!words.askPassword) return;
+  showJoinError(notice);
+  if (!notice.askPassword) return;
   show($('password-field'), true);
   $('password').focus();
   $input('password').select();
 }
 
 /** @param {Membership} membership */
-function begin(membership) {
-  const mine = new Call({ membership, base, name, video: (publication) => tiles.video(publication) });
-  call = mine;
-  gauge = new Gauge();
+function startCall(membership) {
+  const current = new Call({ membership, base, name, video: (publication) => tiles.video(publication) });
+  call = current;
+  monitor = new CallMonitor();
   panel.reset();
   $('devices-slot').append($('devices'));
-  enter('call');
-  pill('Connecting', 'quiet');
+  setPhase('call');
+  setStatus('Connecting', 'quiet');
   /** @template {keyof import('./call.js').Events} Type @param {Type} type @param {(detail: import('./call.js').Events[Type]) => void} listener */
-  const on = (type, listener) => mine.addEventListener(type, (event) => { if (call === mine) listener(/** @type {CustomEvent} */ (event).detail); });
-  on('room', () => { onRoom(mine); });
-  on('up', () => pill('In the call', 'live'));
-  on('down', () => pill('Reconnecting', 'warn'));
+  const on = (type, listener) => current.addEventListener(type, (event) => { if (call === current) listener(/** @type {CustomEvent} */ (event).detail); });
+  on('room', () => { onRoom(current); });
+  on('up', () => setStatus('In the call', 'live'));
+  on('down', () => setStatus('Reconnecting', 'warn'));
   on('publishing', ({ which, change }) => onPublishing(which, change));
-  on('ended', (words) => over(words));
+  on('ended', (notice) => endCall(notice));
   const applyGrants = () => {
-    setViewOnly(!mine.can('publish'));
-    if (!mine.can('subscribe')) trouble(WORDS.sendOnly);
+    setViewOnly(!current.can('publish'));
+    if (!current.can('subscribe')) showWarning(NOTICES.sendOnly);
   };
   membership.addEventListener('renewed', applyGrants);
   applyGrants();
-  mine.start();
+  current.start();
   publishCamera();
   draw();
-  tiles.speak(lobby.choice.speaker);
+  tiles.setOutputDevice(lobby.choice.speaker);
   $(viewOnly ? 'open-chat' : 'switch-microphone').focus({ preventScroll: true });
 }
 
-/** @param {import('./problem.js').Words} words */
-function over(words) {
+/** @param {import('./problem.js').Notice} notice */
+function endCall(notice) {
   call?.stop();
   call = null;
   stopSharing();
@@ -217,9 +220,9 @@ function over(words) {
   tiles.draw([]);
   media.close();
   delete document.body.dataset.role;
-  trouble(null);
-  writeWords('over', words);
-  enter('over');
+  showWarning(null);
+  writeNotice('over', notice);
+  setPhase('over');
   document.title = `Meet ${room} · Sluice`;
   $('over-title').focus();
 }
@@ -229,7 +232,7 @@ function rejoin() {
   $('join').focus();
 }
 
-// ---- what is sent ---------------------------------------------------------------------
+// ---- publishing -----------------------------------------------------------------------
 
 function publishCamera() {
   const { stream } = media;
@@ -241,119 +244,122 @@ function publishCamera() {
 function onMedia() {
   if (!call) return;
   publishCamera();
-  call.tell({ microphone: media.microphone && media.track('audio') !== undefined, camera: media.camera && media.track('video') !== undefined });
+  call.setMediaState({ microphone: media.microphone && media.track('audio') !== undefined, camera: media.camera && media.track('video') !== undefined });
   draw();
 }
 
 /** @param {'camera' | 'screen'} which @param {import('./connection.js').Change} change */
-function onPublishing(which, { state, words, retryMs = 0 }) {
-  if (state === 'connected') trouble(call?.can('subscribe') === false ? WORDS.sendOnly : null);
-  else if (state === 'interrupted') trouble({ title: 'Your connection is interrupted.', detail: 'Mending it.' });
-  else if (state === 'retrying') trouble({ ...words, next: `Next attempt in ${secondsText(retryMs)}.` });
+function onPublishing(which, { state, notice, retryMs = 0 }) {
+  if (state === 'connected') showWarning(call?.can('subscribe') === false ? NOTICES.sendOnly : null);
+  else if (state === 'interrupted') showWarning({ title: 'Your connection is interrupted.', detail: 'Reconnecting.' });
+  else if (state === 'retrying') showWarning({ ...notice, next: `Next attempt in ${secondsText(retryMs)}.` });
   else if (state === 'refused') {
     if (which === 'screen') stopSharing();
-    trouble({ ...words, title: which === 'screen' ? 'Your screen could not be shared.' : 'The others do not see you.', detail: [words?.title, words?.detail].filter(Boolean).join(' ') }, which === 'camera');
+    showWarning({ ...notice, title: which === 'screen' ? 'Your screen could not be shared.' : 'The others do not see you.', detail: [notice?.title, notice?.detail].filter(Boolean).join(' ') }, which === 'camera');
   }
   draw();
 }
 
 async function toggleSharing() {
-  if (shared) return stopSharing();
-  const wish = /** @type {const} */ ({ source: 'screen', audio: true, voice: false, cameraId: '', microphoneId: '', width: 2560, height: 1440, fps: Math.min(size.fps, 15) });
+  if (screenStream) return stopSharing();
+  const options = /** @type {const} */ ({ source: 'screen', audio: true, voice: false, cameraId: '', microphoneId: '', width: 2560, height: 1440, fps: Math.min(size.fps, 15) });
   try {
-    const stream = await capture({ ...wish, ...(query.has('width') ? { width: size.width, height: size.height } : {}) });
+    const stream = await capture({ ...options, ...(query.has('width') ? { width: size.width, height: size.height } : {}) });
     if (!call) {
       for (const track of stream.getTracks()) track.stop();
       return undefined;
     }
-    shared = stream;
-    stream.getVideoTracks()[0]?.addEventListener('ended', () => { if (shared === stream) stopSharing(); }); // by the browser's own button
-    call.publish('screen', stream, { maxFramerate: wish.fps });
+    screenStream = stream;
+    stream.getVideoTracks()[0]?.addEventListener('ended', () => { if (screenStream === stream) stopSharing(); }); // stopped with the browser's own button
+    call.publish('screen', stream, { maxFramerate: options.fps });
   } catch (error) {
-    const words = wordsForCapture(error, 'screen');
-    if (!(error instanceof Error && error.name === 'NotAllowedError')) trouble(words); // who closed the browser's question knows
+    const notice = noticeForCapture(error, 'screen');
+    if (!(error instanceof Error && error.name === 'NotAllowedError')) showWarning(notice); // the user dismissed the picker
   }
   draw();
   return undefined;
 }
 
 function stopSharing() {
-  for (const track of shared?.getTracks() ?? []) track.stop();
-  shared = null;
+  for (const track of screenStream?.getTracks() ?? []) track.stop();
+  screenStream = null;
   call?.unpublish('screen');
   if (call) draw();
 }
 
-// ---- what is shown ----------------------------------------------------------------------
+// ---- rendering --------------------------------------------------------------------------
 
-let known = /** @type {import('./roster.js').Person[] | null} */ (null);
+let previousPeople = /** @type {import('./roster.js').Person[] | null} */ (null);
 /** @type {import('./roster.js').Room | null} */
-let seen = null;
-let announcing = 0;
-let unsaid = /** @type {string[]} */ ([]);
+let previousRoom = null;
+let announceTimer = 0;
+let pendingAnnouncements = /** @type {string[]} */ ([]);
 
-/** @param {Call} mine */
-function onRoom(mine) {
-  const now = people(mine.room);
-  const first = known === null || seen === null || !seen.known;
-  if (!first && known) announce(changes(known, now, mine.key));
-  if (seen?.known && seen.locked !== mine.room.locked) announce([mine.room.locked ? 'The room is locked.' : 'The room is open again.']);
-  drawRecorded(mine.room);
-  const own = mine.room.publications.find((p) => mine.isOwn(p.publication));
-  const before = seen?.publications.find((p) => p.publication === own?.publication);
+/** @param {Call} current */
+function onRoom(current) {
+  const now = people(current.room);
+  const first = previousPeople === null || previousRoom === null || !previousRoom.known;
+  if (!first && previousPeople) announce(changes(previousPeople, now, current.key));
+  if (previousRoom?.known && previousRoom.locked !== current.room.locked) announce([current.room.locked ? 'The room is locked.' : 'The room is open again.']);
+  drawRecorded(current.room);
+  const own = current.room.publications.find((p) => current.isOwn(p.publication));
+  const before = previousRoom?.publications.find((p) => p.publication === own?.publication);
   if (own && before && own.muted.audio !== before.muted.audio) announce([own.muted.audio ? 'A moderator silenced you.' : 'A moderator lets you speak again.']);
-  known = mine.room.known ? now : null;
-  if (mine.room.messages !== seen?.messages) {
-    panel.messages(mine.room.messages, (message) => mine.isMine(message), first, marksGuests(mine.room));
-    const last = mine.room.messages.at(-1);
+  previousPeople = current.room.known ? now : null;
+  if (current.room.messages !== previousRoom?.messages) {
+    panel.messages(current.room.messages, (message) => current.isMine(message), first, marksGuests(current.room));
+    const last = current.room.messages.at(-1);
     // An open chat is a live region of its own.
-    if (!first && panel.open !== 'chat' && last && last !== seen?.messages.at(-1) && !mine.isMine(last)) announce([`Message: ${last.data.text}`]);
+    if (!first && panel.open !== 'chat' && last && last !== previousRoom?.messages.at(-1) && !current.isMine(last)) announce([`Message: ${last.data.text}`]);
   }
-  seen = mine.room;
+  previousRoom = current.room;
   draw();
 }
 
-/** Also tells who comes into a call that is being recorded. @param {import('./roster.js').Room} now */
+/**
+ * Shows the recording badge and announces changes, also to a user who joins during a recording.
+ * @param {import('./roster.js').Room} now
+ */
 function drawRecorded({ recordings }) {
   const recorded = recordings.length > 0;
   if (recorded === $('recorded').hidden) announce([recorded ? 'This call is being recorded.' : 'The recording has stopped.']);
   show($('recorded'), recorded);
 }
 
-/** @param {string[]} sentences */
+/** Queues sentences for screen readers. @param {string[]} sentences */
 function announce(sentences) {
   if (sentences.length === 0) return;
-  unsaid.push(...sentences);
-  clearTimeout(announcing);
-  announcing = window.setTimeout(() => {
-    const shown = unsaid.length > 6 ? [...unsaid.slice(0, 5), `And ${unsaid.length - 5} more.`] : unsaid;
+  pendingAnnouncements.push(...sentences);
+  clearTimeout(announceTimer);
+  announceTimer = window.setTimeout(() => {
+    const shown = pendingAnnouncements.length > 6 ? [...pendingAnnouncements.slice(0, 5), `And ${pendingAnnouncements.length - 5} more.`] : pendingAnnouncements;
     setText($('announce'), shown.join(' '));
-    unsaid = [];
+    pendingAnnouncements = [];
   }, ANNOUNCE_MS);
 }
 
-/** @param {Partial<import('./problem.js').Words> | null} words @param {boolean} [again] offers a button */
-function trouble(words, again = false) {
-  show($('trouble'), words !== null);
-  show($('trouble-again'), again);
-  writeWords('trouble', words);
-  if (words) announce([[words.title, words.detail, words.next].filter(Boolean).join(' ')]);
+/** @param {Partial<import('./problem.js').Notice> | null} notice @param {boolean} [canRetry] shows the retry button */
+function showWarning(notice, canRetry = false) {
+  show($('trouble'), notice !== null);
+  show($('trouble-again'), canRetry);
+  writeNotice('trouble', notice);
+  if (notice) announce([[notice.title, notice.detail, notice.next].filter(Boolean).join(' ')]);
 }
 
-/** @returns {import('./callview.js').Own} */
-function own() {
+/** @returns {import('./callview.js').LocalState} */
+function localState() {
   return {
-    name, viewOnly, key: call?.key ?? '', sharing: shared !== null, isOwn: (publication) => call?.isOwn(publication) ?? false,
+    name, viewOnly, key: call?.key ?? '', sharing: screenStream !== null, isOwn: (publication) => call?.isOwn(publication) ?? false,
     microphone: media.microphone && media.track('audio') !== undefined,
-    picture: media.camera && media.track('video') !== undefined,
+    videoOn: media.camera && media.track('video') !== undefined,
   };
 }
 
 function draw() {
   if (!call) return;
-  const me = own();
-  const views = viewsOf(call.room, me, gauge, (publication) => call?.players.get(publication)?.layers.paused ?? false);
-  for (const [which, stream] of /** @type {const} */ ([['camera', media.stream], ['screen', shared]])) {
+  const me = localState();
+  const views = viewsOf(call.room, me, monitor, (publication) => call?.players.get(publication)?.layers.paused ?? false);
+  for (const [which, stream] of /** @type {const} */ ([['camera', media.stream], ['screen', screenStream]])) {
     if (viewOnly || !stream) continue;
     const video = tiles.video(SELF[which]);
     video.muted = true;
@@ -362,7 +368,7 @@ function draw() {
   }
   tiles.draw(views);
   panel.people(peopleOf(call.room, me, views));
-  const count = people(call.room).filter((one) => one.key !== me.key).length + 1;
+  const count = people(call.room).filter((person) => person.key !== me.key).length + 1;
   show($('alone'), call.room.known && count === 1);
   document.title = `(${count}) ${room} · Sluice`;
   if (!viewOnly) drawControls(me, views[0].muted.audio);
@@ -370,11 +376,11 @@ function draw() {
   if ($('pill').dataset.tone === 'live') setText($('state'), ['In the call', viewOnly && 'view only', call.room.locked && 'locked'].filter(Boolean).join(', '));
 }
 
-/** @param {import('./callview.js').Own} me @param {boolean} silenced by a moderator */
+/** @param {import('./callview.js').LocalState} me @param {boolean} silenced whether a moderator muted the user */
 function drawControls(me, silenced) {
   /** @param {string} id @param {boolean} on @param {string} label */
   const button = (id, on, label, disabled = false, title = label) => {
-    $(id).dataset.on = String(on); // the label says what a press does: "pressed" would say it twice, and differently
+    $(id).dataset.on = String(on); // no aria-pressed: the label already names the action
     $button(id).disabled = disabled;
     $(id).title = title;
     setText(find($(id), '.label'), label);
@@ -384,14 +390,14 @@ function drawControls(me, silenced) {
   const voice = !audio ? 'No microphone' : me.microphone ? 'Mute' : 'Unmute';
   button('switch-microphone', me.microphone, silenced ? 'Silenced' : voice, !audio, silenced ? 'A moderator silenced you' : voice);
   $('switch-microphone').dataset.silenced = String(silenced);
-  button('switch-camera', me.picture, !video ? 'No camera' : me.picture ? 'Camera off' : 'Camera on', !video);
+  button('switch-camera', me.videoOn, !video ? 'No camera' : me.videoOn ? 'Camera off' : 'Camera on', !video);
   button('share', me.sharing, me.sharing ? 'Stop sharing' : 'Share screen');
   show($('share'), canShareScreen());
 }
 
 // ---- start ---------------------------------------------------------------------------------
 
-function wire() {
+function addListeners() {
   $('entry').addEventListener('submit', (event) => {
     event.preventDefault();
     join();
@@ -400,11 +406,11 @@ function wire() {
     $(`switch-${which}`).addEventListener('click', () => media.switch(which, !media[which]));
   }
   $('share').addEventListener('click', toggleSharing);
-  $('leave').addEventListener('click', () => over(WORDS.left));
+  $('leave').addEventListener('click', () => endCall(NOTICES.left));
   $('rejoin').addEventListener('click', rejoin);
-  $('trouble-close').addEventListener('click', () => trouble(null));
+  $('trouble-close').addEventListener('click', () => showWarning(null));
   $('trouble-again').addEventListener('click', () => {
-    trouble(null);
+    showWarning(null);
     call?.unpublish('camera');
     publishCamera();
   });
@@ -416,13 +422,13 @@ function wire() {
   copyOnClick($('copy-link'), () => pageLink(base, 'meet', room));
   for (const id of ['invite', 'open-invites']) $(id).addEventListener('click', () => new InviteDialog({ api, base, room, pages: ['meet'] }).open());
   media.addEventListener('change', onMedia);
-  // The sessions end with the page, so that the others see it at once.
+  // End the sessions with the page, so that the others see the user leave immediately.
   window.addEventListener('pagehide', () => call?.stop());
-  window.addEventListener('pageshow', (event) => { if (event.persisted && call) over(WORDS.left); });
-  setInterval(() => { if (call && gauge.listen(call, lobby.loudness)) draw(); }, LEVEL_MS);
+  window.addEventListener('pageshow', (event) => { if (event.persisted && call) endCall(NOTICES.left); });
+  setInterval(() => { if (call && monitor.updateSpeaker(call, lobby.audioLevel)) draw(); }, LEVEL_MS);
   setInterval(async () => {
     if (!call || document.hidden) return;
-    await gauge.measure(call);
+    await monitor.measure(call);
     draw();
   }, QUALITY_MS);
 }
@@ -442,6 +448,6 @@ document.title = `Meet ${room} · Sluice`;
 setText($('room'), room);
 $input('token').value = credentials.token;
 $('more', HTMLDetailsElement).open = credentials.token !== '';
-wire();
+addListeners();
 if (!$input('name').value) $('name').focus();
 if (await openLobby() && query.get('auto') === '1') join();

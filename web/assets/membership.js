@@ -1,5 +1,5 @@
 /**
- * Being a member of a room: the token that join gives, kept fresh for as long as the call lasts.
+ * Joins a room and renews the room token for the duration of the call.
  * @module
  */
 /** @import * as API from '../types/api.js' */
@@ -9,12 +9,12 @@ import { screenOf } from './roster.js';
 import { bearer } from './session.js';
 
 const JOIN_TIMEOUT_MS = 10000;
-const LONGEST_TIMER_MS = 2 ** 31 - 1;
+const MAX_TIMER_MS = 2 ** 31 - 1;
 
 /**
- * A name for the publications and the identity of somebody: letters of their name that may stand in
- * one, and a number that makes it unique in the room.
- * @param {string} name as they write it
+ * Derives an identity, which also names the user's publications, from a display name: a URL-safe slug and a random
+ * number that makes it unique in the room.
+ * @param {string} name the display name
  * @param {() => number} [random] 0 to 1
  * @returns {string}
  */
@@ -25,14 +25,13 @@ export function identityFor(name, random = Math.random) {
 }
 
 /**
- * An address that the gateway gave, as this page can reach it. A gateway behind a proxy that was not
- * told its public address gives one that leads elsewhere; its paths are right all the same. Addresses
- * of other nodes, which the policy of the page allows, are of no concern here: join never gives one.
+ * Rewrites a URL from the gateway to this page's origin. A gateway behind a proxy that does not know its public URL
+ * returns the wrong origin, but the right path. Join never returns the URL of another node.
  * @param {string} url absolute, or relative to the base
  * @param {string} base of this page
  * @returns {string}
  */
-export function reachable(url, base) {
+export function sameOriginURL(url, base) {
   const given = new URL(url, base);
   if (given.origin === new URL(base).origin) return given.href;
   const path = /\/(whip|whep|v1)\/.*$/.exec(given.pathname)?.[0] ?? given.pathname;
@@ -40,8 +39,8 @@ export function reachable(url, base) {
 }
 
 /**
- * Where somebody's camera and screen are published. The address that join gives names the room, and
- * the publication when the gateway chose one.
+ * Returns the names and URLs of the user's camera and screen publications. The WHIP URL from join names the room, and
+ * also the publication if the gateway chose one.
  * @param {string} whip
  * @param {string} identity
  * @returns {{camera: {name: string, url: string}, screen: {name: string, url: string}}}
@@ -51,28 +50,28 @@ export function ownPublications(whip, identity) {
   const [before, after] = url.pathname.split('/whip/');
   const [room, given] = after.split('/');
   /** @param {string} name */
-  const at = (name) => ({ name, url: new URL(`${before}/whip/${room}/${name}`, url).href });
+  const publicationAt = (name) => ({ name, url: new URL(`${before}/whip/${room}/${name}`, url).href });
   const name = given ? decodeURIComponent(given) : identity;
-  return { camera: at(name), screen: at(screenOf(name)) };
+  return { camera: publicationAt(name), screen: publicationAt(screenOf(name)) };
 }
 
 /**
- * When to renew a token: well before its end, also when the page's clock is wrong.
- * @param {number} lifeMs from now to its end
+ * Returns the delay before renewing a token. It is well before expiry, even if the page's clock is wrong.
+ * @param {number} lifeMs remaining lifetime
  * @returns {number} milliseconds from now
  */
-export const renewAfter = (lifeMs) => Math.min(Math.max(lifeMs * 0.75, 1000), LONGEST_TIMER_MS);
+export const renewalDelay = (lifeMs) => Math.min(Math.max(lifeMs * 0.75, 1000), MAX_TIMER_MS);
 
 /**
- * Fires "renewed" when there is a newer token, and "lost" with a Problem as detail when the room does
- * not take this page any longer.
+ * Membership fires "renewed" when there is a new token, and "lost" with a Problem as detail when the room no longer
+ * accepts the user.
  */
 export class Membership extends EventTarget {
   #base;
   #url;
   #body;
   #proof;
-  #given;
+  #userToken;
   #timer = 0;
   #stopped = false;
   /** @type {Promise<void> | null} */
@@ -93,8 +92,8 @@ export class Membership extends EventTarget {
    * @param {string} [options.name]
    * @param {string} options.identity
    * @param {string} [options.password]
-   * @param {string} [options.invite] its secret
-   * @param {string} [options.token] that the user was given
+   * @param {string} [options.invite] the invite's secret
+   * @param {string} [options.token] the user's own token
    */
   constructor({ base, room, name, identity, password, invite, token = '' }) {
     super();
@@ -102,10 +101,10 @@ export class Membership extends EventTarget {
     this.#url = `${base}v1/rooms/${encodeURIComponent(room)}/join`;
     this.#body = { identity, name };
     this.#proof = { password: password || undefined, invite: invite || undefined };
-    this.#given = token;
+    this.#userToken = token;
   }
 
-  /** Where messages are sent. */
+  /** The URL to post messages to. */
   get messages() {
     return new URL('messages', this.events).href;
   }
@@ -116,24 +115,24 @@ export class Membership extends EventTarget {
     const response = await this.#post();
     if (response.status !== 201) throw await problemOf(response);
     /** @type {API.Joined} */
-    const answer = await response.json();
-    this.token = answer.token ?? '';
-    this.identity = answer.identity ?? this.#body.identity;
-    this.grants = answer.grants ?? ['publish', 'subscribe']; // older nodes do not report them
-    this.whip = reachable(answer.whip, this.#base);
-    this.events = reachable(answer.events, this.#base);
-    this.iceServers = Array.isArray(answer.ice_servers) ? answer.ice_servers : [];
-    const lifeMs = Date.parse(answer.expires) - (Date.parse(response.headers.get('Date') ?? '') || sent);
-    this.#arm(Number.isFinite(lifeMs) && lifeMs > 0 ? renewAfter(lifeMs) : LONGEST_TIMER_MS);
+    const joined = await response.json();
+    this.token = joined.token ?? '';
+    this.identity = joined.identity ?? this.#body.identity;
+    this.grants = joined.grants ?? ['publish', 'subscribe']; // older nodes do not report them
+    this.whip = sameOriginURL(joined.whip, this.#base);
+    this.events = sameOriginURL(joined.events, this.#base);
+    this.iceServers = Array.isArray(joined.ice_servers) ? joined.ice_servers : [];
+    const lifeMs = Date.parse(joined.expires) - (Date.parse(response.headers.get('Date') ?? '') || sent);
+    this.#scheduleRenewal(Number.isFinite(lifeMs) && lifeMs > 0 ? renewalDelay(lifeMs) : MAX_TIMER_MS);
   }
 
   async #post() {
-    // Renewal uses the room token alone: it passes a lock, and a password is expensive to check.
+    // Renewal uses only the room token, which bypasses a room lock and is cheaper to check than a password.
     const body = this.token ? this.#body : { ...this.#body, ...this.#proof };
     try {
       return await fetch(this.#url, {
         method: 'POST',
-        headers: { 'Content-Type': 'application/json', ...bearer(this.token || this.#given) },
+        headers: { 'Content-Type': 'application/json', ...bearer(this.token || this.#userToken) },
         body: JSON.stringify(body),
         signal: AbortSignal.timeout(JOIN_TIMEOUT_MS), cache: 'no-store', credentials: 'omit', referrerPolicy: 'no-referrer',
       });
@@ -143,12 +142,12 @@ export class Membership extends EventTarget {
   }
 
   /** @param {number} ms */
-  #arm(ms) {
+  #scheduleRenewal(ms) {
     clearTimeout(this.#timer);
     this.#timer = this.#stopped ? 0 : window.setTimeout(() => this.renew(), ms);
   }
 
-  /** Gets a newer token, at once. Asked for again while that is under way: the same attempt. */
+  /** Renews the token now. Concurrent calls share one attempt. */
   renew() {
     this.#renewing ??= this.#renew().finally(() => { this.#renewing = null; });
     return this.#renewing;
@@ -164,7 +163,7 @@ export class Membership extends EventTarget {
       } catch (error) {
         const problem = asProblem(error);
         if ([400, 401, 403, 404, 410].includes(problem.status)) {
-          // The token has ended, while the page slept for one: the way in that it had at first may still be open.
+          // The token may have expired while the device slept. Retry with the original credentials.
           if (this.token && problem.status !== 404) this.token = '';
           else {
             if (!this.#stopped) this.dispatchEvent(new CustomEvent('lost', { detail: problem }));

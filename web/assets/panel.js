@@ -1,11 +1,11 @@
 /**
- * Beside the pictures: what is written, and who is there.
+ * The side panel of a call, with the chat and the participant list.
  * @module
  */
 import { asProblem } from './problem.js';
 import { authorOf } from './roster.js';
 import { noteOf } from './tiles.js';
-import { $, $input, find, make, setText, show } from './ui.js';
+import { $, $input, find, createElement, setText, show } from './ui.js';
 
 const TABS = /** @type {const} */ (['chat', 'people']);
 
@@ -15,14 +15,14 @@ export class Panel {
   open = '';
   #unread = 0;
   /** @type {Set<string>} ids of the messages on the page */
-  #written = new Set();
-  #say;
+  #shownIds = new Set();
+  #sendChat;
   /** @type {HTMLElement | null} */
   #opener = null;
 
-  /** @param {(text: string) => Promise<void>} say sends a message */
-  constructor(say) {
-    this.#say = say;
+  /** @param {(text: string) => Promise<void>} sendChat sends a message */
+  constructor(sendChat) {
+    this.#sendChat = sendChat;
     for (const tab of TABS) {
       $(`open-${tab}`).addEventListener('click', () => (this.open === tab ? this.close() : this.show(tab, $(`open-${tab}`))));
       $(`tab-${tab}`).addEventListener('click', () => this.show(tab));
@@ -36,7 +36,7 @@ export class Panel {
     });
   }
 
-  /** @param {'chat' | 'people'} tab @param {HTMLElement} [opener] gets the focus back */
+  /** @param {'chat' | 'people'} tab @param {HTMLElement} [opener] receives the focus when the panel closes */
   show(tab, opener) {
     if (opener) this.#opener = opener;
     this.open = tab;
@@ -89,11 +89,11 @@ export class Panel {
     button.disabled = true;
     show($('write-problem'), false);
     try {
-      await this.#say(text);
+      await this.#sendChat(text);
       $input('text').value = '';
     } catch (error) {
       const { status, title } = asProblem(error);
-      setText($('write-problem'), `Not sent: ${status === 429 ? 'too many messages at once.' : title || 'the gateway does not answer.'}`);
+      setText($('write-problem'), `Not sent: ${status === 429 ? 'too many messages at once.' : title || 'the gateway does not respond.'}`);
       show($('write-problem'), true);
     } finally {
       button.disabled = false;
@@ -101,26 +101,26 @@ export class Panel {
   }
 
   /**
-   * Shows the messages of the room. A snapshot after a break repeats some and may bring new ones.
+   * Appends new messages. The snapshot after a reconnect may repeat messages, which are skipped.
    * @param {import('./roster.js').Message[]} messages
    * @param {(message: import('./roster.js').Message) => boolean} isOwn
-   * @param {boolean} quiet history: nobody is told that it is new
+   * @param {boolean} isHistory the messages are history and do not count as unread
    * @param {boolean} markGuests
    */
-  messages(messages, isOwn, quiet, markGuests) {
+  messages(messages, isOwn, isHistory, markGuests) {
     const list = $('messages');
     const atEnd = list.scrollHeight - list.scrollTop - list.clientHeight < 40;
     let added = 0;
     for (const message of messages) {
-      if (this.#written.has(message.data.id)) continue;
-      this.#written.add(message.data.id);
-      list.append(row(message, isOwn(message) ? null : authorOf(message, markGuests)));
+      if (this.#shownIds.has(message.data.id)) continue;
+      this.#shownIds.add(message.data.id);
+      list.append(createMessageRow(message, isOwn(message) ? null : authorOf(message, markGuests)));
       if (!isOwn(message)) added++;
     }
     while (list.children.length > 300) list.firstElementChild?.remove();
-    if (this.#written.size > 1000) this.#written = new Set([...this.#written].slice(-500));
+    if (this.#shownIds.size > 1000) this.#shownIds = new Set([...this.#shownIds].slice(-500));
     show($('chat-empty'), list.children.length === 0);
-    if (added > 0 && this.open !== 'chat' && !quiet) this.#unread += added;
+    if (added > 0 && this.open !== 'chat' && !isHistory) this.#unread += added;
     this.#draw();
     if (atEnd) scrollDown();
   }
@@ -138,28 +138,28 @@ export class Panel {
     people.forEach(({ name, own, views, note }, i) => {
       let item = /** @type {HTMLElement | undefined} */ (list.children[i]);
       if (!item) {
-        item = make('li');
-        item.append(make('span', 'person-name'), make('span', 'person-facts muted small'));
+        item = createElement('li');
+        item.append(createElement('span', 'person-name'), createElement('span', 'person-facts muted small'));
         list.append(item);
       }
       const camera = views.find((view) => view.kind === 'camera');
-      const facts = [
+      const details = [
         camera ? '' : 'sends nothing',
         camera && !camera.microphone ? 'microphone off' : '',
-        camera && !camera.picture ? 'camera off' : '',
+        camera && !camera.videoOn ? 'camera off' : '',
         camera ? noteOf(camera) : '',
         views.some((view) => view.kind === 'screen') ? 'shares a screen' : '',
         camera?.grade ? `connection: ${camera.grade.text.toLowerCase()}` : '',
         note,
       ].filter(Boolean);
       setText(/** @type {HTMLElement} */ (item.children[0]), own ? `${name} (you)` : name);
-      setText(/** @type {HTMLElement} */ (item.children[1]), facts.join(', '));
+      setText(/** @type {HTMLElement} */ (item.children[1]), details.join(', '));
     });
   }
 
-  /** Before another call in the same page. */
+  /** Clears the panel for a new call. */
   reset() {
-    this.#written.clear();
+    this.#shownIds.clear();
     this.#unread = 0;
     this.open = '';
     $('messages').replaceChildren();
@@ -172,13 +172,13 @@ function scrollDown() {
 }
 
 /** @param {import('./roster.js').Message} message @param {string | null} author null for the user */
-function row(message, author) {
-  const item = make('li', author === null ? 'message own' : 'message');
-  const head = make('p', 'message-head');
+function createMessageRow(message, author) {
+  const item = createElement('li', author === null ? 'message own' : 'message');
+  const head = createElement('p', 'message-head');
   const when = new Date(message.time);
-  const time = make('time', 'muted', Number.isNaN(when.getTime()) ? '' : when.toLocaleTimeString([], { hour: '2-digit', minute: '2-digit' }));
+  const time = createElement('time', 'muted', Number.isNaN(when.getTime()) ? '' : when.toLocaleTimeString([], { hour: '2-digit', minute: '2-digit' }));
   time.setAttribute('datetime', message.time);
-  head.append(make('strong', '', author ?? 'You'), time);
-  item.append(head, make('p', 'message-text', message.data.text));
+  head.append(createElement('strong', '', author ?? 'You'), time);
+  item.append(head, createElement('p', 'message-text', message.data.text));
   return item;
 }

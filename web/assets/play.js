@@ -1,45 +1,45 @@
 /**
- * The pages /play/{room} and /embed/{room}. The embedded player starts muted and never asks for credentials.
+ * The pages /play/{room} and /embed/{room}. The embedded player starts muted and never prompts for credentials.
  *
  * Query: ?publication=name plays that one, ?stats=1 opens the statistics, ?muted=1 starts
- * without sound, ?fit=0 sends no hints of the player's size.
+ * muted, ?fit=0 sends no hints of the player's size.
  * Fragment: #token=… or #invite=… (never in the query: servers log it).
  *
- * Measurement hook, for tests and support; fields may be added, none taken away:
- *   window.sluice.session   Facts of connection.js: t0 (performance.now() at new RTCPeerConnection),
+ * Hooks for tests and support. Fields may be added but not removed:
+ *   window.sluice.session   Diagnostics (connection.js): t0 (performance.now() at new RTCPeerConnection),
  *                           firstFrameMs (from t0, by requestVideoFrameCallback), presentedFrames,
  *                           answerMs, connectedMs, attempts, state, history
- *   window.sluice.stats()   promise of the figures of the statistics panel, see stats.js
+ *   window.sluice.stats()   resolves to the data of the statistics panel, see stats.js
  *   window.sluice.url       endpoint in use
- *   window.sluice.raw()     promise of every RTCStats object of the connection, as an array
+ *   window.sluice.raw()     resolves to an array of the connection's RTCStats objects
  * @module
  */
 import { Access } from './access.js';
 import { Credentials } from './credentials.js';
 import { PAUSED, autoText, causeText, layerName, layerText } from './layers.js';
 import { rejectedKinds } from './sdp.js';
-import { received, whyNoPicture } from './stats.js';
+import { received, noticeForMissingVideo } from './stats.js';
 import {
-  $, $input, $select, bitrateText, endpoint, msText, percentText, place, plainText, secondsText, setText, show, sizeText, writeRows,
+  $, $input, $select, bitrateText, endpoint, msText, percentText, parseLocation, plainText, secondsText, setText, show, sizeText, writeRows,
 } from './ui.js';
 import { Player } from './whep.js';
 
-const PATIENCE_MS = 3000; // without a picture this long after the connection: say why
+const FIRST_FRAME_TIMEOUT_MS = 3000; // explain why there is no video this long after connecting
 const EXPLAIN_MS = 2000;
 const STATS_MS = 1000;
-const STALL_LOOKS = 2; // looks without a packet, one each STATS_MS, after which the picture has stopped
-const CHROME_MS = 3000; // controls hide after this long without a movement
+const STALL_POLLS = 2; // polls without a packet, one per STATS_MS, after which the stream counts as stalled
+const CONTROLS_HIDE_MS = 3000; // the controls hide after this long without input
 
 const embedded = /\/embed\/[^/]+$/.test(location.pathname);
-const { base, room, query } = place(embedded ? 'embed' : 'play');
+const { base, room, query } = parseLocation(embedded ? 'embed' : 'play');
 const publication = query.get('publication') ?? '';
 const video = $('video', HTMLVideoElement);
 // Any site can frame the embedded player, so it uses only what its own URL carries.
 const credentials = new Credentials(embedded ? '' : `play:${room}`);
 // A public room refuses a bad token but plays without one.
 const access = new Access(base, room, credentials, [credentials.adminToken, '']);
-/** @type {import('./problem.js').Words | undefined} why the first credential failed; shown if the others fail too */
-let refusal;
+/** @type {import('./problem.js').Notice | undefined} why the first credential failed; shown if the others fail too */
+let firstRejection;
 const player = new Player({
   url: endpoint(base, 'whep', room, publication),
   token: () => access.token(),
@@ -53,156 +53,159 @@ let previous = null;
 let flow = null;
 let measuredAttempt = 0;
 
-// ---- what is said -----------------------------------------------------------
+// ---- status -----------------------------------------------------------------
 
 const PRIVATE = { title: 'This stream is not available.', detail: 'It is private, or the link has expired.' };
 /** @type {Record<string, string>} */
 const TONES = { playing: 'live', stalled: 'warn', paused: 'warn', refused: 'bad', retrying: 'warn', interrupted: 'warn' };
 
 /**
- * @param {string} phase what the page looks like, for style.css
- * @param {string} state the short word in the corner
- * @param {Partial<import('./problem.js').Words> | null} words null hides the notice
+ * @param {string} phase the page's phase, used by style.css
+ * @param {string} state the label of the status pill
+ * @param {Partial<import('./problem.js').Notice> | null} notice null hides the notice
  */
-function say(phase, state, words) {
+function setStatus(phase, state, notice) {
   document.body.dataset.phase = phase;
   player.facts.state = phase;
   $('pill').dataset.tone = TONES[phase] ?? 'quiet';
   setText($('state'), state);
-  show($('notice'), words !== null);
-  show($('again'), phase === 'retrying' || (phase === 'refused' && !words?.askToken));
-  show($('token-form'), phase === 'refused' && Boolean(words?.askToken));
+  show($('notice'), notice !== null);
+  show($('again'), phase === 'retrying' || (phase === 'refused' && !notice?.askToken));
+  show($('token-form'), phase === 'refused' && Boolean(notice?.askToken));
   show($('pulse'), phase !== 'refused');
-  if (words) {
-    setText($('notice-title'), words.title ?? '');
-    setText($('notice-detail'), words.detail ?? '');
-    setText($('notice-next'), words.next ?? '');
+  if (notice) {
+    setText($('notice-title'), notice.title ?? '');
+    setText($('notice-detail'), notice.detail ?? '');
+    setText($('notice-next'), notice.next ?? '');
   }
-  setText($('announce'), words ? [words.title, words.detail, words.next].filter(Boolean).join(' ') : state);
+  setText($('announce'), notice ? [notice.title, notice.detail, notice.next].filter(Boolean).join(' ') : state);
 }
 
 /** @param {import('./connection.js').Change} change */
-function onState({ state, words, problem, retryMs = 0 }) {
-  clearTimeout(patience);
-  if (state === 'connected') refusal = undefined;
+function onState({ state, notice, problem, retryMs = 0 }) {
+  clearTimeout(explainTimer);
+  if (state === 'connected') firstRejection = undefined;
   switch (state) {
     case 'connecting':
-      // While polling for a publisher the notice stays as it is: no flicker every few seconds.
-      if (document.body.dataset.phase !== 'waiting') say('connecting', 'Connecting', { title: 'Connecting' });
+      // Keep the notice while polling for a publisher, so that it does not flicker.
+      if (document.body.dataset.phase !== 'waiting') setStatus('connecting', 'Connecting', { title: 'Connecting' });
       break;
     case 'connected':
-      hint('');
-      if (player.layers.paused) say('paused', 'Sound only', PAUSED);
+      showHint('');
+      if (player.layers.paused) setStatus('paused', 'Sound only', PAUSED);
       else if (player.facts.firstFrameMs === null) {
-        say('connected', 'Connected', { title: 'Waiting for the picture' });
-        patience = window.setTimeout(explain, PATIENCE_MS);
-      } else say('playing', 'Live', null);
+        setStatus('connected', 'Connected', { title: 'Waiting for the picture' });
+        explainTimer = window.setTimeout(explainMissingVideo, FIRST_FRAME_TIMEOUT_MS);
+      } else setStatus('playing', 'Live', null);
       break;
     case 'interrupted':
-      say('interrupted', 'Interrupted', null);
-      hint('The connection is interrupted. Mending it.');
+      setStatus('interrupted', 'Interrupted', null);
+      showHint('The connection is interrupted. Reconnecting.');
       break;
     case 'waiting':
-      say('waiting', 'Waiting', words ?? {});
+      setStatus('waiting', 'Waiting', notice ?? {});
       break;
     case 'retrying':
-      say('retrying', 'Reconnecting', { ...words, next: `${words?.next ?? ''} Next attempt in ${secondsText(retryMs)}.`.trim() });
+      setStatus('retrying', 'Reconnecting', { ...notice, next: `${notice?.next ?? ''} Next attempt in ${secondsText(retryMs)}.`.trim() });
       break;
     case 'refused':
-      refusal ??= words;
+      firstRejection ??= notice;
       if (access.next(problem)) player.start();
-      else drawRefusal(words?.askToken ? refusal : words);
+      else drawRefusal(notice?.askToken ? firstRejection : notice);
       break;
     default:
       break;
   }
 }
 
-/** @param {Partial<import('./problem.js').Words>} words */
-function drawRefusal(words = {}) {
-  refusal = undefined;
-  say('refused', 'Not playing', embedded && words.askToken ? PRIVATE : words);
+/** @param {Partial<import('./problem.js').Notice>} notice */
+function drawRefusal(notice = {}) {
+  firstRejection = undefined;
+  setStatus('refused', 'Not playing', embedded && notice.askToken ? PRIVATE : notice);
   if (!$('token-form').hidden) $('token').focus();
 }
 
 /** @param {string} text "" hides it */
-function hint(text) {
+function showHint(text) {
   setText($('hint'), text);
   show($('hint'), text !== '');
 }
 
-// ---- why is there no picture --------------------------------------------------
+// ---- missing video --------- --------------------------------------------------
 
-let patience = 0;
+let explainTimer = 0;
 
-/** Says why there is no picture, again and again until there is one. */
-async function explain() {
+/** Shows why there is no video, and repeats until the first frame arrives. */
+async function explainMissingVideo() {
   if (player.state !== 'connected' || player.facts.firstFrameMs !== null || player.layers.paused) return;
   await measure();
-  const why = await player.why(); // it sees the publisher's side, too
+  const diagnosis = await player.diagnose(); // the gateway also sees the publisher's side
   if (flow && player.state === 'connected' && player.facts.firstFrameMs === null && !player.layers.paused) {
-    const words = why ?? whyNoPicture(flow, rejectedKinds(player.answer));
-    const soundOnly = (flow.audio?.packets ?? 0) > 0 && (flow.video?.packets ?? 0) === 0;
-    say('connected', soundOnly ? 'Sound only' : 'Connected', words);
+    const notice = diagnosis ?? noticeForMissingVideo(flow, rejectedKinds(player.answer));
+    const audioOnly = (flow.audio?.packets ?? 0) > 0 && (flow.video?.packets ?? 0) === 0;
+    setStatus('connected', audioOnly ? 'Sound only' : 'Connected', notice);
   }
-  patience = window.setTimeout(explain, EXPLAIN_MS);
+  explainTimer = window.setTimeout(explainMissingVideo, EXPLAIN_MS);
 }
 
-// ---- has the picture stopped ---------------------------------------------------
+// ---- stall detection ------- ---------------------------------------------------
 
-/** What the last look saw: the counts of packets and how often they stayed the same. */
+/** The packet counts at the last poll, and the number of polls for which they have not changed. */
 let lastPackets = -1;
-let lastPictures = -1;
-let looksWithout = 0;
-let looksDark = 0; // without a packet of video
-let asking = false;
+let lastVideoPackets = -1;
+let pollsWithoutMedia = 0;
+let pollsWithoutVideo = 0;
+let diagnosing = false;
 
-/** A still picture must not be called live: the publisher may be gone while the session is well. */
-async function lookForMedia() {
+/**
+ * Detects stalled media. The publisher may be gone while the session is healthy, and a frozen frame must not be
+ * labelled live.
+ */
+async function detectStall() {
   const phase = document.body.dataset.phase;
   if (player.state !== 'connected' || (phase !== 'playing' && phase !== 'stalled')) {
-    looksWithout = looksDark = 0;
+    pollsWithoutMedia = pollsWithoutVideo = 0;
     return;
   }
   await measure();
-  const pictures = flow?.video?.packets ?? 0;
-  looksDark = pictures === lastPictures ? looksDark + 1 : 0;
-  lastPictures = pictures;
+  const videoPackets = flow?.video?.packets ?? 0;
+  pollsWithoutVideo = videoPackets === lastVideoPackets ? pollsWithoutVideo + 1 : 0;
+  lastVideoPackets = videoPackets;
   const packets = (flow?.video?.packets ?? 0) + (flow?.audio?.packets ?? 0);
-  looksWithout = packets === lastPackets ? looksWithout + 1 : 0;
+  pollsWithoutMedia = packets === lastPackets ? pollsWithoutMedia + 1 : 0;
   lastPackets = packets;
   if (player.state !== 'connected' || document.body.dataset.phase !== phase) return;
-  if (looksWithout >= STALL_LOOKS && phase === 'playing') {
-    say('stalled', 'Waiting', {
+  if (pollsWithoutMedia >= STALL_POLLS && phase === 'playing') {
+    setStatus('stalled', 'Waiting', {
       title: 'The picture has stopped.',
-      detail: 'The publisher has stopped, or is cut off.',
-      next: 'It goes on by itself when the publisher is back.',
+      detail: 'The publisher has stopped, or has lost its connection.',
+      next: 'Playback resumes when the publisher is back.',
     });
-  } else if (looksDark === 0 && phase === 'stalled') say('playing', 'Live', null);
-  if (looksDark >= STALL_LOOKS && looksDark % STALL_LOOKS === 0) await askWhy();
+  } else if (pollsWithoutVideo === 0 && phase === 'stalled') setStatus('playing', 'Live', null);
+  if (pollsWithoutVideo >= STALL_POLLS && pollsWithoutVideo % STALL_POLLS === 0) await explainStall();
 }
 
-/** The picture has stopped: the gateway may know why, also where the sound goes on. */
-async function askWhy() {
-  if (asking) return;
-  asking = true;
-  const words = await player.why();
-  asking = false;
+/** Shows the gateway's diagnosis of stalled video, even if audio continues. */
+async function explainStall() {
+  if (diagnosing) return;
+  diagnosing = true;
+  const notice = await player.diagnose();
+  diagnosing = false;
   const phase = document.body.dataset.phase;
-  if (words && looksDark > 0 && player.state === 'connected' && (phase === 'playing' || phase === 'stalled')) {
-    say('stalled', looksWithout > 0 ? 'Waiting' : 'Sound only', words);
+  if (notice && pollsWithoutVideo > 0 && player.state === 'connected' && (phase === 'playing' || phase === 'stalled')) {
+    setStatus('stalled', pollsWithoutMedia > 0 ? 'Waiting' : 'Sound only', notice);
   }
 }
 
 // ---- layers ---------------------------------------------------------------------
 
 function onLayers() {
-  const said = document.body.dataset.phase === 'paused';
-  if (player.state === 'connected' && player.layers.paused !== said) onState({ state: 'connected' });
+  const shownPaused = document.body.dataset.phase === 'paused';
+  if (player.state === 'connected' && player.layers.paused !== shownPaused) onState({ state: 'connected' });
   drawQuality();
 }
 
-/** Keeps the options that there are: the menu may be open. */
+/** Updates the quality menu's options in place, because the menu may be open. */
 function drawQuality() {
   const { announced, current, chosen } = player.layers;
   const menu = $('quality', HTMLSelectElement);
@@ -235,7 +238,7 @@ async function measure() {
 
 async function drawStats() {
   if ($('stats').hidden || document.hidden) return;
-  player.layers.refresh(); // for the next time: the other figures do not wait for a slow link
+  player.layers.refresh(); // not awaited: the result is shown next time
   await measure();
   const layer = player.layers.current;
   const v = flow?.video;
@@ -251,7 +254,7 @@ async function drawStats() {
     ['Delay behind live', v?.delayMs ? `about ${msText(v.delayMs)}` : '–'],
     ['Jitter buffer', msText(v?.bufferMs)],
     ['Round trip', msText(flow?.rttMs)],
-    ['Packet loss', v ? `${percentText(v.loss)} (${v.lost} in all)` : '–'],
+    ['Packet loss', v ? `${percentText(v.loss)} (${v.lost} total)` : '–'],
     ['Repaired', plainText(v?.repaired)],
     ['Frames dropped', plainText(v?.framesDropped)],
     ['Freezes', v ? `${v.freezes} (${msText(v.frozenMs)})` : '–'],
@@ -263,7 +266,7 @@ async function drawStats() {
 
 // ---- controls -------------------------------------------------------------------
 
-/** Starts the element; without sound where the browser insists on a tap first. */
+/** Starts playback, muted if the browser requires a user gesture for audio. */
 async function play() {
   try {
     await video.play();
@@ -271,11 +274,11 @@ async function play() {
     if (/** @type {DOMException} */ (error).name !== 'NotAllowedError' || video.muted) return;
     video.muted = true;
     show($('sound'), true);
-    await video.play().catch(() => {}); // then a tap on the picture starts it
+    await video.play().catch(() => {}); // a tap on the video starts it
   }
 }
 
-function drawSound() {
+function drawVolume() {
   const silent = video.muted || video.volume === 0;
   $('mute').setAttribute('aria-pressed', String(silent));
   $('mute').setAttribute('aria-label', silent ? 'Sound on' : 'Mute');
@@ -283,11 +286,11 @@ function drawSound() {
   if (!silent) show($('sound'), false);
 }
 
-function soundOn() {
+function unmute() {
   video.muted = false;
   if (video.volume === 0) video.volume = 1;
   show($('sound'), false);
-  video.play().catch(() => {}); // already playing: nothing to do
+  video.play().catch(() => {}); // it is usually playing already
 }
 
 function toggleStats() {
@@ -297,14 +300,14 @@ function toggleStats() {
   drawStats();
 }
 
-async function toggleFull() {
+async function toggleFullscreen() {
   const stage = $('stage');
   try {
     if (document.fullscreenElement) await document.exitFullscreen();
     else if (stage.requestFullscreen) await stage.requestFullscreen();
     else video.webkitEnterFullscreen?.();
   } catch {
-    // Refused, in a frame for one: the picture stays as it is.
+    // The browser refused, for example in a frame.
   }
 }
 
@@ -317,29 +320,29 @@ async function togglePip() {
   }
 }
 
-let chromeTimer = 0;
+let controlsTimer = 0;
 
-function wakeChrome() {
+function showControls() {
   document.body.classList.remove('idle');
-  clearTimeout(chromeTimer);
-  chromeTimer = window.setTimeout(() => {
+  clearTimeout(controlsTimer);
+  controlsTimer = window.setTimeout(() => {
     const busy = document.body.dataset.phase !== 'playing' || document.querySelector('.chrome :focus-visible');
     if (!busy) document.body.classList.add('idle');
-  }, CHROME_MS);
+  }, CONTROLS_HIDE_MS);
 }
 
-function wireControls() {
-  $('mute').addEventListener('click', () => { if (video.muted || video.volume === 0) soundOn(); else video.muted = true; });
+function addListeners() {
+  $('mute').addEventListener('click', () => { if (video.muted || video.volume === 0) unmute(); else video.muted = true; });
   $('volume').addEventListener('input', () => {
     video.volume = Number($input('volume').value);
     video.muted = video.volume === 0;
   });
-  video.addEventListener('volumechange', drawSound);
-  $('sound').addEventListener('click', soundOn);
+  video.addEventListener('volumechange', drawVolume);
+  $('sound').addEventListener('click', unmute);
   video.addEventListener('click', () => { if (video.paused) play(); });
   $('stats-toggle').addEventListener('click', toggleStats);
   $('quality').addEventListener('change', () => player.layers.choose($select('quality').value));
-  $('full').addEventListener('click', toggleFull);
+  $('full').addEventListener('click', toggleFullscreen);
   $('pip').addEventListener('click', togglePip);
   show($('full'), Boolean(document.fullscreenEnabled || video.webkitEnterFullscreen));
   show($('pip'), Boolean(document.pictureInPictureEnabled));
@@ -351,14 +354,14 @@ function wireControls() {
   $('again').addEventListener('click', () => player.start());
   $('token-form').addEventListener('submit', async (event) => {
     event.preventDefault();
-    const typed = $input('token').value;
+    const input = $input('token').value;
     $input('token').value = '';
-    if (await access.enter(typed)) player.start();
+    if (await access.useInput(input)) player.start();
   });
-  for (const name of ['pointermove', 'pointerdown', 'keydown', 'focusin']) document.addEventListener(name, wakeChrome);
+  for (const name of ['pointermove', 'pointerdown', 'keydown', 'focusin']) document.addEventListener(name, showControls);
   document.addEventListener('keydown', (event) => {
     if (event.ctrlKey || event.metaKey || event.altKey || event.target instanceof HTMLInputElement) return;
-    const action = { m: () => $('mute').click(), f: toggleFull, s: toggleStats, p: togglePip }[event.key];
+    const action = { m: () => $('mute').click(), f: toggleFullscreen, s: toggleStats, p: togglePip }[event.key];
     if (action) action();
   });
 }
@@ -374,24 +377,24 @@ window.sluice = {
 
 document.title = `${room} · Sluice`;
 setText($('room'), publication ? `${room} / ${publication}` : room);
-wireControls();
+addListeners();
 player.addEventListener('state', (event) => onState(/** @type {CustomEvent} */ (event).detail));
 player.layers.addEventListener('change', onLayers);
 access.addEventListener('renewed', (event) => player.refresh(/** @type {CustomEvent<string>} */ (event).detail));
 player.addEventListener('media', play);
 player.addEventListener('frame', () => {
   if (player.state !== 'connected' || player.layers.paused) return;
-  clearTimeout(patience);
-  say('playing', 'Live', null);
-  wakeChrome();
+  clearTimeout(explainTimer);
+  setStatus('playing', 'Live', null);
+  showControls();
 });
-// The session ends with the page; a page that comes back from the back/forward cache starts again.
+// End the session with the page, and restart it if the page returns from the back/forward cache.
 window.addEventListener('pagehide', () => player.stop());
 window.addEventListener('pageshow', (event) => { if (event.persisted) player.start(); });
 setInterval(drawStats, STATS_MS);
-setInterval(lookForMedia, STATS_MS);
+setInterval(detectStall, STATS_MS);
 if (query.get('stats') === '1') toggleStats();
 video.muted = embedded ? query.get('muted') !== '0' : query.get('muted') === '1';
 document.body.classList.toggle('embedded', embedded);
-drawSound();
+drawVolume();
 player.start();

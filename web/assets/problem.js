@@ -1,19 +1,18 @@
 /**
- * What went wrong, in words: RFC 9457 problem documents and everything that can
- * happen to a connection, each with the next step.
+ * RFC 9457 problem documents, and the notices that explain them and connection failures to the user.
  * @module
  */
 /** @import * as API from '../types/api.js' */
 
-/** A refusal by the gateway, or no answer at all (status 0). */
+/** Problem is an error response from the gateway, or a failure to get any response (status 0). */
 export class Problem extends Error {
   /**
-   * @param {object} facts
-   * @param {number} facts.status HTTP status; 0 when there was no response
-   * @param {string} [facts.name] last part of the problem type, such as "not-live"
-   * @param {string} [facts.title]
-   * @param {string} [facts.detail]
-   * @param {number} [facts.retryAfterMs] 0 when the gateway did not say
+   * @param {object} fields
+   * @param {number} fields.status HTTP status; 0 when there was no response
+   * @param {string} [fields.name] last part of the problem type, such as "not-live"
+   * @param {string} [fields.title]
+   * @param {string} [fields.detail]
+   * @param {number} [fields.retryAfterMs] 0 without Retry-After
    */
   constructor({ status, name = '', title = '', detail = '', retryAfterMs = 0 }) {
     super(title || detail || `HTTP status ${status}`);
@@ -32,7 +31,7 @@ export const asProblem = (error) => (error instanceof Problem ? error : new Prob
 /**
  * @param {string | null} value Retry-After: seconds or an HTTP date (RFC 9110 section 10.2.3)
  * @param {number} now milliseconds since 1970
- * @returns {number} milliseconds, 0 when absent or senseless, at most five minutes
+ * @returns {number} milliseconds, at most five minutes; 0 if absent or invalid
  */
 export function retryAfterMs(value, now = Date.now()) {
   if (!value) return 0;
@@ -41,57 +40,56 @@ export function retryAfterMs(value, now = Date.now()) {
 }
 
 /**
- * @param {Response} response anything but a success
+ * @param {Response} response an error response
  * @returns {Promise<Problem>}
  */
 export async function problemOf(response) {
-  const facts = { status: response.status, retryAfterMs: retryAfterMs(response.headers.get('Retry-After')) };
+  const fields = { status: response.status, retryAfterMs: retryAfterMs(response.headers.get('Retry-After')) };
   const type = response.headers.get('Content-Type') ?? '';
-  const body = await response.text().catch(() => ''); // the status alone is worth telling
-  if (!/^application\/(problem\+)?json/i.test(type)) return new Problem(facts);
+  const body = await response.text().catch(() => ''); // the status alone is still useful
+  if (!/^application\/(problem\+)?json/i.test(type)) return new Problem(fields);
   try {
     const document = JSON.parse(body);
     /** @param {unknown} value */
     const text = (value) => (typeof value === 'string' ? value : '');
     return new Problem({
-      ...facts,
+      ...fields,
       name: text(document.type).split('/').pop() ?? '',
       title: text(document.title),
       detail: text(document.detail),
     });
   } catch {
-    return new Problem(facts);
+    return new Problem(fields);
   }
 }
 
 /**
- * @typedef {object} Words
+ * @typedef {object} Notice a message for the user
  * @property {string} title one line
- * @property {string} detail why, as far as it is known
- * @property {string} next what the reader can do
- * @property {boolean} [askToken] a token field belongs beside it
+ * @property {string} detail the cause, if known
+ * @property {string} next what the user can do
+ * @property {boolean} [askToken] show a token field with it
  */
 
-/** @type {Words} */
+/** @type {Notice} */
 export const BAD_INVITE = { title: 'This invite is not valid.', detail: 'It has expired or was revoked, or the link is incomplete.', next: 'Ask for a new link.' };
 
 /**
  * @param {Problem} problem
  * @param {'viewer' | 'publisher'} role
- * @returns {Words}
+ * @returns {Notice}
  */
-export function wordsFor(problem, role) {
-  const own = byName(problem, role) ?? byStatus(problem, role);
-  // The gateway's detail is for whoever writes a client or runs the room. It stands where
-  // this page has nothing to say in words for its readers.
-  return { ...own, detail: own.detail || problem.detail };
+export function noticeFor(problem, role) {
+  const notice = byName(problem, role) ?? byStatus(problem, role);
+  // The gateway's detail is written for developers and operators, so it is only a fallback.
+  return { ...notice, detail: notice.detail || problem.detail };
 }
 
-/** @param {Problem} problem @param {'viewer' | 'publisher'} role @returns {Words | undefined} */
+/** @param {Problem} problem @param {'viewer' | 'publisher'} role @returns {Notice | undefined} */
 function byName({ problem, detail }, role) {
   switch (problem) {
     case 'not-live':
-      return { title: 'Nobody is on air yet.', detail: 'The picture starts by itself.', next: '' };
+      return { title: 'The stream has not started yet.', detail: 'Playback starts automatically.', next: '' };
     case 'join-refused': // the player and the publisher report a failed join only for an invite
       return { ...BAD_INVITE, askToken: true };
     case 'token-revoked':
@@ -100,15 +98,15 @@ function byName({ problem, detail }, role) {
       return { title: 'The room is locked.', detail: 'It does not accept new participants.', next: 'Ask a moderator to unlock it.' };
     case 'publication-busy':
       return {
-        title: 'Somebody is already publishing here.',
+        title: 'This publication name is already in use.',
         detail: 'This room has a live publication of the same name.',
         next: 'Choose another publication name, or try again when the other one has stopped.',
       };
     case 'sdp-no-common-codec':
       return role === 'viewer'
-        ? wordsForCodec(detail)
+        ? noticeForCodec(detail)
         : {
-          title: 'The gateway takes none of the offered codecs.',
+          title: 'The gateway supports none of the offered codecs.',
           detail: '',
           next: 'Choose another codec and start again.',
         };
@@ -117,18 +115,18 @@ function byName({ problem, detail }, role) {
   }
 }
 
-/** Recommends no codec by name: any one of them may be the one that this browser lacks. */
+/** This advice names no codec, because the browser may lack any of them. */
 export const OTHER_CODEC = 'Try another browser, or ask the publisher for another codec.';
 
 /**
- * Names the video codec on air that this browser lacks.
- * @param {string} refusal the gateway's detail, which names the codec on air before any other
+ * Returns a notice that names the room's video codec if this browser lacks it.
+ * @param {string} gatewayDetail the gateway's detail, which names the room's codec first
  * @param {string[]} [decoders] MIME types
- * @returns {Words}
+ * @returns {Notice}
  */
-export function wordsForCodec(refusal, decoders = RTCRtpReceiver.getCapabilities('video')?.codecs.map((codec) => codec.mimeType) ?? []) {
+export function noticeForCodec(gatewayDetail, decoders = RTCRtpReceiver.getCapabilities('video')?.codecs.map((codec) => codec.mimeType) ?? []) {
   const title = 'This browser cannot play the codec on air.';
-  const codec = /\b(H26[45]|VP[89]|AV1)\b/.exec(refusal)?.[0];
+  const codec = /\b(H26[45]|VP[89]|AV1)\b/.exec(gatewayDetail)?.[0];
   if (!codec || decoders.includes(`video/${codec}`)) return { title, detail: '', next: OTHER_CODEC };
   return {
     title,
@@ -139,27 +137,27 @@ export function wordsForCodec(refusal, decoders = RTCRtpReceiver.getCapabilities
   };
 }
 
-/** @param {Problem} problem @param {'viewer' | 'publisher'} role @returns {Words} */
+/** @param {Problem} problem @param {'viewer' | 'publisher'} role @returns {Notice} */
 function byStatus({ status, title }, role) {
-  const doing = role === 'viewer' ? 'watch' : 'publish';
+  const verb = role === 'viewer' ? 'watch' : 'publish';
   if (status === 0) {
     return {
-      title: 'The gateway does not answer.',
+      title: 'The gateway does not respond.',
       detail: 'The network is down, or the gateway is restarting.',
       next: 'This page keeps trying.',
     };
   }
   if (status === 401) {
     return {
-      title: `A token or a password is needed to ${doing} here.`,
-      detail: 'This room is not open to everybody, or what you entered is not known.',
+      title: `A token or a password is needed to ${verb} here.`,
+      detail: 'This room is private, or the token or password is not valid.',
       next: 'Enter the token or the password that you were given.',
       askToken: true,
     };
   }
   if (status === 403) {
     return {
-      title: `This token does not allow you to ${doing} here.`,
+      title: `This token does not allow you to ${verb} here.`,
       detail: '', // the gateway's detail names the missing grant
       next: 'Enter another token, or ask for one for this room.',
       askToken: true,
@@ -168,45 +166,45 @@ function byStatus({ status, title }, role) {
   if (status === 404) {
     return {
       title: 'There is no such room.',
-      detail: 'The name in the address is not a room, or it is not for you.',
+      detail: 'The room does not exist, or you do not have access to it.',
       next: 'Check the address. If you were given a token, enter it.',
       askToken: true,
     };
   }
-  if (status === 409) return { title: title || 'The room does not take this now.', detail: '', next: 'Try again in a moment.' };
+  if (status === 409) return { title: title || 'The room cannot accept this now.', detail: '', next: 'Try again in a moment.' };
   if (status === 422) return { title: title || 'The gateway refused the offer.', detail: '', next: 'Try another browser.' };
-  if (status === 429) return { title: 'Too many attempts.', detail: '', next: 'This page tries again by itself.' };
+  if (status === 429) return { title: 'Too many attempts.', detail: '', next: 'This page retries automatically.' };
   if (status === 503) {
     return {
-      title: 'There is no place left at the moment.',
-      detail: 'The room is full, or the gateway is full or closing.',
-      next: 'This page tries again by itself.',
+      title: 'There is no capacity at the moment.',
+      detail: 'The room is full, or the gateway is full or shutting down.',
+      next: 'This page retries automatically.',
     };
   }
   if (status >= 500) {
-    return { title: title || 'The gateway has a problem.', detail: `It answered with status ${status}.`, next: 'This page tries again by itself.' };
+    return { title: title || 'The gateway has a problem.', detail: `It responded with status ${status}.`, next: 'This page retries automatically.' };
   }
-  return { title: title || 'The gateway refused.', detail: `It answered with status ${status}.`, next: 'Reload the page to try again.' };
+  return { title: title || 'The gateway refused.', detail: `It responded with status ${status}.`, next: 'Reload the page to try again.' };
 }
 
 /**
- * What the gateway says is wrong with a session.
- * @param {API.Status | null | undefined} status as Session.status() gives it
- * @returns {Words | null} null when nothing is, as far as it knows
+ * Returns the gateway's advice for a session as a notice.
+ * @param {API.Status | null | undefined} status from Session.status()
+ * @returns {Notice | null} null if the gateway reports no problem
  */
-export function wordsForStatus(status) {
+export function noticeForStatus(status) {
   const advice = status?.advice;
   if (typeof advice?.title !== 'string' || typeof advice?.next !== 'string' || advice.title === '') return null;
   return { title: advice.title, detail: '', next: advice.next };
 }
 
 /**
- * Why a connection was lost, for the reader.
- * @param {string} cause as given by watch()
- * @param {string[]} addresses where the gateway said its media is
- * @returns {Words}
+ * Returns the notice for a lost connection.
+ * @param {string} cause from watch()
+ * @param {string[]} addresses the gateway's media addresses
+ * @returns {Notice}
  */
-export function wordsForLoss(cause, addresses) {
+export function noticeForLoss(cause, addresses) {
   switch (cause) {
     case 'ended':
       return { title: 'The gateway ended the session.', detail: '', next: 'Joining again.' };
@@ -227,6 +225,6 @@ export function wordsForLoss(cause, addresses) {
         next: 'Trying again.',
       };
     default:
-      return { title: 'The connection was lost.', detail: 'The network went away for some seconds.', next: 'Trying again.' };
+      return { title: 'The connection was lost.', detail: 'The network was unavailable for a few seconds.', next: 'Trying again.' };
   }
 }

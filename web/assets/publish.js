@@ -1,57 +1,57 @@
 /**
- * The page /publish/{room}.
+ * The /publish/{room} page.
  *
- * Query, for links and tests: ?codec=h264|vp8|vp9|av1, ?video=camera|screen|none, ?audio=0|1,
- * ?width= and ?height= (pixels), ?fps=, ?bitrate= (kbit/s), ?publication=name,
- * ?simulcast=1, ?auto=1 (goes live at once). Fragment: #token=… or #invite=….
+ * Query: ?codec=h264|vp8|vp9|av1, ?video=camera|screen|none, ?audio=0|1, ?width= and ?height= (pixels), ?fps=,
+ * ?bitrate= (kbit/s), ?publication=name, ?simulcast=1, ?auto=1 (goes live immediately). Fragment: #token=… or
+ * #invite=….
  *
- * Measurement hook: window.sluice as on the play page (see play.js); stats() gives what is sent.
+ * window.sluice has the same hooks as in play.js; stats() describes the outgoing media.
  * @module
  */
 import { Access } from './access.js';
 import { AdminAPI } from './adminapi.js';
-import { INSECURE, Level, canCapture, canShareScreen, capture, wordsForCapture } from './capture.js';
+import { INSECURE, LevelMeter, canCapture, canShareScreen, capture, noticeForCapture } from './capture.js';
 import { Credentials } from './credentials.js';
 import { InviteDialog, canInvite } from './invites.js';
 import { demandText, layerName } from './layers.js';
 import { pageLink } from './links.js';
 import { sent } from './stats.js';
 import {
-  $, $button, $input, $select, NAME, bitrateText, copyOnClick, endpoint, find, msText, percentText, place, plainText, secondsText, setText, show, sizeText, writeRows,
+  $, $button, $input, $select, NAME, bitrateText, copyOnClick, endpoint, find, msText, percentText, parseLocation, plainText, secondsText, setText, show, sizeText, writeRows,
 } from './ui.js';
-import { newFacts, note } from './connection.js';
+import { newDiagnostics, note } from './connection.js';
 import { Publisher, sendableCodecs } from './whip.js';
 
 const STATS_MS = 1000;
 const LEVEL_MS = 66;
 const HEALTH_MS = 2000;
 
-const { base, room, query } = place('publish');
+const { base, room, query } = parseLocation('publish');
 const credentials = new Credentials(`publish:${room}`);
 const access = new Access(base, room, credentials);
 const api = new AdminAPI(base, () => credentials.token);
-let typed = credentials.token; // that the token is for: itself, or a password
-const level = new Level();
+let lastInput = credentials.token; // the token or password that the current token came from
+const level = new LevelMeter();
 const video = $('video', HTMLVideoElement);
 
 /** @type {MediaStream | null} */
 let stream = null;
 /** @type {Publisher | null} */
 let publisher = null;
-let facts = newFacts();
-let capturing = 0; // number of the newest attempt to capture
+let facts = newDiagnostics();
+let captureGeneration = 0; // identifies the latest capture attempt
 let liveSince = 0;
-let advised = false; // the trouble shown is the gateway's word on what it gets
+let showsDiagnosis = false; // the warning on display is the gateway's diagnosis
 /** @type {{pc: RTCPeerConnection, report: RTCStatsReport} | null} */
 let previous = null;
 
 // ---- settings ---------------------------------------------------------------------
 
-/** @returns {import('./capture.js').Wish} */
-function wish() {
+/** @returns {import('./capture.js').CaptureOptions} */
+function captureOptions() {
   const [width, height] = $select('size').value.split('x').map(Number);
   return {
-    source: /** @type {import('./capture.js').Wish['source']} */ (find($('source'), ':checked', HTMLInputElement).value),
+    source: /** @type {import('./capture.js').CaptureOptions['source']} */ (find($('source'), ':checked', HTMLInputElement).value),
     audio: $select('microphone').value !== 'off',
     cameraId: $select('camera').value,
     microphoneId: $select('microphone').value === 'off' ? '' : $select('microphone').value,
@@ -89,16 +89,16 @@ function readQuery() {
   $('more', HTMLDetailsElement).open = $input('publication').value !== '' || credentials.token !== '';
 }
 
-/** @param {HTMLSelectElement} select @param {MediaDeviceInfo[]} devices @param {string} first */
-function fill(select, devices, first) {
+/** @param {HTMLSelectElement} select @param {MediaDeviceInfo[]} devices @param {string} defaultLabel */
+function fill(select, devices, defaultLabel) {
   const chosen = select.value;
-  const options = [new Option(first, ''), ...devices.map((device, i) => new Option(device.label || `${first} ${i + 1}`, device.deviceId))];
+  const options = [new Option(defaultLabel, ''), ...devices.map((device, i) => new Option(device.label || `${defaultLabel} ${i + 1}`, device.deviceId))];
   if (select.id === 'microphone') options.push(new Option('No sound', 'off'));
   select.replaceChildren(...options);
   if (options.some((option) => option.value === chosen)) select.value = chosen;
 }
 
-/** Names of devices are told only after the reader allowed one. */
+/** Fills the device menus. Browsers provide labels only after the user has granted access. */
 async function listDevices() {
   const devices = (await navigator.mediaDevices.enumerateDevices().catch(() => [])).filter((d) => d.deviceId && d.deviceId !== 'default');
   fill($select('camera'), devices.filter((d) => d.kind === 'videoinput'), 'Default camera');
@@ -126,7 +126,7 @@ function drawLink() {
   $('open-link', HTMLAnchorElement).href = playLink();
 }
 
-// ---- what is said -------------------------------------------------------------------
+// ---- status -------------------------------------------------------------------------
 
 /** @type {Record<string, [string, string]>} */
 const PILLS = {
@@ -152,47 +152,47 @@ function drawState(state) {
   show($('stop'), running);
   show($('live-badge'), state === 'connected');
   for (const id of ['codec', 'simulcast', 'publication', 'token']) $(id).toggleAttribute('disabled', running);
-  const hasStream = stream !== null || wish().source === 'screen';
+  const hasStream = stream !== null || captureOptions().source === 'screen';
   $button('start').disabled = !hasStream;
-  setText($('start'), wish().source === 'screen' && !stream ? 'Choose a screen and go live' : 'Go live');
+  setText($('start'), captureOptions().source === 'screen' && !stream ? 'Choose a screen and go live' : 'Go live');
   setText($('announce'), text);
 }
 
-/** @param {Partial<import('./problem.js').Words> | null} words null when all is well */
-function trouble(words) {
-  show($('trouble'), words !== null);
-  show($('enter-token'), Boolean(words?.askToken));
-  setText($('trouble-title'), words?.title ?? '');
-  setText($('trouble-detail'), words?.detail ?? '');
-  setText($('trouble-next'), words?.next ?? '');
-  if (words) setText($('announce'), [words.title, words.detail, words.next].filter(Boolean).join(' '));
+/** @param {Partial<import('./problem.js').Notice> | null} notice null hides the warning */
+function showWarning(notice) {
+  show($('trouble'), notice !== null);
+  show($('enter-token'), Boolean(notice?.askToken));
+  setText($('trouble-title'), notice?.title ?? '');
+  setText($('trouble-detail'), notice?.detail ?? '');
+  setText($('trouble-next'), notice?.next ?? '');
+  if (notice) setText($('announce'), [notice.title, notice.detail, notice.next].filter(Boolean).join(' '));
 }
 
-/** Shows what the gateway finds wrong with what it gets. */
-async function lookAfter() {
-  const mine = publisher;
-  if (document.hidden || mine?.state !== 'connected') {
-    advised = false;
+/** Shows the gateway's diagnosis of the published stream, if there is one. */
+async function checkHealth() {
+  const current = publisher;
+  if (document.hidden || current?.state !== 'connected') {
+    showsDiagnosis = false;
     return;
   }
-  const words = await mine.why();
-  if (mine !== publisher || mine.state !== 'connected') return;
-  if (words || advised) trouble(words);
-  advised = words !== null;
+  const notice = await current.diagnose();
+  if (current !== publisher || current.state !== 'connected') return;
+  if (notice || showsDiagnosis) showWarning(notice);
+  showsDiagnosis = notice !== null;
 }
 
-/** @param {Partial<import('./problem.js').Words> | null} words null shows the picture @param {boolean} [again] offers a button */
-function placeholder(words, again = false) {
-  show($('placeholder'), words !== null);
-  setText($('notice-title'), words?.title ?? '');
-  setText($('notice-detail'), words?.detail ?? '');
-  setText($('notice-next'), words?.next ?? '');
-  show($('retry-media'), again);
-  if (words) setText($('announce'), [words.title, words.detail, words.next].filter(Boolean).join(' '));
+/** @param {Partial<import('./problem.js').Notice> | null} notice null shows the preview @param {boolean} [canRetry] shows the retry button */
+function showPlaceholder(notice, canRetry = false) {
+  show($('placeholder'), notice !== null);
+  setText($('notice-title'), notice?.title ?? '');
+  setText($('notice-detail'), notice?.detail ?? '');
+  setText($('notice-next'), notice?.next ?? '');
+  show($('retry-media'), canRetry);
+  if (notice) setText($('announce'), [notice.title, notice.detail, notice.next].filter(Boolean).join(' '));
 }
 
 /** @param {import('./connection.js').Change} change */
-function onState({ state, words, problem, retryMs = 0 }) {
+function onState({ state, notice, problem, retryMs = 0 }) {
   if (state === 'refused' && access.next(problem)) {
     publisher?.start();
     return;
@@ -200,75 +200,75 @@ function onState({ state, words, problem, retryMs = 0 }) {
   if (state === 'connected') {
     show($('link-note'), Boolean(credentials.token || credentials.invite)); // a room that anyone may publish to is not private
     liveSince ||= Date.now();
-    trouble(null);
+    showWarning(null);
   } else if (state === 'interrupted') {
-    trouble({ title: 'The connection is interrupted.', detail: 'Mending it.' });
+    showWarning({ title: 'The connection is interrupted.', detail: 'Reconnecting.' });
   } else if (state === 'retrying') {
-    trouble({ ...words, next: `${words?.next ?? ''} Next attempt in ${secondsText(retryMs)}.`.trim() });
+    showWarning({ ...notice, next: `${notice?.next ?? ''} Next attempt in ${secondsText(retryMs)}.`.trim() });
   } else if (state === 'refused') {
     liveSince = 0;
-    trouble(words ?? {});
+    showWarning(notice ?? {});
   }
   drawState(state);
 }
 
 // ---- capture --------------------------------------------------------------------------
 
-/** Captures anew after a change of settings; a live session gets the new tracks. */
+/** Captures again after a change of settings, and passes the new tracks to a live session. */
 async function recapture() {
-  const number = ++capturing;
-  const want = wish();
-  if (!canCapture() || (want.source === 'screen' && !canShareScreen())) {
-    placeholder(canCapture() ? { title: 'This browser cannot share its screen.', detail: '', next: 'Choose the camera, or use a computer.' } : INSECURE);
+  const generation = ++captureGeneration;
+  const options = captureOptions();
+  if (!canCapture() || (options.source === 'screen' && !canShareScreen())) {
+    showPlaceholder(canCapture() ? { title: 'This browser cannot share its screen.', detail: '', next: 'Choose the camera, or use a computer.' } : INSECURE);
     return false;
   }
-  if (want.source === 'none' && !want.audio) {
+  if (options.source === 'none' && !options.audio) {
     release();
-    placeholder({ title: 'Nothing to send.', detail: '', next: 'Choose a microphone or a picture.' });
+    showPlaceholder({ title: 'Nothing to send.', detail: '', next: 'Choose a microphone or a picture.' });
     return false;
   }
-  let fresh;
+  let newStream;
   try {
-    fresh = await capture(want);
+    newStream = await capture(options);
   } catch (error) {
     note(facts, 'capture', String(error));
-    if (number !== capturing) return false;
+    if (generation !== captureGeneration) return false;
     if (!publisher) release();
-    placeholder(wordsForCapture(error, want.source), want.source !== 'screen');
+    showPlaceholder(noticeForCapture(error, options.source), options.source !== 'screen');
     return false;
   }
-  if (number !== capturing) { // a later choice overtook this one
-    for (const track of fresh.getTracks()) track.stop();
+  if (generation !== captureGeneration) { // superseded by a later call
+    for (const track of newStream.getTracks()) track.stop();
     return false;
   }
-  await take(fresh, want.source);
+  await useStream(newStream, options.source);
   return true;
 }
 
-/** @param {MediaStream} fresh @param {string} source */
-async function take(fresh, source) {
+/** @param {MediaStream} newStream @param {string} source */
+async function useStream(newStream, source) {
   const old = stream;
-  stream = fresh;
-  video.srcObject = fresh;
-  video.play().catch(() => {}); // muted: browsers start it without a click
+  stream = newStream;
+  video.srcObject = newStream;
+  video.play().catch(() => {}); // muted video plays without a user gesture
   $('preview').dataset.kind = source;
-  placeholder(fresh.getVideoTracks().length ? null : { title: 'Sound only', detail: 'No picture is sent.' });
-  level.listen(fresh);
+  showPlaceholder(newStream.getVideoTracks().length ? null : { title: 'Sound only', detail: 'No picture is sent.' });
+  level.listen(newStream);
   applyMutes();
-  await publisher?.replaceTracks(fresh);
+  await publisher?.replaceTracks(newStream);
   for (const track of old?.getTracks() ?? []) track.stop();
-  fresh.getVideoTracks()[0]?.addEventListener('ended', onEnded);
+  newStream.getVideoTracks()[0]?.addEventListener('ended', onEnded);
   listDevices();
 }
 
-/** The reader ended the sharing in the browser's own bar, or unplugged the camera. */
+/** Handles the user ending the screen share in the browser's UI, or unplugging the camera. */
 function onEnded() {
-  const screen = wish().source === 'screen';
+  const screen = captureOptions().source === 'screen';
   stop();
   release();
-  placeholder(screen
+  showPlaceholder(screen
     ? { title: 'The screen is no longer shared.', detail: '', next: 'Press the button to share again.' }
-    : { title: 'The camera is gone.', detail: '', next: 'Plug it in and try again.' }, !screen);
+    : { title: 'The camera was disconnected.', detail: '', next: 'Plug it in and try again.' }, !screen);
   drawState('idle');
 }
 
@@ -290,18 +290,18 @@ function applyMutes() {
   }
 }
 
-// ---- on air -----------------------------------------------------------------------------
+// ---- publishing -------------------------------------------------------------------------
 
 async function start() {
-  trouble(null);
+  showWarning(null);
   if (!$input('publication').checkValidity()) {
     $('more', HTMLDetailsElement).open = true;
     $input('publication').reportValidity();
     return;
   }
-  if ($input('token').value !== typed) {
-    typed = $input('token').value;
-    await access.enter(typed);
+  if ($input('token').value !== lastInput) {
+    lastInput = $input('token').value;
+    await access.useInput(lastInput);
     drawInvite();
   }
   const ended = !stream || stream.getTracks().every((track) => track.readyState === 'ended');
@@ -314,15 +314,15 @@ async function start() {
     sending: {
       codec: $select('codec').value,
       maxBitrate: Number($select('bitrate').value) * 1000,
-      maxFramerate: wish().fps,
+      maxFramerate: captureOptions().fps,
       simulcast: $input('simulcast').checked,
-      stereo: wish().source === 'screen',
+      stereo: captureOptions().source === 'screen',
     },
   });
   facts = publisher.facts;
   window.sluice.session = facts;
-  const mine = publisher;
-  publisher.addEventListener('state', (event) => { if (mine === publisher) onState(/** @type {CustomEvent} */ (event).detail); });
+  const current = publisher;
+  publisher.addEventListener('state', (event) => { if (current === publisher) onState(/** @type {CustomEvent} */ (event).detail); });
   publisher.start();
 }
 
@@ -330,12 +330,12 @@ function stop() {
   publisher?.stop();
   publisher = null;
   liveSince = 0;
-  trouble(null);
+  showWarning(null);
   drawState('stopped');
   drawStats();
 }
 
-// ---- figures ------------------------------------------------------------------------------
+// ---- statistics ---------------------------------------------------------------------------
 
 /** @returns {Promise<import('./stats.js').SentFlow | null>} */
 async function measure() {
@@ -368,17 +368,17 @@ async function drawStats() {
     ['Round trip', msText(flow?.rttMs)],
     ['Loss reported', percentText(v?.loss ?? a?.loss)],
     ['Quality limited by', v ? LIMITS[v.limited ?? ''] ?? '–' : '–'],
-    ['Keyframes', v ? `${v.keyframes} (${v.keyframeRequests} asked for)` : '–'],
+    ['Keyframes', v ? `${v.keyframes} (${v.keyframeRequests} requested)` : '–'],
     ['Network estimate', bitrateText(flow?.availableBitrate)],
     ['Transport', plainText(flow?.transport)],
   ]);
   if (liveSince) {
     const seconds = Math.floor((Date.now() - liveSince) / 1000);
     /** @param {number} n */
-    const two = (n) => String(n).padStart(2, '0');
+    const pad = (n) => String(n).padStart(2, '0');
     const hours = Math.floor(seconds / 3600);
     const minutes = Math.floor(seconds / 60) % 60;
-    setText($('clock'), `${hours ? `${hours}:${two(minutes)}` : minutes}:${two(seconds % 60)}`);
+    setText($('clock'), `${hours ? `${hours}:${pad(minutes)}` : minutes}:${pad(seconds % 60)}`);
   }
 }
 
@@ -391,7 +391,7 @@ function drawLevel() {
 
 // ---- start ----------------------------------------------------------------------------------
 
-function wire() {
+function addListeners() {
   $('start').addEventListener('click', start);
   $('stop').addEventListener('click', stop);
   $('retry-media').addEventListener('click', async () => { if (await recapture()) drawState('idle'); });
@@ -408,25 +408,25 @@ function wire() {
     });
   }
   for (const id of ['camera', 'microphone', 'size', 'fps', 'source']) $(id).addEventListener('change', onSettings);
-  $('bitrate').addEventListener('change', () => publisher?.setBitrate(Number($select('bitrate').value) * 1000).catch(() => {})); // next start has it
+  $('bitrate').addEventListener('change', () => publisher?.setBitrate(Number($select('bitrate').value) * 1000).catch(() => {})); // the next session uses the new value anyway
   $('publication').addEventListener('input', drawLink);
   copyOnClick($('copy-link'), playLink);
   $('invite').addEventListener('click', () => new InviteDialog({ api, base, room, pages: ['play', 'embed'], viewOnly: true, publication: publicationName() }).open());
   access.addEventListener('renewed', (event) => publisher?.refresh(/** @type {CustomEvent<string>} */ (event).detail));
-  // The session ends with the page; the camera light goes out by itself.
+  // End the session with the page. The browser releases the camera.
   window.addEventListener('pagehide', () => publisher?.stop());
   window.addEventListener('pageshow', (event) => { if (event.persisted) stop(); });
   navigator.mediaDevices?.addEventListener?.('devicechange', listDevices);
 }
 
 async function onSettings() {
-  const want = wish();
-  show($('camera-field'), want.source === 'camera');
-  if (want.source === 'screen' && !publisher) {
-    // Asked for when the reader goes live: that click is the gesture browsers demand.
-    capturing++;
+  const options = captureOptions();
+  show($('camera-field'), options.source === 'camera');
+  if (options.source === 'screen' && !publisher) {
+    // Capture the screen only when the user goes live, because browsers require that click.
+    captureGeneration++;
     release();
-    placeholder({ title: 'Share a screen, a window or a tab.', detail: 'You choose which one when you go live.', next: '' });
+    showPlaceholder({ title: 'Share a screen, a window or a tab.', detail: 'You choose which one when you go live.', next: '' });
   } else await recapture();
   if (!publisher) drawState('idle');
 }
@@ -441,13 +441,13 @@ window.sluice = {
 document.title = `Publish ${room} · Sluice`;
 setText($('room'), room);
 readQuery();
-wire();
+addListeners();
 drawLink();
 drawInvite();
 drawState('idle');
 drawStats();
 setInterval(drawStats, STATS_MS);
 setInterval(drawLevel, LEVEL_MS);
-setInterval(lookAfter, HEALTH_MS);
+setInterval(checkHealth, HEALTH_MS);
 await onSettings();
 if (query.get('auto') === '1') start();

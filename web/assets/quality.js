@@ -1,12 +1,12 @@
 /**
- * How good a connection is, as bars and as a word. Pure functions.
+ * Pure functions that grade a connection's quality.
  * @module
  */
 
 /**
  * @typedef {object} Grade
  * @property {0 | 1 | 2 | 3} bars
- * @property {string} text one word or two
+ * @property {string} text a short label
  */
 
 /** @type {Grade} */
@@ -31,7 +31,7 @@ export function grade(flow, connected) {
   return { bars: 3, text: 'Good' };
 }
 
-/** @param {Grade[]} grades @returns {Grade} the worst one; of none: unknown */
+/** @param {Grade[]} grades @returns {Grade} the worst grade, or UNKNOWN_GRADE for an empty list */
 export function worst(grades) {
   return grades.length ? grades.reduce((a, b) => (b.bars < a.bars ? b : a)) : UNKNOWN_GRADE;
 }

@@ -8,33 +8,33 @@ import { AdminAPI } from './adminapi.js';
 import { Credentials } from './credentials.js';
 import { asProblem } from './problem.js';
 import { RecordingView } from './recordingview.js';
-import { factsOf, isRunning, manifestOf, nearURL, startText, stateOf, verdictOf } from './recordingwords.js';
-import { $, $input, find, make, place, setText, show, stamp } from './ui.js';
-import { Lines, drawPill, onClick, problemText, sure } from './widgets.js';
+import { summaryOf, isRunning, manifestOf, localFileURL, startText, stateOf, completenessText } from './recordingformat.js';
+import { $, $input, find, createElement, parseLocation, setText, show, cloneTemplate } from './ui.js';
+import { KeyedList, drawPill, onClick, problemText, confirmDialog } from './widgets.js';
 
 const REFRESH_MS = 2000;
-const RUNNING_MS = 1000; // its length is shown in seconds
-const SAVE_MS = 60000; // a browser that asks where to save reads the file after that
+const RUNNING_REFRESH_MS = 1000; // its length is shown in seconds
+const BLOB_LIFETIME_MS = 60000; // a browser that prompts for a location reads the blob only afterwards
 
-const { base, room } = place('recordings');
+const { base, room } = parseLocation('recordings');
 const credentials = new Credentials(`recordings:${room}`);
 const api = new AdminAPI(base, () => credentials.token || credentials.adminToken);
 const view = new RecordingView(base);
-const lines = new Lines($('recordings'), beginLine, drawLine);
+const rows = new KeyedList($('recordings'), createRow, drawRow);
 
-/** @type {API.Recording[]} the newest first */
+/** @type {API.Recording[]} newest first */
 let recordings = [];
 
-// ---- acts ----------------------------------------------------------------------
+// ---- actions -------------------------------------------------------------------
 
-/** Does something, tells when it could not be done, and looks again. @param {() => Promise<unknown>} act */
-async function doing(act) {
-  tell($('notice'), '');
+/** Runs an action, shows its error if it fails, and refreshes the list. @param {() => Promise<unknown>} action */
+async function runAction(action) {
+  showMessage($('notice'), '');
   try {
-    await act();
+    await action();
   } catch (error) {
-    // The gateway's advice for this one is for viewers.
-    tell($('notice'), asProblem(error).problem === 'not-live' ? 'Nobody is on air. A recording can start when somebody publishes here.' : problemText(error));
+    // The gateway's advice for not-live is written for viewers.
+    showMessage($('notice'), asProblem(error).problem === 'not-live' ? 'Nobody is on air. A recording can start once the room has a publisher.' : problemText(error));
     $('notice').scrollIntoView({ block: 'nearest' });
   }
   await refresh();
@@ -42,8 +42,8 @@ async function doing(act) {
 
 /** @param {API.Recording} r */
 async function remove(r) {
-  if (!await sure('Delete this recording?', `The files from ${startText(r)} are deleted for good.`, 'Delete')) return;
-  await doing(async () => {
+  if (!await confirmDialog('Delete this recording?', `The files from ${startText(r)} are deleted permanently.`, 'Delete')) return;
+  await runAction(async () => {
     await api.deleteRecording(r.id);
     if (view.recording?.id === r.id) view.draw(null);
   });
@@ -53,51 +53,51 @@ async function saveManifest() {
   if (!view.recording) return;
   const text = JSON.stringify(manifestOf(await api.recording(view.recording.id)), null, 1);
   const href = URL.createObjectURL(new Blob([text, '\n'], { type: 'application/json' }));
-  Object.assign(make('a'), { href, download: 'recording.json' }).click();
-  setTimeout(() => URL.revokeObjectURL(href), SAVE_MS);
+  Object.assign(createElement('a'), { href, download: 'recording.json' }).click();
+  setTimeout(() => URL.revokeObjectURL(href), BLOB_LIFETIME_MS);
 }
 
-// ---- what is shown ------------------------------------------------------------------
+// ---- rendering ----------------------------------------------------------------------
 
 /** @param {HTMLElement} element @param {string} text '' hides it */
-function tell(element, text) {
+function showMessage(element, text) {
   setText(element, text);
   show(element, text !== '');
 }
 
 /** @param {string} _id @param {() => API.Recording} item */
-function beginLine(_id, item) {
-  const line = stamp('recording-template');
-  find(line, '.choose').addEventListener('click', () => {
+function createRow(_id, item) {
+  const row = cloneTemplate('recording-template');
+  find(row, '.choose').addEventListener('click', () => {
     draw(item());
     $('view').focus({ preventScroll: true });
     view.reveal();
   });
-  find(line, 'img').addEventListener('error', () => show(find(line, 'img'), false));
-  onClick(find(line, '.act'), () => (isRunning(item()) ? doing(() => api.stopRecording(item().id)) : remove(item())));
-  return line;
+  find(row, 'img').addEventListener('error', () => show(find(row, 'img'), false));
+  onClick(find(row, '.act'), () => (isRunning(item()) ? runAction(() => api.stopRecording(item().id)) : remove(item())));
+  return row;
 }
 
-/** @param {HTMLElement} line @param {API.Recording} r */
-function drawLine(line, r) {
+/** @param {HTMLElement} row @param {API.Recording} r */
+function drawRow(row, r) {
   /** @param {string} selector */
-  const at = (selector) => find(line, selector);
+  const child = (selector) => find(row, selector);
   const { tone, text } = stateOf(r);
-  drawPill(at('.pill'), tone, text);
-  at('.choose').setAttribute('aria-current', String(r.id === view.recording?.id));
-  setText(at('.when'), startText(r));
-  setText(at('.facts'), factsOf(r));
-  setText(at('.verdict'), verdictOf(r));
-  at('.verdict').classList.toggle('fault', !r.complete);
-  tell(at('.error'), r.error ?? '');
-  const act = isRunning(r) ? 'Stop' : 'Delete';
-  setText(at('.act'), act);
-  at('.act').className = `act ${isRunning(r) ? 'danger' : 'secondary'}`;
-  at('.act').setAttribute('aria-label', `${act} the recording from ${startText(r)}`);
+  drawPill(child('.pill'), tone, text);
+  child('.choose').setAttribute('aria-current', String(r.id === view.recording?.id));
+  setText(child('.when'), startText(r));
+  setText(child('.facts'), summaryOf(r));
+  setText(child('.verdict'), completenessText(r));
+  child('.verdict').classList.toggle('fault', !r.complete);
+  showMessage(child('.error'), r.error ?? '');
+  const action = isRunning(r) ? 'Stop' : 'Delete';
+  setText(child('.act'), action);
+  child('.act').className = `act ${isRunning(r) ? 'danger' : 'secondary'}`;
+  child('.act').setAttribute('aria-label', `${action} the recording from ${startText(r)}`);
   const thumbnail = r.parts.find((part) => part.thumbnail_url)?.thumbnail_url;
-  const image = find(line, 'img', HTMLImageElement);
-  if (thumbnail && image.src !== nearURL(base, thumbnail)) {
-    image.src = nearURL(base, thumbnail);
+  const image = find(row, 'img', HTMLImageElement);
+  if (thumbnail && image.src !== localFileURL(base, thumbnail)) {
+    image.src = localFileURL(base, thumbnail);
     show(image, true);
   }
 }
@@ -106,7 +106,7 @@ function drawLine(line, r) {
 function draw(chosen) {
   const focused = document.activeElement;
   view.draw(chosen);
-  lines.update(recordings, (r) => r.id);
+  rows.update(recordings, (r) => r.id);
   show($('ask'), false);
   show($('board'), true);
   show($('columns'), chosen !== null);
@@ -120,41 +120,41 @@ function draw(chosen) {
 function drawList({ items, unreachable }) {
   recordings = items;
   const partial = unreachable.length > 0;
-  tell($('trouble'), partial ? `Recordings may be missing here: no answer from ${unreachable.join(', ')}.` : '');
-  // A node that is late once must not end what is playing.
+  showMessage($('trouble'), partial ? `Recordings may be missing here: no response from ${unreachable.join(', ')}.` : '');
+  // One slow response from a node must not stop playback.
   draw(items.find((r) => r.id === view.recording?.id) ?? (partial ? view.recording : null) ?? items[0] ?? null);
 }
 
 /** @param {import('./problem.js').Problem} error */
 function drawProblem(error) {
   if (error.status !== 401 && error.status !== 403) {
-    tell($('trouble'), `${problemText(error)} This page keeps trying.`);
+    showMessage($('trouble'), `${problemText(error)} This page keeps trying.`);
     return;
   }
   $('video', HTMLVideoElement).pause();
   for (const id of ['trouble', 'board', 'recorded']) show($(id), false);
   show($('ask'), true);
-  const unknown = credentials.token ? 'This token is not known, or has ended.' : 'This page needs a token.';
+  const unknown = credentials.token ? 'This token is unknown or has expired.' : 'This page needs a token.';
   setText($('ask-title'), error.status === 401 ? unknown : 'This token may not see these recordings.');
   $('token').focus();
 }
 
-let asked = 0; // only the answer to the newest question is drawn
+let latestRequest = 0; // only the response to the latest request is drawn
 let timer = 0;
 
 async function refresh() {
-  const mine = ++asked;
+  const request = ++latestRequest;
   clearTimeout(timer);
   try {
     const list = await api.recordings(room);
-    if (mine === asked) drawList(list);
+    if (request === latestRequest) drawList(list);
   } catch (error) {
-    if (mine === asked) drawProblem(asProblem(error));
+    if (request === latestRequest) drawProblem(asProblem(error));
   }
-  if (mine === asked) timer = window.setTimeout(poll, recordings.some(isRunning) ? RUNNING_MS : REFRESH_MS);
+  if (request === latestRequest) timer = window.setTimeout(poll, recordings.some(isRunning) ? RUNNING_REFRESH_MS : REFRESH_MS);
 }
 
-/** A token that was refused is not sent again and again. */
+/** Refreshes the list, unless the page is hidden or the token was rejected. */
 function poll() {
   if (!document.hidden && ($('ask').hidden || !$('trouble').hidden)) refresh();
 }
@@ -163,11 +163,11 @@ function poll() {
 
 document.title = `Recordings of ${room} · Sluice`;
 setText($('room'), room);
-onClick($('start'), () => doing(async () => {
+onClick($('start'), () => runAction(async () => {
   const started = await api.startRecording(room);
   if ($('video', HTMLVideoElement).paused) view.draw(started);
 }));
-onClick($('manifest'), () => doing(saveManifest));
+onClick($('manifest'), () => runAction(saveManifest));
 $('token-form').addEventListener('submit', (event) => {
   event.preventDefault();
   credentials.token = $input('token').value;

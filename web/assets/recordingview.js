@@ -1,29 +1,29 @@
 /**
- * The chosen recording: the player, its parts and their gaps.
+ * The selected recording: its player, parts and gaps.
  * @module
  */
 /** @import * as API from '../types/api.js' */
 import { problemOf } from './problem.js';
-import { clockText, factsOf, gapOf, hasFiles, nearURL, obstacleOf, partFacts, partName, remarksOf, startText } from './recordingwords.js';
-import { $, $select, find, make, setText, show, stamp } from './ui.js';
-import { Lines, count } from './widgets.js';
+import { clockText, summaryOf, gapOf, hasFiles, localFileURL, playbackBlocker, partSummary, partName, remarksOf, startText } from './recordingformat.js';
+import { $, $select, find, createElement, setText, show, cloneTemplate } from './ui.js';
+import { KeyedList, count } from './widgets.js';
 
 const TIMEOUT_MS = 8000;
 
-/** May be drawn at any time: the player is touched only when it gets another file. */
+/** RecordingView can be redrawn at any time. It reloads the player only when the file changes. */
 export class RecordingView {
   #base;
   #video = $('video', HTMLVideoElement);
-  /** @type {Lines<API.Part>} */
-  #parts = new Lines($('part'), (n) => Object.assign(make('option'), { value: n }), (option, part) => setText(option, partName(part)));
-  /** @type {Lines<API.Gap & {key: string}>} */
-  #gaps = new Lines($('gaps'), (_, item) => this.#beginGap(item), (line, gap) => this.#drawGap(line, gap));
+  /** @type {KeyedList<API.Part>} */
+  #parts = new KeyedList($('part'), (n) => Object.assign(createElement('option'), { value: n }), (option, part) => setText(option, partName(part)));
+  /** @type {KeyedList<API.Gap & {key: string}>} */
+  #gaps = new KeyedList($('gaps'), (_, item) => this.#createGapRow(item), (row, gap) => this.#drawGap(row, gap));
   #part = /** @type {API.Part | undefined} */ (undefined);
-  /** Which file the player has, '' for none. Not its URL: the key in that changes every hour. */
+  /** Identifies the loaded file, or ''. The URL is unsuitable, because its key changes every hour. */
   #file = '';
-  /** @type {{title: string, detail: string} | null} why the player gave that file up */
+  /** @type {{title: string, detail: string} | null} why the file failed to play */
   #failure = null;
-  /** What is shown; null for nothing. */
+  /** The recording on display, or null. */
   recording = /** @type {API.Recording | null} */ (null);
 
   /** @param {string} base */
@@ -36,7 +36,7 @@ export class RecordingView {
     });
     this.#video.addEventListener('error', () => this.#onError());
     this.#video.addEventListener('loadeddata', () => {
-      // A browser that lacks the codec of the picture plays the sound alone, and reports no error.
+      // A browser that lacks the video codec plays only the audio and reports no error.
       if (this.#video.videoWidth === 0 && this.#part?.tracks.some((t) => t.kind === 'video' && t.frames > 0)) this.#fail(unplayable(this.#part));
     });
   }
@@ -48,12 +48,12 @@ export class RecordingView {
     if (recording?.id !== this.recording?.id) $select('part').selectedIndex = 0;
     this.recording = recording;
     this.#part = parts[$select('part').selectedIndex];
-    const obstacle = recording && obstacleOf(recording, this.#part);
-    this.#load(recording && !obstacle ? `${recording.id}/${this.#part.n}/${this.#part.sha256}` : '');
+    const blocker = recording && playbackBlocker(recording, this.#part);
+    this.#load(recording && !blocker ? `${recording.id}/${this.#part.n}/${this.#part.sha256}` : '');
     if (!recording) return;
-    this.#drawObstacle(obstacle ?? this.#failure);
+    this.#drawBlocker(blocker ?? this.#failure);
     setText($('view-title'), startText(recording));
-    setText($('facts'), this.#part ? partFacts(this.#part) : factsOf(recording));
+    setText($('facts'), this.#part ? partSummary(this.#part) : summaryOf(recording));
     setText($('remarks'), remarksOf(recording));
     show($('remarks'), remarksOf(recording) !== '');
     show($('manifest'), hasFiles(recording));
@@ -61,22 +61,22 @@ export class RecordingView {
     this.#drawPart(this.#part);
   }
 
-  /** Scrolls to the player, if it is out of sight. */
+  /** Scrolls the player into view. */
   reveal() {
     this.#video.parentElement?.scrollIntoView({ block: 'nearest' });
   }
 
   get #url() {
-    return nearURL(this.#base, this.#part?.url ?? '');
+    return localFileURL(this.#base, this.#part?.url ?? '');
   }
 
-  /** @param {{title: string, detail: string} | null} words */
-  #drawObstacle(words) {
-    show(this.#video, !words);
-    show($('obstacle'), Boolean(words));
+  /** @param {{title: string, detail: string} | null} notice */
+  #drawBlocker(notice) {
+    show(this.#video, !notice);
+    show($('obstacle'), Boolean(notice));
     show($('again'), this.#failure !== null);
-    setText($('obstacle-title'), words?.title ?? '');
-    setText($('obstacle-detail'), words?.detail ?? '');
+    setText($('obstacle-title'), notice?.title ?? '');
+    setText($('obstacle-detail'), notice?.detail ?? '');
   }
 
   /** @param {API.Part} [part] */
@@ -91,23 +91,23 @@ export class RecordingView {
   }
 
   /** @param {() => API.Gap} item */
-  #beginGap(item) {
-    const line = stamp('gap-template');
-    find(line, '.gap').addEventListener('click', () => {
+  #createGapRow(item) {
+    const row = cloneTemplate('gap-template');
+    find(row, '.gap').addEventListener('click', () => {
       this.#video.currentTime = item().at_ms / 1000;
       this.reveal();
     });
-    return line;
+    return row;
   }
 
-  /** @param {HTMLElement} line @param {API.Gap} gap */
-  #drawGap(line, gap) {
-    const { why, fault, facts } = gapOf(gap);
-    find(line, '.gap').classList.toggle('fault', fault);
-    find(line, '.gap', HTMLButtonElement).disabled = Boolean(this.#video.hidden);
-    setText(find(line, '.at'), clockText(gap.at_ms));
-    setText(find(line, '.reason'), why);
-    setText(find(line, '.facts'), facts);
+  /** @param {HTMLElement} row @param {API.Gap} gap */
+  #drawGap(row, gap) {
+    const { label, fault, details } = gapOf(gap);
+    find(row, '.gap').classList.toggle('fault', fault);
+    find(row, '.gap', HTMLButtonElement).disabled = Boolean(this.#video.hidden);
+    setText(find(row, '.at'), clockText(gap.at_ms));
+    setText(find(row, '.reason'), label);
+    setText(find(row, '.facts'), details);
   }
 
   /** @param {string} file */
@@ -120,30 +120,30 @@ export class RecordingView {
     this.#video.load();
   }
 
-  /** Goes on where the player was, by the newest URL. */
+  /** Reloads the file from its latest URL and resumes at the same position. */
   #reload() {
     const { currentTime, paused } = this.#video;
     this.#file = '';
     this.draw(this.recording);
     this.#video.currentTime = currentTime;
-    if (!paused) this.#video.play().catch(() => {}); // the event "error" tells why
+    if (!paused) this.#video.play().catch(() => {}); // the "error" event reports failures
   }
 
   async #onError() {
     const file = this.#file;
     if (!file) return;
-    if (this.#video.src !== this.#url) { // its key may have ended
+    if (this.#video.src !== this.#url) { // the URL's key may have expired
       this.#reload();
       return;
     }
-    const detail = this.#video.error?.code === MediaError.MEDIA_ERR_NETWORK ? 'The connection broke off.' : await refusalOf(this.#url);
+    const detail = this.#video.error?.code === MediaError.MEDIA_ERR_NETWORK ? 'The connection was interrupted.' : await fetchError(this.#url);
     if (file === this.#file && this.#part) this.#fail(detail ? { title: 'The file could not be loaded.', detail } : unplayable(this.#part));
   }
 
-  /** @param {{title: string, detail: string}} words */
-  #fail(words) {
+  /** @param {{title: string, detail: string}} notice */
+  #fail(notice) {
     this.#video.pause();
-    this.#failure = words;
+    this.#failure = notice;
     this.draw(this.recording);
   }
 }
@@ -154,14 +154,15 @@ function unplayable(part) {
 }
 
 /**
- * A video element reports a refusal and a codec that it lacks by the same error: this asks again.
- * @param {string} url @returns {Promise<string>} '' when the gateway gives the file out
+ * Requests the file again to find the cause of a load error. A video element reports an HTTP error and a missing codec
+ * in the same way.
+ * @param {string} url @returns {Promise<string>} the error message, or '' if the gateway serves the file
  */
-async function refusalOf(url) {
+async function fetchError(url) {
   try {
     const response = await fetch(url, { headers: { Range: 'bytes=0-0' }, cache: 'no-store', credentials: 'omit', signal: AbortSignal.timeout(TIMEOUT_MS) });
     return response.ok ? '' : (await problemOf(response)).message;
   } catch {
-    return 'The gateway does not answer.';
+    return 'The gateway does not respond.';
   }
 }

@@ -1,29 +1,29 @@
 /**
- * The event stream of a room: server-sent events, read by fetch because EventSource cannot send a
- * token, and resumed where they broke off. The first event is a snapshot; after it nothing is missing.
+ * Reads a room's server-sent events and resumes the stream after a break. It uses fetch, because EventSource cannot
+ * send a token. The first event is a snapshot, and no later event is lost.
  * @module
  */
 import { Backoff } from './backoff.js';
 import { asProblem, problemOf } from './problem.js';
 import { bearer } from './session.js';
 
-const SILENT_MS = 45000; // the gateway writes something more often than that
-const OPEN_MS = 10000;
+const IDLE_TIMEOUT_MS = 45000; // longer than the gateway's heartbeat interval
+const OPEN_TIMEOUT_MS = 10000;
 
-/** Cuts a text/event-stream into its events (HTML standard, section 9.2.6). */
+/** StreamParser splits a text/event-stream into events (HTML standard, section 9.2.6). */
 export class StreamParser {
   #rest = '';
   #data = /** @type {string[]} */ ([]);
   #event = '';
-  /** Of the newest event: what Last-Event-ID asks for. */
+  /** The ID of the latest event, for Last-Event-ID. */
   id = '';
-  /** Milliseconds that the gateway asks to wait before the next attempt; 0: it did not. */
+  /** The reconnection delay that the gateway requested, in milliseconds, or 0. */
   retryMs = 0;
 
-  /** @param {string} text @returns {{event: string, data: string, id: string}[]} events that it completes */
+  /** @param {string} text @returns {{event: string, data: string, id: string}[]} the events that text completes */
   feed(text) {
     const events = [];
-    // A line may end with CR, LF or both; a CR at the very end may be one half of a pair.
+    // A line may end with CR, LF or CRLF. Hold back a trailing CR, which may be the first half of a CRLF.
     const all = this.#rest + text;
     const held = all.endsWith('\r') ? 1 : 0;
     const lines = all.slice(0, all.length - held).split(/\r\n|\n|\r/);
@@ -58,7 +58,7 @@ export class StreamParser {
 
 /**
  * @param {{event: string, data: string}} raw
- * @returns {import('./roster.js').RoomEvent | null} null for what is no event of a room
+ * @returns {import('./roster.js').RoomEvent | null} null if the data is not a room event
  */
 export function roomEvent({ data }) {
   try {
@@ -70,8 +70,8 @@ export function roomEvent({ data }) {
 }
 
 /**
- * Fires "event" with a RoomEvent as detail, "up" when the stream is open, "down" when it broke off,
- * and "refused" with a Problem as detail when the gateway says no: then it has stopped.
+ * RoomEvents fires "event" with a RoomEvent as detail, "up" when the stream opens and "down" when it breaks. If the
+ * gateway rejects the request, it fires "refused" with a Problem as detail and stops.
  */
 export class RoomEvents extends EventTarget {
   #url;
@@ -80,7 +80,7 @@ export class RoomEvents extends EventTarget {
   #parser = new StreamParser();
   #wake = () => {};
 
-  /** @param {string} url @param {() => string} token asked at each attempt */
+  /** @param {string} url @param {() => string} token called for each attempt */
   constructor(url, token) {
     super();
     this.#url = url;
@@ -102,30 +102,30 @@ export class RoomEvents extends EventTarget {
   async #run(signal) {
     const backoff = new Backoff({ firstMs: 300, maxMs: 8000 });
     while (!signal.aborted) {
-      let askedMs = this.#parser.retryMs;
+      let minDelayMs = this.#parser.retryMs;
       try {
         await this.#read(signal, () => backoff.reset());
       } catch (error) {
         const problem = asProblem(error);
         if (signal.aborted) return;
-        const final = [401, 403, 404, 410].includes(problem.status);
-        if (final) {
+        const permanent = [401, 403, 404, 410].includes(problem.status);
+        if (permanent) {
           this.dispatchEvent(new CustomEvent('refused', { detail: problem }));
           return;
         }
-        askedMs = Math.max(askedMs, problem.retryAfterMs);
+        minDelayMs = Math.max(minDelayMs, problem.retryAfterMs);
       }
       if (signal.aborted) return;
       this.dispatchEvent(new Event('down'));
-      await this.#sleep(backoff.next(askedMs));
+      await this.#sleep(backoff.next(minDelayMs));
     }
   }
 
-  /** @param {AbortSignal} signal @param {() => void} opened */
-  async #read(signal, opened) {
+  /** @param {AbortSignal} signal @param {() => void} onOpen */
+  async #read(signal, onOpen) {
     const attempt = new AbortController();
     const abort = () => attempt.abort();
-    let timer = setTimeout(abort, OPEN_MS);
+    let timer = setTimeout(abort, OPEN_TIMEOUT_MS);
     signal.addEventListener('abort', abort);
     window.addEventListener('offline', abort);
     try {
@@ -135,17 +135,17 @@ export class RoomEvents extends EventTarget {
         signal: attempt.signal, cache: 'no-store', credentials: 'omit', referrerPolicy: 'no-referrer',
       });
       if (!response.ok || !response.body) throw await problemOf(response);
-      // What was cut off in the middle of an event comes again.
+      // Discard a partial event; the gateway sends it again.
       this.#parser = Object.assign(new StreamParser(), { id: last });
-      opened();
+      onOpen();
       this.dispatchEvent(new Event('up'));
       const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
       for (;;) {
         clearTimeout(timer);
-        timer = setTimeout(abort, SILENT_MS);
+        timer = setTimeout(abort, IDLE_TIMEOUT_MS);
         const { done, value } = await reader.read();
         if (done || signal.aborted) return;
-        this.#tell(value);
+        this.#dispatch(value);
       }
     } finally {
       clearTimeout(timer);
@@ -156,7 +156,7 @@ export class RoomEvents extends EventTarget {
   }
 
   /** @param {string} text */
-  #tell(text) {
+  #dispatch(text) {
     for (const raw of this.#parser.feed(text)) {
       const event = roomEvent(raw);
       if (event) this.dispatchEvent(new CustomEvent('event', { detail: event }));
@@ -179,9 +179,9 @@ export class RoomEvents extends EventTarget {
 }
 
 /**
- * Reads the first event of a stream and leaves.
+ * Reads the first event of a stream and closes the stream.
  * @param {string} url @param {() => string} token
- * @returns {Promise<import('./roster.js').Snapshot | null>} the data of the snapshot; null when there was none
+ * @returns {Promise<import('./roster.js').Snapshot | null>} the snapshot's data, or null if none arrived
  */
 export function snapshotOf(url, token) {
   const events = new RoomEvents(url, token);

@@ -8,18 +8,21 @@ import { Problem } from './problem.js';
 import { $, $input, copyOnClick, setText, show } from './ui.js';
 import { problemText } from './widgets.js';
 
-const read = () => ({
+const readForm = () => ({
   public: $input('room-public').checked,
   viewOnly: $input('room-view-only').checked,
   members: $('room-members', HTMLTextAreaElement).value.split('\n').map((line) => line.trim()).filter(Boolean),
 });
 
-/** Sends only the fields that the user changed: a cluster that is being upgraded refuses the newer ones. */
+/**
+ * RoomForm sends only the fields that the user changed, because a cluster that is being upgraded rejects the newer
+ * ones.
+ */
 export class RoomForm {
   #api;
   #base;
   #dialog = $('room-dialog', HTMLDialogElement);
-  #before = read();
+  #before = readForm();
   #authentication = false;
   /** @type {API.Room | null} */
   #room = null;
@@ -44,7 +47,7 @@ export class RoomForm {
     });
   }
 
-  /** @param {API.Room | null} room null for a new one @param {boolean} authentication is on */
+  /** @param {API.Room | null} room null for a new one @param {boolean} authentication whether the node requires tokens */
   open(room, authentication) {
     this.#room = room;
     this.#authentication = authentication;
@@ -58,7 +61,7 @@ export class RoomForm {
     $input('room-view-only').checked = room?.guests?.includes('publish') === false;
     $('room-members', HTMLTextAreaElement).value = room?.members.join('\n') ?? '';
     setText($('room-members-help'), authentication ? 'Once you change this list, members must present a token with their identity.' : 'Members join by their identity, without the password.');
-    this.#before = read();
+    this.#before = readForm();
     this.#drawEmbed();
     this.#dialog.showModal();
   }
@@ -68,7 +71,7 @@ export class RoomForm {
     show($('room-embed'), room !== null);
     if (!room) return;
     const open = !this.#authentication && !room.protected;
-    const offered = open || read().public;
+    const offered = open || readForm().public;
     const note = offered ? 'The code works once you save.' : 'To embed the player, make the room public or create a view-only invite.';
     show($('embed-field'), offered);
     $input('embed-code').value = embedCode(pageLink(this.#base, 'embed', room.name));
@@ -76,7 +79,7 @@ export class RoomForm {
   }
 
   async #save() {
-    const [before, now] = [this.#before, read()];
+    const [before, now] = [this.#before, readForm()];
     /** @type {API.RoomChange} */
     const change = {};
     if (now.public !== before.public) change.public = now.public;

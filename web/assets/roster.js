@@ -1,14 +1,14 @@
 /**
- * Who is in the room and what is on air, from the room's snapshot and the events after it.
- * Pure functions: the same events give the same roster on every page.
+ * Pure functions that derive a room's participants and publications from its snapshot and later events. The same events
+ * give the same roster on every page.
  * @module
  */
 
-const SCREEN = '-screen';
-const MESSAGES = 300; // older ones are out of sight, and a page may stay open for days
-const STATES = 200; // whoever may send messages may send any number of these
+const SCREEN_SUFFIX = '-screen';
+const MAX_MESSAGES = 300; // limits memory, as a page may stay open for days
+const MAX_STATES = 200; // any client that can send messages can send any number of states
 
-/** Kind of the messages by which pages tell each other that a microphone or a camera is off. */
+/** The kind of message with which pages announce their microphone and camera state. */
 export const STATE_KIND = 'meet.state';
 
 /**
@@ -16,8 +16,8 @@ export const STATE_KIND = 'meet.state';
  * @property {string} publication its name
  * @property {string} session public id of its publisher's session
  * @property {string} [identity]
- * @property {string} [name] of its publisher, to show to people
- * @property {string} whep where to play it
+ * @property {string} [name] its publisher's display name
+ * @property {string} whep its WHEP URL
  * @property {{audio: boolean, video: boolean}} muted by a moderator
  *
  * @typedef {object} RoomSession
@@ -44,16 +44,16 @@ export const STATE_KIND = 'meet.state';
  *   | {type: 'room.changed' | 'room.ended', data: {locked?: boolean}}
  *   | {type: `recording.${'started' | 'stopped' | 'ready' | 'failed'}`, data: {recording: string}}} RoomEvent
  *
- * @typedef {object} Room what a page knows
- * @property {boolean} known a snapshot has come
+ * @typedef {object} Room the page's view of a room
+ * @property {boolean} known a snapshot has arrived
  * @property {boolean} ended
  * @property {boolean} locked
- * @property {{recording: string}[]} recordings under way
- * @property {RoomSession[]} sessions by when they joined
- * @property {Publication[]} publications by when they started
+ * @property {{recording: string}[]} recordings in progress
+ * @property {RoomSession[]} sessions in joining order
+ * @property {Publication[]} publications in starting order
  * @property {Message[]} messages oldest first
  * @property {Record<string, {state: string, cause: string | null}>} quality by session
- * @property {Record<string, {name: string, microphone: boolean, camera: boolean}>} states what people say of themselves, by their key
+ * @property {Record<string, {name: string, microphone: boolean, camera: boolean}>} states self-reported state, by person key
  */
 
 /** @returns {Room} */
@@ -61,8 +61,8 @@ export function emptyRoom() {
   return { known: false, ended: false, locked: false, recordings: [], sessions: [], publications: [], messages: [], quality: {}, states: {} };
 }
 
-/** @template T @param {T[]} list @param {keyof T} key @param {T} item @returns {T[]} with the item in its old place or at the end */
-function put(list, key, item) {
+/** @template T @param {T[]} list @param {keyof T} key @param {T} item @returns {T[]} the list with the item replaced or appended */
+function upsert(list, key, item) {
   const at = list.findIndex((other) => other[key] === item[key]);
   return at < 0 ? [...list, item] : list.with(at, item);
 }
@@ -71,7 +71,7 @@ function put(list, key, item) {
 const without = (list, key, value) => list.filter((other) => other[key] !== value);
 
 /** @template T @param {T[] | undefined} value @returns {T[]} */
-const array = (value) => (Array.isArray(value) ? value : []);
+const asArray = (value) => (Array.isArray(value) ? value : []);
 
 /** @param {Publication} data @returns {Publication} */
 function publicationOf(data) {
@@ -93,11 +93,11 @@ function withState(states, { data }) {
   if (data?.kind !== STATE_KIND || typeof key !== 'string') return states;
   const { [key]: _, ...others } = states;
   const entries = [...Object.entries(others), [key, stateOf(body)]];
-  return Object.fromEntries(entries.slice(-STATES));
+  return Object.fromEntries(entries.slice(-MAX_STATES));
 }
 
 /**
- * The room after an event. What this version of the page does not know changes nothing.
+ * Returns the room after an event. Unknown events change nothing.
  * @param {Room} room
  * @param {RoomEvent} event
  * @returns {Room}
@@ -110,21 +110,21 @@ export function reduce(room, event) {
         ...emptyRoom(),
         known: true,
         locked: Boolean(data.locked),
-        recordings: array(data.recordings),
-        sessions: array(data.sessions),
-        publications: array(data.publications).map(publicationOf),
-        messages: array(data.messages).filter(isChat).slice(-MESSAGES),
-        // The history may have lost what this page has heard itself.
-        states: array(data.messages).reduce(withState, room.states),
+        recordings: asArray(data.recordings),
+        sessions: asArray(data.sessions),
+        publications: asArray(data.publications).map(publicationOf),
+        messages: asArray(data.messages).filter(isChat).slice(-MAX_MESSAGES),
+        // Keep earlier states, which may have dropped out of the message history.
+        states: asArray(data.messages).reduce(withState, room.states),
       };
     case 'session.joined':
-      return { ...room, sessions: put(room.sessions, 'session', data) };
+      return { ...room, sessions: upsert(room.sessions, 'session', data) };
     case 'session.left': {
       const { [data.session]: _, ...quality } = room.quality;
       return { ...room, sessions: without(room.sessions, 'session', data.session), quality };
     }
     case 'publication.started':
-      return { ...room, publications: put(room.publications, 'publication', publicationOf(data)) };
+      return { ...room, publications: upsert(room.publications, 'publication', publicationOf(data)) };
     case 'publication.muted': {
       const { muted } = publicationOf(data);
       return { ...room, publications: room.publications.map((p) => (p.publication === data.publication ? { ...p, muted } : p)) };
@@ -136,13 +136,13 @@ export function reduce(room, event) {
     case 'room.changed':
       return { ...room, locked: Boolean(data.locked) };
     case 'recording.started':
-      return { ...room, recordings: put(room.recordings, 'recording', data) };
+      return { ...room, recordings: upsert(room.recordings, 'recording', data) };
     case 'recording.stopped':
     case 'recording.ready':
     case 'recording.failed':
       return { ...room, recordings: without(room.recordings, 'recording', data.recording) };
     case 'message':
-      if (isChat(event)) return { ...room, messages: [...room.messages, event].slice(-MESSAGES) };
+      if (isChat(event)) return { ...room, messages: [...room.messages, event].slice(-MAX_MESSAGES) };
       return { ...room, states: withState(room.states, event) };
     case 'room.ended':
       return { ...room, ended: true, recordings: [], sessions: [], publications: [] };
@@ -152,45 +152,50 @@ export function reduce(room, event) {
 }
 
 /** @param {string} publication @returns {boolean} */
-export const isScreen = (publication) => publication.endsWith(SCREEN);
+export const isScreen = (publication) => publication.endsWith(SCREEN_SUFFIX);
 
-/** @param {string} publication of somebody's camera @returns {string} that of their screen */
-export const screenOf = (publication) => publication + SCREEN;
+/** @param {string} publication a camera publication @returns {string} the name of the matching screen publication */
+export const screenOf = (publication) => publication + SCREEN_SUFFIX;
 
-/** @param {string} publication @returns {string} that of the camera of whose screen it is, or itself */
-const cameraOf = (publication) => (isScreen(publication) ? publication.slice(0, -SCREEN.length) : publication);
+/** @param {string} publication @returns {string} the matching camera publication of a screen, else the name itself */
+const cameraOf = (publication) => (isScreen(publication) ? publication.slice(0, -SCREEN_SUFFIX.length) : publication);
 
 /**
- * What to call somebody of whom only the publication is known: the number that makes the names of
- * this page's publications unique is left out.
+ * Returns a display name for a participant known only by a publication name, without the numeric suffix.
  * @param {string} publication
  * @returns {string}
  */
 export const labelOf = (publication) => cameraOf(publication).replace(/-\d{6}$/, '') || publication;
 
-const GUEST = ' (guest)';
-
-/** Guests are marked only beside a proved participant: without authentication, every identity is claimed. @param {Room} room */
-export const marksGuests = (room) => room.sessions.some((s) => s.identity && !s.claimed);
-
-/** Returns a person's key, which tells a guest from a proved namesake. @param {Room} room @param {string} identity @param {boolean} [claimed] */
-export const keyOf = (room, identity, claimed) => (claimed && room.sessions.some((s) => s.identity === identity && !s.claimed) ? identity + GUEST : identity);
+const GUEST_SUFFIX = ' (guest)';
 
 /**
- * @typedef {object} Person somebody in the call
- * @property {string} key stays the same while they are here
+ * Reports whether to mark guests. That needs a proved participant, because without authentication every identity is
+ * claimed.
+ * @param {Room} room
+ */
+export const marksGuests = (room) => room.sessions.some((s) => s.identity && !s.claimed);
+
+/**
+ * Returns a person's key, which distinguishes a guest from a proved participant with the same identity.
+ * @param {Room} room @param {string} identity @param {boolean} [claimed]
+ */
+export const keyOf = (room, identity, claimed) => (claimed && room.sessions.some((s) => s.identity === identity && !s.claimed) ? identity + GUEST_SUFFIX : identity);
+
+/**
+ * @typedef {object} Person a participant in the call
+ * @property {string} key stable while they are in the room
  * @property {string} name
  * @property {Publication | null} camera
  * @property {Publication | null} screen
  * @property {string[]} sessions public ids
- * @property {boolean} microphone on, as they say
- * @property {boolean} picture on, as they say
+ * @property {boolean} microphone self-reported
+ * @property {boolean} videoOn self-reported
  */
 
 /**
- * Everybody in the room, by when they came. One person has a session for everything they send and
- * see; the identity ties these together, and where there is none the publication's name does. Viewers
- * without an identity are nobody in particular and are left out.
+ * Returns the room's participants in joining order. A person has one session for each publication that they send or
+ * play. Sessions are grouped by identity or, without one, by publication name. Viewers without an identity are omitted.
  * @param {Room} room
  * @returns {Person[]}
  */
@@ -199,62 +204,62 @@ export function people(room) {
   const found = new Map();
   const guests = new Set(marksGuests(room) ? room.sessions.filter((s) => s.claimed).map((s) => s.session) : []);
   /** @param {RoomSession | Publication} source */
-  const person = ({ identity, session, publication = '' }) => {
+  const personFor = ({ identity, session, publication = '' }) => {
     const key = identity ? keyOf(room, identity, guests.has(session)) : cameraOf(publication);
-    const one = found.get(key) ?? { key, name: '', camera: null, screen: null, sessions: [], microphone: true, picture: true };
-    found.set(key, one);
-    return one;
+    const person = found.get(key) ?? { key, name: '', camera: null, screen: null, sessions: [], microphone: true, videoOn: true };
+    found.set(key, person);
+    return person;
   };
   for (const session of room.sessions) {
     if (!session.identity && session.role !== 'publisher') continue;
-    const one = person(session);
-    one.name ||= session.name ?? '';
-    one.sessions.push(session.session);
+    const person = personFor(session);
+    person.name ||= session.name ?? '';
+    person.sessions.push(session.session);
   }
   for (const publication of room.publications) {
-    const one = person(publication);
-    one.name ||= publication.name ?? '';
-    if (isScreen(publication.publication)) one.screen ??= publication;
-    else one.camera ??= publication;
+    const person = personFor(publication);
+    person.name ||= publication.name ?? '';
+    if (isScreen(publication.publication)) person.screen ??= publication;
+    else person.camera ??= publication;
   }
-  return [...found.values()].map((one) => ({
-    ...one,
-    // The gateway's word goes first: it knows the names of those who joined with a token.
-    name: (one.name || room.states[one.key]?.name || labelOf(one.key.replace(GUEST, ''))) + (guests.has(one.sessions[0]) ? GUEST : ''),
-    microphone: room.states[one.key]?.microphone ?? true,
-    picture: room.states[one.key]?.camera ?? true,
+  return [...found.values()].map((person) => ({
+    ...person,
+    // Prefer the gateway's name, which comes from the participant's token.
+    name: (person.name || room.states[person.key]?.name || labelOf(person.key.replace(GUEST_SUFFIX, ''))) + (guests.has(person.sessions[0]) ? GUEST_SUFFIX : ''),
+    microphone: room.states[person.key]?.microphone ?? true,
+    videoOn: room.states[person.key]?.camera ?? true,
   }));
 }
 
 /**
- * Who wrote a message.
+ * Returns the display name of a message's author.
  * @param {Message} message
  * @param {boolean} [markGuests]
  * @returns {string}
  */
 export function authorOf({ data }, markGuests = false) {
-  const said = typeof data.body?.name === 'string' ? data.body.name.slice(0, 60) : '';
-  return (data.name || said || (data.identity ? labelOf(data.identity) : '') || 'Guest') + (markGuests && data.claimed ? GUEST : '');
+  const claimedName = typeof data.body?.name === 'string' ? data.body.name.slice(0, 60) : '';
+  return (data.name || claimedName || (data.identity ? labelOf(data.identity) : '') || 'Guest') + (markGuests && data.claimed ? GUEST_SUFFIX : '');
 }
 
 /**
- * What changed between two moments, in words to be read out.
+ * Describes the changes between two participant lists, for screen readers.
  * @param {Person[]} before
  * @param {Person[]} after
- * @param {string} own key of the reader
+ * @param {string} own the user's key
  * @returns {string[]}
  */
 export function changes(before, after, own) {
-  const said = [];
-  const old = new Map(before.map((one) => [one.key, one]));
-  for (const one of after) {
-    const then = old.get(one.key);
-    old.delete(one.key);
-    if (one.key === own) continue;
-    if (!then) said.push(`${one.name} joined.`);
-    if (one.screen && !then?.screen) said.push(`${one.name} shares a screen.`);
-    if (!one.screen && then?.screen) said.push(`${one.name} no longer shares a screen.`);
+  const sentences = [];
+  const old = new Map(before.map((person) => [person.key, person]));
+  for (const person of after) {
+    const previous = old.get(person.key);
+    old.delete(person.key);
+    if (person.key === own) continue;
+    if (!previous) sentences.push(`${person.name} joined.`);
+    if (person.screen && !previous?.screen) sentences.push(`${person.name} shares a screen.`);
+    if (!person.screen && previous?.screen) sentences.push(`${person.name} no longer shares a screen.`);
   }
-  for (const one of old.values()) if (one.key !== own) said.push(`${one.name} left.`);
-  return said;
+  for (const person of old.values()) if (person.key !== own) sentences.push(`${person.name} left.`);
+  return sentences;
 }

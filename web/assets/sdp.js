@@ -1,5 +1,5 @@
 /**
- * The few places where a page reads or changes SDP itself. Pure functions.
+ * Pure functions that read and modify SDP.
  * @module
  */
 
@@ -9,7 +9,7 @@ const EOL = '\r\n';
 const linesOf = (sdp) => sdp.split(/\r\n|\r|\n/).filter((line) => line !== '');
 
 /** @param {string[]} lines @returns {string} */
-const joined = (lines) => lines.join(EOL) + EOL;
+const joinLines = (lines) => lines.join(EOL) + EOL;
 
 /** @param {string} sdp @param {string} name @returns {string} value of the first a=name: line, or '' */
 export function attribute(sdp, name) {
@@ -18,10 +18,9 @@ export function attribute(sdp, name) {
 }
 
 /**
- * The body of the PATCH that asks for an ICE restart (RFC 9725 section 4.3.3):
- * new credentials, and the first section to say which bundle they are for.
- * No candidates: the gateway is ICE-lite and learns our address from checks.
- * @param {string} offer an offer made with iceRestart
+ * Returns the body of an ICE restart PATCH (RFC 9725 section 4.3.3): the new credentials, and the first media section
+ * to identify the bundle. It has no candidates, because the gateway is ICE-lite and learns the address from checks.
+ * @param {string} offer an offer created with iceRestart
  * @returns {string}
  */
 export function restartFragment(offer) {
@@ -29,13 +28,13 @@ export function restartFragment(offer) {
   const media = all.find((line) => line.startsWith('m='));
   const lines = [`a=ice-ufrag:${attribute(offer, 'ice-ufrag')}`, `a=ice-pwd:${attribute(offer, 'ice-pwd')}`];
   if (media) lines.push(media, `a=mid:${attribute(offer, 'mid')}`);
-  return joined(lines);
+  return joinLines(lines);
 }
 
 /**
- * The answer that belongs to a restarted session: the old answer with the
- * credentials, and the candidates if there are any, of the gateway's fragment.
- * @param {string} answer the answer in force
+ * Returns the answer for a restarted session: the old answer with the credentials, and any candidates, from the
+ * gateway's fragment.
+ * @param {string} answer the current answer
  * @param {string} fragment body of the 200 to the PATCH
  * @returns {string}
  */
@@ -50,16 +49,16 @@ export function answerAfterRestart(answer, fragment) {
     if (line.startsWith('a=ice-ufrag:')) result.push(`a=ice-ufrag:${ufrag}`);
     else if (line.startsWith('a=ice-pwd:')) result.push(`a=ice-pwd:${pwd}`);
     else if (candidates.length && /^a=(candidate:|end-of-candidates)/.test(line)) {
-      if (!placed) result.push(...candidates); // once, where the old ones stood
+      if (!placed) result.push(...candidates); // once, in place of the old ones
       placed = true;
     } else result.push(line);
   }
-  return joined(result);
+  return joinLines(result);
 }
 
 /**
- * Asks for stereo Opus. Chromium decodes one channel unless its own description says
- * stereo=1, and sends one channel unless the other side's says so.
+ * Enables stereo Opus. Chromium decodes mono unless its local description has stereo=1, and sends mono unless the
+ * remote description has it.
  * @param {string} sdp offer or answer
  * @returns {string}
  */
@@ -70,7 +69,7 @@ export function withStereo(sdp) {
     const map = /^a=rtpmap:(\d+) opus\/48000\/2$/i.exec(line);
     if (map) opus.add(map[1]);
   }
-  return joined(lines.map((line) => {
+  return joinLines(lines.map((line) => {
     const format = /^a=fmtp:(\d+) /.exec(line);
     if (!format || !opus.has(format[1]) || /[ ;]stereo=/.test(line)) return line;
     return `${line};stereo=1;sprop-stereo=1`;
@@ -78,9 +77,9 @@ export function withStereo(sdp) {
 }
 
 /**
- * Where an answer says the gateway's media is: what a firewall has to let through.
+ * Returns the media addresses in an answer, which a firewall must allow.
  * @param {string} answer
- * @returns {string[]} like "192.0.2.1 UDP 8189", each once
+ * @returns {string[]} distinct entries such as "192.0.2.1 UDP 8189"
  */
 export function mediaAddresses(answer) {
   const found = new Set();
@@ -92,7 +91,7 @@ export function mediaAddresses(answer) {
 }
 
 /**
- * Kinds that an answer rejected (port 0): no codec in common, most often.
+ * Returns the media kinds that an answer rejected with port 0, usually for lack of a common codec.
  * @param {string} answer
  * @returns {string[]} "audio", "video"
  */

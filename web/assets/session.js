@@ -1,5 +1,5 @@
 /**
- * The HTTP half of a WHIP or WHEP session: POST, PATCH, DELETE and what they answer.
+ * The HTTP requests of a WHIP or WHEP session.
  * @module
  */
 /** @import * as API from '../types/api.js' */
@@ -8,15 +8,15 @@ import { Problem, problemOf } from './problem.js';
 const POST_TIMEOUT_MS = 15000;
 const PATCH_TIMEOUT_MS = 5000;
 const ALIVE_TIMEOUT_MS = 700;
-const STATUS_TIMEOUT_MS = 1500; // a word of explanation is worth no longer wait
+const STATUS_TIMEOUT_MS = 1500; // the status only explains a problem, so do not wait long
 
 /** A session on the gateway, known by its unguessable URL. */
 export class Session {
   #token;
   #closed = false;
-  /** Where the session's events are read, '' when the gateway has none. */
+  /** The URL of the session's event stream, or '' if the gateway has none. */
   events = '';
-  /** Where a viewer's layer is chosen, '' when the gateway offers no choice. */
+  /** The URL for layer selection, or '' if the gateway has none. */
   layer = '';
 
   /**
@@ -35,7 +35,7 @@ export class Session {
   }
 
   /**
-   * Asks for an ICE restart (RFC 9725 section 4.3.3).
+   * Requests an ICE restart (RFC 9725 section 4.3.3).
    * @param {string} fragment new credentials, application/trickle-ice-sdpfrag
    * @returns {Promise<string>} the gateway's fragment
    * @throws {Problem}
@@ -43,7 +43,7 @@ export class Session {
   async restart(fragment) {
     const response = await send(this.url, PATCH_TIMEOUT_MS, undefined, {
       method: 'PATCH',
-      // "*" and not the tag: a restart is meant for whatever ICE session is in force.
+      // Use "*" instead of the ETag: a restart applies to whichever ICE session is current.
       headers: { 'Content-Type': 'application/trickle-ice-sdpfrag', 'If-Match': '*', ...bearer(this.#token) },
       body: fragment,
     });
@@ -53,21 +53,21 @@ export class Session {
   }
 
   /**
-   * Asks the gateway how the session is, and why. It knows for a minute after the end, too.
-   * @returns {Promise<API.Status | null>} null when it does not answer, or not in that way
+   * Fetches the session's status, which stays available for a minute after the session ends.
+   * @returns {Promise<API.Status | null>} null on any failure
    */
   async status() {
     try {
       const response = await send(`${this.url}/status`, STATUS_TIMEOUT_MS, undefined, { headers: bearer(this.#token) });
       return response.ok ? await response.json() : null;
     } catch {
-      return null; // no news
+      return null;
     }
   }
 
   /**
-   * Asks whether the gateway still has the session.
-   * @returns {Promise<boolean>} false also when nobody answers
+   * Reports whether the gateway still has the session.
+   * @returns {Promise<boolean>} false also if there is no response
    */
   async alive() {
     try {
@@ -80,10 +80,9 @@ export class Session {
   }
 
   /**
-   * Puts a newer token in the place of the one that the session was made with, so that it lives on
-   * when that one ends. Media is not touched.
+   * Replaces the session's token, so that the session outlives the old one. Media is not affected.
    * @param {string} token
-   * @returns {Promise<boolean>} whether the gateway agreed; a session without an owner has no token to renew
+   * @returns {Promise<boolean>} whether the gateway accepted it; a session without an owner has no token to renew
    */
   async refresh(token) {
     this.#token = token;
@@ -91,31 +90,31 @@ export class Session {
       const response = await send(`${this.url}/refresh`, PATCH_TIMEOUT_MS, undefined, { method: 'POST', headers: bearer(token) });
       return response.ok;
     } catch {
-      return false; // the session tells by its end what that meant
+      return false; // the session ends when the old token expires
     }
   }
 
   /**
-   * Chooses a layer, or bounds the gateway's choice.
-   * @param {object | null} wish null takes either back
-   * @returns {Promise<number>} status of the answer, 0 when none came
+   * Selects a layer, or limits the gateway's selection.
+   * @param {object | null} selection null restores automatic selection
+   * @returns {Promise<number>} the HTTP status, or 0 without a response
    */
-  select(wish) {
+  select(selection) {
     const headers = bearer(this.#token);
-    const init = wish
-      ? { method: 'POST', headers: { 'Content-Type': 'application/json', ...headers }, body: JSON.stringify(wish) }
+    const init = selection
+      ? { method: 'POST', headers: { 'Content-Type': 'application/json', ...headers }, body: JSON.stringify(selection) }
       : { method: 'DELETE', headers };
     return send(this.layer, PATCH_TIMEOUT_MS, undefined, init).then((response) => response.status, () => 0);
   }
 
-  /** The gateway has ended the session by itself: close() has nothing left to do. */
+  /** Marks the session as ended by the gateway, so that close() sends nothing. */
   ended() {
     this.#closed = true;
   }
 
   /**
-   * Ends the session, once. Safe while the page is going away: the request outlives it.
-   * Nobody is told when it fails: the gateway notices the silence by itself.
+   * Ends the session. It is idempotent, and safe during page unload because the request outlives the page. A failure is
+   * ignored, as the gateway times the session out.
    */
   close() {
     if (this.#closed) return;
@@ -131,7 +130,7 @@ export class Session {
  * @param {string} offer SDP
  * @param {object} options
  * @param {string} options.token '' for none
- * @param {AbortSignal} options.signal ends the wait
+ * @param {AbortSignal} options.signal cancels the request
  * @returns {Promise<Session>}
  * @throws {Problem} also when the network fails
  */
@@ -142,19 +141,19 @@ export async function openSession(url, offer, { token, signal }) {
     body: offer,
   });
   if (response.status !== 201) throw await problemOf(response);
-  // response.url is where redirects led: a relative Location counts from there.
+  // Resolve a relative Location against response.url, which reflects redirects.
   const location = new URL(response.headers.get('Location') ?? '', response.url).href;
   const links = response.headers.get('Link') ?? '';
   const session = new Session(location, '', response.headers.get('ETag') ?? '', parseIceServers(links), token);
   try {
     session.answer = await response.text();
-  } catch { // the network was lost, or another one took its place, in the middle of it
+  } catch { // the network failed or changed while the body was being read
     session.close();
     throw new Problem({ status: 0 });
   }
-  const events = parseLinks(links).find(({ params }) => EVENTS.includes(params.rel));
+  const events = parseLinks(links).find(({ params }) => EVENTS_RELS.includes(params.rel));
   if (events) session.events = new URL(events.target, response.url).href;
-  const layer = parseLinks(links).find(({ params }) => params.rel === LAYER);
+  const layer = parseLinks(links).find(({ params }) => params.rel === LAYER_REL);
   if (layer) session.layer = new URL(layer.target, response.url).href;
   return session;
 }
@@ -186,9 +185,9 @@ export function bearer(token) {
   return token ? { Authorization: `Bearer ${token}` } : {};
 }
 
-/** Relations of the events of a session: of a viewer's, of a publisher's. */
-const EVENTS = ['urn:ietf:params:whep:ext:core:server-sent-events', 'https://github.com/sluicemedia/sluice#session-events'];
-const LAYER = 'urn:ietf:params:whep:ext:core:layer';
+/** The link relations of the event stream, for viewers and for publishers. */
+const EVENTS_RELS = ['urn:ietf:params:whep:ext:core:server-sent-events', 'https://github.com/sluicemedia/sluice#session-events'];
+const LAYER_REL = 'urn:ietf:params:whep:ext:core:layer';
 
 /**
  * @param {string} header every Link of the response, joined by commas

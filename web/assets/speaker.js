@@ -1,28 +1,28 @@
 /**
- * Who is speaking, from how loud everybody is. Pure: time comes in with the levels.
+ * Active speaker detection from audio levels. The caller supplies the time.
  * @module
  */
 
-const LOUD = 0.05; // linear, 1 is full scale: below it is breath and fans
-const STEP = 1.4; // louder than who speaks now by this factor, to take over
-const HOLD_MS = 800; // the highlight does not jump faster than this
-const QUIET_MS = 2500; // nobody speaks any more
-const RISE = 0.5; // weight of a new level that is louder
-const FALL = 0.2; // and of one that is quieter: words have pauses
+const THRESHOLD = 0.05; // linear, 1 is full scale; quieter sounds are background noise
+const TAKEOVER_FACTOR = 1.4; // how much louder than the current speaker another must be to take over
+const HOLD_MS = 800; // minimum time between changes of speaker
+const QUIET_MS = 2500; // silence after which there is no speaker
+const RISE = 0.5; // smoothing weight of a rising level
+const FALL = 0.2; // smoothing weight of a falling level; lower, to bridge pauses between words
 
-/** Decides who speaks. */
-export class Speaker {
-  /** @type {Map<string, number>} smoothed */
+/** SpeakerDetector selects the active speaker. */
+export class SpeakerDetector {
+  /** @type {Map<string, number>} smoothed levels */
   #levels = new Map();
-  #since = -Infinity; // when it changed last
-  #heard = -Infinity; // when who speaks was loud last
+  #changedAt = -Infinity;
+  #lastLoudAt = -Infinity; // when the current speaker was last above the threshold
   /** @type {string | null} */
   current = null;
 
   /**
-   * @param {Map<string, number>} levels linear, 0 to 1, of everybody who is there
+   * @param {Map<string, number>} levels the level of every participant: 0 to 1, linear
    * @param {number} now milliseconds
-   * @returns {string | null} who speaks
+   * @returns {string | null} the key of the active speaker
    */
   update(levels, now) {
     for (const key of this.#levels.keys()) if (!levels.has(key)) this.#levels.delete(key);
@@ -32,12 +32,12 @@ export class Speaker {
     }
     if (this.current !== null && !levels.has(this.current)) this.#change(null, -Infinity);
     const [loudest, level] = this.#loudest();
-    const mine = this.#levels.get(this.current ?? '') ?? 0;
-    if (mine > LOUD) this.#heard = now;
-    if (level > LOUD && loudest !== this.current && now - this.#since >= HOLD_MS && level > mine * STEP) {
+    const currentLevel = this.#levels.get(this.current ?? '') ?? 0;
+    if (currentLevel > THRESHOLD) this.#lastLoudAt = now;
+    if (level > THRESHOLD && loudest !== this.current && now - this.#changedAt >= HOLD_MS && level > currentLevel * TAKEOVER_FACTOR) {
       this.#change(loudest, now);
-      this.#heard = now;
-    } else if (this.current !== null && now - this.#heard > QUIET_MS) {
+      this.#lastLoudAt = now;
+    } else if (this.current !== null && now - this.#lastLoudAt > QUIET_MS) {
       this.#change(null, now);
     }
     return this.current;
@@ -54,6 +54,6 @@ export class Speaker {
   /** @param {string | null} key @param {number} now */
   #change(key, now) {
     this.current = key;
-    this.#since = now;
+    this.#changedAt = now;
   }
 }

@@ -1,6 +1,5 @@
 /**
- * From RTCStatsReport to the handful of figures a person wants. Pure functions:
- * rates come from the difference of two snapshots.
+ * Pure functions that summarize an RTCStatsReport. Rates are computed from the difference between two reports.
  * @module
  */
 import { OTHER_CODEC } from './problem.js';
@@ -20,8 +19,8 @@ const NTP_OFFSET_MS = 2208988800000;
 
 /**
  * @template [Track=ReturnType<typeof receivedTrack>]
- * @typedef {object} Flow figures of one direction, null where unknown
- * @property {number} at milliseconds, as the browser stamped them
+ * @typedef {object} Flow statistics for one direction; null means unknown
+ * @property {number} at the report's timestamp, in milliseconds
  * @property {Track | null} video
  * @property {Track | null} audio
  * @property {number | null} rttMs
@@ -31,10 +30,10 @@ const NTP_OFFSET_MS = 2208988800000;
  */
 
 /** @param {Report} report @returns {Stat[]} */
-const all = (report) => [...report.values()];
+const entriesOf = (report) => [...report.values()];
 
-/** @param {Stat} now @param {Stat | undefined} then @param {Counter} key @returns {number} growth, never negative */
-const grown = (now, then, key) => Math.max(0, (now?.[key] ?? 0) - (then?.[key] ?? 0));
+/** @param {Stat} now @param {Stat | undefined} previous @param {Counter} key @returns {number} growth, never negative */
+const delta = (now, previous, key) => Math.max(0, (now?.[key] ?? 0) - (previous?.[key] ?? 0));
 
 /** @param {Stat} stat */
 const kindOf = (stat) => (stat.kind === 'audio' ? 'audio' : 'video');
@@ -58,7 +57,7 @@ function selectedPair(list) {
 }
 
 /** @param {Stat[]} list */
-function path(list) {
+function pathStats(list) {
   const pair = selectedPair(list);
   const local = pair && list.find((s) => s.id === pair.localCandidateId);
   const remote = pair && list.find((s) => s.id === pair.remoteCandidateId);
@@ -71,15 +70,15 @@ function path(list) {
   };
 }
 
-/** @param {Stat} now @param {Stat | undefined} then @param {Counter} key @returns {number | null} bit/s */
-function bitrate(now, then, key) {
-  const seconds = then ? (now.timestamp - then.timestamp) / 1000 : 0;
-  return seconds > 0 ? (8 * grown(now, then, key)) / seconds : null;
+/** @param {Stat} now @param {Stat | undefined} previous @param {Counter} key @returns {number | null} bit/s */
+function bitrate(now, previous, key) {
+  const seconds = previous ? (now.timestamp - previous.timestamp) / 1000 : 0;
+  return seconds > 0 ? (8 * delta(now, previous, key)) / seconds : null;
 }
 
 /**
- * How far the picture is behind what happens. The true figure needs synchronised clocks on both sides:
- * it is taken only when believable; else it is what this side adds: half a round trip and the buffer.
+ * Estimates the delay behind live. The playout timestamp needs synchronised clocks, so it is used only if plausible.
+ * The fallback is the receiver's share: half a round trip plus the jitter buffer.
  * @param {Stat} stat inbound-rtp
  * @param {number | null} bufferMs
  * @param {number | null} rttMs
@@ -102,28 +101,28 @@ export function delayBehindLive(stat, bufferMs, rttMs, now) {
  * @returns {Flow}
  */
 export function received(report, before, now = Date.now()) {
-  const list = all(report);
-  const way = path(list);
+  const list = entriesOf(report);
+  const pathInfo = pathStats(list);
   /** @type {Flow} */
-  const flow = { at: 0, video: null, audio: null, ...way };
+  const flow = { at: 0, video: null, audio: null, ...pathInfo };
   for (const stat of list.filter((s) => s.type === 'inbound-rtp')) {
     flow.at = stat.timestamp;
-    flow[kindOf(stat)] = receivedTrack(stat, before?.get(stat.id), list, way.rttMs, now);
+    flow[kindOf(stat)] = receivedTrack(stat, before?.get(stat.id), list, pathInfo.rttMs, now);
   }
   return flow;
 }
 
 /** @param {Stat} stat inbound-rtp @param {Stat | undefined} old @param {Stat[]} list @param {number | null} rttMs @param {number} now */
 function receivedTrack(stat, old, list, rttMs, now) {
-  const emitted = grown(stat, old, 'jitterBufferEmittedCount');
-  const buffer = ratio(grown(stat, old, 'jitterBufferDelay') * 1000, emitted);
-  const lost = grown(stat, old, 'packetsLost');
+  const emitted = delta(stat, old, 'jitterBufferEmittedCount');
+  const buffer = ratio(delta(stat, old, 'jitterBufferDelay') * 1000, emitted);
+  const lost = delta(stat, old, 'packetsLost');
   return {
     codec: codecOf(stat, list),
     bitrate: bitrate(stat, old, 'bytesReceived'),
     packets: stat.packetsReceived ?? 0,
     lost: stat.packetsLost ?? 0,
-    loss: ratio(lost, lost + grown(stat, old, 'packetsReceived')),
+    loss: ratio(lost, lost + delta(stat, old, 'packetsReceived')),
     jitterMs: stat.jitter === undefined ? null : stat.jitter * 1000,
     bufferMs: buffer,
     delayMs: delayBehindLive(stat, buffer, rttMs, now),
@@ -139,8 +138,8 @@ function receivedTrack(stat, old, list, rttMs, now) {
     repaired: stat.retransmittedPacketsReceived ?? null,
     freezes: stat.freezeCount ?? 0,
     frozenMs: (stat.totalFreezesDuration ?? 0) * 1000,
-    decodeMs: ratio(grown(stat, old, 'totalDecodeTime') * 1000, grown(stat, old, 'framesDecoded')),
-    concealed: ratio(grown(stat, old, 'concealedSamples'), grown(stat, old, 'totalSamplesReceived')),
+    decodeMs: ratio(delta(stat, old, 'totalDecodeTime') * 1000, delta(stat, old, 'framesDecoded')),
+    concealed: ratio(delta(stat, old, 'concealedSamples'), delta(stat, old, 'totalSamplesReceived')),
   };
 }
 
@@ -150,23 +149,23 @@ function receivedTrack(stat, old, list, rttMs, now) {
  * @returns {SentFlow}
  */
 export function sent(report, before) {
-  const list = all(report);
+  const list = entriesOf(report);
   /** @type {SentFlow} */
-  const flow = { at: 0, video: null, audio: null, ...path(list) };
-  // Of several layers the largest that flows comes last: the figures are its own, but for the bit rate.
+  const flow = { at: 0, video: null, audio: null, ...pathStats(list) };
+  // Sort the largest active layer last, so that its values win. Only the bitrate is summed over all layers.
   const outbound = list.filter((s) => s.type === 'outbound-rtp').sort((a, b) => width(a) - width(b));
   for (const stat of outbound) {
     const layers = outbound.filter((s) => s.kind === stat.kind);
-    const back = list.find((s) => s.type === 'remote-inbound-rtp' && s.localId === stat.id);
+    const remoteInbound = list.find((s) => s.type === 'remote-inbound-rtp' && s.localId === stat.id);
     flow.at = stat.timestamp;
-    flow[kindOf(stat)] = sentTrack(stat, layers, back, list, before);
-    if (back?.roundTripTime !== undefined) flow.rttMs = back.roundTripTime * 1000;
+    flow[kindOf(stat)] = sentTrack(stat, layers, remoteInbound, list, before);
+    if (remoteInbound?.roundTripTime !== undefined) flow.rttMs = remoteInbound.roundTripTime * 1000;
   }
   return flow;
 }
 
-/** @param {Stat} stat outbound-rtp @param {Stat[]} layers @param {Stat | undefined} back remote-inbound-rtp @param {Stat[]} list @param {Report | null} before */
-function sentTrack(stat, layers, back, list, before) {
+/** @param {Stat} stat outbound-rtp @param {Stat[]} layers @param {Stat | undefined} remoteInbound remote-inbound-rtp @param {Stat[]} list @param {Report | null} before */
+function sentTrack(stat, layers, remoteInbound, list, before) {
   const rates = layers.map((s) => bitrate(s, before?.get(s.id), 'bytesSent')).filter((rate) => rate !== null);
   const old = before?.get(stat.id);
   return {
@@ -175,8 +174,8 @@ function sentTrack(stat, layers, back, list, before) {
     layers: layers.filter((s) => s.rid).map((s) => ({ rid: s.rid ?? '', width: s.frameWidth, height: s.frameHeight, active: width(s) > 0 })),
     targetBitrate: stat.targetBitrate ?? null,
     packets: stat.packetsSent ?? 0,
-    loss: back?.fractionLost ?? null,
-    jitterMs: back?.jitter === undefined ? null : back.jitter * 1000,
+    loss: remoteInbound?.fractionLost ?? null,
+    jitterMs: remoteInbound?.jitter === undefined ? null : remoteInbound.jitter * 1000,
     width: stat.frameWidth ?? null,
     height: stat.frameHeight ?? null,
     fps: stat.framesPerSecond ?? null,
@@ -187,17 +186,17 @@ function sentTrack(stat, layers, back, list, before) {
     repaired: stat.retransmittedPacketsSent ?? null,
     limited: stat.qualityLimitationReason ?? null,
     encoder: stat.encoderImplementation ?? null,
-    encodeMs: ratio(grown(stat, old, 'totalEncodeTime') * 1000, grown(stat, old, 'framesEncoded')),
+    encodeMs: ratio(delta(stat, old, 'totalEncodeTime') * 1000, delta(stat, old, 'framesEncoded')),
   };
 }
 
 /**
- * Why there is no picture, as far as this side can know.
+ * Explains missing video from the receiver's statistics.
  * @param {Flow} flow
  * @param {string[]} rejected kinds that the answer rejected
- * @returns {import('./problem.js').Words}
+ * @returns {import('./problem.js').Notice}
  */
-export function whyNoPicture(flow, rejected) {
+export function noticeForMissingVideo(flow, rejected) {
   const video = flow.video;
   if (rejected.includes('video')) {
     return {
@@ -219,8 +218,8 @@ export function whyNoPicture(flow, rejected) {
     }
     return {
       title: 'Waiting for a keyframe.',
-      detail: 'Video arrives, but it can only start at a complete picture, and the publisher sends one seldom.',
-      next: 'It starts by itself. Publishers: set the keyframe interval to 2 seconds or less.',
+      detail: 'Video arrives, but playback can only start at a keyframe, and the publisher rarely sends one.',
+      next: 'Playback starts automatically. Publishers: set the keyframe interval to 2 seconds or less.',
     };
   }
   if (flow.audio && flow.audio.packets > 0) {
@@ -229,6 +228,6 @@ export function whyNoPicture(flow, rejected) {
   return {
     title: 'Connected, but nothing arrives yet.',
     detail: 'The publisher is silent, or has just left.',
-    next: 'The picture starts by itself.',
+    next: 'Playback starts automatically.',
   };
 }

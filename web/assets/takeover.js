@@ -1,45 +1,47 @@
 /**
- * Puts the picture and sound of a new session in the place of the old one's, in one animation frame and without
- * a frame missing. A second video element covers the first meanwhile; the first one stays, with all that
- * the page, the reader and the browser have attached to it.
+ * Switches a video element from an old session's stream to a new one's within one animation frame, without dropping a
+ * frame. A second element, the cover, hides the switch. The original element stays in place, with all the state that
+ * the page, the user and the browser have attached to it.
  * @module
  */
 
-const FAR = 10 * 90000; // ticks; beyond it timestamps are those of different publishers
-const PATIENCE_MS = 1000; // the two pictures are let come close to each other for so long
-const FRAME = 3000; // ticks between two pictures, until they tell
-const DRAWN_MS = 200; // what has come is on the screen by then, if anybody sees it
+const MAX_OFFSET = 10 * 90000; // RTP ticks; a larger difference means different publishers
+const ALIGN_TIMEOUT_MS = 1000; // how long to wait for the two streams to align
+const DEFAULT_FRAME_TICKS = 3000; // RTP ticks per frame, until measured
+const PRESENT_MS = 200; // a visible element presents a received frame within this time
 
 /**
- * What to do, given which pictures are shown.
- * @param {number | undefined} shown timestamp of the old picture, as the publisher sent it
- * @param {number | undefined} fresh that of the new one
- * @param {number} frame ticks between two pictures
- * @param {number} waitedMs since there was a new picture
- * @returns {'swap' | 'wait' | 'hold'} hold: keep the old picture until the new session has come up to it
+ * Decides whether to switch, given the frames that the two streams show.
+ * @param {number | undefined} oldTimestamp the publisher's timestamp of the old stream's frame
+ * @param {number | undefined} newTimestamp the publisher's timestamp of the new stream's frame
+ * @param {number} frame RTP ticks per frame
+ * @param {number} waitedMs time since the new stream's first frame
+ * @returns {'swap' | 'wait' | 'hold'} hold: freeze the old stream until the new one catches up
  */
-export function decide(shown, fresh, frame, waitedMs) {
-  if (shown === undefined || fresh === undefined) return 'swap';
-  const lead = (fresh - shown) | 0; // modulo 2^32
-  if (Math.abs(lead) > FAR) return 'swap';
-  if (lead >= 0) return lead <= 1.5 * frame || waitedMs > PATIENCE_MS ? 'swap' : 'wait';
-  return waitedMs > PATIENCE_MS ? 'hold' : 'wait';
+export function decide(oldTimestamp, newTimestamp, frame, waitedMs) {
+  if (oldTimestamp === undefined || newTimestamp === undefined) return 'swap';
+  const lead = (newTimestamp - oldTimestamp) | 0; // modulo 2^32
+  if (Math.abs(lead) > MAX_OFFSET) return 'swap';
+  if (lead >= 0) return lead <= 1.5 * frame || waitedMs > ALIGN_TIMEOUT_MS ? 'swap' : 'wait';
+  return waitedMs > ALIGN_TIMEOUT_MS ? 'hold' : 'wait';
 }
 
 /**
  * @param {HTMLVideoElement} video shows the old session
  * @param {MediaStream} stream of the new session
  * @param {object} options
- * @param {() => number} options.ahead what timestamps of the old session are ahead of those of the new
- * @param {() => boolean} options.late the old session is gone: the first picture will do, or the first sound
- * @param {() => boolean} options.paused the link carries only sound: there is no picture to wait for
- * @param {AbortSignal} options.signal gives up, until the new picture is shown
- * @param {(frame: VideoFrameCallbackMetadata) => void} options.onFrame each picture shown by the cover
- * @param {(missed: number) => void} options.onSwap after so many pictures that were left out, the new picture is shown; the video element is to get the stream now
- * @param {(frame?: VideoFrameCallbackMetadata) => void} options.onEnd the video element shows it itself
- * @returns {Promise<void>} after onSwap; rejected when given up
+ * @param {() => number} options.rtpOffset offset of the old session's timestamps from the new one's
+ * @param {() => boolean} options.oldGone the old session is gone, so switch at the first video frame or audio
+ * @param {() => boolean} options.paused video is paused for lack of bandwidth, so there is no frame to wait for
+ * @param {AbortSignal} options.signal cancels the takeover until the switch
+ * @param {(frame: VideoFrameCallbackMetadata) => void} options.onFrame called for each frame that the cover shows
+ * @param {(missed: number) => void} options.onSwap called at the switch with the number of skipped frames; it must give the
+ *     stream to the video element
+ * @param {(frame?: VideoFrameCallbackMetadata) => void} options.onEnd called when the video element shows the new stream
+ *     itself
+ * @returns {Promise<void>} resolves after onSwap; rejects if canceled
  */
-export function takeOver(video, stream, { ahead, late, paused, signal, onFrame, onSwap, onEnd }) {
+export function takeOver(video, stream, { rtpOffset, oldGone, paused, signal, onFrame, onSwap, onEnd }) {
   const cover = /** @type {HTMLVideoElement} */ (video.cloneNode(false));
   for (const name of ['id', 'aria-label', 'autoplay']) cover.removeAttribute(name);
   cover.setAttribute('aria-hidden', 'true');
@@ -54,33 +56,33 @@ export function takeOver(video, stream, { ahead, late, paused, signal, onFrame, 
     cover.srcObject = null;
     cover.remove();
   };
-  const tells = 'requestVideoFrameCallback' in HTMLVideoElement.prototype;
+  const hasFrameCallback = 'requestVideoFrameCallback' in HTMLVideoElement.prototype;
 
   return new Promise((resolve, reject) => {
     let state = /** @type {'waiting' | 'swapped' | 'over'} */ ('waiting');
-    let began = 0;
-    let moved = performance.now(); // when there last was something new to see
-    let frame = FRAME;
+    let firstFrameAt = 0;
+    let progressAt = performance.now(); // when either element last made progress
+    let frame = DEFAULT_FRAME_TICKS;
     /** @type {number | undefined} */
-    let shown;
+    let oldTimestamp;
     /** @type {number | undefined} */
-    let fresh;
-    /** @type {VideoFrameCallbackMetadata | undefined} the cover's newest picture */
+    let newTimestamp;
+    /** @type {VideoFrameCallbackMetadata | undefined} the cover's latest frame */
     let newest;
 
     function swap() {
       state = 'swapped';
       cover.style.removeProperty('opacity');
       cover.muted = video.muted;
-      clearInterval(looking);
-      signal.removeEventListener('abort', giveUp);
-      const lead = shown === undefined || fresh === undefined ? 0 : (fresh - shown + ahead()) | 0; // modulo 2^32
-      onSwap(Math.abs(lead) > FAR ? 0 : Math.max(0, Math.round(lead / frame) - 1));
+      clearInterval(pollTimer);
+      signal.removeEventListener('abort', cancel);
+      const lead = oldTimestamp === undefined || newTimestamp === undefined ? 0 : (newTimestamp - oldTimestamp + rtpOffset()) | 0; // modulo 2^32
+      onSwap(Math.abs(lead) > MAX_OFFSET ? 0 : Math.max(0, Math.round(lead / frame) - 1));
       if (newest) onFrame(newest);
-      // Both play the same sound then: one of them is enough.
+      // Both elements then play the same audio, so mute the cover.
       video.addEventListener('playing', () => { cover.muted = true; }, { once: true });
-      if (!tells) video.addEventListener('playing', () => setTimeout(() => finish(), 100), { once: true });
-      setTimeout(() => finish(), 2000); // a video element that is not drawn calls nobody
+      if (!hasFrameCallback) video.addEventListener('playing', () => setTimeout(() => finish(), 100), { once: true });
+      setTimeout(() => finish(), 2000); // a hidden video element gets no frame callbacks
       resolve();
     }
 
@@ -92,82 +94,82 @@ export function takeOver(video, stream, { ahead, late, paused, signal, onFrame, 
       onEnd(metadata);
     }
 
-    function giveUp() {
+    function cancel() {
       if (state !== 'waiting') return;
       state = 'over';
-      clearInterval(looking);
+      clearInterval(pollTimer);
       remove();
-      if (video.paused) video.play().catch(() => {}); // it was held
+      if (video.paused) video.play().catch(() => {}); // it was paused by 'hold'
       reject(new Error('given up'));
     }
 
-    /** Pages in the background draw no pictures, and sound has none: then what can be played tells when to swap. */
-    function unseen() {
+    /** Reports whether to switch without frames: background pages and audio-only streams present none. */
+    function readyWithoutFrames() {
       /** @param {HTMLVideoElement} element */
-      const plays = (element) => element.readyState >= HTMLMediaElement.HAVE_CURRENT_DATA;
-      if (performance.now() - moved <= (late() ? DRAWN_MS : PATIENCE_MS)) return false;
-      return plays(cover) || !plays(video); // where neither plays nothing is lost
+      const canPlay = (element) => element.readyState >= HTMLMediaElement.HAVE_CURRENT_DATA;
+      if (performance.now() - progressAt <= (oldGone() ? PRESENT_MS : ALIGN_TIMEOUT_MS)) return false;
+      return canPlay(cover) || !canPlay(video); // if neither plays, switching loses nothing
     }
 
-    function look() {
+    function check() {
       if (state !== 'waiting') return;
-      if (paused() || unseen()) {
+      if (paused() || readyWithoutFrames()) {
         swap();
         return;
       }
-      if (began === 0) return;
-      const old = shown === undefined ? undefined : shown - ahead();
-      const what = late() ? 'swap' : decide(old, fresh, frame, performance.now() - began);
-      if (what === 'swap') swap();
-      else if (what === 'hold' && !video.paused) {
+      if (firstFrameAt === 0) return;
+      const old = oldTimestamp === undefined ? undefined : oldTimestamp - rtpOffset();
+      const decision = oldGone() ? 'swap' : decide(old, newTimestamp, frame, performance.now() - firstFrameAt);
+      if (decision === 'swap') swap();
+      else if (decision === 'hold' && !video.paused) {
         video.pause();
         cover.muted = video.muted;
       }
     }
 
     /** @param {number} _ @param {VideoFrameCallbackMetadata} metadata */
-    function onOld(_, metadata) {
+    function onOldFrame(_, metadata) {
       const { rtpTimestamp } = metadata;
       if (state === 'over') return;
-      moved = performance.now();
+      progressAt = performance.now();
       if (state === 'swapped') { // the element has the new session now
-        if (fresh === undefined || rtpTimestamp === undefined || ((rtpTimestamp - fresh) | 0) >= 0) finish(metadata);
-        else video.requestVideoFrameCallback(onOld);
+        if (newTimestamp === undefined || rtpTimestamp === undefined || ((rtpTimestamp - newTimestamp) | 0) >= 0) finish(metadata);
+        else video.requestVideoFrameCallback(onOldFrame);
         return;
       }
-      const step = shown === undefined || rtpTimestamp === undefined ? 0 : rtpTimestamp - shown;
+      const step = oldTimestamp === undefined || rtpTimestamp === undefined ? 0 : rtpTimestamp - oldTimestamp;
       if (step > 0 && step < 90000) frame = step;
-      shown = rtpTimestamp;
-      look();
-      video.requestVideoFrameCallback(onOld);
+      oldTimestamp = rtpTimestamp;
+      check();
+      video.requestVideoFrameCallback(onOldFrame);
     }
 
     /** @param {number} _ @param {VideoFrameCallbackMetadata} metadata */
-    function onNew(_, metadata) {
+    function onNewFrame(_, metadata) {
       if (state === 'over') return;
-      moved = performance.now();
-      began ||= moved;
-      fresh = metadata.rtpTimestamp;
+      progressAt = performance.now();
+      firstFrameAt ||= progressAt;
+      newTimestamp = metadata.rtpTimestamp;
       newest = metadata;
-      look();
+      check();
       if (state === 'swapped') onFrame(metadata);
-      cover.requestVideoFrameCallback(onNew);
+      cover.requestVideoFrameCallback(onNewFrame);
     }
 
-    const looking = setInterval(look, 100); // the old session may be gone by now
-    cover.addEventListener('loadeddata', () => { moved = performance.now(); });
-    signal.addEventListener('abort', giveUp);
-    if (signal.aborted) return giveUp();
-    if (tells) {
-      video.requestVideoFrameCallback(onOld);
-      cover.requestVideoFrameCallback(onNew);
+    const pollTimer = setInterval(check, 100); // the old session may be gone by now
+    cover.addEventListener('loadeddata', () => { progressAt = performance.now(); });
+    signal.addEventListener('abort', cancel);
+    if (signal.aborted) return cancel();
+    if (hasFrameCallback) {
+      video.requestVideoFrameCallback(onOldFrame);
+      cover.requestVideoFrameCallback(onNewFrame);
     } else {
       cover.addEventListener('playing', () => {
-        began ||= performance.now();
-        look();
+        firstFrameAt ||= performance.now();
+        check();
       });
     }
-    cover.play().catch(() => {}); // muted: browsers start it without a click
+    cover.play().catch(() => {}); // muted video plays without a user gesture
     return undefined;
   });
 }

@@ -1,23 +1,23 @@
 /**
- * The pictures of a call on the page: one tile for each publication.
+ * The video tiles of a call, one for each publication.
  * @module
  */
 import { grid, stage } from './layout.js';
-import { $, find, setText, show, stamp } from './ui.js';
+import { $, find, setText, show, cloneTemplate } from './ui.js';
 
 /**
  * @typedef {object} View what a tile shows
  * @property {string} id publication, or "self"
  * @property {string} name
- * @property {string} [person] whose it is, where that is not the name
+ * @property {string} [person] the participant's name, if the label differs
  * @property {'camera' | 'screen'} kind
- * @property {boolean} own it shows what the reader sends
+ * @property {boolean} own it shows the user's own media
  * @property {boolean} microphone on
- * @property {boolean} picture on
+ * @property {boolean} videoOn on
  * @property {{audio: boolean, video: boolean}} muted by a moderator
- * @property {boolean} paused the reader's link carries only its sound
+ * @property {boolean} paused video is paused because the user's bandwidth allows only audio
  * @property {boolean} speaking
- * @property {import('./quality.js').Grade | null} grade null: not known
+ * @property {import('./quality.js').Grade | null} grade null if unknown
  */
 
 /** @param {string} name @returns {string} two letters at most */
@@ -27,7 +27,7 @@ export function initials(name) {
   return letters.join('').toUpperCase() || '?';
 }
 
-/** @param {View} view @returns {string} what a moderator took away */
+/** @param {View} view @returns {string} a description of a moderator's mutes, or '' */
 export function noteOf({ muted }) {
   if (muted.audio && muted.video) return 'silenced and hidden by a moderator';
   if (muted.audio) return 'silenced by a moderator';
@@ -35,7 +35,7 @@ export function noteOf({ muted }) {
 }
 
 /**
- * Which tile takes the stage: the one that the reader enlarged, else the newest screen of somebody else.
+ * Selects the tile for the stage: the one that the user pinned, or else the latest screen of another participant.
  * @param {View[]} views
  * @param {string} pinned
  * @returns {string} id, '' for none
@@ -45,7 +45,7 @@ export function onStage(views, pinned) {
   return views.findLast((view) => view.kind === 'screen' && !view.own)?.id ?? '';
 }
 
-/** Keeps tiles from one draw to the next: a video that moves in the document would stop. */
+/** Tiles reuses its elements between draws, because moving a video in the document would pause it. */
 export class Tiles {
   #area = $('tiles');
   /** @type {Map<string, HTMLElement>} */
@@ -56,10 +56,10 @@ export class Tiles {
   #sink = '';
   #onBlocked;
 
-  /** @param {() => void} onBlocked the browser plays no sound before a click */
+  /** @param {() => void} onBlocked called when the browser blocks audio until a click */
   constructor(onBlocked) {
     this.#onBlocked = onBlocked;
-    new ResizeObserver(() => this.#place()).observe(this.#area);
+    new ResizeObserver(() => this.#layOut()).observe(this.#area);
   }
 
   /** @param {string} id @returns {HTMLVideoElement} */
@@ -71,18 +71,18 @@ export class Tiles {
   #tile(id) {
     let tile = this.#tiles.get(id);
     if (tile) return tile;
-    tile = stamp('tile');
+    tile = cloneTemplate('tile');
     const video = /** @type {HTMLVideoElement} */ (tile.querySelector('video'));
-    const showPicture = () => {
-      // While a session takes over from another one the picture is in a second element (takeover.js).
+    const updateHasFrames = () => {
+      // During a takeover, the video is in a second element (takeover.js).
       if (!tile.querySelector('.cover')) tile.dataset.frames = String(video.videoWidth > 0);
     };
-    for (const type of ['resize', 'loadeddata', 'emptied']) video.addEventListener(type, showPicture);
-    // Autoplay of a stream that was not muted may be refused until the first click.
+    for (const type of ['resize', 'loadeddata', 'emptied']) video.addEventListener(type, updateHasFrames);
+    // The browser may block autoplay of an unmuted stream until the first click.
     video.addEventListener('loadedmetadata', () => { video.play().catch((error) => { if (error.name === 'NotAllowedError') this.#onBlocked(); }); });
-    showPicture();
+    updateHasFrames();
     this.#useSpeaker(video);
-    // The button is for the keyboard and the mouse; a finger has the whole tile. Both are this click.
+    // Keyboard and mouse users click the pin button; on a touch screen the whole tile is the target.
     tile.addEventListener('click', (event) => {
       const button = /** @type {Element} */ (event.target).closest('.pin') !== null;
       if (!button && window.matchMedia('(hover: hover)').matches) return;
@@ -106,7 +106,7 @@ export class Tiles {
     }
     const stageId = this.#stageId();
     for (const view of views) this.#drawOne(view, view.id === stageId);
-    this.#place();
+    this.#layOut();
   }
 
   /** @param {View} view @param {boolean} large */
@@ -117,14 +117,14 @@ export class Tiles {
     const { own, kind } = view;
     const data = {
       kind, own: String(own), stage: String(large), speaking: String(view.speaking),
-      picture: String(view.picture && !view.muted.video && !view.paused),
+      picture: String(view.videoOn && !view.muted.video && !view.paused),
     };
     for (const [key, value] of Object.entries(data)) if (tile.dataset[key] !== value) tile.dataset[key] = value;
     const name = kind === 'screen' ? `${view.name}${own ? 'r screen' : ', screen'}` : view.name;
     setText(part('.tile-name'), name);
     setText(part('.avatar'), initials(view.person ?? view.name));
     setText(part('.tile-note'), noteOf(view));
-    show(part('.tile-paused'), view.paused && view.picture && !view.muted.video);
+    show(part('.tile-paused'), view.paused && view.videoOn && !view.muted.video);
     part('.tile-muted').toggleAttribute('hidden', (view.microphone && !view.muted.audio) || kind === 'screen');
     const pin = part('.pin');
     pin.setAttribute('aria-pressed', String(large));
@@ -146,8 +146,8 @@ export class Tiles {
     return onStage(this.#views, this.#pinned);
   }
 
-  /** Puts the tiles where the layout says. */
-  #place() {
+  /** Positions the tiles. */
+  #layOut() {
     const { clientWidth: width, clientHeight: height } = this.#area;
     const stageId = this.#stageId();
     const others = this.#views.filter((view) => view.id !== stageId);
@@ -155,29 +155,29 @@ export class Tiles {
     const boxes = plan?.others ?? grid(others.length, width, height);
     const bottom = Math.max(0, ...boxes.map((box) => box.y + box.height));
     this.#area.dataset.scroll = String(bottom > height + 1);
-    for (const [i, view] of others.entries()) put(this.#tile(view.id), boxes[i]);
-    if (plan) put(this.#tile(stageId), plan.stage);
+    for (const [i, view] of others.entries()) setBox(this.#tile(view.id), boxes[i]);
+    if (plan) setBox(this.#tile(stageId), plan.stage);
   }
 
   /** @param {string} id of an output device, '' for the default one */
-  speak(id) {
+  setOutputDevice(id) {
     this.#sink = id;
     for (const tile of this.#tiles.values()) this.#useSpeaker(find(tile, 'video', HTMLVideoElement));
   }
 
   /** @param {HTMLVideoElement} video */
   #useSpeaker(video) {
-    if (video.setSinkId && (video.sinkId ?? '') !== this.#sink) video.setSinkId(this.#sink).catch(() => {}); // unplugged: the default one plays
+    if (video.setSinkId && (video.sinkId ?? '') !== this.#sink) video.setSinkId(this.#sink).catch(() => {}); // if it was unplugged, the default device plays
   }
 
-  /** Plays what the browser has held back; to be called by a click. */
+  /** Starts the videos that the browser has blocked. Call it from a click handler. */
   unblock() {
     for (const tile of this.#tiles.values()) /** @type {HTMLVideoElement} */ (tile.querySelector('video')).play().catch(() => {});
   }
 }
 
 /** @param {HTMLElement} tile @param {import('./layout.js').Box | undefined} box */
-function put(tile, box) {
+function setBox(tile, box) {
   if (!box) return;
   tile.style.transform = `translate(${box.x}px, ${box.y}px)`;
   tile.style.width = `${box.width}px`;

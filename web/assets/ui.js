@@ -1,10 +1,10 @@
 /**
- * What the pages have in common: where they are, small widgets, figures as text.
- * Text goes into the page by textContent alone; there is no HTML made here.
+ * Helpers shared by the pages: location parsing, DOM access and number formatting. Text enters the page only through
+ * textContent, never as HTML.
  * @module
  */
 
-/** Names that rooms and publications may have. */
+/** Matches valid room and publication names. */
 export const NAME = /^[A-Za-z0-9_-][A-Za-z0-9._-]{0,63}$/;
 
 /**
@@ -35,16 +35,15 @@ export const $select = (id) => $(id, HTMLSelectElement);
 export const $button = (id) => $(id, HTMLButtonElement);
 
 /** Returns a copy of a template's element. @param {string} id */
-export const stamp = (id) => document.importNode(find($(id, HTMLTemplateElement).content, '*'), true);
+export const cloneTemplate = (id) => document.importNode(find($(id, HTMLTemplateElement).content, '*'), true);
 
 /**
- * Where this page is. The base ends with a slash; it is not "/" when a proxy puts the
- * gateway below a path.
+ * Parses the page's URL. The base ends with a slash, and has a path prefix if a proxy serves the gateway below one.
  * @param {string} page "play" or "publish"; "" for the list
  * @param {Location | URL} [location]
  * @returns {{base: string, room: string, query: URLSearchParams}}
  */
-export function place(page, location = window.location) {
+export function parseLocation(page, location = window.location) {
   const query = new URLSearchParams(location.search);
   if (!page) return { base: new URL('.', location.href.split(/[?#]/)[0]).href, room: '', query };
   const mark = location.pathname.lastIndexOf(`/${page}/`);
@@ -62,7 +61,7 @@ function safeDecode(text) {
 }
 
 /**
- * The endpoint of a room.
+ * Returns the WHIP or WHEP URL of a room.
  * @param {string} base @param {'whip' | 'whep'} protocol @param {string} room @param {string} publication "" for the default
  */
 export function endpoint(base, protocol, room, publication) {
@@ -71,7 +70,7 @@ export function endpoint(base, protocol, room, publication) {
 }
 
 /**
- * Shows or hides.
+ * Shows or hides an element.
  * @param {HTMLElement} element @param {boolean} visible
  */
 export function show(element, visible) {
@@ -79,7 +78,7 @@ export function show(element, visible) {
 }
 
 /**
- * Sets text only when it differs: a live region is read out at each change.
+ * Sets an element's text only if it differs, because screen readers announce every change to a live region.
  * @param {HTMLElement} element @param {string} text
  */
 export function setText(element, text) {
@@ -90,7 +89,7 @@ export function setText(element, text) {
  * @template {keyof HTMLElementTagNameMap} Tag
  * @param {Tag} tag @param {string} [className] @param {string} [text]
  */
-export function make(tag, className = '', text = '') {
+export function createElement(tag, className = '', text = '') {
   const element = document.createElement(tag);
   if (className) element.className = className;
   if (text) element.textContent = text;
@@ -98,7 +97,7 @@ export function make(tag, className = '', text = '') {
 }
 
 /**
- * A button that copies, and says so for two seconds.
+ * Makes a button copy text to the clipboard and confirm that for two seconds.
  * @param {HTMLElement} button @param {() => string} text
  */
 export function copyOnClick(button, text) {
@@ -107,7 +106,7 @@ export function copyOnClick(button, text) {
   let timer = 0;
   button.addEventListener('click', async () => {
     const done = await copy(text());
-    label.textContent = done ? 'Copied' : 'Select and copy by hand';
+    label.textContent = done ? 'Copied' : 'Select and copy manually';
     clearTimeout(timer);
     timer = window.setTimeout(() => { label.textContent = before; }, 2000);
   });
@@ -119,8 +118,8 @@ async function copy(text) {
     await navigator.clipboard.writeText(text);
     return true;
   } catch {
-    // No clipboard outside a secure context: the old way, from a field out of sight.
-    const field = make('textarea', 'visually-hidden');
+    // The Clipboard API needs a secure context. Fall back to execCommand on a hidden field.
+    const field = createElement('textarea', 'visually-hidden');
     field.value = text;
     (document.querySelector('dialog[open]') ?? document.body).append(field); // a modal dialog makes the rest inert
     field.select();
@@ -131,7 +130,7 @@ async function copy(text) {
 }
 
 /**
- * Writes rows of figures, keeping the elements so that a reader's selection survives.
+ * Writes name and value rows. It reuses the elements, so that the user's text selection survives.
  * @param {HTMLElement} list a dl @param {[string, string][]} rows
  */
 export function writeRows(list, rows) {
@@ -139,8 +138,8 @@ export function writeRows(list, rows) {
   rows.forEach(([name, value], i) => {
     let row = /** @type {HTMLElement | undefined} */ (list.children[i]);
     if (!row) {
-      row = make('div');
-      row.append(make('dt'), make('dd'));
+      row = createElement('div');
+      row.append(createElement('dt'), createElement('dd'));
       list.append(row);
     }
     setText(/** @type {HTMLElement} */ (row.children[0]), name);

@@ -1,15 +1,15 @@
 /**
- * Follows one RTCPeerConnection until it is lost, and mends it on the way.
+ * Monitors an RTCPeerConnection until it is lost, and restarts ICE after interruptions.
  *
- * Three states are watched because each knows something first: the DTLS transport
- * is closed in the very second the gateway says goodbye (connectionState needs up to
- * 17 s for that), ICE tells of a network that went away, and connectionState sums up.
+ * It watches three states, because each reports something first. The DTLS transport closes as soon as the gateway sends
+ * close_notify, which connectionState takes up to 17 s to show. The ICE state reports a lost network, and
+ * connectionState covers the remaining failures.
  * @module
  */
 import { answerAfterRestart, restartFragment } from './sdp.js';
 
 const CONNECT_MS = 15000; // from the answer to the first connection
-const DIRECT_MS = 500; // then TURN servers are asked, too: they cost the gateway something for each page
+const DIRECT_MS = 500; // try direct paths first, because each TURN allocation costs the gateway resources
 const DISCONNECTED_MS = 2000; // ICE recovers from shorter breaks by itself
 const RESTART_MS = 8000; // from the restart to the new connection
 
@@ -21,21 +21,21 @@ const RESTART_MS = 8000; // from the restart to the new connection
  * @param {RTCPeerConnection} pc with both descriptions set
  * @param {import('./session.js').Session} session
  * @param {object} options
- * @param {AbortSignal} options.signal gives up with cause "stopped"
- * @param {() => void} options.onUp connected, for the first time or again
- * @param {() => void} options.onTrouble the network went away, being mended
- * @param {() => boolean} options.relay lets TURN servers help from the next restart on; false: there are none
- * @param {() => void} [options.onChange] any of the three states changed
- * @returns {Promise<Cause>} when it is lost for good
+ * @param {AbortSignal} options.signal ends the watch with cause "stopped"
+ * @param {() => void} options.onUp called on every connect and reconnect
+ * @param {() => void} options.onInterrupted called when connectivity is interrupted
+ * @param {() => boolean} options.relay enables TURN for the next restart; returns false if there are no servers
+ * @param {() => void} [options.onChange] called when any of the three states changes
+ * @returns {Promise<Cause>} resolves when the connection is permanently lost
  */
-export function watch(pc, session, { signal, onUp, relay, onTrouble, onChange = () => {} }) {
+export function watch(pc, session, { signal, onUp, relay, onInterrupted, onChange = () => {} }) {
   return new Promise((resolve) => {
     const dtls = [...pc.getReceivers(), ...pc.getSenders()].map((end) => end.transport).find((t) => t) ?? null;
     const listeners = new AbortController();
     let timer = setTimeout(() => end('unreachable'), CONNECT_MS);
-    let up = false; // connected at this moment
-    let wasUp = false; // connected at some time
-    let reached = false; // ICE connected at some time
+    let up = false; // connected now
+    let wasUp = false; // connected at least once
+    let iceWasUp = false; // ICE connected at least once
     let restarting = false;
 
     /** @param {Cause} cause */
@@ -46,7 +46,7 @@ export function watch(pc, session, { signal, onUp, relay, onTrouble, onChange = 
     }
 
     /** @param {number} ms @param {() => void} action */
-    function arm(ms, action) {
+    function setTimer(ms, action) {
       clearTimeout(timer);
       timer = setTimeout(action, ms);
     }
@@ -54,10 +54,10 @@ export function watch(pc, session, { signal, onUp, relay, onTrouble, onChange = 
     async function restart() {
       if (restarting || listeners.signal.aborted) return;
       restarting = true;
-      arm(RESTART_MS, () => end('network'));
+      setTimer(RESTART_MS, () => end('network'));
       try {
-        // Nothing is set locally before the gateway agreed: a refused restart leaves
-        // the session as it was (RFC 9725 section 4.3.3).
+        // Set nothing locally until the gateway accepts, so that a rejected restart leaves the session unchanged (RFC
+        // 9725 section 4.3.3).
         const offer = await pc.createOffer({ iceRestart: true });
         const fragment = await session.restart(restartFragment(offer.sdp ?? ''));
         if (listeners.signal.aborted) return;
@@ -66,18 +66,18 @@ export function watch(pc, session, { signal, onUp, relay, onTrouble, onChange = 
         await pc.setRemoteDescription({ type: 'answer', sdp: answer });
         session.answer = answer;
       } catch {
-        if (!up) end('network'); // the session is gone or the gateway is: start anew
+        if (!up) end('network'); // the session or the gateway is gone, so a new session is needed
       } finally {
         restarting = false;
       }
     }
 
-    function look() {
+    function onStateChange() {
       onChange();
       const ice = pc.iceConnectionState;
-      reached ||= ice === 'connected' || ice === 'completed';
+      iceWasUp ||= ice === 'connected' || ice === 'completed';
       // Firefox fails a connection that has no usable candidate while ICE is still new.
-      const failure = reached ? 'encryption' : 'unreachable';
+      const failure = iceWasUp ? 'encryption' : 'unreachable';
       if (dtls?.state === 'closed') return end('ended');
       if (dtls?.state === 'failed') return end(failure);
       if (ice === 'failed') {
@@ -87,8 +87,8 @@ export function watch(pc, session, { signal, onUp, relay, onTrouble, onChange = 
         return end(wasUp ? 'network' : failure);
       } else if (ice === 'disconnected' && up) {
         up = false;
-        onTrouble();
-        arm(DISCONNECTED_MS, restart);
+        onInterrupted();
+        setTimer(DISCONNECTED_MS, restart);
       } else if ((ice === 'connected' || ice === 'completed') && pc.connectionState === 'connected' && !up) {
         up = wasUp = true;
         clearTimeout(timer);
@@ -97,18 +97,18 @@ export function watch(pc, session, { signal, onUp, relay, onTrouble, onChange = 
       return undefined;
     }
 
-    const direct = setTimeout(() => {
+    const relayTimer = setTimeout(() => {
       if (!wasUp && ['new', 'checking', 'failed'].includes(pc.iceConnectionState) && relay()) restart();
     }, DIRECT_MS);
     const options = { signal: listeners.signal };
-    listeners.signal.addEventListener('abort', () => clearTimeout(direct));
-    dtls?.addEventListener('statechange', look, options);
-    pc.addEventListener('iceconnectionstatechange', look, options);
-    pc.addEventListener('connectionstatechange', look, options);
-    // A laptop that wakes up elsewhere need not wait for ICE to find out.
+    listeners.signal.addEventListener('abort', () => clearTimeout(relayTimer));
+    dtls?.addEventListener('statechange', onStateChange, options);
+    pc.addEventListener('iceconnectionstatechange', onStateChange, options);
+    pc.addEventListener('connectionstatechange', onStateChange, options);
+    // After a change of network, restart without waiting for ICE to time out.
     window.addEventListener('online', () => { if (wasUp) restart(); }, options);
     signal.addEventListener('abort', () => end('stopped'), options);
     if (signal.aborted) end('stopped');
-    else look();
+    else onStateChange();
   });
 }

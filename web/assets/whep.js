@@ -1,5 +1,5 @@
 /**
- * Playing: a WHEP session whose tracks go to a video element.
+ * A WHEP player that renders to a video element.
  * @module
  */
 import { Connection } from './connection.js';
@@ -7,23 +7,23 @@ import { LayerChoice } from './layerchoice.js';
 import { withStereo } from './sdp.js';
 import { takeOver } from './takeover.js';
 
-const DARK_MS = 500; // sound waits so long for the first picture
+const AUDIO_WAIT_MS = 500; // how long audio waits for the first video frame
 
 /**
- * Fires the events of Connection, and "frame" at the first frame of each session.
+ * Player fires the events of Connection, and "frame" at the first frame of each session.
  */
 export class Player extends Connection {
   #video;
-  /** @type {MediaStream | null} what the session in force receives */
+  /** @type {MediaStream | null} the current session's stream */
   #current = null;
-  #fresh = false; // it has had that stream since the last frame
+  #streamChanged = false; // the element's stream changed since the last frame
   #counting;
-  #before = 0; // frames of the element before the session's first one
-  #armed = false; // the next frame calls back
-  /** @type {WeakMap<RTCPeerConnection, MediaStream>} what comes by each session */
+  #frameBase = 0; // frames that the element presented before this session
+  #callbackPending = false; // a frame callback is pending
+  /** @type {WeakMap<RTCPeerConnection, MediaStream>} the stream of each session */
   #streams = new WeakMap();
-  #ahead = 0; // what timestamps are ahead of the publisher's
-  #covered = false; // another element shows the picture for a moment
+  #rtpOffset = 0; // offset of the timestamps from the publisher's
+  #covered = false; // the takeover cover is showing the video
 
   /**
    * @param {object} options
@@ -31,9 +31,9 @@ export class Player extends Connection {
    * @param {() => string | Promise<string>} options.token
    * @param {HTMLVideoElement} options.video
    * @param {() => RTCIceServer[]} [options.iceServers]
-   * @param {boolean} [options.counting] keep facts.presentedFrames; false: the first frame of a session is all that is
-   *     looked for. Each frame that calls back costs the page a turn of its main thread: too much with many videos.
-   * @param {boolean} [options.fit] ask for no larger layer than the element needs
+   * @param {boolean} [options.counting] maintain facts.presentedFrames. If false, only a session's first frame is detected,
+   *     because a callback for every frame of many videos overloads the main thread.
+   * @param {boolean} [options.fit] request no larger layer than the element needs
    */
   constructor({ url, token, video, iceServers = () => [], counting = true, fit = true }) {
     super({
@@ -51,7 +51,7 @@ export class Player extends Connection {
     this.layers.addEventListener('change', () => {
       const stream = this.#current;
       const silent = video.readyState < HTMLMediaElement.HAVE_CURRENT_DATA;
-      if (this.layers.paused && silent && stream?.getVideoTracks().length) this.#showSoundFirst(stream);
+      if (this.layers.paused && silent && stream?.getVideoTracks().length) this.#showAudioFirst(stream);
     });
   }
 
@@ -62,7 +62,7 @@ export class Player extends Connection {
 
   /** @param {string} type @param {object} data */
   onEvent(type, data) {
-    this.layers.hear(type, data);
+    this.layers.handleEvent(type, data);
   }
 
   /** @param {RTCPeerConnection} pc @param {boolean} first */
@@ -74,25 +74,25 @@ export class Player extends Connection {
     pc.addTransceiver('video', { direction: 'recvonly' });
     pc.addEventListener('track', ({ track }) => {
       stream.addTrack(track);
-      if (track.kind === 'audio') track.addEventListener('unmute', () => setTimeout(() => this.#playSound(stream), DARK_MS), { once: true });
+      if (track.kind === 'audio') track.addEventListener('unmute', () => setTimeout(() => this.#playAudioEarly(stream), AUDIO_WAIT_MS), { once: true });
       if (!first) return;
-      // The last picture of the old session stays until the new one has tracks.
+      // The old session's last frame stays visible until the new session has tracks.
       if (this.#video.srcObject !== stream) {
-        this.#ahead = 0;
+        this.#rtpOffset = 0;
         this.#show(stream);
       }
     });
   }
 
   /**
-   * Browsers keep a video element silent until its first picture, when its stream has video as it begins: video that
-   * does not come is left out until it does.
+   * Plays audio when video does not arrive. If a stream has a video track when playback starts, browsers stay silent
+   * until its first frame, so the track is removed until it receives media.
    * @param {MediaStream} stream
    */
-  #playSound(stream) {
-    const dark = stream.getVideoTracks().filter((track) => track.muted && track.readyState === 'live');
-    if (dark.length === 0) return;
-    for (const track of dark) {
+  #playAudioEarly(stream) {
+    const waiting = stream.getVideoTracks().filter((track) => track.muted && track.readyState === 'live');
+    if (waiting.length === 0) return;
+    for (const track of waiting) {
       stream.removeTrack(track);
       track.addEventListener('unmute', () => stream.addTrack(track), { once: true });
     }
@@ -105,12 +105,12 @@ export class Player extends Connection {
   }
 
   /**
-   * As #playSound, for paused video. Its track need not be muted: packets that probe the link come, but no picture.
+   * Like #playAudioEarly, for paused video. The track may not be muted, because probe packets arrive without frames.
    * @param {MediaStream} stream
    */
-  #showSoundFirst(stream) {
-    const sound = stream.getAudioTracks().length > 0;
-    for (const track of sound ? stream.getVideoTracks() : []) {
+  #showAudioFirst(stream) {
+    const hasAudio = stream.getAudioTracks().length > 0;
+    for (const track of hasAudio ? stream.getVideoTracks() : []) {
       stream.removeTrack(track);
       this.#video.addEventListener('loadeddata', () => stream.addTrack(track), { once: true });
     }
@@ -120,13 +120,13 @@ export class Player extends Connection {
   /** @param {MediaStream} stream */
   #show(stream) {
     this.#video.srcObject = stream;
-    this.#fresh = true;
-    this.#arm();
+    this.#streamChanged = true;
+    this.#requestFrame();
     this.dispatchEvent(new Event('media'));
   }
 
   /**
-   * Shows the new session instead of the old one when both have come to the same picture.
+   * Switches from the old session to the new one when both have reached the same frame.
    * @param {import('./connection.js').Leg} old
    * @param {import('./connection.js').Leg} next
    * @param {{gone: () => boolean, signal: AbortSignal}} options
@@ -135,27 +135,27 @@ export class Player extends Connection {
     await super.takeOver(old, next, { gone, signal });
     const stream = /** @type {MediaStream} */ (this.#streams.get(next.pc));
     let paused = false;
-    // A node may have left something out while it let the new session catch up, and a
-    // publisher who moves at the same time changes what both are ahead of it.
-    const compare = () => Promise.all([next, ...(gone() ? [] : [old])].map(async (leg) => {
+    // Poll the offsets: a node may skip frames while the new session catches up, and a publisher that moves at the same
+    // time changes both offsets.
+    const pollOffsets = () => Promise.all([next, ...(gone() ? [] : [old])].map(async (leg) => {
       const status = await leg.session.status();
-      if (status) leg.ahead = Number(status.rtp_offset) || 0;
+      if (status) leg.rtpOffset = Number(status.rtp_offset) || 0;
       if (leg === next) paused = this.layers.paused || Boolean(status?.layer?.paused);
     }));
-    const comparing = setInterval(compare, 300);
+    const pollTimer = setInterval(pollOffsets, 300);
     try {
       await takeOver(this.#video, stream, {
-        ahead: () => old.ahead - next.ahead,
-        late: gone,
+        rtpOffset: () => old.rtpOffset - next.rtpOffset,
+        oldGone: gone,
         paused: () => paused,
         signal,
         onFrame: (frame) => this.#record(frame),
         onSwap: (missed) => {
           next.missed = missed;
-          this.#ahead = next.ahead;
+          this.#rtpOffset = next.rtpOffset;
           this.#covered = true;
           this.#current = stream;
-          if (paused) this.#showSoundFirst(stream);
+          if (paused) this.#showAudioFirst(stream);
           else this.#show(stream);
         },
         onEnd: (frame) => {
@@ -164,7 +164,7 @@ export class Player extends Connection {
         },
       });
     } finally {
-      clearInterval(comparing);
+      clearInterval(pollTimer);
     }
   }
 
@@ -172,37 +172,37 @@ export class Player extends Connection {
   #record({ rtpTimestamp, presentedFrames }) {
     if (!this.#counting) return;
     const { frames } = this.facts;
-    const rtp = rtpTimestamp === undefined ? -1 : (rtpTimestamp - this.#ahead) >>> 0; // modulo 2^32
-    if (rtp >= 0 && rtp === frames.at(-1)?.rtp) return; // of both elements
+    const rtp = rtpTimestamp === undefined ? -1 : (rtpTimestamp - this.#rtpOffset) >>> 0; // modulo 2^32
+    if (rtp >= 0 && rtp === frames.at(-1)?.rtp) return; // already recorded from the other element
     frames.push({ at: Math.round(performance.now()), rtp, presented: presentedFrames });
     if (frames.length > 2000) frames.shift();
   }
 
-  /** Counts what reaches the screen; browsers without the callback tell the first frame only. */
+  /** Counts presented frames. Without requestVideoFrameCallback, only the first frame is detected. */
   #countFrames() {
     const video = this.#video;
     if (!('requestVideoFrameCallback' in HTMLVideoElement.prototype)) {
       video.addEventListener('playing', () => this.#firstFrame());
       return;
     }
-    this.#arm();
+    this.#requestFrame();
   }
 
-  #arm() {
-    if (this.#armed || !('requestVideoFrameCallback' in HTMLVideoElement.prototype)) return;
-    this.#armed = true;
+  #requestFrame() {
+    if (this.#callbackPending || !('requestVideoFrameCallback' in HTMLVideoElement.prototype)) return;
+    this.#callbackPending = true;
     this.#video.requestVideoFrameCallback((_, frame) => {
       const { presentedFrames } = frame;
-      this.#armed = false;
+      this.#callbackPending = false;
       if (!this.#covered) this.#record(frame);
-      if (this.#fresh) this.#before = presentedFrames - 1;
-      this.#fresh = false;
+      if (this.#streamChanged) this.#frameBase = presentedFrames - 1;
+      this.#streamChanged = false;
       const shown = this.#video.srcObject === this.#current;
       if (shown) {
-        this.facts.presentedFrames = presentedFrames - this.#before;
+        this.facts.presentedFrames = presentedFrames - this.#frameBase;
         this.#firstFrame();
       }
-      if (this.#counting || !shown) this.#arm();
+      if (this.#counting || !shown) this.#requestFrame();
     });
   }
 

@@ -1,30 +1,30 @@
 /**
- * Publishing: a WHIP session that sends the tracks of a MediaStream.
+ * A WHIP publisher that sends the tracks of a MediaStream.
  * @module
  */
 import { Connection } from './connection.js';
 import { encodingsFor, withBitrate } from './layers.js';
 import { withStereo } from './sdp.js';
 
-const ON_AIR_MS = 4000; // until a new session has what viewers see
-const LOOK_MS = 100;
+const LIVE_TIMEOUT_MS = 4000; // maximum wait for a new session to go live
+const POLL_MS = 100;
 
 /**
- * @typedef {object} Sending how the picture is sent
+ * @typedef {object} SendOptions the encoding settings
  * @property {string} codec "" for the browser's own choice, else such as "H264"
  * @property {number} maxBitrate bit/s, of all layers together; 0 for the browser's own limit
  * @property {number} maxFramerate frames per second; 0 for that of the source
- * @property {boolean} simulcast several layers, if the picture is large enough when a session begins
+ * @property {boolean} simulcast send several layers if the video is large enough when a session starts
  * @property {boolean} stereo Opus with two channels
  */
 
-/** Sends one audio and one video track at most. */
+/** Publisher sends at most one audio and one video track. */
 export class Publisher extends Connection {
   /** @type {MediaStream} */
   #stream;
-  /** @type {Sending} */
+  /** @type {SendOptions} */
   #sending;
-  /** @type {{rid: string | null} | null} the highest layer that anybody needs; null until the gateway tells */
+  /** @type {{rid: string | null} | null} the highest layer that any viewer needs; null until the gateway reports it */
   demand = null;
 
   /**
@@ -32,7 +32,7 @@ export class Publisher extends Connection {
    * @param {string} options.url /whip/{room} or /whip/{room}/{publication}
    * @param {() => string | Promise<string>} options.token
    * @param {MediaStream} options.stream
-   * @param {Sending} options.sending
+   * @param {SendOptions} options.sending
    * @param {() => RTCIceServer[]} [options.iceServers]
    */
   constructor({ url, token, stream, sending, iceServers = () => [] }) {
@@ -57,7 +57,7 @@ export class Publisher extends Connection {
     const [audio] = this.#stream.getAudioTracks();
     const [video] = this.#stream.getVideoTracks();
     const common = { direction: /** @type {const} */ ('sendonly'), streams: [this.#stream] };
-    // Both kinds are offered, with a track or without: one that is added on air needs no new session.
+    // Offer both kinds even without a track, so that adding one later needs no new session.
     preferRedundancy(pc.addTransceiver(audio ?? 'audio', common));
     const sendEncodings = encodingsFor(video?.getSettings().width ?? 0, this.#sending);
     const transceiver = pc.addTransceiver(video ?? 'video', { ...common, sendEncodings });
@@ -65,40 +65,40 @@ export class Publisher extends Connection {
   }
 
   /**
-   * Both sessions send the same tracks until the new one is received.
+   * Sends the same tracks on both sessions until the new one is live.
    * @param {import('./connection.js').Leg} old
    * @param {import('./connection.js').Leg} next
    * @param {{gone: () => boolean, signal: AbortSignal}} options
    */
   async takeOver(old, next, options) {
     await super.takeOver(old, next, options);
-    await this.#onAir(next, options);
-    if (options.signal.aborted) throw new Error('the new session was lost before it was on air');
+    await this.#waitUntilLive(next, options);
+    if (options.signal.aborted) throw new Error('the new session was lost before it went live');
     for (const { sender, receiver } of next.pc.getTransceivers()) { // they may have changed meanwhile
       await sender.replaceTrack(this.#stream.getTracks().find((track) => track.kind === receiver.track.kind) ?? null);
     }
   }
 
   /**
-   * Waits until viewers get what a session sends, which takes a keyframe: until then they see the old one.
+   * Waits until viewers receive the new session's media, which takes a keyframe. Until then they see the old session.
    * @param {import('./connection.js').Leg} leg
    * @param {{gone: () => boolean, signal: AbortSignal}} options
    */
-  async #onAir(leg, { gone, signal }) {
-    for (const began = performance.now(); performance.now() - began < ON_AIR_MS && !gone() && !signal.aborted;) {
+  async #waitUntilLive(leg, { gone, signal }) {
+    for (const start = performance.now(); performance.now() - start < LIVE_TIMEOUT_MS && !gone() && !signal.aborted;) {
       const status = await leg.session.status();
-      if (!status || status.tracks?.length) return; // servers of another make tell nothing
-      await new Promise((resolve) => { setTimeout(resolve, LOOK_MS); });
+      if (!status || status.tracks?.length) return; // other servers have no status resource
+      await new Promise((resolve) => { setTimeout(resolve, POLL_MS); });
     }
   }
 
   /**
-   * Sends these tracks from now on, without a new session.
+   * Replaces the tracks without a new session.
    * @param {MediaStream} stream a kind that it lacks is no longer sent
    */
   async replaceTracks(stream) {
     this.#stream = new MediaStream(stream.getTracks());
-    if (this.pc?.signalingState === 'closed') return; // the next attempt has them
+    if (this.pc?.signalingState === 'closed') return; // the next attempt uses them
     for (const kind of ['audio', 'video']) {
       const track = stream.getTracks().find((t) => t.kind === kind) ?? null;
       await this.#sender(kind)?.replaceTrack(track);
@@ -107,7 +107,7 @@ export class Publisher extends Connection {
 
   /** @param {string} kind @returns {RTCRtpSender | undefined} */
   #sender(kind) {
-    // The receiver's track tells the kind also while nothing is sent.
+    // The receiver's track identifies the kind even while nothing is sent.
     return this.pc?.getTransceivers().find((t) => t.receiver.track.kind === kind)?.sender;
   }
 
@@ -131,7 +131,7 @@ export function sendableCodecs() {
 }
 
 /**
- * Puts redundant audio (RFC 2198) first, where the browser has it: only then is it sent.
+ * Prefers redundant audio (RFC 2198) if the browser supports it. Browsers send it only if it comes first.
  * @param {RTCRtpTransceiver} transceiver
  */
 function preferRedundancy(transceiver) {
@@ -141,14 +141,14 @@ function preferRedundancy(transceiver) {
 }
 
 /**
- * Offers one codec alone, with its helpers: a second one in the answer could be taken instead.
+ * Offers only the named codec, plus RTX and FEC, so that the answer cannot select another.
  * @param {RTCRtpTransceiver} transceiver
  * @param {string} name such as "H264"
  */
 function preferCodec(transceiver, name) {
   const codecs = RTCRtpSender.getCapabilities('video')?.codecs ?? [];
-  const mine = codecs.filter((codec) => codec.mimeType.toLowerCase() === `video/${name.toLowerCase()}`);
-  if (mine.length === 0) throw new Error(`This browser cannot send ${name}.`);
-  const helpers = codecs.filter((codec) => /\/(rtx|red|ulpfec|flexfec-03)$/i.test(codec.mimeType));
-  transceiver.setCodecPreferences([...mine, ...helpers]);
+  const matching = codecs.filter((codec) => codec.mimeType.toLowerCase() === `video/${name.toLowerCase()}`);
+  if (matching.length === 0) throw new Error(`This browser cannot send ${name}.`);
+  const auxiliary = codecs.filter((codec) => /\/(rtx|red|ulpfec|flexfec-03)$/i.test(codec.mimeType));
+  transceiver.setCodecPreferences([...matching, ...auxiliary]);
 }

@@ -1,5 +1,5 @@
 /**
- * Pieces of the pages that show lists from the control API and draw them again and again.
+ * Widgets for the pages that poll and redraw lists from the control API.
  * @module
  */
 import { Problem } from './problem.js';
@@ -14,13 +14,16 @@ export function drawPill(pill, tone, text) {
   setText(find(pill, '.text'), text);
 }
 
-/** Runs an act once at a time; the button shows that it runs. @param {HTMLElement} button @param {() => Promise<void>} act */
-export function onClick(button, act) {
+/**
+ * Runs an action on click, ignoring further clicks until it finishes.
+ * @param {HTMLElement} button @param {() => Promise<void>} action
+ */
+export function onClick(button, action) {
   button.addEventListener('click', async () => {
     if (button.ariaDisabled === 'true') return;
-    button.ariaDisabled = 'true'; // a button that is disabled loses the focus
+    button.ariaDisabled = 'true'; // the disabled attribute would drop the focus
     try {
-      await act();
+      await action();
     } finally {
       button.ariaDisabled = null;
     }
@@ -28,53 +31,57 @@ export function onClick(button, act) {
 }
 
 /**
- * Keeps one element for each item, in order, so that focus and selection stay where they are.
+ * KeyedList keeps one element per item, in order, so that focus and selection survive updates.
  * @template T
  */
-export class Lines {
+export class KeyedList {
   /** @type {Map<string, HTMLElement & {item: T}>} */
-  #lines = new Map();
+  #rows = new Map();
   #list;
-  #begin;
+  #create;
   #draw;
 
   /**
    * @param {HTMLElement} list
-   * @param {(key: string, item: () => T) => HTMLElement} begin makes an element; its listeners call item for the current value
-   * @param {(line: HTMLElement, item: T) => void} draw
+   * @param {(key: string, item: () => T) => HTMLElement} create creates an element; its listeners call item for the current
+   *     value
+   * @param {(row: HTMLElement, item: T) => void} draw
    */
-  constructor(list, begin, draw) {
+  constructor(list, create, draw) {
     this.#list = list;
-    this.#begin = begin;
+    this.#create = create;
     this.#draw = draw;
   }
 
   /** @param {T[]} items @param {(item: T) => string} keyOf */
   update(items, keyOf) {
     const keys = new Set(items.map(keyOf));
-    for (const [key, line] of this.#lines) {
+    for (const [key, row] of this.#rows) {
       if (keys.has(key)) continue;
-      line.remove();
-      this.#lines.delete(key);
+      row.remove();
+      this.#rows.delete(key);
     }
     items.forEach((item, i) => {
       const key = keyOf(item);
       /** @type {HTMLElement & {item: T}} */
-      const line = this.#lines.get(key) ?? Object.assign(this.#begin(key, () => line.item), { item });
-      this.#lines.set(key, line);
-      line.item = item;
-      this.#draw(line, item);
-      if (this.#list.children[i] !== line) this.#list.insertBefore(line, this.#list.children[i] ?? null);
+      const row = this.#rows.get(key) ?? Object.assign(this.#create(key, () => row.item), { item });
+      this.#rows.set(key, row);
+      row.item = item;
+      this.#draw(row, item);
+      if (this.#list.children[i] !== row) this.#list.insertBefore(row, this.#list.children[i] ?? null);
     });
   }
 }
 
-/** Asks in the dialog #sure. @param {string} title @param {string} detail @param {string} yes @returns {Promise<boolean>} */
-export function sure(title, detail, yes) {
+/**
+ * Shows the confirmation dialog and resolves to whether the user confirmed.
+ * @param {string} title @param {string} detail @param {string} confirmLabel @returns {Promise<boolean>}
+ */
+export function confirmDialog(title, detail, confirmLabel) {
   const dialog = $('sure', HTMLDialogElement);
   setText($('sure-title'), title);
   setText($('sure-detail'), detail);
-  setText($('sure-yes'), yes);
+  setText($('sure-yes'), confirmLabel);
   dialog.returnValue = 'no';
   dialog.showModal();
   return new Promise((resolve) => {
@@ -83,4 +90,4 @@ export function sure(title, detail, yes) {
 }
 
 /** @param {unknown} error */
-export const problemText = (error) => (error instanceof Problem && [error.title, error.detail].filter(Boolean).join(' ')) || 'That could not be done.';
+export const problemText = (error) => (error instanceof Problem && [error.title, error.detail].filter(Boolean).join(' ')) || 'The action failed.';

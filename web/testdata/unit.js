@@ -1,5 +1,5 @@
 /**
- * Unit tests of the pure modules. No runner and no build: e2e tests import this in Chromium.
+ * Unit tests for the pure modules. They need no runner or build: an end-to-end test imports this file in Chromium.
  * @module
  */
 /** @import { Announced } from '../assets/layers.js' */
@@ -21,11 +21,11 @@ const reportOf = (entries) => new Map(entries.map((entry) => [entry.id ?? '', /*
 const failures = [];
 let checks = 0;
 
-/** @param {string} what @param {unknown} got @param {unknown} want */
-function equal(what, got, want) {
+/** @param {string} name @param {unknown} got @param {unknown} want */
+function equal(name, got, want) {
   checks++;
   const [a, b] = [JSON.stringify(got), JSON.stringify(want)];
-  if (a !== b) failures.push(`${what}: got ${a}, want ${b}`);
+  if (a !== b) failures.push(`${name}: got ${a}, want ${b}`);
 }
 
 export const count = () => checks;
@@ -36,57 +36,57 @@ export async function run() {
   sdp(await import('../assets/sdp.js'));
   await problem(await import('../assets/problem.js'));
   links(await import('../assets/session.js'));
-  await brokenAnswer(await import('../assets/session.js'));
+  await truncatedAnswer(await import('../assets/session.js'));
   stats(await import('../assets/stats.js'));
-  texts(await import('../assets/ui.js'));
+  uiHelpers(await import('../assets/ui.js'));
   layout(await import('../assets/layout.js'));
   roster(await import('../assets/roster.js'));
-  recorded(await import('../assets/roster.js'));
-  recordingWords(await import('../assets/recordingwords.js'));
+  recordingEvents(await import('../assets/roster.js'));
+  recordingFormat(await import('../assets/recordingformat.js'));
   await recordingList(await import('../assets/adminapi.js'));
   speaker(await import('../assets/speaker.js'));
   quality(await import('../assets/quality.js'));
   layers(await import('../assets/layers.js'), await import('../assets/stats.js'));
   stream(await import('../assets/roomevents.js'));
   membership(await import('../assets/membership.js'));
-  moves(await import('../assets/notices.js'), await import('../assets/takeover.js'));
-  await givenUp(await import('../assets/connection.js'), await import('../assets/whip.js'));
+  moves(await import('../assets/sessionevents.js'), await import('../assets/takeover.js'));
+  await canceledTakeover(await import('../assets/connection.js'), await import('../assets/whip.js'));
   media(await import('../assets/media.js'));
-  callWords(await import('../assets/callwords.js'), await import('../assets/problem.js'));
+  callNotices(await import('../assets/callnotices.js'), await import('../assets/problem.js'));
   views(await import('../assets/callview.js'), await import('../assets/tiles.js'), await import('../assets/roster.js'));
   return failures;
 }
 
 /**
- * A network that changes while the answer comes is a lost network, and leaves no session behind.
+ * Checks that a network change during the answer counts as a lost network and leaves no session behind.
  * @param {typeof import('../assets/session.js')} session
  */
-async function brokenAnswer({ openSession }) {
+async function truncatedAnswer({ openSession }) {
   const { fetch } = window;
   /** @type {string[]} */
-  const asked = [];
+  const requests = [];
   window.fetch = async (url, { method } = {}) => {
-    asked.push(`${method} ${new URL(String(url), 'http://node').pathname}`);
+    requests.push(`${method} ${new URL(String(url), 'http://node').pathname}`);
     const body = new ReadableStream({ start(c) { c.error(new TypeError('Failed to fetch')); } });
     const created = new Response(body, { status: 201, headers: { Location: '/s/1' } });
     return method === 'POST' ? Object.defineProperty(created, 'url', { value: url }) : new Response();
   };
   const error = await openSession('http://node/whep/demo', 'v=0', { token: '', signal: new AbortController().signal }).catch((e) => e);
   window.fetch = fetch;
-  equal('an answer that breaks off is no answer', [error.name, error.status], ['Problem', 0]);
-  equal('the session of a lost answer is ended', asked, ['POST /whep/demo', 'DELETE /s/1']);
+  equal('a truncated answer has status 0', [error.name, error.status], ['Problem', 0]);
+  equal('the session of a lost answer is ended', requests, ['POST /whep/demo', 'DELETE /s/1']);
 }
 
 /** @param {typeof import('../assets/backoff.js')} backoff */
 function backoff({ Backoff }) {
   const steady = new Backoff({ firstMs: 100, maxMs: 350, random: () => 0.5 });
-  equal('waits grow to the longest', [1, 2, 3, 4].map(() => steady.next()), [100, 200, 350, 350]);
+  equal('delays grow to the maximum', [1, 2, 3, 4].map(() => steady.next()), [100, 200, 350, 350]);
   steady.reset();
-  equal('waits start over', steady.next(), 100);
+  equal('reset restores the first delay', steady.next(), 100);
   const low = new Backoff({ firstMs: 100, random: () => 0 });
   equal('jitter goes down to a half', low.next(), 50);
-  const asked = new Backoff({ firstMs: 100, random: () => 0.5 });
-  equal('Retry-After is not undercut, and spread upwards', asked.next(5000), 5030);
+  const limited = new Backoff({ firstMs: 100, random: () => 0.5 });
+  equal('jitter is added on top of Retry-After', limited.next(5000), 5030);
 }
 
 const OFFER = [
@@ -126,7 +126,7 @@ function sdp(m) {
   equal('a fragment without credentials is refused', refused, true);
   equal('addresses', m.mediaAddresses(ANSWER), ['192.0.2.1 UDP 8189', '2001:db8::1 TCP 8189']);
   equal('rejected kinds', m.rejectedKinds(ANSWER), ['video']);
-  equal('nothing in nothing', [m.mediaAddresses(''), m.rejectedKinds(''), m.attribute('', 'mid')], [[], [], '']);
+  equal('empty SDP', [m.mediaAddresses(''), m.rejectedKinds(''), m.attribute('', 'mid')], [[], [], '']);
 }
 
 /** @param {typeof import('../assets/problem.js')} m */
@@ -145,25 +145,25 @@ async function problem(m) {
   equal('a proxy\'s page is not shown', [html.title, html.detail], ['', '']);
   for (const status of [0, 400, 401, 403, 404, 405, 409, 422, 429, 500, 503]) {
     for (const role of /** @type {const} */ (['viewer', 'publisher'])) {
-      const words = m.wordsFor(new m.Problem({ status }), role);
-      equal(`words for ${status} ${role}`, Boolean(words.title && words.next), true);
+      const notice = m.noticeFor(new m.Problem({ status }), role);
+      equal(`notice for ${status} ${role}`, Boolean(notice.title && notice.next), true);
     }
   }
-  equal('the gateway\'s detail fills in', m.wordsFor(new m.Problem({ status: 422, detail: 'D' }), 'viewer').detail, 'D');
-  equal('our words are for people', m.wordsFor(new m.Problem({ status: 401, detail: 'Send Authorization: Bearer' }), 'viewer').detail.includes('Bearer'), false);
+  equal('the gateway\'s detail is the fallback', m.noticeFor(new m.Problem({ status: 422, detail: 'D' }), 'viewer').detail, 'D');
+  equal('own text replaces a technical detail', m.noticeFor(new m.Problem({ status: 401, detail: 'Send Authorization: Bearer' }), 'viewer').detail.includes('Bearer'), false);
   /** @param {string} codec */
-  const missing = (codec) => m.wordsForCodec(`on air is opus and ${codec}`, ['video/VP8']);
+  const missing = (codec) => m.noticeForCodec(`on air is opus and ${codec}`, ['video/VP8']);
   for (const codec of ['H264', 'H265', 'VP9', 'AV1']) {
     equal(`${codec} is named and not recommended`, [missing(codec).detail.includes(codec), missing(codec).next.includes(` ${codec}`)], [true, false]);
   }
   equal('H264 has a plug-in', missing('H264').next.includes('OpenH264'), true);
   equal('a codec that the browser has is not called missing', [missing('VP8').detail, missing('VP8').next], ['', m.OTHER_CODEC]);
   equal('Firefox is mentioned for loopback alone', [['127.0.0.1 UDP 1', '::1 TCP 1'], ['127.0.0.1 UDP 1', '192.0.2.1 UDP 1'], []]
-    .map((addresses) => m.wordsForLoss('unreachable', addresses).next.includes('--media 0.0.0.0:8189')), [true, false, false]);
+    .map((addresses) => m.noticeForLoss('unreachable', addresses).next.includes('--media 0.0.0.0:8189')), [true, false, false]);
   const advice = { title: 'The video has B-frames.', next: 'Switch them off.', type: '/problems/b-frames' };
-  equal('the gateway says why', m.wordsForStatus({ state: 'live', cause: 'b-frames', advice }), { title: advice.title, detail: '', next: advice.next });
-  equal('and says nothing when all is well', [null, undefined, 'text', {}, { advice: null }, { advice: { title: 1 } }].map((status) => m.wordsForStatus(fromWire(status))), Array(6).fill(null));
-  equal('token asked for', [401, 403, 503].map((status) => Boolean(m.wordsFor(new m.Problem({ status }), 'viewer').askToken)), [true, true, false]);
+  equal('advice becomes a notice', m.noticeForStatus({ state: 'live', cause: 'b-frames', advice }), { title: advice.title, detail: '', next: advice.next });
+  equal('no notice without valid advice', [null, undefined, 'text', {}, { advice: null }, { advice: { title: 1 } }].map((status) => m.noticeForStatus(fromWire(status))), Array(6).fill(null));
+  equal('token prompt', [401, 403, 503].map((status) => Boolean(m.noticeFor(new m.Problem({ status }), 'viewer').askToken)), [true, true, false]);
 }
 
 /** @param {typeof import('../assets/session.js')} m */
@@ -195,26 +195,26 @@ function stats(m) {
   equal('rates come from differences', [flow.video?.bitrate, flow.video?.loss, flow.video?.bufferMs, flow.video?.delayMs], [1e6, 0.1, 50, 60]);
   equal('path', [flow.video?.codec, flow.rttMs, flow.transport, flow.remote], ['H264', 20, 'TLS, relayed', '192.0.2.1:8189']);
   equal('a first snapshot has no rate', m.received(first, null, 0).video?.bitrate, null);
-  equal('a counter that went back is no negative rate', m.received(first, second, 0).video?.loss, null);
+  equal('a counter reset gives no negative rate', m.received(first, second, 0).video?.loss, null);
   const ntp = 2208988800000;
   equal('true delay', m.delayBehindLive(partial({ estimatedPlayoutTimestamp: ntp + 5000 }), 40, 10, 5250), 250);
-  equal('a clock that is off is not believed', m.delayBehindLive(partial({ estimatedPlayoutTimestamp: ntp + 5000 }), 40, 10, 99000), 45);
+  equal('an implausible clock is ignored', m.delayBehindLive(partial({ estimatedPlayoutTimestamp: ntp + 5000 }), 40, 10, 99000), 45);
   equal('unknown delay', m.delayBehindLive(partial({}), null, 10, 0), null);
   const out = m.sent(reportOf([
     { id: 'o', type: 'outbound-rtp', kind: 'video', timestamp: 1, bytesSent: 5, qualityLimitationReason: 'cpu' },
     { id: 'b', type: 'remote-inbound-rtp', localId: 'o', fractionLost: 0.25, roundTripTime: 0.1 },
   ]), null);
-  equal('what the other side reports', [out.video?.loss, out.rttMs, out.video?.limited], [0.25, 100, 'cpu']);
+  equal('remote-inbound statistics', [out.video?.loss, out.rttMs, out.video?.limited], [0.25, 100, 'cpu']);
 
   /** @param {Sparse<Flow['video']>} video @param {Sparse<Flow['audio']>} audio @param {string[]} rejected */
-  const why = (video, audio, rejected = []) => m.whyNoPicture(partial({ video, audio }), rejected).title;
+  const titleFor = (video, audio, rejected = []) => m.noticeForMissingVideo(partial({ video, audio }), rejected).title;
   equal('reasons', [
-    why(null, null, ['video']),
-    why(null, null),
-    why(null, { packets: 9 }),
-    why({ packets: 9, framesReceived: 0, framesDecoded: 0, keyframeRequests: 2 }, null),
-    why({ packets: 9, framesReceived: 5, framesDecoded: 0, keyframeRequests: 0 }, null),
-    why({ packets: 9, framesReceived: 5, framesDecoded: 5, keyframeRequests: 0 }, null),
+    titleFor(null, null, ['video']),
+    titleFor(null, null),
+    titleFor(null, { packets: 9 }),
+    titleFor({ packets: 9, framesReceived: 0, framesDecoded: 0, keyframeRequests: 2 }, null),
+    titleFor({ packets: 9, framesReceived: 5, framesDecoded: 0, keyframeRequests: 0 }, null),
+    titleFor({ packets: 9, framesReceived: 5, framesDecoded: 5, keyframeRequests: 0 }, null),
   ], [
     'This browser cannot play the video on air.',
     'Connected, but nothing arrives yet.',
@@ -226,24 +226,27 @@ function stats(m) {
 }
 
 /** @param {typeof import('../assets/ui.js')} m */
-function texts(m) {
+function uiHelpers(m) {
   /** @param {string} url @param {string} page */
-  const at = (url, page) => m.place(page, new URL(url));
-  equal('place', [at('https://x/play/r', 'play'), at('https://x/sub/publish/r.1', 'publish')].map(({ base, room }) => [base, room]),
+  const at = (url, page) => m.parseLocation(page, new URL(url));
+  equal('location', [at('https://x/play/r', 'play'), at('https://x/sub/publish/r.1', 'publish')].map(({ base, room }) => [base, room]),
     [['https://x/', 'r'], ['https://x/sub/', 'r.1']]);
   equal('a room named like the page', at('https://x/play/play', 'play').room, 'play');
-  equal('place of the list', at('https://x/sub/?a=b#c', '').base, 'https://x/sub/');
+  equal('location of the index', at('https://x/sub/?a=b#c', '').base, 'https://x/sub/');
   equal('endpoint', [m.endpoint('https://x/', 'whep', 'r', ''), m.endpoint('https://x/', 'whip', 'r', 'p')], ['https://x/whep/r', 'https://x/whip/r/p']);
   equal('names', ['a', 'A.b_c-9', '.a', '', 'a/b', 'a b', 'x'.repeat(64), 'x'.repeat(65)].map((name) => m.NAME.test(name)),
     [true, true, false, false, false, false, true, false]);
-  equal('figures', [m.bitrateText(1234567), m.bitrateText(64000), m.bitrateText(null), m.msText(12.4), m.msText(12345), m.percentText(0.012), m.percentText(0), m.secondsText(900), m.secondsText(4000)],
+  equal('number formats', [m.bitrateText(1234567), m.bitrateText(64000), m.bitrateText(null), m.msText(12.4), m.msText(12345), m.percentText(0.012), m.percentText(0), m.secondsText(900), m.secondsText(4000)],
     ['1.2 Mbit/s', '64 kbit/s', '–', '12 ms', '12.3 s', '1.2 %', '0 %', '1 second', '4 seconds']);
 }
 
 // ---- the call page ---------------------------------------------------------------------
 
-/** Whether boxes stay in the area and lie side by side. @param {import('../assets/layout.js').Box[]} boxes @param {number} width @param {number} height */
-function sound(boxes, width, height) {
+/**
+ * Reports whether all boxes are inside the area and do not overlap.
+ * @param {import('../assets/layout.js').Box[]} boxes @param {number} width @param {number} height
+ */
+function isValidLayout(boxes, width, height) {
   const inside = boxes.every((b) => b.width > 0 && b.height > 0 && b.x >= 0 && b.y >= 0 && b.x + b.width <= width + 1 && b.y + b.height <= height + 1);
   const apart = boxes.every((a, i) => boxes.every((b, j) => i >= j
     || a.x + a.width <= b.x || b.x + b.width <= a.x || a.y + a.height <= b.y || b.y + b.height <= a.y));
@@ -255,121 +258,124 @@ function layout({ grid, stage, fit, GAP }) {
   for (const [width, height] of [[1280, 700], [390, 640], [800, 800], [640, 360]]) {
     for (let count = 1; count <= 9; count++) {
       const boxes = grid(count, width, height);
-      equal(`${count} tiles in ${width}x${height}`, [boxes.length, sound(boxes, width, height)], [count, true]);
+      equal(`${count} tiles in ${width}x${height}`, [boxes.length, isValidLayout(boxes, width, height)], [count, true]);
       const { stage: large, others } = stage(count, width, height);
-      equal(`stage and ${count} in ${width}x${height}`, sound([large, ...others], width, height), true);
+      equal(`stage and ${count} in ${width}x${height}`, isValidLayout([large, ...others], width, height), true);
       equal(`the stage is the largest of ${count} in ${width}x${height}`, others.every((b) => b.width * b.height < large.width * large.height), true);
     }
   }
   /** @param {number} count @param {number} width @param {number} height */
   const columns = (count, width, height) => new Set(grid(count, width, height).slice(0, 3).map((b) => b.y)).size;
   equal('side by side on a wide screen', [columns(2, 1280, 600), columns(3, 2400, 400)], [1, 1]);
-  equal('below each other on an upright one', columns(2, 390, 800), 2);
+  equal('stacked on a portrait screen', columns(2, 390, 800), 2);
   const five = grid(5, 1280, 720);
   equal('the last row is in the middle', [five[3].y === five[4].y, five[3].x > five[0].x, Math.abs((five[3].x + five[4].x + five[4].width) - 1280) <= 2], [true, true, true]);
-  equal('one tile fills what its shape allows', [grid(1, 1600, 900)[0].width, grid(1, 1600, 900)[0].height], [1600, 900]);
-  equal('an area without room has no tiles', [grid(3, 0, 100), grid(0, 100, 100), stage(0, 100, 50).stage], [[], [], { x: 0, y: 0, width: 100, height: 50 }]);
+  equal('one tile fills the area', [grid(1, 1600, 900)[0].width, grid(1, 1600, 900)[0].height], [1600, 900]);
+  equal('empty areas and counts', [grid(3, 0, 100), grid(0, 100, 100), stage(0, 100, 50).stage], [[], [], { x: 0, y: 0, width: 100, height: 50 }]);
   const many = fit(200, 400, 300, 16 / 9);
-  equal('tiles do not become stamps: the page scrolls', [many.columns, many.width >= 96], [Math.floor((400 + GAP) / (96 + GAP)), true]);
+  equal('tiles keep a minimum width', [many.columns, many.width >= 96], [Math.floor((400 + GAP) / (96 + GAP)), true]);
 }
 
-/** Events as the gateway writes them. @template {RoomEvent} [T=RoomEvent] @param {string} type @param {object} [data] @returns {T} */
-const say = (type, data, seq = 1) => fromWire({ seq, time: '2026-01-01T10:00:00.000Z', room: 'r', type, data });
+/**
+ * Returns an event in the gateway's format.
+ * @template {RoomEvent} [T=RoomEvent] @param {string} type @param {object} [data] @returns {T}
+ */
+const wireEvent = (type, data, seq = 1) => fromWire({ seq, time: '2026-01-01T10:00:00.000Z', room: 'r', type, data });
 /** @param {string} publication @param {string} [identity] @param {string} [name] */
-const aired = (publication, identity, name, more = {}) => ({
+const publicationData = (publication, identity, name, more = {}) => ({
   publication, session: `s-${publication}`, identity, name, whep: `https://x/whep/r/${publication}`, muted: { audio: false, video: false }, ...more,
 });
 /** @param {typeof import('../assets/roster.js')} m @param {RoomEvent[]} events */
-const after = (m, events, from = m.emptyRoom()) => events.reduce(m.reduce, from);
+const applyEvents = (m, events, from = m.emptyRoom()) => events.reduce(m.reduce, from);
 
 /** @param {typeof import('../assets/roster.js')} m */
 function roster(m) {
-  const snapshot = say('snapshot', {
+  const snapshot = wireEvent('snapshot', {
     sessions: [{ session: 's-ann-000001', role: 'publisher', publication: 'ann-000001', identity: 'ann-000001', name: 'Ann' }],
-    publications: [aired('ann-000001', 'ann-000001', 'Ann')], program: null, locked: true,
-    messages: [say('message', { id: 'm1', kind: 'chat', name: 'Ann', text: 'hello' }), say('message', { id: 'm2', kind: m.STATE_KIND, identity: 'ann-000001', body: { microphone: false } })],
+    publications: [publicationData('ann-000001', 'ann-000001', 'Ann')], program: null, locked: true,
+    messages: [wireEvent('message', { id: 'm1', kind: 'chat', name: 'Ann', text: 'hello' }), wireEvent('message', { id: 'm2', kind: m.STATE_KIND, identity: 'ann-000001', body: { microphone: false } })],
   });
-  const start = after(m, [snapshot]);
-  equal('a snapshot is the room', [start.known, start.locked, start.publications.length, start.messages.length], [true, true, 1, 1]);
-  equal('before one nothing is known', m.emptyRoom().known, false);
-  equal('what people say of themselves', m.people(start).map((p) => [p.name, p.microphone, p.picture]), [['Ann', false, true]]);
+  const start = applyEvents(m, [snapshot]);
+  equal('a snapshot sets the room', [start.known, start.locked, start.publications.length, start.messages.length], [true, true, 1, 1]);
+  equal('unknown before a snapshot', m.emptyRoom().known, false);
+  equal('self-reported state', m.people(start).map((p) => [p.name, p.microphone, p.videoOn]), [['Ann', false, true]]);
 
-  const more = after(m, [
-    say('session.joined', { session: 's-ben-000002', role: 'publisher', publication: 'ben-000002', identity: 'ben-000002', name: 'Ben' }),
-    say('publication.started', aired('ben-000002', 'ben-000002', 'Ben')),
-    say('session.joined', { session: 'v1', role: 'viewer', publication: 'ann-000001', identity: 'ben-000002', name: 'Ben' }),
-    say('session.joined', { session: 'v2', role: 'viewer', publication: 'ann-000001', identity: 'cat', name: 'Cat' }),
-    say('session.joined', { session: 'v3', role: 'viewer', publication: 'ann-000001' }),
-    say('publication.started', aired('ann-000001-screen', 'ann-000001', 'Ann')),
+  const more = applyEvents(m, [
+    wireEvent('session.joined', { session: 's-ben-000002', role: 'publisher', publication: 'ben-000002', identity: 'ben-000002', name: 'Ben' }),
+    wireEvent('publication.started', publicationData('ben-000002', 'ben-000002', 'Ben')),
+    wireEvent('session.joined', { session: 'v1', role: 'viewer', publication: 'ann-000001', identity: 'ben-000002', name: 'Ben' }),
+    wireEvent('session.joined', { session: 'v2', role: 'viewer', publication: 'ann-000001', identity: 'cat', name: 'Cat' }),
+    wireEvent('session.joined', { session: 'v3', role: 'viewer', publication: 'ann-000001' }),
+    wireEvent('publication.started', publicationData('ann-000001-screen', 'ann-000001', 'Ann')),
   ], start);
   equal('one person for all their sessions', m.people(more).map((p) => [p.key, p.camera?.publication ?? null, p.screen?.publication ?? null, p.sessions.length]), [
     ['ann-000001', 'ann-000001', 'ann-000001-screen', 1], ['ben-000002', 'ben-000002', null, 2], ['cat', null, null, 1],
   ]);
-  equal('told to the others', m.changes(m.people(start), m.people(more), 'me'), ['Ann shares a screen.', 'Ben joined.', 'Cat joined.']);
-  equal('not to oneself', m.changes(m.people(start), m.people(more), 'ben-000002'), ['Ann shares a screen.', 'Cat joined.']);
-  const less = after(m, [
-    say('publication.stopped', aired('ann-000001-screen')), say('publication.stopped', aired('ben-000002')),
-    say('session.left', { session: 's-ben-000002', role: 'publisher', cause: 'deleted' }), say('session.left', { session: 'v1', role: 'viewer' }),
+  equal('changes are announced', m.changes(m.people(start), m.people(more), 'me'), ['Ann shares a screen.', 'Ben joined.', 'Cat joined.']);
+  equal('own changes are not announced', m.changes(m.people(start), m.people(more), 'ben-000002'), ['Ann shares a screen.', 'Cat joined.']);
+  const less = applyEvents(m, [
+    wireEvent('publication.stopped', publicationData('ann-000001-screen')), wireEvent('publication.stopped', publicationData('ben-000002')),
+    wireEvent('session.left', { session: 's-ben-000002', role: 'publisher', cause: 'deleted' }), wireEvent('session.left', { session: 'v1', role: 'viewer' }),
   ], more);
-  equal('who left is gone', m.people(less).map((p) => [p.key, p.screen]), [['ann-000001', null], ['cat', null]]);
-  equal('and that is told', m.changes(m.people(more), m.people(less), 'me'), ['Ann no longer shares a screen.', 'Ben left.']);
+  equal('a participant who left is removed', m.people(less).map((p) => [p.key, p.screen]), [['ann-000001', null], ['cat', null]]);
+  equal('leaving is announced', m.changes(m.people(more), m.people(less), 'me'), ['Ann no longer shares a screen.', 'Ben left.']);
 
-  const muted = after(m, [say('publication.muted', { publication: 'ben-000002', session: 'x', muted: { audio: true, video: false } })], more);
+  const muted = applyEvents(m, [wireEvent('publication.muted', { publication: 'ben-000002', session: 'x', muted: { audio: true, video: false } })], more);
   const ben = muted.publications.find((p) => p.publication === 'ben-000002');
   equal('a mute changes nothing else', [ben?.muted, ben?.name, ben?.whep], [{ audio: true, video: false }, 'Ben', 'https://x/whep/r/ben-000002']);
-  equal('nothing that is not on air is muted', after(m, [say('publication.muted', { publication: 'none', muted: { audio: true } })], start).publications.length, 1);
+  equal('muting an unknown publication adds none', applyEvents(m, [wireEvent('publication.muted', { publication: 'none', muted: { audio: true } })], start).publications.length, 1);
   equal('quality comes and goes with the session', [
-    after(m, [say('quality.changed', { session: 'v1', role: 'viewer', state: 'silent', cause: 'no-video' })], more).quality.v1.cause,
-    after(m, [say('quality.changed', { session: 'v1', state: 'silent', cause: 'no-video' }), say('session.left', { session: 'v1' })], more).quality.v1,
+    applyEvents(m, [wireEvent('quality.changed', { session: 'v1', role: 'viewer', state: 'silent', cause: 'no-video' })], more).quality.v1.cause,
+    applyEvents(m, [wireEvent('quality.changed', { session: 'v1', state: 'silent', cause: 'no-video' }), wireEvent('session.left', { session: 'v1' })], more).quality.v1,
   ], ['no-video', undefined]);
-  equal('the end', [after(m, [say('room.ended')], more)].map((r) => [r.ended, r.publications.length, r.sessions.length]), [[true, 0, 0]]);
-  equal('what is not known changes nothing', after(m, [say('weather.changed', {})], start) === start, true);
-  equal('a second snapshot replaces, but keeps what was said', [after(m, [say('snapshot', { sessions: [], publications: [], messages: [] })], start)]
+  equal('room.ended clears the room', [applyEvents(m, [wireEvent('room.ended')], more)].map((r) => [r.ended, r.publications.length, r.sessions.length]), [[true, 0, 0]]);
+  equal('an unknown event changes nothing', applyEvents(m, [wireEvent('weather.changed', {})], start) === start, true);
+  equal('a second snapshot replaces the room but keeps the states', [applyEvents(m, [wireEvent('snapshot', { sessions: [], publications: [], messages: [] })], start)]
     .map((r) => [r.publications.length, r.states['ann-000001'].microphone]), [[0, false]]);
-  equal('twice the same session is one', after(m, [say('session.joined', { ...start.sessions[0] })], start).sessions.length, 1);
+  equal('a repeated session is not duplicated', applyEvents(m, [wireEvent('session.joined', { ...start.sessions[0] })], start).sessions.length, 1);
   let flood = start;
   for (let i = 0; i < 400; i++) {
-    flood = m.reduce(flood, say('message', { id: `c${i}`, kind: 'chat', text: 'x' }));
-    flood = m.reduce(flood, say('message', { id: `s${i}`, kind: m.STATE_KIND, body: { publication: `p${i}` } }));
+    flood = m.reduce(flood, wireEvent('message', { id: `c${i}`, kind: 'chat', text: 'x' }));
+    flood = m.reduce(flood, wireEvent('message', { id: `s${i}`, kind: m.STATE_KIND, body: { publication: `p${i}` } }));
   }
-  equal('nothing grows without bound', [flood.messages.length, Object.keys(flood.states).length], [300, 200]);
-  equal('other kinds are no chat', after(m, [say('message', { id: 'z', kind: 'cursor', body: 1 }), say('message', { id: 'y', kind: m.STATE_KIND, body: null })], start).messages.length, 1);
+  equal('messages and states are limited', [flood.messages.length, Object.keys(flood.states).length], [300, 200]);
+  equal('other message kinds are not chat', applyEvents(m, [wireEvent('message', { id: 'z', kind: 'cursor', body: 1 }), wireEvent('message', { id: 'y', kind: m.STATE_KIND, body: null })], start).messages.length, 1);
 
-  // A gateway that asks for no tokens knows no identities: publications stand for people.
-  const open = after(m, [say('snapshot', {
+  // Without authentication there are no identities, so publications identify people.
+  const open = applyEvents(m, [wireEvent('snapshot', {
     sessions: [{ session: 'a', role: 'publisher', publication: 'dora-123456' }, { session: 'b', role: 'viewer', publication: 'dora-123456' }],
-    publications: [aired('dora-123456'), aired('dora-123456-screen')],
+    publications: [publicationData('dora-123456'), publicationData('dora-123456-screen')],
   })]);
   equal('people without identities', m.people(open).map((p) => [p.key, p.name, p.screen?.publication]), [['dora-123456', 'dora', 'dora-123456-screen']]);
-  const named = m.reduce(open, say('message', { id: 'q', kind: m.STATE_KIND, body: { publication: 'dora-123456', name: 'Dora' } }));
-  equal('who say their names', m.people(named).map((p) => p.name), ['Dora']);
+  const named = m.reduce(open, wireEvent('message', { id: 'q', kind: m.STATE_KIND, body: { publication: 'dora-123456', name: 'Dora' } }));
+  equal('self-reported names', m.people(named).map((p) => p.name), ['Dora']);
   const host = { session: 's-ann', role: 'publisher', identity: 'ann', name: 'Ann' };
   const namesake = { ...host, session: 's-x-screen', claimed: true };
-  const both = after(m, [say('snapshot', { sessions: [host, namesake], publications: [aired('ann', 'ann'), aired('x-screen', 'ann')] })]);
+  const both = applyEvents(m, [wireEvent('snapshot', { sessions: [host, namesake], publications: [publicationData('ann', 'ann'), publicationData('x-screen', 'ann')] })]);
   equal('a guest is not its proved namesake', m.people(both).map((p) => [p.name, p.screen !== null]), [['Ann', false], ['Ann (guest)', true]]);
-  equal('guests alone are not marked', m.people(after(m, [say('session.joined', namesake)])).map((p) => p.name), ['Ann']);
-  equal('a guest in the chat', [host, namesake].map((data) => m.authorOf(say('message', data), true)), ['Ann', 'Ann (guest)']);
+  equal('guests alone are not marked', m.people(applyEvents(m, [wireEvent('session.joined', namesake)])).map((p) => p.name), ['Ann']);
+  equal('a guest in the chat', [host, namesake].map((data) => m.authorOf(wireEvent('message', data), true)), ['Ann', 'Ann (guest)']);
   equal('labels', ['ann-000001', 'main', 'cam-2', 'ann-000001-screen', '-123456'].map(m.labelOf), ['ann', 'main', 'cam-2', 'ann', '-123456']);
-  equal('authors', [{ name: 'A', body: { name: 'B' } }, { body: { name: 'B' } }, { identity: 'ann-000001' }, {}].map((data) => m.authorOf(say('message', data))), ['A', 'B', 'ann', 'Guest']);
+  equal('authors', [{ name: 'A', body: { name: 'B' } }, { body: { name: 'B' } }, { identity: 'ann-000001' }, {}].map((data) => m.authorOf(wireEvent('message', data))), ['A', 'B', 'ann', 'Guest']);
 }
 
 /** @param {typeof import('../assets/speaker.js')} speaker */
-function speaker({ Speaker }) {
-  const s = new Speaker();
+function speaker({ SpeakerDetector }) {
+  const s = new SpeakerDetector();
   /** @param {Record<string, number>} levels @param {number} from @param {number} to */
   const run = (levels, from, to) => {
     for (let now = from; now < to; now += 200) s.update(new Map(Object.entries(levels)), now);
     return s.current;
   };
   equal('silence', run({ a: 0, b: 0.01 }, 0, 1000), null);
-  equal('who speaks', run({ a: 0.3, b: 0 }, 1000, 2000), 'a');
+  equal('the loudest speaks', run({ a: 0.3, b: 0 }, 1000, 2000), 'a');
   equal('a cough does not take over', run({ a: 0.3, b: 0.35 }, 2000, 4000), 'a');
-  equal('a louder voice does', run({ a: 0.05, b: 0.4 }, 4000, 6000), 'b');
-  equal('a pause is no end', run({ a: 0, b: 0 }, 6000, 7400), 'b');
-  equal('a long one is', run({ a: 0, b: 0 }, 7400, 12000), null);
+  equal('a much louder voice takes over', run({ a: 0.05, b: 0.4 }, 4000, 6000), 'b');
+  equal('a short pause keeps the speaker', run({ a: 0, b: 0 }, 6000, 7400), 'b');
+  equal('a long pause clears the speaker', run({ a: 0, b: 0 }, 7400, 12000), null);
   run({ a: 0.3, b: 0 }, 12000, 13000);
-  equal('who left speaks no more', run({ b: 0 }, 13000, 13200), null);
-  const quick = new Speaker();
+  equal('a speaker who left is cleared', run({ b: 0 }, 13000, 13200), null);
+  const quick = new SpeakerDetector();
   quick.update(new Map([['a', 0.5]]), 0);
   quick.update(new Map([['a', 0], ['b', 0.9]]), 100);
   equal('the highlight does not jump', quick.current, 'a');
@@ -392,7 +398,7 @@ function stream({ StreamParser, roomEvent }) {
   const want = [{ event: 'message', data: '{"type":"x",\n"seq":1}', id: 'a-1' }, { event: 'message', data: 'two', id: 'a-2' }, { event: 'message', data: 'three', id: 'a-2' }];
   const whole = new StreamParser();
   equal('events of a stream', whole.feed(text), want);
-  equal('what the stream asks for', [whole.id, whole.retryMs], ['a-2', 2000]);
+  equal('last ID and retry delay', [whole.id, whole.retryMs], ['a-2', 2000]);
   for (const size of [1, 2, 3, 7]) {
     const parser = new StreamParser();
     const found = [];
@@ -400,19 +406,19 @@ function stream({ StreamParser, roomEvent }) {
     equal(`events in pieces of ${size}`, found, want);
   }
   equal('an event of a room', roomEvent({ event: 'x', data: '{"type":"room.ended","seq":3}' }), { type: 'room.ended', seq: 3 });
-  equal('no event of a room', ['', 'x', 'null', '{}', '[1]', '{"type":1}'].map((data) => roomEvent({ event: 'x', data })), Array(6).fill(null));
+  equal('invalid room events', ['', 'x', 'null', '{}', '[1]', '{"type":1}'].map((data) => roomEvent({ event: 'x', data })), Array(6).fill(null));
 }
 
-/** @param {typeof import('../assets/notices.js')} notices @param {typeof import('../assets/takeover.js')} takeover */
-function moves({ destination }, { decide }) {
+/** @param {typeof import('../assets/sessionevents.js')} sessionEvents @param {typeof import('../assets/takeover.js')} takeover */
+function moves({ reconnectURL }, { decide }) {
   const own = 'https://x/whep/r/p';
-  equal('where a page goes', [
+  equal('reconnect URLs', [
     'https://b.x:8443/whep/r/p?ticket=t', undefined, '', '/whep/r/p?a=1', 'https://evil/whep/other?ticket=t', 'https://b/whip/r/p?a=1',
     'javascript:alert(1)', 'data:text/plain,/whep/r/p?a', 'https://u:p@b/whep/r/p?a=1', 'https://b/whep/r/p/../q?a=1', 7, '//', 'https://b/sub/whep/r/p?a=1',
-  ].map((url) => destination(own, url).replace('https://x/whep/r/p', '=')),
+  ].map((url) => reconnectURL(own, url).replace('https://x/whep/r/p', '=')),
   ['=?ticket=t', '=', '=', '=?a=1', '=', '=', '=', '=', '=', '=', '=', '=', '=?a=1']);
   const top = 2 ** 32;
-  equal('when a picture takes over', [
+  equal('takeover decisions', [
     decide(9000, 9000, 3000, 0), decide(9000, 12000, 3000, 0), decide(9000, 15000, 3000, 0), decide(9000, 15000, 3000, 1001),
     decide(9000, 6000, 3000, 0), decide(9000, 6000, 3000, 1001), decide(undefined, 6000, 3000, 0), decide(9000, 9000 + 2 ** 30, 3000, 0),
     decide(top - 1000, 2000, 3000, 0), decide(2000 - top, 2000, 3000, 0),
@@ -420,10 +426,10 @@ function moves({ destination }, { decide }) {
 }
 
 /**
- * A takeover that waits for what cannot come any more would keep the page from ever opening a session again.
+ * Checks that a takeover is canceled by its signal. Otherwise the page would never open another session.
  * @param {typeof import('../assets/connection.js')} connection @param {typeof import('../assets/whip.js')} whip
  */
-async function givenUp({ Connection }, { Publisher }) {
+async function canceledTakeover({ Connection }, { Publisher }) {
   const soon = () => new Promise((resolve) => { setTimeout(() => resolve('waits'), 0); });
   /** @param {Promise<void>} promise */
   const outcome = (promise) => Promise.race([promise.then(() => 'took over', () => 'given up'), soon()]);
@@ -435,7 +441,7 @@ async function givenUp({ Connection }, { Publisher }) {
   const limit = new AbortController();
   const status = async () => { limit.abort(); return null; };
   const lost = { up: Promise.resolve(), session: { status }, pc: { getTransceivers: () => [] } };
-  equal('a publisher\'s session that was lost before it was on air', await outcome(new Publisher(options).takeOver(never, partial(lost), { gone: () => false, signal: limit.signal })), 'given up');
+  equal('a publisher\'s session that was lost before it went live', await outcome(new Publisher(options).takeOver(never, partial(lost), { gone: () => false, signal: limit.signal })), 'given up');
 }
 
 /** @param {typeof import('../assets/membership.js')} m */
@@ -444,87 +450,87 @@ function membership(m) {
   equal('identities', ['Ann', 'Zo\u00eb \u00c5berg', '  ', '\u5f20\u4f1f', 'a'.repeat(80), '<b>x</b>', '--'].map((name) => m.identityFor(name, fixed)),
     ['ann-001234', 'zoe-aberg-001234', 'guest-001234', 'guest-001234', `${'a'.repeat(30)}-001234`, 'b-x-b-001234', 'guest-001234']);
   equal('addresses that this page reaches', [
-    m.reachable('https://x/whep/r/p', 'https://x/'), m.reachable('/whep/r/p', 'https://x/'), m.reachable('http://10.0.0.1:8080/whep/r/p?a=1', 'https://x/sub/'),
-    m.reachable('http://127.0.0.1/v1/rooms/r/events', 'https://x/'),
+    m.sameOriginURL('https://x/whep/r/p', 'https://x/'), m.sameOriginURL('/whep/r/p', 'https://x/'), m.sameOriginURL('http://10.0.0.1:8080/whep/r/p?a=1', 'https://x/sub/'),
+    m.sameOriginURL('http://127.0.0.1/v1/rooms/r/events', 'https://x/'),
   ], ['https://x/whep/r/p', 'https://x/whep/r/p', 'https://x/sub/whep/r/p?a=1', 'https://x/v1/rooms/r/events']);
   equal('own publications', [m.ownPublications('https://x/sub/whip/r/ann', 'z'), m.ownPublications('https://x/whip/r', 'ann')], [
     { camera: { name: 'ann', url: 'https://x/sub/whip/r/ann' }, screen: { name: 'ann-screen', url: 'https://x/sub/whip/r/ann-screen' } },
     { camera: { name: 'ann', url: 'https://x/whip/r/ann' }, screen: { name: 'ann-screen', url: 'https://x/whip/r/ann-screen' } },
   ]);
-  equal('renewed in time', [m.renewAfter(40000), m.renewAfter(100), m.renewAfter(1e12)], [30000, 1000, 2147483647]);
+  equal('renewed in time', [m.renewalDelay(40000), m.renewalDelay(100), m.renewalDelay(1e12)], [30000, 1000, 2147483647]);
 }
 
 /** @param {typeof import('../assets/media.js')} m */
 function media(m) {
-  /** @type {import('../assets/capture.js').Wish} */
-  const wish = partial({ source: 'camera', audio: true, cameraId: 'c', microphoneId: 'm' });
-  /** @param {(typeof wish)[]} list */
+  /** @type {import('../assets/capture.js').CaptureOptions} */
+  const options = partial({ source: 'camera', audio: true, cameraId: 'c', microphoneId: 'm' });
+  /** @param {(typeof options)[]} list */
   const short = (list) => list.map((w) => `${w.source}/${w.audio}/${w.cameraId}/${w.microphoneId}`);
-  equal('less and less is asked for', short(m.attempts(wish)), ['camera/true/c/m', 'camera/true//', 'none/true//m', 'camera/false/c/']);
-  equal('a microphone alone', short(m.attempts({ ...wish, source: 'none', microphoneId: '', cameraId: '' })), ['none/true//']);
-  const kept = localStorage.getItem('sluice.meet');
-  m.remember({ name: 'Ann', camera: 'off', microphone: '', speaker: 's' });
-  equal('remembered', m.remembered(), { name: 'Ann', camera: 'off', microphone: '', speaker: 's' });
+  equal('capture fallbacks', short(m.captureFallbacks(options)), ['camera/true/c/m', 'camera/true//', 'none/true//m', 'camera/false/c/']);
+  equal('a microphone alone', short(m.captureFallbacks({ ...options, source: 'none', microphoneId: '', cameraId: '' })), ['none/true//']);
+  const saved = localStorage.getItem('sluice.meet');
+  m.saveChoice({ name: 'Ann', camera: 'off', microphone: '', speaker: 's' });
+  equal('saved choice', m.loadChoice(), { name: 'Ann', camera: 'off', microphone: '', speaker: 's' });
   localStorage.setItem('sluice.meet', '{"name":7,"camera"');
-  equal('nonsense is not', m.remembered(), { name: '', camera: '', microphone: '', speaker: '' });
-  if (kept === null) localStorage.removeItem('sluice.meet');
-  else localStorage.setItem('sluice.meet', kept);
+  equal('invalid saved choice', m.loadChoice(), { name: '', camera: '', microphone: '', speaker: '' });
+  if (saved === null) localStorage.removeItem('sluice.meet');
+  else localStorage.setItem('sluice.meet', saved);
 }
 
-/** @param {typeof import('../assets/callwords.js')} m @param {typeof import('../assets/problem.js')} problem */
-function callWords(m, { Problem }) {
+/** @param {typeof import('../assets/callnotices.js')} m @param {typeof import('../assets/problem.js')} problem */
+function callNotices(m, { Problem }) {
   /** @param {number} status @param {string} name @param {boolean} tried */
   const join = (status, name, tried) => {
-    const words = m.wordsForJoin(new Problem({ status, name }), tried);
-    return [words.title, words.askPassword];
+    const notice = m.noticeForJoin(new Problem({ status, name }), tried);
+    return [notice.title, notice.askPassword];
   };
-  equal('a password is asked for', [join(403, 'join-refused', false), join(403, 'join-refused', true), join(401, '', false)],
-    [[m.WORDS.password.title, true], [m.WORDS.wrong.title, true], [m.WORDS.password.title, true]]);
-  equal('not where it would not help', [join(403, 'room-locked', false), join(429, '', false), join(0, '', false)],
-    [[m.WORDS.locked.title, false], [m.WORDS.limited.title, false], ['The gateway does not answer.', false]]);
+  equal('password prompt', [join(403, 'join-refused', false), join(403, 'join-refused', true), join(401, '', false)],
+    [[m.NOTICES.password.title, true], [m.NOTICES.wrong.title, true], [m.NOTICES.password.title, true]]);
+  equal('no password prompt', [join(403, 'room-locked', false), join(429, '', false), join(0, '', false)],
+    [[m.NOTICES.locked.title, false], [m.NOTICES.limited.title, false], ['The gateway does not respond.', false]]);
   for (const status of [0, 400, 401, 403, 404, 409, 422, 429, 500, 503]) {
-    const words = m.wordsForJoin(new Problem({ status }), false);
-    equal(`words for a join with ${status}`, Boolean(words.title && words.next), true);
+    const notice = m.noticeForJoin(new Problem({ status }), false);
+    equal(`notice for a join with ${status}`, Boolean(notice.title && notice.next), true);
   }
-  equal('ends', ['kicked', 'token-revoked', 'room-ended', 'deleted', 'consent-lost', undefined].map((cause) => m.wordsForEnd(cause)?.title ?? null),
-    [m.WORDS.kicked.title, m.WORDS.revoked.title, m.WORDS.ended.title, null, null, null]);
-  equal('refused later', /** @type {const} */ ([[403, 'room-locked'], [401, 'token-revoked'], [404, ''], [403, '']]).map(([status, name]) => m.wordsForRefusal(new Problem({ status, name })).title),
-    [m.WORDS.locked.title, m.WORDS.revoked.title, m.WORDS.ended.title, m.WORDS.expired.title]);
+  equal('end causes', ['kicked', 'token-revoked', 'room-ended', 'deleted', 'consent-lost', undefined].map((cause) => m.noticeForEnd(cause)?.title ?? null),
+    [m.NOTICES.kicked.title, m.NOTICES.revoked.title, m.NOTICES.ended.title, null, null, null]);
+  equal('rejections during a call', /** @type {const} */ ([[403, 'room-locked'], [401, 'token-revoked'], [404, ''], [403, '']]).map(([status, name]) => m.noticeForRejection(new Problem({ status, name })).title),
+    [m.NOTICES.locked.title, m.NOTICES.revoked.title, m.NOTICES.ended.title, m.NOTICES.expired.title]);
 }
 
 /** @param {typeof import('../assets/callview.js')} m @param {typeof import('../assets/tiles.js')} tiles @param {typeof import('../assets/roster.js')} rosters */
 function views(m, tiles, rosters) {
-  const room = after(rosters, [say('snapshot', {
-    sessions: [], publications: [aired('me', 'me', 'Me', { muted: { audio: true, video: false } }), aired('ann', 'ann', 'Ann'), aired('ann-screen', 'ann', 'Ann')],
+  const room = applyEvents(rosters, [wireEvent('snapshot', {
+    sessions: [], publications: [publicationData('me', 'me', 'Me', { muted: { audio: true, video: false } }), publicationData('ann', 'ann', 'Ann'), publicationData('ann-screen', 'ann', 'Ann')],
   })]);
-  /** @type {import('../assets/callview.js').Own} */
-  const own = { name: 'Me', key: 'me', microphone: true, picture: false, sharing: false, isOwn: (p) => p === 'me' || p === 'me-screen' };
+  /** @type {import('../assets/callview.js').LocalState} */
+  const own = { name: 'Me', key: 'me', microphone: true, videoOn: false, sharing: false, isOwn: (p) => p === 'me' || p === 'me-screen' };
   /** @type {Parameters<typeof m.viewsOf>[2]} */
-  const seen = { speaking: 'ann', grades: new Map([['ann', { bars: 2, text: 'Fair' }]]) };
-  const shown = m.viewsOf(room, own, seen);
-  equal('tiles', shown.map((v) => [v.id, v.name, v.kind, v.own, v.picture, v.muted.audio, v.speaking, v.grade?.text ?? '']), [
+  const monitor = { speaking: 'ann', grades: new Map([['ann', { bars: 2, text: 'Fair' }]]) };
+  const shown = m.viewsOf(room, own, monitor);
+  equal('tiles', shown.map((v) => [v.id, v.name, v.kind, v.own, v.videoOn, v.muted.audio, v.speaking, v.grade?.text ?? '']), [
     [':camera', 'You', 'camera', true, false, true, false, ''],
     ['ann', 'Ann', 'camera', false, true, false, true, 'Fair'],
     ['ann-screen', 'Ann', 'screen', false, true, false, false, ''],
   ]);
-  equal('one\'s own screen', m.viewsOf(room, { ...own, sharing: true }, seen).map((v) => v.id), [':camera', ':screen', 'ann', 'ann-screen']);
+  equal('own screen', m.viewsOf(room, { ...own, sharing: true }, monitor).map((v) => v.id), [':camera', ':screen', 'ann', 'ann-screen']);
   equal('the list', m.peopleOf(room, own, shown).map((p) => [p.name, p.own, p.views.length]), [['Me', true, 1], ['Ann', false, 2]]);
-  equal('the stage is a screen\'s', tiles.onStage(shown, ''), 'ann-screen');
-  equal('or whose the reader likes', tiles.onStage(shown, 'ann'), 'ann');
-  equal('who left is on no stage', tiles.onStage(shown.slice(0, 2), 'ann-screen'), '');
+  equal('a screen takes the stage', tiles.onStage(shown, ''), 'ann-screen');
+  equal('a pinned tile takes the stage', tiles.onStage(shown, 'ann'), 'ann');
+  equal('a removed tile leaves the stage', tiles.onStage(shown.slice(0, 2), 'ann-screen'), '');
   equal('initials', ['Ann', 'ann b. carr', '', ' ', '\u5f20\u4f1f'].map(tiles.initials), ['A', 'AC', '?', '?', '\u5f20']);
-  equal('what a moderator did', [[true, true], [true, false], [false, true], [false, false]].map(([audio, video]) => tiles.noteOf(partial({ muted: { audio, video } }))),
+  equal('moderator notes', [[true, true], [true, false], [false, true], [false, false]].map(([audio, video]) => tiles.noteOf(partial({ muted: { audio, video } }))),
     ['silenced and hidden by a moderator', 'silenced by a moderator', 'hidden by a moderator', '']);
 }
 
 /** @param {typeof import('../assets/roster.js')} m */
-function recorded(m) {
+function recordingEvents(m) {
   /** @param {...RoomEvent} events */
-  const ids = (...events) => after(m, [say('snapshot', { recordings: [{ recording: 'a' }] }), ...events]).recordings.map((r) => r.recording);
-  equal('recorded before one came', ids(), ['a']);
-  equal('one of two stops', ids(say('recording.started', { recording: 'b' }), say('recording.stopped', { recording: 'a' })), ['b']);
-  equal('a recording fails', ids(say('recording.failed', { recording: 'a' })), []);
-  equal('it stopped while the stream was away', ids(say('snapshot', {})), []);
+  const ids = (...events) => applyEvents(m, [wireEvent('snapshot', { recordings: [{ recording: 'a' }] }), ...events]).recordings.map((r) => r.recording);
+  equal('a recording in the snapshot', ids(), ['a']);
+  equal('one of two stops', ids(wireEvent('recording.started', { recording: 'b' }), wireEvent('recording.stopped', { recording: 'a' })), ['b']);
+  equal('a recording fails', ids(wireEvent('recording.failed', { recording: 'a' })), []);
+  equal('a later snapshot clears recordings', ids(wireEvent('snapshot', {})), []);
 }
 
 /** @param {typeof import('../assets/layers.js')} m @param {typeof import('../assets/stats.js')} stats */
@@ -535,9 +541,9 @@ function layers(m, { sent }) {
   /** @param {Announced[]} list @param {number} width @param {number} height */
   const hint = (list, width, height, cropped = false) => m.hintFor(list, { width, height, cropped })?.maxWidth ?? null;
   equal('hints', [[10, 10], [320, 180], [321, 181], [700, 400], [4000, 3000]].map(([width, height]) => hint(three, width, height)), [320, 320, 640, null, null]);
-  equal('a cropped picture needs more', [hint(three, 300, 300), hint(three, 300, 300, true)], [320, 640]);
-  equal('a silent layer is no hint', hint(without('l'), 10, 10), 640);
-  equal('a hint stays when the layer above falls silent', hint(without('h'), 640, 360), 640);
+  equal('cropped video needs a larger layer', [hint(three, 300, 300), hint(three, 300, 300, true)], [320, 640]);
+  equal('an inactive layer is skipped', hint(without('l'), 10, 10), 640);
+  equal('a hint stays when the layer above becomes inactive', hint(without('h'), 640, 360), 640);
   equal('no sizes, no hint', [hint([], 1, 1), hint([{ rid: 'a', active: true }], 0, 0)], [null, null]);
 
   equal('layers by width', [0, 639, 640, 960].map((width) => m.encodingsFor(width, partial({ simulcast: true })).length), [1, 1, 2, 3]);
@@ -548,7 +554,7 @@ function layers(m, { sent }) {
   const layer = { ...three[2], auto: true, paused: false, cause: 'loss', estimate: 800000 };
   equal('the menu', [null, layer, { ...layer, auto: false }, { ...layer, paused: true }].map(m.autoText), ['Auto', 'Auto (360p)', 'Auto', 'Auto']);
   equal('a layer', m.layerLine(layer), 'Gets 640 × 360 (m) · estimate 800 kbit/s · last change: packets lost');
-  equal('little is known', m.layerLine(partial({ rid: '', temporal_layers: 1, estimate: 0, cause: 'new' })), 'Gets video, reduced frame rate, by hand · last change: new');
+  equal('a layer with missing fields', m.layerLine(partial({ rid: '', temporal_layers: 1, estimate: 0, cause: 'new' })), 'Gets video, reduced frame rate, manual · last change: new');
   equal('demand', [null, { rid: null }, { rid: '' }, { rid: 'm' }, { rid: 'x' }].map((d) => m.demandText(d, three)), ['–', 'no video', 'the video', 'up to 360p', 'up to layer x']);
 
   /** @param {number} seconds */
@@ -556,20 +562,20 @@ function layers(m, { sent }) {
     id: rid, rid, type: 'outbound-rtp', kind: 'video', timestamp: 1000 * seconds, frameWidth: width, ...(active && { framesPerSecond: 30, bytesSent: 100 * seconds }),
   })));
   const { video } = sent(report(2), report(1));
-  equal('the largest layer that flows, the bit rate of all', [video?.width, video?.bitrate], [640, 1600]);
+  equal('size of the largest active layer, bitrate of all', [video?.width, video?.bitrate], [640, 1600]);
 }
 
-/** @param {typeof import('../assets/recordingwords.js')} m */
-function recordingWords(m) {
+/** @param {typeof import('../assets/recordingformat.js')} m */
+function recordingFormat(m) {
   equal('clocks', [-5, 59999, 61000, 3723000].map(m.clockText), ['0:00', '0:59', '1:01', '1:02:03']);
   equal('sizes', [0, 1536, 200 * 2 ** 20, 3 * 2 ** 30].map(m.bytesText), ['0 B', '1.5 KiB', '200 MiB', '3.0 GiB']);
-  equal('complete or not', /** @type {const} */ ([['recording', false], ['ready', true], ['stored', false]]).map(([state, complete]) => m.verdictOf(partial({ state, complete }))), ['', 'Complete', 'Incomplete']);
+  equal('complete or not', /** @type {const} */ ([['recording', false], ['ready', true], ['stored', false]]).map(([state, complete]) => m.completenessText(partial({ state, complete }))), ['', 'Complete', 'Incomplete']);
   equal('an unknown state', m.stateOf(partial({ state: 'frozen' })).text, 'frozen');
-  equal('an unknown reason', m.gapOf(partial({ kind: 'video', ms: 40, packets: 1, reason: 'flood' })), { why: 'flood', fault: true, facts: 'picture · 40 ms · 1 packet' });
+  equal('an unknown reason', m.gapOf(partial({ kind: 'video', ms: 40, packets: 1, reason: 'flood' })), { label: 'flood', fault: true, details: 'picture · 40 ms · 1 packet' });
   equal('faults', ['muted', 'off-air', 'paused', 'loss', 'moved'].map((reason) => m.gapOf(partial({ reason })).fault), [false, false, false, true, true]);
-  equal('what is not played', /** @type {const} */ ([['ready', { format: 'mp4', url: 'u' }], ['ready', { format: 'mkv', url: 'u' }], ['ready'], ['failed', { format: 'mp4' }]])
-    .map(([state, part]) => m.obstacleOf(partial({ state }), part && partial(part))?.title), [undefined, 'This file is for download.', 'Nothing was recorded.', 'This recording failed.']);
-  equal('files come from where the page did', m.nearURL('https://a/below/', 'http://b/v1/recordings/r/files/0?key=k'), 'https://a/below/v1/recordings/r/files/0?key=k');
+  equal('unplayable recordings', /** @type {const} */ ([['ready', { format: 'mp4', url: 'u' }], ['ready', { format: 'mkv', url: 'u' }], ['ready'], ['failed', { format: 'mp4' }]])
+    .map(([state, part]) => m.playbackBlocker(partial({ state }), part && partial(part))?.title), [undefined, 'This file is for download.', 'Nothing was recorded.', 'This recording failed.']);
+  equal('file URLs use the origin of the page', m.localFileURL('https://a/below/', 'http://b/v1/recordings/r/files/0?key=k'), 'https://a/below/v1/recordings/r/files/0?key=k');
   equal('a manifest has no keys', m.manifestOf(partial({ id: 'r', parts: [{ n: 0, url: 'u', thumbnail_url: 't' }] })), { id: 'r', parts: [{ n: 0 }] });
 }
 

@@ -1,6 +1,5 @@
 /**
- * Recordings, their parts and their gaps in words. Pure functions; a state or a reason that this
- * version of the page does not know is shown by its name.
+ * Pure functions that format recordings, parts and gaps. Unknown states and reasons are shown by their names.
  * @module
  */
 /** @import * as API from '../types/api.js' */
@@ -17,35 +16,35 @@ const STATES = {
   failed: { text: 'Failed', tone: 'bad' },
 };
 
-/** Reasons of gaps that leave a recording complete. @type {Record<string, string>} */
-const HARMLESS = { muted: 'Muted', 'off-air': 'Nobody published', paused: 'The publisher sent nothing', jump: 'Timestamps skipped ahead' };
+/** Gap reasons that leave a recording complete. @type {Record<string, string>} */
+const HARMLESS = { muted: 'Muted', 'off-air': 'No publisher', paused: 'The publisher sent nothing', jump: 'Timestamps skipped ahead' };
 
 /** @type {Record<string, string>} */
 const FAULTS = {
   loss: 'Packets were lost',
-  disk: 'The disk was too slow, or refused',
+  disk: 'The disk was too slow, or failed',
   killed: 'The node was killed',
   damaged: 'Damaged on the disk',
   moved: 'The room moved to another node',
-  'no-keyframe': 'No keyframe had come',
+  'no-keyframe': 'Waiting for a keyframe',
 };
 
-/** Ends that nobody wanted. @type {Record<string, string>} */
+/** Messages for unintended end causes. @type {Record<string, string>} */
 const CAUSES = {
-  disk: 'It ended because the disk was nearly full, or refused.',
+  disk: 'It ended because the disk was nearly full, or failed.',
   'node-stopped': 'It ended because the node stopped.',
 };
 
-/** @param {...unknown} facts */
-const joined = (...facts) => facts.filter(Boolean).join(' · ');
+/** @param {...unknown} parts */
+const joinParts = (...parts) => parts.filter(Boolean).join(' · ');
 
 /** @param {number} ms @returns {string} "1:02" or "1:02:03", rounded down as players do */
 export function clockText(ms) {
   const seconds = Math.max(0, Math.floor(ms / 1000));
   const minutes = Math.floor(seconds / 60);
   /** @param {number} n */
-  const two = (n) => String(n % 60).padStart(2, '0');
-  return minutes < 60 ? `${minutes}:${two(seconds)}` : `${Math.floor(minutes / 60)}:${two(minutes)}:${two(seconds)}`;
+  const pad = (n) => String(n % 60).padStart(2, '0');
+  return minutes < 60 ? `${minutes}:${pad(seconds)}` : `${Math.floor(minutes / 60)}:${pad(minutes)}:${pad(seconds)}`;
 }
 
 /** @param {number} bytes */
@@ -56,10 +55,10 @@ export function bytesText(bytes) {
   return `${n.toFixed(n < 10 ? 1 : 0)} ${'KMGT'[power - 1]}iB`;
 }
 
-const WHEN = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'medium' });
+const DATE_FORMAT = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'medium' });
 
 /** @param {API.Recording} r */
-export const startText = (r) => WHEN.format(new Date(r.started));
+export const startText = (r) => DATE_FORMAT.format(new Date(r.started));
 
 /** @param {API.Recording} r @returns {{text: string, tone: string}} */
 export const stateOf = (r) => STATES[r.state] ?? { text: r.state, tone: '' };
@@ -70,52 +69,55 @@ export const isRunning = (r) => r.state === 'recording';
 /** @param {API.Recording} r */
 export const hasFiles = (r) => ['ready', 'uploading', 'stored'].includes(r.state);
 
-/** @param {API.Recording} r @returns {string} "" while that is not known */
-export function verdictOf(r) {
+/** @param {API.Recording} r @returns {string} "" until the files exist */
+export function completenessText(r) {
   if (!hasFiles(r)) return '';
   return r.complete ? 'Complete' : 'Incomplete';
 }
 
 /** @param {API.Recording} r */
-export const factsOf = (r) => joined(clockText(r.duration_ms), bytesText(r.bytes), r.parts.length > 1 && count(r.parts.length, 'part'), r.auto && 'automatic');
+export const summaryOf = (r) => joinParts(clockText(r.duration_ms), bytesText(r.bytes), r.parts.length > 1 && count(r.parts.length, 'part'), r.auto && 'automatic');
 
-/** @param {API.Recording} r @returns {string} what went wrong with it as a whole */
+/** @param {API.Recording} r @returns {string} the problems that affect the whole recording */
 export function remarksOf(r) {
-  return [CAUSES[r.cause ?? ''], r.interrupted && 'The node was killed: up to a second before that is missing.', ...(r.omitted ?? []).map((what) => `Missing: ${what}.`), r.error].filter(Boolean).join(' ');
+  return [CAUSES[r.cause ?? ''], r.interrupted && 'The node was killed: up to a second before that is missing.', ...(r.omitted ?? []).map((item) => `Missing: ${item}.`), r.error].filter(Boolean).join(' ');
 }
 
 /** @param {API.Part} part */
-export const partName = (part) => joined(part.publication, part.rid && `layer ${part.rid}`, `${clockText(part.start_ms)} to ${clockText(part.start_ms + part.duration_ms)}`,
+export const partName = (part) => joinParts(part.publication, part.rid && `layer ${part.rid}`, `${clockText(part.start_ms)} to ${clockText(part.start_ms + part.duration_ms)}`,
   part.missing.length > 0 && count(part.missing.length, 'gap'));
 
 /** @param {API.Part} part */
-export const partFacts = (part) => joined(part.publication, ...part.tracks.map((t) => (t.width ? `${t.codec} ${sizeText(t)}` : t.codec)), part.format.toUpperCase(), bytesText(part.bytes));
+export const partSummary = (part) => joinParts(part.publication, ...part.tracks.map((t) => (t.width ? `${t.codec} ${sizeText(t)}` : t.codec)), part.format.toUpperCase(), bytesText(part.bytes));
 
-/** @param {API.Gap} gap @returns {{why: string, fault: boolean, facts: string}} */
+/** @param {API.Gap} gap @returns {{label: string, fault: boolean, details: string}} */
 export function gapOf({ reason, kind, ms, packets }) {
   return {
-    why: HARMLESS[reason] ?? FAULTS[reason] ?? reason,
+    label: HARMLESS[reason] ?? FAULTS[reason] ?? reason,
     fault: !HARMLESS[reason],
-    facts: joined(kind === 'audio' ? 'sound' : 'picture', msText(ms), packets && count(packets, 'packet')),
+    details: joinParts(kind === 'audio' ? 'sound' : 'picture', msText(ms), packets && count(packets, 'packet')),
   };
 }
 
 /** @param {API.Recording} r @param {API.Part} [part] @returns {{title: string, detail: string} | null} why there is nothing to play */
-export function obstacleOf(r, part) {
+export function playbackBlocker(r, part) {
   if (isRunning(r)) return { title: 'This is being recorded.', detail: 'It can be played when it has stopped.' };
   if (r.state === 'failed') return { title: 'This recording failed.', detail: 'What was recorded is kept on the node.' };
-  if (!hasFiles(r)) return { title: 'The files are being made.', detail: 'They show here when they are ready.' };
+  if (!hasFiles(r)) return { title: 'The files are being prepared.', detail: 'They appear here when they are ready.' };
   if (!part?.url) return { title: 'Nothing was recorded.', detail: 'It ended before any picture or sound could be kept.' };
   if (part.format === 'mkv') return { title: 'This file is for download.', detail: 'It is Matroska: open it in a player such as VLC.' };
   return null;
 }
 
 /**
- * The URL of a file at the page's own address. The API names the node's public one, which may be
- * another origin and so against the page's policy; every node serves every file.
+ * Rewrites a file's URL to the page's origin. The API returns the node's public URL, which the Content-Security-Policy
+ * may block. Every node serves every file.
  * @param {string} base @param {string} url
  */
-export const nearURL = (base, url) => new URL(url.slice(url.lastIndexOf('/v1/recordings/') + 1), base).href;
+export const localFileURL = (base, url) => new URL(url.slice(url.lastIndexOf('/v1/recordings/') + 1), base).href;
 
-/** A manifest is kept and passed on: the URLs, which hold keys, are left out. @param {API.Recording} r */
+/**
+ * Returns the manifest to save. It omits the URLs, which hold keys, because manifests are shared.
+ * @param {API.Recording} r
+ */
 export const manifestOf = (r) => ({ ...r, parts: r.parts.map(({ url: _, thumbnail_url: __, ...part }) => part) });

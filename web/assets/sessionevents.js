@@ -1,49 +1,49 @@
 /**
- * What the gateway tells a session: to go elsewhere, most of all. Read by fetch from the URL that the
- * session's Link names; a gateway without such streams tells nothing.
+ * Reads a session's event stream, whose most important event is the request to reconnect. The URL comes from the
+ * session's Link header; a gateway without one sends no events.
  * @module
  */
 import { StreamParser } from './roomevents.js';
 
-const AGAIN_MS = 1000;
-const LATER_MS = 5000;
+const RETRY_MS = 1000;
+const REJECTED_RETRY_MS = 5000;
 const TURN_MS = 2000;
 
 /**
- * Browsers make six connections to a host by HTTP/1.1, and a stream takes one for itself. There the sessions
- * of a page take turns with a single one: the gateway keeps for later what nobody reads.
+ * Reports whether the page uses HTTP/2 or HTTP/3. Over HTTP/1.1, browsers open at most six connections per host and
+ * each stream occupies one, so the page's sessions take turns on a single stream. The gateway buffers unread events.
  */
-const plenty = () => /^h[23]/.test(/** @type {PerformanceNavigationTiming | undefined} */ (performance.getEntriesByType('navigation')[0])?.nextHopProtocol ?? '');
+const isMultiplexed = () => /^h[23]/.test(/** @type {PerformanceNavigationTiming | undefined} */ (performance.getEntriesByType('navigation')[0])?.nextHopProtocol ?? '');
 /** @type {(() => void)[]} */
 const queue = [];
-let taken = false;
+let streamInUse = false;
 
 async function takeTurn() {
-  if (taken) await new Promise((resolve) => { queue.push(() => resolve(undefined)); });
-  taken = true;
+  if (streamInUse) await new Promise((resolve) => { queue.push(() => resolve(undefined)); });
+  streamInUse = true;
 }
 
 function endTurn() {
   const next = queue.shift();
   if (next) next();
-  else taken = false;
+  else streamInUse = false;
 }
 
 /**
  * @typedef {object} Move
- * @property {string} [url] where to; without one: where the session was opened
- * @property {number} [rtp_offset] what the video's timestamps are ahead of the publisher's
+ * @property {string} [url] the new endpoint; by default the original one
+ * @property {number} [rtp_offset] offset of the video timestamps from the publisher's
  */
 
 /**
- * Where a page goes that was told to move: to its own endpoint, by its own address, which leads to every
- * node. Of the URL that came it takes the query alone, which may hold a ticket, and that only when the URL
- * names the same room: whoever forged it can neither lead the page elsewhere nor have it publish elsewhere.
+ * Returns the URL to reconnect to. It is always the page's own endpoint, which reaches every node. Only the query of
+ * the given URL is used, because it may hold a ticket, and only if that URL names the same room. A forged event
+ * therefore cannot redirect the page or its media.
  * @param {string} endpoint
  * @param {unknown} given
  * @returns {string}
  */
-export function destination(endpoint, given) {
+export function reconnectURL(endpoint, given) {
   if (typeof given !== 'string' || !URL.canParse(given, endpoint)) return endpoint;
   const [own, other] = [new URL(endpoint), new URL(given, endpoint)];
   /** @param {URL} url */
@@ -54,18 +54,18 @@ export function destination(endpoint, given) {
 }
 
 /**
- * Reads until the signal ends it.
+ * Reads events until the signal aborts.
  * @param {string} url '' for none
  * @param {object} options
  * @param {AbortSignal} options.signal
  * @param {(move: Move) => void} options.onMove
- * @param {(type: string, data: object) => void} options.onEvent every other event
- * @param {() => void} options.onBroken the stream broke off: the gateway may be gone, or the session
+ * @param {(type: string, data: object) => void} options.onEvent called for all other events
+ * @param {() => void} options.onBroken called when the stream breaks; the gateway or the session may be gone
  */
 export async function listen(url, { signal, onMove, onEvent, onBroken }) {
   let id = '';
   while (url && !signal.aborted) {
-    const shared = !plenty();
+    const shared = !isMultiplexed();
     if (shared) await takeTurn();
     const turn = new AbortController();
     const stop = () => turn.abort();
@@ -84,14 +84,14 @@ export async function listen(url, { signal, onMove, onEvent, onBroken }) {
         const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
         for (let part = await reader.read(); !part.done; part = await reader.read()) {
           for (const event of parser.feed(part.value)) {
-            if (event.event === 'reconnect') onMove(objectOf(event.data));
-            else onEvent(event.event, objectOf(event.data));
+            if (event.event === 'reconnect') onMove(parseObject(event.data));
+            else onEvent(event.event, parseObject(event.data));
           }
           id = parser.id;
         }
       }
     } catch {
-      // It broke off, or its turn is over.
+      // The stream broke, or its turn ended.
     } finally {
       clearInterval(timer);
       signal.removeEventListener('abort', stop);
@@ -99,14 +99,14 @@ export async function listen(url, { signal, onMove, onEvent, onBroken }) {
     }
     if (signal.aborted) return;
     if (!turn.signal.aborted) onBroken();
-    // Who says that there is nothing may be cut off from the gateway that has the session.
+    // Keep retrying after a 4xx: the node that responded may be cut off from the one that holds the session.
     const refused = status >= 400 && status < 500;
-    await new Promise((resolve) => { setTimeout(resolve, turn.signal.aborted ? 0 : refused ? LATER_MS : AGAIN_MS); });
+    await new Promise((resolve) => { setTimeout(resolve, turn.signal.aborted ? 0 : refused ? REJECTED_RETRY_MS : RETRY_MS); });
   }
 }
 
 /** @param {string} data @returns {object} */
-function objectOf(data) {
+function parseObject(data) {
   try {
     return JSON.parse(data) ?? {};
   } catch {
