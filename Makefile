@@ -7,13 +7,13 @@ SHELL := /bin/bash
 MAKEFLAGS += --no-print-directory
 
 export SLUICE_TOOLS ?= $(CURDIR)/.tools
-# The administrative folders hold ip, nft and conntrack.
+# The sbin directories hold ip, nft and conntrack.
 export PATH := $(SLUICE_TOOLS)/bin:$(PATH):/usr/sbin:/sbin
 # With -trimpath, all clones share the build cache.
 export GOFLAGS := $(shell go env GOFLAGS) -trimpath
 
 PKG ?= ./...
-# Systems that nothing runs on here: all of the code must compile for them.
+# Operating systems that are not tested here, but for which all code must compile.
 FOREIGN ?= darwin windows
 ALL_TAGS := e2e,long,bench,chart,coturn,shots
 # Packages with files that ALL_TAGS excludes.
@@ -57,10 +57,10 @@ stages = -- $(foreach name,$(1),'$(name): $(stage.$(name))')
 .PHONY: build test test-long test-race test-plain test-tables test-smoke $(LONG_STAGES) chart bench-cost test-unit e2e testsum deps deps-chart deps-firefox \
 	vet foreign lint fuzz fuzz-short cluster bench bench-turn paired cover
 
-build: ## the binary
+build: ## build the binary
 	CGO_ENABLED=0 go build -o sluice .
 
-test: deps testsum ## static checks and deterministic tests; the last line is the sum
+test: deps testsum ## static checks and deterministic tests; the last line has the totals
 	@$(TESTSUM) $(call stages,vet lint test-race test-plain test-tables test-smoke)
 
 test-long: deps deps-chart deps-firefox testsum ## real-time limits, soaks and fuzzing; needs an idle machine
@@ -83,10 +83,10 @@ fuzz-short: testsum ## every fuzz target for FUZZTIME
 fuzz: testsum ## every fuzz target for one or ten minutes
 	$(TESTSUM) -fuzz=60s '-fuzz-for=$(FUZZ_LONG)'
 
-testsum: # not by go run, which adds a line of its own when a test fails
+testsum: # built, because go run prints an extra line when a test fails
 	go build -o .tools/testsum ./scripts/testsum
 
-deps: ## the programs that the tests and linters need
+deps: ## install the programs that the tests and linters need
 	scripts/deps
 
 deps-chart:
@@ -95,7 +95,7 @@ deps-chart:
 deps-firefox:
 	scripts/deps firefox
 
-vet: ## shows that the long files compile without e2e; lint runs go vet with all tags
+vet: ## checks that the long files compile without e2e; lint runs go vet with all tags
 	go vet -tags=long ./...
 
 foreign: ## go vet for other systems, which takes over a minute each
@@ -106,18 +106,18 @@ lint: deps ## Go and JavaScript linters, formatting and types
 	$(if $(NEGATED),golangci-lint run --disable=unused $(NEGATED))
 	cd web && npm run --silent lint
 
-cluster: ## three nodes on this machine, to play with
+cluster: ## run a three-node cluster on this machine
 	scripts/cluster
 
 bench: ## benchmarks, paired load and cost ratios; BASE=commit only compares benchmarks with it (PKG, BENCH, COUNT, BENCHTIME, PAIRED)
 	scripts/bench $(BASE)
 	$(if $(BASE),,$(MAKE) paired bench-cost)
 
-bench-turn: ## what a packet relayed by TURN costs, beside coturn
+bench-turn: ## the cost of relaying a packet with TURN, compared with coturn
 	scripts/deps coturn
 	go test -tags=e2e,coturn -count=1 -v -run=^TestBesideCoturn ./turnsrv
 
-paired: ## Sluice and a naive forwarder under load, side by side; PAIRED="-full -out DIR" is everything, with long windows
+paired: ## Sluice and a naive forwarder under load, side by side; PAIRED="-full -out DIR" runs all scenarios with long windows
 	go run ./bench/paired $(PAIRED)
 
 cover: ## coverage of the packages' own tests

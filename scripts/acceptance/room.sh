@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# room.sh URL: a room from its creation to its end, with curl, jq and ffmpeg
-# alone. It stops at the first answer that is not the right one.
+# room.sh URL takes a room from creation to deletion, using only curl, jq and
+# ffmpeg. It stops at the first unexpected response.
 #
-# ADMIN_TOKEN   a token with the grants moderate and admin; empty: none is asked for
+# ADMIN_TOKEN   a token with the moderate and admin grants; empty without authentication
 # FFMPEG        the ffmpeg to publish with (WHIP needs version 8 or later)
-# RECORD        a folder: every request and its answer are kept there
-# OFFER         an SDP offer to play with, as a browser makes it
+# RECORD        a directory in which every request and response is saved
+# OFFER         an SDP offer to play with, as created by a browser
 set -euo pipefail
 
 url=${1:?usage: room.sh URL}
@@ -20,12 +20,12 @@ publisher=
 
 say() { printf '%s\n' "$*"; }
 fail() { say "FAILED: $*" >&2; exit 1; }
-# ffmpeg does not always end on a signal that it can catch.
+# ffmpeg does not always exit on a catchable signal.
 cleanup() { [ -z "$publisher" ] || kill -9 "$publisher" 2>/dev/null || true; }
 trap cleanup EXIT
 
-# call STATUS METHOD URL TOKEN [TYPE BODY] [HEADER...]: asks, keeps, and expects a
-# status. The answer is in $body, its headers in $headers.
+# call STATUS METHOD URL TOKEN [TYPE BODY] [HEADER...] sends and records a request
+# and checks its status. It sets $body, and $headers to the file of response headers.
 call() {
   local want=$1 method=$2 to=$3 token=$4 type=${5:-} sent=${6:-}
   shift $(($# < 6 ? $# : 6))
@@ -50,11 +50,11 @@ call() {
   [ "$status" = "$want" ] || fail "$method $to: got $status, want $want: $body"
 }
 
-# is FILTER: the answer has it.
-is() { jq -e "$@" >/dev/null <<<"$body" || fail "$* does not hold of $body"; }
+# is FILTER fails unless the jq filter holds for the last response.
+is() { jq -e "$@" >/dev/null <<<"$body" || fail "$* does not hold for $body"; }
 header() { sed -n "s/^$1: //Ip" "$headers" | tr -d '\r'; }
 
-# until_is TRIES METHOD URL TOKEN FILTER: asks until the answer has it.
+# until_is TRIES METHOD URL TOKEN FILTER polls until the jq filter holds.
 until_is() {
   local tries=$1 i
   for ((i = 0; i < tries; i++)); do
@@ -62,7 +62,7 @@ until_is() {
     if jq -e "$5" >/dev/null <<<"$body"; then return; fi
     sleep 0.2
   done
-  fail "$3 never was: $5; it is $body"
+  fail "$3: timed out waiting for $5; got $body"
 }
 
 json=application/json

@@ -40,10 +40,10 @@ import (
 )
 
 func main() {
-	fuzz := flag.Duration("fuzz", 0, "fuzz every target for this `long` after the runs")
-	var longer exceptions
-	flag.Var(&longer, "fuzz-for", "fuzz targets whose names match for another time: `regexp=long`, several may be given")
-	figures := flag.String("figures", "^$", "show what passing tests of these `names` logged")
+	fuzz := flag.Duration("fuzz", 0, "fuzz every target for this `duration` after the stages")
+	var overrides fuzzOverrides
+	flag.Var(&overrides, "fuzz-for", "fuzz the matching targets for a different time: `regexp=duration`; may be repeated")
+	figures := flag.String("figures", "^$", "show the log of passing tests whose names match this `regexp`")
 	flag.Parse()
 	show, err := regexp.Compile(*figures)
 	if err != nil {
@@ -52,7 +52,7 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
-	failed, err := run(ctx, os.Stdout, flag.Args(), fuzzing{*fuzz, longer}, show)
+	failed, err := run(ctx, os.Stdout, flag.Args(), fuzzPlan{*fuzz, overrides}, show)
 	switch {
 	case err != nil:
 		fmt.Fprintln(os.Stderr, "testsum:", err)
@@ -63,7 +63,7 @@ func main() {
 }
 
 // run runs all stages and prints the summary.
-func run(ctx context.Context, w io.Writer, operands []string, fuzz fuzzing, figures *regexp.Regexp) (failed int, err error) {
+func run(ctx context.Context, w io.Writer, operands []string, fuzz fuzzPlan, figures *regexp.Regexp) (failed int, err error) {
 	stages := make([]stage, len(operands))
 	for i, operand := range operands {
 		if stages[i], err = parseStage(operand); err != nil {
@@ -79,11 +79,11 @@ func run(ctx context.Context, w io.Writer, operands []string, fuzz fuzzing, figu
 			return sum.failed, err
 		}
 	}
-	if fuzz.each > 0 {
+	if fuzz.defaultTime > 0 {
 		fuzzStart, failedBefore := time.Now(), sum.failed
 		targets, err := fuzzTargets(ctx)
 		if err != nil {
-			// The run of the tests names what does not build.
+			// The test stages report which packages do not build.
 			sum.failed++
 			fmt.Fprintln(w, "testsum:", err)
 		}
@@ -106,25 +106,25 @@ func run(ctx context.Context, w io.Writer, operands []string, fuzz fuzzing, figu
 	return sum.failed, nil
 }
 
-// fuzzing says how long targets are fuzzed; 0: not at all.
-type fuzzing struct {
-	each   time.Duration
-	longer exceptions
+// fuzzPlan sets how long each target is fuzzed. A defaultTime of 0 disables fuzzing.
+type fuzzPlan struct {
+	defaultTime time.Duration
+	overrides   fuzzOverrides
 }
 
-func (f fuzzing) of(t target) time.Duration {
-	for _, e := range f.longer {
+func (f fuzzPlan) timeFor(t target) time.Duration {
+	for _, e := range f.overrides {
 		if e.names.MatchString(t.name) {
 			return e.time
 		}
 	}
-	return f.each
+	return f.defaultTime
 }
 
-// unused are the exceptions that match no target: one was renamed, and would
-// silently be fuzzed for less.
-func (f fuzzing) unused(targets []target) (patterns []string) {
-	for _, e := range f.longer {
+// unused returns the overrides that match no target. A renamed target would otherwise
+// silently get the default time.
+func (f fuzzPlan) unused(targets []target) (patterns []string) {
+	for _, e := range f.overrides {
 		if !slices.ContainsFunc(targets, func(t target) bool { return e.names.MatchString(t.name) }) {
 			patterns = append(patterns, e.names.String())
 		}
@@ -132,16 +132,16 @@ func (f fuzzing) unused(targets []target) (patterns []string) {
 	return patterns
 }
 
-// exceptions are the values of -fuzz-for.
-type exceptions []exception
+// fuzzOverrides holds the values of -fuzz-for.
+type fuzzOverrides []fuzzOverride
 
-type exception struct {
+type fuzzOverride struct {
 	names *regexp.Regexp
 	time  time.Duration
 }
 
 // String implements flag.Value.
-func (e *exceptions) String() string {
+func (e *fuzzOverrides) String() string {
 	var parts []string
 	for _, x := range *e {
 		parts = append(parts, x.names.String()+"="+x.time.String())
@@ -150,28 +150,28 @@ func (e *exceptions) String() string {
 }
 
 // Set implements flag.Value.
-func (e *exceptions) Set(text string) error {
+func (e *fuzzOverrides) Set(text string) error {
 	at := strings.LastIndex(text, "=")
 	if at < 0 {
-		return errors.New("want regexp=long")
+		return errors.New("want regexp=duration")
 	}
 	names, err := regexp.Compile(text[:at])
 	if err != nil {
 		return err
 	}
-	long, err := time.ParseDuration(text[at+1:])
+	duration, err := time.ParseDuration(text[at+1:])
 	if err != nil {
 		return err
 	}
-	if long <= 0 {
+	if duration <= 0 {
 		return errors.New("the time must be positive")
 	}
-	*e = append(*e, exception{names, long})
+	*e = append(*e, fuzzOverride{names, duration})
 	return nil
 }
 
-// lockedWriter lets the errors and the events of go test, which come by two
-// pipes, go to one writer.
+// lockedWriter serializes writes, because the stderr and the events of go test arrive
+// on separate pipes.
 type lockedWriter struct {
 	mu sync.Mutex
 	w  io.Writer // guarded by mu
@@ -189,25 +189,25 @@ type event struct {
 	Elapsed                       float64 // seconds; of tests and packages that have ended
 }
 
-// totals adds up events and passes on what a reader needs of them.
+// totals counts test events and prints the relevant output.
 type totals struct {
 	w       io.Writer
 	figures *regexp.Regexp // names of tests whose log is shown; nil: none
 
-	mu                      sync.Mutex // guards what follows: fuzz targets run side by side
-	ended                   int        // tests, whatever came of them
+	mu                      sync.Mutex // guards the fields below, as fuzz targets run concurrently
+	ended                   int        // finished tests, with any result
 	passed, failed, skipped int
-	held                    map[string][]string // output of tests that have not ended, by package and test
+	buffered                map[string][]string // output of tests that have not ended, by package and test
 	failedTests             map[string]int      // by package
 	tests, packages, stages []timing
-	timeUp                  map[string]bool // packages that failed for nothing but deadlineRace
+	deadlineOnly            map[string]bool // packages whose only failure matched isDeadlineRace
 }
 
 func newTotals(w io.Writer) *totals {
-	return &totals{w: w, held: map[string][]string{}, failedTests: map[string]int{}, timeUp: map[string]bool{}}
+	return &totals{w: w, buffered: map[string][]string{}, failedTests: map[string]int{}, deadlineOnly: map[string]bool{}}
 }
 
-// goTest runs go test once. Failing tests are no error.
+// goTest runs go test once. Failing tests are counted, not returned as an error.
 func (s *totals) goTest(ctx context.Context, args []string) error {
 	cmd := s.command(ctx, "go", append([]string{"test", "-json"}, args...)...)
 	out, err := cmd.StdoutPipe()
@@ -217,7 +217,7 @@ func (s *totals) goTest(ctx context.Context, args []string) error {
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("go test: %w", err)
 	}
-	named := s.read(out)
+	sawFailure := s.read(out)
 	err = cmd.Wait()
 	if ctx.Err() != nil {
 		return fmt.Errorf("interrupted: %w", context.Cause(ctx))
@@ -226,74 +226,74 @@ func (s *totals) goTest(ctx context.Context, args []string) error {
 	if err != nil && !errors.As(err, &exit) {
 		return fmt.Errorf("go test: %w", err)
 	}
-	if err != nil && !named {
+	if err != nil && !sawFailure {
 		s.failed++ // go test failed without naming a package
 	}
-	clear(s.timeUp)
+	clear(s.deadlineOnly)
 	return nil
 }
 
-// deadlineRace tells whether a fuzz target is said to have failed only since its
-// time was up: up to Go 1.26 the end of -fuzztime is sometimes taken for an error
-// of the target (golang/go#75804). What failed for a reason has more to say.
-func deadlineRace(test string, output []string) bool {
+// isDeadlineRace reports whether a fuzz target failed only because its time was up. Up
+// to Go 1.26, the end of -fuzztime is sometimes reported as a failure
+// (golang/go#75804). A real failure has additional output.
+func isDeadlineRace(test string, output []string) bool {
 	if !strings.HasPrefix(test, "Fuzz") {
 		return false
 	}
-	said := 0
+	matches := 0
 	for _, line := range output {
 		switch line = strings.TrimSpace(line); {
 		case line == "context deadline exceeded":
-			said++
+			matches++
 		case line == "", strings.HasPrefix(line, "fuzz: "), strings.HasPrefix(line, "=== RUN "), strings.HasPrefix(line, "--- FAIL: "):
 		default:
 			return false
 		}
 	}
-	return said == 1
+	return matches == 1
 }
 
-// read takes all events of one run, and tells whether they name something that failed.
-func (s *totals) read(r io.Reader) (named bool) {
+// read consumes the events of one run and reports whether any of them is a failure.
+func (s *totals) read(r io.Reader) (sawFailure bool) {
 	lines := bufio.NewReader(r)
 	for {
 		line, err := lines.ReadString('\n')
 		var e event
 		switch {
 		case json.Unmarshal([]byte(line), &e) == nil:
-			named = named || e.Action == "fail"
+			sawFailure = sawFailure || e.Action == "fail"
 			s.mu.Lock()
 			s.add(e)
 			s.mu.Unlock()
 		case line != "":
-			fmt.Fprint(s.w, line) // not an event: go's own words
+			fmt.Fprint(s.w, line) // not an event: output of the go command
 		}
 		if err != nil {
-			return named
+			return sawFailure
 		}
 	}
 }
 
-// ends counts the tests that have ended.
-func (s *totals) ends() int {
+// endedCount returns the number of finished tests.
+func (s *totals) endedCount() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.ended
 }
 
-// add counts one event. Output is held back until its test has ended and shown
-// only when it failed or was skipped; output of a package is shown at once.
+// add counts one event. A test's output is buffered until the test ends, and printed
+// only if it failed or was skipped. A package's output is printed immediately.
 func (s *totals) add(e event) {
 	key := e.Package + " " + e.Test
 	switch e.Action {
 	case "output", "build-output":
 		switch {
 		case e.Test == "" && (e.Output == "PASS\n" || e.Output == "FAIL\n"):
-			// the line of the package says it too
+			// redundant with the package's summary line
 		case e.Test == "":
 			fmt.Fprint(s.w, e.Output)
 		default:
-			s.held[key] = append(s.held[key], e.Output)
+			s.buffered[key] = append(s.buffered[key], e.Output)
 		}
 	case "pass", "fail", "skip":
 		if e.Test == "" {
@@ -305,17 +305,17 @@ func (s *totals) add(e event) {
 		if !strings.Contains(e.Test, "/") {
 			s.tests = append(s.tests, timing{key, e.Elapsed})
 		}
-		if e.Action == "fail" && deadlineRace(e.Test, s.held[key]) {
+		if e.Action == "fail" && isDeadlineRace(e.Test, s.buffered[key]) {
 			fmt.Fprintf(s.w, "%s: time was up, nothing was found (golang/go#75804)\n", e.Test)
-			s.timeUp[e.Package], e.Action = true, "pass"
+			s.deadlineOnly[e.Package], e.Action = true, "pass"
 		}
 		switch {
 		case e.Action != "pass":
-			fmt.Fprint(s.w, strings.Join(s.held[key], ""))
+			fmt.Fprint(s.w, strings.Join(s.buffered[key], ""))
 		case s.figures != nil && s.figures.MatchString(e.Test):
-			s.show(e.Test, s.held[key])
+			s.show(e.Test, s.buffered[key])
 		}
-		delete(s.held, key)
+		delete(s.buffered, key)
 		switch e.Action {
 		case "pass":
 			s.passed++
@@ -328,33 +328,33 @@ func (s *totals) add(e event) {
 	}
 }
 
-// logged is a line of t.Log, or what goes on from one.
-var logged = regexp.MustCompile(`^\s+\w+_test\.go:\d+: `)
+// logPrefix matches the file and line that t.Log prepends.
+var logPrefix = regexp.MustCompile(`^\s+\w+_test\.go:\d+: `)
 
-// show passes on what a passing test has logged.
+// show prints the log lines of a passing test.
 func (s *totals) show(test string, lines []string) {
 	for _, line := range lines {
-		if at := logged.FindString(line); at != "" {
+		if at := logPrefix.FindString(line); at != "" {
 			fmt.Fprintf(s.w, "%s: %s", test, line[len(at):])
 		}
 	}
 }
 
-// addPackage counts the end of a package: it matters only when the package
+// addPackage handles the end of a package. It counts a failure only if the package
 // failed without a failing test (build, TestMain, data race, panic, timeout).
 func (s *totals) addPackage(e event) {
 	if e.Action != "fail" {
 		return
 	}
-	if s.failedTests[e.Package] == 0 && !s.timeUp[e.Package] {
+	if s.failedTests[e.Package] == 0 && !s.deadlineOnly[e.Package] {
 		s.failed++
 	}
-	// Tests that never ended: their output holds the reason.
-	for key, lines := range s.held {
+	// Print the output of unfinished tests, which holds the cause.
+	for key, lines := range s.buffered {
 		if strings.HasPrefix(key, e.Package+" ") {
 			fmt.Fprint(s.w, strings.Join(lines, ""))
-			delete(s.held, key)
+			delete(s.buffered, key)
 		}
 	}
-	s.failedTests[e.Package] = 0 // the next run counts anew
+	s.failedTests[e.Package] = 0 // reset for the next run
 }

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// module writes a module with one package and makes it the working directory.
-func module(t *testing.T, test string) {
+// writeModule writes a module with one package and makes it the working directory.
+func writeModule(t *testing.T, test string) {
 	t.Helper()
 	dir := t.TempDir()
 	for name, text := range map[string]string{
@@ -37,91 +37,91 @@ const header = "package m\n\nimport \"testing\"\n\n"
 func TestRun(t *testing.T) {
 	tests := []struct {
 		name, test string
-		sets       []string
+		operands   []string
 		fuzz       time.Duration
-		longer     string // of -fuzz-for
+		overrides  string // of -fuzz-for
 		last       string
 		failed     int
 		shown      string // must be in the output
 		hidden     string // must not be
 	}{
 		{
-			name:   "pass, subtests and skip",
-			test:   header + `func TestA(t *testing.T) { t.Log("quiet"); t.Run("x", func(*testing.T) {}) }; func TestB(t *testing.T) { t.Skip("because") }`,
-			sets:   []string{"unit: go test -vet=off ./..."},
-			last:   "2 passed, 0 failed",
-			shown:  "1 skipped\n",
-			hidden: "quiet",
+			name:     "pass, subtests and skip",
+			test:     header + `func TestA(t *testing.T) { t.Log("quiet"); t.Run("x", func(*testing.T) {}) }; func TestB(t *testing.T) { t.Skip("because") }`,
+			operands: []string{"unit: go test -vet=off ./..."},
+			last:     "2 passed, 0 failed",
+			shown:    "1 skipped\n",
+			hidden:   "quiet",
 		},
 		{
-			name:   "figures of a passing test",
-			test:   header + `func TestFigures(t *testing.T) { t.Log("12 frames"); t.Run("x", func(t *testing.T) { println("noise") }) }; func TestB(t *testing.T) { t.Log("quiet") }`,
-			sets:   []string{"unit: go test -vet=off ./..."},
-			last:   "3 passed, 0 failed",
-			shown:  "TestFigures: 12 frames\n",
-			hidden: "quiet",
+			name:     "log of a passing test",
+			test:     header + `func TestFigures(t *testing.T) { t.Log("12 frames"); t.Run("x", func(t *testing.T) { println("noise") }) }; func TestB(t *testing.T) { t.Log("quiet") }`,
+			operands: []string{"unit: go test -vet=off ./..."},
+			last:     "3 passed, 0 failed",
+			shown:    "TestFigures: 12 frames\n",
+			hidden:   "quiet",
 		},
 		{
-			name:   "fail shows why, twice run counts twice",
-			test:   header + `func TestA(t *testing.T) { t.Error("the reason") }; func TestB(*testing.T) {}`,
-			sets:   []string{"unit: go test -vet=off -count=1 ./...", "unit: go test -vet=off -count=1 ./..."},
-			last:   "2 passed, 2 failed",
-			failed: 2,
-			shown:  "the reason",
+			name:     "failure output is shown and counted per run",
+			test:     header + `func TestA(t *testing.T) { t.Error("the reason") }; func TestB(*testing.T) {}`,
+			operands: []string{"unit: go test -vet=off -count=1 ./...", "unit: go test -vet=off -count=1 ./..."},
+			last:     "2 passed, 2 failed",
+			failed:   2,
+			shown:    "the reason",
 		},
 		{
-			name:   "does not build",
-			test:   header + `func TestA(t *testing.T) { undefined() }`,
-			sets:   []string{"unit: go test -vet=off ./..."},
-			last:   "0 passed, 1 failed",
-			failed: 1,
-			shown:  "undefined: undefined",
+			name:     "does not build",
+			test:     header + `func TestA(t *testing.T) { undefined() }`,
+			operands: []string{"unit: go test -vet=off ./..."},
+			last:     "0 passed, 1 failed",
+			failed:   1,
+			shown:    "undefined: undefined",
 		},
 		{
-			name:   "panic",
-			test:   header + `func TestA(t *testing.T) { panic("the cause") }`,
-			sets:   []string{"unit: go test -vet=off ./..."},
-			last:   "0 passed, 1 failed",
-			failed: 1,
-			shown:  "the cause",
+			name:     "panic",
+			test:     header + `func TestA(t *testing.T) { panic("the cause") }`,
+			operands: []string{"unit: go test -vet=off ./..."},
+			last:     "0 passed, 1 failed",
+			failed:   1,
+			shown:    "the cause",
 		},
 		{
-			name:   "exit without a failing test",
-			test:   "package m\n\nimport (\n\"os\"\n\"testing\"\n)\n\nfunc TestMain(m *testing.M) { m.Run(); os.Exit(3) }; func TestA(*testing.T) {}",
-			sets:   []string{"unit: go test -vet=off ./..."},
-			last:   "1 passed, 1 failed",
-			failed: 1,
+			name:     "exit without a failing test",
+			test:     "package m\n\nimport (\n\"os\"\n\"testing\"\n)\n\nfunc TestMain(m *testing.M) { m.Run(); os.Exit(3) }; func TestA(*testing.T) {}",
+			operands: []string{"unit: go test -vet=off ./..."},
+			last:     "1 passed, 1 failed",
+			failed:   1,
 		},
 		{
-			name:   "unknown argument",
-			test:   header,
-			sets:   []string{"unit: go test -vet=off -no-such-flag"},
-			last:   "0 passed, 1 failed",
-			failed: 1,
+			name:     "unknown argument",
+			test:     header,
+			operands: []string{"unit: go test -vet=off -no-such-flag"},
+			last:     "0 passed, 1 failed",
+			failed:   1,
 		},
 		{
-			name:   "only the tests that need a tag",
-			test:   header + `func TestTaggedNot(t *testing.T) { t.Fail() }`,
-			sets:   []string{"smoke: go test -vet=off -tags=other,extra -only-tag=extra ./..."},
-			last:   "1 passed, 0 failed",
-			shown:  " s  smoke\n",
-			hidden: "m/sub",
+			name:     "only the tests that need a tag",
+			test:     header + `func TestTaggedNot(t *testing.T) { t.Fail() }`,
+			operands: []string{"smoke: go test -vet=off -tags=other,extra -only-tag=extra ./..."},
+			last:     "1 passed, 0 failed",
+			shown:    " s  smoke\n",
+			hidden:   "m/sub",
 		},
 		{
-			name:   "no test needs the tag",
-			test:   header,
-			sets:   []string{"smoke: go test -tags=other -only-tag=other ./..."},
-			last:   "0 passed, 1 failed",
-			failed: 1,
-			shown:  "no test needs the build tag other",
+			name:     "no test needs the tag",
+			test:     header,
+			operands: []string{"smoke: go test -tags=other -only-tag=other ./..."},
+			last:     "0 passed, 1 failed",
+			failed:   1,
+			shown:    "no test needs the build tag other",
 		},
 		{
-			name:   "stages continue after a failing command",
-			sets:   []string{"first: go no-such-command", "second: go version", "third: no-such-program"},
-			last:   "0 passed, 2 failed",
-			failed: 2,
-			shown:  " s  third (1 failed)\n",
-			hidden: "second (",
+			name:     "stages continue after a failing command",
+			operands: []string{"first: go no-such-command", "second: go version", "third: no-such-program"},
+			last:     "0 passed, 2 failed",
+			failed:   2,
+			shown:    " s  third (1 failed)\n",
+			hidden:   "second (",
 		},
 		{
 			name:  "fuzz targets are found and fuzzed",
@@ -131,22 +131,22 @@ func TestRun(t *testing.T) {
 			shown: "fuzz example.org/m FuzzA for 100ms",
 		},
 		{
-			name:   "a fuzz target has a time of its own",
-			test:   header + `func FuzzA(f *testing.F) { f.Fuzz(func(*testing.T, []byte) {}) }; func FuzzAB(f *testing.F) { f.Fuzz(func(*testing.T, []byte) {}) }`,
-			fuzz:   100 * time.Millisecond,
-			longer: "^FuzzA$=200ms",
-			last:   "2 passed, 0 failed",
-			shown:  "FuzzA for 200ms",
-			hidden: "FuzzAB for 200ms",
+			name:      "a fuzz target has its own duration",
+			test:      header + `func FuzzA(f *testing.F) { f.Fuzz(func(*testing.T, []byte) {}) }; func FuzzAB(f *testing.F) { f.Fuzz(func(*testing.T, []byte) {}) }`,
+			fuzz:      100 * time.Millisecond,
+			overrides: "^FuzzA$=200ms",
+			last:      "2 passed, 0 failed",
+			shown:     "FuzzA for 200ms",
+			hidden:    "FuzzAB for 200ms",
 		},
 		{
-			name:   "no fuzz target has that name",
-			test:   header + `func FuzzA(f *testing.F) { f.Fuzz(func(*testing.T, []byte) {}) }`,
-			fuzz:   100 * time.Millisecond,
-			longer: "^FuzzRenamed$=200ms",
-			last:   "1 passed, 1 failed",
-			failed: 1,
-			shown:  "^FuzzRenamed$",
+			name:      "no fuzz target has that name",
+			test:      header + `func FuzzA(f *testing.F) { f.Fuzz(func(*testing.T, []byte) {}) }`,
+			fuzz:      100 * time.Millisecond,
+			overrides: "^FuzzRenamed$=200ms",
+			last:      "1 passed, 1 failed",
+			failed:    1,
+			shown:     "^FuzzRenamed$",
 		},
 		{
 			name:   "fuzz target fails",
@@ -168,15 +168,15 @@ func TestRun(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			module(t, tt.test)
+			writeModule(t, tt.test)
 			var out bytes.Buffer
-			var longer exceptions
-			if tt.longer != "" {
-				if err := longer.Set(tt.longer); err != nil {
+			var overrides fuzzOverrides
+			if tt.overrides != "" {
+				if err := overrides.Set(tt.overrides); err != nil {
 					t.Fatal(err)
 				}
 			}
-			failed, err := run(t.Context(), &out, tt.sets, fuzzing{tt.fuzz, longer}, regexp.MustCompile("^TestFigures"))
+			failed, err := run(t.Context(), &out, tt.operands, fuzzPlan{tt.fuzz, overrides}, regexp.MustCompile("^TestFigures"))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -195,11 +195,11 @@ func TestRun(t *testing.T) {
 	}
 }
 
-func TestExceptions(t *testing.T) {
-	var e exceptions
+func TestFuzzOverrides(t *testing.T) {
+	var e fuzzOverrides
 	for _, bad := range []string{"", "FuzzA", "FuzzA=", "FuzzA=soon", "(=1s", "FuzzA=0s", "FuzzA=-1s"} {
 		if err := e.Set(bad); err == nil {
-			t.Errorf("%q is taken", bad)
+			t.Errorf("%q was accepted, want an error", bad)
 		}
 	}
 	for _, good := range []string{"^Fuzz(A|B)$=10m", "=1s"} {
@@ -210,11 +210,11 @@ func TestExceptions(t *testing.T) {
 	if got, want := e.String(), "^Fuzz(A|B)$=10m0s =1s"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	f := fuzzing{time.Second, e[:1]}
-	if got := f.of(target{name: "FuzzB"}); got != 10*time.Minute {
+	f := fuzzPlan{time.Second, e[:1]}
+	if got := f.timeFor(target{name: "FuzzB"}); got != 10*time.Minute {
 		t.Errorf("FuzzB: got %v, want 10m", got)
 	}
-	if got := f.of(target{name: "FuzzC"}); got != time.Second {
+	if got := f.timeFor(target{name: "FuzzC"}); got != time.Second {
 		t.Errorf("FuzzC: got %v, want 1s", got)
 	}
 }

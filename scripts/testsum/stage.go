@@ -33,13 +33,13 @@ func (s *totals) runStage(ctx context.Context, st stage) error {
 		if err == nil {
 			return s.goTest(ctx, args)
 		}
-		s.broken(st.name, err)
+		s.countFailure(st.name, err)
 		return context.Cause(ctx)
 	}
 	cmd := s.command(ctx, st.command[0], st.command[1:]...)
 	cmd.Stdout = s.w
 	if err := cmd.Run(); err != nil {
-		s.broken(st.name, err)
+		s.countFailure(st.name, err)
 	}
 	return context.Cause(ctx)
 }
