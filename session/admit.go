@@ -16,8 +16,8 @@ const (
 	admitWait = time.Second
 	// maxWaiting bounds the offers that wait, each at most maxBody bytes.
 	maxWaiting = 2048
-	// turnMemory is how many turns the usual length of one is taken from.
-	turnMemory = 16
+	// admitSmoothing is how many turns the usual length of one is taken from.
+	admitSmoothing = 16
 	// Sessions that have not connected yet. A publisher's PeerConnection costs
 	// about ten times what a viewer does.
 	maxNewPublishers = 512
@@ -26,16 +26,16 @@ const (
 
 // admission slows a crowd down to what the machine can answer.
 type admission struct {
-	slots   chan struct{}
-	waiting atomic.Int64
-	wait    time.Duration
-	turn    atomic.Int64 // how long one usually takes, in nanoseconds
+	slots    chan struct{}
+	waiting  atomic.Int64
+	wait     time.Duration
+	meanTime atomic.Int64 // how long one usually takes, in nanoseconds
 
-	publishers, viewers census
+	publishers, viewers counts
 }
 
-// census counts the sessions of a role.
-type census struct {
+// counts counts the sessions of a role.
+type counts struct {
 	unconnected atomic.Int64 // answered, and not connected yet
 	live        atomic.Int64 // connected
 	joined      atomic.Uint64
@@ -47,7 +47,7 @@ func (a *admission) init() {
 	a.publishers.limit, a.viewers.limit = maxNewPublishers, maxNewViewers
 }
 
-func (a *admission) census(r Role) *census {
+func (a *admission) counts(r Role) *counts {
 	if r == RolePublisher {
 		return &a.publishers
 	}
@@ -60,42 +60,42 @@ func (a *admission) census(r Role) *census {
 // when the turn would not come in time.
 func (t *Table) Admit(ctx context.Context, r Role) (release func(), err error) {
 	a := &t.admission
-	if c := a.census(r); c.unconnected.Load() >= c.limit {
+	if c := a.counts(r); c.unconnected.Load() >= c.limit {
 		return nil, ErrTooMany
 	}
 	select {
 	case a.slots <- struct{}{}:
-		return a.begin(), nil
+		return a.start(), nil
 	default:
 	}
 	defer a.waiting.Add(-1)
-	if ahead := a.waiting.Add(1); ahead > maxWaiting || a.ahead(ahead) > a.wait {
+	if ahead := a.waiting.Add(1); ahead > maxWaiting || a.expectedWait(ahead) > a.wait {
 		return nil, ErrTooMany
 	}
-	late := time.NewTimer(a.wait)
-	defer late.Stop()
+	timeout := time.NewTimer(a.wait)
+	defer timeout.Stop()
 	select {
 	case a.slots <- struct{}{}:
-		return a.begin(), nil
-	case <-late.C:
+		return a.start(), nil
+	case <-timeout.C:
 	case <-t.quit:
 	case <-ctx.Done():
 	}
 	return nil, ErrTooMany
 }
 
-// begin begins a turn; what it returns ends it.
-func (a *admission) begin() (release func()) {
-	began := time.Now()
+// start begins a turn; what it returns ends it.
+func (a *admission) start() (release func()) {
+	started := time.Now()
 	return func() {
-		usual := a.turn.Load()
+		mean := a.meanTime.Load()
 		// Another turn may end meanwhile and be forgotten. It is about the usual.
-		a.turn.Store(usual + (int64(time.Since(began))-usual)/turnMemory)
+		a.meanTime.Store(mean + (int64(time.Since(started))-mean)/admitSmoothing)
 		<-a.slots
 	}
 }
 
-// ahead is how long so many turns will take.
-func (a *admission) ahead(turns int64) time.Duration {
-	return time.Duration(turns * a.turn.Load() / int64(cap(a.slots)))
+// expectedWait is how long so many turns will take.
+func (a *admission) expectedWait(offers int64) time.Duration {
+	return time.Duration(offers * a.meanTime.Load() / int64(cap(a.slots)))
 }

@@ -40,7 +40,7 @@ type ViewerSection struct {
 // with another codec without a new POST. Active tells that the gateway takes
 // the DTLS client role. Errors are *OfferError.
 func (o *Offer) AnswerViewer(c AnswerConfig) (answer []byte, sections []ViewerSection, active bool, err error) {
-	accepted := o.played()
+	accepted := o.playedSections()
 	if len(accepted) == 0 {
 		return nil, nil, false, refuse(ProblemNoCommonCodec, "the offer has no codec that is carried here; offer %s, and %s", videoCodecs, audioCodecs)
 	}
@@ -48,13 +48,13 @@ func (o *Offer) AnswerViewer(c AnswerConfig) (answer []byte, sections []ViewerSe
 	if active = o.Setup == "passive"; active {
 		body.setup = "active"
 	}
-	if err := o.checkOnAir(accepted, c.Prefer); err != nil {
+	if err := o.checkLiveCodecs(accepted, c.Prefer); err != nil {
 		return nil, nil, false, err
 	}
 	for _, i := range accepted {
 		s := &o.Sections[i]
 		codecs, _ := prefer(s.Codecs, c.Prefer, s.Kind)
-		a := &answerSection{codecs: codecs, extensions: answered(withoutRID(s.extensions), body.direction), kind: s.Kind, cname: c.CNAME}
+		a := &answerSection{codecs: codecs, extensions: answerExtensions(withoutRID(s.extensions), body.direction), kind: s.Kind, cname: c.CNAME}
 		a.chooseSSRCs()
 		body.sections[i] = a
 	}
@@ -62,21 +62,21 @@ func (o *Offer) AnswerViewer(c AnswerConfig) (answer []byte, sections []ViewerSe
 		return nil, nil, false, err
 	}
 	for _, i := range accepted {
-		sections = append(sections, body.sections[i].viewer(&o.Sections[i]))
+		sections = append(sections, body.sections[i].viewerSection(&o.Sections[i]))
 	}
 	return answer, sections, active, nil
 }
 
-// checkOnAir refuses an offer that asks for video while video is on air in a
+// checkLiveCodecs refuses an offer that asks for video while video is on air in a
 // codec it lacks: sound under a black picture would look like a fault of ours.
 // Audio may be missed as long as there is a picture. Kinds that nobody sends
 // now, or that the viewer does not ask for, are no reason to refuse.
-func (o *Offer) checkOnAir(accepted []int, live []webrtc.RTPCodecCapability) error {
+func (o *Offer) checkLiveCodecs(accepted []int, live []webrtc.RTPCodecCapability) error {
 	missed, served := false, false
 	for _, kind := range []string{"video", "audio"} {
-		asked := slices.ContainsFunc(o.Sections, func(s Section) bool { return s.Kind == kind && !s.disabled })
-		onAir := slices.ContainsFunc(live, func(c webrtc.RTPCodecCapability) bool { return mediaKind(c) == kind })
-		if !asked || !onAir {
+		requested := slices.ContainsFunc(o.Sections, func(s Section) bool { return s.Kind == kind && !s.disabled })
+		isLive := slices.ContainsFunc(live, func(c webrtc.RTPCodecCapability) bool { return MediaKind(c) == kind })
+		if !requested || !isLive {
 			continue
 		}
 		playable := slices.ContainsFunc(accepted, func(i int) bool {
@@ -95,19 +95,19 @@ func (o *Offer) checkOnAir(accepted []int, live []webrtc.RTPCodecCapability) err
 	if !missed || served {
 		return nil
 	}
-	if l, named := o.otherParameters(live); named {
+	if l, named := o.parameterMismatch(live); named {
 		return refuse(ProblemNoCommonCodec, "on air is %s with %q; the offer has it too, but with no parameters that go with these (for H264: packetization-mode and profile-level-id)",
 			codecNames([]webrtc.RTPCodecCapability{l}), l.SDPFmtpLine)
 	}
 	return refuse(ProblemNoCommonCodec, "on air is %s, which the offer lacks in part or in all; add it to the offer", codecNames(live))
 }
 
-// otherParameters finds a codec on air that the offer has by name only.
-func (o *Offer) otherParameters(live []webrtc.RTPCodecCapability) (l webrtc.RTPCodecCapability, named bool) {
+// parameterMismatch finds a codec on air that the offer has by name only.
+func (o *Offer) parameterMismatch(live []webrtc.RTPCodecCapability) (l webrtc.RTPCodecCapability, named bool) {
 	for _, l := range live {
 		for i := range o.Sections {
 			of := slices.DeleteFunc(slices.Clone(o.Sections[i].Codecs), func(c Codec) bool { return !strings.EqualFold(c.MimeType, l.MimeType) })
-			if len(of) > 0 && !slices.ContainsFunc(of, func(c Codec) bool { return match(c, l) > 0 }) {
+			if len(of) > 0 && !slices.ContainsFunc(of, func(c Codec) bool { return matchScore(c, l) > 0 }) {
 				return l, true
 			}
 		}
@@ -121,12 +121,12 @@ func (o *Offer) otherParameters(live []webrtc.RTPCodecCapability) (l webrtc.RTPC
 func prefer(offered []Codec, live []webrtc.RTPCodecCapability, kind string) (sorted []Codec, playable bool) {
 	rest := slices.Clone(offered)
 	for _, l := range live {
-		if mediaKind(l) != kind {
+		if MediaKind(l) != kind {
 			continue
 		}
-		matching := slices.DeleteFunc(slices.Clone(rest), func(c Codec) bool { return match(c, l) == 0 })
-		slices.SortStableFunc(matching, func(a, b Codec) int { return match(b, l) - match(a, l) })
-		rest = slices.DeleteFunc(rest, func(c Codec) bool { return match(c, l) != 0 })
+		matching := slices.DeleteFunc(slices.Clone(rest), func(c Codec) bool { return matchScore(c, l) == 0 })
+		slices.SortStableFunc(matching, func(a, b Codec) int { return matchScore(b, l) - matchScore(a, l) })
+		rest = slices.DeleteFunc(rest, func(c Codec) bool { return matchScore(c, l) != 0 })
 		sorted = append(sorted, matching...)
 	}
 	playable = len(sorted) > 0
@@ -146,7 +146,7 @@ func codecNames(codecs []webrtc.RTPCodecCapability) string {
 // answerSection is a section that is accepted.
 type answerSection struct {
 	codecs     []Codec
-	extensions []extension
+	extensions []Extension
 	layers     []layer // publishers only: simulcast that is taken
 	// Viewers only: what is sent.
 	kind          string
@@ -172,9 +172,9 @@ func (a *answerSection) repairSSRC() uint32 {
 	return 0
 }
 
-// viewer is what the session keeps of the section. It shares no memory with the
+// viewerSection is what the session keeps of the section. It shares no memory with the
 // offer, which may be 64 KiB that must not live as long as the viewer.
-func (a *answerSection) viewer(s *Section) ViewerSection {
+func (a *answerSection) viewerSection(s *Section) ViewerSection {
 	out := ViewerSection{
 		Kind: a.kind, MID: strings.Clone(s.MID), SSRC: a.ssrc, RTXSSRC: a.repairSSRC(),
 		Codecs:     make([]Codec, len(a.codecs)),
@@ -189,8 +189,8 @@ func (a *answerSection) viewer(s *Section) ViewerSection {
 	}
 	for _, e := range a.extensions {
 		// A one-byte header element holds 16 bytes.
-		if e.kind != egress.ExtensionMID || s.MID != "" && len(s.MID) <= 16 {
-			out.Extensions[e.kind] = e.id
+		if e.Kind != egress.ExtensionMID || s.MID != "" && len(s.MID) <= 16 {
+			out.Extensions[e.Kind] = e.ID
 		}
 	}
 	return out
@@ -252,7 +252,7 @@ func (o *Offer) marshalAnswer(c AnswerConfig, b *answerBody) ([]byte, error) {
 		case a != nil:
 			m = s.description(a.formats())
 			c.describeTransport(m, b.setup)
-			s.agree(m, a, b.direction)
+			s.describeMedia(m, a, b.direction)
 		case i == tag:
 			m = s.inactive()
 			c.describeTransport(m, b.setup)
@@ -278,7 +278,7 @@ func (o *Offer) marshalAnswer(c AnswerConfig, b *answerBody) ([]byte, error) {
 // section 7.3.1). So if all that are used are bundle-only, the offer's tagged section
 // stays in the group to carry the transport, even without a common codec.
 func (o *Offer) answerGroup() (tag int, group string) {
-	used := o.played()
+	used := o.playedSections()
 	taggable := slices.ContainsFunc(used, func(i int) bool { return !o.Sections[i].bundleOnly })
 	if !taggable && len(used) > 0 && o.Sections[o.group[0]].isMedia() {
 		used = append(used, o.group[0])
@@ -348,8 +348,8 @@ func (s *Section) firstFormat() string {
 	return strconv.Itoa(int(s.Codecs[0].PayloadType))
 }
 
-// agree writes what an accepted section says of its media.
-func (s *Section) agree(m *sdp.MediaDescription, a *answerSection, direction string) {
+// describeMedia writes what an accepted section says of its media.
+func (s *Section) describeMedia(m *sdp.MediaDescription, a *answerSection, direction string) {
 	for _, e := range a.extensions {
 		m.Attributes = append(m.Attributes, e.attribute())
 	}
@@ -394,7 +394,7 @@ func (c Codec) formats() []string {
 	if c.RTXPayloadType != 0 {
 		out = append(out, strconv.Itoa(int(c.RTXPayloadType)))
 	}
-	return c.red.among(out)
+	return c.red.insertInto(out)
 }
 
 // describe writes the attributes of the codec's payload types.

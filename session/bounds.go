@@ -9,7 +9,7 @@ import (
 // Bounds of offers and fragments. Each is far above what any browser or encoder
 // sends; together they keep what one request can make the gateway do small.
 const (
-	maxBody          = 64 << 10 // bytes of an offer or a fragment
+	MaxBody          = 64 << 10 // bytes of an offer or a fragment
 	maxLine          = 4 << 10  // bytes of one line
 	maxSections      = 32       // m-lines
 	maxSectionLines  = 512      // lines of one section, and of the session part
@@ -31,8 +31,8 @@ func malformed(format string, args ...any) error {
 // lite agent learns addresses from checks, and an offer must not aim ours) and
 // the descriptive lines, whose order and syntax a strict parser would refuse.
 func scanOffer(body []byte) (*sdp.SessionDescription, error) {
-	if len(body) > maxBody {
-		return nil, refuse(ProblemTooComplex, "the offer is larger than %d bytes", maxBody)
+	if len(body) > MaxBody {
+		return nil, refuse(ProblemTooComplex, "the offer is larger than %d bytes", MaxBody)
 	}
 	const header = "o=- 0 0 IN IP4 0.0.0.0\r\ns=-\r\nt=0 0\r\n"
 	var out strings.Builder

@@ -10,9 +10,9 @@ import (
 // maxOwnCandidates bounds an answer on hosts with very many addresses.
 const maxOwnCandidates = 16
 
-// candidates are the addresses at which the media socket can be reached: those
+// Candidates are the addresses at which the media socket can be reached: those
 // advertised, else the one it listens on, else those of the interfaces.
-func candidates(listen netip.AddrPort, advertise []netip.Addr) ([]netip.AddrPort, error) {
+func Candidates(listen netip.AddrPort, advertise []netip.Addr) ([]netip.AddrPort, error) {
 	addrs := slices.Clone(advertise)
 	switch {
 	case len(addrs) > 0:
@@ -49,12 +49,12 @@ func InterfaceAddresses(pass func(name string) bool) ([]netip.Addr, error) {
 		}
 		all = append(all, addrs...)
 	}
-	return rank(all), nil
+	return rankAddresses(all), nil
 }
 
-// rank leaves out what nobody else can reach and puts IPv4 before IPv6.
+// rankAddresses leaves out what nobody else can reach and puts IPv4 before IPv6.
 // Loopback counts only when there is nothing else.
-func rank(all []net.Addr) []netip.Addr {
+func rankAddresses(all []net.Addr) []netip.Addr {
 	var v4, v6, loopback []netip.Addr
 	for _, a := range all {
 		n, ok := a.(*net.IPNet)

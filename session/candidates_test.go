@@ -25,7 +25,7 @@ func TestCandidates(t *testing.T) {
 		{"127.0.0.1:7", addrs("192.0.2.1", "2001:db8::1"), []string{"192.0.2.1:7", "[2001:db8::1]:7"}},
 		{"[::]:7", addrs("::ffff:192.0.2.1"), []string{"192.0.2.1:7"}},
 	} {
-		got, err := candidates(netip.MustParseAddrPort(c.listen), c.advertise)
+		got, err := Candidates(netip.MustParseAddrPort(c.listen), c.advertise)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -37,7 +37,7 @@ func TestCandidates(t *testing.T) {
 			t.Errorf("%s, %v: got %v, want %v", c.listen, c.advertise, text, c.want)
 		}
 	}
-	found, err := candidates(netip.MustParseAddrPort("[::]:7"), nil)
+	found, err := Candidates(netip.MustParseAddrPort("[::]:7"), nil)
 	if err != nil || len(found) == 0 || found[0].Port() != 7 {
 		t.Errorf("interfaces: %v, %v", found, err)
 	}
@@ -64,7 +64,7 @@ func TestRank(t *testing.T) {
 		{networks("127.0.0.1/8", "fe80::1/64", "2001:db8::1/64", "192.0.2.1/24", "169.254.1.1/16"), []string{"192.0.2.1", "2001:db8::1"}},
 	} {
 		var text []string
-		for _, a := range rank(c.have) {
+		for _, a := range rankAddresses(c.have) {
 			text = append(text, a.String())
 		}
 		if !slices.Equal(text, c.want) {

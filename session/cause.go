@@ -77,13 +77,13 @@ func (a *Advice) NextStep(r Role) string {
 }
 
 const (
-	openUDP       = "Check that UDP to the media port is open on every firewall on the way, and that --advertise names an address that can be reached from there."
-	openBack      = "Let the node's firewall, or that of its host, send UDP from the media port to anybody. If the node has several addresses, name the right one in --media."
-	publicAddress = "Start the node with --advertise and the address at which the internet reaches it, and forward the media port to it."
-	relayAgain    = "Likely the TURN credentials have come to their end, or too many relays are open: connect again, which brings new ones. Credentials written into a configuration end."
-	sameAgain     = "Connect again. If it stays, tell the operator the session's id."
-	nothing       = "Nothing is to be done."
-	waitForIt     = "It goes on by itself; the publisher is told what to change."
+	openUDP          = "Check that UDP to the media port is open on every firewall on the way, and that --advertise names an address that can be reached from there."
+	openOutbound     = "Let the node's firewall, or that of its host, send UDP from the media port to anybody. If the node has several addresses, name the right one in --media."
+	publicAddress    = "Start the node with --advertise and the address at which the internet reaches it, and forward the media port to it."
+	renewRelay       = "Likely the TURN credentials have come to their end, or too many relays are open: connect again, which brings new ones. Credentials written into a configuration end."
+	retryOrReport    = "Connect again. If it stays, tell the operator the session's id."
+	noAction         = "Nothing is to be done."
+	waitForPublisher = "It goes on by itself; the publisher is told what to change."
 )
 
 // advice is the closed list.
@@ -104,11 +104,11 @@ var advice = []Advice{
 	},
 	{
 		CauseRelayRefused, "The TURN relay refused the session, and without it nothing came to the media port.",
-		relayAgain, relayAgain, false,
+		renewRelay, renewRelay, false,
 	},
 	{
 		CauseOneWay, "Connectivity checks come, and our answers do not seem to arrive: UDP passes one way only.",
-		openBack, openBack, false,
+		openOutbound, openOutbound, false,
 	},
 	{
 		CauseDTLSTimeout, "The network path works, but the encryption handshake does not come to its end.",
@@ -138,7 +138,7 @@ var advice = []Advice{
 	},
 	{
 		CauseUnknownPackets, "Media comes with payload types or SSRCs that the offer did not announce.",
-		"Send each track with the payload type of the answer and, where the offer names one, its SSRC.", waitForIt, true,
+		"Send each track with the payload type of the answer and, where the offer names one, its SSRC.", waitForPublisher, true,
 	},
 	{
 		CauseSilent, "The publisher has stopped sending, though the connection is up.",
@@ -215,8 +215,8 @@ var advice = []Advice{
 		"Check the network, then publish again; most encoders do so by themselves.",
 		"Check the network, then play again; the page does so by itself.", false,
 	},
-	{CausePeerClosed, "The other side ended the connection.", nothing, nothing, false},
-	{CauseDeleted, "The session was ended by its owner.", nothing, nothing, false},
+	{CausePeerClosed, "The other side ended the connection.", noAction, noAction, false},
+	{CauseDeleted, "The session was ended by its owner.", noAction, noAction, false},
 	{CauseReplaced, "Another publisher has taken over.", "Stop the other one, or publish under another name.", "", false},
 	{CauseBusy, "Somebody else publishes here.", "Use another publication name, or wait until they stop.", "", false},
 	{
@@ -243,7 +243,7 @@ var advice = []Advice{
 		CauseNodeLost, "The node that served the session is gone.",
 		"Publish again: another node takes over. Encoders that notice nothing have to be restarted.", "Connect again; the page does so by itself.", false,
 	},
-	{CauseInternal, "Something went wrong here, not with you.", sameAgain, sameAgain, false},
+	{CauseInternal, "Something went wrong here, not with you.", retryOrReport, retryOrReport, false},
 }
 
 // Advices is the closed list of causes with what to do about each.

@@ -60,7 +60,7 @@ func newDTLSOptions(cert tls.Certificate, log *slog.Logger) dtlsOptions {
 		dtls.WithSRTPProtectionProfiles(dtls.SRTP_AEAD_AES_128_GCM, dtls.SRTP_AEAD_AES_256_GCM, dtls.SRTP_AES128_CM_HMAC_SHA1_80),
 		dtls.WithExtendedMasterSecret(dtls.RequireExtendedMasterSecret),
 		dtls.WithInsecureSkipVerify(true), // self-signed: the fingerprint decides
-		dtls.WithFlightInterval(flight),
+		dtls.WithFlightInterval(flightInterval),
 		dtls.WithLoggerFactory(pionLogs{log}),
 	}}
 }

@@ -45,7 +45,7 @@ func (o *Offer) CheckPlay() error {
 	if !slices.ContainsFunc(o.Sections, func(s Section) bool { return s.isMedia() && !s.disabled }) {
 		return refuse(ProblemNoCommonCodec, "the offer asks for neither audio nor video")
 	}
-	if len(o.played()) == 0 {
+	if len(o.playedSections()) == 0 {
 		return refuse(ProblemNoCommonCodec, "the offer has no codec that is carried here; offer %s, and %s", videoCodecs, audioCodecs)
 	}
 	return nil
@@ -61,7 +61,7 @@ func codecsFor(kind string) string {
 // Played is the number of the section that a viewer is served a kind of media
 // on, counted from 0; -1: none.
 func (o *Offer) Played(kind string) int {
-	for _, i := range o.played() {
+	for _, i := range o.playedSections() {
 		if o.Sections[i].Kind == kind {
 			return i
 		}
@@ -69,10 +69,10 @@ func (o *Offer) Played(kind string) int {
 	return -1
 }
 
-// played are the indices of the sections that a viewer is served on: the first
+// playedSections are the indices of the sections that a viewer is served on: the first
 // usable one of each kind. It depends on the offer alone, so that a restart
 // finds the same ones again.
-func (o *Offer) played() []int {
+func (o *Offer) playedSections() []int {
 	seen := map[string]bool{}
 	var out []int
 	for i, s := range o.Sections {

@@ -49,12 +49,12 @@ func openChecked(tb testing.TB, n int) (*Table, []*viewer) {
 func checkFor(tb testing.TB, v *viewer, extra ...stun.Setter) []byte {
 	tb.Helper()
 	set := []stun.Setter{
-		stun.TransactionID, stun.BindingRequest, stun.NewUsername(v.now.local.ufrag + ":" + v.now.remote.ufrag),
+		stun.TransactionID, stun.BindingRequest, stun.NewUsername(v.current.Local.UFrag + ":" + v.current.Remote.UFrag),
 		stun.RawAttribute{Type: 0xC057, Value: make([]byte, 4)},
 		tie(stun.AttrICEControlling),
 		stun.RawAttribute{Type: stun.AttrPriority, Value: make([]byte, 4)},
 	}
-	m, err := stun.Build(append(append(set, extra...), pionKey(v.now), stun.Fingerprint)...)
+	m, err := stun.Build(append(append(set, extra...), pionKey(v.current), stun.Fingerprint)...)
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -78,32 +78,32 @@ var nominate = stun.RawAttribute{Type: stun.AttrUseCandidate}
 func TestCheckDoesNotAllocate(t *testing.T) {
 	table, viewers := openChecked(t, 1)
 	from := deafSocket(t)
-	var r responder
+	var r Responder
 	for name, c := range map[string]struct {
 		check []byte
-		want  verdict
+		want  CheckResult
 	}{
-		"accepted":      {checkFor(t, viewers[0]), checkAccepted},
-		"nominated":     {checkFor(t, viewers[0], nominate), checkNominated},
-		"unknown":       {checkFor(t, viewers[0], stun.RawAttribute{Type: 0x7fff}), checkUnknown},
-		"role conflict": {checkFor(t, viewers[0], tie(stun.AttrICEControlled)), checkRoleConflict},
-		"forged":        {request(t, viewers[0].now.local.ufrag+":viewer0"), checkIntegrity},
+		"accepted":      {checkFor(t, viewers[0]), CheckAccepted},
+		"nominated":     {checkFor(t, viewers[0], nominate), CheckNominated},
+		"unknown":       {checkFor(t, viewers[0], stun.RawAttribute{Type: 0x7fff}), CheckUnknown},
+		"role conflict": {checkFor(t, viewers[0], tie(stun.AttrICEControlled)), CheckRoleConflict},
+		"forged":        {request(t, viewers[0].current.Local.UFrag+":viewer0"), CheckIntegrity},
 	} {
-		before := table.mux.count.checks[c.want].Load()
-		if n := testing.AllocsPerRun(200, func() { table.mux.receive(&r, c.check, from) }); n != 0 {
+		before := table.mux.Counters.Checks[c.want].Load()
+		if n := testing.AllocsPerRun(200, func() { table.mux.Receive(&r, c.check, from) }); n != 0 {
 			t.Errorf("%s: %v allocations, want 0", name, n)
 		}
-		if n := table.mux.count.checks[c.want].Load() - before; n != 201 {
+		if n := table.mux.Counters.Checks[c.want].Load() - before; n != 201 {
 			t.Errorf("%s: counted %d times, want 201", name, n)
 		}
 	}
-	check, b := request(t, "pub1:x"), make([]byte, maxDatagram)
+	check, b := request(t, "pub1:x"), make([]byte, MaxDatagram)
 	m := testMux(t)
 	route := m.openRoute(testGeneration("pub1"))
 	t.Cleanup(route.close)
 	if n := testing.AllocsPerRun(200, func() {
-		m.receive(&r, check, from)
-		if _, _, err := m.side.ReadFromAddrPort(b); err != nil {
+		m.Receive(&r, check, from)
+		if _, _, err := m.Publishers.ReadFromAddrPort(b); err != nil {
 			t.Fatal(err)
 		}
 	}); n != 0 {
@@ -120,15 +120,15 @@ func BenchmarkCheck(b *testing.B) {
 	for i, v := range viewers {
 		checks[i], at[i] = checkFor(b, v, nominate), netip.AddrPortFrom(from, uint16(20000+i))
 	}
-	var r responder
+	var r Responder
 	b.Run("judged", func(b *testing.B) {
 		b.ReportAllocs()
 		for i := 0; b.Loop(); i++ {
 			i %= len(viewers)
-			if r.decode(checks[i]) != nil {
+			if r.Decode(checks[i]) != nil {
 				b.Fatal("not decoded")
 			}
-			if v, _ := r.judge(viewers[i].now, at[i]); v != checkNominated {
+			if v, _ := r.Verify(viewers[i].current, at[i]); v != CheckNominated {
 				b.Fatalf("verdict %d", v)
 			}
 		}
@@ -137,7 +137,7 @@ func BenchmarkCheck(b *testing.B) {
 		b.ReportAllocs()
 		for i := 0; b.Loop(); i++ {
 			i %= len(viewers)
-			table.mux.receive(&r, checks[i], at[i])
+			table.mux.Receive(&r, checks[i], at[i])
 		}
 	})
 	b.Run("sent", func(b *testing.B) { // the system call by itself

@@ -81,7 +81,7 @@ func (c *Client) Open(ctx context.Context, pc *webrtc.PeerConnection) (*ClientSe
 		return nil, err
 	}
 	if r.status != http.StatusCreated {
-		return nil, r.refusal()
+		return nil, r.asError()
 	}
 	s := &ClientSession{client: c, pc: pc, etag: r.header.Get("ETag")}
 	if location := r.header.Get("Location"); location != "" {
@@ -186,19 +186,19 @@ func (c *Client) do(ctx context.Context, method, url, mediaType string, body []b
 			return nil
 		}
 	}
-	answer, err := client.Do(request)
+	resp, err := client.Do(request)
 	if err != nil {
 		return nil, fmt.Errorf("session: %w", err)
 	}
-	text, err := io.ReadAll(io.LimitReader(answer.Body, maxResponse))
-	if err := errors.Join(err, answer.Body.Close()); err != nil {
+	text, err := io.ReadAll(io.LimitReader(resp.Body, maxResponse))
+	if err := errors.Join(err, resp.Body.Close()); err != nil {
 		return nil, fmt.Errorf("session: read the response: %w", err)
 	}
-	return &response{answer.StatusCode, answer.Header, answer.Request.URL, text}, nil
+	return &response{resp.StatusCode, resp.Header, resp.Request.URL, text}, nil
 }
 
-// refusal is what the server says against a request.
-func (r *response) refusal() error {
+// asError is what the server says against a request.
+func (r *response) asError() error {
 	e := &ResponseError{Status: r.status}
 	if seconds, err := strconv.Atoi(r.header.Get("Retry-After")); err == nil && seconds > 0 {
 		e.RetryAfter = time.Duration(seconds) * time.Second
@@ -265,7 +265,7 @@ func (s *ClientSession) Trickle(ctx context.Context, candidates ...webrtc.ICECan
 		return err
 	}
 	if r.status/100 != 2 {
-		return r.refusal()
+		return r.asError()
 	}
 	return nil
 }
@@ -289,7 +289,7 @@ func (s *ClientSession) Restart(ctx context.Context) error {
 		return err
 	}
 	if r.status != http.StatusOK {
-		return r.refusal()
+		return r.asError()
 	}
 	f, err := ParseFragment(r.body)
 	if err != nil {
@@ -299,7 +299,7 @@ func (s *ClientSession) Restart(ctx context.Context) error {
 	if err := answer.UnmarshalString(s.pc.CurrentRemoteDescription().SDP); err != nil {
 		return fmt.Errorf("session: read the answer: %w", err)
 	}
-	withCredentials(&answer, credentials{f.UFrag, f.Pwd})
+	SetCredentials(&answer, Credentials{f.UFrag, f.Pwd})
 	for _, media := range answer.MediaDescriptions {
 		media.Attributes = withoutCandidates(media.Attributes)
 		for _, c := range f.Candidates {
@@ -371,7 +371,7 @@ func (s *ClientSession) Close(ctx context.Context) error {
 		return err
 	}
 	if r.status/100 != 2 && r.status != http.StatusNotFound {
-		return r.refusal()
+		return r.asError()
 	}
 	return nil
 }

@@ -22,8 +22,8 @@ type Codec struct {
 	webrtc.RTPCodecCapability
 }
 
-// carriedCodec is a codec that the gateway forwards.
-type carriedCodec struct {
+// supportedCodec is a codec that the gateway forwards.
+type supportedCodec struct {
 	kind, name string // name in lower case
 	mime       string
 	clockRate  uint32
@@ -31,7 +31,7 @@ type carriedCodec struct {
 	static     string // the payload type that needs no rtpmap (RFC 3551)
 }
 
-var carried = []carriedCodec{
+var supportedCodecs = []supportedCodec{
 	{"video", "h264", webrtc.MimeTypeH264, 90000, 0, ""},
 	{"video", "h265", webrtc.MimeTypeH265, 90000, 0, ""},
 	{"video", "vp8", webrtc.MimeTypeVP8, 90000, 0, ""},
@@ -43,8 +43,8 @@ var carried = []carriedCodec{
 	{"audio", "g722", webrtc.MimeTypeG722, 8000, 0, "9"},
 }
 
-// feedbacks are the kinds of RTCP feedback that may be agreed to.
-var feedbacks = []webrtc.RTCPFeedback{
+// supportedFeedback are the kinds of RTCP feedback that may be agreed to.
+var supportedFeedback = []webrtc.RTCPFeedback{
 	{Type: "nack"},
 	{Type: "nack", Parameter: "pli"},
 	{Type: "ccm", Parameter: "fir"},
@@ -109,7 +109,7 @@ func parseCodecs(kind string, formats []string, attributes []sdp.Attribute) ([]C
 		}
 		seen[format] = true
 		capability, ok := p.capability(kind, format)
-		if !ok || ambiguous(pt) {
+		if !ok || conflictsWithRTCP(pt) {
 			continue
 		}
 		_, _, channels := splitRTPMap(p.rtpmap[format])
@@ -125,12 +125,12 @@ func parseCodecs(kind string, formats []string, attributes []sdp.Attribute) ([]C
 	return out, nil
 }
 
-// ambiguous payload types cannot be told from RTCP on one port (RFC 5761
+// conflictsWithRTCP payload types cannot be told from RTCP on one port (RFC 5761
 // section 4).
-func ambiguous(pt uint64) bool { return pt >= 64 && pt < 96 }
+func conflictsWithRTCP(pt uint64) bool { return pt >= 64 && pt < 96 }
 
 func (p payloads) capability(kind, format string) (webrtc.RTPCodecCapability, bool) {
-	for _, k := range carried {
+	for _, k := range supportedCodecs {
 		if k.kind != kind {
 			continue
 		}
@@ -139,14 +139,14 @@ func (p payloads) capability(kind, format string) (webrtc.RTPCodecCapability, bo
 			if k.static == "" || k.static != format {
 				continue
 			}
-		} else if !k.is(rtpmap) {
+		} else if !k.matchesRTPMap(rtpmap) {
 			continue
 		}
 		c := webrtc.RTPCodecCapability{MimeType: k.mime, ClockRate: k.clockRate, Channels: k.channels, SDPFmtpLine: withoutAPT(p.fmtp[format])}
 		if k.mime == webrtc.MimeTypeH264 && packetizationMode(parameters(c.SDPFmtpLine)) > 1 {
 			return c, false // interleaved: nobody can play it
 		}
-		for _, f := range feedbacks {
+		for _, f := range supportedFeedback {
 			if p.has(format, f) {
 				c.RTCPFeedback = append(c.RTCPFeedback, f)
 			}
@@ -166,10 +166,10 @@ func withoutAPT(fmtp string) string {
 	return strings.Join(slices.DeleteFunc(strings.Split(fmtp, ";"), isAPT), ";")
 }
 
-// is reports whether an rtpmap value names this codec. Names compare without case
+// matchesRTPMap reports whether an rtpmap value names this codec. Names compare without case
 // (RFC 8866 section 6.6), and the clock rate and channel count may be absent:
 // GStreamer writes OPUS/48000. Any Opus decoder plays mono and stereo.
-func (k carriedCodec) is(rtpmap string) bool {
+func (k supportedCodec) matchesRTPMap(rtpmap string) bool {
 	name, rate, channels := splitRTPMap(rtpmap)
 	return strings.EqualFold(name, k.name) && isClockRate(rate, k.clockRate) &&
 		(channels == "" || channels == "1" || channels == "2" && k.channels == 2)
@@ -192,7 +192,7 @@ func isClockRate(rate string, want uint32) bool {
 func (p payloads) attachRTX(codecs []Codec, format string) {
 	name, rate, _ := splitRTPMap(p.rtpmap[format])
 	pt, err := strconv.ParseUint(format, 10, 7)
-	if err != nil || ambiguous(pt) || !strings.EqualFold(name, "rtx") {
+	if err != nil || conflictsWithRTCP(pt) || !strings.EqualFold(name, "rtx") {
 		return
 	}
 	apt := parameters(p.fmtp[format]).value("apt")
@@ -222,7 +222,7 @@ func (c Codec) rtpmap() string {
 	return text
 }
 
-func mediaKind(c webrtc.RTPCodecCapability) string {
+func MediaKind(c webrtc.RTPCodecCapability) string {
 	kind, _, _ := strings.Cut(c.MimeType, "/")
 	return strings.ToLower(kind)
 }
@@ -242,11 +242,11 @@ func (p parameters) value(key string) string {
 	return ""
 }
 
-func parameter(p parameters, key, otherwise string) string {
+func parameter(p parameters, key, fallback string) string {
 	if v := p.value(key); v != "" {
 		return v
 	}
-	return otherwise
+	return fallback
 }
 
 func packetizationMode(p parameters) int {
@@ -257,9 +257,9 @@ func packetizationMode(p parameters) int {
 	return mode
 }
 
-// match says how well a viewer that offered a codec can play a source; 0 is not
+// matchScore says how well a viewer that offered a codec can play a source; 0 is not
 // at all, more is better.
-func match(offered Codec, source webrtc.RTPCodecCapability) int {
+func matchScore(offered Codec, source webrtc.RTPCodecCapability) int {
 	if !strings.EqualFold(offered.MimeType, source.MimeType) {
 		return 0
 	}
@@ -321,14 +321,14 @@ func matchH264(have, want parameters) int {
 	return score
 }
 
-// h264 profiles, each playable by decoders of the later ones. Baseline is
+// h264Class profiles, each playable by decoders of the later ones. Baseline is
 // ranked with its constrained subset because no encoder makes the rest of it.
-type h264 struct{ rank, variant int }
+type h264Class struct{ rank, variant int }
 
 // sameProfile is the highest profileScore.
 const sameProfile = 20
 
-func profileScore(have, want h264) int {
+func profileScore(have, want h264Class) int {
 	switch distance := have.rank - want.rank; {
 	case have == want:
 		return sameProfile
@@ -341,32 +341,32 @@ func profileScore(have, want h264) int {
 
 // h264Profile reads profile_idc and the constraint flags of profile-level-id
 // (RFC 6184 section 8.1, table 5).
-func h264Profile(p parameters) h264 {
+func h264Profile(p parameters) h264Class {
 	id, err := strconv.ParseUint(parameter(p, "profile-level-id", "42000a"), 16, 24)
 	if err != nil {
-		return h264{}
+		return h264Class{}
 	}
 	constraints := id >> 8 & 0xff
 	switch id >> 16 {
 	case 0x42:
 		if constraints&0x40 != 0 {
-			return h264{rank: 0, variant: 1} // constrained baseline
+			return h264Class{rank: 0, variant: 1} // constrained baseline
 		}
-		return h264{rank: 0}
+		return h264Class{rank: 0}
 	case 0x4d:
 		if constraints&0x80 != 0 {
-			return h264{rank: 0, variant: 1}
+			return h264Class{rank: 0, variant: 1}
 		}
-		return h264{rank: 1}
+		return h264Class{rank: 1}
 	case 0x58:
-		return h264{rank: 1, variant: 1}
+		return h264Class{rank: 1, variant: 1}
 	case 0x64:
 		if constraints&0x0c == 0x0c {
-			return h264{rank: 2} // constrained high
+			return h264Class{rank: 2} // constrained high
 		}
-		return h264{rank: 3}
+		return h264Class{rank: 3}
 	}
-	return h264{rank: 4}
+	return h264Class{rank: 4}
 }
 
 // Format is how the viewer calls a codec; false when it did not offer it. H264
@@ -375,7 +375,7 @@ func (s ViewerSection) Format(c webrtc.RTPCodecCapability) (egress.Format, bool)
 	var best Codec
 	top := 0
 	for _, offered := range s.Codecs {
-		if score := match(offered, c); score > top {
+		if score := matchScore(offered, c); score > top {
 			best, top = offered, score
 		}
 	}

@@ -24,17 +24,17 @@ func TestConsentIntervals(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				var e evidence
-				e.accept(true)
+				var e diag
+				e.CheckAccepted(true)
 				for i, interval := range tt.intervals {
-					if last := time.Now(); e.lost(last.Add(interval), last) {
+					if last := time.Now(); e.pathLost(last.Add(interval), last) {
 						t.Errorf("lost during interval %d of %v", i, interval)
 					}
 					<-time.After(interval)
-					e.accept(false)
+					e.CheckAccepted(false)
 				}
 				last := time.Now()
-				if early, due := e.lost(last.Add(tt.lostAt-ms), last), e.lost(last.Add(tt.lostAt), last); early || !due {
+				if early, due := e.pathLost(last.Add(tt.lostAt-ms), last), e.pathLost(last.Add(tt.lostAt), last); early || !due {
 					t.Errorf("lost is %t just before %v of silence and %t then, want false and true", early, tt.lostAt, due)
 				}
 			})

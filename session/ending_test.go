@@ -20,7 +20,7 @@ type ending struct {
 	refuse  func() error
 }
 
-func (e ending) restart(*Fragment) (credentials, error) { return credentials{}, e.refuse() }
+func (e ending) restart(*Fragment) (Credentials, error) { return Credentials{}, e.refuse() }
 func (ending) trickle(*Fragment)                        {}
 func (ending) sweep(time.Time)                          {}
 func (ending) fill(*Info)                               {}
@@ -45,7 +45,7 @@ func openEnding(t *testing.T, e ending) (*Table, *Session) {
 		}
 	})
 	s := table.newSession("", RolePublisher, Labels{}, func(Cause) {})
-	s.follow(&Offer{})
+	s.setRemoteDescription(&Offer{})
 	if err := table.add(s, e, nil); err != nil {
 		t.Fatal(err)
 	}
@@ -67,7 +67,7 @@ func TestDeleteIsVisibleAtOnce(t *testing.T) {
 		t.Run(before, func(t *testing.T) {
 			released := make(chan struct{})
 			table, s := openEnding(t, ending{closing: func() { <-released }})
-			table.deleteLimit = time.Hour // no help
+			table.deleteTimeout = time.Hour // no help
 			if before == "ending" {
 				s.end(CausePeerClosed)
 			}
@@ -92,9 +92,9 @@ func TestDeleteIsBounded(t *testing.T) {
 	released := make(chan struct{})
 	table, s := openEnding(t, ending{closing: func() { <-released }})
 	defer close(released)
-	table.deleteLimit = time.Nanosecond
+	table.deleteTimeout = time.Nanosecond
 	deleted(t, t.Context(), table, s)
-	table.deleteLimit = time.Hour
+	table.deleteTimeout = time.Hour
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	deleted(t, ctx, table, s)
@@ -121,13 +121,13 @@ func TestFarewellWaitsWithoutLock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := &viewer{t: &Table{revivals: make(chan struct{}, 1)}, state: &dtls.State{}}
 		v.t.revivals <- struct{}{} // an alert of this viewer
-		go v.farewell()
+		go v.sendCloseNotify()
 		synctest.Wait()
-		if !v.reviving.TryLock() {
+		if !v.resumeMu.TryLock() {
 			t.Fatal("the farewell holds what the alert needs")
 		}
-		v.gone = true
-		v.reviving.Unlock()
+		v.peerClosed = true
+		v.resumeMu.Unlock()
 		<-v.t.revivals
 		synctest.Wait()
 		if len(v.t.revivals) != 0 {

@@ -12,37 +12,37 @@ import (
 
 // Session is one WHIP or WHEP session.
 type Session struct {
-	t         *Table
-	id, name  string // name is PublicID(id): for logs and lists
-	role      Role
-	labels    Labels
-	since     time.Time
-	from      netip.Addr // of the POST; zero: not known
-	frame     iceFrame   // what restarts and trickles need to know of the offer; see proposal for when it is set
-	transport transport  // set before the session is known to anybody
-	closed    func(Cause)
-	diagnose  func(time.Time) Cause // of the media; nil: nobody knows
-	done      chan struct{}
-	place     place // in the Table's wheel; guarded by the Table's lock
+	t            *Table
+	id, publicID string // name is PublicID(id): for logs and lists
+	role         Role
+	labels       Labels
+	since        time.Time
+	from         netip.Addr // of the POST; zero: not known
+	frame        iceFrame   // what restarts and trickles need to know of the offer; see proposal for when it is set
+	transport    transport  // set before the session is known to anybody
+	closed       func(Cause)
+	diagnose     func(time.Time) Cause // of the media; nil: nobody knows
+	done         chan struct{}
+	position     wheelPosition // in the Table's wheel; guarded by the Table's lock
 
-	// calls is held while a callback of the setup runs; it guards over, which says
+	// callbackMu is held while a callback of the setup runs; it guards over, which says
 	// that there will be no more.
-	calls sync.Mutex
-	over  bool
+	callbackMu    sync.Mutex
+	callbacksDone bool
 
-	telling telling
+	events eventState
 
-	restarts sync.Mutex // one restart at a time; taken before mu
+	restartMu sync.Mutex // one restart at a time; taken before mu
 
 	mu      sync.Mutex // guards what follows
 	answer  []byte
 	etag    string
-	remote  credentials
+	remote  Credentials
 	reply   []byte // of the last restart
 	state   state
 	cause   Cause           // of the end
-	present Cause           // of what is wrong now
-	told    map[Cause]uint8 // 1: the log has it, 2: also that it is over
+	problem Cause           // of what is wrong now
+	logged  map[Cause]uint8 // 1: the log has it, 2: also that it is over
 	profile string
 }
 
@@ -64,20 +64,20 @@ func (s state) String() string {
 func (t *Table) newSession(id string, role Role, l Labels, closed func(Cause)) *Session {
 	id = cmp.Or(id, t.NewID())
 	return &Session{
-		t: t, id: id, name: PublicID(id),
+		t: t, id: id, publicID: PublicID(id),
 		role: role, labels: l, since: time.Now(), closed: closed,
 		done: make(chan struct{}), etag: newETag(),
 	}
 }
 
-// follow keeps what restarts and trickles need to know of the peer's
+// setRemoteDescription keeps what restarts and trickles need to know of the peer's
 // description.
-func (s *Session) follow(o *Offer) {
+func (s *Session) setRemoteDescription(o *Offer) {
 	s.frame = o.frame()
 	s.frame.patches.lenient = s.t.cfg.LenientPatch
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.remote = credentials{strings.Clone(o.UFrag), strings.Clone(o.Pwd)}
+	s.remote = Credentials{strings.Clone(o.UFrag), strings.Clone(o.Pwd)}
 }
 
 // NewID makes the id of a session to be opened, for callers that must name the
@@ -139,8 +139,8 @@ func (s *Session) Close(c Cause) { s.end(c) }
 // Info is a snapshot of the session.
 func (s *Session) Info() Info {
 	s.mu.Lock()
-	i := Info{ID: s.name, Role: s.role, Labels: s.labels, Since: s.since, Profile: s.profile}
-	i.State, i.Cause = s.status()
+	i := Info{ID: s.publicID, Role: s.role, Labels: s.labels, Since: s.since, Profile: s.profile}
+	i.State, i.Cause = s.statusLocked()
 	s.mu.Unlock()
 	s.transport.fill(&i)
 	return i
@@ -150,16 +150,16 @@ func (s *Session) Info() Info {
 // gateway's side: new credentials and all candidates. The same credentials
 // again return the same result. On error the old ICE session goes on.
 func (s *Session) Restart(f *Fragment) (reply []byte, etag string, err error) {
-	s.restarts.Lock()
-	defer s.restarts.Unlock()
+	s.restartMu.Lock()
+	defer s.restartMu.Unlock()
 	s.mu.Lock()
-	again, ended := s.reply != nil && s.remote == (credentials{f.UFrag, f.Pwd}), s.state == stateEnded
+	repeated, ended := s.reply != nil && s.remote == (Credentials{f.UFrag, f.Pwd}), s.state == stateEnded
 	reply, etag = s.reply, s.etag
 	s.mu.Unlock()
 	switch {
 	case ended:
 		return nil, "", ErrNotFound
-	case again:
+	case repeated:
 		return reply, etag, nil
 	}
 	local, err := s.transport.restart(f)
@@ -169,18 +169,18 @@ func (s *Session) Restart(f *Fragment) (reply []byte, etag string, err error) {
 		}
 		return nil, "", err
 	}
-	reply = s.frame.marshalFragment(AnswerConfig{UFrag: local.ufrag, Pwd: local.pwd, Candidates: s.t.candidates, TCP: s.t.cfg.TCP})
+	reply = s.frame.marshalFragment(AnswerConfig{UFrag: local.UFrag, Pwd: local.Pwd, Candidates: s.t.candidates, TCP: s.t.cfg.TCP})
 	etag = newETag()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.remote = credentials{strings.Clone(f.UFrag), strings.Clone(f.Pwd)}
+	s.remote = Credentials{strings.Clone(f.UFrag), strings.Clone(f.Pwd)}
 	s.reply, s.etag = reply, etag
 	return reply, etag, nil
 }
 
-// peer returns the peer's present ICE credentials: those of the offer or of the
+// remoteCredentials returns the peer's present ICE credentials: those of the offer or of the
 // last restart. They tell a restart from a trickle.
-func (s *Session) peer() credentials {
+func (s *Session) remoteCredentials() Credentials {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.remote
@@ -204,31 +204,31 @@ func (s *Session) hasEnded() bool {
 	return s.state == stateEnded
 }
 
-// shown is the state and the cause that are shown.
-func (s *Session) shown() (state string, c Cause) {
+// currentStatus is the state and the cause that are shown.
+func (s *Session) currentStatus() (state string, c Cause) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.status()
+	return s.statusLocked()
 }
 
-// enter makes a new session a connecting one; false when it has ended already.
-func (s *Session) enter() bool {
+// markConnecting makes a new session a connecting one; false when it has ended already.
+func (s *Session) markConnecting() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.state == stateEnded {
 		return false
 	}
 	s.state = stateConnecting
-	s.pending(1)
+	s.addUnconnected(1)
 	return true
 }
 
-// pending counts sessions that have not connected yet. s.mu is held.
-func (s *Session) pending(n int64) { s.t.admission.census(s.role).unconnected.Add(n) }
+// addUnconnected counts sessions that have not connected yet. s.mu is held.
+func (s *Session) addUnconnected(n int64) { s.t.admission.counts(s.role).unconnected.Add(n) }
 
-// connected counts sessions that have. s.mu is held.
-func (s *Session) connected(n int64) {
-	c := s.t.admission.census(s.role)
+// addConnected counts sessions that have. s.mu is held.
+func (s *Session) addConnected(n int64) {
+	c := s.t.admission.counts(s.role)
 	c.live.Add(n)
 	if n > 0 {
 		c.joined.Add(1)
@@ -238,27 +238,27 @@ func (s *Session) connected(n int64) {
 // notify runs a callback of the setup: one at a time, and not once the session
 // has ended. See transport.
 func (s *Session) notify(f func()) bool {
-	s.calls.Lock()
-	defer s.calls.Unlock()
+	s.callbackMu.Lock()
+	defer s.callbackMu.Unlock()
 	s.mu.Lock()
 	ended := s.state == stateEnded
 	s.mu.Unlock()
-	if s.over || ended {
+	if s.callbacksDone || ended {
 		return false
 	}
 	f()
 	return true
 }
 
-// live says that DTLS is up.
-func (s *Session) live(profile string) {
+// markLive says that DTLS is up.
+func (s *Session) markLive(profile string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.profile = profile
 	if s.state == stateConnecting {
 		s.state = stateLive
-		s.pending(-1)
-		s.connected(1)
+		s.addUnconnected(-1)
+		s.addConnected(1)
 	}
 	s.answer = nil // long since sent
 }
@@ -273,9 +273,9 @@ func (s *Session) end(c Cause) {
 	}
 	switch s.state {
 	case stateConnecting:
-		s.pending(-1)
+		s.addUnconnected(-1)
 	case stateLive:
-		s.connected(-1)
+		s.addConnected(-1)
 	default: // not counted yet
 	}
 	s.state, s.cause = stateEnded, c
@@ -286,21 +286,21 @@ func (s *Session) end(c Cause) {
 
 // finish is the end of a session, on a goroutine of the Table.
 func (s *Session) finish(c Cause) {
-	defer s.t.left(s)
+	defer s.t.finished(s)
 	s.transport.close()
-	s.calls.Lock()
-	s.over = true
+	s.callbackMu.Lock()
+	s.callbacksDone = true
 	s.closed(c)
-	s.report(c)
-	s.calls.Unlock()
-	s.tellLeft(c)
+	s.logEnd(c)
+	s.callbackMu.Unlock()
+	s.emitLeft(c)
 }
 
-// report is the one log line of a session.
-func (s *Session) report(c Cause) {
+// logEnd is the one log line of a session.
+func (s *Session) logEnd(c Cause) {
 	i := s.Info()
 	attrs := []any{
-		slog.String("session", s.name), slog.String("role", string(s.role)), slog.String("room", s.labels.Room),
+		slog.String("session", s.publicID), slog.String("role", string(s.role)), slog.String("room", s.labels.Room),
 		slog.String("publication", s.labels.Publication), slog.String("identity", s.labels.Identity),
 		slog.String("cause", string(c)), slog.Int64("duration_ms", time.Since(s.since).Milliseconds()),
 		slog.Int64("rtt_ms", i.RTT.Milliseconds()), slog.String("profile", i.Profile), slog.String("transport", i.Transport),

@@ -45,23 +45,23 @@ const (
 	changeRate, changeBurst = 1000, 2000
 )
 
-func newChanges() *rate.Limiter { return rate.NewLimiter(changeRate, changeBurst) }
+func newChangeLimiter() *rate.Limiter { return rate.NewLimiter(changeRate, changeBurst) }
 
-// telling is what Config.OnEvent knows of a session. The lock is held while the
+// eventState is what Config.OnEvent knows of a session. The lock is held while the
 // hook is called, so that the calls for one session are in order; nothing that
 // happens to sessions waits for it but what has to be told.
-type telling struct {
+type eventState struct {
 	mu    sync.Mutex // guards the fields below; taken before the Table's lock
 	state string     // "": it was not told that the session joined, or that it left
 	cause Cause
 	at    time.Time // of the last change
 }
 
-// tell calls the hook. s.telling.mu is held.
-func (s *Session) tell(what EventType, now time.Time, state string, c Cause) {
+// emit calls the hook. s.telling.mu is held.
+func (s *Session) emit(kind EventType, now time.Time, state string, c Cause) {
 	s.t.cfg.OnEvent(Event{
-		Type: what, Time: now, Session: s.name, Role: s.role, Labels: s.labels, State: state, Cause: c, Close: s.Close,
-		StateBefore: s.telling.state, CauseBefore: s.telling.cause, Connected: s.isConnected,
+		Type: kind, Time: now, Session: s.publicID, Role: s.role, Labels: s.labels, State: state, Cause: c, Close: s.Close,
+		StateBefore: s.events.state, CauseBefore: s.events.cause, Connected: s.isConnected,
 	})
 }
 
@@ -71,45 +71,45 @@ func (s *Session) isConnected() bool {
 	return s.state == stateLive
 }
 
-// tellJoined is told of every session that is known, before anything else.
+// emitJoined is told of every session that is known, before anything else.
 // s.telling.mu is held since before anybody could know it.
-func (s *Session) tellJoined() {
+func (s *Session) emitJoined() {
 	if s.t.cfg.OnEvent == nil {
 		return
 	}
-	s.telling.state = stateConnecting.String()
-	s.tell(Joined, s.since, s.telling.state, "")
+	s.events.state = stateConnecting.String()
+	s.emit(Joined, s.since, s.events.state, "")
 }
 
-// tellChanged tells of a state or cause that is news. The sweeper calls it: what
+// emitChanged tells of a state or cause that is news. The sweeper calls it: what
 // is put off now it looks at again.
-func (s *Session) tellChanged(now time.Time) {
+func (s *Session) emitChanged(now time.Time) {
 	if s.t.cfg.OnEvent == nil {
 		return
 	}
-	s.telling.mu.Lock()
-	defer s.telling.mu.Unlock()
-	state, cause := s.shown()
+	s.events.mu.Lock()
+	defer s.events.mu.Unlock()
+	state, cause := s.currentStatus()
 	switch {
-	case s.telling.state == "", state == stateEnded.String(): // the end is told by itself
-	case state == s.telling.state && cause == s.telling.cause:
-	case now.Sub(s.telling.at) < changeInterval, !s.t.changes.AllowN(now, 1):
+	case s.events.state == "", state == stateEnded.String(): // the end is told by itself
+	case state == s.events.state && cause == s.events.cause:
+	case now.Sub(s.events.at) < changeInterval, !s.t.changeEvents.AllowN(now, 1):
 	default:
-		s.tell(Changed, now, state, cause)
-		s.telling.state, s.telling.cause, s.telling.at = state, cause, now
+		s.emit(Changed, now, state, cause)
+		s.events.state, s.events.cause, s.events.at = state, cause, now
 	}
 }
 
-// tellLeft is the last that is told of a session.
-func (s *Session) tellLeft(c Cause) {
+// emitLeft is the last that is told of a session.
+func (s *Session) emitLeft(c Cause) {
 	if s.t.cfg.OnEvent == nil {
 		return
 	}
-	s.telling.mu.Lock()
-	defer s.telling.mu.Unlock()
-	if s.telling.state == "" {
+	s.events.mu.Lock()
+	defer s.events.mu.Unlock()
+	if s.events.state == "" {
 		return
 	}
-	s.telling.state = ""
-	s.tell(Left, time.Now(), stateEnded.String(), c)
+	s.events.state = ""
+	s.emit(Left, time.Now(), stateEnded.String(), c)
 }

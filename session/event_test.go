@@ -70,9 +70,9 @@ func TestEventsOfASession(t *testing.T) {
 		t.Fatal(err)
 	}
 	now := time.Now()
-	look := func(after time.Duration) { now = now.Add(after); s.look(now) }
+	look := func(after time.Duration) { now = now.Add(after); s.poll(now) }
 	look(time.Minute)
-	s.live("")
+	s.markLive("")
 	look(time.Minute)
 	look(time.Minute)
 	media.Store(CauseNoRTP)
@@ -141,14 +141,14 @@ func TestEventsAreBounded(t *testing.T) {
 	cause.Store(Cause(""))
 	var all []*Session
 	for range changeBurst + 100 {
-		s := &Session{t: table, role: RoleViewer, name: "n1.x", state: stateLive, transport: ailing{cause: &cause}}
-		s.tellJoined()
+		s := &Session{t: table, role: RoleViewer, publicID: "n1.x", state: stateLive, transport: ailing{cause: &cause}}
+		s.emitJoined()
 		all = append(all, s)
 	}
 	cause.Store(CauseNoICE)
 	changed := func(now time.Time) int {
 		for _, s := range all {
-			s.look(now)
+			s.poll(now)
 		}
 		n := 0
 		for _, e := range l.all {

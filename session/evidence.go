@@ -31,9 +31,9 @@ const (
 	alertInsufficientSecurity = 71
 )
 
-// evidence is what was seen on the wire of a session that connects. The mux's
+// diag is what was seen on the wire of a session that connects. The mux's
 // read loop and whoever sends write it, the sweeper reads it.
-type evidence struct {
+type diag struct {
 	checks   atomic.Uint64 // connectivity checks that name the session, good or not
 	profiles atomic.Int32  // of a ClientHello: a profileVerdict
 	alertIn  atomic.Int32  // last plain fatal alert of the peer, and one; 0: none
@@ -41,70 +41,70 @@ type evidence struct {
 
 	// answered: the peer has shown that what we send arrives. A full agent nominates
 	// a pair, and begins DTLS, only when its check was answered.
-	answered  atomic.Bool
-	unrelayed atomic.Bool  // a relay has refused the peer
-	first     atomic.Int64 // unix nanoseconds of the first check that was in order
-	accepted  atomic.Int64 // unix nanoseconds of the last one
-	usual     atomic.Int64 // the longest time between two of them
+	answered     atomic.Bool
+	relayRefused atomic.Bool  // a relay has refused the peer
+	first        atomic.Int64 // unix nanoseconds of the first check that was in order
+	accepted     atomic.Int64 // unix nanoseconds of the last one
+	interval     atomic.Int64 // the longest time between two of them
 }
 
-// accept takes note of a check that was in order.
-func (e *evidence) accept(nominated bool) {
+// CheckAccepted takes note of a check that was in order.
+func (e *diag) CheckAccepted(nominated bool) {
 	if nominated {
 		e.answered.Store(true)
 	}
 	now := time.Now().UnixNano()
 	e.first.CompareAndSwap(0, now)
-	if last := e.accepted.Swap(now); last != 0 && now-last > e.usual.Load() {
-		e.usual.Store(now - last)
+	if last := e.accepted.Swap(now); last != 0 && now-last > e.interval.Load() {
+		e.interval.Store(now - last)
 	}
 }
 
-// lost tells whether the way to a connected peer is gone, of whom anything was
+// pathLost tells whether the way to a connected peer is gone, of whom anything was
 // heard then for the last time: checks should have come since. One who makes
 // none while it sends, like ffmpeg, is never lost: it may just be silent.
-func (e *evidence) lost(now, heard time.Time) bool {
-	last := instant(e.accepted.Load())
-	usual := max(time.Duration(e.usual.Load()), heard.Sub(last))
+func (e *diag) pathLost(now, lastReceived time.Time) bool {
+	last := unixTime(e.accepted.Load())
+	interval := max(time.Duration(e.interval.Load()), lastReceived.Sub(last))
 	// The checks of a connection's first seconds say nothing about its consent interval.
-	if usual >= lostAfter || time.Duration(e.accepted.Load()-e.first.Load()) < minConsentInterval {
-		usual = max(usual, maxConsentInterval)
+	if interval >= lostAfter || time.Duration(e.accepted.Load()-e.first.Load()) < minConsentInterval {
+		interval = max(interval, maxConsentInterval)
 	}
-	return !last.IsZero() && now.Sub(heard) >= max(lostAfter, usual+usual/4)
+	return !last.IsZero() && now.Sub(lastReceived) >= max(lostAfter, interval+interval/4)
 }
 
-// profileVerdict is what a ClientHello says of SRTP protection profiles.
-type profileVerdict int32
+// profileMatch is what a ClientHello says of SRTP protection profiles.
+type profileMatch int32
 
 const (
-	profilesUnknown profileVerdict = iota
+	profilesUnknown profileMatch = iota
 	profilesCommon
-	profilesForeign // none that we know
+	profilesUnsupported // none that we know
 )
 
-// waiting names what a session lacks that was created then and passed its
+// waitingCause names what a session lacks that was created then and passed its
 // first check at first (zero: never), "" as long as there is no hurry.
-func (s *Session) waiting(e *evidence, now, created, first time.Time) Cause {
+func (s *Session) waitingCause(e *diag, now, created, first time.Time) Cause {
 	switch {
 	case first.IsZero() && now.Sub(created) < noticeAfter:
 		return ""
 	case first.IsZero():
-		return s.unreached(e, now)
+		return s.noICECause(e, now)
 	case now.Sub(first) < noticeAfter:
 		return ""
 	default:
-		return e.stuck()
+		return e.timeoutCause()
 	}
 }
 
-// unreached tells the ways apart in which ICE does not come about.
-func (s *Session) unreached(e *evidence, now time.Time) Cause {
-	ufrag := s.peer().ufrag
+// noICECause tells the ways apart in which ICE does not come about.
+func (s *Session) noICECause(e *diag, now time.Time) Cause {
+	ufrag := s.remoteCredentials().UFrag
 	switch {
-	case e.checks.Load() > 0, ufrag != "" && s.t.mux.marks.seen([]byte(ufrag), now):
+	case e.checks.Load() > 0, ufrag != "" && s.t.mux.Traces.Has([]byte(ufrag), now):
 		return CauseICERefused
-	case e.unrelayed.Load(), s.relayRefused(now):
-		e.unrelayed.Store(true) // it may try once
+	case e.relayRefused.Load(), s.relayRefused(now):
+		e.relayRefused.Store(true) // it may try once
 		return CauseRelayRefused
 	case isPublic(s.from) && !slices.ContainsFunc(s.t.candidates, func(a netip.AddrPort) bool { return isPublic(a.Addr()) }):
 		return CausePrivateAddress
@@ -122,22 +122,22 @@ func isPublic(a netip.Addr) bool {
 	return a.IsGlobalUnicast() && !a.IsPrivate() && !carrierNAT.Contains(a)
 }
 
-// stuck tells the ways apart in which DTLS does not come about after checks that
+// timeoutCause tells the ways apart in which DTLS does not come about after checks that
 // were in order.
-func (e *evidence) stuck() Cause {
+func (e *diag) timeoutCause() Cause {
 	if e.answered.Load() {
 		return CauseDTLSTimeout
 	}
 	return CauseOneWay
 }
 
-// failure refines the cause of a failed handshake.
-func (e *evidence) failure() Cause {
+// failureCause refines the cause of a failed handshake.
+func (e *diag) failureCause() Cause {
 	in, out := e.alertIn.Load()-1, e.alertOut.Load()-1
 	switch {
-	case profileVerdict(e.profiles.Load()) == profilesForeign:
+	case profileMatch(e.profiles.Load()) == profilesUnsupported:
 		return CauseNoProfile
-	case profileVerdict(e.profiles.Load()) == profilesUnknown && (in == alertInsufficientSecurity || out == alertInsufficientSecurity):
+	case profileMatch(e.profiles.Load()) == profilesUnknown && (in == alertInsufficientSecurity || out == alertInsufficientSecurity):
 		// We were the client, with suites that every server has: what is not
 		// secure enough in such a handshake is SRTP.
 		return CauseNoProfile
@@ -148,9 +148,9 @@ func (e *evidence) failure() Cause {
 	}
 }
 
-// received looks at a datagram of DTLS records from the peer. Nothing of it is
+// ReceivedDTLS looks at a datagram of DTLS records from the peer. Nothing of it is
 // proven: it may name a cause, never end a session.
-func (e *evidence) received(b []byte) {
+func (e *diag) ReceivedDTLS(b []byte) {
 	e.answered.Store(true)
 	if a := fatalAlert(b); a != 0 {
 		e.alertIn.Store(a)
@@ -161,8 +161,8 @@ func (e *evidence) received(b []byte) {
 	}
 }
 
-// sent looks at a datagram to the peer.
-func (e *evidence) sent(b []byte) {
+// SentDTLS looks at a datagram to the peer.
+func (e *diag) SentDTLS(b []byte) {
 	if a := fatalAlert(b); a != 0 {
 		e.alertOut.Store(a)
 	}
@@ -181,7 +181,7 @@ func fatalAlert(b []byte) int32 {
 // helloProfiles reads the use_srtp extension (RFC 5764 section 4.1.1) of a
 // handshake message that is a ClientHello. One that comes in fragments is not
 // put together: then nothing is known.
-func helloProfiles(b []byte) profileVerdict {
+func helloProfiles(b []byte) profileMatch {
 	const header, useSRTP = 12, 14
 	if len(b) < header || b[6] != 0 || b[7] != 0 || b[8] != 0 { // fragment offset
 		return profilesUnknown
@@ -191,13 +191,13 @@ func helloProfiles(b []byte) profileVerdict {
 	if fragment != length || len(b) < length {
 		return profilesUnknown
 	}
-	r := reader{b: b[:length]}
+	r := fieldReader{b: b[:length]}
 	r.skip(2 + 32)      // version, random
 	r.skip(r.number(1)) // session id
 	r.skip(r.number(1)) // cookie
 	r.skip(r.number(2)) // cipher suites
 	r.skip(r.number(1)) // compression methods
-	extensions := reader{b: r.take(r.number(2))}
+	extensions := fieldReader{b: r.take(r.number(2))}
 	if r.short {
 		return profilesUnknown
 	}
@@ -206,25 +206,25 @@ func helloProfiles(b []byte) profileVerdict {
 		if kind != useSRTP {
 			continue
 		}
-		in := reader{b: body}
+		in := fieldReader{b: body}
 		for list := in.take(in.number(2)); len(list) >= 2; list = list[2:] {
 			switch binary.BigEndian.Uint16(list) {
 			case 0x0001, 0x0007, 0x0008: // AES128_CM_HMAC_SHA1_80, AEAD_AES_128_GCM, AEAD_AES_256_GCM
 				return profilesCommon
 			}
 		}
-		return profilesForeign
+		return profilesUnsupported
 	}
-	return profilesForeign // none at all
+	return profilesUnsupported // none at all
 }
 
-// reader takes fields off the front of b; short: there were not enough.
-type reader struct {
+// fieldReader takes fields off the front of b; short: there were not enough.
+type fieldReader struct {
 	b     []byte
 	short bool
 }
 
-func (r *reader) take(n int) []byte {
+func (r *fieldReader) take(n int) []byte {
 	if n > len(r.b) {
 		r.b, r.short = nil, true
 		return nil
@@ -234,9 +234,9 @@ func (r *reader) take(n int) []byte {
 	return taken
 }
 
-func (r *reader) skip(n int) { r.take(n) }
+func (r *fieldReader) skip(n int) { r.take(n) }
 
-func (r *reader) number(size int) (n int) {
+func (r *fieldReader) number(size int) (n int) {
 	for _, c := range r.take(size) {
 		n = n<<8 | int(c)
 	}

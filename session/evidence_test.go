@@ -62,25 +62,25 @@ func TestProfilesOfAClientHello(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		hello []byte
-		want  profileVerdict
+		want  profileMatch
 	}{
 		{"ours", clientHello(t, dtls.SRTP_AES128_CM_HMAC_SHA1_80), profilesCommon},
 		{"one of ours", clientHello(t, dtls.SRTP_AES128_CM_HMAC_SHA1_32, dtls.SRTP_AEAD_AES_128_GCM), profilesCommon},
-		{"another", clientHello(t, dtls.SRTP_AES128_CM_HMAC_SHA1_32), profilesForeign},
-		{"no SRTP", clientHello(t), profilesForeign},
+		{"another", clientHello(t, dtls.SRTP_AES128_CM_HMAC_SHA1_32), profilesUnsupported},
+		{"no SRTP", clientHello(t), profilesUnsupported},
 	} {
-		var e evidence
-		e.received(tt.hello)
-		if got := profileVerdict(e.profiles.Load()); got != tt.want {
+		var e diag
+		e.ReceivedDTLS(tt.hello)
+		if got := profileMatch(e.profiles.Load()); got != tt.want {
 			t.Errorf("%s: got %d, want %d", tt.name, got, tt.want)
 		}
 	}
 	// A part of one says nothing, whatever its length.
 	hello := clientHello(t, dtls.SRTP_AES128_CM_HMAC_SHA1_32)
 	for n := range len(hello) - 1 {
-		var e evidence
-		e.received(hello[:n])
-		if got := profileVerdict(e.profiles.Load()); got != profilesUnknown {
+		var e diag
+		e.ReceivedDTLS(hello[:n])
+		if got := profileMatch(e.profiles.Load()); got != profilesUnknown {
 			t.Fatalf("%d of %d octets: got %d, want nothing", n, len(hello), got)
 		}
 	}
@@ -107,14 +107,14 @@ func TestFailureOfAHandshake(t *testing.T) {
 		{"a warning", [][]byte{alert(1, 71, 0)}, nil, CauseDTLSFailed, false},
 		{"encrypted", [][]byte{alert(2, 71, 1)}, nil, CauseDTLSFailed, false},
 	} {
-		var e evidence
+		var e diag
 		for _, b := range tt.in {
-			e.received(b)
+			e.ReceivedDTLS(b)
 		}
 		for _, b := range tt.out {
-			e.sent(b)
+			e.SentDTLS(b)
 		}
-		if got := e.failure(); got != tt.want {
+		if got := e.failureCause(); got != tt.want {
 			t.Errorf("%s: got %s, want %s", tt.name, got, tt.want)
 		}
 		if got := e.alertIn.Load() != 0 || e.alertOut.Load() != 0; got != tt.farewell {
@@ -146,21 +146,21 @@ func TestWaiting(t *testing.T) {
 		{"no answer arrives", late + time.Second, time.Second, 9, false, public, public, CauseOneWay},
 		{"no handshake", late + time.Second, time.Second, 9, true, public, public, CauseDTLSTimeout},
 	} {
-		var e evidence
+		var e diag
 		e.checks.Store(tt.checks)
 		e.answered.Store(tt.answered)
-		s := &Session{t: &Table{mux: &mux{marks: newMarks()}, candidates: []netip.AddrPort{netip.AddrPortFrom(netip.MustParseAddr(tt.at), 8189)}}}
+		s := &Session{t: &Table{mux: &mux{Traces: NewTraces()}, candidates: []netip.AddrPort{netip.AddrPortFrom(netip.MustParseAddr(tt.at), 8189)}}}
 		s.from, _ = netip.ParseAddr(tt.from) // "" is the zero Addr
-		s.remote.ufrag = "mine"
+		s.remote.UFrag = "mine"
 		first := time.Time{}
 		if tt.reached >= 0 {
 			first = began.Add(tt.reached)
 		}
-		if got := s.waiting(&e, began.Add(tt.since), began, first); got != tt.want {
+		if got := s.waitingCause(&e, began.Add(tt.since), began, first); got != tt.want {
 			t.Errorf("%s: got %q, want %q", tt.name, got, tt.want)
 		}
-		s.t.mux.marks.note([]byte("mine"), began.Add(tt.since)) // a check for another answer
-		if got := s.waiting(&e, began.Add(tt.since), began, first); first.IsZero() && tt.want != "" && got != CauseICERefused {
+		s.t.mux.Traces.Add([]byte("mine"), began.Add(tt.since)) // a check for another answer
+		if got := s.waitingCause(&e, began.Add(tt.since), began, first); first.IsZero() && tt.want != "" && got != CauseICERefused {
 			t.Errorf("%s, with an old answer: got %q, want %q", tt.name, got, CauseICERefused)
 		}
 	}
@@ -168,8 +168,8 @@ func TestWaiting(t *testing.T) {
 
 // Who needs a relay may be refused once and never try again.
 func TestRelayRefused(t *testing.T) {
-	m, now := newMarks(), time.Now()
-	table := &Table{mux: &mux{marks: m}, candidates: []netip.AddrPort{netip.MustParseAddrPort("203.0.113.1:8189")}}
+	m, now := NewTraces(), time.Now()
+	table := &Table{mux: &mux{Traces: m}, candidates: []netip.AddrPort{netip.MustParseAddrPort("203.0.113.1:8189")}}
 	client := netip.MustParseAddr("198.51.100.7")
 	for _, tt := range []struct {
 		name, session string
@@ -183,9 +183,9 @@ func TestRelayRefused(t *testing.T) {
 	} {
 		table.RelayRefused("node.session1", client)
 		table.RelayRefused("nobody", netip.MustParseAddr("127.0.0.1"))
-		s, e := &Session{t: table, name: tt.session, from: tt.from}, &evidence{}
+		s, e := &Session{t: table, publicID: tt.session, from: tt.from}, &diag{}
 		for _, later := range []time.Duration{0, time.Minute} {
-			if got := s.unreached(e, now.Add(later)); got != tt.want {
+			if got := s.noICECause(e, now.Add(later)); got != tt.want {
 				t.Errorf("%s, after %v: got %s, want %s", tt.name, later, got, tt.want)
 			}
 		}
@@ -207,16 +207,16 @@ func TestPathLost(t *testing.T) {
 		{"none of those comes", 6 * time.Second, time.Second, 8 * time.Second, true},
 		{"no checks beside media", 50 * time.Millisecond, time.Minute, 30 * time.Second, false},
 	} {
-		var e evidence
+		var e diag
 		e.accepted.Store(began.UnixNano())
-		e.usual.Store(int64(tt.usual))
+		e.interval.Store(int64(tt.usual))
 		heard := began.Add(tt.heard)
-		if got := e.lost(heard.Add(tt.quiet), heard); got != tt.want {
+		if got := e.pathLost(heard.Add(tt.quiet), heard); got != tt.want {
 			t.Errorf("%s: got %t, want %t", tt.name, got, tt.want)
 		}
 	}
-	var e evidence
-	if e.lost(began.Add(time.Hour), began) {
+	var e diag
+	if e.pathLost(began.Add(time.Hour), began) {
 		t.Error("a way that never was is lost")
 	}
 }
@@ -226,9 +226,9 @@ func FuzzEvidence(f *testing.F) {
 	f.Add([]byte{recordAlert, 0xfe, 0xfd, 0, 0, 0, 0, 0, 0, 0, 1, 0, 2, 2, 71})
 	f.Add([]byte{recordHandshake, 0xfe, 0xfd, 0, 0, 0, 0, 0, 0, 0, 1, 0, 40, 1, 0, 0, 28, 0, 0, 0, 0, 0, 0, 0, 28})
 	f.Fuzz(func(_ *testing.T, b []byte) {
-		var e evidence
-		e.received(b)
-		e.sent(b)
-		e.failure()
+		var e diag
+		e.ReceivedDTLS(b)
+		e.SentDTLS(b)
+		e.failureCause()
 	})
 }

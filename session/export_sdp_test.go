@@ -14,13 +14,13 @@ func RestartReply(o *Offer, c AnswerConfig) []byte { return o.frame().marshalFra
 // PatchAlone sends fragments to the session URL of a session that has no
 // transport and does nothing with them.
 func PatchAlone(o *Offer) func(body string) (*httptest.ResponseRecorder, error) {
-	return patchAlone(o, inert{newPatching(o).offered})
+	return patchAlone(o, inert{newPatchHandler(o).offered})
 }
 
 // PatchSlowly is PatchAlone with restarts that take their time. Overlaps counts
 // the requests that were looked at while a restart was under way.
 func PatchSlowly(o *Offer) (patch func(body string) (*httptest.ResponseRecorder, error), overlaps func() int64) {
-	s := &slow{inert: inert{newPatching(o).offered}}
+	s := &slow{inert: inert{newPatchHandler(o).offered}}
 	return patchAlone(o, s), s.overlaps.Load
 }
 
@@ -43,8 +43,8 @@ func (s *slow) Restart(*Fragment) ([]byte, string, error) {
 	return nil, s.inert.ETag(), nil
 }
 
-func patchAlone(o *Offer, s patched) func(body string) (*httptest.ResponseRecorder, error) {
-	p := newPatching(o)
+func patchAlone(o *Offer, s patchTarget) func(body string) (*httptest.ResponseRecorder, error) {
+	p := newPatchHandler(o)
 	return func(body string) (*httptest.ResponseRecorder, error) {
 		r := httptest.NewRequest(http.MethodPatch, "/", strings.NewReader(body))
 		r.Header.Set("Content-Type", typeFragment)
@@ -54,12 +54,12 @@ func patchAlone(o *Offer, s patched) func(body string) (*httptest.ResponseRecord
 	}
 }
 
-type inert struct{ remote credentials }
+type inert struct{ remote Credentials }
 
 func (inert) ETag() string                              { return `"tag"` }
 func (inert) Restart(*Fragment) ([]byte, string, error) { return nil, "", ErrClosed }
-func (i inert) peer() credentials                       { return i.remote }
+func (i inert) remoteCredentials() Credentials          { return i.remote }
 func (inert) trickle(*Fragment)                         {}
 
 // Deaf tells whether the sender of the offer is told no goodbye.
-func (o *Offer) Deaf() bool { return o.deaf }
+func (o *Offer) Deaf() bool { return o.HangsOnCloseNotify }

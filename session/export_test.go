@@ -13,13 +13,13 @@ const MaxRepeats = maxRepeats
 // test. Zero leaves one as it is. To be called before anything is opened.
 func (t *Table) Limits(joins int, stuck, stray time.Duration) {
 	if joins > 0 {
-		t.lobby = newLobby(joins)
+		t.lobby = newHandshakeLimiter(joins)
 	}
 	if stuck > 0 {
-		t.lobby.stuck = stuck
+		t.lobby.evictAfter = stuck
 	}
 	if stray > 0 {
-		t.strayAge = stray
+		t.staleAge = stray
 	}
 }
 
@@ -35,20 +35,20 @@ func (t *Table) Admission(wait time.Duration, unconnected int64) {
 }
 
 // Turn changes how long a turn is believed to take.
-func (t *Table) Turn(d time.Duration) { t.admission.turn.Store(int64(d)) }
+func (t *Table) Turn(d time.Duration) { t.admission.meanTime.Store(int64(d)) }
 
 // HandshakeLimit changes how long a viewer's handshake may take.
 func (t *Table) HandshakeLimit(d time.Duration) { t.handshakeLimit = d }
 
 // ProposalLimit changes how long offers of the gateway's are good.
-func (t *Table) ProposalLimit(d time.Duration) { t.proposalLimit = d }
+func (t *Table) ProposalLimit(d time.Duration) { t.proposalTimeout = d }
 
 // Unconnected counts the viewers that have not connected yet.
 func (t *Table) Unconnected() int64 { return t.admission.viewers.unconnected.Load() }
 
 // Sizes tells how much the table and its socket remember of sessions.
 func (t *Table) Sizes() (sessions, ufrags, addresses, pending int) {
-	ufrags, addresses, pending = t.mux.sizes()
+	ufrags, addresses, pending = t.mux.Sizes()
 	return len(t.List()), ufrags, addresses, pending
 }
 
@@ -68,7 +68,7 @@ func (s *Session) Proven() bool {
 	v := s.transport.(*viewer)
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.proven.Load() && v.flight == nil
+	return v.hasKeys.Load() && v.flight == nil
 }
 
 // Repeats returns how often the last flight was sent to a viewer again.
@@ -97,7 +97,7 @@ func (s *Session) KeepAlive(now time.Time) { s.transport.(*viewer).keepAlive(now
 func Propose(live []webrtc.RTPCodecCapability) *Offer { return propose(live) }
 
 // ReadAnswer reads an answer to it.
-func (o *Offer) ReadAnswer(body []byte) (*Offer, error) { return o.readAnswer(body) }
+func (o *Offer) ReadAnswer(body []byte) (*Offer, error) { return o.parseAnswer(body) }
 
 // Sweep turns the wheel once.
 func (t *Table) Sweep(now time.Time) {
@@ -110,11 +110,11 @@ func (t *Table) Sweep(now time.Time) {
 func (s *Session) Sweep(now time.Time) { s.transport.sweep(now) }
 
 // LastHeard returns when the last packet of a publisher arrived.
-func (s *Session) LastHeard() time.Time { return s.transport.(*publisher).route.heard() }
+func (s *Session) LastHeard() time.Time { return s.transport.(*publisher).route.LastReceived() }
 
 // ChecksRefused reports whether a publisher has sent a connectivity check that was refused.
 func (s *Session) ChecksRefused() bool {
-	return s.unreached(&s.transport.(*publisher).route.evidence, time.Now()) == CauseICERefused
+	return s.noICECause(&s.transport.(*publisher).route.observer, time.Now()) == CauseICERefused
 }
 
 // Slots is how many slots the wheel has.
@@ -127,11 +127,11 @@ func (s *Session) PretendConnected() {
 	v.mu.Lock()
 	v.phase = phaseDropped
 	v.mu.Unlock()
-	s.live("")
+	s.markLive("")
 }
 
 // MaxStrangers is how many ICE-TCP connections may belong to no session.
-const MaxStrangers = maxStrangers
+const MaxStrangers = MaxUnbound
 
 // MaxAddresses is how many addresses, connections among them, a session may have.
 const MaxAddresses = maxAddresses

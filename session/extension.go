@@ -20,9 +20,9 @@ const (
 func extensionKind(uri string) (egress.ExtensionKind, bool) {
 	switch uri {
 	case uriRID:
-		return extensionRID, true
+		return ExtensionRID, true
 	case uriRepairedRID:
-		return extensionRepairedRID, true
+		return ExtensionRepairedRID, true
 	case uriMID:
 		return egress.ExtensionMID, true
 	case uriTransportCC:
@@ -41,24 +41,24 @@ func extensionKind(uri string) (egress.ExtensionKind, bool) {
 	return 0, false
 }
 
-// extension is one a=extmap line that the gateway can agree to.
-type extension struct {
-	id        uint8 // 1 to 14: one-byte headers (RFC 8285 section 4.2)
+// Extension is one a=extmap line that the gateway can agree to.
+type Extension struct {
+	ID        uint8 // 1 to 14: one-byte headers (RFC 8285 section 4.2)
 	direction string
 	uri       string
-	kind      egress.ExtensionKind
+	Kind      egress.ExtensionKind
 }
 
 // parseExtensions reads the extmap lines of a section and of the session level,
 // which holds for all sections. Lines that cannot be agreed to are skipped.
-func parseExtensions(levels ...[]sdp.Attribute) (out []extension) {
+func parseExtensions(levels ...[]sdp.Attribute) (out []Extension) {
 	for _, attributes := range levels {
 		for _, a := range attributes {
 			if a.Key != "extmap" {
 				continue
 			}
 			e, ok := parseExtension(a.Value)
-			taken := func(o extension) bool { return o.id == e.id || o.uri == e.uri }
+			taken := func(o Extension) bool { return o.ID == e.ID || o.uri == e.uri }
 			if ok && !slices.ContainsFunc(out, taken) {
 				out = append(out, e)
 			}
@@ -67,7 +67,7 @@ func parseExtensions(levels ...[]sdp.Attribute) (out []extension) {
 	return out
 }
 
-func parseExtension(value string) (e extension, ok bool) {
+func parseExtension(value string) (e Extension, ok bool) {
 	fields := strings.Fields(value)
 	if len(fields) < 2 {
 		return e, false
@@ -83,13 +83,13 @@ func parseExtension(value string) (e extension, ok bool) {
 		return e, false
 	}
 	kind, ok := extensionKind(fields[1])
-	return extension{id: uint8(n), direction: direction, uri: fields[1], kind: kind}, ok
+	return Extension{ID: uint8(n), direction: direction, uri: fields[1], Kind: kind}, ok
 }
 
-// answered are the extensions that can be agreed to when our own section has
+// answerExtensions are the extensions that can be agreed to when our own section has
 // the direction ours, as they stand in the answer: a direction that was given
 // is turned round (RFC 8285 section 6).
-func answered(offered []extension, ours string) (out []extension) {
+func answerExtensions(offered []Extension, ours string) (out []Extension) {
 	theirs := map[string]string{"sendonly": "recvonly", "recvonly": "sendonly"}[ours]
 	for _, e := range offered {
 		switch e.direction {
@@ -105,12 +105,12 @@ func answered(offered []extension, ours string) (out []extension) {
 	return out
 }
 
-func (e extension) attribute() sdp.Attribute {
-	return sdp.NewAttribute("extmap", strconv.Itoa(int(e.id))+e.direction+" "+e.uri)
+func (e Extension) attribute() sdp.Attribute {
+	return sdp.NewAttribute("extmap", strconv.Itoa(int(e.ID))+e.direction+" "+e.uri)
 }
 
 func (s *Section) hasExtension(uri string) bool {
-	return slices.ContainsFunc(s.extensions, func(e extension) bool { return e.uri == uri })
+	return slices.ContainsFunc(s.extensions, func(e Extension) bool { return e.uri == uri })
 }
 
 // dropTransportCC removes the transport-cc feedback: without the sequence

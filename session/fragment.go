@@ -26,8 +26,8 @@ func ParseFragment(body []byte) (*Fragment, error) {
 	switch {
 	case len(bytes.TrimSpace(body)) == 0:
 		return nil, fail("the body is empty; send a trickle-ice-sdpfrag")
-	case len(body) > maxBody:
-		return nil, fail("the fragment is larger than %d bytes", maxBody)
+	case len(body) > MaxBody:
+		return nil, fail("the fragment is larger than %d bytes", MaxBody)
 	}
 	var r fragmentReader
 	for number, line := range lines(string(body)) {
@@ -91,7 +91,7 @@ func (r *fragmentReader) add(line string, fail func(string, ...any) error) error
 			r.out.Pwd = value
 		}
 	case "candidate":
-		if len(r.candidates) < maxCandidates && !slices.Contains(r.candidates, value) && usable(value) {
+		if len(r.candidates) < maxCandidates && !slices.Contains(r.candidates, value) && isUsableCandidate(value) {
 			r.candidates = append(r.candidates, value)
 		}
 	case "end-of-candidates":
@@ -124,10 +124,10 @@ func (r *fragmentReader) finish(fail func(string, ...any) error) (*Fragment, err
 	return f, nil
 }
 
-// usable tells whether a candidate is of component 1, of a transport that is
+// isUsableCandidate tells whether a candidate is of component 1, of a transport that is
 // known, and has an address that need not be looked up: names are never
 // resolved, so that nobody can make the gateway ask for them.
-func usable(candidate string) bool {
+func isUsableCandidate(candidate string) bool {
 	f := strings.Fields(candidate)
 	if len(f) < 8 || f[6] != "typ" || f[1] != "1" {
 		return false
@@ -156,8 +156,8 @@ func candidateUFrag(candidate string) string {
 // iceFrame is what an ICE session needs of its offer for as long as it lives. It
 // shares no memory with the offer.
 type iceFrame struct {
-	lines   string    // what stands around credentials in a reply: session level, m-line and mid of the tagged section
-	patches *patching // the state of the session URL's PATCH requests
+	lines   string        // what stands around credentials in a reply: session level, m-line and mid of the tagged section
+	patches *patchHandler // the state of the session URL's PATCH requests
 }
 
 // frame makes the iceFrame of an offer that was answered.
@@ -175,7 +175,7 @@ func (o *Offer) frame() iceFrame {
 			b.WriteString("a=mid:" + s.MID + "\r\n")
 		}
 	}
-	return iceFrame{lines: b.String(), patches: newPatching(o)}
+	return iceFrame{lines: b.String(), patches: newPatchHandler(o)}
 }
 
 // marshalFragment is the reply to an ICE restart (RFC 9725 section 4.3.3): the

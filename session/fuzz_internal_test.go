@@ -16,7 +16,7 @@ func FuzzCheck(f *testing.F) {
 	f.Add([]byte("\x00\x24\x04\x6e\x00\x1e\xff\x00\x25\x00"), []byte("\x80\x22\x01a"), uint16(0), true)
 	f.Add([]byte("\x7f\xff\x00\x80\x29\x08tiebreak"), []byte(nil), uint16(0), true)
 	f.Add([]byte(nil), []byte("\x00\x25\x00\x00\x08\x14aaaaaaaaaaaaaaaaaaaa"), uint16(3), false)
-	g := newGeneration(credentials{"local123", "0123456789abcdef01234567"}, credentials{"remote12", "x"})
+	g := NewGeneration(Credentials{"local123", "0123456789abcdef01234567"}, Credentials{"remote12", "x"})
 	from := netip.MustParseAddrPort("[2001:db8::1]:1000")
 	f.Fuzz(func(t *testing.T, before, behind []byte, spoil uint16, fingerprint bool) {
 		m := stun.MustBuild(stun.TransactionID, stun.BindingRequest, stun.NewUsername("local123:remote12"))
@@ -31,24 +31,24 @@ func FuzzCheck(f *testing.F) {
 				return // there is one already
 			}
 		}
-		if len(m.Raw) > maxDatagram {
+		if len(m.Raw) > MaxDatagram {
 			return
 		}
 		spoilt := spoil != 0 && int(spoil) < protected
 		if spoilt {
 			m.Raw[spoil] ^= 0x01
 		}
-		var r responder
-		if r.decode(m.Raw) != nil || string(r.local) != g.local.ufrag {
+		var r Responder
+		if r.Decode(m.Raw) != nil || string(r.Local) != g.Local.UFrag {
 			return
 		}
-		v, reply := r.judge(g, from)
+		v, reply := r.Verify(g, from)
 		asPionDoes(t, g, from, m.Raw)
-		if spoilt && (v == checkAccepted || v == checkNominated) {
+		if spoilt && (v == CheckAccepted || v == CheckNominated) {
 			t.Errorf("a check with byte %d spoilt was accepted", spoil)
 		}
 		if len(reply) == 0 {
-			if v != checkIntegrity {
+			if v != CheckIntegrity {
 				t.Errorf("verdict %d without an answer", v)
 			}
 			return
@@ -60,7 +60,7 @@ func FuzzCheck(f *testing.F) {
 		if !bytes.Equal(answer.TransactionID[:], m.Raw[8:20]) || stun.Fingerprint.Check(answer) != nil {
 			t.Errorf("the answer to %x is %x", m.Raw, reply)
 		}
-		if v != checkMalformed && pionKey(g).Check(answer) != nil {
+		if v != CheckMalformed && pionKey(g).Check(answer) != nil {
 			t.Errorf("verdict %d is answered without protection", v)
 		}
 		if len(reply) > 2*len(m.Raw)+80 {

@@ -19,10 +19,10 @@ import (
 )
 
 const (
-	joinQueue    = 16                     // datagrams of one handshake that may wait
-	flight       = 100 * time.Millisecond // until a flight is first repeated
-	handshakeMax = 10 * time.Second       // first check to keys
-	maxRepeats   = 32                     // of our last flight, to one viewer
+	handshakeQueue   = 16                     // datagrams of one handshake that may wait
+	flightInterval   = 100 * time.Millisecond // until a flight is first repeated
+	maxHandshakeTime = 10 * time.Second       // first check to keys
+	maxRepeats       = 32                     // of our last flight, to one viewer
 )
 
 var (
@@ -30,104 +30,104 @@ var (
 	errNoProfile   = errors.New("session: no SRTP protection profile")
 )
 
-// join is a viewer's DTLS while a goroutine of the Table looks after it.
-type join struct {
-	pipe   *pipe
-	turn   turn
-	began  time.Time
-	cancel func()        // ends the handshake
-	done   chan struct{} // closed when the goroutine has let go of the connection
-	stuck  atomic.Bool   // it was ended to make room for others
+// handshake is a viewer's DTLS while a goroutine of the Table looks after it.
+type handshake struct {
+	pipe    *Pipe
+	turn    turn
+	started time.Time
+	cancel  func()        // ends the handshake
+	done    chan struct{} // closed when the goroutine has let go of the connection
+	evicted atomic.Bool   // it was ended to make room for others
 }
 
-// begin starts the handshake when its turn comes. v.mu is held.
-func (v *viewer) begin() {
+// requestHandshake starts the handshake when its turn comes. v.mu is held.
+func (v *viewer) requestHandshake() {
 	v.phase = phaseWaiting
-	if v.t.lobby.enter(v) {
-		v.proceed()
+	if v.t.lobby.tryAcquire(v) {
+		v.startHandshake()
 	}
 }
 
-// admitted is called when the turn of a viewer has come that waits; false when
+// admit is called when the turn of a viewer has come that waits; false when
 // it has ended meanwhile.
-func (v *viewer) admitted() bool {
+func (v *viewer) admit() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.phase != phaseWaiting {
 		return false
 	}
-	v.proceed()
+	v.startHandshake()
 	return true
 }
 
-// hold keeps the datagrams of a ClientHello for when the handshake begins. The
+// bufferHello keeps the datagrams of a ClientHello for when the handshake begins. The
 // viewer need not repeat it then, and if it does, nothing is kept twice.
 // v.mu is held.
-func (v *viewer) hold(b []byte) {
+func (v *viewer) bufferHello(b []byte) {
 	if first := len(b) > 22 && isClientHello(b) && b[19] == 0 && b[20] == 0 && b[21] == 0; first { // fragment offset
 		v.hello = v.hello[:0]
 	}
-	if len(v.hello)+len(b) > maxDatagram {
-		v.t.mux.drop(dropJoins)
+	if len(v.hello)+len(b) > MaxDatagram {
+		v.t.mux.drop(DropClientHello)
 		return
 	}
 	v.hello = append(v.hello, b...) // records may share a datagram
 }
 
-// proceed starts the handshake. v.mu is held.
-func (v *viewer) proceed() {
-	v.phase = phaseJoining
+// startHandshake starts the handshake. v.mu is held.
+func (v *viewer) startHandshake() {
+	v.phase = phaseHandshaking
 	// Nobody's call: close ends it.
 	ctx, cancel := context.WithTimeout(context.Background(), v.t.handshakeLimit) //nolint:forbidigo // see above
-	j := &join{
-		pipe: newPipe(joinQueue, v.t.mux.local, v.t.mux.buffers, v.write), turn: turn{granted: make(chan struct{}, 1)},
-		began: time.Now(), cancel: cancel, done: make(chan struct{}),
+	j := &handshake{
+		pipe: newPipe(handshakeQueue, v.t.mux.local, v.t.mux.buffers, v.write), turn: turn{granted: make(chan struct{}, 1)},
+		started: time.Now(), cancel: cancel, done: make(chan struct{}),
 	}
-	v.join = j
-	v.t.lobby.begun(j)
+	v.handshake = j
+	v.t.lobby.register(j)
 	if len(v.hello) > 0 {
 		v.push(v.hello)
 		v.hello = nil
 	}
 	v.t.handshakes.started.Add(1)
-	v.t.wg.Go(func() { v.runJoin(ctx, j) })
+	v.t.wg.Go(func() { v.runHandshake(ctx, j) })
 }
 
-// runJoin shakes hands, lets media flow and drops the connection.
-func (v *viewer) runJoin(ctx context.Context, j *join) {
+// runHandshake shakes hands, lets media flow and drops the connection.
+func (v *viewer) runHandshake(ctx context.Context, j *handshake) {
 	defer close(j.done)
-	defer v.t.lobby.leave(j)                          //nolint:contextcheck // who is next is another viewer
+	defer v.t.lobby.release(j)                        //nolint:contextcheck // who is next is another viewer
 	defer func() { j.cancel(); _ = j.pipe.Close() }() // Close of a pipe returns nil
-	conn, keys, err := v.handshake(ctx, j)
+	conn, keys, err := v.negotiateKeys(ctx, j)
 	if err != nil {
 		v.t.handshakes.failed.Add(1)
-		if j.stuck.Load() {
+		if j.evicted.Load() {
 			err = context.DeadlineExceeded
 		}
 		v.failed(err)
 		return
 	}
 	v.t.handshakes.done.Add(1)
-	sections, connected, err := v.start(keys)
+	sections, connected, err := v.startMedia(keys)
 	if err != nil {
 		_ = conn.Close() // says close_notify
 		v.s.end(CauseInternal)
 		return
 	}
-	v.s.live(keys.Profile.String())
+	v.s.markLive(keys.Profile.String())
 	v.s.notify(func() { connected(v.egress, sections) })
 	v.dropConn(j, conn) //nolint:contextcheck // what it may open outlives the handshake's time
 }
 
-// handshake runs DTLS and derives the SRTP keys (RFC 5764). On error the
+// negotiateKeys runs DTLS and derives the SRTP keys (RFC 5764). On error the
 // connection is closed and whatever alert was due has been sent.
-func (v *viewer) handshake(ctx context.Context, j *join) (*dtls.Conn, egress.Keys, error) {
+func (v *viewer) negotiateKeys(ctx context.Context, j *handshake) (*dtls.Conn, egress.Keys, error) {
 	v.mu.Lock()
 	to := net.UDPAddrFromAddrPort(v.pair)
 	v.mu.Unlock()
 	differs := false
 	verify := dtls.WithVerifyPeerCertificate(func(certs [][]byte, _ [][]*x509.Certificate) error {
-		if len(certs) == 0 || !matches(v.fingerprints, certs[0]) {
+		if len(certs) == 0 || !matchesFingerprint(v.fingerprints, certs[0]) {
 			differs = true
 			return errFingerprint
 		}
@@ -135,11 +135,11 @@ func (v *viewer) handshake(ctx context.Context, j *join) (*dtls.Conn, egress.Key
 	})
 	var conn *dtls.Conn
 	var err error
-	under := &turnstile{pipe: j.pipe, turn: &j.turn}
+	gated := &gatedConn{Pipe: j.pipe, turn: &j.turn}
 	if v.active {
-		conn, err = dtls.ClientWithOptions(under, to, v.t.dtls.client(verify)...)
+		conn, err = dtls.ClientWithOptions(gated, to, v.t.dtls.client(verify)...)
 	} else {
-		conn, err = dtls.ServerWithOptions(under, to, v.t.dtls.server(verify)...)
+		conn, err = dtls.ServerWithOptions(gated, to, v.t.dtls.server(verify)...)
 	}
 	if err != nil {
 		return nil, egress.Keys{}, fmt.Errorf("session: set up DTLS: %w", err)
@@ -181,7 +181,7 @@ func extractKeys(conn *dtls.Conn, active bool) (egress.Keys, error) {
 
 // failed ends the session with the cause of a failed handshake.
 func (v *viewer) failed(err error) {
-	cause := v.evidence.failure()
+	cause := v.diag.failureCause()
 	switch {
 	case errors.Is(err, errNoProfile):
 		cause = CauseNoProfile
@@ -190,12 +190,12 @@ func (v *viewer) failed(err error) {
 	case errors.Is(err, context.DeadlineExceeded):
 		cause = CauseDTLSTimeout
 	}
-	v.t.log.Debug("handshake failed", "session", v.s.name, "err", err)
+	v.t.log.Debug("handshake failed", "session", v.s.publicID, "err", err)
 	v.s.end(cause)
 }
 
-// start lets media flow. It fails when the session was closed meanwhile.
-func (v *viewer) start(k egress.Keys) ([]ViewerSection, func(*egress.Viewer, []ViewerSection), error) {
+// startMedia lets media flow. It fails when the session was closed meanwhile.
+func (v *viewer) startMedia(k egress.Keys) ([]ViewerSection, func(*egress.Viewer, []ViewerSection), error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.phase == phaseClosed {
@@ -210,9 +210,9 @@ func (v *viewer) start(k egress.Keys) ([]ViewerSection, func(*egress.Viewer, []V
 	return sections, connected, nil
 }
 
-// matches tells whether a certificate has one of the offer's fingerprints.
-func matches(prints []Fingerprint, certificate []byte) bool {
-	for _, f := range prints {
+// matchesFingerprint tells whether a certificate has one of the offer's fingerprints.
+func matchesFingerprint(fingerprints []Fingerprint, certificate []byte) bool {
+	for _, f := range fingerprints {
 		var sum []byte
 		switch f.Hash {
 		case "sha-256":

@@ -9,8 +9,8 @@ import (
 	"github.com/pion/ice/v4"
 )
 
-// sideConn is the publishers' part of the media socket.
-type sideConn interface {
+// publisherConn is the publishers' part of the media socket.
+type publisherConn interface {
 	net.PacketConn
 	ice.AddrPortReaderWriter
 }
@@ -25,22 +25,22 @@ var helloRepeats = [...]time.Duration{40 * time.Millisecond, 50 * time.Milliseco
 // reaches ffmpeg 9 after its handshake makes it wait for a datagram before
 // every packet it sends from then on, which stops its media.
 type helloRepeater struct {
-	sideConn
+	publisherConn
 
 	mu      sync.Mutex // guards what follows
-	waiting map[netip.AddrPort]*hello
+	waiting map[netip.AddrPort]*pendingHello
 	closed  bool
 }
 
-// hello is a ClientHello that was not answered yet.
-type hello struct {
+// pendingHello is a ClientHello that was not answered yet.
+type pendingHello struct {
 	record []byte
 	timer  *time.Timer
 	sent   int // repeats
 }
 
-func newHelloRepeater(side sideConn) *helloRepeater {
-	return &helloRepeater{sideConn: side, waiting: make(map[netip.AddrPort]*hello)}
+func newHelloRepeater(side publisherConn) *helloRepeater {
+	return &helloRepeater{publisherConn: side, waiting: make(map[netip.AddrPort]*pendingHello)}
 }
 
 // WriteToAddrPort implements ice.AddrPortReaderWriter.
@@ -48,7 +48,7 @@ func (r *helloRepeater) WriteToAddrPort(b []byte, to netip.AddrPort) (int, error
 	if isClientHello(b) {
 		r.expectAnswer(b, to)
 	}
-	return r.sideConn.WriteToAddrPort(b, to)
+	return r.publisherConn.WriteToAddrPort(b, to)
 }
 
 // WriteTo implements net.PacketConn.
@@ -56,13 +56,13 @@ func (r *helloRepeater) WriteTo(b []byte, to net.Addr) (int, error) {
 	if a, ok := to.(*net.UDPAddr); ok {
 		return r.WriteToAddrPort(b, a.AddrPort())
 	}
-	return r.sideConn.WriteTo(b, to)
+	return r.publisherConn.WriteTo(b, to)
 }
 
 // ReadFromAddrPort implements ice.AddrPortReaderWriter.
 func (r *helloRepeater) ReadFromAddrPort(b []byte) (int, netip.AddrPort, error) {
-	n, from, err := r.sideConn.ReadFromAddrPort(b)
-	if err == nil && n > 0 && isDTLS(b[:n]) {
+	n, from, err := r.publisherConn.ReadFromAddrPort(b)
+	if err == nil && n > 0 && IsDTLS(b[:n]) {
 		r.answered(from)
 	}
 	return n, from, err
@@ -82,31 +82,31 @@ func (r *helloRepeater) Close() error {
 	r.mu.Lock()
 	r.closed = true
 	for to := range r.waiting {
-		r.forget(to)
+		r.stopLocked(to)
 	}
 	r.mu.Unlock()
-	return r.sideConn.Close()
+	return r.publisherConn.Close()
 }
 
 func (r *helloRepeater) expectAnswer(record []byte, to netip.AddrPort) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.forget(to)
+	r.stopLocked(to)
 	if r.closed {
 		return
 	}
-	h := &hello{record: append([]byte(nil), record...)}
+	h := &pendingHello{record: append([]byte(nil), record...)}
 	h.timer = time.AfterFunc(helloRepeats[0], func() { r.repeat(h, to) })
 	r.waiting[to] = h
 }
 
-func (r *helloRepeater) repeat(h *hello, to netip.AddrPort) {
+func (r *helloRepeater) repeat(h *pendingHello, to netip.AddrPort) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.waiting[to] != h {
 		return
 	}
-	_, _ = r.sideConn.WriteToAddrPort(h.record, to) // as lost as the one before
+	_, _ = r.publisherConn.WriteToAddrPort(h.record, to) // as lost as the one before
 	if h.sent++; h.sent == len(helloRepeats) {
 		delete(r.waiting, to)
 		return
@@ -117,11 +117,11 @@ func (r *helloRepeater) repeat(h *hello, to netip.AddrPort) {
 func (r *helloRepeater) answered(from netip.AddrPort) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.forget(from)
+	r.stopLocked(from)
 }
 
-// forget is called with the lock held.
-func (r *helloRepeater) forget(to netip.AddrPort) {
+// stopLocked is called with the lock held.
+func (r *helloRepeater) stopLocked(to netip.AddrPort) {
 	if h := r.waiting[to]; h != nil {
 		h.timer.Stop()
 		delete(r.waiting, to)

@@ -11,13 +11,13 @@ import (
 // scriptedSide is a sideConn that records what was written and reads what the
 // test pushes.
 type scriptedSide struct {
-	*pipe
+	*Pipe
 	written chan []byte
 }
 
 func newScriptedSide() *scriptedSide {
 	s := &scriptedSide{written: make(chan []byte, 64)}
-	s.pipe = newPipe(8, &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 1}, &buffers{}, func(b []byte, _ netip.AddrPort) (int, error) {
+	s.Pipe = newPipe(8, &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 1}, &bufferPool{}, func(b []byte, _ netip.AddrPort) (int, error) {
 		s.written <- append([]byte(nil), b...)
 		return len(b), nil
 	})
@@ -43,7 +43,7 @@ func TestClientHelloIsRepeatedUntilAnswered(t *testing.T) {
 		if got := len(side.written); got != 3 {
 			t.Errorf("got %d ClientHellos in the first 100 ms, want 3", got)
 		}
-		if !side.push(handshakeRecord(0, 2), to) {
+		if !side.Push(handshakeRecord(0, 2), to) {
 			t.Fatal("the answer was not taken")
 		}
 		if _, _, err := r.ReadFromAddrPort(make([]byte, 64)); err != nil {

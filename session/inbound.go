@@ -24,8 +24,8 @@ const (
 	maxRestarts = 16
 	// trackBuffer is how much of a track may wait to be read, in bytes.
 	trackBuffer = 1 << 20
-	// strayTime is how long a packet that belongs to no track is remembered.
-	strayTime = 5 * time.Second
+	// unmatchedRetention is how long a packet that belongs to no track is remembered.
+	unmatchedRetention = 5 * time.Second
 	// maxPacket is the longest RTP packet that is taken, in bytes.
 	maxPacket = 2048
 )
@@ -38,7 +38,7 @@ const (
 // RTP packets come from the one goroutine of pion's SRTP session, RTCP packets
 // from that of its SRTCP session.
 type inbound struct {
-	to       inboundOwner
+	owner    inboundOwner
 	formats  [128]format
 	sections []*inboundSection
 	twccID   uint8 // 0: transport-wide feedback was not negotiated
@@ -51,9 +51,9 @@ type inbound struct {
 	tracks map[uint32]*IncomingTrack
 	closed bool
 
-	// strays is when the last packet came that belongs to no track, unix
+	// lastUnmatched is when the last packet came that belongs to no track, unix
 	// nanoseconds; 0: none did.
-	strays atomic.Int64
+	lastUnmatched atomic.Int64
 
 	twccMu sync.Mutex // guards twcc
 	twcc   *twcc.Recorder
@@ -69,8 +69,8 @@ type format struct {
 	other *format
 }
 
-// of returns the meaning of the payload type in a packet with this SSRC.
-func (f format) of(ssrc uint32) format {
+// forSSRC returns the meaning of the payload type in a packet with this SSRC.
+func (f format) forSSRC(ssrc uint32) format {
 	if f.other != nil {
 		if l := f.other.section.layers[0]; ssrc == l.ssrc || ssrc == l.rtxSSRC {
 			return *f.other
@@ -102,14 +102,14 @@ type inboundLayer struct {
 // inboundOwner is the publisher, as far as inbound needs it.
 type inboundOwner interface {
 	track(*IncomingTrack) bool // a new stream begins; false: it is not wanted
-	flood()                    // too many SSRCs; must not block
+	tooManySSRCs()             // too many SSRCs; must not block
 	feedback([]rtcp.Packet) error
 }
 
 // newInbound makes the demultiplexer of the sections.
-func newInbound(to inboundOwner, sections []*inboundSection) *inbound {
+func newInbound(owner inboundOwner, sections []*inboundSection) *inbound {
 	in := &inbound{
-		to:       to,
+		owner:    owner,
 		sections: sections,
 		sinks:    make(map[sinkKey]*sink),
 		tracks:   make(map[uint32]*IncomingTrack),
@@ -133,24 +133,24 @@ func newInbound(to inboundOwner, sections []*inboundSection) *inbound {
 	return in
 }
 
-// agree takes the header extensions that were negotiated, by section. It is
+// setExtensions takes the header extensions that were negotiated, by section. It is
 // called before the answer is sent, so before any packet can come.
-func (in *inbound) agree(extensions [][]extension, transportCC bool) {
+func (in *inbound) setExtensions(extensions [][]Extension, transportCC bool) {
 	for i, s := range in.sections {
 		if i >= len(extensions) {
 			return
 		}
 		for _, e := range extensions[i] { //nolint:gosec // bounded just above
-			s.extensions[e.id] = e.kind
-			switch e.kind {
-			case extensionRID:
-				s.ridID = e.id
-			case extensionRepairedRID:
-				s.repairedID = e.id
+			s.extensions[e.ID] = e.Kind
+			switch e.Kind {
+			case ExtensionRID:
+				s.ridID = e.ID
+			case ExtensionRepairedRID:
+				s.repairedID = e.ID
 			default:
 			}
-			if e.kind == egress.ExtensionTransportCC && transportCC {
-				in.twccID = e.id // the same in all sections (RFC 8843 section 9.2)
+			if e.Kind == egress.ExtensionTransportCC && transportCC {
+				in.twccID = e.ID // the same in all sections (RFC 8843 section 9.2)
 				in.twcc = twcc.NewRecorder(randomSSRC())
 			}
 		}
@@ -171,9 +171,9 @@ type sink struct {
 
 func (s *sink) Write(p []byte) (int, error) {
 	if s.rtcp {
-		s.in.control(p, time.Now())
+		s.in.handleRTCP(p, time.Now())
 	} else {
-		s.in.packet(p, time.Now())
+		s.in.handleRTP(p, time.Now())
 	}
 	return len(p), nil
 }
@@ -190,7 +190,7 @@ func (in *inbound) buffer(t packetio.BufferPacketType, ssrc uint32) io.ReadWrite
 	if s == nil {
 		s = &sink{in, key}
 		if len(in.sinks) == maxSSRCs {
-			in.to.flood()
+			in.owner.tooManySSRCs()
 			return s
 		}
 		in.sinks[key] = s
@@ -198,8 +198,8 @@ func (in *inbound) buffer(t packetio.BufferPacketType, ssrc uint32) io.ReadWrite
 	return s
 }
 
-// packet takes one decrypted RTP packet.
-func (in *inbound) packet(p []byte, now time.Time) {
+// handleRTP takes one decrypted RTP packet.
+func (in *inbound) handleRTP(p []byte, now time.Time) {
 	h := &in.header
 	n, err := h.Unmarshal(p)
 	if err != nil || h.Version != 2 || len(p) > maxPacket {
@@ -209,12 +209,12 @@ func (in *inbound) packet(p []byte, now time.Time) {
 	if padding := p[len(p)-1]; h.Padding && (padding == 0 || n+int(padding) > len(p)) {
 		return
 	}
-	in.record(h, now)
-	f := in.formats[h.PayloadType&0x7f].of(h.SSRC)
+	in.recordArrival(h, now)
+	f := in.formats[h.PayloadType&0x7f].forSSRC(h.SSRC)
 	switch {
 	case h.SSRC == 0: // libwebrtc probes the bandwidth with it
 	case f.section == nil:
-		in.strays.Store(now.UnixNano())
+		in.lastUnmatched.Store(now.UnixNano())
 	case f.rtx:
 		in.repair(f.section, p, n)
 	default:
@@ -236,7 +236,7 @@ func (in *inbound) repair(s *inboundSection, p []byte, headerLen int) {
 	if end-headerLen < 2 {
 		return // padding alone: a bandwidth probe
 	}
-	t := s.repaired(h, binary.BigEndian.Uint16(p[headerLen:]))
+	t := s.repairedTrack(h, binary.BigEndian.Uint16(p[headerLen:]))
 	if t == nil {
 		return
 	}
@@ -258,16 +258,16 @@ func (in *inbound) stream(s *inboundSection, h *rtp.Header) *IncomingTrack {
 		}
 	}
 	l := s.layer(h)
-	if l == nil || l.ssrc != 0 && l.ssrc != h.SSRC || l.restarts == maxRestarts || in.taken(h.SSRC) {
-		in.strays.Store(time.Now().UnixNano())
+	if l == nil || l.ssrc != 0 && l.ssrc != h.SSRC || l.restarts == maxRestarts || in.ssrcInUse(h.SSRC) {
+		in.lastUnmatched.Store(time.Now().UnixNano())
 		return nil
 	}
 	l.restarts++
 	if l.rid != "" {
 		l.rtxSSRC = 0 // to be learned again
 	}
-	t := newIncomingTrack(s, l.rid, h.SSRC, in.to.feedback)
-	if !in.to.track(t) {
+	t := newIncomingTrack(s, l.rid, h.SSRC, in.owner.feedback)
+	if !in.owner.track(t) {
 		return nil
 	}
 	in.mu.Lock()
@@ -284,32 +284,32 @@ func (in *inbound) stream(s *inboundSection, h *rtp.Header) *IncomingTrack {
 	return t
 }
 
-// taken tells whether an SSRC is that of a track already: of another section,
+// ssrcInUse tells whether an SSRC is that of a track already: of another section,
 // since an SSRC is one stream (RFC 3550 section 8.1).
-func (in *inbound) taken(ssrc uint32) bool {
+func (in *inbound) ssrcInUse(ssrc uint32) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	return in.tracks[ssrc] != nil
 }
 
-// astray is when the last packet came that belongs to no track; zero: never.
-func (in *inbound) astray() time.Time { return instant(in.strays.Load()) }
+// lastUnmatchedAt is when the last packet came that belongs to no track; zero: never.
+func (in *inbound) lastUnmatchedAt() time.Time { return unixTime(in.lastUnmatched.Load()) }
 
-// elsewhere tells whether packets of the publisher's tracks come from an address
+// sentFromUnknownAddr tells whether packets of the publisher's tracks come from an address
 // that is nobody's.
-func (in *inbound) elsewhere(s *marks, now time.Time) bool {
+func (in *inbound) sentFromUnknownAddr(s *Traces, now time.Time) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	for ssrc := range in.tracks {
-		if s.sends(ssrc, now) {
+		if s.HasSSRC(ssrc, now) {
 			return true
 		}
 	}
 	return false
 }
 
-// control takes one decrypted RTCP packet.
-func (in *inbound) control(p []byte, now time.Time) {
+// handleRTCP takes one decrypted RTCP packet.
+func (in *inbound) handleRTCP(p []byte, now time.Time) {
 	packets, err := rtcp.Unmarshal(p)
 	if err != nil {
 		return
@@ -332,8 +332,8 @@ func (in *inbound) control(p []byte, now time.Time) {
 	}
 }
 
-// record notes the arrival of a packet for transport-wide feedback.
-func (in *inbound) record(h *rtp.Header, now time.Time) {
+// recordArrival notes the arrival of a packet for transport-wide feedback.
+func (in *inbound) recordArrival(h *rtp.Header, now time.Time) {
 	if in.twccID == 0 {
 		return
 	}
@@ -346,8 +346,8 @@ func (in *inbound) record(h *rtp.Header, now time.Time) {
 	in.twcc.Record(h.SSRC, binary.BigEndian.Uint16(ext), now.Sub(in.since).Microseconds())
 }
 
-// arrivals is the transport-wide feedback that is due.
-func (in *inbound) arrivals() []rtcp.Packet {
+// twccFeedback is the transport-wide feedback that is due.
+func (in *inbound) twccFeedback() []rtcp.Packet {
 	if in.twccID == 0 {
 		return nil
 	}

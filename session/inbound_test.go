@@ -29,7 +29,7 @@ func (r *recorder) track(t *IncomingTrack) bool {
 	return !r.over
 }
 
-func (r *recorder) flood()                       { r.floods++ }
+func (r *recorder) tooManySSRCs()                { r.floods++ }
 func (r *recorder) feedback([]rtcp.Packet) error { return nil }
 
 // videoInbound knows VP8 as 96 with retransmissions as 97.
@@ -46,10 +46,10 @@ func videoInbound(layers ...inboundLayer) (*inbound, *recorder) {
 	s.extensions = make(map[uint8]egress.ExtensionKind)
 	r := &recorder{}
 	in := newInbound(r, []*inboundSection{&s})
-	in.agree([][]extension{{
-		{id: 3, uri: uriTransportCC, kind: egress.ExtensionTransportCC},
-		{id: 4, uri: uriRID, kind: extensionRID},
-		{id: 5, uri: uriRepairedRID, kind: extensionRepairedRID},
+	in.setExtensions([][]Extension{{
+		{ID: 3, uri: uriTransportCC, Kind: egress.ExtensionTransportCC},
+		{ID: 4, uri: uriRID, Kind: ExtensionRID},
+		{ID: 5, uri: uriRepairedRID, Kind: ExtensionRepairedRID},
 	}}, true)
 	return in, r
 }
@@ -109,11 +109,11 @@ func TestInboundRepair(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			in, r := videoInbound(c.layer)
-			in.packet(packetOf(t, rtp.Header{PayloadType: 96, SequenceNumber: 1, SSRC: 1}, "first"), time.Now())
+			in.handleRTP(packetOf(t, rtp.Header{PayloadType: 96, SequenceNumber: 1, SSRC: 1}, "first"), time.Now())
 			if _, got := next(t, r.tracks[0]); got != "first" {
 				t.Fatalf("got %q", got)
 			}
-			in.packet(c.packet, time.Now())
+			in.handleRTP(c.packet, time.Now())
 			p, got := next(t, r.tracks[0])
 			if got != c.want {
 				t.Fatalf("got %q, want %q", got, c.want)
@@ -136,7 +136,7 @@ func TestInboundDrops(t *testing.T) {
 		packetOf(t, rtp.Header{PayloadType: 96, SSRC: 0}, "a probe"),
 		packetOf(t, rtp.Header{PayloadType: 96, SSRC: 1}, string(make([]byte, maxPacket))),
 	} {
-		in.packet(b, time.Now())
+		in.handleRTP(b, time.Now())
 	}
 	if len(r.tracks) != 0 {
 		t.Errorf("%d tracks, want none", len(r.tracks))
@@ -147,7 +147,7 @@ func TestInboundDrops(t *testing.T) {
 func TestInboundChangeOfSSRC(t *testing.T) {
 	in, r := videoInbound(inboundLayer{})
 	for ssrc := range uint32(100) {
-		in.packet(packetOf(t, rtp.Header{PayloadType: 96, SSRC: ssrc + 1}, "x"), time.Now())
+		in.handleRTP(packetOf(t, rtp.Header{PayloadType: 96, SSRC: ssrc + 1}, "x"), time.Now())
 	}
 	if len(r.tracks) != maxRestarts {
 		t.Fatalf("%d tracks, want %d", len(r.tracks), maxRestarts)
@@ -174,12 +174,12 @@ func TestInboundOneSSRCInTwoSections(t *testing.T) {
 		codec: Codec{PayloadType: 111, RTPCodecCapability: webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypeOpus, ClockRate: 48000}},
 	}
 	in.formats[111] = format{section: sound}
-	in.packet(packetOf(t, rtp.Header{PayloadType: 96, SSRC: 1}, "picture"), time.Now())
-	in.packet(packetOf(t, rtp.Header{PayloadType: 111, SSRC: 1}, "sound"), time.Now())
-	if len(r.tracks) != 1 || in.astray().IsZero() {
-		t.Errorf("%d tracks, stray since %v: want one, and the other's packet astray", len(r.tracks), in.astray())
+	in.handleRTP(packetOf(t, rtp.Header{PayloadType: 96, SSRC: 1}, "picture"), time.Now())
+	in.handleRTP(packetOf(t, rtp.Header{PayloadType: 111, SSRC: 1}, "sound"), time.Now())
+	if len(r.tracks) != 1 || in.lastUnmatchedAt().IsZero() {
+		t.Errorf("%d tracks, stray since %v: want one, and the other's packet astray", len(r.tracks), in.lastUnmatchedAt())
 	}
-	in.packet(packetOf(t, rtp.Header{PayloadType: 111, SSRC: 2}, "sound"), time.Now())
+	in.handleRTP(packetOf(t, rtp.Header{PayloadType: 111, SSRC: 2}, "sound"), time.Now())
 	if len(r.tracks) != 2 {
 		t.Fatalf("%d tracks, want two with SSRCs of their own", len(r.tracks))
 	}
@@ -195,7 +195,7 @@ func TestInboundOneSSRCInTwoSections(t *testing.T) {
 func TestInboundAfterTheEnd(t *testing.T) {
 	in, r := videoInbound(inboundLayer{})
 	r.over = true
-	in.packet(packetOf(t, rtp.Header{PayloadType: 96, SSRC: 1}, "x"), time.Now())
+	in.handleRTP(packetOf(t, rtp.Header{PayloadType: 96, SSRC: 1}, "x"), time.Now())
 	if in.report(1, time.Now()) != nil {
 		t.Error("a track that was not wanted is reported")
 	}
@@ -222,7 +222,7 @@ func TestInboundFlood(t *testing.T) {
 func TestInboundControl(t *testing.T) {
 	in, r := videoInbound(inboundLayer{})
 	now := time.Now()
-	in.packet(packetOf(t, rtp.Header{PayloadType: 96, SequenceNumber: 7, SSRC: 1}, "x"), now)
+	in.handleRTP(packetOf(t, rtp.Header{PayloadType: 96, SequenceNumber: 7, SSRC: 1}, "x"), now)
 	var ntp uint64
 	r.tracks[0].OnSenderReport = func(n uint64, _ uint32, _ time.Time) { ntp = n }
 	for _, ssrc := range []uint32{1, 2} {
@@ -230,9 +230,9 @@ func TestInboundControl(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		in.control(b, now)
+		in.handleRTCP(b, now)
 	}
-	in.control([]byte{1, 2, 3}, now)
+	in.handleRTCP([]byte{1, 2, 3}, now)
 	if ntp != 0x1122334455667789 {
 		t.Errorf("sender report %x", ntp)
 	}
@@ -298,7 +298,7 @@ func TestInboundAllocations(t *testing.T) {
 	out := make([]byte, maxPacket)
 	now := time.Now()
 	run := func() {
-		in.packet(b, now)
+		in.handleRTP(b, now)
 		if _, err := r.tracks[0].Read(out); err != nil {
 			t.Fatal(err)
 		}
@@ -318,7 +318,7 @@ func BenchmarkInbound(b *testing.B) {
 	now := time.Now()
 	b.ReportAllocs()
 	for b.Loop() {
-		in.packet(packet, now)
+		in.handleRTP(packet, now)
 		if _, err := r.tracks[0].Read(out); err != nil {
 			b.Fatal(err)
 		}
@@ -340,13 +340,13 @@ func FuzzInbound(f *testing.F) {
 		if layers {
 			in, r = videoInbound(inboundLayer{rid: "h"}, inboundLayer{rid: "l"})
 		}
-		in.packet(layerPacket(t, rtp.Header{PayloadType: 96, SSRC: 1, SequenceNumber: 2}, 4, "h", "first"), time.Now())
+		in.handleRTP(layerPacket(t, rtp.Header{PayloadType: 96, SSRC: 1, SequenceNumber: 2}, 4, "h", "first"), time.Now())
 		if control {
-			in.control(b, time.Now())
+			in.handleRTCP(b, time.Now())
 		} else {
-			in.packet(b, time.Now())
+			in.handleRTP(b, time.Now())
 		}
-		in.arrivals()
+		in.twccFeedback()
 		in.report(1, time.Now())
 		for _, track := range r.tracks {
 			for track.packets.Count() > 0 {

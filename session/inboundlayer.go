@@ -2,9 +2,9 @@ package session
 
 import "github.com/pion/rtp"
 
-// reach is how far the number of a repaired packet may lie behind the newest
+// repairWindow is how far the number of a repaired packet may lie behind the newest
 // of the stream that it belongs to.
-const reach = 1024
+const repairWindow = 1024
 
 // layer tells which layer a packet of an SSRC not seen before begins, nil when
 // it does not say. Publishers say it with the first packets of a stream only
@@ -13,11 +13,11 @@ func (s *inboundSection) layer(h *rtp.Header) *inboundLayer {
 	if first := s.layers[0]; first.rid == "" {
 		return first
 	}
-	return s.named(h, s.ridID)
+	return s.layerByRID(h, s.ridID)
 }
 
-// named finds the layer that a header extension names.
-func (s *inboundSection) named(h *rtp.Header, id uint8) *inboundLayer {
+// layerByRID finds the layer that a header extension names.
+func (s *inboundSection) layerByRID(h *rtp.Header, id uint8) *inboundLayer {
 	if id == 0 {
 		return nil
 	}
@@ -30,10 +30,10 @@ func (s *inboundSection) named(h *rtp.Header, id uint8) *inboundLayer {
 	return nil
 }
 
-// repaired tells which track a retransmission belongs to, nil when that is not
+// repairedTrack tells which track a retransmission belongs to, nil when that is not
 // known: by its SSRC, by the rid that it repairs, or else, as RFC 4588 section
 // 5.3 has it, by the number that was asked for.
-func (s *inboundSection) repaired(h *rtp.Header, number uint16) *IncomingTrack {
+func (s *inboundSection) repairedTrack(h *rtp.Header, number uint16) *IncomingTrack {
 	if only := s.layers[0]; only.rid == "" {
 		if only.rtxSSRC != 0 && only.rtxSSRC != h.SSRC {
 			return nil
@@ -45,9 +45,9 @@ func (s *inboundSection) repaired(h *rtp.Header, number uint16) *IncomingTrack {
 			return l.track
 		}
 	}
-	l := s.named(h, s.repairedID)
+	l := s.layerByRID(h, s.repairedID)
 	if l == nil {
-		l = s.associated(number)
+		l = s.layerBySequence(number)
 	}
 	if l == nil {
 		return nil
@@ -56,11 +56,11 @@ func (s *inboundSection) repaired(h *rtp.Header, number uint16) *IncomingTrack {
 	return l.track
 }
 
-// associated is the one layer among whose recent numbers this is, nil when
+// layerBySequence is the one layer among whose recent numbers this is, nil when
 // none or several could be meant.
-func (s *inboundSection) associated(number uint16) (found *inboundLayer) {
+func (s *inboundSection) layerBySequence(number uint16) (found *inboundLayer) {
 	for _, l := range s.layers {
-		if l.rtxSSRC != 0 || l.track == nil || !l.track.reception.recent(number) {
+		if l.rtxSSRC != 0 || l.track == nil || !l.track.reception.isRecent(number) {
 			continue
 		}
 		if found != nil {
@@ -71,9 +71,9 @@ func (s *inboundSection) associated(number uint16) (found *inboundLayer) {
 	return found
 }
 
-// recent tells whether a number is one of the last that were received.
-func (r *reception) recent(number uint16) bool {
+// isRecent tells whether a number is one of the last that were received.
+func (r *reception) isRecent(number uint16) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.started && uint16(r.highest)-number < reach
+	return r.started && uint16(r.highest)-number < repairWindow
 }

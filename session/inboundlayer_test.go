@@ -23,9 +23,9 @@ func TestInboundLayers(t *testing.T) {
 	media := func(ssrc uint32, rid, payload string) {
 		h := rtp.Header{PayloadType: 96, SSRC: ssrc, SequenceNumber: 1}
 		if rid == "" {
-			in.packet(packetOf(t, h, payload), time.Now())
+			in.handleRTP(packetOf(t, h, payload), time.Now())
 		} else {
-			in.packet(layerPacket(t, h, 4, rid, payload), time.Now())
+			in.handleRTP(layerPacket(t, h, 4, rid, payload), time.Now())
 		}
 	}
 	media(9, "", "too early")
@@ -66,7 +66,7 @@ func TestInboundLayers(t *testing.T) {
 func TestInboundLayerRestartsAreBounded(t *testing.T) {
 	in, r := videoInbound(inboundLayer{rid: "h"}, inboundLayer{rid: "l"})
 	for ssrc := range uint32(50) {
-		in.packet(layerPacket(t, rtp.Header{PayloadType: 96, SSRC: ssrc + 1}, 4, "h", "x"), time.Now())
+		in.handleRTP(layerPacket(t, rtp.Header{PayloadType: 96, SSRC: ssrc + 1}, 4, "h", "x"), time.Now())
 	}
 	if len(r.tracks) != maxRestarts {
 		t.Errorf("got %d tracks, want %d", len(r.tracks), maxRestarts)
@@ -77,8 +77,8 @@ func TestInboundLayerRestartsAreBounded(t *testing.T) {
 // SSRC, and without the extension by the number that they carry.
 func TestInboundLayerRepair(t *testing.T) {
 	in, r := videoInbound(inboundLayer{rid: "h"}, inboundLayer{rid: "l"})
-	in.packet(layerPacket(t, rtp.Header{PayloadType: 96, SSRC: 1, SequenceNumber: 1000}, 4, "h", "h"), time.Now())
-	in.packet(layerPacket(t, rtp.Header{PayloadType: 96, SSRC: 2, SequenceNumber: 40000}, 4, "l", "l"), time.Now())
+	in.handleRTP(layerPacket(t, rtp.Header{PayloadType: 96, SSRC: 1, SequenceNumber: 1000}, 4, "h", "h"), time.Now())
+	in.handleRTP(layerPacket(t, rtp.Header{PayloadType: 96, SSRC: 2, SequenceNumber: 40000}, 4, "l", "l"), time.Now())
 	h, l := r.tracks[0], r.tracks[1]
 	_, _ = next(t, h)
 	_, _ = next(t, l)
@@ -86,9 +86,9 @@ func TestInboundLayerRepair(t *testing.T) {
 		payload := string([]byte{byte(number >> 8), byte(number)}) + "again"
 		p := rtp.Header{PayloadType: 97, SSRC: ssrc, SequenceNumber: 1}
 		if rid != "" {
-			in.packet(layerPacket(t, p, 5, rid, payload), time.Now())
+			in.handleRTP(layerPacket(t, p, 5, rid, payload), time.Now())
 		} else {
-			in.packet(packetOf(t, p, payload), time.Now())
+			in.handleRTP(packetOf(t, p, payload), time.Now())
 		}
 	}
 	check := func(what string, track *IncomingTrack, number uint16) {
@@ -120,10 +120,10 @@ func TestInboundLayerRepair(t *testing.T) {
 func TestInboundLayerRepairAmbiguous(t *testing.T) {
 	in, r := videoInbound(inboundLayer{rid: "h"}, inboundLayer{rid: "l"})
 	for i, rid := range []string{"h", "l"} {
-		in.packet(layerPacket(t, rtp.Header{PayloadType: 96, SSRC: uint32(i + 1), SequenceNumber: 7}, 4, rid, rid), time.Now())
+		in.handleRTP(layerPacket(t, rtp.Header{PayloadType: 96, SSRC: uint32(i + 1), SequenceNumber: 7}, 4, rid, rid), time.Now())
 		_, _ = next(t, r.tracks[i])
 	}
-	in.packet(packetOf(t, rtp.Header{PayloadType: 97, SSRC: 9}, "\x00\x06again"), time.Now())
+	in.handleRTP(packetOf(t, rtp.Header{PayloadType: 97, SSRC: 9}, "\x00\x06again"), time.Now())
 	for _, track := range r.tracks {
 		if _, got := next(t, track); got != "" {
 			t.Errorf("%s: got %q", track.RID, got)
@@ -137,7 +137,7 @@ func TestInboundLayerAllocations(t *testing.T) {
 	out := make([]byte, maxPacket)
 	now := time.Now()
 	run := func() {
-		in.packet(b, now)
+		in.handleRTP(b, now)
 		if _, err := r.tracks[0].Read(out); err != nil {
 			t.Fatal(err)
 		}

@@ -31,7 +31,7 @@ func (o *Offer) PlanIngest() (*IngestPlan, error) {
 		if len(s.Codecs) == 0 {
 			return nil, refuse(ProblemNoCommonCodec, "section %q offers no codec that is carried here", s.MID)
 		}
-		c := choose(s.Codecs)
+		c := chooseCodec(s.Codecs)
 		if err := s.checkLayers(c); err != nil {
 			return nil, err
 		}
@@ -43,7 +43,7 @@ func (o *Offer) PlanIngest() (*IngestPlan, error) {
 		}
 		plan.Codecs[i] = c
 		plan.TWCC = plan.TWCC || slices.ContainsFunc(c.RTCPFeedback, isTransportCC)
-		for _, e := range answered(s.extensions, "recvonly") {
+		for _, e := range answerExtensions(s.extensions, "recvonly") {
 			capability := webrtc.RTPHeaderExtensionCapability{URI: e.uri}
 			if !slices.Contains(plan.Extensions, capability) {
 				plan.Extensions = append(plan.Extensions, capability)
@@ -62,9 +62,9 @@ func (s *Section) announcesSSRCs(c Codec) bool {
 	return s.layers == nil && s.source.ssrc != "" && (c.RTXPayloadType == 0 || s.source.rtx != "")
 }
 
-// choose takes the first codec offered: clients put what they want first. A
+// chooseCodec takes the first codec offered: clients put what they want first. A
 // packetization mode of H264 that cannot split frames gives way to one that can.
-func choose(codecs []Codec) Codec {
+func chooseCodec(codecs []Codec) Codec {
 	first := codecs[0]
 	if first.MimeType != webrtc.MimeTypeH264 || packetizationMode(parameters(first.SDPFmtpLine)) == 1 {
 		return first
@@ -74,7 +74,7 @@ func choose(codecs []Codec) Codec {
 		if c.MimeType != first.MimeType || packetizationMode(parameters(c.SDPFmtpLine)) != 1 {
 			continue
 		}
-		if score := match(c, first.RTPCodecCapability); score > top {
+		if score := matchScore(c, first.RTPCodecCapability); score > top {
 			best, top = c, score
 		}
 	}
@@ -114,7 +114,7 @@ func (o *Offer) rewrite(codecs []Codec) (string, error) {
 		if s.rsize {
 			m.WithPropertyAttribute("rtcp-rsize")
 		}
-		for _, e := range answered(s.extensions, "recvonly") {
+		for _, e := range answerExtensions(s.extensions, "recvonly") {
 			e.direction = "" // pion does not know directions here
 			m.Attributes = append(m.Attributes, e.attribute())
 		}
@@ -203,23 +203,23 @@ func (s *Section) finish(m *sdp.MediaDescription) (*answerSection, error) {
 			c.RTXPayloadType = 0
 		}
 		c.RTCPFeedback = slices.DeleteFunc(slices.Clone(c.RTCPFeedback), func(f webrtc.RTCPFeedback) bool { return !p.has(pt, f) })
-		c.SDPFmtpLine = receiving(c.SDPFmtpLine)
+		c.SDPFmtpLine = withoutSenderParameters(c.SDPFmtpLine)
 		a.codecs = append(a.codecs, c)
 	}
 	if len(a.codecs) == 0 {
 		return nil, refuse(ProblemNoCommonCodec, "no codec of section %q can be received", s.MID)
 	}
 	agreed := parseExtensions(m.Attributes)
-	for _, e := range answered(s.extensions, "recvonly") {
-		if slices.ContainsFunc(agreed, func(g extension) bool { return g.uri == e.uri && g.id == e.id }) {
+	for _, e := range answerExtensions(s.extensions, "recvonly") {
+		if slices.ContainsFunc(agreed, func(g Extension) bool { return g.uri == e.uri && g.ID == e.ID }) {
 			a.extensions = append(a.extensions, e)
 		}
 	}
 	return a, nil
 }
 
-// receiving leaves out of an fmtp line what only a sender says of its stream.
-func receiving(fmtp string) string {
+// withoutSenderParameters leaves out of an fmtp line what only a sender says of its stream.
+func withoutSenderParameters(fmtp string) string {
 	var keep []string
 	for part := range strings.SplitSeq(fmtp, ";") {
 		if part = strings.TrimSpace(part); part != "" && !strings.HasPrefix(strings.ToLower(part), "sprop-") {

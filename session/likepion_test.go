@@ -43,7 +43,7 @@ func (r *pionResponder) decode(b []byte) error {
 
 // judge checks the decoded request against a generation and writes the reply;
 // an empty reply means silence.
-func (r *pionResponder) judge(g *generation, from netip.AddrPort) (verdict, []byte) {
+func (r *pionResponder) judge(g *Generation, from netip.AddrPort) (CheckResult, []byte) {
 	// RFC 8489 section 14.5: attributes behind MESSAGE-INTEGRITY are not covered by
 	// it and do not count, but for FINGERPRINT.
 	covered := r.request.Attributes
@@ -54,28 +54,28 @@ func (r *pionResponder) judge(g *generation, from netip.AddrPort) (verdict, []by
 			break
 		}
 	}
-	if string(r.remote) != g.remote.ufrag {
-		return checkIntegrity, nil
+	if string(r.remote) != g.Remote.UFrag {
+		return CheckIntegrity, nil
 	}
 	if !protected {
-		return checkMalformed, r.refuse(stun.CodeBadRequest, nil, nil)
+		return CheckMalformed, r.refuse(stun.CodeBadRequest, nil, nil)
 	}
 	if pionKey(g).Check(&r.request) != nil {
-		return checkIntegrity, nil
+		return CheckIntegrity, nil
 	}
 	if r.request.Contains(stun.AttrFingerprint) && stun.Fingerprint.Check(&r.request) != nil {
-		return checkIntegrity, nil
+		return CheckIntegrity, nil
 	}
-	v := checkAccepted
+	v := CheckAccepted
 	var unknown stun.UnknownAttributes
 	for _, a := range covered {
 		switch a.Type {
 		case stun.AttrUseCandidate:
-			v = checkNominated
+			v = CheckNominated
 		case stun.AttrICEControlled:
 			// Two agents that both say controlled: a lite agent never controls (RFC 8445
 			// section 6.1.1), so the sender has to change over.
-			return checkRoleConflict, r.refuse(stun.CodeRoleConflict, pionKey(g), nil)
+			return CheckRoleConflict, r.refuse(stun.CodeRoleConflict, pionKey(g), nil)
 		case stun.AttrUsername, stun.AttrPriority, stun.AttrRealm, stun.AttrNonce:
 		default:
 			if a.Type.Required() {
@@ -84,7 +84,7 @@ func (r *pionResponder) judge(g *generation, from netip.AddrPort) (verdict, []by
 		}
 	}
 	if len(unknown) > 0 {
-		return checkUnknown, r.refuse(stun.CodeUnknownAttribute, pionKey(g), unknown)
+		return CheckUnknown, r.refuse(stun.CodeUnknownAttribute, pionKey(g), unknown)
 	}
 	return v, r.build(stun.BindingSuccess,
 		&stun.XORMappedAddress{IP: from.Addr().AsSlice(), Port: int(from.Port())}, pionKey(g), stun.Fingerprint)
@@ -112,31 +112,31 @@ func (r *pionResponder) build(setters ...stun.Setter) []byte {
 }
 
 // pionKey is what package stun takes for the password of a generation.
-func pionKey(g *generation) stun.MessageIntegrity {
-	return stun.NewShortTermIntegrity(g.local.pwd)
+func pionKey(g *Generation) stun.MessageIntegrity {
+	return stun.NewShortTermIntegrity(g.Local.Pwd)
 }
 
 // asPionDoes fails unless both responders make the same of a datagram, and ours
 // leaves it as it was.
-func asPionDoes(t *testing.T, g *generation, from netip.AddrPort, b []byte) (v verdict, decoded bool) {
+func asPionDoes(t *testing.T, g *Generation, from netip.AddrPort, b []byte) (v CheckResult, decoded bool) {
 	t.Helper()
 	if len(b) > 0 && b[0] >= 4 {
 		return 0, false // no STUN; never gets here (RFC 7983 section 7)
 	}
 	var want pionResponder
-	var got responder
+	var got Responder
 	ours := bytes.Clone(b)
-	errWant, errGot := want.decode(b), got.decode(ours)
+	errWant, errGot := want.decode(b), got.Decode(ours)
 	if (errWant == nil) != (errGot == nil) {
 		t.Fatalf("%x: got %v, want %v", b, errGot, errWant)
 	}
 	if errWant != nil {
 		return 0, false
 	}
-	if !bytes.Equal(got.local, want.local) || !bytes.Equal(got.remote, want.remote) {
-		t.Fatalf("%x: got user %q:%q, want %q:%q", b, got.local, got.remote, want.local, want.remote)
+	if !bytes.Equal(got.Local, want.local) || !bytes.Equal(got.Remote, want.remote) {
+		t.Fatalf("%x: got user %q:%q, want %q:%q", b, got.Local, got.Remote, want.local, want.remote)
 	}
-	v, reply := got.judge(g, from)
+	v, reply := got.Verify(g, from)
 	wantV, wantReply := want.judge(g, from)
 	if v != wantV || !bytes.Equal(reply, wantReply) {
 		t.Fatalf("%x:\n got verdict %d, reply %x\nwant verdict %d, reply %x", b, v, reply, wantV, wantReply)
@@ -173,7 +173,7 @@ func (r mixer) odds(n int) bool { return r.IntN(n) == 0 }
 
 // check is one for g, with this and that before and behind MESSAGE-INTEGRITY,
 // and sometimes something broken.
-func (r mixer) check(g *generation) []byte {
+func (r mixer) check(g *Generation) []byte {
 	m := stun.New()
 	m.TransactionID = [12]byte(r.bytes(12))
 	m.SetType(stun.BindingRequest)
@@ -188,7 +188,7 @@ func (r mixer) check(g *generation) []byte {
 		some(12)
 	}
 	if !r.odds(10) {
-		add(stun.NewUsername(g.local.ufrag + ":" + g.remote.ufrag))
+		add(stun.NewUsername(g.Local.UFrag + ":" + g.Remote.UFrag))
 	}
 	if r.odds(2) {
 		add(stun.RawAttribute{Type: stun.AttrPriority, Value: r.bytes(4)})
@@ -225,16 +225,16 @@ func (r mixer) check(g *generation) []byte {
 // a responder on package stun.
 func TestChecksLikePion(t *testing.T) {
 	r := mixer{rand.New(rand.NewPCG(1, 2))}
-	generations := []*generation{
-		newGeneration(credentials{"local123", "0123456789abcdef01234567"}, credentials{"remote12", "x"}),
-		newGeneration(credentials{"l", string(r.bytes(64))}, credentials{"", "x"}),
-		newGeneration(credentials{"longpassword", string(r.bytes(200))}, credentials{"r:r", "x"}),
+	generations := []*Generation{
+		NewGeneration(Credentials{"local123", "0123456789abcdef01234567"}, Credentials{"remote12", "x"}),
+		NewGeneration(Credentials{"l", string(r.bytes(64))}, Credentials{"", "x"}),
+		NewGeneration(Credentials{"longpassword", string(r.bytes(200))}, Credentials{"r:r", "x"}),
 	}
 	addresses := []netip.AddrPort{
 		netip.MustParseAddrPort("192.0.2.1:1"), netip.MustParseAddrPort("[2001:db8::1]:65535"),
 		netip.MustParseAddrPort("[::ffff:192.0.2.1]:8000"), netip.MustParseAddrPort("[fe80::1%lo]:8000"),
 	}
-	var seen [verdicts]int
+	var seen [numCheckResults]int
 	refused := 0
 	for i := range testwait.Size(15000, 60000) {
 		v, decoded := asPionDoes(t, generations[i%3], addresses[r.IntN(len(addresses))], r.check(generations[i%3]))
@@ -257,21 +257,21 @@ func TestChecksLikePion(t *testing.T) {
 // FuzzLikePion: whatever the bytes, with a MESSAGE-INTEGRITY that is right put
 // behind the first protected bytes of them, both responders say the same.
 func FuzzLikePion(f *testing.F) {
-	g := newGeneration(credentials{"local123", "0123456789abcdef01234567"}, credentials{"remote12", "x"})
+	g := NewGeneration(Credentials{"local123", "0123456789abcdef01234567"}, Credentials{"remote12", "x"})
 	plain := request(f, "local123:remote12", stun.RawAttribute{Type: stun.AttrUseCandidate})
 	f.Add(plain, uint16(0))
 	f.Add(plain[:len(plain)-32], uint16(len(plain)-32))
 	f.Add(append(plain[:len(plain)-32:len(plain)-32], 0x80, 0x28, 0, 4, 1, 2, 3, 4), uint16(len(plain)-32))
 	from := netip.MustParseAddrPort("192.0.2.1:8000")
 	f.Fuzz(func(t *testing.T, b []byte, protected uint16) {
-		if len(b) > maxDatagram-integritySize {
+		if len(b) > MaxDatagram-integritySize {
 			return
 		}
 		b = bytes.Clone(b)
 		if n := int(protected) &^ 3; n >= 20 && n <= len(b) {
 			binary.BigEndian.PutUint16(b[2:], uint16(n-20+integritySize))
 			var h hmac
-			mac := append([]byte{0, attrIntegrity, 0, 20}, h.of(g.integrity, b[:n])...)
+			mac := append([]byte{0, attrIntegrity, 0, 20}, h.compute(g.integrity, b[:n])...)
 			b = append(b[:n:n], append(mac, b[n:]...)...)
 			binary.BigEndian.PutUint16(b[2:], uint16(len(b)-20))
 		}

@@ -31,6 +31,6 @@ type Census struct {
 
 // Census is cheap enough for every offer.
 func (t *Table) Census(r Role) Census {
-	c := t.admission.census(r)
+	c := t.admission.counts(r)
 	return Census{Connecting: int(c.unconnected.Load()), Connected: int(c.live.Load()), Joined: c.joined.Load()}
 }

@@ -6,35 +6,35 @@ import (
 	"github.com/sluicemedia/sluice/egress"
 )
 
-// lossWatch watches how much of what is sent to a viewer is lost on the way. Its
+// lossMonitor watches how much of what is sent to a viewer is lost on the way. Its
 // reports alone do not tell: browsers leave out of them what came in a second try,
 // but each such packet had to be asked for.
-type lossWatch struct {
+type lossMonitor struct {
 	meter          egress.LossMeter
-	packets, asked uint64         // at the last look
+	packets, nacks uint64         // at the last look
 	arrival        egress.Arrival // at the last look
-	well           egress.Arrival // at the last one at which little was lost
-	deaf           int8           // looks in a row since whose beginning nothing arrives
+	baseline       egress.Arrival // at the last one at which little was lost
+	unacked        int8           // looks in a row since whose beginning nothing arrives
 }
 
 const (
-	// deafLooks is how many make sure that nothing arrives.
-	deafLooks = 3
-	// manyStuck is how many packets tell what they have in common.
-	manyStuck = 10
+	// blockedSamples is how many make sure that nothing arrives.
+	blockedSamples = 3
+	// minStuckPackets is how many packets tell what they have in common.
+	minStuckPackets = 10
 )
 
-// look names what is wrong with the way to the viewer, "" for nothing. It is called
+// sample names what is wrong with the way to the viewer, "" for nothing. It is called
 // by the sweeper alone.
-func (w *lossWatch) look(now time.Time, s egress.ViewerStats) Cause {
+func (w *lossMonitor) sample(now time.Time, s egress.ViewerStats) Cause {
 	if w.meter.Due(now) {
-		w.listen(s)
+		w.countUnacked(s)
 	}
-	poor := w.poor(now, s)
+	poor := w.isPoor(now, s)
 	switch {
-	case w.deaf >= deafLooks:
+	case w.unacked >= blockedSamples:
 		return CauseMediaBlocked
-	case poor && w.large(s.Arrival):
+	case poor && w.losesLargePackets(s.Arrival):
 		return CausePathMTU
 	case poor:
 		return CausePoorLink
@@ -42,38 +42,38 @@ func (w *lossWatch) look(now time.Time, s egress.ViewerStats) Cause {
 	return ""
 }
 
-// listen counts the looks since which media was sent and reports came that
+// countUnacked counts the looks since which media was sent and reports came that
 // acknowledge none of it.
-func (w *lossWatch) listen(s egress.ViewerStats) {
+func (w *lossMonitor) countUnacked(s egress.ViewerStats) {
 	switch a := s.Arrival; {
 	case a.Progress != w.arrival.Progress || s.Packets == w.packets:
-		w.deaf = 0
-	case a.Reports != w.arrival.Reports && w.deaf < deafLooks:
-		w.deaf++
+		w.unacked = 0
+	case a.Reports != w.arrival.Reports && w.unacked < blockedSamples:
+		w.unacked++
 	}
 	w.arrival = s.Arrival
 }
 
-// large tells whether it is large packets that do not get through, however often
+// losesLargePackets tells whether it is large packets that do not get through, however often
 // they are sent. Were it chance, small ones would be among them as they are among
 // all.
-func (w *lossWatch) large(a egress.Arrival) bool {
-	large, small := a.Large-w.well.Large, a.Small-w.well.Small
-	stuck, chance := a.StuckLarge-w.well.StuckLarge, a.StuckSmall-w.well.StuckSmall
-	return stuck >= manyStuck && stuck*small >= 3*large && 5*chance*large <= stuck*small
+func (w *lossMonitor) losesLargePackets(a egress.Arrival) bool {
+	large, small := a.Large-w.baseline.Large, a.Small-w.baseline.Small
+	stuck, chance := a.StuckLarge-w.baseline.StuckLarge, a.StuckSmall-w.baseline.StuckSmall
+	return stuck >= minStuckPackets && stuck*small >= 3*large && 5*chance*large <= stuck*small
 }
 
-func (w *lossWatch) poor(now time.Time, s egress.ViewerStats) bool {
+func (w *lossMonitor) isPoor(now time.Time, s egress.ViewerStats) bool {
 	if !w.meter.Due(now) {
 		return w.meter.Poor()
 	}
 	share := s.LossFraction
 	if sent := s.Packets - w.packets; sent > 0 {
-		share = max(share, float64(s.NACKs-w.asked)/float64(sent))
+		share = max(share, float64(s.NACKs-w.nacks)/float64(sent))
 	}
 	if share < egress.WellLoss {
-		w.well = s.Arrival
+		w.baseline = s.Arrival
 	}
-	w.packets, w.asked = s.Packets, s.NACKs
+	w.packets, w.nacks = s.Packets, s.NACKs
 	return w.meter.Observe(now, share)
 }

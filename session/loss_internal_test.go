@@ -34,14 +34,14 @@ func TestLossWatch(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			var w lossWatch
+			var w lossMonitor
 			var s egress.ViewerStats
 			now, poor := time.Unix(1_000, 0), false
 			for _, sec := range tt.seconds {
 				now = now.Add(time.Second)
 				s.Packets, s.NACKs, s.LossFraction = s.Packets+sec.packets, s.NACKs+sec.asked, sec.reported
-				poor = w.poor(now, s)
-				if again := w.poor(now.Add(100*time.Millisecond), s); again != poor {
+				poor = w.isPoor(now, s)
+				if again := w.isPoor(now.Add(100*time.Millisecond), s); again != poor {
 					t.Errorf("looked again at once: got %t, want %t", again, poor)
 				}
 			}
@@ -90,7 +90,7 @@ func TestWhatIsLost(t *testing.T) {
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			var w lossWatch
+			var w lossMonitor
 			var s egress.ViewerStats
 			now, got := time.Unix(1_000, 0), Cause("")
 			for _, sec := range tt.seconds {
@@ -101,7 +101,7 @@ func TestWhatIsLost(t *testing.T) {
 					a.Reports, a.Progress = a.Reports+sec.Arrival.Reports, a.Progress+sec.Arrival.Progress
 					a.Large, a.Small = a.Large+sec.Arrival.Large, a.Small+sec.Arrival.Small
 					a.StuckLarge, a.StuckSmall = a.StuckLarge+sec.Arrival.StuckLarge, a.StuckSmall+sec.Arrival.StuckSmall
-					got = w.look(now, s)
+					got = w.sample(now, s)
 				}
 			}
 			if got != tt.want {

@@ -14,16 +14,16 @@ import (
 )
 
 const (
-	// sideQueue is how many datagrams of publishers may wait for the ice package.
-	sideQueue = 2048
+	// publisherQueue is how many datagrams of publishers may wait for the ice package.
+	publisherQueue = 2048
 )
 
-// owner is what a ufrag or an address belongs to. Both methods are called by
+// Owner is what a ufrag or an address belongs to. Both methods are called by
 // the mux's read loop, must not block and must not keep b.
-type owner interface {
+type Owner interface {
 	// check takes a STUN request whose USERNAME begins with a ufrag of the owner;
 	// b was decoded into r.
-	check(r *responder, b []byte, from netip.AddrPort)
+	check(r *Responder, b []byte, from netip.AddrPort)
 	// datagram takes everything else from an address of the owner.
 	datagram(b []byte, from netip.AddrPort)
 }
@@ -32,53 +32,53 @@ type owner interface {
 // to: connectivity checks by the ufrag in them, the rest by source address. An
 // address becomes a session's only by an authenticated check.
 type mux struct {
-	conn    *udp.Conn // the first of sockets
-	sockets mediaSockets
-	local   *net.UDPAddr
-	side    *pipe // what publishers sent; read by the ice package
-	buffers *buffers
-	count   counters
-	marks   *marks
-	log     *slog.Logger
-	done    chan struct{} // closed when the read loop has ended
+	conn       *udp.Conn // the first of sockets
+	sockets    mediaSockets
+	local      *net.UDPAddr
+	Publishers *Pipe // what publishers sent; read by the ice package
+	buffers    *bufferPool
+	Counters   Counters
+	Traces     *Traces
+	log        *slog.Logger
+	done       chan struct{} // closed when the read loop has ended
 
 	mu     sync.RWMutex // guards the maps; owners' locks are taken before it, never under it
-	ufrags map[string]owner
-	addrs  map[netip.AddrPort]owner
+	ufrags map[string]Owner
+	addrs  map[netip.AddrPort]Owner
 	// pending are publishers' checks that the ice package has not answered yet.
-	pending map[netip.AddrPort]*route
+	pending map[netip.AddrPort]*Route
 	paths   map[netip.AddrPort]*Path // by their labels
 	sources sources
 
 	labels atomic.Uint64 // given out
-	// aside takes what belongs to a STUN or TURN server on the same port; nil: nobody.
-	aside atomic.Pointer[pipe]
+	// stunServer takes what belongs to a STUN or TURN server on the same port; nil: nobody.
+	stunServer atomic.Pointer[Pipe]
 }
 
-// counters count datagrams of the media socket.
-type counters struct {
-	checks [verdicts]atomic.Uint64
-	drops  [drops]atomic.Uint64
+// Counters count datagrams of the media socket.
+type Counters struct {
+	Checks [numCheckResults]atomic.Uint64
+	Drops  [numDropReasons]atomic.Uint64
 }
 
-// drop is why a datagram was thrown away.
-type drop uint8
+// DropReason is why a datagram was thrown away.
+type DropReason uint8
 
 const (
-	dropUnknownUfrag   drop = iota // a check for nobody here, not answered
-	dropUnknownAddress             // not STUN, from an address that never passed a check
-	dropMalformed                  // STUN that does not parse, or no check
-	dropKind                       // first byte of no protocol of ours (RFC 7983)
-	dropQueue                      // a queue was full
-	dropMedia                      // media from a viewer
-	dropRTCP                       // SRTCP that could not be opened
-	dropDTLS                       // a DTLS record that makes no sense now
-	dropJoins                      // a ClientHello too large to wait
-	drops
+	DropUnknownUfrag   DropReason = iota // a check for nobody here, not answered
+	dropUnknownAddress                   // not STUN, from an address that never passed a check
+	dropMalformed                        // STUN that does not parse, or no check
+	dropKind                             // first byte of no protocol of ours (RFC 7983)
+	DropQueue                            // a queue was full
+	DropMedia                            // media from a viewer
+	DropRTCP                             // SRTCP that could not be opened
+	DropDTLS                             // a DTLS record that makes no sense now
+	DropClientHello                      // a ClientHello too large to wait
+	numDropReasons
 )
 
-// listenMedia opens the media sockets.
-func listenMedia(at netip.AddrPort, log *slog.Logger) (*mux, error) {
+// Listen opens the media sockets.
+func Listen(at netip.AddrPort, log *slog.Logger) (*mux, error) {
 	sockets, err := openMedia(at, log)
 	if err != nil {
 		return nil, err
@@ -93,29 +93,29 @@ func listenMedia(at netip.AddrPort, log *slog.Logger) (*mux, error) {
 		return nil, fmt.Errorf("session: listen for media: %v is no UDP address", conn.LocalAddr())
 	}
 	m := &mux{
-		conn: conn, sockets: sockets, local: local, buffers: &buffers{}, marks: newMarks(), log: log,
+		conn: conn, sockets: sockets, local: local, buffers: &bufferPool{}, Traces: NewTraces(), log: log,
 		done:    make(chan struct{}),
-		ufrags:  make(map[string]owner),
-		addrs:   make(map[netip.AddrPort]owner),
-		pending: make(map[netip.AddrPort]*route),
+		ufrags:  make(map[string]Owner),
+		addrs:   make(map[netip.AddrPort]Owner),
+		pending: make(map[netip.AddrPort]*Route),
 		paths:   make(map[netip.AddrPort]*Path),
 		sources: newSources(),
 	}
-	m.side = newPipe(sideQueue, local, m.buffers, m.writeSide)
+	m.Publishers = newPipe(publisherQueue, local, m.buffers, m.writePublishers)
 	return m, nil
 }
 
-// run reads until the socket is closed.
-func (m *mux) run() {
+// Run reads until the socket is closed.
+func (m *mux) Run() {
 	defer close(m.done)
-	var r responder
+	var r Responder
 	handle := func(b []byte, from netip.AddrPort, local netip.Addr) {
 		if isLabel(from.Addr()) { // forged: no network has such addresses
 			m.drop(dropUnknownAddress)
 			return
 		}
-		r.destination = local
-		m.receive(&r, b, from)
+		r.Destination = local
+		m.Receive(&r, b, from)
 	}
 	for {
 		err := read(m.conn, handle)
@@ -143,92 +143,92 @@ func readEach(conn *udp.Conn, handle handler) error {
 		if err != nil {
 			return err
 		}
-		handle(buf[:min(n, maxDatagram)], netip.AddrPortFrom(from.Addr().Unmap(), from.Port()), local)
+		handle(buf[:min(n, MaxDatagram)], netip.AddrPortFrom(from.Addr().Unmap(), from.Port()), local)
 	}
 }
 
-// receive hands one datagram to its owner (RFC 7983 section 7).
-func (m *mux) receive(r *responder, b []byte, from netip.AddrPort) {
+// Receive hands one datagram to its owner (RFC 7983 section 7).
+func (m *mux) Receive(r *Responder, b []byte, from netip.AddrPort) {
 	switch {
 	case len(b) == 0:
 		m.drop(dropKind)
 	case b[0] < 4:
-		m.stun(r, b, from)
-	case isDTLS(b) || isRTP(b):
+		m.receiveSTUN(r, b, from)
+	case IsDTLS(b) || isRTP(b):
 		m.mu.RLock()
 		o := m.addrs[from]
 		m.mu.RUnlock()
 		if o == nil {
 			m.drop(dropUnknownAddress)
-			m.marks.packet(b, time.Now())
+			m.Traces.addPacket(b, time.Now())
 			return
 		}
 		o.datagram(b, from)
-	case isChannelData(b) && m.putAside(b, from, r.destination):
+	case isChannelData(b) && m.divert(b, from, r.Destination):
 	default:
 		m.drop(dropKind)
 	}
 }
 
 func isSTUN(b []byte) bool { return b[0] < 4 }
-func isDTLS(b []byte) bool { return b[0] >= 20 && b[0] < 64 }
+func IsDTLS(b []byte) bool { return b[0] >= 20 && b[0] < 64 }
 func isRTP(b []byte) bool  { return b[0] >= 128 && b[0] < 192 }
 
 // isChannelData is of TURN (RFC 8656 section 12.4).
 func isChannelData(b []byte) bool { return b[0] >= 64 && b[0] < 80 }
 
-// isRTCP tells RTCP from RTP (RFC 5761 section 4).
-func isRTCP(b []byte) bool { return len(b) > 1 && b[1] >= 192 && b[1] < 224 }
+// IsRTCP tells RTCP from RTP (RFC 5761 section 4).
+func IsRTCP(b []byte) bool { return len(b) > 1 && b[1] >= 192 && b[1] < 224 }
 
-func (m *mux) stun(r *responder, b []byte, from netip.AddrPort) {
-	if err := r.decode(b); err != nil {
-		if !m.putAside(b, from, r.destination) {
+func (m *mux) receiveSTUN(r *Responder, b []byte, from netip.AddrPort) {
+	if err := r.Decode(b); err != nil {
+		if !m.divert(b, from, r.Destination) {
 			m.drop(dropMalformed)
 		}
 		return
 	}
 	m.mu.RLock()
-	o := m.ufrags[string(r.local)]
+	o := m.ufrags[string(r.Local)]
 	m.mu.RUnlock()
 	if o == nil {
-		m.drop(dropUnknownUfrag)
-		m.marks.note(r.remote, time.Now())
+		m.drop(DropUnknownUfrag)
+		m.Traces.Add(r.Remote, time.Now())
 		return
 	}
 	o.check(r, b, from)
 }
 
-// putAside hands a datagram to the STUN or TURN server on this port; false: there
+// divert hands a datagram to the STUN or TURN server on this port; false: there
 // is none.
-func (m *mux) putAside(b []byte, from netip.AddrPort, local netip.Addr) bool {
-	p := m.aside.Load()
+func (m *mux) divert(b []byte, from netip.AddrPort, local netip.Addr) bool {
+	p := m.stunServer.Load()
 	if p == nil || isLabel(from.Addr()) {
 		return false
 	}
 	if !p.pushTo(b, from, local) {
-		m.drop(dropQueue)
+		m.drop(DropQueue)
 	}
 	return true
 }
 
-func (m *mux) drop(why drop) { m.count.drops[why].Add(1) }
+func (m *mux) drop(reason DropReason) { m.Counters.Drops[reason].Add(1) }
 
-// addUfrag lets checks for ufrag reach o.
-func (m *mux) addUfrag(ufrag string, o owner) {
+// AddUfrag lets checks for ufrag reach o.
+func (m *mux) AddUfrag(ufrag string, o Owner) {
 	m.mu.Lock()
 	m.ufrags[ufrag] = o
 	m.mu.Unlock()
 }
 
-// dropUfrag makes checks for ufrag unknown.
-func (m *mux) dropUfrag(ufrag string) {
+// RemoveUfrag makes checks for ufrag unknown.
+func (m *mux) RemoveUfrag(ufrag string) {
 	m.mu.Lock()
 	delete(m.ufrags, ufrag)
 	m.mu.Unlock()
 }
 
-// bind makes from an address of o; whoever had it loses it.
-func (m *mux) bind(from netip.AddrPort, o owner) {
+// Bind makes from an address of o; whoever had it loses it.
+func (m *mux) Bind(from netip.AddrPort, o Owner) {
 	m.mu.RLock()
 	same := m.addrs[from] == o
 	m.mu.RUnlock()
@@ -247,8 +247,8 @@ func (m *mux) bind(from netip.AddrPort, o owner) {
 	m.addrs[from] = o
 }
 
-// unbind forgets addresses of o.
-func (m *mux) unbind(o owner, from ...netip.AddrPort) {
+// Unbind forgets addresses of o.
+func (m *mux) Unbind(o Owner, from ...netip.AddrPort) {
 	m.mu.Lock()
 	for _, a := range from {
 		if m.addrs[a] == o {
@@ -259,28 +259,28 @@ func (m *mux) unbind(o owner, from ...netip.AddrPort) {
 	m.mu.Unlock()
 }
 
-// evict forgets an address of o that makes room for another one. A connection ends
+// Evict forgets an address of o that makes room for another one. A connection ends
 // with that: whoever has one session could hold any number of them.
-func (m *mux) evict(o owner, a netip.AddrPort) {
-	m.unbind(o, a)
-	if p := m.path(a); p != nil && p.Transport == TransportTCP && p.Ended != nil {
+func (m *mux) Evict(o Owner, a netip.AddrPort) {
+	m.Unbind(o, a)
+	if p := m.Path(a); p != nil && p.Transport == TransportTCP && p.Ended != nil {
 		p.Ended()
 	}
 }
 
-// sizes tells how many ufrags and addresses are known; for tests of leaks.
-func (m *mux) sizes() (ufrags, addrs, pending int) {
+// Sizes tells how many ufrags and addresses are known; for tests of leaks.
+func (m *mux) Sizes() (ufrags, addrs, pending int) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return len(m.ufrags), len(m.addrs), len(m.pending)
 }
 
-// abandon closes a mux that never ran.
-func (m *mux) abandon() error { return errors.Join(m.sockets.close(), m.side.Close()) }
+// Abandon closes a mux that never ran.
+func (m *mux) Abandon() error { return errors.Join(m.sockets.close(), m.Publishers.Close()) }
 
 // close closes the socket and waits for the read loop.
 func (m *mux) close() error {
 	err := m.sockets.close()
 	<-m.done
-	return errors.Join(err, m.side.Close())
+	return errors.Join(err, m.Publishers.Close())
 }

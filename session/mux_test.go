@@ -16,12 +16,12 @@ import (
 // testMux is a media socket that does not run: tests hand it datagrams.
 func testMux(t testing.TB) *mux {
 	t.Helper()
-	m, err := listenMedia(netip.MustParseAddrPort("127.0.0.1:0"), slog.New(slog.DiscardHandler))
+	m, err := Listen(netip.MustParseAddrPort("127.0.0.1:0"), slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if err := m.abandon(); err != nil {
+		if err := m.Abandon(); err != nil {
 			t.Error(err)
 		}
 	})
@@ -31,11 +31,11 @@ func testMux(t testing.TB) *mux {
 // next is what waits on the publishers' side, nil when nothing does.
 func (m *mux) next(t *testing.T) []byte {
 	t.Helper()
-	if len(m.side.in) == 0 {
+	if len(m.Publishers.in) == 0 {
 		return nil
 	}
-	b := make([]byte, maxDatagram)
-	n, _, err := m.side.ReadFrom(b)
+	b := make([]byte, MaxDatagram)
+	n, _, err := m.Publishers.ReadFrom(b)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,8 +45,8 @@ func (m *mux) next(t *testing.T) []byte {
 const testPwd = "0123456789abcdef01234567"
 
 // testGeneration is an ICE session with testPwd, towards "x".
-func testGeneration(ufrag string) *generation {
-	return newGeneration(credentials{ufrag, testPwd}, credentials{"x", testPwd})
+func testGeneration(ufrag string) *Generation {
+	return NewGeneration(Credentials{ufrag, testPwd}, Credentials{"x", testPwd})
 }
 
 // request is a check with testPwd.
@@ -61,9 +61,9 @@ func request(t testing.TB, username string, extra ...stun.Setter) []byte {
 }
 
 // openRoute is a route of one ICE session.
-func (m *mux) openRoute(g *generation) *route {
+func (m *mux) openRoute(g *Generation) *Route {
 	r := m.newRoute()
-	r.add(g)
+	r.Add(g)
 	return r
 }
 
@@ -76,10 +76,10 @@ func TestRoute(t *testing.T) {
 	media, response := []byte{128, 96, 0, 1}, stun.MustBuild(stun.TransactionID, stun.BindingSuccess).Raw
 	refusal := stun.MustBuild(stun.TransactionID, stun.BindingError).Raw
 	r := m.openRoute(testGeneration("pub1"))
-	var res responder
+	var res Responder
 	receive := func(b []byte, from netip.AddrPort, want bool) {
 		t.Helper()
-		m.receive(&res, b, from)
+		m.Receive(&res, b, from)
 		got := m.next(t)
 		if want != slices.Equal(got, b) {
 			t.Errorf("passed on %x of %x, want %v", got, b, want)
@@ -87,7 +87,7 @@ func TestRoute(t *testing.T) {
 	}
 	write := func(b []byte, to netip.AddrPort) {
 		t.Helper()
-		if _, err := m.side.WriteTo(b, net.UDPAddrFromAddrPort(to)); err != nil {
+		if _, err := m.Publishers.WriteTo(b, net.UDPAddrFromAddrPort(to)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -99,7 +99,7 @@ func TestRoute(t *testing.T) {
 	receive(media, here, false)
 	write(response, here) // of no check
 	receive(media, here, false)
-	if !r.checked().IsZero() || !r.heard().IsZero() {
+	if !r.LastCheck().IsZero() || !r.LastReceived().IsZero() {
 		t.Error("checked without a check")
 	}
 	receive(request(t, "pub1:x"), here, true)
@@ -107,24 +107,24 @@ func TestRoute(t *testing.T) {
 	receive(media, here, true)
 	receive([]byte{22, 254, 253}, here, true)
 	receive(media, stranger, false)
-	if r.checked().IsZero() || r.heard().Before(r.checked()) {
-		t.Errorf("checked %v, heard %v", r.checked(), r.heard())
+	if r.LastCheck().IsZero() || r.LastReceived().Before(r.LastCheck()) {
+		t.Errorf("checked %v, heard %v", r.LastCheck(), r.LastReceived())
 	}
 
-	r.add(testGeneration("pub1b")) // an ICE restart
+	r.Add(testGeneration("pub1b")) // an ICE restart
 	receive(request(t, "pub1b:x"), here, true)
 	write(response, here)
-	r.drop("pub1")
+	r.Remove("pub1")
 	receive(request(t, "pub1:x"), here, false)
 	receive(media, here, true)
 	r.close()
 	r.close()
-	r.add(testGeneration("pub1c"))
+	r.Add(testGeneration("pub1c"))
 	r.accept(here)
 	receive(request(t, "pub1b:x"), here, false)
 	receive(request(t, "pub1c:x"), here, false)
 	receive(media, here, false)
-	if u, a, p := m.sizes(); u+a+p != 0 {
+	if u, a, p := m.Sizes(); u+a+p != 0 {
 		t.Errorf("left: %d ufrags, %d addresses, %d pending", u, a, p)
 	}
 }
@@ -141,23 +141,23 @@ func TestRouteRefusesChecks(t *testing.T) {
 	damaged[len(damaged)-1] ^= 1
 	forged := stun.MustBuild(stun.TransactionID, stun.BindingRequest, stun.NewUsername("pub1:x"),
 		stun.NewShortTermIntegrity("not the password at all"), stun.Fingerprint).Raw
-	var res responder
+	var res Responder
 	for name, c := range map[string]struct {
 		check []byte
-		want  verdict
+		want  CheckResult
 	}{
-		"unknown attribute": {request(t, "pub1:x", unknown), checkUnknown},
-		"wrong fingerprint": {damaged, checkIntegrity},
-		"wrong password":    {forged, checkIntegrity},
-		"unprotected":       {stun.MustBuild(stun.TransactionID, stun.BindingRequest, stun.NewUsername("pub1:x")).Raw, checkMalformed},
-		"controlled":        {request(t, "pub1:x", tie(stun.AttrICEControlled)), checkRoleConflict},
+		"unknown attribute": {request(t, "pub1:x", unknown), CheckUnknown},
+		"wrong fingerprint": {damaged, CheckIntegrity},
+		"wrong password":    {forged, CheckIntegrity},
+		"unprotected":       {stun.MustBuild(stun.TransactionID, stun.BindingRequest, stun.NewUsername("pub1:x")).Raw, CheckMalformed},
+		"controlled":        {request(t, "pub1:x", tie(stun.AttrICEControlled)), CheckRoleConflict},
 	} {
-		before := m.count.checks[c.want].Load()
-		m.receive(&res, c.check, here)
+		before := m.Counters.Checks[c.want].Load()
+		m.Receive(&res, c.check, here)
 		if m.next(t) != nil {
 			t.Errorf("%s: passed on", name)
 		}
-		if got := m.count.checks[c.want].Load() - before; got != 1 {
+		if got := m.Counters.Checks[c.want].Load() - before; got != 1 {
 			t.Errorf("%s: verdict %d counted %d times, want 1", name, c.want, got)
 		}
 	}
@@ -176,13 +176,13 @@ func TestRouteWithoutGoodbye(t *testing.T) {
 		defer sock.Close()
 		r := m.openRoute(testGeneration("pub1"))
 		t.Cleanup(r.close)
-		r.deaf = deaf
+		r.SuppressCloseNotify = deaf
 		r.accept(sock.LocalAddr().(*net.UDPAddr).AddrPort())
 		goodbye := append([]byte{recordAlert, 0xfe, 0xfd, 0, 1}, make([]byte, 34)...)
 		failure := []byte{recordAlert, 0xfe, 0xfd, 0, 0, 0, 0, 0, 0, 0, 1, 0, 2, 2, 40}
 		want := [][]byte{goodbye, failure}
 		for _, b := range want {
-			if n, err := m.side.WriteTo(b, sock.LocalAddr()); n != len(b) || err != nil {
+			if n, err := m.Publishers.WriteTo(b, sock.LocalAddr()); n != len(b) || err != nil {
 				t.Fatal(n, err)
 			}
 		}
@@ -214,14 +214,14 @@ func TestRouteKeepsAlive(t *testing.T) {
 	r := m.openRoute(testGeneration("pub1"))
 	t.Cleanup(r.close)
 	now := time.Now()
-	r.keepAlive(now) // has no address yet
+	r.KeepAlive(now) // has no address yet
 	r.accept(to)
-	if _, err := m.side.WriteTo([]byte("report"), net.UDPAddrFromAddrPort(to)); err != nil {
+	if _, err := m.Publishers.WriteTo([]byte("report"), net.UDPAddrFromAddrPort(to)); err != nil {
 		t.Fatal(err)
 	}
-	r.keepAlive(now.Add(keepaliveInterval - time.Second))
-	r.keepAlive(now.Add(keepaliveInterval + time.Second))
-	r.keepAlive(now.Add(keepaliveInterval + 2*time.Second)) // just sent
+	r.KeepAlive(now.Add(KeepaliveInterval - time.Second))
+	r.KeepAlive(now.Add(KeepaliveInterval + time.Second))
+	r.KeepAlive(now.Add(KeepaliveInterval + 2*time.Second)) // just sent
 	if _, err := m.conn.WriteToUDPAddrPort([]byte("end"), to); err != nil {
 		t.Fatal(err)
 	}
@@ -259,21 +259,21 @@ func TestRouteIsBounded(t *testing.T) {
 		r.accept(at(0))
 		r.accept(at(i))
 	}
-	if _, a, _ := m.sizes(); a != maxAddresses {
+	if _, a, _ := m.Sizes(); a != maxAddresses {
 		t.Errorf("%d addresses, want %d", a, maxAddresses)
 	}
 	if m.addrs[at(0)] != r || m.addrs[at(19)] != r || m.addrs[at(2)] != nil {
 		t.Error("the wrong address was forgotten")
 	}
 	check := request(t, "pub1:x")
-	var res responder
+	var res Responder
 	for i := range 3 * maxPending {
-		m.receive(&res, check, at(i))
+		m.Receive(&res, check, at(i))
 	}
-	if _, _, p := m.sizes(); p > maxPending {
+	if _, _, p := m.Sizes(); p > maxPending {
 		t.Errorf("%d checks pending", p)
 	}
-	if n := m.count.drops[dropQueue].Load(); n == 0 {
+	if n := m.Counters.Drops[DropQueue].Load(); n == 0 {
 		t.Error("no full queue was counted")
 	}
 }
@@ -291,7 +291,7 @@ func TestAddressChangesHands(t *testing.T) {
 		t.Error("the address was lost")
 	}
 	b.close()
-	if _, n, _ := m.sizes(); n != 0 {
+	if _, n, _ := m.Sizes(); n != 0 {
 		t.Errorf("%d addresses left", n)
 	}
 }
@@ -302,19 +302,19 @@ func TestMuxDoesNotAllocate(t *testing.T) {
 	r := m.openRoute(testGeneration("pub1"))
 	here := netip.MustParseAddrPort("127.0.0.1:1000")
 	r.accept(here)
-	media, b := make([]byte, 1200), make([]byte, maxDatagram)
+	media, b := make([]byte, 1200), make([]byte, MaxDatagram)
 	media[0] = 128
 	check := request(t, "nobody:x")
-	var res responder
+	var res Responder
 	for name, f := range map[string]func(){
 		"publisher's media": func() {
-			m.receive(&res, media, here)
-			if _, _, err := m.side.ReadFromAddrPort(b); err != nil {
+			m.Receive(&res, media, here)
+			if _, _, err := m.Publishers.ReadFromAddrPort(b); err != nil {
 				t.Fatal(err)
 			}
 		},
-		"unknown check": func() { m.receive(&res, check, here) },
-		"stranger":      func() { m.receive(&res, media, netip.MustParseAddrPort("127.0.0.1:9")) },
+		"unknown check": func() { m.Receive(&res, check, here) },
+		"stranger":      func() { m.Receive(&res, media, netip.MustParseAddrPort("127.0.0.1:9")) },
 	} {
 		if n := testing.AllocsPerRun(200, f); n != 0 {
 			t.Errorf("%s: %v allocations", name, n)
@@ -325,7 +325,7 @@ func TestMuxDoesNotAllocate(t *testing.T) {
 // Whatever comes in, the mux neither panics nor accepts a check that is not
 // protected by the password.
 func FuzzReceive(f *testing.F) {
-	g := newGeneration(credentials{"local123", "0123456789abcdef01234567"}, credentials{"remote12", "x"})
+	g := NewGeneration(Credentials{"local123", "0123456789abcdef01234567"}, Credentials{"remote12", "x"})
 	here := netip.MustParseAddrPort("127.0.0.1:1000")
 	valid := stun.MustBuild(stun.TransactionID, stun.BindingRequest, stun.NewUsername("local123:remote12"),
 		stun.RawAttribute{Type: stun.AttrUseCandidate}, pionKey(g), stun.Fingerprint).Raw
@@ -334,27 +334,27 @@ func FuzzReceive(f *testing.F) {
 	f.Add(request(f, "local123:remote12"))
 	f.Add([]byte{21, 254, 253, 0, 1, 0, 0, 0, 0, 0, 99, 0, 2, 1, 0})
 	f.Add([]byte{128, 200, 0, 1, 0, 0, 0, 0})
-	var r responder
+	var r Responder
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if len(b) > maxDatagram {
+		if len(b) > MaxDatagram {
 			return
 		}
-		if seen := inspect(b); seen.alert != nil && (len(seen.alert) > maxAlertRecord || seen.alert[0] != recordAlert) || seen.legal && seen.data {
+		if seen := inspectRecords(b); seen.alert != nil && (len(seen.alert) > maxAlertRecord || seen.alert[0] != recordAlert) || seen.valid && seen.data {
 			t.Errorf("seen %+v", seen)
 		}
-		if r.decode(b) != nil || string(r.local) != g.local.ufrag {
+		if r.Decode(b) != nil || string(r.Local) != g.Local.UFrag {
 			return
 		}
-		v, reply := r.judge(g, here)
+		v, reply := r.Verify(g, here)
 		again := &stun.Message{Raw: slices.Clone(b)}
 		if err := again.Decode(); err != nil {
 			t.Fatal(err)
 		}
 		good := pionKey(g).Check(again) == nil
-		if accepted := v == checkAccepted || v == checkNominated; accepted && (!good || len(reply) == 0) {
+		if accepted := v == CheckAccepted || v == CheckNominated; accepted && (!good || len(reply) == 0) {
 			t.Errorf("verdict %d with reply %x, integrity %v", v, reply, good)
 		}
-		if v == checkIntegrity && reply != nil {
+		if v == CheckIntegrity && reply != nil {
 			t.Error("a forged check was answered")
 		}
 		if len(reply) > 0 {

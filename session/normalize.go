@@ -26,7 +26,7 @@ func lines(text string) iter.Seq2[int, string] {
 func normalizeLine(line string) string {
 	switch line[0] {
 	case 'a':
-		line = oneSpace(line)
+		line = collapseSpaces(line)
 		key, value, hasValue := strings.Cut(line[2:], ":")
 		name := strings.ToLower(strings.TrimSpace(key))
 		switch {
@@ -50,8 +50,8 @@ func normalizeLine(line string) string {
 	return line
 }
 
-// oneSpace makes one space of several.
-func oneSpace(s string) string {
+// collapseSpaces makes one space of several.
+func collapseSpaces(s string) string {
 	if !strings.Contains(s, "  ") && !strings.Contains(s, "\t") {
 		return s
 	}

@@ -16,11 +16,11 @@ import (
 )
 
 const (
-	maxNotice  = 64 << 10 // bytes of an event that are read
-	noticeWait = time.Second
-	// noticeLater is between two attempts when the server says that there are none: a
+	maxEventSize = 64 << 10 // bytes of an event that are read
+	streamRetry  = time.Second
+	// streamRetryMissing is between two attempts when the server says that there are none: a
 	// node says so, too, that is cut off from the one that has the session.
-	noticeLater = 5 * time.Second
+	streamRetryMissing = 5 * time.Second
 )
 
 // move is what a server says when a session has to go elsewhere.
@@ -43,16 +43,16 @@ func (o offsets) of(kind webrtc.RTPCodecType) uint32 {
 	return o.Video
 }
 
-// notices calls told for each move that the server tells of, until ctx ends. What
+// watchMoves calls told for each move that the server tells of, until ctx ends. What
 // breaks off is read on; broken is called then: the server may be gone.
-func (s *ClientSession) notices(ctx context.Context, told func(move), broken func()) {
+func (s *ClientSession) watchMoves(ctx context.Context, onMove func(move), onBreak func()) {
 	last := ""
 	for s.events != nil && ctx.Err() == nil {
-		wait := noticeWait
-		if s.readNotices(ctx, &last, told) != nil {
-			wait = noticeLater
+		wait := streamRetry
+		if s.readEvents(ctx, &last, onMove) != nil {
+			wait = streamRetryMissing
 		}
-		broken()
+		onBreak()
 		select {
 		case <-ctx.Done():
 		case <-time.After(wait):
@@ -62,9 +62,9 @@ func (s *ClientSession) notices(ctx context.Context, told func(move), broken fun
 
 var errNoEvents = errors.New("session: the server has no events for the session")
 
-// readNotices reads the event stream until it ends or breaks off. errNoEvents when
+// readEvents reads the event stream until it ends or breaks off. errNoEvents when
 // there is none.
-func (s *ClientSession) readNotices(ctx context.Context, last *string, told func(move)) error {
+func (s *ClientSession) readEvents(ctx context.Context, last *string, onMove func(move)) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, s.events.String(), nil)
 	if err != nil {
 		return errNoEvents
@@ -73,24 +73,24 @@ func (s *ClientSession) readNotices(ctx context.Context, last *string, told func
 	if *last != "" {
 		request.Header.Set("Last-Event-ID", *last)
 	}
-	answer, err := s.client.http().Do(request)
+	resp, err := s.client.http().Do(request)
 	if err != nil {
 		return nil // as if it had broken off: it is read again
 	}
-	defer func() { _ = answer.Body.Close() }() // it was read to its end, or is given up
-	if answer.StatusCode/100 == 4 {
+	defer func() { _ = resp.Body.Close() }() // it was read to its end, or is given up
+	if resp.StatusCode/100 == 4 {
 		return errNoEvents
 	}
-	if answer.StatusCode == http.StatusOK {
-		parseNotices(answer.Body, last, told)
+	if resp.StatusCode == http.StatusOK {
+		parseEvents(resp.Body, last, onMove)
 	}
 	return nil
 }
 
-// parseNotices reads server-sent events (HTML section 9.2.6), of which one matters.
-func parseNotices(r io.Reader, last *string, told func(move)) {
+// parseEvents reads server-sent events (HTML section 9.2.6), of which one matters.
+func parseEvents(r io.Reader, last *string, onMove func(move)) {
 	lines := bufio.NewScanner(r)
-	lines.Buffer(nil, maxNotice)
+	lines.Buffer(nil, maxEventSize)
 	kind, data := "", ""
 	for lines.Scan() {
 		field, value, _ := strings.Cut(lines.Text(), ":")
@@ -108,16 +108,16 @@ func parseNotices(r io.Reader, last *string, told func(move)) {
 			}
 			var m move
 			if kind == "reconnect" && json.Unmarshal([]byte(data), &m) == nil {
-				told(m)
+				onMove(m)
 			}
 			kind, data = "", ""
 		}
 	}
 }
 
-// next is the endpoint that a move leads to. A server that was asked over TLS may
+// resolve is the endpoint that a move leads to. A server that was asked over TLS may
 // not lead away from it.
-func (m move) next(from string) (string, error) {
+func (m move) resolve(from string) (string, error) {
 	if m.URL == "" {
 		return from, nil
 	}

@@ -51,9 +51,9 @@ type Offer struct {
 	Fingerprints []Fingerprint // at least one
 	Setup        string        // "actpass" (also when absent), "active" or "passive"
 
-	bundled bool  // a BUNDLE group was offered
-	group   []int // the bundled sections in the group's order; the first one is tagged
-	deaf    bool  // to goodbyes: see hangsOnGoodbye
+	bundled            bool  // a BUNDLE group was offered
+	group              []int // the bundled sections in the group's order; the first one is tagged
+	HangsOnCloseNotify bool  // to goodbyes: see hangsOnGoodbye
 }
 
 // Fingerprint is one a=fingerprint value (RFC 8122).
@@ -91,7 +91,7 @@ type Section struct {
 	rsize      bool
 	proto      string
 	formats    []string
-	extensions []extension
+	extensions []Extension
 	layers     []layer // simulcast that is offered to be sent; nil: none
 	source     source
 
@@ -132,16 +132,16 @@ func parseDescription(body []byte, offered []Section) (*Offer, error) {
 	if err := o.parseTransport(parsed); err != nil {
 		return nil, err
 	}
-	o.deaf = hangsOnGoodbye(parsed, o.Sections)
+	o.HangsOnCloseNotify = hangsOnCloseNotify(parsed, o.Sections)
 	return o, nil
 }
 
-// hangsOnGoodbye tells whether the offer is of an ffmpeg that stands still for ever
+// hangsOnCloseNotify tells whether the offer is of an ffmpeg that stands still for ever
 // once it has been told close_notify: seen with 9.0.2, which then waits for each
 // datagram before it sends one. Left alone, it ends as soon as nobody listens at the
 // port, or when nobody has answered its checks for 30 s. Versions without these checks
 // offer no RTX either, and do better with close_notify. See ADR 47.
-func hangsOnGoodbye(d *sdp.SessionDescription, sections []Section) bool {
+func hangsOnCloseNotify(d *sdp.SessionDescription, sections []Section) bool {
 	return d.SessionName == "FFmpegPublishSession" && slices.ContainsFunc(sections, func(s Section) bool {
 		return slices.ContainsFunc(s.Codecs, func(c Codec) bool { return c.RTXPayloadType != 0 })
 	})
@@ -199,21 +199,21 @@ func parseSection(i int, m *sdp.MediaDescription, d *sdp.SessionDescription) (Se
 func (s *Section) isMedia() bool { return s.Kind == "audio" || s.Kind == "video" }
 
 // direction is the first direction attribute, or the default given.
-func direction(attributes []sdp.Attribute, otherwise string) string {
+func direction(attributes []sdp.Attribute, fallback string) string {
 	for _, a := range attributes {
 		switch a.Key {
 		case "sendonly", "recvonly", "sendrecv", "inactive":
 			return a.Key
 		}
 	}
-	return otherwise
+	return fallback
 }
 
 // parseBundle checks the mids and the BUNDLE group (RFC 9143). Everything that
 // lives must be in one group: there is one transport.
 func (o *Offer) parseBundle(d *sdp.SessionDescription) error {
 	byMID := make(map[string]int, len(o.Sections))
-	var living int
+	var enabled int
 	for i, s := range o.Sections {
 		if s.MID == "" && len(o.Sections) > 1 {
 			return malformed("section %d has no a=mid; give each section one", i)
@@ -223,10 +223,10 @@ func (o *Offer) parseBundle(d *sdp.SessionDescription) error {
 		}
 		byMID[s.MID] = i
 		if !s.disabled {
-			living++
+			enabled++
 		}
 	}
-	if living == 0 {
+	if enabled == 0 {
 		return refuse(ProblemDirection, "every media section is switched off (port 0)")
 	}
 	for _, a := range d.Attributes {
@@ -239,8 +239,8 @@ func (o *Offer) parseBundle(d *sdp.SessionDescription) error {
 			}
 		}
 	}
-	if len(o.group) < living {
-		if living > 1 {
+	if len(o.group) < enabled {
+		if enabled > 1 {
 			return refuse(ProblemNoBundle, "not every media section is in a BUNDLE group; put all sections into one (bundlePolicy \"max-bundle\")")
 		}
 		o.group = []int{slices.IndexFunc(o.Sections, func(s Section) bool { return !s.disabled })}

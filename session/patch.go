@@ -20,8 +20,8 @@ const (
 	patchBurst = 100
 )
 
-// patching is what a session keeps for its PATCH requests.
-type patching struct {
+// patchHandler is what a session keeps for its PATCH requests.
+type patchHandler struct {
 	mids    []string // of all sections offered
 	limiter *rate.Limiter
 	lenient bool // see Config.LenientPatch
@@ -29,31 +29,31 @@ type patching struct {
 	// mu makes the check of a precondition and what follows from it one step.
 	// It is held while the session restarts, and taken before any other lock.
 	mu       sync.Mutex
-	offered  credentials // of the offer
-	replaced credentials // those before the last restart
+	offered  Credentials // of the offer
+	replaced Credentials // those before the last restart
 }
 
-func newPatching(o *Offer) *patching {
+func newPatchHandler(o *Offer) *patchHandler {
 	mids := make([]string, len(o.Sections))
 	for i, s := range o.Sections {
 		mids[i] = strings.Clone(s.MID)
 	}
-	return &patching{
+	return &patchHandler{
 		mids:    mids,
 		limiter: rate.NewLimiter(patchRate, patchBurst),
-		offered: credentials{ufrag: strings.Clone(o.UFrag), pwd: strings.Clone(o.Pwd)},
+		offered: Credentials{UFrag: strings.Clone(o.UFrag), Pwd: strings.Clone(o.Pwd)},
 	}
 }
 
-// patched is the session as seen by its PATCH requests.
-type patched interface {
+// patchTarget is the session as seen by its PATCH requests.
+type patchTarget interface {
 	ETag() string
 	Restart(*Fragment) (reply []byte, etag string, err error)
-	peer() credentials
+	remoteCredentials() Credentials
 	trickle(*Fragment)
 }
 
-func (p *patching) serve(w http.ResponseWriter, r *http.Request, s patched) error {
+func (p *patchHandler) serve(w http.ResponseWriter, r *http.Request, s patchTarget) error {
 	if !p.limiter.Allow() {
 		w.Header().Set("Retry-After", "1")
 		return ErrRateLimited
@@ -69,7 +69,7 @@ func (p *patching) serve(w http.ResponseWriter, r *http.Request, s patched) erro
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	wildcard, err := precondition(r.Header.Values("If-Match"), s.ETag())
-	if errors.Is(err, ErrPreconditionRequired) && p.forgiven(body, s.peer()) {
+	if errors.Is(err, ErrPreconditionRequired) && p.allowsMissingIfMatch(body, s.remoteCredentials()) {
 		err = nil
 	}
 	if err != nil {
@@ -79,7 +79,7 @@ func (p *patching) serve(w http.ResponseWriter, r *http.Request, s patched) erro
 	if err != nil {
 		return err
 	}
-	restart, err := p.judge(f, s.peer(), wildcard)
+	restart, err := p.classify(f, s.remoteCredentials(), wildcard)
 	if err != nil {
 		return err
 	}
@@ -88,48 +88,48 @@ func (p *patching) serve(w http.ResponseWriter, r *http.Request, s patched) erro
 		w.WriteHeader(http.StatusNoContent) // without ETag: RFC 9725 section 4.3.2
 		return nil
 	}
-	before := s.peer()
+	before := s.remoteCredentials()
 	reply, etag, err := s.Restart(f)
 	if err != nil {
 		return err
 	}
-	if now := s.peer(); now != before {
+	if current := s.remoteCredentials(); current != before {
 		p.replaced = before
 	}
 	w.Header().Set("ETag", etag)
 	return writeICE(w, http.StatusOK, typeFragment, reply)
 }
 
-// forgiven tells whether a PATCH without If-Match is taken all the same: its
+// allowsMissingIfMatch tells whether a PATCH without If-Match is taken all the same: its
 // credentials say which ICE session it means, and it restarts nothing.
-func (p *patching) forgiven(body []byte, now credentials) bool {
+func (p *patchHandler) allowsMissingIfMatch(body []byte, current Credentials) bool {
 	if !p.lenient {
 		return false
 	}
 	f, err := ParseFragment(body)
-	return err == nil && credentials{ufrag: f.UFrag, pwd: f.Pwd} == now
+	return err == nil && Credentials{UFrag: f.UFrag, Pwd: f.Pwd} == current
 }
 
-// judge tells a restart from a trickle: by the credentials, whatever If-Match
+// classify tells a restart from a trickle: by the credentials, whatever If-Match
 // says (RFC 9725 section 4.3.3).
-func (p *patching) judge(f *Fragment, now credentials, wildcard bool) (restart bool, err error) {
+func (p *patchHandler) classify(f *Fragment, current Credentials, wildcard bool) (restart bool, err error) {
 	for _, mid := range f.MIDs {
 		if !slices.Contains(p.mids, mid) && !slices.Contains(p.mids, "") {
 			return false, refuse(ProblemFragment, "no section of the offer has the mid %q", mid)
 		}
 	}
-	sent := credentials{ufrag: f.UFrag, pwd: f.Pwd}
+	sent := Credentials{UFrag: f.UFrag, Pwd: f.Pwd}
 	switch {
-	case sent == (credentials{}):
+	case sent == (Credentials{}):
 		return false, nil
-	case sent == now:
+	case sent == current:
 		// The present credentials once more are a trickle, or a restart whose
 		// answer was lost. Whoever names the tag has had the answer; "*" after a
 		// restart has not, and gets the same answer again.
-		return wildcard && now != p.offered, nil
+		return wildcard && current != p.offered, nil
 	case sent == p.offered || sent == p.replaced:
 		return false, ErrPrecondition // a straggler of an ICE session that is over
-	case sent.ufrag == now.ufrag || sent.pwd == now.pwd:
+	case sent.UFrag == current.UFrag || sent.Pwd == current.Pwd:
 		return false, refuse(ProblemFragment, "an ICE restart changes both ice-ufrag and ice-pwd; only one was changed")
 	}
 	return true, nil

@@ -37,8 +37,8 @@ type Path struct {
 	label netip.AddrPort
 	// bound: a session has it, or had it.
 	bound      atomic.Bool
-	generation atomic.Pointer[generation] // of the last check for a publisher
-	responder  responder
+	generation atomic.Pointer[Generation] // of the last check for a publisher
+	responder  Responder
 }
 
 // Labels are taken from blocks that are not in use on any network: 240.0.0.0/4
@@ -82,7 +82,7 @@ func (t *Table) OpenPath(c PathConfig) *Path {
 
 // Receive takes a datagram from the peer. It does not block nor keep b; one
 // goroutine at a time may call it.
-func (p *Path) Receive(b []byte) { p.mux.receive(&p.responder, b, p.label) }
+func (p *Path) Receive(b []byte) { p.mux.Receive(&p.responder, b, p.label) }
 
 // Bound tells whether the path has ever belonged to a session: somebody knew its
 // credentials.
@@ -98,8 +98,8 @@ func (p *Path) Close() {
 	m.mu.Unlock()
 }
 
-// path returns the path of a label, nil for an address of the media socket.
-func (m *mux) path(to netip.AddrPort) *Path {
+// Path returns the path of a label, nil for an address of the media socket.
+func (m *mux) Path(to netip.AddrPort) *Path {
 	if !isLabel(to.Addr()) {
 		return nil
 	}
@@ -108,35 +108,35 @@ func (m *mux) path(to netip.AddrPort) *Path {
 	return m.paths[to]
 }
 
-// send sends a datagram to an address or label. What cannot be sent is as lost as
+// Send sends a datagram to an address or label. What cannot be sent is as lost as
 // on the network.
-func (m *mux) send(b []byte, to netip.AddrPort) (int, error) { return m.sendFrom(b, to, m.source(to)) }
+func (m *mux) Send(b []byte, to netip.AddrPort) (int, error) { return m.SendFrom(b, to, m.Source(to)) }
 
-// sendFrom is send from a given local address.
-func (m *mux) sendFrom(b []byte, to netip.AddrPort, local netip.Addr) (int, error) {
+// SendFrom is send from a given local address.
+func (m *mux) SendFrom(b []byte, to netip.AddrPort, local netip.Addr) (int, error) {
 	if !isLabel(to.Addr()) {
 		if err := m.conn.WriteDatagram(b, to, local); err != nil {
 			return 0, err
 		}
 		return len(b), nil
 	}
-	if p := m.path(to); p != nil {
+	if p := m.Path(to); p != nil {
 		p.Writer.WriteDatagram(b)
 	}
 	return len(b), nil
 }
 
-// seen is the address that a peer is told as its own.
-func (m *mux) seen(from netip.AddrPort) netip.AddrPort {
-	if p := m.path(from); p != nil {
+// PeerAddr is the address that a peer is told as its own.
+func (m *mux) PeerAddr(from netip.AddrPort) netip.AddrPort {
+	if p := m.Path(from); p != nil {
 		return p.Peer
 	}
 	return from
 }
 
-// transport names what a peer is reached by, "" for nobody.
-func (m *mux) transport(to netip.AddrPort) string {
-	switch p := m.path(to); {
+// Transport names what a peer is reached by, "" for nobody.
+func (m *mux) Transport(to netip.AddrPort) string {
+	switch p := m.Path(to); {
 	case !to.IsValid():
 		return ""
 	case p != nil:
@@ -150,7 +150,7 @@ func (m *mux) transport(to netip.AddrPort) string {
 
 // stalled tells whether the path to a peer has taken nothing for a while.
 func (m *mux) stalled(to netip.AddrPort, now time.Time) bool {
-	p := m.path(to)
+	p := m.Path(to)
 	if p == nil {
 		return false
 	}
@@ -158,42 +158,42 @@ func (m *mux) stalled(to netip.AddrPort, now time.Time) bool {
 	return ok && w.Stalled(now)
 }
 
-// finish tells the paths among the addresses of a session that it has ended.
-func (m *mux) finish(addrs []netip.AddrPort) {
+// NotifyEnded tells the paths among the addresses of a session that it has ended.
+func (m *mux) NotifyEnded(addrs []netip.AddrPort) {
 	for _, a := range addrs {
-		if p := m.path(a); p != nil && p.Ended != nil {
+		if p := m.Path(a); p != nil && p.Ended != nil {
 			p.Ended()
 		}
 	}
 }
 
-// answer is what a publisher on a path is told in the place of the ice package's
+// rewriteResponse is what a publisher on a path is told in the place of the ice package's
 // answer to a check, which names the label as the peer's address.
-func (p *Path) answer(b []byte) []byte {
+func (p *Path) rewriteResponse(b []byte) []byte {
 	g := p.generation.Load()
 	if g == nil || len(b) < stunHeader || b[0] != 0x01 || b[1] != 0x01 {
 		return b
 	}
-	var r responder
-	return r.end(appendXORMapped(appendHeader(nil, bindingSuccess, b[8:stunHeader]), p.Peer), g.integrity)
+	var r Responder
+	return r.finishReply(appendXORMapped(appendHeader(nil, bindingSuccess, b[8:stunHeader]), p.Peer), g.integrity)
 }
 
-// asideQueue is how many datagrams may wait for the STUN or TURN server.
-const asideQueue = 1024
+// stunServerQueue is how many datagrams may wait for the STUN or TURN server.
+const stunServerQueue = 1024
 
 // STUNConn is the media socket for a STUN and TURN server on the same port: what is
 // neither of a session nor for one. There is one such server; until it asks, nobody
 // answers those.
 func (t *Table) STUNConn() net.PacketConn {
-	p := newPipe(asideQueue, t.mux.local, t.mux.buffers, t.mux.send)
-	t.mux.aside.Store(p)
+	p := newPipe(stunServerQueue, t.mux.local, t.mux.buffers, t.mux.Send)
+	t.mux.stunServer.Store(p)
 	return stunConn{p, t.mux.conn}
 }
 
 // stunConn gives the STUN and TURN server the methods of udp.Conn that report and
 // select local addresses.
 type stunConn struct {
-	*pipe
+	*Pipe
 	socket *udp.Conn
 }
 

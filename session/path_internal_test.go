@@ -38,7 +38,7 @@ func TestLabels(t *testing.T) {
 func TestFrames(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		sent := rapid.SliceOfN(rapid.SliceOfN(rapid.Byte(), 0, maxDatagram), 0, 30).Draw(t, "datagrams")
+		sent := rapid.SliceOfN(rapid.SliceOfN(rapid.Byte(), 0, MaxDatagram), 0, 30).Draw(t, "datagrams")
 		var stream []byte
 		for _, b := range sent {
 			stream = append(binary.BigEndian.AppendUint16(stream, uint16(len(b))), b...)
@@ -47,7 +47,7 @@ func TestFrames(t *testing.T) {
 		if rapid.Bool().Draw(t, "halves") {
 			from = iotest.HalfReader(from)
 		}
-		in := newFrames(from)
+		in := newFrameReader(from)
 		for i, want := range sent {
 			if got, err := in.next(); err != nil || !bytes.Equal(got, want) {
 				t.Fatalf("datagram %d of %d: %d bytes, %v; want %d", i, len(sent), len(got), err, len(want))
@@ -57,7 +57,7 @@ func TestFrames(t *testing.T) {
 			t.Fatalf("behind the last: %v", err)
 		}
 	})
-	if _, err := newFrames(bytes.NewReader([]byte{0x08, 0x01})).next(); !errors.Is(err, errFrame) {
+	if _, err := newFrameReader(bytes.NewReader([]byte{0x08, 0x01})).next(); !errors.Is(err, errFrame) {
 		t.Errorf("one byte too long: %v", err)
 	}
 }
@@ -81,7 +81,7 @@ func TestSlowConnection(t *testing.T) {
 	}
 	c.mu.Lock()
 	c.queue = c.queue[:tcpKeyframe+1]
-	c.since = time.Now().Add(-2 * tcpPatience)
+	c.since = time.Now().Add(-2 * tcpMaxDelay)
 	c.mu.Unlock()
 	if c.WriteDatagram(b) {
 		t.Error("taken, though nothing has moved for long")
@@ -98,7 +98,7 @@ func TestSlowConnection(t *testing.T) {
 	}
 	select {
 	case <-done:
-	case <-time.After(20 * partingLimit):
+	case <-time.After(20 * flushTimeout):
 		t.Error("who does not read keeps the connection from ending, and the node from stopping")
 	}
 	_ = there.Close()

@@ -19,8 +19,8 @@ const (
 	// replayWindow is in packets. OBS sends lost packets again as they were,
 	// under their old numbers: the usual 64 packets would refuse most of them.
 	replayWindow = 1024
-	// gatherLimit bounds the wait for pion to listen to new ICE credentials.
-	gatherLimit = 2 * time.Second
+	// gatherTimeout bounds the wait for pion to listen to new ICE credentials.
+	gatherTimeout = 2 * time.Second
 )
 
 var errGather = errors.New("session: pion did not gather in time")
@@ -34,7 +34,7 @@ type peerMux struct {
 	addrs []net.Addr
 }
 
-func newPeerMux(side sideConn, logs pionLogs) (*peerMux, error) {
+func newPeerMux(side publisherConn, logs pionLogs) (*peerMux, error) {
 	addr, ok := side.LocalAddr().(*net.UDPAddr)
 	if !ok {
 		return nil, fmt.Errorf("session: media socket has no UDP address but %T", side.LocalAddr())
@@ -115,7 +115,7 @@ func (i *ingest) newPeer(plan *IngestPlan, in *inbound) (*webrtc.PeerConnection,
 }
 
 func registerCodec(me *webrtc.MediaEngine, c Codec) error {
-	kind := webrtc.NewRTPCodecType(mediaKind(c.RTPCodecCapability))
+	kind := webrtc.NewRTPCodecType(MediaKind(c.RTPCodecCapability))
 	err := me.RegisterCodec(webrtc.RTPCodecParameters{
 		RTPCodecCapability: c.RTPCodecCapability,
 		PayloadType:        webrtc.PayloadType(c.PayloadType),
@@ -140,9 +140,9 @@ func registerCodec(me *webrtc.MediaEngine, c Codec) error {
 	return nil
 }
 
-// negotiate lets pion answer an offer and waits until it listens to the ICE
+// answerOffer lets pion answer an offer and waits until it listens to the ICE
 // credentials of its answer, which is returned as pion wrote it.
-func negotiate(pc *webrtc.PeerConnection, offer string) (string, error) {
+func answerOffer(pc *webrtc.PeerConnection, offer string) (string, error) {
 	err := pc.SetRemoteDescription(webrtc.SessionDescription{Type: webrtc.SDPTypeOffer, SDP: offer})
 	if err != nil {
 		return "", fmt.Errorf("session: hand the offer to pion: %w", err)
@@ -158,15 +158,15 @@ func negotiate(pc *webrtc.PeerConnection, offer string) (string, error) {
 	select {
 	case <-gathered:
 		return answer.SDP, nil
-	case <-time.After(gatherLimit):
+	case <-time.After(gatherTimeout):
 		return "", errGather
 	}
 }
 
-// forPion makes every m-section announce an SSRC. Where none is announced pion
+// announceSSRCs makes every m-section announce an SSRC. Where none is announced pion
 // takes packets apart by guessing, makes transceivers and probes; inbound knows
 // better, and without the guesses pion stays out of the way.
-func forPion(offer *sdp.SessionDescription) {
+func announceSSRCs(offer *sdp.SessionDescription) {
 	for n, media := range offer.MediaDescriptions {
 		if _, ok := media.Attribute(sdp.AttrKeySSRC); !ok {
 			media.WithValueAttribute(sdp.AttrKeySSRC, fmt.Sprintf("%d cname:-", n+1))
@@ -174,15 +174,15 @@ func forPion(offer *sdp.SessionDescription) {
 	}
 }
 
-// withCredentials writes new ICE credentials into an offer.
-func withCredentials(offer *sdp.SessionDescription, c credentials) {
+// SetCredentials writes new ICE credentials into an offer.
+func SetCredentials(offer *sdp.SessionDescription, c Credentials) {
 	replace := func(attributes []sdp.Attribute) {
 		for i := range attributes {
 			switch attributes[i].Key {
 			case "ice-ufrag":
-				attributes[i].Value = c.ufrag
+				attributes[i].Value = c.UFrag
 			case "ice-pwd":
-				attributes[i].Value = c.pwd
+				attributes[i].Value = c.Pwd
 			}
 		}
 	}
@@ -192,23 +192,23 @@ func withCredentials(offer *sdp.SessionDescription, c credentials) {
 	}
 }
 
-// agreed reads from pion's answer which ICE credentials it uses and, by
+// ParseIngestAnswer reads from pion's answer which ICE credentials it uses and, by
 // section, which header extensions were accepted.
-func agreed(answer string) (credentials, [][]extension, error) {
+func ParseIngestAnswer(answer string) (Credentials, [][]Extension, error) {
 	var parsed sdp.SessionDescription
 	if err := parsed.UnmarshalString(answer); err != nil {
-		return credentials{}, nil, fmt.Errorf("session: read own answer: %w", err)
+		return Credentials{}, nil, fmt.Errorf("session: read own answer: %w", err)
 	}
-	var own credentials
-	extensions := make([][]extension, len(parsed.MediaDescriptions))
+	var own Credentials
+	extensions := make([][]Extension, len(parsed.MediaDescriptions))
 	for i, media := range parsed.MediaDescriptions {
-		if own.ufrag == "" {
-			own.ufrag, _ = media.Attribute("ice-ufrag")
-			own.pwd, _ = media.Attribute("ice-pwd")
+		if own.UFrag == "" {
+			own.UFrag, _ = media.Attribute("ice-ufrag")
+			own.Pwd, _ = media.Attribute("ice-pwd")
 		}
 		extensions[i] = parseExtensions(media.Attributes)
 	}
-	if own.ufrag == "" || own.pwd == "" {
+	if own.UFrag == "" || own.Pwd == "" {
 		return own, nil, errors.New("session: own answer has no ICE credentials")
 	}
 	return own, extensions, nil

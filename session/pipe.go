@@ -11,42 +11,42 @@ import (
 	"github.com/pion/transport/v4/deadline"
 )
 
-// maxDatagram is the largest datagram that is read; media and handshakes stay
+// MaxDatagram is the largest datagram that is read; media and handshakes stay
 // below 1500 bytes.
-const maxDatagram = 2048
+const MaxDatagram = 2048
 
 // datagram is a received datagram in a buffer of the buffers it came from.
 type datagram struct {
-	buf  *[maxDatagram]byte
+	buf  *[MaxDatagram]byte
 	n    int
 	from netip.AddrPort
 	to   netip.Addr // local address; zero: not known
 }
 
-// buffers recycles datagram buffers.
-type buffers struct{ pool sync.Pool }
+// bufferPool recycles datagram buffers.
+type bufferPool struct{ pool sync.Pool }
 
-func (p *buffers) get() *[maxDatagram]byte {
-	if b, ok := p.pool.Get().(*[maxDatagram]byte); ok {
+func (p *bufferPool) get() *[MaxDatagram]byte {
+	if b, ok := p.pool.Get().(*[MaxDatagram]byte); ok {
 		return b
 	}
-	return new([maxDatagram]byte)
+	return new([MaxDatagram]byte)
 }
 
-func (p *buffers) put(b *[maxDatagram]byte) { p.pool.Put(b) }
+func (p *bufferPool) put(b *[MaxDatagram]byte) { p.pool.Put(b) }
 
-// pipe is a net.PacketConn whose input is pushed by the mux. It carries the
+// Pipe is a net.PacketConn whose input is pushed by the mux. It carries the
 // publishers' side of the media socket, and a viewer's DTLS while it joins. It
 // also implements ice.AddrPortReaderWriter, so that the ice package does not
 // allocate an address for each packet.
-type pipe struct {
+type Pipe struct {
 	local   *net.UDPAddr
 	write   func(b []byte, to netip.AddrPort) (int, error)
-	buffers *buffers
+	buffers *bufferPool
 	in      chan datagram // full: the datagram is dropped, as if lost on the way
-	// limit ends the input after so many datagrams with net.ErrClosed; zero: none.
+	// Limit ends the input after so many datagrams with net.ErrClosed; zero: none.
 	// Read loop only.
-	limit int
+	Limit int
 
 	readable *deadline.Deadline
 	muted    atomic.Bool
@@ -55,8 +55,8 @@ type pipe struct {
 }
 
 // newPipe makes a pipe that queues up to depth datagrams.
-func newPipe(depth int, local *net.UDPAddr, b *buffers, write func([]byte, netip.AddrPort) (int, error)) *pipe {
-	return &pipe{
+func newPipe(depth int, local *net.UDPAddr, b *bufferPool, write func([]byte, netip.AddrPort) (int, error)) *Pipe {
+	return &Pipe{
 		local: local, write: write, buffers: b,
 		in:       make(chan datagram, depth),
 		readable: deadline.New(),
@@ -64,11 +64,11 @@ func newPipe(depth int, local *net.UDPAddr, b *buffers, write func([]byte, netip
 	}
 }
 
-// push queues a copy of b; false when it was dropped.
-func (p *pipe) push(b []byte, from netip.AddrPort) bool { return p.pushTo(b, from, netip.Addr{}) }
+// Push queues a copy of b; false when it was dropped.
+func (p *Pipe) Push(b []byte, from netip.AddrPort) bool { return p.pushTo(b, from, netip.Addr{}) }
 
 // pushTo is push with the local address that b was sent to.
-func (p *pipe) pushTo(b []byte, from netip.AddrPort, to netip.Addr) bool {
+func (p *Pipe) pushTo(b []byte, from netip.AddrPort, to netip.Addr) bool {
 	d := datagram{buf: p.buffers.get(), from: from, to: to}
 	d.n = copy(d.buf[:], b)
 	select {
@@ -81,25 +81,25 @@ func (p *pipe) pushTo(b []byte, from netip.AddrPort, to netip.Addr) bool {
 	return false
 }
 
-// mute makes all later writes vanish.
-func (p *pipe) mute() { p.muted.Store(true) }
+// Mute makes all later writes vanish.
+func (p *Pipe) Mute() { p.muted.Store(true) }
 
 // ReadFromAddrPort implements ice.AddrPortReaderWriter.
-func (p *pipe) ReadFromAddrPort(b []byte) (int, netip.AddrPort, error) {
+func (p *Pipe) ReadFromAddrPort(b []byte) (int, netip.AddrPort, error) {
 	n, from, _, err := p.read(b)
 	return n, from, err
 }
 
 // read returns the next datagram, its sender and its local address.
-func (p *pipe) read(b []byte) (int, netip.AddrPort, netip.Addr, error) {
-	if p.limit < 0 {
+func (p *Pipe) read(b []byte) (int, netip.AddrPort, netip.Addr, error) {
+	if p.Limit < 0 {
 		return 0, netip.AddrPort{}, netip.Addr{}, net.ErrClosed
 	}
 	select {
 	case d := <-p.in:
-		if p.limit > 0 {
-			if p.limit--; p.limit == 0 {
-				p.limit = -1
+		if p.Limit > 0 {
+			if p.Limit--; p.Limit == 0 {
+				p.Limit = -1
 			}
 		}
 		n := copy(b, d.buf[:d.n])
@@ -113,7 +113,7 @@ func (p *pipe) read(b []byte) (int, netip.AddrPort, netip.Addr, error) {
 }
 
 // ReadFrom implements net.PacketConn.
-func (p *pipe) ReadFrom(b []byte) (int, net.Addr, error) {
+func (p *Pipe) ReadFrom(b []byte) (int, net.Addr, error) {
 	n, from, err := p.ReadFromAddrPort(b)
 	if err != nil {
 		return 0, nil, err
@@ -122,7 +122,7 @@ func (p *pipe) ReadFrom(b []byte) (int, net.Addr, error) {
 }
 
 // WriteToAddrPort implements ice.AddrPortReaderWriter.
-func (p *pipe) WriteToAddrPort(b []byte, to netip.AddrPort) (int, error) {
+func (p *Pipe) WriteToAddrPort(b []byte, to netip.AddrPort) (int, error) {
 	if p.muted.Load() {
 		return len(b), nil
 	}
@@ -130,7 +130,7 @@ func (p *pipe) WriteToAddrPort(b []byte, to netip.AddrPort) (int, error) {
 }
 
 // WriteTo implements net.PacketConn.
-func (p *pipe) WriteTo(b []byte, to net.Addr) (int, error) {
+func (p *Pipe) WriteTo(b []byte, to net.Addr) (int, error) {
 	a, ok := to.(*net.UDPAddr)
 	if !ok {
 		return 0, &net.AddrError{Err: "not a UDP address", Addr: to.String()}
@@ -139,23 +139,23 @@ func (p *pipe) WriteTo(b []byte, to net.Addr) (int, error) {
 }
 
 // Close ends reading; the media socket stays open.
-func (p *pipe) Close() error {
+func (p *Pipe) Close() error {
 	p.once.Do(func() { close(p.closed) })
 	return nil
 }
 
 // LocalAddr is the address of the media socket.
-func (p *pipe) LocalAddr() net.Addr { return p.local }
+func (p *Pipe) LocalAddr() net.Addr { return p.local }
 
 // SetDeadline implements net.PacketConn.
-func (p *pipe) SetDeadline(t time.Time) error { return p.SetReadDeadline(t) }
+func (p *Pipe) SetDeadline(t time.Time) error { return p.SetReadDeadline(t) }
 
 // SetReadDeadline implements net.PacketConn.
-func (p *pipe) SetReadDeadline(t time.Time) error {
+func (p *Pipe) SetReadDeadline(t time.Time) error {
 	p.readable.Set(t)
 	return nil
 }
 
 // SetWriteDeadline does nothing: writes to a UDP socket hardly block, and a
 // deadline would hit everybody else on it.
-func (p *pipe) SetWriteDeadline(time.Time) error { return nil }
+func (p *Pipe) SetWriteDeadline(time.Time) error { return nil }

@@ -11,11 +11,11 @@ import (
 	"github.com/pion/ice/v4"
 )
 
-var _ ice.AddrPortReaderWriter = (*pipe)(nil)
+var _ ice.AddrPortReaderWriter = (*Pipe)(nil)
 
-func testPipe(depth int) (*pipe, *[][]byte) {
+func testPipe(depth int) (*Pipe, *[][]byte) {
 	var sent [][]byte
-	return newPipe(depth, &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 1}, &buffers{}, func(b []byte, _ netip.AddrPort) (int, error) {
+	return newPipe(depth, &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 1}, &bufferPool{}, func(b []byte, _ netip.AddrPort) (int, error) {
 		sent = append(sent, b)
 		return len(b), nil
 	}), &sent
@@ -24,7 +24,7 @@ func testPipe(depth int) (*pipe, *[][]byte) {
 func TestPipe(t *testing.T) {
 	from := netip.MustParseAddrPort("127.0.0.1:7")
 	p, sent := testPipe(2)
-	if !p.push([]byte("a"), from) || !p.push([]byte("b"), from) || p.push([]byte("c"), from) {
+	if !p.Push([]byte("a"), from) || !p.Push([]byte("b"), from) || p.Push([]byte("c"), from) {
 		t.Error("a queue of two must take two")
 	}
 	buf := make([]byte, 10)
@@ -49,7 +49,7 @@ func TestPipe(t *testing.T) {
 	if _, err := p.WriteTo([]byte("x"), &net.TCPAddr{}); err == nil {
 		t.Error("wrote to a TCP address")
 	}
-	p.mute()
+	p.Mute()
 	if n, err := p.WriteToAddrPort([]byte("x"), from); n != 1 || err != nil || len(*sent) != 1 {
 		t.Errorf("muted, but sent %q, %v", *sent, err)
 	}
@@ -67,10 +67,10 @@ func TestPipe(t *testing.T) {
 // A pipe with a limit ends behind that many datagrams.
 func TestPipeLimit(t *testing.T) {
 	p, _ := testPipe(3)
-	p.limit = 2
+	p.Limit = 2
 	buf := make([]byte, 10)
 	for range 3 {
-		p.push([]byte("a"), netip.AddrPort{})
+		p.Push([]byte("a"), netip.AddrPort{})
 	}
 	for range 2 {
 		if _, _, err := p.ReadFrom(buf); err != nil {

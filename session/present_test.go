@@ -41,7 +41,7 @@ func TestPresentCauses(t *testing.T) {
 	}
 	shows := func(what, state string, cause Cause, troubled int) {
 		t.Helper()
-		s.look(time.Now())
+		s.poll(time.Now())
 		if i := s.Info(); i.State != state || i.Cause != cause {
 			t.Errorf("%s: got %s with %q, want %s with %q", what, i.State, i.Cause, state, cause)
 		}
@@ -59,7 +59,7 @@ func TestPresentCauses(t *testing.T) {
 	way.Store(CauseNoICE)
 	shows("not reached", "connecting", CauseNoICE, 1)
 	way.Store(Cause(""))
-	s.live("")
+	s.markLive("")
 	shows("without media", "silent", CauseNoRTP, 1)
 	media.Store(CauseNoKeyframe)
 	shows("with media", "live", CauseNoKeyframe, 1)
@@ -89,14 +89,14 @@ func TestNewsAreBounded(t *testing.T) {
 	var log bytes.Buffer
 	var cause atomic.Value
 	cause.Store(CauseSilent)
-	table := &Table{log: slog.New(slog.NewTextHandler(&log, nil)), news: newNews()}
-	for range 10 * newsBurst {
+	table := &Table{log: slog.New(slog.NewTextHandler(&log, nil)), problemLogs: newProblemLogLimiter()}
+	for range 10 * problemLogBurst {
 		s := table.newSession("n1.secretsecret", RoleViewer, Labels{}, nil)
 		s.transport, s.state = ailing{cause: &cause}, stateConnecting
-		s.look(time.Now())
+		s.poll(time.Now())
 	}
-	if got := strings.Count(log.String(), "session in trouble"); got < newsBurst || got > 2*newsBurst {
-		t.Errorf("%d sessions made %d lines, want about %d", 10*newsBurst, got, newsBurst)
+	if got := strings.Count(log.String(), "session in trouble"); got < problemLogBurst || got > 2*problemLogBurst {
+		t.Errorf("%d sessions made %d lines, want about %d", 10*problemLogBurst, got, problemLogBurst)
 	}
 }
 

@@ -20,6 +20,6 @@ func (s ViewerSection) LacksProfile(c webrtc.RTPCodecCapability) bool {
 		want = constrainedHigh
 	}
 	return !slices.ContainsFunc(s.Codecs, func(offered Codec) bool {
-		return match(offered, c) > 0 && h264Profile(parameters(offered.SDPFmtpLine)).rank >= want
+		return matchScore(offered, c) > 0 && h264Profile(parameters(offered.SDPFmtpLine)).rank >= want
 	})
 }

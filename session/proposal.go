@@ -9,9 +9,9 @@ import (
 	"github.com/pion/webrtc/v4"
 )
 
-// proposable are the formats that the gateway offers where it makes the offer,
+// proposedCodecs are the formats that the gateway offers where it makes the offer,
 // in the order in which it prefers them. Each gets payload types of its own.
-var proposable = []webrtc.RTPCodecCapability{
+var proposedCodecs = []webrtc.RTPCodecCapability{
 	{MimeType: webrtc.MimeTypeOpus, ClockRate: 48000, Channels: 2, SDPFmtpLine: "minptime=10;useinbandfec=1"},
 	{MimeType: webrtc.MimeTypeG722, ClockRate: 8000},
 	{MimeType: webrtc.MimeTypePCMU, ClockRate: 8000},
@@ -53,18 +53,18 @@ func propose(live []webrtc.RTPCodecCapability) *Offer {
 			mux: true, rsize: true, proto: "UDP/TLS/RTP/SAVPF",
 		}
 		for _, c := range numbered {
-			if mediaKind(c.RTPCodecCapability) == kind {
+			if MediaKind(c.RTPCodecCapability) == kind {
 				s.Codecs = append(s.Codecs, c)
 			}
 		}
 		if sorted, playable := prefer(s.Codecs, live, kind); playable {
 			s.Codecs = slices.DeleteFunc(sorted, func(c Codec) bool {
-				return !slices.ContainsFunc(live, func(l webrtc.RTPCodecCapability) bool { return match(c, l) > 0 })
+				return !slices.ContainsFunc(live, func(l webrtc.RTPCodecCapability) bool { return matchScore(c, l) > 0 })
 			})
 		}
 		for id, e := range proposedExtensions {
 			if known, ok := extensionKind(e.uri); ok && (e.kind == "" || e.kind == kind) {
-				s.extensions = append(s.extensions, extension{id: uint8(id + 1), uri: e.uri, kind: known})
+				s.extensions = append(s.extensions, Extension{ID: uint8(id + 1), uri: e.uri, Kind: known})
 			}
 		}
 		o.Sections = append(o.Sections, s)
@@ -79,7 +79,7 @@ func numberFormats() []Codec {
 	next := uint8(firstDynamic)
 	take := func() uint8 { next++; return next - 1 }
 	var out []Codec
-	for _, capability := range proposable {
+	for _, capability := range proposedCodecs {
 		c := Codec{RTPCodecCapability: capability}
 		if pt, ok := staticType(capability.MimeType); ok {
 			c.PayloadType = pt
@@ -87,7 +87,7 @@ func numberFormats() []Codec {
 			c.PayloadType = take()
 		}
 		c.RTCPFeedback = []webrtc.RTCPFeedback{{Type: "nack"}, {Type: "transport-cc"}}
-		if mediaKind(capability) == "video" {
+		if MediaKind(capability) == "video" {
 			c.RTXPayloadType = take()
 			c.RTCPFeedback = []webrtc.RTCPFeedback{
 				{Type: "nack"}, {Type: "nack", Parameter: "pli"}, {Type: "ccm", Parameter: "fir"}, {Type: "transport-cc"},
@@ -99,7 +99,7 @@ func numberFormats() []Codec {
 }
 
 func staticType(mime string) (uint8, bool) {
-	for _, k := range carried {
+	for _, k := range supportedCodecs {
 		if k.mime == mime && k.static != "" {
 			pt, err := strconv.ParseUint(k.static, 10, 7)
 			return uint8(pt), err == nil
@@ -108,13 +108,13 @@ func staticType(mime string) (uint8, bool) {
 	return 0, false
 }
 
-// readAnswer reads a viewer's answer to an offer of propose, and returns it as
+// parseAnswer reads a viewer's answer to an offer of propose, and returns it as
 // the offer that would have led to the same: what the viewer takes of each
 // section, by the numbers of our offer. All errors are *OfferError.
-func (o *Offer) readAnswer(body []byte) (*Offer, error) {
+func (o *Offer) parseAnswer(body []byte) (*Offer, error) {
 	a, err := parseDescription(body, o.Sections)
 	if err != nil {
-		return nil, inAnswer(err)
+		return nil, asAnswerError(err)
 	}
 	if len(a.Sections) != len(o.Sections) {
 		return nil, malformed("the answer has %d media sections, the offer has %d", len(a.Sections), len(o.Sections))
@@ -131,11 +131,11 @@ func (o *Offer) readAnswer(body []byte) (*Offer, error) {
 			return nil, refuse(ProblemDirection, "section %q of the answer is %s; to an offer that is sendonly it is recvonly", s.MID, s.Direction)
 		}
 		s.Codecs = agreedCodecs(s.Codecs, offered.Codecs)
-		s.extensions = slices.DeleteFunc(s.extensions, func(e extension) bool {
-			return !slices.ContainsFunc(offered.extensions, func(o extension) bool { return o.id == e.id && o.uri == e.uri })
+		s.extensions = slices.DeleteFunc(s.extensions, func(e Extension) bool {
+			return !slices.ContainsFunc(offered.extensions, func(o Extension) bool { return o.ID == e.ID && o.uri == e.uri })
 		})
 	}
-	if len(a.played()) == 0 {
+	if len(a.playedSections()) == 0 {
 		return nil, refuse(ProblemNoCommonCodec, "the answer takes none of the formats of the offer")
 	}
 	return a, nil
@@ -162,8 +162,8 @@ func agreedCodecs(answered, offered []Codec) (out []Codec) {
 	return out
 }
 
-// inAnswer puts an error about an offer into words about an answer.
-func inAnswer(err error) error {
+// asAnswerError puts an error about an offer into words about an answer.
+func asAnswerError(err error) error {
 	if refused, ok := err.(*OfferError); ok { //nolint:errorlint // made by ParseOffer, never wrapped
 		return &OfferError{Problem: refused.Problem, Detail: strings.ReplaceAll(refused.Detail, "the offer", "the answer")}
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/sluicemedia/sluice/egress"
 )
 
-// proposalLimit is how long an offer of the gateway's is good (WHEP section 4.3.2).
-const proposalLimit = 30 * time.Second
+// proposalTimeout is how long an offer of the gateway's is good (WHEP section 4.3.2).
+const proposalTimeout = 30 * time.Second
 
 // proposal is the transport of a viewer who is sent an offer of ours. Until the
 // answer comes there is nothing of it but the offer; then it is that of any
@@ -46,7 +46,7 @@ func (t *Table) ProposeViewer(setup ViewerSetup) (*Session, error) {
 	d := &draft{
 		offer: propose(setup.Prefer),
 		config: AnswerConfig{
-			SessionID: newSDPSession(), UFrag: local.ufrag, Pwd: local.pwd, Fingerprint: t.fingerprint,
+			SessionID: newSDPSession(), UFrag: local.UFrag, Pwd: local.Pwd, Fingerprint: t.fingerprint,
 			Candidates: t.candidates, TCP: t.cfg.TCP, CNAME: newUFrag(),
 		},
 		body: answerBody{setup: "actpass", direction: "sendonly"},
@@ -63,7 +63,7 @@ func (t *Table) ProposeViewer(setup ViewerSetup) (*Session, error) {
 	}
 	p := &proposal{
 		t: t, s: s, connected: setup.Connected, draft: d,
-		deadline: s.since.Add(t.proposalLimit),
+		deadline: s.since.Add(t.proposalTimeout),
 		limiter:  rate.NewLimiter(patchRate, patchBurst),
 	}
 	return s, t.add(s, p, text)
@@ -73,7 +73,7 @@ func (t *Table) ProposeViewer(setup ViewerSetup) (*Session, error) {
 // (WHEP section 4.3.2).
 func (t *Table) WriteCounterOffer(w http.ResponseWriter, s *Session) error {
 	// The whole second before the offer ends: whoever keeps to it is in time.
-	until := s.since.Add(t.proposalLimit).UTC().Format(http.TimeFormat)
+	until := s.since.Add(t.proposalTimeout).UTC().Format(http.TimeFormat)
 	w.Header().Set("Location", t.SessionURL(s.ID()))
 	w.Header().Set("ETag", s.ETag())
 	return writeICE(w, http.StatusNotAcceptable, typeSDP+`; valid-until="`+until+`"`, s.Answer())
@@ -81,7 +81,7 @@ func (t *Table) WriteCounterOffer(w http.ResponseWriter, s *Session) error {
 
 // patch takes the answer: 204. Taken is false when there was one before; then
 // the session is like any other.
-func (p *proposal) patch(w http.ResponseWriter, r *http.Request) (taken bool, err error) {
+func (p *proposal) patch(w http.ResponseWriter, r *http.Request) (handled bool, err error) {
 	d := p.pending()
 	switch {
 	case d == nil:
@@ -109,7 +109,7 @@ func (p *proposal) patch(w http.ResponseWriter, r *http.Request) (taken bool, er
 			return true, err
 		}
 	}
-	answer, err := d.offer.readAnswer(body)
+	answer, err := d.offer.parseAnswer(body)
 	if err != nil {
 		return true, err
 	}
@@ -124,11 +124,11 @@ func (p *proposal) patch(w http.ResponseWriter, r *http.Request) (taken bool, er
 // accept makes the viewer that the answer describes.
 func (p *proposal) accept(d *draft, answer *Offer) error {
 	var sections []ViewerSection
-	for _, i := range answer.played() {
+	for _, i := range answer.playedSections() {
 		a := *d.body.sections[i]
 		a.codecs = answer.Sections[i].Codecs
-		a.extensions = answered(answer.Sections[i].extensions, d.body.direction)
-		sections = append(sections, a.viewer(&answer.Sections[i]))
+		a.extensions = answerExtensions(answer.Sections[i].extensions, d.body.direction)
+		sections = append(sections, a.viewerSection(&answer.Sections[i]))
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -138,7 +138,7 @@ func (p *proposal) accept(d *draft, answer *Offer) error {
 	case p.draft == nil: // another answer was quicker
 		return ErrMediaType
 	}
-	p.s.follow(answer)
+	p.s.setRemoteDescription(answer)
 	// An answer says active or passive (RFC 8842 section 5.3). Where it says
 	// neither, waiting for the viewer's ClientHello is right more often.
 	active := answer.Setup == "passive"
@@ -161,11 +161,11 @@ func (p *proposal) answered() *viewer {
 }
 
 // restart implements transport.
-func (p *proposal) restart(f *Fragment) (credentials, error) {
+func (p *proposal) restart(f *Fragment) (Credentials, error) {
 	if v := p.answered(); v != nil {
 		return v.restart(f)
 	}
-	return credentials{}, ErrUnanswered
+	return Credentials{}, ErrUnanswered
 }
 
 // trickle implements transport.
@@ -195,16 +195,16 @@ func (p *proposal) close() {
 	}
 }
 
-// answerAfter is how long a viewer may take over its answer before that is worth
+// answerNoticeAfter is how long a viewer may take over its answer before that is worth
 // a word: many gather their candidates first, for seconds.
-const answerAfter = 10 * time.Second
+const answerNoticeAfter = 10 * time.Second
 
 // diagnose implements transport.
 func (p *proposal) diagnose(now time.Time) Cause {
 	if v := p.answered(); v != nil {
 		return v.diagnose(now)
 	}
-	if now.Sub(p.s.created()) < answerAfter {
+	if now.Sub(p.s.created()) < answerNoticeAfter {
 		return ""
 	}
 	return CauseUnanswered

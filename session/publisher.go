@@ -22,9 +22,9 @@ import (
 const (
 	reportInterval = time.Second            // receiver reports
 	twccInterval   = 100 * time.Millisecond // transport-wide feedback
-	// partingWait bounds how long close waits for an ICE restart under way: until
+	// restartWait bounds how long close waits for an ICE restart under way: until
 	// a pair is nominated pion cannot send, not even a close_notify.
-	partingWait = 400 * time.Millisecond
+	restartWait = 400 * time.Millisecond
 )
 
 // ingestConfig is what the Table gives to its publishers' side.
@@ -32,7 +32,7 @@ type ingestConfig struct {
 	// side is the publishers' part of the media socket, made for
 	// ice.NewUDPMuxDefault. Only datagrams of ufrags registered with mux, and of
 	// addresses that the ice package has answered with success, arrive there.
-	side        sideConn
+	side        publisherConn
 	mux         *mux             // routes register their ufrags
 	certificate tls.Certificate  // shared with viewers
 	fingerprint string           // of certificate, sha-256, colon form
@@ -80,29 +80,29 @@ func (i *ingest) open(s *Session, o *Offer, setup PublisherSetup) (tr transport,
 	p := &publisher{
 		ingest: i, s: s, setup: setup,
 		fingerprints: o.Fingerprints,
-		remote:       credentials{o.UFrag, o.Pwd},
+		remote:       Credentials{o.UFrag, o.Pwd},
 		ssrc:         randomSSRC(),
 		route:        i.mux.newRoute(), // pion may tell of states before there is an answer
 		done:         make(chan struct{}),
 		nominated:    make(chan struct{}, 1),
 	}
-	p.route.deaf = o.deaf
+	p.route.SuppressCloseNotify = o.HangsOnCloseNotify
 	if err := p.offer.UnmarshalString(plan.Offer); err != nil {
 		return nil, nil, fmt.Errorf("session: read own offer: %w", err)
 	}
-	forPion(&p.offer)
+	announceSSRCs(&p.offer)
 	p.in = newInbound(p, sectionsOf(o, plan))
 	if p.pc, err = i.newPeer(plan, p.in); err != nil {
 		return nil, nil, err
 	}
-	p.pc.OnConnectionStateChange(p.state)
+	p.pc.OnConnectionStateChange(p.handleState)
 	p.pc.OnICEConnectionStateChange(func(webrtc.ICEConnectionState) {
 		select {
 		case p.nominated <- struct{}{}:
 		default:
 		}
 	})
-	answer, err = p.begin(o, plan)
+	answer, err = p.answer(o, plan)
 	if err != nil {
 		// There is nobody yet to be told of the end.
 		p.pc.OnConnectionStateChange(func(webrtc.PeerConnectionState) {})
@@ -127,7 +127,7 @@ func sectionsOf(o *Offer, plan *IngestPlan) []*inboundSection {
 	for i, c := range plan.Codecs {
 		src := o.Sections[i].source
 		sections[i] = &inboundSection{
-			kind:       mediaKind(c.RTPCodecCapability),
+			kind:       MediaKind(c.RTPCodecCapability),
 			codec:      c,
 			extensions: make(map[uint8]egress.ExtensionKind),
 			layers:     []*inboundLayer{{ssrc: parseSSRC(src.ssrc), rtxSSRC: parseSSRC(src.rtx)}},
@@ -168,7 +168,7 @@ type publisher struct {
 	setup        PublisherSetup
 	pc           *webrtc.PeerConnection
 	in           *inbound
-	route        *route
+	route        *Route
 	fingerprints []Fingerprint
 	ssrc         uint32 // of our RTCP
 	connected    sync.Once
@@ -178,33 +178,33 @@ type publisher struct {
 
 	mu        sync.Mutex // guards what follows; held over a whole restart
 	offer     sdp.SessionDescription
-	remote    credentials
-	own       credentials
+	remote    Credentials
+	own       Credentials
 	up        bool
 	restarted time.Time // the last ICE restart; zero: none
 }
 
-// begin negotiates and writes the answer.
-func (p *publisher) begin(o *Offer, plan *IngestPlan) ([]byte, error) {
+// answer negotiates and writes the answer.
+func (p *publisher) answer(o *Offer, plan *IngestPlan) ([]byte, error) {
 	text, err := p.offer.Marshal()
 	if err != nil {
 		return nil, fmt.Errorf("session: write own offer: %w", err)
 	}
-	pionAnswer, err := negotiate(p.pc, string(text))
+	pionAnswer, err := answerOffer(p.pc, string(text))
 	if err != nil {
 		return nil, err
 	}
-	own, extensions, err := agreed(pionAnswer)
+	own, extensions, err := ParseIngestAnswer(pionAnswer)
 	if err != nil {
 		return nil, err
 	}
-	p.in.agree(extensions, plan.TWCC)
+	p.in.setExtensions(extensions, plan.TWCC)
 	var id [8]byte
 	_, _ = rand.Read(id[:]) // never fails
 	answer, err := o.FinishIngest(pionAnswer, AnswerConfig{
 		SessionID:   binary.BigEndian.Uint64(id[:]) >> 1, // RFC 3264: fits a signed number
-		UFrag:       own.ufrag,
-		Pwd:         own.pwd,
+		UFrag:       own.UFrag,
+		Pwd:         own.Pwd,
 		Fingerprint: p.fingerprint,
 		Candidates:  p.candidates,
 		TCP:         p.tcp,
@@ -213,53 +213,53 @@ func (p *publisher) begin(o *Offer, plan *IngestPlan) ([]byte, error) {
 		return nil, err
 	}
 	p.own = own
-	p.route.add(newGeneration(own, p.remote))
+	p.route.Add(NewGeneration(own, p.remote))
 	return answer, nil
 }
 
-// state takes the states of the PeerConnection, each on a goroutine of pion's.
-func (p *publisher) state(state webrtc.PeerConnectionState) {
-	switch state {
+// handleState takes the states of the PeerConnection, each on a goroutine of pion's.
+func (p *publisher) handleState(handleState webrtc.PeerConnectionState) {
+	switch handleState {
 	case webrtc.PeerConnectionStateConnected:
-		p.ready()
+		p.markConnected()
 	case webrtc.PeerConnectionStateFailed:
 		// ICE has no time limits that could fail, so it was DTLS.
-		p.s.end(p.unless(p.route.evidence.failure()))
+		p.s.end(p.refineEndCause(p.route.observer.failureCause()))
 	case webrtc.PeerConnectionStateClosed:
 		// Of no effect when it was us. Pion may leave out the failure before.
-		p.s.end(p.unless(p.farewell()))
+		p.s.end(p.refineEndCause(p.closeCause()))
 	default:
 	}
 }
 
-// farewell is why a connection was closed: before it was up only a failure does that.
-func (p *publisher) farewell() Cause {
+// closeCause is why a connection was closed: before it was up only a failure does that.
+func (p *publisher) closeCause() Cause {
 	p.mu.Lock()
 	up := p.up
 	p.mu.Unlock()
-	if e := &p.route.evidence; !up && (e.alertIn.Load() != 0 || e.alertOut.Load() != 0) {
-		return e.failure()
+	if e := &p.route.observer; !up && (e.alertIn.Load() != 0 || e.alertOut.Load() != 0) {
+		return e.failureCause()
 	}
 	return CausePeerClosed
 }
 
-// unless is the cause given, unless the certificate was not that of the offer.
-func (p *publisher) unless(c Cause) Cause {
+// refineEndCause is the cause given, unless the certificate was not that of the offer.
+func (p *publisher) refineEndCause(c Cause) Cause {
 	cert := p.pc.SCTP().Transport().GetRemoteCertificate()
-	if len(cert) > 0 && !matches(p.fingerprints, cert) {
+	if len(cert) > 0 && !matchesFingerprint(p.fingerprints, cert) {
 		return CauseFingerprint
 	}
 	return c
 }
 
-// ready tells once that DTLS is up. It is called by whatever shows it first:
+// markConnected tells once that DTLS is up. It is called by whatever shows it first:
 // pion's state or the first packet, which must find the publisher connected.
-func (p *publisher) ready() {
+func (p *publisher) markConnected() {
 	p.connected.Do(func() {
 		p.mu.Lock()
 		p.up = true
 		p.mu.Unlock()
-		p.s.live("") // pion keeps the profile to itself
+		p.s.markLive("") // pion keeps the profile to itself
 		var err error
 		if p.s.notify(func() { err = p.setup.Connected() }) && err != nil {
 			p.log.Info("publisher refused after connecting", "err", err)
@@ -270,13 +270,13 @@ func (p *publisher) ready() {
 
 // track announces a stream; false: the session is over.
 func (p *publisher) track(t *IncomingTrack) bool {
-	p.ready()
+	p.markConnected()
 	return p.s.notify(func() { p.setup.Track(t) })
 }
 
-// flood ends a session that names more SSRCs than pion should keep. It is called
+// tooManySSRCs ends a session that names more SSRCs than pion should keep. It is called
 // again for each more, so it writes no line of its own.
-func (p *publisher) flood() { p.s.end(CauseTooMany) }
+func (p *publisher) tooManySSRCs() { p.s.end(CauseTooMany) }
 
 // run sends feedback until close.
 func (p *publisher) run() {
@@ -288,7 +288,7 @@ func (p *publisher) run() {
 		case <-p.done:
 			return
 		case now := <-tick.C:
-			if packets := p.in.arrivals(); len(packets) > 0 {
+			if packets := p.in.twccFeedback(); len(packets) > 0 {
 				_ = p.feedback(packets) // fails before DTLS and in an ICE restart only
 			}
 			if now.Sub(reported) < reportInterval {
@@ -312,25 +312,25 @@ func (p *publisher) feedback(packets []rtcp.Packet) error {
 
 // restart implements transport. Pion begins a new ICE session with new
 // credentials and forgets the old one's addresses; DTLS and SRTP go on.
-func (p *publisher) restart(f *Fragment) (credentials, error) {
+func (p *publisher) restart(f *Fragment) (Credentials, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	next := credentials{f.UFrag, f.Pwd}
-	withCredentials(&p.offer, next)
+	next := Credentials{f.UFrag, f.Pwd}
+	SetCredentials(&p.offer, next)
 	text, err := p.offer.Marshal()
 	if err != nil {
-		return credentials{}, fmt.Errorf("session: write own offer: %w", err)
+		return Credentials{}, fmt.Errorf("session: write own offer: %w", err)
 	}
-	answer, err := negotiate(p.pc, string(text))
+	answer, err := answerOffer(p.pc, string(text))
 	if err != nil {
-		return credentials{}, err
+		return Credentials{}, err
 	}
-	own, _, err := agreed(answer)
+	own, _, err := ParseIngestAnswer(answer)
 	if err != nil {
-		return credentials{}, err
+		return Credentials{}, err
 	}
-	p.route.add(newGeneration(own, next))
-	p.route.drop(p.own.ufrag)
+	p.route.Add(NewGeneration(own, next))
+	p.route.Remove(p.own.UFrag)
 	p.remote, p.own, p.restarted = next, own, time.Now()
 	return own, nil
 }
@@ -344,22 +344,22 @@ func (p *publisher) sweep(now time.Time) {
 	p.mu.Lock()
 	up, restarted := p.up, p.restarted
 	p.mu.Unlock()
-	checked := p.route.checked()
+	checked := p.route.LastCheck()
 	switch {
 	case !up && now.Sub(p.s.created()) > p.connectTimeout:
 		if checked.IsZero() {
-			p.s.end(p.s.unreached(&p.route.evidence, now))
+			p.s.end(p.s.noICECause(&p.route.observer, now))
 		} else {
-			p.s.end(p.route.evidence.stuck())
+			p.s.end(p.route.observer.timeoutCause())
 		}
 	case !up:
-	case now.Sub(p.route.heard()) > p.consentTimeout,
+	case now.Sub(p.route.LastReceived()) > p.consentTimeout,
 		// Nobody came to the new ICE session; what still comes to the old one's
 		// address is of no use.
 		restarted.After(checked) && now.Sub(restarted) > p.consentTimeout:
 		p.s.end(CauseConsentLost)
 	default:
-		p.route.keepAlive(now)
+		p.route.KeepAlive(now)
 	}
 }
 
@@ -368,15 +368,15 @@ func (p *publisher) diagnose(now time.Time) Cause {
 	p.mu.Lock()
 	up, restarted := p.up, p.restarted
 	p.mu.Unlock()
-	heard := p.route.heard()
+	lastReceived := p.route.LastReceived()
 	switch {
 	case !up:
-		return p.s.waiting(&p.route.evidence, now, p.s.created(), instant(p.route.reached.Load()))
-	case now.Sub(heard) >= noticeAfter && p.in.elsewhere(p.mux.marks, now):
+		return p.s.waitingCause(&p.route.observer, now, p.s.created(), unixTime(p.route.firstCheck.Load()))
+	case now.Sub(lastReceived) >= noticeAfter && p.in.sentFromUnknownAddr(p.mux.Traces, now):
 		return CauseAddressChanged
-	case p.route.evidence.lost(now, heard):
+	case p.route.observer.pathLost(now, lastReceived):
 		return CausePathLost
-	case restarted.After(p.route.checked()) && now.Sub(restarted) >= noticeAfter:
+	case restarted.After(p.route.LastCheck()) && now.Sub(restarted) >= noticeAfter:
 		return CauseICERefused // what still comes is of no use: see sweep
 	}
 	return ""
@@ -385,7 +385,7 @@ func (p *publisher) diagnose(now time.Time) Cause {
 // refine implements transport: media may be missing because what comes is of
 // no track.
 func (p *publisher) refine(c Cause, now time.Time) Cause {
-	if (c == CauseNoRTP || c == CauseNoVideo || c == CauseSilent) && now.Sub(p.in.astray()) < strayTime {
+	if (c == CauseNoRTP || c == CauseNoVideo || c == CauseSilent) && now.Sub(p.in.lastUnmatchedAt()) < unmatchedRetention {
 		return CauseUnknownPackets
 	}
 	return c
@@ -408,7 +408,7 @@ func (p *publisher) awaitRestart() {
 	p.mu.Lock()
 	restarted := !p.restarted.IsZero()
 	p.mu.Unlock()
-	limit := time.NewTimer(partingWait)
+	limit := time.NewTimer(restartWait)
 	defer limit.Stop()
 	for restarted && p.pc.ICEConnectionState() == webrtc.ICEConnectionStateChecking {
 		select {
@@ -420,4 +420,4 @@ func (p *publisher) awaitRestart() {
 }
 
 // fill implements transport.
-func (p *publisher) fill(i *Info) { i.Transport = p.route.transport() }
+func (p *publisher) fill(i *Info) { i.Transport = p.route.Transport() }

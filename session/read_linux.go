@@ -16,8 +16,8 @@ import (
 // that came while we did something else.
 const readBatch = 32
 
-// received is struct mmsghdr of recvmmsg(2).
-type received struct {
+// mmsghdr is struct mmsghdr of recvmmsg(2).
+type mmsghdr struct {
 	header unix.Msghdr
 	size   uint32
 }
@@ -26,11 +26,11 @@ type received struct {
 // buffers, which never move: no datagram costs an allocation.
 type batch struct {
 	handle  handler
-	headers [readBatch]received
+	headers [readBatch]mmsghdr
 	locals  [readBatch][udp.ControlSize]byte // aligned like headers
 	parts   [readBatch]unix.Iovec
 	sources [readBatch]unix.RawSockaddrInet6 // has room for IPv4
-	buffers [readBatch][maxDatagram]byte
+	buffers [readBatch][MaxDatagram]byte
 	filled  int // by the last call: the kernel wrote into as many headers
 	failed  error
 }
@@ -39,7 +39,7 @@ func newBatch(handle handler) *batch {
 	b := &batch{handle: handle, filled: readBatch}
 	for i := range b.headers {
 		b.parts[i].Base = &b.buffers[i][0]
-		b.parts[i].SetLen(maxDatagram)
+		b.parts[i].SetLen(MaxDatagram)
 		h := &b.headers[i].header
 		h.Name = (*byte)(unsafe.Pointer(&b.sources[i])) //nolint:gosec // struct msghdr wants it
 		h.Control = &b.locals[i][0]
@@ -86,8 +86,8 @@ func (b *batch) drain(fd uintptr) (done bool) {
 			return true
 		}
 		for i := range n {
-			size := min(int(b.headers[i].size), maxDatagram)
-			if from := origin(&b.sources[i]); from.IsValid() {
+			size := min(int(b.headers[i].size), MaxDatagram)
+			if from := senderAddr(&b.sources[i]); from.IsValid() {
 				b.handle(b.buffers[i][:size], from, udp.Destination(b.locals[i][:b.headers[i].header.Controllen]))
 			}
 		}
@@ -113,8 +113,8 @@ func (b *batch) receive(fd uintptr) (int, syscall.Errno) {
 	return b.filled, err
 }
 
-// origin is the address of a datagram, not of IPv4 in IPv6.
-func origin(s *unix.RawSockaddrInet6) netip.AddrPort {
+// senderAddr is the address of a datagram, not of IPv4 in IPv6.
+func senderAddr(s *unix.RawSockaddrInet6) netip.AddrPort {
 	port := (*[2]byte)(unsafe.Pointer(&s.Port)) //nolint:gosec // in network byte order
 	number := uint16(port[0])<<8 | uint16(port[1])
 	switch s.Family {

@@ -66,7 +66,7 @@ func TestRead(t *testing.T) {
 				}
 				defer sock.Close()
 				here := sock.LocalAddr().(*net.UDPAddr).AddrPort()
-				sizes := []int{1, 0, 1200, maxDatagram, maxDatagram + 100}
+				sizes := []int{1, 0, 1200, MaxDatagram, MaxDatagram + 100}
 				for i := range 200 { // more than one batch
 					sizes = append(sizes, i)
 				}
@@ -78,7 +78,7 @@ func TestRead(t *testing.T) {
 				for i, n := range sizes {
 					select {
 					case h := <-got:
-						want := bytes.Repeat([]byte{byte(i)}, min(n, maxDatagram))
+						want := bytes.Repeat([]byte{byte(i)}, min(n, MaxDatagram))
 						if h.from != here || !bytes.Equal(h.b, want) {
 							t.Fatalf("got %d bytes %.4x from %v, want %d bytes %.4x from %v", len(h.b), h.b, h.from, len(want), want, here)
 						}

@@ -76,10 +76,10 @@ func (r *reception) report(now time.Time) (rtcp.ReceptionReport, bool) {
 	}
 	expected := r.highest - r.base + 1
 	lost := int64(expected) - int64(r.received)
-	gone := int64(expected-r.priorExpected) - int64(r.received-r.priorReceived)
+	lostInInterval := int64(expected-r.priorExpected) - int64(r.received-r.priorReceived)
 	var fraction uint8
-	if interval := int64(expected - r.priorExpected); interval > 0 && gone > 0 {
-		fraction = uint8(min(gone*256/interval, 255))
+	if interval := int64(expected - r.priorExpected); interval > 0 && lostInInterval > 0 {
+		fraction = uint8(min(lostInInterval*256/interval, 255))
 	}
 	r.priorExpected, r.priorReceived = expected, r.received
 	block := rtcp.ReceptionReport{

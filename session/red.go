@@ -23,10 +23,10 @@ type redFormat struct {
 // attachRED ties each payload type of RED to its Opus, provided that it has no
 // blocks of anything else (RFC 2198 section 5).
 func (p payloads) attachRED(codecs []Codec, formats []string) {
-	red := carriedCodec{name: "red", clockRate: 48000, channels: 2}
+	red := supportedCodec{name: "red", clockRate: 48000, channels: 2}
 	for at, format := range formats {
 		pt, err := strconv.ParseUint(format, 10, 7)
-		if err != nil || pt == 0 || ambiguous(pt) || !red.is(p.rtpmap[format]) {
+		if err != nil || pt == 0 || conflictsWithRTCP(pt) || !red.matchesRTPMap(p.rtpmap[format]) {
 			continue
 		}
 		blocks := strings.Count(p.fmtp[format], "/") + 1
@@ -51,8 +51,8 @@ func (c Codec) redParameters() string {
 	return pt + strings.Repeat("/"+pt, int(c.red.blocks)-1)
 }
 
-// among puts RED before or behind the formats of its codec, as it was offered.
-func (r redFormat) among(formats []string) []string {
+// insertInto puts RED before or behind the formats of its codec, as it was offered.
+func (r redFormat) insertInto(formats []string) []string {
 	if r.payloadType == 0 {
 		return formats
 	}

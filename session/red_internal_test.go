@@ -13,7 +13,7 @@ func TestREDAndOpusAreOneTrack(t *testing.T) {
 		kind: "audio", codec: Codec{PayloadType: 111, red: redFormat{payloadType: 63}}, layers: []*inboundLayer{{}},
 	}})
 	for i, pt := range []uint8{63, 111, 63} {
-		in.packet(packetOf(t, rtp.Header{PayloadType: pt, SequenceNumber: uint16(i), SSRC: 1}, "x"), time.Now())
+		in.handleRTP(packetOf(t, rtp.Header{PayloadType: pt, SequenceNumber: uint16(i), SSRC: 1}, "x"), time.Now())
 		if len(r.tracks) != 1 {
 			t.Fatalf("got %d tracks, want 1", len(r.tracks))
 		}

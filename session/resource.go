@@ -21,8 +21,8 @@ const (
 
 	// bodyTimeout is how long a body may take to arrive, all of it.
 	bodyTimeout = 5 * time.Second
-	// deleteMax bounds how long DELETE waits for what the session held.
-	deleteMax = 500 * time.Millisecond
+	// deleteTimeout bounds how long DELETE waits for what the session held.
+	deleteTimeout = 500 * time.Millisecond
 )
 
 // ReadOffer reads the body of a POST: media type, size and time are bounded.
@@ -77,7 +77,7 @@ func hasMediaType(r *http.Request, want string) bool {
 
 // readBody reads at most maxBody bytes within bodyTimeout, chunked or not.
 func readBody(w http.ResponseWriter, r *http.Request, problem string) ([]byte, error) {
-	if r.ContentLength > maxBody {
+	if r.ContentLength > MaxBody {
 		return nil, ErrTooLarge // at once: before the client was told to go on
 	}
 	control := http.NewResponseController(w)
@@ -89,7 +89,7 @@ func readBody(w http.ResponseWriter, r *http.Request, problem string) ([]byte, e
 		// Room for all of it, and for the read that finds the end; it is bounded above.
 		buf.Grow(int(r.ContentLength) + bytes.MinRead)
 	}
-	_, err := buf.ReadFrom(http.MaxBytesReader(w, r.Body, maxBody))
+	_, err := buf.ReadFrom(http.MaxBytesReader(w, r.Body, MaxBody))
 	body := buf.Bytes()
 	var tooLarge *http.MaxBytesError
 	switch {
@@ -140,7 +140,7 @@ func (t *Table) Patch(w http.ResponseWriter, r *http.Request, id string) error {
 		return err
 	}
 	if p, ok := s.transport.(*proposal); ok {
-		if taken, err := p.patch(w, r); taken {
+		if handled, err := p.patch(w, r); handled {
 			return err
 		}
 	}
@@ -158,10 +158,10 @@ func (t *Table) Delete(w http.ResponseWriter, r *http.Request, id string) error 
 	case !t.Ended(id):
 		return err
 	default:
-		s = t.departing(id)
+		s = t.findEnding(id)
 	}
 	if s != nil {
-		s.await(r.Context(), t.deleteLimit)
+		s.await(r.Context(), t.deleteTimeout)
 	}
 	w.WriteHeader(http.StatusOK)
 	return nil
@@ -170,11 +170,11 @@ func (t *Table) Delete(w http.ResponseWriter, r *http.Request, id string) error 
 // await waits for the end of all that a session held, so that whoever said
 // DELETE may publish again at once, but not for longer than limit.
 func (s *Session) await(ctx context.Context, limit time.Duration) {
-	late := time.NewTimer(limit)
-	defer late.Stop()
+	timeout := time.NewTimer(limit)
+	defer timeout.Stop()
 	select {
 	case <-s.done:
-	case <-late.C:
+	case <-timeout.C:
 	case <-ctx.Done():
 	}
 }

@@ -17,8 +17,8 @@ const (
 // Header extensions that tell a publisher's layers apart (RFC 8852). They mean
 // something between the publisher and us only, so egress does not know them.
 const (
-	extensionRID egress.ExtensionKind = 128 + iota
-	extensionRepairedRID
+	ExtensionRID egress.ExtensionKind = 128 + iota
+	ExtensionRepairedRID
 )
 
 // maxLayers is the most layers that are taken of one track. An offer of more is
@@ -120,9 +120,9 @@ func (o *Offer) WithoutSimulcast() *Offer {
 }
 
 // withoutRID leaves out the extensions that tell layers apart.
-func withoutRID(extensions []extension) []extension {
-	return slices.DeleteFunc(slices.Clone(extensions), func(e extension) bool {
-		return e.kind == extensionRID || e.kind == extensionRepairedRID
+func withoutRID(extensions []Extension) []Extension {
+	return slices.DeleteFunc(slices.Clone(extensions), func(e Extension) bool {
+		return e.Kind == ExtensionRID || e.Kind == ExtensionRepairedRID
 	})
 }
 
@@ -134,7 +134,7 @@ func (s *Section) checkLayers(c Codec) error {
 	if len(s.layers) > maxLayers {
 		return refuse(ProblemSimulcast, "section %q offers %d simulcast layers; %d are taken at most", s.MID, len(s.layers), maxLayers)
 	}
-	if !slices.ContainsFunc(answered(s.extensions, "recvonly"), func(e extension) bool { return e.kind == extensionRID }) {
+	if !slices.ContainsFunc(answerExtensions(s.extensions, "recvonly"), func(e Extension) bool { return e.Kind == ExtensionRID }) {
 		return refuse(ProblemSimulcast, "section %q offers simulcast without the header extension %s, so its layers could not be told apart", s.MID, uriRID)
 	}
 	for _, l := range s.layers {

@@ -20,8 +20,8 @@ const SocketBuffer = 8 << 20
 // sends the answers to checks, DTLS, and what publishers get. Where possible the
 // plane has sockets of its own, each of which sends for a share of the viewers.
 type mediaSockets struct {
-	first *net.UDPConn
-	more  []*net.UDPConn
+	first   *net.UDPConn
+	senders []*net.UDPConn
 }
 
 // openMedia opens the media sockets. An unspecified address listens for IPv4 and
@@ -41,11 +41,11 @@ func openMedia(at netip.AddrPort, log *slog.Logger) (mediaSockets, error) {
 		return mediaSockets{}, fmt.Errorf("session: listen for media: %w", err)
 	}
 	s := mediaSockets{first: first}
-	if s.more, err = openSenders(network, at, first, runtime.GOMAXPROCS(0)); err != nil {
+	if s.senders, err = openSenders(network, at, first, runtime.GOMAXPROCS(0)); err != nil {
 		log.Info("one media socket sends for all cores", "err", err)
 	}
 	err = errors.Join(udp.Buffers{Conn: first}.SetReadBuffer(SocketBuffer), setUpSending(first))
-	for _, c := range s.more {
+	for _, c := range s.senders {
 		err = errors.Join(err, setUpSending(c), reportDrops(c))
 	}
 	if err != nil {
@@ -62,7 +62,7 @@ func setUpSending(c *net.UDPConn) error {
 // case.
 func (s mediaSockets) writers() []egress.PacketWriter {
 	var w []egress.PacketWriter
-	for _, c := range s.more {
+	for _, c := range s.senders {
 		w = append(w, c)
 	}
 	for len(w) < runtime.GOMAXPROCS(0) {
@@ -73,7 +73,7 @@ func (s mediaSockets) writers() []egress.PacketWriter {
 
 func (s mediaSockets) close() error {
 	err := s.first.Close()
-	for _, c := range s.more {
+	for _, c := range s.senders {
 		err = errors.Join(err, c.Close())
 	}
 	return err

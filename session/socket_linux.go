@@ -22,14 +22,14 @@ func openSenders(network string, at netip.AddrPort, first *net.UDPConn, n int) (
 			more = nil
 		}
 	}()
-	if err := control(first, share); err != nil {
+	if err := control(first, reusePort); err != nil {
 		return nil, fmt.Errorf("session: share the media address: %w", err)
 	}
 	local, ok := first.LocalAddr().(*net.UDPAddr)
 	if !ok {
 		return nil, errors.New("session: the media socket has no UDP address")
 	}
-	l := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error { return controlRaw(c, share) }}
+	l := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error { return controlRaw(c, reusePort) }}
 	address := netip.AddrPortFrom(at.Addr(), uint16(local.Port)).String()
 	if !at.Addr().IsValid() {
 		address = fmt.Sprintf(":%d", local.Port)
@@ -54,7 +54,7 @@ func openSenders(network string, at netip.AddrPort, first *net.UDPConn, n int) (
 	return more, nil
 }
 
-func share(fd int) error { return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEPORT, 1) }
+func reusePort(fd int) error { return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEPORT, 1) }
 
 // receiveAll attaches a classic BPF program that answers 0, the number of the
 // socket (socket(7), SO_ATTACH_REUSEPORT_CBPF).

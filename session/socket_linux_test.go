@@ -22,8 +22,8 @@ func openOn(t *testing.T, at string) mediaSockets {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = s.close() })
-	if len(s.more) != 4 || len(s.writers()) != 4 {
-		t.Fatalf("got %d sockets more and %d writers for 4 cores, want 4 of each", len(s.more), len(s.writers()))
+	if len(s.senders) != 4 || len(s.writers()) != 4 {
+		t.Fatalf("got %d sockets more and %d writers for 4 cores, want 4 of each", len(s.senders), len(s.writers()))
 	}
 	return s
 }
@@ -135,7 +135,7 @@ func TestMediaSocketsOfOneCore(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = s.close() })
-	if len(s.more) != 1 || len(s.writers()) != 1 {
-		t.Errorf("got %d sockets more and %d writers, want 1 of each", len(s.more), len(s.writers()))
+	if len(s.senders) != 1 || len(s.writers()) != 1 {
+		t.Errorf("got %d sockets more and %d writers, want 1 of each", len(s.senders), len(s.writers()))
 	}
 }

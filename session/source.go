@@ -29,20 +29,20 @@ func newSources() sources {
 	return sources{ofPeer: make(map[netip.AddrPort]netip.Addr), ofCheck: make(map[checkID]checkedPair)}
 }
 
-// source returns the local address to send to a peer from; zero means any.
-func (m *mux) source(peer netip.AddrPort) netip.Addr {
+// Source returns the local address to send to a peer from; zero means any.
+func (m *mux) Source(peer netip.AddrPort) netip.Addr {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.sources.ofPeer[peer]
 }
 
-// selectSource records the local address of a bound peer's first check, and of any
+// SelectSource records the local address of a bound peer's first check, and of any
 // that nominates. It reports whether the address changed.
-func (m *mux) selectSource(peer netip.AddrPort, pair checkedPair) bool {
+func (m *mux) SelectSource(peer netip.AddrPort, pair checkedPair) bool {
 	if !pair.local.IsValid() {
 		return false
 	}
-	if now := m.source(peer); now == pair.local || now.IsValid() && !pair.nominated {
+	if current := m.Source(peer); current == pair.local || current.IsValid() && !pair.nominated {
 		return false
 	}
 	m.mu.Lock()
@@ -55,8 +55,8 @@ func (m *mux) selectSource(peer netip.AddrPort, pair checkedPair) bool {
 }
 
 // expectResponse remembers the authenticated check in r until sendResponse.
-func (m *mux) expectResponse(r *responder, peer netip.AddrPort) {
-	if !r.destination.IsValid() {
+func (m *mux) expectResponse(r *Responder, peer netip.AddrPort) {
+	if !r.Destination.IsValid() {
 		return
 	}
 	m.mu.Lock()
@@ -64,7 +64,7 @@ func (m *mux) expectResponse(r *responder, peer netip.AddrPort) {
 	if len(m.sources.ofCheck) >= maxPending {
 		clear(m.sources.ofCheck) // checks are repeated
 	}
-	m.sources.ofCheck[checkID{peer, [12]byte(r.request.transaction())}] = checkedPair{r.destination, r.request.nominates}
+	m.sources.ofCheck[checkID{peer, [12]byte(r.request.transaction())}] = checkedPair{r.Destination, r.request.nominates}
 }
 
 // sendResponse sends a STUN message of the ice package. A response leaves from the
@@ -76,8 +76,8 @@ func (m *mux) sendResponse(b []byte, to netip.AddrPort) (int, error) {
 	delete(m.sources.ofCheck, id)
 	m.mu.Unlock()
 	if !ok {
-		return m.send(b, to)
+		return m.Send(b, to)
 	}
-	m.selectSource(to, pair)
-	return m.sendFrom(b, to, pair.local)
+	m.SelectSource(to, pair)
+	return m.SendFrom(b, to, pair.local)
 }

@@ -50,26 +50,26 @@ func TestSourceOfResponses(t *testing.T) {
 	r := newSourceRig(t)
 	m := r.table.mux
 	owner := m.newRoute()
-	m.bind(r.peer, owner)
+	m.Bind(r.peer, owner)
 	locals := []string{"127.0.0.2", "127.0.0.3", "127.0.0.4"}
 	var responses [][]byte
 	for i, local := range locals {
-		res := responder{destination: netip.MustParseAddr(local)}
+		res := Responder{Destination: netip.MustParseAddr(local)}
 		res.request.raw, res.request.nominates = stun.MustBuild(stun.TransactionID, stun.BindingRequest).Raw, i == 1
 		m.expectResponse(&res, r.peer)
 		responses = append(responses, appendHeader(nil, bindingSuccess, res.request.transaction()))
 	}
 	for i, local := range locals {
-		if _, err := m.writeSide(responses[i], r.peer); err != nil {
+		if _, err := m.writePublishers(responses[i], r.peer); err != nil {
 			t.Fatal(err)
 		}
 		r.wantFrom("response", local)
 	}
-	if _, err := m.writeSide([]byte{0x80}, r.peer); err != nil {
+	if _, err := m.writePublishers([]byte{0x80}, r.peer); err != nil {
 		t.Fatal(err)
 	}
 	r.wantFrom("RTCP on the nominated pair", locals[1])
-	m.unbind(owner, r.peer)
+	m.Unbind(owner, r.peer)
 	if n := len(m.sources.ofPeer) + len(m.sources.ofCheck); n != 0 {
 		t.Errorf("got %d entries after the peer has left, want 0", n)
 	}

@@ -12,12 +12,12 @@ import (
 
 // spliced is a strand of video whose packets are noted; pictures have two packets.
 type spliced struct {
-	strand
+	splicedTrack
 	got []*rtp.Packet
 }
 
 func newSpliced() *spliced {
-	s := &spliced{strand: strand{kind: webrtc.RTPCodecTypeVideo, clock: 90000}}
+	s := &spliced{splicedTrack: splicedTrack{kind: webrtc.RTPCodecTypeVideo, clock: 90000}}
 	s.read = func(_ *webrtc.TrackRemote, p *rtp.Packet) { s.got = append(s.got, p) }
 	return s
 }
@@ -36,17 +36,17 @@ func picture(n int, seq uint16, ahead uint32) []arrival {
 
 func (s *spliced) old(n int, offset uint32) {
 	for _, a := range picture(n, 65530, 7) {
-		if s.take(a) {
-			s.follow(offset, false)
+		if s.readCurrent(a) {
+			s.trySwitch(offset, false)
 		}
 	}
 }
 
 func (s *spliced) new(n int, ahead uint32, late bool) {
 	for _, a := range picture(n, 100, ahead) {
-		s.hold(a)
+		s.readNext(a)
 		if late {
-			s.follow(7-ahead, true)
+			s.trySwitch(7-ahead, true)
 		}
 	}
 }
@@ -90,9 +90,9 @@ func TestSplice(t *testing.T) {
 			}
 			s.new(7, ahead, false)
 			s.old(7, offset)
-			s.moved()
+			s.finishSwitch()
 			for _, a := range picture(8, 100, ahead) {
-				s.take(a)
+				s.readCurrent(a)
 			}
 			s.check(t, 9)
 		})
@@ -133,7 +133,7 @@ func TestMovesLeadToServersOnly(t *testing.T) {
 		{"https://a/whep/r", "https:///x", ""},
 		{"https://a/whep/r", "%zz", ""},
 	} {
-		if got, err := (move{URL: tc.to}).next(tc.from); got != tc.want || (err == nil) != (tc.want != "") {
+		if got, err := (move{URL: tc.to}).resolve(tc.from); got != tc.want || (err == nil) != (tc.want != "") {
 			t.Errorf("from %s to %q: got %q, %v, want %q", tc.from, tc.to, got, err, tc.want)
 		}
 	}
@@ -158,8 +158,8 @@ func FuzzNotices(f *testing.F) {
 	f.Add("event: reconnect\r\ndata: {\"url\":7}\r\n\r\nevent\ndata\n\n")
 	f.Fuzz(func(t *testing.T, text string) {
 		last := ""
-		parseNotices(strings.NewReader(text), &last, func(m move) {
-			to, err := m.next("https://a/whep/r")
+		parseEvents(strings.NewReader(text), &last, func(m move) {
+			to, err := m.resolve("https://a/whep/r")
 			if err == nil && !strings.HasPrefix(to, "https://") {
 				t.Errorf("led to %q", to)
 			}
@@ -170,7 +170,7 @@ func FuzzNotices(f *testing.F) {
 func TestNotices(t *testing.T) {
 	var got []move
 	last := ""
-	parseNotices(strings.NewReader("id: 4\nevent: reconnect\ndata: {\"url\":\"u\",\"rtp_offset\":7,\"new\":1}\n\n: x\n\nevent: active\ndata: {}\n\nevent: reconnect\ndata: {}\n"),
+	parseEvents(strings.NewReader("id: 4\nevent: reconnect\ndata: {\"url\":\"u\",\"rtp_offset\":7,\"new\":1}\n\n: x\n\nevent: active\ndata: {}\n\nevent: reconnect\ndata: {}\n"),
 		&last, func(m move) { got = append(got, m) })
 	if want := []move{{URL: "u", offsets: offsets{Video: 7}}}; !slices.Equal(got, want) || last != "4" {
 		t.Errorf("got %+v up to %q, want %+v", got, last, want)

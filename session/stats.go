@@ -38,25 +38,25 @@ func (t *Table) Stats() Stats {
 			Started: t.handshakes.started.Load(), Done: t.handshakes.done.Load(),
 			Failed: t.handshakes.failed.Load(),
 		},
-		Checks: make(map[string]uint64, verdicts),
-		Drops:  make(map[string]uint64, drops),
+		Checks: make(map[string]uint64, numCheckResults),
+		Drops:  make(map[string]uint64, numDropReasons),
 	}
 	st.Handshakes.UnderWay, st.Handshakes.Waiting = t.lobby.counts()
-	for v, name := range [verdicts]string{
-		checkAccepted: "accepted", checkNominated: "nominated", checkIntegrity: "integrity",
-		checkMalformed: "malformed", checkRoleConflict: "role_conflict", checkUnknown: "unknown_attribute",
+	for v, name := range [numCheckResults]string{
+		CheckAccepted: "accepted", CheckNominated: "nominated", CheckIntegrity: "integrity",
+		CheckMalformed: "malformed", CheckRoleConflict: "role_conflict", CheckUnknown: "unknown_attribute",
 	} {
-		st.Checks[name] = t.mux.count.checks[v].Load()
+		st.Checks[name] = t.mux.Counters.Checks[v].Load()
 	}
-	for d, name := range [drops]string{
-		dropUnknownUfrag: "unknown_ufrag", dropUnknownAddress: "unknown_address", dropMalformed: "malformed_stun",
-		dropKind: "unknown_protocol", dropQueue: "queue_full", dropMedia: "media_from_viewer",
-		dropRTCP: "rtcp_refused", dropDTLS: "dtls_refused", dropJoins: "too_many_handshakes",
+	for d, name := range [numDropReasons]string{
+		DropUnknownUfrag: "unknown_ufrag", dropUnknownAddress: "unknown_address", dropMalformed: "malformed_stun",
+		dropKind: "unknown_protocol", DropQueue: "queue_full", DropMedia: "media_from_viewer",
+		DropRTCP: "rtcp_refused", DropDTLS: "dtls_refused", DropClientHello: "too_many_handshakes",
 	} {
-		st.Drops[name] = t.mux.count.drops[d].Load()
+		st.Drops[name] = t.mux.Counters.Drops[d].Load()
 	}
 	for _, s := range t.List() {
-		state, cause := s.shown()
+		state, cause := s.currentStatus()
 		st.Sessions[s.role][state]++
 		if cause != "" && state != stateEnded.String() {
 			st.Troubled[s.role][cause]++

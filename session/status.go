@@ -2,19 +2,19 @@ package session
 
 import "time"
 
-// departed is what is remembered of a session that ended.
-type departed struct {
+// endedRecord is what is remembered of a session that ended.
+type endedRecord struct {
 	at   time.Time
 	info Info
 }
 
-// departed is called with the Table's lock held, once the session has ended.
-func (s *Session) departed(c Cause) departed {
+// endedRecord is called with the Table's lock held, once the session has ended.
+func (s *Session) endedRecord(c Cause) endedRecord {
 	s.mu.Lock()
 	profile := s.profile
 	s.mu.Unlock()
-	return departed{time.Now(), Info{
-		ID: s.name, Role: s.role, Labels: s.labels, State: stateEnded.String(), Cause: c, Since: s.since, Profile: profile,
+	return endedRecord{time.Now(), Info{
+		ID: s.publicID, Role: s.role, Labels: s.labels, State: stateEnded.String(), Cause: c, Since: s.since, Profile: profile,
 	}}
 }
 
@@ -26,7 +26,7 @@ func (t *Table) Status(id string) (Info, error) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if e, ok := t.ended[id]; ok && time.Since(e.at) < remember {
+	if e, ok := t.ended[id]; ok && time.Since(e.at) < endedRetention {
 		return e.info, nil
 	}
 	return Info{}, ErrNotFound
@@ -38,7 +38,7 @@ func (t *Table) ListEnded() []Info {
 	defer t.mu.Unlock()
 	var l []Info
 	for _, e := range t.ended {
-		if time.Since(e.at) < remember {
+		if time.Since(e.at) < endedRetention {
 			l = append(l, e.info)
 		}
 	}

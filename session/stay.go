@@ -13,18 +13,18 @@ import (
 )
 
 const (
-	stayLook    = 50 * time.Millisecond
-	staySilent  = 500 * time.Millisecond // without a packet: is the session still there?
-	stayProbe   = time.Second            // what the answer to that may take
-	stayCome    = 8 * time.Second        // until a new session has what the old one has
-	stayStrand  = time.Second            // one kind of media waits no longer for its turn when the other went over
-	stayLinger  = 200 * time.Millisecond // for late packets of the old session
-	stayOnAir   = 4 * time.Second        // a publisher's new session may be without a keyframe that long
-	stayAsk     = 300 * time.Millisecond // between two looks at how the timestamps of two sessions differ
-	stayFirst   = 250 * time.Millisecond // between two attempts, at first
-	stayLongest = 5 * time.Second
-	stayReturn  = 10 * time.Second // after a loss, the publisher is on its way back as well
-	stayEnd     = 2 * time.Second  // for the DELETE
+	tickInterval        = 50 * time.Millisecond
+	probeSilence        = 500 * time.Millisecond // without a packet: is the session still there?
+	probeTimeout        = time.Second            // what the answer to that may take
+	takeoverTimeout     = 8 * time.Second        // until a new session has what the old one has
+	trackSwitchTimeout  = time.Second            // one kind of media waits no longer for its turn when the other went over
+	lingerTime          = 200 * time.Millisecond // for late packets of the old session
+	keyframeTimeout     = 4 * time.Second        // a publisher's new session may be without a keyframe that long
+	offsetPollInterval  = 300 * time.Millisecond // between two looks at how the timestamps of two sessions differ
+	minBackoff          = 250 * time.Millisecond // between two attempts, at first
+	maxBackoff          = 5 * time.Second
+	publisherReturnTime = 10 * time.Second // after a loss, the publisher is on its way back as well
+	closeRequestTimeout = 2 * time.Second  // for the DELETE
 )
 
 // Staying says how a session is kept over moves and losses.
@@ -66,49 +66,49 @@ func (c *Client) Stay(ctx context.Context, o Staying) error {
 	if o.Told == nil {
 		o.Told = func(StayStep) {}
 	}
-	k := &keeper{
-		client: c, o: o, url: c.URL, wanted: true, lost: true, wait: stayFirst, silence: staySilent,
-		strands:  map[webrtc.RTPCodecType]*strand{},
-		arrivals: make(chan arrival, 1024), done: make(chan func() error),
+	k := &reconnector{
+		client: c, options: o, url: c.URL, wanted: true, lost: true, backoff: minBackoff, probeAfter: probeSilence,
+		tracks:   map[webrtc.RTPCodecType]*splicedTrack{},
+		arrivals: make(chan arrival, 1024), results: make(chan func() error),
 	}
 	within, cancel := context.WithCancel(ctx)
-	defer k.working.Wait()
+	defer k.wg.Wait()
 	defer cancel()
 	err := k.run(within)
-	k.end(k.now)
-	k.end(k.next)
+	k.closeAsync(k.current)
+	k.closeAsync(k.next)
 	return err
 }
 
-// keeper keeps a session. Its fields belong to the goroutine of run.
-type keeper struct {
+// reconnector keeps a session. Its fields belong to the goroutine of run.
+type reconnector struct {
 	client  *Client
-	o       Staying
-	strands map[webrtc.RTPCodecType]*strand
-	now     *held // nil: none yet
-	next    *held // nil: none
+	options Staying
+	tracks  map[webrtc.RTPCodecType]*splicedTrack
+	current *liveSession // nil: none yet
+	next    *liveSession // nil: none
 
 	url     string // where the next session is opened
 	wanted  bool   // there is to be one
 	lost    bool   // the present session is gone
 	opening bool
-	again   time.Time // not before
-	wait    time.Duration
+	retryAt time.Time // not before
+	backoff time.Duration
 	lostAt  time.Time
 
-	asking  bool // about the present session
-	silence time.Duration
+	probing    bool // about the present session
+	probeAfter time.Duration
 
 	arrivals chan arrival
-	done     chan func() error // what other goroutines found out
-	working  sync.WaitGroup
+	results  chan func() error // what other goroutines found out
+	wg       sync.WaitGroup
 }
 
-func (k *keeper) run(ctx context.Context) error {
-	look := time.NewTicker(stayLook)
-	defer look.Stop()
+func (k *reconnector) run(ctx context.Context) error {
+	ticker := time.NewTicker(tickInterval)
+	defer ticker.Stop()
 	for {
-		if k.wanted && !k.opening && k.next == nil && !time.Now().Before(k.again) {
+		if k.wanted && !k.opening && k.next == nil && !time.Now().Before(k.retryAt) {
 			k.open(ctx, k.url)
 		}
 		var err error
@@ -116,11 +116,11 @@ func (k *keeper) run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case a := <-k.arrivals:
-			k.arrived(a)
-		case found := <-k.done:
-			err = found()
-		case now := <-look.C:
-			k.look(ctx, now)
+			k.handlePacket(a)
+		case apply := <-k.results:
+			err = apply()
+		case now := <-ticker.C:
+			k.tick(ctx, now)
 		}
 		if err != nil {
 			return err
@@ -128,67 +128,67 @@ func (k *keeper) run(ctx context.Context) error {
 	}
 }
 
-// find does something on a goroutine of its own and what follows from it on that of
+// async does something on a goroutine of its own and what follows from it on that of
 // run; lose is called instead when that has ended.
-func (k *keeper) find(ctx context.Context, do func() (found func() error), lose func()) {
-	k.working.Go(func() {
+func (k *reconnector) async(ctx context.Context, do func() (apply func() error), abandon func()) {
+	k.wg.Go(func() {
 		select {
-		case k.done <- do():
+		case k.results <- do():
 		case <-ctx.Done():
-			lose()
+			abandon()
 		}
 	})
 }
 
-func (k *keeper) open(ctx context.Context, url string) {
+func (k *reconnector) open(ctx context.Context, url string) {
 	k.opening = true
-	var h *held
-	k.find(ctx, func() func() error {
+	var h *liveSession
+	k.async(ctx, func() func() error {
 		var err error
-		h, err = k.hold(ctx, url)
+		h, err = k.connect(ctx, url)
 		return func() error {
 			k.opening = false
 			if err != nil {
-				return k.failed(url, err)
+				return k.handleFailure(url, err)
 			}
-			k.opened(ctx, h)
+			k.adopt(ctx, h)
 			return nil
 		}
 	}, func() { k.close(h) })
 }
 
-// failed decides whether there is another attempt.
-func (k *keeper) failed(url string, err error) error {
-	k.o.Told(StayStep{StayFailed, url, err})
-	var no *ResponseError
-	if errors.As(err, &no) && k.lost && !no.passing() {
+// handleFailure decides whether there is another attempt.
+func (k *reconnector) handleFailure(url string, err error) error {
+	k.options.Told(StayStep{StayFailed, url, err})
+	var refused *ResponseError
+	if errors.As(err, &refused) && k.lost && !refused.temporary() {
 		return err
 	}
 	// The node that was named may be gone as well: the endpoint knows others.
-	if k.url = k.client.URL; url == k.url && k.now != nil {
-		k.url = k.now.url
+	if k.url = k.client.URL; url == k.url && k.current != nil {
+		k.url = k.current.url
 	}
-	k.putOff(no)
+	k.scheduleRetry(refused)
 	return nil
 }
 
-func (k *keeper) putOff(no *ResponseError) {
+func (k *reconnector) scheduleRetry(refused *ResponseError) {
 	// Who lost a session with its node is often back before the publisher is, who has
 	// lost it, too: that room is worth another look at once.
-	if no != nil && no.Problem == "not-live" && time.Since(k.lostAt) < stayReturn {
-		k.again = time.Now().Add(stayFirst)
+	if refused != nil && refused.Problem == "not-live" && time.Since(k.lostAt) < publisherReturnTime {
+		k.retryAt = time.Now().Add(minBackoff)
 		return
 	}
-	wait := k.wait/2 + rand.N(k.wait) //nolint:gosec // nobody gains from guessing it
-	if no != nil {
-		wait = max(wait, min(no.RetryAfter, stayLongest))
+	wait := k.backoff/2 + rand.N(k.backoff) //nolint:gosec // nobody gains from guessing it
+	if refused != nil {
+		wait = max(wait, min(refused.RetryAfter, maxBackoff))
 	}
-	k.again = time.Now().Add(wait)
-	k.wait = min(2*k.wait, stayLongest)
+	k.retryAt = time.Now().Add(wait)
+	k.backoff = min(2*k.backoff, maxBackoff)
 }
 
-// passing tells of a refusal that may be another one in a moment.
-func (e *ResponseError) passing() bool {
+// temporary tells of a refusal that may be another one in a moment.
+func (e *ResponseError) temporary() bool {
 	switch e.Status {
 	case http.StatusRequestTimeout, http.StatusConflict, http.StatusTooEarly, http.StatusTooManyRequests:
 		return true
@@ -196,54 +196,54 @@ func (e *ResponseError) passing() bool {
 	return e.Status >= 500
 }
 
-func (k *keeper) opened(ctx context.Context, h *held) {
+func (k *reconnector) adopt(ctx context.Context, h *liveSession) {
 	defer close(h.adopted)
-	k.working.Go(func() {
-		h.session.notices(h.ctx, func(m move) {
-			k.tell(h.ctx, func() error { k.told(h, m); return nil })
+	k.wg.Go(func() {
+		h.session.watchMoves(h.ctx, func(m move) {
+			k.post(h.ctx, func() error { k.handleMove(h, m); return nil })
 		}, func() {
-			k.tell(h.ctx, func() error { k.ask(ctx, h); return nil })
+			k.post(h.ctx, func() error { k.probe(ctx, h); return nil })
 		})
 	})
-	if k.now != nil {
+	if k.current != nil {
 		k.next = h
 		return
 	}
-	k.now, k.wanted, k.lost, k.wait = h, false, false, stayFirst
-	k.o.Told(StayStep{What: StayUp, URL: h.url})
+	k.current, k.wanted, k.lost, k.backoff = h, false, false, minBackoff
+	k.options.Told(StayStep{What: StayUp, URL: h.url})
 }
 
-// tell is find without anything to do before.
-func (k *keeper) tell(ctx context.Context, found func() error) {
+// post is find without anything to do before.
+func (k *reconnector) post(ctx context.Context, apply func() error) {
 	select {
-	case k.done <- found:
+	case k.results <- apply:
 	case <-ctx.Done():
 	}
 }
 
-// told is called when a session is to go elsewhere.
-func (k *keeper) told(h *held, m move) {
-	if h != k.now || k.next != nil || k.opening {
+// handleMove is called when a session is to go elsewhere.
+func (k *reconnector) handleMove(h *liveSession, m move) {
+	if h != k.current || k.next != nil || k.opening {
 		return // it is on its way
 	}
-	url, err := m.next(h.url)
+	url, err := m.resolve(h.url)
 	if err != nil {
-		k.o.Told(StayStep{StayFailed, m.URL, err})
+		k.options.Told(StayStep{StayFailed, m.URL, err})
 		return
 	}
 	h.offsets = m.offsets
-	k.url, k.wanted, k.again, k.wait = url, true, time.Time{}, stayFirst
-	k.o.Told(StayStep{What: StayMoving, URL: url})
+	k.url, k.wanted, k.retryAt, k.backoff = url, true, time.Time{}, minBackoff
+	k.options.Told(StayStep{What: StayMoving, URL: url})
 }
 
-// lose is called when the present session is gone.
-func (k *keeper) lose() {
-	if k.lost || k.now == nil {
+// markLost is called when the present session is gone.
+func (k *reconnector) markLost() {
+	if k.lost || k.current == nil {
 		return
 	}
-	k.lost, k.wanted, k.again, k.wait, k.lostAt = true, true, time.Time{}, stayFirst, time.Now()
+	k.lost, k.wanted, k.retryAt, k.backoff, k.lostAt = true, true, time.Time{}, minBackoff, time.Now()
 	if k.next == nil && !k.opening {
 		k.url = k.client.URL
 	}
-	k.o.Told(StayStep{What: StayLost, URL: k.now.url})
+	k.options.Told(StayStep{What: StayLost, URL: k.current.url})
 }

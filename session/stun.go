@@ -48,12 +48,12 @@ const (
 // stunRequest is a Binding request taken apart in place: its slices point into
 // the datagram.
 type stunRequest struct {
-	raw       []byte
-	username  []byte // of the first USERNAME
-	integrity int    // where the attribute that counts begins; 0: there is none
-	mac       []byte // its value
-	printed   bool   // there is a FINGERPRINT
-	print     []byte // value of the first
+	raw            []byte
+	username       []byte // of the first USERNAME
+	integrity      int    // where the attribute that counts begins; 0: there is none
+	mac            []byte // its value
+	hasFingerprint bool   // there is a FINGERPRINT
+	fingerprint    []byte // value of the first
 	// Of the attributes that MESSAGE-INTEGRITY covers.
 	nominates, controlled bool
 	unknown               [maxUnknown]uint16
@@ -81,8 +81,8 @@ func (q *stunRequest) parse(b []byte) bool {
 		}
 		switch {
 		case kind == attrFingerprint:
-			if !q.printed {
-				q.printed, q.print = true, b[value:value+size]
+			if !q.hasFingerprint {
+				q.hasFingerprint, q.fingerprint = true, b[value:value+size]
 			}
 		case !covered:
 			// RFC 8489 section 14.5: attributes behind MESSAGE-INTEGRITY are not covered
@@ -93,20 +93,20 @@ func (q *stunRequest) parse(b []byte) bool {
 		case kind == attrIntegritySHA256:
 			// We speak SHA-1 only. What follows counts as little as behind the other,
 			// MESSAGE-INTEGRITY itself, too (RFC 8489 section 14.6).
-			q.note(kind)
+			q.noteAttribute(kind)
 			covered = false
 		case kind == attrUsername && q.username == nil:
 			q.username = b[value : value+size]
 		default:
-			q.note(kind)
+			q.noteAttribute(kind)
 		}
 		at = next
 	}
 	return true
 }
 
-// note takes note of an attribute by its type alone.
-func (q *stunRequest) note(kind uint16) {
+// noteAttribute takes note of an attribute by its type alone.
+func (q *stunRequest) noteAttribute(kind uint16) {
 	switch kind {
 	case attrUseCandidate:
 		q.nominates = true
@@ -125,14 +125,14 @@ func (q *stunRequest) note(kind uint16) {
 	}
 }
 
-// fingerprinted tells whether FINGERPRINT is right or absent (RFC 8489 section
+// validFingerprint tells whether FINGERPRINT is right or absent (RFC 8489 section
 // 14.7). It is the last attribute.
-func (q *stunRequest) fingerprinted() bool {
-	if !q.printed {
+func (q *stunRequest) validFingerprint() bool {
+	if !q.hasFingerprint {
 		return true
 	}
-	return len(q.print) == 4 &&
-		binary.BigEndian.Uint32(q.print) == crc32.ChecksumIEEE(q.raw[:len(q.raw)-fingerprintSize])^fingerprintXOR
+	return len(q.fingerprint) == 4 &&
+		binary.BigEndian.Uint32(q.fingerprint) == crc32.ChecksumIEEE(q.raw[:len(q.raw)-fingerprintSize])^fingerprintXOR
 }
 
 // transaction is the transaction id.
@@ -181,9 +181,9 @@ type hmac struct {
 	sum    [sha1.Size]byte
 }
 
-// of is the HMAC of b; it is valid until the next call. It is nil when the key
+// compute is the HMAC of b; it is valid until the next call. It is nil when the key
 // is none, which compares equal to nothing that parses.
-func (h *hmac) of(key integrityKey, b []byte) []byte {
+func (h *hmac) compute(key integrityKey, b []byte) []byte {
 	if h.digest == nil {
 		h.digest = newDigest()
 	}
@@ -260,7 +260,7 @@ func pad(b []byte) []byte {
 // appendIntegrity adds MESSAGE-INTEGRITY (RFC 8489 section 14.5).
 func (h *hmac) appendIntegrity(b []byte, key integrityKey) []byte {
 	setLength(b, len(b)+integritySize)
-	sum := h.of(key, b)
+	sum := h.compute(key, b)
 	return append(appendAttributeHeader(b, attrIntegrity, sha1.Size), sum...)
 }
 

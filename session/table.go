@@ -22,16 +22,16 @@ import (
 const (
 	// maxSessions bounds a Table; admission by load comes long before.
 	maxSessions = 50_000
-	// remember is how long ended sessions are known, so that DELETE is idempotent.
-	remember = time.Minute
-	// closeLimit bounds Close.
-	closeLimit = 1300 * time.Millisecond
+	// endedRetention is how long ended sessions are known, so that DELETE is idempotent.
+	endedRetention = time.Minute
+	// closeTimeout bounds Close.
+	closeTimeout = 1300 * time.Millisecond
 	// A publisher that did not connect within strayMax is a stray; an address may
 	// have maxStrays of them.
-	strayMax  = 10 * time.Second
-	maxStrays = 4
-	// forgetBatch is how many ended sessions are forgotten in one go.
-	forgetBatch = 64
+	staleAfter      = 10 * time.Second
+	maxStalePerAddr = 4
+	// expireBatch is how many ended sessions are forgotten in one go.
+	expireBatch = 64
 )
 
 // Table holds the sessions of this node and the media socket they share. It
@@ -47,24 +47,24 @@ type Table struct {
 	fingerprint string
 	candidates  []netip.AddrPort
 
-	handshakeLimit, strayAge, deleteLimit, proposalLimit, strangerLimit time.Duration
+	handshakeLimit, staleAge, deleteTimeout, proposalTimeout, strangerLimit time.Duration
 
-	admission  admission
-	lobby      *lobby
-	revivals   chan struct{} // a slot for each connection revived from state
-	handshakes handshakeCounters
-	tcp        tcpConns
-	wg         sync.WaitGroup
-	quit       chan struct{}
-	news       *rate.Limiter // of the log
-	changes    *rate.Limiter // told of by Config.OnEvent
+	admission    admission
+	lobby        *limiter
+	revivals     chan struct{} // a slot for each connection revived from state
+	handshakes   handshakeCounters
+	tcp          TCPServer
+	wg           sync.WaitGroup
+	quit         chan struct{}
+	problemLogs  *rate.Limiter // of the log
+	changeEvents *rate.Limiter // told of by Config.OnEvent
 
 	mu       sync.Mutex // guards what follows; no other lock is taken under it but Session.mu
 	closing  bool
 	sessions map[string]*Session
 	wheel    wheel               // of the sessions; its step and the number of its slots never change
-	leaving  map[string]*Session // ended, not finished yet
-	ended    map[string]departed
+	ending   map[string]*Session // ended, not finished yet
+	ended    map[string]endedRecord
 	order    []string // the keys of ended, the first to be forgotten first
 	causes   map[Role]map[Cause]uint64
 	// publishers are those of the sessions: few, where there are many viewers.
@@ -79,43 +79,43 @@ func NewTable(cfg Config, log *slog.Logger) (*Table, error) {
 	if err != nil {
 		return nil, err
 	}
-	m, err := listenMedia(cfg.Media, log)
+	m, err := Listen(cfg.Media, log)
 	if err != nil {
 		return nil, err
 	}
 	t := &Table{
 		cfg: cfg, log: log, mux: m,
 		dtls: newDTLSOptions(cert, log), fingerprint: fingerprint,
-		handshakeLimit: min(handshakeMax, cfg.ConnectTimeout),
-		proposalLimit:  proposalLimit,
-		strayAge:       strayMax,
-		deleteLimit:    deleteMax,
-		strangerLimit:  strangerLimit,
-		lobby:          newLobby(maxJoins),
-		revivals:       make(chan struct{}, maxRevivals),
-		quit:           make(chan struct{}),
-		sessions:       make(map[string]*Session),
-		leaving:        make(map[string]*Session),
-		ended:          make(map[string]departed),
-		publishers:     make(map[*Session]struct{}),
-		news:           newNews(),
-		changes:        newChanges(),
-		causes:         map[Role]map[Cause]uint64{RolePublisher: {}, RoleViewer: {}},
+		handshakeLimit:  min(maxHandshakeTime, cfg.ConnectTimeout),
+		proposalTimeout: proposalTimeout,
+		staleAge:        staleAfter,
+		deleteTimeout:   deleteTimeout,
+		strangerLimit:   unboundTimeout,
+		lobby:           newHandshakeLimiter(maxHandshakes),
+		revivals:        make(chan struct{}, maxResumes),
+		quit:            make(chan struct{}),
+		sessions:        make(map[string]*Session),
+		ending:          make(map[string]*Session),
+		ended:           make(map[string]endedRecord),
+		publishers:      make(map[*Session]struct{}),
+		problemLogs:     newProblemLogLimiter(),
+		changeEvents:    newChangeLimiter(),
+		causes:          map[Role]map[Cause]uint64{RolePublisher: {}, RoleViewer: {}},
 	}
 	every := min(cfg.ConnectTimeout, cfg.ConsentTimeout, t.handshakeLimit) / 8
 	t.wheel = newWheel(max(slotTime, min(every, time.Second)))
 	t.admission.init()
-	if t.candidates, err = candidates(t.MediaAddr(), cfg.Advertise); err != nil {
-		return nil, errors.Join(err, m.abandon())
+	if t.candidates, err = Candidates(t.MediaAddr(), cfg.Advertise); err != nil {
+		return nil, errors.Join(err, m.Abandon())
 	}
 	if t.ingest, err = newIngest(ingestConfig{
-		side: m.side, mux: m, certificate: cert, fingerprint: fingerprint, candidates: t.candidates, tcp: cfg.TCP, log: log,
+		side: m.Publishers, mux: m, certificate: cert, fingerprint: fingerprint, candidates: t.candidates, tcp: cfg.TCP, log: log,
 		connectTimeout: cfg.ConnectTimeout, consentTimeout: cfg.ConsentTimeout,
 	}); err != nil {
-		return nil, errors.Join(err, m.abandon())
+		return nil, errors.Join(err, m.Abandon())
 	}
 	t.plane = egress.NewPlane(log, m.sockets.writers()...)
-	t.wg.Go(m.run)
+	t.wg.Go(m.Run)
 	t.wg.Go(t.sweep)
 	return t, nil
 }
@@ -132,12 +132,12 @@ func (t *Table) Candidates() []netip.AddrPort { return slices.Clone(t.candidates
 // OpenPublisher answers a publisher's offer. *OfferError, ErrClosed, ErrTooMany.
 // Closed may be called before OpenPublisher has returned.
 func (t *Table) OpenPublisher(o *Offer, setup PublisherSetup) (*Session, error) {
-	t.endStray(setup.Remote)
+	t.evictStalePublisher(setup.Remote)
 	if !t.cfg.Simulcast {
 		o = o.WithoutSimulcast()
 	}
 	s := t.newSession(setup.ID, RolePublisher, setup.Labels, setup.Closed)
-	s.follow(o)
+	s.setRemoteDescription(o)
 	s.from, s.diagnose = setup.Remote, setup.Diagnose
 	tr, answer, err := t.ingest.open(s, o, setup)
 	if err != nil {
@@ -150,11 +150,11 @@ func (t *Table) OpenPublisher(o *Offer, setup PublisherSetup) (*Session, error) 
 // Closed may be called before OpenViewer has returned.
 func (t *Table) OpenViewer(o *Offer, setup ViewerSetup) (*Session, error) {
 	s := t.newSession(setup.ID, RoleViewer, setup.Labels, setup.Closed)
-	s.follow(o)
+	s.setRemoteDescription(o)
 	s.from, s.diagnose = setup.Remote, setup.Diagnose
 	local := newCredentials()
 	config := AnswerConfig{
-		SessionID: newSDPSession(), UFrag: local.ufrag, Pwd: local.pwd, Fingerprint: t.fingerprint,
+		SessionID: newSDPSession(), UFrag: local.UFrag, Pwd: local.Pwd, Fingerprint: t.fingerprint,
 		Candidates: t.candidates, TCP: t.cfg.TCP, CNAME: newUFrag(), Prefer: setup.Prefer,
 	}
 	answer, sections, active, err := o.AnswerViewer(config)
@@ -167,8 +167,8 @@ func (t *Table) OpenViewer(o *Offer, setup ViewerSetup) (*Session, error) {
 // add makes a session known, or closes its transport.
 func (t *Table) add(s *Session, tr transport, answer []byte) error {
 	s.transport, s.answer = tr, answer
-	s.telling.mu.Lock() // what others have to tell of the session comes later
-	defer s.telling.mu.Unlock()
+	s.events.mu.Lock() // what others have to tell of the session comes later
+	defer s.events.mu.Unlock()
 	t.mu.Lock()
 	var err error
 	switch {
@@ -176,11 +176,11 @@ func (t *Table) add(s *Session, tr transport, answer []byte) error {
 		err = ErrClosed
 	case len(t.sessions) >= maxSessions:
 		err = ErrTooMany
-	case !s.enter():
+	case !s.markConnecting():
 		err = ErrNotFound // the transport gave up at once
 	default:
 		t.sessions[s.id] = s
-		t.wheel.enter(s)
+		t.wheel.add(s)
 		if s.role == RolePublisher {
 			t.publishers[s] = struct{}{}
 		}
@@ -190,13 +190,13 @@ func (t *Table) add(s *Session, tr transport, answer []byte) error {
 		tr.close()
 		return err
 	}
-	s.tellJoined()
+	s.emitJoined()
 	return nil
 }
 
 // remove takes a session out; false when it is not (or no longer) there. The
 // caller's function runs on a goroutine of the Table then.
-func (t *Table) remove(s *Session, c Cause, then func()) bool {
+func (t *Table) remove(s *Session, c Cause, finish func()) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.sessions[s.id] != s {
@@ -204,19 +204,19 @@ func (t *Table) remove(s *Session, c Cause, then func()) bool {
 	}
 	delete(t.sessions, s.id)
 	delete(t.publishers, s)
-	t.wheel.leave(s)
-	t.ended[s.id] = s.departed(c)
+	t.wheel.remove(s)
+	t.ended[s.id] = s.endedRecord(c)
 	t.order = append(t.order, s.id)
 	t.causes[s.role][c]++
-	t.leaving[s.id] = s
-	t.wg.Go(then)
+	t.ending[s.id] = s
+	t.wg.Go(finish)
 	return true
 }
 
-// left is the last that happens to a session.
-func (t *Table) left(s *Session) {
+// finished is the last that happens to a session.
+func (t *Table) finished(s *Session) {
 	t.mu.Lock()
-	delete(t.leaving, s.id)
+	delete(t.ending, s.id)
 	t.mu.Unlock()
 	close(s.done)
 }
@@ -231,11 +231,11 @@ func (t *Table) Find(id string) (*Session, error) {
 	return nil, ErrNotFound
 }
 
-// departing returns a session that ended and still holds something, or nil.
-func (t *Table) departing(id string) *Session {
+// findEnding returns a session that ended and still holds something, or nil.
+func (t *Table) findEnding(id string) *Session {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.leaving[id]
+	return t.ending[id]
 }
 
 // Ended tells whether the session of this id ended within the last minute.
@@ -243,7 +243,7 @@ func (t *Table) Ended(id string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	e, ok := t.ended[id]
-	return ok && time.Since(e.at) < remember
+	return ok && time.Since(e.at) < endedRetention
 }
 
 // List returns all living sessions.
@@ -257,24 +257,24 @@ func (t *Table) List() []*Session {
 	return l
 }
 
-// endStray makes room for one more session of a publisher's address when too
+// evictStalePublisher makes room for one more session of a publisher's address when too
 // many of them never connected. Loopback is exempt.
-func (t *Table) endStray(from netip.Addr) {
+func (t *Table) evictStalePublisher(from netip.Addr) {
 	if !from.IsValid() || from.Unmap().IsLoopback() {
 		return
 	}
-	var strays []*Session
+	var stale []*Session
 	t.mu.Lock()
 	for s := range t.publishers {
-		if s.from == from && !s.isLive() && time.Since(s.since) > t.strayAge {
-			strays = append(strays, s)
+		if s.from == from && !s.isLive() && time.Since(s.since) > t.staleAge {
+			stale = append(stale, s)
 		}
 	}
 	t.mu.Unlock()
-	if len(strays) < maxStrays {
+	if len(stale) < maxStalePerAddr {
 		return
 	}
-	slices.MinFunc(strays, func(a, b *Session) int { return a.since.Compare(b.since) }).end(CauseNoICE)
+	slices.MinFunc(stale, func(a, b *Session) int { return a.since.Compare(b.since) }).end(CauseNoICE)
 }
 
 // Close ends all sessions with close_notify and closes the socket. A session
@@ -282,23 +282,23 @@ func (t *Table) endStray(from netip.Addr) {
 // the socket closes, but Close returns only when all goroutines have ended.
 func (t *Table) Close() error {
 	t.mu.Lock()
-	again := t.closing
+	alreadyClosing := t.closing
 	t.closing = true
 	t.mu.Unlock()
-	if again {
+	if alreadyClosing {
 		t.wg.Wait()
 		return nil
 	}
-	limit := time.NewTimer(closeLimit)
+	limit := time.NewTimer(closeTimeout)
 	defer limit.Stop()
 	for _, s := range t.List() {
 		s.end(CauseDrained)
 	}
 	t.mu.Lock()
-	leaving := slices.Collect(maps.Values(t.leaving))
+	ending := slices.Collect(maps.Values(t.ending))
 	t.mu.Unlock()
 wait:
-	for _, s := range leaving {
+	for _, s := range ending {
 		select {
 		case <-s.done:
 		case <-limit.C:
@@ -322,7 +322,7 @@ wait:
 func newUFrag() string { return strings.ToLower(rand.Text()[:16]) }
 
 // newCredentials makes credentials for the gateway's side.
-func newCredentials() credentials { return credentials{newUFrag(), strings.ToLower(rand.Text())} }
+func newCredentials() Credentials { return Credentials{newUFrag(), strings.ToLower(rand.Text())} }
 
 // newSDPSession makes the number of an o= line (RFC 8866 section 5.2); browsers
 // want it to fit a signed 64-bit integer.

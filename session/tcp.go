@@ -12,23 +12,23 @@ import (
 )
 
 const (
-	// strangerLimit is how long a connection may take until a check with the
+	// unboundTimeout is how long a connection may take until a check with the
 	// credentials of a session has come by it.
-	strangerLimit = 10 * time.Second
-	// maxStrangers bounds those connections, and maxStrangersEach those of one address.
-	maxStrangers     = 1024
-	maxStrangersEach = 64
-	// idleLimit ends a connection by which nothing comes: who uses it sends consent
+	unboundTimeout = 10 * time.Second
+	// MaxUnbound bounds those connections, and maxStrangersEach those of one address.
+	MaxUnbound        = 1024
+	maxUnboundPerAddr = 64
+	// idleTimeout ends a connection by which nothing comes: who uses it sends consent
 	// checks (RFC 7675).
-	idleLimit = 45 * time.Second
+	idleTimeout = 45 * time.Second
 
 	// tcpQueue bounds what waits for a slow connection. Beyond tcpKeyframe it may
 	// wait for tcpPatience only: who sees pictures that late wants newer ones.
 	tcpQueue    = 1 << 20
 	tcpKeyframe = 128 << 10
-	tcpPatience = 400 * time.Millisecond
-	// partingLimit is how long a connection that ends may take for its last bytes.
-	partingLimit = time.Second
+	tcpMaxDelay = 400 * time.Millisecond
+	// flushTimeout is how long a connection that ends may take for its last bytes.
+	flushTimeout = time.Second
 	frameHeader  = 2 // RFC 4571 section 2: the length of the datagram
 )
 
@@ -51,8 +51,8 @@ type tcpConn struct {
 func (c *tcpConn) WriteDatagram(b []byte) bool {
 	now := time.Now()
 	c.mu.Lock()
-	full := len(c.queue)+frameHeader+len(b) > tcpQueue || len(c.queue) > tcpKeyframe && now.Sub(c.since) > tcpPatience
-	if c.ending || full || len(b) > maxDatagram {
+	full := len(c.queue)+frameHeader+len(b) > tcpQueue || len(c.queue) > tcpKeyframe && now.Sub(c.since) > tcpMaxDelay
+	if c.ending || full || len(b) > MaxDatagram {
 		c.mu.Unlock()
 		c.dropped.Add(1)
 		return false
@@ -64,12 +64,12 @@ func (c *tcpConn) WriteDatagram(b []byte) bool {
 	c.queue = append(binary.BigEndian.AppendUint16(c.queue, uint16(len(b))), b...)
 	c.mu.Unlock()
 	if first {
-		c.ring()
+		c.signal()
 	}
 	return true
 }
 
-func (c *tcpConn) ring() {
+func (c *tcpConn) signal() {
 	select {
 	case c.wake <- struct{}{}:
 	default:
@@ -92,10 +92,10 @@ func (c *tcpConn) end() {
 	c.mu.Lock()
 	if !c.ending {
 		c.ending = true
-		_ = c.conn.SetWriteDeadline(time.Now().Add(partingLimit)) // fails on a closed one only, as Write does then
+		_ = c.conn.SetWriteDeadline(time.Now().Add(flushTimeout)) // fails on a closed one only, as Write does then
 	}
 	c.mu.Unlock()
-	c.ring()
+	c.signal()
 }
 
 // write writes what is queued until the connection ends, and closes it.
@@ -126,11 +126,11 @@ func (c *tcpConn) write() {
 
 // read hands on datagrams until the connection ends, and calls known once it
 // belongs to a session.
-func (c *tcpConn) read(p *Path, known func(), limit time.Duration) error {
+func (c *tcpConn) read(p *Path, onBound func(), limit time.Duration) error {
 	if err := c.conn.SetReadDeadline(time.Now().Add(limit)); err != nil {
 		return err
 	}
-	in := newFrames(c.conn)
+	in := newFrameReader(c.conn)
 	var extended time.Time
 	for {
 		b, err := in.next()
@@ -140,40 +140,40 @@ func (c *tcpConn) read(p *Path, known func(), limit time.Duration) error {
 		p.Receive(b)
 		// A deadline for each packet would cost more than reading it.
 		if now := time.Now(); p.Bound() && now.Sub(extended) > time.Second {
-			known()
+			onBound()
 			extended = now
-			if err := c.conn.SetReadDeadline(now.Add(idleLimit)); err != nil {
+			if err := c.conn.SetReadDeadline(now.Add(idleTimeout)); err != nil {
 				return err
 			}
 		}
 	}
 }
 
-// frames takes a stream apart.
-type frames struct {
+// frameReader takes a stream apart.
+type frameReader struct {
 	from       io.Reader
 	buf        [8 << 10]byte
 	start, end int
 }
 
-func newFrames(from io.Reader) *frames { return &frames{from: from} }
+func newFrameReader(from io.Reader) *frameReader { return &frameReader{from: from} }
 
 var errFrame = errors.New("session: a frame longer than any datagram of ours")
 
 // next returns the next datagram, which is valid until the call after it.
-func (f *frames) next() ([]byte, error) {
+func (f *frameReader) next() ([]byte, error) {
 	for {
-		if held := f.buf[f.start:f.end]; len(held) >= frameHeader {
-			size := int(binary.BigEndian.Uint16(held))
-			if size > maxDatagram {
+		if buffered := f.buf[f.start:f.end]; len(buffered) >= frameHeader {
+			size := int(binary.BigEndian.Uint16(buffered))
+			if size > MaxDatagram {
 				return nil, errFrame
 			}
-			if len(held) >= frameHeader+size {
+			if len(buffered) >= frameHeader+size {
 				f.start += frameHeader + size
-				return held[frameHeader : frameHeader+size], nil
+				return buffered[frameHeader : frameHeader+size], nil
 			}
 		}
-		if len(f.buf)-f.start < frameHeader+maxDatagram || f.start == f.end {
+		if len(f.buf)-f.start < frameHeader+MaxDatagram || f.start == f.end {
 			f.end = copy(f.buf[:], f.buf[f.start:f.end])
 			f.start = 0
 		}
@@ -185,46 +185,46 @@ func (f *frames) next() ([]byte, error) {
 	}
 }
 
-// tcpConns are the ICE-TCP connections of a Table.
-type tcpConns struct {
+// TCPServer are the ICE-TCP connections of a Table.
+type TCPServer struct {
 	serving sync.WaitGroup
 
 	mu     sync.Mutex // guards what follows
 	closed bool
 	conns  map[*tcpConn]struct{}
 	// Those that belong to no session yet.
-	strangers int
-	from      map[netip.Addr]int
+	unbound int
+	from    map[netip.Addr]int
 }
 
-// enter tells whether one more is let in.
-func (t *tcpConns) enter(c *tcpConn, from netip.Addr) bool {
+// add tells whether one more is let in.
+func (t *TCPServer) add(c *tcpConn, from netip.Addr) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.closed || t.strangers >= maxStrangers || t.from[from] >= maxStrangersEach && !from.IsLoopback() {
+	if t.closed || t.unbound >= MaxUnbound || t.from[from] >= maxUnboundPerAddr && !from.IsLoopback() {
 		return false
 	}
 	if t.conns == nil {
 		t.conns, t.from = make(map[*tcpConn]struct{}), make(map[netip.Addr]int)
 	}
 	t.conns[c] = struct{}{}
-	t.strangers++
+	t.unbound++
 	t.from[from]++
 	t.serving.Add(1)
 	return true
 }
 
-// known takes a connection from the strangers: it belongs to a session, or is gone.
-func (t *tcpConns) known(from netip.Addr) {
+// release takes a connection from the strangers: it belongs to a session, or is gone.
+func (t *TCPServer) release(from netip.Addr) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.strangers--
+	t.unbound--
 	if t.from[from]--; t.from[from] == 0 {
 		delete(t.from, from)
 	}
 }
 
-func (t *tcpConns) leave(c *tcpConn) {
+func (t *TCPServer) remove(c *tcpConn) {
 	t.mu.Lock()
 	delete(t.conns, c)
 	t.mu.Unlock()
@@ -232,7 +232,7 @@ func (t *tcpConns) leave(c *tcpConn) {
 }
 
 // close ends all of them, which may take as long as their last bytes.
-func (t *tcpConns) close() {
+func (t *TCPServer) close() {
 	t.mu.Lock()
 	t.closed = true
 	for c := range t.conns {
@@ -250,18 +250,18 @@ func (t *Table) ServeTCP(c net.Conn) {
 		peer = netip.AddrPortFrom(addr.AddrPort().Addr().Unmap(), addr.AddrPort().Port())
 	}
 	conn := &tcpConn{conn: c, wake: make(chan struct{}, 1)}
-	if !peer.IsValid() || !t.tcp.enter(conn, peer.Addr()) {
+	if !peer.IsValid() || !t.tcp.add(conn, peer.Addr()) {
 		_ = c.Close() // nothing was said yet
 		return
 	}
-	defer t.tcp.leave(conn)
-	known := sync.OnceFunc(func() { t.tcp.known(peer.Addr()) })
-	defer known()
+	defer t.tcp.remove(conn)
+	release := sync.OnceFunc(func() { t.tcp.release(peer.Addr()) })
+	defer release()
 	tuneTCP(c)
 	var writing sync.WaitGroup
 	writing.Go(conn.write)
 	path := t.OpenPath(PathConfig{Peer: peer, Transport: TransportTCP, Writer: conn, Ended: conn.end})
-	err := conn.read(path, known, t.strangerLimit)
+	err := conn.read(path, release, t.strangerLimit)
 	path.Close()
 	conn.end()
 	writing.Wait()

@@ -2,8 +2,8 @@ package session
 
 import "time"
 
-// credentials are one side's ICE user fragment and password.
-type credentials struct{ ufrag, pwd string }
+// Credentials are one side's ICE user fragment and password.
+type Credentials struct{ UFrag, Pwd string }
 
 // transport is the media side of one session: a publisher's (publisher.go) or
 // a viewer's (viewer.go). Its methods are called by Session and Table only.
@@ -19,7 +19,7 @@ type credentials struct{ ufrag, pwd string }
 type transport interface {
 	// restart begins a new ICE session towards the credentials of f and returns
 	// the gateway's own new ones. On error the old ICE session goes on.
-	restart(f *Fragment) (credentials, error)
+	restart(f *Fragment) (Credentials, error)
 	// trickle takes remote candidates; what cannot be used is ignored.
 	trickle(f *Fragment)
 	// sweep is called about once a second. The transport ends its session when

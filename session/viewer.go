@@ -12,26 +12,26 @@ import (
 	"github.com/sluicemedia/sluice/egress"
 )
 
-// generation is one ICE session of a viewer: both sides' credentials.
-type generation struct {
-	local     credentials
-	remote    credentials
+// Generation is one ICE session of a viewer: both sides' credentials.
+type Generation struct {
+	Local     Credentials
+	Remote    Credentials
 	integrity integrityKey // of local.pwd
 }
 
-func newGeneration(local, remote credentials) *generation {
-	return &generation{local: local, remote: remote, integrity: newIntegrityKey(local.pwd)}
+func NewGeneration(local, remote Credentials) *Generation {
+	return &Generation{Local: local, Remote: remote, integrity: newIntegrityKey(local.Pwd)}
 }
 
 // phase is how far a viewer's DTLS is.
 type phase uint8
 
 const (
-	phaseIdle     phase = iota // no handshake yet
-	phaseWaiting               // for its turn in the lobby
-	phaseJoining               // the handshake runs
-	phaseDropping              // keys are known, the connection is being dropped
-	phaseDropped               // only its state is left
+	phaseIdle        phase = iota // no handshake yet
+	phaseWaiting                  // for its turn in the lobby
+	phaseHandshaking              // the handshake runs
+	phaseDropping                 // keys are known, the connection is being dropped
+	phaseDropped                  // only its state is left
 	phaseClosed
 )
 
@@ -50,35 +50,35 @@ type viewer struct {
 	s            *Session
 	fingerprints []Fingerprint // of the offer
 	active       bool          // we are the DTLS client
-	born         time.Time
+	created      time.Time
 	egress       *egress.Viewer
 
-	checked  atomic.Int64 // unix nanoseconds of the first accepted check, 0: none
-	evidence evidence
-	heard    atomic.Int64 // unix nanoseconds of the last sign of life with a key behind it
-	proven   atomic.Bool  // authenticated SRTCP came: the viewer holds the keys
+	firstCheck   atomic.Int64 // unix nanoseconds of the first accepted check, 0: none
+	diag         diag
+	lastReceived atomic.Int64 // unix nanoseconds of the last sign of life with a key behind it
+	hasKeys      atomic.Bool  // authenticated SRTCP came: the viewer holds the keys
 
-	// reviving is held while a connection is revived from state; see revive.
-	reviving sync.Mutex
+	// resumeMu is held while a connection is revived from state; see revive.
+	resumeMu sync.Mutex
 
-	mu        sync.Mutex // guards what follows; taken before the mux's and egress's locks
-	now, next *generation
-	pair      netip.AddrPort // where media goes
-	by        string         // what pair is reached by
-	addrs     []address
-	phase     phase
-	sections  []ViewerSection // until Connected got them
-	connected func(*egress.Viewer, []ViewerSection)
-	hello     []byte      // while waiting: the ClientHello
-	join      *join       // while a goroutine of it runs
-	flight    []byte      // our last, as DTLS server, until the viewer has proven to have got it
-	repeats   int         // of flight
-	state     *dtls.State // once dropped
-	gone      bool        // the viewer said close_notify
-	loss      lossWatch   // the sweeper's alone
-	packets   uint64      // media sent when the sweeper looked last
-	quiet     int64       // unix nanoseconds of when anything was sent last, as far as the sweeper knows
-	alerts    alerts
+	mu            sync.Mutex // guards what follows; taken before the mux's and egress's locks
+	current, next *Generation
+	pair          netip.AddrPort // where media goes
+	transportName string         // what pair is reached by
+	addrs         []address
+	phase         phase
+	sections      []ViewerSection // until Connected got them
+	connected     func(*egress.Viewer, []ViewerSection)
+	hello         []byte      // while waiting: the ClientHello
+	handshake     *handshake  // while a goroutine of it runs
+	flight        []byte      // our last, as DTLS server, until the viewer has proven to have got it
+	repeats       int         // of flight
+	state         *dtls.State // once dropped
+	peerClosed    bool        // the viewer said close_notify
+	loss          lossMonitor // the sweeper's alone
+	packets       uint64      // media sent when the sweeper looked last
+	lastSent      int64       // unix nanoseconds of when anything was sent last, as far as the sweeper knows
+	alerts        lateAlert
 }
 
 // newViewer makes the transport of a viewer who described himself by o, and
@@ -93,92 +93,92 @@ func (t *Table) newViewer(
 			Kind: x.Kind, MID: x.MID, SSRC: x.SSRC, RTXSSRC: x.RTXSSRC, Extensions: x.Extensions,
 		})
 	}
-	local := credentials{config.UFrag, config.Pwd}
+	local := Credentials{config.UFrag, config.Pwd}
 	v := &viewer{
-		t: t, s: s, active: active, fingerprints: slices.Clone(o.Fingerprints), born: time.Now(),
+		t: t, s: s, active: active, fingerprints: slices.Clone(o.Fingerprints), created: time.Now(),
 		egress: t.plane.NewViewer(streams), sections: sections, connected: connected,
-		now: newGeneration(local, s.peer()),
+		current: NewGeneration(local, s.remoteCredentials()),
 	}
-	v.heard.Store(v.born.UnixNano())
-	t.mux.addUfrag(local.ufrag, v)
+	v.lastReceived.Store(v.created.UnixNano())
+	t.mux.AddUfrag(local.UFrag, v)
 	return v
 }
 
 // restart accepts checks with new credentials beside the present ones, until
 // the viewer nominates a pair with the new.
-func (v *viewer) restart(f *Fragment) (credentials, error) {
-	g := newGeneration(newCredentials(), credentials{f.UFrag, f.Pwd})
+func (v *viewer) restart(f *Fragment) (Credentials, error) {
+	g := NewGeneration(newCredentials(), Credentials{f.UFrag, f.Pwd})
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.phase == phaseClosed {
-		return credentials{}, ErrNotFound
+		return Credentials{}, ErrNotFound
 	}
 	if v.next != nil { // a second restart before the first took hold: the last one wins
-		v.t.mux.dropUfrag(v.next.local.ufrag)
+		v.t.mux.RemoveUfrag(v.next.Local.UFrag)
 	}
 	v.next = g
-	v.t.mux.addUfrag(g.local.ufrag, v)
-	return g.local, nil
+	v.t.mux.AddUfrag(g.Local.UFrag, v)
+	return g.Local, nil
 }
 
 // trickle does nothing: a lite agent learns addresses from checks.
 func (v *viewer) trickle(*Fragment) {}
 
 // check answers a connectivity check. Mux read loop only.
-func (v *viewer) check(r *responder, _ []byte, from netip.AddrPort) {
+func (v *viewer) check(r *Responder, _ []byte, from netip.AddrPort) {
 	v.mu.Lock()
-	g := v.now
-	if v.next != nil && v.next.local.ufrag == string(r.local) {
+	g := v.current
+	if v.next != nil && v.next.Local.UFrag == string(r.Local) {
 		g = v.next
 	}
 	closed := v.phase == phaseClosed
 	v.mu.Unlock()
-	if closed || g.local.ufrag != string(r.local) {
-		v.t.mux.drop(dropUnknownUfrag)
+	if closed || g.Local.UFrag != string(r.Local) {
+		v.t.mux.drop(DropUnknownUfrag)
 		return
 	}
-	v.evidence.checks.Add(1)
-	verdict, reply := r.judge(g, v.t.mux.seen(from))
-	v.t.mux.count.checks[verdict].Add(1)
+	v.diag.checks.Add(1)
+	verdict, reply := r.Verify(g, v.t.mux.PeerAddr(from))
+	v.t.mux.Counters.Checks[verdict].Add(1)
 	switch verdict {
-	case checkAccepted, checkNominated:
-		v.evidence.accept(verdict == checkNominated)
-		v.accept(g, from, r.destination, verdict == checkNominated)
-	case checkIntegrity:
-		v.t.mux.marks.note(r.remote, time.Now()) // of who has an older answer
+	case CheckAccepted, CheckNominated:
+		v.diag.CheckAccepted(verdict == CheckNominated)
+		v.accept(g, from, r.Destination, verdict == CheckNominated)
+	case CheckIntegrity:
+		v.t.mux.Traces.Add(r.Remote, time.Now()) // of who has an older answer
 	default:
 	}
 	if len(reply) > 0 {
 		// What cannot be sent is as lost as on the network: checks are repeated.
-		_, _ = v.t.mux.sendFrom(reply, from, r.destination)
+		_, _ = v.t.mux.SendFrom(reply, from, r.Destination)
 	}
 }
 
 // accept takes note of an authenticated check.
-func (v *viewer) accept(g *generation, from netip.AddrPort, local netip.Addr, nominated bool) {
+func (v *viewer) accept(g *Generation, from netip.AddrPort, local netip.Addr, nominated bool) {
 	now := time.Now().UnixNano()
-	v.heard.Store(now)
-	v.checked.CompareAndSwap(0, now)
-	if v.take(g, from, local, now, nominated) {
+	v.lastReceived.Store(now)
+	v.firstCheck.CompareAndSwap(0, now)
+	if v.acceptCheck(g, from, local, now, nominated) {
 		v.egress.RequestKeyframe()
 	}
 }
 
-// take is accept under v.mu. It tells whether an ICE restart has just been
+// acceptCheck is accept under v.mu. It tells whether an ICE restart has just been
 // completed: a viewer does that on another network.
-func (v *viewer) take(g *generation, from netip.AddrPort, local netip.Addr, now int64, nominated bool) (restarted bool) {
+func (v *viewer) acceptCheck(g *Generation, from netip.AddrPort, local netip.Addr, now int64, nominated bool) (restarted bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.phase == phaseClosed {
 		return false
 	}
 	v.bind(from, now)
-	if v.t.mux.selectSource(from, checkedPair{local, nominated}) && v.pair == from {
+	if v.t.mux.SelectSource(from, checkedPair{local, nominated}) && v.pair == from {
 		v.egress.MoveFrom(local, from)
 	}
 	if nominated && g == v.next {
-		v.t.mux.dropUfrag(v.now.local.ufrag)
-		v.now, v.next = v.next, nil
+		v.t.mux.RemoveUfrag(v.current.Local.UFrag)
+		v.current, v.next = v.next, nil
 		restarted = true
 	}
 	if nominated || !v.pair.IsValid() {
@@ -186,9 +186,9 @@ func (v *viewer) take(g *generation, from netip.AddrPort, local netip.Addr, now 
 	}
 	switch {
 	case v.active && v.phase == phaseIdle:
-		v.begin()
+		v.requestHandshake()
 	case v.phase == phaseWaiting:
-		v.t.lobby.press()
+		v.t.lobby.evictStuck()
 	}
 	return restarted
 }
@@ -196,7 +196,7 @@ func (v *viewer) take(g *generation, from netip.AddrPort, local netip.Addr, now 
 // bind makes from an address of the viewer. The longest unused one makes room,
 // never the one that media goes to. v.mu is held.
 func (v *viewer) bind(from netip.AddrPort, now int64) {
-	v.t.mux.bind(from, v)
+	v.t.mux.Bind(from, v)
 	for i := range v.addrs {
 		if v.addrs[i].AddrPort == from {
 			v.addrs[i].used = now
@@ -210,7 +210,7 @@ func (v *viewer) bind(from netip.AddrPort, now int64) {
 				oldest = i
 			}
 		}
-		v.t.mux.evict(v, v.addrs[oldest].AddrPort)
+		v.t.mux.Evict(v, v.addrs[oldest].AddrPort)
 		v.addrs = slices.Delete(v.addrs, oldest, oldest+1)
 	}
 	v.addrs = append(v.addrs, address{from, now})
@@ -222,38 +222,38 @@ func (v *viewer) move(to netip.AddrPort) {
 	if v.pair == to {
 		return
 	}
-	v.pair, v.by = to, v.t.mux.transport(to)
-	if p := v.t.mux.path(to); p != nil {
+	v.pair, v.transportName = to, v.t.mux.Transport(to)
+	if p := v.t.mux.Path(to); p != nil {
 		v.egress.MoveTo(p.Writer)
 		return
 	}
-	v.egress.MoveFrom(v.t.mux.source(to), to)
+	v.egress.MoveFrom(v.t.mux.Source(to), to)
 }
 
 // write sends to the viewer's present address, for DTLS.
 func (v *viewer) write(b []byte, _ netip.AddrPort) (int, error) {
 	v.mu.Lock()
 	to := v.pair
-	if !v.active && v.phase == phaseJoining && b[0] == recordChangeCipher { // with Finished behind it
+	if !v.active && v.phase == phaseHandshaking && b[0] == recordChangeCipher { // with Finished behind it
 		v.flight = slices.Clone(b)
 	}
 	v.mu.Unlock()
-	v.evidence.sent(b)
-	return v.t.mux.send(b, to)
+	v.diag.SentDTLS(b)
+	return v.t.mux.Send(b, to)
 }
 
 // datagram takes DTLS and SRTCP. Mux read loop only.
 func (v *viewer) datagram(b []byte, _ netip.AddrPort) {
 	switch {
-	case isDTLS(b):
-		v.record(b)
-	case !isRTCP(b):
-		v.t.mux.drop(dropMedia)
+	case IsDTLS(b):
+		v.handleDTLS(b)
+	case !IsRTCP(b):
+		v.t.mux.drop(DropMedia)
 	case v.egress.HandleRTCP(b) != nil:
-		v.t.mux.drop(dropRTCP)
+		v.t.mux.drop(DropRTCP)
 	default:
-		v.heard.Store(time.Now().UnixNano())
-		if v.proven.CompareAndSwap(false, true) {
+		v.lastReceived.Store(time.Now().UnixNano())
+		if v.hasKeys.CompareAndSwap(false, true) {
 			v.mu.Lock()
 			v.flight = nil
 			v.mu.Unlock()
@@ -267,16 +267,16 @@ func (v *viewer) sweep(now time.Time) {
 	p := v.phase
 	v.mu.Unlock()
 	switch p {
-	case phaseIdle, phaseWaiting, phaseJoining:
-		first := v.checked.Load()
+	case phaseIdle, phaseWaiting, phaseHandshaking:
+		first := v.firstCheck.Load()
 		switch {
-		case first == 0 && now.Sub(v.born) > v.t.cfg.ConnectTimeout:
-			v.s.end(v.s.unreached(&v.evidence, now))
-		case first != 0 && (now.Sub(instant(first)) > v.t.handshakeLimit || now.Sub(v.born) > v.t.cfg.ConnectTimeout):
-			v.s.end(v.evidence.stuck())
+		case first == 0 && now.Sub(v.created) > v.t.cfg.ConnectTimeout:
+			v.s.end(v.s.noICECause(&v.diag, now))
+		case first != 0 && (now.Sub(unixTime(first)) > v.t.handshakeLimit || now.Sub(v.created) > v.t.cfg.ConnectTimeout):
+			v.s.end(v.diag.timeoutCause())
 		}
 	case phaseDropping, phaseDropped:
-		if now.Sub(instant(v.heard.Load())) > v.t.cfg.ConsentTimeout {
+		if now.Sub(unixTime(v.lastReceived.Load())) > v.t.cfg.ConsentTimeout {
 			v.s.end(CauseConsentLost)
 			return
 		}
@@ -294,16 +294,16 @@ func (v *viewer) keepAlive(now time.Time) {
 	to := v.pair
 	for _, a := range v.addrs {
 		if a.AddrPort == to {
-			v.quiet = max(v.quiet, a.used) // its check was answered
+			v.lastSent = max(v.lastSent, a.used) // its check was answered
 		}
 	}
-	due := packets == v.packets && to.IsValid() && now.Sub(instant(v.quiet)) >= keepaliveInterval
+	due := packets == v.packets && to.IsValid() && now.Sub(unixTime(v.lastSent)) >= KeepaliveInterval
 	if due || packets != v.packets {
-		v.packets, v.quiet = packets, now.UnixNano()
+		v.packets, v.lastSent = packets, now.UnixNano()
 	}
 	v.mu.Unlock()
 	if due {
-		v.t.mux.indicate(to)
+		v.t.mux.SendIndication(to)
 	}
 }
 
@@ -313,11 +313,11 @@ func (v *viewer) diagnose(now time.Time) Cause {
 	p, pair := v.phase, v.pair
 	v.mu.Unlock()
 	switch {
-	case p <= phaseJoining:
-		return v.s.waiting(&v.evidence, now, v.born, instant(v.checked.Load()))
+	case p <= phaseHandshaking:
+		return v.s.waitingCause(&v.diag, now, v.created, unixTime(v.firstCheck.Load()))
 	case v.t.mux.stalled(pair, now):
 		return CauseTCPStalled
-	case v.evidence.lost(now, instant(v.heard.Load())):
+	case v.diag.pathLost(now, unixTime(v.lastReceived.Load())):
 		return CausePathLost
 	}
 	return ""
@@ -326,8 +326,8 @@ func (v *viewer) diagnose(now time.Time) Cause {
 // refine implements transport: where nothing else is wrong, the viewer's reports
 // and requests tell whether what is sent arrives.
 func (v *viewer) refine(c Cause, now time.Time) Cause {
-	if trouble := v.loss.look(now, v.egress.Stats()); c == "" || c == CauseProfile && trouble != "" {
-		return trouble
+	if problem := v.loss.sample(now, v.egress.Stats()); c == "" || c == CauseProfile && problem != "" {
+		return problem
 	}
 	return c
 }
@@ -337,10 +337,10 @@ func (v *viewer) close() {
 	v.mu.Lock()
 	was := v.phase
 	v.phase = phaseClosed
-	j := v.join
-	v.t.mux.dropUfrag(v.now.local.ufrag)
+	j := v.handshake
+	v.t.mux.RemoveUfrag(v.current.Local.UFrag)
 	if v.next != nil {
-		v.t.mux.dropUfrag(v.next.local.ufrag)
+		v.t.mux.RemoveUfrag(v.next.Local.UFrag)
 	}
 	addrs := make([]netip.AddrPort, len(v.addrs))
 	for i, a := range v.addrs {
@@ -348,18 +348,18 @@ func (v *viewer) close() {
 	}
 	v.addrs = nil
 	v.mu.Unlock()
-	v.t.mux.unbind(v, addrs...)
+	v.t.mux.Unbind(v, addrs...)
 	v.egress.Stop()
 	switch {
 	case was == phaseWaiting:
-		v.t.lobby.forget(v)
+		v.t.lobby.dequeue(v)
 	case j != nil: // its goroutine owns the connection
 		j.cancel()
 		<-j.done
 	case was == phaseDropped:
-		v.farewell()
+		v.sendCloseNotify()
 	}
-	v.t.mux.finish(addrs)
+	v.t.mux.NotifyEnded(addrs)
 }
 
 // fill implements transport.
@@ -368,5 +368,5 @@ func (v *viewer) fill(i *Info) {
 	i.Viewer, i.RTT = &st, st.RTT
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	i.Transport = v.by
+	i.Transport = v.transportName
 }

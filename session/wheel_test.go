@@ -13,11 +13,11 @@ import (
 func turned(w *wheel, between func()) map[*Session]int {
 	taken := map[*Session]int{}
 	for range w.slots {
-		slot := w.turn()
+		slot := w.advance()
 		var batch [4]*Session
 		for from := len(w.slots[slot]); from > 0; {
 			var n int
-			n, from = w.take(slot, from, batch[:])
+			n, from = w.nextBatch(slot, from, batch[:])
 			for _, s := range batch[:n] {
 				taken[s]++
 			}
@@ -38,7 +38,7 @@ func TestWheel(t *testing.T) {
 	var all []*Session
 	enter := func() {
 		s := &Session{}
-		w.enter(s)
+		w.add(s)
 		all = append(all, s)
 	}
 	for range 1000 {
@@ -52,7 +52,7 @@ func TestWheel(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	leave := func() {
 		i := random.IntN(len(all))
-		w.leave(all[i])
+		w.remove(all[i])
 		all[i] = all[len(all)-1]
 		all = all[:len(all)-1]
 	}
@@ -108,9 +108,9 @@ func TestForget(t *testing.T) {
 		return len(table.ended)
 	}
 	table.mu.Lock()
-	for i := range 2*forgetBatch + 1 {
+	for i := range 2*expireBatch + 1 {
 		id := strconv.Itoa(i)
-		table.ended[id] = departed{at: now.Add(time.Duration(i))}
+		table.ended[id] = endedRecord{at: now.Add(time.Duration(i))}
 		table.order = append(table.order, id)
 	}
 	table.mu.Unlock()
@@ -118,13 +118,13 @@ func TestForget(t *testing.T) {
 		after time.Duration
 		want  int
 	}{
-		{0, 2*forgetBatch + 1},
-		{remember + 9, 2*forgetBatch + 1 - 10},
-		{2 * remember, forgetBatch + 1 - 10},
-		{2 * remember, 0},
-		{2 * remember, 0},
+		{0, 2*expireBatch + 1},
+		{endedRetention + 9, 2*expireBatch + 1 - 10},
+		{2 * endedRetention, expireBatch + 1 - 10},
+		{2 * endedRetention, 0},
+		{2 * endedRetention, 0},
 	} {
-		table.forget(now.Add(c.after))
+		table.expireEnded(now.Add(c.after))
 		if got := left(); got != c.want {
 			t.Errorf("%d left after %v, want %d", got, c.after, c.want)
 		}
