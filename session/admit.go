@@ -7,39 +7,40 @@ import (
 	"time"
 )
 
-// Bounds of what POSTs can have under way on one node (RFC 9725 section 5). Who
-// is let in at all, by what the node carries, is decided in package load before
-// an offer is read.
+// Limits on the offers that a node handles concurrently (RFC 9725 section 5). Admission
+// by node load happens earlier, in package load, before the offer is read.
 const (
-	// admitWait is how long an offer waits for its turn: an answer that comes
-	// later than a second after the POST is worth less than a clear no.
+	// admitWait is how long an offer may wait for a slot. A prompt refusal is more
+	// useful than an answer more than a second after the POST.
 	admitWait = time.Second
-	// maxWaiting bounds the offers that wait, each at most maxBody bytes.
+	// maxWaiting limits the number of waiting offers, each of at most negotiate.MaxBody
+	// bytes.
 	maxWaiting = 2048
-	// admitSmoothing is how many turns the usual length of one is taken from.
+	// admitSmoothing is the inverse weight of one offer in the moving average of the
+	// handling time.
 	admitSmoothing = 16
-	// Sessions that have not connected yet. A publisher's PeerConnection costs
-	// about ten times what a viewer does.
+	// Limits on sessions that have not connected yet. A publisher's PeerConnection
+	// costs about ten times as much as a viewer.
 	maxNewPublishers = 512
 	maxNewViewers    = 8192
 )
 
-// admission slows a crowd down to what the machine can answer.
+// admission paces a burst of offers to the rate at which the machine can answer them.
 type admission struct {
 	slots    chan struct{}
 	waiting  atomic.Int64
 	wait     time.Duration
-	meanTime atomic.Int64 // how long one usually takes, in nanoseconds
+	meanTime atomic.Int64 // moving average of the time a slot is held, in nanoseconds
 
 	publishers, viewers counts
 }
 
-// counts counts the sessions of a role.
+// roleCounts counts the sessions of one role.
 type counts struct {
-	unconnected atomic.Int64 // answered, and not connected yet
+	unconnected atomic.Int64 // answered but not yet connected
 	live        atomic.Int64 // connected
 	joined      atomic.Uint64
-	limit       int64 // of unconnected
+	limit       int64 // maximum of unconnected
 }
 
 func (a *admission) init() {
@@ -54,10 +55,10 @@ func (a *admission) counts(r Role) *counts {
 	return &a.viewers
 }
 
-// Admit lets an offer of a role be answered when its turn comes, which is at
-// once unless there is a crowd. Release ends the turn. ErrTooMany when the node
-// is too far behind, or has too many sessions that did not connect yet; at once
-// when the turn would not come in time.
+// Admit reserves a slot for answering one offer, waiting if all slots are in use. The
+// caller must call release when it has answered. Admit returns ErrTooMany if the role
+// has too many unconnected sessions or no slot becomes free in time, and does not wait
+// if the expected wait is already too long.
 func (t *Table) Admit(ctx context.Context, r Role) (release func(), err error) {
 	a := &t.admission
 	if c := a.counts(r); c.unconnected.Load() >= c.limit {
@@ -84,18 +85,19 @@ func (t *Table) Admit(ctx context.Context, r Role) (release func(), err error) {
 	return nil, ErrTooMany
 }
 
-// start begins a turn; what it returns ends it.
+// start times the use of a slot that the caller has acquired, and returns the function
+// that releases it.
 func (a *admission) start() (release func()) {
 	started := time.Now()
 	return func() {
 		mean := a.meanTime.Load()
-		// Another turn may end meanwhile and be forgotten. It is about the usual.
+		// A concurrent update may be lost, which is acceptable for an estimate.
 		a.meanTime.Store(mean + (int64(time.Since(started))-mean)/admitSmoothing)
 		<-a.slots
 	}
 }
 
-// expectedWait is how long so many turns will take.
+// expectedWait estimates how long it takes to answer the given number of offers.
 func (a *admission) expectedWait(offers int64) time.Duration {
 	return time.Duration(offers * a.meanTime.Load() / int64(cap(a.slots)))
 }

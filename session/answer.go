@@ -15,34 +15,34 @@ import (
 	"github.com/sluicemedia/sluice/egress"
 )
 
-// AnswerConfig is what the gateway puts into its answers.
+// AnswerConfig holds the gateway's own parameters for an answer.
 type AnswerConfig struct {
 	SessionID   uint64 // of the o= line
 	UFrag, Pwd  string
 	Fingerprint string // sha-256, colon form
 	Candidates  []netip.AddrPort
-	TCP         bool // they take ICE-TCP, too
+	TCP         bool // the candidates also accept ICE-TCP
 	// Viewers only:
 	CNAME  string
-	Prefer []webrtc.RTPCodecCapability // codecs on air, to be answered first
+	Prefer []webrtc.RTPCodecCapability // codecs being published, listed first in the answer
 }
 
 // ViewerSection is one accepted m-section of a viewer's answer.
 type ViewerSection struct {
 	Kind, MID     string
-	SSRC, RTXSSRC uint32  // RTXSSRC 0: none
-	Codecs        []Codec // as the viewer numbers them, preferred first
+	SSRC, RTXSSRC uint32  // RTXSSRC is 0 without RTX
+	Codecs        []Codec // with the viewer's payload types, most preferred first
 	Extensions    map[egress.ExtensionKind]uint8
 }
 
-// AnswerViewer writes the WHEP answer to an offer that passed CheckPlay: every
-// common codec accepted, those on air first, so that a publisher may come back
-// with another codec without a new POST. Active tells that the gateway takes
-// the DTLS client role. Errors are *OfferError.
+// AnswerViewer returns the WHEP answer to an offer that passed CheckPlay. It accepts
+// every common codec and lists those being published first, so that a publisher can
+// return with another codec without a new POST from the viewer. The result active
+// reports whether the gateway is the DTLS client. Errors are *OfferError.
 func (o *Offer) AnswerViewer(c AnswerConfig) (answer []byte, sections []ViewerSection, active bool, err error) {
 	accepted := o.playedSections()
 	if len(accepted) == 0 {
-		return nil, nil, false, refuse(ProblemNoCommonCodec, "the offer has no codec that is carried here; offer %s, and %s", videoCodecs, audioCodecs)
+		return nil, nil, false, refuse(ProblemNoCommonCodec, "the offer has no supported codec; offer %s, and %s", videoCodecs, audioCodecs)
 	}
 	body := answerBody{setup: "passive", direction: "sendonly", sections: make([]*answerSection, len(o.Sections))}
 	if active = o.Setup == "passive"; active {
@@ -67,10 +67,10 @@ func (o *Offer) AnswerViewer(c AnswerConfig) (answer []byte, sections []ViewerSe
 	return answer, sections, active, nil
 }
 
-// checkLiveCodecs refuses an offer that asks for video while video is on air in a
-// codec it lacks: sound under a black picture would look like a fault of ours.
-// Audio may be missed as long as there is a picture. Kinds that nobody sends
-// now, or that the viewer does not ask for, are no reason to refuse.
+// checkLiveCodecs refuses an offer that requests video but lacks the video codec being
+// published: audio with black video would look like a gateway fault. A missing audio
+// codec is tolerated if the video is playable. Kinds that are not being published, or
+// that the viewer does not request, are ignored.
 func (o *Offer) checkLiveCodecs(accepted []int, live []webrtc.RTPCodecCapability) error {
 	missed, served := false, false
 	for _, kind := range []string{"video", "audio"} {
@@ -96,13 +96,14 @@ func (o *Offer) checkLiveCodecs(accepted []int, live []webrtc.RTPCodecCapability
 		return nil
 	}
 	if l, named := o.parameterMismatch(live); named {
-		return refuse(ProblemNoCommonCodec, "on air is %s with %q; the offer has it too, but with no parameters that go with these (for H264: packetization-mode and profile-level-id)",
+		return refuse(ProblemNoCommonCodec, "the stream uses %s with %q; the offer has this codec, but without compatible parameters (for H264: packetization-mode and profile-level-id)",
 			codecNames([]webrtc.RTPCodecCapability{l}), l.SDPFmtpLine)
 	}
-	return refuse(ProblemNoCommonCodec, "on air is %s, which the offer lacks in part or in all; add it to the offer", codecNames(live))
+	return refuse(ProblemNoCommonCodec, "the stream uses %s; add the missing codecs to the offer", codecNames(live))
 }
 
-// parameterMismatch finds a codec on air that the offer has by name only.
+// parameterMismatch returns a published codec that the offer lists only with
+// incompatible parameters.
 func (o *Offer) parameterMismatch(live []webrtc.RTPCodecCapability) (l webrtc.RTPCodecCapability, named bool) {
 	for _, l := range live {
 		for i := range o.Sections {
@@ -115,9 +116,8 @@ func (o *Offer) parameterMismatch(live []webrtc.RTPCodecCapability) (l webrtc.RT
 	return l, false
 }
 
-// prefer sorts the codecs of a section so that those on air come first, the
-// best match foremost. Playable tells that the viewer can play some of what is
-// on air.
+// prefer sorts a section's codecs so that those matching a published codec come first,
+// best match first. The result playable reports whether any codec matched.
 func prefer(offered []Codec, live []webrtc.RTPCodecCapability, kind string) (sorted []Codec, playable bool) {
 	rest := slices.Clone(offered)
 	for _, l := range live {
@@ -143,28 +143,28 @@ func codecNames(codecs []webrtc.RTPCodecCapability) string {
 	return strings.Join(names, " and ")
 }
 
-// answerSection is a section that is accepted.
+// answerSection is an accepted m-section of an answer.
 type answerSection struct {
 	codecs     []Codec
 	extensions []Extension
-	layers     []layer // publishers only: simulcast that is taken
-	// Viewers only: what is sent.
+	layers     []layer // publishers only: the accepted simulcast layers
+	// Viewers only: the stream that the gateway sends.
 	kind          string
 	cname         string
 	ssrc, rtxSSRC uint32
 }
 
-// chooseSSRCs draws the SSRCs that a viewer is sent.
+// chooseSSRCs picks distinct, nonzero random SSRCs for media and retransmissions.
 func (a *answerSection) chooseSSRCs() {
 	var b [8]byte
 	for a.ssrc == 0 || a.rtxSSRC == 0 || a.ssrc == a.rtxSSRC {
-		_, _ = rand.Read(b[:]) // never fails: see its documentation
+		_, _ = rand.Read(b[:]) // documented never to fail
 		a.ssrc, a.rtxSSRC = binary.BigEndian.Uint32(b[:]), binary.BigEndian.Uint32(b[4:])
 	}
 }
 
-// repairSSRC is the SSRC of retransmissions, 0 when no codec that is left has
-// a payload type for them.
+// repairSSRC returns the SSRC for retransmissions, or 0 if no remaining codec has an
+// RTX payload type.
 func (a *answerSection) repairSSRC() uint32 {
 	if slices.ContainsFunc(a.codecs, func(c Codec) bool { return c.RTXPayloadType != 0 }) {
 		return a.rtxSSRC
@@ -172,8 +172,9 @@ func (a *answerSection) repairSSRC() uint32 {
 	return 0
 }
 
-// viewerSection is what the session keeps of the section. It shares no memory with the
-// offer, which may be 64 KiB that must not live as long as the viewer.
+// viewerSection returns the part of the section that the session keeps. The result
+// shares no memory with the offer, so that up to 64 KiB of SDP is not retained for the
+// viewer's lifetime.
 func (a *answerSection) viewerSection(s *Section) ViewerSection {
 	out := ViewerSection{
 		Kind: a.kind, MID: strings.Clone(s.MID), SSRC: a.ssrc, RTXSSRC: a.repairSSRC(),
@@ -188,7 +189,7 @@ func (a *answerSection) viewerSection(s *Section) ViewerSection {
 		out.Codecs[i] = c
 	}
 	for _, e := range a.extensions {
-		// A one-byte header element holds 16 bytes.
+		// A one-byte header extension holds at most 16 bytes.
 		if e.Kind != egress.ExtensionMID || s.MID != "" && len(s.MID) <= 16 {
 			out.Extensions[e.Kind] = e.ID
 		}
@@ -196,15 +197,15 @@ func (a *answerSection) viewerSection(s *Section) ViewerSection {
 	return out
 }
 
-// answerBody is all of an answer that the offer does not decide.
+// answerBody holds the parts of an answer that do not follow from the offer.
 type answerBody struct {
 	setup, direction string
-	sections         []*answerSection // as in the offer; nil: rejected
+	sections         []*answerSection // indexed like the offer's sections; nil if rejected
 	compact          bool             // rejected sections have no transport attributes
 }
 
-// fitAnswer marshals the answer and leaves the least preferred codecs out until
-// it is small enough for every client. As a last resort it shortens rejected sections.
+// fitAnswer marshals the answer, dropping the least preferred codecs until it fits in
+// maxAnswer bytes. As a last resort it shortens rejected sections.
 func (o *Offer) fitAnswer(c AnswerConfig, b *answerBody) ([]byte, error) {
 	for {
 		answer, err := o.marshalAnswer(c, b)
@@ -321,15 +322,16 @@ func (s *Section) description(formats []string) *sdp.MediaDescription {
 	return m
 }
 
-// rejected is the section in an answer that does not take it (RFC 3264 section
-// 6): port 0, and one format only because the grammar wants one.
+// rejected returns the m-section that rejects s (RFC 3264 section 6). It has port 0 and
+// the single format that the grammar requires.
 func (s *Section) rejected() *sdp.MediaDescription {
 	m := s.description(s.formats[:1])
 	m.MediaName.Port.Value = 0
 	return m.WithPropertyAttribute("inactive")
 }
 
-// inactive is a section that carries the transport and no media: see answerGroup.
+// inactive returns an m-section that carries the transport but no media. See
+// answerGroup.
 func (s *Section) inactive() *sdp.MediaDescription {
 	m := s.description([]string{s.firstFormat()}).WithPropertyAttribute("inactive")
 	if len(s.Codecs) > 0 {
@@ -340,7 +342,7 @@ func (s *Section) inactive() *sdp.MediaDescription {
 	return m.WithPropertyAttribute("rtcp-mux").WithPropertyAttribute("rtcp-mux-only")
 }
 
-// firstFormat is the first payload type that is carried, or else the first one offered.
+// firstFormat returns the first supported payload type, or else the first one offered.
 func (s *Section) firstFormat() string {
 	if len(s.Codecs) == 0 {
 		return s.formats[0]
@@ -348,7 +350,7 @@ func (s *Section) firstFormat() string {
 	return strconv.Itoa(int(s.Codecs[0].PayloadType))
 }
 
-// describeMedia writes what an accepted section says of its media.
+// describeMedia writes the media attributes of an accepted section.
 func (s *Section) describeMedia(m *sdp.MediaDescription, a *answerSection, direction string) {
 	for _, e := range a.extensions {
 		m.Attributes = append(m.Attributes, e.attribute())
@@ -358,7 +360,7 @@ func (s *Section) describeMedia(m *sdp.MediaDescription, a *answerSection, direc
 		// All sections name the same MediaStream (RFC 8830).
 		m.WithValueAttribute("msid", "sluice "+a.kind)
 	}
-	// RFC 9725 section 4.4.1 wants rtcp-mux-only on both sides.
+	// RFC 9725 section 4.4.1 requires rtcp-mux-only on both sides.
 	m.WithPropertyAttribute("rtcp-mux").WithPropertyAttribute("rtcp-mux-only")
 	if s.rsize {
 		m.WithPropertyAttribute("rtcp-rsize")
@@ -374,7 +376,8 @@ func (s *Section) describeMedia(m *sdp.MediaDescription, a *answerSection, direc
 	if repair != 0 {
 		m.WithValueAttribute("ssrc-group", fmt.Sprintf("FID %d %d", a.ssrc, repair))
 	}
-	// Chromium takes the first line for the media, whatever the group says.
+	// Chromium takes the first a=ssrc line as the media stream, regardless of the
+	// group.
 	m.WithValueAttribute("ssrc", fmt.Sprintf("%d cname:%s", a.ssrc, a.cname))
 	if repair != 0 {
 		m.WithValueAttribute("ssrc", fmt.Sprintf("%d cname:%s", repair, a.cname))
@@ -415,9 +418,10 @@ func (c Codec) describe(m *sdp.MediaDescription) {
 	c.describeRED(m)
 }
 
-// candidateLines are all addresses of the media port: UDP before TCP and IPv4
-// before IPv6, since ffmpeg takes the first host candidate and no other.
-// Component 1 alone, for RTCP is multiplexed; none is added later.
+// candidateLines returns the a=candidate values for all addresses of the media port.
+// UDP precedes TCP and IPv4 precedes IPv6, because ffmpeg uses only the first host
+// candidate. Only component 1 is needed, since RTCP is multiplexed. No candidates are
+// added later.
 func (c *AnswerConfig) candidateLines() []string {
 	sorted := make([]netip.AddrPort, 0, len(c.Candidates))
 	for _, a := range c.Candidates {
@@ -434,7 +438,8 @@ func (c *AnswerConfig) candidateLines() []string {
 		return out
 	}
 	for i, a := range sorted {
-		// RFC 6544 section 4.2: below all of UDP; 4 stands for passive.
+		// RFC 6544 section 4.2: lower than any UDP candidate; 4 is the direction
+		// preference for passive.
 		priority := 90<<24 | (4<<13|8191-i)<<8 | 255
 		out = append(out, fmt.Sprintf("%d 1 tcp %d %s %d typ host tcptype passive", len(sorted)+i+1, priority, a.Addr(), a.Port()))
 	}

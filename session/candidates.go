@@ -7,11 +7,12 @@ import (
 	"slices"
 )
 
-// maxOwnCandidates bounds an answer on hosts with very many addresses.
+// maxOwnCandidates limits the size of answers on hosts with many addresses.
 const maxOwnCandidates = 16
 
-// Candidates are the addresses at which the media socket can be reached: those
-// advertised, else the one it listens on, else those of the interfaces.
+// Candidates returns the addresses at which peers can reach the media socket: the
+// advertised addresses if there are any, else the listen address if it is specific,
+// else the addresses of the network interfaces.
 func Candidates(listen netip.AddrPort, advertise []netip.Addr) ([]netip.AddrPort, error) {
 	addrs := slices.Clone(advertise)
 	switch {
@@ -31,8 +32,9 @@ func Candidates(listen netip.AddrPort, advertise []netip.Addr) ([]netip.AddrPort
 	return list, nil
 }
 
-// InterfaceAddresses are the addresses at which others may reach this machine, by those of its
-// interfaces whose names pass. Loopback needs no pass; it counts only when there is nothing else.
+// InterfaceAddresses returns the addresses of the interfaces whose names pass accepts,
+// IPv4 first. It returns loopback addresses, regardless of pass, only if there are no
+// others.
 func InterfaceAddresses(pass func(name string) bool) ([]netip.Addr, error) {
 	interfaces, err := net.Interfaces()
 	if err != nil {
@@ -44,7 +46,7 @@ func InterfaceAddresses(pass func(name string) bool) ([]netip.Addr, error) {
 			continue
 		}
 		addrs, err := i.Addrs()
-		if err != nil { // it went meanwhile, as those of containers do
+		if err != nil { // the interface has disappeared, which is common with containers
 			continue
 		}
 		all = append(all, addrs...)
@@ -52,8 +54,8 @@ func InterfaceAddresses(pass func(name string) bool) ([]netip.Addr, error) {
 	return rankAddresses(all), nil
 }
 
-// rankAddresses leaves out what nobody else can reach and puts IPv4 before IPv6.
-// Loopback counts only when there is nothing else.
+// rankAddresses drops addresses that other hosts cannot reach and sorts IPv4 before
+// IPv6. It returns loopback addresses only if there are no others.
 func rankAddresses(all []net.Addr) []netip.Addr {
 	var v4, v6, loopback []netip.Addr
 	for _, a := range all {

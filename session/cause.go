@@ -1,74 +1,74 @@
 package session
 
-// Cause says why a session ended, or what is wrong with one that lives: a
-// closed list. Where a POST is refused for the same reason, the problem has
-// the same name.
+// Cause identifies why a session ended, or what is currently wrong with it. The set of
+// causes is closed. A problem type that refuses a POST for the same reason has the same
+// name.
 type Cause string
 
-// What is wrong before a session is connected. It lives on, and ends with the
-// same cause when nothing changes in time.
+// Causes of a session that has not connected. The session continues, and ends with the
+// same cause if it does not connect in time.
 const (
-	CauseUnanswered     Cause = "offer-unanswered"    // an offer of ours got no answer in time
-	CauseNoICE          Cause = "no-ice"              // no connectivity check came
-	CausePrivateAddress Cause = "address-private"     // the same, and the answer leads into a private network
-	CauseICERefused     Cause = "ice-refused"         // checks came, none with the session's credentials
-	CauseRelayRefused   Cause = "relay-refused"       // no check came, and the relay refused the session an allocation
-	CauseOneWay         Cause = "udp-one-way"         // checks came, and nothing shows that their answers arrive
-	CauseDTLSTimeout    Cause = "dtls-timeout"        // checks came, the handshake did not end
-	CauseDTLSFailed     Cause = "dtls-failed"         // alert, no cipher suite in common, ...
-	CauseNoProfile      Cause = "no-srtp-profile"     // no SRTP protection profile in common
-	CauseFingerprint    Cause = "fingerprint-differs" // the certificate is not the one of the SDP
+	CauseUnanswered     Cause = "offer-unanswered"    // the gateway's offer was not answered in time
+	CauseNoICE          Cause = "no-ice"              // no connectivity check arrived
+	CausePrivateAddress Cause = "address-private"     // no check arrived, and the answer has only private addresses
+	CauseICERefused     Cause = "ice-refused"         // checks arrived, but none with the session's credentials
+	CauseRelayRefused   Cause = "relay-refused"       // no check arrived, and the TURN server refused an allocation
+	CauseOneWay         Cause = "udp-one-way"         // checks arrived, but the responses do not seem to reach the peer
+	CauseDTLSTimeout    Cause = "dtls-timeout"        // checks succeeded, but the handshake did not finish
+	CauseDTLSFailed     Cause = "dtls-failed"         // a fatal alert, no common cipher suite, or similar
+	CauseNoProfile      Cause = "no-srtp-profile"     // no common SRTP protection profile
+	CauseFingerprint    Cause = "fingerprint-differs" // the certificate does not match the SDP fingerprint
 )
 
-// What is wrong with the media of a session that is connected.
+// Causes that describe the media of a connected session.
 const (
-	CauseNoRTP          Cause = "no-rtp"           // nothing came since the connection
-	CauseUnknownPackets Cause = "packets-unknown"  // what comes is of no payload type or SSRC of the offer
-	CauseSilent         Cause = "publisher-silent" // nothing comes any more
-	CauseNoVideo        Cause = "no-video"         // announced, and only sound comes
-	CauseNoKeyframe     Cause = "no-keyframe"      // video that nobody can begin to decode
-	CauseBFrames        Cause = "b-frames"         // pictures out of order
-	CauseHiddenFrames   Cause = "hidden-frames"    // AV1 frames that are not shown, in packets of their own
-	CauseProfile        Cause = "profile-differs"  // H264 of a profile that the session's offer lacks
-	CauseNotLive        Cause = "not-live"         // nobody publishes
-	CauseCodecRefused   Cause = "codec-refused"    // the viewer's offer has no decoder for what is on air
-	CausePoorLink       Cause = "poor-link"        // one packet in twenty or more is lost on the way
-	CausePathMTU        Cause = "path-mtu"         // packets are lost, and they are the large ones
-	CauseMediaBlocked   Cause = "media-blocked"    // nothing of what a viewer is sent arrives
-	CauseMuted          Cause = "muted"            // a moderator keeps the media from viewers
-	CauseAddressChanged Cause = "address-changed"  // media comes from an address that was not checked
-	CauseTCPStalled     Cause = "tcp-stalled"      // a TCP connection takes no more
-	CausePathLost       Cause = "path-lost"        // not even connectivity checks come any more
+	CauseNoRTP          Cause = "no-rtp"           // no RTP has arrived since the session connected
+	CauseUnknownPackets Cause = "packets-unknown"  // packets match no payload type or SSRC of the offer
+	CauseSilent         Cause = "publisher-silent" // RTP has stopped arriving
+	CauseNoVideo        Cause = "no-video"         // video was offered, but only audio arrives
+	CauseNoKeyframe     Cause = "no-keyframe"      // the video has no keyframe to start decoding from
+	CauseBFrames        Cause = "b-frames"         // video frames are sent out of display order
+	CauseHiddenFrames   Cause = "hidden-frames"    // hidden AV1 frames are sent in separate packets
+	CauseProfile        Cause = "profile-differs"  // the H264 profile is not in the session's offer
+	CauseNotLive        Cause = "not-live"         // there is no publisher
+	CauseCodecRefused   Cause = "codec-refused"    // the viewer did not offer the published codec
+	CausePoorLink       Cause = "poor-link"        // at least 5% of packets are lost
+	CausePathMTU        Cause = "path-mtu"         // large packets are lost, small ones are not
+	CauseMediaBlocked   Cause = "media-blocked"    // none of the media sent to a viewer arrives
+	CauseMuted          Cause = "muted"            // a moderator has muted the media
+	CauseAddressChanged Cause = "address-changed"  // media arrives from an address that passed no check
+	CauseTCPStalled     Cause = "tcp-stalled"      // a TCP connection accepts no more data
+	CausePathLost       Cause = "path-lost"        // nothing arrives, not even connectivity checks
 )
 
-// Why a session ended that was well.
+// Causes that end a working session.
 const (
-	CauseConsentLost Cause = "consent-lost"     // nothing was heard for 30 s
+	CauseConsentLost Cause = "consent-lost"     // nothing was received for 30 s
 	CausePeerClosed  Cause = "closed-by-peer"   // DTLS close_notify
 	CauseDeleted     Cause = "deleted"          // DELETE on the session URL
 	CauseReplaced    Cause = "replaced"         // another publisher took over
-	CauseBusy        Cause = "publication-busy" // another publisher was quicker
-	CauseRoomEnded   Cause = "room-ended"       // the room was deleted, or nobody publishes
+	CauseBusy        Cause = "publication-busy" // another publisher claimed the publication first
+	CauseRoomEnded   Cause = "room-ended"       // the room was deleted, or has no publisher
 	CauseKicked      Cause = "kicked"
-	CauseExpired     Cause = "token-expired"    // the token that opened it has come to its end
-	CauseRevoked     Cause = "token-revoked"    // the token that opened it was taken back
+	CauseExpired     Cause = "token-expired"    // the session's token expired
+	CauseRevoked     Cause = "token-revoked"    // the session's token was revoked
 	CauseTooMany     Cause = "too-many-streams" // more SSRCs than any encoder needs
-	CauseDrained     Cause = "drained"          // the node stops
-	CauseSuperseded  Cause = "superseded"       // another node has taken the room over
-	CauseNodeLost    Cause = "node-lost"        // the node that served it is gone
+	CauseDrained     Cause = "drained"          // the node is stopping
+	CauseSuperseded  Cause = "superseded"       // another node has taken over the room
+	CauseNodeLost    Cause = "node-lost"        // the node that served the session is gone
 	CauseInternal    Cause = "internal"
 )
 
-// Advice explains a cause to people.
+// Advice explains a cause to users.
 type Advice struct {
 	Cause     Cause
-	Title     string // what happened, one sentence
-	Publisher string // the publisher's next step; "": it does not happen to publishers
-	Viewer    string // the viewer's
-	Silent    bool   // no media flows: a connected session is silent, not live
+	Title     string // what happened, in one sentence
+	Publisher string // the publisher's next step; "" if the cause does not apply to publishers
+	Viewer    string // the viewer's next step; "" if the cause does not apply to viewers
+	Silent    bool   // no media flows, so a connected session is shown as silent rather than live
 }
 
-// NextStep is what somebody of that role can do.
+// NextStep returns the advice for role r, or that for the other role if r has none.
 func (a *Advice) NextStep(r Role) string {
 	if r == RolePublisher && a.Publisher != "" || a.Viewer == "" {
 		return a.Publisher
@@ -76,79 +76,76 @@ func (a *Advice) NextStep(r Role) string {
 	return a.Viewer
 }
 
+// Texts that several entries of advice share.
 const (
-	openUDP          = "Check that UDP to the media port is open on every firewall on the way, and that --advertise names an address that can be reached from there."
-	openOutbound     = "Let the node's firewall, or that of its host, send UDP from the media port to anybody. If the node has several addresses, name the right one in --media."
-	publicAddress    = "Start the node with --advertise and the address at which the internet reaches it, and forward the media port to it."
-	renewRelay       = "Likely the TURN credentials have come to their end, or too many relays are open: connect again, which brings new ones. Credentials written into a configuration end."
-	retryOrReport    = "Connect again. If it stays, tell the operator the session's id."
-	noAction         = "Nothing is to be done."
-	waitForPublisher = "It goes on by itself; the publisher is told what to change."
+	openUDP        = "Check that every firewall on the path allows UDP to the media port, and that --advertise names an address that the client can reach."
+	openOutbound   = "Allow outgoing UDP from the media port to any address in the firewall of the node and its host. If the node has several addresses, set the right one in --media."
+	publicAddress  = "Start the node with --advertise set to its public address, and forward the media port to it."
+	renewRelay     = "The TURN credentials have probably expired, or too many relays are open. Connect again to get new credentials. Credentials copied into a configuration expire too."
+	allowDTLS      = "Look for a firewall that passes small packets but drops DTLS or packets above 1200 bytes, or try another network."
+	keepSDP        = "Make sure that nothing modifies the SDP in transit. If nothing does, the connection to the gateway may be intercepted."
+	askModerator   = "Ask the room's moderator."
+	askIssuer      = "Ask the issuer of the token for a new one."
+	pageReconnects = "Connect again; the player page does so automatically."
+	retryOrReport  = "Connect again. If the problem persists, give the operator the session's ID."
+	noAction       = "No action is needed."
 )
 
-// advice is the closed list.
+// advice has one entry for every cause.
 var advice = []Advice{
 	{
-		CauseUnanswered, "The node made the offer, and no answer has come.", "",
-		"PATCH the answer to the session URL, as application/sdp, within half a minute.", false,
+		CauseUnanswered, "The node sent an offer and has received no answer.", "",
+		"PATCH the answer to the session URL, as application/sdp, within 30 seconds.", false,
 	},
-	{CauseNoICE, "The connection for media was never tried: nothing came to the media port.", openUDP, openUDP, false},
+	{CauseNoICE, "No connectivity check has reached the media port.", openUDP, openUDP, false},
 	{
-		CausePrivateAddress, "The node offers an address of a private network to somebody who comes from the internet.",
+		CausePrivateAddress, "The node offers a private address to a client on the internet.",
 		publicAddress, publicAddress, false,
 	},
 	{
-		CauseICERefused, "Connectivity checks come, but with a password that is not this session's.",
-		"Give the encoder the answer of this very session, unchanged. A proxy or script that keeps old answers does this.",
-		"Give the player the answer of this very session, unchanged. A proxy or script that keeps old answers does this.", false,
+		CauseICERefused, "Connectivity checks arrive, but not with this session's password.",
+		"Give the encoder this session's answer, unchanged. A proxy or script that caches old answers causes this.",
+		"Give the player this session's answer, unchanged. A proxy or script that caches old answers causes this.", false,
 	},
 	{
-		CauseRelayRefused, "The TURN relay refused the session, and without it nothing came to the media port.",
+		CauseRelayRefused, "The TURN relay refused the session, and nothing reached the media port directly.",
 		renewRelay, renewRelay, false,
 	},
 	{
-		CauseOneWay, "Connectivity checks come, and our answers do not seem to arrive: UDP passes one way only.",
+		CauseOneWay, "Connectivity checks arrive, but the responses do not seem to reach the client: UDP passes in one direction only.",
 		openOutbound, openOutbound, false,
 	},
+	{CauseDTLSTimeout, "The network path works, but the encryption handshake does not finish.", allowDTLS, allowDTLS, false},
 	{
-		CauseDTLSTimeout, "The network path works, but the encryption handshake does not come to its end.",
-		"Look for a firewall that lets small packets through and drops DTLS or packets above 1200 bytes; try another network.",
-		"Look for a firewall that lets small packets through and drops DTLS or packets above 1200 bytes; try another network.", false,
-	},
-	{
-		CauseDTLSFailed, "The encryption handshake failed: the two sides have nothing in common.",
-		"Update the encoder: DTLS 1.2 with an ECDHE cipher suite and extended master secret is needed.",
-		"Update the browser or player: DTLS 1.2 with an ECDHE cipher suite and extended master secret is needed.", false,
+		CauseDTLSFailed, "The encryption handshake failed: the two sides could not agree on its parameters.",
+		"Update the encoder: it needs DTLS 1.2 with an ECDHE cipher suite and extended master secret.",
+		"Update the browser or player: it needs DTLS 1.2 with an ECDHE cipher suite and extended master secret.", false,
 	},
 	{
 		CauseNoProfile, "The two sides have no SRTP protection profile in common.",
-		"Let the encoder offer SRTP_AEAD_AES_128_GCM or SRTP_AES128_CM_HMAC_SHA1_80.",
-		"Let the player offer SRTP_AEAD_AES_128_GCM or SRTP_AES128_CM_HMAC_SHA1_80.", false,
+		"Configure the encoder to offer SRTP_AEAD_AES_128_GCM or SRTP_AES128_CM_HMAC_SHA1_80.",
+		"Configure the player to offer SRTP_AEAD_AES_128_GCM or SRTP_AES128_CM_HMAC_SHA1_80.", false,
+	},
+	{CauseFingerprint, "The certificate in the handshake does not match the fingerprint in the SDP.", keepSDP, keepSDP, false},
+	{
+		CauseNoRTP, "The publisher is connected but has sent no media.",
+		"Start the encoder, or choose a camera and a microphone. If the encoder reports that it is sending, look for a firewall that drops packets after the handshake.",
+		"Playback starts automatically when the publisher sends media.", true,
 	},
 	{
-		CauseFingerprint, "The certificate of the handshake is not the one that the SDP announced.",
-		"Let nothing change the SDP on its way. If nothing does, somebody may be between you and the gateway.",
-		"Let nothing change the SDP on its way. If nothing does, somebody may be between you and the gateway.", false,
-	},
-
-	{
-		CauseNoRTP, "The publisher is connected and has sent no media.",
-		"Start the encoder, or choose a camera and a microphone. If it says that it sends, look for a firewall that drops what follows the handshake.",
-		"It begins by itself once the publisher sends.", true,
+		CauseUnknownPackets, "Media arrives with payload types or SSRCs that the offer did not announce.",
+		"Send each track with the payload type in the answer, and with the SSRC in the offer if there is one.",
+		"Playback resumes automatically. The publisher has been told what to change.", true,
 	},
 	{
-		CauseUnknownPackets, "Media comes with payload types or SSRCs that the offer did not announce.",
-		"Send each track with the payload type of the answer and, where the offer names one, its SSRC.", waitForPublisher, true,
+		CauseSilent, "The publisher has stopped sending, although the connection is up.",
+		"Check whether the encoder has hung or its sources were removed, then restart it.",
+		"Playback resumes automatically when the publisher sends again.", true,
 	},
 	{
-		CauseSilent, "The publisher has stopped sending, though the connection is up.",
-		"See whether the encoder hangs or the sources were removed; stop and start it.",
-		"It goes on by itself when the publisher sends again.", true,
-	},
-	{
-		CauseNoVideo, "Only sound comes: the announced video is not sent.",
-		"Look at the camera or the video encoder. If you want sound only, leave the video out of the offer.",
-		"The picture appears by itself once the publisher sends one.", false,
+		CauseNoVideo, "Only audio arrives: the announced video is not being sent.",
+		"Check the camera or the video encoder. To publish audio only, leave video out of the offer.",
+		"Video appears automatically when the publisher sends it.", false,
 	},
 	{
 		CauseNoKeyframe, "The video has no keyframes, or too few: new viewers cannot start decoding it.",
@@ -162,7 +159,7 @@ var advice = []Advice{
 		"Ask the publisher to switch B-frames off.", false,
 	},
 	{
-		CauseHiddenFrames, "The AV1 video has hidden frames in packets of their own: Chromium-based browsers show only a few frames a second.",
+		CauseHiddenFrames, "The AV1 video has hidden frames in separate packets: Chromium-based browsers show only a few frames a second.",
 		"Use low-delay encoding (SVT-AV1 in OBS: svtav1-params=pred-struct=1:rc=2 in the encoder's FFmpeg options; libaom: lag-in-frames=0) and start again.",
 		"Ask the publisher to use low-delay encoding.", false,
 	},
@@ -171,85 +168,78 @@ var advice = []Advice{
 		"Encode 8-bit 4:2:0 video in the Baseline, Main or High profile (OBS: Color Format NV12; ffmpeg: -pix_fmt yuv420p).",
 		"This player keeps requesting keyframes, so it probably cannot decode the video. Try another browser, or ask the publisher for H264 Baseline.", false,
 	},
-	{CauseNotLive, "Nothing is on air here.", "Publish.", "The picture starts by itself when somebody publishes.", true},
+	{CauseNotLive, "Nothing is being published here.", "Start publishing.", "Playback starts automatically when a publisher connects.", true},
 	{
-		CauseCodecRefused, "This player did not offer the codec that is on air.",
+		CauseCodecRefused, "This player did not offer the codec that is being published.",
 		"Send a codec that your viewers' players offer. Support for video codecs differs between browsers and their builds.",
 		"Try another browser or player, or ask the publisher for another codec. For H264, Firefox needs its OpenH264 plug-in, which Debian's build lacks by default.", false,
 	},
 	{
-		CausePoorLink, "Many packets are lost on the way: at least one in twenty for three seconds.",
-		"Use a cable or stand closer to the access point, and send a lower bit rate than the line carries.",
-		"Use a cable or stand closer to the access point, or choose a smaller layer: the line carries less than is sent.", false,
+		CausePoorLink, "Packet loss is high: at least 5% for three seconds.",
+		"Use a cable or move closer to the access point, and keep the bit rate below the connection's capacity.",
+		"Use a cable, move closer to the access point, or choose a smaller layer: the stream exceeds the connection's capacity.", false,
 	},
 	{
-		CausePathMTU, "Large packets do not get through, small ones do: something on the way has a small MTU.",
-		"Set the encoder's packet size to 1000 bytes or less (ffmpeg: -pkt_size 1000), or the MTU of the VPN or tunnel on the way to what it carries. ICMP must pass every firewall.",
-		"Try without the VPN, or set the MTU of the tunnel on the way to what it carries. ICMP must pass every firewall.", false,
+		CausePathMTU, "Large packets are lost while small ones arrive: a link on the path has a small MTU.",
+		"Set the encoder's packet size to 1000 bytes or less (ffmpeg: -pkt_size 1000), or correct the MTU of any VPN or tunnel on the path. Every firewall must allow ICMP.",
+		"Try without the VPN, or correct the MTU of any tunnel on the path. Every firewall must allow ICMP.", false,
 	},
 	{
-		CauseMediaBlocked, "The player is connected, and nothing of the media that it is sent arrives.", "",
-		"Likely a firewall drops what follows the handshake: try another network, or let it pass UDP from the media port whatever is in it.", false,
+		CauseMediaBlocked, "The player is connected, but none of the media sent to it arrives.", "",
+		"A firewall probably drops packets after the handshake. Try another network, or allow all UDP from the media port regardless of its content.", false,
 	},
 	{
-		CauseMuted, "A moderator has muted what is published here.",
-		"Ask the room's moderator to end the mute.", "It goes on by itself when the mute ends.", false,
+		CauseMuted, "A moderator has muted this publication.",
+		"Ask the room's moderator to end the mute.", "Playback resumes automatically when the mute ends.", false,
 	},
 	{
-		CauseAddressChanged, "Media comes from another address than the one that was checked: likely a router has given the encoder a new port.",
-		"Stop the encoder and start it again. If it happens often, let the router keep UDP bindings longer, or use an encoder that goes on checking (ICE consent).", "", true,
+		CauseAddressChanged, "Media arrives from an address other than the one that was checked: a router has probably given the encoder a new port.",
+		"Restart the encoder. If this happens often, make the router keep UDP bindings longer, or use an encoder that sends ICE consent checks.", "", true,
 	},
 	{
-		CauseTCPStalled, "The TCP connection that carries the media stands still.",
-		"Likely the line carries less than is sent. Open UDP to the media port: media over TCP waits for every lost packet.",
-		"Likely the line carries less than is sent. Choose a smaller layer, or open UDP to the media port: media over TCP waits for every lost packet.", false,
+		CauseTCPStalled, "The TCP connection that carries the media has stalled.",
+		"The stream probably exceeds the connection's capacity. Allow UDP to the media port: media over TCP waits for every lost packet.",
+		"The stream probably exceeds the connection's capacity. Choose a smaller layer, or allow UDP to the media port: media over TCP waits for every lost packet.", false,
 	},
 	{
-		CausePathLost, "Nothing comes from the other side any more, not even connectivity checks.",
-		"Likely its network is gone or has changed. Check it; most encoders publish again by themselves.",
-		"Likely its network is gone or has changed. Check it; the page plays again by itself.", true,
+		CausePathLost, "Nothing arrives from the client any more, not even connectivity checks.",
+		"The network is probably down or has changed. Check it; most encoders reconnect automatically.",
+		"The network is probably down or has changed. Check it; the player page reconnects automatically.", true,
 	},
-
 	{
-		CauseConsentLost, "Nothing was heard from the other side for half a minute.",
-		"Check the network, then publish again; most encoders do so by themselves.",
-		"Check the network, then play again; the page does so by itself.", false,
+		CauseConsentLost, "Nothing was received from the client for 30 seconds.",
+		"Check the network, then publish again; most encoders do so automatically.",
+		"Check the network, then play again; the player page does so automatically.", false,
 	},
-	{CausePeerClosed, "The other side ended the connection.", noAction, noAction, false},
+	{CausePeerClosed, "The client closed the connection.", noAction, noAction, false},
 	{CauseDeleted, "The session was ended by its owner.", noAction, noAction, false},
-	{CauseReplaced, "Another publisher has taken over.", "Stop the other one, or publish under another name.", "", false},
-	{CauseBusy, "Somebody else publishes here.", "Use another publication name, or wait until they stop.", "", false},
+	{CauseReplaced, "Another publisher has taken over.", "Stop the other publisher, or publish under another name.", "", false},
+	{CauseBusy, "Another publisher is using this publication.", "Use another publication name, or wait until the other publisher stops.", "", false},
+	{CauseRoomEnded, "The room has ended.", "Publish again to reopen it.", "Try again when the room has a publisher.", false},
+	{CauseKicked, "A moderator ended the session.", askModerator, askModerator, false},
 	{
-		CauseRoomEnded, "The room has ended.",
-		"Publish again to open it anew.", "Come back when somebody publishes.", false,
+		CauseExpired, "The token that the session was opened with has expired.",
+		"Publish with a new token. To avoid the interruption, POST a new token to the session URL followed by /refresh before the old one expires.",
+		"Play with a new token. To avoid the interruption, POST a new token to the session URL followed by /refresh before the old one expires.", false,
 	},
-	{CauseKicked, "A moderator ended the session.", "Ask the room's moderator.", "Ask the room's moderator.", false},
+	{CauseRevoked, "The token that the session was opened with was revoked.", askIssuer, askIssuer, false},
+	{CauseTooMany, "The publisher used more SSRCs than any encoder needs.", "Send one stream per track, without changing SSRCs.", "", false},
+	{CauseDrained, "The node was stopped.", "Connect again: another node, or the same one, takes over.", pageReconnects, false},
 	{
-		CauseExpired, "The token that the session was opened with has come to its end.",
-		"Publish with a new token. To go on without a break, POST a newer one to the session URL with /refresh before the old one ends.",
-		"Play with a new token. To go on without a break, POST a newer one to the session URL with /refresh before the old one ends.", false,
-	},
-	{
-		CauseRevoked, "The token that the session was opened with was taken back.",
-		"Ask whoever gave you the token for another one.", "Ask whoever gave you the token for another one.", false,
-	},
-	{CauseTooMany, "The publisher named more streams than any encoder needs.", "Send one stream a track, without changing SSRCs.", "", false},
-	{CauseDrained, "The node was stopped.", "Connect again: another node, or the same one, takes over.", "Connect again; the page does so by itself.", false},
-	{
-		CauseSuperseded, "Another node has taken the room over while this one was cut off.",
-		"Publish again; most encoders do so by themselves.", "Connect again; the page does so by itself.", false,
+		CauseSuperseded, "Another node took over the room while this node was cut off.",
+		"Publish again; most encoders do so automatically.", pageReconnects, false,
 	},
 	{
 		CauseNodeLost, "The node that served the session is gone.",
-		"Publish again: another node takes over. Encoders that notice nothing have to be restarted.", "Connect again; the page does so by itself.", false,
+		"Publish again: another node takes over. Restart encoders that do not notice the failure.", pageReconnects, false,
 	},
-	{CauseInternal, "Something went wrong here, not with you.", retryOrReport, retryOrReport, false},
+	{CauseInternal, "An internal error occurred on the server.", retryOrReport, retryOrReport, false},
 }
 
-// Advices is the closed list of causes with what to do about each.
+// Advices returns the advice for every cause.
 func Advices() []Advice { return append([]Advice(nil), advice...) }
 
-// Advice explains the cause; false: it is not of the list.
+// Advice returns the advice for c. It reports false if c is not a known cause.
 func (c Cause) Advice() (Advice, bool) {
 	for i := range advice {
 		if advice[i].Cause == c {
@@ -259,7 +249,7 @@ func (c Cause) Advice() (Advice, bool) {
 	return Advice{}, false
 }
 
-// silent tells whether no media flows in a session with this cause.
+// silent reports whether no media flows in a session with this cause.
 func (c Cause) silent() bool {
 	a, _ := c.Advice()
 	return a.Silent

@@ -17,27 +17,27 @@ import (
 	"github.com/pion/dtls/v3"
 )
 
-// newCertificate makes the certificate that a Table shows to all its peers.
-// They compare its fingerprint with the answer's, nothing else in it counts.
+// newCertificate creates the self-signed certificate that is presented to all peers.
+// Peers check only that its fingerprint matches the answer.
 func newCertificate() (cert tls.Certificate, fingerprint string, err error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return tls.Certificate{}, "", fmt.Errorf("session: make a key: %w", err)
+		return tls.Certificate{}, "", fmt.Errorf("session: generate key: %w", err)
 	}
 	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 120))
 	if err != nil {
-		return tls.Certificate{}, "", fmt.Errorf("session: make a serial number: %w", err)
+		return tls.Certificate{}, "", fmt.Errorf("session: generate serial number: %w", err)
 	}
 	now := time.Now()
 	template := &x509.Certificate{
 		SerialNumber: serial,
 		Subject:      pkix.Name{CommonName: "sluice"},
-		NotBefore:    now.AddDate(0, 0, -1), // clocks differ
+		NotBefore:    now.AddDate(0, 0, -1), // allow for clock skew
 		NotAfter:     now.AddDate(1, 0, 0),
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
-		return tls.Certificate{}, "", fmt.Errorf("session: make a certificate: %w", err)
+		return tls.Certificate{}, "", fmt.Errorf("session: create certificate: %w", err)
 	}
 	sum := sha256.Sum256(der)
 	pairs := make([]string, len(sum))
@@ -47,27 +47,27 @@ func newCertificate() (cert tls.Certificate, fingerprint string, err error) {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, strings.Join(pairs, ":"), nil
 }
 
-// dtlsOptions are the DTLS options of a Table.
+// dtlsOptions holds the DTLS options that all viewers share.
 type dtlsOptions struct{ shared []dtls.Option }
 
 func newDTLSOptions(cert tls.Certificate, log *slog.Logger) dtlsOptions {
 	return dtlsOptions{shared: []dtls.Option{
 		dtls.WithCertificates(cert),
-		// As server our order decides, and GCM costs less than half. As client the
-		// viewer decides: Chromium then takes AES_CM. A list without it would make
-		// GCM sure there, but a viewer that knows AES_CM only refuses such a list with
-		// a fatal alert, and there is no second attempt after that.
+		// As server, the gateway's order decides, and GCM costs less than half as much
+		// as AES_CM. As client, the viewer decides, and Chromium picks AES_CM. Omitting
+		// AES_CM would force GCM there, but a viewer that supports only AES_CM would
+		// send a fatal alert and not try again.
 		dtls.WithSRTPProtectionProfiles(dtls.SRTP_AEAD_AES_128_GCM, dtls.SRTP_AEAD_AES_256_GCM, dtls.SRTP_AES128_CM_HMAC_SHA1_80),
 		dtls.WithExtendedMasterSecret(dtls.RequireExtendedMasterSecret),
-		dtls.WithInsecureSkipVerify(true), // self-signed: the fingerprint decides
+		dtls.WithInsecureSkipVerify(true), // self-signed; verified by fingerprint instead
 		dtls.WithFlightInterval(flightInterval),
 		dtls.WithLoggerFactory(pionLogs{log}),
 	}}
 }
 
-// server adds what only the server role needs: a certificate is demanded,
-// because the fingerprint check is skipped for who shows none, and there is no
-// cookie round trip, because the connectivity check has proven the address.
+// server returns the options for the server role. A client certificate is required,
+// because the fingerprint check would be skipped without one. The cookie exchange is
+// disabled, because the connectivity check has already verified the address.
 func (d dtlsOptions) server(verify dtls.Option) []dtls.ServerOption {
 	o := []dtls.ServerOption{verify, dtls.WithClientAuth(dtls.RequireAnyClientCert), dtls.WithInsecureSkipVerifyHello(true)}
 	for _, s := range d.shared {

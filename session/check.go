@@ -2,15 +2,15 @@ package session
 
 import "slices"
 
-// What is carried, in words for clients.
+// The supported codecs, as listed in error messages.
 const (
 	audioCodecs = "Opus, G722, PCMU or PCMA"
 	videoCodecs = "H264, H265, VP8, VP9 or AV1"
 )
 
-// CheckPublish applies the rules of RFC 9725 section 4.2 and 4.4 for offers of
-// publishers. An offer is taken as a whole or not at all (section 4.4.3). Its tracks
-// form one publication, whichever MediaStreams they belong to.
+// CheckPublish checks a publisher's offer against RFC 9725 sections 4.2 and 4.4. An
+// offer is accepted as a whole or not at all (section 4.4.3). Its tracks form one
+// publication, regardless of their MediaStreams.
 func (o *Offer) CheckPublish() error {
 	seen := map[string]bool{}
 	for _, s := range o.Sections {
@@ -18,24 +18,24 @@ func (o *Offer) CheckPublish() error {
 		case !s.isMedia():
 			return refuse(ProblemNoCommonCodec, "section %q is m=%s; offer one audio and one video section at most, and no data channel", s.MID, s.Kind)
 		case s.disabled:
-			return refuse(ProblemDirection, "section %q is switched off (port 0 without a=bundle-only); leave it out or make it sendonly", s.MID)
+			return refuse(ProblemDirection, "section %q is disabled (port 0 without a=bundle-only); leave it out or make it sendonly", s.MID)
 		case s.Direction != "sendonly" && s.Direction != "sendrecv":
 			return refuse(ProblemDirection, "section %q is %s; a publisher's sections are sendonly", s.MID, s.Direction)
 		case seen[s.Kind]:
-			return refuse(ProblemTooManyTracks, "the offer has two %s sections; send one track of a kind, others as publications of their own", s.Kind)
+			return refuse(ProblemTooManyTracks, "the offer has two %s sections; send one track of each kind, and further tracks as separate publications", s.Kind)
 		case s.source.severalTracks:
-			return refuse(ProblemTooManyTracks, "section %q has several tracks (a=ssrc with different msid); send one track of a kind, others as publications of their own", s.MID)
+			return refuse(ProblemTooManyTracks, "section %q has several tracks (a=ssrc with different msid); send one track of each kind, and further tracks as separate publications", s.MID)
 		case len(s.Codecs) == 0:
-			return refuse(ProblemNoCommonCodec, "section %q offers no codec that is carried here; offer %s", s.MID, codecsFor(s.Kind))
+			return refuse(ProblemNoCommonCodec, "section %q offers no supported codec; offer %s", s.MID, codecsFor(s.Kind))
 		}
 		seen[s.Kind] = true
 	}
 	return nil
 }
 
-// CheckPlay applies the WHEP rules for offers of viewers (draft-ietf-wish-whep
-// section 4.3.5). Sections beyond one of a kind are no error: they are answered
-// with port 0.
+// CheckPlay checks a viewer's offer against draft-ietf-wish-whep section 4.3.5.
+// Additional sections of the same kind are not an error; the answer rejects them with
+// port 0.
 func (o *Offer) CheckPlay() error {
 	for _, s := range o.Sections {
 		if s.isMedia() && !s.disabled && s.Direction != "recvonly" && s.Direction != "sendrecv" {
@@ -46,7 +46,7 @@ func (o *Offer) CheckPlay() error {
 		return refuse(ProblemNoCommonCodec, "the offer asks for neither audio nor video")
 	}
 	if len(o.playedSections()) == 0 {
-		return refuse(ProblemNoCommonCodec, "the offer has no codec that is carried here; offer %s, and %s", videoCodecs, audioCodecs)
+		return refuse(ProblemNoCommonCodec, "the offer has no supported codec; offer %s, and %s", videoCodecs, audioCodecs)
 	}
 	return nil
 }
@@ -58,8 +58,8 @@ func codecsFor(kind string) string {
 	return videoCodecs
 }
 
-// Played is the number of the section that a viewer is served a kind of media
-// on, counted from 0; -1: none.
+// Played returns the index of the section on which a viewer receives the given kind of
+// media, or -1 if there is none.
 func (o *Offer) Played(kind string) int {
 	for _, i := range o.playedSections() {
 		if o.Sections[i].Kind == kind {
@@ -69,9 +69,9 @@ func (o *Offer) Played(kind string) int {
 	return -1
 }
 
-// playedSections are the indices of the sections that a viewer is served on: the first
-// usable one of each kind. It depends on the offer alone, so that a restart
-// finds the same ones again.
+// playedSections returns the indices of the sections on which a viewer receives media:
+// the first usable one of each kind. The result depends only on the offer, so an ICE
+// restart selects the same sections.
 func (o *Offer) playedSections() []int {
 	seen := map[string]bool{}
 	var out []int

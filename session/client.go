@@ -22,30 +22,29 @@ import (
 )
 
 const (
-	maxResponse  = 64 << 10 // bytes of a response that are read
+	maxResponse  = 64 << 10 // bytes read from a response body
 	maxRedirects = 10
 )
 
-var errRedirect = errors.New("session: redirected too often, or in a way that loses the offer")
+var errRedirect = errors.New("session: too many redirects, or a redirect that changes the method")
 
-// Client opens sessions at a WHIP or WHEP endpoint of any make. It is what
-// whip.Client and whep.Client share.
+// Client opens sessions at any WHIP or WHEP endpoint.
 type Client struct {
 	URL   string       // of the endpoint
-	Token string       // bearer token; "": none
-	HTTP  *http.Client // nil: http.DefaultClient
-	// Trickle sends the offer without candidates and gathers them after the answer, with the
-	// TURN servers that came with it. They may follow by ClientSession.Trickle; servers with
-	// public addresses need none.
+	Token string       // bearer token; optional
+	HTTP  *http.Client // nil means http.DefaultClient
+	// Trickle sends the offer without candidates and gathers them after the answer,
+	// using the TURN servers that came with it. The caller may then send them with
+	// ClientSession.Trickle; servers with public addresses do not need them.
 	Trickle bool
 }
 
-// ResponseError is a response of the server that says no.
+// ResponseError is an error response from the server.
 type ResponseError struct {
 	Status     int
-	Problem    string        // last element of the problem type (RFC 9457), "" when there was none
-	Detail     string        // what the server says, in words
-	RetryAfter time.Duration // 0: not said
+	Problem    string        // last element of the problem type (RFC 9457); "" if absent
+	Detail     string        // the server's explanation
+	RetryAfter time.Duration // 0 if absent
 }
 
 func (e *ResponseError) Error() string {
@@ -59,16 +58,16 @@ func (e *ResponseError) Error() string {
 	return text
 }
 
-// Open offers what pc has to send or wants to receive, and applies the answer.
-// It leaves pc to the caller, also on error. Redirects by 307 and 308 are
-// followed. Errors of the server are *ResponseError.
+// Open sends an offer for pc and applies the answer. It follows 307 and 308 redirects.
+// The caller keeps ownership of pc, even on error. Error responses are returned as
+// *ResponseError.
 //
-// When pc has no ICE servers, it gets those of the answer: for the start with Trickle or when it
-// may use relays alone, else for the next restart.
+// If pc has no ICE servers, Open sets those from the response. They take effect at once
+// with Trickle or a relay-only policy, and otherwise at the next ICE restart.
 func (c *Client) Open(ctx context.Context, pc *webrtc.PeerConnection) (*ClientSession, error) {
 	description, err := pc.CreateOffer(nil)
 	if err != nil {
-		return nil, fmt.Errorf("session: make an offer: %w", err)
+		return nil, fmt.Errorf("session: create offer: %w", err)
 	}
 	offer, late := description.SDP, c.Trickle || needsServers(pc)
 	if !late {
@@ -92,7 +91,7 @@ func (c *Client) Open(ctx context.Context, pc *webrtc.PeerConnection) (*ClientSe
 		s.location = at
 	}
 	if events := linkTo(r.header, RelViewerEvents, RelPublisherEvents); events != "" {
-		s.events, _ = r.from.Parse(events) // one that cannot be read is none
+		s.events, _ = r.from.Parse(events) // an invalid URL is treated as absent
 	}
 	useServers(pc, r.header)
 	if late {
@@ -102,17 +101,17 @@ func (c *Client) Open(ctx context.Context, pc *webrtc.PeerConnection) (*ClientSe
 		err = pc.SetRemoteDescription(webrtc.SessionDescription{Type: webrtc.SDPTypeAnswer, SDP: string(r.body)})
 	}
 	if err != nil {
-		// The server holds a session that nobody can use.
+		// Delete the session, which is now unusable.
 		return nil, errors.Join(fmt.Errorf("session: apply the answer: %w", err), s.Close(ctx))
 	}
 	return s, nil
 }
 
-// gather applies an offer and returns it with all candidates.
+// gather sets the local description and returns it once all candidates are gathered.
 func gather(ctx context.Context, pc *webrtc.PeerConnection, offer webrtc.SessionDescription) (string, error) {
 	gathered := webrtc.GatheringCompletePromise(pc)
 	if err := pc.SetLocalDescription(offer); err != nil {
-		return "", fmt.Errorf("session: make an offer: %w", err)
+		return "", fmt.Errorf("session: create offer: %w", err)
 	}
 	select {
 	case <-gathered:
@@ -122,14 +121,14 @@ func gather(ctx context.Context, pc *webrtc.PeerConnection, offer webrtc.Session
 	}
 }
 
-// needsServers tells whether pc has no way to any candidate yet.
+// needsServers reports whether pc may use only relays but has no ICE servers.
 func needsServers(pc *webrtc.PeerConnection) bool {
 	c := pc.GetConfiguration()
 	return c.ICETransportPolicy == webrtc.ICETransportPolicyRelay && len(c.ICEServers) == 0
 }
 
-// useServers gives pc the STUN and TURN servers of Link headers (RFC 9725 section 4.6) when it
-// has none. One that cannot be used is left out.
+// useServers configures pc with the STUN and TURN servers in the Link headers (RFC 9725
+// section 4.6), unless it already has some. It skips servers that pc rejects.
 func useServers(pc *webrtc.PeerConnection, h http.Header) {
 	config := pc.GetConfiguration()
 	if len(config.ICEServers) > 0 {
@@ -156,11 +155,11 @@ func (c *Client) http() *http.Client {
 	return http.DefaultClient
 }
 
-// response is a response that was read to its end.
+// response is an HTTP response whose body has been read.
 type response struct {
 	status int
 	header http.Header
-	from   *url.URL // what answered, after redirects
+	from   *url.URL // the URL that responded, after redirects
 	body   []byte
 }
 
@@ -197,7 +196,7 @@ func (c *Client) do(ctx context.Context, method, url, mediaType string, body []b
 	return &response{resp.StatusCode, resp.Header, resp.Request.URL, text}, nil
 }
 
-// asError is what the server says against a request.
+// asError converts an error response to a *ResponseError.
 func (r *response) asError() error {
 	e := &ResponseError{Status: r.status}
 	if seconds, err := strconv.Atoi(r.header.Get("Retry-After")); err == nil && seconds > 0 {
@@ -223,20 +222,20 @@ func (r *response) asError() error {
 	return e
 }
 
-// ClientSession is a session as its publisher or viewer sees it.
+// ClientSession is the client's side of a WHIP or WHEP session.
 type ClientSession struct {
 	client   *Client
 	pc       *webrtc.PeerConnection
-	location *url.URL // nil: the server gave none
-	events   *url.URL // as location
+	location *url.URL // nil if the server sent none
+	events   *url.URL // event stream URL; nil if the server sent none
 
-	mu   sync.Mutex // guards what follows; held over a whole restart
+	mu   sync.Mutex // guards etag; held for a whole restart
 	etag string
 }
 
 var errNoLocation = errors.New("session: the server gave no session URL")
 
-// Location is the session URL, "" when the server gave none.
+// Location returns the session URL, or "" if the server sent none.
 func (s *ClientSession) Location() string {
 	if s.location == nil {
 		return ""
@@ -244,15 +243,15 @@ func (s *ClientSession) Location() string {
 	return s.location.String()
 }
 
-// ETag is the entity tag of the present ICE session, as the server wrote it.
+// ETag returns the entity tag of the current ICE session, as the server sent it.
 func (s *ClientSession) ETag() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.etag
 }
 
-// Trickle sends candidates (RFC 9725 section 4.3.2); none says that there are
-// no more.
+// Trickle sends candidates (RFC 9725 section 4.3.2). Without candidates, it sends
+// end-of-candidates.
 func (s *ClientSession) Trickle(ctx context.Context, candidates ...webrtc.ICECandidateInit) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -270,19 +269,19 @@ func (s *ClientSession) Trickle(ctx context.Context, candidates ...webrtc.ICECan
 	return nil
 }
 
-// Restart does an ICE restart (RFC 9725 section 4.3.3): after a change of the
-// network, say.
+// Restart performs an ICE restart (RFC 9725 section 4.3.3), for example after a network
+// change.
 func (s *ClientSession) Restart(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	// Nobody is told of candidates, so there is none to wait for: a TURN server that is out of
-	// reach would take its time.
+	// The restart carries no candidates, so do not wait for gathering, which an
+	// unreachable TURN server would delay.
 	offer, err := s.pc.CreateOffer(&webrtc.OfferOptions{ICERestart: true})
 	if err == nil {
 		err = s.pc.SetLocalDescription(offer)
 	}
 	if err != nil {
-		return fmt.Errorf("session: make an offer: %w", err)
+		return fmt.Errorf("session: create offer: %w", err)
 	}
 	r, err := s.patch(ctx, nil, false, "*")
 	if err != nil {
@@ -327,7 +326,7 @@ func withoutCandidates(attributes []sdp.Attribute) (kept []sdp.Attribute) {
 	return kept
 }
 
-// patch sends a fragment with the present credentials of pc.
+// patch sends an SDP fragment with the current ICE credentials of pc.
 func (s *ClientSession) patch(ctx context.Context, candidates []string, end bool, match string) (*response, error) {
 	if s.location == nil {
 		return nil, errNoLocation
@@ -360,8 +359,8 @@ func (s *ClientSession) patch(ctx context.Context, candidates []string, end bool
 	return s.client.do(ctx, http.MethodPatch, s.Location(), "application/trickle-ice-sdpfrag", []byte(b.String()), header)
 }
 
-// Close ends the session by DELETE; pc is the caller's to close. A session that
-// the server has forgotten is no error.
+// Close ends the session with a DELETE request. A 404 response is not an error. The
+// caller must close the PeerConnection.
 func (s *ClientSession) Close(ctx context.Context) error {
 	if s.location == nil {
 		return nil

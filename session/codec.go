@@ -15,7 +15,7 @@ import (
 // Codec is one primary payload type of an offer with its retransmission type.
 type Codec struct {
 	PayloadType    uint8
-	RTXPayloadType uint8 // 0: none offered
+	RTXPayloadType uint8 // 0 if not offered
 	red            redFormat
 	mono           bool // offered as opus/48000/1, and answered so: clients match the channel count
 	anyProfile     bool // the offer has no format parameters for the codec, so it excludes no profile
@@ -24,11 +24,11 @@ type Codec struct {
 
 // supportedCodec is a codec that the gateway forwards.
 type supportedCodec struct {
-	kind, name string // name in lower case
+	kind, name string // name is in lower case
 	mime       string
 	clockRate  uint32
 	channels   uint16
-	static     string // the payload type that needs no rtpmap (RFC 3551)
+	static     string // static payload type, which needs no rtpmap (RFC 3551)
 }
 
 var supportedCodecs = []supportedCodec{
@@ -43,7 +43,7 @@ var supportedCodecs = []supportedCodec{
 	{"audio", "g722", webrtc.MimeTypeG722, 8000, 0, "9"},
 }
 
-// supportedFeedback are the kinds of RTCP feedback that may be agreed to.
+// supportedFeedback lists the RTCP feedback types that the gateway accepts.
 var supportedFeedback = []webrtc.RTCPFeedback{
 	{Type: "nack"},
 	{Type: "nack", Parameter: "pli"},
@@ -54,7 +54,8 @@ var supportedFeedback = []webrtc.RTCPFeedback{
 
 func isTransportCC(f webrtc.RTCPFeedback) bool { return f.Type == "transport-cc" }
 
-// payloads are the attributes of one section by payload type, as texts.
+// payloads holds the rtpmap, fmtp and rtcp-fb values of one section, keyed by payload
+// type.
 type payloads struct {
 	rtpmap, fmtp map[string]string
 	feedback     map[string][]string
@@ -84,7 +85,7 @@ func readPayloads(attributes []sdp.Attribute, formats int) payloads {
 	return p
 }
 
-// has tells whether feedback was offered for a payload type, by itself or by
+// has reports whether feedback f was offered for a payload type, directly or through
 // the wildcard (RFC 4585 section 4.2).
 func (p payloads) has(pt string, f webrtc.RTCPFeedback) bool {
 	text := feedbackText(f)
@@ -93,8 +94,8 @@ func (p payloads) has(pt string, f webrtc.RTCPFeedback) bool {
 
 func feedbackText(f webrtc.RTCPFeedback) string { return strings.TrimSpace(f.Type + " " + f.Parameter) }
 
-// parseCodecs returns the codecs of a section that are carried, in the order
-// offered. All else (ulpfec, telephone-event, comfort noise, ...) is left out.
+// parseCodecs returns the supported codecs of a section in the order offered. It skips
+// all others, such as ulpfec, telephone-event and comfort noise.
 func parseCodecs(kind string, formats []string, attributes []sdp.Attribute) ([]Codec, error) {
 	p := readPayloads(attributes, len(formats))
 	var out []Codec
@@ -125,8 +126,8 @@ func parseCodecs(kind string, formats []string, attributes []sdp.Attribute) ([]C
 	return out, nil
 }
 
-// conflictsWithRTCP payload types cannot be told from RTCP on one port (RFC 5761
-// section 4).
+// conflictsWithRTCP reports whether a payload type cannot be distinguished from RTCP on
+// a shared port (RFC 5761 section 4).
 func conflictsWithRTCP(pt uint64) bool { return pt >= 64 && pt < 96 }
 
 func (p payloads) capability(kind, format string) (webrtc.RTPCodecCapability, bool) {
@@ -144,7 +145,7 @@ func (p payloads) capability(kind, format string) (webrtc.RTPCodecCapability, bo
 		}
 		c := webrtc.RTPCodecCapability{MimeType: k.mime, ClockRate: k.clockRate, Channels: k.channels, SDPFmtpLine: withoutAPT(p.fmtp[format])}
 		if k.mime == webrtc.MimeTypeH264 && packetizationMode(parameters(c.SDPFmtpLine)) > 1 {
-			return c, false // interleaved: nobody can play it
+			return c, false // no player supports interleaved mode
 		}
 		for _, f := range supportedFeedback {
 			if p.has(format, f) {
@@ -188,7 +189,8 @@ func isClockRate(rate string, want uint32) bool {
 	return rate == "" || err == nil && n == uint64(want)
 }
 
-// attachRTX ties a retransmission payload type to its codec (RFC 4588 section 8).
+// attachRTX records format as the retransmission payload type of its codec, if it is
+// one (RFC 4588 section 8).
 func (p payloads) attachRTX(codecs []Codec, format string) {
 	name, rate, _ := splitRTPMap(p.rtpmap[format])
 	pt, err := strconv.ParseUint(format, 10, 7)
@@ -205,7 +207,7 @@ func (p payloads) attachRTX(codecs []Codec, format string) {
 	}
 }
 
-// name is the codec's name as it stands in an rtpmap.
+// name returns the encoding name used in an rtpmap.
 func (c Codec) name() string {
 	_, name, _ := strings.Cut(c.MimeType, "/")
 	return name
@@ -222,16 +224,20 @@ func (c Codec) rtpmap() string {
 	return text
 }
 
+// MediaKind returns the type part of the codec's MIME type in lower case, such as
+// "audio".
 func MediaKind(c webrtc.RTPCodecCapability) string {
 	kind, _, _ := strings.Cut(c.MimeType, "/")
 	return strings.ToLower(kind)
 }
 
-// parameters are those of an fmtp line. They are looked up where they stand: a
-// browser's offer has dozens of lines, each asked for one or two.
+// parameters is the value of an fmtp line. Lookups scan the text instead of building a
+// map, because a browser's offer has dozens of such lines and each is queried only once
+// or twice.
 type parameters string
 
-// value is the first one of a key, given in lower case; "" when there is none.
+// value returns the first value of key, or "" if there is none. Keys are compared
+// without case.
 func (p parameters) value(key string) string {
 	for part := range strings.SplitSeq(string(p), ";") {
 		k, value, _ := strings.Cut(part, "=")
@@ -252,13 +258,13 @@ func parameter(p parameters, key, fallback string) string {
 func packetizationMode(p parameters) int {
 	mode, err := strconv.Atoi(parameter(p, "packetization-mode", "0"))
 	if err != nil || mode < 0 {
-		return 2 // nothing that is known
+		return 2 // invalid: treat it like the unsupported interleaved mode
 	}
 	return mode
 }
 
-// matchScore says how well a viewer that offered a codec can play a source; 0 is not
-// at all, more is better.
+// matchScore rates how well a viewer that offered a codec can play source. Higher is
+// better, and 0 means that it cannot.
 func matchScore(offered Codec, source webrtc.RTPCodecCapability) int {
 	if !strings.EqualFold(offered.MimeType, source.MimeType) {
 		return 0
@@ -279,7 +285,8 @@ func matchScore(offered Codec, source webrtc.RTPCodecCapability) int {
 			return 0
 		}
 	case webrtc.MimeTypeH265:
-		// Decoders take more than they announce, so these only rank.
+		// Decoders accept more than they announce, so a difference only lowers the
+		// score.
 		score := 1
 		if same("profile-id", "1") {
 			score += 2
@@ -292,11 +299,11 @@ func matchScore(offered Codec, source webrtc.RTPCodecCapability) int {
 	return 1
 }
 
-// matchH264 ranks a viewer's H264 payload type. One that knows fragmentation
-// units (mode 1) can take single units (mode 0) as well, not the other way
-// round. Any profile will do at the worst: every decoder in use handles High,
-// whatever it announces, while publishers announce what they do not send (OBS
-// says 42e01f and sends High).
+// matchH264 rates a viewer's H264 payload type. A viewer that supports fragmentation
+// units (mode 1) also accepts single NAL units (mode 0), but not the reverse. Any
+// profile is acceptable as a last resort: every decoder in use handles High regardless
+// of what it announces, and publishers misreport their profile (OBS announces 42e01f
+// and sends High).
 //
 // An absent mode means 0 (RFC 6184 section 8.1), but clients that omit it, such as
 // GStreamer, send and receive fragments. So such a viewer is the lowest-ranked match
@@ -321,8 +328,9 @@ func matchH264(have, want parameters) int {
 	return score
 }
 
-// h264Class profiles, each playable by decoders of the later ones. Baseline is
-// ranked with its constrained subset because no encoder makes the rest of it.
+// h264Class ranks an H264 profile: a decoder can play all profiles of a lower rank.
+// Baseline shares a rank with Constrained Baseline, because no encoder uses its
+// additional features.
 type h264Class struct{ rank, variant int }
 
 // sameProfile is the highest profileScore.
@@ -369,8 +377,9 @@ func h264Profile(p parameters) h264Class {
 	return h264Class{rank: 4}
 }
 
-// Format is how the viewer calls a codec; false when it did not offer it. H264
-// is matched by packetization mode and profile, VP9 and AV1 by profile.
+// Format returns the viewer's payload types for codec c, and false if the viewer did
+// not offer it. H264 is matched by packetization mode and profile, VP9 and AV1 by
+// profile.
 func (s ViewerSection) Format(c webrtc.RTPCodecCapability) (egress.Format, bool) {
 	var best Codec
 	top := 0

@@ -7,20 +7,21 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Of linux/sock_diag.h: what SO_MEMINFO tells, and where the drops stand in it.
+// The size of the SO_MEMINFO result and the index of its drop counter, from
+// linux/sock_diag.h.
 const (
 	memInfoWords = 9
 	memInfoDrops = 8
 )
 
-// socketDrops is how many datagrams a socket had no room for over its life, 0
-// when the system does not say.
+// socketDrops returns how many datagrams the kernel has dropped because the socket's
+// receive buffer was full, or 0 if the count is unavailable.
 func socketDrops(conn *net.UDPConn) (drops uint64) {
 	raw, err := conn.SyscallConn()
 	if err != nil {
-		return 0 // it is closed
+		return 0 // the socket is closed
 	}
-	_ = raw.Control(func(fd uintptr) { // its error is that the socket is closed
+	_ = raw.Control(func(fd uintptr) { // fails only if the socket is closed
 		var words [memInfoWords]uint32
 		size := uint32(unsafe.Sizeof(words))
 		_, _, errno := unix.Syscall6(unix.SYS_GETSOCKOPT, fd, unix.SOL_SOCKET, unix.SO_MEMINFO,

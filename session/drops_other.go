@@ -4,5 +4,5 @@ package session
 
 import "net"
 
-// socketDrops is how many datagrams a socket had no room for: only Linux tells.
+// socketDrops returns 0: only Linux reports receive buffer drops.
 func socketDrops(*net.UDPConn) uint64 { return 0 }

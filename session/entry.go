@@ -13,36 +13,36 @@ import (
 // Session is one WHIP or WHEP session.
 type Session struct {
 	t            *Table
-	id, publicID string // name is PublicID(id): for logs and lists
+	id, publicID string // publicID is PublicID(id), for logs and lists
 	role         Role
 	labels       Labels
 	since        time.Time
-	from         netip.Addr // of the POST; zero: not known
-	frame        iceFrame   // what restarts and trickles need to know of the offer; see proposal for when it is set
-	transport    transport  // set before the session is known to anybody
+	from         netip.Addr // source of the POST; zero if unknown
+	frame        iceFrame   // a proposal sets it only once it is answered
+	transport    transport  // set before the session is added to the Table
 	closed       func(Cause)
-	diagnose     func(time.Time) Cause // of the media; nil: nobody knows
+	diagnose     func(time.Time) Cause // diagnoses the media; may be nil
 	done         chan struct{}
 	position     wheelPosition // in the Table's wheel; guarded by the Table's lock
 
-	// callbackMu is held while a callback of the setup runs; it guards over, which says
-	// that there will be no more.
+	// callbackMu is held while a setup callback runs. It guards callbacksDone, which is
+	// set when no more callbacks may run.
 	callbackMu    sync.Mutex
 	callbacksDone bool
 
 	events eventState
 
-	restartMu sync.Mutex // one restart at a time; taken before mu
+	restartMu sync.Mutex // serializes ICE restarts; taken before mu
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	answer  []byte
 	etag    string
 	remote  Credentials
-	reply   []byte // of the last restart
+	reply   []byte // response body of the last ICE restart
 	state   state
-	cause   Cause           // of the end
-	problem Cause           // of what is wrong now
-	logged  map[Cause]uint8 // 1: the log has it, 2: also that it is over
+	cause   Cause           // why the session ended
+	problem Cause           // what is currently wrong
+	logged  map[Cause]uint8 // 1: the problem was logged; 2: the recovery was logged too
 	profile string
 }
 
@@ -59,8 +59,8 @@ func (s state) String() string {
 	return [...]string{"connecting", "connecting", "live", "ended"}[s]
 }
 
-// newSession makes a session that nobody knows yet.
-// follow must come before it is patched.
+// newSession creates a session that is not yet in the Table. The caller must call
+// setRemoteDescription before the session handles a PATCH.
 func (t *Table) newSession(id string, role Role, l Labels, closed func(Cause)) *Session {
 	id = cmp.Or(id, t.NewID())
 	return &Session{
@@ -70,8 +70,8 @@ func (t *Table) newSession(id string, role Role, l Labels, closed func(Cause)) *
 	}
 }
 
-// setRemoteDescription keeps what restarts and trickles need to know of the peer's
-// description.
+// setRemoteDescription keeps the parts of the peer's description that PATCH requests
+// need.
 func (s *Session) setRemoteDescription(o *Offer) {
 	s.frame = o.frame()
 	s.frame.patches.lenient = s.t.cfg.LenientPatch
@@ -80,63 +80,67 @@ func (s *Session) setRemoteDescription(o *Offer) {
 	s.remote = Credentials{strings.Clone(o.UFrag), strings.Clone(o.Pwd)}
 }
 
-// NewID makes the id of a session to be opened, for callers that must name the
-// session before it is there. 260 bits: an id is all that protects a session URL.
+// NewID returns a new session ID, for callers that need the ID before they open the
+// session. Its secret part has 260 random bits, because the ID is the only protection
+// of the session URL.
 func (t *Table) NewID() string {
 	return t.cfg.Node + "." + strings.ToLower(rand.Text()+rand.Text())
 }
 
-// secretLength is that of what NewID makes.
+// secretLength is the length of the secret part of a session ID.
 const secretLength = 52
 
-// IsID tells whether a text has the form of what NewID makes, at whatever node.
+// IsID reports whether text has the form of a session ID from any node.
 func IsID(text string) bool {
 	node, secret, _ := strings.Cut(text, ".")
 	return node != "" && len(secret) == secretLength && strings.Trim(secret, "abcdefghijklmnopqrstuvwxyz234567") == ""
 }
 
-// publicLength is how much of the secret a public id shows: 40 of 260 bits.
+// publicLength is how many characters of the secret a public ID shows: 40 of 260 bits.
 const publicLength = 8
 
-// PublicID is the part of a session id that may be shown: the id itself is what
-// protects the session URL, so logs, lists and events name a session by this.
+// PublicID returns the prefix of a session ID that is safe to show. The full ID grants
+// access to the session URL, so logs, lists and events use this prefix.
 func PublicID(id string) string {
 	node, secret, _ := strings.Cut(id, ".")
 	return node + "." + secret[:min(len(secret), publicLength)]
 }
 
-// newETag makes an opaque strong entity tag (RFC 9110 section 8.8.3).
+// newETag returns an opaque strong entity tag (RFC 9110 section 8.8.3).
 func newETag() string { return `"` + strings.ToLower(rand.Text()) + `"` }
 
-// ID is "node.secret", the last element of the session URL.
+// ID returns the session ID, "node.secret", which is the last element of the session
+// URL.
 func (s *Session) ID() string { return s.id }
 
-// Labels say what the session is for.
+// Labels returns the labels that the session was opened with.
 func (s *Session) Labels() Labels { return s.labels }
 
-// Answer is the SDP answer of the POST; nil once the session is live, when it
-// has long been sent.
+// Answer returns the SDP for the response to the POST. It returns nil once the session
+// has connected.
 func (s *Session) Answer() []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.answer
 }
 
-// ETag is the entity tag of the present ICE session, quoted (RFC 9725 section 4.3.1).
+// ETag returns the quoted entity tag of the current ICE session (RFC 9725 section
+// 4.3.1).
 func (s *Session) ETag() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.etag
 }
 
-// Done is closed when the session has ended and the setup's Closed has returned.
+// Done returns a channel that is closed when the session has ended and the setup's
+// Closed callback has returned.
 func (s *Session) Done() <-chan struct{} { return s.done }
 
-// Close ends the session: close_notify, then silence. It returns at once; Done
-// tells when all is over.
+// Close ends the session with cause c and sends close_notify to the peer. It returns
+// immediately; use Done to wait for completion.
 func (s *Session) Close(c Cause) { s.end(c) }
 
-// Info is a snapshot of the session.
+// Info returns a snapshot of the session.
 func (s *Session) Info() Info {
 	s.mu.Lock()
 	i := Info{ID: s.publicID, Role: s.role, Labels: s.labels, Since: s.since, Profile: s.profile}
@@ -146,9 +150,10 @@ func (s *Session) Info() Info {
 	return i
 }
 
-// Restart does an ICE restart with the peer's new credentials and returns the
-// gateway's side: new credentials and all candidates. The same credentials
-// again return the same result. On error the old ICE session goes on.
+// Restart performs an ICE restart with the peer's new credentials. It returns an SDP
+// fragment with the gateway's new credentials and all candidates, and the new entity
+// tag. Repeating the call with the same credentials returns the same result. On error,
+// the old ICE session continues.
 func (s *Session) Restart(f *Fragment) (reply []byte, etag string, err error) {
 	s.restartMu.Lock()
 	defer s.restartMu.Unlock()
@@ -164,7 +169,7 @@ func (s *Session) Restart(f *Fragment) (reply []byte, etag string, err error) {
 	}
 	local, err := s.transport.restart(f)
 	if err != nil {
-		if s.hasEnded() { // meanwhile; that is why
+		if s.hasEnded() { // the restart failed because the session ended meanwhile
 			return nil, "", ErrNotFound
 		}
 		return nil, "", err
@@ -178,8 +183,8 @@ func (s *Session) Restart(f *Fragment) (reply []byte, etag string, err error) {
 	return reply, etag, nil
 }
 
-// remoteCredentials returns the peer's present ICE credentials: those of the offer or of the
-// last restart. They tell a restart from a trickle.
+// remoteCredentials returns the peer's current ICE credentials, from the offer or the
+// last restart. They distinguish a restart from a trickle.
 func (s *Session) remoteCredentials() Credentials {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -189,7 +194,7 @@ func (s *Session) remoteCredentials() Credentials {
 // trickle hands remote candidates to the transport.
 func (s *Session) trickle(f *Fragment) { s.transport.trickle(f) }
 
-// created tells when the session was made.
+// created returns when the session was created.
 func (s *Session) created() time.Time { return s.since }
 
 func (s *Session) isLive() bool {
@@ -204,14 +209,15 @@ func (s *Session) hasEnded() bool {
 	return s.state == stateEnded
 }
 
-// currentStatus is the state and the cause that are shown.
+// currentStatus returns the state and cause to report.
 func (s *Session) currentStatus() (state string, c Cause) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.statusLocked()
 }
 
-// markConnecting makes a new session a connecting one; false when it has ended already.
+// markConnecting moves a new session to stateConnecting. It reports false if the
+// session has already ended.
 func (s *Session) markConnecting() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -223,10 +229,10 @@ func (s *Session) markConnecting() bool {
 	return true
 }
 
-// addUnconnected counts sessions that have not connected yet. s.mu is held.
+// addUnconnected adds n to the count of unconnected sessions. The caller holds s.mu.
 func (s *Session) addUnconnected(n int64) { s.t.admission.counts(s.role).unconnected.Add(n) }
 
-// addConnected counts sessions that have. s.mu is held.
+// addConnected adds n to the count of connected sessions. The caller holds s.mu.
 func (s *Session) addConnected(n int64) {
 	c := s.t.admission.counts(s.role)
 	c.live.Add(n)
@@ -235,8 +241,8 @@ func (s *Session) addConnected(n int64) {
 	}
 }
 
-// notify runs a callback of the setup: one at a time, and not once the session
-// has ended. See transport.
+// notify runs the setup callback f, serialized with all other callbacks. It reports
+// false, without calling f, if the session has ended.
 func (s *Session) notify(f func()) bool {
 	s.callbackMu.Lock()
 	defer s.callbackMu.Unlock()
@@ -250,7 +256,7 @@ func (s *Session) notify(f func()) bool {
 	return true
 }
 
-// markLive says that DTLS is up.
+// markLive records that the DTLS handshake has completed.
 func (s *Session) markLive(profile string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -260,11 +266,11 @@ func (s *Session) markLive(profile string) {
 		s.addUnconnected(-1)
 		s.addConnected(1)
 	}
-	s.answer = nil // long since sent
+	s.answer = nil // already sent
 }
 
-// end ends the session from anywhere and returns at once; only the first cause
-// counts.
+// end ends the session and returns immediately. Any goroutine may call it; only the
+// first cause is recorded.
 func (s *Session) end(c Cause) {
 	s.mu.Lock()
 	if s.state == stateEnded {
@@ -280,11 +286,12 @@ func (s *Session) end(c Cause) {
 	}
 	s.state, s.cause = stateEnded, c
 	s.mu.Unlock()
-	// Not there: it ended before it was known to anybody, and add cleans up.
+	// If the session is not in the Table yet, Table.add closes its transport.
 	s.t.remove(s, c, func() { s.finish(c) })
 }
 
-// finish is the end of a session, on a goroutine of the Table.
+// finish closes the transport and runs the last callbacks. It runs on a goroutine of
+// the Table.
 func (s *Session) finish(c Cause) {
 	defer s.t.finished(s)
 	s.transport.close()
@@ -296,7 +303,7 @@ func (s *Session) finish(c Cause) {
 	s.emitLeft(c)
 }
 
-// logEnd is the one log line of a session.
+// logEnd logs the summary of a session that has ended.
 func (s *Session) logEnd(c Cause) {
 	i := s.Info()
 	attrs := []any{

@@ -7,57 +7,58 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// EventType says what happened to a session.
+// EventType is the kind of an Event.
 type EventType uint8
 
-// What a Table tells of.
+// The event types.
 const (
-	Joined  EventType = iota + 1 // the session is there, and its 201 has not been written yet
-	Changed                      // State or Cause are others than it told before
-	Left                         // it has ended, and Cause says why
+	Joined  EventType = iota + 1 // the session exists; its 201 response has not been written yet
+	Changed                      // State or Cause differs from the previous event
+	Left                         // the session has ended, for the reason in Cause
 )
 
-// Event is something that happened to a session.
+// Event describes a change in the lifecycle of a session.
 type Event struct {
 	Type    EventType
 	Time    time.Time
 	Session string // see PublicID
 	Role    Role
 	Labels  Labels
-	State   string // as Info's
-	Cause   Cause  // as Info's
-	// Of Changed: what was told last.
+	State   string // see Info.State
+	Cause   Cause  // see Info.Cause
+	// For Changed, the state and cause of the previous event.
 	StateBefore string
 	CauseBefore Cause
-	// Close ends the session, and returns at once.
+	// Close ends the session and returns immediately.
 	Close func(Cause)
 	// Connected reports whether the session is connected at the time of the call.
 	Connected func() bool
 }
 
 const (
-	// changeInterval is how far apart two changes of a session are told: one
-	// that comes and goes at once is no news.
+	// changeInterval is the minimum time between two Changed events of a session. It
+	// hides brief changes.
 	changeInterval = time.Second
-	// changeRate bounds those of all sessions together. What has to wait is told
-	// a turn of the wheel later, as it is then: a publisher who falls silent
-	// before ten thousand viewers must not hold the sweeper up.
+	// changeRate limits the Changed events per second of all sessions together, so that
+	// a publisher that stops sending to ten thousand viewers does not stall the
+	// sweeper. A deferred change is reported on the next sweep, with the state at that
+	// time.
 	changeRate, changeBurst = 1000, 2000
 )
 
 func newChangeLimiter() *rate.Limiter { return rate.NewLimiter(changeRate, changeBurst) }
 
-// eventState is what Config.OnEvent knows of a session. The lock is held while the
-// hook is called, so that the calls for one session are in order; nothing that
-// happens to sessions waits for it but what has to be told.
+// eventState is the last state of a session that was reported to Config.OnEvent. Its
+// lock is held during the call to keep the session's events in order. Only code that
+// emits an event waits for that lock.
 type eventState struct {
 	mu    sync.Mutex // guards the fields below; taken before the Table's lock
-	state string     // "": it was not told that the session joined, or that it left
+	state string     // "" before Joined and after Left
 	cause Cause
-	at    time.Time // of the last change
+	at    time.Time // time of the last Changed event
 }
 
-// emit calls the hook. s.telling.mu is held.
+// emit calls Config.OnEvent. The caller holds s.events.mu.
 func (s *Session) emit(kind EventType, now time.Time, state string, c Cause) {
 	s.t.cfg.OnEvent(Event{
 		Type: kind, Time: now, Session: s.publicID, Role: s.role, Labels: s.labels, State: state, Cause: c, Close: s.Close,
@@ -71,8 +72,8 @@ func (s *Session) isConnected() bool {
 	return s.state == stateLive
 }
 
-// emitJoined is told of every session that is known, before anything else.
-// s.telling.mu is held since before anybody could know it.
+// emitJoined emits the first event of a session. The caller has held s.events.mu since
+// before the session was added to the Table.
 func (s *Session) emitJoined() {
 	if s.t.cfg.OnEvent == nil {
 		return
@@ -81,8 +82,8 @@ func (s *Session) emitJoined() {
 	s.emit(Joined, s.since, s.events.state, "")
 }
 
-// emitChanged tells of a state or cause that is news. The sweeper calls it: what
-// is put off now it looks at again.
+// emitChanged emits a Changed event if the state or cause differs from the last event.
+// The sweeper calls it periodically, which retries rate-limited changes.
 func (s *Session) emitChanged(now time.Time) {
 	if s.t.cfg.OnEvent == nil {
 		return
@@ -91,7 +92,7 @@ func (s *Session) emitChanged(now time.Time) {
 	defer s.events.mu.Unlock()
 	state, cause := s.currentStatus()
 	switch {
-	case s.events.state == "", state == stateEnded.String(): // the end is told by itself
+	case s.events.state == "", state == stateEnded.String(): // emitLeft reports the end
 	case state == s.events.state && cause == s.events.cause:
 	case now.Sub(s.events.at) < changeInterval, !s.t.changeEvents.AllowN(now, 1):
 	default:
@@ -100,7 +101,7 @@ func (s *Session) emitChanged(now time.Time) {
 	}
 }
 
-// emitLeft is the last that is told of a session.
+// emitLeft emits the last event of a session.
 func (s *Session) emitLeft(c Cause) {
 	if s.t.cfg.OnEvent == nil {
 		return

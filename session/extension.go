@@ -15,8 +15,8 @@ const (
 	uriTransportCC = "http://www.ietf.org/id/draft-holmer-rmcat-transport-wide-cc-extensions-01"
 )
 
-// extensionKind says which header extension a URI names; false for those the
-// gateway does not handle, which are never negotiated.
+// extensionKind returns the header extension that uri identifies. It reports false for
+// unsupported extensions, which are never negotiated.
 func extensionKind(uri string) (egress.ExtensionKind, bool) {
 	switch uri {
 	case uriRID:
@@ -41,16 +41,16 @@ func extensionKind(uri string) (egress.ExtensionKind, bool) {
 	return 0, false
 }
 
-// Extension is one a=extmap line that the gateway can agree to.
+// Extension is an a=extmap line for a supported header extension.
 type Extension struct {
-	ID        uint8 // 1 to 14: one-byte headers (RFC 8285 section 4.2)
+	ID        uint8 // 1 to 14, for one-byte headers (RFC 8285 section 4.2)
 	direction string
 	uri       string
 	Kind      egress.ExtensionKind
 }
 
-// parseExtensions reads the extmap lines of a section and of the session level,
-// which holds for all sections. Lines that cannot be agreed to are skipped.
+// parseExtensions parses the extmap lines of a section and of the session level, which
+// applies to all sections. It skips unsupported and duplicate lines.
 func parseExtensions(levels ...[]sdp.Attribute) (out []Extension) {
 	for _, attributes := range levels {
 		for _, a := range attributes {
@@ -86,9 +86,9 @@ func parseExtension(value string) (e Extension, ok bool) {
 	return Extension{ID: uint8(n), direction: direction, uri: fields[1], Kind: kind}, ok
 }
 
-// answerExtensions are the extensions that can be agreed to when our own section has
-// the direction ours, as they stand in the answer: a direction that was given
-// is turned round (RFC 8285 section 6).
+// answerExtensions returns the offered extensions that are compatible with the answer's
+// direction ours, in the form used in the answer: an explicit direction is reversed
+// (RFC 8285 section 6).
 func answerExtensions(offered []Extension, ours string) (out []Extension) {
 	theirs := map[string]string{"sendonly": "recvonly", "recvonly": "sendonly"}[ours]
 	for _, e := range offered {
@@ -113,8 +113,8 @@ func (s *Section) hasExtension(uri string) bool {
 	return slices.ContainsFunc(s.extensions, func(e Extension) bool { return e.uri == uri })
 }
 
-// dropTransportCC removes the transport-cc feedback: without the sequence
-// numbers of the header extension there is nothing to report.
+// dropTransportCC removes transport-cc feedback, which is useless without the sequence
+// numbers of its header extension.
 func (s *Section) dropTransportCC() {
 	for i := range s.Codecs {
 		c := &s.Codecs[i]

@@ -12,15 +12,14 @@ import (
 type Fragment struct {
 	UFrag, Pwd      string
 	MIDs            []string
-	Candidates      []string // values of a=candidate lines that could be used
+	Candidates      []string // values of the usable a=candidate lines
 	EndOfCandidates bool
 }
 
-// ParseFragment parses the body of a PATCH. Clients differ in where they put
-// what (RFC 8840 section 4.4 and 9.2), so credentials may stand at session
-// level or in a section, and an m-line says nothing but that a section begins:
-// its mid decides. Candidates that cannot be used are left out, and so are those
-// above a limit. Errors are *OfferError.
+// ParseFragment parses the body of a PATCH request. Clients differ in layout (RFC 8840
+// sections 4.4 and 9.2), so credentials are accepted at session level or in a section,
+// and an m-line only starts a section, which its mid identifies. Unusable candidates
+// and those beyond maxCandidates are skipped. Errors are *OfferError.
 func ParseFragment(body []byte) (*Fragment, error) {
 	fail := func(format string, args ...any) error { return refuse(ProblemFragment, format, args...) }
 	switch {
@@ -77,12 +76,12 @@ func (r *fragmentReader) add(line string, fail func(string, ...any) error) error
 		if r.named || value == "" || len(value) > maxMID {
 			return fail("a=mid must name a section, once")
 		}
-		r.named, r.sections = true, max(r.sections, 1) // the only section needs no m-line
+		r.named, r.sections = true, max(r.sections, 1) // a single section needs no m-line
 		if !slices.Contains(r.out.MIDs, value) {
 			r.out.MIDs = append(r.out.MIDs, value)
 		}
 	case "ice-ufrag":
-		// The first ones stand for all: sections of one BUNDLE group share them.
+		// The sections of a BUNDLE group share credentials, so the first value is used.
 		if r.out.UFrag == "" {
 			r.out.UFrag = value
 		}
@@ -109,7 +108,7 @@ func (r *fragmentReader) finish(fail func(string, ...any) error) (*Fragment, err
 	case r.unnamed > 0 && r.sections > 1:
 		return nil, fail("with several sections each needs an a=mid")
 	case f.UFrag == "" && f.Pwd == "" && len(r.candidates) == 0 && !f.EndOfCandidates && r.sections == 0:
-		return nil, fail("the fragment says nothing of ICE")
+		return nil, fail("the fragment has no ICE attributes")
 	}
 	if f.UFrag != "" || f.Pwd != "" {
 		if err := checkICE(f.UFrag, f.Pwd, fail); err != nil {
@@ -124,9 +123,9 @@ func (r *fragmentReader) finish(fail func(string, ...any) error) (*Fragment, err
 	return f, nil
 }
 
-// isUsableCandidate tells whether a candidate is of component 1, of a transport that is
-// known, and has an address that need not be looked up: names are never
-// resolved, so that nobody can make the gateway ask for them.
+// isUsableCandidate reports whether a candidate has component 1, a known transport and
+// a literal IP address. Host names are never resolved, so that clients cannot trigger
+// DNS queries.
 func isUsableCandidate(candidate string) bool {
 	f := strings.Fields(candidate)
 	if len(f) < 8 || f[6] != "typ" || f[1] != "1" {
@@ -141,8 +140,8 @@ func isUsableCandidate(candidate string) bool {
 	return priorityErr == nil && addressErr == nil && portErr == nil
 }
 
-// candidateUFrag is the ICE generation that a candidate names (RFC 8839 section
-// 5.1, extension "ufrag"), "" when it names none.
+// candidateUFrag returns the value of a candidate's "ufrag" extension (RFC 8839 section
+// 5.1), which identifies its ICE generation, or "" if it has none.
 func candidateUFrag(candidate string) string {
 	f := strings.Fields(candidate)
 	for i := 8; i+1 < len(f); i += 2 {

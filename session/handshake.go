@@ -19,28 +19,29 @@ import (
 )
 
 const (
-	handshakeQueue   = 16                     // datagrams of one handshake that may wait
-	flightInterval   = 100 * time.Millisecond // until a flight is first repeated
-	maxHandshakeTime = 10 * time.Second       // first check to keys
-	maxRepeats       = 32                     // of our last flight, to one viewer
+	handshakeQueue   = 16                     // datagrams queued for one handshake
+	flightInterval   = 100 * time.Millisecond // until the first retransmission of a flight
+	maxHandshakeTime = 10 * time.Second       // from the first check until the keys are known
+	maxRepeats       = 32                     // retransmissions of the last flight to one viewer
 )
 
 var (
-	errFingerprint = errors.New("session: the certificate is not the one of the offer")
+	errFingerprint = errors.New("session: the certificate does not match the offer's fingerprint")
 	errNoProfile   = errors.New("session: no SRTP protection profile")
 )
 
-// handshake is a viewer's DTLS while a goroutine of the Table looks after it.
+// handshake is the state of a viewer's DTLS handshake while its goroutine runs.
 type handshake struct {
 	pipe    *Pipe
 	turn    turn
 	started time.Time
-	cancel  func()        // ends the handshake
-	done    chan struct{} // closed when the goroutine has let go of the connection
-	evicted atomic.Bool   // it was ended to make room for others
+	cancel  func()        // aborts the handshake
+	done    chan struct{} // closed when the goroutine has released the connection
+	evicted atomic.Bool   // the limiter aborted it to make room for others
 }
 
-// requestHandshake starts the handshake when its turn comes. v.mu is held.
+// requestHandshake starts the handshake, or queues it if the limiter is full. The
+// caller holds v.mu.
 func (v *viewer) requestHandshake() {
 	v.phase = phaseWaiting
 	if v.t.lobby.tryAcquire(v) {
@@ -48,8 +49,8 @@ func (v *viewer) requestHandshake() {
 	}
 }
 
-// admit is called when the turn of a viewer has come that waits; false when
-// it has ended meanwhile.
+// admit starts the handshake of a queued viewer. It reports false if the viewer has
+// been closed meanwhile.
 func (v *viewer) admit() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -60,9 +61,9 @@ func (v *viewer) admit() bool {
 	return true
 }
 
-// bufferHello keeps the datagrams of a ClientHello for when the handshake begins. The
-// viewer need not repeat it then, and if it does, nothing is kept twice.
-// v.mu is held.
+// bufferHello keeps the datagrams of a ClientHello until the handshake starts, so that
+// the viewer need not retransmit it. A retransmission replaces the buffered copy. The
+// caller holds v.mu.
 func (v *viewer) bufferHello(b []byte) {
 	if first := len(b) > 22 && isClientHello(b) && b[19] == 0 && b[20] == 0 && b[21] == 0; first { // fragment offset
 		v.hello = v.hello[:0]
@@ -74,10 +75,10 @@ func (v *viewer) bufferHello(b []byte) {
 	v.hello = append(v.hello, b...) // records may share a datagram
 }
 
-// startHandshake starts the handshake. v.mu is held.
+// startHandshake starts the handshake goroutine. The caller holds v.mu.
 func (v *viewer) startHandshake() {
 	v.phase = phaseHandshaking
-	// Nobody's call: close ends it.
+	// The handshake belongs to no request; Close cancels it.
 	ctx, cancel := context.WithTimeout(context.Background(), v.t.handshakeLimit) //nolint:forbidigo // see above
 	j := &handshake{
 		pipe: newPipe(handshakeQueue, v.t.mux.local, v.t.mux.buffers, v.write), turn: turn{granted: make(chan struct{}, 1)},
@@ -93,11 +94,11 @@ func (v *viewer) startHandshake() {
 	v.t.wg.Go(func() { v.runHandshake(ctx, j) })
 }
 
-// runHandshake shakes hands, lets media flow and drops the connection.
+// runHandshake performs the handshake, starts media and then drops the DTLS connection.
 func (v *viewer) runHandshake(ctx context.Context, j *handshake) {
 	defer close(j.done)
-	defer v.t.lobby.release(j)                        //nolint:contextcheck // who is next is another viewer
-	defer func() { j.cancel(); _ = j.pipe.Close() }() // Close of a pipe returns nil
+	defer v.t.lobby.release(j)                        //nolint:contextcheck // may start another viewer's handshake
+	defer func() { j.cancel(); _ = j.pipe.Close() }() // closing a Pipe cannot fail
 	conn, keys, err := v.negotiateKeys(ctx, j)
 	if err != nil {
 		v.t.handshakes.failed.Add(1)
@@ -110,17 +111,17 @@ func (v *viewer) runHandshake(ctx context.Context, j *handshake) {
 	v.t.handshakes.done.Add(1)
 	sections, connected, err := v.startMedia(keys)
 	if err != nil {
-		_ = conn.Close() // says close_notify
+		_ = conn.Close() // sends close_notify
 		v.s.end(CauseInternal)
 		return
 	}
 	v.s.markLive(keys.Profile.String())
 	v.s.notify(func() { connected(v.egress, sections) })
-	v.dropConn(j, conn) //nolint:contextcheck // what it may open outlives the handshake's time
+	v.dropConn(j, conn) //nolint:contextcheck // a late alert may outlive the handshake's deadline
 }
 
-// negotiateKeys runs DTLS and derives the SRTP keys (RFC 5764). On error the
-// connection is closed and whatever alert was due has been sent.
+// negotiateKeys runs the DTLS handshake and derives the SRTP keys (RFC 5764). On error,
+// it has sent any alert that was due and closed the connection.
 func (v *viewer) negotiateKeys(ctx context.Context, j *handshake) (*dtls.Conn, egress.Keys, error) {
 	v.mu.Lock()
 	to := net.UDPAddrFromAddrPort(v.pair)
@@ -145,11 +146,11 @@ func (v *viewer) negotiateKeys(ctx context.Context, j *handshake) (*dtls.Conn, e
 		return nil, egress.Keys{}, fmt.Errorf("session: set up DTLS: %w", err)
 	}
 	if err = conn.HandshakeContext(ctx); err != nil {
-		_ = conn.Close() // nothing more to say
+		_ = conn.Close() // the handshake error matters more
 		if differs {
 			err = errFingerprint
 		}
-		return nil, egress.Keys{}, fmt.Errorf("session: shake hands: %w", err)
+		return nil, egress.Keys{}, fmt.Errorf("session: DTLS handshake: %w", err)
 	}
 	keys, err := extractKeys(conn, v.active)
 	if err != nil {
@@ -194,7 +195,8 @@ func (v *viewer) failed(err error) {
 	v.s.end(cause)
 }
 
-// startMedia lets media flow. It fails when the session was closed meanwhile.
+// startMedia starts sending to the viewer. It fails if the viewer has been closed
+// meanwhile.
 func (v *viewer) startMedia(k egress.Keys) ([]ViewerSection, func(*egress.Viewer, []ViewerSection), error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -210,7 +212,7 @@ func (v *viewer) startMedia(k egress.Keys) ([]ViewerSection, func(*egress.Viewer
 	return sections, connected, nil
 }
 
-// matchesFingerprint tells whether a certificate has one of the offer's fingerprints.
+// matchesFingerprint reports whether certificate has one of the fingerprints.
 func matchesFingerprint(fingerprints []Fingerprint, certificate []byte) bool {
 	for _, f := range fingerprints {
 		var sum []byte

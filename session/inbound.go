@@ -17,42 +17,43 @@ import (
 )
 
 const (
-	// maxSSRCs bounds the streams, RTP and RTCP together, that a publisher may
-	// name: pion keeps state for each. Real ones name less than ten.
+	// maxSSRCs limits a publisher's RTP and RTCP streams together, because pion keeps
+	// state for each. Real publishers use fewer than ten.
 	maxSSRCs = 64
-	// maxRestarts bounds how often a section may change its SSRC.
+	// maxRestarts limits how often a layer may change its SSRC.
 	maxRestarts = 16
-	// trackBuffer is how much of a track may wait to be read, in bytes.
+	// trackBuffer is the size of a track's read buffer, in bytes.
 	trackBuffer = 1 << 20
-	// unmatchedRetention is how long a packet that belongs to no track is remembered.
+	// unmatchedRetention is how long a packet that matches no track affects the
+	// diagnosis.
 	unmatchedRetention = 5 * time.Second
-	// maxPacket is the longest RTP packet that is taken, in bytes.
+	// maxPacket is the size of the largest accepted RTP packet, in bytes.
 	maxPacket = 2048
 )
 
-// inbound takes apart what a publisher sends. It stands where pion's SRTP
-// sessions put decrypted packets, before pion would guess which track an SSRC
-// belongs to: the payload types, unique unless SSRCs are announced, tell that
-// reliably, also for publishers that announce no SSRC.
+// inbound demultiplexes a publisher's packets into tracks. It replaces the buffers into
+// which pion's SRTP sessions write decrypted packets, so pion never has to guess the
+// track of an SSRC. Payload types are unique unless SSRCs are announced, so they
+// identify the section even for publishers that announce no SSRC.
 //
-// RTP packets come from the one goroutine of pion's SRTP session, RTCP packets
-// from that of its SRTCP session.
+// RTP packets arrive on the single goroutine of pion's SRTP session, and RTCP packets
+// on that of its SRTCP session.
 type inbound struct {
 	owner    inboundOwner
 	formats  [128]format
 	sections []*inboundSection
-	twccID   uint8 // 0: transport-wide feedback was not negotiated
+	twccID   uint8 // 0 if transport-wide feedback was not negotiated
 
-	header  rtp.Header      // of the present packet; RTP goroutine only
+	header  rtp.Header      // of the current packet; RTP goroutine only
 	scratch [maxPacket]byte // RTP goroutine only
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards sinks, tracks and closed
 	sinks  map[sinkKey]*sink
 	tracks map[uint32]*IncomingTrack
 	closed bool
 
-	// lastUnmatched is when the last packet came that belongs to no track, unix
-	// nanoseconds; 0: none did.
+	// lastUnmatched is the arrival time of the last packet that matched no track, in
+	// Unix nanoseconds, or 0.
 	lastUnmatched atomic.Int64
 
 	twccMu sync.Mutex // guards twcc
@@ -60,7 +61,7 @@ type inbound struct {
 	since  time.Time
 }
 
-// format is what a payload type means.
+// format is the meaning of a payload type.
 type format struct {
 	section *inboundSection
 	rtx     bool // RFC 4588 retransmissions of the section's codec
@@ -79,34 +80,34 @@ func (f format) forSSRC(ssrc uint32) format {
 	return f
 }
 
-// inboundSection is one m-section that was accepted.
+// inboundSection is an accepted m-section.
 type inboundSection struct {
 	kind       string
 	codec      Codec
 	extensions map[uint8]egress.ExtensionKind
-	layers     []*inboundLayer // one without a rid where no simulcast was agreed
-	// Header extension ids that name a packet's layer; 0: not negotiated.
+	layers     []*inboundLayer // a single layer without a rid if simulcast was not negotiated
+	// IDs of the header extensions that identify a packet's layer; 0 if not negotiated.
 	ridID, repairedID uint8
 }
 
 // inboundLayer is one stream of a section.
 type inboundLayer struct {
 	rid     string
-	ssrc    uint32 // announced by the offer; 0: none
-	rtxSSRC uint32 // announced by the offer, or learned (RTP goroutine only); 0: none
+	ssrc    uint32 // announced in the offer; 0 if not
+	rtxSSRC uint32 // announced in the offer or learned from packets (RTP goroutine only); 0 if unknown
 
-	track    *IncomingTrack // the present stream; RTP goroutine only
+	track    *IncomingTrack // the current stream; RTP goroutine only
 	restarts int            // RTP goroutine only
 }
 
-// inboundOwner is the publisher, as far as inbound needs it.
+// inboundOwner is the part of a Publisher that inbound uses.
 type inboundOwner interface {
-	track(*IncomingTrack) bool // a new stream begins; false: it is not wanted
-	tooManySSRCs()             // too many SSRCs; must not block
+	track(*IncomingTrack) bool // announces a new stream; false rejects it
+	tooManySSRCs()             // must not block
 	feedback([]rtcp.Packet) error
 }
 
-// newInbound makes the demultiplexer of the sections.
+// newInbound returns a demultiplexer for the sections.
 func newInbound(owner inboundOwner, sections []*inboundSection) *inbound {
 	in := &inbound{
 		owner:    owner,
@@ -133,14 +134,14 @@ func newInbound(owner inboundOwner, sections []*inboundSection) *inbound {
 	return in
 }
 
-// setExtensions takes the header extensions that were negotiated, by section. It is
-// called before the answer is sent, so before any packet can come.
+// setExtensions sets the negotiated header extensions of each section. It is called
+// before the answer is sent, so no packet can arrive concurrently.
 func (in *inbound) setExtensions(extensions [][]Extension, transportCC bool) {
 	for i, s := range in.sections {
 		if i >= len(extensions) {
 			return
 		}
-		for _, e := range extensions[i] { //nolint:gosec // bounded just above
+		for _, e := range extensions[i] { //nolint:gosec // the index is checked above
 			s.extensions[e.ID] = e.Kind
 			switch e.Kind {
 			case ExtensionRID:
@@ -162,8 +163,8 @@ type sinkKey struct {
 	ssrc uint32
 }
 
-// sink is where pion puts the packets of one SSRC. Pion's own readers find it
-// at its end at once and give up.
+// sink receives the packets of one SSRC from pion. Its Read returns io.EOF immediately,
+// which stops pion's own readers.
 type sink struct {
 	in *inbound
 	sinkKey
@@ -181,7 +182,7 @@ func (s *sink) Write(p []byte) (int, error) {
 func (s *sink) Read([]byte) (int, error) { return 0, io.EOF }
 func (s *sink) Close() error             { return nil }
 
-// buffer is the factory given to pion.
+// buffer is pion's BufferFactory.
 func (in *inbound) buffer(t packetio.BufferPacketType, ssrc uint32) io.ReadWriteCloser {
 	key := sinkKey{t == packetio.RTCPBufferPacket, ssrc}
 	in.mu.Lock()
@@ -198,21 +199,21 @@ func (in *inbound) buffer(t packetio.BufferPacketType, ssrc uint32) io.ReadWrite
 	return s
 }
 
-// handleRTP takes one decrypted RTP packet.
+// handleRTP handles one decrypted RTP packet.
 func (in *inbound) handleRTP(p []byte, now time.Time) {
 	h := &in.header
 	n, err := h.Unmarshal(p)
 	if err != nil || h.Version != 2 || len(p) > maxPacket {
 		return
 	}
-	// RFC 3550 section 5.1: the padding counts its own last octet.
+	// The padding length includes its own octet (RFC 3550 section 5.1).
 	if padding := p[len(p)-1]; h.Padding && (padding == 0 || n+int(padding) > len(p)) {
 		return
 	}
 	in.recordArrival(h, now)
 	f := in.formats[h.PayloadType&0x7f].forSSRC(h.SSRC)
 	switch {
-	case h.SSRC == 0: // libwebrtc probes the bandwidth with it
+	case h.SSRC == 0: // libwebrtc's bandwidth probes
 	case f.section == nil:
 		in.lastUnmatched.Store(now.UnixNano())
 	case f.rtx:
@@ -225,8 +226,8 @@ func (in *inbound) handleRTP(p []byte, now time.Time) {
 	}
 }
 
-// repair undoes RFC 4588: the payload begins with the sequence number of the
-// packet that is sent again.
+// repair restores the original packet from an RTX packet, whose payload starts with the
+// original sequence number (RFC 4588).
 func (in *inbound) repair(s *inboundSection, p []byte, headerLen int) {
 	h := &in.header
 	end := len(p)
@@ -234,7 +235,7 @@ func (in *inbound) repair(s *inboundSection, p []byte, headerLen int) {
 		end -= int(p[end-1])
 	}
 	if end-headerLen < 2 {
-		return // padding alone: a bandwidth probe
+		return // only padding: a bandwidth probe
 	}
 	t := s.repairedTrack(h, binary.BigEndian.Uint16(p[headerLen:]))
 	if t == nil {
@@ -242,15 +243,16 @@ func (in *inbound) repair(s *inboundSection, p []byte, headerLen int) {
 	}
 	b := in.scratch[:0]
 	b = append(b, p[:headerLen]...)
-	b[0] &^= 0x20 // padding
+	b[0] &^= 0x20 // clear the padding bit
 	b[1] = b[1]&0x80 | s.codec.PayloadType
 	copy(b[2:4], p[headerLen:])
 	binary.BigEndian.PutUint32(b[8:], t.SSRC)
 	t.put(append(b, p[headerLen+2:end]...))
 }
 
-// stream returns the section's track of a packet. A publisher that did not
-// announce the SSRC may begin anew with another.
+// stream returns the track for a packet of section s, creating it if necessary, or nil
+// if the packet matches none. A publisher that announced no SSRC may restart the stream
+// with another one.
 func (in *inbound) stream(s *inboundSection, h *rtp.Header) *IncomingTrack {
 	for _, l := range s.layers {
 		if l.track != nil && l.track.SSRC == h.SSRC {
@@ -264,7 +266,7 @@ func (in *inbound) stream(s *inboundSection, h *rtp.Header) *IncomingTrack {
 	}
 	l.restarts++
 	if l.rid != "" {
-		l.rtxSSRC = 0 // to be learned again
+		l.rtxSSRC = 0 // the new stream has a new RTX SSRC
 	}
 	t := newIncomingTrack(s, l.rid, h.SSRC, in.owner.feedback)
 	if !in.owner.track(t) {
@@ -284,19 +286,20 @@ func (in *inbound) stream(s *inboundSection, h *rtp.Header) *IncomingTrack {
 	return t
 }
 
-// ssrcInUse tells whether an SSRC is that of a track already: of another section,
-// since an SSRC is one stream (RFC 3550 section 8.1).
+// ssrcInUse reports whether a track already has this SSRC. An SSRC identifies one
+// stream (RFC 3550 section 8.1), so two sections cannot share it.
 func (in *inbound) ssrcInUse(ssrc uint32) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	return in.tracks[ssrc] != nil
 }
 
-// lastUnmatchedAt is when the last packet came that belongs to no track; zero: never.
+// lastUnmatchedAt returns when the last packet that matched no track arrived, or the
+// zero time.
 func (in *inbound) lastUnmatchedAt() time.Time { return unixTime(in.lastUnmatched.Load()) }
 
-// sentFromUnknownAddr tells whether packets of the publisher's tracks come from an address
-// that is nobody's.
+// sentFromUnknownAddr reports whether packets with the SSRC of one of the tracks
+// recently arrived from an address that belongs to no session.
 func (in *inbound) sentFromUnknownAddr(s *Traces, now time.Time) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -308,7 +311,7 @@ func (in *inbound) sentFromUnknownAddr(s *Traces, now time.Time) bool {
 	return false
 }
 
-// handleRTCP takes one decrypted RTCP packet.
+// handleRTCP handles one decrypted RTCP packet.
 func (in *inbound) handleRTCP(p []byte, now time.Time) {
 	packets, err := rtcp.Unmarshal(p)
 	if err != nil {
@@ -332,7 +335,7 @@ func (in *inbound) handleRTCP(p []byte, now time.Time) {
 	}
 }
 
-// recordArrival notes the arrival of a packet for transport-wide feedback.
+// recordArrival records the arrival of a packet for transport-wide feedback.
 func (in *inbound) recordArrival(h *rtp.Header, now time.Time) {
 	if in.twccID == 0 {
 		return
@@ -346,7 +349,7 @@ func (in *inbound) recordArrival(h *rtp.Header, now time.Time) {
 	in.twcc.Record(h.SSRC, binary.BigEndian.Uint16(ext), now.Sub(in.since).Microseconds())
 }
 
-// twccFeedback is the transport-wide feedback that is due.
+// twccFeedback returns the pending transport-wide feedback.
 func (in *inbound) twccFeedback() []rtcp.Packet {
 	if in.twccID == 0 {
 		return nil
@@ -356,7 +359,7 @@ func (in *inbound) twccFeedback() []rtcp.Packet {
 	return in.twcc.BuildFeedbackPacket()
 }
 
-// report is the receiver report that is due, nil when nothing was received.
+// report returns a receiver report, or nil if nothing has been received.
 func (in *inbound) report(ssrc uint32, now time.Time) []rtcp.Packet {
 	in.mu.Lock()
 	var blocks []rtcp.ReceptionReport
@@ -389,11 +392,11 @@ type IncomingTrack struct {
 	SSRC       uint32
 	RID        string
 	Extensions map[uint8]egress.ExtensionKind
-	// PayloadType is that of the codec. Any packet may have REDPayloadType instead
-	// (RFC 2198), unless that is 0.
+	// PayloadType is the codec's payload type. If REDPayloadType is not 0, any packet
+	// may use that instead (RFC 2198).
 	PayloadType, REDPayloadType uint8
-	// OnSenderReport, set inside PublisherSetup.Track, is called for every
-	// sender report of the stream.
+	// OnSenderReport is called for every sender report of the stream. Set it in the
+	// callback that announces the track.
 	OnSenderReport func(ntp uint64, rtp uint32, arrived time.Time)
 
 	packets   *packetio.Buffer
@@ -417,14 +420,14 @@ func newIncomingTrack(s *inboundSection, rid string, ssrc uint32, feedback func(
 	return t
 }
 
-// Read blocks for the next RTP packet of the stream; retransmissions are
-// undone. It returns io.EOF once the stream has ended.
+// Read blocks until the next RTP packet is available and copies it to b. RTX packets
+// are returned as the original packets. Read returns io.EOF once the stream has ended.
 func (t *IncomingTrack) Read(b []byte) (int, error) { return t.packets.Read(b) }
 
-// WriteRTCP sends feedback to the publisher, all packets in one datagram.
+// WriteRTCP sends pkts to the publisher in one datagram.
 func (t *IncomingTrack) WriteRTCP(pkts []rtcp.Packet) error { return t.feedback(pkts) }
 
-// put hands a packet to the reader; when he is a whole buffer behind it is lost.
+// put queues a packet for Read, or drops it if the buffer is full.
 func (t *IncomingTrack) put(p []byte) { _, _ = t.packets.Write(p) }
 
 func (t *IncomingTrack) end() { _ = t.packets.Close() } // the error is always nil

@@ -10,26 +10,25 @@ import (
 	"github.com/pion/webrtc/v4"
 )
 
-// IngestPlan is what a publisher's PeerConnection is built from.
+// IngestPlan describes how to configure a publisher's PeerConnection.
 type IngestPlan struct {
-	Offer      string  // the offer as pion gets it: one codec a section, no candidates
-	Codecs     []Codec // chosen, by section
+	Offer      string  // the offer for pion: one codec per section, no candidates
+	Codecs     []Codec // the chosen codec of each section
 	Extensions []webrtc.RTPHeaderExtensionCapability
-	TWCC       bool // transport-cc was offered and is kept
+	TWCC       bool // transport-cc was offered and is accepted
 }
 
-// PlanIngest picks one primary codec a section, so that a publisher cannot
-// change it in mid-session, and writes the offer anew from what was understood
-// of it, so that pion can answer it only in the way wanted.
-// The offer must have passed CheckPublish. Errors are *OfferError, or of
-// marshalling.
+// PlanIngest chooses one primary codec per section, so that the publisher cannot change
+// codecs during the session. It then rewrites the offer from the parsed values, so that
+// pion can give only the intended answer. The offer must have passed CheckPublish.
+// Errors are *OfferError, except for marshalling failures.
 func (o *Offer) PlanIngest() (*IngestPlan, error) {
 	plan := &IngestPlan{Codecs: make([]Codec, len(o.Sections))}
 	owner := map[string]int{}
 	for i := range o.Sections {
 		s := &o.Sections[i]
 		if len(s.Codecs) == 0 {
-			return nil, refuse(ProblemNoCommonCodec, "section %q offers no codec that is carried here", s.MID)
+			return nil, refuse(ProblemNoCommonCodec, "section %q offers no supported codec", s.MID)
 		}
 		c := chooseCodec(s.Codecs)
 		if err := s.checkLayers(c); err != nil {
@@ -62,8 +61,9 @@ func (s *Section) announcesSSRCs(c Codec) bool {
 	return s.layers == nil && s.source.ssrc != "" && (c.RTXPayloadType == 0 || s.source.rtx != "")
 }
 
-// chooseCodec takes the first codec offered: clients put what they want first. A
-// packetization mode of H264 that cannot split frames gives way to one that can.
+// chooseCodec returns the first codec, which is the client's preference. If that is
+// H264 in a packetization mode without fragmentation, it returns the best match with
+// fragmentation instead, if there is one.
 func chooseCodec(codecs []Codec) Codec {
 	first := codecs[0]
 	if first.MimeType != webrtc.MimeTypeH264 || packetizationMode(parameters(first.SDPFmtpLine)) == 1 {
@@ -81,8 +81,8 @@ func chooseCodec(codecs []Codec) Codec {
 	return best
 }
 
-// plainCodecs returns the codecs as pion is told of them: without RED, since it never
-// reads a packet, and with the channel count that it expects of Opus.
+// plainCodecs returns the codecs in the form given to pion: without RED, because pion
+// never reads a packet, and with the channel count that pion expects for Opus.
 func plainCodecs(codecs []Codec) []Codec {
 	codecs = slices.Clone(codecs)
 	for i := range codecs {
@@ -91,8 +91,8 @@ func plainCodecs(codecs []Codec) []Codec {
 	return codecs
 }
 
-// rewrite is the offer with the chosen codecs only. Simulcast is left out: pion
-// would take it apart itself, which is inbound's to do.
+// rewrite returns the offer with only the chosen codecs. It omits simulcast, because
+// the transport demultiplexes the layers and pion would otherwise do so itself.
 func (o *Offer) rewrite(codecs []Codec) (string, error) {
 	out := &sdp.SessionDescription{
 		Origin:           sdp.Origin{Username: "-", SessionID: 1, SessionVersion: 1, NetworkType: "IN", AddressType: "IP4", UnicastAddress: "127.0.0.1"},
@@ -115,7 +115,7 @@ func (o *Offer) rewrite(codecs []Codec) (string, error) {
 			m.WithPropertyAttribute("rtcp-rsize")
 		}
 		for _, e := range answerExtensions(s.extensions, "recvonly") {
-			e.direction = "" // pion does not know directions here
+			e.direction = "" // pion does not support directions here
 			m.Attributes = append(m.Attributes, e.attribute())
 		}
 		codecs[i].describe(m)
@@ -129,8 +129,7 @@ func (o *Offer) rewrite(codecs []Codec) (string, error) {
 	return string(text), nil
 }
 
-// pionMID is the section's mid, or one of our own where none was needed: pion
-// wants one.
+// pionMID returns the section's mid, or "0" if it has none, because pion requires one.
 func (s *Section) pionMID() string {
 	if s.MID == "" {
 		return "0"
@@ -138,7 +137,8 @@ func (s *Section) pionMID() string {
 	return s.MID
 }
 
-// fingerprint is the one that pion is given, which knows one only.
+// fingerprint returns the fingerprint to give to pion, which accepts only one. It
+// prefers sha-256.
 func (o *Offer) fingerprint() Fingerprint {
 	if i := slices.IndexFunc(o.Fingerprints, func(f Fingerprint) bool { return f.Hash == "sha-256" }); i >= 0 {
 		return o.Fingerprints[i]
@@ -146,10 +146,10 @@ func (o *Offer) fingerprint() Fingerprint {
 	return o.Fingerprints[0]
 }
 
-// FinishIngest turns pion's answer to IngestPlan.Offer into the one that is
-// sent. Credentials, the fingerprint, the DTLS role, payload types and
-// extensions are pion's, cut down to what the offer had; candidates are those of
-// c, and so are credentials and fingerprint where pion gives none.
+// FinishIngest converts pion's answer to IngestPlan.Offer into the answer for the
+// publisher. The credentials, fingerprint, DTLS role, payload types and extensions come
+// from pion's answer, restricted to what was offered. The candidates come from c, as do
+// the credentials and fingerprint if pion's answer has none.
 func (o *Offer) FinishIngest(pionAnswer string, c AnswerConfig) ([]byte, error) {
 	var in sdp.SessionDescription
 	if err := in.UnmarshalString(pionAnswer); err != nil {
@@ -187,7 +187,7 @@ func (o *Offer) FinishIngest(pionAnswer string, c AnswerConfig) ([]byte, error) 
 	return o.fitAnswer(c, &body)
 }
 
-// finish reads what pion agreed to in one section.
+// finish returns the codecs and extensions of s that pion accepted in m.
 func (s *Section) finish(m *sdp.MediaDescription) (*answerSection, error) {
 	if m.MediaName.Port.Value == 0 {
 		return nil, refuse(ProblemNoCommonCodec, "section %q cannot be received", s.MID)
@@ -218,7 +218,8 @@ func (s *Section) finish(m *sdp.MediaDescription) (*answerSection, error) {
 	return a, nil
 }
 
-// withoutSenderParameters leaves out of an fmtp line what only a sender says of its stream.
+// withoutSenderParameters removes the sprop- parameters, which describe the sender's
+// stream, from an fmtp line.
 func withoutSenderParameters(fmtp string) string {
 	var keep []string
 	for part := range strings.SplitSeq(fmtp, ";") {
@@ -229,8 +230,8 @@ func withoutSenderParameters(fmtp string) string {
 	return strings.Join(keep, ";")
 }
 
-// source is what a section says of the stream it sends: its first track, with
-// the retransmission stream (RFC 5576).
+// source describes the stream that a section sends: its first track and the associated
+// retransmission stream (RFC 5576).
 type source struct {
 	ssrc, rtx string // decimal, "" when not signalled
 	cname     string

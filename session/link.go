@@ -7,8 +7,9 @@ import (
 	"strings"
 )
 
-// Relations of the Link that announces the events of a session. WHIP has no such
-// extension, and those of WHEP have no meaning there: that one is our own.
+// Link relations that announce a session's event stream. WHIP defines no such extension
+// and WHEP's events do not apply to publishers, so RelPublisherEvents is specific to
+// Sluice.
 const (
 	RelViewerEvents    = "urn:ietf:params:whep:ext:core:server-sent-events"
 	RelPublisherEvents = "https://github.com/sluicemedia/sluice#session-events"
@@ -17,19 +18,18 @@ const (
 // relICEServer is the relation of STUN and TURN servers (RFC 9725 section 4.6).
 const relICEServer = "ice-server"
 
-// SessionURL is the absolute URL of a session. Absolute, because clients resolve
-// a relative one against the URL they were given, not the one that a redirect
-// led them to.
+// SessionURL returns the URL of a session. It is absolute because clients resolve a
+// relative URL against the URL they were given, not the one they were redirected to.
 func (t *Table) SessionURL(id string) string {
 	return strings.TrimSuffix(t.cfg.URL, "/") + "/s/" + id
 }
 
-// EventsURL is where the events of a session are read.
+// EventsURL returns the URL of a session's event stream.
 func (t *Table) EventsURL(id string) string { return t.SessionURL(id) + "/events" }
 
-// AddLink adds a Link header (RFC 8288) in a line of its own: real clients take
-// lines with several links apart at every comma. Parameters are pairs of name
-// and value; values must not hold quotes.
+// AddLink adds a Link header (RFC 8288). Each link gets its own header line, because
+// some clients split a line at every comma. The parameters are pairs of name and value;
+// values must not contain quotes.
 func AddLink(h http.Header, url, rel string, parameters ...string) {
 	var b strings.Builder
 	b.WriteString("<" + url + `>; rel="` + rel + `"`)
@@ -39,7 +39,7 @@ func AddLink(h http.Header, url, rel string, parameters ...string) {
 	h.Add("Link", b.String())
 }
 
-// link is one of the links of a response (RFC 8288).
+// link is a parsed Link header value (RFC 8288).
 type link struct {
 	target     string
 	relations  []string
@@ -51,14 +51,14 @@ var (
 	linkParameter = regexp.MustCompile(`;\s*([\w-]+)\s*=\s*(?:"([^"]*)"|([^",;\s]*))`)
 )
 
-// links reads all Link headers, with one link a line or several.
+// links parses all Link headers. A header line may hold several links.
 func links(h http.Header) []link {
 	var all []link
 	for _, line := range h.Values("Link") {
 		for _, found := range linkValue.FindAllStringSubmatch(line, -1) {
 			l := link{target: found[1], parameters: map[string]string{}}
 			for _, p := range linkParameter.FindAllStringSubmatch(found[2], -1) {
-				if _, again := l.parameters[p[1]]; !again { // the first one counts
+				if _, again := l.parameters[p[1]]; !again { // the first occurrence wins
 					l.parameters[p[1]] = p[2] + p[3]
 				}
 			}

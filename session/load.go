@@ -2,18 +2,18 @@ package session
 
 import "time"
 
-// Load is how hard the media path of a Table works. Counters are over its life.
+// Load describes the load on a Table's media path. Counters are cumulative.
 type Load struct {
-	Busy         float64       // share of the time that the busiest shard worked lately
-	Delay        time.Duration // longest that a packet to viewers waited lately
-	Packets      uint64        // to viewers
-	SendDrops    uint64        // of them, given up because a socket was full
-	SharedDrops  uint64        // of those, the ones that indicate a full link rather than one slow viewer
-	Backlog      time.Duration // for how long most sockets have had unsent data without a break
-	ReceiveDrops uint64        // datagrams that the media socket had no room for
+	Busy         float64       // recent fraction of time that the busiest shard was working
+	Delay        time.Duration // longest recent queueing delay of a packet to viewers
+	Packets      uint64        // packets sent to viewers
+	SendDrops    uint64        // packets to viewers dropped because a socket was full
+	SharedDrops  uint64        // the part of SendDrops that indicates a full link rather than one slow viewer
+	Backlog      time.Duration // how long most sockets have continuously had unsent data
+	ReceiveDrops uint64        // datagrams dropped because the media socket's receive buffer was full
 }
 
-// Load tells how hard the media path works.
+// Load returns the current load on the media path.
 func (t *Table) Load() Load {
 	st, l := t.plane.Stats(), t.plane.Load()
 	return Load{
@@ -24,12 +24,13 @@ func (t *Table) Load() Load {
 
 // Census counts the sessions of a role.
 type Census struct {
-	Connecting int // answered, and not connected yet
+	Connecting int // answered but not yet connected
 	Connected  int
-	Joined     uint64 // those that connected since the Table was made
+	Joined     uint64 // total that have connected since the Table was created
 }
 
-// Census is cheap enough for every offer.
+// Census returns the session counts of a role. It is cheap enough to call for every
+// offer.
 func (t *Table) Census(r Role) Census {
 	c := t.admission.counts(r)
 	return Census{Connecting: int(c.unconnected.Load()), Connected: int(c.live.Load()), Joined: c.joined.Load()}

@@ -6,26 +6,28 @@ import (
 	"github.com/sluicemedia/sluice/egress"
 )
 
-// lossMonitor watches how much of what is sent to a viewer is lost on the way. Its
-// reports alone do not tell: browsers leave out of them what came in a second try,
-// but each such packet had to be asked for.
+// lossMonitor estimates the packet loss on the path to a viewer. Receiver reports alone
+// understate it, because browsers do not count packets that were recovered by
+// retransmission, so NACKs are counted too.
 type lossMonitor struct {
 	meter          egress.LossMeter
-	packets, nacks uint64         // at the last look
-	arrival        egress.Arrival // at the last look
-	baseline       egress.Arrival // at the last one at which little was lost
-	unacked        int8           // looks in a row since whose beginning nothing arrives
+	packets, nacks uint64         // at the last sample
+	arrival        egress.Arrival // at the last sample
+	baseline       egress.Arrival // at the last sample with little loss
+	unacked        int8           // consecutive samples in which no media was acknowledged
 }
 
 const (
-	// blockedSamples is how many make sure that nothing arrives.
+	// blockedSamples is the number of unacknowledged samples after which media counts
+	// as blocked.
 	blockedSamples = 3
-	// minStuckPackets is how many packets tell what they have in common.
+	// minStuckPackets is the number of undeliverable large packets needed to suspect
+	// the MTU.
 	minStuckPackets = 10
 )
 
-// sample names what is wrong with the way to the viewer, "" for nothing. It is called
-// by the sweeper alone.
+// sample updates the estimate and returns the problem with the path to the viewer, or
+// "" if there is none. Only the sweeper calls it.
 func (w *lossMonitor) sample(now time.Time, s egress.ViewerStats) Cause {
 	if w.meter.Due(now) {
 		w.countUnacked(s)
@@ -42,8 +44,8 @@ func (w *lossMonitor) sample(now time.Time, s egress.ViewerStats) Cause {
 	return ""
 }
 
-// countUnacked counts the looks since which media was sent and reports came that
-// acknowledge none of it.
+// countUnacked counts consecutive samples in which media was sent and the viewer's
+// reports acknowledged none of it.
 func (w *lossMonitor) countUnacked(s egress.ViewerStats) {
 	switch a := s.Arrival; {
 	case a.Progress != w.arrival.Progress || s.Packets == w.packets:
@@ -54,9 +56,9 @@ func (w *lossMonitor) countUnacked(s egress.ViewerStats) {
 	w.arrival = s.Arrival
 }
 
-// losesLargePackets tells whether it is large packets that do not get through, however often
-// they are sent. Were it chance, small ones would be among them as they are among
-// all.
+// losesLargePackets reports whether the packets that never arrive, even when
+// retransmitted, are mostly large. With random loss, small packets would have the same
+// share among them as among all packets.
 func (w *lossMonitor) losesLargePackets(a egress.Arrival) bool {
 	large, small := a.Large-w.baseline.Large, a.Small-w.baseline.Small
 	stuck, chance := a.StuckLarge-w.baseline.StuckLarge, a.StuckSmall-w.baseline.StuckSmall

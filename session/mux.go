@@ -14,28 +14,28 @@ import (
 )
 
 const (
-	// publisherQueue is how many datagrams of publishers may wait for the ice package.
+	// publisherQueue is how many datagrams from publishers may wait for pion/ice.
 	publisherQueue = 2048
 )
 
-// Owner is what a ufrag or an address belongs to. Both methods are called by
-// the mux's read loop, must not block and must not keep b.
+// Owner receives the datagrams for a ufrag or from an address. Its methods are called
+// on the read loop; they must not block or retain b.
 type Owner interface {
-	// check takes a STUN request whose USERNAME begins with a ufrag of the owner;
-	// b was decoded into r.
+	// HandleCheck handles a STUN request whose USERNAME starts with one of the owner's
+	// ufrags. The request b has been decoded into r.
 	check(r *Responder, b []byte, from netip.AddrPort)
-	// datagram takes everything else from an address of the owner.
+	// HandleDatagram handles any other datagram from one of the owner's addresses.
 	datagram(b []byte, from netip.AddrPort)
 }
 
-// mux owns the media socket and hands each datagram to the session it belongs
-// to: connectivity checks by the ufrag in them, the rest by source address. An
-// address becomes a session's only by an authenticated check.
+// Mux owns the media socket and passes each datagram to its Owner. Connectivity checks
+// are routed by ufrag, and everything else by source address. Only an authenticated
+// check binds an address to an owner.
 type mux struct {
-	conn       *udp.Conn // the first of sockets
+	conn       *udp.Conn // wraps sockets.first
 	sockets    mediaSockets
 	local      *net.UDPAddr
-	Publishers *Pipe // what publishers sent; read by the ice package
+	Publishers *Pipe // carries publishers' datagrams to and from pion/ice
 	buffers    *bufferPool
 	Counters   Counters
 	Traces     *Traces
@@ -45,39 +45,41 @@ type mux struct {
 	mu     sync.RWMutex // guards the maps; owners' locks are taken before it, never under it
 	ufrags map[string]Owner
 	addrs  map[netip.AddrPort]Owner
-	// pending are publishers' checks that the ice package has not answered yet.
+	// pending holds publishers' checks that pion/ice has not answered yet.
 	pending map[netip.AddrPort]*Route
-	paths   map[netip.AddrPort]*Path // by their labels
+	paths   map[netip.AddrPort]*Path // keyed by label
 	sources sources
 
-	labels atomic.Uint64 // given out
-	// stunServer takes what belongs to a STUN or TURN server on the same port; nil: nobody.
+	labels atomic.Uint64 // number of labels assigned
+	// stunServer receives the datagrams for a STUN or TURN server on the same port. It
+	// is nil if there is none.
 	stunServer atomic.Pointer[Pipe]
 }
 
-// Counters count datagrams of the media socket.
+// Counters counts the checks and the dropped datagrams of the media socket.
 type Counters struct {
 	Checks [numCheckResults]atomic.Uint64
 	Drops  [numDropReasons]atomic.Uint64
 }
 
-// DropReason is why a datagram was thrown away.
+// DropReason is the reason why a datagram was dropped.
 type DropReason uint8
 
+// The drop reasons.
 const (
-	DropUnknownUfrag   DropReason = iota // a check for nobody here, not answered
+	DropUnknownUfrag   DropReason = iota // a check for an unknown ufrag, which gets no response
 	dropUnknownAddress                   // not STUN, from an address that never passed a check
-	dropMalformed                        // STUN that does not parse, or no check
-	dropKind                             // first byte of no protocol of ours (RFC 7983)
+	dropMalformed                        // malformed STUN, or not a connectivity check
+	dropKind                             // the first byte matches no supported protocol (RFC 7983)
 	DropQueue                            // a queue was full
 	DropMedia                            // media from a viewer
-	DropRTCP                             // SRTCP that could not be opened
-	DropDTLS                             // a DTLS record that makes no sense now
-	DropClientHello                      // a ClientHello too large to wait
+	DropRTCP                             // SRTCP that could not be decrypted
+	DropDTLS                             // a DTLS record that is invalid in the current state
+	DropClientHello                      // a ClientHello too large to buffer
 	numDropReasons
 )
 
-// Listen opens the media sockets.
+// Listen opens the media sockets. The caller must then call Run and Close, or Abandon.
 func Listen(at netip.AddrPort, log *slog.Logger) (*mux, error) {
 	sockets, err := openMedia(at, log)
 	if err != nil {
@@ -90,7 +92,7 @@ func Listen(at netip.AddrPort, log *slog.Logger) (*mux, error) {
 	local, ok := conn.LocalAddr().(*net.UDPAddr)
 	if !ok {
 		_ = sockets.close() // nothing was sent yet
-		return nil, fmt.Errorf("session: listen for media: %v is no UDP address", conn.LocalAddr())
+		return nil, fmt.Errorf("session: listen for media: %v is not a UDP address", conn.LocalAddr())
 	}
 	m := &mux{
 		conn: conn, sockets: sockets, local: local, buffers: &bufferPool{}, Traces: NewTraces(), log: log,
@@ -105,12 +107,12 @@ func Listen(at netip.AddrPort, log *slog.Logger) (*mux, error) {
 	return m, nil
 }
 
-// Run reads until the socket is closed.
+// Run reads datagrams until the socket is closed.
 func (m *mux) Run() {
 	defer close(m.done)
 	var r Responder
 	handle := func(b []byte, from netip.AddrPort, local netip.Addr) {
-		if isLabel(from.Addr()) { // forged: no network has such addresses
+		if isLabel(from.Addr()) { // spoofed: labels are not used on any network
 			m.drop(dropUnknownAddress)
 			return
 		}
@@ -122,21 +124,21 @@ func (m *mux) Run() {
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
-		// Nothing known to happen on an unconnected socket; do not spin on it.
-		m.log.Warn("media socket not readable", "err", err)
+		// No such error is known for an unconnected socket, but avoid a busy loop.
+		m.log.Warn("cannot read from media socket", "err", err)
 		time.Sleep(10 * time.Millisecond)
 	}
 }
 
-// handler takes a datagram, its sender and the local address that it was sent to,
-// which is zero if the socket has only one.
+// handler receives a datagram, its sender and the local address that it was sent to.
+// The local address is zero if the socket has only one.
 type handler func(b []byte, from netip.AddrPort, local netip.Addr)
 
-// readEach reads with a system call for each datagram, and one more that finds
-// none before each wait. See read.
+// readEach is the portable implementation of read. It makes one system call per
+// datagram, plus an unsuccessful one before each wait.
 func readEach(conn *udp.Conn, handle handler) error {
-	// Room for the longest there is: Windows calls a datagram that does not fit an
-	// error of the socket, which strangers could cause at will.
+	// Use the maximum UDP size: Windows reports a truncated datagram as a socket error,
+	// which any remote host could trigger.
 	buf := make([]byte, 1<<16)
 	for {
 		n, from, local, err := conn.ReadDatagram(buf)
@@ -147,7 +149,7 @@ func readEach(conn *udp.Conn, handle handler) error {
 	}
 }
 
-// Receive hands one datagram to its owner (RFC 7983 section 7).
+// Receive classifies a datagram (RFC 7983 section 7) and passes it to its owner.
 func (m *mux) Receive(r *Responder, b []byte, from netip.AddrPort) {
 	switch {
 	case len(b) == 0:
@@ -171,13 +173,16 @@ func (m *mux) Receive(r *Responder, b []byte, from netip.AddrPort) {
 }
 
 func isSTUN(b []byte) bool { return b[0] < 4 }
+
+// IsDTLS reports whether the non-empty datagram b is DTLS (RFC 7983 section 7).
 func IsDTLS(b []byte) bool { return b[0] >= 20 && b[0] < 64 }
 func isRTP(b []byte) bool  { return b[0] >= 128 && b[0] < 192 }
 
-// isChannelData is of TURN (RFC 8656 section 12.4).
+// isChannelData reports whether b is a TURN ChannelData message (RFC 8656 section
+// 12.4).
 func isChannelData(b []byte) bool { return b[0] >= 64 && b[0] < 80 }
 
-// IsRTCP tells RTCP from RTP (RFC 5761 section 4).
+// IsRTCP distinguishes RTCP from RTP (RFC 5761 section 4).
 func IsRTCP(b []byte) bool { return len(b) > 1 && b[1] >= 192 && b[1] < 224 }
 
 func (m *mux) receiveSTUN(r *Responder, b []byte, from netip.AddrPort) {
@@ -198,8 +203,8 @@ func (m *mux) receiveSTUN(r *Responder, b []byte, from netip.AddrPort) {
 	o.check(r, b, from)
 }
 
-// divert hands a datagram to the STUN or TURN server on this port; false: there
-// is none.
+// divert passes a datagram to the STUN or TURN server on this port. It reports false if
+// there is no server or the datagram came over a Path.
 func (m *mux) divert(b []byte, from netip.AddrPort, local netip.Addr) bool {
 	p := m.stunServer.Load()
 	if p == nil || isLabel(from.Addr()) {
@@ -211,23 +216,24 @@ func (m *mux) divert(b []byte, from netip.AddrPort, local netip.Addr) bool {
 	return true
 }
 
+// Drop counts a dropped datagram.
 func (m *mux) drop(reason DropReason) { m.Counters.Drops[reason].Add(1) }
 
-// AddUfrag lets checks for ufrag reach o.
+// AddUfrag routes checks for ufrag to o.
 func (m *mux) AddUfrag(ufrag string, o Owner) {
 	m.mu.Lock()
 	m.ufrags[ufrag] = o
 	m.mu.Unlock()
 }
 
-// RemoveUfrag makes checks for ufrag unknown.
+// RemoveUfrag stops routing checks for ufrag.
 func (m *mux) RemoveUfrag(ufrag string) {
 	m.mu.Lock()
 	delete(m.ufrags, ufrag)
 	m.mu.Unlock()
 }
 
-// Bind makes from an address of o; whoever had it loses it.
+// Bind routes datagrams from an address to o, replacing any previous owner.
 func (m *mux) Bind(from netip.AddrPort, o Owner) {
 	m.mu.RLock()
 	same := m.addrs[from] == o
@@ -239,7 +245,7 @@ func (m *mux) Bind(from netip.AddrPort, o Owner) {
 	defer m.mu.Unlock()
 	if isLabel(from.Addr()) {
 		p := m.paths[from]
-		if p == nil { // closed just now
+		if p == nil { // the path has just been closed
 			return
 		}
 		p.bound.Store(true)
@@ -247,7 +253,7 @@ func (m *mux) Bind(from netip.AddrPort, o Owner) {
 	m.addrs[from] = o
 }
 
-// Unbind forgets addresses of o.
+// Unbind removes the given addresses if o still owns them.
 func (m *mux) Unbind(o Owner, from ...netip.AddrPort) {
 	m.mu.Lock()
 	for _, a := range from {
@@ -259,8 +265,9 @@ func (m *mux) Unbind(o Owner, from ...netip.AddrPort) {
 	m.mu.Unlock()
 }
 
-// Evict forgets an address of o that makes room for another one. A connection ends
-// with that: whoever has one session could hold any number of them.
+// Evict unbinds an address of o to make room for another. If the address is a TCP
+// connection, Evict ends it; otherwise one session could hold any number of
+// connections.
 func (m *mux) Evict(o Owner, a netip.AddrPort) {
 	m.Unbind(o, a)
 	if p := m.Path(a); p != nil && p.Transport == TransportTCP && p.Ended != nil {
@@ -268,14 +275,14 @@ func (m *mux) Evict(o Owner, a netip.AddrPort) {
 	}
 }
 
-// Sizes tells how many ufrags and addresses are known; for tests of leaks.
+// Sizes returns the number of ufrags, addresses and pending checks, for leak tests.
 func (m *mux) Sizes() (ufrags, addrs, pending int) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return len(m.ufrags), len(m.addrs), len(m.pending)
 }
 
-// Abandon closes a mux that never ran.
+// Abandon closes a Mux on which Run was never called.
 func (m *mux) Abandon() error { return errors.Join(m.sockets.close(), m.Publishers.Close()) }
 
 // close closes the socket and waits for the read loop.

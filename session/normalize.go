@@ -50,7 +50,7 @@ func normalizeLine(line string) string {
 	return line
 }
 
-// collapseSpaces makes one space of several.
+// collapseSpaces replaces each run of white space with one space.
 func collapseSpaces(s string) string {
 	if !strings.Contains(s, "  ") && !strings.Contains(s, "\t") {
 		return s

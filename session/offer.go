@@ -10,9 +10,9 @@ import (
 	"github.com/pion/sdp/v3"
 )
 
-// OfferError says why an offer, an answer or a fragment was refused. Problem is
-// the name of the problem type (the last element of /problems/<name>), Detail
-// what was wrong and what to do, in words for the client.
+// OfferError describes why an offer, answer or fragment was refused. Problem is the
+// name of the problem type (the last element of /problems/<name>). Detail tells the
+// client what was wrong and how to fix it.
 type OfferError struct {
 	Problem string
 	Detail  string
@@ -20,8 +20,8 @@ type OfferError struct {
 
 func (e *OfferError) Error() string { return "session: " + e.Problem + ": " + e.Detail }
 
-// Problems of offers and fragments. The first two mean that the text breaks the
-// rules of its own syntax, the others that it asks for what is not done here.
+// Problem types for offers and fragments. The first two indicate invalid syntax, and
+// the others a request for something unsupported.
 const (
 	ProblemMalformed       = "sdp-malformed"
 	ProblemFragment        = "fragment-malformed"
@@ -36,15 +36,14 @@ const (
 	ProblemICE             = "sdp-ice"
 	ProblemTooComplex      = "sdp-too-complex"
 	ProblemSimulcast       = "sdp-simulcast"
-	ProblemJSON            = "json-malformed" // of the requests beside a session
+	ProblemJSON            = "json-malformed" // for JSON requests to a session's other resources
 )
 
 func refuse(problem, format string, args ...any) error {
 	return &OfferError{Problem: problem, Detail: fmt.Sprintf(format, args...)}
 }
 
-// Offer is an SDP offer that was parsed and checked against the bounds of
-// bounds.go: it can be handed on without fear.
+// Offer is an SDP offer that has been parsed and checked against the size limits.
 type Offer struct {
 	Sections     []Section
 	UFrag, Pwd   string
@@ -53,7 +52,7 @@ type Offer struct {
 
 	bundled            bool  // a BUNDLE group was offered
 	group              []int // the bundled sections in the group's order; the first one is tagged
-	HangsOnCloseNotify bool  // to goodbyes: see hangsOnGoodbye
+	HangsOnCloseNotify bool  // the sender must not receive close_notify; see hangsOnCloseNotify
 }
 
 // Fingerprint is one a=fingerprint value (RFC 8122).
@@ -62,7 +61,7 @@ type Fingerprint struct {
 	Value []byte
 }
 
-// String is the value as it stands in an SDP.
+// String returns the fingerprint in SDP syntax.
 func (f Fingerprint) String() string {
 	var b strings.Builder
 	b.WriteString(f.Hash)
@@ -86,27 +85,27 @@ type Section struct {
 	StreamIDs []string // msid stream ids, without "-"
 
 	disabled   bool // port 0 without a=bundle-only
-	bundleOnly bool // port 0 with it
+	bundleOnly bool // port 0 with a=bundle-only
 	mux        bool
 	rsize      bool
 	proto      string
 	formats    []string
 	extensions []Extension
-	layers     []layer // simulcast that is offered to be sent; nil: none
+	layers     []layer // simulcast layers offered for sending; nil if none
 	source     source
 
-	firstRTPMap string // the a=rtpmap value of formats[0]; set only if no codec is carried
+	firstRTPMap string // the a=rtpmap value of formats[0]; set only if no codec is supported
 }
 
-// ParseOffer parses and bounds an offer. What it returns has unique mids, one
-// BUNDLE group with RTCP multiplexing over all its living sections, and ICE and
-// DTLS parameters, be they at session level, in every section or in the tagged
-// one alone, as in RFC 9725 figure 2. All errors are *OfferError.
+// ParseOffer parses an offer and checks its limits. The result has unique mids, one
+// BUNDLE group with RTCP multiplexing that covers all enabled sections, and ICE and
+// DTLS parameters. These may be at session level, in every section, or only in the
+// tagged section as in RFC 9725 figure 2. All errors are *OfferError.
 func ParseOffer(body []byte) (*Offer, error) { return parseDescription(body, nil) }
 
-// parseDescription is ParseOffer, of an answer when it is told the sections
-// offered: those of an answer are in the same order (RFC 3264 section 6), and
-// pion leaves the mid of a section out that it rejects.
+// parseDescription parses an offer, or an answer if offered is not nil. An answer's
+// sections are in the order of the offer (RFC 3264 section 6), so offered supplies the
+// mid that pion omits from a rejected section.
 func parseDescription(body []byte, offered []Section) (*Offer, error) {
 	parsed, err := scanOffer(body)
 	if err != nil {
@@ -136,11 +135,11 @@ func parseDescription(body []byte, offered []Section) (*Offer, error) {
 	return o, nil
 }
 
-// hangsOnCloseNotify tells whether the offer is of an ffmpeg that stands still for ever
-// once it has been told close_notify: seen with 9.0.2, which then waits for each
-// datagram before it sends one. Left alone, it ends as soon as nobody listens at the
-// port, or when nobody has answered its checks for 30 s. Versions without these checks
-// offer no RTX either, and do better with close_notify. See ADR 47.
+// hangsOnCloseNotify reports whether the offer comes from an ffmpeg version that hangs
+// after receiving close_notify. Version 9.0.2 then waits for a datagram before each one
+// it sends. Without the alert, it exits once the port is closed or its consent checks
+// have gone unanswered for 30 s. Versions without consent checks also offer no RTX, and
+// do better with close_notify. See ADR 47.
 func hangsOnCloseNotify(d *sdp.SessionDescription, sections []Section) bool {
 	return d.SessionName == "FFmpegPublishSession" && slices.ContainsFunc(sections, func(s Section) bool {
 		return slices.ContainsFunc(s.Codecs, func(c Codec) bool { return c.RTXPayloadType != 0 })
@@ -198,7 +197,7 @@ func parseSection(i int, m *sdp.MediaDescription, d *sdp.SessionDescription) (Se
 
 func (s *Section) isMedia() bool { return s.Kind == "audio" || s.Kind == "video" }
 
-// direction is the first direction attribute, or the default given.
+// direction returns the first direction attribute, or fallback if there is none.
 func direction(attributes []sdp.Attribute, fallback string) string {
 	for _, a := range attributes {
 		switch a.Key {
@@ -209,8 +208,8 @@ func direction(attributes []sdp.Attribute, fallback string) string {
 	return fallback
 }
 
-// parseBundle checks the mids and the BUNDLE group (RFC 9143). Everything that
-// lives must be in one group: there is one transport.
+// parseBundle checks the mids and the BUNDLE group (RFC 9143). All enabled sections
+// must be in one group, because a session has one transport.
 func (o *Offer) parseBundle(d *sdp.SessionDescription) error {
 	byMID := make(map[string]int, len(o.Sections))
 	var enabled int
@@ -227,7 +226,7 @@ func (o *Offer) parseBundle(d *sdp.SessionDescription) error {
 		}
 	}
 	if enabled == 0 {
-		return refuse(ProblemDirection, "every media section is switched off (port 0)")
+		return refuse(ProblemDirection, "every media section is disabled (port 0)")
 	}
 	for _, a := range d.Attributes {
 		if semantics, mids, _ := strings.Cut(a.Value, " "); a.Key == "group" && strings.EqualFold(semantics, "BUNDLE") {
@@ -248,8 +247,8 @@ func (o *Offer) parseBundle(d *sdp.SessionDescription) error {
 	return o.checkMux()
 }
 
-// checkMux looks at the first RTP section of the group only: the others may
-// leave the line out, as RFC 9725 figure 2 does.
+// checkMux checks for a=rtcp-mux in the first RTP section of the group. The others may
+// omit it, as in RFC 9725 figure 2.
 func (o *Offer) checkMux() error {
 	for _, i := range o.group {
 		if s := &o.Sections[i]; s.isMedia() {
@@ -266,9 +265,8 @@ func (o *Offer) parseGroup(mids []string, byMID map[string]int) error {
 	for _, mid := range mids {
 		i, known := byMID[mid]
 		if !known {
-			// Some encoders keep naming the section that they left out (FFmpeg
-			// says "BUNDLE 0 1" with a video section alone). With one section
-			// nothing can be mistaken.
+			// Some encoders list a section that they omitted: FFmpeg writes "BUNDLE 0
+			// 1" with only a video section. With a single section this is unambiguous.
 			if len(o.Sections) == 1 {
 				continue
 			}
@@ -282,8 +280,8 @@ func (o *Offer) parseGroup(mids []string, byMID map[string]int) error {
 	return nil
 }
 
-// parseTransport reads what holds for the transport of the whole group: from
-// its tagged section, else from the session level (RFC 9143 section 7.1.3).
+// parseTransport reads the ICE and DTLS parameters of the group from its tagged
+// section, or else from the session level (RFC 9143 section 7.1.3).
 func (o *Offer) parseTransport(d *sdp.SessionDescription) error {
 	tagged := d.MediaDescriptions[o.group[0]]
 	all := func(key string) (values []string) {
@@ -314,7 +312,7 @@ func (o *Offer) parseTransport(d *sdp.SessionDescription) error {
 	}
 	switch o.Setup = strings.ToLower(first("setup")); o.Setup {
 	case "":
-		o.Setup = "actpass" // RFC 8842 section 5.2 asks for it; its absence can mean nothing else
+		o.Setup = "actpass" // the value that RFC 8842 section 5.2 requires in an offer
 	case "actpass", "active", "passive":
 	default:
 		return refuse(ProblemDTLSSetup, "a=setup:%.20s cannot be answered; offer actpass", o.Setup)

@@ -13,24 +13,24 @@ import (
 // ErrRateLimited is returned for a session that is patched too often.
 var ErrRateLimited = errors.New("session: too many requests")
 
-// A browser sends one PATCH for each of its candidates, some tens in a burst,
-// and a few more when its network changes.
+// A browser sends one PATCH per candidate: a burst of a few dozen, and a few more when
+// its network changes.
 const (
-	patchRate  = 20 // a second
+	patchRate  = 20 // per second
 	patchBurst = 100
 )
 
-// patchHandler is what a session keeps for its PATCH requests.
+// patchHandler serves the PATCH requests of one session.
 type patchHandler struct {
-	mids    []string // of all sections offered
+	mids    []string // of all offered sections
 	limiter *rate.Limiter
 	lenient bool // see Config.LenientPatch
 
-	// mu makes the check of a precondition and what follows from it one step.
-	// It is held while the session restarts, and taken before any other lock.
+	// mu makes checking a precondition and acting on it atomic. It is held during a
+	// restart, and is taken before any other lock.
 	mu       sync.Mutex
-	offered  Credentials // of the offer
-	replaced Credentials // those before the last restart
+	offered  Credentials // from the offer
+	replaced Credentials // from before the last restart
 }
 
 func newPatchHandler(o *Offer) *patchHandler {
@@ -45,7 +45,7 @@ func newPatchHandler(o *Offer) *patchHandler {
 	}
 }
 
-// patchTarget is the session as seen by its PATCH requests.
+// patchTarget is the part of a Session that a patchHandler uses.
 type patchTarget interface {
 	ETag() string
 	Restart(*Fragment) (reply []byte, etag string, err error)
@@ -100,8 +100,9 @@ func (p *patchHandler) serve(w http.ResponseWriter, r *http.Request, s patchTarg
 	return writeICE(w, http.StatusOK, typeFragment, reply)
 }
 
-// allowsMissingIfMatch tells whether a PATCH without If-Match is taken all the same: its
-// credentials say which ICE session it means, and it restarts nothing.
+// allowsMissingIfMatch reports whether a PATCH without If-Match is accepted. In lenient
+// mode it is if the fragment has the current credentials, which identify the ICE
+// session and rule out a restart.
 func (p *patchHandler) allowsMissingIfMatch(body []byte, current Credentials) bool {
 	if !p.lenient {
 		return false
@@ -110,8 +111,8 @@ func (p *patchHandler) allowsMissingIfMatch(body []byte, current Credentials) bo
 	return err == nil && Credentials{UFrag: f.UFrag, Pwd: f.Pwd} == current
 }
 
-// classify tells a restart from a trickle: by the credentials, whatever If-Match
-// says (RFC 9725 section 4.3.3).
+// classify reports whether a fragment is an ICE restart rather than a trickle. The
+// credentials decide, not If-Match (RFC 9725 section 4.3.3).
 func (p *patchHandler) classify(f *Fragment, current Credentials, wildcard bool) (restart bool, err error) {
 	for _, mid := range f.MIDs {
 		if !slices.Contains(p.mids, mid) && !slices.Contains(p.mids, "") {
@@ -123,28 +124,28 @@ func (p *patchHandler) classify(f *Fragment, current Credentials, wildcard bool)
 	case sent == (Credentials{}):
 		return false, nil
 	case sent == current:
-		// The present credentials once more are a trickle, or a restart whose
-		// answer was lost. Whoever names the tag has had the answer; "*" after a
-		// restart has not, and gets the same answer again.
+		// The current credentials mean either a trickle or the retry of a restart whose
+		// response was lost. A client that sends the entity tag has seen the response.
+		// One that sends "*" after a restart has not, and gets the same response again.
 		return wildcard && current != p.offered, nil
 	case sent == p.offered || sent == p.replaced:
-		return false, ErrPrecondition // a straggler of an ICE session that is over
+		return false, ErrPrecondition // a late request from an earlier ICE session
 	case sent.UFrag == current.UFrag || sent.Pwd == current.Pwd:
 		return false, refuse(ProblemFragment, "an ICE restart changes both ice-ufrag and ice-pwd; only one was changed")
 	}
 	return true, nil
 }
 
-// precondition evaluates If-Match (RFC 9110 section 13.1.1). Wildcard tells that
-// it was "*", which RFC 9725 prints in quotes in figure 4: both are taken.
-// Weak tags never match.
+// precondition evaluates If-Match (RFC 9110 section 13.1.1). The result wildcard
+// reports whether it was "*", which is also accepted in quotes, as printed in RFC 9725
+// figure 4. Weak tags never match.
 func precondition(fields []string, etag string) (wildcard bool, err error) {
 	text := strings.Trim(strings.Join(fields, ","), " \t")
 	if text == "" {
 		return false, ErrPreconditionRequired
 	}
 	matched := false
-	for tag := range strings.SplitSeq(text, ",") { // tags of ours hold no comma
+	for tag := range strings.SplitSeq(text, ",") { // the gateway's tags contain no comma
 		switch strings.Trim(tag, " \t") {
 		case "*", `"*"`:
 			return true, nil

@@ -11,7 +11,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/udp"
 )
 
-// Transports by which a peer is reached.
+// The transports over which a peer can be reached.
 const (
 	TransportUDP   = "udp"
 	TransportTCP   = "tcp"   // ICE-TCP (RFC 6544)
@@ -20,29 +20,29 @@ const (
 
 // PathConfig describes a Path.
 type PathConfig struct {
-	Peer      netip.AddrPort // what the peer is told as its address
+	Peer      netip.AddrPort // the address reported to the peer as its own
 	Transport string         // TransportTCP or TransportRelay
 	Writer    egress.DatagramWriter
-	// Ended is called when a session that the path belonged to has ended and said
-	// good-bye; nil: nobody wants to know.
+	// Ended, if not nil, is called after a session that used the path has ended and
+	// sent close_notify.
 	Ended func()
 }
 
-// Path is a way to a peer that is not the media socket. Behind the mux it is
-// known by a label, an address that no datagram can come from: checks, DTLS,
-// media and the ice package treat it as they treat any other.
+// Path is a connection to a peer that does not use the UDP socket. The Mux identifies
+// it by a label, an address that no real datagram can have, so that checks, DTLS, media
+// and pion/ice treat it like any other address.
 type Path struct {
 	PathConfig
 	mux   *mux
 	label netip.AddrPort
-	// bound: a session has it, or had it.
+	// bound is set once the path has been bound to a session.
 	bound      atomic.Bool
-	generation atomic.Pointer[Generation] // of the last check for a publisher
+	generation atomic.Pointer[Generation] // from a publisher's last check
 	responder  Responder
 }
 
-// Labels are taken from blocks that are not in use on any network: 240.0.0.0/4
-// (RFC 1112 section 4) for sockets that know IPv4, and 100::/64 (RFC 6666).
+// Labels come from blocks that no network uses: 240.0.0.0/4 (RFC 1112 section 4) for
+// sockets that support IPv4, and otherwise 100::/64 (RFC 6666).
 const reserved4 = 240
 
 var reserved6 = netip.MustParsePrefix("100::/64")
@@ -55,8 +55,8 @@ func isLabel(a netip.Addr) bool {
 	return reserved6.Contains(a)
 }
 
-// newLabel makes the label of number n. There are enough of them for a thousand
-// a second over centuries.
+// newLabel returns the nth label. At a thousand labels a second, they last for
+// centuries.
 func newLabel(n uint64, v4 bool) netip.AddrPort {
 	const ports = 1<<16 - 1
 	port := uint16(n%ports) + 1
@@ -70,7 +70,7 @@ func newLabel(n uint64, v4 bool) netip.AddrPort {
 	return netip.AddrPortFrom(netip.AddrFrom16(b), port)
 }
 
-// OpenPath makes a way to a peer. Whoever opens it closes it.
+// OpenPath registers a path to a peer. The caller must close it.
 func (t *Table) OpenPath(c PathConfig) *Path {
 	m := t.mux
 	p := &Path{PathConfig: c, mux: m, label: newLabel(m.labels.Add(1), m.local.IP.IsUnspecified() || m.local.IP.To4() != nil)}
@@ -80,15 +80,15 @@ func (t *Table) OpenPath(c PathConfig) *Path {
 	return p
 }
 
-// Receive takes a datagram from the peer. It does not block nor keep b; one
-// goroutine at a time may call it.
+// Receive handles a datagram from the peer. It does not block or retain b. It must not
+// be called concurrently.
 func (p *Path) Receive(b []byte) { p.mux.Receive(&p.responder, b, p.label) }
 
-// Bound tells whether the path has ever belonged to a session: somebody knew its
-// credentials.
+// Bound reports whether the path has ever belonged to a session, which means that the
+// peer knew the session's credentials.
 func (p *Path) Bound() bool { return p.bound.Load() }
 
-// Close forgets the path. What is sent to it from now on is lost.
+// Close unregisters the path. Datagrams sent to it afterwards are dropped.
 func (p *Path) Close() {
 	m := p.mux
 	m.mu.Lock()
@@ -98,7 +98,8 @@ func (p *Path) Close() {
 	m.mu.Unlock()
 }
 
-// Path returns the path of a label, nil for an address of the media socket.
+// Path returns the path with the label to, or nil if to is a UDP address or the path is
+// closed.
 func (m *mux) Path(to netip.AddrPort) *Path {
 	if !isLabel(to.Addr()) {
 		return nil
@@ -108,11 +109,11 @@ func (m *mux) Path(to netip.AddrPort) *Path {
 	return m.paths[to]
 }
 
-// Send sends a datagram to an address or label. What cannot be sent is as lost as
-// on the network.
+// Send sends a datagram to an address or label. Callers may treat a failure as packet
+// loss.
 func (m *mux) Send(b []byte, to netip.AddrPort) (int, error) { return m.SendFrom(b, to, m.Source(to)) }
 
-// SendFrom is send from a given local address.
+// SendFrom is like Send but sends from the given local address.
 func (m *mux) SendFrom(b []byte, to netip.AddrPort, local netip.Addr) (int, error) {
 	if !isLabel(to.Addr()) {
 		if err := m.conn.WriteDatagram(b, to, local); err != nil {
@@ -126,7 +127,8 @@ func (m *mux) SendFrom(b []byte, to netip.AddrPort, local netip.Addr) (int, erro
 	return len(b), nil
 }
 
-// PeerAddr is the address that a peer is told as its own.
+// PeerAddr returns the address to report to a peer as its own. It differs from the
+// argument only for labels.
 func (m *mux) PeerAddr(from netip.AddrPort) netip.AddrPort {
 	if p := m.Path(from); p != nil {
 		return p.Peer
@@ -134,21 +136,21 @@ func (m *mux) PeerAddr(from netip.AddrPort) netip.AddrPort {
 	return from
 }
 
-// Transport names what a peer is reached by, "" for nobody.
+// Transport returns the name of the transport that reaches to, or "" if to is zero.
 func (m *mux) Transport(to netip.AddrPort) string {
 	switch p := m.Path(to); {
 	case !to.IsValid():
 		return ""
 	case p != nil:
 		return p.Transport
-	case isLabel(to.Addr()): // closed just now
+	case isLabel(to.Addr()): // the path has just been closed
 		return TransportTCP
 	default:
 		return TransportUDP
 	}
 }
 
-// stalled tells whether the path to a peer has taken nothing for a while.
+// stalled reports whether the path to a peer has accepted no data for a while.
 func (m *mux) stalled(to netip.AddrPort, now time.Time) bool {
 	p := m.Path(to)
 	if p == nil {
@@ -158,7 +160,8 @@ func (m *mux) stalled(to netip.AddrPort, now time.Time) bool {
 	return ok && w.Stalled(now)
 }
 
-// NotifyEnded tells the paths among the addresses of a session that it has ended.
+// NotifyEnded calls Ended on every path among the addresses of a session that has
+// ended.
 func (m *mux) NotifyEnded(addrs []netip.AddrPort) {
 	for _, a := range addrs {
 		if p := m.Path(a); p != nil && p.Ended != nil {
@@ -167,8 +170,9 @@ func (m *mux) NotifyEnded(addrs []netip.AddrPort) {
 	}
 }
 
-// rewriteResponse is what a publisher on a path is told in the place of the ice package's
-// answer to a check, which names the label as the peer's address.
+// rewriteResponse replaces a Binding success response from pion/ice, which reports the
+// label as the peer's address, with one that reports the real address. It returns other
+// datagrams unchanged.
 func (p *Path) rewriteResponse(b []byte) []byte {
 	g := p.generation.Load()
 	if g == nil || len(b) < stunHeader || b[0] != 0x01 || b[1] != 0x01 {
@@ -181,9 +185,10 @@ func (p *Path) rewriteResponse(b []byte) []byte {
 // stunServerQueue is how many datagrams may wait for the STUN or TURN server.
 const stunServerQueue = 1024
 
-// STUNConn is the media socket for a STUN and TURN server on the same port: what is
-// neither of a session nor for one. There is one such server; until it asks, nobody
-// answers those.
+// STUNConn returns a connection through which a STUN and TURN server can share the
+// media port. It receives the STUN and ChannelData messages that are not connectivity
+// checks, which are dropped until the first call. Only the connection from the latest
+// call receives them.
 func (t *Table) STUNConn() net.PacketConn {
 	p := newPipe(stunServerQueue, t.mux.local, t.mux.buffers, t.mux.Send)
 	t.mux.stunServer.Store(p)

@@ -8,9 +8,9 @@ import (
 	"github.com/pion/logging"
 )
 
-// pionLogs hands what pion logs to slog, all of it at debug level: pion warns
-// and reports errors about what peers send, and a peer must not be able to fill
-// the log of the node.
+// pionLogs forwards pion's log messages to slog, all at debug level. Pion logs warnings
+// and errors about what peers send, and a peer must not be able to flood the node's
+// log.
 type pionLogs struct{ log *slog.Logger }
 
 // NewLogger implements logging.LoggerFactory.
@@ -20,16 +20,16 @@ func (f pionLogs) NewLogger(scope string) logging.LeveledLogger {
 
 type pionLog struct{ log *slog.Logger }
 
-func (l pionLog) print(text string) { l.log.Debug("pion says", "text", text) }
+func (l pionLog) print(text string) { l.log.Debug("pion log message", "text", text) }
 
 func (l pionLog) printf(format string, args []any) {
-	if l.log.Enabled(context.Background(), slog.LevelDebug) { //nolint:forbidigo // pion has none to give
+	if l.log.Enabled(context.Background(), slog.LevelDebug) { //nolint:forbidigo // pion passes no context
 		l.print(fmt.Sprintf(format, args...))
 	}
 }
 
-// Trace implements logging.LeveledLogger; what pion calls a trace is one line a
-// packet and never wanted here.
+// Trace implements logging.LeveledLogger. It discards the message, because pion traces
+// every packet.
 func (l pionLog) Trace(string)          {}
 func (l pionLog) Tracef(string, ...any) {}
 

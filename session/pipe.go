@@ -11,16 +11,16 @@ import (
 	"github.com/pion/transport/v4/deadline"
 )
 
-// MaxDatagram is the largest datagram that is read; media and handshakes stay
-// below 1500 bytes.
+// MaxDatagram is the size of the largest datagram that is read. Media and handshake
+// datagrams are below 1500 bytes.
 const MaxDatagram = 2048
 
-// datagram is a received datagram in a buffer of the buffers it came from.
+// datagram is a received datagram in a pooled buffer.
 type datagram struct {
 	buf  *[MaxDatagram]byte
 	n    int
 	from netip.AddrPort
-	to   netip.Addr // local address; zero: not known
+	to   netip.Addr // local address; zero if unknown
 }
 
 // bufferPool recycles datagram buffers.
@@ -35,17 +35,17 @@ func (p *bufferPool) get() *[MaxDatagram]byte {
 
 func (p *bufferPool) put(b *[MaxDatagram]byte) { p.pool.Put(b) }
 
-// Pipe is a net.PacketConn whose input is pushed by the mux. It carries the
-// publishers' side of the media socket, and a viewer's DTLS while it joins. It
-// also implements ice.AddrPortReaderWriter, so that the ice package does not
-// allocate an address for each packet.
+// Pipe is a net.PacketConn that reads the datagrams pushed into it. It carries the
+// publishers' share of the media socket, and a viewer's DTLS handshake. It also
+// implements ice.AddrPortReaderWriter, so that pion/ice does not allocate an address
+// per packet.
 type Pipe struct {
 	local   *net.UDPAddr
 	write   func(b []byte, to netip.AddrPort) (int, error)
 	buffers *bufferPool
-	in      chan datagram // full: the datagram is dropped, as if lost on the way
-	// Limit ends the input after so many datagrams with net.ErrClosed; zero: none.
-	// Read loop only.
+	in      chan datagram // when it is full, datagrams are dropped
+	// Limit, if positive, is the number of datagrams after which reads return
+	// net.ErrClosed. Set it before the first read.
 	Limit int
 
 	readable *deadline.Deadline
@@ -54,7 +54,7 @@ type Pipe struct {
 	once     sync.Once
 }
 
-// newPipe makes a pipe that queues up to depth datagrams.
+// newPipe returns a Pipe that queues up to depth datagrams.
 func newPipe(depth int, local *net.UDPAddr, b *bufferPool, write func([]byte, netip.AddrPort) (int, error)) *Pipe {
 	return &Pipe{
 		local: local, write: write, buffers: b,
@@ -64,10 +64,10 @@ func newPipe(depth int, local *net.UDPAddr, b *bufferPool, write func([]byte, ne
 	}
 }
 
-// Push queues a copy of b; false when it was dropped.
+// Push queues a copy of b. It reports false if the datagram was dropped.
 func (p *Pipe) Push(b []byte, from netip.AddrPort) bool { return p.pushTo(b, from, netip.Addr{}) }
 
-// pushTo is push with the local address that b was sent to.
+// pushTo is like Push but also records the local address that b was sent to.
 func (p *Pipe) pushTo(b []byte, from netip.AddrPort, to netip.Addr) bool {
 	d := datagram{buf: p.buffers.get(), from: from, to: to}
 	d.n = copy(d.buf[:], b)
@@ -81,7 +81,7 @@ func (p *Pipe) pushTo(b []byte, from netip.AddrPort, to netip.Addr) bool {
 	return false
 }
 
-// Mute makes all later writes vanish.
+// Mute makes the Pipe discard all later writes.
 func (p *Pipe) Mute() { p.muted.Store(true) }
 
 // ReadFromAddrPort implements ice.AddrPortReaderWriter.
@@ -144,7 +144,7 @@ func (p *Pipe) Close() error {
 	return nil
 }
 
-// LocalAddr is the address of the media socket.
+// LocalAddr returns the address of the media socket.
 func (p *Pipe) LocalAddr() net.Addr { return p.local }
 
 // SetDeadline implements net.PacketConn.
@@ -156,6 +156,6 @@ func (p *Pipe) SetReadDeadline(t time.Time) error {
 	return nil
 }
 
-// SetWriteDeadline does nothing: writes to a UDP socket hardly block, and a
-// deadline would hit everybody else on it.
+// SetWriteDeadline does nothing. UDP writes rarely block, and a deadline would affect
+// all users of the socket.
 func (p *Pipe) SetWriteDeadline(time.Time) error { return nil }

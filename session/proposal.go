@@ -9,8 +9,8 @@ import (
 	"github.com/pion/webrtc/v4"
 )
 
-// proposedCodecs are the formats that the gateway offers where it makes the offer,
-// in the order in which it prefers them. Each gets payload types of its own.
+// proposedCodecs lists the formats in the gateway's own offers, most preferred first.
+// Each gets its own payload types.
 var proposedCodecs = []webrtc.RTPCodecCapability{
 	{MimeType: webrtc.MimeTypeOpus, ClockRate: 48000, Channels: 2, SDPFmtpLine: "minptime=10;useinbandfec=1"},
 	{MimeType: webrtc.MimeTypeG722, ClockRate: 8000},
@@ -26,8 +26,8 @@ var proposedCodecs = []webrtc.RTPCodecCapability{
 	{MimeType: webrtc.MimeTypeH265, ClockRate: 90000, SDPFmtpLine: "level-id=93;profile-id=1;tier-flag=0;tx-mode=SRST"},
 }
 
-// proposedExtensions are the header extensions that the gateway offers, by kind
-// of media; their place is their id.
+// proposedExtensions lists the header extensions in the gateway's own offers. An empty
+// kind means both audio and video. An extension's ID is its index plus one.
 var proposedExtensions = []struct{ kind, uri string }{
 	{"", uriMID},
 	{"", uriTransportCC},
@@ -37,13 +37,12 @@ var proposedExtensions = []struct{ kind, uri string }{
 	{"video", "http://www.webrtc.org/experiments/rtp-hdrext/playout-delay"},
 }
 
-// ProposedVideo is the number of the video section in offers of the gateway's own.
+// ProposedVideo is the index of the video section in the gateway's own offers.
 const ProposedVideo = 1
 
-// propose makes the offer of a gateway that is to offer itself, in the form of
-// the offer that a viewer would have made who wants just that: one audio and
-// one video section, in the codecs on air; in all that are carried for a kind
-// that is not on air.
+// propose returns the gateway's own offer, represented as the offer that a viewer would
+// have sent. It has one audio and one video section. Each lists the published codecs,
+// or all supported codecs if that kind is not being published.
 func propose(live []webrtc.RTPCodecCapability) *Offer {
 	o := &Offer{bundled: true, group: []int{0, 1}}
 	numbered := numberFormats()
@@ -72,8 +71,8 @@ func propose(live []webrtc.RTPCodecCapability) *Offer {
 	return o
 }
 
-// numberFormats gives the formats payload types: dynamic ones but for codecs
-// that have one of old (RFC 3551), and for video one for retransmissions.
+// numberFormats assigns payload types to proposedCodecs: the static type if there is
+// one (RFC 3551), else a dynamic one. Video codecs also get an RTX payload type.
 func numberFormats() []Codec {
 	const firstDynamic = 96
 	next := uint8(firstDynamic)
@@ -108,9 +107,9 @@ func staticType(mime string) (uint8, bool) {
 	return 0, false
 }
 
-// parseAnswer reads a viewer's answer to an offer of propose, and returns it as
-// the offer that would have led to the same: what the viewer takes of each
-// section, by the numbers of our offer. All errors are *OfferError.
+// parseAnswer parses a viewer's answer to an offer from propose. It returns the
+// equivalent viewer's offer: the accepted codecs and extensions of each section, with
+// the gateway's payload types. All errors are *OfferError.
 func (o *Offer) parseAnswer(body []byte) (*Offer, error) {
 	a, err := parseDescription(body, o.Sections)
 	if err != nil {
@@ -128,7 +127,7 @@ func (o *Offer) parseAnswer(body []byte) (*Offer, error) {
 			continue
 		}
 		if s.Direction != "recvonly" {
-			return nil, refuse(ProblemDirection, "section %q of the answer is %s; to an offer that is sendonly it is recvonly", s.MID, s.Direction)
+			return nil, refuse(ProblemDirection, "section %q of the answer is %s; the answer to a sendonly offer must be recvonly", s.MID, s.Direction)
 		}
 		s.Codecs = agreedCodecs(s.Codecs, offered.Codecs)
 		s.extensions = slices.DeleteFunc(s.extensions, func(e Extension) bool {
@@ -136,14 +135,14 @@ func (o *Offer) parseAnswer(body []byte) (*Offer, error) {
 		})
 	}
 	if len(a.playedSections()) == 0 {
-		return nil, refuse(ProblemNoCommonCodec, "the answer takes none of the formats of the offer")
+		return nil, refuse(ProblemNoCommonCodec, "the answer accepts none of the offered formats")
 	}
 	return a, nil
 }
 
-// agreedCodecs are the codecs of an answer that were offered, as we described
-// them and with the feedback that both want. What an answer adds of its own
-// (RFC 3264 section 6.1) is not used.
+// agreedCodecs returns the offered codecs that the answer accepts, with the offer's
+// parameters and the feedback types that both list. It ignores codecs that the answer
+// adds (RFC 3264 section 6.1).
 func agreedCodecs(answered, offered []Codec) (out []Codec) {
 	for _, a := range answered {
 		for _, c := range offered {
@@ -162,9 +161,9 @@ func agreedCodecs(answered, offered []Codec) (out []Codec) {
 	return out
 }
 
-// asAnswerError puts an error about an offer into words about an answer.
+// asAnswerError rewords an error about an offer to refer to an answer.
 func asAnswerError(err error) error {
-	if refused, ok := err.(*OfferError); ok { //nolint:errorlint // made by ParseOffer, never wrapped
+	if refused, ok := err.(*OfferError); ok { //nolint:errorlint // parseDescription never wraps it
 		return &OfferError{Problem: refused.Problem, Detail: strings.ReplaceAll(refused.Detail, "the offer", "the answer")}
 	}
 	return fmt.Errorf("session: read an answer: %w", err)

@@ -10,12 +10,12 @@ import (
 	"github.com/sluicemedia/sluice/egress"
 )
 
-// proposalTimeout is how long an offer of the gateway's is good (WHEP section 4.3.2).
+// proposalTimeout is how long the gateway's own offer is valid (WHEP section 4.3.2).
 const proposalTimeout = 30 * time.Second
 
-// proposal is the transport of a viewer who is sent an offer of ours. Until the
-// answer comes there is nothing of it but the offer; then it is that of any
-// other viewer.
+// proposal is the transport of a viewer that was sent the gateway's own offer. It holds
+// only the offer until the answer arrives, and then delegates to an ordinary viewer
+// transport.
 type proposal struct {
 	t         *Table
 	s         *Session
@@ -23,9 +23,9 @@ type proposal struct {
 	deadline  time.Time
 	limiter   *rate.Limiter
 
-	mu     sync.Mutex // guards what follows; taken before the mux's lock and Session.mu
-	draft  *draft     // nil: answered
-	viewer *viewer    // nil: no answer yet
+	mu     sync.Mutex // guards the fields below; taken before the mux's lock and Session.mu
+	draft  *draft     // nil once answered
+	viewer *viewer    // nil until answered
 	closed bool
 }
 
@@ -36,9 +36,10 @@ type draft struct {
 	body   answerBody
 }
 
-// ProposeViewer makes a session with an offer of the gateway's own, of what is
-// on air; a PATCH with the answer has to follow within 30 s. ErrClosed,
-// ErrTooMany. Closed may be called before ProposeViewer has returned.
+// ProposeViewer opens a viewer session with the gateway's own offer for the codecs in
+// setup.Prefer. The client must PATCH its answer within 30 s. ProposeViewer returns
+// ErrClosed if the Table is closing and ErrTooMany if it is full. The Closed callback
+// may run before ProposeViewer returns.
 func (t *Table) ProposeViewer(setup ViewerSetup) (*Session, error) {
 	s := t.newSession(setup.ID, RoleViewer, setup.Labels, setup.Closed)
 	s.from, s.diagnose = setup.Remote, setup.Diagnose
@@ -69,18 +70,19 @@ func (t *Table) ProposeViewer(setup ViewerSetup) (*Session, error) {
 	return s, t.add(s, p, text)
 }
 
-// WriteCounterOffer answers a POST with 406 and an offer of the gateway's own
-// (WHEP section 4.3.2).
+// WriteCounterOffer responds to a POST with 406 and the gateway's own offer (WHEP
+// section 4.3.2).
 func (t *Table) WriteCounterOffer(w http.ResponseWriter, s *Session) error {
-	// The whole second before the offer ends: whoever keeps to it is in time.
+	// The format rounds down to a second, so a client that meets this time is not late.
 	until := s.since.Add(t.proposalTimeout).UTC().Format(http.TimeFormat)
 	w.Header().Set("Location", t.SessionURL(s.ID()))
 	w.Header().Set("ETag", s.ETag())
 	return writeICE(w, http.StatusNotAcceptable, typeSDP+`; valid-until="`+until+`"`, s.Answer())
 }
 
-// patch takes the answer: 204. Taken is false when there was one before; then
-// the session is like any other.
+// patch handles the PATCH that carries the answer, and responds with 204. If the offer
+// has already been answered, handled is false and the caller treats the request as an
+// ordinary PATCH.
 func (p *proposal) patch(w http.ResponseWriter, r *http.Request) (handled bool, err error) {
 	d := p.pending()
 	switch {
@@ -102,8 +104,8 @@ func (p *proposal) patch(w http.ResponseWriter, r *http.Request) (handled bool, 
 	if err != nil {
 		return true, err
 	}
-	// There is one offer only, so its tag need not be named (WHEP section 4.3.2
-	// asks for none).
+	// There is only one offer, so If-Match is optional (WHEP section 4.3.2 does not
+	// require it).
 	if match := r.Header.Values("If-Match"); len(match) > 0 {
 		if _, err := precondition(match, p.s.ETag()); err != nil {
 			return true, err
@@ -121,7 +123,7 @@ func (p *proposal) patch(w http.ResponseWriter, r *http.Request) (handled bool, 
 	return true, nil
 }
 
-// accept makes the viewer that the answer describes.
+// accept creates the viewer transport that the answer describes.
 func (p *proposal) accept(d *draft, answer *Offer) error {
 	var sections []ViewerSection
 	for _, i := range answer.playedSections() {
@@ -135,25 +137,25 @@ func (p *proposal) accept(d *draft, answer *Offer) error {
 	switch {
 	case p.closed:
 		return ErrNotFound
-	case p.draft == nil: // another answer was quicker
+	case p.draft == nil: // a concurrent answer was accepted first
 		return ErrMediaType
 	}
 	p.s.setRemoteDescription(answer)
-	// An answer says active or passive (RFC 8842 section 5.3). Where it says
-	// neither, waiting for the viewer's ClientHello is right more often.
+	// An answer must be active or passive (RFC 8842 section 5.3). If it is neither,
+	// waiting for the viewer's ClientHello works more often.
 	active := answer.Setup == "passive"
 	p.viewer, p.draft = p.t.newViewer(p.s, answer, d.config, sections, active, p.connected), nil
 	return nil
 }
 
-// pending is what an answer would answer, nil once there is one.
+// pending returns the unanswered offer, or nil once it has been answered.
 func (p *proposal) pending() *draft {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.draft
 }
 
-// answered is the viewer once the answer has come, nil before.
+// answered returns the viewer transport, or nil before the answer.
 func (p *proposal) answered() *viewer {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -195,8 +197,8 @@ func (p *proposal) close() {
 	}
 }
 
-// answerNoticeAfter is how long a viewer may take over its answer before that is worth
-// a word: many gather their candidates first, for seconds.
+// answerNoticeAfter is how long a viewer may take to answer before this is reported as
+// a problem. Many viewers first gather candidates for several seconds.
 const answerNoticeAfter = 10 * time.Second
 
 // diagnose implements transport.

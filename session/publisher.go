@@ -22,8 +22,8 @@ import (
 const (
 	reportInterval = time.Second            // receiver reports
 	twccInterval   = 100 * time.Millisecond // transport-wide feedback
-	// restartWait bounds how long close waits for an ICE restart under way: until
-	// a pair is nominated pion cannot send, not even a close_notify.
+	// restartWait limits how long Close waits for an ICE restart in progress. Pion
+	// cannot send anything, even close_notify, until a pair is nominated.
 	restartWait = 400 * time.Millisecond
 )
 
@@ -82,7 +82,7 @@ func (i *ingest) open(s *Session, o *Offer, setup PublisherSetup) (tr transport,
 		fingerprints: o.Fingerprints,
 		remote:       Credentials{o.UFrag, o.Pwd},
 		ssrc:         randomSSRC(),
-		route:        i.mux.newRoute(), // pion may tell of states before there is an answer
+		route:        i.mux.newRoute(), // pion may report states before the answer exists
 		done:         make(chan struct{}),
 		nominated:    make(chan struct{}, 1),
 	}
@@ -104,7 +104,7 @@ func (i *ingest) open(s *Session, o *Offer, setup PublisherSetup) (tr transport,
 	})
 	answer, err = p.answer(o, plan)
 	if err != nil {
-		// There is nobody yet to be told of the end.
+		// The session is not registered yet, so it must not be notified.
 		p.pc.OnConnectionStateChange(func(webrtc.PeerConnectionState) {})
 		_ = p.pc.GracefulClose() // nothing was sent yet
 		return nil, nil, err
@@ -121,7 +121,7 @@ func (i *ingest) close() error {
 	return nil
 }
 
-// sectionsOf are the sections of an offer as inbound needs them.
+// sectionsOf returns the inbound sections for an offer and its plan.
 func sectionsOf(o *Offer, plan *IngestPlan) []*inboundSection {
 	sections := make([]*inboundSection, len(plan.Codecs))
 	for i, c := range plan.Codecs {
@@ -133,8 +133,8 @@ func sectionsOf(o *Offer, plan *IngestPlan) []*inboundSection {
 			layers:     []*inboundLayer{{ssrc: parseSSRC(src.ssrc), rtxSSRC: parseSSRC(src.rtx)}},
 		}
 		if offered := o.Sections[i].layers; len(offered) > 0 {
-			// Where SSRCs are announced along with rids they mean nothing (RFC
-			// 8853 section 5.5): the rid counts.
+			// SSRCs announced together with rids are ignored; the rid identifies the
+			// layer (RFC 8853 section 5.5).
 			sections[i].layers = nil
 			for _, l := range offered {
 				sections[i].layers = append(sections[i].layers, &inboundLayer{rid: strings.Clone(l.rid)})
@@ -144,7 +144,7 @@ func sectionsOf(o *Offer, plan *IngestPlan) []*inboundSection {
 	return sections
 }
 
-// parseSSRC is 0 for what is not an SSRC.
+// parseSSRC parses a decimal SSRC. It returns 0 if s is invalid.
 func parseSSRC(s string) uint32 {
 	n, err := strconv.ParseUint(s, 10, 32)
 	if err != nil {
@@ -159,9 +159,9 @@ func randomSSRC() uint32 {
 	return binary.BigEndian.Uint32(b[:]) | 1
 }
 
-// publisher is the transport of one publisher: a PeerConnection that is used
-// for ICE, DTLS and SRTP, with inbound in the place of its tracks. One
-// goroutine of ours (run) sends feedback.
+// Publisher is the transport of one publisher. It uses a PeerConnection for ICE, DTLS
+// and SRTP, but replaces pion's tracks with inbound. One goroutine, run, sends RTCP
+// feedback.
 type publisher struct {
 	*ingest
 	s            *Session
@@ -170,21 +170,21 @@ type publisher struct {
 	in           *inbound
 	route        *Route
 	fingerprints []Fingerprint
-	ssrc         uint32 // of our RTCP
+	ssrc         uint32 // sender SSRC of the gateway's RTCP
 	connected    sync.Once
-	done         chan struct{} // closed by close
-	nominated    chan struct{} // capacity 1; full: close will look at the state anyway
+	done         chan struct{} // closed by Close
+	nominated    chan struct{} // signals ICE state changes to awaitRestart; capacity 1
 	wg           sync.WaitGroup
 
-	mu        sync.Mutex // guards what follows; held over a whole restart
+	mu        sync.Mutex // guards the fields below; held for a whole restart
 	offer     sdp.SessionDescription
 	remote    Credentials
 	own       Credentials
 	up        bool
-	restarted time.Time // the last ICE restart; zero: none
+	restarted time.Time // time of the last ICE restart; zero if none
 }
 
-// answer negotiates and writes the answer.
+// answer negotiates with pion and returns the answer for the publisher.
 func (p *publisher) answer(o *Offer, plan *IngestPlan) ([]byte, error) {
 	text, err := p.offer.Marshal()
 	if err != nil {
@@ -202,7 +202,7 @@ func (p *publisher) answer(o *Offer, plan *IngestPlan) ([]byte, error) {
 	var id [8]byte
 	_, _ = rand.Read(id[:]) // never fails
 	answer, err := o.FinishIngest(pionAnswer, AnswerConfig{
-		SessionID:   binary.BigEndian.Uint64(id[:]) >> 1, // RFC 3264: fits a signed number
+		SessionID:   binary.BigEndian.Uint64(id[:]) >> 1, // must fit a signed integer (RFC 3264)
 		UFrag:       own.UFrag,
 		Pwd:         own.Pwd,
 		Fingerprint: p.fingerprint,
@@ -217,22 +217,25 @@ func (p *publisher) answer(o *Offer, plan *IngestPlan) ([]byte, error) {
 	return answer, nil
 }
 
-// handleState takes the states of the PeerConnection, each on a goroutine of pion's.
+// handleState handles a state change of the PeerConnection. Pion calls it on a new
+// goroutine each time.
 func (p *publisher) handleState(handleState webrtc.PeerConnectionState) {
 	switch handleState {
 	case webrtc.PeerConnectionStateConnected:
 		p.markConnected()
 	case webrtc.PeerConnectionStateFailed:
-		// ICE has no time limits that could fail, so it was DTLS.
+		// The ICE timeouts are disabled, so DTLS must have failed.
 		p.s.end(p.refineEndCause(p.route.observer.failureCause()))
 	case webrtc.PeerConnectionStateClosed:
-		// Of no effect when it was us. Pion may leave out the failure before.
+		// This has no effect if the session has already ended. Pion may skip the failed
+		// state.
 		p.s.end(p.refineEndCause(p.closeCause()))
 	default:
 	}
 }
 
-// closeCause is why a connection was closed: before it was up only a failure does that.
+// closeCause returns why the PeerConnection was closed: a failed handshake if an alert
+// was seen before it connected, and otherwise the peer's close_notify.
 func (p *publisher) closeCause() Cause {
 	p.mu.Lock()
 	up := p.up
@@ -243,7 +246,8 @@ func (p *publisher) closeCause() Cause {
 	return CausePeerClosed
 }
 
-// refineEndCause is the cause given, unless the certificate was not that of the offer.
+// refineEndCause returns CauseFingerprint if the peer's certificate does not match the
+// offer, and c otherwise.
 func (p *publisher) refineEndCause(c Cause) Cause {
 	cert := p.pc.SCTP().Transport().GetRemoteCertificate()
 	if len(cert) > 0 && !matchesFingerprint(p.fingerprints, cert) {
@@ -252,14 +256,15 @@ func (p *publisher) refineEndCause(c Cause) Cause {
 	return c
 }
 
-// markConnected tells once that DTLS is up. It is called by whatever shows it first:
-// pion's state or the first packet, which must find the publisher connected.
+// markConnected reports, once, that the DTLS handshake has completed. Both pion's state
+// change and the first packet call it, because the session must be connected before a
+// track is announced.
 func (p *publisher) markConnected() {
 	p.connected.Do(func() {
 		p.mu.Lock()
 		p.up = true
 		p.mu.Unlock()
-		p.s.markLive("") // pion keeps the profile to itself
+		p.s.markLive("") // pion does not expose the SRTP profile
 		var err error
 		if p.s.notify(func() { err = p.setup.Connected() }) && err != nil {
 			p.log.Info("publisher refused after connecting", "err", err)
@@ -268,17 +273,17 @@ func (p *publisher) markConnected() {
 	})
 }
 
-// track announces a stream; false: the session is over.
+// track announces a stream. It reports false if the session has ended.
 func (p *publisher) track(t *IncomingTrack) bool {
 	p.markConnected()
 	return p.s.notify(func() { p.setup.Track(t) })
 }
 
-// tooManySSRCs ends a session that names more SSRCs than pion should keep. It is called
-// again for each more, so it writes no line of its own.
+// tooManySSRCs ends a session that exceeds maxSSRCs. It is called for every further
+// SSRC, so it does not log.
 func (p *publisher) tooManySSRCs() { p.s.end(CauseTooMany) }
 
-// run sends feedback until close.
+// run sends feedback until Close is called.
 func (p *publisher) run() {
 	tick := time.NewTicker(twccInterval)
 	defer tick.Stop()
@@ -289,7 +294,7 @@ func (p *publisher) run() {
 			return
 		case now := <-tick.C:
 			if packets := p.in.twccFeedback(); len(packets) > 0 {
-				_ = p.feedback(packets) // fails before DTLS and in an ICE restart only
+				_ = p.feedback(packets) // fails only before the handshake and during an ICE restart
 			}
 			if now.Sub(reported) < reportInterval {
 				continue
@@ -310,8 +315,9 @@ func (p *publisher) feedback(packets []rtcp.Packet) error {
 	return nil
 }
 
-// restart implements transport. Pion begins a new ICE session with new
-// credentials and forgets the old one's addresses; DTLS and SRTP go on.
+// Restart starts a new ICE session with the peer's new credentials and returns the
+// gateway's. Pion discards the old session's addresses; DTLS and SRTP continue. On
+// error, the old ICE session continues.
 func (p *publisher) restart(f *Fragment) (Credentials, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -339,7 +345,8 @@ func (p *publisher) restart(f *Fragment) (Credentials, error) {
 // learns the addresses from the checks that come.
 func (p *publisher) trickle(*Fragment) {}
 
-// sweep implements transport.
+// Sweep ends the session if it has not connected in time or has lost consent, and
+// otherwise sends a keepalive if one is due. The owner calls it about once a second.
 func (p *publisher) sweep(now time.Time) {
 	p.mu.Lock()
 	up, restarted := p.up, p.restarted
@@ -354,8 +361,8 @@ func (p *publisher) sweep(now time.Time) {
 		}
 	case !up:
 	case now.Sub(p.route.LastReceived()) > p.consentTimeout,
-		// Nobody came to the new ICE session; what still comes to the old one's
-		// address is of no use.
+		// No check has arrived for the new ICE session. Pion ignores traffic that still
+		// arrives on the old one.
 		restarted.After(checked) && now.Sub(restarted) > p.consentTimeout:
 		p.s.end(CauseConsentLost)
 	default:
@@ -363,7 +370,7 @@ func (p *publisher) sweep(now time.Time) {
 	}
 }
 
-// diagnose implements transport.
+// Diagnose returns the current problem with the connection, or "" if there is none.
 func (p *publisher) diagnose(now time.Time) Cause {
 	p.mu.Lock()
 	up, restarted := p.up, p.restarted
@@ -377,13 +384,13 @@ func (p *publisher) diagnose(now time.Time) Cause {
 	case p.route.observer.pathLost(now, lastReceived):
 		return CausePathLost
 	case restarted.After(p.route.LastCheck()) && now.Sub(restarted) >= noticeAfter:
-		return CauseICERefused // what still comes is of no use: see sweep
+		return CauseICERefused // traffic on the old ICE session is ignored; see Sweep
 	}
 	return ""
 }
 
-// refine implements transport: media may be missing because what comes is of
-// no track.
+// Refine returns a more specific cause for the media problem c. Media may appear to be
+// missing because its packets match no track.
 func (p *publisher) refine(c Cause, now time.Time) Cause {
 	if (c == CauseNoRTP || c == CauseNoVideo || c == CauseSilent) && now.Sub(p.in.lastUnmatchedAt()) < unmatchedRetention {
 		return CauseUnknownPackets
@@ -391,19 +398,20 @@ func (p *publisher) refine(c Cause, now time.Time) Cause {
 	return c
 }
 
-// close implements transport.
+// Close sends close_notify and releases all resources. It must be called once, and may
+// block for a few hundred milliseconds.
 func (p *publisher) close() {
 	close(p.done)
 	p.wg.Wait()
 	p.awaitRestart()
-	if err := p.pc.GracefulClose(); err != nil { // says close_notify, unless the publisher is deaf
-		p.log.Debug("peer connection closed badly", "err", err)
+	if err := p.pc.GracefulClose(); err != nil { // sends close_notify unless the route suppresses it
+		p.log.Debug("cannot close peer connection", "err", err)
 	}
 	p.in.close()
 	p.route.close()
 }
 
-// awaitRestart waits a moment for the end of an ICE restart.
+// awaitRestart waits up to restartWait for an ICE restart to complete.
 func (p *publisher) awaitRestart() {
 	p.mu.Lock()
 	restarted := !p.restarted.IsZero()

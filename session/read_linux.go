@@ -12,26 +12,26 @@ import (
 	"github.com/sluicemedia/sluice/internal/udp"
 )
 
-// readBatch is how many datagrams are read at once: a burst of reports and checks
-// that came while we did something else.
+// readBatch is the maximum number of datagrams per system call. It absorbs bursts of
+// reports and checks that arrive while the loop is busy.
 const readBatch = 32
 
-// mmsghdr is struct mmsghdr of recvmmsg(2).
+// mmsghdr is struct mmsghdr from recvmmsg(2).
 type mmsghdr struct {
 	header unix.Msghdr
 	size   uint32
 }
 
-// batch reads the media socket by recvmmsg(2). The kernel writes into its
-// buffers, which never move: no datagram costs an allocation.
+// batch reads the media socket with recvmmsg(2). The kernel writes into fixed buffers,
+// so reading does not allocate.
 type batch struct {
 	handle  handler
 	headers [readBatch]mmsghdr
 	locals  [readBatch][udp.ControlSize]byte // aligned like headers
 	parts   [readBatch]unix.Iovec
-	sources [readBatch]unix.RawSockaddrInet6 // has room for IPv4
+	sources [readBatch]unix.RawSockaddrInet6 // also large enough for IPv4
 	buffers [readBatch][MaxDatagram]byte
-	filled  int // by the last call: the kernel wrote into as many headers
+	filled  int // headers that the last call filled
 	failed  error
 }
 
@@ -41,7 +41,7 @@ func newBatch(handle handler) *batch {
 		b.parts[i].Base = &b.buffers[i][0]
 		b.parts[i].SetLen(MaxDatagram)
 		h := &b.headers[i].header
-		h.Name = (*byte)(unsafe.Pointer(&b.sources[i])) //nolint:gosec // struct msghdr wants it
+		h.Name = (*byte)(unsafe.Pointer(&b.sources[i])) //nolint:gosec // required by struct msghdr
 		h.Control = &b.locals[i][0]
 		h.Iov = &b.parts[i]
 		h.SetIovlen(1)
@@ -49,8 +49,8 @@ func newBatch(handle handler) *batch {
 	return b
 }
 
-// read reads until the socket is closed; net.ErrClosed then. Any other error is
-// of one attempt.
+// read handles datagrams until a read fails. It returns net.ErrClosed once the socket
+// is closed; after any other error the caller may try again.
 func (b *batch) read(conn syscall.RawConn) error {
 	for {
 		b.failed = nil
@@ -63,16 +63,17 @@ func (b *batch) read(conn syscall.RawConn) error {
 	}
 }
 
-// drainLimit is how many batches are read until it is seen whether the socket was
-// closed: in a flood it would never be.
+// drainLimit is how many batches are read before checking whether the socket was
+// closed, which would otherwise never happen during a flood.
 const drainLimit = 64
 
-// drain handles all that waits and asks to be called again when there is more.
-// The poller tells of changes, so a call that got less than it could take has
-// left nothing behind that it does not tell of. Of a single datagram we believe
-// that, and save the call that finds none; behind several there is often one
-// more by the time they are done, at less than what waiting for it costs. It is
-// done, for now, when there is no end to it.
+// drain handles the queued datagrams. It returns false to wait for the poller, and true
+// after an error or drainLimit batches.
+//
+// A partial batch means that the queue was empty, so the edge-triggered poller will
+// report the next datagram. After a single datagram, drain relies on that and saves a
+// system call. After several, another has often arrived meanwhile, and reading again is
+// cheaper than waiting.
 func (b *batch) drain(fd uintptr) (done bool) {
 	for range drainLimit {
 		n, err := b.receive(fd)
@@ -98,14 +99,14 @@ func (b *batch) drain(fd uintptr) (done bool) {
 	return true
 }
 
-// receive is one system call.
+// receive makes one recvmmsg call and returns the number of datagrams.
 func (b *batch) receive(fd uintptr) (int, syscall.Errno) {
 	for i := range b.filled {
-		b.headers[i].header.Namelen = unix.SizeofSockaddrInet6 // there it says how much it used
+		b.headers[i].header.Namelen = unix.SizeofSockaddrInet6 // the kernel overwrote it with the length used
 		b.headers[i].header.SetControllen(udp.ControlSize)
 	}
 	n, _, err := unix.RawSyscall6(unix.SYS_RECVMMSG, fd,
-		uintptr(unsafe.Pointer(&b.headers[0])), readBatch, unix.MSG_DONTWAIT, 0, 0) //nolint:gosec // that is how it is called
+		uintptr(unsafe.Pointer(&b.headers[0])), readBatch, unix.MSG_DONTWAIT, 0, 0) //nolint:gosec // required by the system call
 	b.filled = 0
 	if err == 0 {
 		b.filled = int(n)
@@ -113,18 +114,18 @@ func (b *batch) receive(fd uintptr) (int, syscall.Errno) {
 	return b.filled, err
 }
 
-// senderAddr is the address of a datagram, not of IPv4 in IPv6.
+// senderAddr converts a socket address, unmapping IPv4-mapped addresses.
 func senderAddr(s *unix.RawSockaddrInet6) netip.AddrPort {
 	port := (*[2]byte)(unsafe.Pointer(&s.Port)) //nolint:gosec // in network byte order
 	number := uint16(port[0])<<8 | uint16(port[1])
 	switch s.Family {
 	case unix.AF_INET:
-		v4 := (*unix.RawSockaddrInet4)(unsafe.Pointer(s)) //nolint:gosec // that is what the family says
+		v4 := (*unix.RawSockaddrInet4)(unsafe.Pointer(s)) //nolint:gosec // the family is AF_INET
 		return netip.AddrPortFrom(netip.AddrFrom4(v4.Addr), number)
 	case unix.AF_INET6:
 		ip := netip.AddrFrom16(s.Addr).Unmap()
 		if s.Scope_id != 0 && ip.Is6() {
-			// The interface by its number: package net takes that for a zone, too.
+			// Package net accepts an interface index as a zone.
 			ip = ip.WithZone(strconv.Itoa(int(s.Scope_id)))
 		}
 		return netip.AddrPortFrom(ip, number)
@@ -133,9 +134,9 @@ func senderAddr(s *unix.RawSockaddrInet6) netip.AddrPort {
 	}
 }
 
-// read hands on what comes in until the socket is closed or cannot be read; the
-// error is net.ErrClosed or that of an attempt. handle must not close the socket:
-// closing waits for the read that calls it.
+// read calls handle for each datagram until a read fails. It returns net.ErrClosed once
+// the socket is closed. The handler must not close the socket, because Close waits for
+// the read that called it.
 func read(conn *udp.Conn, handle handler) error {
 	raw, err := conn.SyscallConn()
 	if err != nil {
@@ -143,7 +144,7 @@ func read(conn *udp.Conn, handle handler) error {
 	}
 	err = newBatch(handle).read(raw)
 	if errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EPERM) {
-		return readEach(conn, handle) // a sandbox that does not know the call
+		return readEach(conn, handle) // a sandbox that does not allow recvmmsg
 	}
 	return err
 }

@@ -4,8 +4,8 @@ package session
 
 import "github.com/sluicemedia/sluice/internal/udp"
 
-// read hands on what comes in until the socket is closed or cannot be read; the
-// error is net.ErrClosed or that of an attempt.
+// read calls handle for each datagram until a read fails. It returns net.ErrClosed once
+// the socket is closed.
 func read(conn *udp.Conn, handle handler) error {
 	return readEach(conn, handle)
 }

@@ -8,14 +8,13 @@ import (
 	"github.com/pion/rtcp"
 )
 
-// reception keeps the receiver statistics of one RTP stream (RFC 3550 section
-// 6.4.1 and appendix A) for receiver reports. Retransmissions in a stream of
-// their own (RFC 4588) do not count.
+// reception keeps the statistics of one RTP stream for receiver reports (RFC 3550
+// section 6.4.1 and appendix A). It does not count RTX packets (RFC 4588).
 type reception struct {
 	ssrc      uint32
 	clockRate float64
 
-	mu            sync.Mutex // guards what follows
+	mu            sync.Mutex // guards the fields below
 	started       bool
 	base, highest uint32 // extended sequence numbers
 	received      uint32
@@ -24,14 +23,14 @@ type reception struct {
 	transit       float64 // of the last packet, in units of the clock rate
 	jitter        float64
 	reportNTP     uint32    // middle 32 bits of the last sender report's NTP time
-	reportAt      time.Time // when that report came
+	reportAt      time.Time // arrival time of that report
 }
 
-// maxDropout is the jump in sequence numbers that is taken for a new beginning
-// instead of loss (RFC 3550 appendix A.1).
+// maxDropout is the largest jump in sequence numbers that counts as loss rather than as
+// a restart (RFC 3550 appendix A.1).
 const maxDropout = 3000
 
-// packet counts a packet that came at the moment now.
+// packet records a packet that arrived at now.
 func (r *reception) packet(seq uint16, timestamp uint32, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -50,7 +49,7 @@ func (r *reception) packet(seq uint16, timestamp uint32, now time.Time) {
 	transit := r.arrival(now) - float64(timestamp)
 	d := math.Abs(transit - r.transit)
 	r.transit = transit
-	if d < r.clockRate*10 { // else the timestamps wrapped or began anew
+	if d < r.clockRate*10 { // otherwise the timestamps wrapped or restarted
 		r.jitter += (d - r.jitter) / 16
 	}
 }
@@ -59,7 +58,7 @@ func (r *reception) arrival(now time.Time) float64 {
 	return float64(now.UnixMicro()) / 1e6 * r.clockRate
 }
 
-// senderReport takes note of a sender report that came at the moment now.
+// senderReport records a sender report that arrived at now.
 func (r *reception) senderReport(ntp uint64, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -67,7 +66,8 @@ func (r *reception) senderReport(ntp uint64, now time.Time) {
 	r.reportAt = now
 }
 
-// report returns the block of the next receiver report; false: nothing came yet.
+// report returns the block for the next receiver report, and false if no packet has
+// arrived yet.
 func (r *reception) report(now time.Time) (rtcp.ReceptionReport, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

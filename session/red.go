@@ -9,19 +9,19 @@ import (
 	"github.com/pion/webrtc/v4"
 )
 
-// maxREDBlocks bounds the blocks that an fmtp line of RED may list, as libwebrtc does.
+// maxREDBlocks limits the blocks that a RED fmtp line may list, as in libwebrtc.
 const maxREDBlocks = 32
 
-// redFormat is redundant audio (RFC 2198) as it was offered for Opus. Like RTX it
-// belongs to a codec and is none itself.
+// redFormat describes redundant audio (RFC 2198) offered for Opus. Like RTX, it is a
+// property of a codec rather than a codec.
 type redFormat struct {
-	payloadType uint8 // 0: none offered
-	blocks      uint8 // listed in its fmtp line, the primary included
-	preferred   bool  // it stands before its codec: browsers send it only then
+	payloadType uint8 // 0 if not offered
+	blocks      uint8 // number of blocks in the fmtp line, including the primary
+	preferred   bool  // listed before its codec; browsers send RED only then
 }
 
-// attachRED ties each payload type of RED to its Opus, provided that it has no
-// blocks of anything else (RFC 2198 section 5).
+// attachRED associates each RED payload type with its Opus codec, provided that all its
+// blocks use that codec (RFC 2198 section 5).
 func (p payloads) attachRED(codecs []Codec, formats []string) {
 	red := supportedCodec{name: "red", clockRate: 48000, channels: 2}
 	for at, format := range formats {
@@ -45,13 +45,14 @@ func (p payloads) attachRED(codecs []Codec, formats []string) {
 	}
 }
 
-// redParameters is the fmtp line of the codec's RED, such as "111/111".
+// redParameters returns the fmtp value of the codec's RED format, such as "111/111".
 func (c Codec) redParameters() string {
 	pt := strconv.Itoa(int(c.PayloadType))
 	return pt + strings.Repeat("/"+pt, int(c.red.blocks)-1)
 }
 
-// insertInto puts RED before or behind the formats of its codec, as it was offered.
+// insertInto adds the RED payload type before or after its codec's formats, matching
+// the offer.
 func (r redFormat) insertInto(formats []string) []string {
 	if r.payloadType == 0 {
 		return formats

@@ -10,37 +10,38 @@ import (
 
 var (
 	errNotBinding = errors.New("session: not a binding request")
-	errNoUsername = errors.New("session: check without a ufrag of ours")
+	errNoUsername = errors.New("session: check without a local ufrag")
 )
 
-// CheckResult is what became of a connectivity check.
+// CheckResult is the outcome of a connectivity check.
 type CheckResult uint8
 
+// The check results.
 const (
 	CheckAccepted     CheckResult = iota
 	CheckNominated                // accepted, with USE-CANDIDATE
-	CheckIntegrity                // wrong password, user name or fingerprint: no reply
+	CheckIntegrity                // wrong password, user name or fingerprint: no response
 	CheckMalformed                // no MESSAGE-INTEGRITY: 400
 	CheckRoleConflict             // the sender claims to be controlled: 487
-	CheckUnknown                  // an attribute that must be understood is not: 420
+	CheckUnknown                  // unknown comprehension-required attribute: 420
 	numCheckResults
 )
 
-// Responder answers connectivity and consent checks as an ICE-lite agent does
-// (RFC 8445 section 7.3). It is used by one goroutine, the mux's read loop, and
-// keeps its buffers between checks: they cost no allocation.
+// Responder answers connectivity and consent checks as an ICE-lite agent (RFC 8445
+// section 7.3). It reuses its buffers, so a check does not allocate. It is not safe for
+// concurrent use; each read loop has its own.
 type Responder struct {
-	Destination netip.Addr // local address that the datagram was sent to; zero: not known
+	Destination netip.Addr // local address that the datagram was sent to; zero if unknown
 
 	request stunRequest
-	// Of the request that was decoded last: USERNAME is local:remote.
+	// The two ufrags in the USERNAME ("local:remote") of the last decoded request.
 	Local, Remote []byte
 	hmac          hmac
 	reply         []byte
 }
 
-// Decode parses a datagram in place and finds the ufrag that it is for, before
-// anything is computed on its behalf.
+// Decode parses a Binding request in place and extracts its ufrags. It does no
+// cryptographic work.
 func (r *Responder) Decode(b []byte) error {
 	if !r.request.parse(b) {
 		return errNotBinding
@@ -52,8 +53,8 @@ func (r *Responder) Decode(b []byte) error {
 	return nil
 }
 
-// Verify checks the decoded request against a generation and writes the reply;
-// an empty reply means silence. The reply is valid until the next call.
+// Verify authenticates the decoded request against g and builds the response. An empty
+// response means that none is to be sent. The response is valid until the next call.
 func (r *Responder) Verify(g *Generation, from netip.AddrPort) (CheckResult, []byte) {
 	q := &r.request
 	switch {
@@ -64,8 +65,8 @@ func (r *Responder) Verify(g *Generation, from netip.AddrPort) (CheckResult, []b
 	case !r.authentic(g.integrity) || !q.validFingerprint():
 		return CheckIntegrity, nil
 	case q.controlled:
-		// Two agents that both say controlled: a lite agent never controls (RFC 8445
-		// section 6.1.1), so the sender has to change over.
+		// Both agents claim to be controlled. A lite agent never controls (RFC 8445
+		// section 6.1.1), so the sender must switch roles.
 		return CheckRoleConflict, r.finishReply(appendError(r.startReply(bindingError), 487, "Role Conflict"), g.integrity)
 	case q.unknowns > 0:
 		b := appendError(r.startReply(bindingError), 420, "Unknown Attribute")
@@ -78,8 +79,9 @@ func (r *Responder) Verify(g *Generation, from netip.AddrPort) (CheckResult, []b
 	return v, r.finishReply(appendXORMapped(r.startReply(bindingSuccess), from), g.integrity)
 }
 
-// authentic verifies MESSAGE-INTEGRITY. It is computed as if the message ended
-// with the attribute (RFC 8489 section 14.5): the length is changed for as long.
+// authentic verifies MESSAGE-INTEGRITY. The HMAC is computed as if the message ended
+// with that attribute (RFC 8489 section 14.5), so the length field is changed
+// temporarily.
 func (r *Responder) authentic(key integrityKey) bool {
 	q := &r.request
 	if len(q.mac) != sha1.Size {
@@ -91,12 +93,13 @@ func (r *Responder) authentic(key integrityKey) bool {
 	return subtle.ConstantTimeCompare(q.mac, sum) == 1
 }
 
-// startReply starts the reply to the request.
+// startReply writes the header of the response.
 func (r *Responder) startReply(kind uint16) []byte {
 	return appendHeader(r.reply[:0], kind, r.request.transaction())
 }
 
-// finishReply completes a reply, protected when there is a key, and keeps its buffer.
+// finishReply appends MESSAGE-INTEGRITY, if key is not nil, and FINGERPRINT. It keeps
+// the buffer for reuse.
 func (r *Responder) finishReply(b []byte, key integrityKey) []byte {
 	if key != nil {
 		b = r.hmac.appendIntegrity(b, key)

@@ -10,39 +10,38 @@ import (
 )
 
 const (
-	// maxAddresses is how many source addresses one session may have at a time.
+	// MaxAddresses is how many source addresses one session may have at a time.
 	maxAddresses = 8
-	// maxPending bounds the publishers' checks that wait for an answer.
+	// maxPending limits the publishers' checks that wait for a response.
 	maxPending = 4096
-	// KeepaliveInterval is how long nothing may be sent to a peer; RFC 8445 section
-	// 11 wants 15 s or less.
+	// KeepaliveInterval is the longest time without a packet to a peer. RFC 8445
+	// section 11 recommends 15 s.
 	KeepaliveInterval = 10 * time.Second
 )
 
-// Route is one publisher as the mux sees it. Its checks, when they are in
-// order, and, once the ice package has answered one with success, everything
-// from that check's sender go to the publishers' side of the socket.
+// Route is the Owner for one publisher. It passes valid checks to Mux.Publishers. Once
+// pion/ice has answered a check with success, it also passes everything else from that
+// check's sender.
 type Route struct {
 	mux                 *mux
 	observer            diag
-	lastCheck           atomic.Int64 // unix nanoseconds
-	firstCheck          atomic.Int64 // the first one
+	lastCheck           atomic.Int64 // Unix nanoseconds, like the next three
+	firstCheck          atomic.Int64
 	lastHeard           atomic.Int64
 	lastSent            atomic.Int64
-	SuppressCloseNotify bool       // is told no goodbye; set before there are addresses
-	mu                  sync.Mutex // guards what follows; taken before mux.mu
+	SuppressCloseNotify bool       // set it before the first Add
+	mu                  sync.Mutex // guards the fields below; taken before Mux.mu
 	generations         []*Generation
 	addrs               []netip.AddrPort // oldest first
-	to                  netip.AddrPort   // where what is no check was sent last
-	transport           string           // what that is reached by
+	to                  netip.AddrPort   // destination of the last datagram other than STUN
+	transport           string           // name of the transport that reaches to
 	closed              bool
 }
 
-// newRoute makes the route of a publisher. Nothing passes before add.
+// NewRoute returns the route of a publisher. It passes nothing until Add is called.
 func (m *mux) newRoute() *Route { return &Route{mux: m} }
 
-// Add lets checks of an ICE session, and what follows from their sender, pass to
-// the publishers' side.
+// Add starts accepting the checks of an ICE session.
 func (r *Route) Add(g *Generation) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -53,7 +52,8 @@ func (r *Route) Add(g *Generation) {
 	r.mux.AddUfrag(g.Local.UFrag, r)
 }
 
-// Remove takes an ICE session away by its ufrag; the addresses stay.
+// Remove stops accepting the checks of the ICE session with this local ufrag. Its
+// addresses stay bound.
 func (r *Route) Remove(ufrag string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -63,13 +63,13 @@ func (r *Route) Remove(ufrag string) {
 	}
 }
 
-// find is the index of a generation by its ufrag, below 0 when it is not there.
-// r.mu is held.
+// find returns the index of the generation with this local ufrag, or -1. The caller
+// holds r.mu.
 func (r *Route) find(ufrag string) int {
 	return slices.IndexFunc(r.generations, func(g *Generation) bool { return g.Local.UFrag == ufrag })
 }
 
-// close forgets the publisher, its ufrags and its addresses.
+// Close removes the route's ufrags and addresses from the Mux.
 func (r *Route) close() {
 	r.mu.Lock()
 	if r.closed {
@@ -87,10 +87,11 @@ func (r *Route) close() {
 	r.mux.NotifyEnded(addrs)
 }
 
-// LastCheck tells when the last check was answered with success; zero: never.
+// LastCheck returns when a check was last answered with success, or the zero time.
 func (r *Route) LastCheck() time.Time { return unixTime(r.lastCheck.Load()) }
 
-// LastReceived tells when anything came from one of the publisher's addresses.
+// LastReceived returns when a datagram last arrived from one of the publisher's
+// addresses, or the zero time.
 func (r *Route) LastReceived() time.Time { return unixTime(r.lastHeard.Load()) }
 
 func unixTime(nanoseconds int64) time.Time {
@@ -100,11 +101,10 @@ func unixTime(nanoseconds int64) time.Time {
 	return time.Unix(0, nanoseconds)
 }
 
-// check passes a check on, unless there is something wrong with it: the ice
-// package answers checks that a viewer's would be refused for, those with an
-// attribute that nobody understands (RFC 8489 section 6.3.1) or with a wrong
-// FINGERPRINT. Its answer is what makes the sender's address the publisher's:
-// see writeSide.
+// HandleCheck implements Owner. It verifies the check before passing it on, because
+// pion/ice would accept checks with an unknown comprehension-required attribute (RFC
+// 8489 section 6.3.1) or a wrong FINGERPRINT. The sender's address is bound when
+// pion/ice responds; see Mux.writePublishers.
 func (r *Route) check(res *Responder, b []byte, from netip.AddrPort) {
 	m := r.mux
 	r.observer.checks.Add(1)
@@ -114,7 +114,7 @@ func (r *Route) check(res *Responder, b []byte, from netip.AddrPort) {
 		g = r.generations[i]
 	}
 	r.mu.Unlock()
-	if g == nil { // dropped just now
+	if g == nil { // removed since the lookup in the Mux
 		m.drop(DropUnknownUfrag)
 		return
 	}
@@ -124,10 +124,10 @@ func (r *Route) check(res *Responder, b []byte, from netip.AddrPort) {
 	if verdict, reply := res.Verify(g, m.PeerAddr(from)); verdict != CheckAccepted && verdict != CheckNominated {
 		m.Counters.Checks[verdict].Add(1)
 		if verdict == CheckIntegrity {
-			m.Traces.Add(res.Remote, time.Now()) // of who has an older answer
+			m.Traces.Add(res.Remote, time.Now()) // the sender may be using an old answer
 		}
 		if len(reply) > 0 {
-			// What cannot be sent is as lost as on the network: checks are repeated.
+			// A failed write is like packet loss, and the peer repeats its checks.
 			_, _ = m.SendFrom(reply, from, res.Destination)
 		}
 		return
@@ -136,7 +136,7 @@ func (r *Route) check(res *Responder, b []byte, from netip.AddrPort) {
 	m.expectResponse(res, from)
 	m.mu.Lock()
 	if len(m.pending) >= maxPending {
-		clear(m.pending) // a flood of forged checks; real ones are repeated
+		clear(m.pending) // a flood of forged checks; real peers repeat theirs
 	}
 	m.pending[from] = r
 	m.mu.Unlock()
@@ -145,7 +145,7 @@ func (r *Route) check(res *Responder, b []byte, from netip.AddrPort) {
 	}
 }
 
-// datagram passes on what comes from an address of the publisher.
+// HandleDatagram implements Owner.
 func (r *Route) datagram(b []byte, from netip.AddrPort) {
 	r.lastHeard.Store(time.Now().UnixNano())
 	if IsDTLS(b) {
@@ -156,7 +156,8 @@ func (r *Route) datagram(b []byte, from netip.AddrPort) {
 	}
 }
 
-// accept makes from an address of the publisher.
+// accept binds an address whose check has succeeded, evicting the oldest one if
+// necessary.
 func (r *Route) accept(from netip.AddrPort) {
 	now := time.Now().UnixNano()
 	r.lastCheck.Store(now)
@@ -177,9 +178,9 @@ func (r *Route) accept(from netip.AddrPort) {
 	r.mux.Bind(from, r)
 }
 
-// KeepAlive sends a Binding indication to the latest address when nothing was
-// sent for a while (RFC 8445 section 11): a publisher whose encoder pauses gets
-// no reports, and the binding of its NAT would be lost.
+// KeepAlive sends a Binding indication to the latest address if nothing was sent for
+// KeepaliveInterval (RFC 8445 section 11). A paused publisher gets no reports, so its
+// NAT binding would otherwise expire.
 func (r *Route) KeepAlive(now time.Time) {
 	if now.Sub(unixTime(r.lastSent.Load())) < KeepaliveInterval {
 		return
@@ -197,8 +198,8 @@ func (r *Route) KeepAlive(now time.Time) {
 	r.mux.SendIndication(to)
 }
 
-// noteDestination takes note of where the ice package sends what is no check: to the pair that
-// was nominated.
+// noteDestination records where pion/ice sends datagrams other than STUN, which is the
+// nominated pair.
 func (r *Route) noteDestination(to netip.AddrPort) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -207,23 +208,25 @@ func (r *Route) noteDestination(to netip.AddrPort) {
 	}
 }
 
-// Transport names what the publisher is reached by, "" before anything was sent.
+// Transport returns the name of the transport that reaches the publisher, or "" before
+// anything was sent.
 func (r *Route) Transport() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.transport
 }
 
-// SendIndication sends a Binding indication.
+// SendIndication sends a Binding indication as a keepalive.
 func (m *mux) SendIndication(to netip.AddrPort) {
 	var transaction [12]byte
 	_, _ = rand.Read(transaction[:]) // never fails
 	b := appendFingerprint(appendHeader(nil, bindingIndication, transaction[:]))
-	// What cannot be sent is as lost as on the network.
+	// A failed write is like packet loss.
 	_, _ = m.Send(b, to)
 }
 
-// writePublishers sends for the ice package and watches for its answers to checks.
+// writePublishers sends a datagram for pion/ice. A success response to a pending check
+// binds the destination to the check's route.
 func (m *mux) writePublishers(b []byte, to netip.AddrPort) (int, error) {
 	to = netip.AddrPortFrom(to.Addr().Unmap(), to.Port())
 	m.mu.RLock()

@@ -10,12 +10,12 @@ import (
 	"github.com/sluicemedia/sluice/egress"
 )
 
-// Errors that callers act on.
+// Errors returned by this package.
 var (
 	ErrNotFound             = errors.New("session: no such session")
 	ErrMediaType            = errors.New("session: wrong media type")
 	ErrTooLarge             = errors.New("session: body too large")
-	ErrTimeout              = errors.New("session: body came too slowly")
+	ErrTimeout              = errors.New("session: timeout reading the body")
 	ErrPrecondition         = errors.New("session: If-Match does not match")
 	ErrPreconditionRequired = errors.New("session: If-Match is missing")
 	ErrClosed               = errors.New("session: stopping")
@@ -23,7 +23,7 @@ var (
 	ErrTooMany              = errors.New("session: too many sessions")
 )
 
-// Role is what a session does.
+// Role distinguishes publishers from viewers.
 type Role string
 
 // The roles.
@@ -32,68 +32,68 @@ const (
 	RoleViewer    Role = "viewer"
 )
 
-// Labels say what a session is for; they go into logs and lists.
+// Labels describe a session in logs and lists.
 type Labels struct {
 	Room, Publication string
-	Identity          string // of whoever opened it, "" without authentication
-	Name              string // of the same, to show to people
-	Token             Token  // that opened it
-	Value             any    `json:"-"` // for the owner of the Table; must be comparable
+	Identity          string // of the user who opened the session; "" without authentication
+	Name              string // that user's display name
+	Token             Token  // the token that opened the session
+	Value             any    `json:"-"` // reserved for the owner of the Table; must be comparable
 }
 
-// Token is what of a token goes on counting after the session was opened.
+// Token holds the token claims that still matter after a session is opened.
 type Token struct {
-	ID              string    // "": there is none
-	Issued, Expires time.Time // zero: not known, never
+	ID              string    // "" if the token has no ID
+	Issued, Expires time.Time // zero if unknown, and if it never expires
 }
 
-// Config is how a Table is set up.
+// Config configures a Table.
 type Config struct {
-	Node      string         // node name: first part of session ids
-	URL       string         // public base URL, no trailing slash: Location
-	Media     netip.AddrPort // UDP listen address; port 0: any
-	Advertise []netip.Addr   // addresses for candidates; empty: the listener's, or the interfaces'
-	// TCP: whoever makes the Table hands it the connections to the TCP port of the
-	// same number (ServeTCP), and it names that in its candidates.
+	Node      string         // node name, the first part of session IDs
+	URL       string         // public base URL for Location headers, without a trailing slash
+	Media     netip.AddrPort // UDP listen address; port 0 picks a free port
+	Advertise []netip.Addr   // addresses for candidates; if empty, the listen address or those of the interfaces
+	// TCP adds ICE-TCP candidates. The caller must listen on the TCP port with the
+	// number of the media port and pass its connections to ServeTCP.
 	TCP       bool
-	Simulcast bool // take all layers of a publisher's video; false: it sends one stream
-	// LenientPatch takes a PATCH without If-Match that names the present ICE
-	// credentials as a trickle.
+	Simulcast bool // accept simulcast; if false, publishers send one video stream
+	// LenientPatch accepts a PATCH without If-Match as a trickle if it has the current
+	// ICE credentials.
 	LenientPatch bool
-	// Times; zero means the default.
-	ConnectTimeout time.Duration // 201 to DTLS up; default 40 s (RFC 8863)
+	// Timeouts; zero means the default.
+	ConnectTimeout time.Duration // from the 201 response until DTLS completes; default 40 s (RFC 8863)
 	ConsentTimeout time.Duration // silence that ends a session; default 30 s
-	// OnEvent is told what happens to sessions, nil: nobody. For each of them the
-	// calls are in order, one at a time. It must not block, and may call
-	// nothing of a Table that waits for a session.
+	// OnEvent, if not nil, receives session events. The calls for one session are
+	// serialized and in order. It must not block or call a Table method that waits for
+	// a session.
 	OnEvent func(Event)
 }
 
-// PublisherSetup is what whip wants to know of a publisher's session. The
-// functions are called one at a time, never after Closed returned, and must
-// not block.
+// PublisherSetup holds the parameters and callbacks of a publisher's session. The
+// callbacks are called one at a time and never after Closed has returned. They must not
+// block.
 type PublisherSetup struct {
-	ID        string // from Table.NewID; "": made up
+	ID        string // from Table.NewID; generated if empty
 	Labels    Labels
-	Remote    netip.Addr   // where the POST came from; bounds unconnected sessions (zero or loopback: no bound)
-	Connected func() error // DTLS is up; an error ends the session
+	Remote    netip.Addr   // client address, used to limit unconnected sessions; zero and loopback are exempt
+	Connected func() error // called when DTLS completes; an error ends the session
 	Track     func(*IncomingTrack)
 	Closed    func(Cause)
-	// Diagnose says what is wrong with the media of a connected session, "" for
-	// nothing. Unlike the others it may run beside them. nil: nobody knows.
+	// Diagnose, if not nil, returns the problem with the media of a connected session,
+	// or "" if there is none. It may run concurrently with the other callbacks.
 	Diagnose func(now time.Time) Cause
 }
 
-// ViewerSetup is what whep wants to know of a viewer's session, as
-// PublisherSetup.
+// ViewerSetup holds the parameters and callbacks of a viewer's session. The rules of
+// PublisherSetup apply.
 type ViewerSetup struct {
-	ID        string // from Table.NewID; "": made up
+	ID        string // from Table.NewID; generated if empty
 	Labels    Labels
-	Remote    netip.Addr                  // as PublisherSetup's
-	Prefer    []webrtc.RTPCodecCapability // codecs on air
+	Remote    netip.Addr                  // client address
+	Prefer    []webrtc.RTPCodecCapability // codecs being published
 	Connected func(v *egress.Viewer, sections []ViewerSection)
 	Closed    func(Cause)
-	Diagnose  func(now time.Time) Cause // as PublisherSetup's
+	Diagnose  func(now time.Time) Cause // see PublisherSetup.Diagnose
 }
 
 // Info is a snapshot of a session.
@@ -102,11 +102,12 @@ type Info struct {
 	Role    Role
 	Labels  Labels
 	State   string // "connecting", "live", "silent" or "ended"
-	Cause   Cause  // why it ended, or what is wrong with it now; "" when all is well
+	Cause   Cause  // why the session ended, or its current problem; "" if there is none
 	Since   time.Time
 	Viewer  *egress.ViewerStats // viewers only
 	RTT     time.Duration
-	Profile string // SRTP protection profile, "" before DTLS is up
-	// Transport is TransportUDP, TransportTCP or TransportRelay; "": nothing came yet.
+	Profile string // SRTP protection profile; "" before DTLS completes
+	// Transport is TransportUDP, TransportTCP or TransportRelay, or "" before the peer
+	// has been reached.
 	Transport string
 }

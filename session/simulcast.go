@@ -14,15 +14,15 @@ const (
 	uriRepairedRID = "urn:ietf:params:rtp-hdrext:sdes:repaired-rtp-stream-id"
 )
 
-// Header extensions that tell a publisher's layers apart (RFC 8852). They mean
-// something between the publisher and us only, so egress does not know them.
+// Header extensions that identify a publisher's layers (RFC 8852). They are never
+// forwarded to viewers, so package egress does not define them.
 const (
 	ExtensionRID egress.ExtensionKind = 128 + iota
 	ExtensionRepairedRID
 )
 
-// maxLayers is the most layers that are taken of one track. An offer of more is
-// refused rather than cut down: OBS gives up when the answer has fewer.
+// maxLayers is the maximum number of layers per track. An offer with more is refused
+// rather than trimmed, because OBS gives up if the answer has fewer.
 const maxLayers = 4
 
 // maxRID is the longest rid that fits a one-byte header extension.
@@ -31,14 +31,14 @@ const maxRID = 16
 // layer is one simulcast stream that a section offers to send.
 type layer struct {
 	rid     string
-	formats []string // payload types that it is restricted to; nil: none in particular
+	formats []string // payload types that the layer is restricted to; nil if unrestricted
 }
 
-// parseLayers reads a=rid (RFC 8851) and a=simulcast (RFC 8853). It returns
-// the streams offered to be sent, in the order of the offer; nil: it is no
-// simulcast. Of alternatives the first is taken. The mark of a paused stream
-// has no meaning without RFC 7728, so it is left out. What makes no sense is
-// left out, too: without the attribute in the answer one stream is sent.
+// parseLayers parses a=rid (RFC 8851) and a=simulcast (RFC 8853). It returns the
+// streams offered for sending, in order, or nil if there is no simulcast. It takes the
+// first of several alternatives and ignores the pause marker, which needs RFC 7728. It
+// skips invalid entries: if the answer has no simulcast attribute, the publisher sends
+// one stream.
 func parseLayers(attributes []sdp.Attribute) (layers []layer) {
 	known := parseRIDs(attributes)
 	for _, a := range attributes {
@@ -51,17 +51,17 @@ func parseLayers(attributes []sdp.Attribute) (layers []layer) {
 				formats, ok := known[rid]
 				if ok {
 					layers = append(layers, layer{rid, formats})
-					delete(known, rid) // a second time it is ignored
+					delete(known, rid) // ignore duplicates
 					break
 				}
 			}
 		}
-		break // RFC 8853 section 5.1: one line for each section
+		break // a section has only one such line (RFC 8853 section 5.1)
 	}
 	return layers
 }
 
-// sendList is what an a=simulcast value says after "send", "" when nothing.
+// sendList returns the list that follows "send" in an a=simulcast value, or "".
 func sendList(value string) string {
 	fields := strings.Fields(value)
 	for i := 0; i+1 < len(fields); i += 2 {
@@ -72,9 +72,9 @@ func sendList(value string) string {
 	return ""
 }
 
-// parseRIDs reads the a=rid lines of what is sent. Of the restrictions only
-// the payload types matter to someone who does not decode (RFC 8851 section
-// 6.3 lets an answerer drop what it does not know).
+// parseRIDs returns the payload type restriction of each a=rid line in the send
+// direction. The other restrictions matter only to a decoder, and RFC 8851 section 6.3
+// lets an answerer drop them.
 func parseRIDs(attributes []sdp.Attribute) map[string][]string {
 	known := make(map[string][]string)
 	for _, a := range attributes {
@@ -98,17 +98,16 @@ func parseRIDs(attributes []sdp.Attribute) map[string][]string {
 	return known
 }
 
-// isRID tells whether s is a rid-id of RFC 8851 section 10 that can be carried
-// in a one-byte header extension.
+// isRID reports whether s is a rid-id (RFC 8851 section 10) that fits in a one-byte
+// header extension.
 func isRID(s string) bool {
 	return len(s) >= 1 && len(s) <= maxRID && !strings.ContainsFunc(s, func(r rune) bool {
 		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && r != '-' && r != '_'
 	})
 }
 
-// WithoutSimulcast is the offer as one of single streams: its answer does not
-// mention simulcast, so that the publisher sends one stream (RFC 8853 section
-// 5.3.3).
+// WithoutSimulcast returns a copy of the offer without simulcast. Its answer does not
+// mention simulcast, so the publisher sends one stream (RFC 8853 section 5.3.3).
 func (o *Offer) WithoutSimulcast() *Offer {
 	single := *o
 	single.Sections = slices.Clone(o.Sections)
@@ -119,35 +118,36 @@ func (o *Offer) WithoutSimulcast() *Offer {
 	return &single
 }
 
-// withoutRID leaves out the extensions that tell layers apart.
+// withoutRID returns the extensions without those that identify layers.
 func withoutRID(extensions []Extension) []Extension {
 	return slices.DeleteFunc(slices.Clone(extensions), func(e Extension) bool {
 		return e.Kind == ExtensionRID || e.Kind == ExtensionRepairedRID
 	})
 }
 
-// checkLayers tells whether all layers of a section can be taken.
+// checkLayers returns an error unless all layers of the section can be received with
+// codec c.
 func (s *Section) checkLayers(c Codec) error {
 	if len(s.layers) == 0 {
 		return nil
 	}
 	if len(s.layers) > maxLayers {
-		return refuse(ProblemSimulcast, "section %q offers %d simulcast layers; %d are taken at most", s.MID, len(s.layers), maxLayers)
+		return refuse(ProblemSimulcast, "section %q offers %d simulcast layers; at most %d are supported", s.MID, len(s.layers), maxLayers)
 	}
 	if !slices.ContainsFunc(answerExtensions(s.extensions, "recvonly"), func(e Extension) bool { return e.Kind == ExtensionRID }) {
-		return refuse(ProblemSimulcast, "section %q offers simulcast without the header extension %s, so its layers could not be told apart", s.MID, uriRID)
+		return refuse(ProblemSimulcast, "section %q offers simulcast without the header extension %s, so its layers cannot be distinguished", s.MID, uriRID)
 	}
 	for _, l := range s.layers {
 		if l.formats != nil && !slices.Contains(l.formats, c.formats()[0]) {
-			return refuse(ProblemSimulcast, "the layer %q of section %q is not offered with %s (payload type %s), which the others are to use; offer one codec for all layers", l.rid, s.MID, c.name(), c.formats()[0])
+			return refuse(ProblemSimulcast, "the layer %q of section %q is not offered with %s (payload type %s), which the other layers use; offer one codec for all layers", l.rid, s.MID, c.name(), c.formats()[0])
 		}
 	}
 	return nil
 }
 
-// describeLayers writes the receiving side's a=rid and a=simulcast: those
-// offered, no other (RFC 8853 section 5.3.2). OBS counts the semicolons of the
-// one line.
+// describeLayers writes the receiver's a=rid and a=simulcast lines for exactly the
+// offered layers (RFC 8853 section 5.3.2). OBS counts the semicolons in the a=simulcast
+// line.
 func describeLayers(m *sdp.MediaDescription, layers []layer) {
 	if len(layers) == 0 {
 		return

@@ -12,13 +12,13 @@ import (
 	"github.com/sluicemedia/sluice/internal/udp"
 )
 
-// SocketBuffer is asked of the kernel for each direction, in bytes: a burst of keyframes to
-// many viewers, or of a busy moment of ours.
+// SocketBuffer is the send and receive buffer size requested from the kernel, in bytes.
+// It absorbs a burst of keyframes to many viewers, or a brief stall of the process.
 const SocketBuffer = 8 << 20
 
-// mediaSockets are the sockets of one address. The first receives everything and
-// sends the answers to checks, DTLS, and what publishers get. Where possible the
-// plane has sockets of its own, each of which sends for a share of the viewers.
+// mediaSockets holds the sockets that share the media address. The first receives all
+// datagrams and sends check responses, DTLS and all traffic to publishers. Where the
+// system allows it, each shard of the egress plane has its own sender socket.
 type mediaSockets struct {
 	first   *net.UDPConn
 	senders []*net.UDPConn
@@ -34,22 +34,22 @@ func openMedia(at netip.AddrPort, log *slog.Logger) (mediaSockets, error) {
 	if !at.Addr().IsValid() || at.Addr().IsUnspecified() {
 		network = "udp"
 	}
-	// By itself, as if it were to be the only one: an address that another process
-	// listens on must be refused, and sharing it would not be.
+	// Bind without SO_REUSEPORT first, so that an address in use by another process is
+	// refused instead of shared.
 	first, err := net.ListenUDP(network, net.UDPAddrFromAddrPort(at))
 	if err != nil {
 		return mediaSockets{}, fmt.Errorf("session: listen for media: %w", err)
 	}
 	s := mediaSockets{first: first}
 	if s.senders, err = openSenders(network, at, first, runtime.GOMAXPROCS(0)); err != nil {
-		log.Info("one media socket sends for all cores", "err", err)
+		log.Info("using one media socket for all cores", "err", err)
 	}
 	err = errors.Join(udp.Buffers{Conn: first}.SetReadBuffer(SocketBuffer), setUpSending(first))
 	for _, c := range s.senders {
 		err = errors.Join(err, setUpSending(c), reportDrops(c))
 	}
 	if err != nil {
-		log.Warn("media socket not set up as it should be", "err", err)
+		log.Warn("cannot set media socket options", "err", err)
 	}
 	return s, nil
 }
@@ -58,8 +58,8 @@ func setUpSending(c *net.UDPConn) error {
 	return errors.Join(udp.Buffers{Conn: c}.SetWriteBuffer(SocketBuffer), allowFragments(c))
 }
 
-// writers are what the shards of the plane send by: one for each core, in any
-// case.
+// writers returns one writer per core for the shards of the egress plane. It repeats
+// the first socket if there are no senders.
 func (s mediaSockets) writers() []egress.PacketWriter {
 	var w []egress.PacketWriter
 	for _, c := range s.senders {

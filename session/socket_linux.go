@@ -11,13 +11,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// openSenders opens n more sockets on the address of first, which are sent by
-// and receive nothing. On error it returns none.
+// openSenders opens n send-only sockets on the address of first. On error it returns
+// none.
 func openSenders(network string, at netip.AddrPort, first *net.UDPConn, n int) (more []*net.UDPConn, err error) {
 	defer func() {
 		if err != nil {
 			for _, c := range more {
-				_ = c.Close() // nothing was sent by it
+				_ = c.Close() // nothing was sent yet
 			}
 			more = nil
 		}
@@ -35,42 +35,41 @@ func openSenders(network string, at netip.AddrPort, first *net.UDPConn, n int) (
 		address = fmt.Sprintf(":%d", local.Port)
 	}
 	for range n {
-		p, err := l.ListenPacket(context.Background(), network, address) //nolint:forbidigo // an address is nothing to wait for
+		p, err := l.ListenPacket(context.Background(), network, address) //nolint:forbidigo // binding does not block
 		if err != nil {
 			return more, fmt.Errorf("session: share the media address: %w", err)
 		}
 		c, ok := p.(*net.UDPConn)
 		if !ok {
-			return more, errors.Join(errors.New("session: no UDP socket"), p.Close())
+			return more, errors.Join(errors.New("session: not a UDP socket"), p.Close())
 		}
 		more = append(more, c)
 	}
-	// The kernel would spread senders of datagrams over the sockets by a hash; the
-	// sessions are known in one place, so all of it goes to the socket that was
-	// there first.
+	// The kernel would distribute incoming datagrams over the sockets by hash. There is
+	// only one read loop, so direct them all to the first socket.
 	if err := control(first, receiveAll); err != nil {
-		return more, fmt.Errorf("session: receive by one socket: %w", err)
+		return more, fmt.Errorf("session: direct datagrams to the first socket: %w", err)
 	}
 	return more, nil
 }
 
 func reusePort(fd int) error { return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEPORT, 1) }
 
-// receiveAll attaches a classic BPF program that answers 0, the number of the
-// socket (socket(7), SO_ATTACH_REUSEPORT_CBPF).
+// receiveAll attaches a classic BPF program that always selects socket 0 (socket(7),
+// SO_ATTACH_REUSEPORT_CBPF).
 func receiveAll(fd int) error {
 	program := []unix.SockFilter{{Code: unix.BPF_RET | unix.BPF_K}}
 	return unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_REUSEPORT_CBPF,
 		&unix.SockFprog{Len: uint16(len(program)), Filter: &program[0]})
 }
 
-// allowFragments lets routers cut packets that are too long for a link, instead
-// of dropping them: some publishers make packets that leave little room under
-// 1500 bytes, and tunnels take from that. IPv6 has no such choice.
+// allowFragments lets routers fragment packets that exceed a link's MTU instead of
+// dropping them. Some publishers send packets close to 1500 bytes, which do not fit
+// through tunnels. IPv6 has no such option.
 func allowFragments(c *net.UDPConn) error {
 	return control(c, func(fd int) error {
 		err := unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_MTU_DISCOVER, unix.IP_PMTUDISC_DONT)
-		if errors.Is(err, unix.ENOPROTOOPT) { // a socket for IPv6 alone
+		if errors.Is(err, unix.ENOPROTOOPT) { // an IPv6-only socket
 			return nil
 		}
 		return err
@@ -105,12 +104,12 @@ func controlRaw(raw syscall.RawConn, f func(fd int) error) error {
 	return failed
 }
 
-// unsentLimit is how much a connection may hold in the kernel that was not sent:
-// the rest waits with us, where it can still be dropped.
+// unsentLimit limits the unsent bytes that the kernel holds for a TCP connection. The
+// rest waits in the connection's queue, where datagrams can still be dropped.
 const unsentLimit = 16 << 10
 
-// tuneTCP keeps the queue of a slow connection short. Where it is not possible, as
-// within TLS, pictures come later there.
+// tuneTCP keeps the kernel's queue short for a slow connection. Where that is not
+// possible, as within TLS, video on such a connection has more delay.
 func tuneTCP(c net.Conn) {
 	if below, ok := c.(interface{ NetConn() net.Conn }); ok {
 		c = below.NetConn()

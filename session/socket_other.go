@@ -8,14 +8,14 @@ import (
 	"net/netip"
 )
 
-// openSenders: elsewhere the sockets of one address cannot be told which of them
-// is to receive.
+// openSenders fails: only Linux can choose which of several sockets on one address
+// receives.
 func openSenders(string, netip.AddrPort, *net.UDPConn, int) ([]*net.UDPConn, error) {
-	return nil, errors.New("session: this system has one media socket")
+	return nil, errors.New("session: this system supports only one media socket")
 }
 
 func allowFragments(*net.UDPConn) error { return nil }
 func reportDrops(*net.UDPConn) error    { return nil }
 
-// tuneTCP leaves the kernel's queue as it is.
+// tuneTCP does nothing on this system.
 func tuneTCP(net.Conn) {}

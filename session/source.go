@@ -8,8 +8,8 @@ import "net/netip"
 // the socket has one address.
 type sources struct {
 	ofPeer map[netip.AddrPort]netip.Addr // for the keys of mux.addrs
-	// ofCheck holds the checks that the ice package has not answered yet. One peer
-	// address may check several local ones at the same time.
+	// ofCheck holds the checks that pion/ice has not answered yet. One peer address may
+	// check several local ones at the same time.
 	ofCheck map[checkID]checkedPair
 }
 
@@ -67,8 +67,8 @@ func (m *mux) expectResponse(r *Responder, peer netip.AddrPort) {
 	m.sources.ofCheck[checkID{peer, [12]byte(r.request.transaction())}] = checkedPair{r.Destination, r.request.nominates}
 }
 
-// sendResponse sends a STUN message of the ice package. A response leaves from the
-// address that its check was sent to (RFC 8489 section 6.3.4).
+// sendResponse sends a STUN message for pion/ice. A response leaves from the address
+// that its check was sent to (RFC 8489 section 6.3.4).
 func (m *mux) sendResponse(b []byte, to netip.AddrPort) (int, error) {
 	id := checkID{to, [12]byte(b[8:stunHeader])}
 	m.mu.Lock()

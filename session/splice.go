@@ -8,56 +8,57 @@ import (
 )
 
 const (
-	// maxBuffered bounds the packets of a new session that wait for their turn.
+	// maxBuffered limits the packets of the next session that are buffered until the
+	// switch.
 	maxBuffered = 8192
-	// maxTimestampGap is how far timestamps of the same moment may differ; beyond it
-	// they are those of different sources.
+	// maxTimestampGap is the largest timestamp difference between two sessions that
+	// still counts as the same source.
 	maxTimestampGap = 10 * time.Second
 )
 
-// arrival is a packet of a session.
+// arrival is a packet and the session and track that it came from.
 type arrival struct {
 	from   *liveSession
 	track  *webrtc.TrackRemote
 	packet *rtp.Packet
 }
 
-// splicedTrack is the media of one kind over all sessions: one sequence of packets with
-// unbroken numbers.
+// splicedTrack joins the audio or the video of successive sessions into one stream with
+// continuous sequence numbers and timestamps.
 type splicedTrack struct {
 	read  func(*webrtc.TrackRemote, *rtp.Packet)
 	kind  webrtc.RTPCodecType
 	clock uint32
 
-	started bool   // a packet was read: what follows is set
-	last    uint32 // newest timestamp that was read, as it was given on
-	seq     uint16 // newest sequence number, likewise
+	started bool   // a packet has been delivered, so the next three fields are valid
+	last    uint32 // newest timestamp delivered, after shifting
+	seq     uint16 // newest sequence number delivered, after shifting
 	at      time.Time
 
-	seqShift  uint16 // what is added to the numbers of the present session
-	timeShift uint32 // and to its timestamps
+	seqShift  uint16 // added to the current session's sequence numbers
+	timeShift uint32 // added to the current session's timestamps
 
-	renumber bool // seqShift is that which the next packet needs
+	renumber bool // recompute seqShift from the next packet
 
-	next []arrival // of the session to come
-	cut  *cut      // nil: the present session is read
+	next []arrival // buffered packets of the next session
+	cut  *cut      // nil until the switch begins
 }
 
-// cut is where a strand goes over to the next session: the present one is read up
-// to a timestamp, as it is given on, and the next one after it.
+// cut is the point at which a track switches sessions. The current session supplies the
+// packets up to the shifted timestamp at, and the next session those after it.
 type cut struct {
 	at        uint32
-	started   bool // a packet of the next session was read
+	started   bool // a packet of the next session has been delivered
 	seqShift  uint16
 	timeShift uint32
 }
 
-// readCurrent reads a packet of the present session, and tells whether a picture ends
-// with it: then the next session may follow.
+// readCurrent delivers a packet of the current session. It reports whether the packet
+// ends a frame, after which the track may switch.
 func (s *splicedTrack) readCurrent(a arrival) (ends bool) {
 	stamp := a.packet.Timestamp + s.timeShift
 	if s.cut != nil && int32(stamp-s.cut.at) > 0 {
-		return false // the next session has it
+		return false // the next session supplies it
 	}
 	if s.renumber {
 		s.renumber, s.seqShift = false, s.seq+1-a.packet.SequenceNumber
@@ -80,7 +81,8 @@ func (s *splicedTrack) deliver(a arrival, seqShift uint16, timeShift uint32) {
 	s.read(a.track, p)
 }
 
-// readNext keeps a packet of the next session until its turn, or reads it.
+// readNext buffers a packet of the next session, or delivers it once the switch has
+// begun.
 func (s *splicedTrack) readNext(a arrival) {
 	if s.cut == nil {
 		if len(s.next) < maxBuffered {
@@ -89,7 +91,7 @@ func (s *splicedTrack) readNext(a arrival) {
 		return
 	}
 	if int32(a.packet.Timestamp+s.cut.timeShift-s.cut.at) <= 0 {
-		return // it was read
+		return // already delivered from the current session
 	}
 	if !s.cut.started {
 		s.cut.started, s.cut.seqShift = true, s.seq+1-a.packet.SequenceNumber
@@ -97,10 +99,10 @@ func (s *splicedTrack) readNext(a arrival) {
 	s.deliver(a, s.cut.seqShift, s.cut.timeShift)
 }
 
-// trySwitch goes over to the next session when that has what comes after the picture
-// that was just read to its end, and has caught up with it; late: what there is will
-// do, for the present session is gone. Offset is what the timestamps of the present
-// session are ahead of those of the next.
+// trySwitch switches to the next session if its buffered packets span the end of the
+// last delivered frame. With force, which means that the current session is gone, it
+// switches even if they do not. The offset is how far the current session's timestamps
+// are ahead of the next one's.
 func (s *splicedTrack) trySwitch(offset uint32, force bool) {
 	if s.cut != nil || len(s.next) == 0 {
 		return
@@ -110,7 +112,7 @@ func (s *splicedTrack) trySwitch(offset uint32, force bool) {
 	newest := int32(s.next[len(s.next)-1].packet.Timestamp + shift - s.last)
 	far := int32(maxTimestampGap.Seconds() * float64(s.clock))
 	switch {
-	case !s.started || first > far || first < -far: // another source: it goes on by the time gone by
+	case !s.started || first > far || first < -far: // a different source: advance by the elapsed time
 		elapsed := max(1, uint32(time.Since(s.at).Seconds()*float64(s.clock)))
 		if !s.started {
 			elapsed = 1
@@ -121,7 +123,7 @@ func (s *splicedTrack) trySwitch(offset uint32, force bool) {
 	}
 }
 
-// switchOver gives on what waits of the next session and was not read yet.
+// switchOver sets the cut and delivers the buffered packets that follow it.
 func (s *splicedTrack) switchOver(shift uint32) {
 	s.cut = &cut{at: s.last, timeShift: shift}
 	waiting := s.next
@@ -131,13 +133,13 @@ func (s *splicedTrack) switchOver(shift uint32) {
 	}
 }
 
-// settled tells whether the strand has nothing to wait for.
+// settled reports whether the track has switched or has never delivered a packet.
 func (s *splicedTrack) settled() bool { return !s.started || s.switched() }
 
-// switched tells whether the next session is being read.
+// switched reports whether the track delivers packets of the next session.
 func (s *splicedTrack) switched() bool { return s.cut != nil && s.cut.started }
 
-// finishSwitch makes the next session the present one.
+// finishSwitch makes the next session the current one.
 func (s *splicedTrack) finishSwitch() {
 	s.renumber = s.started && !s.switched()
 	if s.cut != nil {

@@ -10,21 +10,21 @@ import (
 // handshakeCounters count viewers' DTLS handshakes.
 type handshakeCounters struct{ started, done, failed atomic.Uint64 }
 
-// Stats are the counters of a Table since it was made, and its gauges.
+// Stats holds a Table's cumulative counters and current gauges.
 type Stats struct {
-	Sessions   map[Role]map[string]int   // living, by state
-	Troubled   map[Role]map[Cause]int    // living, by what is wrong with them
-	Ended      map[Role]map[Cause]uint64 // by cause
+	Sessions   map[Role]map[string]int   // active sessions by state
+	Troubled   map[Role]map[Cause]int    // active sessions by current problem
+	Ended      map[Role]map[Cause]uint64 // ended sessions by cause
 	Handshakes HandshakeStats
-	Checks     map[string]uint64 // viewers' connectivity checks, by verdict
-	Drops      map[string]uint64 // datagrams thrown away, by reason
-	Egress     egress.PlaneStats // what viewers were sent
+	Checks     map[string]uint64 // viewers' connectivity checks by result
+	Drops      map[string]uint64 // dropped datagrams by reason
+	Egress     egress.PlaneStats // traffic sent to viewers
 }
 
-// HandshakeStats count viewers' DTLS handshakes.
+// HandshakeStats counts viewers' DTLS handshakes.
 type HandshakeStats struct {
 	Started, Done, Failed uint64
-	UnderWay, Waiting     int // now
+	UnderWay, Waiting     int // current values
 }
 
 // Stats returns a copy of the counters.

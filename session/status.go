@@ -2,13 +2,14 @@ package session
 
 import "time"
 
-// endedRecord is what is remembered of a session that ended.
+// endedSession is the record of a recently ended session.
 type endedRecord struct {
 	at   time.Time
 	info Info
 }
 
-// endedRecord is called with the Table's lock held, once the session has ended.
+// endedRecord returns the record of a session that has just ended. The caller holds the
+// Table's lock.
 func (s *Session) endedRecord(c Cause) endedRecord {
 	s.mu.Lock()
 	profile := s.profile
@@ -18,8 +19,9 @@ func (s *Session) endedRecord(c Cause) endedRecord {
 	}}
 }
 
-// Status is a snapshot of the session of this id, also for a minute after its
-// end: then it says why. ErrNotFound.
+// Status returns a snapshot of the session with this ID. It also works for a minute
+// after the session has ended, and then includes the cause. It returns ErrNotFound for
+// any other ID.
 func (t *Table) Status(id string) (Info, error) {
 	if s, err := t.Find(id); err == nil {
 		return s.Info(), nil

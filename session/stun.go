@@ -9,7 +9,7 @@ import (
 	"net/netip"
 )
 
-// As much of STUN (RFC 8489) as an agent needs that answers checks.
+// The subset of STUN (RFC 8489) that is needed to answer checks.
 const (
 	stunHeader = 20
 	stunCookie = 0x2112A442
@@ -20,7 +20,7 @@ const (
 	bindingError      = 0x0111
 )
 
-// Attributes. Those below 0x8000 must be understood (RFC 8489 section 14).
+// Attribute types. Those below 0x8000 are comprehension-required (RFC 8489 section 14).
 const (
 	attrUsername          = 0x0006
 	attrIntegrity         = 0x0008 // MESSAGE-INTEGRITY
@@ -40,28 +40,27 @@ const (
 	integritySize   = attributeHeader + sha1.Size
 	fingerprintSize = attributeHeader + 4
 	fingerprintXOR  = 0x5354554E
-	// maxUnknown is how many attributes a 420 names: a reply shall not be much
-	// longer than what it answers.
+	// maxUnknown limits the attributes listed in a 420 response, so that the response
+	// is not much larger than the request.
 	maxUnknown = 8
 )
 
-// stunRequest is a Binding request taken apart in place: its slices point into
-// the datagram.
+// stunRequest is a Binding request parsed in place. Its slices point into the datagram.
 type stunRequest struct {
 	raw            []byte
-	username       []byte // of the first USERNAME
-	integrity      int    // where the attribute that counts begins; 0: there is none
-	mac            []byte // its value
-	hasFingerprint bool   // there is a FINGERPRINT
-	fingerprint    []byte // value of the first
-	// Of the attributes that MESSAGE-INTEGRITY covers.
+	username       []byte // value of the first USERNAME
+	integrity      int    // offset of the first MESSAGE-INTEGRITY; 0 if absent
+	mac            []byte // value of that attribute
+	hasFingerprint bool
+	fingerprint    []byte // value of the first FINGERPRINT
+	// These come from the attributes that MESSAGE-INTEGRITY covers.
 	nominates, controlled bool
 	unknown               [maxUnknown]uint16
-	unknowns              int // of them in use
+	unknowns              int // number of entries in unknown
 }
 
-// parse takes a datagram apart; false when it is no Binding request or not well
-// formed. What MESSAGE-INTEGRITY says is not looked at.
+// parse reports whether b is a well-formed Binding request, and fills in q. It does not
+// verify MESSAGE-INTEGRITY.
 func (q *stunRequest) parse(b []byte) bool {
 	*q = stunRequest{raw: b}
 	if len(b) < stunHeader || binary.BigEndian.Uint16(b) != bindingRequest ||
@@ -85,14 +84,14 @@ func (q *stunRequest) parse(b []byte) bool {
 				q.hasFingerprint, q.fingerprint = true, b[value:value+size]
 			}
 		case !covered:
-			// RFC 8489 section 14.5: attributes behind MESSAGE-INTEGRITY are not covered
-			// by it and do not count, but for FINGERPRINT.
+			// Attributes after MESSAGE-INTEGRITY, other than FINGERPRINT, are not
+			// covered by it and are ignored (RFC 8489 section 14.5).
 		case kind == attrIntegrity:
 			q.integrity, q.mac = at, b[value:value+size]
 			covered = false
 		case kind == attrIntegritySHA256:
-			// We speak SHA-1 only. What follows counts as little as behind the other,
-			// MESSAGE-INTEGRITY itself, too (RFC 8489 section 14.6).
+			// Only SHA-1 is supported. The attributes after this one are ignored too,
+			// including MESSAGE-INTEGRITY (RFC 8489 section 14.6).
 			q.noteAttribute(kind)
 			covered = false
 		case kind == attrUsername && q.username == nil:
@@ -105,7 +104,7 @@ func (q *stunRequest) parse(b []byte) bool {
 	return true
 }
 
-// noteAttribute takes note of an attribute by its type alone.
+// noteAttribute records an attribute whose value does not matter.
 func (q *stunRequest) noteAttribute(kind uint16) {
 	switch kind {
 	case attrUseCandidate:
@@ -125,8 +124,8 @@ func (q *stunRequest) noteAttribute(kind uint16) {
 	}
 }
 
-// validFingerprint tells whether FINGERPRINT is right or absent (RFC 8489 section
-// 14.7). It is the last attribute.
+// validFingerprint reports whether FINGERPRINT, the last attribute, is correct or
+// absent (RFC 8489 section 14.7).
 func (q *stunRequest) validFingerprint() bool {
 	if !q.hasFingerprint {
 		return true
@@ -135,15 +134,15 @@ func (q *stunRequest) validFingerprint() bool {
 		binary.BigEndian.Uint32(q.fingerprint) == crc32.ChecksumIEEE(q.raw[:len(q.raw)-fingerprintSize])^fingerprintXOR
 }
 
-// transaction is the transaction id.
+// transaction returns the transaction ID.
 func (q *stunRequest) transaction() []byte { return q.raw[8:stunHeader] }
 
-// integrityKey is a password made ready for MESSAGE-INTEGRITY: the states of
-// SHA-1 after the first block of the inner and of the outer hash of HMAC (RFC
-// 2104 section 4), one half each. It spares two of seven blocks of a check.
+// integrityKey is a password precomputed for MESSAGE-INTEGRITY. Its two halves are the
+// SHA-1 states after the first block of HMAC's inner and outer hash (RFC 2104 section
+// 4). This saves two of the seven blocks that a check hashes.
 type integrityKey []byte
 
-// newIntegrityKey is the key of a short-term credential.
+// newIntegrityKey returns the key for a short-term credential.
 func newIntegrityKey(pwd string) integrityKey {
 	h := newDigest()
 	key := []byte(pwd)
@@ -165,24 +164,25 @@ func newIntegrityKey(pwd string) integrityKey {
 	return states
 }
 
-// digest is SHA-1, whose state can be kept and set.
+// digest is a hash whose state can be saved and restored.
 type digest interface {
 	hash.Hash
 	encoding.BinaryAppender
 	encoding.BinaryUnmarshaler
 }
 
-// newDigest makes one. That it can do this is documented of crypto/sha1.
+// newDigest returns a SHA-1 digest. Package crypto/sha1 documents that its hash has
+// these methods.
 func newDigest() digest { return sha1.New().(digest) } //nolint:gosec // see the import
 
-// hmac computes HMAC-SHA1 again and again without allocating.
+// hmac computes HMAC-SHA1 repeatedly without allocating.
 type hmac struct {
-	digest digest // made with the first use
+	digest digest // created on first use
 	sum    [sha1.Size]byte
 }
 
-// compute is the HMAC of b; it is valid until the next call. It is nil when the key
-// is none, which compares equal to nothing that parses.
+// compute returns the HMAC of b, which is valid until the next call. For an invalid key
+// it returns nil, which matches no MESSAGE-INTEGRITY value.
 func (h *hmac) compute(key integrityKey, b []byte) []byte {
 	if h.digest == nil {
 		h.digest = newDigest()
@@ -200,14 +200,15 @@ func (h *hmac) compute(key integrityKey, b []byte) []byte {
 	return h.digest.Sum(h.sum[:0])
 }
 
-// appendHeader begins a message. Its length is set by what ends it.
+// appendHeader appends a message header with length zero. The functions that finish the
+// message set the length.
 func appendHeader(b []byte, kind uint16, transaction []byte) []byte {
 	b = binary.BigEndian.AppendUint32(b, uint32(kind)<<16)
 	b = binary.BigEndian.AppendUint32(b, stunCookie)
 	return append(b, transaction...)
 }
 
-// appendAttributeHeader begins an attribute.
+// appendAttributeHeader appends the type and length of an attribute.
 func appendAttributeHeader(b []byte, kind uint16, size int) []byte {
 	return binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint16(b, kind), uint16(size))
 }
@@ -249,7 +250,7 @@ func appendUnknown(b []byte, unknown []uint16) []byte {
 	return pad(b)
 }
 
-// pad fills up to a multiple of four.
+// pad pads b with zeros to a multiple of four bytes.
 func pad(b []byte) []byte {
 	for len(b)%4 != 0 {
 		b = append(b, 0)
@@ -271,5 +272,5 @@ func appendFingerprint(b []byte) []byte {
 	return binary.BigEndian.AppendUint32(appendAttributeHeader(b, attrFingerprint, 4), sum)
 }
 
-// setLength says in the header how long the message is.
+// setLength sets the header's length field for a message of n bytes in total.
 func setLength(b []byte, n int) { binary.BigEndian.PutUint16(b[2:], uint16(n-stunHeader)) }

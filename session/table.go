@@ -20,23 +20,25 @@ import (
 )
 
 const (
-	// maxSessions bounds a Table; admission by load comes long before.
+	// maxSessions is a hard limit. Admission by load refuses sessions much earlier.
 	maxSessions = 50_000
-	// endedRetention is how long ended sessions are known, so that DELETE is idempotent.
+	// endedRetention is how long an ended session is remembered, so that DELETE is
+	// idempotent.
 	endedRetention = time.Minute
-	// closeTimeout bounds Close.
+	// closeTimeout limits how long Close waits for sessions before it closes the
+	// socket.
 	closeTimeout = 1300 * time.Millisecond
-	// A publisher that did not connect within strayMax is a stray; an address may
-	// have maxStrays of them.
+	// A publisher that has not connected within staleAfter is stale. One address may
+	// have maxStalePerAddr stale publishers.
 	staleAfter      = 10 * time.Second
 	maxStalePerAddr = 4
-	// expireBatch is how many ended sessions are forgotten in one go.
+	// expireBatch is how many ended sessions are expired at a time.
 	expireBatch = 64
 )
 
-// Table holds the sessions of this node and the media socket they share. It
-// runs two goroutines, the socket's read loop and the sweeper, and one for each
-// handshake under way, late alert and session that ends; Close waits for all.
+// Table holds the sessions of this node and the media socket that they share. It runs
+// the socket's read loop, the sweeper, and one goroutine for each handshake, late alert
+// and ending session. Close waits for all of them.
 type Table struct {
 	cfg         Config
 	log         *slog.Logger
@@ -56,22 +58,22 @@ type Table struct {
 	tcp          TCPServer
 	wg           sync.WaitGroup
 	quit         chan struct{}
-	problemLogs  *rate.Limiter // of the log
-	changeEvents *rate.Limiter // told of by Config.OnEvent
+	problemLogs  *rate.Limiter // limits log lines about session problems
+	changeEvents *rate.Limiter // limits Changed events
 
-	mu       sync.Mutex // guards what follows; no other lock is taken under it but Session.mu
+	mu       sync.Mutex // guards the fields below; only Session.mu is taken under it
 	closing  bool
 	sessions map[string]*Session
-	wheel    wheel               // of the sessions; its step and the number of its slots never change
-	ending   map[string]*Session // ended, not finished yet
+	wheel    wheel               // its step and number of slots never change
+	ending   map[string]*Session // sessions that have ended but not yet finished
 	ended    map[string]endedRecord
-	order    []string // the keys of ended, the first to be forgotten first
+	order    []string // the keys of ended, oldest first
 	causes   map[Role]map[Cause]uint64
-	// publishers are those of the sessions: few, where there are many viewers.
+	// publishers is the subset of sessions that publish, which is usually small.
 	publishers map[*Session]struct{}
 }
 
-// NewTable opens the media socket.
+// NewTable opens the media socket and starts the Table's goroutines.
 func NewTable(cfg Config, log *slog.Logger) (*Table, error) {
 	cfg.ConnectTimeout = cmp.Or(cfg.ConnectTimeout, 40*time.Second)
 	cfg.ConsentTimeout = cmp.Or(cfg.ConsentTimeout, 30*time.Second)
@@ -120,17 +122,18 @@ func NewTable(cfg Config, log *slog.Logger) (*Table, error) {
 	return t, nil
 }
 
-// MediaAddr is the address of the media socket.
+// MediaAddr returns the address of the media socket.
 func (t *Table) MediaAddr() netip.AddrPort {
 	a := t.mux.local.AddrPort()
 	return netip.AddrPortFrom(a.Addr().Unmap(), a.Port())
 }
 
-// Candidates are the addresses put into answers.
+// Candidates returns the addresses that answers advertise.
 func (t *Table) Candidates() []netip.AddrPort { return slices.Clone(t.candidates) }
 
-// OpenPublisher answers a publisher's offer. *OfferError, ErrClosed, ErrTooMany.
-// Closed may be called before OpenPublisher has returned.
+// OpenPublisher answers a publisher's offer and opens its session. It returns an
+// *OfferError for an unacceptable offer, ErrClosed if the Table is closing and
+// ErrTooMany if it is full. The Closed callback may run before OpenPublisher returns.
 func (t *Table) OpenPublisher(o *Offer, setup PublisherSetup) (*Session, error) {
 	t.evictStalePublisher(setup.Remote)
 	if !t.cfg.Simulcast {
@@ -146,8 +149,8 @@ func (t *Table) OpenPublisher(o *Offer, setup PublisherSetup) (*Session, error) 
 	return s, t.add(s, tr, answer)
 }
 
-// OpenViewer answers a viewer's offer. *OfferError, ErrClosed, ErrTooMany.
-// Closed may be called before OpenViewer has returned.
+// OpenViewer answers a viewer's offer and opens its session. It returns the same errors
+// as OpenPublisher. The Closed callback may run before OpenViewer returns.
 func (t *Table) OpenViewer(o *Offer, setup ViewerSetup) (*Session, error) {
 	s := t.newSession(setup.ID, RoleViewer, setup.Labels, setup.Closed)
 	s.setRemoteDescription(o)
@@ -164,10 +167,10 @@ func (t *Table) OpenViewer(o *Offer, setup ViewerSetup) (*Session, error) {
 	return s, t.add(s, t.newViewer(s, o, config, sections, active, setup.Connected), answer)
 }
 
-// add makes a session known, or closes its transport.
+// add registers a session. On error it closes the transport.
 func (t *Table) add(s *Session, tr transport, answer []byte) error {
 	s.transport, s.answer = tr, answer
-	s.events.mu.Lock() // what others have to tell of the session comes later
+	s.events.mu.Lock() // makes Joined the first event
 	defer s.events.mu.Unlock()
 	t.mu.Lock()
 	var err error
@@ -177,7 +180,7 @@ func (t *Table) add(s *Session, tr transport, answer []byte) error {
 	case len(t.sessions) >= maxSessions:
 		err = ErrTooMany
 	case !s.markConnecting():
-		err = ErrNotFound // the transport gave up at once
+		err = ErrNotFound // the transport has already ended the session
 	default:
 		t.sessions[s.id] = s
 		t.wheel.add(s)
@@ -194,8 +197,8 @@ func (t *Table) add(s *Session, tr transport, answer []byte) error {
 	return nil
 }
 
-// remove takes a session out; false when it is not (or no longer) there. The
-// caller's function runs on a goroutine of the Table then.
+// remove unregisters a session and runs finish on a goroutine of the Table. It reports
+// false, and does nothing, if the session is not registered.
 func (t *Table) remove(s *Session, c Cause, finish func()) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -213,7 +216,7 @@ func (t *Table) remove(s *Session, c Cause, finish func()) bool {
 	return true
 }
 
-// finished is the last that happens to a session.
+// finished is the last step of ending a session. It closes s.done.
 func (t *Table) finished(s *Session) {
 	t.mu.Lock()
 	delete(t.ending, s.id)
@@ -221,7 +224,7 @@ func (t *Table) finished(s *Session) {
 	close(s.done)
 }
 
-// Find returns a living session by its id ("node.secret").
+// Find returns the active session with this ID ("node.secret"), or ErrNotFound.
 func (t *Table) Find(id string) (*Session, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -231,14 +234,15 @@ func (t *Table) Find(id string) (*Session, error) {
 	return nil, ErrNotFound
 }
 
-// findEnding returns a session that ended and still holds something, or nil.
+// findEnding returns the session with this ID if it has ended but not yet finished, and
+// nil otherwise.
 func (t *Table) findEnding(id string) *Session {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.ending[id]
 }
 
-// Ended tells whether the session of this id ended within the last minute.
+// Ended reports whether the session with this ID ended within the last minute.
 func (t *Table) Ended(id string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -246,7 +250,7 @@ func (t *Table) Ended(id string) bool {
 	return ok && time.Since(e.at) < endedRetention
 }
 
-// List returns all living sessions.
+// List returns all active sessions.
 func (t *Table) List() []*Session {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -257,8 +261,8 @@ func (t *Table) List() []*Session {
 	return l
 }
 
-// evictStalePublisher makes room for one more session of a publisher's address when too
-// many of them never connected. Loopback is exempt.
+// evictStalePublisher ends the oldest stale publisher of an address that has reached
+// maxStalePerAddr. Loopback is exempt.
 func (t *Table) evictStalePublisher(from netip.Addr) {
 	if !from.IsValid() || from.Unmap().IsLoopback() {
 		return
@@ -277,9 +281,9 @@ func (t *Table) evictStalePublisher(from netip.Addr) {
 	slices.MinFunc(stale, func(a, b *Session) int { return a.since.Compare(b.since) }).end(CauseNoICE)
 }
 
-// Close ends all sessions with close_notify and closes the socket. A session
-// whose Closed has not returned within a good second is not waited for before
-// the socket closes, but Close returns only when all goroutines have ended.
+// Close ends all sessions with close_notify and closes the socket. It waits up to 1.3 s
+// for the sessions' Closed callbacks before closing the socket, but returns only when
+// all goroutines have ended.
 func (t *Table) Close() error {
 	t.mu.Lock()
 	alreadyClosing := t.closing
@@ -309,7 +313,7 @@ wait:
 	err := t.plane.Close() // before the socket it writes to
 	close(t.quit)
 	t.tcp.close()
-	// The read loop before the side that it feeds: ingest closes that one.
+	// Stop the read loop before closing the publishers' connection that it feeds.
 	err = errors.Join(err, t.mux.close(), t.ingest.close())
 	t.wg.Wait()
 	if err != nil {
@@ -318,14 +322,14 @@ wait:
 	return nil
 }
 
-// newUFrag makes an ICE user fragment of 80 random bits (RFC 8839 section 5.4).
+// newUFrag returns an ICE username fragment with 80 random bits (RFC 8839 section 5.4).
 func newUFrag() string { return strings.ToLower(rand.Text()[:16]) }
 
-// newCredentials makes credentials for the gateway's side.
+// newCredentials returns random ICE credentials for the gateway.
 func newCredentials() Credentials { return Credentials{newUFrag(), strings.ToLower(rand.Text())} }
 
-// newSDPSession makes the number of an o= line (RFC 8866 section 5.2); browsers
-// want it to fit a signed 64-bit integer.
+// newSDPSession returns a session ID for the o= line (RFC 8866 section 5.2). Browsers
+// require it to fit a signed 64-bit integer.
 func newSDPSession() uint64 {
 	var b [8]byte
 	_, _ = rand.Read(b[:]) // never fails

@@ -12,38 +12,39 @@ import (
 )
 
 const (
-	// unboundTimeout is how long a connection may take until a check with the
-	// credentials of a session has come by it.
+	// unboundTimeout is how long a connection may stay open before it delivers a check
+	// with the credentials of a session.
 	unboundTimeout = 10 * time.Second
-	// MaxUnbound bounds those connections, and maxStrangersEach those of one address.
+	// MaxUnbound limits the connections that belong to no session yet, and
+	// maxUnboundPerAddr those from one address.
 	MaxUnbound        = 1024
 	maxUnboundPerAddr = 64
-	// idleTimeout ends a connection by which nothing comes: who uses it sends consent
-	// checks (RFC 7675).
+	// idleTimeout closes a connection that receives nothing. An active peer sends
+	// consent checks (RFC 7675).
 	idleTimeout = 45 * time.Second
 
-	// tcpQueue bounds what waits for a slow connection. Beyond tcpKeyframe it may
-	// wait for tcpPatience only: who sees pictures that late wants newer ones.
+	// tcpQueue limits the bytes queued for a slow connection. A queue longer than
+	// tcpKeyframe bytes also drops datagrams once it is older than tcpMaxDelay, because
+	// video that late is no longer useful.
 	tcpQueue    = 1 << 20
 	tcpKeyframe = 128 << 10
 	tcpMaxDelay = 400 * time.Millisecond
-	// flushTimeout is how long a connection that ends may take for its last bytes.
+	// flushTimeout is how long a closing connection may take to write its queue.
 	flushTimeout = time.Second
-	frameHeader  = 2 // RFC 4571 section 2: the length of the datagram
+	frameHeader  = 2 // size of the length prefix (RFC 4571 section 2)
 )
 
-// tcpConn is one ICE-TCP connection (RFC 6544): datagrams in frames. What is sent
-// waits in a queue that a goroutine of its own writes, so that a slow peer holds
-// nobody up.
+// tcpConn is one ICE-TCP connection (RFC 6544), which carries framed datagrams. A
+// dedicated goroutine writes the send queue, so that a slow peer blocks no sender.
 type tcpConn struct {
 	conn net.Conn
 	wake chan struct{} // capacity 1
 
-	mu     sync.Mutex // guards what follows
-	queue  []byte     // frames
-	since  time.Time  // when the first of them came
-	ending bool       // nothing more is taken
-	// dropped counts datagrams that found no room.
+	mu     sync.Mutex // guards queue, since and ending
+	queue  []byte     // framed datagrams
+	since  time.Time  // when the oldest of them was queued
+	ending bool       // no more datagrams are accepted
+	// dropped counts the datagrams that were not queued.
 	dropped atomic.Uint64
 }
 
@@ -76,31 +77,32 @@ func (c *tcpConn) signal() {
 	}
 }
 
-// stalledAfter is how long a connection may take nothing until it stands still.
+// stalledAfter is how long queued data may wait before the connection counts as
+// stalled.
 const stalledAfter = 2500 * time.Millisecond
 
-// Stalled tells whether the connection has taken nothing for a while.
+// Stalled reports whether queued data has waited for stalledAfter.
 func (c *tcpConn) Stalled(now time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.queue) > 0 && now.Sub(c.since) >= stalledAfter
 }
 
-// end lets the connection go once all that waits is written. Who does not read is
-// not waited for: the deadline holds for what is being written, too.
+// end closes the connection once its queue is written. It does not wait for a peer that
+// has stopped reading: the deadline also applies to a write in progress.
 func (c *tcpConn) end() {
 	c.mu.Lock()
 	if !c.ending {
 		c.ending = true
-		_ = c.conn.SetWriteDeadline(time.Now().Add(flushTimeout)) // fails on a closed one only, as Write does then
+		_ = c.conn.SetWriteDeadline(time.Now().Add(flushTimeout)) // fails only if closed, and then so does Write
 	}
 	c.mu.Unlock()
 	c.signal()
 }
 
-// write writes what is queued until the connection ends, and closes it.
+// write writes the queue until the connection ends, and then closes it.
 func (c *tcpConn) write() {
-	defer func() { _ = c.conn.Close() }() // all that was to be said is said
+	defer func() { _ = c.conn.Close() }() // nothing is left to send
 	var out []byte
 	for range c.wake {
 		c.mu.Lock()
@@ -118,14 +120,14 @@ func (c *tcpConn) write() {
 		if ending {
 			return
 		}
-		if cap(out) > tcpKeyframe { // the next keyframe may take it again
+		if cap(out) > tcpKeyframe { // do not keep a large buffer between keyframes
 			out = nil
 		}
 	}
 }
 
-// read hands on datagrams until the connection ends, and calls known once it
-// belongs to a session.
+// read passes datagrams to p until the connection ends. It calls onBound, possibly
+// repeatedly, once p belongs to a session. That must happen within limit.
 func (c *tcpConn) read(p *Path, onBound func(), limit time.Duration) error {
 	if err := c.conn.SetReadDeadline(time.Now().Add(limit)); err != nil {
 		return err
@@ -138,7 +140,7 @@ func (c *tcpConn) read(p *Path, onBound func(), limit time.Duration) error {
 			return err
 		}
 		p.Receive(b)
-		// A deadline for each packet would cost more than reading it.
+		// Setting a deadline for every packet would cost more than reading it.
 		if now := time.Now(); p.Bound() && now.Sub(extended) > time.Second {
 			onBound()
 			extended = now
@@ -149,7 +151,7 @@ func (c *tcpConn) read(p *Path, onBound func(), limit time.Duration) error {
 	}
 }
 
-// frameReader takes a stream apart.
+// frameReader splits a stream into RFC 4571 frames.
 type frameReader struct {
 	from       io.Reader
 	buf        [8 << 10]byte
@@ -158,9 +160,9 @@ type frameReader struct {
 
 func newFrameReader(from io.Reader) *frameReader { return &frameReader{from: from} }
 
-var errFrame = errors.New("session: a frame longer than any datagram of ours")
+var errFrame = errors.New("session: frame exceeds the maximum datagram size")
 
-// next returns the next datagram, which is valid until the call after it.
+// next returns the next datagram, which is valid until the following call.
 func (f *frameReader) next() ([]byte, error) {
 	for {
 		if buffered := f.buf[f.start:f.end]; len(buffered) >= frameHeader {
@@ -185,19 +187,20 @@ func (f *frameReader) next() ([]byte, error) {
 	}
 }
 
-// TCPServer are the ICE-TCP connections of a Table.
+// TCPServer serves the ICE-TCP connections of a Mux.
 type TCPServer struct {
 	serving sync.WaitGroup
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	closed bool
 	conns  map[*tcpConn]struct{}
-	// Those that belong to no session yet.
+	// The number of connections that belong to no session yet, in total and by address.
 	unbound int
 	from    map[netip.Addr]int
 }
 
-// add tells whether one more is let in.
+// add registers an unbound connection. It reports false if the server is closed or a
+// limit is reached.
 func (t *TCPServer) add(c *tcpConn, from netip.Addr) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -214,7 +217,8 @@ func (t *TCPServer) add(c *tcpConn, from netip.Addr) bool {
 	return true
 }
 
-// release takes a connection from the strangers: it belongs to a session, or is gone.
+// releaseUnbound stops counting a connection as unbound, because it has been bound or
+// closed.
 func (t *TCPServer) release(from netip.Addr) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -231,7 +235,7 @@ func (t *TCPServer) remove(c *tcpConn) {
 	t.serving.Done()
 }
 
-// close ends all of them, which may take as long as their last bytes.
+// Close ends all connections and waits until they have flushed their queues.
 func (t *TCPServer) close() {
 	t.mu.Lock()
 	t.closed = true
@@ -242,8 +246,9 @@ func (t *TCPServer) close() {
 	t.serving.Wait()
 }
 
-// ServeTCP serves an ICE-TCP connection until it ends, and closes it. That is when
-// its session ends, when the peer closes it, or after some seconds when it belongs to none.
+// ServeTCP serves an ICE-TCP connection and then closes it. It returns when the
+// connection's session ends, when the peer closes it, or after a few seconds if it
+// belongs to no session.
 func (t *Table) ServeTCP(c net.Conn) {
 	var peer netip.AddrPort
 	if addr, ok := c.RemoteAddr().(*net.TCPAddr); ok {
@@ -251,7 +256,7 @@ func (t *Table) ServeTCP(c net.Conn) {
 	}
 	conn := &tcpConn{conn: c, wake: make(chan struct{}, 1)}
 	if !peer.IsValid() || !t.tcp.add(conn, peer.Addr()) {
-		_ = c.Close() // nothing was said yet
+		_ = c.Close() // nothing was sent yet
 		return
 	}
 	defer t.tcp.remove(conn)

@@ -12,72 +12,73 @@ import (
 	"github.com/sluicemedia/sluice/egress"
 )
 
-// Generation is one ICE session of a viewer: both sides' credentials.
+// Generation is one ICE session, identified by the credentials of both sides.
 type Generation struct {
 	Local     Credentials
 	Remote    Credentials
-	integrity integrityKey // of local.pwd
+	integrity integrityKey // derived from Local.Pwd
 }
 
+// NewGeneration returns the generation with these credentials.
 func NewGeneration(local, remote Credentials) *Generation {
 	return &Generation{Local: local, Remote: remote, integrity: newIntegrityKey(local.Pwd)}
 }
 
-// phase is how far a viewer's DTLS is.
+// phase is the state of a viewer's DTLS connection.
 type phase uint8
 
 const (
 	phaseIdle        phase = iota // no handshake yet
-	phaseWaiting                  // for its turn in the lobby
-	phaseHandshaking              // the handshake runs
-	phaseDropping                 // keys are known, the connection is being dropped
-	phaseDropped                  // only its state is left
+	phaseWaiting                  // queued in the handshakeLimiter
+	phaseHandshaking              // the handshake is running
+	phaseDropping                 // the keys are known and the connection is being dropped
+	phaseDropped                  // only the connection's state remains
 	phaseClosed
 )
 
 // address is a source address that passed a check.
 type address struct {
 	netip.AddrPort
-	used int64 // unix nanoseconds of the last check
+	used int64 // time of the last check, in Unix nanoseconds
 }
 
-// viewer is the transport of a viewer: an ICE-lite responder, DTLS for as long
-// as it joins, and an egress.Viewer with the keys. A connected viewer has no
-// goroutine, no timer and no dtls.Conn: the mux's read loop, the Table's
-// sweeper and, for the odd DTLS alert, a short-lived goroutine serve it.
+// Viewer is the transport of one viewer. It answers ICE checks, runs DTLS for the
+// handshake only, and passes the SRTP keys to an egress.Viewer. A connected Viewer has
+// no goroutine, timer or dtls.Conn. It is driven by the mux's read loop, by calls to
+// Sweep, and by a short-lived goroutine for each DTLS alert.
 type viewer struct {
 	t            *Table
 	s            *Session
-	fingerprints []Fingerprint // of the offer
-	active       bool          // we are the DTLS client
+	fingerprints []Fingerprint // from the offer
+	active       bool          // the gateway is the DTLS client
 	created      time.Time
 	egress       *egress.Viewer
 
-	firstCheck   atomic.Int64 // unix nanoseconds of the first accepted check, 0: none
+	firstCheck   atomic.Int64 // time of the first accepted check, in Unix nanoseconds; 0 if none
 	diag         diag
-	lastReceived atomic.Int64 // unix nanoseconds of the last sign of life with a key behind it
-	hasKeys      atomic.Bool  // authenticated SRTCP came: the viewer holds the keys
+	lastReceived atomic.Int64 // time of the last authenticated packet, in Unix nanoseconds
+	hasKeys      atomic.Bool  // the viewer has sent authenticated SRTCP
 
-	// resumeMu is held while a connection is revived from state; see revive.
+	// resumeMu is held while a resumed connection exists. See resume.
 	resumeMu sync.Mutex
 
-	mu            sync.Mutex // guards what follows; taken before the mux's and egress's locks
+	mu            sync.Mutex // guards the fields below; taken before the locks of the mux and of egress
 	current, next *Generation
-	pair          netip.AddrPort // where media goes
-	transportName string         // what pair is reached by
+	pair          netip.AddrPort // destination of media
+	transportName string         // name of the transport that reaches pair
 	addrs         []address
 	phase         phase
-	sections      []ViewerSection // until Connected got them
+	sections      []ViewerSection // nil once passed to connected
 	connected     func(*egress.Viewer, []ViewerSection)
-	hello         []byte      // while waiting: the ClientHello
-	handshake     *handshake  // while a goroutine of it runs
-	flight        []byte      // our last, as DTLS server, until the viewer has proven to have got it
-	repeats       int         // of flight
-	state         *dtls.State // once dropped
-	peerClosed    bool        // the viewer said close_notify
-	loss          lossMonitor // the sweeper's alone
-	packets       uint64      // media sent when the sweeper looked last
-	lastSent      int64       // unix nanoseconds of when anything was sent last, as far as the sweeper knows
+	hello         []byte      // the ClientHello, buffered in phaseWaiting
+	handshake     *handshake  // nil unless the handshake goroutine is running
+	flight        []byte      // the gateway's last flight as DTLS server, until hasKeys is set
+	repeats       int         // retransmissions of flight
+	state         *dtls.State // set when the connection is dropped
+	peerClosed    bool        // the viewer sent close_notify
+	loss          lossMonitor // used only by Refine
+	packets       uint64      // media packets sent as of the last Sweep
+	lastSent      int64       // time of the last send that Sweep knows of, in Unix nanoseconds
 	alerts        lateAlert
 }
 
@@ -104,8 +105,9 @@ func (t *Table) newViewer(
 	return v
 }
 
-// restart accepts checks with new credentials beside the present ones, until
-// the viewer nominates a pair with the new.
+// Restart starts a new ICE session with the peer's new credentials and returns the
+// gateway's. Checks with the old credentials are accepted until the viewer nominates a
+// pair with the new ones. Restart returns ErrClosed after Close.
 func (v *viewer) restart(f *Fragment) (Credentials, error) {
 	g := NewGeneration(newCredentials(), Credentials{f.UFrag, f.Pwd})
 	v.mu.Lock()
@@ -113,7 +115,7 @@ func (v *viewer) restart(f *Fragment) (Credentials, error) {
 	if v.phase == phaseClosed {
 		return Credentials{}, ErrNotFound
 	}
-	if v.next != nil { // a second restart before the first took hold: the last one wins
+	if v.next != nil { // this restart replaces one that has not completed
 		v.t.mux.RemoveUfrag(v.next.Local.UFrag)
 	}
 	v.next = g
@@ -124,7 +126,7 @@ func (v *viewer) restart(f *Fragment) (Credentials, error) {
 // trickle does nothing: a lite agent learns addresses from checks.
 func (v *viewer) trickle(*Fragment) {}
 
-// check answers a connectivity check. Mux read loop only.
+// HandleCheck implements mux.Owner.
 func (v *viewer) check(r *Responder, _ []byte, from netip.AddrPort) {
 	v.mu.Lock()
 	g := v.current
@@ -145,16 +147,17 @@ func (v *viewer) check(r *Responder, _ []byte, from netip.AddrPort) {
 		v.diag.CheckAccepted(verdict == CheckNominated)
 		v.accept(g, from, r.Destination, verdict == CheckNominated)
 	case CheckIntegrity:
-		v.t.mux.Traces.Add(r.Remote, time.Now()) // of who has an older answer
+		v.t.mux.Traces.Add(r.Remote, time.Now()) // the sender may be using an old answer
 	default:
 	}
 	if len(reply) > 0 {
-		// What cannot be sent is as lost as on the network: checks are repeated.
+		// A failed write is like packet loss, and the peer repeats its checks.
 		_, _ = v.t.mux.SendFrom(reply, from, r.Destination)
 	}
 }
 
-// accept takes note of an authenticated check.
+// accept records an authenticated check. It requests a keyframe after an ICE restart,
+// since the viewer has probably changed networks.
 func (v *viewer) accept(g *Generation, from netip.AddrPort, local netip.Addr, nominated bool) {
 	now := time.Now().UnixNano()
 	v.lastReceived.Store(now)
@@ -164,8 +167,8 @@ func (v *viewer) accept(g *Generation, from netip.AddrPort, local netip.Addr, no
 	}
 }
 
-// acceptCheck is accept under v.mu. It tells whether an ICE restart has just been
-// completed: a viewer does that on another network.
+// acceptCheck binds the check's address, updates the selected pair and starts the
+// handshake if it is due. It reports whether the check completed an ICE restart.
 func (v *viewer) acceptCheck(g *Generation, from netip.AddrPort, local netip.Addr, now int64, nominated bool) (restarted bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -193,8 +196,8 @@ func (v *viewer) acceptCheck(g *Generation, from netip.AddrPort, local netip.Add
 	return restarted
 }
 
-// bind makes from an address of the viewer. The longest unused one makes room,
-// never the one that media goes to. v.mu is held.
+// bind adds an address to the viewer. At the limit it evicts the least recently checked
+// address other than the selected pair. The caller holds v.mu.
 func (v *viewer) bind(from netip.AddrPort, now int64) {
 	v.t.mux.Bind(from, v)
 	for i := range v.addrs {
@@ -216,8 +219,8 @@ func (v *viewer) bind(from netip.AddrPort, now int64) {
 	v.addrs = append(v.addrs, address{from, now})
 }
 
-// move sends media to another address. v.mu is held, so that moves and the
-// start of sending stay in order; egress does not call back.
+// move directs media to another address. The caller holds v.mu, which orders moves with
+// the start of sending; egress does not call back.
 func (v *viewer) move(to netip.AddrPort) {
 	if v.pair == to {
 		return
@@ -230,11 +233,11 @@ func (v *viewer) move(to netip.AddrPort) {
 	v.egress.MoveFrom(v.t.mux.Source(to), to)
 }
 
-// write sends to the viewer's present address, for DTLS.
+// write sends a DTLS datagram to the viewer's current address.
 func (v *viewer) write(b []byte, _ netip.AddrPort) (int, error) {
 	v.mu.Lock()
 	to := v.pair
-	if !v.active && v.phase == phaseHandshaking && b[0] == recordChangeCipher { // with Finished behind it
+	if !v.active && v.phase == phaseHandshaking && b[0] == recordChangeCipher { // Finished follows in the same datagram
 		v.flight = slices.Clone(b)
 	}
 	v.mu.Unlock()
@@ -242,7 +245,7 @@ func (v *viewer) write(b []byte, _ netip.AddrPort) (int, error) {
 	return v.t.mux.Send(b, to)
 }
 
-// datagram takes DTLS and SRTCP. Mux read loop only.
+// HandleDatagram implements mux.Owner. It accepts DTLS and SRTCP.
 func (v *viewer) datagram(b []byte, _ netip.AddrPort) {
 	switch {
 	case IsDTLS(b):
@@ -261,7 +264,8 @@ func (v *viewer) datagram(b []byte, _ netip.AddrPort) {
 	}
 }
 
-// sweep ends a session that does not get on, and looks after late alerts.
+// Sweep ends the session if it has not connected in time or has lost consent. It also
+// retries a late alert and sends keepalives. The owner calls it about once a second.
 func (v *viewer) sweep(now time.Time) {
 	v.mu.Lock()
 	p := v.phase
@@ -286,15 +290,16 @@ func (v *viewer) sweep(now time.Time) {
 	}
 }
 
-// keepAlive sends a Binding indication when neither media nor the answer to a
-// check was sent for a while (RFC 8445 section 11), as before the publisher comes.
+// keepAlive sends a Binding indication if neither media nor a check response was sent
+// for mux.KeepaliveInterval (RFC 8445 section 11), as happens while there is no
+// publisher.
 func (v *viewer) keepAlive(now time.Time) {
 	packets := v.egress.Stats().Packets
 	v.mu.Lock()
 	to := v.pair
 	for _, a := range v.addrs {
 		if a.AddrPort == to {
-			v.lastSent = max(v.lastSent, a.used) // its check was answered
+			v.lastSent = max(v.lastSent, a.used) // the response to its last check
 		}
 	}
 	due := packets == v.packets && to.IsValid() && now.Sub(unixTime(v.lastSent)) >= KeepaliveInterval
@@ -307,7 +312,7 @@ func (v *viewer) keepAlive(now time.Time) {
 	}
 }
 
-// diagnose implements transport.
+// Diagnose returns the current problem with the connection, or "" if there is none.
 func (v *viewer) diagnose(now time.Time) Cause {
 	v.mu.Lock()
 	p, pair := v.phase, v.pair
@@ -323,8 +328,9 @@ func (v *viewer) diagnose(now time.Time) Cause {
 	return ""
 }
 
-// refine implements transport: where nothing else is wrong, the viewer's reports
-// and requests tell whether what is sent arrives.
+// Refine returns the cause to report, given the media problem c. If c is "" or
+// CauseProfile, packet loss seen in the viewer's reports and NACKs takes its place.
+// Refine must not be called concurrently.
 func (v *viewer) refine(c Cause, now time.Time) Cause {
 	if problem := v.loss.sample(now, v.egress.Stats()); c == "" || c == CauseProfile && problem != "" {
 		return problem
@@ -332,7 +338,8 @@ func (v *viewer) refine(c Cause, now time.Time) Cause {
 	return c
 }
 
-// close stops sending, says close_notify and forgets the viewer.
+// Close stops sending, sends close_notify and removes the viewer from the mux. It must
+// be called once.
 func (v *viewer) close() {
 	v.mu.Lock()
 	was := v.phase
@@ -353,7 +360,7 @@ func (v *viewer) close() {
 	switch {
 	case was == phaseWaiting:
 		v.t.lobby.dequeue(v)
-	case j != nil: // its goroutine owns the connection
+	case j != nil: // the handshake goroutine owns the connection
 		j.cancel()
 		<-j.done
 	case was == phaseDropped:

@@ -6,8 +6,8 @@ import (
 	"github.com/pion/sdp/v3"
 )
 
-// Bounds of offers and fragments. Each is far above what any browser or encoder
-// sends; together they keep what one request can make the gateway do small.
+// Limits on offers and fragments. Each is far above what browsers and encoders send.
+// Together they limit the work that one request can cause.
 const (
 	MaxBody          = 64 << 10 // bytes of an offer or a fragment
 	maxLine          = 4 << 10  // bytes of one line
@@ -26,10 +26,10 @@ func malformed(format string, args ...any) error {
 	return refuse(ProblemMalformed, format, args...)
 }
 
-// scanOffer checks the bounds that can be checked without understanding the
-// offer, and parses its m= and a= lines. The rest is left out: candidates (a
-// lite agent learns addresses from checks, and an offer must not aim ours) and
-// the descriptive lines, whose order and syntax a strict parser would refuse.
+// scanOffer checks the limits that need no interpretation of the offer, and parses its
+// m= and a= lines. It skips candidates, because a lite agent learns addresses from
+// checks and an offer must not direct the gateway's traffic. It also skips the
+// descriptive lines, whose order and syntax a strict parser would often refuse.
 func scanOffer(body []byte) (*sdp.SessionDescription, error) {
 	if len(body) > MaxBody {
 		return nil, refuse(ProblemTooComplex, "the offer is larger than %d bytes", MaxBody)
@@ -77,10 +77,11 @@ func scanOffer(body []byte) (*sdp.SessionDescription, error) {
 	return &parsed, nil
 }
 
-// sectionCount counts what is bounded within one section.
+// sectionCount counts the sections of an offer, and the lines and rids of the current
+// section.
 type sectionCount struct{ sections, lines, rids int }
 
-// add counts a line and tells whether it is of use.
+// add counts a line and reports whether the parser needs it.
 func (c *sectionCount) add(line string) (keep bool, err error) {
 	switch line[0] {
 	case 'm':
@@ -100,7 +101,7 @@ func (c *sectionCount) add(line string) (keep bool, err error) {
 		if strings.HasPrefix(line, "a=rid:") {
 			c.rids++
 		}
-	case 'v': // kept, so that the parser refuses another version and a second description
+	case 'v': // kept so that the parser refuses another version or a second description
 	default:
 		return false, nil
 	}
@@ -114,7 +115,8 @@ func (c *sectionCount) add(line string) (keep bool, err error) {
 	return true, nil
 }
 
-// checkLine checks the form "<letter>=<value>"; fail makes the error.
+// checkLine checks that a line has the form "<letter>=<value>". It calls fail to create
+// the error.
 func checkLine(number int, line string, fail func(string, ...any) error) error {
 	if len(line) < 2 || line[1] != '=' || line[0] < 'a' || line[0] > 'z' {
 		return fail("line %d (%.40q) is not of the form \"a=...\"", number, line)
@@ -127,9 +129,9 @@ func checkLine(number int, line string, fail func(string, ...any) error) error {
 
 func isControl(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }
 
-// checkICE checks the length and alphabet of ICE credentials (RFC 8839 section
-// 5.4). Characters beyond ice-char are let through, as long as they cannot
-// break a USERNAME or a line.
+// checkICE checks the length and alphabet of ICE credentials (RFC 8839 section 5.4). It
+// accepts characters outside ice-char unless they could break a STUN USERNAME or an SDP
+// line.
 func checkICE(ufrag, pwd string, fail func(string, ...any) error) error {
 	switch {
 	case len(ufrag) < minUFrag || len(ufrag) > maxICE:

@@ -10,39 +10,41 @@ import (
 )
 
 const (
-	// maxHandshakes bounds the handshakes under way in a Table, each some 40 KiB. Most
-	// of the time of one is the viewer's round trip, so it takes many of them to
-	// let a crowd in that is far away.
+	// maxHandshakes limits the concurrent handshakes, each of which uses about 40 KiB.
+	// A handshake mostly waits for the viewer's round trip, so a burst of distant
+	// viewers needs a high limit.
 	maxHandshakes = 256
-	// evictAfter is when a handshake has to make room if others wait for one.
+	// evictAfter is the age at which a handshake may be aborted to make room for
+	// waiting viewers.
 	evictAfter = 2 * time.Second
 )
 
-// limiter decides which handshakes go on. What they cost is two things, each with
-// a bound of its own: memory as long as they are under way (places), and the
-// processor for the tenth of a millisecond that each datagram makes work
-// (turns). Handshakes that could all run at once would stand before the packet
-// path in the scheduler's queue; with turns at most a few do. Who has begun goes
-// before who waits, so that few are under way at a time, and both go in order of
-// arrival.
+// handshakeLimiter schedules viewers' DTLS handshakes. It limits two resources: memory,
+// with a slot held for the whole handshake, and CPU, with a turn held for the roughly
+// 0.1 ms that each datagram takes. Without turns, many runnable handshakes would delay
+// the packet path in the Go scheduler.
+//
+// Running handshakes get turns before waiting viewers do, which keeps the number of
+// running handshakes low. Both queues are first in, first out.
 type limiter struct {
 	evictAfter time.Duration
 
-	mu      sync.Mutex   // guards what follows and all turns; no lock is taken under it
-	turns   int          // free
-	slots   int          // free; negative never
-	ready   []*turn      // want to go on
-	waiting []*viewer    // want to begin
-	running []*handshake // in order of beginning; without those that were sent away
+	mu      sync.Mutex   // guards the fields below and every turn; no other lock is taken under it
+	turns   int          // free turns
+	slots   int          // free slots; never negative
+	ready   []*turn      // running handshakes that wait for a turn
+	waiting []*viewer    // viewers that wait to start
+	running []*handshake // in order of start, without evicted handshakes
 }
 
-// newHandshakeLimiter leaves half of the processors to others.
+// newHandshakeLimiter returns a limiter that lets handshakes use half of the
+// processors.
 func newHandshakeLimiter(slots int) *limiter {
 	return &limiter{evictAfter: evictAfter, turns: max(1, runtime.GOMAXPROCS(0)/2), slots: slots}
 }
 
-// tryAcquire gives a viewer a turn and a place, or has viewer.admitted called when
-// there is one of each.
+// tryAcquire takes a turn and a slot for v and reports whether both were free. If not,
+// it queues v and calls v.admit once they are.
 func (l *limiter) tryAcquire(v *viewer) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -56,22 +58,24 @@ func (l *limiter) tryAcquire(v *viewer) bool {
 	return false
 }
 
-// evictStuck is enter for who waits already and has not given up.
+// evictStuck is called when a queued viewer shows that it is still waiting. See
+// evictStuckLocked.
 func (l *limiter) evictStuck() {
 	l.mu.Lock()
 	l.evictStuckLocked()
 	l.mu.Unlock()
 }
 
-// dequeue takes out a viewer that waits no more.
+// dequeue removes a viewer from the queue.
 func (l *limiter) dequeue(v *viewer) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.waiting = slices.DeleteFunc(l.waiting, func(o *viewer) bool { return o == v })
 }
 
-// evictStuckLocked sends the oldest handshake away when nobody gets in any more: a viewer
-// that vanished, or one that means harm. l.mu is held.
+// evictStuckLocked aborts the oldest handshake if no slot is free and the handshake is
+// older than l.evictAfter. Its viewer has disappeared or is malicious. The caller holds
+// l.mu.
 func (l *limiter) evictStuckLocked() {
 	if l.slots > 0 || len(l.running) == 0 || time.Since(l.running[0].started) < l.evictAfter {
 		return
@@ -82,7 +86,7 @@ func (l *limiter) evictStuckLocked() {
 	j.cancel()
 }
 
-// register notes a handshake that has a place and a turn.
+// register records a handshake that has acquired a slot and a turn.
 func (l *limiter) register(j *handshake) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -90,7 +94,7 @@ func (l *limiter) register(j *handshake) {
 	l.running = append(l.running, j)
 }
 
-// release is the end of a handshake, good or bad.
+// release frees the slot and turn of a handshake that has succeeded or failed.
 func (l *limiter) release(j *handshake) {
 	l.mu.Lock()
 	j.turn.releaseLocked()
@@ -103,22 +107,23 @@ func (l *limiter) release(j *handshake) {
 	l.advance()
 }
 
-// advance hands free turns on. No lock is held.
+// advance assigns free turns to waiting handshakes and viewers. The caller must hold no
+// lock.
 func (l *limiter) advance() {
 	for {
 		v := l.next()
 		if v == nil || v.admit() {
-			return // who was admitted has the turn, and hands it on
+			return // an admitted viewer calls advance when it yields its turn
 		}
-		l.mu.Lock() // has ended while it waited
+		l.mu.Lock() // the viewer was closed while it waited
 		l.turns++
 		l.slots++
 		l.mu.Unlock()
 	}
 }
 
-// next hands turns to those who want to go on; what is left may be for a viewer
-// who wants to begin.
+// next grants free turns to running handshakes. If a turn and a slot remain, it takes
+// them for the first queued viewer and returns that viewer.
 func (l *limiter) next() *viewer {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -127,7 +132,7 @@ func (l *limiter) next() *viewer {
 		l.ready = slices.Delete(l.ready, 0, 1)
 		l.turns--
 		t.held, t.queued = true, false
-		t.granted <- struct{}{} // has room: only who asked is granted
+		t.granted <- struct{}{} // never blocks: there is one grant per request
 	}
 	if l.turns == 0 || l.slots == 0 || len(l.waiting) == 0 {
 		return nil
@@ -139,23 +144,23 @@ func (l *limiter) next() *viewer {
 	return v
 }
 
-// counts tells how many handshakes are under way and how many wait to begin.
+// counts returns the number of running handshakes and of queued viewers.
 func (l *limiter) counts() (running, waiting int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.running), len(l.waiting)
 }
 
-// turn is the right of one handshake to make work.
+// turn is one handshake's permission to use the CPU.
 type turn struct {
 	limiter  *limiter
-	granted  chan struct{} // one element
+	granted  chan struct{} // capacity 1
 	held     bool
 	queued   bool
-	finished bool // the handshake is
+	finished bool // the handshake has ended
 }
 
-// yield gives the turn back until the next datagram.
+// yield releases the turn until the next datagram.
 func (t *turn) yield() {
 	t.limiter.mu.Lock()
 	held := t.releaseLocked()
@@ -165,8 +170,8 @@ func (t *turn) yield() {
 	}
 }
 
-// releaseLocked frees the turn, or takes the wish for one back. lobby.mu is held; the
-// caller calls advance.
+// releaseLocked cancels a pending request for the turn, releases the turn and reports
+// whether it was held. The caller holds t.limiter.mu and must call advance afterwards.
 func (t *turn) releaseLocked() bool {
 	if t.queued {
 		t.queued = false
@@ -180,7 +185,8 @@ func (t *turn) releaseLocked() bool {
 	return true
 }
 
-// acquire waits for a turn, unless it is held; false when stop or expired says so.
+// acquire waits for the turn unless it is already held. It reports false if the
+// handshake has finished, or if stop or expired is closed first.
 func (t *turn) acquire(stop, expired <-chan struct{}) bool {
 	l := t.limiter
 	l.mu.Lock()
@@ -209,20 +215,20 @@ func (t *turn) acquire(stop, expired <-chan struct{}) bool {
 	l.mu.Lock()
 	granted := t.releaseLocked()
 	l.mu.Unlock()
-	if granted { // at the same moment
+	if granted { // the grant raced with the cancellation
 		<-t.granted
 		l.advance()
 	}
 	return false
 }
 
-// gatedConn is the pipe under a handshake: a datagram is read when it is the
-// handshake's turn, and has been worked on when the next is asked for. Only the
-// DTLS stack's read loop reads.
+// gatedConn is the connection of a handshake. ReadFrom returns a datagram only once the
+// handshake has a turn, and yields that turn at the next call, when the datagram has
+// been processed. Only the DTLS stack's read loop reads from it.
 type gatedConn struct {
 	*Pipe
 	turn    *turn
-	hasRead bool // before
+	hasRead bool // ReadFrom has been called before
 }
 
 // ReadFrom implements net.PacketConn.

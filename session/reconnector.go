@@ -14,54 +14,55 @@ import (
 
 const (
 	tickInterval        = 50 * time.Millisecond
-	probeSilence        = 500 * time.Millisecond // without a packet: is the session still there?
-	probeTimeout        = time.Second            // what the answer to that may take
-	takeoverTimeout     = 8 * time.Second        // until a new session has what the old one has
-	trackSwitchTimeout  = time.Second            // one kind of media waits no longer for its turn when the other went over
+	probeSilence        = 500 * time.Millisecond // time without a packet before the session is probed
+	probeTimeout        = time.Second            // for a probe or status request
+	takeoverTimeout     = 8 * time.Second        // for a new session to take over from the old one
+	trackSwitchTimeout  = time.Second            // for the other track to switch after the first one has
 	lingerTime          = 200 * time.Millisecond // for late packets of the old session
-	keyframeTimeout     = 4 * time.Second        // a publisher's new session may be without a keyframe that long
-	offsetPollInterval  = 300 * time.Millisecond // between two looks at how the timestamps of two sessions differ
-	minBackoff          = 250 * time.Millisecond // between two attempts, at first
+	keyframeTimeout     = 4 * time.Second        // for a publisher's new session to send a keyframe
+	offsetPollInterval  = 300 * time.Millisecond // between requests for timestamp offsets
+	minBackoff          = 250 * time.Millisecond // initial delay between connection attempts
 	maxBackoff          = 5 * time.Second
-	publisherReturnTime = 10 * time.Second // after a loss, the publisher is on its way back as well
-	closeRequestTimeout = 2 * time.Second  // for the DELETE
+	publisherReturnTime = 10 * time.Second // after a loss, how long the publisher is expected to be reconnecting too
+	closeRequestTimeout = 2 * time.Second  // for the DELETE request
 )
 
-// Staying says how a session is kept over moves and losses.
+// Staying holds the callbacks of Client.Stay.
 type Staying struct {
-	// Connect makes the connection of each session, with its tracks or transceivers;
-	// it is closed by Stay. OnTrack belongs to Stay when there is Read.
+	// Connect creates the PeerConnection for each session, with its tracks or
+	// transceivers. Stay closes it, and sets its OnTrack handler if Read is not nil.
 	Connect func() (*webrtc.PeerConnection, error)
-	// Read gets the packets that are received, of any number of sessions as if they
-	// were one: each once, with unbroken sequence numbers and timestamps. It is
-	// called by one goroutine. Nil: the session publishes.
+	// Read receives the packets of all successive sessions as one stream: each packet
+	// once, with continuous sequence numbers and timestamps. It is called from a single
+	// goroutine. It is nil for a publisher.
 	Read func(*webrtc.TrackRemote, *rtp.Packet)
-	// Told hears of what happens, from the same goroutine; nil: nobody.
+	// Told, if not nil, is notified of progress, on the same goroutine as Read.
 	Told func(StayStep)
 }
 
-// StayStep is something that happened to a session that is kept.
+// StayStep is a progress notification from Client.Stay.
 type StayStep struct {
 	What StayEvent
-	URL  string // endpoint of the session that it is about
-	Err  error  // of StayFailed
+	URL  string // endpoint of the session concerned
+	Err  error  // set for StayFailed
 }
 
 // StayEvent is the kind of a StayStep.
 type StayEvent string
 
-// What happens to a session that is kept.
+// The kinds of StayStep.
 const (
-	StayUp     StayEvent = "up"     // the first session is there, or one after a loss
-	StayMoving StayEvent = "moving" // the server said to go elsewhere
+	StayUp     StayEvent = "up"     // the first session is open, or a lost one has been replaced
+	StayMoving StayEvent = "moving" // the server asked the client to reconnect
 	StayMoved  StayEvent = "moved"  // the new session has taken over
-	StayLost   StayEvent = "lost"   // the session is gone, and another one is being opened
-	StayFailed StayEvent = "failed" // an attempt to open one failed; the next one follows
+	StayLost   StayEvent = "lost"   // the session is gone, and a new one is being opened
+	StayFailed StayEvent = "failed" // an attempt to open a session failed
 )
 
-// Stay opens a session and keeps it until ctx ends, over moves to other nodes and
-// losses. On a move the old session ends when the new one has taken over. It returns
-// nil at the end of ctx, or why the server does not want it: *ResponseError.
+// Stay opens a session and keeps one open until ctx is done. It reconnects when the
+// server moves the session to another node or the session is lost. During a move, the
+// old session is closed only after the new one has taken over. Stay returns nil when
+// ctx is done, or a *ResponseError if the server refuses the session permanently.
 func (c *Client) Stay(ctx context.Context, o Staying) error {
 	if o.Told == nil {
 		o.Told = func(StayStep) {}
@@ -80,27 +81,27 @@ func (c *Client) Stay(ctx context.Context, o Staying) error {
 	return err
 }
 
-// reconnector keeps a session. Its fields belong to the goroutine of run.
+// reconnector implements Client.Stay. Its fields belong to the goroutine of run.
 type reconnector struct {
 	client  *Client
 	options Staying
 	tracks  map[webrtc.RTPCodecType]*splicedTrack
-	current *liveSession // nil: none yet
-	next    *liveSession // nil: none
+	current *liveSession // nil before the first session
+	next    *liveSession // the session that is taking over, or nil
 
-	url     string // where the next session is opened
-	wanted  bool   // there is to be one
-	lost    bool   // the present session is gone
+	url     string // endpoint for the next session
+	wanted  bool   // a new session is needed
+	lost    bool   // the current session is gone
 	opening bool
-	retryAt time.Time // not before
+	retryAt time.Time // earliest time of the next attempt
 	backoff time.Duration
 	lostAt  time.Time
 
-	probing    bool // about the present session
+	probing    bool // a probe of the current session is in progress
 	probeAfter time.Duration
 
 	arrivals chan arrival
-	results  chan func() error // what other goroutines found out
+	results  chan func() error // functions that other goroutines pass to run
 	wg       sync.WaitGroup
 }
 
@@ -128,8 +129,8 @@ func (k *reconnector) run(ctx context.Context) error {
 	}
 }
 
-// async does something on a goroutine of its own and what follows from it on that of
-// run; lose is called instead when that has ended.
+// async calls do on a new goroutine, and then calls the function that do returns on the
+// goroutine of run. If ctx is done first, it calls abandon instead.
 func (k *reconnector) async(ctx context.Context, do func() (apply func() error), abandon func()) {
 	k.wg.Go(func() {
 		select {
@@ -157,14 +158,16 @@ func (k *reconnector) open(ctx context.Context, url string) {
 	}, func() { k.close(h) })
 }
 
-// handleFailure decides whether there is another attempt.
+// handleFailure schedules another attempt, or returns err if the refusal is permanent
+// and there is no working session.
 func (k *reconnector) handleFailure(url string, err error) error {
 	k.options.Told(StayStep{StayFailed, url, err})
 	var refused *ResponseError
 	if errors.As(err, &refused) && k.lost && !refused.temporary() {
 		return err
 	}
-	// The node that was named may be gone as well: the endpoint knows others.
+	// The node at url may be gone too, so alternate between the configured endpoint and
+	// that of the current session.
 	if k.url = k.client.URL; url == k.url && k.current != nil {
 		k.url = k.current.url
 	}
@@ -173,13 +176,13 @@ func (k *reconnector) handleFailure(url string, err error) error {
 }
 
 func (k *reconnector) scheduleRetry(refused *ResponseError) {
-	// Who lost a session with its node is often back before the publisher is, who has
-	// lost it, too: that room is worth another look at once.
+	// When a node fails, a viewer often reconnects before the publisher does. Retry
+	// quickly while the publisher is expected back.
 	if refused != nil && refused.Problem == "not-live" && time.Since(k.lostAt) < publisherReturnTime {
 		k.retryAt = time.Now().Add(minBackoff)
 		return
 	}
-	wait := k.backoff/2 + rand.N(k.backoff) //nolint:gosec // nobody gains from guessing it
+	wait := k.backoff/2 + rand.N(k.backoff) //nolint:gosec // jitter need not be unpredictable
 	if refused != nil {
 		wait = max(wait, min(refused.RetryAfter, maxBackoff))
 	}
@@ -187,7 +190,7 @@ func (k *reconnector) scheduleRetry(refused *ResponseError) {
 	k.backoff = min(2*k.backoff, maxBackoff)
 }
 
-// temporary tells of a refusal that may be another one in a moment.
+// temporary reports whether the request may succeed if it is retried.
 func (e *ResponseError) temporary() bool {
 	switch e.Status {
 	case http.StatusRequestTimeout, http.StatusConflict, http.StatusTooEarly, http.StatusTooManyRequests:
@@ -213,7 +216,7 @@ func (k *reconnector) adopt(ctx context.Context, h *liveSession) {
 	k.options.Told(StayStep{What: StayUp, URL: h.url})
 }
 
-// post is find without anything to do before.
+// post calls apply on the goroutine of run, unless ctx is done first.
 func (k *reconnector) post(ctx context.Context, apply func() error) {
 	select {
 	case k.results <- apply:
@@ -221,10 +224,10 @@ func (k *reconnector) post(ctx context.Context, apply func() error) {
 	}
 }
 
-// handleMove is called when a session is to go elsewhere.
+// handleMove handles a reconnect event for session h.
 func (k *reconnector) handleMove(h *liveSession, m move) {
 	if h != k.current || k.next != nil || k.opening {
-		return // it is on its way
+		return // stale event, or a move is already in progress
 	}
 	url, err := m.resolve(h.url)
 	if err != nil {
@@ -236,7 +239,7 @@ func (k *reconnector) handleMove(h *liveSession, m move) {
 	k.options.Told(StayStep{What: StayMoving, URL: url})
 }
 
-// markLost is called when the present session is gone.
+// markLost records that the current session is gone and schedules a new one.
 func (k *reconnector) markLost() {
 	if k.lost || k.current == nil {
 		return

@@ -11,29 +11,29 @@ import (
 	"github.com/pion/webrtc/v4"
 )
 
-// liveSession is one of the sessions of a keeper.
+// liveSession is one of the sessions that a reconnector has opened.
 type liveSession struct {
-	ctx     context.Context //nolint:containedctx // it ends with the session, and stands for its life
+	ctx     context.Context //nolint:containedctx // represents the session's lifetime
 	cancel  context.CancelFunc
 	url     string // endpoint
 	pc      *webrtc.PeerConnection
 	session *ClientSession
-	adopted chan struct{} // closed once run knows the session; nothing is read before
+	adopted chan struct{} // closed once run knows the session; no packets are read before that
 
-	// The rest belongs to the goroutine of keeper.run, but for what mu guards.
+	// The fields from here to mu belong to the goroutine of reconnector.run.
 	since      time.Time
-	lastPacket time.Time // when the newest packet came
-	polledAt   time.Time // about offsets, or whether it is on air
+	lastPacket time.Time // arrival of the newest packet
+	polledAt   time.Time // time of the last status request
 	offsets    offsets
-	cutAt      time.Time // when the first of its strands was taken up
-	live       bool      // what it publishes has taken the place of what the old one did
+	cutAt      time.Time // when the first track switched to this session
+	live       bool      // viewers receive this publisher session instead of the old one
 
-	mu      sync.Mutex // guards closed, and reading while that is false
+	mu      sync.Mutex // guards closed, and readers.Add while closed is false
 	closed  bool
 	readers sync.WaitGroup
 }
 
-// connect opens a session. Errors of the server are *ResponseError.
+// connect opens a session. Error responses are returned as *ResponseError.
 func (k *reconnector) connect(ctx context.Context, url string) (*liveSession, error) {
 	pc, err := k.options.Connect()
 	if err != nil {
@@ -54,7 +54,7 @@ func (k *reconnector) connect(ctx context.Context, url string) (*liveSession, er
 	return h, nil
 }
 
-// read hands on what comes of a track, until the session ends.
+// read forwards the packets of a track until the session ends.
 func (h *liveSession) read(track *webrtc.TrackRemote, receiver *webrtc.RTPReceiver, to chan<- arrival) {
 	h.mu.Lock()
 	if h.closed {
@@ -64,7 +64,7 @@ func (h *liveSession) read(track *webrtc.TrackRemote, receiver *webrtc.RTPReceiv
 	h.readers.Add(2)
 	h.mu.Unlock()
 	defer h.readers.Done()
-	go func() { // close waits; interceptors see RTCP only when it is read
+	go func() { // interceptors see RTCP only if it is read; close waits for this goroutine
 		defer h.readers.Done()
 		for buf := make([]byte, 1500); ; {
 			if _, _, err := receiver.Read(buf); err != nil {
@@ -83,7 +83,7 @@ func (h *liveSession) read(track *webrtc.TrackRemote, receiver *webrtc.RTPReceiv
 			return
 		}
 		if len(packet.Payload) == 0 {
-			continue // a probe for bandwidth
+			continue // a bandwidth probe
 		}
 		select {
 		case to <- arrival{h, track, packet}:
@@ -93,32 +93,33 @@ func (h *liveSession) read(track *webrtc.TrackRemote, receiver *webrtc.RTPReceiv
 	}
 }
 
-// closeAsync closes a session without waiting for it.
+// closeAsync closes a session in the background.
 func (k *reconnector) closeAsync(h *liveSession) {
 	if h != nil {
 		k.wg.Go(func() { k.close(h) })
 	}
 }
 
-// close ends a session and waits for all that belongs to it.
+// close ends a session and waits for its goroutines.
 func (k *reconnector) close(h *liveSession) {
 	if h == nil {
 		return
 	}
 	if h.session != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(h.ctx), closeRequestTimeout)
-		_ = h.session.Close(ctx) // a node that is gone has forgotten it, others notice the silence
+		_ = h.session.Close(ctx) // on failure the server is gone or will time the session out
 		cancel()
 	}
 	h.cancel()
 	h.mu.Lock()
 	h.closed = true
 	h.mu.Unlock()
-	_ = h.pc.Close() // nothing more can be done about it
+	_ = h.pc.Close() // the error is not actionable
 	h.readers.Wait()
 }
 
-// handlePacket takes a packet to where it belongs.
+// handlePacket passes a packet to the track of its kind, and switches that track to the
+// next session when possible.
 func (k *reconnector) handlePacket(a arrival) {
 	if a.from != k.current && a.from != k.next {
 		return
@@ -143,7 +144,7 @@ func (k *reconnector) handlePacket(a arrival) {
 	}
 }
 
-// tick does what is due by the clock.
+// tick performs the periodic checks of the current and the next session.
 func (k *reconnector) tick(ctx context.Context, now time.Time) {
 	if h := k.current; h != nil && !k.lost {
 		switch state := h.pc.ConnectionState(); {
@@ -159,7 +160,7 @@ func (k *reconnector) tick(ctx context.Context, now time.Time) {
 		k.switchSession()
 	case now.Sub(h.since) > takeoverTimeout, h.pc.ConnectionState() == webrtc.PeerConnectionStateFailed:
 		if !h.cutAt.IsZero() {
-			k.switchSession() // it was begun
+			k.switchSession() // some tracks have already switched
 			return
 		}
 		k.next = nil
@@ -170,7 +171,7 @@ func (k *reconnector) tick(ctx context.Context, now time.Time) {
 		h.polledAt = now
 		k.pollOffsets(ctx, h)
 		if !k.lost {
-			k.pollOffsets(ctx, k.current) // its publisher may have moved since it was told to go
+			k.pollOffsets(ctx, k.current) // the publisher may have moved since the reconnect event
 		}
 	case k.options.Read == nil && !h.live && now.Sub(h.polledAt) >= 2*tickInterval:
 		h.polledAt = now
@@ -178,10 +179,10 @@ func (k *reconnector) tick(ctx context.Context, now time.Time) {
 	}
 }
 
-var errNoTakeover = errors.New("session: the new session did not come up")
+var errNoTakeover = errors.New("session: the new session did not take over in time")
 
-// readyToSwitch tells whether the next session has taken over, and late packets of the old
-// one have had their time.
+// readyToSwitch reports whether the next session has taken over and late packets of the
+// old one have had time to arrive.
 func (k *reconnector) readyToSwitch(h *liveSession, now time.Time) bool {
 	if k.options.Read == nil {
 		return h.live && h.pc.ConnectionState() == webrtc.PeerConnectionStateConnected
@@ -201,7 +202,7 @@ func (k *reconnector) readyToSwitch(h *liveSession, now time.Time) bool {
 	return all && elapsed >= lingerTime || elapsed >= trackSwitchTimeout
 }
 
-// switchSession makes the next session the present one and ends the other.
+// switchSession makes the next session the current one and closes the old one.
 func (k *reconnector) switchSession() {
 	before := k.current
 	event := StayMoved
@@ -211,15 +212,15 @@ func (k *reconnector) switchSession() {
 	k.current, k.next = k.next, nil
 	k.wanted, k.lost, k.backoff, k.probeAfter = false, false, minBackoff, probeSilence
 	for kind, s := range k.tracks {
-		s.trySwitch(before.offsets.of(kind)-k.current.offsets.of(kind), true) // what did not until now
+		s.trySwitch(before.offsets.of(kind)-k.current.offsets.of(kind), true) // force the tracks that have not switched yet
 		s.finishSwitch()
 	}
 	k.closeAsync(before)
 	k.options.Told(StayStep{What: event, URL: k.current.url})
 }
 
-// probe asks the server whether a session is there that nothing comes from. Who is
-// silent for long is asked about seldom.
+// probe asks the server whether a silent session still exists. The interval between
+// probes grows with the length of the silence.
 func (k *reconnector) probe(ctx context.Context, h *liveSession) {
 	if k.probing || k.lost || h != k.current || h.session.location == nil {
 		return
@@ -230,7 +231,7 @@ func (k *reconnector) probe(ctx context.Context, h *liveSession) {
 		defer cancel()
 		r, err := h.session.client.do(within, http.MethodGet, h.session.Location(), "", nil, nil)
 		gone := err != nil || r.status == http.StatusNotFound || r.status == http.StatusGone || r.status >= 500
-		// Who was asked may be cut off from the node that has it.
+		// The node that responded may be cut off from the node that serves the session.
 		gone = gone && !h.isReceiving(k.options.Read == nil)
 		return func() error {
 			k.probing = false
@@ -243,8 +244,8 @@ func (k *reconnector) probe(ctx context.Context, h *liveSession) {
 	}, func() {})
 }
 
-// isReceiving tells whether anything comes from the node within a moment: media, or
-// for a publisher reports, of which there may be one a second.
+// isReceiving waits briefly and reports whether any packet arrives from the server. A
+// publisher receives only RTCP reports, possibly just one a second, so it waits longer.
 func (h *liveSession) isReceiving(publishes bool) bool {
 	timeout := probeSilence
 	if publishes {
@@ -269,8 +270,8 @@ func (h *liveSession) isReceiving(publishes bool) bool {
 	return true
 }
 
-// pollLive asks whether viewers get what the next session publishes. Until then,
-// which takes a keyframe, they see what the old one sends.
+// pollLive asks the server whether viewers receive the next session's media. They
+// receive the old session's media until the new one sends a keyframe.
 func (k *reconnector) pollLive(ctx context.Context, h *liveSession) {
 	if h.session.location == nil || time.Since(h.since) > keyframeTimeout {
 		h.live = true
@@ -281,7 +282,7 @@ func (k *reconnector) pollLive(ctx context.Context, h *liveSession) {
 		defer cancel()
 		var status struct{ Tracks []struct{} }
 		r, err := h.session.client.do(within, http.MethodGet, h.session.Location()+"/status", "", nil, nil)
-		// Servers of another make tell nothing.
+		// Other servers have no status resource, so assume that the session is live.
 		live := err == nil && (r.status != http.StatusOK || json.Unmarshal(r.body, &status) != nil || len(status.Tracks) > 0)
 		return func() error {
 			h.live = h.live || live
@@ -290,8 +291,8 @@ func (k *reconnector) pollLive(ctx context.Context, h *liveSession) {
 	}, func() {})
 }
 
-// pollOffsets asks how the timestamps of a session differ from the publisher's:
-// a node that let it catch up may have left something out.
+// pollOffsets asks the server for the offset between a session's timestamps and the
+// publisher's. The offset changes if the node skipped media to let the viewer catch up.
 func (k *reconnector) pollOffsets(ctx context.Context, h *liveSession) {
 	if h.session.location == nil {
 		return

@@ -19,15 +19,16 @@ const (
 	typeFragment = "application/trickle-ice-sdpfrag"
 	typeJSON     = "application/json"
 
-	// bodyTimeout is how long a body may take to arrive, all of it.
+	// bodyTimeout is the time allowed for reading a whole request body.
 	bodyTimeout = 5 * time.Second
-	// deleteTimeout bounds how long DELETE waits for what the session held.
+	// deleteTimeout limits how long DELETE waits for the session to release its
+	// resources.
 	deleteTimeout = 500 * time.Millisecond
 )
 
-// ReadOffer reads the body of a POST: media type, size and time are bounded.
-// ErrMediaType, ErrTooLarge, ErrTimeout; an *OfferError for a body that breaks
-// off.
+// ReadOffer reads the SDP body of a POST request, with limits on size and time. It
+// returns ErrMediaType, ErrTooLarge, ErrTimeout, or an *OfferError if the body is
+// truncated.
 func ReadOffer(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	if !hasMediaType(r, typeSDP) {
 		w.Header().Set("Accept-Post", typeSDP)
@@ -36,8 +37,8 @@ func ReadOffer(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	return readBody(w, r, ProblemMalformed)
 }
 
-// ReadNoOffer is ReadOffer for where no offer may be sent at all: an empty body
-// needs no media type.
+// ReadNoOffer is like ReadOffer, but also accepts an empty body without a media type.
+// It is for endpoints at which the offer is optional.
 func ReadNoOffer(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	if r.Header.Get("Content-Type") != "" {
 		return ReadOffer(w, r)
@@ -50,8 +51,9 @@ func ReadNoOffer(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	return body, err
 }
 
-// ReadJSON reads the body of a request, JSON or nothing at all, and returns it as UTF-8.
-// ErrMediaType, ErrTooLarge, ErrTimeout; an *OfferError for a body that breaks off or is badly encoded.
+// ReadJSON reads a request body that is JSON or empty, and returns it as UTF-8. It
+// returns ErrMediaType, ErrTooLarge, ErrTimeout, or an *OfferError if the body is
+// truncated or badly encoded.
 func ReadJSON(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	body, err := readBody(w, r, ProblemJSON)
 	if err != nil || len(body) == 0 {
@@ -68,25 +70,26 @@ func ReadJSON(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	return body, err
 }
 
-// hasMediaType compares media types without case and without parameters (RFC
-// 9110 section 8.3.1). A missing one is a wrong one.
+// hasMediaType reports whether the request's Content-Type is want, ignoring case and
+// parameters (RFC 9110 section 8.3.1). A missing header does not match.
 func hasMediaType(r *http.Request, want string) bool {
 	got, _, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	return got == want && (err == nil || errors.Is(err, mime.ErrInvalidMediaParameter))
 }
 
-// readBody reads at most maxBody bytes within bodyTimeout, chunked or not.
+// readBody reads at most negotiate.MaxBody bytes within bodyTimeout, chunked or not.
 func readBody(w http.ResponseWriter, r *http.Request, problem string) ([]byte, error) {
 	if r.ContentLength > MaxBody {
-		return nil, ErrTooLarge // at once: before the client was told to go on
+		return nil, ErrTooLarge // before reading, so that no 100 Continue is sent
 	}
 	control := http.NewResponseController(w)
-	// A writer that knows no deadlines (in a test, behind a wrapper) has the
-	// server's own, so the error says nothing that matters.
+	// If the writer does not support deadlines (in a test, or behind a wrapper), the
+	// server's own timeout applies.
 	_ = control.SetReadDeadline(time.Now().Add(bodyTimeout))
 	var buf bytes.Buffer
 	if r.ContentLength > 0 {
-		// Room for all of it, and for the read that finds the end; it is bounded above.
+		// Reserve space for the body, whose length was checked above, and for the read
+		// that returns EOF.
 		buf.Grow(int(r.ContentLength) + bytes.MinRead)
 	}
 	_, err := buf.ReadFrom(http.MaxBytesReader(w, r.Body, MaxBody))
@@ -94,21 +97,21 @@ func readBody(w http.ResponseWriter, r *http.Request, problem string) ([]byte, e
 	var tooLarge *http.MaxBytesError
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		// The deadline stays, or else the server would wait for the rest of the
-		// body before it closes the connection.
+		// Keep the deadline, or the server would wait for the rest of the body before
+		// closing the connection.
 		w.Header().Set("Connection", "close")
 		return nil, ErrTimeout
 	case errors.As(err, &tooLarge):
 		return nil, ErrTooLarge
 	case err != nil:
-		return nil, refuse(problem, "the body broke off after %d bytes", len(body))
+		return nil, refuse(problem, "the body was truncated after %d bytes", len(body))
 	}
 	_ = control.SetReadDeadline(time.Time{}) // as above
 	return body, nil
 }
 
-// WriteCreated answers a POST with 201, Location, ETag and the SDP answer, or in
-// a session of ProposeViewer with the offer.
+// WriteCreated responds to a POST with 201, Location, ETag and the SDP answer. For a
+// session from ProposeViewer, the body is the gateway's offer.
 func (t *Table) WriteCreated(w http.ResponseWriter, s *Session) error {
 	h := w.Header()
 	h.Set("Location", t.SessionURL(s.ID()))
@@ -128,12 +131,14 @@ func writeICE(w http.ResponseWriter, status int, mediaType string, body []byte) 
 	return nil
 }
 
-// Patch is trickle ICE or an ICE restart (RFC 9725 section 4.3): 204, or 200
-// with the gateway's new credentials and ETag. In a session of ProposeViewer it
-// is the answer first: 204; ErrUnanswered for anything else of use. Errors come in the order in
-// which the request is looked at: ErrNotFound, ErrRateLimited (Retry-After is
-// set), ErrMediaType, ErrTooLarge, ErrTimeout, ErrPreconditionRequired,
-// ErrPrecondition, *OfferError. After an error the ICE session goes on as it was.
+// Patch handles trickle ICE and ICE restarts (RFC 9725 section 4.3). It responds with
+// 204 to a trickle, and with 200, the gateway's new credentials and a new ETag to a
+// restart. In a session from ProposeViewer, the first PATCH must carry the answer and
+// gets 204; a fragment before that fails with ErrUnanswered.
+//
+// The errors, in the order checked, are ErrNotFound, ErrRateLimited (with Retry-After
+// set), ErrMediaType, ErrTooLarge, ErrTimeout, ErrPreconditionRequired, ErrPrecondition
+// and *OfferError. After an error, the ICE session is unchanged.
 func (t *Table) Patch(w http.ResponseWriter, r *http.Request, id string) error {
 	s, err := t.Find(id)
 	if err != nil {
@@ -147,9 +152,8 @@ func (t *Table) Patch(w http.ResponseWriter, r *http.Request, id string) error {
 	return s.frame.patches.serve(w, r, s)
 }
 
-// Delete ends a session (RFC 9725 section 4.2). If-Match is ignored, and a
-// session that ended of late is no error: clients close DTLS first and say
-// DELETE afterwards.
+// Delete ends a session (RFC 9725 section 4.2). It ignores If-Match. Deleting a
+// recently ended session succeeds, because clients close DTLS before they send DELETE.
 func (t *Table) Delete(w http.ResponseWriter, r *http.Request, id string) error {
 	s, err := t.Find(id)
 	switch {
@@ -167,8 +171,8 @@ func (t *Table) Delete(w http.ResponseWriter, r *http.Request, id string) error 
 	return nil
 }
 
-// await waits for the end of all that a session held, so that whoever said
-// DELETE may publish again at once, but not for longer than limit.
+// await waits up to limit for the session to release its resources, so that the client
+// can publish again immediately after DELETE.
 func (s *Session) await(ctx context.Context, limit time.Duration) {
 	timeout := time.NewTimer(limit)
 	defer timeout.Stop()
@@ -179,7 +183,8 @@ func (s *Session) await(ctx context.Context, limit time.Duration) {
 	}
 }
 
-// RemoteAddr is where a request came from; the zero Addr when that is not known.
+// RemoteAddr returns the client address of a request, or the zero Addr if it is
+// unknown.
 func RemoteAddr(r *http.Request) netip.Addr {
 	from, err := netip.ParseAddrPort(r.RemoteAddr)
 	if err != nil {

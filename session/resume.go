@@ -23,41 +23,42 @@ const (
 )
 
 const (
-	// maxResumes bounds the connections revived at a time in a Table.
+	// maxResumes limits the DTLS connections that are resumed concurrently.
 	maxResumes = 64
-	// resumeTimeout bounds one; it takes well below a millisecond on an idle machine.
+	// resumeTimeout limits one resumption, which takes well under a millisecond on an
+	// idle machine.
 	resumeTimeout = 500 * time.Millisecond
-	// resumeInterval is how often one viewer's records can make work: a forged alert
-	// costs as much as a real one.
+	// resumeInterval is the minimum time between two resumptions for one viewer's
+	// alerts, because a forged alert costs as much as a real one.
 	resumeInterval = time.Second
 )
 
-// lateAlert is a viewer's late alert: one that came when no connection was there
-// to open it. Only the last one is kept.
+// lateAlert holds an encrypted alert that arrived when no DTLS connection existed to
+// decrypt it. Only the latest one is kept.
 type lateAlert struct {
 	record []byte
-	busy   bool      // a goroutine looks into one
-	next   time.Time // not before
+	busy   bool      // a goroutine is decrypting an alert
+	next   time.Time // earliest time of the next resumption
 }
 
-// handleDTLS takes a datagram of DTLS records. Mux read loop only.
+// handleDTLS handles a datagram of DTLS records. It runs on the mux's read loop.
 func (v *viewer) handleDTLS(b []byte) {
 	seen := inspectRecords(b)
 	v.mu.Lock()
 	if v.phase == phaseIdle && !v.active && b[0] == recordHandshake {
-		v.requestHandshake() // as server the ClientHello starts it
+		v.requestHandshake() // as server, start on the ClientHello
 	}
 	var resend []byte
 	switch v.phase {
 	case phaseWaiting, phaseHandshaking:
 		v.diag.ReceivedDTLS(b)
-		if seen.data { // never before the end of a handshake, and the DTLS stack would wait for a reader of it
+		if seen.data { // invalid during a handshake, and the DTLS stack would block until it is read
 			v.t.mux.drop(DropDTLS)
 			break
 		}
 		v.keep(seen.alert)
 		if v.phase == phaseHandshaking {
-			v.push(b) // or has it from begin already: the stack knows a repetition
+			v.push(b) // the DTLS stack ignores duplicates
 			break
 		}
 		v.bufferHello(b)
@@ -70,15 +71,15 @@ func (v *viewer) handleDTLS(b []byte) {
 	to := v.pair
 	v.mu.Unlock()
 	if resend != nil {
-		_, _ = v.t.mux.Send(resend, to) // as lost as the one before
+		_, _ = v.t.mux.Send(resend, to) // a failed write is like packet loss
 	}
 }
 
-// handleLateRecords looks at records that come after the handshake. An alert may be the
-// viewer's good-bye. The last message of a handshake says that the viewer may
-// have missed our last flight (RFC 6347 section 4.2.4): it is returned, to be
-// sent again byte by byte, so that no record number is used for two things.
-// V.mu is held.
+// handleLateRecords handles records that arrive after the handshake. An alert may be
+// the viewer's close_notify. A repeated Finished message means that the viewer may have
+// missed the gateway's last flight (RFC 6347 section 4.2.4). That flight is returned
+// for the caller to resend unchanged, so that no record number is used for two
+// different records. The caller holds v.mu.
 func (v *viewer) handleLateRecords(seen recordSummary) (resend []byte) {
 	switch {
 	case !seen.valid:
@@ -103,20 +104,21 @@ func (v *viewer) push(b []byte) {
 	}
 }
 
-// keep remembers an alert, in case the connection is dropped before it has read
-// it. v.mu is held.
+// keep saves an alert in case the connection is dropped before it has read it. The
+// caller holds the viewer's lock.
 func (v *viewer) keep(alert []byte) {
 	if alert != nil {
 		v.alerts.record = slices.Clone(alert)
 	}
 }
 
-// recordSummary is what can be seen of a datagram of DTLS records without keys.
+// recordSummary describes a DTLS datagram as far as is possible without keys.
 type recordSummary struct {
-	// legal: nothing in it that an honest viewer does not send after the handshake,
-	// as are plain-text alerts and application data, which anybody can forge.
+	// valid is set if the datagram holds only records that a viewer may send after the
+	// handshake. That excludes unencrypted alerts and application data, which can be
+	// forged.
 	valid    bool
-	alert    []byte // the first encrypted one
+	alert    []byte // the first encrypted alert
 	finished bool   // there is an encrypted handshake message
 	data     bool   // there is application data
 }
@@ -150,14 +152,14 @@ func inspectRecords(b []byte) (seen recordSummary) {
 	return seen
 }
 
-// dropConn drops the connection but for what a late alert needs. Only the
-// goroutine of the join calls it.
+// dropConn discards the DTLS connection and keeps only the state needed to resume it.
+// Only the handshake goroutine calls it.
 func (v *viewer) dropConn(j *handshake, conn *dtls.Conn) {
-	// Muted first: Close would send close_notify. The state is taken after that,
-	// so that no record number can be used twice.
+	// Mute first, because Close would send close_notify. Read the state afterwards, so
+	// that no record number can be used twice.
 	j.pipe.Mute()
 	st, ok := conn.ConnectionState()
-	_ = conn.Close() // of a muted pipe
+	_ = conn.Close() // muted, so nothing is sent
 	v.mu.Lock()
 	if ok {
 		st.PeerCertificates, st.IdentityHint, st.SessionID = nil, nil, nil
@@ -170,13 +172,13 @@ func (v *viewer) dropConn(j *handshake, conn *dtls.Conn) {
 		v.processAlert(time.Now())
 	}
 	v.mu.Unlock()
-	if closed { // while it was dropped: close left the rest to us
+	if closed { // Close ran meanwhile and left the alert to this goroutine
 		v.sendCloseNotify()
 	}
 }
 
-// processAlert looks into the kept alert, on a goroutine of its own, unless it is too
-// soon for that; then the sweeper comes back to it. v.mu is held.
+// processAlert decrypts the saved alert on a new goroutine. If a rate or concurrency
+// limit prevents that, Sweep tries again later. The caller holds v.mu.
 func (v *viewer) processAlert(now time.Time) {
 	a := &v.alerts
 	if a.record == nil || a.busy || v.state == nil || now.Before(a.next) {
@@ -210,28 +212,30 @@ func (v *viewer) retryAlert(now time.Time) {
 	}
 }
 
-// decryptAlert decrypts a late alert; true when it ends the connection.
+// decryptAlert passes a late alert to a resumed connection and reports whether it
+// closed the connection.
 func (v *viewer) decryptAlert(record []byte) bool {
 	v.resumeMu.Lock()
 	defer v.resumeMu.Unlock()
 	conn, p, err := v.resume()
 	if err != nil {
-		v.t.log.Warn("DTLS not resumed", "session", v.s.publicID, "err", err)
+		v.t.log.Warn("cannot resume DTLS", "session", v.s.publicID, "err", err)
 		return false
 	}
 	v.mu.Lock()
 	from := v.pair
 	v.mu.Unlock()
-	// Only now: an alert during the "handshake" would fail it. The pipe ends behind
-	// this one record, and so does Read.
+	// Push only now, because an alert during the resumed handshake would fail it. The
+	// pipe ends after this record, which makes Read return.
 	p.Push(record, from)
 	_ = conn.SetReadDeadline(time.Now().Add(resumeTimeout)) // never fails
 	_, _ = conn.Read(make([]byte, 64))
 	p.Mute()
-	// Read says EOF in either case; Write knows whether an alert closed the connection.
+	// Read returns EOF either way, but Write reveals whether an alert closed the
+	// connection.
 	_, err = conn.Write(nil)
 	ended := errors.Is(err, dtls.ErrConnClosed)
-	_ = conn.Close() // of a muted pipe
+	_ = conn.Close() // muted, so nothing is sent
 	if ended {
 		v.mu.Lock()
 		v.peerClosed = true
@@ -240,11 +244,12 @@ func (v *viewer) decryptAlert(record []byte) bool {
 	return ended
 }
 
-// sendCloseNotify says close_notify on behalf of a dropped connection.
+// sendCloseNotify resumes the dropped connection to send close_notify, unless the
+// viewer has closed it.
 func (v *viewer) sendCloseNotify() {
-	// The slot comes before reviving, as in hear: farewells that held reviving
-	// while alerts of the same viewers held every slot would wait for each other.
-	v.t.revivals <- struct{}{} // bounded work, so this wait is short
+	// Take the slot before resumeMu, as processAlert does. Otherwise this could hold
+	// resumeMu while alerts that need it hold every slot.
+	v.t.revivals <- struct{}{} // resumptions are short, so this wait is too
 	defer func() { <-v.t.revivals }()
 	v.resumeMu.Lock()
 	defer v.resumeMu.Unlock()
@@ -256,14 +261,15 @@ func (v *viewer) sendCloseNotify() {
 	}
 	conn, _, err := v.resume()
 	if err != nil {
-		v.t.log.Warn("DTLS not resumed", "session", v.s.publicID, "err", err)
+		v.t.log.Warn("cannot resume DTLS", "session", v.s.publicID, "err", err)
 		return
 	}
-	_ = conn.Close() // says close_notify; what is lost is lost
+	_ = conn.Close() // sends close_notify, best effort
 }
 
-// resume makes a short-lived connection from the kept state, which reads one
-// datagram. v.reviving is held: record numbers are counted in the state.
+// resume creates a short-lived connection from the saved state. The connection reads at
+// most one datagram. The caller holds v.resumeMu, because the state includes the record
+// numbers.
 func (v *viewer) resume() (*dtls.Conn, *Pipe, error) {
 	v.mu.Lock()
 	to, st := net.UDPAddrFromAddrPort(v.pair), v.state
@@ -274,12 +280,12 @@ func (v *viewer) resume() (*dtls.Conn, *Pipe, error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("session: resume DTLS: %w", err)
 	}
-	// Sends nothing: the state is that of a finished handshake.
-	ctx, cancel := context.WithTimeout(context.Background(), resumeTimeout) //nolint:forbidigo // a short piece of work of our own
+	// This sends nothing, because the state is that of a finished handshake.
+	ctx, cancel := context.WithTimeout(context.Background(), resumeTimeout) //nolint:forbidigo // short internal work that belongs to no request
 	defer cancel()
 	if err := conn.HandshakeContext(ctx); err != nil {
 		p.Mute()
-		_ = conn.Close() // of a muted pipe
+		_ = conn.Close() // muted, so nothing is sent
 		return nil, nil, fmt.Errorf("session: resume DTLS: %w", err)
 	}
 	return conn, p, nil

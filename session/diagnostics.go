@@ -8,9 +8,8 @@ import (
 	"time"
 )
 
-// noticeAfter is how long a step of connecting may take before its absence is
-// shown as the cause of a session that still waits for it. With the sweeper's
-// second it is 4 s at most.
+// noticeAfter is how long a connection step may take before it is reported as the
+// session's problem. With the sweeper's one-second period, the report comes within 4 s.
 const noticeAfter = 3 * time.Second
 
 // Peers check consent at random intervals of 4 to 6 s (RFC 7675 section 5.1), and
@@ -23,7 +22,7 @@ const (
 	lostAfter = 3500 * time.Millisecond
 )
 
-// Alerts of DTLS that name a cause (RFC 5246 section 7.2).
+// DTLS alert descriptions that identify a cause (RFC 5246 section 7.2).
 const (
 	alertBadCertificate       = 42
 	alertCertificateUnknown   = 46
@@ -31,24 +30,24 @@ const (
 	alertInsufficientSecurity = 71
 )
 
-// diag is what was seen on the wire of a session that connects. The mux's
-// read loop and whoever sends write it, the sweeper reads it.
+// diagnostics records what was observed on the wire for one session. The mux's read
+// loop and the senders write it, and the sweeper reads it.
 type diag struct {
-	checks   atomic.Uint64 // connectivity checks that name the session, good or not
-	profiles atomic.Int32  // of a ClientHello: a profileVerdict
-	alertIn  atomic.Int32  // last plain fatal alert of the peer, and one; 0: none
-	alertOut atomic.Int32  // last one of ours
+	checks   atomic.Uint64 // connectivity checks for the session, valid or not
+	profiles atomic.Int32  // the profileMatch of the peer's ClientHello
+	alertIn  atomic.Int32  // description of the peer's last unencrypted fatal alert, plus one; 0 if none
+	alertOut atomic.Int32  // the same for alerts that the gateway sent
 
-	// answered: the peer has shown that what we send arrives. A full agent nominates
-	// a pair, and begins DTLS, only when its check was answered.
+	// answered is set once the peer has shown that it receives the gateway's packets. A
+	// full agent nominates a pair and starts DTLS only after a response to its check.
 	answered     atomic.Bool
-	relayRefused atomic.Bool  // a relay has refused the peer
-	first        atomic.Int64 // unix nanoseconds of the first check that was in order
-	accepted     atomic.Int64 // unix nanoseconds of the last one
-	interval     atomic.Int64 // the longest time between two of them
+	relayRefused atomic.Bool  // a TURN server has refused the peer
+	first        atomic.Int64 // time of the first valid check, in Unix nanoseconds
+	accepted     atomic.Int64 // time of the last valid check, in Unix nanoseconds
+	interval     atomic.Int64 // longest interval between two valid checks
 }
 
-// CheckAccepted takes note of a check that was in order.
+// CheckAccepted records a valid connectivity check.
 func (e *diag) CheckAccepted(nominated bool) {
 	if nominated {
 		e.answered.Store(true)
@@ -60,9 +59,9 @@ func (e *diag) CheckAccepted(nominated bool) {
 	}
 }
 
-// pathLost tells whether the way to a connected peer is gone, of whom anything was
-// heard then for the last time: checks should have come since. One who makes
-// none while it sends, like ffmpeg, is never lost: it may just be silent.
+// pathLost reports whether the path to a connected peer is lost, that is, whether a
+// check is overdue since lastReceived. A peer that sends media without checks, like
+// ffmpeg, is allowed a correspondingly long silence, because it may only have paused.
 func (e *diag) pathLost(now, lastReceived time.Time) bool {
 	last := unixTime(e.accepted.Load())
 	interval := max(time.Duration(e.interval.Load()), lastReceived.Sub(last))
@@ -73,17 +72,17 @@ func (e *diag) pathLost(now, lastReceived time.Time) bool {
 	return !last.IsZero() && now.Sub(lastReceived) >= max(lostAfter, interval+interval/4)
 }
 
-// profileMatch is what a ClientHello says of SRTP protection profiles.
+// profileMatch classifies the SRTP protection profiles in a ClientHello.
 type profileMatch int32
 
 const (
 	profilesUnknown profileMatch = iota
 	profilesCommon
-	profilesUnsupported // none that we know
+	profilesUnsupported // none that the gateway supports
 )
 
-// waitingCause names what a session lacks that was created then and passed its
-// first check at first (zero: never), "" as long as there is no hurry.
+// waitingCause returns why the session has not connected yet, or "" if it is too early
+// to tell. The argument first is the time of the first valid check, or zero.
 func (s *Session) waitingCause(e *diag, now, created, first time.Time) Cause {
 	switch {
 	case first.IsZero() && now.Sub(created) < noticeAfter:
@@ -97,14 +96,15 @@ func (s *Session) waitingCause(e *diag, now, created, first time.Time) Cause {
 	}
 }
 
-// noICECause tells the ways apart in which ICE does not come about.
+// noICECause returns the most likely reason why no valid connectivity check has
+// arrived.
 func (s *Session) noICECause(e *diag, now time.Time) Cause {
 	ufrag := s.remoteCredentials().UFrag
 	switch {
 	case e.checks.Load() > 0, ufrag != "" && s.t.mux.Traces.Has([]byte(ufrag), now):
 		return CauseICERefused
 	case e.relayRefused.Load(), s.relayRefused(now):
-		e.relayRefused.Store(true) // it may try once
+		e.relayRefused.Store(true) // remember it: the peer may not try again
 		return CauseRelayRefused
 	case isPublic(s.from) && !slices.ContainsFunc(s.t.candidates, func(a netip.AddrPort) bool { return isPublic(a.Addr()) }):
 		return CausePrivateAddress
@@ -113,17 +113,16 @@ func (s *Session) noICECause(e *diag, now time.Time) Cause {
 	}
 }
 
-// carrierNAT are the addresses that providers share out behind a NAT of theirs.
+// carrierNAT is the shared address space for carrier-grade NAT.
 var carrierNAT = netip.MustParsePrefix("100.64.0.0/10")
 
-// isPublic tells whether an address is one of the internet.
+// isPublic reports whether a is routable on the internet.
 func isPublic(a netip.Addr) bool {
 	a = a.Unmap()
 	return a.IsGlobalUnicast() && !a.IsPrivate() && !carrierNAT.Contains(a)
 }
 
-// timeoutCause tells the ways apart in which DTLS does not come about after checks that
-// were in order.
+// timeoutCause returns why DTLS has not completed although valid checks arrived.
 func (e *diag) timeoutCause() Cause {
 	if e.answered.Load() {
 		return CauseDTLSTimeout
@@ -131,25 +130,25 @@ func (e *diag) timeoutCause() Cause {
 	return CauseOneWay
 }
 
-// failureCause refines the cause of a failed handshake.
+// failureCause returns the most specific cause of a failed handshake.
 func (e *diag) failureCause() Cause {
 	in, out := e.alertIn.Load()-1, e.alertOut.Load()-1
 	switch {
 	case profileMatch(e.profiles.Load()) == profilesUnsupported:
 		return CauseNoProfile
 	case profileMatch(e.profiles.Load()) == profilesUnknown && (in == alertInsufficientSecurity || out == alertInsufficientSecurity):
-		// We were the client, with suites that every server has: what is not
-		// secure enough in such a handshake is SRTP.
+		// The gateway was the client and offered cipher suites that every server
+		// supports, so insufficient_security refers to the SRTP profiles.
 		return CauseNoProfile
 	case in == alertBadCertificate, in == alertCertificateUnknown, in == alertUnknownCA:
-		return CauseFingerprint // ours, seen from there
+		return CauseFingerprint // the peer rejected the gateway's certificate
 	default:
 		return CauseDTLSFailed
 	}
 }
 
-// ReceivedDTLS looks at a datagram of DTLS records from the peer. Nothing of it is
-// proven: it may name a cause, never end a session.
+// ReceivedDTLS inspects a DTLS datagram from the peer. The datagram is not
+// authenticated, so it may determine a cause but must never end a session.
 func (e *diag) ReceivedDTLS(b []byte) {
 	e.answered.Store(true)
 	if a := fatalAlert(b); a != 0 {
@@ -161,15 +160,15 @@ func (e *diag) ReceivedDTLS(b []byte) {
 	}
 }
 
-// SentDTLS looks at a datagram to the peer.
+// SentDTLS inspects a DTLS datagram sent to the peer.
 func (e *diag) SentDTLS(b []byte) {
 	if a := fatalAlert(b); a != 0 {
 		e.alertOut.Store(a)
 	}
 }
 
-// fatalAlert is the description of an unencrypted fatal alert, and one; 0 for
-// anything else.
+// fatalAlert returns the description of an unencrypted fatal alert plus one, or 0 if b
+// is anything else.
 func fatalAlert(b []byte) int32 {
 	const fatal = 2
 	if len(b) == recordHeader+2 && b[0] == recordAlert && b[3] == 0 && b[4] == 0 && b[recordHeader] == fatal {
@@ -178,9 +177,9 @@ func fatalAlert(b []byte) int32 {
 	return 0
 }
 
-// helloProfiles reads the use_srtp extension (RFC 5764 section 4.1.1) of a
-// handshake message that is a ClientHello. One that comes in fragments is not
-// put together: then nothing is known.
+// helloProfiles classifies the use_srtp extension (RFC 5764 section 4.1.1) of a
+// ClientHello message. It does not reassemble fragments, and returns profilesUnknown
+// for them.
 func helloProfiles(b []byte) profileMatch {
 	const header, useSRTP = 12, 14
 	if len(b) < header || b[6] != 0 || b[7] != 0 || b[8] != 0 { // fragment offset
@@ -215,10 +214,10 @@ func helloProfiles(b []byte) profileMatch {
 		}
 		return profilesUnsupported
 	}
-	return profilesUnsupported // none at all
+	return profilesUnsupported // no use_srtp extension
 }
 
-// fieldReader takes fields off the front of b; short: there were not enough.
+// fieldReader consumes fields from the front of b. It sets short if b runs out.
 type fieldReader struct {
 	b     []byte
 	short bool

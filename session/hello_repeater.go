@@ -9,34 +9,33 @@ import (
 	"github.com/pion/ice/v4"
 )
 
-// publisherConn is the publishers' part of the media socket.
+// publisherConn is the publishers' share of the media socket.
 type publisherConn interface {
 	net.PacketConn
 	ice.AddrPortReaderWriter
 }
 
-// helloRepeats are the waits before a ClientHello is sent again.
+// helloRepeats lists the delays between retransmissions of a ClientHello.
 var helloRepeats = [...]time.Duration{40 * time.Millisecond, 50 * time.Millisecond, 100 * time.Millisecond, 200 * time.Millisecond}
 
-// helloRepeater sends a ClientHello again, and soon, until the other side says
-// something in DTLS. ffmpeg (setup:passive) begins to listen a moment after the
-// ClientHello reached it; by DTLS's own timer it would get the next a second
-// later. Shorter timers for the whole handshake are no way out: a flight that
-// reaches ffmpeg 9 after its handshake makes it wait for a datagram before
-// every packet it sends from then on, which stops its media.
+// helloRepeater retransmits a ClientHello at short intervals until the peer sends a
+// DTLS record. ffmpeg (setup:passive) starts listening shortly after the first
+// ClientHello reaches it, and DTLS would retransmit only a second later. Shortening all
+// handshake timers does not work: if a flight reaches ffmpeg 9 after its handshake, it
+// waits for a datagram before every packet it sends, which stops its media.
 type helloRepeater struct {
 	publisherConn
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	waiting map[netip.AddrPort]*pendingHello
 	closed  bool
 }
 
-// pendingHello is a ClientHello that was not answered yet.
+// pendingHello is a ClientHello that has not been answered yet.
 type pendingHello struct {
 	record []byte
 	timer  *time.Timer
-	sent   int // repeats
+	sent   int // retransmissions so far
 }
 
 func newHelloRepeater(side publisherConn) *helloRepeater {
@@ -106,7 +105,7 @@ func (r *helloRepeater) repeat(h *pendingHello, to netip.AddrPort) {
 	if r.waiting[to] != h {
 		return
 	}
-	_, _ = r.publisherConn.WriteToAddrPort(h.record, to) // as lost as the one before
+	_, _ = r.publisherConn.WriteToAddrPort(h.record, to) // a failed write is like packet loss
 	if h.sent++; h.sent == len(helloRepeats) {
 		delete(r.waiting, to)
 		return
@@ -120,7 +119,7 @@ func (r *helloRepeater) answered(from netip.AddrPort) {
 	r.stopLocked(from)
 }
 
-// stopLocked is called with the lock held.
+// stopLocked stops the retransmissions to an address. The caller holds r.mu.
 func (r *helloRepeater) stopLocked(to netip.AddrPort) {
 	if h := r.waiting[to]; h != nil {
 		h.timer.Stop()
@@ -128,8 +127,8 @@ func (r *helloRepeater) stopLocked(to netip.AddrPort) {
 	}
 }
 
-// isClientHello tells an unencrypted handshake record that begins with a
-// ClientHello (RFC 6347 section 4.1 and 4.3.2).
+// isClientHello reports whether b is an unencrypted handshake record that starts with a
+// ClientHello (RFC 6347 sections 4.1 and 4.3.2).
 func isClientHello(b []byte) bool {
 	const handshake, clientHello, header = 22, 1, 13
 	return len(b) > header && b[0] == handshake && b[3] == 0 && b[4] == 0 && b[header] == clientHello

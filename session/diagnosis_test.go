@@ -76,7 +76,7 @@ func TestPresentCauses(t *testing.T) {
 		t.Errorf("got %+v (%v) of a session that ended", i, err)
 	}
 	for line, want := range map[string]int{
-		"session in trouble": 3, "session is well again": 1, "cause=no-ice": 1, "cause=no-keyframe": 2, "session ended": 1,
+		"session in trouble": 3, "session recovered": 1, "cause=no-ice": 1, "cause=no-keyframe": 2, "session ended": 1,
 	} {
 		if got := strings.Count(log.String(), line); got != want {
 			t.Errorf("the log has %d times %q, want %d:\n%s", got, line, want, log)

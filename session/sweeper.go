@@ -7,34 +7,32 @@ import (
 )
 
 const (
-	// slotTime is how far apart the slots of a wheel are looked at, where there
-	// are several.
+	// slotTime is the interval between the sweeps of two adjacent slots.
 	slotTime = 20 * time.Millisecond
-	// sweepBatch is how many sessions are looked at in one go. Then whoever has a
-	// packet to send comes first: a core may have to do both.
+	// sweepBatch is how many sessions are swept before yielding the processor, which
+	// may also have packets to send.
 	sweepBatch = 32
 )
 
-// wheel spreads sessions over the time between two looks at each of them, so
-// that looking at thousands is no burst in which no packet is sent. Entering
-// and leaving cost the same however many there are. It is guarded by its
-// Table's lock.
+// wheel spreads sessions over the sweep period, so that sweeping thousands of them does
+// not delay packets in one burst. The cost of adding and removing does not depend on
+// the number of sessions. The Table's lock guards it.
 type wheel struct {
 	slots  [][]*Session
-	step   time.Duration // from one slot to the next
-	cursor int           // the slot that comes next
+	step   time.Duration // interval between two slots
+	cursor int           // the next slot to sweep
 }
 
-// wheelPosition is where a session is in a wheel.
+// wheelPosition is the position of a session in a wheel.
 type wheelPosition struct{ slot, index int }
 
-// newWheel makes a wheel that turns once in a time.
+// newWheel returns a wheel that visits each slot once in the given period.
 func newWheel(every time.Duration) wheel {
 	n := max(1, int(every/slotTime))
 	return wheel{slots: make([][]*Session, n), step: every / time.Duration(n)}
 }
 
-// add puts a session where the fewest are.
+// add puts a session in the emptiest slot.
 func (w *wheel) add(s *Session) {
 	least := 0
 	for i := range w.slots {
@@ -46,7 +44,7 @@ func (w *wheel) add(s *Session) {
 	w.slots[least] = append(w.slots[least], s)
 }
 
-// remove takes out a session that has entered.
+// remove removes a session that is in the wheel.
 func (w *wheel) remove(s *Session) {
 	slot := w.slots[s.position.slot]
 	last := len(slot) - 1
@@ -56,16 +54,17 @@ func (w *wheel) remove(s *Session) {
 	w.slots[s.position.slot] = slot[:last]
 }
 
-// advance moves the hand on and returns the slot it stood on.
+// advance returns the slot at the cursor and moves the cursor forward.
 func (w *wheel) advance() (slot int) {
 	slot = w.cursor
 	w.cursor = (w.cursor + 1) % len(w.slots)
 	return slot
 }
 
-// nextBatch fills batch with sessions of a slot, from an index down, and returns the
-// index to go on from. Downwards nobody is missed who is there all the time: one
-// who leaves is replaced by the last, who was there first.
+// nextBatch fills batch with the sessions of a slot below index from, and returns their
+// number and the index to continue from. Iterating downwards misses no session despite
+// concurrent removals, because remove fills the gap with the last session, which has
+// already been visited.
 func (w *wheel) nextBatch(slot, from int, batch []*Session) (n, next int) {
 	sessions := w.slots[slot]
 	from = min(from, len(sessions))
@@ -73,8 +72,8 @@ func (w *wheel) nextBatch(slot, from int, batch []*Session) (n, next int) {
 	return copy(batch, sessions[next:from]), next
 }
 
-// sweep lets every session look at the clock. One goroutine and no timer does
-// for all of them.
+// sweep runs the periodic checks of all sessions on one goroutine, so that no session
+// needs a timer.
 func (t *Table) sweep() {
 	tick := time.NewTicker(t.wheel.step)
 	defer tick.Stop()
@@ -87,8 +86,8 @@ func (t *Table) sweep() {
 		}
 		now := time.Now()
 		due := int64(now.Sub(started) / t.wheel.step)
-		// Ticks are lost when the machine is busy; the slots' turns are not,
-		// though nobody is looked at twice.
+		// A busy machine drops ticks. Catch up on the missed slots, but sweep none
+		// twice.
 		for range min(due-done, int64(len(t.wheel.slots))) {
 			t.sweepSlot(now)
 		}
@@ -97,7 +96,7 @@ func (t *Table) sweep() {
 	}
 }
 
-// sweepSlot looks at the sessions whose turn it is.
+// sweepSlot sweeps the sessions in the next slot.
 func (t *Table) sweepSlot(now time.Time) {
 	t.mu.Lock()
 	slot := t.wheel.advance()
@@ -119,8 +118,8 @@ func (t *Table) sweepSlot(now time.Time) {
 	}
 }
 
-// expireEnded drops ended sessions from memory, some at a time. They end in the order
-// of t.order.
+// expireEnded removes up to expireBatch ended sessions that are older than
+// endedRetention.
 func (t *Table) expireEnded(now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -134,6 +133,6 @@ func (t *Table) expireEnded(now time.Time) {
 	}
 	t.order = slices.Delete(t.order, 0, n)
 	if len(t.order) == 0 {
-		t.order, t.ended = nil, make(map[string]endedRecord) // maps never shrink by themselves
+		t.order, t.ended = nil, make(map[string]endedRecord) // maps never shrink
 	}
 }

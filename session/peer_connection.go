@@ -16,19 +16,19 @@ import (
 )
 
 const (
-	// replayWindow is in packets. OBS sends lost packets again as they were,
-	// under their old numbers: the usual 64 packets would refuse most of them.
+	// replayWindow is the SRTP replay window, in packets. OBS retransmits lost packets
+	// with their original sequence numbers, and the usual window of 64 would reject
+	// most of them.
 	replayWindow = 1024
-	// gatherTimeout bounds the wait for pion to listen to new ICE credentials.
+	// gatherTimeout limits the wait for pion to start accepting new ICE credentials.
 	gatherTimeout = 2 * time.Second
 )
 
 var errGather = errors.New("session: pion did not gather in time")
 
-// peerMux is the UDP mux of all publishers as the ice package sees it. It has
-// one address of each family, not one for each address of the node: pion would
-// keep a goroutine and a buffer for each, and the candidates of our answers do
-// not come from here.
+// peerMux is the ice.UDPMux that all publishers share. It reports one address per IP
+// family instead of every address of the node, because pion keeps a goroutine and a
+// buffer for each. The candidates in answers do not come from here.
 type peerMux struct {
 	*ice.UDPMuxDefault
 	addrs []net.Addr
@@ -53,7 +53,7 @@ func newPeerMux(side publisherConn, logs pionLogs) (*peerMux, error) {
 // GetListenAddresses implements ice.UDPMux.
 func (m *peerMux) GetListenAddresses() []net.Addr { return m.addrs }
 
-// peerCertificate is the node's certificate as pion wants it.
+// peerCertificate converts the node's certificate to pion's type.
 func peerCertificate(c tls.Certificate) (webrtc.Certificate, error) {
 	leaf := c.Leaf
 	if leaf == nil {
@@ -68,7 +68,7 @@ func peerCertificate(c tls.Certificate) (webrtc.Certificate, error) {
 	return webrtc.CertificateFromX509(c.PrivateKey, leaf), nil
 }
 
-// settings are those of one publisher's PeerConnection.
+// settings returns the pion settings for one publisher's PeerConnection.
 func (i *ingest) settings(in *inbound) webrtc.SettingEngine {
 	se := webrtc.SettingEngine{LoggerFactory: i.logs, BufferFactory: in.buffer}
 	se.SetLite(true)
@@ -76,8 +76,8 @@ func (i *ingest) settings(in *inbound) webrtc.SettingEngine {
 	se.SetNetworkTypes([]webrtc.NetworkType{webrtc.NetworkTypeUDP4, webrtc.NetworkTypeUDP6})
 	se.SetIncludeLoopbackCandidate(true)
 	se.SetICEMulticastDNSMode(ice.MulticastDNSModeDisabled)
-	// The mux hears all that comes; see publisher.sweep. Pion's own limits would
-	// not tell a publisher that pauses from one that is gone.
+	// Publisher.Sweep detects timeouts from all traffic that the mux sees. Pion's own
+	// timeouts could not distinguish a paused publisher from a lost one.
 	se.SetICETimeouts(0, 0, 0)
 	se.SetDTLSInsecureSkipHelloVerify(true) // ICE has verified the address
 	se.SetSRTPProtectionProfiles(
@@ -87,10 +87,10 @@ func (i *ingest) settings(in *inbound) webrtc.SettingEngine {
 	return se
 }
 
-// newPeer makes the PeerConnection of one publisher. It knows no codec and no
-// extension but those of the plan, so that it cannot answer anything else, and
-// has no interceptors: retransmissions are asked for by package sfu, reports
-// and transport-wide feedback are written by publisher.
+// newPeer creates the PeerConnection of one publisher. It registers only the codecs and
+// extensions of the plan, so that pion cannot answer with others. It has no
+// interceptors: package sfu requests retransmissions, and Publisher sends reports and
+// transport-wide feedback.
 func (i *ingest) newPeer(plan *IngestPlan, in *inbound) (*webrtc.PeerConnection, error) {
 	var me webrtc.MediaEngine
 	for _, c := range plan.Codecs {
@@ -109,7 +109,7 @@ func (i *ingest) newPeer(plan *IngestPlan, in *inbound) (*webrtc.PeerConnection,
 		webrtc.WithInterceptorRegistry(&interceptor.Registry{}))
 	pc, err := api.NewPeerConnection(webrtc.Configuration{Certificates: []webrtc.Certificate{i.peerCert}})
 	if err != nil {
-		return nil, fmt.Errorf("session: make a peer connection: %w", err)
+		return nil, fmt.Errorf("session: create peer connection: %w", err)
 	}
 	return pc, nil
 }
@@ -140,20 +140,20 @@ func registerCodec(me *webrtc.MediaEngine, c Codec) error {
 	return nil
 }
 
-// answerOffer lets pion answer an offer and waits until it listens to the ICE
-// credentials of its answer, which is returned as pion wrote it.
+// answerOffer returns pion's unmodified answer to offer, once pion accepts checks with
+// the answer's ICE credentials.
 func answerOffer(pc *webrtc.PeerConnection, offer string) (string, error) {
 	err := pc.SetRemoteDescription(webrtc.SessionDescription{Type: webrtc.SDPTypeOffer, SDP: offer})
 	if err != nil {
-		return "", fmt.Errorf("session: hand the offer to pion: %w", err)
+		return "", fmt.Errorf("session: set remote description: %w", err)
 	}
 	gathered := webrtc.GatheringCompletePromise(pc)
 	answer, err := pc.CreateAnswer(nil)
 	if err != nil {
-		return "", fmt.Errorf("session: let pion answer: %w", err)
+		return "", fmt.Errorf("session: create answer: %w", err)
 	}
 	if err := pc.SetLocalDescription(answer); err != nil {
-		return "", fmt.Errorf("session: hand the answer to pion: %w", err)
+		return "", fmt.Errorf("session: set local description: %w", err)
 	}
 	select {
 	case <-gathered:
@@ -163,9 +163,9 @@ func answerOffer(pc *webrtc.PeerConnection, offer string) (string, error) {
 	}
 }
 
-// announceSSRCs makes every m-section announce an SSRC. Where none is announced pion
-// takes packets apart by guessing, makes transceivers and probes; inbound knows
-// better, and without the guesses pion stays out of the way.
+// announceSSRCs adds a placeholder SSRC to every m-section that has none. Otherwise
+// pion would probe incoming packets and create transceivers for them, although inbound
+// already demultiplexes them.
 func announceSSRCs(offer *sdp.SessionDescription) {
 	for n, media := range offer.MediaDescriptions {
 		if _, ok := media.Attribute(sdp.AttrKeySSRC); !ok {
@@ -174,7 +174,7 @@ func announceSSRCs(offer *sdp.SessionDescription) {
 	}
 }
 
-// SetCredentials writes new ICE credentials into an offer.
+// SetCredentials replaces all ICE credentials in a session description.
 func SetCredentials(offer *sdp.SessionDescription, c Credentials) {
 	replace := func(attributes []sdp.Attribute) {
 		for i := range attributes {
@@ -192,8 +192,8 @@ func SetCredentials(offer *sdp.SessionDescription, c Credentials) {
 	}
 }
 
-// ParseIngestAnswer reads from pion's answer which ICE credentials it uses and, by
-// section, which header extensions were accepted.
+// ParseIngestAnswer returns the ICE credentials in pion's answer and the accepted
+// header extensions of each section.
 func ParseIngestAnswer(answer string) (Credentials, [][]Extension, error) {
 	var parsed sdp.SessionDescription
 	if err := parsed.UnmarshalString(answer); err != nil {

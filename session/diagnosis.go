@@ -6,9 +6,9 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// Lines of the log about causes that come and go: as many a second, and as
-// many at once. A publisher who falls silent before ten thousand viewers is
-// one piece of news, not ten thousand.
+// The rate (per second) and burst of log lines about session problems. Without a limit,
+// a publisher that stops sending to ten thousand viewers would cause ten thousand
+// lines.
 const (
 	problemLogRate  = 2
 	problemLogBurst = 40
@@ -16,14 +16,15 @@ const (
 
 func newProblemLogLimiter() *rate.Limiter { return rate.NewLimiter(problemLogRate, problemLogBurst) }
 
-// poll finds out how a living session is, and tells of it. The sweeper calls it
-// about once a second.
+// poll diagnoses an active session and reports any change. The sweeper calls it about
+// once a second.
 func (s *Session) poll(now time.Time) {
 	s.updateProblem(now)
 	s.emitChanged(now)
 }
 
-// updateProblem finds out what is wrong with a living session, if anything.
+// updateProblem determines the session's current problem. It logs the first occurrence
+// of each cause and the first recovery from it.
 func (s *Session) updateProblem(now time.Time) {
 	c := s.transport.diagnose(now)
 	if c == "" && s.diagnose != nil && s.isLive() {
@@ -54,9 +55,9 @@ func (s *Session) updateProblem(now time.Time) {
 	}
 }
 
-// logProblem tells the operator that a cause has come or gone.
+// logProblem logs that a problem has appeared or cleared.
 func (s *Session) logProblem(c Cause, appeared bool) {
-	log, message := s.t.log.Info, "session is well again"
+	log, message := s.t.log.Info, "session recovered"
 	if appeared {
 		message = "session in trouble"
 	}
@@ -67,7 +68,7 @@ func (s *Session) logProblem(c Cause, appeared bool) {
 		"publication", s.labels.Publication, "cause", string(c))
 }
 
-// statusLocked is the state and the cause that are shown; s.mu is held.
+// statusLocked returns the state and cause to report. The caller holds s.mu.
 func (s *Session) statusLocked() (state string, c Cause) {
 	if s.state == stateEnded {
 		return s.state.String(), s.cause

@@ -16,21 +16,21 @@ import (
 )
 
 const (
-	maxEventSize = 64 << 10 // bytes of an event that are read
+	maxEventSize = 64 << 10 // bytes in one line of the event stream
 	streamRetry  = time.Second
-	// streamRetryMissing is between two attempts when the server says that there are none: a
-	// node says so, too, that is cut off from the one that has the session.
+	// streamRetryMissing is the delay before retrying after the server has refused the
+	// event stream. A node also refuses it while it is cut off from the session's node.
 	streamRetryMissing = 5 * time.Second
 )
 
-// move is what a server says when a session has to go elsewhere.
+// move is the data of a reconnect event, which tells the client to open a new session.
 type move struct {
 	URL string `json:"url"`
 	offsets
 }
 
-// offsets are what the timestamps of a session are ahead of the publisher's; where
-// the server does not say, they are the same.
+// offsets holds how far a session's RTP timestamps are ahead of the publisher's. They
+// are zero if the server does not report them.
 type offsets struct {
 	Video uint32 `json:"rtp_offset"`
 	Audio uint32 `json:"audio_rtp_offset"`
@@ -43,8 +43,9 @@ func (o offsets) of(kind webrtc.RTPCodecType) uint32 {
 	return o.Video
 }
 
-// watchMoves calls told for each move that the server tells of, until ctx ends. What
-// breaks off is read on; broken is called then: the server may be gone.
+// watchMoves calls onMove for each reconnect event until ctx is done. Whenever the
+// stream ends, it calls onBreak, since the server may be gone, and then reopens the
+// stream.
 func (s *ClientSession) watchMoves(ctx context.Context, onMove func(move), onBreak func()) {
 	last := ""
 	for s.events != nil && ctx.Err() == nil {
@@ -62,8 +63,8 @@ func (s *ClientSession) watchMoves(ctx context.Context, onMove func(move), onBre
 
 var errNoEvents = errors.New("session: the server has no events for the session")
 
-// readEvents reads the event stream until it ends or breaks off. errNoEvents when
-// there is none.
+// readEvents reads the event stream until it ends or fails. It returns errNoEvents if
+// the server has no stream for the session.
 func (s *ClientSession) readEvents(ctx context.Context, last *string, onMove func(move)) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, s.events.String(), nil)
 	if err != nil {
@@ -75,9 +76,9 @@ func (s *ClientSession) readEvents(ctx context.Context, last *string, onMove fun
 	}
 	resp, err := s.client.http().Do(request)
 	if err != nil {
-		return nil // as if it had broken off: it is read again
+		return nil // retried like an interrupted stream
 	}
-	defer func() { _ = resp.Body.Close() }() // it was read to its end, or is given up
+	defer func() { _ = resp.Body.Close() }() // the stream is finished or abandoned
 	if resp.StatusCode/100 == 4 {
 		return errNoEvents
 	}
@@ -87,7 +88,8 @@ func (s *ClientSession) readEvents(ctx context.Context, last *string, onMove fun
 	return nil
 }
 
-// parseEvents reads server-sent events (HTML section 9.2.6), of which one matters.
+// parseEvents parses server-sent events (HTML section 9.2.6). It stores the last event
+// ID in last and calls onMove for each reconnect event.
 func parseEvents(r io.Reader, last *string, onMove func(move)) {
 	lines := bufio.NewScanner(r)
 	lines.Buffer(nil, maxEventSize)
@@ -115,8 +117,8 @@ func parseEvents(r io.Reader, last *string, onMove func(move)) {
 	}
 }
 
-// resolve is the endpoint that a move leads to. A server that was asked over TLS may
-// not lead away from it.
+// resolve returns the endpoint to move to, resolved against the current endpoint from.
+// It refuses a downgrade from HTTPS to HTTP.
 func (m move) resolve(from string) (string, error) {
 	if m.URL == "" {
 		return from, nil
@@ -128,9 +130,9 @@ func (m move) resolve(from string) (string, error) {
 	to, err := at.Parse(m.URL)
 	switch {
 	case err != nil:
-		return "", fmt.Errorf("session: read where to go: %w", err)
+		return "", fmt.Errorf("session: parse reconnect URL: %w", err)
 	case to.Host == "" || to.Scheme != "https" && (to.Scheme != "http" || at.Scheme == "https"):
-		return "", fmt.Errorf("session: the server leads to %.40q", to.Scheme)
+		return "", fmt.Errorf("session: refusing reconnect URL with scheme %.40q", to.Scheme)
 	}
 	return to.String(), nil
 }

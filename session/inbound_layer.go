@@ -2,13 +2,14 @@ package session
 
 import "github.com/pion/rtp"
 
-// repairWindow is how far the number of a repaired packet may lie behind the newest
-// of the stream that it belongs to.
+// repairWindow is how far the sequence number of a retransmitted packet may be behind
+// the newest packet of its stream.
 const repairWindow = 1024
 
-// layer tells which layer a packet of an SSRC not seen before begins, nil when
-// it does not say. Publishers say it with the first packets of a stream only
-// (RFC 8852 section 3.3), so what came before them is lost and asked for again.
+// layer returns the layer of a packet with a new SSRC, or nil if the packet does not
+// identify one. Publishers send the rid only in the first packets of a stream (RFC 8852
+// section 3.3). Packets that arrive before one with a rid are dropped and requested
+// again.
 func (s *inboundSection) layer(h *rtp.Header) *inboundLayer {
 	if first := s.layers[0]; first.rid == "" {
 		return first
@@ -16,7 +17,7 @@ func (s *inboundSection) layer(h *rtp.Header) *inboundLayer {
 	return s.layerByRID(h, s.ridID)
 }
 
-// layerByRID finds the layer that a header extension names.
+// layerByRID returns the layer that header extension id names, or nil.
 func (s *inboundSection) layerByRID(h *rtp.Header, id uint8) *inboundLayer {
 	if id == 0 {
 		return nil
@@ -30,9 +31,9 @@ func (s *inboundSection) layerByRID(h *rtp.Header, id uint8) *inboundLayer {
 	return nil
 }
 
-// repairedTrack tells which track a retransmission belongs to, nil when that is not
-// known: by its SSRC, by the rid that it repairs, or else, as RFC 4588 section
-// 5.3 has it, by the number that was asked for.
+// repairedTrack returns the track that an RTX packet belongs to, or nil if it is
+// unknown. It tries the RTX SSRC, then the repaired rid, then the original sequence
+// number (RFC 4588 section 5.3).
 func (s *inboundSection) repairedTrack(h *rtp.Header, number uint16) *IncomingTrack {
 	if only := s.layers[0]; only.rid == "" {
 		if only.rtxSSRC != 0 && only.rtxSSRC != h.SSRC {
@@ -56,8 +57,8 @@ func (s *inboundSection) repairedTrack(h *rtp.Header, number uint16) *IncomingTr
 	return l.track
 }
 
-// layerBySequence is the one layer among whose recent numbers this is, nil when
-// none or several could be meant.
+// layerBySequence returns the layer whose recent sequence numbers include number, or
+// nil unless exactly one layer matches.
 func (s *inboundSection) layerBySequence(number uint16) (found *inboundLayer) {
 	for _, l := range s.layers {
 		if l.rtxSSRC != 0 || l.track == nil || !l.track.reception.isRecent(number) {
@@ -71,7 +72,8 @@ func (s *inboundSection) layerBySequence(number uint16) (found *inboundLayer) {
 	return found
 }
 
-// isRecent tells whether a number is one of the last that were received.
+// isRecent reports whether number is within repairWindow of the highest sequence number
+// received.
 func (r *reception) isRecent(number uint16) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
