@@ -96,7 +96,7 @@ linters:
       # These go on after the call that began them, and end with the node or the session.
       - text: (deliver->bring|leave->startDrain)
         linters: [contextcheck]
-      - path: ^session/(held|stay)\.go
+      - path: ^internal/whipclient/(live_session|reconnector)\.go
         linters: [contextcheck]
       - path: ^cluster/.*_test\.go
         # The functions passed to simulate are test bodies, not helpers.

@@ -32,11 +32,11 @@ type admission struct {
 	wait     time.Duration
 	meanTime atomic.Int64 // moving average of the time a slot is held, in nanoseconds
 
-	publishers, viewers counts
+	publishers, viewers roleCounts
 }
 
 // roleCounts counts the sessions of one role.
-type counts struct {
+type roleCounts struct {
 	unconnected atomic.Int64 // answered but not yet connected
 	live        atomic.Int64 // connected
 	joined      atomic.Uint64
@@ -48,7 +48,7 @@ func (a *admission) init() {
 	a.publishers.limit, a.viewers.limit = maxNewPublishers, maxNewViewers
 }
 
-func (a *admission) counts(r Role) *counts {
+func (a *admission) counts(r Role) *roleCounts {
 	if r == RolePublisher {
 		return &a.publishers
 	}

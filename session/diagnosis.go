@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+
+	"github.com/sluicemedia/sluice/internal/transport"
 )
 
 // The rate (per second) and burst of log lines about session problems. Without a limit,
@@ -26,10 +28,9 @@ func (s *Session) poll(now time.Time) {
 // updateProblem determines the session's current problem. It logs the first occurrence
 // of each cause and the first recovery from it.
 func (s *Session) updateProblem(now time.Time) {
-	c := s.transport.diagnose(now)
+	c := Cause(s.transport.Diagnose(now))
 	if c == "" && s.diagnose != nil && s.isLive() {
-		c = s.diagnose(now)
-		c = s.transport.refine(c, now)
+		c = Cause(s.transport.Refine(transport.Cause(s.diagnose(now)), now))
 	}
 	s.mu.Lock()
 	before := s.problem

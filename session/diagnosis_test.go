@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/transport"
 )
 
 // ailing is a transport that has whatever the test says.
@@ -17,7 +19,7 @@ type ailing struct {
 	cause *atomic.Value // a Cause
 }
 
-func (a ailing) diagnose(time.Time) Cause { return a.cause.Load().(Cause) }
+func (a ailing) Diagnose(time.Time) transport.Cause { return transport.Cause(a.cause.Load().(Cause)) }
 
 // A cause comes and goes in what is shown, and is told to the log once.
 func TestPresentCauses(t *testing.T) {

@@ -1,20 +1,17 @@
-// Package session keeps what WHIP (RFC 9725) and WHEP share: one media socket,
-// sessions, their session URLs, offers and answers.
+// Package session implements what WHIP (RFC 9725) and WHEP have in common: sessions, their
+// URLs, offers and answers, and a client.
 //
-// A session has one of two transports. A publisher's is a webrtc.PeerConnection
-// (publisher.go); a viewer's is our own: ICE-lite responder, DTLS for the
-// handshake only, SRTP keys handed to package egress (viewer.go). Both sit
-// behind one UDP socket (mux.go).
+// A Table holds the sessions of one node. It admits offers, serves PATCH and DELETE, reports
+// events and diagnoses sessions that are not working. Internal packages do the rest:
+// negotiate handles SDP, mux owns the media socket, transport runs ICE, DTLS and SRTP, and
+// whipclient implements Client.
 //
-// A Table runs two goroutines, the read loop of the socket and a sweeper that
-// looks at the clock for all sessions (wheel.go: at some of them every 20 ms, at
-// each once a second), and one for each handshake under way, late DTLS alert and
-// session that ends. Viewers that are connected have none.
-// Table.Close waits for all of them.
+// A Table runs the socket's read loop, a sweeper that visits each session about once a
+// second, and one goroutine for each session that is ending. Table.Close waits for these and
+// for the goroutines of the transports.
 //
-// Locks are taken in this order: patching.mu, Session.restarts, Session.calls
-// (held while a callback runs), a slot of Table.revivals, viewer.reviving, proposal.mu, viewer.mu or route.mu, then
-// those of the mux, of the lobby and of package egress; Table.mu and Session.mu come last and
-// are held for a few lines only. Session.end takes no lock that a callback
-// could hold, so a callback may close any session, its own, too.
+// Locks are taken in this order: patchHandler.mu, Session.restartMu, Session.callbackMu
+// (held while a callback runs), proposal.mu, and then those of the transport. Table.mu and
+// Session.mu come last and are held only briefly. Session.Close takes no lock that a
+// callback could hold, so a callback may close any session, including its own.
 package session

@@ -8,10 +8,10 @@ import (
 	"net/http/httptest"
 	"net/netip"
 	"testing"
-	"testing/synctest"
 	"time"
 
-	"github.com/pion/dtls/v3"
+	"github.com/sluicemedia/sluice/internal/negotiate"
+	"github.com/sluicemedia/sluice/internal/transport"
 )
 
 // ending is a transport of which nothing matters but how it ends.
@@ -20,13 +20,15 @@ type ending struct {
 	refuse  func() error
 }
 
-func (e ending) restart(*Fragment) (Credentials, error) { return Credentials{}, e.refuse() }
-func (ending) trickle(*Fragment)                        {}
-func (ending) sweep(time.Time)                          {}
-func (ending) fill(*Info)                               {}
-func (ending) diagnose(time.Time) Cause                 { return "" }
-func (ending) refine(c Cause, _ time.Time) Cause        { return c }
-func (e ending) close() {
+func (e ending) Restart(negotiate.Credentials) (negotiate.Credentials, error) {
+	return negotiate.Credentials{}, e.refuse()
+}
+func (ending) Sweep(time.Time)                                       {}
+func (ending) Info() transport.Info                                  { return transport.Info{} }
+func (ending) Diagnose(time.Time) transport.Cause                    { return "" }
+func (ending) Refine(c transport.Cause, _ time.Time) transport.Cause { return c }
+
+func (e ending) Close() {
 	if e.closing != nil {
 		e.closing()
 	}
@@ -45,7 +47,7 @@ func openEnding(t *testing.T, e ending) (*Table, *Session) {
 		}
 	})
 	s := table.newSession("", RolePublisher, Labels{}, func(Cause) {})
-	s.setRemoteDescription(&Offer{})
+	s.setRemoteDescription(&negotiate.Offer{})
 	if err := table.add(s, e, nil); err != nil {
 		t.Fatal(err)
 	}
@@ -113,25 +115,4 @@ func TestRestartMeetsEnd(t *testing.T) {
 	if _, _, err := s.Restart(&Fragment{UFrag: "abcd", Pwd: "efgh"}); !errors.Is(err, failure) {
 		t.Errorf("got %v, want %v", err, failure)
 	}
-}
-
-// A farewell that waits for its turn leaves the viewer's own late alert to those
-// who have theirs already, or both would wait for ever.
-func TestFarewellWaitsWithoutLock(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		v := &viewer{t: &Table{revivals: make(chan struct{}, 1)}, state: &dtls.State{}}
-		v.t.revivals <- struct{}{} // an alert of this viewer
-		go v.sendCloseNotify()
-		synctest.Wait()
-		if !v.resumeMu.TryLock() {
-			t.Fatal("the farewell holds what the alert needs")
-		}
-		v.peerClosed = true
-		v.resumeMu.Unlock()
-		<-v.t.revivals
-		synctest.Wait()
-		if len(v.t.revivals) != 0 {
-			t.Error("the turn was not given back")
-		}
-	})
 }

@@ -3,11 +3,15 @@ package session
 import (
 	"cmp"
 	"crypto/rand"
+	"errors"
 	"log/slog"
 	"net/netip"
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/negotiate"
+	"github.com/sluicemedia/sluice/internal/transport"
 )
 
 // Session is one WHIP or WHEP session.
@@ -18,12 +22,15 @@ type Session struct {
 	labels       Labels
 	since        time.Time
 	from         netip.Addr // source of the POST; zero if unknown
-	frame        iceFrame   // a proposal sets it only once it is answered
-	transport    transport  // set before the session is added to the Table
-	closed       func(Cause)
-	diagnose     func(time.Time) Cause // diagnoses the media; may be nil
-	done         chan struct{}
-	position     wheelPosition // in the Table's wheel; guarded by the Table's lock
+	// Set by setRemoteDescription, which a proposal calls only once it is answered.
+	restartReply negotiate.RestartTemplate
+	patches      *patchHandler
+
+	transport mediaTransport // set before the session is added to the Table
+	closed    func(Cause)
+	diagnose  func(time.Time) Cause // diagnoses the media; may be nil
+	done      chan struct{}
+	position  wheelPosition // in the Table's wheel; guarded by the Table's lock
 
 	// callbackMu is held while a setup callback runs. It guards callbacksDone, which is
 	// set when no more callbacks may run.
@@ -37,7 +44,7 @@ type Session struct {
 	mu      sync.Mutex // guards the fields below
 	answer  []byte
 	etag    string
-	remote  Credentials
+	remote  negotiate.Credentials
 	reply   []byte // response body of the last ICE restart
 	state   state
 	cause   Cause           // why the session ended
@@ -72,12 +79,12 @@ func (t *Table) newSession(id string, role Role, l Labels, closed func(Cause)) *
 
 // setRemoteDescription keeps the parts of the peer's description that PATCH requests
 // need.
-func (s *Session) setRemoteDescription(o *Offer) {
-	s.frame = o.frame()
-	s.frame.patches.lenient = s.t.cfg.LenientPatch
+func (s *Session) setRemoteDescription(o *negotiate.Offer) {
+	s.restartReply, s.patches = o.RestartTemplate(), newPatchHandler(o)
+	s.patches.lenient = s.t.cfg.LenientPatch
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.remote = Credentials{strings.Clone(o.UFrag), strings.Clone(o.Pwd)}
+	s.remote = negotiate.Credentials{UFrag: strings.Clone(o.UFrag), Pwd: strings.Clone(o.Pwd)}
 }
 
 // NewID returns a new session ID, for callers that need the ID before they open the
@@ -146,7 +153,11 @@ func (s *Session) Info() Info {
 	i := Info{ID: s.publicID, Role: s.role, Labels: s.labels, Since: s.since, Profile: s.profile}
 	i.State, i.Cause = s.statusLocked()
 	s.mu.Unlock()
-	s.transport.fill(&i)
+	ti := s.transport.Info()
+	i.Transport, i.Viewer = ti.Transport, ti.Viewer
+	if i.Viewer != nil {
+		i.RTT = i.Viewer.RTT
+	}
 	return i
 }
 
@@ -158,7 +169,7 @@ func (s *Session) Restart(f *Fragment) (reply []byte, etag string, err error) {
 	s.restartMu.Lock()
 	defer s.restartMu.Unlock()
 	s.mu.Lock()
-	repeated, ended := s.reply != nil && s.remote == (Credentials{f.UFrag, f.Pwd}), s.state == stateEnded
+	repeated, ended := s.reply != nil && s.remote == f.credentials(), s.state == stateEnded
 	reply, etag = s.reply, s.etag
 	s.mu.Unlock()
 	switch {
@@ -167,35 +178,29 @@ func (s *Session) Restart(f *Fragment) (reply []byte, etag string, err error) {
 	case repeated:
 		return reply, etag, nil
 	}
-	local, err := s.transport.restart(f)
+	local, err := s.transport.Restart(f.credentials())
 	if err != nil {
-		if s.hasEnded() { // the restart failed because the session ended meanwhile
+		if s.hasEnded() || errors.Is(err, transport.ErrClosed) { // the restart failed because the session ended meanwhile
 			return nil, "", ErrNotFound
 		}
 		return nil, "", err
 	}
-	reply = s.frame.marshalFragment(AnswerConfig{UFrag: local.UFrag, Pwd: local.Pwd, Candidates: s.t.candidates, TCP: s.t.cfg.TCP})
+	reply = s.restartReply.Marshal(negotiate.AnswerConfig{UFrag: local.UFrag, Pwd: local.Pwd, Candidates: s.t.candidates, TCP: s.t.cfg.TCP})
 	etag = newETag()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.remote = Credentials{strings.Clone(f.UFrag), strings.Clone(f.Pwd)}
+	s.remote = negotiate.Credentials{UFrag: strings.Clone(f.UFrag), Pwd: strings.Clone(f.Pwd)}
 	s.reply, s.etag = reply, etag
 	return reply, etag, nil
 }
 
 // remoteCredentials returns the peer's current ICE credentials, from the offer or the
 // last restart. They distinguish a restart from a trickle.
-func (s *Session) remoteCredentials() Credentials {
+func (s *Session) remoteCredentials() negotiate.Credentials {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.remote
 }
-
-// trickle hands remote candidates to the transport.
-func (s *Session) trickle(f *Fragment) { s.transport.trickle(f) }
-
-// created returns when the session was created.
-func (s *Session) created() time.Time { return s.since }
 
 func (s *Session) isLive() bool {
 	s.mu.Lock()
@@ -294,7 +299,7 @@ func (s *Session) end(c Cause) {
 // the Table.
 func (s *Session) finish(c Cause) {
 	defer s.t.finished(s)
-	s.transport.close()
+	s.transport.Close()
 	s.callbackMu.Lock()
 	s.callbacksDone = true
 	s.closed(c)

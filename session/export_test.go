@@ -1,23 +1,25 @@
 package session
 
 import (
+	"net/http"
+	"net/http/httptest"
+	"runtime"
+	"strings"
+	"sync/atomic"
 	"time"
 
-	"github.com/pion/webrtc/v4"
+	"github.com/sluicemedia/sluice/internal/mux"
+	"github.com/sluicemedia/sluice/internal/negotiate"
+	"github.com/sluicemedia/sluice/internal/transport"
 )
 
 // MaxRepeats is how often a viewer gets our last flight again.
-const MaxRepeats = maxRepeats
+const MaxRepeats = transport.MaxRepeats
 
 // Limits changes limits that take too long, or too many sessions, to reach in a
 // test. Zero leaves one as it is. To be called before anything is opened.
 func (t *Table) Limits(joins int, stuck, stray time.Duration) {
-	if joins > 0 {
-		t.lobby = newHandshakeLimiter(joins)
-	}
-	if stuck > 0 {
-		t.lobby.evictAfter = stuck
-	}
+	transport.SetHandshakeLimits(t.viewerGroup, joins, stuck)
 	if stray > 0 {
 		t.staleAge = stray
 	}
@@ -38,7 +40,7 @@ func (t *Table) Admission(wait time.Duration, unconnected int64) {
 func (t *Table) Turn(d time.Duration) { t.admission.meanTime.Store(int64(d)) }
 
 // HandshakeLimit changes how long a viewer's handshake may take.
-func (t *Table) HandshakeLimit(d time.Duration) { t.handshakeLimit = d }
+func (t *Table) HandshakeLimit(d time.Duration) { t.viewerGroup.HandshakeTimeout = d }
 
 // ProposalLimit changes how long offers of the gateway's are good.
 func (t *Table) ProposalLimit(d time.Duration) { t.proposalTimeout = d }
@@ -52,52 +54,28 @@ func (t *Table) Sizes() (sessions, ufrags, addresses, pending int) {
 	return len(t.List()), ufrags, addresses, pending
 }
 
-// Phase tells how far a viewer's DTLS is.
-func (s *Session) Phase() string {
-	v, ok := s.transport.(*viewer)
-	if !ok {
-		return ""
+// viewerState returns the internal state of a viewer, or the zero value for a publisher.
+func (s *Session) viewerState() transport.ViewerState {
+	if v, ok := s.transport.(*transport.Viewer); ok {
+		return transport.InspectViewer(v)
 	}
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	return [...]string{"idle", "waiting", "joining", "dropping", "dropped", "closed"}[v.phase]
+	return transport.ViewerState{}
 }
 
-// Proven tells whether a viewer's last flight of ours is needed no more.
-func (s *Session) Proven() bool {
-	v := s.transport.(*viewer)
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	return v.hasKeys.Load() && v.flight == nil
-}
+// Phase returns the state of a viewer's DTLS connection.
+func (s *Session) Phase() string { return s.viewerState().Phase }
 
-// Repeats returns how often the last flight was sent to a viewer again.
-func (s *Session) Repeats() int {
-	v := s.transport.(*viewer)
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	return v.repeats
-}
+// Proven reports whether the last flight to a viewer is no longer needed.
+func (s *Session) Proven() bool { return s.viewerState().FlightReleased }
 
-// Addresses tells how many source addresses a viewer has.
-func (s *Session) Addresses() int {
-	v, ok := s.transport.(*viewer)
-	if !ok {
-		return 0
-	}
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	return len(v.addrs)
-}
+// Repeats returns how often the last flight was retransmitted to a viewer.
+func (s *Session) Repeats() int { return s.viewerState().Repeats }
+
+// Addresses returns the number of a viewer's source addresses.
+func (s *Session) Addresses() int { return s.viewerState().Addresses }
 
 // KeepAlive is what the sweeper would do for a viewer at an instant.
-func (s *Session) KeepAlive(now time.Time) { s.transport.(*viewer).keepAlive(now) }
-
-// Propose is an offer of the gateway's for what is on air.
-func Propose(live []webrtc.RTPCodecCapability) *Offer { return propose(live) }
-
-// ReadAnswer reads an answer to it.
-func (o *Offer) ReadAnswer(body []byte) (*Offer, error) { return o.parseAnswer(body) }
+func (s *Session) KeepAlive(now time.Time) { s.transport.(*transport.Viewer).KeepAlive(now) }
 
 // Sweep turns the wheel once.
 func (t *Table) Sweep(now time.Time) {
@@ -107,41 +85,86 @@ func (t *Table) Sweep(now time.Time) {
 }
 
 // Sweep checks the session's timeouts as if it were now.
-func (s *Session) Sweep(now time.Time) { s.transport.sweep(now) }
+func (s *Session) Sweep(now time.Time) { s.transport.Sweep(now) }
 
 // LastHeard returns when the last packet of a publisher arrived.
-func (s *Session) LastHeard() time.Time { return s.transport.(*publisher).route.LastReceived() }
+func (s *Session) LastHeard() time.Time {
+	at, _ := transport.InspectPublisher(s.transport.(*transport.Publisher))
+	return at
+}
 
 // ChecksRefused reports whether a publisher has sent a connectivity check that was refused.
 func (s *Session) ChecksRefused() bool {
-	return s.noICECause(&s.transport.(*publisher).route.observer, time.Now()) == CauseICERefused
+	_, cause := transport.InspectPublisher(s.transport.(*transport.Publisher))
+	return cause == transport.CauseICERefused
 }
 
 // Slots is how many slots the wheel has.
 func (t *Table) Slots() int { return len(t.wheel.slots) }
 
-// PretendConnected makes a viewer one whose handshake is over, as far as the
-// sweeper sees it.
+// PretendConnected makes the sweeper treat a viewer as connected.
 func (s *Session) PretendConnected() {
-	v := s.transport.(*viewer)
-	v.mu.Lock()
-	v.phase = phaseDropped
-	v.mu.Unlock()
+	transport.SkipHandshake(s.transport.(*transport.Viewer))
 	s.markLive("")
 }
 
 // MaxStrangers is how many ICE-TCP connections may belong to no session.
-const MaxStrangers = MaxUnbound
+const MaxStrangers = mux.MaxUnbound
 
 // MaxAddresses is how many addresses, connections among them, a session may have.
-const MaxAddresses = maxAddresses
+const MaxAddresses = mux.MaxAddresses
 
 // SetStrangerLimit changes how long such a connection may stay.
-func (t *Table) SetStrangerLimit(d time.Duration) { t.strangerLimit = d }
+func (t *Table) SetStrangerLimit(d time.Duration) { t.tcp.UnboundTimeout = d }
 
-// TCPConns counts the ICE-TCP connections.
-func (t *Table) TCPConns() int {
-	t.tcp.mu.Lock()
-	defer t.tcp.mu.Unlock()
-	return len(t.tcp.conns)
+// TCPConns returns the number of ICE-TCP connections.
+func (t *Table) TCPConns() int { return t.tcp.Len() }
+
+// PatchAlone sends fragments to the session URL of a session that has no
+// transport and does nothing with them.
+func PatchAlone(o *Offer) func(body string) (*httptest.ResponseRecorder, error) {
+	return patchAlone(o, inert{newPatchHandler(o.internal()).offered})
 }
+
+// PatchSlowly is PatchAlone with restarts that take their time. Overlaps counts
+// the requests that were looked at while a restart was under way.
+func PatchSlowly(o *Offer) (patch func(body string) (*httptest.ResponseRecorder, error), overlaps func() int64) {
+	s := &slow{inert: inert{newPatchHandler(o.internal()).offered}}
+	return patchAlone(o, s), s.overlaps.Load
+}
+
+type slow struct {
+	inert
+	restarting, overlaps atomic.Int64
+}
+
+func (s *slow) ETag() string {
+	s.overlaps.Add(s.restarting.Load())
+	return s.inert.ETag()
+}
+
+func (s *slow) Restart(*Fragment) ([]byte, string, error) {
+	s.restarting.Add(1)
+	defer s.restarting.Add(-1)
+	for range 1000 {
+		runtime.Gosched() // lets the others in, if anything does
+	}
+	return nil, s.inert.ETag(), nil
+}
+
+func patchAlone(o *Offer, s patchTarget) func(body string) (*httptest.ResponseRecorder, error) {
+	p := newPatchHandler(o.internal())
+	return func(body string) (*httptest.ResponseRecorder, error) {
+		r := httptest.NewRequest(http.MethodPatch, "/", strings.NewReader(body))
+		r.Header.Set("Content-Type", typeFragment)
+		r.Header.Set("If-Match", "*")
+		w := httptest.NewRecorder()
+		return w, p.serve(w, r, s)
+	}
+}
+
+type inert struct{ remote negotiate.Credentials }
+
+func (inert) ETag() string                               { return `"tag"` }
+func (inert) Restart(*Fragment) ([]byte, string, error)  { return nil, "", ErrClosed }
+func (i inert) remoteCredentials() negotiate.Credentials { return i.remote }

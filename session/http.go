@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/jsonbody"
+	"github.com/sluicemedia/sluice/internal/negotiate"
 )
 
 const (
@@ -79,7 +80,7 @@ func hasMediaType(r *http.Request, want string) bool {
 
 // readBody reads at most negotiate.MaxBody bytes within bodyTimeout, chunked or not.
 func readBody(w http.ResponseWriter, r *http.Request, problem string) ([]byte, error) {
-	if r.ContentLength > MaxBody {
+	if r.ContentLength > negotiate.MaxBody {
 		return nil, ErrTooLarge // before reading, so that no 100 Continue is sent
 	}
 	control := http.NewResponseController(w)
@@ -92,7 +93,7 @@ func readBody(w http.ResponseWriter, r *http.Request, problem string) ([]byte, e
 		// that returns EOF.
 		buf.Grow(int(r.ContentLength) + bytes.MinRead)
 	}
-	_, err := buf.ReadFrom(http.MaxBytesReader(w, r.Body, MaxBody))
+	_, err := buf.ReadFrom(http.MaxBytesReader(w, r.Body, negotiate.MaxBody))
 	body := buf.Bytes()
 	var tooLarge *http.MaxBytesError
 	switch {
@@ -149,7 +150,7 @@ func (t *Table) Patch(w http.ResponseWriter, r *http.Request, id string) error {
 			return err
 		}
 	}
-	return s.frame.patches.serve(w, r, s)
+	return s.patches.serve(w, r, s)
 }
 
 // Delete ends a session (RFC 9725 section 4.2). It ignores If-Match. Deleting a

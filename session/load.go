@@ -16,9 +16,10 @@ type Load struct {
 // Load returns the current load on the media path.
 func (t *Table) Load() Load {
 	st, l := t.plane.Stats(), t.plane.Load()
+	receiveDrops, sharedDrops := t.mux.SocketDrops()
 	return Load{
 		Busy: l.Busy, Delay: l.Delay, Packets: st.Packets + st.Retransmitted, SendDrops: l.Dropped,
-		ReceiveDrops: socketDrops(t.mux.conn.UDPConn), SharedDrops: l.SharedDrops + t.mux.conn.SharedDrops(), Backlog: l.Backlog,
+		ReceiveDrops: receiveDrops, SharedDrops: l.SharedDrops + sharedDrops, Backlog: l.Backlog,
 	}
 }
 

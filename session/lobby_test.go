@@ -18,7 +18,7 @@ func occupied(t *testing.T, stuck time.Duration) (*session.Table, *raw) {
 	r := openRaw(t, table)
 	r.check(checkOption{nominate: true})
 	r.write([]byte{22, 254, 253, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0})
-	poll(t, "first handshake", func() bool { return r.session.Phase() == "joining" })
+	poll(t, "first handshake", func() bool { return r.session.Phase() == "handshaking" })
 	return table, r
 }
 
@@ -114,7 +114,7 @@ func TestDataInHandshake(t *testing.T) {
 	table, r := occupied(t, 0)
 	r.write([]byte{23, 254, 253, 0, 1, 0, 0, 0, 0, 0, 1, 0, 1, 0})
 	poll(t, "refused", func() bool { return table.Stats().Drops["dtls_refused"] == 1 })
-	if p := r.session.Phase(); p != "joining" {
+	if p := r.session.Phase(); p != "handshaking" {
 		t.Errorf("phase %q", p)
 	}
 }

@@ -8,10 +8,9 @@ import (
 	"sync"
 
 	"golang.org/x/time/rate"
-)
 
-// ErrRateLimited is returned for a session that is patched too often.
-var ErrRateLimited = errors.New("session: too many requests")
+	"github.com/sluicemedia/sluice/internal/negotiate"
+)
 
 // A browser sends one PATCH per candidate: a burst of a few dozen, and a few more when
 // its network changes.
@@ -29,11 +28,11 @@ type patchHandler struct {
 	// mu makes checking a precondition and acting on it atomic. It is held during a
 	// restart, and is taken before any other lock.
 	mu       sync.Mutex
-	offered  Credentials // from the offer
-	replaced Credentials // from before the last restart
+	offered  negotiate.Credentials // from the offer
+	replaced negotiate.Credentials // from before the last restart
 }
 
-func newPatchHandler(o *Offer) *patchHandler {
+func newPatchHandler(o *negotiate.Offer) *patchHandler {
 	mids := make([]string, len(o.Sections))
 	for i, s := range o.Sections {
 		mids[i] = strings.Clone(s.MID)
@@ -41,7 +40,7 @@ func newPatchHandler(o *Offer) *patchHandler {
 	return &patchHandler{
 		mids:    mids,
 		limiter: rate.NewLimiter(patchRate, patchBurst),
-		offered: Credentials{UFrag: strings.Clone(o.UFrag), Pwd: strings.Clone(o.Pwd)},
+		offered: negotiate.Credentials{UFrag: strings.Clone(o.UFrag), Pwd: strings.Clone(o.Pwd)},
 	}
 }
 
@@ -49,8 +48,7 @@ func newPatchHandler(o *Offer) *patchHandler {
 type patchTarget interface {
 	ETag() string
 	Restart(*Fragment) (reply []byte, etag string, err error)
-	remoteCredentials() Credentials
-	trickle(*Fragment)
+	remoteCredentials() negotiate.Credentials
 }
 
 func (p *patchHandler) serve(w http.ResponseWriter, r *http.Request, s patchTarget) error {
@@ -84,7 +82,7 @@ func (p *patchHandler) serve(w http.ResponseWriter, r *http.Request, s patchTarg
 		return err
 	}
 	if !restart {
-		s.trickle(f)
+		// A lite agent learns addresses from checks, so the candidates are not needed.
 		w.WriteHeader(http.StatusNoContent) // without ETag: RFC 9725 section 4.3.2
 		return nil
 	}
@@ -103,25 +101,25 @@ func (p *patchHandler) serve(w http.ResponseWriter, r *http.Request, s patchTarg
 // allowsMissingIfMatch reports whether a PATCH without If-Match is accepted. In lenient
 // mode it is if the fragment has the current credentials, which identify the ICE
 // session and rule out a restart.
-func (p *patchHandler) allowsMissingIfMatch(body []byte, current Credentials) bool {
+func (p *patchHandler) allowsMissingIfMatch(body []byte, current negotiate.Credentials) bool {
 	if !p.lenient {
 		return false
 	}
 	f, err := ParseFragment(body)
-	return err == nil && Credentials{UFrag: f.UFrag, Pwd: f.Pwd} == current
+	return err == nil && f.credentials() == current
 }
 
 // classify reports whether a fragment is an ICE restart rather than a trickle. The
 // credentials decide, not If-Match (RFC 9725 section 4.3.3).
-func (p *patchHandler) classify(f *Fragment, current Credentials, wildcard bool) (restart bool, err error) {
+func (p *patchHandler) classify(f *Fragment, current negotiate.Credentials, wildcard bool) (restart bool, err error) {
 	for _, mid := range f.MIDs {
 		if !slices.Contains(p.mids, mid) && !slices.Contains(p.mids, "") {
 			return false, refuse(ProblemFragment, "no section of the offer has the mid %q", mid)
 		}
 	}
-	sent := Credentials{UFrag: f.UFrag, Pwd: f.Pwd}
+	sent := f.credentials()
 	switch {
-	case sent == (Credentials{}):
+	case sent == (negotiate.Credentials{}):
 		return false, nil
 	case sent == current:
 		// The current credentials mean either a trickle or the retry of a restart whose

@@ -1,170 +1,195 @@
 package session
 
 import (
-	"fmt"
-	"slices"
-	"strconv"
-	"strings"
+	"net/http"
+	"sync"
+	"time"
 
-	"github.com/pion/webrtc/v4"
+	"golang.org/x/time/rate"
+
+	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/negotiate"
+	"github.com/sluicemedia/sluice/internal/transport"
 )
 
-// proposedCodecs lists the formats in the gateway's own offers, most preferred first.
-// Each gets its own payload types.
-var proposedCodecs = []webrtc.RTPCodecCapability{
-	{MimeType: webrtc.MimeTypeOpus, ClockRate: 48000, Channels: 2, SDPFmtpLine: "minptime=10;useinbandfec=1"},
-	{MimeType: webrtc.MimeTypeG722, ClockRate: 8000},
-	{MimeType: webrtc.MimeTypePCMU, ClockRate: 8000},
-	{MimeType: webrtc.MimeTypePCMA, ClockRate: 8000},
-	{MimeType: webrtc.MimeTypeH264, ClockRate: 90000, SDPFmtpLine: "level-asymmetry-allowed=1;packetization-mode=1;profile-level-id=42e01f"},
-	{MimeType: webrtc.MimeTypeH264, ClockRate: 90000, SDPFmtpLine: "level-asymmetry-allowed=1;packetization-mode=1;profile-level-id=4d001f"},
-	{MimeType: webrtc.MimeTypeH264, ClockRate: 90000, SDPFmtpLine: "level-asymmetry-allowed=1;packetization-mode=1;profile-level-id=64001f"},
-	{MimeType: webrtc.MimeTypeVP8, ClockRate: 90000},
-	{MimeType: webrtc.MimeTypeVP9, ClockRate: 90000, SDPFmtpLine: "profile-id=0"},
-	{MimeType: webrtc.MimeTypeVP9, ClockRate: 90000, SDPFmtpLine: "profile-id=2"},
-	{MimeType: webrtc.MimeTypeAV1, ClockRate: 90000, SDPFmtpLine: "level-idx=5;profile=0;tier=0"},
-	{MimeType: webrtc.MimeTypeH265, ClockRate: 90000, SDPFmtpLine: "level-id=93;profile-id=1;tier-flag=0;tx-mode=SRST"},
+// proposalTimeout is how long the gateway's own offer is valid (WHEP section 4.3.2).
+const proposalTimeout = 30 * time.Second
+
+// proposal is the transport of a viewer that was sent the gateway's own offer. It holds
+// only the offer until the answer arrives, and then delegates to an ordinary viewer
+// transport.
+type proposal struct {
+	t         *Table
+	s         *Session
+	connected func(*egress.Viewer, []ViewerSection)
+	deadline  time.Time
+	limiter   *rate.Limiter
+
+	mu     sync.Mutex          // guards the fields below; taken before the mux's lock and Session.mu
+	draft  *negotiate.Proposal // nil once answered
+	viewer *transport.Viewer   // nil until answered
+	closed bool
 }
 
-// proposedExtensions lists the header extensions in the gateway's own offers. An empty
-// kind means both audio and video. An extension's ID is its index plus one.
-var proposedExtensions = []struct{ kind, uri string }{
-	{"", uriMID},
-	{"", uriTransportCC},
-	{"", "http://www.webrtc.org/experiments/rtp-hdrext/abs-capture-time"},
-	{"audio", "urn:ietf:params:rtp-hdrext:ssrc-audio-level"},
-	{"video", "urn:3gpp:video-orientation"},
-	{"video", "http://www.webrtc.org/experiments/rtp-hdrext/playout-delay"},
-}
-
-// ProposedVideo is the index of the video section in the gateway's own offers.
-const ProposedVideo = 1
-
-// propose returns the gateway's own offer, represented as the offer that a viewer would
-// have sent. It has one audio and one video section. Each lists the published codecs,
-// or all supported codecs if that kind is not being published.
-func propose(live []webrtc.RTPCodecCapability) *Offer {
-	o := &Offer{bundled: true, group: []int{0, 1}}
-	numbered := numberFormats()
-	for i, kind := range []string{"audio", "video"} {
-		s := Section{
-			Kind: kind, MID: strconv.Itoa(i), Direction: "recvonly",
-			mux: true, rsize: true, proto: "UDP/TLS/RTP/SAVPF",
-		}
-		for _, c := range numbered {
-			if MediaKind(c.RTPCodecCapability) == kind {
-				s.Codecs = append(s.Codecs, c)
-			}
-		}
-		if sorted, playable := prefer(s.Codecs, live, kind); playable {
-			s.Codecs = slices.DeleteFunc(sorted, func(c Codec) bool {
-				return !slices.ContainsFunc(live, func(l webrtc.RTPCodecCapability) bool { return matchScore(c, l) > 0 })
-			})
-		}
-		for id, e := range proposedExtensions {
-			if known, ok := extensionKind(e.uri); ok && (e.kind == "" || e.kind == kind) {
-				s.extensions = append(s.extensions, Extension{ID: uint8(id + 1), uri: e.uri, Kind: known})
-			}
-		}
-		o.Sections = append(o.Sections, s)
-	}
-	return o
-}
-
-// numberFormats assigns payload types to proposedCodecs: the static type if there is
-// one (RFC 3551), else a dynamic one. Video codecs also get an RTX payload type.
-func numberFormats() []Codec {
-	const firstDynamic = 96
-	next := uint8(firstDynamic)
-	take := func() uint8 { next++; return next - 1 }
-	var out []Codec
-	for _, capability := range proposedCodecs {
-		c := Codec{RTPCodecCapability: capability}
-		if pt, ok := staticType(capability.MimeType); ok {
-			c.PayloadType = pt
-		} else {
-			c.PayloadType = take()
-		}
-		c.RTCPFeedback = []webrtc.RTCPFeedback{{Type: "nack"}, {Type: "transport-cc"}}
-		if MediaKind(capability) == "video" {
-			c.RTXPayloadType = take()
-			c.RTCPFeedback = []webrtc.RTCPFeedback{
-				{Type: "nack"}, {Type: "nack", Parameter: "pli"}, {Type: "ccm", Parameter: "fir"}, {Type: "transport-cc"},
-			}
-		}
-		out = append(out, c)
-	}
-	return out
-}
-
-func staticType(mime string) (uint8, bool) {
-	for _, k := range supportedCodecs {
-		if k.mime == mime && k.static != "" {
-			pt, err := strconv.ParseUint(k.static, 10, 7)
-			return uint8(pt), err == nil
-		}
-	}
-	return 0, false
-}
-
-// parseAnswer parses a viewer's answer to an offer from propose. It returns the
-// equivalent viewer's offer: the accepted codecs and extensions of each section, with
-// the gateway's payload types. All errors are *OfferError.
-func (o *Offer) parseAnswer(body []byte) (*Offer, error) {
-	a, err := parseDescription(body, o.Sections)
+// ProposeViewer opens a viewer session with the gateway's own offer for the codecs in
+// setup.Prefer. The client must PATCH its answer within 30 s. ProposeViewer returns
+// ErrClosed if the Table is closing and ErrTooMany if it is full. The Closed callback
+// may run before ProposeViewer returns.
+func (t *Table) ProposeViewer(setup ViewerSetup) (*Session, error) {
+	s := t.newSession(setup.ID, RoleViewer, setup.Labels, setup.Closed)
+	s.from, s.diagnose = setup.Remote, setup.Diagnose
+	d, text, err := negotiate.NewProposal(t.viewerGroup.NewAnswerConfig(setup.Prefer))
 	if err != nil {
-		return nil, asAnswerError(err)
+		return nil, exportError(err)
 	}
-	if len(a.Sections) != len(o.Sections) {
-		return nil, malformed("the answer has %d media sections, the offer has %d", len(a.Sections), len(o.Sections))
+	p := &proposal{
+		t: t, s: s, connected: setup.Connected, draft: d,
+		deadline: s.since.Add(t.proposalTimeout),
+		limiter:  rate.NewLimiter(patchRate, patchBurst),
 	}
-	for i := range a.Sections {
-		s, offered := &a.Sections[i], &o.Sections[i]
-		if s.Kind != offered.Kind || s.MID != offered.MID {
-			return nil, malformed("section %d of the answer is %s with the mid %q, in the offer it is %s with the mid %q", i, s.Kind, s.MID, offered.Kind, offered.MID)
-		}
-		if s.disabled {
-			continue
-		}
-		if s.Direction != "recvonly" {
-			return nil, refuse(ProblemDirection, "section %q of the answer is %s; the answer to a sendonly offer must be recvonly", s.MID, s.Direction)
-		}
-		s.Codecs = agreedCodecs(s.Codecs, offered.Codecs)
-		s.extensions = slices.DeleteFunc(s.extensions, func(e Extension) bool {
-			return !slices.ContainsFunc(offered.extensions, func(o Extension) bool { return o.ID == e.ID && o.uri == e.uri })
-		})
-	}
-	if len(a.playedSections()) == 0 {
-		return nil, refuse(ProblemNoCommonCodec, "the answer accepts none of the offered formats")
-	}
-	return a, nil
+	return s, t.add(s, p, text)
 }
 
-// agreedCodecs returns the offered codecs that the answer accepts, with the offer's
-// parameters and the feedback types that both list. It ignores codecs that the answer
-// adds (RFC 3264 section 6.1).
-func agreedCodecs(answered, offered []Codec) (out []Codec) {
-	for _, a := range answered {
-		for _, c := range offered {
-			if a.PayloadType != c.PayloadType || a.MimeType != c.MimeType {
-				continue
-			}
-			if a.RTXPayloadType != c.RTXPayloadType {
-				c.RTXPayloadType = 0
-			}
-			c.RTCPFeedback = slices.DeleteFunc(slices.Clone(c.RTCPFeedback), func(f webrtc.RTCPFeedback) bool {
-				return !slices.Contains(a.RTCPFeedback, f)
-			})
-			out = append(out, c)
-		}
-	}
-	return out
+// WriteCounterOffer responds to a POST with 406 and the gateway's own offer (WHEP
+// section 4.3.2).
+func (t *Table) WriteCounterOffer(w http.ResponseWriter, s *Session) error {
+	// The format rounds down to a second, so a client that meets this time is not late.
+	until := s.since.Add(t.proposalTimeout).UTC().Format(http.TimeFormat)
+	w.Header().Set("Location", t.SessionURL(s.ID()))
+	w.Header().Set("ETag", s.ETag())
+	return writeICE(w, http.StatusNotAcceptable, typeSDP+`; valid-until="`+until+`"`, s.Answer())
 }
 
-// asAnswerError rewords an error about an offer to refer to an answer.
-func asAnswerError(err error) error {
-	if refused, ok := err.(*OfferError); ok { //nolint:errorlint // parseDescription never wraps it
-		return &OfferError{Problem: refused.Problem, Detail: strings.ReplaceAll(refused.Detail, "the offer", "the answer")}
+// patch handles the PATCH that carries the answer, and responds with 204. If the offer
+// has already been answered, handled is false and the caller treats the request as an
+// ordinary PATCH.
+func (p *proposal) patch(w http.ResponseWriter, r *http.Request) (handled bool, err error) {
+	d := p.pending()
+	switch {
+	case d == nil:
+		return false, nil
+	case time.Now().After(p.deadline):
+		p.s.end(CauseUnanswered)
+		return true, ErrNotFound
+	case !p.limiter.Allow():
+		w.Header().Set("Retry-After", "1")
+		return true, ErrRateLimited
+	case hasMediaType(r, typeFragment):
+		return true, ErrUnanswered
+	case !hasMediaType(r, typeSDP):
+		w.Header().Set("Accept-Patch", typeSDP)
+		return true, ErrMediaType
 	}
-	return fmt.Errorf("session: read an answer: %w", err)
+	body, err := readBody(w, r, ProblemMalformed)
+	if err != nil {
+		return true, err
+	}
+	// There is only one offer, so If-Match is optional (WHEP section 4.3.2 does not
+	// require it).
+	if match := r.Header.Values("If-Match"); len(match) > 0 {
+		if _, err := precondition(match, p.s.ETag()); err != nil {
+			return true, err
+		}
+	}
+	answer, sections, err := d.ParseAnswer(body)
+	if err != nil {
+		return true, exportError(err)
+	}
+	if err := p.accept(d, answer, sections); err != nil {
+		return true, err
+	}
+	w.Header().Set("ETag", p.s.ETag())
+	w.WriteHeader(http.StatusNoContent)
+	return true, nil
+}
+
+// accept creates the viewer transport that the answer describes.
+func (p *proposal) accept(d *negotiate.Proposal, answer *negotiate.Offer, sections []negotiate.ViewerSection) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case p.closed:
+		return ErrNotFound
+	case p.draft == nil: // a concurrent answer was accepted first
+		return ErrMediaType
+	}
+	p.s.setRemoteDescription(answer)
+	// An answer must be active or passive (RFC 8842 section 5.3). If it is neither,
+	// waiting for the viewer's ClientHello works more often.
+	active := answer.Setup == "passive"
+	p.viewer, p.draft = p.t.openViewer(p.s, answer, d.Config, sections, active, p.connected), nil
+	return nil
+}
+
+// pending returns the unanswered offer, or nil once it has been answered.
+func (p *proposal) pending() *negotiate.Proposal {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.draft
+}
+
+// answered returns the viewer transport, or nil before the answer.
+func (p *proposal) answered() *transport.Viewer {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.viewer
+}
+
+// Restart implements mediaTransport.
+func (p *proposal) Restart(remote negotiate.Credentials) (negotiate.Credentials, error) {
+	if v := p.answered(); v != nil {
+		return v.Restart(remote)
+	}
+	return negotiate.Credentials{}, ErrUnanswered
+}
+
+// Sweep implements mediaTransport.
+func (p *proposal) Sweep(now time.Time) {
+	if v := p.answered(); v != nil {
+		v.Sweep(now)
+	} else if now.After(p.deadline) {
+		p.s.end(CauseUnanswered)
+	}
+}
+
+// Close implements mediaTransport.
+func (p *proposal) Close() {
+	p.mu.Lock()
+	p.closed = true
+	v := p.viewer
+	p.mu.Unlock()
+	if v != nil {
+		v.Close()
+	}
+}
+
+// answerNoticeAfter is how long a viewer may take to answer before this is reported as
+// a problem. Many viewers first gather candidates for several seconds.
+const answerNoticeAfter = 10 * time.Second
+
+// Diagnose implements mediaTransport.
+func (p *proposal) Diagnose(now time.Time) transport.Cause {
+	if v := p.answered(); v != nil {
+		return v.Diagnose(now)
+	}
+	if now.Sub(p.s.since) < answerNoticeAfter {
+		return ""
+	}
+	return transport.Cause(CauseUnanswered)
+}
+
+// Refine implements mediaTransport.
+func (p *proposal) Refine(c transport.Cause, now time.Time) transport.Cause {
+	if v := p.answered(); v != nil {
+		return v.Refine(c, now)
+	}
+	return c
+}
+
+// Info implements mediaTransport.
+func (p *proposal) Info() transport.Info {
+	if v := p.answered(); v != nil {
+		return v.Info()
+	}
+	return transport.Info{Viewer: &egress.ViewerStats{}}
 }

@@ -1,26 +1,12 @@
 package session
 
 import (
-	"errors"
 	"net/netip"
 	"time"
 
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/egress"
-)
-
-// Errors returned by this package.
-var (
-	ErrNotFound             = errors.New("session: no such session")
-	ErrMediaType            = errors.New("session: wrong media type")
-	ErrTooLarge             = errors.New("session: body too large")
-	ErrTimeout              = errors.New("session: timeout reading the body")
-	ErrPrecondition         = errors.New("session: If-Match does not match")
-	ErrPreconditionRequired = errors.New("session: If-Match is missing")
-	ErrClosed               = errors.New("session: stopping")
-	ErrUnanswered           = errors.New("session: the offer has no answer yet")
-	ErrTooMany              = errors.New("session: too many sessions")
 )
 
 // Role distinguishes publishers from viewers.

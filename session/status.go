@@ -3,18 +3,18 @@ package session
 import "time"
 
 // endedSession is the record of a recently ended session.
-type endedRecord struct {
+type endedSession struct {
 	at   time.Time
 	info Info
 }
 
 // endedRecord returns the record of a session that has just ended. The caller holds the
 // Table's lock.
-func (s *Session) endedRecord(c Cause) endedRecord {
+func (s *Session) endedRecord(c Cause) endedSession {
 	s.mu.Lock()
 	profile := s.profile
 	s.mu.Unlock()
-	return endedRecord{time.Now(), Info{
+	return endedSession{time.Now(), Info{
 		ID: s.publicID, Role: s.role, Labels: s.labels, State: stateEnded.String(), Cause: c, Since: s.since, Profile: profile,
 	}}
 }

@@ -109,7 +109,7 @@ func (t *Table) sweepSlot(now time.Time) {
 		n, from = t.wheel.nextBatch(slot, from, batch[:])
 		t.mu.Unlock()
 		for _, s := range batch[:n] {
-			s.transport.sweep(now)
+			s.transport.Sweep(now)
 			s.poll(now)
 		}
 		if from > 0 {
@@ -133,6 +133,6 @@ func (t *Table) expireEnded(now time.Time) {
 	}
 	t.order = slices.Delete(t.order, 0, n)
 	if len(t.order) == 0 {
-		t.order, t.ended = nil, make(map[string]endedRecord) // maps never shrink
+		t.order, t.ended = nil, make(map[string]endedSession) // maps never shrink
 	}
 }

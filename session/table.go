@@ -2,21 +2,20 @@ package session
 
 import (
 	"cmp"
-	"crypto/rand"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
 	"net/netip"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"golang.org/x/time/rate"
 
 	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/mux"
+	"github.com/sluicemedia/sluice/internal/transport"
 )
 
 const (
@@ -40,22 +39,18 @@ const (
 // the socket's read loop, the sweeper, and one goroutine for each handshake, late alert
 // and ending session. Close waits for all of them.
 type Table struct {
-	cfg         Config
-	log         *slog.Logger
-	mux         *mux
-	plane       *egress.Plane
-	ingest      *ingest
-	dtls        dtlsOptions
-	fingerprint string
-	candidates  []netip.AddrPort
+	cfg            Config
+	log            *slog.Logger
+	mux            *mux.Mux
+	tcp            *mux.TCPServer
+	plane          *egress.Plane
+	publisherGroup *transport.PublisherGroup
+	viewerGroup    *transport.ViewerGroup
+	candidates     []netip.AddrPort
 
-	handshakeLimit, staleAge, deleteTimeout, proposalTimeout, strangerLimit time.Duration
+	staleAge, deleteTimeout, proposalTimeout time.Duration // constants that tests change
 
 	admission    admission
-	lobby        *limiter
-	revivals     chan struct{} // a slot for each connection revived from state
-	handshakes   handshakeCounters
-	tcp          TCPServer
 	wg           sync.WaitGroup
 	quit         chan struct{}
 	problemLogs  *rate.Limiter // limits log lines about session problems
@@ -66,7 +61,7 @@ type Table struct {
 	sessions map[string]*Session
 	wheel    wheel               // its step and number of slots never change
 	ending   map[string]*Session // sessions that have ended but not yet finished
-	ended    map[string]endedRecord
+	ended    map[string]endedSession
 	order    []string // the keys of ended, oldest first
 	causes   map[Role]map[Cause]uint64
 	// publishers is the subset of sessions that publish, which is usually small.
@@ -77,56 +72,50 @@ type Table struct {
 func NewTable(cfg Config, log *slog.Logger) (*Table, error) {
 	cfg.ConnectTimeout = cmp.Or(cfg.ConnectTimeout, 40*time.Second)
 	cfg.ConsentTimeout = cmp.Or(cfg.ConsentTimeout, 30*time.Second)
-	cert, fingerprint, err := newCertificate()
+	cert, fingerprint, err := transport.NewCertificate()
 	if err != nil {
 		return nil, err
 	}
-	m, err := Listen(cfg.Media, log)
+	m, err := mux.Listen(cfg.Media, log)
 	if err != nil {
 		return nil, err
 	}
 	t := &Table{
-		cfg: cfg, log: log, mux: m,
-		dtls: newDTLSOptions(cert, log), fingerprint: fingerprint,
-		handshakeLimit:  min(maxHandshakeTime, cfg.ConnectTimeout),
+		cfg: cfg, log: log, mux: m, tcp: mux.NewTCPServer(m),
 		proposalTimeout: proposalTimeout,
 		staleAge:        staleAfter,
 		deleteTimeout:   deleteTimeout,
-		strangerLimit:   unboundTimeout,
-		lobby:           newHandshakeLimiter(maxHandshakes),
-		revivals:        make(chan struct{}, maxResumes),
 		quit:            make(chan struct{}),
 		sessions:        make(map[string]*Session),
 		ending:          make(map[string]*Session),
-		ended:           make(map[string]endedRecord),
+		ended:           make(map[string]endedSession),
 		publishers:      make(map[*Session]struct{}),
 		problemLogs:     newProblemLogLimiter(),
 		changeEvents:    newChangeLimiter(),
 		causes:          map[Role]map[Cause]uint64{RolePublisher: {}, RoleViewer: {}},
 	}
-	every := min(cfg.ConnectTimeout, cfg.ConsentTimeout, t.handshakeLimit) / 8
-	t.wheel = newWheel(max(slotTime, min(every, time.Second)))
 	t.admission.init()
-	if t.candidates, err = Candidates(t.MediaAddr(), cfg.Advertise); err != nil {
+	if t.candidates, err = mux.Candidates(m.Addr(), cfg.Advertise); err != nil {
 		return nil, errors.Join(err, m.Abandon())
 	}
-	if t.ingest, err = newIngest(ingestConfig{
-		side: m.Publishers, mux: m, certificate: cert, fingerprint: fingerprint, candidates: t.candidates, tcp: cfg.TCP, log: log,
-		connectTimeout: cfg.ConnectTimeout, consentTimeout: cfg.ConsentTimeout,
-	}); err != nil {
+	shared := transport.Config{
+		Mux: m, Certificate: cert, Fingerprint: fingerprint, Candidates: t.candidates, TCP: cfg.TCP, Log: log,
+		ConnectTimeout: cfg.ConnectTimeout, ConsentTimeout: cfg.ConsentTimeout,
+	}
+	if t.publisherGroup, err = transport.NewPublisherGroup(shared); err != nil {
 		return nil, errors.Join(err, m.Abandon())
 	}
-	t.plane = egress.NewPlane(log, m.sockets.writers()...)
+	t.plane = egress.NewPlane(log, m.Writers()...)
+	t.viewerGroup = transport.NewViewerGroup(shared, t.plane)
+	every := min(cfg.ConnectTimeout, cfg.ConsentTimeout, t.viewerGroup.HandshakeTimeout) / 8
+	t.wheel = newWheel(max(slotTime, min(every, time.Second)))
 	t.wg.Go(m.Run)
 	t.wg.Go(t.sweep)
 	return t, nil
 }
 
 // MediaAddr returns the address of the media socket.
-func (t *Table) MediaAddr() netip.AddrPort {
-	a := t.mux.local.AddrPort()
-	return netip.AddrPortFrom(a.Addr().Unmap(), a.Port())
-}
+func (t *Table) MediaAddr() netip.AddrPort { return t.mux.Addr() }
 
 // Candidates returns the addresses that answers advertise.
 func (t *Table) Candidates() []netip.AddrPort { return slices.Clone(t.candidates) }
@@ -136,15 +125,19 @@ func (t *Table) Candidates() []netip.AddrPort { return slices.Clone(t.candidates
 // ErrTooMany if it is full. The Closed callback may run before OpenPublisher returns.
 func (t *Table) OpenPublisher(o *Offer, setup PublisherSetup) (*Session, error) {
 	t.evictStalePublisher(setup.Remote)
+	offer := o.internal()
 	if !t.cfg.Simulcast {
-		o = o.WithoutSimulcast()
+		offer = offer.WithoutSimulcast()
 	}
 	s := t.newSession(setup.ID, RolePublisher, setup.Labels, setup.Closed)
-	s.setRemoteDescription(o)
+	s.setRemoteDescription(offer)
 	s.from, s.diagnose = setup.Remote, setup.Diagnose
-	tr, answer, err := t.ingest.open(s, o, setup)
+	tr, answer, err := t.publisherGroup.Open(offer, transport.PublisherParams{
+		Session: transportOwner{s}, Peer: s.peer(), Connected: setup.Connected,
+		Track: func(track *transport.IncomingTrack) { setup.Track((*IncomingTrack)(track)) },
+	})
 	if err != nil {
-		return nil, err
+		return nil, exportError(err)
 	}
 	return s, t.add(s, tr, answer)
 }
@@ -152,23 +145,20 @@ func (t *Table) OpenPublisher(o *Offer, setup PublisherSetup) (*Session, error) 
 // OpenViewer answers a viewer's offer and opens its session. It returns the same errors
 // as OpenPublisher. The Closed callback may run before OpenViewer returns.
 func (t *Table) OpenViewer(o *Offer, setup ViewerSetup) (*Session, error) {
+	offer := o.internal()
 	s := t.newSession(setup.ID, RoleViewer, setup.Labels, setup.Closed)
-	s.setRemoteDescription(o)
+	s.setRemoteDescription(offer)
 	s.from, s.diagnose = setup.Remote, setup.Diagnose
-	local := newCredentials()
-	config := AnswerConfig{
-		SessionID: newSDPSession(), UFrag: local.UFrag, Pwd: local.Pwd, Fingerprint: t.fingerprint,
-		Candidates: t.candidates, TCP: t.cfg.TCP, CNAME: newUFrag(), Prefer: setup.Prefer,
-	}
-	answer, sections, active, err := o.AnswerViewer(config)
+	config := t.viewerGroup.NewAnswerConfig(setup.Prefer)
+	answer, sections, active, err := offer.AnswerViewer(config)
 	if err != nil {
-		return nil, err
+		return nil, exportError(err)
 	}
-	return s, t.add(s, t.newViewer(s, o, config, sections, active, setup.Connected), answer)
+	return s, t.add(s, t.openViewer(s, offer, config, sections, active, setup.Connected), answer)
 }
 
 // add registers a session. On error it closes the transport.
-func (t *Table) add(s *Session, tr transport, answer []byte) error {
+func (t *Table) add(s *Session, tr mediaTransport, answer []byte) error {
 	s.transport, s.answer = tr, answer
 	s.events.mu.Lock() // makes Joined the first event
 	defer s.events.mu.Unlock()
@@ -190,7 +180,7 @@ func (t *Table) add(s *Session, tr transport, answer []byte) error {
 	}
 	t.mu.Unlock()
 	if err != nil {
-		tr.close()
+		tr.Close()
 		return err
 	}
 	s.emitJoined()
@@ -290,7 +280,7 @@ func (t *Table) Close() error {
 	t.closing = true
 	t.mu.Unlock()
 	if alreadyClosing {
-		t.wg.Wait()
+		t.wait()
 		return nil
 	}
 	limit := time.NewTimer(closeTimeout)
@@ -312,26 +302,18 @@ wait:
 	}
 	err := t.plane.Close() // before the socket it writes to
 	close(t.quit)
-	t.tcp.close()
+	t.tcp.Close()
 	// Stop the read loop before closing the publishers' connection that it feeds.
-	err = errors.Join(err, t.mux.close(), t.ingest.close())
-	t.wg.Wait()
+	err = errors.Join(err, t.mux.Close(), t.publisherGroup.Close())
+	t.wait()
 	if err != nil {
 		return fmt.Errorf("session: close: %w", err)
 	}
 	return nil
 }
 
-// newUFrag returns an ICE username fragment with 80 random bits (RFC 8839 section 5.4).
-func newUFrag() string { return strings.ToLower(rand.Text()[:16]) }
-
-// newCredentials returns random ICE credentials for the gateway.
-func newCredentials() Credentials { return Credentials{newUFrag(), strings.ToLower(rand.Text())} }
-
-// newSDPSession returns a session ID for the o= line (RFC 8866 section 5.2). Browsers
-// require it to fit a signed 64-bit integer.
-func newSDPSession() uint64 {
-	var b [8]byte
-	_, _ = rand.Read(b[:]) // never fails
-	return binary.BigEndian.Uint64(b[:]) >> 1
+// wait waits for all goroutines. The Table's own come first, because they start the viewers'.
+func (t *Table) wait() {
+	t.wg.Wait()
+	t.viewerGroup.Wait()
 }

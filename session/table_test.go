@@ -168,7 +168,7 @@ func TestCloseTable(t *testing.T) {
 		case 3: // handshake under way
 			r.check(checkOption{nominate: true})
 			r.write([]byte{22, 254, 253, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0})
-			poll(t, "joining", func() bool { return r.session.Phase() == "joining" })
+			poll(t, "joining", func() bool { return r.session.Phase() == "handshaking" })
 		}
 		all = append(all, r)
 	}

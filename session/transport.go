@@ -1,37 +1,44 @@
 package session
 
-import "time"
+import (
+	"time"
 
-// Credentials are one side's ICE user fragment and password.
-type Credentials struct{ UFrag, Pwd string }
+	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/negotiate"
+	"github.com/sluicemedia/sluice/internal/transport"
+)
 
-// transport is the media side of one session: a publisher's (publisher.go) or
-// a viewer's (viewer.go). Its methods are called by Session and Table only.
-//
-// A transport tells its session what happens by three methods that any
-// goroutine may call:
-//
-//   - s.notify(f) runs a callback of the setup: one at a time, and not once the
-//     session has ended (then it returns false);
-//   - s.live(profile) says that DTLS is up, once;
-//   - s.end(cause) ends the session; it returns at once and leads to close,
-//     called from a goroutine of the Table, and then to the setup's Closed.
-type transport interface {
-	// restart begins a new ICE session towards the credentials of f and returns
-	// the gateway's own new ones. On error the old ICE session goes on.
-	restart(f *Fragment) (Credentials, error)
-	// trickle takes remote candidates; what cannot be used is ignored.
-	trickle(f *Fragment)
-	// sweep is called about once a second. The transport ends its session when
-	// it did not connect in time or when nothing was heard for too long.
-	sweep(now time.Time)
-	// diagnose names what is wrong with the way to the peer, "" for nothing.
-	diagnose(now time.Time) Cause
-	// refine may know better what the media suffers from, from what came beside it.
-	refine(c Cause, now time.Time) Cause
-	// close says close_notify and frees everything; it is called once, may block
-	// for a few hundred milliseconds, and nothing of the transport runs after it.
-	close()
-	// fill adds what the transport knows to a snapshot.
-	fill(*Info)
+// mediaTransport is the media side of a session: a *transport.Publisher, a
+// *transport.Viewer or a *proposal. The first two document the methods.
+type mediaTransport interface {
+	Restart(remote negotiate.Credentials) (local negotiate.Credentials, err error)
+	Sweep(now time.Time)
+	Diagnose(now time.Time) transport.Cause
+	Refine(c transport.Cause, now time.Time) transport.Cause
+	Info() transport.Info
+	Close()
+}
+
+// transportOwner implements transport.Session without adding to the exported methods of Session.
+type transportOwner struct{ s *Session }
+
+func (o transportOwner) Notify(f func()) bool     { return o.s.notify(f) }
+func (o transportOwner) Connected(profile string) { o.s.markLive(profile) }
+func (o transportOwner) End(c transport.Cause)    { o.s.end(Cause(c)) }
+
+func (s *Session) peer() transport.Peer { return transport.Peer{SessionID: s.publicID, Addr: s.from} }
+
+// openViewer creates the transport of a viewer whose SDP negotiation is complete. The caller
+// has passed remote to s.setRemoteDescription.
+func (t *Table) openViewer(
+	s *Session, remote *negotiate.Offer, local negotiate.AnswerConfig, sections []negotiate.ViewerSection, active bool,
+	connected func(*egress.Viewer, []ViewerSection),
+) *transport.Viewer {
+	return t.viewerGroup.Open(transport.ViewerParams{
+		Session: transportOwner{s}, Peer: s.peer(),
+		Local: local, Remote: s.remoteCredentials(), Fingerprints: remote.Fingerprints, Sections: sections, Active: active,
+		Connected: func(v *egress.Viewer, sections []negotiate.ViewerSection) {
+			connected(v, convertSlice(sections, exportViewerSection))
+		},
+	})
 }

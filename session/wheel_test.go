@@ -110,7 +110,7 @@ func TestForget(t *testing.T) {
 	table.mu.Lock()
 	for i := range 2*expireBatch + 1 {
 		id := strconv.Itoa(i)
-		table.ended[id] = endedRecord{at: now.Add(time.Duration(i))}
+		table.ended[id] = endedSession{at: now.Add(time.Duration(i))}
 		table.order = append(table.order, id)
 	}
 	table.mu.Unlock()

@@ -1,0 +1,117 @@
+package mux
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"io"
+	"net"
+	"net/netip"
+	"testing"
+	"testing/iotest"
+	"time"
+
+	"pgregory.net/rapid"
+)
+
+func TestLabels(t *testing.T) {
+	t.Parallel()
+	for _, a := range []string{"127.0.0.1", "10.0.0.1", "239.255.255.255", "255.255.255.255", "::1", "2001:db8::1", "fe80::1", "101::1"} {
+		if isLabel(netip.MustParseAddr(a)) {
+			t.Errorf("%s is an address of somebody", a)
+		}
+	}
+	rapid.Check(t, func(t *rapid.T) {
+		a, b := rapid.Uint64Range(0, 1<<42).Draw(t, "a"), rapid.Uint64Range(0, 1<<42).Draw(t, "b")
+		for _, v4 := range []bool{true, false} {
+			x, y := newLabel(a, v4), newLabel(b, v4)
+			if !isLabel(x.Addr()) || x.Addr().Is4() != v4 || x.Port() == 0 {
+				t.Fatalf("%d: %v", a, x)
+			}
+			if (x == y) != (a == b) {
+				t.Fatalf("%d and %d: %v and %v", a, b, x, y)
+			}
+		}
+	})
+}
+
+func TestFrames(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(t *rapid.T) {
+		sent := rapid.SliceOfN(rapid.SliceOfN(rapid.Byte(), 0, MaxDatagram), 0, 30).Draw(t, "datagrams")
+		var stream []byte
+		for _, b := range sent {
+			stream = append(binary.BigEndian.AppendUint16(stream, uint16(len(b))), b...)
+		}
+		var from io.Reader = bytes.NewReader(stream)
+		if rapid.Bool().Draw(t, "halves") {
+			from = iotest.HalfReader(from)
+		}
+		in := newFrameReader(from)
+		for i, want := range sent {
+			if got, err := in.next(); err != nil || !bytes.Equal(got, want) {
+				t.Fatalf("datagram %d of %d: %d bytes, %v; want %d", i, len(sent), len(got), err, len(want))
+			}
+		}
+		if _, err := in.next(); !errors.Is(err, io.EOF) {
+			t.Fatalf("behind the last: %v", err)
+		}
+	})
+	if _, err := newFrameReader(bytes.NewReader([]byte{0x08, 0x01})).next(); !errors.Is(err, errFrame) {
+		t.Errorf("one byte too long: %v", err)
+	}
+}
+
+// Who does not read holds nobody up, and what waits for him is bounded.
+func TestSlowConnection(t *testing.T) {
+	t.Parallel()
+	here, there := net.Pipe() // takes nothing that is not read
+	c := &tcpConn{conn: here, wake: make(chan struct{}, 1)}
+	done := make(chan struct{})
+	go func() { defer close(done); c.write() }()
+	b := bytes.Repeat([]byte{1}, 1200)
+	taken := 0
+	for c.WriteDatagram(b) {
+		if taken++; taken > 2*tcpQueue/len(b) {
+			t.Fatal("no end to the queue")
+		}
+	}
+	if taken*len(b) < tcpKeyframe {
+		t.Errorf("%d datagrams taken, a keyframe has more", taken)
+	}
+	c.mu.Lock()
+	c.queue = c.queue[:tcpKeyframe+1]
+	c.since = time.Now().Add(-2 * tcpMaxDelay)
+	c.mu.Unlock()
+	if c.WriteDatagram(b) {
+		t.Error("taken, though nothing has moved for long")
+	}
+	if now := time.Now(); c.Stalled(now) || !c.Stalled(now.Add(stalledAfter)) {
+		t.Error("it stands still too soon, or never")
+	}
+	if c.dropped.Load() != 2 {
+		t.Errorf("%d dropped", c.dropped.Load())
+	}
+	c.end()
+	if c.WriteDatagram(b) {
+		t.Error("taken after the end")
+	}
+	select {
+	case <-done:
+	case <-time.After(20 * flushTimeout):
+		t.Error("who does not read keeps the connection from ending, and the node from stopping")
+	}
+	_ = there.Close()
+	<-done
+	if c = (&tcpConn{since: time.Now()}); c.Stalled(time.Now().Add(time.Hour)) {
+		t.Error("nothing to send stands still")
+	}
+}
+
+func TestQueueAllocatesNothing(t *testing.T) {
+	c := &tcpConn{wake: make(chan struct{}, 1), queue: make([]byte, 0, tcpQueue)}
+	b := make([]byte, 1200)
+	if n := testing.AllocsPerRun(100, func() { c.WriteDatagram(b) }); n != 0 {
+		t.Errorf("%v allocations", n)
+	}
+}

@@ -1,0 +1,80 @@
+package mux
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/netip"
+	"runtime"
+
+	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/udp"
+)
+
+// SocketBuffer is the send and receive buffer size requested from the kernel, in bytes.
+// It absorbs a burst of keyframes to many viewers, or a brief stall of the process.
+const SocketBuffer = 8 << 20
+
+// mediaSockets holds the sockets that share the media address. The first receives all
+// datagrams and sends check responses, DTLS and all traffic to publishers. Where the
+// system allows it, each shard of the egress plane has its own sender socket.
+type mediaSockets struct {
+	first   *net.UDPConn
+	senders []*net.UDPConn
+}
+
+// openMedia opens the media sockets. An unspecified address listens for IPv4 and
+// IPv6.
+func openMedia(at netip.AddrPort, log *slog.Logger) (mediaSockets, error) {
+	network := "udp4"
+	if at.Addr().Is6() {
+		network = "udp6"
+	}
+	if !at.Addr().IsValid() || at.Addr().IsUnspecified() {
+		network = "udp"
+	}
+	// Bind without SO_REUSEPORT first, so that an address in use by another process is
+	// refused instead of shared.
+	first, err := net.ListenUDP(network, net.UDPAddrFromAddrPort(at))
+	if err != nil {
+		return mediaSockets{}, fmt.Errorf("session: listen for media: %w", err)
+	}
+	s := mediaSockets{first: first}
+	if s.senders, err = openSenders(network, at, first, runtime.GOMAXPROCS(0)); err != nil {
+		log.Info("using one media socket for all cores", "err", err)
+	}
+	err = errors.Join(udp.Buffers{Conn: first}.SetReadBuffer(SocketBuffer), setUpSending(first))
+	for _, c := range s.senders {
+		err = errors.Join(err, setUpSending(c), reportDrops(c))
+	}
+	if err != nil {
+		log.Warn("cannot set media socket options", "err", err)
+	}
+	return s, nil
+}
+
+func setUpSending(c *net.UDPConn) error {
+	return errors.Join(udp.Buffers{Conn: c}.SetWriteBuffer(SocketBuffer), allowFragments(c))
+}
+
+// writers returns one writer per core for the shards of the egress plane. It repeats
+// the first socket if there are no senders.
+func (s mediaSockets) writers() []egress.PacketWriter {
+	var w []egress.PacketWriter
+	for _, c := range s.senders {
+		w = append(w, c)
+	}
+	for len(w) < runtime.GOMAXPROCS(0) {
+		w = append(w, s.first)
+	}
+	return w
+}
+
+func (s mediaSockets) close() error {
+	err := s.first.Close()
+	for _, c := range s.senders {
+		err = errors.Join(err, c.Close())
+	}
+	return err
+}

@@ -1,0 +1,48 @@
+package mux
+
+import (
+	"testing"
+	"time"
+)
+
+func TestMarks(t *testing.T) {
+	s, now := NewTraces(), time.Unix(1_000, 0)
+	if s.Has([]byte("ufrag"), now) || s.HasSSRC(7, now) {
+		t.Error("somebody was seen before anybody came")
+	}
+	s.Add([]byte("ufrag"), now)
+	packet := []byte{0x80, 96, 0, 1, 0, 0, 0, 0, 0, 0, 0, 7}
+	s.addPacket(packet, now)
+	s.addPacket(packet[:11], now)                                     // too short
+	s.addPacket([]byte{0x80, 200, 0, 1, 0, 0, 0, 0, 0, 0, 0, 9}, now) // RTCP
+	for _, tt := range []struct {
+		after time.Duration
+		want  bool
+	}{{0, true}, {traceAge * time.Second, true}, {(traceAge + 1) * time.Second, false}} {
+		at := now.Add(tt.after)
+		if s.Has([]byte("ufrag"), at) != tt.want || s.HasSSRC(7, at) != tt.want {
+			t.Errorf("%v later: remembered is not %t", tt.after, tt.want)
+		}
+		if s.Has([]byte("other"), at) || s.HasSSRC(9, at) || s.HasSSRC(0, at) {
+			t.Errorf("%v later: somebody is remembered who never came", tt.after)
+		}
+	}
+}
+
+// A flood of strangers costs no memory, and what comes after it is noted.
+func TestMarksAreBounded(t *testing.T) {
+	s, now := NewTraces(), time.Unix(1_000, 0)
+	packet := make([]byte, 12)
+	packet[0] = 0x80
+	if n := testing.AllocsPerRun(10_000, func() {
+		packet[8]++
+		packet[9] += packet[8]
+		s.addPacket(packet, now)
+	}); n != 0 {
+		t.Errorf("%v allocations for each", n)
+	}
+	s.Add([]byte("ufrag"), now)
+	if !s.Has([]byte("ufrag"), now) {
+		t.Error("nobody is noted after a flood")
+	}
+}

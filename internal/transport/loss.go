@@ -1,0 +1,81 @@
+package transport
+
+import (
+	"time"
+
+	"github.com/sluicemedia/sluice/egress"
+)
+
+// lossMonitor estimates the packet loss on the path to a viewer. Receiver reports alone
+// understate it, because browsers do not count packets that were recovered by
+// retransmission, so NACKs are counted too.
+type lossMonitor struct {
+	meter          egress.LossMeter
+	packets, nacks uint64         // at the last sample
+	arrival        egress.Arrival // at the last sample
+	baseline       egress.Arrival // at the last sample with little loss
+	unacked        int8           // consecutive samples in which no media was acknowledged
+}
+
+const (
+	// blockedSamples is the number of unacknowledged samples after which media counts
+	// as blocked.
+	blockedSamples = 3
+	// minStuckPackets is the number of undeliverable large packets needed to suspect
+	// the MTU.
+	minStuckPackets = 10
+)
+
+// sample updates the estimate and returns the problem with the path to the viewer, or
+// "" if there is none. Only the sweeper calls it.
+func (w *lossMonitor) sample(now time.Time, s egress.ViewerStats) Cause {
+	if w.meter.Due(now) {
+		w.countUnacked(s)
+	}
+	poor := w.isPoor(now, s)
+	switch {
+	case w.unacked >= blockedSamples:
+		return CauseMediaBlocked
+	case poor && w.losesLargePackets(s.Arrival):
+		return CausePathMTU
+	case poor:
+		return CausePoorLink
+	}
+	return ""
+}
+
+// countUnacked counts consecutive samples in which media was sent and the viewer's
+// reports acknowledged none of it.
+func (w *lossMonitor) countUnacked(s egress.ViewerStats) {
+	switch a := s.Arrival; {
+	case a.Progress != w.arrival.Progress || s.Packets == w.packets:
+		w.unacked = 0
+	case a.Reports != w.arrival.Reports && w.unacked < blockedSamples:
+		w.unacked++
+	}
+	w.arrival = s.Arrival
+}
+
+// losesLargePackets reports whether the packets that never arrive, even when
+// retransmitted, are mostly large. With random loss, small packets would have the same
+// share among them as among all packets.
+func (w *lossMonitor) losesLargePackets(a egress.Arrival) bool {
+	large, small := a.Large-w.baseline.Large, a.Small-w.baseline.Small
+	stuck, chance := a.StuckLarge-w.baseline.StuckLarge, a.StuckSmall-w.baseline.StuckSmall
+	return stuck >= minStuckPackets && stuck*small >= 3*large && 5*chance*large <= stuck*small
+}
+
+func (w *lossMonitor) isPoor(now time.Time, s egress.ViewerStats) bool {
+	if !w.meter.Due(now) {
+		return w.meter.Poor()
+	}
+	share := s.LossFraction
+	if sent := s.Packets - w.packets; sent > 0 {
+		share = max(share, float64(s.NACKs-w.nacks)/float64(sent))
+	}
+	if share < egress.WellLoss {
+		w.baseline = s.Arrival
+	}
+	w.packets, w.nacks = s.Packets, s.NACKs
+	return w.meter.Observe(now, share)
+}

@@ -1,0 +1,112 @@
+package transport
+
+import (
+	"testing"
+	"time"
+
+	"github.com/sluicemedia/sluice/egress"
+)
+
+func TestLossWatch(t *testing.T) {
+	type second struct {
+		packets, asked uint64
+		reported       float64
+	}
+	repeat := func(n int, s second) (all []second) {
+		for range n {
+			all = append(all, s)
+		}
+		return all
+	}
+	tests := []struct {
+		name    string
+		seconds []second
+		poor    bool // after the last
+	}{
+		{"all is well", repeat(5, second{100, 0, 0}), false},
+		{"a little is asked for again", repeat(5, second{100, 3, 0.01}), false},
+		{"asked for and mended, so that nothing is reported", repeat(3, second{100, 9, 0}), true},
+		{"reported by who asks for nothing", repeat(3, second{100, 0, 0.2}), true},
+		{"not long enough", repeat(2, second{100, 9, 0.2}), false},
+		{"nothing is sent", repeat(5, second{0, 0, 0}), false},
+		{"asked for when nothing is sent any more", append(repeat(2, second{100, 0, 0}), repeat(3, second{0, 9, 0})...), false},
+		{"well again", append(repeat(4, second{100, 9, 0.1}), repeat(3, second{100, 1, 0})...), false},
+	}
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			var w lossMonitor
+			var s egress.ViewerStats
+			now, poor := time.Unix(1_000, 0), false
+			for _, sec := range tt.seconds {
+				now = now.Add(time.Second)
+				s.Packets, s.NACKs, s.LossFraction = s.Packets+sec.packets, s.NACKs+sec.asked, sec.reported
+				poor = w.isPoor(now, s)
+				if again := w.isPoor(now.Add(100*time.Millisecond), s); again != poor {
+					t.Errorf("looked again at once: got %t, want %t", again, poor)
+				}
+			}
+			if poor != tt.poor {
+				t.Errorf("got %t, want %t", poor, tt.poor)
+			}
+		})
+	}
+}
+
+// What is lost tells why: chance, size, or all of it.
+func TestWhatIsLost(t *testing.T) {
+	type second struct {
+		egress.ViewerStats
+		times int
+	}
+	sent := func(packets, nacks uint64, a egress.Arrival) egress.ViewerStats {
+		return egress.ViewerStats{Packets: packets, NACKs: nacks, Arrival: a}
+	}
+	well := sent(100, 0, egress.Arrival{Reports: 1, Progress: 1, Large: 60, Small: 40})
+	unheard := sent(100, 0, egress.Arrival{Reports: 1, Large: 60, Small: 40})
+	for _, tt := range []struct {
+		name    string
+		seconds []second
+		want    Cause
+	}{
+		{"all is well", []second{{well, 5}}, ""},
+		{"nothing arrives", []second{{well, 2}, {unheard, 3}}, CauseMediaBlocked},
+		{"nothing arrives for a moment", []second{{well, 2}, {unheard, 2}, {well, 1}}, ""},
+		{"a pause of the publisher", []second{{well, 2}, {sent(0, 0, egress.Arrival{Reports: 1}), 5}, {unheard, 1}}, ""},
+		{"a viewer who never reports", []second{{sent(100, 0, egress.Arrival{Large: 100}), 9}}, ""},
+		{
+			"chance",
+			[]second{{well, 2}, {sent(100, 25, egress.Arrival{Reports: 1, Progress: 1, Large: 60, Small: 40, StuckLarge: 6, StuckSmall: 4}), 4}},
+			CausePoorLink,
+		},
+		{
+			"large ones alone",
+			[]second{{well, 2}, {sent(100, 180, egress.Arrival{Reports: 1, Progress: 1, Large: 60, Small: 40, StuckLarge: 50}), 4}},
+			CausePathMTU,
+		},
+		{
+			"there are hardly others",
+			[]second{{sent(100, 25, egress.Arrival{Reports: 1, Progress: 1, Large: 99, Small: 1, StuckLarge: 10}), 4}},
+			CausePoorLink,
+		},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			var w lossMonitor
+			var s egress.ViewerStats
+			now, got := time.Unix(1_000, 0), Cause("")
+			for _, sec := range tt.seconds {
+				for range sec.times {
+					now = now.Add(time.Second)
+					s.Packets, s.NACKs = s.Packets+sec.Packets, s.NACKs+sec.NACKs
+					a := &s.Arrival
+					a.Reports, a.Progress = a.Reports+sec.Arrival.Reports, a.Progress+sec.Arrival.Progress
+					a.Large, a.Small = a.Large+sec.Arrival.Large, a.Small+sec.Arrival.Small
+					a.StuckLarge, a.StuckSmall = a.StuckLarge+sec.Arrival.StuckLarge, a.StuckSmall+sec.Arrival.StuckSmall
+					got = w.sample(now, s)
+				}
+			}
+			if got != tt.want {
+				t.Errorf("got %q, want %q", got, tt.want)
+			}
+		})
+	}
+}

@@ -1,0 +1,58 @@
+package transport
+
+import (
+	"time"
+
+	"github.com/pion/rtcp"
+	"github.com/pion/transport/v4/packetio"
+	"github.com/pion/webrtc/v4"
+
+	"github.com/sluicemedia/sluice/egress"
+)
+
+// IncomingTrack is one RTP stream of a publisher.
+type IncomingTrack struct {
+	Kind       string
+	Codec      webrtc.RTPCodecCapability
+	SSRC       uint32
+	RID        string
+	Extensions map[uint8]egress.ExtensionKind
+	// PayloadType is the codec's payload type. If REDPayloadType is not 0, any packet
+	// may use that instead (RFC 2198).
+	PayloadType, REDPayloadType uint8
+	// OnSenderReport is called for every sender report of the stream. Set it in the
+	// callback that announces the track.
+	OnSenderReport func(ntp uint64, rtp uint32, arrived time.Time)
+
+	packets   *packetio.Buffer
+	feedback  func([]rtcp.Packet) error
+	reception reception
+}
+
+func newIncomingTrack(s *inboundSection, rid string, ssrc uint32, feedback func([]rtcp.Packet) error) *IncomingTrack {
+	t := &IncomingTrack{
+		Kind:       s.kind,
+		Codec:      s.codec.RTPCodecCapability,
+		SSRC:       ssrc,
+		RID:        rid,
+		Extensions: s.extensions,
+		packets:    packetio.NewBuffer(),
+		feedback:   feedback,
+		reception:  reception{ssrc: ssrc, clockRate: float64(s.codec.ClockRate)},
+	}
+	t.PayloadType, t.REDPayloadType = s.codec.PayloadType, s.redPayloadType
+	t.packets.SetLimitSize(trackBuffer)
+	return t
+}
+
+// Read blocks until the next RTP packet is available and copies it to b. RTX packets
+// are returned as the original packets. Read returns io.EOF once the stream has ended.
+func (t *IncomingTrack) Read(b []byte) (int, error) { return t.packets.Read(b) }
+
+// WriteRTCP sends pkts to the publisher in one datagram.
+func (t *IncomingTrack) WriteRTCP(pkts []rtcp.Packet) error { return t.feedback(pkts) }
+
+// put queues a packet for Read, or drops it if the buffer is full.
+func (t *IncomingTrack) put(p []byte) { _, _ = t.packets.Write(p) }
+
+func (t *IncomingTrack) end() { _ = t.packets.Close() } // the error is always nil
