@@ -154,7 +154,7 @@ func (c *Config) Validate() error {
 }
 
 func (c *Config) observer() *observer {
-	return &observer{proc: os.DirFS("/proc"), pid: c.ServerPID, core: c.ServerCore}
+	return &observer{proc: "/proc", pid: c.ServerPID, core: c.ServerCore}
 }
 
 func (c *Config) progress(format string, args ...any) {

@@ -12,8 +12,18 @@ import (
 
 // addProcess adds the /proc files of one process.
 func addProcess(into fstest.MapFS, pid, name, parent string, user, system string, memory string) {
-	into[pid+"/stat"] = &fstest.MapFile{Data: []byte(pid + " (" + name + ") S " + parent + " 1 1 0 -1 4194560 1 2 3 4 " + user + " " + system + " 0 0 20 0 9 0 1 2 3")}
+	into[pid+"/stat"] = &fstest.MapFile{Data: []byte(pid + " (" + name + ") S " + parent + " 1 1 0 -1 4194560 1 2 3 4 " + user + " " + system + " 0 0 20 0 9 0 1 2 3" + strings.Repeat(" 0", 28))}
 	into[pid+"/status"] = &fstest.MapFile{Data: []byte("Name:\t" + name + "\n" + memory)}
+}
+
+// writeProc copies files to a temporary directory and returns its path.
+func writeProc(t *testing.T, files fstest.MapFS) string {
+	t.Helper()
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, files); err != nil {
+		t.Fatal(err)
+	}
+	return dir
 }
 
 func TestObserver(t *testing.T) {
@@ -30,8 +40,9 @@ intr 1
 	addProcess(proc, "14", "gone child", "10", "7", "7", "")
 	delete(proc, "14/status")
 	proc["15/stat"] = &fstest.MapFile{}
+	dir := writeProc(t, proc)
 
-	u, err := (&observer{proc: proc, pid: 10, core: 0}).now()
+	u, err := (&observer{proc: dir, pid: 10, core: 0}).now()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +53,7 @@ intr 1
 	if u.core != 1800*time.Millisecond || u.coreAll != 10*time.Second {
 		t.Errorf("core: %v of %v, want 1.8 s of 10 s", u.core, u.coreAll)
 	}
-	u, err = (&observer{proc: proc, core: 1}).now()
+	u, err = (&observer{proc: dir, core: 1}).now()
 	if err != nil || u.cpu != 0 || u.core != 270*time.Millisecond || u.coreAll != 360*time.Millisecond {
 		t.Errorf("core 1: got %+v, %v: guest time must not count twice", u, err)
 	}
@@ -57,18 +68,24 @@ func TestObserverErrors(t *testing.T) {
 		"3/status":  {},
 		"10/status": {},
 	}
+	dir := writeProc(t, proc)
+	if _, err := (&observer{proc: dir, pid: 9, core: -1}).now(); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("unknown process: got %v, want %v", err, fs.ErrNotExist)
+	}
+	if _, err := (&observer{proc: dir + "/missing", core: -1}).now(); err != nil {
+		t.Errorf("nothing to observe and no /proc: got %v, want no error", err)
+	}
+	oneCore := writeProc(t, fstest.MapFS{"stat": {Data: []byte("cpu0 1 2 3 4 5 6 7 8\n")}})
 	for _, tc := range []struct {
 		o    observer
 		want string
 	}{
-		{observer{pid: 9, core: -1}, "not exist"},
-		{observer{pid: 1, core: -1}, "too few fields"},
-		{observer{pid: 2, core: -1}, "many"},
-		{observer{pid: 3, core: -1}, errNoProcess.Error()},
-		{observer{core: 5}, "no core 5"},
-		{observer{core: 0}, "invalid syntax"},
+		{observer{proc: dir, pid: 1, core: -1}, "EOF"},
+		{observer{proc: dir, pid: 2, core: -1}, "expected integer"},
+		{observer{proc: dir, pid: 3, core: -1}, "unexpected format"},
+		{observer{proc: oneCore, core: 5}, "no core 5"},
+		{observer{proc: dir, core: 0}, "invalid syntax"},
 	} {
-		tc.o.proc = proc
 		if _, err := tc.o.now(); err == nil || !strings.Contains(err.Error(), tc.want) {
 			t.Errorf("%+v: got %v, want %q", tc.o, err, tc.want)
 		}
@@ -77,7 +94,7 @@ func TestObserverErrors(t *testing.T) {
 
 // TestObserverOwnProcess reads the usage of this process, where /proc exists.
 func TestObserverOwnProcess(t *testing.T) {
-	o := observer{proc: os.DirFS("/proc"), pid: os.Getpid(), core: -1}
+	o := observer{proc: "/proc", pid: os.Getpid(), core: -1}
 	u, err := o.now()
 	if errors.Is(err, fs.ErrNotExist) {
 		t.Skip("there is no /proc")
