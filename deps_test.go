@@ -20,7 +20,7 @@ const module = "github.com/sluicemedia/sluice"
 var mayImport = map[string][]string{
 	".":                  {"internal/cli"},
 	"internal/cli":       {"internal/bounded", "internal/printable", "internal/text", "internal/flagvalue", "gateway", "gateway/doctor", "auth", "cluster", "cluster/link", "conformance", "bench", "recording", "github.com/alecthomas/kong"},
-	"bench":              {"github.com/pion", "github.com/prometheus/procfs", "golang.org/x/sys"},
+	"bench":              {"github.com/pion", "github.com/prometheus/procfs", "github.com/HdrHistogram/hdrhistogram-go", "golang.org/x/sys"},
 	"conformance":        {"whip", "whep", "github.com/pion"},
 	"conformance/mutant": {"github.com/pion"},
 	"gateway": {

@@ -2,81 +2,66 @@ package bench
 
 import (
 	"math"
-	"math/bits"
 	"time"
+
+	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// Values below 2^fineBits microseconds have a bucket each. Above that, every power of
-// two is divided into 2^fineBits buckets, so the error of a quantile is below 1 %.
 const (
-	fineBits = 7
-	topBits  = 36 // nineteen hours
-	buckets  = (topBits - fineBits + 1) << fineBits
+	maxMicroseconds   = 1<<36 - 1 // nineteen hours
+	significantDigits = 2         // the error of a quantile is below 1 %
 )
 
-// histogram counts durations in constant memory.
+// histogram counts durations in constant memory. The zero value is empty.
 type histogram struct {
-	counts   [buckets]uint64
-	n        uint64
-	max, sum time.Duration
+	counts *hdrhistogram.Histogram // in microseconds; nil if empty
+	max    time.Duration           // exact, unlike counts.Max
 }
 
 // add counts one duration. A negative duration, caused by a clock step, counts as zero.
 func (h *histogram) add(d time.Duration) {
-	d = max(d, 0)
-	h.counts[bucketOf(uint64(d/time.Microsecond))]++
-	h.n++
-	h.sum += d
+	if h.counts == nil {
+		h.counts = hdrhistogram.New(1, maxMicroseconds, significantDigits)
+	}
+	_ = h.counts.RecordValue(min(max(d.Microseconds(), 0), maxMicroseconds)) // fails only out of range
 	h.max = max(h.max, d)
 }
 
-func bucketOf(us uint64) int {
-	us = min(us, 1<<topBits-1)
-	if us < 1<<fineBits {
-		return int(us)
-	}
-	shift := bits.Len64(us) - 1 - fineBits
-	return shift<<fineBits + int(us>>shift)
-}
-
-// bucketTop returns the exclusive upper limit of bucket i.
-func bucketTop(i int) time.Duration {
-	if i < 1<<fineBits {
-		return time.Duration(i+1) * time.Microsecond
-	}
-	shift := i>>fineBits - 1
-	return time.Duration((i&(1<<fineBits-1)|1<<fineBits)+1) << shift * time.Microsecond
+// upperLimit returns an upper limit for the durations in the bucket whose highest value
+// is us microseconds.
+func (h *histogram) upperLimit(us int64) time.Duration {
+	return min(time.Duration(us+1)*time.Microsecond, h.max)
 }
 
 // quantile returns the q-quantile, or 0 if h is empty. For q = 1 it returns the exact
 // maximum.
 func (h *histogram) quantile(q float64) time.Duration {
-	if h.n == 0 {
+	if h.counts == nil {
 		return 0
 	}
-	rank := max(1, uint64(math.Ceil(q*float64(h.n))))
-	if rank >= h.n {
+	// Round the rank up: ValueAtPercentile rounds to the nearest, which understates
+	// the high quantiles of a small sample.
+	n := float64(h.counts.TotalCount())
+	rank := max(1, math.Ceil(q*n))
+	if rank >= n {
 		return h.max
 	}
-	var seen uint64
-	for i, c := range h.counts {
-		if seen += c; seen >= rank {
-			return min(bucketTop(i), h.max)
-		}
-	}
-	return h.max
+	return h.upperLimit(h.counts.ValueAtPercentile(100 * rank / n))
 }
 
 // bars merges the buckets into bars with round limits, from the first non-empty bar to
 // the last.
 func (h *histogram) bars() []Bar {
+	if h.counts == nil {
+		return nil
+	}
 	var bars []Bar
 	step := 0
-	for i, c := range h.counts {
-		if c == 0 {
+	for _, bucket := range h.counts.Distribution() {
+		if bucket.Count == 0 {
 			continue
 		}
-		for barLimit(step) < min(bucketTop(i), h.max) {
+		for barLimit(step) < h.upperLimit(bucket.To) {
 			if step++; len(bars) > 0 {
 				bars = append(bars, Bar{UpTo: ms(barLimit(step))})
 			}
@@ -84,7 +69,7 @@ func (h *histogram) bars() []Bar {
 		if len(bars) == 0 {
 			bars = append(bars, Bar{UpTo: ms(barLimit(step))})
 		}
-		bars[len(bars)-1].Packets += c
+		bars[len(bars)-1].Packets += uint64(bucket.Count)
 	}
 	return bars
 }

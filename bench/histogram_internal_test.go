@@ -61,14 +61,12 @@ func TestHistogramBounds(t *testing.T) {
 		t.Errorf("got %v and %v", h.quantile(.5), h.quantile(1))
 	}
 	// Buckets are contiguous, and none is wider than 1 % of its values.
-	for i := 1; i < buckets; i++ {
-		bottom, top := bucketTop(i-1), bucketTop(i)
-		if top <= bottom || i >= 1<<fineBits && top-bottom > bottom/100 {
-			t.Fatalf("bucket %d is from %v to %v", i, bottom, top)
+	var next int64
+	for _, b := range h.counts.Distribution() {
+		if b.From != next || b.To < b.From || b.To > b.From && b.To+1-b.From > b.From/100 {
+			t.Fatalf("got a bucket from %d to %d µs after one that ends before %d", b.From, b.To, next)
 		}
-		if got := bucketOf(uint64(bottom / time.Microsecond)); got != i {
-			t.Fatalf("%v is in bucket %d, want %d", bottom, got, i)
-		}
+		next = b.To + 1
 	}
 }
 

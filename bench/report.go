@@ -212,14 +212,14 @@ func percent(missing, got uint64) float64 {
 }
 
 func (h *histogram) quantiles() *Quantiles {
-	if h.n == 0 {
+	if h.counts == nil {
 		return nil
 	}
 	return &Quantiles{P50: ms(h.quantile(.5)), P99: ms(h.quantile(.99)), Max: ms(h.max)}
 }
 
 func (h *histogram) latencies() *Latency {
-	if h.n == 0 {
+	if h.counts == nil {
 		return nil
 	}
 	return &Latency{P50: ms(h.quantile(.5)), P95: ms(h.quantile(.95)), P99: ms(h.quantile(.99)), Max: ms(h.max)}
