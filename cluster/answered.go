@@ -6,13 +6,12 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// Answered tells whether a request was answered before, and not so long ago that
-// it is forgotten: a write with it changes nothing and has the outcome of the
-// first one.
+// Answered reports whether the registry still holds the result of req. If it does, a
+// write with req changes nothing and returns that result.
 func (n *Node) Answered(req Request) (known bool) {
 	if req.ID != "" {
 		n.read(func(tx *bbolt.Tx) {
-			first, ok := get[outcome](tx.Bucket(requestBucket), req.ID)
+			first, ok := get[requestRecord](tx.Bucket(requestBucket), req.ID)
 			known = ok && time.Now().UnixNano() < first.Until
 		})
 	}

@@ -12,25 +12,24 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// txn applies commands within one transaction. Every handler looks at
-// everything first and writes then, so that a refusal changes nothing.
-// Nothing but the state and the entry decides what happens: all nodes come to
-// the same.
+// txn applies commands within one transaction. Every handler validates before it
+// writes, so a refused command changes nothing. The result depends only on the state
+// and the log entry, so all nodes reach the same state.
 type txn struct {
-	tx      *bbolt.Tx
-	index   uint64 // of the entry
-	now     int64  // ns since 1970 by the clock of the log, which never goes back
-	due     int64  // ns since 1970: nothing expires before; 0: not known yet
-	changes []Change
-	lists   bool              // keys, members or the schema have changed
-	members map[string]Member // read so far
-	err     error
+	tx           *bbolt.Tx
+	index        uint64 // of the log entry being applied
+	now          int64  // log clock in Unix nanoseconds; never decreases
+	nextExpiry   int64  // earliest possible expiry in Unix nanoseconds; 0 if unknown
+	changes      []Change
+	listsChanged bool              // keys, members or the schema have changed
+	members      map[string]Member // cache for this transaction
+	err          error
 }
 
 // result is the outcome of a command.
 type result struct {
 	Code       code        `json:",omitempty"`
-	Room       *Room       `json:",omitempty"` // as it is now, also after a conflict
+	Room       *Room       `json:",omitempty"` // current value, also set after a conflict
 	Revocation *Revocation `json:",omitempty"`
 	Member     *Member     `json:",omitempty"`
 	Owner      *Owner      `json:",omitempty"`
@@ -49,19 +48,19 @@ func (r result) err() error {
 
 func refused(c code) result { return result{Code: c} }
 
-// outcome is what is kept of a request.
-type outcome struct {
+// requestRecord is the stored result of a request, which retries receive.
+type requestRecord struct {
 	Kind   kind
 	Digest [32]byte
 	Result result
-	Until  int64 // ns since 1970: from then on the request is a new one
+	Until  int64 // expiry in Unix nanoseconds; after it the request counts as new
 }
 
 func (t *txn) apply(l *raft.Log) result {
 	if !l.AppendedAt.IsZero() {
 		t.now = max(t.now, l.AppendedAt.UnixNano())
 	}
-	t.trim()
+	t.purgeExpired()
 	c, err := decodeCommand(l.Data)
 	if err != nil {
 		return refused(unknownCommand)
@@ -69,64 +68,65 @@ func (t *txn) apply(l *raft.Log) result {
 	if c.request.ID == "" {
 		return t.runGated(c)
 	}
-	first, known := get[outcome](t.tx.Bucket(requestBucket), c.request.ID)
+	first, known := get[requestRecord](t.tx.Bucket(requestBucket), c.request.ID)
 	switch {
 	case !known:
-	case first.Until <= t.now: // trim has not come to it
-		t.must(t.forgetExpiry(time.Unix(0, first.Until), requestExpires, c.request.ID))
+	case first.Until <= t.now: // expired, but not purged yet
+		t.recordErr(t.cancelExpiry(time.Unix(0, first.Until), requestExpires, c.request.ID))
 	case first.Kind.operation() != c.kind.operation() || first.Digest != c.request.Digest:
 		return refused(reused)
 	default:
 		return first.Result
 	}
-	until := time.Unix(0, t.now).Add(requestLife)
+	until := time.Unix(0, t.now).Add(requestTTL)
 	r := t.runGated(c)
 	if r.Code == upgrade {
-		return r // not kept, so that a retry succeeds after the upgrade
+		return r // not stored, so that a retry succeeds after the upgrade
 	}
-	t.must(put(t.tx.Bucket(requestBucket), c.request.ID, outcome{c.kind, c.request.Digest, r, until.UnixNano()}))
-	t.must(t.expireAt(until, requestExpires, c.request.ID))
+	t.recordErr(put(t.tx.Bucket(requestBucket), c.request.ID, requestRecord{c.kind, c.request.Digest, r, until.UnixNano()}))
+	t.recordErr(t.expireAt(until, requestExpires, c.request.ID))
 	return r
 }
 
 func (t *txn) run(c command) result {
 	switch c.kind {
 	case createRoom, createRoomV2:
-		return with(c, t.createRoom)
+		return dispatch(c, t.createRoom)
 	case updateRoom, updateRoomV2:
-		return with(c, t.updateRoom)
+		return dispatch(c, t.updateRoom)
 	case deleteRoom:
-		return with(c, t.deleteRoom)
+		return dispatch(c, t.deleteRoom)
 	case revoke:
-		return with(c, t.revoke)
+		return dispatch(c, t.revoke)
 	case unrevoke:
-		return with(c, t.unrevoke)
+		return dispatch(c, t.unrevoke)
 	case addKey:
-		return with(c, t.addKey)
+		return dispatch(c, t.addKey)
 	case removeKey:
-		return with(c, t.removeKey)
+		return dispatch(c, t.removeKey)
 	case joinNode:
-		return with(c, t.join)
+		return dispatch(c, t.join)
 	case setNodeState:
-		return with(c, t.setState)
+		return dispatch(c, t.setState)
 	case removeNode:
-		return with(c, t.remove)
+		return dispatch(c, t.remove)
 	case claimRoom:
-		return with(c, t.claim)
+		return dispatch(c, t.claim)
 	case moveRoom:
-		return with(c, t.move)
+		return dispatch(c, t.move)
 	case putEntry:
-		return with(c, t.putEntry)
+		return dispatch(c, t.putEntry)
 	case deleteEntry:
-		return with(c, t.deleteEntry)
+		return dispatch(c, t.deleteEntry)
 	case releaseRooms:
-		return with(c, t.release)
+		return dispatch(c, t.release)
 	default:
 		return refused(unknownCommand)
 	}
 }
 
-func with[T any](c command, handle func(T) result) result {
+// dispatch decodes the body of c, which is packed or JSON, and passes it to handle.
+func dispatch[T any](c command, handle func(T) result) result {
 	var body T
 	if p, ok := any(&body).(packed); ok && len(c.body) > 0 && c.body[0] == packedFormat {
 		if !p.unpack(c.body[1:]) {
@@ -138,39 +138,41 @@ func with[T any](c command, handle func(T) result) result {
 	return handle(body)
 }
 
-// must notes an error that no command can cause. The transaction is tried
-// again then, as when the disk is full.
-func (t *txn) must(err error) {
+// recordErr records the first storage error, such as a full disk. No command can cause
+// one, so the transaction is retried.
+func (t *txn) recordErr(err error) {
 	if t.err == nil {
 		t.err = err
 	}
 }
 
-func (t *txn) change(c Change) {
+// emit queues a change notification for the current log entry.
+func (t *txn) emit(c Change) {
 	c.Index = t.index
 	t.changes = append(t.changes, c)
 }
 
-func (t *txn) listed(c Change) {
-	t.lists = true
-	t.change(c)
+// emitListChange is like emit, and also marks the cached keys and members as stale.
+func (t *txn) emitListChange(c Change) {
+	t.listsChanged = true
+	t.emit(c)
 }
 
 func (t *txn) time() time.Time { return time.Unix(0, t.now).UTC() }
 
-func legalKey(name string) bool { return name != "" && len(name) <= maxName }
+func isValidKey(name string) bool { return name != "" && len(name) <= maxName }
 
 func (t *txn) createRoom(b roomBody) result {
 	r := b.Room
-	if !legalKey(r.Name) {
+	if !isValidKey(r.Name) {
 		return refused(invalid)
 	}
 	rooms := t.tx.Bucket(roomBucket)
 	if old, ok := get[Room](rooms, r.Name); ok {
 		return result{Code: exists, Room: &old}
 	}
-	// Rooms of one name are told apart by when they were made: never at once,
-	// though entries of one batch, or of a clock that went back, have one time.
+	// Creation times distinguish rooms of the same name, so they must be unique.
+	// Entries share a timestamp within a batch or after the clock went back.
 	t.now++
 	r.Created = t.time()
 	return t.putRoom(Change{Kind: RoomCreated}, r)
@@ -192,9 +194,9 @@ func (t *txn) putRoom(c Change, r Room) result {
 	r.Revision = t.index
 	slices.Sort(r.Members)
 	r.Members = slices.Compact(r.Members)
-	t.must(put(t.tx.Bucket(roomBucket), r.Name, r))
+	t.recordErr(put(t.tx.Bucket(roomBucket), r.Name, r))
 	c.Room = &r
-	t.change(c)
+	t.emit(c)
 	return result{Room: &r}
 }
 
@@ -207,22 +209,22 @@ func (t *txn) deleteRoom(b nameBody) result {
 	if b.IfRevision != 0 && b.IfRevision != old.Revision {
 		return result{Code: conflict, Room: &old}
 	}
-	t.must(rooms.Delete([]byte(b.Name)))
-	t.change(Change{Kind: RoomDeleted, Before: &old})
+	t.recordErr(rooms.Delete([]byte(b.Name)))
+	t.emit(Change{Kind: RoomDeleted, Before: &old})
 	t.dropRoomEntries(b.Name)
 	return result{Room: &old}
 }
 
 func (t *txn) revoke(r Revocation) result {
 	if r.TokenID == "" && r.Identity == "" && r.Room == "" && r.Before.IsZero() {
-		return refused(invalid) // it would be about everybody for ever
+		return refused(invalid) // it would revoke every token forever
 	}
 	r.ID = "v" + strconv.FormatUint(t.index, 36)
-	t.must(put(t.tx.Bucket(revocationBucket), r.ID, r))
+	t.recordErr(put(t.tx.Bucket(revocationBucket), r.ID, r))
 	if !r.Expires.IsZero() {
-		t.must(t.expireAt(r.Expires.Add(expirySlack), revocationExpires, r.ID))
+		t.recordErr(t.expireAt(r.Expires.Add(expirySlack), revocationExpires, r.ID))
 	}
-	t.change(Change{Kind: Revoked, Revocation: &r})
+	t.emit(Change{Kind: Revoked, Revocation: &r})
 	return result{Revocation: &r}
 }
 
@@ -231,26 +233,26 @@ func (t *txn) unrevoke(b nameBody) result {
 	if !ok {
 		return refused(notFound)
 	}
-	t.must(t.tx.Bucket(revocationBucket).Delete([]byte(b.Name)))
+	t.recordErr(t.tx.Bucket(revocationBucket).Delete([]byte(b.Name)))
 	if !r.Expires.IsZero() {
-		t.must(t.forgetExpiry(r.Expires.Add(expirySlack), revocationExpires, r.ID))
+		t.recordErr(t.cancelExpiry(r.Expires.Add(expirySlack), revocationExpires, r.ID))
 	}
-	t.change(Change{Kind: Unrevoked, Revocation: &r})
+	t.emit(Change{Kind: Unrevoked, Revocation: &r})
 	return result{}
 }
 
 func (t *txn) addKey(k Key) result {
-	if !legalKey(k.ID) || !legalKey(k.Use) {
+	if !isValidKey(k.ID) || !isValidKey(k.Use) {
 		return refused(invalid)
 	}
 	if _, ok := get[Key](t.tx.Bucket(keyBucket), k.ID); ok {
 		return refused(exists)
 	}
-	t.must(put(t.tx.Bucket(keyBucket), k.ID, k))
+	t.recordErr(put(t.tx.Bucket(keyBucket), k.ID, k))
 	if !k.Expires.IsZero() {
-		t.must(t.expireAt(k.Expires.Add(expirySlack), keyExpires, k.ID))
+		t.recordErr(t.expireAt(k.Expires.Add(expirySlack), keyExpires, k.ID))
 	}
-	t.listed(Change{Kind: KeyAdded, Key: &k})
+	t.emitListChange(Change{Kind: KeyAdded, Key: &k})
 	return result{}
 }
 
@@ -259,10 +261,10 @@ func (t *txn) removeKey(b nameBody) result {
 	if !ok {
 		return refused(notFound)
 	}
-	t.must(t.tx.Bucket(keyBucket).Delete([]byte(b.Name)))
+	t.recordErr(t.tx.Bucket(keyBucket).Delete([]byte(b.Name)))
 	if !k.Expires.IsZero() {
-		t.must(t.forgetExpiry(k.Expires.Add(expirySlack), keyExpires, k.ID))
+		t.recordErr(t.cancelExpiry(k.Expires.Add(expirySlack), keyExpires, k.ID))
 	}
-	t.listed(Change{Kind: KeyRemoved, Key: &k})
+	t.emitListChange(Change{Kind: KeyRemoved, Key: &k})
 	return result{}
 }

@@ -19,8 +19,8 @@ import (
 // minPageSize long, so the length tells the two apart.
 const minPageSize = 512
 
-// Backup writes a consistent copy of the registry to the writer that to returns
-// for its size in bytes. The copy holds secrets. Restore reads it.
+// Backup writes a consistent copy of the registry, which Restore can read. It calls to
+// with the size in bytes and writes to the returned writer. The copy contains secrets.
 func (n *Node) Backup(to func(size int64) io.Writer) error {
 	return n.machine.view(func(tx *bbolt.Tx) error {
 		w, sum := to(tx.Size()+sha256.Size), sha256.New()
@@ -35,7 +35,7 @@ func (n *Node) Backup(to func(size int64) io.Writer) error {
 // BackupSummary describes a restored backup.
 type BackupSummary struct {
 	Rooms, Revocations int
-	Verified           bool // false: the backup has no checksum
+	Verified           bool // false if the backup has no checksum
 }
 
 // Restore is RestoreBackup without the summary.
@@ -51,18 +51,18 @@ func RestoreBackup(dir string, backup io.Reader) (summary BackupSummary, err err
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return summary, fmt.Errorf("restore: %w", err)
 	}
-	err = found(dir, func(n *Node, _ *snapshots) (begun beginning, err error) {
+	err = rebuildCluster(dir, func(n *Node, _ *snapshots) (base recoveryBase, err error) {
 		if _, err := n.store.Get(voterKey); err == nil {
-			return begun, fmt.Errorf("%w: there is a registry already", ErrConflict)
+			return base, fmt.Errorf("%w: a registry already exists", ErrConflict)
 		} else if !errors.Is(err, errNoKey) {
-			return begun, err
+			return base, err
 		}
 		if summary, err = n.machine.loadBackup(backup); err != nil {
-			return begun, fmt.Errorf("read the backup: %w", err)
+			return base, fmt.Errorf("read the backup: %w", err)
 		}
-		begun.last, begun.term = n.machine.applied.Load(), 1
-		begun.voter, err = n.store.identify(false, true)
-		return begun, err
+		base.last, base.term = n.machine.applied.Load(), 1
+		base.voter, err = n.store.identify(false, true)
+		return base, err
 	})
 	return summary, err
 }
@@ -81,7 +81,7 @@ func (m *machine) loadBackup(backup io.Reader) (summary BackupSummary, err error
 			checkRecords(tx, nodeBucket, func(m Member) string { return m.Node }),
 			checkRecords(tx, ownerBucket, func(o Owner) string { return o.Room }),
 			checkRecords(tx, entryBucket, func(e Entry) string { return entryID(e.Table, e.Key) }),
-			checkRecords[outcome](tx, requestBucket, nil),
+			checkRecords[requestRecord](tx, requestBucket, nil),
 		)
 	})
 	return summary, err

@@ -47,6 +47,6 @@ func testRestoreDetectsDamage(t *testing.T) {
 		}
 	}
 	if err := newMachine(t, nil).adopt(bytes.NewReader(current)); err != nil {
-		t.Errorf("a reader that knows no checksum: %v", err)
+		t.Errorf("a reader that ignores the checksum: %v", err)
 	}
 }

@@ -11,13 +11,13 @@ import (
 	"time"
 )
 
-func quiet(c *Config) { c.Log = slog.New(slog.DiscardHandler) }
+func discardLog(c *Config) { c.Log = slog.New(slog.DiscardHandler) }
 
-// BenchmarkWrite makes rooms, each synced to disk before it is answered.
+// BenchmarkWrite creates rooms, each synced to disk before the call returns.
 func BenchmarkWrite(b *testing.B) {
 	for _, clients := range []int{1, 64} {
 		b.Run(strconv.Itoa(clients), func(b *testing.B) {
-			n := open(b, b.TempDir(), quiet)
+			n := open(b, b.TempDir(), discardLog)
 			var next atomic.Int64
 			var running sync.WaitGroup
 			b.ResetTimer()
@@ -38,7 +38,7 @@ func BenchmarkWrite(b *testing.B) {
 }
 
 func BenchmarkRead(b *testing.B) {
-	n := open(b, b.TempDir(), quiet)
+	n := open(b, b.TempDir(), discardLog)
 	createRooms(b, n, 0, 100)
 	b.ReportAllocs()
 	for b.Loop() {
@@ -56,9 +56,9 @@ func BenchmarkOpen(b *testing.B) {
 		}
 		b.Run(name, func(b *testing.B) {
 			dir := b.TempDir()
-			n := open(b, dir, quiet)
+			n := open(b, dir, discardLog)
 			createRooms(b, n, 0, rooms)
-			shut(b, n)
+			closeNode(b, n)
 			for i := 0; b.Loop(); i++ {
 				from := dir
 				if rooms == 0 {
@@ -69,17 +69,17 @@ func BenchmarkOpen(b *testing.B) {
 					b.Fatal(err)
 				}
 				b.StopTimer()
-				shut(b, n)
+				closeNode(b, n)
 				b.StartTimer()
 			}
 		})
 	}
 }
 
-// BenchmarkWriteDuringSnapshot tells the slowest write while 100,000 rooms are
-// written to a snapshot again and again.
+// BenchmarkWriteDuringSnapshot reports the slowest write while a state of 100,000 rooms
+// is snapshotted repeatedly.
 func BenchmarkWriteDuringSnapshot(b *testing.B) {
-	n := open(b, b.TempDir(), quiet)
+	n := open(b, b.TempDir(), discardLog)
 	fill(b, n, 100_000)
 	ctx, stop := context.WithCancel(b.Context())
 	var snapshots atomic.Int64

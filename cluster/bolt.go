@@ -11,30 +11,29 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 )
 
-// durability is what a file owes after a crash of the machine.
+// durability specifies whether a file must survive a machine crash.
 type durability int
 
 const (
-	durable    durability = iota // every transaction
-	disposable                   // nothing: it is made anew at every start
+	durable    durability = iota // every transaction is synced
+	disposable                   // never synced; the file is rebuilt at every start
 )
 
-// reserve is address space, not memory and not disk. While a file outgrows
-// what is mapped, writers wait for every reader, and a snapshot is a reader of
-// seconds.
-const reserve = 1 << 30
+// initialMmapSize reserves address space, not memory or disk. When a file outgrows its
+// mapping, writers wait for all readers, and a snapshot reads for seconds.
+const initialMmapSize = 1 << 30
 
 func openBolt(path string, d durability) (*bbolt.DB, error) {
 	o := &bbolt.Options{
-		Timeout:        time.Nanosecond, // the lock is free or it is not
+		Timeout:        time.Nanosecond, // do not wait for the file lock
 		FreelistType:   bbolt.FreelistMapType,
 		NoFreelistSync: true,
 		NoSync:         d == disposable,
 		NoGrowSync:     d == disposable,
 	}
-	// On Windows a file is as large as what is mapped of it.
+	// On Windows, a file grows to the size of its mapping.
 	if bits.UintSize == 64 && runtime.GOOS != "windows" {
-		o.InitialMmapSize = reserve
+		o.InitialMmapSize = initialMmapSize
 	}
 	db, err := tryOpen(path, o)
 	if err != nil {
@@ -44,8 +43,8 @@ func openBolt(path string, d durability) (*bbolt.DB, error) {
 	return db, nil
 }
 
-// lockReader opens a file without looking further than its meta pages.
-func lockReader(path string) (*bbolt.DB, error) {
+// openReadOnly opens a file with a shared lock and reads only its meta pages.
+func openReadOnly(path string) (*bbolt.DB, error) {
 	return tryOpen(path, &bbolt.Options{Timeout: time.Nanosecond, ReadOnly: true})
 }
 
@@ -63,7 +62,7 @@ func tryOpen(path string, o *bbolt.Options) (*bbolt.DB, error) {
 	return db, nil
 }
 
-// updateBolt writes. Faults are those of tests.
+// updateBolt runs fn in a write transaction. Tests set fault to inject errors.
 func updateBolt(db *bbolt.DB, fault func() error, fn func(*bbolt.Tx) error) error {
 	if fault != nil {
 		if err := fault(); err != nil {

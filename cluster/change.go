@@ -1,49 +1,49 @@
 package cluster
 
-// ChangeKind tells what a Change is about.
+// ChangeKind identifies the type of a Change and the fields that it sets.
 type ChangeKind int
 
 const (
-	// RoomCreated has Room.
+	// RoomCreated sets Room.
 	RoomCreated ChangeKind = iota + 1
-	// RoomUpdated has Before and Room.
+	// RoomUpdated sets Before and Room.
 	RoomUpdated
-	// RoomDeleted has Before.
+	// RoomDeleted sets Before.
 	RoomDeleted
-	// Revoked has Revocation.
+	// Revoked sets Revocation.
 	Revoked
-	// Unrevoked has Revocation: it counts no more, though tokens that it was
-	// about may be left.
+	// Unrevoked sets Revocation. The revocation was removed, although matching tokens
+	// may still exist.
 	Unrevoked
-	// RevocationExpired has Revocation: no token is left that it was about.
+	// RevocationExpired sets Revocation. All matching tokens have expired.
 	RevocationExpired
-	// KeyAdded has Key.
+	// KeyAdded sets Key.
 	KeyAdded
-	// KeyRemoved has Key: removed or expired.
+	// KeyRemoved sets Key. The key was removed or has expired.
 	KeyRemoved
-	// MemberChanged has Member. One that was removed is dead.
+	// MemberChanged sets Member. A removed member has the state Dead.
 	MemberChanged
-	// OwnerChanged has Owner, with an empty Node when nobody owns the room now.
+	// OwnerChanged sets Owner, whose Node is empty if the room was released.
 	OwnerChanged
-	// Reloaded says that everything may have changed: read it anew.
+	// Reloaded means that the whole state was replaced and must be read again.
 	Reloaded
-	// EntryPut has Entry.
+	// EntryPut sets Entry.
 	EntryPut
-	// EntryDeleted has Entry as it was stored. It also follows RoomDeleted for
-	// each entry of the room, and comes an hour or more after an entry expires.
+	// EntryDeleted sets Entry to the value that was stored. It also follows RoomDeleted
+	// for each entry of the room, and comes an hour or more after an entry expires.
 	EntryDeleted
 )
 
-// Change is one change of the registry. What does not belong to its kind is
-// nil. Nothing it points to may be changed: others look at it too.
+// Change describes one change to the registry. Pointers that do not apply to its Kind
+// are nil. The values they point to are shared and must not be modified.
 type Change struct {
 	Kind         ChangeKind
-	Index        uint64 // of the log entry; later changes have no lower one
+	Index        uint64 // of the log entry; never decreases
 	Before, Room *Room
 	Revocation   *Revocation
 	Key          *Key
 	Member       *Member
-	Removed      bool // the member, though it was not dead
+	Removed      bool // the member was removed while not dead
 	Owner        *Owner
 	Entry        *Entry
 }

@@ -16,20 +16,21 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// ownerCall is what a client did about a room, and what came of it.
+// ownerCall is one client operation on a room's ownership, and its result.
 type ownerCall struct {
 	op    string // claim, move, read
 	room  string
-	node  string // that is to have it
-	epoch uint64 // that is moved from
-	owner Owner  // as it is then
+	node  string // the intended owner
+	epoch uint64 // the epoch that a move expects
+	owner Owner  // the owner after the call
 	err   string
 
-	incarnation uint64 // of the node that claims
+	incarnation uint64 // of the claiming node
 }
 
-// ownerModel is one room: who has it. A claim may find that whoever had it is
-// dead, which the model does not know of; all else is as strict as can be.
+// ownerModel models the owner of one room. The model does not know which nodes are
+// dead, so it allows any claim to replace the owner. It is strict about everything
+// else.
 func ownerModel() porcupine.Model {
 	return porcupine.Model{
 		Partition: func(history []porcupine.Operation) [][]porcupine.Operation {
@@ -46,40 +47,41 @@ func ownerModel() porcupine.Model {
 		},
 		Init: func() any { return Owner{} },
 		Step: func(state, _, output any) (bool, any) {
-			now, c := state.(Owner), output.(ownerCall)
-			next := c.owner.Epoch > now.Epoch && c.owner.Node == c.node && c.owner.Previous == now.Node
+			current, c := state.(Owner), output.(ownerCall)
+			next := c.owner.Epoch > current.Epoch && c.owner.Node == c.node && c.owner.Previous == current.Node
 			switch {
-			case c.owner == now:
-				return c.op != "move" || c.err == "conflict" || now == Owner{} && c.err == "not-found", now
+			case c.owner == current:
+				return c.op != "move" || c.err == "conflict" || current == Owner{} && c.err == "not-found", current
 			case c.op == "claim":
 				return next, c.owner
 			case c.op == "move":
-				return c.err == "" && c.epoch == now.Epoch && next, c.owner
+				return c.err == "" && c.epoch == current.Epoch && next, c.owner
 			default:
-				return false, now
+				return false, current
 			}
 		},
 	}
 }
 
-// arena is where clients call nodes that stop, start and are cut off.
-type arena struct {
-	t     *testing.T
-	sites []*site
-	wires map[string]*wire
-	nodes [3]atomic.Pointer[Node] // of the sites, for the clients
-	clock atomic.Int64            // orders calls and returns, which may share an instant of virtual time
-	pause int                     // upper bound of the milliseconds between the calls of a client
+// chaosCluster is a cluster whose nodes are restarted and partitioned while clients
+// call them.
+type chaosCluster struct {
+	t         *testing.T
+	testNodes []*testNode
+	switches  map[string]*netSwitch
+	nodes     [3]atomic.Pointer[Node] // the current Node of each of testNodes, for the clients
+	clock     atomic.Int64            // orders calls and returns, which may share an instant of virtual time
+	pause     int                     // upper bound of the milliseconds between the calls of a client
 
-	histories sync.Mutex // guards history
+	historyMu sync.Mutex // guards history
 	history   []porcupine.Operation
 }
 
-func (a *arena) run(until context.Context, client int) {
+func (a *chaosCluster) run(until context.Context, client int) {
 	rnd := rand.New(rand.NewPCG(uint64(client), 7))
 	known := map[string]uint64{}
 	for i := 0; until.Err() == nil; i++ {
-		c := ownerCall{op: []string{"claim", "move", "read"}[rnd.IntN(3)], room: fmt.Sprint("room", rnd.IntN(5)), node: a.sites[rnd.IntN(len(a.sites))].name}
+		c := ownerCall{op: []string{"claim", "move", "read"}[rnd.IntN(3)], room: fmt.Sprint("room", rnd.IntN(5)), node: a.testNodes[rnd.IntN(len(a.testNodes))].name}
 		c.epoch = known[c.room]
 		time.Sleep(time.Duration(rnd.IntN(a.pause)) * time.Millisecond)
 		from := a.clock.Add(1)
@@ -88,28 +90,28 @@ func (a *arena) run(until context.Context, client int) {
 			continue
 		}
 		known[c.room] = done.owner.Epoch
-		a.histories.Lock()
+		a.historyMu.Lock()
 		a.history = append(a.history, porcupine.Operation{ClientId: client, Input: c, Output: done, Call: from, Return: a.clock.Add(1)})
-		a.histories.Unlock()
+		a.historyMu.Unlock()
 	}
 }
 
-// call asks one node after the other with the same request, until it has an
-// answer. Reads that have none are left out.
-func (a *arena) call(c ownerCall, req Request, rnd *rand.Rand) (ownerCall, bool) {
+// call retries req on random nodes until one returns a result. It returns false for a
+// call to omit from the history, such as a failed read.
+func (a *chaosCluster) call(c ownerCall, req Request, rnd *rand.Rand) (ownerCall, bool) {
 	for {
-		i := rnd.IntN(len(a.sites))
-		err := a.once(a.nodes[i].Load(), &c, req)
+		i := rnd.IntN(len(a.testNodes))
+		err := a.callOnce(a.nodes[i].Load(), &c, req)
 		switch {
 		case err == nil:
 			return c, true
 		case errors.Is(err, ErrNoLeader) && (c.op == "read" || a.t.Context().Err() != nil):
 			return c, false
 		case errors.Is(err, ErrNoLeader):
-			time.Sleep(firstRetry)
+			time.Sleep(minRetryDelay)
 			continue
 		case errors.Is(err, ErrConflict) && c.op == "claim":
-			return c, false // by an incarnation that is gone: it changed nothing
+			return c, false // a claim by an old incarnation changes nothing
 		case errors.Is(err, ErrConflict):
 			c.err = "conflict"
 		case errors.Is(err, ErrNotFound):
@@ -121,11 +123,11 @@ func (a *arena) call(c ownerCall, req Request, rnd *rand.Rand) (ownerCall, bool)
 	}
 }
 
-func (a *arena) once(n *Node, c *ownerCall, req Request) (err error) {
+func (a *chaosCluster) callOnce(n *Node, c *ownerCall, req Request) (err error) {
 	ctx := a.t.Context()
 	switch c.op {
 	case "claim":
-		if c.incarnation == 0 { // the same for every try: else it could be done twice
+		if c.incarnation == 0 { // keep it for all attempts, or the claim could apply twice
 			m, _ := n.member(c.node)
 			c.incarnation = m.Incarnation
 		}
@@ -135,7 +137,7 @@ func (a *arena) once(n *Node, c *ownerCall, req Request) (err error) {
 	case "read":
 		if err = n.Sync(ctx); err == nil {
 			c.owner, _ = n.Owner(c.room)
-			if n.ctx.Err() != nil { // closed meanwhile: there was nothing to read
+			if n.ctx.Err() != nil { // closed meanwhile, so the read is invalid
 				err = ErrNoLeader
 			}
 		}
@@ -145,9 +147,9 @@ func (a *arena) once(n *Node, c *ownerCall, req Request) (err error) {
 
 const faultKinds = 5
 
-// harm does something to a node, and makes it good again.
-func (a *arena) harm(i, fault int, rnd *rand.Rand) {
-	s := a.sites[i]
+// injectFault applies a fault to node i and then repairs it.
+func (a *chaosCluster) injectFault(i, fault int, rnd *rand.Rand) {
+	s := a.testNodes[i]
 	wait := func(d time.Duration) {
 		later, cancel := context.WithTimeout(a.t.Context(), d)
 		defer cancel()
@@ -155,9 +157,9 @@ func (a *arena) harm(i, fault int, rnd *rand.Rand) {
 	}
 	switch fault % faultKinds {
 	case 0:
-		a.wires[s.name].cut(s, true)
+		a.switches[s.name].cut(s, true)
 		wait(time.Duration(200+rnd.IntN(1800)) * time.Millisecond)
-		a.wires[s.name].cut(s, false)
+		a.switches[s.name].cut(s, false)
 	case 1:
 		s.stop(a.t)
 		a.restart(i)
@@ -169,42 +171,42 @@ func (a *arena) harm(i, fault int, rnd *rand.Rand) {
 	case 3: // a lost disk, while the only other copy of the latest writes is offline
 		a.awaitAllVote()
 		stale, intact := (i+1)%3, (i+2)%3
-		a.sites[stale].stop(a.t)
-		wait(writeTime + time.Second)
-		a.sites[intact].stop(a.t)
+		a.testNodes[stale].stop(a.t)
+		wait(writeTimeout + time.Second)
+		a.testNodes[intact].stop(a.t)
 		s.stop(a.t)
 		s.dir = a.t.TempDir()
 		a.restart(i)
 		a.restart(stale)
-		wait(writeTime)
+		wait(writeTimeout)
 		a.restart(intact)
 		a.awaitAllVote()
 	default:
 		if err := s.HandOver(a.t.Context(), ""); err != nil {
-			a.t.Log("not handed over:", err)
+			a.t.Log("leadership transfer failed:", err)
 		}
 	}
 	wait(time.Duration(rnd.IntN(1000)) * time.Millisecond)
 }
 
-func (a *arena) restart(i int) {
-	a.sites[i].start(a.t, together(a.sites, len(a.sites)), a.wired)
-	a.nodes[i].Store(a.sites[i].Node)
+func (a *chaosCluster) restart(i int) {
+	a.testNodes[i].start(a.t, joining(a.testNodes, len(a.testNodes)), a.withNetFault)
+	a.nodes[i].Store(a.testNodes[i].Node)
 }
 
-// awaitAllVote waits until the cluster can bear the loss of a disk.
-func (a *arena) awaitAllVote() {
-	for _, s := range a.sites {
-		eventually(a.t, s.name+" votes", s.votes)
+// awaitAllVote waits until the cluster can tolerate the loss of a disk.
+func (a *chaosCluster) awaitAllVote() {
+	for _, s := range a.testNodes {
+		eventually(a.t, s.name+" votes", s.isVoter)
 	}
-	awaitVoters(a.t, a.sites, len(a.sites))
+	awaitVoters(a.t, a.testNodes, len(a.testNodes))
 }
 
-func (a *arena) wired(c *Config) {
-	if a.wires[c.Node] == nil {
-		a.wires[c.Node] = &wire{}
+func (a *chaosCluster) withNetFault(c *Config) {
+	if a.switches[c.Node] == nil {
+		a.switches[c.Node] = &netSwitch{}
 	}
-	c.netFault = a.wires[c.Node].fault
+	c.netFault = a.switches[c.Node].fault
 }
 
 func TestLinearizableUnderFaults(t *testing.T) { simulate(t, testLinearizableUnderFaults) }
@@ -214,9 +216,9 @@ func testLinearizableUnderFaults(t *testing.T) {
 	if os.Getenv("SLUICE_LONG") != "" {
 		faults, pause = 6*faultKinds, 5
 	}
-	a := &arena{t: t, wires: map[string]*wire{}, pause: pause}
-	a.sites = startCluster(t, 3, a.wired)
-	for i, s := range a.sites {
+	a := &chaosCluster{t: t, switches: map[string]*netSwitch{}, pause: pause}
+	a.testNodes = startCluster(t, 3, a.withNetFault)
+	for i, s := range a.testNodes {
 		a.nodes[i].Store(s.Node)
 	}
 	until, cancel := context.WithCancel(t.Context())
@@ -227,7 +229,7 @@ func testLinearizableUnderFaults(t *testing.T) {
 	}
 	rnd := rand.New(rand.NewPCG(1, 2))
 	for fault := range faults {
-		a.harm(rnd.IntN(len(a.sites)), fault, rnd)
+		a.injectFault(rnd.IntN(len(a.testNodes)), fault, rnd)
 	}
 	cancel()
 	running.Wait()
@@ -242,17 +244,16 @@ func testLinearizableUnderFaults(t *testing.T) {
 	t.Log(faults, "faults", outcomes)
 	for _, want := range []string{"claim ", "move ", "move conflict", "read "} {
 		if outcomes[want] == 0 {
-			t.Errorf("no %q among the calls: they do not show much", want)
+			t.Errorf("the history has no %q call", want)
 		}
 	}
-	if got := porcupine.CheckOperationsTimeout(ownerModel(), doctored(a.history), 30*time.Second); got != porcupine.Illegal {
-		t.Errorf("a doctored history: got %s, want %s", got, porcupine.Illegal)
+	if got := porcupine.CheckOperationsTimeout(ownerModel(), withStaleRead(a.history), 30*time.Second); got != porcupine.Illegal {
+		t.Errorf("history with a stale read: got %s, want %s", got, porcupine.Illegal)
 	}
 }
 
-// doctored adds a read after everything else that saw what was before the last
-// move.
-func doctored(history []porcupine.Operation) []porcupine.Operation {
+// withStaleRead appends a read that returns the state before the last move.
+func withStaleRead(history []porcupine.Operation) []porcupine.Operation {
 	list := slices.Clone(history)
 	slices.SortFunc(list, func(a, b porcupine.Operation) int { return int(a.Return - b.Return) })
 	last := list[len(list)-1].Return
@@ -265,13 +266,13 @@ func doctored(history []porcupine.Operation) []porcupine.Operation {
 	return list
 }
 
-// A fresh leader does not know what its predecessor decided last, until an entry
-// of its own is decided. Slow disks make that time long.
-func TestFreshLeaderReadsNothingStale(t *testing.T) { simulate(t, testFreshLeaderReadsNothingStale) }
+// A new leader does not know its predecessor's last commits until it has committed an
+// entry of its own. Slow disks widen that window.
+func TestNewLeaderHasNoStaleReads(t *testing.T) { simulate(t, testNewLeaderHasNoStaleReads) }
 
-func testFreshLeaderReadsNothingStale(t *testing.T) {
+func testNewLeaderHasNoStaleReads(t *testing.T) {
 	var slow atomic.Bool
-	sites := startCluster(t, 3, func(c *Config) {
+	nodes := startCluster(t, 3, func(c *Config) {
 		c.logFault = func() error {
 			if slow.Load() {
 				later, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
@@ -282,17 +283,17 @@ func testFreshLeaderReadsNothingStale(t *testing.T) {
 		}
 	})
 	read := func(round string, barrier bool) (stale bool) {
-		old, others := leaderOf(t, sites)
+		old, others := leaderOf(t, nodes)
 		next := others[0]
 		if _, err := old.CreateRoom(t.Context(), Request{}, Room{Name: round}); err != nil {
 			t.Fatal(err)
 		}
 		slow.Store(true)
 		defer slow.Store(false)
-		eventually(t, "it leads", func() bool { // a busy machine may not make it the first time
-			return next.leads() || old.raft.LeadershipTransferToServer(raft.ServerID(next.voter), next.transport.LocalAddr()).Error() == nil && next.leads()
+		eventually(t, "the leadership transfer", func() bool { // the first transfer may fail on a busy machine
+			return next.isLeader() || old.raft.LeadershipTransferToServer(raft.ServerID(next.voter), next.transport.LocalAddr()).Error() == nil && next.isLeader()
 		})
-		if !barrier { // as if it were done
+		if !barrier { // pretend that the barrier was committed
 			next.barrier.Store(next.raft.CurrentTerm())
 		}
 		if err := next.Sync(t.Context()); err != nil {
@@ -307,13 +308,13 @@ func testFreshLeaderReadsNothingStale(t *testing.T) {
 			break
 		}
 		if read(fmt.Sprint("with-", i), true) {
-			t.Error("a stale read")
+			t.Error("got a stale read")
 		}
 		if read(fmt.Sprint("without-", i), false) {
 			without++
 		}
 	}
 	if without == 0 {
-		t.Error("no read was stale without the barrier either: this shows nothing")
+		t.Error("got no stale read without the barrier, so the test proves nothing")
 	}
 }

@@ -11,11 +11,11 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// Raft panics on a log that it cannot read, in goroutines where nobody can
-// help it. Everything it will read is looked at before it starts.
+// Raft panics on an unreadable log, in goroutines where the panic cannot be recovered.
+// Everything that it will read is therefore validated before it starts.
 
-// openChecked opens a bbolt file that a former process may have left in any
-// state. The lock for readers keeps writers out while it is looked at.
+// openChecked validates and opens a bbolt file that an earlier process may have left in
+// any state. A shared lock keeps writers out during validation.
 func openChecked(path string) (*bbolt.DB, error) {
 	switch info, err := os.Stat(path); {
 	case errors.Is(err, os.ErrNotExist), err == nil && info.Size() == 0:
@@ -25,7 +25,7 @@ func openChecked(path string) (*bbolt.DB, error) {
 			return nil, fmt.Errorf("%w: %s is missing or empty, but the registry was used before; move %s away, then restore a backup or start empty", ErrDamaged, path, dir)
 		}
 	case err == nil:
-		reader, err := lockReader(path)
+		reader, err := openReadOnly(path)
 		if err != nil {
 			return nil, err
 		}
@@ -36,10 +36,10 @@ func openChecked(path string) (*bbolt.DB, error) {
 	return openBolt(path, durable)
 }
 
-// check looks at every entry of the log, and at how it goes with the snapshot
-// that the state begins with (nil: none).
-func (s *logStore) check(voter string, snapshot *raft.SnapshotMeta, company bool) error {
-	var before, term uint64
+// check validates every log entry, and verifies that the log is consistent with the
+// snapshot that the state was restored from. snapshot is nil if there is none.
+func (s *logStore) check(voter string, snapshot *raft.SnapshotMeta, multiNode bool) error {
+	var previous, term uint64
 	servers := raft.Configuration{}
 	if snapshot != nil {
 		servers = snapshot.Configuration
@@ -51,17 +51,17 @@ func (s *logStore) check(voter string, snapshot *raft.SnapshotMeta, company bool
 			}
 			index := binary.BigEndian.Uint64(k)
 			switch {
-			case before == 0 && snapshot == nil && index != 1, before == 0 && snapshot != nil && index > snapshot.Index+1:
-				return fmt.Errorf("%w: the log begins with entry %d; what was before is in no snapshot that can be read", ErrDamaged, index)
-			case before != 0 && index != before+1:
-				return fmt.Errorf("%w: log entry %d is missing", ErrDamaged, before+1)
+			case previous == 0 && snapshot == nil && index != 1, previous == 0 && snapshot != nil && index > snapshot.Index+1:
+				return fmt.Errorf("%w: the log starts at entry %d, and no readable snapshot covers the earlier entries", ErrDamaged, index)
+			case previous != 0 && index != previous+1:
+				return fmt.Errorf("%w: log entry %d is missing", ErrDamaged, previous+1)
 			}
 			entry, err := decodeEntry(index, v)
 			if err != nil {
 				return err
 			}
 			if entry.Term < term || entry.Type > raft.LogConfiguration {
-				return fmt.Errorf("%w: log entry %d is of no known kind", ErrDamaged, index)
+				return fmt.Errorf("%w: log entry %d has an invalid term or type", ErrDamaged, index)
 			}
 			if entry.Type == raft.LogConfiguration {
 				if servers, err = decodeConfiguration(entry); err != nil {
@@ -69,47 +69,47 @@ func (s *logStore) check(voter string, snapshot *raft.SnapshotMeta, company bool
 				}
 			}
 			s.noteVersion(&entry)
-			before, term = index, entry.Term
+			previous, term = index, entry.Term
 			return nil
 		})
 	})
 	if err != nil {
 		return err
 	}
-	if before == 0 && company && snapshot == nil && s.joins() {
+	if previous == 0 && multiNode && snapshot == nil && s.mayBeEmpty() {
 		return nil
 	}
-	if company && snapshot != nil && before < snapshot.Index {
-		return s.DeleteRange(0, before) // another node sent the snapshot: what came before is in it
+	if multiNode && snapshot != nil && previous < snapshot.Index {
+		return s.DeleteRange(0, previous) // the snapshot came from another node and covers the whole log
 	}
-	if before == 0 {
+	if previous == 0 {
 		return fmt.Errorf("%w: the log is empty", ErrDamaged)
 	}
-	if snapshot != nil && before < snapshot.Index {
-		return fmt.Errorf("%w: the log ends with entry %d, before the snapshot of entry %d: they are not of one time", ErrDamaged, before, snapshot.Index)
+	if snapshot != nil && previous < snapshot.Index {
+		return fmt.Errorf("%w: the log ends at entry %d, before the snapshot at entry %d: they do not belong together", ErrDamaged, previous, snapshot.Index)
 	}
 	if now, err := s.GetUint64(termKey); err != nil || now < term {
-		return fmt.Errorf("%w: the log has entries of a later term than is known", ErrDamaged)
+		return fmt.Errorf("%w: the log has entries newer than the stored term", ErrDamaged)
 	}
 	alone := len(servers.Servers) == 1
-	if alone && !company && string(servers.Servers[0].ID) != voter {
-		return fmt.Errorf("%w: it belongs to another voter than this one", ErrDamaged)
+	if alone && !multiNode && string(servers.Servers[0].ID) != voter {
+		return fmt.Errorf("%w: the log belongs to a different voter", ErrDamaged)
 	}
-	if !alone && !company {
-		return fmt.Errorf("%w: start this one with its port for them", ErrCompany)
+	if !alone && !multiNode {
+		return fmt.Errorf("%w: start this node with a cluster port", ErrCompany)
 	}
 	return nil
 }
 
-// joins tells whether it is in order that there is no entry: the node belongs to
-// no cluster yet, or to one where it has no vote.
-func (s *logStore) joins() bool {
-	_, newcomer := s.Get(newKey)
-	_, member := s.Get(clusterKey)
-	return newcomer == nil || member == nil
+// mayBeEmpty reports whether an empty log is valid: the node has not joined a cluster
+// yet, or has joined one as a non-voter.
+func (s *logStore) mayBeEmpty() bool {
+	_, newErr := s.Get(newKey)
+	_, clusterErr := s.Get(clusterKey)
+	return newErr == nil || clusterErr == nil
 }
 
-// decodeConfiguration is raft.DecodeConfiguration, which panics.
+// decodeConfiguration wraps raft.DecodeConfiguration and turns its panic into an error.
 func decodeConfiguration(l raft.Log) (c raft.Configuration, err error) {
 	defer func() {
 		if recover() != nil {
@@ -119,13 +119,13 @@ func decodeConfiguration(l raft.Log) (c raft.Configuration, err error) {
 	return raft.DecodeConfiguration(l.Data), nil
 }
 
-// snapshots is the store of raft, without those that cannot be read.
+// snapshots is raft's snapshot store, with unreadable snapshots hidden.
 type snapshots struct {
 	*raft.FileSnapshotStore
-	bad map[string]bool // by id; written before raft starts
+	bad map[string]bool // by ID; written before raft starts
 }
 
-// List implements raft.SnapshotStore: newest first.
+// List implements raft.SnapshotStore. It returns the newest snapshot first.
 func (s *snapshots) List() ([]*raft.SnapshotMeta, error) {
 	list, err := s.FileSnapshotStore.List()
 	var good []*raft.SnapshotMeta
@@ -137,28 +137,28 @@ func (s *snapshots) List() ([]*raft.SnapshotMeta, error) {
 	return good, err
 }
 
-// checkMeta compares a snapshot with what stands beside it, which no sum covers.
-// Raft goes on with the entry after that index: with a wrong one, entries would
-// be applied again, or never. Between what the state was told of last and that
-// index nothing may be for it.
+// checkMeta verifies the restored snapshot against its metadata, which no checksum
+// covers. Raft resumes after meta.Index, so a wrong index would repeat or skip entries.
+// The log must hold no command or configuration entry between the applied index and
+// meta.Index.
 func (n *Node) checkMeta(meta *raft.SnapshotMeta) error {
 	applied := n.machine.applied.Load()
 	last, known := n.store.lastCommand(meta.Index)
 	if meta.Version < 1 || meta.Index < applied || known && last != applied || !known && meta.Index != applied && n.port == nil {
-		return fmt.Errorf("%w: a snapshot of entry %d is said to be one of entry %d", ErrDamaged, applied, meta.Index)
+		return fmt.Errorf("%w: the snapshot is at entry %d, but its metadata says %d", ErrDamaged, applied, meta.Index)
 	}
 	return nil
 }
 
-// restore brings the machine to the newest snapshot that can be read, and
-// returns that. nil: there is none.
+// restore loads the newest readable snapshot into the state machine and returns its
+// metadata, or nil if there is none.
 func (n *Node) restore(s *snapshots) (*raft.SnapshotMeta, error) {
 	list, err := s.List()
 	if err != nil {
 		return nil, err
 	}
 	for _, meta := range list {
-		_, from, err := s.Open(meta.ID) // reads it to its end, and compares the sum
+		_, from, err := s.Open(meta.ID) // reads the whole snapshot and verifies its checksum
 		if err == nil {
 			err = n.machine.Restore(from)
 			from.Close()
@@ -169,8 +169,8 @@ func (n *Node) restore(s *snapshots) (*raft.SnapshotMeta, error) {
 		if err == nil {
 			return meta, nil
 		}
-		n.log.Warn("snapshot left out: it cannot be read", "snapshot", meta.ID, "err", err)
+		n.log.Warn("skipping unreadable snapshot", "snapshot", meta.ID, "err", err)
 		s.bad[meta.ID] = true
 	}
-	return nil, nil //nolint:nilnil // no snapshot is how every registry begins
+	return nil, nil //nolint:nilnil // a new registry has no snapshot
 }

@@ -8,29 +8,29 @@ import (
 	"time"
 )
 
-// BenchmarkClaim gives rooms that nobody has to the leader, in one process over
-// loopback: what all nodes do together is done by the processors of one machine.
+// BenchmarkClaim claims unowned rooms on the leader. All nodes run in one process over
+// loopback and share its CPUs.
 func BenchmarkClaim(b *testing.B) {
 	for _, nodes := range []int{1, 3} {
 		for _, clients := range []int{1, 64, 256} {
 			b.Run(fmt.Sprintf("%dnodes/%dclients", nodes, clients), func(b *testing.B) {
-				n := claimant(b, nodes)
-				claims(b, n, clients)
+				n := startLeader(b, nodes)
+				runClaims(b, n, clients)
 			})
 		}
 	}
 }
 
-func claimant(b *testing.B, nodes int) *Node {
+func startLeader(b *testing.B, nodes int) *Node {
 	b.Helper()
 	if nodes == 1 {
-		return open(b, b.TempDir(), quiet)
+		return open(b, b.TempDir(), discardLog)
 	}
-	leader, _ := leaderOf(b, startCluster(b, nodes, quiet))
+	leader, _ := leaderOf(b, startCluster(b, nodes, discardLog))
 	return leader.Node
 }
 
-func claims(b *testing.B, n *Node, clients int) {
+func runClaims(b *testing.B, n *Node, clients int) {
 	b.Helper()
 	self := n.Self()
 	var next atomic.Int64

@@ -7,8 +7,8 @@ import (
 	"fmt"
 )
 
-// kind is what a command does. Its numbers stand in logs on disk: they are
-// never used again for anything else.
+// kind identifies a command. The values are stored in logs on disk and must never be
+// reused.
 type kind byte
 
 const (
@@ -66,33 +66,34 @@ func (k kind) operation() kind {
 	return k
 }
 
-// commandFormat is the first byte of every command. Another number means
-// another layout of everything that follows.
+// commandFormat is the first byte of every command. It identifies the layout of the
+// remaining bytes.
 const commandFormat = 1
 
 const (
-	maxCommand   = 256 << 10 // bytes of one command; raft advises against more than twice that
+	maxCommand   = 256 << 10 // bytes per command; half of raft's suggested maximum
 	maxRequestID = 256
-	maxName      = 256 // of rooms, nodes, keys: bounds what becomes a key of the store
+	maxName      = 256 // bytes in a room, node or key name, which becomes a bbolt key
 	maxRelease   = 256 // rooms released by one command
 )
 
-// Request makes a write safe to repeat. The zero value is a write of its own.
+// Request makes a write idempotent. Writes with the zero Request are not deduplicated.
 type Request struct {
-	ID     string   // the same for every try of one write
-	Digest [32]byte // of what is asked for, so that an ID used for something else is noticed
+	ID     string   // the same for every attempt of one write
+	Digest [32]byte // of the request's content, to detect reuse of the ID
 }
 
-// command is one entry of the log. On disk: format, kind, length of the
-// request id (uvarint), the id, 32 bytes of digest when there is an id, and
-// the body: JSON, or a byte that JSON never begins with and packed fields.
+// command is the payload of a log entry. It is encoded as format, kind, length of the
+// request ID (uvarint), the ID, a 32-byte digest if the ID is not empty, and the body.
+// The body is JSON, or packedFormat followed by packed fields; JSON never starts with
+// that byte.
 type command struct {
 	kind    kind
 	request Request
 	body    []byte
 }
 
-var errCommand = errors.New("cluster: not a command of this version")
+var errCommand = errors.New("cluster: unsupported command encoding")
 
 func (c *command) encode() []byte {
 	b := make([]byte, 0, 2+binary.MaxVarintLen64+len(c.request.ID)+len(c.request.Digest)+len(c.body))
@@ -105,7 +106,8 @@ func (c *command) encode() []byte {
 	return append(b, c.body...)
 }
 
-// decodeCommand takes any bytes: a log may hold what a newer version wrote.
+// decodeCommand parses a command. It is safe on arbitrary input, because a newer
+// version may have written the log.
 func decodeCommand(b []byte) (command, error) {
 	if len(b) < 3 || b[0] != commandFormat {
 		return command{}, errCommand
@@ -128,7 +130,8 @@ func decodeCommand(b []byte) (command, error) {
 	return c, nil
 }
 
-// newCommand makes the command that a caller asked for.
+// newCommand encodes a command. It returns ErrInvalid if the request ID or the command
+// is too long, or if body cannot be encoded.
 func newCommand(k kind, r Request, body any) ([]byte, error) {
 	if len(r.ID) > maxRequestID {
 		return nil, fmt.Errorf("%w: request id of more than %d bytes", ErrInvalid, maxRequestID)
@@ -149,7 +152,7 @@ func newCommand(k kind, r Request, body any) ([]byte, error) {
 	return b, nil
 }
 
-// The bodies of commands.
+// Command bodies.
 type (
 	roomBody struct {
 		Room       Room

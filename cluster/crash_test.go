@@ -21,7 +21,7 @@ import (
 
 const crashDir = "SLUICE_TEST_CRASH_DIR"
 
-// acknowledged is one line of the child: a write that was answered.
+// acknowledged is one line of the child's output: a write that returned.
 type acknowledged struct {
 	Request  string
 	Kind     kind
@@ -31,12 +31,12 @@ type acknowledged struct {
 
 const crashWriters = 8
 
-// TestCrashChild is no test but the process that is killed: it writes for ever
-// and tells every write that was answered.
+// TestCrashChild is the process that runAndKill kills. It writes forever and prints
+// every acknowledged write.
 func TestCrashChild(t *testing.T) {
 	dir := os.Getenv(crashDir)
 	if dir == "" {
-		return // nobody to do it for
+		return // not running as the child
 	}
 	n, err := Open(t.Context(), Config{Node: "n1", Dir: dir, Log: slog.New(slog.DiscardHandler), tune: func(r *raft.Config) {
 		r.SnapshotThreshold, r.SnapshotInterval, r.TrailingLogs = 64, 5*time.Millisecond, 32
@@ -72,8 +72,8 @@ func TestCrashChild(t *testing.T) {
 	writers.Wait()
 }
 
-// runAndKill returns what the child answered before it was killed, somewhere
-// between one write and the next.
+// runAndKill runs the child, kills it once it has acknowledged after writes, and
+// returns all the writes that it acknowledged.
 func runAndKill(t *testing.T, dir string, after int) []acknowledged {
 	t.Helper()
 	cmd := exec.Command(os.Args[0], "-test.run=^TestCrashChild$")
@@ -86,29 +86,29 @@ func runAndKill(t *testing.T, dir string, after int) []acknowledged {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	var answered []acknowledged
+	var acked []acknowledged
 	for lines := bufio.NewScanner(pipe); lines.Scan(); {
 		var a acknowledged
 		if err := json.Unmarshal(lines.Bytes(), &a); err != nil {
-			if len(answered) == 0 {
+			if len(acked) == 0 {
 				t.Log(lines.Text())
 			}
 			continue // the last line may be half a line
 		}
-		if answered = append(answered, a); len(answered) == after {
+		if acked = append(acked, a); len(acked) == after {
 			if err := cmd.Process.Kill(); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
 	_ = cmd.Wait() // it was killed
-	if len(answered) < after {
-		t.Fatalf("the child ended by itself after %d answers", len(answered))
+	if len(acked) < after {
+		t.Fatalf("the child exited after %d writes", len(acked))
 	}
-	return answered
+	return acked
 }
 
-func TestKilledNodeKeepsWhatItAnswered(t *testing.T) {
+func TestKilledNodeKeepsAcknowledgedWrites(t *testing.T) {
 	dir := t.TempDir()
 	rounds := 5
 	if os.Getenv("SLUICE_LONG") != "" {
@@ -119,13 +119,13 @@ func TestKilledNodeKeepsWhatItAnswered(t *testing.T) {
 	for kill := range rounds {
 		all = append(all, runAndKill(t, dir, 1+rnd.IntN(400))...)
 		n := open(t, dir)
-		checkAnswered(t, n, all, kill+1)
-		shut(t, n)
+		checkAcknowledged(t, n, all, kill+1)
+		closeNode(t, n)
 	}
-	t.Logf("%d kills, %d answered writes", rounds, len(all))
+	t.Logf("%d kills, %d acknowledged writes", rounds, len(all))
 }
 
-func checkAnswered(t *testing.T, n *Node, all []acknowledged, kills int) {
+func checkAcknowledged(t *testing.T, n *Node, all []acknowledged, kills int) {
 	t.Helper()
 	rooms := map[string]Room{}
 	for _, r := range n.Rooms("", 0) {
@@ -142,14 +142,14 @@ func checkAnswered(t *testing.T, n *Node, all []acknowledged, kills int) {
 			t.Errorf("room %s: got %+v %t, want it at revision %d or later", name, r, ok, revision)
 		}
 	}
-	// A room and the outcome of its request are of one command: asked again,
-	// it is the first answer, also where nobody heard it.
-	unheard := 0
+	// One command stores both a room and its request's result, so a retry returns the
+	// first result even if that was never acknowledged.
+	unacked := 0
 	for name, r := range rooms {
 		if latest[name] != 0 {
 			continue
 		}
-		unheard++
+		unacked++
 		id := name[:strings.LastIndex(name, "-")]
 		i := r.MaxViewers
 		k := createRoom
@@ -158,17 +158,17 @@ func checkAnswered(t *testing.T, n *Node, all []acknowledged, kills int) {
 		}
 		res, err := n.write(t.Context(), k, Request{ID: fmt.Sprintf("%s-%d", id, i)}, roomBody{Room: Room{Name: name}})
 		if err != nil || res.Room.Revision != r.Revision {
-			t.Errorf("room %s: asked again got %+v, %v, want revision %d", name, res.Room, err, r.Revision)
+			t.Errorf("room %s: retry got %+v, %v, want revision %d", name, res.Room, err, r.Revision)
 		}
 	}
 	for _, a := range all[max(0, len(all)-20):] {
 		res, err := n.write(t.Context(), a.Kind, Request{ID: a.Request}, roomBody{Room: Room{Name: a.Room}})
 		if err != nil || res.Room.Revision != a.Revision {
-			t.Errorf("request %s asked again: got %+v, %v, want revision %d", a.Request, res.Room, err, a.Revision)
+			t.Errorf("retry of request %s: got %+v, %v, want revision %d", a.Request, res.Room, err, a.Revision)
 		}
 	}
-	if most := crashWriters * kills; unheard > most {
-		t.Errorf("%d rooms that nobody was told of, want at most %d: one for each writer and kill", unheard, most)
+	if most := crashWriters * kills; unacked > most {
+		t.Errorf("got %d unacknowledged rooms, want at most %d: one for each writer and kill", unacked, most)
 	}
 	next, err := n.CreateRoom(t.Context(), Request{}, Room{Name: "next"})
 	if err != nil || next.Revision <= last {

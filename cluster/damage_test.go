@@ -17,8 +17,8 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// often makes snapshots come early and keeps little of the log.
-func often(c *Config) {
+// frequentSnapshots snapshots early and keeps few log entries.
+func frequentSnapshots(c *Config) {
 	c.tune = func(r *raft.Config) {
 		r.SnapshotThreshold, r.SnapshotInterval, r.TrailingLogs = 16, 5*time.Millisecond, 8
 	}
@@ -33,7 +33,7 @@ func createRooms(t testing.TB, n *Node, from, to int) {
 	}
 }
 
-// snapshotNow makes a snapshot and returns its state file.
+// snapshotNow takes a snapshot and returns the path of its state file.
 func snapshotNow(t testing.TB, n *Node, dir string) string {
 	t.Helper()
 	f := n.raft.Snapshot()
@@ -48,8 +48,7 @@ func snapshotNow(t testing.TB, n *Node, dir string) string {
 	return filepath.Join(dir, "snapshots", meta.ID, "state.bin")
 }
 
-// wantDamaged wants Open to say that the directory is damaged, and to leave all
-// its bytes alone.
+// wantDamaged checks that Open returns ErrDamaged and does not modify the log.
 func wantDamaged(t testing.TB, dir string) {
 	t.Helper()
 	path := filepath.Join(dir, logFile)
@@ -59,7 +58,7 @@ func wantDamaged(t testing.TB, dir string) {
 	}
 	n, err := Open(t.Context(), Config{Node: "n1", Dir: dir, Log: slog.New(slog.NewTextHandler(t.Output(), nil))})
 	if err == nil {
-		shut(t, n)
+		closeNode(t, n)
 	}
 	if !errors.Is(err, ErrDamaged) {
 		t.Errorf("got %v, want ErrDamaged", err)
@@ -96,26 +95,26 @@ func wantRooms(t testing.TB, n *Node, count int) {
 
 func TestRestartFromSnapshotAndLog(t *testing.T) {
 	dir := t.TempDir()
-	n := open(t, dir, often)
+	n := open(t, dir, frequentSnapshots)
 	createRooms(t, n, 0, 100)
 	snapshotNow(t, n, dir)
 	if first, err := n.store.FirstIndex(); err != nil || first < 50 {
-		t.Fatalf("the log begins with %d (%v), want it cut", first, err)
+		t.Fatalf("the log begins with %d (%v), want it truncated", first, err)
 	}
 	createRooms(t, n, 100, 120)
-	shut(t, n)
-	n = open(t, dir, often)
+	closeNode(t, n)
+	n = open(t, dir, frequentSnapshots)
 	wantRooms(t, n, 120)
 	createRooms(t, n, 120, 121)
 	wantRooms(t, n, 121)
 }
 
-// What a killed process leaves of its state file is of no use and no harm.
-func TestLeftStateFile(t *testing.T) {
+// State files left by a killed process are ignored and removed.
+func TestLeftoverStateFile(t *testing.T) {
 	dir := t.TempDir()
 	n := open(t, dir)
 	createRooms(t, n, 0, 3)
-	shut(t, n)
+	closeNode(t, n)
 	for _, name := range []string{"fsm-1.db", "fsm-7.db.lock"} {
 		if err := os.WriteFile(filepath.Join(dir, name), bytes.Repeat([]byte("x"), 100_000), 0o600); err != nil {
 			t.Fatal(err)
@@ -123,7 +122,7 @@ func TestLeftStateFile(t *testing.T) {
 	}
 	n = open(t, dir)
 	wantRooms(t, n, 3)
-	shut(t, n)
+	closeNode(t, n)
 	if left, err := filepath.Glob(filepath.Join(dir, "fsm-*")); err != nil || len(left) != 0 {
 		t.Errorf("state files are left: %v %v", left, err)
 	}
@@ -137,36 +136,35 @@ func TestDamagedSnapshot(t *testing.T) {
 	createRooms(t, n, 20, 40)
 	newer := snapshotNow(t, n, dir)
 	createRooms(t, n, 40, 50)
-	shut(t, n)
+	closeNode(t, n)
 
 	flip := func(b []byte) []byte { b[len(b)/2] ^= 1; return b }
 	damage(t, newer, flip)
 	n = open(t, dir)
 	wantRooms(t, n, 50) // from the older one and the log
-	shut(t, n)
+	closeNode(t, n)
 
 	damage(t, older, flip)
 	n = open(t, dir)
-	wantRooms(t, n, 50) // from the log alone, which is whole
-	shut(t, n)
+	wantRooms(t, n, 50) // from the complete log alone
+	closeNode(t, n)
 }
 
-// TestSnapshotMistakenForAnother: raft's sum is of the state alone, not of what
-// it says about it.
-func TestSnapshotMistakenForAnother(t *testing.T) {
-	whole := t.TempDir()
-	n := open(t, whole)
+// Raft's checksum covers the state but not the snapshot's metadata.
+func TestSnapshotWithWrongMetadata(t *testing.T) {
+	intact := t.TempDir()
+	n := open(t, intact)
 	createRooms(t, n, 0, 20)
-	snapshotNow(t, n, whole)
+	snapshotNow(t, n, intact)
 	createRooms(t, n, 20, 40)
 	if err := n.DeleteRoom(t.Context(), Request{}, "room-039", 0); err != nil {
 		t.Fatal(err)
 	}
-	createRooms(t, n, 39, 40) // another one of the name
-	newer := filepath.Dir(snapshotNow(t, n, whole))
+	createRooms(t, n, 39, 40) // a new room of the same name
+	newer := filepath.Dir(snapshotNow(t, n, intact))
 	createRooms(t, n, 40, 50)
 	want := n.Rooms("", 0)
-	shut(t, n)
+	closeNode(t, n)
 	for name, change := range map[string]func(*raft.SnapshotMeta){
 		"an earlier entry":  func(m *raft.SnapshotMeta) { m.Index -= 10 },
 		"a later entry":     func(m *raft.SnapshotMeta) { m.Index += 5 },
@@ -174,7 +172,7 @@ func TestSnapshotMistakenForAnother(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
-			if err := os.CopyFS(dir, os.DirFS(whole)); err != nil {
+			if err := os.CopyFS(dir, os.DirFS(intact)); err != nil {
 				t.Fatal(err)
 			}
 			damage(t, filepath.Join(dir, "snapshots", filepath.Base(newer), "meta.json"), func(b []byte) []byte {
@@ -206,7 +204,7 @@ func TestDamagedSnapshotAndShortLog(t *testing.T) {
 	})
 	createRooms(t, n, 0, 40)
 	only := snapshotNow(t, n, dir)
-	shut(t, n)
+	closeNode(t, n)
 	damage(t, only, func(b []byte) []byte { return b[:len(b)-1000] })
 	wantDamaged(t, dir)
 }
@@ -231,10 +229,10 @@ func TestDamagedLog(t *testing.T) {
 			damage(t, filepath.Join(dir, logFile), change)
 		}
 	}
-	whole := t.TempDir()
-	n := open(t, whole)
+	intact := t.TempDir()
+	n := open(t, intact)
 	createRooms(t, n, 0, 60)
-	shut(t, n)
+	closeNode(t, n)
 	for name, tc := range map[string]func(*testing.T, string){
 		"torn":        bytesOf(func(b []byte) []byte { return b[:20_000] }),
 		"very short":  bytesOf(func(b []byte) []byte { return b[:100] }),
@@ -263,20 +261,20 @@ func TestDamagedLog(t *testing.T) {
 		"a later term than known": onLog(func(b *bbolt.Bucket) error {
 			return b.Tx().Bucket(stableBucket).Put(termKey, indexKey(0))
 		}),
-		"an entry of no kind": onLog(func(b *bbolt.Bucket) error {
+		"an unknown entry type": onLog(func(b *bbolt.Bucket) error {
 			return b.Put(indexKey(10), encodeEntry(&raft.Log{Index: 10, Term: 2, Type: 77}))
 		}),
 		"no configuration": onLog(func(b *bbolt.Bucket) error {
 			return b.Put(indexKey(1), encodeEntry(&raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: []byte("x")}))
 		}),
 		"another voter": onLog(func(b *bbolt.Bucket) error {
-			return b.Tx().Bucket(stableBucket).Put(voterKey, []byte("somebody else"))
+			return b.Tx().Bucket(stableBucket).Put(voterKey, []byte("other"))
 		}),
 		"a bucket missing": onLog(func(b *bbolt.Bucket) error { return b.Tx().DeleteBucket(logBucket) }),
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
-			if err := os.CopyFS(dir, os.DirFS(whole)); err != nil {
+			if err := os.CopyFS(dir, os.DirFS(intact)); err != nil {
 				t.Fatal(err)
 			}
 			tc(t, dir)
@@ -290,7 +288,7 @@ func TestLostLog(t *testing.T) {
 	n := open(t, dir)
 	createRooms(t, n, 0, 3)
 	snapshotNow(t, n, dir)
-	shut(t, n)
+	closeNode(t, n)
 	if err := os.Remove(filepath.Join(dir, logFile)); err != nil {
 		t.Fatal(err)
 	}
@@ -298,7 +296,7 @@ func TestLostLog(t *testing.T) {
 		_, err := Open(t.Context(), Config{Node: "n1", Dir: dir, Log: slog.New(slog.DiscardHandler)})
 		return err
 	}
-	for range 2 { // the first try must not make the second succeed
+	for range 2 { // the first attempt must not make the second succeed
 		if err := wantDamagedNew(); !errors.Is(err, ErrDamaged) {
 			t.Errorf("got %v, want ErrDamaged", err)
 		}
@@ -311,7 +309,7 @@ func TestLostLogWithoutSnapshot(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "registry")
 		n := open(t, dir)
 		createRooms(t, n, 0, 1)
-		shut(t, n)
+		closeNode(t, n)
 		if err := lose(filepath.Join(dir, logFile)); err != nil {
 			t.Fatal(err)
 		}
@@ -327,16 +325,16 @@ func TestLostLogWithoutSnapshot(t *testing.T) {
 func TestUnreadableMetaPageWarns(t *testing.T) {
 	t.Parallel()
 	for page := range 2 {
-		var log lines
+		var log logBuffer
 		logged := func(c *Config) { c.Log = slog.New(slog.NewTextHandler(&log, nil)) }
 		dir := t.TempDir()
-		shut(t, open(t, dir, logged))
-		shut(t, open(t, dir, logged))
+		closeNode(t, open(t, dir, logged))
+		closeNode(t, open(t, dir, logged))
 		damage(t, filepath.Join(dir, logFile), func(b []byte) []byte {
 			clear(b[page*os.Getpagesize():][:os.Getpagesize()])
 			return b
 		})
-		shut(t, open(t, dir, logged))
+		closeNode(t, open(t, dir, logged))
 		if got := strings.Count(log.String(), "meta page"); got != 1 {
 			t.Errorf("page %d: got %d warnings, want 1", page, got)
 		}

@@ -1,31 +1,37 @@
-// Package cluster holds the registry: what all nodes agree on and what must
-// outlive them. Rooms with their settings and members, keys that sign, and
-// revocations live there, and which node has which room. Publications, viewers
-// and media do not: they belong to the node that has them.
+// Package cluster implements the registry: the durable state that all nodes
+// share. It holds rooms with their settings and members, signing keys,
+// revocations and room ownership. Publications, viewers and media stay on the
+// node that serves them.
 //
-// A [Node] is a node's part of it. Writes are commands (command.go) in a raft
-// log (logstore.go), synced to disk, and then applied to a state (fsm.go,
-// apply.go, member.go) that every start makes anew. Reads (read.go) look at
-// that state, and wait for nothing. A lone node votes alone and needs no port.
+// A [Node] is one replica of the registry. Writes are commands (command.go) that
+// are synced to a raft log (logstore.go) and then applied to a state machine
+// (fsm.go, apply.go, member.go), which is rebuilt at every start. Reads (read.go)
+// use the local state and never block. A single node elects itself and needs no
+// cluster port.
 //
-// With a port (company.go) nodes find each other and come to one cluster
-// (greeting.go, found.go), hand their writes to the one that leads
-// (forward.go), and tell it that they are there (beat.go). It looks after who
-// votes (keep.go). A node whose disk hangs takes no part in decisions (watch.go),
-// and keeps its rooms.
+// With a cluster port (multinode.go), nodes discover each other and form one
+// cluster (greeting.go, bootstrap.go). They forward writes to the leader
+// (forward.go) and send it heartbeats (heartbeat.go). The leader chooses the
+// voters (reconcile.go); the other nodes follow a feed (feed.go, follow.go). A
+// node whose disk hangs leaves raft but keeps its rooms (disk_watchdog.go).
 //
 // Key-value tables are in entry.go. peer.go keeps a node that lost its disk from
 // voting, and upgrade.go keeps older nodes away from data they would misread.
 //
-// Goroutines: those of raft, one for each write or question to raft under way,
-// which outlives a caller that does not wait, and with a port a few that last as long as the
-// node. Close waits for all of them, unless the disk hangs. OnChange is called
-// by raft's goroutine that applies, with no lock held.
+// # Goroutines
 //
-// Locks: Node.mu guards whether it is closed; machine.mu guards which file is
-// the state and who still uses it; layer, book, founding, leading, census, writing
-// and progress each have one for what is in them. None is held during I/O, but for
-// founding.mu, which is held while a promise is written down, and no two at a
-// time but in that order. bbolt has locks of its own: one writer, any number of
-// readers who do not wait for it.
+// Besides raft's own, there is one goroutine for each pending raft call, which
+// may outlive its caller. A node with a cluster port also runs a few background
+// loops. Close waits for all of them, unless the disk hangs. OnChange runs on the
+// goroutine that applies log entries; it may read the registry.
+//
+// # Locks
+//
+// Node.mu guards the closed flag. machine.mu guards the current state file and
+// the reference counts. streamLayer, addressBook, bootstrapState, leaderTracker,
+// heartbeatTracker, writeTimer and notifier each have a mutex for their own
+// fields. Only bootstrapState.mu is held during I/O, while a promise is stored,
+// and it is taken before any other; otherwise no two of these are held together.
+// bbolt has its own locks: one writer, and any number of readers that do not wait
+// for it.
 package cluster

@@ -74,7 +74,7 @@ func (n *Node) Entries(table, prefix, after string, limit int) (list []Entry) {
 
 func (e Entry) validate() error {
 	switch {
-	case !legalKey(e.Table) || !utf8.ValidString(e.Table) || strings.ContainsRune(e.Table, 0):
+	case !isValidKey(e.Table) || !utf8.ValidString(e.Table) || strings.ContainsRune(e.Table, 0):
 		return fmt.Errorf("%w: a table name must be 1 to %d bytes of UTF-8 without NUL", ErrInvalid, maxName)
 	case e.Key == "" || len(e.Key) > maxEntryKey || !utf8.ValidString(e.Key):
 		return fmt.Errorf("%w: a key must be 1 to %d bytes of UTF-8", ErrInvalid, maxEntryKey)
@@ -112,14 +112,14 @@ func (t *txn) putEntry(e Entry) result {
 		t.unindexEntry(id, old)
 	}
 	e.Revision = t.index
-	t.must(put(t.tx.Bucket(entryBucket), id, e))
+	t.recordErr(put(t.tx.Bucket(entryBucket), id, e))
 	if e.Room != "" {
-		t.must(t.tx.Bucket(roomEntryBucket).Put(roomEntryKey(e.Room, id), []byte{}))
+		t.recordErr(t.tx.Bucket(roomEntryBucket).Put(roomEntryKey(e.Room, id), []byte{}))
 	}
 	if !e.Expires.IsZero() {
-		t.must(t.expireAt(e.Expires.Add(expirySlack), entryExpires, id))
+		t.recordErr(t.expireAt(e.Expires.Add(expirySlack), entryExpires, id))
 	}
-	t.change(Change{Kind: EntryPut, Entry: &e})
+	t.emit(Change{Kind: EntryPut, Entry: &e})
 	return result{Entry: &e}
 }
 
@@ -134,18 +134,18 @@ func (t *txn) deleteEntry(e Entry) result {
 
 func (t *txn) dropEntry(id string) {
 	if e, ok := get[Entry](t.tx.Bucket(entryBucket), id); ok {
-		t.must(t.tx.Bucket(entryBucket).Delete([]byte(id)))
+		t.recordErr(t.tx.Bucket(entryBucket).Delete([]byte(id)))
 		t.unindexEntry(id, e)
-		t.change(Change{Kind: EntryDeleted, Entry: &e})
+		t.emit(Change{Kind: EntryDeleted, Entry: &e})
 	}
 }
 
 func (t *txn) unindexEntry(id string, e Entry) {
 	if e.Room != "" {
-		t.must(t.tx.Bucket(roomEntryBucket).Delete(roomEntryKey(e.Room, id)))
+		t.recordErr(t.tx.Bucket(roomEntryBucket).Delete(roomEntryKey(e.Room, id)))
 	}
 	if !e.Expires.IsZero() {
-		t.must(t.forgetExpiry(e.Expires.Add(expirySlack), entryExpires, id))
+		t.recordErr(t.cancelExpiry(e.Expires.Add(expirySlack), entryExpires, id))
 	}
 }
 

@@ -44,7 +44,7 @@ func TestEntryWrites(t *testing.T) {
 			t.Errorf("%s: got %v, want %v", name, err, tc.want)
 		}
 	}
-	shut(t, n)
+	closeNode(t, n)
 	n = open(t, dir)
 	if got, _ := n.Entry("t", "k"); !reflect.DeepEqual(got, second) {
 		t.Errorf("after a restart: got revision %d, want %d with its value", got.Revision, second.Revision)

@@ -3,36 +3,38 @@ package cluster
 import "errors"
 
 var (
-	// ErrExists is the answer to making what is there.
-	ErrExists = errors.New("cluster: it exists")
-	// ErrNotFound is the answer to changing what is not there.
+	// ErrExists is returned when creating a record that already exists.
+	ErrExists = errors.New("cluster: already exists")
+	// ErrNotFound is returned when changing a record that does not exist.
 	ErrNotFound = errors.New("cluster: not found")
-	// ErrConflict is the answer to a change of another revision, epoch or
-	// incarnation than the present one.
-	ErrConflict = errors.New("cluster: it has changed meanwhile")
-	// ErrRequestReused is the answer to a request whose ID was that of another.
+	// ErrConflict is returned when a write names a revision, epoch or incarnation that
+	// is not the current one.
+	ErrConflict = errors.New("cluster: modified concurrently")
+	// ErrRequestReused is returned when a request ID was already used for a different
+	// request.
 	ErrRequestReused = errors.New("cluster: this request id was used for another request")
-	// ErrInvalid is the answer to what no state of the registry could take.
-	ErrInvalid = errors.New("cluster: not acceptable")
-	// ErrNoLeader says that the registry takes no writes now: no leader, or a
-	// disk that is full. The write may still happen later: whoever must know
-	// asks again with the same Request.
-	ErrNoLeader = errors.New("cluster: the registry takes no writes now")
-	// ErrInUse says that another process has the directory.
+	// ErrInvalid is returned for input that is invalid in any state of the registry.
+	ErrInvalid = errors.New("cluster: invalid argument")
+	// ErrNoLeader means that the registry cannot accept writes, because there is no
+	// leader or the disk is full. The write may still be applied later. To learn the
+	// result, retry with the same Request.
+	ErrNoLeader = errors.New("cluster: the registry is not accepting writes")
+	// ErrInUse means that another process has locked the directory.
 	ErrInUse = errors.New("cluster: another node uses this directory")
-	// ErrDamaged says that the directory holds a registry that cannot be read
-	// to its end. Nothing was changed.
+	// ErrDamaged means that the registry's files are corrupt or incomplete. They were
+	// not modified.
 	ErrDamaged = errors.New("cluster: damaged")
-	// ErrCompany says that a node cannot go on alone: others decide with it.
-	ErrCompany = errors.New("cluster: there are other nodes")
-	// ErrUnknownCommand is the answer to a command of another version.
-	ErrUnknownCommand = errors.New("cluster: a command that this version does not know")
+	// ErrCompany means that a node cannot run without a cluster port, because its raft
+	// configuration includes other nodes.
+	ErrCompany = errors.New("cluster: the cluster has other nodes")
+	// ErrUnknownCommand is returned for a command from a different version.
+	ErrUnknownCommand = errors.New("cluster: command not supported by this version")
 	// ErrUpgrade means that a write needs a feature that some members do not
 	// have yet. The wrapping error names them.
 	ErrUpgrade = errors.New("cluster: some nodes run an older version")
 )
 
-// code is an outcome of a command as it is kept for those who ask again.
+// code is the status of a command. It is stored for retries and sent between nodes.
 type code string
 
 const (
@@ -43,8 +45,8 @@ const (
 	reused         code = "request-reused"
 	invalid        code = "invalid"
 	unknownCommand code = "unknown-command"
-	upgrade        code = "upgrade" // never kept
-	stopped        code = "stopped" // never kept
+	upgrade        code = "upgrade" // never stored
+	stopped        code = "stopped" // never stored
 )
 
 func (c code) err() error {
@@ -68,6 +70,6 @@ func (c code) err() error {
 	case unknownCommand:
 		return ErrUnknownCommand
 	default:
-		return ErrUnknownCommand // kept by a newer version
+		return ErrUnknownCommand // stored by a newer version
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// disk is full while it is said to be.
+// disk injects ENOSPC while full is set.
 type disk struct {
 	full    atomic.Bool
 	refused atomic.Int64
@@ -33,7 +33,7 @@ func eventually(t testing.TB, what string, ok func() bool) {
 	t.Helper()
 	for end := time.Now().Add(30 * time.Second); !ok(); {
 		if time.Now().After(end) {
-			t.Fatal("never: " + what)
+			t.Fatal("timed out waiting for: " + what)
 		}
 		pause, cancel := context.WithTimeout(t.Context(), 5*time.Millisecond)
 		<-pause.Done()
@@ -43,9 +43,9 @@ func eventually(t testing.TB, what string, ok func() bool) {
 
 func TestFullDisk(t *testing.T) {
 	for name, on := range map[string]func(*Config, func() error){
-		"of the log":   func(c *Config, f func() error) { c.logFault = f },
-		"of the state": func(c *Config, f func() error) { c.stateFault = f },
-		"of both":      func(c *Config, f func() error) { c.logFault, c.stateFault = f, f },
+		"log":   func(c *Config, f func() error) { c.logFault = f },
+		"state": func(c *Config, f func() error) { c.stateFault = f },
+		"both":  func(c *Config, f func() error) { c.logFault, c.stateFault = f, f },
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(t *testing.T) {
@@ -58,18 +58,18 @@ func TestFullDisk(t *testing.T) {
 					if !errors.Is(err, ErrNoLeader) {
 						t.Fatalf("got %v, want ErrNoLeader", err)
 					}
-					wantRooms(t, n, 3) // reads go on
+					wantRooms(t, n, 3) // reads still work
 				}
-				// As soon as the reason is known it is told.
+				// Once the cause is known, the error includes it.
 				if _, err := n.CreateRoom(t.Context(), Request{ID: "once"}, Room{Name: "room-003"}); !errors.Is(err, syscall.ENOSPC) {
-					t.Errorf("got %v, want it to name the reason", err)
+					t.Errorf("got %v, want ENOSPC", err)
 				}
 				if s := n.Stats(); !s.Failed || s.WriteErrors != 4 {
-					t.Errorf("got %+v, want it failed, with four errors", s)
+					t.Errorf("got %+v, want Failed and 4 write errors", s)
 				}
 
 				d.full.Store(false)
-				eventually(t, "writes again", func() bool {
+				eventually(t, "a successful write", func() bool {
 					_, err := n.CreateRoom(t.Context(), Request{ID: "once"}, Room{Name: "room-003"})
 					if err != nil && !errors.Is(err, ErrNoLeader) {
 						t.Fatal(err)
@@ -78,19 +78,19 @@ func TestFullDisk(t *testing.T) {
 				})
 				wantRooms(t, n, 4)
 				if s := n.Stats(); s.Failed || !s.Leader {
-					t.Errorf("got %+v, want it well", s)
+					t.Errorf("got %+v, want a healthy leader", s)
 				}
 			})
 		})
 	}
 }
 
-// A node on a full disk must be able to end, and what it had answered is
-// there when it starts again.
+// A node with a full disk can be closed, and its acknowledged writes survive the
+// restart.
 func TestCloseOnFullDisk(t *testing.T) {
 	for name, on := range map[string]func(*Config, func() error){
-		"of the log":   func(c *Config, f func() error) { c.logFault = f },
-		"of the state": func(c *Config, f func() error) { c.stateFault = f },
+		"log":   func(c *Config, f func() error) { c.logFault = f },
+		"state": func(c *Config, f func() error) { c.stateFault = f },
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(t *testing.T) {
@@ -111,24 +111,24 @@ func TestCloseOnFullDisk(t *testing.T) {
 				if _, err := n.CreateRoom(t.Context(), Request{}, Room{Name: "late"}); !errors.Is(err, ErrNoLeader) {
 					t.Fatalf("got %v, want ErrNoLeader", err)
 				}
-				// One that fails, and then whoever waits for the disk: for the log
-				// that is raft, which cannot save its next term.
-				eventually(t, "the disk was asked again and again", func() bool { return d.refused.Load() >= 4 })
-				shut(t, n)
+				// One write fails, and then retries begin. For the log they come from
+				// raft, which cannot store its next term.
+				eventually(t, "repeated write attempts", func() bool { return d.refused.Load() >= 4 })
+				closeNode(t, n)
 				n = open(t, dir)
 				if err := n.DeleteRoom(t.Context(), Request{}, "late", 0); err != nil && !errors.Is(err, ErrNotFound) {
-					t.Error(err) // it was not answered: both are right
+					t.Error(err) // the write was not acknowledged, so either result is valid
 				}
 				wantRooms(t, n, 3)
 				if now := n.raft.CurrentTerm(); now <= term {
-					t.Errorf("term %d comes after %d", now, term)
+					t.Errorf("got term %d, want more than %d", now, term)
 				}
 			})
 		})
 	}
 }
 
-// A disk that hangs answers nothing. Writes and Close end all the same.
+// Writes and Close return even if the disk hangs.
 func TestHungDisk(t *testing.T) { simulate(t, testHungDisk) }
 
 func testHungDisk(t *testing.T) {
@@ -150,18 +150,18 @@ func testHungDisk(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	if _, err := n.CreateRoom(ctx, Request{}, Room{Name: "late"}); !errors.Is(err, ErrNoLeader) || !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("got %v, want ErrNoLeader and the end of the context", err)
+		t.Errorf("got %v, want ErrNoLeader and DeadlineExceeded", err)
 	}
 	wantRooms(t, n, 1)
 	if err := n.Close(); err == nil {
-		t.Error("closed without a word")
+		t.Error("Close succeeded, want an error")
 	}
-	release() // what is left ends: the leak check of the package sees it
+	release() // the package's leak check verifies that the remaining goroutines exit
 }
 
-// Raft is told that its term is saved when the node ends. Nothing that relies on
-// it may be stored from then on, though the disk takes writes again.
-func TestNothingAfterAnUnsavedTerm(t *testing.T) {
+// At shutdown, raft is told that an unsaved term is stored. Later writes must fail,
+// even if the disk has recovered.
+func TestNoWritesAfterUnsavedTerm(t *testing.T) {
 	var d disk
 	s, err := openLogStore(t.TempDir()+"/log.db", d.fault)
 	if err != nil {
@@ -174,17 +174,17 @@ func TestNothingAfterAnUnsavedTerm(t *testing.T) {
 	d.full.Store(true)
 	saved := make(chan error, 1)
 	go func() { saved <- s.SetUint64(termKey, 2) }() // waited for below
-	eventually(t, "it waits", func() bool { return d.refused.Load() >= 2 })
+	eventually(t, "a retry", func() bool { return d.refused.Load() >= 2 })
 	s.stop()
 	if err := <-saved; err != nil {
 		t.Errorf("raft would panic on %v", err)
 	}
 	d.full.Store(false)
 	if err := s.StoreLog(&raft.Log{Index: 1, Term: 2}); err == nil {
-		t.Error("an entry of the term that is not saved is stored")
+		t.Error("stored an entry of the unsaved term")
 	}
 	if err := s.Set([]byte("LastVoteCand"), []byte("me")); err == nil {
-		t.Error("a vote in the term that is not saved is stored")
+		t.Error("stored a vote of the unsaved term")
 	}
 	if term, err := s.GetUint64(termKey); err != nil || term != 1 {
 		t.Errorf("got term %d, %v, want 1", term, err)
@@ -195,20 +195,20 @@ func TestOpenOnFullDisk(t *testing.T) {
 	dir := t.TempDir()
 	n := open(t, dir)
 	createRooms(t, n, 0, 3)
-	shut(t, n)
+	closeNode(t, n)
 	var d disk
 	d.full.Store(true)
 	_, err := Open(t.Context(), Config{Node: "n1", Dir: dir, Log: n.log, logFault: d.fault})
 	if !errors.Is(err, syscall.ENOSPC) {
-		t.Errorf("got %v, want the reason", err)
+		t.Errorf("got %v, want ENOSPC", err)
 	}
 	wantRooms(t, open(t, dir), 3)
 }
 
-// A wait for the disk at the start ends with the context.
-func TestOpenIsBounded(t *testing.T) {
+// The context of Open cancels a wait for the disk.
+func TestOpenHonorsContext(t *testing.T) {
 	dir := t.TempDir()
-	shut(t, open(t, dir))
+	closeNode(t, open(t, dir))
 	ctx, cancel := context.WithCancel(t.Context())
 	var writes atomic.Int64
 	_, err := Open(ctx, Config{Node: "n1", Dir: dir, Log: open(t, t.TempDir()).log, logFault: func() error {
@@ -221,12 +221,12 @@ func TestOpenIsBounded(t *testing.T) {
 	if !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v, want the context's error", err)
 	}
-	shut(t, open(t, dir))
+	closeNode(t, open(t, dir))
 }
 
-// After a write that failed and is on disk all the same, nothing of it comes
-// back behind what was written next.
-func TestAppendCutsTheLog(t *testing.T) {
+// A write that was reported as failed may be on disk. Its entries must not reappear
+// after later ones.
+func TestAppendTruncatesLog(t *testing.T) {
 	s, err := openLogStore(t.TempDir()+"/log.db", nil)
 	if err != nil {
 		t.Fatal(err)
@@ -266,22 +266,22 @@ func TestAppendCutsTheLog(t *testing.T) {
 	}
 }
 
-// A log that could not be cut takes writes all the same.
-func TestUncutLog(t *testing.T) {
+// A failed truncation does not block writes.
+func TestFailedTruncation(t *testing.T) {
 	var d disk
 	n := open(t, t.TempDir(), func(c *Config) { c.logFault = d.fault })
 	createRooms(t, n, 0, 3)
 	d.full.Store(true)
 	if err := n.store.DeleteRange(1, 2); !errors.Is(err, syscall.ENOSPC) {
-		t.Errorf("got %v, want the reason", err)
+		t.Errorf("got %v, want ENOSPC", err)
 	}
 	d.full.Store(false)
 	createRooms(t, n, 3, 4)
 	wantRooms(t, n, 4)
 }
 
-// A hang is seen though another write has ended meanwhile.
-func TestTwoWritesOneHangs(t *testing.T) {
+// A hung write is detected even if another write has finished meanwhile.
+func TestOneOfTwoWritesHangs(t *testing.T) {
 	s, err := openLogStore(t.TempDir()+"/log.db", nil)
 	if err != nil {
 		t.Fatal(err)
@@ -305,22 +305,22 @@ func TestTwoWritesOneHangs(t *testing.T) {
 	if err := s.DeleteRange(1, 1); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the other write takes long", func() bool { return s.writingFor() > 10*time.Millisecond })
+	eventually(t, "the stall to be detected", func() bool { return s.stalledFor() > 10*time.Millisecond })
 	close(release)
-	if err := <-stored; err != nil || s.writingFor() != 0 {
-		t.Errorf("got %v, and a write for %s", err, s.writingFor())
+	if err := <-stored; err != nil || s.stalledFor() != 0 {
+		t.Errorf("got %v and a stall of %s, want neither", err, s.stalledFor())
 	}
 }
 
 func TestDeleteRange(t *testing.T) {
-	const count = 3 * cutAtOnce
+	const count = 3 * deleteBatchSize
 	for name, tc := range map[string]struct{ first, last, oldest, newest uint64 }{
-		"the head":        {1, 2*cutAtOnce + 7, 2*cutAtOnce + 8, count},
-		"the tail":        {cutAtOnce / 2, count, 1, cutAtOnce/2 - 1},
+		"the head":        {1, 2*deleteBatchSize + 7, 2*deleteBatchSize + 8, count},
+		"the tail":        {deleteBatchSize / 2, count, 1, deleteBatchSize/2 - 1},
 		"beyond the tail": {5, 10 * count, 1, 4},
 		"all":             {0, count, 0, 0},
 		"nothing":         {count + 1, count + 5, 1, count},
-		"turned round":    {7, 6, 1, count},
+		"reversed":        {7, 6, 1, count},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, err := openLogStore(t.TempDir()+"/log.db", nil)
@@ -335,7 +335,7 @@ func TestDeleteRange(t *testing.T) {
 			if err := s.StoreLogs(logs); err != nil {
 				t.Fatal(err)
 			}
-			// Wherever it breaks off, the log has no hole.
+			// The log has no gap between any two transactions.
 			steps := 0
 			s.fault = func() error {
 				oldest, _ := s.FirstIndex()
@@ -354,7 +354,7 @@ func TestDeleteRange(t *testing.T) {
 			if oldest != tc.oldest || newest != tc.newest {
 				t.Errorf("got %d to %d, want %d to %d", oldest, newest, tc.oldest, tc.newest)
 			}
-			if want := count - int(newest-oldest+1); oldest != 0 && steps < want/cutAtOnce {
+			if want := count - int(newest-oldest+1); oldest != 0 && steps < want/deleteBatchSize {
 				t.Errorf("%d entries were deleted in %d steps", want, steps)
 			}
 		})

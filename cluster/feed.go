@@ -15,23 +15,23 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// Nodes that do not vote follow the state from a node that does: a snapshot when
-// they need one, then every entry that it has applied. It costs the leader
-// nothing, and can be gone on with from any entry and any node.
+// Non-voters replicate the state through a feed from a voter: a snapshot if they need
+// one, then every entry that the voter has applied. This adds no load to the leader,
+// and a feed can resume at any entry and from any node.
 //
 // A feed is a sequence of frames: kind, length (uvarint), payload.
 const (
-	frameState   byte = 's' // a piece of a state file
-	frameEntry   byte = 'e' // index of an entry, then the entry as in the log
-	frameApplied byte = 'a' // index up to which all of that is complete, then the id of the voter who leads
+	frameState   byte = 's' // a chunk of a state file
+	frameEntry   byte = 'e' // the index of an entry, then the entry as encoded in the log
+	frameApplied byte = 'a' // the index up to which the feed is complete, then the leader's voter ID
 )
 
 const (
-	feedPath   = registryPath + "feed"
-	maxFrame   = maxCommand + 64<<10
-	statePiece = 64 << 10
-	feedBatch  = 512
-	feedPulse  = 200 * time.Millisecond // between frames when nothing happens
+	feedPath       = registryPath + "feed"
+	maxFrame       = maxCommand + 64<<10
+	stateChunkSize = 64 << 10
+	feedBatch      = 512
+	feedKeepalive  = 200 * time.Millisecond // between frames on an idle feed
 )
 
 func writeFrame(w io.Writer, kind byte, payload []byte) error {
@@ -43,8 +43,8 @@ func writeFrame(w io.Writer, kind byte, payload []byte) error {
 	return err
 }
 
-// readFrame reads a frame into buf, which grows with what is there and not with
-// what is claimed.
+// readFrame reads one frame. It returns ErrInvalid if the payload is longer than
+// maxFrame.
 func readFrame(r *bufio.Reader) (kind byte, payload []byte, err error) {
 	if kind, err = r.ReadByte(); err != nil {
 		return 0, nil, err
@@ -61,35 +61,35 @@ func readFrame(r *bufio.Reader) (kind byte, payload []byte, err error) {
 	return kind, payload, err
 }
 
-// serveFeed sends what this node applies for as long as the other one listens.
+// serveFeed streams the entries that this node applies until the client disconnects.
 func (n *Node) serveFeed(w http.ResponseWriter, r *http.Request) {
 	after, err := strconv.ParseUint(r.URL.Query().Get("after"), 10, 64)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	if !n.begin() {
+	if !n.addPending() {
 		http.Error(w, "the registry is closed", http.StatusServiceUnavailable)
 		return
 	}
 	defer n.pending.Done()
 	if err := n.feed(w, r, after); err != nil && r.Context().Err() == nil && n.ctx.Err() == nil {
-		n.log.Debug("a feed has ended", "err", err)
+		n.log.Debug("feed ended", "err", err)
 	}
 }
 
 func (n *Node) feed(w http.ResponseWriter, r *http.Request, after uint64) error {
-	out := bufio.NewWriterSize(w, statePiece)
+	out := bufio.NewWriterSize(w, stateChunkSize)
 	flusher := http.NewResponseController(w)
-	pulse := time.NewTicker(feedPulse)
-	defer pulse.Stop()
+	keepalive := time.NewTicker(feedKeepalive)
+	defer keepalive.Stop()
 	for {
-		if err := n.unfit(); err != nil {
-			return err // whoever follows would stand still with this node
+		if err := n.diskErr(); err != nil {
+			return err // a follower would stall along with this node
 		}
 		moved := n.machine.progress.wait()
-		// The state may be ahead of the log, when it followed a feed itself. What the
-		// log has behind the commit index may never have been decided.
+		// The state may be ahead of the log if this node followed a feed itself. Log
+		// entries after the commit index may never be committed.
 		if applied := min(n.machine.applied.Load(), n.raft.CommitIndex()); applied > after {
 			if n.isFromOldPeer(r) { // the feed may have begun before the first new command
 				return ErrUpgrade
@@ -115,7 +115,7 @@ func (n *Node) feed(w http.ResponseWriter, r *http.Request, after uint64) error 
 		}
 		select {
 		case <-moved:
-		case <-pulse.C:
+		case <-keepalive.C:
 		case <-r.Context().Done():
 			return nil
 		case <-n.ctx.Done():
@@ -124,8 +124,8 @@ func (n *Node) feed(w http.ResponseWriter, r *http.Request, after uint64) error 
 	}
 }
 
-// sendEntries sends some of the entries after one that are applied here, and
-// returns how far that went.
+// sendEntries sends up to feedBatch entries with indexes in (after, applied]. It
+// returns the last index that it covered.
 func (n *Node) sendEntries(w io.Writer, after, applied uint64) (uint64, error) {
 	for range feedBatch {
 		if after == applied {
@@ -146,7 +146,7 @@ func (n *Node) sendEntries(w io.Writer, after, applied uint64) (uint64, error) {
 	return after, nil
 }
 
-// sendState sends the whole state, and returns up to which entry it goes.
+// sendState sends the whole state and returns its applied index.
 func (n *Node) sendState(w io.Writer) (applied uint64, err error) {
 	err = n.machine.view(func(tx *bbolt.Tx) error {
 		applied = getUint(tx, appliedKey)
@@ -156,20 +156,20 @@ func (n *Node) sendState(w io.Writer) (applied uint64, err error) {
 	return applied, err
 }
 
-// stateWriter cuts a state file into frames.
+// stateWriter splits a state file into frames.
 type stateWriter struct{ w io.Writer }
 
 func (s stateWriter) Write(b []byte) (int, error) {
-	for sent := 0; sent < len(b); sent += statePiece {
-		if err := writeFrame(s.w, frameState, b[sent:min(len(b), sent+statePiece)]); err != nil {
+	for sent := 0; sent < len(b); sent += stateChunkSize {
+		if err := writeFrame(s.w, frameState, b[sent:min(len(b), sent+stateChunkSize)]); err != nil {
 			return sent, err
 		}
 	}
 	return len(b), nil
 }
 
-// stateReader puts it together again, up to the first frame of another kind,
-// which it keeps.
+// stateReader reassembles a state file from frames. It returns io.EOF at the first
+// frame of another kind, and saves that frame in next and last.
 type stateReader struct {
 	r    *bufio.Reader
 	rest []byte
@@ -197,10 +197,10 @@ func (s *stateReader) Read(b []byte) (int, error) {
 	return size, nil
 }
 
-// Close is for Restore.
+// Close implements io.Closer, which machine.Restore requires.
 func (s *stateReader) Close() error { return nil }
 
-// feedEntry takes an entry out of its frame.
+// feedEntry decodes the payload of a frameEntry.
 func feedEntry(payload []byte) (*raft.Log, error) {
 	if len(payload) < 8 {
 		return nil, fmt.Errorf("%w: an entry of %d bytes", ErrInvalid, len(payload))

@@ -18,7 +18,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// feedOf is what a follower reads who needs the whole state and two entries.
+// feedOf returns a feed with a whole state followed by two entries.
 func feedOf(tb testing.TB) []byte {
 	tb.Helper()
 	m := newMachine(tb, nil)
@@ -41,7 +41,7 @@ func feedOf(tb testing.TB) []byte {
 
 func followBytes(tb testing.TB, b []byte) (*Node, error) {
 	tb.Helper()
-	n := &Node{machine: newMachine(tb, nil), lead: newLeading(), log: slog.New(slog.DiscardHandler)}
+	n := &Node{machine: newMachine(tb, nil), lead: newLeaderTracker(), log: slog.New(slog.DiscardHandler)}
 	f := follower{n: n, in: bufio.NewReader(bytes.NewReader(b))}
 	for {
 		if err := f.step(); err != nil {
@@ -51,90 +51,90 @@ func followBytes(tb testing.TB, b []byte) (*Node, error) {
 }
 
 func TestFeed(t *testing.T) {
-	whole := feedOf(t)
-	n, _ := followBytes(t, whole)
+	feed := feedOf(t)
+	n, _ := followBytes(t, feed)
 	if got := len(n.Rooms("", 0)); got != 3 {
 		t.Errorf("got %d rooms, want 3", got)
 	}
 	if leader, _ := n.lead.get(); leader != "leader" {
 		t.Errorf("got leader %q", leader)
 	}
-	// What ends too soon changes nothing, or only what was whole.
-	for _, end := range []int{1, 100, len(whole) / 2, len(whole) - 20, len(whole) - 1} {
-		n, err := followBytes(t, whole[:end])
+	// A truncated feed applies only its complete parts.
+	for _, end := range []int{1, 100, len(feed) / 2, len(feed) - 20, len(feed) - 1} {
+		n, err := followBytes(t, feed[:end])
 		if got := len(n.Rooms("", 0)); err == nil || got > 1 {
 			t.Errorf("after %d bytes: got %d rooms, %v", end, got, err)
 		}
 	}
 }
 
-// slowly gives a little at a time, until its request ends.
-type slowly struct {
+// slowBody returns small chunks with a delay, until its context is done.
+type slowBody struct {
 	io.Reader
 	ctx context.Context
 }
 
-func (s slowly) Read(b []byte) (int, error) {
+func (s slowBody) Read(b []byte) (int, error) {
 	select {
-	case <-time.After(feedSilence / 4):
+	case <-time.After(feedReadTimeout / 4):
 	case <-s.ctx.Done():
 		return 0, s.ctx.Err()
 	}
 	return s.Reader.Read(b[:min(len(b), 1<<10)])
 }
 
-func (s slowly) Close() error { return nil }
+func (s slowBody) Close() error { return nil }
 
-type answers func(*http.Request) (*http.Response, error)
+type roundTripFunc func(*http.Request) (*http.Response, error)
 
-func (a answers) RoundTrip(r *http.Request) (*http.Response, error) { return a(r) }
+func (a roundTripFunc) RoundTrip(r *http.Request) (*http.Response, error) { return a(r) }
 
-// However long a state takes, it arrives.
+// A state transfer has no overall timeout.
 func TestSlowFeed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := &Node{machine: newMachine(t, nil), lead: newLeading(), log: slog.New(slog.DiscardHandler), raft: &raft.Raft{}}
-		n.others = answers(func(r *http.Request) (*http.Response, error) {
-			return &http.Response{StatusCode: http.StatusOK, Body: slowly{bytes.NewReader(feedOf(t)), r.Context()}}, nil
+		n := &Node{machine: newMachine(t, nil), lead: newLeaderTracker(), log: slog.New(slog.DiscardHandler), raft: &raft.Raft{}}
+		n.httpTransport = roundTripFunc(func(r *http.Request) (*http.Response, error) {
+			return &http.Response{StatusCode: http.StatusOK, Body: slowBody{bytes.NewReader(feedOf(t)), r.Context()}}, nil
 		})
 		start := time.Now()
 		if err := n.followFeed(t.Context(), "n2"); !errors.Is(err, io.EOF) {
-			t.Errorf("got %v, want its end", err)
+			t.Errorf("got %v, want EOF", err)
 		}
-		if got := len(n.Rooms("", 0)); got != 3 || time.Since(start) < 2*feedSilence {
+		if got := len(n.Rooms("", 0)); got != 3 || time.Since(start) < 2*feedReadTimeout {
 			t.Errorf("got %d rooms after %s, want 3 after a long time", got, time.Since(start))
 		}
-		// One that says nothing is given up.
-		n.others = answers(func(r *http.Request) (*http.Response, error) {
-			return &http.Response{StatusCode: http.StatusOK, Body: silent{r.Context()}}, nil
+		// A stalled feed times out.
+		n.httpTransport = roundTripFunc(func(r *http.Request) (*http.Response, error) {
+			return &http.Response{StatusCode: http.StatusOK, Body: stalledBody{r.Context()}}, nil
 		})
 		start = time.Now()
-		if err := n.followFeed(t.Context(), "n2"); !errors.Is(err, context.Canceled) || time.Since(start) != feedSilence {
-			t.Errorf("got %v after %s, want it to be given up after %s", err, time.Since(start), feedSilence)
+		if err := n.followFeed(t.Context(), "n2"); !errors.Is(err, context.Canceled) || time.Since(start) != feedReadTimeout {
+			t.Errorf("got %v after %s, want a timeout after %s", err, time.Since(start), feedReadTimeout)
 		}
 	})
 }
 
-// silent says nothing until its request ends.
-type silent struct{ ctx context.Context }
+// stalledBody blocks until its context is done.
+type stalledBody struct{ ctx context.Context }
 
-func (s silent) Read([]byte) (int, error) {
+func (s stalledBody) Read([]byte) (int, error) {
 	<-s.ctx.Done()
 	return 0, s.ctx.Err()
 }
 
-func (s silent) Close() error { return nil }
+func (s stalledBody) Close() error { return nil }
 
-// Whoever follows a node whose disk takes nothing would stand still, too.
-func TestNoFeedFromAnUnfitNode(t *testing.T) {
+// A node with a failed disk serves no feed, because its followers would stall too.
+func TestNoFeedFromFailedDisk(t *testing.T) {
 	t.Parallel()
-	for _, how := range []string{"full", "hung"} {
-		t.Run(how, func(t *testing.T) {
+	for _, fault := range []string{"full", "hung"} {
+		t.Run(fault, func(t *testing.T) {
 			simulate(t, func(t *testing.T) {
 				var d disk
 				var hang atomic.Bool
 				hung := make(chan struct{})
 				release := sync.OnceFunc(func() { close(hung) })
-				s := newSite(t, 1)
+				s := newTestNode(t, 1)
 				s.start(t, func(c *Config) {
 					c.logFault = func() error {
 						if hang.Load() {
@@ -146,10 +146,10 @@ func TestNoFeedFromAnUnfitNode(t *testing.T) {
 				defer release()
 				s.awaitReady(t)
 				if !s.greeting().Votes {
-					t.Error("it is well and offers no feed")
+					t.Error("a healthy node offers no feed")
 				}
-				d.full.Store(how == "full")
-				hang.Store(how == "hung")
+				d.full.Store(fault == "full")
+				hang.Store(fault == "hung")
 				ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 				defer cancel()
 				if _, err := s.CreateRoom(ctx, Request{}, Room{Name: "late"}); !errors.Is(err, ErrNoLeader) {
@@ -159,10 +159,10 @@ func TestNoFeedFromAnUnfitNode(t *testing.T) {
 				defer cancel()
 				r := httptest.NewRequestWithContext(ctx, http.MethodGet, feedPath, nil)
 				if err := s.feed(httptest.NewRecorder(), r, 0); err == nil {
-					t.Error("the feed went on")
+					t.Error("feed returned nil, want an error")
 				}
 				if s.greeting().Votes {
-					t.Error("it offers a feed")
+					t.Error("a node with a failed disk offers a feed")
 				}
 				d.full.Store(false)
 				hang.Store(false)
@@ -174,25 +174,25 @@ func TestNoFeedFromAnUnfitNode(t *testing.T) {
 }
 
 func FuzzFeed(f *testing.F) {
-	whole := feedOf(f)
-	f.Add(whole[len(whole)-400:])
+	feed := feedOf(f)
+	f.Add(feed[len(feed)-400:])
 	f.Add([]byte{frameEntry, 1, 'x'})
 	f.Add([]byte{frameState, 4, 1, 2, 3, 4, frameApplied, 0})
 	f.Add([]byte{frameApplied, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if n, err := followBytes(t, b); err == nil || n.machine.failed() != nil {
-			t.Errorf("got %v, and the state says %v", err, n.machine.failed())
+		if n, err := followBytes(t, b); err == nil || n.machine.lastWriteErr() != nil {
+			t.Errorf("got feed error %v and write error %v, want only the former", err, n.machine.lastWriteErr())
 		}
 	})
 }
 
-func FuzzFirstWords(f *testing.F) {
+func FuzzPreamble(f *testing.F) {
 	f.Add([]byte{raftTraffic, 2, 'i', 'd'})
 	f.Add([]byte{greetings, 0xff})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		what, id, err := readWords(bytes.NewReader(b))
-		if err == nil && (what != b[0] || len(id) > maxClusterID) {
-			t.Errorf("got %d %q of %x", what, id, b)
+		connType, id, err := parsePreamble(bytes.NewReader(b))
+		if err == nil && (connType != b[0] || len(id) > maxClusterID) {
+			t.Errorf("got %d %q of %x", connType, id, b)
 		}
 	})
 }

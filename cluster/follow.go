@@ -15,17 +15,18 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// feedSilence is how long a feed may say nothing while this node listens. Every
-// beat has a frame; a whole state takes as long as it takes.
-const feedSilence = time.Second
+// feedReadTimeout limits each read from a feed. An idle feed sends a frame every
+// feedKeepalive. The transfer of a whole state has no overall limit.
+const feedReadTimeout = time.Second
 
-// look asks around when raft does not tell who leads: to a node that takes no
-// part in it it never does. Such a node then follows the feed of another.
-func (n *Node) look() {
-	said := map[string]bool{}
+// followLoop asks other nodes for the leader whenever raft knows none, which is always
+// the case on a node outside the raft configuration. It then follows the feed of
+// another node.
+func (n *Node) followLoop() {
+	logged := map[string]bool{}
 	since := time.Now() // when raft last knew a leader
-	waits := n.newPatience()
-	tick := time.NewTicker(beatTime)
+	warnings := n.newWarnTimer()
+	tick := time.NewTicker(heartbeatInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -33,24 +34,24 @@ func (n *Node) look() {
 			return
 		case <-tick.C:
 		}
-		if n.led() {
+		if n.raftHasLeader() {
 			_, id := n.raft.LeaderWithID()
 			n.lead.set(string(id))
 			since = time.Now()
-			waits.renew()
+			warnings.reset()
 			continue
 		}
 		if n.store.cluster() == "" {
 			continue
 		}
-		r := n.greetAll(n.ctx, said)
-		leader, source := n.choose(r.seen)
-		if n.hung.Load() || leader.Voter != "" && !n.takesPart() {
-			waits.renew()
-		} else if waits.ended() {
-			n.tell(n.lacksLeader(r.seen), r)
+		r := n.greetAll(n.ctx, logged)
+		leader, source := n.selectSource(r.seen)
+		if n.hung.Load() || leader.Voter != "" && !n.isRaftServer() {
+			warnings.reset()
+		} else if warnings.isDue() {
+			n.warnWaiting(n.describeLeaderWait(r.seen), r)
 		}
-		if n.led() {
+		if n.raftHasLeader() {
 			continue
 		}
 		if leader.Voter == "" {
@@ -58,28 +59,29 @@ func (n *Node) look() {
 			continue
 		}
 		n.lead.set(leader.Voter)
-		// An election is no reason to follow anybody.
-		if n.takesPart() && time.Since(since) < deadAfter {
+		// A raft server does not switch to a feed during an ordinary election.
+		if n.isRaftServer() && time.Since(since) < deadAfter {
 			continue
 		}
-		began := time.Now()
+		start := time.Now()
 		if err := n.followFeed(n.ctx, source); err != nil && n.ctx.Err() == nil {
-			n.log.Debug("a feed has ended", "node", source, "err", err)
+			n.log.Debug("feed ended", "node", source, "err", err)
 		}
-		if time.Since(began) > 2*feedSilence { // it said something
-			waits.renew()
+		if time.Since(start) > 2*feedReadTimeout { // the feed delivered data
+			warnings.reset()
 		}
 	}
 }
 
-// led tells whether raft says who leads.
-func (n *Node) led() bool {
+// raftHasLeader reports whether raft knows a leader and the local disk is responsive.
+func (n *Node) raftHasLeader() bool {
 	_, id := n.raft.LeaderWithID()
 	return id != "" && !n.hung.Load()
 }
 
-// takesPart tells whether this node is one of those that raft sends its log to.
-func (n *Node) takesPart() bool {
+// isRaftServer reports whether this node is in the raft configuration, as a voter or
+// not.
+func (n *Node) isRaftServer() bool {
 	for _, s := range n.servers() {
 		if string(s.ID) == n.voter {
 			return true
@@ -88,9 +90,10 @@ func (n *Node) takesPart() bool {
 	return false
 }
 
-// choose finds out from the answers of others who leads, and whose feed to
-// follow: any that votes, rather not the leader's.
-func (n *Node) choose(seen []greeting) (leader whereabouts, source string) {
+// selectSource returns the leader that the greetings with the highest term name, and
+// the node whose feed to follow: a random voter other than the leader, or else the
+// leader.
+func (n *Node) selectSource(seen []greeting) (leader nodeAddress, source string) {
 	var term uint64
 	var sources []string
 	for _, g := range seen {
@@ -107,22 +110,21 @@ func (n *Node) choose(seen []greeting) (leader whereabouts, source string) {
 	if len(sources) == 0 {
 		return leader, leader.Node
 	}
-	return leader, sources[rand.IntN(len(sources))] //nolint:gosec // it spreads load, no more
+	return leader, sources[rand.IntN(len(sources))] //nolint:gosec // only spreads load
 }
 
-// followFeed applies what another node applies, until that ends or raft sends
-// this node its log.
+// followFeed applies another node's feed until the feed ends or raft has a leader.
 func (n *Node) followFeed(ctx context.Context, node string) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	silence := time.AfterFunc(feedSilence, cancel)
-	defer silence.Stop()
+	timeout := time.AfterFunc(feedReadTimeout, cancel)
+	defer timeout.Stop()
 	url := "http://" + node + feedPath + "?after=" + strconv.FormatUint(n.machine.applied.Load(), 10)
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return err
 	}
-	res, err := n.others.RoundTrip(r)
+	res, err := n.httpTransport.RoundTrip(r)
 	if err != nil {
 		return err
 	}
@@ -130,8 +132,8 @@ func (n *Node) followFeed(ctx context.Context, node string) error {
 	if res.StatusCode != http.StatusOK {
 		return fmt.Errorf("feed of node %s: %s", node, res.Status)
 	}
-	f := follower{n: n, in: bufio.NewReaderSize(&impatient{res.Body, silence}, statePiece)}
-	for !n.led() {
+	f := follower{n: n, in: bufio.NewReaderSize(&timeoutReader{res.Body, timeout}, stateChunkSize)}
+	for !n.raftHasLeader() {
 		if err := f.step(); err != nil {
 			return err
 		}
@@ -139,26 +141,27 @@ func (n *Node) followFeed(ctx context.Context, node string) error {
 	return nil
 }
 
-// impatient bounds every wait for the next bytes, and nothing else.
-type impatient struct {
+// timeoutReader runs a timer during each Read, so that only the time spent waiting for
+// data counts towards feedReadTimeout.
+type timeoutReader struct {
 	io.Reader
-	silence *time.Timer
+	timer *time.Timer
 }
 
-func (r *impatient) Read(b []byte) (int, error) {
-	r.silence.Reset(feedSilence)
-	defer r.silence.Stop()
+func (r *timeoutReader) Read(b []byte) (int, error) {
+	r.timer.Reset(feedReadTimeout)
+	defer r.timer.Stop()
 	return r.Reader.Read(b)
 }
 
-// follower collects entries until their source says that they are complete.
+// follower buffers the entries of a feed and applies them at each frameApplied.
 type follower struct {
 	n       *Node
 	in      *bufio.Reader
 	entries []*raft.Log
 }
 
-// step takes one frame, or a whole state.
+// step processes one frame, or a whole state and the frame after it.
 func (f *follower) step() error {
 	kind, payload, err := readFrame(f.in)
 	if err != nil {
@@ -179,7 +182,7 @@ func (f *follower) step() error {
 		}
 		f.entries = append(f.entries, l)
 		if len(f.entries) > 2*feedBatch {
-			return fmt.Errorf("%w: entries without end", ErrInvalid)
+			return fmt.Errorf("%w: too many entries in one batch", ErrInvalid)
 		}
 	case frameApplied:
 		if len(payload) < 8 {
@@ -190,13 +193,13 @@ func (f *follower) step() error {
 			f.entries = nil
 		}
 		if behind := binary.BigEndian.Uint64(payload) < f.n.machine.applied.Load(); behind {
-			return errors.New("it is behind this node")
+			return errors.New("the feed source is behind this node")
 		}
 		leader := string(payload[8:])
 		if leader == "" {
-			return errors.New("it knows no leader")
+			return errors.New("the feed source has no leader")
 		}
-		f.n.lead.feed(leader)
+		f.n.lead.setFromFeed(leader)
 	}
 	return nil
 }

@@ -15,119 +15,120 @@ import (
 )
 
 const (
-	// forwardTry bounds the first try at the leader. A frozen one is given up
-	// before its successor is there. The next ones may take longer, for networks
-	// where an answer does.
-	forwardTry, longestTry = 400 * time.Millisecond, 1600 * time.Millisecond
-	maxAnswer              = 1 << 20
+	// firstForwardTimeout limits the first attempt to reach the leader, so that a
+	// frozen leader is abandoned before its successor is elected. Later attempts may
+	// take up to maxForwardTimeout, for slow networks.
+	firstForwardTimeout, maxForwardTimeout = 400 * time.Millisecond, 1600 * time.Millisecond
+	maxResponseSize                        = 1 << 20
 )
 
-// newRequest makes a write safe to repeat that nobody has given an id.
+// newRequest returns a Request with a random ID, which makes a write safe to retry.
 func newRequest() Request { return Request{ID: rand.Text()} }
 
-// decided is the outcome of a command, and the entry it has in the log.
-type decided struct {
+// commitResult is the result of a command and its log index.
+type commitResult struct {
 	Result result
 	Index  uint64
 }
 
-// errElsewhere says that a node does not lead.
-var errElsewhere = errors.New("cluster: another node leads")
+// errNotLeader means that the node that was called is not the leader.
+var errNotLeader = errors.New("cluster: not the leader")
 
-// forward puts a command through whichever node leads, again and again until
-// that is answered or ctx ends. It must have a request id: a try that came to
-// nothing may have been decided.
+// forward submits a command to the current leader and retries until it gets a result or
+// ctx is done. The command must have a request ID, because a failed attempt may have
+// been committed.
 func (n *Node) forward(ctx context.Context, data []byte) (result, error) {
-	last := errors.New("no leader is known")
-	try := forwardTry
-	for wait := firstRetry; ; wait = min(2*wait, 100*time.Millisecond) {
+	lastErr := errors.New("no leader is known")
+	timeout := firstForwardTimeout
+	for wait := minRetryDelay; ; wait = min(2*wait, 100*time.Millisecond) {
 		voter, changed := n.lead.get()
-		var d decided
-		err := errElsewhere
+		var d commitResult
+		err := errNotLeader
 		switch {
-		case n.leads():
+		case n.isLeader():
 			d, err = n.apply(ctx, data)
 		case voter != "" && voter != n.voter:
-			d, err = n.ask(ctx, n.nodeOf(voter), try, changed, data)
+			d, err = n.sendToLeader(ctx, n.nodeOf(voter), timeout, changed, data)
 			if errors.Is(err, context.DeadlineExceeded) {
-				try = min(2*try, longestTry)
+				timeout = min(2*timeout, maxForwardTimeout)
 			}
 		}
 		if err == nil {
-			return d.Result, n.reach(ctx, d.Index)
+			return d.Result, n.waitApplied(ctx, d.Index)
 		}
-		if !errors.Is(err, errElsewhere) {
-			last = err
+		if !errors.Is(err, errNotLeader) {
+			lastErr = err
 		}
 		select {
 		case <-ctx.Done():
-			return result{}, fmt.Errorf("%w: %w: %w", ErrNoLeader, ctx.Err(), last)
+			return result{}, fmt.Errorf("%w: %w: %w", ErrNoLeader, ctx.Err(), lastErr)
 		case <-n.ctx.Done():
 			return result{}, fmt.Errorf("%w: closed", ErrNoLeader)
 		case <-changed:
-			wait, try = firstRetry, forwardTry
+			wait, timeout = minRetryDelay, firstForwardTimeout
 		case <-time.After(wait):
 		}
 	}
 }
 
-// reach waits until this node has applied an entry: whoever wrote it can read
-// it here then.
-func (n *Node) reach(ctx context.Context, index uint64) error {
-	if err := n.machine.reach(ctx, index); err != nil {
-		return fmt.Errorf("%w: decided, but this node is behind: %w", ErrNoLeader, err)
+// waitApplied waits until this node has applied the entry at index, so that the caller
+// can read its own write.
+func (n *Node) waitApplied(ctx context.Context, index uint64) error {
+	if err := n.machine.waitApplied(ctx, index); err != nil {
+		return fmt.Errorf("%w: committed, but this node is behind: %w", ErrNoLeader, err)
 	}
 	return nil
 }
 
-// apply puts a command through the log, since this node leads.
-func (n *Node) apply(ctx context.Context, data []byte) (decided, error) {
+// apply commits a command on the leader. It returns errNotLeader on any other node.
+func (n *Node) apply(ctx context.Context, data []byte) (commitResult, error) {
 	if res := n.checkVersion(data); res.Code != done {
-		return decided{Result: res}, nil
+		return commitResult{Result: res}, nil
 	}
-	res, index, err := n.try(ctx, data)
+	res, index, err := n.proposeOnce(ctx, data)
 	if errors.Is(err, raft.ErrNotLeader) {
-		err = errElsewhere
+		err = errNotLeader
 	}
 	if err == nil && res.Code == stopped {
-		err = fmt.Errorf("%w: its outcome is not known here", ErrNoLeader)
+		err = fmt.Errorf("%w: the result is unknown on this node", ErrNoLeader)
 	}
-	return decided{res, index}, err
+	return commitResult{res, index}, err
 }
 
-// ask hands a command to the leader, once.
-func (n *Node) ask(ctx context.Context, node string, limit time.Duration, changed <-chan struct{}, data []byte) (decided, error) {
+// sendToLeader makes one attempt to forward a command. It gives up after limit, or when
+// changed is closed.
+func (n *Node) sendToLeader(ctx context.Context, node string, limit time.Duration, changed <-chan struct{}, data []byte) (commitResult, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	go func() { // ends with ctx, which ends with this call
+	go func() { // exits when the deferred cancel runs
 		select {
 		case <-changed:
 			cancel()
 		case <-ctx.Done():
 		}
 	}()
-	var d decided
+	var d commitResult
 	err := n.call(ctx, node, "write", data, &d)
 	return d, err
 }
 
-// call asks the registry of another node something. Both sides are JSON, but
-// for commands.
-func (n *Node) call(ctx context.Context, node, what string, body []byte, out any) error {
+// call posts body to a registry endpoint of another node and decodes the JSON response
+// into out. The body is JSON or an encoded command.
+func (n *Node) call(ctx context.Context, node, endpoint string, body []byte, out any) error {
 	if n.netFault != nil {
 		if err := n.netFault(); err != nil {
 			return err
 		}
 	}
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+node+registryPath+what, bytes.NewReader(body))
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+node+registryPath+endpoint, bytes.NewReader(body))
 	if err != nil {
 		return err
 	}
-	res, err := n.others.RoundTrip(r)
+	res, err := n.httpTransport.RoundTrip(r)
 	if err != nil {
 		return err
 	}
-	text, err := io.ReadAll(io.LimitReader(res.Body, maxAnswer))
+	text, err := io.ReadAll(io.LimitReader(res.Body, maxResponseSize))
 	if err = errors.Join(err, res.Body.Close()); err != nil {
 		return err
 	}
@@ -135,7 +136,7 @@ func (n *Node) call(ctx context.Context, node, what string, body []byte, out any
 	case http.StatusOK:
 		return json.Unmarshal(text, out)
 	case http.StatusMisdirectedRequest:
-		return errElsewhere
+		return errNotLeader
 	default:
 		return fmt.Errorf("node %s: %s: %s", node, res.Status, bytes.TrimSpace(text))
 	}

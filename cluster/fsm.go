@@ -15,38 +15,38 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// machine is the state that the log amounts to, in a bbolt file that is never
-// synced: every start makes it anew from the newest snapshot and the log. That
-// file is also what a snapshot is.
+// machine is the raft state machine. Its bbolt file is never synced, because every
+// start rebuilds it from the newest snapshot and the log. A snapshot is a copy of that
+// file.
 //
-// Raft calls Apply, ApplyBatch and Snapshot from one goroutine, and Restore
-// before that one starts or from it. The feed of another node may bring the
-// same entries at the same time: whoever comes second changes nothing.
+// Raft calls Apply, ApplyBatch and Snapshot from one goroutine, and Restore from that
+// goroutine or before it starts. A feed may deliver the same entries concurrently;
+// entries that are already applied are skipped.
 type machine struct {
 	dir      string
 	log      *slog.Logger
 	onChange func(Change)
-	fault    func() error // what the disk says to a write, in tests; nil: what it does
+	fault    func() error // injects write errors in tests; otherwise nil
 
 	mu      sync.Mutex // guards current and the references of every stateFile
 	current *stateFile
 
-	files atomic.Int64 // made so far
+	files atomic.Int64 // number of state files created
 
-	turn    chanMutex // whoever changes the state; guards the next two
-	handed  uint64    // last entry that raft has handed over, or that was in the snapshot it began with
-	stopped bool      // an entry was left out, so none may follow
+	applyMu   chanMutex // held while changing the state; guards the next two fields
+	raftIndex uint64    // last index that raft delivered, in an entry or a snapshot
+	stopped   bool      // an entry was skipped, so no later one may be applied
 
-	hasV2    atomic.Bool // the state has tableSchema
-	telling  atomic.Bool // changes are told from now on
-	applied  atomic.Uint64
-	progress progress
-	keys     atomic.Pointer[[]Key]
-	members  atomic.Pointer[[]Member] // by name
+	hasV2     atomic.Bool // the state has tableSchema
+	notifying atomic.Bool // onChange is called only once this is set
+	applied   atomic.Uint64
+	progress  notifier
+	keys      atomic.Pointer[[]Key]
+	members   atomic.Pointer[[]Member] // sorted by name
 
-	failure  atomic.Pointer[error] // of the last write; nil: it went well
-	faults   progress              // of failure
-	stopping chan struct{}         // closed: do not wait for the disk any more
+	failure  atomic.Pointer[error] // error of the last write, or nil
+	faults   notifier              // signalled when failure is set
+	stopping chan struct{}         // closed to stop waiting for the disk
 	stopOnce sync.Once
 }
 
@@ -65,7 +65,7 @@ var (
 	keyBucket        = []byte("key")
 	revocationBucket = []byte("revocation")
 	requestBucket    = []byte("request")
-	expiryBucket     = []byte("expiry") // time, what, name: see expiry.go
+	expiryBucket     = []byte("expiry") // keyed by time, record type and name; see expiry.go
 	entryBucket      = []byte("entry")
 	roomEntryBucket  = []byte("room-entry") // index of entries by room
 
@@ -90,11 +90,11 @@ func baseBuckets() [][]byte {
 
 func stateBuckets() [][]byte { return append(baseBuckets(), entryBucket, roomEntryBucket) }
 
-// stateFile is one file of the state. A snapshot under way keeps it open when
-// another has taken its place.
+// stateFile is a reference-counted state file. A snapshot in progress keeps it open
+// after it has been replaced.
 type stateFile struct {
 	db   *bbolt.DB
-	refs int // machine.mu; the machine's own is one
+	refs int // guarded by machine.mu; includes the machine's own reference
 }
 
 func openMachine(cfg Config) (*machine, error) {
@@ -107,7 +107,7 @@ func openMachine(cfg Config) (*machine, error) {
 			return nil, err
 		}
 	}
-	m := &machine{dir: cfg.Dir, log: cfg.Log, onChange: cfg.OnChange, fault: cfg.stateFault, turn: make(chanMutex, 1), stopping: make(chan struct{})}
+	m := &machine{dir: cfg.Dir, log: cfg.Log, onChange: cfg.OnChange, fault: cfg.stateFault, applyMu: make(chanMutex, 1), stopping: make(chan struct{})}
 	m.keys.Store(new([]Key))
 	m.members.Store(new([]Member))
 	db, err := openBolt(m.nextPath(), disposable)
@@ -125,7 +125,7 @@ func (m *machine) nextPath() string {
 	return filepath.Join(m.dir, fmt.Sprintf("fsm-%d.db", m.files.Add(1)))
 }
 
-// prepareState makes the buckets that a file lacks.
+// prepareState creates missing buckets and raises the schema to at least baseSchema.
 func prepareState(db *bbolt.DB) error {
 	return db.Update(func(tx *bbolt.Tx) error {
 		for _, name := range stateBuckets() {
@@ -137,7 +137,7 @@ func prepareState(db *bbolt.DB) error {
 	})
 }
 
-// acquire keeps the present file open until release.
+// acquire returns the current file and keeps it open until release is called.
 func (m *machine) acquire() *stateFile {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -153,24 +153,24 @@ func (m *machine) release(f *stateFile) error {
 	if !last {
 		return nil
 	}
-	path := f.db.Path() // it has none when it is closed
+	path := f.db.Path() // Path is empty after Close
 	return errors.Join(f.db.Close(), os.Remove(path))
 }
 
-// Close closes and removes the file. Snapshots have ended.
+// Close closes and removes the state file. All snapshots must have been released.
 func (m *machine) Close() error { return m.release(m.current) }
 
-// stop lets go of raft where it waits for the disk.
+// stop unblocks raft if it is waiting for the disk.
 func (m *machine) stop() { m.stopOnce.Do(func() { close(m.stopping) }) }
 
-// view reads. It fails only after Close.
+// view runs fn in a read transaction. Unless fn fails, it fails only after Close.
 func (m *machine) view(fn func(*bbolt.Tx) error) error {
 	f := m.acquire()
 	return errors.Join(f.db.View(fn), m.release(f))
 }
 
-// failed is why the last write did not succeed.
-func (m *machine) failed() error {
+// lastWriteErr returns the error of the last write, or nil if it succeeded.
+func (m *machine) lastWriteErr() error {
 	if err := m.failure.Load(); err != nil {
 		return *err
 	}
@@ -180,30 +180,30 @@ func (m *machine) failed() error {
 // Apply implements raft.FSM.
 func (m *machine) Apply(l *raft.Log) any { return m.ApplyBatch([]*raft.Log{l})[0] }
 
-// ApplyBatch implements raft.BatchingFSM. What the feed brought before has an
-// outcome that is not known here.
+// ApplyBatch implements raft.BatchingFSM. Entries that a feed has already applied get
+// the code stopped, because their results are unknown.
 func (m *machine) ApplyBatch(logs []*raft.Log) []any {
-	m.turn.Lock()
-	defer m.turn.Unlock()
+	m.applyMu.Lock()
+	defer m.applyMu.Unlock()
 	out := make([]any, len(logs))
-	known := m.known(logs)
-	for i := range known {
+	skip := m.skip(logs)
+	for i := range skip {
 		out[i] = result{Code: stopped}
 	}
-	copy(out[known:], m.applyNew(logs[known:]))
-	m.handed = logs[len(logs)-1].Index
+	copy(out[skip:], m.applyNew(logs[skip:]))
+	m.raftIndex = logs[len(logs)-1].Index
 	return out
 }
 
-// catchUp applies what did not come from raft.
+// catchUp applies entries that did not come from raft.
 func (m *machine) catchUp(logs []*raft.Log) {
-	m.turn.Lock()
-	defer m.turn.Unlock()
-	m.applyNew(logs[m.known(logs):])
+	m.applyMu.Lock()
+	defer m.applyMu.Unlock()
+	m.applyNew(logs[m.skip(logs):])
 }
 
-// known counts the entries, in order, that are applied already.
-func (m *machine) known(logs []*raft.Log) int {
+// countApplied returns the number of leading entries in logs that are already applied.
+func (m *machine) skip(logs []*raft.Log) int {
 	applied := m.applied.Load()
 	for i, l := range logs {
 		if l.Index > applied {
@@ -213,16 +213,15 @@ func (m *machine) known(logs []*raft.Log) int {
 	return len(logs)
 }
 
-// applyNew applies entries in one transaction, in which the index of the last
-// goes along. It never panics and never leaves an entry out: it waits for the
-// disk as long as that takes nothing.
+// applyNew applies entries and stores the last index, in one transaction. It never
+// panics or skips an entry: if the write fails, it retries until stop is called.
 func (m *machine) applyNew(logs []*raft.Log) []any {
 	if len(logs) == 0 {
 		return nil
 	}
 	out := make([]any, len(logs))
 	var t *txn
-	err := m.park(func(tx *bbolt.Tx) error {
+	err := m.updateWithRetry(func(tx *bbolt.Tx) error {
 		t = &txn{tx: tx, now: int64(getUint(tx, clockKey))}
 		for i, l := range logs {
 			t.index = l.Index
@@ -238,26 +237,26 @@ func (m *machine) applyNew(logs []*raft.Log) []any {
 		}
 		return out
 	}
-	if t.lists {
-		m.readLists()
+	if t.listsChanged {
+		m.reloadLists()
 	}
-	m.tell(t.changes)
-	m.applied.Store(t.index) // whoever waits for it reads all of that, and it was told
-	m.progress.step()
+	m.notify(t.changes)
+	m.applied.Store(t.index) // last, so that waiters see the new lists and onChange has run
+	m.progress.broadcast()
 	return out
 }
 
-// park writes, and waits for the disk as long as it refuses. The error is that
-// of a stop: from then on nothing is applied.
-func (m *machine) park(fn func(*bbolt.Tx) error) error {
-	for wait := firstRetry; !m.stopped; wait = min(2*wait, lastRetry) {
-		err := updateBolt(m.current.db, m.fault, fn) // only we replace current
+// updateWithRetry runs fn in a write transaction and retries while the write fails. It
+// returns errPoisoned if stop ends the retries; nothing is applied after that.
+func (m *machine) updateWithRetry(fn func(*bbolt.Tx) error) error {
+	for wait := minRetryDelay; !m.stopped; wait = min(2*wait, maxRetryDelay) {
+		err := updateBolt(m.current.db, m.fault, fn) // applyMu keeps current from being replaced
 		if err == nil {
 			m.failure.Store(nil)
 			return nil
 		}
 		before := m.failure.Swap(&err)
-		m.faults.step()
+		m.faults.broadcast()
 		if before == nil {
 			m.log.Error("registry state could not be written", "err", err)
 		}
@@ -270,8 +269,8 @@ func (m *machine) park(fn func(*bbolt.Tx) error) error {
 	return errPoisoned
 }
 
-func (m *machine) tell(changes []Change) {
-	if m.onChange == nil || !m.telling.Load() {
+func (m *machine) notify(changes []Change) {
+	if m.onChange == nil || !m.notifying.Load() {
 		return
 	}
 	for _, c := range changes {
@@ -279,8 +278,9 @@ func (m *machine) tell(changes []Change) {
 	}
 }
 
-// readLists renews the copies in memory of what every request asks for.
-func (m *machine) readLists() {
+// reloadLists refreshes the in-memory copies of the keys and members, which every
+// request reads.
+func (m *machine) reloadLists() {
 	var keys []Key
 	var members []Member
 	err := m.view(func(tx *bbolt.Tx) error {

@@ -14,120 +14,120 @@ import (
 	"time"
 )
 
-// greeting is what two nodes tell each other when they meet: the only thing
-// they say before they know each other's names.
+// greeting is the discovery message that two nodes exchange. It is the only message
+// that a node sends without knowing the peer's name.
 type greeting struct {
 	Node    string
 	Voter   string
 	Address string
-	Cluster string // that it belongs to; "": none yet
+	Cluster string // ID of the sender's cluster; empty if it has none yet
 	Time    time.Time
 	Version int
 
-	Leader whereabouts // of the node that leads, if it knows
+	Leader nodeAddress // zero if unknown
 	Term   uint64
-	Votes  bool // it is one of those that decide, and keeps up
+	Votes  bool // the sender is a voter with a healthy disk
 
-	// Between nodes that have no cluster yet, see found.go.
-	Asks    uint64 `json:",omitempty"` // for a promise, in this round; 0: it does not
-	Granted bool   `json:",omitempty"` // the promise, in the answer
-	Round   uint64 `json:",omitempty"` // the round it is in itself; 0: none
+	// These fields are used between nodes that have no cluster yet; see bootstrap.go.
+	Asks    uint64 `json:",omitempty"` // the round for which the sender requests a promise, or 0
+	Granted bool   `json:",omitempty"` // in a response: the promise was given
+	Round   uint64 `json:",omitempty"` // the round in which the sender is collecting promises, or 0
 }
 
-// whereabouts say where a voter is.
-type whereabouts struct {
+// nodeAddress identifies a voter and its address.
+type nodeAddress struct {
 	Node, Voter, Address string
 }
 
 const (
-	greetTime   = time.Second
-	maxGreeting = 64 << 10
-	maxSkew     = 10 * time.Second // between the clocks of two nodes
+	greetingTimeout = time.Second
+	maxGreetingSize = 64 << 10
+	maxSkew         = 10 * time.Second // between the clocks of two nodes
 )
 
-// exchange sends a greeting and reads the answer.
-func (l *layer) exchange(ctx context.Context, address, node string, mine greeting) (theirs greeting, err error) {
-	ctx, cancel := context.WithTimeout(ctx, greetTime)
+// exchange sends a greeting to address and returns the response.
+func (l *streamLayer) exchange(ctx context.Context, address, node string, local greeting) (remote greeting, err error) {
+	ctx, cancel := context.WithTimeout(ctx, greetingTimeout)
 	defer cancel()
 	c, err := l.dial(ctx, address, node, greetings)
 	if err != nil {
 		return greeting{}, err
 	}
 	defer func() { err = errors.Join(err, c.Close()) }()
-	if err := c.SetDeadline(time.Now().Add(greetTime)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(greetingTimeout)); err != nil {
 		return greeting{}, err
 	}
-	if err := json.NewEncoder(c).Encode(mine); err != nil {
+	if err := json.NewEncoder(c).Encode(local); err != nil {
 		return greeting{}, fmt.Errorf("greet %s: %w", address, err)
 	}
-	if err := json.NewDecoder(io.LimitReader(c, maxGreeting)).Decode(&theirs); err != nil {
+	if err := json.NewDecoder(io.LimitReader(c, maxGreetingSize)).Decode(&remote); err != nil {
 		return greeting{}, fmt.Errorf("greet %s: %w", address, err)
 	}
-	return theirs, nil
+	return remote, nil
 }
 
-// greeted answers a node that comes to know this one.
-func (n *Node) greeted(c net.Conn) {
-	if c.SetDeadline(time.Now().Add(greetTime)) != nil {
+// serveGreeting reads a greeting from c and responds to it.
+func (n *Node) serveGreeting(c net.Conn) {
+	if c.SetDeadline(time.Now().Add(greetingTimeout)) != nil {
 		return
 	}
-	var theirs greeting
-	if err := json.NewDecoder(io.LimitReader(c, maxGreeting)).Decode(&theirs); err != nil {
-		n.log.Debug("a greeting that is none", "err", err)
+	var remote greeting
+	if err := json.NewDecoder(io.LimitReader(c, maxGreetingSize)).Decode(&remote); err != nil {
+		n.log.Debug("received an invalid greeting", "err", err)
 		return
 	}
-	mine := n.greeting()
-	if theirs.Asks != 0 {
-		mine.Granted = n.founding.promise(theirs)
+	local := n.greeting()
+	if remote.Asks != 0 {
+		local.Granted = n.bootstrapState.grantPromise(remote)
 	}
-	if theirs.Cluster != "" && theirs.Cluster == mine.Cluster {
-		n.book.note(theirs)
+	if remote.Cluster != "" && remote.Cluster == local.Cluster {
+		n.addressBook.add(remote)
 	}
-	if err := json.NewEncoder(c).Encode(mine); err != nil {
-		n.log.Debug("a greeting could not be answered", "err", err)
+	if err := json.NewEncoder(c).Encode(local); err != nil {
+		n.log.Debug("failed to respond to a greeting", "err", err)
 	}
 }
 
 func (n *Node) greeting() greeting {
 	g := greeting{
 		Node: n.name, Voter: n.voter, Address: n.port.Address(), Cluster: n.store.cluster(), Time: time.Now(), Version: n.version,
-		Term: n.raft.CurrentTerm(), Round: n.founding.current(), Votes: n.votes() && n.unfit() == nil,
+		Term: n.raft.CurrentTerm(), Round: n.bootstrapState.current(), Votes: n.isVoter() && n.diskErr() == nil,
 	}
-	// Hearsay is not passed on: those without a majority would tell each other of a leader
-	// that is gone.
-	if voter, _ := n.lead.get(); voter != "" && (n.led() || n.lead.isFed()) {
+	// Report only a leader that raft or a feed confirms. Otherwise nodes without a
+	// quorum would keep telling each other about a leader that is gone.
+	if voter, _ := n.lead.get(); voter != "" && (n.raftHasLeader() || n.lead.hasRecentFeed()) {
 		node := n.nodeOf(voter)
 		if address, err := n.addressOf(node); err == nil || voter == n.voter {
 			if voter == n.voter {
 				address = n.port.Address()
 			}
-			g.Leader = whereabouts{node, voter, address}
+			g.Leader = nodeAddress{node, voter, address}
 		}
 	}
 	return g
 }
 
-// skew is how far the clock of another node is from ours. What the way took is
-// in its favour.
-func skew(theirs time.Time, asked, answered time.Time) time.Duration {
+// skew returns the minimum offset between another node's clock and the local one. A
+// remote time within the round trip counts as no offset.
+func skew(remote time.Time, sentAt, receivedAt time.Time) time.Duration {
 	switch {
-	case theirs.Before(asked):
-		return asked.Sub(theirs)
-	case theirs.After(answered):
-		return theirs.Sub(answered)
+	case remote.Before(sentAt):
+		return sentAt.Sub(remote)
+	case remote.After(receivedAt):
+		return remote.Sub(receivedAt)
 	default:
 		return 0
 	}
 }
 
-// book is where nodes were found: it leads to those whose address has changed
-// since the registry heard of it.
-type book struct {
+// addressBook holds the addresses learned from greetings. It locates nodes whose
+// address has changed since it was stored in the registry.
+type addressBook struct {
 	mu    sync.Mutex // guards known
 	known map[string]greeting
 }
 
-func (b *book) note(g greeting) {
+func (b *addressBook) add(g greeting) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.known == nil {
@@ -141,20 +141,20 @@ func (b *book) note(g greeting) {
 	}
 }
 
-func (b *book) forget(voter string) {
+func (b *addressBook) remove(voter string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	delete(b.known, voter)
 }
 
-func (b *book) voter(id string) (greeting, bool) {
+func (b *addressBook) voter(id string) (greeting, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	g, ok := b.known[id]
 	return g, ok
 }
 
-func (b *book) node(name string) (greeting, bool) {
+func (b *addressBook) node(name string) (greeting, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var latest greeting
@@ -166,26 +166,26 @@ func (b *book) node(name string) (greeting, bool) {
 	return latest, latest.Node != ""
 }
 
-// maxAsked bounds how many members are asked at once, so that many nodes who
-// miss their leader do not keep each other busy.
-const maxAsked = 8
+// maxGreetedMembers limits the members greeted at once, so that many nodes without a
+// leader do not overload each other.
+const maxGreetedMembers = 8
 
-// places are where others may be: those that this node was told to join, where
-// a name may stand for several, and some of those that the registry knows. Names
-// that stand for none are problems.
-func (n *Node) places(ctx context.Context) (list, problems []string) {
+// candidateAddresses returns the addresses to greet: all addresses that Config.Join
+// resolves to, and a random sample of the members. problems describes the host names
+// that did not resolve.
+func (n *Node) candidateAddresses(ctx context.Context) (list, problems []string) {
 	members := n.Members()
-	for _, i := range rand.Perm(len(members)) { //nolint:gosec // whom to ask first is no secret
-		if m := members[i]; m.Voter != n.voter && m.Address != "" && len(list) < maxAsked {
+	for _, i := range rand.Perm(len(members)) { //nolint:gosec // not security-sensitive
+		if m := members[i]; m.Voter != n.voter && m.Address != "" && len(list) < maxGreetedMembers {
 			list = append(list, m.Address)
 		}
 	}
 	for _, address := range n.join {
 		host, port, err := net.SplitHostPort(address)
 		if err != nil {
-			continue // Open has looked
+			continue // Open has validated the addresses
 		}
-		found, err := n.lookUp(ctx, host)
+		found, err := n.resolve(ctx, host)
 		if err != nil {
 			problems = append(problems, fmt.Sprintf("%s has no address: %v", host, err))
 		}
@@ -197,10 +197,10 @@ func (n *Node) places(ctx context.Context) (list, problems []string) {
 	return slices.Compact(list), problems
 }
 
-func (n *Node) lookUp(ctx context.Context, host string) ([]netip.Addr, error) {
+func (n *Node) resolve(ctx context.Context, host string) ([]netip.Addr, error) {
 	found, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	if err != nil {
-		n.log.Debug("a node to join has no address at present", "host", host, "err", err)
+		n.log.Debug("failed to resolve a join address", "host", host, "err", err)
 	}
 	for i, ip := range found {
 		found[i] = ip.Unmap()
@@ -208,22 +208,22 @@ func (n *Node) lookUp(ctx context.Context, host string) ([]netip.Addr, error) {
 	return found, err
 }
 
-// named counts the nodes that this one was told to join. A name stands for at
-// least one, and a node may have an address of each family.
-func (n *Node) named(ctx context.Context) int {
+// joinCount returns the number of nodes in Config.Join. Each host name counts at least
+// once, and a node may have both an IPv4 and an IPv6 address.
+func (n *Node) joinCount(ctx context.Context) int {
 	count := 0
 	for _, address := range n.join {
 		host, _, _ := net.SplitHostPort(address)
-		var four, six int
-		found, _ := n.lookUp(ctx, host) // a name without an address counts, too
+		var ipv4, ipv6 int
+		found, _ := n.resolve(ctx, host) // an unresolved name still counts as one node
 		for _, ip := range found {
 			if ip.Is4() {
-				four++
+				ipv4++
 			} else {
-				six++
+				ipv6++
 			}
 		}
-		count += max(1, four, six)
+		count += max(1, ipv4, ipv6)
 	}
 	return count
 }

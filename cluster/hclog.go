@@ -11,10 +11,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// raftLog passes on what raft logs. To raft a lone node that elects itself is
-// worth a warning; to an operator only what raft calls an error is news.
+// raftLog adapts raft's logger to slog and lowers its levels. Raft warns about routine
+// events, such as a single node electing itself, so only its errors matter to an
+// operator.
 type raftLog struct {
-	hclog.Logger // the null logger answers the rest
+	hclog.Logger // a null logger, for the methods not overridden
 	to           *slog.Logger
 }
 
@@ -34,18 +35,18 @@ func (l raftLog) Warn(msg string, args ...any) { l.write(slog.LevelDebug, msg, a
 
 func (l raftLog) Error(msg string, args ...any) {
 	level := slog.LevelWarn
-	// To a node that is far behind, a leader without those entries sends the whole
-	// state. Where raft cannot do without an entry it panics, which says more.
+	// A missing entry is routine: the leader sends a snapshot to a node that is far
+	// behind. When raft cannot proceed without an entry, it panics instead.
 	sendsState := msg == "failed to get log" && slices.Contains(args, any(raft.ErrLogNotFound))
-	if sendsState || slices.ContainsFunc(aboutOthers, func(start string) bool { return strings.HasPrefix(msg, start) }) {
+	if sendsState || slices.ContainsFunc(peerErrorPrefixes, func(start string) bool { return strings.HasPrefix(msg, start) }) {
 		level = slog.LevelDebug
 	}
 	l.write(level, msg, args)
 }
 
-// aboutOthers are errors of raft that say that another node does not answer,
-// each many times a second. The registry says so itself, once.
-var aboutOthers = []string{
+// peerErrorPrefixes match the errors that raft logs many times a second while a peer is
+// unreachable. The registry logs that condition once itself.
+var peerErrorPrefixes = []string{
 	"failed to heartbeat to", "failed to appendEntries to", "failed to contact", "failed to make requestVote", "failed to make requestPreVote",
 	"failed to pipeline appendEntries", "failed to start pipeline", "failed to decode incoming command", "failed to flush response", "failed to send snapshot to",
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// What raft does something about itself is no warning.
-func TestHarmlessErrorsOfRaft(t *testing.T) {
+// Errors that raft handles itself are not logged as warnings.
+func TestRaftLogLevels(t *testing.T) {
 	for _, tc := range []struct {
 		msg    string
 		err    error

@@ -13,27 +13,26 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// logStore keeps the raft log and what raft must not forget (term and vote) in
-// one bbolt file that is synced to disk with every write. It is both the
-// LogStore and the StableStore of raft.
+// logStore implements raft.LogStore and raft.StableStore. It keeps the log, the term
+// and the vote in one bbolt file, which is synced on every write.
 //
-// Raft appends from one goroutine, and reads and cuts from others; bbolt has
-// the locks for that.
+// Raft appends from one goroutine, and reads and truncates from others. bbolt provides
+// the locking.
 type logStore struct {
 	db    *bbolt.DB
-	fault func() error // what the disk says to a write, in tests; nil: what it does
+	fault func() error // injects write errors in tests; otherwise nil
 
-	clusterID atomic.Pointer[string] // nil: it belongs to no cluster yet
+	clusterID atomic.Pointer[string] // nil until the node belongs to a cluster
 	hasV2     atomic.Bool            // a version 2 command was stored
 
-	commit   atomic.Pointer[func() uint64] // how far raft is decided; nil: it does not say
-	writing  writing
-	failure  atomic.Pointer[error] // of the last write; nil: it went well
-	faults   progress              // of failure
-	stopping chan struct{}         // closed: do not wait for the disk any more
+	commit   atomic.Pointer[func() uint64] // returns raft's commit index; nil if it is not to be stored
+	writing  writeTimer
+	failure  atomic.Pointer[error] // error of the last write, or nil
+	faults   notifier              // signalled when failure is set
+	stopping chan struct{}         // closed to stop waiting for the disk
 	stopOnce sync.Once
-	// poisoned: raft was told that a term is on disk which is not. Nothing
-	// may be stored from then on that relies on it.
+	// poisoned is set when raft was told that a term is stored although it is not. All
+	// later writes fail, because they could depend on that term.
 	poisoned atomic.Bool
 }
 
@@ -41,8 +40,8 @@ var (
 	logBucket    = []byte("log")
 	stableBucket = []byte("stable")
 
-	termKey   = []byte("CurrentTerm")  // raft's name for it
-	commitKey = []byte("SluiceCommit") // index up to which everything was decided, at least
+	termKey   = []byte("CurrentTerm")  // raft's key
+	commitKey = []byte("SluiceCommit") // a lower bound of the commit index
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -59,23 +58,23 @@ func openLogStore(path string, fault func() error) (*logStore, error) {
 	return s, nil
 }
 
-// prepare makes the buckets of a new file. One that is not new is not touched
-// before all of it has been looked at.
+// prepare creates the buckets of a new file. It does not write to an existing file,
+// which must be validated first.
 func (s *logStore) prepare() error {
-	var there int
+	var existing int
 	err := s.db.View(func(tx *bbolt.Tx) error {
 		for _, name := range [][]byte{logBucket, stableBucket} {
 			if tx.Bucket(name) != nil {
-				there++
+				existing++
 			}
 		}
 		return nil
 	})
 	switch {
-	case err != nil || there == 2:
+	case err != nil || existing == 2:
 		return err
-	case there == 1:
-		return fmt.Errorf("%w: half of it is missing", ErrDamaged)
+	case existing == 1:
+		return fmt.Errorf("%w: a bucket is missing", ErrDamaged)
 	}
 	return s.update(func(tx *bbolt.Tx) error {
 		_, err := tx.CreateBucket(logBucket)
@@ -86,25 +85,25 @@ func (s *logStore) prepare() error {
 	})
 }
 
-// probe tells whether the disk takes writes. Raft would wait for that.
+// probe returns an error if the disk refuses writes. Raft would block instead.
 func (s *logStore) probe() error {
 	err := s.update(func(tx *bbolt.Tx) error {
 		return tx.Bucket(stableBucket).Put([]byte("SluiceOpened"), indexKey(uint64(time.Now().Unix())))
 	})
 	if err != nil {
-		return fmt.Errorf("it cannot be written: %w", err)
+		return fmt.Errorf("the log is not writable: %w", err)
 	}
 	return nil
 }
 
 func (s *logStore) Close() error { return s.db.Close() }
 
-// stop lets go of raft where it waits for the disk. Nothing can be stored
-// after a wait that was ended so.
+// stop unblocks raft if it is waiting for the disk. If that interrupts the write of a
+// term, nothing can be stored afterwards.
 func (s *logStore) stop() { s.stopOnce.Do(func() { close(s.stopping) }) }
 
-// failed is why the last write did not succeed.
-func (s *logStore) failed() error {
+// lastWriteErr returns the error of the last write, or nil if it succeeded.
+func (s *logStore) lastWriteErr() error {
 	if err := s.failure.Load(); err != nil {
 		return *err
 	}
@@ -113,13 +112,13 @@ func (s *logStore) failed() error {
 
 var errPoisoned = errors.New("cluster: the log is closed for writing")
 
-// update writes and remembers how it went. Raft tries again by itself whatever
-// is written so, and the next success ends the trouble.
+// update runs fn in a write transaction and records the result for lastWriteErr. Raft
+// retries these writes itself, and the next success clears the error.
 func (s *logStore) update(fn func(*bbolt.Tx) error) error {
 	err := s.tryUpdate(fn)
 	if err != nil {
 		s.failure.Store(&err)
-		s.faults.step()
+		s.faults.broadcast()
 		return err
 	}
 	s.failure.Store(nil)
@@ -135,10 +134,10 @@ func (s *logStore) tryUpdate(fn func(*bbolt.Tx) error) error {
 	return updateBolt(s.db, s.fault, fn)
 }
 
-// FirstIndex implements raft.LogStore. 0: empty.
+// FirstIndex implements raft.LogStore. It returns 0 for an empty log.
 func (s *logStore) FirstIndex() (uint64, error) { return s.edge((*bbolt.Cursor).First) }
 
-// LastIndex implements raft.LogStore. 0: empty.
+// LastIndex implements raft.LogStore. It returns 0 for an empty log.
 func (s *logStore) LastIndex() (uint64, error) { return s.edge((*bbolt.Cursor).Last) }
 
 func (s *logStore) edge(move func(*bbolt.Cursor) ([]byte, []byte)) (index uint64, err error) {
@@ -151,8 +150,8 @@ func (s *logStore) edge(move func(*bbolt.Cursor) ([]byte, []byte)) (index uint64
 	return index, err
 }
 
-// IsMonotonic implements raft.MonotonicLogStore: the log has no holes. When
-// another node has sent a snapshot, it begins anew behind that.
+// IsMonotonic implements raft.MonotonicLogStore. The log has no gaps: after a snapshot
+// from another node is installed, it restarts at the next index.
 func (s *logStore) IsMonotonic() bool { return true }
 
 // GetLog implements raft.LogStore.
@@ -171,10 +170,10 @@ func (s *logStore) GetLog(index uint64, out *raft.Log) error {
 // StoreLog implements raft.LogStore.
 func (s *logStore) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs implements raft.LogStore. One call is one transaction, whatever
-// the number of entries. What the log has from the first entry on goes: when a
-// write was reported as failed and is on disk all the same, as can be after a
-// failed sync, its entries must not come back behind later ones.
+// StoreLogs implements raft.LogStore. It stores all entries in one transaction, and
+// first deletes any existing entries from logs[0].Index on. A write that was reported
+// as failed can still be on disk, for example after a failed sync, and its entries must
+// not reappear after newer ones.
 func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	if len(logs) == 0 {
 		return nil
@@ -186,7 +185,7 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 			}
 		}
 		b := tx.Bucket(logBucket)
-		b.FillPercent = 0.95 // keys only ever grow
+		b.FillPercent = 0.95 // keys are only appended
 		if k, _ := b.Cursor().Last(); len(k) == 8 {
 			if err := deleteRange(b, logs[0].Index, binary.BigEndian.Uint64(k)); err != nil {
 				return err
@@ -202,12 +201,11 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	})
 }
 
-// cutAtOnce bounds how many entries one transaction deletes: appends wait for
-// it.
-const cutAtOnce = 1024
+// deleteBatchSize limits the entries deleted in one transaction, which blocks appends.
+const deleteBatchSize = 1024
 
-// DeleteRange implements raft.LogStore. It takes several transactions, and
-// from whichever end leaves no hole should the process die between them.
+// DeleteRange implements raft.LogStore. It uses several transactions, ordered so that a
+// crash between them leaves no gap in the log.
 func (s *logStore) DeleteRange(first, last uint64) error {
 	oldest, err := s.FirstIndex()
 	if err != nil {
@@ -220,11 +218,11 @@ func (s *logStore) DeleteRange(first, last uint64) error {
 	tail := last >= newest
 	first, last = max(first, oldest), min(last, newest)
 	for first <= last && oldest != 0 {
-		from, to := first, min(last, first+cutAtOnce-1)
+		from, to := first, min(last, first+deleteBatchSize-1)
 		if tail {
-			from, to = max(first, last-min(last, cutAtOnce-1)), last
+			from, to = max(first, last-min(last, deleteBatchSize-1)), last
 		}
-		// Who writes need not know: a log that could not be cut is too long, no more.
+		// The failure is not recorded for writers: it only leaves the log longer.
 		if err := s.tryUpdate(func(tx *bbolt.Tx) error { return deleteRange(tx.Bucket(logBucket), from, to) }); err != nil {
 			return err
 		}
@@ -237,8 +235,8 @@ func (s *logStore) DeleteRange(first, last uint64) error {
 	return nil
 }
 
-// deleteRange deletes entry by entry. A cursor would look at every page that
-// it has emptied again for the next entry.
+// deleteRange deletes entries by key. A cursor would rescan every emptied page to find
+// each next entry.
 func deleteRange(b *bbolt.Bucket, first, last uint64) error {
 	for i := first; i <= last; i++ {
 		if err := b.Delete(indexKey(i)); err != nil {
@@ -253,19 +251,19 @@ func (s *logStore) Set(key, value []byte) error {
 	if old, err := s.Get(key); err == nil && string(old) == string(value) {
 		return nil // raft stores the term again at every start
 	}
-	return s.park(key, func(tx *bbolt.Tx) error { return tx.Bucket(stableBucket).Put(key, value) })
+	return s.updateWithRetry(key, func(tx *bbolt.Tx) error { return tx.Bucket(stableBucket).Put(key, value) })
 }
 
 const (
-	firstRetry = 10 * time.Millisecond
-	lastRetry  = time.Second
+	minRetryDelay = 10 * time.Millisecond
+	maxRetryDelay = time.Second
 )
 
-// park writes, and waits for the disk as long as it refuses. Raft panics when
-// it cannot save its term, in a goroutine of its own: the whole node with all
-// its media would go for a full disk.
-func (s *logStore) park(key []byte, fn func(*bbolt.Tx) error) error {
-	for wait := firstRetry; ; wait = min(2*wait, lastRetry) {
+// updateWithRetry runs fn in a write transaction and retries until it succeeds or stop
+// is called. Raft panics in its own goroutine when it cannot store its term, so a full
+// disk would otherwise kill the node and all its media sessions.
+func (s *logStore) updateWithRetry(key []byte, fn func(*bbolt.Tx) error) error {
+	for wait := minRetryDelay; ; wait = min(2*wait, maxRetryDelay) {
 		err := s.update(fn)
 		if err == nil {
 			return nil
@@ -273,7 +271,7 @@ func (s *logStore) park(key []byte, fn func(*bbolt.Tx) error) error {
 		select {
 		case <-s.stopping:
 			if string(key) != string(termKey) {
-				return err // raft bears that
+				return err // raft tolerates errors for other keys
 			}
 			s.poisoned.Store(true)
 			return nil
@@ -282,7 +280,7 @@ func (s *logStore) park(key []byte, fn func(*bbolt.Tx) error) error {
 	}
 }
 
-// errNoKey has the text by which raft knows it.
+// errNoKey reports a missing key. Raft matches on its text, which must not change.
 var errNoKey = errors.New("not found")
 
 // Get implements raft.StableStore.
@@ -315,8 +313,9 @@ func (s *logStore) GetUint64(key []byte) (uint64, error) {
 
 func indexKey(i uint64) []byte { return binary.BigEndian.AppendUint64(nil, i) }
 
-// An entry on disk: CRC-32C of the rest and of its index, term, type, time in
-// ns since 1970 (0: none), length of the extensions, extensions, data.
+// A stored entry consists of a CRC-32C of its index and the remaining fields, the term,
+// the type, the time in Unix nanoseconds (0 if unset), the length of the extensions,
+// the extensions and the data.
 const entryHeader = 4 + 8 + 1 + 8 + 4
 
 // v2Flag marks version 2 commands in the type byte. Version 1 then refuses to
@@ -343,7 +342,8 @@ func encodeEntry(l *raft.Log) []byte {
 	return b
 }
 
-// entrySum covers the index, so that an entry in a wrong place is noticed.
+// entrySum returns the checksum of an entry. It covers the index, to detect a misplaced
+// entry.
 func entrySum(index uint64, rest []byte) uint32 {
 	return crc32.Update(crc32.Checksum(indexKey(index), castagnoli), castagnoli, rest)
 }
@@ -359,7 +359,7 @@ func decodeEntry(index uint64, v []byte) (raft.Log, error) {
 	}
 	l := raft.Log{
 		Index: index, Term: binary.BigEndian.Uint64(v[4:]), Type: raft.LogType(v[12] &^ v2Flag),
-		Data: append([]byte{}, rest[extensions:]...), // what bbolt returns is gone after the transaction
+		Data: append([]byte{}, rest[extensions:]...), // bbolt's slices are valid only during the transaction
 	}
 	if extensions > 0 {
 		l.Extensions = append([]byte{}, rest[:extensions]...)

@@ -1,37 +1,38 @@
 package cluster
 
-// State is how a member is.
+// State is the lifecycle state of a member.
 type State string
 
 const (
-	// Up takes rooms.
+	// Up means that the member accepts new rooms.
 	Up State = "up"
-	// Draining keeps its rooms until they have moved, and takes no others.
+	// Draining means that the member keeps its rooms until they are moved, and accepts
+	// no new ones.
 	Draining State = "draining"
-	// Dead owns nothing: what it owned can be claimed by others. There is no
-	// way back but to join anew.
+	// Dead means that other nodes can claim the member's rooms. The node must rejoin to
+	// leave this state.
 	Dead State = "dead"
 )
 
-// Member is a node as the registry knows it.
+// Member is the registry's record of a node.
 type Member struct {
 	Node        string
-	Voter       string // id of its directory: one node under whatever name
-	URL         string // where the browsers and encoders it serves reach it; "": nowhere
-	Address     string // HOST:PORT of its port for other nodes; "": it has none
-	Version     int    // of the commands it knows
-	Incarnation uint64 // index of the entry with which it joined: another one after every start
+	Voter       string // ID of the node's data directory; survives a rename
+	URL         string // where clients reach the node; may be empty
+	Address     string // HOST:PORT of its cluster port; empty if it has none
+	Version     int    // the highest command version that it supports
+	Incarnation uint64 // log index at which it joined; changes with every start
 	State       State
 }
 
-// Owner says which node has a room. It holds while the member of that name has
-// that incarnation and is not dead.
+// Owner records which node owns a room. It is valid while that member has the same
+// incarnation and is not dead.
 type Owner struct {
 	Room        string
-	Node        string // "": nobody
+	Node        string // empty if the room has no owner
 	Incarnation uint64
-	Epoch       uint64 // greater with every owner of the room, also after a time without one
-	Previous    string // the owner before, to take the room over from; "": none
+	Epoch       uint64 // increases with every new owner, even after a release
+	Previous    string // the previous owner, from which to take over; may be empty
 }
 
 // Bodies of commands about members and owners.
@@ -56,8 +57,8 @@ type (
 	}
 	removeBody struct {
 		Node        string
-		Incarnation uint64 // 0: whichever it is
-		Force       bool   // also when it is not dead
+		Incarnation uint64 // 0 matches any incarnation
+		Force       bool   // remove the member even if it is not dead
 	}
 	heldRoom struct {
 		Room  string
@@ -65,10 +66,10 @@ type (
 	}
 )
 
-// join makes a node a member, or a new incarnation of one. All that its former
-// incarnation owned can be claimed from then on.
+// join adds a member or starts a new incarnation of one. The rooms of the previous
+// incarnation become free to claim.
 func (t *txn) join(m Member) result {
-	if !legalKey(m.Node) || !legalKey(m.Voter) {
+	if !isValidKey(m.Node) || !isValidKey(m.Voter) {
 		return refused(invalid)
 	}
 	if m.Version < minVersion(t.tx) {
@@ -76,7 +77,7 @@ func (t *txn) join(m Member) result {
 	}
 	nodes := t.tx.Bucket(nodeBucket)
 	for _, other := range all[Member](nodes) {
-		// The same directory under another name: the old name is gone.
+		// The node was renamed, so its old name is dead.
 		if other.Voter == m.Voter && other.Node != m.Node && other.State != Dead {
 			other.State = Dead
 			t.putMember(other)
@@ -87,8 +88,8 @@ func (t *txn) join(m Member) result {
 	return result{Member: &m}
 }
 
-// setState is fenced: a verdict about a former life of a node does not touch
-// the present one.
+// setState changes the state of a member. It is fenced by the incarnation, so a command
+// about an earlier incarnation has no effect.
 func (t *txn) setState(b stateBody) result {
 	m, ok := get[Member](t.tx.Bucket(nodeBucket), b.Node)
 	switch {
@@ -105,7 +106,7 @@ func (t *txn) setState(b stateBody) result {
 	return result{Member: &m}
 }
 
-// remove forgets a node. What it owned can be claimed then.
+// remove deletes a member, whose rooms become free to claim.
 func (t *txn) remove(b removeBody) result {
 	nodes := t.tx.Bucket(nodeBucket)
 	m, ok := get[Member](nodes, b.Node)
@@ -115,22 +116,22 @@ func (t *txn) remove(b removeBody) result {
 	case m.State != Dead && !b.Force, b.Incarnation != 0 && b.Incarnation != m.Incarnation:
 		return result{Code: conflict, Member: &m}
 	}
-	t.must(nodes.Delete([]byte(m.Node)))
+	t.recordErr(nodes.Delete([]byte(m.Node)))
 	delete(t.members, m.Node)
 	removed := m.State != Dead
 	m.State = Dead
-	t.listed(Change{Kind: MemberChanged, Member: &m, Removed: removed})
+	t.emitListChange(Change{Kind: MemberChanged, Member: &m, Removed: removed})
 	return result{Member: &m}
 }
 
 func (t *txn) putMember(m Member) {
-	t.must(put(t.tx.Bucket(nodeBucket), m.Node, m))
+	t.recordErr(put(t.tx.Bucket(nodeBucket), m.Node, m))
 	delete(t.members, m.Node)
-	t.listed(Change{Kind: MemberChanged, Member: &m})
+	t.emitListChange(Change{Kind: MemberChanged, Member: &m})
 }
 
-// member reads a member once for all commands of a transaction: every claim
-// asks for one or two.
+// member returns a member and caches it for the transaction, because every claim looks
+// up one or two.
 func (t *txn) member(node string) (Member, bool) {
 	if m, ok := t.members[node]; ok {
 		return m, true
@@ -145,13 +146,14 @@ func (t *txn) member(node string) (Member, bool) {
 	return m, ok
 }
 
-// claim gives a room that nobody has to a node. Whoever has it keeps it.
+// claim assigns an unowned room to a node. If the room has an owner, it returns that
+// owner.
 func (t *txn) claim(b claimBody) result {
-	if !legalKey(b.Room) {
+	if !isValidKey(b.Room) {
 		return refused(invalid)
 	}
 	owner, ok := get[Owner](t.tx.Bucket(ownerBucket), b.Room)
-	if ok && t.holds(owner) {
+	if ok && t.isValidOwner(owner) {
 		return result{Owner: &owner}
 	}
 	m, known := t.member(b.Node)
@@ -161,7 +163,7 @@ func (t *txn) claim(b claimBody) result {
 	return t.putOwner(b.Room, m, owner)
 }
 
-// move gives a room to another node, if it is as whoever moves it believes.
+// move assigns a room to another node if the room is still in the given epoch.
 func (t *txn) move(b moveBody) result {
 	owner, ok := get[Owner](t.tx.Bucket(ownerBucket), b.Room)
 	if !ok {
@@ -174,20 +176,19 @@ func (t *txn) move(b moveBody) result {
 	return t.putOwner(b.Room, m, owner)
 }
 
-// putOwner begins an epoch. The index of the entry is one that no owner of the
-// room had before, so nothing needs to be kept of rooms that nobody has.
+// putOwner stores a new owner with a new epoch. The epoch is at least the log index,
+// which no earlier owner can have had, so released rooms need no record.
 func (t *txn) putOwner(room string, m Member, before Owner) result {
 	owner := Owner{
 		Room: room, Node: m.Node, Incarnation: m.Incarnation,
 		Epoch: max(t.index, before.Epoch+1), Previous: before.Node,
 	}
-	t.must(put(t.tx.Bucket(ownerBucket), room, &owner))
-	t.change(Change{Kind: OwnerChanged, Owner: &owner})
+	t.recordErr(put(t.tx.Bucket(ownerBucket), room, &owner))
+	t.emit(Change{Kind: OwnerChanged, Owner: &owner})
 	return result{Owner: &owner}
 }
 
-// release takes rooms from their owners, those that still have the given
-// epoch.
+// release removes the owners of the rooms that are still in the given epochs.
 func (t *txn) release(b releaseBody) result {
 	if len(b.Rooms) > maxRelease {
 		return refused(invalid)
@@ -199,15 +200,16 @@ func (t *txn) release(b releaseBody) result {
 		if !ok || owner.Epoch != held.Epoch {
 			continue
 		}
-		t.must(owners.Delete([]byte(held.Room)))
+		t.recordErr(owners.Delete([]byte(held.Room)))
 		released = append(released, held.Room)
-		t.change(Change{Kind: OwnerChanged, Owner: &Owner{Room: held.Room, Epoch: held.Epoch, Previous: owner.Node}})
+		t.emit(Change{Kind: OwnerChanged, Owner: &Owner{Room: held.Room, Epoch: held.Epoch, Previous: owner.Node}})
 	}
 	return result{Released: released}
 }
 
-// holds tells whether an owner still is one.
-func (t *txn) holds(o Owner) bool {
+// isValidOwner reports whether o names the current incarnation of a member that is not
+// dead.
+func (t *txn) isValidOwner(o Owner) bool {
 	m, ok := t.member(o.Node)
 	return ok && m.Incarnation == o.Incarnation && m.State != Dead
 }

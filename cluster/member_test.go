@@ -7,23 +7,23 @@ import (
 	"time"
 )
 
-// Nodes beyond the voters follow what those decide, and take their place.
-func TestVotersComeAndGo(t *testing.T) { simulate(t, testVotersComeAndGo) }
+// Non-voters follow the voters' state and replace voters that are lost.
+func TestVoterReplacement(t *testing.T) { simulate(t, testVoterReplacement) }
 
-func testVotersComeAndGo(t *testing.T) {
+func testVoterReplacement(t *testing.T) {
 	quick := func(c *Config) { c.forgetAfter = 300 * time.Millisecond }
-	sites := newSites(t, 5)
-	for _, s := range sites[:4] {
-		s.start(t, together(sites, 3), quick)
+	nodes := newTestNodes(t, 5)
+	for _, s := range nodes[:4] {
+		s.start(t, joining(nodes, 3), quick)
 	}
-	awaitVoters(t, sites[:4], 3)
-	var follower *site
-	for _, s := range sites[:4] {
-		if !s.votes() {
+	awaitVoters(t, nodes[:4], 3)
+	var follower *testNode
+	for _, s := range nodes[:4] {
+		if !s.isVoter() {
 			follower = s
 		}
 	}
-	for _, s := range sites[:4] {
+	for _, s := range nodes[:4] {
 		if _, err := s.CreateRoom(t.Context(), Request{}, Room{Name: "by-" + s.name}); err != nil {
 			t.Fatal(err)
 		}
@@ -34,23 +34,23 @@ func testVotersComeAndGo(t *testing.T) {
 	if err := follower.Sync(t.Context()); err != nil || len(follower.Rooms("", 0)) != 4 {
 		t.Errorf("%s has %d rooms, %v; want 4", follower.name, len(follower.Rooms("", 0)), err)
 	}
-	if follower.takesPart() || follower.raft.LastIndex() != 0 {
-		t.Errorf("%s takes part in raft", follower.name)
+	if follower.isRaftServer() || follower.raft.LastIndex() != 0 {
+		t.Errorf("%s is in the raft configuration", follower.name)
 	}
 
-	sites[4].start(t, together(sites, 3), quick)
-	awaitVoters(t, sites, 5)
+	nodes[4].start(t, joining(nodes, 3), quick)
+	awaitVoters(t, nodes, 5)
 
-	leader, others := leaderOf(t, sites)
+	leader, others := leaderOf(t, nodes)
 	if err := leader.Remove(t.Context(), others[0].name, false); !errors.Is(err, ErrConflict) {
 		t.Errorf("removed alive: got %v, want ErrConflict", err)
 	}
-	// Two go for good: nobody can take their place, and they are waited for until
-	// somebody removes them.
+	// Two voters stop for good. No node can replace them, so they keep their votes
+	// until they are removed.
 	for _, s := range others[:2] {
 		s.stop(t)
 	}
-	eventually(t, "they are dead", func() bool {
+	eventually(t, "both to be marked dead", func() bool {
 		a, _ := leader.member(others[0].name)
 		b, _ := leader.member(others[1].name)
 		return a.State == Dead && b.State == Dead
@@ -63,43 +63,43 @@ func testVotersComeAndGo(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	left := []*site{leader, others[2], others[3]}
+	left := []*testNode{leader, others[2], others[3]}
 	awaitVoters(t, left, 3)
 	if got := strings.Join(leader.Status().Voters, " "); strings.Contains(got, others[0].name) {
 		t.Errorf("got voters %s", got)
 	}
 
-	// One comes back, and another dies: its vote goes to the one that is there.
-	others[0].start(t, together(sites, 3), quick)
+	// One node returns and another dies, whose vote goes to the returned node.
+	others[0].start(t, joining(nodes, 3), quick)
 	others[0].awaitReady(t)
 	others[2].stop(t)
-	eventually(t, "the dead voter was replaced and forgotten", func() bool {
-		_, there := leader.member(others[2].name)
-		return others[0].votes() && !there
+	eventually(t, "the dead voter was replaced and removed", func() bool {
+		_, ok := leader.member(others[2].name)
+		return others[0].isVoter() && !ok
 	})
-	claimSoon(t, others[0], "at last")
+	claimWithRetry(t, others[0], "at last")
 }
 
-// A node that was away for so long that the log does not go back so far gets the
-// whole state, whether it votes or not.
+// A node that is further behind than the log reaches receives the whole state, whether
+// or not it is a voter.
 func TestFarBehind(t *testing.T) { simulate(t, testFarBehind) }
 
 func testFarBehind(t *testing.T) {
 	short := func(c *Config) { c.tune = shortLog }
-	sites := newSites(t, 4)
-	for _, s := range sites {
-		s.start(t, together(sites, 3), short)
+	nodes := newTestNodes(t, 4)
+	for _, s := range nodes {
+		s.start(t, joining(nodes, 3), short)
 	}
-	awaitVoters(t, sites, 3)
-	leader, others := leaderOf(t, sites)
+	awaitVoters(t, nodes, 3)
+	leader, others := leaderOf(t, nodes)
 	for _, s := range others {
-		if s.votes() {
+		if s.isVoter() {
 			continue
 		}
 		s.stop(t)
 	}
 	voter := others[0]
-	if !voter.votes() {
+	if !voter.isVoter() {
 		voter = others[1]
 	}
 	voter.stop(t)
@@ -109,20 +109,20 @@ func testFarBehind(t *testing.T) {
 	}
 	for _, s := range others {
 		s.stop(t)
-		s.start(t, together(sites, 3), short)
+		s.start(t, joining(nodes, 3), short)
 	}
-	awaitVoters(t, sites, 3)
-	for _, s := range sites {
+	awaitVoters(t, nodes, 3)
+	for _, s := range nodes {
 		wantRooms(t, s.Node, 200)
 	}
-	for _, s := range sites { // and once more, from what is on disk
+	for _, s := range nodes { // restart all nodes from disk
 		s.stop(t)
 	}
-	for _, s := range sites {
-		s.start(t, together(sites, 3), short)
+	for _, s := range nodes {
+		s.start(t, joining(nodes, 3), short)
 	}
-	awaitVoters(t, sites, 3)
-	for _, s := range sites {
+	awaitVoters(t, nodes, 3)
+	for _, s := range nodes {
 		wantRooms(t, s.Node, 200)
 	}
 }
@@ -130,20 +130,20 @@ func testFarBehind(t *testing.T) {
 func TestOlderVersion(t *testing.T) { simulate(t, testOlderVersion) }
 
 func testOlderVersion(t *testing.T) {
-	sites := startCluster(t, 3)
-	leader, others := leaderOf(t, sites)
+	nodes := startCluster(t, 3)
+	leader, others := leaderOf(t, nodes)
 	if _, err := leader.write(t.Context(), joinNode, Request{}, Member{Node: "old", Voter: "old", URL: "x"}); err != nil {
 		t.Fatal(err)
 	}
-	for _, s := range []*site{leader, others[0]} {
-		if err := s.Remove(t.Context(), "nobody", true); !errors.Is(err, ErrUnknownCommand) {
+	for _, s := range []*testNode{leader, others[0]} {
+		if err := s.Remove(t.Context(), "unknown", true); !errors.Is(err, ErrUnknownCommand) {
 			t.Errorf("%s: got %v, want ErrUnknownCommand while a member is older", s.name, err)
 		}
 		if _, err := s.CreateRoom(t.Context(), Request{}, Room{Name: s.name}); err != nil {
-			t.Errorf("%s: what every version knows: %v", s.name, err)
+			t.Errorf("%s: a command of every version: %v", s.name, err)
 		}
 	}
-	eventually(t, "it is dead", func() bool { m, _ := leader.member("old"); return m.State == Dead })
+	eventually(t, "the old member to be marked dead", func() bool { m, _ := leader.member("old"); return m.State == Dead })
 	if err := others[0].Remove(t.Context(), "old", false); err != nil {
 		t.Error(err)
 	}

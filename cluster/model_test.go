@@ -15,8 +15,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// model is the registry as a few maps: what it should do, as plainly as it can
-// be said.
+// model is a minimal reference implementation of the registry.
 type model struct {
 	index    uint64
 	now      time.Duration
@@ -25,10 +24,10 @@ type model struct {
 	owners   map[string]Owner
 	keys     map[string]Key
 	revoked  map[string]Revocation
-	requests map[string]asked
+	requests map[string]storedRequest
 }
 
-type asked struct {
+type storedRequest struct {
 	kind   kind
 	result result
 	until  time.Duration
@@ -36,21 +35,21 @@ type asked struct {
 
 func (m *model) time() time.Time { return epoch.Add(m.now).UTC() }
 
-func (m *model) holds(o Owner) bool {
+func (m *model) isValidOwner(o Owner) bool {
 	n, ok := m.members[o.Node]
 	return ok && n.Incarnation == o.Incarnation && n.State != Dead
 }
 
-// expire forgets what the registry forgets; it has time for all of it, since
-// these tests never make that many.
+// expire removes all expired records. The registry does the same, because these tests
+// never exceed maxPurge.
 func (m *model) expire() {
-	maps.DeleteFunc(m.requests, func(_ string, a asked) bool { return a.until <= m.now })
+	maps.DeleteFunc(m.requests, func(_ string, a storedRequest) bool { return a.until <= m.now })
 	past := func(at time.Time) bool { return !at.IsZero() && !at.Add(expirySlack).After(m.time()) }
 	maps.DeleteFunc(m.revoked, func(_ string, r Revocation) bool { return past(r.Expires) })
 	maps.DeleteFunc(m.keys, func(_ string, k Key) bool { return past(k.Expires) })
 }
 
-// do is what a command should come to.
+// do returns the expected result of a command.
 func (m *model) do(k kind, id string, body any) result {
 	m.index++
 	m.expire()
@@ -62,7 +61,7 @@ func (m *model) do(k kind, id string, body any) result {
 	}
 	r := m.run(k, body)
 	if id != "" {
-		m.requests[id] = asked{k, r, m.now + requestLife}
+		m.requests[id] = storedRequest{k, r, m.now + requestTTL}
 	}
 	return r
 }
@@ -169,7 +168,7 @@ func (m *model) own(body any) result {
 	switch b := body.(type) {
 	case claimBody:
 		o, ok := m.owners[b.Room]
-		if ok && m.holds(o) {
+		if ok && m.isValidOwner(o) {
 			return result{Owner: &o}
 		}
 		if n, ok := m.members[b.Node]; !ok || n.Incarnation != b.Incarnation || n.State != Up {
@@ -205,7 +204,7 @@ func base36(i uint64) string {
 	return base36(i/36) + digits[i%36:i%36+1]
 }
 
-// drawCommand draws one of all there are, mostly about things that are there.
+// drawCommand draws a random command, mostly about existing records.
 func drawCommand(t *rapid.T, m *model) (kind, any) {
 	name := rapid.SampledFrom([]string{"a", "b", "c"})
 	expires := func() time.Time {
@@ -257,10 +256,10 @@ func TestModel(t *testing.T) {
 		}
 	}
 	rapid.Check(t, func(rt *rapid.T) {
-		it := newMachine(t, nil)
+		fsm := newMachine(t, nil)
 		m := &model{
 			rooms: map[string]Room{}, members: map[string]Member{}, owners: map[string]Owner{},
-			keys: map[string]Key{}, revoked: map[string]Revocation{}, requests: map[string]asked{},
+			keys: map[string]Key{}, revoked: map[string]Revocation{}, requests: map[string]storedRequest{},
 		}
 		rt.Repeat(map[string]func(*rapid.T){
 			"command": func(rt *rapid.T) {
@@ -268,7 +267,7 @@ func TestModel(t *testing.T) {
 				id := rapid.SampledFrom([]string{"", "", "", "r1", "r2", "r3"}).Draw(rt, "request")
 				at := m.now
 				want := m.do(k, id, body)
-				got := applied(t, it, entry(t, m.index, at, k, Request{ID: id}, body))[0]
+				got := applied(t, fsm, entry(t, m.index, at, k, Request{ID: id}, body))[0]
 				if !reflect.DeepEqual(got, want) {
 					rt.Fatalf("%d %+v: got %+v, want %+v", k, body, got, want)
 				}
@@ -277,17 +276,17 @@ func TestModel(t *testing.T) {
 				m.now += time.Duration(rapid.SampledFrom([]int{1, 5, 50}).Draw(rt, "minutes")) * time.Minute
 			},
 			"snapshot": func(rt *rapid.T) {
-				if err := it.Restore(io.NopCloser(bytes.NewReader(persist(t, it)))); err != nil {
+				if err := fsm.Restore(io.NopCloser(bytes.NewReader(persist(t, fsm)))); err != nil {
 					rt.Fatal(err)
 				}
 			},
-			"": func(rt *rapid.T) { compare(rt, it, m) },
+			"": func(rt *rapid.T) { compare(rt, fsm, m) },
 		})
 	})
 }
 
-func compare(t *rapid.T, it *machine, m *model) {
-	n := &Node{machine: it}
+func compare(t *rapid.T, fsm *machine, m *model) {
+	n := &Node{machine: fsm}
 	rooms := map[string]Room{}
 	for _, r := range n.Rooms("", 0) {
 		rooms[r.Name] = r
@@ -298,15 +297,15 @@ func compare(t *rapid.T, it *machine, m *model) {
 	for _, name := range []string{"a", "b", "c"} {
 		got, ok := n.Owner(name)
 		want := m.owners[name]
-		if got != want || ok != m.holds(want) {
-			t.Fatalf("owner of %s: got %+v %t, want %+v %t", name, got, ok, want, m.holds(want))
+		if got != want || ok != m.isValidOwner(want) {
+			t.Fatalf("owner of %s: got %+v %t, want %+v %t", name, got, ok, want, m.isValidOwner(want))
 		}
 	}
 	members := slices.SortedFunc(maps.Values(m.members), func(a, b Member) int { return bytes.Compare([]byte(a.Node), []byte(b.Node)) })
 	if got := n.Members(); !slices.Equal(got, members) {
 		t.Fatalf("members: got %+v, want %+v", got, members)
 	}
-	// What has expired goes with the next command; no more and no less.
+	// Expired records remain until the next command, which removes exactly those.
 	revoked := map[string]Revocation{}
 	for _, r := range n.Revocations() {
 		revoked[r.ID] = r
@@ -314,7 +313,7 @@ func compare(t *rapid.T, it *machine, m *model) {
 	if !maps.EqualFunc(revoked, m.revoked, func(a, b Revocation) bool { return reflect.DeepEqual(a, b) }) {
 		t.Fatalf("revocations: got %+v, want %+v", revoked, m.revoked)
 	}
-	if got := len(*it.keys.Load()); got != len(m.keys) {
+	if got := len(*fsm.keys.Load()); got != len(m.keys) {
 		t.Fatalf("got %d keys, want %d", got, len(m.keys))
 	}
 }

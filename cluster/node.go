@@ -19,41 +19,40 @@ import (
 	"github.com/sluicemedia/sluice/cluster/link"
 )
 
-// Config configures a node's part of the registry.
+// Config configures a Node.
 type Config struct {
 	Node string // name of this node
-	Dir  string // of the registry alone; it is made when it is not there
-	URL  string // where browsers and encoders reach this one; "": nowhere
+	Dir  string // directory for the registry's exclusive use; created if missing
+	URL  string // where clients reach this node; may be empty
 	Log  *slog.Logger
-	// OnChange is told every change after it is applied and before the write
-	// returns, one at a time and in order. Everything else waits for it: it
-	// must not block and must not write. With a port, the first may come before
-	// Open returns. nil: nobody is told.
+	// OnChange, if not nil, is called for every change after it is applied and before
+	// the write returns. Calls are sequential and in log order. They delay all other
+	// writes, so OnChange must not block or write to the registry. With a Port, the
+	// first call may come before Open returns.
 	OnChange func(Change)
 
-	Port    *link.Port   // for the other nodes; nil: this one is alone. Whoever opened it closes it, after the Node
-	Join    []string     // HOST:PORT of nodes to form a cluster with, or names that stand for several; none: alone
-	Expect  int          // how many new nodes form one together; 0: they join one that is there
-	Load    func() Load  // what this node has to do, asked several times a second; nil: not told
-	Handler http.Handler // answers what other nodes ask; paths below /registry/ are not asked of it
+	Port    *link.Port   // cluster port; nil for a single node. The caller closes it after the Node
+	Join    []string     // HOST:PORT of other nodes; a host name may resolve to several
+	Expect  int          // number of new nodes that bootstrap a cluster; 0 only joins an existing one
+	Load    func() Load  // returns this node's load; called several times a second; may be nil
+	Handler http.Handler // serves requests from other nodes, except paths under /registry/
 
-	// For tests: faults of the disk and of the network, and other settings of
-	// raft.
+	// Tests use these fields to inject disk and network faults and to change settings.
 	logFault, stateFault func() error
 	netFault             func() error
-	forgetAfter          time.Duration // 0: as it should be
-	tellAfter            time.Duration // likewise
+	forgetAfter          time.Duration // 0 selects the default
+	warnAfter            time.Duration // 0 selects the default
 	version              int           // command version announced to peers; 0: commandVersion
 	tune                 func(*raft.Config)
 }
 
-// Node is a node's part of the registry.
+// Node is one replica of the registry.
 type Node struct {
 	log       *slog.Logger
 	name      string
 	url       string
-	voter     string // id of the directory
-	version   int    // of the commands it knows
+	voter     string // ID of the data directory
+	version   int    // the highest supported command version
 	store     *logStore
 	machine   *machine
 	transport raft.Transport
@@ -62,71 +61,72 @@ type Node struct {
 	load      func() Load
 	ready     chan struct{}
 	writes    writeStats
-	tried     chan tried    // see collect
-	barrier   atomic.Uint64 // last term in which this node, leading, has put an entry through
-	hung      atomic.Bool   // the disk does not answer
+	proposals chan proposal // see collect
+	barrier   atomic.Uint64 // last term in which this node committed a barrier as the leader
+	hung      atomic.Bool   // the disk is unresponsive
 
-	// Of nodes with a port.
-	port     *link.Port
-	join     []string
-	expect   int
-	layer    *layer
-	netFault func() error // what the network says to every request, in tests
-	others   http.RoundTripper
-	book     book
-	lead     *leading
-	founding *founding
-	listed   atomic.Bool // it is one of those that it was told to join
-	census   census
+	// These fields are used only with a cluster port.
+	port             *link.Port
+	join             []string
+	expect           int
+	layer            *streamLayer
+	netFault         func() error // injects network errors in tests
+	httpTransport    http.RoundTripper
+	addressBook      addressBook
+	lead             *leaderTracker
+	bootstrapState   *bootstrapState
+	inJoinList       atomic.Bool // Config.Join includes this node
+	heartbeatTracker heartbeatTracker
 
 	forgetAfter time.Duration
-	tellAfter   time.Duration
+	warnAfter   time.Duration
 
-	ctx     context.Context //nolint:containedctx // the life of the node, not of a call
+	ctx     context.Context //nolint:containedctx // the node's lifetime
 	stop    context.CancelFunc
 	running sync.WaitGroup
 
 	mu      sync.Mutex // guards closed
 	closed  bool
-	pending sync.WaitGroup // writes that raft has not answered, and what others ask
+	pending sync.WaitGroup // pending raft calls and requests from other nodes
 
 	collecting sync.WaitGroup
 }
 
 const (
 	logFile = "log.db"
-	// A lone voter hears from nobody: these only say how soon it elects itself
-	// again after its disk refused a write, and how often it wakes for nothing.
-	calm = time.Second
+	// singleNodeTimeout is the base of the raft timeouts without a cluster port. It
+	// only affects how soon the node re-elects itself after a failed write, and how
+	// often it wakes when idle.
+	singleNodeTimeout = time.Second
 
 	snapshotsKept     = 2
-	snapshotThreshold = 4096             // entries since the last one
-	snapshotInterval  = 20 * time.Second // between looks at that
-	trailingLogs      = 8192             // entries kept behind a snapshot: the one before can be gone on from, too
+	snapshotThreshold = 4096             // entries since the last snapshot
+	snapshotInterval  = 20 * time.Second // between checks of the threshold
+	trailingLogs      = 8192             // entries kept after a snapshot, so that the previous snapshot remains usable
 	maxBatch          = 512
 )
 
-// Open opens the registry. Without a port it waits until it has caught up with
-// its log and takes writes; ctx bounds that. With one it returns as soon as
-// what is on disk can be read: see Ready.
+// Open opens the registry. Without a Port, it blocks until the log is applied and
+// writes are accepted, or until ctx is done. With a Port, it returns as soon as the
+// local state is readable; see Ready.
 func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	for _, address := range cfg.Join {
 		if _, _, err := net.SplitHostPort(address); err != nil {
-			return nil, fmt.Errorf("registry: %w: a node to join: %w", ErrInvalid, err)
+			return nil, fmt.Errorf("registry: %w: join address: %w", ErrInvalid, err)
 		}
 	}
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("registry: %w", err)
 	}
 	n := &Node{
-		log: cfg.Log, name: cfg.Node, url: cfg.URL, load: cfg.Load, ready: make(chan struct{}), tried: make(chan tried, 4*maxBatch),
-		netFault: cfg.netFault, port: cfg.Port, join: cfg.Join, expect: cfg.Expect, lead: newLeading(), version: cmp.Or(cfg.version, commandVersion),
+		log: cfg.Log, name: cfg.Node, url: cfg.URL, load: cfg.Load, ready: make(chan struct{}), proposals: make(chan proposal, 4*maxBatch),
+		netFault: cfg.netFault, port: cfg.Port, join: cfg.Join, expect: cfg.Expect, lead: newLeaderTracker(), version: cmp.Or(cfg.version, commandVersion),
 	}
 	if n.forgetAfter = cfg.forgetAfter; n.forgetAfter == 0 {
 		n.forgetAfter = forgetAfter
 	}
-	if n.tellAfter = cfg.tellAfter; n.tellAfter == 0 {
-		n.tellAfter = tellAfter
+	if n.warnAfter = cfg.warnAfter; n.warnAfter == 0 {
+		n.warnAfter = warnAfter
 	}
 	n.ctx, n.stop = context.WithCancel(context.WithoutCancel(ctx))
 	n.collecting.Go(n.collect)
@@ -142,7 +142,7 @@ func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
 		n.log.Warn("a meta page of the registry log is unreadable: the last write may be lost", "file", path)
 	}
 	if cfg.Port != nil {
-		cfg.OnChange = n.follow(cfg.OnChange)
+		cfg.OnChange = n.trackMembers(cfg.OnChange)
 	}
 	if n.machine, err = openMachine(cfg); err != nil {
 		return nil, err
@@ -150,17 +150,17 @@ func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if err := n.start(ctx, cfg); err != nil {
 		return nil, err
 	}
-	n.machine.telling.Store(true)
+	n.machine.notifying.Store(true)
 	if n.port == nil {
 		close(n.ready)
 	} else {
-		n.meetOthers(cfg.Handler)
+		n.startClusterTasks(cfg.Handler)
 	}
 	return n, nil
 }
 
-// begin counts a write, unless the node is closed.
-func (n *Node) begin() bool {
+// addPending adds an operation to n.pending. It returns false if the node is closed.
+func (n *Node) addPending() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if !n.closed {
@@ -169,45 +169,47 @@ func (n *Node) begin() bool {
 	return !n.closed
 }
 
-// failed is why the disk takes no writes.
-func (n *Node) failed() error { return errors.Join(n.store.failed(), n.machine.failed()) }
-
-// unfit is why this node does not keep up with what is decided: its disk hangs or
-// takes no writes.
-func (n *Node) unfit() error {
-	if n.hung.Load() {
-		return errShut
-	}
-	return n.failed()
+// lastWriteErr returns the errors of the last writes to the log and the state, or nil.
+func (n *Node) lastWriteErr() error {
+	return errors.Join(n.store.lastWriteErr(), n.machine.lastWriteErr())
 }
 
-// closeTime bounds Close. Only a disk that neither takes a write nor refuses
-// it lasts longer.
-const closeTime = 2 * time.Second
+// diskErr returns an error if the disk hangs or refuses writes, so that this node
+// cannot keep up with the log.
+func (n *Node) diskErr() error {
+	if n.hung.Load() {
+		return errDiskHung
+	}
+	return n.lastWriteErr()
+}
 
-// Close ends everything. Writes under way are finished before.
+// closeTimeout limits Close. Only a hung disk makes shutdown take longer.
+const closeTimeout = 2 * time.Second
+
+// Close waits for pending writes and shuts the node down. It returns an error if that
+// takes more than two seconds.
 func (n *Node) Close() error {
 	n.mu.Lock()
-	again := n.closed
+	wasClosed := n.closed
 	n.closed = true
 	n.mu.Unlock()
-	if again {
+	if wasClosed {
 		return nil
 	}
-	ended := make(chan error, 1)
-	go func() { ended <- n.end() }() // waited for below, unless the disk hangs
+	errc := make(chan error, 1)
+	go func() { errc <- n.shutdown() }() // waited for below, unless the disk hangs
 	select {
-	case err := <-ended:
+	case err := <-errc:
 		return err
-	case <-time.After(closeTime):
-		return errors.New("the registry could not be closed: its disk does not answer")
+	case <-time.After(closeTimeout):
+		return errors.New("the registry could not be closed: its disk is unresponsive")
 	}
 }
 
-func (n *Node) end() error {
+func (n *Node) shutdown() error {
 	n.stop()
-	// Where raft waits for the disk, it is let go first: nothing else would
-	// answer the writes under way.
+	// Unblock raft first if it is waiting for the disk, or pending writes would never
+	// finish.
 	if n.store != nil {
 		n.store.stop()
 	}
@@ -215,7 +217,7 @@ func (n *Node) end() error {
 		n.machine.stop()
 	}
 	n.pending.Wait()
-	close(n.tried)
+	close(n.proposals)
 	n.collecting.Wait()
 	n.running.Wait()
 	var errs []error
@@ -228,7 +230,7 @@ func (n *Node) end() error {
 	if n.layer != nil {
 		n.layer.running.Wait()
 	}
-	// Files after raft, which reads them to its end.
+	// Close the files last, because raft reads them until it has shut down.
 	if n.machine != nil {
 		errs = append(errs, n.machine.Close())
 	}
@@ -238,11 +240,11 @@ func (n *Node) end() error {
 	return errors.Join(errs...)
 }
 
-// Stats counts what happened so far.
+// Stats returns the node's current counters.
 func (n *Node) Stats() Stats {
 	s := Stats{
-		Applied: n.machine.applied.Load(), Leader: n.raft.State() == raft.Leader, Failed: n.unfit() != nil,
-		Writes: n.writes.decided.Load(), WriteErrors: n.writes.errors.Load(), WriteTime: time.Duration(n.writes.took.Load()),
+		Applied: n.machine.applied.Load(), Leader: n.raft.State() == raft.Leader, Failed: n.diskErr() != nil,
+		Writes: n.writes.committed.Load(), WriteErrors: n.writes.errors.Load(), WriteTime: time.Duration(n.writes.totalTime.Load()),
 	}
 	var sum uint64
 	for i := range n.writes.buckets {

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// open opens a registry until the test ends.
+// open opens a registry and closes it when the test ends.
 func open(t testing.TB, dir string, options ...func(*Config)) *Node {
 	t.Helper()
 	cfg := Config{Node: "n1", Dir: dir, Log: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug}))}
@@ -22,56 +22,56 @@ func open(t testing.TB, dir string, options ...func(*Config)) *Node {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { shut(t, n) })
+	t.Cleanup(func() { closeNode(t, n) })
 	return n
 }
 
-func shut(t testing.TB, n *Node) {
+func closeNode(t testing.TB, n *Node) {
 	t.Helper()
 	if err := n.Close(); err != nil {
 		t.Errorf("close: %v", err)
 	}
 }
 
-func TestRoomLife(t *testing.T) {
+func TestRoomLifecycle(t *testing.T) {
 	n := open(t, t.TempDir())
 	before := time.Now().Add(-time.Second)
-	made, err := n.CreateRoom(t.Context(), Request{}, Room{Name: "a", Wait: true, Members: []string{"zoe", "ann", "zoe"}})
+	created, err := n.CreateRoom(t.Context(), Request{}, Room{Name: "a", Wait: true, Members: []string{"zoe", "ann", "zoe"}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if made.Revision == 0 || made.Created.Before(before) || made.Created.Location() != time.UTC {
-		t.Errorf("got %+v, want a revision and a time of now", made)
+	if created.Revision == 0 || created.Created.Before(before) || created.Created.Location() != time.UTC {
+		t.Errorf("got %+v, want a revision and the current time", created)
 	}
-	if want := []string{"ann", "zoe"}; !reflect.DeepEqual(made.Members, want) {
-		t.Errorf("members: got %v, want %v", made.Members, want)
+	if want := []string{"ann", "zoe"}; !reflect.DeepEqual(created.Members, want) {
+		t.Errorf("members: got %v, want %v", created.Members, want)
 	}
-	if got, ok := n.Room("a"); !ok || !reflect.DeepEqual(got, made) {
-		t.Errorf("got %+v %t, want %+v", got, ok, made)
+	if got, ok := n.Room("a"); !ok || !reflect.DeepEqual(got, created) {
+		t.Errorf("got %+v %t, want %+v", got, ok, created)
 	}
-	if got, err := n.CreateRoom(t.Context(), Request{}, Room{Name: "a"}); !errors.Is(err, ErrExists) || !reflect.DeepEqual(got, made) {
+	if got, err := n.CreateRoom(t.Context(), Request{}, Room{Name: "a"}); !errors.Is(err, ErrExists) || !reflect.DeepEqual(got, created) {
 		t.Errorf("a second one: got %+v, %v, want the first and ErrExists", got, err)
 	}
 
-	changed := made
+	changed := created
 	changed.Locked, changed.Created = true, time.Time{}
-	changed, err = n.UpdateRoom(t.Context(), Request{}, changed, made.Revision)
-	if err != nil || !changed.Locked || changed.Revision <= made.Revision || !changed.Created.Equal(made.Created) {
-		t.Errorf("got %+v, %v, want it locked under a later revision, made when it was", changed, err)
+	changed, err = n.UpdateRoom(t.Context(), Request{}, changed, created.Revision)
+	if err != nil || !changed.Locked || changed.Revision <= created.Revision || !changed.Created.Equal(created.Created) {
+		t.Errorf("got %+v, %v, want it locked, with a later revision and the same creation time", changed, err)
 	}
-	if got, err := n.UpdateRoom(t.Context(), Request{}, made, made.Revision); !errors.Is(err, ErrConflict) || !reflect.DeepEqual(got, changed) {
-		t.Errorf("on an old revision: got %+v, %v, want the present one and ErrConflict", got, err)
+	if got, err := n.UpdateRoom(t.Context(), Request{}, created, created.Revision); !errors.Is(err, ErrConflict) || !reflect.DeepEqual(got, changed) {
+		t.Errorf("on an old revision: got %+v, %v, want the current room and ErrConflict", got, err)
 	}
-	if err := n.DeleteRoom(t.Context(), Request{}, "a", made.Revision); !errors.Is(err, ErrConflict) {
+	if err := n.DeleteRoom(t.Context(), Request{}, "a", created.Revision); !errors.Is(err, ErrConflict) {
 		t.Errorf("delete on an old revision: got %v, want ErrConflict", err)
 	}
 	if err := n.DeleteRoom(t.Context(), Request{}, "a", changed.Revision); err != nil {
 		t.Error(err)
 	}
 	if _, ok := n.Room("a"); ok {
-		t.Error("the room is there after its end")
+		t.Error("the room exists after its deletion")
 	}
-	if _, err := n.UpdateRoom(t.Context(), Request{}, made, 0); !errors.Is(err, ErrNotFound) {
+	if _, err := n.UpdateRoom(t.Context(), Request{}, created, 0); !errors.Is(err, ErrNotFound) {
 		t.Errorf("got %v, want ErrNotFound", err)
 	}
 	if err := n.DeleteRoom(t.Context(), Request{}, "a", 0); !errors.Is(err, ErrNotFound) {
@@ -79,7 +79,7 @@ func TestRoomLife(t *testing.T) {
 	}
 	again, err := n.CreateRoom(t.Context(), Request{}, Room{Name: "a"})
 	if err != nil || again.Revision <= changed.Revision {
-		t.Errorf("made again: got %+v, %v, want a later revision than ever", again, err)
+		t.Errorf("recreated: got %+v, %v, want a later revision", again, err)
 	}
 }
 
@@ -98,7 +98,7 @@ func TestRoomsInPages(t *testing.T) {
 		{"", 0, "abcd"},
 		{"", 2, "ab"},
 		{"b", 2, "cd"},
-		{"bb", 1, "c"}, // it may be gone meanwhile
+		{"bb", 1, "c"}, // the cursor's room may have been deleted
 		{"d", 1, ""},
 	} {
 		var got strings.Builder
@@ -126,7 +126,7 @@ func TestRestartKeepsEverything(t *testing.T) {
 		t.Fatal(err)
 	}
 	incarnation := n.Members()[0].Incarnation
-	shut(t, n)
+	closeNode(t, n)
 
 	n = open(t, dir)
 	if got, ok := n.Room("a"); !ok || !reflect.DeepEqual(got, room) {
@@ -146,7 +146,7 @@ func TestRestartKeepsEverything(t *testing.T) {
 	}
 	after, err := n.UpdateRoom(t.Context(), Request{}, room, room.Revision)
 	if err != nil || after.Revision <= room.Revision {
-		t.Errorf("got %+v, %v, want revisions to go on", after, err)
+		t.Errorf("got %+v, %v, want a later revision", after, err)
 	}
 	if err := n.RemoveKey(t.Context(), "k"); err != nil {
 		t.Error(err)
@@ -156,9 +156,9 @@ func TestRestartKeepsEverything(t *testing.T) {
 	}
 }
 
-func TestOneNodeForADirectory(t *testing.T) { simulate(t, testOneNodeForADirectory) }
+func TestDirectoryIsLocked(t *testing.T) { simulate(t, testDirectoryIsLocked) }
 
-func testOneNodeForADirectory(t *testing.T) {
+func testDirectoryIsLocked(t *testing.T) {
 	dir := t.TempDir()
 	open(t, dir)
 	start := time.Now()
@@ -167,7 +167,7 @@ func testOneNodeForADirectory(t *testing.T) {
 		t.Errorf("got %v, want ErrInUse with the file", err)
 	}
 	if took := time.Since(start); took > 2*time.Second {
-		t.Errorf("that took %s, want it at once", took)
+		t.Errorf("Open took %s, want it to fail immediately", took)
 	}
 }
 
@@ -211,7 +211,7 @@ func TestChanges(t *testing.T) {
 	if err := n.RemoveKey(t.Context(), "k"); err != nil {
 		t.Fatal(err)
 	}
-	// Every write has returned, so all of it has been told.
+	// Every write has returned, so OnChange has seen every change.
 	mu.Lock()
 	defer mu.Unlock()
 	want := []ChangeKind{RoomCreated, RoomUpdated, RoomDeleted, Revoked, Unrevoked, KeyAdded, KeyRemoved}
@@ -229,6 +229,6 @@ func TestChanges(t *testing.T) {
 		t.Errorf("delete: got %+v", c)
 	}
 	if c := changes[4]; !reflect.DeepEqual(c.Revocation, &revocation) {
-		t.Errorf("undone: got %+v, want %+v", c.Revocation, revocation)
+		t.Errorf("unrevoke: got %+v, want %+v", c.Revocation, revocation)
 	}
 }

@@ -10,25 +10,27 @@ import (
 	"time"
 )
 
-// wire is the network of a node; cut, nothing goes in or out.
-type wire struct{ isCut atomic.Bool }
+// netSwitch simulates a partition: while it is cut, the node has no traffic in either
+// direction.
+type netSwitch struct{ isCut atomic.Bool }
 
 var errCut = errors.New("no route to host")
 
-func (w *wire) fault() error {
+func (w *netSwitch) fault() error {
 	if w.isCut.Load() {
 		return errCut
 	}
 	return nil
 }
 
-func (w *wire) cut(s *site, cut bool) {
+func (w *netSwitch) cut(s *testNode, cut bool) {
 	w.isCut.Store(cut)
-	s.layer.cut(cut)
+	s.layer.setIsolated(cut)
 }
 
-// claimSoon claims a room as a client would that is told to come again.
-func claimSoon(t testing.TB, s *site, room string) (Owner, time.Duration) {
+// claimWithRetry claims a room, retrying on ErrNoLeader like a client. It returns the
+// owner and the time taken.
+func claimWithRetry(t testing.TB, s *testNode, room string) (Owner, time.Duration) {
 	t.Helper()
 	start := time.Now()
 	for {
@@ -43,37 +45,37 @@ func claimSoon(t testing.TB, s *site, room string) (Owner, time.Duration) {
 		if time.Since(start) > 20*time.Second {
 			t.Fatalf("%s: never claimed: %v", s.name, err)
 		}
-		time.Sleep(firstRetry)
+		time.Sleep(minRetryDelay)
 	}
 }
 
-func TestDeathOfANode(t *testing.T) {
+func TestNodeFailure(t *testing.T) {
 	t.Parallel()
 	for _, victim := range []string{"leader", "follower"} {
 		t.Run(victim, func(t *testing.T) {
 			simulate(t, func(t *testing.T) {
-				sites := startCluster(t, 3)
-				gone, rest := leaderOf(t, sites)
+				nodes := startCluster(t, 3)
+				gone, rest := leaderOf(t, nodes)
 				if victim == "follower" {
-					gone, rest = rest[0], []*site{gone, rest[1]}
+					gone, rest = rest[0], []*testNode{gone, rest[1]}
 				}
-				before, _ := claimSoon(t, gone, "room")
+				before, _ := claimWithRetry(t, gone, "room")
 				gone.stop(t)
-				_, first := claimSoon(t, rest[0], "new")
+				_, first := claimWithRetry(t, rest[0], "new")
 				var after Owner
 				start := time.Now()
-				eventually(t, "its room belongs to another", func() bool {
-					after, _ = claimSoon(t, rest[1], "room")
+				eventually(t, "another node to own the room", func() bool {
+					after, _ = claimWithRetry(t, rest[1], "room")
 					return after.Node == rest[1].name
 				})
 				t.Logf("first new claim after %s, its room after %s", first, first+time.Since(start))
 				if after.Epoch <= before.Epoch || after.Previous != gone.name {
 					t.Errorf("got %+v after %+v", after, before)
 				}
-				gone.start(t, together(sites, 3))
+				gone.start(t, joining(nodes, 3))
 				gone.awaitReady(t)
 				if o, ok := gone.Owner("room"); !ok || o != after {
-					t.Errorf("back again, it believes in %+v %t, want %+v", o, ok, after)
+					t.Errorf("after the restart: got owner %+v %t, want %+v", o, ok, after)
 				}
 				if self := gone.Self(); self.Incarnation <= before.Incarnation {
 					t.Errorf("got incarnation %d after %d", self.Incarnation, before.Incarnation)
@@ -83,51 +85,51 @@ func TestDeathOfANode(t *testing.T) {
 	}
 }
 
-// A node that is cut off is taken for dead. It claims nothing, and joins again
-// when it is back.
+// A partitioned node is marked dead. It can claim nothing, and rejoins when the
+// partition heals.
 func TestPartition(t *testing.T) {
 	t.Parallel()
 	for _, victim := range []string{"leader", "follower"} {
 		t.Run(victim, func(t *testing.T) {
 			simulate(t, func(t *testing.T) {
-				wires := map[string]*wire{}
+				switches := map[string]*netSwitch{}
 				var mu sync.Mutex
-				told := map[string]uint64{} // incarnation of each node, as it was told itself
-				sites := startCluster(t, 3, func(c *Config) {
-					w := &wire{}
-					wires[c.Node], c.netFault = w, w.fault
+				notified := map[string]uint64{} // each node's own incarnation, as its OnChange saw it
+				nodes := startCluster(t, 3, func(c *Config) {
+					w := &netSwitch{}
+					switches[c.Node], c.netFault = w, w.fault
 					c.OnChange = func(change Change) {
 						if m := change.Member; m != nil && m.Node == c.Node && m.State == Up {
 							mu.Lock()
 							defer mu.Unlock()
-							told[m.Node] = m.Incarnation
+							notified[m.Node] = m.Incarnation
 						}
 					}
 				})
-				out, rest := leaderOf(t, sites)
+				out, rest := leaderOf(t, nodes)
 				if victim == "follower" {
-					out, rest = rest[0], []*site{out, rest[1]}
+					out, rest = rest[0], []*testNode{out, rest[1]}
 				}
-				before, _ := claimSoon(t, out, "room")
-				wires[out.name].cut(out, true)
+				before, _ := claimWithRetry(t, out, "room")
+				switches[out.name].cut(out, true)
 				if o, err := out.Claim(t.Context(), Request{}, "minority", out.name, before.Incarnation); !errors.Is(err, ErrNoLeader) {
 					t.Errorf("claimed by the minority: %+v, %v", o, err)
 				}
-				eventually(t, "its room belongs to another", func() bool {
-					o, _ := claimSoon(t, rest[0], "room")
+				eventually(t, "another node to own the room", func() bool {
+					o, _ := claimWithRetry(t, rest[0], "room")
 					return o.Node == rest[0].name
 				})
-				wires[out.name].cut(out, false)
-				eventually(t, "it has joined again", func() bool { return out.Self().Incarnation > before.Incarnation })
-				eventually(t, "it was told", func() bool {
+				switches[out.name].cut(out, false)
+				eventually(t, "the node to rejoin", func() bool { return out.Self().Incarnation > before.Incarnation })
+				eventually(t, "the change notification", func() bool {
 					mu.Lock()
 					defer mu.Unlock()
-					return told[out.name] == out.Self().Incarnation
+					return notified[out.name] == out.Self().Incarnation
 				})
 				if o, ok := out.Owner("room"); !ok || o.Node != rest[0].name {
-					t.Errorf("got %+v %t, want it to be of %s", o, ok, rest[0].name)
+					t.Errorf("got %+v %t, want owner %s", o, ok, rest[0].name)
 				}
-				if o, _ := claimSoon(t, out, "minority"); o.Node != out.name {
+				if o, _ := claimWithRetry(t, out, "minority"); o.Node != out.name {
 					t.Errorf("got %+v, want it to claim again", o)
 				}
 			})
@@ -135,43 +137,43 @@ func TestPartition(t *testing.T) {
 	}
 }
 
-// A node that was away for long hears of everything soon after it is back: raft by
-// itself would look for it every 10 s only.
-func TestReturnAfterLong(t *testing.T) { simulate(t, testReturnAfterLong) }
+// A node catches up soon after a long outage, although raft alone would retry it only
+// every 10 s.
+func TestReturnAfterLongOutage(t *testing.T) { simulate(t, testReturnAfterLongOutage) }
 
-func testReturnAfterLong(t *testing.T) {
-	sites := startCluster(t, 3)
-	_, rest := leaderOf(t, sites)
+func testReturnAfterLongOutage(t *testing.T) {
+	nodes := startCluster(t, 3)
+	_, rest := leaderOf(t, nodes)
 	out, other := rest[0], rest[1]
 	out.stop(t)
-	const away = 12 * time.Second // that long, and no event: raft's pauses double
+	const away = 12 * time.Second // long enough for raft's backoff to reach its maximum
 	for back := time.Now().Add(away); time.Now().Before(back); {
-		claimSoon(t, other, "room")
+		claimWithRetry(t, other, "room")
 		time.Sleep(100 * time.Millisecond)
 	}
-	want, _ := claimSoon(t, other, "last")
+	want, _ := claimWithRetry(t, other, "last")
 	start := time.Now()
-	out.start(t, together(sites, 3))
-	eventually(t, "it knows the last room", func() bool {
+	out.start(t, joining(nodes, 3))
+	eventually(t, "the node to catch up", func() bool {
 		o, ok := out.Owner("last")
 		return ok && o == want
 	})
 	if took := time.Since(start); took > 4*time.Second {
-		t.Errorf("that took %s", took)
+		t.Errorf("took %s, want less", took)
 	} else {
 		t.Logf("after %s", took)
 	}
 }
 
-// A leader whose disk hangs would keep all others from deciding anything.
-func TestHungDiskOfTheLeader(t *testing.T) { simulate(t, testHungDiskOfTheLeader) }
+// A leader whose disk hangs must not block the other nodes' writes.
+func TestLeaderDiskHangs(t *testing.T) { simulate(t, testLeaderDiskHangs) }
 
-func testHungDiskOfTheLeader(t *testing.T) {
+func testLeaderDiskHangs(t *testing.T) {
 	hang := map[string]*atomic.Bool{}
 	hung := make(chan struct{})
 	release := sync.OnceFunc(func() { close(hung) })
 	defer release()
-	sites := startCluster(t, 3, func(c *Config) {
+	nodes := startCluster(t, 3, func(c *Config) {
 		h := &atomic.Bool{}
 		hang[c.Node] = h
 		c.logFault = func() error {
@@ -181,17 +183,17 @@ func testHungDiskOfTheLeader(t *testing.T) {
 			return nil
 		}
 	})
-	leader, rest := leaderOf(t, sites)
-	before, _ := claimSoon(t, leader, "its own")
+	leader, rest := leaderOf(t, nodes)
+	before, _ := claimWithRetry(t, leader, "its own")
 	hang[leader.name].Store(true)
 	start := time.Now()
-	// No call waits for the disk longer than it was told to.
+	// No call waits for the disk beyond its deadline.
 	short := func(call func(context.Context) error) {
 		t.Helper()
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		defer cancel()
 		if err := call(ctx); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("got %v, want the end of the context", err)
+			t.Errorf("got %v, want DeadlineExceeded", err)
 		}
 	}
 	short(func(ctx context.Context) error {
@@ -199,16 +201,16 @@ func testHungDiskOfTheLeader(t *testing.T) {
 		return err
 	})
 	short(leader.Sync)
-	claimSoon(t, rest[0], "room")
+	claimWithRetry(t, rest[0], "room")
 	t.Logf("claimed after %s", time.Since(start))
 	if took := time.Since(start); took > 8*time.Second {
-		t.Errorf("that took %s", took)
+		t.Errorf("took %s, want less", took)
 	}
 	if !leader.Stats().Failed {
-		t.Error("it does not say that its disk hangs")
+		t.Error("got Failed false, want true")
 	}
-	// Its media is well: it keeps its rooms, and gets others.
-	claimSoon(t, leader, "while it hangs")
+	// Its media is unaffected, so it keeps its rooms and can claim more.
+	claimWithRetry(t, leader, "while it hangs")
 	for _, s := range rest {
 		if m, ok := s.member(leader.name); !ok || m.State != Up || m.Incarnation != before.Incarnation {
 			t.Errorf("%s: got %+v %t, want it up as incarnation %d", s.name, m, ok, before.Incarnation)
@@ -216,11 +218,11 @@ func testHungDiskOfTheLeader(t *testing.T) {
 	}
 	hang[leader.name].Store(false)
 	release()
-	eventually(t, "it is back", func() bool {
+	eventually(t, "the node to recover", func() bool {
 		_, ok := leader.Owner("room")
 		return ok && leader.Status().Leader != leader.name
 	})
-	claimSoon(t, leader, "other")
+	claimWithRetry(t, leader, "other")
 	if o, ok := rest[0].Owner("its own"); !ok || o != before {
 		t.Errorf("got %+v %t, want %+v", o, ok, before)
 	}
@@ -229,91 +231,91 @@ func testHungDiskOfTheLeader(t *testing.T) {
 func TestHandOver(t *testing.T) { simulate(t, testHandOver) }
 
 func testHandOver(t *testing.T) {
-	sites := startCluster(t, 3)
-	leader, others := leaderOf(t, sites)
+	nodes := startCluster(t, 3)
+	leader, others := leaderOf(t, nodes)
 	if err := others[0].HandOver(t.Context(), ""); err != nil {
-		t.Errorf("by a node that does not lead: %v", err)
+		t.Errorf("on a follower: %v", err)
 	}
 	if err := leader.HandOver(t.Context(), ""); err != nil {
 		t.Fatal(err)
 	}
 	for i := range 3 {
-		_, took := claimSoon(t, others[0], fmt.Sprint("room", i))
+		_, took := claimWithRetry(t, others[0], fmt.Sprint("room", i))
 		if took > time.Second {
 			t.Errorf("a claim took %s", took)
 		}
 	}
-	if leader.leads() {
-		t.Error("it still leads")
+	if leader.isLeader() {
+		t.Error("the old leader is still the leader")
 	}
-	leader, _ = leaderOf(t, sites)
-	if err := leader.HandOver(t.Context(), "nobody"); !errors.Is(err, ErrInvalid) {
-		t.Errorf("to nobody: got %v, want ErrInvalid", err)
+	leader, _ = leaderOf(t, nodes)
+	if err := leader.HandOver(t.Context(), "unknown"); !errors.Is(err, ErrInvalid) {
+		t.Errorf("to an unknown node: got %v, want ErrInvalid", err)
 	}
-	for _, s := range sites {
-		if leader, _ = leaderOf(t, sites); leader == s {
+	for _, s := range nodes {
+		if leader, _ = leaderOf(t, nodes); leader == s {
 			continue
 		}
 		if err := leader.HandOver(t.Context(), s.name); err != nil {
 			t.Fatal(err)
 		}
-		if now, _ := leaderOf(t, sites); now != s {
+		if now, _ := leaderOf(t, nodes); now != s {
 			t.Errorf("%s leads, want %s", now.name, s.name)
 		}
 	}
 }
 
-// A node that was alone goes on with what it has when others come.
-func TestAloneThenNot(t *testing.T) { simulate(t, testAloneThenNot) }
+// A single node keeps its data when other nodes join it.
+func TestSingleNodeGrows(t *testing.T) { simulate(t, testSingleNodeGrows) }
 
-func testAloneThenNot(t *testing.T) {
-	sites := newSites(t, 3)
-	n := open(t, sites[0].dir)
+func testSingleNodeGrows(t *testing.T) {
+	nodes := newTestNodes(t, 3)
+	n := open(t, nodes[0].dir)
 	createRooms(t, n, 0, 3)
-	shut(t, n)
-	sites[0].start(t)
-	sites[0].awaitReady(t)
-	for _, s := range sites[1:] {
-		s.start(t, together(sites, 0))
+	closeNode(t, n)
+	nodes[0].start(t)
+	nodes[0].awaitReady(t)
+	for _, s := range nodes[1:] {
+		s.start(t, joining(nodes, 0))
 	}
-	awaitVoters(t, sites, 3)
-	for _, s := range sites {
+	awaitVoters(t, nodes, 3)
+	for _, s := range nodes {
 		wantRooms(t, s.Node, 3)
 	}
-	// All at once, and without a word about each other.
-	for _, s := range sites {
+	// Restart all nodes at once, without Config.Join.
+	for _, s := range nodes {
 		s.stop(t)
 	}
-	for _, s := range sites {
+	for _, s := range nodes {
 		s.start(t)
 	}
-	awaitVoters(t, sites, 3)
-	if _, err := Open(t.Context(), Config{Node: "n1", Dir: sites[0].dir, Log: sites[0].log}); !errors.Is(err, ErrInUse) {
+	awaitVoters(t, nodes, 3)
+	if _, err := Open(t.Context(), Config{Node: "n1", Dir: nodes[0].dir, Log: nodes[0].log}); !errors.Is(err, ErrInUse) {
 		t.Errorf("got %v, want ErrInUse", err)
 	}
-	sites[0].stop(t)
-	if _, err := Open(t.Context(), Config{Node: "n1", Dir: sites[0].dir, Log: sites[0].log}); !errors.Is(err, ErrCompany) {
+	nodes[0].stop(t)
+	if _, err := Open(t.Context(), Config{Node: "n1", Dir: nodes[0].dir, Log: nodes[0].log}); !errors.Is(err, ErrCompany) {
 		t.Errorf("without its port: got %v, want ErrCompany", err)
 	}
 }
 
-// What was decided can be read without anybody else, for days.
-func TestAloneAfterARestart(t *testing.T) { simulate(t, testAloneAfterARestart) }
+// Committed data is readable after a restart without a quorum.
+func TestReadsWithoutQuorum(t *testing.T) { simulate(t, testReadsWithoutQuorum) }
 
-func testAloneAfterARestart(t *testing.T) {
-	sites := startCluster(t, 3)
-	createRooms(t, sites[0].Node, 0, 5)
-	for _, s := range sites {
+func testReadsWithoutQuorum(t *testing.T) {
+	nodes := startCluster(t, 3)
+	createRooms(t, nodes[0].Node, 0, 5)
+	for _, s := range nodes {
 		if err := s.Sync(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
-	createRooms(t, sites[0].Node, 5, 6) // says how far the others were decided
-	for _, s := range sites {
+	createRooms(t, nodes[0].Node, 5, 6) // stores the commit index of the earlier writes
+	for _, s := range nodes {
 		s.stop(t)
 	}
-	for _, s := range sites {
-		s.start(t, together(sites, 3))
+	for _, s := range nodes {
+		s.start(t, joining(nodes, 3))
 		if got := len(s.Rooms("", 0)); got < 5 {
 			t.Errorf("%s: got %d rooms from what is on disk, want 5", s.name, got)
 		}
@@ -324,64 +326,64 @@ func testAloneAfterARestart(t *testing.T) {
 	}
 }
 
-// A node that an operator takes out stays out until it is started again.
-func TestRemovedWhileItRuns(t *testing.T) { simulate(t, testRemovedWhileItRuns) }
+// A removed node stays out until it is restarted.
+func TestRemoveRunningNode(t *testing.T) { simulate(t, testRemoveRunningNode) }
 
-func testRemovedWhileItRuns(t *testing.T) {
-	sites := startCluster(t, 3)
-	leader, others := leaderOf(t, sites)
+func testRemoveRunningNode(t *testing.T) {
+	nodes := startCluster(t, 3)
+	leader, others := leaderOf(t, nodes)
 	out := others[0]
 	before := out.Self()
 	if err := leader.Remove(t.Context(), out.name, true); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "it knows", func() bool { return out.Self().State == Dead })
-	eventually(t, "one votes", func() bool { return len(leader.Status().Voters) == 1 })
-	if _, there := leader.member(out.name); there {
-		t.Error("it is a member again")
+	eventually(t, "the node to see its removal", func() bool { return out.Self().State == Dead })
+	eventually(t, "a single voter", func() bool { return len(leader.Status().Voters) == 1 })
+	if _, ok := leader.member(out.name); ok {
+		t.Error("the removed node rejoined")
 	}
 	out.stop(t)
-	out.start(t, together(sites, 3))
-	awaitVoters(t, sites, 3)
+	out.start(t, joining(nodes, 3))
+	awaitVoters(t, nodes, 3)
 	if self := out.Self(); self.Incarnation <= before.Incarnation || self.State != Up {
 		t.Errorf("got %+v after %+v", self, before)
 	}
 }
 
-// A full disk takes a node out of decisions, not the others.
-func TestFullDiskOfTheLeader(t *testing.T) { simulate(t, testFullDiskOfTheLeader) }
+// A full disk on the leader does not stop the other nodes.
+func TestLeaderDiskFull(t *testing.T) { simulate(t, testLeaderDiskFull) }
 
-func testFullDiskOfTheLeader(t *testing.T) {
+func testLeaderDiskFull(t *testing.T) {
 	disks := map[string]*disk{}
-	sites := startCluster(t, 3, func(c *Config) {
+	nodes := startCluster(t, 3, func(c *Config) {
 		d := &disk{}
 		disks[c.Node], c.logFault, c.stateFault = d, d.fault, d.fault
 	})
-	leader, others := leaderOf(t, sites)
+	leader, others := leaderOf(t, nodes)
 	disks[leader.name].full.Store(true)
-	_, took := claimSoon(t, others[0], "room")
+	_, took := claimWithRetry(t, others[0], "room")
 	t.Logf("claimed after %s", took)
 	if took > 5*time.Second {
-		t.Errorf("that took %s", took)
+		t.Errorf("took %s, want less", took)
 	}
 	disks[leader.name].full.Store(false)
-	eventually(t, "it has caught up", func() bool { _, ok := leader.Owner("room"); return ok })
-	claimSoon(t, leader, "other")
+	eventually(t, "the node to catch up", func() bool { _, ok := leader.Owner("room"); return ok })
+	claimWithRetry(t, leader, "other")
 }
 
-// Those who are left without a majority know that they are: nobody tells another of a
-// leader that is gone.
-func TestMinorityKnowsOfNoLeader(t *testing.T) { simulate(t, testMinorityKnowsOfNoLeader) }
+// Nodes without a quorum report no leader, and do not tell each other about one that is
+// gone.
+func TestMinorityReportsNoLeader(t *testing.T) { simulate(t, testMinorityReportsNoLeader) }
 
-func testMinorityKnowsOfNoLeader(t *testing.T) {
-	sites := startCluster(t, 5)
-	awaitVoters(t, sites, 5)
-	leader, rest := leaderOf(t, sites)
-	for _, s := range []*site{leader, rest[0], rest[1]} {
+func testMinorityReportsNoLeader(t *testing.T) {
+	nodes := startCluster(t, 5)
+	awaitVoters(t, nodes, 5)
+	leader, rest := leaderOf(t, nodes)
+	for _, s := range []*testNode{leader, rest[0], rest[1]} {
 		s.stop(t)
 	}
 	var since time.Time
-	eventually(t, "both know of no leader for a second", func() bool {
+	eventually(t, "both to report no leader for a second", func() bool {
 		for _, s := range rest[2:] {
 			if st := s.Status(); st.Quorum || st.Leader != "" {
 				since = time.Time{}

@@ -2,8 +2,8 @@ package cluster
 
 import "encoding/binary"
 
-// packed is what is written so often that JSON would cost more than all the
-// rest: numbers as uvarints, texts after their length.
+// packed is implemented by records that are written so often that JSON encoding would
+// dominate their cost. Numbers are uvarints, and strings have a length prefix.
 type packed interface {
 	pack(to []byte) []byte
 	unpack(from []byte) bool
@@ -13,7 +13,8 @@ func packText(to []byte, s string) []byte {
 	return append(binary.AppendUvarint(to, uint64(len(s))), s...)
 }
 
-// unpacker takes fields from the front. After one that is not there nothing is.
+// unpacker reads packed fields in order. After the first error, every read returns
+// zero.
 type unpacker struct {
 	rest []byte
 	bad  bool
@@ -40,8 +41,8 @@ func (u *unpacker) text() string {
 	return s
 }
 
-// whole tells whether everything was there, and nothing else.
-func (u *unpacker) whole() bool { return !u.bad && len(u.rest) == 0 }
+// isComplete reports whether all reads succeeded and consumed the whole input.
+func (u *unpacker) isComplete() bool { return !u.bad && len(u.rest) == 0 }
 
 func (o *Owner) pack(to []byte) []byte {
 	to = packText(packText(to, o.Room), o.Node)
@@ -52,7 +53,7 @@ func (o *Owner) pack(to []byte) []byte {
 func (o *Owner) unpack(from []byte) bool {
 	u := unpacker{rest: from}
 	*o = Owner{Room: u.text(), Node: u.text(), Incarnation: u.number(), Epoch: u.number(), Previous: u.text()}
-	return u.whole()
+	return u.isComplete()
 }
 
 func (b *claimBody) pack(to []byte) []byte {
@@ -62,5 +63,5 @@ func (b *claimBody) pack(to []byte) []byte {
 func (b *claimBody) unpack(from []byte) bool {
 	u := unpacker{rest: from}
 	*b = claimBody{Room: u.text(), Node: u.text(), Incarnation: u.number()}
-	return u.whole()
+	return u.isComplete()
 }

@@ -8,7 +8,7 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// A registry of schema 1 has owners in JSON, and commands likewise in its log.
+// Schema 1 stores owners as JSON, and its log holds claims as JSON.
 func TestOldSchemaIsRead(t *testing.T) {
 	m := newMachine(t, nil)
 	applied(t, m, entry(t, 1, 0, joinNode, Request{}, Member{Node: "a", Voter: "v"}))
@@ -26,21 +26,21 @@ func TestOldSchemaIsRead(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	now := newMachine(t, nil)
-	if err := now.adopt(bytes.NewReader(persist(t, m))); err != nil {
+	current := newMachine(t, nil)
+	if err := current.adopt(bytes.NewReader(persist(t, m))); err != nil {
 		t.Fatal(err)
 	}
-	n := &Node{machine: now}
+	n := &Node{machine: current}
 	if got, ok := n.Owner("room"); !ok || got != old {
 		t.Errorf("got %+v %t, want %+v", got, ok, old)
 	}
-	got := applied(t, now, entry(t, 2, 0, claimRoom, Request{}, claimBody{"other", "a", 1}))[0] // by value: JSON
+	got := applied(t, current, entry(t, 2, 0, claimRoom, Request{}, claimBody{"other", "a", 1}))[0] // by value: JSON
 	if got.Owner == nil || got.Owner.Epoch != 2 {
-		t.Errorf("got %+v, want the claim of an old log to count", got)
+		t.Errorf("got %+v, want the JSON claim to be applied", got)
 	}
 	n.read(func(tx *bbolt.Tx) {
 		if v := getUint(tx, schemaKey); v != baseSchema {
-			t.Errorf("got schema %d, want %d: a version before must not read it", v, baseSchema)
+			t.Errorf("got schema %d, want %d: older versions must not read it", v, baseSchema)
 		}
 	})
 }

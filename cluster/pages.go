@@ -10,14 +10,14 @@ import (
 	"os"
 )
 
-// bbolt trusts its files: it follows a damaged page where that leads, and what
-// it meets there ends the process. checkPages reads a file as bbolt would, and
-// trusts nothing. What it lets through, bbolt can open and read.
+// bbolt trusts its files and crashes the process on a damaged page. checkPages walks a
+// file as bbolt would, but validates everything, so bbolt can open and read any file
+// that passes.
 //
-// The format is that of bbolt 1.x, version 2: pages with a header, two meta
-// pages in front of which the one with the later transaction counts, trees of
-// branch and leaf pages, and buckets whose root is a page or stands in their
-// value. Numbers are in the byte order of the machine.
+// The format is version 2 of bbolt 1.x. Every page has a header. The file starts with
+// two meta pages, of which the one with the later transaction is current. Trees consist
+// of branch and leaf pages, and a bucket's root is either a page or inline in its
+// value. Numbers are in native byte order.
 const (
 	boltMagic   = 0xED0CDAED
 	boltVersion = 2
@@ -33,21 +33,22 @@ const (
 	bucketValue  = 0x01
 
 	noFreelist = ^uint64(0)
-	maxDepth   = 64 // of trees and of buckets in them together
+	maxDepth   = 64 // combined depth of trees and nested buckets
 )
 
 var native = binary.NativeEndian
 
 var errPages = errors.New("bad page")
 
-// checkPages tells whether a bbolt file is whole.
+// checkPages validates the structure of a bbolt file and returns ErrDamaged if it is
+// corrupt.
 func checkPages(path string) error {
-	f, err := os.Open(path) //nolint:gosec // below our directory
+	f, err := os.Open(path) //nolint:gosec // the path is in the registry's directory
 	if err != nil {
 		return err
 	}
 	info, err := f.Stat()
-	if err == nil && info.Size() > 0 { // an empty one is a new one
+	if err == nil && info.Size() > 0 { // an empty file is a new database
 		err = checkReader(f, info.Size())
 	}
 	if err := errors.Join(err, f.Close()); err != nil {
@@ -84,7 +85,7 @@ func checkReader(r io.ReaderAt, size int64) error {
 	return c.tree(meta.root, nil, nil)
 }
 
-// readMeta finds the meta page that counts.
+// readMeta returns the current meta page.
 func readMeta(r io.ReaderAt) (boltMeta, error) {
 	first, ok := metaAt(r, 0)
 	if ok {
@@ -93,18 +94,18 @@ func readMeta(r io.ReaderAt) (boltMeta, error) {
 		}
 		return first, nil
 	}
-	for size := int64(1024); size <= 1024<<14; size *= 2 { // as bbolt looks for it
+	for size := int64(1024); size <= 1024<<14; size *= 2 { // the page sizes that bbolt tries
 		if second, ok := metaAt(r, size); ok && second.pageSize == uint64(size) {
 			return second, nil
 		}
 	}
-	return boltMeta{}, fmt.Errorf("%w: no meta page is good", errPages)
+	return boltMeta{}, fmt.Errorf("%w: no valid meta page", errPages)
 }
 
 // hasBothMetaPages reports whether both meta pages of a file are valid. If the
 // newer one is not, bbolt silently falls back to the transaction before it.
 func hasBothMetaPages(path string) bool {
-	f, err := os.Open(path) //nolint:gosec // below our directory
+	f, err := os.Open(path) //nolint:gosec // the path is in the registry's directory
 	if err != nil {
 		return false
 	}
@@ -133,7 +134,7 @@ func metaAt(r io.ReaderAt, at int64) (m boltMeta, ok bool) {
 	return m, ok
 }
 
-// page reads a page with all that overflows it, once.
+// page reads a page and its overflow pages. It fails if any of them was visited before.
 func (c *pageChecker) page(id uint64) ([]byte, error) {
 	if id < 2 || id >= c.meta.pages {
 		return nil, fmt.Errorf("%w: there is no page %d", errPages, id)
@@ -145,11 +146,11 @@ func (c *pageChecker) page(id uint64) ([]byte, error) {
 	}
 	count := uint64(native.Uint32(header[12:])) + 1
 	if native.Uint64(header[:]) != id || count > c.meta.pages-id {
-		return nil, fmt.Errorf("%w: page %d has the header of another", errPages, id)
+		return nil, fmt.Errorf("%w: page %d has an invalid header", errPages, id)
 	}
 	for i := id; i < id+count; i++ {
 		if c.seen[i] {
-			return nil, fmt.Errorf("%w: page %d is in two places", errPages, i)
+			return nil, fmt.Errorf("%w: page %d is referenced twice", errPages, i)
 		}
 		c.seen[i] = true
 	}
@@ -170,7 +171,7 @@ func (c *pageChecker) freelist(id uint64) error {
 		count, from = native.Uint64(page[from:]), from+8
 	}
 	if native.Uint16(page[8:]) != freelistPage || count > (uint64(len(page))-from)/8 {
-		return fmt.Errorf("%w: page %d is no list of free pages", errPages, id)
+		return fmt.Errorf("%w: page %d is not a valid freelist", errPages, id)
 	}
 	last := uint64(1)
 	for i := range count {
@@ -183,8 +184,8 @@ func (c *pageChecker) freelist(id uint64) error {
 	return nil
 }
 
-// tree checks a page and what is below it. Its keys are not below min and
-// below max; nil: no bound.
+// tree checks a page and its descendants. Their keys must be in [low, high); a nil
+// bound is open.
 func (c *pageChecker) tree(id uint64, low, high []byte) error {
 	c.depth++
 	defer func() { c.depth-- }()
@@ -201,7 +202,7 @@ func (c *pageChecker) tree(id uint64, low, high []byte) error {
 	case leafPage:
 		return c.leaf(id, page, low, high)
 	default:
-		return fmt.Errorf("%w: page %d is of no known kind", errPages, id)
+		return fmt.Errorf("%w: page %d has an unknown type", errPages, id)
 	}
 }
 
@@ -278,7 +279,8 @@ func (c *pageChecker) bucket(value []byte) error {
 	return c.leaf(0, inline, nil, nil)
 }
 
-// keysOf returns the keys of a page whose elements say where they are.
+// keysOf returns the keys of a page. element decodes the offset and sizes of one
+// element.
 func keysOf(page []byte, count int, element func([]byte) (pos, key, value uint64)) ([][]byte, error) {
 	if pageHeader+elementSize*count > len(page) {
 		return nil, fmt.Errorf("%w: %d elements", errPages, count)
@@ -288,7 +290,7 @@ func keysOf(page []byte, count int, element func([]byte) (pos, key, value uint64
 		at := uint64(pageHeader + elementSize*i)
 		pos, key, value := element(page[at : at+elementSize])
 		if pos < uint64(elementSize*(count-i)) || at+pos+key+value > uint64(len(page)) || key == 0 {
-			return nil, fmt.Errorf("%w: element %d is outside", errPages, i)
+			return nil, fmt.Errorf("%w: element %d is out of bounds", errPages, i)
 		}
 		keys[i] = page[at+pos : at+pos+key]
 	}

@@ -11,8 +11,8 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// sample is a bbolt file with all there is: branch pages, overflow pages,
-// buckets inline and not, free pages.
+// sample returns a bbolt file with every structure: branch pages, overflow pages,
+// inline and regular buckets, and free pages.
 func sample(tb testing.TB, keepFreelist bool) []byte {
 	tb.Helper()
 	path := filepath.Join(tb.TempDir(), "sample.db")
@@ -59,8 +59,8 @@ func sample(tb testing.TB, keepFreelist bool) []byte {
 	return b
 }
 
-// readAll opens a file that passed and reads it to its end: bbolt would panic
-// in one of its goroutines, which ends the test.
+// readAll reads all of a file that passed validation. On a damaged file bbolt would
+// panic and end the test.
 func readAll(tb testing.TB, path string) {
 	tb.Helper()
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{NoSync: true, NoFreelistSync: true})
@@ -92,7 +92,7 @@ func readAll(tb testing.TB, path string) {
 	}
 }
 
-func TestPagesOfBbolt(t *testing.T) {
+func TestCheckPages(t *testing.T) {
 	for _, keep := range []bool{false, true} {
 		b := sample(t, keep)
 		if err := checkReader(bytes.NewReader(b), int64(len(b))); err != nil {
@@ -105,7 +105,7 @@ func TestPagesOfBbolt(t *testing.T) {
 	}
 }
 
-// Whatever is changed in a file, it is refused or can be used.
+// A randomly damaged file is either refused or usable.
 func TestDamagedPagesNeverReachBbolt(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "damaged.db")
 	rnd := rand.New(rand.NewPCG(1, 2))
@@ -115,11 +115,11 @@ func TestDamagedPagesNeverReachBbolt(t *testing.T) {
 	for range tries {
 		b := bytes.Clone(good)
 		for range 1 + rnd.IntN(3) {
-			at := 2048 + rnd.IntN(len(b)-2048) // behind the meta pages, which have sums
+			at := 2048 + rnd.IntN(len(b)-2048) // after the meta pages, which have checksums
 			switch rnd.IntN(3) {
 			case 0:
 				b[at] ^= 1 << rnd.IntN(8)
-			case 1: // within headers and elements damage does most harm
+			case 1: // damage to headers and elements does the most harm
 				at = at / 1024 * 1024
 				b[at+rnd.IntN(64)] = byte(rnd.IntN(256))
 			case 2:

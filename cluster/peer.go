@@ -11,9 +11,9 @@ import (
 )
 
 // Raft credits a vote or an acknowledgement to the voter that it meant to reach,
-// whoever sent it. A node that lost its disk has the same name and address but a
-// new voter ID, and must not answer for a log that it no longer has. So every raft
-// connection is dialed for one voter ID, which is verified before use.
+// regardless of the actual sender. A node that lost its disk has the same name and
+// address but a new voter ID, and must not answer for a log that it no longer has. So
+// every raft connection is dialed for one voter ID, which is verified before use.
 
 var errWrongPeer = errors.New("cluster: unexpected raft peer")
 
@@ -58,7 +58,7 @@ func (t voterTransport) TimeoutNow(id raft.ServerID, at raft.ServerAddress, req 
 // dialVoter opens a raft connection and verifies the peer with a greeting, which
 // nodes of every version answer. The order matters: if the peer is replaced
 // between the two steps, the raft connection has ended with the former process.
-func (l *layer) dialVoter(ctx context.Context, address, node, voter string) (net.Conn, error) {
+func (l *streamLayer) dialVoter(ctx context.Context, address, node, voter string) (net.Conn, error) {
 	c, err := l.dial(ctx, address, node, raftTraffic)
 	if err != nil {
 		return nil, err
@@ -86,6 +86,6 @@ func (l *layer) dialVoter(ctx context.Context, address, node, voter string) (net
 // nodes do not verify the voter ID, so a node with an empty log refuses them until
 // a leader has registered it.
 func (n *Node) acceptsRaftFrom(node string) bool {
-	peer, _ := n.book.node(node)
+	peer, _ := n.addressBook.node(node)
 	return peer.Version >= tableVersion || n.self.Load() != nil || n.raft.LastIndex() > 0
 }

@@ -10,8 +10,8 @@ import (
 func TestWipedVoterHasNoVote(t *testing.T) { simulate(t, testWipedVoterHasNoVote) }
 
 func testWipedVoterHasNoVote(t *testing.T) {
-	sites := startCluster(t, 3)
-	intact, others := leaderOf(t, sites)
+	nodes := startCluster(t, 3)
+	intact, others := leaderOf(t, nodes)
 	wiped, stale := others[0], others[1]
 	stale.stop(t)
 	createRooms(t, intact.Node, 0, 1)
@@ -22,16 +22,16 @@ func testWipedVoterHasNoVote(t *testing.T) {
 	intact.stop(t)
 	wiped.stop(t)
 	wiped.dir = t.TempDir()
-	wiped.start(t, together(sites, 3))
-	stale.start(t, together(sites, 3))
-	time.Sleep(10 * electionTime)
+	wiped.start(t, joining(nodes, 3))
+	stale.start(t, joining(nodes, 3))
+	time.Sleep(10 * electionTimeout)
 	if leader := stale.Status().Leader; leader != "" {
 		t.Errorf("got leader %s, want none until %s is back", leader, intact.name)
 	}
-	intact.start(t, together(sites, 3))
-	eventually(t, "the wiped node votes again", wiped.votes)
-	awaitVoters(t, sites, 3)
-	for _, s := range sites {
+	intact.start(t, joining(nodes, 3))
+	eventually(t, "the wiped node votes again", wiped.isVoter)
+	awaitVoters(t, nodes, 3)
+	for _, s := range nodes {
 		wantRooms(t, s.Node, 1)
 		if _, ok := s.Revocation(revocation.ID); !ok {
 			t.Errorf("%s lost the revocation", s.name)
@@ -42,10 +42,10 @@ func testWipedVoterHasNoVote(t *testing.T) {
 func TestEmptyNodeRefusesOldDialers(t *testing.T) { simulate(t, testEmptyNodeRefusesOldDialers) }
 
 func testEmptyNodeRefusesOldDialers(t *testing.T) {
-	s := newSite(t, 1)
-	s.start(t, together([]*site{s}, 3))
-	s.book.note(greeting{Node: "old", Voter: "a", Version: 1, Time: time.Now()})
-	s.book.note(greeting{Node: "new", Voter: "b", Version: 2, Time: time.Now()})
+	s := newTestNode(t, 1)
+	s.start(t, joining([]*testNode{s}, 3))
+	s.addressBook.add(greeting{Node: "old", Voter: "a", Version: 1, Time: time.Now()})
+	s.addressBook.add(greeting{Node: "new", Voter: "b", Version: 2, Time: time.Now()})
 	for node, want := range map[string]bool{"old": false, "unknown": false, "new": true} {
 		if got := s.acceptsRaftFrom(node); got != want {
 			t.Errorf("%s: got %t, want %t", node, got, want)

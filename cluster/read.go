@@ -7,15 +7,16 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// Reads are local: what this node has applied. They wait for nothing.
+// Reads use the state that this node has applied, and never block.
 
-// Room is one room.
+// Room returns the named room and reports whether it exists.
 func (n *Node) Room(name string) (room Room, ok bool) {
 	n.read(func(tx *bbolt.Tx) { room, ok = get[Room](tx.Bucket(roomBucket), name) })
 	return room, ok
 }
 
-// Rooms lists up to limit rooms by name, those that come after a name. 0: all.
+// Rooms returns up to limit rooms whose names sort after the given one, in name order.
+// A limit of 0 means all.
 func (n *Node) Rooms(after string, limit int) (list []Room) {
 	n.read(func(tx *bbolt.Tx) { list = scan[Room](tx.Bucket(roomBucket), "", after, limit, nil) })
 	return list
@@ -38,7 +39,7 @@ func (n *Node) RevocationsAfter(after string, limit int) (list []Revocation) {
 // copy up to date.
 func (n *Node) Revocations() []Revocation { return n.RevocationsAfter("", 0) }
 
-// Keys lists the keys of a use that have not expired, oldest first.
+// Keys returns the unexpired keys for a use, oldest first.
 func (n *Node) Keys(use string) []Key {
 	now := time.Now()
 	var list []Key
@@ -51,13 +52,13 @@ func (n *Node) Keys(use string) []Key {
 	return list
 }
 
-// Members lists the nodes, by name.
+// Members returns all members, sorted by name.
 func (n *Node) Members() []Member {
 	return slices.Clone(*n.machine.members.Load())
 }
 
-// Self is this node as it joined. That changes when it was taken for dead and
-// has joined again; before it has joined, its incarnation is 0.
+// Self returns this node's member record. Its incarnation is 0 before the node has
+// joined, and changes if the node is marked dead and rejoins.
 func (n *Node) Self() Member {
 	if m := n.self.Load(); m != nil {
 		return *m
@@ -65,12 +66,12 @@ func (n *Node) Self() Member {
 	return n.asMember()
 }
 
-// Owner is the node that has a room. false: nobody has it, or whoever had it
-// is gone.
+// Owner returns the owner of a room. It returns false if the room has no owner, or if
+// the owner is dead, removed or restarted.
 func (n *Node) Owner(room string) (owner Owner, ok bool) {
 	n.read(func(tx *bbolt.Tx) {
 		if owner, ok = get[Owner](tx.Bucket(ownerBucket), room); ok {
-			ok = (&txn{tx: tx}).holds(owner)
+			ok = (&txn{tx: tx}).isValidOwner(owner)
 		}
 	})
 	return owner, ok

@@ -7,14 +7,14 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// The first byte of every value says what the rest is.
+// The first byte of every stored value identifies its format.
 const (
 	recordFormat = 1 // JSON
-	packedFormat = 2 // fields one after the other, see pack.go
+	packedFormat = 2 // packed fields; see pack.go
 )
 
-// get reads a record. What is in another format counts as absent: the schema
-// keeps files with such records out.
+// get reads a record. A record in an unknown format counts as absent; the schema check
+// rejects files that contain any.
 func get[T any](b *bbolt.Bucket, name string) (v T, ok bool) {
 	return decodeRecord[T](b.Get([]byte(name)))
 }
@@ -33,8 +33,8 @@ func decodeRecord[T any](value []byte) (v T, ok bool) {
 	return v, err == nil
 }
 
-// put writes a record. It fails on what JSON cannot say, before it changes
-// anything, and on names that are no keys.
+// put writes a record. It fails without changing anything if v cannot be encoded or
+// name is not a valid key.
 func put(b *bbolt.Bucket, name string, v any) error {
 	if p, ok := v.(packed); ok {
 		return b.Put([]byte(name), p.pack([]byte{packedFormat}))
@@ -46,7 +46,7 @@ func put(b *bbolt.Bucket, name string, v any) error {
 	return b.Put([]byte(name), append([]byte{recordFormat}, text...))
 }
 
-// all reads a whole bucket, by name.
+// all returns every record of a bucket in key order.
 func all[T any](b *bbolt.Bucket) []T { return scan[T](b, "", "", 0, nil) }
 
 // scan returns up to limit records whose keys start with prefix and sort after

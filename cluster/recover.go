@@ -13,42 +13,42 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// lostEntries is more than the other nodes can have decided without this one
-// hearing of it: epochs and revisions go on behind it.
+// lostEntries exceeds the number of entries that other nodes can have committed without
+// this node's knowledge. Recovery advances epochs and revisions by this much.
 const lostEntries = 1000
 
-// Recover makes a cluster of its own from what one node knows, after most of the
-// voters were lost for good. What they decided and this node has not heard of is
-// lost with them. No node may run in the directory. Those that come back all the
-// same are refused, since it is another cluster now: they join with an empty
-// directory.
+// Recover turns the registry in dir into a new single-node cluster after a majority of
+// the voters was permanently lost. Committed writes that this node never received are
+// lost. No node may be running in dir. The cluster gets a new ID, so former members are
+// refused and must rejoin with an empty directory.
 func Recover(dir string) error {
-	return found(dir, func(n *Node, store *snapshots) (begun beginning, err error) {
+	return rebuildCluster(dir, func(n *Node, store *snapshots) (base recoveryBase, err error) {
 		newest, err := n.restore(store)
 		if err != nil {
-			return begun, err
+			return base, err
 		}
 		voter, err := n.store.Get(voterKey)
 		if err != nil {
-			return begun, fmt.Errorf("%w: no registry was there", ErrNotFound)
+			return base, fmt.Errorf("%w: the directory holds no registry", ErrNotFound)
 		}
 		if err := n.store.check(string(voter), newest, true); err != nil {
-			return begun, err
+			return base, err
 		}
-		begun.voter = string(voter)
-		begun.last, begun.term, err = n.replayAll(newest)
-		return begun, err
+		base.voter = string(voter)
+		base.last, base.term, err = n.replayAll(newest)
+		return base, err
 	})
 }
 
-// beginning is what a cluster of one node goes on from.
-type beginning struct {
+// recoveryBase is the point from which a recovered single-node cluster continues.
+type recoveryBase struct {
 	voter      string
-	last, term uint64 // of the log that ends there
+	last, term uint64 // index and term of the last entry of the old log
 }
 
-// found makes a cluster of one node of what source has put into a registry.
-func found(dir string, source func(*Node, *snapshots) (beginning, error)) (err error) {
+// rebuildCluster opens the registry in dir, calls source to load its state, and makes
+// that state a new single-node cluster.
+func rebuildCluster(dir string, source func(*Node, *snapshots) (recoveryBase, error)) (err error) {
 	n := &Node{log: slog.New(slog.DiscardHandler)}
 	if n.store, err = openLogStore(filepath.Join(dir, logFile), nil); err != nil {
 		return fmt.Errorf("recover: %w", err)
@@ -66,30 +66,30 @@ func found(dir string, source func(*Node, *snapshots) (beginning, error)) (err e
 	if err != nil {
 		return err
 	}
-	begun, err := source(n, &snapshots{FileSnapshotStore: files, bad: map[string]bool{}})
+	base, err := source(n, &snapshots{FileSnapshotStore: files, bad: map[string]bool{}})
 	if err != nil {
 		return err
 	}
-	alone := &raft.Log{Index: begun.last + lostEntries + 1, Term: begun.term + 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(justMe(begun.voter))}
-	if err := n.machine.raise(begun.voter, alone.Index-1); err != nil {
+	config := &raft.Log{Index: base.last + lostEntries + 1, Term: base.term + 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(singleVoterConfig(base.voter))}
+	if err := n.machine.advance(base.voter, config.Index-1); err != nil {
 		return err
 	}
-	// The term goes first: a snapshot of a later one would be taken for damage.
-	if err := n.store.SetUint64(termKey, alone.Term); err != nil {
+	// Store the term first, because a snapshot with a later term counts as damage.
+	if err := n.store.SetUint64(termKey, config.Term); err != nil {
 		return err
 	}
-	if err := n.machine.save(files, alone, begun.voter); err != nil {
+	if err := n.machine.save(files, config, base.voter); err != nil {
 		return err
 	}
-	return n.store.restart(alone, strings.ToLower(rand.Text()))
+	return n.store.restart(config, strings.ToLower(rand.Text()))
 }
 
-func justMe(voter string) raft.Configuration {
+func singleVoterConfig(voter string) raft.Configuration {
 	return raft.Configuration{Servers: []raft.Server{{Suffrage: raft.Voter, ID: raft.ServerID(voter), Address: raft.ServerAddress(voter)}}}
 }
 
-// replayAll applies the whole log, also what nobody knows to be decided: it may
-// have been answered.
+// replayAll applies the whole log and returns its last index and term. It includes
+// entries that are not known to be committed, because they may have been acknowledged.
 func (n *Node) replayAll(newest *raft.SnapshotMeta) (last, term uint64, err error) {
 	if newest != nil {
 		last, term = newest.Index, newest.Term
@@ -109,16 +109,17 @@ func (n *Node) replayAll(newest *raft.SnapshotMeta) (last, term uint64, err erro
 		}
 	}
 	if last == 0 {
-		return 0, 0, fmt.Errorf("%w: this node never had a vote, and keeps nothing on disk", ErrNotFound)
+		return 0, 0, fmt.Errorf("%w: this node was never a voter and has no stored state", ErrNotFound)
 	}
 	return last, term, nil
 }
 
-// raise brings the state to a later entry, with no node but this one.
-func (m *machine) raise(voter string, index uint64) error {
-	m.turn.Lock()
-	defer m.turn.Unlock()
-	err := m.park(func(tx *bbolt.Tx) error {
+// advance sets the applied index, removes all members except voter, and raises every
+// owner's epoch by lostEntries.
+func (m *machine) advance(voter string, index uint64) error {
+	m.applyMu.Lock()
+	defer m.applyMu.Unlock()
+	err := m.updateWithRetry(func(tx *bbolt.Tx) error {
 		nodes, owners := tx.Bucket(nodeBucket), tx.Bucket(ownerBucket)
 		for _, member := range all[Member](nodes) {
 			if member.Voter != voter {
@@ -137,15 +138,15 @@ func (m *machine) raise(voter string, index uint64) error {
 	})
 	if err == nil {
 		m.applied.Store(index)
-		m.handed = index
+		m.raftIndex = index
 	}
 	return err
 }
 
-// save makes a snapshot of the state, from which a log goes on with that entry.
+// save writes a snapshot of the state that ends just before the entry next.
 func (m *machine) save(files raft.SnapshotStore, next *raft.Log, voter string) error {
-	_, nowhere := raft.NewInmemTransport("") // it only says how addresses are written
-	sink, err := files.Create(1, next.Index-1, next.Term, justMe(voter), next.Index-1, nowhere)
+	_, transport := raft.NewInmemTransport("") // only used to encode addresses
+	sink, err := files.Create(1, next.Index-1, next.Term, singleVoterConfig(voter), next.Index-1, transport)
 	if err != nil {
 		return err
 	}
@@ -157,7 +158,7 @@ func (m *machine) save(files raft.SnapshotStore, next *raft.Log, voter string) e
 	return s.Persist(sink)
 }
 
-// restart leaves one entry in the log, which belongs to another cluster then.
+// restart replaces the log with the single entry first and stores a new cluster ID.
 func (s *logStore) restart(first *raft.Log, cluster string) error {
 	return s.update(func(tx *bbolt.Tx) error {
 		log := tx.Bucket(logBucket)

@@ -11,53 +11,54 @@ import (
 func TestRecover(t *testing.T) { simulate(t, testRecover) }
 
 func testRecover(t *testing.T) {
-	sites := startCluster(t, 3)
-	createRooms(t, sites[0].Node, 0, 5)
-	before, _ := claimSoon(t, sites[1], "room")
-	if err := sites[0].Sync(t.Context()); err != nil {
+	nodes := startCluster(t, 3)
+	createRooms(t, nodes[0].Node, 0, 5)
+	before, _ := claimWithRetry(t, nodes[1], "room")
+	if err := nodes[0].Sync(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	old := sites[0].Status().ID
-	if err := Recover(sites[0].dir); !errors.Is(err, ErrInUse) {
+	old := nodes[0].Status().ID
+	if err := Recover(nodes[0].dir); !errors.Is(err, ErrInUse) {
 		t.Errorf("while it runs: got %v, want ErrInUse", err)
 	}
-	for _, s := range sites {
+	for _, s := range nodes {
 		s.stop(t)
 	}
-	if err := Recover(sites[0].dir); err != nil {
+	if err := Recover(nodes[0].dir); err != nil {
 		t.Fatal(err)
 	}
-	n := open(t, sites[0].dir) // and it needs no port any more
+	n := open(t, nodes[0].dir) // the node no longer needs a cluster port
 	wantRooms(t, n, 5)
 	if st := n.Status(); st.ID == old || len(st.Voters) != 1 || len(n.Members()) != 1 {
-		t.Errorf("got %+v with members %+v, want another cluster of this one", st, n.Members())
+		t.Errorf("got %+v with members %+v, want a new single-node cluster", st, n.Members())
 	}
 	after := claim(t, n, "room", n.Self())
 	other := claim(t, n, "other", n.Self())
 	if after.Epoch <= before.Epoch+lostEntries || other.Epoch <= before.Epoch+lostEntries {
-		t.Errorf("got epochs %d and %d, want them far behind %d", after.Epoch, other.Epoch, before.Epoch)
+		t.Errorf("got epochs %d and %d, want them far above %d", after.Epoch, other.Epoch, before.Epoch)
 	}
-	shut(t, n)
-	// The others come back, and have a majority. It is not theirs.
-	for _, s := range sites {
-		s.start(t, together(sites, 3))
+	closeNode(t, n)
+	// The other nodes return with a majority of the old cluster. The recovered node
+	// must ignore them.
+	for _, s := range nodes {
+		s.start(t, joining(nodes, 3))
 	}
-	for _, s := range sites {
+	for _, s := range nodes {
 		s.awaitReady(t)
 	}
-	claimSoon(t, sites[1], "late")
-	if got := sites[0].Status(); got.ID == old || len(got.Voters) != 1 {
-		t.Errorf("got %+v, want it to stay by itself", got)
+	claimWithRetry(t, nodes[1], "late")
+	if got := nodes[0].Status(); got.ID == old || len(got.Voters) != 1 {
+		t.Errorf("got %+v, want it to remain a single-node cluster", got)
 	}
-	if _, ok := sites[0].Owner("late"); ok {
-		t.Error("it listens to the other cluster")
+	if _, ok := nodes[0].Owner("late"); ok {
+		t.Error("the recovered node replicates the old cluster")
 	}
 	if err := Recover(t.TempDir()); !errors.Is(err, ErrNotFound) {
-		t.Errorf("nothing there: got %v, want ErrNotFound", err)
+		t.Errorf("empty directory: got %v, want ErrNotFound", err)
 	}
 }
 
-// A backup of a node that runs is a cluster of its own elsewhere.
+// A backup of a running node restores as a separate cluster.
 func TestRestore(t *testing.T) {
 	t.Parallel()
 	n := open(t, t.TempDir())
@@ -71,7 +72,7 @@ func TestRestore(t *testing.T) {
 	createRooms(t, n, 5, 1)
 	dir := filepath.Join(t.TempDir(), "registry")
 	if err := Restore(dir, bytes.NewReader(backup.Bytes()[:backup.Len()/2])); err == nil {
-		t.Error("half a backup was taken")
+		t.Error("half a backup was accepted")
 	}
 	if err := Restore(dir, &backup); err != nil {
 		t.Fatal(err)
@@ -82,9 +83,9 @@ func TestRestore(t *testing.T) {
 		t.Errorf("got %+v with %+v, want another cluster", other.Status(), other.Members())
 	}
 	if after := claim(t, other, "room", other.Self()); after.Epoch <= before.Epoch {
-		t.Errorf("got epoch %d, want one behind %d", after.Epoch, before.Epoch)
+		t.Errorf("got epoch %d, want more than %d", after.Epoch, before.Epoch)
 	}
-	shut(t, other)
+	closeNode(t, other)
 	if err := Restore(dir, bytes.NewReader(nil)); !errors.Is(err, ErrConflict) {
 		t.Errorf("over a registry: got %v, want ErrConflict", err)
 	}

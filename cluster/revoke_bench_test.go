@@ -22,8 +22,8 @@ func cpuTime(b *testing.B) time.Duration {
 // CPU of 400.
 func BenchmarkRevocationGrowth(b *testing.B) {
 	cost := func(count int) time.Duration {
-		n := open(b, b.TempDir(), quiet)
-		defer shut(b, n)
+		n := open(b, b.TempDir(), discardLog)
+		defer closeNode(b, n)
 		start := cpuTime(b)
 		for i := range count {
 			if _, err := n.Revoke(b.Context(), Request{}, Revocation{Identity: strconv.Itoa(i), Expires: time.Now().Add(time.Hour)}); err != nil {

@@ -2,23 +2,23 @@ package cluster
 
 import "time"
 
-// Room is what the registry keeps of a room: what its owner decided about it.
-// What happens in it is known to the node that serves it.
+// Room holds the persistent settings of a room. Its live state is on the node that
+// serves it.
 type Room struct {
 	Name     string
-	Created  time.Time // set by CreateRoom, UTC; no two rooms have the same
-	Revision uint64    // changes with every change of the room; never 0 of a room that is there
+	Created  time.Time // set by CreateRoom, in UTC; unique among rooms
+	Revision uint64    // changes with every update; never 0 in a stored room
 
-	Wait            bool     // viewers may come before the publisher
-	Replace         bool     // a second publisher takes over even from a live one
-	Locked          bool     // nobody may join
-	Record          bool     // record what is published
-	Program         string   // the publication that was chosen for the program; "": by rule
-	MaxPublications int      // 0: the node's default
-	MaxViewers      int      // 0: the node's default
-	History         int      // messages kept for those who come later; 0: the node's default, -1: none
-	PasswordHash    string   // argon2id in PHC form; "": no password
-	Members         []string // identities that are asked for no password, sorted, no doubles
+	Wait            bool     // viewers may connect before the publisher
+	Replace         bool     // a new publisher replaces even a live one
+	Locked          bool     // joining is refused
+	Record          bool     // publications are recorded
+	Program         string   // the publication selected as the program; empty selects automatically
+	MaxPublications int      // 0 selects the node's default
+	MaxViewers      int      // 0 selects the node's default
+	History         int      // messages kept for late joiners; 0 selects the node's default, -1 keeps none
+	PasswordHash    string   // argon2id in PHC format; empty if there is no password
+	Members         []string // identities that need no password; sorted and unique
 
 	// Setting any of these fails with ErrUpgrade until Node.Upgraded.
 	Public      bool     `json:",omitempty"` // viewers need no token
@@ -29,22 +29,21 @@ type Room struct {
 // hasV2Fields reports whether r uses a field that command version 1 lacks.
 func (r Room) hasV2Fields() bool { return r.Public || r.Guests != nil || r.MemberProof != "" }
 
-// Revocation ends tokens before their time. Every field that is not empty must
-// fit for a token to be revoked by it; at least one is set.
+// Revocation invalidates tokens before they expire. A token is revoked if it matches
+// every non-empty one of TokenID, Identity, Room and Before. At least one must be set.
 type Revocation struct {
-	ID       string    // made by Revoke
-	TokenID  string    // of one token (jti)
-	Identity string    // of all tokens of somebody
-	Room     string    // only in this room
-	Before   time.Time // only tokens issued before; zero: all
-	Expires  time.Time // when no token can be left that it is about
+	ID       string    // assigned by Revoke
+	TokenID  string    // matches one token by its jti claim
+	Identity string    // matches all tokens of this identity
+	Room     string    // matches only in this room
+	Before   time.Time // matches tokens issued before this time; zero matches all
+	Expires  time.Time // when all matching tokens have expired
 }
 
-// Key is a secret that the nodes share, such as the one that signs the tokens
-// of those who joined.
+// Key is a secret that the nodes share, such as the key that signs room tokens.
 type Key struct {
 	ID      string
-	Use     string // what it is for, such as "room-token"
+	Use     string // its purpose, such as "room-token"
 	Secret  []byte
 	Created time.Time
 	Expires time.Time // zero: never

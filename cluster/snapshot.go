@@ -11,22 +11,22 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// snapshot is the state as it was when it was made: a read transaction.
+// snapshot is a point-in-time view of the state, held as a read transaction.
 type snapshot struct {
 	m  *machine
 	f  *stateFile
 	tx *bbolt.Tx
 }
 
-// Snapshot implements raft.FSM. It takes microseconds: the copy is made while
-// commands go on.
+// Snapshot implements raft.FSM. It takes microseconds, because Persist copies the data
+// while commands continue to be applied.
 func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
-	m.turn.Lock()
-	defer m.turn.Unlock()
-	if m.applied.Load() > m.handed { // raft would give it an index that is too low
-		return nil, errAhead
+	m.applyMu.Lock()
+	defer m.applyMu.Unlock()
+	if m.applied.Load() > m.raftIndex { // raft would label the snapshot with too low an index
+		return nil, errStateAhead
 	}
-	if m.stopped { // raft believes that it has what was left out
+	if m.stopped { // raft assumes that the skipped entries were applied
 		return nil, errPoisoned
 	}
 	f := m.acquire()
@@ -52,41 +52,41 @@ func (s *snapshot) Release() {
 	}
 }
 
-var errAhead = errors.New("cluster: the state is ahead of the log of this node")
+var errStateAhead = errors.New("cluster: the state is ahead of the log of this node")
 
 // Restore implements raft.FSM.
 func (m *machine) Restore(from io.ReadCloser) error {
 	applied, err := m.replace(from)
 	if err == nil {
-		m.turn.Lock()
-		defer m.turn.Unlock()
-		m.handed = applied
+		m.applyMu.Lock()
+		defer m.applyMu.Unlock()
+		m.raftIndex = applied
 	}
 	return err
 }
 
-// adopt takes a state that did not come from raft.
+// adopt installs a state that did not come from raft.
 func (m *machine) adopt(from io.Reader) error {
 	_, err := m.replace(from)
 	return err
 }
 
-// replace takes a state, and returns up to which entry it goes: a new file beside
-// the old one, checked page by page before it takes its place. After an error
-// everything is as before, and likewise when the old one is newer. Commands go on
-// until it is whole: it may come from afar.
+// replace installs the state read from from and returns its applied index. It writes a
+// new file and validates every page before it switches over. The current state stays in
+// place after an error, or if it is newer. Commands continue to be applied during the
+// transfer, which may be slow.
 func (m *machine) replace(from io.Reader) (applied uint64, err error) {
 	path := m.nextPath()
 	db, err := writeState(path, from)
 	if err != nil {
-		return 0, errors.Join(err, removeIfThere(path))
+		return 0, errors.Join(err, removeIfExists(path))
 	}
 	err = db.View(func(tx *bbolt.Tx) error {
 		applied = getUint(tx, appliedKey)
 		return nil
 	})
-	m.turn.Lock()
-	defer m.turn.Unlock()
+	m.applyMu.Lock()
+	defer m.applyMu.Unlock()
 	if err != nil || applied < m.applied.Load() {
 		return applied, errors.Join(err, db.Close(), os.Remove(path))
 	}
@@ -94,15 +94,15 @@ func (m *machine) replace(from io.Reader) (applied uint64, err error) {
 	old := m.current
 	m.current = &stateFile{db: db, refs: 1}
 	m.mu.Unlock()
-	m.readLists()
-	m.tell([]Change{{Kind: Reloaded, Index: applied}})
+	m.reloadLists()
+	m.notify([]Change{{Kind: Reloaded, Index: applied}})
 	m.applied.Store(applied)
-	m.progress.step()
+	m.progress.broadcast()
 	return applied, m.release(old)
 }
 
 func writeState(path string, from io.Reader) (*bbolt.DB, error) {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600) //nolint:gosec // below our directory
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600) //nolint:gosec // the path is in the registry's directory
 	if err != nil {
 		return nil, err
 	}
@@ -119,7 +119,7 @@ func writeState(path string, from io.Reader) (*bbolt.DB, error) {
 	}
 	err = checkState(db)
 	if err == nil {
-		err = prepareState(db) // what is written from now on has the present schema
+		err = prepareState(db) // later writes use the current schema
 	}
 	if err != nil {
 		return nil, errors.Join(err, db.Close())
@@ -127,7 +127,7 @@ func writeState(path string, from io.Reader) (*bbolt.DB, error) {
 	return db, nil
 }
 
-// checkState refuses what a newer version wrote.
+// checkState rejects a state that lacks a bucket or has an unsupported schema.
 func checkState(db *bbolt.DB) error {
 	err := db.View(func(tx *bbolt.Tx) error {
 		for _, name := range baseBuckets() {
@@ -143,7 +143,7 @@ func checkState(db *bbolt.DB) error {
 	return err
 }
 
-func removeIfThere(path string) error {
+func removeIfExists(path string) error {
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}

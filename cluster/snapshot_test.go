@@ -35,7 +35,7 @@ func persist(tb testing.TB, m *machine) []byte {
 	return s.Bytes()
 }
 
-func TestSnapshotIsOfOneMoment(t *testing.T) {
+func TestSnapshotIsPointInTime(t *testing.T) {
 	m := newMachine(t, nil)
 	applied(t, m, entry(t, 1, 0, createRoom, Request{}, roomBody{Room: Room{Name: "a"}}))
 	snap, err := m.Snapshot()
@@ -57,9 +57,9 @@ func TestSnapshotIsOfOneMoment(t *testing.T) {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 	if len(changes) != 1 || changes[0].Kind != Reloaded || other.applied.Load() != 1 {
-		t.Errorf("got %+v at %d, want to be told to read anew", changes, other.applied.Load())
+		t.Errorf("got %+v at %d, want one Reloaded change at 1", changes, other.applied.Load())
 	}
-	// A snapshot under way keeps its file when another takes its place.
+	// A snapshot in progress keeps its file when the state is replaced.
 	applied(t, other, entry(t, 3, 0, createRoom, Request{}, roomBody{Room: Room{Name: "b"}}))
 	want = dump(t, other)
 	if err := m.Restore(io.NopCloser(bytes.NewReader(persist(t, other)))); err != nil {
@@ -71,9 +71,9 @@ func TestSnapshotIsOfOneMoment(t *testing.T) {
 	}
 }
 
-// Entries and snapshots come from raft and from the feed: whatever is there
-// already changes nothing.
-func TestWhatIsKnownChangesNothing(t *testing.T) {
+// Entries and snapshots arrive from both raft and the feed. Those that are already
+// applied change nothing.
+func TestAppliedEntriesAreSkipped(t *testing.T) {
 	var changes []Change
 	m := newMachine(t, func(c Change) { changes = append(changes, c) })
 	logs := []*raft.Log{
@@ -84,19 +84,19 @@ func TestWhatIsKnownChangesNothing(t *testing.T) {
 	applied(t, m, logs[0])
 	old := persist(t, m)
 	m.catchUp(logs[:2])
-	if _, err := m.Snapshot(); !errors.Is(err, errAhead) {
-		t.Errorf("a snapshot of more than raft knows: got %v, want errAhead", err)
+	if _, err := m.Snapshot(); !errors.Is(err, errStateAhead) {
+		t.Errorf("snapshot ahead of raft: got %v, want errStateAhead", err)
 	}
 	got := applied(t, m, logs...)
 	if got[0].Code != stopped || got[1].Code != stopped || got[2].Room == nil {
-		t.Errorf("got %+v, want an outcome of the last alone", got)
+		t.Errorf("got %+v, want a result for the last entry only", got)
 	}
 	want := dump(t, m)
 	if err := m.Restore(io.NopCloser(bytes.NewReader(old))); err != nil {
 		t.Fatal(err)
 	}
 	if dump(t, m) != want || len(changes) != 3 {
-		t.Errorf("an old snapshot took its place, or something was told twice: %+v", changes)
+		t.Errorf("an old snapshot replaced the state, or a change was repeated: %+v", changes)
 	}
 }
 
@@ -121,24 +121,24 @@ func TestBadSnapshotChangesNothing(t *testing.T) {
 		"without a bucket":  persist(t, lacking),
 	} {
 		if err := m.Restore(io.NopCloser(bytes.NewReader(b))); err == nil {
-			t.Errorf("a snapshot %s is taken", name)
+			t.Errorf("a snapshot %s was accepted", name)
 		}
 	}
-	if err := m.Restore(io.NopCloser(io.MultiReader(bytes.NewReader(good), failing{}))); !errors.Is(err, io.ErrUnexpectedEOF) {
-		t.Errorf("a snapshot that breaks off: got %v", err)
+	if err := m.Restore(io.NopCloser(io.MultiReader(bytes.NewReader(good), failingReader{}))); !errors.Is(err, io.ErrUnexpectedEOF) {
+		t.Errorf("a truncated snapshot: got %v", err)
 	}
 	if got := dump(t, m); got != want || m.current.db.Path() != path {
 		t.Errorf("it changed: got\n%s\nwant\n%s", got, want)
 	}
 }
 
-type failing struct{}
+type failingReader struct{}
 
-func (failing) Read([]byte) (int, error) { return 0, io.ErrUnexpectedEOF }
+func (failingReader) Read([]byte) (int, error) { return 0, io.ErrUnexpectedEOF }
 
-// TestNoSnapshotAfterAStop: raft believes that an entry was applied which was
-// left out, and would never bring it again.
-func TestNoSnapshotAfterAStop(t *testing.T) {
+// Raft assumes that a skipped entry was applied, and would never deliver it again after
+// a snapshot.
+func TestNoSnapshotAfterSkippedEntry(t *testing.T) {
 	m := newMachine(t, nil)
 	applied(t, m, entry(t, 1, 0, createRoom, Request{}, roomBody{Room: Room{Name: "a"}}))
 	m.fault = func() error { return errors.New("no space") }
@@ -149,12 +149,12 @@ func TestNoSnapshotAfterAStop(t *testing.T) {
 	m.fault = nil
 	if s, err := m.Snapshot(); err == nil {
 		s.Release()
-		t.Error("there is a snapshot of a state that lacks an entry")
+		t.Error("got a snapshot of a state that lacks an entry")
 	}
 }
 
-// While a state comes from another node, commands are applied.
-func TestCommandsWhileAStateComes(t *testing.T) {
+// Commands are applied while a state is being received from another node.
+func TestApplyDuringStateTransfer(t *testing.T) {
 	source, m := newMachine(t, nil), newMachine(t, nil)
 	create := func(i uint64) *raft.Log {
 		return entry(t, i, 0, createRoom, Request{}, roomBody{Room: Room{Name: fmt.Sprint("room", i)}})
@@ -168,14 +168,14 @@ func TestCommandsWhileAStateComes(t *testing.T) {
 		t.Fatal(err)
 	}
 	done := make(chan struct{})
-	go func() { // ends at the latest with the state
+	go func() { // returns at the latest when the transfer ends
 		defer close(done)
 		m.ApplyBatch([]*raft.Log{create(1)})
 	}()
 	select {
 	case <-done:
 	case <-time.After(10 * time.Second):
-		t.Error("a command waits for the state")
+		t.Error("a command blocked on the state transfer")
 	}
 	if _, err := in.Write(state[1:]); err != nil {
 		t.Fatal(err)

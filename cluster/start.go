@@ -12,7 +12,7 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// start runs raft on what the directory holds.
+// start restores and validates the data in the directory, then starts raft.
 func (n *Node) start(ctx context.Context, cfg Config) error {
 	logger := newRaftLog(cfg.Log)
 	files, err := raft.NewFileSnapshotStoreWithLogger(cfg.Dir, snapshotsKept, logger)
@@ -33,17 +33,17 @@ func (n *Node) start(ctx context.Context, cfg Config) error {
 	if err := n.store.probe(); err != nil {
 		return err
 	}
-	if n.founding, err = newFounding(n.voter, n.store); err != nil {
+	if n.bootstrapState, err = loadBootstrapState(n.voter, n.store); err != nil {
 		return err
 	}
-	// Until raft runs, its waits for the disk are ours.
+	// Until startup is complete, ctx cancels raft's waits for the disk.
 	stopWaiting := context.AfterFunc(ctx, n.store.stop)
 	conf := raftConfig(n.voter, logger)
 	if cfg.Port == nil {
 		_, n.transport = raft.NewInmemTransport(raft.ServerAddress(n.voter))
 	} else {
-		inCompany(conf)
-		n.transport = n.network(logger)
+		useClusterTimeouts(conf)
+		n.transport = n.newRaftTransport(logger)
 	}
 	if cfg.tune != nil {
 		cfg.tune(conf)
@@ -73,27 +73,27 @@ func raftConfig(voter string, logger hclog.Logger) *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(voter)
 	c.Logger = logger
-	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = 2*calm, 2*calm, calm
+	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = 2*singleNodeTimeout, 2*singleNodeTimeout, singleNodeTimeout
 	c.MaxAppendEntries, c.BatchApplyCh = maxBatch, true
 	c.SnapshotThreshold, c.SnapshotInterval, c.TrailingLogs = snapshotThreshold, snapshotInterval, trailingLogs
-	c.NoSnapshotRestoreOnStart = true // done already
+	c.NoSnapshotRestoreOnStart = true // restore has done it
 	c.NoLegacyTelemetry = true
-	c.ShutdownOnRemove = false // it may vote again
+	c.ShutdownOnRemove = false // the node may become a voter again
 	return c
 }
 
-// catchUp waits for leadership and for everything that is in the log, and
-// joins as a new incarnation.
+// catchUp waits until a single node is the leader and has applied its log, then joins
+// as a new incarnation.
 func (n *Node) catchUp(ctx context.Context) error {
-	if err := n.hurry(); err != nil {
+	if err := n.triggerElection(); err != nil {
 		return err
 	}
 	select {
 	case <-n.raft.LeaderCh():
 	case <-ctx.Done():
-		return errors.Join(ctx.Err(), n.failed())
+		return errors.Join(ctx.Err(), n.lastWriteErr())
 	}
-	// Whatever was in the log comes before this entry.
+	// Once this entry is applied, so is the rest of the log.
 	data, err := newCommand(joinNode, Request{}, n.asMember())
 	if err != nil {
 		return err
@@ -109,15 +109,15 @@ func (n *Node) catchUp(ctx context.Context) error {
 	return nil
 }
 
-// hurry has a follower who waits for nobody stand for election at once: it
-// waits for its heartbeat, unless that is shortened.
-func (n *Node) hurry() error {
+// triggerElection makes a sole voter start an election immediately. Raft restarts a
+// follower's timer at zero when the heartbeat timeout is shortened.
+func (n *Node) triggerElection() error {
 	reloaded := n.raft.ReloadableConfig()
 	reloaded.HeartbeatTimeout -= reloaded.HeartbeatTimeout / 4
 	return n.raft.ReloadConfig(reloaded)
 }
 
-// asMember is this node as it joins.
+// asMember returns the member record with which this node joins.
 func (n *Node) asMember() Member {
 	m := Member{Node: n.name, Voter: n.voter, URL: n.url, Version: n.version}
 	if n.port != nil {
@@ -128,25 +128,25 @@ func (n *Node) asMember() Member {
 
 var (
 	voterKey = []byte("SluiceVoter")
-	newKey   = []byte("SluiceNew") // while the node belongs to no cluster yet
+	newKey   = []byte("SluiceNew") // present until the node belongs to a cluster
 )
 
-// identify returns the voter's id, which a new log is given. It is no node
-// name: nodes can be renamed. When alone, the log becomes one of a cluster of
-// this voter, all of it in one write.
+// identify returns the voter ID, and generates one for a new log. The ID is separate
+// from the node name because nodes can be renamed. If alone is set, the same write
+// bootstraps a single-voter cluster.
 func (s *logStore) identify(hasSnapshot, alone bool) (string, error) {
 	voter, err := s.Get(voterKey)
 	if err == nil {
 		return string(voter), s.resume(string(voter), alone)
 	}
 	if hasSnapshot {
-		return "", fmt.Errorf("%w: there are snapshots, and %s is new: it was lost", ErrDamaged, logFile)
+		return "", fmt.Errorf("%w: snapshots exist, but %s was lost", ErrDamaged, logFile)
 	}
 	id := strings.ToLower(rand.Text())
 	err = s.update(func(tx *bbolt.Tx) error {
 		err := tx.Bucket(stableBucket).Put(voterKey, []byte(id))
 		if alone {
-			return errors.Join(err, foundAlone(tx, id))
+			return errors.Join(err, bootstrapAlone(tx, id))
 		}
 		return errors.Join(err, tx.Bucket(stableBucket).Put(newKey, nil))
 	})
@@ -156,7 +156,8 @@ func (s *logStore) identify(hasSnapshot, alone bool) (string, error) {
 	return id, err
 }
 
-// resume looks at what a log says of the cluster that it belongs to.
+// resume loads the cluster ID of an existing log, and completes or undoes an
+// interrupted bootstrap.
 func (s *logStore) resume(voter string, alone bool) error {
 	cluster, err := s.Get(clusterKey)
 	if err == nil {
@@ -164,27 +165,27 @@ func (s *logStore) resume(voter string, alone bool) error {
 		return nil
 	}
 	if _, err := s.Get(newKey); errors.Is(err, errNoKey) {
-		s.clusterID.Store(&voter) // its founder
+		s.clusterID.Store(&voter) // this voter bootstrapped the cluster
 		return nil
 	}
 	if last, err := s.LastIndex(); err != nil || last != 0 {
-		if err == nil { // a founding that only lacked its last step
+		if err == nil { // the bootstrap finished except for storing the cluster ID
 			err = s.setCluster(voter)
 		}
 		return err
 	}
 	return s.update(func(tx *bbolt.Tx) error {
-		// A term without an entry is half a founding: it begins anew.
+		// A term without an entry is left from an incomplete bootstrap. Start over.
 		err := tx.Bucket(stableBucket).Delete(termKey)
 		if alone {
 			s.clusterID.Store(&voter)
-			err = errors.Join(err, tx.Bucket(stableBucket).Delete(newKey), foundAlone(tx, voter))
+			err = errors.Join(err, tx.Bucket(stableBucket).Delete(newKey), bootstrapAlone(tx, voter))
 		}
 		return err
 	})
 }
 
-func foundAlone(tx *bbolt.Tx, id string) error {
-	first := &raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(justMe(id))}
+func bootstrapAlone(tx *bbolt.Tx, id string) error {
+	first := &raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(singleVoterConfig(id))}
 	return errors.Join(tx.Bucket(stableBucket).Put(termKey, indexKey(1)), tx.Bucket(logBucket).Put(indexKey(1), encodeEntry(first)))
 }

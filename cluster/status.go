@@ -6,32 +6,32 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Status is how the registry is, as this node sees it.
+// Status is one node's view of the cluster.
 type Status struct {
-	ID      string   // of the cluster
-	Leader  string   // name of the node that leads; "": none
-	Term    uint64   // of the leader
-	Quorum  bool     // writes are taken
-	Voters  []string // names of the nodes that vote, in order
+	ID      string   // cluster ID
+	Leader  string   // name of the leader; empty if there is none
+	Term    uint64   // current raft term
+	Quorum  bool     // writes are accepted
+	Voters  []string // sorted names of the voters
 	Applied uint64   // index of the last entry applied here
 }
 
-// Status tells how the registry is.
+// Status returns this node's view of the cluster.
 func (n *Node) Status() Status {
 	s := Status{ID: n.store.cluster(), Leader: n.leader(), Term: n.raft.CurrentTerm(), Applied: n.machine.applied.Load()}
-	if n.leads() {
+	if n.isLeader() {
 		s.Leader = n.name
 	}
-	s.Quorum = s.Leader != "" && n.failed() == nil
-	if n.port == nil || n.led() {
+	s.Quorum = s.Leader != "" && n.lastWriteErr() == nil
+	if n.port == nil || n.raftHasLeader() {
 		s.Voters = n.voters()
 	} else {
-		s.Voters = n.census.voters()
+		s.Voters = n.heartbeatTracker.voters()
 	}
 	return s
 }
 
-// voters are the names of those who decide, as raft here knows them.
+// voters returns the sorted names of the voters in the local raft configuration.
 func (n *Node) voters() []string {
 	var names []string
 	for _, server := range n.servers() {
@@ -43,6 +43,6 @@ func (n *Node) voters() []string {
 	return names
 }
 
-// Ready is closed once this node has caught up with what was decided before it
-// came.
+// Ready returns a channel that is closed once this node has applied everything that was
+// committed before it joined.
 func (n *Node) Ready() <-chan struct{} { return n.ready }

@@ -10,27 +10,27 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Sync waits until this node has applied everything that was decided before the
-// call. Reads after it are as good as reads of the leader.
+// Sync waits until this node has applied everything that was committed before the call.
+// Reads that follow are as current as reads on the leader.
 func (n *Node) Sync(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, writeTime)
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	limit := forwardTry
+	limit := firstForwardTimeout
 	for {
 		voter, changed := n.lead.get()
 		var index uint64
-		err := errElsewhere
+		err := errNotLeader
 		switch {
-		case n.leads():
-			index, err = n.decidedIndex(ctx)
+		case n.isLeader():
+			index, err = n.readIndex(ctx)
 		case voter != "" && voter != n.voter:
 			try, done := context.WithTimeout(ctx, limit)
 			err = n.call(try, n.nodeOf(voter), "index", nil, &index)
 			done()
-			limit = min(2*limit, longestTry)
+			limit = min(2*limit, maxForwardTimeout)
 		}
 		if err == nil {
-			return n.reach(ctx, index)
+			return n.waitApplied(ctx, index)
 		}
 		if err := pause(ctx, changed); err != nil {
 			return fmt.Errorf("%w: %w", ErrNoLeader, err)
@@ -38,40 +38,41 @@ func (n *Node) Sync(ctx context.Context) error {
 	}
 }
 
-// decidedIndex is the last entry that this node, which leads, has decided and
-// that changes the state.
-func (n *Node) decidedIndex(ctx context.Context) (uint64, error) {
-	if !n.leads() {
-		return 0, errElsewhere
+// readIndex verifies that this node is the leader and returns the index of the last
+// committed entry that reaches the state machine.
+func (n *Node) readIndex(ctx context.Context) (uint64, error) {
+	if !n.isLeader() {
+		return 0, errNotLeader
 	}
-	// What its predecessor decided is known to a leader only after an entry of
-	// its own has been.
+	// A leader knows its predecessor's commits only after it has committed an entry of
+	// its own term.
 	term := n.raft.CurrentTerm()
 	if n.barrier.Load() != term {
-		if err := n.await(ctx, func() raft.Future { return n.raft.Barrier(forwardTry) }); err != nil {
-			return 0, fmt.Errorf("%w: %w", errElsewhere, err)
+		if err := n.await(ctx, func() raft.Future { return n.raft.Barrier(firstForwardTimeout) }); err != nil {
+			return 0, fmt.Errorf("%w: %w", errNotLeader, err)
 		}
 		n.barrier.Store(term)
 	}
 	index := n.raft.CommitIndex()
 	if err := n.await(ctx, n.raft.VerifyLeader); err != nil || n.raft.CurrentTerm() != term {
-		return 0, errElsewhere
+		return 0, errNotLeader
 	}
 	if last, ok := n.store.lastCommand(index); ok {
 		return last, ctx.Err()
 	}
-	return n.machine.applied.Load(), ctx.Err() // it is in a snapshot, which was made of that
+	return n.machine.applied.Load(), ctx.Err() // the entry was compacted into a snapshot of this state
 }
 
-// await asks raft something. Raft does not answer while its disk hangs.
-func (n *Node) await(ctx context.Context, ask func() raft.Future) error {
-	if !n.begin() {
+// await calls start and waits for the future or for ctx, because raft does not respond
+// while its disk hangs.
+func (n *Node) await(ctx context.Context, start func() raft.Future) error {
+	if !n.addPending() {
 		return fmt.Errorf("%w: closed", ErrNoLeader)
 	}
 	done := make(chan error, 1)
-	go func() { // Close waits: see begin
+	go func() { // Close waits for n.pending
 		defer n.pending.Done()
-		done <- ask().Error()
+		done <- start().Error()
 	}()
 	select {
 	case err := <-done:
@@ -81,8 +82,8 @@ func (n *Node) await(ctx context.Context, ask func() raft.Future) error {
 	}
 }
 
-// lastCommand is the last entry up to that one which the state is told of.
-// false: the log does not go back so far.
+// lastCommand returns the index of the last command or configuration entry at or before
+// index. It returns false if the log does not reach back that far.
 func (s *logStore) lastCommand(index uint64) (uint64, bool) {
 	for ; ; index-- {
 		var l raft.Log
@@ -95,7 +96,7 @@ func (s *logStore) lastCommand(index uint64) (uint64, bool) {
 	}
 }
 
-// pause is a moment before the next try, or until what is waited for changes.
+// pause waits briefly before a retry, or until changed is closed.
 func pause(ctx context.Context, changed <-chan struct{}) error {
 	select {
 	case <-ctx.Done():
@@ -106,8 +107,8 @@ func pause(ctx context.Context, changed <-chan struct{}) error {
 	return nil
 }
 
-// replay applies what is known to be decided before anybody else is there: a node
-// that is cut off from its start on reads that. Raft brings it again later.
+// replay applies the entries that are known to be committed, so that a node that starts
+// without a quorum can serve reads. Raft delivers them again later.
 func (n *Node) replay() error {
 	commit, err := n.store.GetUint64(commitKey)
 	if errors.Is(err, errNoKey) {
@@ -135,34 +136,34 @@ func (n *Node) replay() error {
 	return nil
 }
 
-// progress lets others wait for an entry to be applied.
-type progress struct {
-	mu      sync.Mutex // guards moved
-	moved   chan struct{}
+// notifier wakes all waiting goroutines when an event occurs, such as an applied entry.
+type notifier struct {
+	mu      sync.Mutex // guards the rest
+	ch      chan struct{}
 	waiting bool
 }
 
-// wait returns what is closed with the next step.
-func (p *progress) wait() <-chan struct{} {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if !p.waiting {
-		p.moved, p.waiting = make(chan struct{}), true
+// wait returns a channel that the next broadcast closes.
+func (n *notifier) wait() <-chan struct{} {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if !n.waiting {
+		n.ch, n.waiting = make(chan struct{}), true
 	}
-	return p.moved
+	return n.ch
 }
 
-func (p *progress) step() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.waiting {
-		close(p.moved)
-		p.waiting = false
+func (n *notifier) broadcast() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.waiting {
+		close(n.ch)
+		n.waiting = false
 	}
 }
 
-// reach waits until an entry is applied.
-func (m *machine) reach(ctx context.Context, index uint64) error {
+// waitApplied waits until the entry at index is applied.
+func (m *machine) waitApplied(ctx context.Context, index uint64) error {
 	for m.applied.Load() < index {
 		moved := m.progress.wait()
 		if m.applied.Load() >= index {

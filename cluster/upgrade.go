@@ -42,8 +42,8 @@ func minVersion(tx *bbolt.Tx) int {
 	return 0
 }
 
-// runGated runs a command unless a member does not know it. The first version 2
-// command that runs raises the schema, which keeps older nodes out for good.
+// runGated runs a command unless a member does not know it. The first version 2 command
+// that runs raises the schema, which permanently excludes older nodes.
 // The leader checks the members too, but an old node may join in between.
 func (t *txn) runGated(c command) result {
 	if c.kind.needs() != tableVersion || minVersion(t.tx) >= tableVersion {
@@ -52,8 +52,8 @@ func (t *txn) runGated(c command) result {
 	if old := outdated(all[Member](t.tx.Bucket(nodeBucket)), tableVersion); len(old) > 0 {
 		return result{Code: upgrade, Outdated: old}
 	}
-	t.must(putUint(t.tx, schemaKey, tableSchema))
-	t.lists = true
+	t.recordErr(putUint(t.tx, schemaKey, tableSchema))
+	t.listsChanged = true
 	return t.run(c)
 }
 
@@ -127,7 +127,7 @@ func (n *Node) refuseOldPeers(next http.Handler) http.Handler {
 		case r.URL.Path == registryPath+"write":
 			// The peer reports a refused command, but would retry an HTTP error forever.
 			n.log.Warn("refused a node that is too old for this cluster: upgrade it", "node", link.From(r))
-			n.reply(w, decided{Result: result{Code: upgrade, Outdated: []string{link.From(r)}}}, nil)
+			n.reply(w, commitResult{Result: result{Code: upgrade, Outdated: []string{link.From(r)}}}, nil)
 		default:
 			http.Error(w, "the forwarding node is too old for this cluster: upgrade it", http.StatusServiceUnavailable)
 		}

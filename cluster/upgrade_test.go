@@ -18,14 +18,14 @@ func asVersion1(c *Config) { c.version = 1 }
 func TestUpgradeGate(t *testing.T) { simulate(t, testUpgradeGate) }
 
 func testUpgradeGate(t *testing.T) {
-	sites := startCluster(t, 3)
-	leader, others := leaderOf(t, sites)
+	nodes := startCluster(t, 3)
+	leader, others := leaderOf(t, nodes)
 	old, follower := others[0], others[1]
 	old.stop(t)
 	old.start(t, asVersion1)
 	old.awaitReady(t)
 	createRooms(t, old.Node, 0, 1)
-	wantRefused := func(s *site) {
+	wantRefused := func(s *testNode) {
 		t.Helper()
 		_, put := s.PutEntry(t.Context(), Request{ID: "put"}, Entry{Table: "t", Key: "k"})
 		_, public := s.CreateRoom(t.Context(), Request{}, Room{Name: "a", Public: true})
@@ -55,16 +55,16 @@ func testUpgradeGate(t *testing.T) {
 func TestOldNodeStaysOut(t *testing.T) { simulate(t, testOldNodeStaysOut) }
 
 func testOldNodeStaysOut(t *testing.T) {
-	sites := startCluster(t, 3)
-	leader, others := leaderOf(t, sites)
-	downgraded, newcomer := others[0], newSite(t, 4)
+	nodes := startCluster(t, 3)
+	leader, others := leaderOf(t, nodes)
+	downgraded, newcomer := others[0], newTestNode(t, 4)
 	downgraded.stop(t)
 	room, err := leader.CreateRoom(t.Context(), Request{}, Room{Name: "a", Guests: []string{}})
 	if err != nil || room.Guests == nil {
 		t.Fatalf("got %+v, %v, want an empty list of grants", room, err)
 	}
-	for _, s := range []*site{downgraded, newcomer} {
-		s.start(t, together(sites, 3), asVersion1)
+	for _, s := range []*testNode{downgraded, newcomer} {
+		s.start(t, joining(nodes, 3), asVersion1)
 		time.Sleep(5 * time.Second)
 		if _, err := s.UpdateRoom(t.Context(), Request{}, Room{Name: "a"}, 0); !errors.Is(err, ErrUpgrade) {
 			t.Errorf("%s: write: got %v, want ErrUpgrade", s.name, err)
@@ -73,7 +73,7 @@ func testOldNodeStaysOut(t *testing.T) {
 			t.Errorf("%s received the room (%t) or joined (%+v)", s.name, ok, s.Self())
 		}
 		s.stop(t)
-		s.start(t, together(sites, 3))
+		s.start(t, joining(nodes, 3))
 		s.awaitReady(t)
 		if got, _ := s.Room("a"); !reflect.DeepEqual(got, room) {
 			t.Errorf("%s after its upgrade: got %+v, want %+v", s.name, got, room)
@@ -96,7 +96,7 @@ func TestUpgradeRace(t *testing.T) {
 func TestFormerNameDoesNotBlockUpgrade(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	shut(t, open(t, dir, asVersion1))
+	closeNode(t, open(t, dir, asVersion1))
 	mustPut(t, open(t, dir, func(c *Config) { c.Node = "renamed" }), Entry{Table: "t", Key: "k"})
 }
 

@@ -9,11 +9,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// writeTime bounds a write: longer than the registry is without a leader after
-// a fault, shorter than encoders wait for an answer.
-const writeTime = 3 * time.Second
+// writeTimeout limits a write. It is longer than a leader failover and shorter than
+// encoders wait for a response.
+const writeTimeout = 3 * time.Second
 
-// CreateRoom makes a room. ErrExists comes with the room that is there.
+// CreateRoom creates a room. If the name is taken, it returns ErrExists and the
+// existing room.
 func (n *Node) CreateRoom(ctx context.Context, req Request, room Room) (Room, error) {
 	k := createRoom
 	if room.hasV2Fields() {
@@ -22,8 +23,8 @@ func (n *Node) CreateRoom(ctx context.Context, req Request, room Room) (Room, er
 	return n.writeRoom(ctx, k, req, roomBody{Room: room})
 }
 
-// UpdateRoom replaces what the registry keeps of a room, if its revision is
-// the given one; 0: whatever it is. ErrConflict comes with the room as it is.
+// UpdateRoom replaces the settings of a room. If ifRevision is not zero and is not the
+// room's revision, it returns ErrConflict and the current room.
 func (n *Node) UpdateRoom(ctx context.Context, req Request, room Room, ifRevision uint64) (Room, error) {
 	k := updateRoom
 	if room.hasV2Fields() {
@@ -32,8 +33,8 @@ func (n *Node) UpdateRoom(ctx context.Context, req Request, room Room, ifRevisio
 	return n.writeRoom(ctx, k, req, roomBody{Room: room, IfRevision: ifRevision})
 }
 
-// DeleteRoom removes a room, if its revision is the given one; 0: whatever it
-// is.
+// DeleteRoom deletes a room. If ifRevision is not zero and is not the room's revision,
+// it returns ErrConflict.
 func (n *Node) DeleteRoom(ctx context.Context, req Request, name string, ifRevision uint64) error {
 	_, err := n.writeRoom(ctx, deleteRoom, req, nameBody{Name: name, IfRevision: ifRevision})
 	return err
@@ -48,13 +49,13 @@ func (n *Node) Revoke(ctx context.Context, req Request, r Revocation) (Revocatio
 	return *res.Revocation, nil
 }
 
-// Unrevoke removes a revocation. Its ID is never given to another.
+// Unrevoke removes a revocation. Its ID is never reused.
 func (n *Node) Unrevoke(ctx context.Context, req Request, id string) error {
 	_, err := n.write(ctx, unrevoke, req, nameBody{Name: id})
 	return err
 }
 
-// AddKey adds a key under an ID of its own.
+// AddKey adds a key. It returns ErrExists if the ID is taken.
 func (n *Node) AddKey(ctx context.Context, key Key) error {
 	_, err := n.write(ctx, addKey, Request{}, key)
 	return err
@@ -74,16 +75,16 @@ func (n *Node) writeRoom(ctx context.Context, k kind, req Request, body any) (Ro
 	return *res.Room, err
 }
 
-// write puts a command through the log and waits for its outcome.
+// write commits a command and waits for its result.
 func (n *Node) write(ctx context.Context, k kind, req Request, body any) (result, error) {
 	data, err := newCommand(k, req, body)
 	if err != nil {
 		return result{}, err
 	}
 	start := time.Now()
-	ctx, cancel := context.WithTimeout(ctx, writeTime)
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	res, err := n.put(ctx, data, k, req, body)
+	res, err := n.submit(ctx, data, k, req, body)
 	n.writes.observe(time.Since(start), err)
 	if err != nil {
 		return result{}, err
@@ -94,8 +95,8 @@ func (n *Node) write(ctx context.Context, k kind, req Request, body any) (result
 	return res, res.err()
 }
 
-// put finds the way into the log for a command.
-func (n *Node) put(ctx context.Context, data []byte, k kind, req Request, body any) (result, error) {
+// submit commits a command locally or forwards it to the leader.
+func (n *Node) submit(ctx context.Context, data []byte, k kind, req Request, body any) (result, error) {
 	if n.port == nil {
 		if res := n.checkVersion(data); res.Code == upgrade {
 			return res, nil
@@ -103,13 +104,13 @@ func (n *Node) put(ctx context.Context, data []byte, k kind, req Request, body a
 		return n.propose(ctx, data)
 	}
 	if req.ID == "" {
-		if n.leads() {
+		if n.isLeader() {
 			d, err := n.apply(ctx, data)
-			if !errors.Is(err, errElsewhere) {
+			if !errors.Is(err, errNotLeader) {
 				return d.Result, err
 			}
 		}
-		// Whatever leaves this node can be tried again.
+		// A forwarded command needs a request ID, because it may be retried.
 		req = newRequest()
 		var err error
 		if data, err = newCommand(k, req, body); err != nil {
@@ -119,14 +120,15 @@ func (n *Node) put(ctx context.Context, data []byte, k kind, req Request, body a
 	return n.forward(ctx, data)
 }
 
-// propose hands a command to raft until it has a leader to take it.
+// propose submits a command to the local raft, and retries until this node is the
+// leader.
 func (n *Node) propose(ctx context.Context, data []byte) (result, error) {
-	for wait := firstRetry; ; wait = min(2*wait, 100*time.Millisecond) {
-		if err := n.failed(); err != nil {
+	for wait := minRetryDelay; ; wait = min(2*wait, 100*time.Millisecond) {
+		if err := n.lastWriteErr(); err != nil {
 			return result{}, fmt.Errorf("%w: %w", ErrNoLeader, err)
 		}
-		res, _, err := n.try(ctx, data)
-		if !errors.Is(err, raft.ErrNotLeader) { // that one says: not taken
+		res, _, err := n.proposeOnce(ctx, data)
+		if !errors.Is(err, raft.ErrNotLeader) { // ErrNotLeader guarantees that nothing was appended
 			return res, err
 		}
 		select {
@@ -137,65 +139,65 @@ func (n *Node) propose(ctx context.Context, data []byte) (result, error) {
 	}
 }
 
-// tried is a command that raft has, and who waits for its outcome.
-type tried struct {
+// proposal is a command submitted to raft, with the channel for its result.
+type proposal struct {
 	future raft.ApplyFuture
-	answer chan<- answer
+	reply  chan<- proposalResult
 }
 
-type answer struct {
+type proposalResult struct {
 	result result
 	index  uint64
 	err    error
 }
 
-// collect hands out the outcomes of commands. Raft has them in this order, many
-// at a time. They are waited for even when the caller is gone, since Close must
-// know that nothing is under way.
+// collect delivers the results of proposals, which raft completes in order and in
+// batches. It also waits for proposals whose caller has left, because Close must know
+// that none is pending.
 func (n *Node) collect() {
-	for t := range n.tried {
-		a := answer{err: t.future.Error()}
+	for t := range n.proposals {
+		a := proposalResult{err: t.future.Error()}
 		if a.err == nil {
 			a.result, _ = t.future.Response().(result)
 			a.index = t.future.Index()
 		}
-		t.answer <- a
+		t.reply <- a
 		n.pending.Done()
 	}
 }
 
-// try hands a command to raft once.
-func (n *Node) try(ctx context.Context, data []byte) (result, uint64, error) {
-	if !n.begin() {
+// proposeOnce submits a command to raft and returns its result and log index.
+func (n *Node) proposeOnce(ctx context.Context, data []byte) (result, uint64, error) {
+	if !n.addPending() {
 		return result{}, 0, fmt.Errorf("%w: closed", ErrNoLeader)
 	}
 	logFault, stateFault := n.store.faults.wait(), n.machine.faults.wait()
-	patience := writeTime
+	timeout := writeTimeout
 	if end, ok := ctx.Deadline(); ok {
-		patience = min(patience, max(time.Until(end), time.Millisecond))
+		timeout = min(timeout, max(time.Until(end), time.Millisecond))
 	}
-	answers := make(chan answer, 1)
-	t := tried{n.raft.Apply(data, patience), answers}
+	replies := make(chan proposalResult, 1)
+	t := proposal{n.raft.Apply(data, timeout), replies}
 	select {
-	case n.tried <- t:
-	default: // raft waits for the disk, and so would its caller
-		go func() { n.tried <- t }() // Close waits: see begin
+	case n.proposals <- t:
+	default: // the queue is full because raft waits for the disk; do not block the caller
+		go func() { n.proposals <- t }() // Close waits for n.pending
 	}
 	for {
 		select {
-		case a := <-answers:
+		case a := <-replies:
 			if a.err != nil && !errors.Is(a.err, raft.ErrNotLeader) {
 				return result{}, 0, fmt.Errorf("%w: %w", ErrNoLeader, a.err)
 			}
 			return a.result, a.index, a.err
-		case <-logFault: // raft waits for the disk; its caller need not
+		case <-logFault: // raft keeps waiting for the disk, but the caller can fail now
 			logFault = n.store.faults.wait()
 		case <-stateFault:
 			stateFault = n.machine.faults.wait()
 		case <-ctx.Done():
 			return result{}, 0, fmt.Errorf("%w: %w", ErrNoLeader, ctx.Err())
 		}
-		if err := n.failed(); err != nil {
+		if err := n.lastWriteErr(); err != nil {
 			return result{}, 0, fmt.Errorf("%w: %w", ErrNoLeader, err)
 		}
 	}

@@ -10,56 +10,57 @@ import (
 	"time"
 )
 
-// answerJoin gives a node a certificate, or says why not.
-func (id *Identity) answerJoin(c *tls.Conn) error {
-	var question joinQuestion
-	if err := json.NewDecoder(io.LimitReader(c, maxJoin)).Decode(&question); err != nil {
-		return fmt.Errorf("read a question for a certificate: %w", err)
+// serveJoin reads a join request and responds with a certificate or a refusal.
+func (id *Identity) serveJoin(c *tls.Conn) error {
+	var req joinRequest
+	if err := json.NewDecoder(io.LimitReader(c, maxJoinMessageSize)).Decode(&req); err != nil {
+		return fmt.Errorf("read the join request: %w", err)
 	}
-	a, err := id.admit(question, c.ConnectionState().PeerCertificates)
+	res, err := id.admit(req, c.ConnectionState().PeerCertificates)
 	if err != nil {
-		a = &joinAnswer{Refused: err.Error(), Elsewhere: errors.Is(err, ErrNoAuthorityKey)}
-		err = fmt.Errorf("no certificate for node %q: %w", question.Node, err)
-		if a.Elsewhere {
-			err = io.EOF // it asks everybody: no news
+		res = &joinResponse{Refused: err.Error(), Elsewhere: errors.Is(err, ErrNoAuthorityKey)}
+		err = fmt.Errorf("no certificate for node %q: %w", req.Node, err)
+		if res.Elsewhere {
+			err = io.EOF // not logged: a joining node tries every member
 		}
 	}
-	return errors.Join(err, json.NewEncoder(c).Encode(a))
+	return errors.Join(err, json.NewEncoder(c).Encode(res))
 }
 
-// admit makes a certificate for a node that shows a token, or its old certificate.
-func (id *Identity) admit(question joinQuestion, shown []*x509.Certificate) (*joinAnswer, error) {
-	now := id.credentials()
-	if now.issuer == nil {
+// admit issues a certificate to a node that presents a join token or its previous
+// certificate.
+func (id *Identity) admit(req joinRequest, peerChain []*x509.Certificate) (*joinResponse, error) {
+	creds := id.credentials()
+	if creds.issuer == nil {
 		return nil, ErrNoAuthorityKey
 	}
-	if !legalName(question.Node) {
-		return nil, errors.New("a node name is 1 to 64 of A-Z a-z 0-9 _ -")
+	if !isValidName(req.Node) {
+		return nil, errors.New("a node name must be 1 to 64 characters of A-Z a-z 0-9 _ -")
 	}
 	var err error
-	if question.Token != "" {
-		err = now.issuer.admit(question.Token, question.Node)
+	if req.Token != "" {
+		err = creds.issuer.verifyToken(req.Token, req.Node)
 	} else {
-		err = now.check(shown, question.Node)
+		err = creds.check(peerChain, req.Node)
 	}
 	if err != nil {
 		return nil, err
 	}
-	request, err := x509.ParseCertificateRequest(question.Request)
+	csr, err := x509.ParseCertificateRequest(req.Request)
 	if err == nil {
-		err = request.CheckSignature() // it has the key
+		err = csr.CheckSignature() // proves possession of the private key
 	}
 	if err != nil {
 		return nil, err
 	}
-	der, err := now.issuer.issue(question.Node, request.PublicKey, now.issuedLife)
+	der, err := creds.issuer.issue(req.Node, csr.PublicKey, creds.issuedLifetime)
 	if err != nil {
 		return nil, err
 	}
-	a := &joinAnswer{Certificate: der}
-	for _, authority := range now.trusted {
-		a.Trusted = append(a.Trusted, authority.Raw)
+	res := &joinResponse{Certificate: der}
+	for _, authority := range creds.trusted {
+		res.Trusted = append(res.Trusted, authority.Raw)
 	}
-	id.log.Info("certificate made for a node", "node", question.Node, "valid_until", time.Now().Add(now.issuedLife))
-	return a, nil
+	id.log.Info("issued a node certificate", "node", req.Node, "valid_until", time.Now().Add(creds.issuedLifetime))
+	return res, nil
 }

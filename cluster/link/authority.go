@@ -21,34 +21,36 @@ import (
 )
 
 const (
-	authorityLife = 10 * 365 * 24 * time.Hour
-	// Clocks may differ by this much before a new certificate is refused.
+	authorityLifetime = 10 * 365 * 24 * time.Hour
+	// clockSkew backdates new certificates, so that nodes whose clocks are behind
+	// accept them.
 	clockSkew = 12 * time.Hour
 
 	pemCertificate, pemKey = "CERTIFICATE", "PRIVATE KEY"
 )
 
-// ErrNoAuthorityKey says that only a node with the authority's key can do it.
-var ErrNoAuthorityKey = errors.New("there is no key of the cluster's authority here: ask where the --cluster-ca file with the private key is")
+// ErrNoAuthorityKey means that the operation needs the private key of the cluster's
+// certificate authority.
+var ErrNoAuthorityKey = errors.New("the private key of the cluster CA is not available here: use a node whose --cluster-ca file contains it")
 
-// Authority is what makes the certificates of a cluster's nodes. Whoever has
-// its file can be any node.
+// Authority is the certificate authority (CA) that issues node certificates. Its file
+// allows the holder to impersonate any node.
 type Authority struct {
 	Cluster string // name of the cluster
 
 	cert    *x509.Certificate
 	key     crypto.Signer
-	trusted []*x509.Certificate // cert among them
+	trusted []*x509.Certificate // includes cert
 }
 
-// NewAuthority makes the file of a new authority: its certificate and its key,
-// in PEM. Without a name the cluster gets one.
+// NewAuthority creates a CA and returns its certificate and private key in PEM. If
+// cluster is empty, it generates a name.
 func NewAuthority(cluster string) ([]byte, error) {
 	if cluster == "" {
 		cluster = "c" + strings.ToLower(rand.Text()[:9])
 	}
-	if !legalName(cluster) {
-		return nil, fmt.Errorf("%q is no name for a cluster: 1 to %d of A-Z a-z 0-9 _ -", cluster, maxName)
+	if !isValidName(cluster) {
+		return nil, fmt.Errorf("invalid cluster name %q: want 1 to %d characters of A-Z a-z 0-9 _ -", cluster, maxName)
 	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -56,7 +58,7 @@ func NewAuthority(cluster string) ([]byte, error) {
 	}
 	template := &x509.Certificate{
 		Subject:   pkix.Name{CommonName: "Sluice cluster " + cluster},
-		NotBefore: time.Now().Add(-clockSkew), NotAfter: time.Now().Add(authorityLife),
+		NotBefore: time.Now().Add(-clockSkew), NotAfter: time.Now().Add(authorityLifetime),
 		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true,
 		KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageDigitalSignature,
 		URIs:     []*url.URL{nameURI(cluster, "")},
@@ -68,7 +70,7 @@ func NewAuthority(cluster string) ([]byte, error) {
 	return encodePEM([][]byte{der}, key)
 }
 
-// ReadAuthority reads the file that [NewAuthority] made.
+// ReadAuthority reads a file with the output of [NewAuthority].
 func ReadAuthority(file string) (*Authority, error) {
 	text, err := bounded.ReadPEM(file)
 	if err != nil {
@@ -81,8 +83,8 @@ func ReadAuthority(file string) (*Authority, error) {
 	return a, nil
 }
 
-// parseAuthority reads certificates and the key of one of them. That one makes
-// certificates, all are trusted: so one authority can take another's place.
+// parseAuthority parses CA certificates and the private key of one of them. That CA
+// issues certificates, and all of them are trusted, which allows CA rotation.
 func parseAuthority(text []byte) (*Authority, error) {
 	trusted, key, err := parsePEM(text)
 	if err != nil {
@@ -100,19 +102,19 @@ func parseAuthority(text []byte) (*Authority, error) {
 	if a.cert == nil {
 		return nil, errors.New("the private key belongs to none of the certificates")
 	}
-	// Not every tool can write a URI into a certificate (helm cannot): its name
-	// stands for the cluster then.
-	if name := a.cert.Subject.CommonName; len(a.cert.URIs) == 0 && legalName(name) {
+	// Some tools, such as helm, cannot put a URI into a certificate. The common name
+	// then serves as the cluster name.
+	if name := a.cert.Subject.CommonName; len(a.cert.URIs) == 0 && isValidName(name) {
 		a.Cluster = name
 		return a, nil
 	}
 	if a.Cluster, _, err = namesOf(a.cert); err != nil {
-		return nil, fmt.Errorf("no authority of a cluster (sluice cluster init makes one): %w", err)
+		return nil, fmt.Errorf("not a cluster CA (sluice cluster init creates one): %w", err)
 	}
 	return a, nil
 }
 
-// parsePEM reads certificates of authorities and at most one private key.
+// parsePEM parses CA certificates and at most one private key.
 func parsePEM(text []byte) (trusted []*x509.Certificate, key crypto.Signer, err error) {
 	for {
 		var block *pem.Block
@@ -126,7 +128,7 @@ func parsePEM(text []byte) (trusted []*x509.Certificate, key crypto.Signer, err 
 				return nil, nil, err
 			}
 			if !cert.IsCA {
-				return nil, nil, fmt.Errorf("the certificate of %s is not one of an authority", cert.Subject)
+				return nil, nil, fmt.Errorf("the certificate of %s is not a CA certificate", cert.Subject)
 			}
 			trusted = append(trusted, cert)
 		case strings.HasSuffix(block.Type, pemKey) && key != nil:
@@ -138,12 +140,12 @@ func parsePEM(text []byte) (trusted []*x509.Certificate, key crypto.Signer, err 
 		}
 	}
 	if len(trusted) == 0 {
-		return nil, nil, errors.New("no certificate of an authority in PEM (sluice cluster init makes one)")
+		return nil, nil, errors.New("no CA certificate in PEM format (sluice cluster init creates one)")
 	}
 	return trusted, key, nil
 }
 
-// parseKey takes every form that tools write.
+// parseKey parses a private key in SEC 1, PKCS #1 or PKCS #8 form.
 func parseKey(block *pem.Block) (crypto.Signer, error) {
 	if key, err := x509.ParseECPrivateKey(block.Bytes); err == nil {
 		return key, nil
@@ -169,10 +171,11 @@ func samePublicKey(a, b crypto.PublicKey) bool {
 	return ok && key.Equal(b)
 }
 
-// issue makes a certificate for a node.
-func (a *Authority) issue(node string, public crypto.PublicKey, life time.Duration) ([]byte, error) {
+// issue returns a DER certificate for a node. It expires after lifetime, or with the CA
+// if that is earlier.
+func (a *Authority) issue(node string, public crypto.PublicKey, lifetime time.Duration) ([]byte, error) {
 	now := time.Now()
-	end := now.Add(life)
+	end := now.Add(lifetime)
 	if end.After(a.cert.NotAfter) {
 		end = a.cert.NotAfter
 	}
@@ -185,14 +188,14 @@ func (a *Authority) issue(node string, public crypto.PublicKey, life time.Durati
 	}, a.cert, public, a.key)
 }
 
-// own makes a key and a certificate for the node that has the authority's key.
-// The chain shows the authority, so that new nodes can tell it by its fingerprint.
-func (a *Authority) own(node string, life time.Duration) (tls.Certificate, error) {
+// issueLocal generates a key and a certificate for the node that holds the CA key. The
+// chain includes the CA, so that joining nodes can check its fingerprint.
+func (a *Authority) issueLocal(node string, lifetime time.Duration) (tls.Certificate, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	der, err := a.issue(node, key.Public(), life)
+	der, err := a.issue(node, key.Public(), lifetime)
 	if err != nil {
 		return tls.Certificate{}, err
 	}

@@ -5,45 +5,46 @@ import (
 	"time"
 )
 
-// A connection whose other end was cut off is dropped after two seconds:
-// keepalive probes find out when nothing is being sent, TCP_USER_TIMEOUT when
-// something is.
-const silence = 2 * time.Second
+// deadPeerTimeout is how long an unresponsive connection survives. Keepalive probes
+// enforce it on an idle connection, and TCP_USER_TIMEOUT on one with unacknowledged
+// data.
+const deadPeerTimeout = 2 * time.Second
 
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 1}
 
-// conn is a connection whose other end said who it is, with or without TLS.
+// conn is a plaintext or TLS connection to an identified peer.
 type conn struct {
 	net.Conn
-	node string // the other end, "" when that is not known
-	read []byte // what was read of it already
+	node   string // the peer's name; empty if unknown
+	peeked []byte // bytes consumed by peek, which Read returns first
 }
 
 func (c *conn) Read(b []byte) (int, error) {
-	if len(c.read) > 0 && len(b) > 0 {
-		n := copy(b, c.read)
-		c.read = c.read[n:]
+	if len(c.peeked) > 0 && len(b) > 0 {
+		n := copy(b, c.peeked)
+		c.peeked = c.peeked[n:]
 		return n, nil
 	}
 	return c.Conn.Read(b)
 }
 
-// NetConn is the connection below, as that of a tls.Conn: whoever tunes sockets looks for the kernel's.
+// NetConn returns the underlying connection, like [tls.Conn.NetConn], so that callers
+// can set socket options.
 func (c *conn) NetConn() net.Conn { return c.Conn }
 
-// peek waits for the first byte and leaves it to be read.
+// peek waits for the first byte and returns it without consuming it.
 func (c *conn) peek() (byte, error) {
 	var first [1]byte
 	if n, err := c.Conn.Read(first[:]); n == 0 {
 		return 0, err
 	}
-	c.read = first[:]
+	c.peeked = first[:]
 	return first[0], nil
 }
 
-// FromConn is the name of the node at the other end of a connection of
-// [Port.Listener] or [Port.Dial]: that of its certificate, or in plain text
-// what it said. "" when it said nothing.
+// FromConn returns the name of the peer of a connection from [Port.Listener] or
+// [Port.Dial]. With TLS the name comes from the peer's certificate; in plaintext it is
+// not verified. It returns "" if the name is unknown.
 func FromConn(c net.Conn) string {
 	if c, ok := c.(*conn); ok {
 		return c.node
@@ -51,21 +52,22 @@ func FromConn(c net.Conn) string {
 	return ""
 }
 
-// tracked is a TCP connection that the port closes when it is closed itself.
-type tracked struct {
+// trackedConn is a TCP connection that Port.Close closes.
+type trackedConn struct {
 	net.Conn
 	port *Port
 }
 
-// NetConn is as that of conn.
-func (t *tracked) NetConn() net.Conn { return t.Conn }
+// NetConn returns the underlying connection.
+func (t *trackedConn) NetConn() net.Conn { return t.Conn }
 
-// track makes a connection one of the port. When the port is closed it fails, and closes it.
-func (p *Port) track(c net.Conn) (*tracked, error) {
-	if err := dropSilent(c); err != nil {
-		p.log.Debug("connection between nodes without a limit for silence", "err", err)
+// track registers c with the port. If the port is closed, it closes c and returns
+// net.ErrClosed.
+func (p *Port) track(c net.Conn) (*trackedConn, error) {
+	if err := setUserTimeout(c); err != nil {
+		p.log.Debug("failed to set the TCP user timeout of a cluster connection", "err", err)
 	}
-	t := &tracked{Conn: c, port: p}
+	t := &trackedConn{Conn: c, port: p}
 	p.mu.Lock()
 	closed := p.closed
 	if !closed {
@@ -73,13 +75,13 @@ func (p *Port) track(c net.Conn) (*tracked, error) {
 	}
 	p.mu.Unlock()
 	if closed {
-		_ = c.Close() // nobody used it
+		_ = c.Close() // never used
 		return nil, net.ErrClosed
 	}
 	return t, nil
 }
 
-func (t *tracked) Close() error {
+func (t *trackedConn) Close() error {
 	t.port.mu.Lock()
 	delete(t.port.conns, t)
 	t.port.mu.Unlock()

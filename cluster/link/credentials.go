@@ -8,28 +8,30 @@ import (
 	"time"
 )
 
-// Why a certificate is refused.
+// Reasons for rejecting a peer's certificate.
 var (
-	ErrOtherCluster   = errors.New("it belongs to another cluster")
-	ErrOtherAuthority = errors.New("its certificate is of an authority that is not trusted here: all nodes of a cluster need the same --cluster-ca")
-	ErrExpired        = errors.New("its certificate is not valid at this time: renew it, or set the clock that is wrong")
-	errNoCertificate  = errors.New("it showed no certificate")
+	ErrOtherCluster   = errors.New("the certificate belongs to another cluster")
+	ErrOtherAuthority = errors.New("the certificate is signed by an untrusted CA: all nodes of a cluster need the same --cluster-ca")
+	ErrExpired        = errors.New("the certificate is expired or not yet valid: renew it or correct the clock")
+	errNoCertificate  = errors.New("no certificate was presented")
 )
 
-// credentials are what a node shows and whom it trusts, at one time.
+// credentials is a snapshot of a node's certificate and trusted CAs.
 type credentials struct {
 	cluster string
 	cert    tls.Certificate
 	trusted []*x509.Certificate
 	roots   *x509.CertPool
-	renew   time.Time // when the certificate is to be made anew, zero: whoever made it sees to that
+	renewAt time.Time // when to renew the certificate; zero if it is managed externally
 
-	// What makes certificates for nodes that join, nil: this one cannot, and for how long.
-	issuer     *Authority
-	issuedLife time.Duration
+	// issuer signs certificates for joining nodes, valid for issuedLifetime. It is nil
+	// without the CA key.
+	issuer         *Authority
+	issuedLifetime time.Duration
 }
 
-// newCredentials puts together a certificate and whom to trust, if they fit.
+// newCredentials verifies that cert belongs to node and chains to one of the trusted
+// CAs, and returns the credentials.
 func newCredentials(node string, cert tls.Certificate, trusted []*x509.Certificate) (*credentials, error) {
 	c := &credentials{cert: cert, trusted: trusted, roots: x509.NewCertPool()}
 	for _, authority := range trusted {
@@ -51,30 +53,30 @@ func newCredentials(node string, cert tls.Certificate, trusted []*x509.Certifica
 		return nil, err
 	}
 	if owner != node {
-		return nil, fmt.Errorf("the certificate is that of node %q and this is %q: set --node, or get one for this node", owner, node)
+		return nil, fmt.Errorf("the certificate is for node %q, but this is node %q: set --node, or get one for this node", owner, node)
 	}
 	c.cluster = cluster
 	return c, c.check(chain, node)
 }
 
-// check verifies what the other end shows, and that it is the wanted node; ""
-// takes every node of the cluster.
+// check verifies a certificate chain and that it belongs to the node want. An empty
+// want accepts any node of the cluster.
 func (c *credentials) check(chain []*x509.Certificate, want string) error {
 	if len(chain) == 0 {
 		return errNoCertificate
 	}
-	between := x509.NewCertPool()
+	intermediates := x509.NewCertPool()
 	for _, cert := range chain[1:] {
-		between.AddCert(cert)
+		intermediates.AddCert(cert)
 	}
-	// The name in the certificate says what it is for. Whether an authority
-	// gives out certificates for servers, for clients or both does not matter.
-	_, err := chain[0].Verify(x509.VerifyOptions{Roots: c.roots, Intermediates: between, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}})
+	// The URI in the certificate defines its purpose, so any extended key usage is
+	// accepted.
+	_, err := chain[0].Verify(x509.VerifyOptions{Roots: c.roots, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}})
 	var invalid x509.CertificateInvalidError
 	var unknown x509.UnknownAuthorityError
 	switch {
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
-		return fmt.Errorf("%w (it is from %s to %s)", ErrExpired, chain[0].NotBefore.Format(time.RFC3339), chain[0].NotAfter.Format(time.RFC3339))
+		return fmt.Errorf("%w (valid from %s to %s)", ErrExpired, chain[0].NotBefore.Format(time.RFC3339), chain[0].NotAfter.Format(time.RFC3339))
 	case errors.As(err, &unknown):
 		return ErrOtherAuthority
 	case err != nil:

@@ -8,15 +8,14 @@ import (
 	"time"
 )
 
-// defaultDialTimeout is long for a network of one site, and short for whoever
-// waits for a node that died.
+// defaultDialTimeout is ample within one site, and short enough for a caller that dials
+// a dead node.
 const defaultDialTimeout = 300 * time.Millisecond
 
 type dialTimeoutKey struct{}
 
-// WithDialTimeout changes how long connecting to another node may take in what
-// is done with ctx: [Port.Dial] and requests of [Port.Transport]. Whatever it
-// is, a ctx that ends earlier ends it earlier.
+// WithDialTimeout returns a context that sets the connect timeout for [Port.Dial] and
+// for requests through [Port.Transport]. An earlier deadline of ctx still applies.
 func WithDialTimeout(ctx context.Context, timeout time.Duration) context.Context {
 	return context.WithValue(ctx, dialTimeoutKey{}, timeout)
 }
@@ -28,33 +27,33 @@ func dialTimeout(ctx context.Context) time.Duration {
 	return defaultDialTimeout
 }
 
-// Dial opens a connection of the protocol to the node at the address, whose
-// name is resolved now. It fails when another node answers there; node "" takes
-// whoever of the cluster it is.
+// Dial opens a connection for proto to the node at address, resolving the host name on
+// every call. It returns [ErrWrongNode] if a different node answers. An empty node
+// accepts any node of the cluster.
 func (p *Port) Dial(ctx context.Context, address, node string, proto Protocol) (net.Conn, error) {
 	c, err := p.connect(ctx, address, node, func(ctx context.Context, c net.Conn) (*conn, error) {
-		return p.greet(ctx, c, node, proto)
+		return p.handshake(ctx, c, node, proto)
 	})
 	if err != nil && node == "" {
-		return nil, fmt.Errorf("reach a node at %s: %w", address, err)
+		return nil, fmt.Errorf("dial a node at %s: %w", address, err)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("reach node %s at %s: %w", node, address, err)
+		return nil, fmt.Errorf("dial node %s at %s: %w", node, address, err)
 	}
 	return c, nil
 }
 
-// connect opens a TCP connection and then what open makes of it. ctx bounds
-// both, and so does the end of the port.
-func (p *Port) connect(ctx context.Context, address, node string, open func(context.Context, net.Conn) (*conn, error)) (*conn, error) {
-	if !p.begin() {
+// connect opens a TCP connection and runs handshake on it. Both stop when ctx is done
+// or the port is closed.
+func (p *Port) connect(ctx context.Context, address, node string, handshake func(context.Context, net.Conn) (*conn, error)) (*conn, error) {
+	if !p.addPending() {
 		return nil, net.ErrClosed
 	}
 	defer p.wg.Done()
-	connecting, cancel := context.WithTimeout(ctx, dialTimeout(ctx))
+	dialCtx, cancel := context.WithTimeout(ctx, dialTimeout(ctx))
 	defer cancel()
-	defer context.AfterFunc(p.ctx, cancel)() //nolint:contextcheck // Close ends it, too
-	raw, err := p.network.DialContext(connecting, "tcp", address)
+	defer context.AfterFunc(p.ctx, cancel)() //nolint:contextcheck // Close cancels the dial too
+	raw, err := p.network.DialContext(dialCtx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}
@@ -62,12 +61,13 @@ func (p *Port) connect(ctx context.Context, address, node string, open func(cont
 	if err != nil {
 		return nil, err
 	}
-	// What follows waits for the connection, so it is ended by its deadline.
-	stopWatching := context.AfterFunc(ctx, func() { _ = t.SetDeadline(time.Unix(1, 0)) }) // an error ends it, too
-	err = t.SetDeadline(time.Now().Add(openTime))
+	// The handshake blocks on the connection, so ctx interrupts it by moving the
+	// deadline.
+	stopWatching := context.AfterFunc(ctx, func() { _ = t.SetDeadline(time.Unix(1, 0)) }) // fails only on a closed connection
+	err = t.SetDeadline(time.Now().Add(handshakeTimeout))
 	var c *conn
 	if err == nil {
-		c, err = open(ctx, t)
+		c, err = handshake(ctx, t)
 	}
 	if !stopWatching() && err == nil {
 		err = ctx.Err()
@@ -76,17 +76,18 @@ func (p *Port) connect(ctx context.Context, address, node string, open func(cont
 		err = t.SetDeadline(time.Time{})
 	}
 	if err != nil {
-		_ = t.Close() // the first error says why
+		_ = t.Close() // the first error is the relevant one
 		return nil, err
 	}
 	p.mu.Lock()
-	p.dialled[node] = address // as many as the cluster has nodes
+	p.dialled[node] = address // one entry per node of the cluster
 	p.mu.Unlock()
 	return c, nil
 }
 
-// greet says who dials whom for what, and waits until the other end takes it.
-func (p *Port) greet(ctx context.Context, raw net.Conn, node string, proto Protocol) (*conn, error) {
+// handshake sends a hello or performs the TLS handshake, and waits for the peer to
+// accept the connection.
+func (p *Port) handshake(ctx context.Context, raw net.Conn, node string, proto Protocol) (*conn, error) {
 	c := &conn{Conn: raw, node: node}
 	var err error
 	if p.id.plain() {
@@ -99,7 +100,7 @@ func (p *Port) greet(ctx context.Context, raw net.Conn, node string, proto Proto
 	}
 	var a [1]byte
 	if _, err := io.ReadFull(c, a[:]); err != nil {
-		return nil, fmt.Errorf("no answer: %w", err)
+		return nil, fmt.Errorf("no response: %w", err)
 	}
-	return c, answer(a[0]).err()
+	return c, ack(a[0]).err()
 }

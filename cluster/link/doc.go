@@ -1,15 +1,16 @@
-// Package link is the one TCP port between the nodes of a cluster. Raft, media
-// and HTTP/2 share it. Without a certificate authority a [Port] speaks plain
-// text and stays on loopback: there the first byte of a connection says what it
-// is for, and nodes are who they say they are.
+// Package link implements the cluster port: the single TCP port over which nodes
+// exchange raft traffic, media and HTTP/2 requests. With a certificate authority,
+// a [Port] uses mutual TLS. Without one it uses plaintext and is restricted to
+// loopback; the first byte of a connection then selects the protocol, and node
+// names are not verified.
 //
-// A connection that leads nowhere is found out soon: connecting may take 300 ms
-// (see [WithDialTimeout]), and one whose other end falls silent is dropped
-// within two seconds, whether anything was being sent or not.
+// Dead peers are detected quickly. A dial times out after 300 ms (see
+// [WithDialTimeout]), and a connection to an unresponsive peer is dropped within
+// two seconds, whether or not it is idle.
 //
-// Goroutines: one that accepts, one for each connection that is being opened,
-// and those of the HTTP server. Close ends all connections, also those that
-// were handed out, and waits for all of them.
+// A Port runs one goroutine that accepts, one for each handshake in progress, and
+// those of the HTTP server. Close closes all connections, including those that
+// were handed to callers, and waits for the goroutines.
 //
-// Locks: Port.mu guards what is open. It is not held during I/O.
+// Port.mu guards the open connections and listeners. It is not held during I/O.
 package link

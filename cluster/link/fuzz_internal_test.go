@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// FuzzHello: what is taken is written again as it was read.
+// FuzzHello checks that an accepted hello marshals back to the bytes that were read.
 func FuzzHello(f *testing.F) {
 	f.Add(hello{proto: Raft, from: "a", to: "b"}.marshal())
 	f.Add(hello{proto: Media}.marshal())
@@ -28,7 +28,7 @@ func FuzzHello(f *testing.F) {
 	})
 }
 
-// FuzzToken: nothing but what the authority signed lets a node in.
+// FuzzToken checks that only a token signed by the CA admits a node.
 func FuzzToken(f *testing.F) {
 	text, err := NewAuthority("test")
 	if err != nil {
@@ -47,13 +47,13 @@ func FuzzToken(f *testing.F) {
 	f.Add(tokenPrefix)
 	f.Add("")
 	f.Fuzz(func(t *testing.T, text string) {
-		if err := authority.admit(text, "a"); err == nil && text != good {
-			t.Errorf("%q is taken", text)
+		if err := authority.verifyToken(text, "a"); err == nil && text != good {
+			t.Errorf("%q was accepted", text)
 		}
 	})
 }
 
-// FuzzOpen: whatever a connection begins with, it ends, and in TLS it reaches nobody.
+// FuzzOpen checks that receive returns on any input and delivers no connection.
 func FuzzOpen(f *testing.F) {
 	text, err := NewAuthority("test")
 	if err != nil {
@@ -63,16 +63,16 @@ func FuzzOpen(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	cert, err := authority.own("b", time.Hour)
+	cert, err := authority.issueLocal("b", time.Hour)
 	if err != nil {
 		f.Fatal(err)
 	}
-	now, err := newCredentials("b", cert, authority.trusted)
+	creds, err := newCredentials("b", cert, authority.trusted)
 	if err != nil {
 		f.Fatal(err)
 	}
-	secure := &Identity{node: "b", log: slog.New(slog.DiscardHandler), current: now, looked: time.Now().Add(time.Hour)}
-	secure.load = func() (*credentials, error) { return now, nil }
+	secure := &Identity{node: "b", log: slog.New(slog.DiscardHandler), current: creds, lastRefresh: time.Now().Add(time.Hour)}
+	secure.load = func() (*credentials, error) { return creds, nil }
 	f.Add([]byte("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"))
 	f.Add(hello{proto: Raft, from: "a", to: "b"}.marshal())
 	f.Add([]byte{22, 3, 1, 0, 5, 1, 0, 0, 1, 0})
@@ -80,8 +80,8 @@ func FuzzOpen(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text []byte) {
 		for _, id := range []*Identity{Plain("b"), secure} {
 			ctx, cancel := context.WithCancel(t.Context())
-			cancel() // nobody takes what is handed over
-			p := &Port{id: id, http: newInbox(nil), inboxes: map[Protocol]*inbox{Raft: newInbox(nil)}}
+			cancel() // no listener will accept
+			p := &Port{id: id, http: newChanListener(nil), listeners: map[Protocol]*chanListener{Raft: newChanListener(nil)}}
 			in, out := net.Pipe()
 			done := make(chan error, 1)
 			go func() { // waited for below
@@ -90,10 +90,10 @@ func FuzzOpen(f *testing.F) {
 				done <- err
 			}()
 			go func() { _, _ = io.Copy(io.Discard, out) }() // until either end is closed
-			_, _ = out.Write(text)                          // the other end may have had enough
+			_, _ = out.Write(text)                          // the other end may close early
 			out.Close()
 			if err := <-done; err == nil {
-				t.Errorf("%q is handed over", text)
+				t.Errorf("%q was delivered", text)
 			}
 		}
 	})

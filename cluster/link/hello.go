@@ -6,38 +6,38 @@ import (
 	"io"
 )
 
-// In plain text a connection that is not HTTP begins with a hello: the
-// protocol, who dials and who is dialled, each name after its length. It is
-// answered by one byte.
+// hello starts a plaintext connection that is not HTTP. It consists of the protocol
+// byte and the length-prefixed names of the dialing and the dialed node. The response
+// is one ack byte.
 type hello struct {
 	proto    Protocol
 	from, to string
 }
 
-// What answers a connection that is not HTTP, in plain text and in TLS.
-type answer byte
+// ack is the one-byte response to a new non-HTTP connection, in plaintext or TLS.
+type ack byte
 
 const (
-	welcome  answer = 0
-	notMe    answer = 1 // the node that was dialled is another
-	notTaken answer = 2 // nobody listens for this protocol
-	wantsTLS answer = 3 // to a connection in plain text
+	ackAccepted    ack = 0
+	ackWrongNode   ack = 1 // a different node was dialed
+	ackNoListener  ack = 2 // the protocol has no listener
+	ackTLSRequired ack = 3 // sent in response to plaintext
 )
 
-func (a answer) err() error {
+func (a ack) err() error {
 	switch a {
-	case welcome:
+	case ackAccepted:
 		return nil
-	case notMe:
+	case ackWrongNode:
 		return ErrWrongNode
-	case notTaken:
+	case ackNoListener:
 		return ErrRefused
-	case wantsTLS:
-		return errors.New("it wants TLS: give this node the --cluster-ca of the cluster")
-	case 'H': // of HTTP/1.1 400 Bad Request
+	case ackTLSRequired:
+		return errors.New("the peer requires TLS: give this node the --cluster-ca of the cluster")
+	case 'H': // the start of "HTTP/1.1 400 Bad Request"
 		return ErrOtherPort
 	default:
-		return fmt.Errorf("the other node answers with %d: is it of another version?", a)
+		return fmt.Errorf("unknown response %d: does the peer run a different version?", a)
 	}
 }
 
@@ -48,7 +48,7 @@ func (h hello) marshal() []byte {
 	return append(b, h.to...)
 }
 
-// readHello reads a hello, and not one byte more.
+// readHello reads a hello without reading past its end.
 func readHello(r io.Reader) (hello, error) {
 	var h hello
 	var size [1]byte
@@ -56,7 +56,7 @@ func readHello(r io.Reader) (hello, error) {
 		return h, err
 	}
 	if h.proto = Protocol(size[0]); h.proto.alpn() == "" {
-		return h, fmt.Errorf("a connection for protocol %d, which this version does not know", h.proto)
+		return h, fmt.Errorf("unsupported protocol %d", h.proto)
 	}
 	for _, name := range []*string{&h.from, &h.to} {
 		if _, err := io.ReadFull(r, size[:]); err != nil {
@@ -66,14 +66,14 @@ func readHello(r io.Reader) (hello, error) {
 			continue
 		}
 		if size[0] > maxName {
-			return h, errors.New("a name of a node that is too long")
+			return h, errors.New("node name too long")
 		}
 		text := make([]byte, size[0])
 		if _, err := io.ReadFull(r, text); err != nil {
 			return h, err
 		}
-		if *name = string(text); !legalName(*name) {
-			return h, errors.New("a name of a node that is none")
+		if *name = string(text); !isValidName(*name) {
+			return h, errors.New("invalid node name")
 		}
 	}
 	return h, nil

@@ -9,15 +9,16 @@ import (
 	"time"
 )
 
-// Pings find a node that was cut off in the middle of a request, or between two.
+// HTTP/2 pings detect an unreachable node, both during and between requests.
 const (
 	pingAfter   = 500 * time.Millisecond
-	pingTimeout = silence - pingAfter
+	pingTimeout = deadPeerTimeout - pingAfter
 
-	idleTime = 90 * time.Second // before a connection that nobody uses is closed
+	idleTimeout = 90 * time.Second // before an unused connection is closed
 )
 
-// What plain text has instead of certificates. They never reach a handler.
+// These headers identify the nodes where there are no certificates. They are removed
+// before a handler runs.
 const (
 	headerFrom = "Sluice-Node-From"
 	headerTo   = "Sluice-Node-To"
@@ -25,16 +26,16 @@ const (
 
 type fromKey struct{}
 
-// From is the name of the node that asks: that of its certificate, or in plain
-// text what it says. It is "" for requests that came another way than through a
-// [Port].
+// From returns the name of the node that sent r. With TLS the name comes from its
+// certificate; in plaintext it is not verified. It returns "" if r did not arrive
+// through a [Port].
 func From(r *http.Request) string {
 	name, _ := r.Context().Value(fromKey{}).(string)
 	return name
 }
 
-// Handle answers the requests of other nodes. They wait until there is a
-// handler; a second call replaces it.
+// Handle sets the handler for requests from other nodes, replacing any earlier one.
+// Requests wait until the first call.
 func (p *Port) Handle(h http.Handler) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -45,7 +46,7 @@ func (p *Port) Handle(h http.Handler) {
 	p.serving = true
 	p.wg.Go(func() {
 		if err := p.server.Serve(p.http); p.ctx.Err() == nil {
-			p.log.Error("requests of other nodes are not served any more", "err", err)
+			p.log.Error("the cluster HTTP server stopped", "err", err)
 		}
 	})
 }
@@ -54,15 +55,16 @@ func (p *Port) newServer() *http.Server {
 	s := &http.Server{
 		Handler:           http.HandlerFunc(p.serve),
 		Protocols:         new(http.Protocols),
-		ReadHeaderTimeout: openTime,
-		IdleTimeout:       2 * idleTime, // the node that asks closes first: no request meets a connection that ends
+		ReadHeaderTimeout: handshakeTimeout,
+		IdleTimeout:       2 * idleTimeout, // the client closes first, so no request races with a close
 		ErrorLog:          slog.NewLogLogger(p.log.Handler(), slog.LevelDebug),
-		ConnState:         p.countServed,
+		ConnState:         p.trackServerConn,
 		HTTP2: &http.HTTP2Config{
-			MaxConcurrentStreams: 1000, // event streams of viewers are passed on, each a request that lasts
+			MaxConcurrentStreams: 1000, // each proxied viewer event stream is a long-lived request
 			SendPingTimeout:      pingAfter,
 			PingTimeout:          pingTimeout,
-			// One upload that is read slowly must not stand before everything else.
+			// A slowly read upload must not use up the connection's flow control
+			// window.
 			MaxReceiveBufferPerConnection: 4<<20 - 1,
 			MaxReceiveBufferPerStream:     256 << 10,
 		},
@@ -72,12 +74,12 @@ func (p *Port) newServer() *http.Server {
 	return s
 }
 
-// countServed has Close wait for the server's connections.
-func (p *Port) countServed(c net.Conn, state http.ConnState) {
+// trackServerConn makes Close wait for the HTTP server's connections.
+func (p *Port) trackServerConn(c net.Conn, state http.ConnState) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch state {
-	case http.StateNew: // in Serve, which Close waits for, too
+	case http.StateNew: // runs inside Serve, which wg already counts
 		p.served[c] = struct{}{}
 		p.wg.Add(1)
 	case http.StateClosed:
@@ -89,9 +91,9 @@ func (p *Port) countServed(c net.Conn, state http.ConnState) {
 	}
 }
 
-// serve gives a request to the handler, and has Close wait for it.
+// serve passes a request to the handler and makes Close wait for it.
 func (p *Port) serve(w http.ResponseWriter, r *http.Request) {
-	if !p.begin() {
+	if !p.addPending() {
 		return // its connection is closed
 	}
 	defer p.wg.Done()
@@ -107,29 +109,29 @@ func (p *Port) serve(w http.ResponseWriter, r *http.Request) {
 	h := p.handler
 	p.mu.Unlock()
 	if r.TLS != nil {
-		_, from, _ = namesOf(r.TLS.PeerCertificates[0]) // the handshake has checked it
+		_, from, _ = namesOf(r.TLS.PeerCertificates[0]) // verified in the handshake
 	}
-	if !legalName(from) {
+	if !isValidName(from) {
 		from = ""
 	}
 	h.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), fromKey{}, from)))
 }
 
-// Transport sends requests for http://NODE/path to that node, over HTTP/2.
-// address is asked for the HOST:PORT of a node whenever it is dialled. Neither
-// requests nor answers are buffered or changed.
+// Transport returns a RoundTripper that sends requests for http://NODE/path to that
+// node over HTTP/2. It calls address for the node's HOST:PORT on every dial. Requests
+// and responses are neither buffered nor modified.
 func (p *Port) Transport(address func(node string) (string, error)) http.RoundTripper {
 	t := &http.Transport{
 		Protocols:          new(http.Protocols),
 		DisableCompression: true,
-		IdleConnTimeout:    idleTime,
+		IdleConnTimeout:    idleTimeout,
 		HTTP2:              &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: pingTimeout},
 		DialContext: func(ctx context.Context, _, host string) (net.Conn, error) {
-			node, _, _ := net.SplitHostPort(host) // net/http made it of two parts
+			node, _, _ := net.SplitHostPort(host) // net/http always passes HOST:PORT
 			return p.dialHTTP(ctx, node, address)
 		},
 	}
-	// net/http knows of no TLS here: the connection comes with it.
+	// dialHTTP sets up TLS, so net/http treats the connection as unencrypted.
 	t.Protocols.SetUnencryptedHTTP2(true)
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -149,7 +151,7 @@ func (p *Port) dialHTTP(ctx context.Context, node string, address func(string) (
 		return p.id.secure(ctx, c, node, alpnHTTP)
 	})
 	if err != nil {
-		return nil, err // not the nil *conn
+		return nil, err // avoid a non-nil interface holding a nil *conn
 	}
 	return c, nil
 }
@@ -161,26 +163,27 @@ type transport struct {
 
 func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	node := r.URL.Hostname()
-	if !legalName(node) || r.URL.Port() != "" {
+	if !isValidName(node) || r.URL.Port() != "" {
 		if r.Body != nil {
 			_ = r.Body.Close() // a RoundTripper closes it in any case
 		}
-		return nil, fmt.Errorf("%q is not the name of a node", r.URL.Host)
+		return nil, fmt.Errorf("invalid node name %q", r.URL.Host)
 	}
 	r = r.Clone(r.Context())
-	// Also when it has no name: what an outsider wrote there must not count.
+	// Set the header even if the name is empty, to overwrite a value from an external
+	// client.
 	r.Header.Set(headerFrom, t.port.id.node)
 	r.Header.Set(headerTo, node)
 	res, err := t.http.RoundTrip(r)
 	if err != nil {
-		return nil, fmt.Errorf("ask node %s: %w", node, err)
+		return nil, fmt.Errorf("request to node %s: %w", node, err)
 	}
 	if res.StatusCode == http.StatusMisdirectedRequest && res.Header.Get(headerTo) != "" {
-		_ = res.Body.Close() // the header says it all
-		return nil, fmt.Errorf("ask node %s: %w", node, ErrWrongNode)
+		_ = res.Body.Close() // the body is not needed
+		return nil, fmt.Errorf("request to node %s: %w", node, ErrWrongNode)
 	}
 	return res, nil
 }
 
-// CloseIdleConnections is for http.Client.
+// CloseIdleConnections supports [http.Client.CloseIdleConnections].
 func (t *transport) CloseIdleConnections() { t.http.CloseIdleConnections() }

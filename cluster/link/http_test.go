@@ -21,7 +21,7 @@ func flush(t *testing.T, w http.ResponseWriter) {
 	}
 }
 
-func ask(t *testing.T, rt http.RoundTripper, url string, body io.Reader) *http.Response {
+func post(t *testing.T, rt http.RoundTripper, url string, body io.Reader) *http.Response {
 	t.Helper()
 	r, err := http.NewRequestWithContext(dialContext(t), http.MethodPost, url, body)
 	if err != nil {
@@ -50,7 +50,7 @@ func TestRequests(t *testing.T) {
 					t.Error(err)
 				}
 			}))
-			res := ask(t, a.Transport(at(b)), "http://b/x", strings.NewReader("hello"))
+			res := post(t, a.Transport(at(b)), "http://b/x", strings.NewReader("hello"))
 			body, err := io.ReadAll(res.Body)
 			if string(body) != "hello" || err != nil || res.Header.Get("From") != "a" || res.Header.Get("Proto") != "HTTP/2.0" {
 				t.Errorf("got %q, %v, %v", body, err, res.Header)
@@ -59,7 +59,7 @@ func TestRequests(t *testing.T) {
 	}
 }
 
-// TestBodiesPassThrough: what is written comes at once, in both directions.
+// Bodies are streamed without buffering in both directions.
 func TestBodiesPassThrough(t *testing.T) {
 	for name, pair := range bothModes {
 		t.Run(name, func(t *testing.T) {
@@ -77,7 +77,7 @@ func TestBodiesPassThrough(t *testing.T) {
 				}
 			}))
 			read, write := io.Pipe()
-			res := ask(t, a.Transport(at(b)), "http://b/x", read)
+			res := post(t, a.Transport(at(b)), "http://b/x", read)
 			for _, text := range []string{"one", "two"} {
 				if _, err := io.WriteString(write, text); err != nil {
 					t.Fatal(err)
@@ -97,14 +97,14 @@ func TestRequestRefusals(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			a, b := pair(t)
 			b.Handle(http.NotFoundHandler())
-			nowhere := errors.New("no such node")
+			errNoNode := errors.New("no such node")
 			for _, c := range []struct {
 				url  string
 				at   func(string) (string, error)
 				want error
 			}{
 				{"http://c/x", at(b), link.ErrWrongNode},
-				{"http://c/x", func(string) (string, error) { return "", nowhere }, nowhere},
+				{"http://c/x", func(string) (string, error) { return "", errNoNode }, errNoNode},
 			} {
 				r, _ := http.NewRequestWithContext(dialContext(t), http.MethodGet, c.url, nil)
 				res, err := a.Transport(c.at).RoundTrip(r)
@@ -125,7 +125,7 @@ func TestRequestRefusals(t *testing.T) {
 	}
 }
 
-// TestCloseEndsRequests: a request under way ends on both sides, and its handler before Close returns.
+// Close ends a request on both sides and waits for its handler.
 func TestCloseEndsRequests(t *testing.T) {
 	for name, pair := range bothModes {
 		t.Run(name, func(t *testing.T) {
@@ -137,7 +137,7 @@ func TestCloseEndsRequests(t *testing.T) {
 				<-r.Context().Done()
 				ended = true
 			}))
-			res := ask(t, a.Transport(at(b)), "http://b/x", nil)
+			res := post(t, a.Transport(at(b)), "http://b/x", nil)
 			if err := b.Close(); err != nil {
 				t.Fatal(err)
 			}
@@ -145,7 +145,7 @@ func TestCloseEndsRequests(t *testing.T) {
 				t.Error("Close did not wait for the handler")
 			}
 			if _, err := io.ReadAll(res.Body); err == nil {
-				t.Error("the answer ended as if it were whole")
+				t.Error("the response ended without an error")
 			}
 		})
 	}

@@ -12,91 +12,94 @@ import (
 	"github.com/sluicemedia/sluice/internal/bounded"
 )
 
-// IdentityConfig says where a node has its identity from. There are three ways,
-// and without any of them it is that of [Plain].
+// IdentityConfig selects the source of a node's certificate: a CA file with its private
+// key, an externally issued certificate, or a join token. With none of them, the
+// identity is that of [Plain].
 type IdentityConfig struct {
 	Node string // name of this node
 
-	// CA is the file of the authority. With its key in it the node makes its own
-	// certificates; else Cert and Key name those that somebody else made.
+	// CA is the file with the CA certificate. If it includes the private key, the node
+	// issues its own certificates. Otherwise Cert and Key name an externally issued
+	// one.
 	CA, Cert, Key string
 
-	// TokenFile has a token of [Authority.Token]. The node asks one of Join for
-	// a certificate, and keeps it in Dir.
+	// TokenFile holds a token from [Authority.Token]. The node requests a certificate
+	// from one of Join and stores it in Dir.
 	TokenFile string
 	Join      []string // HOST:PORT of members
 	Dir       string
 
 	Log *slog.Logger
 
-	wait time.Duration // for a member that gives the first certificate; 0: joinWait
-	life time.Duration // of certificates that the node makes; 0: ownLife
+	wait     time.Duration // limits the wait for the first certificate; 0 selects joinTimeout
+	lifetime time.Duration // of issued certificates; 0 selects the defaults
 }
 
 const (
-	// The node itself makes its certificates, so they can be short-lived. Each
-	// is used for a third of that, which leaves room for clocks that are wrong.
-	ownLife = 3 * clockSkew
+	// localCertLifetime can be short, because the node issues these certificates
+	// itself. Each is renewed after a third of its lifetime, which leaves a margin for
+	// clock skew.
+	localCertLifetime = 3 * clockSkew
 
-	lookAgain      = time.Second // between looks at the files
-	lookAfterError = 9 * time.Second
-	lookTime       = 100 * time.Millisecond // that a connection waits for it
+	refreshInterval   = time.Second // between checks of the files
+	refreshErrorDelay = 9 * time.Second
+	refreshWait       = 100 * time.Millisecond // how long a new connection waits for a check
 )
 
-// Check tells whether the settings go together. It opens no file.
+// Check returns an error if the settings conflict. It opens no files.
 func (c *IdentityConfig) Check() error {
 	switch {
 	case c.TokenFile != "" && (c.CA != "" || c.Cert != "" || c.Key != ""):
 		return errors.New("cluster-token-file: a node that joins with a token needs no cluster-ca, cluster-cert or cluster-key")
 	case c.TokenFile != "" && len(c.Join) == 0:
-		return errors.New("cluster-token-file: say with --join which members to ask for a certificate")
+		return errors.New("cluster-token-file: --join must name the members to request a certificate from")
 	case (c.Cert == "") != (c.Key == ""):
-		return errors.New("cluster-cert, cluster-key: one does not work without the other")
+		return errors.New("cluster-cert, cluster-key: both must be set")
 	case c.Cert != "" && c.CA == "":
-		return errors.New("cluster-cert: say with --cluster-ca which certificates of other nodes to trust")
+		return errors.New("cluster-cert: --cluster-ca must name the CA that signs the other nodes' certificates")
 	}
 	return nil
 }
 
-// CheckFiles returns the error that [LoadIdentity] would find in the files. It
-// writes nothing and asks no member.
+// CheckFiles returns the error that [LoadIdentity] would find in the files. It writes
+// nothing and contacts no member.
 func (c *IdentityConfig) CheckFiles() (err error) {
 	switch {
 	case c.TokenFile != "":
-		if _, err := c.loadKept(); err == nil {
+		if _, err := c.loadStored(); err == nil {
 			return nil // the token is no longer needed
 		}
 		_, _, err = c.loadToken()
 	case c.Cert != "":
 		_, err = c.loadFiles()
 	case c.CA != "":
-		_, err = c.makeOwn()
+		_, err = c.issueLocal()
 	}
 	return err
 }
 
-// Identity is who a node is to the others. It follows its files: a new
-// certificate counts from the next connection on.
+// Identity holds a node's name and certificate. It reloads its files when they change,
+// and new connections use the new certificate.
 type Identity struct {
 	node  string
 	log   *slog.Logger
-	files []string                     // that load reads
-	load  func() (*credentials, error) // nil: plain text
-	join  *IdentityConfig              // how to get the next certificate; nil: by load
+	files []string                     // the files that load reads
+	load  func() (*credentials, error) // nil in plaintext mode
+	join  *IdentityConfig              // set if certificates are renewed through a member
 
-	mu      sync.Mutex // guards the rest
-	current *credentials
-	looking chan struct{} // closed when that ends; nil: nobody looks at the files
-	looked  time.Time
-	stamp   string // of the files at that time
+	mu          sync.Mutex // guards the rest
+	current     *credentials
+	refreshing  chan struct{} // closed when the running refresh ends; nil if none runs
+	lastRefresh time.Time
+	stamp       string // of the files when they were last loaded
 }
 
-// Plain is the identity of a node without certificates: others believe the
-// name. It is good on loopback alone.
+// Plain returns an identity without a certificate. Peers cannot verify its name, so it
+// works only on loopback.
 func Plain(node string) *Identity { return &Identity{node: node} }
 
-// LoadIdentity reads or makes a node's certificate. With a token it waits up to
-// a minute for a member that answers.
+// LoadIdentity loads or issues a node's certificate. With a join token, it waits up to
+// a minute for a member to respond.
 func LoadIdentity(cfg IdentityConfig) (*Identity, error) {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
@@ -107,30 +110,30 @@ func LoadIdentity(cfg IdentityConfig) (*Identity, error) {
 	case err != nil:
 		return nil, err
 	case cfg.TokenFile != "":
-		id.join, id.files, id.load = &cfg, []string{cfg.kept()}, cfg.loadKept
+		id.join, id.files, id.load = &cfg, []string{cfg.storedPath()}, cfg.loadStored
 		err = cfg.enroll()
 	case cfg.Cert != "":
 		id.files, id.load = []string{cfg.CA, cfg.Cert, cfg.Key}, cfg.loadFiles
 	case cfg.CA != "":
-		id.files, id.load = []string{cfg.CA}, cfg.makeOwn
+		id.files, id.load = []string{cfg.CA}, cfg.issueLocal
 	default:
 		return id, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	id.warnOfReaders(id.files[len(id.files)-1]) // that with the key
-	id.stamp, id.looked = stampOf(id.files), time.Now()
+	id.warnIfWorldReadable(id.files[len(id.files)-1]) // the last file holds the key
+	id.stamp, id.lastRefresh = stampOf(id.files), time.Now()
 	if id.current, err = id.load(); err != nil {
 		return nil, err
 	}
 	return id, nil
 }
 
-// Node is the name of the node, "" if it has none.
+// Node returns the name of the node, which may be empty.
 func (id *Identity) Node() string { return id.node }
 
-// Cluster is the name of the cluster, "" in plain text.
+// Cluster returns the name of the cluster, or "" in plaintext mode.
 func (id *Identity) Cluster() string {
 	if id.plain() {
 		return ""
@@ -140,23 +143,23 @@ func (id *Identity) Cluster() string {
 
 func (id *Identity) plain() bool { return id.load == nil }
 
-// credentials are those for the next connection. They are read again when a
-// file has changed, and made again in good time; trouble with that leaves the
-// old ones, and so does a disk that hangs.
+// credentials returns the credentials for a new connection. It reloads them if a file
+// has changed or renewal is due. If that fails or the disk hangs, it returns the
+// previous ones.
 func (id *Identity) credentials() *credentials {
 	id.mu.Lock()
 	now := time.Now()
-	if id.looking == nil && now.Sub(id.looked) >= lookAgain {
-		id.looking, id.looked = make(chan struct{}), now
-		go id.look(id.looking) // waited for below, unless the disk hangs
+	if id.refreshing == nil && now.Sub(id.lastRefresh) >= refreshInterval {
+		id.refreshing, id.lastRefresh = make(chan struct{}), now
+		go id.refresh(id.refreshing) // waited for below, unless the disk hangs
 	}
-	current, looking, left := id.current, id.looking, lookTime-now.Sub(id.looked)
+	current, refreshing, left := id.current, id.refreshing, refreshWait-now.Sub(id.lastRefresh)
 	id.mu.Unlock()
-	if looking == nil || left <= 0 {
+	if refreshing == nil || left <= 0 {
 		return current
 	}
 	select {
-	case <-looking:
+	case <-refreshing:
 	case <-time.After(left):
 	}
 	id.mu.Lock()
@@ -164,26 +167,27 @@ func (id *Identity) credentials() *credentials {
 	return id.current
 }
 
-// look reads the files if there is a reason to, and closes done.
-func (id *Identity) look(done chan struct{}) {
+// refresh reloads the credentials if a file has changed or renewal is due, then closes
+// done.
+func (id *Identity) refresh(done chan struct{}) {
 	defer close(done)
 	stamp := stampOf(id.files)
 	id.mu.Lock()
 	old, changed := id.current, stamp != id.stamp
 	id.mu.Unlock()
-	due := id.join == nil && !old.renew.IsZero() && time.Now().After(old.renew)
+	due := id.join == nil && !old.renewAt.IsZero() && time.Now().After(old.renewAt)
 	var next *credentials
 	var err error
 	if changed || due {
 		if next, err = id.load(); err != nil {
-			id.log.Error("certificate between nodes stays the old one", "valid_until", old.cert.Leaf.NotAfter, "err", err)
+			id.log.Error("failed to reload the cluster certificate, keeping the old one", "valid_until", old.cert.Leaf.NotAfter, "err", err)
 		} else {
-			id.log.Info("certificate between nodes is new", "valid_until", next.cert.Leaf.NotAfter)
+			id.log.Info("loaded a new cluster certificate", "valid_until", next.cert.Leaf.NotAfter)
 		}
 	}
 	id.mu.Lock()
 	defer id.mu.Unlock()
-	id.looking, id.looked = nil, time.Now()
+	id.refreshing, id.lastRefresh = nil, time.Now()
 	if changed || due {
 		id.stamp = stamp
 	}
@@ -191,11 +195,11 @@ func (id *Identity) look(done chan struct{}) {
 		id.current = next
 	}
 	if err != nil {
-		id.looked = id.looked.Add(lookAfterError)
+		id.lastRefresh = id.lastRefresh.Add(refreshErrorDelay)
 	}
 }
 
-// reload reads the files at once.
+// reload loads the credentials unconditionally.
 func (id *Identity) reload() error {
 	stamp := stampOf(id.files)
 	next, err := id.load()
@@ -208,35 +212,35 @@ func (id *Identity) reload() error {
 	return nil
 }
 
-// makeOwn is for nodes that have the authority's key.
-func (c *IdentityConfig) makeOwn() (*credentials, error) {
+// issueLocal issues credentials with the CA key in c.CA.
+func (c *IdentityConfig) issueLocal() (*credentials, error) {
 	authority, err := ReadAuthority(c.CA)
 	if errors.Is(err, ErrNoAuthorityKey) {
-		return nil, fmt.Errorf("cluster-ca: %s has no private key: name the file that sluice cluster init made, or a certificate with --cluster-cert and --cluster-key", c.CA)
+		return nil, fmt.Errorf("cluster-ca: %s has no private key: use the file that sluice cluster init created, or a certificate with --cluster-cert and --cluster-key", c.CA)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("cluster-ca: %w", err)
 	}
-	life := c.life
-	if life == 0 {
-		life = ownLife
+	lifetime := c.lifetime
+	if lifetime == 0 {
+		lifetime = localCertLifetime
 	}
-	cert, err := authority.own(c.Node, life)
+	cert, err := authority.issueLocal(c.Node, lifetime)
 	if err != nil {
-		return nil, fmt.Errorf("cluster-ca: make a certificate: %w", err)
+		return nil, fmt.Errorf("cluster-ca: issue a certificate: %w", err)
 	}
-	made, err := newCredentials(c.Node, cert, authority.trusted)
+	creds, err := newCredentials(c.Node, cert, authority.trusted)
 	if err != nil {
 		return nil, fmt.Errorf("cluster-ca: %s: %w", c.CA, err)
 	}
-	made.issuer, made.renew = authority, time.Now().Add(life/3)
-	if made.issuedLife = keptLife; c.life != 0 {
-		made.issuedLife = c.life
+	creds.issuer, creds.renewAt = authority, time.Now().Add(lifetime/3)
+	if creds.issuedLifetime = joinedCertLifetime; c.lifetime != 0 {
+		creds.issuedLifetime = c.lifetime
 	}
-	return made, nil
+	return creds, nil
 }
 
-// loadFiles is for certificates of an authority that others run.
+// loadFiles loads an externally issued certificate.
 func (c *IdentityConfig) loadFiles() (*credentials, error) {
 	text, err := bounded.ReadPEM(c.CA)
 	if err != nil {
@@ -257,20 +261,21 @@ func (c *IdentityConfig) loadFiles() (*credentials, error) {
 	return loaded, nil
 }
 
-// warnOfReaders tells of a private key that everybody on the machine can read.
-func (id *Identity) warnOfReaders(file string) {
+// warnIfWorldReadable logs a warning if all users can read a private key file.
+func (id *Identity) warnIfWorldReadable(file string) {
 	if info, err := os.Stat(file); err == nil && info.Mode().Perm()&0o004 != 0 {
-		id.log.Warn("everybody on this machine can read a private key of the cluster; mode 0600 is enough", "file", file)
+		id.log.Warn("a cluster private key is world-readable; use mode 0600", "file", file)
 	}
 }
 
-// stampOf changes when a file does.
+// stampOf returns a string that changes when the size or modification time of a file
+// does.
 func stampOf(files []string) string {
 	var b strings.Builder
 	for _, file := range files {
 		info, err := os.Stat(file)
 		if err != nil {
-			b.WriteString("gone\n")
+			b.WriteString("missing\n")
 			continue
 		}
 		fmt.Fprintln(&b, info.ModTime().UnixNano(), info.Size())

@@ -20,7 +20,7 @@ import (
 	"github.com/sluicemedia/sluice/cluster/link"
 )
 
-// newAuthority makes the file of a new authority.
+// newAuthority creates a CA and returns the path of its file.
 func newAuthority(t *testing.T, cluster string) string {
 	t.Helper()
 	text, err := link.NewAuthority(cluster)
@@ -39,7 +39,7 @@ func write(t *testing.T, text []byte) string {
 	return file
 }
 
-// member is a node that has the authority's file.
+// member returns the identity of a node that has the CA key.
 func member(t *testing.T, ca, node string) *link.Identity {
 	t.Helper()
 	id, err := link.LoadIdentity(link.IdentityConfig{Node: node, CA: ca, Log: slog.New(slog.DiscardHandler)})
@@ -49,9 +49,9 @@ func member(t *testing.T, ca, node string) *link.Identity {
 	return id
 }
 
-// TestAuthoritiesOfOtherTools: with keys of every kind and form, and without a
-// URI, as helm makes them.
-func TestAuthoritiesOfOtherTools(t *testing.T) {
+// CAs from other tools work, with any key type and encoding, and without a URI as helm
+// creates them.
+func TestExternalAuthorities(t *testing.T) {
 	rsaKey, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {
 		t.Fatal(err)

@@ -22,94 +22,95 @@ import (
 )
 
 const (
-	joinWait  = time.Minute            // for a member that gives a node its first certificate
-	joinAgain = 500 * time.Millisecond // between rounds of all members
-	// A node that was off for longer needs another token.
-	keptLife = 30 * 24 * time.Hour
+	joinTimeout       = time.Minute            // limits the wait for a member to issue a certificate
+	joinRetryInterval = 500 * time.Millisecond // between passes over all members
+	// joinedCertLifetime applies to certificates issued to joining nodes. A node that
+	// is offline for longer needs a new token.
+	joinedCertLifetime = 30 * 24 * time.Hour
 
-	maxJoin = 64 << 10 // bytes of a question or an answer
+	maxJoinMessageSize = 64 << 10 // bytes in a request or response
 )
 
-// joinQuestion asks for a certificate: the first with a token, the next on a
-// connection that shows the one before.
-type joinQuestion struct {
+// joinRequest requests a certificate. The first request carries a token; renewals
+// authenticate with the previous certificate instead.
+type joinRequest struct {
 	Node    string `json:"node"`
 	Token   string `json:"token,omitempty"`
 	Request []byte `json:"request"` // PKCS #10
 }
 
-// joinAnswer has the certificate, or says why there is none.
-type joinAnswer struct {
+// joinResponse holds a certificate or the reason for a refusal.
+type joinResponse struct {
 	Certificate []byte   `json:"certificate,omitempty"`
-	Trusted     [][]byte `json:"trusted,omitempty"` // the authorities of the cluster
+	Trusted     [][]byte `json:"trusted,omitempty"` // the cluster's CA certificates
 	Refused     string   `json:"refused,omitempty"`
-	Elsewhere   bool     `json:"elsewhere,omitempty"` // another member may do it
+	Elsewhere   bool     `json:"elsewhere,omitempty"` // this member has no CA key; try another
 }
 
-func (c *IdentityConfig) kept() string { return filepath.Join(c.Dir, "cluster-identity.pem") }
+func (c *IdentityConfig) storedPath() string { return filepath.Join(c.Dir, "cluster-identity.pem") }
 
-// loadKept reads the certificate that a member gave.
-func (c *IdentityConfig) loadKept() (*credentials, error) {
-	text, err := bounded.ReadFile(c.kept(), bounded.MaxList)
+// loadStored loads the certificate that a member issued earlier.
+func (c *IdentityConfig) loadStored() (*credentials, error) {
+	text, err := bounded.ReadFile(c.storedPath(), bounded.MaxList)
 	if err != nil {
 		return nil, err
 	}
 	cert, err := tls.X509KeyPair(text, text)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", c.kept(), err)
+		return nil, fmt.Errorf("%s: %w", c.storedPath(), err)
 	}
 	var trusted []*x509.Certificate
 	for _, der := range cert.Certificate[1:] {
 		authority, err := x509.ParseCertificate(der)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", c.kept(), err)
+			return nil, fmt.Errorf("%s: %w", c.storedPath(), err)
 		}
 		trusted = append(trusted, authority)
 	}
 	loaded, err := newCredentials(c.Node, cert, trusted)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", c.kept(), err)
+		return nil, fmt.Errorf("%s: %w", c.storedPath(), err)
 	}
-	made := loaded.cert.Leaf.NotBefore.Add(clockSkew)
-	loaded.renew = made.Add(loaded.cert.Leaf.NotAfter.Sub(made) / 3)
+	issued := loaded.cert.Leaf.NotBefore.Add(clockSkew)
+	loaded.renewAt = issued.Add(loaded.cert.Leaf.NotAfter.Sub(issued) / 3)
 	return loaded, nil
 }
 
-// enroll gets the first certificate, unless there is one.
+// enroll obtains the first certificate, unless a valid one is stored.
 func (c *IdentityConfig) enroll() error {
-	have, haveErr := c.loadKept()
+	stored, storedErr := c.loadStored()
 	text, t, err := c.loadToken()
-	isOurs := func(cert *x509.Certificate) bool { return bytes.Equal(fingerprint(cert.Raw), t.Fingerprint) }
-	if haveErr == nil && (err != nil || slices.ContainsFunc(have.trusted, isOurs)) {
-		return nil // the token has served its purpose
+	matchesToken := func(cert *x509.Certificate) bool { return bytes.Equal(fingerprint(cert.Raw), t.Fingerprint) }
+	if storedErr == nil && (err != nil || slices.ContainsFunc(stored.trusted, matchesToken)) {
+		return nil // the token is no longer needed
 	}
 	if err != nil {
 		return err
 	}
 	wait := c.wait
 	if wait == 0 {
-		wait = joinWait
+		wait = joinTimeout
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), wait) //nolint:forbidigo // the start of a node has no ctx
+	ctx, cancel := context.WithTimeout(context.Background(), wait) //nolint:forbidigo // node startup has no context
 	defer cancel()
 	config := &tls.Config{
 		MinVersion: tls.VersionTLS13, NextProtos: []string{alpnJoin},
-		InsecureSkipVerify: true, //nolint:gosec // it is known by the fingerprint in the token
+		InsecureSkipVerify: true, //nolint:gosec // verified against the CA fingerprint in the token
 		VerifyConnection:   t.check,
 	}
 	for {
-		err := c.ask(ctx, c.Join, config, text)
+		err := c.requestCertificate(ctx, c.Join, config, text)
 		if err == nil {
 			return nil
 		}
-		if errors.Is(err, ErrToken) || errors.Is(err, ErrOtherAuthority) { // waiting does not help
+		if errors.Is(err, ErrToken) || errors.Is(err, ErrOtherAuthority) { // retrying cannot succeed
 			return fmt.Errorf("cluster-token-file: %w", err)
 		}
-		c.Log.Warn("no member has given this node a certificate yet", "err", err)
+		c.Log.Warn("waiting for a member to issue a certificate", "err", err)
 		select {
-		case <-time.After(joinAgain):
+		case <-time.After(joinRetryInterval):
 		case <-ctx.Done():
-			return fmt.Errorf("no member gives this node a certificate: %w", err)
+			return fmt.Errorf("no member issued a certificate: %w", err)
 		}
 	}
 }
@@ -124,7 +125,7 @@ func (c *IdentityConfig) loadToken() (text string, t token, err error) {
 	return text, t, nil
 }
 
-// check tells whether the other end belongs to the authority of the token.
+// check verifies that the peer's certificate chains to the CA that the token names.
 func (t *token) check(state tls.ConnectionState) error {
 	for _, cert := range state.PeerCertificates[1:] {
 		if bytes.Equal(fingerprint(cert.Raw), t.Fingerprint) {
@@ -133,50 +134,50 @@ func (t *token) check(state tls.ConnectionState) error {
 			return trusted.check(state.PeerCertificates, "")
 		}
 	}
-	return fmt.Errorf("the token is for cluster %s, and the node that was asked does not belong to it: %w", t.Cluster, ErrOtherAuthority)
+	return fmt.Errorf("the token is for cluster %s, but the contacted node does not belong to it: %w", t.Cluster, ErrOtherAuthority)
 }
 
-// ask asks members in turn, every address of each, until one gives a
-// certificate, and keeps that.
-func (c *IdentityConfig) ask(ctx context.Context, members []string, config *tls.Config, token string) error {
+// requestCertificate tries every address of every member until one issues a
+// certificate, and stores that certificate.
+func (c *IdentityConfig) requestCertificate(ctx context.Context, members []string, config *tls.Config, token string) error {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return err
 	}
-	request, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{}, key)
+	csr, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{}, key)
 	if err != nil {
 		return err
 	}
-	question := joinQuestion{Node: c.Node, Token: token, Request: request}
+	req := joinRequest{Node: c.Node, Token: token, Request: csr}
 	var errs []error
 	for _, address := range c.addresses(ctx, members) {
-		a, err := askOne(ctx, address, config, question)
+		res, err := sendJoinRequest(ctx, address, config, req)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", address, err))
 			continue
 		}
-		text, err := encodePEM(append([][]byte{a.Certificate}, a.Trusted...), key)
+		text, err := encodePEM(append([][]byte{res.Certificate}, res.Trusted...), key)
 		if err != nil {
 			return err
 		}
-		return writeSecret(c.kept(), text)
+		return writeSecret(c.storedPath(), text)
 	}
 	return errors.Join(errs...)
 }
 
-// addresses resolves the members: behind one name there may be several, and
-// only some of them have the authority's key.
+// addresses resolves the members to all their addresses, because only some of the nodes
+// behind a name may have the CA key.
 func (c *IdentityConfig) addresses(ctx context.Context, members []string) []string {
 	var all []string
 	for _, member := range members {
 		host, port, err := net.SplitHostPort(member)
 		if err != nil {
-			all = append(all, member) // dialling it tells what is wrong
+			all = append(all, member) // the dial will report the error
 			continue
 		}
 		found, err := net.DefaultResolver.LookupHost(ctx, host)
 		if err != nil {
-			found = []string{host} // likewise
+			found = []string{host} // the dial will report the error
 		}
 		for _, ip := range found {
 			all = append(all, net.JoinHostPort(ip, port))
@@ -185,37 +186,37 @@ func (c *IdentityConfig) addresses(ctx context.Context, members []string) []stri
 	return all
 }
 
-func askOne(ctx context.Context, address string, config *tls.Config, question joinQuestion) (*joinAnswer, error) {
-	ctx, cancel := context.WithTimeout(ctx, openTime)
+func sendJoinRequest(ctx context.Context, address string, config *tls.Config, req joinRequest) (*joinResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	dialer := tls.Dialer{Config: config}
 	c, err := dialer.DialContext(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = c.Close() }() // all was said, or the first error says why not
+	defer func() { _ = c.Close() }() // the exchange is over
 	if deadline, ok := ctx.Deadline(); ok {
 		if err := c.SetDeadline(deadline); err != nil {
 			return nil, err
 		}
 	}
-	if err := json.NewEncoder(c).Encode(question); err != nil {
+	if err := json.NewEncoder(c).Encode(req); err != nil {
 		return nil, err
 	}
-	var a joinAnswer
-	if err := json.NewDecoder(io.LimitReader(c, maxJoin)).Decode(&a); err != nil {
-		return nil, fmt.Errorf("no answer: %w", err)
+	var res joinResponse
+	if err := json.NewDecoder(io.LimitReader(c, maxJoinMessageSize)).Decode(&res); err != nil {
+		return nil, fmt.Errorf("no response: %w", err)
 	}
 	switch {
-	case a.Elsewhere:
-		return nil, errors.New(a.Refused)
-	case a.Refused != "":
-		return nil, fmt.Errorf("%w: %s", ErrToken, a.Refused)
+	case res.Elsewhere:
+		return nil, errors.New(res.Refused)
+	case res.Refused != "":
+		return nil, fmt.Errorf("%w: %s", ErrToken, res.Refused)
 	}
-	return &a, nil
+	return &res, nil
 }
 
-// writeSecret writes a file that only we can read, whole or not at all.
+// writeSecret atomically writes a file with mode 0600.
 func writeSecret(path string, text []byte) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
@@ -230,7 +231,7 @@ func writeSecret(path string, text []byte) error {
 		err = os.Rename(f.Name(), path)
 	}
 	if err != nil {
-		_ = os.Remove(f.Name()) // the error that matters is the first
+		_ = os.Remove(f.Name()) // the first error is the relevant one
 	}
 	return err
 }

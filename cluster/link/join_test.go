@@ -15,21 +15,21 @@ import (
 	"github.com/sluicemedia/sluice/cluster/link"
 )
 
-func newToken(t *testing.T, ca, node string, life time.Duration) string {
+func newToken(t *testing.T, ca, node string, lifetime time.Duration) string {
 	t.Helper()
 	authority, err := link.ReadAuthority(ca)
 	if err != nil {
 		t.Fatal(err)
 	}
-	token, _, err := authority.Token(node, life)
+	token, _, err := authority.Token(node, lifetime)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return token
 }
 
-// TestJoinByToken: the third node asks the second, which has no key, and then
-// the first. What it got lasts longer than the token.
+// The third node tries the second, which has no CA key, and then the first. The
+// certificate still works after the token is deleted.
 func TestJoinByToken(t *testing.T) {
 	ca := newAuthority(t, "test")
 	a := listen(t, member(t, ca, "a"))
@@ -67,16 +67,16 @@ func TestJoinByToken(t *testing.T) {
 	if _, _, err := second.Token("", time.Minute); !errors.Is(err, link.ErrNoAuthorityKey) {
 		t.Errorf("a token of a node without the key: got %v, want ErrNoAuthorityKey", err)
 	}
-	kept, err := filepath.Glob(filepath.Join(dir, "*"))
-	if err != nil || len(kept) != 1 {
-		t.Fatalf("kept %v, %v, want one file", kept, err)
+	files, err := filepath.Glob(filepath.Join(dir, "*"))
+	if err != nil || len(files) != 1 {
+		t.Fatalf("got %v, %v, want one file", files, err)
 	}
-	if info, err := os.Stat(kept[0]); err != nil || info.Mode().Perm() != 0o600 {
+	if info, err := os.Stat(files[0]); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("mode %v, %v, want 0600", info.Mode(), err)
 	}
 }
 
-func TestTokensThatAreNoGood(t *testing.T) {
+func TestInvalidTokens(t *testing.T) {
 	ca := newAuthority(t, "test")
 	a := listen(t, member(t, ca, "a"))
 	good := newToken(t, ca, "", time.Minute)
@@ -87,21 +87,21 @@ func TestTokensThatAreNoGood(t *testing.T) {
 	}
 	longer := strings.Replace(string(payload), `"exp":`, `"exp":1`, 1)
 	signature := strings.Split(newToken(t, ca, "b", time.Minute), ".")[2]
-	for name, c := range map[string]struct{ token, says string }{
+	for name, c := range map[string]struct{ token, wantText string }{
 		"expired":              {newToken(t, ca, "", -time.Second), "expired"},
 		"of another node":      {newToken(t, ca, "c", time.Minute), "for node c"},
-		"longer than signed":   {parts[0] + "." + base64.RawURLEncoding.EncodeToString([]byte(longer)) + "." + parts[2], "did not sign"},
-		"signature of another": {parts[0] + "." + parts[1] + "." + signature, "did not sign"},
-		"cut off":              {good[:20], "like one"},
-		"empty":                {"", "like one"},
+		"longer than signed":   {parts[0] + "." + base64.RawURLEncoding.EncodeToString([]byte(longer)) + "." + parts[2], "not signed"},
+		"signature of another": {parts[0] + "." + parts[1] + "." + signature, "not signed"},
+		"cut off":              {good[:20], "wrong format"},
+		"empty":                {"", "wrong format"},
 		"something else":       {strings.Repeat("x", 5000), "too long"},
 	} {
 		_, err := link.LoadIdentity(link.IdentityConfig{Node: "b", TokenFile: write(t, []byte(c.token)), Join: []string{a.Address()}, Dir: t.TempDir()})
-		if !errors.Is(err, link.ErrToken) || !strings.Contains(err.Error(), c.says) || !strings.Contains(err.Error(), "sluice cluster token") {
-			t.Errorf("%s: got %v, want ErrToken with %q", name, err, c.says)
+		if !errors.Is(err, link.ErrToken) || !strings.Contains(err.Error(), c.wantText) || !strings.Contains(err.Error(), "sluice cluster token") {
+			t.Errorf("%s: got %v, want ErrToken with %q", name, err, c.wantText)
 		}
 	}
-	// An authority of the same name makes no difference.
+	// A different CA is refused even if the cluster name is the same.
 	for _, cluster := range []string{"other", "test"} {
 		token := newToken(t, newAuthority(t, cluster), "", time.Minute)
 		_, err := link.LoadIdentity(link.IdentityConfig{Node: "b", TokenFile: write(t, []byte(token)), Join: []string{a.Address()}, Dir: t.TempDir()})
@@ -111,8 +111,8 @@ func TestTokensThatAreNoGood(t *testing.T) {
 	}
 }
 
-// TestTokenStaysSecret: a node does not give its token to somebody who
-// shows the authority's certificate and has no certificate of it.
+// A node does not send its token to a server that presents the CA certificate but has
+// no certificate signed by it.
 func TestTokenStaysSecret(t *testing.T) {
 	ca := newAuthority(t, "test")
 	impostor := openPKI(t, newAuthority(t, "test")).certify(t, time.Hour, "sluice://test/a")
@@ -121,23 +121,23 @@ func TestTokenStaysSecret(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	said := make(chan []byte, 1)
-	go func() { // waited for by what it said
+	received := make(chan []byte, 1)
+	go func() { // the receive below waits for it
 		c, err := l.Accept()
 		if err != nil {
 			t.Error(err)
 		}
-		text, _ := io.ReadAll(c) // the error is the refusal
+		text, _ := io.ReadAll(c) // the error is the client's handshake failure
 		c.Close()
-		said <- text
+		received <- text
 	}()
 	token := write(t, []byte(newToken(t, ca, "", time.Minute)))
 	_, err = link.LoadIdentity(link.IdentityConfig{Node: "b", TokenFile: token, Join: []string{l.Addr().String()}, Dir: t.TempDir()})
 	if !errors.Is(err, link.ErrOtherAuthority) {
 		t.Errorf("got %v, want ErrOtherAuthority", err)
 	}
-	if text := <-said; len(text) > 0 {
-		t.Errorf("it was told %q", text)
+	if text := <-received; len(text) > 0 {
+		t.Errorf("the impostor received %q", text)
 	}
 	l.Close()
 }

@@ -13,8 +13,8 @@ const (
 	scheme  = "sluice"
 )
 
-// legalName tells names of nodes and clusters from anything else.
-func legalName(name string) bool {
+// isValidName reports whether name is a valid node or cluster name.
+func isValidName(name string) bool {
 	if name == "" || len(name) > maxName {
 		return false
 	}
@@ -26,8 +26,8 @@ func legalName(name string) bool {
 	return true
 }
 
-// nameURI is what a certificate says about its owner: sluice://CLUSTER/NODE,
-// without a node for an authority.
+// nameURI returns the URI that identifies a certificate's subject:
+// sluice://CLUSTER/NODE, or sluice://CLUSTER for a CA.
 func nameURI(cluster, node string) *url.URL {
 	u := &url.URL{Scheme: scheme, Host: cluster}
 	if node != "" {
@@ -38,20 +38,20 @@ func nameURI(cluster, node string) *url.URL {
 
 var errNoName = errors.New("the certificate has no URI sluice://CLUSTER/NODE among its alternative names")
 
-// namesOf reads the URI of a certificate. An authority has no node.
+// namesOf returns the names in a certificate's sluice URI. node is empty for a CA.
 func namesOf(cert *x509.Certificate) (cluster, node string, err error) {
 	found := false
 	for _, u := range cert.URIs {
 		if u.Scheme != scheme {
-			continue // certificates of other systems carry more than one
+			continue // other systems may add their own URIs
 		}
 		if found {
-			return "", "", errors.New("the certificate has several URIs sluice://, want one")
+			return "", "", errors.New("the certificate has several sluice:// URIs, want one")
 		}
 		found = true
 		cluster, node = u.Host, strings.TrimPrefix(u.Path, "/")
-		if *u != *nameURI(cluster, node) || !legalName(cluster) || node != "" && !legalName(node) {
-			return "", "", fmt.Errorf("%w: %s is not one", errNoName, u)
+		if *u != *nameURI(cluster, node) || !isValidName(cluster) || node != "" && !isValidName(node) {
+			return "", "", fmt.Errorf("%w: %s is invalid", errNoName, u)
 		}
 	}
 	if !found {

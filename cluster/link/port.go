@@ -13,60 +13,60 @@ import (
 	"time"
 )
 
-// Protocol is what a connection between two nodes is for. HTTP, which has no
-// number, is everything else.
+// Protocol identifies the use of a connection between two nodes. HTTP has no Protocol
+// value.
 type Protocol byte
 
-// What goes over a connection.
+// The protocols that have their own listener.
 const (
 	Raft  Protocol = 1
 	Media Protocol = 2
 )
 
-// Errors of this package that somebody acts on.
+// Errors returned when listening or dialing.
 var (
-	ErrPlain     = errors.New("nodes talk in plain text on loopback only: give them a certificate authority with --cluster-ca (sluice cluster init makes one)")
+	ErrPlain     = errors.New("plain text between nodes is allowed only on loopback: give them a certificate authority with --cluster-ca (sluice cluster init creates one)")
 	ErrWrongNode = errors.New("another node answers at this address")
-	ErrOtherPort = errors.New("that is no port for other nodes")
-	ErrRefused   = errors.New("the other node takes no such connections at present")
+	ErrOtherPort = errors.New("not a cluster port")
+	ErrRefused   = errors.New("the peer is not accepting connections for this protocol")
 )
 
 const (
-	openTime    = 3 * time.Second // until a connection that was accepted has said who it is
-	maxOpenings = 1024            // connections that have not said so yet
-	maxFromOne  = maxOpenings / 8 // of those, from one address: nobody alone keeps all others out
+	handshakeTimeout       = 3 * time.Second   // for an accepted connection to identify itself
+	maxHandshakes          = 1024              // pending handshakes in total
+	maxHandshakesPerSource = maxHandshakes / 8 // so that one source cannot lock out all others
 )
 
-// Port is where the other nodes reach this one, and how it reaches them.
+// Port accepts connections from other nodes and dials them.
 type Port struct {
-	id       *Identity
-	log      *slog.Logger
-	address  string
-	network  Network
-	listener net.Listener
-	server   *http.Server
-	http     *inbox
-	openings openings
-	refusals refusals
+	id         *Identity
+	log        *slog.Logger
+	address    string
+	network    Network
+	listener   net.Listener
+	server     *http.Server
+	http       *chanListener
+	handshakes handshakeLimiter
+	refusalLog refusalLog
 
-	// ctx ends with Close: whatever still opens a connection gives up then.
-	ctx  context.Context //nolint:containedctx // it is the life of the port, not of a call
+	// ctx is cancelled by Close, which aborts pending dials and handshakes.
+	ctx  context.Context //nolint:containedctx // the port's lifetime
 	stop context.CancelFunc
-	wg   sync.WaitGroup // everything that the port started or that runs in it
+	wg   sync.WaitGroup // the port's goroutines, dials and requests
 
 	mu         sync.Mutex // guards the rest
 	closed     bool
 	serving    bool
 	handler    http.Handler
-	inboxes    map[Protocol]*inbox
-	conns      map[*tracked]struct{}
+	listeners  map[Protocol]*chanListener
+	conns      map[*trackedConn]struct{}
 	served     map[net.Conn]struct{} // of the HTTP server
 	transports []*http.Transport
-	dialled    map[string]string // last address of each node
+	dialled    map[string]string // last dialed address of each node
 }
 
-// Listen opens the port. Without an identity, or with that of [Plain], it is
-// one of plain text, and anything but loopback is refused with [ErrPlain].
+// Listen opens the cluster port. If id is nil or from [Plain], the port uses plaintext,
+// and an address other than loopback fails with [ErrPlain].
 func Listen(address string, id *Identity, log *slog.Logger) (*Port, error) {
 	return ListenOn(&systemNetwork{net.ListenConfig{KeepAliveConfig: keepAlive}, net.Dialer{KeepAliveConfig: keepAlive}}, address, id, log)
 }
@@ -83,62 +83,63 @@ func ListenOn(network Network, address string, id *Identity, log *slog.Logger) (
 	if id.plain() && !isLoopback(host) {
 		return nil, fmt.Errorf("cluster: %s can be reached from other machines: %w", address, ErrPlain)
 	}
-	ctx, stop := context.WithCancel(context.Background()) //nolint:forbidigo // Close ends it
+	ctx, stop := context.WithCancel(context.Background()) //nolint:forbidigo // Close cancels it
 	listener, err := network.Listen(ctx, "tcp", net.JoinHostPort(hostToBind(host), port))
 	if err != nil {
 		stop()
 		return nil, fmt.Errorf("cluster: %w", err)
 	}
 	if port == "0" {
-		_, port, _ = net.SplitHostPort(listener.Addr().String()) // what net made, it can take apart
+		_, port, _ = net.SplitHostPort(listener.Addr().String()) // a listener's address is always valid
 	}
 	p := &Port{
 		id: id, log: log, address: net.JoinHostPort(host, port), network: network, listener: listener,
-		ctx: ctx, stop: stop, openings: openings{from: map[netip.Prefix]int{}},
-		inboxes: map[Protocol]*inbox{}, conns: map[*tracked]struct{}{}, served: map[net.Conn]struct{}{}, dialled: map[string]string{},
+		ctx: ctx, stop: stop, handshakes: handshakeLimiter{perSource: map[netip.Prefix]int{}},
+		listeners: map[Protocol]*chanListener{}, conns: map[*trackedConn]struct{}{}, served: map[net.Conn]struct{}{}, dialled: map[string]string{},
 	}
-	p.http = newInbox(p.listener.Addr())
+	p.http = newChanListener(p.listener.Addr())
 	p.server = p.newServer()
 	p.wg.Go(p.accept)
 	if id.join != nil {
-		p.wg.Go(p.renewals)
+		p.wg.Go(p.renewLoop)
 	}
 	return p, nil
 }
 
-// Address is the HOST:PORT that was asked for, with the port that was chosen
-// when that was 0.
+// Address returns the HOST:PORT passed to Listen, with port 0 replaced by the chosen
+// port.
 func (p *Port) Address() string { return p.address }
 
-// Listener has the connections that other nodes open for the protocol. While
-// there is none, they are refused. Closing it leaves the port open; the next
-// call makes a new one.
+// Listener returns the listener for connections that other nodes open for proto. Such
+// connections are refused while there is no listener. Closing the listener leaves the
+// port open, and the next call creates a new one.
 func (p *Port) Listener(proto Protocol) net.Listener {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	in := p.inboxes[proto]
-	if in == nil || in.isClosed() {
-		in = newInbox(p.listener.Addr())
-		p.inboxes[proto] = in
+	l := p.listeners[proto]
+	if l == nil || l.isClosed() {
+		l = newChanListener(p.listener.Addr())
+		p.listeners[proto] = l
 	}
 	if p.closed {
-		_ = in.Close() // it never fails
+		_ = l.Close() // it never fails
 	}
-	return in
+	return l
 }
 
-// inboxOf is where connections of the protocol go, nil: nowhere.
-func (p *Port) inboxOf(proto Protocol) *inbox {
+// listenerFor returns the open listener for proto, or nil.
+func (p *Port) listenerFor(proto Protocol) *chanListener {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if in := p.inboxes[proto]; in != nil && !in.isClosed() {
-		return in
+	if l := p.listeners[proto]; l != nil && !l.isClosed() {
+		return l
 	}
 	return nil
 }
 
-// begin counts something that Close waits for, unless the port is closed.
-func (p *Port) begin() bool {
+// addPending adds an operation that Close waits for. It returns false if the port is
+// closed.
+func (p *Port) addPending() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.closed {
@@ -147,35 +148,35 @@ func (p *Port) begin() bool {
 	return !p.closed
 }
 
-// Close ends the port and every connection that went through it.
+// Close closes the port and all its connections, and waits for its goroutines.
 func (p *Port) Close() error {
 	p.mu.Lock()
-	again := p.closed
+	wasClosed := p.closed
 	p.closed = true
-	inboxes := make([]*inbox, 0, len(p.inboxes))
-	for _, in := range p.inboxes {
-		inboxes = append(inboxes, in)
+	listeners := make([]*chanListener, 0, len(p.listeners))
+	for _, l := range p.listeners {
+		listeners = append(listeners, l)
 	}
-	conns := make([]*tracked, 0, len(p.conns))
+	conns := make([]*trackedConn, 0, len(p.conns))
 	for c := range p.conns {
 		conns = append(conns, c)
 	}
 	transports := p.transports
 	p.mu.Unlock()
-	if again {
+	if wasClosed {
 		p.wg.Wait()
 		return nil
 	}
 	p.stop()
 	err := p.listener.Close()
-	for _, in := range inboxes {
-		_ = in.Close() // it never fails
+	for _, l := range listeners {
+		_ = l.Close() // it never fails
 	}
-	// The server closes its listener and its connections; both never fail.
+	// The server closes its listener and its connections. Neither call can fail.
 	_ = p.server.Close()
 	_ = p.http.Close()
 	for _, c := range conns {
-		_ = c.Close() // whoever has it finds out by using it
+		_ = c.Close() // the connection's user gets the error
 	}
 	for _, t := range transports {
 		t.CloseIdleConnections()
@@ -184,9 +185,9 @@ func (p *Port) Close() error {
 	return err
 }
 
-// hostToBind is where to listen for those who know this node as host. A name is for
-// them: here it may stand for 127.0.1.1, for nothing yet, or for another address
-// tomorrow. So it is every interface.
+// hostToBind returns the host to listen on. For a host name it returns "", meaning all
+// interfaces: the name is meant for other nodes, and locally it may resolve to
+// 127.0.1.1, to nothing yet, or to an address that changes.
 func hostToBind(host string) string {
 	if _, err := netip.ParseAddr(host); err == nil || isLoopback(host) {
 		return host
@@ -194,7 +195,8 @@ func hostToBind(host string) string {
 	return ""
 }
 
-// isLoopback errs on the safe side: only what surely is loopback counts.
+// isLoopback reports whether host is "localhost" or a loopback address. It does not
+// resolve names.
 func isLoopback(host string) bool {
 	if strings.EqualFold(host, "localhost") {
 		return true

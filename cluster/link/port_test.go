@@ -33,7 +33,7 @@ func dialContext(t *testing.T) context.Context {
 	return link.WithDialTimeout(t.Context(), testwait.HangGuard)
 }
 
-// bothModes makes two nodes, in plain text and in TLS.
+// bothModes creates a pair of nodes in plaintext or with TLS.
 var bothModes = map[string]func(t *testing.T) (a, b *link.Port){
 	"plain": func(t *testing.T) (a, b *link.Port) {
 		t.Helper()
@@ -46,7 +46,7 @@ var bothModes = map[string]func(t *testing.T) (a, b *link.Port){
 	},
 }
 
-// accepted is the next connection of a listener.
+// accepted returns the next connection of a listener.
 func accepted(t *testing.T, l net.Listener) net.Conn {
 	t.Helper()
 	c, err := l.Accept()
@@ -56,7 +56,7 @@ func accepted(t *testing.T, l net.Listener) net.Conn {
 	return c
 }
 
-func TestConnectionsAreToldApart(t *testing.T) {
+func TestProtocolsAreSeparated(t *testing.T) {
 	for name, pair := range bothModes {
 		t.Run(name, func(t *testing.T) {
 			a, b := pair(t)
@@ -93,7 +93,7 @@ func TestDialRefusals(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			a, b := pair(t)
 			if _, err := a.Dial(dialContext(t), b.Address(), "b", link.Media); !errors.Is(err, link.ErrRefused) {
-				t.Errorf("nobody listens: got %v, want ErrRefused", err)
+				t.Errorf("no listener: got %v, want ErrRefused", err)
 			}
 			l := b.Listener(link.Media)
 			if _, err := a.Dial(dialContext(t), b.Address(), "c", link.Media); !errors.Is(err, link.ErrWrongNode) {
@@ -109,7 +109,7 @@ func TestDialRefusals(t *testing.T) {
 			l = b.Listener(link.Media)
 			c, err := a.Dial(dialContext(t), b.Address(), "", link.Media)
 			if err != nil {
-				t.Fatalf("a listener made anew: %v", err)
+				t.Fatalf("reopened listener: %v", err)
 			}
 			defer c.Close()
 			accepted(t, l).Close()
@@ -137,7 +137,7 @@ func TestPlainTextStaysOnLoopback(t *testing.T) {
 	}
 }
 
-// TestNameWithoutAddress: others know this node by a name that it does not know itself.
+// A node can advertise a host name that it cannot resolve itself.
 func TestNameWithoutAddress(t *testing.T) {
 	ca := newAuthority(t, "test")
 	b, err := link.Listen("sluice.invalid:0", member(t, ca, "b"), slog.New(slog.DiscardHandler))
@@ -158,7 +158,7 @@ func TestNameWithoutAddress(t *testing.T) {
 	accepted(t, l).Close()
 }
 
-// TestCloseEndsConnections: also those that were handed out, and those that wait.
+// Close also ends connections that were handed out or are waiting for Accept.
 func TestCloseEndsConnections(t *testing.T) {
 	for name, pair := range bothModes {
 		t.Run(name, func(t *testing.T) {
@@ -169,16 +169,16 @@ func TestCloseEndsConnections(t *testing.T) {
 				t.Fatal(err)
 			}
 			in := accepted(t, l)
-			waits, err := a.Dial(dialContext(t), b.Address(), "b", link.Media) // nobody accepts it
+			waiting, err := a.Dial(dialContext(t), b.Address(), "b", link.Media) // never accepted
 			if err != nil {
 				t.Fatal(err)
 			}
 			if err := b.Close(); err != nil {
 				t.Fatal(err)
 			}
-			for name, c := range map[string]net.Conn{"dialled": out, "accepted": in, "waiting": waits} {
+			for name, c := range map[string]net.Conn{"dialled": out, "accepted": in, "waiting": waiting} {
 				if _, err := c.Read(make([]byte, 1)); err == nil {
-					t.Errorf("%s connection goes on", name)
+					t.Errorf("%s connection is still open", name)
 				}
 			}
 			if _, err := l.Accept(); !errors.Is(err, net.ErrClosed) {

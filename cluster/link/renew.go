@@ -5,20 +5,21 @@ import (
 	"time"
 )
 
-// renewals gets the next certificate from a member, in good time. Only nodes
-// that joined with a token need it.
-func (p *Port) renewals() {
+// renewLoop renews the certificate through a member before it expires. It runs only on
+// nodes that joined with a token.
+func (p *Port) renewLoop() {
 	for {
-		now := p.id.credentials()
-		wait := time.Until(now.renew)
+		creds := p.id.credentials()
+		wait := time.Until(creds.renewAt)
 		if wait <= 0 {
 			err := p.renew()
 			if err == nil {
 				continue
 			}
-			// A third of its life has gone: there is time to try often, and no need to hurry.
-			wait = min(max(time.Until(now.cert.Leaf.NotAfter)/50, time.Second), time.Hour)
-			p.log.Warn("no member renews the certificate of this node", "valid_until", now.cert.Leaf.NotAfter, "err", err)
+			// Renewal starts after a third of the lifetime, which leaves time for many
+			// slow retries.
+			wait = min(max(time.Until(creds.cert.Leaf.NotAfter)/50, time.Second), time.Hour)
+			p.log.Warn("failed to renew the cluster certificate", "valid_until", creds.cert.Leaf.NotAfter, "err", err)
 		}
 		select {
 		case <-time.After(wait):
@@ -29,15 +30,15 @@ func (p *Port) renewals() {
 }
 
 func (p *Port) renew() error {
-	ctx, cancel := context.WithTimeout(p.ctx, joinWait)
+	ctx, cancel := context.WithTimeout(p.ctx, joinTimeout)
 	defer cancel()
-	if err := p.id.join.ask(ctx, p.members(), p.id.clientTLS("", alpnJoin), ""); err != nil {
+	if err := p.id.join.requestCertificate(ctx, p.members(), p.id.clientTLS("", alpnJoin), ""); err != nil {
 		return err
 	}
 	return p.id.reload()
 }
 
-// members are addresses where a node with the authority's key may be.
+// members returns the addresses of nodes that may have the CA key.
 func (p *Port) members() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -16,36 +16,36 @@ import (
 	"time"
 )
 
-// TokenLife is how long a join token is good for, if nobody says otherwise.
+// TokenLife is the default lifetime of a join token.
 const TokenLife = 15 * time.Minute
 
-// ErrToken says that a join token cannot be used. Waiting does not help.
-var ErrToken = errors.New("the join token is no good: make a new one with sluice cluster token")
+// ErrToken means that a join token is invalid or expired. Retrying does not help.
+var ErrToken = errors.New("invalid join token: create a new one with sluice cluster token")
 
-// token is what a join token says. It serves one purpose, to get a node's first
-// certificate, and tells the new node which authority to believe.
+// token is the payload of a join token. It authorizes a node's first certificate and
+// tells the new node which CA to trust.
 type token struct {
 	Cluster     string `json:"cluster"`
-	Node        string `json:"node,omitempty"` // "": any
-	Fingerprint []byte `json:"ca"`             // SHA-256 of the authority's certificate
-	Expires     int64  `json:"exp"`            // seconds since 1970
+	Node        string `json:"node,omitempty"` // empty allows any name
+	Fingerprint []byte `json:"ca"`             // SHA-256 of the CA certificate
+	Expires     int64  `json:"exp"`            // Unix seconds
 }
 
-// One token has one spelling.
+// Strict decoding gives each token a single encoding.
 var tokenEncoding = base64.RawURLEncoding.Strict()
 
 const (
-	tokenPrefix = "sluice-join-1." //nolint:gosec // what tokens begin with is no secret
+	tokenPrefix = "sluice-join-1." //nolint:gosec // a public prefix, not a credential
 	maxToken    = 2048
 )
 
-// Token makes a join token. Whoever has it gets a certificate for the node, or
-// with "" for any name, until it expires.
-func (a *Authority) Token(node string, life time.Duration) (text string, expires time.Time, err error) {
-	if node != "" && !legalName(node) {
-		return "", time.Time{}, fmt.Errorf("%q is not the name of a node", node)
+// Token creates a join token. Until it expires, its holder can obtain a certificate for
+// node, or for any name if node is empty.
+func (a *Authority) Token(node string, lifetime time.Duration) (text string, expires time.Time, err error) {
+	if node != "" && !isValidName(node) {
+		return "", time.Time{}, fmt.Errorf("invalid node name %q", node)
 	}
-	expires = time.Now().Add(life).Truncate(time.Second)
+	expires = time.Now().Add(lifetime).Truncate(time.Second)
 	payload, err := json.Marshal(token{Cluster: a.Cluster, Node: node, Fingerprint: fingerprint(a.cert.Raw), Expires: expires.Unix()})
 	if err != nil {
 		return "", time.Time{}, err
@@ -58,45 +58,45 @@ func (a *Authority) Token(node string, life time.Duration) (text string, expires
 	return signed + "." + tokenEncoding.EncodeToString(signature), expires, nil
 }
 
-// Token makes a join token if this node has the authority's key, else it is
-// [ErrNoAuthorityKey].
-func (id *Identity) Token(node string, life time.Duration) (text string, expires time.Time, err error) {
+// Token creates a join token. It returns [ErrNoAuthorityKey] unless this node has the
+// CA key.
+func (id *Identity) Token(node string, lifetime time.Duration) (text string, expires time.Time, err error) {
 	if id.plain() || id.credentials().issuer == nil {
 		return "", time.Time{}, ErrNoAuthorityKey
 	}
-	return id.credentials().issuer.Token(node, life)
+	return id.credentials().issuer.Token(node, lifetime)
 }
 
-// parseToken reads a token without believing it.
+// parseToken decodes a token without verifying it.
 func parseToken(text string) (t token, signed string, signature []byte, err error) {
-	wrong := func(what string) (token, string, []byte, error) {
-		return token{}, "", nil, fmt.Errorf("%w (%s)", ErrToken, what)
+	invalid := func(reason string) (token, string, []byte, error) {
+		return token{}, "", nil, fmt.Errorf("%w (%s)", ErrToken, reason)
 	}
 	if len(text) > maxToken {
-		return wrong("too long")
+		return invalid("too long")
 	}
 	dot := strings.LastIndexByte(text, '.')
 	if !strings.HasPrefix(text, tokenPrefix) || dot < len(tokenPrefix) {
-		return wrong("it does not begin and end like one")
+		return invalid("wrong format")
 	}
 	payload, err := tokenEncoding.DecodeString(text[len(tokenPrefix):dot])
 	if err != nil {
-		return wrong("damaged")
+		return invalid("damaged")
 	}
 	if signature, err = tokenEncoding.DecodeString(text[dot+1:]); err != nil {
-		return wrong("damaged")
+		return invalid("damaged")
 	}
 	if err := json.Unmarshal(payload, &t); err != nil {
-		return wrong("damaged")
+		return invalid("damaged")
 	}
-	if !legalName(t.Cluster) || t.Node != "" && !legalName(t.Node) || len(t.Fingerprint) != sha256.Size {
-		return wrong("damaged")
+	if !isValidName(t.Cluster) || t.Node != "" && !isValidName(t.Node) || len(t.Fingerprint) != sha256.Size {
+		return invalid("damaged")
 	}
 	return t, text[:dot], signature, nil
 }
 
-// admit tells whether the token lets a node of that name in.
-func (a *Authority) admit(text, node string) error {
+// verifyToken returns an error unless the token is valid and admits the named node.
+func (a *Authority) verifyToken(text, node string) error {
 	t, signed, signature, err := parseToken(text)
 	if err != nil {
 		return err
@@ -105,7 +105,7 @@ func (a *Authority) admit(text, node string) error {
 	case t.Cluster != a.Cluster:
 		return fmt.Errorf("%w (it is for cluster %s, this is %s)", ErrToken, t.Cluster, a.Cluster)
 	case a.cert.CheckSignature(signatureOf(a.key.Public()), []byte(signed), signature) != nil:
-		return fmt.Errorf("%w (the authority here did not sign it)", ErrToken)
+		return fmt.Errorf("%w (it was not signed by this cluster's CA)", ErrToken)
 	case !time.Now().Before(expires):
 		return fmt.Errorf("%w (it expired at %s)", ErrToken, expires.UTC().Format(time.RFC3339))
 	case t.Node != "" && t.Node != node:
@@ -119,7 +119,7 @@ func fingerprint(der []byte) []byte {
 	return sum[:]
 }
 
-// signText signs so that x509.Certificate.CheckSignature can tell.
+// signText signs text in the form that x509.Certificate.CheckSignature verifies.
 func signText(key crypto.Signer, text string) ([]byte, error) {
 	if signatureOf(key.Public()) == x509.PureEd25519 {
 		return key.Sign(rand.Reader, []byte(text), crypto.Hash(0))

@@ -1,5 +1,5 @@
-// Package memnet is an in-memory network for tests that run under
-// testing/synctest, whose clock stands still while a real socket is waited for.
+// Package memnet is an in-memory network for tests that run under testing/synctest,
+// whose clock does not advance while a goroutine waits on a real socket.
 package memnet
 
 import (

@@ -1,0 +1,310 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Every node sends the leader heartbeats that carry its load. The leader keeps them in
+// memory and writes to the log only to mark a node dead.
+const (
+	heartbeatInterval = 200 * time.Millisecond
+	deadAfter         = time.Second
+)
+
+// heartbeat is the request that a node sends to the leader every heartbeatInterval.
+type heartbeat struct {
+	Node        string
+	Incarnation uint64
+	Load        *Load  `json:",omitempty"`
+	Logged      uint64 // last index in the sender's log
+	Applied     uint64 // last index that the sender has applied
+}
+
+// heartbeatResponse is the leader's response to a heartbeat.
+type heartbeatResponse struct {
+	Dead   bool // the incarnation is unknown or dead, and the node must rejoin
+	Loads  map[string]Load
+	Voters []string // node names
+}
+
+// heartbeatRecord holds a node's last heartbeat and its arrival time.
+type heartbeatRecord struct {
+	heartbeat
+	at          time.Time
+	loadsSentAt time.Time // when the node was last sent all loads
+}
+
+const (
+	// Up to smallClusterSize nodes, every response carries all loads. In a larger
+	// cluster, each node gets them once per loadReportInterval.
+	smallClusterSize   = 64
+	loadReportInterval = time.Second
+)
+
+// heartbeatTracker tracks the liveness and load of other nodes. The leader fills it
+// from heartbeats, and the other nodes from the leader's responses.
+type heartbeatTracker struct {
+	mu         sync.Mutex // guards the rest
+	heartbeats map[string]heartbeatRecord
+	current    heartbeatResponse    // the last response received or, on the leader, the one to send
+	updatedAt  time.Time            // when current was set
+	deadSince  map[uint64]time.Time // when each incarnation was first seen dead
+}
+
+// deadFor returns how long this leader has known that m is dead, or 0 if it is not.
+func (t *heartbeatTracker) deadFor(m Member) time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if m.State != Dead {
+		delete(t.deadSince, m.Incarnation)
+		return 0
+	}
+	if t.deadSince == nil {
+		t.deadSince = map[uint64]time.Time{}
+	}
+	at, ok := t.deadSince[m.Incarnation]
+	if !ok {
+		at = time.Now()
+		t.deadSince[m.Incarnation] = at
+	}
+	return time.Since(at)
+}
+
+func (t *heartbeatTracker) record(hb heartbeat) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.heartbeats == nil {
+		t.heartbeats = map[string]heartbeatRecord{}
+	}
+	t.heartbeats[hb.Node] = heartbeatRecord{hb, time.Now(), t.heartbeats[hb.Node].loadsSentAt}
+}
+
+// respond records another node's heartbeat and returns the response to it.
+func (t *heartbeatTracker) respond(hb heartbeat) heartbeatResponse {
+	t.record(hb)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	h := t.heartbeats[hb.Node]
+	if len(t.current.Loads) > smallClusterSize && time.Since(h.loadsSentAt) < loadReportInterval {
+		return heartbeatResponse{}
+	}
+	h.loadsSentAt = time.Now()
+	t.heartbeats[hb.Node] = h
+	return t.current
+}
+
+// reset restarts the heartbeat timeout of every member when this node becomes the
+// leader. The former leader gets only half a timeout, because it was silent for that
+// long before an election could start. If it responded more recently, as it does when
+// only its disk hangs, its timeout runs from lastResponse.
+func (t *heartbeatTracker) reset(members []Member, former string, lastResponse time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.heartbeats, t.deadSince = map[string]heartbeatRecord{}, nil
+	now := time.Now()
+	for _, m := range members {
+		at := now
+		if m.Voter == former {
+			if at = now.Add(-deadAfter / 2); lastResponse.After(at) {
+				at = lastResponse
+			}
+		}
+		t.heartbeats[m.Node] = heartbeatRecord{heartbeat: heartbeat{Node: m.Node, Incarnation: m.Incarnation}, at: at}
+	}
+}
+
+// timedOut returns the members whose last heartbeat is older than deadAfter. The
+// timeout restarts for a member that has rejoined.
+func (t *heartbeatTracker) timedOut(members []Member, self string) []Member {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	var list []Member
+	for _, m := range members {
+		if m.State == Dead || m.Node == self {
+			continue
+		}
+		last, ok := t.heartbeats[m.Node]
+		if !ok || last.Incarnation < m.Incarnation {
+			t.heartbeats[m.Node] = heartbeatRecord{heartbeat: heartbeat{Node: m.Node, Incarnation: m.Incarnation}, at: time.Now()}
+		} else if time.Since(last.at) > deadAfter {
+			list = append(list, m)
+		}
+	}
+	return list
+}
+
+// latest returns a node's last heartbeat and reports whether it is newer than
+// deadAfter.
+func (t *heartbeatTracker) latest(node string) (heartbeat, bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	h, ok := t.heartbeats[node]
+	return h.heartbeat, ok && time.Since(h.at) < deadAfter
+}
+
+func (t *heartbeatTracker) update(res heartbeatResponse) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.current, t.updatedAt = res, time.Now()
+}
+
+func (t *heartbeatTracker) voters() []string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.Clone(t.current.Voters)
+}
+
+func (t *heartbeatTracker) load(node string) (Load, bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	l, ok := t.current.Loads[node]
+	return l, ok && time.Since(t.updatedAt) < 3*deadAfter
+}
+
+// loads returns the load of every node with a recent heartbeat.
+func (t *heartbeatTracker) loads() map[string]Load {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	loads := map[string]Load{}
+	for node, h := range t.heartbeats {
+		if h.Load != nil && time.Since(h.at) < deadAfter {
+			loads[node] = *h.Load
+		}
+	}
+	return loads
+}
+
+// heartbeatLoop sends heartbeats until the node is closed, with an extra one whenever
+// the leader changes. On the leader it also starts reconcile. It must never wait for
+// the disk: a node whose disk hangs keeps its rooms and must keep reporting that it is
+// alive.
+func (n *Node) heartbeatLoop() {
+	tick := time.NewTicker(heartbeatInterval)
+	defer tick.Stop()
+	var former string
+	var lastResponse time.Time // when a leader last responded
+	var reconciling atomic.Bool
+	leading := false
+	last := time.Now()
+	for {
+		_, changed := n.lead.get()
+		select {
+		case <-n.ctx.Done():
+			return
+		case <-tick.C:
+		case <-changed:
+		}
+		// If the whole process was paused, every node would appear to have timed out.
+		if time.Since(last) > deadAfter/2 {
+			leading = false
+		}
+		last = time.Now()
+		hb := n.newHeartbeat()
+		if !n.isLeader() {
+			if voter, _ := n.lead.get(); voter != "" && voter != n.voter {
+				former = voter
+			}
+			leading = false
+			if n.sendHeartbeat(hb) {
+				lastResponse = time.Now()
+			}
+			continue
+		}
+		if !leading {
+			leading = true
+			n.heartbeatTracker.reset(n.Members(), former, lastResponse)
+			former = ""
+		}
+		n.heartbeatTracker.record(hb)
+		n.heartbeatTracker.update(n.newHeartbeatResponse())
+		if reconciling.CompareAndSwap(false, true) {
+			n.running.Go(func() {
+				defer reconciling.Store(false)
+				n.reconcile(n.ctx)
+			})
+		}
+	}
+}
+
+func (n *Node) newHeartbeat() heartbeat {
+	hb := heartbeat{Node: n.name, Incarnation: n.Self().Incarnation, Logged: n.raft.LastIndex(), Applied: n.machine.applied.Load()}
+	if n.load != nil {
+		l := n.load()
+		hb.Load = &l
+	}
+	return hb
+}
+
+// newHeartbeatResponse returns the response that this node sends as the leader.
+func (n *Node) newHeartbeatResponse() heartbeatResponse {
+	return heartbeatResponse{Loads: n.heartbeatTracker.loads(), Voters: n.voters()}
+}
+
+// sendHeartbeat sends hb to the leader and processes the response. It reports whether
+// that node responded, even if it is no longer the leader.
+func (n *Node) sendHeartbeat(hb heartbeat) bool {
+	node := n.leader()
+	if node == "" || node == n.name || hb.Incarnation == 0 {
+		return false
+	}
+	text, err := json.Marshal(hb)
+	if err != nil {
+		n.log.Error("failed to encode the heartbeat", "err", err)
+		return false
+	}
+	ctx, cancel := context.WithTimeout(n.ctx, firstForwardTimeout)
+	defer cancel()
+	var res heartbeatResponse
+	if err := n.call(ctx, node, "beat", text, &res); err != nil {
+		n.log.Debug("heartbeat to the leader failed", "leader", node, "err", err)
+		return errors.Is(err, errNotLeader)
+	}
+	if res.Voters != nil {
+		n.heartbeatTracker.update(res)
+	}
+	if res.Dead && !n.wasRemoved() {
+		n.log.Warn("this node was marked dead, rejoining")
+		if err := n.register(n.ctx); err != nil && n.ctx.Err() == nil {
+			n.log.Warn("failed to rejoin, will retry", "err", err)
+		}
+	}
+	return true
+}
+
+// wasRemoved reports whether this node was explicitly removed, in which case it must
+// not rejoin; see trackMembers. It syncs first, because the leader may learn of the
+// removal before this node does.
+func (n *Node) wasRemoved() bool {
+	ctx, cancel := context.WithTimeout(n.ctx, deadAfter)
+	defer cancel()
+	if err := n.Sync(ctx); err != nil {
+		n.log.Debug("failed to check whether this node was removed", "err", err)
+	}
+	return n.Self().State == Dead
+}
+
+// serveHeartbeat handles another node's heartbeat.
+func (n *Node) serveHeartbeat(r *http.Request, body []byte) (any, error) {
+	if !n.isLeader() {
+		return nil, errNotLeader
+	}
+	var hb heartbeat
+	if err := json.Unmarshal(body, &hb); err != nil {
+		return nil, err
+	}
+	if !isFromNode(r, hb.Node) {
+		return nil, ErrInvalid
+	}
+	m, ok := n.member(hb.Node)
+	if !ok && n.machine.applied.Load() >= hb.Incarnation || m.Incarnation > hb.Incarnation || m.Incarnation == hb.Incarnation && m.State == Dead {
+		return heartbeatResponse{Dead: true}, nil
+	}
+	return n.heartbeatTracker.respond(hb), nil
+}

@@ -1,0 +1,132 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+)
+
+// Raft timeouts for a multi-node cluster. A failed leader is replaced after one to two
+// election timeouts.
+const (
+	electionTimeout = 500 * time.Millisecond
+	leaseTimeout    = 250 * time.Millisecond
+	rpcTimeout      = 2 * time.Second
+)
+
+// useClusterTimeouts replaces the single-node timeouts in c with the multi-node ones.
+func useClusterTimeouts(c *raft.Config) {
+	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = electionTimeout, electionTimeout, leaseTimeout
+}
+
+// newRaftTransport returns the transport that carries raft over the cluster port.
+func (n *Node) newRaftTransport(logger hclog.Logger) raft.Transport {
+	n.layer = newStreamLayer(n.port, n.name, n.store.cluster)
+	n.layer.fault, n.layer.addressOf, n.layer.ctx = n.netFault, n.addressOf, n.ctx
+	n.layer.accepts, n.layer.minVersion = n.acceptsRaftFrom, n.minPeerVersion
+	return voterTransport{addresses: n, NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+		Stream: n.layer, MaxPool: 3, Timeout: rpcTimeout, Logger: logger,
+	})}
+}
+
+// startClusterTasks starts serving other nodes and launches the background loops. rest
+// handles requests outside registryPath.
+func (n *Node) startClusterTasks(rest http.Handler) {
+	n.httpTransport = versionTransport{n.port.Transport(n.addressOf), n.version}
+	n.port.Handle(n.refuseOldPeers(n.handler(rest)))
+	n.layer.start(n.serveGreeting)
+	n.running.Go(n.watchLeader)
+	n.running.Go(n.followLoop)
+	n.running.Go(n.watchDisk)
+	n.running.Go(n.heartbeatLoop)
+	n.running.Go(func() {
+		if err := n.joinCluster(n.ctx); err != nil && n.ctx.Err() == nil {
+			n.log.Error("this node could not join the cluster", "err", err)
+		}
+	})
+}
+
+// joinCluster joins or bootstraps a cluster, and closes n.ready once this node has
+// caught up.
+func (n *Node) joinCluster(ctx context.Context) error {
+	if n.store.cluster() == "" {
+		if err := n.discoverCluster(ctx); err != nil {
+			return err
+		}
+	}
+	if servers := n.servers(); len(servers) == 1 && string(servers[0].ID) == n.voter {
+		if err := n.triggerElection(); err != nil {
+			return err
+		}
+	}
+	if err := n.register(ctx); err != nil {
+		return err
+	}
+	if err := n.machine.waitApplied(ctx, n.Self().Incarnation); err != nil {
+		return err
+	}
+	close(n.ready)
+	return nil
+}
+
+// register adds this node to the registry as a new incarnation. It retries until there
+// is a leader or ctx is done.
+func (n *Node) register(ctx context.Context) error {
+	for {
+		data, err := newCommand(joinNode, newRequest(), n.asMember())
+		if err != nil {
+			return err
+		}
+		try, cancel := context.WithTimeout(ctx, writeTimeout)
+		res, err := n.forward(try, data)
+		cancel()
+		if res.Member != nil { // set even if this node has not caught up
+			n.setSelf(*res.Member)
+			return nil
+		}
+		if err == nil {
+			err = res.Code.err()
+		}
+		if !errors.Is(err, ErrNoLeader) {
+			return fmt.Errorf("join: %w", err)
+		}
+		n.log.Debug("waiting for a leader to join the cluster", "err", err)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+	}
+}
+
+// setSelf stores m as this node's member record, unless a later incarnation is stored.
+func (n *Node) setSelf(m Member) {
+	for {
+		old := n.self.Load()
+		if old != nil && old.Incarnation > m.Incarnation || n.self.CompareAndSwap(old, &m) {
+			return
+		}
+	}
+}
+
+// trackMembers returns an OnChange callback that updates the address book and this
+// node's member record, then calls next.
+func (n *Node) trackMembers(next func(Change)) func(Change) {
+	return func(c Change) {
+		if m := c.Member; m != nil {
+			n.addressBook.remove(m.Voter) // the registry's address is more recent
+			if self := n.self.Load(); m.Voter == n.voter && self != nil && m.Incarnation >= self.Incarnation && (m.State != Dead || c.Removed) {
+				n.setSelf(*m)
+			}
+			if c.Removed && m.Voter == n.voter && m.Incarnation == n.Self().Incarnation {
+				n.log.Warn("this node was removed from the cluster: restart it to rejoin")
+			}
+		}
+		if next != nil {
+			next(c)
+		}
+	}
+}

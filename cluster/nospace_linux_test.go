@@ -1,0 +1,90 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/exec"
+	"os/signal"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+const fullDir = "SLUICE_TEST_FULL_DIR"
+
+// TestNoSpaceChild is the child process of TestNoSpace. It is separate because the file
+// size limit applies to a whole process.
+func TestNoSpaceChild(t *testing.T) {
+	dir := os.Getenv(fullDir)
+	if dir == "" {
+		return // not running as the child
+	}
+	signal.Ignore(syscall.SIGXFSZ) // writes then fail as on a full disk
+	n, err := Open(t.Context(), Config{Node: "n1", Dir: dir, Log: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer closeNode(t, n)
+	createRooms(t, n, 0, 3)
+
+	var before syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_FSIZE, &before); err != nil {
+		t.Fatal(err)
+	}
+	small := before
+	small.Cur = 256 << 10
+	if err := syscall.Setrlimit(syscall.RLIMIT_FSIZE, &small); err != nil {
+		t.Fatal(err)
+	}
+	pad := string(make([]byte, 10<<10))
+	committed := 3
+	for i := 3; ; i++ {
+		_, err := n.CreateRoom(t.Context(), Request{}, Room{Name: fmt.Sprintf("room-%03d", i), PasswordHash: pad})
+		if errors.Is(err, ErrNoLeader) && errors.Is(err, syscall.EFBIG) {
+			break
+		}
+		if err != nil || i > 200 {
+			t.Fatalf("room %d: got %v, want the disk to fill up", i, err)
+		}
+		committed++
+	}
+	if got := len(n.Rooms("", 0)); got < committed || got > committed+1 {
+		t.Errorf("reads while it is full: got %d rooms, want %d", got, committed)
+	}
+	if err := syscall.Setrlimit(syscall.RLIMIT_FSIZE, &before); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "a successful write", func() bool {
+		_, err := n.CreateRoom(t.Context(), Request{ID: "again"}, Room{Name: "again"})
+		return err == nil
+	})
+	fmt.Println("committed", committed)
+}
+
+// The kernel really refuses to grow the files. Whichever write that hits, the node
+// keeps running and loses no acknowledged write.
+func TestNoSpace(t *testing.T) {
+	dir := t.TempDir()
+	cmd := exec.Command(os.Args[0], "-test.run=^TestNoSpaceChild$", "-test.v")
+	cmd.Env = append(os.Environ(), fullDir+"="+dir)
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	var committed int
+	for line := range strings.Lines(string(out)) {
+		if _, err := fmt.Sscanf(line, "committed %d", &committed); err == nil {
+			break
+		}
+	}
+	n := open(t, dir)
+	rooms := n.Rooms("", 0)
+	if committed < 4 || len(rooms) < committed+1 || len(rooms) > committed+2 {
+		t.Errorf("got %d rooms, want %d and the one created after recovery\n%s", len(rooms), committed, out)
+	}
+	if _, ok := n.Room("again"); !ok {
+		t.Error("the room created after recovery is missing")
+	}
+}

@@ -1,0 +1,107 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/sluicemedia/sluice/cluster/link"
+)
+
+// Load describes how busy a node is.
+type Load struct {
+	CPU     float64 // fraction of the node's CPU in use, from 0 to 1
+	Viewers int
+	Rooms   int
+	Full    bool // the node accepts no more sessions
+	// Media lists the addresses at which the node receives media. A leader of an older
+	// version does not relay it.
+	Media []netip.AddrPort `json:",omitempty"`
+}
+
+// ErrUnreachable means that a node is unknown or has no address.
+var ErrUnreachable = errors.New("cluster: node unreachable")
+
+// Load returns the load that a node last reported. It returns false if the node is dead
+// or has not reported recently.
+func (n *Node) Load(node string) (Load, bool) {
+	if node == n.name {
+		if n.load == nil {
+			return Load{}, false
+		}
+		return n.load(), true
+	}
+	if m, ok := n.member(node); !ok || m.State == Dead {
+		return Load{}, false
+	}
+	return n.heartbeatTracker.load(node)
+}
+
+// Transport returns a RoundTripper that sends requests for http://NODE/path to that
+// node's Config.Handler.
+func (n *Node) Transport() http.RoundTripper {
+	if n.port == nil {
+		return unreachableTransport{}
+	}
+	return n.httpTransport
+}
+
+type unreachableTransport struct{}
+
+func (unreachableTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.Body != nil {
+		_ = r.Body.Close() // the body was not read
+	}
+	return nil, fmt.Errorf("%w: %s", ErrUnreachable, r.URL.Host)
+}
+
+// Dial opens a media connection to a node.
+func (n *Node) Dial(ctx context.Context, node string) (net.Conn, error) {
+	address, err := n.addressOf(node)
+	if n.port == nil || err != nil {
+		return nil, fmt.Errorf("%w: %s", ErrUnreachable, node)
+	}
+	return n.port.Dial(ctx, address, node, link.Media)
+}
+
+// Media returns the listener for media connections from other nodes, or nil without a
+// cluster port.
+func (n *Node) Media() net.Listener {
+	if n.port == nil {
+		return nil
+	}
+	return n.port.Listener(link.Media)
+}
+
+// HandOver transfers leadership to the named voter, or to any other voter if to is
+// empty. It does nothing if this node is not the leader or has no voter to transfer to.
+// It returns ErrInvalid if the named node is not a voter.
+func (n *Node) HandOver(ctx context.Context, to string) error {
+	if !n.isLeader() || to == n.name || to == "" && len(n.Status().Voters) < 2 {
+		return nil
+	}
+	transfer := n.raft.LeadershipTransfer
+	if to != "" {
+		servers := n.servers()
+		i := slices.IndexFunc(servers, func(s raft.Server) bool { return s.Suffrage == raft.Voter && n.nodeOf(string(s.ID)) == to })
+		if i < 0 {
+			return fmt.Errorf("%w: %s is not a voter", ErrInvalid, to)
+		}
+		chosen := servers[i]
+		transfer = func() raft.Future { return n.raft.LeadershipTransferToServer(chosen.ID, chosen.Address) }
+	}
+	return n.await(ctx, transfer)
+}
+
+// Remove removes a member. Without force, it returns ErrConflict unless the member is
+// dead. A running node that is removed by force rejoins when it is restarted.
+func (n *Node) Remove(ctx context.Context, node string, force bool) error {
+	_, err := n.write(ctx, removeNode, Request{}, removeBody{Node: node, Force: force})
+	return err
+}
