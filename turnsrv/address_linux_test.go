@@ -24,8 +24,8 @@ func TestAllAddresses(t *testing.T) {
 	})
 	for _, host := range []string{"127.0.0.2", "::1"} {
 		c := n.login(t, &net.UDPAddr{IP: net.ParseIP(host), Port: packets.LocalAddr().(*net.UDPAddr).Port}, session)
-		c.learn()
-		if got, err := c.ask(stun.MethodAllocate, udp).Get(stun.AttrXORRelayedAddress); err != nil || len(got) != 8 {
+		c.fetchNonce()
+		if got, err := c.roundTrip(stun.MethodAllocate, udp).Get(stun.AttrXORRelayedAddress); err != nil || len(got) != 8 {
 			t.Errorf("%s: got the relayed address %x, %v, want one of IPv4", host, got, err)
 		}
 	}

@@ -13,48 +13,47 @@ import (
 	"github.com/sluicemedia/sluice/internal/udp"
 )
 
-// allocation carries data between a client and its peers. To pion it is the relay
-// socket: one that nothing is ever read from, and that pion closes when the
-// allocation ends.
+// allocation relays data between a client and its peers. pion sees it as the relay
+// socket: it never yields data, and pion closes it when the allocation ends.
 type allocation struct {
 	server  *Server
-	door    *door
+	conn    *packetConn
 	client  netip.AddrPort
-	local   netip.Addr // that the client sends to; zero: the socket has only one
+	local   netip.Addr // the address that the client sends to; zero if the socket has only one
 	relayed netip.AddrPort
 	account account
 	name    string // username
-	key     []byte // of the client's integrity: good as long as the allocation is
-	rate    meter
-	active  atomic.Int64 // when the client last sent data for another node, in the Server's time
+	key     []byte // MESSAGE-INTEGRITY key; valid for the allocation's lifetime
+	rate    rateLimiter
+	active  atomic.Int64 // when the client last sent data to another node, as Server.now
 
-	once      sync.Once
-	closed    chan struct{}
-	forgotten atomic.Bool // pion closed it, and knows of it no more
+	once          sync.Once
+	closed        chan struct{}
+	deletedByPion atomic.Bool // pion has deleted the allocation and called Close
 
-	mu     sync.RWMutex // guards what follows; only the door's goroutine adds peers
+	mu     sync.RWMutex // guards the rest; only the packetConn's goroutine adds peers
 	hosts  map[netip.Addr]bool
 	peers  map[netip.AddrPort]*peer
-	bound  []*peer      // those with a channel
-	socket *net.UDPConn // to other nodes; nil until it is needed
-	over   bool
+	bound  []*peer      // the peers that have a channel
+	socket *net.UDPConn // to other nodes; nil until first needed
+	ended  bool
 }
 
 // peer is a media address that the client sends to.
 type peer struct {
 	a       *allocation
 	address netip.AddrPort
-	channel atomic.Uint32 // its number; 0: none
-	allowed atomic.Bool   // by a permission
-	way     Way           // nil: by the socket
+	channel atomic.Uint32 // channel number, or 0
+	allowed atomic.Bool   // a permission covers the address
+	path    Way           // in-memory path to local media; nil if the socket is used
 }
 
-// permit keeps the permissions of pion.
-func (a *allocation) permit(host netip.Addr, allowed bool) {
+// setPermission mirrors the creation or deletion of a permission in pion.
+func (a *allocation) setPermission(host netip.Addr, allowed bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	switch {
-	case a.over:
+	case a.ended:
 		return
 	case allowed:
 		a.hosts[host] = true
@@ -68,9 +67,9 @@ func (a *allocation) permit(host netip.Addr, allowed bool) {
 	}
 }
 
-// bind keeps the channels of pion. number 0 takes the channel away.
+// bind mirrors a channel binding in pion. A number of 0 removes the binding.
 func (a *allocation) bind(address netip.AddrPort, number uint16) {
-	p, _, _ := a.known(address)
+	p, _, _ := a.lookup(address)
 	if p == nil && number != 0 {
 		p = a.peer(address)
 	}
@@ -86,39 +85,42 @@ func (a *allocation) bind(address netip.AddrPort, number uint16) {
 	}
 }
 
-func (a *allocation) known(address netip.AddrPort) (p *peer, host, over bool) {
+// lookup returns the peer at address, if any, and reports whether its host has a
+// permission and whether the allocation has ended.
+func (a *allocation) lookup(address netip.AddrPort) (p *peer, permitted, ended bool) {
 	a.mu.RLock()
 	defer a.mu.RUnlock()
-	return a.peers[address], a.hosts[address.Addr()], a.over
+	return a.peers[address], a.hosts[address.Addr()], a.ended
 }
 
-// peer finds the way to a media address, or opens it. nil: there is none. Only the
-// door's goroutine opens one.
+// peer returns the peer for a media address, opening a path to it if necessary. It
+// returns nil if the address cannot be reached. Only the packetConn's goroutine may
+// open a path.
 func (a *allocation) peer(address netip.AddrPort) *peer {
-	p, host, over := a.known(address)
-	if p != nil || over {
+	p, permitted, ended := a.lookup(address)
+	if p != nil || ended {
 		return p
 	}
 	p = &peer{a: a, address: address}
-	p.allowed.Store(host)
+	p.allowed.Store(permitted)
 	switch t := a.server.targets.Load(); {
 	case t.own[address] && a.server.cfg.Open != nil:
-		p.way = a.server.cfg.Open(Peer{Relayed: a.relayed, Writer: p, Ended: a.end})
+		p.path = a.server.cfg.Open(Peer{Relayed: a.relayed, Writer: p, Ended: a.end})
 	case t.has(address):
 		if err := a.openSocket(); err != nil {
-			a.server.log.Warn("no relay socket to another node", "err", err)
+			a.server.log.Warn("failed to open a relay socket to another node", "err", err)
 			return nil
 		}
 	default:
 		return nil
 	}
 	a.mu.Lock()
-	if over = a.over; !over {
+	if ended = a.ended; !ended {
 		a.peers[address] = p
 	}
 	a.mu.Unlock()
-	if over && p.way != nil { // it ended meanwhile
-		p.way.Close()
+	if ended && p.path != nil { // the allocation ended meanwhile
+		p.path.Close()
 	}
 	return p
 }
@@ -126,8 +128,8 @@ func (a *allocation) peer(address netip.AddrPort) *peer {
 // relayBuffer is the socket buffer toward other nodes, in bytes: enough for a large keyframe.
 const relayBuffer = 1 << 20
 
-// openSocket opens the socket to other nodes, on the relayed port if nothing else
-// on this machine took it.
+// openSocket opens the socket to other nodes. It binds the relayed port if that is free
+// on this machine, and otherwise tries other ports of the range.
 func (a *allocation) openSocket() error {
 	if a.socket != nil {
 		return nil
@@ -142,26 +144,26 @@ func (a *allocation) openSocket() error {
 			break
 		}
 		socket, err = bind(port)
-		a.server.freePort(port) // whoever is given it finds it taken, and looks on
+		a.server.freePort(port) // an allocation that gets this port later fails to bind it and tries another
 	}
 	if err != nil {
 		return err
 	}
 	_ = udp.Buffers{Conn: socket}.Set(relayBuffer) // the default size still works
 	a.mu.Lock()
-	over := a.over
-	if !over {
+	ended := a.ended
+	if !ended {
 		a.socket = socket
 		a.server.running.Go(func() { a.receive(socket) })
 	}
 	a.mu.Unlock()
-	if over {
+	if ended {
 		return errors.Join(net.ErrClosed, socket.Close())
 	}
 	return nil
 }
 
-// receive takes what other nodes send.
+// receive forwards datagrams from other nodes to the client until the socket is closed.
 func (a *allocation) receive(socket *net.UDPConn) {
 	buffer := make([]byte, maxPayload)
 	for {
@@ -170,7 +172,7 @@ func (a *allocation) receive(socket *net.UDPConn) {
 		case errors.Is(err, net.ErrClosed):
 			return
 		case err != nil:
-			continue // an ICMP error of something that was sent
+			continue // an ICMP error for an earlier send
 		}
 		a.mu.RLock()
 		p := a.peers[netip.AddrPortFrom(from.Addr().Unmap(), from.Port())]
@@ -183,7 +185,7 @@ func (a *allocation) receive(socket *net.UDPConn) {
 	}
 }
 
-// onChannel relays what the client sent over a channel.
+// onChannel relays a ChannelData message from the client.
 func (a *allocation) onChannel(number uint16, data []byte) {
 	a.mu.RLock()
 	i := slices.IndexFunc(a.bound, func(p *peer) bool { return p.channel.Load() == uint32(number) })
@@ -201,8 +203,8 @@ func (a *allocation) onChannel(number uint16, data []byte) {
 
 // onSend relays a Send indication.
 func (a *allocation) onSend(address netip.AddrPort, data []byte) {
-	p, host, _ := a.known(address)
-	if p == nil && host && a.server.targets.Load().has(address) {
+	p, permitted, _ := a.lookup(address)
+	if p == nil && permitted && a.server.targets.Load().has(address) {
 		p = a.peer(address)
 	}
 	if p == nil || !p.allowed.Load() {
@@ -212,9 +214,10 @@ func (a *allocation) onSend(address netip.AddrPort, data []byte) {
 	p.send(data)
 }
 
-// spend tells whether so many bytes more are within the allocation's rate.
-func (a *allocation) spend(n int) bool {
-	cost := time.Duration(int64(n+40) * int64(time.Second) / a.server.cfg.Limits.Bytes) // with headers
+// allowBytes reports whether n more bytes are within the allocation's rate limit, and
+// charges them if so.
+func (a *allocation) allowBytes(n int) bool {
+	cost := time.Duration(int64(n+40) * int64(time.Second) / a.server.cfg.Limits.Bytes) // 40 bytes for headers
 	if !a.rate.take(a.server.now(), cost) {
 		a.server.count.refused[RefusedRate].Add(1)
 		return false
@@ -222,17 +225,17 @@ func (a *allocation) spend(n int) bool {
 	return true
 }
 
-// send passes data of the client on.
+// send relays data from the client to the peer.
 func (p *peer) send(data []byte) {
 	s := p.a.server
-	if len(data) > maxPayload || !p.a.spend(len(data)) {
+	if len(data) > maxPayload || !p.a.allowBytes(len(data)) {
 		return
 	}
-	if p.way != nil {
-		p.way.Receive(data)
+	if p.path != nil {
+		p.path.Receive(data)
 	} else {
 		p.a.active.Store(int64(s.now()))
-		if !s.targets.Load().has(p.address) { // that node has left
+		if !s.targets.Load().has(p.address) { // the node has left the cluster
 			s.count.refused[RefusedPeer].Add(1)
 			return
 		}
@@ -244,26 +247,26 @@ func (p *peer) send(data []byte) {
 	s.count.toPeers.add(len(data))
 }
 
-// WriteDatagram passes data of the peer on to the client. Several goroutines may
-// call it.
+// WriteDatagram relays data from the peer to the client and reports whether it was
+// sent. It is safe for concurrent use.
 func (p *peer) WriteDatagram(data []byte) bool {
 	s, number := p.a.server, uint16(p.channel.Load())
 	if len(data) > maxPayload || number == 0 && !p.allowed.Load() {
 		s.count.refused[RefusedPeer].Add(1)
 		return false
 	}
-	if !p.a.spend(len(data)) {
+	if !p.a.allowBytes(len(data)) {
 		return false
 	}
 	buffer := s.buffers.Get().(*[datagramBuffer]byte) //nolint:forcetypeassert // nothing else is in the pool
 	defer s.buffers.Put(buffer)
 	var n int
 	if number != 0 {
-		n = channelMessage(buffer[:], number, data, p.a.door.conn.stream())
+		n = channelMessage(buffer[:], number, data, p.a.conn.transport.isStream())
 	} else {
 		n = dataMessage(buffer[:], p.address, data)
 	}
-	if !p.a.door.conn.write(buffer[:n], p.a.client, p.a.local) {
+	if !p.a.conn.transport.write(buffer[:n], p.a.client, p.a.local) {
 		s.count.dropped.Add(1)
 		return false
 	}
@@ -271,54 +274,55 @@ func (p *peer) WriteDatagram(data []byte) bool {
 	return true
 }
 
-// end ends the allocation from this side; pion is told by ReadFrom.
+// end releases the allocation. pion learns of it when ReadFrom returns.
 func (a *allocation) end() {
 	a.once.Do(func() {
-		a.door.forget(a)
+		a.conn.removeAllocation(a)
 		a.server.release(a)
 		a.mu.Lock()
-		a.over = true
+		a.ended = true
 		peers, socket := a.peers, a.socket
 		a.peers, a.bound, a.hosts = nil, nil, nil
 		a.mu.Unlock()
 		for _, p := range peers {
-			if p.way != nil {
-				p.way.Close()
+			if p.path != nil {
+				p.path.Close()
 			}
 		}
 		if socket != nil {
-			_ = socket.Close() // nobody is left to tell
+			_ = socket.Close() // there is no caller to report to
 		}
 		close(a.closed)
 	})
 }
 
-// Close is called by pion when it has forgotten the allocation.
+// Close is called by pion after it has deleted the allocation.
 func (a *allocation) Close() error {
-	a.forgotten.Store(true)
+	a.deletedByPion.Store(true)
 	a.end()
 	return nil
 }
 
-// ReadFrom returns when the allocation has ended. pion deletes then what it has for
-// the client's address, which would be the next allocation if it is quick: so where
-// pion knows already, its goroutine ends right here.
+// ReadFrom blocks until the allocation ends. When it returns an error, pion deletes the
+// allocation for the client's address, which may already be a new one. If pion has
+// deleted this allocation itself, ReadFrom therefore exits pion's goroutine instead of
+// returning.
 func (a *allocation) ReadFrom([]byte) (int, net.Addr, error) {
 	<-a.closed
 	defer a.server.reading.Done()
-	if a.forgotten.Load() {
+	if a.deletedByPion.Load() {
 		runtime.Goexit()
 	}
 	return 0, nil, net.ErrClosed
 }
 
-// WriteTo is not called: Send indications and channel data do not get to pion.
+// WriteTo is never called, because Send indications and ChannelData bypass pion.
 func (a *allocation) WriteTo([]byte, net.Addr) (int, error) { return 0, errors.ErrUnsupported }
 
-// LocalAddr is what the client appears as.
+// LocalAddr returns the relayed transport address.
 func (a *allocation) LocalAddr() net.Addr { return net.UDPAddrFromAddrPort(a.relayed) }
 
-// SetDeadline and its like are not called.
+// SetDeadline, SetReadDeadline and SetWriteDeadline are never called.
 func (a *allocation) SetDeadline(time.Time) error      { return errors.ErrUnsupported }
 func (a *allocation) SetReadDeadline(time.Time) error  { return errors.ErrUnsupported }
 func (a *allocation) SetWriteDeadline(time.Time) error { return errors.ErrUnsupported }

@@ -11,27 +11,27 @@ import (
 	"time"
 )
 
-// Config is how a Server is set up.
+// Config configures a Server.
 type Config struct {
 	Packets   []net.PacketConn // UDP sockets; the Server closes them
-	Listeners []net.Listener   // of TCP and TLS; the Server closes them. Accept fails once they are closed, and not before
+	Listeners []net.Listener   // TCP and TLS; the Server closes them. Accept must fail only after Close
 
-	Keys func() []Key // that credentials may be signed with now
-	// Ended tells whether a session is known to have ended: its credentials are
-	// good for nothing more. nil: nobody knows.
+	Keys func() []Key // returns the keys that are currently valid for credentials
+	// Ended, if not nil, reports whether a session is known to have ended. Its
+	// credentials then open no more allocations.
 	Ended func(session string) bool
-	// Refused is told of those who were refused an allocation: whose the credentials
-	// are said to be, and from where. nil: nobody wants to know.
+	// Refused, if not nil, is called when an Allocate request is refused, with the
+	// session that the username claims and the client's address.
 	Refused func(session string, from netip.Addr)
 
-	Media []netip.AddrPort // of this process
-	// Open makes a way to them in memory. nil: they are reached over a socket, as
-	// those of other nodes are.
+	Media []netip.AddrPort // the media addresses of this process
+	// Open creates an in-memory path to one of Media. If it is nil, they are reached
+	// through a socket, like those of other nodes.
 	Open func(Peer) Way
 
-	// Relayed are the addresses that clients are told as theirs, the first of each
-	// family counts. Sockets to other nodes are opened on Bind (zero: any address)
-	// and on ports of the range.
+	// Relayed lists the addresses reported to clients as their relayed address; the
+	// first of each family is used. Sockets to other nodes are bound to Bind, or to all
+	// addresses if it is zero, and to a port in Ports.
 	Relayed []netip.Addr
 	Bind    netip.Addr
 	Ports   Ports
@@ -40,40 +40,41 @@ type Config struct {
 	Log    *slog.Logger
 }
 
-// Peer is one end of an allocation's way to media of this process.
+// Peer is the client's end of an in-memory path from an allocation to local media.
 type Peer struct {
-	Relayed netip.AddrPort // what the client appears as
-	Writer  Writer         // to the client
-	Ended   func()         // the session that used the way has ended
+	Relayed netip.AddrPort // the client's address as the media server sees it
+	Writer  Writer         // sends to the client
+	Ended   func()         // to be called when the session that uses the path ends
 }
 
-// Writer takes datagrams without blocking or keeping them; false: it was dropped.
+// Writer sends datagrams. WriteDatagram must not block or retain b, and returns false
+// if it dropped the datagram.
 type Writer interface {
 	WriteDatagram(b []byte) bool
 }
 
-// Way leads to media of this process. Receive neither blocks nor keeps b; one
-// goroutine at a time calls it.
+// Way is an in-memory path to the media server of this process. Receive must not block
+// or retain b, and is called by one goroutine at a time.
 type Way interface {
 	Receive(b []byte)
 	Close()
 }
 
-// Limits bound what clients may take. Addresses of loopback are exempt from those
-// by address.
+// Limits caps the resources that clients can use. Loopback addresses are exempt from
+// the per-address limits.
 type Limits struct {
-	Allocations          int           // on this node
-	AllocationsOfSession int           // a browser makes one for each server and interface
-	AllocationsOfAddress int           // with credentials that belong to no session
-	Connections          int           // of TCP and TLS, on this node
-	ConnectionsOfAddress int           // the same
-	Bytes                int64         // a second, that an allocation relays both ways together
-	Challenges           int           // a second, to requests of a /24 or /56 that nobody vouches for
-	ChallengesOfAll      int           // the same, to all
-	Idle                 time.Duration // of a connection without an allocation
+	Allocations          int           // per node
+	AllocationsOfSession int           // per session; a browser creates one for each server and interface
+	AllocationsOfAddress int           // per address, for credentials that belong to no session
+	Connections          int           // TCP and TLS connections per node
+	ConnectionsOfAddress int           // TCP and TLS connections per address
+	Bytes                int64         // per second and allocation, in both directions together
+	Challenges           int           // responses per second to unauthenticated requests from one /24 or /56
+	ChallengesOfAll      int           // responses per second to all unauthenticated requests
+	Idle                 time.Duration // timeout of a connection without an allocation
 }
 
-// DefaultLimits are those of a node.
+// DefaultLimits returns the limits that a node uses.
 func DefaultLimits() Limits {
 	return Limits{
 		Allocations: 4096, AllocationsOfSession: 16, AllocationsOfAddress: 256,
@@ -85,7 +86,7 @@ func DefaultLimits() Limits {
 // Ports is a range of UDP ports.
 type Ports struct{ First, Last uint16 }
 
-// ParsePorts reads FIRST-LAST.
+// ParsePorts parses a range of the form FIRST-LAST.
 func ParsePorts(text string) (Ports, error) {
 	first, last, ok := strings.Cut(text, "-")
 	a, err := strconv.ParseUint(first, 10, 16)
@@ -101,7 +102,7 @@ func (c *Config) check() error {
 	case len(c.Packets)+len(c.Listeners) == 0:
 		return errors.New("turnsrv: nothing to listen on")
 	case c.Keys == nil || c.Log == nil:
-		return errors.New("turnsrv: Keys and Log are needed")
+		return errors.New("turnsrv: Keys and Log are required")
 	case len(c.Relayed) == 0 || c.Ports.First == 0 || c.Ports.Last < c.Ports.First:
 		return errors.New("turnsrv: no address to relay from")
 	}

@@ -12,16 +12,17 @@ import (
 	"github.com/sluicemedia/sluice/internal/udp"
 )
 
-// conn is what a door stands before.
-type conn interface {
-	// read reads one message and returns the local address that it was sent to, or
-	// zero if there is only one. An error is the end.
+// transport is the connection under a packetConn: a UDP socket or one TCP or TLS
+// connection.
+type transport interface {
+	// read reads one message and returns the local address that it was sent to, or zero
+	// if there is only one. Any error is final.
 	read(b []byte) (n int, from netip.AddrPort, local netip.Addr, err error)
-	// write sends one message from a local address without blocking for long or
-	// keeping it; false: it was dropped.
+	// write sends one message from a local address. It does not block for long or
+	// retain b, and returns false if it dropped the message.
 	write(b []byte, to netip.AddrPort, local netip.Addr) bool
-	stream() bool // of a connection, where channel data is padded
-	hangUp()      // ends a connection; nothing on a socket that others use as well
+	isStream() bool   // true for TCP and TLS, where ChannelData is padded
+	closeAfterFlush() // closes a connection after pending writes; does nothing on a shared UDP socket
 	local() net.Addr
 	Close() error
 }
@@ -46,7 +47,7 @@ func newSocket(c net.PacketConn) *socket {
 	}
 	fast, ok := c.(datagramConn)
 	if !ok {
-		fast = slowConn{c}
+		fast = datagramAdapter{c}
 	}
 	return &socket{c, fast}
 }
@@ -54,39 +55,38 @@ func newSocket(c net.PacketConn) *socket {
 func (s *socket) read(b []byte) (int, netip.AddrPort, netip.Addr, error) {
 	for failed := 0; ; failed++ {
 		n, from, local, err := s.fast.ReadDatagram(b)
-		// What a socket reports otherwise became of something that was sent. One
-		// that is out of order reports nothing else.
-		if err == nil || errors.Is(err, net.ErrClosed) || errors.Is(err, io.EOF) || failed == maxFailures {
+		// Other errors usually concern an earlier send and are ignored. A broken socket
+		// returns nothing but errors, so give up after maxReadErrors.
+		if err == nil || errors.Is(err, net.ErrClosed) || errors.Is(err, io.EOF) || failed == maxReadErrors {
 			return n, from, local, err
 		}
 	}
 }
 
-const maxFailures = 10_000
+const maxReadErrors = 10_000
 
 func (s *socket) write(b []byte, to netip.AddrPort, local netip.Addr) bool {
 	return s.fast.WriteDatagram(b, to, local) == nil
 }
 
-func (s *socket) stream() bool    { return false }
-func (s *socket) hangUp()         {}
-func (s *socket) local() net.Addr { return s.LocalAddr() }
+func (s *socket) isStream() bool   { return false }
+func (s *socket) closeAfterFlush() {}
+func (s *socket) local() net.Addr  { return s.LocalAddr() }
 
-// slowConn serves for a net.PacketConn that has addresses of the old kind alone.
-type slowConn struct{ net.PacketConn }
+// datagramAdapter adapts a plain net.PacketConn to datagramConn.
+type datagramAdapter struct{ net.PacketConn }
 
-func (c slowConn) ReadDatagram(b []byte) (int, netip.AddrPort, netip.Addr, error) {
+func (c datagramAdapter) ReadDatagram(b []byte) (int, netip.AddrPort, netip.Addr, error) {
 	n, from, err := c.ReadFrom(b)
 	return n, addrPort(from), netip.Addr{}, err
 }
 
-func (c slowConn) WriteDatagram(b []byte, to netip.AddrPort, _ netip.Addr) error {
+func (c datagramAdapter) WriteDatagram(b []byte, to netip.AddrPort, _ netip.Addr) error {
 	_, err := c.WriteTo(b, net.UDPAddrFromAddrPort(to))
 	return err
 }
 
-// addrPort is the address of a socket or connection, the zero AddrPort for one of
-// another kind.
+// addrPort converts a UDP or TCP address. It returns the zero AddrPort for other types.
 func addrPort(a net.Addr) netip.AddrPort {
 	switch a := a.(type) {
 	case *net.UDPAddr:
@@ -98,40 +98,43 @@ func addrPort(a net.Addr) netip.AddrPort {
 	}
 }
 
-// line is a connection of TCP or TLS. What is sent waits in pending for the
-// goroutine that writes, so that a slow client holds nobody up.
-type line struct {
+// streamConn is a TCP or TLS connection. Outgoing messages are queued in pending for
+// writeLoop, so that a slow client does not block the sender.
+type streamConn struct {
 	net.Conn
 	from      netip.AddrPort
-	idle      time.Duration // until the connection ends that has no allocation
+	idle      time.Duration // read timeout while there is no allocation
 	allocated func() bool
-	in        []byte // read and not yet taken
+	in        []byte // bytes read but not yet parsed
 	buffer    [4096]byte
-	deadline  time.Time // of reading, as it was set last
+	deadline  time.Time // the current read deadline
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the rest
 	pending []byte
-	last    bool // nothing comes after what is pending
+	closing bool // no more writes are accepted
 	ended   bool
 	wake    chan struct{} // capacity 1
 }
 
 const (
-	// maxPending is a second of a good picture. What does not fit is dropped.
+	// maxPending holds about a second of high-quality video. Messages that do not fit
+	// are dropped.
 	maxPending = 1 << 20
-	// writeTime is how long a client may take none of it.
-	writeTime = 10 * time.Second
-	// allocatedIdle is longer than clients wait before they refresh an allocation.
-	allocatedIdle = 15 * time.Minute
+	// writeTimeout limits each write of the pending data.
+	writeTimeout = 10 * time.Second
+	// allocatedIdleTimeout is longer than the interval at which clients refresh an
+	// allocation.
+	allocatedIdleTimeout = 15 * time.Minute
 )
 
-func newLine(c net.Conn, idle time.Duration) *line {
-	return &line{Conn: c, from: addrPort(c.RemoteAddr()), idle: idle, wake: make(chan struct{}, 1)}
+func newStreamConn(c net.Conn, idle time.Duration) *streamConn {
+	return &streamConn{Conn: c, from: addrPort(c.RemoteAddr()), idle: idle, wake: make(chan struct{}, 1)}
 }
 
 var errFrame = errors.New("turnsrv: neither STUN nor channel data")
 
-// frameSize is the length of the message that b begins with, 0 when more of it is needed.
+// frameSize returns the length of the message at the start of b, or 0 if b is too short
+// to tell.
 func frameSize(b []byte) (int, error) {
 	if len(b) < channelSize {
 		return 0, nil
@@ -151,97 +154,98 @@ func frameSize(b []byte) (int, error) {
 	return n, nil
 }
 
-// maxFrame is what pion reads at most.
+// maxFrame is the largest message that pion reads.
 const maxFrame = 1599
 
-func (l *line) read(b []byte) (int, netip.AddrPort, netip.Addr, error) {
+func (sc *streamConn) read(b []byte) (int, netip.AddrPort, netip.Addr, error) {
 	for {
-		n, err := frameSize(l.in)
+		n, err := frameSize(sc.in)
 		if err != nil {
-			return 0, l.from, netip.Addr{}, err
+			return 0, sc.from, netip.Addr{}, err
 		}
-		if n > 0 && n <= len(l.in) {
-			copy(b, l.in[:n])
-			l.in = l.in[n:]
-			return n, l.from, netip.Addr{}, nil
+		if n > 0 && n <= len(sc.in) {
+			copy(b, sc.in[:n])
+			sc.in = sc.in[n:]
+			return n, sc.from, netip.Addr{}, nil
 		}
-		if err := l.fill(); err != nil {
-			return 0, l.from, netip.Addr{}, err
+		if err := sc.fill(); err != nil {
+			return 0, sc.from, netip.Addr{}, err
 		}
 	}
 }
 
-// fill reads more. The deadline is set anew once in a while, not for each read.
-func (l *line) fill() error {
-	limit := l.idle
-	if l.allocated() {
-		limit = allocatedIdle
+// fill reads more data. It extends the deadline only occasionally, not on every read.
+func (sc *streamConn) fill() error {
+	limit := sc.idle
+	if sc.allocated() {
+		limit = allocatedIdleTimeout
 	}
-	if now := time.Now(); l.deadline.IsZero() || l.deadline.Sub(now) < limit*3/4 || l.deadline.Sub(now) > limit {
-		l.deadline = now.Add(limit)
-		if err := l.SetReadDeadline(l.deadline); err != nil {
+	if now := time.Now(); sc.deadline.IsZero() || sc.deadline.Sub(now) < limit*3/4 || sc.deadline.Sub(now) > limit {
+		sc.deadline = now.Add(limit)
+		if err := sc.SetReadDeadline(sc.deadline); err != nil {
 			return err
 		}
 	}
-	kept := copy(l.buffer[:], l.in)
-	n, err := l.Read(l.buffer[kept:])
-	l.in = l.buffer[:kept+n]
+	kept := copy(sc.buffer[:], sc.in)
+	n, err := sc.Read(sc.buffer[kept:])
+	sc.in = sc.buffer[:kept+n]
 	if n > 0 {
 		return nil
 	}
 	return err
 }
 
-func (l *line) write(b []byte, _ netip.AddrPort, _ netip.Addr) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.last || len(l.pending)+len(b) > maxPending {
+func (sc *streamConn) write(b []byte, _ netip.AddrPort, _ netip.Addr) bool {
+	sc.mu.Lock()
+	defer sc.mu.Unlock()
+	if sc.closing || len(sc.pending)+len(b) > maxPending {
 		return false
 	}
-	l.pending = append(l.pending, b...)
-	l.rouse()
+	sc.pending = append(sc.pending, b...)
+	sc.wakeWriter()
 	return true
 }
 
-// rouse has flush look. l.mu is held, and the connection has not ended.
-func (l *line) rouse() {
+// wakeWriter signals writeLoop. sc.mu must be held, and the connection must not be
+// closed.
+func (sc *streamConn) wakeWriter() {
 	select {
-	case l.wake <- struct{}{}:
+	case sc.wake <- struct{}{}:
 	default:
 	}
 }
 
-// flush writes what is pending until the connection ends.
-func (l *line) flush() {
+// writeLoop writes the pending data until the connection is closed.
+func (sc *streamConn) writeLoop() {
 	var out []byte
-	for range l.wake {
-		l.mu.Lock()
-		out, l.pending = l.pending, out[:0]
-		last := l.last
-		l.mu.Unlock()
-		err := l.SetWriteDeadline(time.Now().Add(writeTime))
+	for range sc.wake {
+		sc.mu.Lock()
+		out, sc.pending = sc.pending, out[:0]
+		closing := sc.closing
+		sc.mu.Unlock()
+		err := sc.SetWriteDeadline(time.Now().Add(writeTimeout))
 		if err == nil && len(out) > 0 {
-			_, err = l.Write(out)
+			_, err = sc.Write(out)
 		}
-		if err != nil || last {
-			_ = l.cut() // whoever reads finds out, and closes wake
+		if err != nil || closing {
+			_ = sc.closeRaw() // the reader gets an error and closes wake
 		}
 	}
 }
 
-// hangUp ends the connection when everything is written.
-func (l *line) hangUp() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if !l.last {
-		l.last = true
-		l.rouse()
+// closeAfterFlush closes the connection once the pending data is written.
+func (sc *streamConn) closeAfterFlush() {
+	sc.mu.Lock()
+	defer sc.mu.Unlock()
+	if !sc.closing {
+		sc.closing = true
+		sc.wakeWriter()
 	}
 }
 
-// cut ends the connection without a farewell of TLS, which might have to wait.
-func (l *line) cut() error {
-	c := l.Conn
+// closeRaw closes the TCP connection without a TLS close_notify, which could block.
+func (sc *streamConn) closeRaw() error {
+	c := sc.Conn
 	for {
 		outer, ok := c.(interface{ NetConn() net.Conn })
 		if !ok {
@@ -251,16 +255,16 @@ func (l *line) cut() error {
 	}
 }
 
-// Close lets flush return, too.
-func (l *line) Close() error {
-	l.mu.Lock()
-	if l.last = true; !l.ended {
-		l.ended = true
-		close(l.wake)
+// Close closes the connection and stops writeLoop.
+func (sc *streamConn) Close() error {
+	sc.mu.Lock()
+	if sc.closing = true; !sc.ended {
+		sc.ended = true
+		close(sc.wake)
 	}
-	l.mu.Unlock()
-	return l.cut()
+	sc.mu.Unlock()
+	return sc.closeRaw()
 }
 
-func (l *line) stream() bool    { return true }
-func (l *line) local() net.Addr { return l.LocalAddr() }
+func (sc *streamConn) isStream() bool  { return true }
+func (sc *streamConn) local() net.Addr { return sc.LocalAddr() }

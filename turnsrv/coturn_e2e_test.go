@@ -28,7 +28,7 @@ import (
 	"github.com/sluicemedia/sluice/turnsrv"
 )
 
-// What the servers are measured with.
+// Parameters of the load.
 const (
 	loadClients = 20
 	loadRate    = 8000 // packets a second in, and as many back out
@@ -36,26 +36,25 @@ const (
 	loadTime    = 4 * time.Second
 	loadRounds  = 3
 
-	serveEnv = "TURNSRV_SERVE" // makes this program a server: "memory", or the peer's address
+	serveEnv = "TURNSRV_SERVE" // runs the test binary as a server; "memory" or the peer's address
 )
 
-// TestBesideCoturn: what a relayed packet costs here, as a share of what it costs
-// coturn. The servers take turns on one core; the figures are printed, and the
-// shares have bars.
+// TestBesideCoturn compares the CPU cost per relayed packet with coturn's. The servers
+// run in turn on one core. It logs the figures and fails if a ratio exceeds its limit.
 func TestBesideCoturn(t *testing.T) {
-	if how := os.Getenv(serveEnv); how != "" {
-		serve(t, how)
+	if mode := os.Getenv(serveEnv); mode != "" {
+		serve(t, mode)
 		return
 	}
 	peer := echo(t)
 	servers := []struct {
 		name  string
-		start func() *measured
-		bar   float64
+		start func() *serverProcess
+		limit float64
 	}{
-		{"coturn", func() *measured { return startCoturn(t) }, 0},
-		{"to another address", func() *measured { return startSelf(t, peer.String()) }, 1.5},
-		{"to media of the process", func() *measured { return startSelf(t, "memory") }, 1},
+		{"coturn", func() *serverProcess { return startCoturn(t) }, 0},
+		{"to another address", func() *serverProcess { return startSelf(t, peer.String()) }, 1.5},
+		{"to media of the process", func() *serverProcess { return startSelf(t, "memory") }, 1},
 	}
 	costs := make([][]time.Duration, len(servers))
 	for range loadRounds {
@@ -78,9 +77,9 @@ func TestBesideCoturn(t *testing.T) {
 		}
 		slices.Sort(ratios)
 		median := ratios[len(ratios)/2]
-		t.Logf("%-24s %.2f of coturn (%.2f to %.2f), at most %.1f", s.name, median, ratios[0], ratios[len(ratios)-1], s.bar)
-		if median > s.bar {
-			t.Errorf("relaying %s costs %.2f of what coturn needs, want %.1f", s.name, median, s.bar)
+		t.Logf("%-24s %.2f of coturn (%.2f to %.2f), at most %.1f", s.name, median, ratios[0], ratios[len(ratios)-1], s.limit)
+		if median > s.limit {
+			t.Errorf("relaying %s costs %.2f of what coturn needs, want %.1f", s.name, median, s.limit)
 		}
 	}
 }
@@ -100,25 +99,25 @@ func echo(t *testing.T) netip.AddrPort {
 			if err != nil {
 				return
 			}
-			_, _ = c.WriteToUDPAddrPort(b[:n], from) // what is lost is counted
+			_, _ = c.WriteToUDPAddrPort(b[:n], from) // losses are counted by the client
 		}
 	})
 	t.Cleanup(func() { _ = c.Close(); running.Wait() })
-	return c.LocalAddr().(*net.UDPAddr).AddrPort() //nolint:forcetypeassert // it is one
+	return c.LocalAddr().(*net.UDPAddr).AddrPort() //nolint:forcetypeassert // a UDP socket
 }
 
-// measured is a server in a process of its own.
-type measured struct {
+// serverProcess is a server under test in its own process.
+type serverProcess struct {
 	cmd            *exec.Cmd
 	address        string
 	name, password string
-	media          netip.AddrPort // of the process; zero: it has none
+	media          netip.AddrPort // its in-process media address, if any
 	stop           func()
 }
 
-// launch starts a server on the first core and returns its first line that says what
-// is asked for.
-func launch(t *testing.T, ready string, env []string, program string, args ...string) (*measured, string) {
+// launch starts a server on the first core and returns its first output line that
+// contains ready.
+func launch(t *testing.T, ready string, env []string, program string, args ...string) (*serverProcess, string) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
 	cmd := exec.CommandContext(ctx, "taskset", append([]string{"-c", "0", program}, args...)...)
@@ -144,18 +143,18 @@ func launch(t *testing.T, ready string, env []string, program string, args ...st
 			}
 		}
 	}()
-	m := &measured{cmd: cmd, stop: func() { cancel(); _ = cmd.Wait() }} // it was told to go
+	m := &serverProcess{cmd: cmd, stop: func() { cancel(); _ = cmd.Wait() }} // the error is from the signal
 	t.Cleanup(m.stop)
 	select {
 	case line := <-lines:
 		return m, line
-	case <-time.After(waiting):
-		t.Fatalf("%s does not say %q", program, ready)
+	case <-time.After(timeout):
+		t.Fatalf("%s did not print %q", program, ready)
 		return nil, ""
 	}
 }
 
-func startCoturn(t *testing.T) *measured {
+func startCoturn(t *testing.T) *serverProcess {
 	t.Helper()
 	program := filepath.Join(os.Getenv("SLUICE_TOOLS"), "clients", "turnserver")
 	if _, err := os.Stat(program); err != nil {
@@ -165,7 +164,7 @@ func startCoturn(t *testing.T) *measured {
 	if err != nil {
 		t.Fatal(err)
 	}
-	port := strconv.Itoa(free.Addr().(*net.TCPAddr).Port) //nolint:forcetypeassert // it is one
+	port := strconv.Itoa(free.Addr().(*net.TCPAddr).Port) //nolint:forcetypeassert // a TCP listener
 	if err := free.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -173,24 +172,24 @@ func startCoturn(t *testing.T) *measured {
 		"--listening-ip", "127.0.0.1", "--relay-ip", "127.0.0.1", "--listening-port", port, "--allow-loopback-peers",
 		"--lt-cred-mech", "--realm", realm, "--user", "load:secret", "--relay-threads", "1", "--userdb", filepath.Join(t.TempDir(), "db"), "--pidfile", filepath.Join(t.TempDir(), "pid"))
 	m.address, m.name, m.password = "127.0.0.1:"+port, "load", "secret"
-	m.awaitAnswer(t)
+	m.awaitResponse(t)
 	return m
 }
 
-// awaitAnswer asks until somebody answers: coturn does not say when it does.
-func (m *measured) awaitAnswer(t *testing.T) {
+// awaitResponse polls the server, because coturn does not log when it is ready.
+func (m *serverProcess) awaitResponse(t *testing.T) {
 	t.Helper()
 	c, err := net.Dial("udp", m.address)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = c.Close() }()
-	eventually(t, "an answer of "+m.address, func() bool {
-		ask, err := stun.Build(stun.TransactionID, stun.BindingRequest)
+	eventually(t, "a response from "+m.address, func() bool {
+		roundTrip, err := stun.Build(stun.TransactionID, stun.BindingRequest)
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, _ = c.Write(ask.Raw) // refused while nobody listens
+		_, _ = c.Write(roundTrip.Raw) // fails until the server listens
 		_ = c.SetReadDeadline(time.Now().Add(100 * time.Millisecond))
 		_, err = c.Read(make([]byte, 1500))
 		return err == nil
@@ -198,30 +197,30 @@ func (m *measured) awaitAnswer(t *testing.T) {
 }
 
 // startSelf runs this program as a server.
-func startSelf(t *testing.T, how string) *measured {
+func startSelf(t *testing.T, mode string) *serverProcess {
 	t.Helper()
 	program, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
 	}
-	m, line := launch(t, "serving ", []string{serveEnv + "=" + how, "GOMAXPROCS=1"}, program, "-test.run=^TestBesideCoturn$", "-test.v")
+	m, line := launch(t, "serving ", []string{serveEnv + "=" + mode, "GOMAXPROCS=1"}, program, "-test.run=^TestBesideCoturn$", "-test.v")
 	fields := strings.Fields(line[strings.Index(line, "serving "):])
 	m.address, m.name, m.password = fields[1], fields[2], fields[3]
-	if how == "memory" {
+	if mode == "memory" {
 		m.media = netip.MustParseAddrPort("127.0.0.1:8189")
 	}
 	return m
 }
 
-// serve is the other side of startSelf.
-func serve(t *testing.T, how string) {
+// serve runs the server in the process that startSelf starts.
+func serve(t *testing.T, mode string) {
 	t.Helper()
 	stop := make(chan os.Signal, 1)
 	signal.Notify(stop, syscall.SIGTERM)
 	n := start(t, func(c *turnsrv.Config) {
 		c.Limits.AllocationsOfSession, c.Log = loadClients, slog.New(slog.DiscardHandler)
-		if how != "memory" {
-			c.Open, c.Media = nil, []netip.AddrPort{netip.MustParseAddrPort(how)}
+		if mode != "memory" {
+			c.Open, c.Media = nil, []netip.AddrPort{netip.MustParseAddrPort(mode)}
 		}
 	})
 	name, password := n.key.Login(session, time.Now().Add(time.Hour))
@@ -229,9 +228,9 @@ func serve(t *testing.T, how string) {
 	<-stop
 }
 
-// load relays for a while and returns the processor time that a packet took, of the
-// server alone, and the share of those that did not come back.
-func (m *measured) load(t *testing.T, to netip.AddrPort) (cost time.Duration, lost float64) {
+// load relays packets for loadTime. It returns the server's CPU time per packet and the
+// fraction of packets lost.
+func (m *serverProcess) load(t *testing.T, to netip.AddrPort) (cost time.Duration, lost float64) {
 	t.Helper()
 	address, err := net.ResolveUDPAddr("udp", m.address)
 	if err != nil {
@@ -241,7 +240,7 @@ func (m *measured) load(t *testing.T, to netip.AddrPort) (cost time.Duration, lo
 	for range loadClients {
 		c := dial(t, address, m.name, m.password)
 		c.allocate()
-		if code := codeOf(c.ask(stun.MethodChannelBind, channel(0x4000), peer(to))); code != 0 {
+		if code := codeOf(c.roundTrip(stun.MethodChannelBind, channel(0x4000), peer(to))); code != 0 {
 			t.Fatalf("no channel: %d", code)
 		}
 		clients = append(clients, c)
@@ -263,13 +262,13 @@ func (m *measured) load(t *testing.T, to netip.AddrPort) (cost time.Duration, lo
 		})
 	}
 	packet := append([]byte{0x40, 0, loadSize >> 8, loadSize & 0xFF}, bytes.Repeat([]byte{0x80}, loadSize)...)
-	before, began, sent := m.cpu(t), time.Now(), 0
-	for tick := time.NewTicker(time.Millisecond); time.Since(began) < loadTime; <-tick.C {
-		for ; sent < int(time.Since(began)*loadRate/time.Second); sent++ {
+	before, start, sent := m.cpu(t), time.Now(), 0
+	for tick := time.NewTicker(time.Millisecond); time.Since(start) < loadTime; <-tick.C {
+		for ; sent < int(time.Since(start)*loadRate/time.Second); sent++ {
 			clients[sent%loadClients].send(packet)
 		}
 	}
-	for last := int64(-1); back.Load() != last; time.Sleep(50 * time.Millisecond) { // until no more comes
+	for last := int64(-1); back.Load() != last; time.Sleep(50 * time.Millisecond) { // until no more packets arrive
 		last = back.Load()
 	}
 	used := m.cpu(t) - before
@@ -280,8 +279,8 @@ func (m *measured) load(t *testing.T, to netip.AddrPort) (cost time.Duration, lo
 	return used / time.Duration(int64(sent)+back.Load()), 1 - float64(back.Load())/float64(sent)
 }
 
-// cpu is the processor time of all threads of the server.
-func (m *measured) cpu(t *testing.T) (sum time.Duration) {
+// cpu returns the CPU time of all threads of the server.
+func (m *serverProcess) cpu(t *testing.T) (sum time.Duration) {
 	t.Helper()
 	tasks, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", m.cmd.Process.Pid))
 	if err != nil || len(tasks) == 0 {

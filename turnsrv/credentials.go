@@ -2,8 +2,8 @@ package turnsrv
 
 import (
 	"crypto/hmac"
-	"crypto/md5"  //nolint:gosec // RFC 8489 section 9.2.2 makes keys with it
-	"crypto/sha1" //nolint:gosec // the TURN REST interface is defined by it
+	"crypto/md5"  //nolint:gosec // RFC 8489 section 9.2.2 derives keys with MD5
+	"crypto/sha1" //nolint:gosec // the TURN REST API requires HMAC-SHA1
 	"encoding/base64"
 	"io"
 	"strconv"
@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// realm is short, since it stands in every answer to whoever has no credentials.
+// realm is short because it appears in every response to an unauthenticated request.
 const realm = "sluice"
 
 // Key signs credentials.
@@ -20,24 +20,25 @@ type Key struct {
 	Secret []byte
 }
 
-// Login makes credentials that open allocations until a time. They belong to a
-// session by its public id, or to nobody yet: then who is any text without a dot.
-func (k Key) Login(who string, until time.Time) (username, password string) {
-	username = strconv.FormatInt(until.Unix(), 10) + ":" + k.ID + ":" + who
+// Login returns credentials that can create allocations until the given time. subject
+// is the public ID of a session or, for credentials that belong to no session, any text
+// without a dot.
+func (k Key) Login(subject string, until time.Time) (username, password string) {
+	username = strconv.FormatInt(until.Unix(), 10) + ":" + k.ID + ":" + subject
 	return username, k.password(username)
 }
 
 func (k Key) password(username string) string {
 	mac := hmac.New(sha1.New, k.Secret)
-	_, _ = io.WriteString(mac, username) // a hash takes everything
+	_, _ = io.WriteString(mac, username) // a hash never fails
 	return base64.StdEncoding.EncodeToString(mac.Sum(nil))
 }
 
-// login is a username taken apart.
+// login is a parsed username.
 type login struct {
-	until time.Time
-	key   string
-	who   string
+	until   time.Time
+	key     string
+	subject string
 }
 
 func parseLogin(username string) (l login, ok bool) {
@@ -47,17 +48,17 @@ func parseLogin(username string) (l login, ok bool) {
 		return l, false
 	}
 	l.until = time.Unix(seconds, 0)
-	l.key, l.who, ok = strings.Cut(rest, ":")
-	return l, ok && l.who != ""
+	l.key, l.subject, ok = strings.Cut(rest, ":")
+	return l, ok && l.subject != ""
 }
 
-// maxUsername is what Login stays far below; what is kept of others is bounded.
+// maxUsername limits the stored size of usernames. Those from Login are much shorter.
 const maxUsername = 256
 
-// session tells whether the credentials belong to one.
-func (l login) session() bool { return strings.Contains(l.who, ".") }
+// hasSession reports whether the credentials belong to a session.
+func (l login) hasSession() bool { return strings.Contains(l.subject, ".") }
 
-// integrityKey is the key of MESSAGE-INTEGRITY (RFC 8489 section 9.2.2).
+// integrityKey returns the MESSAGE-INTEGRITY key (RFC 8489 section 9.2.2).
 func integrityKey(username, password string) []byte {
 	sum := md5.Sum([]byte(username + ":" + realm + ":" + password)) //nolint:gosec // see above
 	return sum[:]

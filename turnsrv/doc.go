@@ -1,18 +1,17 @@
-// Package turnsrv is a STUN and TURN server (RFC 8489, RFC 8656) that relays to
-// the media addresses of this cluster and to nothing else.
+// Package turnsrv is a STUN and TURN server (RFC 8489, RFC 8656) that relays only
+// to the media addresses of this cluster.
 //
-// pion/turn answers requests: allocations, permissions and channels, with their
-// times and nonces, are its. Data never reaches it. A door is a socket or
-// connection as pion sees it; it takes channel data and Send indications out of
-// what arrives, sees what pion answers, and puts right what that gets wrong
-// (answer.go). An allocation carries data between its client and its peers: to
-// media of this process in memory (Config.Open), to other nodes over a UDP socket
-// of its own, which is opened when it is first needed.
+// pion/turn handles requests and owns the allocations, permissions and channels,
+// with their timers and nonces. Relayed data bypasses it. A packetConn wraps each
+// socket or connection for pion: it diverts ChannelData and Send indications, and
+// corrects pion's responses (response.go). An allocation relays data between its
+// client and its peers. It reaches local media in memory (Config.Open), and other
+// nodes through its own UDP socket, which it opens on first use.
 //
-// Goroutines: one for each UDP socket, listener, allocation and UDP socket of an
-// allocation, two for each connection. Close ends them all and waits.
+// The server runs one goroutine for each UDP socket, listener, allocation and
+// relay socket, and two for each connection. Close stops them and waits.
 //
-// Locks: Server.mu, door.mu and allocation.mu are held for a few lines each, and
-// none of them while another is taken. pion calls back with locks of its own
-// held; nothing here calls pion with a lock held.
+// Server.mu, packetConn.mu and allocation.mu are held briefly and never nested.
+// pion holds its own locks during callbacks, so this package never calls pion
+// with a lock held.
 package turnsrv

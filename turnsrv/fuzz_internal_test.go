@@ -11,9 +11,8 @@ import (
 	"github.com/pion/stun/v4"
 )
 
-// FuzzTargets: whatever stands in an XOR-PEER-ADDRESS, only the node's media and what
-// other machines can have by all rules of netip is reached, and what is read is what
-// the stun package reads.
+// FuzzTargets checks that, for any XOR-PEER-ADDRESS, only the node's media and global
+// unicast addresses are reachable, and that peerOf agrees with the stun package.
 func FuzzTargets(f *testing.F) {
 	own := netip.MustParseAddrPort("203.0.113.7:8189")
 	for _, text := range []string{
@@ -27,51 +26,51 @@ func FuzzTargets(f *testing.F) {
 		if !ok || len(id) != stun.TransactionIDSize {
 			return
 		}
-		said := netip.AddrPortFrom(a, port)
+		written := netip.AddrPortFrom(a, port)
 		m := make([]byte, headerSize+24)
 		binary.BigEndian.PutUint32(m[4:], magicCookie)
 		copy(m[8:], id)
-		m = m[:len(m)-len(putPeer(m[headerSize:], m, said))]
+		m = m[:len(m)-len(putPeer(m[headerSize:], m, written))]
 		binary.BigEndian.PutUint16(m[2:], uint16(len(m)-headerSize))
 		read := peerOf(m)
-		if read != said {
-			t.Fatalf("wrote %s, read %s", said, read)
+		if read != written {
+			t.Fatalf("wrote %s, read %s", written, read)
 		}
-		var theirs stun.XORMappedAddress
+		var parsed stun.XORMappedAddress
 		message := stun.Message{Raw: m}
 		if err := message.Decode(); err != nil {
 			t.Fatal(err)
 		}
-		if err := theirs.GetFromAs(&message, stun.AttrXORPeerAddress); err != nil || !theirs.IP.Equal(net.IP(ip)) || theirs.Port != int(port) {
-			t.Fatalf("the stun package reads %s, %v, want %s", theirs, err, said)
+		if err := parsed.GetFromAs(&message, stun.AttrXORPeerAddress); err != nil || !parsed.IP.Equal(net.IP(ip)) || parsed.Port != int(port) {
+			t.Fatalf("the stun package reads %s, %v, want %s", parsed, err, written)
 		}
-		// Nothing that was not told of is reached, and own media in one form only.
+		// Only the configured media address is reachable, and in one form only.
 		if newTargets([]netip.AddrPort{own}, nil).has(read) != (read == own) {
-			t.Errorf("%s is reached", read)
+			t.Errorf("%s is reachable", read)
 		}
-		// What another node says that it has.
+		// Now let another node advertise the address.
 		if !newTargets([]netip.AddrPort{own}, []netip.AddrPort{read}).has(read) {
 			return
 		}
 		inner := a
-		if b := a.As16(); a.Is6() && (b[0] == 0 || b[0] == 0x20 && b[1] == 2) { // an address within: the last four bytes, or those of 6to4
+		if b := a.As16(); a.Is6() && (b[0] == 0 || b[0] == 0x20 && b[1] == 2) { // an embedded IPv4 address: the last four bytes, or 6to4
 			inner = netip.AddrFrom4([4]byte(b[12:]))
 			if b[0] == 0x20 {
 				inner = netip.AddrFrom4([4]byte(b[2:6]))
 			}
 		}
 		if port == 0 || a.Is4In6() || inner != a {
-			t.Errorf("%s is reached as another's media, and is %s in another form", read, inner)
+			t.Errorf("%s is reachable as another node's media, and is %s in another form", read, inner)
 		}
 		if a.IsUnspecified() || a.IsLoopback() || a.IsMulticast() || a.IsLinkLocalUnicast() || !a.IsGlobalUnicast() {
-			t.Errorf("%s is reached as another's media", read)
+			t.Errorf("%s is reachable as another node's media", read)
 		}
 	})
 }
 
-// FuzzDoor: nothing that comes makes this package or pion panic, and nothing gets
-// through without credentials.
-func FuzzDoor(f *testing.F) {
+// FuzzPacketConn checks that no input makes this package or pion panic, and that
+// nothing is relayed without credentials.
+func FuzzPacketConn(f *testing.F) {
 	key := Key{ID: "K", Secret: []byte("secret")}
 	name, password := key.Login("node.session0", time.Now().Add(24*time.Hour))
 	seed := func(method stun.Method, class stun.MessageClass, setters ...stun.Setter) {
@@ -95,21 +94,21 @@ func FuzzDoor(f *testing.F) {
 	s := &Server{cfg: Config{
 		Keys: func() []Key { return []Key{key} }, Media: []netip.AddrPort{own}, Open: func(Peer) Way { return media },
 		Relayed: []netip.Addr{own.Addr()}, Ports: Ports{40000, 50000}, Limits: DefaultLimits(), Log: slog.New(slog.DiscardHandler),
-	}, began: time.Now(), crowd: newCrowd(0, 0), askers: newCrowd(0, 0)}
+	}, started: time.Now(), challengeLimiter: newPrefixLimiter(0, 0), bindingLimiter: newPrefixLimiter(0, 0)}
 	s.cfg.Limits.AllocationsOfSession = 1 << 20
-	s.allocations, s.ofSession, s.ofAddress = map[*allocation]struct{}{}, map[string]int{}, map[netip.Addr]int{}
-	s.doors, s.callers, s.ports = map[*door]struct{}{}, map[netip.Addr]int{}, map[uint16]bool{}
+	s.allocations, s.perSession, s.perAddress = map[*allocation]struct{}{}, map[string]int{}, map[netip.Addr]int{}
+	s.packetConns, s.connsPerAddress, s.ports = map[*packetConn]struct{}{}, map[netip.Addr]int{}, map[uint16]bool{}
 	s.buffers.New = func() any { return new([datagramBuffer]byte) }
 	s.SetOthers(nil)
-	w := &wire{in: make(chan []byte), at: netip.MustParseAddrPort("127.0.0.1:5000")}
-	if err := s.open(w); err != nil {
+	w := &fakeTransport{in: make(chan []byte), at: netip.MustParseAddrPort("127.0.0.1:5000")}
+	if err := s.serve(w); err != nil {
 		f.Fatal(err)
 	}
 	f.Cleanup(func() { close(w.in) })
-	say := func(b []byte) []byte {
+	exchange := func(b []byte) []byte {
 		w.out = w.out[:0]
 		w.in <- b
-		w.in <- nil // the first is dealt with when this one is taken
+		w.in <- nil // once this is received, the first message has been handled
 		if len(w.out) == 0 {
 			return nil
 		}
@@ -119,11 +118,11 @@ func FuzzDoor(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	nonce := attribute(say(first.Raw), uint16(stun.AttrNonce))
+	nonce := attribute(exchange(first.Raw), uint16(stun.AttrNonce))
 	if nonce == nil {
 		f.Fatal("no nonce")
 	}
-	// signed is a message with credentials that are good.
+	// signed adds valid credentials to a message.
 	signed := func(b []byte) []byte {
 		m := stun.Message{Raw: append([]byte(nil), b...)}
 		if m.Decode() != nil {
@@ -137,13 +136,13 @@ func FuzzDoor(f *testing.F) {
 		return m.Raw
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		say(b)
+		exchange(b)
 		if media.n > 0 && s.Stats().Allocations == 0 {
-			t.Fatal("media got something of a client without an allocation")
+			t.Fatal("media received data from a client without an allocation")
 		}
-		say(signed(b))
+		exchange(signed(b))
 		media.n = 0
-		if len(b) > 0 && b[0] == 0xFF { // now and then all begins anew
+		if len(b) > 0 && b[0] == 0xFF { // occasionally reset the state
 			s.End("node.session0")
 		}
 		for rest := b; len(rest) > 0; {

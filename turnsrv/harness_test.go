@@ -19,11 +19,11 @@ import (
 
 const (
 	realm   = "sluice"
-	waiting = testwait.HangGuard
+	timeout = testwait.HangGuard
 	session = "node.abcdefgh"
 )
 
-// media stands for this process's media: it sends everything back.
+// media is a fake in-process media server that echoes everything.
 type media struct {
 	mu       sync.Mutex // guards what follows
 	peers    []turnsrv.Peer
@@ -36,28 +36,28 @@ func (m *media) Open(p turnsrv.Peer) turnsrv.Way {
 	defer m.mu.Unlock()
 	m.peers = append(m.peers, p)
 	m.open++
-	return &way{m, p}
+	return &path{m, p}
 }
 
-type way struct {
+type path struct {
 	m    *media
 	peer turnsrv.Peer
 }
 
-func (w *way) Receive(b []byte) {
+func (w *path) Receive(b []byte) {
 	w.m.mu.Lock()
 	w.m.received++
 	w.m.mu.Unlock()
 	w.peer.Writer.WriteDatagram(b)
 }
 
-func (w *way) Close() {
+func (w *path) Close() {
 	w.m.mu.Lock()
 	defer w.m.mu.Unlock()
 	w.m.open--
 }
 
-// first is the first way that was opened.
+// first returns the peer of the first path that was opened.
 func (m *media) first() turnsrv.Peer {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -117,7 +117,7 @@ func start(tb testing.TB, options ...func(*turnsrv.Config)) *node {
 	return n
 }
 
-// client speaks STUN and TURN by hand, so that it can do everything wrong.
+// client is a hand-written STUN and TURN client that can send invalid messages.
 type client struct {
 	tb             testing.TB
 	conn           net.Conn
@@ -139,10 +139,10 @@ func dial(tb testing.TB, to net.Addr, name, password string) *client {
 	return &client{tb: tb, conn: c, name: name, password: password}
 }
 
-// login is dial with good credentials.
-func (n *node) login(tb testing.TB, to net.Addr, who string) *client {
+// login is dial with valid credentials.
+func (n *node) login(tb testing.TB, to net.Addr, subject string) *client {
 	tb.Helper()
-	name, password := n.key.Login(who, time.Now().Add(time.Hour))
+	name, password := n.key.Login(subject, time.Now().Add(time.Hour))
 	return dial(tb, to, name, password)
 }
 
@@ -153,7 +153,7 @@ func (c *client) send(b []byte) {
 	}
 }
 
-// read returns the next message, nil after a while without one.
+// read returns the next message, or nil if none arrives within limit.
 func (c *client) read(limit time.Duration) []byte {
 	c.tb.Helper()
 	if err := c.conn.SetReadDeadline(time.Now().Add(limit)); err != nil {
@@ -170,9 +170,9 @@ func (c *client) read(limit time.Duration) []byte {
 	return b[:n]
 }
 
-// ask sends a request and returns the answer to it. It is signed unless there is no
-// name.
-func (c *client) ask(method stun.Method, attributes ...stun.Setter) *stun.Message {
+// roundTrip sends a request and returns its response. It signs the request if the
+// client has a name.
+func (c *client) roundTrip(method stun.Method, attributes ...stun.Setter) *stun.Message {
 	c.tb.Helper()
 	all := []stun.Setter{stun.TransactionID, stun.NewType(method, stun.ClassRequest)}
 	all = append(all, attributes...)
@@ -185,50 +185,50 @@ func (c *client) ask(method stun.Method, attributes ...stun.Setter) *stun.Messag
 	}
 	c.send(m.Raw)
 	for {
-		answer := &stun.Message{Raw: c.read(waiting)}
-		if answer.Raw == nil {
-			c.tb.Fatalf("no answer to %s", m.Type)
+		response := &stun.Message{Raw: c.read(timeout)}
+		if response.Raw == nil {
+			c.tb.Fatalf("no response to %s", m.Type)
 		}
-		if err := answer.Decode(); err == nil && answer.TransactionID == m.TransactionID {
-			return answer
+		if err := response.Decode(); err == nil && response.TransactionID == m.TransactionID {
+			return response
 		}
 	}
 }
 
-// learn gets a nonce, as clients do by their first request.
-func (c *client) learn() {
+// fetchNonce obtains a nonce with an unauthenticated request.
+func (c *client) fetchNonce() {
 	c.tb.Helper()
 	name := c.name
 	c.name = ""
-	answer := c.ask(stun.MethodAllocate, udp)
+	response := c.roundTrip(stun.MethodAllocate, udp)
 	c.name = name
-	if got := codeOf(answer); got != stun.CodeUnauthorized {
+	if got := codeOf(response); got != stun.CodeUnauthorized {
 		c.tb.Fatalf("got %d without credentials, want 401", got)
 	}
-	if err := c.nonce.GetFrom(answer); err != nil {
+	if err := c.nonce.GetFrom(response); err != nil {
 		c.tb.Fatal(err)
 	}
 }
 
-// allocate makes an allocation, and fails the test unless it gets one.
+// allocate creates an allocation or fails the test.
 func (c *client) allocate() *stun.Message {
 	c.tb.Helper()
-	c.learn()
-	answer := c.ask(stun.MethodAllocate, udp)
-	if code := codeOf(answer); code != 0 {
+	c.fetchNonce()
+	response := c.roundTrip(stun.MethodAllocate, udp)
+	if code := codeOf(response); code != 0 {
 		c.tb.Fatalf("no allocation: %d", code)
 	}
-	return answer
+	return response
 }
 
-// codeOf is the code of an error, 0 of a success.
+// codeOf returns the error code of a response, or 0 for success.
 func codeOf(m *stun.Message) stun.ErrorCode {
 	var code stun.ErrorCodeAttribute
 	switch {
 	case m.Type.Class == stun.ClassSuccessResponse:
 		return 0
 	case code.GetFrom(m) != nil:
-		return -1 // an error that does not say which
+		return -1 // an error response without a code
 	default:
 		return code.Code
 	}
@@ -236,7 +236,7 @@ func codeOf(m *stun.Message) stun.ErrorCode {
 
 var udp = attribute{stun.AttrRequestedTransport, []byte{17, 0, 0, 0}}
 
-// attribute is one as it goes over the wire.
+// attribute is a raw STUN attribute.
 type attribute struct {
 	kind  stun.AttrType
 	value []byte
@@ -247,8 +247,7 @@ func (a attribute) AddTo(m *stun.Message) error {
 	return nil
 }
 
-// peer is an XOR-PEER-ADDRESS in the family of its address: what is mapped into
-// IPv6 stays there.
+// peer is an XOR-PEER-ADDRESS that keeps IPv4-mapped addresses in IPv6 form.
 type peer netip.AddrPort
 
 func (p peer) AddTo(m *stun.Message) error {
@@ -285,19 +284,19 @@ func indication(tb testing.TB, to netip.AddrPort, text string) []byte {
 	return m.Raw
 }
 
-// eventually waits until something holds.
-func eventually(tb testing.TB, what string, holds func() bool) {
+// eventually polls until cond returns true.
+func eventually(tb testing.TB, what string, cond func() bool) {
 	tb.Helper()
-	for end := time.Now().Add(waiting); !holds(); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(timeout); !cond(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			tb.Fatalf("not in time: %s", what)
+			tb.Fatalf("timed out waiting for: %s", what)
 		}
 	}
 }
 
 func wantData(tb testing.TB, c *client, want []byte) {
 	tb.Helper()
-	got := c.read(waiting)
+	got := c.read(timeout)
 	if got == nil || !bytes.HasPrefix(want, got) && !bytes.Equal(got, want) {
 		tb.Fatalf("got %x, want %x", got, want)
 	}

@@ -13,9 +13,9 @@ import (
 	"github.com/sluicemedia/sluice/turnsrv"
 )
 
-// TestClientOfPion relays with a client that was not written for this server: by
-// Send indications first, then over a channel, to this node's media and to another's.
-func TestClientOfPion(t *testing.T) {
+// TestPionClient relays with an independent client, first by Send indications and then
+// over a channel, to this node's media and to another node's.
+func TestPionClient(t *testing.T) {
 	t.Parallel()
 	other, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
@@ -28,12 +28,12 @@ func TestClientOfPion(t *testing.T) {
 			if err != nil {
 				return
 			}
-			_, _ = other.WriteTo(b[:n], from) // the test notices
+			_, _ = other.WriteTo(b[:n], from) // a failure shows as a missing echo
 		}
 	}()
 	t.Cleanup(func() { _ = other.Close() })
 	n := start(t)
-	n.SetOthers([]netip.AddrPort{other.LocalAddr().(*net.UDPAddr).AddrPort()}) //nolint:forcetypeassert // it is one
+	n.SetOthers([]netip.AddrPort{other.LocalAddr().(*net.UDPAddr).AddrPort()}) //nolint:forcetypeassert // a UDP socket
 	for _, to := range []net.Addr{n.udp, n.tcp} {
 		for name, peer := range map[string]net.Addr{"own media": net.UDPAddrFromAddrPort(n.own), "another node": other.LocalAddr()} {
 			t.Run(to.Network()+" to "+name, func(t *testing.T) {
@@ -64,7 +64,7 @@ func TestClientOfPion(t *testing.T) {
 					if _, err := relayed.WriteTo([]byte(text), peer); err != nil {
 						t.Fatal(err)
 					}
-					if err := relayed.SetReadDeadline(time.Now().Add(waiting)); err != nil {
+					if err := relayed.SetReadDeadline(time.Now().Add(timeout)); err != nil {
 						t.Fatal(err)
 					}
 					b := make([]byte, 100)
@@ -82,12 +82,12 @@ func TestClientOfPion(t *testing.T) {
 			})
 		}
 	}
-	eventually(t, "allocations end when clients say so", func() bool { return n.Stats().Allocations == 0 })
+	eventually(t, "clients to delete their allocations", func() bool { return n.Stats().Allocations == 0 })
 	if s := n.Stats(); s.ToPeers.Packets != 12 || s.ToClients.Packets != 12 || s.Allocated != 4 {
 		t.Errorf("got %+v, want 12 packets each way in 4 allocations", s)
 	}
 	if _, open := n.media.count(); open != 0 {
-		t.Errorf("%d ways to media are left open", open)
+		t.Errorf("%d paths to media are left open", open)
 	}
 }
 
@@ -109,22 +109,22 @@ func transportTo(t *testing.T, to net.Addr) net.PacketConn {
 	return turn.NewSTUNConn(c)
 }
 
-// TestEnd: the allocation ends with its session, on both sides' initiative.
+// An allocation ends with its session, through End or through Peer.Ended.
 func TestEnd(t *testing.T) {
 	t.Parallel()
-	for _, how := range []string{"by its id", "by its media"} {
-		t.Run(how, func(t *testing.T) {
+	for _, mode := range []string{"by its id", "by its media"} {
+		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
 			n := start(t)
 			c, other := n.login(t, n.udp, session), n.login(t, n.udp, "node.another0")
 			c.allocate()
 			other.allocate()
-			if code := codeOf(c.ask(stun.MethodChannelBind, channel(0x4000), peer(n.own))); code != 0 {
+			if code := codeOf(c.roundTrip(stun.MethodChannelBind, channel(0x4000), peer(n.own))); code != 0 {
 				t.Fatalf("no channel: %d", code)
 			}
 			c.send(channelData(0x4000, "before"))
 			wantData(t, c, channelData(0x4000, "before"))
-			if how == "by its id" {
+			if mode == "by its id" {
 				n.End(session)
 			} else {
 				n.media.first().Ended()
@@ -133,32 +133,31 @@ func TestEnd(t *testing.T) {
 			c.send(channelData(0x4000, "after"))
 			eventually(t, "data is refused", func() bool { return n.Stats().Refused[turnsrv.RefusedUnknown] == 1 })
 			if received, open := n.media.count(); received != 1 || open != 0 {
-				t.Errorf("media got %d packets and has %d ways open, want 1 and 0", received, open)
+				t.Errorf("media got %d packets and has %d paths open, want 1 and 0", received, open)
 			}
-			eventually(t, "pion knows", func() bool { return codeOf(c.ask(stun.MethodAllocate, udp)) == 0 })
+			eventually(t, "pion to delete the allocation", func() bool { return codeOf(c.roundTrip(stun.MethodAllocate, udp)) == 0 })
 		})
 	}
 }
 
-// TestAgain: an allocation that follows another from the same port at once is not
-// taken for that one.
-func TestAgain(t *testing.T) {
+// Cleaning up an allocation does not delete the next one from the same port.
+func TestImmediateReallocation(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	c := n.login(t, n.udp, session)
-	c.learn()
+	c.fetchNonce()
 	for range 300 {
-		if code := codeOf(c.ask(stun.MethodAllocate, udp)); code != 0 {
+		if code := codeOf(c.roundTrip(stun.MethodAllocate, udp)); code != 0 {
 			t.Fatalf("no allocation: %d", code)
 		}
-		if code := codeOf(c.ask(stun.MethodRefresh, attribute{stun.AttrLifetime, make([]byte, 4)})); code != 0 {
+		if code := codeOf(c.roundTrip(stun.MethodRefresh, attribute{stun.AttrLifetime, make([]byte, 4)})); code != 0 {
 			t.Fatalf("not freed: %d", code)
 		}
 	}
-	if code := codeOf(c.ask(stun.MethodAllocate, udp)); code != 0 {
+	if code := codeOf(c.roundTrip(stun.MethodAllocate, udp)); code != 0 {
 		t.Fatalf("no allocation: %d", code)
 	}
-	if code := codeOf(c.ask(stun.MethodRefresh)); code != 0 {
+	if code := codeOf(c.roundTrip(stun.MethodRefresh)); code != 0 {
 		t.Errorf("the last allocation is gone: %d", code)
 	}
 }

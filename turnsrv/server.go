@@ -13,47 +13,47 @@ import (
 	"time"
 )
 
-// Server relays for clients that cannot send to media addresses themselves.
+// Server is a TURN server for clients that cannot reach the media addresses directly.
 type Server struct {
-	cfg     Config
-	log     *slog.Logger
-	began   time.Time
-	targets atomic.Pointer[targets]
-	crowd   *crowd // of those who ask for allocations without credentials that are good
-	askers  *crowd // of those who ask for their address
-	buffers sync.Pool
-	count   counters
-	running sync.WaitGroup // goroutines of this package
-	reading sync.WaitGroup // those of pion, inside of calls to this package
-	drains  atomic.Bool
+	cfg              Config
+	log              *slog.Logger
+	started          time.Time
+	targets          atomic.Pointer[targets]
+	challengeLimiter *prefixLimiter // limits responses to TURN requests without valid credentials
+	bindingLimiter   *prefixLimiter // limits responses to Binding requests
+	buffers          sync.Pool
+	count            counters
+	running          sync.WaitGroup // this package's goroutines
+	reading          sync.WaitGroup // pion's goroutines, which block in ReadFrom
+	draining         atomic.Bool
 
-	mu          sync.Mutex // guards what follows
-	closing     bool
-	allocations map[*allocation]struct{}
-	ofSession   map[string]int
-	ofAddress   map[netip.Addr]int
-	doors       map[*door]struct{}
-	callers     map[netip.Addr]int // connections
-	ports       map[uint16]bool    // of relayed addresses
+	mu              sync.Mutex // guards the rest
+	closing         bool
+	allocations     map[*allocation]struct{}
+	perSession      map[string]int
+	perAddress      map[netip.Addr]int
+	packetConns     map[*packetConn]struct{}
+	connsPerAddress map[netip.Addr]int // TCP and TLS
+	ports           map[uint16]bool    // reserved relay ports
 }
 
-// New serves on sockets and listeners, which are the Server's from then on, also
-// when it fails.
+// New starts a server. It takes ownership of the sockets and listeners in cfg, even if
+// it fails.
 func New(cfg Config) (*Server, error) {
 	s := &Server{
-		cfg: cfg, log: cfg.Log, began: time.Now(),
-		crowd:       newCrowd(cfg.Limits.Challenges, cfg.Limits.ChallengesOfAll),
-		askers:      newCrowd(5*cfg.Limits.Challenges, 5*cfg.Limits.ChallengesOfAll), // they make twice of what is sent, not four times
-		buffers:     sync.Pool{New: func() any { return new([datagramBuffer]byte) }},
-		allocations: make(map[*allocation]struct{}),
-		ofSession:   make(map[string]int), ofAddress: make(map[netip.Addr]int),
-		doors: make(map[*door]struct{}), callers: make(map[netip.Addr]int), ports: make(map[uint16]bool),
+		cfg: cfg, log: cfg.Log, started: time.Now(),
+		challengeLimiter: newPrefixLimiter(cfg.Limits.Challenges, cfg.Limits.ChallengesOfAll),
+		bindingLimiter:   newPrefixLimiter(5*cfg.Limits.Challenges, 5*cfg.Limits.ChallengesOfAll), // Binding responses amplify traffic twofold, challenges fourfold
+		buffers:          sync.Pool{New: func() any { return new([datagramBuffer]byte) }},
+		allocations:      make(map[*allocation]struct{}),
+		perSession:       make(map[string]int), perAddress: make(map[netip.Addr]int),
+		packetConns: make(map[*packetConn]struct{}), connsPerAddress: make(map[netip.Addr]int), ports: make(map[uint16]bool),
 	}
 	s.SetOthers(nil)
 	err := cfg.check()
 	for _, c := range cfg.Packets {
 		if err == nil {
-			err = s.open(newSocket(c))
+			err = s.serve(newSocket(c))
 		}
 	}
 	if err != nil {
@@ -68,38 +68,39 @@ func New(cfg Config) (*Server, error) {
 	return s, nil
 }
 
-// now is the Server's time, which meters count in.
-func (s *Server) now() time.Duration { return time.Since(s.began) }
+// now returns the time since the server started, which is the clock of the rate
+// limiters.
+func (s *Server) now() time.Duration { return time.Since(s.started) }
 
 // SetOthers replaces the media addresses of other nodes.
 func (s *Server) SetOthers(others []netip.AddrPort) { s.targets.Store(newTargets(s.cfg.Media, others)) }
 
-// Drain lets no new allocations in, or does again.
-func (s *Server) Drain(on bool) { s.drains.Store(on) }
+// Drain sets whether new allocations are refused.
+func (s *Server) Drain(on bool) { s.draining.Store(on) }
 
-// Guests counts the allocations that carried something for another node within the
-// last seconds. The sessions of those are not this node's, so nobody else counts
-// them when it drains.
+// Guests returns the number of allocations that relayed data to another node in the
+// last ten seconds. Their sessions belong to other nodes, so a drain would otherwise
+// not count them.
 func (s *Server) Guests() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n, now := 0, s.now()
 	for a := range s.allocations {
-		if at := time.Duration(a.active.Load()); at > 0 && now-at < guestTime {
+		if at := time.Duration(a.active.Load()); at > 0 && now-at < guestWindow {
 			n++
 		}
 	}
 	return n
 }
 
-// guestTime is longer than clients leave between two checks (RFC 7675).
-const guestTime = 10 * time.Second
+// guestWindow is longer than the interval between consent checks (RFC 7675).
+const guestWindow = 10 * time.Second
 
-// End ends the allocations of a session.
+// End ends the allocations of a session and closes their TCP and TLS connections.
 func (s *Server) End(session string) {
 	s.mu.Lock()
 	var ended []*allocation
-	if s.ofSession[session] > 0 {
+	if s.perSession[session] > 0 {
 		for a := range s.allocations {
 			if a.account.session == session {
 				ended = append(ended, a)
@@ -109,17 +110,17 @@ func (s *Server) End(session string) {
 	s.mu.Unlock()
 	for _, a := range ended {
 		a.end()
-		a.door.conn.hangUp()
+		a.conn.transport.closeAfterFlush()
 	}
 }
 
-// Close ends everything.
+// Close closes all sockets, connections and allocations, and waits for the goroutines.
 func (s *Server) Close() error {
 	s.mu.Lock()
 	s.closing = true
-	var doors []*door
-	for d := range s.doors {
-		doors = append(doors, d)
+	var packetConns []*packetConn
+	for pc := range s.packetConns {
+		packetConns = append(packetConns, pc)
 	}
 	var allocations []*allocation
 	for a := range s.allocations {
@@ -132,8 +133,8 @@ func (s *Server) Close() error {
 			errs = append(errs, err)
 		}
 	}
-	for _, d := range doors {
-		if err := d.Close(); !errors.Is(err, net.ErrClosed) {
+	for _, pc := range packetConns {
+		if err := pc.Close(); !errors.Is(err, net.ErrClosed) {
 			errs = append(errs, err)
 		}
 	}
@@ -148,51 +149,52 @@ func (s *Server) Close() error {
 	return nil
 }
 
-// account is who an allocation is counted for.
+// account identifies the quotas that an allocation counts against.
 type account struct {
 	session string
-	address netip.Addr // zero: a session's, or loopback
+	address netip.Addr // zero for session credentials and for loopback
 }
 
 func accountOf(l login, from netip.Addr) account {
-	a := account{session: l.who}
-	if from = from.Unmap(); !l.session() && !from.IsLoopback() {
+	a := account{session: l.subject}
+	if from = from.Unmap(); !l.hasSession() && !from.IsLoopback() {
 		a.address = from
 	}
 	return a
 }
 
-// admit counts an allocation, or says that it is one too many.
+// admit registers an allocation. It returns false if that would exceed a limit or the
+// server is closing.
 func (s *Server) admit(a *allocation) bool {
-	limits, who := s.cfg.Limits, a.account
+	limits, acct := s.cfg.Limits, a.account
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closing || len(s.allocations) >= limits.Allocations || !s.fits(who) {
+	if s.closing || len(s.allocations) >= limits.Allocations || !s.hasQuotaLocked(acct) {
 		return false
 	}
 	s.allocations[a] = struct{}{}
-	s.ofSession[who.session]++
-	if who.address.IsValid() {
-		s.ofAddress[who.address]++
+	s.perSession[acct.session]++
+	if acct.address.IsValid() {
+		s.perAddress[acct.address]++
 	}
 	s.count.allocated.Add(1)
 	return true
 }
 
-// fits tells whether somebody may have one more. s.mu is held.
-func (s *Server) fits(who account) bool {
-	return s.ofSession[who.session] < s.cfg.Limits.AllocationsOfSession &&
-		(!who.address.IsValid() || s.ofAddress[who.address] < s.cfg.Limits.AllocationsOfAddress)
+// hasQuotaLocked reports whether acct may have another allocation. s.mu must be held.
+func (s *Server) hasQuotaLocked(acct account) bool {
+	return s.perSession[acct.session] < s.cfg.Limits.AllocationsOfSession &&
+		(!acct.address.IsValid() || s.perAddress[acct.address] < s.cfg.Limits.AllocationsOfAddress)
 }
 
-// mayHave is fits before there is an allocation.
-func (s *Server) mayHave(who account) bool {
+// hasQuota reports whether acct may have another allocation.
+func (s *Server) hasQuota(acct account) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.fits(who)
+	return s.hasQuotaLocked(acct)
 }
 
-// release is admit undone.
+// release unregisters an allocation and frees its port.
 func (s *Server) release(a *allocation) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -201,20 +203,20 @@ func (s *Server) release(a *allocation) {
 	}
 	delete(s.allocations, a)
 	delete(s.ports, a.relayed.Port())
-	less(s.ofSession, a.account.session)
+	decrement(s.perSession, a.account.session)
 	if a.account.address.IsValid() {
-		less(s.ofAddress, a.account.address)
+		decrement(s.perAddress, a.account.address)
 	}
 }
 
-// less counts one less, and forgets who has none.
-func less[K comparable](of map[K]int, key K) {
-	if of[key]--; of[key] <= 0 {
-		delete(of, key)
+// decrement decrements counts[key] and deletes the entry at zero.
+func decrement[K comparable](counts map[K]int, key K) {
+	if counts[key]--; counts[key] <= 0 {
+		delete(counts, key)
 	}
 }
 
-// takePort reserves a port of the range that no allocation has.
+// takePort reserves a random free port of the range. It returns false if there is none.
 func (s *Server) takePort() (uint16, bool) {
 	first, n := int(s.cfg.Ports.First), int(s.cfg.Ports.Last)-int(s.cfg.Ports.First)+1
 	s.mu.Lock()
@@ -222,7 +224,7 @@ func (s *Server) takePort() (uint16, bool) {
 	if len(s.ports) >= n {
 		return 0, false
 	}
-	for at := rand.IntN(n); ; at++ { //nolint:gosec // not a secret: nothing can be sent there by itself
+	for at := rand.IntN(n); ; at++ { //nolint:gosec // the port need not be secret: only media addresses can send through it
 		port := uint16(first + at%n)
 		if !s.ports[port] {
 			s.ports[port] = true
@@ -237,10 +239,10 @@ func (s *Server) freePort(port uint16) {
 	delete(s.ports, port)
 }
 
-// relayedFor returns the address that a client gets: of the family that it asks for,
-// otherwise IPv4 (RFC 8656 section 7.2), otherwise the only one that there is.
+// relayedFor returns the relayed address of the requested family. If family is 0, it
+// prefers IPv4 (RFC 8656 section 7.2) and falls back to the first address.
 func (s *Server) relayedFor(family byte) (netip.Addr, bool) {
-	of := func(is4 bool) (netip.Addr, bool) {
+	first := func(is4 bool) (netip.Addr, bool) {
 		i := slices.IndexFunc(s.cfg.Relayed, func(a netip.Addr) bool { return a.Is4() == is4 })
 		if i < 0 {
 			return netip.Addr{}, false
@@ -248,9 +250,9 @@ func (s *Server) relayedFor(family byte) (netip.Addr, bool) {
 		return s.cfg.Relayed[i], true
 	}
 	if family != 0 {
-		return of(family == family4)
+		return first(family == family4)
 	}
-	if a, ok := of(true); ok {
+	if a, ok := first(true); ok {
 		return a, true
 	}
 	return s.cfg.Relayed[0], true

@@ -2,24 +2,25 @@ package turnsrv
 
 import "sync/atomic"
 
-// Refused says why something was not relayed, or not answered.
+// Refused is the reason why a message was not relayed or answered.
 type Refused uint8
 
-// The reasons.
+// Reasons for a refusal.
 const (
-	RefusedPeer        Refused = iota // an address that is no media address, or without a permission
-	RefusedChannel                    // a channel that is not bound
-	RefusedUnknown                    // data of a client without an allocation
-	RefusedStranger                   // data for an allocation from somewhere else
-	RefusedRate                       // more than an allocation may carry
-	RefusedLogin                      // forged, expired or another's credentials
-	RefusedQuota                      // one allocation too many, or a node that drains
-	RefusedUnsolicited                // requests without credentials beyond the limits
-	RefusedMalformed                  // neither STUN nor channel data
-	RefusedConnection                 // one connection too many
+	RefusedPeer        Refused = iota // not a media address, or no permission
+	RefusedChannel                    // an unbound or invalid channel
+	RefusedUnknown                    // the client has no allocation
+	RefusedStranger                   // data on a relay socket from an unknown peer
+	RefusedRate                       // the allocation's rate limit was exceeded
+	RefusedLogin                      // forged or expired credentials, or those of another user
+	RefusedQuota                      // an allocation limit was reached, or the node is draining
+	RefusedUnsolicited                // too many unauthenticated requests
+	RefusedMalformed                  // neither valid STUN nor ChannelData
+	RefusedConnection                 // a connection limit was reached
 	refusedKinds
 )
 
+// String returns the reason as a metric label.
 func (r Refused) String() string {
 	return [...]string{
 		"peer", "channel", "unknown", "stranger", "rate", "login", "quota", "unsolicited", "malformed", "connection",
@@ -41,20 +42,20 @@ type counters struct {
 	refused                        [refusedKinds]atomic.Uint64
 }
 
-// Tally counts what was relayed, without headers.
+// Tally counts relayed packets and their payload bytes.
 type Tally struct{ Packets, Bytes uint64 }
 
-// Stats is what a Server did.
+// Stats holds the counters of a Server.
 type Stats struct {
-	Allocations, Connections int    // now
-	Allocated                uint64 // in all
-	Challenged               uint64 // requests that were asked for credentials
+	Allocations, Connections int    // currently open
+	Allocated                uint64 // allocations created in total
+	Challenged               uint64 // requests answered with a challenge for credentials
 	ToPeers, ToClients       Tally
-	Dropped                  uint64 // packets that a socket or connection had no room for
+	Dropped                  uint64 // packets that could not be sent or queued
 	Refused                  map[Refused]uint64
 }
 
-// Stats tells what the Server did so far.
+// Stats returns the server's current counters.
 func (s *Server) Stats() Stats {
 	out := Stats{
 		Allocated: s.count.allocated.Load(), Challenged: s.count.challenged.Load(), Dropped: s.count.dropped.Load(),
@@ -66,7 +67,7 @@ func (s *Server) Stats() Stats {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	out.Allocations = len(s.allocations)
-	for _, n := range s.callers {
+	for _, n := range s.connsPerAddress {
 		out.Connections += n
 	}
 	return out

@@ -6,10 +6,11 @@ import (
 	"net/netip"
 )
 
-// Of STUN messages (RFC 8489 section 5) and channel data (RFC 8656 section 12.4).
+// Constants of STUN messages (RFC 8489 section 5) and ChannelData (RFC 8656 section
+// 12.4).
 const (
 	headerSize  = 20
-	channelSize = 4 // header of channel data
+	channelSize = 4 // ChannelData header
 	magicCookie = 0x2112A442
 
 	bindingRequest    = 0x0001
@@ -32,14 +33,15 @@ const (
 	firstChannel   = 0x4000
 	lastChannel    = 0x7FFF
 	maxPayload     = 1500
-	maxHeadroom    = headerSize + 4 + 20 + 4 // of a Data indication: address and header of DATA
+	maxHeadroom    = headerSize + 4 + 20 + 4 // of a Data indication: header, peer address and DATA attribute header
 	datagramBuffer = maxHeadroom + maxPayload + 4
 )
 
-// isChannelData tells by the first byte (RFC 8656 section 12).
+// isChannelData reports whether b starts like a ChannelData message (RFC 8656 section
+// 12).
 func isChannelData(b []byte) bool { return len(b) >= channelSize && b[0]>>6 == 1 }
 
-// channelData is what a message of a channel carries; padding may follow.
+// channelData parses a ChannelData message and ignores any padding.
 func channelData(b []byte) (number uint16, data []byte, ok bool) {
 	number, n := binary.BigEndian.Uint16(b), int(binary.BigEndian.Uint16(b[2:]))
 	if number < firstChannel || number > lastChannel || n > len(b)-channelSize {
@@ -48,7 +50,7 @@ func channelData(b []byte) (number uint16, data []byte, ok bool) {
 	return number, b[channelSize : channelSize+n], true
 }
 
-// isMessage tells whether b is one STUN message, as long as it says.
+// isMessage reports whether b has a valid STUN header whose length matches len(b).
 func isMessage(b []byte) bool {
 	return len(b) >= headerSize && b[0]>>6 == 0 && b[3]&3 == 0 &&
 		binary.BigEndian.Uint32(b[4:]) == magicCookie && int(binary.BigEndian.Uint16(b[2:])) == len(b)-headerSize
@@ -56,8 +58,8 @@ func isMessage(b []byte) bool {
 
 func messageType(b []byte) uint16 { return binary.BigEndian.Uint16(b) }
 
-// attribute is the value of the first attribute of a type in a STUN message, nil
-// when there is none.
+// attribute returns the value of the first attribute of the given type in a STUN
+// message, or nil.
 func attribute(m []byte, kind uint16) []byte {
 	for rest := m[headerSize:]; len(rest) >= 4; {
 		n := int(binary.BigEndian.Uint16(rest[2:]))
@@ -72,9 +74,9 @@ func attribute(m []byte, kind uint16) []byte {
 	return nil
 }
 
-// sound tells whether the attributes of a message fill it, and addresses are as
-// long as addresses are: the stun package reads them without looking.
-func sound(m []byte) bool {
+// hasValidAttributes reports whether the attributes exactly fill the message and each
+// XOR-PEER-ADDRESS has the right length, which the stun package does not check.
+func hasValidAttributes(m []byte) bool {
 	rest := m[headerSize:]
 	for len(rest) >= 4 {
 		n := int(binary.BigEndian.Uint16(rest[2:]))
@@ -89,8 +91,8 @@ func sound(m []byte) bool {
 	return len(rest) == 0
 }
 
-// peerOf is the XOR-PEER-ADDRESS of a message as it came, the zero AddrPort when
-// there is none.
+// peerOf returns the XOR-PEER-ADDRESS of a message without unmapping it, or the zero
+// AddrPort.
 func peerOf(m []byte) netip.AddrPort {
 	v := attribute(m, attrPeer)
 	if len(v) < 4 {
@@ -105,7 +107,7 @@ func peerOf(m []byte) netip.AddrPort {
 	case v[1] == family6 && len(v) == 20:
 		var a [16]byte
 		for i := range a {
-			a[i] = v[4+i] ^ m[4+i] // the cookie and the transaction's id
+			a[i] = v[4+i] ^ m[4+i] // the magic cookie and the transaction ID
 		}
 		return netip.AddrPortFrom(netip.AddrFrom16(a), port)
 	default:
@@ -113,8 +115,8 @@ func peerOf(m []byte) netip.AddrPort {
 	}
 }
 
-// putPeer writes an XOR-PEER-ADDRESS into the message that begins with header,
-// and returns what is left of b.
+// putPeer writes an XOR-PEER-ADDRESS attribute to b and returns the rest of b. header
+// is the start of the message.
 func putPeer(b, header []byte, a netip.AddrPort) []byte {
 	binary.BigEndian.PutUint16(b, attrPeer)
 	binary.BigEndian.PutUint16(b[6:], a.Port()^magicCookie>>16)
@@ -134,8 +136,8 @@ func putPeer(b, header []byte, a netip.AddrPort) []byte {
 	return b[24:]
 }
 
-// dataMessage writes a Data indication (RFC 8656 section 11.6) into b, which has
-// room for it, and returns its length.
+// dataMessage writes a Data indication (RFC 8656 section 11.6) to b, which must be
+// large enough, and returns its length.
 func dataMessage(b []byte, from netip.AddrPort, data []byte) int {
 	binary.BigEndian.PutUint16(b, dataIndication)
 	binary.BigEndian.PutUint32(b[4:], magicCookie)
@@ -150,7 +152,8 @@ func dataMessage(b []byte, from netip.AddrPort, data []byte) int {
 	return n
 }
 
-// channelMessage is dataMessage for a channel. In a datagram nothing needs padding.
+// channelMessage writes a ChannelData message to b and returns its length. Only streams
+// need padding.
 func channelMessage(b []byte, number uint16, data []byte, padded bool) int {
 	binary.BigEndian.PutUint16(b, number)
 	binary.BigEndian.PutUint16(b[2:], uint16(len(data)))
