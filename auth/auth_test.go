@@ -50,7 +50,7 @@ func TestVerify(t *testing.T) {
 		{"operator-key", "anything", auth.Admin, true},
 		{"operator-key", "anything", auth.Moderate, true},
 		{"operator-key", "anything", auth.Record, true},
-		{"operator-key", "anything", auth.Publish, false}, // no grant contains another
+		{"operator-key", "anything", auth.Publish, false}, // no grant implies another
 	} {
 		grants, err := tokens.Verify(t.Context(), tc.token)
 		if err != nil {
@@ -98,10 +98,10 @@ func TestIdentity(t *testing.T) {
 		}
 	}
 	if strings.Contains(first, "studio") {
-		t.Error("the identity gives the token away")
+		t.Error("the identity reveals the token")
 	}
 	if auth.Everything().Identity != "" {
-		t.Error("without authentication nobody has an identity")
+		t.Error("Everything has an identity, want none")
 	}
 }
 
@@ -130,31 +130,31 @@ func TestBarring(t *testing.T) {
 	barred := "studio"
 	inside := grants.Barring(func(room string) bool { return room == barred })
 	if inside.Allows("studio", auth.Admin) || !inside.Allows("other", auth.Admin) || !grants.Allows("studio", auth.Admin) {
-		t.Error("the room that is barred, and it alone, must not be allowed")
+		t.Error("want only the barred room to be denied")
 	}
 	if barred = ""; !inside.Allows("studio", auth.Admin) {
-		t.Error("a bar that is gone still counts")
+		t.Error("the room is still denied after it was unbarred")
 	}
 	barred = "x"
 	if auth.Everything().Barring(func(string) bool { return true }).Allows("x", auth.Admin) {
-		t.Error("who may do everything is barred from nothing")
+		t.Error("Barring has no effect on Everything")
 	}
 }
 
 func TestParseTokensRefuses(t *testing.T) {
 	for name, text := range map[string]string{
-		"two words":            "long-enough room",
-		"four words":           "long-enough room publish subscribe",
-		"short token":          "short room publish",
-		"token of a bare page": "undefined room publish",
-		"not ASCII":            "schlüssel-1 room publish",
-		"unknown grant":        "long-enough room publish,fly",
-		"empty grant":          "long-enough room publish,,record",
-		"asterisk inside":      "long-enough ro*m publish",
-		"leading dot":          "long-enough .room publish",
-		"slash":                "long-enough a/b publish",
-		"long room":            "long-enough " + strings.Repeat("r", 65) + " publish",
-		"long line":            strings.Repeat("x", 5000) + " room publish",
+		"two words":              "long-enough room",
+		"four words":             "long-enough room publish subscribe",
+		"short token":            "short room publish",
+		"JavaScript placeholder": "undefined room publish",
+		"not ASCII":              "schlüssel-1 room publish",
+		"unknown grant":          "long-enough room publish,fly",
+		"empty grant":            "long-enough room publish,,record",
+		"asterisk inside":        "long-enough ro*m publish",
+		"leading dot":            "long-enough .room publish",
+		"slash":                  "long-enough a/b publish",
+		"long room":              "long-enough " + strings.Repeat("r", 65) + " publish",
+		"long line":              strings.Repeat("x", 5000) + " room publish",
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := auth.ParseTokens(strings.NewReader("# first line\n" + text + "\n"))
@@ -171,14 +171,14 @@ func TestParseTokensRefuses(t *testing.T) {
 	}
 }
 
-func TestParseTokensBounds(t *testing.T) {
+func TestParseTokensLimits(t *testing.T) {
 	many := strings.Repeat("long-enough room publish\n", 10_001)
 	if _, err := auth.ParseTokens(strings.NewReader(many)); err == nil {
-		t.Error("10,001 lines were taken")
+		t.Error("10,001 lines were accepted")
 	}
 	large := strings.Repeat("# "+strings.Repeat("x", 4000)+"\n", 2200)
 	if _, err := auth.ParseTokens(strings.NewReader(large)); err == nil {
-		t.Error("more than 8 MiB were taken")
+		t.Error("more than 8 MiB were accepted")
 	}
 }
 
@@ -251,7 +251,7 @@ func FuzzParseTokens(f *testing.F) {
 				token = text.Unquote(token)
 			}
 			if _, err := tokens.Verify(t.Context(), token); err != nil {
-				t.Errorf("the token of %q was taken and is not known", line)
+				t.Errorf("the token of %q was parsed but does not verify", line)
 			}
 		}
 	})
@@ -279,7 +279,7 @@ func FuzzBearer(f *testing.F) {
 	})
 }
 
-func TestRoomOfGrants(t *testing.T) {
+func TestGrantsRoom(t *testing.T) {
 	file := "of-one-room a publish\nof-one-room a subscribe\nof-two-rooms a publish\nof-two-rooms b publish\nof-a-prefix a* publish\nof-all-rooms * admin\n"
 	tokens, err := auth.ParseTokens(strings.NewReader(file))
 	if err != nil {

@@ -2,21 +2,21 @@ package auth
 
 import "strings"
 
-// Credentials is what an Authorization header says.
+// Credentials classifies the content of an Authorization header.
 type Credentials uint8
 
 // The kinds of credentials.
 const (
 	NoCredentials  Credentials = iota // none were sent
-	BearerToken                       // a token that can be verified
-	BadCredentials                    // something that can never be right
+	BearerToken                       // a well-formed token, still to be verified
+	BadCredentials                    // a malformed or unsupported header
 )
 
-// Bearer takes the token out of the Authorization header fields of a request
-// (RFC 6750 section 2.1); the scheme is compared without regard to case. Pages
-// that have no token send "Bearer undefined", "Bearer null" or "Bearer ": those
-// count as none. Other schemes, repeated headers and ill-formed tokens are
-// BadCredentials. With bare, one word without a scheme is a token too.
+// Bearer extracts the token from a request's Authorization header values (RFC 6750
+// section 2.1). The scheme is case-insensitive. "Bearer undefined", "Bearer null" and
+// "Bearer ", which web pages without a token send, count as NoCredentials. Other
+// schemes, repeated headers and malformed tokens are BadCredentials. If bare is set, a
+// single word without a scheme is also a token.
 func Bearer(headers []string, bare bool) (token string, c Credentials) {
 	switch len(headers) {
 	case 0:
@@ -38,14 +38,14 @@ func Bearer(headers []string, bare bool) (token string, c Credentials) {
 	}
 	token = strings.Trim(token, " \t")
 	switch {
-	case token == "" || absent(token):
+	case token == "" || isJSNull(token):
 		return "", NoCredentials
-	case !legalToken(token):
+	case !isWellFormed(token):
 		return "", BadCredentials
 	default:
 		return token, BearerToken
 	}
 }
 
-// absent tells what JavaScript makes of a token that is not there.
-func absent(token string) bool { return token == "undefined" || token == "null" }
+// isJSNull reports whether token is JavaScript's string form of a missing value.
+func isJSNull(token string) bool { return token == "undefined" || token == "null" }

@@ -12,7 +12,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 )
 
-// Claims is what a JWT says.
+// Claims holds the claims of a JWT.
 type Claims struct {
 	Issuer   string    // iss
 	Audience []string  // aud
@@ -28,15 +28,15 @@ type Claims struct {
 	Lineage json.RawMessage
 }
 
-// Bounds of what a token says.
+// Limits on claims.
 const (
 	maxIdentity = 128 // bytes of sub, jti and name
 	maxRooms    = 64
 	maxAudience = 16
 )
 
-// wireClaims is Claims as it stands in a JWT. Where a list has one member, it may
-// be that member alone.
+// wireClaims is the JSON form of Claims. A list with one element may be written as that
+// element.
 type wireClaims struct {
 	jwt.RegisteredClaims
 	Name    string           `json:"name,omitempty"`
@@ -54,7 +54,7 @@ func truncateName(name string) string {
 	return strings.ToValidUTF8(name[:maxIdentity], "")
 }
 
-// check finds claims that no verifier would take.
+// check returns an error if a claim is malformed or exceeds a limit.
 func (c *Claims) check() error {
 	if len(c.Rooms) > maxRooms {
 		return fmt.Errorf("rooms has more than %d entries", maxRooms)
@@ -68,7 +68,7 @@ func (c *Claims) check() error {
 		}
 	}
 	for _, g := range c.Can {
-		if !g.known() {
+		if !g.isValid() {
 			return errors.New("can has an entry other than publish, subscribe, record, moderate, admin and all")
 		}
 	}
@@ -80,11 +80,11 @@ func (c *Claims) check() error {
 	return nil
 }
 
-// Grants is what a token with these claims allows, for callers who know by other
-// means that they are true.
+// Grants returns the grants of these claims without validating them. The caller must
+// have established that they are authentic.
 func (c *Claims) Grants() Grants { return c.grants("") }
 
-// grants is what the claims allow. Without a jti, the token is known by fallback.
+// grants returns the grants of the claims. fallback is the token ID if there is no jti.
 func (c *Claims) grants(fallback string) Grants {
 	g := Grants{Identity: c.Identity, Name: c.Name, TokenID: c.ID, Issued: c.Issued, Expires: c.Expires, Lineage: c.Lineage}
 	if g.TokenID == "" {
@@ -117,7 +117,7 @@ func (c *Claims) wire() *wireClaims {
 func (w *wireClaims) claims() *Claims {
 	c := &Claims{
 		Issuer: w.Issuer, Audience: w.Audience, ID: w.ID, Identity: w.Subject, Name: w.Name,
-		Issued: moment(w.IssuedAt), Expires: moment(w.ExpiresAt), Lineage: w.Lineage,
+		Issued: timeOf(w.IssuedAt), Expires: timeOf(w.ExpiresAt), Lineage: w.Lineage,
 	}
 	for _, rooms := range w.Rooms {
 		c.Rooms = append(c.Rooms, Pattern(rooms))
@@ -128,41 +128,42 @@ func (w *wireClaims) claims() *Claims {
 	return c
 }
 
-func moment(d *jwt.NumericDate) time.Time {
+func timeOf(d *jwt.NumericDate) time.Time {
 	if d == nil {
 		return time.Time{}
 	}
 	return d.UTC()
 }
 
-// Policy is what is asked of a JWT besides its signature.
+// Policy holds the requirements on a JWT other than its signature.
 type Policy struct {
-	Issuer   string        // iss must be this; "": anything
-	Audience string        // aud must hold this; "": anything
-	MaxLife  time.Duration // from iat (without it: from now) to exp; 0: DefaultMaxLife
-	Mapping  *Mapping      // nil: the claims can, rooms and aud
+	Issuer   string        // required iss; empty accepts any
+	Audience string        // required entry of aud; empty accepts any
+	MaxLife  time.Duration // limit from iat, or from now without it, to exp; 0 selects DefaultMaxLife
+	Mapping  *Mapping      // nil uses the claims can, rooms and aud
 }
 
 // DefaultMaxLife is the longest lifetime of a token if the policy sets none.
 const DefaultMaxLife = 24 * time.Hour
 
-// leeway is how far the clock of who made a token may be ahead of ours. It is not given
-// at the end of a token: what was begun by a token ends with it, so that nothing
-// could be done with one that is taken later.
-const leeway = 30 * time.Second
+// maxClockSkew is how far the issuer's clock may be ahead of ours. It does not apply to
+// exp: sessions end when their token expires, so a token accepted after exp would be
+// useless.
+const maxClockSkew = 30 * time.Second
 
-// judge tells what a token allows that somebody trusted signed.
-func (p *Policy) judge(w *wireClaims, fallback string) (Grants, error) {
+// validate checks the claims of a token with a verified signature and returns its
+// grants.
+func (p *Policy) validate(w *wireClaims, fallback string) (Grants, error) {
 	c, now := w.claims(), time.Now()
 	if err := c.check(); err != nil {
 		return Grants{}, refuse(err.Error())
 	}
-	from, life := c.Issued, p.MaxLife
+	from, maxLifetime := c.Issued, p.MaxLife
 	if from.IsZero() {
 		from = now
 	}
-	if life == 0 {
-		life = DefaultMaxLife
+	if maxLifetime == 0 {
+		maxLifetime = DefaultMaxLife
 	}
 	switch {
 	case c.Expires.IsZero():
@@ -173,10 +174,10 @@ func (p *Policy) judge(w *wireClaims, fallback string) (Grants, error) {
 		return Grants{}, refuse(p.Mapping.audienceNames() + " is missing or does not contain --auth-audience")
 	case !now.Before(c.Expires):
 		return Grants{}, ErrExpired
-	case moment(w.NotBefore).After(now.Add(leeway)), c.Issued.After(now.Add(leeway)):
+	case timeOf(w.NotBefore).After(now.Add(maxClockSkew)), c.Issued.After(now.Add(maxClockSkew)):
 		return Grants{}, ErrNotYet
-	case c.Expires.Sub(from) > life:
-		return Grants{}, refuse("exp is more than " + life.String() + " after iat (--auth-max-lifetime)")
+	case c.Expires.Sub(from) > maxLifetime:
+		return Grants{}, refuse("exp is more than " + maxLifetime.String() + " after iat (--auth-max-lifetime)")
 	}
 	return c.grants(fallback), nil
 }

@@ -1,22 +1,26 @@
-// Package auth turns bearer tokens into grants: who may do what in which room.
+// Package auth verifies bearer tokens and returns their grants: the actions that the
+// bearer may perform in each room.
 //
-// [Tokens] is the set of static tokens of a token file, one a line:
+// [Tokens] is the set of static tokens in a token file, one per line:
 //
 //	# token        rooms      grants
 //	s3cr3t-key     studio     publish,subscribe
 //	other-key      event-*    publish
 //	operator-key   *          publish,subscribe,record,moderate,admin
 //
-// Rooms are a name or a prefix followed by an asterisk. A token may stand on
-// several lines; its grants add up. Tokens are kept as SHA-256 digests only.
-// What no grant allows is not allowed: no grant contains another.
+// A room is a name, or a prefix followed by an asterisk. A token may appear on
+// several lines, and its grants add up. Only SHA-256 digests of tokens are kept.
+// Anything that is not granted is denied, and only [All] implies other grants.
 //
-// [Keys] verifies JWTs by a secret or by public keys, and makes them where it can sign; [Issuer]
-// makes and verifies those that `join` gives, with keys that all nodes share. [JWKS] verifies by the
-// keys that a URL serves, [Webhook] by asking a service of the operator's. [HashPassword] and [CheckPassword] are for passwords of rooms. [Chain] asks several
-// verifiers, and [Policy] says what a JWT must say besides what it allows. Every refusal is one
-// of the errors of this package, and none repeats what it was given.
+// [Keys] verifies JWTs with a secret or public keys, and signs them if it can.
+// [Issuer] signs and verifies the room tokens that joining a room returns, with
+// keys that all nodes share. [JWKS] verifies JWTs with keys fetched from a URL,
+// and [Webhook] calls a service of the operator. [Chain] combines verifiers, and
+// [Policy] sets the requirements on a JWT's claims. Every refusal is one of this
+// package's errors, and no error text includes its input.
 //
-// The package serves no HTTP: it knows the text of an Authorization header, and asks the URLs that an
-// operator named. What has goroutines has a Close that waits for them.
+// [HashPassword] and [CheckPassword] handle room passwords.
+//
+// The package serves no HTTP. It parses Authorization headers and contacts only the
+// configured URLs. Types that start goroutines have a Close method that waits for them.
 package auth

@@ -21,7 +21,8 @@ import (
 
 var fuzzSecret = []byte("0123456789abcdef0123456789abcdef")
 
-// FuzzToken: whatever a token is, nothing panics, and nobody without the key makes one that is taken.
+// FuzzToken checks that no token causes a panic, and that none verifies without the
+// key.
 func FuzzToken(f *testing.F) {
 	ec, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -57,7 +58,7 @@ func FuzzToken(f *testing.F) {
 	})
 }
 
-// FuzzClaims: whatever a token says that is signed, what is taken of it is within bounds.
+// FuzzClaims checks that the accepted claims of a signed token are within the limits.
 func FuzzClaims(f *testing.F) {
 	now := time.Now().Unix()
 	f.Add([]byte(`{"alg":"HS256"}`), fmt.Appendf(nil, `{"sub":"a","exp":%d,"rooms":["a","b*"],"can":["publish"]}`, now+60))
@@ -75,35 +76,36 @@ func FuzzClaims(f *testing.F) {
 		mac.Write([]byte(signed))
 		g, err := keys.Verify(t.Context(), signed+"."+encode(mac.Sum(nil)))
 		if err == nil {
-			withinBounds(t, g, true)
+			checkLimits(t, g, true)
 		}
 	})
 }
 
-func withinBounds(t *testing.T, g Grants, ends bool) {
+func checkLimits(t *testing.T, g Grants, mustExpire bool) {
 	t.Helper()
 	left := time.Until(g.Expires)
 	switch {
-	case ends && (left < -time.Second || left > DefaultMaxLife+leeway):
-		t.Errorf("taken, and good until %v", g.Expires)
+	case mustExpire && (left < -time.Second || left > DefaultMaxLife+maxClockSkew):
+		t.Errorf("accepted with expiry %v", g.Expires)
 	case len(g.Identity) > maxIdentity || len(g.Name) > maxIdentity || len(g.TokenID) > maxIdentity || g.TokenID == "":
-		t.Errorf("taken, with %q, %q, %q", g.Identity, g.Name, g.TokenID)
+		t.Errorf("accepted with %q, %q, %q", g.Identity, g.Name, g.TokenID)
 	case len(g.rules) > maxRooms:
-		t.Errorf("taken, with %d rooms", len(g.rules))
+		t.Errorf("accepted with %d rooms", len(g.rules))
 	}
 	for _, r := range g.rules {
 		if !r.rooms.Valid() {
-			t.Errorf("taken, with the room %q", r.rooms)
+			t.Errorf("accepted with the room %q", r.rooms)
 		}
 		for grant := range r.grants {
-			if !grant.known() {
-				t.Errorf("taken, with the grant %q", grant)
+			if !grant.isValid() {
+				t.Errorf("accepted with the grant %q", grant)
 			}
 		}
 	}
 }
 
-// FuzzJWKS: whatever a URL serves, keys are public, strong and for one kind of signature.
+// FuzzJWKS checks that every parsed key is public, strong enough and bound to one
+// algorithm.
 func FuzzJWKS(f *testing.F) {
 	f.Add([]byte(`{"keys":[{"kty":"EC","crv":"P-256","kid":"k","x":"MKBCTNIcKUSDii11ySs3526iDZ8AiTo7Tu6KPAqv7D4","y":"4Etl6SRW2YiLUrN5vfvVHuhp7x8PxltmWWlbbM4IFyM"}]}`))
 	f.Add([]byte(`{"keys":[{"kty":"OKP","crv":"Ed25519","alg":"EdDSA","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}]}`))
@@ -134,7 +136,8 @@ func FuzzJWKS(f *testing.F) {
 	})
 }
 
-// FuzzKeyFile: what is taken has a key, and PEM is never taken for a secret.
+// FuzzKeyFile checks that an accepted file has a key, and that PEM is never used as a
+// secret.
 func FuzzKeyFile(f *testing.F) {
 	f.Add(fuzzSecret)
 	f.Add([]byte("-----BEGIN PUBLIC KEY-----\nMCowBQYDK2VwAyEA11qYAYKxCrfVS/7TyWQHOg7hcvPapiMlrwIaaPcHURo=\n-----END PUBLIC KEY-----\n"))
@@ -160,23 +163,24 @@ func FuzzKeyFile(f *testing.F) {
 	})
 }
 
-// FuzzVerdict: whatever a webhook answers, what is taken of it is within bounds.
-func FuzzVerdict(f *testing.F) {
+// FuzzWebhookResponse checks that the accepted claims of a response are within the
+// limits.
+func FuzzWebhookResponse(f *testing.F) {
 	f.Add([]byte(`{"identity":"ann","name":"Ann","rooms":["studio"],"can":["publish"],"expires":"2030-01-01T00:00:00Z"}`))
 	f.Add([]byte(`{"rooms":"*","can":"admin","id":"7","issued":"0001-01-01T00:00:00Z"}`))
 	f.Add([]byte(`{"expires":""}`))
 	f.Add([]byte(`null`))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		v, err := parseAnswer(body, "token-1")
+		v, err := parseResponse(body, "token-1")
 		switch {
 		case err != nil || v.err != nil:
 			if v.grants.AllowsSomewhere(Admin) {
-				t.Errorf("%v, %v, and yet %+v", err, v.err, v.grants)
+				t.Errorf("got errors %v, %v with grants %+v", err, v.err, v.grants)
 			}
 		case json.Valid(body):
-			withinBounds(t, v.grants, false)
+			checkLimits(t, v.grants, false)
 		default:
-			t.Error("what is no JSON was taken")
+			t.Error("invalid JSON was accepted")
 		}
 	})
 }

@@ -8,20 +8,20 @@ import (
 	"github.com/sluicemedia/sluice/internal/name"
 )
 
-// Grant is one thing that a token may allow.
+// Grant is a permission that a token can hold.
 type Grant string
 
 // The grants.
 const (
 	Publish   Grant = "publish"   // send media into a room
 	Subscribe Grant = "subscribe" // play a room
-	Record    Grant = "record"    // recordings of a room
+	Record    Grant = "record"    // access the recordings of a room
 	Moderate  Grant = "moderate"  // kick, mute, lock, choose the program
-	Admin     Grant = "admin"     // rooms and all lists
+	Admin     Grant = "admin"     // manage rooms and read all lists
 	All       Grant = "all"       // every grant
 )
 
-func (g Grant) known() bool {
+func (g Grant) isValid() bool {
 	switch g {
 	case Publish, Subscribe, Record, Moderate, Admin, All:
 		return true
@@ -41,33 +41,34 @@ func (p Pattern) Matches(room string) bool {
 	return string(p) == room
 }
 
-// Valid reports whether the pattern can match a legal room name: 1 to 64 of
+// Valid reports whether the pattern can match a valid room name: 1 to 64 characters of
 // A-Z a-z 0-9 . _ -, not beginning with a dot, with an optional final asterisk.
 func (p Pattern) Valid() bool {
 	return p == "*" || name.Valid(strings.TrimSuffix(string(p), "*"))
 }
 
-// Grants is what one token allows. The zero value allows nothing.
+// Grants holds the permissions and identity of one token. The zero value allows
+// nothing.
 type Grants struct {
-	// Identity tells bearers apart: equal identities may take over each
-	// other's publications. It is empty when nobody is known by a token.
+	// Identity identifies the bearer. Bearers with equal identities may take over each
+	// other's publications. It is empty for an anonymous client.
 	Identity string
-	// Name is what people read; it tells nobody apart.
+	// Name is a display name and need not be unique.
 	Name string
-	// TokenID names the token (the jti of a JWT), and is never the token
-	// itself. It is empty when nobody is known by a token.
+	// TokenID identifies the token (the jti of a JWT) and is never the token itself. It
+	// is empty if there is no token.
 	TokenID string
-	// Issued is when the token was made; zero: unknown.
+	// Issued is when the token was issued, or zero if unknown.
 	Issued time.Time
-	// Expires is when the token ends, and with it what was begun by it; zero:
-	// never.
+	// Expires is when the token expires and the sessions that it started end. Zero
+	// means never.
 	Expires time.Time
-	// Lineage is Claims.Lineage of a token that an Issuer made.
+	// Lineage is Claims.Lineage of a token from an Issuer.
 	Lineage json.RawMessage
 
 	all    bool
 	rules  []rule
-	barred func(room string) bool // nil: from no room
+	barred func(room string) bool // may be nil
 }
 
 type rule struct {
@@ -77,12 +78,12 @@ type rule struct {
 
 func (r rule) has(grant Grant) bool { return r.grants[grant] || r.grants[All] }
 
-// Everything returns the grants of a node without authentication: all is
-// allowed, and nobody has an identity.
+// Everything returns the grants used when authentication is off. They allow everything
+// and have no identity.
 func Everything() Grants { return Grants{all: true} }
 
-// Barring returns the same grants without those in rooms from which their bearer
-// is barred whenever somebody asks.
+// Barring returns a copy of g that allows nothing in the rooms for which barred returns
+// true. Allows calls barred on every check.
 func (g Grants) Barring(barred func(room string) bool) Grants {
 	g.barred = barred
 	return g
@@ -104,8 +105,8 @@ func (g Grants) Allows(room string, grant Grant) bool {
 	return false
 }
 
-// AllowsEverywhere reports whether the grant is given for all rooms there can
-// be, but for those from which their bearer is barred.
+// AllowsEverywhere reports whether the grant is given for every possible room. It
+// ignores barred rooms.
 func (g Grants) AllowsEverywhere(grant Grant) bool {
 	if g.all {
 		return true
@@ -131,8 +132,8 @@ func (g Grants) AllowsSomewhere(grant Grant) bool {
 	return false
 }
 
-// Room is the one room that the grants are about; false when they are about
-// several, or about none.
+// Room returns the only room that the grants cover. It returns false if they cover
+// several rooms or none.
 func (g Grants) Room() (string, bool) {
 	room := ""
 	for _, r := range g.rules {

@@ -7,7 +7,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 )
 
-// MaxRoomLife is how long a room token may be good for.
+// MaxRoomLife is the longest lifetime of a room token.
 const MaxRoomLife = 12 * time.Hour
 
 // ownIssuer is the iss of room tokens.
@@ -18,24 +18,24 @@ type Key struct {
 	ID      string // kid
 	Secret  []byte // at least 32 bytes
 	Created time.Time
-	Expires time.Time // from then on it neither signs nor verifies; zero: never
+	Expires time.Time // when it stops signing and verifying; zero means never
 }
 
-// Issuer makes and verifies room tokens: those that `join` gives. All nodes that have the same keys
-// take each other's.
+// Issuer signs and verifies room tokens, which clients get by joining a room. Nodes
+// with the same keys accept each other's tokens.
 type Issuer struct {
 	keys   func() []Key
 	policy Policy
 }
 
-// NewIssuer returns an issuer that asks for the present keys each time. The newest signs; all
-// verify, so that tokens outlive a change of keys.
+// NewIssuer returns an Issuer that calls keys on every use. The newest key signs and
+// all keys verify, so tokens survive a key rotation.
 func NewIssuer(keys func() []Key) *Issuer {
 	return &Issuer{keys: keys, policy: Policy{Issuer: ownIssuer, MaxLife: MaxRoomLife}}
 }
 
-// Mint makes a token and tells what it allows. Issuer is not for the caller to choose, and no token outlives
-// the key that signs it.
+// Mint returns a signed token and its grants. It overwrites c.Issuer and limits
+// c.Expires to the expiry of the signing key. It returns ErrNoKey if no key is usable.
 func (i *Issuer) Mint(c Claims) (string, Grants, error) {
 	k, ok := i.newest()
 	if !ok {
@@ -48,7 +48,7 @@ func (i *Issuer) Mint(c Claims) (string, Grants, error) {
 	return mint(c, &i.policy, hs256, k.ID, k.Secret)
 }
 
-// Verify tells what a token allows that Mint made.
+// Verify returns the grants of a token from Mint.
 func (i *Issuer) Verify(_ context.Context, token string) (Grants, error) {
 	return verifyJWT(token, &i.policy, func(kid, alg string) ([]jwt.VerificationKey, error) {
 		if alg != hs256 {

@@ -26,9 +26,9 @@ func guest() auth.Claims {
 
 func TestIssuer(t *testing.T) {
 	first, second, third := roomKey("1", time.Now().Add(-time.Hour)), roomKey("2", time.Now()), roomKey("3", time.Now().Add(time.Minute))
-	present := []auth.Key{second, first}
-	issuer := auth.NewIssuer(func() []auth.Key { return present })
-	token, promised, err := issuer.Mint(guest())
+	current := []auth.Key{second, first}
+	issuer := auth.NewIssuer(func() []auth.Key { return current })
+	token, minted, err := issuer.Mint(guest())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,25 +42,26 @@ func TestIssuer(t *testing.T) {
 	if g.Identity != "bob" || g.Name != "Bob" || !g.Allows("studio", auth.Publish) || g.Allows("studio", auth.Moderate) || g.Allows("other", auth.Subscribe) {
 		t.Errorf("got %+v", g)
 	}
-	if g.TokenID == "" || g.TokenID != promised.TokenID || !g.Expires.Equal(promised.Expires) || !g.Issued.Equal(promised.Issued) {
-		t.Errorf("Mint promised %+v, Verify found %+v", promised, g)
+	if g.TokenID == "" || g.TokenID != minted.TokenID || !g.Expires.Equal(minted.Expires) || !g.Issued.Equal(minted.Issued) {
+		t.Errorf("Mint returned %+v, Verify returned %+v", minted, g)
 	}
 	again, _, err := issuer.Mint(guest())
 	if err != nil || again == token {
 		t.Errorf("two tokens are the same (%v)", err)
 	}
 
-	present = []auth.Key{third, second} // rotated once: still good
+	current = []auth.Key{third, second} // rotated once: still valid
 	if _, err := issuer.Verify(t.Context(), token); err != nil {
 		t.Errorf("after one rotation: %v", err)
 	}
-	present = []auth.Key{third} // rotated twice
+	current = []auth.Key{third} // rotated twice
 	if _, err := issuer.Verify(t.Context(), token); !errors.Is(err, auth.ErrInvalid) {
 		t.Errorf("after two rotations: got %v, want ErrInvalid", err)
 	}
 }
 
-// TestIssuerRefuses: what is signed by something else, or with the right key in another way.
+// Tokens signed with another key, or with the right key but wrong headers or claims,
+// are refused.
 func TestIssuerRefuses(t *testing.T) {
 	key := roomKey("1", time.Now())
 	issuer := auth.NewIssuer(func() []auth.Key { return []auth.Key{key} })
@@ -111,15 +112,15 @@ func TestIssuerKeys(t *testing.T) {
 		issuer := auth.NewIssuer(func() []auth.Key { return []auth.Key{key} })
 		token, g, err := issuer.Mint(guest())
 		if err != nil || !g.Expires.Equal(key.Expires.UTC()) {
-			t.Fatalf("got %v until %v, want until its key's end, %v", err, g.Expires, key.Expires)
+			t.Fatalf("got %v until %v, want the key's expiry, %v", err, g.Expires, key.Expires)
 		}
 		time.Sleep(time.Hour - time.Second)
 		if _, err := issuer.Verify(t.Context(), token); err != nil {
-			t.Errorf("a second before its end: %v", err)
+			t.Errorf("a second before expiry: %v", err)
 		}
 		time.Sleep(time.Second)
 		if _, err := issuer.Verify(t.Context(), token); !errors.Is(err, auth.ErrInvalid) {
-			t.Errorf("past the end of its key: got %v, want ErrInvalid", err)
+			t.Errorf("after the key's expiry: got %v, want ErrInvalid", err)
 		}
 	})
 }
@@ -127,13 +128,13 @@ func TestIssuerKeys(t *testing.T) {
 func TestMintRefuses(t *testing.T) {
 	issuer := auth.NewIssuer(func() []auth.Key { return []auth.Key{roomKey("1", time.Now())} })
 	for name, change := range map[string]func(*auth.Claims){
-		"no end":       func(c *auth.Claims) { c.Expires = time.Time{} },
+		"no expiry":    func(c *auth.Claims) { c.Expires = time.Time{} },
 		"too long":     func(c *auth.Claims) { c.Expires = time.Now().Add(auth.MaxRoomLife + time.Minute) },
-		"over":         func(c *auth.Claims) { c.Expires = time.Now() },
+		"expired":      func(c *auth.Claims) { c.Expires = time.Now() },
 		"bad room":     func(c *auth.Claims) { c.Rooms = []auth.Pattern{"a/b"} },
 		"bad grant":    func(c *auth.Claims) { c.Can = []auth.Grant{"fly"} },
 		"bad identity": func(c *auth.Claims) { c.Identity = "a\x00" },
-		"more than fits": func(c *auth.Claims) {
+		"too large": func(c *auth.Claims) {
 			c.Rooms = nil
 			for range 64 {
 				c.Rooms = append(c.Rooms, auth.Pattern(strings.Repeat("r", 60)))
@@ -148,15 +149,15 @@ func TestMintRefuses(t *testing.T) {
 	}
 }
 
-// verdict is a verifier that always says the same.
-type verdict struct {
+// stubVerifier returns a fixed result and counts its calls.
+type stubVerifier struct {
 	identity string
 	err      error
-	asked    *int
+	calls    *int
 }
 
-func (v verdict) Verify(context.Context, string) (auth.Grants, error) {
-	*v.asked++
+func (v stubVerifier) Verify(context.Context, string) (auth.Grants, error) {
+	*v.calls++
 	return auth.Grants{Identity: v.identity}, v.err
 }
 
@@ -166,31 +167,31 @@ func TestChain(t *testing.T) {
 		return err
 	}()
 	for name, tc := range map[string]struct {
-		verdicts []error
+		results  []error
 		identity string
 		want     error
-		asked    int
+		calls    int
 	}{
-		"nobody":                         {nil, "", auth.ErrInvalid, 0},
-		"nobody knows":                   {[]error{auth.ErrInvalid, auth.ErrInvalid}, "", auth.ErrInvalid, 2},
-		"the first knows":                {[]error{nil, nil}, "0", nil, 1},
-		"the second knows":               {[]error{auth.ErrInvalid, nil}, "1", nil, 2},
-		"one knew":                       {[]error{auth.ErrExpired, nil}, "", auth.ErrExpired, 1},
-		"one will know":                  {[]error{auth.ErrNotYet, nil}, "", auth.ErrNotYet, 1},
-		"one does not like what it says": {[]error{refused, nil}, "", auth.ErrRefused, 1},
-		"one cannot tell":                {[]error{auth.ErrUnavailable, auth.ErrInvalid}, "", auth.ErrUnavailable, 2},
-		"one cannot tell, one can":       {[]error{auth.ErrUnavailable, nil}, "1", nil, 2},
-		"one cannot tell, one refuses":   {[]error{auth.ErrUnavailable, auth.ErrExpired}, "", auth.ErrExpired, 2},
+		"empty chain":                {nil, "", auth.ErrInvalid, 0},
+		"unknown to all":             {[]error{auth.ErrInvalid, auth.ErrInvalid}, "", auth.ErrInvalid, 2},
+		"first accepts":              {[]error{nil, nil}, "0", nil, 1},
+		"second accepts":             {[]error{auth.ErrInvalid, nil}, "1", nil, 2},
+		"expired":                    {[]error{auth.ErrExpired, nil}, "", auth.ErrExpired, 1},
+		"not yet valid":              {[]error{auth.ErrNotYet, nil}, "", auth.ErrNotYet, 1},
+		"claims refused":             {[]error{refused, nil}, "", auth.ErrRefused, 1},
+		"unavailable":                {[]error{auth.ErrUnavailable, auth.ErrInvalid}, "", auth.ErrUnavailable, 2},
+		"unavailable, then accepted": {[]error{auth.ErrUnavailable, nil}, "1", nil, 2},
+		"unavailable, then expired":  {[]error{auth.ErrUnavailable, auth.ErrExpired}, "", auth.ErrExpired, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var verifiers []auth.Verifier
-			asked := 0
-			for i, err := range tc.verdicts {
-				verifiers = append(verifiers, verdict{string(rune('0' + i)), err, &asked})
+			calls := 0
+			for i, err := range tc.results {
+				verifiers = append(verifiers, stubVerifier{string(rune('0' + i)), err, &calls})
 			}
 			g, err := auth.Chain(verifiers...).Verify(t.Context(), "token")
-			if !errors.Is(err, tc.want) || tc.want == nil && err != nil || g.Identity != tc.identity || asked != tc.asked {
-				t.Errorf("got %q, %v after %d, want %q, %v after %d", g.Identity, err, asked, tc.identity, tc.want, tc.asked)
+			if !errors.Is(err, tc.want) || tc.want == nil && err != nil || g.Identity != tc.identity || calls != tc.calls {
+				t.Errorf("got %q, %v after %d, want %q, %v after %d", g.Identity, err, calls, tc.identity, tc.want, tc.calls)
 			}
 		})
 	}

@@ -14,49 +14,52 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 )
 
-// When a key set is fetched.
+// Timing of key set fetches.
 const (
-	jwksTimeout    = 5 * time.Second
-	jwksKept       = 24 * time.Hour   // keys are used, while no newer ones can be had
-	jwksUnknown    = 30 * time.Second // between fetches that an unknown kid asks for
-	jwksRefresh    = 10 * time.Minute // where the server does not say
-	jwksRefreshMin = time.Minute
-	jwksRefreshMax = time.Hour
-	jwksRetryMin   = time.Second
-	jwksRetryMax   = time.Minute
+	jwksTimeout            = 5 * time.Second
+	jwksMaxAge             = 24 * time.Hour   // how long keys stay in use while fetches fail
+	jwksUnknownKIDInterval = 30 * time.Second // minimum time between fetches caused by an unknown kid
+	jwksRefresh            = 10 * time.Minute // unless Cache-Control says otherwise
+	jwksRefreshMin         = time.Minute
+	jwksRefreshMax         = time.Hour
+	jwksRetryMin           = time.Second
+	jwksRetryMax           = time.Minute
 )
 
-// JWKSConfig says where a key set is.
+// JWKSConfig configures a JWKS.
 type JWKSConfig struct {
-	URL       string // https, or http on this machine
+	URL       string // https, or http to a loopback address
 	Policy    Policy
-	Transport http.RoundTripper // nil: straight to the URL, judged by the certificates that the system trusts
-	Log       *slog.Logger      // nil: silent
+	Transport http.RoundTripper // nil connects directly and trusts the system's CAs
+	Log       *slog.Logger      // nil discards the log
 }
 
-// JWKS verifies JWTs by the keys that a URL serves. They are fetched ahead, again before they are
-// old, and when a token names one that is not known: but that not more than once in 30 s, whoever sends
-// such tokens. They are kept for a day while the URL does not answer.
+// JWKS verifies JWTs with the keys of a JSON Web Key Set at a URL. It fetches the keys
+// at startup, refreshes them periodically, and fetches them again when a token names an
+// unknown key, but at most once in 30 s. It keeps using them for a day while the URL is
+// unreachable.
 type JWKS struct {
-	cfg    JWKSConfig
-	url    *url.URL
-	client *http.Client
-	log    *slog.Logger
-	stop   context.CancelFunc
-	done   chan struct{} // closed when the goroutine has ended
-	wanted chan struct{} // holds one while a fetch is asked for that has not begun
+	cfg           JWKSConfig
+	url           *url.URL
+	client        *http.Client
+	log           *slog.Logger
+	stop          context.CancelFunc
+	done          chan struct{} // closed when run has returned
+	fetchRequests chan struct{} // holds a request for a fetch that has not started
 
-	mu      sync.Mutex
-	keys    []jwk
-	until   time.Time     // keys are good until then
-	begun   time.Time     // when the last fetch began
-	pending chan struct{} // closed at the end of the fetch that goes on or is asked for; nil: none
-	closed  bool
+	// mu guards the remaining fields.
+	mu         sync.Mutex
+	keys       []jwk
+	keysExpire time.Time     // when keys expire
+	lastFetch  time.Time     // when the last fetch started
+	pending    chan struct{} // closed when the running or requested fetch ends; nil if there is none
+	closed     bool
 
 	fetches, failures uint64
 }
 
-// NewJWKS begins to fetch the keys. Close ends it, and so does ctx.
+// NewJWKS starts fetching the keys in the background, until Close is called or ctx is
+// done.
 func NewJWKS(ctx context.Context, cfg JWKSConfig) (*JWKS, error) {
 	u, err := checkURL(cfg.URL)
 	if err != nil {
@@ -64,21 +67,21 @@ func NewJWKS(ctx context.Context, cfg JWKSConfig) (*JWKS, error) {
 	}
 	ctx, stop := context.WithCancel(ctx)
 	j := &JWKS{
-		cfg: cfg, url: u, client: newClient(cfg.Transport, jwksTimeout), log: orSilent(cfg.Log), stop: stop,
-		done: make(chan struct{}), wanted: make(chan struct{}, 1), pending: make(chan struct{}),
+		cfg: cfg, url: u, client: newClient(cfg.Transport, jwksTimeout), log: loggerOrDiscard(cfg.Log), stop: stop,
+		done: make(chan struct{}), fetchRequests: make(chan struct{}, 1), pending: make(chan struct{}),
 	}
 	go j.run(ctx)
 	return j, nil
 }
 
-func orSilent(log *slog.Logger) *slog.Logger {
+func loggerOrDiscard(log *slog.Logger) *slog.Logger {
 	if log == nil {
 		return slog.New(slog.DiscardHandler)
 	}
 	return log
 }
 
-// Close waits until nothing is fetched any more. The keys that are there stay in use.
+// Close stops fetching and waits for a running fetch. The cached keys stay in use.
 func (j *JWKS) Close() error {
 	j.stop()
 	<-j.done
@@ -86,11 +89,12 @@ func (j *JWKS) Close() error {
 	return nil
 }
 
-// Verify tells what a JWT allows that one of the keys signed. It waits for a fetch that can tell.
+// Verify returns the grants of a JWT signed by one of the keys. If the key is unknown,
+// it waits for a fetch that may bring it.
 func (j *JWKS) Verify(ctx context.Context, token string) (Grants, error) {
 	return verifyJWT(token, &j.cfg.Policy, func(kid, alg string) ([]jwt.VerificationKey, error) {
 		if alg == hs256 {
-			return nil, ErrInvalid // there are no secrets at a URL
+			return nil, ErrInvalid // a public key set holds no secrets
 		}
 		return j.find(ctx, kid, alg)
 	})
@@ -110,27 +114,28 @@ func (j *JWKS) find(ctx context.Context, kid, alg string) ([]jwt.VerificationKey
 	}
 }
 
-// lookup finds the keys that a token names. Where there is none and a fetch could help, it returns
-// what is closed at the end of that.
-func (j *JWKS) lookup(kid, alg string) (fit []jwt.VerificationKey, pending <-chan struct{}, err error) {
+// lookup returns the keys that match kid and alg. If kid is unknown and a fetch is
+// running or can be requested, it also returns a channel that is closed when that fetch
+// ends.
+func (j *JWKS) lookup(kid, alg string) (matching []jwt.VerificationKey, pending <-chan struct{}, err error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	now, named := time.Now(), false
-	j.forget()
+	now, kidKnown := time.Now(), false
+	j.dropExpired()
 	for _, k := range j.keys {
-		if k.kid != kid && kid != "" { // a token without a kid may be of any of them
+		if k.kid != kid && kid != "" { // a token without a kid matches any key
 			continue
 		}
-		if named = true; k.alg == alg {
-			fit = append(fit, k.public)
+		if kidKnown = true; k.alg == alg {
+			matching = append(matching, k.public)
 		}
 	}
 	switch {
-	case named:
-		return fit, nil, nil
-	case j.pending == nil && !j.closed && now.Sub(j.begun) >= jwksUnknown:
+	case kidKnown:
+		return matching, nil, nil
+	case j.pending == nil && !j.closed && now.Sub(j.lastFetch) >= jwksUnknownKIDInterval:
 		j.pending = make(chan struct{})
-		j.wanted <- struct{}{} // there is room: see begin
+		j.fetchRequests <- struct{}{} // never blocks: beginFetch has drained the channel
 	}
 	if j.pending != nil {
 		pending = j.pending
@@ -141,18 +146,18 @@ func (j *JWKS) lookup(kid, alg string) (fit []jwt.VerificationKey, pending <-cha
 	return nil, pending, ErrInvalid
 }
 
-// forget lets go of keys that are too old. j.mu is held.
-func (j *JWKS) forget() {
-	if !time.Now().Before(j.until) {
+// dropExpired discards the keys if they have expired. j.mu must be held.
+func (j *JWKS) dropExpired() {
+	if !time.Now().Before(j.keysExpire) {
 		j.keys = nil
 	}
 }
 
 func (j *JWKS) run(ctx context.Context) {
 	defer close(j.done)
-	defer j.end(true)
+	defer j.endFetch(true)
 	for failures := 0; ; {
-		j.begin()
+		j.beginFetch()
 		keys, wait, err := j.fetch(ctx)
 		switch {
 		case ctx.Err() != nil:
@@ -160,39 +165,39 @@ func (j *JWKS) run(ctx context.Context) {
 		case err != nil:
 			wait = min(jwksRetryMin<<min(failures, 10), jwksRetryMax)
 			failures++
-			j.fail()
-			j.log.Warn("keys could not be fetched", "host", j.url.Host, "again_in", wait.String(), "err", err)
+			j.countFailure()
+			j.log.Warn("failed to fetch the key set", "host", j.url.Host, "again_in", wait.String(), "err", err)
 		default:
 			failures = 0
 			j.install(keys)
 		}
-		j.end(false)
-		again := time.NewTimer(wait)
+		j.endFetch(false)
+		timer := time.NewTimer(wait)
 		select {
-		case <-again.C:
-		case <-j.wanted:
+		case <-timer.C:
+		case <-j.fetchRequests:
 		case <-ctx.Done():
 		}
-		again.Stop()
+		timer.Stop()
 	}
 }
 
-// begin turns what was asked for into the fetch that goes on: nobody asks for another meanwhile.
-func (j *JWKS) begin() {
+// beginFetch marks a fetch as running, so that lookup requests no other.
+func (j *JWKS) beginFetch() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.begun = time.Now()
+	j.lastFetch = time.Now()
 	j.fetches++
 	if j.pending == nil {
 		j.pending = make(chan struct{})
 	}
 	select {
-	case <-j.wanted: // asked for while the timer fired
+	case <-j.fetchRequests: // requested while the timer fired
 	default:
 	}
 }
 
-func (j *JWKS) end(closed bool) {
+func (j *JWKS) endFetch(closed bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.pending != nil {
@@ -201,7 +206,7 @@ func (j *JWKS) end(closed bool) {
 	j.pending, j.closed = nil, closed
 }
 
-func (j *JWKS) fail() {
+func (j *JWKS) countFailure() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.failures++
@@ -210,14 +215,14 @@ func (j *JWKS) fail() {
 func (j *JWKS) install(keys []jwk) {
 	j.mu.Lock()
 	first := len(j.keys) == 0
-	j.keys, j.until = keys, time.Now().Add(jwksKept)
+	j.keys, j.keysExpire = keys, time.Now().Add(jwksMaxAge)
 	j.mu.Unlock()
 	if first {
 		j.log.Info("keys fetched", "host", j.url.Host, "keys", len(keys))
 	}
 }
 
-// fetch returns the keys and for how long they need not be fetched again.
+// fetch returns the keys and the time until the next refresh.
 func (j *JWKS) fetch(ctx context.Context) ([]jwk, time.Duration, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, j.url.String(), http.NoBody)
 	if err != nil {
@@ -231,7 +236,7 @@ func (j *JWKS) fetch(ctx context.Context) ([]jwk, time.Duration, error) {
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return nil, 0, fmt.Errorf("the answer is %d", resp.StatusCode)
+		return nil, 0, fmt.Errorf("unexpected status %d", resp.StatusCode)
 	}
 	body, err := readBody(resp, maxJWKSet)
 	if err != nil {
@@ -241,8 +246,8 @@ func (j *JWKS) fetch(ctx context.Context) ([]jwk, time.Duration, error) {
 	return keys, freshFor(resp.Header), err
 }
 
-// freshFor is how long an answer may be used without a question (RFC 9111 section 5.2.2), within
-// bounds: no key set is asked for without end, or never again.
+// freshFor returns the freshness lifetime of a response (RFC 9111 section 5.2.2),
+// clamped so that the key set is refreshed neither constantly nor never.
 func freshFor(h http.Header) time.Duration {
 	for directive := range strings.SplitSeq(strings.ToLower(strings.Join(h.Values("Cache-Control"), ",")), ",") {
 		name, value, _ := strings.Cut(strings.TrimSpace(directive), "=")

@@ -19,7 +19,7 @@ import (
 	"github.com/sluicemedia/sluice/auth"
 )
 
-// TestJWKSContents: keys that are not for verifying signatures, or too weak, are as if they were not there.
+// Keys that are too weak or not meant for signatures are ignored.
 func TestJWKSContents(t *testing.T) {
 	signer := signers()["ES256"]
 	public := jose.JSONWebKey{Key: signer.Public(), KeyID: "k"}
@@ -84,14 +84,14 @@ func TestJWKSContents(t *testing.T) {
 			check(t, token, g, err, tc.want)
 			if strings.HasPrefix(name, "kty oct") {
 				if _, err := j.Verify(t.Context(), sign(t, "HS256", []byte(secret), kid("k"), good())); !errors.Is(err, auth.ErrInvalid) {
-					t.Errorf("a secret at a URL signs: %v", err)
+					t.Errorf("a secret from the key set: got %v, want ErrInvalid", err)
 				}
 			}
 		})
 	}
 }
 
-// TestJWKSRedirect: keys come from where the operator said.
+// Redirects are not followed.
 func TestJWKSRedirect(t *testing.T) {
 	source := &keySet{status: 200, body: set(t, map[string]crypto.PublicKey{"k": signers()["ES256"].Public()})}
 	elsewhere := httptest.NewServer(source)
@@ -132,7 +132,7 @@ func TestURLs(t *testing.T) {
 		source := &keySet{status: 404}
 		j, err := auth.NewJWKS(t.Context(), auth.JWKSConfig{URL: raw, Transport: source})
 		if (err == nil) != want {
-			t.Errorf("%s: got %v, want taken %t", raw, err, want)
+			t.Errorf("%s: got %v, want accepted %t", raw, err, want)
 		}
 		if err == nil {
 			j.Close()

@@ -28,14 +28,14 @@ import (
 	"github.com/sluicemedia/sluice/auth"
 )
 
-// keySet is what a JWKS URL serves, over a network or without one.
+// keySet is a fake JWKS endpoint, usable as a handler or as a transport.
 type keySet struct {
 	mu      sync.Mutex
 	status  int
 	headers http.Header
 	body    string
 	err     error
-	asked   []time.Time
+	fetches []time.Time
 	delay   time.Duration
 }
 
@@ -45,7 +45,7 @@ func (s *keySet) serve(status int, body string) {
 	s.status, s.body = status, body
 }
 
-func (s *keySet) cut(err error) {
+func (s *keySet) setError(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.err = err
@@ -54,18 +54,18 @@ func (s *keySet) cut(err error) {
 func (s *keySet) times() []time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return append([]time.Time(nil), s.asked...)
+	return append([]time.Time(nil), s.fetches...)
 }
 
-func (s *keySet) answer() (status int, headers http.Header, body string, delay time.Duration, err error) {
+func (s *keySet) respond() (status int, headers http.Header, body string, delay time.Duration, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.asked = append(s.asked, time.Now())
+	s.fetches = append(s.fetches, time.Now())
 	return s.status, s.headers, s.body, s.delay, s.err
 }
 
 func (s *keySet) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
-	status, headers, body, _, err := s.answer()
+	status, headers, body, _, err := s.respond()
 	if err != nil {
 		panic(http.ErrAbortHandler)
 	}
@@ -75,7 +75,7 @@ func (s *keySet) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 }
 
 func (s *keySet) RoundTrip(req *http.Request) (*http.Response, error) {
-	status, headers, body, delay, err := s.answer()
+	status, headers, body, delay, err := s.respond()
 	select {
 	case <-time.After(delay):
 	case <-req.Context().Done():
@@ -87,7 +87,8 @@ func (s *keySet) RoundTrip(req *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: status, Header: headers, Body: io.NopCloser(strings.NewReader(body)), Request: req}, nil
 }
 
-// set writes a key set; a name ends in "." and the alg that the key says it is for, if any.
+// set encodes a key set. Each name is a kid, optionally followed by "." and the key's
+// alg.
 func set(t *testing.T, named map[string]crypto.PublicKey) string {
 	t.Helper()
 	var s jose.JSONWebKeySet
@@ -123,7 +124,7 @@ func jwks(t *testing.T, cfg auth.JWKSConfig) *auth.JWKS {
 
 func kid(name string) map[string]any { return map[string]any{"kid": name} }
 
-// TestJWKS: keys of every kind from a real server with TLS.
+// TestJWKS fetches keys of every type from a real TLS server.
 func TestJWKS(t *testing.T) {
 	named := map[string]crypto.PublicKey{}
 	for alg, signer := range signers() {
@@ -162,8 +163,8 @@ func TestJWKS(t *testing.T) {
 	}
 }
 
-// TestJWKSRotation: a token of a new key is good at once, 30 s after the last fetch; one of a key
-// that is gone is not.
+// A token with a new key verifies immediately if the last fetch was 30 s ago. A token
+// with a removed key fails after the next refresh.
 func TestJWKSRotation(t *testing.T) {
 	oldKey, newKey := newEC(t), newEC(t)
 	source := &keySet{status: 200, body: set(t, map[string]crypto.PublicKey{"old": oldKey.Public()})}
@@ -182,7 +183,7 @@ func TestJWKSRotation(t *testing.T) {
 		verify(oldKey, "old", nil)
 		verify(newKey, "old", auth.ErrInvalid)
 		source.serve(200, set(t, map[string]crypto.PublicKey{"new": newKey.Public()}))
-		verify(oldKey, "old", nil) // not known to be gone
+		verify(oldKey, "old", nil) // the removal has not been fetched yet
 		time.Sleep(10 * time.Minute)
 		synctest.Wait()
 		verify(oldKey, "old", auth.ErrInvalid)
@@ -190,20 +191,20 @@ func TestJWKSRotation(t *testing.T) {
 	})
 }
 
-// unsigned is a token of a key that nobody has.
+// unsigned returns a token with the given kid and an invalid signature.
 func unsigned(name string) string {
 	claims := fmt.Sprintf(`{"sub":"eve","exp":%d,"rooms":["studio"],"can":["publish"]}`, time.Now().Add(time.Hour).Unix())
 	encode := base64.RawURLEncoding.EncodeToString
 	return encode([]byte(`{"alg":"ES256","kid":"`+name+`"}`)) + "." + encode([]byte(claims)) + "." + encode(make([]byte, 64))
 }
 
-// TestUnknownKidFlood: 10,000 tokens that name 10,000 keys, all at once and over two minutes. Whatever they
-// do, there is at most one fetch in 30 s.
+// 10,000 tokens with distinct unknown kids, half at once and half over two minutes,
+// cause at most one fetch in 30 s.
 func TestUnknownKidFlood(t *testing.T) {
 	for name, tc := range map[string]struct {
 		tokens int
 		delay  time.Duration
-	}{"answers": {10_000, 0}, "answers slowly": {1000, 4 * time.Second}} {
+	}{"fast server": {10_000, 0}, "slow server": {1000, 4 * time.Second}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				source := &keySet{status: 200, body: set(t, map[string]crypto.PublicKey{"known": signers()["ES256"].Public()}), delay: tc.delay}
@@ -224,14 +225,14 @@ func TestUnknownKidFlood(t *testing.T) {
 					})
 				}
 				all.Wait()
-				asked := source.times()
-				for i := 1; i < len(asked); i++ {
-					if gap := asked[i].Sub(asked[i-1]); gap < 30*time.Second {
+				fetches := source.times()
+				for i := 1; i < len(fetches); i++ {
+					if gap := fetches[i].Sub(fetches[i-1]); gap < 30*time.Second {
 						t.Errorf("two fetches within %v", gap)
 					}
 				}
-				if len(asked) < 4 || len(asked) > 5 {
-					t.Errorf("%d fetches in two minutes, want one in 30 s", len(asked))
+				if len(fetches) < 4 || len(fetches) > 5 {
+					t.Errorf("%d fetches in two minutes, want one in 30 s", len(fetches))
 				}
 				if _, err := j.Verify(t.Context(), known); err != nil {
 					t.Errorf("a good token after the flood: %v", err)
@@ -241,8 +242,8 @@ func TestUnknownKidFlood(t *testing.T) {
 	}
 }
 
-// TestJWKSDown: keys outlive their server by a day, and it is asked again more and more rarely. A flood changes
-// nothing about that.
+// While the server is down, keys stay valid for a day and retries back off, even during
+// a flood.
 func TestJWKSDown(t *testing.T) {
 	signer := signers()["ES256"]
 	good200 := set(t, map[string]crypto.PublicKey{"k": signer.Public()})
@@ -257,7 +258,7 @@ func TestJWKSDown(t *testing.T) {
 			}
 		}
 		verify("before anything was fetched", auth.ErrUnavailable)
-		source.cut(nil)
+		source.setError(nil)
 		source.serve(200, good200)
 		time.Sleep(time.Second)
 		synctest.Wait()
@@ -272,7 +273,7 @@ func TestJWKSDown(t *testing.T) {
 		}{{500, good200}, {301, good200}, {200, `{"keys":[]}`}, {200, `{"keys":`}, {404, ""}} {
 			source.serve(broken.status, broken.body)
 			time.Sleep(time.Hour)
-			verify(fmt.Sprintf("while the answer is %d %.10q", broken.status, broken.body), nil)
+			verify(fmt.Sprintf("while the response is %d %.10q", broken.status, broken.body), nil)
 		}
 		before := len(source.times())
 		for range 600 {
@@ -292,15 +293,15 @@ func TestJWKSDown(t *testing.T) {
 		source.serve(200, good200)
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		verify("when it is back", nil)
+		verify("after recovery", nil)
 		if text := log.String(); strings.Contains(text, "s3cr3t") || !strings.Contains(text, "no route") || !strings.Contains(text, "keys.test") {
 			t.Errorf("the log is %s", text)
 		}
 	})
 }
 
-// TestJWKSFresh: how often keys are fetched is for the server to say, within bounds.
-func TestJWKSFresh(t *testing.T) {
+// Cache-Control sets the refresh interval, within limits.
+func TestJWKSRefreshInterval(t *testing.T) {
 	body := set(t, map[string]crypto.PublicKey{"k": signers()["ES256"].Public()})
 	for header, want := range map[string]time.Duration{
 		"":                              10 * time.Minute,
@@ -321,14 +322,14 @@ func TestJWKSFresh(t *testing.T) {
 			jwks(t, auth.JWKSConfig{URL: "https://keys.test/", Transport: source})
 			time.Sleep(want)
 			synctest.Wait()
-			if asked := source.times(); len(asked) != 2 || asked[1].Sub(asked[0]) != want {
-				t.Errorf("%q: fetched at %v, want again after %v", header, asked, want)
+			if fetches := source.times(); len(fetches) != 2 || fetches[1].Sub(fetches[0]) != want {
+				t.Errorf("%q: fetched at %v, want again after %v", header, fetches, want)
 			}
 		})
 	}
 }
 
-// TestJWKSWaits: who asks while keys are on their way waits for them, or as long as it cares to.
+// Verify waits for a running fetch until its context is done.
 func TestJWKSWaits(t *testing.T) {
 	signer := signers()["ES256"]
 	source := &keySet{status: 200, body: set(t, map[string]crypto.PublicKey{"k": signer.Public()}), delay: 3 * time.Second}
@@ -344,22 +345,22 @@ func TestJWKSWaits(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	source.delay = time.Hour // longer than is waited for
+	source.delay = time.Hour // longer than the fetch timeout
 	synctest.Test(t, func(t *testing.T) {
 		j := jwks(t, auth.JWKSConfig{URL: "https://keys.test/", Transport: source})
-		began := time.Now()
+		start := time.Now()
 		if _, err := j.Verify(t.Context(), sign(t, "ES256", signer, kid("k"), good())); !errors.Is(err, auth.ErrUnavailable) {
 			t.Errorf("got %v, want ErrUnavailable", err)
 		}
-		if waited := time.Since(began); waited > 6*time.Second {
+		if waited := time.Since(start); waited > 6*time.Second {
 			t.Errorf("waited %v for a server that does not answer", waited)
 		}
-		time.Sleep(5 * time.Second) // in the midst of a fetch
+		time.Sleep(5 * time.Second) // during a fetch
 		if err := j.Close(); err != nil {
 			t.Error(err)
 		}
 		if _, err := j.Verify(t.Context(), unsigned("x")); !errors.Is(err, auth.ErrUnavailable) {
-			t.Errorf("after its end: got %v, want ErrUnavailable", err)
+			t.Errorf("after Close: got %v, want ErrUnavailable", err)
 		}
 	})
 }

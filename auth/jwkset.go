@@ -11,19 +11,20 @@ import (
 	"github.com/go-jose/go-jose/v4"
 )
 
-// Bounds of a JSON Web Key Set.
+// Limits on a JSON Web Key Set.
 const (
 	maxJWKSet  = 256 << 10 // bytes
 	maxSetKeys = 50
 )
 
-// jwk is a key of a set: the kid that tokens name it by, which may be missing.
+// jwk is a key of a set, with its key ID, which may be empty.
 type jwk struct {
 	kid string
 	key
 }
 
-// jwkUse is what has to be known of a key before it is worth reading (RFC 7517 section 4).
+// jwkUse holds the parameters that decide whether a key is parsed at all (RFC 7517
+// section 4).
 type jwkUse struct {
 	Kty  string   `json:"kty"`
 	Use  string   `json:"use"`
@@ -33,17 +34,18 @@ type jwkUse struct {
 	D, K string
 }
 
-// public tells keys that verify signatures and that everybody may know.
-func (u *jwkUse) public() bool {
+// isPublicSigningKey reports whether the key is public and meant for verifying
+// signatures.
+func (u *jwkUse) isPublicSigningKey() bool {
 	return u.Kty != "oct" && u.D == "" && u.K == "" &&
 		(u.Use == "" || u.Use == "sig") &&
 		(len(u.Ops) == 0 || slices.Contains(u.Ops, "verify")) &&
 		len(u.Kid) <= maxKeyID
 }
 
-// parseJWKSet reads the keys of a set that verify signatures of a kind that is taken. The others
-// are left out, as RFC 7517 section 5 wants it: a set may serve more purposes than ours. A set
-// without any that could be used is an error.
+// parseJWKSet returns the signature keys of a set that have a supported type. It
+// ignores other keys, as RFC 7517 section 5 recommends, because a set may serve other
+// purposes too. It returns an error if no key is usable.
 func parseJWKSet(body []byte) ([]jwk, error) {
 	var set struct {
 		Keys []json.RawMessage `json:"keys"`
@@ -68,7 +70,7 @@ func parseJWKSet(body []byte) ([]jwk, error) {
 
 func parseJWK(raw []byte) (jwk, bool) {
 	var use jwkUse
-	if json.Unmarshal(raw, &use) != nil || !use.public() {
+	if json.Unmarshal(raw, &use) != nil || !use.isPublicSigningKey() {
 		return jwk{}, false
 	}
 	var parsed jose.JSONWebKey

@@ -28,19 +28,20 @@ const (
 	maxBearerLength = 16 << 10
 )
 
-// finder returns the keys that may have signed a token, by the kid and alg of its header.
-type finder func(kid, alg string) ([]jwt.VerificationKey, error)
+// keyFinder returns the keys that may have signed a token, given the kid and alg of its
+// header.
+type keyFinder func(kid, alg string) ([]jwt.VerificationKey, error)
 
-// parser leaves the claims to Policy.
+// parser leaves claim validation to Policy.
 var parser = jwt.NewParser(
 	jwt.WithValidMethods(append([]string{hs256, es256, es384, es512, edDSA}, rsaAlgorithms...)),
 	jwt.WithoutClaimsValidation(),
-	jwt.WithStrictDecoding(), // one way only to write a token
+	jwt.WithStrictDecoding(), // each token has a single encoding
 )
 
-// verifyJWT finds a key that made the token's signature and lets the policy judge what
-// the token says.
-func verifyJWT(token string, policy *Policy, find finder) (Grants, error) {
+// verifyJWT verifies a token's signature with the keys from find, and then validates
+// its claims against policy.
+func verifyJWT(token string, policy *Policy, find keyFinder) (Grants, error) {
 	if len(token) > maxBearerLength {
 		return Grants{}, ErrInvalid
 	}
@@ -49,7 +50,7 @@ func verifyJWT(token string, policy *Policy, find finder) (Grants, error) {
 	_, err := parser.ParseWithClaims(token, &raw, func(t *jwt.Token) (any, error) {
 		kid, _ := t.Header["kid"].(string)
 		_, critical := t.Header["crit"]
-		if critical || len(kid) > maxKeyID { // RFC 7515 section 4.1.11: no extension is known here
+		if critical || len(kid) > maxKeyID { // RFC 7515 section 4.1.11: no extension is supported
 			return nil, ErrInvalid
 		}
 		var set jwt.VerificationKeySet
@@ -60,14 +61,14 @@ func verifyJWT(token string, policy *Policy, find finder) (Grants, error) {
 	case findErr != nil:
 		return Grants{}, findErr
 	case err != nil:
-		return Grants{}, ErrInvalid // the library's words may repeat the token's
+		return Grants{}, ErrInvalid // the library's error may quote the token
 	}
 	claims, err := raw.decode(policy)
 	if err != nil {
 		return Grants{}, err
 	}
-	// The signature is left out of the name: there are two good ones to each of ECDSA, and whoever
-	// holds a token can make the other.
+	// The token ID excludes the signature. ECDSA signatures are malleable: the holder
+	// of a token can derive a second valid one.
 	signed := token[:strings.LastIndexByte(token, '.')]
-	return policy.judge(claims, tokenID(signed))
+	return policy.validate(claims, tokenID(signed))
 }

@@ -12,41 +12,43 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 )
 
-// Keys verifies JWTs by the keys of one file, and makes them if it holds a secret or a
-// private key. It does not change.
+// Keys verifies JWTs with the keys of one file, and signs them if the file holds a
+// secret or a private key. It is immutable.
 type Keys struct {
 	keys    []key
 	policy  Policy
 	warning string
 }
 
-// key is good for one kind of signature.
+// key is a key for exactly one signature algorithm.
 type key struct {
 	alg    string
-	public crypto.PublicKey // []byte where it is a secret
-	signer any              // what the library signs with; nil: it only verifies
+	public crypto.PublicKey // []byte for an HMAC secret
+	signer any              // the signing key; nil if the key only verifies
 }
 
-// WithPolicy returns the same keys under another policy than that of DefaultMaxLife alone.
+// WithPolicy returns a copy of k that uses p. The default policy only enforces
+// DefaultMaxLife.
 func (k *Keys) WithPolicy(p Policy) *Keys { return &Keys{keys: k.keys, policy: p, warning: k.warning} }
 
-// Verify tells what a JWT allows that one of the keys signed.
+// Verify returns the grants of a JWT signed by one of the keys.
 func (k *Keys) Verify(_ context.Context, token string) (Grants, error) {
 	return verifyJWT(token, &k.policy, func(_, alg string) ([]jwt.VerificationKey, error) {
-		var fit []jwt.VerificationKey
+		var matching []jwt.VerificationKey
 		for _, key := range k.keys {
 			if key.alg == alg {
-				fit = append(fit, key.public)
+				matching = append(matching, key.public)
 			}
 		}
-		return fit, nil
+		return matching, nil
 	})
 }
 
 // CanMint reports whether there is a key to sign with.
 func (k *Keys) CanMint() bool { return k.signing() != nil }
 
-// HasPrivate reports whether there is the private key of a pair: who only verifies needs none.
+// HasPrivate reports whether k holds an asymmetric private key, which verification does
+// not need.
 func (k *Keys) HasPrivate() bool {
 	return slices.ContainsFunc(k.keys, func(one key) bool { return one.signer != nil && one.alg != hs256 })
 }
@@ -60,10 +62,11 @@ func (k *Keys) signing() *key {
 	return nil
 }
 
-// ErrNoKey is returned where there is no key to sign with.
+// ErrNoKey is returned when there is no key to sign with.
 var ErrNoKey = errors.New("auth: no key to sign with: a secret or a private key is needed")
 
-// Mint makes a token that Verify takes. Without an ID and a time of issue, it gets them.
+// Mint returns a signed token that Verify accepts. It fills in c.ID and c.Issued if
+// they are not set.
 func (k *Keys) Mint(c Claims) (string, error) {
 	key := k.signing()
 	if key == nil {
@@ -73,18 +76,18 @@ func (k *Keys) Mint(c Claims) (string, error) {
 	return token, err
 }
 
-// mint also returns what the token will be found to allow.
+// mint signs c and returns the token and the grants that verifying it will yield.
 func mint(c Claims, policy *Policy, alg, kid string, signer any) (string, Grants, error) {
 	if c.Issued.IsZero() {
 		c.Issued = time.Now()
 	}
-	// Tokens tell whole seconds.
+	// JWT times are whole seconds.
 	c.Issued, c.Expires = c.Issued.UTC().Truncate(time.Second), c.Expires.UTC().Truncate(time.Second)
 	if c.ID == "" {
 		c.ID = rand.Text()
 	}
 	wire := c.wire()
-	grants, err := policy.judge(wire, c.ID)
+	grants, err := policy.validate(wire, c.ID)
 	if err != nil {
 		return "", Grants{}, err
 	}

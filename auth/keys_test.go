@@ -26,7 +26,7 @@ import (
 
 const secret = "0123456789abcdef0123456789abcdef"
 
-// signers are made once: an RSA key takes long.
+// signers are generated once, because RSA key generation is slow.
 var signers = sync.OnceValue(func() map[string]crypto.Signer {
 	r, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {
@@ -70,7 +70,7 @@ func keys(t *testing.T, file string) *auth.Keys {
 	return k
 }
 
-// good are claims that are taken.
+// good returns valid claims.
 func good() jwt.MapClaims {
 	now := time.Now()
 	return jwt.MapClaims{
@@ -79,7 +79,7 @@ func good() jwt.MapClaims {
 	}
 }
 
-// with changes claims; a nil value takes one away.
+// with sets a claim, or deletes it if value is nil.
 func with(claims jwt.MapClaims, name string, value any) jwt.MapClaims {
 	if claims[name] = value; value == nil {
 		delete(claims, name)
@@ -98,7 +98,7 @@ func sign(t *testing.T, alg string, key any, header map[string]any, claims jwt.C
 	return text
 }
 
-func TestEveryKind(t *testing.T) {
+func TestEveryKeyType(t *testing.T) {
 	files := map[string][2]string{"HS256": {secret, secret}}
 	for alg, signer := range signers() {
 		files[alg] = [2]string{privatePEM(t, signer), publicPEM(t, signer.Public())}
@@ -130,7 +130,7 @@ func TestEveryKind(t *testing.T) {
 		}
 		if alg == "HS256" {
 			if !private.CanMint() || private.HasPrivate() {
-				t.Error("a secret signs, and is no private key")
+				t.Error("want a secret to sign and not count as a private key")
 			}
 			continue
 		}
@@ -184,7 +184,7 @@ func TestClaims(t *testing.T) {
 		{"25 hours without iat", with(with(good(), "iat", nil), "exp", now.Add(25*time.Hour).Unix()), auth.ErrRefused},
 		{"25 hours, most of them over", with(good(), "iat", now.Add(-24*time.Hour).Unix()), auth.ErrRefused},
 		{"unknown grant", with(good(), "can", []string{"publish", "fly"}), auth.ErrRefused},
-		{"grant in other letters", with(good(), "can", []string{"Publish"}), auth.ErrRefused},
+		{"grant in another case", with(good(), "can", []string{"Publish"}), auth.ErrRefused},
 		{"asterisk inside", with(good(), "rooms", []string{"a*b"}), auth.ErrRefused},
 		{"slash", with(good(), "rooms", []string{"a/b"}), auth.ErrRefused},
 		{"empty room", with(good(), "rooms", []string{""}), auth.ErrRefused},
@@ -207,7 +207,7 @@ func TestClaims(t *testing.T) {
 	}
 }
 
-// check compares a verdict, and looks for the token in the words of the error.
+// check verifies a result and that the error does not quote the token.
 func check(t *testing.T, token string, g auth.Grants, err, want error) {
 	t.Helper()
 	if !errors.Is(err, want) || want == nil && err != nil {
@@ -220,7 +220,7 @@ func check(t *testing.T, token string, g auth.Grants, err, want error) {
 		t.Errorf("a refused token has grants: %+v", g)
 	}
 	if errors.Is(want, auth.ErrRefused) && !errors.Is(err, auth.ErrInvalid) {
-		t.Errorf("%v is no ErrInvalid", err)
+		t.Errorf("%v does not match ErrInvalid", err)
 	}
 	for part := range strings.SplitSeq(token, ".") {
 		if len(part) > 8 && strings.Contains(err.Error(), part) {
@@ -234,8 +234,8 @@ func check(t *testing.T, token string, g auth.Grants, err, want error) {
 	}
 }
 
-// TestClaimsOfOtherNames: a claim that differs in the case of its letters is another one.
-func TestClaimsOfOtherNames(t *testing.T) {
+// A claim whose name differs in case is a different claim.
+func TestClaimNamesAreCaseSensitive(t *testing.T) {
 	claims := good()
 	maps.Copy(claims, jwt.MapClaims{
 		"SUB": "mallory", "Name": "Mallory", "Rooms": "*", "CAN": []string{"admin"}, "Jti": "another", "Exp": 1, "NBF": time.Now().Add(time.Hour).Unix(), "IAT": 1, "Iss": 7, "AUD": 7,
@@ -253,7 +253,7 @@ func TestClaimsOfOtherNames(t *testing.T) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 	if got.AllowsSomewhere(auth.Admin) || got.Allows("elsewhere", auth.Publish) {
-		t.Errorf("the token allows what stands in claims of other names: %+v", got)
+		t.Errorf("claims with a different case added grants: %+v", got)
 	}
 }
 
@@ -282,7 +282,7 @@ func TestPolicy(t *testing.T) {
 	}
 }
 
-// TestForged: what a token says of itself does not change how keys are used.
+// A token's header cannot change how a key is used.
 func TestForged(t *testing.T) {
 	rsaKey, ecKey, edKey := signers()["RS256"], signers()["ES256"], signers()["EdDSA"]
 	public := publicPEM(t, rsaKey.Public())
@@ -330,7 +330,7 @@ func TestForged(t *testing.T) {
 		})
 	}
 	if _, err := keys(t, all).Verify(t.Context(), ours); err != nil {
-		t.Errorf("the token that the others were made of: %v", err)
+		t.Errorf("the unmodified token: %v", err)
 	}
 	for cut := range len(ours) {
 		if _, err := keys(t, all).Verify(t.Context(), ours[:cut]); !errors.Is(err, auth.ErrInvalid) {
@@ -339,9 +339,9 @@ func TestForged(t *testing.T) {
 	}
 }
 
-// TestOneNameForOneToken: whoever has a token can make another text of it that is as good,
-// and must not get away from its revocation by that.
-func TestOneNameForOneToken(t *testing.T) {
+// The holder of a token can derive a second valid signature, and must not escape
+// revocation with it.
+func TestTokenIDIgnoresSignature(t *testing.T) {
 	key := signers()["ES256"]
 	k := keys(t, publicPEM(t, key.Public()))
 	token := sign(t, "ES256", key, nil, with(good(), "jti", nil))
@@ -356,7 +356,7 @@ func TestOneNameForOneToken(t *testing.T) {
 		ids = append(ids, g.TokenID)
 	}
 	if ids[0] != ids[1] || ids[0] == "" || strings.Contains(token, ids[0]) {
-		t.Errorf("got the names %q", ids)
+		t.Errorf("got token IDs %q", ids)
 	}
 	last := strings.IndexByte("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_", token[len(token)-1])
 	if last%16 != 0 {
@@ -364,11 +364,11 @@ func TestOneNameForOneToken(t *testing.T) {
 	}
 	loose := token[:len(token)-1] + string("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"[last+1])
 	if _, err := k.Verify(t.Context(), loose); !errors.Is(err, auth.ErrInvalid) {
-		t.Errorf("with other bits at its end: got %v, want ErrInvalid", err)
+		t.Errorf("with different trailing bits: got %v, want ErrInvalid", err)
 	}
 }
 
-// otherSignature turns (r, s) into (r, n-s), which is as good.
+// otherSignature turns (r, s) into (r, n-s), which is also valid.
 func otherSignature(t *testing.T, signature string) string {
 	t.Helper()
 	raw, err := base64.RawURLEncoding.DecodeString(signature)

@@ -39,7 +39,7 @@ func (m *Mapping) apply(claims map[string]json.RawMessage, audience string, w *w
 		to      *[]string
 		keep    func(word string) bool
 	}{
-		{m.Grants, (*[]string)(&w.Can), func(word string) bool { return Grant(word).known() }},
+		{m.Grants, (*[]string)(&w.Can), func(word string) bool { return Grant(word).isValid() }},
 		{m.Rooms, (*[]string)(&w.Rooms), func(word string) bool { return Pattern(word).Valid() }},
 		{m.Audience, (*[]string)(&w.Audience), func(word string) bool { return word == audience }},
 	} {

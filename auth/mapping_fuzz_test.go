@@ -29,12 +29,12 @@ func FuzzMapping(f *testing.F) {
 			return
 		}
 		claims.ExpiresAt = jwt.NewNumericDate(time.Now().Add(time.Hour))
-		g, err := policy.judge(claims, "id")
+		g, err := policy.validate(claims, "id")
 		if reason := RefusalReason(err); strings.HasPrefix(reason, "can ") || strings.HasPrefix(reason, "rooms ") {
 			t.Errorf("a mapped word was not filtered: %v", err)
 		}
 		if err == nil {
-			withinBounds(t, g, true)
+			checkLimits(t, g, true)
 		}
 	})
 }

@@ -113,9 +113,9 @@ func TestRefusalReason(t *testing.T) {
 	}
 }
 
-type fixedVerdict struct{ err error }
+type fixedVerifier struct{ err error }
 
-func (v fixedVerdict) Verify(context.Context, string) (auth.Grants, error) {
+func (v fixedVerifier) Verify(context.Context, string) (auth.Grants, error) {
 	return auth.Grants{}, v.err
 }
 
@@ -123,7 +123,7 @@ func (v fixedVerdict) Verify(context.Context, string) (auth.Grants, error) {
 func TestUndecodableClaimIsNotFinal(t *testing.T) {
 	token := providerToken(t, `"rooms":{"a":"host"}`)
 	for _, want := range []error{nil, auth.ErrUnavailable} {
-		for _, chain := range []auth.Verifier{auth.Chain(keys(t, secret), fixedVerdict{want}), auth.Chain(fixedVerdict{want}, keys(t, secret))} {
+		for _, chain := range []auth.Verifier{auth.Chain(keys(t, secret), fixedVerifier{want}), auth.Chain(fixedVerifier{want}, keys(t, secret))} {
 			if _, err := chain.Verify(t.Context(), token); !errors.Is(err, want) {
 				t.Errorf("got %v, want %v", err, want)
 			}

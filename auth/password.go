@@ -15,8 +15,8 @@ import (
 // MaxPassword is the longest password, in bytes.
 const MaxPassword = 1024
 
-// The cost of a password: what OWASP's cheat sheet on password storage names first for argon2id with
-// little parallelism. One takes 19 MiB and some tens of milliseconds.
+// The argon2id parameters, from the OWASP Password Storage Cheat Sheet. One hash takes
+// 19 MiB and some tens of milliseconds.
 const (
 	costMemory  = 19 << 10 // KiB
 	costPasses  = 2
@@ -25,7 +25,7 @@ const (
 	digestSize  = 32
 )
 
-// The most that a stored hash may ask for: it comes from a file or from another node.
+// Limits on the parameters of a stored hash, which comes from a file or another node.
 const (
 	maxMemory  = 64 << 10 // KiB
 	maxPasses  = 8
@@ -33,13 +33,14 @@ const (
 	maxHash    = 256 // characters
 )
 
-// atOnce bounds the memory of all passwords under way, and leaves processors to the media. More of them wait.
-var atOnce = make(chan struct{}, 2)
+// hashSlots limits concurrent hash computations, to cap their memory and leave CPU for
+// media.
+var hashSlots = make(chan struct{}, 2)
 
 // ErrPassword is returned for a password that cannot be set.
-var ErrPassword = fmt.Errorf("auth: a password has 1 to %d bytes", MaxPassword)
+var ErrPassword = fmt.Errorf("auth: a password must have 1 to %d bytes", MaxPassword)
 
-var errHash = errors.New("auth: this is not the hash of a password")
+var errHash = errors.New("auth: invalid password hash")
 
 // phc is a hash in PHC string format: $argon2id$v=19$m=...,t=...,p=...$salt$digest.
 type phc struct {
@@ -48,12 +49,13 @@ type phc struct {
 	salt, digest   []byte
 }
 
-// HashPassword returns what to keep of a password. It waits for its turn as long as ctx lasts.
+// HashPassword returns the argon2id hash of a password in PHC format. It waits for a
+// free slot until ctx is done.
 func HashPassword(ctx context.Context, password string) (string, error) {
 	if password == "" || len(password) > MaxPassword {
 		return "", ErrPassword
 	}
-	h := ownCost()
+	h := newPHC()
 	_, _ = rand.Read(h.salt) // never fails
 	digest, err := h.compute(ctx, password)
 	if err != nil {
@@ -63,11 +65,12 @@ func HashPassword(ctx context.Context, password string) (string, error) {
 	return h.String(), nil
 }
 
-// CheckPassword reports whether a hash was made of the password. Where there is no hash (""), the answer
-// is no after as much work, so that its time does not tell whether there is one. It waits for its turn as
-// long as ctx lasts; the error is that of ctx, or about a hash that is none.
+// CheckPassword reports whether password matches hash. For an empty hash it returns
+// false after the same amount of work, so that timing does not reveal whether a
+// password is set. It waits for a free slot until ctx is done. The error is that of
+// ctx, or reports an invalid hash.
 func CheckPassword(ctx context.Context, hash, password string) (bool, error) {
-	h, possible := ownCost(), hash != "" && password != "" && len(password) <= MaxPassword
+	h, possible := newPHC(), hash != "" && password != "" && len(password) <= MaxPassword
 	if hash != "" {
 		var err error
 		if h, err = parsePHC(hash); err != nil {
@@ -81,19 +84,19 @@ func CheckPassword(ctx context.Context, hash, password string) (bool, error) {
 	return subtle.ConstantTimeCompare(digest, h.digest) == 1 && possible, nil
 }
 
-// ownCost is a hash, not yet filled in, that costs what those of HashPassword cost.
-func ownCost() phc {
+// newPHC returns a hash with the default parameters and a zero salt and digest.
+func newPHC() phc {
 	return phc{memory: costMemory, passes: costPasses, threads: costThreads, salt: make([]byte, saltSize), digest: make([]byte, digestSize)}
 }
 
-// compute does the work, when it is its turn.
+// compute waits for a slot and returns the digest of password.
 func (h *phc) compute(ctx context.Context, password string) ([]byte, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, fmt.Errorf("auth: hash a password: %w", err)
 	}
 	select {
-	case atOnce <- struct{}{}:
-		defer func() { <-atOnce }()
+	case hashSlots <- struct{}{}:
+		defer func() { <-hashSlots }()
 	case <-ctx.Done():
 		return nil, fmt.Errorf("auth: hash a password: %w", ctx.Err())
 	}
@@ -105,7 +108,7 @@ func (h *phc) String() string {
 		base64.RawStdEncoding.EncodeToString(h.salt), base64.RawStdEncoding.EncodeToString(h.digest))
 }
 
-// parsePHC takes hashes as String writes them, and no other text for the same.
+// parsePHC parses a hash. It accepts only the canonical form that String produces.
 func parsePHC(text string) (h phc, err error) {
 	fields := strings.Split(text, "$")
 	if len(text) > maxHash || len(fields) != 6 || fields[0] != "" || fields[1] != "argon2id" || fields[2] != fmt.Sprintf("v=%d", argon2.Version) {
@@ -118,13 +121,13 @@ func parsePHC(text string) (h phc, err error) {
 	var saltErr, digestErr error
 	h.salt, saltErr = encoding.DecodeString(fields[4])
 	h.digest, digestErr = encoding.DecodeString(fields[5])
-	if saltErr != nil || digestErr != nil || !h.bounded() || h.String() != text {
+	if saltErr != nil || digestErr != nil || !h.isWithinLimits() || h.String() != text {
 		return phc{}, errHash
 	}
 	return h, nil
 }
 
-func (h *phc) bounded() bool {
+func (h *phc) isWithinLimits() bool {
 	return h.threads >= 1 && h.threads <= maxThreads &&
 		h.passes >= 1 && h.passes <= maxPasses &&
 		h.memory >= 8*uint32(h.threads) && h.memory <= maxMemory &&

@@ -64,7 +64,7 @@ func TestHashPasswordRefuses(t *testing.T) {
 	}
 }
 
-// TestBadHash: a hash that cannot be one lets nobody in, and is not allowed to cost more than a good one.
+// An invalid hash matches no password and cannot demand excessive work.
 func TestBadHash(t *testing.T) {
 	const tail = "$c29tZXNhbHQ$CTFhFdXPJO1aFaMaO6Mm5c8y7cJHAph8ArZWb2GRPPc"
 	for _, h := range []string{
@@ -95,8 +95,8 @@ func TestBadHash(t *testing.T) {
 	}
 }
 
-// TestAbsentHashCosts: whether a room has a password does not show in the work of an answer.
-func TestAbsentHashCosts(t *testing.T) {
+// The cost of a check does not reveal whether a room has a password.
+func TestEmptyHashCostsTheSame(t *testing.T) {
 	h := hash(t, "correct horse")
 	for name, words := range map[string][2]string{
 		"wrong": {h, "wrong"}, "no hash": {"", "wrong"}, "no password": {h, ""}, "too long": {h, strings.Repeat("x", 5000)}, "right": {h, "correct horse"},
@@ -121,7 +121,7 @@ func FuzzPHC(f *testing.F) {
 	f.Fuzz(func(t *testing.T, hash string) {
 		ok, err := auth.CheckPassword(t.Context(), hash, "password")
 		if ok && err != nil {
-			t.Errorf("%q lets in with %v", hash, err)
+			t.Errorf("%q matches despite error %v", hash, err)
 		}
 	})
 }

@@ -8,23 +8,23 @@ import (
 	"time"
 )
 
-// TestPasswordWaits: there is an end to how many are computed at once, and to how long one waits for its turn.
+// Concurrent hash computations are limited, and the context limits the wait for a slot.
 func TestPasswordWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		turns := make(chan struct{}, cap(atOnce)) // of this bubble: durable waits are seen only there
-		old := atOnce
-		atOnce = turns
-		defer func() { atOnce = old }()
-		for range cap(turns) {
-			turns <- struct{}{}
+		slots := make(chan struct{}, cap(hashSlots)) // synctest only sees blocking on channels from its own bubble
+		old := hashSlots
+		hashSlots = slots
+		defer func() { hashSlots = old }()
+		for range cap(slots) {
+			slots <- struct{}{}
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		defer cancel()
-		began := time.Now()
+		start := time.Now()
 		if ok, err := CheckPassword(ctx, "", "password"); ok || !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("got %t, %v, want the end of the deadline", ok, err)
+			t.Errorf("got %t, %v, want DeadlineExceeded", ok, err)
 		}
-		if waited := time.Since(began); waited != 3*time.Second {
+		if waited := time.Since(start); waited != 3*time.Second {
 			t.Errorf("waited %v, want 3 s", waited)
 		}
 		if _, err := HashPassword(ctx, "password"); !errors.Is(err, context.DeadlineExceeded) {
@@ -39,15 +39,15 @@ func TestPasswordWaits(t *testing.T) {
 		synctest.Wait()
 		select {
 		case err := <-done:
-			t.Fatalf("did not wait for its turn (%v)", err)
+			t.Fatalf("did not wait for a slot (%v)", err)
 		default:
 		}
-		<-turns // one is ready
+		<-slots // free one slot
 		if err := <-done; err != nil {
 			t.Error(err)
 		}
-		if len(turns) != cap(turns)-1 {
-			t.Errorf("%d turns are taken, want %d", len(turns), cap(turns)-1)
+		if len(slots) != cap(slots)-1 {
+			t.Errorf("%d slots are in use, want %d", len(slots), cap(slots)-1)
 		}
 	})
 }

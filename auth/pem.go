@@ -16,13 +16,13 @@ import (
 	"github.com/sluicemedia/sluice/internal/text"
 )
 
-// Bounds of a key file.
+// Limits on a key file.
 const (
-	minSecret  = 32 // bytes: RFC 7518 section 3.2 wants as many as HS256 has
+	minSecret  = 32 // bytes; RFC 7518 section 3.2 requires the hash size of HS256
 	maxKeyFile = 64 << 10
 	maxPEMKeys = 16
 	minRSABits = 2048 // RFC 7518 section 3.3
-	maxRSABits = 8192 // more only costs time
+	maxRSABits = 8192 // larger keys only cost time
 )
 
 const pemBegin = "-----BEGIN "
@@ -31,8 +31,9 @@ const pemBegin = "-----BEGIN "
 // P-256, Ed25519), or else a secret. PEM may be in UTF-8, UTF-16 or UTF-32. A public key in another
 // known form is refused, because anyone could sign tokens if it were used as a secret.
 //
-// The secret that signs is the file as it stands, without its last line end. If the file's text
-// differs from that, by its encoding, comments, quotes or white space, the text verifies too.
+// The secret that signs is the file's exact content, without its final line ending. If
+// the file's text differs from that, by its encoding, comments, quotes or white space,
+// the text verifies too.
 func ParseKeys(file []byte) (*Keys, error) {
 	switch {
 	case len(file) > maxKeyFile:
@@ -46,21 +47,21 @@ func ParseKeys(file []byte) (*Keys, error) {
 var errEncodedKey = errors.New("this is an encoded or wrapped key, which cannot be an HMAC secret: save it as plain PEM, with its BEGIN and END lines")
 
 func parseSecret(file []byte) (*Keys, error) {
-	if err := mistaken(file); err != nil {
+	if err := checkNotKeyFile(file); err != nil {
 		return nil, fmt.Errorf("auth: %w", err)
 	}
 	secret := bytes.TrimSuffix(bytes.TrimSuffix(file, []byte("\n")), []byte("\r"))
 	if len(secret) < minSecret {
-		return nil, fmt.Errorf("auth: the secret has %d bytes and needs %d: make one with `openssl rand -hex 32`", len(secret), minSecret)
+		return nil, fmt.Errorf("auth: the secret has %d bytes and needs %d: generate one with `openssl rand -hex 32`", len(secret), minSecret)
 	}
 	secret = bytes.Clone(secret)
 	k := &Keys{keys: []key{{alg: hs256, public: secret, signer: secret}}}
 	plain, isText := text.Secret(file)
 	switch {
 	case !isText || plain == string(secret):
-	case containsKey([]byte(plain), maxEncodings): // comments between its lines hid it
+	case containsKey([]byte(plain), maxEncodings): // comments between its lines hid the key
 		return nil, fmt.Errorf("auth: %w", errEncodedKey)
-	case len(plain) < minSecret || mistaken([]byte(plain)) != nil:
+	case len(plain) < minSecret || checkNotKeyFile([]byte(plain)) != nil:
 		k.warning = fmt.Sprintf("the file has no secret of %d bytes apart from its comments, quotes, white space and encoding, so these count as part of the secret", minSecret)
 	default:
 		k.keys = append(k.keys, key{alg: hs256, public: []byte(plain)})
@@ -72,16 +73,17 @@ func parseSecret(file []byte) (*Keys, error) {
 // Warning describes how the file differs from a plain secret, or returns "".
 func (k *Keys) Warning() string { return k.warning }
 
-// mistaken tells what a file is that should not be used as a secret.
-func mistaken(file []byte) error {
+// checkNotKeyFile returns an error with advice if file is a key or an archive, which
+// must not be used as a secret.
+func checkNotKeyFile(file []byte) error {
 	content := strings.TrimSpace(string(file))
 	for _, prefix := range []string{"ssh-", "ecdsa-sha2-", "sk-ssh-", "sk-ecdsa-"} {
 		if strings.HasPrefix(content, prefix) {
-			return errors.New("this is a key of SSH: turn it into PEM with `ssh-keygen -e -m PKCS8 -f FILE`")
+			return errors.New("this is an SSH key: convert it to PEM with `ssh-keygen -e -m PKCS8 -f FILE`")
 		}
 	}
 	if strings.HasPrefix(content, "{") && (strings.Contains(content, `"kty"`) || strings.Contains(content, `"keys"`)) {
-		return errors.New("this is a JSON Web Key: serve it at a URL and name that as auth-jwks, or turn it into PEM")
+		return errors.New("this is a JSON Web Key: serve it at a URL and set auth-jwks, or convert it to PEM")
 	}
 	for _, magic := range []string{"PK\x03\x04", "\xfd7zXZ", "7z\xbc\xaf", "BZh91AY", "\x28\xb5\x2f\xfd"} { // zip, xz, 7z, bzip2, zstd
 		if strings.HasPrefix(content, magic) {
@@ -89,7 +91,7 @@ func mistaken(file []byte) error {
 		}
 	}
 	if containsBinaryKey(file) {
-		return errors.New("this is a binary public key: turn it into PEM with `openssl pkey -pubin -inform DER`")
+		return errors.New("this is a binary public key: convert it to PEM with `openssl pkey -pubin -inform DER`")
 	}
 	if containsKey(file, maxEncodings) {
 		return errEncodedKey
@@ -110,7 +112,7 @@ func parsePEM(file []byte) (*Keys, error) {
 		}
 		file = rest
 		if block.Type == "EC PARAMETERS" {
-			continue // openssl writes them before a private key, which repeats them
+			continue // openssl writes these before a private key, which repeats them
 		}
 		key, err := parseBlock(block)
 		if err != nil {
@@ -141,14 +143,14 @@ func parseBlock(block *pem.Block) (key, error) {
 	case "EC PRIVATE KEY":
 		parsed, err = x509.ParseECPrivateKey(block.Bytes)
 	case "CERTIFICATE":
-		return key{}, errors.New("a certificate is no key: take its key with `openssl x509 -pubkey -noout -in FILE`")
+		return key{}, errors.New("this is a certificate, not a key: extract its key with `openssl x509 -pubkey -noout -in FILE`")
 	case "ENCRYPTED PRIVATE KEY":
-		return key{}, errors.New("the key is encrypted: decrypt it with `openssl pkey -in FILE`, or give its public part")
+		return key{}, errors.New("the key is encrypted: decrypt it with `openssl pkey -in FILE`, or use its public key")
 	default:
 		return key{}, errors.New("neither a public nor a private key")
 	}
 	if err != nil {
-		return key{}, errors.New("the key cannot be read") // the parser's words may be about its secret parts
+		return key{}, errors.New("the key cannot be read") // the parser's error may reveal secret parts
 	}
 	private, ok := parsed.(crypto.Signer)
 	if !ok {
@@ -159,22 +161,23 @@ func parseBlock(block *pem.Block) (key, error) {
 	return k, err
 }
 
-// publicKey tells what a public key verifies.
+// publicKey returns public with the algorithm that it verifies, or an error if it is
+// not supported.
 func publicKey(public any) (key, error) {
 	switch p := public.(type) {
 	case *rsa.PublicKey:
 		if bits := p.N.BitLen(); bits < minRSABits || bits > maxRSABits {
-			return key{}, fmt.Errorf("an RSA key has %d to %d bits, this one %d", minRSABits, maxRSABits, bits)
+			return key{}, fmt.Errorf("an RSA key must have %d to %d bits, this one has %d", minRSABits, maxRSABits, bits)
 		}
 		return key{alg: rs256, public: p}, nil
 	case *ecdsa.PublicKey:
 		if p.Curve != elliptic.P256() {
-			return key{}, errors.New("of the ECDSA keys, only those on P-256 are taken")
+			return key{}, errors.New("an ECDSA key must use P-256")
 		}
 		return key{alg: es256, public: p}, nil
 	case ed25519.PublicKey:
 		return key{alg: edDSA, public: p}, nil
 	default:
-		return key{}, errors.New("keys are RSA, ECDSA on P-256 or Ed25519")
+		return key{}, errors.New("a key must be RSA, ECDSA on P-256 or Ed25519")
 	}
 }

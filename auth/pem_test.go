@@ -25,7 +25,7 @@ func block(t *testing.T, kind string, der []byte, err error) string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
 }
 
-// TestPEMForms: the ways in which tools write one key are one key.
+// All common PEM encodings of a key are equivalent.
 func TestPEMForms(t *testing.T) {
 	rsaKey, ecKey := signers()["RS256"].(*rsa.PrivateKey), signers()["ES256"].(*ecdsa.PrivateKey)
 	sec1, err := x509.MarshalECPrivateKey(ecKey)
@@ -40,8 +40,8 @@ func TestPEMForms(t *testing.T) {
 		"PKIX":                {publicPEM(t, rsaKey.Public()), "RS256", false},
 		"SEC 1":               {block(t, "EC PRIVATE KEY", sec1, err), "ES256", true},
 		"SEC 1 as by openssl": {parameters + block(t, "EC PRIVATE KEY", sec1, err), "ES256", true},
-		"words around it":     {"# the key of 2026\n" + publicPEM(t, ecKey.Public()) + "the end\n", "ES256", false},
-		"line ends of DOS":    {strings.ReplaceAll(publicPEM(t, ecKey.Public()), "\n", "\r\n"), "ES256", false},
+		"surrounding text":    {"# the key of 2026\n" + publicPEM(t, ecKey.Public()) + "the end\n", "ES256", false},
+		"CRLF":                {strings.ReplaceAll(publicPEM(t, ecKey.Public()), "\n", "\r\n"), "ES256", false},
 		"two keys":            {publicPEM(t, rsaKey.Public()) + publicPEM(t, ecKey.Public()), "ES256", false},
 		"public and private":  {publicPEM(t, rsaKey.Public()) + privatePEM(t, ecKey), "ES256", true},
 	} {
@@ -68,7 +68,7 @@ func TestPEMForms(t *testing.T) {
 	}
 }
 
-// TestKeyFileRefuses: above all, what looks like a public key never becomes a secret.
+// Invalid key files are refused. Above all, a public key never becomes a secret.
 func TestKeyFileRefuses(t *testing.T) {
 	rsaKey, edKey := signers()["RS256"].(*rsa.PrivateKey), signers()["EdDSA"]
 	weak, err := rsa.GenerateKey(rand.Reader, 1024)
@@ -126,7 +126,7 @@ func TestKeyFileRefuses(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			_, err := auth.ParseKeys([]byte(tc.file))
 			if err == nil || !strings.Contains(err.Error(), tc.want) {
-				t.Fatalf("got %v, want a word about %q", err, tc.want)
+				t.Fatalf("got %v, want an error containing %q", err, tc.want)
 			}
 			if len(tc.file) > 16 && strings.Contains(err.Error(), tc.file[:16]) {
 				t.Errorf("%q repeats the file", err)
@@ -135,7 +135,7 @@ func TestKeyFileRefuses(t *testing.T) {
 	}
 }
 
-// TestSecretFile: white space around a secret does not matter; other text does.
+// White space around a secret does not matter, but other text does.
 func TestSecretFile(t *testing.T) {
 	for name, tc := range map[string]struct {
 		file string
@@ -143,7 +143,7 @@ func TestSecretFile(t *testing.T) {
 	}{
 		"as it is":         {secret, true},
 		"line end":         {secret + "\n", true},
-		"line end of DOS":  {secret + "\r\n", true},
+		"CRLF":             {secret + "\r\n", true},
 		"two line ends":    {secret + "\n\n", true},
 		"space at the end": {secret + " ", true},
 		"space before":     {" " + secret, true},

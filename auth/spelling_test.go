@@ -75,7 +75,7 @@ func TestSecretIsSignedAsSaved(t *testing.T) {
 	}
 }
 
-func TestShortTextIsNoSecret(t *testing.T) {
+func TestShortTextIsNotASecret(t *testing.T) {
 	for _, short := range []string{"", secret[:31]} {
 		k := keys(t, "# a comment that makes the file long enough\n"+short+"\n")
 		if _, err := k.Verify(t.Context(), sign(t, "HS256", []byte(short), nil, good())); err == nil || k.Warning() == "" {

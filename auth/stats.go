@@ -1,28 +1,28 @@
 package auth
 
-// JWKSStats is how a key set is.
+// JWKSStats holds the counters of a JWKS.
 type JWKSStats struct {
-	Fetches, Failures uint64 // since the start; one that goes on is a fetch already
-	Keys              int    // that verify now
+	Fetches, Failures uint64 // in total; a fetch counts when it starts
+	Keys              int    // currently usable
 }
 
-// Stats tells how the key set is.
+// Stats returns the current counters.
 func (j *JWKS) Stats() JWKSStats {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.forget()
+	j.dropExpired()
 	return JWKSStats{Fetches: j.fetches, Failures: j.failures, Keys: len(j.keys)}
 }
 
-// WebhookStats is how a webhook is.
+// WebhookStats holds the counters of a Webhook.
 type WebhookStats struct {
-	Questions, Failures uint64 // since the start; one under way is a question already
-	Out                 bool   // it is left alone for a while, or was and has not answered yet
+	Questions, Failures uint64 // requests to the service in total; a request counts when it starts
+	Out                 bool   // the circuit breaker is open
 }
 
-// Stats tells how the webhook is.
+// Stats returns the current counters.
 func (w *Webhook) Stats() WebhookStats {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return WebhookStats{Questions: w.questions, Failures: w.failures, Out: w.breaker.open()}
+	return WebhookStats{Questions: w.requests, Failures: w.failures, Out: w.breaker.isOpen()}
 }

@@ -34,25 +34,25 @@ func parseTokenLine(line string) (token string, rules []rule, name string, err e
 	if len(lists) != 2 {
 		return "", nil, "", fmt.Errorf("want three parts, TOKEN ROOM,ROOM GRANT,GRANT, got %d; a display name follows them as name=TEXT, a comment after #", len(lists)+1)
 	}
-	if !legalToken(token) {
+	if !isWellFormed(token) {
 		token = text.Unquote(token) // typographic quotes
 	}
 	if err := checkStaticToken(token); err != nil {
 		return "", nil, "", err
 	}
 	if len(name) > maxIdentity || !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) {
-		return "", nil, "", fmt.Errorf("a name is at most %d bytes of UTF-8, without control characters", maxIdentity)
+		return "", nil, "", fmt.Errorf("a name must be at most %d bytes of UTF-8, without control characters", maxIdentity)
 	}
 	rules, err = parseRules(splitList(lists[0]), splitList(lists[1]))
 	return token, rules, name, err
 }
 
 func checkStaticToken(token string) error {
-	if !legalToken(token) || len(token) < minTokenLength || len(token) > maxTokenLength {
-		return fmt.Errorf("a token is %d to %d visible ASCII characters", minTokenLength, maxTokenLength)
+	if !isWellFormed(token) || len(token) < minTokenLength || len(token) > maxTokenLength {
+		return fmt.Errorf("a token must be %d to %d visible ASCII characters", minTokenLength, maxTokenLength)
 	}
-	if absent(token) {
-		return errors.New("this token is what pages send when they have none")
+	if isJSNull(token) {
+		return errors.New("this token is reserved: web pages send it when they have no token")
 	}
 	return nil
 }
@@ -80,7 +80,7 @@ func parseRules(rooms, names []string) ([]rule, error) {
 	}
 	for _, name := range names {
 		grant := Grant(strings.ToLower(name))
-		if !grant.known() {
+		if !grant.isValid() {
 			return nil, errors.New("grants are publish, subscribe, record, moderate, admin and all, separated by commas")
 		}
 		grants[grant] = true

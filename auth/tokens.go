@@ -13,15 +13,15 @@ import (
 	"github.com/sluicemedia/sluice/internal/text"
 )
 
-// Bounds of a token file.
+// Limits on a token file.
 const (
 	maxTokenLength = 4096   // bytes
-	minTokenLength = 8      // bytes; shorter ones are guessed
+	minTokenLength = 8      // bytes; shorter tokens are guessable
 	maxLines       = 10_000 // comments included
 	maxLineRooms   = 256    // patterns on one line
 )
 
-// Tokens is the set of static tokens of a node. It does not change.
+// Tokens is an immutable set of static tokens.
 type Tokens struct {
 	entries []entry        // the unquoted forms of quoted tokens come last
 	byID    map[string]int // index in entries, by token ID
@@ -32,8 +32,8 @@ type entry struct {
 	grants Grants
 }
 
-// ParseTokens reads a token file. Errors name the line and never repeat what
-// stands on it. A token in quotes is one key that works with and without them.
+// ParseTokens parses a token file. Errors give the line number and never quote the
+// line. A quoted token is one key that works both with and without the quotes.
 func ParseTokens(r io.Reader) (*Tokens, error) {
 	lines, err := text.ReadLines(r)
 	if err != nil {
@@ -69,10 +69,10 @@ func ParseTokens(r io.Reader) (*Tokens, error) {
 	return t, nil
 }
 
-// Len is the number of different tokens.
+// Len returns the number of distinct tokens.
 func (t *Tokens) Len() int { return len(t.byID) }
 
-// Lookup returns what the token with the given ID allows. A nil set has no tokens.
+// Lookup returns the grants of the token with the given ID. A nil set has no tokens.
 func (t *Tokens) Lookup(id string) (Grants, bool) {
 	if t != nil {
 		if i, ok := t.byID[id]; ok {
@@ -82,8 +82,8 @@ func (t *Tokens) Lookup(id string) (Grants, bool) {
 	return Grants{}, false
 }
 
-// Verify returns what the token allows, or ErrInvalid. It looks at every
-// token, and compares digests, so that its time tells nothing about any.
+// Verify returns the grants of a token, or ErrInvalid. It compares the digests of all
+// tokens in constant time, so its timing reveals nothing about them.
 func (t *Tokens) Verify(_ context.Context, token string) (Grants, error) {
 	digest, found := sha256.Sum256([]byte(token)), -1
 	for i := range t.entries {
@@ -96,34 +96,34 @@ func (t *Tokens) Verify(_ context.Context, token string) (Grants, error) {
 	return t.entries[found].grants, nil
 }
 
-// What names begin with that are made from tokens.
+// Prefixes of the names derived from tokens.
 const (
 	keyPrefix = "key-" // of identities
-	tokPrefix = "tok-" // of ids of tokens
+	tokPrefix = "tok-" // of token IDs
 )
 
-// identity is a name for the bearer of a static token, which carries none: the
-// same token is the same identity, on every node and after every start, so
-// that an encoder that comes back takes its own publication over. It cannot be
-// turned back into the token as long as the token cannot be guessed.
+// identity derives an identity from a token that carries none. It is the same on every
+// node and across restarts, so an encoder that reconnects can take over its own
+// publication. It reveals the token only if the token is guessable.
 func identity(token string) string {
 	sum := sha256.Sum256([]byte("sluice identity\x00" + token))
 	return keyPrefix + hex.EncodeToString(sum[:8])
 }
 
-// tokenID names a token that has no name of its own, for those who revoke it.
+// tokenID derives an ID, for use in revocations, from a token that has none.
 func tokenID(token string) string {
 	sum := sha256.Sum256([]byte("sluice token\x00" + token))
 	return tokPrefix + hex.EncodeToString(sum[:16])
 }
 
-// OfOneToken reports whether an identity or the id of a token was made from the token, since that says nothing of its
-// bearer. Such a token is a key of the token file, or may be as lasting as one.
+// OfOneToken reports whether an identity or token ID was derived from a token that does
+// not name its bearer. Such a token is a static key from the token file, or may be as
+// long-lived as one.
 func OfOneToken(name string) bool {
 	return strings.HasPrefix(name, keyPrefix) || strings.HasPrefix(name, tokPrefix)
 }
 
-func legalToken(token string) bool {
+func isWellFormed(token string) bool {
 	if token == "" || len(token) > maxBearerLength {
 		return false
 	}

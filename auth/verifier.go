@@ -5,28 +5,28 @@ import (
 	"errors"
 )
 
-// Why a token is refused. The text of these errors, and of those that wrap
-// them, says nothing that stands in the token.
+// Reasons for refusing a token. These errors, and those that wrap them, never include
+// any part of the token.
 var (
-	// ErrInvalid is returned for a token that nobody was given.
+	// ErrInvalid is returned for an unknown token or an invalid signature.
 	ErrInvalid = errors.New("auth: no such token")
-	// ErrRefused is the ErrInvalid of a token that somebody trusted did sign: its
-	// claims are not such as can be taken. Nobody else is asked about it.
+	// ErrRefused is returned for a correctly signed token with unacceptable claims. The
+	// error also matches ErrInvalid. A Chain does not try further verifiers.
 	ErrRefused = errors.New("auth: the claims of the token are refused")
-	// ErrExpired is returned for a token that was good once.
+	// ErrExpired is returned for an expired token.
 	ErrExpired = errors.New("auth: the token has expired")
-	// ErrNotYet is returned for a token that will be good later.
+	// ErrNotYet is returned for a token whose validity has not started.
 	ErrNotYet = errors.New("auth: the token is not valid yet")
-	// ErrUnavailable is returned where nobody who could tell answers: the token
-	// may be good.
+	// ErrUnavailable is returned when the service that verifies the token is
+	// unreachable. The token may be valid.
 	ErrUnavailable = errors.New("auth: tokens cannot be verified now")
 )
 
 // refusal is the ErrInvalid of a token with a valid signature.
 type refusal struct {
 	reason string
-	// undecodable marks a claim of the wrong type. That is no ErrRefused, because the
-	// auth webhook may understand the token.
+	// undecodable marks a claim of the wrong type. Such an error does not match
+	// ErrRefused, because the auth webhook may understand the token.
 	undecodable bool
 }
 
@@ -47,14 +47,14 @@ func RefusalReason(err error) string {
 	return ""
 }
 
-// Verifier tells what a token allows. The error is one of this package's.
+// Verifier returns the grants of a token, or one of this package's errors.
 type Verifier interface {
 	Verify(ctx context.Context, token string) (Grants, error)
 }
 
-// Chain asks one verifier after the other; the first that knows the token
-// decides, also when it is one that has expired. If nobody knows it and one
-// could not tell, the answer is ErrUnavailable: it might have known.
+// Chain returns a Verifier that tries the verifiers in order. The first one that
+// recognizes the token decides, even if it finds the token expired. If none recognizes
+// it and one was unavailable, the error is ErrUnavailable.
 func Chain(verifiers ...Verifier) Verifier { return chain(verifiers) }
 
 type chain []Verifier

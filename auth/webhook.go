@@ -13,58 +13,61 @@ import (
 	"time"
 )
 
-// What is asked of a webhook, and how often.
+// Limits and timing of webhook requests.
 const (
-	webhookTimeout  = 2 * time.Second
-	webhookAnswer   = 64 << 10 // bytes
-	webhookQueue    = 256      // questions under way
-	webhookKnown    = 30 * time.Second
-	webhookUnknown  = 2 * time.Second
-	webhookCache    = 8192 // tokens of either kind
-	webhookFailures = 5    // to answer, one after the other, until it is left alone
-	webhookPause    = 5 * time.Second
-	webhookLogEvery = 10 * time.Second // failures may be somebody's doing, and many
+	webhookTimeout     = 2 * time.Second
+	webhookMaxResponse = 64 << 10 // bytes
+	webhookMaxCalls    = 256      // concurrent requests
+	webhookAcceptedTTL = 30 * time.Second
+	webhookRejectedTTL = 2 * time.Second
+	webhookCacheSize   = 8192 // entries in each of the two caches
+	webhookMaxFailures = 5    // consecutive outages that open the circuit breaker
+	webhookPause       = 5 * time.Second
+	webhookLogInterval = 10 * time.Second // clients can cause many failures
 
-	minWebhookSecret = 24 // bytes: what the Standard Webhooks specification asks for
+	minWebhookSecret = 24 // bytes, as the Standard Webhooks specification requires
 )
 
-// WebhookConfig says who is asked about tokens.
+// WebhookConfig configures a Webhook.
 type WebhookConfig struct {
-	URL       string            // https, or http on this machine
-	Secrets   [][]byte          // each signs: while they are changed there are two
-	FailOpen  bool              // while it is out of order, every token may publish and subscribe everywhere
-	Transport http.RoundTripper // nil: straight to the URL, judged by the certificates that the system trusts
-	Log       *slog.Logger      // nil: silent
+	URL       string            // https, or http to a loopback address
+	Secrets   [][]byte          // each one signs; there are two during a rotation
+	FailOpen  bool              // during an outage, let every token publish and subscribe in all rooms
+	Transport http.RoundTripper // nil connects directly and trusts the system's CAs
+	Log       *slog.Logger      // nil discards the log
 }
 
-// Webhook asks a service of the operator's about tokens. Questions are signed as the Standard Webhooks
-// specification has it. Answers are kept for a short time; the same question is not asked twice at once, and
-// none while the service is out of order.
+// Webhook verifies tokens by calling a service of the operator. Requests are signed
+// according to the Standard Webhooks specification. Results are cached briefly,
+// concurrent requests for one token are merged, and a circuit breaker suspends requests
+// during an outage.
 type Webhook struct {
-	cfg    WebhookConfig
-	url    *url.URL
-	client *http.Client
-	log    *slog.Logger
-	asking sync.WaitGroup
+	cfg     WebhookConfig
+	url     *url.URL
+	client  *http.Client
+	log     *slog.Logger
+	running sync.WaitGroup
 
-	mu             sync.Mutex
-	known, unknown *verdicts
-	flights        map[digest]*flight
-	breaker        breaker
-	closed         bool
-	logged         time.Time // when a failure was
+	// mu guards cfg.Secrets and the remaining fields.
+	mu                 sync.Mutex
+	accepted, rejected *resultCache
+	calls              map[digest]*call
+	breaker            breaker
+	closed             bool
+	logged             time.Time // when a failure was last logged
 
-	questions, failures uint64
+	requests, failures uint64
 }
 
-// flight is a question under way.
-type flight struct {
+// call is a request in progress.
+type call struct {
 	cancel context.CancelFunc
-	done   chan struct{} // closed when verdict is there
-	verdict
+	done   chan struct{} // closed when result is set
+	result
 }
 
-// NewWebhook checks the configuration. Nothing is asked before there is a token.
+// NewWebhook validates cfg and returns a Webhook. It sends no request until Verify is
+// called.
 func NewWebhook(cfg WebhookConfig) (*Webhook, error) {
 	u, err := checkURL(cfg.URL)
 	if err != nil {
@@ -74,53 +77,56 @@ func NewWebhook(cfg WebhookConfig) (*Webhook, error) {
 		return nil, err
 	}
 	return &Webhook{
-		cfg: cfg, url: u, client: newClient(cfg.Transport, webhookTimeout), log: orSilent(cfg.Log),
-		known: newVerdicts(webhookCache), unknown: newVerdicts(webhookCache), flights: map[digest]*flight{},
-		breaker: breaker{limit: webhookFailures, pause: webhookPause},
+		cfg: cfg, url: u, client: newClient(cfg.Transport, webhookTimeout), log: loggerOrDiscard(cfg.Log),
+		accepted: newResultCache(webhookCacheSize), rejected: newResultCache(webhookCacheSize), calls: map[digest]*call{},
+		breaker: breaker{limit: webhookMaxFailures, pause: webhookPause},
 	}, nil
 }
 
-// CheckWebhookSecrets tells whether a webhook can do with these secrets.
+// CheckWebhookSecrets returns an error unless there is a secret and each one is long
+// enough.
 func CheckWebhookSecrets(secrets [][]byte) error {
 	if len(secrets) == 0 || slices.ContainsFunc(secrets, func(s []byte) bool { return len(s) < minWebhookSecret }) {
-		return fmt.Errorf("auth: a webhook needs a secret, and each has %d bytes at least", minWebhookSecret)
+		return fmt.Errorf("auth: a webhook needs a secret, and each must have at least %d bytes", minWebhookSecret)
 	}
 	return nil
 }
 
-// SetSecrets replaces the secrets by others that CheckWebhookSecrets has seen.
+// SetSecrets replaces the secrets. The caller must have validated them with
+// CheckWebhookSecrets.
 func (w *Webhook) SetSecrets(secrets [][]byte) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.cfg.Secrets = secrets
 }
 
-// secrets are those that sign now.
+// secrets returns the current secrets.
 func (w *Webhook) secrets() [][]byte {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.cfg.Secrets
 }
 
-// Close ends the questions that are under way. Nothing is known afterwards but what is kept.
+// Close cancels the requests in progress and waits for them. Afterwards Verify returns
+// only cached results.
 func (w *Webhook) Close() error {
 	w.mu.Lock()
 	w.closed = true
-	for _, f := range w.flights {
+	for _, f := range w.calls {
 		f.cancel()
 	}
 	w.mu.Unlock()
-	w.asking.Wait()
+	w.running.Wait()
 	w.client.CloseIdleConnections()
 	return nil
 }
 
-// Verify tells what the service says that a token allows.
+// Verify returns the grants that the service reports for a token.
 func (w *Webhook) Verify(ctx context.Context, token string) (Grants, error) {
-	if !legalToken(token) {
+	if !isWellFormed(token) {
 		return Grants{}, ErrInvalid
 	}
-	v, f := w.join(ctx, token)
+	v, f := w.resultOrCall(ctx, token)
 	if f == nil {
 		return v.grants, v.err
 	}
@@ -132,91 +138,91 @@ func (w *Webhook) Verify(ctx context.Context, token string) (Grants, error) {
 	}
 }
 
-// join returns a verdict, or else the question that will have one.
-func (w *Webhook) join(ctx context.Context, token string) (verdict, *flight) {
+// resultOrCall returns an immediate result, or else the call that will produce one.
+func (w *Webhook) resultOrCall(ctx context.Context, token string) (result, *call) {
 	sum, now := digest(sha256.Sum256([]byte(token))), time.Now()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if v, ok := w.known.get(sum, now); ok {
+	if v, ok := w.accepted.get(sum, now); ok {
 		return v, nil
 	}
-	if v, ok := w.unknown.get(sum, now); ok {
+	if v, ok := w.rejected.get(sum, now); ok {
 		return v, nil
 	}
-	if f, ok := w.flights[sum]; ok {
-		return verdict{}, f
+	if f, ok := w.calls[sum]; ok {
+		return result{}, f
 	}
 	switch {
-	case w.closed, len(w.flights) >= webhookQueue: // that is no outage: whoever sends many tokens could make one
-		return verdict{err: ErrUnavailable}, nil
+	case w.closed, len(w.calls) >= webhookMaxCalls: // not treated as an outage, or a client could cause one with many tokens
+		return result{err: ErrUnavailable}, nil
 	case !w.breaker.allow(now):
-		return w.outage(token), nil
+		return w.outageResult(token), nil
 	}
-	// Others may wait for the answer that have more patience than who asks first.
-	asking, cancel := context.WithTimeout(context.WithoutCancel(ctx), webhookTimeout)
-	f := &flight{cancel: cancel, done: make(chan struct{})}
-	w.flights[sum] = f
-	w.questions++
-	w.asking.Go(func() {
+	// The request outlives ctx, because other callers with later deadlines may join it.
+	callCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), webhookTimeout)
+	f := &call{cancel: cancel, done: make(chan struct{})}
+	w.calls[sum] = f
+	w.requests++
+	w.running.Go(func() {
 		defer cancel()
-		v, err := w.ask(asking, token)
+		v, err := w.send(callCtx, token)
 		if err != nil {
-			w.fail(err)
+			w.recordFailure(err)
 		}
-		w.land(sum, token, f, v, err)
+		w.finish(sum, token, f, v, err)
 	})
-	return verdict{}, f
+	return result{}, f
 }
 
-// fail counts a question without an answer, and tells the log now and then.
-func (w *Webhook) fail(failure error) {
+// recordFailure counts a failed request and logs at most once per webhookLogInterval.
+func (w *Webhook) recordFailure(failure error) {
 	now := time.Now()
 	w.mu.Lock()
 	w.failures++
-	failures, tell := w.failures, now.Sub(w.logged) >= webhookLogEvery
-	if tell {
+	failures, shouldLog := w.failures, now.Sub(w.logged) >= webhookLogInterval
+	if shouldLog {
 		w.logged = now
 	}
 	w.mu.Unlock()
-	if tell {
+	if shouldLog {
 		w.log.Warn("auth webhook failed", "host", w.url.Host, "failures", failures, "err", failure)
 	}
 }
 
-// land gives the answer to all who wait for it.
-func (w *Webhook) land(sum digest, token string, f *flight, v verdict, failure error) {
+// finish caches the result of a call and wakes its waiters.
+func (w *Webhook) finish(sum digest, token string, f *call, v result, failure error) {
 	now := time.Now()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	out := errors.Is(failure, errOutage)
-	// Who answers what it should not is not out of order: otherwise some token that a service
-	// chokes on would keep all others from being asked about, or let them in.
-	w.breaker.record(now, !out)
+	isOutage := errors.Is(failure, errOutage)
+	// An invalid response is not an outage. Otherwise one token that the service
+	// mishandles could block all other tokens or, with FailOpen, admit them.
+	w.breaker.record(now, !isOutage)
 	switch {
-	case out && !w.closed:
-		v = w.outage(token)
+	case isOutage && !w.closed:
+		v = w.outageResult(token)
 	case failure != nil:
-		v = verdict{err: ErrUnavailable}
+		v = result{err: ErrUnavailable}
 	case v.err != nil:
-		w.unknown.put(sum, v, now, now.Add(webhookUnknown))
+		w.rejected.put(sum, v, now, now.Add(webhookRejectedTTL))
 	default:
-		until := now.Add(webhookKnown)
+		until := now.Add(webhookAcceptedTTL)
 		if end := v.grants.Expires; !end.IsZero() && end.Before(until) {
 			until = end
 		}
-		w.known.put(sum, v, now, until)
+		w.accepted.put(sum, v, now, until)
 	}
-	f.verdict = v
-	delete(w.flights, sum)
+	f.result = v
+	delete(w.calls, sum)
 	close(f.done)
 }
 
-// outage is the verdict while nobody can be asked. Failing open is for media alone: nobody becomes an
-// operator by it.
-func (w *Webhook) outage(token string) verdict {
+// outageResult returns the result for a token during an outage. FailOpen grants only
+// publish and subscribe, never operator rights.
+func (w *Webhook) outageResult(token string) result {
 	if !w.cfg.FailOpen {
-		return verdict{err: ErrUnavailable}
+		return result{err: ErrUnavailable}
 	}
 	c := Claims{Identity: identity(token), Rooms: []Pattern{"*"}, Can: []Grant{Publish, Subscribe}}
-	return verdict{grants: c.grants(tokenID(token))}
+	return result{grants: c.grants(tokenID(token))}
 }

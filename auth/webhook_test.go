@@ -23,41 +23,41 @@ import (
 const (
 	webhookSecret = "webhook-secret-of-32-bytes------"
 	oldSecret     = "older-secret-of-24-bytes"
-	annsAnswer    = `{"identity":"ann","name":"Ann","rooms":["studio"],"can":["publish"]}`
+	annResponse   = `{"identity":"ann","name":"Ann","rooms":["studio"],"can":["publish"]}`
 )
 
-// authority answers questions about tokens, over a network or without one.
-type authority struct {
-	mu      sync.Mutex
-	answers map[string]answer // by token
-	any     answer
-	asked   []string
-	most    int // questions at once
-	now     int
-	hold    chan struct{} // closed: answers come
+// fakeService is a fake auth service, usable from a handler or as a transport.
+type fakeService struct {
+	mu        sync.Mutex
+	responses map[string]response // by token
+	fallback  response
+	tokens    []string
+	maxActive int // the highest number of concurrent requests
+	active    int
+	hold      chan struct{} // responses wait until it is closed
 }
 
-type answer struct {
+type response struct {
 	status int
 	body   string
 	err    error
 }
 
-func (a *authority) answer(body []byte) answer {
+func (a *fakeService) answer(body []byte) response {
 	var q struct {
 		Type string
 		Data struct{ Token string }
 	}
 	if json.Unmarshal(body, &q) != nil || q.Type != "token.verify" {
-		return answer{status: 400}
+		return response{status: 400}
 	}
 	a.mu.Lock()
-	a.asked = append(a.asked, q.Data.Token)
-	a.now++
-	a.most = max(a.most, a.now)
-	found, ok := a.answers[q.Data.Token]
+	a.tokens = append(a.tokens, q.Data.Token)
+	a.active++
+	a.maxActive = max(a.maxActive, a.active)
+	found, ok := a.responses[q.Data.Token]
 	if !ok {
-		found = a.any
+		found = a.fallback
 	}
 	a.mu.Unlock()
 	if a.hold != nil {
@@ -65,28 +65,28 @@ func (a *authority) answer(body []byte) answer {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.now--
+	a.active--
 	return found
 }
 
-func (a *authority) count() int {
+func (a *fakeService) count() int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return len(a.asked)
+	return len(a.tokens)
 }
 
-func (a *authority) say(found answer) {
+func (a *fakeService) setFallback(found response) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.any = found
+	a.fallback = found
 }
 
-func (a *authority) RoundTrip(req *http.Request) (*http.Response, error) {
+func (a *fakeService) RoundTrip(req *http.Request) (*http.Response, error) {
 	body, err := io.ReadAll(req.Body)
 	if err != nil {
 		return nil, err
 	}
-	found := make(chan answer, 1)
+	found := make(chan response, 1)
 	go func() { found <- a.answer(body) }()
 	select {
 	case f := <-found:
@@ -112,15 +112,15 @@ func webhook(t *testing.T, cfg auth.WebhookConfig) *auth.Webhook {
 	return w
 }
 
-// TestWebhook asks a real server, which verifies the signature with the library of those who wrote
-// the specification.
+// TestWebhook calls a real server, which verifies the signature with the Standard
+// Webhooks reference library.
 func TestWebhook(t *testing.T) {
-	a := &authority{
-		answers: map[string]answer{
-			"ann-token":   {status: 200, body: annsAnswer},
+	a := &fakeService{
+		responses: map[string]response{
+			"ann-token":   {status: 200, body: annResponse},
 			"short-token": {status: 200, body: `{"rooms":"studio","can":"subscribe","id":"7","issued":"2026-01-02T03:04:05Z"}`},
 		},
-		any: answer{status: 404},
+		fallback: response{status: 404},
 	}
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
@@ -165,44 +165,44 @@ func TestWebhook(t *testing.T) {
 		}
 	}
 	if n := a.count(); n != 3 {
-		t.Errorf("asked %d times, want 3", n)
+		t.Errorf("got %d requests, want 3", n)
 	}
 }
 
-func TestWebhookAnswers(t *testing.T) {
+func TestWebhookResponses(t *testing.T) {
 	for name, tc := range map[string]struct {
-		answer
+		response
 		want error
-		open bool // whether this lets everybody in where an operator wants that
+		open bool // whether FailOpen admits the token
 	}{
-		"401":                 {answer{status: 401}, auth.ErrInvalid, false},
-		"403":                 {answer{status: 403}, auth.ErrInvalid, false},
-		"404":                 {answer{status: 404}, auth.ErrInvalid, false},
-		"expired":             {answer{status: 200, body: `{"rooms":["a"],"can":["publish"],"expires":"1999-01-01T00:00:00Z"}`}, auth.ErrExpired, false},
-		"nothing":             {answer{status: 200, body: `{}`}, nil, false},
-		"one more field":      {answer{status: 200, body: `{"color":"red"}`}, nil, false},
-		"301":                 {answer{status: 301}, auth.ErrUnavailable, false},
-		"400":                 {answer{status: 400}, auth.ErrUnavailable, false},
-		"204":                 {answer{status: 204}, auth.ErrUnavailable, false},
-		"429":                 {answer{status: 429}, auth.ErrUnavailable, true},
-		"500":                 {answer{status: 500}, auth.ErrUnavailable, true},
-		"503":                 {answer{status: 503}, auth.ErrUnavailable, true},
-		"no route":            {answer{err: errors.New("no route")}, auth.ErrUnavailable, true},
-		"empty":               {answer{status: 200}, auth.ErrUnavailable, false},
-		"HTML":                {answer{status: 200, body: `<html>`}, auth.ErrUnavailable, false},
-		"a list":              {answer{status: 200, body: `[]`}, auth.ErrUnavailable, false},
-		"cut":                 {answer{status: 200, body: annsAnswer[:20]}, auth.ErrUnavailable, false},
-		"twice":               {answer{status: 200, body: annsAnswer + annsAnswer}, auth.ErrUnavailable, false},
-		"unknown grant":       {answer{status: 200, body: `{"rooms":["a"],"can":["fly"]}`}, auth.ErrUnavailable, false},
-		"bad room":            {answer{status: 200, body: `{"rooms":["a/b"],"can":["publish"]}`}, auth.ErrUnavailable, false},
-		"expires as a number": {answer{status: 200, body: `{"expires":7}`}, auth.ErrUnavailable, false},
-		"long identity":       {answer{status: 200, body: `{"identity":"` + strings.Repeat("a", 129) + `"}`}, auth.ErrUnavailable, false},
-		"too large":           {answer{status: 200, body: `{"name":"` + strings.Repeat(" ", 64<<10) + `"}`}, auth.ErrUnavailable, false},
+		"401":                 {response{status: 401}, auth.ErrInvalid, false},
+		"403":                 {response{status: 403}, auth.ErrInvalid, false},
+		"404":                 {response{status: 404}, auth.ErrInvalid, false},
+		"expired":             {response{status: 200, body: `{"rooms":["a"],"can":["publish"],"expires":"1999-01-01T00:00:00Z"}`}, auth.ErrExpired, false},
+		"nothing":             {response{status: 200, body: `{}`}, nil, false},
+		"one more field":      {response{status: 200, body: `{"color":"red"}`}, nil, false},
+		"301":                 {response{status: 301}, auth.ErrUnavailable, false},
+		"400":                 {response{status: 400}, auth.ErrUnavailable, false},
+		"204":                 {response{status: 204}, auth.ErrUnavailable, false},
+		"429":                 {response{status: 429}, auth.ErrUnavailable, true},
+		"500":                 {response{status: 500}, auth.ErrUnavailable, true},
+		"503":                 {response{status: 503}, auth.ErrUnavailable, true},
+		"no route":            {response{err: errors.New("no route")}, auth.ErrUnavailable, true},
+		"empty":               {response{status: 200}, auth.ErrUnavailable, false},
+		"HTML":                {response{status: 200, body: `<html>`}, auth.ErrUnavailable, false},
+		"a list":              {response{status: 200, body: `[]`}, auth.ErrUnavailable, false},
+		"cut":                 {response{status: 200, body: annResponse[:20]}, auth.ErrUnavailable, false},
+		"twice":               {response{status: 200, body: annResponse + annResponse}, auth.ErrUnavailable, false},
+		"unknown grant":       {response{status: 200, body: `{"rooms":["a"],"can":["fly"]}`}, auth.ErrUnavailable, false},
+		"bad room":            {response{status: 200, body: `{"rooms":["a/b"],"can":["publish"]}`}, auth.ErrUnavailable, false},
+		"expires as a number": {response{status: 200, body: `{"expires":7}`}, auth.ErrUnavailable, false},
+		"long identity":       {response{status: 200, body: `{"identity":"` + strings.Repeat("a", 129) + `"}`}, auth.ErrUnavailable, false},
+		"too large":           {response{status: 200, body: `{"name":"` + strings.Repeat(" ", 64<<10) + `"}`}, auth.ErrUnavailable, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var log bytes.Buffer
-				cfg := auth.WebhookConfig{URL: "https://auth.test/?key=s3cr3t", Transport: &authority{any: tc.answer}, Log: slog.New(slog.NewTextHandler(&log, nil))}
+				cfg := auth.WebhookConfig{URL: "https://auth.test/?key=s3cr3t", Transport: &fakeService{fallback: tc.response}, Log: slog.New(slog.NewTextHandler(&log, nil))}
 				g, err := webhook(t, cfg).Verify(t.Context(), "ann-token")
 				check(t, "ann-token", g, err, tc.want)
 				if err == nil && g.AllowsSomewhere(auth.Publish) {
@@ -225,25 +225,25 @@ func TestWebhookAnswers(t *testing.T) {
 	}
 }
 
-// TestWebhookKept: an answer is good for 30 s at most, a no for 2 s.
-func TestWebhookKept(t *testing.T) {
+// An acceptance is cached for at most 30 s, and a rejection for 2 s.
+func TestWebhookCacheTTL(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := &authority{any: answer{status: 200, body: annsAnswer}}
+		a := &fakeService{fallback: response{status: 200, body: annResponse}}
 		w := webhook(t, auth.WebhookConfig{URL: "https://auth.test/", Transport: a})
-		verify := func(want error, asked int) {
+		verify := func(want error, requests int) {
 			t.Helper()
 			_, err := w.Verify(t.Context(), "ann-token")
-			if !errors.Is(err, want) || want == nil && err != nil || a.count() != asked {
-				t.Errorf("got %v after %d questions, want %v after %d", err, a.count(), want, asked)
+			if !errors.Is(err, want) || want == nil && err != nil || a.count() != requests {
+				t.Errorf("got %v after %d requests, want %v after %d", err, a.count(), want, requests)
 			}
 		}
 		verify(nil, 1)
-		a.say(answer{status: 401})
+		a.setFallback(response{status: 401})
 		time.Sleep(30*time.Second - 1)
 		verify(nil, 1)
 		time.Sleep(time.Nanosecond)
 		verify(auth.ErrInvalid, 2)
-		a.say(answer{status: 200, body: annsAnswer[:len(annsAnswer)-1] + `,"expires":"` + time.Now().Add(10*time.Second).Format(time.RFC3339Nano) + `"}`})
+		a.setFallback(response{status: 200, body: annResponse[:len(annResponse)-1] + `,"expires":"` + time.Now().Add(10*time.Second).Format(time.RFC3339Nano) + `"}`})
 		time.Sleep(2*time.Second - 1)
 		verify(auth.ErrInvalid, 2)
 		time.Sleep(time.Nanosecond)
@@ -252,26 +252,26 @@ func TestWebhookKept(t *testing.T) {
 		verify(nil, 3)
 		time.Sleep(time.Nanosecond)
 		verify(auth.ErrExpired, 4)
-		a.say(answer{status: 500})
+		a.setFallback(response{status: 500})
 		time.Sleep(2 * time.Second)
 		verify(auth.ErrUnavailable, 5)
-		a.say(answer{status: 200, body: annsAnswer})
-		verify(nil, 6) // a failure is not kept
+		a.setFallback(response{status: 200, body: annResponse})
+		verify(nil, 6) // a failure is not cached
 	})
 }
 
-// TestWebhookOnce: many who ask the same at once ask once, and one who gives up does not take the answer
-// from the others.
-func TestWebhookOnce(t *testing.T) {
+// Concurrent calls for one token share a request, which continues if its first caller
+// gives up.
+func TestWebhookMergesRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := &authority{any: answer{status: 200, body: annsAnswer}, hold: make(chan struct{})}
+		a := &fakeService{fallback: response{status: 200, body: annResponse}, hold: make(chan struct{})}
 		w := webhook(t, auth.WebhookConfig{URL: "https://auth.test/", Transport: a})
-		hasty, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		shortCtx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 		defer cancel()
 		var all sync.WaitGroup
 		all.Go(func() {
-			if _, err := w.Verify(hasty, "ann-token"); !errors.Is(err, auth.ErrUnavailable) || !errors.Is(err, context.DeadlineExceeded) {
-				t.Errorf("the hasty one: got %v", err)
+			if _, err := w.Verify(shortCtx, "ann-token"); !errors.Is(err, auth.ErrUnavailable) || !errors.Is(err, context.DeadlineExceeded) {
+				t.Errorf("the caller with a short deadline: got %v", err)
 			}
 		})
 		synctest.Wait()
@@ -286,7 +286,7 @@ func TestWebhookOnce(t *testing.T) {
 		close(a.hold)
 		all.Wait()
 		if n := a.count(); n != 1 {
-			t.Errorf("asked %d times, want once", n)
+			t.Errorf("got %d requests, want 1", n)
 		}
 	})
 }
@@ -318,7 +318,7 @@ func TestWebhookConfig(t *testing.T) {
 	}
 }
 
-// TestWebhookSecretsChange: questions are signed with the secrets of now; nothing else of the webhook changes.
+// Requests are signed with the current secrets.
 func TestWebhookSecretsChange(t *testing.T) {
 	var mu sync.Mutex
 	var headers http.Header
@@ -326,7 +326,7 @@ func TestWebhookSecretsChange(t *testing.T) {
 		mu.Lock()
 		defer mu.Unlock()
 		headers = r.Header.Clone()
-		w.Write([]byte(annsAnswer))
+		w.Write([]byte(annResponse))
 	}))
 	defer server.Close()
 	w := webhook(t, auth.WebhookConfig{URL: server.URL, Secrets: [][]byte{[]byte(oldSecret)}})

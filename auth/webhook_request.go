@@ -18,41 +18,43 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 )
 
-// errOutage is a service that is out of order, as opposed to one that answers what it should not.
-var errOutage = errors.New("out of order")
+// errOutage marks a service that is down, as opposed to one that sends an invalid
+// response.
+var errOutage = errors.New("service unavailable")
 
-// ask returns what the service says, or why there is no knowing it.
-func (w *Webhook) ask(ctx context.Context, token string) (verdict, error) {
-	req, err := w.question(ctx, token, time.Now())
+// send makes one request and returns the service's decision. The error is set if there
+// is no valid response.
+func (w *Webhook) send(ctx context.Context, token string) (result, error) {
+	req, err := w.newRequest(ctx, token, time.Now())
 	if err != nil {
-		return verdict{}, withoutURL(err)
+		return result{}, withoutURL(err)
 	}
 	resp, err := w.client.Do(req)
 	if err != nil {
-		return verdict{}, fmt.Errorf("%w: %w", errOutage, withoutURL(err))
+		return result{}, fmt.Errorf("%w: %w", errOutage, withoutURL(err))
 	}
 	defer resp.Body.Close()
 	switch code := resp.StatusCode; {
 	case code == http.StatusOK:
-		body, err := readBody(resp, webhookAnswer)
+		body, err := readBody(resp, webhookMaxResponse)
 		switch {
 		case errors.Is(err, errTooLarge):
-			return verdict{}, err
+			return result{}, err
 		case err != nil:
-			return verdict{}, fmt.Errorf("%w: %w", errOutage, err)
+			return result{}, fmt.Errorf("%w: %w", errOutage, err)
 		}
-		return parseAnswer(body, token)
+		return parseResponse(body, token)
 	case code == http.StatusUnauthorized, code == http.StatusForbidden, code == http.StatusNotFound:
-		return verdict{err: ErrInvalid}, nil
+		return result{err: ErrInvalid}, nil
 	case code >= 500, code == http.StatusTooManyRequests:
-		return verdict{}, fmt.Errorf("%w: the answer is %d", errOutage, code)
+		return result{}, fmt.Errorf("%w: unexpected status %d", errOutage, code)
 	default:
-		return verdict{}, fmt.Errorf("the answer is %d", code)
+		return result{}, fmt.Errorf("unexpected status %d", code)
 	}
 }
 
-// question is the request: https://www.standardwebhooks.com says what is signed.
-func (w *Webhook) question(ctx context.Context, token string, now time.Time) (*http.Request, error) {
+// newRequest builds a request, signed as https://www.standardwebhooks.com specifies.
+func (w *Webhook) newRequest(ctx context.Context, token string, now time.Time) (*http.Request, error) {
 	type data struct {
 		Token string `json:"token"`
 	}
@@ -69,7 +71,7 @@ func (w *Webhook) question(ctx context.Context, token string, now time.Time) (*h
 		return nil, err
 	}
 	id, timestamp := "msg_"+rand.Text(), strconv.FormatInt(now.Unix(), 10)
-	var signatures []string // of which a receiver must know one
+	var signatures []string // the receiver must verify one of them
 	for _, secret := range w.secrets() {
 		mac := hmac.New(sha256.New, secret)
 		mac.Write([]byte(id + "." + timestamp + "."))
@@ -84,9 +86,9 @@ func (w *Webhook) question(ctx context.Context, token string, now time.Time) (*h
 	return req, nil
 }
 
-// parseAnswer reads the claims of a token. Where they say nothing about the bearer, the token itself tells
-// it apart.
-func parseAnswer(body []byte, token string) (verdict, error) {
+// parseResponse parses the claims in a 200 response. If they have no identity, it
+// derives one from the token.
+func parseResponse(body []byte, token string) (result, error) {
 	var a struct {
 		ID       string           `json:"id"`
 		Identity string           `json:"identity"`
@@ -97,7 +99,7 @@ func parseAnswer(body []byte, token string) (verdict, error) {
 		Expires  time.Time        `json:"expires"`
 	}
 	if err := json.Unmarshal(body, &a); err != nil {
-		return verdict{}, errors.New("the answer is not the JSON that it should be")
+		return result{}, errors.New("the response is not valid JSON of the expected form")
 	}
 	wire := wireClaims{Name: truncateName(a.Name), Rooms: a.Rooms, Can: a.Can}
 	c := wire.claims()
@@ -106,10 +108,10 @@ func parseAnswer(body []byte, token string) (verdict, error) {
 		c.Identity = identity(token)
 	}
 	if err := c.check(); err != nil {
-		return verdict{}, err
+		return result{}, err
 	}
 	if !c.Expires.IsZero() && !time.Now().Before(c.Expires) {
-		return verdict{err: ErrExpired}, nil
+		return result{err: ErrExpired}, nil
 	}
-	return verdict{grants: c.grants(tokenID(token))}, nil
+	return result{grants: c.grants(tokenID(token))}, nil
 }

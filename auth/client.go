@@ -11,19 +11,20 @@ import (
 	"time"
 )
 
-// checkURL takes what an operator gives as the address of a service that decides about
-// tokens. Without TLS, whoever is on the way could decide as well.
+// checkURL parses the URL of a service that decides whether tokens are valid. It
+// requires TLS except on loopback, because an on-path attacker could otherwise forge
+// responses.
 func checkURL(raw string) (*url.URL, error) {
 	u, err := url.Parse(raw)
 	switch {
 	case err != nil:
-		return nil, errors.New("auth: this is not a URL") // the parser's words repeat it, with what may be secret in it
+		return nil, errors.New("auth: this is not a URL") // the parser's error quotes the URL, which may contain a secret
 	case u.Scheme != "https" && (u.Scheme != "http" || !isLoopback(u.Hostname())):
-		return nil, errors.New("auth: the URL begins with https://, or with http:// and an address of this machine")
+		return nil, errors.New("auth: the URL must begin with https://, or with http:// and a loopback address")
 	case u.Hostname() == "" || u.Fragment != "":
-		return nil, errors.New("auth: the URL has a host and no fragment")
+		return nil, errors.New("auth: the URL must have a host and no fragment")
 	case u.User != nil:
-		return nil, errors.New("auth: the URL has no user and no password: they would not stay secret there")
+		return nil, errors.New("auth: the URL must not contain a user or password: they would not stay secret")
 	}
 	return u, nil
 }
@@ -33,8 +34,8 @@ func isLoopback(host string) bool {
 	return host == "localhost" || err == nil && ip.Unmap().IsLoopback()
 }
 
-// newClient is for requests to such a URL: straight there, not where an answer or the
-// environment points to. Without a transport it has its own.
+// newClient returns a client that does not follow redirects. If transport is nil, it
+// creates one that ignores proxy settings.
 func newClient(transport http.RoundTripper, limit time.Duration) *http.Client {
 	if transport == nil {
 		transport = &http.Transport{
@@ -54,9 +55,9 @@ func newClient(transport http.RoundTripper, limit time.Duration) *http.Client {
 	}
 }
 
-var errTooLarge = errors.New("the answer is too large")
+var errTooLarge = errors.New("the response is too large")
 
-// readBody reads no more than there should be.
+// readBody reads a response body and returns errTooLarge if it exceeds limit bytes.
 func readBody(resp *http.Response, limit int64) ([]byte, error) {
 	body, err := io.ReadAll(io.LimitReader(resp.Body, limit+1))
 	if err == nil && int64(len(body)) > limit {
@@ -65,7 +66,7 @@ func readBody(resp *http.Response, limit int64) ([]byte, error) {
 	return body, err
 }
 
-// withoutURL takes the URL out of an error of the client's, since its query may be secret.
+// withoutURL strips the URL from an http.Client error, because its query may be secret.
 func withoutURL(err error) error {
 	if e, ok := errors.AsType[*url.Error](err); ok {
 		return e.Err
