@@ -10,7 +10,7 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// TestAdmit fills every turn there is.
+// TestAdmit fills all admission slots.
 func TestAdmit(t *testing.T) {
 	t.Parallel()
 	table := newTable(t, nil)
@@ -25,16 +25,16 @@ func TestAdmit(t *testing.T) {
 			break
 		}
 		if releases = append(releases, release); len(releases) > 1000 {
-			t.Fatal("there is no bound")
+			t.Fatal("Admit never refused")
 		}
 	}
 	table.Admission(patience, 0)
 	gone, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := table.Admit(gone, session.RoleViewer); !errors.Is(err, session.ErrTooMany) {
-		t.Errorf("a client who is gone: got %v, want ErrTooMany", err)
+		t.Errorf("cancelled request: got %v, want ErrTooMany", err)
 	}
-	// Whoever waits is next.
+	// A waiting offer gets the next free slot.
 	admitted := make(chan error)
 	go func() {
 		release, err := table.Admit(t.Context(), session.RolePublisher)
@@ -45,14 +45,14 @@ func TestAdmit(t *testing.T) {
 	}()
 	releases[0]()
 	if err := <-admitted; err != nil {
-		t.Errorf("after a turn ended: %v", err)
+		t.Errorf("after a release: got %v, want nil", err)
 	}
 	for _, release := range releases[1:] {
 		release()
 	}
 }
 
-// Nobody waits for a turn that will not come in time.
+// An offer does not wait if the expected wait is too long.
 func TestAdmitRefusesAtOnce(t *testing.T) {
 	t.Parallel()
 	table := newTable(t, nil)
@@ -71,9 +71,9 @@ func TestAdmitRefusesAtOnce(t *testing.T) {
 		t.Errorf("got %v, want ErrTooMany", err)
 	}
 	if took := time.Since(began); took > time.Minute {
-		t.Errorf("it took %v to see that", took)
+		t.Errorf("got the refusal after %v, want it at once", took)
 	}
-	// Turns that turn out to be short are waited for again.
+	// Once offers are handled quickly again, new ones wait.
 	for range 200 {
 		releases[0]()
 		var err error
@@ -91,15 +91,15 @@ func TestAdmitRefusesAtOnce(t *testing.T) {
 	}()
 	releases[0]()
 	if err := <-admitted; err != nil {
-		t.Errorf("after short turns: %v", err)
+		t.Errorf("after fast offers: got %v, want nil", err)
 	}
 	for _, release := range releases[1:] {
 		release()
 	}
 }
 
-// TestAdmitBoundsUnconnected opens sessions that never connect, and connects
-// and ends some.
+// TestAdmitBoundsUnconnected checks the limit on unconnected sessions as sessions
+// connect and end.
 func TestAdmitBoundsUnconnected(t *testing.T) {
 	t.Parallel()
 	table := newTable(t, nil)
@@ -119,10 +119,10 @@ func TestAdmitBoundsUnconnected(t *testing.T) {
 		raws = append(raws, openRaw(t, table))
 	}
 	if err := admit(); !errors.Is(err, session.ErrTooMany) {
-		t.Errorf("above the bound: got %v, want ErrTooMany", err)
+		t.Errorf("above the limit: got %v, want ErrTooMany", err)
 	}
 	if release, err := table.Admit(t.Context(), session.RolePublisher); err != nil {
-		t.Errorf("publishers are bounded by viewers: %v", err)
+		t.Errorf("the viewer limit refused a publisher: %v", err)
 	} else {
 		release()
 	}
@@ -135,7 +135,7 @@ func TestAdmitBoundsUnconnected(t *testing.T) {
 	}
 	raws = append(raws, openRaw(t, table))
 	if err := admit(); !errors.Is(err, session.ErrTooMany) {
-		t.Errorf("at the bound again: got %v, want ErrTooMany", err)
+		t.Errorf("at the limit again: got %v, want ErrTooMany", err)
 	}
 	for _, i := range []int{0, 1} { // one that was connected, one that was not
 		raws[i].session.Close(session.CauseDeleted)

@@ -12,17 +12,17 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// Every cause that the package has is explained once, in whole sentences.
+// Every declared cause has exactly one advice, written in full sentences.
 func TestCausesAreExplained(t *testing.T) {
 	seen := map[session.Cause]bool{}
 	for _, a := range session.Advices() {
 		if seen[a.Cause] || !regexp.MustCompile(`^[a-z0-9]+(-[a-z0-9]+)*$`).MatchString(string(a.Cause)) {
-			t.Errorf("%q: a name is lower case and unique", a.Cause)
+			t.Errorf("%q: want a unique, lower-case name", a.Cause)
 		}
 		seen[a.Cause] = true
 		for _, text := range []string{a.Title, a.NextStep(session.RolePublisher), a.NextStep(session.RoleViewer)} {
 			if !strings.HasSuffix(text, ".") {
-				t.Errorf("%s: %q is no sentence", a.Cause, text)
+				t.Errorf("%s: %q is not a sentence", a.Cause, text)
 			}
 		}
 		if got, ok := a.Cause.Advice(); !ok || got != a {
@@ -31,11 +31,11 @@ func TestCausesAreExplained(t *testing.T) {
 	}
 	for _, c := range declaredCauses(t) {
 		if !seen[c] {
-			t.Errorf("%s is not explained", c)
+			t.Errorf("%s has no advice", c)
 		}
 	}
 	if _, ok := session.Cause("").Advice(); ok {
-		t.Error("no cause is explained")
+		t.Error("got advice for the empty cause")
 	}
 }
 
@@ -59,7 +59,7 @@ func declaredCauses(t *testing.T) (causes []session.Cause) {
 		return false
 	})
 	if len(causes) < 20 {
-		t.Fatalf("only %d causes were read", len(causes))
+		t.Fatalf("got %d causes, want at least 20", len(causes))
 	}
 	return causes
 }

@@ -16,7 +16,8 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// answering is an endpoint of another make: it answers each offer by a connection of its own.
+// answering starts a third-party endpoint that answers each offer with a new
+// PeerConnection.
 func answering(t *testing.T, links ...string) (url string, offers <-chan string) {
 	t.Helper()
 	got := make(chan string, 1)
@@ -41,7 +42,7 @@ func answering(t *testing.T, links ...string) (url string, offers <-chan string)
 			w.Header().Add("Link", l)
 		}
 		w.WriteHeader(http.StatusCreated)
-		_, _ = io.WriteString(w, answer.SDP) // the client tells of errors
+		_, _ = io.WriteString(w, answer.SDP) // the client reports any failure
 	}))
 	t.Cleanup(server.Close)
 	return server.URL, got
@@ -55,11 +56,11 @@ func connection(t *testing.T, config webrtc.Configuration) *webrtc.PeerConnectio
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = pc.Close() }) // twice is no error worth telling
+	t.Cleanup(func() { _ = pc.Close() }) // may be closed already
 	return pc
 }
 
-// receiver wants nothing but data, which needs no codec.
+// receiver returns a PeerConnection with only a data channel, which needs no codec.
 func receiver(t *testing.T, config webrtc.Configuration) *webrtc.PeerConnection {
 	t.Helper()
 	pc := connection(t, config)
@@ -92,12 +93,12 @@ func TestClientTakesServersOfLinks(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			url, offers := answering(t, links...)
 			pc := receiver(t, webrtc.Configuration{ICEServers: tt.have})
-			asks := tt.have != nil // its own servers, in vain and for long: not before the offer
+			asks := tt.have != nil // its own server never responds, so gather after the offer
 			if _, err := (&session.Client{URL: url, Trickle: asks}).Open(t.Context(), pc); err != nil {
 				t.Fatal(err)
 			}
 			if has := strings.Contains(<-offers, "a=candidate:"); has == asks {
-				t.Errorf("candidates in the offer: %v", has)
+				t.Errorf("got candidates in the offer = %v, want the opposite", has)
 			}
 			if got := pc.GetConfiguration().ICEServers; !reflect.DeepEqual(got, tt.want) {
 				t.Errorf("got  %+v\nwant %+v", got, tt.want)
@@ -106,9 +107,9 @@ func TestClientTakesServersOfLinks(t *testing.T) {
 	}
 }
 
-// Clients that gather after the answer ask its servers at once.
+// A client that gathers after the answer uses the answer's ICE servers immediately.
 func TestClientGathersAfterTheAnswer(t *testing.T) {
-	t.Parallel() // who asks a relay in vain takes eight seconds to close
+	t.Parallel() // closing takes eight seconds after an unanswered TURN request
 	for _, tt := range []struct {
 		name    string
 		trickle bool
@@ -136,7 +137,7 @@ func TestClientGathersAfterTheAnswer(t *testing.T) {
 				t.Fatal(err)
 			}
 			if _, _, err := server.ReadFrom(make([]byte, 1500)); err != nil {
-				t.Errorf("the server of the Link was not asked: %v", err)
+				t.Errorf("the server in the Link header got no request: %v", err)
 			}
 		})
 	}

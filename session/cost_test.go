@@ -22,16 +22,17 @@ func TestCostOfViewer(t *testing.T) {
 			r.join()
 			r.report()
 			r.shut()
-			*r = raw{} // only what the gateway keeps is to be counted
+			*r = raw{} // measure only the gateway's memory
 		}
 	}
 	add(10)
 	memory, goroutines := usage(), runtime.NumGoroutine()
 	add(viewers)
-	poll(t, "no goroutine more", func() bool { return runtime.NumGoroutine() <= goroutines })
-	// The first are silent by now on a slow machine: nobody is at the other end.
+	poll(t, "no additional goroutines", func() bool { return runtime.NumGoroutine() <= goroutines })
+	// On a slow machine the first viewers are silent by now, because their clients are
+	// gone.
 	if st := table.Stats().Sessions; st[session.RoleViewer]["live"]+st[session.RoleViewer]["silent"] != viewers+10 {
-		t.Fatalf("sessions %v", st)
+		t.Fatalf("got sessions %v, want all viewers connected", st)
 	}
 	each := (usage() - memory) / viewers
 	t.Logf("%d bytes each", each)
@@ -40,10 +41,10 @@ func TestCostOfViewer(t *testing.T) {
 	}
 }
 
-// usage is the memory in use.
+// usage returns the heap and stack memory in use.
 func usage() int64 {
 	runtime.GC()
-	runtime.GC() // what pools kept over the first
+	runtime.GC() // frees what sync.Pools kept through the first
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return int64(m.HeapAlloc + m.StackInuse)

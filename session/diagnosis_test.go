@@ -13,7 +13,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/transport"
 )
 
-// ailing is a transport that has whatever the test says.
+// ailing is a transport whose diagnosis the test controls.
 type ailing struct {
 	ending
 	cause *atomic.Value // a Cause
@@ -21,7 +21,8 @@ type ailing struct {
 
 func (a ailing) Diagnose(time.Time) transport.Cause { return transport.Cause(a.cause.Load().(Cause)) }
 
-// A cause comes and goes in what is shown, and is told to the log once.
+// A problem appears in and disappears from the session's status, and is logged only
+// once.
 func TestPresentCauses(t *testing.T) {
 	log := &lockedBuffer{}
 	table, err := NewTable(Config{Node: "n1", Media: netip.MustParseAddrPort("127.0.0.1:0")}, slog.New(slog.NewTextHandler(log, nil)))
@@ -33,7 +34,7 @@ func TestPresentCauses(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	var way, media atomic.Value // the sweeper may look, too
+	var way, media atomic.Value // the sweeper reads them too
 	way.Store(Cause(""))
 	media.Store(Cause(""))
 	s := table.newSession("", RolePublisher, Labels{Room: "demo"}, func(Cause) {})
@@ -53,7 +54,7 @@ func TestPresentCauses(t *testing.T) {
 			n += m
 		}
 		if n != troubled {
-			t.Errorf("%s: %d sessions are in trouble, want %d", what, n, troubled)
+			t.Errorf("%s: got %d troubled sessions, want %d", what, n, troubled)
 		}
 	}
 	media.Store(CauseNoRTP)
@@ -67,26 +68,26 @@ func TestPresentCauses(t *testing.T) {
 	shows("with media", "live", CauseNoKeyframe, 1)
 	for range 5 {
 		media.Store(Cause(""))
-		shows("well", "live", "", 0)
+		shows("recovered", "live", "", 0)
 		media.Store(CauseNoKeyframe)
-		shows("not well", "live", CauseNoKeyframe, 1)
+		shows("problem again", "live", CauseNoKeyframe, 1)
 	}
 	s.end(CauseDeleted)
 	<-s.done
 	shows("ended", "ended", CauseDeleted, 0)
 	if i, err := table.Status(s.ID()); err != nil || i.State != "ended" || i.Cause != CauseDeleted || i.ID != PublicID(s.ID()) || i.Labels.Room != "demo" {
-		t.Errorf("got %+v (%v) of a session that ended", i, err)
+		t.Errorf("got %+v (%v) for an ended session", i, err)
 	}
 	for line, want := range map[string]int{
 		"session in trouble": 3, "session recovered": 1, "cause=no-ice": 1, "cause=no-keyframe": 2, "session ended": 1,
 	} {
 		if got := strings.Count(log.String(), line); got != want {
-			t.Errorf("the log has %d times %q, want %d:\n%s", got, line, want, log)
+			t.Errorf("got %d occurrences of %q in the log, want %d:\n%s", got, line, want, log)
 		}
 	}
 }
 
-// A publisher who falls silent before many viewers does not fill the log.
+// A publisher that stops sending to many viewers does not flood the log.
 func TestNewsAreBounded(t *testing.T) {
 	var log bytes.Buffer
 	var cause atomic.Value
@@ -98,11 +99,11 @@ func TestNewsAreBounded(t *testing.T) {
 		s.poll(time.Now())
 	}
 	if got := strings.Count(log.String(), "session in trouble"); got < problemLogBurst || got > 2*problemLogBurst {
-		t.Errorf("%d sessions made %d lines, want about %d", 10*problemLogBurst, got, problemLogBurst)
+		t.Errorf("%d sessions: got %d log lines, want about %d", 10*problemLogBurst, got, problemLogBurst)
 	}
 }
 
-// lockedBuffer is a log that is read while it is written.
+// lockedBuffer is a log buffer that is safe for concurrent use.
 type lockedBuffer struct {
 	mu  sync.Mutex
 	buf bytes.Buffer

@@ -14,7 +14,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/transport"
 )
 
-// ending is a transport of which nothing matters but how it ends.
+// ending is a fake transport with hooks for Close and Restart.
 type ending struct {
 	closing func()
 	refuse  func() error
@@ -62,14 +62,14 @@ func deleted(t *testing.T, ctx context.Context, table *Table, s *Session) {
 	}
 }
 
-// Whoever has had the answer to a DELETE finds the publication free, also when
-// the session was ending already: by close_notify, say.
+// DELETE returns only after the session has released its resources, even if the session
+// was already ending, for example after close_notify.
 func TestDeleteIsVisibleAtOnce(t *testing.T) {
-	for _, before := range []string{"living", "ending"} {
+	for _, before := range []string{"active", "ending"} {
 		t.Run(before, func(t *testing.T) {
 			released := make(chan struct{})
 			table, s := openEnding(t, ending{closing: func() { <-released }})
-			table.deleteTimeout = time.Hour // no help
+			table.deleteTimeout = time.Hour // so that the timeout cannot end the wait
 			if before == "ending" {
 				s.end(CausePeerClosed)
 			}
@@ -83,13 +83,14 @@ func TestDeleteIsVisibleAtOnce(t *testing.T) {
 			select {
 			case <-s.Done():
 			default:
-				t.Error("answered before all was over")
+				t.Error("DELETE returned before the session had finished")
 			}
 		})
 	}
 }
 
-// A session that is slow to end, or a client that has gone, does not hold DELETE.
+// DELETE returns despite a session that is slow to end, at its timeout or when the
+// request is cancelled.
 func TestDeleteIsBounded(t *testing.T) {
 	released := make(chan struct{})
 	table, s := openEnding(t, ending{closing: func() { <-released }})
@@ -102,8 +103,8 @@ func TestDeleteIsBounded(t *testing.T) {
 	deleted(t, ctx, table, s)
 }
 
-// A restart that fails because the session ended meanwhile finds no session; it
-// is not an error of ours.
+// A restart that fails because the session has just ended returns ErrNotFound rather
+// than an internal error.
 func TestRestartMeetsEnd(t *testing.T) {
 	var s *Session
 	failure := errors.New("closed below")

@@ -12,11 +12,11 @@ import (
 	"time"
 )
 
-// listener keeps what a table tells.
+// listener records the events of a table.
 type listener struct {
 	mu   sync.Mutex
 	all  []Event
-	hook func(Event) // is called with each; nil: nobody
+	hook func(Event) // called for each event; may be nil
 }
 
 func (l *listener) hear(e Event) {
@@ -28,7 +28,7 @@ func (l *listener) hear(e Event) {
 	l.all = append(l.all, e)
 }
 
-// of is what was told of a session.
+// of returns a summary of each event of s.
 func (l *listener) of(s *Session) (told []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -55,12 +55,12 @@ func listened(t *testing.T, l *listener) *Table {
 	return table
 }
 
-// What happens to a session is told in order: that it is there, each new state
-// and cause, and once that it has ended.
+// A session's events are in order: Joined, one Changed for each new state or cause, and
+// one Left.
 func TestEventsOfASession(t *testing.T) {
 	l := &listener{}
 	table := listened(t, l)
-	var way, media atomic.Value // the sweeper may look, too
+	var way, media atomic.Value // the sweeper reads them too
 	way.Store(Cause(""))
 	media.Store(Cause(""))
 	labels := Labels{Room: "demo", Publication: "main", Identity: "ann", Name: "Ann"}
@@ -78,7 +78,7 @@ func TestEventsOfASession(t *testing.T) {
 	media.Store(CauseNoRTP)
 	look(time.Minute)
 	media.Store(Cause(""))
-	look(changeInterval / 2) // too soon after the last
+	look(changeInterval / 2) // too soon after the last change
 	media.Store(CauseNoKeyframe)
 	look(changeInterval)
 	s.Close(CauseKicked)
@@ -96,8 +96,8 @@ func TestEventsOfASession(t *testing.T) {
 	}
 }
 
-// A session that ends while it is told that it is there has left after that,
-// and nothing is told of one that never was there.
+// Left follows Joined even if the session ends during the Joined callback. A session
+// that was never added has no events.
 func TestEventsAreInOrder(t *testing.T) {
 	l := &listener{}
 	table := listened(t, l)
@@ -107,7 +107,7 @@ func TestEventsAreInOrder(t *testing.T) {
 		if e.Type == Joined {
 			s.Close(CausePeerClosed)
 			close(ended)
-			s.t.mu.Lock() // no lock of the table is held
+			s.t.mu.Lock() // the callback runs without the table's lock
 			defer s.t.mu.Unlock()
 		}
 	}
@@ -126,14 +126,14 @@ func TestEventsAreInOrder(t *testing.T) {
 	failed := table.newSession("", RoleViewer, Labels{}, func(Cause) {})
 	failed.end(CauseDTLSFailed)
 	if err := table.add(failed, ailing{cause: &well}, nil); !errors.Is(err, ErrNotFound) {
-		t.Fatalf("got %v", err)
+		t.Fatalf("got %v, want ErrNotFound", err)
 	}
 	if got := l.of(failed); got != nil {
-		t.Errorf("told %q of a session that never was", got)
+		t.Errorf("got events %q for a session that was never added", got)
 	}
 }
 
-// A crowd in trouble is told of some at a time, and of all in the end.
+// Changed events of many sessions are rate limited, but all are delivered eventually.
 func TestEventsAreBounded(t *testing.T) {
 	l := &listener{}
 	table := listened(t, l)
@@ -160,9 +160,9 @@ func TestEventsAreBounded(t *testing.T) {
 	}
 	now := time.Now().Add(time.Hour)
 	if got := changed(now); got != changeBurst {
-		t.Errorf("told of %d at once, want %d", got, changeBurst)
+		t.Errorf("got %d events in the first sweep, want %d", got, changeBurst)
 	}
 	if got := changed(now.Add(changeInterval)); got != len(all) {
-		t.Errorf("told of %d in the end, want %d", got, len(all))
+		t.Errorf("got %d events in total, want %d", got, len(all))
 	}
 }

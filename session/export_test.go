@@ -13,11 +13,11 @@ import (
 	"github.com/sluicemedia/sluice/internal/transport"
 )
 
-// MaxRepeats is how often a viewer gets our last flight again.
+// MaxRepeats is the limit on retransmissions of the last flight to a viewer.
 const MaxRepeats = transport.MaxRepeats
 
-// Limits changes limits that take too long, or too many sessions, to reach in a
-// test. Zero leaves one as it is. To be called before anything is opened.
+// Limits sets the number of concurrent handshakes, their eviction age and the age of a
+// stale publisher. Zero keeps a value. Call it before opening a session.
 func (t *Table) Limits(joins int, stuck, stray time.Duration) {
 	transport.SetHandshakeLimits(t.viewerGroup, joins, stuck)
 	if stray > 0 {
@@ -25,8 +25,8 @@ func (t *Table) Limits(joins int, stuck, stray time.Duration) {
 	}
 }
 
-// Admission changes how long offers wait for their turn, and how many sessions
-// of a role may be unconnected; zero leaves one as it is.
+// Admission sets how long offers wait for a slot and how many sessions of a role may be
+// unconnected. Zero keeps a value.
 func (t *Table) Admission(wait time.Duration, unconnected int64) {
 	if wait > 0 {
 		t.admission.wait = wait
@@ -36,19 +36,19 @@ func (t *Table) Admission(wait time.Duration, unconnected int64) {
 	}
 }
 
-// Turn changes how long a turn is believed to take.
+// Turn sets the estimated time to answer one offer.
 func (t *Table) Turn(d time.Duration) { t.admission.meanTime.Store(int64(d)) }
 
-// HandshakeLimit changes how long a viewer's handshake may take.
+// HandshakeLimit sets how long a viewer's handshake may take.
 func (t *Table) HandshakeLimit(d time.Duration) { t.viewerGroup.HandshakeTimeout = d }
 
-// ProposalLimit changes how long offers of the gateway's are good.
+// ProposalLimit sets how long the gateway's own offers are valid.
 func (t *Table) ProposalLimit(d time.Duration) { t.proposalTimeout = d }
 
 // Unconnected counts the viewers that have not connected yet.
 func (t *Table) Unconnected() int64 { return t.admission.viewers.unconnected.Load() }
 
-// Sizes tells how much the table and its socket remember of sessions.
+// Sizes returns the sizes of the table and of its mux's maps.
 func (t *Table) Sizes() (sessions, ufrags, addresses, pending int) {
 	ufrags, addresses, pending = t.mux.Sizes()
 	return len(t.List()), ufrags, addresses, pending
@@ -74,10 +74,10 @@ func (s *Session) Repeats() int { return s.viewerState().Repeats }
 // Addresses returns the number of a viewer's source addresses.
 func (s *Session) Addresses() int { return s.viewerState().Addresses }
 
-// KeepAlive is what the sweeper would do for a viewer at an instant.
+// KeepAlive runs a viewer's keepalive check as if it were now.
 func (s *Session) KeepAlive(now time.Time) { s.transport.(*transport.Viewer).KeepAlive(now) }
 
-// Sweep turns the wheel once.
+// Sweep sweeps every slot of the wheel once.
 func (t *Table) Sweep(now time.Time) {
 	for range t.wheel.slots {
 		t.sweepSlot(now)
@@ -99,7 +99,7 @@ func (s *Session) ChecksRefused() bool {
 	return cause == transport.CauseICERefused
 }
 
-// Slots is how many slots the wheel has.
+// Slots returns the number of slots in the wheel.
 func (t *Table) Slots() int { return len(t.wheel.slots) }
 
 // PretendConnected makes the sweeper treat a viewer as connected.
@@ -108,26 +108,26 @@ func (s *Session) PretendConnected() {
 	s.markLive("")
 }
 
-// MaxStrangers is how many ICE-TCP connections may belong to no session.
+// MaxStrangers is the limit on ICE-TCP connections that belong to no session.
 const MaxStrangers = mux.MaxUnbound
 
-// MaxAddresses is how many addresses, connections among them, a session may have.
+// MaxAddresses is the limit on a session's addresses, including TCP connections.
 const MaxAddresses = mux.MaxAddresses
 
-// SetStrangerLimit changes how long such a connection may stay.
+// SetStrangerLimit sets how long an ICE-TCP connection may belong to no session.
 func (t *Table) SetStrangerLimit(d time.Duration) { t.tcp.UnboundTimeout = d }
 
 // TCPConns returns the number of ICE-TCP connections.
 func (t *Table) TCPConns() int { return t.tcp.Len() }
 
-// PatchAlone sends fragments to the session URL of a session that has no
-// transport and does nothing with them.
+// PatchAlone returns a function that sends a PATCH to a fake session without a
+// transport.
 func PatchAlone(o *Offer) func(body string) (*httptest.ResponseRecorder, error) {
 	return patchAlone(o, inert{newPatchHandler(o.internal()).offered})
 }
 
-// PatchSlowly is PatchAlone with restarts that take their time. Overlaps counts
-// the requests that were looked at while a restart was under way.
+// PatchSlowly is like PatchAlone but makes restarts slow. The overlaps function counts
+// the requests that were evaluated during a restart.
 func PatchSlowly(o *Offer) (patch func(body string) (*httptest.ResponseRecorder, error), overlaps func() int64) {
 	s := &slow{inert: inert{newPatchHandler(o.internal()).offered}}
 	return patchAlone(o, s), s.overlaps.Load
@@ -147,7 +147,7 @@ func (s *slow) Restart(*Fragment) ([]byte, string, error) {
 	s.restarting.Add(1)
 	defer s.restarting.Add(-1)
 	for range 1000 {
-		runtime.Gosched() // lets the others in, if anything does
+		runtime.Gosched() // let other requests run if they can
 	}
 	return nil, s.inert.ETag(), nil
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// otherFingerprint makes the offer promise another certificate.
+// otherFingerprint replaces the offer's fingerprint with a wrong one.
 func otherFingerprint(sdp string) string {
 	have := attribute(sdp, "fingerprint")
 	hash, value, _ := strings.Cut(have, " ")
@@ -26,8 +26,8 @@ func otherFingerprint(sdp string) string {
 	return strings.ReplaceAll(sdp, have, hash+" "+other)
 }
 
-// A certificate that is not the one of the offer is refused within the
-// handshake, so that the viewer sees an alert and no keys exist.
+// A certificate that does not match the offer is refused during the handshake, so the
+// viewer gets an alert and no keys are derived.
 func TestWrongFingerprint(t *testing.T) {
 	t.Parallel()
 	for name, offer := range map[string]func(string) string{
@@ -38,9 +38,9 @@ func TestWrongFingerprint(t *testing.T) {
 			t.Parallel()
 			w := view(t, newTable(t, nil), viewerOptions{offer: offer})
 			w.ended(session.CauseFingerprint)
-			w.transport(webrtc.DTLSTransportStateFailed) // by our alert: its own limit is 30 s
+			w.transport(webrtc.DTLSTransportStateFailed) // caused by the alert; pion's own timeout is 30 s
 			if i := w.session.Info(); i.Profile != "" {
-				t.Errorf("keys were made: %+v", i)
+				t.Errorf("got %+v, want no SRTP profile", i)
 			}
 			if len(w.connected) != 0 {
 				t.Error("Connected was called")
@@ -59,8 +59,8 @@ func TestSeveralFingerprints(t *testing.T) {
 	w.up()
 }
 
-// Who shows no certificate at all gets no keys: the DTLS stack goes on waiting
-// for the proof that belongs to one.
+// A client without a certificate gets no keys. The DTLS stack keeps waiting for
+// CertificateVerify until the timeout.
 func TestNoCertificate(t *testing.T) {
 	t.Parallel()
 	r := openRaw(t, newTable(t, func(c *session.Config) { c.ConnectTimeout = 3 * time.Second }))
@@ -73,7 +73,7 @@ func TestNoCertificate(t *testing.T) {
 		t.Error("a handshake without a certificate passed")
 	}
 	if i := r.session.Info(); i.Profile != "" || len(r.connected) != 0 {
-		t.Errorf("keys were made: %+v", i)
+		t.Errorf("got %+v, want no SRTP profile", i)
 	}
 }
 
@@ -85,7 +85,7 @@ func TestForeignCertificate(t *testing.T) {
 	}
 	r := openRaw(t, newTable(t, nil))
 	r.check(checkOption{nominate: true})
-	// In DTLS 1.2 the client may be done before the server has judged it.
+	// In DTLS 1.2 the client may finish before the server has verified its certificate.
 	_ = r.shake(other)
 	r.ended(session.CauseFingerprint)
 }
@@ -100,9 +100,9 @@ func TestClientHelloWithoutCheck(t *testing.T) {
 	go func() { shaken <- other.shake(other.cert) }()
 	poll(t, "repeated ClientHello", func() bool { return table.Stats().Drops["unknown_address"] >= 2 })
 	if n := table.Stats().Handshakes.Started; n != 0 {
-		t.Errorf("%d handshakes started", n)
+		t.Errorf("got %d handshakes started, want 0", n)
 	}
-	v := r.join() // nobody else is disturbed
+	v := r.join() // other sessions are unaffected
 	if v == nil {
 		t.Fatal("no viewer")
 	}
@@ -112,11 +112,12 @@ func TestClientHelloWithoutCheck(t *testing.T) {
 	}
 }
 
-// relay stands between a viewer and the table, may lose datagrams and counts.
+// relay forwards datagrams between a viewer and the table, and drops those that lose
+// selects.
 type relay struct {
-	front, back *net.UDPConn // to the viewer, to the table
+	front, back *net.UDPConn // front faces the viewer and back the table
 	lose        func(fromViewer bool, b []byte) bool
-	mu          sync.Mutex // guards what follows, and lose while it runs
+	mu          sync.Mutex // guards viewer, and is held while lose runs
 	viewer      netip.AddrPort
 }
 
@@ -172,7 +173,7 @@ func newRelay(t *testing.T, to netip.AddrPort, lose func(fromViewer bool, b []by
 	return r
 }
 
-// through rewrites an answer so that the viewer talks to the relay.
+// through returns a function that rewrites an answer to point at the relay.
 func (r *relay) through(table *session.Table) func(string) string {
 	from := table.MediaAddr()
 	to := r.front.LocalAddr().(*net.UDPAddr).AddrPort()
@@ -186,8 +187,8 @@ func port(a netip.AddrPort) string {
 	return p
 }
 
-// The gateway's last flight gets lost: the viewer repeats its own, and gets the
-// same bytes again from a gateway that has long dropped the connection.
+// If the gateway's last flight is lost, the viewer repeats its own. The gateway then
+// resends the same bytes, although it has dropped the connection.
 func TestLastFlightLost(t *testing.T) {
 	t.Parallel()
 	table := newTable(t, nil)
@@ -206,16 +207,17 @@ func TestLastFlightLost(t *testing.T) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(flights) < 3 {
-		t.Fatalf("%d flights, want 3 or more", len(flights))
+		t.Fatalf("got %d flights, want 3 or more", len(flights))
 	}
 	for _, f := range flights {
 		if !bytes.Equal(f, flights[0]) {
-			t.Errorf("sent %x, then %x", flights[0], f)
+			t.Errorf("got different flights %x and %x, want identical ones", flights[0], f)
 		}
 	}
 }
 
-// The last flight is repeated only so often, and to nobody who has shown to have it.
+// The last flight is resent at most MaxRepeats times, and not once the viewer has
+// proven that it has the keys.
 func TestLastFlightIsBounded(t *testing.T) {
 	t.Parallel()
 	table := newTable(t, nil)
@@ -245,14 +247,14 @@ func TestLastFlightIsBounded(t *testing.T) {
 	}
 }
 
-// A connection is dropped as soon as there are keys, in either role.
+// The DTLS connection is dropped as soon as the keys exist, in either role.
 func TestConnectionIsDropped(t *testing.T) {
 	t.Parallel()
 	table := newTable(t, nil)
 	silent := openRaw(t, table)
 	silent.join()
 	poll(t, "dropped as server", func() bool { return silent.session.Phase() == "dropped" })
-	silent.report() // and it hears what comes
+	silent.report() // SRTCP still works
 
 	w := view(t, table, viewerOptions{offer: passive})
 	w.up()

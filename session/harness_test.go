@@ -20,12 +20,12 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// patience bounds every wait of these tests; none of them gets near it.
+// patience limits every wait in these tests. A passing test never gets near it.
 const patience = testwait.HangGuard
 
 var vp8 = webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypeVP8, ClockRate: 90000}
 
-// newTable opens a table on loopback and closes it with the test.
+// newTable opens a table on loopback and closes it when the test ends.
 func newTable(t *testing.T, change func(*session.Config)) *session.Table {
 	t.Helper()
 	cfg := session.Config{Node: "n1", Media: netip.MustParseAddrPort("127.0.0.1:0")}
@@ -44,7 +44,7 @@ func newTable(t *testing.T, change func(*session.Config)) *session.Table {
 	return table
 }
 
-// viewing is a viewer made of a pion PeerConnection, and its session.
+// viewing is a viewer built on a pion PeerConnection, with its session.
 type viewing struct {
 	t       *testing.T
 	pc      *webrtc.PeerConnection
@@ -58,13 +58,13 @@ type viewing struct {
 	source    *source
 }
 
-// viewerOptions say how a viewer differs from the ordinary.
+// viewerOptions customizes a test viewer.
 type viewerOptions struct {
 	profiles  []dtls.SRTPProtectionProfile
 	offer     func(sdp string) string // changes the offer that the table sees
 	answer    func(sdp string) string // changes the answer that the viewer sees
 	connected func()                  // runs inside the callback
-	tcp       bool                    // reaches the node by ICE-TCP only
+	tcp       bool                    // use only ICE-TCP
 }
 
 // view opens a session for a new PeerConnection and lets it connect.
@@ -128,7 +128,7 @@ func view(t *testing.T, table *session.Table, o viewerOptions) *viewing {
 	return w
 }
 
-// newPeer makes a PeerConnection that wants audio and video.
+// newPeer returns a PeerConnection that receives audio and video.
 func newPeer(t *testing.T, o viewerOptions) *webrtc.PeerConnection {
 	t.Helper()
 	var media webrtc.MediaEngine
@@ -160,7 +160,7 @@ func newPeer(t *testing.T, o viewerOptions) *webrtc.PeerConnection {
 	return pc
 }
 
-// source is a video track without a past.
+// source is a video source without a packet history.
 type source struct {
 	seq   uint64
 	asked atomic.Int64 // keyframe requests
@@ -203,7 +203,7 @@ func (w *viewing) up() *egress.Viewer {
 	case v := <-w.connected:
 		return v
 	case c := <-w.closed:
-		w.t.Fatalf("ended: %s", c)
+		w.t.Fatalf("session ended with %s before connecting", c)
 	case <-time.After(patience):
 		w.t.Fatalf("not connected: %+v, %+v", w.session.Info(), w.table.Stats())
 	}
@@ -216,21 +216,21 @@ func (w *viewing) ended(want session.Cause) {
 	select {
 	case c := <-w.closed:
 		if c != want {
-			w.t.Errorf("ended by %q, want %q", c, want)
+			w.t.Errorf("got cause %q, want %q", c, want)
 		}
 	case <-time.After(patience):
-		w.t.Fatalf("not ended: %+v", w.session.Info())
+		w.t.Fatalf("the session did not end: %+v", w.session.Info())
 	}
 	<-w.session.Done()
 	if _, err := w.table.Find(w.session.ID()); err == nil {
 		w.t.Error("an ended session is still found")
 	}
 	if !w.table.Ended(w.session.ID()) {
-		w.t.Error("the end is not remembered")
+		w.t.Error("got Ended false, want true")
 	}
 }
 
-// plays sends frames until the viewer has one of them.
+// plays sends frames until the viewer receives one.
 func (w *viewing) plays(v *egress.Viewer, payload string) {
 	w.t.Helper()
 	limit := time.After(patience)
@@ -250,20 +250,20 @@ func (w *viewing) plays(v *egress.Viewer, payload string) {
 	}
 }
 
-// poll waits until ok says so.
+// poll waits until ok returns true.
 func poll(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	limit := time.Now().Add(patience)
 	for !ok() {
 		if time.Now().After(limit) {
-			t.Fatalf("not within %v: %s", patience, what)
+			t.Fatalf("timeout after %v waiting for: %s", patience, what)
 		}
 		time.Sleep(2 * time.Millisecond)
 	}
 }
 
-// transport waits for a state of the viewer's DTLS transport. Failed may have
-// become closed by the time anybody looks.
+// transport waits for a state of the viewer's DTLS transport. It accepts closed for
+// failed, because the state may advance between polls.
 func (w *viewing) transport(want webrtc.DTLSTransportState) {
 	w.t.Helper()
 	poll(w.t, "DTLS transport "+want.String(), func() bool {

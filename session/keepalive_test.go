@@ -7,13 +7,13 @@ import (
 	"github.com/pion/stun/v4"
 )
 
-// A viewer that waits for a publisher is kept alive (RFC 8445 section 11), once
-// for each interval, and an answered check counts as something sent.
+// A viewer without a publisher gets one keepalive per interval (RFC 8445 section 11). A
+// check response also resets the interval.
 func TestWaitingViewerIsKeptAlive(t *testing.T) {
 	r := openRaw(t, newTable(t, nil))
 	r.join()
 	now := time.Now()
-	r.session.KeepAlive(now) // the check of join was answered just now
+	r.session.KeepAlive(now) // join's check has just been answered
 	r.session.KeepAlive(now.Add(11 * time.Second))
 	r.session.KeepAlive(now.Add(12 * time.Second)) // just sent
 	select {
@@ -24,7 +24,7 @@ func TestWaitingViewerIsKeptAlive(t *testing.T) {
 	case <-time.After(patience):
 		t.Fatal("nothing was sent")
 	}
-	if m := r.check(checkOption{}); m.Type != stun.BindingSuccess { // the next is the response, not a second indication
+	if m := r.check(checkOption{}); m.Type != stun.BindingSuccess { // the next message must be the response, not a second indication
 		t.Errorf("got %v, want a response", m.Type)
 	}
 }

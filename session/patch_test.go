@@ -18,7 +18,7 @@ const restartBody = "a=ice-ufrag:ysXw\r\na=ice-pwd:vw5LmwG4y/e6dPP/zAP9Gp5k\r\n"
 
 var trickleBody = fragmentICE + "m=audio 9 RTP/AVP 0\r\na=mid:0\r\na=candidate:" + goodLine + "\r\n"
 
-// resource is a viewer's session of a table, as HTTP sees it.
+// resource is a viewer's session with helpers for HTTP requests to its URL.
 type resource struct {
 	t     *testing.T
 	table *session.Table
@@ -35,7 +35,7 @@ func newResource(t *testing.T) *resource {
 	return &resource{t, table, s}
 }
 
-// patch sends a fragment; an If-Match of "" is none.
+// patch sends a fragment. An empty match omits If-Match.
 func (r *resource) patch(match, body string) (*http.Response, error) {
 	r.t.Helper()
 	return r.send(r.ID(), "application/trickle-ice-sdpfrag", match, body)
@@ -52,8 +52,7 @@ func (r *resource) send(id, mediaType, match, body string) (*http.Response, erro
 	return w.Result(), err
 }
 
-// TestLenientPatch: without If-Match the present credentials stand in for it,
-// where the operator allows it, and nothing else does.
+// With LenientPatch, the current credentials, and nothing else, can replace If-Match.
 func TestLenientPatch(t *testing.T) {
 	for _, lenient := range []bool{false, true} {
 		table := newTable(t, func(c *session.Config) { c.LenientPatch = lenient })
@@ -66,11 +65,11 @@ func TestLenientPatch(t *testing.T) {
 			match, body string
 			forgiven    bool
 		}{
-			"trickle":                {"", trickleBody, true},
-			"without credentials":    {"", "m=audio 9 RTP/AVP 0\r\na=mid:0\r\na=candidate:" + goodLine + "\r\n", false},
-			"restart":                {"", restartBody, false},
-			"garbage":                {"", "hello", false},
-			"a tag that is not ours": {`"nope"`, trickleBody, false},
+			"trickle":             {"", trickleBody, true},
+			"without credentials": {"", "m=audio 9 RTP/AVP 0\r\na=mid:0\r\na=candidate:" + goodLine + "\r\n", false},
+			"restart":             {"", restartBody, false},
+			"garbage":             {"", "hello", false},
+			"wrong tag":           {`"nope"`, trickleBody, false},
 		} {
 			want := session.ErrPreconditionRequired
 			if tc.match != "" {
@@ -121,7 +120,7 @@ func TestPatchTrickle(t *testing.T) {
 		"tag": before, "any": "*", "any in quotes": `"*"`, "list": `"a", ` + before, "list of three": `W/"x",` + before + `,"z"`,
 	} {
 		t.Run(name, func(t *testing.T) {
-			for range 2 { // the same once more is harmless
+			for range 2 { // repeating a trickle is harmless
 				w, err := r.patch(match, trickleBody)
 				if err != nil || w.StatusCode != http.StatusNoContent || w.Header.Get("ETag") != "" {
 					t.Errorf("got %d with the tag %q, %v", w.StatusCode, w.Header.Get("ETag"), err)
@@ -144,7 +143,7 @@ func TestPatchTrickle(t *testing.T) {
 	}
 }
 
-// TestPatchOrder combines faults: the first in the order of the checks counts.
+// TestPatchOrder sends requests with several faults and checks which error is returned.
 func TestPatchOrder(t *testing.T) {
 	r := newResource(t)
 	before := r.ETag()
@@ -152,7 +151,7 @@ func TestPatchOrder(t *testing.T) {
 	large := strings.Repeat("x", 64<<10+1)
 	cases := []struct {
 		name, id, mediaType, match, body string
-		want                             error // nil: an *OfferError
+		want                             error // nil means an *OfferError
 	}{
 		{"unknown", "n1.nonsense", "text/plain", "", large, session.ErrNotFound},
 		{"media type", r.ID(), "text/plain", "", large, session.ErrMediaType},
@@ -210,29 +209,29 @@ func TestPatchRestart(t *testing.T) {
 	if _, err := r.patch(first, restartBody); !errors.Is(err, session.ErrPrecondition) {
 		t.Errorf("the old tag: got %v", err)
 	}
-	// The reply was lost: the same again.
+	// A retry after a lost response gets the same response.
 	if again, tag := restart("*", restartBody); again != body || tag != second {
 		t.Errorf("repeated: got %q %s", again, tag)
 	}
-	// Whoever has the tag had the reply: a trickle.
+	// A client with the new tag has seen the response, so this is a trickle.
 	if w, err := r.patch(second, restartBody); err != nil || w.StatusCode != http.StatusNoContent {
 		t.Errorf("trickle after the restart: got %d %v", w.StatusCode, err)
 	}
-	// A straggler of the ICE session that is over must not bring it back.
+	// A late request from the previous ICE session must not restore it.
 	if _, err := r.patch("*", trickleBody); !errors.Is(err, session.ErrPrecondition) || r.ETag() != second {
-		t.Errorf("straggler: got %v", err)
+		t.Errorf("late request: got %v, want ErrPrecondition", err)
 	}
 	other, third := restart("*", strings.NewReplacer("ysXw", "zzzz", "vw5L", "zzzz").Replace(restartBody))
 	if other == body || third == second {
 		t.Error("the second restart changed nothing")
 	}
 	if _, err := r.patch("*", restartBody); !errors.Is(err, session.ErrPrecondition) {
-		t.Errorf("straggler of the first restart: got %v", err)
+		t.Errorf("late request from the first restart: got %v, want ErrPrecondition", err)
 	}
 }
 
-// TestPatchOverlap: of restarts that race with one tag one wins, and its tag is
-// the session's.
+// Of several concurrent restarts with the same tag, exactly one succeeds and sets the
+// session's tag.
 func TestPatchOverlap(t *testing.T) {
 	r := newResource(t)
 	tag := r.ETag()
@@ -252,11 +251,11 @@ func TestPatchOverlap(t *testing.T) {
 	}
 	wg.Wait()
 	if len(won) != 1 || <-won != r.ETag() {
-		t.Errorf("%d restarts passed", len(won))
+		t.Errorf("got %d successful restarts, want 1 with the current tag", len(won))
 	}
 }
 
-// TestPatchOneAtATime: nobody checks a tag while a restart is changing it.
+// No request checks the tag while a restart is changing it.
 func TestPatchOneAtATime(t *testing.T) {
 	patch, overlaps := session.PatchSlowly(parseOffer(t, string(testdata(t, "fixtures/o_whep.sdp"))))
 	var wg sync.WaitGroup
@@ -269,12 +268,12 @@ func TestPatchOneAtATime(t *testing.T) {
 	}
 	wg.Wait()
 	if n := overlaps(); n != 0 {
-		t.Errorf("%d requests overlapped with a restart", n)
+		t.Errorf("got %d requests during a restart, want 0", n)
 	}
 }
 
-// TestPatchRate runs in a bubble, where no time passes: a browser's burst gets
-// through, a flood does not, and the session is as it was.
+// TestPatchRate checks, with the clock stopped, that a browser's burst is accepted and
+// a flood is limited.
 func TestPatchRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		patch := session.PatchAlone(parseOffer(t, string(testdata(t, "fixtures/o_whep.sdp"))))
@@ -285,14 +284,14 @@ func TestPatchRate(t *testing.T) {
 			case err == nil:
 			case errors.Is(err, session.ErrRateLimited) && w.Header().Get("Retry-After") == "1":
 				if limited++; i < 50 {
-					t.Fatalf("refused number %d", i)
+					t.Fatalf("request %d was refused, want the first 50 accepted", i)
 				}
 			default:
 				t.Fatal(err)
 			}
 		}
 		if limited < 50 || limited > 150 {
-			t.Errorf("%d of 200 refused", limited)
+			t.Errorf("got %d of 200 refused, want 50 to 150", limited)
 		}
 	})
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// wire is a peer that is reached by a socket of its own, as one behind a relay is.
+// wire sends to a peer through a separate socket, as a relay does.
 type wire struct {
 	conn *net.UDPConn
 	to   netip.AddrPort
@@ -27,8 +27,7 @@ func (w *wire) WriteDatagram(b []byte) bool {
 	return err == nil
 }
 
-// A viewer and a publisher come by paths alone: the media socket sees nothing of
-// them.
+// A viewer can connect and play over a Path, without using the media socket.
 func TestPath(t *testing.T) {
 	t.Parallel()
 	table := newTable(t, nil)
@@ -58,7 +57,7 @@ func TestPath(t *testing.T) {
 		}
 		for _, p := range paths {
 			p.Close()
-			p.Close() // twice does no harm
+			p.Close() // closing twice is harmless
 		}
 	}()
 	port := relay.LocalAddr().(*net.UDPAddr).AddrPort().Port()
@@ -67,16 +66,17 @@ func TestPath(t *testing.T) {
 	v := w.up()
 	w.plays(v, "relayed")
 	if got := w.session.Info().Transport; got != session.TransportRelay {
-		t.Errorf("transport %q", got)
+		t.Errorf("got transport %q, want relay", got)
 	}
 	w.session.Close(session.CauseDeleted)
 	w.ended(session.CauseDeleted)
 	if ended.Load() == 0 {
-		t.Error("the path was not told of the end")
+		t.Error("the path's Ended callback was not called")
 	}
 }
 
-// A STUN server on the media port gets what is no check, and nothing of sessions.
+// A STUN server on the media port receives STUN and ChannelData, but no checks or
+// session traffic.
 func TestSTUNConn(t *testing.T) {
 	t.Parallel()
 	table := newTable(t, nil)
@@ -93,7 +93,7 @@ func TestSTUNConn(t *testing.T) {
 		stun.MustBuild(stun.TransactionID, stun.NewType(stun.MethodAllocate, stun.ClassRequest)).Raw,
 		{0x40, 0x00, 0x00, 0x02, 0xab, 0xcd, 0, 0}, // ChannelData
 	} {
-		for _, noise := range [][]byte{bindingFor(t, "nobody:there"), {0x80, 96, 0, 1}, {22, 254, 253}, {200}} {
+		for _, noise := range [][]byte{bindingFor(t, "unknown:peer"), {0x80, 96, 0, 1}, {22, 254, 253}, {200}} {
 			if _, err := client.Write(noise); err != nil {
 				t.Fatal(err)
 			}
@@ -113,12 +113,12 @@ func TestSTUNConn(t *testing.T) {
 			t.Fatal(err)
 		}
 		if n, err := client.Read(got); err != nil || string(got[:n]) != "answer" {
-			t.Fatalf("answered by %q, %v", got[:n], err)
+			t.Fatalf("got %q, %v, want the server's response", got[:n], err)
 		}
 	}
 }
 
-// redirect names another port in the candidates of an answer.
+// redirect replaces the port in the candidates of an answer.
 func redirect(answer string, from, to uint16) string {
 	return strings.ReplaceAll(answer, fmt.Sprintf(" %d typ host", from), fmt.Sprintf(" %d typ host", to))
 }

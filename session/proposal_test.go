@@ -12,7 +12,7 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// answerToAll is the answer of a browser to an offer of all that is carried.
+// answerToAll is a browser's answer to an offer of all supported codecs.
 const answerToAll = `v=0
 o=- 4611731400430051336 2 IN IP4 127.0.0.1
 s=-
@@ -70,10 +70,10 @@ func TestUnansweredProposalEnds(t *testing.T) {
 	select {
 	case c := <-cause:
 		if c != session.CauseUnanswered {
-			t.Errorf("it ended by %s", c)
+			t.Errorf("got cause %s, want offer-unanswered", c)
 		}
 	case <-time.After(testwait.HangGuard):
-		t.Fatal("it goes on")
+		t.Fatal("the session did not end")
 	}
 	<-s.Done()
 	if sessions, ufrags, addresses, _ := table.Sizes(); sessions+ufrags+addresses != 0 || table.Unconnected() != 0 {
@@ -81,11 +81,11 @@ func TestUnansweredProposalEnds(t *testing.T) {
 	}
 	r := &resource{t, table, s}
 	if _, err := r.send(s.ID(), "application/sdp", "", answerToAll); !errors.Is(err, session.ErrNotFound) {
-		t.Errorf("an answer too late: got %v", err)
+		t.Errorf("late answer: got %v, want ErrNotFound", err)
 	}
 }
 
-// TestAnswerAtTheLimit: the clock counts, not when somebody looks at it.
+// An answer after the deadline is refused even if the sweeper has not run yet.
 func TestAnswerAtTheLimit(t *testing.T) {
 	table := newTable(t, nil)
 	table.ProposalLimit(time.Nanosecond)
@@ -100,8 +100,8 @@ func TestAnswerAtTheLimit(t *testing.T) {
 	<-ended
 }
 
-// TestAnsweredOnce: of two answers at a time one counts, and a connected table
-// holds one viewer.
+// Of several concurrent answers exactly one is accepted, and only one viewer is
+// created.
 func TestAnsweredOnce(t *testing.T) {
 	table := newTable(t, nil)
 	s, err := table.ProposeViewer(session.ViewerSetup{
@@ -128,9 +128,9 @@ func TestAnsweredOnce(t *testing.T) {
 		<-done
 	}
 	if _, ufrags, _, _ := table.Sizes(); taken.Load() != 1 || refused.Load() != 7 || ufrags != 1 {
-		t.Errorf("%d were taken and %d refused, %d ufrags are known", taken.Load(), refused.Load(), ufrags)
+		t.Errorf("got %d accepted, %d refused and %d ufrags, want 1, 7 and 1", taken.Load(), refused.Load(), ufrags)
 	}
-	// From here on it is a session like any other.
+	// From now on it behaves like any other session.
 	if _, err := r.patch("*", "a=ice-ufrag:abcd\r\na=ice-pwd:r8xPZ0sQe3oZbO3mYx7mKc1X\r\n"); err != nil {
 		t.Errorf("restart: %v", err)
 	}

@@ -17,8 +17,8 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// A publisher connects in both DTLS roles, whatever SRTP profile it knows, and
-// its packets come out as they went in.
+// A publisher connects in both DTLS roles and with each SRTP profile, and its packets
+// arrive unchanged.
 func TestPublisherConnects(t *testing.T) {
 	t.Parallel()
 	gcm := []dtls.SRTPProtectionProfile{dtls.SRTP_AEAD_AES_128_GCM}
@@ -74,7 +74,7 @@ func TestPublisherOverIPv6AndUnspecified(t *testing.T) {
 	}
 }
 
-// What is lost is asked for and comes, as if it had never been lost.
+// A NACKed packet is retransmitted and read as the original packet.
 func TestPublisherRepairs(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -123,7 +123,7 @@ func TestPublisherTrackDescription(t *testing.T) {
 	})
 }
 
-// Our reports tell the publisher the state of the path.
+// The publisher receives receiver reports and transport-wide feedback.
 func TestPublisherGetsFeedback(t *testing.T) {
 	t.Parallel()
 	p := publish(t, newTable(t, nil), publisherOptions{}).up()
@@ -147,7 +147,7 @@ func TestPublisherLeaves(t *testing.T) {
 	}
 	p.ended(session.CausePeerClosed)
 	if _, err := io.Copy(io.Discard, in); err != nil {
-		t.Errorf("track: %v, want its end", err)
+		t.Errorf("track: got %v, want EOF", err)
 	}
 }
 
@@ -182,7 +182,7 @@ func TestPublisherWithAnotherFingerprint(t *testing.T) {
 
 func TestPublisherNeverComes(t *testing.T) {
 	t.Parallel()
-	const timeout = 8 * time.Second // refused checks are remembered for ten
+	const timeout = 8 * time.Second // refused checks are remembered for 10 s
 	table := newTable(t, func(c *session.Config) { c.ConnectTimeout = timeout })
 	p := publish(t, table, publisherOptions{offer: func(sdp string) string {
 		return otherUFrag(sdp) // so that all its checks are wrong
@@ -200,7 +200,7 @@ func TestPublisherFallsSilent(t *testing.T) {
 	p.ended(session.CauseConsentLost)
 }
 
-// A publisher without media goes on as long as its checks come.
+// A publisher without media stays connected while its checks arrive.
 func TestPublisherPauses(t *testing.T) {
 	t.Parallel()
 	const consent = time.Hour
@@ -212,11 +212,11 @@ func TestPublisherPauses(t *testing.T) {
 		p.session.Sweep(now.Add(consent))
 	}
 	if i := p.session.Info(); i.State == "ended" {
-		t.Errorf("ended by %q", i.Cause)
+		t.Errorf("the session ended with %q", i.Cause)
 	}
 }
 
-// An ICE restart changes addresses and credentials; the streams go on.
+// An ICE restart changes addresses and credentials, but the tracks continue.
 func TestPublisherRestartsICE(t *testing.T) {
 	t.Parallel()
 	p := publish(t, newTable(t, nil), publisherOptions{}).up()
@@ -227,13 +227,13 @@ func TestPublisherRestartsICE(t *testing.T) {
 	}
 	select {
 	case other := <-p.incoming:
-		t.Errorf("a new track %d after the restart, want %d to go on", other.SSRC, in.SSRC)
+		t.Errorf("got a new track %d after the restart, want %d to continue", other.SSRC, in.SSRC)
 	default:
 	}
 }
 
-// TestPublisherUnanswered: an offer that passed all checks and cannot be
-// answered ends quietly, although pion tells of the end of its connection.
+// If a valid offer cannot be answered, Closed is not called, although pion reports that
+// its connection closed.
 func TestPublisherUnanswered(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("y", 4000)
@@ -247,9 +247,9 @@ func TestPublisherUnanswered(t *testing.T) {
 	}
 	_, err := newTable(t, nil).OpenPublisher(offer, session.PublisherSetup{
 		Labels: session.Labels{Room: "demo", Publication: "main"},
-		Closed: func(c session.Cause) { t.Errorf("told of the end (%v) of what never began", c) },
+		Closed: func(c session.Cause) { t.Errorf("got Closed(%v) for a session that was never opened", c) },
 	})
 	if got := problem(t, err); got != session.ProblemTooComplex {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want sdp-too-complex", err)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// restart does an ICE restart of a viewer made of a PeerConnection.
+// restart performs an ICE restart.
 func (w *viewing) restart() {
 	w.t.Helper()
 	offer, err := w.pc.CreateOffer(&webrtc.OfferOptions{ICERestart: true})
@@ -28,7 +28,7 @@ func (w *viewing) restart() {
 		w.t.Fatal(err)
 	}
 	if etag != w.session.ETag() {
-		w.t.Errorf("tag %s, the session says %s", etag, w.session.ETag())
+		w.t.Errorf("got tag %s, want the session's %s", etag, w.session.ETag())
 	}
 	answer := old
 	for _, name := range []string{"ice-ufrag", "ice-pwd"} {
@@ -43,8 +43,8 @@ func (w *viewing) restart() {
 	}
 }
 
-// An ICE restart changes the credentials and nothing else: media goes on with
-// the same SSRC and keys.
+// An ICE restart changes only the credentials: media continues with the same SSRC and
+// keys.
 func TestRestart(t *testing.T) {
 	t.Parallel()
 	table := newTable(t, nil)
@@ -61,18 +61,18 @@ func TestRestart(t *testing.T) {
 		_, ufrags, _, _ := table.Sizes()
 		return ufrags == 1 && table.Stats().Checks["nominated"] > nominated
 	})
-	poll(t, "a keyframe asked for", func() bool { return w.source.asked.Load() > asked })
+	poll(t, "a keyframe request", func() bool { return w.source.asked.Load() > asked })
 	w.plays(v, "after")
 	if st := table.Stats(); st.Handshakes.Started != 1 {
-		t.Errorf("%d handshakes, want 1", st.Handshakes.Started)
+		t.Errorf("got %d handshakes, want 1", st.Handshakes.Started)
 	}
-	// Old credentials are void, the restart's are in force until the next.
+	// A second restart works too.
 	w.restart()
 	w.plays(v, "again")
 }
 
-// Both generations are answered until the new one is nominated. A restart that
-// comes to nothing leaves the session as it was.
+// Checks of both generations are answered until the new one is nominated. A restart
+// that never completes leaves the session unchanged.
 func TestRestartGenerations(t *testing.T) {
 	t.Parallel()
 	table := newTable(t, nil)
@@ -100,10 +100,10 @@ func TestRestartGenerations(t *testing.T) {
 	}
 	success(checkOption{nominate: true})
 	success(fresh(reply, f.UFrag))
-	success(checkOption{nominate: true}) // not nominated yet, so the old goes on
+	success(checkOption{nominate: true}) // the old generation works until the new one is nominated
 	r.plays(v, src)
 
-	// A second restart before the first took hold: the last one wins.
+	// A second restart replaces one that has not completed.
 	second := &session.Fragment{UFrag: "restart2", Pwd: "abcdefghijklmnopqrstuvwx"}
 	reply2, tag2, err := r.session.Restart(second)
 	if err != nil || tag2 == tag {
@@ -131,8 +131,8 @@ func TestRestartGenerations(t *testing.T) {
 	silent(last)
 }
 
-// The viewer's address changes in mid-play, as behind a NAT that rebinds: its
-// next nominating check moves media, and nothing else does.
+// When a viewer's address changes, as after NAT rebinding, only an authenticated
+// nominating check moves its media.
 func TestRebinding(t *testing.T) {
 	t.Parallel()
 	table := newTable(t, nil)
@@ -161,7 +161,7 @@ func TestRebinding(t *testing.T) {
 	if err := old.Close(); err != nil {
 		t.Error(err)
 	}
-	// What is said over the new address counts.
+	// SRTCP and DTLS are accepted from the new address.
 	r.report()
 	_ = r.dtls.Close()
 	r.ended(session.CausePeerClosed)

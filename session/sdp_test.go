@@ -32,8 +32,8 @@ func parseOffer(t testing.TB, text string) *session.Offer {
 	return o
 }
 
-// problem is the problem type of an error, "" for none. Anything else fails the
-// test: offers must never make another error.
+// problem returns the problem type of err, or "" if err is nil. It fails the test if
+// err is not an *OfferError.
 func problem(t testing.TB, err error) string {
 	t.Helper()
 	if err == nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// Looking at a connected viewer makes no garbage.
+// Sweeping a connected viewer does not allocate.
 func TestSweepDoesNotAllocate(t *testing.T) {
 	table := newTable(t, nil)
 	for range 3 {
@@ -20,12 +20,12 @@ func TestSweepDoesNotAllocate(t *testing.T) {
 	}
 	now := time.Now()
 	if got := testing.AllocsPerRun(200, func() { table.Sweep(now) }); got > 0 {
-		t.Errorf("%v allocations for each turn of the wheel, want none", got)
+		t.Errorf("got %v allocations per sweep, want 0", got)
 	}
 }
 
-// BenchmarkSweep is the cost of one second's looks at 2,000 connected viewers,
-// and that of a slot, which is looked at in one go.
+// BenchmarkSweep measures one full sweep of 2,000 connected viewers, and reports the
+// time per viewer and per slot.
 func BenchmarkSweep(b *testing.B) {
 	const viewers = 2000
 	table, err := session.NewTable(session.Config{Node: "n1", Media: netip.MustParseAddrPort("127.0.0.1:0")}, slog.New(slog.DiscardHandler))

@@ -27,14 +27,14 @@ func TestSessionIdentity(t *testing.T) {
 	for range 100 {
 		s := openRaw(t, table).session
 		if !regexp.MustCompile(`^n1\.[a-z2-7]{26,}$`).MatchString(s.ID()) {
-			t.Fatalf("id %q", s.ID())
+			t.Fatalf("got malformed ID %q", s.ID())
 		}
 		if !regexp.MustCompile(`^"[a-z2-7]{20,}"$`).MatchString(s.ETag()) {
-			t.Fatalf("tag %q", s.ETag())
+			t.Fatalf("got malformed tag %q", s.ETag())
 		}
 		for _, v := range []string{s.ID(), s.ETag(), attribute(string(s.Answer()), "ice-ufrag"), attribute(string(s.Answer()), "ice-pwd")} {
 			if seen[v] {
-				t.Fatalf("%q came twice", v)
+				t.Fatalf("got %q twice", v)
 			}
 			seen[v] = true
 		}
@@ -44,20 +44,20 @@ func TestSessionIdentity(t *testing.T) {
 		}
 	}
 	if n := len(table.List()); n != 100 {
-		t.Errorf("%d sessions listed", n)
+		t.Errorf("got %d sessions listed, want 100", n)
 	}
-	if _, err := table.Find("n1.nobody"); !errors.Is(err, session.ErrNotFound) {
+	if _, err := table.Find("n1.unknown"); !errors.Is(err, session.ErrNotFound) {
 		t.Errorf("got %v", err)
 	}
-	if table.Ended("n1.nobody") {
-		t.Error("who never was has not ended")
+	if table.Ended("n1.unknown") {
+		t.Error("got Ended true for an unknown session")
 	}
 	if st := table.Stats(); st.Sessions[session.RoleViewer]["connecting"] != 100 {
 		t.Errorf("got %v", st.Sessions)
 	}
 }
 
-// Sessions that do not connect, or fall silent, end by themselves.
+// Sessions that do not connect, or that go silent, time out.
 func TestTimeouts(t *testing.T) {
 	t.Parallel()
 	table := newTable(t, func(c *session.Config) {
@@ -85,12 +85,12 @@ func TestTimeouts(t *testing.T) {
 	})
 	silent.ended(session.CauseConsentLost)
 	if lively.session.Info().State == "ended" {
-		t.Error("a session that asks for consent ended")
+		t.Error("a session that sends consent checks ended")
 	}
 }
 
-// Callbacks come one at a time and never after Closed; closing a session from
-// one of them does not block.
+// Callbacks run one at a time and never after Closed. Closing a session from a callback
+// does not block.
 func TestCallbacks(t *testing.T) {
 	t.Parallel()
 	table := newTable(t, nil)
@@ -99,7 +99,7 @@ func TestCallbacks(t *testing.T) {
 	enter := func() {
 		calls.Add(1)
 		if running.Add(1) != 1 {
-			t.Error("two callbacks at a time")
+			t.Error("two callbacks ran concurrently")
 		}
 	}
 	o, err := session.ParseOffer(rawOfferText(t))
@@ -113,7 +113,7 @@ func TestCallbacks(t *testing.T) {
 			enter()
 			s := <-ready
 			s.Close(session.CauseKicked)
-			s.Close(session.CauseDeleted) // only the first counts
+			s.Close(session.CauseDeleted) // only the first cause is recorded
 			for range 100 {
 				runtime.Gosched() // give Closed a chance to come too early
 			}
@@ -122,7 +122,7 @@ func TestCallbacks(t *testing.T) {
 		Closed: func(c session.Cause) {
 			enter()
 			if c != session.CauseKicked {
-				t.Errorf("ended by %s", c)
+				t.Errorf("got cause %s, want kicked", c)
 			}
 			running.Add(-1)
 			close(closed)
@@ -134,7 +134,7 @@ func TestCallbacks(t *testing.T) {
 	r = newRaw(t, table, s)
 	r.check(checkOption{nominate: true})
 	err = r.shake(r.cert)
-	ready <- s // not before: our DTLS takes a close_notify right behind the last flight for a failure
+	ready <- s // not earlier: the client's DTLS treats a close_notify right after the last flight as a failure
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -146,12 +146,12 @@ func TestCallbacks(t *testing.T) {
 	<-s.Done()
 	r.hangs()
 	if n := calls.Load(); n != 2 {
-		t.Errorf("%d callbacks, want 2", n)
+		t.Errorf("got %d callbacks, want 2", n)
 	}
 }
 
-// Close says close_notify to everybody, whatever they are doing, and leaves
-// nothing behind.
+// Close ends sessions in every state, sends close_notify to the connected ones, and
+// leaks nothing.
 func TestCloseTable(t *testing.T) {
 	t.Parallel()
 	table := newTable(t, func(c *session.Config) { c.ConnectTimeout, c.ConsentTimeout = time.Hour, time.Hour })
@@ -165,7 +165,7 @@ func TestCloseTable(t *testing.T) {
 		case 1, 2:
 			r.join()
 			r.report()
-		case 3: // handshake under way
+		case 3: // handshake in progress
 			r.check(checkOption{nominate: true})
 			r.write([]byte{22, 254, 253, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0})
 			poll(t, "joining", func() bool { return r.session.Phase() == "handshaking" })
@@ -183,14 +183,14 @@ func TestCloseTable(t *testing.T) {
 		select {
 		case c := <-r.closed:
 			if c != session.CauseDrained {
-				t.Errorf("ended by %s", c)
+				t.Errorf("got cause %s, want drained", c)
 			}
 		default:
 			t.Fatal("Close returned before Closed")
 		}
 	}
 	if sessions, ufrags, addresses, pending := table.Sizes(); sessions+ufrags+addresses+pending != 0 {
-		t.Errorf("left: %d sessions, %d ufrags, %d addresses, %d pending", sessions, ufrags, addresses, pending)
+		t.Errorf("got %d sessions, %d ufrags, %d addresses and %d pending checks, want none", sessions, ufrags, addresses, pending)
 	}
 	o, err := session.ParseOffer(rawOfferText(t))
 	if err != nil {
@@ -204,7 +204,7 @@ func TestCloseTable(t *testing.T) {
 	}
 }
 
-// Sessions that come and go leave nothing behind, however they go.
+// Sessions leak nothing, regardless of how they end.
 func TestChurn(t *testing.T) {
 	t.Parallel()
 	table := newTable(t, nil)
@@ -236,7 +236,7 @@ func TestChurn(t *testing.T) {
 	// Other tests run beside this one, so their goroutines may be counted, too.
 	poll(t, "goroutines gone", func() bool { return runtime.NumGoroutine() <= before+200 })
 	if sessions, ufrags, addresses, pending := table.Sizes(); sessions+ufrags+addresses+pending != 0 {
-		t.Errorf("left: %d sessions, %d ufrags, %d addresses, %d pending", sessions, ufrags, addresses, pending)
+		t.Errorf("got %d sessions, %d ufrags, %d addresses and %d pending checks, want none", sessions, ufrags, addresses, pending)
 	}
 	st := table.Stats()
 	if st.Handshakes.UnderWay != 0 || st.Handshakes.Done != 33 || st.Ended[session.RoleViewer][session.CausePeerClosed] != 11 {
@@ -244,7 +244,7 @@ func TestChurn(t *testing.T) {
 	}
 }
 
-// lines is a log for a test to read.
+// lines is a log buffer that is safe for concurrent use.
 type lines struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -262,8 +262,8 @@ func (l *lines) String() string {
 	return l.b.String()
 }
 
-// The end of a session is one line that gives neither the session URL nor an
-// address away.
+// The end of a session is logged in one line that reveals neither the session URL nor
+// an address.
 func TestLogLine(t *testing.T) {
 	t.Parallel()
 	var log lines
@@ -289,11 +289,11 @@ func TestLogLine(t *testing.T) {
 		}
 	}
 	if strings.Contains(text, w.session.ID()) || strings.Contains(text, "127.0.0.1") || strings.Count(text, "\n") != 1 {
-		t.Errorf("says too much: %s", text)
+		t.Errorf("got a secret, an address or several lines: %s", text)
 	}
 }
 
-// Viewers come over IPv6, and over both at an unspecified address.
+// Viewers connect over IPv6, and over both IP versions to an unspecified address.
 func TestIPv6(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

@@ -16,8 +16,8 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// newTCPTable is newTable with ICE-TCP on the media port. Strangers may stay for so
-// long; 0: as always.
+// newTCPTable is like newTable but serves ICE-TCP on the media port. A nonzero
+// unboundTimeout replaces the default.
 func newTCPTable(t *testing.T, strangers time.Duration) *session.Table {
 	t.Helper()
 	for range 20 {
@@ -27,7 +27,7 @@ func newTCPTable(t *testing.T, strangers time.Duration) *session.Table {
 		}
 		l, err := net.Listen("tcp", table.MediaAddr().String())
 		if err != nil {
-			continue // somebody has that port: another one
+			continue // the TCP port is in use; try another
 		}
 		var serving sync.WaitGroup
 		serving.Go(func() {
@@ -41,7 +41,7 @@ func newTCPTable(t *testing.T, strangers time.Duration) *session.Table {
 		})
 		t.Cleanup(func() {
 			_ = l.Close()
-			if err := table.Close(); err != nil { // again, before the wait
+			if err := table.Close(); err != nil { // close now, so that ServeTCP returns
 				t.Error(err)
 			}
 			serving.Wait()
@@ -59,22 +59,22 @@ func TestViewerOverTCP(t *testing.T) {
 	v := w.up()
 	w.plays(v, "by TCP")
 	if got := w.session.Info().Transport; got != session.TransportTCP {
-		t.Errorf("transport %q", got)
+		t.Errorf("got transport %q, want tcp", got)
 	}
-	// What the peer is told as its address is its own, not one of ours.
+	// The peer is told its real address, not a label.
 	pair, err := w.pc.GetTransceivers()[0].Receiver().Transport().ICETransport().GetSelectedCandidatePair()
 	if err != nil {
 		t.Fatal(err)
 	}
 	if pair.Local.Address != "127.0.0.1" || pair.Remote.Port != table.MediaAddr().Port() {
-		t.Errorf("connected by %v", pair)
+		t.Errorf("got pair %v, want loopback to the media port", pair)
 	}
 	w.restart()
 	w.plays(v, "after a restart")
 	w.session.Close(session.CauseKicked)
 	w.ended(session.CauseKicked)
 	if got := w.session.Info().Transport; got != session.TransportTCP {
-		t.Errorf("transport %q once it has ended", got)
+		t.Errorf("got transport %q after the end, want tcp", got)
 	}
 	poll(t, "the connection ended with the session", func() bool { return table.TCPConns() == 0 })
 }
@@ -85,12 +85,12 @@ func TestPublisherOverTCP(t *testing.T) {
 	p := publish(t, table, publisherOptions{tcp: true}).up()
 	in := p.track("video")
 	if got := p.session.Info().Transport; got != session.TransportTCP {
-		t.Errorf("transport %q", got)
+		t.Errorf("got transport %q, want tcp", got)
 	}
 	poll(t, "feedback", func() bool { return p.arrivals.Load() > 0 })
 	p.restart()
 	p.resumes(in)
-	poll(t, "the end of the restart", func() bool { // what is said in the midst of it may be lost
+	poll(t, "the end of the restart", func() bool { // packets sent during the restart may be lost
 		st := p.pc.ICEConnectionState()
 		return st == webrtc.ICEConnectionStateConnected || st == webrtc.ICEConnectionStateCompleted
 	})
@@ -100,12 +100,12 @@ func TestPublisherOverTCP(t *testing.T) {
 	}
 	p.ended(session.CausePeerClosed)
 	if got := p.session.Info().Transport; got != session.TransportTCP {
-		t.Errorf("transport %q once it has ended", got)
+		t.Errorf("got transport %q after the end, want tcp", got)
 	}
 	poll(t, "the connection ended with the session", func() bool { return table.TCPConns() == 0 })
 }
 
-// Who says nothing of use is shown the door.
+// A connection that sends no valid check is closed.
 func TestStrangersOverTCP(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -117,7 +117,7 @@ func TestStrangersOverTCP(t *testing.T) {
 		{"half a frame", "\x00\x10abc"},
 		{"RTP", "\x00\x0c\x80\x60\x00\x01\x00\x00\x00\x00\x00\x00\x00\x00"},
 		{"empty frames", strings.Repeat("\x00\x00", 1000)},
-		{"a check for nobody", frame(bindingFor(t, "nobody:there"))},
+		{"a check for an unknown ufrag", frame(bindingFor(t, "unknown:peer"))},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -135,7 +135,7 @@ func TestStrangersOverTCP(t *testing.T) {
 			}
 			var timeout net.Error
 			if b, err := io.ReadAll(conn); len(b) > 0 || errors.As(err, &timeout) && timeout.Timeout() {
-				t.Errorf("answered by %q, %v", b, err)
+				t.Errorf("got %q, %v, want the connection closed without a response", b, err)
 			}
 		})
 	}
@@ -161,20 +161,20 @@ func TestStrangersAreBounded(t *testing.T) {
 	for range session.MaxStrangers {
 		dial()
 	}
-	poll(t, "as many as there may be", func() bool { return table.TCPConns() == session.MaxStrangers })
+	poll(t, "the connection limit is reached", func() bool { return table.TCPConns() == session.MaxStrangers })
 	last := dial()
 	if err := last.SetReadDeadline(time.Now().Add(patience)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := last.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
-		t.Errorf("one more than there may be: %v", err)
+		t.Errorf("connection above the limit: got %v, want EOF", err)
 	}
 	if got := table.TCPConns(); got > session.MaxStrangers {
-		t.Errorf("%d connections", got)
+		t.Errorf("got %d connections, want at most the limit", got)
 	}
 }
 
-// Who has a session may not have any number of connections for it.
+// The number of connections of one session is limited.
 func TestConnectionsOfOneSession(t *testing.T) {
 	t.Parallel()
 	table := newTCPTable(t, 0)
@@ -191,14 +191,14 @@ func TestConnectionsOfOneSession(t *testing.T) {
 		if _, err := io.WriteString(conn, frame(r.build(checkOption{}).Raw)); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := conn.Read(make([]byte, 100)); err != nil { // the answer
+		if _, err := conn.Read(make([]byte, 100)); err != nil { // the check's response
 			t.Fatal(err)
 		}
 	}
-	poll(t, "the oldest made room", func() bool { return table.TCPConns() == session.MaxAddresses })
+	poll(t, "the oldest connections are evicted", func() bool { return table.TCPConns() == session.MaxAddresses })
 }
 
-// bindingFor is a connectivity check that nobody here has a password for.
+// bindingFor returns a connectivity check with a password that no session has.
 func bindingFor(t *testing.T, username string) []byte {
 	t.Helper()
 	m, err := stun.Build(stun.TransactionID, stun.BindingRequest, stun.NewUsername(username), stun.NewShortTermIntegrity("secret"), stun.Fingerprint)

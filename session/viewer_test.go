@@ -11,8 +11,7 @@ import (
 
 func passive(sdp string) string { return strings.ReplaceAll(sdp, "a=setup:actpass", "a=setup:passive") }
 
-// A viewer connects in both DTLS roles and gets media, whatever SRTP profile
-// it knows.
+// A viewer connects and receives media in both DTLS roles and with each SRTP profile.
 func TestViewerConnects(t *testing.T) {
 	t.Parallel()
 	gcm := []dtls.SRTPProtectionProfile{dtls.SRTP_AEAD_AES_128_GCM}

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// turned is how often each session is taken in one turn of a wheel.
+// turned runs one full sweep of w and returns how often each session was visited.
 func turned(w *wheel, between func()) map[*Session]int {
 	taken := map[*Session]int{}
 	for range w.slots {
@@ -30,10 +30,10 @@ func turned(w *wheel, between func()) map[*Session]int {
 func TestWheel(t *testing.T) {
 	w := newWheel(time.Second)
 	if len(w.slots) != 50 || w.step != 20*time.Millisecond {
-		t.Fatalf("%d slots, %v apart, want 50 and 20ms", len(w.slots), w.step)
+		t.Fatalf("got %d slots, %v apart, want 50 and 20ms", len(w.slots), w.step)
 	}
 	if narrow := newWheel(5 * time.Millisecond); len(narrow.slots) != 1 || narrow.step != 5*time.Millisecond {
-		t.Errorf("%d slots, %v apart, want one of the whole time", len(narrow.slots), narrow.step)
+		t.Errorf("got %d slots, %v apart, want one of the whole time", len(narrow.slots), narrow.step)
 	}
 	var all []*Session
 	enter := func() {
@@ -64,30 +64,29 @@ func TestWheel(t *testing.T) {
 	}
 	taken := turned(&w, func() {})
 	if len(taken) != 900 {
-		t.Errorf("%d sessions taken, want 900", len(taken))
+		t.Errorf("got %d sessions visited, want 900", len(taken))
 	}
 	for _, s := range all {
 		if taken[s] != 1 {
-			t.Fatalf("a session was taken %d times, want once", taken[s])
+			t.Fatalf("got %d visits of a session, want 1", taken[s])
 		}
 	}
-	// Whoever is there all the time is taken, whoever leaves meanwhile.
+	// Removing sessions during a sweep does not skip the remaining ones.
 	taken = turned(&w, func() { leave(); leave() })
 	for _, s := range all {
 		if taken[s] == 0 {
-			t.Fatal("a session was left out")
+			t.Fatal("a session was skipped")
 		}
 	}
 	for len(all) > 0 {
 		leave()
 	}
 	if taken := turned(&w, func() {}); len(taken) != 0 {
-		t.Errorf("%d sessions in an empty wheel", len(taken))
+		t.Errorf("got %d sessions in an empty wheel", len(taken))
 	}
 }
 
-// Ended sessions are forgotten a minute later, the oldest first and some at a
-// time.
+// Ended sessions expire after a minute, oldest first and in batches.
 func TestForget(t *testing.T) {
 	table, err := NewTable(Config{Node: "n1", Media: netip.MustParseAddrPort("127.0.0.1:0")}, slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -103,7 +102,7 @@ func TestForget(t *testing.T) {
 		table.mu.Lock()
 		defer table.mu.Unlock()
 		if len(table.order) != len(table.ended) {
-			t.Fatalf("%d in order, %d in all", len(table.order), len(table.ended))
+			t.Fatalf("got %d IDs in order and %d in ended, want equal numbers", len(table.order), len(table.ended))
 		}
 		return len(table.ended)
 	}
@@ -126,7 +125,7 @@ func TestForget(t *testing.T) {
 	} {
 		table.expireEnded(now.Add(c.after))
 		if got := left(); got != c.want {
-			t.Errorf("%d left after %v, want %d", got, c.after, c.want)
+			t.Errorf("got %d left after %v, want %d", got, c.after, c.want)
 		}
 	}
 }

@@ -39,7 +39,7 @@ func TestCandidates(t *testing.T) {
 	}
 	found, err := Candidates(netip.MustParseAddrPort("[::]:7"), nil)
 	if err != nil || len(found) == 0 || found[0].Port() != 7 {
-		t.Errorf("interfaces: %v, %v", found, err)
+		t.Errorf("got interface candidates %v, %v, want some with port 7", found, err)
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// A socket that nobody reads tells how much it had no room for.
+// A socket that is never read reports how many datagrams it dropped.
 func TestSocketDrops(t *testing.T) {
 	t.Parallel()
 	conn, err := net.ListenUDP("udp4", net.UDPAddrFromAddrPort(netip.MustParseAddrPort("127.0.0.1:0")))
@@ -17,7 +17,7 @@ func TestSocketDrops(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := socketDrops(conn); got != 0 {
-		t.Errorf("a new socket dropped %d", got)
+		t.Errorf("got %d drops on a new socket, want 0", got)
 	}
 	sender, err := net.Dial("udp4", conn.LocalAddr().String())
 	if err != nil {
@@ -30,12 +30,12 @@ func TestSocketDrops(t *testing.T) {
 		}
 	}
 	if got := socketDrops(conn); got < 50 || got > 100 {
-		t.Errorf("got %d drops of 100 datagrams to a socket of 4 KiB", got)
+		t.Errorf("got %d drops of 100 datagrams to a 4 KiB socket, want 50 to 100", got)
 	}
 	if err := conn.Close(); err != nil {
 		t.Fatal(err)
 	}
 	if got := socketDrops(conn); got != 0 {
-		t.Errorf("a closed socket tells of %d", got)
+		t.Errorf("got %d drops on a closed socket, want 0", got)
 	}
 }

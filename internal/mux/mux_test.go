@@ -13,7 +13,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
-// testMux is a media socket that does not run: tests hand it datagrams.
+// testMux returns a Mux without a read loop. Tests call Receive themselves.
 func testMux(t testing.TB) *Mux {
 	t.Helper()
 	m, err := Listen(netip.MustParseAddrPort("127.0.0.1:0"), slog.New(slog.DiscardHandler))
@@ -28,7 +28,7 @@ func testMux(t testing.TB) *Mux {
 	return m
 }
 
-// next is what waits on the publishers' side, nil when nothing does.
+// next returns the next datagram queued for pion/ice, or nil if there is none.
 func (m *Mux) next(t *testing.T) []byte {
 	t.Helper()
 	if len(m.Publishers.in) == 0 {
@@ -44,12 +44,12 @@ func (m *Mux) next(t *testing.T) []byte {
 
 const testPwd = "0123456789abcdef01234567"
 
-// testGeneration is an ICE session with testPwd, towards "x".
+// testGeneration returns an ICE session with testPwd and the remote ufrag "x".
 func testGeneration(ufrag string) *Generation {
 	return NewGeneration(Credentials{ufrag, testPwd}, Credentials{"x", testPwd})
 }
 
-// request is a check with testPwd.
+// request returns a connectivity check authenticated with testPwd.
 func request(t testing.TB, username string, extra ...stun.Setter) []byte {
 	t.Helper()
 	set := append([]stun.Setter{stun.TransactionID, stun.BindingRequest, stun.NewUsername(username)}, extra...)
@@ -67,18 +67,17 @@ func (nopObserver) CheckAccepted(bool)  {}
 func (nopObserver) ReceivedDTLS([]byte) {}
 func (nopObserver) SentDTLS([]byte)     {}
 
-// openRoute is a route of one ICE session.
+// openRoute returns a route with one ICE session.
 func (m *Mux) openRoute(g *Generation) *Route {
 	r := NewRoute(m, nopObserver{})
 	r.Add(g)
 	return r
 }
 
-// Publishers' datagrams reach the ice package once it has answered a check of
-// their sender; nobody else's do.
+// A datagram reaches pion/ice only after pion/ice has answered a check from its sender.
 func TestRoute(t *testing.T) {
 	m := testMux(t)
-	here := m.local.AddrPort() // answers go to ourselves: nobody reads them
+	here := m.local.AddrPort() // responses go to the Mux's own socket, which is not read
 	stranger := netip.MustParseAddrPort("127.0.0.1:9")
 	media, response := []byte{128, 96, 0, 1}, stun.MustBuild(stun.TransactionID, stun.BindingSuccess).Raw
 	refusal := stun.MustBuild(stun.TransactionID, stun.BindingError).Raw
@@ -89,7 +88,7 @@ func TestRoute(t *testing.T) {
 		m.Receive(&res, b, from)
 		got := m.next(t)
 		if want != slices.Equal(got, b) {
-			t.Errorf("passed on %x of %x, want %v", got, b, want)
+			t.Errorf("got %x passed on for %x, want passed on = %v", got, b, want)
 		}
 	}
 	write := func(b []byte, to netip.AddrPort) {
@@ -104,10 +103,10 @@ func TestRoute(t *testing.T) {
 	receive(media, here, false) // not answered yet
 	write(refusal, here)
 	receive(media, here, false)
-	write(response, here) // of no check
+	write(response, here) // matches no pending check
 	receive(media, here, false)
 	if !r.LastCheck().IsZero() || !r.LastReceived().IsZero() {
-		t.Error("checked without a check")
+		t.Error("got a check time without a successful check")
 	}
 	receive(request(t, "pub1:x"), here, true)
 	write(response, here)
@@ -115,7 +114,7 @@ func TestRoute(t *testing.T) {
 	receive([]byte{22, 254, 253}, here, true)
 	receive(media, stranger, false)
 	if r.LastCheck().IsZero() || r.LastReceived().Before(r.LastCheck()) {
-		t.Errorf("checked %v, heard %v", r.LastCheck(), r.LastReceived())
+		t.Errorf("got last check %v and last datagram %v, want both set and in that order", r.LastCheck(), r.LastReceived())
 	}
 
 	r.Add(testGeneration("pub1b")) // an ICE restart
@@ -132,17 +131,16 @@ func TestRoute(t *testing.T) {
 	receive(request(t, "pub1c:x"), here, false)
 	receive(media, here, false)
 	if u, a, p := m.Sizes(); u+a+p != 0 {
-		t.Errorf("left: %d ufrags, %d addresses, %d pending", u, a, p)
+		t.Errorf("got %d ufrags, %d addresses and %d pending checks after Close, want none", u, a, p)
 	}
 }
 
-// Checks with something wrong never reach the ice package, which would answer
-// some of them with success.
+// Invalid checks never reach pion/ice, which would accept some of them.
 func TestRouteRefusesChecks(t *testing.T) {
 	m := testMux(t)
 	r := m.openRoute(testGeneration("pub1"))
 	t.Cleanup(r.Close)
-	here := m.local.AddrPort() // replies go to ourselves: nobody reads them
+	here := m.local.AddrPort() // responses go to the Mux's own socket, which is not read
 	unknown := stun.RawAttribute{Type: 0x7fff, Value: []byte{1, 2, 3, 4}}
 	damaged := request(t, "pub1:x")
 	damaged[len(damaged)-1] ^= 1
@@ -162,17 +160,17 @@ func TestRouteRefusesChecks(t *testing.T) {
 		before := m.Counters.Checks[c.want].Load()
 		m.Receive(&res, c.check, here)
 		if m.next(t) != nil {
-			t.Errorf("%s: passed on", name)
+			t.Errorf("%s: the check was passed on", name)
 		}
 		if got := m.Counters.Checks[c.want].Load() - before; got != 1 {
-			t.Errorf("%s: verdict %d counted %d times, want 1", name, c.want, got)
+			t.Errorf("%s: got result %d counted %d times, want 1", name, c.want, got)
 		}
 	}
 }
 
 func tie(a stun.AttrType) stun.Setter { return stun.RawAttribute{Type: a, Value: make([]byte, 8)} }
 
-// Who cannot bear goodbyes gets none; why a handshake failed is said to everybody.
+// SuppressCloseNotify drops encrypted alerts, but not the alerts of a failed handshake.
 func TestRouteWithoutGoodbye(t *testing.T) {
 	for _, deaf := range []bool{false, true} {
 		m := testMux(t)
@@ -202,14 +200,13 @@ func TestRouteWithoutGoodbye(t *testing.T) {
 				t.Fatal(err)
 			}
 			if n, err := sock.Read(b); err != nil || !slices.Equal(b[:n], want) {
-				t.Errorf("deaf %v: got %x, %v, want %x", deaf, b[:n], err, want)
+				t.Errorf("suppress %v: got %x, %v, want %x", deaf, b[:n], err, want)
 			}
 		}
 	}
 }
 
-// A publisher to whom nothing was sent for ten seconds gets an indication, and
-// one that was sent something does not.
+// A publisher gets an indication only if nothing was sent to it for ten seconds.
 func TestRouteKeepsAlive(t *testing.T) {
 	m := testMux(t)
 	sock, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
@@ -254,8 +251,8 @@ func TestRouteKeepsAlive(t *testing.T) {
 	}
 }
 
-// A publisher has at most eight addresses, the longest unused goes first, and
-// forged checks do not pile up.
+// A route keeps at most eight addresses and evicts the least recently used. The number
+// of pending checks is limited too.
 func TestRouteIsBounded(t *testing.T) {
 	m := testMux(t)
 	r := m.openRoute(testGeneration("pub1"))
@@ -267,10 +264,10 @@ func TestRouteIsBounded(t *testing.T) {
 		r.accept(at(i))
 	}
 	if _, a, _ := m.Sizes(); a != MaxAddresses {
-		t.Errorf("%d addresses, want %d", a, MaxAddresses)
+		t.Errorf("got %d addresses, want %d", a, MaxAddresses)
 	}
 	if m.addrs[at(0)] != r || m.addrs[at(19)] != r || m.addrs[at(2)] != nil {
-		t.Error("the wrong address was forgotten")
+		t.Error("the wrong address was evicted")
 	}
 	check := request(t, "pub1:x")
 	var res Responder
@@ -278,15 +275,15 @@ func TestRouteIsBounded(t *testing.T) {
 		m.Receive(&res, check, at(i))
 	}
 	if _, _, p := m.Sizes(); p > maxPending {
-		t.Errorf("%d checks pending", p)
+		t.Errorf("got %d pending checks, want at most maxPending", p)
 	}
 	if n := m.Counters.Drops[DropQueue].Load(); n == 0 {
-		t.Error("no full queue was counted")
+		t.Error("got no queue drops, want some")
 	}
 }
 
-// An address that passed a check of another session belongs to that one, and
-// closing the first does not take it away.
+// An address moves to the session whose check it passed last. Closing the previous
+// owner does not unbind it.
 func TestAddressChangesHands(t *testing.T) {
 	m := testMux(t)
 	a, b := m.openRoute(testGeneration("a")), m.openRoute(testGeneration("b"))
@@ -295,15 +292,15 @@ func TestAddressChangesHands(t *testing.T) {
 	b.accept(here)
 	a.Close()
 	if m.addrs[here] != b {
-		t.Error("the address was lost")
+		t.Error("closing the previous owner unbound the address")
 	}
 	b.Close()
 	if _, n, _ := m.Sizes(); n != 0 {
-		t.Errorf("%d addresses left", n)
+		t.Errorf("got %d addresses after Close, want 0", n)
 	}
 }
 
-// What passes through the mux costs no allocation.
+// Routing a datagram does not allocate.
 func TestMuxDoesNotAllocate(t *testing.T) {
 	m := testMux(t)
 	r := m.openRoute(testGeneration("pub1"))
@@ -311,7 +308,7 @@ func TestMuxDoesNotAllocate(t *testing.T) {
 	r.accept(here)
 	media, b := make([]byte, 1200), make([]byte, MaxDatagram)
 	media[0] = 128
-	check := request(t, "nobody:x")
+	check := request(t, "unknown:x")
 	var res Responder
 	for name, f := range map[string]func(){
 		"publisher's media": func() {
@@ -320,17 +317,17 @@ func TestMuxDoesNotAllocate(t *testing.T) {
 				t.Fatal(err)
 			}
 		},
-		"unknown check": func() { m.Receive(&res, check, here) },
-		"stranger":      func() { m.Receive(&res, media, netip.MustParseAddrPort("127.0.0.1:9")) },
+		"unknown check":  func() { m.Receive(&res, check, here) },
+		"unknown sender": func() { m.Receive(&res, media, netip.MustParseAddrPort("127.0.0.1:9")) },
 	} {
 		if n := testing.AllocsPerRun(200, f); n != 0 {
-			t.Errorf("%s: %v allocations", name, n)
+			t.Errorf("%s: got %v allocations, want 0", name, n)
 		}
 	}
 }
 
-// Whatever comes in, the mux neither panics nor accepts a check that is not
-// protected by the password.
+// FuzzReceive checks that no input causes a panic, and that only checks authenticated
+// with the password are accepted.
 func FuzzReceive(f *testing.F) {
 	g := NewGeneration(Credentials{"local123", "0123456789abcdef01234567"}, Credentials{"remote12", "x"})
 	here := netip.MustParseAddrPort("127.0.0.1:1000")
@@ -356,7 +353,7 @@ func FuzzReceive(f *testing.F) {
 		}
 		good := pionKey(g).Check(again) == nil
 		if accepted := v == CheckAccepted || v == CheckNominated; accepted && (!good || len(reply) == 0) {
-			t.Errorf("verdict %d with reply %x, integrity %v", v, reply, good)
+			t.Errorf("got result %d with response %x, although valid integrity is %v", v, reply, good)
 		}
 		if v == CheckIntegrity && reply != nil {
 			t.Error("a forged check was answered")
@@ -382,6 +379,6 @@ func TestRouteCheckDoesNotAllocate(t *testing.T) {
 			t.Fatal(err)
 		}
 	}); n != 0 {
-		t.Errorf("publisher's: %v allocations, want 0", n)
+		t.Errorf("got %v allocations, want 0", n)
 	}
 }

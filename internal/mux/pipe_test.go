@@ -25,7 +25,7 @@ func TestPipe(t *testing.T) {
 	from := netip.MustParseAddrPort("127.0.0.1:7")
 	p, sent := testPipe(2)
 	if !p.Push([]byte("a"), from) || !p.Push([]byte("b"), from) || p.Push([]byte("c"), from) {
-		t.Error("a queue of two must take two")
+		t.Error("a pipe of depth 2 must accept exactly two datagrams")
 	}
 	buf := make([]byte, 10)
 	if n, at, err := p.ReadFrom(buf); err != nil || string(buf[:n]) != "a" || at.String() != from.String() {
@@ -38,33 +38,33 @@ func TestPipe(t *testing.T) {
 		t.Error(err)
 	}
 	if _, _, err := p.ReadFrom(buf); !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want ErrDeadlineExceeded", err)
 	}
 	if err := errors.Join(p.SetReadDeadline(time.Time{}), p.SetWriteDeadline(time.Time{})); err != nil {
 		t.Error(err)
 	}
 	if _, err := p.WriteTo([]byte("x"), net.UDPAddrFromAddrPort(from)); err != nil || len(*sent) != 1 {
-		t.Errorf("sent %q, %v", *sent, err)
+		t.Errorf("got writes %q, %v, want one write", *sent, err)
 	}
 	if _, err := p.WriteTo([]byte("x"), &net.TCPAddr{}); err == nil {
 		t.Error("wrote to a TCP address")
 	}
 	p.Mute()
 	if n, err := p.WriteToAddrPort([]byte("x"), from); n != 1 || err != nil || len(*sent) != 1 {
-		t.Errorf("muted, but sent %q, %v", *sent, err)
+		t.Errorf("got writes %q, %v after Mute, want no new write", *sent, err)
 	}
 	if err := errors.Join(p.Close(), p.Close()); err != nil {
 		t.Error(err)
 	}
 	if _, _, err := p.ReadFrom(buf); !errors.Is(err, net.ErrClosed) {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want ErrClosed", err)
 	}
 	if p.LocalAddr().String() != "127.0.0.1:1" {
-		t.Errorf("local address %v", p.LocalAddr())
+		t.Errorf("got local address %v, want 127.0.0.1:1", p.LocalAddr())
 	}
 }
 
-// A pipe with a limit ends behind that many datagrams.
+// Reads fail once Limit datagrams have been read.
 func TestPipeLimit(t *testing.T) {
 	p, _ := testPipe(3)
 	p.Limit = 2
@@ -78,6 +78,6 @@ func TestPipeLimit(t *testing.T) {
 		}
 	}
 	if _, _, err := p.ReadFrom(buf); !errors.Is(err, net.ErrClosed) {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want ErrClosed", err)
 	}
 }

@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// BenchmarkReceive reads datagrams that come one by one from many senders, two at
-// a time, and in bursts from one. It tells the CPU time of this process, which
-// holds the senders, too: what differs is the reader.
+// BenchmarkReceive reads datagrams that arrive singly or in pairs from many senders,
+// and in bursts from one. It reports the CPU time of the whole process, including the
+// senders, so compare the readers with each other.
 func BenchmarkReceive(b *testing.B) {
 	for _, c := range []struct {
 		name           string
@@ -53,7 +53,7 @@ func BenchmarkReceive(b *testing.B) {
 	}
 }
 
-// processorTime is what this process has used of the processors.
+// processorTime returns the CPU time that this process has used.
 func processorTime(tb testing.TB) time.Duration {
 	tb.Helper()
 	var u syscall.Rusage

@@ -15,12 +15,11 @@ import (
 	"github.com/sluicemedia/sluice/internal/udp"
 )
 
-// readers are the ways to read the media socket; that of this system, and the
-// one of all systems.
+// readers holds this system's implementation of read and the portable one.
 var readers = map[string]func(*udp.Conn, handler) error{"read": read, "each": readEach}
 
-// readFrom opens a socket at an address and lets a reader read it; stop closes
-// it and returns the reader's error.
+// readFrom opens a socket and starts read on it. The stop function closes the socket
+// and returns the reader's error.
 func readFrom(tb testing.TB, network, at string, read func(*udp.Conn, handler) error,
 	handle handler,
 ) (to *net.UDPAddr, stop func() error) {
@@ -29,13 +28,13 @@ func readFrom(tb testing.TB, network, at string, read func(*udp.Conn, handler) e
 	if err != nil {
 		tb.Fatal(err)
 	}
-	_ = conn.SetReadBuffer(SocketBuffer) // as much as we get
+	_ = conn.SetReadBuffer(SocketBuffer) // best effort
 	wrapped, err := udp.NewConn(conn)
 	if err != nil {
 		tb.Fatal(err)
 	}
 	ended := make(chan error, 1)
-	go func() { ended <- read(wrapped, handle) }() // stop waits
+	go func() { ended <- read(wrapped, handle) }() // stop waits for it
 	return conn.LocalAddr().(*net.UDPAddr), func() error { conn.Close(); return <-ended }
 }
 
@@ -44,14 +43,14 @@ type heard struct {
 	b    []byte
 }
 
-// Whichever way it is read, a datagram comes whole, with the address of its
-// sender as others write it, and the end of the socket is told.
+// Both readers deliver whole datagrams with the sender's unmapped address, and return
+// when the socket is closed.
 func TestRead(t *testing.T) {
 	for name, read := range readers {
 		for _, c := range []struct{ network, at, sender string }{
 			{"udp4", "127.0.0.1:0", "127.0.0.1:0"},
 			{"udp6", "[::1]:0", "[::1]:0"},
-			{"udp", "[::]:0", "127.0.0.1:0"}, // IPv4 in IPv6 for the socket
+			{"udp", "[::]:0", "127.0.0.1:0"}, // the socket sees an IPv4-mapped address
 			{"udp", "[::]:0", "[::1]:0"},
 		} {
 			t.Run(fmt.Sprintf("%s %s from %s", name, c.at, c.sender), func(t *testing.T) {
@@ -83,19 +82,19 @@ func TestRead(t *testing.T) {
 							t.Fatalf("got %d bytes %.4x from %v, want %d bytes %.4x from %v", len(h.b), h.b, h.from, len(want), want, here)
 						}
 					case <-time.After(testwait.HangGuard):
-						t.Fatalf("datagram %d did not come", i)
+						t.Fatalf("datagram %d did not arrive", i)
 					}
 				}
 				if err := stop(); !errors.Is(err, net.ErrClosed) {
-					t.Errorf("ended by %v, want %v", err, net.ErrClosed)
+					t.Errorf("got %v, want %v", err, net.ErrClosed)
 				}
 			})
 		}
 	}
 }
 
-// A datagram that comes while the one before it is looked at is not forgotten,
-// and one after a pause is noticed.
+// A reader misses neither a datagram that arrives while it handles another, nor one
+// that arrives after a pause.
 func TestReadMissesNothing(t *testing.T) {
 	for name, read := range readers {
 		t.Run(name, func(t *testing.T) {
@@ -114,11 +113,11 @@ func TestReadMissesNothing(t *testing.T) {
 						t.Fatalf("got %d, want %d", b, want)
 					}
 				case <-time.After(testwait.HangGuard):
-					t.Fatalf("%d did not come", want)
+					t.Fatalf("datagram %d did not arrive", want)
 				}
 			}
 			for i := range byte(200) {
-				for j := range i % 40 { // they wait together, behind the first
+				for j := range i % 40 { // these queue up while the handler blocks on the first
 					if _, err := sock.Write([]byte{j}); err != nil {
 						t.Fatal(err)
 					}
@@ -129,22 +128,22 @@ func TestReadMissesNothing(t *testing.T) {
 				}
 			}
 			if err := stop(); !errors.Is(err, net.ErrClosed) {
-				t.Errorf("ended by %v", err)
+				t.Errorf("got %v, want ErrClosed", err)
 			}
 		})
 	}
 }
 
-// A flood does not keep a socket open that was closed.
+// A reader returns after Close even during a flood.
 func TestReadEndsInAFlood(t *testing.T) {
 	for name, read := range readers {
 		t.Run(name, func(t *testing.T) {
 			var flood atomic.Pointer[net.UDPConn]
-			var over atomic.Bool // a reader that does not end is to be let go
+			var over atomic.Bool // stops the flood if the reader does not return
 			flowing := make(chan struct{}, 1)
 			n := 0
 			to, stop := readFrom(t, "udp4", "127.0.0.1:0", read, func(b []byte, _ netip.AddrPort, _ netip.Addr) {
-				for range 2 { // there is always more than one that waits
+				for range 2 { // keeps more than one datagram queued
 					if !over.Load() {
 						_, _ = flood.Load().Write(b)
 					}
@@ -166,13 +165,12 @@ func TestReadEndsInAFlood(t *testing.T) {
 			late := time.AfterFunc(10*time.Second, func() { over.Store(true) })
 			defer late.Stop()
 			if err := stop(); !errors.Is(err, net.ErrClosed) || over.Load() {
-				t.Errorf("ended by %v, of itself: %t", err, !over.Load())
+				t.Errorf("got %v, returned during the flood: %t; want ErrClosed and true", err, !over.Load())
 			}
 		})
 	}
 }
 
-// Reading costs no allocation.
 func TestReadDoesNotAllocate(t *testing.T) {
 	for name, read := range readers {
 		got := make(chan struct{}, 64)
@@ -190,11 +188,11 @@ func TestReadDoesNotAllocate(t *testing.T) {
 				<-got
 			}
 		}); n != 0 {
-			t.Errorf("%s: %v allocations, want 0", name, n)
+			t.Errorf("%s: got %v allocations, want 0", name, n)
 		}
 		sock.Close()
 		if err := stop(); !errors.Is(err, net.ErrClosed) {
-			t.Errorf("%s: ended by %v", name, err)
+			t.Errorf("%s: got %v, want ErrClosed", name, err)
 		}
 	}
 }

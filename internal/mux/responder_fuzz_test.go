@@ -9,9 +9,9 @@ import (
 	"github.com/pion/stun/v4"
 )
 
-// FuzzCheck: a check may carry any attributes under the right password, and
-// before and behind it. Each gets silence or one answer that parses, is
-// protected, and is for the request.
+// FuzzCheck adds arbitrary attributes before and after MESSAGE-INTEGRITY. Each check
+// must get either no response, or an authenticated, well-formed response with its
+// transaction ID.
 func FuzzCheck(f *testing.F) {
 	f.Add([]byte("\x00\x24\x04\x6e\x00\x1e\xff\x00\x25\x00"), []byte("\x80\x22\x01a"), uint16(0), true)
 	f.Add([]byte("\x7f\xff\x00\x80\x29\x08tiebreak"), []byte(nil), uint16(0), true)
@@ -22,13 +22,13 @@ func FuzzCheck(f *testing.F) {
 		m := stun.MustBuild(stun.TransactionID, stun.BindingRequest, stun.NewUsername("local123:remote12"))
 		addAttributes(m, before)
 		if pionKey(g).AddTo(m) != nil {
-			return // a fingerprint is there already
+			return // the message already has a FINGERPRINT
 		}
 		protected := len(m.Raw)
 		addAttributes(m, behind)
 		if fingerprint {
 			if err := stun.Fingerprint.AddTo(m); err != nil {
-				return // there is one already
+				return // the message already has one
 			}
 		}
 		if len(m.Raw) > MaxDatagram {
@@ -45,31 +45,32 @@ func FuzzCheck(f *testing.F) {
 		v, reply := r.Verify(g, from)
 		asPionDoes(t, g, from, m.Raw)
 		if spoilt && (v == CheckAccepted || v == CheckNominated) {
-			t.Errorf("a check with byte %d spoilt was accepted", spoil)
+			t.Errorf("a check with byte %d corrupted was accepted", spoil)
 		}
 		if len(reply) == 0 {
 			if v != CheckIntegrity {
-				t.Errorf("verdict %d without an answer", v)
+				t.Errorf("got result %d without a response", v)
 			}
 			return
 		}
 		answer := &stun.Message{Raw: bytes.Clone(reply)}
 		if err := answer.Decode(); err != nil {
-			t.Fatalf("the answer does not parse: %v", err)
+			t.Fatalf("the response does not parse: %v", err)
 		}
 		if !bytes.Equal(answer.TransactionID[:], m.Raw[8:20]) || stun.Fingerprint.Check(answer) != nil {
-			t.Errorf("the answer to %x is %x", m.Raw, reply)
+			t.Errorf("request %x: got response %x with a wrong transaction ID or fingerprint", m.Raw, reply)
 		}
 		if v != CheckMalformed && pionKey(g).Check(answer) != nil {
-			t.Errorf("verdict %d is answered without protection", v)
+			t.Errorf("got result %d with an unauthenticated response", v)
 		}
 		if len(reply) > 2*len(m.Raw)+80 {
-			t.Errorf("%d bytes are answered by %d", len(m.Raw), len(reply))
+			t.Errorf("a request of %d bytes got a response of %d, which amplifies too much", len(m.Raw), len(reply))
 		}
 	})
 }
 
-// addAttributes adds attributes of two bytes of type, one of length, and value.
+// addAttributes adds the attributes encoded in b, each as a two-byte type, a one-byte
+// length and a value.
 func addAttributes(m *stun.Message, b []byte) {
 	for len(b) >= 3 {
 		n := min(int(b[2]), len(b)-3)

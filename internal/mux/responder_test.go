@@ -12,16 +12,15 @@ import (
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
-// pionResponder is the responder on top of package stun: what ours is held
-// against, byte for byte.
+// pionResponder is a reference implementation of Responder built on pion/stun. The
+// tests compare their responses byte for byte.
 type pionResponder struct {
 	request, response stun.Message
-	// Of the request that was decoded last: USERNAME is local:remote.
+	// The two ufrags in the USERNAME of the last decoded request.
 	local, remote []byte
 }
 
-// decode parses a datagram and finds the ufrag that it is for, before anything
-// is computed on its behalf.
+// decode corresponds to Responder.Decode.
 func (r *pionResponder) decode(b []byte) error {
 	r.request.Raw = append(r.request.Raw[:0], b...)
 	if err := r.request.Decode(); err != nil {
@@ -41,11 +40,10 @@ func (r *pionResponder) decode(b []byte) error {
 	return nil
 }
 
-// judge checks the decoded request against a generation and writes the reply;
-// an empty reply means silence.
+// judge corresponds to Responder.Verify.
 func (r *pionResponder) judge(g *Generation, from netip.AddrPort) (CheckResult, []byte) {
-	// RFC 8489 section 14.5: attributes behind MESSAGE-INTEGRITY are not covered by
-	// it and do not count, but for FINGERPRINT.
+	// Attributes after MESSAGE-INTEGRITY, other than FINGERPRINT, are ignored (RFC 8489
+	// section 14.5).
 	covered := r.request.Attributes
 	protected := false
 	for i, a := range covered {
@@ -73,8 +71,8 @@ func (r *pionResponder) judge(g *Generation, from netip.AddrPort) (CheckResult, 
 		case stun.AttrUseCandidate:
 			v = CheckNominated
 		case stun.AttrICEControlled:
-			// Two agents that both say controlled: a lite agent never controls (RFC 8445
-			// section 6.1.1), so the sender has to change over.
+			// A lite agent never controls (RFC 8445 section 6.1.1), so the sender must
+			// switch roles.
 			return CheckRoleConflict, r.refuse(stun.CodeRoleConflict, pionKey(g), nil)
 		case stun.AttrUsername, stun.AttrPriority, stun.AttrRealm, stun.AttrNonce:
 		default:
@@ -90,7 +88,7 @@ func (r *pionResponder) judge(g *Generation, from netip.AddrPort) (CheckResult, 
 		&stun.XORMappedAddress{IP: from.Addr().AsSlice(), Port: int(from.Port())}, pionKey(g), stun.Fingerprint)
 }
 
-// refuse writes an error response, protected when the request was.
+// refuse builds an error response, which is authenticated if key is not nil.
 func (r *pionResponder) refuse(code stun.ErrorCode, key stun.MessageIntegrity, unknown stun.UnknownAttributes) []byte {
 	setters := []stun.Setter{stun.BindingError, code}
 	if len(unknown) > 0 {
@@ -106,22 +104,22 @@ func (r *pionResponder) build(setters ...stun.Setter) []byte {
 	r.response.Reset()
 	r.response.TransactionID = r.request.TransactionID
 	if err := r.response.Build(setters...); err != nil {
-		return nil // cannot happen with attributes of ours; silence is safe
+		return nil // cannot happen with these attributes
 	}
 	return r.response.Raw
 }
 
-// pionKey is what package stun takes for the password of a generation.
+// pionKey returns the local password of g as a pion/stun key.
 func pionKey(g *Generation) stun.MessageIntegrity {
 	return stun.NewShortTermIntegrity(g.Local.Pwd)
 }
 
-// asPionDoes fails unless both responders make the same of a datagram, and ours
-// leaves it as it was.
+// asPionDoes fails the test unless both responders give the same result for b, and
+// Responder leaves b unchanged.
 func asPionDoes(t *testing.T, g *Generation, from netip.AddrPort, b []byte) (v CheckResult, decoded bool) {
 	t.Helper()
 	if len(b) > 0 && b[0] >= 4 {
-		return 0, false // no STUN; never gets here (RFC 7983 section 7)
+		return 0, false // the Mux never passes non-STUN datagrams (RFC 7983 section 7)
 	}
 	var want pionResponder
 	var got Responder
@@ -139,7 +137,7 @@ func asPionDoes(t *testing.T, g *Generation, from netip.AddrPort, b []byte) (v C
 	v, reply := got.Verify(g, from)
 	wantV, wantReply := want.judge(g, from)
 	if v != wantV || !bytes.Equal(reply, wantReply) {
-		t.Fatalf("%x:\n got verdict %d, reply %x\nwant verdict %d, reply %x", b, v, reply, wantV, wantReply)
+		t.Fatalf("%x:\n got result %d, reply %x\nwant result %d, reply %x", b, v, reply, wantV, wantReply)
 	}
 	if !bytes.Equal(ours, b) {
 		t.Fatalf("the datagram was changed from %x to %x", b, ours)
@@ -147,7 +145,7 @@ func asPionDoes(t *testing.T, g *Generation, from netip.AddrPort, b []byte) (v C
 	return v, true
 }
 
-// mixer makes checks at random that are right in most ways.
+// mixer generates random checks that are mostly valid.
 type mixer struct{ *rand.Rand }
 
 func (r mixer) bytes(n int) []byte {
@@ -158,7 +156,7 @@ func (r mixer) bytes(n int) []byte {
 	return b
 }
 
-// attribute is one that may stand anywhere in a check.
+// attribute returns a random attribute.
 func (r mixer) attribute() stun.Setter {
 	kinds := []stun.AttrType{
 		stun.AttrUsername, stun.AttrPriority, stun.AttrRealm, stun.AttrNonce, stun.AttrUseCandidate,
@@ -168,17 +166,17 @@ func (r mixer) attribute() stun.Setter {
 	return stun.RawAttribute{Type: kinds[r.IntN(len(kinds))], Value: r.bytes(r.IntN(10))}
 }
 
-// odds is true once in n times.
+// odds returns true with probability 1/n.
 func (r mixer) odds(n int) bool { return r.IntN(n) == 0 }
 
-// check is one for g, with this and that before and behind MESSAGE-INTEGRITY,
-// and sometimes something broken.
+// check returns a check for g with random attributes before and after
+// MESSAGE-INTEGRITY. Some checks are corrupted.
 func (r mixer) check(g *Generation) []byte {
 	m := stun.New()
 	m.TransactionID = [12]byte(r.bytes(12))
 	m.SetType(stun.BindingRequest)
 	m.WriteHeader()
-	add := func(s stun.Setter) { _ = s.AddTo(m) } // what cannot be added is left out
+	add := func(s stun.Setter) { _ = s.AddTo(m) } // skips attributes that cannot be added
 	some := func(most int) {
 		for range r.IntN(most + 1) {
 			add(r.attribute())
@@ -221,8 +219,8 @@ func (r mixer) check(g *Generation) []byte {
 	return b
 }
 
-// Checks at random, right and wrong in many ways, get from us what they get from
-// a responder on package stun.
+// Responder agrees with the reference implementation on random valid and invalid
+// checks.
 func TestChecksLikePion(t *testing.T) {
 	r := mixer{rand.New(rand.NewPCG(1, 2))}
 	generations := []*Generation{
@@ -246,16 +244,16 @@ func TestChecksLikePion(t *testing.T) {
 	}
 	for v, n := range seen {
 		if n < 100 {
-			t.Errorf("verdict %d was reached %d times only", v, n)
+			t.Errorf("result %d: got %d occurrences, want at least 100", v, n)
 		}
 	}
 	if refused < 100 {
-		t.Errorf("%d checks did not parse, want more", refused)
+		t.Errorf("got %d checks that do not parse, want at least 100", refused)
 	}
 }
 
-// FuzzLikePion: whatever the bytes, with a MESSAGE-INTEGRITY that is right put
-// behind the first protected bytes of them, both responders say the same.
+// FuzzLikePion inserts a valid MESSAGE-INTEGRITY after the first protected bytes of the
+// input, and checks that both responders agree.
 func FuzzLikePion(f *testing.F) {
 	g := NewGeneration(Credentials{"local123", "0123456789abcdef01234567"}, Credentials{"remote12", "x"})
 	plain := request(f, "local123:remote12", stun.RawAttribute{Type: stun.AttrUseCandidate})

@@ -12,7 +12,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
-// openOn opens media sockets as on a machine of four cores.
+// openOn opens media sockets with GOMAXPROCS set to 4.
 func openOn(t *testing.T, at string) mediaSockets {
 	t.Helper()
 	before := runtime.GOMAXPROCS(4)
@@ -23,20 +23,19 @@ func openOn(t *testing.T, at string) mediaSockets {
 	}
 	t.Cleanup(func() { _ = s.close() })
 	if len(s.senders) != 4 || len(s.writers()) != 4 {
-		t.Fatalf("got %d sockets more and %d writers for 4 cores, want 4 of each", len(s.senders), len(s.writers()))
+		t.Fatalf("got %d sender sockets and %d writers for 4 cores, want 4 of each", len(s.senders), len(s.writers()))
 	}
 	return s
 }
 
-var listenAddresses = map[string]string{ // and where they are reached from here
+var listenAddresses = map[string]string{ // listen address to the address that reaches it
 	"127.0.0.1:0": "127.0.0.1",
 	"[::1]:0":     "::1",
 	"0.0.0.0:0":   "127.0.0.1",
 	"[::]:0":      "::1",
 }
 
-// Whoever sends, it comes by the first socket, and what any of the sockets sends
-// comes from its address.
+// The first socket receives from every peer, and all sockets send from its address.
 func TestMediaSockets(t *testing.T) {
 	for at, host := range listenAddresses {
 		t.Run(at, func(t *testing.T) {
@@ -66,7 +65,7 @@ func TestMediaSockets(t *testing.T) {
 						t.Fatal(err)
 					}
 					_ = peer.SetReadDeadline(deadline)
-					// A connected socket takes what comes from its peer's address only.
+					// A connected socket receives only from its peer's address.
 					if n, err := peer.Read(buf); err != nil || string(buf[:n]) != "back" {
 						t.Fatalf("the peer got %q, %v", buf[:n], err)
 					}
@@ -77,8 +76,8 @@ func TestMediaSockets(t *testing.T) {
 	}
 }
 
-// Who waits for room in the first socket keeps it from all others meanwhile. No
-// shard of the plane is among them.
+// A write that blocks on the first socket holds that socket's lock. It must not block
+// the shards of the egress plane.
 func TestShardsDoNotWaitForAnswers(t *testing.T) {
 	s := openOn(t, "127.0.0.1:0")
 	raw, err := s.first.SyscallConn()
@@ -106,7 +105,7 @@ func TestShardsDoNotWaitForAnswers(t *testing.T) {
 	select {
 	case err = <-sent:
 	case <-time.After(testwait.HangGuard):
-		err = errors.New("a shard waits")
+		err = errors.New("a shard is blocked")
 	}
 	close(release)
 	if err := errors.Join(err, <-done); err != nil {
@@ -114,7 +113,7 @@ func TestShardsDoNotWaitForAnswers(t *testing.T) {
 	}
 }
 
-// Sharing an address among our own sockets does not let a second node have it.
+// SO_REUSEPORT on the node's own sockets does not let a second node bind the address.
 func TestMediaSocketsAreNotShared(t *testing.T) {
 	for at := range listenAddresses {
 		s := openOn(t, at)
@@ -136,6 +135,6 @@ func TestMediaSocketsOfOneCore(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = s.close() })
 	if len(s.senders) != 1 || len(s.writers()) != 1 {
-		t.Errorf("got %d sockets more and %d writers, want 1 of each", len(s.senders), len(s.writers()))
+		t.Errorf("got %d sender sockets and %d writers, want 1 of each", len(s.senders), len(s.writers()))
 	}
 }

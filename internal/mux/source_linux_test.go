@@ -46,7 +46,7 @@ func (r *sourceRig) wantFrom(what, want string) {
 	}
 }
 
-// One client socket checks several local addresses before the ice package answers.
+// One client socket checks several local addresses before pion/ice answers.
 func TestSourceOfResponses(t *testing.T) {
 	r := newSourceRig(t)
 	m := r.mux

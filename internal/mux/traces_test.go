@@ -8,7 +8,7 @@ import (
 func TestMarks(t *testing.T) {
 	s, now := NewTraces(), time.Unix(1_000, 0)
 	if s.Has([]byte("ufrag"), now) || s.HasSSRC(7, now) {
-		t.Error("somebody was seen before anybody came")
+		t.Error("got a trace in an empty set")
 	}
 	s.Add([]byte("ufrag"), now)
 	packet := []byte{0x80, 96, 0, 1, 0, 0, 0, 0, 0, 0, 0, 7}
@@ -21,15 +21,15 @@ func TestMarks(t *testing.T) {
 	}{{0, true}, {traceAge * time.Second, true}, {(traceAge + 1) * time.Second, false}} {
 		at := now.Add(tt.after)
 		if s.Has([]byte("ufrag"), at) != tt.want || s.HasSSRC(7, at) != tt.want {
-			t.Errorf("%v later: remembered is not %t", tt.after, tt.want)
+			t.Errorf("after %v: got the wrong result for a recorded key, want %t", tt.after, tt.want)
 		}
 		if s.Has([]byte("other"), at) || s.HasSSRC(9, at) || s.HasSSRC(0, at) {
-			t.Errorf("%v later: somebody is remembered who never came", tt.after)
+			t.Errorf("after %v: got a trace that was never recorded", tt.after)
 		}
 	}
 }
 
-// A flood of strangers costs no memory, and what comes after it is noted.
+// A flood does not allocate, and later keys are still recorded.
 func TestMarksAreBounded(t *testing.T) {
 	s, now := NewTraces(), time.Unix(1_000, 0)
 	packet := make([]byte, 12)
@@ -39,10 +39,10 @@ func TestMarksAreBounded(t *testing.T) {
 		packet[9] += packet[8]
 		s.addPacket(packet, now)
 	}); n != 0 {
-		t.Errorf("%v allocations for each", n)
+		t.Errorf("got %v allocations per packet, want 0", n)
 	}
 	s.Add([]byte("ufrag"), now)
 	if !s.Has([]byte("ufrag"), now) {
-		t.Error("nobody is noted after a flood")
+		t.Error("a key added after a flood was not recorded")
 	}
 }

@@ -23,7 +23,7 @@ func h264Capability(profile string, mode int) webrtc.RTPCodecCapability {
 
 var opus = capability(webrtc.MimeTypeOpus, "minptime=10")
 
-// answerViewer answers and holds the answer to the rules of all answers.
+// answerViewer answers a viewer's offer and validates the result with checkAnswer.
 func answerViewer(t *testing.T, offer string, prefer ...webrtc.RTPCodecCapability) (string, []negotiate.ViewerSection, bool) {
 	t.Helper()
 	o := parseOffer(t, offer)
@@ -40,7 +40,7 @@ func answerViewer(t *testing.T, offer string, prefer ...webrtc.RTPCodecCapabilit
 	return string(answer), sections, active
 }
 
-// firstFormat is the payload type that a section of an answer prefers.
+// firstFormat returns the preferred payload type of a section of an answer.
 func firstFormat(t *testing.T, answer, mid string) string {
 	t.Helper()
 	return strings.Fields(section(t, answer, mid))[3]
@@ -71,7 +71,7 @@ func TestAnswerBrowsers(t *testing.T) {
 				t.Errorf("got payload type %s first, want %s\n%s", got, c.first, section(t, answer, c.mid))
 			}
 			if active || len(sections) != 2 {
-				t.Errorf("active %v, %d sections", active, len(sections))
+				t.Errorf("got active %v and %d sections, want false and 2", active, len(sections))
 			}
 			for _, s := range sections {
 				if s.MID != c.mid {
@@ -79,12 +79,13 @@ func TestAnswerBrowsers(t *testing.T) {
 				}
 				f, ok := s.Format(c.live)
 				if !ok || fmt.Sprint(f.PayloadType) != c.first {
-					t.Errorf("format %+v %v", f, ok)
+					t.Errorf("got format %+v, %v, want the first payload type", f, ok)
 				}
 			}
-			// The codecs that are not on air stay, so that a publisher may return with them.
+			// Unpublished codecs stay in the answer, so that a publisher can return
+			// with one of them.
 			if n, m := len(sections[1].Codecs), len(parseOffer(t, offer).Sections[1].Codecs); n != m {
-				t.Errorf("%d of %d video codecs accepted", n, m)
+				t.Errorf("got %d video codecs accepted, want %d", n, m)
 			}
 		})
 	}
@@ -116,8 +117,7 @@ func TestAnswerNobodyOnAir(t *testing.T) {
 	}
 }
 
-// TestAnswerSources: the media SSRC is the first that is named, or Chromium
-// shows nothing.
+// The media SSRC must be listed first, or Chromium shows no video.
 func TestAnswerSources(t *testing.T) {
 	answer, sections, _ := answerViewer(t, string(testdata(t, "offers/chromium-156-whep-play.sdp")))
 	var d sdp.SessionDescription
@@ -162,7 +162,7 @@ func TestAnswerSetup(t *testing.T) {
 			offer := strings.ReplaceAll(string(testdata(t, "fixtures/o_whep.sdp")), "setup:actpass", "setup:"+offered)
 			answer, _, active := answerViewer(t, offer)
 			if !strings.Contains(answer, "a=setup:"+want+"\r\n") || active != (want == "active") {
-				t.Errorf("active is %v:\n%s", active, answer)
+				t.Errorf("got active %v and the wrong setup:\n%s", active, answer)
 			}
 		})
 	}
@@ -180,10 +180,10 @@ func TestAnswerSecondOfAKindAndData(t *testing.T) {
 		t.Errorf("the surplus sections are not rejected:\n%s", answer)
 	}
 	if len(sections) != 2 || !strings.Contains(answer, "a=group:BUNDLE 0 1\r\n") {
-		t.Errorf("%d sections:\n%s", len(sections), answer)
+		t.Errorf("got %d sections, want 2 in the BUNDLE group:\n%s", len(sections), answer)
 	}
 	if !strings.Contains(section(t, answer, "0"), "a=candidate:") {
-		t.Error("the section that is tagged now has no candidates")
+		t.Error("the newly tagged section has no candidates")
 	}
 }
 
@@ -209,16 +209,16 @@ func TestAnswerNoCommonCodec(t *testing.T) {
 		prefer      []webrtc.RTPCodecCapability
 		want        string
 	}{
-		{"video on air alone", vp8Only, []webrtc.RTPCodecCapability{live}, negotiate.ProblemNoCommonCodec},
-		{"sound under a black picture", vp8Only, []webrtc.RTPCodecCapability{live, opus}, negotiate.ProblemNoCommonCodec},
-		{"sound first, under a black picture", vp8Only, []webrtc.RTPCodecCapability{opus, live}, negotiate.ProblemNoCommonCodec},
+		{"only video published", vp8Only, []webrtc.RTPCodecCapability{live}, negotiate.ProblemNoCommonCodec},
+		{"playable audio, unplayable video", vp8Only, []webrtc.RTPCodecCapability{live, opus}, negotiate.ProblemNoCommonCodec},
+		{"playable audio first, unplayable video", vp8Only, []webrtc.RTPCodecCapability{opus, live}, negotiate.ProblemNoCommonCodec},
 		{"no codec for video at all", strings.ReplaceAll(vp8Only, "VP8/90000", "theora/90000"), []webrtc.RTPCodecCapability{live, opus}, negotiate.ProblemNoCommonCodec},
-		{"a picture without sound", string(testdata(t, "fixtures/o_whep.sdp")), []webrtc.RTPCodecCapability{live, {MimeType: webrtc.MimeTypePCMU, ClockRate: 8000}}, ""},
-		{"video comes later", vp8Only, []webrtc.RTPCodecCapability{opus}, ""},
-		{"video is not asked for", string(testdata(t, "fixtures/o_audioonly.sdp")), []webrtc.RTPCodecCapability{live, opus}, ""},
-		{"nobody on air", vp8Only, nil, ""},
-		{"other kind on air", string(testdata(t, "fixtures/o_audioonly.sdp")), []webrtc.RTPCodecCapability{live}, ""},
-		{"single units cannot take fragments", strings.Replace(string(testdata(t, "fixtures/o_whep.sdp")), "packetization-mode=1", "packetization-mode=0", 1), []webrtc.RTPCodecCapability{live}, negotiate.ProblemNoCommonCodec},
+		{"playable video, unplayable audio", string(testdata(t, "fixtures/o_whep.sdp")), []webrtc.RTPCodecCapability{live, {MimeType: webrtc.MimeTypePCMU, ClockRate: 8000}}, ""},
+		{"only audio published", vp8Only, []webrtc.RTPCodecCapability{opus}, ""},
+		{"video not requested", string(testdata(t, "fixtures/o_audioonly.sdp")), []webrtc.RTPCodecCapability{live, opus}, ""},
+		{"nothing published", vp8Only, nil, ""},
+		{"other kind published", string(testdata(t, "fixtures/o_audioonly.sdp")), []webrtc.RTPCodecCapability{live}, ""},
+		{"mode 0 viewer, mode 1 publisher", strings.Replace(string(testdata(t, "fixtures/o_whep.sdp")), "packetization-mode=1", "packetization-mode=0", 1), []webrtc.RTPCodecCapability{live}, negotiate.ProblemNoCommonCodec},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
@@ -232,7 +232,7 @@ func TestAnswerNoCommonCodec(t *testing.T) {
 				t.Errorf("the detail does not name the room's codec: %v", err)
 			}
 			if hint := "packetization-mode and profile-level-id"; err != nil && strings.Contains(err.Error(), hint) != (c.offer != vp8Only && strings.Contains(c.offer, "H264")) {
-				t.Errorf("the detail speaks of parameters where the name differs, or does not where it is the same: %v", err)
+				t.Errorf("the detail must mention parameters exactly when the codec name matches: %v", err)
 			}
 		})
 	}
@@ -240,7 +240,7 @@ func TestAnswerNoCommonCodec(t *testing.T) {
 
 func TestAnswerExtensions(t *testing.T) {
 	answer, sections, _ := answerViewer(t, string(testdata(t, "offers/firefox-esr-153-whep-play.sdp")))
-	// Firefox only receives playout-delay: the answer turns the direction round.
+	// Firefox only receives playout-delay, so the answer reverses the direction.
 	if !strings.Contains(answer, "a=extmap:6/sendonly http://www.webrtc.org/experiments/rtp-hdrext/playout-delay\r\n") {
 		t.Errorf("no playout-delay:\n%s", section(t, answer, "1"))
 	}
@@ -265,20 +265,20 @@ func TestAnswerExtensions(t *testing.T) {
 	}
 }
 
-// TestAnswerLongMID: an identifier that does not fit into a header element is
-// not promised to whoever writes them.
+// The mid extension is not used for a mid that does not fit in a one-byte header
+// extension.
 func TestAnswerLongMID(t *testing.T) {
 	long := strings.Repeat("m", 17)
 	offer := strings.NewReplacer("a=mid:1\r\n", "a=mid:"+long+"\r\na=extmap:3 urn:ietf:params:rtp-hdrext:sdes:mid\r\n", "BUNDLE 0 1", "BUNDLE 0 "+long).
 		Replace(string(testdata(t, "fixtures/o_whep.sdp")))
 	_, sections, _ := answerViewer(t, offer)
 	if id, ok := sections[1].Extensions[egress.ExtensionMID]; ok {
-		t.Errorf("mid has the id %d", id)
+		t.Errorf("got mid extension ID %d, want none", id)
 	}
 }
 
-// TestAnswerFits: the least wanted codecs give way when the answer would be
-// larger than clients read, and it is refused when that does not help.
+// The least preferred codecs are dropped until the answer fits. If that is not enough,
+// the offer is refused.
 func TestAnswerFits(t *testing.T) {
 	var formats, lines strings.Builder
 	for pt := 96; pt < 126; pt++ {
@@ -290,14 +290,14 @@ func TestAnswerFits(t *testing.T) {
 	offer := base + formats.String() + "\r\nc=IN IP4 0.0.0.0\r\na=mid:1\r\na=recvonly\r\na=rtcp-mux\r\n" + lines.String()
 	_, sections, _ := answerViewer(t, offer)
 	if n := len(sections[1].Codecs); n < 5 || n > 8 || sections[1].Codecs[0].PayloadType != 96 {
-		t.Errorf("%d codecs are left, %d first", n, sections[1].Codecs[0].PayloadType)
+		t.Errorf("got %d codecs with %d first, want 5 to 8 with 96 first", n, sections[1].Codecs[0].PayloadType)
 	}
 
 	huge := base + " 96\r\nc=IN IP4 0.0.0.0\r\na=mid:1\r\na=recvonly\r\na=rtcp-mux\r\na=rtpmap:96 VP8/90000\r\na=fmtp:96 x=" + strings.Repeat("y", 4000) + "\r\n"
 	huge = strings.Replace(huge, "a=fmtp:111 minptime=10;useinbandfec=1", "a=fmtp:111 x="+strings.Repeat("y", 4000), 1)
 	_, _, _, err := parseOffer(t, huge).AnswerViewer(sdpConfig)
 	if got := problem(t, err); got != negotiate.ProblemTooComplex {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want sdp-too-complex", err)
 	}
 }
 
@@ -322,11 +322,11 @@ func TestViewerSectionFormat(t *testing.T) {
 	}}
 	cases := []struct {
 		source webrtc.RTPCodecCapability
-		want   uint8 // 0: none
+		want   uint8 // 0 if there is no match
 	}{
 		{h264Capability("42e01f", 1), 102},
 		{h264Capability("42c01e", 1), 102},
-		{h264Capability("4d801e", 1), 102}, // main that is constrained to baseline
+		{h264Capability("4d801e", 1), 102}, // Main constrained to Baseline
 		{h264Capability("42001e", 1), 101},
 		{h264Capability("4D401F", 1), 103},
 		{h264Capability("640028", 1), 104},
@@ -334,7 +334,7 @@ func TestViewerSectionFormat(t *testing.T) {
 		{h264Capability("f4001f", 1), 104},
 		{h264Capability("42e01f", 0), 100},
 		{h264Capability("42e01f", 2), 0},
-		{capability(webrtc.MimeTypeH264, ""), 101}, // 42000a, mode 0: a decoder of fragments takes whole units
+		{capability(webrtc.MimeTypeH264, ""), 101}, // defaults to 42000a and mode 0, which a mode 1 viewer accepts
 		{capability(webrtc.MimeTypeH264, "packetization-mode=1;profile-level-id=nonsense"), 101},
 		{capability(webrtc.MimeTypeVP9, "profile-id=0"), 111},
 		{capability(webrtc.MimeTypeVP9, "profile-id=2"), 110},
@@ -353,10 +353,10 @@ func TestViewerSectionFormat(t *testing.T) {
 				t.Errorf("got %d %v, want %d", f.PayloadType, ok, c.want)
 			}
 			if ok && f.ClockRate != 90000 {
-				t.Errorf("clock rate %d", f.ClockRate)
+				t.Errorf("got clock rate %d, want 90000", f.ClockRate)
 			}
 			if f.NACK != (c.want == 104) || (f.RTXPayloadType == 105) != (c.want == 104) {
-				t.Errorf("nack %v, rtx %d", f.NACK, f.RTXPayloadType)
+				t.Errorf("got NACK %v and RTX %d, want both only for payload type 104", f.NACK, f.RTXPayloadType)
 			}
 		})
 	}

@@ -10,7 +10,8 @@ import (
 	"github.com/sluicemedia/sluice/internal/negotiate"
 )
 
-// singleSection is an offer of one section with the given formats and attributes.
+// singleSection returns an offer with one section that has the given formats and
+// attributes.
 func singleSection(kind, direction, formats, attributes string) string {
 	return written(head+mline(kind, 9, "0", formats, transport, muxed, attributes), direction)
 }
@@ -53,7 +54,7 @@ func TestAbsentFormatParameters(t *testing.T) {
 	for _, tt := range []struct {
 		name, mime, source string
 		offered            []string // fmtp of payload types 100, 101, ...
-		want               uint8    // 0: refused
+		want               uint8    // 0 if refused
 	}{
 		{"H264 without fmtp", h264, high, []string{""}, 100},
 		{"H264 with a profile only", h264, high, []string{"profile-level-id=42e01f"}, 100},

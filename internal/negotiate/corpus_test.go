@@ -13,8 +13,8 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// shape is one form of offer; publish and play are the problems that it is
-// refused with as an offer to send and to receive, "" when it is answered.
+// shape is a sample offer. The fields publish and play are the expected problems for a
+// publisher and a viewer, or "" if the offer is answered.
 type shape struct {
 	name, text    string
 	publish, play string
@@ -39,14 +39,14 @@ func shapes() []shape {
 		{"Firefox", firefoxDesktop(), "", ""},
 		{"Firefox on Android", firefoxShape(codec(120, "VP8", "max-fs=12288;max-fr=60", 124), "120 124"), "", ""},
 		{"Safari", safari(), "", ""},
-		{"Safari of old", safariOld(), "", ""},
+		{"old Safari", safariOld(), "", ""},
 		{"libwebrtc in an application", libwebrtcNative(), "", ""},
 		{"libdatachannel", libdatachannel(), "", ""},
 		{"aiortc", aiortc(), "", ""},
 		{"webrtc-rs", webrtcRS(), "", ""},
 		{"str0m", str0m(), "", ""},
 		{"GStreamer", gstreamer(), "", ""},
-		{"an encoder on a telephone", mobileEncoder(), "", ""},
+		{"a mobile encoder", mobileEncoder(), "", ""},
 		{"an encoder in a headset", headset(), "", ""},
 		{"layers", layers(), "", ""},
 		{"five layers", strings.NewReplacer("a=rid:l send\n", "a=rid:l send\na=rid:x send\na=rid:y send\n", "h;m;l", "h;m;l;x;y").Replace(layers()), negotiate.ProblemSimulcast, ""},
@@ -107,8 +107,8 @@ func shapes() []shape {
 		{"rtcp-mux in the first section alone", replaced(muxed, "a=rtcp-rsize\n"), "", ""},
 
 		{"a data channel", three + data, noCodec, ""},
-		{"a section switched off", replaced("m=video 9", "m=video 0"), direction, ""},
-		{"everything switched off", replaced("m=video 9", "m=video 0", "m=audio 9", "m=audio 0"), direction, direction},
+		{"a section disabled", replaced("m=video 9", "m=video 0"), direction, ""},
+		{"everything disabled", replaced("m=video 9", "m=video 0", "m=audio 9", "m=audio 0"), direction, direction},
 		{"two video sections", three + strings.ReplaceAll(plainVideo(), "a=mid:1", "a=mid:2"), negotiate.ProblemTooManyTracks, ""},
 		{"both directions", replaced("DIR", "a=sendrecv"), "", ""},
 		{"one section inactive", bundle + plainAudio() + strings.ReplaceAll(plainVideo(), "DIR", "a=inactive"), direction, direction},
@@ -125,7 +125,7 @@ func shapes() []shape {
 		{"too many lines", replaced("a=rtcp-mux\n", "a=rtcp-mux\n"+strings.Repeat("a=x\n", 600)), tooComplex, tooComplex},
 		{"too many sections", head + strings.Repeat(plainAudio(), 33), tooComplex, tooComplex},
 		{"a NUL", replaced("a=rtcp-mux\n", "a=rtcp-mux\na=x\x00y\n"), malformed, malformed},
-		{"text behind the end", plainOffer() + "hello\n", malformed, malformed},
+		{"trailing text", plainOffer() + "hello\n", malformed, malformed},
 		{"no sections", head, malformed, malformed},
 		{"another version", replaced("v=0\n", "v=1\n"), malformed, malformed},
 	}
@@ -133,8 +133,8 @@ func shapes() []shape {
 
 func takingLayers(c *session.Config) { c.Simulcast = true }
 
-// TestShapes holds every shape to what it is for, and every answer to the
-// validator: as an offer of a publisher, and of a viewer.
+// TestShapes offers every shape as a publisher and as a viewer, and checks the problem
+// or validates the answer.
 func TestShapes(t *testing.T) {
 	t.Parallel()
 	table := newTable(t, takingLayers)
@@ -165,11 +165,11 @@ func TestShapes(t *testing.T) {
 		}
 	}
 	if answered < 80 || refused < 40 {
-		t.Errorf("only %d were answered and %d refused", answered, refused)
+		t.Errorf("got %d answered and %d refused, want at least 80 and 40", answered, refused)
 	}
 }
 
-// TestLineEnds: the ends of lines are a matter of taste (RFC 8866 section 5).
+// Any style of line ending is accepted (RFC 8866 section 5).
 func TestLineEnds(t *testing.T) {
 	table := newTable(t, takingLayers)
 	text := written(plainOffer(), "sendonly")
@@ -190,7 +190,7 @@ func TestLineEnds(t *testing.T) {
 	}
 }
 
-// TestCapturedOffers answers what real clients have sent.
+// TestCapturedOffers answers offers captured from real clients.
 func TestCapturedOffers(t *testing.T) {
 	t.Parallel()
 	table := newTable(t, takingLayers)
@@ -212,14 +212,15 @@ func TestCapturedOffers(t *testing.T) {
 		for _, fault := range validate(string(text), answer, viewer) {
 			t.Errorf("%s: %s", file, fault)
 		}
-		// Whoever sends may not play, and the other way round.
+		// A publisher's offer is refused for playback, and vice versa.
 		if _, problem := answerOf(t, table, string(text), !viewer); problem != direction {
-			t.Errorf("%s, turned round: got %q, want %q", file, problem, direction)
+			t.Errorf("%s in the opposite role: got %q, want %q", file, problem, direction)
 		}
 	}
 }
 
-// answerOf is the answer of a table to an offer, or the problem.
+// answerOf returns a table's answer to an offer, or the problem that it was refused
+// with.
 func answerOf(t *testing.T, table *session.Table, text string, viewer bool) (answer, refused string) {
 	t.Helper()
 	offer, err := session.ParseOffer([]byte(text))
@@ -243,14 +244,14 @@ func answerOf(t *testing.T, table *session.Table, text string, viewer bool) (ans
 	return answer, ""
 }
 
-// TestValidator spoils answers, each in one way that must be found.
+// TestValidator checks that the validator detects each of a list of corruptions.
 func TestValidator(t *testing.T) {
 	table := newTable(t, takingLayers)
 	for _, viewer := range []bool{false, true} {
 		offer := written(layers(), map[bool]string{false: "sendonly", true: "recvonly"}[viewer])
 		answer, refused := answerOf(t, table, offer, viewer)
 		if refused != "" || len(validate(offer, answer, viewer)) != 0 {
-			t.Fatalf("the answer is not right to begin with: %s, %v", refused, validate(offer, answer, viewer))
+			t.Fatalf("the unmodified answer is invalid: %s, %v", refused, validate(offer, answer, viewer))
 		}
 		own, other := "a=recvonly", "a=sendonly"
 		if viewer {
@@ -297,13 +298,13 @@ func TestValidator(t *testing.T) {
 				spoilt = strings.ReplaceAll(answer, "\r\n", "\n")
 			}
 			if len(validate(offer, spoilt, viewer)) == 0 {
-				t.Errorf("viewer %t: %q in place of %q is not found", viewer, change[1], change[0])
+				t.Errorf("viewer %t: the validator missed %q in place of %q", viewer, change[1], change[0])
 			}
 		}
 	}
 }
 
-// newTable opens a table on loopback and closes it with the test.
+// newTable opens a table on loopback and closes it when the test ends.
 func newTable(t *testing.T, change func(*session.Config)) *session.Table {
 	t.Helper()
 	cfg := session.Config{Node: "n1", Media: netip.MustParseAddrPort("127.0.0.1:0")}

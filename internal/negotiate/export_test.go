@@ -6,7 +6,7 @@ import (
 	"github.com/pion/webrtc/v4"
 )
 
-// Understood returns the lines of a valid offer that the parser looks at, normalized.
+// Understood returns the normalized lines of a valid offer that the parser uses.
 func Understood(t testing.TB, body []byte) []byte {
 	t.Helper()
 	parsed, err := scanOffer(body)
@@ -20,10 +20,10 @@ func Understood(t testing.TB, body []byte) []byte {
 	return text
 }
 
-// Propose is an offer of the gateway's for what is on air.
+// Propose returns the gateway's own offer for the published codecs.
 func Propose(live []webrtc.RTPCodecCapability) *Offer { return propose(live) }
 
-// ReadAnswer reads an answer to it.
+// ReadAnswer parses an answer to an offer from Propose.
 func (o *Offer) ReadAnswer(body []byte) (*Offer, error) { return o.parseAnswer(body) }
 
 // RestartReply returns the response to an ICE restart of a session with this offer.

@@ -72,19 +72,19 @@ func TestFragmentShapes(t *testing.T) {
 		{"a mid without an m-line", fragmentICE + mid + candidate, false, 1, 1},
 		{"a candidate without a=", fragmentICE + m + mid + strings.TrimPrefix(candidate, "a="), false, 1, 1},
 		{"duplicate candidates", fragmentICE + m + mid + candidate + candidate, false, 1, 1},
-		{"end of candidates often", end + fragmentICE + m + mid + end + end, false, 1, 0},
+		{"repeated end of candidates", end + fragmentICE + m + mid + end + end, false, 1, 0},
 		{"end of candidates alone", m + mid + end, false, 1, 0},
 		{"500 candidates", fragmentICE + m + mid + many.String(), false, 1, 64},
 		{"component 0 and 2", fragmentICE + m + mid + "a=candidate:1 0 udp 1 192.0.2.1 9 typ host\r\na=candidate:1 2 udp 1 192.0.2.1 9 typ host\r\n", false, 1, 0},
 		{"mDNS name", fragmentICE + m + mid + "a=candidate:1 1 udp 1 abc.local 9 typ host\r\n" + candidate, false, 1, 1},
 		{"unknown transport", fragmentICE + m + mid + "a=candidate:1 1 sctp 1 192.0.2.1 9 typ host\r\n" + candidate, false, 1, 1},
 		{"TCP and IPv6", fragmentICE + m + mid + "a=candidate:1 1 TCP 1 2001:db8::1 9 typ host tcptype active\r\n", false, 1, 1},
-		{"candidates that are none", fragmentICE + m + mid + "a=candidate:\r\na=candidate:1 1 udp x 192.0.2.1 9 typ host\r\na=candidate:1 1 udp 1 192.0.2.1 99999 typ host\r\n", false, 1, 0},
+		{"invalid candidates", fragmentICE + m + mid + "a=candidate:\r\na=candidate:1 1 udp x 192.0.2.1 9 typ host\r\na=candidate:1 1 udp 1 192.0.2.1 99999 typ host\r\n", false, 1, 0},
 		{"another generation", fragmentICE + m + mid + "a=candidate:" + goodLine + " generation 0 ufrag XXXX\r\n", false, 1, 0},
 		{"this generation", fragmentICE + m + mid + "a=candidate:" + goodLine + " generation 0 ufrag EsAw\r\n", false, 1, 1},
 		{"empty", "", true, 0, 0},
 		{"line ends alone", "\r\n\r\n", true, 0, 0},
-		{"nothing of ICE", "a=x-foo\r\n", true, 0, 0},
+		{"no ICE attributes", "a=x-foo\r\n", true, 0, 0},
 		{"pwd without ufrag", "a=ice-pwd:bP+XJMM09aR8AiX1jdukzR6Y\r\n" + m + mid, true, 0, 0},
 		{"ufrag without pwd", "a=ice-ufrag:EsAw\r\n" + m + mid, true, 0, 0},
 		{"short pwd", "a=ice-ufrag:EsAw\r\na=ice-pwd:short\r\n", true, 0, 0},
@@ -127,7 +127,7 @@ func TestRestartReply(t *testing.T) {
 			}
 			f, err := negotiate.ParseFragment([]byte(got))
 			if err != nil || len(f.Candidates) != 3 || f.UFrag != sdpConfig.UFrag {
-				t.Errorf("the reply reads as %+v, %v", f, err)
+				t.Errorf("got %+v, %v when parsing the reply", f, err)
 			}
 		})
 	}

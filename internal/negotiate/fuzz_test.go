@@ -30,7 +30,8 @@ func seed(f *testing.F, patterns ...string) {
 	}
 }
 
-// FuzzOffer: any bytes are refused with a cause or answered by the rules.
+// FuzzOffer checks that any input is either refused with a problem or gets a valid
+// answer.
 func FuzzOffer(f *testing.F) {
 	seed(f, "offers/*.sdp", "fixtures/*.sdp")
 	f.Add([]byte(figure2))
@@ -48,7 +49,7 @@ func FuzzOffer(f *testing.F) {
 		if problem(t, err); err != nil {
 			return
 		}
-		// The answer is held against the lines that the parser looks at.
+		// Compare the answer with the lines that the parser uses.
 		offer := negotiate.Understood(t, body)
 		if err := o.CheckPlay(); err == nil {
 			for _, live := range [][]webrtc.RTPCodecCapability{nil, {h264Capability("42e01f", 1), opus}} {
@@ -60,7 +61,7 @@ func FuzzOffer(f *testing.F) {
 				}
 				checkAnswer(t, offer, answer, "sendonly")
 				if len(sections) == 0 {
-					t.Error("an answer without sections")
+					t.Error("got an answer without sections")
 				}
 			}
 			if _, err := negotiate.ParseFragment(negotiate.RestartReply(o, sdpConfig)); err != nil {
@@ -101,14 +102,14 @@ func FuzzFragment(f *testing.F) {
 		}
 		again, err := negotiate.ParseFragment(fragmentOf(got))
 		if err != nil {
-			// Said so, a fragment of sections alone says nothing at all.
+			// A fragment that had only m-lines is empty when rewritten.
 			if got.UFrag != "" || len(got.Candidates) > 0 || len(got.MIDs) > 0 || got.EndOfCandidates {
-				t.Errorf("%+v is not read again: %v", got, err)
+				t.Errorf("%+v does not parse after rewriting: %v", got, err)
 			}
 			return
 		}
 		if !reflect.DeepEqual(got, again) {
-			t.Errorf("%+v is read again as %+v", got, again)
+			t.Errorf("%+v parses as %+v after rewriting", got, again)
 		}
 	})
 }

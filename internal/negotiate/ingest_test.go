@@ -13,8 +13,8 @@ import (
 	"github.com/sluicemedia/sluice/internal/negotiate"
 )
 
-// pionAnswers lets pion answer a plan's offer, knowing the plan's codecs and
-// nothing else. It is not told to gather: no socket is opened.
+// pionAnswers returns the answer to a plan's offer from a PeerConnection that has only
+// the plan's codecs. It does not gather, so it opens no socket.
 func pionAnswers(t testing.TB, p *negotiate.IngestPlan) (string, error) {
 	t.Helper()
 	var media webrtc.MediaEngine
@@ -58,7 +58,8 @@ func pionAnswers(t testing.TB, p *negotiate.IngestPlan) (string, error) {
 	return answer.SDP, err
 }
 
-// ingest takes an offer of a publisher all the way to the answer that is sent.
+// ingest runs a publisher's offer through all steps and returns the plan and the final
+// answer.
 func ingest(t testing.TB, offer string) (*negotiate.IngestPlan, string) {
 	t.Helper()
 	o := parseOffer(t, offer)
@@ -79,7 +80,7 @@ func ingest(t testing.TB, offer string) (*negotiate.IngestPlan, string) {
 	}
 	checkAnswer(t, []byte(offer), answer, "recvonly")
 	if t.Failed() {
-		t.Logf("pion said:\n%s", own)
+		t.Logf("pion's answer:\n%s", own)
 	}
 	return plan, string(answer)
 }
@@ -90,7 +91,7 @@ func TestIngestClients(t *testing.T) {
 		codecs string // "name payload type/rtx" by section
 		setup  string
 		twcc   bool
-		parts  []string // that must be in the answer
+		parts  []string // substrings that the answer must contain
 	}{
 		{"offers/ffmpeg-9.0.2-audio-video", "opus 111/0 H264 106/105", "active", false, []string{"a=rtpmap:105 rtx/90000", "a=fmtp:105 apt=106", "a=rtcp-fb:106 nack\r", "profile-level-id=42001e"}},
 		{"offers/ffmpeg-9.0.2-video-only-dtls-active", "H264 106/105", "passive", false, []string{"a=group:BUNDLE 1\r", "a=mid:1\r"}},
@@ -114,13 +115,13 @@ func TestIngestClients(t *testing.T) {
 				got = append(got, fmt.Sprintf("%s %d/%d", name, codec.PayloadType, codec.RTXPayloadType))
 			}
 			if text := strings.Join(got, " "); text != c.codecs {
-				t.Errorf("chosen %s, want %s", text, c.codecs)
+				t.Errorf("got codecs %s, want %s", text, c.codecs)
 			}
 			if plan.TWCC != c.twcc {
-				t.Errorf("transport-cc is %v", plan.TWCC)
+				t.Errorf("got TWCC %v, want the opposite", plan.TWCC)
 			}
 			if c.setup != "" && !strings.Contains(answer, "a=setup:"+c.setup+"\r\n") {
-				t.Errorf("the answer does not say setup:%s", c.setup)
+				t.Errorf("the answer lacks setup:%s", c.setup)
 			}
 			for _, part := range append(c.parts, "a=candidate:1 1 udp 2130706431 192.0.2.1 8189 typ host\r\n") {
 				if !strings.Contains(answer, part) {
@@ -128,7 +129,7 @@ func TestIngestClients(t *testing.T) {
 				}
 			}
 			if strings.Contains(answer, "sprop-") || strings.Contains(answer, " 0.0.0.0 9 typ") {
-				t.Error("the answer repeats what only a sender says, or a candidate of pion's")
+				t.Error("the answer has sprop- parameters or one of pion's candidates")
 			}
 			if t.Failed() {
 				t.Logf("plan:\n%s\nanswer:\n%s", plan.Offer, answer)
@@ -140,14 +141,14 @@ func TestIngestClients(t *testing.T) {
 func TestIngestFigure2(t *testing.T) {
 	plan, answer := ingest(t, figure2)
 	if plan.Codecs[1].MimeType != webrtc.MimeTypeVP8 || plan.Codecs[1].RTXPayloadType != 97 {
-		t.Errorf("chosen %+v", plan.Codecs[1])
+		t.Errorf("got codec %+v, want VP8 with RTX 97", plan.Codecs[1])
 	}
 	if !strings.HasPrefix(section(t, answer, "1"), "m=video 9 UDP/TLS/RTP/SAVPF 96 97\r\n") {
 		t.Errorf("the bundle-only section is not answered:\n%s", answer)
 	}
 }
 
-// TestIngestFingerprint: pion knows one only, and is given the most usual.
+// Pion accepts only one fingerprint, and gets sha-256 if the offer has it.
 func TestIngestFingerprint(t *testing.T) {
 	ok := string(testdata(t, "fixtures/o_audioonly.sdp"))
 	long := "a=fingerprint:sha-512 " + strings.Repeat("AB:", 63) + "AB\r\n"
@@ -162,7 +163,7 @@ func TestIngestFingerprint(t *testing.T) {
 	}
 }
 
-// TestIngestRoles: an answer in which both sides would wait is not sent.
+// An answer with the same DTLS role as the offer is refused.
 func TestIngestRoles(t *testing.T) {
 	for _, offered := range []string{"active", "passive"} {
 		o := parseOffer(t, strings.ReplaceAll(string(testdata(t, "fixtures/o_ok.sdp")), "setup:actpass", "setup:"+offered))
@@ -176,7 +177,7 @@ func TestIngestRoles(t *testing.T) {
 	}
 }
 
-// TestIngestPlanOffer: what pion is given comes from what was understood alone.
+// The offer for pion contains only the attributes that were parsed.
 func TestIngestPlanOffer(t *testing.T) {
 	plan, _ := ingest(t, string(testdata(t, "offers/chromium-156-publish-h264.sdp")))
 	for _, part := range []string{"candidate", "red/", "rtcp-xr", "video-timing", "rtp-stream-id", "telephone-event", "msid-semantic", "a=rtcp:"} {
@@ -193,7 +194,7 @@ func TestIngestPlanOffer(t *testing.T) {
 	if strings.Contains(simulcast.Offer, "simulcast") || strings.Contains(simulcast.Offer, "rid") {
 		t.Errorf("layers are left in:\n%s", simulcast.Offer)
 	}
-	// Feedback without the header extension it reports on is not negotiated.
+	// Transport-cc feedback is not negotiated without its header extension.
 	gst, _ := ingest(t, string(testdata(t, "offers/gstreamer-1.28-simple-whip-client-trickle.sdp")))
 	if strings.Contains(gst.Offer, "transport-cc") {
 		t.Error("transport-cc is left in without its extension")
@@ -211,7 +212,7 @@ func TestIngestChoice(t *testing.T) {
 		want        uint8
 	}{
 		{"the first one", video("a=rtpmap:96 VP8/90000", "a=rtpmap:97 H264/90000", "a=rtpmap:98 AV1/90000"), 96},
-		{"the first one that is carried", video("a=rtpmap:96 theora/90000", "a=rtpmap:97 ulpfec/90000", "a=rtpmap:98 AV1/90000"), 98},
+		{"the first supported one", video("a=rtpmap:96 theora/90000", "a=rtpmap:97 ulpfec/90000", "a=rtpmap:98 AV1/90000"), 98},
 		{"fragments before single units", video("a=rtpmap:96 H264/90000", "a=rtpmap:97 h264/90000", "a=fmtp:97 packetization-mode=1;profile-level-id=42e01f"), 97},
 		{"the same profile", video(
 			"a=rtpmap:96 H264/90000", "a=fmtp:96 packetization-mode=0;profile-level-id=64001f", "a=rtpmap:97 H264/90000", "a=fmtp:97 packetization-mode=1;profile-level-id=42e01f",
@@ -222,17 +223,17 @@ func TestIngestChoice(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			plan, answer := ingest(t, c.offer)
 			if len(plan.Codecs) != 1 || plan.Codecs[0].PayloadType != c.want {
-				t.Errorf("chosen %+v, want %d", plan.Codecs, c.want)
+				t.Errorf("got codecs %+v, want %d", plan.Codecs, c.want)
 			}
 			if got := firstFormat(t, answer, "0"); got != fmt.Sprint(c.want) {
-				t.Errorf("answered %s, want %d", got, c.want)
+				t.Errorf("got %s in the answer, want %d", got, c.want)
 			}
 		})
 	}
 }
 
-// TestIngestProfiles: any H264 profile is taken and none is changed, because
-// encoders rarely say what they make.
+// Any H264 profile is accepted unchanged, because encoders rarely announce the profile
+// that they send.
 func TestIngestProfiles(t *testing.T) {
 	for _, profile := range []string{"42e01f", "42401f", "42c01f", "42001e", "4d4028", "640028", "640c1f", "f4001f"} {
 		t.Run(profile, func(t *testing.T) {
@@ -244,7 +245,7 @@ func TestIngestProfiles(t *testing.T) {
 	}
 }
 
-// TestIngestCodecs: all that is carried passes through pion.
+// Every supported codec passes through pion.
 func TestIngestCodecs(t *testing.T) {
 	ok := string(testdata(t, "fixtures/o_ok.sdp"))
 	for _, name := range []string{"H265", "VP8", "VP9", "AV1"} {
@@ -265,7 +266,7 @@ func TestIngestOneSectionWithoutMID(t *testing.T) {
 	ok := strings.NewReplacer("a=group:BUNDLE 0", "a=x", "a=mid:0", "a=x").Replace(string(testdata(t, "fixtures/o_audioonly.sdp")))
 	_, answer := ingest(t, ok)
 	if strings.Contains(answer, "a=mid") || strings.Contains(answer, "a=group") {
-		t.Errorf("the answer has what the offer had not:\n%s", answer)
+		t.Errorf("the answer has a mid or group that the offer lacks:\n%s", answer)
 	}
 }
 

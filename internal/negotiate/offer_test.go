@@ -8,8 +8,8 @@ import (
 	"github.com/sluicemedia/sluice/internal/negotiate"
 )
 
-// TestOffersOfClients holds the captured offers and the fixtures to what each
-// is: which can publish, which can play, and what is wrong with the rest.
+// TestOffersOfClients checks which captured offers and fixtures can publish or play,
+// and the problems of the others.
 func TestOffersOfClients(t *testing.T) {
 	const direction = negotiate.ProblemDirection
 	want := map[string]struct{ parse, publish, play string }{
@@ -46,7 +46,7 @@ func TestOffersOfClients(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(files) != len(want) {
-		t.Errorf("%d files, %d expectations", len(files), len(want))
+		t.Errorf("got %d files, want %d", len(files), len(want))
 	}
 	for name, w := range want {
 		t.Run(name, func(t *testing.T) {
@@ -64,14 +64,14 @@ func TestOffersOfClients(t *testing.T) {
 				t.Errorf("play: got %q, want %q", got, w.play)
 			}
 			if want := strings.Contains(name, "ffmpeg-9"); o.HangsOnCloseNotify != want {
-				t.Errorf("deaf: %v, want %v", o.HangsOnCloseNotify, want)
+				t.Errorf("got HangsOnCloseNotify %v, want %v", o.HangsOnCloseNotify, want)
 			}
 		})
 	}
 }
 
-// figure2 has ICE, DTLS and mux lines in the tagged section alone, as the
-// example offer of RFC 9725 has them.
+// figure2 has the ICE, DTLS and mux lines only in the tagged section, like the example
+// offer in RFC 9725.
 const figure2 = "v=0\r\no=- 5228595038118931041 2 IN IP4 127.0.0.1\r\ns=-\r\nt=0 0\r\n" +
 	"a=group:BUNDLE 0 1\r\na=extmap-allow-mixed\r\na=ice-options:trickle ice2\r\n" +
 	"m=audio 9 UDP/TLS/RTP/SAVPF 111\r\nc=IN IP4 0.0.0.0\r\na=rtcp:9 IN IP4 0.0.0.0\r\n" +
@@ -84,7 +84,7 @@ const figure2 = "v=0\r\no=- 5228595038118931041 2 IN IP4 127.0.0.1\r\ns=-\r\nt=0
 	"a=msid:d46fb922 Nzl7t\r\na=rtpmap:96 VP8/90000\r\na=rtcp-fb:96 ccm fir\r\na=rtcp-fb:96 nack\r\na=rtcp-fb:96 nack pli\r\n" +
 	"a=rtpmap:97 rtx/90000\r\na=fmtp:97 apt=96\r\n"
 
-// TestOfferShapes changes one thing in a good offer.
+// TestOfferShapes makes one change at a time to a valid offer.
 func TestOfferShapes(t *testing.T) {
 	ok := strings.ReplaceAll(string(testdata(t, "fixtures/o_ok.sdp")), "\r\n", "\n")
 	fingerprint := "a=fingerprint:sha-256 DA:7B:57:DC:28:CE:04:4F:31:79:85:C4:31:67:EB:27:58:29:ED:77:2A:0D:24:AE:ED:AD:30:BC:BD:F1:9C:02\n"
@@ -100,7 +100,7 @@ func TestOfferShapes(t *testing.T) {
 	cases := []struct {
 		name, offer, parse, publish string
 	}{
-		{"as it is", ok, "", ""},
+		{"unchanged", ok, "", ""},
 		{"figure 2", figure2, "", ""},
 		{"CRLF", strings.ReplaceAll(ok, "\n", "\r\n"), "", ""},
 		{"no last line end", strings.TrimSuffix(ok, "\n"), "", ""},
@@ -140,8 +140,8 @@ func TestOfferShapes(t *testing.T) {
 		{"BUNDLE of one of two", once("BUNDLE 0 1", "BUNDLE 0"), negotiate.ProblemNoBundle, ""},
 		{"two BUNDLE groups", once("a=group:BUNDLE 0 1\n", "a=group:BUNDLE 0\na=group:BUNDLE 1\n"), negotiate.ProblemNoBundle, ""},
 		{"other groups", once("a=group:BUNDLE 0 1\n", "a=group:LS 0 1\na=group:BUNDLE 0 1\n"), "", ""},
-		{"switched off", once("m=video 9 ", "m=video 0 "), "", negotiate.ProblemDirection},
-		{"all switched off", strings.NewReplacer("m=video 9 ", "m=video 0 ", "m=audio 9 ", "m=audio 0 ").Replace(ok), negotiate.ProblemDirection, ""},
+		{"disabled", once("m=video 9 ", "m=video 0 "), "", negotiate.ProblemDirection},
+		{"all disabled", strings.NewReplacer("m=video 9 ", "m=video 0 ", "m=audio 9 ", "m=audio 0 ").Replace(ok), negotiate.ProblemDirection, ""},
 		{"bundle-only", strings.Replace(once("m=video 9 ", "m=video 0 "), "a=mid:1\n", "a=mid:1\na=bundle-only\n", 1), "", ""},
 		{"data channel", strings.Replace(ok+data, "BUNDLE 0 1", "BUNDLE 0 1 2", 1), "", negotiate.ProblemNoCommonCodec},
 		{"payload type of 128", strings.ReplaceAll(ok, "SAVPF 96", "SAVPF 96 128"), negotiate.ProblemMalformed, ""},
@@ -177,8 +177,8 @@ func TestOfferShapes(t *testing.T) {
 	}
 }
 
-// TestOneSection needs neither a BUNDLE group nor a mid, and may belong to a
-// group whose other members were left out.
+// A single section needs neither a BUNDLE group nor a mid, and its group may list
+// sections that are absent.
 func TestOneSection(t *testing.T) {
 	ok := string(testdata(t, "fixtures/o_audioonly.sdp"))
 	for name, text := range map[string]string{
@@ -268,7 +268,8 @@ func TestOfferContents(t *testing.T) {
 	}
 }
 
-// TestStaticPayloadTypes need no rtpmap, names no case, feedback may be "*".
+// Static payload types need no rtpmap, codec names ignore case, and feedback may use
+// "*".
 func TestStaticPayloadTypes(t *testing.T) {
 	text := strings.NewReplacer(
 		"SAVPF 111", "SAVPF 0 8 9 13 111", "opus/48000/2", "OPUS/48000/2", "a=rtcp-mux", "a=rtcp-mux\r\na=rtcp-fb:* nack\r\na=rtcp-fb:111 nack",
@@ -286,12 +287,12 @@ func TestStaticPayloadTypes(t *testing.T) {
 	}
 }
 
-// TestRetransmissionTypes: the first one that fits its codec counts.
+// The first RTX payload type that matches its codec is used.
 func TestRetransmissionTypes(t *testing.T) {
 	text := strings.NewReplacer("SAVPF 96", "SAVPF 95 97 98 99 100 96", "a=mid:1\r\n", "a=mid:1\r\n"+
 		"a=rtpmap:95 rtx/90000\r\na=fmtp:95 apt=96\r\n"+ // looks like RTCP
-		"a=rtpmap:97 rtx/8000\r\na=fmtp:97 apt=96\r\n"+ // another clock
-		"a=rtpmap:98 rtx/90000\r\na=fmtp:98 apt=42\r\n"+ // of nothing
+		"a=rtpmap:97 rtx/8000\r\na=fmtp:97 apt=96\r\n"+ // wrong clock rate
+		"a=rtpmap:98 rtx/90000\r\na=fmtp:98 apt=42\r\n"+ // unknown apt
 		"a=rtpmap:99 RTX/90000\r\na=fmtp:99 rtx-time=200;apt=96\r\n"+
 		"a=rtpmap:100 rtx/90000\r\na=fmtp:100 apt=96\r\n").Replace(string(testdata(t, "fixtures/o_ok.sdp")))
 	codecs := parseOffer(t, text).Sections[1].Codecs
@@ -300,18 +301,18 @@ func TestRetransmissionTypes(t *testing.T) {
 	}
 }
 
-// TestPlayShapes changes one thing in a viewer's good offer.
+// TestPlayShapes makes one change at a time to a viewer's valid offer.
 func TestPlayShapes(t *testing.T) {
 	ok := string(testdata(t, "fixtures/o_whep.sdp"))
 	one, _, _ := strings.Cut(strings.Replace(ok, "BUNDLE 0 1", "BUNDLE 0", 1), "m=video")
 	data := strings.NewReplacer("m=audio 9 UDP/TLS/RTP/SAVPF 111", "m=application 9 UDP/DTLS/SCTP webrtc-datachannel", "a=rtcp-mux\r\n", "").Replace(one)
 	cases := []struct{ name, offer, want string }{
-		{"as it is", ok, ""},
+		{"unchanged", ok, ""},
 		{"sendrecv", strings.ReplaceAll(ok, "a=recvonly", "a=sendrecv"), ""},
 		{"audio alone", one, ""},
 		{"inactive", strings.Replace(ok, "a=recvonly", "a=inactive", 1), negotiate.ProblemDirection},
 		{"one sends", strings.Replace(ok, "a=recvonly", "a=sendonly", 1), negotiate.ProblemDirection},
-		{"video switched off", strings.Replace(ok, "m=video 9", "m=video 0", 1), ""},
+		{"video disabled", strings.Replace(ok, "m=video 9", "m=video 0", 1), ""},
 		{"data alone", data, negotiate.ProblemNoCommonCodec},
 		{"no codec", strings.Replace(one, "opus/48000/2", "speex/8000", 1), negotiate.ProblemNoCommonCodec},
 		{"one section without a codec", strings.Replace(ok, "H264/90000", "theora/90000", 1), ""},
@@ -324,7 +325,7 @@ func TestPlayShapes(t *testing.T) {
 				t.Fatalf("got %v, want %q", err, c.want)
 			}
 			if _, _, _, err := o.AnswerViewer(sdpConfig); c.want == negotiate.ProblemNoCommonCodec && problem(t, err) != c.want {
-				t.Errorf("unchecked: got %v", err)
+				t.Errorf("without CheckPlay: got %v, want no common codec", err)
 			}
 			if c.want == "" {
 				answerViewer(t, c.offer)

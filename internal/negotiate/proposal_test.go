@@ -10,7 +10,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/negotiate"
 )
 
-// answerToAll is the answer of a browser to an offer of all that is carried.
+// answerToAll is a browser's answer to an offer of all supported codecs.
 const answerToAll = `v=0
 o=- 4611731400430051336 2 IN IP4 127.0.0.1
 s=-
@@ -69,25 +69,26 @@ func TestAnswersToOurOffer(t *testing.T) {
 			taken = append(taken, s.MID+" "+c.MimeType+" "+strings.Join(feedback, ","))
 		}
 	}
-	// Transport-cc needs an extension that was not taken; format 120 is not ours.
+	// Transport-cc needs an extension that the answer lacks, and format 120 was not
+	// offered.
 	want := []string{"0 audio/opus ", "0 audio/PCMU ", "1 video/VP8 nack", "1 video/H264 "}
 	if !slices.Equal(taken, want) {
 		t.Errorf("got %q, want %q", taken, want)
 	}
 	if rtx := []uint8{got.Sections[1].Codecs[0].RTXPayloadType, got.Sections[1].Codecs[1].RTXPayloadType}; rtx[0] != 104 || rtx[1] != 0 {
-		t.Errorf("the formats of retransmissions are %v", rtx)
+		t.Errorf("got RTX payload types %v, want [104 0]", rtx)
 	}
 	for name, tc := range map[string]struct{ from, to, problem string }{
-		"nothing":               {answerToAll, "", negotiate.ProblemMalformed},
-		"no fingerprint":        {"a=fingerprint", "a=x", negotiate.ProblemMalformed},
-		"kinds turned round":    {"m=audio", "m=video", negotiate.ProblemMalformed},
-		"another mid":           {"mid:1", "mid:2", negotiate.ProblemMalformed},
-		"one section":           {answerToAll[strings.Index(answerToAll, "m=video"):], "", negotiate.ProblemMalformed},
-		"sendrecv":              {"a=recvonly", "a=sendrecv", negotiate.ProblemDirection},
-		"all rejected":          {" 9 UDP", " 0 UDP", negotiate.ProblemDirection},
-		"none of our formats":   {"rtpmap:", "rtpmap:1", negotiate.ProblemNoCommonCodec},
-		"no common transport":   {"a=group:BUNDLE 0 1\n", "", negotiate.ProblemNoBundle},
-		"an agent that is lite": {"t=0 0\n", "t=0 0\na=ice-lite\n", negotiate.ProblemICE},
+		"nothing":             {answerToAll, "", negotiate.ProblemMalformed},
+		"no fingerprint":      {"a=fingerprint", "a=x", negotiate.ProblemMalformed},
+		"wrong kind":          {"m=audio", "m=video", negotiate.ProblemMalformed},
+		"another mid":         {"mid:1", "mid:2", negotiate.ProblemMalformed},
+		"one section":         {answerToAll[strings.Index(answerToAll, "m=video"):], "", negotiate.ProblemMalformed},
+		"sendrecv":            {"a=recvonly", "a=sendrecv", negotiate.ProblemDirection},
+		"all rejected":        {" 9 UDP", " 0 UDP", negotiate.ProblemDirection},
+		"none of our formats": {"rtpmap:", "rtpmap:1", negotiate.ProblemNoCommonCodec},
+		"no common transport": {"a=group:BUNDLE 0 1\n", "", negotiate.ProblemNoBundle},
+		"ice-lite":            {"t=0 0\n", "t=0 0\na=ice-lite\n", negotiate.ProblemICE},
 	} {
 		text := strings.ReplaceAll(answerToAll, tc.from, tc.to)
 		if name == "none of our formats" { // PCMU needs no rtpmap
@@ -97,14 +98,15 @@ func TestAnswersToOurOffer(t *testing.T) {
 			t.Errorf("%s: got %v, want %s", name, err, tc.problem)
 		}
 	}
-	// As pion writes it.
+	// Pion omits the mid of a rejected section.
 	rejected := strings.NewReplacer("m=video 9", "m=video 0", "a=mid:1\n", "", "BUNDLE 0 1", "BUNDLE 0").Replace(answerToAll)
 	if got, err = offer.ReadAnswer([]byte(rejected)); err != nil || got.Sections[1].MID != "1" {
 		t.Errorf("a rejected section without a mid: got %+v, %v", got, err)
 	}
 }
 
-// TestProposalsFollowWhatIsOnAir: codecs on air alone, all where nothing is.
+// A proposal lists only the published codecs, or all codecs of a kind that is not
+// published.
 func TestProposalsFollowWhatIsOnAir(t *testing.T) {
 	names := func(o *negotiate.Offer, section int) (out []string) {
 		for _, c := range o.Sections[section].Codecs {
@@ -125,22 +127,22 @@ func TestProposalsFollowWhatIsOnAir(t *testing.T) {
 	} {
 		o := negotiate.Propose(tc.live)
 		if got := names(o, 0); !slices.Equal(got, tc.audio) {
-			t.Errorf("%s: offered is %q, want %q", tc.name, got, tc.audio)
+			t.Errorf("%s: got %q, want %q", tc.name, got, tc.audio)
 		}
 		if got := names(o, 1); !slices.Equal(got, tc.video) {
-			t.Errorf("%s: offered is %q, want %q", tc.name, got, tc.video)
+			t.Errorf("%s: got %q, want %q", tc.name, got, tc.video)
 		}
 	}
 	high := negotiate.Propose([]webrtc.RTPCodecCapability{h264Capability("64001f", 1)})
 	if got := high.Sections[1].Codecs[0].SDPFmtpLine; !strings.Contains(got, "64001f") {
-		t.Errorf("High is on air, and foremost is %q", got)
+		t.Errorf("got %q first, want the published High profile", got)
 	}
 	seen := map[uint8]bool{}
 	for _, s := range negotiate.Propose(nil).Sections {
 		for _, c := range s.Codecs {
 			for _, pt := range []uint8{c.PayloadType, c.RTXPayloadType} {
 				if seen[pt] && pt != 0 || pt >= 64 && pt < 96 || pt > 127 {
-					t.Errorf("%s has the payload type %d", c.MimeType, pt)
+					t.Errorf("%s has the duplicate or invalid payload type %d", c.MimeType, pt)
 				}
 				seen[pt] = true
 			}
@@ -148,7 +150,7 @@ func TestProposalsFollowWhatIsOnAir(t *testing.T) {
 	}
 }
 
-// FuzzAnswer: any answer to an offer of ours is refused with a cause or keeps to
+// FuzzAnswer checks that any answer is either refused with a problem or restricted to
 // what was offered.
 func FuzzAnswer(f *testing.F) {
 	seed(f, "offers/*.sdp", "fixtures/*.sdp")
@@ -161,7 +163,7 @@ func FuzzAnswer(f *testing.F) {
 				continue
 			}
 			if len(got.Sections) != len(offer.Sections) {
-				t.Fatalf("%d sections", len(got.Sections))
+				t.Fatalf("got %d sections, want as many as offered", len(got.Sections))
 			}
 			for i, s := range got.Sections {
 				for _, c := range s.Codecs {

@@ -7,10 +7,10 @@ import (
 	"github.com/pion/webrtc/v4"
 )
 
-// Publishers and viewers are answered RED as they offer it, and in-band FEC with or without it.
+// Answers keep RED as it was offered, and keep in-band FEC with or without RED.
 func TestAnswersKeepREDAndFEC(t *testing.T) {
 	for _, c := range []struct{ name, from, to, formats, blocks string }{
-		{"behind Opus", "", "", "111 63", "111/111"},
+		{"after Opus", "", "", "111 63", "111/111"},
 		{"preferred", "SAVPF 111 63", "SAVPF 63 111", "63 111", "111/111"},
 		{"capitals", "red/48000", "RED/48000", "111 63", "111/111"},
 		{"three blocks", "111/111", "111/111/111", "111 63", "111/111/111"},

@@ -17,7 +17,7 @@ import (
 // testdataDir holds the SDP samples, which the tests of other packages use too.
 const testdataDir = "../../session/testdata/"
 
-// sdpConfig is what the tests of answers put into them.
+// sdpConfig holds the gateway's parameters for test answers.
 var sdpConfig = negotiate.AnswerConfig{
 	SessionID: 42, UFrag: "gateway1", Pwd: "gatewaygatewaygateway1",
 	Fingerprint: "AA:BB:CC", CNAME: "cname1",
@@ -46,8 +46,8 @@ func parseOffer(t testing.TB, text string) *negotiate.Offer {
 	return o
 }
 
-// problem is the problem type of an error, "" for none. Anything else fails the
-// test: offers must never make another error.
+// problem returns the problem type of err, or "" if err is nil. It fails the test if
+// err is not an *OfferError.
 func problem(t testing.TB, err error) string {
 	t.Helper()
 	if err == nil {
@@ -63,7 +63,7 @@ func problem(t testing.TB, err error) string {
 	return refused.Problem
 }
 
-// section cuts the section of a mid out of an SDP.
+// section returns the m-section with the given mid.
 func section(t testing.TB, text, mid string) string {
 	t.Helper()
 	for part := range strings.SplitSeq(text, "\r\nm=") {
@@ -84,8 +84,8 @@ func values(attributes []sdp.Attribute, key string) (out []string) {
 	return out
 }
 
-// checkAnswer holds an answer to what is true of every answer: spec rows
-// WHIP-ANS-01 to -19 and their twins for WHEP.
+// checkAnswer checks the rules that apply to every answer: spec rows WHIP-ANS-01 to -19
+// and their WHEP equivalents.
 func checkAnswer(t testing.TB, offer, answer []byte, direction string) {
 	t.Helper()
 	var in, out sdp.SessionDescription
@@ -221,8 +221,8 @@ func checkSection(fail func(string, ...any), in *sdp.MediaDescription, session [
 	}
 }
 
-// checkSimulcast: an answer may drop layers and restrictions, never add any
-// (spec rows WHIP-SIM-02 and -03), and viewers get none (WHEP-ANS-14).
+// checkSimulcast checks that the answer adds no layers or restrictions (spec rows
+// WHIP-SIM-02 and -03), and that viewers get none (WHEP-ANS-14).
 func checkSimulcast(fail func(string, ...any), in, out *sdp.MediaDescription, direction string) {
 	lists, rids := values(out.Attributes, "simulcast"), values(out.Attributes, "rid")
 	if len(lists) > 1 || len(lists) == 0 && len(rids) > 0 || len(lists) > 0 && direction == "sendonly" {
@@ -246,7 +246,7 @@ func checkSimulcast(fail func(string, ...any), in, out *sdp.MediaDescription, di
 	}
 	for i, rid := range named {
 		if got, _, _ := strings.Cut(rids[i], " "); got != rid || !slices.Contains(offered, rid) {
-			fail("the layer %q was not offered, or stands with the rid %q", rid, rids[i])
+			fail("the layer %q was not offered, or is paired with the rid %q", rid, rids[i])
 		}
 	}
 }

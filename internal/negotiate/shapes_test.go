@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Parts that the shapes of offers are made of. "DIR" stands for the direction
-// of the offer, and "MSID name" for the a=msid line of whoever sends.
+// Building blocks of the sample offers. "DIR" is a placeholder for the direction, and
+// "MSID name" for a sender's a=msid line.
 const (
 	shapeICE    = "a=ice-ufrag:Sh4p\na=ice-pwd:0123456789abcdefABCDEF+/\n"
 	shapeDTLS   = "a=fingerprint:sha-256 " + shapeDigest + "\n"
@@ -33,7 +33,8 @@ const (
 	muxed = "a=rtcp-mux\na=rtcp-rsize\n"
 )
 
-// section of an offer: the m= line, c=, mid and direction, then the rest.
+// mline returns an m-section: the m= and c= lines, the mid and the direction, followed
+// by rest.
 func mline(kind string, port int, mid, formats string, rest ...string) string {
 	text := fmt.Sprintf("m=%s %d UDP/TLS/RTP/SAVPF %s\nc=IN IP4 0.0.0.0\n", kind, port, formats)
 	if mid != "" {
@@ -42,8 +43,8 @@ func mline(kind string, port int, mid, formats string, rest ...string) string {
 	return text + "DIR\nMSID " + kind + "\n" + strings.Join(rest, "")
 }
 
-// codec are the lines of a video codec with all feedback, and of its
-// retransmission when rtx is not 0.
+// codec returns the lines of a video codec with all feedback types, and of its RTX
+// format if rtx is not 0.
 func codec(pt int, name, fmtp string, rtx int) string {
 	text := fmt.Sprintf("a=rtpmap:%d %s/90000\n", pt, name)
 	for _, fb := range []string{"goog-remb", "transport-cc", "ccm fir", "nack", "nack pli"} {
@@ -62,7 +63,7 @@ func h264Line(pt int, profile string, mode, rtx int) string {
 	return codec(pt, "H264", fmt.Sprintf("level-asymmetry-allowed=1;packetization-mode=%d;profile-level-id=%s", mode, profile), rtx)
 }
 
-// plain are a small audio and a small video section, which most shapes vary.
+// plainAudio and plainVideo return the minimal sections that most shapes are based on.
 func plainAudio(rest ...string) string {
 	return mline("audio", 9, "0", "111", append([]string{transport, extMID, "a=rtcp-mux\n", opusLines}, rest...)...)
 }
@@ -73,19 +74,19 @@ func plainVideo(rest ...string) string {
 
 func plainOffer() string { return bundle + plainAudio() + plainVideo() }
 
-// replaced is the plain offer with some texts in place of others.
+// replaced returns plainOffer with each pair's first string replaced by its second.
 func replaced(pairs ...string) string {
 	text := plainOffer()
 	for i := 0; i < len(pairs); i += 2 {
 		if !strings.Contains(text, pairs[i]) {
-			return "the shape replaces what is not there: " + pairs[i]
+			return "text to replace not found: " + pairs[i]
 		}
 		text = strings.ReplaceAll(text, pairs[i], pairs[i+1])
 	}
 	return text
 }
 
-// written is the shape as a client with that direction would send it.
+// written fills in the placeholders of a shape for a client with the given direction.
 func written(shape, direction string) string {
 	var b strings.Builder
 	for line := range strings.SplitSeq(strings.TrimSuffix(shape, "\n"), "\n") {
@@ -169,7 +170,7 @@ func libwebrtcNative() string { // no allow-mixed, sections named by kind, renom
 		mline("video", 9, "video", "127 120", strings.ReplaceAll(transport, "trickle", "trickle renomination"), extRest, muxed, h264Line(127, "42e034", 1, 120))
 }
 
-func libdatachannel() string { // ICE options and fingerprint for all, LS group
+func libdatachannel() string { // session-level ICE options and fingerprint, LS group
 	return "v=0\no=rtc 3045871234 0 IN IP4 127.0.0.1\ns=-\nt=0 0\na=group:BUNDLE 0 1\na=group:LS 0 1\na=msid-semantic:WMS *\na=ice-options:ice2,trickle\n" + shapeDTLS +
 		mline("video", 9, "0", "96", "a=ssrc:42 cname:c\na=ssrc:42 msid:stream video\na=rtcp-mux\n", codec(96, "H264", "profile-level-id=42e01f;packetization-mode=1;level-asymmetry-allowed=1", 0), shapeAct, shapeICE) +
 		mline("audio", 9, "1", "111", "a=ssrc:43 cname:c\na=rtcp-mux\n", opusLines, shapeAct, shapeICE)
@@ -189,7 +190,7 @@ func aiortc() string { // real ports and addresses, three fingerprints, candidat
 
 func digest(n int) string { return strings.TrimSuffix(strings.Repeat("A5:", n), ":") }
 
-func webrtcRS() string { // DTLS for all, ICE in each, odd mid names
+func webrtcRS() string { // session-level DTLS, per-section ICE
 	return "v=0\no=- 7324892304982304 483920000 IN IP4 0.0.0.0\ns=-\nt=0 0\n" + shapeDTLS + "a=extmap-allow-mixed\na=group:BUNDLE 0 1\n" +
 		mline("audio", 9, "0", "111 9 0 8", shapeAct, shapeICE, "a=rtcp-mux\na=rtcp-rsize\n", opusLines, "a=rtpmap:9 G722/8000\na=rtpmap:0 PCMU/8000\na=rtpmap:8 PCMA/8000\na=ssrc:9 cname:x\n") +
 		mline("video", 9, "1", "96 98 102", shapeAct, shapeICE, muxed, codec(96, "VP8", "", 0), codec(98, "VP9", "profile-id=0", 0), h264Line(102, "42001f", 1, 0), extTWCC)
@@ -207,13 +208,13 @@ func gstreamer() string { // upper case, port 0 with bundle-only in the second
 		mline("audio", 0, "audio1", "96", shapeAct, shapeICE, "a=bundle-only\n", muxed, "a=rtcp-mux-only\na=rtpmap:96 OPUS/48000/2\na=fmtp:96 sprop-stereo=1;stereo=1\n", shapeDTLS)
 }
 
-func mobileEncoder() string { // Larix has its stack from libdatachannel
+func mobileEncoder() string { // Larix is based on libdatachannel
 	return "v=0\no=rtc 99 0 IN IP4 127.0.0.1\ns=-\nt=0 0\na=group:BUNDLE audio-stream video-stream\na=msid-semantic:WMS *\n" + shapeAct + shapeICE + "a=ice-options:trickle\n" + shapeDTLS +
 		mline("audio", 9, "audio-stream", "111", "a=rtcp-mux\n", opusLines) +
 		mline("video", 9, "video-stream", "102 103", "a=rtcp-mux\n", codec(102, "H264", "profile-level-id=42e01f;packetization-mode=1;level-asymmetry-allowed=1", 0), codec(103, "H265", "", 0))
 }
 
-func headset() string { // an encoder in hardware: one codec of high profile, renomination, no feedback but PLI
+func headset() string { // a hardware encoder: one High profile codec, renomination, only PLI feedback
 	return bundle + "a=ice-options:trickle renomination\n" + shapeICE + shapeDTLS + shapeAct +
 		mline("audio", 9, "0", "111", "a=rtcp-mux\na=rtpmap:111 opus/48000/2\n") +
 		mline("video", 9, "1", "100", "a=rtcp-mux\na=rtpmap:100 H264/90000\na=rtcp-fb:100 nack pli\na=fmtp:100 packetization-mode=1;profile-level-id=640034\n")

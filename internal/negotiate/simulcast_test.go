@@ -8,7 +8,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/negotiate"
 )
 
-// simulcastOffer is a publisher's offer whose video section ends in lines.
+// simulcastOffer returns a publisher's offer whose video section ends with lines.
 func simulcastOffer(lines ...string) string {
 	return strings.Join(append([]string{
 		"v=0", "o=- 1 1 IN IP4 127.0.0.1", "s=-", "t=0 0", "a=group:BUNDLE 0",
@@ -31,7 +31,7 @@ func TestSimulcastAnswer(t *testing.T) {
 		name  string
 		lines []string
 		rids  []string // a=rid lines of the answer
-		list  string   // of its a=simulcast
+		list  string   // the list in the answer's a=simulcast
 	}{
 		{"three", three, []string{"0 recv", "1 recv", "2 recv"}, "0;1;2"},
 		{"alternatives and a paused one", []string{"a=rid:h send", "a=rid:m send", "a=rid:l send", "a=simulcast:send h,m;~l"}, []string{"h recv", "l recv"}, "h;l"},
@@ -43,8 +43,8 @@ func TestSimulcastAnswer(t *testing.T) {
 		{"a second line", []string{"a=rid:h send", "a=rid:l send", "a=simulcast:send h;l", "a=simulcast:send l"}, []string{"h recv", "l recv"}, "h;l"},
 		{"four", []string{"a=rid:a-b send", "a=rid:a_b send", "a=rid:c send", "a=rid:d send", "a=simulcast:send a-b;a_b;c;d"}, []string{"a-b recv", "a_b recv", "c recv", "d recv"}, "a-b;a_b;c;d"},
 		{"rids only", three[:3], nil, ""},
-		{"a list of nothing", []string{"a=rid:h send", "a=simulcast:send"}, nil, ""},
-		{"not to be sent", []string{"a=rid:h recv", "a=simulcast:recv h"}, nil, ""},
+		{"empty list", []string{"a=rid:h send", "a=simulcast:send"}, nil, ""},
+		{"receive only", []string{"a=rid:h recv", "a=simulcast:recv h"}, nil, ""},
 		{"rid too long", []string{"a=rid:abcdefghijklmnopq send", "a=simulcast:send abcdefghijklmnopq"}, nil, ""},
 		{"rid with other letters", []string{"a=rid:a.b send", "a=simulcast:send a.b"}, nil, ""},
 	}
@@ -78,7 +78,7 @@ func TestSimulcastAnswer(t *testing.T) {
 	}
 }
 
-// TestSimulcastRepairedRID: what was not offered is not answered.
+// The answer includes only the extensions that were offered.
 func TestSimulcastRepairedRID(t *testing.T) {
 	_, answer := ingest(t, simulcastOffer("a=rid:h send", "a=rid:l send", "a=simulcast:send h;l", ridLine))
 	if strings.Contains(answer, "repaired") || strings.Contains(answer, "sdes:mid") || !strings.Contains(answer, ridLine+"\r\n") {
@@ -110,7 +110,7 @@ func TestSimulcastRefusals(t *testing.T) {
 			o = o.WithoutSimulcast()
 			plan, err := o.PlanIngest()
 			if err != nil {
-				t.Fatalf("switched off: %v", err)
+				t.Fatalf("without simulcast: %v", err)
 			}
 			own, err := pionAnswers(t, plan)
 			if err != nil {
@@ -118,14 +118,13 @@ func TestSimulcastRefusals(t *testing.T) {
 			}
 			answer, err := o.FinishIngest(own, sdpConfig)
 			if err != nil || strings.Contains(string(answer), "simulcast") || strings.Contains(string(answer), "a=rid") || strings.Contains(string(answer), "rtp-stream-id") {
-				t.Errorf("switched off: %v\n%s", err, answer)
+				t.Errorf("without simulcast: %v\n%s", err, answer)
 			}
 		})
 	}
 }
 
-// TestSimulcastNotForViewers: a viewer gets one stream a section, whatever it
-// would send itself.
+// A viewer gets one stream per section, even if it offers simulcast.
 func TestSimulcastNotForViewers(t *testing.T) {
 	text := simulcastOffer("a=rid:1 send", "a=rid:2 send", "a=simulcast:send 1;2", midLine, ridLine)
 	for _, direction := range []string{"a=recvonly", "a=sendrecv"} {

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// judged is an SDP as the validator reads it: lines, and no parser of ours or
-// of pion's.
+// judged is an SDP split into lines. The validator uses neither this package's parser
+// nor pion's.
 type judged struct {
 	session  []string
 	sections []judgedSection
@@ -40,7 +40,7 @@ func readJudged(text string) (j judged) {
 	return j
 }
 
-// all are the values of an attribute; has tells of one without a value too.
+// all returns the values of an attribute. An attribute without a value yields "".
 func all(lines []string, key string) (values []string) {
 	for _, line := range lines {
 		if name, value, _ := strings.Cut(line, ":"); name == "a="+key {
@@ -59,8 +59,8 @@ func one(lines []string, key string) string {
 
 func has(lines []string, key string) bool { return len(all(lines, key)) > 0 }
 
-// validator compares an answer with its offer by the rows of RFC 9725 and of the
-// WHEP draft, and collects what it finds.
+// validator checks an answer against its offer by the requirements of RFC 9725 and the
+// WHEP draft, and collects the violations.
 type validator struct {
 	offer, answer judged
 	viewer        bool // the answer is for a viewer
@@ -112,7 +112,7 @@ func validate(offer, answer string, viewer bool) []string {
 // frame checks WHIP-ANS-08, -11, -14 and -19.
 func (v *validator) frame(text string) {
 	if !strings.HasPrefix(text, "v=0\r\no=- ") || !strings.Contains(text, "\r\nt=0 0\r\n") || !strings.Contains(text, "\r\ns=-\r\n") {
-		v.fault("v=, o=, s= or t= is not as it should be")
+		v.fault("v=, o=, s= or t= is wrong")
 	}
 	if strings.Count(text, "\n") != strings.Count(text, "\r\n") || !strings.HasSuffix(text, "\r\n") {
 		v.fault("a line does not end with CRLF")
@@ -128,7 +128,7 @@ func (v *validator) frame(text string) {
 	}
 }
 
-// inherited is an attribute of an offered section, or of the session level.
+// inherited returns an attribute of an offered section, or else of the session level.
 func (v *validator) inherited(i int, key string) string {
 	if has(v.offer.sections[i].lines, key) {
 		return one(v.offer.sections[i].lines, key)
@@ -185,7 +185,7 @@ func (v *validator) firstAccepted() judgedSection {
 	return judgedSection{}
 }
 
-// taggedSetup is a=setup of the section that the BUNDLE group names first.
+// taggedSetup returns the a=setup value of the first section in the BUNDLE group.
 func (v *validator) taggedSetup() string {
 	tag := strings.Fields(strings.TrimPrefix(one(v.offer.session, "group"), "BUNDLE"))
 	for i, o := range v.offer.sections {
@@ -234,7 +234,7 @@ func (v *validator) media(i int) {
 	}
 	for _, line := range append(append(all(a.lines, "rtpmap"), all(a.lines, "fmtp")...), all(a.lines, "rtcp-fb")...) {
 		if pt, _, _ := strings.Cut(line, " "); !slices.Contains(a.formats, pt) {
-			v.fault("section %d: %q is of no format", i, line)
+			v.fault("section %d: %q refers to no listed format", i, line)
 		}
 	}
 	v.extensions(i)
@@ -321,7 +321,7 @@ func (v *validator) candidates() {
 		}
 	}
 	if n == 0 || ends != 1 {
-		v.fault("%d candidates and %d times their end", n, ends)
+		v.fault("%d candidates and %d end-of-candidates", n, ends)
 	}
 }
 
@@ -356,7 +356,7 @@ func (v *validator) streams() {
 	}
 }
 
-// ofFormat are the values of an attribute for a payload type.
+// ofFormat returns the values of an attribute for a payload type.
 func ofFormat(lines []string, key, pt string) (values []string) {
 	for _, v := range all(lines, key) {
 		if format, rest, _ := strings.Cut(v, " "); format == pt {

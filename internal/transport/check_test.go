@@ -16,7 +16,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/negotiate"
 )
 
-// playOffer is what a viewer of video offers.
+// playOffer is a viewer's video-only offer, with a %d for its ufrag.
 var playOffer = "v=0\r\no=- 1 1 IN IP4 127.0.0.1\r\ns=-\r\nt=0 0\r\na=group:BUNDLE 0\r\n" +
 	"m=video 9 UDP/TLS/RTP/SAVPF 96\r\nc=IN IP4 0.0.0.0\r\na=mid:0\r\na=recvonly\r\na=rtcp-mux\r\n" +
 	"a=rtpmap:96 VP8/90000\r\na=setup:active\r\na=ice-ufrag:viewer%d\r\na=ice-pwd:" + testPwd + "\r\n" +
@@ -66,7 +66,7 @@ func openViewers(tb testing.TB, n int) (*mux.Mux, []*Viewer) {
 
 const testPwd = "0123456789abcdef01234567"
 
-// request is a check with testPwd.
+// request returns a connectivity check authenticated with testPwd.
 func request(t testing.TB, username string, extra ...stun.Setter) []byte {
 	t.Helper()
 	set := append([]stun.Setter{stun.TransactionID, stun.BindingRequest, stun.NewUsername(username)}, extra...)
@@ -79,7 +79,7 @@ func request(t testing.TB, username string, extra ...stun.Setter) []byte {
 
 func tie(a stun.AttrType) stun.Setter { return stun.RawAttribute{Type: a, Value: make([]byte, 8)} }
 
-// checkFor is a check such as Chromium sends one.
+// checkFor returns a check for v with the attributes that Chromium sends.
 func checkFor(tb testing.TB, v *Viewer, extra ...stun.Setter) []byte {
 	tb.Helper()
 	set := []stun.Setter{
@@ -95,7 +95,7 @@ func checkFor(tb testing.TB, v *Viewer, extra ...stun.Setter) []byte {
 	return m.Raw
 }
 
-// deafSocket is a socket that nobody reads.
+// deafSocket returns the address of a socket that is never read.
 func deafSocket(tb testing.TB) netip.AddrPort {
 	tb.Helper()
 	sock, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
@@ -108,7 +108,7 @@ func deafSocket(tb testing.TB) netip.AddrPort {
 
 var nominate = stun.RawAttribute{Type: stun.AttrUseCandidate}
 
-// A check costs no allocation, from the datagram to the reply that was sent.
+// Handling a check and sending its response does not allocate.
 func TestCheckDoesNotAllocate(t *testing.T) {
 	m, viewers := openViewers(t, 1)
 	from := deafSocket(t)
@@ -125,7 +125,7 @@ func TestCheckDoesNotAllocate(t *testing.T) {
 	} {
 		before := m.Counters.Checks[c.want].Load()
 		if n := testing.AllocsPerRun(200, func() { m.Receive(&r, c.check, from) }); n != 0 {
-			t.Errorf("%s: %v allocations, want 0", name, n)
+			t.Errorf("%s: got %v allocations, want 0", name, n)
 		}
 		if n := m.Counters.Checks[c.want].Load() - before; n != 201 {
 			t.Errorf("%s: counted %d times, want 201", name, n)
@@ -133,8 +133,8 @@ func TestCheckDoesNotAllocate(t *testing.T) {
 	}
 }
 
-// BenchmarkCheck is one consent check of one viewer in a thousand, without and
-// with the system call that sends the reply.
+// BenchmarkCheck measures one consent check among a thousand viewers, without and with
+// the system call that sends the response.
 func BenchmarkCheck(b *testing.B) {
 	m, viewers := openViewers(b, 1000)
 	from := deafSocket(b).Addr()
@@ -148,10 +148,10 @@ func BenchmarkCheck(b *testing.B) {
 		for i := 0; b.Loop(); i++ {
 			i %= len(viewers)
 			if r.Decode(checks[i]) != nil {
-				b.Fatal("not decoded")
+				b.Fatal("the check did not decode")
 			}
 			if v, _ := r.Verify(viewers[i].current, at[i]); v != mux.CheckNominated {
-				b.Fatalf("verdict %d", v)
+				b.Fatalf("got result %d, want CheckNominated", v)
 			}
 		}
 	})
@@ -162,7 +162,7 @@ func BenchmarkCheck(b *testing.B) {
 			m.Receive(&r, checks[i], at[i])
 		}
 	})
-	b.Run("sent", func(b *testing.B) { // the system call by itself
+	b.Run("sent", func(b *testing.B) { // only the system call
 		b.ReportAllocs()
 		sock, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
 		if err != nil {

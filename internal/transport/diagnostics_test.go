@@ -13,7 +13,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/mux"
 )
 
-// firstWrite is a socket that keeps the first datagram and is then broken.
+// firstWrite is a connection that records the first datagram written and then fails.
 type firstWrite struct {
 	net.PacketConn
 	datagram []byte
@@ -39,7 +39,7 @@ func (c *firstWrite) SetDeadline(time.Time) error      { return nil }
 func (c *firstWrite) SetReadDeadline(time.Time) error  { return nil }
 func (c *firstWrite) SetWriteDeadline(time.Time) error { return nil }
 
-// clientHello is the first record of a client with these profiles.
+// clientHello returns the first datagram of a client that offers these profiles.
 func clientHello(t *testing.T, profiles ...dtls.SRTPProtectionProfile) []byte {
 	t.Helper()
 	socket := &firstWrite{done: make(chan struct{})}
@@ -54,9 +54,9 @@ func clientHello(t *testing.T, profiles ...dtls.SRTPProtectionProfile) []byte {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()
 	if err := conn.HandshakeContext(ctx); err == nil {
-		t.Fatal("a handshake over a broken socket")
+		t.Fatal("got a handshake over a broken socket, want an error")
 	}
-	_ = conn.Close() // of a broken socket
+	_ = conn.Close() // the socket is already broken
 	return socket.datagram
 }
 
@@ -66,9 +66,9 @@ func TestProfilesOfAClientHello(t *testing.T) {
 		hello []byte
 		want  profileMatch
 	}{
-		{"ours", clientHello(t, dtls.SRTP_AES128_CM_HMAC_SHA1_80), profilesCommon},
-		{"one of ours", clientHello(t, dtls.SRTP_AES128_CM_HMAC_SHA1_32, dtls.SRTP_AEAD_AES_128_GCM), profilesCommon},
-		{"another", clientHello(t, dtls.SRTP_AES128_CM_HMAC_SHA1_32), profilesUnsupported},
+		{"supported", clientHello(t, dtls.SRTP_AES128_CM_HMAC_SHA1_80), profilesCommon},
+		{"one supported", clientHello(t, dtls.SRTP_AES128_CM_HMAC_SHA1_32, dtls.SRTP_AEAD_AES_128_GCM), profilesCommon},
+		{"unsupported", clientHello(t, dtls.SRTP_AES128_CM_HMAC_SHA1_32), profilesUnsupported},
 		{"no SRTP", clientHello(t), profilesUnsupported},
 	} {
 		var e diagnostics
@@ -77,13 +77,13 @@ func TestProfilesOfAClientHello(t *testing.T) {
 			t.Errorf("%s: got %d, want %d", tt.name, got, tt.want)
 		}
 	}
-	// A part of one says nothing, whatever its length.
+	// A truncated ClientHello of any length is inconclusive.
 	hello := clientHello(t, dtls.SRTP_AES128_CM_HMAC_SHA1_32)
 	for n := range len(hello) - 1 {
 		var e diagnostics
 		e.ReceivedDTLS(hello[:n])
 		if got := profileMatch(e.profiles.Load()); got != profilesUnknown {
-			t.Fatalf("%d of %d octets: got %d, want nothing", n, len(hello), got)
+			t.Fatalf("%d of %d bytes: got %d, want profilesUnknown", n, len(hello), got)
 		}
 	}
 }
@@ -120,7 +120,7 @@ func TestFailureOfAHandshake(t *testing.T) {
 			t.Errorf("%s: got %s, want %s", tt.name, got, tt.want)
 		}
 		if got := e.alertIn.Load() != 0 || e.alertOut.Load() != 0; got != tt.farewell {
-			t.Errorf("%s: an alert was seen: %t", tt.name, got)
+			t.Errorf("%s: got alert seen = %t, want the opposite", tt.name, got)
 		}
 	}
 }
@@ -131,18 +131,18 @@ func TestWaiting(t *testing.T) {
 	const soon, late = noticeAfter - time.Millisecond, noticeAfter
 	for _, tt := range []struct {
 		name           string
-		since, reached time.Duration // reached below 0: never
+		since, reached time.Duration // reached is negative if no check succeeded
 		checks         uint64
 		answered       bool
-		from, at       string // of the peer; in the answer
+		from, at       string // the peer's address and the gateway's candidate
 		want           Cause
 	}{
-		{"just begun", soon, -1, 0, false, public, private, ""},
+		{"too early", soon, -1, 0, false, public, private, ""},
 		{"no check", late, -1, 0, false, public, public, CauseNoICE},
-		{"no check at home", late, -1, 0, false, "192.168.1.2", private, CauseNoICE},
-		{"no check, from nobody knows where", late, -1, 0, false, "", private, CauseNoICE},
+		{"no check, private peer", late, -1, 0, false, "192.168.1.2", private, CauseNoICE},
+		{"no check, unknown peer address", late, -1, 0, false, "", private, CauseNoICE},
 		{"a private address offered to the internet", late, -1, 0, false, public, private, CausePrivateAddress},
-		{"a provider's private address", late, -1, 0, false, public, "100.64.1.1", CausePrivateAddress},
+		{"carrier-grade NAT address", late, -1, 0, false, public, "100.64.1.1", CausePrivateAddress},
 		{"wrong checks", late, -1, 3, false, public, private, CauseICERefused},
 		{"reached late", late + time.Second, late, 1, false, public, public, ""},
 		{"no answer arrives", late + time.Second, time.Second, 9, false, public, public, CauseOneWay},
@@ -160,14 +160,14 @@ func TestWaiting(t *testing.T) {
 		if got := s.waitingCause(&e, began.Add(tt.since), began, first); got != tt.want {
 			t.Errorf("%s: got %q, want %q", tt.name, got, tt.want)
 		}
-		s.traces.Add([]byte("mine"), began.Add(tt.since)) // a check for another answer
+		s.traces.Add([]byte("mine"), began.Add(tt.since)) // a check that uses an old answer
 		if got := s.waitingCause(&e, began.Add(tt.since), began, first); first.IsZero() && tt.want != "" && got != CauseICERefused {
 			t.Errorf("%s, with an old answer: got %q, want %q", tt.name, got, CauseICERefused)
 		}
 	}
 }
 
-// Who needs a relay may be refused once and never try again.
+// A relay refusal is remembered, because the client may not try again.
 func TestRelayRefused(t *testing.T) {
 	m, now := mux.NewTraces(), time.Now()
 	candidates := []netip.AddrPort{netip.MustParseAddrPort("203.0.113.1:8189")}
@@ -178,12 +178,12 @@ func TestRelayRefused(t *testing.T) {
 		want          Cause
 	}{
 		{"its own credentials", "node.session1", netip.Addr{}, CauseRelayRefused},
-		{"credentials of nobody yet", "node.session2", client, CauseRelayRefused},
-		{"another's", "node.session3", netip.MustParseAddr("198.51.100.8"), CauseNoICE},
-		{"another's of this machine", "node.session4", netip.MustParseAddr("127.0.0.1"), CauseNoICE},
+		{"credentials that predate the session", "node.session2", client, CauseRelayRefused},
+		{"another session", "node.session3", netip.MustParseAddr("198.51.100.8"), CauseNoICE},
+		{"another session on loopback", "node.session4", netip.MustParseAddr("127.0.0.1"), CauseNoICE},
 	} {
 		m.AddRelayRefusal("node.session1", client)
-		m.AddRelayRefusal("nobody", netip.MustParseAddr("127.0.0.1"))
+		m.AddRelayRefusal("other", netip.MustParseAddr("127.0.0.1"))
 		s, e := attempt{peer: Peer{SessionID: tt.session, Addr: tt.from}, candidates: candidates, traces: m}, &diagnostics{}
 		for _, later := range []time.Duration{0, time.Minute} {
 			if got := s.noICECause(e, now.Add(later)); got != tt.want {
@@ -193,19 +193,20 @@ func TestRelayRefused(t *testing.T) {
 	}
 }
 
-// A way is lost when checks are due and nothing comes; who makes none is silent.
+// A path is lost when checks are overdue. A peer that sends no checks only counts as
+// silent.
 func TestPathLost(t *testing.T) {
 	began := time.Now()
 	for _, tt := range []struct {
 		name         string
 		usual        time.Duration // between checks
-		heard, quiet time.Duration // since the last check; since then
+		heard, quiet time.Duration // from the last check to the last packet; silence after that
 		want         bool
 	}{
 		{"a browser that pauses", 2500 * time.Millisecond, 0, 3 * time.Second, false},
 		{"a browser that is gone", 2500 * time.Millisecond, 2 * time.Second, 3500 * time.Millisecond, true},
 		{"checks every six seconds", 6 * time.Second, time.Second, 7 * time.Second, false},
-		{"none of those comes", 6 * time.Second, time.Second, 8 * time.Second, true},
+		{"checks every six seconds stop", 6 * time.Second, time.Second, 8 * time.Second, true},
 		{"no checks beside media", 50 * time.Millisecond, time.Minute, 30 * time.Second, false},
 	} {
 		var e diagnostics
@@ -218,11 +219,11 @@ func TestPathLost(t *testing.T) {
 	}
 	var e diagnostics
 	if e.pathLost(began.Add(time.Hour), began) {
-		t.Error("a way that never was is lost")
+		t.Error("got a lost path for a peer that never connected")
 	}
 }
 
-// FuzzEvidence: what comes before anybody is known may be anything.
+// FuzzEvidence checks that unauthenticated DTLS datagrams cannot cause a panic.
 func FuzzEvidence(f *testing.F) {
 	f.Add([]byte{recordAlert, 0xfe, 0xfd, 0, 0, 0, 0, 0, 0, 0, 1, 0, 2, 2, 71})
 	f.Add([]byte{recordHandshake, 0xfe, 0xfd, 0, 0, 0, 0, 0, 0, 0, 1, 0, 40, 1, 0, 0, 28, 0, 0, 0, 0, 0, 0, 0, 28})

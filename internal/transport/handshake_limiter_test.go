@@ -9,23 +9,23 @@ import (
 func newJoin(l *handshakeLimiter) *handshake {
 	j := &handshake{turn: turn{granted: make(chan struct{}, 1)}, started: time.Now(), cancel: func() {}}
 	l.mu.Lock()
-	l.turns-- // as enter or next
+	l.turns-- // as tryAcquire and next do
 	l.slots--
 	l.mu.Unlock()
 	l.register(j)
 	return j
 }
 
-// free is the state of a lobby that nobody is in.
+// free checks that the limiter is idle, with the given free turns and slots.
 func free(t *testing.T, l *handshakeLimiter, turns, places int) {
 	t.Helper()
 	if l.turns != turns || l.slots != places || len(l.ready) != 0 || len(l.running) != 0 {
-		t.Errorf("left behind: %d turns, %d places, %d ready, %d under way", l.turns, l.slots, len(l.ready), len(l.running))
+		t.Errorf("got %d turns, %d slots, %d ready and %d running, want an idle limiter", l.turns, l.slots, len(l.ready), len(l.running))
 	}
 }
 
-// One handshake at a time makes work, in order of arrival, and one that is over
-// gives back what it has.
+// Handshakes get the only turn in order of arrival, and a finished handshake releases
+// what it holds.
 func TestTurns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -38,7 +38,7 @@ func TestTurns(t *testing.T) {
 			j.turn.yield()
 		}
 		if !joins[0].turn.acquire(nil, nil) {
-			t.Fatal("no turn when all are free")
+			t.Fatal("got no turn although one is free")
 		}
 		order := make(chan int, len(joins))
 		stop := make(chan struct{})
@@ -51,32 +51,32 @@ func TestTurns(t *testing.T) {
 			synctest.Wait()
 		}
 		if len(order) != 0 {
-			t.Fatal("two at a time")
+			t.Fatal("two handshakes hold the only turn")
 		}
 		l.release(joins[2]) // while it waits
 		joins[0].turn.yield()
 		synctest.Wait()
 		if got := <-order; got != 1 || len(order) != 0 {
-			t.Fatalf("handshake %d first, %d behind it", got, len(order))
+			t.Fatalf("got handshake %d first and %d more, want only handshake 1", got, len(order))
 		}
-		l.release(joins[1]) // with the turn in hand
+		l.release(joins[1]) // while it holds the turn
 		synctest.Wait()
 		if got := <-order; got != 3 {
-			t.Fatalf("handshake %d second", got)
+			t.Fatalf("got handshake %d second, want 3", got)
 		}
-		close(stop) // of the second, which is over
+		close(stop) // unblocks handshake 2, which has finished
 		l.release(joins[3])
 		l.release(joins[0])
 		synctest.Wait()
 		if joins[0].turn.acquire(nil, nil) {
-			t.Error("a turn for a handshake that is over")
+			t.Error("a finished handshake got a turn")
 		}
 		free(t, l, 1, 8)
 	})
 }
 
-// Whoever stops to wait for a turn leaves it to the others, also when it was
-// granted at the same moment.
+// A cancelled wait does not leak the turn, even if the turn is granted at the same
+// moment.
 func TestTurnNotTaken(t *testing.T) {
 	t.Parallel()
 	l := newHandshakeLimiter(1000)
@@ -101,8 +101,8 @@ func TestTurnNotTaken(t *testing.T) {
 	free(t, l, 1, 1000)
 }
 
-// Only when nobody gets in any more is the oldest sent away, and only if it had
-// its time.
+// The oldest handshake is evicted only if no slot is free and it is older than
+// evictAfter.
 func TestStuckIsSentAway(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -116,12 +116,12 @@ func TestStuckIsSentAway(t *testing.T) {
 		young := newJoin(l)
 		young.cancel = func() { gone <- "young" }
 		if len(gone) != 0 {
-			t.Fatal("sent away with room left")
+			t.Fatal("a handshake was evicted although a slot was free")
 		}
 		l.evictStuck()
 		l.evictStuck()
 		if len(gone) != 1 || <-gone != "old" || !old.evicted.Load() || young.evicted.Load() {
-			t.Fatal("not the one that is stuck")
+			t.Fatal("want only the old handshake evicted")
 		}
 		l.release(old)
 		l.release(young)

@@ -10,8 +10,8 @@ import (
 	"github.com/sluicemedia/sluice/internal/mux"
 )
 
-// scriptedSide is a sideConn that records what was written and reads what the
-// test pushes.
+// scriptedSide is a publisherConn that records writes and returns the datagrams that
+// the test pushes.
 type scriptedSide struct {
 	*mux.Pipe
 	written chan []byte
@@ -26,7 +26,7 @@ func newScriptedSide() *scriptedSide {
 	return s
 }
 
-// handshakeRecord is the head of a DTLS handshake record.
+// handshakeRecord returns the start of a DTLS handshake record.
 func handshakeRecord(epoch, kind byte) []byte {
 	return []byte{22, 254, 253, 0, epoch, 0, 0, 0, 0, 0, 0, 0, 12, kind, 0, 0, 0}
 }
@@ -40,13 +40,13 @@ func TestClientHelloIsRepeatedUntilAnswered(t *testing.T) {
 		if _, err := r.WriteToAddrPort(hello, to); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(100 * time.Millisecond) // of the bubble's clock
+		time.Sleep(100 * time.Millisecond) // virtual time
 		synctest.Wait()
 		if got := len(side.written); got != 3 {
 			t.Errorf("got %d ClientHellos in the first 100 ms, want 3", got)
 		}
 		if !side.Push(handshakeRecord(0, 2), to) {
-			t.Fatal("the answer was not taken")
+			t.Fatal("the response was not queued")
 		}
 		if _, _, err := r.ReadFromAddrPort(make([]byte, 64)); err != nil {
 			t.Fatal(err)
@@ -55,7 +55,7 @@ func TestClientHelloIsRepeatedUntilAnswered(t *testing.T) {
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		if got := len(side.written); got != before {
-			t.Errorf("%d more were sent after the answer", got-before)
+			t.Errorf("got %d more ClientHellos after the response, want 0", got-before)
 		}
 		if err := r.Close(); err != nil {
 			t.Fatal(err)
@@ -77,7 +77,7 @@ func TestUnansweredClientHelloIsGivenUp(t *testing.T) {
 			t.Errorf("got %d datagrams, want %d", got, want)
 		}
 		if len(r.waiting) != 0 {
-			t.Errorf("%d ClientHellos are kept", len(r.waiting))
+			t.Errorf("got %d pending ClientHellos, want 0", len(r.waiting))
 		}
 		if err := r.Close(); err != nil {
 			t.Fatal(err)
@@ -85,8 +85,8 @@ func TestUnansweredClientHelloIsGivenUp(t *testing.T) {
 	})
 }
 
-// Nothing but a ClientHello may be repeated: later flights after the handshake
-// stop ffmpeg.
+// Only a ClientHello may be repeated, because a flight that arrives after the handshake
+// stalls ffmpeg.
 func TestOnlyClientHellosAreRepeated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		side := newScriptedSide()

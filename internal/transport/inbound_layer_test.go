@@ -7,7 +7,7 @@ import (
 	"github.com/pion/rtp"
 )
 
-// layerPacket is packetOf with a header extension.
+// layerPacket is like packetOf but adds a header extension.
 func layerPacket(tb testing.TB, h rtp.Header, id uint8, value, payload string) []byte {
 	tb.Helper()
 	if err := h.SetExtension(id, []byte(value)); err != nil {
@@ -16,8 +16,8 @@ func layerPacket(tb testing.TB, h rtp.Header, id uint8, value, payload string) [
 	return packetOf(tb, h, payload)
 }
 
-// RFC 8853 section 5.5: SSRCs are not signalled, so layers are found by the rid
-// in the first packets, which may leave it out later.
+// Layers are identified by the rid in their first packets, which later packets may omit
+// (RFC 8853 section 5.5).
 func TestInboundLayers(t *testing.T) {
 	in, r := videoInbound(inboundLayer{rid: "h"}, inboundLayer{rid: "l"})
 	media := func(ssrc uint32, rid, payload string) {
@@ -49,13 +49,13 @@ func TestInboundLayers(t *testing.T) {
 	if _, got := next(t, high); got != "second" {
 		t.Errorf("high: got %q", got)
 	}
-	// A layer begins anew with another SSRC; the other one goes on.
-	media(5, "l", "anew")
+	// One layer restarts with a new SSRC while the other continues.
+	media(5, "l", "restarted")
 	if len(r.tracks) != 3 || r.tracks[2].RID != "l" {
 		t.Fatalf("got %d tracks, want a third one of l", len(r.tracks))
 	}
 	if _, err := low.Read(make([]byte, maxPacket)); err == nil {
-		t.Error("the old stream goes on")
+		t.Error("the replaced track did not end")
 	}
 	media(2, "", "still there")
 	if _, got := next(t, high); got != "still there" {
@@ -73,8 +73,8 @@ func TestInboundLayerRestartsAreBounded(t *testing.T) {
 	}
 }
 
-// Retransmissions find their layer by the rid that they repair, later by their
-// SSRC, and without the extension by the number that they carry.
+// An RTX packet is matched to its layer by the repaired rid, by a learned RTX SSRC, or
+// by the original sequence number.
 func TestInboundLayerRepair(t *testing.T) {
 	in, r := videoInbound(inboundLayer{rid: "h"}, inboundLayer{rid: "l"})
 	in.handleRTP(layerPacket(t, rtp.Header{PayloadType: 96, SSRC: 1, SequenceNumber: 1000}, 4, "h", "h"), time.Now())
@@ -98,25 +98,25 @@ func TestInboundLayerRepair(t *testing.T) {
 			t.Errorf("%s: got %q with %+v", what, got, p.Header)
 		}
 	}
-	repair(11, "h", 20000) // whatever the number
+	repair(11, "h", 20000) // the rid overrides the sequence number
 	check("by rid", h, 20000)
 	repair(11, "", 999)
 	check("by SSRC", h, 999)
 	repair(12, "", 12345)
 	if _, got := next(t, l); got != "" {
-		t.Errorf("a number of nobody: got %q", got)
+		t.Errorf("unmatched sequence number: got %q, want no packet", got)
 	}
 	repair(12, "", 39990)
 	check("by number", l, 39990)
 	repair(12, "", 12345)
-	check("by the SSRC so learned", l, 12345)
+	check("by learned SSRC", l, 12345)
 	repair(13, "x", 5)
 	if _, got := next(t, h); got != "" {
-		t.Errorf("a rid of nobody: got %q", got)
+		t.Errorf("unknown rid: got %q, want no packet", got)
 	}
 }
 
-// Two layers may use the same numbers: then nobody can tell.
+// An RTX packet is dropped if its sequence number matches two layers.
 func TestInboundLayerRepairAmbiguous(t *testing.T) {
 	in, r := videoInbound(inboundLayer{rid: "h"}, inboundLayer{rid: "l"})
 	for i, rid := range []string{"h", "l"} {
@@ -144,6 +144,6 @@ func TestInboundLayerAllocations(t *testing.T) {
 	}
 	run()
 	if n := testing.AllocsPerRun(100, run); n > 0 {
-		t.Errorf("%v allocations a packet, want 0", n)
+		t.Errorf("got %v allocations a packet, want 0", n)
 	}
 }

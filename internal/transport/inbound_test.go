@@ -16,7 +16,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/negotiate"
 )
 
-// recorder is the publisher of an inbound.
+// recorder is an inboundOwner that records its calls.
 type recorder struct {
 	tracks []*IncomingTrack
 	floods int
@@ -33,7 +33,7 @@ func (r *recorder) track(t *IncomingTrack) bool {
 func (r *recorder) tooManySSRCs()                { r.floods++ }
 func (r *recorder) feedback([]rtcp.Packet) error { return nil }
 
-// videoInbound knows VP8 as 96 with retransmissions as 97.
+// videoInbound returns an inbound for VP8 with payload type 96 and RTX type 97.
 func videoInbound(layers ...inboundLayer) (*inbound, *recorder) {
 	var s inboundSection
 	for _, l := range layers {
@@ -65,7 +65,8 @@ func packetOf(tb testing.TB, h rtp.Header, payload string) []byte {
 	return b
 }
 
-// next returns the packet that waits in a track, "" when there is none.
+// next returns the next queued packet of a track and its payload, which is "" if there
+// is none.
 func next(tb testing.TB, track *IncomingTrack) (rtp.Packet, string) {
 	tb.Helper()
 	if track.packets.Count() == 0 {
@@ -103,7 +104,7 @@ func TestInboundRepair(t *testing.T) {
 		{"not announced", inboundLayer{}, packetOf(t, plain, "\x12\x34again"), "again"},
 		{"with an extension", inboundLayer{}, packetOf(t, extended, "\x12\x34again"), "again"},
 		{"padded", inboundLayer{}, padded(packetOf(t, plain, "\x12\x34again"), 7), "again"},
-		{"another's", inboundLayer{ssrc: 1, rtxSSRC: 3}, packetOf(t, plain, "\x12\x34again"), ""},
+		{"wrong RTX SSRC", inboundLayer{ssrc: 1, rtxSSRC: 3}, packetOf(t, plain, "\x12\x34again"), ""},
 		{"without a number", inboundLayer{}, packetOf(t, plain, "\x12"), ""},
 		{"empty", inboundLayer{}, packetOf(t, plain, ""), ""},
 		{"padding alone", inboundLayer{}, padded(packetOf(t, plain, ""), 100), ""},
@@ -140,34 +141,34 @@ func TestInboundDrops(t *testing.T) {
 		in.handleRTP(b, time.Now())
 	}
 	if len(r.tracks) != 0 {
-		t.Errorf("%d tracks, want none", len(r.tracks))
+		t.Errorf("got %d tracks, want none", len(r.tracks))
 	}
 }
 
-// A publisher that announced no SSRC may change it, but not for ever.
+// A publisher that announced no SSRC may change it a limited number of times.
 func TestInboundChangeOfSSRC(t *testing.T) {
 	in, r := videoInbound(inboundLayer{})
 	for ssrc := range uint32(100) {
 		in.handleRTP(packetOf(t, rtp.Header{PayloadType: 96, SSRC: ssrc + 1}, "x"), time.Now())
 	}
 	if len(r.tracks) != maxRestarts {
-		t.Fatalf("%d tracks, want %d", len(r.tracks), maxRestarts)
+		t.Fatalf("got %d tracks, want %d", len(r.tracks), maxRestarts)
 	}
 	for i, track := range r.tracks[:maxRestarts-1] {
 		_, _ = next(t, track)
 		if _, err := track.Read(make([]byte, maxPacket)); !errors.Is(err, io.EOF) {
-			t.Errorf("track %d: %v, want its end", i, err)
+			t.Errorf("track %d: got %v, want EOF", i, err)
 		}
 	}
 	in.close()
 	_, _ = next(t, r.tracks[maxRestarts-1])
 	if _, err := r.tracks[maxRestarts-1].Read(make([]byte, maxPacket)); !errors.Is(err, io.EOF) {
-		t.Errorf("after close: %v, want the track's end", err)
+		t.Errorf("after close: got %v, want EOF", err)
 	}
 }
 
-// An SSRC that one section has is no stream of another: two tracks of one SSRC
-// could not both be ended.
+// Two sections cannot use the same SSRC, because close could then end only one of their
+// tracks.
 func TestInboundOneSSRCInTwoSections(t *testing.T) {
 	in, r := videoInbound(inboundLayer{})
 	sound := &inboundSection{
@@ -175,20 +176,20 @@ func TestInboundOneSSRCInTwoSections(t *testing.T) {
 		codec: negotiate.Codec{PayloadType: 111, RTPCodecCapability: webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypeOpus, ClockRate: 48000}},
 	}
 	in.formats[111] = format{section: sound}
-	in.handleRTP(packetOf(t, rtp.Header{PayloadType: 96, SSRC: 1}, "picture"), time.Now())
-	in.handleRTP(packetOf(t, rtp.Header{PayloadType: 111, SSRC: 1}, "sound"), time.Now())
+	in.handleRTP(packetOf(t, rtp.Header{PayloadType: 96, SSRC: 1}, "video"), time.Now())
+	in.handleRTP(packetOf(t, rtp.Header{PayloadType: 111, SSRC: 1}, "audio"), time.Now())
 	if len(r.tracks) != 1 || in.lastUnmatchedAt().IsZero() {
-		t.Errorf("%d tracks, stray since %v: want one, and the other's packet astray", len(r.tracks), in.lastUnmatchedAt())
+		t.Errorf("got %d tracks and last unmatched packet at %v, want one track and an unmatched packet", len(r.tracks), in.lastUnmatchedAt())
 	}
-	in.handleRTP(packetOf(t, rtp.Header{PayloadType: 111, SSRC: 2}, "sound"), time.Now())
+	in.handleRTP(packetOf(t, rtp.Header{PayloadType: 111, SSRC: 2}, "audio"), time.Now())
 	if len(r.tracks) != 2 {
-		t.Fatalf("%d tracks, want two with SSRCs of their own", len(r.tracks))
+		t.Fatalf("got %d tracks, want two with different SSRCs", len(r.tracks))
 	}
 	in.close()
 	for _, track := range r.tracks {
 		_, _ = next(t, track)
 		if _, err := track.Read(make([]byte, maxPacket)); !errors.Is(err, io.EOF) {
-			t.Errorf("the %s after close: %v, want its end", track.Kind, err)
+			t.Errorf("%s track after close: got %v, want EOF", track.Kind, err)
 		}
 	}
 }
@@ -198,7 +199,7 @@ func TestInboundAfterTheEnd(t *testing.T) {
 	r.over = true
 	in.handleRTP(packetOf(t, rtp.Header{PayloadType: 96, SSRC: 1}, "x"), time.Now())
 	if in.report(1, time.Now()) != nil {
-		t.Error("a track that was not wanted is reported")
+		t.Error("got a report for a rejected track")
 	}
 }
 
@@ -207,16 +208,16 @@ func TestInboundFlood(t *testing.T) {
 	first := in.buffer(packetio.RTPBufferPacket, 0)
 	for ssrc := range uint32(maxSSRCs) {
 		if r.floods != 0 {
-			t.Fatalf("a flood after %d", ssrc)
+			t.Fatalf("got tooManySSRCs after %d SSRCs, before the limit", ssrc)
 		}
 		in.buffer(packetio.RTPBufferPacket, ssrc)
 		if b := in.buffer(packetio.RTPBufferPacket, 0); b != first {
-			t.Fatal("a second sink for one SSRC")
+			t.Fatal("got a second sink for one SSRC")
 		}
 	}
 	in.buffer(packetio.RTCPBufferPacket, 1)
 	if r.floods != 1 || len(in.sinks) != maxSSRCs {
-		t.Errorf("%d floods, %d sinks", r.floods, len(in.sinks))
+		t.Errorf("got %d tooManySSRCs calls and %d sinks, want 1 and maxSSRCs", r.floods, len(in.sinks))
 	}
 }
 
@@ -235,11 +236,11 @@ func TestInboundControl(t *testing.T) {
 	}
 	in.handleRTCP([]byte{1, 2, 3}, now)
 	if ntp != 0x1122334455667789 {
-		t.Errorf("sender report %x", ntp)
+		t.Errorf("got NTP time %x, want that of SSRC 1", ntp)
 	}
 	packets := in.report(42, now.Add(time.Second))
 	if len(packets) != 1 {
-		t.Fatalf("reports %v", packets)
+		t.Fatalf("got reports %v, want one", packets)
 	}
 	got, ok := packets[0].(*rtcp.ReceiverReport)
 	if !ok || got.SSRC != 42 || len(got.Reports) != 1 || got.Reports[0].LastSenderReport != 0x33445566 ||
@@ -252,7 +253,7 @@ func TestReception(t *testing.T) {
 	r := reception{ssrc: 1, clockRate: 90000}
 	now := time.Now()
 	if _, ok := r.report(now); ok {
-		t.Error("a report of nothing")
+		t.Error("got a report before any packet")
 	}
 	packet := func(seq uint16) {
 		now = now.Add(10 * time.Millisecond)
@@ -274,7 +275,7 @@ func TestReception(t *testing.T) {
 	packet(2)
 	check("late", 0, 2, 65536+5)
 	packet(30000)
-	check("begun anew", 0, 0, 30000)
+	check("restart", 0, 0, 30000)
 	packet(30000)
 	check("duplicate", 0, 0, 30000)
 }
@@ -287,11 +288,11 @@ func TestReceptionJitter(t *testing.T) {
 		r.packet(uint16(i), uint32(i)*1800, now.Add(time.Duration(i)*20*time.Millisecond+time.Duration(i%2)*10*time.Millisecond))
 	}
 	if b, _ := r.report(now); b.Jitter < 890 || b.Jitter > 910 {
-		t.Errorf("jitter %d, want 900", b.Jitter)
+		t.Errorf("got jitter %d, want 900", b.Jitter)
 	}
 }
 
-// One copy into the buffer, nothing else.
+// A packet is copied into the track's buffer without allocating.
 func TestInboundAllocations(t *testing.T) {
 	in, r := videoInbound(inboundLayer{})
 	h := rtp.Header{PayloadType: 96, SSRC: 1, SequenceNumber: 1}
@@ -306,12 +307,12 @@ func TestInboundAllocations(t *testing.T) {
 	}
 	run()
 	if n := testing.AllocsPerRun(100, run); n > 0 {
-		t.Errorf("%v allocations a packet, want 0", n)
+		t.Errorf("got %v allocations a packet, want 0", n)
 	}
 }
 
-// BenchmarkInbound is the way of a packet from pion's SRTP session to the track
-// that reads it, both on one goroutine.
+// BenchmarkInbound measures a packet's path from pion's SRTP session to the track's
+// reader, on one goroutine.
 func BenchmarkInbound(b *testing.B) {
 	in, r := videoInbound(inboundLayer{})
 	packet := packetOf(b, rtp.Header{PayloadType: 96, SSRC: 1, SequenceNumber: 1}, string(make([]byte, 1200)))

@@ -21,16 +21,16 @@ func TestLossWatch(t *testing.T) {
 	tests := []struct {
 		name    string
 		seconds []second
-		poor    bool // after the last
+		poor    bool // after the last second
 	}{
-		{"all is well", repeat(5, second{100, 0, 0}), false},
-		{"a little is asked for again", repeat(5, second{100, 3, 0.01}), false},
-		{"asked for and mended, so that nothing is reported", repeat(3, second{100, 9, 0}), true},
-		{"reported by who asks for nothing", repeat(3, second{100, 0, 0.2}), true},
+		{"no loss", repeat(5, second{100, 0, 0}), false},
+		{"few NACKs", repeat(5, second{100, 3, 0.01}), false},
+		{"NACKs without reported loss", repeat(3, second{100, 9, 0}), true},
+		{"reported loss without NACKs", repeat(3, second{100, 0, 0.2}), true},
 		{"not long enough", repeat(2, second{100, 9, 0.2}), false},
 		{"nothing is sent", repeat(5, second{0, 0, 0}), false},
-		{"asked for when nothing is sent any more", append(repeat(2, second{100, 0, 0}), repeat(3, second{0, 9, 0})...), false},
-		{"well again", append(repeat(4, second{100, 9, 0.1}), repeat(3, second{100, 1, 0})...), false},
+		{"NACKs after sending stopped", append(repeat(2, second{100, 0, 0}), repeat(3, second{0, 9, 0})...), false},
+		{"recovered", append(repeat(4, second{100, 9, 0.1}), repeat(3, second{100, 1, 0})...), false},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -42,7 +42,7 @@ func TestLossWatch(t *testing.T) {
 				s.Packets, s.NACKs, s.LossFraction = s.Packets+sec.packets, s.NACKs+sec.asked, sec.reported
 				poor = w.isPoor(now, s)
 				if again := w.isPoor(now.Add(100*time.Millisecond), s); again != poor {
-					t.Errorf("looked again at once: got %t, want %t", again, poor)
+					t.Errorf("immediate second sample: got %t, want %t", again, poor)
 				}
 			}
 			if poor != tt.poor {
@@ -52,7 +52,7 @@ func TestLossWatch(t *testing.T) {
 	}
 }
 
-// What is lost tells why: chance, size, or all of it.
+// The pattern of loss distinguishes a poor link, a small MTU and blocked media.
 func TestWhatIsLost(t *testing.T) {
 	type second struct {
 		egress.ViewerStats
@@ -68,23 +68,23 @@ func TestWhatIsLost(t *testing.T) {
 		seconds []second
 		want    Cause
 	}{
-		{"all is well", []second{{well, 5}}, ""},
+		{"no loss", []second{{well, 5}}, ""},
 		{"nothing arrives", []second{{well, 2}, {unheard, 3}}, CauseMediaBlocked},
 		{"nothing arrives for a moment", []second{{well, 2}, {unheard, 2}, {well, 1}}, ""},
 		{"a pause of the publisher", []second{{well, 2}, {sent(0, 0, egress.Arrival{Reports: 1}), 5}, {unheard, 1}}, ""},
 		{"a viewer who never reports", []second{{sent(100, 0, egress.Arrival{Large: 100}), 9}}, ""},
 		{
-			"chance",
+			"random loss",
 			[]second{{well, 2}, {sent(100, 25, egress.Arrival{Reports: 1, Progress: 1, Large: 60, Small: 40, StuckLarge: 6, StuckSmall: 4}), 4}},
 			CausePoorLink,
 		},
 		{
-			"large ones alone",
+			"only large packets lost",
 			[]second{{well, 2}, {sent(100, 180, egress.Arrival{Reports: 1, Progress: 1, Large: 60, Small: 40, StuckLarge: 50}), 4}},
 			CausePathMTU,
 		},
 		{
-			"there are hardly others",
+			"almost all packets are large",
 			[]second{{sent(100, 25, egress.Arrival{Reports: 1, Progress: 1, Large: 99, Small: 1, StuckLarge: 10}), 4}},
 			CausePoorLink,
 		},

@@ -7,23 +7,23 @@ import (
 	"github.com/pion/dtls/v3"
 )
 
-// A farewell that waits for its turn leaves the viewer's own late alert to those
-// who have theirs already, or both would wait for ever.
+// sendCloseNotify must not hold resumeMu while it waits for a slot. An alert that has a
+// slot needs that lock, so the two would deadlock.
 func TestFarewellWaitsWithoutLock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := &Viewer{group: &ViewerGroup{resumes: make(chan struct{}, 1)}, state: &dtls.State{}}
-		v.group.resumes <- struct{}{} // an alert of this viewer
+		v.group.resumes <- struct{}{} // held by an alert of this viewer
 		go v.sendCloseNotify()
 		synctest.Wait()
 		if !v.resumeMu.TryLock() {
-			t.Fatal("the farewell holds what the alert needs")
+			t.Fatal("sendCloseNotify holds resumeMu while it waits for a slot")
 		}
 		v.peerClosed = true
 		v.resumeMu.Unlock()
 		<-v.group.resumes
 		synctest.Wait()
 		if len(v.group.resumes) != 0 {
-			t.Error("the turn was not given back")
+			t.Error("the slot was not released")
 		}
 	})
 }

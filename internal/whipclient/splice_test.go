@@ -10,7 +10,8 @@ import (
 	"github.com/pion/webrtc/v4"
 )
 
-// spliced is a strand of video whose packets are noted; pictures have two packets.
+// spliced is a video track that records the delivered packets. Each test frame has two
+// packets.
 type spliced struct {
 	splicedTrack
 	got []*rtp.Packet
@@ -22,7 +23,8 @@ func newSpliced() *spliced {
 	return s
 }
 
-// picture makes the packets of picture n, of a session whose numbers begin elsewhere.
+// picture returns the packets of frame n in a session with the given first sequence
+// number and timestamp offset.
 func picture(n int, seq uint16, ahead uint32) []arrival {
 	var list []arrival
 	for i := range 2 {
@@ -51,7 +53,8 @@ func (s *spliced) new(n int, ahead uint32, late bool) {
 	}
 }
 
-// check wants each picture once, with unbroken numbers.
+// check verifies that each frame was delivered once, with continuous sequence numbers
+// and timestamps.
 func (s *spliced) check(t *testing.T, pictures int) {
 	t.Helper()
 	if len(s.got) != 2*pictures {
@@ -60,13 +63,13 @@ func (s *spliced) check(t *testing.T, pictures int) {
 	for i, p := range s.got {
 		if int(p.Payload[0]) != i/2 || int(p.Payload[1]) != i%2 || p.SequenceNumber != s.got[0].SequenceNumber+uint16(i) ||
 			p.Timestamp != uint32(i/2)*3000+7 {
-			t.Errorf("packet %d is %v of picture %d", i, p.Header, p.Payload[0])
+			t.Errorf("packet %d: got unexpected header %v for frame %d", i, p.Header, p.Payload[0])
 		}
 	}
 }
 
-// TestSplice: the next session is taken up where both have the same picture, be it
-// ahead or behind when it comes, and with timestamps of its own.
+// The track switches at a frame that both sessions have, whether the next session
+// starts ahead or behind, and whatever its timestamp offset.
 func TestSplice(t *testing.T) {
 	for name, ahead := range map[string]uint32{"the publisher's timestamps": 0, "others": 1 << 31} {
 		t.Run(name, func(t *testing.T) {
@@ -79,14 +82,14 @@ func TestSplice(t *testing.T) {
 				s.new(n, ahead, false)
 			}
 			if s.cut != nil {
-				t.Fatal("taken up in the middle of a picture")
+				t.Fatal("switched in the middle of a frame")
 			}
 			s.old(5, offset) // the next session is behind
 			s.new(5, ahead, false)
 			s.new(6, ahead, false)
 			s.old(6, offset)
 			if s.cut == nil {
-				t.Fatal("not taken up")
+				t.Fatal("the track did not switch")
 			}
 			s.new(7, ahead, false)
 			s.old(7, offset)
@@ -99,7 +102,7 @@ func TestSplice(t *testing.T) {
 	}
 }
 
-// TestSpliceAfterALoss: what the old session did not have comes from the new one.
+// After the old session is lost, the new one supplies the missing frames.
 func TestSpliceAfterALoss(t *testing.T) {
 	s := newSpliced()
 	for n := range 3 {
@@ -111,8 +114,7 @@ func TestSpliceAfterALoss(t *testing.T) {
 	s.check(t, 7)
 }
 
-// TestSpliceOfAnotherSource: timestamps that have nothing to do with each other do not
-// hold the next session up.
+// Unrelated timestamps do not delay the switch.
 func TestSpliceOfAnotherSource(t *testing.T) {
 	s := newSpliced()
 	s.old(0, 7)
@@ -152,7 +154,8 @@ func TestLinkTo(t *testing.T) {
 	}
 }
 
-// FuzzNotices: any text is read to its end, and what it tells leads to a server.
+// FuzzNotices checks that any event stream can be parsed, and that a reconnect event
+// never leads away from HTTPS.
 func FuzzNotices(f *testing.F) {
 	f.Add("retry: 2000\n\nid: 1\nevent: reconnect\ndata: {\"url\":\"https://b/whep/r\",\"rtp_offset\":7}\n\n:\n\n")
 	f.Add("event: reconnect\r\ndata: {\"url\":7}\r\n\r\nevent\ndata\n\n")
@@ -161,7 +164,7 @@ func FuzzNotices(f *testing.F) {
 		parseEvents(strings.NewReader(text), &last, func(m move) {
 			to, err := m.resolve("https://a/whep/r")
 			if err == nil && !strings.HasPrefix(to, "https://") {
-				t.Errorf("led to %q", to)
+				t.Errorf("got URL %q, want HTTPS", to)
 			}
 		})
 	})

@@ -9,8 +9,8 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// occupied is a table with room for one handshake, and a viewer that has it and
-// says no more. Stuck is after which time it would lose that, 0: never.
+// occupied returns a table with one handshake slot and a stalled viewer that holds it.
+// The viewer can be evicted after evictAfter, or never if that is 0.
 func occupied(t *testing.T, stuck time.Duration) (*session.Table, *raw) {
 	t.Helper()
 	table := newTable(t, nil)
@@ -22,8 +22,8 @@ func occupied(t *testing.T, stuck time.Duration) (*session.Table, *raw) {
 	return table, r
 }
 
-// Handshakes beyond the limit wait, and begin in order of arrival once there is
-// room: nobody has to say a ClientHello twice for it.
+// Handshakes beyond the limit wait and then start in order of arrival, without a
+// retransmitted ClientHello.
 func TestHandshakesWaitInOrder(t *testing.T) {
 	t.Parallel()
 	const waiting = 5
@@ -48,22 +48,22 @@ func TestHandshakesWaitInOrder(t *testing.T) {
 	}
 	for i := range waiting {
 		if got := <-order; got != i {
-			t.Errorf("viewer %d came in as number %d", got, i)
+			t.Errorf("got viewer %d in position %d", got, i)
 		}
 	}
 }
 
-// The gateway's own ClientHello waits likewise.
+// A handshake in which the gateway is the client waits too.
 func TestActiveHandshakeWaits(t *testing.T) {
 	t.Parallel()
 	table, first := occupied(t, 0)
 	w := view(t, table, viewerOptions{offer: passive})
-	poll(t, "it waits", func() bool { return w.session.Phase() == "waiting" })
+	poll(t, "the viewer is queued", func() bool { return w.session.Phase() == "waiting" })
 	first.session.Close(session.CauseKicked)
 	w.up()
 }
 
-// A viewer that leaves while it waits makes no difference to the next.
+// A viewer that leaves the queue does not block the next one.
 func TestWaitingViewerLeaves(t *testing.T) {
 	t.Parallel()
 	table, first := occupied(t, 0)
@@ -74,20 +74,20 @@ func TestWaitingViewerLeaves(t *testing.T) {
 		waiting[i] = r
 		r.check(checkOption{nominate: true})
 		go func() { shaken <- r.shake(r.cert) }()
-		poll(t, "it waits", func() bool { return table.Stats().Handshakes.Waiting == i+1 })
+		poll(t, "the viewer is queued", func() bool { return table.Stats().Handshakes.Waiting == i+1 })
 	}
 	waiting[0].session.Close(session.CauseKicked)
 	waiting[0].ended(session.CauseKicked)
-	poll(t, "forgotten", func() bool { return table.Stats().Handshakes.Waiting == 1 })
+	poll(t, "the viewer is dequeued", func() bool { return table.Stats().Handshakes.Waiting == 1 })
 	first.session.Close(session.CauseKicked)
-	poll(t, "the next is in", func() bool { return len(waiting[1].connected) == 1 })
+	poll(t, "the next viewer connects", func() bool { return len(waiting[1].connected) == 1 })
 	_ = waiting[0].pipe.Close()
 	if a, b := <-shaken, <-shaken; a != nil && b != nil {
 		t.Error(a, b)
 	}
 }
 
-// Who holds a place without getting on loses it to who waits for one.
+// A stalled handshake loses its slot to a waiting viewer.
 func TestStuckHandshakeMakesRoom(t *testing.T) {
 	t.Parallel()
 	table, first := occupied(t, 10*time.Millisecond)
@@ -96,7 +96,7 @@ func TestStuckHandshakeMakesRoom(t *testing.T) {
 	first.ended(session.CauseDTLSTimeout)
 }
 
-// While it waits a viewer can make the gateway keep one datagram's worth.
+// The gateway buffers at most one datagram's worth of data for a waiting viewer.
 func TestWaitingViewerIsBounded(t *testing.T) {
 	t.Parallel()
 	table, _ := occupied(t, 0)
@@ -105,16 +105,17 @@ func TestWaitingViewerIsBounded(t *testing.T) {
 	fragment := append([]byte{22, 254, 253, 0, 0, 0, 0, 0, 0, 0, 1, 4, 0, 1, 0, 0, 0, 0, 0, 0, 0, 1}, make([]byte, 1015)...)
 	r.write(fragment)
 	r.write(fragment)
-	poll(t, "too much", func() bool { return table.Stats().Drops["too_many_handshakes"] == 1 })
+	poll(t, "a dropped fragment", func() bool { return table.Stats().Drops["too_many_handshakes"] == 1 })
 }
 
-// Application data has no place in a handshake: the DTLS stack would stop for it.
+// Application data during a handshake is dropped, because it would block the DTLS
+// stack.
 func TestDataInHandshake(t *testing.T) {
 	t.Parallel()
 	table, r := occupied(t, 0)
 	r.write([]byte{23, 254, 253, 0, 1, 0, 0, 0, 0, 0, 1, 0, 1, 0})
 	poll(t, "refused", func() bool { return table.Stats().Drops["dtls_refused"] == 1 })
 	if p := r.session.Phase(); p != "handshaking" {
-		t.Errorf("phase %q", p)
+		t.Errorf("got phase %q, want handshaking", p)
 	}
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// publishing is a publisher made of a pion PeerConnection, and its session.
+// publishing is a publisher built on a pion PeerConnection, with its session.
 type publishing struct {
 	t       *testing.T
 	pc      *webrtc.PeerConnection
@@ -31,21 +31,21 @@ type publishing struct {
 	connected chan struct{}
 	incoming  chan *session.IncomingTrack
 	closed    chan session.Cause
-	reports   atomic.Int32 // sender reports that came
+	reports   atomic.Int32 // sender reports received by the gateway
 
 	reported atomic.Uint32 // SSRC of the last receiver report
 	arrivals atomic.Int32  // transport-wide feedback packets
 }
 
-// publisherOptions say how a publisher differs from the ordinary.
+// publisherOptions customizes a test publisher.
 type publisherOptions struct {
 	profiles  []dtls.SRTPProtectionProfile
 	offer     func(sdp string) string // changes the offer that the table sees
 	connected func() error
 	v6        bool
-	tcp       bool          // reaches the node by ICE-TCP only
+	tcp       bool          // use only ICE-TCP
 	keepalive time.Duration // interval of its checks
-	silent    bool          // no reports of its own
+	silent    bool          // send no RTCP reports
 	kinds     []string
 }
 
@@ -57,7 +57,6 @@ func publish(t *testing.T, table *session.Table, o publisherOptions) *publishing
 	return p
 }
 
-// open opens the session.
 func (p *publishing) open(table *session.Table, o publisherOptions) {
 	t := p.t
 	t.Helper()
@@ -108,7 +107,7 @@ func (p *publishing) accept(answer string) {
 	}
 }
 
-// newPublishing makes a PeerConnection that sends Opus and VP8.
+// newPublishing returns a publisher that sends Opus and VP8.
 func newPublishing(t *testing.T, o publisherOptions) *publishing {
 	t.Helper()
 	p := &publishing{
@@ -228,7 +227,7 @@ func (p *publishing) up() *publishing {
 	select {
 	case <-p.connected:
 	case c := <-p.closed:
-		p.t.Fatalf("ended: %s", c)
+		p.t.Fatalf("session ended with %s before connecting", c)
 	case <-time.After(patience):
 		p.t.Fatalf("not connected: %+v", p.session.Info())
 	}
@@ -238,7 +237,7 @@ func (p *publishing) up() *publishing {
 	return p
 }
 
-// track sends until the track of that kind begins.
+// track sends packets until the gateway announces the track of that kind.
 func (p *publishing) track(kind string) *session.IncomingTrack {
 	p.t.Helper()
 	limit := time.After(patience)
@@ -259,7 +258,7 @@ func (p *publishing) track(kind string) *session.IncomingTrack {
 	}
 }
 
-// read returns packets of a track until ok accepts one.
+// read returns the first packet of a track that ok accepts.
 func (p *publishing) read(in *session.IncomingTrack, ok func(*rtp.Packet) bool) *rtp.Packet {
 	p.t.Helper()
 	found := make(chan *rtp.Packet, 1)
@@ -290,12 +289,12 @@ func (p *publishing) read(in *session.IncomingTrack, ok func(*rtp.Packet) bool) 
 		}
 		return packet
 	case <-time.After(patience):
-		p.t.Fatal("the packet did not come")
+		p.t.Fatal("the packet did not arrive")
 	}
 	return nil
 }
 
-// resumes sends until something of it arrives that was sent after the call.
+// resumes sends packets until one of them arrives.
 func (p *publishing) resumes(in *session.IncomingTrack) {
 	p.t.Helper()
 	began := time.Now()
@@ -327,17 +326,17 @@ func (p *publishing) ended(want session.Cause) {
 	select {
 	case c := <-p.closed:
 		if c != want {
-			p.t.Errorf("ended by %q, want %q", c, want)
+			p.t.Errorf("got cause %q, want %q", c, want)
 		}
 	case <-time.After(patience):
-		p.t.Fatalf("not ended: %+v", p.session.Info())
+		p.t.Fatalf("the session did not end: %+v", p.session.Info())
 	}
 	<-p.session.Done()
 }
 
 var announcements = regexp.MustCompile(`(?m)^a=(ssrc|ssrc-group|msid):.*\r\n`)
 
-// unannounced is an offer that says nothing of SSRCs.
+// unannounced removes the SSRC and msid lines from an offer.
 func unannounced(sdp string) string { return announcements.ReplaceAllString(sdp, "") }
 
 // active makes the publisher the DTLS client.
@@ -345,10 +344,10 @@ func active(sdp string) string { return strings.ReplaceAll(sdp, "a=setup:actpass
 
 var ufragLine = regexp.MustCompile(`(?m)^a=ice-ufrag:.*\r\n`)
 
-// otherUFrag is an offer whose sender will not be recognized.
+// otherUFrag replaces the offer's ufrag, so that the publisher's checks are refused.
 func otherUFrag(sdp string) string { return ufragLine.ReplaceAllString(sdp, "a=ice-ufrag:other\r\n") }
 
-// restart does an ICE restart.
+// restart performs an ICE restart.
 func (p *publishing) restart() {
 	p.t.Helper()
 	offer, err := p.pc.CreateOffer(&webrtc.OfferOptions{ICERestart: true})

@@ -10,7 +10,7 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// checks adds up what became of all checks so far.
+// checks merges the check and drop counters.
 func checks(st session.Stats) map[string]uint64 {
 	all := map[string]uint64{}
 	maps.Copy(all, st.Checks)
@@ -29,10 +29,10 @@ func TestChecks(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		check  checkOption
-		code   stun.ErrorCode // 0: success; -1: silence
+		code   stun.ErrorCode // 0 for success, -1 for no response
 		counts string
 	}{
-		{"of another session", checkOption{local: "nobodyishere"}, -1, "unknown_ufrag"},
+		{"of another session", checkOption{local: "unknownufrag"}, -1, "unknown_ufrag"},
 		{"wrong remote ufrag", checkOption{remote: "other"}, -1, "integrity"},
 		{"wrong password", checkOption{pwd: "xxxxxxxxxxxxxxxxxxxxxxxx"}, -1, "integrity"},
 		{"wrong fingerprint", checkOption{badFingerprint: true}, -1, "integrity"},
@@ -51,7 +51,7 @@ func TestChecks(t *testing.T) {
 			r.write(m.Raw)
 			poll(t, c.counts, func() bool { return checks(table.Stats())[c.counts] == before+1 })
 			if c.code < 0 {
-				return // a response would be the next one's, which fails on it
+				return // an unexpected response would fail the next subtest
 			}
 			got := r.response(m)
 			var code stun.ErrorCodeAttribute
@@ -60,7 +60,7 @@ func TestChecks(t *testing.T) {
 					t.Fatalf("got %v, want %d", got, c.code)
 				}
 				if !c.check.bare && stun.NewShortTermIntegrity(r.serverPwd).Check(got) != nil {
-					t.Error("the error response is not protected")
+					t.Error("the error response is not authenticated")
 				}
 				return
 			}
@@ -72,13 +72,13 @@ func TestChecks(t *testing.T) {
 				t.Errorf("mapped address %v, want %v", mapped, here)
 			}
 			if stun.NewShortTermIntegrity(r.serverPwd).Check(got) != nil || stun.Fingerprint.Check(got) != nil {
-				t.Error("the response is not protected")
+				t.Error("the response is not authenticated")
 			}
 		})
 	}
 }
 
-// USE-CANDIDATE behind MESSAGE-INTEGRITY could have been added by anybody.
+// USE-CANDIDATE after MESSAGE-INTEGRITY is not authenticated, so it is ignored.
 func TestCheckAttributesBehindIntegrity(t *testing.T) {
 	t.Parallel()
 	table := newTable(t, nil)
@@ -111,7 +111,7 @@ func TestAddressesAreBounded(t *testing.T) {
 	}
 	_, _, addresses, _ := table.Sizes()
 	if n := r.session.Addresses(); n != 8 || addresses != 8 {
-		t.Errorf("%d addresses of the viewer, %d in all, want 8", n, addresses)
+		t.Errorf("got %d addresses for the viewer and %d in total, want 8", n, addresses)
 	}
 	_ = r.sock.Close()
 	r.sock = first
@@ -120,7 +120,7 @@ func TestAddressesAreBounded(t *testing.T) {
 	}
 }
 
-// Datagrams that are nobody's are counted by reason and not answered.
+// Datagrams that belong to no session are counted by reason and get no response.
 func TestStrayDatagrams(t *testing.T) {
 	t.Parallel()
 	table := newTable(t, nil)
@@ -131,7 +131,7 @@ func TestStrayDatagrams(t *testing.T) {
 		b      []byte
 	}{
 		{"malformed_stun", append([]byte{0, 1, 0, 99}, rest...)},
-		{"malformed_stun", stun.MustBuild(stun.TransactionID, stun.BindingRequest).Raw}, // plain STUN: not here
+		{"malformed_stun", stun.MustBuild(stun.TransactionID, stun.BindingRequest).Raw}, // STUN without a USERNAME
 		{"malformed_stun", stun.MustBuild(stun.TransactionID, stun.BindingRequest, stun.NewUsername("nocolon")).Raw},
 		{"malformed_stun", append(r.build(checkOption{}).Raw, 0)},
 		{"unknown_protocol", append([]byte{64}, rest...)},

@@ -10,9 +10,8 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// An address may have four publishers' sessions that never connected and had
-// time to; the fifth ends the oldest. Loopback may have more: tests and proxies
-// of this machine come from there.
+// An address may have four stale publishers, and a fifth ends the oldest. Loopback is
+// exempt, because tests and local proxies use it.
 func TestStrays(t *testing.T) {
 	t.Parallel()
 	var media webrtc.MediaEngine
@@ -41,10 +40,10 @@ func TestStrays(t *testing.T) {
 	}
 	for _, c := range []struct {
 		name, from string
-		age        time.Duration // that makes a stray
+		age        time.Duration // at which a publisher is stale
 		want       int
 	}{
-		{"all strays", "192.0.2.1", time.Nanosecond, 4},
+		{"all stale", "192.0.2.1", time.Nanosecond, 4},
 		{"too young", "192.0.2.1", time.Hour, 7},
 		{"loopback", "127.0.0.1", time.Nanosecond, 7},
 		{"mapped loopback", "::ffff:127.0.0.1", time.Nanosecond, 7},
@@ -66,12 +65,12 @@ func TestStrays(t *testing.T) {
 				opened = append(opened, s)
 			}
 			if n := len(table.List()); n != c.want {
-				t.Fatalf("%d sessions, want %d", n, c.want)
+				t.Fatalf("got %d sessions, want %d", n, c.want)
 			}
 			for i := range 7 - c.want {
 				<-opened[i].Done() // the oldest
 				if cause := <-closed; cause != session.CauseNoICE {
-					t.Errorf("ended by %s", cause)
+					t.Errorf("got cause %s, want no-ice", cause)
 				}
 			}
 		})

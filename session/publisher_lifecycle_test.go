@@ -11,7 +11,7 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// Publishers who come and go leave no goroutine behind.
+// Publishers that connect and leave do not leak goroutines.
 func TestPublisherRounds(t *testing.T) {
 	rounds := 12
 	if testing.Short() {
@@ -45,10 +45,10 @@ func TestPublisherRounds(t *testing.T) {
 	for n := range rounds {
 		round(n)
 	}
-	poll(t, "the goroutines of before", func() bool { return runtime.NumGoroutine() <= before })
+	poll(t, "the goroutine count returns to its baseline", func() bool { return runtime.NumGoroutine() <= before })
 }
 
-// A stop says goodbye to all publishers at once.
+// Table.Close sends close_notify to all publishers concurrently.
 func TestPublishersAreSentAwayTogether(t *testing.T) {
 	table := newTable(t, nil)
 	var all []*publishing
@@ -60,9 +60,9 @@ func TestPublishersAreSentAwayTogether(t *testing.T) {
 		t.Error(err)
 	}
 	if took := time.Since(began); took > testwait.Limit(10*time.Second) {
-		t.Errorf("it took %v", took)
+		t.Errorf("Close took %v", took)
 	} else {
-		t.Logf("it took %v", took)
+		t.Logf("Close took %v", took)
 	}
 	for _, p := range all {
 		poll(t, "close_notify", func() bool { return p.pc.ConnectionState() == webrtc.PeerConnectionStateClosed })

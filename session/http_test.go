@@ -66,7 +66,7 @@ func TestReadOfferBrokenOff(t *testing.T) {
 	}
 }
 
-// TestReadOfferAnnouncedTooLarge is refused before any of it is asked for.
+// A Content-Length above the limit is refused before any of the body is read.
 func TestReadOfferAnnouncedTooLarge(t *testing.T) {
 	body := strings.NewReader("v=0")
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", body)
@@ -81,7 +81,7 @@ type failingReader struct{}
 
 func (failingReader) Read([]byte) (int, error) { return 0, io.ErrUnexpectedEOF }
 
-// TestReadOfferSlow drips a body into a real server, in the time of a bubble.
+// TestReadOfferSlow sends a body slowly to a real server, in virtual time.
 func TestReadOfferSlow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		got := make(chan error, 1)
@@ -107,16 +107,16 @@ func TestReadOfferSlow(t *testing.T) {
 			for {
 				time.Sleep(time.Second)
 				if _, err := client.Write([]byte("v")); err != nil {
-					return // the server hung up, as it should
+					return // the server has closed the connection, as expected
 				}
 			}
 		}()
 		answer, err := io.ReadAll(client)
 		if err != nil || !bytes.HasPrefix(answer, []byte("HTTP/1.1 408 ")) {
-			t.Errorf("the answer is %q, %v", answer, err)
+			t.Errorf("got response %q, %v, want 408", answer, err)
 		}
 		if err := <-got; !errors.Is(err, session.ErrTimeout) || took != 5*time.Second {
-			t.Errorf("got %v after %v", err, took)
+			t.Errorf("got %v after %v, want ErrTimeout after 5s", err, took)
 		}
 		<-dripped
 		if err := server.Shutdown(context.WithoutCancel(t.Context())); err != nil {
@@ -128,7 +128,7 @@ func TestReadOfferSlow(t *testing.T) {
 	})
 }
 
-// pipeListener hands out connections that are in memory.
+// pipeListener is a net.Listener for in-memory connections.
 type pipeListener struct {
 	conns chan net.Conn
 	done  chan struct{}

@@ -13,8 +13,8 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// storm is how many viewers join at the same time, and how many watch meanwhile.
-// SLUICE_LONG makes it a thousand in ten seconds.
+// storm returns how many viewers join in the burst, how many watch meanwhile, and the
+// interval between joins. With SLUICE_LONG, a thousand join in ten seconds.
 func storm() (joining, watching int, every time.Duration) {
 	if os.Getenv("SLUICE_LONG") != "" {
 		return 1000, 50, 10 * time.Millisecond
@@ -22,7 +22,7 @@ func storm() (joining, watching int, every time.Duration) {
 	return 40, 4, 0
 }
 
-// watcher is a viewer that looks for gaps in what it is sent.
+// watcher is a viewer that counts gaps in the sequence numbers that it receives.
 type watcher struct {
 	*raw
 	viewer *egress.Viewer
@@ -52,8 +52,8 @@ func (w *watcher) send() {
 	})
 }
 
-// crowd lets viewers join, all of them, and returns how many handshakes were
-// seen under way and waiting at most.
+// crowd connects the given number of viewers and returns the peak numbers of running
+// and waiting handshakes.
 func crowd(t *testing.T, table *session.Table, joining int, every time.Duration) (peak session.HandshakeStats) {
 	t.Helper()
 	shaken := make(chan error, joining)
@@ -67,9 +67,9 @@ func crowd(t *testing.T, table *session.Table, joining int, every time.Duration)
 		r.check(checkOption{nominate: true})
 		go func() { shaken <- r.shake(r.cert) }()
 		look()
-		time.Sleep(time.Until(begin.Add(time.Duration(i+1) * every))) // the pace of the crowd, not a wait for anything
+		time.Sleep(time.Until(begin.Add(time.Duration(i+1) * every))) // paces the joins
 	}
-	poll(t, "the crowd is in", func() bool { look(); return len(shaken) == joining })
+	poll(t, "all viewers connect", func() bool { look(); return len(shaken) == joining })
 	for range joining {
 		if err := <-shaken; err != nil {
 			t.Error(err)
@@ -78,9 +78,9 @@ func crowd(t *testing.T, table *session.Table, joining int, every time.Duration)
 	return peak
 }
 
-// A crowd joins while others watch: they miss nothing, everybody in the crowd
-// gets in, and the handshakes under way are no more than there is room for.
-func TestStorm(t *testing.T) { //nolint:paralleltest // a crowd is enough for one machine
+// During a burst of joins, existing viewers lose no packets, every new viewer connects,
+// and the running handshakes stay within the limit.
+func TestStorm(t *testing.T) { //nolint:paralleltest // the burst needs the whole machine
 	joining, watching, every := storm()
 	const places = 16
 	table := newTable(t, nil)
@@ -113,25 +113,25 @@ func TestStorm(t *testing.T) { //nolint:paralleltest // a crowd is enough for on
 			}
 		}
 	})
-	poll(t, "they watch", func() bool { return watchers[watching-1].got.Load() > 0 })
+	poll(t, "the watchers receive media", func() bool { return watchers[watching-1].got.Load() > 0 })
 
 	peak := crowd(t, table, joining, every)
 	close(over)
 	sending.Wait()
 	if peak.UnderWay > places {
-		t.Errorf("%d handshakes under way, want at most %d", peak.UnderWay, places)
+		t.Errorf("got %d running handshakes, want at most %d", peak.UnderWay, places)
 	}
 	if st := table.Stats(); st.Handshakes.Failed != 0 || st.Drops["too_many_handshakes"] != 0 {
 		t.Errorf("got %+v, %v", st.Handshakes, st.Drops)
 	}
 	var worst time.Duration
 	for i, w := range watchers {
-		poll(t, "all of it", func() bool { return w.got.Load() >= int64(sent) })
+		poll(t, "all packets arrive", func() bool { return w.got.Load() >= int64(sent) })
 		if n := w.gaps.Load(); n != 0 {
 			t.Errorf("watcher %d: %d gaps in %d packets", i, n, sent)
 		}
 		worst = max(worst, time.Duration(w.worst.Load()))
 	}
-	t.Logf("%d joined beside %d on %d processors: %d under way at most, %d waiting; longest silence of a packet each 2 ms: %v",
+	t.Logf("%d joined while %d watched on %d processors: peak of %d running and %d waiting; longest gap between packets: %v",
 		joining, watching, runtime.GOMAXPROCS(0), peak.UnderWay, peak.Waiting, worst)
 }

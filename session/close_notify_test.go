@@ -8,8 +8,8 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// close_notify of the viewer ends the session, while the gateway still has the
-// DTLS connection and after it dropped it.
+// A viewer's close_notify ends the session, both before and after the gateway drops the
+// DTLS connection.
 func TestViewerSaysCloseNotify(t *testing.T) {
 	t.Parallel()
 	table := newTable(t, nil)
@@ -38,7 +38,8 @@ func TestViewerSaysCloseNotify(t *testing.T) {
 	}
 }
 
-// The end of a session is said with close_notify, likewise.
+// The gateway sends close_notify when a session ends, both before and after it drops
+// the DTLS connection.
 func TestGatewaySaysCloseNotify(t *testing.T) {
 	t.Parallel()
 	table := newTable(t, nil)
@@ -70,7 +71,7 @@ func TestGatewaySaysCloseNotify(t *testing.T) {
 	}
 }
 
-// Nothing that can be forged without the keys ends a session.
+// No record that can be forged without the keys ends a session.
 func TestForgedRecords(t *testing.T) {
 	t.Parallel()
 	table := newTable(t, nil)
@@ -94,18 +95,18 @@ func TestForgedRecords(t *testing.T) {
 	for _, b := range [][]byte{plainAlert, fatal, data, badChange, short, behind} {
 		refused(b)
 	}
-	r.write(forged) // the stack cannot open it
+	r.write(forged) // fails decryption
 	r.report()
 	for _, b := range [][]byte{plainAlert, fatal, data, badChange, short, hello} {
 		refused(b)
 	}
-	for range 50 { // costs a resumption a second at most
+	for range 50 { // causes at most one resumption per second
 		r.write(forged)
 	}
-	r.check(checkOption{}) // comes behind them in the read loop
+	r.check(checkOption{}) // the read loop handles it after the forged records
 	if len(r.closed) != 0 {
 		t.Fatal("a forged record ended the session")
 	}
 	_ = r.dtls.Close()
-	r.ended(session.CausePeerClosed) // by the sweeper
+	r.ended(session.CausePeerClosed) // the sweeper retries the rate-limited alert
 }

@@ -25,28 +25,28 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// raw is a viewer made by hand: it says what a test wants said, and nothing
-// else. It costs little, so that there can be hundreds.
+// raw is a minimal viewer that sends only what the test asks for. It is cheap enough to
+// run hundreds.
 type raw struct {
 	t         *testing.T
 	session   *session.Session
 	to        *net.UDPAddr
 	sock      *net.UDPConn
-	socks     []*net.UDPConn // all there ever were
-	ufrag     string         // ours
+	socks     []*net.UDPConn // every socket opened so far
+	ufrag     string         // the viewer's
 	server    string         // the gateway's ufrag
 	serverPwd string
 	cert      tls.Certificate
 	connected chan *egress.Viewer
 	closed    chan session.Cause
-	responses chan *stun.Message // to any of our sockets
+	responses chan *stun.Message // from any of the sockets
 	pipe      *rawPipe
-	repeat    time.Duration // until its flights are repeated
+	repeat    time.Duration // retransmission interval of its flights
 	dtls      *dtls.Conn
 	out       *srtp.Context
 	readers   sync.WaitGroup
-	media     chan netip.AddrPort // local address at which media came
-	rtp       func(b []byte)      // is shown media; nil: nobody
+	media     chan netip.AddrPort // local addresses at which media arrived
+	rtp       func(b []byte)      // called for each RTP packet; may be nil
 }
 
 const rawOffer = "v=0\r\no=- 1 1 IN IP4 127.0.0.1\r\ns=-\r\nt=0 0\r\na=group:BUNDLE 0\r\n" +
@@ -54,7 +54,7 @@ const rawOffer = "v=0\r\no=- 1 1 IN IP4 127.0.0.1\r\ns=-\r\nt=0 0\r\na=group:BUN
 	"a=rtpmap:96 VP8/90000\r\na=rtcp-fb:96 nack\r\na=rtcp-fb:96 nack pli\r\n" +
 	"a=setup:%s\r\na=fingerprint:sha-256 %s\r\na=ice-ufrag:%s\r\na=ice-pwd:%s\r\n"
 
-// rawCertificate is shared by all: making one takes longer than joining.
+// rawCertificate is shared, because generating one takes longer than a handshake.
 var rawCertificate = sync.OnceValues(selfsign.GenerateSelfSigned)
 
 func fingerprint(c tls.Certificate) string {
@@ -68,7 +68,7 @@ func fingerprint(c tls.Certificate) string {
 
 const rawUFrag = "rawviewer"
 
-// rawOfferText is the offer of all raw viewers.
+// rawOfferText returns the offer of a raw viewer.
 func rawOfferText(t testing.TB) []byte {
 	t.Helper()
 	cert, err := rawCertificate()
@@ -98,7 +98,7 @@ func openRaw(t *testing.T, table *session.Table) *raw {
 	return r
 }
 
-// newRaw is a raw viewer for a session that was opened.
+// newRaw returns a raw viewer for an open session.
 func newRaw(t *testing.T, table *session.Table, s *session.Session) *raw {
 	t.Helper()
 	cert, err := rawCertificate()
@@ -118,10 +118,10 @@ func newRaw(t *testing.T, table *session.Table, s *session.Session) *raw {
 	return r
 }
 
-// shut ends whatever the viewer runs, without a word.
+// shut stops the viewer without sending close_notify.
 func (r *raw) shut() {
 	if r.pipe == nil {
-		return // vanished
+		return // the test has cleared the viewer
 	}
 	r.pipe.silence()
 	if r.dtls != nil {
@@ -129,26 +129,26 @@ func (r *raw) shut() {
 	}
 	_ = r.pipe.Close()
 	for _, sock := range r.socks {
-		_ = sock.Close() // some of them again
+		_ = sock.Close() // some are already closed
 	}
 	r.readers.Wait()
 }
 
-// attribute is the value of the first a= line of a name.
+// attribute returns the value of the first a= line with this name.
 func attribute(sdp, name string) string {
 	_, rest, _ := strings.Cut(sdp, "a="+name+":")
 	value, _, _ := strings.Cut(rest, "\r\n")
 	return value
 }
 
-// rebind goes on from another port; the old socket is closed.
+// rebind closes the current socket and continues from a new port.
 func (r *raw) rebind() {
 	r.t.Helper()
 	sock, err := net.DialUDP("udp", nil, r.to)
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	_ = sock.SetReadBuffer(4 << 20) // as much as we get: on a busy machine it is read late
+	_ = sock.SetReadBuffer(4 << 20) // best effort; a busy machine reads late
 	if r.sock != nil {
 		_ = r.sock.Close()
 	}
@@ -189,16 +189,16 @@ func (r *raw) read(sock *net.UDPConn) {
 	}
 }
 
-// checkOption changes a check.
+// checkOption customizes a connectivity check.
 type checkOption struct {
-	local, remote, pwd string // other than those of the session
+	local, remote, pwd string // override the session's values
 	nominate           bool
 	extra              []stun.Setter // before MESSAGE-INTEGRITY
 	bare               bool          // neither MESSAGE-INTEGRITY nor FINGERPRINT
 	badFingerprint     bool
 }
 
-// build makes a check.
+// build returns a connectivity check.
 func (r *raw) build(o checkOption) *stun.Message {
 	r.t.Helper()
 	or := func(a, b string) string {
@@ -238,7 +238,7 @@ func (r *raw) response(to *stun.Message) *stun.Message {
 	select {
 	case got := <-r.responses:
 		if got.TransactionID != to.TransactionID {
-			r.t.Fatalf("a response nobody asked for: %v", got)
+			r.t.Fatalf("got an unexpected response: %v", got)
 		}
 		return got
 	case <-time.After(patience):
@@ -254,7 +254,7 @@ func (r *raw) write(b []byte) {
 	}
 }
 
-// shake does the DTLS handshake; the error is the handshake's.
+// shake performs the DTLS handshake.
 func (r *raw) shake(certs ...tls.Certificate) error {
 	var err error
 	r.dtls, err = dtls.ClientWithOptions(r.pipe, r.to,
@@ -270,7 +270,7 @@ func (r *raw) shake(certs ...tls.Certificate) error {
 	return r.dtls.HandshakeContext(ctx)
 }
 
-// join connects: check, handshake, Connected.
+// join sends a check, performs the handshake and waits for Connected.
 func (r *raw) join() *egress.Viewer {
 	r.t.Helper()
 	if m := r.check(checkOption{nominate: true}); m.Type != stun.BindingSuccess {
@@ -297,8 +297,8 @@ func (r *raw) join() *egress.Viewer {
 	}
 }
 
-// report sends an authenticated receiver report and waits until the gateway
-// has taken it.
+// report sends an authenticated receiver report and waits until the gateway has
+// processed it.
 func (r *raw) report() {
 	r.t.Helper()
 	plain, err := (&rtcp.ReceiverReport{SSRC: 1}).Marshal()
@@ -313,7 +313,7 @@ func (r *raw) report() {
 	poll(r.t, "proven", func() bool { return r.session.Proven() && r.session.Phase() == "dropped" })
 }
 
-// hangs waits until the gateway has said close_notify to us.
+// hangs waits for the gateway's close_notify.
 func (r *raw) hangs() {
 	r.t.Helper()
 	_ = r.dtls.SetReadDeadline(time.Now().Add(patience))
@@ -327,14 +327,14 @@ func (r *raw) ended(want session.Cause) {
 	select {
 	case c := <-r.closed:
 		if c != want {
-			r.t.Errorf("ended by %q, want %q", c, want)
+			r.t.Errorf("got cause %q, want %q", c, want)
 		}
 	case <-time.After(patience):
-		r.t.Fatalf("not ended: %+v, phase %s", r.session.Info(), r.session.Phase())
+		r.t.Fatalf("the session did not end: %+v, phase %s", r.session.Info(), r.session.Phase())
 	}
 }
 
-// plays writes frames until media comes in at our present address.
+// plays writes frames until media arrives at the viewer's current address.
 func (r *raw) plays(v *egress.Viewer, src *source) {
 	r.t.Helper()
 	here := r.sock.LocalAddr().(*net.UDPAddr).AddrPort()
@@ -362,7 +362,7 @@ type rawPipe struct {
 	in       chan []byte
 	once     sync.Once
 	mu       sync.Mutex
-	deadline chan struct{} // closed: reads end
+	deadline chan struct{} // closed to end reads
 	mute     bool
 }
 
@@ -388,7 +388,7 @@ func (p *rawPipe) WriteTo(b []byte, _ net.Addr) (int, error) {
 	return p.r.sock.Write(b)
 }
 
-// silence makes the viewer vanish: nothing of its DTLS is sent any more.
+// silence discards all further DTLS writes, as if the viewer had disappeared.
 func (p *rawPipe) silence() {
 	p.mu.Lock()
 	p.mute = true
@@ -400,7 +400,8 @@ func (p *rawPipe) Close() error {
 	return nil
 }
 
-// SetReadDeadline only knows "now", which is how the DTLS stack ends a read.
+// SetReadDeadline treats any deadline as expired, which is enough for the DTLS stack to
+// end a read.
 func (p *rawPipe) SetReadDeadline(t time.Time) error {
 	if !t.IsZero() {
 		_ = p.Close()
@@ -412,7 +413,7 @@ func (p *rawPipe) LocalAddr() net.Addr                { return &net.UDPAddr{IP: 
 func (p *rawPipe) SetDeadline(t time.Time) error      { return p.SetReadDeadline(t) }
 func (p *rawPipe) SetWriteDeadline(_ time.Time) error { return nil }
 
-// attributes of checks that agents send.
+// priority returns a PRIORITY attribute like those of real agents.
 func priority() stun.Setter {
 	return stun.RawAttribute{Type: stun.AttrPriority, Value: binary.BigEndian.AppendUint32(nil, 1853824767)}
 }
@@ -421,7 +422,7 @@ func tieBreaker(a stun.AttrType) stun.Setter {
 	return stun.RawAttribute{Type: a, Value: binary.BigEndian.AppendUint64(nil, 7)}
 }
 
-// bindRaw feeds the viewer's video.
+// bindRaw binds src to the viewer's video stream.
 func bindRaw(t *testing.T, v *egress.Viewer, src *source) {
 	t.Helper()
 	s := v.Stream("video")
