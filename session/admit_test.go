@@ -14,7 +14,7 @@ import (
 func TestAdmit(t *testing.T) {
 	t.Parallel()
 	table := newTable(t, nil)
-	table.Admission(20*time.Millisecond, 0)
+	table.SetAdmission(20*time.Millisecond, 0)
 	var releases []func()
 	for {
 		release, err := table.Admit(t.Context(), session.RoleViewer)
@@ -28,7 +28,7 @@ func TestAdmit(t *testing.T) {
 			t.Fatal("Admit never refused")
 		}
 	}
-	table.Admission(patience, 0)
+	table.SetAdmission(waitTimeout, 0)
 	gone, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := table.Admit(gone, session.RoleViewer); !errors.Is(err, session.ErrTooMany) {
@@ -56,7 +56,7 @@ func TestAdmit(t *testing.T) {
 func TestAdmitRefusesAtOnce(t *testing.T) {
 	t.Parallel()
 	table := newTable(t, nil)
-	table.Admission(time.Hour, 0)
+	table.SetAdmission(time.Hour, 0)
 	var releases []func()
 	for range 2 * runtime.GOMAXPROCS(0) {
 		release, err := table.Admit(t.Context(), session.RoleViewer)
@@ -65,12 +65,12 @@ func TestAdmitRefusesAtOnce(t *testing.T) {
 		}
 		releases = append(releases, release)
 	}
-	table.Turn(100 * time.Hour)
-	began := time.Now()
+	table.SetMeanOfferTime(100 * time.Hour)
+	start := time.Now()
 	if _, err := table.Admit(t.Context(), session.RoleViewer); !errors.Is(err, session.ErrTooMany) {
 		t.Errorf("got %v, want ErrTooMany", err)
 	}
-	if took := time.Since(began); took > time.Minute {
+	if took := time.Since(start); took > time.Minute {
 		t.Errorf("got the refusal after %v, want it at once", took)
 	}
 	// Once offers are handled quickly again, new ones wait.
@@ -98,12 +98,12 @@ func TestAdmitRefusesAtOnce(t *testing.T) {
 	}
 }
 
-// TestAdmitBoundsUnconnected checks the limit on unconnected sessions as sessions
+// TestAdmitLimitsUnconnected checks the limit on unconnected sessions as sessions
 // connect and end.
-func TestAdmitBoundsUnconnected(t *testing.T) {
+func TestAdmitLimitsUnconnected(t *testing.T) {
 	t.Parallel()
 	table := newTable(t, nil)
-	table.Admission(0, 3)
+	table.SetAdmission(0, 3)
 	admit := func() error {
 		release, err := table.Admit(t.Context(), session.RoleViewer)
 		if err == nil {
@@ -111,7 +111,7 @@ func TestAdmitBoundsUnconnected(t *testing.T) {
 		}
 		return err
 	}
-	var raws []*raw
+	var raws []*rawViewer
 	for range 3 {
 		if err := admit(); err != nil {
 			t.Fatal(err)

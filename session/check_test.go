@@ -98,7 +98,7 @@ func TestCheckAttributesBehindIntegrity(t *testing.T) {
 }
 
 // A viewer has at most eight addresses; the one in use is never dropped.
-func TestAddressesAreBounded(t *testing.T) {
+func TestViewerAddressLimit(t *testing.T) {
 	t.Parallel()
 	table := newTable(t, nil)
 	r := openRaw(t, table)
@@ -115,7 +115,7 @@ func TestAddressesAreBounded(t *testing.T) {
 	}
 	_ = r.sock.Close()
 	r.sock = first
-	if err := r.shake(r.cert); err != nil {
+	if err := r.handshake(r.cert); err != nil {
 		t.Errorf("the address in use was dropped: %v", err)
 	}
 }

@@ -16,9 +16,9 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// answering starts a third-party endpoint that answers each offer with a new
+// startEndpoint starts a third-party endpoint that answers each offer with a new
 // PeerConnection.
-func answering(t *testing.T, links ...string) (url string, offers <-chan string) {
+func startEndpoint(t *testing.T, links ...string) (url string, offers <-chan string) {
 	t.Helper()
 	got := make(chan string, 1)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -70,7 +70,7 @@ func receiver(t *testing.T, config webrtc.Configuration) *webrtc.PeerConnection 
 	return pc
 }
 
-func TestClientTakesServersOfLinks(t *testing.T) {
+func TestClientUsesLinkedICEServers(t *testing.T) {
 	stun := "stun:192.0.2.1:3478"
 	turn := "turn:192.0.2.1:3478?transport=tcp"
 	links := []string{
@@ -91,13 +91,13 @@ func TestClientTakesServersOfLinks(t *testing.T) {
 		{"its own", own, own},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			url, offers := answering(t, links...)
+			url, offers := startEndpoint(t, links...)
 			pc := receiver(t, webrtc.Configuration{ICEServers: tt.have})
-			asks := tt.have != nil // its own server never responds, so gather after the offer
-			if _, err := (&session.Client{URL: url, Trickle: asks}).Open(t.Context(), pc); err != nil {
+			trickle := tt.have != nil // its own server never responds, so gather after the offer
+			if _, err := (&session.Client{URL: url, Trickle: trickle}).Open(t.Context(), pc); err != nil {
 				t.Fatal(err)
 			}
-			if has := strings.Contains(<-offers, "a=candidate:"); has == asks {
+			if has := strings.Contains(<-offers, "a=candidate:"); has == trickle {
 				t.Errorf("got candidates in the offer = %v, want the opposite", has)
 			}
 			if got := pc.GetConfiguration().ICEServers; !reflect.DeepEqual(got, tt.want) {
@@ -126,7 +126,7 @@ func TestClientGathersAfterTheAnswer(t *testing.T) {
 				t.Fatal(err)
 			}
 			t.Cleanup(func() { _ = server.Close() })
-			url, offers := answering(t, strings.Replace(tt.link, "%s", server.LocalAddr().String(), 1))
+			url, offers := startEndpoint(t, strings.Replace(tt.link, "%s", server.LocalAddr().String(), 1))
 			if _, err := (&session.Client{URL: url, Trickle: tt.trickle}).Open(t.Context(), receiver(t, tt.config)); err != nil {
 				t.Fatal(err)
 			}

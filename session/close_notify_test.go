@@ -10,7 +10,7 @@ import (
 
 // A viewer's close_notify ends the session, both before and after the gateway drops the
 // DTLS connection.
-func TestViewerSaysCloseNotify(t *testing.T) {
+func TestViewerSendsCloseNotify(t *testing.T) {
 	t.Parallel()
 	table := newTable(t, nil)
 	for name, report := range map[string]bool{"kept": false, "dropped": true} {
@@ -29,7 +29,7 @@ func TestViewerSaysCloseNotify(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			w := view(t, table, o)
-			w.plays(w.up(), "hello")
+			w.awaitMedia(w.awaitConnected(), "hello")
 			if err := w.pc.Close(); err != nil {
 				t.Error(err)
 			}
@@ -40,7 +40,7 @@ func TestViewerSaysCloseNotify(t *testing.T) {
 
 // The gateway sends close_notify when a session ends, both before and after it drops
 // the DTLS connection.
-func TestGatewaySaysCloseNotify(t *testing.T) {
+func TestGatewaySendsCloseNotify(t *testing.T) {
 	t.Parallel()
 	table := newTable(t, nil)
 	for name, report := range map[string]bool{"kept": false, "dropped": true} {
@@ -52,7 +52,7 @@ func TestGatewaySaysCloseNotify(t *testing.T) {
 				r.report()
 			}
 			r.session.Close(session.CauseKicked)
-			r.hangs()
+			r.awaitCloseNotify()
 			r.ended(session.CauseKicked)
 		})
 	}
@@ -60,7 +60,7 @@ func TestGatewaySaysCloseNotify(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			w := view(t, table, o)
-			w.up()
+			w.awaitConnected()
 			w.session.Close(session.CauseDeleted)
 			w.transport(webrtc.DTLSTransportStateClosed)
 			w.ended(session.CauseDeleted)

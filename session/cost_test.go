@@ -21,8 +21,8 @@ func TestCostOfViewer(t *testing.T) {
 			r := openRaw(t, table)
 			r.join()
 			r.report()
-			r.shut()
-			*r = raw{} // measure only the gateway's memory
+			r.stop()
+			*r = rawViewer{} // measure only the gateway's memory
 		}
 	}
 	add(10)

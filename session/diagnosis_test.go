@@ -13,17 +13,19 @@ import (
 	"github.com/sluicemedia/sluice/internal/transport"
 )
 
-// ailing is a transport whose diagnosis the test controls.
-type ailing struct {
-	ending
+// fakeDiagnosis is a transport whose diagnosis the test controls.
+type fakeDiagnosis struct {
+	fakeTransport
 	cause *atomic.Value // a Cause
 }
 
-func (a ailing) Diagnose(time.Time) transport.Cause { return transport.Cause(a.cause.Load().(Cause)) }
+func (a fakeDiagnosis) Diagnose(time.Time) transport.Cause {
+	return transport.Cause(a.cause.Load().(Cause))
+}
 
 // A problem appears in and disappears from the session's status, and is logged only
 // once.
-func TestPresentCauses(t *testing.T) {
+func TestProblemsAppearAndClear(t *testing.T) {
 	log := &lockedBuffer{}
 	table, err := NewTable(Config{Node: "n1", Media: netip.MustParseAddrPort("127.0.0.1:0")}, slog.New(slog.NewTextHandler(log, nil)))
 	if err != nil {
@@ -34,12 +36,12 @@ func TestPresentCauses(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	var way, media atomic.Value // the sweeper reads them too
-	way.Store(Cause(""))
+	var network, media atomic.Value // the sweeper reads them too
+	network.Store(Cause(""))
 	media.Store(Cause(""))
 	s := table.newSession("", RolePublisher, Labels{Room: "demo"}, func(Cause) {})
 	s.diagnose = func(time.Time) Cause { return media.Load().(Cause) }
-	if err := table.add(s, ailing{cause: &way}, nil); err != nil {
+	if err := table.add(s, fakeDiagnosis{cause: &network}, nil); err != nil {
 		t.Fatal(err)
 	}
 	shows := func(what, state string, cause Cause, troubled int) {
@@ -59,9 +61,9 @@ func TestPresentCauses(t *testing.T) {
 	}
 	media.Store(CauseNoRTP)
 	shows("before it is connected media does not matter", "connecting", "", 0)
-	way.Store(CauseNoICE)
+	network.Store(CauseNoICE)
 	shows("not reached", "connecting", CauseNoICE, 1)
-	way.Store(Cause(""))
+	network.Store(Cause(""))
 	s.markLive("")
 	shows("without media", "silent", CauseNoRTP, 1)
 	media.Store(CauseNoKeyframe)
@@ -88,14 +90,14 @@ func TestPresentCauses(t *testing.T) {
 }
 
 // A publisher that stops sending to many viewers does not flood the log.
-func TestNewsAreBounded(t *testing.T) {
+func TestProblemLogIsRateLimited(t *testing.T) {
 	var log bytes.Buffer
 	var cause atomic.Value
 	cause.Store(CauseSilent)
 	table := &Table{log: slog.New(slog.NewTextHandler(&log, nil)), problemLogs: newProblemLogLimiter()}
 	for range 10 * problemLogBurst {
 		s := table.newSession("n1.secretsecret", RoleViewer, Labels{}, nil)
-		s.transport, s.state = ailing{cause: &cause}, stateConnecting
+		s.transport, s.state = fakeDiagnosis{cause: &cause}, stateConnecting
 		s.poll(time.Now())
 	}
 	if got := strings.Count(log.String(), "session in trouble"); got < problemLogBurst || got > 2*problemLogBurst {

@@ -12,14 +12,14 @@ import (
 	"time"
 )
 
-// listener records the events of a table.
-type listener struct {
+// eventRecorder records the events of a table.
+type eventRecorder struct {
 	mu   sync.Mutex
 	all  []Event
 	hook func(Event) // called for each event; may be nil
 }
 
-func (l *listener) hear(e Event) {
+func (l *eventRecorder) record(e Event) {
 	if l.hook != nil {
 		l.hook(e)
 	}
@@ -29,20 +29,20 @@ func (l *listener) hear(e Event) {
 }
 
 // of returns a summary of each event of s.
-func (l *listener) of(s *Session) (told []string) {
+func (l *eventRecorder) of(s *Session) (events []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, e := range l.all {
 		if e.Session == PublicID(s.ID()) {
-			told = append(told, fmt.Sprint([...]string{Joined: "joined", Changed: "changed", Left: "left"}[e.Type], " ", e.State, " ", e.Cause))
+			events = append(events, fmt.Sprint([...]string{Joined: "joined", Changed: "changed", Left: "left"}[e.Type], " ", e.State, " ", e.Cause))
 		}
 	}
-	return told
+	return events
 }
 
-func listened(t *testing.T, l *listener) *Table {
+func newRecordedTable(t *testing.T, l *eventRecorder) *Table {
 	t.Helper()
-	cfg := Config{Node: "n1", Media: netip.MustParseAddrPort("127.0.0.1:0"), OnEvent: l.hear}
+	cfg := Config{Node: "n1", Media: netip.MustParseAddrPort("127.0.0.1:0"), OnEvent: l.record}
 	table, err := NewTable(cfg, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
@@ -57,34 +57,34 @@ func listened(t *testing.T, l *listener) *Table {
 
 // A session's events are in order: Joined, one Changed for each new state or cause, and
 // one Left.
-func TestEventsOfASession(t *testing.T) {
-	l := &listener{}
-	table := listened(t, l)
-	var way, media atomic.Value // the sweeper reads them too
-	way.Store(Cause(""))
+func TestSessionEvents(t *testing.T) {
+	l := &eventRecorder{}
+	table := newRecordedTable(t, l)
+	var network, media atomic.Value // the sweeper reads them too
+	network.Store(Cause(""))
 	media.Store(Cause(""))
 	labels := Labels{Room: "demo", Publication: "main", Identity: "ann", Name: "Ann"}
 	s := table.newSession("", RolePublisher, labels, func(Cause) {})
 	s.diagnose = func(time.Time) Cause { return media.Load().(Cause) }
-	if err := table.add(s, ailing{cause: &way}, nil); err != nil {
+	if err := table.add(s, fakeDiagnosis{cause: &network}, nil); err != nil {
 		t.Fatal(err)
 	}
 	now := time.Now()
-	look := func(after time.Duration) { now = now.Add(after); s.poll(now) }
-	look(time.Minute)
+	sample := func(after time.Duration) { now = now.Add(after); s.poll(now) }
+	sample(time.Minute)
 	s.markLive("")
-	look(time.Minute)
-	look(time.Minute)
+	sample(time.Minute)
+	sample(time.Minute)
 	media.Store(CauseNoRTP)
-	look(time.Minute)
+	sample(time.Minute)
 	media.Store(Cause(""))
-	look(changeInterval / 2) // too soon after the last change
+	sample(changeInterval / 2) // too soon after the last change
 	media.Store(CauseNoKeyframe)
-	look(changeInterval)
+	sample(changeInterval)
 	s.Close(CauseKicked)
 	s.Close(CauseDeleted)
 	<-s.Done()
-	look(time.Minute)
+	sample(time.Minute)
 	want := []string{"joined connecting ", "changed live ", "changed silent no-rtp", "changed live no-keyframe", "left ended kicked"}
 	if got := l.of(s); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
@@ -99,8 +99,8 @@ func TestEventsOfASession(t *testing.T) {
 // Left follows Joined even if the session ends during the Joined callback. A session
 // that was never added has no events.
 func TestEventsAreInOrder(t *testing.T) {
-	l := &listener{}
-	table := listened(t, l)
+	l := &eventRecorder{}
+	table := newRecordedTable(t, l)
 	var s *Session
 	ended := make(chan struct{})
 	l.hook = func(e Event) {
@@ -111,10 +111,10 @@ func TestEventsAreInOrder(t *testing.T) {
 			defer s.t.mu.Unlock()
 		}
 	}
-	var well atomic.Value
-	well.Store(Cause(""))
+	var healthy atomic.Value
+	healthy.Store(Cause(""))
 	s = table.newSession("", RoleViewer, Labels{}, func(Cause) {})
-	if err := table.add(s, ailing{cause: &well}, nil); err != nil {
+	if err := table.add(s, fakeDiagnosis{cause: &healthy}, nil); err != nil {
 		t.Fatal(err)
 	}
 	<-ended
@@ -125,7 +125,7 @@ func TestEventsAreInOrder(t *testing.T) {
 	l.hook = nil
 	failed := table.newSession("", RoleViewer, Labels{}, func(Cause) {})
 	failed.end(CauseDTLSFailed)
-	if err := table.add(failed, ailing{cause: &well}, nil); !errors.Is(err, ErrNotFound) {
+	if err := table.add(failed, fakeDiagnosis{cause: &healthy}, nil); !errors.Is(err, ErrNotFound) {
 		t.Fatalf("got %v, want ErrNotFound", err)
 	}
 	if got := l.of(failed); got != nil {
@@ -134,14 +134,14 @@ func TestEventsAreInOrder(t *testing.T) {
 }
 
 // Changed events of many sessions are rate limited, but all are delivered eventually.
-func TestEventsAreBounded(t *testing.T) {
-	l := &listener{}
-	table := listened(t, l)
+func TestEventsAreRateLimited(t *testing.T) {
+	l := &eventRecorder{}
+	table := newRecordedTable(t, l)
 	var cause atomic.Value
 	cause.Store(Cause(""))
 	var all []*Session
 	for range changeBurst + 100 {
-		s := &Session{t: table, role: RoleViewer, publicID: "n1.x", state: stateLive, transport: ailing{cause: &cause}}
+		s := &Session{t: table, role: RoleViewer, publicID: "n1.x", state: stateLive, transport: fakeDiagnosis{cause: &cause}}
 		s.emitJoined()
 		all = append(all, s)
 	}

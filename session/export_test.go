@@ -16,18 +16,18 @@ import (
 // MaxRepeats is the limit on retransmissions of the last flight to a viewer.
 const MaxRepeats = transport.MaxRepeats
 
-// Limits sets the number of concurrent handshakes, their eviction age and the age of a
+// SetLimits sets the number of concurrent handshakes, their eviction age and the age of a
 // stale publisher. Zero keeps a value. Call it before opening a session.
-func (t *Table) Limits(joins int, stuck, stray time.Duration) {
-	transport.SetHandshakeLimits(t.viewerGroup, joins, stuck)
-	if stray > 0 {
-		t.staleAge = stray
+func (t *Table) SetLimits(handshakes int, evictAfter, staleAge time.Duration) {
+	transport.SetHandshakeLimits(t.viewerGroup, handshakes, evictAfter)
+	if staleAge > 0 {
+		t.staleAge = staleAge
 	}
 }
 
-// Admission sets how long offers wait for a slot and how many sessions of a role may be
+// SetAdmission sets how long offers wait for a slot and how many sessions of a role may be
 // unconnected. Zero keeps a value.
-func (t *Table) Admission(wait time.Duration, unconnected int64) {
+func (t *Table) SetAdmission(wait time.Duration, unconnected int64) {
 	if wait > 0 {
 		t.admission.wait = wait
 	}
@@ -36,14 +36,14 @@ func (t *Table) Admission(wait time.Duration, unconnected int64) {
 	}
 }
 
-// Turn sets the estimated time to answer one offer.
-func (t *Table) Turn(d time.Duration) { t.admission.meanTime.Store(int64(d)) }
+// SetMeanOfferTime sets the estimated time to answer one offer.
+func (t *Table) SetMeanOfferTime(d time.Duration) { t.admission.meanTime.Store(int64(d)) }
 
-// HandshakeLimit sets how long a viewer's handshake may take.
-func (t *Table) HandshakeLimit(d time.Duration) { t.viewerGroup.HandshakeTimeout = d }
+// SetHandshakeTimeout sets how long a viewer's handshake may take.
+func (t *Table) SetHandshakeTimeout(d time.Duration) { t.viewerGroup.HandshakeTimeout = d }
 
-// ProposalLimit sets how long the gateway's own offers are valid.
-func (t *Table) ProposalLimit(d time.Duration) { t.proposalTimeout = d }
+// SetProposalTimeout sets how long the gateway's own offers are valid.
+func (t *Table) SetProposalTimeout(d time.Duration) { t.proposalTimeout = d }
 
 // Unconnected counts the viewers that have not connected yet.
 func (t *Table) Unconnected() int64 { return t.admission.viewers.unconnected.Load() }
@@ -87,8 +87,8 @@ func (t *Table) Sweep(now time.Time) {
 // Sweep checks the session's timeouts as if it were now.
 func (s *Session) Sweep(now time.Time) { s.transport.Sweep(now) }
 
-// LastHeard returns when the last packet of a publisher arrived.
-func (s *Session) LastHeard() time.Time {
+// LastReceived returns when the last packet of a publisher arrived.
+func (s *Session) LastReceived() time.Time {
 	at, _ := transport.InspectPublisher(s.transport.(*transport.Publisher))
 	return at
 }
@@ -108,14 +108,14 @@ func (s *Session) PretendConnected() {
 	s.markLive("")
 }
 
-// MaxStrangers is the limit on ICE-TCP connections that belong to no session.
-const MaxStrangers = mux.MaxUnbound
+// MaxUnbound is the limit on ICE-TCP connections that belong to no session.
+const MaxUnbound = mux.MaxUnbound
 
 // MaxAddresses is the limit on a session's addresses, including TCP connections.
 const MaxAddresses = mux.MaxAddresses
 
-// SetStrangerLimit sets how long an ICE-TCP connection may belong to no session.
-func (t *Table) SetStrangerLimit(d time.Duration) { t.tcp.UnboundTimeout = d }
+// SetUnboundTimeout sets how long an ICE-TCP connection may belong to no session.
+func (t *Table) SetUnboundTimeout(d time.Duration) { t.tcp.UnboundTimeout = d }
 
 // TCPConns returns the number of ICE-TCP connections.
 func (t *Table) TCPConns() int { return t.tcp.Len() }
@@ -123,33 +123,33 @@ func (t *Table) TCPConns() int { return t.tcp.Len() }
 // PatchAlone returns a function that sends a PATCH to a fake session without a
 // transport.
 func PatchAlone(o *Offer) func(body string) (*httptest.ResponseRecorder, error) {
-	return patchAlone(o, inert{newPatchHandler(o.internal()).offered})
+	return patchAlone(o, fakeTarget{newPatchHandler(o.internal()).offered})
 }
 
 // PatchSlowly is like PatchAlone but makes restarts slow. The overlaps function counts
 // the requests that were evaluated during a restart.
 func PatchSlowly(o *Offer) (patch func(body string) (*httptest.ResponseRecorder, error), overlaps func() int64) {
-	s := &slow{inert: inert{newPatchHandler(o.internal()).offered}}
+	s := &slowTarget{fakeTarget: fakeTarget{newPatchHandler(o.internal()).offered}}
 	return patchAlone(o, s), s.overlaps.Load
 }
 
-type slow struct {
-	inert
+type slowTarget struct {
+	fakeTarget
 	restarting, overlaps atomic.Int64
 }
 
-func (s *slow) ETag() string {
+func (s *slowTarget) ETag() string {
 	s.overlaps.Add(s.restarting.Load())
-	return s.inert.ETag()
+	return s.fakeTarget.ETag()
 }
 
-func (s *slow) Restart(*Fragment) ([]byte, string, error) {
+func (s *slowTarget) Restart(*Fragment) ([]byte, string, error) {
 	s.restarting.Add(1)
 	defer s.restarting.Add(-1)
 	for range 1000 {
 		runtime.Gosched() // let other requests run if they can
 	}
-	return nil, s.inert.ETag(), nil
+	return nil, s.fakeTarget.ETag(), nil
 }
 
 func patchAlone(o *Offer, s patchTarget) func(body string) (*httptest.ResponseRecorder, error) {
@@ -163,8 +163,8 @@ func patchAlone(o *Offer, s patchTarget) func(body string) (*httptest.ResponseRe
 	}
 }
 
-type inert struct{ remote negotiate.Credentials }
+type fakeTarget struct{ remote negotiate.Credentials }
 
-func (inert) ETag() string                               { return `"tag"` }
-func (inert) Restart(*Fragment) ([]byte, string, error)  { return nil, "", ErrClosed }
-func (i inert) remoteCredentials() negotiate.Credentials { return i.remote }
+func (fakeTarget) ETag() string                               { return `"tag"` }
+func (fakeTarget) Restart(*Fragment) ([]byte, string, error)  { return nil, "", ErrClosed }
+func (i fakeTarget) remoteCredentials() negotiate.Credentials { return i.remote }

@@ -11,10 +11,10 @@ import (
 
 // occupied returns a table with one handshake slot and a stalled viewer that holds it.
 // The viewer can be evicted after evictAfter, or never if that is 0.
-func occupied(t *testing.T, stuck time.Duration) (*session.Table, *raw) {
+func occupied(t *testing.T, evictAfter time.Duration) (*session.Table, *rawViewer) {
 	t.Helper()
 	table := newTable(t, nil)
-	table.Limits(1, cmp.Or(stuck, time.Hour), 0)
+	table.SetLimits(1, cmp.Or(evictAfter, time.Hour), 0)
 	r := openRaw(t, table)
 	r.check(checkOption{nominate: true})
 	r.write([]byte{22, 254, 253, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0})
@@ -28,12 +28,12 @@ func TestHandshakesWaitInOrder(t *testing.T) {
 	t.Parallel()
 	const waiting = 5
 	table, first := occupied(t, 0)
-	shaken, order := make(chan error, waiting), make(chan int, waiting)
+	handshakeErr, order := make(chan error, waiting), make(chan int, waiting)
 	for i := range waiting {
 		r := openRaw(t, table)
 		r.repeat = time.Hour
 		r.check(checkOption{nominate: true})
-		go func() { shaken <- r.shake(r.cert) }()
+		go func() { handshakeErr <- r.handshake(r.cert) }()
 		poll(t, "viewer "+strconv.Itoa(i)+" waits", func() bool { return table.Stats().Handshakes.Waiting == i+1 })
 		go func() { <-r.connected; order <- i }()
 	}
@@ -42,7 +42,7 @@ func TestHandshakesWaitInOrder(t *testing.T) {
 	}
 	first.session.Close(session.CauseKicked)
 	for range waiting {
-		if err := <-shaken; err != nil {
+		if err := <-handshakeErr; err != nil {
 			t.Error(err)
 		}
 	}
@@ -60,20 +60,20 @@ func TestActiveHandshakeWaits(t *testing.T) {
 	w := view(t, table, viewerOptions{offer: passive})
 	poll(t, "the viewer is queued", func() bool { return w.session.Phase() == "waiting" })
 	first.session.Close(session.CauseKicked)
-	w.up()
+	w.awaitConnected()
 }
 
 // A viewer that leaves the queue does not block the next one.
 func TestWaitingViewerLeaves(t *testing.T) {
 	t.Parallel()
 	table, first := occupied(t, 0)
-	var waiting [2]*raw
-	shaken := make(chan error, len(waiting))
+	var waiting [2]*rawViewer
+	handshakeErr := make(chan error, len(waiting))
 	for i := range waiting {
 		r := openRaw(t, table)
 		waiting[i] = r
 		r.check(checkOption{nominate: true})
-		go func() { shaken <- r.shake(r.cert) }()
+		go func() { handshakeErr <- r.handshake(r.cert) }()
 		poll(t, "the viewer is queued", func() bool { return table.Stats().Handshakes.Waiting == i+1 })
 	}
 	waiting[0].session.Close(session.CauseKicked)
@@ -82,7 +82,7 @@ func TestWaitingViewerLeaves(t *testing.T) {
 	first.session.Close(session.CauseKicked)
 	poll(t, "the next viewer connects", func() bool { return len(waiting[1].connected) == 1 })
 	_ = waiting[0].pipe.Close()
-	if a, b := <-shaken, <-shaken; a != nil && b != nil {
+	if a, b := <-handshakeErr, <-handshakeErr; a != nil && b != nil {
 		t.Error(a, b)
 	}
 }
@@ -97,7 +97,7 @@ func TestStuckHandshakeMakesRoom(t *testing.T) {
 }
 
 // The gateway buffers at most one datagram's worth of data for a waiting viewer.
-func TestWaitingViewerIsBounded(t *testing.T) {
+func TestWaitingViewerBufferLimit(t *testing.T) {
 	t.Parallel()
 	table, _ := occupied(t, 0)
 	r := openRaw(t, table)

@@ -56,7 +56,7 @@ func TestSeveralFingerprints(t *testing.T) {
 		have := "a=fingerprint:" + attribute(s, "fingerprint") + "\r\n"
 		return strings.ReplaceAll(s, have, "a=fingerprint:"+attribute(otherFingerprint(s), "fingerprint")+"\r\n"+have)
 	}})
-	w.up()
+	w.awaitConnected()
 }
 
 // A client without a certificate gets no keys. The DTLS stack keeps waiting for
@@ -65,11 +65,11 @@ func TestNoCertificate(t *testing.T) {
 	t.Parallel()
 	r := openRaw(t, newTable(t, func(c *session.Config) { c.ConnectTimeout = 3 * time.Second }))
 	r.check(checkOption{nominate: true})
-	shaken := make(chan error, 1)
-	go func() { shaken <- r.shake() }()
+	handshakeErr := make(chan error, 1)
+	go func() { handshakeErr <- r.handshake() }()
 	r.ended(session.CauseDTLSTimeout)
 	_ = r.pipe.Close()
-	if err := <-shaken; err == nil {
+	if err := <-handshakeErr; err == nil {
 		t.Error("a handshake without a certificate passed")
 	}
 	if i := r.session.Info(); i.Profile != "" || len(r.connected) != 0 {
@@ -86,7 +86,7 @@ func TestForeignCertificate(t *testing.T) {
 	r := openRaw(t, newTable(t, nil))
 	r.check(checkOption{nominate: true})
 	// In DTLS 1.2 the client may finish before the server has verified its certificate.
-	_ = r.shake(other)
+	_ = r.handshake(other)
 	r.ended(session.CauseFingerprint)
 }
 
@@ -96,8 +96,8 @@ func TestClientHelloWithoutCheck(t *testing.T) {
 	table := newTable(t, nil)
 	r := openRaw(t, table)
 	other := openRaw(t, table)
-	shaken := make(chan error, 1)
-	go func() { shaken <- other.shake(other.cert) }()
+	handshakeErr := make(chan error, 1)
+	go func() { handshakeErr <- other.handshake(other.cert) }()
 	poll(t, "repeated ClientHello", func() bool { return table.Stats().Drops["unknown_address"] >= 2 })
 	if n := table.Stats().Handshakes.Started; n != 0 {
 		t.Errorf("got %d handshakes started, want 0", n)
@@ -107,7 +107,7 @@ func TestClientHelloWithoutCheck(t *testing.T) {
 		t.Fatal("no viewer")
 	}
 	other.check(checkOption{nominate: true})
-	if err := <-shaken; err != nil {
+	if err := <-handshakeErr; err != nil {
 		t.Errorf("the ClientHello after the check: %v", err)
 	}
 }
@@ -201,9 +201,9 @@ func TestLastFlightLost(t *testing.T) {
 		return len(flights) <= 2
 	})
 	w := view(t, table, viewerOptions{answer: r.through(table)})
-	v := w.up()
+	v := w.awaitConnected()
 	w.transport(webrtc.DTLSTransportStateConnected)
-	w.plays(v, "hello")
+	w.awaitMedia(v, "hello")
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(flights) < 3 {
@@ -218,13 +218,13 @@ func TestLastFlightLost(t *testing.T) {
 
 // The last flight is resent at most MaxRepeats times, and not once the viewer has
 // proven that it has the keys.
-func TestLastFlightIsBounded(t *testing.T) {
+func TestLastFlightRepeatLimit(t *testing.T) {
 	t.Parallel()
 	table := newTable(t, nil)
 	finished := []byte{22, 254, 253, 0, 1, 0, 0, 0, 0, 0, 0, 0, 1, 0}
 	for name, c := range map[string]struct {
-		report bool
-		asked  int
+		report   bool
+		requests int
 	}{
 		"too often": {false, session.MaxRepeats + 1},
 		"proven":    {true, 1},
@@ -236,7 +236,7 @@ func TestLastFlightIsBounded(t *testing.T) {
 			r.report()
 		}
 		before := table.Stats().Drops["dtls_refused"]
-		for range c.asked {
+		for range c.requests {
 			r.write(finished)
 		}
 		// A slow handshake has used some repeats already, so more than one can be refused.
@@ -257,6 +257,6 @@ func TestConnectionIsDropped(t *testing.T) {
 	silent.report() // SRTCP still works
 
 	w := view(t, table, viewerOptions{offer: passive})
-	w.up()
+	w.awaitConnected()
 	poll(t, "dropped as client", func() bool { return w.session.Phase() == "dropped" })
 }

@@ -20,8 +20,8 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// patience limits every wait in these tests. A passing test never gets near it.
-const patience = testwait.HangGuard
+// waitTimeout limits every wait in these tests. A passing test never gets near it.
+const waitTimeout = testwait.HangGuard
 
 var vp8 = webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypeVP8, ClockRate: 90000}
 
@@ -44,8 +44,8 @@ func newTable(t *testing.T, change func(*session.Config)) *session.Table {
 	return table
 }
 
-// viewing is a viewer built on a pion PeerConnection, with its session.
-type viewing struct {
+// testViewer is a viewer built on a pion PeerConnection, with its session.
+type testViewer struct {
 	t       *testing.T
 	pc      *webrtc.PeerConnection
 	session *session.Session
@@ -68,9 +68,9 @@ type viewerOptions struct {
 }
 
 // view opens a session for a new PeerConnection and lets it connect.
-func view(t *testing.T, table *session.Table, o viewerOptions) *viewing {
+func view(t *testing.T, table *session.Table, o viewerOptions) *testViewer {
 	t.Helper()
-	w := &viewing{
+	w := &testViewer{
 		t: t, table: table, pc: newPeer(t, o),
 		connected: make(chan *egress.Viewer, 1), closed: make(chan session.Cause, 1),
 		packets: make(chan *rtp.Packet, 64), source: &source{},
@@ -162,17 +162,17 @@ func newPeer(t *testing.T, o viewerOptions) *webrtc.PeerConnection {
 
 // source is a video source without a packet history.
 type source struct {
-	seq   uint64
-	asked atomic.Int64 // keyframe requests
+	seq      uint64
+	requests atomic.Int64 // keyframe requests
 }
 
 func (*source) Packet(uint64) *egress.Packet      { return nil }
 func (*source) Clock(time.Time) (uint32, bool)    { return 0, false }
 func (*source) Expected(time.Time) (uint32, bool) { return 0, false }
 func (*source) Timeline() any                     { return nil }
-func (s *source) RequestKeyframe()                { s.asked.Add(1) }
+func (s *source) RequestKeyframe()                { s.requests.Add(1) }
 
-func (w *viewing) bind(v *egress.Viewer) {
+func (w *testViewer) bind(v *egress.Viewer) {
 	s := v.Stream("video")
 	if s == nil {
 		w.t.Error("no video stream")
@@ -188,7 +188,7 @@ func (w *viewing) bind(v *egress.Viewer) {
 }
 
 // send writes one keyframe of one packet.
-func (w *viewing) send(v *egress.Viewer, payload string) {
+func (w *testViewer) send(v *egress.Viewer, payload string) {
 	w.source.seq++
 	v.Stream("video").Write(&egress.Packet{
 		Seq: 1<<16 + w.source.seq, Timestamp: uint32(w.source.seq) * 3000, Marker: true, Key: true,
@@ -196,29 +196,29 @@ func (w *viewing) send(v *egress.Viewer, payload string) {
 	})
 }
 
-// up waits until the session is connected.
-func (w *viewing) up() *egress.Viewer {
+// awaitConnected waits until the session is connected.
+func (w *testViewer) awaitConnected() *egress.Viewer {
 	w.t.Helper()
 	select {
 	case v := <-w.connected:
 		return v
 	case c := <-w.closed:
 		w.t.Fatalf("session ended with %s before connecting", c)
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		w.t.Fatalf("not connected: %+v, %+v", w.session.Info(), w.table.Stats())
 	}
 	return nil
 }
 
 // ended waits for the end of the session.
-func (w *viewing) ended(want session.Cause) {
+func (w *testViewer) ended(want session.Cause) {
 	w.t.Helper()
 	select {
 	case c := <-w.closed:
 		if c != want {
 			w.t.Errorf("got cause %q, want %q", c, want)
 		}
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		w.t.Fatalf("the session did not end: %+v", w.session.Info())
 	}
 	<-w.session.Done()
@@ -230,10 +230,10 @@ func (w *viewing) ended(want session.Cause) {
 	}
 }
 
-// plays sends frames until the viewer receives one.
-func (w *viewing) plays(v *egress.Viewer, payload string) {
+// awaitMedia sends frames until the viewer receives one.
+func (w *testViewer) awaitMedia(v *egress.Viewer, payload string) {
 	w.t.Helper()
-	limit := time.After(patience)
+	limit := time.After(waitTimeout)
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 	for {
@@ -253,10 +253,10 @@ func (w *viewing) plays(v *egress.Viewer, payload string) {
 // poll waits until ok returns true.
 func poll(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	limit := time.Now().Add(patience)
+	limit := time.Now().Add(waitTimeout)
 	for !ok() {
 		if time.Now().After(limit) {
-			t.Fatalf("timeout after %v waiting for: %s", patience, what)
+			t.Fatalf("timeout after %v waiting for: %s", waitTimeout, what)
 		}
 		time.Sleep(2 * time.Millisecond)
 	}
@@ -264,7 +264,7 @@ func poll(t *testing.T, what string, ok func() bool) {
 
 // transport waits for a state of the viewer's DTLS transport. It accepts closed for
 // failed, because the state may advance between polls.
-func (w *viewing) transport(want webrtc.DTLSTransportState) {
+func (w *testViewer) transport(want webrtc.DTLSTransportState) {
 	w.t.Helper()
 	poll(w.t, "DTLS transport "+want.String(), func() bool {
 		got := w.pc.GetTransceivers()[0].Receiver().Transport().State()

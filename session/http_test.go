@@ -57,7 +57,7 @@ func TestReadOffer(t *testing.T) {
 	}
 }
 
-func TestReadOfferBrokenOff(t *testing.T) {
+func TestReadOfferTruncated(t *testing.T) {
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", io.MultiReader(strings.NewReader("v=0"), failingReader{}))
 	r.Header.Set("Content-Type", "application/sdp")
 	_, err := session.ReadOffer(httptest.NewRecorder(), r)

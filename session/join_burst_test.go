@@ -13,9 +13,9 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// storm returns how many viewers join in the burst, how many watch meanwhile, and the
+// burstSize returns how many viewers join in the burst, how many watch meanwhile, and the
 // interval between joins. With SLUICE_LONG, a thousand join in ten seconds.
-func storm() (joining, watching int, every time.Duration) {
+func burstSize() (joining, watching int, every time.Duration) {
 	if os.Getenv("SLUICE_LONG") != "" {
 		return 1000, 50, 10 * time.Millisecond
 	}
@@ -24,7 +24,7 @@ func storm() (joining, watching int, every time.Duration) {
 
 // watcher is a viewer that counts gaps in the sequence numbers that it receives.
 type watcher struct {
-	*raw
+	*rawViewer
 	viewer *egress.Viewer
 	source *source
 	got    atomic.Int64
@@ -52,12 +52,12 @@ func (w *watcher) send() {
 	})
 }
 
-// crowd connects the given number of viewers and returns the peak numbers of running
+// joinBurst connects the given number of viewers and returns the peak numbers of running
 // and waiting handshakes.
-func crowd(t *testing.T, table *session.Table, joining int, every time.Duration) (peak session.HandshakeStats) {
+func joinBurst(t *testing.T, table *session.Table, joining int, every time.Duration) (peak session.HandshakeStats) {
 	t.Helper()
-	shaken := make(chan error, joining)
-	look := func() {
+	handshakeErr := make(chan error, joining)
+	sample := func() {
 		now := table.Stats().Handshakes
 		peak.UnderWay, peak.Waiting = max(peak.UnderWay, now.UnderWay), max(peak.Waiting, now.Waiting)
 	}
@@ -65,13 +65,13 @@ func crowd(t *testing.T, table *session.Table, joining int, every time.Duration)
 	for i := range joining {
 		r := openRaw(t, table)
 		r.check(checkOption{nominate: true})
-		go func() { shaken <- r.shake(r.cert) }()
-		look()
+		go func() { handshakeErr <- r.handshake(r.cert) }()
+		sample()
 		time.Sleep(time.Until(begin.Add(time.Duration(i+1) * every))) // paces the joins
 	}
-	poll(t, "all viewers connect", func() bool { look(); return len(shaken) == joining })
+	poll(t, "all viewers connect", func() bool { sample(); return len(handshakeErr) == joining })
 	for range joining {
-		if err := <-shaken; err != nil {
+		if err := <-handshakeErr; err != nil {
 			t.Error(err)
 		}
 	}
@@ -80,15 +80,15 @@ func crowd(t *testing.T, table *session.Table, joining int, every time.Duration)
 
 // During a burst of joins, existing viewers lose no packets, every new viewer connects,
 // and the running handshakes stay within the limit.
-func TestStorm(t *testing.T) { //nolint:paralleltest // the burst needs the whole machine
-	joining, watching, every := storm()
-	const places = 16
+func TestJoinBurst(t *testing.T) { //nolint:paralleltest // the burst needs the whole machine
+	joining, watching, every := burstSize()
+	const slots = 16
 	table := newTable(t, nil)
-	table.Limits(places, time.Hour, 0)
-	table.HandshakeLimit(testwait.Limit(10 * time.Second))
+	table.SetLimits(slots, time.Hour, 0)
+	table.SetHandshakeTimeout(testwait.Limit(10 * time.Second))
 	var watchers []*watcher
 	for range watching {
-		w := &watcher{raw: openRaw(t, table), source: &source{}}
+		w := &watcher{rawViewer: openRaw(t, table), source: &source{}}
 		w.rtp = w.packet
 		w.viewer = w.join()
 		bindRaw(t, w.viewer, w.source)
@@ -115,11 +115,11 @@ func TestStorm(t *testing.T) { //nolint:paralleltest // the burst needs the whol
 	})
 	poll(t, "the watchers receive media", func() bool { return watchers[watching-1].got.Load() > 0 })
 
-	peak := crowd(t, table, joining, every)
+	peak := joinBurst(t, table, joining, every)
 	close(over)
 	sending.Wait()
-	if peak.UnderWay > places {
-		t.Errorf("got %d running handshakes, want at most %d", peak.UnderWay, places)
+	if peak.UnderWay > slots {
+		t.Errorf("got %d running handshakes, want at most %d", peak.UnderWay, slots)
 	}
 	if st := table.Stats(); st.Handshakes.Failed != 0 || st.Drops["too_many_handshakes"] != 0 {
 		t.Errorf("got %+v, %v", st.Handshakes, st.Drops)

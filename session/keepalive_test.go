@@ -21,7 +21,7 @@ func TestWaitingViewerIsKeptAlive(t *testing.T) {
 		if want := stun.NewType(stun.MethodBinding, stun.ClassIndication); m.Type != want {
 			t.Errorf("got %v, want %v", m.Type, want)
 		}
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Fatal("nothing was sent")
 	}
 	if m := r.check(checkOption{}); m.Type != stun.BindingSuccess { // the next message must be the response, not a second indication

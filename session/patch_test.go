@@ -63,7 +63,7 @@ func TestLenientPatch(t *testing.T) {
 		r := &resource{t, table, s}
 		for name, tc := range map[string]struct {
 			match, body string
-			forgiven    bool
+			accepted    bool
 		}{
 			"trickle":             {"", trickleBody, true},
 			"without credentials": {"", "m=audio 9 RTP/AVP 0\r\na=mid:0\r\na=candidate:" + goodLine + "\r\n", false},
@@ -75,7 +75,7 @@ func TestLenientPatch(t *testing.T) {
 			if tc.match != "" {
 				want = session.ErrPrecondition
 			}
-			if lenient && tc.forgiven {
+			if lenient && tc.accepted {
 				want = nil
 			}
 			resp, err := r.patch(tc.match, tc.body)

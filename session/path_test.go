@@ -14,14 +14,14 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// wire sends to a peer through a separate socket, as a relay does.
-type wire struct {
+// relayWriter sends to a peer through a separate socket, as a relay does.
+type relayWriter struct {
 	conn *net.UDPConn
 	to   netip.AddrPort
 	sent atomic.Int64
 }
 
-func (w *wire) WriteDatagram(b []byte) bool {
+func (w *relayWriter) WriteDatagram(b []byte) bool {
 	_, err := w.conn.WriteToUDPAddrPort(b, w.to)
 	w.sent.Add(1)
 	return err == nil
@@ -50,7 +50,7 @@ func TestPath(t *testing.T) {
 			if paths[from] == nil {
 				paths[from] = table.OpenPath(session.PathConfig{
 					Peer: seen, Transport: session.TransportRelay,
-					Writer: &wire{conn: relay, to: from}, Ended: func() { ended.Add(1) },
+					Writer: &relayWriter{conn: relay, to: from}, Ended: func() { ended.Add(1) },
 				})
 			}
 			paths[from].Receive(b[:n])
@@ -63,8 +63,8 @@ func TestPath(t *testing.T) {
 	port := relay.LocalAddr().(*net.UDPAddr).AddrPort().Port()
 	elsewhere := func(answer string) string { return redirect(answer, table.MediaAddr().Port(), port) }
 	w := view(t, table, viewerOptions{answer: elsewhere})
-	v := w.up()
-	w.plays(v, "relayed")
+	v := w.awaitConnected()
+	w.awaitMedia(v, "relayed")
 	if got := w.session.Info().Transport; got != session.TransportRelay {
 		t.Errorf("got transport %q, want relay", got)
 	}
@@ -102,7 +102,7 @@ func TestSTUNConn(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := make([]byte, 2048)
-		if err := server.SetReadDeadline(time.Now().Add(patience)); err != nil {
+		if err := server.SetReadDeadline(time.Now().Add(waitTimeout)); err != nil {
 			t.Fatal(err)
 		}
 		n, from, err := server.ReadFrom(got)

@@ -58,7 +58,7 @@ a=rtpmap:120 H264/90000
 func TestUnansweredProposalEnds(t *testing.T) {
 	t.Parallel()
 	table := newTable(t, nil)
-	table.ProposalLimit(2 * time.Second)
+	table.SetProposalTimeout(2 * time.Second)
 	cause := make(chan session.Cause, 1)
 	s, err := table.ProposeViewer(session.ViewerSetup{Closed: func(c session.Cause) { cause <- c }})
 	if err != nil {
@@ -86,9 +86,9 @@ func TestUnansweredProposalEnds(t *testing.T) {
 }
 
 // An answer after the deadline is refused even if the sweeper has not run yet.
-func TestAnswerAtTheLimit(t *testing.T) {
+func TestAnswerAfterDeadline(t *testing.T) {
 	table := newTable(t, nil)
-	table.ProposalLimit(time.Nanosecond)
+	table.SetProposalTimeout(time.Nanosecond)
 	ended := make(chan struct{})
 	s, err := table.ProposeViewer(session.ViewerSetup{Closed: func(session.Cause) { close(ended) }})
 	if err != nil {

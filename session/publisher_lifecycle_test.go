@@ -19,7 +19,7 @@ func TestPublisherRounds(t *testing.T) {
 	}
 	table := newTable(t, nil)
 	round := func(n int) {
-		p := publish(t, table, publisherOptions{}).up()
+		p := publish(t, table, publisherOptions{}).awaitConnected()
 		p.track("video")
 		switch n % 3 {
 		case 0:
@@ -49,17 +49,17 @@ func TestPublisherRounds(t *testing.T) {
 }
 
 // Table.Close sends close_notify to all publishers concurrently.
-func TestPublishersAreSentAwayTogether(t *testing.T) {
+func TestCloseEndsPublishersConcurrently(t *testing.T) {
 	table := newTable(t, nil)
-	var all []*publishing
+	var all []*testPublisher
 	for range 10 {
-		all = append(all, publish(t, table, publisherOptions{}).up())
+		all = append(all, publish(t, table, publisherOptions{}).awaitConnected())
 	}
-	began := time.Now()
+	start := time.Now()
 	if err := table.Close(); err != nil {
 		t.Error(err)
 	}
-	if took := time.Since(began); took > testwait.Limit(10*time.Second) {
+	if took := time.Since(start); took > testwait.Limit(10*time.Second) {
 		t.Errorf("Close took %v", took)
 	} else {
 		t.Logf("Close took %v", took)

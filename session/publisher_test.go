@@ -37,7 +37,7 @@ func TestPublisherConnects(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			p := publish(t, newTable(t, nil), c.o).up()
+			p := publish(t, newTable(t, nil), c.o).awaitConnected()
 			for kind := range p.tracks {
 				in := p.track(kind)
 				seq := p.send(kind, "hello")
@@ -68,7 +68,7 @@ func TestPublisherOverIPv6AndUnspecified(t *testing.T) {
 					cfg.Advertise = []netip.Addr{netip.IPv6Loopback()}
 				}
 			})
-			p := publish(t, table, publisherOptions{v6: c.v6}).up()
+			p := publish(t, table, publisherOptions{v6: c.v6}).awaitConnected()
 			p.track("video")
 		})
 	}
@@ -83,7 +83,7 @@ func TestPublisherRepairs(t *testing.T) {
 	}{{"announced", nil}, {"not announced", unannounced}} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			p := publish(t, newTable(t, nil), publisherOptions{offer: c.offer}).up()
+			p := publish(t, newTable(t, nil), publisherOptions{offer: c.offer}).awaitConnected()
 			in := p.track("video")
 			seq := p.send("video", "again")
 			same := func(packet *rtp.Packet) bool { return packet.SequenceNumber == seq }
@@ -105,7 +105,7 @@ func TestPublisherRepairs(t *testing.T) {
 
 func TestPublisherTrackDescription(t *testing.T) {
 	t.Parallel()
-	p := publish(t, newTable(t, nil), publisherOptions{}).up()
+	p := publish(t, newTable(t, nil), publisherOptions{}).awaitConnected()
 	in := p.track("video")
 	if in.Codec.MimeType != webrtc.MimeTypeVP8 || in.Codec.ClockRate != 90000 || in.RID != "" {
 		t.Errorf("got %+v", in.Codec)
@@ -126,7 +126,7 @@ func TestPublisherTrackDescription(t *testing.T) {
 // The publisher receives receiver reports and transport-wide feedback.
 func TestPublisherGetsFeedback(t *testing.T) {
 	t.Parallel()
-	p := publish(t, newTable(t, nil), publisherOptions{}).up()
+	p := publish(t, newTable(t, nil), publisherOptions{}).awaitConnected()
 	in := p.track("video")
 	poll(t, "a receiver report", func() bool {
 		p.send("video", "more")
@@ -140,7 +140,7 @@ func TestPublisherGetsFeedback(t *testing.T) {
 
 func TestPublisherLeaves(t *testing.T) {
 	t.Parallel()
-	p := publish(t, newTable(t, nil), publisherOptions{}).up()
+	p := publish(t, newTable(t, nil), publisherOptions{}).awaitConnected()
 	in := p.track("video")
 	if err := p.pc.Close(); err != nil {
 		t.Fatal(err)
@@ -151,9 +151,9 @@ func TestPublisherLeaves(t *testing.T) {
 	}
 }
 
-func TestPublisherIsSentAway(t *testing.T) {
+func TestPublisherIsKicked(t *testing.T) {
 	t.Parallel()
-	p := publish(t, newTable(t, nil), publisherOptions{}).up()
+	p := publish(t, newTable(t, nil), publisherOptions{}).awaitConnected()
 	p.session.Close(session.CauseKicked)
 	p.ended(session.CauseKicked)
 	poll(t, "close_notify at the publisher", func() bool {
@@ -180,7 +180,7 @@ func TestPublisherWithAnotherFingerprint(t *testing.T) {
 	}
 }
 
-func TestPublisherNeverComes(t *testing.T) {
+func TestPublisherNeverConnects(t *testing.T) {
 	t.Parallel()
 	const timeout = 8 * time.Second // refused checks are remembered for 10 s
 	table := newTable(t, func(c *session.Config) { c.ConnectTimeout = timeout })
@@ -195,7 +195,7 @@ func TestPublisherNeverComes(t *testing.T) {
 func TestPublisherFallsSilent(t *testing.T) {
 	t.Parallel()
 	table := newTable(t, func(c *session.Config) { c.ConsentTimeout = time.Hour })
-	p := publish(t, table, publisherOptions{keepalive: time.Hour, silent: true}).up()
+	p := publish(t, table, publisherOptions{keepalive: time.Hour, silent: true}).awaitConnected()
 	p.session.Sweep(time.Now().Add(time.Hour + time.Minute))
 	p.ended(session.CauseConsentLost)
 }
@@ -205,10 +205,10 @@ func TestPublisherPauses(t *testing.T) {
 	t.Parallel()
 	const consent = time.Hour
 	table := newTable(t, func(c *session.Config) { c.ConsentTimeout = consent })
-	p := publish(t, table, publisherOptions{keepalive: 50 * time.Millisecond}).up()
+	p := publish(t, table, publisherOptions{keepalive: 50 * time.Millisecond}).awaitConnected()
 	for range 5 {
 		now := time.Now()
-		poll(t, "another check", func() bool { return p.session.LastHeard().After(now) })
+		poll(t, "another check", func() bool { return p.session.LastReceived().After(now) })
 		p.session.Sweep(now.Add(consent))
 	}
 	if i := p.session.Info(); i.State == "ended" {
@@ -219,11 +219,11 @@ func TestPublisherPauses(t *testing.T) {
 // An ICE restart changes addresses and credentials, but the tracks continue.
 func TestPublisherRestartsICE(t *testing.T) {
 	t.Parallel()
-	p := publish(t, newTable(t, nil), publisherOptions{}).up()
+	p := publish(t, newTable(t, nil), publisherOptions{}).awaitConnected()
 	in := p.track("video")
 	for range 3 {
 		p.restart()
-		p.resumes(in)
+		p.awaitResumed(in)
 	}
 	select {
 	case other := <-p.incoming:

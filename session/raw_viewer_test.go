@@ -25,9 +25,9 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// raw is a minimal viewer that sends only what the test asks for. It is cheap enough to
+// rawViewer is a minimal viewer that sends only what the test asks for. It is cheap enough to
 // run hundreds.
-type raw struct {
+type rawViewer struct {
 	t         *testing.T
 	session   *session.Session
 	to        *net.UDPAddr
@@ -79,7 +79,7 @@ func rawOfferText(t testing.TB) []byte {
 }
 
 // openRaw opens a session; nothing is sent yet.
-func openRaw(t *testing.T, table *session.Table) *raw {
+func openRaw(t *testing.T, table *session.Table) *rawViewer {
 	t.Helper()
 	o, err := session.ParseOffer(rawOfferText(t))
 	if err != nil {
@@ -99,27 +99,27 @@ func openRaw(t *testing.T, table *session.Table) *raw {
 }
 
 // newRaw returns a raw viewer for an open session.
-func newRaw(t *testing.T, table *session.Table, s *session.Session) *raw {
+func newRaw(t *testing.T, table *session.Table, s *session.Session) *rawViewer {
 	t.Helper()
 	cert, err := rawCertificate()
 	if err != nil {
 		t.Fatal(err)
 	}
 	answer := string(s.Answer())
-	r := &raw{
+	r := &rawViewer{
 		t: t, cert: cert, session: s, ufrag: rawUFrag, repeat: 100 * time.Millisecond,
 		to:     net.UDPAddrFromAddrPort(table.MediaAddr()),
 		server: attribute(answer, "ice-ufrag"), serverPwd: attribute(answer, "ice-pwd"),
 		responses: make(chan *stun.Message, 64), media: make(chan netip.AddrPort, 64),
 	}
 	r.pipe = &rawPipe{r: r, in: make(chan []byte, 32), deadline: make(chan struct{})}
-	t.Cleanup(r.shut)
+	t.Cleanup(r.stop)
 	r.rebind()
 	return r
 }
 
-// shut stops the viewer without sending close_notify.
-func (r *raw) shut() {
+// stop stops the viewer without sending close_notify.
+func (r *rawViewer) stop() {
 	if r.pipe == nil {
 		return // the test has cleared the viewer
 	}
@@ -142,7 +142,7 @@ func attribute(sdp, name string) string {
 }
 
 // rebind closes the current socket and continues from a new port.
-func (r *raw) rebind() {
+func (r *rawViewer) rebind() {
 	r.t.Helper()
 	sock, err := net.DialUDP("udp", nil, r.to)
 	if err != nil {
@@ -157,7 +157,7 @@ func (r *raw) rebind() {
 	r.readers.Go(func() { r.read(sock) })
 }
 
-func (r *raw) read(sock *net.UDPConn) {
+func (r *rawViewer) read(sock *net.UDPConn) {
 	at := sock.LocalAddr().(*net.UDPAddr).AddrPort()
 	buf := make([]byte, 1600)
 	for {
@@ -199,7 +199,7 @@ type checkOption struct {
 }
 
 // build returns a connectivity check.
-func (r *raw) build(o checkOption) *stun.Message {
+func (r *rawViewer) build(o checkOption) *stun.Message {
 	r.t.Helper()
 	or := func(a, b string) string {
 		if a != "" {
@@ -226,14 +226,14 @@ func (r *raw) build(o checkOption) *stun.Message {
 }
 
 // check sends a check and returns the response.
-func (r *raw) check(o checkOption) *stun.Message {
+func (r *rawViewer) check(o checkOption) *stun.Message {
 	r.t.Helper()
 	m := r.build(o)
 	r.write(m.Raw)
 	return r.response(m)
 }
 
-func (r *raw) response(to *stun.Message) *stun.Message {
+func (r *rawViewer) response(to *stun.Message) *stun.Message {
 	r.t.Helper()
 	select {
 	case got := <-r.responses:
@@ -241,21 +241,21 @@ func (r *raw) response(to *stun.Message) *stun.Message {
 			r.t.Fatalf("got an unexpected response: %v", got)
 		}
 		return got
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		r.t.Fatal("no response to a check")
 		return nil
 	}
 }
 
-func (r *raw) write(b []byte) {
+func (r *rawViewer) write(b []byte) {
 	r.t.Helper()
 	if _, err := r.sock.Write(b); err != nil {
 		r.t.Fatal(err)
 	}
 }
 
-// shake performs the DTLS handshake.
-func (r *raw) shake(certs ...tls.Certificate) error {
+// handshake performs the DTLS handshake.
+func (r *rawViewer) handshake(certs ...tls.Certificate) error {
 	var err error
 	r.dtls, err = dtls.ClientWithOptions(r.pipe, r.to,
 		dtls.WithCertificates(certs...), dtls.WithInsecureSkipVerify(true),
@@ -265,18 +265,18 @@ func (r *raw) shake(certs ...tls.Certificate) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	return r.dtls.HandshakeContext(ctx)
 }
 
 // join sends a check, performs the handshake and waits for Connected.
-func (r *raw) join() *egress.Viewer {
+func (r *rawViewer) join() *egress.Viewer {
 	r.t.Helper()
 	if m := r.check(checkOption{nominate: true}); m.Type != stun.BindingSuccess {
 		r.t.Fatalf("check: %v", m)
 	}
-	if err := r.shake(r.cert); err != nil {
+	if err := r.handshake(r.cert); err != nil {
 		r.t.Fatal(err)
 	}
 	st, _ := r.dtls.ConnectionState()
@@ -291,7 +291,7 @@ func (r *raw) join() *egress.Viewer {
 	select {
 	case v := <-r.connected:
 		return v
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		r.t.Fatal("not connected")
 		return nil
 	}
@@ -299,43 +299,43 @@ func (r *raw) join() *egress.Viewer {
 
 // report sends an authenticated receiver report and waits until the gateway has
 // processed it.
-func (r *raw) report() {
+func (r *rawViewer) report() {
 	r.t.Helper()
 	plain, err := (&rtcp.ReceiverReport{SSRC: 1}).Marshal()
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	sealed, err := r.out.EncryptRTCP(nil, plain, nil)
+	encrypted, err := r.out.EncryptRTCP(nil, plain, nil)
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	r.write(sealed)
+	r.write(encrypted)
 	poll(r.t, "proven", func() bool { return r.session.Proven() && r.session.Phase() == "dropped" })
 }
 
-// hangs waits for the gateway's close_notify.
-func (r *raw) hangs() {
+// awaitCloseNotify waits for the gateway's close_notify.
+func (r *rawViewer) awaitCloseNotify() {
 	r.t.Helper()
-	_ = r.dtls.SetReadDeadline(time.Now().Add(patience))
+	_ = r.dtls.SetReadDeadline(time.Now().Add(waitTimeout))
 	if _, err := r.dtls.Read(make([]byte, 64)); err == nil || err.Error() != "EOF" {
 		r.t.Errorf("got %v, want close_notify", err)
 	}
 }
 
-func (r *raw) ended(want session.Cause) {
+func (r *rawViewer) ended(want session.Cause) {
 	r.t.Helper()
 	select {
 	case c := <-r.closed:
 		if c != want {
 			r.t.Errorf("got cause %q, want %q", c, want)
 		}
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		r.t.Fatalf("the session did not end: %+v, phase %s", r.session.Info(), r.session.Phase())
 	}
 }
 
-// plays writes frames until media arrives at the viewer's current address.
-func (r *raw) plays(v *egress.Viewer, src *source) {
+// awaitMedia writes frames until media arrives at the viewer's current address.
+func (r *rawViewer) awaitMedia(v *egress.Viewer, src *source) {
 	r.t.Helper()
 	here := r.sock.LocalAddr().(*net.UDPAddr).AddrPort()
 	poll(r.t, "media at "+here.String(), func() bool {
@@ -358,7 +358,7 @@ func (r *raw) plays(v *egress.Viewer, src *source) {
 
 // rawPipe is the packet connection under a raw viewer's DTLS.
 type rawPipe struct {
-	r        *raw
+	r        *rawViewer
 	in       chan []byte
 	once     sync.Once
 	mu       sync.Mutex

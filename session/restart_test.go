@@ -11,7 +11,7 @@ import (
 )
 
 // restart performs an ICE restart.
-func (w *viewing) restart() {
+func (w *testViewer) restart() {
 	w.t.Helper()
 	offer, err := w.pc.CreateOffer(&webrtc.OfferOptions{ICERestart: true})
 	if err != nil {
@@ -49,10 +49,10 @@ func TestRestart(t *testing.T) {
 	t.Parallel()
 	table := newTable(t, nil)
 	w := view(t, table, viewerOptions{})
-	v := w.up()
-	w.plays(v, "before")
+	v := w.awaitConnected()
+	w.awaitMedia(v, "before")
 	tag := w.session.ETag()
-	nominated, asked := table.Stats().Checks["nominated"], w.source.asked.Load()
+	nominated, requests := table.Stats().Checks["nominated"], w.source.requests.Load()
 	w.restart()
 	if w.session.ETag() == tag {
 		t.Error("the tag has not changed")
@@ -61,14 +61,14 @@ func TestRestart(t *testing.T) {
 		_, ufrags, _, _ := table.Sizes()
 		return ufrags == 1 && table.Stats().Checks["nominated"] > nominated
 	})
-	poll(t, "a keyframe request", func() bool { return w.source.asked.Load() > asked })
-	w.plays(v, "after")
+	poll(t, "a keyframe request", func() bool { return w.source.requests.Load() > requests })
+	w.awaitMedia(v, "after")
 	if st := table.Stats(); st.Handshakes.Started != 1 {
 		t.Errorf("got %d handshakes, want 1", st.Handshakes.Started)
 	}
 	// A second restart works too.
 	w.restart()
-	w.plays(v, "again")
+	w.awaitMedia(v, "again")
 }
 
 // Checks of both generations are answered until the new one is nominated. A restart
@@ -101,7 +101,7 @@ func TestRestartGenerations(t *testing.T) {
 	success(checkOption{nominate: true})
 	success(fresh(reply, f.UFrag))
 	success(checkOption{nominate: true}) // the old generation works until the new one is nominated
-	r.plays(v, src)
+	r.awaitMedia(v, src)
 
 	// A second restart replaces one that has not completed.
 	second := &session.Fragment{UFrag: "restart2", Pwd: "abcdefghijklmnopqrstuvwx"}
@@ -121,7 +121,7 @@ func TestRestartGenerations(t *testing.T) {
 	success(last)
 	silent(checkOption{nominate: true})
 	success(last)
-	r.plays(v, src)
+	r.awaitMedia(v, src)
 
 	r.session.Close(session.CauseKicked)
 	r.ended(session.CauseKicked)
@@ -140,24 +140,24 @@ func TestRebinding(t *testing.T) {
 	v := r.join()
 	src := &source{}
 	bindRaw(t, v, src)
-	r.plays(v, src)
+	r.awaitMedia(v, src)
 	old := r.sock
 	r.sock = nil // keep it open
 	r.rebind()
 	r.check(checkOption{})
 	fresh := r.sock
 	r.sock = old
-	r.plays(v, src) // not nominated
+	r.awaitMedia(v, src) // not nominated
 	forged := r.build(checkOption{nominate: true, pwd: "xxxxxxxxxxxxxxxxxxxxxxxx"})
 	before := table.Stats().Checks["integrity"]
 	if _, err := fresh.Write(forged.Raw); err != nil {
 		t.Fatal(err)
 	}
 	poll(t, "forged check", func() bool { return table.Stats().Checks["integrity"] == before+1 })
-	r.plays(v, src) // forged
+	r.awaitMedia(v, src) // forged
 	r.sock = fresh
 	r.check(checkOption{nominate: true})
-	r.plays(v, src)
+	r.awaitMedia(v, src)
 	if err := old.Close(); err != nil {
 		t.Error(err)
 	}

@@ -12,7 +12,7 @@ import (
 
 // An address may have four stale publishers, and a fifth ends the oldest. Loopback is
 // exempt, because tests and local proxies use it.
-func TestStrays(t *testing.T) {
+func TestStalePublishers(t *testing.T) {
 	t.Parallel()
 	var media webrtc.MediaEngine
 	if err := media.RegisterDefaultCodecs(); err != nil {
@@ -51,7 +51,7 @@ func TestStrays(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			table := newTable(t, nil)
-			table.Limits(0, 0, c.age)
+			table.SetLimits(0, 0, c.age)
 			closed := make(chan session.Cause, 8)
 			var opened []*session.Session
 			for range 7 {

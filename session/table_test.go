@@ -95,7 +95,7 @@ func TestCallbacks(t *testing.T) {
 	t.Parallel()
 	table := newTable(t, nil)
 	var running, calls atomic.Int32
-	var r *raw
+	var r *rawViewer
 	enter := func() {
 		calls.Add(1)
 		if running.Add(1) != 1 {
@@ -133,18 +133,18 @@ func TestCallbacks(t *testing.T) {
 	}
 	r = newRaw(t, table, s)
 	r.check(checkOption{nominate: true})
-	err = r.shake(r.cert)
+	err = r.handshake(r.cert)
 	ready <- s // not earlier: the client's DTLS treats a close_notify right after the last flight as a failure
 	if err != nil {
 		t.Fatal(err)
 	}
 	select {
 	case <-closed:
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Fatal("not closed")
 	}
 	<-s.Done()
-	r.hangs()
+	r.awaitCloseNotify()
 	if n := calls.Load(); n != 2 {
 		t.Errorf("got %d callbacks, want 2", n)
 	}
@@ -155,8 +155,8 @@ func TestCallbacks(t *testing.T) {
 func TestCloseTable(t *testing.T) {
 	t.Parallel()
 	table := newTable(t, func(c *session.Config) { c.ConnectTimeout, c.ConsentTimeout = time.Hour, time.Hour })
-	table.HandshakeLimit(time.Hour)
-	var all []*raw
+	table.SetHandshakeTimeout(time.Hour)
+	var all []*rawViewer
 	for i := range 60 {
 		r := openRaw(t, table)
 		switch i % 4 {
@@ -178,7 +178,7 @@ func TestCloseTable(t *testing.T) {
 	}
 	for i, r := range append(all, idle) {
 		if i < len(all) && i%4 != 3 {
-			r.hangs()
+			r.awaitCloseNotify()
 		}
 		select {
 		case c := <-r.closed:
@@ -225,7 +225,7 @@ func TestChurn(t *testing.T) {
 				r.ended(session.CauseDeleted)
 			}
 			<-r.session.Done()
-			r.shut()
+			r.stop()
 		}
 	}
 	round()
@@ -273,7 +273,7 @@ func TestLogLine(t *testing.T) {
 		t.Fatal(err)
 	}
 	w := view(t, table, viewerOptions{})
-	w.plays(w.up(), "hello")
+	w.awaitMedia(w.awaitConnected(), "hello")
 	w.session.Close(session.CauseKicked)
 	w.ended(session.CauseKicked)
 	if err := table.Close(); err != nil {
@@ -328,10 +328,10 @@ func TestIPv6(t *testing.T) {
 				src := &source{}
 				v := r.join()
 				bindRaw(t, v, src)
-				r.plays(v, src)
+				r.awaitMedia(v, src)
 				r.report()
 				r.session.Close(session.CauseKicked)
-				r.hangs()
+				r.awaitCloseNotify()
 			}
 		})
 	}

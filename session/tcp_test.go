@@ -18,12 +18,12 @@ import (
 
 // newTCPTable is like newTable but serves ICE-TCP on the media port. A nonzero
 // unboundTimeout replaces the default.
-func newTCPTable(t *testing.T, strangers time.Duration) *session.Table {
+func newTCPTable(t *testing.T, unboundTimeout time.Duration) *session.Table {
 	t.Helper()
 	for range 20 {
 		table := newTable(t, func(c *session.Config) { c.TCP = true })
-		if strangers > 0 {
-			table.SetStrangerLimit(strangers)
+		if unboundTimeout > 0 {
+			table.SetUnboundTimeout(unboundTimeout)
 		}
 		l, err := net.Listen("tcp", table.MediaAddr().String())
 		if err != nil {
@@ -56,8 +56,8 @@ func TestViewerOverTCP(t *testing.T) {
 	t.Parallel()
 	table := newTCPTable(t, 0)
 	w := view(t, table, viewerOptions{tcp: true})
-	v := w.up()
-	w.plays(v, "by TCP")
+	v := w.awaitConnected()
+	w.awaitMedia(v, "by TCP")
 	if got := w.session.Info().Transport; got != session.TransportTCP {
 		t.Errorf("got transport %q, want tcp", got)
 	}
@@ -70,7 +70,7 @@ func TestViewerOverTCP(t *testing.T) {
 		t.Errorf("got pair %v, want loopback to the media port", pair)
 	}
 	w.restart()
-	w.plays(v, "after a restart")
+	w.awaitMedia(v, "after a restart")
 	w.session.Close(session.CauseKicked)
 	w.ended(session.CauseKicked)
 	if got := w.session.Info().Transport; got != session.TransportTCP {
@@ -82,14 +82,14 @@ func TestViewerOverTCP(t *testing.T) {
 func TestPublisherOverTCP(t *testing.T) {
 	t.Parallel()
 	table := newTCPTable(t, 0)
-	p := publish(t, table, publisherOptions{tcp: true}).up()
+	p := publish(t, table, publisherOptions{tcp: true}).awaitConnected()
 	in := p.track("video")
 	if got := p.session.Info().Transport; got != session.TransportTCP {
 		t.Errorf("got transport %q, want tcp", got)
 	}
 	poll(t, "feedback", func() bool { return p.arrivals.Load() > 0 })
 	p.restart()
-	p.resumes(in)
+	p.awaitResumed(in)
 	poll(t, "the end of the restart", func() bool { // packets sent during the restart may be lost
 		st := p.pc.ICEConnectionState()
 		return st == webrtc.ICEConnectionStateConnected || st == webrtc.ICEConnectionStateCompleted
@@ -106,10 +106,10 @@ func TestPublisherOverTCP(t *testing.T) {
 }
 
 // A connection that sends no valid check is closed.
-func TestStrangersOverTCP(t *testing.T) {
+func TestUnboundTCPConnsAreClosed(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		name, said string
+		name, sent string
 	}{
 		{"nothing", ""},
 		{"HTTP", "GET / HTTP/1.1\r\nHost: a\r\n\r\n"},
@@ -127,10 +127,10 @@ func TestStrangersOverTCP(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer func() { _ = conn.Close() }()
-			if _, err := io.WriteString(conn, c.said); err != nil {
+			if _, err := io.WriteString(conn, c.sent); err != nil {
 				t.Fatal(err)
 			}
-			if err := conn.SetReadDeadline(time.Now().Add(patience)); err != nil {
+			if err := conn.SetReadDeadline(time.Now().Add(waitTimeout)); err != nil {
 				t.Fatal(err)
 			}
 			var timeout net.Error
@@ -141,9 +141,9 @@ func TestStrangersOverTCP(t *testing.T) {
 	}
 }
 
-func TestStrangersAreBounded(t *testing.T) {
+func TestUnboundTCPConnLimit(t *testing.T) {
 	t.Parallel()
-	table := newTCPTable(t, patience)
+	table := newTCPTable(t, waitTimeout)
 	var conns []net.Conn
 	defer func() {
 		for _, c := range conns {
@@ -158,18 +158,18 @@ func TestStrangersAreBounded(t *testing.T) {
 		conns = append(conns, c)
 		return c
 	}
-	for range session.MaxStrangers {
+	for range session.MaxUnbound {
 		dial()
 	}
-	poll(t, "the connection limit is reached", func() bool { return table.TCPConns() == session.MaxStrangers })
+	poll(t, "the connection limit is reached", func() bool { return table.TCPConns() == session.MaxUnbound })
 	last := dial()
-	if err := last.SetReadDeadline(time.Now().Add(patience)); err != nil {
+	if err := last.SetReadDeadline(time.Now().Add(waitTimeout)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := last.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 		t.Errorf("connection above the limit: got %v, want EOF", err)
 	}
-	if got := table.TCPConns(); got > session.MaxStrangers {
+	if got := table.TCPConns(); got > session.MaxUnbound {
 		t.Errorf("got %d connections, want at most the limit", got)
 	}
 }
@@ -185,7 +185,7 @@ func TestConnectionsOfOneSession(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer func() { _ = conn.Close() }()
-		if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
+		if err := conn.SetDeadline(time.Now().Add(waitTimeout)); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := io.WriteString(conn, frame(r.build(checkOption{}).Raw)); err != nil {

@@ -32,8 +32,8 @@ func TestViewerConnects(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			w := view(t, newTable(t, nil), viewerOptions{profiles: c.profiles, offer: c.offer})
-			v := w.up()
-			w.plays(v, "hello")
+			v := w.awaitConnected()
+			w.awaitMedia(v, "hello")
 			i := w.session.Info()
 			if i.Profile != c.profile || i.State != "live" || i.Role != session.RoleViewer || i.Viewer.Packets == 0 {
 				t.Errorf("got %+v, want profile %s", i, c.profile)

@@ -43,7 +43,7 @@ func TestCandidates(t *testing.T) {
 	}
 }
 
-func TestRank(t *testing.T) {
+func TestRankAddresses(t *testing.T) {
 	networks := func(list ...string) []net.Addr {
 		var all []net.Addr
 		for _, a := range list {

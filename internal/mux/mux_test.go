@@ -78,7 +78,7 @@ func (m *Mux) openRoute(g *Generation) *Route {
 func TestRoute(t *testing.T) {
 	m := testMux(t)
 	here := m.local.AddrPort() // responses go to the Mux's own socket, which is not read
-	stranger := netip.MustParseAddrPort("127.0.0.1:9")
+	unknownSender := netip.MustParseAddrPort("127.0.0.1:9")
 	media, response := []byte{128, 96, 0, 1}, stun.MustBuild(stun.TransactionID, stun.BindingSuccess).Raw
 	refusal := stun.MustBuild(stun.TransactionID, stun.BindingError).Raw
 	r := m.openRoute(testGeneration("pub1"))
@@ -112,7 +112,7 @@ func TestRoute(t *testing.T) {
 	write(response, here)
 	receive(media, here, true)
 	receive([]byte{22, 254, 253}, here, true)
-	receive(media, stranger, false)
+	receive(media, unknownSender, false)
 	if r.LastCheck().IsZero() || r.LastReceived().Before(r.LastCheck()) {
 		t.Errorf("got last check %v and last datagram %v, want both set and in that order", r.LastCheck(), r.LastReceived())
 	}
@@ -155,7 +155,7 @@ func TestRouteRefusesChecks(t *testing.T) {
 		"wrong fingerprint": {damaged, CheckIntegrity},
 		"wrong password":    {forged, CheckIntegrity},
 		"unprotected":       {stun.MustBuild(stun.TransactionID, stun.BindingRequest, stun.NewUsername("pub1:x")).Raw, CheckMalformed},
-		"controlled":        {request(t, "pub1:x", tie(stun.AttrICEControlled)), CheckRoleConflict},
+		"controlled":        {request(t, "pub1:x", tieBreaker(stun.AttrICEControlled)), CheckRoleConflict},
 	} {
 		before := m.Counters.Checks[c.want].Load()
 		m.Receive(&res, c.check, here)
@@ -168,11 +168,13 @@ func TestRouteRefusesChecks(t *testing.T) {
 	}
 }
 
-func tie(a stun.AttrType) stun.Setter { return stun.RawAttribute{Type: a, Value: make([]byte, 8)} }
+func tieBreaker(a stun.AttrType) stun.Setter {
+	return stun.RawAttribute{Type: a, Value: make([]byte, 8)}
+}
 
 // SuppressCloseNotify drops encrypted alerts, but not the alerts of a failed handshake.
-func TestRouteWithoutGoodbye(t *testing.T) {
-	for _, deaf := range []bool{false, true} {
+func TestRouteSuppressesCloseNotify(t *testing.T) {
+	for _, suppress := range []bool{false, true} {
 		m := testMux(t)
 		sock, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
 		if err != nil {
@@ -181,17 +183,17 @@ func TestRouteWithoutGoodbye(t *testing.T) {
 		defer sock.Close()
 		r := m.openRoute(testGeneration("pub1"))
 		t.Cleanup(r.Close)
-		r.SuppressCloseNotify = deaf
+		r.SuppressCloseNotify = suppress
 		r.accept(sock.LocalAddr().(*net.UDPAddr).AddrPort())
-		goodbye := append([]byte{recordAlert, 0xfe, 0xfd, 0, 1}, make([]byte, 34)...)
+		closeNotify := append([]byte{recordAlert, 0xfe, 0xfd, 0, 1}, make([]byte, 34)...)
 		failure := []byte{recordAlert, 0xfe, 0xfd, 0, 0, 0, 0, 0, 0, 0, 1, 0, 2, 2, 40}
-		want := [][]byte{goodbye, failure}
+		want := [][]byte{closeNotify, failure}
 		for _, b := range want {
 			if n, err := m.Publishers.WriteTo(b, sock.LocalAddr()); n != len(b) || err != nil {
 				t.Fatal(n, err)
 			}
 		}
-		if deaf {
+		if suppress {
 			want = want[1:]
 		}
 		for _, want := range want {
@@ -200,7 +202,7 @@ func TestRouteWithoutGoodbye(t *testing.T) {
 				t.Fatal(err)
 			}
 			if n, err := sock.Read(b); err != nil || !slices.Equal(b[:n], want) {
-				t.Errorf("suppress %v: got %x, %v, want %x", deaf, b[:n], err, want)
+				t.Errorf("suppress %v: got %x, %v, want %x", suppress, b[:n], err, want)
 			}
 		}
 	}
@@ -253,7 +255,7 @@ func TestRouteKeepsAlive(t *testing.T) {
 
 // A route keeps at most eight addresses and evicts the least recently used. The number
 // of pending checks is limited too.
-func TestRouteIsBounded(t *testing.T) {
+func TestRouteLimits(t *testing.T) {
 	m := testMux(t)
 	r := m.openRoute(testGeneration("pub1"))
 	at := func(i int) netip.AddrPort {
@@ -284,7 +286,7 @@ func TestRouteIsBounded(t *testing.T) {
 
 // An address moves to the session whose check it passed last. Closing the previous
 // owner does not unbind it.
-func TestAddressChangesHands(t *testing.T) {
+func TestAddressChangesOwner(t *testing.T) {
 	m := testMux(t)
 	a, b := m.openRoute(testGeneration("a")), m.openRoute(testGeneration("b"))
 	here := netip.MustParseAddrPort("127.0.0.1:1000")

@@ -35,7 +35,7 @@ func TestLabels(t *testing.T) {
 	})
 }
 
-func TestFrames(t *testing.T) {
+func TestFrameReader(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		sent := rapid.SliceOfN(rapid.SliceOfN(rapid.Byte(), 0, MaxDatagram), 0, 30).Draw(t, "datagrams")
@@ -108,7 +108,7 @@ func TestSlowConnection(t *testing.T) {
 	}
 }
 
-func TestQueueAllocatesNothing(t *testing.T) {
+func TestQueueDoesNotAllocate(t *testing.T) {
 	c := &tcpConn{wake: make(chan struct{}, 1), queue: make([]byte, 0, tcpQueue)}
 	b := make([]byte, 1200)
 	if n := testing.AllocsPerRun(100, func() { c.WriteDatagram(b) }); n != 0 {

@@ -38,7 +38,7 @@ func readFrom(tb testing.TB, network, at string, read func(*udp.Conn, handler) e
 	return conn.LocalAddr().(*net.UDPAddr), func() error { conn.Close(); return <-ended }
 }
 
-type heard struct {
+type receivedDatagram struct {
 	from netip.AddrPort
 	b    []byte
 }
@@ -54,9 +54,9 @@ func TestRead(t *testing.T) {
 			{"udp", "[::]:0", "[::1]:0"},
 		} {
 			t.Run(fmt.Sprintf("%s %s from %s", name, c.at, c.sender), func(t *testing.T) {
-				got := make(chan heard, 1024)
+				got := make(chan receivedDatagram, 1024)
 				to, stop := readFrom(t, c.network, c.at, read, func(b []byte, from netip.AddrPort, _ netip.Addr) {
-					got <- heard{from, bytes.Clone(b)}
+					got <- receivedDatagram{from, bytes.Clone(b)}
 				})
 				from := netip.MustParseAddrPort(c.sender)
 				sock, err := net.DialUDP("udp", net.UDPAddrFromAddrPort(from), &net.UDPAddr{IP: from.Addr().AsSlice(), Port: to.Port})
@@ -135,7 +135,7 @@ func TestReadMissesNothing(t *testing.T) {
 }
 
 // A reader returns after Close even during a flood.
-func TestReadEndsInAFlood(t *testing.T) {
+func TestReadEndsDuringFlood(t *testing.T) {
 	for name, read := range readers {
 		t.Run(name, func(t *testing.T) {
 			var flood atomic.Pointer[net.UDPConn]

@@ -2,7 +2,7 @@ package mux
 
 import (
 	"bytes"
-	"crypto/sha1" //nolint:gosec // see stun.go
+	"crypto/sha1" //nolint:gosec // RFC 8489 section 14.5 requires HMAC-SHA1
 	"crypto/subtle"
 	"errors"
 	"net/netip"

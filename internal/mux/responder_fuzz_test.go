@@ -18,14 +18,14 @@ func FuzzCheck(f *testing.F) {
 	f.Add([]byte(nil), []byte("\x00\x25\x00\x00\x08\x14aaaaaaaaaaaaaaaaaaaa"), uint16(3), false)
 	g := NewGeneration(Credentials{"local123", "0123456789abcdef01234567"}, Credentials{"remote12", "x"})
 	from := netip.MustParseAddrPort("[2001:db8::1]:1000")
-	f.Fuzz(func(t *testing.T, before, behind []byte, spoil uint16, fingerprint bool) {
+	f.Fuzz(func(t *testing.T, before, after []byte, corruptAt uint16, fingerprint bool) {
 		m := stun.MustBuild(stun.TransactionID, stun.BindingRequest, stun.NewUsername("local123:remote12"))
 		addAttributes(m, before)
 		if pionKey(g).AddTo(m) != nil {
 			return // the message already has a FINGERPRINT
 		}
 		protected := len(m.Raw)
-		addAttributes(m, behind)
+		addAttributes(m, after)
 		if fingerprint {
 			if err := stun.Fingerprint.AddTo(m); err != nil {
 				return // the message already has one
@@ -34,18 +34,18 @@ func FuzzCheck(f *testing.F) {
 		if len(m.Raw) > MaxDatagram {
 			return
 		}
-		spoilt := spoil != 0 && int(spoil) < protected
-		if spoilt {
-			m.Raw[spoil] ^= 0x01
+		corrupted := corruptAt != 0 && int(corruptAt) < protected
+		if corrupted {
+			m.Raw[corruptAt] ^= 0x01
 		}
 		var r Responder
 		if r.Decode(m.Raw) != nil || string(r.Local) != g.Local.UFrag {
 			return
 		}
 		v, reply := r.Verify(g, from)
-		asPionDoes(t, g, from, m.Raw)
-		if spoilt && (v == CheckAccepted || v == CheckNominated) {
-			t.Errorf("a check with byte %d corrupted was accepted", spoil)
+		compareWithPion(t, g, from, m.Raw)
+		if corrupted && (v == CheckAccepted || v == CheckNominated) {
+			t.Errorf("a check with byte %d corrupted was accepted", corruptAt)
 		}
 		if len(reply) == 0 {
 			if v != CheckIntegrity {

@@ -40,8 +40,8 @@ func (r *pionResponder) decode(b []byte) error {
 	return nil
 }
 
-// judge corresponds to Responder.Verify.
-func (r *pionResponder) judge(g *Generation, from netip.AddrPort) (CheckResult, []byte) {
+// verify corresponds to Responder.Verify.
+func (r *pionResponder) verify(g *Generation, from netip.AddrPort) (CheckResult, []byte) {
 	// Attributes after MESSAGE-INTEGRITY, other than FINGERPRINT, are ignored (RFC 8489
 	// section 14.5).
 	covered := r.request.Attributes
@@ -114,17 +114,17 @@ func pionKey(g *Generation) stun.MessageIntegrity {
 	return stun.NewShortTermIntegrity(g.Local.Pwd)
 }
 
-// asPionDoes fails the test unless both responders give the same result for b, and
+// compareWithPion fails the test unless both responders give the same result for b, and
 // Responder leaves b unchanged.
-func asPionDoes(t *testing.T, g *Generation, from netip.AddrPort, b []byte) (v CheckResult, decoded bool) {
+func compareWithPion(t *testing.T, g *Generation, from netip.AddrPort, b []byte) (v CheckResult, decoded bool) {
 	t.Helper()
 	if len(b) > 0 && b[0] >= 4 {
 		return 0, false // the Mux never passes non-STUN datagrams (RFC 7983 section 7)
 	}
 	var want pionResponder
 	var got Responder
-	ours := bytes.Clone(b)
-	errWant, errGot := want.decode(b), got.Decode(ours)
+	input := bytes.Clone(b)
+	errWant, errGot := want.decode(b), got.Decode(input)
 	if (errWant == nil) != (errGot == nil) {
 		t.Fatalf("%x: got %v, want %v", b, errGot, errWant)
 	}
@@ -135,20 +135,20 @@ func asPionDoes(t *testing.T, g *Generation, from netip.AddrPort, b []byte) (v C
 		t.Fatalf("%x: got user %q:%q, want %q:%q", b, got.Local, got.Remote, want.local, want.remote)
 	}
 	v, reply := got.Verify(g, from)
-	wantV, wantReply := want.judge(g, from)
+	wantV, wantReply := want.verify(g, from)
 	if v != wantV || !bytes.Equal(reply, wantReply) {
 		t.Fatalf("%x:\n got result %d, reply %x\nwant result %d, reply %x", b, v, reply, wantV, wantReply)
 	}
-	if !bytes.Equal(ours, b) {
-		t.Fatalf("the datagram was changed from %x to %x", b, ours)
+	if !bytes.Equal(input, b) {
+		t.Fatalf("the datagram was changed from %x to %x", b, input)
 	}
 	return v, true
 }
 
-// mixer generates random checks that are mostly valid.
-type mixer struct{ *rand.Rand }
+// checkGenerator generates random checks that are mostly valid.
+type checkGenerator struct{ *rand.Rand }
 
-func (r mixer) bytes(n int) []byte {
+func (r checkGenerator) bytes(n int) []byte {
 	b := make([]byte, n)
 	for i := range b {
 		b[i] = byte(r.Uint32())
@@ -157,7 +157,7 @@ func (r mixer) bytes(n int) []byte {
 }
 
 // attribute returns a random attribute.
-func (r mixer) attribute() stun.Setter {
+func (r checkGenerator) attribute() stun.Setter {
 	kinds := []stun.AttrType{
 		stun.AttrUsername, stun.AttrPriority, stun.AttrRealm, stun.AttrNonce, stun.AttrUseCandidate,
 		stun.AttrICEControlled, stun.AttrICEControlling, stun.AttrMessageIntegritySHA256, stun.AttrMessageIntegrity,
@@ -166,12 +166,12 @@ func (r mixer) attribute() stun.Setter {
 	return stun.RawAttribute{Type: kinds[r.IntN(len(kinds))], Value: r.bytes(r.IntN(10))}
 }
 
-// odds returns true with probability 1/n.
-func (r mixer) odds(n int) bool { return r.IntN(n) == 0 }
+// oneIn returns true with probability 1/n.
+func (r checkGenerator) oneIn(n int) bool { return r.IntN(n) == 0 }
 
 // check returns a check for g with random attributes before and after
 // MESSAGE-INTEGRITY. Some checks are corrupted.
-func (r mixer) check(g *Generation) []byte {
+func (r checkGenerator) check(g *Generation) []byte {
 	m := stun.New()
 	m.TransactionID = [12]byte(r.bytes(12))
 	m.SetType(stun.BindingRequest)
@@ -182,28 +182,28 @@ func (r mixer) check(g *Generation) []byte {
 			add(r.attribute())
 		}
 	}
-	if r.odds(4) {
+	if r.oneIn(4) {
 		some(12)
 	}
-	if !r.odds(10) {
+	if !r.oneIn(10) {
 		add(stun.NewUsername(g.Local.UFrag + ":" + g.Remote.UFrag))
 	}
-	if r.odds(2) {
+	if r.oneIn(2) {
 		add(stun.RawAttribute{Type: stun.AttrPriority, Value: r.bytes(4)})
 	}
-	if r.odds(4) {
+	if r.oneIn(4) {
 		add(stun.RawAttribute{Type: stun.AttrUseCandidate})
 	}
-	if r.odds(4) {
+	if r.oneIn(4) {
 		some(3)
 	}
-	if !r.odds(8) {
+	if !r.oneIn(8) {
 		add(pionKey(g))
 	}
-	if r.odds(4) {
+	if r.oneIn(4) {
 		some(3)
 	}
-	if !r.odds(4) {
+	if !r.oneIn(4) {
 		add(stun.Fingerprint)
 	}
 	b := m.Raw
@@ -221,8 +221,8 @@ func (r mixer) check(g *Generation) []byte {
 
 // Responder agrees with the reference implementation on random valid and invalid
 // checks.
-func TestChecksLikePion(t *testing.T) {
-	r := mixer{rand.New(rand.NewPCG(1, 2))}
+func TestChecksMatchPion(t *testing.T) {
+	r := checkGenerator{rand.New(rand.NewPCG(1, 2))}
 	generations := []*Generation{
 		NewGeneration(Credentials{"local123", "0123456789abcdef01234567"}, Credentials{"remote12", "x"}),
 		NewGeneration(Credentials{"l", string(r.bytes(64))}, Credentials{"", "x"}),
@@ -235,7 +235,7 @@ func TestChecksLikePion(t *testing.T) {
 	var seen [numCheckResults]int
 	refused := 0
 	for i := range testwait.Size(15000, 60000) {
-		v, decoded := asPionDoes(t, generations[i%3], addresses[r.IntN(len(addresses))], r.check(generations[i%3]))
+		v, decoded := compareWithPion(t, generations[i%3], addresses[r.IntN(len(addresses))], r.check(generations[i%3]))
 		if decoded {
 			seen[v]++
 		} else {
@@ -273,6 +273,6 @@ func FuzzLikePion(f *testing.F) {
 			b = append(b[:n:n], append(mac, b[n:]...)...)
 			binary.BigEndian.PutUint16(b[2:], uint16(len(b)-20))
 		}
-		asPionDoes(t, g, from, b)
+		compareWithPion(t, g, from, b)
 	})
 }

@@ -78,7 +78,7 @@ func TestMediaSockets(t *testing.T) {
 
 // A write that blocks on the first socket holds that socket's lock. It must not block
 // the shards of the egress plane.
-func TestShardsDoNotWaitForAnswers(t *testing.T) {
+func TestShardsDoNotBlockOnFirstSocket(t *testing.T) {
 	s := openOn(t, "127.0.0.1:0")
 	raw, err := s.first.SyscallConn()
 	if err != nil {

@@ -233,7 +233,7 @@ func (t *TCPServer) add(c *tcpConn, from netip.Addr) bool {
 
 // releaseUnbound stops counting a connection as unbound, because it has been bound or
 // closed.
-func (t *TCPServer) release(from netip.Addr) {
+func (t *TCPServer) releaseUnbound(from netip.Addr) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.unbound--
@@ -274,7 +274,7 @@ func (t *TCPServer) Serve(c net.Conn) {
 		return
 	}
 	defer t.remove(conn)
-	release := sync.OnceFunc(func() { t.release(peer.Addr()) })
+	release := sync.OnceFunc(func() { t.releaseUnbound(peer.Addr()) })
 	defer release()
 	tuneTCP(c)
 	var writing sync.WaitGroup

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestMarks(t *testing.T) {
+func TestTraces(t *testing.T) {
 	s, now := NewTraces(), time.Unix(1_000, 0)
 	if s.Has([]byte("ufrag"), now) || s.HasSSRC(7, now) {
 		t.Error("got a trace in an empty set")
@@ -30,7 +30,7 @@ func TestMarks(t *testing.T) {
 }
 
 // A flood does not allocate, and later keys are still recorded.
-func TestMarksAreBounded(t *testing.T) {
+func TestTracesDuringFlood(t *testing.T) {
 	s, now := NewTraces(), time.Unix(1_000, 0)
 	packet := make([]byte, 12)
 	packet[0] = 0x80

@@ -91,7 +91,7 @@ func TestAnswerBrowsers(t *testing.T) {
 	}
 }
 
-func TestAnswerNobodyOnAir(t *testing.T) {
+func TestAnswerWithoutPublisher(t *testing.T) {
 	offer := string(testdata(t, "offers/chromium-156-whep-play.sdp"))
 	answer, sections, _ := answerViewer(t, offer)
 	for _, name := range []string{"VP8/90000", "VP9/90000", "H264/90000", "AV1/90000", "opus/48000/2", "G722/8000", "rtx/90000"} {
@@ -168,7 +168,7 @@ func TestAnswerSetup(t *testing.T) {
 	}
 }
 
-func TestAnswerSecondOfAKindAndData(t *testing.T) {
+func TestAnswerRejectsExtraSections(t *testing.T) {
 	offer := string(testdata(t, "fixtures/o_whep.sdp"))
 	offer = strings.Replace(offer, "BUNDLE 0 1", "BUNDLE 3 0 1 2", 1)
 	offer += strings.Replace(section(t, offer, "1"), "a=mid:1", "a=mid:2", 1)

@@ -19,7 +19,7 @@ func singleSection(kind, direction, formats, attributes string) string {
 // An rtpmap may omit what the codec's name implies.
 func TestRTPMapDefaults(t *testing.T) {
 	t.Parallel()
-	table := newTable(t, takingLayers)
+	table := newTable(t, enableSimulcast)
 	for _, tt := range []struct{ kind, offered, answered string }{
 		{"audio", "OPUS/48000", "opus/48000/2"},
 		{"audio", "opus", "opus/48000/2"},

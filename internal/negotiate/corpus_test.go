@@ -131,13 +131,13 @@ func shapes() []shape {
 	}
 }
 
-func takingLayers(c *session.Config) { c.Simulcast = true }
+func enableSimulcast(c *session.Config) { c.Simulcast = true }
 
 // TestShapes offers every shape as a publisher and as a viewer, and checks the problem
 // or validates the answer.
 func TestShapes(t *testing.T) {
 	t.Parallel()
-	table := newTable(t, takingLayers)
+	table := newTable(t, enableSimulcast)
 	answered, refused := 0, 0
 	for _, s := range shapes() {
 		for _, role := range []struct {
@@ -171,7 +171,7 @@ func TestShapes(t *testing.T) {
 
 // Any style of line ending is accepted (RFC 8866 section 5).
 func TestLineEnds(t *testing.T) {
-	table := newTable(t, takingLayers)
+	table := newTable(t, enableSimulcast)
 	text := written(plainOffer(), "sendonly")
 	for name, change := range map[string]func(string) string{
 		"LF":         func(s string) string { return strings.ReplaceAll(s, "\r\n", "\n") },
@@ -193,7 +193,7 @@ func TestLineEnds(t *testing.T) {
 // TestCapturedOffers answers offers captured from real clients.
 func TestCapturedOffers(t *testing.T) {
 	t.Parallel()
-	table := newTable(t, takingLayers)
+	table := newTable(t, enableSimulcast)
 	files, err := filepath.Glob(testdataDir + "offers/*.sdp")
 	if err != nil || len(files) < 8 {
 		t.Fatalf("%d offers, %v", len(files), err)
@@ -246,7 +246,7 @@ func answerOf(t *testing.T, table *session.Table, text string, viewer bool) (ans
 
 // TestValidator checks that the validator detects each of a list of corruptions.
 func TestValidator(t *testing.T) {
-	table := newTable(t, takingLayers)
+	table := newTable(t, enableSimulcast)
 	for _, viewer := range []bool{false, true} {
 		offer := written(layers(), map[bool]string{false: "sendonly", true: "recvonly"}[viewer])
 		answer, refused := answerOf(t, table, offer, viewer)
@@ -290,14 +290,14 @@ func TestValidator(t *testing.T) {
 			changes = append(changes, [2]string{"a=rid:m recv", "a=rid:x recv"}, [2]string{"a=simulcast:recv h;m;l\r\n", ""})
 		}
 		for _, change := range changes {
-			spoilt := strings.Replace(answer, change[0], change[1], 1)
-			if spoilt == answer {
+			corrupted := strings.Replace(answer, change[0], change[1], 1)
+			if corrupted == answer {
 				t.Errorf("viewer %t: %q is not in the answer\n%s", viewer, change[0], answer)
 			}
 			if change[0] == "\r\n" {
-				spoilt = strings.ReplaceAll(answer, "\r\n", "\n")
+				corrupted = strings.ReplaceAll(answer, "\r\n", "\n")
 			}
-			if len(validate(offer, spoilt, viewer)) == 0 {
+			if len(validate(offer, corrupted, viewer)) == 0 {
 				t.Errorf("viewer %t: the validator missed %q in place of %q", viewer, change[1], change[0])
 			}
 		}

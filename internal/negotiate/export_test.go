@@ -6,8 +6,8 @@ import (
 	"github.com/pion/webrtc/v4"
 )
 
-// Understood returns the normalized lines of a valid offer that the parser uses.
-func Understood(t testing.TB, body []byte) []byte {
+// NormalizedSDP returns the normalized lines of a valid offer that the parser uses.
+func NormalizedSDP(t testing.TB, body []byte) []byte {
 	t.Helper()
 	parsed, err := scanOffer(body)
 	if err != nil {

@@ -87,16 +87,16 @@ func parseExtension(value string) (e Extension, ok bool) {
 }
 
 // answerExtensions returns the offered extensions that are compatible with the answer's
-// direction ours, in the form used in the answer: an explicit direction is reversed
+// local direction, in the form used in the answer: an explicit direction is reversed
 // (RFC 8285 section 6).
-func answerExtensions(offered []Extension, ours string) (out []Extension) {
-	theirs := map[string]string{"sendonly": "recvonly", "recvonly": "sendonly"}[ours]
+func answerExtensions(offered []Extension, local string) (out []Extension) {
+	remote := map[string]string{"sendonly": "recvonly", "recvonly": "sendonly"}[local]
 	for _, e := range offered {
 		switch e.direction {
 		case "", "sendrecv":
 			e.direction = ""
-		case theirs:
-			e.direction = "/" + ours
+		case remote:
+			e.direction = "/" + local
 		default:
 			continue
 		}

@@ -50,7 +50,7 @@ func FuzzOffer(f *testing.F) {
 			return
 		}
 		// Compare the answer with the lines that the parser uses.
-		offer := negotiate.Understood(t, body)
+		offer := negotiate.NormalizedSDP(t, body)
 		if err := o.CheckPlay(); err == nil {
 			for _, live := range [][]webrtc.RTPCodecCapability{nil, {h264Capability("42e01f", 1), opus}} {
 				c := sdpConfig

@@ -199,7 +199,7 @@ func TestOneSection(t *testing.T) {
 	}
 }
 
-func TestOfferBounds(t *testing.T) {
+func TestOfferLimits(t *testing.T) {
 	ok := strings.ReplaceAll(string(testdata(t, "fixtures/o_audioonly.sdp")), "\r\n", "\n")
 	video := "m=video 9 UDP/TLS/RTP/SAVPF 96\na=rtpmap:96 VP8/90000\n"
 	pts := func(n int) string {

@@ -53,7 +53,7 @@ a=fmtp:99 level-asymmetry-allowed=1;packetization-mode=1;profile-level-id=4d001f
 a=rtpmap:120 H264/90000
 `
 
-func TestAnswersToOurOffer(t *testing.T) {
+func TestProposalAnswers(t *testing.T) {
 	offer := negotiate.Propose(nil)
 	got, err := offer.ReadAnswer([]byte(answerToAll))
 	if err != nil {
@@ -107,7 +107,7 @@ func TestAnswersToOurOffer(t *testing.T) {
 
 // A proposal lists only the published codecs, or all codecs of a kind that is not
 // published.
-func TestProposalsFollowWhatIsOnAir(t *testing.T) {
+func TestProposalListsPublishedCodecs(t *testing.T) {
 	names := func(o *negotiate.Offer, section int) (out []string) {
 		for _, c := range o.Sections[section].Codecs {
 			out = append(out, strings.TrimPrefix(c.MimeType, o.Sections[section].Kind+"/"))

@@ -60,7 +60,7 @@ func TestManyRejectedSections(t *testing.T) {
 		sections.WriteString(strings.ReplaceAll(plainAudio(), "a=mid:0", "a=mid:"+strconv.Itoa(i)))
 	}
 	offer := written(head+"a=group:BUNDLE"+mids.String()+"\n"+sections.String(), "recvonly")
-	if _, refused := answerOf(t, newTable(t, takingLayers), offer, true); refused != "" {
+	if _, refused := answerOf(t, newTable(t, enableSimulcast), offer, true); refused != "" {
 		t.Errorf("got %s, want an answer", refused)
 	}
 }

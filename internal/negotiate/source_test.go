@@ -9,7 +9,7 @@ import (
 // Stream ids do not matter as long as there is one track of each kind.
 func TestPublisherStreamIDs(t *testing.T) {
 	t.Parallel()
-	table := newTable(t, takingLayers)
+	table := newTable(t, enableSimulcast)
 	for _, tt := range []struct{ name, audio, video, want string }{
 		{"a stream for each track", "a=msid:one a", "a=msid:two v", ""},
 		{"a stream for each SSRC", "a=ssrc:1 msid:one a", "a=ssrc:2 msid:two v", ""},

@@ -8,20 +8,20 @@ import (
 	"strings"
 )
 
-// judged is an SDP split into lines. The validator uses neither this package's parser
+// splitSDP is an SDP split into lines. The validator uses neither this package's parser
 // nor pion's.
-type judged struct {
+type splitSDP struct {
 	session  []string
-	sections []judgedSection
+	sections []splitSection
 }
 
-type judgedSection struct {
+type splitSection struct {
 	kind, port, proto string
 	formats           []string
 	lines             []string // "a=mid:0", "c=..."
 }
 
-func readJudged(text string) (j judged) {
+func newSplitSDP(text string) (j splitSDP) {
 	for line := range strings.SplitSeq(text, "\n") {
 		line = strings.TrimSuffix(line, "\r")
 		switch {
@@ -29,7 +29,7 @@ func readJudged(text string) (j judged) {
 		case strings.HasPrefix(line, "m="):
 			f := strings.Fields(line[2:])
 			f = append(f, make([]string, max(0, 3-len(f)))...)
-			j.sections = append(j.sections, judgedSection{kind: f[0], port: f[1], proto: f[2], formats: f[3:]})
+			j.sections = append(j.sections, splitSection{kind: f[0], port: f[1], proto: f[2], formats: f[3:]})
 		case len(j.sections) == 0:
 			j.session = append(j.session, line)
 		default:
@@ -62,7 +62,7 @@ func has(lines []string, key string) bool { return len(all(lines, key)) > 0 }
 // validator checks an answer against its offer by the requirements of RFC 9725 and the
 // WHEP draft, and collects the violations.
 type validator struct {
-	offer, answer judged
+	offer, answer splitSDP
 	viewer        bool // the answer is for a viewer
 	faults        []string
 }
@@ -72,7 +72,7 @@ func (v *validator) fault(format string, args ...any) {
 }
 
 func validate(offer, answer string, viewer bool) []string {
-	v := &validator{offer: readJudged(offer), answer: readJudged(answer), viewer: viewer}
+	v := &validator{offer: newSplitSDP(offer), answer: newSplitSDP(answer), viewer: viewer}
 	v.frame(answer)
 	if len(v.offer.sections) != len(v.answer.sections) {
 		v.fault("%d sections are answered by %d", len(v.offer.sections), len(v.answer.sections))
@@ -176,13 +176,13 @@ func (v *validator) transport(i int) {
 	}
 }
 
-func (v *validator) firstAccepted() judgedSection {
+func (v *validator) firstAccepted() splitSection {
 	for _, a := range v.answer.sections {
 		if a.port != "0" {
 			return a
 		}
 	}
-	return judgedSection{}
+	return splitSection{}
 }
 
 // taggedSetup returns the a=setup value of the first section in the BUNDLE group.

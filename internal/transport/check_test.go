@@ -77,7 +77,9 @@ func request(t testing.TB, username string, extra ...stun.Setter) []byte {
 	return m.Raw
 }
 
-func tie(a stun.AttrType) stun.Setter { return stun.RawAttribute{Type: a, Value: make([]byte, 8)} }
+func tieBreaker(a stun.AttrType) stun.Setter {
+	return stun.RawAttribute{Type: a, Value: make([]byte, 8)}
+}
 
 // checkFor returns a check for v with the attributes that Chromium sends.
 func checkFor(tb testing.TB, v *Viewer, extra ...stun.Setter) []byte {
@@ -85,7 +87,7 @@ func checkFor(tb testing.TB, v *Viewer, extra ...stun.Setter) []byte {
 	set := []stun.Setter{
 		stun.TransactionID, stun.BindingRequest, stun.NewUsername(v.current.Local.UFrag + ":" + v.current.Remote.UFrag),
 		stun.RawAttribute{Type: 0xC057, Value: make([]byte, 4)},
-		tie(stun.AttrICEControlling),
+		tieBreaker(stun.AttrICEControlling),
 		stun.RawAttribute{Type: stun.AttrPriority, Value: make([]byte, 4)},
 	}
 	m, err := stun.Build(append(append(set, extra...), stun.NewShortTermIntegrity(v.current.Local.Pwd), stun.Fingerprint)...)
@@ -95,8 +97,8 @@ func checkFor(tb testing.TB, v *Viewer, extra ...stun.Setter) []byte {
 	return m.Raw
 }
 
-// deafSocket returns the address of a socket that is never read.
-func deafSocket(tb testing.TB) netip.AddrPort {
+// unreadSocket returns the address of a socket that is never read.
+func unreadSocket(tb testing.TB) netip.AddrPort {
 	tb.Helper()
 	sock, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
@@ -111,7 +113,7 @@ var nominate = stun.RawAttribute{Type: stun.AttrUseCandidate}
 // Handling a check and sending its response does not allocate.
 func TestCheckDoesNotAllocate(t *testing.T) {
 	m, viewers := openViewers(t, 1)
-	from := deafSocket(t)
+	from := unreadSocket(t)
 	var r mux.Responder
 	for name, c := range map[string]struct {
 		check []byte
@@ -120,7 +122,7 @@ func TestCheckDoesNotAllocate(t *testing.T) {
 		"accepted":      {checkFor(t, viewers[0]), mux.CheckAccepted},
 		"nominated":     {checkFor(t, viewers[0], nominate), mux.CheckNominated},
 		"unknown":       {checkFor(t, viewers[0], stun.RawAttribute{Type: 0x7fff}), mux.CheckUnknown},
-		"role conflict": {checkFor(t, viewers[0], tie(stun.AttrICEControlled)), mux.CheckRoleConflict},
+		"role conflict": {checkFor(t, viewers[0], tieBreaker(stun.AttrICEControlled)), mux.CheckRoleConflict},
 		"forged":        {request(t, viewers[0].current.Local.UFrag+":viewer0"), mux.CheckIntegrity},
 	} {
 		before := m.Counters.Checks[c.want].Load()
@@ -137,7 +139,7 @@ func TestCheckDoesNotAllocate(t *testing.T) {
 // the system call that sends the response.
 func BenchmarkCheck(b *testing.B) {
 	m, viewers := openViewers(b, 1000)
-	from := deafSocket(b).Addr()
+	from := unreadSocket(b).Addr()
 	checks, at := make([][]byte, len(viewers)), make([]netip.AddrPort, len(viewers))
 	for i, v := range viewers {
 		checks[i], at[i] = checkFor(b, v, nominate), netip.AddrPortFrom(from, uint16(20000+i))

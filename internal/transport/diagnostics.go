@@ -46,32 +46,32 @@ type diagnostics struct {
 	relayRefused atomic.Bool  // a TURN server has refused the peer
 	first        atomic.Int64 // time of the first valid check, in Unix nanoseconds
 	accepted     atomic.Int64 // time of the last valid check, in Unix nanoseconds
-	interval     atomic.Int64 // longest interval between two valid checks
+	maxInterval  atomic.Int64 // longest interval between two valid checks
 }
 
 // CheckReceived counts a connectivity check, valid or not.
-func (e *diagnostics) CheckReceived() { e.checks.Add(1) }
+func (d *diagnostics) CheckReceived() { d.checks.Add(1) }
 
 // CheckAccepted records a valid connectivity check.
-func (e *diagnostics) CheckAccepted(nominated bool) {
+func (d *diagnostics) CheckAccepted(nominated bool) {
 	if nominated {
-		e.answered.Store(true)
+		d.answered.Store(true)
 	}
 	now := time.Now().UnixNano()
-	e.first.CompareAndSwap(0, now)
-	if last := e.accepted.Swap(now); last != 0 && now-last > e.interval.Load() {
-		e.interval.Store(now - last)
+	d.first.CompareAndSwap(0, now)
+	if last := d.accepted.Swap(now); last != 0 && now-last > d.maxInterval.Load() {
+		d.maxInterval.Store(now - last)
 	}
 }
 
 // pathLost reports whether the path to a connected peer is lost, that is, whether a
 // check is overdue since lastReceived. A peer that sends media without checks, like
 // ffmpeg, is allowed a correspondingly long silence, because it may only have paused.
-func (e *diagnostics) pathLost(now, lastReceived time.Time) bool {
-	last := unixTime(e.accepted.Load())
-	interval := max(time.Duration(e.interval.Load()), lastReceived.Sub(last))
+func (d *diagnostics) pathLost(now, lastReceived time.Time) bool {
+	last := unixTime(d.accepted.Load())
+	interval := max(time.Duration(d.maxInterval.Load()), lastReceived.Sub(last))
 	// The checks of a connection's first seconds say nothing about its consent interval.
-	if interval >= lostAfter || time.Duration(e.accepted.Load()-e.first.Load()) < minConsentInterval {
+	if interval >= lostAfter || time.Duration(d.accepted.Load()-d.first.Load()) < minConsentInterval {
 		interval = max(interval, maxConsentInterval)
 	}
 	return !last.IsZero() && now.Sub(lastReceived) >= max(lostAfter, interval+interval/4)
@@ -101,27 +101,27 @@ func (c *Config) attempt(peer Peer, ufrag string) attempt {
 
 // waitingCause returns why the session has not connected yet, or "" if it is too early
 // to tell. The argument first is the time of the first valid check, or zero.
-func (a attempt) waitingCause(e *diagnostics, now, created, first time.Time) Cause {
+func (a attempt) waitingCause(d *diagnostics, now, created, first time.Time) Cause {
 	switch {
 	case first.IsZero() && now.Sub(created) < noticeAfter:
 		return ""
 	case first.IsZero():
-		return a.noICECause(e, now)
+		return a.noICECause(d, now)
 	case now.Sub(first) < noticeAfter:
 		return ""
 	default:
-		return e.timeoutCause()
+		return d.timeoutCause()
 	}
 }
 
 // noICECause returns the most likely reason why no valid connectivity check has
 // arrived.
-func (a attempt) noICECause(e *diagnostics, now time.Time) Cause {
+func (a attempt) noICECause(d *diagnostics, now time.Time) Cause {
 	switch {
-	case e.checks.Load() > 0, a.ufrag != "" && a.traces.Has([]byte(a.ufrag), now):
+	case d.checks.Load() > 0, a.ufrag != "" && a.traces.Has([]byte(a.ufrag), now):
 		return CauseICERefused
-	case e.relayRefused.Load(), a.traces.HasRelayRefusal(a.peer.SessionID, a.peer.Addr, now):
-		e.relayRefused.Store(true) // remember it: the peer may not try again
+	case d.relayRefused.Load(), a.traces.HasRelayRefusal(a.peer.SessionID, a.peer.Addr, now):
+		d.relayRefused.Store(true) // remember it: the peer may not try again
 		return CauseRelayRefused
 	case isPublic(a.peer.Addr) && !slices.ContainsFunc(a.candidates, func(c netip.AddrPort) bool { return isPublic(c.Addr()) }):
 		return CausePrivateAddress
@@ -140,20 +140,20 @@ func isPublic(a netip.Addr) bool {
 }
 
 // timeoutCause returns why DTLS has not completed although valid checks arrived.
-func (e *diagnostics) timeoutCause() Cause {
-	if e.answered.Load() {
+func (d *diagnostics) timeoutCause() Cause {
+	if d.answered.Load() {
 		return CauseDTLSTimeout
 	}
 	return CauseOneWay
 }
 
 // failureCause returns the most specific cause of a failed handshake.
-func (e *diagnostics) failureCause() Cause {
-	in, out := e.alertIn.Load()-1, e.alertOut.Load()-1
+func (d *diagnostics) failureCause() Cause {
+	in, out := d.alertIn.Load()-1, d.alertOut.Load()-1
 	switch {
-	case profileMatch(e.profiles.Load()) == profilesUnsupported:
+	case profileMatch(d.profiles.Load()) == profilesUnsupported:
 		return CauseNoProfile
-	case profileMatch(e.profiles.Load()) == profilesUnknown && (in == alertInsufficientSecurity || out == alertInsufficientSecurity):
+	case profileMatch(d.profiles.Load()) == profilesUnknown && (in == alertInsufficientSecurity || out == alertInsufficientSecurity):
 		// The gateway was the client and offered cipher suites that every server
 		// supports, so insufficient_security refers to the SRTP profiles.
 		return CauseNoProfile
@@ -166,21 +166,21 @@ func (e *diagnostics) failureCause() Cause {
 
 // ReceivedDTLS inspects a DTLS datagram from the peer. The datagram is not
 // authenticated, so it may determine a cause but must never end a session.
-func (e *diagnostics) ReceivedDTLS(b []byte) {
-	e.answered.Store(true)
+func (d *diagnostics) ReceivedDTLS(b []byte) {
+	d.answered.Store(true)
 	if a := fatalAlert(b); a != 0 {
-		e.alertIn.Store(a)
+		d.alertIn.Store(a)
 		return
 	}
-	if isClientHello(b) && e.profiles.Load() == int32(profilesUnknown) {
-		e.profiles.Store(int32(helloProfiles(b[recordHeader:])))
+	if isClientHello(b) && d.profiles.Load() == int32(profilesUnknown) {
+		d.profiles.Store(int32(helloProfiles(b[recordHeader:])))
 	}
 }
 
 // SentDTLS inspects a DTLS datagram sent to the peer.
-func (e *diagnostics) SentDTLS(b []byte) {
+func (d *diagnostics) SentDTLS(b []byte) {
 	if a := fatalAlert(b); a != 0 {
-		e.alertOut.Store(a)
+		d.alertOut.Store(a)
 	}
 }
 

@@ -60,7 +60,7 @@ func clientHello(t *testing.T, profiles ...dtls.SRTPProtectionProfile) []byte {
 	return socket.datagram
 }
 
-func TestProfilesOfAClientHello(t *testing.T) {
+func TestClientHelloProfiles(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		hello []byte
@@ -88,17 +88,17 @@ func TestProfilesOfAClientHello(t *testing.T) {
 	}
 }
 
-func TestFailureOfAHandshake(t *testing.T) {
+func TestFailureCause(t *testing.T) {
 	alert := func(level, description byte, epoch byte) []byte {
 		return []byte{recordAlert, 0xfe, 0xfd, 0, epoch, 0, 0, 0, 0, 0, 1, 0, 2, level, description}
 	}
 	foreign := clientHello(t, dtls.SRTP_AES128_CM_HMAC_SHA1_32)
 	common := clientHello(t, dtls.SRTP_AES128_CM_HMAC_SHA1_80)
 	for _, tt := range []struct {
-		name     string
-		in, out  [][]byte
-		want     Cause
-		farewell bool
+		name      string
+		in, out   [][]byte
+		want      Cause
+		alertSeen bool
 	}{
 		{"nothing seen", nil, nil, CauseDTLSFailed, false},
 		{"no profile, as server", [][]byte{foreign}, [][]byte{alert(2, 71, 0)}, CauseNoProfile, true},
@@ -119,15 +119,15 @@ func TestFailureOfAHandshake(t *testing.T) {
 		if got := e.failureCause(); got != tt.want {
 			t.Errorf("%s: got %s, want %s", tt.name, got, tt.want)
 		}
-		if got := e.alertIn.Load() != 0 || e.alertOut.Load() != 0; got != tt.farewell {
+		if got := e.alertIn.Load() != 0 || e.alertOut.Load() != 0; got != tt.alertSeen {
 			t.Errorf("%s: got alert seen = %t, want the opposite", tt.name, got)
 		}
 	}
 }
 
-func TestWaiting(t *testing.T) {
+func TestWaitingCause(t *testing.T) {
 	const public, private = "203.0.113.7", "10.0.0.1"
-	began := time.Now()
+	start := time.Now()
 	const soon, late = noticeAfter - time.Millisecond, noticeAfter
 	for _, tt := range []struct {
 		name           string
@@ -155,13 +155,13 @@ func TestWaiting(t *testing.T) {
 		s.peer.Addr, _ = netip.ParseAddr(tt.from) // "" is the zero Addr
 		first := time.Time{}
 		if tt.reached >= 0 {
-			first = began.Add(tt.reached)
+			first = start.Add(tt.reached)
 		}
-		if got := s.waitingCause(&e, began.Add(tt.since), began, first); got != tt.want {
+		if got := s.waitingCause(&e, start.Add(tt.since), start, first); got != tt.want {
 			t.Errorf("%s: got %q, want %q", tt.name, got, tt.want)
 		}
-		s.traces.Add([]byte("mine"), began.Add(tt.since)) // a check that uses an old answer
-		if got := s.waitingCause(&e, began.Add(tt.since), began, first); first.IsZero() && tt.want != "" && got != CauseICERefused {
+		s.traces.Add([]byte("mine"), start.Add(tt.since)) // a check that uses an old answer
+		if got := s.waitingCause(&e, start.Add(tt.since), start, first); first.IsZero() && tt.want != "" && got != CauseICERefused {
 			t.Errorf("%s, with an old answer: got %q, want %q", tt.name, got, CauseICERefused)
 		}
 	}
@@ -196,12 +196,12 @@ func TestRelayRefused(t *testing.T) {
 // A path is lost when checks are overdue. A peer that sends no checks only counts as
 // silent.
 func TestPathLost(t *testing.T) {
-	began := time.Now()
+	start := time.Now()
 	for _, tt := range []struct {
-		name         string
-		usual        time.Duration // between checks
-		heard, quiet time.Duration // from the last check to the last packet; silence after that
-		want         bool
+		name                string
+		interval            time.Duration // between checks
+		lastReceived, quiet time.Duration // from the last check to the last packet; silence after that
+		want                bool
 	}{
 		{"a browser that pauses", 2500 * time.Millisecond, 0, 3 * time.Second, false},
 		{"a browser that is gone", 2500 * time.Millisecond, 2 * time.Second, 3500 * time.Millisecond, true},
@@ -210,21 +210,21 @@ func TestPathLost(t *testing.T) {
 		{"no checks beside media", 50 * time.Millisecond, time.Minute, 30 * time.Second, false},
 	} {
 		var e diagnostics
-		e.accepted.Store(began.UnixNano())
-		e.interval.Store(int64(tt.usual))
-		heard := began.Add(tt.heard)
-		if got := e.pathLost(heard.Add(tt.quiet), heard); got != tt.want {
+		e.accepted.Store(start.UnixNano())
+		e.maxInterval.Store(int64(tt.interval))
+		lastReceived := start.Add(tt.lastReceived)
+		if got := e.pathLost(lastReceived.Add(tt.quiet), lastReceived); got != tt.want {
 			t.Errorf("%s: got %t, want %t", tt.name, got, tt.want)
 		}
 	}
 	var e diagnostics
-	if e.pathLost(began.Add(time.Hour), began) {
+	if e.pathLost(start.Add(time.Hour), start) {
 		t.Error("got a lost path for a peer that never connected")
 	}
 }
 
-// FuzzEvidence checks that unauthenticated DTLS datagrams cannot cause a panic.
-func FuzzEvidence(f *testing.F) {
+// FuzzDiagnostics checks that unauthenticated DTLS datagrams cannot cause a panic.
+func FuzzDiagnostics(f *testing.F) {
 	f.Add([]byte{recordAlert, 0xfe, 0xfd, 0, 0, 0, 0, 0, 0, 0, 1, 0, 2, 2, 71})
 	f.Add([]byte{recordHandshake, 0xfe, 0xfd, 0, 0, 0, 0, 0, 0, 0, 1, 0, 40, 1, 0, 0, 28, 0, 0, 0, 0, 0, 0, 0, 28})
 	f.Fuzz(func(_ *testing.T, b []byte) {

@@ -82,29 +82,29 @@ func (v *Viewer) startHandshake() {
 	v.phase = phaseHandshaking
 	// The handshake belongs to no request; Close cancels it.
 	ctx, cancel := context.WithTimeout(context.Background(), v.group.HandshakeTimeout) //nolint:forbidigo // see above
-	j := &handshake{
+	hs := &handshake{
 		pipe: mux.NewPipe(v.group.mux, handshakeQueue, v.write), turn: turn{granted: make(chan struct{}, 1)},
 		started: time.Now(), cancel: cancel, done: make(chan struct{}),
 	}
-	v.handshake = j
-	v.group.limiter.register(j)
+	v.handshake = hs
+	v.group.limiter.register(hs)
 	if len(v.hello) > 0 {
 		v.push(v.hello)
 		v.hello = nil
 	}
 	v.group.started.Add(1)
-	v.group.wg.Go(func() { v.runHandshake(ctx, j) })
+	v.group.wg.Go(func() { v.runHandshake(ctx, hs) })
 }
 
 // runHandshake performs the handshake, starts media and then drops the DTLS connection.
-func (v *Viewer) runHandshake(ctx context.Context, j *handshake) {
-	defer close(j.done)
-	defer v.group.limiter.release(j)                  //nolint:contextcheck // may start another viewer's handshake
-	defer func() { j.cancel(); _ = j.pipe.Close() }() // closing a Pipe cannot fail
-	conn, keys, err := v.negotiateKeys(ctx, j)
+func (v *Viewer) runHandshake(ctx context.Context, hs *handshake) {
+	defer close(hs.done)
+	defer v.group.limiter.release(hs)                   //nolint:contextcheck // may start another viewer's handshake
+	defer func() { hs.cancel(); _ = hs.pipe.Close() }() // closing a Pipe cannot fail
+	conn, keys, err := v.negotiateKeys(ctx, hs)
 	if err != nil {
 		v.group.failed.Add(1)
-		if j.evicted.Load() {
+		if hs.evicted.Load() {
 			err = context.DeadlineExceeded
 		}
 		v.group.log.Debug("handshake failed", "session", v.peer.SessionID, "err", err)
@@ -120,12 +120,12 @@ func (v *Viewer) runHandshake(ctx context.Context, j *handshake) {
 	}
 	v.session.Connected(keys.Profile.String())
 	v.session.Notify(func() { connected(v.egress, sections) })
-	v.dropConn(j, conn) //nolint:contextcheck // a late alert may outlive the handshake's deadline
+	v.dropConn(hs, conn) //nolint:contextcheck // a late alert may outlive the handshake's deadline
 }
 
 // negotiateKeys runs the DTLS handshake and derives the SRTP keys (RFC 5764). On error,
 // it has sent any alert that was due and closed the connection.
-func (v *Viewer) negotiateKeys(ctx context.Context, j *handshake) (*dtls.Conn, egress.Keys, error) {
+func (v *Viewer) negotiateKeys(ctx context.Context, hs *handshake) (*dtls.Conn, egress.Keys, error) {
 	v.mu.Lock()
 	to := net.UDPAddrFromAddrPort(v.pair)
 	v.mu.Unlock()
@@ -139,7 +139,7 @@ func (v *Viewer) negotiateKeys(ctx context.Context, j *handshake) (*dtls.Conn, e
 	})
 	var conn *dtls.Conn
 	var err error
-	gated := &gatedConn{Pipe: j.pipe, turn: &j.turn}
+	gated := &gatedConn{Pipe: hs.pipe, turn: &hs.turn}
 	if v.active {
 		conn, err = dtls.ClientWithOptions(gated, to, v.group.dtls.client(verify)...)
 	} else {

@@ -82,26 +82,26 @@ func (l *handshakeLimiter) evictStuckLocked() {
 	if l.slots > 0 || len(l.running) == 0 || time.Since(l.running[0].started) < l.evictAfter {
 		return
 	}
-	j := l.running[0]
+	hs := l.running[0]
 	l.running = slices.Delete(l.running, 0, 1)
-	j.evicted.Store(true)
-	j.cancel()
+	hs.evicted.Store(true)
+	hs.cancel()
 }
 
 // register records a handshake that has acquired a slot and a turn.
-func (l *handshakeLimiter) register(j *handshake) {
+func (l *handshakeLimiter) register(hs *handshake) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	j.turn.limiter, j.turn.held = l, true
-	l.running = append(l.running, j)
+	hs.turn.limiter, hs.turn.held = l, true
+	l.running = append(l.running, hs)
 }
 
 // release frees the slot and turn of a handshake that has succeeded or failed.
-func (l *handshakeLimiter) release(j *handshake) {
+func (l *handshakeLimiter) release(hs *handshake) {
 	l.mu.Lock()
-	j.turn.releaseLocked()
-	j.turn.finished = true
-	if i := slices.Index(l.running, j); i >= 0 {
+	hs.turn.releaseLocked()
+	hs.turn.finished = true
+	if i := slices.Index(l.running, hs); i >= 0 {
 		l.running = slices.Delete(l.running, i, i+1)
 	}
 	l.slots++

@@ -10,15 +10,15 @@ import (
 	"github.com/sluicemedia/sluice/internal/mux"
 )
 
-// scriptedSide is a publisherConn that records writes and returns the datagrams that
+// scriptedConn is a publisherConn that records writes and returns the datagrams that
 // the test pushes.
-type scriptedSide struct {
+type scriptedConn struct {
 	*mux.Pipe
 	written chan []byte
 }
 
-func newScriptedSide() *scriptedSide {
-	s := &scriptedSide{written: make(chan []byte, 64)}
+func newScriptedConn() *scriptedConn {
+	s := &scriptedConn{written: make(chan []byte, 64)}
 	s.Pipe = mux.NewPipe(&mux.Mux{}, 8, func(b []byte, _ netip.AddrPort) (int, error) {
 		s.written <- append([]byte(nil), b...)
 		return len(b), nil
@@ -33,7 +33,7 @@ func handshakeRecord(epoch, kind byte) []byte {
 
 func TestClientHelloIsRepeatedUntilAnswered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		side := newScriptedSide()
+		side := newScriptedConn()
 		r := newHelloRepeater(side)
 		to := netip.MustParseAddrPort("127.0.0.1:5000")
 		hello := handshakeRecord(0, 1)
@@ -63,9 +63,9 @@ func TestClientHelloIsRepeatedUntilAnswered(t *testing.T) {
 	})
 }
 
-func TestUnansweredClientHelloIsGivenUp(t *testing.T) {
+func TestUnansweredClientHelloStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		side := newScriptedSide()
+		side := newScriptedConn()
 		r := newHelloRepeater(side)
 		to := netip.MustParseAddrPort("127.0.0.1:5000")
 		if _, err := r.WriteTo(handshakeRecord(0, 1), net.UDPAddrFromAddrPort(to)); err != nil {
@@ -89,7 +89,7 @@ func TestUnansweredClientHelloIsGivenUp(t *testing.T) {
 // stalls ffmpeg.
 func TestOnlyClientHellosAreRepeated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		side := newScriptedSide()
+		side := newScriptedConn()
 		r := newHelloRepeater(side)
 		to := netip.MustParseAddrPort("[::1]:5000")
 		others := [][]byte{
@@ -114,7 +114,7 @@ func TestOnlyClientHellosAreRepeated(t *testing.T) {
 
 func TestClosedRepeaterIsSilent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		side := newScriptedSide()
+		side := newScriptedConn()
 		r := newHelloRepeater(side)
 		to := netip.MustParseAddrPort("127.0.0.1:5000")
 		if _, err := r.WriteToAddrPort(handshakeRecord(0, 1), to); err != nil {

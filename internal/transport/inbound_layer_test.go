@@ -63,7 +63,7 @@ func TestInboundLayers(t *testing.T) {
 	}
 }
 
-func TestInboundLayerRestartsAreBounded(t *testing.T) {
+func TestInboundLayerRestartLimit(t *testing.T) {
 	in, r := videoInbound(inboundLayer{rid: "h"}, inboundLayer{rid: "l"})
 	for ssrc := range uint32(50) {
 		in.handleRTP(layerPacket(t, rtp.Header{PayloadType: 96, SSRC: ssrc + 1}, 4, "h", "x"), time.Now())

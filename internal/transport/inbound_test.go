@@ -20,14 +20,14 @@ import (
 type recorder struct {
 	tracks []*IncomingTrack
 	floods int
-	over   bool
+	reject bool
 }
 
 func (r *recorder) track(t *IncomingTrack) bool {
-	if !r.over {
+	if !r.reject {
 		r.tracks = append(r.tracks, t)
 	}
-	return !r.over
+	return !r.reject
 }
 
 func (r *recorder) tooManySSRCs()                { r.floods++ }
@@ -171,11 +171,11 @@ func TestInboundChangeOfSSRC(t *testing.T) {
 // tracks.
 func TestInboundOneSSRCInTwoSections(t *testing.T) {
 	in, r := videoInbound(inboundLayer{})
-	sound := &inboundSection{
+	audio := &inboundSection{
 		kind: "audio", layers: []*inboundLayer{{}},
 		codec: negotiate.Codec{PayloadType: 111, RTPCodecCapability: webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypeOpus, ClockRate: 48000}},
 	}
-	in.formats[111] = format{section: sound}
+	in.formats[111] = format{section: audio}
 	in.handleRTP(packetOf(t, rtp.Header{PayloadType: 96, SSRC: 1}, "video"), time.Now())
 	in.handleRTP(packetOf(t, rtp.Header{PayloadType: 111, SSRC: 1}, "audio"), time.Now())
 	if len(r.tracks) != 1 || in.lastUnmatchedAt().IsZero() {
@@ -194,9 +194,9 @@ func TestInboundOneSSRCInTwoSections(t *testing.T) {
 	}
 }
 
-func TestInboundAfterTheEnd(t *testing.T) {
+func TestInboundRejectedTrack(t *testing.T) {
 	in, r := videoInbound(inboundLayer{})
-	r.over = true
+	r.reject = true
 	in.handleRTP(packetOf(t, rtp.Header{PayloadType: 96, SSRC: 1}, "x"), time.Now())
 	if in.report(1, time.Now()) != nil {
 		t.Error("got a report for a rejected track")

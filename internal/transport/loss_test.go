@@ -7,9 +7,9 @@ import (
 	"github.com/sluicemedia/sluice/egress"
 )
 
-func TestLossWatch(t *testing.T) {
+func TestLossMonitor(t *testing.T) {
 	type second struct {
-		packets, asked uint64
+		packets, nacks uint64
 		reported       float64
 	}
 	repeat := func(n int, s second) (all []second) {
@@ -39,7 +39,7 @@ func TestLossWatch(t *testing.T) {
 			now, poor := time.Unix(1_000, 0), false
 			for _, sec := range tt.seconds {
 				now = now.Add(time.Second)
-				s.Packets, s.NACKs, s.LossFraction = s.Packets+sec.packets, s.NACKs+sec.asked, sec.reported
+				s.Packets, s.NACKs, s.LossFraction = s.Packets+sec.packets, s.NACKs+sec.nacks, sec.reported
 				poor = w.isPoor(now, s)
 				if again := w.isPoor(now.Add(100*time.Millisecond), s); again != poor {
 					t.Errorf("immediate second sample: got %t, want %t", again, poor)
@@ -53,7 +53,7 @@ func TestLossWatch(t *testing.T) {
 }
 
 // The pattern of loss distinguishes a poor link, a small MTU and blocked media.
-func TestWhatIsLost(t *testing.T) {
+func TestLossCause(t *testing.T) {
 	type second struct {
 		egress.ViewerStats
 		times int
@@ -61,26 +61,26 @@ func TestWhatIsLost(t *testing.T) {
 	sent := func(packets, nacks uint64, a egress.Arrival) egress.ViewerStats {
 		return egress.ViewerStats{Packets: packets, NACKs: nacks, Arrival: a}
 	}
-	well := sent(100, 0, egress.Arrival{Reports: 1, Progress: 1, Large: 60, Small: 40})
-	unheard := sent(100, 0, egress.Arrival{Reports: 1, Large: 60, Small: 40})
+	healthy := sent(100, 0, egress.Arrival{Reports: 1, Progress: 1, Large: 60, Small: 40})
+	unacked := sent(100, 0, egress.Arrival{Reports: 1, Large: 60, Small: 40})
 	for _, tt := range []struct {
 		name    string
 		seconds []second
 		want    Cause
 	}{
-		{"no loss", []second{{well, 5}}, ""},
-		{"nothing arrives", []second{{well, 2}, {unheard, 3}}, CauseMediaBlocked},
-		{"nothing arrives for a moment", []second{{well, 2}, {unheard, 2}, {well, 1}}, ""},
-		{"a pause of the publisher", []second{{well, 2}, {sent(0, 0, egress.Arrival{Reports: 1}), 5}, {unheard, 1}}, ""},
+		{"no loss", []second{{healthy, 5}}, ""},
+		{"nothing arrives", []second{{healthy, 2}, {unacked, 3}}, CauseMediaBlocked},
+		{"nothing arrives for a moment", []second{{healthy, 2}, {unacked, 2}, {healthy, 1}}, ""},
+		{"a pause of the publisher", []second{{healthy, 2}, {sent(0, 0, egress.Arrival{Reports: 1}), 5}, {unacked, 1}}, ""},
 		{"a viewer who never reports", []second{{sent(100, 0, egress.Arrival{Large: 100}), 9}}, ""},
 		{
 			"random loss",
-			[]second{{well, 2}, {sent(100, 25, egress.Arrival{Reports: 1, Progress: 1, Large: 60, Small: 40, StuckLarge: 6, StuckSmall: 4}), 4}},
+			[]second{{healthy, 2}, {sent(100, 25, egress.Arrival{Reports: 1, Progress: 1, Large: 60, Small: 40, StuckLarge: 6, StuckSmall: 4}), 4}},
 			CausePoorLink,
 		},
 		{
 			"only large packets lost",
-			[]second{{well, 2}, {sent(100, 180, egress.Arrival{Reports: 1, Progress: 1, Large: 60, Small: 40, StuckLarge: 50}), 4}},
+			[]second{{healthy, 2}, {sent(100, 180, egress.Arrival{Reports: 1, Progress: 1, Large: 60, Small: 40, StuckLarge: 50}), 4}},
 			CausePathMTU,
 		},
 		{

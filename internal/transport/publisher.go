@@ -84,8 +84,8 @@ func (p *Publisher) answer(o *negotiate.Offer, plan *negotiate.IngestPlan) ([]by
 
 // handleState handles a state change of the PeerConnection. Pion calls it on a new
 // goroutine each time.
-func (p *Publisher) handleState(handleState webrtc.PeerConnectionState) {
-	switch handleState {
+func (p *Publisher) handleState(state webrtc.PeerConnectionState) {
+	switch state {
 	case webrtc.PeerConnectionStateConnected:
 		p.markConnected()
 	case webrtc.PeerConnectionStateFailed:

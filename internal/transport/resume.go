@@ -156,10 +156,10 @@ func inspectRecords(b []byte) (seen recordSummary) {
 
 // dropConn discards the DTLS connection and keeps only the state needed to resume it.
 // Only the handshake goroutine calls it.
-func (v *Viewer) dropConn(j *handshake, conn *dtls.Conn) {
+func (v *Viewer) dropConn(hs *handshake, conn *dtls.Conn) {
 	// Mute first, because Close would send close_notify. Read the state afterwards, so
 	// that no record number can be used twice.
-	j.pipe.Mute()
+	hs.pipe.Mute()
 	st, ok := conn.ConnectionState()
 	_ = conn.Close() // muted, so nothing is sent
 	v.mu.Lock()

@@ -9,7 +9,7 @@ import (
 
 // sendCloseNotify must not hold resumeMu while it waits for a slot. An alert that has a
 // slot needs that lock, so the two would deadlock.
-func TestFarewellWaitsWithoutLock(t *testing.T) {
+func TestCloseNotifyWaitsWithoutLock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := &Viewer{group: &ViewerGroup{resumes: make(chan struct{}, 1)}, state: &dtls.State{}}
 		v.group.resumes <- struct{}{} // held by an alert of this viewer

@@ -314,7 +314,7 @@ func (v *Viewer) Close() {
 	v.mu.Lock()
 	was := v.phase
 	v.phase = phaseClosed
-	j := v.handshake
+	hs := v.handshake
 	v.group.mux.RemoveUfrag(v.current.Local.UFrag)
 	if v.next != nil {
 		v.group.mux.RemoveUfrag(v.next.Local.UFrag)
@@ -330,9 +330,9 @@ func (v *Viewer) Close() {
 	switch {
 	case was == phaseWaiting:
 		v.group.limiter.dequeue(v)
-	case j != nil: // the handshake goroutine owns the connection
-		j.cancel()
-		<-j.done
+	case hs != nil: // the handshake goroutine owns the connection
+		hs.cancel()
+		<-hs.done
 	case was == phaseDropped:
 		v.sendCloseNotify()
 	}

@@ -71,8 +71,8 @@ func (c *Client) Open(ctx context.Context, pc *webrtc.PeerConnection) (*ClientSe
 	if err != nil {
 		return nil, fmt.Errorf("session: create offer: %w", err)
 	}
-	offer, late := description.SDP, c.Trickle || needsServers(pc)
-	if !late {
+	offer, force := description.SDP, c.Trickle || needsServers(pc)
+	if !force {
 		if offer, err = gather(ctx, pc, description); err != nil {
 			return nil, err
 		}
@@ -96,7 +96,7 @@ func (c *Client) Open(ctx context.Context, pc *webrtc.PeerConnection) (*ClientSe
 		s.events, _ = r.from.Parse(events) // an invalid URL is treated as absent
 	}
 	useServers(pc, r.header)
-	if late {
+	if force {
 		err = pc.SetLocalDescription(description)
 	}
 	if err == nil {

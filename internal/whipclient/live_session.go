@@ -34,21 +34,21 @@ type liveSession struct {
 }
 
 // connect opens a session. Error responses are returned as *ResponseError.
-func (k *reconnector) connect(ctx context.Context, url string) (*liveSession, error) {
-	pc, err := k.options.Connect()
+func (rc *reconnector) connect(ctx context.Context, url string) (*liveSession, error) {
+	pc, err := rc.options.Connect()
 	if err != nil {
 		return nil, err
 	}
 	now := time.Now()
 	h := &liveSession{url: url, pc: pc, adopted: make(chan struct{}), since: now, lastPacket: now}
 	h.ctx, h.cancel = context.WithCancel(ctx)
-	if k.options.Read != nil {
-		pc.OnTrack(func(track *webrtc.TrackRemote, receiver *webrtc.RTPReceiver) { h.read(track, receiver, k.arrivals) })
+	if rc.options.Read != nil {
+		pc.OnTrack(func(track *webrtc.TrackRemote, receiver *webrtc.RTPReceiver) { h.read(track, receiver, rc.arrivals) })
 	}
-	client := *k.client
+	client := *rc.client
 	client.URL = url
 	if h.session, err = client.Open(ctx, pc); err != nil {
-		k.close(h)
+		rc.close(h)
 		return nil, err
 	}
 	return h, nil
@@ -94,14 +94,14 @@ func (h *liveSession) read(track *webrtc.TrackRemote, receiver *webrtc.RTPReceiv
 }
 
 // closeAsync closes a session in the background.
-func (k *reconnector) closeAsync(h *liveSession) {
+func (rc *reconnector) closeAsync(h *liveSession) {
 	if h != nil {
-		k.wg.Go(func() { k.close(h) })
+		rc.wg.Go(func() { rc.close(h) })
 	}
 }
 
 // close ends a session and waits for its goroutines.
-func (k *reconnector) close(h *liveSession) {
+func (rc *reconnector) close(h *liveSession) {
 	if h == nil {
 		return
 	}
@@ -120,62 +120,62 @@ func (k *reconnector) close(h *liveSession) {
 
 // handlePacket passes a packet to the track of its kind, and switches that track to the
 // next session when possible.
-func (k *reconnector) handlePacket(a arrival) {
-	if a.from != k.current && a.from != k.next {
+func (rc *reconnector) handlePacket(a arrival) {
+	if a.from != rc.current && a.from != rc.next {
 		return
 	}
 	a.from.lastPacket = time.Now()
 	kind := a.track.Kind()
-	s := k.tracks[kind]
+	s := rc.tracks[kind]
 	if s == nil {
-		s = &splicedTrack{read: k.options.Read, kind: kind, clock: a.track.Codec().ClockRate}
-		k.tracks[kind] = s
+		s = &splicedTrack{read: rc.options.Read, kind: kind, clock: a.track.Codec().ClockRate}
+		rc.tracks[kind] = s
 	}
-	if a.from == k.current {
-		k.probeAfter = probeSilence
-		if !s.readCurrent(a) || k.next == nil {
+	if a.from == rc.current {
+		rc.probeAfter = probeSilence
+		if !s.readCurrent(a) || rc.next == nil {
 			return
 		}
 	} else {
 		s.readNext(a)
 	}
-	if k.next != nil && (a.from == k.current || k.lost) {
-		s.trySwitch(k.current.offsets.of(kind)-k.next.offsets.of(kind), k.lost)
+	if rc.next != nil && (a.from == rc.current || rc.lost) {
+		s.trySwitch(rc.current.offsets.of(kind)-rc.next.offsets.of(kind), rc.lost)
 	}
 }
 
 // tick performs the periodic checks of the current and the next session.
-func (k *reconnector) tick(ctx context.Context, now time.Time) {
-	if h := k.current; h != nil && !k.lost {
+func (rc *reconnector) tick(ctx context.Context, now time.Time) {
+	if h := rc.current; h != nil && !rc.lost {
 		switch state := h.pc.ConnectionState(); {
 		case state == webrtc.PeerConnectionStateFailed, state == webrtc.PeerConnectionStateClosed:
-			k.markLost()
-		case state == webrtc.PeerConnectionStateDisconnected, k.options.Read != nil && now.Sub(h.lastPacket) > k.probeAfter:
-			k.probe(ctx, h)
+			rc.markLost()
+		case state == webrtc.PeerConnectionStateDisconnected, rc.options.Read != nil && now.Sub(h.lastPacket) > rc.probeAfter:
+			rc.probe(ctx, h)
 		}
 	}
-	switch h := k.next; {
+	switch h := rc.next; {
 	case h == nil:
-	case k.readyToSwitch(h, now):
-		k.switchSession()
+	case rc.readyToSwitch(h, now):
+		rc.switchSession()
 	case now.Sub(h.since) > takeoverTimeout, h.pc.ConnectionState() == webrtc.PeerConnectionStateFailed:
 		if !h.cutAt.IsZero() {
-			k.switchSession() // some tracks have already switched
+			rc.switchSession() // some tracks have already switched
 			return
 		}
-		k.next = nil
-		k.closeAsync(h)
-		k.options.Told(StayStep{StayFailed, h.url, errNoTakeover})
-		k.scheduleRetry(nil)
-	case k.options.Read != nil && h.cutAt.IsZero() && now.Sub(h.polledAt) > offsetPollInterval:
+		rc.next = nil
+		rc.closeAsync(h)
+		rc.options.Told(StayStep{StayFailed, h.url, errNoTakeover})
+		rc.scheduleRetry(nil)
+	case rc.options.Read != nil && h.cutAt.IsZero() && now.Sub(h.polledAt) > offsetPollInterval:
 		h.polledAt = now
-		k.pollOffsets(ctx, h)
-		if !k.lost {
-			k.pollOffsets(ctx, k.current) // the publisher may have moved since the reconnect event
+		rc.pollOffsets(ctx, h)
+		if !rc.lost {
+			rc.pollOffsets(ctx, rc.current) // the publisher may have moved since the reconnect event
 		}
-	case k.options.Read == nil && !h.live && now.Sub(h.polledAt) >= 2*tickInterval:
+	case rc.options.Read == nil && !h.live && now.Sub(h.polledAt) >= 2*tickInterval:
 		h.polledAt = now
-		k.pollLive(ctx, h)
+		rc.pollLive(ctx, h)
 	}
 }
 
@@ -183,12 +183,12 @@ var errNoTakeover = errors.New("session: the new session did not take over in ti
 
 // readyToSwitch reports whether the next session has taken over and late packets of the
 // old one have had time to arrive.
-func (k *reconnector) readyToSwitch(h *liveSession, now time.Time) bool {
-	if k.options.Read == nil {
+func (rc *reconnector) readyToSwitch(h *liveSession, now time.Time) bool {
+	if rc.options.Read == nil {
 		return h.live && h.pc.ConnectionState() == webrtc.PeerConnectionStateConnected
 	}
 	cut, all := false, true
-	for _, s := range k.tracks {
+	for _, s := range rc.tracks {
 		cut = cut || s.switched()
 		all = all && s.settled()
 	}
@@ -203,41 +203,41 @@ func (k *reconnector) readyToSwitch(h *liveSession, now time.Time) bool {
 }
 
 // switchSession makes the next session the current one and closes the old one.
-func (k *reconnector) switchSession() {
-	before := k.current
+func (rc *reconnector) switchSession() {
+	before := rc.current
 	event := StayMoved
-	if k.lost {
+	if rc.lost {
 		event = StayUp
 	}
-	k.current, k.next = k.next, nil
-	k.wanted, k.lost, k.backoff, k.probeAfter = false, false, minBackoff, probeSilence
-	for kind, s := range k.tracks {
-		s.trySwitch(before.offsets.of(kind)-k.current.offsets.of(kind), true) // force the tracks that have not switched yet
+	rc.current, rc.next = rc.next, nil
+	rc.wanted, rc.lost, rc.backoff, rc.probeAfter = false, false, minBackoff, probeSilence
+	for kind, s := range rc.tracks {
+		s.trySwitch(before.offsets.of(kind)-rc.current.offsets.of(kind), true) // force the tracks that have not switched yet
 		s.finishSwitch()
 	}
-	k.closeAsync(before)
-	k.options.Told(StayStep{What: event, URL: k.current.url})
+	rc.closeAsync(before)
+	rc.options.Told(StayStep{What: event, URL: rc.current.url})
 }
 
 // probe asks the server whether a silent session still exists. The interval between
 // probes grows with the length of the silence.
-func (k *reconnector) probe(ctx context.Context, h *liveSession) {
-	if k.probing || k.lost || h != k.current || h.session.location == nil {
+func (rc *reconnector) probe(ctx context.Context, h *liveSession) {
+	if rc.probing || rc.lost || h != rc.current || h.session.location == nil {
 		return
 	}
-	k.probing = true
-	k.async(ctx, func() func() error {
+	rc.probing = true
+	rc.async(ctx, func() func() error {
 		within, cancel := context.WithTimeout(h.ctx, probeTimeout)
 		defer cancel()
 		r, err := h.session.client.do(within, http.MethodGet, h.session.Location(), "", nil, nil)
 		gone := err != nil || r.status == http.StatusNotFound || r.status == http.StatusGone || r.status >= 500
 		// The node that responded may be cut off from the node that serves the session.
-		gone = gone && !h.isReceiving(k.options.Read == nil)
+		gone = gone && !h.isReceiving(rc.options.Read == nil)
 		return func() error {
-			k.probing = false
-			k.probeAfter = min(2*max(k.probeAfter, time.Since(h.lastPacket)), maxBackoff)
-			if gone && h == k.current {
-				k.markLost()
+			rc.probing = false
+			rc.probeAfter = min(2*max(rc.probeAfter, time.Since(h.lastPacket)), maxBackoff)
+			if gone && h == rc.current {
+				rc.markLost()
 			}
 			return nil
 		}
@@ -272,12 +272,12 @@ func (h *liveSession) isReceiving(publishes bool) bool {
 
 // pollLive asks the server whether viewers receive the next session's media. They
 // receive the old session's media until the new one sends a keyframe.
-func (k *reconnector) pollLive(ctx context.Context, h *liveSession) {
+func (rc *reconnector) pollLive(ctx context.Context, h *liveSession) {
 	if h.session.location == nil || time.Since(h.since) > keyframeTimeout {
 		h.live = true
 		return
 	}
-	k.async(ctx, func() func() error {
+	rc.async(ctx, func() func() error {
 		within, cancel := context.WithTimeout(h.ctx, probeTimeout)
 		defer cancel()
 		var status struct{ Tracks []struct{} }
@@ -293,11 +293,11 @@ func (k *reconnector) pollLive(ctx context.Context, h *liveSession) {
 
 // pollOffsets asks the server for the offset between a session's timestamps and the
 // publisher's. The offset changes if the node skipped media to let the viewer catch up.
-func (k *reconnector) pollOffsets(ctx context.Context, h *liveSession) {
+func (rc *reconnector) pollOffsets(ctx context.Context, h *liveSession) {
 	if h.session.location == nil {
 		return
 	}
-	k.async(ctx, func() func() error {
+	rc.async(ctx, func() func() error {
 		within, cancel := context.WithTimeout(h.ctx, probeTimeout)
 		defer cancel()
 		var o offsets

@@ -67,17 +67,17 @@ func (c *Client) Stay(ctx context.Context, o Staying) error {
 	if o.Told == nil {
 		o.Told = func(StayStep) {}
 	}
-	k := &reconnector{
+	rc := &reconnector{
 		client: c, options: o, url: c.URL, wanted: true, lost: true, backoff: minBackoff, probeAfter: probeSilence,
 		tracks:   map[webrtc.RTPCodecType]*splicedTrack{},
 		arrivals: make(chan arrival, 1024), results: make(chan func() error),
 	}
 	within, cancel := context.WithCancel(ctx)
-	defer k.wg.Wait()
+	defer rc.wg.Wait()
 	defer cancel()
-	err := k.run(within)
-	k.closeAsync(k.current)
-	k.closeAsync(k.next)
+	err := rc.run(within)
+	rc.closeAsync(rc.current)
+	rc.closeAsync(rc.next)
 	return err
 }
 
@@ -105,23 +105,23 @@ type reconnector struct {
 	wg       sync.WaitGroup
 }
 
-func (k *reconnector) run(ctx context.Context) error {
+func (rc *reconnector) run(ctx context.Context) error {
 	ticker := time.NewTicker(tickInterval)
 	defer ticker.Stop()
 	for {
-		if k.wanted && !k.opening && k.next == nil && !time.Now().Before(k.retryAt) {
-			k.open(ctx, k.url)
+		if rc.wanted && !rc.opening && rc.next == nil && !time.Now().Before(rc.retryAt) {
+			rc.open(ctx, rc.url)
 		}
 		var err error
 		select {
 		case <-ctx.Done():
 			return nil
-		case a := <-k.arrivals:
-			k.handlePacket(a)
-		case apply := <-k.results:
+		case a := <-rc.arrivals:
+			rc.handlePacket(a)
+		case apply := <-rc.results:
 			err = apply()
 		case now := <-ticker.C:
-			k.tick(ctx, now)
+			rc.tick(ctx, now)
 		}
 		if err != nil {
 			return err
@@ -131,63 +131,63 @@ func (k *reconnector) run(ctx context.Context) error {
 
 // async calls do on a new goroutine, and then calls the function that do returns on the
 // goroutine of run. If ctx is done first, it calls abandon instead.
-func (k *reconnector) async(ctx context.Context, do func() (apply func() error), abandon func()) {
-	k.wg.Go(func() {
+func (rc *reconnector) async(ctx context.Context, do func() (apply func() error), abandon func()) {
+	rc.wg.Go(func() {
 		select {
-		case k.results <- do():
+		case rc.results <- do():
 		case <-ctx.Done():
 			abandon()
 		}
 	})
 }
 
-func (k *reconnector) open(ctx context.Context, url string) {
-	k.opening = true
+func (rc *reconnector) open(ctx context.Context, url string) {
+	rc.opening = true
 	var h *liveSession
-	k.async(ctx, func() func() error {
+	rc.async(ctx, func() func() error {
 		var err error
-		h, err = k.connect(ctx, url)
+		h, err = rc.connect(ctx, url)
 		return func() error {
-			k.opening = false
+			rc.opening = false
 			if err != nil {
-				return k.handleFailure(url, err)
+				return rc.handleFailure(url, err)
 			}
-			k.adopt(ctx, h)
+			rc.adopt(ctx, h)
 			return nil
 		}
-	}, func() { k.close(h) })
+	}, func() { rc.close(h) })
 }
 
 // handleFailure schedules another attempt, or returns err if the refusal is permanent
 // and there is no working session.
-func (k *reconnector) handleFailure(url string, err error) error {
-	k.options.Told(StayStep{StayFailed, url, err})
+func (rc *reconnector) handleFailure(url string, err error) error {
+	rc.options.Told(StayStep{StayFailed, url, err})
 	var refused *ResponseError
-	if errors.As(err, &refused) && k.lost && !refused.temporary() {
+	if errors.As(err, &refused) && rc.lost && !refused.temporary() {
 		return err
 	}
 	// The node at url may be gone too, so alternate between the configured endpoint and
 	// that of the current session.
-	if k.url = k.client.URL; url == k.url && k.current != nil {
-		k.url = k.current.url
+	if rc.url = rc.client.URL; url == rc.url && rc.current != nil {
+		rc.url = rc.current.url
 	}
-	k.scheduleRetry(refused)
+	rc.scheduleRetry(refused)
 	return nil
 }
 
-func (k *reconnector) scheduleRetry(refused *ResponseError) {
+func (rc *reconnector) scheduleRetry(refused *ResponseError) {
 	// When a node fails, a viewer often reconnects before the publisher does. Retry
 	// quickly while the publisher is expected back.
-	if refused != nil && refused.Problem == "not-live" && time.Since(k.lostAt) < publisherReturnTime {
-		k.retryAt = time.Now().Add(minBackoff)
+	if refused != nil && refused.Problem == "not-live" && time.Since(rc.lostAt) < publisherReturnTime {
+		rc.retryAt = time.Now().Add(minBackoff)
 		return
 	}
-	wait := k.backoff/2 + rand.N(k.backoff) //nolint:gosec // jitter need not be unpredictable
+	wait := rc.backoff/2 + rand.N(rc.backoff) //nolint:gosec // jitter need not be unpredictable
 	if refused != nil {
 		wait = max(wait, min(refused.RetryAfter, maxBackoff))
 	}
-	k.retryAt = time.Now().Add(wait)
-	k.backoff = min(2*k.backoff, maxBackoff)
+	rc.retryAt = time.Now().Add(wait)
+	rc.backoff = min(2*rc.backoff, maxBackoff)
 }
 
 // temporary reports whether the request may succeed if it is retried.
@@ -199,54 +199,54 @@ func (e *ResponseError) temporary() bool {
 	return e.Status >= 500
 }
 
-func (k *reconnector) adopt(ctx context.Context, h *liveSession) {
+func (rc *reconnector) adopt(ctx context.Context, h *liveSession) {
 	defer close(h.adopted)
-	k.wg.Go(func() {
+	rc.wg.Go(func() {
 		h.session.watchMoves(h.ctx, func(m move) {
-			k.post(h.ctx, func() error { k.handleMove(h, m); return nil })
+			rc.post(h.ctx, func() error { rc.handleMove(h, m); return nil })
 		}, func() {
-			k.post(h.ctx, func() error { k.probe(ctx, h); return nil })
+			rc.post(h.ctx, func() error { rc.probe(ctx, h); return nil })
 		})
 	})
-	if k.current != nil {
-		k.next = h
+	if rc.current != nil {
+		rc.next = h
 		return
 	}
-	k.current, k.wanted, k.lost, k.backoff = h, false, false, minBackoff
-	k.options.Told(StayStep{What: StayUp, URL: h.url})
+	rc.current, rc.wanted, rc.lost, rc.backoff = h, false, false, minBackoff
+	rc.options.Told(StayStep{What: StayUp, URL: h.url})
 }
 
 // post calls apply on the goroutine of run, unless ctx is done first.
-func (k *reconnector) post(ctx context.Context, apply func() error) {
+func (rc *reconnector) post(ctx context.Context, apply func() error) {
 	select {
-	case k.results <- apply:
+	case rc.results <- apply:
 	case <-ctx.Done():
 	}
 }
 
 // handleMove handles a reconnect event for session h.
-func (k *reconnector) handleMove(h *liveSession, m move) {
-	if h != k.current || k.next != nil || k.opening {
+func (rc *reconnector) handleMove(h *liveSession, m move) {
+	if h != rc.current || rc.next != nil || rc.opening {
 		return // stale event, or a move is already in progress
 	}
 	url, err := m.resolve(h.url)
 	if err != nil {
-		k.options.Told(StayStep{StayFailed, m.URL, err})
+		rc.options.Told(StayStep{StayFailed, m.URL, err})
 		return
 	}
 	h.offsets = m.offsets
-	k.url, k.wanted, k.retryAt, k.backoff = url, true, time.Time{}, minBackoff
-	k.options.Told(StayStep{What: StayMoving, URL: url})
+	rc.url, rc.wanted, rc.retryAt, rc.backoff = url, true, time.Time{}, minBackoff
+	rc.options.Told(StayStep{What: StayMoving, URL: url})
 }
 
 // markLost records that the current session is gone and schedules a new one.
-func (k *reconnector) markLost() {
-	if k.lost || k.current == nil {
+func (rc *reconnector) markLost() {
+	if rc.lost || rc.current == nil {
 		return
 	}
-	k.lost, k.wanted, k.retryAt, k.backoff, k.lostAt = true, true, time.Time{}, minBackoff, time.Now()
-	if k.next == nil && !k.opening {
-		k.url = k.client.URL
+	rc.lost, rc.wanted, rc.retryAt, rc.backoff, rc.lostAt = true, true, time.Time{}, minBackoff, time.Now()
+	if rc.next == nil && !rc.opening {
+		rc.url = rc.client.URL
 	}
-	k.options.Told(StayStep{What: StayLost, URL: k.current.url})
+	rc.options.Told(StayStep{What: StayLost, URL: rc.current.url})
 }

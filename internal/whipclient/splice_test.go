@@ -23,9 +23,9 @@ func newSpliced() *spliced {
 	return s
 }
 
-// picture returns the packets of frame n in a session with the given first sequence
+// framePackets returns the packets of frame n in a session with the given first sequence
 // number and timestamp offset.
-func picture(n int, seq uint16, ahead uint32) []arrival {
+func framePackets(n int, seq uint16, ahead uint32) []arrival {
 	var list []arrival
 	for i := range 2 {
 		list = append(list, arrival{packet: &rtp.Packet{
@@ -37,17 +37,17 @@ func picture(n int, seq uint16, ahead uint32) []arrival {
 }
 
 func (s *spliced) old(n int, offset uint32) {
-	for _, a := range picture(n, 65530, 7) {
+	for _, a := range framePackets(n, 65530, 7) {
 		if s.readCurrent(a) {
 			s.trySwitch(offset, false)
 		}
 	}
 }
 
-func (s *spliced) new(n int, ahead uint32, late bool) {
-	for _, a := range picture(n, 100, ahead) {
+func (s *spliced) new(n int, ahead uint32, force bool) {
+	for _, a := range framePackets(n, 100, ahead) {
 		s.readNext(a)
-		if late {
+		if force {
 			s.trySwitch(7-ahead, true)
 		}
 	}
@@ -55,10 +55,10 @@ func (s *spliced) new(n int, ahead uint32, late bool) {
 
 // check verifies that each frame was delivered once, with continuous sequence numbers
 // and timestamps.
-func (s *spliced) check(t *testing.T, pictures int) {
+func (s *spliced) check(t *testing.T, frames int) {
 	t.Helper()
-	if len(s.got) != 2*pictures {
-		t.Fatalf("got %d packets, want %d", len(s.got), 2*pictures)
+	if len(s.got) != 2*frames {
+		t.Fatalf("got %d packets, want %d", len(s.got), 2*frames)
 	}
 	for i, p := range s.got {
 		if int(p.Payload[0]) != i/2 || int(p.Payload[1]) != i%2 || p.SequenceNumber != s.got[0].SequenceNumber+uint16(i) ||
@@ -94,7 +94,7 @@ func TestSplice(t *testing.T) {
 			s.new(7, ahead, false)
 			s.old(7, offset)
 			s.finishSwitch()
-			for _, a := range picture(8, 100, ahead) {
+			for _, a := range framePackets(8, 100, ahead) {
 				s.readCurrent(a)
 			}
 			s.check(t, 9)
@@ -103,7 +103,7 @@ func TestSplice(t *testing.T) {
 }
 
 // After the old session is lost, the new one supplies the missing frames.
-func TestSpliceAfterALoss(t *testing.T) {
+func TestSpliceAfterLoss(t *testing.T) {
 	s := newSpliced()
 	for n := range 3 {
 		s.old(n, 7)
@@ -115,7 +115,7 @@ func TestSpliceAfterALoss(t *testing.T) {
 }
 
 // Unrelated timestamps do not delay the switch.
-func TestSpliceOfAnotherSource(t *testing.T) {
+func TestSpliceDifferentSource(t *testing.T) {
 	s := newSpliced()
 	s.old(0, 7)
 	s.new(0, 1<<30, false)
@@ -125,7 +125,7 @@ func TestSpliceOfAnotherSource(t *testing.T) {
 	}
 }
 
-func TestMovesLeadToServersOnly(t *testing.T) {
+func TestMoveResolve(t *testing.T) {
 	for _, tc := range []struct{ from, to, want string }{
 		{"https://a/whep/r", "", "https://a/whep/r"},
 		{"https://a/whep/r", "https://b:8/whep/r?ticket=t", "https://b:8/whep/r?ticket=t"},
@@ -154,9 +154,9 @@ func TestLinkTo(t *testing.T) {
 	}
 }
 
-// FuzzNotices checks that any event stream can be parsed, and that a reconnect event
+// FuzzParseEvents checks that any event stream can be parsed, and that a reconnect event
 // never leads away from HTTPS.
-func FuzzNotices(f *testing.F) {
+func FuzzParseEvents(f *testing.F) {
 	f.Add("retry: 2000\n\nid: 1\nevent: reconnect\ndata: {\"url\":\"https://b/whep/r\",\"rtp_offset\":7}\n\n:\n\n")
 	f.Add("event: reconnect\r\ndata: {\"url\":7}\r\n\r\nevent\ndata\n\n")
 	f.Fuzz(func(t *testing.T, text string) {
@@ -170,7 +170,7 @@ func FuzzNotices(f *testing.F) {
 	})
 }
 
-func TestNotices(t *testing.T) {
+func TestParseEvents(t *testing.T) {
 	var got []move
 	last := ""
 	parseEvents(strings.NewReader("id: 4\nevent: reconnect\ndata: {\"url\":\"u\",\"rtp_offset\":7,\"new\":1}\n\n: x\n\nevent: active\ndata: {}\n\nevent: reconnect\ndata: {}\n"),

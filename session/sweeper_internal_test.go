@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// turned runs one full sweep of w and returns how often each session was visited.
-func turned(w *wheel, between func()) map[*Session]int {
+// countVisits runs one full sweep of w and returns how often each session was visited.
+func countVisits(w *wheel, between func()) map[*Session]int {
 	taken := map[*Session]int{}
 	for range w.slots {
 		slot := w.advance()
@@ -62,7 +62,7 @@ func TestWheel(t *testing.T) {
 	for range 200 {
 		enter()
 	}
-	taken := turned(&w, func() {})
+	taken := countVisits(&w, func() {})
 	if len(taken) != 900 {
 		t.Errorf("got %d sessions visited, want 900", len(taken))
 	}
@@ -72,7 +72,7 @@ func TestWheel(t *testing.T) {
 		}
 	}
 	// Removing sessions during a sweep does not skip the remaining ones.
-	taken = turned(&w, func() { leave(); leave() })
+	taken = countVisits(&w, func() { leave(); leave() })
 	for _, s := range all {
 		if taken[s] == 0 {
 			t.Fatal("a session was skipped")
@@ -81,13 +81,13 @@ func TestWheel(t *testing.T) {
 	for len(all) > 0 {
 		leave()
 	}
-	if taken := turned(&w, func() {}); len(taken) != 0 {
+	if taken := countVisits(&w, func() {}); len(taken) != 0 {
 		t.Errorf("got %d sessions in an empty wheel", len(taken))
 	}
 }
 
 // Ended sessions expire after a minute, oldest first and in batches.
-func TestForget(t *testing.T) {
+func TestExpireEnded(t *testing.T) {
 	table, err := NewTable(Config{Node: "n1", Media: netip.MustParseAddrPort("127.0.0.1:0")}, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)

@@ -20,8 +20,8 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// publishing is a publisher built on a pion PeerConnection, with its session.
-type publishing struct {
+// testPublisher is a publisher built on a pion PeerConnection, with its session.
+type testPublisher struct {
 	t       *testing.T
 	pc      *webrtc.PeerConnection
 	tracks  map[string]*webrtc.TrackLocalStaticRTP // by kind
@@ -50,14 +50,14 @@ type publisherOptions struct {
 }
 
 // publish opens a session for a new PeerConnection and lets it connect.
-func publish(t *testing.T, table *session.Table, o publisherOptions) *publishing {
+func publish(t *testing.T, table *session.Table, o publisherOptions) *testPublisher {
 	t.Helper()
-	p := newPublishing(t, o)
+	p := newTestPublisher(t, o)
 	p.open(table, o)
 	return p
 }
 
-func (p *publishing) open(table *session.Table, o publisherOptions) {
+func (p *testPublisher) open(table *session.Table, o publisherOptions) {
 	t := p.t
 	t.Helper()
 	offer, err := p.pc.CreateOffer(nil)
@@ -99,7 +99,7 @@ func (p *publishing) open(table *session.Table, o publisherOptions) {
 	p.accept(string(p.session.Answer()))
 }
 
-func (p *publishing) accept(answer string) {
+func (p *testPublisher) accept(answer string) {
 	p.t.Helper()
 	err := p.pc.SetRemoteDescription(webrtc.SessionDescription{Type: webrtc.SDPTypeAnswer, SDP: answer})
 	if err != nil {
@@ -107,10 +107,10 @@ func (p *publishing) accept(answer string) {
 	}
 }
 
-// newPublishing returns a publisher that sends Opus and VP8.
-func newPublishing(t *testing.T, o publisherOptions) *publishing {
+// newTestPublisher returns a publisher that sends Opus and VP8.
+func newTestPublisher(t *testing.T, o publisherOptions) *testPublisher {
 	t.Helper()
-	p := &publishing{
+	p := &testPublisher{
 		t: t, tracks: make(map[string]*webrtc.TrackLocalStaticRTP),
 		connected: make(chan struct{}), incoming: make(chan *session.IncomingTrack, 64), closed: make(chan session.Cause, 1),
 	}
@@ -169,7 +169,7 @@ func newPublishing(t *testing.T, o publisherOptions) *publishing {
 	return p
 }
 
-func (p *publishing) add(kind string) {
+func (p *testPublisher) add(kind string) {
 	p.t.Helper()
 	codec := vp8
 	if kind == "audio" {
@@ -188,7 +188,7 @@ func (p *publishing) add(kind string) {
 }
 
 // watch reads the feedback to a sender until the PeerConnection ends.
-func (p *publishing) watch(sender *webrtc.RTPSender) {
+func (p *testPublisher) watch(sender *webrtc.RTPSender) {
 	for {
 		packets, _, err := sender.ReadRTCP()
 		if err != nil {
@@ -208,7 +208,7 @@ func (p *publishing) watch(sender *webrtc.RTPSender) {
 }
 
 // send writes one packet and returns its sequence number.
-func (p *publishing) send(kind, payload string) uint16 {
+func (p *testPublisher) send(kind, payload string) uint16 {
 	p.t.Helper()
 	p.seq++
 	err := p.tracks[kind].WriteRTP(&rtp.Packet{
@@ -221,14 +221,14 @@ func (p *publishing) send(kind, payload string) uint16 {
 	return p.seq
 }
 
-// up waits until the session is connected.
-func (p *publishing) up() *publishing {
+// awaitConnected waits until the session is connected.
+func (p *testPublisher) awaitConnected() *testPublisher {
 	p.t.Helper()
 	select {
 	case <-p.connected:
 	case c := <-p.closed:
 		p.t.Fatalf("session ended with %s before connecting", c)
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		p.t.Fatalf("not connected: %+v", p.session.Info())
 	}
 	poll(p.t, "publisher's own end connected", func() bool {
@@ -238,9 +238,9 @@ func (p *publishing) up() *publishing {
 }
 
 // track sends packets until the gateway announces the track of that kind.
-func (p *publishing) track(kind string) *session.IncomingTrack {
+func (p *testPublisher) track(kind string) *session.IncomingTrack {
 	p.t.Helper()
-	limit := time.After(patience)
+	limit := time.After(waitTimeout)
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 	for {
@@ -259,7 +259,7 @@ func (p *publishing) track(kind string) *session.IncomingTrack {
 }
 
 // read returns the first packet of a track that ok accepts.
-func (p *publishing) read(in *session.IncomingTrack, ok func(*rtp.Packet) bool) *rtp.Packet {
+func (p *testPublisher) read(in *session.IncomingTrack, ok func(*rtp.Packet) bool) *rtp.Packet {
 	p.t.Helper()
 	found := make(chan *rtp.Packet, 1)
 	go func() {
@@ -288,20 +288,20 @@ func (p *publishing) read(in *session.IncomingTrack, ok func(*rtp.Packet) bool) 
 			p.t.Fatal("the track ended")
 		}
 		return packet
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		p.t.Fatal("the packet did not arrive")
 	}
 	return nil
 }
 
-// resumes sends packets until one of them arrives.
-func (p *publishing) resumes(in *session.IncomingTrack) {
+// awaitResumed sends packets until one of them arrives.
+func (p *testPublisher) awaitResumed(in *session.IncomingTrack) {
 	p.t.Helper()
-	began := time.Now()
-	limit := time.After(patience)
+	start := time.Now()
+	limit := time.After(waitTimeout)
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
-	payload := "since " + began.String()
+	payload := "since " + start.String()
 	got := make(chan struct{})
 	go func() {
 		defer close(got)
@@ -310,7 +310,7 @@ func (p *publishing) resumes(in *session.IncomingTrack) {
 	for {
 		select {
 		case <-got:
-			p.t.Logf("media after %v", time.Since(began))
+			p.t.Logf("media after %v", time.Since(start))
 			return
 		case <-tick.C:
 			p.send("video", payload)
@@ -321,14 +321,14 @@ func (p *publishing) resumes(in *session.IncomingTrack) {
 }
 
 // ended waits for the end of the session.
-func (p *publishing) ended(want session.Cause) {
+func (p *testPublisher) ended(want session.Cause) {
 	p.t.Helper()
 	select {
 	case c := <-p.closed:
 		if c != want {
 			p.t.Errorf("got cause %q, want %q", c, want)
 		}
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		p.t.Fatalf("the session did not end: %+v", p.session.Info())
 	}
 	<-p.session.Done()
@@ -348,7 +348,7 @@ var ufragLine = regexp.MustCompile(`(?m)^a=ice-ufrag:.*\r\n`)
 func otherUFrag(sdp string) string { return ufragLine.ReplaceAllString(sdp, "a=ice-ufrag:other\r\n") }
 
 // restart performs an ICE restart.
-func (p *publishing) restart() {
+func (p *testPublisher) restart() {
 	p.t.Helper()
 	offer, err := p.pc.CreateOffer(&webrtc.OfferOptions{ICERestart: true})
 	if err != nil {

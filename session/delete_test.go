@@ -14,28 +14,28 @@ import (
 	"github.com/sluicemedia/sluice/internal/transport"
 )
 
-// ending is a fake transport with hooks for Close and Restart.
-type ending struct {
+// fakeTransport is a fake transport with hooks for Close and Restart.
+type fakeTransport struct {
 	closing func()
 	refuse  func() error
 }
 
-func (e ending) Restart(negotiate.Credentials) (negotiate.Credentials, error) {
+func (e fakeTransport) Restart(negotiate.Credentials) (negotiate.Credentials, error) {
 	return negotiate.Credentials{}, e.refuse()
 }
-func (ending) Sweep(time.Time)                                       {}
-func (ending) Info() transport.Info                                  { return transport.Info{} }
-func (ending) Diagnose(time.Time) transport.Cause                    { return "" }
-func (ending) Refine(c transport.Cause, _ time.Time) transport.Cause { return c }
+func (fakeTransport) Sweep(time.Time)                                       {}
+func (fakeTransport) Info() transport.Info                                  { return transport.Info{} }
+func (fakeTransport) Diagnose(time.Time) transport.Cause                    { return "" }
+func (fakeTransport) Refine(c transport.Cause, _ time.Time) transport.Cause { return c }
 
-func (e ending) Close() {
+func (e fakeTransport) Close() {
 	if e.closing != nil {
 		e.closing()
 	}
 }
 
-// openEnding adds a session with this transport to a new table.
-func openEnding(t *testing.T, e ending) (*Table, *Session) {
+// openFake adds a session with this transport to a new table.
+func openFake(t *testing.T, e fakeTransport) (*Table, *Session) {
 	t.Helper()
 	table, err := NewTable(Config{Node: "n1", Media: netip.MustParseAddrPort("127.0.0.1:0")}, slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -54,7 +54,7 @@ func openEnding(t *testing.T, e ending) (*Table, *Session) {
 	return table, s
 }
 
-func deleted(t *testing.T, ctx context.Context, table *Table, s *Session) {
+func mustDelete(t *testing.T, ctx context.Context, table *Table, s *Session) {
 	t.Helper()
 	w := httptest.NewRecorder()
 	if err := table.Delete(w, httptest.NewRequestWithContext(ctx, http.MethodDelete, "/", nil), s.ID()); err != nil || w.Code != http.StatusOK {
@@ -68,7 +68,7 @@ func TestDeleteIsVisibleAtOnce(t *testing.T) {
 	for _, before := range []string{"active", "ending"} {
 		t.Run(before, func(t *testing.T) {
 			released := make(chan struct{})
-			table, s := openEnding(t, ending{closing: func() { <-released }})
+			table, s := openFake(t, fakeTransport{closing: func() { <-released }})
 			table.deleteTimeout = time.Hour // so that the timeout cannot end the wait
 			if before == "ending" {
 				s.end(CausePeerClosed)
@@ -79,7 +79,7 @@ func TestDeleteIsVisibleAtOnce(t *testing.T) {
 				}
 				close(released)
 			}()
-			deleted(t, t.Context(), table, s)
+			mustDelete(t, t.Context(), table, s)
 			select {
 			case <-s.Done():
 			default:
@@ -91,28 +91,28 @@ func TestDeleteIsVisibleAtOnce(t *testing.T) {
 
 // DELETE returns despite a session that is slow to end, at its timeout or when the
 // request is cancelled.
-func TestDeleteIsBounded(t *testing.T) {
+func TestDeleteTimeout(t *testing.T) {
 	released := make(chan struct{})
-	table, s := openEnding(t, ending{closing: func() { <-released }})
+	table, s := openFake(t, fakeTransport{closing: func() { <-released }})
 	defer close(released)
 	table.deleteTimeout = time.Nanosecond
-	deleted(t, t.Context(), table, s)
+	mustDelete(t, t.Context(), table, s)
 	table.deleteTimeout = time.Hour
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	deleted(t, ctx, table, s)
+	mustDelete(t, ctx, table, s)
 }
 
 // A restart that fails because the session has just ended returns ErrNotFound rather
 // than an internal error.
-func TestRestartMeetsEnd(t *testing.T) {
+func TestRestartOfEndingSession(t *testing.T) {
 	var s *Session
 	failure := errors.New("closed below")
-	_, s = openEnding(t, ending{refuse: func() error { s.end(CausePeerClosed); return failure }})
+	_, s = openFake(t, fakeTransport{refuse: func() error { s.end(CausePeerClosed); return failure }})
 	if _, _, err := s.Restart(&Fragment{UFrag: "abcd", Pwd: "efgh"}); !errors.Is(err, ErrNotFound) {
 		t.Errorf("got %v, want %v", err, ErrNotFound)
 	}
-	_, s = openEnding(t, ending{refuse: func() error { return failure }})
+	_, s = openFake(t, fakeTransport{refuse: func() error { return failure }})
 	if _, _, err := s.Restart(&Fragment{UFrag: "abcd", Pwd: "efgh"}); !errors.Is(err, failure) {
 		t.Errorf("got %v, want %v", err, failure)
 	}
