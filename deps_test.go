@@ -66,7 +66,7 @@ var mayImport = map[string][]string{
 	"cluster/internal/memnet": {},
 	"events":                  {"internal/jsonbody", "github.com/coder/websocket"},
 	"internal/jsonbody":       {"internal/text"},
-	"events/webhook":          {"events", "go.etcd.io/bbolt", "internal/text"},
+	"events/webhook":          {"events", "go.etcd.io/bbolt", "github.com/standard-webhooks/standard-webhooks", "internal/text"},
 	"turnsrv":                 {"github.com/pion", "internal/udp"},
 	"recording":               {"internal/bounded", "internal/text", "recording/recorder", "recording/finisher", "recording/spool", "recording/mp4", "recording/store", "sfu", "golang.org/x/sys"},
 	"internal/record":         {"cluster", "recording", "recording/recorder"},

@@ -1,15 +1,14 @@
 package webhook
 
 import (
-	"crypto/hmac"
-	"crypto/sha256"
 	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
 	"time"
+
+	standardwebhooks "github.com/standard-webhooks/standard-webhooks/libraries/go"
 
 	"github.com/sluicemedia/sluice/internal/text"
 )
@@ -58,15 +57,10 @@ func ParseSecrets(r io.Reader) ([]Secret, error) {
 // sign returns the value of the webhook-signature header. It has one signature per
 // secret, so a receiver needs to know only one of them.
 func sign(secrets []Secret, id string, at time.Time, body []byte) string {
-	var header strings.Builder
+	signatures := make([]string, len(secrets))
 	for i, secret := range secrets {
-		if i > 0 {
-			header.WriteByte(' ')
-		}
-		mac := hmac.New(sha256.New, secret)
-		mac.Write([]byte(id + "." + strconv.FormatInt(at.Unix(), 10) + ".")) // writing to a hash cannot fail
-		mac.Write(body)
-		header.WriteString("v1," + base64.StdEncoding.EncodeToString(mac.Sum(nil)))
+		signer, _ := standardwebhooks.NewWebhookRaw(secret) // accepts any key
+		signatures[i], _ = signer.Sign(id, at, body)        // never fails
 	}
-	return header.String()
+	return strings.Join(signatures, " ")
 }
