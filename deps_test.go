@@ -57,7 +57,7 @@ var mayImport = map[string][]string{
 	"internal/resource":       {},
 	"internal/udp":            {"golang.org/x/sys"},
 	"gateway/relay":           {"sfu", "egress", "github.com/pion", "golang.org/x/sys"},
-	"auth":                    {"internal/name", "internal/text", "github.com/golang-jwt/jwt", "github.com/go-jose/go-jose", "golang.org/x/crypto"},
+	"auth":                    {"internal/name", "internal/text", "github.com/golang-jwt/jwt", "github.com/go-jose/go-jose", "github.com/standard-webhooks/standard-webhooks", "golang.org/x/crypto"},
 	"cluster":                 {"cluster/link", "github.com/hashicorp/raft", "github.com/hashicorp/go-hclog", "go.etcd.io/bbolt"},
 	"internal/access":         {"auth", "cluster", "session", "internal/name", "golang.org/x/crypto", "golang.org/x/text", "golang.org/x/time"},
 	"internal/mutes":          {"cluster", "sfu"},

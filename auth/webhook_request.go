@@ -3,10 +3,7 @@ package auth
 import (
 	"bytes"
 	"context"
-	"crypto/hmac"
 	"crypto/rand"
-	"crypto/sha256"
-	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,6 +13,7 @@ import (
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
+	standardwebhooks "github.com/standard-webhooks/standard-webhooks/libraries/go"
 )
 
 // errOutage marks a service that is down, as opposed to one that sends an invalid
@@ -73,10 +71,9 @@ func (w *Webhook) newRequest(ctx context.Context, token string, now time.Time) (
 	id, timestamp := "msg_"+rand.Text(), strconv.FormatInt(now.Unix(), 10)
 	var signatures []string // the receiver must verify one of them
 	for _, secret := range w.secrets() {
-		mac := hmac.New(sha256.New, secret)
-		mac.Write([]byte(id + "." + timestamp + "."))
-		mac.Write(body)
-		signatures = append(signatures, "v1,"+base64.StdEncoding.EncodeToString(mac.Sum(nil)))
+		signer, _ := standardwebhooks.NewWebhookRaw(secret) // accepts any key
+		signature, _ := signer.Sign(id, now, body)          // never fails
+		signatures = append(signatures, signature)
 	}
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set("User-Agent", "sluice")
