@@ -39,7 +39,7 @@ type Publisher struct {
 	created      time.Time
 	onConnected  func() error
 	onTrack      func(*IncomingTrack)
-	diag         diagnostics
+	diag         *diagnostics // allocated separately: route refers to it and may outlive the Publisher
 	pc           *webrtc.PeerConnection
 	in           *inbound
 	route        *mux.Route
@@ -105,8 +105,8 @@ func (p *Publisher) closeCause() Cause {
 	p.mu.Lock()
 	up := p.up
 	p.mu.Unlock()
-	if e := &p.diag; !up && (e.alertIn.Load() != 0 || e.alertOut.Load() != 0) {
-		return e.failureCause()
+	if !up && (p.diag.alertIn.Load() != 0 || p.diag.alertOut.Load() != 0) {
+		return p.diag.failureCause()
 	}
 	return CausePeerClosed
 }
@@ -215,7 +215,7 @@ func (p *Publisher) Sweep(now time.Time) {
 	switch {
 	case !up && now.Sub(p.created) > p.group.cfg.ConnectTimeout:
 		if checked.IsZero() {
-			p.session.End(p.attempt().noICECause(&p.diag, now))
+			p.session.End(p.attempt().noICECause(p.diag, now))
 		} else {
 			p.session.End(p.diag.timeoutCause())
 		}
@@ -238,7 +238,7 @@ func (p *Publisher) Diagnose(now time.Time) Cause {
 	lastReceived := p.route.LastReceived()
 	switch {
 	case !up:
-		return p.attempt().waitingCause(&p.diag, now, p.created, p.route.FirstCheck())
+		return p.attempt().waitingCause(p.diag, now, p.created, p.route.FirstCheck())
 	case now.Sub(lastReceived) >= noticeAfter && p.in.sentFromUnknownAddr(p.group.cfg.Mux.Traces, now):
 		return CauseAddressChanged
 	case p.diag.pathLost(now, lastReceived):

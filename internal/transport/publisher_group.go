@@ -52,11 +52,12 @@ func (g *PublisherGroup) Open(o *negotiate.Offer, params PublisherParams) (p *Pu
 		onConnected: params.Connected, onTrack: params.Track,
 		fingerprints: o.Fingerprints,
 		remote:       negotiate.Credentials{UFrag: o.UFrag, Pwd: o.Pwd},
+		diag:         &diagnostics{},
 		ssrc:         randomSSRC(),
 		done:         make(chan struct{}),
 		nominated:    make(chan struct{}, 1),
 	}
-	p.route = mux.NewRoute(g.cfg.Mux, &p.diag) // pion may report states before the answer exists
+	p.route = mux.NewRoute(g.cfg.Mux, p.diag) // pion may report states before the answer exists
 	p.route.SuppressCloseNotify = o.HangsOnCloseNotify
 	if err := p.offer.UnmarshalString(plan.Offer); err != nil {
 		return nil, nil, fmt.Errorf("session: read own offer: %w", err)

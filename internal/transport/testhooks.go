@@ -44,5 +44,5 @@ func SkipHandshake(v *Viewer) {
 // InspectPublisher returns when the last datagram from p arrived, and the cause that would
 // be reported if no valid check had.
 func InspectPublisher(p *Publisher) (lastReceived time.Time, noICE Cause) {
-	return p.route.LastReceived(), p.attempt().noICECause(&p.diag, time.Now())
+	return p.route.LastReceived(), p.attempt().noICECause(p.diag, time.Now())
 }
