@@ -76,6 +76,8 @@ func exportError(err error) error {
 		return (*OfferError)(e)
 	case *whipclient.ResponseError:
 		return (*ResponseError)(e)
+	case convertedError: // the caller's own error, from Staying.Connect
+		return e.original
 	}
 	if e, ok := errors.AsType[*whipclient.ResponseError](err); ok {
 		return convertedError{err, (*ResponseError)(e)}

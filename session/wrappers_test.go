@@ -2,6 +2,7 @@ package session_test
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -75,6 +76,23 @@ func TestClientReturnsResponseError(t *testing.T) {
 	client.URL += "/empty-answer"
 	_, err = client.Open(t.Context(), receiver(t, webrtc.Configuration{}))
 	check("Open with a failed DELETE", err)
+}
+
+// Stay must pass on the error of Connect itself, since callers may compare it.
+func TestStayReturnsConnectError(t *testing.T) {
+	refused := &session.ResponseError{Status: http.StatusForbidden}
+	for _, want := range []error{refused, fmt.Errorf("get a token: %w", refused)} {
+		check := func(call string, got error) {
+			t.Helper()
+			if got != want { //nolint:errorlint // the test is about identity
+				t.Errorf("%s: got %v (%T), want %v (%T)", call, got, got, want, want)
+			}
+		}
+		check("Stay", new(session.Client).Stay(t.Context(), session.Staying{
+			Connect: func() (*webrtc.PeerConnection, error) { return nil, want },
+			Told:    func(step session.StayStep) { check("Told", step.Err) },
+		}))
+	}
 }
 
 // Causes are converted by value, so package transport must use the same names and codes.
