@@ -62,14 +62,8 @@ type eventState struct {
 func (s *Session) emit(kind EventType, now time.Time, state string, c Cause) {
 	s.t.cfg.OnEvent(Event{
 		Type: kind, Time: now, Session: s.publicID, Role: s.role, Labels: s.labels, State: state, Cause: c, Close: s.Close,
-		StateBefore: s.events.state, CauseBefore: s.events.cause, Connected: s.isConnected,
+		StateBefore: s.events.state, CauseBefore: s.events.cause, Connected: s.isLive,
 	})
-}
-
-func (s *Session) isConnected() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.state == stateLive
 }
 
 // emitJoined emits the first event of a session. The caller has held s.events.mu since
