@@ -44,12 +44,15 @@ func newUplink(t *testing.T, command []string, flags ...string) *uplink {
 // default net.core.wmem_max, which a namespace cannot change.
 func buildWithSmallBuffer(t *testing.T) string {
 	t.Helper()
-	dir, source := t.TempDir(), filepath.Join(gatewaytest.Root(t), "session", "socket.go")
+	dir, source := t.TempDir(), filepath.Join(gatewaytest.Root(t), "internal", "mux", "socket.go")
 	text, err := os.ReadFile(source)
 	if err != nil {
 		t.Fatal(err)
 	}
 	small := strings.Replace(string(text), "SetWriteBuffer(SocketBuffer)", "SetWriteBuffer(212992)", 1)
+	if small == string(text) {
+		t.Fatalf("%s does not set the send buffer", source)
+	}
 	overlay, err := json.Marshal(map[string]any{"Replace": map[string]string{source: writeFileIn(t, dir, "socket.go", []byte(small))}})
 	if err != nil {
 		t.Fatal(err)
