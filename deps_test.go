@@ -4,6 +4,7 @@ import (
 	"go/parser"
 	"go/token"
 	"io/fs"
+	"maps"
 	"path"
 	"path/filepath"
 	"slices"
@@ -14,25 +15,44 @@ import (
 
 const module = "github.com/sluicemedia/sluice"
 
+// layers lists the packages that make up a node, from the top. Each may import the layers
+// below its own, the shared packages, and what mayImport lists for it.
+var layers = [][]string{
+	{"gateway"},
+	{"internal/api/control", "internal/api/health", "internal/api/media", "internal/api/pages", "internal/listener", "internal/scavenger"},
+	{"internal/api", "internal/drain"},
+	{"internal/placement"},
+	{"internal/iceserver", "internal/outbox", "internal/record", "internal/room", "internal/roomlog", "internal/sessioninfo"},
+	{"internal/access", "internal/mutes", "internal/noderpc", "internal/ratelimit"},
+	{"internal/httpx", "internal/node"},
+	{"internal/metrics", "internal/problem"},
+}
+
+// shared lists the libraries and small helpers that every layer may import.
+var shared = []string{
+	"auth", "cluster", "cluster/link", "egress/adapt", "events", "events/webhook", "recording", "recording/recorder", "recording/store",
+	"session", "session/sse", "sfu", "turnsrv", "web", "whep", "whip",
+	"gateway/cert", "gateway/doctor", "gateway/load", "gateway/ports", "gateway/relay",
+	"internal/bounded", "internal/ffmpegcmd", "internal/flagvalue", "internal/jsonbody", "internal/name", "internal/printable",
+	"internal/resource", "internal/text", "internal/udp", "internal/workset",
+}
+
 // mayImport lists the packages that each package's non-test code may import, following
 // ARCHITECTURE.md. An external entry includes its subpackages; an entry of this module
 // does not. Tests may import anything.
 var mayImport = map[string][]string{
-	".":                  {"internal/cli"},
-	"internal/cli":       {"internal/bounded", "internal/printable", "internal/text", "internal/flagvalue", "gateway", "gateway/doctor", "auth", "cluster", "cluster/link", "conformance", "bench", "recording", "github.com/alecthomas/kong"},
-	"bench":              {"github.com/pion", "github.com/prometheus/procfs", "github.com/HdrHistogram/hdrhistogram-go", "golang.org/x/sys"},
-	"conformance":        {"whip", "whep", "github.com/pion"},
-	"conformance/mutant": {"github.com/pion"},
-	"gateway": {
-		"internal/bounded", "internal/printable", "internal/record", "internal/text", "internal/flagvalue",
-		"whip", "whep", "session", "session/sse", "sfu", "egress", "egress/adapt", "gateway/cert", "gateway/doctor", "gateway/load", "gateway/ports", "gateway/relay", "auth", "cluster", "cluster/link", "events", "events/webhook", "recording", "recording/recorder", "recording/store", "turnsrv", "web",
-		"github.com/alecthomas/kong", "github.com/goccy/go-yaml",
-		"internal/access", "internal/jsonbody", "internal/mutes", "internal/name",
-		"internal/access", "internal/mutes", "internal/name",
-		"internal/resource", "internal/udp",
-		"github.com/julienschmidt/httprouter", "github.com/prometheus/client_golang", "golang.org/x/time",
-		"internal/ffmpegcmd",
-	},
+	"gateway":              {"github.com/alecthomas/kong", "github.com/goccy/go-yaml"},
+	"internal/access":      {"golang.org/x/crypto", "golang.org/x/text", "golang.org/x/time"},
+	"internal/api":         {"github.com/julienschmidt/httprouter", "github.com/prometheus/client_golang", "golang.org/x/time"},
+	"internal/api/control": {"golang.org/x/time"},
+	"internal/iceserver":   {"github.com/pion/turn"},
+	"internal/metrics":     {"github.com/prometheus/client_golang"},
+
+	".":                       {"internal/cli"},
+	"internal/cli":            {"internal/bounded", "internal/printable", "internal/text", "internal/flagvalue", "gateway", "gateway/doctor", "auth", "cluster", "cluster/link", "conformance", "bench", "recording", "github.com/alecthomas/kong"},
+	"bench":                   {"github.com/pion", "github.com/prometheus/procfs", "github.com/HdrHistogram/hdrhistogram-go", "golang.org/x/sys"},
+	"conformance":             {"whip", "whep", "github.com/pion"},
+	"conformance/mutant":      {"github.com/pion"},
 	"gateway/gatewaytest":     {"gateway", "whip", "whep", "session", "sfu", "sfu/bitstream", "egress", "recording/recordingtest", "internal/ffmpegcmd", "github.com/pion", "github.com/chromedp", "github.com/coder/websocket", "golang.org/x/sys"},
 	"whip":                    {"session", "session/sse", "sfu", "egress", "github.com/pion"},
 	"whep":                    {"internal/jsonbody", "session", "session/sse", "sfu", "egress", "github.com/pion"},
@@ -59,8 +79,7 @@ var mayImport = map[string][]string{
 	"gateway/relay":           {"sfu", "egress", "github.com/pion", "golang.org/x/sys"},
 	"auth":                    {"internal/name", "internal/text", "github.com/golang-jwt/jwt", "github.com/go-jose/go-jose", "github.com/standard-webhooks/standard-webhooks", "golang.org/x/crypto"},
 	"cluster":                 {"cluster/link", "github.com/hashicorp/raft", "github.com/hashicorp/go-hclog", "go.etcd.io/bbolt"},
-	"internal/access":         {"auth", "cluster", "session", "internal/name", "golang.org/x/crypto", "golang.org/x/text", "golang.org/x/time"},
-	"internal/mutes":          {"cluster", "sfu"},
+	"internal/workset":        {},
 	"internal/name":           {},
 	"cluster/link":            {"internal/bounded", "golang.org/x/sys"},
 	"cluster/internal/memnet": {},
@@ -69,7 +88,6 @@ var mayImport = map[string][]string{
 	"events/webhook":          {"events", "go.etcd.io/bbolt", "github.com/standard-webhooks/standard-webhooks", "internal/text"},
 	"turnsrv":                 {"github.com/pion", "internal/udp"},
 	"recording":               {"internal/bounded", "internal/text", "recording/recorder", "recording/finisher", "recording/spool", "recording/mp4", "recording/store", "sfu", "golang.org/x/sys"},
-	"internal/record":         {"cluster", "recording", "recording/recorder"},
 	"recording/recorder":      {"recording/spool", "recording/frames", "sfu", "egress"},
 	"recording/finisher":      {"recording/spool", "recording/frames", "recording/matroska", "recording/mp4"},
 	"recording/spool":         {"recording/frames", "recording/matroska"},
@@ -108,7 +126,7 @@ func TestDependencyDirection(t *testing.T) {
 		}
 		pkg := path.Dir(filepath.ToSlash(file))
 		seen[pkg] = true
-		allowed, ok := mayImport[pkg]
+		allowed, ok := allowedImports(pkg)
 		if !ok {
 			t.Errorf("%s: package is not in mayImport: describe it in ARCHITECTURE.md, then list it here", pkg)
 			return nil
@@ -127,7 +145,7 @@ func TestDependencyDirection(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for pkg := range mayImport {
+	for _, pkg := range slices.AppendSeq(slices.Concat(layers...), maps.Keys(mayImport)) {
 		if !seen[pkg] {
 			t.Errorf("%s is in mayImport but has no Go files", pkg)
 		}
@@ -146,6 +164,17 @@ func permitted(imp string, allowed []string) bool {
 		}
 		return imp == a || strings.HasPrefix(imp, a+"/")
 	})
+}
+
+// allowedImports returns what a package may import, and false if it is not listed.
+func allowedImports(pkg string) ([]string, bool) {
+	allowed, ok := mayImport[pkg]
+	for i, layer := range layers {
+		if slices.Contains(layer, pkg) {
+			return slices.Concat(allowed, shared, slices.Concat(layers[i+1:]...)), true
+		}
+	}
+	return allowed, ok
 }
 
 func TestPermitted(t *testing.T) {

@@ -1,22 +1,24 @@
 package gateway
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
 
 	"github.com/sluicemedia/sluice/internal/ffmpegcmd"
+	"github.com/sluicemedia/sluice/internal/sessioninfo"
 )
 
 // Announce writes the startup banner to w: the node's listen addresses and examples of
 // how to publish and play.
 func (g *Gateway) Announce(w io.Writer) error {
-	admin := "off"
-	if g.admin != nil {
-		admin = g.admin.Addr().String()
+	token := "YOUR-TOKEN"
+	if !g.access.Enabled() {
+		token = "anything" // OBS requires one even if the node does not
 	}
-	ffmpeg := strings.Join(ffmpegcmd.Publish("FILE", g.tokenHint(), g.url+"/whip/demo"), " ")
-	firefox := g.firefoxRemedy()
+	ffmpeg := strings.Join(ffmpegcmd.Publish("FILE", token, g.url+"/whip/demo"), " ")
+	firefox := sessioninfo.LoopbackRemedy(g.media.Sessions)
 	if firefox != "" {
 		firefox = "Firefox  does not use loopback for media: it " + firefox + "\n"
 	}
@@ -29,15 +31,6 @@ play     %[6]s/whep/demo  (page %[6]s/play/demo)
 OBS      Settings, Stream: Service WHIP, Server %[6]s/whip/demo, Bearer Token %[7]s
 ffmpeg   %[8]s
 doctor   sluice doctor %[6]s  (run on a client that receives no video to find the cause)
-%[9]s`, g.scheme(), g.http.Addr(), g.MediaAddr(), &g.turn, admin, g.url, g.tokenHint(), ffmpeg, firefox)
+%[9]s`, g.cfg.scheme(), g.http.Addr(), g.MediaAddr(), g.turn, cmp.Or(g.http.AdminAddr(), "off"), g.url, token, ffmpeg, firefox)
 	return err
-}
-
-// tokenHint returns a placeholder token for the banner. OBS requires a token even if
-// the node does not.
-func (g *Gateway) tokenHint() string {
-	if !g.access.Enabled() {
-		return "anything"
-	}
-	return "YOUR-TOKEN"
 }

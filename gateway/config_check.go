@@ -11,6 +11,9 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/cluster/link"
+	"github.com/sluicemedia/sluice/internal/api"
+	"github.com/sluicemedia/sluice/internal/httpx"
+	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/turnsrv"
 )
 
@@ -30,7 +33,7 @@ func (c *Config) Check() error {
 		errs = append(errs, settingError("admin", err))
 	}
 	errs = append(errs, settingError("url", checkURL(c.URL)), settingError("node-url", checkURL(c.NodeURL)), c.checkWebhooks())
-	if c.Node != "" && !legalNode(c.Node) {
+	if c.Node != "" && !node.ValidID(c.Node) {
 		errs = append(errs, errors.New("node: want 1 to 64 characters of A-Z a-z 0-9 _ -"))
 	}
 	if c.Data == "" {
@@ -40,8 +43,8 @@ func (c *Config) Check() error {
 		errs = append(errs, fmt.Errorf("consent-timeout: want %s to %s", minConsentTimeout, maxConsentTimeout))
 	}
 	for _, name := range c.Aliases {
-		if name != aliasMediaMTX && name != aliasBroadcastBox {
-			errs = append(errs, fmt.Errorf("aliases: unknown alias %q: want %s or %s", name, aliasMediaMTX, aliasBroadcastBox))
+		if name != api.AliasMediaMTX && name != api.AliasBroadcastBox {
+			errs = append(errs, fmt.Errorf("aliases: unknown alias %q: want %s or %s", name, api.AliasMediaMTX, api.AliasBroadcastBox))
 		}
 	}
 	if c.DrainDeadline < 0 {
@@ -64,6 +67,17 @@ func (c *Config) checkHTTP() error {
 		return errors.New("tls-cert, tls-key: must be set together")
 	}
 	return settingError("http", err)
+}
+
+func (c *Config) checkProxies() error {
+	var errs []error
+	if c.ProxyProtocol && len(c.TrustedProxies) == 0 {
+		errs = append(errs, errors.New("proxy-protocol: set --trusted-proxies to the addresses that send the header"))
+	}
+	if c.HTTPIdleTimeout < 0 {
+		errs = append(errs, errors.New("http-idle-timeout: must not be negative"))
+	}
+	return errors.Join(errs...)
 }
 
 func (c *Config) checkHTTPS() error {
@@ -113,7 +127,7 @@ func (c *Config) checkMedia() error {
 // whose media port is on loopback.
 func (c *Config) checkExposure() error {
 	host, _, err := splitAddress(c.HTTP)
-	if err != nil || isLoopback(host) {
+	if err != nil || httpx.IsLoopback(host) {
 		return nil //nolint:nilerr // checkHTTP reports the error
 	}
 	var errs []error
@@ -121,7 +135,7 @@ func (c *Config) checkExposure() error {
 		errs = append(errs, fmt.Errorf("http: %s can be reached from other machines and no authentication is configured: "+
 			"set --auth-token-file, --auth-key-file, --auth-jwks or --auth-webhook, or --open to allow all clients", c.HTTP))
 	}
-	if media, _, err := splitAddress(c.Media); err == nil && isLoopback(media) {
+	if media, _, err := splitAddress(c.Media); err == nil && httpx.IsLoopback(media) {
 		errs = append(errs, fmt.Errorf("media: %s cannot be reached by remote clients of --http %s: omit --media, or use a public address", c.Media, c.HTTP))
 	}
 	return errors.Join(errs...)
@@ -183,7 +197,7 @@ func (c *Config) checkTURN() error {
 			continue
 		}
 		host, _, err := splitAddress(s.address)
-		if err == nil && host != "" && isLoopback(host) && !isLoopback(public) {
+		if err == nil && host != "" && httpx.IsLoopback(host) && !httpx.IsLoopback(public) {
 			err = fmt.Errorf("%s cannot be reached by remote clients of --http %s: omit the host, or use a public address", s.address, c.HTTP)
 		}
 		errs = append(errs, settingError(s.name, err))
@@ -230,16 +244,6 @@ func splitAddress(address string) (host string, port uint16, err error) {
 		return "", 0, fmt.Errorf("%q is not a port", text)
 	}
 	return host, uint16(n), nil
-}
-
-// isLoopback reports whether host is "localhost" or a loopback address. Other names are
-// not resolved and count as remote.
-func isLoopback(host string) bool {
-	if strings.EqualFold(host, "localhost") {
-		return true
-	}
-	a, err := netip.ParseAddr(host)
-	return err == nil && a.Unmap().IsLoopback()
 }
 
 func checkURL(text string) error {

@@ -3,14 +3,16 @@ package gateway
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"net"
 	"net/netip"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/sluicemedia/sluice/gateway/doctor"
 	"github.com/sluicemedia/sluice/internal/access"
+	"github.com/sluicemedia/sluice/internal/httpx"
+	"github.com/sluicemedia/sluice/internal/iceserver"
 	"github.com/sluicemedia/sluice/session"
 )
 
@@ -27,11 +29,11 @@ func (c *Config) Examined(ctx context.Context) doctor.Node {
 	for _, w := range c.inputWarnings() {
 		n.AccessWarnings = append(n.AccessWarnings, doctor.Result{Verdict: doctor.Warning, Seen: w.Error(), Remedy: "correct the file or setting: docs/configuration.md"})
 	}
-	servers, _, err := loadICEServers(c.ICEServersFile)
+	servers, _, err := iceserver.Load(c.ICEServersFile)
 	if err == nil { // startupErrors has reported the error
 		for _, s := range servers {
-			username, credential := s.login(time.Now(), turnUser())
-			n.Servers = append(n.Servers, doctor.Server{URI: s.uri, Username: username, Credential: credential})
+			username, credential := s.Login(iceserver.RandomUser())
+			n.Servers = append(n.Servers, doctor.Server{URI: s.URI, Username: username, Credential: credential})
 		}
 	}
 	host, port, err := splitAddress(c.HTTP)
@@ -50,8 +52,8 @@ func (c *Config) Examined(ctx context.Context) doctor.Node {
 		mediaHost = host
 		media = net.JoinHostPort(host, strconv.Itoa(int(mediaPort)))
 	}
-	n.Exposed = !isLoopback(host) || !isLoopback(mediaHost) || c.URL != ""
-	n.MediaOnly = isLoopback(host) && c.URL == ""
+	n.Exposed = !httpx.IsLoopback(host) || !httpx.IsLoopback(mediaHost) || c.URL != ""
+	n.MediaOnly = httpx.IsLoopback(host) && c.URL == ""
 	n.Local = c.localURL(host, port)
 	n.Ports = c.listenPorts(host, media)
 	if at, err := net.ResolveIPAddr("ip", mediaHost); err == nil { // on error, the port check fails
@@ -140,10 +142,10 @@ func flattenErrors(err error) []error {
 
 // logHostWarnings runs the doctor's quick checks of this machine and logs the problems
 // that may disrupt media. Startup does not wait for it.
-func (g *Gateway) logHostWarnings(ctx context.Context) {
-	for _, r := range doctor.Glance(ctx, g.cfg.Examined(ctx)).Results {
+func logHostWarnings(ctx context.Context, cfg *Config, log *slog.Logger) {
+	for _, r := range doctor.Glance(ctx, cfg.Examined(ctx)).Results {
 		if r.Verdict == doctor.Warning || r.Verdict == doctor.Fault {
-			g.log.Warn("host check found a problem", "check", r.ID, "seen", r.Seen, "do", r.Remedy)
+			log.Warn("host check found a problem", "check", r.ID, "seen", r.Seen, "do", r.Remedy)
 		}
 	}
 }

@@ -18,6 +18,8 @@ import (
 	"github.com/sluicemedia/sluice/cluster/link"
 	"github.com/sluicemedia/sluice/internal/bounded"
 	"github.com/sluicemedia/sluice/internal/flagvalue"
+	"github.com/sluicemedia/sluice/internal/httpx"
+	"github.com/sluicemedia/sluice/internal/iceserver"
 	"github.com/sluicemedia/sluice/recording/store"
 )
 
@@ -52,7 +54,10 @@ func (c *Config) fileErrors() []error {
 	}
 	try(c.AuthTokenFile, func() error { _, err := loadTokens(c.AuthTokenFile); return settingError("auth-token-file", err) })
 	try(c.AuthKeyFile, func() error { _, err := loadKeys(c.AuthKeyFile); return settingError("auth-key-file", err) })
-	try(c.ICEServersFile, func() error { _, _, err := loadICEServers(c.ICEServersFile); return err })
+	try(c.ICEServersFile, func() error {
+		_, _, err := iceserver.Load(c.ICEServersFile)
+		return settingError("ice-servers-file", err)
+	})
 	try(c.AuthWebhookSecretFile, func() error { _, err := loadAuthWebhookSecrets(c); return err })
 	try(cmp.Or(append(c.endpointSecretFiles(), c.WebhookSecretFile)...), func() error { _, err := loadWebhookSecrets(c); return err })
 	return errs
@@ -109,7 +114,7 @@ func (c *Config) checkIdentityFiles() error {
 		return nil
 	}
 	files := slices.DeleteFunc([]string{c.ClusterCA, c.ClusterCert, c.ClusterKey, c.ClusterTokenFile}, func(path string) bool { return path == "" })
-	if host, _, _ := splitAddress(c.Cluster); len(files) == 0 && !isLoopback(host) {
+	if host, _, _ := splitAddress(c.Cluster); len(files) == 0 && !httpx.IsLoopback(host) {
 		return fmt.Errorf("cluster: %s can be reached from other machines: %w", c.Cluster, link.ErrPlain)
 	}
 	if !canPreview(files...) {
@@ -178,21 +183,10 @@ func (c *Config) inputWarnings() []error {
 		}
 	}
 	if statRegular(c.ICEServersFile) != nil {
-		_, problems, _ := loadICEServers(c.ICEServersFile)
+		_, problems, _ := iceserver.Load(c.ICEServersFile)
 		for _, problem := range problems {
 			warn("ice-servers-file", c.ICEServersFile, problem)
 		}
 	}
 	return warnings
-}
-
-// logInputWarnings logs each warning once, however often the files are reloaded.
-func (g *Gateway) logInputWarnings(cfg *Config) {
-	warnings := cfg.inputWarnings()
-	for _, w := range warnings {
-		if !slices.ContainsFunc(g.warned, func(old error) bool { return old.Error() == w.Error() }) {
-			g.log.Warn("check the configuration", "problem", w)
-		}
-	}
-	g.warned = warnings
 }

@@ -8,14 +8,16 @@ import (
 	"slices"
 
 	"github.com/sluicemedia/sluice/gateway/doctor"
+	"github.com/sluicemedia/sluice/internal/httpx"
+	"github.com/sluicemedia/sluice/internal/iceserver"
 )
 
 // warnOfExposure logs warnings for settings that are valid but unsafe.
 func warnOfExposure(cfg *Config, log *slog.Logger) {
-	if host, _, _ := splitAddress(cfg.HTTP); !cfg.hasTLS() && !cfg.HTTPSOnly && !isLoopback(host) {
+	if host, _, _ := splitAddress(cfg.HTTP); !cfg.hasTLS() && !cfg.HTTPSOnly && !httpx.IsLoopback(host) {
 		log.Warn("plain HTTP can be read and modified in transit: set --acme-domains, or --tls-cert and --tls-key, or use a TLS proxy; browsers publish over HTTPS only")
 	}
-	if host, _, err := splitAddress(cfg.Admin); err == nil && !isLoopback(host) {
+	if host, _, err := splitAddress(cfg.Admin); err == nil && !httpx.IsLoopback(host) {
 		log.Warn("the admin listener can be reached from other machines and has no authentication: it exposes metrics and profiles", "addr", cfg.Admin)
 	}
 	if cfg.isProxied() && !cfg.authenticates() && !cfg.Open {
@@ -40,7 +42,7 @@ func logWarnings(log *slog.Logger, warnings []doctor.Result) {
 func (c *Config) isProxied() bool {
 	isRemote := func(address string) bool {
 		u, err := url.Parse(address)
-		return address != "" && err == nil && !isLoopback(u.Hostname())
+		return address != "" && err == nil && !httpx.IsLoopback(u.Hostname())
 	}
 	return len(c.TrustedProxies) > 0 || isRemote(c.URL) || isRemote(c.NodeURL)
 }
@@ -76,8 +78,8 @@ func (c *Config) readableFileWarnings() []doctor.Result {
 		}
 	}
 	if statRegular(c.ICEServersFile) != nil {
-		servers, _, _ := loadICEServers(c.ICEServersFile) // startupErrors reports the error
-		if slices.ContainsFunc(servers, func(s iceServer) bool { return s.secret != "" || s.credential != "" }) {
+		servers, _, _ := iceserver.Load(c.ICEServersFile) // startupErrors reports the error
+		if slices.ContainsFunc(servers, iceserver.Server.HasSecret) {
 			files = append(files, c.ICEServersFile)
 		}
 	}

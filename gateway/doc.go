@@ -1,13 +1,9 @@
-// Package gateway is one node: it joins the HTTP surface to rooms and
-// sessions, and starts and stops them in order.
+// Package gateway configures, wires, starts and stops one node.
 //
-// [Config] is the one source of every setting: its tags hold names, defaults
-// and help, from which the flags, the environment variables, the keys of the
-// configuration file, the sample and docs/configuration.md come. [Gateway] is
-// the running node. routes.go lists what is served, problem.go is the only
-// place where an error becomes an HTTP status.
+// [Config] is the single source of every setting. The flags, the environment variables,
+// the keys of the configuration file and docs/configuration.md all derive from its tags.
 //
-// Goroutines: Run starts one for each HTTP server and one that watches files;
-// it waits for all of them. Locks: roomsMu makes changes of a room's settings
-// one at a time; it is never held while a request body is read.
+// [Gateway] owns the node's components, which live in internal packages, and has no logic
+// of its own: wire.go creates them, routes.go connects them to the HTTP API, and run.go
+// runs and stops them. ARCHITECTURE.md describes each of them.
 package gateway

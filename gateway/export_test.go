@@ -1,12 +1,15 @@
 package gateway
 
 import (
+	"context"
 	"runtime"
 	"strings"
 	"time"
 
 	"github.com/sluicemedia/sluice/events"
 	"github.com/sluicemedia/sluice/gateway/load"
+	"github.com/sluicemedia/sluice/internal/drain"
+	"github.com/sluicemedia/sluice/internal/problem"
 )
 
 // The nodes of these tests share a process with each other and with parallel tests.
@@ -15,8 +18,8 @@ func init() { //nolint:gochecknoinits // TestMain is in the external test packag
 	readProcess = func() load.Process { return load.Process{Cores: runtime.GOMAXPROCS(0)} }
 }
 
-// Reconnect tells the client of the session at a path, "/s/" and its id, to move.
-func (g *Gateway) Reconnect(path, url string) (told bool, err error) {
+// Reconnect asks the client of the session at a path, "/s/" and its ID, to reconnect.
+func (g *Gateway) Reconnect(path, url string) (notified bool, err error) {
 	id := strings.TrimPrefix(path, "/s/")
 	if _, err := g.whip.Events(id); err == nil {
 		return g.whip.Reconnect(id, url)
@@ -24,20 +27,18 @@ func (g *Gateway) Reconnect(path, url string) (told bool, err error) {
 	return g.whep.Reconnect(id, url)
 }
 
-// Routes lists "METHOD /path" of every route.
-func (g *Gateway) Routes() []string {
-	var list []string
-	for _, r := range g.routes() {
-		list = append(list, r.method+" "+r.path)
+// Routes returns "METHOD /path" for every route.
+func (g *Gateway) Routes() (list []string) {
+	for _, r := range g.api.Routes() {
+		list = append(list, r.Method+" "+r.Path)
 	}
 	return list
 }
 
-// ProblemNames lists the problem types.
-func ProblemNames() []string {
-	var names []string
-	for _, p := range problems {
-		names = append(names, p.name)
+// ProblemNames returns the names of the problem types.
+func ProblemNames() (names []string) {
+	for _, t := range problem.Types() {
+		names = append(names, t.Name)
 	}
 	return names
 }
@@ -48,22 +49,21 @@ func ParseFile(text []byte) (map[string]string, error) {
 	return file.values, err
 }
 
-// FromValues makes a configuration of texts.
+// FromValues builds a Config from the text values of settings.
 var FromValues = fromValues
 
-// StopTime bounds the end of HTTP.
-const StopTime = stopTime
+// StopTime limits the wait for running requests.
+const StopTime = httpStopTimeout
 
-// Watch makes the node look elsewhere for what it carries. To be called before
-// Run.
-func (g *Gateway) Watch(s load.Source) { g.load = load.NewMonitor(s, g.loadChanged) }
+// Watch replaces the node's load measurements. It must be called before Run.
+func (g *Gateway) Watch(s load.Source) { g.admission.Measure(s) }
 
-// TellWebhooks hands an event over as a room's log does.
-func (g *Gateway) TellWebhooks(e events.Event) { g.tellWebhooks(e) }
+// TellWebhooks queues an event for the webhooks, as a room's log does.
+func (g *Gateway) TellWebhooks(e events.Event) { g.outbox.Put(e) }
 
-// SessionIDs lists the sessions of a role.
+// SessionIDs returns the IDs of the sessions with a role.
 func (g *Gateway) SessionIDs(role string) (ids []string) {
-	for _, s := range g.sessions.List() {
+	for _, s := range g.Sessions().List() {
 		if string(s.Info().Role) == role {
 			ids = append(ids, s.ID())
 		}
@@ -71,22 +71,22 @@ func (g *Gateway) SessionIDs(role string) (ids []string) {
 	return ids
 }
 
-// TURNLogin makes credentials for the node's TURN server.
-func (g *Gateway) TURNLogin(who string, until time.Time) (username, password string) {
-	key, _ := g.turnKey(time.Now())
-	return key.Login(who, until)
+// TURNLogin returns credentials for the node's TURN server.
+func (g *Gateway) TURNLogin(user string, until time.Time) (username, password string) {
+	username, password, _ = g.turn.Login(context.Background(), user, until)
+	return username, password
 }
 
-// Drain begins to drain the node, and returns what is closed at its end.
+// Drain starts to drain the node, and returns a channel that is closed at the end.
 func (g *Gateway) Drain(deadline time.Duration) <-chan struct{} {
-	return g.startDrain(drainRequest{Deadline: deadline}).done
+	return g.drainer.Start(drain.Request{Deadline: deadline})
 }
 
-// OwnerOf is the node that has a room.
+// OwnerOf returns the node that owns a room.
 func (g *Gateway) OwnerOf(room string) string {
-	owner, _ := g.registry.Owner(room)
+	owner, _ := g.node.Registry.Owner(room)
 	return owner.Node
 }
 
-// Name is the name of the node.
-func (g *Gateway) Name() string { return g.node }
+// Name returns the node's ID.
+func (g *Gateway) Name() string { return g.node.ID }

@@ -12,9 +12,8 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// BenchmarkPlay is all of a POST that opens a viewer's session, but for net/http:
-// a browser's offer in, 201 with the answer out. Ending the session is not
-// measured.
+// BenchmarkPlay measures a WHEP POST from a browser's offer to the 201 response,
+// without net/http and without closing the session.
 func BenchmarkPlay(b *testing.B) {
 	offer, err := os.ReadFile("../session/testdata/offers/chromium-156-whep-play.sdp")
 	if err != nil {
@@ -25,6 +24,7 @@ func BenchmarkPlay(b *testing.B) {
 		b.Fatal(err)
 	}
 	cfg.HTTP, cfg.Media, cfg.Admin, cfg.Node = "127.0.0.1:0", "127.0.0.1:0", "", "bench"
+	cfg.Data = b.TempDir()
 	g, err := New(cfg, slog.New(slog.DiscardHandler))
 	if err != nil {
 		b.Fatal(err)
@@ -34,13 +34,13 @@ func BenchmarkPlay(b *testing.B) {
 			b.Error(err)
 		}
 	})
-	handler := g.handler()
-	put := httptest.NewRequestWithContext(b.Context(), http.MethodPost, "/v1/rooms", strings.NewReader(`{"name":"demo","wait":true}`))
-	put.Header.Set("Content-Type", "application/json")
-	made := httptest.NewRecorder()
-	handler.ServeHTTP(made, put)
-	if made.Code != http.StatusCreated {
-		b.Fatalf("%d: %s", made.Code, made.Body)
+	handler := g.api.Handler()
+	create := httptest.NewRequestWithContext(b.Context(), http.MethodPost, "/v1/rooms", strings.NewReader(`{"name":"demo","wait":true}`))
+	create.Header.Set("Content-Type", "application/json")
+	created := httptest.NewRecorder()
+	handler.ServeHTTP(created, create)
+	if created.Code != http.StatusCreated {
+		b.Fatalf("%d: %s", created.Code, created.Body)
 	}
 	b.ReportAllocs()
 	for b.Loop() {

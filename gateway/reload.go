@@ -8,6 +8,8 @@ import (
 	"os"
 	"reflect"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/listener"
 )
 
 // reloader reloads the configuration on a signal or when one of its files changes. Only
@@ -15,9 +17,12 @@ import (
 type reloader struct {
 	load    func() (Config, error)
 	signals <-chan os.Signal
-	loaded  Config // as last read, including settings that await a restart
-	applied Config // in effect
+	loaded  Config  // as last read, including settings that await a restart
+	applied Config  // in effect
+	started *Config // at the node's start
 	files   fileWatcher
+	secrets *secrets
+	certs   *listener.Certificates
 	log     *slog.Logger
 }
 
@@ -25,10 +30,13 @@ type reloader struct {
 // on signals or a watched file changes. Reloadable settings take effect; changes to the
 // others are logged as needing a restart. ReloadOn must be called before Run.
 func (g *Gateway) ReloadOn(load func() (Config, error), signals <-chan os.Signal) {
-	g.reload = &reloader{load: load, signals: signals, loaded: g.cfg, applied: g.cfg, files: g.startupFiles, log: g.log}
+	g.reloader = &reloader{
+		load: load, signals: signals, loaded: g.cfg, applied: g.cfg, started: &g.cfg,
+		files: g.startupFiles, secrets: g.secrets, certs: g.certs, log: g.log,
+	}
 }
 
-func (r *reloader) run(ctx context.Context, g *Gateway) {
+func (r *reloader) run(ctx context.Context) {
 	poll := time.NewTicker(filePollInterval)
 	defer poll.Stop()
 	for {
@@ -43,18 +51,18 @@ func (r *reloader) run(ctx context.Context, g *Gateway) {
 				continue
 			}
 		}
-		if err := r.reload(g); err != nil {
+		if err := r.reload(); err != nil {
 			r.log.Error("configuration not reloaded: keeping the previous one", "err", err)
 			// The files of the old configuration are still in use, so a key that is
 			// removed from them must stop working.
-			if filesErr := g.loadFiles(&r.applied); filesErr != nil && filesErr.Error() != err.Error() {
+			if filesErr := r.secrets.load(&r.applied); filesErr != nil && filesErr.Error() != err.Error() {
 				r.log.Error("keys and certificates cannot be read: keeping the previous ones", "err", filesErr)
 			}
 		}
 		// Retry ACME only on a signal: files change without an operator, and each order
 		// counts against the CA's rate limits.
-		if signaled && g.certs != nil {
-			g.certs.Retry()
+		if signaled {
+			r.certs.Retry()
 		}
 	}
 }
@@ -67,7 +75,7 @@ func (c *Config) reloadedFiles() []string {
 
 // reload loads the configuration and applies its reloadable settings. On error it
 // applies nothing.
-func (r *reloader) reload(g *Gateway) error {
+func (r *reloader) reload() error {
 	r.files = fileWatcher{}
 	r.files.add(r.applied.reloadedFiles()...)
 	cfg, err := r.load()
@@ -78,7 +86,7 @@ func (r *reloader) reload(g *Gateway) error {
 	if err := cfg.Check(); err != nil { // it must also be valid after a restart
 		return err
 	}
-	next := effectiveConfig(cfg, &g.cfg)
+	next := effectiveConfig(cfg, r.started)
 	if err := next.Check(); err != nil {
 		return err
 	}
@@ -89,11 +97,11 @@ func (r *reloader) reload(g *Gateway) error {
 	// never turns either check off.
 	next.AuthIssuer = cmp.Or(cfg.AuthIssuer, r.applied.AuthIssuer)
 	next.AuthAudience = cmp.Or(cfg.AuthAudience, r.applied.AuthAudience)
-	if cfg.hasTLS() != g.cfg.hasTLS() || next.hasTLS() != g.cfg.hasTLS() {
+	if cfg.hasTLS() != r.started.hasTLS() || next.hasTLS() != r.started.hasTLS() {
 		r.log.Warn("setting needs a restart", "setting", "tls-cert")
 		next.TLSCert, next.TLSKey = r.applied.TLSCert, r.applied.TLSKey
 	}
-	if err := g.loadFiles(next); err != nil {
+	if err := r.secrets.load(next); err != nil {
 		return err
 	}
 	logWarnings(r.log, next.writableFileWarnings())

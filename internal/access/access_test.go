@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/problem"
 	"github.com/sluicemedia/sluice/session"
 )
 
@@ -61,11 +62,11 @@ func (f *fixture) joinWithKey() string {
 	return must(f.Join(f.t.Context(), JoinRequest{Room: "r", Identity: "ann", Credentials: bearerToken("static-key")})).Token
 }
 
-func (f *fixture) want(token string, grant auth.Grant, problem string) {
+func (f *fixture) want(token string, grant auth.Grant, want string) {
 	f.t.Helper()
 	_, err := f.Offer(f.t.Context(), bearerToken(token), "r", grant)
-	if refusal, _ := errors.AsType[*Error](err); (err != nil || problem != "") && (refusal == nil || refusal.Problem != problem) {
-		f.t.Errorf("%s: got %v, want %q", grant, err, problem)
+	if refusal, _ := errors.AsType[*problem.Error](err); (err != nil || want != "") && (refusal == nil || refusal.Type != want) {
+		f.t.Errorf("%s: got %v, want %q", grant, err, want)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/auth"
+	"github.com/sluicemedia/sluice/internal/problem"
 )
 
 // Credentials are what a caller presented.
@@ -82,9 +83,9 @@ func (a *Authority) enter(ctx context.Context, c Credentials, room string) (Prin
 		}
 		return open, nil
 	case errors.Is(err, errNoCredentials):
-		err = &Error{Problem: errNoCredentials.Problem, Detail: hint}
+		err = &problem.Error{Type: errNoCredentials.Type, Detail: hint}
 	case errors.Is(err, auth.ErrInvalid):
-		err = &Error{Problem: "invalid-token", Detail: hint}
+		err = &problem.Error{Type: "invalid-token", Detail: hint}
 	}
 	return p, err
 }
@@ -150,7 +151,7 @@ func (a *Authority) parse(ctx context.Context, c Credentials) (Principal, error)
 
 // count records rejected credentials for the metrics and returns err.
 func (a *Authority) count(err error) error {
-	if refusal, ok := errors.AsType[*Error](err); err != nil && (!ok || refusal.Problem != errNoCredentials.Problem) {
+	if refusal, ok := errors.AsType[*problem.Error](err); err != nil && (!ok || refusal.Type != errNoCredentials.Type) {
 		a.refused.Add(1)
 	}
 	return err

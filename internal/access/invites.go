@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/problem"
 )
 
 const (
@@ -62,13 +63,13 @@ func (s *Invites) Prepare(creator Principal, room, name string, grants []auth.Gr
 	}
 	switch {
 	case name != "" && !ValidIdentity(name):
-		return invite, "", invalidField("name is at most %d bytes, without control characters and without spaces around it.", MaxIdentity)
+		return invite, "", problem.InvalidField("name is at most %d bytes, without control characters and without spaces around it.", MaxIdentity)
 	case len(grants) == 0 || !containsAll(own, grants):
-		return invite, "", invalidField("grants must be one or more of %q, which the room's guests and this token allow.", own)
+		return invite, "", problem.InvalidField("grants must be one or more of %q, which the room's guests and this token allow.", own)
 	case !invite.Expires.After(now) || invite.Expires.After(now.AddDate(0, 0, maxInviteDays)):
-		return invite, "", invalidField("expires must be in the future, by at most %d days.", maxInviteDays)
+		return invite, "", problem.InvalidField("expires must be in the future, by at most %d days.", maxInviteDays)
 	case len(s.registry.Entries(inviteTable, inviteKey(room, ""), "", maxInvites)) >= maxInvites:
-		return invite, "", &Error{Problem: "too-many-invites"}
+		return invite, "", &problem.Error{Type: "too-many-invites"}
 	}
 	secret = invite.ID + "." + rand.Text()
 	sum := sha256.Sum256([]byte(secret))
@@ -103,7 +104,7 @@ func (s *Invites) List(room, after string, limit int) []Invite {
 func (s *Invites) Delete(ctx context.Context, room, id string) error {
 	err := s.registry.DeleteEntry(ctx, cluster.Request{}, inviteTable, inviteKey(room, id))
 	if errors.Is(err, cluster.ErrNotFound) || errors.Is(err, cluster.ErrInvalid) {
-		return &Error{Problem: "invite-not-found"}
+		return &problem.Error{Type: "invite-not-found"}
 	}
 	return err
 }

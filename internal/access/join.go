@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/problem"
 )
 
 // JoinRequest asks for a room token.
@@ -45,9 +46,9 @@ type join struct {
 func (a *Authority) Join(ctx context.Context, req JoinRequest) (Joined, error) {
 	switch {
 	case req.Identity != "" && !ValidIdentity(req.Identity):
-		return Joined{}, invalidField("identity is 1 to %d bytes, without control characters and without spaces around it.", MaxIdentity)
+		return Joined{}, problem.InvalidField("identity is 1 to %d bytes, without control characters and without spaces around it.", MaxIdentity)
 	case req.Name != "" && !ValidIdentity(req.Name):
-		return Joined{}, invalidField("name is at most %d bytes, without control characters and without spaces around it.", MaxIdentity)
+		return Joined{}, problem.InvalidField("name is at most %d bytes, without control characters and without spaces around it.", MaxIdentity)
 	}
 	j := &join{JoinRequest: req, authority: a}
 	j.caller, j.callerErr = a.verify(ctx, req.Credentials)
@@ -165,7 +166,7 @@ func (j *join) withToken() (Principal, error) {
 	case p.Identity == "":
 		return Principal{}, errNoIdentity
 	case p.Claimed && isPersonal(root.Identity):
-		return Principal{}, invalidField("identity is that of the token, or left out.")
+		return Principal{}, problem.InvalidField("identity is that of the token, or left out.")
 	}
 	return p, nil
 }
@@ -177,13 +178,13 @@ func (j *join) checkClaim(p Principal) error {
 	case revoked && byName:
 		return errJoinRefused
 	case revoked:
-		return &Error{Problem: errJoinRefused.Problem, Detail: "This identity is revoked."}
+		return &problem.Error{Type: errJoinRefused.Type, Detail: "This identity is revoked."}
 	case byName:
 		return nil
 	case isDeceptive(p.Identity):
-		return invalidField("identity must be visible, without bidirectional overrides or line separators.")
+		return problem.InvalidField("identity must be visible, without bidirectional overrides or line separators.")
 	case resemblesMember(j.room, p.Identity):
-		return &Error{Problem: "identity-reserved"}
+		return &problem.Error{Type: "identity-reserved"}
 	}
 	return nil
 }

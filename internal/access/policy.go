@@ -80,3 +80,6 @@ func intersect(a, b []auth.Grant) []auth.Grant {
 }
 
 func containsAll(set, grants []auth.Grant) bool { return len(intersect(grants, set)) == len(grants) }
+
+// ValidProof reports whether s is ProofName, ProofToken or empty.
+func ValidProof(s string) bool { return s == "" || s == ProofName || s == ProofToken }

@@ -6,15 +6,16 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/problem"
 	"github.com/sluicemedia/sluice/session"
 )
 
 // reservationTime is how long a publication stays reserved for a publisher that dropped out.
 const reservationTime = 30 * time.Second
 
-var errPublicationHeld = &Error{
-	Problem: "publication-busy",
-	Detail:  "Another participant holds this publication or has just dropped from it. Publish to the URL that join returned, or under another name.",
+var errPublicationHeld = &problem.Error{
+	Type:   "publication-busy",
+	Detail: "Another participant holds this publication or has just dropped from it. Publish to the URL that join returned, or under another name.",
 }
 
 type publicationKey struct{ room, name string }

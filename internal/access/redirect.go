@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/problem"
 )
 
 const (
@@ -82,7 +83,7 @@ func (r *Redirects) Issue(p Principal, target Target, node string, hops int) (st
 func (r *Redirects) Redeem(ctx context.Context, text string, target Target) (p Principal, hops int, err error) {
 	t, ok := r.take(text, time.Now())
 	if !ok || t.Target != target {
-		return p, 0, r.authority.count(&Error{Problem: "ticket-refused"})
+		return p, 0, r.authority.count(&problem.Error{Type: "ticket-refused"})
 	}
 	if p, err = r.authority.checkCurrent(ctx, t.principal()); err != nil {
 		return p, 0, r.authority.count(err)

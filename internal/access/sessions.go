@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/problem"
 	"github.com/sluicemedia/sluice/session"
 )
 
@@ -72,7 +73,7 @@ func (s *Sessions) Admit(p Principal, target Target, from netip.Addr, remote []P
 	room := lookupRoom(s.registry, target.Room)
 	a.replace = room.Replace
 	if target.Action == auth.Publish && reservedForMember(room, p.Identity, a.publication.name) {
-		return labels, nil, &Error{Problem: "publication-reserved"}
+		return labels, nil, &problem.Error{Type: "publication-reserved"}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -153,9 +154,9 @@ func (s *Sessions) Refresh(id string, p Principal) error {
 	known, err := s.leases.renew(id, to, func(old bearer) error {
 		switch {
 		case old.identity != to.identity:
-			return &Error{Problem: "other-identity"}
+			return &problem.Error{Type: "other-identity"}
 		case !to.expires.IsZero() && (old.expires.IsZero() || to.expires.Before(old.expires)):
-			return &Error{Problem: "token-not-newer"}
+			return &problem.Error{Type: "token-not-newer"}
 		}
 		return nil
 	})
@@ -174,9 +175,9 @@ func (s *Sessions) Kick(ctx context.Context, id, room string, end func(session.C
 	s.leases.closeSession(id)
 	end(session.CauseKicked)
 	if err := s.kicks.add(ctx, room, tokens); err != nil {
-		return fmt.Errorf("%w: %w", &Error{
-			Problem: "registry-unavailable",
-			Detail:  "The session has ended and this node refuses its tokens. The kick is stored, and reaches other nodes, when the registry accepts writes again.",
+		return fmt.Errorf("%w: %w", &problem.Error{
+			Type:   "registry-unavailable",
+			Detail: "The session has ended and this node refuses its tokens. The kick is stored, and reaches other nodes, when the registry accepts writes again.",
 		}, err)
 	}
 	return nil

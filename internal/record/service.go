@@ -1,7 +1,9 @@
-// Package record connects a node's recordings to its cluster. It keeps two things in the
-// registry: the manual recordings in progress, so that a room's next owner resumes them, and the
-// nodes that hold recordings, so that these are not reported as gone.
+// Package record connects a node's recordings to its cluster. It starts and stops the
+// recordings of rooms that ask for it, hands recordings over when a room moves, and finds
+// recordings on other nodes and in the object store.
 //
+// It keeps two things in the registry: the manual recordings in progress, so that a room's next
+// owner resumes them, and the nodes that hold recordings, so that these are not reported as gone.
 // Recording never depends on the registry. A write that fails for lack of a leader, or because an
 // older node is a member, is repeated by Run.
 package record
@@ -10,13 +12,40 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/events"
+	"github.com/sluicemedia/sluice/internal/metrics"
+	"github.com/sluicemedia/sluice/internal/node"
+	"github.com/sluicemedia/sluice/internal/noderpc"
 	"github.com/sluicemedia/sluice/recording"
 )
 
 const syncInterval = 3 * time.Second
+
+// eventTypes maps the state of a recording to the event that announces it.
+var eventTypes = map[recording.State]events.Type{
+	recording.Recording: events.RecordingStarted,
+	recording.Finishing: events.RecordingStopped,
+	recording.Ready:     events.RecordingReady,
+	recording.Uploading: events.RecordingReady,
+	recording.Stored:    events.RecordingStored,
+	recording.Failed:    events.RecordingFailed,
+	recording.Deleted:   events.RecordingDeleted,
+}
+
+// Config configures a Service.
+type Config struct {
+	// Archive configures the archive. Open sets its node and its callbacks.
+	Archive recording.Config
+	Node    *node.Node
+	RPC     *noderpc.RPC
+	BaseURL string
+	// Publish adds an event to a room's log.
+	Publish func(room string, t events.Type, data any)
+}
 
 // Service is a node's archive together with its state in the registry.
 type Service struct {
@@ -24,38 +53,71 @@ type Service struct {
 	Requests *Requests
 	Roster   *Roster
 
-	log  *slog.Logger
-	wake chan struct{} // capacity 1
+	node    *node.Node
+	rpc     *noderpc.RPC
+	baseURL string
+	publish func(room string, t events.Type, data any)
+	auto    *autoRecorder
+	log     *slog.Logger
+	wake    chan struct{} // capacity 1
 }
 
-// Open opens the archive, setting cfg.Membership and cfg.ActsFor. The caller closes the archive.
-func Open(cfg recording.Config, registry *cluster.Node) (_ *Service, err error) {
-	s := &Service{Requests: newRequests(&cfg, registry), Roster: newRoster(&cfg, registry), log: cfg.Log, wake: make(chan struct{}, 1)}
-	onChange := cfg.OnChange
-	cfg.OnChange = func(m recording.Manifest) {
-		if m.State == recording.Recording || m.State == recording.Finishing {
-			s.Roster.recorded.Store(true)
-		}
-		if m.State == recording.Finishing {
-			s.Requests.noteEnd(m)
-		}
-		select {
-		case s.wake <- struct{}{}:
-		default:
-		}
-		onChange(m)
+// Open opens the archive and registers the RPC handlers. The caller closes the archive.
+func Open(cfg Config) (_ *Service, err error) {
+	archive := cfg.Archive
+	archive.Node, archive.Owns = cfg.Node.ID, cfg.Node.Owns
+	s := &Service{
+		Requests: newRequests(&archive, cfg.Node.Registry), Roster: newRoster(&archive, cfg.Node.Registry),
+		node: cfg.Node, rpc: cfg.RPC, baseURL: cfg.BaseURL, publish: cfg.Publish, log: archive.Log, wake: make(chan struct{}, 1),
 	}
-	cfg.Membership, cfg.ActsFor = s.Roster.membership, s.Roster.actsFor
-	if s.Archive, err = recording.Open(cfg); err != nil {
+	s.auto = newAutoRecorder(cfg, s.Requests)
+	archive.OnChange, archive.Membership, archive.ActsFor = s.recordingChanged, s.Roster.membership, s.Roster.actsFor
+	archive.Reach = func(node string) recording.Successor { return successor{cfg.RPC, node} }
+	if s.Archive, err = recording.Open(archive); err != nil {
 		return nil, err
 	}
-	s.Requests.archive = s.Archive
+	s.Requests.archive, s.auto.archive = s.Archive, s.Archive
+	serveHandOver(cfg.RPC, s.Archive)
+	s.serveLookups()
 	return s, nil
 }
 
-// Run keeps the registry up to date until ctx ends. It returns at once on a single node.
+// URL returns the API's URL for a recording.
+func (s *Service) URL(id string) string { return s.baseURL + "/v1/recordings/" + id }
+
+// Apply receives a registry change. It does not block.
+func (s *Service) Apply(c cluster.Change) { s.auto.apply(c) }
+
+// PublicationStarted starts the room's automatic or interrupted recording, if it has one.
+// It does not block.
+func (s *Service) PublicationStarted(room string) { s.auto.due.Add(room) }
+
+func (s *Service) recordingChanged(m recording.Manifest) {
+	if m.State == recording.Recording || m.State == recording.Finishing {
+		s.Roster.recorded.Store(true)
+	}
+	if m.State == recording.Finishing {
+		s.Requests.noteEnd(m)
+	}
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+	s.publish(m.Room, eventTypes[m.State], events.Recording{
+		Recording: m.ID, Publication: m.Publication, State: string(m.State), URL: s.URL(m.ID), Cause: string(m.Cause),
+		Duration: m.Duration, Bytes: m.Bytes, Complete: m.Complete, Error: m.Error,
+	})
+	if m.State == recording.Finishing {
+		s.auto.recordingEnded(m)
+	}
+}
+
+// Run records rooms automatically and keeps the registry up to date, until ctx is done.
 func (s *Service) Run(ctx context.Context) {
-	if !isClustered(s.Roster.registry) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { s.auto.run(ctx) })
+	if !s.node.Clustered() {
 		return
 	}
 	for failing := false; ; {
@@ -74,3 +136,16 @@ func (s *Service) Run(ctx context.Context) {
 }
 
 func isClustered(registry *cluster.Node) bool { return registry.Media() != nil }
+
+// Collect is a metrics.Source.
+func (s *Service) Collect(out metrics.Sink) {
+	stats := s.Archive.Stats()
+	for state := range eventTypes {
+		if state != recording.Deleted {
+			metrics.Gauge(out, "sluice_recordings", "Recordings of this node.", stats.Count[state], "state", string(state))
+			metrics.Gauge(out, "sluice_recordings_bytes", "Size of the recordings of this node.", stats.Bytes[state], "state", string(state))
+		}
+	}
+	metrics.Gauge(out, "sluice_recordings_incomplete", "Finished recordings with missing media.", stats.Incomplete)
+	metrics.Gauge(out, "sluice_recordings_troubled", "Recordings that have failed or are delayed by an error.", stats.Troubled)
+}

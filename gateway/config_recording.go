@@ -1,0 +1,55 @@
+package gateway
+
+import (
+	"cmp"
+	"errors"
+	"log/slog"
+	"os/exec"
+	"path/filepath"
+
+	"github.com/sluicemedia/sluice/recording"
+	"github.com/sluicemedia/sluice/recording/store"
+)
+
+func (c *Config) archive() recording.Config {
+	return recording.Config{
+		Dir: cmp.Or(c.RecordDir, filepath.Join(c.Data, "recordings")), Rejoin: c.RecordRejoin, Rotate: c.RecordRotate,
+		MinFree: int64(c.RecordMinFree), KeepTime: c.RecordKeep, KeepSize: int64(c.RecordKeepSize),
+	}
+}
+
+func (c *Config) recordStore() store.Config {
+	cfg := store.DefaultConfig()
+	cfg.URL, cfg.Endpoint, cfg.Region, cfg.CA = c.RecordStore, c.RecordEndpoint, c.RecordRegion, c.RecordStoreCA
+	return cfg
+}
+
+func (c *Config) checkRecording() (err error) {
+	archive, bucket := c.archive(), c.recordStore()
+	switch {
+	case c.RecordStore != "":
+		err = settingError("record-store", bucket.Validate())
+	case c.RecordEndpoint != "" || c.RecordRegion != "" || c.RecordStoreCA != "":
+		err = errors.New("record-endpoint, record-region, record-store-ca: require --record-store")
+	}
+	return errors.Join(archive.Validate(), err)
+}
+
+// archiveWithTools is archive with the ffmpeg program and the object store, if any.
+func (c *Config) archiveWithTools(log *slog.Logger) (cfg recording.Config, err error) {
+	cfg = c.archive()
+	cfg.Log = log
+	if name := c.RecordFFmpeg; name != "off" {
+		if path, err := exec.LookPath(cmp.Or(name, "ffmpeg")); err == nil {
+			cfg.FFmpeg = path
+		} else if name != "" {
+			return cfg, settingError("record-ffmpeg", err)
+		}
+	}
+	if c.RecordStore != "" {
+		bucket := c.recordStore()
+		bucket.Log = log
+		cfg.Store, err = store.Open(bucket)
+	}
+	return cfg, settingError("record-store", err)
+}

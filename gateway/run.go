@@ -1,0 +1,105 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/listener"
+	"github.com/sluicemedia/sluice/internal/scavenger"
+)
+
+// httpStopTimeout limits the wait for running requests, so that a single node stops within 2 s.
+const httpStopTimeout = time.Second
+
+// Run serves until ctx is done or a listener fails. It then drains the node, if there are
+// other nodes, and stops everything that New and Run have started.
+func (g *Gateway) Run(ctx context.Context) (err error) {
+	failed := g.http.Serve(&g.workers, listener.Handlers{
+		Public: g.api.Handler(), Admin: g.adminHandler(), HTTPSRequired: g.api.ProblemHandler("https-required"), BaseURL: g.url,
+	})
+	stopCtx := context.WithoutCancel(ctx) // the drain and the shutdown happen after ctx is done
+	g.startWorkers(stopCtx)
+	g.node.ReportLoad(g.load)
+	g.node.SetAccepting(true)
+	g.log.Info("node started", "node", g.node.ID, "url", g.url, "media", g.MediaAddr())
+
+	select {
+	case err = <-failed:
+	case <-ctx.Done():
+	}
+
+	// A supervisor kills the node at the drain deadline, so the drain leaves time to stop.
+	g.drainer.Stop(err == nil, max(0, g.cfg.DrainDeadline-httpStopTimeout))
+	g.log.Info("node stopping", "sessions", len(g.media.Sessions.List()))
+	err = errors.Join(err, g.shutdown(stopCtx))
+	g.log.Info("node stopped", "node", g.node.ID)
+	return err
+}
+
+func (g *Gateway) startWorkers(ctx context.Context) {
+	ctx, g.stopWorkers = context.WithCancel(ctx)
+	workers := []func(context.Context){
+		g.certs.Run, g.admission.Run, g.roomLog.Hub.Run, g.access.Run, g.rooms.Run, g.record.Run,
+		g.owner.Run, g.edges.Serve, g.mutes.Run, g.turn.Run,
+		func(context.Context) { g.media.ServeTCP() },
+		func(ctx context.Context) { scavenger.Run(ctx, g.log) },
+		func(ctx context.Context) { logHostWarnings(ctx, &g.cfg, g.log) },
+	}
+	if g.reloader != nil {
+		workers = append(workers, g.reloader.run)
+	}
+	for _, run := range workers {
+		g.workers.Go(func() { run(ctx) })
+	}
+}
+
+// Close releases a node that was created but never run.
+func (g *Gateway) Close() error {
+	return g.shutdown(context.Background()) //nolint:forbidigo // the released signature has none; nothing here waits
+}
+
+// shutdown closes the components that exist, in the only safe order.
+func (g *Gateway) shutdown(ctx context.Context) (err error) {
+	ran := g.stopWorkers != nil
+	noError := func(f func()) func() error { return func() error { f(); return nil } }
+	for _, step := range []struct {
+		exists bool
+		close  func() error
+	}{
+		// Sessions before HTTP: every client gets close_notify at once, and an encoder that
+		// responds with DELETE still reaches the server.
+		{g.media != nil, g.media.Close},
+		// TURN and relayed rooms after the sessions that they carry.
+		{g.turn != nil, g.turn.Close},
+		{g.edges != nil, g.edges.Close},
+		// Recordings before the rooms that they subscribe to.
+		{g.record != nil, noError(func() { g.record.Archive.Close() })},
+		{g.sfu != nil, noError(g.sfu.Close)},
+		// The logs after all sources of events, so that subscribers receive the last ones.
+		{g.roomLog != nil, noError(g.roomLog.Close)},
+		{g.http != nil, func() error { return g.shutdownHTTP(ctx) }},
+		{ran, noError(func() { g.outbox.HandOver(ctx) })},
+		{g.outbox != nil, g.outbox.Close},
+		{ran, noError(func() { g.stopWorkers(); g.workers.Wait() })},
+		// The registry last, because everything else may write to it.
+		{g.node != nil, g.node.Close},
+		{g.secrets != nil, g.secrets.close},
+	} {
+		if step.exists {
+			err = errors.Join(err, step.close())
+		}
+	}
+	return err
+}
+
+// shutdownHTTP closes the admin listener last, so that probes and scrapes see the whole stop.
+func (g *Gateway) shutdownHTTP(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, httpStopTimeout)
+	defer cancel()
+	err := g.http.ShutdownPublic(ctx)
+	if g.roomLog != nil {
+		g.roomLog.Hub.Wait() // the server does not track WebSockets
+	}
+	return errors.Join(err, g.http.ShutdownAdmin(ctx))
+}

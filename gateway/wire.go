@@ -1,0 +1,200 @@
+package gateway
+
+import (
+	"context"
+	"fmt"
+	"os"
+
+	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/gateway/load"
+	"github.com/sluicemedia/sluice/gateway/relay"
+	"github.com/sluicemedia/sluice/internal/access"
+	"github.com/sluicemedia/sluice/internal/drain"
+	"github.com/sluicemedia/sluice/internal/iceserver"
+	"github.com/sluicemedia/sluice/internal/listener"
+	"github.com/sluicemedia/sluice/internal/mutes"
+	"github.com/sluicemedia/sluice/internal/node"
+	"github.com/sluicemedia/sluice/internal/noderpc"
+	"github.com/sluicemedia/sluice/internal/outbox"
+	"github.com/sluicemedia/sluice/internal/placement"
+	"github.com/sluicemedia/sluice/internal/ratelimit"
+	"github.com/sluicemedia/sluice/internal/record"
+	"github.com/sluicemedia/sluice/internal/room"
+	"github.com/sluicemedia/sluice/internal/roomlog"
+	"github.com/sluicemedia/sluice/session"
+	"github.com/sluicemedia/sluice/sfu"
+	"github.com/sluicemedia/sluice/web"
+	"github.com/sluicemedia/sluice/whep"
+	"github.com/sluicemedia/sluice/whip"
+)
+
+// readProcess replaces the measurement of this process. Only tests set it.
+var readProcess func() load.Process
+
+// openNode reads the configured files and opens the data directory.
+func (g *Gateway) openNode(ctx context.Context) (err error) {
+	cfg := &g.cfg
+	id, err := node.LoadID(cfg.Data, cfg.Node)
+	if err != nil {
+		return settingError("data", err)
+	}
+	if g.secrets, err = openSecrets(ctx, cfg, g.log); err != nil {
+		return err
+	}
+	if g.pages, err = web.New(web.Config{FrameAncestors: cfg.FrameAncestors}); err != nil {
+		return err
+	}
+	acme := cfg.acme()
+	acme.Node, acme.Log = id, g.log
+	if acme.Roots, err = loadRoots(cfg.ACMECA); err != nil {
+		return err
+	}
+	g.node, err = node.Open(ctx, node.Config{
+		ID: id, Dir: cfg.Data, URL: cfg.NodeURL, Log: g.log,
+		Listen: unlessOff(cfg.Cluster), Join: cfg.Join, Expect: cfg.BootstrapExpect, Identity: cfg.identity(),
+	})
+	if err != nil {
+		return err
+	}
+	registry := g.node.Registry
+	g.rpc = noderpc.New(g.node, g.log)
+	g.access = access.New(access.Config{Node: id, Registry: registry, Log: g.log, Verifiers: g.secrets.verifiers.Load, Policy: cfg.accessPolicy()})
+	g.mutes = mutes.New(registry, g.log)
+	g.certs = listener.NewCertificates(g.secrets.cert.Load, acme, registry)
+	if g.secrets.webhooks, err = openWebhooks(cfg, g.log); err != nil {
+		return err
+	}
+	g.outbox = outbox.New(g.secrets.webhooks, g.node, g.rpc, g.log)
+	return nil
+}
+
+// openHTTP opens the HTTP listeners. Their address is the default for media and TURN.
+func (g *Gateway) openHTTP(context.Context) (err error) {
+	cfg := &g.cfg
+	g.http, err = listener.Listen(listener.Config{
+		Address: cfg.HTTP, RedirectAddress: cfg.HTTPRedirect, AdminAddress: unlessOff(cfg.Admin),
+		TLS: cfg.hasTLS(), Certificates: g.certs, HTTPSOnly: cfg.HTTPSOnly, HSTS: cfg.HSTS,
+		Proxies: cfg.TrustedProxies, ProxyProtocol: cfg.ProxyProtocol, IdleTimeout: cfg.HTTPIdleTimeout, Log: g.log,
+	})
+	return err
+}
+
+// openMedia opens the media port and TURN.
+func (g *Gateway) openMedia(ctx context.Context) error {
+	cfg := &g.cfg
+	addr, err := cfg.mediaAddr(g.http.Addr())
+	if err != nil {
+		return err
+	}
+	advertised, err := cfg.advertisedAddrs(ctx, addr.Addr())
+	if err != nil {
+		return err
+	}
+	g.url = cfg.baseURL(g.http.Addr(), advertised, g.secrets.cert.Load(), g.log)
+	g.roomLog = roomlog.New(roomlog.Config{Node: g.node, RPC: g.rpc, BaseURL: g.url, Sink: g.outbox.Put, Log: g.log})
+	g.media, err = listener.ListenMedia(g.http.Ports, session.Config{
+		Node: g.node.ID, URL: g.url, Media: addr, Advertise: advertised, OnEvent: g.onSessionEvent,
+		ConsentTimeout: cfg.ConsentTimeout, LenientPatch: cfg.PatchLenient, Simulcast: cfg.Simulcast,
+	}, g.log)
+	if err != nil {
+		return settingError("media", err)
+	}
+	turn := cfg.turn(g.MediaAddr(), g.http.Addr(), g.url)
+	turn.Node, turn.Ports, turn.Sessions, turn.Log = g.node, g.http.Ports, g.media.Sessions, g.log
+	g.turn, err = iceserver.Listen(turn)
+	return err
+}
+
+// openRooms creates the SFU and the components that manage and record its rooms.
+func (g *Gateway) openRooms(context.Context) error {
+	cfg, sessions := &g.cfg, g.media.Sessions
+	g.sfu = sfu.NewRooms(cfg.sfu(g.onRoomEvent, g.log), g.log)
+	g.relay = relay.New(relay.Config{Rooms: g.sfu, Node: g.node.ID, Log: g.log, Fanout: cfg.RelayFanout})
+	g.edges = placement.NewEdges(g.node, g.rpc, g.sfu, g.relay, g.log)
+	g.whip = &whip.Endpoint{Rooms: g.sfu, Sessions: sessions}
+	g.whep = &whep.Endpoint{Rooms: g.sfu, Sessions: sessions, CounterOffer: cfg.WHEPCounterOffer, ServerOffer: cfg.WHEPServerOffer}
+	g.roomRate = ratelimit.NewRooms()
+	g.rooms = room.New(room.Config{
+		Node: g.node, RPC: g.rpc, SFU: g.sfu, Hub: g.roomLog.Hub, MaxRooms: cfg.MaxRooms, Rate: g.roomRate, Warnings: g.access.Warnings, Log: g.log,
+	})
+	g.participants = room.NewParticipants(g.node, g.rpc, g.access.Sessions, g.sfu, g.roomLog.Hub)
+	g.muter = room.NewMuter(g.rpc, g.mutes, g.participants, g.sfu, sessions)
+
+	archive, err := cfg.archiveWithTools(g.log)
+	if err != nil {
+		return err
+	}
+	archive.Rooms = g.sfu
+	// The directory must exist to be locked. If it cannot be created, the first recording reports why.
+	_ = os.MkdirAll(archive.Dir, 0o700)
+	g.record, err = record.Open(record.Config{Archive: archive, Node: g.node, RPC: g.rpc, BaseURL: g.url, Publish: g.roomLog.Publish})
+	return settingError("record-dir", err)
+}
+
+// openPlacement creates the components that decide where rooms and sessions go.
+func (g *Gateway) openPlacement(context.Context) error {
+	sessions := g.media.Sessions
+	source := placement.LoadSource(g.sfu, sessions, g.turn.SharedDrops)
+	source.Process = readProcess
+	g.admission = placement.NewAdmission(source, g.log)
+	g.placer = placement.NewPlacer(g.node, g.rpc, g.edges, g.cfg.Relay, g.log)
+	g.owner = placement.NewOwner(placement.OwnerConfig{
+		Node: g.node, RPC: g.rpc, Placer: g.placer, Edges: g.edges, SFU: g.sfu, Sessions: sessions,
+		RoomLog: g.roomLog, Recordings: g.record.Archive, Log: g.log,
+	})
+	g.drainer = drain.New(drain.Config{
+		Node: g.node, Placer: g.placer, Owner: g.owner, SFU: g.sfu, Sessions: sessions, TURN: g.turn, PendingRecordings: g.record.Archive.Pending,
+		WHIP: g.whip, WHEP: g.whep, BaseURL: g.url, UseNodeURL: g.cfg.URL == "", Log: g.log,
+	})
+	return nil
+}
+
+// openAPI creates the HTTP API, and then connects all components to the cluster.
+func (g *Gateway) openAPI(context.Context) (err error) {
+	if g.api, err = g.newAPI(); err != nil {
+		return fmt.Errorf("gateway: %w", err)
+	}
+	applyMutes := func(c cluster.Change) { g.mutes.Apply(c, g.node.ID) }
+	g.node.Attach(g.rpc.Handler(g.api.PeerHandler(), g.url),
+		g.access.Apply, applyMutes, g.rooms.Apply, g.record.Apply, g.owner.Apply, g.certs.Apply)
+	return nil
+}
+
+// onSessionEvent passes an event of the session table to the components that follow it.
+func (g *Gateway) onSessionEvent(e session.Event) {
+	switch e.Type {
+	case session.Joined:
+		g.access.Sessions.Started(e)
+		if e.Role == session.RolePublisher {
+			g.muter.MuteNew(e.Session, e.Labels)
+		}
+	case session.Left:
+		g.access.Sessions.Ended(e)
+		g.turn.EndSession(e.Session)
+		defer g.drainer.SessionEnded() // after the event is in the room's log
+	case session.Changed:
+	}
+	g.roomLog.PublishSessionEvent(e)
+}
+
+// onRoomEvent passes an event of the SFU to the components that follow it.
+func (g *Gateway) onRoomEvent(e sfu.Event) {
+	switch e.Type {
+	case sfu.PublicationStarted:
+		g.record.PublicationStarted(e.Room)
+	case sfu.RoomEnded, sfu.RoomLeft:
+		g.mutes.Forget(e.Room)
+	default:
+	}
+	g.roomLog.PublishRoomEvent(e)
+}
+
+// load returns this node's report to the others.
+func (g *Gateway) load() cluster.Load {
+	l := g.admission.Load()
+	l.Rooms, l.Media = g.sfu.Len(), iceserver.MediaAddrs(g.media.Sessions)
+	if g.node.Clustered() {
+		l.Rooms = len(g.owner.Rooms()) // a relayed room counts on its owner
+	}
+	return l
+}

@@ -1,0 +1,194 @@
+package control
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"net/http"
+	"slices"
+	"strconv"
+
+	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/api"
+	"github.com/sluicemedia/sluice/internal/httpx"
+	"github.com/sluicemedia/sluice/internal/node"
+	"github.com/sluicemedia/sluice/internal/noderpc"
+	"github.com/sluicemedia/sluice/internal/problem"
+	"github.com/sluicemedia/sluice/internal/record"
+)
+
+// Cluster serves /v1/cluster and /v1/nodes.
+type Cluster struct {
+	Node   *node.Node
+	Proxy  *noderpc.Proxy
+	Roster *record.Roster
+}
+
+// Routes returns the routes of the cluster and its members.
+func (h *Cluster) Routes() []api.Route {
+	return []api.Route{
+		{Method: "GET", Path: "/v1/cluster", Auth: api.Operator, Handler: h.get},
+		{Method: "POST", Path: "/v1/cluster/transfer", Auth: api.Operator, Handler: h.transferLeadership, Accepts: api.JSON},
+		{Method: "GET", Path: "/v1/cluster/snapshot", Auth: api.Operator, Handler: h.backup, Origin: api.TrustedOriginsAlways}, // contains keys
+		{Method: "GET", Path: "/v1/nodes", Auth: api.Operator, Handler: h.listNodes},
+		{Method: "GET", Path: "/v1/nodes/:node", Auth: api.Operator, Handler: h.getNode},
+		{Method: "DELETE", Path: "/v1/nodes/:node", Auth: api.Operator, Handler: h.removeNode},
+	}
+}
+
+type clusterView struct {
+	ID      string   `json:"id"`
+	Leader  *string  `json:"leader"` // null if none is known
+	Term    uint64   `json:"term"`
+	Quorum  bool     `json:"quorum"`
+	Voters  []string `json:"voters"`
+	Applied uint64   `json:"applied"`
+	Skew    int      `json:"version_skew"` // between the oldest and the newest running node
+}
+
+func (h *Cluster) get(w http.ResponseWriter, _ *api.Request) error {
+	oldest, newest := math.MaxInt, 0
+	for _, m := range h.Node.Registry.Members() {
+		if m.State != cluster.Dead {
+			oldest, newest = min(oldest, m.Version), max(newest, m.Version)
+		}
+	}
+	s := h.Node.Registry.Status()
+	return httpx.WriteJSON(w, http.StatusOK, clusterView{
+		ID: s.ID, Leader: httpx.StringOrNil(s.Leader), Term: s.Term, Quorum: s.Quorum,
+		Voters: append([]string{}, s.Voters...), Applied: s.Applied, Skew: max(0, newest-oldest),
+	})
+}
+
+type transferRequest struct {
+	To string `json:"to"` // "" for any voter
+}
+
+// transferLeadership makes the leader hand over to another voter.
+func (h *Cluster) transferLeadership(w http.ResponseWriter, r *api.Request) error {
+	var body transferRequest
+	if err := r.ReadJSON(w, &body); err != nil {
+		return err
+	}
+	registry := h.Node.Registry
+	switch leader := registry.Status().Leader; leader {
+	case "":
+		return cluster.ErrNoLeader
+	case h.Node.ID:
+	default:
+		return h.Proxy.Forward(w, r.Request, leader)
+	}
+	if m, known := h.Node.Member(body.To); known && m.State != cluster.Up {
+		return problem.InvalidField("That node is %s: to is the name of a node that is up.", m.State)
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), noderpc.CallTimeout)
+	defer cancel()
+	switch err := registry.HandOver(ctx, body.To); {
+	case errors.Is(err, cluster.ErrInvalid):
+		return problem.InvalidField("to is the name of a node that votes: see GET /v1/cluster.")
+	case err != nil:
+		return fmt.Errorf("%w: %w", cluster.ErrNoLeader, err)
+	}
+	if err := registry.Sync(ctx); err != nil { // so that the response shows the new leader
+		return err
+	}
+	return h.get(w, r)
+}
+
+// backup sends a copy of the registry, for sluice cluster recover --snapshot.
+func (h *Cluster) backup(w http.ResponseWriter, r *api.Request) error {
+	return h.Node.Registry.Backup(func(size int64) io.Writer {
+		header := w.Header()
+		header.Set("Content-Type", "application/octet-stream")
+		header.Set("Content-Length", strconv.FormatInt(size, 10))
+		header.Set("Content-Disposition", `attachment; filename="sluice-registry.db"`)
+		header.Set("Cache-Control", "no-store")
+		w.WriteHeader(http.StatusOK)
+		if r.Method == http.MethodHead {
+			return io.Discard
+		}
+		return httpx.Stream(w)
+	})
+}
+
+type nodeView struct {
+	ID          string  `json:"id"`
+	URL         string  `json:"url"`  // "" if it has no URL of its own
+	Role        string  `json:"role"` // voter or member
+	State       string  `json:"state"`
+	Reporting   bool    `json:"heard"` // it has reported its load recently
+	Incarnation uint64  `json:"inc"`
+	Load        float64 `json:"load"` // 0 to 1
+	Full        bool    `json:"full"`
+	Rooms       int     `json:"rooms"`
+	Sessions    int     `json:"sessions"`
+}
+
+func (h *Cluster) viewNode(m cluster.Member) nodeView {
+	load, reporting := h.Node.Registry.Load(m.Node)
+	if m.Node == h.Node.ID {
+		load, reporting = h.Node.Load(), true
+	}
+	view := nodeView{
+		ID: m.Node, URL: m.URL, Role: "member", State: string(m.State), Reporting: reporting, Incarnation: m.Incarnation,
+		Load: load.CPU, Full: load.Full, Rooms: load.Rooms, Sessions: load.Viewers,
+	}
+	if slices.Contains(h.Node.Registry.Status().Voters, m.Node) {
+		view.Role = "voter"
+	}
+	return view
+}
+
+func (h *Cluster) listNodes(w http.ResponseWriter, r *api.Request) error {
+	return httpx.WritePageAs(w, r.Request, h.Node.Registry.Members(), func(m cluster.Member) string { return m.Node }, h.viewNode)
+}
+
+// nodeID returns the ID of the path's node.
+func (h *Cluster) nodeID(r *api.Request) string {
+	if id := r.Param("node"); id != node.Self {
+		return id
+	}
+	return h.Node.ID
+}
+
+func (h *Cluster) getNode(w http.ResponseWriter, r *api.Request) error {
+	m, known := h.Node.Member(h.nodeID(r))
+	if !known {
+		return problem.New("node-not-found")
+	}
+	return httpx.WriteJSON(w, http.StatusOK, h.viewNode(m))
+}
+
+// removeNode removes a node from the cluster permanently.
+func (h *Cluster) removeNode(w http.ResponseWriter, r *api.Request) error {
+	force, err := boolParam(r, "force")
+	if err != nil {
+		return err
+	}
+	err = h.Node.Registry.Remove(r.Context(), h.nodeID(r), force)
+	if err == nil || errors.Is(err, cluster.ErrNotFound) { // a former member may still hold recordings
+		if forgetErr := h.Roster.Forget(r.Context(), h.nodeID(r)); !errors.Is(forgetErr, cluster.ErrNotFound) {
+			err = forgetErr
+		}
+	}
+	switch {
+	case errors.Is(err, cluster.ErrNotFound):
+		return problem.New("node-not-found")
+	case errors.Is(err, cluster.ErrConflict), errors.Is(err, cluster.ErrInvalid):
+		return problem.New("node-alive")
+	}
+	return noContent(w, err)
+}
+
+// boolParam parses an optional boolean query parameter.
+func boolParam(r *api.Request, name string) (bool, error) {
+	switch r.URL.Query().Get(name) {
+	case "1", "true":
+		return true, nil
+	case "", "0", "false":
+		return false, nil
+	}
+	return false, problem.Newf("query-malformed", "%s is 1 or left out.", name)
+}

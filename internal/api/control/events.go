@@ -1,0 +1,130 @@
+package control
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+
+	"github.com/sluicemedia/sluice/auth"
+	"github.com/sluicemedia/sluice/events"
+	"github.com/sluicemedia/sluice/internal/access"
+	"github.com/sluicemedia/sluice/internal/api"
+	"github.com/sluicemedia/sluice/internal/httpx"
+	"github.com/sluicemedia/sluice/internal/node"
+	"github.com/sluicemedia/sluice/internal/placement"
+	"github.com/sluicemedia/sluice/internal/ratelimit"
+)
+
+// Events serves a room's events and messages.
+type Events struct {
+	Locate   *api.Locator
+	Node     *node.Node
+	Access   *access.Authority
+	Placer   *placement.Placer
+	Hub      *events.Hub
+	RoomRate *ratelimit.Rooms
+	Streams  *ratelimit.Streams
+}
+
+// Routes returns the routes of events and messages.
+func (h *Events) Routes() []api.Route {
+	routes := []api.Route{
+		{Method: "GET", Path: "/v1/rooms/:room/events", Auth: participant, Handler: h.stream},
+		{Method: "GET", Path: "/v1/rooms/:room/messages", Auth: participant, Handler: h.listMessages},
+		{Method: "POST", Path: "/v1/rooms/:room/messages", Auth: participant, Handler: h.postMessage, Accepts: api.JSON},
+	}
+	for i := range routes {
+		routes[i].Location, routes[i].Place, routes[i].Origin = h.Locate.RoomOwner, h.claimRoom, api.AnyOrigin
+	}
+	return routes
+}
+
+// participant accepts a caller with any part in the room. An event ticket can stand in
+// for a room token.
+func participant(a *access.Authority, r *api.Request) (err error) {
+	r.Credentials.EventTicket = r.URL.Query().Get(api.TicketParam)
+	r.Caller, err = a.Enter(r.Context(), r.Credentials, r.Room(), auth.Subscribe, auth.Publish, auth.Moderate, auth.Admin)
+	return err
+}
+
+// claimRoom gives an ownerless room an owner and serves the request there. Otherwise
+// each node would keep its own log for the room.
+func (h *Events) claimRoom(w http.ResponseWriter, r *api.Request) (served bool, err error) {
+	if h.Node.Owns(r.Room()) || r.Method == http.MethodHead {
+		return false, nil
+	}
+	if err := h.RoomRate.Take(r.Subnet(), r.Caller.Identity); err != nil { // a claim is a registry write, too
+		return false, err
+	}
+	owner, err := h.Placer.Claim(r.Context(), r.Room())
+	if err != nil || owner.Node == h.Node.ID {
+		return false, err
+	}
+	return h.Locate.Forward(w, r, owner.Node)
+}
+
+// stream sends a room's events as server-sent events or over a WebSocket.
+func (h *Events) stream(w http.ResponseWriter, r *api.Request) error {
+	if r.Method == http.MethodHead {
+		events.WriteSSEHeader(w)
+		return nil
+	}
+	release, err := h.Streams.Open(r.Subnet(), r.Room())
+	if err != nil {
+		return err
+	}
+	defer release()
+	// A browser that reconnects repeats the original URL, so the header is newer.
+	listener, err := h.Hub.Listen(r.Room(), cmp.Or(r.Header.Get("Last-Event-ID"), r.URL.Query().Get("last_event_id")))
+	if err != nil {
+		return err
+	}
+	revoked, stopWatching := h.Access.Sessions.Watch(r.Caller, r.Room())
+	defer stopWatching()
+	if !events.IsWebSocket(r.Request) {
+		events.ServeSSE(w, r.Request, listener, revoked)
+		return nil
+	}
+	events.ServeWebSocket(w, r.Request, listener, events.Socket{
+		Over: revoked,
+		Send: func(d events.Draft) (events.Event, error) {
+			// The stream outlives a password change; the right to post does not.
+			if _, err := h.Access.Check(r.Caller); err != nil {
+				return events.Event{}, err
+			}
+			return h.send(r, d)
+		},
+		Problem: func(err error) any { return api.DocumentOf(err) },
+	})
+	return nil
+}
+
+// listMessages returns the room's message history, oldest first.
+func (h *Events) listMessages(w http.ResponseWriter, r *api.Request) error {
+	state, _ := h.Hub.State(r.Room())
+	return httpx.WritePage(w, r.Request, state.Messages, func(e events.Event) string { return fmt.Sprintf("%020d", e.Seq) })
+}
+
+func (h *Events) postMessage(w http.ResponseWriter, r *api.Request) error {
+	var draft events.Draft
+	if err := r.ReadJSON(w, &draft); err != nil {
+		return err
+	}
+	e, err := h.send(r, draft)
+	if err != nil {
+		return err
+	}
+	return httpx.WriteJSON(w, http.StatusCreated, e)
+}
+
+// send adds the caller's message to the room's log. Sender is the key of the rate limit.
+func (h *Events) send(r *api.Request, d events.Draft) (events.Event, error) {
+	d.Identity, d.Name, d.Sender = r.Caller.Identity, r.Caller.Name, r.Caller.Identity
+	if d.Claimed = r.Caller.Claimed; d.Claimed { // a guest must not use up the rate of the identity that it claims
+		d.Sender = r.Caller.Participant().Person()
+	}
+	if subnet := r.Subnet(); d.Sender == "" && !subnet.IsLoopback() {
+		d.Sender = subnet.String()
+	}
+	return h.Hub.Send(r.Room(), d)
+}

@@ -1,0 +1,177 @@
+package control
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"strconv"
+
+	"github.com/sluicemedia/sluice/auth"
+	"github.com/sluicemedia/sluice/internal/access"
+	"github.com/sluicemedia/sluice/internal/api"
+	"github.com/sluicemedia/sluice/internal/httpx"
+	"github.com/sluicemedia/sluice/internal/name"
+	"github.com/sluicemedia/sluice/internal/noderpc"
+	"github.com/sluicemedia/sluice/internal/problem"
+	"github.com/sluicemedia/sluice/internal/record"
+	"github.com/sluicemedia/sluice/recording"
+)
+
+// Recordings serves recordings and their files.
+type Recordings struct {
+	Locate  *api.Locator
+	Service *record.Service
+	Signer  *access.FileKeys
+	Log     *slog.Logger
+}
+
+// Routes returns the routes of recordings.
+func (h *Recordings) Routes() []api.Route {
+	const inRoom, byID = "/v1/rooms/:room/recordings", "/v1/recordings/:recording"
+	return []api.Route{
+		{Method: "GET", Path: inRoom, Auth: api.InRoom(auth.Record), Handler: h.list},
+		{Method: "POST", Path: inRoom, Location: h.Locate.RoomOwner, Auth: api.InRoom(auth.Record), Handler: h.start, Accepts: api.JSON},
+		{Method: "GET", Path: byID, Auth: recorderOrSigned, Handler: h.withRecording(h.get)},
+		{Method: "DELETE", Path: byID, Auth: recorderOrSigned, Handler: h.withRecording(h.delete)},
+		{Method: "POST", Path: byID + "/stop", Auth: recorderOrSigned, Handler: h.withRecording(h.stop)},
+		{Method: "GET", Path: byID + "/file", Auth: recorderOrSigned, Handler: h.withRecording(serveFile)},
+		{Method: "GET", Path: byID + "/files/:part", Auth: recorderOrSigned, Handler: h.withRecording(serveFile)},
+		{Method: "GET", Path: byID + "/thumbnails/:part", Auth: recorderOrSigned, Handler: h.withRecording(serveThumbnail)},
+	}
+}
+
+// recorderOrSigned accepts a URL that is signed for the path's part, or a caller that may
+// record some room. withRecording checks the room.
+func recorderOrSigned(a *access.Authority, r *api.Request) error {
+	if r.Signed = a.Files.Valid(r.URL.Query(), r.Param("recording"), r.Param("part")); r.Signed {
+		return nil
+	}
+	return api.InSomeRoom(auth.Record)(a, r)
+}
+
+// withRecording runs handle on the node that has the path's recording, or here if only the
+// store has it. A caller that may not record its room gets the response for an unknown ID.
+func (h *Recordings) withRecording(handle func(http.ResponseWriter, *api.Request, record.Found) error) api.Handler {
+	return func(w http.ResponseWriter, r *api.Request) error {
+		serve := func(found record.Found) error {
+			// The room is empty if the manifest is unreadable.
+			if !r.Signed && !allowsRoomOrAll(r.Caller, found.Room, auth.Record) {
+				return recording.ErrNotFound
+			}
+			return handle(w, r, found)
+		}
+		id := r.Param("recording")
+		if found, ok := h.Service.FindLocal(r.Context(), id); ok {
+			err := serve(found)
+			if _, moved := h.Service.Archive.Info(id); moved == nil || !errors.Is(err, recording.ErrNotFound) {
+				return err
+			}
+		}
+		found, node, err := h.Service.FindElsewhere(r.Context(), id)
+		switch {
+		case node != "":
+			return h.Locate.Proxy.Forward(w, r.Request, node)
+		case err == nil:
+			return serve(found)
+		case errors.Is(err, noderpc.ErrUnreachable) && r.Method == http.MethodPost: // a stop
+			if found, ok := h.Service.FindInterrupted(id); ok {
+				return serve(found)
+			}
+		}
+		return err
+	}
+}
+
+// recordingView is a manifest with URLs for its files.
+type recordingView struct {
+	recording.Manifest
+	Parts []partView `json:"parts"`
+}
+
+type partView struct {
+	recording.Part
+	URL          string `json:"url"` // signed; needs no token for some hours
+	ThumbnailURL string `json:"thumbnail_url,omitempty"`
+}
+
+// viewer returns a function that adds signed URLs for the caller of r, which a browser can
+// play without a token. If signing fails, as on a full disk, this and all later URLs are
+// left unsigned, so that an operator can still see what to delete.
+func (h *Recordings) viewer(r *api.Request) func(recording.Manifest) recordingView {
+	ctx := r.Context()
+	var signErr error
+	return func(m recording.Manifest) recordingView {
+		view := recordingView{Manifest: m, Parts: []partView{}}
+		for _, part := range m.Parts {
+			query := ""
+			if signErr == nil {
+				if query, signErr = h.Signer.Sign(ctx, r.Caller, m.Room, m.ID, part.N); signErr != nil {
+					h.Log.Warn("recording URLs cannot be signed and need a token", "err", signErr)
+				}
+			}
+			v := partView{Part: part, URL: h.Service.URL(m.ID) + "/files/" + strconv.Itoa(part.N) + query}
+			if part.Thumbnail != "" {
+				v.ThumbnailURL = h.Service.URL(m.ID) + "/thumbnails/" + strconv.Itoa(part.N) + query
+			}
+			view.Parts = append(view.Parts, v)
+		}
+		return view
+	}
+}
+
+func (h *Recordings) list(w http.ResponseWriter, r *api.Request) error {
+	span, err := parseSpan(r)
+	if err != nil {
+		return err
+	}
+	items, unreachable := h.Service.List(r.Context(), r.Room(), span.After, span.Count)
+	return httpx.WritePageAs(w, r.Request, items, func(m recording.Manifest) string { return m.Cursor() }, h.viewer(r), unreachable...)
+}
+
+type recordingRequest struct {
+	Publication string           `json:"publication"`
+	Layers      recording.Layers `json:"layers"`
+}
+
+// start begins a manual recording of a live room.
+func (h *Recordings) start(w http.ResponseWriter, r *api.Request) error {
+	var body recordingRequest
+	if err := r.ReadJSON(w, &body); err != nil {
+		return err
+	}
+	switch {
+	case body.Publication != "" && !name.Valid(body.Publication):
+		return problem.InvalidField("publication is the name of a publication, or left out to record the whole room.")
+	case body.Layers != "" && body.Layers != recording.BestLayer && body.Layers != recording.AllLayers:
+		return problem.InvalidField("layers is best or all.")
+	}
+	m, err := h.Service.Requests.Start(r.Context(), recording.Options{Room: r.Room(), Publication: body.Publication, Layers: body.Layers})
+	if errors.Is(err, recording.ErrNotLive) {
+		return problem.Newf("not-live", `Start the recording while the room has a publisher, or give the room "record":"auto".`)
+	}
+	if err != nil {
+		return err
+	}
+	w.Header().Set("Location", h.Service.URL(m.ID))
+	return httpx.WriteJSON(w, http.StatusCreated, h.viewer(r)(m))
+}
+
+func (h *Recordings) get(w http.ResponseWriter, r *api.Request, found record.Found) error {
+	return httpx.WriteJSON(w, http.StatusOK, h.viewer(r)(found.Manifest))
+}
+
+// stop ends a recording, even if the client disconnects in the meantime.
+func (h *Recordings) stop(w http.ResponseWriter, r *api.Request, found record.Found) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), httpx.StreamTimeout)
+	defer cancel()
+	m, err := h.Service.Stop(ctx, found)
+	if err != nil {
+		return err
+	}
+	return httpx.WriteJSON(w, http.StatusOK, h.viewer(r)(m))
+}
+
+func (h *Recordings) delete(w http.ResponseWriter, r *api.Request, found record.Found) error {
+	return noContent(w, h.Service.Delete(r.Context(), found))
+}

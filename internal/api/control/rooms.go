@@ -1,0 +1,162 @@
+package control
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/sluicemedia/sluice/auth"
+	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/access"
+	"github.com/sluicemedia/sluice/internal/api"
+	"github.com/sluicemedia/sluice/internal/httpx"
+	"github.com/sluicemedia/sluice/internal/name"
+	"github.com/sluicemedia/sluice/internal/noderpc"
+	"github.com/sluicemedia/sluice/internal/problem"
+	"github.com/sluicemedia/sluice/internal/room"
+	"github.com/sluicemedia/sluice/sfu"
+)
+
+// Rooms serves /v1/rooms.
+type Rooms struct {
+	Locate  *api.Locator
+	Access  *access.Authority
+	Service *room.Service
+	SFU     *sfu.Rooms
+	BaseURL string
+}
+
+// Routes returns the routes of rooms.
+func (h *Rooms) Routes() []api.Route {
+	const path = "/v1/rooms/:room"
+	owner := h.Locate.PreferRoomOwner
+	return []api.Route{
+		{Method: "GET", Path: "/v1/rooms", Auth: api.InSomeRoom(auth.Admin), Handler: h.list},
+		{Method: "POST", Path: "/v1/rooms", Auth: api.InSomeRoom(auth.Admin), Handler: h.create},
+		{Method: "GET", Path: path, Location: owner, Auth: api.InRoom(auth.Admin), Handler: h.get},
+		{Method: "PATCH", Path: path, Location: owner, Auth: api.InRoom(auth.Admin, auth.Moderate), Handler: h.update},
+		{Method: "DELETE", Path: path, Location: owner, Auth: api.InRoom(auth.Admin), Handler: h.delete},
+	}
+}
+
+// roomRequest is the body of a POST or PATCH.
+type roomRequest struct {
+	room.Change
+	roomReadOnly
+}
+
+// parseSpan returns the span of the requested page and one more item, which shows
+// whether there is a next page.
+func parseSpan(r *api.Request) (noderpc.Span, error) {
+	limit, after, err := httpx.ParsePage(r.Request)
+	return noderpc.Span{After: after, Count: limit + 1}, err
+}
+
+// list returns the rooms that the caller administers.
+func (h *Rooms) list(w http.ResponseWriter, r *api.Request) error {
+	span, err := parseSpan(r)
+	if err != nil {
+		return err
+	}
+	rooms, unreachable := h.Service.List(r.Context(), span, func(name string) bool { return r.Caller.Allows(name, auth.Admin) })
+	return httpx.WritePageAs(w, r.Request, rooms, func(info sfu.RoomInfo) string { return info.Name },
+		func(info sfu.RoomInfo) roomView { return h.view(h.Service.SettingsOf(info), info) }, unreachable...)
+}
+
+func (h *Rooms) create(w http.ResponseWriter, r *api.Request) error {
+	var body roomRequest
+	if err := r.ReadJSON(w, &body); err != nil {
+		return err
+	}
+	roomName := strings.ToLower(rand.Text()[:10])
+	if body.Name.Set && !body.Name.Null {
+		roomName = body.Name.Value
+	}
+	if !name.Valid(roomName) {
+		return problem.InvalidField("name is 1 to 64 of A-Z a-z 0-9 . _ - and does not begin with a dot.")
+	}
+	if !r.Caller.Allows(roomName, auth.Admin) {
+		return access.MissingGrant(roomName, auth.Admin)
+	}
+	if err := h.checkNew(roomName, body); err != nil {
+		return err
+	}
+	request, err := idempotentRequest(w, r)
+	if err != nil {
+		return err
+	}
+	created, replayed, err := h.Service.Create(r.Context(), creatorOf(r), request, roomName, body.Change)
+	if err != nil {
+		return err
+	}
+	w.Header().Set("Location", h.BaseURL+"/v1/rooms/"+created.Name)
+	if replayed {
+		w.Header().Set("Idempotency-Replayed", "true")
+	}
+	return h.write(w, r, http.StatusCreated, created)
+}
+
+func creatorOf(r *api.Request) room.Creator {
+	return room.Creator{Subnet: r.Subnet(), Identity: r.Caller.Identity}
+}
+
+func (h *Rooms) get(w http.ResponseWriter, r *api.Request) error {
+	settings, err := h.Service.Find(r.Room())
+	if err != nil {
+		return err
+	}
+	return h.write(w, r, http.StatusOK, settings)
+}
+
+// update needs the grant admin, except for a change of only the lock and the program.
+func (h *Rooms) update(w http.ResponseWriter, r *api.Request) error {
+	var body roomRequest
+	if err := r.ReadJSON(w, &body); err != nil {
+		return err
+	}
+	if !r.Caller.Allows(r.Room(), auth.Admin) && (!body.IsModeration() || body.hasReadOnly()) {
+		return access.MissingGrant(r.Room(), auth.Admin)
+	}
+	if body.Name.Set && body.Name.Value != r.Room() {
+		return problem.InvalidField("A room cannot be renamed.")
+	}
+	if err := h.reconcile(r.Room(), &body); err != nil {
+		return err
+	}
+	updated, err := h.Service.Update(r.Context(), r.Room(), body.Change, preconditions(r.Header))
+	if err != nil {
+		return err
+	}
+	return h.write(w, r, http.StatusOK, updated)
+}
+
+func (h *Rooms) delete(w http.ResponseWriter, r *api.Request) error {
+	return noContent(w, h.Service.Delete(r.Context(), r.Room(), preconditions(r.Header)))
+}
+
+// noContent responds with 204 if err is nil, and returns err.
+func noContent(w http.ResponseWriter, err error) error {
+	if err == nil {
+		w.WriteHeader(http.StatusNoContent)
+	}
+	return err
+}
+
+// write responds with a room and its ETag, or with 304 if the client has that version.
+func (h *Rooms) write(w http.ResponseWriter, r *api.Request, status int, settings cluster.Room) error {
+	info, _ := h.SFU.Info(settings.Name) // zero if the room has ended since
+	body, err := json.Marshal(h.view(settings, info))
+	if err != nil {
+		return fmt.Errorf("encode room: %w", err)
+	}
+	etag := entityTag(settings.Revision, body)
+	w.Header().Set("ETag", etag)
+	if (r.Method == http.MethodGet || r.Method == http.MethodHead) && preconditions(r.Header).notModified(etag) {
+		w.Header().Set("Cache-Control", "no-store")
+		w.WriteHeader(http.StatusNotModified)
+		return nil
+	}
+	return httpx.WriteJSON(w, status, json.RawMessage(body))
+}

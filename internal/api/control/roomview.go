@@ -1,0 +1,86 @@
+package control
+
+import (
+	"cmp"
+
+	"github.com/sluicemedia/sluice/auth"
+	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/access"
+	"github.com/sluicemedia/sluice/internal/httpx"
+	"github.com/sluicemedia/sluice/internal/room"
+	"github.com/sluicemedia/sluice/sfu"
+)
+
+type roomView struct {
+	Name            string       `json:"name"`
+	Wait            bool         `json:"wait"`
+	Conflict        string       `json:"conflict"`
+	Members         []string     `json:"members"`
+	MaxPublications int          `json:"max_publications"`
+	MaxViewers      int          `json:"max_viewers"`
+	History         int          `json:"history"`
+	Record          string       `json:"record"`
+	Program         *string      `json:"program"`
+	Locked          bool         `json:"locked"`
+	Protected       bool         `json:"protected"` // the room has a password
+	Public          bool         `json:"public"`
+	Guests          []auth.Grant `json:"guests"`
+	MemberProof     string       `json:"member_proof"`
+	Warnings        []string     `json:"warnings"`
+	Created         httpx.Time   `json:"created"`
+	Live            bool         `json:"live"`
+	Publications    int          `json:"publications"`
+	Viewers         int          `json:"viewers"`
+	URLs            roomURLs     `json:"urls"`
+}
+
+type roomURLs struct {
+	WHIP    string `json:"whip"`
+	WHEP    string `json:"whep"`
+	Events  string `json:"events"`
+	Play    string `json:"play"`
+	Publish string `json:"publish"`
+	Meet    string `json:"meet"`
+	Embed   string `json:"embed"`
+}
+
+// view combines a room's settings with its state in the SFU.
+func (h *Rooms) view(r cluster.Room, info sfu.RoomInfo) roomView {
+	v := roomView{
+		Name:            r.Name,
+		Wait:            r.Wait,
+		Conflict:        room.ConflictReject,
+		Members:         append([]string{}, r.Members...),
+		MaxPublications: r.MaxPublications,
+		MaxViewers:      r.MaxViewers,
+		History:         r.History,
+		Record:          room.RecordOff,
+		Program:         httpx.StringOrNil(cmp.Or(r.Program, info.Program)), // a selected program need not be live
+		Locked:          r.Locked,
+		Protected:       r.PasswordHash != "",
+		Public:          h.Access.Policy.IsPublic(r),
+		Guests:          access.GuestGrants(r),
+		MemberProof:     h.Access.Policy.ProofOf(r),
+		Warnings:        h.Access.Warnings(r),
+		Created:         httpx.Time(r.Created),
+		Live:            info.Live,
+		Publications:    len(info.Publications),
+		Viewers:         info.Viewers + info.Beyond,
+		URLs: roomURLs{
+			WHIP:    h.BaseURL + "/whip/" + r.Name,
+			WHEP:    h.BaseURL + "/whep/" + r.Name,
+			Events:  h.BaseURL + "/v1/rooms/" + r.Name + "/events",
+			Play:    h.BaseURL + "/play/" + r.Name,
+			Publish: h.BaseURL + "/publish/" + r.Name,
+			Meet:    h.BaseURL + "/meet/" + r.Name,
+			Embed:   h.BaseURL + "/embed/" + r.Name,
+		},
+	}
+	if r.Replace {
+		v.Conflict = room.ConflictReplace
+	}
+	if r.Record {
+		v.Record = room.RecordAuto
+	}
+	return v
+}

@@ -1,0 +1,70 @@
+// Package health serves the probes of load balancers and orchestrators, and the admin
+// listener.
+package health
+
+import (
+	"io"
+	"net/http"
+	"net/http/pprof"
+
+	"github.com/sluicemedia/sluice/internal/api"
+	"github.com/sluicemedia/sluice/internal/httpx"
+	"github.com/sluicemedia/sluice/internal/node"
+)
+
+// probe responds with 200 and its name while check is true, and otherwise with 503.
+type probe struct {
+	name  string
+	check func() bool
+}
+
+func live() probe { return probe{"ok", func() bool { return true }} }
+
+// ready succeeds while the node accepts new sessions.
+func ready(n *node.Node) probe {
+	return probe{"ready", func() bool { return n.Accepting() && n.Started() }}
+}
+
+func (p probe) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
+	status, text := http.StatusOK, p.name
+	if !p.check() {
+		status, text = http.StatusServiceUnavailable, "not "+p.name
+	}
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	w.Header().Set("Cache-Control", "no-store")
+	w.WriteHeader(status)
+	_, _ = io.WriteString(w, text+"\n") // fails only if the client has disconnected
+}
+
+func (p probe) handle(w http.ResponseWriter, r *api.Request) error {
+	p.ServeHTTP(w, r.Request)
+	return nil
+}
+
+// Routes returns the probes of the public listener.
+func Routes(n *node.Node) []api.Route {
+	return []api.Route{
+		{Method: "GET", Path: "/healthz", Auth: api.Public, Handler: live().handle},
+		{Method: "GET", Path: "/readyz", Auth: api.Public, Handler: ready(n).handle},
+	}
+}
+
+// AdminHandler returns the handler of the admin listener: probes, metrics and pprof,
+// without authentication.
+func AdminHandler(n *node.Node, metrics http.Handler) http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("GET /healthz", live())
+	mux.Handle("GET /startupz", probe{"started", n.Started})
+	mux.Handle("GET /readyz", ready(n))
+	mux.Handle("GET /metrics", metrics)
+	mux.HandleFunc("GET /debug/pprof/", pprof.Index)
+	mux.HandleFunc("GET /debug/pprof/cmdline", pprof.Cmdline)
+	mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
+	mux.HandleFunc("GET /debug/pprof/symbol", pprof.Symbol)
+	mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
+
+	outer := http.NewServeMux()
+	outer.Handle("/", httpx.TrimTrailingSlash(mux))
+	outer.Handle("/debug/pprof/{$}", mux) // its relative links need the slash
+	return outer
+}

@@ -1,0 +1,174 @@
+// Package media serves the WHIP and WHEP endpoints and the URLs of sessions.
+package media
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"path"
+	"strings"
+
+	"github.com/sluicemedia/sluice/auth"
+	"github.com/sluicemedia/sluice/gateway/load"
+	"github.com/sluicemedia/sluice/internal/access"
+	"github.com/sluicemedia/sluice/internal/api"
+	"github.com/sluicemedia/sluice/internal/iceserver"
+	"github.com/sluicemedia/sluice/internal/node"
+	"github.com/sluicemedia/sluice/internal/noderpc"
+	"github.com/sluicemedia/sluice/internal/placement"
+	"github.com/sluicemedia/sluice/internal/problem"
+	"github.com/sluicemedia/sluice/internal/room"
+	"github.com/sluicemedia/sluice/session"
+	"github.com/sluicemedia/sluice/sfu"
+	"github.com/sluicemedia/sluice/whep"
+	"github.com/sluicemedia/sluice/whip"
+)
+
+// Endpoints serves /whip and /whep.
+type Endpoints struct {
+	Node         *node.Node
+	Access       *access.Authority
+	Placer       *placement.Placer
+	Proxy        *noderpc.Proxy
+	Admission    *placement.Admission
+	Participants *room.Participants
+	ICEServers   *iceserver.List
+	WHIP         *whip.Endpoint
+	WHEP         *whep.Endpoint
+}
+
+// Routes returns the routes of both endpoints.
+func (e *Endpoints) Routes() (routes []api.Route) {
+	for _, path := range []string{"/:room", "/:room/:publication"} {
+		routes = append(routes, []api.Route{
+			{Method: "GET", Path: "/whip" + path, Auth: api.Public, Handler: probeWHIP},
+			{Method: "GET", Path: "/whep" + path, Auth: api.Public, Handler: probeWHEP},
+			{Method: "OPTIONS", Path: "/whip" + path, Auth: api.Public, Handler: e.options},
+			{Method: "OPTIONS", Path: "/whep" + path, Auth: api.Public, Handler: e.options},
+			{Method: "POST", Path: "/whip" + path, Auth: e.authorize, Place: e.place, Handler: e.publish, Opens: session.RolePublisher},
+			{Method: "POST", Path: "/whep" + path, Auth: e.authorize, Place: e.place, Handler: e.play, Opens: session.RoleViewer},
+		}...)
+	}
+	return routes
+}
+
+// targetOf returns what a request to an endpoint asks for.
+func targetOf(r *api.Request) access.Target {
+	target := access.Target{Room: r.Room(), Publication: r.Param("publication"), Action: auth.Subscribe}
+	if strings.HasPrefix(r.URL.Path, "/whip/") {
+		target.Action = auth.Publish
+	}
+	return target
+}
+
+// probeWHIP responds to GET without content (RFC 9725 section 4.1).
+func probeWHIP(w http.ResponseWriter, _ *api.Request) error {
+	w.Header().Set("Accept-Post", api.SDP)
+	w.WriteHeader(http.StatusNoContent)
+	return nil
+}
+
+// probeWHEP lets players recognize a WHEP endpoint with HEAD (WHEP section 4.2). The
+// response is the same for every room.
+func probeWHEP(w http.ResponseWriter, _ *api.Request) error {
+	w.Header().Set("Accept-Post", api.SDP)
+	w.Header().Set("Content-Type", api.SDP)
+	w.Header().Set("Content-Length", "0")
+	w.WriteHeader(http.StatusOK)
+	return nil
+}
+
+// options responds to OPTIONS. An authorized client also gets the ICE servers, which it
+// may need before its offer (RFC 9725 section 4.6). A CORS preflight does not, because
+// the page never sees that response.
+func (e *Endpoints) options(w http.ResponseWriter, r *api.Request) error {
+	w.Header().Set("Accept-Post", api.SDP)
+	respond := api.Options(api.SDP)
+	if r.Header.Get("Origin") != "" && r.Header.Get("Access-Control-Request-Method") != "" {
+		return respond(w, r)
+	}
+	var err error
+	if e.Access.Enabled() {
+		_, err = e.Access.Offer(r.Context(), r.Credentials, r.Room(), targetOf(r).Action)
+	}
+	if err == nil {
+		w.Header().Set("Cache-Control", "no-store")
+		e.ICEServers.AddLinks(r.Context(), w.Header(), iceserver.RandomUser())
+	} else if t, _ := api.ProblemOf(err); t.Status == http.StatusUnauthorized && t.Name != "unauthorized" {
+		// The missing links reveal that the token is wrong, so this counts as a guess.
+		return &api.SilentFailure{Err: err, Fallback: respond}
+	}
+	return respond(w, r)
+}
+
+// authorize checks an offer's token, or the redirect ticket that another node issued for it.
+func (e *Endpoints) authorize(a *access.Authority, r *api.Request) (err error) {
+	if !e.Node.Started() {
+		return problem.New("starting")
+	}
+	target, ticket := targetOf(r), redirectTicket(r.Request)
+	if ticket == "" {
+		r.Caller, err = a.Offer(r.Context(), r.Credentials, target.Room, target.Action)
+		return err
+	}
+	var hops int
+	r.Caller, hops, err = a.Redirects.Redeem(r.Context(), ticket, target)
+	r.Request = noderpc.WithHop(r.Request, noderpc.Hop{Count: hops})
+	return err
+}
+
+func (e *Endpoints) publish(w http.ResponseWriter, r *api.Request) error {
+	return e.open(w, r, load.Publisher, e.WHIP.Post)
+}
+
+func (e *Endpoints) play(w http.ResponseWriter, r *api.Request) error {
+	switch err := e.open(w, r, load.Viewer, e.WHEP.Post); {
+	case err == nil:
+		return nil
+	case errors.Is(err, sfu.ErrRoomNotFound):
+		// A room starts with its publisher, so to a viewer it is just not live yet.
+		return sfu.ErrNotLive
+	default:
+		return api.ViewerError{Err: err}
+	}
+}
+
+// open admits an offer by the room's lock, the caller's limits and the node's load, and
+// then passes it to the endpoint.
+func (e *Endpoints) open(w http.ResponseWriter, r *api.Request, role load.Role, endpoint func(http.ResponseWriter, *http.Request, session.Labels) error) error {
+	ctx, target := r.Context(), targetOf(r)
+	elsewhere := func() bool { return e.Participants.PresentElsewhere(ctx, r.Caller.Participant(), target.Room) }
+	if err := e.Access.CheckLock(r.Caller, target.Room, elsewhere); err != nil {
+		return err
+	}
+	labels, releaseQuota, err := e.Access.Sessions.Admit(r.Caller, target, r.Subnet(), e.Participants.RemoteHolders(ctx, r.Caller, target))
+	if err != nil {
+		return err
+	}
+	defer releaseQuota()
+	releaseLoad, err := e.Admission.Admit(role)
+	if err != nil {
+		return err
+	}
+	defer releaseLoad()
+	w.Header().Set("Cache-Control", "no-store")
+	return endpoint(&iceLinkWriter{w, ctx, e.ICEServers}, r.Request, labels)
+}
+
+// iceLinkWriter adds the ICE servers to the response that creates a session. Their
+// credentials contain the session's ID, which is not known earlier.
+type iceLinkWriter struct {
+	http.ResponseWriter
+	ctx     context.Context //nolint:containedctx // of the request that is being answered
+	servers *iceserver.List
+}
+
+func (w *iceLinkWriter) WriteHeader(status int) {
+	if location := w.Header().Get("Location"); location != "" {
+		w.servers.AddLinks(w.ctx, w.Header(), session.PublicID(path.Base(location)))
+	}
+	w.ResponseWriter.WriteHeader(status)
+}
+
+// Unwrap supports http.ResponseController.
+func (w *iceLinkWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }

@@ -1,0 +1,114 @@
+package media
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/sluicemedia/sluice/auth"
+	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/access"
+	"github.com/sluicemedia/sluice/internal/api"
+	"github.com/sluicemedia/sluice/internal/httpx"
+	"github.com/sluicemedia/sluice/internal/noderpc"
+	"github.com/sluicemedia/sluice/internal/placement"
+)
+
+const (
+	// placeTimeout is how long an offer waits for a failed owner to be replaced, or for
+	// an election. OBS gives up after 8 seconds.
+	placeTimeout  = 3 * time.Second
+	retryInterval = 50 * time.Millisecond
+)
+
+// place sends an offer to the node that should serve it, unless that is this node. It
+// retries while that node is unreachable, because encoders give up at the first error.
+func (e *Endpoints) place(w http.ResponseWriter, r *api.Request) (served bool, err error) {
+	if !e.Node.Clustered() {
+		return false, nil
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), placeTimeout)
+	defer cancel()
+	ticker := time.NewTicker(retryInterval)
+	defer ticker.Stop()
+	offer := placement.Offer{Room: r.Room(), Viewer: targetOf(r).Action == auth.Subscribe, Hops: r.Hops()}
+	for {
+		node, err := e.Placer.Place(ctx, offer)
+		if err == nil && node == e.Node.ID {
+			return false, nil
+		}
+		if err == nil {
+			err = e.sendTo(ctx, w, r, node)
+		}
+		unreachable := errors.Is(err, noderpc.ErrUnreachable)
+		if errors.Is(err, cluster.ErrNoLeader) || errors.Is(err, context.DeadlineExceeded) && !unreachable {
+			w.Header().Set("Retry-After", "1") // the client has already waited here
+			return false, errors.Join(cluster.ErrNoLeader, err)
+		}
+		if !unreachable {
+			return true, err
+		}
+		select {
+		case <-ticker.C:
+		case <-ctx.Done():
+			return false, err
+		}
+	}
+}
+
+// sendTo redirects an offer to a node that has its own URL, and otherwise proxies it.
+// After noderpc.ErrUnreachable nothing has been written and the body can be read again.
+func (e *Endpoints) sendTo(ctx context.Context, w http.ResponseWriter, r *api.Request, node string) error {
+	if err := noderpc.CheckHops(r.Request); err != nil {
+		return err
+	}
+	issueTicket := func() (string, bool) { return e.Access.Redirects.Issue(r.Caller, targetOf(r), node, r.Hops()+1) }
+	// The content security policy of this node's pages does not allow another origin.
+	if m, known := e.Node.Member(node); known && m.URL != "" && r.Hops() == 0 && !httpx.IsSameOrigin(r.Request) {
+		if ticket, ok := issueTicket(); ok {
+			// A redirect to a failed node would stop an encoder that could have waited here.
+			if err := e.Placer.Ping(ctx, node); err != nil {
+				return err
+			}
+			w.Header().Set("Location", redirectURL(m.URL, r.Request, ticket))
+			w.Header().Set("Cache-Control", "no-store")
+			w.Header().Set("Content-Length", "0")
+			w.WriteHeader(http.StatusTemporaryRedirect)
+			return nil
+		}
+	}
+	body, err := r.ReadBody(w)
+	if err != nil {
+		return err
+	}
+	out := httpx.WithBody(r.Request, body)
+	if redirectTicket(out) != "" { // valid only on this node; the room has moved since it was issued
+		if ticket, ok := issueTicket(); ok {
+			out.URL = new(*out.URL)
+			out.URL.RawQuery = queryWithTicket(out, ticket)
+		}
+	}
+	return e.Proxy.Forward(w, out, node)
+}
+
+// redirectTicket returns the redirect ticket in a request's URL, or "".
+func redirectTicket(r *http.Request) string {
+	if !strings.Contains(r.URL.RawQuery, api.TicketParam+"="+access.RedirectPrefix) {
+		return ""
+	}
+	return r.URL.Query().Get(api.TicketParam)
+}
+
+// redirectURL returns the request's URL at another node, with a ticket in place of its credentials.
+func redirectURL(base string, r *http.Request, ticket string) string {
+	return strings.TrimRight(base, "/") + r.URL.EscapedPath() + "?" + queryWithTicket(r, ticket)
+}
+
+func queryWithTicket(r *http.Request, ticket string) string {
+	query := r.URL.Query()
+	query.Del("token")
+	query.Set(api.TicketParam, ticket)
+	return query.Encode()
+}

@@ -1,0 +1,99 @@
+// Package pages serves the web pages, the OpenAPI document and the explanations of
+// problem types.
+package pages
+
+import (
+	"net/http"
+	"strings"
+
+	"github.com/sluicemedia/sluice/internal/api"
+	"github.com/sluicemedia/sluice/internal/httpx"
+	"github.com/sluicemedia/sluice/internal/problem"
+	"github.com/sluicemedia/sluice/session"
+	"github.com/sluicemedia/sluice/web"
+)
+
+// Handlers serves the routes of this package.
+type Handlers struct {
+	Pages   *web.Pages
+	OpenAPI []byte // nil for none
+	Advice  func(session.Cause) (session.Advice, bool)
+}
+
+// Routes returns the routes, all of which are public.
+func (h *Handlers) Routes() []api.Route {
+	get := func(path string, handler api.Handler) api.Route {
+		return api.Route{Method: "GET", Path: path, Auth: api.Public, Handler: handler}
+	}
+	index := page(h.Pages.Index) // has a form that asks for the room
+	return []api.Route{
+		get("/openapi.yaml", h.openAPI),
+		get("/problems/:name", h.problem),
+		get("/", index),
+		get("/play", index),
+		get("/publish", index),
+		get("/meet", index),
+		get("/play/:room", page(h.Pages.Play)),
+		get("/embed/:room", page(h.Pages.Embed)),
+		get("/publish/:room", page(h.Pages.Publish)),
+		get("/admin", page(h.Pages.Admin)),
+		get("/meet/:room", page(h.Pages.Meet)),
+		get("/recordings/:room", page(h.Pages.Recordings)),
+		get("/assets/*path", file(h.Pages.Assets)),
+	}
+}
+
+func (h *Handlers) openAPI(w http.ResponseWriter, _ *api.Request) error {
+	if h.OpenAPI == nil {
+		return problem.New("not-found")
+	}
+	w.Header().Set("Content-Type", "application/yaml")
+	_, _ = w.Write(h.OpenAPI) // fails only if the client has disconnected
+	return nil
+}
+
+// page is like file, and restores the path's trailing slash, on which a page's relative
+// URLs depend.
+func page(h http.Handler) api.Handler {
+	return file(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if sent, _, _ := strings.Cut(r.RequestURI, "?"); r.URL.Path != "/" && strings.HasSuffix(sent, "/") {
+			r = httpx.WithPath(r, r.URL.Path+"/")
+		}
+		h.ServeHTTP(w, r)
+	}))
+}
+
+// file adapts a handler of package web, and replaces its 404 with a problem document.
+func file(h http.Handler) api.Handler {
+	return func(w http.ResponseWriter, r *api.Request) error {
+		out := &notFoundWriter{ResponseWriter: w}
+		if h.ServeHTTP(out, r.Request); out.notFound {
+			return problem.New("not-found")
+		}
+		return nil
+	}
+}
+
+// notFoundWriter discards a 404 response.
+type notFoundWriter struct {
+	http.ResponseWriter
+	notFound bool
+}
+
+func (w *notFoundWriter) WriteHeader(status int) {
+	if status == http.StatusNotFound {
+		w.notFound = true
+		return
+	}
+	w.ResponseWriter.WriteHeader(status)
+}
+
+func (w *notFoundWriter) Write(b []byte) (int, error) {
+	if w.notFound {
+		return len(b), nil
+	}
+	return w.ResponseWriter.Write(b)
+}
+
+// Unwrap supports http.ResponseController.
+func (w *notFoundWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }

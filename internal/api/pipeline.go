@@ -1,0 +1,198 @@
+package api
+
+import (
+	"cmp"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net/http"
+	"runtime/debug"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/julienschmidt/httprouter"
+
+	"github.com/sluicemedia/sluice/internal/name"
+	"github.com/sluicemedia/sluice/internal/noderpc"
+	"github.com/sluicemedia/sluice/internal/problem"
+)
+
+// serve runs the pipeline for one request.
+func (s *Server) serve(w http.ResponseWriter, raw *http.Request, params httprouter.Params, route *Route) {
+	start, id := time.Now(), noderpc.HopOf(raw).RequestID
+	if id == "" {
+		id = rand.Text()[:16]
+	}
+	setCommonHeaders(w.Header(), id)
+	r := &Request{Request: raw, Params: params, Credentials: s.credentials(raw)}
+	out := &statusWriter{ResponseWriter: w}
+
+	err := s.runStages(out, r, route)
+
+	var problemType string
+	if err != nil && out.status == 0 {
+		if err = s.limitFailures(out, r, route, err); err != nil {
+			problemType = writeProblem(out, raw, err, id).Name
+			s.problems.WithLabelValues(problemType).Inc()
+		}
+	}
+	s.observe(r, route, result{id, cmp.Or(out.status, http.StatusOK), problemType, time.Since(start), err})
+}
+
+// runStages runs the stages up to the handler. It turns a panic into an error.
+func (s *Server) runStages(w http.ResponseWriter, r *Request, route *Route) (err error) {
+	defer func() {
+		if v := recover(); v != nil {
+			s.panics.Add(1)
+			s.cfg.Log.Error("handler panicked", "route", route.Path, "panic", fmt.Sprint(v), "stack", string(debug.Stack()))
+			err = fmt.Errorf("api: panic: %v", v)
+		}
+	}()
+	if !validPath(r) {
+		return problem.New("not-found")
+	}
+	if err := s.checkOrigin(r, route); err != nil {
+		return err
+	}
+	if served, err := route.Location.run(w, r); served || err != nil {
+		return err
+	}
+	if err := route.Auth(s.cfg.Access, r); err != nil {
+		return err
+	}
+	if served, err := route.Place.run(w, r); served || err != nil {
+		return err
+	}
+	return route.Handler(w, r)
+}
+
+func (l Location) run(w http.ResponseWriter, r *Request) (served bool, err error) {
+	if l == nil {
+		return false, nil
+	}
+	return l(w, r)
+}
+
+func setCommonHeaders(h http.Header, requestID string) {
+	h.Set("X-Request-Id", requestID)
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Referrer-Policy", "no-referrer")
+	h.Set("Access-Control-Allow-Origin", "*")
+	// In the Fetch standard, "*" does not cover Authorization.
+	h.Set("Access-Control-Allow-Headers", "Authorization, Content-Type, If-Match, If-None-Match, ETag, Link, Prefer, Last-Event-ID, Idempotency-Key")
+	h.Set("Access-Control-Allow-Methods", "OPTIONS, GET, HEAD, POST, PATCH, DELETE")
+	h.Set("Access-Control-Expose-Headers", "Location, ETag, Link, Accept-Patch, Accept-Post, Retry-After, WWW-Authenticate, Preference-Applied, Idempotency-Replayed, Access-Control-Allow-Methods")
+	h.Set("Access-Control-Max-Age", "86400")
+}
+
+// validPath reports whether the path has valid names, no empty segment and no escaped
+// slash, which the router would have taken for a separator.
+func validPath(r *Request) bool {
+	if strings.Contains(strings.ToLower(r.URL.RawPath), "%2f") {
+		return false
+	}
+	for _, p := range r.Params {
+		if p.Value == "" || p.Value == "/" || (p.Key == "room" || p.Key == "publication") && !name.Valid(p.Value) {
+			return false
+		}
+	}
+	return true
+}
+
+// SilentFailure is an error that counts towards the limit on failed requests, but is
+// not shown: within the limit, Fallback responds instead.
+type SilentFailure struct {
+	Err      error
+	Fallback Handler
+}
+
+func (f *SilentFailure) Error() string { return f.Err.Error() }
+func (f *SilentFailure) Unwrap() error { return f.Err }
+
+// limitFailures counts a client's mistake and returns the error to respond with, which
+// is too-many-failures beyond the limit. Pages are exempt, because they hold no secrets.
+func (s *Server) limitFailures(w http.ResponseWriter, r *Request, route *Route, err error) error {
+	guarded := isEndpoint(route.Path) || strings.HasPrefix(route.Path, "/s/") || strings.HasPrefix(route.Path, "/v1/")
+	if t, _ := ProblemOf(err); guarded && isClientMistake(t.Status) && !s.failures.Allow(r.Subnet()) {
+		s.limited.Add(1)
+		return problem.New("too-many-failures")
+	}
+	if silent, ok := errors.AsType[*SilentFailure](err); ok {
+		return silent.Fallback(w, r)
+	}
+	return err
+}
+
+// isClientMistake excludes statuses that depend on the node's state, and those that
+// have their own limit.
+func isClientMistake(status int) bool {
+	switch status {
+	case http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound,
+		http.StatusRequestTimeout, http.StatusRequestEntityTooLarge, http.StatusUnsupportedMediaType, http.StatusUnprocessableEntity:
+		return true
+	default:
+		return false
+	}
+}
+
+// result is the outcome of a request.
+type result struct {
+	id       string
+	status   int
+	problem  string // "" if no problem document was written
+	duration time.Duration
+	err      error
+}
+
+// observe counts and logs a request. It logs the route and not the path, because a
+// session URL is a secret.
+func (s *Server) observe(r *Request, route *Route, res result) {
+	method := r.Method
+	switch method {
+	case http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete, http.MethodOptions:
+	default:
+		method = "other" // clients must not create label values
+	}
+	s.requests.WithLabelValues(method, route.Path, strconv.Itoa(res.status)).Observe(res.duration.Seconds())
+
+	log, message := s.cfg.Log.Debug, "request answered"
+	if res.problem != "" && route.Opens != "" {
+		s.refusals.WithLabelValues(string(route.Opens), res.problem).Inc()
+		// OBS and ffmpeg do not show why an offer was refused, so the operator needs the
+		// log. Viewers that wait for a publisher are normal.
+		if res.problem != "not-live" && s.logRate.Allow() {
+			log, message = s.cfg.Log.Info, "session refused"
+		}
+	} else if (res.problem == "insufficient-scope" || res.problem == "origin-refused") && s.logRate.Allow() {
+		log, message = s.cfg.Log.Info, "request refused"
+	}
+	if res.status >= http.StatusInternalServerError && res.status != http.StatusServiceUnavailable {
+		log, message = s.cfg.Log.Error, "request failed"
+	}
+	log(message, "request", res.id, "method", r.Method, "route", route.Path, "room", r.Room(),
+		"status", res.status, "problem", res.problem, "duration_ms", res.duration.Milliseconds(), "err", res.err)
+}
+
+// statusWriter records the status of a response.
+type statusWriter struct {
+	http.ResponseWriter
+	status int // 0 until the response has begun
+}
+
+func (w *statusWriter) WriteHeader(status int) {
+	if w.status == 0 && status >= http.StatusOK {
+		w.status = status
+	}
+	w.ResponseWriter.WriteHeader(status)
+}
+
+func (w *statusWriter) Write(b []byte) (int, error) {
+	if w.status == 0 {
+		w.status = http.StatusOK
+	}
+	return w.ResponseWriter.Write(b)
+}
+
+// Unwrap supports http.ResponseController.
+func (w *statusWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }

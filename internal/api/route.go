@@ -1,0 +1,108 @@
+// Package api runs the request pipeline of the public HTTP API for the routes that it
+// is given. A request passes through these stages in order, and no stage calls an
+// earlier one:
+//
+//  1. Parse: aliases, request ID, CORS, names in the path, origin, credentials.
+//  2. Route: Route.Location proxies a request whose resource is on another node.
+//  3. Authenticate and authorize: Route.Auth.
+//  4. Place: Route.Place chooses a node for an authorized request.
+//  5. Handle: Route.Handler. For an offer it begins with admission.
+//  6. Respond: an error becomes a problem document; metrics and one log line.
+//
+// The subpackages define the routes.
+package api
+
+import (
+	"net/http"
+	"net/netip"
+
+	"github.com/julienschmidt/httprouter"
+
+	"github.com/sluicemedia/sluice/internal/access"
+	"github.com/sluicemedia/sluice/internal/httpx"
+	"github.com/sluicemedia/sluice/internal/noderpc"
+	"github.com/sluicemedia/sluice/internal/ratelimit"
+	"github.com/sluicemedia/sluice/session"
+)
+
+// Route describes one method of one path. A GET route also serves HEAD, and each path
+// without an OPTIONS route gets a default one.
+type Route struct {
+	Method, Path string // Path is an httprouter pattern
+
+	Location Location // nil if any node can serve the request
+	Auth     Auth     // required; use Public for none
+	Place    Location // like Location, but runs after Auth
+	Handler  Handler
+
+	// Origin says which web pages may call a route under /v1 while the node has no
+	// authentication.
+	Origin OriginPolicy
+	// Accepts is the media type that OPTIONS announces in Accept-Post, if any.
+	Accepts string
+	// Opens is the role of the session that the request opens, if any. Refusals of such
+	// requests are logged and counted separately.
+	Opens session.Role
+}
+
+// Media types for Route.Accepts.
+const (
+	JSON = "application/json"
+	SDP  = "application/sdp"
+)
+
+// Handler writes a response or returns an error. An error after the response has begun
+// is only logged.
+type Handler func(http.ResponseWriter, *Request) error
+
+// Location decides where a request is served. It returns true if it has responded,
+// usually with another node's response, and false to continue on this node.
+type Location func(http.ResponseWriter, *Request) (served bool, err error)
+
+// Request is a parsed request.
+type Request struct {
+	*http.Request
+	Params      httprouter.Params
+	Credentials access.Credentials
+
+	// Route.Auth sets these.
+	Caller access.Principal
+	Signed bool // a signed URL stands in for Caller
+
+	body     []byte
+	buffered bool // body holds the request body
+}
+
+// Param returns a parameter of the path.
+func (r *Request) Param(name string) string { return r.Params.ByName(name) }
+
+// Room returns the path's parameter "room".
+func (r *Request) Room() string { return r.Param("room") }
+
+// Subnet returns the client's address as rate limits count it.
+func (r *Request) Subnet() netip.Addr { return ratelimit.Subnet(httpx.RemoteAddr(r.Request)) }
+
+// Hops returns the number of nodes that have proxied or redirected the request.
+func (r *Request) Hops() int { return noderpc.HopOf(r.Request).Count }
+
+// ReadBody returns the request body and rewinds it, so that each call allows the
+// request to be proxied or handled again.
+func (r *Request) ReadBody(w http.ResponseWriter) (_ []byte, err error) {
+	if !r.buffered {
+		if r.body, err = httpx.ReadBody(w, r.Request); err != nil {
+			return nil, err
+		}
+		r.buffered = true
+	}
+	r.Request = httpx.WithBody(r.Request, r.body)
+	return r.body, nil
+}
+
+// ReadJSON decodes the request body into v; see httpx.DecodeJSON.
+func (r *Request) ReadJSON(w http.ResponseWriter, v any) error {
+	body, err := r.ReadBody(w)
+	if err != nil {
+		return err
+	}
+	return httpx.DecodeJSON(w, r.Request, body, v)
+}

@@ -1,0 +1,143 @@
+package api
+
+import (
+	"fmt"
+	"log/slog"
+	"net/http"
+	"slices"
+	"sync/atomic"
+
+	"github.com/julienschmidt/httprouter"
+	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/time/rate"
+
+	"github.com/sluicemedia/sluice/internal/access"
+	"github.com/sluicemedia/sluice/internal/httpx"
+	"github.com/sluicemedia/sluice/internal/metrics"
+	"github.com/sluicemedia/sluice/internal/problem"
+	"github.com/sluicemedia/sluice/internal/ratelimit"
+)
+
+// Config configures a Server.
+type Config struct {
+	Access  *access.Authority
+	Origins Origins
+	Aliases []string // AliasMediaMTX and AliasBroadcastBox
+
+	AllowQueryToken bool // accept ?token= on WHIP and WHEP endpoints
+	AllowBareToken  bool // accept an Authorization header without "Bearer"
+
+	Log *slog.Logger
+}
+
+// Server serves a fixed set of routes.
+type Server struct {
+	cfg      Config
+	routes   []Route
+	router   *httprouter.Router
+	failures *ratelimit.Failures
+	// logRate limits the log lines about refused requests, so that a flood cannot fill the disk.
+	logRate *rate.Limiter
+
+	panics, limited    atomic.Uint64
+	requests           *prometheus.HistogramVec
+	refusals, problems *prometheus.CounterVec
+}
+
+// New returns a Server for the routes. It returns an error if one has no Auth.
+func New(cfg Config, routes ...Route) (*Server, error) {
+	s := &Server{
+		cfg: cfg, routes: withDefaultMethods(routes), router: httprouter.New(),
+		failures: ratelimit.NewFailures(), logRate: rate.NewLimiter(2, 20),
+		requests: prometheus.NewHistogramVec(prometheus.HistogramOpts{
+			Name:    "sluice_http_request_seconds",
+			Help:    "Request duration, by method, route and status.",
+			Buckets: []float64{.001, .005, .025, .1, .5, 2.5, 10},
+		}, []string{"method", "route", "status"}),
+		refusals: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "sluice_session_refused_total",
+			Help: "Refused offers, by role and cause.",
+		}, []string{"role", "cause"}),
+		problems: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "sluice_refused_total",
+			Help: "Refused and failed requests, by problem type.",
+		}, []string{"problem"}),
+	}
+	// Clients do not repeat a POST reliably, and RFC 9725 section 4.5 forbids 301.
+	s.router.RedirectTrailingSlash = false
+	s.router.RedirectFixedPath = false
+	// The router's own responses would be plain text without CORS headers.
+	s.router.HandleOPTIONS = false
+	s.router.NotFound = s.ProblemHandler("not-found")
+	s.router.MethodNotAllowed = s.ProblemHandler("method-not-allowed") // the router sets Allow
+	for _, route := range s.routes {
+		if route.Auth == nil {
+			return nil, fmt.Errorf("api: route %s %s has no Auth", route.Method, route.Path)
+		}
+		s.router.Handle(route.Method, route.Path, func(w http.ResponseWriter, r *http.Request, p httprouter.Params) { s.serve(w, r, p, &route) })
+	}
+	return s, nil
+}
+
+// withDefaultMethods adds the HEAD and OPTIONS routes.
+func withDefaultMethods(routes []Route) []Route {
+	all := slices.Clone(routes)
+	accepts := map[string]string{}
+	for _, route := range routes {
+		if route.Accepts != "" {
+			accepts[route.Path] = route.Accepts
+		}
+	}
+	for _, route := range routes {
+		if route.Method == http.MethodGet {
+			route.Method = http.MethodHead // net/http omits the body
+			all = append(all, route)
+		}
+		if !slices.ContainsFunc(all, func(r Route) bool { return r.Path == route.Path && r.Method == http.MethodOptions }) {
+			all = append(all, Route{Method: http.MethodOptions, Path: route.Path, Auth: Public, Handler: Options(accepts[route.Path])})
+		}
+	}
+	return all
+}
+
+// Options returns a handler for OPTIONS that announces a media type for POST, if one is
+// given. The pipeline adds the CORS headers. Browsers send no token in a preflight.
+func Options(accepts string) Handler {
+	return func(w http.ResponseWriter, _ *Request) error {
+		if accepts != "" {
+			w.Header().Set("Accept-Post", accepts)
+		}
+		w.Header().Set("Content-Length", "0")
+		w.WriteHeader(http.StatusOK)
+		return nil
+	}
+}
+
+// Routes returns the routes, including those for HEAD and OPTIONS.
+func (s *Server) Routes() []Route { return slices.Clone(s.routes) }
+
+// Handler returns the handler for requests from clients.
+func (s *Server) Handler() http.Handler { return httpx.TrimTrailingSlash(s.withAliases(s.router)) }
+
+// PeerHandler returns the handler for requests that other nodes proxy, whose paths are
+// canonical already.
+func (s *Server) PeerHandler() http.Handler { return s.router }
+
+// ProblemHandler returns a handler that responds to every request with one problem type.
+func (s *Server) ProblemHandler(name string) http.Handler {
+	route := failingRoute("none", problem.New(name))
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.serve(w, r, nil, route) })
+}
+
+func failingRoute(path string, err error) *Route {
+	return &Route{Path: path, Auth: Public, Handler: func(http.ResponseWriter, *Request) error { return err }}
+}
+
+// Collect is a metrics.Source.
+func (s *Server) Collect(out metrics.Sink) {
+	s.requests.Collect(out)
+	s.refusals.Collect(out)
+	s.problems.Collect(out)
+	metrics.Counter(out, "sluice_http_panics_total", "Panics in request handlers; each is a bug.", s.panics.Load())
+	metrics.Counter(out, "sluice_http_limited_total", "Failed requests that got status 429 because their address had too many failures.", s.limited.Load())
+}

@@ -1,0 +1,128 @@
+package drain
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	checkInterval = 250 * time.Millisecond
+	// stuckTimeout is how long a drain waits for a node that accepts rooms. It is longer
+	// than an election.
+	stuckTimeout = 1500 * time.Millisecond
+)
+
+// run is one drain.
+type run struct {
+	*Config
+	request      Request
+	deadline     time.Time
+	cancel       context.CancelFunc
+	done         chan struct{}
+	sessionEnded chan struct{} // capacity 1
+	status       atomic.Pointer[Status]
+
+	// Only the goroutine of loop uses the fields below.
+
+	// notified has the time at which each session was last asked to reconnect. The time
+	// is zero if the client does not read its events.
+	notified                   map[string]time.Time
+	stuck, alone, onlyEncoders condition
+}
+
+// condition tracks how long something has been true.
+type condition struct{ since time.Time }
+
+// heldFor records the current value, and reports whether it has been true for d.
+func (c *condition) heldFor(d time.Duration, value bool, now time.Time) bool {
+	switch {
+	case !value:
+		c.since = time.Time{}
+	case c.since.IsZero():
+		c.since = now
+	default:
+		return now.Sub(c.since) >= d
+	}
+	return false
+}
+
+func start(cfg *Config, request Request) *run {
+	ctx, cancel := context.WithCancel(context.Background()) //nolint:forbidigo // a drain outlives the request that starts it
+	r := &run{
+		Config: cfg, request: request, deadline: time.Now().Add(request.Deadline), cancel: cancel,
+		done: make(chan struct{}), sessionEnded: make(chan struct{}, 1), notified: make(map[string]time.Time),
+	}
+	r.status.Store(&Status{Phase: Moving})
+	go r.loop(ctx)
+	return r
+}
+
+// stop cancels the drain and waits for its goroutines.
+func (r *run) stop() {
+	r.cancel()
+	<-r.done
+}
+
+func (r *run) loop(ctx context.Context) {
+	defer close(r.done)
+	// Rooms move in their own goroutine, so that a slow node does not delay the sessions.
+	moveCtx, cancelMoves := context.WithDeadline(ctx, r.deadline)
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer cancelMoves()
+	defer r.cancel()
+	ticker := time.NewTicker(checkInterval)
+	defer ticker.Stop()
+	results := make(chan bool, 1) // of moveRooms
+	allMoved, moving := false, false
+	for {
+		if !moving {
+			moving = true
+			wg.Go(func() { results <- r.moveRooms(moveCtx) })
+		}
+		if r.step(time.Now(), allMoved) {
+			return
+		}
+		// Sessions are notified only at ticks, which spreads them over time. Other
+		// events start a step only if that can finish the drain.
+		for due := false; !due; {
+			select {
+			case <-ctx.Done():
+				return
+			case allMoved = <-results:
+				moving = false
+				due = allMoved && len(r.Sessions.List()) == 0
+			case <-r.sessionEnded:
+				due = len(r.Sessions.List()) == 0
+			case <-ticker.C:
+				due = true
+			}
+		}
+	}
+}
+
+// step advances the sessions and reports whether the drain has ended.
+func (r *run) step(now time.Time, allMoved bool) (ended bool) {
+	left := r.moveSessions(now, allMoved) + r.TURN.Guests() + r.PendingRecordings()
+	if r.request.Stop && allMoved {
+		r.closeLastEncoders(now, left)
+	}
+	switch {
+	// Rooms without sessions are not worth a wait for a node or a quorum.
+	case left == 0 && (allMoved || r.stuck.heldFor(stuckTimeout, !r.canMoveRooms(), now)):
+		r.status.Store(&Status{Phase: Done})
+		r.Log.Info("node drained")
+	// Unreachable nodes count as up until the registry says otherwise.
+	case r.request.Stop && r.alone.heldFor(stuckTimeout/2, len(r.Node.Peers()) == 0, now):
+		r.Log.Warn("node stops without draining: all other nodes are stopping too", "sessions", left)
+	case !now.Before(r.deadline):
+		closeAll(r.Sessions.List())
+		r.status.Store(&Status{Phase: Done, Rooms: len(r.Owner.Rooms())})
+		r.Log.Warn("node not drained in time", "sessions", left)
+	default:
+		return false
+	}
+	return true
+}

@@ -1,0 +1,98 @@
+package drain
+
+import (
+	"slices"
+	"time"
+
+	"github.com/sluicemedia/sluice/session"
+)
+
+const (
+	// reconnectPeriod is the time over which the requests to reconnect are spread, so
+	// that the other nodes are not flooded. It is at most a third of the deadline.
+	reconnectPeriod = 10 * time.Second
+	// reminderInterval is the time after which a session is asked again.
+	reminderInterval = 15 * time.Second
+	// closingPeriod is how long before the deadline the drain starts to close the
+	// remaining sessions, which need time to reconnect. It is at most a third of the deadline.
+	closingPeriod = 20 * time.Second
+	// encoderGrace is how long a stopping node waits once only encoders are left.
+	encoderGrace = 3 * time.Second
+)
+
+// moveSessions asks some more sessions to reconnect and, in the closing period, closes
+// some. It returns the number of sessions.
+func (r *run) moveSessions(now time.Time, allMoved bool) int {
+	sessions := r.Sessions.List()
+	closing := r.deadline.Sub(now) <= min(closingPeriod, r.request.Deadline/3)
+	notifyQuota := 1 + int(float64(len(sessions)+len(r.notified))*float64(checkInterval)/float64(min(reconnectPeriod, r.request.Deadline/3)))
+	closeQuota := 1 + len(sessions)/20
+	status := Status{Phase: Leaving, Sessions: len(sessions)}
+	for _, s := range sessions {
+		info := s.Info()
+		owner, moved := r.Node.RemoteOwner(info.Labels.Room)
+		last, tried := r.notified[info.ID]
+		if moved && notifyQuota > 0 && (!tried || !last.IsZero() && now.Sub(last) >= reminderInterval) {
+			notifyQuota--
+			r.notified[info.ID] = time.Time{}
+			if r.requestReconnect(s, info, owner) {
+				r.notified[info.ID] = now
+			}
+		}
+		plainPublisher := r.notified[info.ID].IsZero() && info.Role == session.RolePublisher
+		if plainPublisher {
+			status.PlainPublishers++
+		}
+		if closeQuota > 0 && (closing || plainPublisher && moved && r.request.Kick) {
+			closeQuota--
+			s.Close(session.CauseDrained)
+		}
+	}
+	switch {
+	case closing:
+		status.Phase = Closing
+	case !allMoved:
+		status.Phase = Moving
+	}
+	status.Rooms = len(r.Owner.Rooms())
+	r.status.Store(&status)
+	return len(sessions)
+}
+
+// requestReconnect asks a session's client to reconnect to the room's owner. It reports
+// whether the client reads its events.
+func (r *run) requestReconnect(s *session.Session, info session.Info, owner string) bool {
+	base := r.BaseURL
+	if m, known := r.Node.Member(owner); r.UseNodeURL && known && m.URL != "" {
+		base = m.URL
+	}
+	url, endpoint := base+"/whep/"+info.Labels.Room, r.WHEP
+	if info.Role == session.RolePublisher {
+		url, endpoint = base+"/whip/"+info.Labels.Room, r.WHIP
+	}
+	if info.Labels.Publication != "" {
+		url += "/" + info.Labels.Publication
+	}
+	notified, err := endpoint.Reconnect(s.ID(), url)
+	return notified && err == nil
+}
+
+// closeLastEncoders closes the publishers that cannot be asked to reconnect, once they
+// are all that is left. Closing them sooner would not speed up the stop, and ffmpeg
+// takes 30 s to notice a closed session while the node's port is still open.
+func (r *run) closeLastEncoders(now time.Time, left int) {
+	encoders := slices.DeleteFunc(r.Sessions.List(), func(s *session.Session) bool {
+		info := s.Info()
+		last, tried := r.notified[info.ID]
+		return info.Role != session.RolePublisher || !tried || !last.IsZero()
+	})
+	if r.onlyEncoders.heldFor(encoderGrace, len(encoders) >= left, now) {
+		closeAll(encoders)
+	}
+}
+
+func closeAll(sessions []*session.Session) {
+	for _, s := range sessions {
+		s.Close(session.CauseDrained)
+	}
+}

@@ -1,0 +1,36 @@
+package iceserver
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestTURNLogins(t *testing.T) {
+	for login, want := range map[string]struct {
+		login string // username|credential|secret
+		warns bool
+	}{
+		"ann #pw":                     {"ann|#pw|", false},
+		"ann #":                       {"ann|#|", false},
+		"ann pw== # note":             {"ann|pw==|", false},
+		"secret=s #note":              {"||s", false},
+		"credential=a=b username=ann": {"ann|a=b|", false},
+		`ann "pw"`:                    {"ann|pw|", false},
+		"'ann' 'pw'":                  {"ann|pw|", false},
+		"ann 'pw'":                    {"ann|'pw'|", true},
+		"ann password=pw":             {"ann|password=pw|", true},
+		"#ann pw":                     {"#ann|pw|", true},
+		`secret="s"`:                  {`||"s"`, true},
+		"# backup":                    {"", true},
+		"#backup":                     {"", true},
+	} {
+		list, warnings, err := parseFile(strings.NewReader("turn:relay.example " + login))
+		got := ""
+		if len(list) > 0 {
+			got = list[0].username + "|" + list[0].credential + "|" + list[0].secret
+		}
+		if err != nil || got != want.login || (len(warnings) > 0) != want.warns {
+			t.Errorf("%s: got %q, %q, %v, want %+v", login, got, warnings, err, want)
+		}
+	}
+}

@@ -1,0 +1,111 @@
+package problem
+
+import "net/http"
+
+// types lists every problem type. Names and statuses are part of the released API.
+// Lookup requires "internal" to be last.
+var types = []Type{
+	// Missing resources.
+	{"not-found", http.StatusNotFound, "Not found.", "Check the path. Names are 1 to 64 of A-Z a-z 0-9 . _ -, do not begin with a dot and are case-sensitive.", 0},
+	{"room-not-found", http.StatusNotFound, "There is no such room.", "Publish to it, or create it with POST /v1/rooms.", 0},
+	{"session-not-found", http.StatusNotFound, "There is no such session.", "The session has ended, or the URL is not the Location of the 201 response. POST a new offer.", 0},
+	{"stream-not-found", http.StatusNotFound, "There is no such event stream.", "The stream was closed, or the URL is not the Location of the 201 response. POST to the session's events URL to create a new one.", 0},
+	{"publication-not-found", http.StatusNotFound, "There is no such publication.", "GET /v1/rooms/{room}/publications lists the room's publications.", 0},
+	{"dead-letter-not-found", http.StatusNotFound, "There is no such dead letter.", "It was replayed or dropped, or its endpoint is no longer configured. GET /v1/webhooks/dead lists the dead letters.", 0},
+	{"revocation-not-found", http.StatusNotFound, "There is no such revocation.", "It was deleted or has expired, or it applies to a room that the token does not administer. GET /v1/revocations lists the revocations.", 0},
+	{"invite-not-found", http.StatusNotFound, "There is no such invite.", "It has expired or was deleted. GET /v1/rooms/{room}/invites lists the valid ones.", 0},
+	{"node-not-found", http.StatusNotFound, "There is no such node.", "GET /v1/nodes lists the cluster's nodes. The name self means the node that receives the request.", 0},
+	{"room-unowned", http.StatusNotFound, "No node owns this room.", "A room has an owner from its first publisher until a minute after its last participant has left.", 0},
+	{"recording-not-found", http.StatusNotFound, "There is no such recording.", "It was deleted or has expired, or the token may not record its room. GET /v1/rooms/{room}/recordings lists a room's recordings.", 0},
+
+	// Malformed requests.
+	{"method-not-allowed", http.StatusMethodNotAllowed, "The resource does not support this method.", "The Allow header lists the supported methods.", 0},
+	{"https-required", http.StatusUpgradeRequired, "HTTPS is required.", "Use the same URL with https. If the request carried a token, it was sent unencrypted: replace it.", 0},
+	{"media-type", http.StatusUnsupportedMediaType, "The body has the wrong media type.", "Send offers as application/sdp, fragments as application/trickle-ice-sdpfrag, everything else as application/json.", 0},
+	{"too-large", http.StatusRequestEntityTooLarge, "The body is too large.", "Offers, fragments and JSON bodies are limited to 64 KiB.", 0},
+	{"too-slow", http.StatusRequestTimeout, "The body did not arrive in time.", "Send it within 5 seconds.", 0},
+	{"json-malformed", http.StatusBadRequest, "The body is not valid JSON for this request.", "See /openapi.yaml for the fields and their types.", 0},
+	{"query-malformed", http.StatusBadRequest, "A query parameter is invalid.", "limit is 1 to 1000; cursor is the next field of the previous page; state is connecting, live, silent or ended.", 0},
+	{"field-invalid", http.StatusUnprocessableEntity, "A field has an invalid value.", "See the detail.", 0},
+	{"idempotency-key-malformed", http.StatusBadRequest, "The Idempotency-Key is invalid.", "Send one header with 1 to 255 printable ASCII characters, such as a UUID.", 0},
+	{"idempotency-key-reused", http.StatusUnprocessableEntity, "The Idempotency-Key was used for another request.", "Use a new key for every request that is not a retry.", 0},
+
+	// Authentication and authorization.
+	{"unauthorized", http.StatusUnauthorized, "A token is required.", "Send Authorization: Bearer and your token. In OBS, put the token into Bearer Token; in ffmpeg, use -authorization.", 0},
+	{"invalid-token", http.StatusUnauthorized, "The token is invalid.", "Send it as Authorization: Bearer TOKEN and check it for missing characters, or ask the operator for a new one.", 0},
+	{"ticket-refused", http.StatusUnauthorized, "The ticket in the URL is invalid.", "POST to the original URL to get a new ticket. A ticket is valid for 30 seconds, for one request, at one node.", 0},
+	{"token-expired", http.StatusUnauthorized, "The token has expired.", "Request a new token from its issuer.", 0},
+	{"token-revoked", http.StatusUnauthorized, "The token was revoked.", "Request a new token from its issuer.", 0},
+	{"token-not-yet-valid", http.StatusUnauthorized, "The token is not valid yet.", "Wait until the time in its nbf or iat claim. If that time has passed, compare the clocks of the issuer and the node.", 0},
+	{"auth-unavailable", http.StatusServiceUnavailable, "The authentication service does not respond.", "Retry after the time in Retry-After. The node's log has the reason.", 5},
+	{"other-identity", http.StatusForbidden, "The token is for another identity.", "Refresh a session with a token of the same identity (sub) as the one that opened it.", 0},
+	{"token-not-newer", http.StatusUnprocessableEntity, "The token expires before the session's current token.", "Refresh a session with a newer token.", 0},
+	{"insufficient-scope", http.StatusForbidden, "The token does not allow this request.", "Ask the operator for a token with the required grant for this room.", 0},
+	{"origin-refused", http.StatusForbidden, "Pages of other sites may not control this node.", "The node has no authentication. Configure it, or allow the page's origin with --cors-origins.", 0},
+	{"identity-reserved", http.StatusForbidden, "This identity belongs to a member of the room.", "Join under another identity, or with a token that was issued for this one.", 0},
+	{"publication-reserved", http.StatusForbidden, "This publication name belongs to a member of the room.", "Publish to the URL that join returned, or under another name.", 0},
+	{"room-locked", http.StatusForbidden, "The room is locked.", "Ask a moderator to unlock it. Current participants are not affected.", 0},
+	{"join-refused", http.StatusForbidden, "You cannot join this room.", "Check the room name and the password, or ask for a new invitation. A room that does not exist gives the same response.", 0},
+	{"alias-without-room", http.StatusUnprocessableEntity, "The bearer token does not name a room.", "On /api/whip and /api/whep the bearer token is the room name: 1 to 64 of A-Z a-z 0-9 . _ -. With authentication it is a token for exactly one room.", 0},
+
+	// Limits.
+	{"too-many-invites", http.StatusConflict, "The room has too many invites.", "A room can have 1000. Delete some; one invite can admit any number of guests.", 0},
+	{"too-many-sessions", http.StatusTooManyRequests, "This token or address has too many sessions.", "Close a session, or retry after the time in Retry-After.", 2},
+	{"too-many-requests", http.StatusTooManyRequests, "The session has received too many requests.", "Send fewer requests, for example several candidates in one PATCH.", 1},
+	{"too-many-failures", http.StatusTooManyRequests, "Too many requests from this address have failed.", "Correct the requests and retry after the time in Retry-After. Valid requests are not limited.", 3},
+	{"too-many-passwords", http.StatusTooManyRequests, "Too many wrong passwords were sent for this room.", "Retry after the time in Retry-After. The limit is five wrong passwords a minute.", 12},
+	{"too-many-rooms", http.StatusTooManyRequests, "Rooms are being created too fast.", "The limit is 10 a second, with bursts of 100. Publishing to a room also creates it.", 3},
+	{"too-many-listeners", http.StatusTooManyRequests, "Too many event streams are open.", "Close unused streams. The limits are 200 per address and 5000 per room.", 10},
+	{"too-many-streams", http.StatusTooManyRequests, "The session has too many event streams.", "Close one with DELETE, or read an existing one.", 10},
+	{"too-many-messages", http.StatusTooManyRequests, "Too many messages were sent.", "The limit is 20 a second, with bursts of 60.", 2},
+	{"too-many-tests", http.StatusTooManyRequests, "Webhooks are being tested too often.", "Retry after the time in Retry-After.", 2},
+	{"room-full", http.StatusServiceUnavailable, "The room is full.", "Retry later, or ask the room's administrator to raise max_publications or max_viewers.", 10},
+
+	// Offers and sessions. Packages session, sse and whep have constants for these names.
+	{"sdp-malformed", http.StatusBadRequest, "The body is not valid SDP.", "Send the complete, unmodified SDP of the browser or encoder as the body.", 0},
+	{"fragment-malformed", http.StatusBadRequest, "The SDP fragment is invalid.", "Send an SDP fragment as in RFC 8840, with ice-ufrag, ice-pwd and the mid of a media section of the offer.", 0},
+	{"sdp-direction", http.StatusUnprocessableEntity, "A media section has the wrong direction.", "In every section, publishers offer sendonly or sendrecv, and viewers recvonly or sendrecv. The answer to a server offer must be recvonly.", 0},
+	{"sdp-too-many-tracks", http.StatusUnprocessableEntity, "The offer has more than one track of a kind.", "Offer at most one audio and one video section.", 0},
+	{"sdp-multiple-streams", http.StatusUnprocessableEntity, "The offer has more than one media stream.", "Add all tracks to one MediaStream.", 0},
+	{"sdp-no-common-codec", http.StatusUnprocessableEntity, "There is no common codec.", "Offer one of the codecs that the detail names.", 0},
+	{"sdp-no-bundle", http.StatusUnprocessableEntity, "The media sections are not bundled.", "Offer one BUNDLE group with all sections (bundlePolicy max-bundle).", 0},
+	{"sdp-no-rtcp-mux", http.StatusUnprocessableEntity, "RTCP is not multiplexed with RTP.", "Offer a=rtcp-mux (rtcpMuxPolicy require).", 0},
+	{"dtls-setup", http.StatusUnprocessableEntity, "The DTLS setup attribute is not supported.", "Offer a=setup:actpass.", 0},
+	{"dtls-fingerprint", http.StatusUnprocessableEntity, "The offer has no usable certificate fingerprint.", "Offer a=fingerprint with sha-256.", 0},
+	{"sdp-ice", http.StatusUnprocessableEntity, "The offer's ICE parameters are invalid.", "Offer full ICE, not ice-lite, with an ice-ufrag of at least 4 and an ice-pwd of at least 22 characters.", 0},
+	{"sdp-simulcast", http.StatusUnprocessableEntity, "The offer's simulcast configuration is not supported.", "Offer at most 4 layers of one codec, and the header extension urn:ietf:params:rtp-hdrext:sdes:rtp-stream-id.", 0},
+	{"sdp-too-complex", http.StatusUnprocessableEntity, "The offer exceeds a limit.", "Offer fewer sections, codecs or candidates.", 0},
+	{"events-unknown", http.StatusBadRequest, "An event type is unknown.", "Request only the types in the events parameter of the session's Link header, or send no body to get all of them.", 0},
+	{"layer-unknown", http.StatusUnprocessableEntity, "There is no such layer.", "Choose an active layer from the layers event, and a video section of the offer.", 0},
+	{"precondition-missing", http.StatusPreconditionRequired, "If-Match is missing.", "Send the ETag of the 201 response, or of the last ICE restart, in If-Match.", 0},
+	{"precondition-failed", http.StatusPreconditionFailed, "If-Match names an outdated ICE session.", "Send the ETag of the 201 response, or of the last ICE restart, in If-Match.", 0},
+	{"offer-unanswered", http.StatusConflict, "The server's offer has no answer yet.", "PATCH the answer first, as application/sdp. Candidates may follow it.", 0},
+
+	// The state of a room.
+	{"not-live", http.StatusConflict, "Nothing is being published here.", "Retry after the time in Retry-After. If the room's setting wait is true, viewers can connect before the publisher.", 3},
+	{"publication-busy", http.StatusConflict, "This publication already has a publisher.", "Use another publication name, wait until that publisher stops, or ask the room's administrator to set conflict to replace.", 3},
+	{"room-exists", http.StatusConflict, "The room already exists.", "Change it with PATCH, or choose another name.", 0},
+	{"room-changed", http.StatusPreconditionFailed, "The room has changed since it was read.", "GET the room again and send its new ETag in If-Match. Without If-Match the change is unconditional.", 0},
+	{"room-moved", http.StatusConflict, "The room has moved.", "GET its placement again and send the new epoch. Without an epoch the move is unconditional.", 0},
+
+	// Recordings.
+	{"recording-running", http.StatusConflict, "A recording is already running.", "GET /v1/rooms/{room}/recordings lists it. Stop it before you start another.", 0},
+	{"recording-unfinished", http.StatusConflict, "The recording is not finished.", "Stop it with POST /v1/recordings/{id}/stop, and wait for the state ready or the event recording.ready.", 3},
+	{"range-invalid", http.StatusRequestedRangeNotSatisfiable, "The range is outside the file.", "Content-Range has the file's length. A download that resumes at the end is already complete.", 0},
+	{"file-differs", http.StatusPreconditionFailed, "The file does not match the precondition.", "Its ETag is the sha256 of its part. Repeat the request without If-Match and If-Unmodified-Since.", 0},
+	{"recording-damaged", http.StatusInternalServerError, "A file of the recording is damaged.", "It is missing or has the wrong size. Restore it from a backup, or delete the recording.", 0},
+	{"disk-full", http.StatusInsufficientStorage, "There is not enough disk space for another recording.", "Delete old recordings, or ask the operator to enlarge the disk or lower --record-min-free.", 60},
+	{"disk-failed", http.StatusServiceUnavailable, "The recording cannot be written to disk.", "The node's log has the reason. --record-dir must be a writable directory.", 60},
+	{"store-unavailable", http.StatusServiceUnavailable, "The recording store does not respond.", "Retry after the time in Retry-After. The node's log has the reason.", 10},
+
+	// The state of the node and the cluster.
+	{"node-alive", http.StatusConflict, "The node is still running.", "Drain and stop it first; it counts as dead a second after it has stopped. force=1 removes it anyway, and other nodes claim its rooms.", 0},
+	{"upgrade-pending", http.StatusConflict, "Not every node of the cluster supports this yet.", "Upgrade or remove the nodes that run an older release, including dead ones, then retry.", 0},
+	{"registry-unavailable", http.StatusServiceUnavailable, "The room registry does not accept writes at the moment.", "Retry after the time in Retry-After with the same Idempotency-Key, because the change may have been applied. The node's log has the reason.", 3},
+	{"overloaded", http.StatusServiceUnavailable, "This node is overloaded.", "Retry after the time in Retry-After. The node's log and the metric sluice_admission_refused_total have the reason.", 10},
+	{"starting", http.StatusServiceUnavailable, "This node is starting.", "Retry after the time in Retry-After. A cluster node accepts sessions once it has caught up with the others.", 1},
+	{"stopping", http.StatusServiceUnavailable, "This node is stopping.", "Retry after the time in Retry-After.", 3},
+	{"node-unreachable", http.StatusServiceUnavailable, "The node that has this resource does not respond.", "Retry after the time in Retry-After. If that node has failed, other nodes take over its rooms within seconds.", 1},
+	{"too-many-hops", http.StatusLoopDetected, "The request was proxied between nodes too often.", "Retry; the room was moving. If the error persists, give the operator the request_id.", 0},
+	{"internal", http.StatusInternalServerError, "Internal server error.", "Retry. If the error persists, give the operator the request_id.", 0},
+}

@@ -1,0 +1,138 @@
+package room
+
+import (
+	"context"
+	"slices"
+
+	"github.com/sluicemedia/sluice/auth"
+	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/access"
+	"github.com/sluicemedia/sluice/internal/jsonbody"
+	"github.com/sluicemedia/sluice/internal/name"
+	"github.com/sluicemedia/sluice/internal/problem"
+)
+
+const (
+	maxRoomLimit = 1_000_000 // of max_publications and max_viewers
+	maxHistory   = 1000      // messages
+	maxMembers   = 1000
+)
+
+// Values of the fields conflict and record.
+const (
+	ConflictReject  = "reject"
+	ConflictReplace = "replace"
+	RecordOff       = "off"
+	RecordAuto      = "auto"
+)
+
+// Change is a JSON merge patch of a room's settings. Null restores a field's default.
+type Change struct {
+	Name            jsonbody.Field[string]   `json:"name"` // for the caller; Service ignores it
+	Wait            jsonbody.Field[bool]     `json:"wait"`
+	Conflict        jsonbody.Field[string]   `json:"conflict" want:"\"reject\" or \"replace\""`
+	MaxPublications jsonbody.Field[int]      `json:"max_publications"`
+	MaxViewers      jsonbody.Field[int]      `json:"max_viewers"`
+	History         jsonbody.Field[int]      `json:"history"`
+	Password        jsonbody.Field[string]   `json:"password"`
+	Members         jsonbody.Field[[]string] `json:"members"`
+	Record          jsonbody.Field[string]   `json:"record" want:"\"off\" or \"auto\""`
+	Program         jsonbody.Field[string]   `json:"program"`
+	Locked          jsonbody.Field[bool]     `json:"locked"`
+	Public          jsonbody.Field[bool]     `json:"public"`
+	Guests          jsonbody.Field[[]string] `json:"guests" want:"an array of \"publish\" and \"subscribe\""`
+	MemberProof     jsonbody.Field[string]   `json:"member_proof" want:"\"token\" or \"name\""`
+}
+
+// IsModeration reports whether the change sets the lock or the program and nothing
+// else. The grant moderate is enough for such a change.
+func (c Change) IsModeration() bool {
+	administration := c.Name.Set || c.Wait.Set || c.Conflict.Set || c.MaxPublications.Set || c.MaxViewers.Set || c.History.Set ||
+		c.Password.Set || c.Members.Set || c.Record.Set || c.Public.Set || c.Guests.Set || c.MemberProof.Set
+	return (c.Locked.Set || c.Program.Set) && !administration
+}
+
+func (c Change) validate() error {
+	for _, n := range []struct {
+		name     string
+		value    int
+		min, max int
+	}{
+		{"max_publications", c.MaxPublications.Value, 0, maxRoomLimit},
+		{"max_viewers", c.MaxViewers.Value, 0, maxRoomLimit},
+		{"history", c.History.Value, -1, maxHistory},
+	} {
+		if n.value < n.min || n.value > n.max {
+			return problem.InvalidField("%s is %d to %d; 0 is the node's default.", n.name, n.min, n.max)
+		}
+	}
+	switch {
+	case c.Conflict.Set && !c.Conflict.Null && c.Conflict.Value != ConflictReject && c.Conflict.Value != ConflictReplace:
+		return problem.InvalidField("conflict is reject or replace.")
+	case !slices.Contains([]string{"", RecordOff, RecordAuto}, c.Record.Value):
+		return problem.InvalidField("record is off or auto.")
+	case c.Program.Value != "" && !name.Valid(c.Program.Value):
+		return problem.InvalidField("program is the name of a publication, or null.")
+	case len(c.Password.Value) > auth.MaxPassword:
+		return problem.InvalidField("password has at most %d bytes.", auth.MaxPassword)
+	case !access.ValidProof(c.MemberProof.Value):
+		return problem.InvalidField("member_proof is token or name, or null for the node's default.")
+	case c.Guests.Set && !c.Guests.Null && len(c.Guests.Value) == 0,
+		slices.ContainsFunc(c.Guests.Value, func(g string) bool { return !slices.Contains(access.RoomGrants(), auth.Grant(g)) }):
+		return problem.InvalidField("guests is one or both of publish and subscribe.")
+	case len(c.Members.Value) > maxMembers:
+		return problem.InvalidField("members has at most %d items.", maxMembers)
+	case slices.ContainsFunc(c.Members.Value, func(m string) bool { return !access.ValidIdentity(m) }):
+		return problem.InvalidField("members are identities of 1 to %d bytes, without control characters and without spaces around them.", access.MaxIdentity)
+	}
+	return nil
+}
+
+// edit is a validated Change. It can be applied repeatedly without hashing the
+// password again.
+type edit struct {
+	change       Change
+	hash         string // of the new password
+	sameHash     string // an existing hash of the same password
+	clearProgram string // the program is cleared if it is this publication
+}
+
+// prepare validates the change and hashes its password.
+func (c Change) prepare(ctx context.Context) (e edit, err error) {
+	e.change = c
+	if err = c.validate(); err == nil && c.Password.Value != "" {
+		e.hash, err = auth.HashPassword(ctx, c.Password.Value)
+	}
+	return e, err
+}
+
+func (e edit) apply(r cluster.Room) cluster.Room {
+	c := e.change
+	c.Wait.Apply(&r.Wait)
+	c.MaxPublications.Apply(&r.MaxPublications)
+	c.MaxViewers.Apply(&r.MaxViewers)
+	c.History.Apply(&r.History)
+	c.Program.Apply(&r.Program)
+	c.Locked.Apply(&r.Locked)
+	c.Public.Apply(&r.Public)
+	c.MemberProof.Apply(&r.MemberProof)
+	if c.Guests.Set {
+		r.Guests = slices.Compact(slices.Sorted(slices.Values(c.Guests.Value)))
+	}
+	if e.clearProgram != "" && r.Program == e.clearProgram {
+		r.Program = ""
+	}
+	if c.Conflict.Set {
+		r.Replace = c.Conflict.Value == ConflictReplace
+	}
+	if c.Record.Set {
+		r.Record = c.Record.Value == RecordAuto
+	}
+	if c.Password.Set && (e.sameHash == "" || r.PasswordHash != e.sameHash) {
+		r.PasswordHash = e.hash
+	}
+	if c.Members.Set {
+		r.Members = slices.Compact(slices.Sorted(slices.Values(c.Members.Value)))
+	}
+	return r
+}

@@ -1,0 +1,81 @@
+package room
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"github.com/sluicemedia/sluice/internal/access"
+	"github.com/sluicemedia/sluice/internal/mutes"
+	"github.com/sluicemedia/sluice/internal/noderpc"
+	"github.com/sluicemedia/sluice/session"
+	"github.com/sluicemedia/sluice/sfu"
+)
+
+const pathMute = "/node/mute" // mutes a publication on its publisher's node
+
+type muteRequest struct {
+	Room        string    `json:"room"`
+	Publication string    `json:"publication"`
+	Muted       sfu.Muted `json:"muted"`
+}
+
+// Muter applies a moderator's mutes to current and later publications.
+type Muter struct {
+	rpc          *noderpc.RPC
+	store        *mutes.Store
+	participants *Participants
+	sfu          *sfu.Rooms
+	sessions     *session.Table
+
+	mu sync.Mutex // held while a publication's state is read and changed
+}
+
+// NewMuter returns a Muter and registers its RPC handler.
+func NewMuter(rpc *noderpc.RPC, store *mutes.Store, participants *Participants, rooms *sfu.Rooms, sessions *session.Table) *Muter {
+	noderpc.Handle(rpc, pathMute, func(_ context.Context, r muteRequest) error {
+		_, err := rooms.Mute(r.Room, r.Publication, r.Muted)
+		return err
+	})
+	return &Muter{rpc: rpc, store: store, participants: participants, sfu: rooms, sessions: sessions}
+}
+
+// Mute changes which tracks of a publication are muted. The change also applies to
+// later publications of the same name or person. Concurrent changes to audio and to
+// video both take effect.
+func (m *Muter) Mute(ctx context.Context, room string, pub sfu.PublicationInfo, change func(sfu.Muted) sfu.Muted) error {
+	publisher, _ := m.participants.lookup(ctx, pub.Session, pub.Identity, access.Participant{})
+	if err := m.apply(ctx, room, pub.Name, publisher.Person(), change); err != nil {
+		return err
+	}
+	m.store.Save(ctx, room)
+	return nil
+}
+
+func (m *Muter) apply(ctx context.Context, room, name, person string, change func(sfu.Muted) sfu.Muted) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	pub, _, err := FindPublication(m.sfu, room, name)
+	if err != nil {
+		return err
+	}
+	muted := change(pub.Muted)
+	if len(pub.Path) > 0 { // the publisher, and perhaps viewers, stayed on the room's previous owner
+		if err := m.rpc.CallWithin(ctx, noderpc.CallTimeout, pub.Path[0], pathMute, muteRequest{room, name, muted}); err != nil {
+			return fmt.Errorf("%w: %w", noderpc.ErrUnreachable, err)
+		}
+	}
+	if _, err := m.sfu.Mute(room, name, muted); err != nil {
+		return err
+	}
+	m.store.Update(room, name, person, change)
+	for _, s := range Publishers(m.sessions, room) {
+		m.MuteNew(session.PublicID(s.ID()), s.Labels())
+	}
+	return nil
+}
+
+// MuteNew applies the stored mutes to a publisher whose media has not started yet.
+func (m *Muter) MuteNew(sessionID string, l session.Labels) {
+	m.sfu.MuteClaim(l.Room, l.Publication, sessionID, m.store.Get(l.Room, l.Publication, access.AdmissionOf(l).Participant().Person()))
+}

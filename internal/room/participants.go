@@ -1,0 +1,103 @@
+package room
+
+import (
+	"cmp"
+	"context"
+	"net/url"
+	"slices"
+
+	"github.com/sluicemedia/sluice/auth"
+	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/events"
+	"github.com/sluicemedia/sluice/internal/access"
+	"github.com/sluicemedia/sluice/internal/node"
+	"github.com/sluicemedia/sluice/internal/noderpc"
+	"github.com/sluicemedia/sluice/sfu"
+)
+
+const (
+	// pathParticipant returns the access.Participant of a session, or null.
+	pathParticipant = "/node/participant"
+	// maxLookups limits the remote sessions of one identity that an offer examines.
+	maxLookups = 32
+)
+
+// Participants identifies the participants behind a room's sessions. These can be on
+// other nodes: viewers on edges, and publishers after a move. The room's log shows
+// only their identities, so the owner queries their nodes.
+type Participants struct {
+	node  *node.Node
+	rpc   *noderpc.RPC
+	local *access.Sessions
+	sfu   *sfu.Rooms
+	hub   *events.Hub
+}
+
+// NewParticipants returns a Participants and registers its RPC handler.
+func NewParticipants(n *node.Node, rpc *noderpc.RPC, local *access.Sessions, rooms *sfu.Rooms, hub *events.Hub) *Participants {
+	rpc.HandleQuery(pathParticipant, func(_ context.Context, query url.Values) (any, error) {
+		if p, known := local.Participant(query.Get("session")); known {
+			return p, nil
+		}
+		return nil, nil
+	})
+	return &Participants{node: n, rpc: rpc, local: local, sfu: rooms, hub: hub}
+}
+
+// lookup returns the participant of a session on any node, or false if the session
+// has ended. If its node does not respond, the result matches no caller. Old nodes
+// never respond, so during an upgrade an equal identity counts as the caller.
+func (p *Participants) lookup(ctx context.Context, session, identity string, caller access.Participant) (access.Participant, bool) {
+	if p.node.IsLocalSession(session) || !p.node.Clustered() {
+		return p.local.Participant(session)
+	}
+	var found *access.Participant
+	switch err := p.rpc.Query(ctx, node.OfSession(session), pathParticipant, url.Values{"session": {session}}, &found); {
+	case err != nil && identity == caller.Identity && !p.node.Registry.Upgraded():
+		return caller, true
+	case err != nil:
+		return access.Participant{Identity: identity}, true
+	case found == nil:
+		return access.Participant{}, false
+	}
+	return *found, true
+}
+
+// PresentElsewhere reports whether the caller has a session in the room on another
+// node. Anonymous callers cannot be told apart: they count as present while
+// anonymous sessions are moving off a draining node.
+func (p *Participants) PresentElsewhere(ctx context.Context, caller access.Participant, room string) bool {
+	if !p.node.Clustered() {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, noderpc.QueryTimeout)
+	defer cancel()
+	lookups := 0
+	state, _ := p.hub.State(room)
+	return slices.ContainsFunc(state.Sessions, func(s events.Session) bool {
+		if s.Identity != caller.Identity || p.node.IsLocalSession(s.Session) || lookups == maxLookups {
+			return false
+		}
+		if caller.Identity == "" {
+			m, known := p.node.Member(node.OfSession(s.Session))
+			return known && m.State == cluster.Draining
+		}
+		lookups++
+		found, running := p.lookup(ctx, s.Session, s.Identity, caller)
+		return running && found == caller
+	})
+}
+
+// RemoteHolders returns the participant, if any, that publishes the offer's
+// publication on another node. Only room tokens are checked against it.
+func (p *Participants) RemoteHolders(ctx context.Context, caller access.Principal, offer access.Target) []access.Participant {
+	if offer.Action != auth.Publish || !caller.Joined {
+		return nil
+	}
+	if pub, _, err := FindPublication(p.sfu, offer.Room, cmp.Or(offer.Publication, access.MainPublication)); err == nil && len(pub.Path) > 0 {
+		if holder, running := p.lookup(ctx, pub.Session, pub.Identity, caller.Participant()); running {
+			return []access.Participant{holder}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,154 @@
+package room
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/events"
+	"github.com/sluicemedia/sluice/internal/node"
+	"github.com/sluicemedia/sluice/internal/workset"
+	"github.com/sluicemedia/sluice/sfu"
+)
+
+// allRooms stands for every room in a work set. It is not a valid room name.
+const allRooms = "*"
+
+// reconciler copies registered rooms to the SFU. It compares current states, so the
+// number and order of notifications do not matter.
+type reconciler struct {
+	node     *node.Node
+	sfu      *sfu.Rooms
+	hub      *events.Hub
+	warnings func(cluster.Room) []string
+	log      *slog.Logger
+	changed  *workset.Set
+
+	mu     sync.Mutex // guards synced; held while one room is reconciled
+	synced map[string]syncedRoom
+}
+
+// syncedRoom is the version of a room that the SFU has.
+type syncedRoom struct {
+	created  time.Time // distinguishes rooms of the same name
+	revision uint64
+	warnings []string // already logged
+}
+
+func newReconciler(cfg Config) *reconciler {
+	return &reconciler{
+		node: cfg.Node, sfu: cfg.SFU, hub: cfg.Hub, warnings: cfg.Warnings, log: cfg.Log,
+		changed: workset.New(), synced: make(map[string]syncedRoom),
+	}
+}
+
+func (r *reconciler) apply(c cluster.Change) {
+	switch {
+	case c.Room != nil:
+		r.changed.Add(c.Room.Name)
+	case c.Before != nil:
+		r.changed.Add(c.Before.Name)
+	case c.Kind == cluster.Reloaded:
+		r.changed.Add(allRooms)
+	}
+}
+
+func (r *reconciler) run(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-r.changed.Wake():
+		}
+		for name := range r.changed.Take() {
+			if name == allRooms {
+				r.syncAll()
+			} else {
+				r.syncOrLog(name)
+			}
+		}
+	}
+}
+
+// syncRegistered reconciles every room in the registry.
+func (r *reconciler) syncRegistered() {
+	const batch = 1000
+	for after := ""; ; {
+		rooms := r.node.Registry.Rooms(after, batch)
+		for _, room := range rooms {
+			r.syncOrLog(room.Name)
+			after = room.Name
+		}
+		if len(rooms) < batch {
+			return
+		}
+	}
+}
+
+// syncAll is like syncRegistered, and also removes deleted rooms from the SFU.
+func (r *reconciler) syncAll() {
+	r.syncRegistered()
+	r.mu.Lock()
+	names := slices.Collect(maps.Keys(r.synced))
+	r.mu.Unlock()
+	for _, name := range names {
+		r.syncOrLog(name)
+	}
+}
+
+func (r *reconciler) syncOrLog(name string) {
+	if err := r.sync(name); err != nil && !errors.Is(err, sfu.ErrClosed) {
+		r.log.Error("room settings could not be applied", "room", name, "err", err)
+	}
+}
+
+// sync creates, updates or deletes one room in the SFU to match the registry.
+func (r *reconciler) sync(name string) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	want, registered := r.node.Registry.Room(name)
+	have, synced := r.synced[name]
+	if synced && (!registered || !have.created.Equal(want.Created)) {
+		delete(r.synced, name)
+		synced = false
+		if err := r.sfu.Delete(name); err != nil && !errors.Is(err, sfu.ErrRoomNotFound) {
+			return err
+		}
+	}
+	if !registered || synced && have.revision == want.Revision {
+		return nil
+	}
+	err := r.sfu.Put(name, sfu.Settings{
+		Wait: want.Wait, Replace: want.Replace, MaxPublications: want.MaxPublications, MaxViewers: want.MaxViewers, Program: want.Program,
+	})
+	if err != nil {
+		return err
+	}
+	warnings := r.warnings(want)
+	for _, warning := range warnings {
+		if !slices.Contains(have.warnings, warning) {
+			r.log.Warn("room settings need attention", "room", name, "warning", warning)
+		}
+	}
+	r.synced[name] = syncedRoom{want.Created, want.Revision, warnings}
+	if r.node.Owns(name) {
+		r.hub.SetLocked(name, want.Locked)
+	}
+	return nil
+}
+
+// deleteImplicit ends an implicit room. It returns false if the room has been
+// registered: sync would not notice that the SFU has lost its settings.
+func (r *reconciler) deleteImplicit(name string) (deleted bool, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if _, registered := r.node.Registry.Room(name); registered {
+		return false, nil
+	}
+	return true, r.sfu.Delete(name)
+}

@@ -1,0 +1,63 @@
+package room
+
+import (
+	"log/slog"
+	"testing"
+
+	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/events"
+	"github.com/sluicemedia/sluice/internal/node"
+	"github.com/sluicemedia/sluice/sfu"
+)
+
+func newTestReconciler(t *testing.T) *reconciler {
+	t.Helper()
+	log := slog.New(slog.DiscardHandler)
+	n, err := node.Open(t.Context(), node.Config{ID: "n1", Dir: t.TempDir(), Log: log})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := newReconciler(Config{
+		Node: n, SFU: sfu.NewRooms(sfu.Config{}, log), Hub: events.NewHub(events.Config{}), Log: log,
+		Warnings: func(cluster.Room) []string { return nil },
+	})
+	t.Cleanup(func() {
+		r.sfu.Close()
+		r.hub.Close()
+		if err := n.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	return r
+}
+
+// An implicit room is registered between the check in Delete and deleteImplicit.
+func TestDeleteImplicitSparesRegisteredRoom(t *testing.T) {
+	r := newTestReconciler(t)
+	if _, err := r.sfu.Create("demo", sfu.Settings{}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := r.node.Registry.CreateRoom(t.Context(), cluster.Request{}, cluster.Room{Name: "demo", Wait: true}); err != nil {
+		t.Fatal(err)
+	}
+	for range 2 { // before and after sync
+		if deleted, err := r.deleteImplicit("demo"); deleted || err != nil {
+			t.Errorf("got %t, %v, want it left to the registry", deleted, err)
+		}
+		if err := r.sync("demo"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if info, err := r.sfu.Info("demo"); err != nil || !info.Settings.Wait {
+		t.Errorf("the SFU has %+v, %v", info.Settings, err)
+	}
+	if err := r.node.Registry.DeleteRoom(t.Context(), cluster.Request{}, "demo", 0); err != nil {
+		t.Fatal(err)
+	}
+	if deleted, err := r.deleteImplicit("demo"); !deleted || err != nil {
+		t.Errorf("got %t, %v, want it ended", deleted, err)
+	}
+	if err := r.sync("demo"); err != nil {
+		t.Errorf("sync of a deleted room: %v", err)
+	}
+}

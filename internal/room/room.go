@@ -1,0 +1,226 @@
+// Package room creates, changes and ends rooms, and mutes their publications.
+//
+// A room is either registered, with its settings in the registry, or implicit: it
+// exists only in the SFU, from its first publisher until it is empty. Any change to
+// an implicit room registers it. A reconciler keeps the SFU's copy of each registered
+// room up to date on every node.
+package room
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/netip"
+	"reflect"
+	"sync/atomic"
+
+	"github.com/sluicemedia/sluice/auth"
+	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/events"
+	"github.com/sluicemedia/sluice/internal/node"
+	"github.com/sluicemedia/sluice/internal/noderpc"
+	"github.com/sluicemedia/sluice/internal/ratelimit"
+	"github.com/sluicemedia/sluice/sfu"
+)
+
+// Config configures a Service.
+type Config struct {
+	Node *node.Node
+	RPC  *noderpc.RPC
+	SFU  *sfu.Rooms
+	Hub  *events.Hub // is informed of locked rooms
+
+	MaxRooms int // 0 for no limit
+	Rate     *ratelimit.Rooms
+	// Warnings describes the settings of a room that do not work as they appear to.
+	Warnings func(cluster.Room) []string
+	Log      *slog.Logger
+}
+
+// Service manages rooms. It is safe for concurrent use.
+type Service struct {
+	node       *node.Node
+	rpc        *noderpc.RPC
+	sfu        *sfu.Rooms
+	reconciler *reconciler
+	maxRooms   int
+	rate       *ratelimit.Rooms
+	creating   atomic.Int64 // running calls of Create, which count towards maxRooms
+}
+
+// New loads the registered rooms into the SFU and registers the RPC handlers.
+func New(cfg Config) *Service {
+	s := &Service{node: cfg.Node, rpc: cfg.RPC, sfu: cfg.SFU, reconciler: newReconciler(cfg), maxRooms: cfg.MaxRooms, rate: cfg.Rate}
+	s.reconciler.syncRegistered()
+	cfg.RPC.HandleQuery(pathRooms, s.serveActiveRooms)
+	return s
+}
+
+// Apply receives a registry change. It does not block.
+func (s *Service) Apply(c cluster.Change) { s.reconciler.apply(c) }
+
+// Run updates the SFU after registry changes until ctx is done.
+func (s *Service) Run(ctx context.Context) { s.reconciler.run(ctx) }
+
+// Find returns a room's settings. An implicit room has revision 0.
+func (s *Service) Find(name string) (cluster.Room, error) {
+	if r, registered := s.node.Registry.Room(name); registered {
+		return r, nil
+	}
+	info, err := s.sfu.Info(name)
+	if err != nil {
+		return cluster.Room{}, err
+	}
+	return implicit(info), nil
+}
+
+// SettingsOf is like Find for a room that List has returned.
+func (s *Service) SettingsOf(info sfu.RoomInfo) cluster.Room {
+	if r, registered := s.node.Registry.Room(info.Name); registered {
+		return r
+	}
+	return implicit(info)
+}
+
+func implicit(info sfu.RoomInfo) cluster.Room {
+	return cluster.Room{
+		Name: info.Name, Created: info.Created, Wait: info.Settings.Wait, Replace: info.Settings.Replace,
+		MaxPublications: info.Settings.MaxPublications, MaxViewers: info.Settings.MaxViewers,
+	}
+}
+
+// Creator identifies a caller for the limit on new rooms.
+type Creator struct {
+	Subnet   netip.Addr
+	Identity string
+}
+
+// Create registers a new room. If the registry has seen the request before, Create
+// returns the earlier result and sets replayed.
+func (s *Service) Create(ctx context.Context, by Creator, request cluster.Request, name string, change Change) (r cluster.Room, replayed bool, err error) {
+	registry := s.node.Registry
+	if replayed = registry.Answered(request); !replayed {
+		// The registry cannot detect a conflict with an implicit room. It is checked
+		// second, so that a concurrent copy of this request gets the replayed result.
+		if _, err := s.sfu.Info(name); err == nil {
+			if _, registered := registry.Room(name); !registered {
+				return r, false, sfu.ErrRoomExists
+			}
+		}
+		creating := s.creating.Add(1)
+		defer s.creating.Add(-1)
+		if s.maxRooms > 0 && s.sfu.Len()+int(creating) > s.maxRooms {
+			return r, false, sfu.ErrTooMany
+		}
+		if err := s.rate.Take(by.Subnet, by.Identity); err != nil {
+			return r, false, err
+		}
+	}
+	e, err := change.prepare(ctx)
+	if err != nil {
+		return r, false, err
+	}
+	if r, err = registry.CreateRoom(ctx, request, e.apply(cluster.Room{Name: name})); err != nil {
+		return r, false, err
+	}
+	return r, replayed, s.reconciler.sync(r.Name)
+}
+
+// Precondition makes a write depend on the room's revision.
+type Precondition interface {
+	// Check returns an error if the write must not be applied to this revision.
+	Check(revision uint64) error
+	// Exact reports whether Check accepts only particular revisions.
+	Exact() bool
+}
+
+// Update applies a change to the current settings, so concurrent changes to other
+// fields are not lost. An empty change only registers the room.
+func (s *Service) Update(ctx context.Context, name string, change Change, pre Precondition) (cluster.Room, error) {
+	e, err := change.prepare(ctx)
+	if err != nil {
+		return cluster.Room{}, err
+	}
+	// A new hash revokes the guests' tokens, so keep the old one for the same password.
+	if old, _ := s.node.Registry.Room(name); old.PasswordHash != "" && e.hash != "" {
+		same, err := auth.CheckPassword(ctx, old.PasswordHash, change.Password.Value)
+		if err != nil {
+			return cluster.Room{}, err
+		}
+		if same {
+			e.sameHash = old.PasswordHash
+		}
+	}
+	return s.write(ctx, name, e, pre)
+}
+
+// SetProgram makes a publication the room's program. With selected false, it clears
+// the program if that is still this publication.
+func (s *Service) SetProgram(ctx context.Context, name, publication string, selected bool, pre Precondition) error {
+	e := edit{clearProgram: publication}
+	if selected {
+		e = edit{}
+		e.change.Program.Set, e.change.Program.Value = true, publication
+	}
+	_, err := s.write(ctx, name, e, pre)
+	return err
+}
+
+// write applies an edit to the room, and retries if another write comes first.
+func (s *Service) write(ctx context.Context, name string, e edit, pre Precondition) (cluster.Room, error) {
+	for {
+		current, err := s.Find(name)
+		if err != nil {
+			return current, err
+		}
+		if err := pre.Check(current.Revision); err != nil {
+			return current, err
+		}
+		changed := e.apply(current)
+		switch {
+		case current.Revision == 0 && e.clearProgram != "": // an implicit room has no program to clear
+			return current, nil
+		case current.Revision == 0:
+			changed, err = s.node.Registry.CreateRoom(ctx, cluster.Request{}, changed)
+		case reflect.DeepEqual(changed, current):
+			return current, nil
+		default:
+			changed, err = s.node.Registry.UpdateRoom(ctx, cluster.Request{}, changed, current.Revision)
+		}
+		switch {
+		case err == nil:
+			return changed, s.reconciler.sync(name)
+		case !errors.Is(err, cluster.ErrConflict) && !errors.Is(err, cluster.ErrExists) && !errors.Is(err, cluster.ErrNotFound):
+			return current, err
+		case ctx.Err() != nil:
+			return current, ctx.Err()
+		}
+	}
+}
+
+// Delete ends a registered or implicit room, and its sessions.
+func (s *Service) Delete(ctx context.Context, name string, pre Precondition) error {
+	for {
+		current, err := s.Find(name)
+		if err != nil {
+			return err
+		}
+		if err := pre.Check(current.Revision); err != nil {
+			return err
+		}
+		if current.Revision == 0 {
+			if deleted, err := s.reconciler.deleteImplicit(name); deleted || err != nil {
+				return err
+			}
+			continue // the room was registered in the meantime
+		}
+		revision := uint64(0) // any
+		if pre.Exact() {
+			revision = current.Revision
+		}
+		if err := s.node.Registry.DeleteRoom(ctx, cluster.Request{}, name, revision); err != nil {
+			return err
+		}
+		return s.reconciler.sync(name)
+	}
+}
