@@ -2,7 +2,6 @@ package session
 
 import (
 	"net/netip"
-	"unsafe"
 
 	"github.com/pion/webrtc/v4"
 
@@ -154,7 +153,12 @@ func (o *Offer) FinishIngest(pionAnswer string, c AnswerConfig) ([]byte, error) 
 // not offer it. H264 is matched by packetization mode and profile, VP9 and AV1 by
 // profile.
 func (s ViewerSection) Format(c webrtc.RTPCodecCapability) (egress.Format, bool) {
-	return negotiate.ViewerSection{Codecs: internalCodecs(s.Codecs)}.Format(c)
+	// The SFU may ask repeatedly while it switches publishers, so convert on the stack.
+	codecs := make([]negotiate.Codec, 0, 32)
+	for _, offered := range s.Codecs {
+		codecs = append(codecs, negotiate.Codec(offered))
+	}
+	return negotiate.ViewerSection{Codecs: codecs}.Format(c)
 }
 
 // LacksProfile reports whether c is H264 of a profile that no offered decoder covers. Most
@@ -190,15 +194,12 @@ func exportViewerSection(s negotiate.ViewerSection) ViewerSection {
 	return ViewerSection{Kind: s.Kind, MID: s.MID, SSRC: s.SSRC, RTXSSRC: s.RTXSSRC, Codecs: exportCodecs(s.Codecs), Extensions: s.Extensions}
 }
 
-// exportCodecs and internalCodecs convert a slice without copying it. The pointer
-// conversions compile only while both Codec types have the same underlying type.
-
-func exportCodecs(s []negotiate.Codec) []Codec {
-	return unsafe.Slice((*Codec)(unsafe.SliceData(s)), len(s)) //nolint:gosec // G103: see above
+func exportCodecs(codecs []negotiate.Codec) []Codec {
+	return convertSlice(codecs, func(c negotiate.Codec) Codec { return Codec(c) })
 }
 
-func internalCodecs(s []Codec) []negotiate.Codec {
-	return unsafe.Slice((*negotiate.Codec)(unsafe.SliceData(s)), len(s)) //nolint:gosec // G103: see above
+func internalCodecs(codecs []Codec) []negotiate.Codec {
+	return convertSlice(codecs, func(c Codec) negotiate.Codec { return negotiate.Codec(c) })
 }
 
 // convertSlice applies convert to each element. A nil slice stays nil.
