@@ -9,14 +9,13 @@ import (
 	"io/fs"
 	"os"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/atomicfile"
 )
 
 // NoteSuffix is appended to a file's name to form the name of its note, which records
 // the progress of its upload. Without the note, an upload starts from the beginning.
 const NoteSuffix = ".upload"
-
-// noteTempSuffix is the suffix of a note that is being written.
-const noteTempSuffix = NoteSuffix + "~"
 
 // maxNote limits the size of a note. A note for 9,000 parts has 400 kB.
 const maxNote = mib
@@ -67,15 +66,12 @@ func (n *note) write(file string) error {
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(file+noteTempSuffix, data, 0o600); err != nil {
-		return errors.Join(err, removeIfExists(file+noteTempSuffix))
-	}
-	return os.Rename(file+noteTempSuffix, file+NoteSuffix)
+	return atomicfile.Write(file+NoteSuffix, func(w io.Writer) error { _, err := w.Write(data); return err })
 }
 
 // removeNote removes the note of a file, if there is one.
 func removeNote(file string) error {
-	return errors.Join(removeIfExists(file+noteTempSuffix), removeIfExists(file+NoteSuffix))
+	return errors.Join(removeIfExists(file+NoteSuffix+atomicfile.TempSuffix), removeIfExists(file+NoteSuffix))
 }
 
 func removeIfExists(file string) error {
