@@ -15,6 +15,8 @@ import (
 	"time"
 
 	standardwebhooks "github.com/standard-webhooks/standard-webhooks/libraries/go"
+
+	"github.com/sluicemedia/sluice/internal/retry"
 )
 
 // scripted runs an endpoint on synctest's clock, with do in place of HTTP requests.
@@ -177,13 +179,13 @@ func TestBackoffJitter(t *testing.T) {
 	cfg := DefaultConfig()
 	seen := map[time.Duration]bool{}
 	for range 100 {
-		seen[backoff(&cfg, 5)] = true
+		seen[retry.Backoff(cfg.MinWait, cfg.MaxWait, 5)] = true
 	}
 	if len(seen) < 50 {
 		t.Errorf("got %d distinct delays in 100, want at least 50", len(seen))
 	}
 	for _, failures := range []int{1, 2, 10, 11, 40, 41, 64, 1000} {
-		if wait := backoff(&cfg, failures); wait < cfg.MinWait/2 || wait > cfg.MaxWait {
+		if wait := retry.Backoff(cfg.MinWait, cfg.MaxWait, failures); wait < cfg.MinWait/2 || wait > cfg.MaxWait {
 			t.Errorf("%d failures: %v", failures, wait)
 		}
 	}

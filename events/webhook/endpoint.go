@@ -3,10 +3,11 @@ package webhook
 import (
 	"container/heap"
 	"context"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/retry"
 )
 
 // endpoint is one receiver and its pending events.
@@ -174,14 +175,14 @@ func (e *endpoint) finish(j job, o outcome, now time.Time) (final bool, tries in
 		q.tries++
 		tries = q.tries
 		if final = tries >= e.cfg.Tries; !final {
-			q.due = now.Add(max(backoff(e.cfg, q.tries), o.wait))
+			q.due = now.Add(max(retry.Backoff(e.cfg.MinWait, e.cfg.MaxWait, q.tries), o.wait))
 		}
 	case unavailable:
 		if !j.started.Before(e.unavailableAt) { // concurrent failures count once
 			e.failures++
 			e.unavailableAt = now
 		}
-		if until := now.Add(max(backoff(e.cfg, e.failures), o.wait)); until.After(e.pausedUntil) {
+		if until := now.Add(max(retry.Backoff(e.cfg.MinWait, e.cfg.MaxWait, e.failures), o.wait)); until.After(e.pausedUntil) {
 			e.pausedUntil = until
 		}
 	}
@@ -254,17 +255,6 @@ func (q *roomQueue) remove(seq uint64) {
 	default:
 		q.seqs = slices.Delete(q.seqs, at, at+1)
 	}
-}
-
-// backoff returns the delay after a number of consecutive failures. It is randomized
-// between half and all of the nominal delay, so that rooms and nodes do not retry
-// together.
-func backoff(cfg *Config, failures int) time.Duration {
-	wait := cfg.MaxWait
-	if shift := failures - 1; shift < 40 && cfg.MinWait < cfg.MaxWait>>shift {
-		wait = cfg.MinWait << shift
-	}
-	return wait - rand.N(wait/2+1) //nolint:gosec // jitter needs no secure randomness
 }
 
 // roomHeap is a min-heap of rooms by due time.

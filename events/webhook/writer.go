@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/events"
+	"github.com/sluicemedia/sluice/internal/retry"
 )
 
 const maxBatch = 4096 // events per commit
@@ -64,7 +65,7 @@ func (o *Outbox) write(ctx context.Context) {
 		if !expire {
 			select {
 			case <-o.wake:
-				pause(ctx, o.cfg.Gather)
+				_ = retry.Sleep(ctx, o.cfg.Gather) // the batch is committed even if ctx is done
 			case <-sweep.C:
 				expire = true
 			case <-ctx.Done():
@@ -77,7 +78,7 @@ func (o *Outbox) write(ctx context.Context) {
 				failedLog = time.Now()
 				o.log.Error("the webhook outbox cannot be written; events are queued in memory", "err", err)
 			}
-			if !pause(ctx, o.cfg.Recover) {
+			if retry.Sleep(ctx, o.cfg.Recover) != nil {
 				break
 			}
 			o.take(b)
@@ -89,21 +90,6 @@ func (o *Outbox) write(ctx context.Context) {
 			o.lose(uint64(len(b.events)+o.queued()), err.Error())
 			return
 		}
-	}
-}
-
-// pause waits for d. It returns false if ctx is done first.
-func pause(ctx context.Context, d time.Duration) bool {
-	if d == 0 {
-		return ctx.Err() == nil
-	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }
 

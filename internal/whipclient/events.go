@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/pion/webrtc/v4"
+
+	"github.com/sluicemedia/sluice/internal/retry"
 )
 
 const (
@@ -54,10 +56,7 @@ func (s *ClientSession) watchMoves(ctx context.Context, onMove func(move), onBre
 			wait = streamRetryMissing
 		}
 		onBreak()
-		select {
-		case <-ctx.Done():
-		case <-time.After(wait):
-		}
+		_ = retry.Sleep(ctx, wait) // the loop checks ctx
 	}
 }
 

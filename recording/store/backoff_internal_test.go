@@ -1,10 +1,8 @@
 package store
 
 import (
-	"context"
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
 )
 
@@ -20,18 +18,4 @@ func TestBackoff(t *testing.T) {
 	if wait := cfg.backoff(1, errors.Join(&RefusedError{})); wait < cfg.MaxWait/2 {
 		t.Errorf("got a delay of %v after a refusal, want at least half of MaxWait", wait)
 	}
-}
-
-func TestSleepHonoursContext(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		start := time.Now()
-		if err := sleep(ctx, time.Hour); !errors.Is(err, context.DeadlineExceeded) || time.Since(start) != time.Second {
-			t.Errorf("%v after %v", err, time.Since(start))
-		}
-		if err := sleep(t.Context(), time.Hour); err != nil {
-			t.Error(err)
-		}
-	})
 }

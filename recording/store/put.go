@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"os"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/retry"
 )
 
 // Upload describes a file to upload.
@@ -66,7 +68,7 @@ func (s *Store) Put(ctx context.Context, u Upload) (Object, error) {
 		if u.Trouble != nil {
 			u.Trouble(wrap(err, u), wait)
 		}
-		if err := sleep(ctx, wait); err != nil {
+		if err := retry.Sleep(ctx, wait); err != nil {
 			return Object{}, wrap(err, u)
 		}
 	}
