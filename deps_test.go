@@ -63,7 +63,7 @@ var mayImport = map[string][]string{
 	"internal/whipclient":     {"internal/retry", "internal/negotiate", "github.com/pion"},
 	"session/sse":             {"session"},
 	"sfu/bitstream":           {},
-	"sfu":                     {"sfu/bitstream", "egress", "egress/adapt", "github.com/pion"},
+	"sfu":                     {"internal/dispatch", "sfu/bitstream", "egress", "egress/adapt", "github.com/pion"},
 	"egress/adapt":            {},
 	"egress":                  {"egress/adapt", "github.com/pion", "golang.org/x/sys", "internal/udp"},
 	"gateway/cert":            {"golang.org/x/crypto", "github.com/go-jose/go-jose"},
@@ -83,7 +83,7 @@ var mayImport = map[string][]string{
 	"internal/name":           {},
 	"cluster/link":            {"internal/bounded", "golang.org/x/sys"},
 	"cluster/internal/memnet": {},
-	"events":                  {"internal/jsonbody", "github.com/coder/websocket"},
+	"events":                  {"internal/dispatch", "internal/jsonbody", "github.com/coder/websocket"},
 	"internal/jsonbody":       {"internal/text"},
 	"events/webhook":          {"events", "go.etcd.io/bbolt", "github.com/standard-webhooks/standard-webhooks", "internal/text", "internal/retry"},
 	"turnsrv":                 {"github.com/pion", "internal/udp"},
@@ -104,6 +104,7 @@ var mayImport = map[string][]string{
 
 	"internal/atomicfile":       {},
 	"internal/retry":            {},
+	"internal/dispatch":         {},
 	"internal/testwait":         {},
 	"recording/store/storetest": {"github.com/minio/minio-go"},
 }

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/dispatch"
 )
 
 // Errors returned by Hub.
@@ -65,7 +67,7 @@ type Stats struct {
 // Hub holds the logs of a node's rooms.
 type Hub struct {
 	cfg     Config
-	sink    queue
+	sink    dispatch.Queue[Event]
 	unknown budget
 
 	events, messages, snapshots, missed, refused atomic.Uint64
@@ -91,8 +93,9 @@ func NewHub(cfg Config) *Hub {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
 	return &Hub{
-		cfg: cfg, sink: queue{hook: cfg.Sink}, unknown: budget{maxBytes: maxUnknownBytes, rooms: make(map[string]int)},
-		logs: make(map[string]*roomLog), aborts: make(map[*Listener]func()), closing: make(chan struct{}),
+		cfg: cfg, sink: dispatch.Queue[Event]{Handle: cfg.Sink},
+		unknown: budget{maxBytes: maxUnknownBytes, rooms: make(map[string]int)},
+		logs:    make(map[string]*roomLog), aborts: make(map[*Listener]func()), closing: make(chan struct{}),
 	}
 }
 

@@ -45,7 +45,7 @@ func newRoomLog(h *Hub, room string) *roomLog {
 func (l *roomLog) unlock() {
 	l.hub.unknown.update(l)
 	l.mu.Unlock()
-	l.hub.sink.drain()
+	l.hub.sink.Drain()
 }
 
 // idle reports whether the log is still in the hub but has no listeners, sessions or
@@ -62,7 +62,7 @@ func (l *roomLog) put(t Type, data any, text json.RawMessage, history int) (Even
 	}
 	e, err := l.record(t, data, text, history)
 	if err == nil && e.Seq > 0 {
-		l.hub.sink.put(e)
+		l.hub.sink.Put(e)
 	}
 	return e, err
 }

@@ -37,6 +37,6 @@
 //	egress    the viewer's locks, inside Stream.Write, Bind and Unbind
 //
 // Rooms.mu (the set of rooms), receiver.mu (loss, keyframe requests, counters),
-// claimTiming.mu (clocks) and eventQueue.mu are leaf locks: no other lock is
+// claimTiming.mu (clocks) and the mutex of Rooms.events are leaf locks: no other lock is
 // acquired while one is held. Retransmission lookups take no lock.
 package sfu

@@ -1,10 +1,6 @@
 package sfu
 
-import (
-	"runtime"
-	"sync"
-	"time"
-)
+import "time"
 
 // EventType is the type of an Event. The values match the control API.
 type EventType string
@@ -37,64 +33,4 @@ type Event struct {
 	// Set only for LayerChanged.
 	Before Layer
 	Reception
-}
-
-// eventQueue runs callbacks in order, after the code that queued them has released its
-// locks. It has no goroutine of its own: callers drain it, or spawn a goroutine to do
-// so if they cannot wait.
-type eventQueue struct {
-	hook func(Event)
-
-	mu       sync.Mutex // guards the fields below
-	pending  []func()
-	draining bool
-}
-
-// put queues e for the hook. The caller may hold locks.
-func (q *eventQueue) put(e Event) {
-	if q.hook != nil {
-		q.call(func() { q.hook(e) })
-	}
-}
-
-// call queues f, which must not block. The caller may hold locks.
-func (q *eventQueue) call(f func()) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.pending = append(q.pending, f)
-}
-
-// idle reports whether the queue is empty or already being drained.
-func (q *eventQueue) idle() bool {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return q.draining || len(q.pending) == 0
-}
-
-// drainBatch is the number of callbacks that drain runs before it yields the processor
-// to goroutines that have packets to send.
-const drainBatch = 32
-
-// drain runs the queued callbacks. The caller must hold no locks. To preserve order,
-// only one caller drains at a time and the others return immediately.
-func (q *eventQueue) drain() {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if q.draining {
-		return
-	}
-	q.draining = true
-	for len(q.pending) > 0 {
-		batch := q.pending
-		q.pending = nil
-		q.mu.Unlock()
-		for i, f := range batch {
-			f()
-			if i%drainBatch == drainBatch-1 {
-				runtime.Gosched()
-			}
-		}
-		q.mu.Lock()
-	}
-	q.draining = false
 }

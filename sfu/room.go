@@ -54,7 +54,7 @@ func newRoom(rs *Rooms, name string) *room {
 // unlockAndNotify unlocks the room and runs the queued callbacks.
 func (r *room) unlockAndNotify() {
 	r.unlock()
-	r.rooms.events.drain()
+	r.rooms.events.Drain()
 }
 
 // unlockAndNotifyAsync is like unlockAndNotify but runs the callbacks on another
@@ -62,10 +62,10 @@ func (r *room) unlockAndNotify() {
 // viewers is slow.
 func (r *room) unlockAndNotifyAsync() {
 	r.unlock()
-	if q := &r.rooms.events; q.idle() || r.rooms.spawn(q.drain) {
+	if q := &r.rooms.events; q.Idle() || r.rooms.spawn(q.Drain) {
 		return
 	}
-	r.rooms.events.drain()
+	r.rooms.events.Drain()
 }
 
 // unlock unlocks the room, first removing it if it is implicit and empty.
@@ -262,7 +262,9 @@ func (r *room) restartLinger(now time.Time) {
 // emit queues an event for the room.
 func (r *room) emit(e Event) {
 	e.Time, e.Room = time.Now(), r.name
-	r.rooms.events.put(e)
+	if hook := r.rooms.cfg.OnEvent; hook != nil {
+		r.rooms.events.Put(func() { hook(e) })
+	}
 }
 
 // limit returns the room's limit if it has one, else the node's. 0 means no limit.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/egress/adapt"
+	"github.com/sluicemedia/sluice/internal/dispatch"
 )
 
 // Errors returned by Rooms, Claim and Subscription.
@@ -28,7 +29,7 @@ type Rooms struct {
 	cfg    Config
 	log    *slog.Logger
 	epoch  time.Time // reference time for sinceEpoch
-	events eventQueue
+	events dispatch.Queue[func()]
 	wg     sync.WaitGroup // every goroutine that rooms, claims and tracks start
 
 	unplayable atomic.Uint64
@@ -53,7 +54,7 @@ func NewRooms(cfg Config, log *slog.Logger) *Rooms {
 		cfg:    cfg,
 		log:    log,
 		epoch:  time.Now(),
-		events: eventQueue{hook: cfg.OnEvent},
+		events: dispatch.Queue[func()]{Handle: func(f func()) { f() }},
 		rooms:  make(map[string]*room),
 		tracks: make(map[*Track]struct{}),
 	}

@@ -163,6 +163,6 @@ func (s *Subscription) notifyLayers(p *publication, now time.Time) (retryAt time
 		s.room.emit(Event{Type: LayerChanged, Publication: s.target(), Session: s.cfg.Session, Before: s.notified.layer, Reception: s.reception(now)})
 	}
 	s.notified, s.notifiedAt = state, now
-	s.room.rooms.events.call(s.cfg.LayersChanged)
+	s.room.rooms.events.Put(s.cfg.LayersChanged)
 	return retryAt
 }

@@ -128,7 +128,7 @@ func (s *Subscription) setLive(live bool) {
 	s.live = live
 	s.count(1)
 	if s.cfg.OnAir != nil {
-		s.room.rooms.events.call(func() { s.cfg.OnAir(live) })
+		s.room.rooms.events.Put(func() { s.cfg.OnAir(live) })
 	}
 }
 
