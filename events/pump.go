@@ -1,6 +1,10 @@
 package events
 
-import "time"
+import (
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/eventstream"
+)
 
 // pump sends a listener's events to a client, with keepalives while there are none.
 type pump struct {
@@ -45,7 +49,7 @@ func (p *pump) run() endReason {
 
 // follow sends events until there is a reason to stop.
 func (p *pump) follow() endReason {
-	idle := time.NewTicker(keepaliveInterval)
+	idle := time.NewTicker(eventstream.KeepaliveInterval)
 	defer idle.Stop()
 	pause := time.NewTimer(time.Hour)
 	defer pause.Stop()
@@ -56,7 +60,7 @@ func (p *pump) follow() endReason {
 			return endLost
 		}
 		if len(batch.frames) > 0 {
-			idle.Reset(keepaliveInterval)
+			idle.Reset(eventstream.KeepaliveInterval)
 			if !p.send(batch.frames) {
 				return endLost
 			}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"github.com/sluicemedia/sluice/internal/eventstream"
 	"github.com/sluicemedia/sluice/internal/jsonbody"
 )
 
@@ -122,10 +123,11 @@ type socket struct {
 	pinging sync.Mutex // held while a ping is outstanding
 }
 
-// write sends texts within writeTimeout, batching them into as few writes as possible.
+// write sends texts within eventstream.WriteTimeout, batching them into as few writes
+// as possible.
 // It reports whether it succeeded.
 func (c *socket) write(ctx context.Context, texts ...[]byte) bool {
-	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, eventstream.WriteTimeout)
 	defer cancel()
 	if len(texts) == 1 {
 		return c.conn.Write(ctx, websocket.MessageText, texts[0]) == nil
@@ -146,7 +148,7 @@ func (c *socket) ping(ctx context.Context) {
 	}
 	c.running.Go(func() {
 		defer c.pinging.Unlock()
-		ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+		ctx, cancel := context.WithTimeout(ctx, eventstream.WriteTimeout)
 		defer cancel()
 		if c.conn.Ping(ctx) != nil {
 			c.cancel()

@@ -10,18 +10,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/eventstream"
 	"github.com/sluicemedia/sluice/session"
 )
 
-const (
-	retry             = "retry: 2000\n\n" // reconnection delay for the client, in ms
-	keepalive         = ":\n\n"
-	keepaliveInterval = 15 * time.Second
-	gaugeInterval     = 5 * time.Second
-	// writeTimeout is how long a client may block a write. It is added to the interval
-	// between writes, because HTTP/2 has one deadline per stream, not per write.
-	writeTimeout = 10 * time.Second
-)
+const gaugeInterval = 5 * time.Second
 
 // ByID is a concurrency-safe map in which an endpoint keeps per-session state. It needs
 // no size limit, because session.Table limits the number of sessions.
@@ -91,7 +84,7 @@ func (s *Session) Post(w http.ResponseWriter, r *http.Request, url string) error
 // returns session.ErrNotFound if the session has ended.
 func (s *Session) Get(w http.ResponseWriter, r *http.Request) error {
 	if r.Method == http.MethodHead {
-		writeStreamHeader(w)
+		eventstream.WriteHeader(w)
 		return nil
 	}
 	x, err := s.openLink()
@@ -110,7 +103,7 @@ func (s *Session) GetStream(w http.ResponseWriter, r *http.Request, secret strin
 		return err
 	}
 	if r.Method == http.MethodHead {
-		writeStreamHeader(w)
+		eventstream.WriteHeader(w)
 		return nil
 	}
 	x.serve(w, r)
@@ -126,33 +119,15 @@ func (s *Session) DeleteStream(w http.ResponseWriter, secret string) error {
 	return nil
 }
 
-func writeStreamHeader(w http.ResponseWriter) {
-	h := w.Header()
-	h.Set("Content-Type", "text/event-stream")
-	h.Set("Cache-Control", "no-store")
-	h.Set("X-Accel-Buffering", "no") // otherwise nginx buffers the events
-	w.WriteHeader(http.StatusOK)
-}
-
 // serve writes a stream until it ends, the client disconnects or another reader
 // replaces it.
 func (s *stream) serve(w http.ResponseWriter, r *http.Request) {
 	t := s.attach(r.Header.Get("Last-Event-ID"))
 	defer s.detach(t)
-	control := http.NewResponseController(w)
-	// Lift the server's read deadline, which is meant for finite requests. Otherwise
-	// net/http would time out a client that sends nothing.
-	_ = control.SetReadDeadline(time.Time{}) // fails only if the writer has no deadlines
-	send := func(text []byte) bool {
-		_ = control.SetWriteDeadline(time.Now().Add(keepaliveInterval + writeTimeout)) // as above
-		_, err := w.Write(text)
-		return err == nil && control.Flush() == nil
-	}
-	writeStreamHeader(w)
-	if !send([]byte(retry)) {
+	if !eventstream.Start(w) {
 		return
 	}
-	quiet := time.NewTimer(keepaliveInterval)
+	quiet := time.NewTimer(eventstream.KeepaliveInterval)
 	defer quiet.Stop()
 	var gaugeTick <-chan time.Time
 	if s.hasGauge() {
@@ -164,8 +139,8 @@ func (s *stream) serve(w http.ResponseWriter, r *http.Request) {
 	for {
 		text, upTo, last := s.next(t)
 		if len(text) > 0 {
-			quiet.Reset(keepaliveInterval)
-			if !send(text) {
+			quiet.Reset(eventstream.KeepaliveInterval)
+			if !eventstream.Send(w, text) {
 				return
 			}
 			s.markSent(t, upTo)
@@ -178,8 +153,8 @@ func (s *stream) serve(w http.ResponseWriter, r *http.Request) {
 		case <-gaugeTick:
 			_ = s.pollGauge() // as above
 		case <-quiet.C:
-			quiet.Reset(keepaliveInterval)
-			if !send([]byte(keepalive)) {
+			quiet.Reset(eventstream.KeepaliveInterval)
+			if !eventstream.Keepalive(w) {
 				return
 			}
 		case <-t.replaced:
