@@ -41,7 +41,7 @@ func TestAPIReference(t *testing.T) {
 // the document's introduction covers.
 func renderReference(doc *openapi3.T) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "# API reference\n\nGenerated from [openapi.yaml](../openapi.yaml); do not edit. A running node serves that document as `/openapi.yaml`.\n\n%s\n", doc.Info.Description)
+	fmt.Fprintf(&b, "# API reference\n\nGenerated from [openapi.yaml](../openapi.yaml); do not edit. A running node serves that document at `/openapi.yaml`.\n\n%s\n", doc.Info.Description)
 	used := map[string]*openapi3.Schema{}
 	for _, tag := range doc.Tags {
 		fmt.Fprintf(&b, "## %s\n\n%s\n\n", strings.ToUpper(tag.Name[:1])+tag.Name[1:], tag.Description)
@@ -77,14 +77,14 @@ func writeOperation(b *strings.Builder, title string, op *openapi3.Operation, sh
 		rows += fmt.Sprintf("| `%s` | %s | %s | %s |\n", v.Name, v.In, typeOf(v.Schema, used), oneLine(cmp.Or(v.Description, v.Schema.Value.Description)))
 	}
 	if rows != "" {
-		b.WriteString("| parameter | in | type | meaning |\n|---|---|---|---|\n" + rows + "\n")
+		b.WriteString("| Parameter | In | Type | Description |\n|---|---|---|---|\n" + rows + "\n")
 	}
 	if op.RequestBody != nil {
 		for _, kind := range slices.Sorted(maps.Keys(op.RequestBody.Value.Content)) {
-			fmt.Fprintf(b, "Body: `%s`, %s.\n\n", kind, typeOf(op.RequestBody.Value.Content[kind].Schema, used))
+			fmt.Fprintf(b, "Request body: `%s`, %s.\n\n", kind, typeOf(op.RequestBody.Value.Content[kind].Schema, used))
 		}
 	}
-	b.WriteString("| answer | meaning |\n|---|---|\n")
+	b.WriteString("| Status | Description |\n|---|---|\n")
 	for _, status := range slices.Sorted(maps.Keys(op.Responses.Map())) {
 		resp, headers := op.Responses.Value(status).Value, ""
 		for _, name := range slices.Sorted(maps.Keys(resp.Headers)) {
@@ -108,7 +108,7 @@ func writeObject(b *strings.Builder, name string, s *openapi3.Schema, used map[s
 	if s.Description != "" {
 		fmt.Fprintf(b, "%s\n\n", strings.TrimSpace(s.Description))
 	}
-	b.WriteString("| field | type | meaning |\n|---|---|---|\n")
+	b.WriteString("| Field | Type | Description |\n|---|---|---|\n")
 	writeFields(b, "", s, used)
 	b.WriteString("\n")
 }
@@ -122,7 +122,7 @@ func writeFields(b *strings.Builder, prefix string, s *openapi3.Schema, used map
 		of := s.Properties[field]
 		required := ""
 		if slices.Contains(s.Required, field) {
-			required = ", always there"
+			required = ", required"
 		}
 		fmt.Fprintf(b, "| `%s%s` | %s%s | %s |\n", prefix, field, typeOf(of, used), required, oneLine(of.Value.Description))
 		if of.Ref == "" {
@@ -134,7 +134,7 @@ func writeFields(b *strings.Builder, prefix string, s *openapi3.Schema, used map
 	}
 }
 
-var lastOfRef = regexp.MustCompile(`[^/]+$`)
+var refName = regexp.MustCompile(`[^/]+$`)
 
 // typeOf describes the type of a schema and records the named objects that it refers to
 // in used.
@@ -144,7 +144,7 @@ func typeOf(ref *openapi3.SchemaRef, used map[string]*openapi3.Schema) string {
 	}
 	s := ref.Value
 	if ref.Ref != "" && len(s.Properties)+len(s.AllOf) > 0 {
-		name := lastOfRef.FindString(ref.Ref)
+		name := refName.FindString(ref.Ref)
 		used[name] = s
 		return "[" + name + "](#fields-of-" + strings.ToLower(name) + ")"
 	}
