@@ -28,7 +28,7 @@ type Config struct {
 	// Optional means that the node runs without Address if that is in use.
 	Optional   bool
 	TLSAddress string // HOST:PORT for TLS; "" for none
-	TLSName    string // the host name in the certificate
+	TLSName    string // the host name in the certificate; "" leaves TLSAddress unadvertised
 	RelayPorts string // see turnsrv.ParsePorts
 	// Advertised means that clients must use the media addresses to reach TURN, even if
 	// it listens on a specific address.
@@ -87,7 +87,9 @@ func (t *TURN) listenAll(cfg Config, server *turnsrv.Config) error {
 			return fmt.Errorf("turn-tls: %w", err)
 		}
 		server.Listeners = append(server.Listeners, l)
-		t.addURI("turns", cfg.TLSName, addrPortOf(l).Port(), "tcp")
+		if cfg.TLSName != "" {
+			t.addURI("turns", cfg.TLSName, addrPortOf(l).Port(), "tcp")
+		}
 	}
 	return nil
 }
