@@ -29,7 +29,8 @@ const (
 )
 
 var (
-	// ErrUnreachable means that a request did not reach the other node.
+	// ErrUnreachable means that another node is needed but did not respond, or failed
+	// the call. A retry may succeed.
 	ErrUnreachable = errors.New("noderpc: the node is unreachable")
 	// ErrNotOwner means that the node does not own the room.
 	ErrNotOwner = errors.New("noderpc: the node does not own the room")

@@ -7,7 +7,7 @@
 //
 // Placer chooses nodes, Owner acts on changes of ownership, Edges holds the pulled
 // rooms, and Admission refuses offers when this node is overloaded. All are safe for
-// concurrent use. Owner.Run, Edges.Serve and Admission.Run start the only goroutines.
+// concurrent use. The caller runs Owner.Run, Edges.Serve and Admission.Run.
 package placement
 
 import (
