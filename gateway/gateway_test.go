@@ -194,6 +194,8 @@ func TestNewRefuses(t *testing.T) {
 		"bad certificate": {func(c *gateway.Config) { c.TLSCert, c.TLSKey = bad, bad }, "tls-cert"},
 		"bad node id":     {func(c *gateway.Config) { c.Data = badData }, "node-id"},
 		"data is a file":  {func(c *gateway.Config) { c.Data = bad }, "data: "},
+		"TURN in use":     {func(c *gateway.Config) { c.TURN = taken.Addr().String() }, "turn: "},
+		"no ffmpeg":       {func(c *gateway.Config) { c.TURN, c.RecordFFmpeg = "127.0.0.1:0", bad+"x" }, "record-ffmpeg: "},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cfg := defaultConfig(t)
