@@ -3,15 +3,19 @@ info:
   title: Sluice
   summary: A WebRTC media gateway. WHIP in, WHEP out.
   description: |
-    Errors are `application/problem+json` (RFC 9457); their `type` is a page that says what to do.
-    Every response carries the CORS headers that browsers need, and `X-Request-Id`.
+    Errors are `application/problem+json` (RFC 9457); their `type` is the path of a page that explains the remedy. Every response
+    has CORS headers and `X-Request-Id`.
 
-    Room and publication names are 1 to 64 of `A-Z a-z 0-9 . _ -` and do not begin with a dot. Anything else is a 404. One slash at
-    the end of a path is ignored. Without authentication configured every `Authorization` header is ignored, and routes that would need `admin`,
-    `moderate` or `record` return 403 `origin-refused` to pages of other sites (docs/access.md). A 403 `insufficient-scope` names the missing grant.
+    Room and publication names have 1 to 64 characters from `A-Z a-z 0-9 . _ -` and do not start with a dot. Any other name is
+    refused with 404. One trailing slash in a path is ignored.
 
-    JSON bodies may be UTF-8, UTF-16 or UTF-32, with or without a byte order mark. Invalid characters and unpaired surrogates are a 400.
-    Besides `application/json`, a JSON body may come as `application/x-www-form-urlencoded` (`curl -d`), and under `/v1` also as `text/plain` or without a type.
+    A node without authentication ignores every `Authorization` header. Its routes that would require `admin`, `moderate` or
+    `record` return 403 `origin-refused` to pages of other sites (docs/access.md). A 403 `insufficient-scope` names the missing
+    grant.
+
+    JSON bodies may be UTF-8, UTF-16 or UTF-32, with or without a byte order mark. Invalid characters and unpaired surrogates
+    return 400. Besides `application/json`, a JSON body may be sent as `application/x-www-form-urlencoded` (`curl -d`), and under
+    `/v1` also as `text/plain` or without a content type.
   version: "1"
   license:
     name: Apache-2.0
@@ -26,34 +30,35 @@ tags:
   - name: rooms
     description: The control API.
   - name: recordings
-    description: Rooms as files (docs/recording.md).
+    description: Recording rooms to files (docs/recording.md).
   - name: cluster
-    description: Several nodes that are one service (docs/cluster.md). Any of them answers. A lone node is a cluster of one.
+    description: Nodes and room placement (docs/cluster.md). Any node serves these routes. A standalone node is a cluster of one.
   - name: webhooks
-    description: Events of rooms, posted to other programs (docs/webhooks.md).
+    description: Delivery of room events to HTTP endpoints (docs/webhooks.md).
   - name: operation
-    description: Health, documents, pages.
+    description: Health checks, documentation and web pages.
 paths:
   /whip/{room}:
     parameters: [{ $ref: "#/components/parameters/room" }]
     get: &probeWHIP
       tags: [media]
-      summary: Tell that this is a WHIP endpoint
+      summary: Probe the WHIP endpoint
       security: []
       responses: &probeWHIPResponses
-        "204": { description: It is. }
+        "204": { description: This is a WHIP endpoint. }
         default: { $ref: "#/components/responses/problem" }
-    head: { tags: [media], summary: As GET, security: [], responses: *probeWHIPResponses }
+    head: { tags: [media], summary: Same as GET, security: [], responses: *probeWHIPResponses }
     post: &postWHIP
       tags: [media]
       summary: Publish
       description: |
-        Needs the grant `publish` on the room. The publication is `main` when the path does not name one. The room comes into being
-        with its first publication. The session ends with DELETE on its Location, with the DTLS connection, or 30 s after the
-        publisher fell silent. A node that carries too much answers 503 `overloaded` with `Retry-After`, to viewers before publishers, and
-        without reading the offer.
+        Requires `publish` in the room. The publication name defaults to `main`. The first publication creates the room. The
+        session ends on a DELETE of its `Location`, when DTLS closes, or after 30 s without packets from the publisher.
+
+        An overloaded node returns 503 `overloaded` with `Retry-After`, without reading the offer. It refuses viewers before
+        publishers.
       parameters:
-        - &ticket { name: ticket, in: query, schema: { type: string }, description: What a 307 of another node put into the URL. }
+        - &ticket { name: ticket, in: query, schema: { type: string }, description: The ticket from another node's 307 redirect. }
       requestBody: &offer
         required: true
         content:
@@ -61,73 +66,76 @@ paths:
             schema: { type: string, maxLength: 65536, description: An SDP offer. }
       responses: &created
         "201":
-          description: The session and the SDP answer with all candidates.
+          description: The session was created. The body is the SDP answer with all candidates.
           headers:
             Location: { required: true, schema: { type: string, format: uri }, description: The session URL. Keep it secret. }
-            ETag: { required: true, schema: { type: string }, description: The ICE session; for If-Match. }
+            ETag: { required: true, schema: { type: string }, description: "Identifies the ICE session, for `If-Match`." }
             Cache-Control: { schema: { type: string } }
-            Link: { schema: { type: string }, description: "One line for each ICE server, `rel=\"ice-server\"`, and for each extension of the session: its events, the layers of a viewer." }
+            Link: { schema: { type: string }, description: "One line per ICE server (`rel=\"ice-server\"`) and per session extension (events, and layer selection for viewers)." }
           content:
             application/sdp:
               schema: { type: string }
-        "307": &elsewhere
+        "307": &redirect
           description: |
-            The room is at another node. The URL has a ticket in the place of the token, which is good for half a minute, once. Clients follow by themselves.
+            Another node serves the room. The URL has a single-use ticket that replaces the token and is valid for 30 s. Clients
+            follow the redirect automatically.
           headers:
             Location: { required: true, schema: { type: string, format: uri } }
         default: { $ref: "#/components/responses/problem" }
     options: &optionsMedia
       tags: [media]
-      summary: CORS preflight, and the ICE servers
-      description: "With a token that may use the endpoint, and unless it is a preflight, the answer lists the ICE servers."
+      summary: CORS preflight and ICE servers
+      description: Lists the ICE servers if the token may use the endpoint and the request is not a preflight.
       security: [{}, { bearer: [] }]
       responses: &optionsResponses
         "200":
-          description: The methods and headers that may be sent.
+          description: The allowed methods and headers.
           headers:
             Access-Control-Allow-Origin: { required: true, schema: { type: string } }
             Access-Control-Allow-Methods: { required: true, schema: { type: string } }
             Accept-Post: { schema: { type: string } }
-            Link: { schema: { type: string }, description: "One line for each ICE server, as in the 201." }
+            Link: { schema: { type: string }, description: "One line per ICE server, as in the 201." }
         default: { $ref: "#/components/responses/problem" }
   /whip/{room}/{publication}:
     parameters: [{ $ref: "#/components/parameters/room" }, { $ref: "#/components/parameters/publication" }]
     get: *probeWHIP
-    head: { tags: [media], summary: As GET, security: [], responses: *probeWHIPResponses }
+    head: { tags: [media], summary: Same as GET, security: [], responses: *probeWHIPResponses }
     post: *postWHIP
     options: *optionsMedia
   /whep/{room}:
     parameters: [{ $ref: "#/components/parameters/room" }]
     get: &probeWHEP
       tags: [media]
-      summary: Tell that this is a WHEP endpoint
+      summary: Probe the WHEP endpoint
       security: []
       responses: &probeWHEPResponses
         "200":
-          description: It is. The content type is `application/sdp`, and there is no content.
+          description: This is a WHEP endpoint. The body is empty, with the content type `application/sdp`.
         default: { $ref: "#/components/responses/problem" }
-    head: { tags: [media], summary: As GET, security: [], responses: *probeWHEPResponses }
+    head: { tags: [media], summary: Same as GET, security: [], responses: *probeWHEPResponses }
     post: &postWHEP
       tags: [media]
       summary: Play
       description: |
-        Needs the grant `subscribe` on the room, or no token if the room is public. Without a publication in the path it plays the room's program. Nothing on air: 409
-        with `Retry-After`, or a 201 in rooms with `wait`, where media comes by itself. A node that carries too much: 503 with `Retry-After`.
+        Requires `subscribe` in the room, or no token if the room is public. Without a publication name, plays the room's program.
 
-        An offer that was understood and cannot be served (no codec in common, wrong direction, not bundled) is answered with 422,
-        or, where the viewer sends `Prefer: whep-counter-offer` or the node is set so, with 406 and an offer of the node's own. The
-        answer to that goes to the session URL with PATCH. An empty POST is answered with 201 and an offer where the node is set so.
+        If nothing is live, returns 409 with `Retry-After`. A room with `wait` returns 201 instead and starts the media when it
+        becomes available. An overloaded node returns 503 with `Retry-After`.
+
+        A well-formed offer that cannot be served (no common codec, wrong direction, not bundled) returns 422. With
+        `Prefer: whep-counter-offer` or `--whep-counter-offer` it returns 406 and a counter-offer; PATCH the answer to the session
+        URL. With `--whep-legacy-server-offer`, an empty POST returns 201 and an offer.
       security: [{}, { bearer: [] }]
       parameters:
         - *ticket
-        - { name: Prefer, in: header, schema: { type: string }, description: "`whep-counter-offer`: 406 can be handled." }
+        - { name: Prefer, in: header, schema: { type: string }, description: "`whep-counter-offer` if the client can handle a 406." }
       requestBody: *offer
       responses:
         <<: *created
         "406":
-          description: An offer of the node's own, which is good until the time in the parameter `valid-until` of the content type.
+          description: A counter-offer, valid until the time in the content type's `valid-until` parameter.
           headers:
-            Location: { required: true, schema: { type: string, format: uri }, description: The session to be. }
+            Location: { required: true, schema: { type: string, format: uri }, description: The URL of the pending session. }
             ETag: { required: true, schema: { type: string } }
             Link: { schema: { type: string }, description: As in the 201. }
             Preference-Applied: { schema: { type: string } }
@@ -138,49 +146,49 @@ paths:
   /whep/{room}/{publication}:
     parameters: [{ $ref: "#/components/parameters/room" }, { $ref: "#/components/parameters/publication" }]
     get: *probeWHEP
-    head: { tags: [media], summary: As GET, security: [], responses: *probeWHEPResponses }
+    head: { tags: [media], summary: Same as GET, security: [], responses: *probeWHEPResponses }
     post: *postWHEP
     options: *optionsMedia
   /s/{session}:
     parameters: [{ $ref: "#/components/parameters/session" }]
     get:
       tags: [media]
-      summary: Tell that the session lives
+      summary: Check that a session exists
       security: [{}, { bearer: [] }]
       responses: &sessionProbe
-        "204": { description: It does. }
+        "204": { description: The session exists. }
         default: { $ref: "#/components/responses/problem" }
-    head: { tags: [media], summary: As GET, security: [{}, { bearer: [] }], responses: *sessionProbe }
+    head: { tags: [media], summary: Same as GET, security: [{}, { bearer: [] }], responses: *sessionProbe }
     patch:
       tags: [media]
       summary: Trickle ICE or ICE restart
-      description: The URL is a capability and works without a token; a wrong token is refused.
+      description: "The session URL is a capability: by default no token is required, but a wrong token is refused."
       security: [{}, { bearer: [] }]
       parameters:
-        - { name: If-Match, in: header, schema: { type: string }, description: "The ETag of the 201 or the last restart, or *. Missing: 428." }
+        - { name: If-Match, in: header, schema: { type: string }, description: "The ETag of the 201 or of the last restart, or `*`. If missing, returns 428." }
       requestBody:
         required: true
         content:
           application/trickle-ice-sdpfrag:
             schema: { type: string, maxLength: 65536 }
           application/sdp:
-            schema: { type: string, maxLength: 65536, description: "The answer to an offer of the node's, which comes before anything else." }
+            schema: { type: string, maxLength: 65536, description: The answer to the node's offer. It must precede any other PATCH. }
       responses:
         "200":
-          description: ICE was restarted; these are the gateway's new credentials and candidates.
+          description: ICE was restarted. The body has the node's new credentials and candidates.
           headers:
             ETag: { required: true, schema: { type: string } }
           content:
             application/trickle-ice-sdpfrag:
               schema: { type: string }
-        "204": { description: The candidates or the answer were noted. }
+        "204": { description: The candidates or the answer were accepted. }
         default: { $ref: "#/components/responses/problem" }
     delete:
       tags: [media]
       summary: End the session
       security: [{}, { bearer: [] }]
       responses:
-        "200": { description: It has ended; also for some time after it did. }
+        "200": { description: "The session has ended, now or recently." }
         default: { $ref: "#/components/responses/problem" }
     options: &options
       tags: [media]
@@ -193,54 +201,56 @@ paths:
       tags: [media]
       summary: Stream all events of a session
       description: |
-        As the stream that POST opens, with every type of event. The URL is that of the Link with the relation
-        `urn:ietf:params:whep:ext:core:server-sent-events`, in the 201 of a publisher `https://github.com/sluicemedia/sluice#session-events`.
+        Streams every event type without a preceding POST. The 201 links to this URL with the relation
+        `urn:ietf:params:whep:ext:core:server-sent-events` for a viewer and `https://github.com/sluicemedia/sluice#session-events`
+        for a publisher.
       security: [{}, { bearer: [] }]
       parameters: &lastEventID
-        - { name: Last-Event-ID, in: header, schema: { type: string }, description: Go on after this event. }
+        - { name: Last-Event-ID, in: header, schema: { type: string }, description: Resume after this event. }
       responses: &sessionEvents
         "200": &eventStream
           description: |
-            Server-sent events: `active` and `inactive` when what is watched goes on air and off, `layers`, `viewercount` (about how
-            many watch) and `reconnect`. A stream that begins while something is on air begins with `active`. Who asks for `layer` gets the session's
-            `layer` whenever that may have changed. A publisher's has `reconnect` and `demand`, the `rid` of the best layer that anybody needs, or null.
-            Up to 64 events wait for a reader; who comes while another reads takes the stream over.
+            Server-sent events. A viewer receives `active` and `inactive` when the publication starts and stops, `layers`,
+            `viewercount` (approximate) and `reconnect`. If the publication is live, the stream starts with `active`. The
+            unadvertised event `layer` has the session's `layer` object and is sent whenever that may have changed. A publisher
+            receives `reconnect` and `demand`, which has the `rid` of the best layer that any viewer needs, or null. Up to 64
+            events are queued. A new reader replaces the current one.
 
-            `reconnect` means: open a session at its `url` (without one: at the endpoint of this one), and end this one when the new one
-            plays or is received. `rtp_offset` is what the video timestamps of this session are ahead of the publisher's, modulo 2^32, and
-            `audio_rtp_offset` the same of sound. Those of a new session are the publisher's own, unless its `status` says otherwise. So a
-            player can tell which picture of the one is which of the other.
+            On `reconnect`, open a session at the event's `url` (default: the original endpoint), and end the old session once
+            media flows in the new one. `rtp_offset` and `audio_rtp_offset` are the old session's video and audio timestamps minus
+            the publisher's, modulo 2^32. A new session's offsets are 0 unless its `status` reports others. A player can use the
+            offsets to match the frames of both sessions.
           content:
             text/event-stream:
               schema: { type: string }
         default: { $ref: "#/components/responses/problem" }
-    head: { tags: [media], summary: As GET, security: [{}, { bearer: [] }], parameters: *lastEventID, responses: *sessionEvents }
+    head: { tags: [media], summary: Same as GET, security: [{}, { bearer: [] }], parameters: *lastEventID, responses: *sessionEvents }
     post:
       tags: [media]
-      summary: Open a stream of some events
+      summary: Create a stream of selected events
       security: [{}, { bearer: [] }]
       requestBody:
-        description: The types wanted; without a body all.
+        description: The event types to receive. Without a body, all types.
         content:
           application/json:
             schema: { type: array, minItems: 1, items: { type: string }, example: [active, inactive] }
       responses:
         "201":
-          description: The stream is there, and its events wait to be read.
+          description: The stream was created and is queueing events.
           headers:
-            Location: { required: true, schema: { type: string, format: uri }, description: The stream. Keep it secret. }
+            Location: { required: true, schema: { type: string, format: uri }, description: The stream URL. Keep it secret. }
         default: { $ref: "#/components/responses/problem" }
     options: *options
   /s/{session}/layer:
     parameters: [{ $ref: "#/components/parameters/session" }]
     post:
       tags: [media]
-      summary: Choose the layer of a viewer's video
+      summary: Select a viewer's video layer
       description: |
-        Of a publication that is sent in several sizes (simulcast) a viewer gets the best one that its link carries, unless it asks for another or bounds
-        the choice. The change comes with the next keyframe of that layer; when there is none in the time of two groups of pictures,
-        or the layer stops, the gateway chooses again, and the event `layers` tells. An object without any constraint leaves
-        the choice to the gateway. The URL is that of the Link with the relation `urn:ietf:params:whep:ext:core:layer`.
+        By default, a viewer of a simulcast publication receives the best layer that its connection can carry. This request
+        selects a layer or limits the choice; an object without constraints restores automatic selection. The switch happens at
+        the layer's next keyframe. If none arrives within two keyframe intervals, or the layer stops, the node selects again and
+        sends a `layers` event. The 201 links to this URL with the relation `urn:ietf:params:whep:ext:core:layer`.
       security: [{}, { bearer: [] }]
       requestBody:
         required: true
@@ -249,20 +259,20 @@ paths:
             schema:
               type: object
               properties:
-                mediaId: { type: string, description: "Number of the section of the offer, from 0. Left out: the video that is played." }
+                mediaId: { type: string, description: "Zero-based index of the offer's media section. Default: the video being played." }
                 rid: { type: string }
-                encodingId: { type: string, description: What older drafts call rid. }
-                spatialLayerId: { type: integer, minimum: 0, description: "Within one stream of scalable video; left out: the highest." }
-                temporalLayerId: { type: integer, minimum: 0, description: As spatialLayerId. }
+                encodingId: { type: string, description: The name of `rid` in older drafts. }
+                spatialLayerId: { type: integer, minimum: 0, description: "Spatial layer of scalable video. Default: the highest." }
+                temporalLayerId: { type: integer, minimum: 0, description: "Temporal layer of scalable video. Default: the highest." }
                 maxSpatialLayerId: { type: integer, minimum: 0 }
                 maxTemporalLayerId: { type: integer, minimum: 0 }
                 maxWidth: { type: integer, minimum: 0 }
                 maxHeight: { type: integer, minimum: 0 }
               example: { mediaId: "1", rid: l }
-      responses: &chosen
-        "200": { description: The choice is noted. }
+      responses: &layerResponses
+        "200": { description: The selection was accepted. }
         default: { $ref: "#/components/responses/problem" }
-    delete: { tags: [media], summary: Leave the choice of the layer to the gateway, security: [{}, { bearer: [] }], responses: *chosen }
+    delete: { tags: [media], summary: Restore automatic layer selection, security: [{}, { bearer: [] }], responses: *layerResponses }
     options: *options
   /s/{session}/events/{stream}:
     parameters:
@@ -271,33 +281,33 @@ paths:
     get:
       tags: [media]
       summary: Read an event stream
-      description: Needs no token, since browsers cannot send one here. It ends with the session.
+      description: Requires no token, because an EventSource cannot send one. The stream ends with the session.
       security: [{}, { bearer: [] }]
       parameters: *lastEventID
       responses: &openedEvents
         "200": *eventStream
-        "204": { description: "The session was lost with its node. An EventSource does not come back after this." }
+        "204": { description: The session was lost with its node. This status stops an EventSource from reconnecting. }
         default: { $ref: "#/components/responses/problem" }
-    head: { tags: [media], summary: As GET, security: [{}, { bearer: [] }], parameters: *lastEventID, responses: *openedEvents }
+    head: { tags: [media], summary: Same as GET, security: [{}, { bearer: [] }], parameters: *lastEventID, responses: *openedEvents }
     delete:
       tags: [media]
-      summary: End an event stream
+      summary: Close an event stream
       security: [{}, { bearer: [] }]
       responses:
-        "200": { description: It has ended. What waited in it is gone. }
+        "200": { description: The stream was closed and its queued events were discarded. }
         default: { $ref: "#/components/responses/problem" }
     options: *options
   /s/{session}/refresh:
     parameters: [{ $ref: "#/components/parameters/session" }]
     post:
       tags: [media]
-      summary: Go on with a newer token
+      summary: Refresh the session's token
       description: |
-        A session ends with the token that opened it. With a newer one of the same identity in `Authorization`, which allows the same in
-        the room, it goes on until that one ends. Its media is not touched. Needs no body.
+        A session ends when its token expires. To extend it, send a newer token in `Authorization`, with the same identity and the
+        session's grant in the room. Media is not interrupted. No body is required.
       responses:
         "200":
-          description: The session has the token now.
+          description: The session uses the new token.
           content:
             application/json:
               schema:
@@ -305,7 +315,7 @@ paths:
                 required: [expires]
                 properties:
                   expires:
-                    description: When the session ends unless it is refreshed again; null when its token has no end.
+                    description: When the session ends unless it is refreshed again; null if the token does not expire.
                     oneOf: [{ $ref: "#/components/schemas/time" }, { type: "null" }]
         default: { $ref: "#/components/responses/problem" }
     options: *options
@@ -313,9 +323,8 @@ paths:
     parameters: [{ $ref: "#/components/parameters/session" }]
     get:
       tags: [media]
-      summary: Tell how the session is and, if something is wrong, what to do
-      description: |
-        A capability like the session URL. Answers for a minute after the end of the session, too: then with the cause of the end.
+      summary: Show the session's status and diagnosis
+      description: Like the session URL, this URL is a capability. For a minute after the session ends, it reports the cause.
       security: [{}, { bearer: [] }]
       responses: &statusResponses
         "200":
@@ -325,15 +334,15 @@ paths:
               schema:
                 $ref: "#/components/schemas/session"
         default: { $ref: "#/components/responses/problem" }
-    head: { tags: [media], summary: As GET, security: [{}, { bearer: [] }], responses: *statusResponses }
+    head: { tags: [media], summary: Same as GET, security: [{}, { bearer: [] }], responses: *statusResponses }
     options: *options
   /v1/me:
     get:
       tags: [rooms]
       summary: Show the caller's identity and grants
-      description: Needs any valid token. `all` is expanded. Without authentication every caller has every grant.
+      description: Requires any valid token. The grant `all` is expanded. Without authentication, every caller has every grant.
       parameters:
-        - { name: room, in: query, schema: { $ref: "#/components/schemas/name" }, description: "Show the grants in this room. Left out: those that the caller has in at least one room." }
+        - { name: room, in: query, schema: { $ref: "#/components/schemas/name" }, description: "Show the grants in this room. Default: the grants that the caller has in at least one room." }
       responses: &callerResponses
         "200":
           description: The caller.
@@ -343,21 +352,21 @@ paths:
                 type: object
                 required: [authentication, identity, name, grants]
                 properties:
-                  authentication: { type: boolean, description: The node requires tokens. }
+                  authentication: { type: boolean, description: Whether the node requires tokens. }
                   identity: { type: string }
                   name: { type: string }
                   grants: { type: array, items: { type: string } }
         default: { $ref: "#/components/responses/problem" }
-    head: { tags: [rooms], summary: As GET, responses: *callerResponses }
+    head: { tags: [rooms], summary: Same as GET, responses: *callerResponses }
     options: *options
   /v1/revocations:
     get:
       tags: [rooms]
       summary: List revocations
-      description: Shows those of rooms on which the token has `admin`; with `admin` on `*` all.
+      description: Lists the revocations of rooms in which the token has `admin`, or all revocations with `admin` on `*`.
       parameters:
         - { name: limit, in: query, schema: { type: integer, minimum: 1, maximum: 1000, default: 200 } }
-        - { name: cursor, in: query, schema: { type: string }, description: The `next` of the page before. }
+        - { name: cursor, in: query, schema: { type: string }, description: The previous page's `next`. }
       responses: &revocationsResponses
         "200":
           description: One page.
@@ -370,16 +379,18 @@ paths:
                   items: { type: array, items: { $ref: "#/components/schemas/revocation" } }
                   next: { $ref: "#/components/schemas/next" }
         default: { $ref: "#/components/responses/problem" }
-    head: { tags: [rooms], summary: As GET, responses: *revocationsResponses }
+    head: { tags: [rooms], summary: Same as GET, responses: *revocationsResponses }
     post:
       tags: [rooms]
-      summary: Take tokens back
+      summary: Revoke tokens
       description: |
-        Needs `admin` on the room, or on `*` when no room is named. A token is taken back when everything fits that is named, and at least
-        one thing is. Its sessions and event streams have been ended when this answers. Static tokens are meant only by their identity, which
-        lists of sessions show; they say nothing of when they were issued, so that `before` is never too early for them.
+        Requires `admin` in the room, or on `*` if no room is given. Revokes the tokens that match all of the given `token_id`,
+        `identity`, `room` and `before`; at least one is required. Their sessions and event streams are closed within a second.
+
+        `room` and `before` alone do not match a static key: give its identity, which session lists show. A static key has no
+        issue time, so `before` never excludes it.
       parameters:
-        - { name: Idempotency-Key, in: header, schema: { type: string, minLength: 1, maxLength: 257 }, description: "Of the caller's choice, such as a UUID." }
+        - { name: Idempotency-Key, in: header, schema: { type: string, minLength: 1, maxLength: 257 }, description: "A unique key, such as a UUID." }
       requestBody:
         content:
           application/json:
@@ -387,11 +398,11 @@ paths:
               type: object
               minProperties: 1
               properties:
-                token_id: { type: string, maxLength: 256, description: "The `jti` of a JWT, or the `id` that the auth webhook gave." }
-                identity: { type: string, maxLength: 256, description: All tokens of somebody. }
+                token_id: { type: string, maxLength: 256, description: "The `jti` of a JWT, or the `id` from the auth webhook." }
+                identity: { type: string, maxLength: 256, description: Revoke the tokens of this identity. }
                 room: { $ref: "#/components/schemas/name" }
-                before: { type: string, format: date-time, description: "Only tokens issued before. Without it and a token_id: until now. At most 5 minutes ahead if it is the only field." }
-                expires: { type: string, format: date-time, description: "How long it counts. Left out: until no JWT can be left that it is about, a day or a longer `--auth-max-lifetime`; for ever where one token is named that may have no end, a key of the token file or one that the auth webhook knows." }
+                before: { type: string, format: date-time, description: "Only tokens issued before this time. Default: now, unless `token_id` is given. As the only criterion, at most 5 minutes ahead." }
+                expires: { type: string, format: date-time, description: "When the revocation ends. Default: once all matching JWTs have expired, after a day or `--auth-max-lifetime` if longer. Never, if it names a single token that may not expire: a static key or a token of the auth webhook." }
             example: { identity: anna@example.org, room: demo }
       responses:
         "201":
@@ -402,28 +413,28 @@ paths:
         default: { $ref: "#/components/responses/problem" }
     options: *options
   /v1/revocations/{id}:
-    parameters: [{ name: id, in: path, required: true, schema: { type: string }, description: "The `id` that the list shows." }]
+    parameters: [{ name: id, in: path, required: true, schema: { type: string }, description: The `id` from the list. }]
     delete:
       tags: [rooms]
-      summary: Undo a revocation
+      summary: Delete a revocation
       description: |
-        Needs `admin` on the room that it names, or on `*` when it names none. Its tokens are good again, unless another revocation is about them, too; what has ended stays so.
-        One that the token could not have made is answered as one that is not there: 404 `revocation-not-found`.
+        Requires `admin` in the revocation's room, or on `*` if it has none; otherwise returns 404 `revocation-not-found`. The
+        tokens become valid again unless another revocation matches them. Closed sessions stay closed.
       responses:
-        "204": { description: It counts no more. }
+        "204": { description: The revocation was deleted. }
         default: { $ref: "#/components/responses/problem" }
     options: *options
   /v1/rooms:
     get:
       tags: [rooms]
       summary: List rooms
-      description: Shows the rooms on which the token has the grant `admin`.
+      description: Lists the rooms in which the token has `admin`.
       parameters: &page
         - { name: limit, in: query, schema: { type: integer, minimum: 1, maximum: 1000, default: 200 } }
-        - { name: cursor, in: query, schema: { type: string }, description: The `next` of the page before. }
+        - { name: cursor, in: query, schema: { type: string }, description: The previous page's `next`. }
       responses: &roomsResponses
         "200":
-          description: One page, by name.
+          description: One page, sorted by name.
           content:
             application/json:
               schema:
@@ -434,17 +445,18 @@ paths:
                   next: { $ref: "#/components/schemas/next" }
                   unreachable: { $ref: "#/components/schemas/unreachable" }
         default: { $ref: "#/components/responses/problem" }
-    head: { tags: [rooms], summary: As GET, parameters: *page, responses: *roomsResponses }
+    head: { tags: [rooms], summary: Same as GET, parameters: *page, responses: *roomsResponses }
     post:
       tags: [rooms]
-      summary: Make a room
+      summary: Create a room
       description: |
-        Needs `admin` on the name. A room made so stays until it is deleted, over restarts of the node, too; others go when they are
-        empty. A name is made up when left out. With an `Idempotency-Key` the same request makes one room however often it is
-        sent within ten minutes: it is answered as the first time, with `Idempotency-Replayed: true`. The same key with another
-        request: 422.
+        Requires `admin` for the name. If `name` is omitted, one is generated. The room is permanent: it survives restarts and
+        exists until it is deleted, whereas a room created by publishing is removed when empty.
+
+        A request repeated within ten minutes with the same `Idempotency-Key` returns the first response, with
+        `Idempotency-Replayed: true`. Reusing the key for a different request returns 422.
       parameters:
-        - { name: Idempotency-Key, in: header, schema: { type: string, minLength: 1, maxLength: 257 }, description: "Of the caller's choice, such as a UUID." }
+        - { name: Idempotency-Key, in: header, schema: { type: string, minLength: 1, maxLength: 257 }, description: "A unique key, such as a UUID." }
       requestBody: &change
         content:
           application/json: &changeBody
@@ -457,7 +469,7 @@ paths:
           headers:
             Location: { required: true, schema: { type: string, format: uri } }
             ETag: { required: true, schema: { type: string } }
-            Idempotency-Replayed: { schema: { type: string, const: "true" }, description: This request was answered before. }
+            Idempotency-Replayed: { schema: { type: string, const: "true" }, description: The response repeats an earlier one. }
           content: &room
             application/json:
               schema: { $ref: "#/components/schemas/room" }
@@ -468,45 +480,46 @@ paths:
     get:
       tags: [rooms]
       summary: Show a room
-      description: Needs `admin`.
+      description: Requires `admin`.
       parameters: &ifNoneMatch
-        - { name: If-None-Match, in: header, schema: { type: string }, description: "An ETag. As long as nothing that is shown differs: 304." }
+        - { name: If-None-Match, in: header, schema: { type: string }, description: An ETag. Returns 304 if the representation is unchanged. }
       responses: &roomResponses
         "200":
           description: The room.
           headers:
-            ETag: { required: true, schema: { type: string }, description: "For If-Match, which looks at what was decided about the room, and for If-None-Match, which looks at all that is shown." }
+            ETag: { required: true, schema: { type: string }, description: "`If-Match` compares only the room's settings; `If-None-Match` on a GET compares the whole representation." }
           content: *room
         "304":
-          description: It is as it was.
+          description: The room has not changed.
           headers:
             ETag: { required: true, schema: { type: string } }
         default: { $ref: "#/components/responses/problem" }
-    head: { tags: [rooms], summary: As GET, parameters: *ifNoneMatch, responses: *roomResponses }
+    head: { tags: [rooms], summary: Same as GET, parameters: *ifNoneMatch, responses: *roomResponses }
     patch:
       tags: [rooms]
-      summary: Change a room
+      summary: Update a room
       description: |
-        A merge patch (RFC 7396): fields that are left out stay as they are, null stands for the default. `locked` and `program`
-        need `moderate` or `admin`, all else needs `admin`. A room that came into being with its first publication stays from then on.
+        A merge patch (RFC 7396): omitted fields are unchanged, and null restores the default. `locked` and `program` require
+        `moderate` or `admin`; all other fields require `admin`. A room that was created by publishing becomes permanent.
       parameters: &ifMatch
-        - { name: If-Match, in: header, schema: { type: string }, description: "The ETag of the room as it was seen. When it was changed since: 412 `room-changed`." }
-        - { name: If-None-Match, in: header, schema: { type: string }, description: "An ETag, or `*`. When the room is as it was then: 412 `room-changed`." }
+        - { name: If-Match, in: header, schema: { type: string }, description: The room's ETag. Returns 412 `room-changed` if the settings have changed. }
+        - { name: If-None-Match, in: header, schema: { type: string }, description: "An ETag, or `*`. Returns 412 `room-changed` if it matches." }
       requestBody: *change
       responses:
         "200":
-          description: The room as it is now.
+          description: The updated room.
           headers:
             ETag: { required: true, schema: { type: string } }
           content: *room
         default: { $ref: "#/components/responses/problem" }
     delete:
       tags: [rooms]
-      summary: End a room
-      description: Needs `admin`. All sessions in it end, and the tokens that its `join` gave are worth nothing in a later room of that name.
+      summary: Delete a room
+      description: |
+        Requires `admin`. Ends all of the room's sessions. Tokens from its `join` are not valid in a later room of the same name.
       parameters: *ifMatch
       responses:
-        "204": { description: It has ended. }
+        "204": { description: The room was deleted. }
         default: { $ref: "#/components/responses/problem" }
     options: *options
   /v1/rooms/{room}/join:
@@ -515,19 +528,19 @@ paths:
       tags: [rooms]
       summary: Join a room
       description: |
-        Returns a room token, its grants, and the URLs to publish, play, read events and post messages (docs/access.md).
-        The caller needs the room's password, an invite, or a token with `publish` or `subscribe` in the room. With `member_proof: name`
-        a member's identity is also enough. On a node without authentication, a room without a password is open to all.
-        The room token never allows more than the credential that it came from, and is revoked with it.
+        Returns a room token, its grants, and the URLs to publish, play, read events and post messages (docs/access.md). The
+        caller needs the room's password, an invite, or a token with `publish` or `subscribe` in the room. With
+        `member_proof: name`, a member's identity is also enough. On a node without authentication, a room without a password is
+        open to all. The room token never allows more than the credential that it came from, and is revoked with it.
 
-        Other callers get 403 `join-refused`, whether or not the room exists. A guest that asks for a member's identity gets 403
-        `identity-reserved`; a locked room returns 403 `room-locked`. After five wrong passwords from one address within a minute:
-        429 `too-many-passwords`; after sixty for all rooms together: 429 `too-many-failures`.
+        Other callers get 403 `join-refused`, whether or not the room exists. A guest that requests a member's identity gets 403
+        `identity-reserved`; a locked room returns 403 `room-locked`. Five wrong passwords from one address within a minute lead
+        to 429 `too-many-passwords`, and sixty across all rooms to 429 `too-many-failures`.
 
-        A room token in `Authorization`, without a password, is renewed while its password, invite or membership is valid.
+        A room token sent in `Authorization` without a password is renewed while its password, invite or membership is valid.
 
-        Each participant publishes at a URL of its own: the publication is called as the identity, if that is a legal name and not
-        `main`, or else has a made name, which is always the same for the same identity.
+        Each participant has its own publish URL. The publication is named after the identity; if that is `main` or not a valid
+        name, a stable name is derived from it.
       security: [{}, { bearer: [] }]
       requestBody:
         content:
@@ -536,14 +549,14 @@ paths:
               type: object
               additionalProperties: false
               properties:
-                identity: { type: string, maxLength: 128, description: "Who joins, unless a token says it: 1 to 128 bytes without control characters." }
-                name: { type: string, maxLength: 128, description: To show to people. }
+                identity: { type: string, maxLength: 128, description: "The caller's identity, unless a token provides it: 1 to 128 bytes without control characters." }
+                name: { type: string, maxLength: 128, description: Display name. }
                 password: { type: string, maxLength: 4096 }
                 invite: { type: string, description: The secret of an invite. }
             example: { identity: bob, name: Bob, password: correct horse }
       responses:
         "201":
-          description: Come in.
+          description: The room token and URLs.
           content:
             application/json:
               schema: { $ref: "#/components/schemas/joined" }
@@ -554,10 +567,10 @@ paths:
     get:
       tags: [rooms]
       summary: List invites
-      description: Needs `moderate` or `admin`. Shows the unexpired invites, without their secrets.
+      description: Requires `moderate` or `admin`. Lists unexpired invites, without their secrets.
       parameters:
         - { name: limit, in: query, schema: { type: integer, minimum: 1, maximum: 1000, default: 200 } }
-        - { name: cursor, in: query, schema: { type: string }, description: The `next` of the page before. }
+        - { name: cursor, in: query, schema: { type: string }, description: The previous page's `next`. }
       responses: &invitesResponses
         "200":
           description: One page.
@@ -570,13 +583,13 @@ paths:
                   items: { type: array, items: { $ref: "#/components/schemas/invite" } }
                   next: { $ref: "#/components/schemas/next" }
         default: { $ref: "#/components/responses/problem" }
-    head: { tags: [rooms], summary: As GET, responses: *invitesResponses }
+    head: { tags: [rooms], summary: Same as GET, responses: *invitesResponses }
     post:
       tags: [rooms]
       summary: Create an invite
       description: |
-        Needs `moderate` or `admin`. An invite admits any number of guests until it expires or is deleted. The room becomes permanent;
-        if it does not exist, a caller with `admin` or `publish` creates it. A room can have 1000 invites.
+        Requires `moderate` or `admin`. An invite admits any number of guests until it expires or is deleted. The room becomes
+        permanent; if it does not exist, a caller with `admin` or `publish` creates it. A room can have 1000 invites.
       requestBody:
         content:
           application/json:
@@ -599,27 +612,27 @@ paths:
   /v1/rooms/{room}/invites/{id}:
     parameters:
       - { $ref: "#/components/parameters/room" }
-      - { name: id, in: path, required: true, schema: { type: string }, description: "The `id` that the list shows." }
+      - { name: id, in: path, required: true, schema: { type: string }, description: The `id` from the list. }
     delete:
       tags: [rooms]
       summary: Revoke an invite
-      description: Needs `moderate` or `admin`. Also revokes the tokens that came from the invite, and ends their sessions.
+      description: Requires `moderate` or `admin`. Also revokes the tokens issued for the invite and ends their sessions.
       responses:
-        "204": { description: It is revoked. }
+        "204": { description: The invite was revoked. }
         default: { $ref: "#/components/responses/problem" }
     options: *options
   /v1/rooms/{room}/sessions:
     parameters: [{ $ref: "#/components/parameters/room" }]
     get:
       tags: [rooms]
-      summary: Who is there
-      description: Needs `admin`.
+      summary: List sessions
+      description: Requires `admin`.
       parameters: &sessionsPage
         - { name: limit, in: query, schema: { type: integer, minimum: 1, maximum: 1000, default: 200 } }
-        - { name: cursor, in: query, schema: { type: string }, description: The `next` of the page before. }
+        - { name: cursor, in: query, schema: { type: string }, description: The previous page's `next`. }
         - name: state
           in: query
-          description: Only these. `ended` lists those of the last minute, which are left out otherwise.
+          description: Filter by state. Ended sessions are listed only with `ended`, for one minute.
           schema: { type: string, enum: [connecting, live, silent, ended] }
       responses: &sessionsResponses
         "200":
@@ -634,16 +647,16 @@ paths:
                   next: { $ref: "#/components/schemas/next" }
                   unreachable: { $ref: "#/components/schemas/unreachable" }
         default: { $ref: "#/components/responses/problem" }
-    head: { tags: [rooms], summary: As GET, parameters: *sessionsPage, responses: *sessionsResponses }
+    head: { tags: [rooms], summary: Same as GET, parameters: *sessionsPage, responses: *sessionsResponses }
     options: *options
   /v1/rooms/{room}/sessions/{session}:
     parameters:
       - { $ref: "#/components/parameters/room" }
-      - { name: session, in: path, required: true, schema: { type: string }, description: "The `id` that the list of sessions shows." }
+      - { name: session, in: path, required: true, schema: { type: string }, description: The `id` from the session list. }
     get:
       tags: [rooms]
       summary: Show a session
-      description: Needs `admin`. Also for a minute after the end of the session.
+      description: Requires `admin`. Available until a minute after the session ends.
       responses: &sessionResponses
         "200":
           description: The session.
@@ -651,27 +664,28 @@ paths:
             application/json:
               schema: { $ref: "#/components/schemas/session" }
         default: { $ref: "#/components/responses/problem" }
-    head: { tags: [rooms], summary: As GET, responses: *sessionResponses }
+    head: { tags: [rooms], summary: Same as GET, responses: *sessionResponses }
     delete:
       tags: [rooms]
-      summary: Kick
+      summary: Kick a session
       description: |
-        Needs `moderate`. Ends the session and revokes, in this room, its tokens, their renewals, and the JWT that they came from if its `sub`
-        is the kicked identity. Static keys stay valid. After a 503 the kick holds on the session's node and is stored later.
+        Requires `moderate`. Ends the session and revokes, in this room, its tokens, their renewals, and the JWT that they came
+        from if its `sub` is the kicked identity. Static keys stay valid. After a 503, the kick is in effect on the session's node
+        and is stored later.
       responses:
-        "204": { description: It has ended. }
+        "204": { description: The session has ended. }
         default: { $ref: "#/components/responses/problem" }
     options: *options
   /v1/rooms/{room}/publications:
     parameters: [{ $ref: "#/components/parameters/room" }]
     get:
       tags: [rooms]
-      summary: What is on air
-      description: Needs `admin`.
+      summary: List publications
+      description: Requires `admin`.
       parameters: *page
       responses: &publicationsResponses
         "200":
-          description: One page, by name.
+          description: One page, sorted by name.
           content:
             application/json:
               schema:
@@ -681,53 +695,52 @@ paths:
                   items: { type: array, items: { $ref: "#/components/schemas/publication" } }
                   next: { $ref: "#/components/schemas/next" }
         default: { $ref: "#/components/responses/problem" }
-    head: { tags: [rooms], summary: As GET, parameters: *page, responses: *publicationsResponses }
+    head: { tags: [rooms], summary: Same as GET, parameters: *page, responses: *publicationsResponses }
     options: *options
   /v1/rooms/{room}/events:
     parameters: [{ $ref: "#/components/parameters/room" }]
     get:
       tags: [rooms]
-      summary: What happens in the room, as it happens
+      summary: Stream room events
       description: |
-        Needs `subscribe`, `publish`, `moderate` or `admin` in the room. The room need not exist yet.
+        Requires `subscribe`, `publish`, `moderate` or `admin` in the room. The room need not exist yet.
 
-        **Server-sent events.** `event` is the type, `data` the whole event as JSON, `id` is `LIFE-SEQ`. The first
-        event is a `snapshot`: the state of the room, and the number of the last event before it. Then come all
-        events, each with the next number. Who lost the connection sends the last `id` in `Last-Event-ID` (browsers
-        do it by themselves) and goes on after it. Where that is no longer possible, also for a reader who was too
-        slow, another `snapshot` takes the place of what was missed, and counts it. A line with a colon alone is a
-        sign of life. `room.ended` is the last event; do not come back after it.
+        **Server-sent events.** `event` is the type, `data` is the whole event as JSON, and `id` is `LIFE-SEQ`. The first event is
+        a `snapshot` with the room's state and the `seq` of the last event that it includes. Later events are numbered
+        consecutively. To resume, send the last `id` in `Last-Event-ID`, as browsers do automatically. If the missed events are no
+        longer available, or the client reads too slowly, a new `snapshot` replaces them and reports their number. A line with
+        only a colon is a keepalive. `room.ended` is the last event; do not reconnect after it.
 
-        **WebSocket**, when the request asks to upgrade: the same events, each a text message. Who comes back says so
-        in `last_event_id`, made of `life` of the snapshot and the last `seq`. The client may send
-        `{"type":"message","ref":...}` with the fields of a message, and gets `{"type":"ack","ref","id","seq"}` or
-        `{"type":"error","ref","problem":{...}}`; to `{"type":"ping","ref":...}` the answer is `pong`. A browser can
-        send its token as a subprotocol: `new WebSocket(url, ["sluice.events", "bearer." + token])`. The close code
-        is 1000 when the room has ended, 1001 when the node stops, 1008 when the token has ended or too much was sent.
+        **WebSocket.** An upgrade request receives the same events, one per text message. To resume, set `last_event_id` to the
+        snapshot's `life`, a hyphen and the last `seq`. The client may send `{"type":"message","ref":...}` with the fields of a
+        message, and receives `{"type":"ack","ref","id","seq"}` or `{"type":"error","ref","problem":{...}}`. The reply to
+        `{"type":"ping","ref":...}` is `pong`. A browser can send its token as a subprotocol:
+        `new WebSocket(url, ["sluice.events", "bearer." + token])`. The close code is 1000 when the room ends, 1001 when the node
+        stops, and 1008 when the token is no longer valid or the client sends too much.
       parameters: &eventsParameters
-        - { name: Last-Event-ID, in: header, schema: { type: string }, description: "The id of the last event that the reader has, or its number." }
-        - { name: last_event_id, in: query, schema: { type: string }, description: "The same, where no header can be sent." }
-        - { name: ticket, in: query, schema: { type: string }, description: "Of the events URL that join gave; it stands for the token." }
+        - { name: Last-Event-ID, in: header, schema: { type: string }, description: The `id` or `seq` of the last event received. }
+        - { name: last_event_id, in: query, schema: { type: string }, description: "`Last-Event-ID` for clients that cannot set headers." }
+        - { name: ticket, in: query, schema: { type: string }, description: From the `events` URL of a join. Replaces the token. }
       responses: &eventsResponses
         "101": { description: "A WebSocket (HTTP/1.1 only)." }
         "200":
-          description: A stream of events until the room ends, the token ends or the client leaves.
+          description: An event stream. It lasts until the room ends, the token is no longer valid or the client disconnects.
           content:
             text/event-stream:
               schema: { $ref: "#/components/schemas/event" }
         default: { $ref: "#/components/responses/problem" }
-    head: { tags: [rooms], summary: As GET, parameters: *eventsParameters, responses: *eventsResponses }
+    head: { tags: [rooms], summary: Same as GET, parameters: *eventsParameters, responses: *eventsResponses }
     options: *options
   /v1/rooms/{room}/messages:
     parameters: [{ $ref: "#/components/parameters/room" }]
     get:
       tags: [rooms]
-      summary: The last messages
-      description: Needs what reading the events of the room needs. As many as the room keeps, the oldest first.
+      summary: List recent messages
+      description: Requires the same grants as the room's events. Lists the room's message history, oldest first.
       parameters: *page
       responses: &messagesResponses
         "200":
-          description: One page, by seq.
+          description: One page, sorted by `seq`.
           content:
             application/json:
               schema:
@@ -737,20 +750,20 @@ paths:
                   items: { type: array, items: { $ref: "#/components/schemas/event" } }
                   next: { $ref: "#/components/schemas/next" }
         default: { $ref: "#/components/responses/problem" }
-    head: { tags: [rooms], summary: As GET, parameters: *page, responses: *messagesResponses }
+    head: { tags: [rooms], summary: Same as GET, parameters: *page, responses: *messagesResponses }
     post:
       tags: [rooms]
-      summary: Send a message to all who read the room's events
+      summary: Send a message to the room
       description: |
-        Needs what reading the events of the room needs. Whose message it is says the token. One sender may send 20 a
-        second and 60 at once, then it is `too-many-messages`.
+        Requires the same grants as the room's events. The token identifies the sender. A sender may send 20 messages a second, in
+        bursts of 60; more return 429 `too-many-messages`.
       requestBody:
         content:
           application/json:
             schema: { $ref: "#/components/schemas/messageDraft" }
       responses:
         "201":
-          description: The event as everybody gets it.
+          description: The event that the room's readers receive.
           content:
             application/json:
               schema: { $ref: "#/components/schemas/event" }
@@ -760,14 +773,16 @@ paths:
     parameters: [{ $ref: "#/components/parameters/room" }]
     get:
       tags: [recordings]
-      summary: Recordings of a room
-      description: Needs `record` on the room. Those of all nodes and of the store, the oldest first. `unreachable` also names dead nodes, and `(store)` for the object store.
+      summary: List a room's recordings
+      description: |
+        Requires `record` in the room. Lists the recordings on all nodes and in the object store, oldest first. `unreachable` also
+        includes dead nodes, and `(store)` for the object store.
       parameters:
         - { name: limit, in: query, schema: { type: integer, minimum: 1, maximum: 1000, default: 200 } }
-        - { name: cursor, in: query, schema: { type: string }, description: The next of the page before. }
+        - { name: cursor, in: query, schema: { type: string }, description: The previous page's `next`. }
       responses: &recordings
         "200":
-          description: A page of them. The hashes of blocks are only in each of them.
+          description: One page. Parts omit `chain` and `spool`; GET a single recording for them.
           content:
             application/json:
               schema:
@@ -778,13 +793,14 @@ paths:
                   next: { type: [string, "null"] }
                   unreachable: { $ref: "#/components/schemas/unreachable" }
         default: { $ref: "#/components/responses/problem" }
-    head: { tags: [recordings], summary: As GET, responses: *recordings }
+    head: { tags: [recordings], summary: Same as GET, responses: *recordings }
     post:
       tags: [recordings]
-      summary: Record a room
+      summary: Start a recording
       description: |
-        Needs `record` on the room, and somebody on air. It begins with the last keyframe that was sent, takes up whoever publishes later, and ends with
-        `stop`, with the room, or when nobody has published for `--record-rejoin`. Rooms with `"record":"auto"` are recorded by themselves.
+        Requires `record` in the room and a live publication. The recording starts at the most recent keyframe and includes later
+        publishers. It ends on `stop`, when the room ends, or after `--record-rejoin` without a publisher. Rooms with
+        `"record":"auto"` are recorded automatically.
       requestBody:
         content:
           application/json:
@@ -792,12 +808,12 @@ paths:
               type: object
               additionalProperties: false
               properties:
-                publication: { type: string, pattern: "^([A-Za-z0-9_-][A-Za-z0-9._-]{0,63})?$", description: "Only this one. Left out: all there are and will be, each in a file of its own." }
-                layers: { type: string, enum: ["", best, all], description: "Of a simulcast the best layer that comes, or all, each in a file of its own. Left out: best." }
+                publication: { type: string, pattern: "^([A-Za-z0-9_-][A-Za-z0-9._-]{0,63})?$", description: "Record only this publication. Default: all current and future publications, each in its own file." }
+                layers: { type: string, enum: ["", best, all], description: "Simulcast layers to record: the best one received (default), or all, each in its own file." }
             example: { publication: main }
       responses:
         "201":
-          description: It is being recorded.
+          description: The recording has started.
           headers:
             Location: { required: true, schema: { type: string, format: uri } }
           content:
@@ -809,8 +825,8 @@ paths:
     parameters: [{ $ref: "#/components/parameters/recording" }]
     get:
       tags: [recordings]
-      summary: A recording and what is missing in it
-      description: Needs `record` on its room; to others it is as if there were none.
+      summary: Show a recording and its gaps
+      description: Requires `record` in the recording's room. For other callers the recording does not exist.
       responses: &recording
         "200":
           description: The recording.
@@ -818,84 +834,87 @@ paths:
             application/json:
               schema: { $ref: "#/components/schemas/recording" }
         default: { $ref: "#/components/responses/problem" }
-    head: { tags: [recordings], summary: As GET, responses: *recording }
+    head: { tags: [recordings], summary: Same as GET, responses: *recording }
     delete:
       tags: [recordings]
       summary: Delete a recording
-      description: Needs `record` on its room. Its files are deleted here and in the store. One that is under way must be stopped first.
+      description: |
+        Requires `record` in the recording's room. Deletes the files from disk and from the store. Stop a running recording first.
       responses:
-        "204": { description: It is deleted. }
+        "204": { description: The recording was deleted. }
         default: { $ref: "#/components/responses/problem" }
     options: *options
   /v1/recordings/{recording}/stop:
     parameters: [{ $ref: "#/components/parameters/recording" }]
     post:
       tags: [recordings]
-      summary: End a recording
-      description: Needs `record` on its room. Its files are made then; `recording.ready` tells when they are. One that has ended stays as it is; if it was rotated or resumed, the one that goes on from it is ended.
+      summary: Stop a recording
+      description: |
+        Requires `record` in the recording's room. The files are then assembled, and `recording.ready` reports when they are done.
+        An ended recording is unchanged; if it was rotated or resumed, its successor is stopped.
       responses: *recording
     options: *options
   /v1/recordings/{recording}/file:
     parameters: [{ $ref: "#/components/parameters/recording" }]
     get:
       tags: [recordings]
-      summary: The first file of a recording
-      description: As `files/0`.
+      summary: Download a recording's first file
+      description: Same as `files/0`.
       responses: &recordingFile
         "200": { description: The file., content: { video/mp4: {}, video/webm: {}, video/matroska: {} } }
-        "206": { description: The range that was asked for., content: { video/mp4: {}, video/webm: {}, video/matroska: {}, multipart/byteranges: {} } }
+        "206": { description: The requested range., content: { video/mp4: {}, video/webm: {}, video/matroska: {}, multipart/byteranges: {} } }
         "304": { description: The file has not changed. }
         default: { $ref: "#/components/responses/problem" }
-    head: { tags: [recordings], summary: As GET, responses: *recordingFile }
+    head: { tags: [recordings], summary: Same as GET, responses: *recordingFile }
     options: *options
   /v1/recordings/{recording}/files/{part}:
     parameters:
       - { $ref: "#/components/parameters/recording" }
-      - { name: part, in: path, required: true, schema: { type: string }, description: The n of the part. }
+      - { name: part, in: path, required: true, schema: { type: string }, description: The part's `n`. }
     get:
       tags: [recordings]
-      summary: A file of a recording
+      summary: Download a recording's file
       description: |
-        Needs `record` on its room, or the `key` that the part's `url` has: players in pages send no token. Ranges are given out, and a
-        download goes on where it broke off (`curl -C -`).
+        Requires `record` in the recording's room, or the `key` from the part's `url`, because media elements send no token. Range
+        requests are supported, so a download can be resumed (`curl -C -`).
       parameters:
-        - { name: download, in: query, schema: { type: string }, description: "Have browsers save the file, not show it." }
-        - { name: key, in: query, schema: { type: string }, description: Of the part's url. }
-        - { name: until, in: query, schema: { type: string }, description: Of the part's url. }
+        - { name: download, in: query, schema: { type: string }, description: Makes browsers save the file instead of playing it. }
+        - { name: key, in: query, schema: { type: string }, description: From the part's `url`. }
+        - { name: until, in: query, schema: { type: string }, description: From the part's `url`. }
       responses: *recordingFile
-    head: { tags: [recordings], summary: As GET, responses: *recordingFile }
+    head: { tags: [recordings], summary: Same as GET, responses: *recordingFile }
     options: *options
   /v1/recordings/{recording}/thumbnails/{part}:
     parameters:
       - { $ref: "#/components/parameters/recording" }
-      - { name: part, in: path, required: true, schema: { type: string }, description: The n of the part. }
+      - { name: part, in: path, required: true, schema: { type: string }, description: The part's `n`. }
     get:
       tags: [recordings]
-      summary: A picture of a file of a recording
-      description: Needs what the file needs. Parts with video have one where the node has ffmpeg (`--record-ffmpeg`).
+      summary: Download a file's thumbnail
+      description: Requires the same access as the file. Parts with video have a thumbnail if the node has ffmpeg (`--record-ffmpeg`).
       parameters:
-        - { name: key, in: query, schema: { type: string }, description: Of the part's thumbnail_url. }
-        - { name: until, in: query, schema: { type: string }, description: Of the part's thumbnail_url. }
+        - { name: key, in: query, schema: { type: string }, description: From the part's `thumbnail_url`. }
+        - { name: until, in: query, schema: { type: string }, description: From the part's `thumbnail_url`. }
       responses: &thumbnail
-        "200": { description: At most 480 pixels wide and high., content: { image/jpeg: {} } }
-        "304": { description: It has not changed. }
+        "200": { description: A JPEG of at most 480 by 480 pixels., content: { image/jpeg: {} } }
+        "304": { description: The thumbnail has not changed. }
         default: { $ref: "#/components/responses/problem" }
-    head: { tags: [recordings], summary: As GET, responses: *thumbnail }
+    head: { tags: [recordings], summary: Same as GET, responses: *thumbnail }
     options: *options
   /v1/rooms/{room}/placement:
     parameters: [{ $ref: "#/components/parameters/room" }]
     get:
       tags: [cluster]
-      summary: Where a room is
-      description: Needs `admin` on the room.
+      summary: Show a room's placement
+      description: Requires `admin` in the room.
       responses: &placementResponses
         "200":
-          description: Its owner, which its publishers are connected to, and the nodes that have a copy of its media for their viewers.
+          description: The room's owner, to which publishers connect, and the edge nodes that relay its media to their viewers.
           content:
             application/json:
               schema: { $ref: "#/components/schemas/placement" }
         default: { $ref: "#/components/responses/problem" }
-    head: { tags: [cluster], summary: As GET, responses: *placementResponses }
+    head: { tags: [cluster], summary: Same as GET, responses: *placementResponses }
     options: *options
   /v1/rooms/{room}/move:
     parameters: [{ $ref: "#/components/parameters/room" }]
@@ -903,7 +922,8 @@ paths:
       tags: [cluster]
       summary: Move a room
       description: |
-        Needs `admin` on the room. Media goes on: the new owner has it before it becomes that, and who is connected stays connected.
+        Requires `admin` in the room. Media is not interrupted: the new owner receives it before taking over, and clients stay
+        connected.
       requestBody:
         content:
           application/json:
@@ -912,12 +932,12 @@ paths:
               additionalProperties: false
               required: [to]
               properties:
-                to: { type: string, maxLength: 64, description: Name of a node. }
-                epoch: { type: integer, minimum: 0, description: "Move it only if this is still its epoch. 0 or left out: in any case." }
+                to: { type: string, maxLength: 64, description: The target node. }
+                epoch: { type: integer, minimum: 0, description: "Move only if the room still has this epoch. 0 or omitted: unconditional." }
             example: { to: n2, epoch: 7 }
       responses:
         "200":
-          description: Where it is now.
+          description: The new owner and epoch.
           content:
             application/json:
               schema:
@@ -931,24 +951,24 @@ paths:
   /v1/cluster:
     get:
       tags: [cluster]
-      summary: The cluster as this node sees it
-      description: "Needs `admin` on `*`, as everything about nodes does."
+      summary: Show this node's view of the cluster
+      description: Requires `admin` on `*`, like all routes under `/v1/cluster` and `/v1/nodes`.
       responses: &clusterResponses
         "200":
-          description: It.
+          description: The cluster's status.
           content:
             application/json:
               schema: { $ref: "#/components/schemas/cluster" }
         default: { $ref: "#/components/responses/problem" }
-    head: { tags: [cluster], summary: As GET, responses: *clusterResponses }
+    head: { tags: [cluster], summary: Same as GET, responses: *clusterResponses }
     options: *options
   /v1/cluster/transfer:
     post:
       tags: [cluster]
-      summary: Give leadership to another voter
+      summary: Transfer leadership
       description: |
-        Who leads decides who owns which room; media does not notice. A node that drains does this by itself.
-        `{"to": "n2"}` gives it to that node; without `to` any voter gets it.
+        Makes another voter the leader, which decides room ownership. Media is not affected. A draining node does this
+        automatically. `{"to": "n2"}` selects the voter; without `to`, any voter is chosen.
       requestBody:
         content:
           application/json:
@@ -956,17 +976,18 @@ paths:
               type: object
               additionalProperties: false
               properties:
-                to: { type: string, maxLength: 64, description: "Name of a node that votes. Left out: any." }
+                to: { type: string, maxLength: 64, description: "The name of a voter. Default: any." }
             example: { to: n2 }
       responses: *clusterResponses
     options: *options
   /v1/cluster/snapshot:
     get:
       tags: [cluster]
-      summary: A backup of the registry
+      summary: Back up the registry
       description: |
-        Rooms with their settings and members, keys, revocations, and who has which room, as this node has them at one moment, as a bbolt file.
-        `sluice cluster recover --snapshot FILE` makes a cluster of it. It holds the keys that sign tokens: keep it as you keep those.
+        Returns a consistent copy of this node's registry as a bbolt file: rooms with their settings and members, keys,
+        revocations and room ownership. `sluice cluster recover --snapshot FILE` restores a cluster from it. The file contains the
+        token signing keys, so keep it secret.
       responses: &snapshotResponses
         "200":
           description: The file.
@@ -974,7 +995,7 @@ paths:
             application/octet-stream:
               schema: { type: string, format: binary }
         default: { $ref: "#/components/responses/problem" }
-    head: { tags: [cluster], summary: As GET, responses: *snapshotResponses }
+    head: { tags: [cluster], summary: Same as GET, responses: *snapshotResponses }
     options: *options
   /v1/nodes:
     get:
@@ -983,7 +1004,7 @@ paths:
       parameters: *page
       responses: &nodesResponses
         "200":
-          description: One page, by name.
+          description: One page, sorted by name.
           content:
             application/json:
               schema:
@@ -993,7 +1014,7 @@ paths:
                   items: { type: array, items: { $ref: "#/components/schemas/node" } }
                   next: { $ref: "#/components/schemas/next" }
         default: { $ref: "#/components/responses/problem" }
-    head: { tags: [cluster], summary: As GET, parameters: *page, responses: *nodesResponses }
+    head: { tags: [cluster], summary: Same as GET, parameters: *page, responses: *nodesResponses }
     options: *options
   /v1/nodes/{node}:
     parameters: [{ $ref: "#/components/parameters/node" }]
@@ -1007,40 +1028,41 @@ paths:
             application/json:
               schema: { $ref: "#/components/schemas/node" }
         default: { $ref: "#/components/responses/problem" }
-    head: { tags: [cluster], summary: As GET, responses: *nodeResponses }
+    head: { tags: [cluster], summary: Same as GET, responses: *nodeResponses }
     delete:
       tags: [cluster]
-      summary: Forget a node
-      description: "For one that does not come back: it votes no longer. One that is not dead stays, 409 `node-alive`."
+      summary: Remove a node
+      description: Permanently removes a node, and its vote, from the cluster. Returns 409 `node-alive` if the node is not dead.
       parameters:
-        - { name: force, in: query, schema: { type: string, enum: ["0", "1", "false", "true"] }, description: "`1`: also one that is not dead." }
+        - { name: force, in: query, schema: { type: string, enum: ["0", "1", "false", "true"] }, description: "`1` removes the node even if it is not dead." }
       responses:
-        "204": { description: It is forgotten. }
+        "204": { description: The node was removed. }
         default: { $ref: "#/components/responses/problem" }
     options: *options
   /v1/nodes/{node}/drain:
     parameters: [{ $ref: "#/components/parameters/node" }]
     get:
       tags: [cluster]
-      summary: How far a node has drained
+      summary: Show drain progress
       parameters: &drainParameters
-        - { name: watch, in: query, schema: { type: string, enum: ["0", "1", "false", "true"] }, description: "`1`: server-sent events `drain`, each with the same as JSON, until it has ended." }
-      responses: &watchedDrain
+        - { name: watch, in: query, schema: { type: string, enum: ["0", "1", "false", "true"] }, description: "`1` streams the progress as server-sent `drain` events, with the same JSON, until the drain ends." }
+      responses: &drainResponses
         "200":
-          description: That.
+          description: The drain's progress.
           content:
             application/json:
               schema: { $ref: "#/components/schemas/drain" }
             text/event-stream:
               schema: { type: string }
         default: { $ref: "#/components/responses/problem" }
-    head: { tags: [cluster], summary: As GET, parameters: *drainParameters, responses: *watchedDrain }
+    head: { tags: [cluster], summary: Same as GET, parameters: *drainParameters, responses: *drainResponses }
     post:
       tags: [cluster]
       summary: Drain a node
       description: |
-        Its rooms go to other nodes while media goes on, and its sessions follow: those that can be told to at once, the others shortly
-        before the deadline. The node is not ready meanwhile, and goes on running afterwards. SIGTERM does the same and ends it.
+        Moves the node's rooms to other nodes without interrupting media. Sessions follow: immediately if the client can be asked
+        to reconnect, otherwise shortly before the deadline. The node is not ready during the drain, and keeps running afterwards.
+        SIGTERM drains the node and then stops it.
       requestBody:
         content:
           application/json:
@@ -1048,14 +1070,14 @@ paths:
               type: object
               additionalProperties: false
               properties:
-                deadline: { type: string, maxLength: 32, description: "How long it may take, such as `300s`. Left out: `--drain-deadline`." }
-                publishers: { type: string, enum: [wait, kick], default: wait, description: "`kick` ends publishers that cannot be told to move as soon as their room has." }
+                deadline: { type: string, maxLength: 32, description: "Maximum duration, such as `300s`. Default: `--drain-deadline`." }
+                publishers: { type: string, enum: [wait, kick], default: wait, description: "`kick` closes publishers that cannot be asked to reconnect as soon as their room has moved." }
             example: { deadline: 300s, publishers: wait }
       responses:
         "202":
-          description: It drains.
+          description: The drain has started.
           headers:
-            Location: { required: true, schema: { type: string, format: uri }, description: Where to see how far it is. }
+            Location: { required: true, schema: { type: string, format: uri }, description: The URL of the drain's progress. }
           content:
             application/json:
               schema: { $ref: "#/components/schemas/drain" }
@@ -1065,11 +1087,11 @@ paths:
     parameters: [{ $ref: "#/components/parameters/node" }]
     post:
       tags: [cluster]
-      summary: Take a drain back
-      description: The node takes rooms and sessions again. What has moved stays where it is.
+      summary: Cancel a drain
+      description: The node accepts rooms and sessions again. Those that have moved do not move back.
       responses:
         "200":
-          description: How far it had drained.
+          description: The drain's progress.
           content:
             application/json:
               schema: { $ref: "#/components/schemas/drain" }
@@ -1078,14 +1100,14 @@ paths:
   /v1/webhooks:
     get:
       tags: [webhooks]
-      summary: Endpoints and how they are
+      summary: List endpoints and their status
       description: |
-        Needs `admin` on every room (`*`), as all of these do. The endpoints are those of `--webhook-url`; nobody else can add one.
-        The figures cover all nodes except those in `unreachable`.
+        Requires `admin` on `*`, like all webhook routes. Endpoints can be configured only with `--webhook-url`. The figures cover
+        all nodes except those in `unreachable`.
       parameters: *page
       responses: &webhooksResponses
         "200":
-          description: One page, by id.
+          description: One page, sorted by `id`.
           content:
             application/json:
               schema:
@@ -1096,18 +1118,18 @@ paths:
                   unreachable: { $ref: "#/components/schemas/unreachable" }
                   next: { $ref: "#/components/schemas/next" }
         default: { $ref: "#/components/responses/problem" }
-    head: { tags: [webhooks], summary: As GET, parameters: *page, responses: *webhooksResponses }
+    head: { tags: [webhooks], summary: Same as GET, parameters: *page, responses: *webhooksResponses }
     options: *options
   /v1/webhooks/dead:
     parameters:
-      - &outboxNode { name: node, in: query, schema: { type: string }, description: "The node that holds the dead letters; by default the one that is asked." }
+      - &outboxNode { name: node, in: query, schema: { type: string }, description: "The node that holds the dead letters. Default: the node that receives the request." }
     get:
       tags: [webhooks]
-      summary: Events that were given up
+      summary: List dead letters (abandoned deliveries)
       parameters: *page
       responses: &deadResponses
         "200":
-          description: One page, by endpoint and in the order in which they happened. It may have fewer than `limit`.
+          description: One page, sorted by endpoint and then in event order. It may have fewer than `limit` items.
           content:
             application/json:
               schema:
@@ -1117,31 +1139,32 @@ paths:
                   items: { type: array, items: { $ref: "#/components/schemas/deadLetter" } }
                   next: { $ref: "#/components/schemas/next" }
         default: { $ref: "#/components/responses/problem" }
-    head: { tags: [webhooks], summary: As GET, parameters: *page, responses: *deadResponses }
+    head: { tags: [webhooks], summary: Same as GET, parameters: *page, responses: *deadResponses }
     options: *options
   /v1/webhooks/dead/{letter}/replay:
-    parameters: [*outboxNode, { name: letter, in: path, required: true, schema: { type: string }, description: "The `id` that the list shows." }]
+    parameters: [*outboxNode, { name: letter, in: path, required: true, schema: { type: string }, description: The `id` from the list. }]
     post:
       tags: [webhooks]
-      summary: Send one of them again
-      description: It is sent under its old `webhook-id`, and is a dead letter no more until it is given up again.
+      summary: Replay a dead letter
+      description: |
+        Queues the event with its original `webhook-id` and removes it from the dead letters, unless delivery is abandoned again.
       responses: &replayResponses
         "202":
-          description: They wait to be sent.
+          description: The events are queued for delivery.
           content:
             application/json:
               schema:
                 type: object
                 required: [replayed]
                 properties:
-                  replayed: { type: integer, minimum: 0, description: How many. }
+                  replayed: { type: integer, minimum: 0, description: The number of events queued. }
         default: { $ref: "#/components/responses/problem" }
     options: *options
   /v1/webhooks/replay:
     parameters: [*outboxNode]
     post:
       tags: [webhooks]
-      summary: Send all of them again
+      summary: Replay all dead letters
       responses: *replayResponses
     options: *options
   /v1/webhooks/test:
@@ -1149,10 +1172,10 @@ paths:
       tags: [webhooks]
       summary: Send a ping to every endpoint
       description: |
-        An event of type `ping`, once, without a retry. An endpoint that takes it is sent at once what waits for it.
+        Sends one `ping` event, without retries. Delivery of pending events resumes immediately for an endpoint that accepts it.
       responses:
         "200":
-          description: What the endpoints did with it.
+          description: The result for each endpoint.
           content:
             application/json:
               schema:
@@ -1168,7 +1191,7 @@ paths:
     get:
       tags: [rooms]
       summary: Show a publication
-      description: Needs `admin`.
+      description: Requires `admin`.
       responses: &publicationResponses
         "200":
           description: The publication.
@@ -1176,13 +1199,14 @@ paths:
             application/json:
               schema: { $ref: "#/components/schemas/publication" }
         default: { $ref: "#/components/responses/problem" }
-    head: { tags: [rooms], summary: As GET, responses: *publicationResponses }
+    head: { tags: [rooms], summary: Same as GET, responses: *publicationResponses }
     patch:
       tags: [rooms]
-      summary: Mute a publication, or put it on the program
+      summary: Mute a publication or make it the program
       description: |
-        A merge patch. Needs `moderate`. What is muted is kept from the viewers at the server, over changes of the publisher, as long as
-        the room lasts. The mute also applies to publications that the same participant starts later. `program: true` is as `program` of the room with this name; false takes that back.
+        A merge patch. Requires `moderate`. The node does not forward muted tracks to viewers. A mute lasts as long as the room,
+        even if the publisher changes, and also applies to publications that the same participant starts later. `program: true`
+        sets the room's `program` to this publication; false undoes that.
       requestBody:
         content:
           application/json: &publicationChangeBody
@@ -1194,108 +1218,108 @@ paths:
   /healthz:
     get:
       tags: [operation]
-      summary: The process answers
+      summary: Check that the process is running
       security: []
       responses: &text
-        "200": { description: Yes., content: { text/plain: { schema: { type: string } } } }
-        "503": { description: No., content: { text/plain: { schema: { type: string } } } }
-    head: { tags: [operation], summary: As GET, security: [], responses: *text }
+        "200": { description: The check passed., content: { text/plain: { schema: { type: string } } } }
+        "503": { description: The check failed., content: { text/plain: { schema: { type: string } } } }
+    head: { tags: [operation], summary: Same as GET, security: [], responses: *text }
     options: *options
   /readyz:
-    get: { tags: [operation], summary: New sessions are welcome, security: [], responses: *text }
-    head: { tags: [operation], summary: As GET, security: [], responses: *text }
+    get: { tags: [operation], summary: Check that the node accepts new sessions, security: [], responses: *text }
+    head: { tags: [operation], summary: Same as GET, security: [], responses: *text }
     options: *options
   /openapi.yaml:
     get:
       tags: [operation]
-      summary: This document
+      summary: Download the OpenAPI document
       security: []
       responses: &document
-        "200": { description: It., content: { application/yaml: { schema: { type: string } } } }
+        "200": { description: The document., content: { application/yaml: { schema: { type: string } } } }
         default: { $ref: "#/components/responses/problem" }
-    head: { tags: [operation], summary: As GET, security: [], responses: *document }
+    head: { tags: [operation], summary: Same as GET, security: [], responses: *document }
     options: *options
   /problems/{name}:
     parameters: [{ name: name, in: path, required: true, schema: { type: string } }]
     get:
       tags: [operation]
-      summary: What an error means and what to do
+      summary: Explain a problem type or session cause
       security: []
       responses: &html
-        "200": { description: A page., content: { text/html: { schema: { type: string } } } }
+        "200": { description: An HTML page., content: { text/html: { schema: { type: string } } } }
         "304": { description: The page has not changed. }
         default: { $ref: "#/components/responses/problem" }
-    head: { tags: [operation], summary: As GET, security: [], responses: *html }
+    head: { tags: [operation], summary: Same as GET, security: [], responses: *html }
     options: *options
   /:
-    get: { tags: [operation], summary: The live rooms, security: [], responses: *html }
-    head: { tags: [operation], summary: As GET, security: [], responses: *html }
+    get: { tags: [operation], summary: "Start page, with the live rooms", security: [], responses: *html }
+    head: { tags: [operation], summary: Same as GET, security: [], responses: *html }
     options: *options
   /play:
-    get: { tags: [operation], summary: "The page at /, which asks for the room", security: [], responses: *html }
-    head: { tags: [operation], summary: As GET, security: [], responses: *html }
+    get: { tags: [operation], summary: "Start page, same as /", security: [], responses: *html }
+    head: { tags: [operation], summary: Same as GET, security: [], responses: *html }
     options: *options
   /play/{room}:
     parameters: [{ $ref: "#/components/parameters/room" }]
-    get: { tags: [operation], summary: A page that plays, security: [], responses: *html }
-    head: { tags: [operation], summary: As GET, security: [], responses: *html }
+    get: { tags: [operation], summary: Player page, security: [], responses: *html }
+    head: { tags: [operation], summary: Same as GET, security: [], responses: *html }
     options: *options
   /embed/{room}:
     parameters: [{ $ref: "#/components/parameters/room" }]
-    get: { tags: [operation], summary: "The player alone, for an iframe on any site", security: [], responses: *html }
-    head: { tags: [operation], summary: As GET, security: [], responses: *html }
+    get: { tags: [operation], summary: Player for an iframe on any site, security: [], responses: *html }
+    head: { tags: [operation], summary: Same as GET, security: [], responses: *html }
     options: *options
   /publish:
-    get: { tags: [operation], summary: "The page at /, which asks for the room", security: [], responses: *html }
-    head: { tags: [operation], summary: As GET, security: [], responses: *html }
+    get: { tags: [operation], summary: "Start page, same as /", security: [], responses: *html }
+    head: { tags: [operation], summary: Same as GET, security: [], responses: *html }
     options: *options
   /publish/{room}:
     parameters: [{ $ref: "#/components/parameters/room" }]
-    get: { tags: [operation], summary: "A page that publishes camera, microphone or screen", security: [], responses: *html }
-    head: { tags: [operation], summary: As GET, security: [], responses: *html }
+    get: { tags: [operation], summary: "Page that publishes a camera, microphone or screen", security: [], responses: *html }
+    head: { tags: [operation], summary: Same as GET, security: [], responses: *html }
     options: *options
   /meet:
-    get: { tags: [operation], summary: "The page at /, which asks for the room", security: [], responses: *html }
-    head: { tags: [operation], summary: As GET, security: [], responses: *html }
+    get: { tags: [operation], summary: "Start page, same as /", security: [], responses: *html }
+    head: { tags: [operation], summary: Same as GET, security: [], responses: *html }
     options: *options
   /meet/{room}:
     parameters: [{ $ref: "#/components/parameters/room" }]
-    get: { tags: [operation], summary: "A page for calls: everybody publishes, and plays the others", security: [], responses: *html }
-    head: { tags: [operation], summary: As GET, security: [], responses: *html }
+    get: { tags: [operation], summary: "Call page, where each participant publishes and plays the others", security: [], responses: *html }
+    head: { tags: [operation], summary: Same as GET, security: [], responses: *html }
     options: *options
   /recordings/{room}:
     parameters: [{ $ref: "#/components/parameters/room" }]
-    get: { tags: [operation], summary: "A page that makes, lists and plays the recordings of a room", security: [], responses: *html }
-    head: { tags: [operation], summary: As GET, security: [], responses: *html }
+    get: { tags: [operation], summary: "Page that starts, lists and plays a room's recordings", security: [], responses: *html }
+    head: { tags: [operation], summary: Same as GET, security: [], responses: *html }
     options: *options
   /admin:
-    get: { tags: [operation], summary: A page that shows all rooms and what is in them, security: [], responses: *html }
-    head: { tags: [operation], summary: As GET, security: [], responses: *html }
+    get: { tags: [operation], summary: "Admin page, with all rooms and their contents", security: [], responses: *html }
+    head: { tags: [operation], summary: Same as GET, security: [], responses: *html }
     options: *options
   /assets/{path}:
     parameters: [{ name: path, in: path, required: true, schema: { type: string } }]
     get:
       tags: [operation]
-      summary: Parts of the pages
+      summary: Static files of the pages
       security: []
       responses: &asset
-        "200": { description: A file. }
+        "200": { description: The file. }
         "304": { description: The file has not changed. }
         default: { $ref: "#/components/responses/problem" }
-    head: { tags: [operation], summary: As GET, security: [], responses: *asset }
+    head: { tags: [operation], summary: Same as GET, security: [], responses: *asset }
     options: *options
 components:
   securitySchemes:
     bearer: { type: http, scheme: bearer, description: "The token may also be the password of Basic credentials, or their user name if the password is empty. Browsers must use Bearer under `/v1`." }
   parameters:
     room: { name: room, in: path, required: true, schema: { $ref: "#/components/schemas/name" } }
-    node: { name: node, in: path, required: true, schema: { type: string, maxLength: 64 }, description: "Name of a node; `self`: the one that is asked." }
+    node: { name: node, in: path, required: true, schema: { type: string, maxLength: 64 }, description: "A node name, or `self` for the node that receives the request." }
     publication: { name: publication, in: path, required: true, schema: { $ref: "#/components/schemas/name" } }
-    recording: { name: recording, in: path, required: true, schema: { type: string }, description: Its id. }
-    session: { name: session, in: path, required: true, schema: { type: string }, description: "What the Location of the 201 ends with, node.secret. Keep it secret." }
+    recording: { name: recording, in: path, required: true, schema: { type: string }, description: The recording ID. }
+    session: { name: session, in: path, required: true, schema: { type: string }, description: "The last segment of the 201's `Location`, in the form `node.secret`. Keep it secret." }
   responses:
     problem:
-      description: What went wrong and what to do.
+      description: An error and its remedy.
       headers:
         Retry-After: { schema: { type: integer, minimum: 1 }, description: Seconds. }
         WWW-Authenticate: { schema: { type: string } }
@@ -1306,30 +1330,30 @@ components:
         application/problem+json:
           schema: { $ref: "#/components/schemas/problem" }
   schemas:
-    unreachable: { type: array, items: { type: string }, description: "Nodes that did not answer in time, whose part is missing. Left out when there are none." }
+    unreachable: { type: array, items: { type: string }, description: "Nodes that did not respond in time, so their items are missing. Omitted if empty." }
     cluster:
       type: object
       required: [id, leader, term, quorum, voters, applied, version_skew]
       properties:
         id: { type: string }
-        leader: { type: [string, "null"], description: "Name of the node that leads. null: none is known, and rooms can neither be opened nor moved." }
-        term: { type: integer, description: Of the leader. }
-        quorum: { type: boolean, description: Changes are taken. }
+        leader: { type: [string, "null"], description: The leader's name. null if unknown; rooms can then be neither opened nor moved. }
+        term: { type: integer, description: The leader's Raft term. }
+        quorum: { type: boolean, description: Whether the registry accepts writes. }
         voters: { type: array, items: { type: string } }
-        applied: { type: integer, description: The last change that this node knows. }
-        version_skew: { type: integer, minimum: 0, description: "How many versions of the registry lie between the oldest and the newest node. 0: none." }
+        applied: { type: integer, description: Index of the last change that this node has applied. }
+        version_skew: { type: integer, minimum: 0, description: Difference in registry version between the oldest and the newest running node. }
     node:
       type: object
       required: [id, url, role, state, heard, inc, load, full, rooms, sessions]
       properties:
         id: { type: string }
-        url: { type: string, description: "Its own public URL. Empty: it is reached through others." }
+        url: { type: string, description: The node's own public URL. Empty if it is reached through other nodes. }
         role: { type: string, enum: [voter, member] }
         state: { type: string, enum: [up, draining, dead] }
-        heard: { type: boolean, description: "It has told lately how it is. If not, what follows inc means nothing." }
-        inc: { type: integer, description: Another one after every start. }
-        load: { type: number, minimum: 0, description: Share of the node that is used. }
-        full: { type: boolean, description: It refuses new sessions for load. }
+        heard: { type: boolean, description: "Whether the node has reported its load recently. If false, ignore `load`, `full`, `rooms` and `sessions`." }
+        inc: { type: integer, description: Incarnation; changes at every start. }
+        load: { type: number, minimum: 0, description: Fraction of the node's capacity in use. }
+        full: { type: boolean, description: Whether the node refuses new sessions because of load. }
         rooms: { type: integer }
         sessions: { type: integer }
     drain:
@@ -1339,15 +1363,15 @@ components:
         phase: { type: string, enum: [none, moving, leaving, closing, drained] }
         rooms_left: { type: integer }
         sessions_left: { type: integer }
-        plain_publishers: { type: integer, description: Publishers that cannot be told to move. }
-        eta_s: { type: integer, description: Seconds until it ends at the latest. }
+        plain_publishers: { type: integer, description: Publishers that cannot be asked to reconnect. }
+        eta_s: { type: integer, description: Seconds until the deadline. }
     placement:
       type: object
       required: [owner, epoch, prev, edges, depth]
       properties:
         owner: { type: string }
-        epoch: { type: integer, description: Greater with every owner. }
-        prev: { type: [string, "null"], description: The owner before. }
+        epoch: { type: integer, description: Increases with every change of owner. }
+        prev: { type: [string, "null"], description: The previous owner. }
         edges:
           type: array
           items:
@@ -1355,9 +1379,9 @@ components:
             required: [node, from, active, depth]
             properties:
               node: { type: string }
-              from: { type: array, items: { type: string }, description: Where it has the media from. }
+              from: { type: array, items: { type: string }, description: The nodes from which this edge pulls media. }
               active: { type: boolean }
-              depth: { type: integer, description: Nodes between it and the publishers. }
+              depth: { type: integer, description: "Distance from the publishers, in nodes." }
         depth: { type: integer }
         unreachable: { $ref: "#/components/schemas/unreachable" }
     revocation:
@@ -1370,10 +1394,10 @@ components:
         room: { $ref: "#/components/schemas/name" }
         before: { $ref: "#/components/schemas/time" }
         expires:
-          description: When it ends by itself; null for never.
+          description: When the revocation ends; null for never.
           oneOf: [{ $ref: "#/components/schemas/time" }, { type: "null" }]
     name: { type: string, pattern: "^[A-Za-z0-9_-][A-Za-z0-9._-]{0,63}$" }
-    next: { type: [string, "null"], description: The cursor of the next page; null on the last. }
+    next: { type: [string, "null"], description: The cursor of the next page; null on the last page. }
     time: { type: string, pattern: "^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}\\.[0-9]{3}Z$" }
     problem:
       type: object
@@ -1392,11 +1416,11 @@ components:
         id: { type: string }
         room: { $ref: "#/components/schemas/name" }
         name: { type: string }
-        creator: { type: string, description: The identity that created it. }
+        creator: { type: string, description: The identity that created the invite. }
         created: { $ref: "#/components/schemas/time" }
         expires: { $ref: "#/components/schemas/time" }
         grants: { $ref: "#/components/schemas/roomGrants" }
-        secret: { type: string, description: "For `invite` of a join. Only in the response to the POST." }
+        secret: { type: string, description: The `invite` value for a join. Only in the response to the POST. }
         urls:
           type: object
           description: Links with the secret in the fragment. Only in the response to the POST.
@@ -1410,25 +1434,25 @@ components:
       additionalProperties: false
       properties:
         name: { type: [string, "null"], pattern: "^[A-Za-z0-9_-][A-Za-z0-9._-]{0,63}$" }
-        wait: { type: [boolean, "null"], description: Viewers may come before the publisher. }
-        conflict: { type: [string, "null"], enum: [reject, replace, null], description: What happens to a second publisher on a live publication. }
+        wait: { type: [boolean, "null"], description: Whether viewers may connect before the publisher. }
+        conflict: { type: [string, "null"], enum: [reject, replace, null], description: How to handle a second publisher on a live publication. }
         max_publications: { type: [integer, "null"], minimum: 0, maximum: 1000000, description: "0: the node's default." }
         max_viewers: { type: [integer, "null"], minimum: 0, maximum: 1000000, description: "0: the node's default." }
-        history: { type: [integer, "null"], minimum: -1, maximum: 1000, description: "How many messages are kept for those who come later. 0: the node's default, -1: none." }
-        password: { type: [string, "null"], maxLength: 1024, description: "Asked for by `join`. It is never shown again. A change revokes the tokens that the old one gave; running sessions continue. null: none." }
+        history: { type: [integer, "null"], minimum: -1, maximum: 1000, description: "Number of messages kept for later readers. 0: the node's default; -1: none." }
+        password: { type: [string, "null"], maxLength: 1024, description: "The password for `join`; never returned. Changing it revokes the tokens issued for the old one, but running sessions continue. null: none." }
         members:
           type: [array, "null"]
           maxItems: 1000
           items: { type: string, minLength: 1, maxLength: 128 }
           description: "Identities that need no password, and whose publication names are reserved. See `member_proof`."
-        member_proof: { type: [string, "null"], enum: ["", token, name, null], description: "token: only a token proves a member, and no guest gets a member's identity. name: the identity alone is enough, so each name is a password. Default: `--member-proof`." }
+        member_proof: { type: [string, "null"], enum: ["", token, name, null], description: "`token`: members need a token, and guests cannot use a member's identity. `name`: the identity alone is enough, so each name is a password. Default: `--member-proof`." }
         guests: { type: [array, "null"], minItems: 1, items: { type: string, enum: [publish, subscribe] }, description: "The grants that the password or an invite gives. Default: both." }
-        public: { type: [boolean, "null"], description: Playing needs no token. Nothing else is opened. }
-        record: { type: [string, "null"], enum: ["", "off", auto, null], description: "auto: record whatever is published. Default off." }
-        program: { type: [string, "null"], pattern: "^([A-Za-z0-9_-][A-Za-z0-9._-]{0,63})?$", description: "The publication that viewers get who name none; null: `main`, or else the only one that is live." }
-        locked: { type: [boolean, "null"], description: "Nobody may join, or begin a session, but who may moderate. Who is in stays." }
-        protected: { type: [boolean, "null"], description: "Read-only, like the fields below. They are accepted so that the body of a GET can be sent back; a changed one is a 422. Ignored beside `password`." }
-        created: { type: [string, "null"], description: "Read-only. It marks the body as a copy: `warnings` is then ignored, and so are `live`, `publications` and `viewers` while the room is in use. A POST of a copy ignores all read-only fields but `protected`." }
+        public: { type: [boolean, "null"], description: Whether playing is allowed without a token. All other access is unchanged. }
+        record: { type: [string, "null"], enum: ["", "off", auto, null], description: "`auto` records every publication. Default: `off`." }
+        program: { type: [string, "null"], pattern: "^([A-Za-z0-9_-][A-Za-z0-9._-]{0,63})?$", description: "The publication for viewers that name none. null: `main`, or else the only live publication." }
+        locked: { type: [boolean, "null"], description: "If true, only moderators may join or start a session. Current participants are not affected." }
+        protected: { type: [boolean, "null"], description: Read-only. Such fields are accepted so that the body of a GET can be sent back; changing one returns 422. Ignored if `password` is set. }
+        created: { type: [string, "null"], description: "Read-only. Marks the body as a copy: `warnings` is then ignored, as are `live`, `publications` and `viewers` while the room is in use. A POST of a copy ignores all read-only fields except `protected`." }
         warnings: { type: [array, "null"], items: { type: [string, "null"] }, description: Read-only. }
         live: { type: [boolean, "null"], description: Read-only. }
         publications: { type: [integer, "null"], description: Read-only. }
@@ -1439,42 +1463,42 @@ components:
       required: [id, state, room, layers, auto, started, duration_ms, bytes, interrupted, complete, parts, store, nodes]
       properties:
         id: { type: string }
-        state: { type: string, enum: [recording, finishing, ready, uploading, stored, failed], description: "ready, uploading and stored: its files can be played." }
-        room: { type: string, description: "Empty if the manifest is unreadable and the room unknown; access then needs `record` on `*`." }
-        publication: { $ref: "#/components/schemas/name", description: The only one that was asked for. }
+        state: { type: string, enum: [recording, finishing, ready, uploading, stored, failed], description: "The files can be played in `ready`, `uploading` and `stored`." }
+        room: { type: string, description: Empty if the manifest is unreadable and the room unknown; access then requires `record` on `*`. }
+        publication: { $ref: "#/components/schemas/name", description: Set if only this publication was requested. }
         layers: { type: string, enum: [best, all] }
-        auto: { type: boolean, description: Begun because the room says so. }
+        auto: { type: boolean, description: Whether the room's `record` setting started the recording. }
         started: { $ref: "#/components/schemas/time" }
         ended: { $ref: "#/components/schemas/time" }
-        cause: { type: string, enum: [stopped, off-air, room-ended, rotated, disk, moved, node-stopped, node-lost], description: Why it ended. }
-        series: { type: string, description: "After rotation or resumption: the id of the first." }
-        resumes: { type: string, description: "The id of the recording that ended with its node and that this one continues. `omitted` describes the gap." }
+        cause: { type: string, enum: [stopped, off-air, room-ended, rotated, disk, moved, node-stopped, node-lost], description: Why the recording ended. }
+        series: { type: string, description: "After a rotation or resumption, the ID of the first recording." }
+        resumes: { type: string, description: The ID of the recording that ended with its node and that this one continues. `omitted` describes the gap. }
         duration_ms: { type: integer }
         bytes: { type: integer }
-        interrupted: { type: boolean, description: "The node was killed: up to a second before that is missing." }
-        complete: { type: boolean, description: All that was published in its time is in it. }
+        interrupted: { type: boolean, description: Whether the node was killed. Up to the last second is then missing. }
+        complete: { type: boolean, description: Whether the recording has everything that was published while it ran. }
         parts: { type: array, items: { $ref: "#/components/schemas/recordingPart" } }
-        omitted: { type: array, items: { type: string }, description: "What is missing besides the gaps of the parts, in words." }
-        store: { type: string, description: "local, or the URL of its manifest in the store." }
-        error: { type: string, description: "Why it failed, what holds it up, or which file is damaged." }
-        nodes: { type: array, items: { type: string }, description: That recorded it. }
+        omitted: { type: array, items: { type: string }, description: Descriptions of missing media other than the parts' gaps. }
+        store: { type: string, description: "`local`, or the URL of the manifest in the store." }
+        error: { type: string, description: "Why the recording failed or is delayed, or which file is damaged." }
+        nodes: { type: array, items: { type: string }, description: "The nodes that recorded it, in order." }
     recordingPart:
       type: object
       required: [n, publication, file, format, bytes, sha256, start_ms, duration_ms, tracks, complete, missing, sync, av_offset_ms]
       properties:
         n: { type: integer, minimum: 0 }
         publication: { $ref: "#/components/schemas/name" }
-        rid: { type: string, description: "The layer, where all are recorded." }
+        rid: { type: string, description: "The layer, if all layers are recorded." }
         file: { type: string }
-        url: { type: string, format: uri, description: "Where whoever has it gets the file, for some hours. Keep it secret. Without a `key` (the node has no signing key) it needs a token." }
-        identity: { type: string, description: The publisher's. }
-        thumbnail: { type: string, description: Name of that file. }
-        thumbnail_url: { type: string, format: uri, description: As url. }
-        format: { type: string, enum: [mp4, webm, mkv], description: "webm with VP8, mkv with G.711 and G.722." }
-        complete: { type: boolean, description: None of its gaps is a fault. }
+        url: { type: string, format: uri, description: "Signed download URL, valid for some hours without a token. Keep it secret. If it has no `key` (the node has no signing key), a token is required." }
+        identity: { type: string, description: The publisher's identity. }
+        thumbnail: { type: string, description: The thumbnail's file name. }
+        thumbnail_url: { type: string, format: uri, description: Signed like `url`. }
+        format: { type: string, enum: [mp4, webm, mkv], description: "`webm` for VP8; `mkv` for G.711 and G.722." }
+        complete: { type: boolean, description: "True if no gap is a fault; see `missing[].reason`." }
         bytes: { type: integer }
         sha256: { type: string }
-        start_ms: { type: integer, description: "Since started; negative: media from before was there." }
+        start_ms: { type: integer, description: Offset from `started`; negative if the part begins with earlier media. }
         duration_ms: { type: integer }
         tracks:
           type: array
@@ -1487,10 +1511,10 @@ components:
               width: { type: integer }
               height: { type: integer }
               frames: { type: integer }
-              silence: { type: integer, description: Frames of 20 ms that were put into gaps. }
+              silence: { type: integer, description: Silent 20 ms frames inserted into gaps. }
               epochs:
                 type: array
-                description: Where it goes on with another node, publisher, RTP stream or picture size.
+                description: Points at which the node, publisher, RTP stream or frame size changes.
                 items:
                   type: object
                   required: [at_ms, node, session, ssrc]
@@ -1503,27 +1527,27 @@ components:
                     width: { type: integer }
                     height: { type: integer }
               packets: { type: integer }
-              lost: { type: integer, description: Packets that never came. }
-              wrong_clock_hz: { type: integer, description: "The measured rate of the publisher's RTP clock, present only if it is not the negotiated rate. The frames are then placed by their arrival." }
+              lost: { type: integer, description: Packets that never arrived. }
+              wrong_clock_hz: { type: integer, description: "The measured rate of the publisher's RTP clock, present only if it differs from the negotiated rate. Frames are then timed by their arrival." }
         missing:
           type: array
-          description: "In order; empty: it is whole."
+          description: Gaps in time order; empty if there are none.
           items:
             type: object
             required: [kind, at_ms, ms, reason]
             properties:
               kind: { type: string, enum: [audio, video] }
-              at_ms: { type: integer, description: Since the part begins. }
-              ms: { type: integer, description: As far as it lies within the part. }
-              packets: { type: integer, description: That never came. }
-              ranges: { type: array, items: { type: array, items: { type: integer } }, description: "First and last numbers of those packets, as the node counts them; at most 32 pairs." }
-              frames: { type: integer, description: That came and could not be used without those packets. }
-              reason: { type: string, enum: [muted, off-air, paused, jump, loss, no-keyframe, disk, moved, killed, damaged], description: "muted, off-air and paused are no fault: nothing was published meanwhile. Nor is jump: the publisher's timestamps skipped ahead." }
-        sync: { type: string, enum: [reports, arrival], description: "What sound and picture were put together by: the publisher's sender reports, or when packets arrived." }
-        av_offset_ms: { type: integer, description: How much later than its audio the video arrived. The file does not show it. }
-        missing_unlisted: { type: integer, description: "Gaps beyond the first 5,000." }
-        spool: { type: array, items: { type: object }, description: "The spool files that it was made of: node, clusters, and sum, the head of the hash chain over those." }
-        chain: { type: array, items: { type: string }, description: "A hash for each MiB of the file, each over the one before it, too: docs/recording.md." }
+              at_ms: { type: integer, description: Offset from the start of the part. }
+              ms: { type: integer, description: "Duration, clipped to the part." }
+              packets: { type: integer, description: Packets that never arrived. }
+              ranges: { type: array, items: { type: array, items: { type: integer } }, description: "First and last sequence numbers of the lost packets, as the node counts them; at most 32 pairs." }
+              frames: { type: integer, description: Frames that arrived but were unusable without the lost packets. }
+              reason: { type: string, enum: [muted, off-air, paused, jump, loss, no-keyframe, disk, moved, killed, damaged], description: "`muted`, `off-air` and `paused` (nothing was published) and `jump` (the publisher's timestamps skipped ahead) are not faults." }
+        sync: { type: string, enum: [reports, arrival], description: "How audio and video were synchronized: by the publisher's sender reports, or by packet arrival." }
+        av_offset_ms: { type: integer, description: How much later the video arrived than the audio. The file compensates for it. }
+        missing_unlisted: { type: integer, description: "Number of gaps beyond the first 5,000." }
+        spool: { type: array, items: { type: object }, description: "The source spool files, each with `node`, `clusters` and `sum` (the head of the hash chain over the clusters)." }
+        chain: { type: array, items: { type: string }, description: "One hash per MiB of the file, each also covering the previous hash (docs/recording.md)." }
     room:
       type: object
       additionalProperties: false
@@ -1537,13 +1561,13 @@ components:
         max_viewers: { type: integer, minimum: 0 }
         history: { type: integer, minimum: -1 }
         record: { type: string, enum: ["off", auto] }
-        program: { type: [string, "null"], description: "The publication that was chosen, live or not; else what a viewer gets who names none." }
+        program: { type: [string, "null"], description: "The selected publication, live or not; otherwise the one that viewers receive by default." }
         locked: { type: boolean }
-        protected: { type: boolean, description: There is a password. }
-        public: { type: boolean, description: "Set in the room, or by `--public-rooms`." }
+        protected: { type: boolean, description: Whether the room has a password. }
+        public: { type: boolean, description: "Set on the room, or by `--public-rooms`." }
         guests: { $ref: "#/components/schemas/roomGrants" }
         member_proof: { type: string, enum: [token, name] }
-        warnings: { type: array, items: { type: string }, description: Settings that do not have the effect they appear to. }
+        warnings: { type: array, items: { type: string }, description: Warnings about settings that do not have their apparent effect. }
         created: { $ref: "#/components/schemas/time" }
         live: { type: boolean }
         publications: { type: integer, minimum: 0 }
@@ -1593,15 +1617,15 @@ components:
       additionalProperties: false
       required: [token, expires, identity, name, grants, whip, whep, program, events, messages, ice_servers]
       properties:
-        token: { type: string, description: "For Authorization: Bearer. Keep it secret." }
+        token: { type: string, description: The bearer token. Keep it secret. }
         expires: { $ref: "#/components/schemas/time" }
         identity: { type: string }
-        name: { type: string, description: Empty when none was given. }
+        name: { type: string, description: Empty if none was given. }
         grants: { $ref: "#/components/schemas/roomGrants" }
-        whip: { type: string, format: uri, description: Where to publish. }
+        whip: { type: string, format: uri, description: The URL to publish to. }
         whep:
           type: array
-          description: What is on air now. Events tell of what comes.
+          description: The live publications. Events announce later ones.
           items:
             type: object
             additionalProperties: false
@@ -1609,12 +1633,12 @@ components:
             properties:
               publication: { $ref: "#/components/schemas/name" }
               url: { type: string, format: uri }
-        program: { type: string, format: uri, description: Where to play the program of the room. }
-        events: { type: string, format: uri, description: "With a ticket that stands for the token, for EventSource and WebSocket, which send none. Keep it to yourself." }
+        program: { type: string, format: uri, description: The WHEP URL of the room's program. }
+        events: { type: string, format: uri, description: "The events URL, with a ticket for EventSource and WebSocket, which cannot send `Authorization`. Keep it secret." }
         messages: { type: string, format: uri }
         ice_servers:
           type: array
-          description: As the `iceServers` of RTCPeerConnection.
+          description: The `iceServers` for RTCPeerConnection.
           items:
             type: object
             additionalProperties: false
@@ -1646,8 +1670,8 @@ components:
             audio: { type: [boolean, "null"] }
             video: { type: [boolean, "null"] }
         program: { type: [boolean, "null"] }
-        name: { type: string, description: "Read-only, like the fields below. They are accepted so that the body of a GET can be sent back; a changed one is a 422." }
-        since: { type: string, description: "Read-only. It marks the body as a copy, in which `live` and `tracks` are ignored." }
+        name: { type: string, description: Read-only. Such fields are accepted so that the body of a GET can be sent back; changing one returns 422. }
+        since: { type: string, description: "Read-only. Marks the body as a copy, in which `live` and `tracks` are ignored." }
         session: { type: string, description: Read-only. }
         identity: { type: string, description: Read-only. }
         live: { type: [boolean, "null"], description: Read-only. }
@@ -1655,25 +1679,26 @@ components:
     failureClass:
       type: string
       enum: [unreachable, tls, timeout, garbage, 3xx, 4xx, busy, "410", 5xx, disk]
-      description: "`busy` is 408, 425, 429 and 503; `garbage` is no HTTP; `disk` is the node's own."
+      description: |
+        `busy` is status 408, 425, 429 or 503; `garbage` is a response that is not HTTP; `disk` is a failure of the node's disk.
     webhook:
       type: object
       required: [id, url, state, next_try, backlog, backlog_bytes, oldest, in_flight, sent, failed, last_success, last_failure, last_error, dead]
       properties:
         id: { type: string }
-        url: { type: string, description: Without its query. }
-        state: { type: string, enum: [well, away], description: "`away`: nothing is sent until `next_try`." }
+        url: { type: string, description: The endpoint URL without its query. }
+        state: { type: string, enum: [well, away], description: "`well`: available. `away`: unavailable; nothing is sent until `next_try`." }
         next_try: { oneOf: [{ $ref: "#/components/schemas/time" }, { type: "null" }] }
-        backlog: { type: integer, description: Events that wait on disk. }
+        backlog: { type: integer, description: Pending events on disk. }
         backlog_bytes: { type: integer }
-        oldest: { oneOf: [{ $ref: "#/components/schemas/time" }, { type: "null" }], description: Since when the oldest of them waits. }
+        oldest: { oneOf: [{ $ref: "#/components/schemas/time" }, { type: "null" }], description: When the oldest pending event was queued. }
         in_flight: { type: integer }
-        sent: { type: integer, description: Since the node started. }
-        failed: { type: object, additionalProperties: { type: integer }, description: "Tries since the node started, by class of failure." }
+        sent: { type: integer, description: Events delivered since the node started. }
+        failed: { type: object, additionalProperties: { type: integer }, description: "Failed attempts since the node started, by failure class." }
         last_success: { oneOf: [{ $ref: "#/components/schemas/time" }, { type: "null" }] }
         last_failure: { oneOf: [{ $ref: "#/components/schemas/time" }, { type: "null" }] }
         last_error: { type: [string, "null"] }
-        dead: { type: integer, description: Dead letters that are kept. }
+        dead: { type: integer, description: Dead letters stored. }
     webhookTotal:
       allOf:
         - $ref: "#/components/schemas/webhook"
@@ -1686,20 +1711,20 @@ components:
       required: [id, webhook_id, webhook, room, event, died, reason, error, tries]
       properties:
         id: { type: string }
-        webhook_id: { type: string, description: The header that it was and will be sent with. }
-        webhook: { type: string, description: The id of the endpoint. }
+        webhook_id: { type: string, description: "The event's `webhook-id` header, which a replay reuses." }
+        webhook: { type: string, description: The endpoint ID. }
         room: { type: string }
         event: { type: object }
         died: { $ref: "#/components/schemas/time" }
         reason: { type: string, enum: [refused, expired, overflow] }
-        error: { type: [string, "null"], description: Of the last try of one that was refused. }
-        tries: { type: integer, description: As error. }
+        error: { type: [string, "null"], description: "The error of the last attempt, if `reason` is `refused`." }
+        tries: { type: integer, description: "The number of attempts, if `reason` is `refused`." }
     pong:
       type: object
       required: [webhook, url, ok, took_ms, class, error]
       properties:
-        webhook: { type: string, description: The id of the endpoint. }
-        url: { type: string, description: Without its query. }
+        webhook: { type: string, description: The endpoint ID. }
+        url: { type: string, description: The endpoint URL without its query. }
         ok: { type: boolean }
         took_ms: { type: integer }
         class: { oneOf: [{ $ref: "#/components/schemas/failureClass" }, { type: "null" }] }
@@ -1712,33 +1737,33 @@ components:
         codec: { type: string }
         layers:
           type: array
-          description: The best first. Without simulcast there is one.
+          description: Best layer first. Without simulcast there is one.
           items:
             type: object
             required: [rid, width, height, fps, bitrate, active]
             properties:
               rid: { type: string, description: "Empty without simulcast." }
-              width: { type: integer, description: "Of the picture, 0 when it is not known." }
-              height: { type: integer, description: "As width." }
+              width: { type: integer, description: In pixels; 0 if unknown. }
+              height: { type: integer, description: In pixels; 0 if unknown. }
               fps: { type: number }
-              bitrate: { type: integer, description: bit/s }
+              bitrate: { type: integer, description: In bit/s. }
               active: { type: boolean }
     session:
       type: object
       required: [id, room, publication, role, state, cause, advice, since, transport, node, tracks, stats]
       properties:
-        id: { type: string, description: "For lists, logs and kicks; the session URL cannot be made from it." }
+        id: { type: string, description: "Public ID for lists, logs and kicks. The session URL cannot be derived from it." }
         room: { $ref: "#/components/schemas/name" }
         publication: { type: string }
         role: { type: string, enum: [publisher, viewer] }
-        claimed: { type: boolean, description: "The caller chose the identity, and no token proves it. Left out if false." }
+        claimed: { type: boolean, description: True if the caller chose the identity and no token proves it; otherwise omitted. }
         identity: { type: string }
-        name: { type: string, description: To show to people. }
+        name: { type: string, description: Display name. }
         expires: { $ref: "#/components/schemas/time" }
         state: { type: string, enum: [connecting, live, silent, ended] }
         cause:
           type: [string, "null"]
-          description: Why it ended, or what is wrong with it now; null when all is well. `/problems/{cause}` explains each.
+          description: Why the session ended, or its current problem; null if healthy. `/problems/{cause}` explains each cause.
           enum: [
             offer-unanswered, no-ice, address-private, ice-refused, relay-refused, udp-one-way, dtls-timeout, dtls-failed, no-srtp-profile,
             fingerprint-differs, no-rtp, packets-unknown, publisher-silent, no-video, no-keyframe, b-frames, hidden-frames, profile-differs, not-live,
@@ -1747,28 +1772,28 @@ components:
             null]
         advice:
           type: [object, "null"]
-          description: Of the cause; null while all is well.
+          description: Advice for `cause`; null if healthy.
           required: [title, next, type]
           properties:
-            title: { type: string, description: What is wrong. }
-            next: { type: string, description: What somebody in this role can do. }
+            title: { type: string, description: A summary of the problem. }
+            next: { type: string, description: The next step for a client in this role. }
             type: { type: string, description: The page that explains the cause. }
         since: { $ref: "#/components/schemas/time" }
         transport: { type: string, enum: [udp, tcp, relay] }
         layer:
           type: object
-          description: What a viewer gets of the video, and why (docs/adaptation.md).
+          description: The video layer that a viewer receives, and why (docs/adaptation.md).
           required: [rid, width, height, paused, auto, cause, estimate, feedback]
           properties:
             rid: { type: string, description: Empty without simulcast. }
             width: { type: integer }
             height: { type: integer }
-            spatial_layers: { type: integer, description: "How many within the stream, if not all." }
-            temporal_layers: { type: integer, description: The same. }
-            paused: { type: boolean, description: The link carries audio alone. }
-            auto: { type: boolean, description: It follows the link. }
-            cause: { type: string, enum: [start, congestion, loss, recovered, selected, publisher], description: Of its last change. }
-            estimate: { type: integer, description: "Bit/s that the link is known to carry; 0: not known." }
+            spatial_layers: { type: integer, description: "Spatial layers forwarded, if not all." }
+            temporal_layers: { type: integer, description: "Temporal layers forwarded, if not all." }
+            paused: { type: boolean, description: Whether video is paused because the connection can carry only audio. }
+            auto: { type: boolean, description: Whether the layer adapts to the connection. }
+            cause: { type: string, enum: [start, congestion, loss, recovered, selected, publisher], description: The reason for the last change. }
+            estimate: { type: integer, description: Estimated bandwidth in bit/s; 0 if unknown. }
             feedback: { type: string, enum: [transport-cc, remb, reports] }
         node: { type: string }
         tracks: { type: array, items: { $ref: "#/components/schemas/track" } }
@@ -1783,39 +1808,39 @@ components:
             nacks: { type: integer }
             plis: { type: integer }
             first_frame_ms: { type: integer }
-        rtp_offset: { type: integer, minimum: 0, maximum: 4294967295, description: "In /s/{session}/status: what a viewer's video timestamps are ahead of the publisher's, modulo 2^32." }
-        audio_rtp_offset: { type: integer, minimum: 0, maximum: 4294967295, description: "The same of sound." }
+        rtp_offset: { type: integer, minimum: 0, maximum: 4294967295, description: "Only in `/s/{session}/status`: a viewer's video timestamps minus the publisher's, modulo 2^32." }
+        audio_rtp_offset: { type: integer, minimum: 0, maximum: 4294967295, description: "Like `rtp_offset`, for audio." }
     event:
       type: object
       required: [seq, time, room, type, data]
       properties:
-        seq: { type: integer, minimum: 0, description: "1, 2, 3, ... in one life of the room; of a snapshot, that of the last event before it." }
+        seq: { type: integer, minimum: 0, description: Counts from 1 within one `life` of the room. A snapshot has the `seq` of the last event that it includes. }
         time: { $ref: "#/components/schemas/time" }
-        timestamp: { type: string, format: date-time, description: "Only in the body of a webhook: the same as `time`, under its name in Standard Webhooks." }
+        timestamp: { type: string, format: date-time, description: "Only in webhook bodies: `time` under its Standard Webhooks name." }
         room: { $ref: "#/components/schemas/name" }
         type:
           type: string
-          description: New types may come; do not mind those you do not know.
+          description: Types may be added; ignore unknown ones.
           enum: [session.joined, session.left, publication.started, publication.stopped, publication.muted, program.changed, layer.changed, quality.changed, room.changed, recording.started, recording.stopped, recording.ready, recording.stored, recording.failed, recording.deleted, room.ended, message, snapshot]
         data:
           type: object
-          description: What happened; docs/events.md has it for each type.
+          description: Depends on `type`; see docs/events.md.
     messageDraft:
       type: object
       additionalProperties: false
       properties:
-        kind: { type: string, pattern: "^[A-Za-z0-9._-]{0,64}$", description: "What it is for; chat when left out." }
-        text: { type: string, description: "At most 4 KiB; needed in a chat." }
+        kind: { type: string, pattern: "^[A-Za-z0-9._-]{0,64}$", description: "The message type. Default: `chat`." }
+        text: { type: string, description: At most 4 KiB. Required if `kind` is `chat`. }
         body: { description: "Any JSON of at most 16 KiB and 64 levels, with numbers in the range of a 64-bit float." }
     publication:
       type: object
       required: [name, session, live, program, muted, tracks, since]
       properties:
         name: { $ref: "#/components/schemas/name" }
-        session: { type: string, description: The id of the publisher's session in the list of sessions. }
+        session: { type: string, description: The `id` of the publisher's session. }
         identity: { type: string }
         live: { type: boolean }
-        program: { type: boolean, description: Viewers get it who name none. }
+        program: { type: boolean, description: Whether viewers that name no publication receive this one. }
         muted:
           type: object
           required: [audio, video]
