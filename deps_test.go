@@ -50,10 +50,10 @@ var mayImport = map[string][]string{
 
 	".":                       {"internal/cli"},
 	"internal/cli":            {"internal/bounded", "internal/printable", "internal/text", "internal/flagvalue", "gateway", "gateway/doctor", "auth", "cluster", "cluster/link", "conformance", "bench", "recording", "github.com/alecthomas/kong"},
-	"bench":                   {"github.com/pion", "github.com/prometheus/procfs", "github.com/HdrHistogram/hdrhistogram-go", "golang.org/x/sys"},
-	"conformance":             {"whip", "whep", "github.com/pion"},
+	"bench":                   {"internal/dtlsclient", "github.com/pion", "github.com/prometheus/procfs", "github.com/HdrHistogram/hdrhistogram-go", "golang.org/x/sys"},
+	"conformance":             {"internal/dtlsclient", "whip", "whep", "github.com/pion"},
 	"conformance/mutant":      {"github.com/pion"},
-	"gateway/gatewaytest":     {"gateway", "whip", "whep", "session", "sfu", "sfu/bitstream", "egress", "recording/recordingtest", "internal/ffmpegcmd", "github.com/pion", "github.com/chromedp", "github.com/coder/websocket", "golang.org/x/sys"},
+	"gateway/gatewaytest":     {"internal/dtlsclient", "gateway", "whip", "whep", "session", "sfu", "sfu/bitstream", "egress", "recording/recordingtest", "internal/ffmpegcmd", "github.com/pion", "github.com/chromedp", "github.com/coder/websocket", "golang.org/x/sys"},
 	"whip":                    {"session", "session/sse", "sfu", "egress", "github.com/pion"},
 	"whep":                    {"internal/jsonbody", "session", "session/sse", "sfu", "egress", "github.com/pion"},
 	"session":                 {"internal/jsonbody", "internal/mux", "internal/negotiate", "internal/transport", "internal/whipclient", "egress", "github.com/pion", "golang.org/x/time"},
@@ -106,6 +106,7 @@ var mayImport = map[string][]string{
 	"internal/retry":            {},
 	"internal/dispatch":         {},
 	"internal/eventstream":      {},
+	"internal/dtlsclient":       {"github.com/pion"},
 	"internal/testwait":         {},
 	"recording/store/storetest": {"github.com/minio/minio-go"},
 }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/sluicemedia/sluice/internal/dtlsclient"
 )
 
 // answer holds the parts of the server's SDP answer that a viewer needs.
@@ -113,7 +115,7 @@ func setOnce(to *string, value string) {
 func parseFingerprint(value string) (f fingerprint, ok bool) {
 	hash, digits, _ := strings.Cut(value, " ")
 	sum, err := hex.DecodeString(strings.ReplaceAll(strings.TrimSpace(digits), ":", ""))
-	if _, known := digests[strings.ToLower(hash)]; !known || err != nil {
+	if dtlsclient.Digest(strings.ToLower(hash), nil) == nil || err != nil {
 		return f, false
 	}
 	return fingerprint{strings.ToLower(hash), sum}, true

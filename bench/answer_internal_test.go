@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+
+	"github.com/sluicemedia/sluice/internal/dtlsclient"
 )
 
 const goodAnswer = `v=0
@@ -99,7 +101,7 @@ func FuzzAnswer(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if a.ufrag == "" || a.pwd == "" || digests[a.fingerprint.hash] == nil || len(a.candidates) > maxCandidates {
+		if a.ufrag == "" || a.pwd == "" || dtlsclient.Digest(a.fingerprint.hash, nil) == nil || len(a.candidates) > maxCandidates {
 			t.Errorf("got %+v", a)
 		}
 		for _, bind := range []string{"127.0.0.1", "::1"} {

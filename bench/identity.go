@@ -5,31 +5,20 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
-	"crypto/sha256"
-	"crypto/sha512"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"math/big"
-	"strings"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/dtlsclient"
 )
 
-// digests holds the supported fingerprint hash functions (RFC 8122).
-var digests = map[string]func([]byte) []byte{
-	"sha-256": func(der []byte) []byte { sum := sha256.Sum256(der); return sum[:] },
-	"sha-384": func(der []byte) []byte { sum := sha512.Sum384(der); return sum[:] },
-	"sha-512": func(der []byte) []byte { sum := sha512.Sum512(der); return sum[:] },
-}
-
-var errFingerprint = errors.New("the server's certificate does not match the fingerprint of its answer")
-
-// check returns errFingerprint unless the first certificate matches f.
+// check returns dtlsclient.ErrFingerprint unless the first certificate matches f.
 func (f fingerprint) check(certs [][]byte, _ [][]*x509.Certificate) error {
-	if len(certs) == 0 || !bytes.Equal(digests[f.hash](certs[0]), f.sum) {
-		return errFingerprint
+	if len(certs) == 0 || !bytes.Equal(dtlsclient.Digest(f.hash, certs[0]), f.sum) {
+		return dtlsclient.ErrFingerprint
 	}
 	return nil
 }
@@ -59,14 +48,9 @@ func newIdentity() (identity, error) {
 	if err != nil {
 		return identity{}, fmt.Errorf("bench: parse certificate: %w", err)
 	}
-	sum := sha256.Sum256(der)
-	pairs := make([]string, len(sum))
-	for i, b := range sum {
-		pairs[i] = strings.ToUpper(hex.EncodeToString([]byte{b}))
-	}
 	return identity{
 		cert:        tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf},
-		fingerprint: "sha-256 " + strings.Join(pairs, ":"),
+		fingerprint: "sha-256 " + dtlsclient.Fingerprint(der),
 	}, nil
 }
 

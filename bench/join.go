@@ -10,7 +10,8 @@ import (
 	"time"
 
 	"github.com/pion/dtls/v3"
-	"github.com/pion/srtp/v3"
+
+	"github.com/sluicemedia/sluice/internal/dtlsclient"
 )
 
 // joiner connects viewers and holds the state that their joins share.
@@ -150,72 +151,31 @@ func (v *viewer) sendCheck(ctx context.Context, request []byte) (answered bool, 
 
 // handshake runs the DTLS handshake, keeps the SRTP keys and discards the connection.
 func (j *joiner) handshake(ctx context.Context, v *viewer, a *answer) error {
-	conn, err := j.newConn(v, a)
+	conn, err := dtlsclient.NewConn(v.pipe, net.UDPAddrFromAddrPort(v.remote), a.passive,
+		dtls.WithCertificates(j.identity.cert), dtls.WithVerifyPeerCertificate(a.fingerprint.check),
+		dtls.WithSRTPProtectionProfiles(j.profiles...), dtls.WithFlightInterval(flightTimeout))
 	if err != nil {
 		return err
 	}
-	err = conn.HandshakeContext(ctx)
+	keys, err := dtlsclient.Handshake(ctx, conn, a.passive)
 	if err == nil {
-		err = v.installKeys(conn, a.passive)
+		v.installKeys(keys, a.passive)
 	}
 	// Close reaches the server only if the handshake failed: installKeys retires the
 	// pipe.
 	return errors.Join(err, conn.Close())
 }
 
-func (j *joiner) newConn(v *viewer, a *answer) (*dtls.Conn, error) {
-	peer := net.UDPAddrFromAddrPort(v.remote)
-	options := []dtls.Option{
-		dtls.WithCertificates(j.identity.cert), dtls.WithInsecureSkipVerify(true),
-		dtls.WithVerifyPeerCertificate(a.fingerprint.check),
-		dtls.WithExtendedMasterSecret(dtls.RequestExtendedMasterSecret),
-		dtls.WithSRTPProtectionProfiles(j.profiles...),
-		dtls.WithFlightInterval(flightTimeout),
-	}
-	if a.passive {
-		client := make([]dtls.ClientOption, len(options))
-		for i, o := range options {
-			client[i] = o
-		}
-		return dtls.ClientWithOptions(v.pipe, peer, client...)
-	}
-	server := []dtls.ServerOption{dtls.WithClientAuth(dtls.RequireAnyClientCert)}
-	for _, o := range options {
-		server = append(server, o)
-	}
-	return dtls.ServerWithOptions(v.pipe, peer, server...)
-}
-
-// installKeys derives the SRTP contexts from a completed handshake and decrypts the
+// installKeys stores the SRTP contexts of a completed handshake and decrypts the
 // packets that arrived before it.
-func (v *viewer) installKeys(conn *dtls.Conn, client bool) error {
-	state, ok := conn.ConnectionState()
-	if !ok {
-		return errors.New("connection state is not available")
-	}
-	profile, ok := conn.SelectedSRTPProtectionProfile()
-	if !ok {
-		return errors.New("no SRTP profile was chosen")
-	}
-	c := srtp.Config{Profile: srtp.ProtectionProfile(profile)}
-	if err := c.ExtractSessionKeysFromDTLS(&state, client); err != nil {
-		return err
-	}
-	var in *srtp.Context
-	var err error
-	if v.sampled {
-		if in, err = srtp.CreateContext(c.Keys.RemoteMasterKey, c.Keys.RemoteMasterSalt, c.Profile); err != nil {
-			return err
-		}
-	}
-	out, err := srtp.CreateContext(c.Keys.LocalMasterKey, c.Keys.LocalMasterSalt, c.Profile)
-	if err != nil {
-		return err
+func (v *viewer) installKeys(keys dtlsclient.SRTP, client bool) {
+	if !v.sampled {
+		keys.In = nil // only sampled viewers decrypt
 	}
 	flight := v.pipe.retire()
 	v.fleet.mu.Lock()
 	defer v.fleet.mu.Unlock()
-	v.profile, v.in, v.out, v.connected = c.Profile, in, out, true
+	v.profile, v.in, v.out, v.connected = keys.Profile, keys.In, keys.Out, true
 	v.connectTime = time.Since(v.start)
 	for _, d := range v.early {
 		v.decrypt(d.b, d.arrival, d.now)
@@ -224,7 +184,6 @@ func (v *viewer) installKeys(conn *dtls.Conn, client bool) error {
 	if !client {
 		v.flight = flight // the DTLS server sends the final flight
 	}
-	return nil
 }
 
 // leave deletes the viewer's session, even if ctx is done, and closes its socket.

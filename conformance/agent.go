@@ -2,7 +2,6 @@ package conformance
 
 import (
 	"crypto/rand"
-	"crypto/sha256"
 	"crypto/tls"
 	"encoding/binary"
 	"fmt"
@@ -17,6 +16,8 @@ import (
 	"github.com/pion/dtls/v3/pkg/crypto/selfsign"
 	"github.com/pion/srtp/v3"
 	"github.com/pion/stun/v4"
+
+	"github.com/sluicemedia/sluice/internal/dtlsclient"
 )
 
 // Agent is a low-level WebRTC client on its own UDP socket. It sends only what a check
@@ -108,7 +109,7 @@ func (a *Agent) buildOffer(sections []Media) string {
 	}
 	offer := Offer(sections...)
 	if !a.wrongFingerprint {
-		offer = Edit(offer, sdpLine(offer, "a=fingerprint:"), "sha-256 "+fingerprintOf(a.cert.Certificate[0]))
+		offer = Edit(offer, sdpLine(offer, "a=fingerprint:"), "sha-256 "+dtlsclient.Fingerprint(a.cert.Certificate[0]))
 	}
 	if a.setup != "" {
 		offer = Edit(offer, "a=setup:actpass", "a=setup:"+a.setup)
@@ -117,21 +118,6 @@ func (a *Agent) buildOffer(sections []Media) string {
 		offer = a.edit(offer)
 	}
 	return offer
-}
-
-// fingerprintOf returns the SHA-256 fingerprint of a certificate in SDP syntax.
-func fingerprintOf(der []byte) string {
-	sum := sha256.Sum256(der)
-	return colonHex(sum[:])
-}
-
-// colonHex formats b as colon-separated hex bytes.
-func colonHex(b []byte) string {
-	pairs := make([]string, len(b))
-	for i, v := range b {
-		pairs[i] = fmt.Sprintf("%02X", v)
-	}
-	return strings.Join(pairs, ":")
 }
 
 // post opens the session and applies the answer. It sends nothing to the media address.

@@ -2,8 +2,6 @@ package conformance
 
 import (
 	"context"
-	"crypto/sha256"
-	"crypto/sha512"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -17,16 +15,14 @@ import (
 	"github.com/pion/dtls/v3"
 	"github.com/pion/rtcp"
 	"github.com/pion/rtp"
-	"github.com/pion/srtp/v3"
 	"github.com/pion/transport/v4/deadline"
+
+	"github.com/sluicemedia/sluice/internal/dtlsclient"
 )
 
 // connectTimeout limits ICE and the DTLS handshake. It is generous to allow for slow
 // machines.
 const connectTimeout = 10 * time.Second
-
-// errPeerCertificate reports a certificate that matches no fingerprint in the answer.
-var errPeerCertificate = errors.New("the server's certificate does not match the fingerprint of its answer")
 
 // connect nominates a pair, runs the DTLS handshake and starts decrypting media.
 func (a *Agent) connect() *Agent {
@@ -57,43 +53,22 @@ func (a *Agent) handshakeContext(ctx context.Context) error {
 		return fmt.Errorf("conformance: start handshake: %w", err)
 	}
 	a.conn = conn
-	if err := conn.HandshakeContext(ctx); err != nil {
+	keys, err := dtlsclient.Handshake(ctx, conn, a.active)
+	if err != nil {
 		return err
 	}
-	st, ok := conn.ConnectionState()
-	if !ok {
-		return errors.New("conformance: connection state is not available")
-	}
-	profile, ok := conn.SelectedSRTPProtectionProfile()
-	if !ok {
-		return errors.New("no SRTP profile was chosen")
-	}
-	a.profile = srtp.ProtectionProfile(profile)
-	keys := srtp.Config{Profile: a.profile}
-	if err := keys.ExtractSessionKeysFromDTLS(&st, a.active); err != nil {
-		return fmt.Errorf("conformance: derive keys: %w", err)
-	}
-	in, err := srtp.CreateContext(keys.Keys.RemoteMasterKey, keys.Keys.RemoteMasterSalt, a.profile)
-	if err != nil {
-		return fmt.Errorf("conformance: derive keys: %w", err)
-	}
-	out, err := srtp.CreateContext(keys.Keys.LocalMasterKey, keys.Keys.LocalMasterSalt, a.profile)
-	if err != nil {
-		return fmt.Errorf("conformance: derive keys: %w", err)
-	}
+	a.profile = keys.Profile
 	a.outMu.Lock()
-	a.out = out
+	a.out = keys.Out
 	a.outMu.Unlock()
-	a.installKeys(in)
+	a.installKeys(keys.In)
 	a.running.Go(a.waitClose)
 	return nil
 }
 
 func (a *Agent) newConn() (*dtls.Conn, error) {
-	peer := net.UDPAddrFromAddrPort(a.to)
 	options := []dtls.Option{
-		dtls.WithCertificates(a.cert), dtls.WithInsecureSkipVerify(true),
-		dtls.WithExtendedMasterSecret(dtls.RequestExtendedMasterSecret),
+		dtls.WithCertificates(a.cert),
 		dtls.WithFlightInterval(200 * time.Millisecond),
 		dtls.WithSRTPProtectionProfiles(a.profiles...),
 		dtls.WithVerifyPeerCertificate(a.verify),
@@ -101,34 +76,21 @@ func (a *Agent) newConn() (*dtls.Conn, error) {
 	if len(a.ciphers) > 0 {
 		options = append(options, dtls.WithCipherSuites(a.ciphers...))
 	}
-	if a.active {
-		client := make([]dtls.ClientOption, len(options))
-		for i, o := range options {
-			client[i] = o
-		}
-		return dtls.ClientWithOptions(a.pipe, peer, client...)
-	}
-	server := []dtls.ServerOption{dtls.WithClientAuth(dtls.RequireAnyClientCert)}
-	for _, o := range options {
-		server = append(server, o)
-	}
-	return dtls.ServerWithOptions(a.pipe, peer, server...)
+	return dtlsclient.NewConn(a.pipe, net.UDPAddrFromAddrPort(a.to), a.active, options...)
 }
 
 // verify compares the certificate with the fingerprints of the answer.
 func (a *Agent) verify(certs [][]byte, _ [][]*x509.Certificate) error {
+	if len(certs) == 0 {
+		return dtlsclient.ErrFingerprint
+	}
 	for line := range strings.SplitSeq(a.Session.Answer, "\n") {
 		hash, value, _ := strings.Cut(strings.TrimPrefix(strings.TrimSpace(line), "a=fingerprint:"), " ")
-		digest := map[string]func([]byte) []byte{
-			"sha-256": func(der []byte) []byte { sum := sha256.Sum256(der); return sum[:] },
-			"sha-384": func(der []byte) []byte { sum := sha512.Sum384(der); return sum[:] },
-			"sha-512": func(der []byte) []byte { sum := sha512.Sum512(der); return sum[:] },
-		}[strings.ToLower(hash)]
-		if digest != nil && len(certs) > 0 && strings.EqualFold(value, colonHex(digest(certs[0]))) {
+		if sum := dtlsclient.Digest(strings.ToLower(hash), certs[0]); sum != nil && strings.EqualFold(value, dtlsclient.ColonHex(sum)) {
 			return nil
 		}
 	}
-	return errPeerCertificate
+	return dtlsclient.ErrFingerprint
 }
 
 // waitClose records when and why the DTLS connection ends.

@@ -5,6 +5,8 @@ import (
 	"encoding/hex"
 	"fmt"
 	"strings"
+
+	"github.com/sluicemedia/sluice/internal/dtlsclient"
 )
 
 // Media is one m-section of an offer.
@@ -120,5 +122,5 @@ func randomText(n int) string {
 func randomFingerprint() string {
 	b := make([]byte, 32)
 	_, _ = rand.Read(b) // never fails
-	return colonHex(b)
+	return dtlsclient.ColonHex(b)
 }

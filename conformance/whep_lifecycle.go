@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/dtlsclient"
 )
 
 // whepLifecycleChecks returns the checks of how viewer sessions start, restart and end.
@@ -106,7 +108,7 @@ func checkCounterMedia(t *T) {
 	offer := t.validCounterOffer()
 	v := t.agent([]Media{opusSection("recvonly"), h264Section("recvonly")})
 	answer := answerTo(offer.Body, "recvonly")
-	answer = Edit(answer, sdpLine(answer, "a=fingerprint:"), "sha-256 "+fingerprintOf(v.cert.Certificate[0]))
+	answer = Edit(answer, sdpLine(answer, "a=fingerprint:"), "sha-256 "+dtlsclient.Fingerprint(v.cert.Certificate[0]))
 	v.ice.Store(&iceSession{own: credentialsOf(answer)})
 	s := t.pendingSession(offer)
 	s.Answer = offer.Body // Answer holds the server's SDP, which here is an offer

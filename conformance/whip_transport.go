@@ -7,6 +7,8 @@ import (
 
 	"github.com/pion/dtls/v3"
 	"github.com/pion/srtp/v3"
+
+	"github.com/sluicemedia/sluice/internal/dtlsclient"
 )
 
 // whipTransportChecks returns the checks of DTLS and SRTP for publishers.
@@ -180,7 +182,7 @@ func checkFingerprint(t *T) {
 	invalid := t.agent([]Media{opusSection("sendonly"), h264Section("sendonly")}, func(a *Agent) { a.wrongFingerprint = true })
 	invalid.post(t.Room.WHIP).nominate()
 	err := invalid.handshake()
-	if errors.Is(err, errPeerCertificate) {
+	if errors.Is(err, dtlsclient.ErrFingerprint) {
 		t.Errorf("%v", err)
 	}
 	if !t.ends(invalid, 10*time.Second) {

@@ -19,6 +19,8 @@ import (
 	"github.com/pion/srtp/v3"
 	"github.com/pion/stun/v4"
 	"github.com/pion/transport/v4/packetio"
+
+	"github.com/sluicemedia/sluice/internal/dtlsclient"
 )
 
 // SealedOptions configures a SealedViewer.
@@ -174,54 +176,26 @@ func (v *SealedViewer) socket() *net.UDPConn {
 
 // handshake runs DTLS and derives the SRTP keys.
 func (v *SealedViewer) handshake(certificate tls.Certificate) (err error) {
-	pipe := sealedPipe{v}
 	ctx, cancel := context.WithTimeout(v.t.Context(), 15*time.Second)
 	defer cancel()
-	common := []dtls.Option{
-		dtls.WithCertificates(certificate), dtls.WithInsecureSkipVerify(true),
-		dtls.WithSRTPProtectionProfiles(v.options.Profile), dtls.WithExtendedMasterSecret(dtls.RequestExtendedMasterSecret),
-	}
 	if v.remote.active != v.options.Passive {
 		return fmt.Errorf("the node is active: %t", v.remote.active)
 	}
-	if v.remote.active {
-		options := []dtls.ServerOption{dtls.WithClientAuth(dtls.RequireAnyClientCert)}
-		for _, o := range common {
-			options = append(options, o)
-		}
-		v.dtls, err = dtls.ServerWithOptions(pipe, v.remote.addr, options...)
-	} else {
-		options := []dtls.ClientOption{}
-		for _, o := range common {
-			options = append(options, o)
-		}
-		v.dtls, err = dtls.ClientWithOptions(pipe, v.remote.addr, options...)
-	}
+	v.dtls, err = dtlsclient.NewConn(sealedPipe{v}, v.remote.addr, !v.remote.active,
+		dtls.WithCertificates(certificate), dtls.WithSRTPProtectionProfiles(v.options.Profile))
 	if err != nil {
 		return err
 	}
-	if err := v.dtls.HandshakeContext(ctx); err != nil {
+	keys, err := dtlsclient.Handshake(ctx, v.dtls, !v.remote.active)
+	if err != nil {
 		return fmt.Errorf("handshake: %w", err)
 	}
-	state, _ := v.dtls.ConnectionState()
-	if p, ok := v.dtls.SelectedSRTPProtectionProfile(); !ok || p != v.options.Profile {
-		return fmt.Errorf("the profile is %v (%t), want %v", p, ok, v.options.Profile)
-	}
-	c := srtp.Config{Profile: srtp.ProtectionProfile(v.options.Profile)}
-	if err := c.ExtractSessionKeysFromDTLS(&state, !v.remote.active); err != nil {
-		return err
-	}
-	in, err := srtp.CreateContext(c.Keys.RemoteMasterKey, c.Keys.RemoteMasterSalt, c.Profile)
-	if err != nil {
-		return err
-	}
-	out, err := srtp.CreateContext(c.Keys.LocalMasterKey, c.Keys.LocalMasterSalt, c.Profile)
-	if err != nil {
-		return err
+	if keys.Profile != srtp.ProtectionProfile(v.options.Profile) {
+		return fmt.Errorf("the profile is %v, want %v", keys.Profile, v.options.Profile)
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.in, v.out = in, out
+	v.in, v.out = keys.In, keys.Out
 	for _, b := range v.early {
 		v.media(b)
 	}

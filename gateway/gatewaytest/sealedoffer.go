@@ -1,12 +1,13 @@
 package gatewaytest
 
 import (
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"net"
 	"strconv"
 	"strings"
+
+	"github.com/sluicemedia/sluice/internal/dtlsclient"
 )
 
 // Payload types of a SealedViewer's offer.
@@ -25,17 +26,12 @@ type sealedAnswer struct {
 }
 
 func (v *SealedViewer) offer(certificate []byte) string {
-	sum := sha256.Sum256(certificate)
-	var pairs []string
-	for _, b := range sum {
-		pairs = append(pairs, fmt.Sprintf("%02X", b))
-	}
 	setup := "actpass"
 	if v.options.Passive {
 		setup = "passive"
 	}
 	common := "c=IN IP4 0.0.0.0\na=ice-ufrag:" + v.ufrag + "\na=ice-pwd:" + v.pwd +
-		"\na=fingerprint:sha-256 " + strings.Join(pairs, ":") + "\na=setup:" + setup +
+		"\na=fingerprint:sha-256 " + dtlsclient.Fingerprint(certificate) + "\na=setup:" + setup +
 		"\na=recvonly\na=rtcp-mux\na=extmap:4 urn:ietf:params:rtp-hdrext:sdes:mid\na=extmap:1 urn:ietf:params:rtp-hdrext:ssrc-audio-level\n"
 	if v.options.TransportCC {
 		common += "a=extmap:3 http://www.ietf.org/id/draft-holmer-rmcat-transport-wide-cc-extensions-01\n"
