@@ -1,9 +1,6 @@
 package gatewaytest
 
 import (
-	"context"
-	"errors"
-	"io"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -11,7 +8,6 @@ import (
 
 	"github.com/pion/rtcp"
 	"github.com/pion/webrtc/v4"
-	"github.com/pion/webrtc/v4/pkg/media"
 
 	"github.com/sluicemedia/sluice/whip"
 )
@@ -28,13 +24,11 @@ type FilmPublisher struct {
 	PC      *webrtc.PeerConnection
 	Session *whip.ClientSession
 
-	stop        context.CancelFunc
-	sending     sync.WaitGroup
+	conn        *publisherConn
 	keyframeDue atomic.Bool
 	requests    atomic.Int64
 
-	mu   sync.Mutex // guards the fields below
-	errs []error
+	mu   sync.Mutex    // guards the fields below
 	last time.Time     // when the last video frame was sent
 	gap  time.Duration // longest time between two video frames
 }
@@ -49,41 +43,22 @@ func PublishFilm(t testing.TB, url string, f Film) *FilmPublisher {
 			list = append(list, c)
 		}
 	}
-	pc, err := newAPI(t, list, nil).NewPeerConnection(webrtc.Configuration{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
-	p := &FilmPublisher{PC: pc, stop: cancel}
+	conn := newPublisherConn(t, Way{}, list)
+	p := &FilmPublisher{PC: conn.pc, conn: conn}
 	t.Cleanup(func() { p.Close(t) })
-	connected := watchState(pc)
-	units := accessUnits(f.Video)
+	units, at := accessUnits(f.Video), -1
 	next := map[webrtc.RTPCodecType]func(n int) []byte{
-		webrtc.RTPCodecTypeVideo: func() func(int) []byte {
-			at := -1
-			return func(int) []byte {
-				at = p.nextFrame(units, at)
-				return units[at]
-			}
-		}(),
+		webrtc.RTPCodecTypeVideo: func(int) []byte {
+			at = p.nextFrame(units, at)
+			return units[at]
+		},
 		webrtc.RTPCodecTypeAudio: func(n int) []byte { return f.Audio[n%len(f.Audio)] },
 	}
 	for _, c := range list {
-		track, err := webrtc.NewTrackLocalStaticSample(c.Parameters.RTPCodecCapability, c.Kind.String(), "test")
-		if err != nil {
-			t.Fatal(err)
-		}
-		sender, err := pc.AddTrack(track)
-		if err != nil {
-			t.Fatal(err)
-		}
-		p.sending.Go(func() { p.listen(sender) })
-		p.sending.Go(func() { p.send(ctx, connected, track, c.FrameLength, next[c.Kind]) })
+		sender := conn.addTrack(t, c, next[c.Kind])
+		conn.running.Go(func() { p.listen(sender) })
 	}
-	client := &whip.Client{URL: url}
-	if p.Session, err = client.Publish(t.Context(), pc); err != nil {
-		t.Fatalf("publish %s: %v", url, err)
-	}
+	p.Session = conn.publish(t, url)
 	return p
 }
 
@@ -124,32 +99,6 @@ func (p *FilmPublisher) listen(sender *webrtc.RTPSender) {
 	}
 }
 
-func (p *FilmPublisher) send(
-	ctx context.Context, connected <-chan struct{}, track *webrtc.TrackLocalStaticSample, interval time.Duration, frame func(int) []byte,
-) {
-	select {
-	case <-connected:
-	case <-ctx.Done():
-		return
-	}
-	tick := time.NewTicker(interval)
-	defer tick.Stop()
-	for n := 0; ; n++ {
-		err := track.WriteSample(media.Sample{Data: frame(n), Duration: interval})
-		if err != nil && !errors.Is(err, io.ErrClosedPipe) {
-			p.mu.Lock()
-			p.errs = append(p.errs, err)
-			p.mu.Unlock()
-			return
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
 // Requests returns the number of keyframe requests received.
 func (p *FilmPublisher) Requests() int { return int(p.requests.Load()) }
 
@@ -176,13 +125,6 @@ func (p *FilmPublisher) Gap() time.Duration {
 // Close sends DELETE and then closes the connection.
 func (p *FilmPublisher) Close(t testing.TB) {
 	t.Helper()
-	p.stop()
-	closeSession(t, p.Session, p.PC)
+	p.conn.close(t, p.Session)
 	p.Session = nil
-	p.sending.Wait()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, err := range p.errs {
-		t.Errorf("publisher: %v", err)
-	}
 }

@@ -1,11 +1,8 @@
 package gatewaytest
 
 import (
-	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
-	"io"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -46,31 +43,23 @@ type LayerPublisher struct {
 	PC      *webrtc.PeerConnection
 	Session *whip.ClientSession
 
-	layers  []*Layer
-	sender  *webrtc.RTPSender
-	stop    context.CancelFunc
-	sending sync.WaitGroup
-
-	mu   sync.Mutex // guards errs
-	errs []error
+	layers []*Layer
+	sender *webrtc.RTPSender
+	conn   *publisherConn
 }
 
 // PublishLayers starts a publisher that runs until Close or the end of the test.
 func PublishLayers(t testing.TB, base, room string, layers ...*Layer) *LayerPublisher {
 	t.Helper()
 	vp8 := vp8Codec()
-	pc, err := newAPI(t, []Codec{vp8}, nil).NewPeerConnection(webrtc.Configuration{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
-	p := &LayerPublisher{PC: pc, layers: layers, stop: cancel}
+	conn := newPublisherConn(t, Way{}, []Codec{vp8})
+	p := &LayerPublisher{PC: conn.pc, layers: layers, conn: conn}
 	t.Cleanup(func() { p.Close(t) })
-	connected := watchState(pc)
+	var err error
 	for i, l := range layers {
 		l.track, err = webrtc.NewTrackLocalStaticRTP(vp8.Parameters.RTPCodecCapability, "video", "test", webrtc.WithRTPStreamID(l.RID))
 		if err == nil && i == 0 {
-			p.sender, err = pc.AddTrack(l.track)
+			p.sender, err = p.PC.AddTrack(l.track)
 		} else if err == nil {
 			err = p.sender.AddEncoding(l.track)
 		}
@@ -78,14 +67,11 @@ func PublishLayers(t testing.TB, base, room string, layers ...*Layer) *LayerPubl
 			t.Fatal(err)
 		}
 	}
-	client := &whip.Client{URL: base + "/whip/" + room}
-	if p.Session, err = client.Publish(t.Context(), pc); err != nil {
-		t.Fatalf("publish %s: %v", room, err)
-	}
+	p.Session = conn.publish(t, base+"/whip/"+room)
 	for _, l := range layers {
-		p.sending.Go(func() { p.listen(l) })
+		conn.running.Go(func() { p.listen(l) })
 	}
-	p.sending.Go(func() { p.run(ctx, connected) })
+	p.startSending()
 	return p
 }
 
@@ -135,13 +121,9 @@ func (p *LayerPublisher) listen(l *Layer) {
 	}
 }
 
-// run sends a frame on every layer 30 times a second.
-func (p *LayerPublisher) run(ctx context.Context, connected <-chan struct{}) {
-	select {
-	case <-connected:
-	case <-ctx.Done():
-		return
-	}
+// startSending sends a frame on every layer 30 times a second. The answer must have
+// been applied.
+func (p *LayerPublisher) startSending() {
 	extensions := p.extensions()
 	packetizers := make([]rtp.Packetizer, len(p.layers))
 	for i := range p.layers {
@@ -153,9 +135,7 @@ func (p *LayerPublisher) run(ctx context.Context, connected <-chan struct{}) {
 		packetizers[i] = rtp.NewPacketizer(1200, 0, 0, payloader, rtp.NewRandomSequencer(), 90000)
 	}
 	sent := make([]int, len(p.layers))
-	tick := time.NewTicker(time.Second / 30)
-	defer tick.Stop()
-	for n := 0; ; n++ {
+	p.conn.every(time.Second/30, func(n int) bool {
 		for i, l := range p.layers {
 			if l.paused.Load() {
 				packetizers[i].SkipSamples(3000)
@@ -164,19 +144,15 @@ func (p *LayerPublisher) run(ctx context.Context, connected <-chan struct{}) {
 			key := l.keyframe.Swap(false) || n == 0
 			for _, packet := range packetizers[i].Packetize(layerFrame(n, i, key, l), 3000) {
 				if sent[i] < ridPackets {
-					p.fail(packet.SetExtension(extensions[uriMID], []byte("0")))
-					p.fail(packet.SetExtension(extensions[uriRID], []byte(l.RID)))
+					p.conn.check(packet.SetExtension(extensions[uriMID], []byte("0")))
+					p.conn.check(packet.SetExtension(extensions[uriRID], []byte(l.RID)))
 				}
 				sent[i]++
-				p.fail(l.track.WriteRTP(packet))
+				p.conn.check(l.track.WriteRTP(packet))
 			}
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
-	}
+		return true
+	})
 }
 
 // extensions returns the negotiated header extension IDs by URI.
@@ -188,28 +164,11 @@ func (p *LayerPublisher) extensions() map[string]uint8 {
 	return ids
 }
 
-func (p *LayerPublisher) fail(err error) {
-	if err == nil || errors.Is(err, io.ErrClosedPipe) {
-		return
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.errs = append(p.errs, err)
-}
-
 // Close sends DELETE and then closes the connection.
 func (p *LayerPublisher) Close(t testing.TB) {
 	t.Helper()
-	p.stop()
-	closeSession(t, p.Session, p.PC)
+	p.conn.close(t, p.Session)
 	p.Session = nil
-	p.sending.Wait()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, err := range p.errs {
-		t.Errorf("publisher: %v", err)
-	}
-	p.errs = nil
 }
 
 // layerFrame returns frame n of layer i. Its size grows with the layer's width.

@@ -2,8 +2,6 @@ package gatewaytest
 
 import (
 	"context"
-	"errors"
-	"io"
 	"net/http"
 	"sync"
 	"testing"
@@ -12,7 +10,6 @@ import (
 	"github.com/pion/interceptor"
 	"github.com/pion/rtp"
 	"github.com/pion/webrtc/v4"
-	"github.com/pion/webrtc/v4/pkg/media"
 	"github.com/pion/webrtc/v4/pkg/media/samplebuilder"
 
 	"github.com/sluicemedia/sluice/whep"
@@ -54,13 +51,10 @@ type Publisher struct {
 	PC      *webrtc.PeerConnection
 	Session *whip.ClientSession
 
-	interval int // frames from keyframe to keyframe
-	stop     context.CancelFunc
-	sending  sync.WaitGroup
+	conn *publisherConn
 
-	mu   sync.Mutex
+	mu   sync.Mutex          // guards sent
 	sent map[string][][]byte // frames by codec name
-	errs []error
 }
 
 // Publish starts a publisher in a room, with one track per codec and at most one per
@@ -88,30 +82,20 @@ type Way struct {
 // PublishBy is like Publish, but connects with the given settings.
 func PublishBy(t testing.TB, base, room string, interval int, way Way, list ...Codec) *Publisher {
 	t.Helper()
-	pc, err := newAPI(t, list, way.Tune).NewPeerConnection(way.ICE)
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
-	p := &Publisher{PC: pc, interval: interval, stop: cancel, sent: map[string][][]byte{}}
+	conn := newPublisherConn(t, way, list)
+	p := &Publisher{PC: conn.pc, conn: conn, sent: map[string][][]byte{}}
 	t.Cleanup(func() { p.Close(t) })
-	connected := watchState(pc)
 	for _, c := range list {
-		track, err := webrtc.NewTrackLocalStaticSample(c.Parameters.RTPCodecCapability, c.Kind.String(), "test")
-		if err != nil {
-			t.Fatal(err)
-		}
-		sender, err := pc.AddTrack(track)
-		if err != nil {
-			t.Fatal(err)
-		}
-		p.sending.Go(func() { drain(sender.Read) })
-		p.sending.Go(func() { p.send(ctx, connected, c, track) })
+		sender := conn.addTrack(t, c, func(n int) []byte {
+			frame := c.Frame(n, n%interval == 0)
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			p.sent[c.Name] = append(p.sent[c.Name], frame)
+			return frame
+		})
+		conn.running.Go(func() { drain(sender.Read) })
 	}
-	client := &whip.Client{URL: base + "/whip/" + room, HTTP: way.HTTP, Token: way.Token}
-	if p.Session, err = client.Publish(t.Context(), pc); err != nil {
-		t.Fatalf("publish %s: %v", room, err)
-	}
+	p.Session = conn.publish(t, base+"/whip/"+room)
 	return p
 }
 
@@ -137,33 +121,6 @@ func watchState(pc *webrtc.PeerConnection) <-chan struct{} {
 	return up
 }
 
-func (p *Publisher) send(ctx context.Context, connected <-chan struct{}, c Codec, track *webrtc.TrackLocalStaticSample) {
-	select {
-	case <-connected:
-	case <-ctx.Done():
-		return
-	}
-	tick := time.NewTicker(c.FrameLength)
-	defer tick.Stop()
-	for n := 0; ; n++ {
-		frame := c.Frame(n, n%p.interval == 0)
-		p.mu.Lock()
-		p.sent[c.Name] = append(p.sent[c.Name], frame)
-		p.mu.Unlock()
-		if err := track.WriteSample(media.Sample{Data: frame, Duration: c.FrameLength}); err != nil && !errors.Is(err, io.ErrClosedPipe) {
-			p.mu.Lock()
-			p.errs = append(p.errs, err)
-			p.mu.Unlock()
-			return
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
 // Sent returns frame n of a codec, or nil if it has not been sent.
 func (p *Publisher) Sent(codec string, n int) []byte {
 	p.mu.Lock()
@@ -177,15 +134,8 @@ func (p *Publisher) Sent(codec string, n int) []byte {
 // Close sends DELETE and then closes the connection.
 func (p *Publisher) Close(t testing.TB) {
 	t.Helper()
-	p.stop()
-	closeSession(t, p.Session, p.PC)
+	p.conn.close(t, p.Session)
 	p.Session = nil
-	p.sending.Wait()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, err := range p.errs {
-		t.Errorf("publisher: %v", err)
-	}
 }
 
 type closer interface {
