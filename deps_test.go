@@ -107,6 +107,7 @@ var mayImport = map[string][]string{
 	"internal/dispatch":         {},
 	"internal/eventstream":      {},
 	"internal/dtlsclient":       {"github.com/pion"},
+	"internal/endpointtest":     {"session", "sfu", "github.com/pion"},
 	"internal/testwait":         {},
 	"recording/store/storetest": {"github.com/minio/minio-go"},
 }

@@ -30,7 +30,7 @@ func (n *node) listen(t *testing.T, session string) *events {
 	if err != nil {
 		t.Fatal(err)
 	}
-	response, err := n.client.Do(request)
+	response, err := n.Client.Do(request)
 	if err != nil || response.StatusCode != http.StatusOK {
 		t.Fatalf("the events: %v, %v", response, err)
 	}

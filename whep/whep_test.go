@@ -3,22 +3,19 @@ package whep_test
 import (
 	"errors"
 	"io"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
-	"net/netip"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/pion/ice/v4"
-	"github.com/pion/logging"
 	"github.com/pion/rtcp"
 	"github.com/pion/rtp"
 	"github.com/pion/webrtc/v4"
 	"go.uber.org/goleak"
 
+	"github.com/sluicemedia/sluice/internal/endpointtest"
 	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/session"
 	"github.com/sluicemedia/sluice/sfu"
@@ -31,10 +28,8 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // node serves an Endpoint with its rooms and sessions on loopback.
 type node struct {
-	*whep.Endpoint
-	url    string
-	client *http.Client
-	failed chan error // errors returned by the handlers
+	*endpointtest.Server
+	endpoint *whep.Endpoint
 }
 
 func newNode(t *testing.T) *node {
@@ -44,48 +39,17 @@ func newNode(t *testing.T) *node {
 
 func newNodeWith(t *testing.T, cfg sfu.Config) *node {
 	t.Helper()
-	log := slog.New(slog.DiscardHandler)
-	n := &node{failed: make(chan error, 16)}
-	routes := http.NewServeMux()
-	server := httptest.NewServer(routes)
-	n.url, n.client = server.URL, server.Client()
-	table, err := session.NewTable(session.Config{
-		Node: "n1", URL: server.URL, Media: netip.MustParseAddrPort("127.0.0.1:0"),
-	}, log)
-	if err != nil {
-		t.Fatal(err)
-	}
-	rooms := sfu.NewRooms(cfg, log)
-	n.Endpoint = &whep.Endpoint{Rooms: rooms, Sessions: table}
-	t.Cleanup(func() {
-		n.client.CloseIdleConnections()
-		server.Close()
-		if err := table.Close(); err != nil {
-			t.Error(err)
-		}
-		rooms.Close()
+	s := endpointtest.NewServer(t, cfg)
+	n := &node{s, &whep.Endpoint{Rooms: s.Rooms, Sessions: s.Sessions}}
+	n.Handle("POST /whep/{room}", func(w http.ResponseWriter, r *http.Request) error {
+		return n.endpoint.Post(w, r, session.Labels{Room: r.PathValue("room")})
 	})
-	refuse := func(w http.ResponseWriter, err error) {
+	n.Handle("GET /s/{id}/events", func(w http.ResponseWriter, r *http.Request) error {
+		events, err := n.endpoint.Events(r.PathValue("id"))
 		if err != nil {
-			n.failed <- err
-			w.WriteHeader(http.StatusConflict)
+			return err
 		}
-	}
-	routes.HandleFunc("POST /whep/{room}", func(w http.ResponseWriter, r *http.Request) {
-		refuse(w, n.Post(w, r, session.Labels{Room: r.PathValue("room")}))
-	})
-	routes.HandleFunc("GET /s/{id}/events", func(w http.ResponseWriter, r *http.Request) {
-		events, err := n.Events(r.PathValue("id"))
-		if err == nil {
-			err = events.Get(w, r)
-		}
-		refuse(w, err)
-	})
-	routes.HandleFunc("PATCH /s/{id}", func(w http.ResponseWriter, r *http.Request) {
-		refuse(w, table.Patch(w, r, r.PathValue("id")))
-	})
-	routes.HandleFunc("DELETE /s/{id}", func(w http.ResponseWriter, r *http.Request) {
-		refuse(w, table.Delete(w, r, r.PathValue("id")))
+		return events.Get(w, r)
 	})
 	return n
 }
@@ -155,23 +119,7 @@ type viewer struct {
 
 func newViewer(t *testing.T) *viewer {
 	t.Helper()
-	var media webrtc.MediaEngine
-	if err := media.RegisterDefaultCodecs(); err != nil {
-		t.Fatal(err)
-	}
-	set := webrtc.SettingEngine{
-		LoggerFactory: &logging.DefaultLoggerFactory{Writer: io.Discard, DefaultLogLevel: logging.LogLevelDisabled},
-	}
-	set.SetIncludeLoopbackCandidate(true)
-	set.SetICEMulticastDNSMode(ice.MulticastDNSModeDisabled)
-	set.SetNetworkTypes([]webrtc.NetworkType{webrtc.NetworkTypeUDP4})
-	set.SetInterfaceFilter(func(name string) bool { return name == "lo" })
-	pc, err := webrtc.NewAPI(webrtc.WithMediaEngine(&media), webrtc.WithSettingEngine(set)).
-		NewPeerConnection(webrtc.Configuration{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = pc.GracefulClose() })
+	pc := endpointtest.NewPeerConnection(t)
 	for _, kind := range []webrtc.RTPCodecType{webrtc.RTPCodecTypeAudio, webrtc.RTPCodecTypeVideo} {
 		_, err := pc.AddTransceiverFromKind(kind, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionRecvonly})
 		if err != nil {
@@ -222,7 +170,7 @@ func (n *node) play(t *testing.T) (*viewer, *whep.ClientSession, error) {
 
 func (n *node) playInto(t *testing.T, v *viewer) (*whep.ClientSession, error) {
 	t.Helper()
-	c := whep.Client{URL: n.url + "/whep/demo", HTTP: n.client}
+	c := whep.Client{URL: n.URL + "/whep/demo", HTTP: n.Client}
 	return c.Play(t.Context(), v.pc)
 }
 
@@ -305,7 +253,7 @@ func TestRefused(t *testing.T) {
 	if _, _, err := n.play(t); err == nil {
 		t.Error("playing a missing room succeeded")
 	}
-	if err := <-n.failed; !errors.Is(err, sfu.ErrRoomNotFound) && !errors.Is(err, sfu.ErrNotLive) {
+	if err := <-n.Failed; !errors.Is(err, sfu.ErrRoomNotFound) && !errors.Is(err, sfu.ErrNotLive) {
 		t.Errorf("got %v", err)
 	}
 	n.publish(t)
@@ -332,7 +280,7 @@ func TestRefused(t *testing.T) {
 			request := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/whep/demo", strings.NewReader(body))
 			request.Header.Set("Content-Type", c.mediaType)
 			response := httptest.NewRecorder()
-			err := n.Post(response, request, session.Labels{Room: "demo"})
+			err := n.endpoint.Post(response, request, session.Labels{Room: "demo"})
 			var offer *session.OfferError
 			switch {
 			case c.want != nil && !errors.Is(err, c.want):

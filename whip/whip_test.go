@@ -3,22 +3,18 @@ package whip_test
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
-	"net/netip"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/pion/ice/v4"
-	"github.com/pion/logging"
 	"github.com/pion/rtp"
 	"github.com/pion/webrtc/v4"
 	"go.uber.org/goleak"
 
+	"github.com/sluicemedia/sluice/internal/endpointtest"
 	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/session"
 	"github.com/sluicemedia/sluice/sfu"
@@ -31,61 +27,20 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // node serves an Endpoint with its rooms and sessions on loopback.
 type node struct {
-	*whip.Endpoint
-	url    string
-	client *http.Client
-	failed chan error // errors returned by the handlers
+	*endpointtest.Server
+	endpoint *whip.Endpoint
 }
 
 func newNode(t *testing.T) *node {
 	t.Helper()
-	log := slog.New(slog.DiscardHandler)
-	n := &node{failed: make(chan error, 16)}
-	routes := http.NewServeMux()
-	server := httptest.NewServer(routes)
-	n.url, n.client = server.URL, server.Client()
-	table, err := session.NewTable(session.Config{
-		Node: "n1", URL: server.URL, Media: netip.MustParseAddrPort("127.0.0.1:0"),
-	}, log)
-	if err != nil {
-		t.Fatal(err)
-	}
-	rooms := sfu.NewRooms(sfu.DefaultConfig(), log)
-	n.Endpoint = &whip.Endpoint{Rooms: rooms, Sessions: table}
-	t.Cleanup(func() {
-		n.client.CloseIdleConnections()
-		server.Close()
-		if err := table.Close(); err != nil {
-			t.Error(err)
-		}
-		rooms.Close()
-	})
-	refuse := func(w http.ResponseWriter, err error) {
-		if err == nil {
-			return
-		}
-		n.failed <- err
-		w.Header().Set("Content-Type", "application/problem+json")
-		w.Header().Set("Retry-After", "3")
-		w.WriteHeader(http.StatusConflict)
-		_, _ = fmt.Fprintf(w, `{"type":"/problems/refused","detail":%q}`, err)
-	}
-	routes.HandleFunc("POST /whip/{room}", func(w http.ResponseWriter, r *http.Request) {
+	s := endpointtest.NewServer(t, sfu.DefaultConfig())
+	n := &node{s, &whip.Endpoint{Rooms: s.Rooms, Sessions: s.Sessions}}
+	n.Handle("POST /whip/{room}", func(w http.ResponseWriter, r *http.Request) error {
 		identity := strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")
-		refuse(w, n.Post(w, r, session.Labels{Room: r.PathValue("room"), Identity: identity}))
+		return n.endpoint.Post(w, r, session.Labels{Room: r.PathValue("room"), Identity: identity})
 	})
-	routes.HandleFunc("POST /elsewhere", func(w http.ResponseWriter, r *http.Request) {
-		http.Redirect(w, r, "/whip/demo", http.StatusTemporaryRedirect)
-	})
-	routes.HandleFunc("POST /lost", func(w http.ResponseWriter, r *http.Request) {
-		http.Redirect(w, r, "/whip/demo", http.StatusFound)
-	})
-	routes.HandleFunc("PATCH /s/{id}", func(w http.ResponseWriter, r *http.Request) {
-		refuse(w, table.Patch(w, r, r.PathValue("id")))
-	})
-	routes.HandleFunc("DELETE /s/{id}", func(w http.ResponseWriter, r *http.Request) {
-		refuse(w, table.Delete(w, r, r.PathValue("id")))
-	})
+	n.Routes.Handle("POST /elsewhere", http.RedirectHandler("/whip/demo", http.StatusTemporaryRedirect))
+	n.Routes.Handle("POST /lost", http.RedirectHandler("/whip/demo", http.StatusFound))
 	return n
 }
 
@@ -98,23 +53,7 @@ type publisher struct {
 
 func newPublisher(t *testing.T) *publisher {
 	t.Helper()
-	var media webrtc.MediaEngine
-	if err := media.RegisterDefaultCodecs(); err != nil {
-		t.Fatal(err)
-	}
-	set := webrtc.SettingEngine{
-		LoggerFactory: &logging.DefaultLoggerFactory{Writer: io.Discard, DefaultLogLevel: logging.LogLevelDisabled},
-	}
-	set.SetIncludeLoopbackCandidate(true)
-	set.SetICEMulticastDNSMode(ice.MulticastDNSModeDisabled)
-	set.SetNetworkTypes([]webrtc.NetworkType{webrtc.NetworkTypeUDP4})
-	set.SetInterfaceFilter(func(name string) bool { return name == "lo" })
-	pc, err := webrtc.NewAPI(webrtc.WithMediaEngine(&media), webrtc.WithSettingEngine(set)).
-		NewPeerConnection(webrtc.Configuration{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = pc.GracefulClose() })
+	pc := endpointtest.NewPeerConnection(t)
 	track, err := webrtc.NewTrackLocalStaticRTP(webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypeVP8, ClockRate: 90000}, "video", "test")
 	if err != nil {
 		t.Fatal(err)
@@ -177,7 +116,7 @@ func (n *node) wantEnded(t *testing.T, want session.Cause) {
 func (n *node) connect(t *testing.T, path, token string) (*publisher, *whip.ClientSession, error) {
 	t.Helper()
 	p := newPublisher(t)
-	c := whip.Client{URL: n.url + path, Token: token, HTTP: n.client}
+	c := whip.Client{URL: n.URL + path, Token: token, HTTP: n.Client}
 	s, err := c.Publish(t.Context(), p.pc)
 	return p, s, err
 }
@@ -190,7 +129,7 @@ func TestPublish(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if !strings.HasPrefix(s.Location(), n.url+"/s/n1.") || !strings.HasPrefix(s.ETag(), `"`) {
+			if !strings.HasPrefix(s.Location(), n.URL+"/s/n1.") || !strings.HasPrefix(s.ETag(), `"`) {
 				t.Errorf("Location %q, ETag %q", s.Location(), s.ETag())
 			}
 			n.waitLive(t, p, s)
@@ -243,7 +182,7 @@ func TestTakeover(t *testing.T) {
 	if refused.Status != http.StatusConflict || refused.Problem != "refused" || refused.RetryAfter != 3*time.Second {
 		t.Errorf("got %+v", refused)
 	}
-	if err := <-n.failed; !errors.Is(err, sfu.ErrPublicationBusy) {
+	if err := <-n.Failed; !errors.Is(err, sfu.ErrPublicationBusy) {
 		t.Errorf("got %v, want ErrPublicationBusy", err)
 	}
 	p2, s2, err := n.connect(t, "/whip/demo", "alice")
@@ -310,7 +249,7 @@ func TestRefused(t *testing.T) {
 			request := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/whip/x", strings.NewReader(c.body))
 			request.Header.Set("Content-Type", c.mediaType)
 			response := httptest.NewRecorder()
-			err := n.Post(response, request, session.Labels{Room: c.room})
+			err := n.endpoint.Post(response, request, session.Labels{Room: c.room})
 			var offer *session.OfferError
 			switch {
 			case c.want != nil && !errors.Is(err, c.want):
@@ -342,7 +281,7 @@ func TestAnswerNotDelivered(t *testing.T) {
 	}
 	request := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/whip/demo", strings.NewReader(offer.SDP))
 	request.Header.Set("Content-Type", "application/sdp")
-	if err := n.Post(brokenWriter{httptest.NewRecorder()}, request, session.Labels{Room: "demo"}); !errors.Is(err, io.ErrClosedPipe) {
+	if err := n.endpoint.Post(brokenWriter{httptest.NewRecorder()}, request, session.Labels{Room: "demo"}); !errors.Is(err, io.ErrClosedPipe) {
 		t.Errorf("got %v", err)
 	}
 	n.waitEmpty(t)
@@ -355,7 +294,7 @@ func TestClientRejectsRedirectToGET(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	c := whip.Client{URL: n.url + "/whip/demo", HTTP: n.client}
+	c := whip.Client{URL: n.URL + "/whip/demo", HTTP: n.Client}
 	if _, err := c.Publish(ctx, newPublisher(t).pc); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v, want context.Canceled", err)
 	}
