@@ -33,7 +33,7 @@ var shared = []string{
 	"auth", "cluster", "cluster/link", "egress/adapt", "events", "events/webhook", "recording", "recording/recorder", "recording/store",
 	"session", "session/sse", "sfu", "turnsrv", "web", "whep", "whip",
 	"gateway/cert", "gateway/doctor", "gateway/load", "gateway/ports", "gateway/relay",
-	"internal/bounded", "internal/ffmpegcmd", "internal/flagvalue", "internal/jsonbody", "internal/name", "internal/printable",
+	"internal/atomicfile", "internal/bounded", "internal/ffmpegcmd", "internal/flagvalue", "internal/jsonbody", "internal/name", "internal/printable",
 	"internal/resource", "internal/text", "internal/udp", "internal/workset",
 }
 
@@ -81,7 +81,7 @@ var mayImport = map[string][]string{
 	"cluster":                 {"cluster/link", "github.com/hashicorp/raft", "github.com/hashicorp/go-hclog", "go.etcd.io/bbolt"},
 	"internal/workset":        {},
 	"internal/name":           {},
-	"cluster/link":            {"internal/bounded", "golang.org/x/sys"},
+	"cluster/link":            {"internal/atomicfile", "internal/bounded", "golang.org/x/sys"},
 	"cluster/internal/memnet": {},
 	"events":                  {"internal/eventstream", "internal/dispatch", "internal/jsonbody", "github.com/coder/websocket"},
 	"internal/jsonbody":       {"internal/text"},

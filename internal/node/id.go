@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/sluicemedia/sluice/internal/atomicfile"
 	"github.com/sluicemedia/sluice/internal/bounded"
 	"github.com/sluicemedia/sluice/internal/name"
 )
@@ -53,17 +54,7 @@ func LoadID(dir, configured string) (string, error) {
 // createID stores a random ID at path. After a crash the file is complete or absent.
 func createID(path string) (string, error) {
 	id := "n" + strings.ToLower(rand.Text()[:9])
-	f, err := os.CreateTemp(filepath.Dir(path), "node-id-*")
-	if err != nil {
-		return "", fmt.Errorf("store the node id: %w", err)
-	}
-	_, err = f.WriteString(id + "\n")
-	err = errors.Join(err, f.Sync(), f.Close())
-	if err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		_ = os.Remove(f.Name()) // report the first error
+	if err := atomicfile.WriteFile(path, []byte(id+"\n")); err != nil {
 		return "", fmt.Errorf("store the node id: %w", err)
 	}
 	return id, nil
