@@ -12,6 +12,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
+
+	"github.com/sluicemedia/sluice/internal/retry"
 )
 
 // bootstrapState ensures that new nodes that know each other form exactly one cluster,
@@ -149,10 +151,8 @@ func (n *Node) discoverCluster(ctx context.Context) error {
 		if warnings.isDue() {
 			n.warnWaiting(n.describeClusterWait(ctx, seen), r)
 		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(discoveryInterval):
+		if err := retry.Sleep(ctx, discoveryInterval); err != nil {
+			return err
 		}
 	}
 }

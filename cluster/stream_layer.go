@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/sluicemedia/sluice/cluster/link"
+	"github.com/sluicemedia/sluice/internal/retry"
 )
 
 // Connection types, sent as the first byte of a connection between two registries.
@@ -201,10 +202,8 @@ func (l *streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (n
 		if errors.Is(err, errWrongPeer) {
 			pause = redialTimeout // unlikely to change soon, and each try costs two handshakes
 		}
-		select {
-		case <-l.ctx.Done():
+		if retry.Sleep(l.ctx, pause) != nil {
 			return nil, err
-		case <-time.After(pause):
 		}
 		timeout = min(timeout, redialTimeout)
 		if moved, lookupErr := l.addressOf(node); lookupErr == nil {

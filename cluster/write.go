@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/sluicemedia/sluice/internal/retry"
 )
 
 // writeTimeout limits a write. It is longer than a leader failover and shorter than
@@ -131,10 +133,8 @@ func (n *Node) propose(ctx context.Context, data []byte) (result, error) {
 		if !errors.Is(err, raft.ErrNotLeader) { // ErrNotLeader guarantees that nothing was appended
 			return res, err
 		}
-		select {
-		case <-ctx.Done():
-			return result{}, fmt.Errorf("%w: %w", ErrNoLeader, ctx.Err())
-		case <-time.After(wait):
+		if err := retry.Sleep(ctx, wait); err != nil {
+			return result{}, fmt.Errorf("%w: %w", ErrNoLeader, err)
 		}
 	}
 }

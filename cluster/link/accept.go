@@ -10,6 +10,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/retry"
 )
 
 // tlsHandshakeRecord is the content type of a TLS handshake record, and thus the first
@@ -29,10 +31,7 @@ func (p *Port) accept() {
 		if err != nil {
 			// Most likely out of file descriptors, which is temporary.
 			p.log.Error("failed to accept a cluster connection", "err", err)
-			select {
-			case <-time.After(100 * time.Millisecond):
-			case <-p.ctx.Done():
-			}
+			_ = retry.Sleep(p.ctx, 100*time.Millisecond) // Accept fails once the port is closed
 			continue
 		}
 		from := sourceOf(c)

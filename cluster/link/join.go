@@ -20,6 +20,7 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/atomicfile"
 	"github.com/sluicemedia/sluice/internal/bounded"
+	"github.com/sluicemedia/sluice/internal/retry"
 )
 
 const (
@@ -108,9 +109,7 @@ func (c *IdentityConfig) enroll() error {
 			return fmt.Errorf("cluster-token-file: %w", err)
 		}
 		c.Log.Warn("waiting for a member to issue a certificate", "err", err)
-		select {
-		case <-time.After(joinRetryInterval):
-		case <-ctx.Done():
+		if retry.Sleep(ctx, joinRetryInterval) != nil {
 			return fmt.Errorf("no member issued a certificate: %w", err)
 		}
 	}

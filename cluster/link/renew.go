@@ -3,6 +3,8 @@ package link
 import (
 	"context"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/retry"
 )
 
 // renewLoop renews the certificate through a member before it expires. It runs only on
@@ -21,9 +23,7 @@ func (p *Port) renewLoop() {
 			wait = min(max(time.Until(creds.cert.Leaf.NotAfter)/50, time.Second), time.Hour)
 			p.log.Warn("failed to renew the cluster certificate", "valid_until", creds.cert.Leaf.NotAfter, "err", err)
 		}
-		select {
-		case <-time.After(wait):
-		case <-p.ctx.Done():
+		if retry.Sleep(p.ctx, wait) != nil {
 			return
 		}
 	}

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/retry"
 )
 
 // ALPN protocol names for HTTP, and for STUN and TURN (RFC 7443).
@@ -136,9 +138,7 @@ func (p *port) accept() {
 		if pause = min(max(2*pause, 5*time.Millisecond), time.Second); pause == time.Second {
 			p.cfg.Log.Warn("connections cannot be accepted", "addr", p.addr, "err", err)
 		}
-		select {
-		case <-time.After(pause):
-		case <-p.ctx.Done():
+		if retry.Sleep(p.ctx, pause) != nil {
 			return
 		}
 	}
