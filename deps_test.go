@@ -53,7 +53,7 @@ var mayImport = map[string][]string{
 	"bench":                   {"internal/dtlsclient", "github.com/pion", "github.com/prometheus/procfs", "github.com/HdrHistogram/hdrhistogram-go", "golang.org/x/sys"},
 	"conformance":             {"internal/dtlsclient", "whip", "whep", "github.com/pion"},
 	"conformance/mutant":      {"github.com/pion"},
-	"gateway/gatewaytest":     {"internal/dtlsclient", "gateway", "whip", "whep", "session", "sfu", "sfu/bitstream", "egress", "recording/recordingtest", "internal/ffmpegcmd", "github.com/pion", "github.com/chromedp", "github.com/coder/websocket", "golang.org/x/sys"},
+	"gateway/gatewaytest":     {"internal/testwait", "internal/dtlsclient", "gateway", "whip", "whep", "session", "sfu", "sfu/bitstream", "egress", "recording/recordingtest", "internal/ffmpegcmd", "github.com/pion", "github.com/chromedp", "github.com/coder/websocket", "golang.org/x/sys"},
 	"whip":                    {"session", "session/sse", "sfu", "egress", "github.com/pion"},
 	"whep":                    {"internal/jsonbody", "session", "session/sse", "sfu", "egress", "github.com/pion"},
 	"session":                 {"internal/jsonbody", "internal/mux", "internal/negotiate", "internal/transport", "internal/whipclient", "egress", "github.com/pion", "golang.org/x/time"},

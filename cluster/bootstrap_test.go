@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 // New nodes form one cluster, whatever their start order and timing.
@@ -47,7 +49,7 @@ func TestBootstrapInAnyOrder(t *testing.T) {
 					if len(ids) != 1 {
 						t.Errorf("got clusters %v, want one", ids)
 					}
-					eventually(t, "every node to list all members", func() bool {
+					testwait.Eventually(t, "every node to list all members", func() bool {
 						return !slices.ContainsFunc(nodes, func(s *testNode) bool { return len(s.Members()) != tc.nodes })
 					})
 				})
@@ -64,7 +66,7 @@ func testBootstrapWaitsForExpect(t *testing.T) {
 	for _, s := range nodes[:2] {
 		s.start(t, joining(nodes, 3))
 	}
-	eventually(t, "mutual discovery", func() bool {
+	testwait.Eventually(t, "mutual discovery", func() bool {
 		_, a := nodes[0].addressBook.node("n2")
 		_, b := nodes[1].addressBook.node("n1")
 		return a && b

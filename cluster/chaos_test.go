@@ -14,6 +14,8 @@ import (
 
 	"github.com/anishathalye/porcupine"
 	"github.com/hashicorp/raft"
+
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 // ownerCall is one client operation on a room's ownership, and its result.
@@ -197,7 +199,7 @@ func (a *chaosCluster) restart(i int) {
 // awaitAllVote waits until the cluster can tolerate the loss of a disk.
 func (a *chaosCluster) awaitAllVote() {
 	for _, s := range a.testNodes {
-		eventually(a.t, s.name+" votes", s.isVoter)
+		testwait.Eventually(a.t, s.name+" votes", s.isVoter)
 	}
 	awaitVoters(a.t, a.testNodes, len(a.testNodes))
 }
@@ -290,7 +292,7 @@ func testNewLeaderHasNoStaleReads(t *testing.T) {
 		}
 		slow.Store(true)
 		defer slow.Store(false)
-		eventually(t, "the leadership transfer", func() bool { // the first transfer may fail on a busy machine
+		testwait.Eventually(t, "the leadership transfer", func() bool { // the first transfer may fail on a busy machine
 			return next.isLeader() || old.raft.LeadershipTransferToServer(raft.ServerID(next.voter), next.transport.LocalAddr()).Error() == nil && next.isLeader()
 		})
 		if !barrier { // pretend that the barrier was committed

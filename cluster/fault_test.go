@@ -12,6 +12,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
+
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 // disk injects ENOSPC while full is set.
@@ -26,19 +28,6 @@ func (d *disk) fault() error {
 		return syscall.ENOSPC
 	}
 	return nil
-}
-
-// eventually polls for at most 30 s.
-func eventually(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	for end := time.Now().Add(30 * time.Second); !ok(); {
-		if time.Now().After(end) {
-			t.Fatal("timed out waiting for: " + what)
-		}
-		pause, cancel := context.WithTimeout(t.Context(), 5*time.Millisecond)
-		<-pause.Done()
-		cancel()
-	}
 }
 
 func TestFullDisk(t *testing.T) {
@@ -69,7 +58,7 @@ func TestFullDisk(t *testing.T) {
 				}
 
 				d.full.Store(false)
-				eventually(t, "a successful write", func() bool {
+				testwait.Eventually(t, "a successful write", func() bool {
 					_, err := n.CreateRoom(t.Context(), Request{ID: "once"}, Room{Name: "room-003"})
 					if err != nil && !errors.Is(err, ErrNoLeader) {
 						t.Fatal(err)
@@ -113,7 +102,7 @@ func TestCloseOnFullDisk(t *testing.T) {
 				}
 				// One write fails, and then retries begin. For the log they come from
 				// raft, which cannot store its next term.
-				eventually(t, "repeated write attempts", func() bool { return d.refused.Load() >= 4 })
+				testwait.Eventually(t, "repeated write attempts", func() bool { return d.refused.Load() >= 4 })
 				closeNode(t, n)
 				n = open(t, dir)
 				if err := n.DeleteRoom(t.Context(), Request{}, "late", 0); err != nil && !errors.Is(err, ErrNotFound) {
@@ -174,7 +163,7 @@ func TestNoWritesAfterUnsavedTerm(t *testing.T) {
 	d.full.Store(true)
 	saved := make(chan error, 1)
 	go func() { saved <- s.SetUint64(termKey, 2) }() // waited for below
-	eventually(t, "a retry", func() bool { return d.refused.Load() >= 2 })
+	testwait.Eventually(t, "a retry", func() bool { return d.refused.Load() >= 2 })
 	s.stop()
 	if err := <-saved; err != nil {
 		t.Errorf("raft would panic on %v", err)
@@ -305,7 +294,7 @@ func TestOneOfTwoWritesHangs(t *testing.T) {
 	if err := s.DeleteRange(1, 1); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the stall to be detected", func() bool { return s.stalledFor() > 10*time.Millisecond })
+	testwait.Eventually(t, "the stall to be detected", func() bool { return s.stalledFor() > 10*time.Millisecond })
 	close(release)
 	if err := <-stored; err != nil || s.stalledFor() != 0 {
 		t.Errorf("got %v and a stall of %s, want neither", err, s.stalledFor())

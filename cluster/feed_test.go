@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 // feedOf returns a feed with a whole state followed by two entries.
@@ -167,7 +169,7 @@ func TestNoFeedFromFailedDisk(t *testing.T) {
 				d.full.Store(false)
 				hang.Store(false)
 				release()
-				eventually(t, "a feed again", func() bool { return s.greeting().Votes })
+				testwait.Eventually(t, "a feed again", func() bool { return s.greeting().Votes })
 			})
 		})
 	}

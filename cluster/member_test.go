@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 // Non-voters follow the voters' state and replace voters that are lost.
@@ -50,7 +52,7 @@ func testVoterReplacement(t *testing.T) {
 	for _, s := range others[:2] {
 		s.stop(t)
 	}
-	eventually(t, "both to be marked dead", func() bool {
+	testwait.Eventually(t, "both to be marked dead", func() bool {
 		a, _ := leader.member(others[0].name)
 		b, _ := leader.member(others[1].name)
 		return a.State == Dead && b.State == Dead
@@ -73,7 +75,7 @@ func testVoterReplacement(t *testing.T) {
 	others[0].start(t, joining(nodes, 3), quick)
 	others[0].awaitReady(t)
 	others[2].stop(t)
-	eventually(t, "the dead voter was replaced and removed", func() bool {
+	testwait.Eventually(t, "the dead voter was replaced and removed", func() bool {
 		_, ok := leader.member(others[2].name)
 		return others[0].isVoter() && !ok
 	})
@@ -143,7 +145,7 @@ func testOlderVersion(t *testing.T) {
 			t.Errorf("%s: a command of every version: %v", s.name, err)
 		}
 	}
-	eventually(t, "the old member to be marked dead", func() bool { m, _ := leader.member("old"); return m.State == Dead })
+	testwait.Eventually(t, "the old member to be marked dead", func() bool { m, _ := leader.member("old"); return m.State == Dead })
 	if err := others[0].Remove(t.Context(), "old", false); err != nil {
 		t.Error(err)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/sluicemedia/sluice/cluster/link"
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 // testNode is a node of a test cluster. Its directory and address survive restarts.
@@ -107,13 +108,13 @@ func awaitVoters(t testing.TB, nodes []*testNode, count int) {
 		s.awaitReady(t)
 	}
 	for _, s := range nodes {
-		eventually(t, fmt.Sprint(count, " voters at ", s.name), func() bool { return len(s.Status().Voters) == count })
+		testwait.Eventually(t, fmt.Sprint(count, " voters at ", s.name), func() bool { return len(s.Status().Voters) == count })
 	}
 }
 
 func leaderOf(t testing.TB, nodes []*testNode) (leader *testNode, others []*testNode) {
 	t.Helper()
-	eventually(t, "one leader", func() bool {
+	testwait.Eventually(t, "one leader", func() bool {
 		leader, others = nil, nil
 		for _, s := range nodes {
 			if s.isLeader() {
@@ -188,7 +189,7 @@ func testNodesReachEachOther(t *testing.T) {
 		t.Errorf("got %q, %v", text, err)
 	}
 	for _, s := range nodes {
-		eventually(t, "the loads of all at "+s.name, func() bool {
+		testwait.Eventually(t, "the loads of all at "+s.name, func() bool {
 			one, ok1 := s.Load("n1")
 			two, ok2 := s.Load("n2")
 			return ok1 && ok2 && one.CPU == 0.5 && !one.Full && two.Full

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 const fullDir = "SLUICE_TEST_FULL_DIR"
@@ -56,7 +58,7 @@ func TestNoSpaceChild(t *testing.T) {
 	if err := syscall.Setrlimit(syscall.RLIMIT_FSIZE, &before); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "a successful write", func() bool {
+	testwait.Eventually(t, "a successful write", func() bool {
 		_, err := n.CreateRoom(t.Context(), Request{ID: "again"}, Room{Name: "again"})
 		return err == nil
 	})

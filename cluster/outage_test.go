@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 // netSwitch simulates a partition: while it is cut, the node has no traffic in either
@@ -64,7 +66,7 @@ func TestNodeFailure(t *testing.T) {
 				_, first := claimWithRetry(t, rest[0], "new")
 				var after Owner
 				start := time.Now()
-				eventually(t, "another node to own the room", func() bool {
+				testwait.Eventually(t, "another node to own the room", func() bool {
 					after, _ = claimWithRetry(t, rest[1], "room")
 					return after.Node == rest[1].name
 				})
@@ -115,13 +117,13 @@ func TestPartition(t *testing.T) {
 				if o, err := out.Claim(t.Context(), Request{}, "minority", out.name, before.Incarnation); !errors.Is(err, ErrNoLeader) {
 					t.Errorf("claimed by the minority: %+v, %v", o, err)
 				}
-				eventually(t, "another node to own the room", func() bool {
+				testwait.Eventually(t, "another node to own the room", func() bool {
 					o, _ := claimWithRetry(t, rest[0], "room")
 					return o.Node == rest[0].name
 				})
 				switches[out.name].cut(out, false)
-				eventually(t, "the node to rejoin", func() bool { return out.Self().Incarnation > before.Incarnation })
-				eventually(t, "the change notification", func() bool {
+				testwait.Eventually(t, "the node to rejoin", func() bool { return out.Self().Incarnation > before.Incarnation })
+				testwait.Eventually(t, "the change notification", func() bool {
 					mu.Lock()
 					defer mu.Unlock()
 					return notified[out.name] == out.Self().Incarnation
@@ -154,7 +156,7 @@ func testReturnAfterLongOutage(t *testing.T) {
 	want, _ := claimWithRetry(t, other, "last")
 	start := time.Now()
 	out.start(t, joining(nodes, 3))
-	eventually(t, "the node to catch up", func() bool {
+	testwait.Eventually(t, "the node to catch up", func() bool {
 		o, ok := out.Owner("last")
 		return ok && o == want
 	})
@@ -218,7 +220,7 @@ func testLeaderDiskHangs(t *testing.T) {
 	}
 	hang[leader.name].Store(false)
 	release()
-	eventually(t, "the node to recover", func() bool {
+	testwait.Eventually(t, "the node to recover", func() bool {
 		_, ok := leader.Owner("room")
 		return ok && leader.Status().Leader != leader.name
 	})
@@ -337,8 +339,8 @@ func testRemoveRunningNode(t *testing.T) {
 	if err := leader.Remove(t.Context(), out.name, true); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the node to see its removal", func() bool { return out.Self().State == Dead })
-	eventually(t, "a single voter", func() bool { return len(leader.Status().Voters) == 1 })
+	testwait.Eventually(t, "the node to see its removal", func() bool { return out.Self().State == Dead })
+	testwait.Eventually(t, "a single voter", func() bool { return len(leader.Status().Voters) == 1 })
 	if _, ok := leader.member(out.name); ok {
 		t.Error("the removed node rejoined")
 	}
@@ -367,7 +369,7 @@ func testLeaderDiskFull(t *testing.T) {
 		t.Errorf("took %s, want less", took)
 	}
 	disks[leader.name].full.Store(false)
-	eventually(t, "the node to catch up", func() bool { _, ok := leader.Owner("room"); return ok })
+	testwait.Eventually(t, "the node to catch up", func() bool { _, ok := leader.Owner("room"); return ok })
 	claimWithRetry(t, leader, "other")
 }
 
@@ -383,7 +385,7 @@ func testMinorityReportsNoLeader(t *testing.T) {
 		s.stop(t)
 	}
 	var since time.Time
-	eventually(t, "both to report no leader for a second", func() bool {
+	testwait.Eventually(t, "both to report no leader for a second", func() bool {
 		for _, s := range rest[2:] {
 			if st := s.Status(); st.Quorum || st.Leader != "" {
 				since = time.Time{}

@@ -3,6 +3,8 @@ package cluster
 import (
 	"testing"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 // Two of three voters store a write, and one of them loses its disk. It must not
@@ -29,7 +31,7 @@ func testWipedVoterHasNoVote(t *testing.T) {
 		t.Errorf("got leader %s, want none until %s is back", leader, intact.name)
 	}
 	intact.start(t, joining(nodes, 3))
-	eventually(t, "the wiped node votes again", wiped.isVoter)
+	testwait.Eventually(t, "the wiped node votes again", wiped.isVoter)
 	awaitVoters(t, nodes, 3)
 	for _, s := range nodes {
 		wantRooms(t, s.Node, 1)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/cluster/link"
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 // Three nodes form a cluster over TLS, one of them by join token. A node with a
@@ -62,7 +63,7 @@ func TestNodesWithCertificates(t *testing.T) {
 	}
 	awaitVoters(t, members, 3)
 	_, others := leaderOf(t, members)
-	eventually(t, "a follower's claim succeeds", func() bool { // load can cause an election
+	testwait.Eventually(t, "a follower's claim succeeds", func() bool { // load can cause an election
 		_, err := others[0].Claim(t.Context(), Request{}, "demo", others[0].name, others[0].Self().Incarnation)
 		return err == nil
 	})

@@ -10,6 +10,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
+
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 // asVersion1 makes a node present itself to its peers as the previous version.
@@ -42,11 +44,11 @@ func testUpgradeGate(t *testing.T) {
 	}
 	wantRefused(leader)
 	old.stop(t)
-	eventually(t, "the old node is dead", func() bool { m, _ := follower.member(old.name); return m.State == Dead })
+	testwait.Eventually(t, "the old node is dead", func() bool { m, _ := follower.member(old.name); return m.State == Dead })
 	wantRefused(follower)
 
 	old.start(t)
-	eventually(t, "upgraded", follower.Upgraded)
+	testwait.Eventually(t, "upgraded", follower.Upgraded)
 	if _, err := follower.PutEntry(t.Context(), Request{ID: "put"}, Entry{Table: "t", Key: "k"}); err != nil {
 		t.Errorf("retry after the upgrade: %v", err)
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/cluster/link"
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 // logBuffer collects log output and is safe for concurrent use.
@@ -38,7 +39,7 @@ func (l *logBuffer) String() string {
 func (l *logBuffer) await(t *testing.T, words ...string) {
 	t.Helper()
 	defer func() { t.Log(l.String()) }()
-	eventually(t, "a warning with "+strings.Join(words, " and "), func() bool {
+	testwait.Eventually(t, "a warning with "+strings.Join(words, " and "), func() bool {
 		return slices.ContainsFunc(strings.Split(l.String(), "\n"), func(line string) bool {
 			return strings.Contains(line, "level=WARN msg=\"this node is waiting for its cluster\"") &&
 				!slices.ContainsFunc(words, func(word string) bool { return !strings.Contains(line, word) })

@@ -3,24 +3,11 @@ package conformance_test
 import (
 	"context"
 	"testing"
-	"time"
 
 	"github.com/sluicemedia/sluice/conformance"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
-
-// poll waits until ok returns true, and fails the test on timeout.
-func poll(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	limit := time.Now().Add(testwait.HangGuard)
-	for !ok() {
-		if time.Now().After(limit) {
-			t.Fatalf("timed out waiting for: %s", what)
-		}
-		<-time.After(20 * time.Millisecond)
-	}
-}
 
 // TestViewerSeesPublisher plays the suite's own publishers with its own viewer.
 func TestViewerSeesPublisher(t *testing.T) {
@@ -37,14 +24,14 @@ func TestViewerSeesPublisher(t *testing.T) {
 			}
 			t.Cleanup(p.Close)
 			var v *conformance.Viewer
-			poll(t, "the publisher is live", func() bool {
+			testwait.Eventually(t, "the publisher is live", func() bool {
 				v, err = conformance.Play(t.Context(), target.WHEP, &target)
 				return err == nil
 			})
 			t.Cleanup(v.Close)
 			for _, kind := range []string{"audio", "video"} {
-				poll(t, kind, func() bool { return len(v.Packets(kind)) > 10 })
-				poll(t, kind+" reports", func() bool { return len(v.Reports(kind)) > 0 })
+				testwait.Eventually(t, kind, func() bool { return len(v.Packets(kind)) > 10 })
+				testwait.Eventually(t, kind+" reports", func() bool { return len(v.Reports(kind)) > 0 })
 			}
 			if err := v.RequestKeyframe(); err != nil {
 				t.Error(err)

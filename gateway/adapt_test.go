@@ -15,6 +15,7 @@ import (
 	"github.com/sluicemedia/sluice/egress/adapt"
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 	"github.com/sluicemedia/sluice/whep"
 )
@@ -93,7 +94,7 @@ func TestAdaptationIsReported(t *testing.T) {
 	session := strings.TrimPrefix(p.Session.Location(), n.URL())
 	own := openStream(t, http.DefaultClient, n.URL()+n.subscribe(t, session+"/events", `["layer"]`))
 	own.waitContaining(t, "layer", `"rid":"m"`, `"auto":true`)
-	eventually(t, "frames are rendered", func() bool { return len(p.Seen(time.Time{}, time.Now()).Frames) > 30 })
+	testwait.Eventually(t, "frames are rendered", func() bool { return len(p.Seen(time.Time{}, time.Now()).Frames) > 30 })
 
 	link.Downlink(gatewaytest.Narrow(90))
 	own.waitContaining(t, "layer", `"paused":true`, `"cause":"congestion"`)

@@ -18,6 +18,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/gateway/load"
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 // fakeLoad is a load source whose values the test sets.
@@ -71,7 +72,7 @@ func startWithFakeLoad(t *testing.T, log *slog.Logger, options ...func(*gateway.
 func (n node) waitMetric(t *testing.T, line string) {
 	t.Helper()
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-	eventually(t, line, func() bool {
+	testwait.Eventually(t, line, func() bool {
 		_, body := get(t, client, n.AdminURL()+"/metrics")
 		return strings.Contains(body, line+"\n")
 	})
@@ -88,7 +89,7 @@ func TestOverload(t *testing.T) {
 
 	// A busy shard refuses only viewers.
 	b.busy.Store(92)
-	eventually(t, "viewers are refused", func() bool {
+	testwait.Eventually(t, "viewers are refused", func() bool {
 		return n.do(t, "POST", "/whep/demo", with("watch-key-1"), watch).StatusCode == http.StatusServiceUnavailable
 	})
 	retries := map[string]bool{}
@@ -124,7 +125,7 @@ func TestOverload(t *testing.T) {
 
 	// When the process is overloaded, publishers are refused as well.
 	b.percent.Store(100)
-	eventually(t, "publishers are refused", func() bool {
+	testwait.Eventually(t, "publishers are refused", func() bool {
 		return n.do(t, "POST", "/whip/demo", with("publish-key"), "x").StatusCode == http.StatusServiceUnavailable
 	})
 	n.waitMetric(t, `sluice_admission_open{role="publisher"} 0`)
@@ -154,7 +155,7 @@ func TestOverloadRefusesBeforeReadingOffer(t *testing.T) {
 	t.Parallel()
 	n, b := startWithFakeLoad(t, slog.New(slog.DiscardHandler))
 	b.percent.Store(200) // well above the limit, so that a late sample cannot look like spare capacity
-	eventually(t, "offers are refused", func() bool {
+	testwait.Eventually(t, "offers are refused", func() bool {
 		return n.do(t, "POST", "/whip/demo", []string{"Content-Type", "application/sdp"}, "x").StatusCode == http.StatusServiceUnavailable
 	})
 	for _, path := range []string{"/whip/demo", "/whep/demo"} {

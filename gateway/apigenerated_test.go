@@ -166,7 +166,7 @@ func deleteAllRooms(t *testing.T, n *gatewaytest.Node, token string) {
 			t.Errorf("end room %s: got %d %s", r.Name, a.StatusCode, a.Body)
 		}
 	}
-	eventually(t, "no session is left", func() bool { return len(n.Sessions().List()) == 0 })
+	testwait.Eventually(t, "no session is left", func() bool { return len(n.Sessions().List()) == 0 })
 	if s := n.Rooms().Stats(); s.Rooms+s.Publications+s.Subscriptions > 0 {
 		t.Errorf("left over: %d rooms, %d publications, %d subscriptions", s.Rooms, s.Publications, s.Subscriptions)
 	}

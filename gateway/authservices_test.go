@@ -18,6 +18,7 @@ import (
 	standardwebhooks "github.com/standard-webhooks/standard-webhooks/libraries/go"
 
 	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 // keyServer serves a JWKS with one public key, which can be rotated.
@@ -187,11 +188,11 @@ func TestAuthWebhook(t *testing.T) {
 	}
 	write("too short")
 	hangup <- syscall.SIGHUP
-	eventually(t, "the invalid file is refused", func() bool { return log.count("configuration not reloaded") == 1 })
+	testwait.Eventually(t, "the invalid file is refused", func() bool { return log.count("configuration not reloaded") == 1 })
 	want("with the old secret", "known-2", http.StatusOK)
 	write(otherSecret + "\n" + hookSecret)
 	hangup <- syscall.SIGHUP
-	eventually(t, "the secrets are reloaded", func() bool { return log.count("configuration reloaded") >= 1 })
+	testwait.Eventually(t, "the secrets are reloaded", func() bool { return log.count("configuration reloaded") >= 1 })
 	service.mu.Lock()
 	service.secret = otherSecret
 	service.mu.Unlock()

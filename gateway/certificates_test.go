@@ -8,6 +8,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 func TestOnlySIGHUPRetriesAnOrder(t *testing.T) {
@@ -23,15 +25,15 @@ func TestOnlySIGHUPRetriesAnOrder(t *testing.T) {
 	writeFile(t, cfg.ACMECA, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: authority.Certificate().Raw})))
 	writeFile(t, cfg.AuthTokenFile, "first-key * all\n")
 	_, log, hangup, _ := startReloadable(t, cfg)
-	eventually(t, "the first order fails", func() bool { return log.count("certificate not received") == 1 })
+	testwait.Eventually(t, "the first order fails", func() bool { return log.count("certificate not received") == 1 })
 	for i := range 2 { // the second change leaves time for an order after the first
 		reloads := log.count("configuration reloaded")
 		writeFile(t, cfg.AuthTokenFile, strings.Repeat("first-key * all\n", i+2))
-		eventually(t, "a reload", func() bool { return log.count("configuration reloaded") > reloads })
+		testwait.Eventually(t, "a reload", func() bool { return log.count("configuration reloaded") > reloads })
 	}
 	if got := log.count("certificate ordered"); got != 1 {
 		t.Fatalf("got %d orders after two changes of a file, want 1", got)
 	}
 	hangup <- syscall.SIGHUP
-	eventually(t, "another order", func() bool { return log.count("certificate ordered") == 2 })
+	testwait.Eventually(t, "another order", func() bool { return log.count("certificate ordered") == 2 })
 }

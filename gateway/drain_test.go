@@ -50,7 +50,7 @@ func followFrames(t *testing.T, v *gatewaytest.Viewer, last *int, n int) {
 // follows the change of owner.
 func awaitMove(t *testing.T, from, to node) {
 	t.Helper()
-	eventually(t, "the room and its log have moved", func() bool {
+	testwait.Eventually(t, "the room and its log have moved", func() bool {
 		var drain struct{ Phase string }
 		from.get(t, "/v1/nodes/self/drain", &drain)
 		return drain.Phase == "leaving" && to.OwnerOf("room") == to.Name()
@@ -93,7 +93,7 @@ func TestMuteReachesPreviousOwner(t *testing.T) {
 	old, next := nodes[0], nodes[1]
 	vp8 := codecNamed(t, "VP8")
 	gatewaytest.Publish(t, old.URL(), "room", 30, vp8)
-	eventually(t, "the room is live", func() bool {
+	testwait.Eventually(t, "the room is live", func() bool {
 		info, err := old.Rooms().Info("room")
 		return err == nil && info.Live
 	})
@@ -147,7 +147,7 @@ func TestDrainWhileOthersAreFull(t *testing.T) {
 			other.WaitReady(t)
 			load.busy.Store(95)
 			watch := offer(t, webrtc.RTPTransceiverDirectionRecvonly)
-			eventually(t, "the other node refuses viewers", func() bool {
+			testwait.Eventually(t, "the other node refuses viewers", func() bool {
 				return other.do(t, "POST", "/whep/else", []string{"Content-Type", "application/sdp"}, watch).StatusCode == http.StatusServiceUnavailable
 			})
 			n := node{first}
@@ -159,10 +159,10 @@ func TestDrainWhileOthersAreFull(t *testing.T) {
 				n.get(t, "/v1/nodes/"+name, &m)
 				return m
 			}
-			eventually(t, "the other node is known to be full", func() bool { m := nodeInfo("n2"); return m.Heard && m.Full })
+			testwait.Eventually(t, "the other node is known to be full", func() bool { m := nodeInfo("n2"); return m.Heard && m.Full })
 			vp8 := codecNamed(t, "VP8")
 			gatewaytest.Publish(t, first.URL(), "room", 30, vp8)
-			eventually(t, "the room is live", func() bool {
+			testwait.Eventually(t, "the room is live", func() bool {
 				info, err := first.Rooms().Info("room")
 				return err == nil && info.Live
 			})
@@ -175,7 +175,7 @@ func TestDrainWhileOthersAreFull(t *testing.T) {
 			}
 			if capacityReturns {
 				load.busy.Store(0)
-				eventually(t, "the room has moved", func() bool { return first.OwnerOf("room") == "n2" })
+				testwait.Eventually(t, "the room has moved", func() bool { return first.OwnerOf("room") == "n2" })
 				followFrames(t, viewer, &last, 45)
 				return
 			}
@@ -223,7 +223,7 @@ func TestLockedRoomMoves(t *testing.T) {
 	if resp := old.do(t, "DELETE", inside, nil, ""); resp.StatusCode != http.StatusOK {
 		t.Fatalf("got %d %s", resp.StatusCode, resp.Body)
 	}
-	eventually(t, "the room refuses newcomers again", func() bool {
+	testwait.Eventually(t, "the room refuses newcomers again", func() bool {
 		return next.do(t, "POST", "/whep/room", sdp, watch).StatusCode == http.StatusForbidden
 	})
 }
@@ -242,7 +242,7 @@ func TestUndrainKeepsPublishers(t *testing.T) {
 	}
 	for range 3 {
 		n.Drain(time.Minute)
-		eventually(t, "a room has moved", func() bool {
+		testwait.Eventually(t, "a room has moved", func() bool {
 			for i := range rooms {
 				if n.OwnerOf(fmt.Sprintf("room-%d", i)) == "n2" {
 					return true
@@ -280,7 +280,7 @@ func TestStoppingNodeKeepsDraining(t *testing.T) {
 	n := nodes[0]
 	vp8 := codecNamed(t, "VP8")
 	gatewaytest.Publish(t, n.URL(), "room", 30, vp8)
-	eventually(t, "the room is live", func() bool {
+	testwait.Eventually(t, "the room is live", func() bool {
 		info, err := n.Rooms().Info("room")
 		return err == nil && info.Live
 	})
@@ -288,7 +288,7 @@ func TestStoppingNodeKeepsDraining(t *testing.T) {
 	followFrames(t, viewer, &last, 10)
 	stopped := make(chan error, 1)
 	go func() { stopped <- n.Stop() }()
-	eventually(t, "the room has moved", func() bool { return nodes[1].OwnerOf("room") == "n2" })
+	testwait.Eventually(t, "the room has moved", func() bool { return nodes[1].OwnerOf("room") == "n2" })
 	if resp := nodes[1].do(t, "POST", "/v1/nodes/n1/undrain", nil, ""); resp.StatusCode != http.StatusServiceUnavailable {
 		t.Errorf("undrain: got %d %s, want 503", resp.StatusCode, resp.Body)
 	}
@@ -311,7 +311,7 @@ func TestStoppingNodeDoesNotWaitForEncoders(t *testing.T) {
 	nodes := startNodes(t, 2, func(c *gateway.Config) { c.DrainDeadline = 2 * time.Minute })
 	n, vp8 := nodes[0], codecNamed(t, "VP8")
 	gatewaytest.Publish(t, n.URL(), "room", 30, vp8)
-	eventually(t, "the room is live", func() bool {
+	testwait.Eventually(t, "the room is live", func() bool {
 		info, err := n.Rooms().Info("room")
 		return err == nil && info.Live
 	})
@@ -319,7 +319,7 @@ func TestStoppingNodeDoesNotWaitForEncoders(t *testing.T) {
 	followFrames(t, viewer, &last, 10)
 	stopped := make(chan error, 1)
 	go func() { stopped <- n.Stop() }()
-	eventually(t, "the room has moved", func() bool { return nodes[1].OwnerOf("room") == "n2" })
+	testwait.Eventually(t, "the room has moved", func() bool { return nodes[1].OwnerOf("room") == "n2" })
 	followFrames(t, viewer, &last, 120) // longer than an encoder's grace period
 	viewer.Close(t)
 	gatewaytest.Eventually(t, "the node has stopped", func() bool { return len(stopped) > 0 })

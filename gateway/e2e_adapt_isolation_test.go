@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
@@ -40,7 +41,7 @@ func newViewerGroup(t *testing.T, healthy int, flags ...string) *viewerGroup {
 
 func (g *viewerGroup) join(opts gatewaytest.Way) *gatewaytest.WHEPPlayer {
 	p := gatewaytest.Play(g.t, g.node.URL+"/whep/demo", opts)
-	eventually(g.t, "the best layer plays", func() bool { return slices.Contains(p.Seen(time.Time{}, time.Now()).Layers(), 2) })
+	testwait.Eventually(g.t, "the best layer plays", func() bool { return slices.Contains(p.Seen(time.Time{}, time.Now()).Layers(), 2) })
 	return p
 }
 
@@ -88,7 +89,7 @@ func TestE2EAdaptIsolatesBadLinks(t *testing.T) {
 			link.Downlink(gatewaytest.BadLink(uint64(round*bad + i))[0].Impairment)
 		}
 		with = append(with, g.measureDelay("bad links", 15*time.Second))
-		eventually(t, "the viewers on bad links are lowered or paused", func() bool {
+		testwait.Eventually(t, "the viewers on bad links are lowered or paused", func() bool {
 			return metric(t, g.node, "sluice_viewers_lowered")+metric(t, g.node, "sluice_viewers_paused") >= float64(bad)
 		})
 	}

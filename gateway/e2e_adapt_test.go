@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
@@ -191,7 +192,7 @@ func TestE2EAdaptJoin(t *testing.T) {
 	b, link := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{}), gatewaytest.NewUDPRelay(t, n.MediaAddr(), 1, nil, nil)
 	for _, gop := range []int{30, 60, 120, 300} {
 		publisher := gatewaytest.StartFFmpeg(t, fmt.Sprint(n.LocalURL(), "/whip/g", gop), gatewaytest.FFmpegOptions{GOP: gop})
-		eventually(t, "half a GOP is sent", func() bool { return publisher.Frames() > gop/2 })
+		testwait.Eventually(t, "half a GOP is sent", func() bool { return publisher.Frames() > gop/2 })
 		for _, impairment := range []gatewaytest.Impairment{gatewaytest.Narrow(3000), {}} {
 			link.Downlink(impairment)
 			p := b.Open(fmt.Sprint(n.LocalURL(), "/play/g", gop), gatewaytest.PageOptions{Via: link})

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 // TestE2EAdmin opens the admin page on two ffmpeg rooms and a viewer on a bad link. It
@@ -61,7 +62,7 @@ const adminHelpers = `
 // waitTrue waits until a JavaScript expression is true in the page.
 func waitTrue(t *testing.T, p *gatewaytest.Page, what, expression string) {
 	t.Helper()
-	eventually(t, what, func() (ok bool) {
+	testwait.Eventually(t, what, func() (ok bool) {
 		p.Eval(fmt.Sprintf(`(() => { %s try { return Boolean(%s); } catch { return false; } })()`, adminHelpers, expression), &ok)
 		return ok
 	})

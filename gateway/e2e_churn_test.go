@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/common/model"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 // footprint is the resource usage of a node without clients.
@@ -99,7 +100,7 @@ func closeConnection(t *testing.T, end func() error) {
 func idleFootprint(t *testing.T, node *gatewaytest.Binary) footprint {
 	t.Helper()
 	http.DefaultClient.CloseIdleConnections()
-	eventually(t, "no session is left", func() bool {
+	testwait.Eventually(t, "no session is left", func() bool {
 		return metric(t, node, "sluice_sessions") == 0
 	})
 	pause(t, 65*time.Second) // ended sessions are remembered for a minute

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 // TestE2EGStreamerViewer plays with webrtcbin and the caps that whepsrc is usually
@@ -28,7 +29,7 @@ func TestE2EGStreamerViewer(t *testing.T) {
 	gatewaytest.StartFFmpeg(t, node.URL+"/whip/demo", gatewaytest.FFmpegOptions{Namespace: cli})
 	client := srv.Client()
 	defer client.CloseIdleConnections()
-	eventually(t, "the room is live", func() bool {
+	testwait.Eventually(t, "the room is live", func() bool {
 		_, body := get(t, client, node.URL+"/v1/rooms/demo")
 		var room struct{ Live bool }
 		return json.Unmarshal([]byte(body), &room) == nil && room.Live
@@ -47,7 +48,7 @@ func TestE2EGStreamerViewer(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			viewer := gatewaytest.StartGStreamerViewer(t, cli, node.URL+"/whep/demo", tt.caps...)
 			for second := 1; second <= tt.seconds; second++ {
-				eventually(t, "another second of video and audio is decoded", func() bool {
+				testwait.Eventually(t, "another second of video and audio is decoded", func() bool {
 					if !viewer.Running() {
 						t.Fatalf("the viewer ended: %v", viewer.Err())
 					}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 // TestE2ECertificate checks that a node obtains an ACME certificate on its own port and
@@ -38,7 +39,7 @@ func TestE2ECertificate(t *testing.T) {
 		defer func() { _ = conn.Close() }() // only the handshake matters
 		return conn.(*tls.Conn).ConnectionState().PeerCertificates[0].SerialNumber.String(), nil
 	}
-	eventually(t, "the log gives advice", func() bool { return log.count("remedy=\"the node must reach "+pebble.Directory) == 1 })
+	testwait.Eventually(t, "the log gives advice", func() bool { return log.count("remedy=\"the node must reach "+pebble.Directory) == 1 })
 	if _, err := servedSerial(); err == nil {
 		t.Fatal("got a certificate before the CA was running")
 	}
@@ -51,13 +52,13 @@ func TestE2ECertificate(t *testing.T) {
 	requested := time.Now()
 	hangup <- syscall.SIGHUP
 	first := ""
-	eventually(t, "a certificate", func() bool {
+	testwait.Eventually(t, "a certificate", func() bool {
 		first, err = servedSerial()
 		return err == nil
 	})
 	t.Logf("certificate after %.1f s", time.Since(requested).Seconds())
 	failed := 0
-	eventually(t, "another certificate", func() bool {
+	testwait.Eventually(t, "another certificate", func() bool {
 		serial, err := servedSerial()
 		if err != nil {
 			failed++

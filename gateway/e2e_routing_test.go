@@ -19,6 +19,7 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 // offerJS is a minimal client for a page. It leaves redirects to the browser.
@@ -110,7 +111,7 @@ func (h *routingCluster) settle(t *testing.T, proxied bool) {
 		t.Fatalf("the first publisher: got %s, want 201 and no redirect", got)
 	}
 	want := map[bool]string{false: "201 1", true: "201 0"}[proxied]
-	eventually(t, "n2 redirects or proxies offers as configured", func() bool {
+	testwait.Eventually(t, "n2 redirects or proxies offers as configured", func() bool {
 		return h.curl(t, h.c.Nodes[1].URL+"/whip/demo/second", routingToken, webrtc.RTPTransceiverDirectionSendonly) == want
 	})
 }
@@ -134,7 +135,7 @@ func (h *routingCluster) tryAll(t *testing.T, in string, proxied bool) {
 	page := h.browser.Open(h.page, gatewaytest.PageOptions{})
 	h.offer(t, page, at("whip", "chromium"), token, true, proxied)
 	for _, name := range []string{"ffmpeg", "obs", "chromium"} {
-		eventually(t, name+" is live on the owner", func() bool { return h.isLive(t, name+"-"+in) })
+		testwait.Eventually(t, name+" is live on the owner", func() bool { return h.isLive(t, name+"-"+in) })
 	}
 	if got := h.curl(t, at("whep", "chromium"), token, webrtc.RTPTransceiverDirectionRecvonly); got != want {
 		t.Errorf("curl plays: got %s, want %s", got, want)

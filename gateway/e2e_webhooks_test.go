@@ -20,6 +20,7 @@ import (
 
 	"github.com/sluicemedia/sluice/events"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 // outageReceiver is a webhook receiver that checks the order of messages. It closes
@@ -103,7 +104,7 @@ func postMessages(t *testing.T, b *gatewaytest.Binary, rooms []string, from, to,
 			}
 		}
 	}
-	eventually(t, "the events are on disk", func() bool { return webhookBacklog(t, b) >= backlog })
+	testwait.Eventually(t, "the events are on disk", func() bool { return webhookBacklog(t, b) >= backlog })
 }
 
 // webhookBacklog returns the number of undelivered events on the node's disk.
@@ -141,7 +142,7 @@ func TestE2EWebhooksSurvive(t *testing.T) {
 	kill(first)
 	second := gatewaytest.StartBinary(t, options)
 	postMessages(t, second, rooms, 16, 20, 60)
-	eventually(t, "the receiver was down for three seconds", func() bool { return time.Since(startTime) > 3*time.Second })
+	testwait.Eventually(t, "the receiver was down for three seconds", func() bool { return time.Since(startTime) > 3*time.Second })
 	kill(second)
 	tried, accepted := a.state()
 	if tried < 3 || accepted != 0 {
@@ -155,13 +156,13 @@ func TestE2EWebhooksSurvive(t *testing.T) {
 	a.up = true
 	a.mu.Unlock()
 	up := time.Now()
-	eventually(t, "all arrive", func() bool { _, accepted := a.state(); return accepted == 60 })
+	testwait.Eventually(t, "all arrive", func() bool { _, accepted := a.state(); return accepted == 60 })
 	for _, room := range rooms {
 		if a.last[room] != 20 {
 			t.Errorf("%s: the last is %d, want 20", room, a.last[room])
 		}
 	}
-	eventually(t, "the backlog is empty", func() bool { return webhookBacklog(t, third) == 0 })
+	testwait.Eventually(t, "the backlog is empty", func() bool { return webhookBacklog(t, third) == 0 })
 	t.Logf("down %v and killed twice: 60 events %v after it was up", up.Sub(startTime).Round(time.Millisecond), time.Since(up).Round(time.Millisecond))
 	if err := third.Stop(); err != nil {
 		t.Error(err)

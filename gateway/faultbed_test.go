@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/session"
 )
 
@@ -148,7 +149,7 @@ func publishPadded(t *testing.T, r *loggedNode, room string, o peerOptions) *pee
 // waitLive waits until the room is live.
 func (r *loggedNode) waitLive(t *testing.T, room string) {
 	t.Helper()
-	eventually(t, "the room is live", func() bool {
+	testwait.Eventually(t, "the room is live", func() bool {
 		info, err := r.Rooms().Info(room)
 		return err == nil && info.Live
 	})
@@ -160,7 +161,7 @@ func viewPadded(t *testing.T, r *loggedNode, room string, o peerOptions) *peer {
 	t.Helper()
 	publishPadded(t, r, room, peerOptions{})
 	v := r.viewer(t, room, o).waitConnected(t)
-	eventually(t, "the viewer receives media", func() bool {
+	testwait.Eventually(t, "the viewer receives media", func() bool {
 		for _, s := range r.Sessions().List() {
 			if i := s.Info(); i.Labels.Room == room && i.Viewer != nil && i.Viewer.Packets > 100 {
 				return true

@@ -19,6 +19,7 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/session"
 	"github.com/sluicemedia/sluice/sfu"
 )
@@ -277,7 +278,7 @@ func tokenFaults() map[string]func(*testing.T, *faultBed, string) causeProbe {
 			r := &loggedNode{n.Node, &logBuffer{}}
 			load.percent.Store(100)
 			load.busy.Store(100)
-			eventually(t, "the node has sampled the load", func() bool {
+			testwait.Eventually(t, "the node has sampled the load", func() bool {
 				return n.do(t, http.MethodPost, "/whep/"+room, []string{"Content-Type", "application/sdp"}, "x").StatusCode == http.StatusServiceUnavailable
 			})
 			return r.refusalProbe(t, "/whep/"+room, peerOptions{})

@@ -15,6 +15,7 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/session"
 	"github.com/sluicemedia/sluice/sfu"
 )
@@ -80,7 +81,7 @@ func startPublisher(ctx context.Context, t *testing.T, r *loggedNode, room strin
 	t.Helper()
 	p := r.publisher(t, room, peerOptions{}).waitConnected(t)
 	p.startSending(t, ctx, video, audio)
-	eventually(t, "the room is live", func() bool {
+	testwait.Eventually(t, "the room is live", func() bool {
 		info, err := r.Rooms().Info(room)
 		return err == nil && info.Live
 	})
@@ -320,7 +321,7 @@ func TestFaults(t *testing.T) {
 			if got := found[i].metric; got < 1 {
 				t.Errorf("%s is %v, want 1 or more", f.series(), got)
 			}
-			eventually(t, "the log names session and cause", func() bool { return r.log.hasLine("session="+h.ID, "cause="+string(f.want)) })
+			testwait.Eventually(t, "the log names session and cause", func() bool { return r.log.hasLine("session="+h.ID, "cause="+string(f.want)) })
 		})
 	}
 }
@@ -369,7 +370,7 @@ func TestFaultDrained(t *testing.T) {
 	r := newLoggedNode(t)
 	p := startPublisher(t.Context(), t, r, "demo", loopClip(t, "gop300.h264"), opusFrame)
 	var h sessionStatus
-	eventually(t, "the session is live", func() bool { h, _ = r.status(t, p); return h.State == "live" })
+	testwait.Eventually(t, "the session is live", func() bool { h, _ = r.status(t, p); return h.State == "live" })
 	if h.Cause != nil {
 		t.Fatalf("got the cause %s before the stop", *h.Cause)
 	}

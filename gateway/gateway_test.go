@@ -1,7 +1,6 @@
 package gateway_test
 
 import (
-	"context"
 	"encoding/pem"
 	"io"
 	"log/slog"
@@ -87,7 +86,7 @@ func TestStopDoesNotWaitForIdleConnections(t *testing.T) {
 func TestAdmin(t *testing.T) {
 	t.Parallel()
 	n := gatewaytest.Start(t)
-	eventually(t, "the node is ready", func() bool { // the listener responds before the node is ready
+	testwait.Eventually(t, "the node is ready", func() bool { // the listener responds before the node is ready
 		status, _ := get(t, n.Client, n.AdminURL()+"/readyz")
 		return status == http.StatusOK
 	})
@@ -311,20 +310,4 @@ func writeCertificate(t *testing.T, certFile, keyFile string, hosts ...string) (
 		}
 	}
 	return cert.SerialNumber.String()
-}
-
-// eventually polls cond and fails the test if it is not true within waitTimeout.
-func eventually(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
-	defer cancel()
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for !cond() {
-		select {
-		case <-ctx.Done():
-			t.Fatalf("timed out: %s", what)
-		case <-tick.C:
-		}
-	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 // TestHealthyTrafficHasNoCause runs realistic publishers and their viewers for 10
@@ -40,7 +41,7 @@ func TestHealthyTrafficHasNoCause(t *testing.T) {
 	}
 	sessions["audio only"].startSending(t, t.Context(), nil, dtxFrame)
 	for _, room := range []string{"seldom", "pauses", "radio", "browser"} {
-		eventually(t, room+" is live", func() bool {
+		testwait.Eventually(t, room+" is live", func() bool {
 			info, err := r.Rooms().Info(room)
 			return err == nil && info.Live
 		})

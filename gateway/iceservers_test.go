@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 const (
@@ -83,7 +84,7 @@ func TestICEServersFileIsReloaded(t *testing.T) {
 	}
 	writeFile(t, cfg.ICEServersFile, "turn:second.example secret=not-for-the-log-either extra extra\n")
 	hangup <- syscall.SIGHUP
-	eventually(t, "the broken file is logged", func() bool { return log.count("configuration not reloaded") > 0 })
+	testwait.Eventually(t, "the broken file is logged", func() bool { return log.count("configuration not reloaded") > 0 })
 	if got := link(); got != `<stun:first.example>; rel="ice-server"` {
 		t.Errorf("after a broken file: got %q", got)
 	}
@@ -92,5 +93,5 @@ func TestICEServersFileIsReloaded(t *testing.T) {
 	}
 	writeFile(t, cfg.ICEServersFile, "stun:second.example\n")
 	hangup <- syscall.SIGHUP
-	eventually(t, "the new server", func() bool { return link() == `<stun:second.example>; rel="ice-server"` })
+	testwait.Eventually(t, "the new server", func() bool { return link() == `<stun:second.example>; rel="ice-server"` })
 }

@@ -255,7 +255,7 @@ func TestLayerRefusals(t *testing.T) {
 	n := start(t)
 	publisher := gatewaytest.PublishLayers(t, n.LocalURL(), "refuse", testLayers()...)
 	waitLive(t, n.LocalURL(), "refuse")
-	eventually(t, "three layers", func() bool {
+	testwait.Eventually(t, "three layers", func() bool {
 		return strings.Count(n.do(t, "GET", "/v1/rooms/refuse/publications", nil, "").Body, `"active":true`) == 3
 	})
 	session, resp := n.post(t, "/whep/refuse", "", offerOf(t, "audio", "video"))
@@ -308,7 +308,7 @@ func TestLayerRefusals(t *testing.T) {
 		}
 	}
 	publisher.Close(t)
-	eventually(t, "the publication is not live", func() bool {
+	testwait.Eventually(t, "the publication is not live", func() bool {
 		got := n.do(t, "POST", layer, []string{"Content-Type", "application/json"}, `{"rid":"a"}`)
 		return got.StatusCode == http.StatusConflict && strings.Contains(got.Body, "/problems/not-live")
 	})

@@ -91,7 +91,7 @@ func TestMediaEndsWithTheToken(t *testing.T) {
 	n := start(t, withKeys(t))
 	vp8 := codecNamed(t, "VP8")
 	gatewaytest.Publish(t, n.URL(), "demo?token=publish-key", 30, vp8)
-	eventually(t, "the room is live", func() bool {
+	testwait.Eventually(t, "the room is live", func() bool {
 		return strings.Contains(n.do(t, "GET", "/v1/rooms/demo", bearerOf("admin-key-1"), "").Body, `"live":true`)
 	})
 	claims := claimsWith("ann", "demo", auth.Subscribe)

@@ -26,7 +26,7 @@ func TestFramesArriveUnchanged(t *testing.T) {
 			room := "codec-" + codec.Name
 			p := gatewaytest.Publish(t, node.URL(), room, 45, codec)
 			waitLive(t, node.URL(), room)
-			eventually(t, "20 frames sent", func() bool { return p.Sent(codec.Name, 20) != nil })
+			testwait.Eventually(t, "20 frames sent", func() bool { return p.Sent(codec.Name, 20) != nil })
 			v := gatewaytest.View(t, node.URL(), room, codec)
 			next := -1
 			for range 100 {
@@ -131,7 +131,7 @@ func expectFrames(t *testing.T, v *gatewaytest.Viewer, p *gatewaytest.Publisher,
 // waitLive waits until the API reports the room as live.
 func waitLive(t *testing.T, base, room string) {
 	t.Helper()
-	eventually(t, "room "+room+" live", func() bool {
+	testwait.Eventually(t, "room "+room+" live", func() bool {
 		response, err := http.Get(base + "/v1/rooms/" + room)
 		if err != nil {
 			t.Fatal(err)

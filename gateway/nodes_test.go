@@ -14,6 +14,7 @@ import (
 	registry "github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/events"
 	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 // get sends a GET, requires 200 and decodes the JSON response into to.
@@ -100,7 +101,7 @@ func TestNodesAPI(t *testing.T) {
 		Quorum bool
 		Voters []string
 	}
-	eventually(t, "the leader and the voters are known", func() bool {
+	testwait.Eventually(t, "the leader and the voters are known", func() bool {
 		b.get(t, "/v1/cluster", &cluster)
 		return cluster.Leader != "" && cluster.Quorum && len(cluster.Voters) > 0
 	})
@@ -108,7 +109,7 @@ func TestNodesAPI(t *testing.T) {
 		ID, State string
 		Heard     bool
 	}
-	eventually(t, "all nodes have reported their state", func() bool {
+	testwait.Eventually(t, "all nodes have reported their state", func() bool {
 		var list struct{ Items []item }
 		c.get(t, "/v1/nodes", &list)
 		reported := 0
@@ -124,7 +125,7 @@ func TestNodesAPI(t *testing.T) {
 		Owner string
 		Epoch int
 	}
-	eventually(t, "another node knows the room's owner", func() bool {
+	testwait.Eventually(t, "another node knows the room's owner", func() bool {
 		return b.do(t, "GET", "/v1/rooms/demo/placement", nil, "").StatusCode == http.StatusOK
 	})
 	b.get(t, "/v1/rooms/demo/placement", &placed)
@@ -145,7 +146,7 @@ func TestNodesAPI(t *testing.T) {
 	if e := watched.next(t); e.kind != "drain" || !strings.Contains(e.data, `"phase"`) {
 		t.Errorf("watching the drain: got %+v", e)
 	}
-	eventually(t, "another node sees the drain", func() bool {
+	testwait.Eventually(t, "another node sees the drain", func() bool {
 		var n item
 		a.get(t, "/v1/nodes/n3", &n)
 		return n.State == "draining"
@@ -182,7 +183,7 @@ func TestLeadershipMoves(t *testing.T) {
 		Leader string
 		Voters []string
 	}
-	eventually(t, "all nodes vote", func() bool {
+	testwait.Eventually(t, "all nodes vote", func() bool {
 		nodes[0].get(t, "/v1/cluster", &cluster)
 		return len(cluster.Voters) == 3
 	})
@@ -195,7 +196,7 @@ func TestLeadershipMoves(t *testing.T) {
 		if resp.StatusCode != http.StatusOK || !strings.Contains(resp.Body, `"leader":"`+to+`"`) || !strings.Contains(resp.Body, `"quorum":true`) {
 			t.Fatalf("to %s: got %d %s", to, resp.StatusCode, resp.Body)
 		}
-		eventually(t, to+" leads", func() bool {
+		testwait.Eventually(t, to+" leads", func() bool {
 			nodes[2].get(t, "/v1/cluster", &cluster)
 			return cluster.Leader == to
 		})

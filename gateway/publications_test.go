@@ -22,16 +22,6 @@ type sessionJSON struct {
 	Expires                      *time.Time
 }
 
-// within polls cond and fails the test if it is not true within testwait.HangGuard.
-func within(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(testwait.HangGuard); !cond(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out: %s", what)
-		}
-	}
-}
-
 // TestModeratePublications checks server-side muting, and selecting the program through
 // a publication or the room.
 func TestModeratePublications(t *testing.T) {
@@ -53,7 +43,7 @@ func TestModeratePublications(t *testing.T) {
 		}
 		return a
 	}
-	within(t, "both are live", func() bool { return get("one").Live && get("two").Live })
+	testwait.Eventually(t, "both are live", func() bool { return get("one").Live && get("two").Live })
 	const one = "/v1/rooms/demo/publications/one"
 	for _, tc := range []struct {
 		body         string
@@ -109,7 +99,7 @@ func TestConcurrentModeration(t *testing.T) {
 	gatewaytest.Publish(t, n.URL(), "demo/one", 10, codecNamed(t, "VP8"))
 	const demo = "/v1/rooms/demo"
 	const one = demo + "/publications/one"
-	within(t, "the publication is live", func() bool { return decode[publicationJSON](t, n.do(t, "GET", one, nil, "")).Live })
+	testwait.Eventually(t, "the publication is live", func() bool { return decode[publicationJSON](t, n.do(t, "GET", one, nil, "")).Live })
 	both := func(changes [2][2]string) {
 		t.Helper()
 		var wg sync.WaitGroup
@@ -142,7 +132,7 @@ func TestPublicationPreconditions(t *testing.T) {
 	n := start(t)
 	gatewaytest.Publish(t, n.URL(), "demo/one", 10, codecNamed(t, "VP8"))
 	const one = "/v1/rooms/demo/publications/one"
-	within(t, "the publication is live", func() bool { return decode[publicationJSON](t, n.do(t, "GET", one, nil, "")).Live })
+	testwait.Eventually(t, "the publication is live", func() bool { return decode[publicationJSON](t, n.do(t, "GET", one, nil, "")).Live })
 	tag := n.do(t, "GET", "/v1/rooms/demo", nil, "").Header.Get("ETag")
 	for _, headers := range [][]string{{"If-Match", tag}, {"If-Match", `"x"`}, {"If-None-Match", "*"}} {
 		a := n.do(t, "PATCH", one, append(headers, asJSON...), `{"muted":{"audio":true},"program":true}`)
@@ -177,7 +167,7 @@ func TestGetSession(t *testing.T) {
 		t.Errorf("in another room: got %d, want 404", a.StatusCode)
 	}
 	p.Close(t)
-	within(t, "the session is reported as ended", func() bool {
+	testwait.Eventually(t, "the session is reported as ended", func() bool {
 		got := decode[sessionJSON](t, n.do(t, "GET", "/v1/rooms/demo"+path, nil, ""))
 		return got.State == "ended" && got.Cause != nil && *got.Cause == "deleted"
 	})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 // TestRefusedSessionsAreLogged checks that refused offers are logged at the default
@@ -30,7 +31,7 @@ func TestRefusedSessionsAreLogged(t *testing.T) {
 		}
 	}
 	post("/whip/garden", "no offer")
-	eventually(t, "the refusal is logged", func() bool { return log.count("session refused") == 1 })
+	testwait.Eventually(t, "the refusal is logged", func() bool { return log.count("session refused") == 1 })
 	if log.count("problem=sdp-malformed") != 1 || log.count("room=garden") != 1 {
 		t.Error("the log line lacks the problem or the room")
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 // logBuffer collects a log that a test can read while it is written.
@@ -107,14 +108,14 @@ func TestTokenFileIsReloaded(t *testing.T) {
 		t.Fatalf("got %d", got)
 	}
 	writeFile(t, cfg.AuthTokenFile, "second-token * admin\n")
-	eventually(t, "the new token is accepted", func() bool { return listRoomsStatus(t, n, "second-token") == http.StatusOK })
-	eventually(t, "the reload is logged", func() bool { return log.count("configuration reloaded") > 0 })
+	testwait.Eventually(t, "the new token is accepted", func() bool { return listRoomsStatus(t, n, "second-token") == http.StatusOK })
+	testwait.Eventually(t, "the reload is logged", func() bool { return log.count("configuration reloaded") > 0 })
 	if got := listRoomsStatus(t, n, "first-token"); got != http.StatusUnauthorized {
 		t.Errorf("the old token: got %d, want 401", got)
 	}
 	// A broken file is logged and changes nothing.
 	writeFile(t, cfg.AuthTokenFile, "second-token\n")
-	eventually(t, "the broken file is logged", func() bool { return log.count("configuration not reloaded") > 0 })
+	testwait.Eventually(t, "the broken file is logged", func() bool { return log.count("configuration not reloaded") > 0 })
 	if got := listRoomsStatus(t, n, "second-token"); got != http.StatusOK {
 		t.Errorf("after a broken file: got %d, want 200", got)
 	}
@@ -131,7 +132,7 @@ func TestSIGHUP(t *testing.T) {
 	changed.URL, changed.MaxRooms, changed.DrainDeadline = "https://elsewhere.example", 1, time.Second
 	set(changed, nil)
 	hangup <- syscall.SIGHUP
-	eventually(t, "the reload", func() bool { return log.count("configuration reloaded") == 1 })
+	testwait.Eventually(t, "the reload", func() bool { return log.count("configuration reloaded") == 1 })
 	for setting, want := range map[string]int{"url": 1, "max-rooms": 1, "drain-deadline": 0, "http": 0} {
 		if got := log.count(`msg="setting needs a restart" setting=` + setting + "\n"); got != want {
 			t.Errorf("%s: got %d restart warnings, want %d", setting, got, want)
@@ -139,12 +140,12 @@ func TestSIGHUP(t *testing.T) {
 	}
 	set(cfg, errors.New("config: line 3 is odd"))
 	hangup <- syscall.SIGHUP
-	eventually(t, "the error", func() bool { return log.count("line 3 is odd") == 1 })
+	testwait.Eventually(t, "the error", func() bool { return log.count("line 3 is odd") == 1 })
 	unsafe := cfg
 	unsafe.HTTP = "0.0.0.0:80"
 	set(unsafe, nil)
 	hangup <- syscall.SIGHUP
-	eventually(t, "the refusal", func() bool { return log.count("--open") == 1 })
+	testwait.Eventually(t, "the refusal", func() bool { return log.count("--open") == 1 })
 }
 
 func TestAuthenticationCannotBeLostByAReload(t *testing.T) {
@@ -157,7 +158,7 @@ func TestAuthenticationCannotBeLostByAReload(t *testing.T) {
 		t.Fatal(err)
 	}
 	hangup <- syscall.SIGHUP
-	eventually(t, "the missing file is logged", func() bool { return log.count("configuration not reloaded") > 0 })
+	testwait.Eventually(t, "the missing file is logged", func() bool { return log.count("configuration not reloaded") > 0 })
 	if got := listRoomsStatus(t, n, "other-token"); got != http.StatusUnauthorized {
 		t.Errorf("without the file: got %d, want 401", got)
 	}
@@ -176,7 +177,7 @@ func TestReloadKeepsAPublicNodeGuarded(t *testing.T) {
 	changed.HTTP, changed.AuthTokenFile = "127.0.0.1:0", ""
 	set(changed, nil)
 	hangup <- syscall.SIGHUP
-	eventually(t, "the reload ended", func() bool {
+	testwait.Eventually(t, "the reload ended", func() bool {
 		return log.count("configuration not reloaded")+log.count("configuration reloaded") > 0
 	})
 	if got := listRoomsStatus(t, n, "other-token"); got != http.StatusUnauthorized {
@@ -220,7 +221,7 @@ func TestReloadNeverWeakensAuthentication(t *testing.T) {
 			set(cfg, nil)
 			for i := range 2 {
 				hangup <- syscall.SIGHUP
-				eventually(t, "the reload ends", func() bool { return log.count(" reloaded") > i })
+				testwait.Eventually(t, "the reload ends", func() bool { return log.count(" reloaded") > i })
 				if got := listRoomsStatus(t, n, tc.token); got != http.StatusUnauthorized {
 					t.Fatalf("got %d, want 401", got)
 				}
@@ -243,7 +244,7 @@ func TestKeysReloadWhileTheConfigurationIsRefused(t *testing.T) {
 	set(cfg, nil)
 	writeFile(t, keys, "another-key * admin\n")
 	hangup <- syscall.SIGHUP
-	eventually(t, "the removed key is refused", func() bool { return listRoomsStatus(t, n, "leaked-key") == http.StatusUnauthorized })
+	testwait.Eventually(t, "the removed key is refused", func() bool { return listRoomsStatus(t, n, "leaked-key") == http.StatusUnauthorized })
 }
 
 func TestRemovedTokenStopsWorking(t *testing.T) {
@@ -267,7 +268,7 @@ func TestRemovedTokenStopsWorking(t *testing.T) {
 				}
 				g.ReloadOn(func() (gateway.Config, error) { return cfg, nil }, nil)
 			})
-			eventually(t, "the removed token is refused", func() bool {
+			testwait.Eventually(t, "the removed token is refused", func() bool {
 				defer replace()
 				if name == "busy directory" {
 					writeFile(t, file+".log", "line")
@@ -301,7 +302,7 @@ func TestCertificateIsReloaded(t *testing.T) {
 	}
 	second := writeCertificate(t, cfg.TLSCert, cfg.TLSKey)
 	hangup <- syscall.SIGHUP
-	eventually(t, "the new certificate", func() bool { return serial() == second })
+	testwait.Eventually(t, "the new certificate", func() bool { return serial() == second })
 }
 
 func selfSigned(t *testing.T, hosts ...string) (*x509.Certificate, []byte) {

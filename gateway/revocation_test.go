@@ -29,7 +29,7 @@ func TestRevocationEndsMedia(t *testing.T) {
 	n := start(t, withKeys(t))
 	vp8 := codecNamed(t, "VP8")
 	gatewaytest.Publish(t, n.URL(), "demo?token=publish-key", 30, vp8)
-	eventually(t, "the room is live", func() bool {
+	testwait.Eventually(t, "the room is live", func() bool {
 		return strings.Contains(n.doJSON(t, "GET", "/v1/rooms/demo", "admin-key-1", "").Body, `"live":true`)
 	})
 	claims := claimsWith("ann", "demo", auth.Subscribe)

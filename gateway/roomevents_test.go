@@ -217,7 +217,7 @@ func TestMessageRateLimit(t *testing.T) {
 	if got := post("moderate-key"); got.StatusCode != http.StatusCreated {
 		t.Errorf("another participant: got %d %s", got.StatusCode, got.Body)
 	}
-	eventually(t, "the flooder may send again", func() bool { return post("watch-key-1").StatusCode == http.StatusCreated })
+	testwait.Eventually(t, "the flooder may send again", func() bool { return post("watch-key-1").StatusCode == http.StatusCreated })
 }
 
 // TestMessageRateLimitOverWebSocket checks that the limit is reported as an error

@@ -17,6 +17,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 func requestOK(t testing.TB, n *gatewaytest.Node, method, path, body string) {
@@ -85,7 +86,7 @@ func TestListPagesSpanNodes(t *testing.T) {
 	}
 	slices.Sort(want)
 	for _, n := range nodes {
-		eventually(t, "all rooms are listed", func() bool { return slices.Equal(pagedKeys(t, []node{n}, "/v1/rooms", 200), want) })
+		testwait.Eventually(t, "all rooms are listed", func() bool { return slices.Equal(pagedKeys(t, []node{n}, "/v1/rooms", 200), want) })
 	}
 	for _, limit := range []int{1, 7} {
 		if got := pagedKeys(t, nodes, "/v1/rooms", limit); !slices.Equal(got, want) {

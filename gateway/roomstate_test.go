@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
@@ -279,7 +280,7 @@ func TestPatchStoresImplicitRoom(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	p := gatewaytest.Publish(t, n.URL(), "demo", 10, codecNamed(t, "VP8"))
-	within(t, "the room is live", func() bool { return decode[roomJSON](t, n.do(t, "GET", "/v1/rooms/demo", nil, "")).Live })
+	testwait.Eventually(t, "the room is live", func() bool { return decode[roomJSON](t, n.do(t, "GET", "/v1/rooms/demo", nil, "")).Live })
 	if a := n.do(t, "POST", "/v1/rooms", asJSON, `{"name":"demo"}`); a.StatusCode != http.StatusConflict {
 		t.Errorf("POST for a room with a publisher: got %d, want 409", a.StatusCode)
 	}

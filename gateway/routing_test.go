@@ -59,7 +59,7 @@ func withURLs(c *gateway.Config) { c.NodeURL = "http://" + c.Node + ".example" }
 func waitRedirect(t *testing.T, n node, path, token, sdp string) *url.URL {
 	t.Helper()
 	var at *url.URL
-	eventually(t, "the offer is redirected", func() bool {
+	testwait.Eventually(t, "the offer is redirected", func() bool {
 		headers := []string{"Content-Type", "application/sdp"}
 		if token != "" {
 			headers = append(headers, bearerOf(token)...)
@@ -222,7 +222,7 @@ func TestRelayAlways(t *testing.T) {
 	gatewaytest.Publish(t, nodes[0].URL(), "demo", 30, codecNamed(t, "VP8"))
 	waitLive(t, nodes[0].URL(), "demo")
 	recvonly := offer(t, webrtc.RTPTransceiverDirectionRecvonly)
-	eventually(t, "the other node serves the viewer", func() bool {
+	testwait.Eventually(t, "the other node serves the viewer", func() bool {
 		resp := nodes[1].do(t, "POST", "/whep/demo", []string{"Content-Type", "application/sdp"}, recvonly)
 		return resp.StatusCode == http.StatusCreated && strings.Contains(resp.Header.Get("Location"), "/s/n2.")
 	})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 // TestSimulcastOfOBS posts the three-layer offer of OBS 32.2.2. OBS counts the
@@ -64,7 +65,7 @@ func TestLayersOfOBS(t *testing.T) {
 		t.Fatal(err)
 	}
 	waitLive(t, n.LocalURL(), "obs")
-	eventually(t, "three layers", func() bool {
+	testwait.Eventually(t, "three layers", func() bool {
 		return strings.Count(n.do(t, "GET", "/v1/rooms/obs/publications", nil, "").Body, `"active":true`) == 3
 	})
 	v := &layerViewer{PacketViewer: gatewaytest.ViewPackets(t, n.LocalURL(), "obs", codecNamed(t, "H264")), t: t, layer: -1}

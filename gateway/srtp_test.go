@@ -10,6 +10,7 @@ import (
 	"github.com/pion/dtls/v3"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 // srtpRun is a room with a fast publisher and viewers that decrypt every packet.
@@ -143,7 +144,7 @@ func (r *srtpRun) round() {
 func (r *srtpRun) eventually(what string, cond func() bool) {
 	r.t.Helper()
 	limit := time.Now().Add(waitTimeout)
-	eventually(r.t, what, func() bool {
+	testwait.Eventually(r.t, what, func() bool {
 		if cond() {
 			return true
 		}

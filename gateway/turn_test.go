@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/session"
 )
 
@@ -110,7 +111,7 @@ func TestTURNOnTheMediaPort(t *testing.T) {
 	gatewaytest.Publish(t, n.URL(), "demo", 30, codec)
 	for _, transport := range []string{"udp", "tcp"} {
 		var v *gatewaytest.Viewer
-		eventually(t, "the publisher is live", func() bool { return n.isLive("demo") })
+		testwait.Eventually(t, "the publisher is live", func() bool { return n.isLive("demo") })
 		v = gatewaytest.ViewRelayed(t, n.URL(), "demo", address+"?transport="+transport, codec)
 		select {
 		case <-v.Frames:
@@ -128,11 +129,11 @@ func TestTURNBetweenNodes(t *testing.T) {
 	codec := codecNamed(t, "VP8")
 	gatewaytest.Publish(t, nodes[0].URL(), "demo", 30, codec)
 	a, b := node{nodes[0]}, node{nodes[1]}
-	eventually(t, "the publisher is live", func() bool { return a.isLive("demo") })
+	testwait.Eventually(t, "the publisher is live", func() bool { return a.isLive("demo") })
 	iceConfig := gatewaytest.Relayed(t, b.URL()+"/whep/demo", "transport=udp")
 	login := gatewaytest.Relayed(t, a.URL()+"/whep/demo", "transport=udp").ICEServers[0]
 	iceConfig.ICEServers[0].Username, iceConfig.ICEServers[0].Credential = login.Username, login.Credential
-	eventually(t, "a frame arrives through the other node", func() bool { // nodes learn each other's media addresses within a second
+	testwait.Eventually(t, "a frame arrives through the other node", func() bool { // nodes learn each other's media addresses within a second
 		v := gatewaytest.ViewBy(t, a.URL(), "demo", gatewaytest.Way{ICE: iceConfig}, codec)
 		select {
 		case <-v.Frames:

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicemedia/sluice/events"
 	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 func TestWebhookStatusCoversAllNodes(t *testing.T) {
@@ -17,7 +18,7 @@ func TestWebhookStatusCoversAllNodes(t *testing.T) {
 	nodes := startNodes(t, 3, withWebhook(t, h))
 	nodes[1].TellWebhooks(roomEvent(1, events.SessionJoined))
 	nodes[2].TellWebhooks(roomEvent(2, events.SessionLeft))
-	eventually(t, "n1 reports the backlog of the others", func() bool {
+	testwait.Eventually(t, "n1 reports the backlog of the others", func() bool {
 		w := webhookStatus(t, nodes[0])
 		return w.Backlog == 2 && w.State == "away" && w.Failed["busy"] >= 2 && w.Oldest != nil && w.LastError != nil
 	})
@@ -57,7 +58,7 @@ func TestStoppingNodeHandsOverWebhooks(t *testing.T) {
 		t.Fatalf("got a backlog of %d on n2, want 1", got)
 	}
 	h.set(http.StatusNoContent, webhookSecret)
-	eventually(t, "the event arrives", func() bool { return h.acceptedID(events.SessionJoined) != "" })
+	testwait.Eventually(t, "the event arrives", func() bool { return h.acceptedID(events.SessionJoined) != "" })
 }
 
 func TestDeadLettersOfAnotherNode(t *testing.T) {
@@ -88,5 +89,5 @@ func TestDeadLettersOfAnotherNode(t *testing.T) {
 			t.Errorf("%s: got %d %s, want %d", path, got.StatusCode, got.Body, want)
 		}
 	}
-	eventually(t, "the event arrives", func() bool { return h.acceptedID(events.SessionJoined) != "" })
+	testwait.Eventually(t, "the event arrives", func() bool { return h.acceptedID(events.SessionJoined) != "" })
 }

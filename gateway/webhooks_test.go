@@ -17,6 +17,7 @@ import (
 
 	"github.com/sluicemedia/sluice/events"
 	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 const (
@@ -133,7 +134,7 @@ func TestWebhookStatus(t *testing.T) {
 	h := newWebhookReceiver(t)
 	n := start(t, withWebhook(t, h))
 	n.TellWebhooks(roomEvent(1, events.SessionJoined))
-	eventually(t, "the event arrives and is counted", func() bool {
+	testwait.Eventually(t, "the event arrives and is counted", func() bool {
 		return h.acceptedID(events.SessionJoined) != "" && webhookStatus(t, n).Sent == 1 && webhookStatus(t, n).Backlog == 0
 	})
 	if w := webhookStatus(t, n); w.State != "well" || w.URL != h.URL+"/in" || w.NextTry != nil || w.Oldest != nil || w.LastError != nil {
@@ -141,7 +142,7 @@ func TestWebhookStatus(t *testing.T) {
 	}
 	h.set(http.StatusServiceUnavailable, webhookSecret)
 	n.TellWebhooks(roomEvent(2, events.SessionLeft))
-	eventually(t, "the endpoint is unavailable", func() bool { return webhookStatus(t, n).State == "away" })
+	testwait.Eventually(t, "the endpoint is unavailable", func() bool { return webhookStatus(t, n).State == "away" })
 	w := webhookStatus(t, n)
 	if w.Backlog != 1 || w.NextTry == nil || w.Oldest == nil || w.LastError == nil || *w.LastError != "the receiver answered 503" || w.Failed["busy"] == 0 {
 		t.Errorf("got %+v", w)
@@ -193,7 +194,7 @@ func TestDeadLetters(t *testing.T) {
 	for i, kind := range kinds {
 		n.TellWebhooks(roomEvent(i+1, kind))
 	}
-	eventually(t, "all events are queued", func() bool { return webhookStatus(t, n).Backlog == len(kinds) })
+	testwait.Eventually(t, "all events are queued", func() bool { return webhookStatus(t, n).Backlog == len(kinds) })
 	if err := n.Stop(); err != nil {
 		t.Fatal(err)
 	}
@@ -225,7 +226,7 @@ func TestDeadLetters(t *testing.T) {
 		t.Errorf("replay all: got %d %s", a.StatusCode, a.Body)
 	}
 	h.set(http.StatusNoContent, webhookSecret)
-	eventually(t, "all arrive", func() bool { return webhookStatus(t, n).Backlog == 0 })
+	testwait.Eventually(t, "all arrive", func() bool { return webhookStatus(t, n).Backlog == 0 })
 	for _, l := range letters {
 		if got := h.acceptedID(l.Event.Type); got != l.WebhookID {
 			t.Errorf("%s: the id is %q, was %q", l.Event.Type, got, l.WebhookID)
@@ -250,7 +251,7 @@ func TestWebhookTest(t *testing.T) {
 	if len(pongs) != 1 || pongs[0].OK || pongs[0].Class == nil || *pongs[0].Class != "4xx" {
 		t.Errorf("got %+v", pongs)
 	}
-	eventually(t, "too many tests are refused", func() bool {
+	testwait.Eventually(t, "too many tests are refused", func() bool {
 		a := n.do(t, "POST", "/v1/webhooks/test", nil, "")
 		return a.StatusCode == http.StatusTooManyRequests && a.Header.Get("Retry-After") != ""
 	})
@@ -309,14 +310,14 @@ func TestWebhookSecretsAreReloaded(t *testing.T) {
 	h.set(http.StatusNoContent, newWebhookSecret)
 	writeFile(t, cfg.WebhookSecretFile, newWebhookSecret+"\n"+webhookSecret+"\n")
 	hangup <- syscall.SIGHUP
-	eventually(t, "the reload", func() bool { return log.count("configuration reloaded") > 0 })
+	testwait.Eventually(t, "the reload", func() bool { return log.count("configuration reloaded") > 0 })
 	n.TellWebhooks(roomEvent(1, events.SessionJoined))
-	eventually(t, "the event is signed with the new secret", func() bool { return h.acceptedID(events.SessionJoined) != "" })
+	testwait.Eventually(t, "the event is signed with the new secret", func() bool { return h.acceptedID(events.SessionJoined) != "" })
 	writeFile(t, cfg.WebhookSecretFile, "whsec_short\n")
 	hangup <- syscall.SIGHUP
-	eventually(t, "the broken file is logged", func() bool { return log.count("configuration not reloaded") > 0 })
+	testwait.Eventually(t, "the broken file is logged", func() bool { return log.count("configuration not reloaded") > 0 })
 	n.TellWebhooks(roomEvent(2, events.SessionLeft))
-	eventually(t, "the secret stays", func() bool { return h.acceptedID(events.SessionLeft) != "" })
+	testwait.Eventually(t, "the secret stays", func() bool { return h.acceptedID(events.SessionLeft) != "" })
 	for _, secret := range []string{"C2FVsBQ", "MfKQ9r8", "whsec_short", "key=hidden"} {
 		if log.count(secret) > 0 {
 			t.Errorf("the log has %s in it", secret)

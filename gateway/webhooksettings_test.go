@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicemedia/sluice/events"
 	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 func TestEndpointSecretIsReloaded(t *testing.T) {
@@ -30,9 +31,9 @@ func TestEndpointSecretIsReloaded(t *testing.T) {
 	ping()
 	writeFile(t, file, "# rotated\n"+otherSecret+"\n")
 	own.set(http.StatusNoContent, otherSecret)
-	eventually(t, "a reload", func() bool { return log.count("configuration reloaded") > 0 })
+	testwait.Eventually(t, "a reload", func() bool { return log.count("configuration reloaded") > 0 })
 	node{running}.TellWebhooks(roomEvent(1, events.SessionJoined))
-	eventually(t, "both receivers verify an event", func() bool {
+	testwait.Eventually(t, "both receivers verify an event", func() bool {
 		return shared.acceptedID(events.SessionJoined) != "" && own.acceptedID(events.SessionJoined) != ""
 	})
 }
@@ -46,7 +47,7 @@ func TestWebhookTriesAreConfigurable(t *testing.T) {
 		c.WebhookTries = 1
 	})
 	n.TellWebhooks(roomEvent(1, events.SessionJoined))
-	eventually(t, "a dead letter", func() bool { return webhookStatus(t, n).Dead == 1 })
+	testwait.Eventually(t, "a dead letter", func() bool { return webhookStatus(t, n).Dead == 1 })
 	if got := webhookStatus(t, n).Failed["5xx"]; got != 1 {
 		t.Errorf("got %d tries, want 1", got)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/pion/stun/v4"
 
+	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/session"
 )
 
@@ -49,7 +50,7 @@ func TestChecks(t *testing.T) {
 			before := checks(table.Stats())[c.counts]
 			m := r.build(c.check)
 			r.write(m.Raw)
-			poll(t, c.counts, func() bool { return checks(table.Stats())[c.counts] == before+1 })
+			testwait.Eventually(t, c.counts, func() bool { return checks(table.Stats())[c.counts] == before+1 })
 			if c.code < 0 {
 				return // an unexpected response would fail the next subtest
 			}
@@ -142,12 +143,12 @@ func TestStrayDatagrams(t *testing.T) {
 	} {
 		before := table.Stats().Drops[c.counts]
 		r.write(c.b)
-		poll(t, c.counts, func() bool { return table.Stats().Drops[c.counts] == before+1 })
+		testwait.Eventually(t, c.counts, func() bool { return table.Stats().Drops[c.counts] == before+1 })
 	}
 	r.check(checkOption{}) // fails on any other response
 	before := table.Stats().Drops["media_from_viewer"]
 	r.write(append([]byte{128, 96}, rest...))
-	poll(t, "media_from_viewer", func() bool { return table.Stats().Drops["media_from_viewer"] == before+1 })
+	testwait.Eventually(t, "media_from_viewer", func() bool { return table.Stats().Drops["media_from_viewer"] == before+1 })
 	r.write(append([]byte{128, 200}, rest...))
-	poll(t, "rtcp_refused", func() bool { return table.Stats().Drops["rtcp_refused"] == 1 })
+	testwait.Eventually(t, "rtcp_refused", func() bool { return table.Stats().Drops["rtcp_refused"] == 1 })
 }

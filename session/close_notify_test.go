@@ -5,6 +5,7 @@ import (
 
 	"github.com/pion/webrtc/v4"
 
+	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/session"
 )
 
@@ -90,7 +91,7 @@ func TestForgedRecords(t *testing.T) {
 		t.Helper()
 		before := table.Stats().Drops["dtls_refused"]
 		r.write(b)
-		poll(t, "refused", func() bool { return table.Stats().Drops["dtls_refused"] == before+1 })
+		testwait.Eventually(t, "refused", func() bool { return table.Stats().Drops["dtls_refused"] == before+1 })
 	}
 	for _, b := range [][]byte{plainAlert, fatal, data, badChange, short, behind} {
 		refused(b)

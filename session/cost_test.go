@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/session"
 )
 
@@ -28,7 +29,7 @@ func TestCostOfViewer(t *testing.T) {
 	add(10)
 	memory, goroutines := usage(), runtime.NumGoroutine()
 	add(viewers)
-	poll(t, "no additional goroutines", func() bool { return runtime.NumGoroutine() <= goroutines })
+	testwait.Eventually(t, "no additional goroutines", func() bool { return runtime.NumGoroutine() <= goroutines })
 	// On a slow machine the first viewers are silent by now, because their clients are
 	// gone.
 	if st := table.Stats().Sessions; st[session.RoleViewer]["live"]+st[session.RoleViewer]["silent"] != viewers+10 {

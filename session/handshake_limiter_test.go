@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/session"
 )
 
@@ -18,7 +19,7 @@ func occupied(t *testing.T, evictAfter time.Duration) (*session.Table, *rawViewe
 	r := openRaw(t, table)
 	r.check(checkOption{nominate: true})
 	r.write([]byte{22, 254, 253, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0})
-	poll(t, "first handshake", func() bool { return r.session.Phase() == "handshaking" })
+	testwait.Eventually(t, "first handshake", func() bool { return r.session.Phase() == "handshaking" })
 	return table, r
 }
 
@@ -34,7 +35,7 @@ func TestHandshakesWaitInOrder(t *testing.T) {
 		r.repeat = time.Hour
 		r.check(checkOption{nominate: true})
 		go func() { handshakeErr <- r.handshake(r.cert) }()
-		poll(t, "viewer "+strconv.Itoa(i)+" waits", func() bool { return table.Stats().Handshakes.Waiting == i+1 })
+		testwait.Eventually(t, "viewer "+strconv.Itoa(i)+" waits", func() bool { return table.Stats().Handshakes.Waiting == i+1 })
 		go func() { <-r.connected; order <- i }()
 	}
 	if st := table.Stats(); st.Handshakes.UnderWay != 1 || st.Drops["too_many_handshakes"] != 0 {
@@ -58,7 +59,7 @@ func TestActiveHandshakeWaits(t *testing.T) {
 	t.Parallel()
 	table, first := occupied(t, 0)
 	w := view(t, table, viewerOptions{offer: passive})
-	poll(t, "the viewer is queued", func() bool { return w.session.Phase() == "waiting" })
+	testwait.Eventually(t, "the viewer is queued", func() bool { return w.session.Phase() == "waiting" })
 	first.session.Close(session.CauseKicked)
 	w.awaitConnected()
 }
@@ -74,13 +75,13 @@ func TestWaitingViewerLeaves(t *testing.T) {
 		waiting[i] = r
 		r.check(checkOption{nominate: true})
 		go func() { handshakeErr <- r.handshake(r.cert) }()
-		poll(t, "the viewer is queued", func() bool { return table.Stats().Handshakes.Waiting == i+1 })
+		testwait.Eventually(t, "the viewer is queued", func() bool { return table.Stats().Handshakes.Waiting == i+1 })
 	}
 	waiting[0].session.Close(session.CauseKicked)
 	waiting[0].ended(session.CauseKicked)
-	poll(t, "the viewer is dequeued", func() bool { return table.Stats().Handshakes.Waiting == 1 })
+	testwait.Eventually(t, "the viewer is dequeued", func() bool { return table.Stats().Handshakes.Waiting == 1 })
 	first.session.Close(session.CauseKicked)
-	poll(t, "the next viewer connects", func() bool { return len(waiting[1].connected) == 1 })
+	testwait.Eventually(t, "the next viewer connects", func() bool { return len(waiting[1].connected) == 1 })
 	_ = waiting[0].pipe.Close()
 	if a, b := <-handshakeErr, <-handshakeErr; a != nil && b != nil {
 		t.Error(a, b)
@@ -105,7 +106,7 @@ func TestWaitingViewerBufferLimit(t *testing.T) {
 	fragment := append([]byte{22, 254, 253, 0, 0, 0, 0, 0, 0, 0, 1, 4, 0, 1, 0, 0, 0, 0, 0, 0, 0, 1}, make([]byte, 1015)...)
 	r.write(fragment)
 	r.write(fragment)
-	poll(t, "a dropped fragment", func() bool { return table.Stats().Drops["too_many_handshakes"] == 1 })
+	testwait.Eventually(t, "a dropped fragment", func() bool { return table.Stats().Drops["too_many_handshakes"] == 1 })
 }
 
 // Application data during a handshake is dropped, because it would block the DTLS
@@ -114,7 +115,7 @@ func TestDataInHandshake(t *testing.T) {
 	t.Parallel()
 	table, r := occupied(t, 0)
 	r.write([]byte{23, 254, 253, 0, 1, 0, 0, 0, 0, 0, 1, 0, 1, 0})
-	poll(t, "refused", func() bool { return table.Stats().Drops["dtls_refused"] == 1 })
+	testwait.Eventually(t, "refused", func() bool { return table.Stats().Drops["dtls_refused"] == 1 })
 	if p := r.session.Phase(); p != "handshaking" {
 		t.Errorf("got phase %q, want handshaking", p)
 	}

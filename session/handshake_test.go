@@ -12,6 +12,7 @@ import (
 	"github.com/pion/dtls/v3/pkg/crypto/selfsign"
 	"github.com/pion/webrtc/v4"
 
+	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/session"
 )
 
@@ -98,7 +99,7 @@ func TestClientHelloWithoutCheck(t *testing.T) {
 	other := openRaw(t, table)
 	handshakeErr := make(chan error, 1)
 	go func() { handshakeErr <- other.handshake(other.cert) }()
-	poll(t, "repeated ClientHello", func() bool { return table.Stats().Drops["unknown_address"] >= 2 })
+	testwait.Eventually(t, "repeated ClientHello", func() bool { return table.Stats().Drops["unknown_address"] >= 2 })
 	if n := table.Stats().Handshakes.Started; n != 0 {
 		t.Errorf("got %d handshakes started, want 0", n)
 	}
@@ -231,7 +232,7 @@ func TestLastFlightRepeatLimit(t *testing.T) {
 	} {
 		r := openRaw(t, table)
 		r.join()
-		poll(t, "dropped", func() bool { return r.session.Phase() == "dropped" })
+		testwait.Eventually(t, "dropped", func() bool { return r.session.Phase() == "dropped" })
 		if c.report {
 			r.report()
 		}
@@ -240,7 +241,7 @@ func TestLastFlightRepeatLimit(t *testing.T) {
 			r.write(finished)
 		}
 		// A slow handshake has used some repeats already, so more than one can be refused.
-		poll(t, name, func() bool { return table.Stats().Drops["dtls_refused"] > before })
+		testwait.Eventually(t, name, func() bool { return table.Stats().Drops["dtls_refused"] > before })
 		if got := r.session.Repeats(); !c.report && got != session.MaxRepeats {
 			t.Errorf("got %d repeats, want %d", got, session.MaxRepeats)
 		}
@@ -253,10 +254,10 @@ func TestConnectionIsDropped(t *testing.T) {
 	table := newTable(t, nil)
 	silent := openRaw(t, table)
 	silent.join()
-	poll(t, "dropped as server", func() bool { return silent.session.Phase() == "dropped" })
+	testwait.Eventually(t, "dropped as server", func() bool { return silent.session.Phase() == "dropped" })
 	silent.report() // SRTCP still works
 
 	w := view(t, table, viewerOptions{offer: passive})
 	w.awaitConnected()
-	poll(t, "dropped as client", func() bool { return w.session.Phase() == "dropped" })
+	testwait.Eventually(t, "dropped as client", func() bool { return w.session.Phase() == "dropped" })
 }

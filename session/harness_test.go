@@ -250,23 +250,11 @@ func (w *testViewer) awaitMedia(v *egress.Viewer, payload string) {
 	}
 }
 
-// poll waits until ok returns true.
-func poll(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	limit := time.Now().Add(waitTimeout)
-	for !ok() {
-		if time.Now().After(limit) {
-			t.Fatalf("timeout after %v waiting for: %s", waitTimeout, what)
-		}
-		time.Sleep(2 * time.Millisecond)
-	}
-}
-
 // transport waits for a state of the viewer's DTLS transport. It accepts closed for
 // failed, because the state may advance between polls.
 func (w *testViewer) transport(want webrtc.DTLSTransportState) {
 	w.t.Helper()
-	poll(w.t, "DTLS transport "+want.String(), func() bool {
+	testwait.Eventually(w.t, "DTLS transport "+want.String(), func() bool {
 		got := w.pc.GetTransceivers()[0].Receiver().Transport().State()
 		return got == want || want == webrtc.DTLSTransportStateFailed && got == webrtc.DTLSTransportStateClosed
 	})

@@ -69,7 +69,7 @@ func joinBurst(t *testing.T, table *session.Table, joining int, every time.Durat
 		sample()
 		time.Sleep(time.Until(begin.Add(time.Duration(i+1) * every))) // paces the joins
 	}
-	poll(t, "all viewers connect", func() bool { sample(); return len(handshakeErr) == joining })
+	testwait.Eventually(t, "all viewers connect", func() bool { sample(); return len(handshakeErr) == joining })
 	for range joining {
 		if err := <-handshakeErr; err != nil {
 			t.Error(err)
@@ -113,7 +113,7 @@ func TestJoinBurst(t *testing.T) { //nolint:paralleltest // the burst needs the 
 			}
 		}
 	})
-	poll(t, "the watchers receive media", func() bool { return watchers[watching-1].got.Load() > 0 })
+	testwait.Eventually(t, "the watchers receive media", func() bool { return watchers[watching-1].got.Load() > 0 })
 
 	peak := joinBurst(t, table, joining, every)
 	close(over)
@@ -126,7 +126,7 @@ func TestJoinBurst(t *testing.T) { //nolint:paralleltest // the burst needs the 
 	}
 	var worst time.Duration
 	for i, w := range watchers {
-		poll(t, "all packets arrive", func() bool { return w.got.Load() >= int64(sent) })
+		testwait.Eventually(t, "all packets arrive", func() bool { return w.got.Load() >= int64(sent) })
 		if n := w.gaps.Load(); n != 0 {
 			t.Errorf("watcher %d: %d gaps in %d packets", i, n, sent)
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/pion/rtp"
 	"github.com/pion/webrtc/v4"
 
+	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/session"
 )
 
@@ -231,7 +232,7 @@ func (p *testPublisher) awaitConnected() *testPublisher {
 	case <-time.After(waitTimeout):
 		p.t.Fatalf("not connected: %+v", p.session.Info())
 	}
-	poll(p.t, "publisher's own end connected", func() bool {
+	testwait.Eventually(p.t, "publisher's own end connected", func() bool {
 		return p.pc.ConnectionState() == webrtc.PeerConnectionStateConnected
 	})
 	return p

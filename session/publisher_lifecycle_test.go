@@ -45,7 +45,7 @@ func TestPublisherRounds(t *testing.T) {
 	for n := range rounds {
 		round(n)
 	}
-	poll(t, "the goroutine count returns to its baseline", func() bool { return runtime.NumGoroutine() <= before })
+	testwait.Eventually(t, "the goroutine count returns to its baseline", func() bool { return runtime.NumGoroutine() <= before })
 }
 
 // Table.Close sends close_notify to all publishers concurrently.
@@ -65,6 +65,6 @@ func TestCloseEndsPublishersConcurrently(t *testing.T) {
 		t.Logf("Close took %v", took)
 	}
 	for _, p := range all {
-		poll(t, "close_notify", func() bool { return p.pc.ConnectionState() == webrtc.PeerConnectionStateClosed })
+		testwait.Eventually(t, "close_notify", func() bool { return p.pc.ConnectionState() == webrtc.PeerConnectionStateClosed })
 	}
 }

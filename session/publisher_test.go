@@ -14,6 +14,7 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/session"
 )
 
@@ -117,7 +118,7 @@ func TestPublisherTrackDescription(t *testing.T) {
 	if !found {
 		t.Errorf("no transport-wide sequence number among %v", in.Extensions)
 	}
-	poll(t, "a sender report", func() bool {
+	testwait.Eventually(t, "a sender report", func() bool {
 		p.send("video", "more")
 		return p.reports.Load() > 0
 	})
@@ -128,11 +129,11 @@ func TestPublisherGetsFeedback(t *testing.T) {
 	t.Parallel()
 	p := publish(t, newTable(t, nil), publisherOptions{}).awaitConnected()
 	in := p.track("video")
-	poll(t, "a receiver report", func() bool {
+	testwait.Eventually(t, "a receiver report", func() bool {
 		p.send("video", "more")
 		return p.reported.Load() == in.SSRC
 	})
-	poll(t, "transport-wide feedback", func() bool {
+	testwait.Eventually(t, "transport-wide feedback", func() bool {
 		p.send("video", "more")
 		return p.arrivals.Load() > 0
 	})
@@ -156,7 +157,7 @@ func TestPublisherIsKicked(t *testing.T) {
 	p := publish(t, newTable(t, nil), publisherOptions{}).awaitConnected()
 	p.session.Close(session.CauseKicked)
 	p.ended(session.CauseKicked)
-	poll(t, "close_notify at the publisher", func() bool {
+	testwait.Eventually(t, "close_notify at the publisher", func() bool {
 		return p.pc.ConnectionState() == webrtc.PeerConnectionStateClosed
 	})
 }
@@ -187,7 +188,7 @@ func TestPublisherNeverConnects(t *testing.T) {
 	p := publish(t, table, publisherOptions{offer: func(sdp string) string {
 		return otherUFrag(sdp) // so that all its checks are wrong
 	}})
-	poll(t, "a refused check", p.session.ChecksRefused)
+	testwait.Eventually(t, "a refused check", p.session.ChecksRefused)
 	p.session.Sweep(time.Now().Add(timeout))
 	p.ended(session.CauseICERefused)
 }
@@ -208,7 +209,7 @@ func TestPublisherPauses(t *testing.T) {
 	p := publish(t, table, publisherOptions{keepalive: 50 * time.Millisecond}).awaitConnected()
 	for range 5 {
 		now := time.Now()
-		poll(t, "another check", func() bool { return p.session.LastReceived().After(now) })
+		testwait.Eventually(t, "another check", func() bool { return p.session.LastReceived().After(now) })
 		p.session.Sweep(now.Add(consent))
 	}
 	if i := p.session.Info(); i.State == "ended" {

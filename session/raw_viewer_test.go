@@ -22,6 +22,7 @@ import (
 	"github.com/pion/stun/v4"
 
 	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/session"
 )
 
@@ -310,7 +311,7 @@ func (r *rawViewer) report() {
 		r.t.Fatal(err)
 	}
 	r.write(encrypted)
-	poll(r.t, "proven", func() bool { return r.session.Proven() && r.session.Phase() == "dropped" })
+	testwait.Eventually(r.t, "proven", func() bool { return r.session.Proven() && r.session.Phase() == "dropped" })
 }
 
 // awaitCloseNotify waits for the gateway's close_notify.
@@ -338,7 +339,7 @@ func (r *rawViewer) ended(want session.Cause) {
 func (r *rawViewer) awaitMedia(v *egress.Viewer, src *source) {
 	r.t.Helper()
 	here := r.sock.LocalAddr().(*net.UDPAddr).AddrPort()
-	poll(r.t, "media at "+here.String(), func() bool {
+	testwait.Eventually(r.t, "media at "+here.String(), func() bool {
 		src.seq++
 		v.Stream("video").Write(&egress.Packet{
 			Seq: 1<<16 + src.seq, Timestamp: uint32(src.seq) * 3000, Key: true, Payload: []byte("\x10\x00x"), Arrived: time.Now(),

@@ -7,6 +7,7 @@ import (
 	"github.com/pion/stun/v4"
 	"github.com/pion/webrtc/v4"
 
+	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/session"
 )
 
@@ -57,11 +58,11 @@ func TestRestart(t *testing.T) {
 	if w.session.ETag() == tag {
 		t.Error("the tag has not changed")
 	}
-	poll(t, "new credentials in use", func() bool {
+	testwait.Eventually(t, "new credentials in use", func() bool {
 		_, ufrags, _, _ := table.Sizes()
 		return ufrags == 1 && table.Stats().Checks["nominated"] > nominated
 	})
-	poll(t, "a keyframe request", func() bool { return w.source.requests.Load() > requests })
+	testwait.Eventually(t, "a keyframe request", func() bool { return w.source.requests.Load() > requests })
 	w.awaitMedia(v, "after")
 	if st := table.Stats(); st.Handshakes.Started != 1 {
 		t.Errorf("got %d handshakes, want 1", st.Handshakes.Started)
@@ -113,7 +114,7 @@ func TestRestartGenerations(t *testing.T) {
 		t.Helper()
 		before := table.Stats().Drops["unknown_ufrag"]
 		r.write(r.build(o).Raw)
-		poll(t, "silence", func() bool { return table.Stats().Drops["unknown_ufrag"] == before+1 })
+		testwait.Eventually(t, "silence", func() bool { return table.Stats().Drops["unknown_ufrag"] == before+1 })
 	}
 	silent(fresh(reply, f.UFrag))
 	last := fresh(reply2, second.UFrag)
@@ -153,7 +154,7 @@ func TestRebinding(t *testing.T) {
 	if _, err := fresh.Write(forged.Raw); err != nil {
 		t.Fatal(err)
 	}
-	poll(t, "forged check", func() bool { return table.Stats().Checks["integrity"] == before+1 })
+	testwait.Eventually(t, "forged check", func() bool { return table.Stats().Checks["integrity"] == before+1 })
 	r.awaitMedia(v, src) // forged
 	r.sock = fresh
 	r.check(checkOption{nominate: true})

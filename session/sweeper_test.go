@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/session"
 )
 
@@ -16,7 +17,7 @@ func TestSweepDoesNotAllocate(t *testing.T) {
 		r := openRaw(t, table)
 		r.join()
 		r.report()
-		poll(t, "dropped", func() bool { return r.session.Phase() == "dropped" })
+		testwait.Eventually(t, "dropped", func() bool { return r.session.Phase() == "dropped" })
 	}
 	now := time.Now()
 	if got := testing.AllocsPerRun(200, func() { table.Sweep(now) }); got > 0 {

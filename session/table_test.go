@@ -17,6 +17,7 @@ import (
 	"github.com/pion/stun/v4"
 
 	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/session"
 )
 
@@ -74,7 +75,7 @@ func TestTimeouts(t *testing.T) {
 	silent.join()
 	checked.session.Sweep(time.Now().Add(timeout))
 	checked.ended(session.CauseDTLSTimeout)
-	poll(t, "the silent session ends", func() bool {
+	testwait.Eventually(t, "the silent session ends", func() bool {
 		expiry := time.Now().Add(timeout)
 		for range 2 { // the second response shows that the first check is recorded
 			lively.check(checkOption{})
@@ -168,7 +169,7 @@ func TestCloseTable(t *testing.T) {
 		case 3: // handshake in progress
 			r.check(checkOption{nominate: true})
 			r.write([]byte{22, 254, 253, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0})
-			poll(t, "joining", func() bool { return r.session.Phase() == "handshaking" })
+			testwait.Eventually(t, "joining", func() bool { return r.session.Phase() == "handshaking" })
 		}
 		all = append(all, r)
 	}
@@ -234,7 +235,7 @@ func TestChurn(t *testing.T) {
 		round()
 	}
 	// Other tests run beside this one, so their goroutines may be counted, too.
-	poll(t, "goroutines gone", func() bool { return runtime.NumGoroutine() <= before+200 })
+	testwait.Eventually(t, "goroutines gone", func() bool { return runtime.NumGoroutine() <= before+200 })
 	if sessions, ufrags, addresses, pending := table.Sizes(); sessions+ufrags+addresses+pending != 0 {
 		t.Errorf("got %d sessions, %d ufrags, %d addresses and %d pending checks, want none", sessions, ufrags, addresses, pending)
 	}

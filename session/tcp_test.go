@@ -13,6 +13,7 @@ import (
 	"github.com/pion/stun/v4"
 	"github.com/pion/webrtc/v4"
 
+	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/session"
 )
 
@@ -76,7 +77,7 @@ func TestViewerOverTCP(t *testing.T) {
 	if got := w.session.Info().Transport; got != session.TransportTCP {
 		t.Errorf("got transport %q after the end, want tcp", got)
 	}
-	poll(t, "the connection ended with the session", func() bool { return table.TCPConns() == 0 })
+	testwait.Eventually(t, "the connection ended with the session", func() bool { return table.TCPConns() == 0 })
 }
 
 func TestPublisherOverTCP(t *testing.T) {
@@ -87,10 +88,10 @@ func TestPublisherOverTCP(t *testing.T) {
 	if got := p.session.Info().Transport; got != session.TransportTCP {
 		t.Errorf("got transport %q, want tcp", got)
 	}
-	poll(t, "feedback", func() bool { return p.arrivals.Load() > 0 })
+	testwait.Eventually(t, "feedback", func() bool { return p.arrivals.Load() > 0 })
 	p.restart()
 	p.awaitResumed(in)
-	poll(t, "the end of the restart", func() bool { // packets sent during the restart may be lost
+	testwait.Eventually(t, "the end of the restart", func() bool { // packets sent during the restart may be lost
 		st := p.pc.ICEConnectionState()
 		return st == webrtc.ICEConnectionStateConnected || st == webrtc.ICEConnectionStateCompleted
 	})
@@ -102,7 +103,7 @@ func TestPublisherOverTCP(t *testing.T) {
 	if got := p.session.Info().Transport; got != session.TransportTCP {
 		t.Errorf("got transport %q after the end, want tcp", got)
 	}
-	poll(t, "the connection ended with the session", func() bool { return table.TCPConns() == 0 })
+	testwait.Eventually(t, "the connection ended with the session", func() bool { return table.TCPConns() == 0 })
 }
 
 // A connection that sends no valid check is closed.
@@ -161,7 +162,7 @@ func TestUnboundTCPConnLimit(t *testing.T) {
 	for range session.MaxUnbound {
 		dial()
 	}
-	poll(t, "the connection limit is reached", func() bool { return table.TCPConns() == session.MaxUnbound })
+	testwait.Eventually(t, "the connection limit is reached", func() bool { return table.TCPConns() == session.MaxUnbound })
 	last := dial()
 	if err := last.SetReadDeadline(time.Now().Add(waitTimeout)); err != nil {
 		t.Fatal(err)
@@ -195,7 +196,7 @@ func TestConnectionsOfOneSession(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	poll(t, "the oldest connections are evicted", func() bool { return table.TCPConns() == session.MaxAddresses })
+	testwait.Eventually(t, "the oldest connections are evicted", func() bool { return table.TCPConns() == session.MaxAddresses })
 }
 
 // bindingFor returns a connectivity check with a password that no session has.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/pion/stun/v4"
 
+	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/turnsrv"
 )
 
@@ -88,7 +89,7 @@ func TestOnlyMediaIsReachable(t *testing.T) {
 		}
 		return sum
 	}
-	eventually(t, "everything is counted", func() bool { return counted() >= data })
+	testwait.Eventually(t, "everything is counted", func() bool { return counted() >= data })
 	s := n.Stats()
 	received, open := n.media.count()
 	if s.ToPeers.Packets != 0 || s.ToClients.Packets != 0 || received != 0 || open != 0 {

@@ -25,6 +25,7 @@ import (
 
 	"github.com/pion/stun/v4"
 
+	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/turnsrv"
 )
 
@@ -184,7 +185,7 @@ func (m *serverProcess) awaitResponse(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = c.Close() }()
-	eventually(t, "a response from "+m.address, func() bool {
+	testwait.Eventually(t, "a response from "+m.address, func() bool {
 		roundTrip, err := stun.Build(stun.TransactionID, stun.BindingRequest)
 		if err != nil {
 			t.Fatal(err)

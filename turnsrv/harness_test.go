@@ -284,16 +284,6 @@ func indication(tb testing.TB, to netip.AddrPort, text string) []byte {
 	return m.Raw
 }
 
-// eventually polls until cond returns true.
-func eventually(tb testing.TB, what string, cond func() bool) {
-	tb.Helper()
-	for end := time.Now().Add(timeout); !cond(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			tb.Fatalf("timed out waiting for: %s", what)
-		}
-	}
-}
-
 func wantData(tb testing.TB, c *client, want []byte) {
 	tb.Helper()
 	got := c.read(timeout)

@@ -60,7 +60,7 @@ func TestConnectionLimits(t *testing.T) {
 	for range 2 {
 		idle = append(idle, dial(t, n.tcp, "", ""))
 	}
-	eventually(t, "three connections", func() bool { return n.Stats().Connections == 3 })
+	testwait.Eventually(t, "three connections", func() bool { return n.Stats().Connections == 3 })
 	if !ended(dial(t, n.tcp, "", "")) || n.Stats().Refused[turnsrv.RefusedConnection] != 1 {
 		t.Error("a connection over the limit was accepted")
 	}
@@ -76,7 +76,7 @@ func TestConnectionLimits(t *testing.T) {
 	if !ended(busy) {
 		t.Error("the connection stayed open after an HTTP request")
 	}
-	eventually(t, "its allocation ends with it", func() bool { s := n.Stats(); return s.Allocations == 0 && s.Connections == 0 })
+	testwait.Eventually(t, "its allocation ends with it", func() bool { s := n.Stats(); return s.Allocations == 0 && s.Connections == 0 })
 }
 
 func isTimeout(err error) bool {

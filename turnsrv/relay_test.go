@@ -10,6 +10,7 @@ import (
 	"github.com/pion/stun/v4"
 	"github.com/pion/turn/v4"
 
+	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/turnsrv"
 )
 
@@ -82,7 +83,7 @@ func TestPionClient(t *testing.T) {
 			})
 		}
 	}
-	eventually(t, "clients to delete their allocations", func() bool { return n.Stats().Allocations == 0 })
+	testwait.Eventually(t, "clients to delete their allocations", func() bool { return n.Stats().Allocations == 0 })
 	if s := n.Stats(); s.ToPeers.Packets != 12 || s.ToClients.Packets != 12 || s.Allocated != 4 {
 		t.Errorf("got %+v, want 12 packets each way in 4 allocations", s)
 	}
@@ -129,13 +130,13 @@ func TestEnd(t *testing.T) {
 			} else {
 				n.media.first().Ended()
 			}
-			eventually(t, "one allocation is left", func() bool { return n.Stats().Allocations == 1 })
+			testwait.Eventually(t, "one allocation is left", func() bool { return n.Stats().Allocations == 1 })
 			c.send(channelData(0x4000, "after"))
-			eventually(t, "data is refused", func() bool { return n.Stats().Refused[turnsrv.RefusedUnknown] == 1 })
+			testwait.Eventually(t, "data is refused", func() bool { return n.Stats().Refused[turnsrv.RefusedUnknown] == 1 })
 			if received, open := n.media.count(); received != 1 || open != 0 {
 				t.Errorf("media got %d packets and has %d paths open, want 1 and 0", received, open)
 			}
-			eventually(t, "pion to delete the allocation", func() bool { return codeOf(c.roundTrip(stun.MethodAllocate, udp)) == 0 })
+			testwait.Eventually(t, "pion to delete the allocation", func() bool { return codeOf(c.roundTrip(stun.MethodAllocate, udp)) == 0 })
 		})
 	}
 }

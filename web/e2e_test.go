@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 const (
@@ -20,7 +22,7 @@ func startPublisher(t *testing.T, f *fakeGateway) *tab {
 	t.Helper()
 	p := openTab(t, newBrowser(t), f.url+"/publish/garden?auto=1&codec=vp8&width=640&height=360&fps=30")
 	p.until(isPublishing)
-	eventually(t, "both tracks", func() bool { f.mu.Lock(); defer f.mu.Unlock(); return len(f.tracks) == 2 })
+	testwait.Eventually(t, "both tracks", func() bool { f.mu.Lock(); defer f.mu.Unlock(); return len(f.tracks) == 2 })
 	return p
 }
 

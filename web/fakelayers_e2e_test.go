@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 const threeLayers = `{"1":[{"rid":"h","width":1280,"height":720,"active":true},` +
@@ -88,7 +90,7 @@ func (f *fakeGateway) selectLayer(_ http.ResponseWriter, r *http.Request) {
 // URL.
 func (f *fakeGateway) expectLayerRequest(t *testing.T, want string) {
 	t.Helper()
-	eventually(t, want, func() bool { return len(f.layers.requests) > 0 })
+	testwait.Eventually(t, want, func() bool { return len(f.layers.requests) > 0 })
 	if got := <-f.layers.requests; got != want {
 		t.Fatalf("got request %s, want %s", got, want)
 	}

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 // fakeRoom adds joins, messages and room events to a fakeGateway. Tests emit the
@@ -188,7 +190,7 @@ func (r *fakeRoom) renew(w http.ResponseWriter, req *http.Request) {
 // joined waits for the nth join and returns its request.
 func (r *fakeRoom) joined(t *testing.T, n int) joinRequest {
 	t.Helper()
-	eventually(t, fmt.Sprintf("join %d", n), func() bool { r.mu.Lock(); defer r.mu.Unlock(); return len(r.joins) >= n })
+	testwait.Eventually(t, fmt.Sprintf("join %d", n), func() bool { r.mu.Lock(); defer r.mu.Unlock(); return len(r.joins) >= n })
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.joins[n-1]

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/chromedp/chromedp"
+
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 func hasStat(text string) string {
@@ -17,7 +19,7 @@ func hasStat(text string) string {
 func TestLayers(t *testing.T) {
 	r := newFakeRoom(t)
 	p := openTab(t, newBrowser(t), r.url+"/publish/garden?auto=1&codec=vp8&width=320&height=180&fps=15")
-	eventually(t, "both tracks", func() bool { r.fakeGateway.mu.Lock(); defer r.fakeGateway.mu.Unlock(); return len(r.tracks) == 2 })
+	testwait.Eventually(t, "both tracks", func() bool { r.fakeGateway.mu.Lock(); defer r.fakeGateway.mu.Unlock(); return len(r.tracks) == 2 })
 	r.enableLayers()
 	page := openTab(t, p.ctx, "about:blank")
 	checkPlayerLayers(t, r.fakeGateway, page)
@@ -54,7 +56,7 @@ func checkPlayerLayers(t *testing.T, f *fakeGateway, p *tab) {
 	f.mu.Lock()
 	keyframe := f.requestKeyframe
 	f.mu.Unlock()
-	eventually(t, "video", func() bool {
+	testwait.Eventually(t, "video", func() bool {
 		keyframe()
 		return eval[bool](p, isPlaying+` && document.querySelector('#video').videoWidth > 0`)
 	})

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/chromedp/chromedp"
+
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 // Audio plays while there is no video, and video appears as soon as it arrives.
@@ -28,14 +30,14 @@ func TestPlayEndsItsSessionWithThePage(t *testing.T) {
 	viewer := openTab(t, publisher.ctx, f.url+"/play/garden")
 	viewer.until(isPlaying)
 	viewer.run(chromedp.Navigate("about:blank"))
-	eventually(t, "DELETE of the viewer", func() bool { return f.countRequests("DELETE /s/2") == 1 })
+	testwait.Eventually(t, "DELETE of the viewer", func() bool { return f.countRequests("DELETE /s/2") == 1 })
 }
 
 func TestPlayWaitsForThePublisher(t *testing.T) {
 	f := newFakeGateway(t)
 	viewer := openTab(t, newBrowser(t), f.url+"/play/garden", "409")
 	viewer.until(`document.querySelector('#notice-title').textContent === 'The stream has not started yet.'`)
-	eventually(t, "a second attempt", func() bool { return f.countRequests("POST /whep/garden") >= 2 })
+	testwait.Eventually(t, "a second attempt", func() bool { return f.countRequests("POST /whep/garden") >= 2 })
 	startPublisher(t, f)
 	viewer.until(isPlaying)
 	if hidden := eval[bool](viewer, "document.querySelector('#notice').hidden"); !hidden {
@@ -97,7 +99,7 @@ func TestPlayRestartsICE(t *testing.T) {
 	viewer := openTab(t, publisher.ctx, f.url+"/play/garden")
 	viewer.until(isPlaying)
 	f.dropping.Store(true)
-	eventually(t, "PATCH of the viewer", func() bool { return f.countRequests("PATCH /s/2") >= 1 })
+	testwait.Eventually(t, "PATCH of the viewer", func() bool { return f.countRequests("PATCH /s/2") >= 1 })
 	f.dropping.Store(false)
 	viewer.until(`window.sluice.session.history.at(-1).state === 'connected' || ` + isPlaying + ` && window.sluice.session.history.some((e) => e.state === 'interrupted')`)
 	frames := eval[int](viewer, "window.sluice.session.presentedFrames")
@@ -111,7 +113,7 @@ func TestPublishChangesSourceWhileLive(t *testing.T) {
 	f := newFakeGateway(t)
 	p := openTab(t, newBrowser(t), f.url+"/publish/garden?auto=1&codec=vp8&width=640&height=360")
 	p.until(isPublishing)
-	eventually(t, "both tracks", func() bool { f.mu.Lock(); defer f.mu.Unlock(); return len(f.tracks) == 2 })
+	testwait.Eventually(t, "both tracks", func() bool { f.mu.Lock(); defer f.mu.Unlock(); return len(f.tracks) == 2 })
 	p.run(chromedp.Click(chromedp.CSS(`#source input[value="none"] + span`)))
 	p.until(`document.querySelector('#placeholder h2').textContent === 'Sound only' && !document.querySelector('#placeholder').hidden`)
 	if n := f.countRequests("POST /whip/"); n != 1 {
@@ -124,7 +126,7 @@ func TestPublishAddsVideoWhileLive(t *testing.T) {
 	p := openTab(t, newBrowser(t), f.url+"/publish/garden?auto=1&video=none&codec=vp8")
 	p.until(isPublishing)
 	p.run(chromedp.Click(chromedp.CSS(`#source input[value="camera"] + span`)))
-	eventually(t, "both tracks", func() bool { f.mu.Lock(); defer f.mu.Unlock(); return len(f.tracks) == 2 })
+	testwait.Eventually(t, "both tracks", func() bool { f.mu.Lock(); defer f.mu.Unlock(); return len(f.tracks) == 2 })
 	if n := f.countRequests("POST /whip/"); n != 1 {
 		t.Errorf("%d offers, want 1", n)
 	}
@@ -152,7 +154,7 @@ func TestPublishAndPlay(t *testing.T) {
 	}
 
 	publisher.run(chromedp.Click(chromedp.ID("stop")))
-	eventually(t, "DELETE of the publisher", func() bool { return f.countRequests("DELETE /s/") == 1 })
+	testwait.Eventually(t, "DELETE of the publisher", func() bool { return f.countRequests("DELETE /s/") == 1 })
 	publisher.until(`document.querySelector('#state').textContent === 'Off air'`)
 	// The viewer's session continues, but a frozen frame must not be labelled "Live".
 	viewer.until(`window.sluice.session.state === 'stalled' && !document.querySelector('#notice').hidden && document.querySelector('#state').textContent !== 'Live'`)

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/chromedp/chromedp"
+
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 const (
@@ -71,7 +73,7 @@ func TestMeetRenewsItsToken(t *testing.T) {
 	if seen := r.joined(t, 3); seen.Authorization != "Bearer token-2" || seen.Password != "" || seen.Identity != r.joined(t, 2).Identity {
 		t.Errorf("renewed with %+v", seen)
 	}
-	eventually(t, "the newer token at the session", func() bool { r.mu.Lock(); defer r.mu.Unlock(); return len(r.refresh) > 0 && r.refresh[0] == "token-3" })
+	testwait.Eventually(t, "the newer token at the session", func() bool { r.mu.Lock(); defer r.mu.Unlock(); return len(r.refresh) > 0 && r.refresh[0] == "token-3" })
 	if attempts := eval[int](p, "window.sluice.call.camera.facts.attempts"); attempts != 1 {
 		t.Errorf("%d connections, want 1", attempts)
 	}

@@ -8,6 +8,8 @@ import (
 
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
+
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 // A user can join, chat and leave with only the keyboard.
@@ -23,7 +25,7 @@ func TestMeetByKeyboard(t *testing.T) {
 	p.until(`document.activeElement.id === 'switch-microphone'`)
 	p.run(chromedp.KeyEvent(" "))
 	p.until(`document.querySelector('#switch-microphone .label').textContent === 'Unmute'`)
-	eventually(t, "the mute message", func() bool {
+	testwait.Eventually(t, "the mute message", func() bool {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		return len(r.messages) == 1 && r.messages[0]["kind"] == "meet.state" && r.messages[0]["body"].(map[string]any)["microphone"] == false
@@ -36,7 +38,7 @@ func TestMeetByKeyboard(t *testing.T) {
 	p.until(`document.querySelector('#panel').hidden && document.activeElement.id === 'open-chat'`)
 	p.run(chromedp.KeyEvent(strings.Repeat(kb.Tab, 3) + kb.Enter))
 	p.until(isOver + `'You left the call.'`)
-	eventually(t, "DELETE", func() bool { return r.countRequests("DELETE /s/1") == 1 })
+	testwait.Eventually(t, "DELETE", func() bool { return r.countRequests("DELETE /s/1") == 1 })
 	if name := eval[string](p, `JSON.parse(localStorage.getItem('sluice.meet')).name`); name != "Ann Lee" {
 		t.Errorf("remembers the name %q", name)
 	}
@@ -79,5 +81,5 @@ func TestMeetEndsWithThePage(t *testing.T) {
 	r.addPublisher("ben-000001", "Ben")
 	p.until(`window.sluice.call.players.get('ben-000001')?.state === 'connected'`)
 	p.run(chromedp.Navigate("about:blank"))
-	eventually(t, "DELETE of both sessions", func() bool { return r.countRequests("DELETE /s/1") == 1 && r.countRequests("DELETE /s/2") == 1 })
+	testwait.Eventually(t, "DELETE of both sessions", func() bool { return r.countRequests("DELETE /s/1") == 1 && r.countRequests("DELETE /s/2") == 1 })
 }

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/chromedp/chromedp"
+
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 const hasMoved = `window.sluice.session.moves.length === 1 && document.querySelectorAll('.cover').length === 0`
@@ -27,7 +29,7 @@ func TestPlayMovesAfterASlowAnswer(t *testing.T) {
 	release := f.hold()
 	defer release()
 	f.reconnect(t)
-	eventually(t, "the offer of the new session", func() bool { return f.countRequests("POST /whep/garden") == 2 })
+	testwait.Eventually(t, "the offer of the new session", func() bool { return f.countRequests("POST /whep/garden") == 2 })
 	eval[any](viewer, "window.endLimits()")
 	release()
 	viewer.until(hasMoved)
@@ -56,7 +58,7 @@ func TestPlayMovesWithoutFrames(t *testing.T) {
 			if tt.audioOnly {
 				publisher := openTab(t, newBrowser(t), f.url+"/publish/garden?auto=1&video=none")
 				publisher.until(isPublishing)
-				eventually(t, "the audio track", func() bool { f.mu.Lock(); defer f.mu.Unlock(); return len(f.tracks) == 1 })
+				testwait.Eventually(t, "the audio track", func() bool { f.mu.Lock(); defer f.mu.Unlock(); return len(f.tracks) == 1 })
 				viewer = openTab(t, publisher.ctx, f.url+"/play/garden", "404")
 				viewer.until(isAudible)
 			} else {
@@ -78,7 +80,7 @@ func TestPlayMovesWithoutFrames(t *testing.T) {
 			if n := f.countRequests("POST /whep/garden"); n != 2 {
 				t.Errorf("%d offers, want one for each session", n)
 			}
-			eventually(t, "the end of the old session", func() bool { return f.countRequests("DELETE /s/2") == 1 })
+			testwait.Eventually(t, "the end of the old session", func() bool { return f.countRequests("DELETE /s/2") == 1 })
 			viewer.until(isAudible)
 			t.Logf("moved: %v", eval[any](viewer, "window.sluice.session.moves"))
 		})

@@ -12,6 +12,7 @@ import (
 	"github.com/pion/rtp"
 	"github.com/pion/webrtc/v4"
 
+	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
@@ -93,7 +94,7 @@ func TestViewersLinger(t *testing.T) {
 	if stayed := time.Since(left); stayed < linger-50*time.Millisecond {
 		t.Errorf("closed after %v, want %v", stayed, linger)
 	}
-	poll(t, "close_notify", func() bool { return v.pc.ConnectionState() == webrtc.PeerConnectionStateClosed })
+	testwait.Eventually(t, "close_notify", func() bool { return v.pc.ConnectionState() == webrtc.PeerConnectionStateClosed })
 	n.waitEmpty(t)
 }
 

@@ -95,20 +95,11 @@ func (n *node) publish(t *testing.T) (end func()) {
 	}
 	end = sync.OnceFunc(func() { close(src.ended); claim.Close() })
 	t.Cleanup(end)
-	poll(t, "the room to be live", func() bool {
+	testwait.Eventually(t, "the room to be live", func() bool {
 		info, err := n.Rooms.Info("demo")
 		return err == nil && info.Live
 	})
 	return end
-}
-
-func poll(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for limit := time.Now().Add(hangGuard); !ok(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(limit) {
-			t.Fatalf("timed out after %v waiting for %s", hangGuard, what)
-		}
-	}
 }
 
 // viewer is a PeerConnection that receives audio and video.
@@ -176,7 +167,7 @@ func (n *node) playInto(t *testing.T, v *viewer) (*whep.ClientSession, error) {
 
 func (n *node) waitEmpty(t *testing.T) {
 	t.Helper()
-	poll(t, "all sessions to end", func() bool {
+	testwait.Eventually(t, "all sessions to end", func() bool {
 		return len(n.Sessions.List()) == 0 && n.Rooms.Stats().Subscriptions == 0
 	})
 }
@@ -197,7 +188,7 @@ func TestPlay(t *testing.T) {
 		t.Errorf("close: %v", err)
 	}
 	n.waitEmpty(t)
-	poll(t, "close_notify", func() bool { return v.pc.ConnectionState() == webrtc.PeerConnectionStateClosed })
+	testwait.Eventually(t, "close_notify", func() bool { return v.pc.ConnectionState() == webrtc.PeerConnectionStateClosed })
 }
 
 // A waiting viewer starts to play when the publisher arrives.
@@ -210,7 +201,7 @@ func TestViewerFirst(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	poll(t, "the viewer to be live", func() bool {
+	testwait.Eventually(t, "the viewer to be live", func() bool {
 		l := n.Sessions.List()
 		return len(l) == 1 && l[0].Info().State == "live"
 	})
@@ -244,7 +235,7 @@ func TestRoomDeleted(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.waitEmpty(t)
-	poll(t, "close_notify", func() bool { return v.pc.ConnectionState() == webrtc.PeerConnectionStateClosed })
+	testwait.Eventually(t, "close_notify", func() bool { return v.pc.ConnectionState() == webrtc.PeerConnectionStateClosed })
 }
 
 // A refused offer leaves neither a session nor a subscription behind.

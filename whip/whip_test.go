@@ -21,8 +21,6 @@ import (
 	"github.com/sluicemedia/sluice/whip"
 )
 
-const hangGuard = testwait.HangGuard
-
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // node serves an Endpoint with its rooms and sessions on loopback.
@@ -77,19 +75,10 @@ func (p *publisher) send(t *testing.T) {
 	}
 }
 
-func poll(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for limit := time.Now().Add(hangGuard); !ok(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(limit) {
-			t.Fatalf("timed out after %v waiting for %s", hangGuard, what)
-		}
-	}
-}
-
 // waitLive sends until the room is live with that publisher.
 func (n *node) waitLive(t *testing.T, p *publisher, s *whip.ClientSession) {
 	t.Helper()
-	poll(t, "the room to be live", func() bool {
+	testwait.Eventually(t, "the room to be live", func() bool {
 		p.send(t)
 		info, err := n.Rooms.Info("demo")
 		return err == nil && info.Live && strings.Contains(s.Location(), "/s/"+info.Publications[0].Session)
@@ -99,7 +88,7 @@ func (n *node) waitLive(t *testing.T, p *publisher, s *whip.ClientSession) {
 // waitEmpty waits until no session and no publication is left.
 func (n *node) waitEmpty(t *testing.T) {
 	t.Helper()
-	poll(t, "all sessions to end", func() bool {
+	testwait.Eventually(t, "all sessions to end", func() bool {
 		return len(n.Sessions.List()) == 0 && n.Rooms.Stats().Publications == 0
 	})
 }
@@ -152,7 +141,7 @@ func TestPublish(t *testing.T) {
 				t.Error("the ETag is the same after an ICE restart")
 			}
 			packets := n.Rooms.Stats().Packets
-			poll(t, "media after the restart", func() bool {
+			testwait.Eventually(t, "media after the restart", func() bool {
 				p.send(t)
 				return n.Rooms.Stats().Packets > packets+5
 			})
@@ -162,7 +151,7 @@ func TestPublish(t *testing.T) {
 				}
 			}
 			n.waitEmpty(t)
-			poll(t, "close_notify", func() bool { return p.pc.ConnectionState() == webrtc.PeerConnectionStateClosed })
+			testwait.Eventually(t, "close_notify", func() bool { return p.pc.ConnectionState() == webrtc.PeerConnectionStateClosed })
 		})
 	}
 }
@@ -190,7 +179,7 @@ func TestTakeover(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.waitLive(t, p2, s2)
-	poll(t, "the first publisher to be closed", func() bool {
+	testwait.Eventually(t, "the first publisher to be closed", func() bool {
 		return p1.pc.ConnectionState() == webrtc.PeerConnectionStateClosed
 	})
 	if l := n.Sessions.List(); len(l) != 1 || l[0].Info().State != "live" {

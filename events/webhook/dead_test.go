@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/events/webhook"
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 func deadLetters(t *testing.T, o *webhook.Outbox) []webhook.DeadLetter {
@@ -43,7 +44,7 @@ func TestRefusedEvent(t *testing.T) {
 	for n := 1; n <= 5; n++ {
 		o.Put(event("a", n))
 	}
-	eventually(t, "the others arrive", func() bool { return r.acceptedCount() == 3 && endpointStatus(t, o).Dead == 2 })
+	testwait.Eventually(t, "the others arrive", func() bool { return r.acceptedCount() == 3 && endpointStatus(t, o).Dead == 2 })
 	var order []int
 	for _, g := range r.requests() {
 		order = append(order, g.n)
@@ -84,13 +85,13 @@ func TestLogOmitsURL(t *testing.T) {
 	o := open(t, cfg)
 	o.Put(event("a", 1))
 	o.Put(event("b", 1))
-	eventually(t, "they are tried", func() bool { return len(r.requests()) > 0 })
+	testwait.Eventually(t, "they are tried", func() bool { return len(r.requests()) > 0 })
 	if err := o.Close(); err != nil {
 		t.Fatal(err)
 	}
 	reject(r, 1)
 	o = open(t, cfg)
-	eventually(t, "they are dead letters", func() bool { return endpointStatus(t, o).Dead == 2 })
+	testwait.Eventually(t, "they are dead letters", func() bool { return endpointStatus(t, o).Dead == 2 })
 	id := endpointStatus(t, o).ID
 	if err := o.Close(); err != nil {
 		t.Fatal(err)
@@ -110,13 +111,13 @@ func TestReplay(t *testing.T) {
 	for n := 1; n <= 3; n++ {
 		o.Put(event("a", n))
 	}
-	eventually(t, "all are dead letters", func() bool { return endpointStatus(t, o).Dead == 3 && endpointStatus(t, o).Backlog == 0 })
+	testwait.Eventually(t, "all are dead letters", func() bool { return endpointStatus(t, o).Dead == 3 && endpointStatus(t, o).Backlog == 0 })
 	dead := deadLetters(t, o)
 	tried := len(r.requests())
 	if err := o.Replay(dead[1].ID); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "it is a dead letter again", func() bool { return len(r.requests()) == tried+cfg.Tries && endpointStatus(t, o).Dead == 3 })
+	testwait.Eventually(t, "it is a dead letter again", func() bool { return len(r.requests()) == tried+cfg.Tries && endpointStatus(t, o).Dead == 3 })
 	if again := deadLetters(t, o)[1]; again.ID != dead[1].ID || again.MessageID != dead[1].MessageID {
 		t.Errorf("it was %+v and is %+v", dead[1], again)
 	}
@@ -129,7 +130,7 @@ func TestReplay(t *testing.T) {
 	if n, err := o.ReplayAll(); n != 3 || err != nil {
 		t.Errorf("got %d replayed, %v", n, err)
 	}
-	eventually(t, "all arrive", func() bool { return r.acceptedCount() == 3 && endpointStatus(t, o).Backlog == 0 })
+	testwait.Eventually(t, "all arrive", func() bool { return r.acceptedCount() == 3 && endpointStatus(t, o).Backlog == 0 })
 	r.checkOrder()
 	for i, g := range r.uniqueAccepted() {
 		if g.id != dead[i].MessageID {
@@ -149,17 +150,17 @@ func TestReplayedGoFirst(t *testing.T) {
 	reject(r, 1)
 	o := open(t, cfg)
 	o.Put(event("a", 1))
-	eventually(t, "it is a dead letter", func() bool { return endpointStatus(t, o).Dead == 1 })
+	testwait.Eventually(t, "it is a dead letter", func() bool { return endpointStatus(t, o).Dead == 1 })
 	r.respondWith(status(http.StatusServiceUnavailable))
 	o.Put(event("a", 2))
 	o.Put(event("a", 3))
-	eventually(t, "the next is tried", func() bool { all := r.requests(); return all[len(all)-1].n == 2 })
+	testwait.Eventually(t, "the next is tried", func() bool { all := r.requests(); return all[len(all)-1].n == 2 })
 	if n, err := o.ReplayAll(); n != 1 || err != nil {
 		t.Fatalf("got %d replayed, %v", n, err)
 	}
-	eventually(t, "the letter is tried before it", func() bool { all := r.requests(); return all[len(all)-1].n == 1 })
+	testwait.Eventually(t, "the letter is tried before it", func() bool { all := r.requests(); return all[len(all)-1].n == 1 })
 	r.respondWith(nil)
-	eventually(t, "all arrive", func() bool { return r.acceptedCount() == 3 })
+	testwait.Eventually(t, "all arrive", func() bool { return r.acceptedCount() == 3 })
 	r.checkOrder()
 }
 
@@ -173,7 +174,7 @@ func TestExpiry(t *testing.T) {
 	for n := 1; n <= 3; n++ {
 		o.Put(event("a", n))
 	}
-	eventually(t, "they expire", func() bool { return endpointStatus(t, o).Dead == 3 && endpointStatus(t, o).Backlog == 0 })
+	testwait.Eventually(t, "they expire", func() bool { return endpointStatus(t, o).Dead == 3 && endpointStatus(t, o).Backlog == 0 })
 	for _, l := range deadLetters(t, o) {
 		if l.Reason != "expired" {
 			t.Errorf("got %+v", l)
@@ -193,7 +194,7 @@ func TestExpiry(t *testing.T) {
 		t.Errorf("got oldest %v, want no earlier than the replay at %v", s.Oldest, at)
 	}
 	r.respondWith(nil)
-	eventually(t, "it arrives", func() bool { return r.acceptedCount() == 1 })
+	testwait.Eventually(t, "it arrives", func() bool { return r.acceptedCount() == 1 })
 	if s := endpointStatus(t, o); s.Dead != 2 {
 		t.Errorf("got %+v", s)
 	}
@@ -234,7 +235,7 @@ func TestSizeLimits(t *testing.T) {
 				}
 			}
 			r.respondWith(nil)
-			eventually(t, "the newest arrive", func() bool { return endpointStatus(t, o).Backlog == 0 })
+			testwait.Eventually(t, "the newest arrive", func() bool { return endpointStatus(t, o).Backlog == 0 })
 			all := r.uniqueAccepted()
 			if last := all[len(all)-1].n; last != 100 || len(all) != s.Backlog {
 				t.Errorf("%d arrived, the last is %d", len(all), last)

@@ -43,7 +43,7 @@ func TestDiskFull(t *testing.T) {
 	filler := filepath.Join(dir, "filler")
 	fill(t, filler)
 	n := 1
-	eventually(t, "writes fail and the queue is full", func() bool {
+	testwait.Eventually(t, "writes fail and the queue is full", func() bool {
 		for range 100 {
 			if o.Stats().Lost > 0 {
 				return true
@@ -58,7 +58,7 @@ func TestDiskFull(t *testing.T) {
 		return false
 	})
 	kept := n - int(o.Stats().Lost)
-	eventually(t, "failed writes are counted", func() bool { return o.Stats().FailedWrites > 1 })
+	testwait.Eventually(t, "failed writes are counted", func() bool { return o.Stats().FailedWrites > 1 })
 	if err := os.Remove(filler); err != nil {
 		t.Fatal(err)
 	}
@@ -66,7 +66,7 @@ func TestDiskFull(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.respondWith(nil)
-	eventually(t, "the queued events arrive", func() bool { return endpointStatus(t, o).Backlog == 0 && r.acceptedCount() == kept })
+	testwait.Eventually(t, "the queued events arrive", func() bool { return endpointStatus(t, o).Backlog == 0 && r.acceptedCount() == kept })
 	if got := r.checkOrder()["a"]; got != kept {
 		t.Errorf("the last is %d, want %d", got, kept)
 	}

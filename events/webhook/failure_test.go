@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/events/webhook"
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 // TestResponseStatuses checks how each status affects the event and the other rooms.
@@ -49,7 +50,7 @@ func TestResponseStatuses(t *testing.T) {
 			})
 			o := open(t, cfg)
 			o.Put(event("failing", 1))
-			eventually(t, "the failure is counted", func() bool { return endpointStatus(t, o).Failed[tc.class] == 1 })
+			testwait.Eventually(t, "the failure is counted", func() bool { return endpointStatus(t, o).Failed[tc.class] == 1 })
 			o.Put(event("healthy", 1))
 			if err := o.Sync(t.Context()); err != nil {
 				t.Fatal(err)
@@ -59,7 +60,7 @@ func TestResponseStatuses(t *testing.T) {
 					t.Errorf("got %+v, want StateAway", s)
 				}
 			} else {
-				eventually(t, "the other room continues", func() bool { return r.acceptedCount() == 1 })
+				testwait.Eventually(t, "the other room continues", func() bool { return r.acceptedCount() == 1 })
 				if s := endpointStatus(t, o); s.State != webhook.StateWell {
 					t.Errorf("got %+v, want StateWell", s)
 				}
@@ -139,7 +140,7 @@ func TestTransportFailures(t *testing.T) {
 			}
 			o := open(t, cfg)
 			o.Put(event("a", 1))
-			eventually(t, "it is tried twice", func() bool {
+			testwait.Eventually(t, "it is tried twice", func() bool {
 				failed := endpointStatus(t, o).Failed
 				if len(failed) > 0 && failed[tc.class] == 0 {
 					t.Fatalf("the failures are %v, want %s: %s", failed, tc.class, endpointStatus(t, o).LastError)
@@ -168,7 +169,7 @@ func TestEndlessResponse(t *testing.T) {
 	defer server.Close()
 	o := open(t, fastConfig(t, server.URL))
 	o.Put(event("a", 1))
-	eventually(t, "it counts as delivered", func() bool { return endpointStatus(t, o).Sent == 1 })
+	testwait.Eventually(t, "it counts as delivered", func() bool { return endpointStatus(t, o).Sent == 1 })
 	// Kernel buffers hold a few megabytes at most.
 	if n := sent.Load(); n > 32<<20 {
 		t.Errorf("the receiver wrote %d bytes of its response, want at most 32 MiB", n)
@@ -184,7 +185,7 @@ func TestNoProxy(t *testing.T) {
 	cfg := fastConfig(t, "http://nothing.invalid/")
 	o := open(t, cfg)
 	o.Put(event("a", 1))
-	eventually(t, "the host lookup fails", func() bool { return endpointStatus(t, o).Failed["unreachable"] > 0 })
+	testwait.Eventually(t, "the host lookup fails", func() bool { return endpointStatus(t, o).Failed["unreachable"] > 0 })
 }
 
 // Retry-After applies if it is longer than the backoff, up to an hour.
@@ -208,7 +209,7 @@ func TestRetryAfter(t *testing.T) {
 			})
 			o := open(t, fastConfig(t, r.server.URL))
 			o.Put(event("a", 1))
-			eventually(t, "the endpoint is unavailable", func() bool { return endpointStatus(t, o).State == webhook.StateAway })
+			testwait.Eventually(t, "the endpoint is unavailable", func() bool { return endpointStatus(t, o).State == webhook.StateAway })
 			s := endpointStatus(t, o)
 			if wait := s.Next.Sub(s.LastFailure); wait < tc.from || wait > tc.to {
 				t.Errorf("got a delay of %v, want %v to %v", wait, tc.from, tc.to)
@@ -225,7 +226,7 @@ func TestPingResumesDelivery(t *testing.T) {
 	cfg.GoneWait = time.Hour
 	o := open(t, cfg)
 	o.Put(event("a", 1))
-	eventually(t, "the endpoint is unavailable", func() bool { return endpointStatus(t, o).State == webhook.StateAway })
+	testwait.Eventually(t, "the endpoint is unavailable", func() bool { return endpointStatus(t, o).State == webhook.StateAway })
 	if pongs, err := o.Ping(t.Context()); err != nil || len(pongs) != 1 || pongs[0].OK || pongs[0].Class != "410" {
 		t.Errorf("got %+v, %v", pongs, err)
 	}
@@ -236,7 +237,7 @@ func TestPingResumesDelivery(t *testing.T) {
 	if pongs, err := o.Ping(t.Context()); err != nil || len(pongs) != 1 || !pongs[0].OK || pongs[0].Took <= 0 {
 		t.Errorf("got %+v, %v", pongs, err)
 	}
-	eventually(t, "the event follows", func() bool { return endpointStatus(t, o).Sent == 1 })
+	testwait.Eventually(t, "the event follows", func() bool { return endpointStatus(t, o).Sent == 1 })
 	if last := r.requests()[len(r.requests())-1]; last.event.Room != "a" {
 		t.Errorf("the last request is %+v", last)
 	}
@@ -252,7 +253,7 @@ func TestSingleProbeWhileUnavailable(t *testing.T) {
 	for room := range 500 {
 		o.Put(event("room-"+string(rune('a'+room%26))+strings.Repeat("x", room/26), 1))
 	}
-	eventually(t, "it is tried six times", func() bool { return len(r.requests()) >= cfg.Workers+6 })
+	testwait.Eventually(t, "it is tried six times", func() bool { return len(r.requests()) >= cfg.Workers+6 })
 	all := r.requests()
 	// The first requests were sent concurrently, before any had failed.
 	for i := cfg.Workers + 1; i < len(all); i++ {
@@ -261,6 +262,6 @@ func TestSingleProbeWhileUnavailable(t *testing.T) {
 		}
 	}
 	r.respondWith(nil)
-	eventually(t, "all arrive", func() bool { return r.acceptedCount() == 500 })
+	testwait.Eventually(t, "all arrive", func() bool { return r.acceptedCount() == 500 })
 	r.checkOrder()
 }

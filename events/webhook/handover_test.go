@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/sluicemedia/sluice/events/webhook"
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 func adoptBy(o *webhook.Outbox) func(context.Context, json.RawMessage) error {
@@ -36,7 +37,7 @@ func TestHandOver(t *testing.T) {
 		}
 		first.Put(e)
 	}
-	eventually(t, "a delivery was tried", func() bool { return len(r.requests()) > 0 })
+	testwait.Eventually(t, "a delivery was tried", func() bool { return len(r.requests()) > 0 })
 	lost := errors.New("acknowledgement lost")
 	err := first.HandOver(t.Context(), func(_ context.Context, batch json.RawMessage) error { return errors.Join(second.Adopt(batch), lost) })
 	if kept, taken := endpointStatus(t, first).Backlog, endpointStatus(t, second).Backlog; !errors.Is(err, lost) || kept != count || taken == 0 || taken == count {
@@ -50,7 +51,7 @@ func TestHandOver(t *testing.T) {
 	}
 	r.respondWith(nil)
 	third = open(t, cfg)
-	eventually(t, "all events are delivered", func() bool { return endpointStatus(t, third).Backlog == 0 })
+	testwait.Eventually(t, "all events are delivered", func() bool { return endpointStatus(t, third).Backlog == 0 })
 	if got := r.checkOrder()["a"]; got != count {
 		t.Fatalf("got %d events, want %d", got, count)
 	}
@@ -67,7 +68,7 @@ func TestHandOverDeadLetters(t *testing.T) {
 	cfg.Tries = 1
 	from, to := open(t, cfg), open(t, fastConfig(t, r.server.URL))
 	from.Put(event("a", 1))
-	eventually(t, "there is a dead letter", func() bool { return endpointStatus(t, from).Dead == 1 })
+	testwait.Eventually(t, "there is a dead letter", func() bool { return endpointStatus(t, from).Dead == 1 })
 	want, _, err := from.Dead("", 10)
 	if err := errors.Join(err, from.HandOver(t.Context(), adoptBy(to))); err != nil {
 		t.Fatal(err)
@@ -79,7 +80,7 @@ func TestHandOverDeadLetters(t *testing.T) {
 	if _, err := to.ReplayAll(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "it arrives under its old ID", func() bool { return r.acceptedCount() == 1 && r.uniqueAccepted()[0].id == want[0].MessageID })
+	testwait.Eventually(t, "it arrives under its old ID", func() bool { return r.acceptedCount() == 1 && r.uniqueAccepted()[0].id == want[0].MessageID })
 }
 
 func TestRefusedHandOverKeepsEventsAndWarns(t *testing.T) {

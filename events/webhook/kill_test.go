@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/events/webhook"
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 const (
@@ -117,7 +118,7 @@ func TestKilled(t *testing.T) {
 		before := r.acceptedCount()
 		acknowledged := p.read(t, 20)
 		if i >= 2 {
-			eventually(t, "it delivers", func() bool { return r.acceptedCount() > before+20 })
+			testwait.Eventually(t, "it delivers", func() bool { return r.acceptedCount() > before+20 })
 		}
 		onDisk[life] = max(acknowledged, p.kill(t))
 		if acknowledged < 20 {
@@ -127,7 +128,7 @@ func TestKilled(t *testing.T) {
 	cfg := fastConfig(t, r.server.URL)
 	cfg.Path = filepath.Join(dir, "webhooks.db")
 	o := open(t, cfg)
-	eventually(t, "everything on disk arrives", func() bool { return endpointStatus(t, o).Backlog == 0 })
+	testwait.Eventually(t, "everything on disk arrives", func() bool { return endpointStatus(t, o).Backlog == 0 })
 	counts := r.checkOrder()
 	for life, want := range onDisk {
 		for room := range childRooms {

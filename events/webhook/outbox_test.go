@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicemedia/sluice/events"
 	"github.com/sluicemedia/sluice/events/webhook"
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 func TestInOrderAndSigned(t *testing.T) {
@@ -22,12 +23,12 @@ func TestInOrderAndSigned(t *testing.T) {
 			o.Put(event(room, n))
 		}
 	}
-	eventually(t, "all events arrive", func() bool { return r.acceptedCount() == 150 })
+	testwait.Eventually(t, "all events arrive", func() bool { return r.acceptedCount() == 150 })
 	r.checkOrder()
 	if len(r.requests()) != 150 {
 		t.Errorf("got %d requests for 150 events", len(r.requests()))
 	}
-	eventually(t, "the backlog is empty", func() bool { return endpointStatus(t, o).Backlog == 0 })
+	testwait.Eventually(t, "the backlog is empty", func() bool { return endpointStatus(t, o).Backlog == 0 })
 	s := endpointStatus(t, o)
 	if s.Sent != 150 || s.BacklogBytes != 0 || !s.Oldest.IsZero() || s.State != webhook.StateWell || len(s.Failed) != 0 || s.LastSuccess.IsZero() {
 		t.Errorf("got %+v", s)
@@ -46,12 +47,12 @@ func TestEveryEndpointGetsEverything(t *testing.T) {
 	for n := 1; n <= 20; n++ {
 		o.Put(event("a", n))
 	}
-	eventually(t, "the healthy endpoint has all events", func() bool { return healthy.acceptedCount() == 20 })
+	testwait.Eventually(t, "the healthy endpoint has all events", func() bool { return healthy.acceptedCount() == 20 })
 	if failing.acceptedCount() != 0 {
 		t.Errorf("the failing endpoint accepted %d events, want 0", failing.acceptedCount())
 	}
 	failing.respondWith(nil)
-	eventually(t, "the recovered endpoint has all events", func() bool { return failing.acceptedCount() == 20 })
+	testwait.Eventually(t, "the recovered endpoint has all events", func() bool { return failing.acceptedCount() == 20 })
 	healthy.checkOrder()
 	failing.checkOrder()
 	for i, g := range failing.uniqueAccepted() {
@@ -75,7 +76,7 @@ func TestTypesAreFiltered(t *testing.T) {
 		e.Type = kind
 		o.Put(e)
 	}
-	eventually(t, "the chosen types arrive", func() bool { return r.acceptedCount() == 2 })
+	testwait.Eventually(t, "the chosen types arrive", func() bool { return r.acceptedCount() == 2 })
 	if all := r.uniqueAccepted(); all[0].event.Type != events.SessionJoined || all[1].event.Type != events.RoomEnded {
 		t.Errorf("got %v", all)
 	}
@@ -90,7 +91,7 @@ func TestCloseKeepsPendingEvents(t *testing.T) {
 	for n := 1; n <= 30; n++ {
 		o.Put(event("a", n))
 	}
-	eventually(t, "it is tried twice", func() bool { return len(r.requests()) > 1 })
+	testwait.Eventually(t, "it is tried twice", func() bool { return len(r.requests()) > 1 })
 	if err := o.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -101,14 +102,14 @@ func TestCloseKeepsPendingEvents(t *testing.T) {
 	before := r.requests()
 	r.respondWith(nil)
 	again := open(t, cfg)
-	eventually(t, "all arrive after the restart", func() bool { return r.acceptedCount() == 30 })
+	testwait.Eventually(t, "all arrive after the restart", func() bool { return r.acceptedCount() == 30 })
 	r.checkOrder()
 	if r.uniqueAccepted()[0].id != before[0].id {
 		t.Errorf("the id was %s and is %s", before[0].id, r.uniqueAccepted()[0].id)
 	}
 	// Numbering continues, so a new event is not mistaken for an old one.
 	again.Put(event("a", 31))
-	eventually(t, "the next arrives", func() bool { return r.acceptedCount() == 31 })
+	testwait.Eventually(t, "the next arrives", func() bool { return r.acceptedCount() == 31 })
 	r.checkOrder()
 }
 
@@ -143,10 +144,10 @@ func TestSlowReceiver(t *testing.T) {
 		t.Fatal(err)
 	}
 	close(release)
-	eventually(t, "the old requests have ended", func() bool { return r.idle() })
+	testwait.Eventually(t, "the old requests have ended", func() bool { return r.idle() })
 	r.respondWith(nil)
 	open(t, cfg)
-	eventually(t, "all arrive", func() bool { return r.acceptedCount() == 10 })
+	testwait.Eventually(t, "all arrive", func() bool { return r.acceptedCount() == 10 })
 	r.checkOrder()
 }
 
@@ -158,7 +159,7 @@ func TestSecretsAreRotated(t *testing.T) {
 		t.Helper()
 		n++
 		o.Put(event("a", n))
-		eventually(t, name, func() bool { return r.acceptedCount() == n })
+		testwait.Eventually(t, name, func() bool { return r.acceptedCount() == n })
 	}
 	next("signed by the old secret")
 	o.SetSecrets([]webhook.Secret{secret(t, secretTwo), secret(t, secretOne)})
@@ -212,7 +213,7 @@ func TestQueueFull(t *testing.T) {
 		t.Errorf("%d lines in the log for %d lost events", lines, lost)
 	}
 	open(t, cfg)
-	eventually(t, "the queued events arrive", func() bool { return r.acceptedCount() == count-lost })
+	testwait.Eventually(t, "the queued events arrive", func() bool { return r.acceptedCount() == count-lost })
 	r.checkOrder()
 }
 
@@ -231,7 +232,7 @@ func TestInvalidJSONIsDropped(t *testing.T) {
 	if lost := o.Stats().Lost; lost != 4 {
 		t.Errorf("%d are lost, want 4", lost)
 	}
-	eventually(t, "the others arrive", func() bool { return r.acceptedCount() == 2 })
+	testwait.Eventually(t, "the others arrive", func() bool { return r.acceptedCount() == 2 })
 	r.checkOrder()
 }
 
@@ -286,5 +287,5 @@ func TestLongOutage(t *testing.T) {
 	if took > 30*time.Second {
 		t.Errorf("Open took %v", took)
 	}
-	eventually(t, "all expire", func() bool { s := endpointStatus(t, o); return s.Backlog == 0 && s.Dead == min(events, cfg.MaxDead) })
+	testwait.Eventually(t, "all expire", func() bool { s := endpointStatus(t, o); return s.Backlog == 0 && s.Dead == min(events, cfg.MaxDead) })
 }

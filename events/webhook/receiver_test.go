@@ -216,18 +216,6 @@ func open(t *testing.T, cfg webhook.Config) *webhook.Outbox {
 	return o
 }
 
-// eventually polls until cond returns true.
-func eventually(t *testing.T, name string, cond func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(testwait.HangGuard)
-	for !cond() {
-		if time.Now().After(deadline) {
-			t.Fatalf("%s: not within %v", name, testwait.HangGuard)
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
-}
-
 // endpointStatus returns the status of the outbox's only endpoint.
 func endpointStatus(t *testing.T, o *webhook.Outbox) webhook.Status {
 	t.Helper()

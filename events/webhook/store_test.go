@@ -16,6 +16,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/sluicemedia/sluice/events/webhook"
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 func itoa(n int) string { return strconv.Itoa(n) }
@@ -39,7 +40,7 @@ func populatedConfig(t *testing.T) webhook.Config {
 	reject(r, 1)
 	o := open(t, cfg)
 	o.Put(event("a", 1))
-	eventually(t, "a dead letter", func() bool { return endpointStatus(t, o).Dead == 1 })
+	testwait.Eventually(t, "a dead letter", func() bool { return endpointStatus(t, o).Dead == 1 })
 	r.respondWith(status(http.StatusServiceUnavailable))
 	for n := 2; n <= 200; n++ {
 		o.Put(event("a", n))
@@ -91,7 +92,7 @@ func TestDamagedFile(t *testing.T) {
 			}
 			o := open(t, cfg)
 			o.Put(event("new", 1))
-			eventually(t, "a new event arrives", func() bool { return r.acceptedCount() > 0 })
+			testwait.Eventually(t, "a new event arrives", func() bool { return r.acceptedCount() > 0 })
 			if _, _, err := o.Dead("", 10); err != nil {
 				t.Logf("dead letters: %v", err)
 			}
@@ -154,7 +155,7 @@ func TestRemovedEndpoint(t *testing.T) {
 	cfg.URLs = []string{other.server.URL}
 	o := open(t, cfg)
 	o.Put(event("b", 1))
-	eventually(t, "the other gets its event", func() bool { return other.acceptedCount() == 1 })
+	testwait.Eventually(t, "the other gets its event", func() bool { return other.acceptedCount() == 1 })
 	if dead := deadLetters(t, o); len(dead) != 1 || !errors.Is(o.Replay(dead[0].ID), webhook.ErrNotFound) {
 		t.Errorf("got %v", dead)
 	}
@@ -216,7 +217,7 @@ func TestCorruptRecords(t *testing.T) {
 			cfg.URLs = []string{r.server.URL} // the corrupt records belong to another endpoint and must not matter
 			o := open(t, cfg)
 			o.Put(event("a", 1000))
-			eventually(t, "the new event arrives", func() bool { return r.acceptedCount() > 0 })
+			testwait.Eventually(t, "the new event arrives", func() bool { return r.acceptedCount() > 0 })
 			if err := o.Close(); err != nil {
 				t.Fatal(err)
 			}
@@ -235,7 +236,7 @@ func TestCorruptRecords(t *testing.T) {
 			corruptOldest(t, cfg.Path, garbage)
 			r.respondWith(status(http.StatusNoContent))
 			o = open(t, cfg)
-			eventually(t, "all but the corrupt event are delivered", func() bool {
+			testwait.Eventually(t, "all but the corrupt event are delivered", func() bool {
 				s := endpointStatus(t, o)
 				return s.Backlog == 0 && s.Dropped == 1 && s.Dead == 0
 			})

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/events/webhook"
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 // Ten thousand pending events in a thousand rooms do not need a goroutine each.
@@ -33,7 +34,7 @@ func TestLargeBacklog(t *testing.T) {
 		t.Errorf("got %d more goroutines, want at most 100", more)
 	}
 	r.respondWith(nil)
-	eventually(t, "they begin to arrive", func() bool { return endpointStatus(t, o).Sent >= 1000 })
+	testwait.Eventually(t, "they begin to arrive", func() bool { return endpointStatus(t, o).Sent >= 1000 })
 	if more := runtime.NumGoroutine() - before; more > 100 {
 		t.Errorf("got %d more goroutines during delivery, want at most 100", more)
 	}

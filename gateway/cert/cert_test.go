@@ -121,15 +121,7 @@ func (l *logBuffer) has(text string) bool {
 
 func eventually(t *testing.T, what string, cond func() bool) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), testwait.Limit(20*time.Second))
-	defer cancel()
-	for !cond() {
-		select {
-		case <-ctx.Done():
-			t.Fatalf("timed out waiting for %s", what)
-		case <-time.After(10 * time.Millisecond):
-		}
-	}
+	testwait.Within(t, testwait.Limit(20*time.Second), what, cond)
 }
 
 // run runs a keeper until the test ends, or stop is called.

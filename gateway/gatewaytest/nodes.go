@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 // StartNodes runs a cluster of count nodes in this process until the test ends, and
@@ -57,12 +58,5 @@ func (n *Node) Ready(tb testing.TB) bool {
 // Eventually polls until holds returns true, and fails the test after 30 s.
 func Eventually(tb testing.TB, what string, holds func() bool) {
 	tb.Helper()
-	const limit, interval = 30 * time.Second, 20 * time.Millisecond
-	tick := time.NewTicker(interval)
-	defer tick.Stop()
-	for began := time.Now(); !holds(); <-tick.C {
-		if time.Since(began) > limit {
-			tb.Fatalf("timed out after %v waiting until %s", limit, what)
-		}
-	}
+	testwait.Eventually(tb, what, holds)
 }

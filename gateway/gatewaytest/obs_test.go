@@ -14,17 +14,6 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-const obsWait = testwait.HangGuard
-
-func waitFor(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for limit := time.Now().Add(obsWait); !ok(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(limit) {
-			t.Fatalf("timed out after %v waiting for %s", obsWait, what)
-		}
-	}
-}
-
 // OBS publishes, is disconnected by close_notify, reconnects with the same SSRCs, and
 // ends with a DELETE that returns 200.
 func TestOBS(t *testing.T) {
@@ -40,7 +29,7 @@ func TestOBS(t *testing.T) {
 		info, err := n.Rooms().Info("demo")
 		return err == nil && info.Live && len(info.Publications[0].Tracks) == 2
 	}
-	waitFor(t, "a live room with two tracks", live)
+	testwait.Eventually(t, "a live room with two tracks", live)
 	first, err := n.Rooms().Info("demo")
 	if err != nil {
 		t.Fatal(err)
@@ -48,8 +37,8 @@ func TestOBS(t *testing.T) {
 	for _, s := range n.Sessions().List() {
 		s.Close(session.CauseKicked)
 	}
-	waitFor(t, "a second session", func() bool { return obs.Report().Sessions == 2 })
-	waitFor(t, "a live room from the second session", func() bool {
+	testwait.Eventually(t, "a second session", func() bool { return obs.Report().Sessions == 2 })
+	testwait.Eventually(t, "a live room from the second session", func() bool {
 		info, err := n.Rooms().Info("demo")
 		return live() && err == nil && info.Publications[0].Session != first.Publications[0].Session
 	})
@@ -59,7 +48,7 @@ func TestOBS(t *testing.T) {
 	if r := obs.Report(); len(r.Deletes) != 2 || r.Deletes[0] != http.StatusOK || r.Deletes[1] != http.StatusOK {
 		t.Errorf("DELETEs were answered %v, want 200 twice", r.Deletes)
 	}
-	waitFor(t, "the end of the last session", func() bool { return len(n.Sessions().List()) == 0 })
+	testwait.Eventually(t, "the end of the last session", func() bool { return len(n.Sessions().List()) == 0 })
 }
 
 // OBS gives up if the answer has fewer layers than it offered.
@@ -73,7 +62,7 @@ func TestOBSLayers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	waitFor(t, "three layers", func() bool {
+	testwait.Eventually(t, "three layers", func() bool {
 		info, err := n.Rooms().Info("demo")
 		return err == nil && info.Live && len(info.Publications[0].Tracks) == 1 && len(info.Publications[0].Tracks[0].Layers) == 3
 	})

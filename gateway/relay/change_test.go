@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
@@ -63,12 +64,12 @@ func TestChangeOfSourceLosesNothing(t *testing.T) {
 	for _, next := range []string{"c", "a", "b", "c"} {
 		pull.From(next)
 		ready(t, pull)
-		eventually(t, "the old source ends", func() bool {
+		testwait.Eventually(t, "the old source ends", func() bool {
 			s := pull.State()
 			return len(s.Sources) == 1 && s.Sources[0].Node == next
 		})
 		n := video.count()
-		eventually(t, "more video arrives", func() bool { return video.count() > n+20 })
+		testwait.Eventually(t, "more video arrives", func() bool { return video.count() > n+20 })
 	}
 	audio.wantGapless(t, "audio")
 	video.wantGapless(t, "video")
@@ -89,14 +90,14 @@ func TestLostSourceIsReplacedWithoutAGap(t *testing.T) {
 	ready(t, pull)
 	audio, video := watch(t, c.at("c"), "main", "audio"), watch(t, c.at("c"), "main", "")
 	c.at("b").stop()
-	eventually(t, "the loss is noticed", func() bool { return pull.State().Err != nil })
+	testwait.Eventually(t, "the loss is noticed", func() bool { return pull.State().Err != nil })
 	if len(pull.State().Publications) != 1 {
 		t.Error("the publication ended when its source was lost")
 	}
 	pull.From("a")
 	ready(t, pull)
 	n := video.count()
-	eventually(t, "more video arrives", func() bool { return video.count() > n+20 })
+	testwait.Eventually(t, "more video arrives", func() bool { return video.count() > n+20 })
 	audio.wantGapless(t, "audio")
 	video.wantGapless(t, "video")
 }
@@ -112,7 +113,7 @@ func TestPublicationEndsWithItsPublisher(t *testing.T) {
 		p.step(false)
 	}
 	p.stop()
-	eventually(t, "the publication ends", func() bool {
+	testwait.Eventually(t, "the publication ends", func() bool {
 		info, err := c.at("b").rooms.Info("room")
 		return err == nil && len(info.Publications) == 0
 	})
@@ -141,12 +142,12 @@ func TestLocalPublisherReplacesRelayed(t *testing.T) {
 	}
 	newer := publish(t, c.at("b"), "main", "s2")
 	newer.step(true)
-	eventually(t, "the local publisher takes over", func() bool { return session(c.at("b")) == "s2" })
+	testwait.Eventually(t, "the local publisher takes over", func() bool { return session(c.at("b")) == "s2" })
 	if got := session(c.at("a")); got != "s1" {
 		t.Errorf("got session %q at a, want its local publisher s1", got)
 	}
 	old.stop()
-	eventually(t, "the newer session reaches both nodes", func() bool { return session(c.at("a")) == "s2" })
+	testwait.Eventually(t, "the newer session reaches both nodes", func() bool { return session(c.at("a")) == "s2" })
 	if reason := len(newer.gone); reason != 0 {
 		t.Error("the newer publisher was ended")
 	}
@@ -191,7 +192,7 @@ func TestLoopEndsWithAnotherPublication(t *testing.T) {
 		t.Fatalf("while b holds what a had: %v, want ErrLoop", err)
 	}
 	publish(t, c.at("b"), "other", "s2").step(true)
-	eventually(t, "the new publication is live at a", func() bool { return session(c.at("a")) == "s2" })
+	testwait.Eventually(t, "the new publication is live at a", func() bool { return session(c.at("a")) == "s2" })
 	if err := back.Ready(t.Context()); err != nil {
 		t.Errorf("with a publication from there: %v", err)
 	}
@@ -214,7 +215,7 @@ func TestRedirectToCurrentParentClearsRefusal(t *testing.T) {
 	c.mu.Lock()
 	c.nodes["next"] = c.nodes["new"]
 	c.mu.Unlock()
-	eventually(t, "the pull is ready", func() bool { return edge.Ready(t.Context()) == nil })
+	testwait.Eventually(t, "the pull is ready", func() bool { return edge.Ready(t.Context()) == nil })
 	if s := edge.State().Sources; len(s) != 1 || s[0].Node != "middle" {
 		t.Errorf("sources %+v, want the one in the middle", s)
 	}
@@ -233,7 +234,7 @@ func TestOldSourceStops(t *testing.T) {
 		t.Fatalf("%d sources, want a, where the publisher is, and c", n)
 	}
 	c.at("a").rooms.Close()
-	eventually(t, "one source is left", func() bool { return len(pull.State().Sources) == 1 })
+	testwait.Eventually(t, "one source is left", func() bool { return len(pull.State().Sources) == 1 })
 	if err := pull.Ready(t.Context()); err != nil {
 		t.Errorf("with the source that is left: %v", err)
 	}
@@ -247,8 +248,8 @@ func TestRoomDeletedAtTheSource(t *testing.T) {
 	if err := c.at("a").rooms.Delete("room"); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the pull reports ErrGone", func() bool { return errors.Is(pull.State().Err, ErrGone) })
-	eventually(t, "the publication ends", func() bool { return session(c.at("b")) == "" })
+	testwait.Eventually(t, "the pull reports ErrGone", func() bool { return errors.Is(pull.State().Err, ErrGone) })
+	testwait.Eventually(t, "the publication ends", func() bool { return session(c.at("b")) == "" })
 }
 
 func TestUnreachableSource(t *testing.T) {
@@ -274,13 +275,13 @@ func TestMuteIsRelayed(t *testing.T) {
 		if _, err := c.at("a").rooms.Mute("room", "main", muted); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "the mute is relayed", func() bool {
+		testwait.Eventually(t, "the mute is relayed", func() bool {
 			info, err := c.at("b").rooms.Info("room")
 			return err == nil && info.Publications[0].Muted == muted
 		})
 	}
 	w := watch(t, c.at("b"), "main", "")
-	eventually(t, "a keyframe is requested", func() bool { return len(p.tracks[1].keyframeRequests) > 0 })
+	testwait.Eventually(t, "a keyframe is requested", func() bool { return len(p.tracks[1].keyframeRequests) > 0 })
 	p.step(true)
-	eventually(t, "more video arrives", func() bool { return w.count() == 3 })
+	testwait.Eventually(t, "more video arrives", func() bool { return w.count() == 3 })
 }

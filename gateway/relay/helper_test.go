@@ -11,7 +11,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/pion/rtcp"
 	"github.com/pion/webrtc/v4"
@@ -328,7 +327,7 @@ func watch(t testing.TB, n *node, publication, track string) *trackRecorder {
 	}
 	t.Cleanup(f.Close)
 	w := &trackRecorder{got: make(map[uint64]string), more: make(chan struct{}, 1)}
-	eventually(t, fmt.Sprintf("%s has the track %q of %s", n.name, track, publication), func() bool { // tracks are added one by one
+	testwait.Eventually(t, fmt.Sprintf("%s has the track %q of %s", n.name, track, publication), func() bool { // tracks are added one by one
 		for _, o := range f.Offers() {
 			for _, tr := range o.Tracks {
 				if d := tr.Offer(); o.Publication == publication && (d.Kind == track || d.Kind == "video" && d.Layer.RID == track) {
@@ -340,16 +339,4 @@ func watch(t testing.TB, n *node, publication, track string) *trackRecorder {
 		return false
 	})
 	return w
-}
-
-// eventually polls until ok returns true, and fails the test on timeout.
-func eventually(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(testwait.HangGuard)
-	for !ok() {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting until %s", what)
-		}
-		time.Sleep(2 * time.Millisecond)
-	}
 }

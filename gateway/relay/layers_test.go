@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
@@ -31,7 +32,7 @@ func TestLayersComeOnDemand(t *testing.T) {
 	for range 3 {
 		p.step(true)
 	}
-	eventually(t, "the layers are ranked", func() bool { return layers(t, c.at("a"))[0].RID == "high" })
+	testwait.Eventually(t, "the layers are ranked", func() bool { return layers(t, c.at("a"))[0].RID == "high" })
 	ready(t, c.pull("b", "a"))
 	ready(t, c.pull("c", "b"))
 	if l := layers(t, c.at("c")); len(l) != 3 || l[0].RID != "high" || l[0].Width != 480 || l[2].RID != "low" || l[2].Width != 160 {
@@ -41,14 +42,14 @@ func TestLayersComeOnDemand(t *testing.T) {
 	for range 10 {
 		p.step(false)
 	}
-	eventually(t, "audio and the best layer arrive", func() bool { return received(c.at("c")) >= before+40 })
+	testwait.Eventually(t, "audio and the best layer arrive", func() bool { return received(c.at("c")) >= before+40 })
 	if n := received(c.at("c")) - before; n != 40 {
 		t.Errorf("%d packets of 10 frames, want audio and one layer: 40", n)
 	}
 	low := watch(t, c.at("c"), "main", "low")
-	eventually(t, "the layer arrives from its last keyframe", func() bool { return low.count() == 33 })
+	testwait.Eventually(t, "the layer arrives from its last keyframe", func() bool { return low.count() == 33 })
 	p.step(false)
-	eventually(t, "more video arrives", func() bool { return low.count() == 36 })
+	testwait.Eventually(t, "more video arrives", func() bool { return low.count() == 36 })
 	low.wantGapless(t, "low")
 	if n := c.at("b").Stats().Sent.Packets; n != received(c.at("c")) {
 		t.Errorf("b sent %d, c got %d", n, received(c.at("c")))
@@ -66,7 +67,7 @@ func TestUnusedLayersStop(t *testing.T) {
 		ready(t, pull)
 		start := time.Now()
 		defer p.run(40)()
-		eventually(t, "only audio arrives", func() bool {
+		testwait.Eventually(t, "only audio arrives", func() bool {
 			before, frames := received(c.at("b")), p.sent()
 			time.Sleep(100 * time.Millisecond)
 			came, sent := received(c.at("b"))-before, p.sent()-frames
@@ -77,7 +78,7 @@ func TestUnusedLayersStop(t *testing.T) {
 		}
 		pull.Eager(true)
 		before, frames := received(c.at("b")), p.sent()
-		eventually(t, "all layers arrive", func() bool { return received(c.at("b"))-before > 7*(p.sent()-frames) && p.sent() > frames+20 })
+		testwait.Eventually(t, "all layers arrive", func() bool { return received(c.at("b"))-before > 7*(p.sent()-frames) && p.sent() > frames+20 })
 	})
 }
 

@@ -2,6 +2,8 @@ package relay
 
 import (
 	"testing"
+
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 // A publisher moves to a node that so far relayed its publication. The old video
@@ -22,12 +24,12 @@ func TestPublisherMoves(t *testing.T) {
 	}
 	newer.step(true)
 	newer.step(false)
-	eventually(t, "the newer session is live", func() bool { return session(c.at("b")) == "s2" })
+	testwait.Eventually(t, "the newer session is live", func() bool { return session(c.at("b")) == "s2" })
 	// The publication that a could not accept earlier arrives with its cached keyframe.
 	old.stop()
-	eventually(t, "the newer session reaches a", func() bool { return session(c.at("a")) == "s2" })
+	testwait.Eventually(t, "the newer session reaches a", func() bool { return session(c.at("a")) == "s2" })
 	w := watch(t, c.at("a"), "main", "")
-	eventually(t, "the video arrives from its keyframe", func() bool { return w.count() >= 6 })
+	testwait.Eventually(t, "the video arrives from its keyframe", func() bool { return w.count() >= 6 })
 }
 
 func TestEagerReceivesAllLayers(t *testing.T) {
@@ -40,7 +42,7 @@ func TestEagerReceivesAllLayers(t *testing.T) {
 	ready(t, pull)
 	for _, rid := range []string{"low", "mid", "high"} {
 		w := watch(t, c.at("b"), "main", rid)
-		eventually(t, "the layer arrives", func() bool { return w.count() == 6 })
+		testwait.Eventually(t, "the layer arrives", func() bool { return w.count() == 6 })
 	}
 }
 
@@ -71,14 +73,14 @@ func TestRoomMovesTwice(t *testing.T) {
 	third := publish(t, c.at("c"), "three", "s3")
 	third.step(true)
 	for i, name := range []string{"a", "b", "c"} {
-		eventually(t, "every node has all publications", func() bool { return len(at(name)) == 3 })
+		testwait.Eventually(t, "every node has all publications", func() bool { return len(at(name)) == 3 })
 		w := watch(t, c.at(name), "one", "")
 		first.step(false)
-		eventually(t, "more video arrives", func() bool { return w.count() == 3*(i+2) }) // earlier frames may still be in transit
+		testwait.Eventually(t, "more video arrives", func() bool { return w.count() == 3*(i+2) }) // earlier frames may still be in transit
 	}
 	if s := old.State().Sources; len(s) != 2 {
 		t.Errorf("b has %d sources, want a and c", len(s))
 	}
 	first.stop()
-	eventually(t, "one source is left", func() bool { return len(old.State().Sources) == 1 })
+	testwait.Eventually(t, "one source is left", func() bool { return len(old.State().Sources) == 1 })
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 func TestRedundancyCrossesNodes(t *testing.T) {
@@ -20,7 +21,7 @@ func TestRedundancyCrossesNodes(t *testing.T) {
 	red := datagram(p.seq[0]+1, 3*960, false, []byte("\xe0\x0f\x00\x04\x60lostnext"))
 	red[1] = 63
 	p.tracks[0].write(red)
-	eventually(t, "the lost packet arrives, too", func() bool { return from.count() == 3 && to.count() == 3 })
+	testwait.Eventually(t, "the lost packet arrives, too", func() bool { return from.count() == 3 && to.count() == 3 })
 	if !maps.Equal(from.got, to.got) {
 		t.Errorf("got %v, want %v", to.got, from.got)
 	}

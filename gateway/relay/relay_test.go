@@ -3,6 +3,8 @@ package relay
 import (
 	"maps"
 	"testing"
+
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 func TestPacketsArriveUnchanged(t *testing.T) {
@@ -17,7 +19,7 @@ func TestPacketsArriveUnchanged(t *testing.T) {
 		for range 50 {
 			p.step(false)
 		}
-		eventually(t, "all packets arrive", func() bool { return to.count() >= from.count() })
+		testwait.Eventually(t, "all packets arrive", func() bool { return to.count() >= from.count() })
 		if !maps.Equal(from.got, to.got) {
 			t.Errorf("%q: %d packets at the source, %d here, not the same: %v %v", track, len(from.got), len(to.got), from.got, to.got)
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 // throttledConn limits writes to rate bytes per second.
@@ -44,14 +45,14 @@ func TestSlowLink(t *testing.T) {
 		audio, video := watch(t, c.at("b"), "main", "audio"), watch(t, c.at("b"), "main", "")
 		all := watch(t, c.at("a"), "main", "audio")
 		stop := p.run(40) // about 100 kB/s
-		eventually(t, "video is dropped", func() bool { return c.at("a").Stats().Dropped > 500 })
-		eventually(t, "video restarts", func() bool {
+		testwait.Eventually(t, "video is dropped", func() bool { return c.at("a").Stats().Dropped > 500 })
+		testwait.Eventually(t, "video restarts", func() bool {
 			video.mu.Lock()
 			defer video.mu.Unlock()
 			return video.binds >= 2
 		})
 		stop()
-		eventually(t, "all audio arrives", func() bool { return audio.count() == all.count() })
+		testwait.Eventually(t, "all audio arrives", func() bool { return audio.count() == all.count() })
 		audio.wantGapless(t, "audio")
 		video.mu.Lock()
 		defer video.mu.Unlock()

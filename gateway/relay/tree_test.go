@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
@@ -26,14 +27,14 @@ func TestTree(t *testing.T) {
 			t.Errorf("%s gets the room from %s, want %s", name, got, want)
 		}
 	}
-	eventually(t, "the owner counts all nodes", func() bool { return c.at("owner").Feeds("room") == 6 })
+	testwait.Eventually(t, "the owner counts all nodes", func() bool { return c.at("owner").Feeds("room") == 6 })
 
 	sent := func(frames int) (packets uint64) {
 		before := c.at("owner").Stats().Sent.Packets
 		for range frames {
 			p.step(false)
 		}
-		eventually(t, "the owner has sent all packets", func() bool {
+		testwait.Eventually(t, "the owner has sent all packets", func() bool {
 			return c.at("owner").Stats().Sent.Packets-before >= uint64(frames*8)
 		})
 		return c.at("owner").Stats().Sent.Packets - before
@@ -47,7 +48,7 @@ func TestTree(t *testing.T) {
 		t.Errorf("the owner sent %d packets, %d with twenty viewers more, want 400 each time", few, many)
 	}
 	for i, w := range watchers {
-		eventually(t, "all packets arrive", func() bool { return w.count() == 3*101 })
+		testwait.Eventually(t, "all packets arrive", func() bool { return w.count() == 3*101 })
 		w.wantGapless(t, fmt.Sprint("viewer ", i))
 	}
 }
@@ -69,12 +70,12 @@ func TestStandby(t *testing.T) {
 	}
 	w := watch(t, c.at("e1"), "main", "")
 	c.at("m1").stop()
-	eventually(t, "the edge pulls from the owner", func() bool {
+	testwait.Eventually(t, "the edge pulls from the owner", func() bool {
 		s := pull.State().Sources
 		return len(s) == 1 && s[0].Node == "owner" && s[0].Complete
 	})
 	n := w.count()
-	eventually(t, "more video arrives", func() bool { return w.count() > n+20 })
+	testwait.Eventually(t, "more video arrives", func() bool { return w.count() > n+20 })
 	w.wantGapless(t, "the edge's viewer")
 }
 
@@ -92,13 +93,13 @@ func TestViewersAreCountedEverywhere(t *testing.T) {
 		all = append(all, s)
 	}
 	for _, s := range all {
-		eventually(t, "all viewers are counted", func() bool { return s.Viewers() == len(all) })
+		testwait.Eventually(t, "all viewers are counted", func() bool { return s.Viewers() == len(all) })
 	}
 	for _, s := range all[1:] {
 		s.Close()
 	}
-	eventually(t, "closed viewers are no longer counted", func() bool { return all[0].Viewers() == 1 })
-	eventually(t, "c counts the remaining viewer", func() bool { return remoteViewers(t, c.at("c")) == 1 })
+	testwait.Eventually(t, "closed viewers are no longer counted", func() bool { return all[0].Viewers() == 1 })
+	testwait.Eventually(t, "c counts the remaining viewer", func() bool { return remoteViewers(t, c.at("c")) == 1 })
 }
 
 // subscribe adds a viewer to a node's room.
@@ -137,7 +138,7 @@ func TestMutualPullsCountViewersOnce(t *testing.T) {
 	}{{a, [3]int{0, 1, 1}}, {a, [3]int{0, 2, 2}}, {b, [3]int{1, 2, 3}}, {edge, [3]int{2, 3, 3}}} {
 		s := subscribe(t, next.at)
 		// With an echo the counts would only grow and miss one of these values.
-		eventually(t, "each is counted once", func() bool {
+		testwait.Eventually(t, "each is counted once", func() bool {
 			return s.Viewers() == i+1 && [3]int{remoteViewers(t, a), remoteViewers(t, b), remoteViewers(t, edge)} == next.beyond
 		})
 	}
@@ -167,11 +168,11 @@ func TestViewersOfAnOldSourceAreForgotten(t *testing.T) {
 	s := subscribe(t, c.at("a"))
 	pull := c.pull("c", "a")
 	ready(t, pull)
-	eventually(t, "the viewer is counted", func() bool { return remoteViewers(t, c.at("c")) == 1 })
+	testwait.Eventually(t, "the viewer is counted", func() bool { return remoteViewers(t, c.at("c")) == 1 })
 	publish(t, c.at("b"), "main", "s2").step(true)
 	pull.From("b")
 	ready(t, pull)
-	eventually(t, "the viewer is no longer counted", func() bool { return remoteViewers(t, c.at("c")) == 0 })
+	testwait.Eventually(t, "the viewer is no longer counted", func() bool { return remoteViewers(t, c.at("c")) == 0 })
 	if s.Viewers() != 1 {
 		t.Errorf("%d viewers at a, want 1", s.Viewers())
 	}
