@@ -46,7 +46,6 @@ type feed struct {
 	octets  uint32
 	rtxSeq  uint16
 	history []*rtp.Packet
-	sent    []uint16 // sequence numbers of first transmissions
 }
 
 // headerElement is one header extension element.
@@ -136,7 +135,6 @@ func (a *Agent) sendFrame(f *feed, n int, key bool) {
 		f.history = appendLimited(f.history, p)
 		if f.lose == nil || !f.lose(int(f.packets)) {
 			out = append(out, p)
-			f.sent = appendLimited(f.sent, p.SequenceNumber)
 		}
 		f.packets++
 		f.octets += uint32(len(payload))

@@ -19,7 +19,7 @@ func whipSessionChecks() []Check {
 			}
 		}),
 		location(3, "Sluice", Choice, "Location does not depend on the request's Host and forwarding headers", checkForgedHost),
-		etag(1, "RFC 9725 4.3.1", Must, "201 carries an ETag where ICE restarts are supported", checkETag(restartOf)),
+		etag(1, "RFC 9725 4.3.1", Must, "201 carries an ETag where ICE restarts are supported", checkETag(RestartOf)),
 		etag(2, "RFC 9725 4.3.1", Must, "the ETag is a strong entity tag", func(t *T) {
 			s := t.Open(t.Room.WHIP, PublishOffer())
 			if s.ETag == "" {
@@ -32,8 +32,6 @@ func whipSessionChecks() []Check {
 		etag(5, "Sluice", Choice, "the ETag is opaque and never reused", checkOpaque),
 	}
 }
-
-func restartOf(offer string) string { return RestartOf(offer) }
 
 func checkUnguessable(t *T) {
 	t.wantUnguessable(func() *Session { return t.Open(t.Room.WHIP, PublishOffer()) })

@@ -62,19 +62,18 @@ func TestPut(t *testing.T) {
 // or as transient, and are retried either way.
 func TestPutReportsAndRetriesErrors(t *testing.T) {
 	for _, c := range []struct {
-		status   int
-		code     string
-		advice   string // empty for a transient error
-		recovers bool
+		status int
+		code   string
+		advice string // empty for a transient error
 	}{
-		{503, "SlowDown", "", true},
-		{500, "InternalError", "", true},
-		{403, "AccessDenied", "allowed", true},
-		{404, "NoSuchBucket", "create", true},
-		{403, "RequestTimeTooSkewed", "clock", true},
-		{403, "SignatureDoesNotMatch", "secret", true},
-		{400, "SomethingElse", "SomethingElse", true},
-		{400, "BadDigest", "", true},
+		{503, "SlowDown", ""},
+		{500, "InternalError", ""},
+		{403, "AccessDenied", "allowed"},
+		{404, "NoSuchBucket", "create"},
+		{403, "RequestTimeTooSkewed", "clock"},
+		{403, "SignatureDoesNotMatch", "secret"},
+		{400, "SomethingElse", "SomethingElse"},
+		{400, "BadDigest", ""},
 	} {
 		t.Run(c.code, func(t *testing.T) {
 			s := newFakeS3(t)
