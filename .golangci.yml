@@ -43,8 +43,8 @@ linters:
             - { pkg: github.com/pkg/errors, desc: use errors and fmt }
             - { pkg: github.com/stretchr/testify, desc: compare with plain Go }
     errcheck:
-      # Closing what was only read, and answering a client who may be gone,
-      # fail without anybody to tell.
+      # Errors from closing a reader, or from writing to a client that may have
+      # disconnected, cannot be reported anywhere.
       exclude-functions: ["(io.Closer).Close", "(net/http.ResponseWriter).Write"]
     exhaustive:
       default-signifies-exhaustive: true
@@ -59,7 +59,7 @@ linters:
       statements: -1
       ignore-comments: true
     gosec:
-      # G104: errcheck does it. G115: RTP arithmetic wraps on purpose.
+      # G104 duplicates errcheck. G115: RTP arithmetic wraps on purpose.
       excludes: [G104, G115]
     nolintlint:
       require-explanation: true
@@ -80,7 +80,7 @@ linters:
         - name: var-naming
     thelper:
       tb:
-        name: false # t, whatever is tested
+        name: false # the parameter is always named t
     sloglint:
       no-mixed-args: true
       static-msg: true
@@ -93,20 +93,18 @@ linters:
       - path: (_test\.go|^main\.go|^gateway/gatewaytest/|^recording/recordingtest/|^recording/store/storetest/|^scripts/|^bench/(naive|paired)/)
         # bodyclose and contextcheck do not see through recorders and helpers.
         linters: [bodyclose, containedctx, contextcheck, forbidigo, funlen, gosec, noctx, unparam]
-      # These go on after the call that began them, and end with the node or the session.
-      - text: (deliver->bring|leave->startDrain)
-        linters: [contextcheck]
+      # These goroutines outlive the call that starts them and end with the session.
       - path: ^internal/whipclient/(live_session|reconnector)\.go
         linters: [contextcheck]
       - path: ^cluster/.*_test\.go
         # The functions passed to simulate are test bodies, not helpers.
         linters: [thelper]
       - path: ^recording/
-        # Files are what it is for; their names are made here or given by the operator.
+        # The package generates its file names or gets them from the operator.
         text: G304
         linters: [gosec]
       - path: ^conformance/
-        # A check is one call with a context of its own; publishers outlive it.
+        # Each check has its own context, and publishers outlive it.
         linters: [contextcheck]
       - path: (_test\.go|^gateway/gatewaytest/)
         text: \.Close. is not checked

@@ -162,11 +162,11 @@ func (c *socket) end(reason endReason) {
 	case endRoom:
 		c.close(websocket.StatusNormalClosure, "room ended")
 	case endExpired:
-		c.close(websocket.StatusPolicyViolation, "token ended")
+		c.close(websocket.StatusPolicyViolation, "token expired or revoked")
 	case endClosed:
 		c.close(websocket.StatusGoingAway, "node stopping")
 	case endMoved:
-		c.close(websocket.StatusServiceRestart, "room moved: come back")
+		c.close(websocket.StatusServiceRestart, "room moved: reconnect")
 	case endLost:
 		_ = c.conn.CloseNow() // the client is gone
 	}

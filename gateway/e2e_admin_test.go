@@ -30,7 +30,7 @@ func TestE2EAdmin(t *testing.T) {
 
 	l.link.BA.Set(gatewaytest.Impairment{Delay: 10 * time.Millisecond, Loss: 0.15})
 	waitTrue(t, admin, "the cause is shown", `line('demo', 'watches')?.querySelector('.pill.state').innerText === 'Poor link'`)
-	waitTrue(t, admin, "the room shows the problem", `room('demo').querySelector('.trouble').innerText.includes('1 in trouble')`)
+	waitTrue(t, admin, "the room shows the problem", `room('demo').querySelector('.trouble').innerText.includes('1 with problems')`)
 	waitTrue(t, admin, "the advice is shown", `line('demo', 'watches').querySelector('.why').innerText.includes('Packet loss is high') && line('demo', 'watches').querySelector('.more').href.endsWith('/problems/poor-link')`)
 	admin.Screenshot("admin-poor-link")
 

@@ -209,8 +209,8 @@ func TestE2EFirefoxHealthyMinute(t *testing.T) {
 	if sent < 300 || decoded < sent*9/10 {
 		t.Errorf("got %d of %d frames, want 90 %% of at least 300", decoded, sent)
 	}
-	if log := strings.Join(d.node.Output(), "\n"); strings.Contains(log, "session in trouble") {
-		t.Error("the node logged a session in trouble")
+	if log := strings.Join(d.node.Output(), "\n"); strings.Contains(log, "session has a problem") {
+		t.Error("the node logged a session problem")
 	}
 	checkNoPageErrors(t, publisher, viewer)
 }

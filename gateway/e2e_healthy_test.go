@@ -81,7 +81,7 @@ func (p healthyPublisher) playsWithoutCause(t *testing.T, length time.Duration) 
 		t.Errorf("got a log without the publication:\n%s", strings.Join(log, "\n"))
 	}
 	for _, line := range log {
-		if strings.Contains(line, "session in trouble") || strings.Contains(line, "session ended") {
+		if strings.Contains(line, "session has a problem") || strings.Contains(line, "session ended") {
 			t.Errorf("got %s, want no cause", line)
 		}
 	}

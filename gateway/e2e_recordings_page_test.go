@@ -22,11 +22,11 @@ func TestE2ERecordingsPage(t *testing.T) {
 	p := uiPage{browser.Open(node.URL+"/recordings/demo", gatewaytest.PageOptions{Light: true})}
 	p.waitText("#ask-title", "needs a token")
 	p.submitToken("admin-key")
-	p.waitText("#ask-title", "may not see")
+	p.waitText("#ask-title", "does not allow access")
 	p.submitToken("record-key")
 	p.waitText("#empty", "no recordings")
 	p.click("#start")
-	p.waitText("#notice", "Nobody is on air")
+	p.waitText("#notice", "The room is not live")
 
 	gatewaytest.StartFFmpeg(t, node.URL+"/whip/demo", gatewaytest.FFmpegOptions{Size: "320x180", FPS: 15, GOP: 15, Bitrate: "200k", Token: "publish-key"})
 	p.until(`(await (await fetch('/v1/rooms/demo', {headers: {Authorization: 'Bearer admin-key'}})).json()).live`)

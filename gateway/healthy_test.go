@@ -80,7 +80,7 @@ func TestHealthyTrafficHasNoCause(t *testing.T) {
 			t.Errorf("%s is %s at the end, want live", name, h.State)
 		}
 	}
-	if r.log.hasLine("session in trouble") {
+	if r.log.hasLine("session has a problem") {
 		t.Error("the log reports a cause")
 	}
 	if a, err := r.request(t, "GET", r.AdminURL()+"/metrics", "", ""); err != nil || strings.Contains(a.Body, "sluice_session_causes{") {

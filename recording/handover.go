@@ -120,7 +120,7 @@ func (h *Handover) Commit() {
 		}
 		for e := range h.a.active {
 			if h.covers(e) {
-				e.omit("the room moved to node " + h.node + ", which did not go on with this recording")
+				e.omit("the room moved to node " + h.node + ", which did not continue this recording")
 			}
 		}
 	})
@@ -194,7 +194,7 @@ func sendSpoolFiles(ctx context.Context, to Successor, dir string, m Manifest) e
 // separate gives a record a new ID, because its old ID now belongs to another node.
 func (r *record) separate(id string) {
 	if r.State == moving || r.Successor != "" {
-		r.omit("what followed is recording " + r.ID + " of node " + r.Successor)
+		r.omit("the rest is in recording " + r.ID + " on node " + r.Successor)
 		r.State, r.Successor, r.Error = Finishing, "", ""
 	}
 	r.ID = id

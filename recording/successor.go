@@ -145,7 +145,7 @@ func (a *Archive) Settle(_ context.Context, m Manifest) error {
 // stopWaiting gives up on the previous node's spool files and reports them in Omitted.
 func (r *record) stopWaiting() {
 	if r.Awaits != "" {
-		r.omit("what node " + r.Awaits + " recorded before has not all arrived: it becomes a recording of its own there")
+		r.omit("the earlier media from node " + r.Awaits + " did not arrive completely: it becomes a separate recording on that node")
 		r.Awaits = ""
 	}
 }

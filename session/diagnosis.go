@@ -60,7 +60,7 @@ func (s *Session) updateProblem(now time.Time) {
 func (s *Session) logProblem(c Cause, appeared bool) {
 	log, message := s.t.log.Info, "session recovered"
 	if appeared {
-		message = "session in trouble"
+		message = "session has a problem"
 	}
 	if !s.t.problemLogs.Allow() {
 		log = s.t.log.Debug

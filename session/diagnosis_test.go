@@ -81,7 +81,7 @@ func TestProblemsAppearAndClear(t *testing.T) {
 		t.Errorf("got %+v (%v) for an ended session", i, err)
 	}
 	for line, want := range map[string]int{
-		"session in trouble": 3, "session recovered": 1, "cause=no-ice": 1, "cause=no-keyframe": 2, "session ended": 1,
+		"session has a problem": 3, "session recovered": 1, "cause=no-ice": 1, "cause=no-keyframe": 2, "session ended": 1,
 	} {
 		if got := strings.Count(log.String(), line); got != want {
 			t.Errorf("got %d occurrences of %q in the log, want %d:\n%s", got, line, want, log)
@@ -100,7 +100,7 @@ func TestProblemLogIsRateLimited(t *testing.T) {
 		s.transport, s.state = fakeDiagnosis{cause: &cause}, stateConnecting
 		s.poll(time.Now())
 	}
-	if got := strings.Count(log.String(), "session in trouble"); got < problemLogBurst || got > 2*problemLogBurst {
+	if got := strings.Count(log.String(), "session has a problem"); got < problemLogBurst || got > 2*problemLogBurst {
 		t.Errorf("%d sessions: got %d log lines, want about %d", 10*problemLogBurst, got, problemLogBurst)
 	}
 }

@@ -38,7 +38,7 @@ func TestPlayShowsRejections(t *testing.T) {
 		{
 			"codec", "/play/garden",
 			refusal{status: http.StatusUnprocessableEntity, body: map[string]string{"type": "/problems/sdp-no-common-codec", "detail": "The room has H264."}},
-			"This browser cannot play the codec on air.", true,
+			"This browser cannot play the codec of this stream.", true,
 		},
 	}
 	f := newFakeGateway(t)

@@ -255,7 +255,7 @@ func (v *SealedViewer) Ask(n int) (requested int) {
 	defer v.mu.Unlock()
 	for _, s := range v.streams {
 		var seqs []uint16
-		ask := func(from, to uint64) {
+		request := func(from, to uint64) {
 			for i := from; i < to; i++ {
 				if k := &s.kept[i%historySize]; k.index == i && !s.requested[i] && k.wire != nil {
 					s.requested[i] = true
@@ -266,9 +266,9 @@ func (v *SealedViewer) Ask(n int) (requested int) {
 		if !s.started {
 			continue
 		}
-		ask(s.newest-uint64(n)+1, s.newest+1)
+		request(s.newest-uint64(n)+1, s.newest+1)
 		if wrap := s.newest &^ 0xffff; s.newest-wrap < 200 {
-			ask(wrap-uint64(n), wrap+uint64(n))
+			request(wrap-uint64(n), wrap+uint64(n))
 		}
 		v.nack(s.ssrc, seqs)
 		requested += len(seqs)

@@ -11,7 +11,7 @@ import (
 	"github.com/sluicemedia/sluice/sfu"
 )
 
-// run sends a frame every 5 ms, with a keyframe every so many frames, until stop is
+// run sends a frame every 5 ms, with periodic keyframes, until stop is
 // called.
 func (p *publisher) run(every int) (stop func()) {
 	quit, done := make(chan struct{}), make(chan struct{})

@@ -25,7 +25,7 @@ type lease struct {
 	id     string // public session ID; "" for an event stream
 	bearer bearer
 	before []bearer // tokens that a refresh replaced
-	index  int      // in due; -1: not there
+	index  int      // position in due, or -1
 }
 
 // maxBefore limits the earlier tokens that a session remembers.
@@ -36,7 +36,7 @@ type leases struct {
 	revoked *revocations
 	wake    chan struct{} // signals a new earliest expiry
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	sessions map[string]*lease
 	by       multimap[leaseKey, *lease]
 	due      dueHeap
@@ -230,7 +230,7 @@ func (l *leases) link(x *lease) {
 	if x.index == 0 {
 		select {
 		case l.wake <- struct{}{}:
-		default: // it wakes anyway
+		default: // a wake-up is already pending
 		}
 	}
 }
@@ -266,7 +266,7 @@ func (l *leases) run(ctx context.Context) {
 		for _, x := range over {
 			x.end(session.CauseExpired)
 		}
-		var tick <-chan time.Time // never, when nothing has an end
+		var tick <-chan time.Time // nil if no lease has an expiry
 		if next > 0 {
 			timer.Reset(min(next, clockInterval))
 			tick = timer.C

@@ -14,13 +14,13 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// ends is what became of leases, in order.
-type ends struct {
+// endLog records the name and cause of each lease that has ended.
+type endLog struct {
 	mu   sync.Mutex
 	list []string
 }
 
-func (e *ends) of(name string) func(session.Cause) {
+func (e *endLog) of(name string) func(session.Cause) {
 	return func(c session.Cause) {
 		e.mu.Lock()
 		defer e.mu.Unlock()
@@ -28,7 +28,7 @@ func (e *ends) of(name string) func(session.Cause) {
 	}
 }
 
-func (e *ends) want(t *testing.T, want ...string) {
+func (e *endLog) want(t *testing.T, want ...string) {
 	t.Helper()
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -39,15 +39,15 @@ func (e *ends) want(t *testing.T, want ...string) {
 	e.list = nil
 }
 
-// underClock runs a test in a bubble where leases are watched.
-func underClock(t *testing.T, test func(t *testing.T, l *leases, e *ends)) {
+// withLeases runs a test in a synctest bubble, with the expiry loop running.
+func withLeases(t *testing.T, test func(t *testing.T, l *leases, e *endLog)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		l := newLeases(&revocations{})
 		ctx, stop := context.WithCancel(t.Context())
 		var running sync.WaitGroup
 		running.Go(func() { l.run(ctx) })
-		test(t, l, &ends{})
+		test(t, l, &endLog{})
 		stop()
 		running.Wait()
 	})
@@ -56,7 +56,7 @@ func underClock(t *testing.T, test func(t *testing.T, l *leases, e *ends)) {
 func inSeconds(n float64) time.Time { return time.Now().Add(time.Duration(n * float64(time.Second))) }
 
 func TestLeasesEndWithTheirTokens(t *testing.T) {
-	underClock(t, func(t *testing.T, l *leases, e *ends) {
+	withLeases(t, func(t *testing.T, l *leases, e *endLog) {
 		t.Helper()
 		l.open("late", "r", bearer{tokenID: "1", expires: inSeconds(90)}, e.of("late"))
 		l.open("soon", "r", bearer{tokenID: "2", expires: inSeconds(10)}, e.of("soon"))
@@ -82,13 +82,13 @@ func TestLeasesEndWithTheirTokens(t *testing.T) {
 	})
 }
 
-func TestRenewedLeasesGoOn(t *testing.T) {
-	underClock(t, func(t *testing.T, l *leases, e *ends) {
+func TestRenewalExtendsLease(t *testing.T) {
+	withLeases(t, func(t *testing.T, l *leases, e *endLog) {
 		t.Helper()
 		taken := func(bearer) error { return nil }
 		l.open("s", "r", bearer{tokenID: "1", expires: inSeconds(10)}, e.of("s"))
 		time.Sleep(9 * time.Second)
-		refused := fmt.Errorf("no")
+		refused := fmt.Errorf("refused")
 		if known, err := l.renew("s", bearer{tokenID: "x"}, func(bearer) error { return refused }); !known || err != refused { //nolint:errorlint // the same one
 			t.Errorf("got %t, %v, want the refusal", known, err)
 		}
@@ -99,7 +99,7 @@ func TestRenewedLeasesGoOn(t *testing.T) {
 			t.Fatalf("got %t, %v", known, err)
 		}
 		time.Sleep(9 * time.Second)
-		l.revoke(cluster.Revocation{ID: "a", TokenID: "1"}) // it has the other one now
+		l.revoke(cluster.Revocation{ID: "a", TokenID: "1"}) // the renewal replaced this token
 		synctest.Wait()
 		e.want(t)
 		time.Sleep(1100 * time.Millisecond)
@@ -111,10 +111,9 @@ func TestRenewedLeasesGoOn(t *testing.T) {
 	})
 }
 
-// TestTokensOfASession: those that it had before are remembered as long as they
-// are good, and no more than so many.
-func TestTokensOfASession(t *testing.T) {
-	underClock(t, func(t *testing.T, l *leases, e *ends) {
+// A session remembers up to maxBefore of its earlier tokens, until they expire.
+func TestSessionRemembersEarlierTokens(t *testing.T) {
+	withLeases(t, func(t *testing.T, l *leases, e *endLog) {
 		t.Helper()
 		is := func(when string, want ...string) {
 			t.Helper()
@@ -132,7 +131,7 @@ func TestTokensOfASession(t *testing.T) {
 		all := []string{"t0"}
 		for i := 1; i <= 2*maxBefore; i++ {
 			to := bearer{tokenID: fmt.Sprint("t", i), expires: inSeconds(10 + float64(i))}
-			for range 2 { // the second time it is the same one
+			for range 2 { // the second renewal repeats the token
 				if known, err := l.renew("s", to, func(bearer) error { return nil }); !known || err != nil {
 					t.Fatalf("got %t, %v", known, err)
 				}
@@ -143,7 +142,7 @@ func TestTokensOfASession(t *testing.T) {
 			}
 		}
 		is("after many", all[len(all)-maxBefore-1:]...)
-		time.Sleep(40 * time.Second) // t30 and those before are over
+		time.Sleep(40 * time.Second) // t30 and older tokens have expired
 		is("later", "t31", "t32")
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
@@ -158,27 +157,27 @@ func TestLeasesOfRevokedTokensEnd(t *testing.T) {
 		room string
 		b    bearer
 	}{
-		"ann1":   {"a", bearer{tokenID: "t1", identity: "ann", issued: old}},
-		"ann2":   {"b", bearer{tokenID: "t2", identity: "ann", issued: young}},
-		"bob":    {"a", bearer{tokenID: "t3", identity: "bob", issued: young}},
-		"key":    {"a", bearer{identity: "key-1"}}, // of a token that says nothing
-		"nobody": {"b", bearer{}},
+		"ann1":      {"a", bearer{tokenID: "t1", identity: "ann", issued: old}},
+		"ann2":      {"b", bearer{tokenID: "t2", identity: "ann", issued: young}},
+		"bob":       {"a", bearer{tokenID: "t3", identity: "bob", issued: young}},
+		"key":       {"a", bearer{identity: "key-1"}}, // a token without an ID or issue time
+		"anonymous": {"b", bearer{}},
 	}
 	for name, tc := range map[string]struct {
 		r    cluster.Revocation
 		want string
 	}{
-		"a token":                  {cluster.Revocation{TokenID: "t1"}, "ann1"},
-		"a token elsewhere":        {cluster.Revocation{TokenID: "t1", Room: "b"}, ""},
-		"a token of somebody else": {cluster.Revocation{TokenID: "t1", Identity: "bob"}, ""},
-		"somebody":                 {cluster.Revocation{Identity: "ann"}, "ann1 ann2"},
-		"somebody in a room":       {cluster.Revocation{Identity: "ann", Room: "b"}, "ann2"},
-		"somebody's old tokens":    {cluster.Revocation{Identity: "ann", Before: young}, "ann1"},
-		"a room":                   {cluster.Revocation{Room: "a"}, "ann1 bob"},
-		"old tokens in a room":     {cluster.Revocation{Room: "a", Before: young}, "ann1"},
-		"all old tokens":           {cluster.Revocation{Before: young}, "ann1"},
-		"a key":                    {cluster.Revocation{Identity: "key-1", Before: young}, "key"},
-		"nobody there":             {cluster.Revocation{Identity: "eve"}, ""},
+		"token":                     {cluster.Revocation{TokenID: "t1"}, "ann1"},
+		"token in another room":     {cluster.Revocation{TokenID: "t1", Room: "b"}, ""},
+		"token of another identity": {cluster.Revocation{TokenID: "t1", Identity: "bob"}, ""},
+		"identity":                  {cluster.Revocation{Identity: "ann"}, "ann1 ann2"},
+		"identity in a room":        {cluster.Revocation{Identity: "ann", Room: "b"}, "ann2"},
+		"old tokens of an identity": {cluster.Revocation{Identity: "ann", Before: young}, "ann1"},
+		"room":                      {cluster.Revocation{Room: "a"}, "ann1 bob"},
+		"old tokens in a room":      {cluster.Revocation{Room: "a", Before: young}, "ann1"},
+		"all old tokens":            {cluster.Revocation{Before: young}, "ann1"},
+		"static key":                {cluster.Revocation{Identity: "key-1", Before: young}, "key"},
+		"unknown identity":          {cluster.Revocation{Identity: "eve"}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			tc.r.ID = "x"
@@ -186,8 +185,8 @@ func TestLeasesOfRevokedTokensEnd(t *testing.T) {
 			for n := range strings.FieldsSeq(tc.want) {
 				want = append(want, n+" token-revoked")
 			}
-			// Those who are there when it comes, and those who come afterwards.
-			l, e := newLeases(&revocations{}), &ends{}
+			// Cover leases that are opened before the revocation, and after it.
+			l, e := newLeases(&revocations{}), &endLog{}
 			for n, s := range all {
 				l.open(n, s.room, s.b, e.of(n))
 			}
@@ -195,7 +194,7 @@ func TestLeasesOfRevokedTokensEnd(t *testing.T) {
 			e.want(t, want...)
 			l.revoke(tc.r)
 			e.want(t)
-			l, e = newLeases(&revocations{}), &ends{}
+			l, e = newLeases(&revocations{}), &endLog{}
 			l.revoked.add(tc.r)
 			for n, s := range all {
 				l.open(n, s.room, s.b, e.of(n))
@@ -208,16 +207,16 @@ func TestLeasesOfRevokedTokensEnd(t *testing.T) {
 	}
 }
 
-func TestRevocationsAreTakenBack(t *testing.T) {
+func TestRevocationsAddAndRemove(t *testing.T) {
 	var s revocations
 	now := time.Unix(5000, 0)
 	b := bearer{tokenID: "t1", identity: "ann"}
 	if s.covers(b, "a", now) {
-		t.Error("a token is revoked by nothing")
+		t.Error("a token is revoked although there is no revocation")
 	}
 	s.add(cluster.Revocation{ID: "1", TokenID: "t1"})
 	s.add(cluster.Revocation{ID: "2", Identity: "ann", Room: "a", Expires: now.Add(time.Minute)})
-	s.add(cluster.Revocation{ID: "2", Identity: "ann", Room: "b", Expires: now.Add(time.Minute)}) // the same, changed
+	s.add(cluster.Revocation{ID: "2", Identity: "ann", Room: "b", Expires: now.Add(time.Minute)}) // replaces the revocation with this ID
 	if !s.covers(b, "", now) || !s.covers(b, "a", now) {
 		t.Error("a revoked token is not revoked everywhere")
 	}
@@ -229,17 +228,16 @@ func TestRevocationsAreTakenBack(t *testing.T) {
 		}
 	}
 	if s.covers(b, "b", now.Add(time.Minute)) {
-		t.Error("a revocation counts after its end")
+		t.Error("an expired revocation still applies")
 	}
 	s.remove("2")
 	if len(s.by)+len(s.keys) != 0 {
-		t.Errorf("something is left: %v %v", s.by, s.keys)
+		t.Errorf("got the indexes %v and %v, want both empty", s.by, s.keys)
 	}
 }
 
-// TestLeasesUnderFire lets everything happen at once: every lease ends once, or
-// is closed.
-func TestLeasesUnderFire(t *testing.T) {
+// Under concurrent use, every lease either ends once or is closed.
+func TestLeasesConcurrentUse(t *testing.T) {
 	l := newLeases(&revocations{})
 	ctx, stop := context.WithCancel(t.Context())
 	var running, workers sync.WaitGroup

@@ -20,8 +20,8 @@ type modelCredential struct {
 	id, identity    string
 	can             []auth.Grant
 	parent          *modelCredential
-	password        string // that it came from
-	invite          string // likewise
+	password        string // the password used to join
+	invite          string // the invite used to join
 	member, claimed bool
 	byName, revoked bool
 }

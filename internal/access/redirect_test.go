@@ -26,7 +26,7 @@ func TestRedirectTickets(t *testing.T) {
 		t.Helper()
 		text, ok := here.sign(what, now)
 		if !ok {
-			t.Fatal("there is a key, and no ticket")
+			t.Fatal("got no ticket although there is a key")
 		}
 		return text
 	}
@@ -47,31 +47,31 @@ func TestRedirectTickets(t *testing.T) {
 		text string
 		when time.Time
 	}{
-		"once more":            {there, text, now},
-		"at another node":      {redirectsOf("n3", key), sign(), now},
-		"with another key":     {redirectsOf("n2", signingKey("b", now.Add(-time.Minute))), sign(), now},
-		"too late":             {there, sign(), now.Add(ticketLife)},
-		"long before its time": {there, sign(), now.Add(-ticketSkew - time.Second)},
-		"changed":              {there, RedirectPrefix + body + "A." + mac, now},
-		"without a signature":  {there, RedirectPrefix + body, now},
-		"of another version":   {there, "v2." + body + "." + mac, now},
-		"empty":                {there, "", now},
-		"endless":              {there, RedirectPrefix + strings.Repeat("A", maxTicket) + "." + mac, now},
+		"replayed":            {there, text, now},
+		"at another node":     {redirectsOf("n3", key), sign(), now},
+		"with another key":    {redirectsOf("n2", signingKey("b", now.Add(-time.Minute))), sign(), now},
+		"expired":             {there, sign(), now.Add(ticketLife)},
+		"not yet valid":       {there, sign(), now.Add(-ticketSkew - time.Second)},
+		"changed":             {there, RedirectPrefix + body + "A." + mac, now},
+		"without a signature": {there, RedirectPrefix + body, now},
+		"of another version":  {there, "v2." + body + "." + mac, now},
+		"empty":               {there, "", now},
+		"endless":             {there, RedirectPrefix + strings.Repeat("A", maxTicket) + "." + mac, now},
 	} {
 		if _, ok := try.at.take(try.text, try.when); ok {
-			t.Errorf("it was taken %s", name)
+			t.Errorf("%s: the ticket was accepted", name)
 		}
 	}
 }
 
-// TestRedirectTicketsAreForgotten: what nobody would take any more needs no memory.
+// The nonces of expired tickets are dropped.
 func TestRedirectTicketsAreForgotten(t *testing.T) {
 	now := time.Now()
 	p := redirectsOf("n1", signingKey("a", now.Add(-time.Minute)))
 	for range 10 {
 		text, _ := p.sign(ticket{Node: "n1"}, now)
 		if _, ok := p.take(text, now); !ok {
-			t.Fatal("not taken")
+			t.Fatal("the ticket was refused")
 		}
 	}
 	now = now.Add(ticketLife + time.Second)
@@ -81,20 +81,20 @@ func TestRedirectTicketsAreForgotten(t *testing.T) {
 	}
 }
 
-// TestRedirectKeys: a key that other nodes may not have yet signs nothing, nor does one
-// that ends before the ticket.
+// A key does not sign a ticket if it may not have reached all nodes yet, or if it
+// expires before the ticket.
 func TestRedirectKeys(t *testing.T) {
 	now := time.Now()
 	ending := signingKey("b", now.Add(-time.Hour+ticketLife))
 	if _, ok := redirectsOf("n1", signingKey("a", now), ending).sign(ticket{}, now); ok {
-		t.Error("a ticket was signed with a new key, or with one that ends")
+		t.Error("a ticket was signed with a new key, or with one that is about to expire")
 	}
 	if _, ok := redirectsOf("n1").sign(ticket{}, now); ok {
 		t.Error("a ticket was signed without a key")
 	}
 }
 
-// FuzzRedirectTicket: nobody without the key makes a ticket.
+// FuzzRedirectTicket checks that a ticket cannot be forged without the key.
 func FuzzRedirectTicket(f *testing.F) {
 	now := time.Now()
 	others := redirectsOf("n1", signingKey("a", now.Add(-time.Minute)))

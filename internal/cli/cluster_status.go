@@ -22,14 +22,14 @@ type clusterView struct {
 }
 
 type nodeView struct {
-	ID       string  `json:"id"`
-	URL      string  `json:"url"`
-	State    string  `json:"state"`
-	Heard    bool    `json:"heard"` // a heartbeat arrived recently
-	Inc      uint64  `json:"inc"`   // incarnation; changes when the node restarts
-	Load     float64 `json:"load"`  // 0 to 1
-	Rooms    int     `json:"rooms"`
-	Sessions int     `json:"sessions"`
+	ID        string  `json:"id"`
+	URL       string  `json:"url"`
+	State     string  `json:"state"`
+	Reporting bool    `json:"heard"` // a heartbeat arrived recently
+	Inc       uint64  `json:"inc"`   // incarnation; changes when the node restarts
+	Load      float64 `json:"load"`  // 0 to 1
+	Rooms     int     `json:"rooms"`
+	Sessions  int     `json:"sessions"`
 }
 
 func (a *apiClient) status(ctx context.Context, stdout io.Writer) error {
@@ -72,7 +72,7 @@ func writeStatus(stdout io.Writer, c *clusterView, nodes []nodeView) error {
 			role = "leader"
 		}
 		state := printable.String(n.State)
-		if !n.Heard && state != "dead" { // without a quorum, no node is declared dead
+		if !n.Reporting && state != "dead" { // without a quorum, no node is declared dead
 			state += ", silent"
 		}
 		fmt.Fprintf(&table, "%s\t%s\t%s\t%.0f %%\t%d\t%d\t%s\n", printable.String(n.ID), state, role, n.Load*100, n.Rooms, n.Sessions, printable.String(n.URL))

@@ -95,7 +95,7 @@ func verifyRecording(out *strings.Builder, cmd verifyCmd) error {
 		return err
 	}
 	m, p := v.Recording, v.Part
-	fmt.Fprintf(out, "recording %s of room %s, begun %s\npart %d: publication %s, %s\n",
+	fmt.Fprintf(out, "recording %s of room %s, started %s\npart %d: publication %s, %s\n",
 		m.ID, printable.String(m.Room), m.Started.UTC().Format(time.RFC3339), p.N, printable.String(p.Publication), millis(p.Duration))
 	describePart(out, p)
 	for _, item := range m.Omitted {

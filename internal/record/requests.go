@@ -18,8 +18,8 @@ import (
 
 const (
 	requestTable = "recording-requests" // by room/series
-	// resumeWindow is how long a request outlives its recording, at least. Without a limit,
-	// whoever uses the room weeks later would be recorded.
+	// resumeWindow is the minimum time that a request outlives its recording. Without a
+	// limit, a use of the room weeks later would be recorded.
 	resumeWindow  = time.Hour
 	renewInterval = 10 * time.Minute
 	// writeWait is how long a caller waits for the registry. Service.Run completes the write.
@@ -58,7 +58,7 @@ type Requests struct {
 	window   time.Duration
 	syncing  chan struct{} // capacity 1: a lock whose wait can time out
 
-	mu      sync.Mutex                    // guards what follows
+	mu      sync.Mutex                    // guards the fields below
 	ended   map[string]recording.Manifest // by key: ends that sync has yet to process
 	claimed map[string]bool               // ids of resumed recordings that Start has returned
 }
@@ -202,7 +202,7 @@ func (q *Requests) flush(ctx context.Context, room string) {
 	}
 }
 
-// sync reconciles the requests of a room, "": of all, with this node's recordings.
+// sync reconciles the requests of a room, or of all rooms for "", with this node's recordings.
 func (q *Requests) sync(ctx context.Context, room string) error {
 	select {
 	case q.syncing <- struct{}{}:
@@ -254,7 +254,7 @@ func (q *Requests) syncRunning(ctx context.Context, m recording.Manifest, r *req
 	return nil
 }
 
-// load returns the requests of a room, "": of all, by key.
+// load returns the requests of a room by key, or those of all rooms if room is "".
 func (q *Requests) load(room string) map[string]*request {
 	if !isClustered(q.registry) {
 		return nil

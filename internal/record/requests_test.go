@@ -8,7 +8,7 @@ import (
 	"github.com/sluicemedia/sluice/recording/recorder"
 )
 
-func TestWhichEndsEndARequest(t *testing.T) {
+func TestRequestIsEndedBy(t *testing.T) {
 	t.Parallel()
 	at := func(seconds int64) recording.Time { return recording.Time{Time: time.Unix(seconds, 0)} }
 	r := request{Latest: recording.Manifest{ID: "b", Resumes: "a", Started: at(10)}}

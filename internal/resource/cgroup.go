@@ -42,7 +42,8 @@ func (c Cgroups) CPU() (cpu CPU) {
 	return cpu
 }
 
-// unlimited is below the value with which version 1 says that there is no limit.
+// unlimited is a threshold below the huge value that cgroup version 1 reports for no
+// limit.
 const unlimited = 1 << 62
 
 // Memory returns the lowest limit of the process's group and its ancestors, and
@@ -69,7 +70,7 @@ func (c Cgroups) Memory() (m Memory, limited bool) {
 	return m, limited
 }
 
-// directories returns those of the process's group and its ancestors. In a container
+// directories returns the directories of the process's group and its ancestors. In a container
 // the group may be mounted as the root, while /proc names its path on the host.
 func (c Cgroups) directories(controller string) (dirs []string) {
 	for line := range strings.Lines(read(c.Proc, "self/cgroup")) {

@@ -19,7 +19,7 @@ type Runtime struct {
 	Limit  uint64 // the soft limit (GOMEMLIMIT); 0: none
 }
 
-// ReadRuntime does not stop the world.
+// ReadRuntime returns the runtime's current memory use. It does not stop the world.
 func ReadRuntime() Runtime {
 	samples := []metrics.Sample{
 		{Name: "/memory/classes/total:bytes"},

@@ -64,7 +64,7 @@ func (p *Participants) lookup(ctx context.Context, session, identity string, cal
 }
 
 // PresentElsewhere reports whether the caller has a session in the room on another
-// node. Anonymous callers cannot be told apart: they count as present while
+// node. Anonymous callers cannot be distinguished: they count as present while
 // anonymous sessions are moving off a draining node.
 func (p *Participants) PresentElsewhere(ctx context.Context, caller access.Participant, room string) bool {
 	if !p.node.Clustered() {

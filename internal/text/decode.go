@@ -100,8 +100,8 @@ func codeUnit(data []byte, width int, order binary.ByteOrder) rune {
 	return rune(min(order.Uint32(data), utf8.MaxRune+1))
 }
 
-// decodeWide does not use golang.org/x/text, whose decoders replace invalid
-// input with U+FFFD instead of reporting it.
+// decodeWide converts UTF-16 or UTF-32 to UTF-8. It does not use golang.org/x/text,
+// whose decoders replace invalid input with U+FFFD instead of reporting it.
 func decodeWide(data []byte, width int, order binary.ByteOrder) ([]byte, error) {
 	out := make([]byte, 0, len(data)/width)
 	for i := 0; i < len(data); {

@@ -27,13 +27,13 @@ const (
 // One goroutine may read; any number may write.
 type Conn struct {
 	*net.UDPConn
-	control []byte // of the datagram being read; nil: local addresses are not reported
+	control []byte // control data of the datagram being read; nil if local addresses are not reported
 	shared  SharedDrops[netip.AddrPort]
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	sender  *sender
 	queue   []queued
-	data    []byte // of the queued datagrams, in order
+	data    []byte // payloads of the queued datagrams, in order
 	retry   *time.Timer
 	dropped uint64
 }

@@ -12,10 +12,10 @@ const dropWindow = 2 * time.Second
 // another flow has drops too. One slow destination adds nothing. The zero value
 // is ready to use.
 type SharedDrops[Flow comparable] struct {
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	last    Flow
 	lastAt  time.Time
-	otherAt time.Time // of the latest drop of a flow other than last
+	otherAt time.Time // time of the latest drop of a flow other than last
 	count   uint64
 }
 

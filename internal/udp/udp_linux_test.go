@@ -67,7 +67,7 @@ func TestFullBuffer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, _ := listen(t, "udp4", "127.0.0.1:0")
 		send := c.sender.call
-		setFull := func(full bool) { // it never is on loopback
+		setFull := func(full bool) { // a loopback socket never fills up by itself
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			if c.sender.call = send; full {

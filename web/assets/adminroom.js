@@ -137,7 +137,7 @@ export class RoomView {
     }
     const problemCount = sessions.filter((s) => s.cause).length;
     show(find(this.element, '.trouble'), problemCount > 0);
-    setText(find(this.element, '.trouble .text'), `${problemCount} in trouble`);
+    setText(find(this.element, '.trouble .text'), `${problemCount} with problems`);
   }
 
   /** @param {{recording: string}[]} recordings the recordings in progress */

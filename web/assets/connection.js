@@ -361,7 +361,7 @@ export class Connection extends EventTarget {
         signal: done.signal,
         onMove: (move) => {
           leg.rtpOffset = Number(move.rtp_offset) || 0;
-          note(this.facts, 'told to move');
+          note(this.facts, 'move requested');
           replace(reconnectURL(this.#options.url, move.url), false);
         },
         onEvent: (type, data) => this.onEvent(type, data),

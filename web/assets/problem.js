@@ -125,7 +125,7 @@ export const OTHER_CODEC = 'Try another browser, or ask the publisher for anothe
  * @returns {Notice}
  */
 export function noticeForCodec(gatewayDetail, decoders = RTCRtpReceiver.getCapabilities('video')?.codecs.map((codec) => codec.mimeType) ?? []) {
-  const title = 'This browser cannot play the codec on air.';
+  const title = 'This browser cannot play the codec of this stream.';
   const codec = /\b(H26[45]|VP[89]|AV1)\b/.exec(gatewayDetail)?.[0];
   if (!codec || decoders.includes(`video/${codec}`)) return { title, detail: '', next: OTHER_CODEC };
   return {

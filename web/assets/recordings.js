@@ -34,7 +34,7 @@ async function runAction(action) {
     await action();
   } catch (error) {
     // The gateway's advice for not-live is written for viewers.
-    showMessage($('notice'), asProblem(error).problem === 'not-live' ? 'Nobody is on air. A recording can start once the room has a publisher.' : problemText(error));
+    showMessage($('notice'), asProblem(error).problem === 'not-live' ? 'The room is not live. A recording can start once the room has a publisher.' : problemText(error));
     $('notice').scrollIntoView({ block: 'nearest' });
   }
   await refresh();
@@ -135,7 +135,7 @@ function drawProblem(error) {
   for (const id of ['trouble', 'board', 'recorded']) show($(id), false);
   show($('ask'), true);
   const unknown = credentials.token ? 'This token is unknown or has expired.' : 'This page needs a token.';
-  setText($('ask-title'), error.status === 401 ? unknown : 'This token may not see these recordings.');
+  setText($('ask-title'), error.status === 401 ? unknown : 'This token does not allow access to these recordings.');
   $('token').focus();
 }
 

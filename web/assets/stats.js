@@ -200,7 +200,7 @@ export function noticeForMissingVideo(flow, rejected) {
   const video = flow.video;
   if (rejected.includes('video')) {
     return {
-      title: 'This browser cannot play the video on air.',
+      title: 'This browser cannot play the video of this stream.',
       detail: 'It has no decoder for the codec of the publisher.',
       next: OTHER_CODEC,
     };

@@ -216,7 +216,7 @@ function stats(m) {
     titleFor({ packets: 9, framesReceived: 5, framesDecoded: 0, keyframeRequests: 0 }, null),
     titleFor({ packets: 9, framesReceived: 5, framesDecoded: 5, keyframeRequests: 0 }, null),
   ], [
-    'This browser cannot play the video on air.',
+    'This browser cannot play the video of this stream.',
     'Connected, but nothing arrives yet.',
     'Sound only.',
     'Waiting for a keyframe.',
