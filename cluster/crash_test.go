@@ -21,8 +21,8 @@ import (
 
 const crashDir = "SLUICE_TEST_CRASH_DIR"
 
-// acknowledged is one line of the child's output: a write that returned.
-type acknowledged struct {
+// ackedWrite is one line of the child's output: a write that returned.
+type ackedWrite struct {
 	Request  string
 	Kind     kind
 	Room     string
@@ -50,7 +50,7 @@ func TestCrashChild(t *testing.T) {
 	for w := range crashWriters {
 		writers.Go(func() {
 			for i := 0; ; i++ {
-				a := acknowledged{Request: fmt.Sprintf("%d-%d-%d", os.Getpid(), w, i), Room: fmt.Sprintf("%d-%d-%d", os.Getpid(), w, i/2), Kind: createRoom}
+				a := ackedWrite{Request: fmt.Sprintf("%d-%d-%d", os.Getpid(), w, i), Room: fmt.Sprintf("%d-%d-%d", os.Getpid(), w, i/2), Kind: createRoom}
 				if i%2 == 1 { // every room is changed once
 					a.Kind = updateRoom
 				}
@@ -74,7 +74,7 @@ func TestCrashChild(t *testing.T) {
 
 // runAndKill runs the child, kills it once it has acknowledged after writes, and
 // returns all the writes that it acknowledged.
-func runAndKill(t *testing.T, dir string, after int) []acknowledged {
+func runAndKill(t *testing.T, dir string, after int) []ackedWrite {
 	t.Helper()
 	cmd := exec.Command(os.Args[0], "-test.run=^TestCrashChild$")
 	cmd.Env = append(os.Environ(), crashDir+"="+dir)
@@ -86,9 +86,9 @@ func runAndKill(t *testing.T, dir string, after int) []acknowledged {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	var acked []acknowledged
+	var acked []ackedWrite
 	for lines := bufio.NewScanner(pipe); lines.Scan(); {
-		var a acknowledged
+		var a ackedWrite
 		if err := json.Unmarshal(lines.Bytes(), &a); err != nil {
 			if len(acked) == 0 {
 				t.Log(lines.Text())
@@ -115,7 +115,7 @@ func TestKilledNodeKeepsAcknowledgedWrites(t *testing.T) {
 		rounds = 50
 	}
 	rnd := rand.New(rand.NewPCG(1, 0))
-	var all []acknowledged
+	var all []ackedWrite
 	for kill := range rounds {
 		all = append(all, runAndKill(t, dir, 1+rnd.IntN(400))...)
 		n := open(t, dir)
@@ -125,7 +125,7 @@ func TestKilledNodeKeepsAcknowledgedWrites(t *testing.T) {
 	t.Logf("%d kills, %d acknowledged writes", rounds, len(all))
 }
 
-func checkAcknowledged(t *testing.T, n *Node, all []acknowledged, kills int) {
+func checkAcknowledged(t *testing.T, n *Node, all []ackedWrite, kills int) {
 	t.Helper()
 	rooms := map[string]Room{}
 	for _, r := range n.Rooms("", 0) {

@@ -40,8 +40,8 @@ var (
 	audioFormat = Format{PayloadType: 111, ClockRate: 48000, NACK: true}
 )
 
-// received is one datagram as the client sees it.
-type received struct {
+// clientDatagram is one datagram as the client sees it.
+type clientDatagram struct {
 	at         time.Time
 	to         netip.AddrPort
 	rtp        *rtp.Packet // nil: RTCP
@@ -60,7 +60,7 @@ type fakeClient struct {
 	mu    sync.Mutex
 	in    *srtp.Context
 	out   *srtp.Context
-	got   []received
+	got   []clientDatagram
 	fail  error
 	onRTP func(ciphertext []byte, p *rtp.Packet) // called with mu held
 }
@@ -85,7 +85,7 @@ func (f *fakeClient) WriteToUDPAddrPort(b []byte, to netip.AddrPort) (int, error
 	if f.fail != nil {
 		return 0, f.fail
 	}
-	r := received{at: time.Now(), to: to, ciphertext: bytes.Clone(b)}
+	r := clientDatagram{at: time.Now(), to: to, ciphertext: bytes.Clone(b)}
 	if b[1] >= 192 && b[1] < 224 {
 		plain, err := f.in.DecryptRTCP(nil, b, nil)
 		if err == nil {
@@ -114,7 +114,7 @@ func (f *fakeClient) WriteToUDPAddrPort(b []byte, to netip.AddrPort) (int, error
 }
 
 // take returns the datagrams received since the last call.
-func (f *fakeClient) take() []received {
+func (f *fakeClient) take() []clientDatagram {
 	f.flushAll()
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -116,7 +116,7 @@ func TestPictureIDsInRetransmissions(t *testing.T) {
 				p.Key = true
 				s.Write(p)
 			}
-			var sent []received
+			var sent []clientDatagram
 			for _, r := range client.take() {
 				if r.rtp != nil {
 					sent = append(sent, r)

@@ -10,7 +10,7 @@ import (
 )
 
 // waitAndTake waits until the shard is idle and returns the datagrams that it sent.
-func waitAndTake(client *fakeClient) []received {
+func waitAndTake(client *fakeClient) []clientDatagram {
 	synctest.Wait()
 	client.mu.Lock()
 	defer client.mu.Unlock()
@@ -20,7 +20,7 @@ func waitAndTake(client *fakeClient) []received {
 }
 
 // countRTP returns the number of RTP packets of ssrc in got.
-func countRTP(got []received, ssrc uint32) (n int) {
+func countRTP(got []clientDatagram, ssrc uint32) (n int) {
 	for _, r := range got {
 		if r.rtp != nil && r.rtp.SSRC == ssrc {
 			n++

@@ -38,8 +38,8 @@ func window(start, end time.Duration, retryAfter string) reply {
 	return reply{http.StatusOK, retryAfter, `{"suggestedWindow":{"start":"` + at(start) + `","end":"` + at(end) + `"}}`}
 }
 
-// scripted is a keeper whose authority gives the responses that pebble cannot.
-type scripted struct {
+// scriptedKeeper is a keeper whose authority gives the responses that pebble cannot.
+type scriptedKeeper struct {
 	*cert.Keeper
 	t     *testing.T
 	store *memStore
@@ -51,9 +51,9 @@ type scripted struct {
 
 // newScripted serves info as renewal information, or none if it is zero. It refuses
 // orders with the given replies, and then as malformed.
-func newScripted(t *testing.T, info reply, refusals ...reply) *scripted {
+func newScripted(t *testing.T, info reply, refusals ...reply) *scriptedKeeper {
 	t.Helper()
-	s := &scripted{t: t, store: newMemStore()}
+	s := &scriptedKeeper{t: t, store: newMemStore()}
 	srv := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -103,7 +103,7 @@ func replacesOf(t *testing.T, r *http.Request) string {
 const firstID = "AQID.AIA"
 
 // install stores a certificate that was issued age ago, and returns that time.
-func (s *scripted) install(serial int64, age, life time.Duration) time.Time {
+func (s *scriptedKeeper) install(serial int64, age, life time.Duration) time.Time {
 	s.t.Helper()
 	public, private, _ := ed25519.GenerateKey(nil) // never fails
 	issued := time.Now().Add(-age).Truncate(time.Second)
@@ -122,7 +122,7 @@ func (s *scripted) install(serial int64, age, life time.Duration) time.Time {
 	return issued
 }
 
-func (s *scripted) want(polled []string, replaces ...string) {
+func (s *scriptedKeeper) want(polled []string, replaces ...string) {
 	s.t.Helper()
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -21,7 +21,7 @@ const (
 
 // pendingSet holds the connections of a port whose protocol is not known yet. When it
 // is full, the oldest connection is evicted for a new one.
-type pending struct {
+type pendingSet struct {
 	mu        sync.Mutex // guards the fields below
 	closed    bool
 	conns     list.List // of *pendingConn, oldest first
@@ -37,12 +37,12 @@ type pendingConn struct {
 	identified bool          // the protocol is known; the entry is no longer evicted
 }
 
-func newPendingSet() *pending { return &pending{perSource: map[netip.Prefix]int{}} }
+func newPendingSet() *pendingSet { return &pendingSet{perSource: map[netip.Prefix]int{}} }
 
 // add adds a connection, evicting another one if necessary. It returns nil if the set
 // is closed or has no room. overLimit reports whether a limit caused an eviction or a
 // refusal.
-func (s *pending) add(source netip.Prefix, c net.Conn, now time.Time) (p *pendingConn, overLimit bool) {
+func (s *pendingSet) add(source netip.Prefix, c net.Conn, now time.Time) (p *pendingConn, overLimit bool) {
 	p = &pendingConn{conn: c, source: source, since: now}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -68,7 +68,7 @@ func (s *pending) add(source netip.Prefix, c net.Conn, now time.Time) (p *pendin
 
 // oldest returns the oldest unidentified connection, or nil. If sameSource is set, it
 // considers only connections from the given source.
-func (s *pending) oldest(source netip.Prefix, sameSource bool) *pendingConn {
+func (s *pendingSet) oldest(source netip.Prefix, sameSource bool) *pendingConn {
 	for e := s.conns.Front(); e != nil; e = e.Next() {
 		if p := e.Value.(*pendingConn); !p.identified && (!sameSource || p.source == source) {
 			return p
@@ -77,7 +77,7 @@ func (s *pending) oldest(source netip.Prefix, sameSource bool) *pendingConn {
 	return nil
 }
 
-func (s *pending) remove(p *pendingConn) {
+func (s *pendingSet) remove(p *pendingConn) {
 	if p.element == nil {
 		return
 	}
@@ -93,21 +93,21 @@ func (s *pending) remove(p *pendingConn) {
 
 // markIdentified protects a connection from eviction until it is delivered. It returns
 // false if the connection has already been evicted and closed.
-func (s *pending) markIdentified(p *pendingConn) bool {
+func (s *pendingSet) markIdentified(p *pendingConn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p.identified = p.element != nil
 	return p.identified
 }
 
-func (s *pending) release(p *pendingConn) {
+func (s *pendingSet) release(p *pendingConn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.remove(p)
 }
 
 // close empties the set and closes all unidentified connections.
-func (s *pending) close() {
+func (s *pendingSet) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.closed = true

@@ -19,7 +19,7 @@ func (c *fakeConn) RemoteAddr() net.Addr {
 }
 func (c *fakeConn) Close() error { c.closed = true; return nil }
 
-func addAt(s *pending, c net.Conn, now time.Time) (*pendingConn, bool) {
+func addAt(s *pendingSet, c net.Conn, now time.Time) (*pendingConn, bool) {
 	return s.add(sourcePrefix(c.RemoteAddr()), c, now)
 }
 

@@ -26,7 +26,7 @@ type port struct {
 	stats   *counters
 	ln      net.Listener
 	addr    netip.AddrPort
-	pending *pending
+	pending *pendingSet
 	limiter *limiter
 
 	warnInvalid, warnUnexpected sync.Once // about PROXY protocol headers

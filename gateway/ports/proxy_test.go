@@ -21,13 +21,13 @@ const (
 	headerV2  = signature + "\x21\x11\x00\x0c" + addresses
 )
 
-// prefixed sends a header in the same segment as the first write.
-type prefixed struct {
+// prefixedConn sends a header in the same segment as the first write.
+type prefixedConn struct {
 	net.Conn
 	header string
 }
 
-func (c *prefixed) Write(b []byte) (int, error) {
+func (c *prefixedConn) Write(b []byte) (int, error) {
 	_, err := io.WriteString(c.Conn, c.header+string(b))
 	c.header = ""
 	return len(b), err
@@ -54,7 +54,7 @@ func TestProxyHeaderOnEveryProtocol(t *testing.T) {
 			signature + "\x20\x00\x00\x00":             "",
 			signature + "\x20\x11\x00\x0c" + addresses: "", // LOCAL ignores its addresses
 		} {
-			var client net.Conn = &prefixed{dial(t, address), header}
+			var client net.Conn = &prefixedConn{dial(t, address), header}
 			if want == "" {
 				want = client.LocalAddr().String()
 			}
@@ -104,7 +104,7 @@ func TestProxyHeaderIsRequiredOrRefused(t *testing.T) {
 			ln := listen(t, s, ports.TURN, "127.0.0.1:0")
 			serveName(t, ln, "turn", 1)
 			for range 2 {
-				c := &prefixed{dial(t, ln), tc.header}
+				c := &prefixedConn{dial(t, ln), tc.header}
 				if _, err := c.Write(message(t)); err != nil {
 					t.Fatal(err)
 				}

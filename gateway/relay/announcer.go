@@ -213,7 +213,7 @@ func (l *link) retire(p *announcedPublication, tracks []*sfu.Track) {
 func (l *link) sendAfter(outputs []*output, m *message) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.endings = append(l.endings, ending{outputs, m})
+	l.endings = append(l.endings, endedOutputs{outputs, m})
 	l.notify()
 }
 

@@ -54,15 +54,15 @@ type link struct {
 	messages []byte     // frames that are sent before any packets
 	outputs  []*output  // audio first
 	turn     int        // index of the video that starts the next batch
-	endings  []ending
+	endings  []endedOutputs
 	complete bool     // send Complete once no backlog is left
 	withheld []string // sent with Complete
 	finalErr error    // ends the link once everything is sent
 }
 
-// ending holds outputs that have ended, and the message to send after their last
+// endedOutputs holds outputs that have ended, and the message to send after their last
 // packets.
-type ending struct {
+type endedOutputs struct {
 	outputs []*output
 	notice  *message
 }

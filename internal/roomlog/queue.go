@@ -61,12 +61,12 @@ type queue struct {
 
 	mu     sync.Mutex // guards the fields below
 	closed bool
-	rooms  map[string]*pending
+	rooms  map[string]*pendingRoom
 	lost   uint64
 }
 
-// pending is the state of a room that has queued events or is on hold.
-type pending struct {
+// pendingRoom is the state of a room that has queued events or is on hold.
+type pendingRoom struct {
 	events     []queuedEvent
 	delivering bool
 	holds      int
@@ -74,7 +74,7 @@ type pending struct {
 }
 
 func newQueue(dest destination, log *slog.Logger) *queue {
-	q := &queue{dest: dest, log: log, rooms: make(map[string]*pending)}
+	q := &queue{dest: dest, log: log, rooms: make(map[string]*pendingRoom)}
 	q.ctx, q.cancel = context.WithCancel(context.Background()) //nolint:forbidigo // close cancels it
 	return q
 }
@@ -153,16 +153,16 @@ func (q *queue) isIdle(room string) bool {
 }
 
 // pendingOf returns a room's state, creating it if necessary. The caller holds q.mu.
-func (q *queue) pendingOf(room string) *pending {
+func (q *queue) pendingOf(room string) *pendingRoom {
 	if q.rooms[room] == nil {
-		q.rooms[room] = &pending{}
+		q.rooms[room] = &pendingRoom{}
 	}
 	return q.rooms[room]
 }
 
 // schedule starts a room's goroutine, or forgets the room if nothing is pending. The
 // caller holds q.mu.
-func (q *queue) schedule(room string, p *pending) {
+func (q *queue) schedule(room string, p *pendingRoom) {
 	switch {
 	case p.delivering || p.holds > 0 || q.closed:
 	case len(p.events) == 0:
@@ -215,7 +215,7 @@ func (q *queue) waitReleased(ctx context.Context, room string) error {
 }
 
 // deliver sends a room's pending events, with retries, until there are none.
-func (q *queue) deliver(room string, p *pending) {
+func (q *queue) deliver(room string, p *pendingRoom) {
 	delay := minRetryDelay
 	for {
 		q.mu.Lock()

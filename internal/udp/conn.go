@@ -32,14 +32,14 @@ type Conn struct {
 
 	mu      sync.Mutex // guards the fields below
 	sender  *sender
-	queue   []queued
+	queue   []queuedDatagram
 	data    []byte // payloads of the queued datagrams, in order
 	retry   *time.Timer
 	dropped uint64
 }
 
-// queued is a datagram that waits for room in the send buffer.
-type queued struct {
+// queuedDatagram is a datagram that waits for room in the send buffer.
+type queuedDatagram struct {
 	size  int
 	to    netip.AddrPort
 	local netip.Addr
@@ -89,7 +89,7 @@ func (c *Conn) WriteDatagram(b []byte, to netip.AddrPort, local netip.Addr) erro
 		c.shared.Add(to, 1, now)
 		return syscall.ENOBUFS
 	}
-	c.queue, c.data = append(c.queue, queued{len(b), to, local, now}), append(c.data, b...)
+	c.queue, c.data = append(c.queue, queuedDatagram{len(b), to, local, now}), append(c.data, b...)
 	return nil
 }
 

@@ -10,15 +10,15 @@ import (
 	"github.com/pion/webrtc/v4"
 )
 
-// spliced is a video track that records the delivered packets. Each test frame has two
+// spliceFixture is a video track that records the delivered packets. Each test frame has two
 // packets.
-type spliced struct {
+type spliceFixture struct {
 	splicedTrack
 	got []*rtp.Packet
 }
 
-func newSpliced() *spliced {
-	s := &spliced{splicedTrack: splicedTrack{kind: webrtc.RTPCodecTypeVideo, clock: 90000}}
+func newSpliceFixture() *spliceFixture {
+	s := &spliceFixture{splicedTrack: splicedTrack{kind: webrtc.RTPCodecTypeVideo, clock: 90000}}
 	s.read = func(_ *webrtc.TrackRemote, p *rtp.Packet) { s.got = append(s.got, p) }
 	return s
 }
@@ -36,7 +36,7 @@ func framePackets(n int, seq uint16, ahead uint32) []arrival {
 	return list
 }
 
-func (s *spliced) old(n int, offset uint32) {
+func (s *spliceFixture) old(n int, offset uint32) {
 	for _, a := range framePackets(n, 65530, 7) {
 		if s.readCurrent(a) {
 			s.trySwitch(offset, false)
@@ -44,7 +44,7 @@ func (s *spliced) old(n int, offset uint32) {
 	}
 }
 
-func (s *spliced) new(n int, ahead uint32, force bool) {
+func (s *spliceFixture) new(n int, ahead uint32, force bool) {
 	for _, a := range framePackets(n, 100, ahead) {
 		s.readNext(a)
 		if force {
@@ -55,7 +55,7 @@ func (s *spliced) new(n int, ahead uint32, force bool) {
 
 // check verifies that each frame was delivered once, with continuous sequence numbers
 // and timestamps.
-func (s *spliced) check(t *testing.T, frames int) {
+func (s *spliceFixture) check(t *testing.T, frames int) {
 	t.Helper()
 	if len(s.got) != 2*frames {
 		t.Fatalf("got %d packets, want %d", len(s.got), 2*frames)
@@ -73,7 +73,7 @@ func (s *spliced) check(t *testing.T, frames int) {
 func TestSplice(t *testing.T) {
 	for name, ahead := range map[string]uint32{"the publisher's timestamps": 0, "others": 1 << 31} {
 		t.Run(name, func(t *testing.T) {
-			s := newSpliced()
+			s := newSpliceFixture()
 			offset := 7 - ahead
 			for n := range 5 {
 				s.old(n, offset)
@@ -104,7 +104,7 @@ func TestSplice(t *testing.T) {
 
 // After the old session is lost, the new one supplies the missing frames.
 func TestSpliceAfterLoss(t *testing.T) {
-	s := newSpliced()
+	s := newSpliceFixture()
 	for n := range 3 {
 		s.old(n, 7)
 	}
@@ -116,7 +116,7 @@ func TestSpliceAfterLoss(t *testing.T) {
 
 // Unrelated timestamps do not delay the switch.
 func TestSpliceDifferentSource(t *testing.T) {
-	s := newSpliced()
+	s := newSpliceFixture()
 	s.old(0, 7)
 	s.new(0, 1<<30, false)
 	s.old(1, 7)
