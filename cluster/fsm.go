@@ -186,7 +186,7 @@ func (m *machine) ApplyBatch(logs []*raft.Log) []any {
 	m.applyMu.Lock()
 	defer m.applyMu.Unlock()
 	out := make([]any, len(logs))
-	skip := m.skip(logs)
+	skip := m.countApplied(logs)
 	for i := range skip {
 		out[i] = result{Code: stopped}
 	}
@@ -199,11 +199,11 @@ func (m *machine) ApplyBatch(logs []*raft.Log) []any {
 func (m *machine) catchUp(logs []*raft.Log) {
 	m.applyMu.Lock()
 	defer m.applyMu.Unlock()
-	m.applyNew(logs[m.skip(logs):])
+	m.applyNew(logs[m.countApplied(logs):])
 }
 
 // countApplied returns the number of leading entries in logs that are already applied.
-func (m *machine) skip(logs []*raft.Log) int {
+func (m *machine) countApplied(logs []*raft.Log) int {
 	applied := m.applied.Load()
 	for i, l := range logs {
 		if l.Index > applied {

@@ -34,7 +34,7 @@ func echo(t *testing.T) netip.AddrPort {
 	return conn.LocalAddr().(*net.UDPAddr).AddrPort()
 }
 
-// ask sends one packet and returns the reply, or "" after the wait.
+// exchange sends one packet and returns the reply, or "" after the wait.
 func exchange(t *testing.T, conn *net.UDPConn, wait time.Duration) string {
 	t.Helper()
 	if _, err := conn.Write([]byte("?")); err != nil {

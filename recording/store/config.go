@@ -58,7 +58,7 @@ const (
 )
 
 // location identifies the server, bucket and prefix of a store.
-type parseLocation struct {
+type location struct {
 	endpoint *url.URL
 	bucket   string
 	prefix   string // ends with a slash
@@ -66,7 +66,7 @@ type parseLocation struct {
 
 // parseLocation parses URL and Endpoint. Its errors do not quote them, because they may
 // contain passwords.
-func (c *Config) parseLocation() (p parseLocation, err error) {
+func (c *Config) parseLocation() (p location, err error) {
 	u, err := url.Parse(c.URL)
 	if err != nil {
 		return p, errors.New("the URL of the store is malformed")

@@ -12,7 +12,7 @@ var errNoCredentials = errors.New("there are no credentials for the store: confi
 // credentials returns the configured credentials, or else those that the AWS tools
 // would use. The instance role is tried only for a store at Amazon, where a metadata
 // service can be expected.
-func (c *Config) credentials(at parseLocation, client *http.Client) (*credentials.Credentials, error) {
+func (c *Config) credentials(at location, client *http.Client) (*credentials.Credentials, error) {
 	if c.AccessKey != "" {
 		return credentials.NewStaticV4(c.AccessKey, c.SecretKey, ""), nil
 	}

@@ -18,7 +18,7 @@ import (
 // [Key] and prepend the prefix.
 type Store struct {
 	cfg    Config
-	loc    parseLocation
+	loc    location
 	core   *minio.Core
 	client *http.Transport
 	bare   atomic.Bool // an upload succeeded only without checksum headers
