@@ -96,11 +96,16 @@ linters:
       # These goroutines outlive the call that starts them and end with the session.
       - path: ^internal/whipclient/(live_session|reconnector)\.go
         linters: [contextcheck]
+      # Components outlive the call that creates them, and room events the call that publishes them.
+      - path: ^(gateway/(run|wire)|internal/node/node)\.go
+        linters: [contextcheck]
+      - text: deliver->send
+        linters: [contextcheck]
       - path: ^cluster/.*_test\.go
         # The functions passed to simulate are test bodies, not helpers.
         linters: [thelper]
-      - path: ^recording/
-        # The package generates its file names or gets them from the operator.
+      - path: ^(recording|internal/atomicfile)/
+        # The node generates these file names or gets them from the operator.
         text: G304
         linters: [gosec]
       - path: ^conformance/

@@ -173,16 +173,16 @@ func writeProblem(w http.ResponseWriter, r *http.Request, err error, requestID s
 
 // challenge returns the WWW-Authenticate header of a 401 or 403 (RFC 6750 section 3).
 func challenge(t problem.Type, err error) string {
-	const bearer = `Bearer realm="sluice"`
+	const realm = `Bearer realm="sluice"`
 	switch e, ok := errors.AsType[*problem.Error](err); {
 	case t.Name == "unauthorized":
-		return bearer
+		return realm
 	case t.Status == http.StatusUnauthorized:
-		return bearer + `, error="invalid_token"`
+		return realm + `, error="invalid_token"`
 	case ok && e.Scope != "":
-		return bearer + `, error="insufficient_scope", scope="` + e.Scope + `"`
+		return realm + `, error="insufficient_scope", scope="` + e.Scope + `"`
 	default:
-		return bearer + `, error="insufficient_scope"`
+		return realm + `, error="insufficient_scope"`
 	}
 }
 

@@ -100,15 +100,15 @@ func validPath(r *Request) bool {
 	return true
 }
 
-// SilentFailure is an error that counts towards the limit on failed requests, but is
+// SilentError is an error that counts towards the limit on failed requests, but is
 // not shown: within the limit, Fallback responds instead.
-type SilentFailure struct {
+type SilentError struct {
 	Err      error
 	Fallback Handler
 }
 
-func (f *SilentFailure) Error() string { return f.Err.Error() }
-func (f *SilentFailure) Unwrap() error { return f.Err }
+func (e *SilentError) Error() string { return e.Err.Error() }
+func (e *SilentError) Unwrap() error { return e.Err }
 
 // limitFailures counts a client's mistake and returns the error to respond with, which
 // is too-many-failures beyond the limit. Pages are exempt, because they hold no secrets.
@@ -118,7 +118,7 @@ func (s *Server) limitFailures(w http.ResponseWriter, r *Request, route *Route, 
 		s.limited.Add(1)
 		return problem.New("too-many-failures")
 	}
-	if silent, ok := errors.AsType[*SilentFailure](err); ok {
+	if silent, ok := errors.AsType[*SilentError](err); ok {
 		return silent.Fallback(w, r)
 	}
 	return err

@@ -19,7 +19,7 @@ func serve(ctx context.Context, cfg gateway.Config, args []string, openAPI []byt
 	log := newLogger(stderr, cfg.LogFormat, level)
 	warnUnknownEnvVars(log)
 	cfg.OpenAPI = openAPI
-	g, err := gateway.New(cfg, log)
+	g, err := gateway.New(cfg, log) //nolint:contextcheck // the released signature has no context
 	if err != nil {
 		return cfg.Explain(err)
 	}
@@ -36,7 +36,7 @@ func serve(ctx context.Context, cfg gateway.Config, args []string, openAPI []byt
 		return cmd.Serve, err
 	}, hangup)
 	if err := g.Announce(stdout); err != nil {
-		return errors.Join(err, g.Close())
+		return errors.Join(err, g.Close()) //nolint:contextcheck // likewise
 	}
 	return g.Run(ctx)
 }

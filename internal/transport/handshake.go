@@ -24,8 +24,10 @@ const (
 	handshakeQueue   = 16                     // datagrams queued for one handshake
 	flightInterval   = 100 * time.Millisecond // until the first retransmission of a flight
 	maxHandshakeTime = 10 * time.Second       // from the first check until the keys are known
-	MaxRepeats       = 32                     // retransmissions of the last flight to one viewer
 )
+
+// MaxRepeats limits the retransmissions of the last flight to one viewer.
+const MaxRepeats = 32
 
 var (
 	errFingerprint = errors.New("session: the certificate does not match the offer's fingerprint")

@@ -96,7 +96,7 @@ func (e *Endpoints) options(w http.ResponseWriter, r *api.Request) error {
 		e.ICEServers.AddLinks(r.Context(), w.Header(), iceserver.RandomUser())
 	} else if t, _ := api.ProblemOf(err); t.Status == http.StatusUnauthorized && t.Name != "unauthorized" {
 		// The missing links reveal that the token is wrong, so this counts as a guess.
-		return &api.SilentFailure{Err: err, Fallback: respond}
+		return &api.SilentError{Err: err, Fallback: respond}
 	}
 	return respond(w, r)
 }
