@@ -21,7 +21,7 @@ import (
 // newAPI gives each group of routes the components that it uses.
 func (g *Gateway) newAPI() (*api.Server, error) {
 	cfg, table, registry := &g.cfg, g.media.Sessions, g.node.Registry
-	proxy := &noderpc.Proxy{Node: g.node, BaseURL: g.url, Log: g.log}
+	proxy := &noderpc.Proxy{Transport: registry.Transport(), BaseURL: g.url, Log: g.log}
 	locate := &api.Locator{Node: g.node, Proxy: proxy, RoomLog: g.roomLog}
 	iceServers := &iceserver.List{TURN: g.turn, External: g.secrets.externalICEServers}
 	directory := sessioninfo.New(sessioninfo.Config{NodeID: g.node.ID, RPC: g.rpc, Table: table, SFU: g.sfu, WHEP: g.whep, Tokens: g.access.Sessions})

@@ -3,6 +3,7 @@
 package httpx
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -28,6 +29,21 @@ func ReadBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 		return nil, fmt.Errorf("%w: %w", problem.New("too-slow"), err)
 	}
 	return body, nil
+}
+
+// Prefetch returns a shallow copy of r whose body is in memory. Of a body that ReadBody
+// would refuse, only the beginning is.
+func Prefetch(r *http.Request) (*http.Request, error) {
+	head, err := io.ReadAll(io.LimitReader(r.Body, maxBody+1))
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", problem.New("too-slow"), err)
+	}
+	if len(head) <= maxBody {
+		return WithBody(r, head), nil
+	}
+	r = new(*r)
+	r.Body = io.NopCloser(io.MultiReader(bytes.NewReader(head), r.Body))
+	return r, nil
 }
 
 // DecodeJSON decodes the body of r, which the caller has read, into v. It refuses

@@ -15,7 +15,6 @@ import (
 	"github.com/sluicemedia/sluice/cluster/link"
 	"github.com/sluicemedia/sluice/events"
 	"github.com/sluicemedia/sluice/internal/httpx"
-	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/problem"
 )
 
@@ -66,9 +65,9 @@ func CheckHops(r *http.Request) error {
 
 // Proxy passes client requests to other nodes.
 type Proxy struct {
-	Node    *node.Node
-	BaseURL string // replaces the other node's base URL in Location and Link headers
-	Log     *slog.Logger
+	Transport http.RoundTripper // to the cluster port of the node that a URL names as its host
+	BaseURL   string            // replaces the other node's base URL in Location and Link headers
+	Log       *slog.Logger
 }
 
 // Forward lets another node serve a request, which may be a WebSocket upgrade. It
@@ -80,6 +79,11 @@ func (p *Proxy) Forward(w http.ResponseWriter, r *http.Request, node string) (er
 	if r.ProtoMajor == 1 && events.IsWebSocket(r) {
 		return p.tunnel(w, r, node)
 	}
+	// An HTTP/1 server closes the request body when the response begins. If the transport
+	// were still reading it then, it would abort that response.
+	if r, err = httpx.Prefetch(r); err != nil {
+		return err
+	}
 	defer func() {
 		// ReverseProxy panics with this value when it cannot copy the whole body.
 		if v := recover(); v == http.ErrAbortHandler { //nolint:errorlint // a panic value, never wrapped
@@ -89,7 +93,7 @@ func (p *Proxy) Forward(w http.ResponseWriter, r *http.Request, node string) (er
 		}
 	}()
 	proxy := httputil.ReverseProxy{
-		Transport:     p.Node.Registry.Transport(),
+		Transport:     p.Transport,
 		FlushInterval: -1,
 		ErrorLog:      slog.NewLogLogger(p.Log.Handler(), slog.LevelDebug),
 		Rewrite: func(pr *httputil.ProxyRequest) {

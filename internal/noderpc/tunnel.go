@@ -41,7 +41,7 @@ func (p *Proxy) tunnel(w http.ResponseWriter, r *http.Request, node string) erro
 		out.Header.Del(name)
 	}
 	setHopHeaders(out.Header, w, r)
-	resp, err := p.Node.Registry.Transport().RoundTrip(out)
+	resp, err := p.Transport.RoundTrip(out)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrUnreachable, err)
 	}
