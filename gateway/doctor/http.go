@@ -9,9 +9,9 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"regexp"
-	"strings"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/linkheader"
 )
 
 const (
@@ -76,47 +76,11 @@ func hostOf(address string) string {
 	return u.Hostname()
 }
 
-// Patterns for a link in a Link header (RFC 8288) and for its parameters. They cover
-// the forms that servers use for ICE servers.
-var (
-	linkValue = regexp.MustCompile(`<([^>]*)>((?:\s*;\s*[\w-]+\s*(?:=\s*(?:"(?:[^"\\]|\\.)*"|[^\s;,"]*))?)*)`)
-	linkParam = regexp.MustCompile(`;\s*([\w-]+)\s*=\s*(?:"((?:[^"\\]|\\.)*)"|([^\s;,"]*))`)
-)
-
-// serversOf returns the ICE servers in a response's Link headers (RFC 9725 section
-// 4.6).
-func serversOf(h http.Header) []Server {
-	var list []Server
-	for _, line := range h.Values("Link") {
-		for _, link := range linkValue.FindAllStringSubmatch(line, -1) {
-			s, ice := Server{URI: link[1]}, false
-			for _, p := range linkParam.FindAllStringSubmatch(link[2], -1) {
-				value := p[3] + unquote(p[2])
-				switch strings.ToLower(p[1]) {
-				case "rel":
-					ice = ice || strings.Contains(" "+strings.ToLower(value)+" ", " ice-server ")
-				case "username":
-					s.Username = value
-				case "credential":
-					s.Credential = value
-				}
-			}
-			if ice && len(list) < maxServers {
-				list = append(list, s)
-			}
-		}
+// serversOf returns the ICE servers in a response's Link headers (RFC 9725 section 4.6).
+func serversOf(h http.Header) (list []Server) {
+	links := linkheader.Find(h, "ice-server")
+	for _, l := range links[:min(len(links), maxServers)] {
+		list = append(list, Server{URI: l.Target, Username: l.Params["username"], Credential: l.Params["credential"]})
 	}
 	return list
-}
-
-// unquote removes the backslash escapes from the content of a quoted string.
-func unquote(text string) string {
-	var b strings.Builder
-	for i := 0; i < len(text); i++ {
-		if text[i] == '\\' && i+1 < len(text) {
-			i++
-		}
-		b.WriteByte(text[i])
-	}
-	return b.String()
 }

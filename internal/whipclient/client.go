@@ -20,6 +20,7 @@ import (
 	"github.com/pion/sdp/v3"
 	"github.com/pion/webrtc/v4"
 
+	"github.com/sluicemedia/sluice/internal/linkheader"
 	"github.com/sluicemedia/sluice/internal/negotiate"
 )
 
@@ -137,12 +138,9 @@ func useServers(pc *webrtc.PeerConnection, h http.Header) {
 		return
 	}
 	var good []webrtc.ICEServer
-	for _, l := range links(h) {
-		if !slices.Contains(l.relations, relICEServer) {
-			continue
-		}
+	for _, l := range linkheader.Find(h, relICEServer) {
 		config.ICEServers = append(slices.Clip(good), webrtc.ICEServer{
-			URLs: []string{l.target}, Username: l.parameters["username"], Credential: l.parameters["credential"],
+			URLs: []string{l.Target}, Username: l.Params["username"], Credential: l.Params["credential"],
 		})
 		if pc.SetConfiguration(config) == nil {
 			good = config.ICEServers
