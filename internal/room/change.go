@@ -63,27 +63,27 @@ func (c Change) validate() error {
 		{"history", c.History.Value, -1, maxHistory},
 	} {
 		if n.value < n.min || n.value > n.max {
-			return problem.InvalidField("%s is %d to %d; 0 is the node's default.", n.name, n.min, n.max)
+			return problem.InvalidField("%s must be %d to %d; 0 is the node's default.", n.name, n.min, n.max)
 		}
 	}
 	switch {
 	case c.Conflict.Set && !c.Conflict.Null && c.Conflict.Value != ConflictReject && c.Conflict.Value != ConflictReplace:
-		return problem.InvalidField("conflict is reject or replace.")
+		return problem.InvalidField("conflict must be reject or replace.")
 	case !slices.Contains([]string{"", RecordOff, RecordAuto}, c.Record.Value):
-		return problem.InvalidField("record is off or auto.")
+		return problem.InvalidField("record must be off or auto.")
 	case c.Program.Value != "" && !name.Valid(c.Program.Value):
-		return problem.InvalidField("program is the name of a publication, or null.")
+		return problem.InvalidField("program must be the name of a publication, or null.")
 	case len(c.Password.Value) > auth.MaxPassword:
-		return problem.InvalidField("password has at most %d bytes.", auth.MaxPassword)
+		return problem.InvalidField("password must have at most %d bytes.", auth.MaxPassword)
 	case !access.ValidProof(c.MemberProof.Value):
-		return problem.InvalidField("member_proof is token or name, or null for the node's default.")
+		return problem.InvalidField("member_proof must be token or name, or null for the node's default.")
 	case c.Guests.Set && !c.Guests.Null && len(c.Guests.Value) == 0,
 		slices.ContainsFunc(c.Guests.Value, func(g string) bool { return !slices.Contains(access.RoomGrants(), auth.Grant(g)) }):
-		return problem.InvalidField("guests is one or both of publish and subscribe.")
+		return problem.InvalidField("guests must be one or both of publish and subscribe.")
 	case len(c.Members.Value) > maxMembers:
-		return problem.InvalidField("members has at most %d items.", maxMembers)
+		return problem.InvalidField("members must have at most %d items.", maxMembers)
 	case slices.ContainsFunc(c.Members.Value, func(m string) bool { return !access.ValidIdentity(m) }):
-		return problem.InvalidField("members are identities of 1 to %d bytes, without control characters and without spaces around them.", access.MaxIdentity)
+		return problem.InvalidField("members must be identities of 1 to %d bytes, without control characters and without spaces around them.", access.MaxIdentity)
 	}
 	return nil
 }

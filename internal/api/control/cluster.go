@@ -81,13 +81,13 @@ func (h *Cluster) transferLeadership(w http.ResponseWriter, r *api.Request) erro
 		return h.Proxy.Forward(w, r.Request, leader)
 	}
 	if m, known := h.Node.Member(body.To); known && m.State != cluster.Up {
-		return problem.InvalidField("That node is %s: to is the name of a node that is up.", m.State)
+		return problem.InvalidField("That node is %s: to must name a node that is up.", m.State)
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), noderpc.CallTimeout)
 	defer cancel()
 	switch err := registry.HandOver(ctx, body.To); {
 	case errors.Is(err, cluster.ErrInvalid):
-		return problem.InvalidField("to is the name of a node that votes: see GET /v1/cluster.")
+		return problem.InvalidField("to must name a node that votes: see GET /v1/cluster.")
 	case err != nil:
 		return fmt.Errorf("%w: %w", cluster.ErrNoLeader, err)
 	}
@@ -190,5 +190,5 @@ func boolParam(r *api.Request, name string) (bool, error) {
 	case "", "0", "false":
 		return false, nil
 	}
-	return false, problem.Newf("query-malformed", "%s is 1 or left out.", name)
+	return false, problem.Newf("query-malformed", "%s must be 1, true, 0 or false.", name)
 }

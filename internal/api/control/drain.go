@@ -66,11 +66,11 @@ func (h *Drain) start(w http.ResponseWriter, r *api.Request) error {
 	if body.Deadline != "" {
 		var err error
 		if request.Deadline, err = time.ParseDuration(body.Deadline); err != nil || request.Deadline < 0 {
-			return problem.InvalidField("deadline is a duration such as 300s or 5m.")
+			return problem.InvalidField("deadline must be a duration such as 300s or 5m.")
 		}
 	}
 	if body.Publishers != "" && body.Publishers != "wait" && body.Publishers != "kick" {
-		return problem.InvalidField("publishers is wait or kick.")
+		return problem.InvalidField("publishers must be wait or kick.")
 	}
 	h.Drainer.Start(request)
 	w.Header().Set("Location", h.BaseURL+"/v1/nodes/"+h.Locate.Node.ID+"/drain")

@@ -85,7 +85,7 @@ func (h *Placement) move(w http.ResponseWriter, r *api.Request) error {
 	case body.Epoch != 0 && body.Epoch != owner.Epoch:
 		return problem.Newf("room-moved", "The room is at node %s, in epoch %d.", owner.Node, owner.Epoch)
 	case !known || to.State != cluster.Up:
-		return problem.InvalidField("to is the name of a node that accepts rooms.")
+		return problem.InvalidField("to must name a node that accepts rooms.")
 	case to.Node != owner.Node:
 		if owner, err = h.Owner.Move(r.Context(), owner, to); errors.Is(err, cluster.ErrConflict) {
 			return problem.New("room-moved")

@@ -142,9 +142,9 @@ func (h *Recordings) start(w http.ResponseWriter, r *api.Request) error {
 	}
 	switch {
 	case body.Publication != "" && !name.Valid(body.Publication):
-		return problem.InvalidField("publication is the name of a publication, or left out to record the whole room.")
+		return problem.InvalidField("publication must be a valid publication name, or absent to record the whole room.")
 	case body.Layers != "" && body.Layers != recording.BestLayer && body.Layers != recording.AllLayers:
-		return problem.InvalidField("layers is best or all.")
+		return problem.InvalidField("layers must be best or all.")
 	}
 	m, err := h.Service.Requests.Start(r.Context(), recording.Options{Room: r.Room(), Publication: body.Publication, Layers: body.Layers})
 	if errors.Is(err, recording.ErrNotLive) {

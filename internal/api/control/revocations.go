@@ -70,9 +70,9 @@ func (req *revocationRequest) validate(now time.Time) error {
 	case allTokens && req.Before.After(now.Add(maxRevokeAhead)):
 		return problem.InvalidField("before is more than 5 minutes in the future. Without token_id, identity or room, that would also revoke the administrator tokens that could undo it.")
 	case max(len(req.TokenID), len(req.Identity)) > maxRevokedName:
-		return problem.InvalidField("token_id and identity have at most 256 bytes.")
+		return problem.InvalidField("token_id and identity must have at most 256 bytes.")
 	case req.Room != "" && !name.Valid(req.Room):
-		return problem.InvalidField("room is the name of a room, or left out.")
+		return problem.InvalidField("room must be a valid room name, or absent.")
 	case req.Expires != nil && !req.Expires.After(now):
 		return problem.InvalidField("expires is in the past.")
 	}

@@ -75,7 +75,7 @@ func (h *Rooms) create(w http.ResponseWriter, r *api.Request) error {
 		roomName = body.Name.Value
 	}
 	if !name.Valid(roomName) {
-		return problem.InvalidField("name is 1 to 64 of A-Z a-z 0-9 . _ - and does not begin with a dot.")
+		return problem.InvalidField("name must be 1 to 64 of A-Z a-z 0-9 . _ - and must not begin with a dot.")
 	}
 	if !r.Caller.Allows(roomName, auth.Admin) {
 		return access.MissingGrant(roomName, auth.Admin)

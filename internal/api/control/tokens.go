@@ -46,7 +46,7 @@ type callerView struct {
 func (h *Tokens) me(w http.ResponseWriter, r *api.Request) error {
 	room := r.URL.Query().Get("room")
 	if room != "" && !name.Valid(room) {
-		return problem.Newf("query-malformed", "room is the name of a room, or left out.")
+		return problem.Newf("query-malformed", "room must be a valid room name, or absent.")
 	}
 	view := callerView{Authentication: h.Access.Enabled(), Identity: r.Caller.Identity, Name: r.Caller.Name, Grants: []auth.Grant{}}
 	for _, grant := range []auth.Grant{auth.Publish, auth.Subscribe, auth.Record, auth.Moderate, auth.Admin} {
