@@ -50,6 +50,8 @@ type ClusterOptions struct {
 	Flags   []string // for every node, after those of the harness
 	// Data returns a node's data directory. Nil means a temporary one.
 	Data func(node string) string
+	// Program is the executable that the nodes start with. "" means the result of Build.
+	Program string
 }
 
 // Member is a node of a Cluster. It can be stopped and started repeatedly.
@@ -58,6 +60,8 @@ type Member struct {
 	URL   string // the node's own URL, not the balancer's
 	Admin string // HOST:PORT of metrics and profiles
 	Data  string
+	// Program is the executable that the next Start runs.
+	Program string
 	// Link connects the node to the other nodes; AB is its outgoing direction. It is
 	// nil without a lab.
 	Link *Link
@@ -85,7 +89,10 @@ func StartCluster(t testing.TB, o ClusterOptions) *Cluster {
 	if o.Nodes == 0 {
 		o.Nodes = 3
 	}
-	c := &Cluster{t: t, o: o, program: Build(t)}
+	c := &Cluster{t: t, o: o, program: o.Program}
+	if c.program == "" {
+		c.program = Build(t)
+	}
 	if o.Lab {
 		c.mesh = newMesh(t)
 		c.net, c.Outside = publicNet, c.mesh.outside
@@ -122,7 +129,7 @@ func (c *Cluster) authority() string {
 func (c *Cluster) Add() *Member {
 	c.t.Helper()
 	number := len(c.Nodes) + 1
-	n := &Member{Name: fmt.Sprintf("n%d", number), c: c, host: fmt.Sprintf("%s.%d", c.net, number)}
+	n := &Member{Name: fmt.Sprintf("n%d", number), Program: c.program, c: c, host: fmt.Sprintf("%s.%d", c.net, number)}
 	n.URL, n.Admin = "http://"+n.host+":8080", n.host+":9090"
 	if c.mesh != nil {
 		n.ns, n.Link = c.mesh.join(n.Name, number)
@@ -173,9 +180,9 @@ func (n *Member) flags() []string {
 // the node to be ready.
 func (n *Member) Start() {
 	n.c.t.Helper()
-	cmd := exec.Command(n.c.program, n.flags()...)
+	cmd := exec.Command(n.Program, n.flags()...)
 	if n.ns != nil {
-		cmd = n.ns.Command(context.WithoutCancel(n.c.t.Context()), n.c.program, n.flags()...)
+		cmd = n.ns.Command(context.WithoutCancel(n.c.t.Context()), n.Program, n.flags()...)
 	}
 	n.process = StartProcess(n.c.t, n.Name, cmd, func(line string) bool {
 		n.log.add(line)
