@@ -216,6 +216,9 @@ func (c *validatingTransport) check(ctx context.Context, r *http.Request, sent [
 	}
 	again := r.Clone(ctx)
 	again.URL.Scheme, again.URL.Host, again.Host = "", "", ""
+	if strings.HasSuffix(again.URL.EscapedPath(), "/") && again.URL.Path != "/" { // as the document's introduction says
+		again.URL.Path, again.URL.RawPath = strings.TrimSuffix(again.URL.Path, "/"), strings.TrimSuffix(again.URL.RawPath, "/")
+	}
 	again.Body = io.NopCloser(bytes.NewReader(sent))
 	route, params, err := c.router.FindRoute(again)
 	if err != nil {
@@ -237,7 +240,8 @@ func (c *validatingTransport) check(ctx context.Context, r *http.Request, sent [
 			ExcludeResponseBody: !strings.Contains(resp.Header.Get("Content-Type"), "json") || r.Method == http.MethodHead,
 		},
 	}
-	if resp.StatusCode < 300 {
+	// A preflight succeeds for any node name, so that a page can read the real request's error.
+	if resp.StatusCode < 300 && (r.Method != http.MethodOptions || params["node"] == "") {
 		if err := openapi3filter.ValidateRequest(ctx, input); err != nil {
 			c.t.Errorf("%s %s was accepted but violates openapi.yaml: %v", r.Method, r.URL.Path, err)
 		}
