@@ -97,6 +97,10 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		defer resp.Body.Close()
 		x.status, x.reply = resp.StatusCode, resp.Header.Clone()
+		if x.status == http.StatusRequestTimeout {
+			// Otherwise net/http waits for the rest of the body before it responds.
+			w.Header().Set("Connection", "close")
+		}
 		if strings.HasPrefix(x.reply.Get("Content-Type"), "text/event-stream") {
 			p.stream(x, resp.Body)
 			return
