@@ -72,7 +72,7 @@ func answerFaults() map[string]behaviour {
 	return map[string]behaviour{
 		"no-sections": answerFault(func(d *description) { d.media = nil }).
 			alsoFails("there are no sections to check or to connect", append(mediaChecks(), "WHIP-ANS", "WHIP-OFFER")...),
-		"mids-swapped":     answerFault(swapMids),
+		"mids-swapped":     answerFault(swapMids).alsoFails("they match sections by mid", "WHIP-OFFER-04", "WHEP-SSE-14"),
 		"answer-sendrecv":  answerFault(func(d *description) { d.swap("a=recvonly", "a=sendrecv") }),
 		"answer-unbundled": dropFault("a=group:BUNDLE ").alsoFails("it checks the same line", "WHIP-OFFER-08"),
 		"bundle-first-only": answerFault(func(d *description) {
@@ -86,7 +86,7 @@ func answerFaults() map[string]behaviour {
 				fields[1] = "0"
 				d.media[last][0] = strings.Join(fields, " ")
 			}
-		}).alsoFails("a rejected section is in no BUNDLE group", "WHIP-ANS-04", "WHIP-OFFER-08"),
+		}).alsoFails("they expect every section to be accepted and bundled", "WHIP-ANS-04", "WHIP-OFFER-04", "WHIP-OFFER-08"),
 		"answer-no-mux": dropFault("a=rtcp-mux"),
 		"no-mux-only":   dropFault("a=rtcp-mux-only"),
 		"answer-actpass": answerFault(func(d *description) { d.set("a=setup:", "actpass") }).

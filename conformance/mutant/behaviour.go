@@ -40,10 +40,23 @@ func behaviours() map[string]behaviour {
 	return all
 }
 
-// mediaChecks returns the IDs and ID prefixes of the WHIP checks that need a media
-// connection.
+// mediaChecks returns the IDs and ID prefixes of the checks that need a publisher's
+// media connection.
 func mediaChecks() []string {
-	return []string{"WHIP-RTP", "WHIP-ICE", "WHIP-DEL-01", "WHIP-DEL-07", "WHIP-DEL-10", "WHIP-RST-08", "WHIP-RST-09", "WHIP-RST-10", "WHIP-TRK-03", "WHIP-OFFER-16", "WHIP-SIM"}
+	return append([]string{
+		"WHIP-RTP", "WHIP-ICE", "WHIP-DEL-01", "WHIP-DEL-07", "WHIP-DEL-08", "WHIP-DEL-10", "WHIP-RST-08", "WHIP-RST-09", "WHIP-RST-10", "WHIP-RST-11",
+		"WHIP-TRK-03", "WHIP-OFFER-16", "WHIP-SIM",
+	}, publishingChecks()...)
+}
+
+// publishingChecks returns the WHEP checks that connect a publisher of their own.
+func publishingChecks() []string {
+	return []string{"WHEP-CTR-08", "WHEP-LAY-06", "WHEP-PLAY-05", "WHEP-SSE-14", "WHEP-SSE-15"}
+}
+
+// viewingChecks returns the WHIP checks that connect a viewer to observe the publisher.
+func viewingChecks() []string {
+	return []string{"WHIP-DEL-01", "WHIP-ICE-06", "WHIP-RST-09", "WHIP-RST-10", "WHIP-RTP-02", "WHIP-RTP-06", "WHIP-RTP-13"}
 }
 
 // Excuse returns the IDs or ID prefixes of the other checks that the named fault is

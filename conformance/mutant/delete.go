@@ -64,17 +64,17 @@ func endFaults() map[string]behaviour {
 				x.fail(http.StatusBadRequest, "sdp-malformed")
 			}
 		}},
-		"lost-restart-lives": {after: func(x *exchange) {
+		"lost-restart-lives": behaviour{after: func(x *exchange) {
 			if x.isGet(resource) && x.session != nil && x.status == http.StatusNotFound && !x.session.snapshot().ended {
 				x.succeed(http.StatusOK)
 				x.dropHeadLength()
 			}
-		}},
+		}}.alsoFails("they wait for a session to end without DELETE", "WHIP-DEL-07", "WHIP-OFFER-16"),
 		"delete-in-vain": behaviour{before: func(x *exchange) {
 			if x.isDelete() && x.session != nil {
 				x.method = http.MethodGet
 			}
-		}}.alsoFails("the session is not deleted", "WHIP-DEL-03"),
+		}}.alsoFails("the session is not deleted", "WHIP-DEL-03", "WHIP-DEL-10", "WHEP-SSE-15"),
 		"close-unheard":   {intercept: matchCloseNotify(true, "WHIP")},
 		"no-close-notify": {intercept: matchCloseNotify(false, "WHIP")},
 	}

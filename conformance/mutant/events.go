@@ -42,14 +42,14 @@ func eventFaults() map[string]behaviour {
 				x.reply.Set("Content-Type", "text/plain")
 			}
 		}},
-		"events-many-lines": {after: func(x *exchange) {
+		"events-many-lines": behaviour{after: func(x *exchange) {
 			x.line = func(line string) string {
 				if data, ok := strings.CutPrefix(line, "data: {"); ok {
 					return "data: {\ndata: " + data
 				}
 				return line
 			}
-		}},
+		}}.alsoFails("they compare the data of events", "WHEP-SSE-15", "WHEP-SSE-16"),
 		"active-with-data": {after: func(x *exchange) {
 			active := false
 			x.line = func(line string) string {

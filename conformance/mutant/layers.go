@@ -35,7 +35,8 @@ func layerFaults() map[string]behaviour {
 			alsoFails("they select a layer first", "WHEP-LAY-04", "WHEP-LAY-05"),
 		"layer-section-asked": refuseSelection(func(choice map[string]any) bool { return choice["mediaId"] == nil }).
 			alsoFails("one of its selections has no mediaId", "WHEP-LAY-05"),
-		"layer-kept": refuseSelection(func(choice map[string]any) bool { return choice["rid"] == nil }),
+		"layer-kept": refuseSelection(func(choice map[string]any) bool { return choice["rid"] == nil }).
+			alsoFails("it selects a section without a layer", "WHEP-LAY-06"),
 		"layers-unkeyed": {after: func(x *exchange) {
 			layers := false
 			x.line = func(line string) string {
@@ -55,10 +56,10 @@ func layerFaults() map[string]behaviour {
 				x.reply.Add("Link", "<"+x.reply.Get("Location")+`/layer>; rel="`+relLayer+`"`)
 			}
 		}}.alsoFails("it checks the missing link", "WHEP-SSE-01"),
-		"layer-unknown-200": {after: func(x *exchange) {
+		"layer-unknown-200": behaviour{after: func(x *exchange) {
 			if x.isWHEP(subresource, http.MethodPost) && !strings.Contains(x.url.Path, "/events") && x.status == http.StatusUnprocessableEntity {
 				x.succeed(http.StatusOK)
 			}
-		}},
+		}}.alsoFails("it selects a layer of the audio section", "WHEP-LAY-04"),
 	}
 }

@@ -50,11 +50,11 @@ func methodFaults() map[string]behaviour {
 				x.refuse("GET, POST, OPTIONS")
 			}
 		}},
-		"405-without-allow": {after: func(x *exchange) {
+		"405-without-allow": behaviour{after: func(x *exchange) {
 			if x.status == http.StatusMethodNotAllowed {
 				x.reply.Del("Allow")
 			}
-		}},
+		}}.alsoFails("the fault affects both protocols", "WHEP-HTTP-09"),
 		"put-session-404": {after: func(x *exchange) {
 			if x.urlKind == resource && x.protocol == "WHIP" && x.status == http.StatusMethodNotAllowed {
 				x.fail(http.StatusNotFound, "not-found")

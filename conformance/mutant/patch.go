@@ -51,17 +51,17 @@ func patchFaults() map[string]behaviour {
 				x.header.Set("Content-Type", typeFragment)
 			}
 		}},
-		"patch-malformed-204": {after: func(x *exchange) {
+		"patch-malformed-204": behaviour{after: func(x *exchange) {
 			if x.isPatch() && x.status == http.StatusBadRequest {
 				x.succeed(http.StatusNoContent)
 			}
-		}},
+		}}.alsoFails("it sends malformed restarts", "WHIP-RST-10"),
 		"if-match-unasked": {before: func(x *exchange) {
 			if x.isPatch() && x.request.Header.Get("If-Match") == "" {
 				x.fixIfMatch()
 			}
 		}},
-		"if-match-ignored": ignoreIfMatch("WHIP").alsoFails("it sends tags that do not match", "WHIP-PATCH-09"),
+		"if-match-ignored": ignoreIfMatch("WHIP").alsoFails("they send tags that do not match", "WHIP-PATCH-09", "WHIP-RST-10"),
 		"star-refused":     refuseIfMatch(func(match string) bool { return match == "*" }).alsoFails("they restart with it", "WHIP-PATCH-04", "WHIP-RST"),
 		"list-refused":     refuseIfMatch(func(match string) bool { return strings.Contains(match, ",") }),
 		"patch-ended-204": behaviour{after: func(x *exchange) {
@@ -170,7 +170,7 @@ func restartFaults() map[string]behaviour {
 					d.set("a=ice-pwd:", f.formerPwd)
 				})
 			}
-		}),
+		}).alsoFails("they use the credentials of a restart", "WHIP-RST-08", "WHIP-RST-09"),
 		"restart-no-etag": restartFault(func(x *exchange) { x.reply.Del("ETag") }).alsoFails("it checks the same header", "WHIP-ETAG-03"),
 		"restart-no-candidates": restartFault(func(x *exchange) {
 			x.editRestart(func(d *description) { d.drop("a=candidate:") })

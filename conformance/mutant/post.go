@@ -39,7 +39,7 @@ func postFaults() map[string]behaviour {
 			if x.created() {
 				x.text = append([]byte("\ufeff"), x.text...)
 			}
-		}}.alsoFails("no SDP line may start with a byte order mark", "WHIP-ANS-19"),
+		}}.alsoFails("no SDP line may start with a byte order mark", "WHIP-ANS-19", "WHEP-SSE-14"),
 		"no-location": {after: func(x *exchange) {
 			if x.created() {
 				x.reply.Del("Location")

@@ -67,7 +67,7 @@ func problemFaults() map[string]behaviour {
 			if x.isWHIP(endpoint, http.MethodPost) {
 				x.header.Del("Authorization")
 			}
-		}}.alsoFails("no client can publish", "WHIP"),
+		}}.alsoFails("no client can publish", append(publishingChecks(), "WHIP")...),
 		"alternatives-refused": {after: func(x *exchange) {
 			if x.created() && strings.Contains(parse(string(x.body)).first("a=simulcast:send "), ",") {
 				x.fail(http.StatusUnprocessableEntity, "sdp-malformed")
@@ -80,7 +80,7 @@ func problemFaults() map[string]behaviour {
 				}
 				return line
 			})
-		}),
+		}).alsoFails("no simulcast publisher goes live", "WHEP-LAY-03", "WHEP-LAY-04", "WHEP-LAY-05", "WHEP-SSE-16"),
 		"wrong-token-deletes": {needs: NeedsTokens, before: func(x *exchange) {
 			if x.isDelete() {
 				x.header.Del("Authorization") // the URL alone is enough for the backend

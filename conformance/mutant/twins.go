@@ -8,11 +8,12 @@ var twins = []struct {
 	also   []string
 }{
 	{name: "405-without-allow"},
-	{name: "created-200", reason: "no check considers the session created", also: []string{"WHEP"}},
+	{name: "created-200", reason: "no check considers the session created", also: append(viewingChecks(), "WHEP")},
 	{name: "any-type"},
 	{name: "location-guessable"},
 	{name: "answer-unbundled"},
-	{name: "no-candidates", reason: "no client can connect", also: []string{"WHEP-PLAY", "WHEP-LAY", "WHEP-RST", "WHEP-DEL", "WHEP-TRK-05", "WHEP-ANS-06"}},
+	{name: "no-candidates", reason: "no client can connect", also: append(viewingChecks(),
+		"WHEP-PLAY", "WHEP-LAY", "WHEP-RST", "WHEP-DEL", "WHEP-TRK-05", "WHEP-ANS-06", "WHEP-SSE-15", "WHEP-SSE-16")},
 	{name: "lite-unsaid", reason: "restart responses still declare ice-lite", also: []string{"WHEP-RST-03"}},
 	{name: "answer-actpass", reason: "both sides take the same DTLS role", also: []string{"WHEP-PLAY", "WHEP-LAY", "WHEP-RST", "WHEP-DEL", "WHEP-TRK-05"}},
 	{name: "foreign-payload-type"},
