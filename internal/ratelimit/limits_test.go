@@ -65,7 +65,9 @@ func TestPasswordLimit(t *testing.T) {
 // Thirty concurrent attempts from one address are all checked if they are correct.
 // Otherwise only five are.
 func TestConcurrentPasswordAttempts(t *testing.T) {
-	for _, correct := range []bool{true, false} {
+	// The rounds differ in how the goroutines interleave.
+	for round := range 400 {
+		correct := round%2 == 0
 		synctest.Test(t, func(t *testing.T) {
 			p := NewPasswords()
 			var checked, refused, peak, running atomic.Int64

@@ -2,7 +2,6 @@ package ratelimit
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/netip"
 	"sync"
@@ -25,7 +24,7 @@ type Passwords struct {
 	byRoom   buckets[attemptKey]
 	bySubnet buckets[netip.Addr]
 
-	mu      sync.Mutex // guards running
+	mu      sync.Mutex // guards running, and makes each change to it atomic with byRoom's
 	running map[attemptKey]*attempts
 }
 
@@ -57,70 +56,60 @@ func NewPasswords() *Passwords {
 func (p *Passwords) Begin(ctx context.Context, subnet netip.Addr, room string) (finish func(correct bool), err error) {
 	key := attemptKey{subnet, room}
 	for {
-		finished := p.nextFinish(key)
-		if finish, err = p.reserve(key); finished == nil || !errors.Is(err, errTooManyPasswords) {
+		finish, retry, err := p.reserve(key)
+		if retry == nil {
 			return finish, err
 		}
 		select {
-		case <-finished:
+		case <-retry:
 		case <-ctx.Done():
 			return nil, fmt.Errorf("%w: %w", problem.New("too-slow"), ctx.Err())
 		}
 	}
 }
 
-// reserve is Begin without waiting.
-func (p *Passwords) reserve(key attemptKey) (finish func(correct bool), err error) {
-	now, exempt := time.Now(), key.subnet.IsLoopback()
-	if !exempt && !p.bySubnet.take(key.subnet, now) {
-		return nil, problem.New("too-many-failures")
+// reserve is Begin without waiting. If a running attempt may still refund the token
+// that is missing, it returns only retry, which is closed when that attempt finishes.
+func (p *Passwords) reserve(key attemptKey) (finish func(correct bool), retry <-chan struct{}, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now := time.Now()
+	if !key.subnet.IsLoopback() && !p.bySubnet.take(key.subnet, now) {
+		return nil, nil, problem.New("too-many-failures")
 	}
-	refundSubnet := func() {
-		if !exempt {
-			p.bySubnet.refund(key.subnet, time.Now())
-		}
-	}
+	running := p.running[key]
 	if !p.byRoom.take(key, now) {
-		refundSubnet() // no hash is computed
-		return nil, errTooManyPasswords
-	}
-	p.markRunning(key)
-	return func(correct bool) {
-		if correct {
-			refundSubnet()
-			p.byRoom.refund(key, time.Now())
+		p.refundSubnet(key.subnet) // no hash is computed
+		if running != nil {
+			return nil, running.finished, nil
 		}
-		p.markFinished(key)
-	}, nil
-}
-
-func (p *Passwords) markRunning(key attemptKey) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.running[key] == nil {
-		p.running[key] = &attempts{finished: make(chan struct{})}
+		return nil, nil, errTooManyPasswords
 	}
-	p.running[key].count++
+	if running == nil {
+		running = &attempts{finished: make(chan struct{})}
+		p.running[key] = running
+	}
+	running.count++
+	return func(correct bool) { p.finish(key, correct) }, nil, nil
 }
 
-func (p *Passwords) markFinished(key attemptKey) {
+func (p *Passwords) finish(key attemptKey, correct bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	a := p.running[key]
-	close(a.finished)
-	a.finished = make(chan struct{})
-	if a.count--; a.count == 0 {
+	if correct {
+		p.refundSubnet(key.subnet)
+		p.byRoom.refund(key, time.Now())
+	}
+	running := p.running[key]
+	close(running.finished)
+	running.finished = make(chan struct{})
+	if running.count--; running.count == 0 {
 		delete(p.running, key)
 	}
 }
 
-// nextFinish returns a channel that is closed when a running attempt finishes, or
-// nil if none is running.
-func (p *Passwords) nextFinish(key attemptKey) <-chan struct{} {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if a := p.running[key]; a != nil {
-		return a.finished
+func (p *Passwords) refundSubnet(subnet netip.Addr) {
+	if !subnet.IsLoopback() {
+		p.bySubnet.refund(subnet, time.Now())
 	}
-	return nil
 }
