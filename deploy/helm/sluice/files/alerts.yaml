@@ -1,0 +1,232 @@
+# Prometheus alert rules for Sluice. docs/monitoring.md lists them.
+#
+# The nodes of one cluster share the labels job and, on Kubernetes, namespace.
+# The rules need a scrape interval of at most one minute.
+groups:
+  - name: sluice-nodes
+    rules:
+      # A target is a node if its job has the name of the scrape example or the chart, or if it was one in the last day.
+      - alert: SluiceNodeDown
+        expr: |
+          up{job=~"sluice|.*sluice.*-nodes"} == 0
+          or (up == 0 and on (namespace, job, instance) last_over_time(sluice_build_info[1d]))
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus cannot scrape {{ $labels.instance }}."
+          description: Start the node, or read its log for why it exits. If it runs, check that Prometheus can reach its --admin address.
+      - alert: SluiceNodesMissing
+        expr: group by (namespace, job) (last_over_time(sluice_build_info[1d])) unless on (namespace, job) up
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The job {{ $labels.job }} has no targets left."
+          description: Check the pods and the service discovery. If you removed or renamed the job, silence this alert for a day.
+      - alert: SluiceNodeNotReady
+        expr: sluice_ready == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} accepts no new sessions."
+          description: If the node was drained, stop it or run sluice cluster undrain. Otherwise read its log for what it is waiting for.
+      - alert: SluiceNodeRestarting
+        expr: changes((process_start_time_seconds and on (namespace, job, instance) sluice_build_info)[30m:1m]) >= 3
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} restarted {{ $value }} times in 30 minutes."
+          description: Read the end of the previous log, and check whether the process was killed for its memory use.
+      - alert: SluiceServerErrors
+        expr: sum without (method, route, status) (rate(sluice_http_request_seconds_count{status="500"}[5m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps responding with status 500."
+          description: Search the log for "request failed", which has the route and the error.
+      - alert: SluiceAuthUnavailable
+        expr: sluice_auth_jwks_keys == 0 or sluice_auth_webhook_out == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot verify tokens with its key set or auth webhook."
+          description: Restore the service at --auth-jwks or --auth-webhook. The node's log has the error.
+
+  - name: sluice-cluster
+    rules:
+      - alert: SluiceNoQuorum
+        expr: max by (namespace, job) (sluice_cluster_quorum) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The cluster {{ $labels.job }} has no leader, so it opens no new rooms."
+          description: Start or reconnect a majority of the voters. Use sluice cluster recover only if their data is lost.
+      - alert: SluiceNodeWithoutLeader
+        expr: sluice_cluster_quorum == 0 and on (namespace, job) sluice_cluster_quorum == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot write to the registry, although other nodes can."
+          description: Check the node's connection to the --cluster addresses of the others, its clock and its disk.
+      - alert: SluiceMemberLost
+        expr: max by (namespace, job) (sluice_cluster_members{state="dead"} + ignoring (state) sluice_cluster_unheard) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster {{ $labels.job }} has lost contact with {{ $value }} of its nodes."
+          description: Find them with sluice cluster status. Start them again, or remove them with sluice cluster remove.
+
+  - name: sluice-registry
+    rules:
+      - alert: SluiceRegistryFailed
+        expr: sluice_registry_failed == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot write its registry to disk."
+          description: Free or repair the disk of --data. Media continues, and writes resume without a restart.
+      - alert: SluiceRegistryWriteErrors
+        expr: rate(sluice_registry_write_errors_total[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Registry writes keep failing on {{ $labels.instance }}."
+          description: Check the disk of --data, and the log for frequent changes of leader.
+      - alert: SluiceRegistrySlow
+        expr: rate(sluice_registry_write_seconds_sum[5m]) / rate(sluice_registry_write_seconds_count[5m]) > 0.25
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Registry writes take {{ $value | humanizeDuration }} on {{ $labels.instance }}."
+          description: Move --data to a faster disk, or --record-dir to another one.
+
+  - name: sluice-capacity
+    rules:
+      # A node that is not ready takes no viewers, whatever room it has.
+      - alert: SluiceCapacityLow
+        expr: |
+          sum by (namespace, job) (sluice_viewers_left * sluice_ready)
+          / sum by (namespace, job) (sluice_viewers_left * sluice_ready + sluice_egress_viewers) < 0.15
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has {{ $value | humanizePercentage }} of its viewer capacity left."
+          description: Add a node, or give the nodes more CPU or memory.
+      - alert: SluiceOffersRefused
+        expr: sum without (role) (rate(sluice_admission_refused_total[3m])) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses new sessions for load ({{ $labels.reason }})."
+          description: Add a node, or more of the resource that the reason names. docs/performance.md explains the reasons.
+      - alert: SluiceConnectionLimit
+        expr: rate(sluice_connections_refused_total{cause="crowded"}[3m]) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} closes TCP connections because it has too many."
+          description: Raise the open-file limit of the process, or block the clients that hold idle connections.
+
+  - name: sluice-certificates
+    rules:
+      - alert: SluiceCertificateMissing
+        expr: sluice_certificate_expiry_seconds == 0
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has no certificate for {{ $labels.name }}."
+          description: Search the log for "certificate not received", fix the cause that it names, and send SIGHUP.
+      # ACME renews with at least a third of the lifetime left, so these limits also suit short-lived certificates.
+      - alert: SluiceCertificateExpiring
+        expr: sluice_certificate_expiry_seconds - time() < clamp_max(sluice_certificate_lifetime_seconds / 4, 14 * 86400)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The certificate for {{ or $labels.name "--tls-cert" }} on {{ $labels.instance }} is overdue for renewal.'
+          description: Replace the file of --tls-cert. With ACME, search the log for "certificate not received", fix the cause, and send SIGHUP.
+      - alert: SluiceCertificateExpiryImminent
+        expr: sluice_certificate_expiry_seconds - time() < clamp_max(sluice_certificate_lifetime_seconds / 10, 3 * 86400)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: 'The certificate for {{ or $labels.name "--tls-cert" }} on {{ $labels.instance }} is about to expire, or has expired.'
+          description: Replace the file of --tls-cert. With ACME, search the log for "certificate not received", fix the cause, and send SIGHUP.
+
+  - name: sluice-recordings
+    rules:
+      - alert: SluiceRecordingsFailing
+        expr: sluice_recordings_troubled > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot finish, upload or read {{ $value }} of its recordings."
+          description: Read the error field of the recordings, or the log. Repair the disk or the store, and the node retries. Delete a damaged recording.
+      - alert: SluiceRecordingDiskFilling
+        expr: |
+          sluice_recordings_space_bytes > 0
+          and predict_linear(sluice_recordings_space_bytes[30m], 4 * 3600) < 0
+          and ignoring (state) sluice_recordings{state="recording"} > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} will run out of space for recordings within four hours."
+          description: Delete recordings or enlarge the disk. To prevent it, set --record-keep, --record-keep-size or --record-store.
+      - alert: SluiceRecordingDiskFull
+        expr: sluice_recordings_space_bytes == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has no disk space for new recordings."
+          description: Delete recordings, enlarge the disk of --record-dir, or lower --record-min-free.
+
+  # Without honorLabels, a ServiceMonitor renames the label endpoint to exported_endpoint.
+  - name: sluice-webhooks
+    rules:
+      - alert: SluiceWebhookDelayed
+        expr: sluice_webhook_oldest_seconds > 600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Events for the webhook {{ or $labels.exported_endpoint $labels.endpoint }} have been waiting on {{ $labels.instance }} for over ten minutes."
+          description: GET /v1/webhooks shows the endpoint's last error. Repair the receiver, then POST /v1/webhooks/test to retry immediately.
+      - alert: SluiceWebhookDeadLetters
+        expr: increase(sluice_webhook_dead_total[1h]) > 0 and sluice_webhook_dead > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} gave up on events for the webhook {{ or $labels.exported_endpoint $labels.endpoint }}."
+          description: GET /v1/webhooks/dead?node=NAME lists them with reasons. Repair the receiver, then POST /v1/webhooks/replay?node=NAME.
+      - alert: SluiceWebhookDiskErrors
+        expr: increase(sluice_webhook_disk_errors_total[15m]) > 0 or increase(sluice_webhook_lost_total[15m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot write webhook events to disk, and may lose them."
+          description: Free or repair the disk of --data. If sluice_webhook_lost_total grew, resynchronize the receiver from the API.
+
+  - name: sluice-packets
+    rules:
+      - alert: SluiceSendDrops
+        expr: rate(sluice_rtp_out_dropped_total[5m]) > 0.01 * rate(sluice_rtp_out_packets_total[5m])
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} drops over 1% of its packets to viewers."
+          description: The outgoing link is full, or viewers on TCP are too slow. Compare the outgoing bit rate with the link, and add bandwidth or a node.
+      - alert: SluiceReceiveDrops
+        expr: rate(sluice_media_socket_dropped_total[5m]) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The receive buffer of the media socket overflows on {{ $labels.instance }}."
+          description: Raise net.core.rmem_max on the host (deploy/sysctl.d) and restart the node. If it is already raised, add CPU.
+      - alert: SluiceRelayDrops
+        expr: rate(sluice_relay_dropped_total[5m]) > ignoring (direction) 0.01 * rate(sluice_relay_packets_total{direction="out"}[5m])
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} drops over 1% of its packets to other nodes."
+          description: Check the bandwidth and packet loss between the nodes, and the load of the receiving nodes.
+      - alert: SluiceTURNDrops
+        expr: rate(sluice_turn_dropped_total[5m]) > 0.05 * sum without (direction) (rate(sluice_turn_packets_total[5m]))
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "TURN on {{ $labels.instance }} drops over 5% of its packets."
+          description: Check the outgoing link and net.core.wmem_max. With few allocations, one slow client can be the cause.
