@@ -77,6 +77,9 @@ func Open(cfg Config) (*Archive, error) {
 		a.lock.release()
 		return nil, err
 	}
+	if err := a.checkStartSpace(); err != nil {
+		cfg.Log.Warn("recordings cannot start; free some space or lower --record-min-free", "dir", cfg.Dir, "err", err)
+	}
 	ctx, cancel := context.WithCancel(context.Background()) //nolint:forbidigo // Close cancels it
 	a.cancel = cancel
 	a.wg.Go(func() { a.schedule(ctx) })

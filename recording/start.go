@@ -137,8 +137,7 @@ func (a *Archive) forget(e *entry) {
 // prepare creates the directory and the manifest of a recording.
 func (a *Archive) prepare(e *entry) error {
 	err := os.MkdirAll(spoolDir(e.dir), 0o700)
-	// Without a margin, the recording could be stopped right after it starts.
-	if full := a.checkSpace(a.cfg.MinFree + a.cfg.MinFree/16); full != nil {
+	if full := a.checkStartSpace(); full != nil {
 		return full
 	}
 	if err == nil {
@@ -155,6 +154,12 @@ func (a *Archive) prepare(e *entry) error {
 		return ErrDisk
 	}
 	return nil
+}
+
+// checkStartSpace returns ErrNoSpace if a recording cannot start. Without the margin, it
+// could be stopped right after it starts.
+func (a *Archive) checkStartSpace() error {
+	return a.checkSpace(a.cfg.MinFree + a.cfg.MinFree/16)
 }
 
 // checkSpace returns ErrNoSpace if fewer than want bytes would remain free while the
