@@ -1229,6 +1229,10 @@ paths:
     get: { tags: [operation], summary: Check that the node accepts new sessions, security: [], responses: *text }
     head: { tags: [operation], summary: Same as GET, security: [], responses: *text }
     options: *options
+  /startupz:
+    get: { tags: [operation], summary: Check that the node has loaded the registry, security: [], responses: *text }
+    head: { tags: [operation], summary: Same as GET, security: [], responses: *text }
+    options: *options
   /openapi.yaml:
     get:
       tags: [operation]

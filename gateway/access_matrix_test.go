@@ -98,6 +98,7 @@ var accessMatrix = map[string]string{
 	"POST /v1/webhooks/test":                "operator",
 
 	"GET /healthz":          everyCaller,
+	"GET /startupz":         everyCaller,
 	"GET /readyz":           everyCaller,
 	"GET /openapi.yaml":     everyCaller,
 	"GET /problems/:name":   everyCaller,

@@ -102,6 +102,8 @@ var requiredToken = map[string]string{
 	"HEAD /whep/:room/:publication":            "",
 	"GET /healthz":                             "", // the same for all callers
 	"HEAD /healthz":                            "",
+	"GET /startupz":                            "",
+	"HEAD /startupz":                           "",
 	"GET /readyz":                              "",
 	"HEAD /readyz":                             "",
 	"GET /openapi.yaml":                        "",

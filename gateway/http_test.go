@@ -100,6 +100,7 @@ func TestResponses(t *testing.T) {
 		{name: "no session to patch", method: "PATCH", path: "/s/n.none", headers: []string{"Content-Type", "application/trickle-ice-sdpfrag", "If-Match", "*"}, body: "a=ice-ufrag:x", status: 404, problem: "session-not-found"},
 
 		{name: "health", method: "GET", path: "/healthz", status: 200},
+		{name: "startup", method: "GET", path: "/startupz", status: 200},
 		{name: "readiness", method: "GET", path: "/readyz", status: 200},
 		{name: "the document", method: "GET", path: "/openapi.yaml", status: 200, header: "Content-Type", value: "application/yaml"},
 		{name: "the list of rooms", method: "GET", path: "/", status: 200, header: "Content-Type", value: "text/html; charset=utf-8"},

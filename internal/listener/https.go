@@ -34,7 +34,7 @@ func (c *Config) enforceHTTPS(next, plaintext http.Handler) http.Handler {
 
 func isProbe(path string) bool {
 	path = strings.TrimSuffix(path, "/")
-	return path == "/healthz" || path == "/readyz"
+	return path == "/healthz" || path == "/readyz" || path == "/startupz"
 }
 
 // plaintextHandler serves requests that should have used TLS, and ACME challenges. It

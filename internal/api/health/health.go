@@ -20,6 +20,9 @@ type probe struct {
 
 func live() probe { return probe{"ok", func() bool { return true }} }
 
+// started succeeds once the registry has caught up.
+func started(n *node.Node) probe { return probe{"started", n.Started} }
+
 // ready succeeds while the node accepts new sessions.
 func ready(n *node.Node) probe {
 	return probe{"ready", func() bool { return n.Accepting() && n.Started() }}
@@ -45,6 +48,7 @@ func (p probe) handle(w http.ResponseWriter, r *api.Request) error {
 func Routes(n *node.Node) []api.Route {
 	return []api.Route{
 		{Method: "GET", Path: "/healthz", Auth: api.Public, Handler: live().handle},
+		{Method: "GET", Path: "/startupz", Auth: api.Public, Handler: started(n).handle},
 		{Method: "GET", Path: "/readyz", Auth: api.Public, Handler: ready(n).handle},
 	}
 }
@@ -54,7 +58,7 @@ func Routes(n *node.Node) []api.Route {
 func AdminHandler(n *node.Node, metrics http.Handler) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /healthz", live())
-	mux.Handle("GET /startupz", probe{"started", n.Started})
+	mux.Handle("GET /startupz", started(n))
 	mux.Handle("GET /readyz", ready(n))
 	mux.Handle("GET /metrics", metrics)
 	mux.HandleFunc("GET /debug/pprof/", pprof.Index)
