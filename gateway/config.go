@@ -86,6 +86,7 @@ type Config struct {
 	WebhookMaxWait         time.Duration `name:"webhook-max-wait" default:"10m" placeholder:"DURATION" help:"Maximum delay between delivery attempts, up to 24h. The delay starts at 1s and doubles."`
 
 	DrainDeadline time.Duration `name:"drain-deadline" default:"300s" placeholder:"DURATION" reload:"yes" help:"Maximum time that a stopping node may take to move its rooms to other nodes. A standalone node ends its sessions immediately."`
+	ShutdownDelay time.Duration `name:"shutdown-delay" default:"0s" placeholder:"DURATION" help:"Minimum time that a stopping node keeps serving after /readyz starts to fail, so that a load balancer can remove it first. It counts towards --drain-deadline."`
 	Node          string        `name:"node" placeholder:"NAME" help:"Name of this node. Empty: generated at the first start and stored in --data."`
 
 	Cluster         string   `name:"cluster" placeholder:"HOST:PORT" help:"Address that this node listens on for cluster traffic and advertises to the other nodes, so they must be able to reach the host. Traffic is plaintext on loopback, and otherwise TLS with the cluster's own certificates. Off or empty: standalone."`

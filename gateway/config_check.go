@@ -50,6 +50,9 @@ func (c *Config) Check() error {
 	if c.DrainDeadline < 0 {
 		errs = append(errs, errors.New("drain-deadline: must not be negative"))
 	}
+	if c.ShutdownDelay < 0 || c.ShutdownDelay > max(0, c.DrainDeadline) {
+		errs = append(errs, fmt.Errorf("shutdown-delay: want 0s to the drain-deadline of %v", c.DrainDeadline))
+	}
 	errs = append(errs, c.checkRecording())
 	if c.RelayFanout < 1 {
 		errs = append(errs, errors.New("relay-fanout: must be at least 1"))

@@ -85,6 +85,8 @@ func TestCheck(t *testing.T) {
 		{"node", func(c *gateway.Config) { c.Node = "fra-1" }, ""},
 		{"no data", func(c *gateway.Config) { c.Data = "" }, "data: "},
 		{"negative time", func(c *gateway.Config) { c.DrainDeadline = -1 }, "drain-deadline: "},
+		{"a delay beyond the deadline", func(c *gateway.Config) { c.ShutdownDelay = time.Hour }, "shutdown-delay: want 0s to the drain-deadline of 5m0s"},
+		{"a negative delay", func(c *gateway.Config) { c.ShutdownDelay = -1 }, "shutdown-delay: "},
 		{"a timeout below one check", func(c *gateway.Config) { c.ConsentTimeout = time.Second }, "consent-timeout: want 10s to 10m0s"},
 		{"no timeout", func(c *gateway.Config) { c.ConsentTimeout = 0 }, "consent-timeout: "},
 		{"negative limit", func(c *gateway.Config) { c.MaxRooms = -1 }, "max-rooms"},

@@ -324,3 +324,32 @@ func TestStoppingNodeDoesNotWaitForEncoders(t *testing.T) {
 	viewer.Close(t)
 	gatewaytest.Eventually(t, "the node has stopped", func() bool { return len(stopped) > 0 })
 }
+
+// A load balancer notices a stopping node late, and sends it requests until then.
+func TestStoppingNodeServesDuringShutdownDelay(t *testing.T) {
+	t.Parallel()
+	const delay = 2 * time.Second
+	nodes := startNodes(t, 2, func(c *gateway.Config) { c.ShutdownDelay, c.DrainDeadline = delay, 2*delay })
+	n, sdp := nodes[0], offer(t, webrtc.RTPTransceiverDirectionSendonly)
+	start, stopped := time.Now(), make(chan error, 1)
+	go func() { stopped <- n.Stop() }()
+	testwait.Eventually(t, "the node is not ready", func() bool { return !n.Ready(t) })
+	time.Sleep(delay / 4) // the load balancer's lag; the drain of an empty node is shorter
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, n.URL()+"/whip/late", strings.NewReader(sdp))
+	if err != nil {
+		t.Fatal(err)
+	}
+	request.Header.Set("Content-Type", "application/sdp")
+	var location string
+	resp, err := n.Client.Do(request)
+	if err == nil {
+		resp.Body.Close()
+		location = resp.Header.Get("Location")
+	}
+	if time.Since(start) < delay && !strings.Contains(location, "/s/n2.") {
+		t.Errorf("within the delay: got %v, %v, want a session on the other node", resp, err)
+	}
+	if err := <-stopped; err != nil || time.Since(start) < delay {
+		t.Errorf("Stop returned %v after %v, want nil after at least %v", err, time.Since(start), delay)
+	}
+}

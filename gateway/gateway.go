@@ -67,6 +67,7 @@ type Gateway struct {
 	startupFiles fileWatcher // the reloadable files as New found them
 	reloader     *reloader   // nil without ReloadOn
 
+	ready       chan struct{}      // see Ready
 	workers     sync.WaitGroup     // the goroutines that Run starts
 	stopWorkers context.CancelFunc // nil before Run
 }
@@ -77,7 +78,7 @@ func New(cfg Config, log *slog.Logger) (*Gateway, error) {
 		return nil, err
 	}
 	ctx := context.Background() //nolint:forbidigo // the released signature has none; each step has its own timeout
-	g := &Gateway{cfg: cfg, log: log}
+	g := &Gateway{cfg: cfg, log: log, ready: make(chan struct{})}
 	g.startupFiles.add(cfg.reloadedFiles()...)
 	// The registry opens before the sockets. A second node on the same directory then
 	// reports that and not a port conflict, and clients never see an empty registry.

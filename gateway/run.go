@@ -23,18 +23,32 @@ func (g *Gateway) Run(ctx context.Context) (err error) {
 	g.node.ReportLoad(g.load)
 	g.node.SetAccepting(true)
 	g.log.Info("node started", "node", g.node.ID, "url", g.url, "media", g.MediaAddr())
-
-	select {
-	case err = <-failed:
-	case <-ctx.Done():
-	}
+	err = g.wait(ctx, failed)
 
 	// A supervisor kills the node at the drain deadline, so the drain leaves time to stop.
-	g.drainer.Stop(err == nil, max(0, g.cfg.DrainDeadline-httpStopTimeout))
+	g.drainer.Stop(err == nil, g.cfg.ShutdownDelay, max(0, g.cfg.DrainDeadline-httpStopTimeout))
 	g.log.Info("node stopping", "sessions", len(g.media.Sessions.List()))
 	err = errors.Join(err, g.shutdown(stopCtx))
 	g.log.Info("node stopped", "node", g.node.ID)
 	return err
+}
+
+// Ready returns a channel that is closed when /readyz first succeeds: Run is serving, and
+// the registry has caught up with the cluster.
+func (g *Gateway) Ready() <-chan struct{} { return g.ready }
+
+// wait returns when ctx is done or a listener has failed. Meanwhile it closes g.ready.
+func (g *Gateway) wait(ctx context.Context, failed <-chan error) error {
+	for caughtUp := g.node.Registry.Ready(); ; caughtUp = nil {
+		select {
+		case <-caughtUp:
+			close(g.ready)
+		case err := <-failed:
+			return err
+		case <-ctx.Done():
+			return nil
+		}
+	}
 }
 
 func (g *Gateway) startWorkers(ctx context.Context) {

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"sync"
 	"syscall"
 
 	"github.com/sluicemedia/sluice/gateway"
@@ -14,6 +15,10 @@ import (
 
 // serve runs a node until ctx is done. On a reload, it parses args again.
 func serve(ctx context.Context, cfg gateway.Config, args []string, openAPI []byte, stdout, stderr io.Writer) error {
+	// Until it is handled, SIGHUP ends the process, and opening the node can take seconds.
+	hangup := make(chan os.Signal, 1) // pending signals coalesce into one reload
+	signal.Notify(hangup, syscall.SIGHUP)
+	defer signal.Stop(hangup)
 	level := new(slog.LevelVar)
 	setLevel(level, cfg.LogLevel)
 	log := newLogger(stderr, cfg.LogFormat, level)
@@ -23,9 +28,6 @@ func serve(ctx context.Context, cfg gateway.Config, args []string, openAPI []byt
 	if err != nil {
 		return cfg.Explain(err)
 	}
-	hangup := make(chan os.Signal, 1) // pending signals coalesce into one reload
-	signal.Notify(hangup, syscall.SIGHUP)
-	defer signal.Stop(hangup)
 	g.ReloadOn(func() (gateway.Config, error) {
 		cmd, _, err := parse(args, io.Discard)
 		if err == nil {
@@ -38,5 +40,10 @@ func serve(ctx context.Context, cfg gateway.Config, args []string, openAPI []byt
 	if err := g.Announce(stdout); err != nil {
 		return errors.Join(err, g.Close()) //nolint:contextcheck // likewise
 	}
+	ctx, cancel := context.WithCancel(ctx)
+	var notifier sync.WaitGroup
+	defer notifier.Wait()
+	defer cancel()
+	notifier.Go(func() { notifySystemd(ctx, g.Ready(), log) })
 	return g.Run(ctx)
 }

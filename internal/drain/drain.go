@@ -143,12 +143,17 @@ func setState(ctx context.Context, n *node.Node, state cluster.State) error {
 }
 
 // Stop prepares the node to stop: it refuses new sessions and ends any drain. If
-// graceful is set and another node is up, it first drains for at most deadline.
-func (d *Drainer) Stop(graceful bool, deadline time.Duration) {
+// graceful is set, it drains if another node is up, and returns no earlier than after
+// delay. It takes at most deadline.
+func (d *Drainer) Stop(graceful bool, delay, deadline time.Duration) {
+	earliest := time.Now().Add(min(delay, deadline))
 	d.cfg.Node.SetAccepting(false)
 	d.cfg.TURN.Drain(true)
 	if graceful && d.cfg.Node.Clustered() && len(d.cfg.Node.Peers()) > 0 {
 		<-d.Start(Request{Deadline: deadline, Stop: true})
+	}
+	if graceful {
+		time.Sleep(time.Until(earliest))
 	}
 	d.cancel()
 }
