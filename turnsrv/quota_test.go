@@ -2,6 +2,7 @@ package turnsrv_test
 
 import (
 	"bytes"
+	"fmt"
 	"net"
 	"net/netip"
 	"testing"
@@ -42,6 +43,18 @@ func TestQuotas(t *testing.T) {
 	n.End(session)
 	if got := allocate("node.another0"); got != 0 {
 		t.Errorf("after a session has ended: got %d", got)
+	}
+}
+
+func TestNodeQuota(t *testing.T) {
+	t.Parallel()
+	n := start(t, func(c *turnsrv.Config) { c.Limits.Allocations = 2 })
+	for i, want := range []stun.ErrorCode{0, 0, 508} {
+		c := n.login(t, n.udp, fmt.Sprintf("node.another%d", i))
+		c.fetchNonce()
+		if got := codeOf(c.roundTrip(stun.MethodAllocate, udp)); got != want {
+			t.Errorf("allocation %d: got %d, want %d", i+1, got, want)
+		}
 	}
 }
 
