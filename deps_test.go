@@ -5,6 +5,7 @@ import (
 	"go/token"
 	"io/fs"
 	"maps"
+	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -33,7 +34,7 @@ var shared = []string{
 	"auth", "cluster", "cluster/link", "egress/adapt", "events", "events/webhook", "recording", "recording/recorder", "recording/store",
 	"session", "session/sse", "sfu", "turnsrv", "web", "whep", "whip",
 	"gateway/cert", "gateway/doctor", "gateway/load", "gateway/ports", "gateway/relay",
-	"internal/atomicfile", "internal/bounded", "internal/ffmpegcmd", "internal/flagvalue", "internal/jsonbody", "internal/name", "internal/printable",
+	"internal/atomicfile", "internal/bounded", "internal/eventstream", "internal/ffmpegcmd", "internal/flagvalue", "internal/jsonbody", "internal/name", "internal/printable",
 	"internal/resource", "internal/text", "internal/udp", "internal/workset",
 }
 
@@ -123,6 +124,9 @@ func TestDependencyDirection(t *testing.T) {
 		}
 		if d.IsDir() && file != "." && (strings.HasPrefix(d.Name(), ".") || d.Name() == "testdata") {
 			return filepath.SkipDir
+		}
+		if _, err := os.Stat(filepath.Join(file, "go.mod")); err == nil && file != "." {
+			return filepath.SkipDir // another module
 		}
 		if d.IsDir() || !strings.HasSuffix(file, ".go") || strings.HasSuffix(file, "_test.go") {
 			return nil

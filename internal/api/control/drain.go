@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/api"
 	"github.com/sluicemedia/sluice/internal/drain"
+	"github.com/sluicemedia/sluice/internal/eventstream"
 	"github.com/sluicemedia/sluice/internal/httpx"
 	"github.com/sluicemedia/sluice/internal/problem"
 )
@@ -97,9 +98,7 @@ func (h *Drain) get(w http.ResponseWriter, r *api.Request) error {
 
 // watch sends the status as server-sent events until the drain has ended.
 func (h *Drain) watch(w http.ResponseWriter, r *api.Request) error {
-	w.Header().Set("Content-Type", "text/event-stream")
-	w.Header().Set("Cache-Control", "no-store")
-	w.WriteHeader(http.StatusOK)
+	eventstream.WriteHeader(w)
 	ticker := time.NewTicker(watchInterval)
 	defer ticker.Stop()
 	var last drainView
