@@ -12,6 +12,8 @@ export PATH := $(SLUICE_TOOLS)/bin:$(PATH):/usr/sbin:/sbin
 # With -trimpath, all clones share the build cache.
 export GOFLAGS := $(shell go env GOFLAGS) -trimpath
 
+PREFIX ?= /usr/local
+DEST = $(DESTDIR)$(PREFIX)
 PKG ?= ./...
 # Operating systems that are not tested here, but for which all code must compile.
 FOREIGN ?= darwin windows
@@ -54,11 +56,25 @@ LONG_STAGES := long-e2e long-recording long-race
 TESTSUM := .tools/testsum -figures=^TestE2E
 stages = -- $(foreach name,$(1),'$(name): $(stage.$(name))')
 
-.PHONY: build test test-long test-race test-plain test-tables test-smoke $(LONG_STAGES) chart bench-cost test-unit e2e testsum deps deps-chart deps-firefox \
+.PHONY: build install dist test test-long test-race test-plain test-tables test-smoke $(LONG_STAGES) chart bench-cost test-unit e2e testsum deps deps-chart deps-firefox \
 	vet foreign lint fuzz fuzz-short cluster bench bench-turn paired cover
 
 build: ## build the binary
 	CGO_ENABLED=0 go build -o sluice .
+
+install: sluice ## install the binary that make built, its man page and completions (PREFIX, DESTDIR)
+	install -d "$(DEST)"/{bin,share/{man/man1,bash-completion/completions,zsh/site-functions,fish/vendor_completions.d}}
+	install -m 755 sluice "$(DEST)/bin/sluice"
+	umask 022; ./sluice help --man >"$(DEST)/share/man/man1/sluice.1"
+	umask 022; ./sluice completion bash >"$(DEST)/share/bash-completion/completions/sluice"
+	umask 022; ./sluice completion zsh >"$(DEST)/share/zsh/site-functions/_sluice"
+	umask 022; ./sluice completion fish >"$(DEST)/share/fish/vendor_completions.d/sluice.fish"
+
+sluice: # not rebuilt by install, which usually runs as root and without Go
+	$(MAKE) build
+
+dist: ## archives, packages, an OCI image and checksums in dist/ (PLATFORMS, VERSION)
+	scripts/dist
 
 test: deps testsum ## static checks and deterministic tests; the last line has the totals
 	@$(TESTSUM) $(call stages,vet lint test-race test-plain test-tables test-smoke)
