@@ -15,20 +15,27 @@ import (
 	"github.com/sluicemedia/sluice/internal/printable"
 )
 
-// Commands is the kong grammar of the command line.
+// Commands is the kong grammar of the command line. Help, completion and the man page
+// are generated from it. The first sentence of a command's help is its summary, and the
+// tag exit lists its exit statuses, which its subcommands inherit.
 type Commands struct {
-	Serve  gateway.Config `cmd:"" default:"withargs" help:"Run a node. This is the default command."`
-	Config struct {
-		Check  configCheckCmd `cmd:"" help:"Validate a configuration file and the files that it references."`
+	ShowVersion kong.VersionFlag `name:"version" env:"-" help:"Print the version."`
+
+	Serve     gateway.Config `cmd:"" default:"withargs" help:"Run a node (the default command)." exit:"0 stopped by a signal, 1 failed, 2 invalid command line"`
+	Token     tokenCmd       `cmd:"" help:"Create a JSON Web Token with an identity, rooms and grants." exit:"0 success, 2 could not run"`
+	Cluster   clusterCmd     `cmd:"" help:"Inspect and manage a cluster." exit:"0 success, 1 rejected by the cluster, 2 could not run"`
+	Recording recordingCmd   `cmd:"" help:"List, verify and convert recordings without a running node." exit:"0 success, 1 a file was altered, 2 could not run"`
+	Config    struct {
+		Check  configCheckCmd `cmd:"" help:"Validate a configuration file and the files that it references." exit:"0 valid, 1 invalid, 2 invalid command line"`
 		Sample struct{}       `cmd:"" help:"Print a configuration file with every setting and its default."`
 	} `cmd:"" help:"Validate a configuration file or print a sample."`
-	Conformance conformanceCmd `cmd:"" help:"Test any WHIP and WHEP server for conformance. Exit status: 0 no MUST check failed, 1 a MUST check failed, 2 could not run."`
-	Doctor      doctorCmd      `cmd:"" help:"Diagnose why media does not arrive and suggest fixes, either on this machine with the settings of serve, or at a URL from a client's view. Exit status: 0 no fault, 1 fault found, 2 could not run."`
-	Bench       benchCmd       `cmd:"" help:"Load-test any WHIP and WHEP server. Exit status: 0 every viewer was served, 1 a viewer was not served, 2 could not run."`
-	Token       tokenCmd       `cmd:"" help:"Create and print a JSON Web Token with an identity, rooms and grants."`
-	Cluster     clusterCmd     `cmd:"" help:"Inspect and manage a cluster. Exit status: 0 success, 1 rejected by the cluster, 2 could not run."`
-	Recording   recordingCmd   `cmd:"" help:"List, verify and convert recordings without a running node. Exit status: 0 success, 1 a file was altered, 2 could not run."`
+	Health      healthCmd      `cmd:"" help:"Check that a node is running, for container health checks. Without a URL, the node is found from the same environment variables, configuration file and flags as serve uses." exit:"0 healthy, 1 not healthy, 2 invalid command line"`
+	Doctor      doctorCmd      `cmd:"" help:"Diagnose why media does not arrive, and suggest fixes. It checks either this machine with the settings of serve, or a URL from a client's view." exit:"0 no fault, 1 fault found, 2 could not run"`
+	Bench       benchCmd       `cmd:"" help:"Load-test any WHIP and WHEP server." exit:"0 every viewer was served, 1 a viewer was not served, 2 could not run"`
+	Conformance conformanceCmd `cmd:"" help:"Test any WHIP and WHEP server for conformance." exit:"0 no MUST check failed, 1 a MUST check failed, 2 could not run"`
+	Completion  completionCmd  `cmd:"" help:"Print the completion script for bash, zsh or fish."`
 	Version     struct{}       `cmd:"" help:"Print the version, commit, Go version and module versions."`
+	Help        helpCmd        `cmd:"" help:"Show the help of a command, all settings, or the man page."`
 }
 
 // Run executes the command in args, reports any error on stderr and returns
@@ -58,8 +65,11 @@ func Run(ctx context.Context, args []string, openAPI []byte, stdout, stderr io.W
 
 // execute parses args and runs the selected command.
 func execute(ctx context.Context, args []string, openAPI []byte, stdout, stderr io.Writer) error {
+	if len(args) > 0 && args[0] == completeCommand {
+		return writeCompletions(stdout, args[1:])
+	}
 	cmd, name, err := parse(args, stdout)
-	if err != nil || name == "help" {
+	if err != nil || name == "" {
 		return err
 	}
 	// Commands print text from files and servers, so control characters are escaped.
@@ -85,6 +95,12 @@ func execute(ctx context.Context, args []string, openAPI []byte, stdout, stderr 
 		err = runRecording(ctx, name, &cmd.Recording, stdout)
 	case "version":
 		_, err = io.WriteString(stdout, version())
+	case "help", "help <command>":
+		err = cmd.Help.run(stdout)
+	case "completion <shell>":
+		err = cmd.Completion.run(stdout)
+	case "health", "health <url>":
+		err = cmd.Health.run(ctx, stdout)
 	case "serve":
 		err = serve(ctx, cmd.Serve, args, openAPI, stdout, logOutput)
 	default:
@@ -94,15 +110,12 @@ func execute(ctx context.Context, args []string, openAPI []byte, stdout, stderr 
 }
 
 // parse parses the command line, the environment and the configuration file that either
-// of them names. It returns the name of the selected command, or "help" if it has
-// printed the help text.
+// of them names. It returns the name of the selected command, or "" if it has
+// printed the help text or the version.
 func parse(args []string, stdout io.Writer) (cmd Commands, name string, err error) {
 	cmd, name, err = ParseWith(args, stdout)
-	path := cmd.Serve.File
-	if name == "doctor" {
-		path = cmd.Doctor.File
-	}
-	if err != nil || path == "" || name != "serve" && name != "doctor" {
+	path := map[string]string{"serve": cmd.Serve.File, "doctor": cmd.Doctor.File, "health": cmd.Health.File}[name]
+	if err != nil || path == "" {
 		return cmd, name, err
 	}
 	file, err := gateway.FileResolver(path)
@@ -118,26 +131,41 @@ func parse(args []string, stdout io.Writer) (cmd Commands, name string, err erro
 // ParseWith is like parse, but takes additional kong options and does not read
 // the configuration file.
 func ParseWith(args []string, stdout io.Writer, options ...kong.Option) (cmd Commands, name string, err error) {
-	helpShown := false
-	options = append(options,
-		flagvalue.Tolerant(),
-		kong.Name("sluice"),
-		kong.Description("A WebRTC media gateway: WHIP in, WHEP out."),
-		kong.DefaultEnvars(gateway.EnvPrefix),
+	printed := false
+	parser, err := newParser(&cmd, append(options,
 		kong.Writers(stdout, io.Discard),
-		kong.Exit(func(int) { helpShown = true }), // only --help calls Exit
-		kong.ConfigureHelp(kong.HelpOptions{Compact: true}),
-	)
-	parser, err := kong.New(&cmd, options...)
+		kong.Exit(func(int) { printed = true }), // only --help and --version call Exit
+	)...)
 	if err != nil {
-		return cmd, "", fmt.Errorf("read the command line: %w", err)
+		return cmd, "", err
 	}
 	kctx, err := parser.Parse(args)
-	if helpShown {
-		return cmd, "help", nil
+	if printed {
+		return cmd, "", nil
 	}
 	if err != nil {
 		return cmd, "", err
 	}
 	return cmd, kctx.Command(), nil
+}
+
+func newParser(cmd *Commands, options ...kong.Option) (*kong.Kong, error) {
+	parser, err := kong.New(cmd, append(options,
+		flagvalue.Tolerant(),
+		kong.Name("sluice"),
+		kong.Description("A WebRTC media gateway: WHIP in, WHEP out."),
+		kong.DefaultEnvars(gateway.EnvPrefix),
+		kong.Vars{"version": "sluice " + versionNumber()},
+		kong.Help(printHelp),
+		kong.PostBuild(func(k *kong.Kong) error {
+			for _, flag := range k.Model.DefaultCmd.Flags {
+				flag.Group = &kong.Group{Title: "All"}
+			}
+			return nil
+		}),
+	)...)
+	if err != nil {
+		return nil, fmt.Errorf("read the command line: %w", err)
+	}
+	return parser, nil
 }

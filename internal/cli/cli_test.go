@@ -97,7 +97,7 @@ func TestCommands(t *testing.T) {
 		{[]string{"version"}, []string{"sluice ", "commit ", "go1."}},
 		{[]string{"config", "sample"}, []string{"#http: 127.0.0.1:8080", "#drain-deadline: 300s"}},
 		{[]string{"config", "check", configFile(t, "http: 127.0.0.1:0\n")}, []string{"ok"}},
-		{[]string{"--help"}, []string{"serve", "config check", "version"}},
+		{[]string{"--help"}, []string{"serve", "config", "version"}},
 		{[]string{"serve", "--help"}, []string{"--http", "SLUICE_HTTP", "--auth-token-file"}},
 	} {
 		var out strings.Builder

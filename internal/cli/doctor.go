@@ -20,7 +20,7 @@ type doctorCmd struct {
 	Insecure  bool   `env:"-" help:"Continue, and send the token, even if the certificate is invalid."`
 	JSON      bool   `name:"json" env:"-" help:"Write the report as JSON."`
 
-	gateway.Config `embed:"" group:"Settings of serve, for this machine"`
+	gateway.Config `embed:"" group:"Settings"`
 }
 
 // runDoctor runs `sluice doctor`. The exit status is 1 if it finds a fault, and 2 if it
