@@ -50,7 +50,7 @@ var mayImport = map[string][]string{
 	"internal/metrics":     {"github.com/prometheus/client_golang"},
 
 	".":                       {"internal/cli"},
-	"internal/cli":            {"internal/bounded", "internal/printable", "internal/text", "internal/flagvalue", "gateway", "gateway/doctor", "auth", "cluster", "cluster/link", "conformance", "bench", "recording", "github.com/alecthomas/kong"},
+	"internal/cli":            {"internal/bounded", "internal/printable", "internal/text", "internal/flagvalue", "gateway", "gateway/doctor", "auth", "cluster", "cluster/link", "conformance", "bench", "recording", "github.com/alecthomas/kong", "golang.org/x/term"},
 	"bench":                   {"internal/dtlsclient", "github.com/pion", "github.com/prometheus/procfs", "github.com/HdrHistogram/hdrhistogram-go", "golang.org/x/sys"},
 	"conformance":             {"internal/dtlsclient", "whip", "whep", "github.com/pion"},
 	"conformance/mutant":      {"github.com/pion"},
