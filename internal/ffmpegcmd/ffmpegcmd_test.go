@@ -14,6 +14,7 @@ var publishing = regexp.MustCompile("ffmpeg\"? -[^`\n]*(-f|-fifo_format) whip[^`
 
 func TestDocumentedCommandsMatch(t *testing.T) {
 	repository, options := os.DirFS("../.."), strings.Join(encoding, " ")
+	copying := "-c:v copy " + encoding[len(encoding)-1] // audio is always encoded
 	buffer := regexp.MustCompile(`ts_buffer_size[ =]` + SendBuffer + `\b`)
 	found := map[string]bool{}
 	err := fs.WalkDir(repository, ".", func(name string, d fs.DirEntry, err error) error {
@@ -28,8 +29,9 @@ func TestDocumentedCommandsMatch(t *testing.T) {
 		text, err := fs.ReadFile(repository, name)
 		for _, command := range publishing.FindAllString(strings.ReplaceAll(string(text), "\\\n", " "), -1) {
 			found[name] = true
-			if command = strings.Join(strings.Fields(command), " "); !strings.Contains(command, options) || !buffer.MatchString(command) {
-				t.Errorf("%s: got\n\t%s\nwant it to contain ts_buffer_size %s and\n\t%s", name, command, SendBuffer, options)
+			command = strings.Join(strings.Fields(command), " ")
+			if !strings.Contains(command, options) && !strings.Contains(command, copying) || !buffer.MatchString(command) {
+				t.Errorf("%s: got\n\t%s\nwant it to contain ts_buffer_size %s and\n\t%s\nor\n\t%s", name, command, SendBuffer, options, copying)
 			}
 		}
 		return err
@@ -37,7 +39,7 @@ func TestDocumentedCommandsMatch(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range []string{"README.md", "docs/cluster.md", "scripts/acceptance/room.sh"} {
+	for _, name := range []string{"README.md", "docs/ffmpeg.md", "scripts/acceptance/room.sh"} {
 		if !found[name] {
 			t.Errorf("found no command in %s", name)
 		}
