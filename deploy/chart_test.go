@@ -5,6 +5,7 @@ package deploy_test
 import (
 	"bytes"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -19,14 +20,18 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/cluster/link"
-	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
 const chart = "helm/sluice"
 
+// helm runs a Helm command that needs no Kubernetes cluster.
 func helm(t *testing.T, args ...string) (string, error) {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), gatewaytest.Tool(t, "helm"), append(args, "--kube-version=1.30")...)
+	return outputOf(exec.CommandContext(t.Context(), kubernetesTool(t, "helm"), append(args, "--kube-version=1.30")...))
+}
+
+// outputOf runs cmd and returns its standard output. An error includes all its output.
+func outputOf(cmd *exec.Cmd) (string, error) {
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
@@ -34,6 +39,33 @@ func helm(t *testing.T, args ...string) (string, error) {
 		err = fmt.Errorf("%w: %s%s", err, stderr.String(), out)
 	}
 	return string(out), err
+}
+
+// valueFlags turns settings such as a=b into flags of Helm. Flags are left as they are.
+func valueFlags(settings []string) (flags []string) {
+	for _, s := range settings {
+		if !strings.HasPrefix(s, "--") {
+			s = "--set=" + s
+		}
+		flags = append(flags, s)
+	}
+	return flags
+}
+
+// valuesFile returns the flag for a values file. Unlike --set, a file gives the
+// templates every number as a float.
+func valuesFile(t *testing.T, text string) string {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "values.yaml")
+	writeChartFile(t, file, text)
+	return "--values=" + file
+}
+
+func writeChartFile(t *testing.T, file, text string) {
+	t.Helper()
+	if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, []byte(text), 0o644)); err != nil {
+		t.Fatal(err)
+	}
 }
 
 func (o object) list(path string) (list []object) {
@@ -50,7 +82,7 @@ func (o object) expect(t *testing.T, want map[string]any) {
 	t.Helper()
 	for path, value := range want {
 		if got := o.at(path); fmt.Sprint(got) != fmt.Sprint(value) {
-			t.Errorf("%v: %s is %v, want %v", o["kind"], path, got, value)
+			t.Errorf("%s is %v, want %v", path, got, value)
 		}
 	}
 }
@@ -58,11 +90,7 @@ func (o object) expect(t *testing.T, want map[string]any) {
 // render renders the chart with the settings and returns the manifests by "Kind name".
 func render(t *testing.T, settings ...string) map[string]object {
 	t.Helper()
-	args := []string{"template", "sluice", chart, "--namespace=media"}
-	for _, s := range settings {
-		args = append(args, "--set="+s)
-	}
-	out, err := helm(t, args...)
+	out, err := helm(t, append([]string{"template", "sluice", chart, "--namespace=media"}, valueFlags(settings)...)...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,49 +113,81 @@ func TestChartIsLinted(t *testing.T) {
 	}
 }
 
-// TestManifests validates every variant of the chart against the Kubernetes schemas,
-// and its settings with the node's configuration parser.
-func TestManifests(t *testing.T) {
-	known := readSchemas(t)
-	for name, settings := range map[string][]string{
-		"defaults":     nil,
-		"one node":     {"replicas=1", "bootstrapExpect=1"},
-		"host network": {"media.expose=hostNetwork", "open=true"},
-		"pod network":  {"media.expose=podIP", "cluster.caSecret=own", "secrets.existing=own", "persistence.storageClass=fast"},
-		"everything": {
-			"url=https://media.example.org", "nodeURL=https://$(POD_NAME).media.example.org", "drainSeconds=60", "ingress.enabled=true",
-			"ingress.host=media.example.org", "ingress.tlsSecret=cert", "ingress.className=nginx", "ingress.annotations.a=b",
-			"serviceMonitor.enabled=true", "serviceMonitor.labels.a=b", "service.annotations.a=b", "podAnnotations.a=b", "podLabels.a=b",
-			"media.addresses.worker-1=203.0.113.7", "media.addresses.worker-2=203.0.113.8", "config.trusted-proxies={10.0.0.0/8,172.16.0.0/12}",
-			"config.max-rooms=1000000", "imagePullSecrets[0].name=registry", "priorityClassName=high", "nodeSelector.a=b",
-			"tolerations[0].operator=Exists", "affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms[0].matchExpressions[0].key=a",
-			"affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms[0].matchExpressions[0].operator=Exists",
-		},
-	} {
+// releasedValues sets every value of the first released chart, except those that need
+// the Prometheus operator or exclude another.
+const releasedValues = `
+replicas: 3
+bootstrapExpect: 3
+image: {repository: registry.example.org/sluice, tag: "1.10", pullPolicy: Always}
+imagePullSecrets: [{name: registry}]
+url: https://media.example.org
+nodeURL: https://$(POD_NAME).media.example.org
+drainSeconds: 60
+media: {expose: hostPort, port: 8200, addresses: {worker-1: 203.0.113.7, worker-2: 203.0.113.8}}
+cluster: {port: 7000, domain: example.internal, caSecret: own}
+secrets: {existing: own, files: {auth-key-file: jwt.pem}}
+config: {trusted-proxies: [10.0.0.0/8, 172.16.0.0/12], max-rooms: 1000000, http: ":80"}
+persistence: {size: 1024Mi, storageClass: fast}
+service: {type: NodePort, port: 8000, annotations: {a: b}}
+ingress: {enabled: true, className: nginx, annotations: {a: b}, host: media.example.org, tlsSecret: cert}
+resources: {requests: {cpu: 2}}
+networkPolicy: {enabled: true, metricsFrom: []}
+podAnnotations: {a: b}
+podLabels: {a: b}
+priorityClassName: system-cluster-critical
+nodeSelector: {a: b}
+tolerations: [{operator: Exists}]
+affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: [{matchExpressions: [{key: a, operator: Exists}]}]}}}
+`
+
+// chartVariants holds values files that together use every value that does not need the
+// Prometheus operator.
+var chartVariants = map[string]string{
+	"defaults":     "",
+	"released":     releasedValues,
+	"one-node":     "{replicas: 1, drainSeconds: 0, config: {turn: off}}",
+	"host-network": "{media: {expose: hostNetwork}, open: true, tlsSecret: cert, turnTLS: {enabled: true}}",
+	"shared-port":  "{tlsSecret: cert, turnTLS: {enabled: true, port: 443}, service: {port: 443}, nodeURL: 'https://$(POD_NAME).example.org'}",
+	"extras": `
+image: {tag: 20260101}
+url: https://a.example.org
+shutdownDelaySeconds: 20
+trustedProxies: [10.244.0.0/16, "fd00::/8"]
+service: {type: LoadBalancer, externalTrafficPolicy: Local}
+ingress: {enabled: true, host: "*.example.org", tlsSecret: cert}
+recordings: {dedicatedVolume: true, size: 20Gi, storageClass: slow}
+extraEnv: [{name: SLUICE_ADVERTISE, value: $(POD_NAME).example.org}, {name: AWS_SHARED_CREDENTIALS_FILE, value: /aws/credentials}]
+envFrom: [{secretRef: {name: s3}}]
+extraVolumes: [{name: aws, secret: {secretName: aws}}]
+extraVolumeMounts: [{name: aws, mountPath: /aws}]
+serviceAccount: {create: true, annotations: {a: b}}
+dashboard: {enabled: true}
+`,
+}
+
+// TestChartSettingsAreValid checks each variant with the node's configuration parser.
+func TestChartSettingsAreValid(t *testing.T) {
+	for name, values := range chartVariants {
 		t.Run(name, func(t *testing.T) {
-			manifests := render(t, settings...)
-			for what, o := range manifests {
-				if what == "ServiceMonitor sluice" {
-					continue // a custom resource, without a built-in schema
-				}
-				for _, fault := range known.validate(o) {
-					t.Errorf("%s: %s", what, fault)
-				}
+			manifests := render(t, valuesFile(t, values))
+			settings := nodeSettings(t, manifests)
+			checkSettings(t, settings)
+			seconds, err := strconv.Atoi(fmt.Sprint(manifests["StatefulSet sluice"].at("spec.template.spec.terminationGracePeriodSeconds")))
+			if err != nil {
+				t.Fatal(err)
 			}
-			checkPods(t, manifests)
+			checkGracePeriod(t, time.Duration(seconds)*time.Second, fmt.Sprint(settings["drain-deadline"]))
 		})
 	}
 }
 
 var inPod = strings.NewReplacer("$(POD_NAME)", "sluice-0", "$(POD_IP)", "10.1.0.7", "$(HOST_IP)", "10.0.0.7", "$(K8S_NODE)", "worker-1")
 
-// checkPods validates a pod's settings and its termination grace period.
-func checkPods(t *testing.T, manifests map[string]object) {
+// nodeSettings returns the settings that a pod gets from its environment and its file.
+func nodeSettings(t *testing.T, manifests map[string]object) object {
 	t.Helper()
-	set := manifests["StatefulSet sluice"]
-	pod := object{"spec": set.at("spec.template.spec")}
 	environment := map[string]string{}
-	for _, e := range pod.list("spec.containers[0].env") {
+	for _, e := range manifests["StatefulSet sluice"].list("spec.template.spec.containers[0].env") {
 		if value, ok := e["value"].(string); ok {
 			environment[fmt.Sprint(e["name"])] = inPod.Replace(value)
 		}
@@ -146,12 +206,7 @@ func checkPods(t *testing.T, manifests map[string]object) {
 			settings[name] = value
 		}
 	}
-	checkSettings(t, settings)
-	seconds, err := strconv.Atoi(fmt.Sprint(pod.at("spec.terminationGracePeriodSeconds")))
-	if err != nil {
-		t.Fatal(err)
-	}
-	checkGracePeriod(t, time.Duration(seconds)*time.Second, fmt.Sprint(settings["drain-deadline"]))
+	return settings
 }
 
 func TestPods(t *testing.T) {
@@ -161,7 +216,7 @@ func TestPods(t *testing.T) {
 		"spec.replicas": 3, "spec.podManagementPolicy": "Parallel", "spec.serviceName": "sluice-nodes",
 		"spec.updateStrategy.type": "RollingUpdate", "spec.volumeClaimTemplates[0].metadata.name": "data",
 	})
-	pod := object{"spec": set.at("spec.template.spec"), "kind": "Pod"}
+	pod := object{"spec": set.at("spec.template.spec")}
 	pod.expect(t, map[string]any{
 		"spec.terminationGracePeriodSeconds": 330, "spec.hostNetwork": nil, "spec.automountServiceAccountToken": false,
 		"spec.securityContext.runAsNonRoot": true, "spec.securityContext.seccompProfile.type": "RuntimeDefault",
@@ -251,32 +306,5 @@ func TestGeneratedSecrets(t *testing.T) {
 	id, err := link.LoadIdentity(link.IdentityConfig{Node: "sluice-0", CA: file})
 	if err != nil || id.Cluster() != "sluice" {
 		t.Errorf("a node cannot get a certificate from the chart's CA: %v", err)
-	}
-}
-
-// TestChartRejectsInvalidValues checks that invalid values fail before anything is
-// installed.
-func TestChartRejectsInvalidValues(t *testing.T) {
-	for _, settings := range []string{
-		"replicas=6,bootstrapExpect=3", "replicas=1,bootstrapExpect=3", "bootstrapExpect=2", "media.expose=nodePort", "drainSeconds=5m", "replcas=3",
-		"ingress.enabled=true",
-	} {
-		if out, err := helm(t, "template", "sluice", chart, "--set="+settings); err == nil {
-			t.Errorf("%s was accepted: rendered %d bytes", settings, len(out))
-		}
-	}
-}
-
-func TestChartMemberProof(t *testing.T) {
-	for setting, want := range map[string]any{"open=false": "token", "open=true": nil, "config.member-proof=name": nil} {
-		var got any
-		for _, variable := range render(t, setting)["StatefulSet sluice"].list("spec.template.spec.containers[0].env") {
-			if variable["name"] == "SLUICE_MEMBER_PROOF" {
-				got = variable["value"]
-			}
-		}
-		if got != want {
-			t.Errorf("%s: got %v, want %v", setting, got, want)
-		}
 	}
 }

@@ -1,20 +1,15 @@
 # shellcheck shell=bash
-# The tools of make chart. Sourced by scripts/deps.
+# The tools of make chart: Helm and a Kubernetes control plane from conda-forge (700 MB). Sourced by scripts/deps.
 
-helm_version=v3.22.2
+chart_packages=(kubernetes-helm=4.2.0 kubernetes-server=1.34.3 kubernetes-client=1.34.3 etcd=3.4.16)
 
-# Building Helm takes about three minutes on two cores. The Kubernetes schemas come
-# from a test file in one of its dependencies.
 install_chart() {
-  local bin=$tools/bin/helm schemas=$tools/kubernetes.json module=k8s.io/kube-openapi
-  have go || die 'go is missing: see https://go.dev/doc/install'
-  if ! built "$bin" helm.sh/helm/v3 "$helm_version"; then
-    say "building helm $helm_version"
-    GOFLAGS=-trimpath GOBIN=$tools/bin go install "helm.sh/helm/v3/cmd/helm@$helm_version"
-    rm -f "$schemas"
-  fi
-  [ ! -e "$schemas" ] || return 0
-  module+=@$(go version -m "$bin" | awk -v "module=$module" '$2 == module { print $3 }')
-  (cd / && GOFLAGS='' go mod download "$module")
-  install -m 644 "$(go env GOMODCACHE)/$module/pkg/schemaconv/testdata/swagger.json" "$schemas"
+  local prefix=$tools/kubernetes
+  [ "$(cat "$prefix/installed" 2>/dev/null)" != "${chart_packages[*]}" ] || return 0
+  have micromamba || die 'micromamba is missing: the chart tests take Helm, Kubernetes and etcd from conda-forge. See https://mamba.readthedocs.io'
+  say "installing ${chart_packages[*]}"
+  rm -rf "$prefix"
+  micromamba create --quiet --yes --prefix "$prefix" --override-channels --channel conda-forge "${chart_packages[@]}" >/dev/null
+  "$prefix/bin/kube-apiserver" --version >/dev/null || die 'kube-apiserver does not start'
+  echo "${chart_packages[*]}" >"$prefix/installed"
 }

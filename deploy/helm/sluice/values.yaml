@@ -1,16 +1,21 @@
-# The defaults work, but review url, media.expose and secrets.existing.
-# docs/cluster.md in the repository explains them.
+# Set image.repository, image.tag and url, and review media.expose and secrets.existing.
+# docs/kubernetes.md in the repository explains them.
 
 # Number of nodes. Three tolerate the loss of one, five the loss of two.
 replicas: 3
 
-# Number of nodes that must discover each other to form the cluster: more than half of replicas. It applies only to
-# the first start; do not change it when you add nodes later.
-bootstrapExpect: 3
+# An upgrade that could stop a majority of the voters is refused, unless this equals the new value of replicas.
+# See "Scale down" in docs/kubernetes.md.
+forceScaleDownTo: 0
+
+# Number of nodes that must discover each other at the first start: 1, 3 or 5, and more than half of replicas.
+# 0: the largest of these that replicas allows.
+bootstrapExpect: 0
 
 image:
+  # Where you pushed the image, such as registry.example.org/sluice. There is no public image.
   repository: sluice
-  # Empty: the appVersion of the chart.
+  # Empty: the appVersion of the chart. Quote a tag such as "1.10", which YAML would read as a fraction.
   tag: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
@@ -26,6 +31,23 @@ nodeURL: ""
 # Drain deadline in seconds: how long a stopping node may take to move its rooms. Kubernetes waits 30 s longer.
 drainSeconds: 300
 
+# How long a stopping node keeps serving at least, while Kubernetes takes it out of the Service. This is part of the
+# drain deadline, and is reduced to it.
+shutdownDelaySeconds: 5
+
+# Addresses or networks of the ingress controller or load balancer, such as [10.244.0.0/16]. Without them, all clients
+# behind it share the limits of one address.
+trustedProxies: []
+
+# Secret of type kubernetes.io/tls. If set, the pods serve HTTPS instead of HTTP.
+tlsSecret: ""
+
+# TURN over TLS, for clients behind strict firewalls. It needs tlsSecret.
+turnTLS:
+  enabled: false
+  # If this equals service.port, HTTPS and TURN share the port.
+  port: 5349
+
 media:
   # How media reaches a pod. It bypasses the Service and the ingress.
   #   hostPort     through a port of the Kubernetes node, which limits each node to one pod
@@ -35,7 +57,7 @@ media:
   port: 8189
   # Public address of each Kubernetes node, if it differs from the node's own address (as in most clouds):
   #   worker-1: 203.0.113.7
-  # A pod on a node that is not listed does not start.
+  # A pod on a node that is not listed does not start. Any change restarts the pods, one at a time.
   addresses: {}
 
 cluster:
@@ -50,32 +72,61 @@ cluster:
 
 secrets:
   # Secret with keys and tokens. Empty: the chart generates one on installation, with a single token that has all
-  # grants, and keeps it. As with caSecret, set this if the chart is rendered without access to Kubernetes.
+  # grants, and keeps it, also after helm uninstall. As with caSecret, set this if the chart is rendered without
+  # access to Kubernetes.
   existing: ""
   # Maps a setting (docs/configuration.md) to a key of that Secret. Further examples:
   #   auth-key-file: jwt.pem
-  #   ice-servers-file: ice
+  #   webhook-secret-file: webhook
   files:
     auth-token-file: tokens
 
 # Disables authentication: any client may publish, play and administer. For evaluation only.
+# The auth-* entries of secrets.files are then ignored.
 open: false
 
-# Any other setting of docs/configuration.md, by its key:
-#   trusted-proxies: [10.0.0.0/8]
+# Further settings of docs/configuration.md, by their keys:
+#   record-keep: 720h
 #   log-level: debug
+# The chart sets the node's name, addresses and data directory. It ignores such keys here, with a warning.
 # Unless open is true, the chart's default for member-proof is token.
 config: {}
 
-# Each node stores its identity, the room registry and undelivered webhooks.
+# Each node stores its identity, the room registry, undelivered webhooks and, by default, its recordings. Recordings
+# leave a quarter of their volume free, at most 2 GiB, unless config.record-min-free is set.
+# To change these values or recordings after the installation, see "Resize a volume" in docs/kubernetes.md.
 persistence:
   size: 1Gi
   # Empty: the default class.
   storageClass: ""
 
+# A second volume for each node, for its recordings.
+recordings:
+  dedicatedVolume: false
+  size: 50Gi
+  storageClass: ""
+
+# Environment variables, in the form of a container's env and envFrom. An entry of extraEnv replaces the chart's
+# variable of the same name, and may refer to $(POD_NAME), $(POD_IP), $(HOST_IP) and $(K8S_NODE).
+extraEnv: []
+envFrom: []
+
+# In the form of a pod's volumes and a container's volumeMounts.
+extraVolumes: []
+extraVolumeMounts: []
+
+# Sluice does not use the Kubernetes API. A service account is only needed for a cloud role or an admission policy.
+serviceAccount:
+  create: false
+  # Empty: the name of the StatefulSet if create is true, otherwise the namespace's default account.
+  name: ""
+  annotations: {}
+
 service:
   type: ClusterIP
   port: 80
+  # For NodePort and LoadBalancer. Local preserves the clients' addresses. Empty: the Kubernetes default, Cluster.
+  externalTrafficPolicy: ""
   annotations: {}
 
 ingress:
@@ -85,6 +136,7 @@ ingress:
   #   nginx.ingress.kubernetes.io/proxy-buffering: "off"
   #   nginx.ingress.kubernetes.io/proxy-read-timeout: "3600"
   annotations: {}
+  # With a wildcard such as "*.example.org", also set url.
   host: ""
   # Secret with the certificate for host. Browsers allow camera access only on HTTPS pages.
   tlsSecret: ""
@@ -98,7 +150,7 @@ resources:
     memory: 2Gi
 
 networkPolicy:
-  # Restricts the cluster port to the nodes, and the metrics to metricsFrom. HTTP and media stay open.
+  # Restricts the cluster port to the nodes, and the metrics to metricsFrom. HTTP, media and TURN stay open.
   # It has no effect with media.expose: hostNetwork.
   enabled: true
   metricsFrom:
@@ -111,6 +163,17 @@ serviceMonitor:
   # For the Prometheus operator.
   enabled: false
   interval: 15s
+  labels: {}
+
+prometheusRule:
+  # The alert rules of files/alerts.yaml, for the Prometheus operator.
+  enabled: false
+  labels: {}
+
+dashboard:
+  # A ConfigMap with files/dashboard.json, for the dashboard sidecar of Grafana.
+  enabled: false
+  # Empty: grafana_dashboard: "1".
   labels: {}
 
 podAnnotations: {}

@@ -1,3 +1,8 @@
+{{- /*
+helm upgrade --reuse-values does not load the defaults of a newer chart. Every template must therefore work without the
+values that chart 0.1.0 lacks: write (.Values.turnTLS).enabled, and repeat a default that is not empty.
+*/ -}}
+
 {{- define "sluice.name" -}}
 {{- $name := ternary .Release.Name (printf "%s-%s" .Release.Name .Chart.Name) (contains .Chart.Name .Release.Name) }}
 {{- $name | trunc 40 | trimSuffix "-" }}
@@ -18,7 +23,7 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- define "sluice.url" -}}
 {{- if .Values.url }}{{ .Values.url }}
 {{- else if .Values.ingress.enabled }}{{ ternary "https" "http" (ne .Values.ingress.tlsSecret "") }}://{{ .Values.ingress.host }}
-{{- else }}http://{{ include "sluice.name" . }}.{{ .Release.Namespace }}.svc{{ if ne (int .Values.service.port) 80 }}:{{ .Values.service.port }}{{ end }}
+{{- else }}{{ ternary "http" "https" (empty .Values.tlsSecret) }}://{{ include "sluice.name" . }}.{{ .Release.Namespace }}.svc{{ if ne (int .Values.service.port) (ternary 80 443 (empty .Values.tlsSecret)) }}:{{ .Values.service.port }}{{ end }}
 {{- end }}
 {{- end }}
 
@@ -30,15 +35,64 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{ .Values.secrets.existing | default (printf "%s-tokens" (include "sluice.name" .)) }}
 {{- end }}
 
-{{- /* The configuration file. Settings that differ between pods are in the StatefulSet. */ -}}
-{{- define "sluice.config" -}}
-{{- $config := dict "url" (include "sluice.url" .) "drain-deadline" (printf "%ds" (int .Values.drainSeconds)) "log-format" "json" }}
-{{- if .Values.open }}
-{{- $_ := set $config "open" true }}
-{{- else }}
-{{- range $setting, $key := .Values.secrets.files }}
-{{- $_ := set $config $setting (printf "/etc/sluice/secrets/%s" $key) }}
+{{- /* "true" if the pods mount sluice.secret. */ -}}
+{{- define "sluice.usesSecret" -}}
+{{ if or (not .Values.open) (include "sluice.secretFiles" . | fromYaml) }}true{{ end }}
 {{- end }}
+
+{{- define "sluice.image" -}}
+{{- $tag := .Values.image.tag }}
+{{- /* A number from a values file is a float, which would be printed with an exponent. */}}
+{{- if kindIs "float64" $tag }}{{ $tag = int64 $tag | toString }}{{ end }}
+{{- .Values.image.repository }}:{{ $tag | default .Chart.AppVersion }}
 {{- end }}
-{{- merge (deepCopy .Values.config) $config | toYaml }}
+
+{{- /* Empty: the namespace's default account. */ -}}
+{{- define "sluice.serviceAccount" -}}
+{{- with .Values.serviceAccount }}{{ .name | default (ternary "" (include "sluice.name" $) (empty .create)) }}{{ end }}
+{{- end }}
+
+{{- /* The number of voters in a cluster of the given size, as votersFor in cluster/reconcile.go. */ -}}
+{{- define "sluice.voters" -}}
+{{ if lt (int .) 3 }}1{{ else if lt (int .) 5 }}3{{ else }}5{{ end }}
+{{- end }}
+
+{{- define "sluice.bootstrapExpect" -}}
+{{ .Values.bootstrapExpect | default (include "sluice.voters" .Values.replicas) }}
+{{- end }}
+
+{{- /* The port of TURN over TLS. Empty: disabled. */ -}}
+{{- define "sluice.turnTLSPort" -}}
+{{ if (.Values.turnTLS).enabled }}{{ .Values.turnTLS.port | default 5349 | int }}{{ end }}
+{{- end }}
+
+{{- /* "true" if TURN over TLS has a port of its own, and does not share that of HTTPS. */ -}}
+{{- define "sluice.hasTurnTLSListener" -}}
+{{- with include "sluice.turnTLSPort" . }}{{ if ne (int .) (int $.Values.service.port) }}true{{ end }}{{ end }}
+{{- end }}
+
+{{- /* A node advertises the port on which it listens for TURN, so a shared port has the same number in the pod. */ -}}
+{{- define "sluice.httpPort" -}}
+{{ if include "sluice.hasTurnTLSListener" . }}8080{{ else }}{{ include "sluice.turnTLSPort" . | default 8080 }}{{ end }}
+{{- end }}
+
+{{- /* The size and storageClass of each node's volumes, by name, as YAML. */ -}}
+{{- define "sluice.claims" -}}
+{{- $claims := dict "data" .Values.persistence }}
+{{- if (.Values.recordings).dedicatedVolume }}
+{{- $_ := set $claims "recordings" (merge (deepCopy .Values.recordings) (dict "size" "50Gi")) }}
+{{- end }}
+{{- toYaml $claims }}
+{{- end }}
+
+{{- /* Converts a Kubernetes quantity such as 1.5Gi to bytes. */ -}}
+{{- define "sluice.bytes" -}}
+{{- $units := dict "m" 1e-3 "" 1 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 "E" 1e18 "Ki" 0x1p10 "Mi" 0x1p20 "Gi" 0x1p30 "Ti" 0x1p40 "Pi" 0x1p50 "Ei" 0x1p60 }}
+{{- $unit := regexFind "[A-Za-z]*$" . }}
+{{- mulf (trimSuffix $unit . | float64) (get $units $unit) | int64 }}
+{{- end }}
+
+{{- /* The installed StatefulSet as YAML. Empty without one, or without access to Kubernetes. */ -}}
+{{- define "sluice.installed" -}}
+{{ lookup "apps/v1" "StatefulSet" .Release.Namespace (include "sluice.name" .) | toYaml }}
 {{- end }}

@@ -1,3 +1,5 @@
+{{- /* bootstrap-expect is not part of the pods' checksum, so that scaling does not restart them. */ -}}
+{{- $config := printf "%s\nbootstrap-expect: %s" (include "sluice.config" .) (include "sluice.bootstrapExpect" .) }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -7,9 +9,9 @@ data:
   {{- /* One file per Kubernetes node in media.addresses. A pod reads the file of the node that it runs on. */}}
   {{- range $node, $address := .Values.media.addresses }}
   {{ $node }}.yaml: |
-    {{- include "sluice.config" $ | nindent 4 }}
-    advertise: {{ $address }}
+    {{- $config | nindent 4 }}
+    advertise: {{ trimAll "[]" $address | quote }}
   {{- else }}
   sluice.yaml: |
-    {{- include "sluice.config" . | nindent 4 }}
+    {{- $config | nindent 4 }}
   {{- end }}

@@ -13,11 +13,11 @@ spec:
   {{- end }}
   {{- with .Values.ingress.tlsSecret }}
   tls:
-    - hosts: [{{ $.Values.ingress.host }}]
+    - hosts: [{{ $.Values.ingress.host | quote }}]
       secretName: {{ . }}
   {{- end }}
   rules:
-    - host: {{ required "ingress.host is needed" .Values.ingress.host }}
+    - host: {{ required "ingress.host is needed" .Values.ingress.host | quote }}
       http:
         paths:
           - path: /

@@ -13,6 +13,9 @@ spec:
         - {port: http}
         - {port: media, protocol: UDP}
         - {port: media-tcp}
+        {{- if include "sluice.hasTurnTLSListener" . }}
+        - {port: turn-tls}
+        {{- end }}
     - ports:
         - {port: cluster}
       from:

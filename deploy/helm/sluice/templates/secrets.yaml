@@ -18,7 +18,7 @@ data:
   {{- end }}
 ---
 {{- end }}
-{{- if not (or .Values.secrets.existing .Values.open) }}
+{{- if and (include "sluice.usesSecret" .) (not .Values.secrets.existing) }}
 {{- $name := include "sluice.secret" . }}
 {{- $old := lookup "v1" "Secret" .Release.Namespace $name }}
 apiVersion: v1
@@ -26,6 +26,8 @@ kind: Secret
 metadata:
   name: {{ $name }}
   labels: {{- include "sluice.labels" . | nindent 4 }}
+  annotations:
+    helm.sh/resource-policy: keep
 data:
   {{- if $old }}
   tokens: {{ $old.data.tokens }}

@@ -14,5 +14,7 @@ spec:
   endpoints:
     - port: admin
       path: /metrics
+      # The operator's target label endpoint would otherwise rename that of the webhook metrics.
+      honorLabels: true
       interval: {{ .Values.serviceMonitor.interval }}
 {{- end }}

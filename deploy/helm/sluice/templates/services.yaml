@@ -26,6 +26,12 @@ metadata:
   {{- end }}
 spec:
   type: {{ .Values.service.type }}
+  {{- if and .Values.service.externalTrafficPolicy (ne .Values.service.type "ClusterIP") }}
+  externalTrafficPolicy: {{ .Values.service.externalTrafficPolicy }}
+  {{- end }}
   selector: {{- include "sluice.selector" . | nindent 4 }}
   ports:
     - {name: http, port: {{ .Values.service.port }}, targetPort: http}
+    {{- if include "sluice.hasTurnTLSListener" . }}
+    - {name: turn-tls, port: {{ include "sluice.turnTLSPort" . }}, targetPort: turn-tls}
+    {{- end }}

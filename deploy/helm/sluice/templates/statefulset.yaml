@@ -1,12 +1,10 @@
 {{- $name := include "sluice.name" . }}
-{{- $nodes := printf "%s-nodes.%s.svc.%s" $name .Release.Namespace .Values.cluster.domain }}
 {{- $hostNetwork := eq .Values.media.expose "hostNetwork" }}
-{{- if and .Release.IsInstall (le (mul 2 .Values.bootstrapExpect) (int .Values.replicas)) }}
-{{- fail "bootstrapExpect must be more than half of replicas, or two clusters could form" }}
-{{- end }}
-{{- if and .Release.IsInstall (gt (int .Values.bootstrapExpect) (int .Values.replicas)) }}
-{{- fail "bootstrapExpect is more than replicas: no cluster would ever form" }}
-{{- end }}
+{{- $turnTLSPort := include "sluice.turnTLSPort" . }}
+{{- /* Clients connect to a pod's TURN port directly only if the pod has a name of its own. */}}
+{{- $turnTLSHostPort := and $turnTLSPort .Values.nodeURL (eq .Values.media.expose "hostPort") }}
+{{- $claims := include "sluice.claims" . | fromYaml }}
+{{- include "sluice.check" . }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -27,11 +25,14 @@ spec:
         {{- include "sluice.labels" . | nindent 8 }}
         {{- with .Values.podLabels }}{{ toYaml . | nindent 8 }}{{ end }}
       annotations:
-        checksum/config: {{ include "sluice.config" . | sha256sum }}
+        checksum/config: {{ list (include "sluice.config" .) .Values.media.addresses | toJson | sha256sum }}
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
-      # The drain deadline, plus time to close the remaining sessions.
-      terminationGracePeriodSeconds: {{ add .Values.drainSeconds 30 }}
+      # The drain deadline, which includes the shutdown delay, plus time to close the remaining sessions.
+      terminationGracePeriodSeconds: {{ add (include "sluice.drainSeconds" .) 30 }}
+      {{- with include "sluice.serviceAccount" . }}
+      serviceAccountName: {{ . | quote }}
+      {{- end }}
       automountServiceAccountToken: false
       # Kubernetes would set SLUICE_PORT and others for a Service named sluice.
       enableServiceLinks: false
@@ -53,58 +54,32 @@ spec:
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile:
           type: RuntimeDefault
+        {{- if and $turnTLSPort (lt (int $turnTLSPort) 1024) }}
+        sysctls:
+          - {name: net.ipv4.ip_unprivileged_port_start, value: {{ quote $turnTLSPort }}}
+        {{- end }}
       containers:
         - name: sluice
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          image: {{ include "sluice.image" . | quote }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args: [serve]
           env:
-            - name: POD_NAME
-              valueFrom: {fieldRef: {fieldPath: metadata.name}}
-            - name: POD_IP
-              valueFrom: {fieldRef: {fieldPath: status.podIP}}
-            - name: HOST_IP
-              valueFrom: {fieldRef: {fieldPath: status.hostIP}}
-            - name: K8S_NODE
-              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
-            - name: SLUICE_CONFIG
-              value: /etc/sluice/config/{{ ternary "$(K8S_NODE)" "sluice" (gt (len .Values.media.addresses) 0) }}.yaml
-            {{- if not (or .Values.open (hasKey .Values.config "member-proof")) }}
-            # Not in the shared file: an older pod that restarts during an upgrade would refuse the key.
-            - name: SLUICE_MEMBER_PROOF
-              value: token
+            {{- $extraEnv := .Values.extraEnv | default list }}
+            {{- $replaced := dict }}
+            {{- range $extraEnv }}{{ $_ := set $replaced .name true }}{{ end }}
+            {{- range include "sluice.env" . | fromYamlArray }}
+            {{- if not (hasKey $replaced .name) }}{{ list . | toYaml | nindent 12 }}{{ end }}
             {{- end }}
-            - name: SLUICE_DATA
-              value: /data
-            - name: SLUICE_NODE
-              value: $(POD_NAME)
-            - name: SLUICE_CLUSTER
-              value: $(POD_NAME).{{ $nodes }}:{{ .Values.cluster.port }}
-            - name: SLUICE_JOIN
-              value: {{ $nodes }}:{{ .Values.cluster.port }}
-            - name: SLUICE_BOOTSTRAP_EXPECT
-              value: {{ .Values.bootstrapExpect | quote }}
-            - name: SLUICE_CLUSTER_CA
-              value: /etc/sluice/ca/ca.pem
-            - name: SLUICE_HTTP
-              value: ":8080"
-            - name: SLUICE_ADMIN
-              # With hostNetwork, expose the admin port only if a ServiceMonitor needs it.
-              value: {{ ternary "127.0.0.1:9090" ":9090" (and $hostNetwork (not .Values.serviceMonitor.enabled)) | quote }}
-            - name: SLUICE_MEDIA
-              value: "[$(POD_IP)]:{{ .Values.media.port }}"
-            - name: SLUICE_TURN # shares the media port
-              value: "[$(POD_IP)]:{{ .Values.media.port }}"
-            {{- if not .Values.media.addresses }}
-            - name: SLUICE_ADVERTISE
-              value: {{ ternary "$(POD_IP)" "$(HOST_IP)" (eq .Values.media.expose "podIP") }}
-            {{- end }}
-            {{- with .Values.nodeURL }}
-            - name: SLUICE_NODE_URL
-              value: {{ . | quote }}
-            {{- end }}
+            {{- with $extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
+          {{- with .Values.envFrom }}
+          envFrom: {{- toYaml . | nindent 12 }}
+          {{- end }}
           ports:
-            - {name: http, containerPort: 8080}
+            - name: http
+              containerPort: {{ include "sluice.httpPort" . }}
+              {{- if and $turnTLSHostPort (not (include "sluice.hasTurnTLSListener" .)) }}
+              hostPort: {{ $turnTLSPort }}
+              {{- end }}
             - {name: admin, containerPort: 9090}
             - {name: cluster, containerPort: {{ .Values.cluster.port }}}
             - name: media
@@ -118,6 +93,13 @@ spec:
               {{- if eq .Values.media.expose "hostPort" }}
               hostPort: {{ .Values.media.port }}
               {{- end }}
+            {{- if include "sluice.hasTurnTLSListener" . }}
+            - name: turn-tls
+              containerPort: {{ $turnTLSPort }}
+              {{- if $turnTLSHostPort }}
+              hostPort: {{ $turnTLSPort }}
+              {{- end }}
+            {{- end }}
           # A node that loses the others keeps serving its sessions, so liveness and readiness ignore the registry. The
           # startup probe waits a day for the registry, because a restart would not bring the other nodes back.
           {{- $host := ternary "host: 127.0.0.1, " "" $hostNetwork }}
@@ -142,12 +124,18 @@ spec:
               drop: [ALL]
           resources: {{- toYaml .Values.resources | nindent 12 }}
           volumeMounts:
-            - {name: data, mountPath: /data}
+            {{- range $volume, $_ := $claims }}
+            - {name: {{ $volume }}, mountPath: /{{ $volume }}}
+            {{- end }}
             - {name: config, mountPath: /etc/sluice/config, readOnly: true}
             - {name: ca, mountPath: /etc/sluice/ca, readOnly: true}
-            {{- if not .Values.open }}
+            {{- if include "sluice.usesSecret" . }}
             - {name: secrets, mountPath: /etc/sluice/secrets, readOnly: true}
             {{- end }}
+            {{- if .Values.tlsSecret }}
+            - {name: tls, mountPath: /etc/sluice/tls, readOnly: true}
+            {{- end }}
+            {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
       volumes:
         - name: config
           configMap:
@@ -156,12 +144,19 @@ spec:
           secret:
             secretName: {{ include "sluice.caSecret" . }}
             defaultMode: 0440
-        {{- if not .Values.open }}
+        {{- if include "sluice.usesSecret" . }}
         - name: secrets
           secret:
             secretName: {{ include "sluice.secret" . }}
             defaultMode: 0440
         {{- end }}
+        {{- with .Values.tlsSecret }}
+        - name: tls
+          secret:
+            secretName: {{ . | quote }}
+            defaultMode: 0440
+        {{- end }}
+        {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
       affinity:
         {{- if .Values.affinity }}
         {{- toYaml .Values.affinity | nindent 8 }}
@@ -181,13 +176,15 @@ spec:
       tolerations: {{- toYaml . | nindent 8 }}
       {{- end }}
   volumeClaimTemplates:
+    {{- range $volume, $claim := $claims }}
     - metadata:
-        name: data
+        name: {{ $volume }}
       spec:
         accessModes: [ReadWriteOnce]
-        {{- with .Values.persistence.storageClass }}
-        storageClassName: {{ . }}
+        {{- with $claim.storageClass }}
+        storageClassName: {{ . | quote }}
         {{- end }}
         resources:
           requests:
-            storage: {{ .Values.persistence.size }}
+            storage: {{ $claim.size | quote }}
+    {{- end }}
