@@ -143,7 +143,7 @@ affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: {nodeS
 // chartVariants holds values files that together use every value that does not need the
 // Prometheus operator.
 var chartVariants = map[string]string{
-	"defaults":     "",
+	"defaults":     "config: # with every key commented out",
 	"released":     releasedValues,
 	"one-node":     "{replicas: 1, drainSeconds: 0, config: {turn: off}}",
 	"host-network": "{media: {expose: hostNetwork}, open: true, tlsSecret: cert, turnTLS: {enabled: true}}",

@@ -59,7 +59,7 @@ record-dir: recordings.dedicatedVolume is set
 
 {{- /* The configuration file, without the keys that config.yaml adds. */ -}}
 {{- define "sluice.config" -}}
-{{- $own := deepCopy .Values.config }}
+{{- $own := deepCopy (.Values.config | default dict) }}
 {{- range $key, $_ := include "sluice.managedKeys" . | fromYaml }}{{ $_ := unset $own $key }}{{ end }}
 {{- $_ := unset $own "turn" }}
 {{- $config := dict "url" (include "sluice.url" .) "drain-deadline" (printf "%ds" (int .Values.drainSeconds)) "log-format" "json" }}
