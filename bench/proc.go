@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"math"
+	"syscall"
 	"time"
 
 	"github.com/prometheus/procfs"
@@ -53,7 +54,7 @@ func (o *observer) now() (u usage, err error) {
 }
 
 // addTree adds the usage of a process and its descendants. It skips descendants that
-// exit meanwhile, whose files are missing or empty.
+// exit meanwhile.
 func (u *usage) addTree(proc procfs.FS, pid int) error {
 	root, err := proc.Proc(pid)
 	if err != nil {
@@ -73,11 +74,17 @@ func (u *usage) addTree(proc procfs.FS, pid int) error {
 		}
 	}
 	for queue := children[pid]; len(queue) > 0; queue = append(queue[1:], children[queue[0].PID]...) {
-		if err := u.add(queue[0]); err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, procfs.ErrFileParse) {
+		if err := u.add(queue[0]); err != nil && !hasExited(err) {
 			return err
 		}
 	}
 	return nil
+}
+
+// hasExited reports whether err means that a process has exited: its files are missing
+// or empty, or it exited after one of them was opened.
+func hasExited(err error) bool {
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, procfs.ErrFileParse) || errors.Is(err, syscall.ESRCH)
 }
 
 // add adds the usage of one process. The memory of an exiting process counts as 0.
