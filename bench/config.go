@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"os"
 	"runtime"
+	"slices"
 	"time"
 
 	"github.com/pion/dtls/v3"
@@ -39,7 +40,7 @@ type Config struct {
 	ServerPID  int // server process to monitor; 0 for none
 	ServerCore int // core that the server is pinned to; negative for none
 
-	FindLimit  bool          // add viewers until the server or the generator is saturated
+	FindLimit  bool          // after the steps of Viewers, add viewers until the server or the generator is saturated
 	MaxLatency time.Duration // highest p99 latency that FindLimit accepts
 
 	// Progress, if not nil, receives progress messages.
@@ -126,6 +127,7 @@ func (c *Config) Validate() error {
 		{c.ServerPID < 0, "--server-pid", "a process ID"},
 		{c.MaxLatency <= 0, "--max-latency", "positive"},
 		{c.FindLimit && c.WHEP == "", "--find-limit", "used with --whep"},
+		{c.FindLimit && !slices.IsSorted(c.Viewers), "--viewers", "in increasing order with --find-limit"},
 		{len(c.SRTP) == 0, "--srtp", "one profile or more"},
 	} {
 		if b.invalid {

@@ -14,12 +14,13 @@ type measurer interface {
 	measure(ctx context.Context, viewers int) (Step, error)
 }
 
-// findLimit adds viewers in growing steps until a step fails, then bisects between the
-// last good and the first bad count. It passes every step to onStep.
-func findLimit(ctx context.Context, g measurer, first int, maxLatency time.Duration, onStep func(Step)) (*Limit, error) {
+// findLimit measures the given steps, which increase, and then ever larger ones until a
+// step fails. It then bisects between the last good and the first bad count. It passes
+// every step to onStep.
+func findLimit(ctx context.Context, g measurer, steps []int, maxLatency time.Duration, onStep func(Step)) (*Limit, error) {
 	limit := &Limit{}
 	good, bad := 0, 0
-	for n := max(1, first); bad == 0 || bad-good > max(1, good/25); {
+	for n := max(1, steps[0]); bad == 0 || bad-good > max(1, good/25); {
 		s, err := g.measure(ctx, n)
 		if err != nil {
 			return nil, err
@@ -42,13 +43,23 @@ func findLimit(ctx context.Context, g measurer, first int, maxLatency time.Durat
 				limit.Reason, limit.Generator = "the generator has no more ports", true
 				break
 			}
-			n = min(n+max(n/2, 10), maxViewers)
+			n = nextStep(steps, n)
 		} else {
 			n = good + (bad-good)/2
 		}
 	}
 	limit.Viewers = good
 	return limit, nil
+}
+
+// nextStep returns the number of viewers to try after n were served.
+func nextStep(steps []int, n int) int {
+	for _, step := range steps {
+		if step > n {
+			return step
+		}
+	}
+	return min(n+max(n/2, 10), maxViewers)
 }
 
 // failure returns the reason why the step failed, or "", and whether the generator may

@@ -3,6 +3,7 @@ package bench
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -50,7 +51,7 @@ func TestFindLimit(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			d := &fakeMeasurer{serves: tc.serves, overload: tc.overload}
 			noted := 0
-			got, err := findLimit(t.Context(), d, 10, 250*time.Millisecond, func(Step) { noted++ })
+			got, err := findLimit(t.Context(), d, []int{10}, 250*time.Millisecond, func(Step) { noted++ })
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -67,14 +68,29 @@ func TestFindLimit(t *testing.T) {
 	}
 }
 
+func TestFindLimitMeasuresGivenSteps(t *testing.T) {
+	for serves, want := range map[int][]int{
+		500: {10, 100, 400, 600, 500}, // continues after the last step
+		60:  {10, 100, 55},            // bisects at the first step that fails
+	} {
+		d := &fakeMeasurer{serves: serves, overload: func(s *Step, _ int) { s.Media.Loss = 5 }}
+		if _, err := findLimit(t.Context(), d, []int{10, 100, 400}, time.Second, func(Step) {}); err != nil {
+			t.Fatal(err)
+		}
+		if len(d.requested) < len(want) || !slices.Equal(d.requested[:len(want)], want) {
+			t.Errorf("server for %d viewers: got steps %v, want %v first", serves, d.requested, want)
+		}
+	}
+}
+
 func TestFindLimitEnds(t *testing.T) {
 	d := &fakeMeasurer{serves: maxViewers}
-	got, err := findLimit(t.Context(), d, 0, time.Second, func(Step) {})
+	got, err := findLimit(t.Context(), d, []int{0}, time.Second, func(Step) {})
 	if err != nil || got.Viewers != maxViewers || !got.Generator {
 		t.Errorf("got %+v, %v; want the generator's port limit", got, err)
 	}
 	broken := errors.New("broken")
-	if _, err := findLimit(t.Context(), &fakeMeasurer{lastErr: broken, serves: 1}, 1, time.Second, func(Step) {}); !errors.Is(err, broken) {
+	if _, err := findLimit(t.Context(), &fakeMeasurer{lastErr: broken, serves: 1}, []int{1}, time.Second, func(Step) {}); !errors.Is(err, broken) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -51,7 +51,7 @@ func Run(ctx context.Context, c Config) (report *Report, err error) {
 	}
 	report = g.newReport()
 	if c.FindLimit {
-		report.Limit, err = findLimit(ctx, g, c.Viewers[0], c.MaxLatency, func(s Step) { report.Steps = append(report.Steps, s) })
+		report.Limit, err = findLimit(ctx, g, c.Viewers, c.MaxLatency, func(s Step) { report.Steps = append(report.Steps, s) })
 	} else {
 		err = g.steps(ctx, report)
 	}

@@ -112,13 +112,16 @@ func TestFindLimitOfRefusals(t *testing.T) {
 	const capacity = 5
 	full := newRefusingProxy(t, gatewaytest.Start(t), func(n int) bool { return n <= capacity })
 	c := smallLoad(full.URL)
-	c.Viewers, c.FindLimit, c.MaxLatency = []int{2}, true, time.Minute
+	c.Viewers, c.FindLimit, c.MaxLatency = []int{2, 7}, true, time.Minute
 	report, err := bench.Run(t.Context(), c)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if l := report.Limit; l == nil || l.Viewers != capacity || l.Generator || len(report.Steps) != 2 {
-		t.Errorf("got %+v after %d steps, want %d viewers after 2", l, len(report.Steps), capacity)
+		t.Fatalf("got %+v after %d steps, want %d viewers after 2", l, len(report.Steps), capacity)
+	}
+	if got := report.Steps[1].Viewers.Asked; got != 7 {
+		t.Errorf("second step: got %d viewers, want the configured 7", got)
 	}
 	var text bytes.Buffer
 	if err := report.WriteText(&text); err != nil || !bytes.Contains(text.Bytes(), []byte("this machine serves 5 viewers of this stream")) {
