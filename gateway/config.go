@@ -8,119 +8,119 @@ import (
 )
 
 // Config configures a node. The struct tags define the user interface: name is the flag
-// and the key in the configuration file, help and default appear in the generated
+// and the key in the configuration file, group, help and default appear in the generated
 // documentation, and reload marks settings that take effect without a restart.
 type Config struct {
-	HTTP          string        `name:"http" default:"127.0.0.1:8080" placeholder:"HOST:PORT" help:"Listen address for WHIP, WHEP, the control API and the pages. Port 0 selects a free port."`
-	TLSCert       string        `name:"tls-cert" placeholder:"FILE" reload:"yes" help:"PEM certificate chain; enables HTTPS on --http. Reloaded when the file changes."`
-	TLSKey        string        `name:"tls-key" placeholder:"FILE" reload:"yes" help:"PEM private key of --tls-cert."`
-	ACMEDomains   []string      `name:"acme-domains" placeholder:"NAME,..." help:"Host names to obtain and renew certificates for with ACME; enables HTTPS on --http. For each name, port 443 must reach --http, or port 80 must reach --http-redirect. Setting this accepts the CA's terms of service (docs/https.md)."`
-	ACMEEmail     string        `name:"acme-email" placeholder:"ADDRESS" help:"Contact email address for the ACME account."`
-	ACMEDirectory string        `name:"acme-directory" default:"https://acme-v02.api.letsencrypt.org/directory" placeholder:"URL" help:"ACME directory URL of the certificate authority."`
-	ACMECA        string        `name:"acme-ca" placeholder:"FILE" help:"PEM root certificates that verify --acme-directory, for a private CA. Empty: the system roots."`
-	HTTPRedirect  string        `name:"http-redirect" placeholder:"HOST:PORT" help:"Listen address for plain HTTP, such as :80, which redirects to HTTPS and serves the challenges for --acme-domains. Empty: disabled."`
-	HTTPSOnly     bool          `name:"https-only" default:"false" help:"Accept only requests that a proxy in --trusted-proxies received over HTTPS, according to X-Forwarded-Proto. A node with its own certificate always requires HTTPS."`
-	HSTS          time.Duration `name:"hsts" default:"0s" placeholder:"DURATION" help:"How long browsers must use HTTPS for this host, on all its ports (Strict-Transport-Security). Browsers cache the policy, so start with a few minutes. 0: disabled."`
+	HTTP          string        `name:"http" group:"Network" default:"127.0.0.1:8080" placeholder:"HOST:PORT" help:"Listen address for WHIP, WHEP, the control API and the pages. Port 0 selects a free port."`
+	TLSCert       string        `name:"tls-cert" group:"HTTPS" placeholder:"FILE" reload:"yes" help:"PEM certificate chain; enables HTTPS on --http. Reloaded when the file changes."`
+	TLSKey        string        `name:"tls-key" group:"HTTPS" placeholder:"FILE" reload:"yes" help:"PEM private key of --tls-cert."`
+	ACMEDomains   []string      `name:"acme-domains" group:"HTTPS" placeholder:"NAME,..." help:"Host names to obtain and renew certificates for with ACME; enables HTTPS on --http. For each name, port 443 must reach --http, or port 80 must reach --http-redirect. Setting this accepts the CA's terms of service (docs/https.md)."`
+	ACMEEmail     string        `name:"acme-email" group:"HTTPS" placeholder:"ADDRESS" help:"Contact email address for the ACME account."`
+	ACMEDirectory string        `name:"acme-directory" group:"HTTPS" default:"https://acme-v02.api.letsencrypt.org/directory" placeholder:"URL" help:"ACME directory URL of the certificate authority."`
+	ACMECA        string        `name:"acme-ca" group:"HTTPS" placeholder:"FILE" help:"PEM root certificates that verify --acme-directory, for a private CA. Empty: the system roots."`
+	HTTPRedirect  string        `name:"http-redirect" group:"HTTPS" placeholder:"HOST:PORT" help:"Listen address for plain HTTP, such as :80, which redirects to HTTPS and serves the challenges for --acme-domains. Empty: disabled."`
+	HTTPSOnly     bool          `name:"https-only" group:"HTTPS" default:"false" help:"Accept only requests that a proxy in --trusted-proxies received over HTTPS, according to X-Forwarded-Proto. A node with its own certificate always requires HTTPS."`
+	HSTS          time.Duration `name:"hsts" group:"HTTPS" default:"0s" placeholder:"DURATION" help:"How long browsers must use HTTPS for this host, on all its ports (Strict-Transport-Security). Browsers cache the policy, so start with a few minutes. 0: disabled."`
 
-	Media      string   `name:"media" placeholder:"[IP]:PORT" help:"Listen address for media; UDP and TCP share the port. Empty: the host of --http, port 8189."`
-	TURN       string   `name:"turn" default:":3478" placeholder:"[HOST]:PORT" help:"Listen address for STUN and TURN over UDP and TCP, for clients whose network blocks direct media. It relays only to this cluster's media ports. The host defaults to that of --media. Off or empty: disabled."`
-	TURNTLS    string   `name:"turn-tls" placeholder:"[HOST]:PORT" help:"Listen address for TURN over TLS, for networks that block everything else. Requires a certificate. Off or empty: disabled."`
-	TURNPorts  string   `name:"turn-relay-ports" default:"49152-65535" placeholder:"FIRST-LAST" help:"UDP port range from which TURN relays to the media ports of other nodes. A standalone node does not open these ports."`
-	Admin      string   `name:"admin" default:"127.0.0.1:9090" placeholder:"HOST:PORT" help:"Listen address for metrics, pprof and health checks. It has no authentication, so keep it private. Off or empty: disabled."`
-	Advertise  []string `name:"advertise" placeholder:"HOST,..." help:"IPv4 and IPv6 addresses that clients send media to, such as the public addresses of a node behind NAT or in a container. Host names are resolved at startup. Empty: the address of --media or, if that is a wildcard, the addresses of --interfaces."`
-	Interfaces []string `name:"interfaces" default:"!docker*,!br-????????????,!podman*,!virbr*,!lxcbr*,!cni*,!flannel*,!kube-ipvs*" placeholder:"NAME,..." help:"Interfaces whose addresses are advertised when --advertise is empty and --media is a wildcard, such as eth0 or eth*. A leading ! excludes an interface. The default excludes only the bridges of containers and virtual machines."`
-	URL        string   `name:"url" placeholder:"URL" help:"Public base URL of the service, used in session URLs. Empty: derived from --http and the name in the certificate."`
-	NodeURL    string   `name:"node-url" placeholder:"URL" help:"Public URL of this particular node, used in redirects to it."`
-	Data       string   `name:"data" default:"./sluice-data" placeholder:"DIR" help:"Directory for the node's persistent state: its ID, the registry of rooms, keys and revocations, and undelivered webhook events. Each node needs its own directory."`
-	File       string   `name:"config" failclosed:"" placeholder:"FILE" file:"no" help:"YAML configuration file. Flags override environment variables, which override the file."`
+	Media      string   `name:"media" group:"Network" placeholder:"[IP]:PORT" help:"Listen address for media; UDP and TCP share the port. Empty: the host of --http, port 8189."`
+	TURN       string   `name:"turn" group:"Network" default:":3478" placeholder:"[HOST]:PORT" help:"Listen address for STUN and TURN over UDP and TCP, for clients whose network blocks direct media. It relays only to this cluster's media ports. The host defaults to that of --media. Off or empty: disabled."`
+	TURNTLS    string   `name:"turn-tls" group:"Network" placeholder:"[HOST]:PORT" help:"Listen address for TURN over TLS, for networks that block everything else. Requires a certificate. Off or empty: disabled."`
+	TURNPorts  string   `name:"turn-relay-ports" group:"Network" default:"49152-65535" placeholder:"FIRST-LAST" help:"UDP port range from which TURN relays to the media ports of other nodes. A standalone node does not open these ports."`
+	Admin      string   `name:"admin" group:"Network" default:"127.0.0.1:9090" placeholder:"HOST:PORT" help:"Listen address for metrics, pprof and health checks. It has no authentication, so keep it private. Off or empty: disabled."`
+	Advertise  []string `name:"advertise" group:"Network" placeholder:"HOST,..." help:"IPv4 and IPv6 addresses that clients send media to, such as the public addresses of a node behind NAT or in a container. Host names are resolved at startup. Empty: the address of --media or, if that is a wildcard, the addresses of --interfaces."`
+	Interfaces []string `name:"interfaces" group:"Network" default:"!docker*,!br-????????????,!podman*,!virbr*,!lxcbr*,!cni*,!flannel*,!kube-ipvs*" placeholder:"NAME,..." help:"Interfaces whose addresses are advertised when --advertise is empty and --media is a wildcard, such as eth0 or eth*. A leading ! excludes an interface. The default excludes only the bridges of containers and virtual machines."`
+	URL        string   `name:"url" group:"Network" placeholder:"URL" help:"Public base URL of the service, used in session URLs. Empty: derived from --http and the name in the certificate."`
+	NodeURL    string   `name:"node-url" group:"Network" placeholder:"URL" help:"Public URL of this particular node, used in redirects to it."`
+	Data       string   `name:"data" group:"Node" default:"./sluice-data" placeholder:"DIR" help:"Directory for the node's persistent state: its ID, the registry of rooms, keys and revocations, and undelivered webhook events. Each node needs its own directory."`
+	File       string   `name:"config" group:"Node" failclosed:"" placeholder:"FILE" file:"no" help:"YAML configuration file. Flags override environment variables, which override the file."`
 
-	AuthTokenFile string `name:"auth-token-file" failclosed:"" placeholder:"FILE" reload:"yes" help:"File of static tokens, one per line: token room-pattern grant,grant, optionally followed by name=Display Name. Grants are publish, subscribe, record, moderate, admin and all; a pattern is a room or prefix*. Reloaded when the file changes."`
-	AuthKeyFile   string `name:"auth-key-file" failclosed:"" placeholder:"FILE" reload:"yes" help:"Key that verifies JWTs: an HMAC secret of at least 32 bytes, or PEM public keys (RS256, ES256, EdDSA). Reloaded when the file changes."`
-	AuthJWKS      string `name:"auth-jwks" failclosed:"" placeholder:"URL" help:"URL of a JSON Web Key Set that verifies JWTs (RSA, ECDSA or Ed25519 keys); must be https or loopback. Keys are prefetched, and stay cached for a day if the URL is unreachable."`
-	AuthIssuer    string `name:"auth-issuer" placeholder:"TEXT" help:"Required iss claim of JWTs verified by --auth-key-file and --auth-jwks. Empty: not checked."`
-	AuthAudience  string `name:"auth-audience" placeholder:"TEXT" help:"Value that the aud claim of those JWTs must contain. Empty: not checked."`
+	AuthTokenFile string `name:"auth-token-file" group:"Authentication" failclosed:"" placeholder:"FILE" reload:"yes" help:"File of static tokens, one per line: token room-pattern grant,grant, optionally followed by name=Display Name. Grants are publish, subscribe, record, moderate, admin and all; a pattern is a room or prefix*. Reloaded when the file changes."`
+	AuthKeyFile   string `name:"auth-key-file" group:"Authentication" failclosed:"" placeholder:"FILE" reload:"yes" help:"Key that verifies JWTs: an HMAC secret of at least 32 bytes, or PEM public keys (RS256, ES256, EdDSA). Reloaded when the file changes."`
+	AuthJWKS      string `name:"auth-jwks" group:"Authentication" failclosed:"" placeholder:"URL" help:"URL of a JSON Web Key Set that verifies JWTs (RSA, ECDSA or Ed25519 keys); must be https or loopback. Keys are prefetched, and stay cached for a day if the URL is unreachable."`
+	AuthIssuer    string `name:"auth-issuer" group:"Authentication" placeholder:"TEXT" help:"Required iss claim of JWTs verified by --auth-key-file and --auth-jwks. Empty: not checked."`
+	AuthAudience  string `name:"auth-audience" group:"Authentication" placeholder:"TEXT" help:"Value that the aud claim of those JWTs must contain. Empty: not checked."`
 
-	AuthGrantsClaim   []string      `name:"auth-grants-claim" placeholder:"CLAIM[=PREFIX],..." help:"JWT claims that hold the grants, such as scope or realm_access.roles. Unknown values are ignored, as are values that lack the prefix if one is given. Empty: the claim named can."`
-	AuthRoomsClaim    []string      `name:"auth-rooms-claim" placeholder:"CLAIM[=PREFIX],..." help:"JWT claims that hold the room patterns, in the format of --auth-grants-claim. Empty: the claim named rooms."`
-	AuthAudienceClaim []string      `name:"auth-audience-claim" placeholder:"CLAIM,..." help:"JWT claims of which one must contain --auth-audience, such as client_id. Empty: the claim named aud."`
-	AuthDefaultRooms  []string      `name:"auth-default-rooms" placeholder:"PATTERN,..." help:"Rooms in which a JWT's grants apply if it has no rooms claim: names, prefix*, or * for all. Empty: none."`
-	AuthMaxLifetime   time.Duration `name:"auth-max-lifetime" default:"24h" placeholder:"DURATION" help:"Maximum time from iat to exp of a JWT, up to 8784h. New revocations last as long, and at least 24h. 0: the default, not unlimited."`
+	AuthGrantsClaim   []string      `name:"auth-grants-claim" group:"Authentication" placeholder:"CLAIM[=PREFIX],..." help:"JWT claims that hold the grants, such as scope or realm_access.roles. Unknown values are ignored, as are values that lack the prefix if one is given. Empty: the claim named can."`
+	AuthRoomsClaim    []string      `name:"auth-rooms-claim" group:"Authentication" placeholder:"CLAIM[=PREFIX],..." help:"JWT claims that hold the room patterns, in the format of --auth-grants-claim. Empty: the claim named rooms."`
+	AuthAudienceClaim []string      `name:"auth-audience-claim" group:"Authentication" placeholder:"CLAIM,..." help:"JWT claims of which one must contain --auth-audience, such as client_id. Empty: the claim named aud."`
+	AuthDefaultRooms  []string      `name:"auth-default-rooms" group:"Authentication" placeholder:"PATTERN,..." help:"Rooms in which a JWT's grants apply if it has no rooms claim: names, prefix*, or * for all. Empty: none."`
+	AuthMaxLifetime   time.Duration `name:"auth-max-lifetime" group:"Authentication" default:"24h" placeholder:"DURATION" help:"Maximum time from iat to exp of a JWT, up to 8784h. New revocations last as long, and at least 24h. 0: the default, not unlimited."`
 
-	AuthWebhook           string `name:"auth-webhook" failclosed:"" placeholder:"URL" help:"URL of a service that verifies tokens that no other source recognizes; must be https or loopback (docs/authentication.md)."`
-	AuthWebhookSecretFile string `name:"auth-webhook-secret-file" placeholder:"FILE" reload:"yes" help:"File of secrets that sign requests to --auth-webhook, one per line: whsec_ followed by base64. Requests are signed with every secret, to allow rotation. Reloaded when the file changes."`
-	AuthWebhookFailOpen   bool   `name:"auth-webhook-fail-open" default:"false" help:"Allow any token to publish and subscribe while --auth-webhook is unavailable. By default, tokens that no other source recognizes are then rejected."`
+	AuthWebhook           string `name:"auth-webhook" group:"Authentication" failclosed:"" placeholder:"URL" help:"URL of a service that verifies tokens that no other source recognizes; must be https or loopback (docs/authentication.md)."`
+	AuthWebhookSecretFile string `name:"auth-webhook-secret-file" group:"Authentication" placeholder:"FILE" reload:"yes" help:"File of secrets that sign requests to --auth-webhook, one per line: whsec_ followed by base64. Requests are signed with every secret, to allow rotation. Reloaded when the file changes."`
+	AuthWebhookFailOpen   bool   `name:"auth-webhook-fail-open" group:"Authentication" default:"false" help:"Allow any token to publish and subscribe while --auth-webhook is unavailable. By default, tokens that no other source recognizes are then rejected."`
 
-	Open bool `name:"open" default:"false" help:"Allow a non-loopback --http address without authentication."`
+	Open bool `name:"open" group:"Authentication" default:"false" help:"Allow a non-loopback --http address without authentication."`
 
-	PublicRooms             []string `name:"public-rooms" placeholder:"PATTERN,..." help:"Rooms that can be played without a token: names, prefix*, or * for all. Publishing, chat, events, lists and recordings still require a token."`
-	PublicViewersPerAddress int      `name:"public-viewers-per-address" default:"200" placeholder:"N" help:"Maximum number of anonymous viewers of public rooms per IP address (IPv6: per /64) on this node. Loopback is exempt; behind a proxy, set --trusted-proxies. 0: no limit."`
-	MemberProof             string   `name:"member-proof" default:"name" enum:"name,token" placeholder:"PROOF" help:"How members join rooms that do not set member_proof. token: with a token for their identity. name: the identity alone is enough, so each member name is a password."`
-	CORSOrigins             []string `name:"cors-origins" placeholder:"ORIGIN,..." help:"Origins allowed to use the control API of a node without authentication, besides the node's own origin and loopback; * for all."`
+	PublicRooms             []string `name:"public-rooms" group:"Access" placeholder:"PATTERN,..." help:"Rooms that can be played without a token: names, prefix*, or * for all. Publishing, chat, events, lists and recordings still require a token."`
+	PublicViewersPerAddress int      `name:"public-viewers-per-address" group:"Access" default:"200" placeholder:"N" help:"Maximum number of anonymous viewers of public rooms per IP address (IPv6: per /64) on this node. Loopback is exempt; behind a proxy, set --trusted-proxies. 0: no limit."`
+	MemberProof             string   `name:"member-proof" group:"Access" default:"name" enum:"name,token" placeholder:"PROOF" help:"How members join rooms that do not set member_proof. token: with a token for their identity. name: the identity alone is enough, so each member name is a password."`
+	CORSOrigins             []string `name:"cors-origins" group:"Access" placeholder:"ORIGIN,..." help:"Origins allowed to use the control API of a node without authentication, besides the node's own origin and loopback; * for all."`
 
-	SessionRequireAuth bool `name:"session-require-auth" default:"false" help:"Require a token on session URLs too. By default the URL is sufficient, because several encoders send DELETE without a token. An invalid token is always rejected."`
-	AuthAllowBare      bool `name:"auth-allow-bare" default:"false" help:"Accept an Authorization header that holds only the token, without the Bearer scheme, as some players send it."`
-	AuthAllowQuery     bool `name:"auth-allow-query" default:"false" help:"Accept a token in the ?token= parameter of WHIP and WHEP URLs, for clients that cannot send headers. The node does not log URLs, but proxies and browsers do."`
+	SessionRequireAuth bool `name:"session-require-auth" group:"Authentication" default:"false" help:"Require a token on session URLs too. By default the URL is sufficient, because several encoders send DELETE without a token. An invalid token is always rejected."`
+	AuthAllowBare      bool `name:"auth-allow-bare" group:"Authentication" default:"false" help:"Accept an Authorization header that holds only the token, without the Bearer scheme, as some players send it."`
+	AuthAllowQuery     bool `name:"auth-allow-query" group:"Authentication" default:"false" help:"Accept a token in the ?token= parameter of WHIP and WHEP URLs, for clients that cannot send headers. The node does not log URLs, but proxies and browsers do."`
 
-	ICEServersFile   string        `name:"ice-servers-file" placeholder:"FILE" reload:"yes" help:"File of additional STUN and TURN servers, sent to clients in Link headers. One per line: URI, URI username credential, or URI secret=TEXT to derive credentials from a secret shared with the TURN server. Reloaded when the file changes."`
-	PatchLenient     bool          `name:"patch-lenient" default:"false" help:"Accept candidates in a PATCH without If-Match if it carries the current ICE credentials. Web clients that predate RFC 9725 omit the header."`
-	WHEPCounterOffer bool          `name:"whep-counter-offer" default:"false" help:"Respond to a viewer's offer that cannot be served with 406 and a counter-offer, even if the viewer did not send Prefer: whep-counter-offer. Many players treat 406 as a rejection."`
-	WHEPServerOffer  bool          `name:"whep-legacy-server-offer" default:"false" help:"Respond to an empty WHEP POST with an offer, for players that implement early WHEP drafts."`
-	ConsentTimeout   time.Duration `name:"consent-timeout" default:"30s" placeholder:"DURATION" help:"End a session after this long without a connectivity check, media or RTCP report."`
+	ICEServersFile   string        `name:"ice-servers-file" group:"Clients" placeholder:"FILE" reload:"yes" help:"File of additional STUN and TURN servers, sent to clients in Link headers. One per line: URI, URI username credential, or URI secret=TEXT to derive credentials from a secret shared with the TURN server. Reloaded when the file changes."`
+	PatchLenient     bool          `name:"patch-lenient" group:"Clients" default:"false" help:"Accept candidates in a PATCH without If-Match if it carries the current ICE credentials. Web clients that predate RFC 9725 omit the header."`
+	WHEPCounterOffer bool          `name:"whep-counter-offer" group:"Clients" default:"false" help:"Respond to a viewer's offer that cannot be served with 406 and a counter-offer, even if the viewer did not send Prefer: whep-counter-offer. Many players treat 406 as a rejection."`
+	WHEPServerOffer  bool          `name:"whep-legacy-server-offer" group:"Clients" default:"false" help:"Respond to an empty WHEP POST with an offer, for players that implement early WHEP drafts."`
+	ConsentTimeout   time.Duration `name:"consent-timeout" group:"Clients" default:"30s" placeholder:"DURATION" help:"End a session after this long without a connectivity check, media or RTCP report."`
 
-	TrustedProxies []netip.Prefix `name:"trusted-proxies" placeholder:"CIDR,..." help:"Addresses of the reverse proxies in front of the node. Per-address limits then apply to the client address that the proxies report in X-Forwarded-For."`
-	FrameAncestors []string       `name:"frame-ancestors" placeholder:"ORIGIN,..." help:"Origins allowed to embed the node's pages in a frame, such as https://example.org. Empty: none."`
+	TrustedProxies []netip.Prefix `name:"trusted-proxies" group:"Proxy" placeholder:"CIDR,..." help:"Addresses of the reverse proxies in front of the node. Per-address limits then apply to the client address that the proxies report in X-Forwarded-For."`
+	FrameAncestors []string       `name:"frame-ancestors" group:"Access" placeholder:"ORIGIN,..." help:"Origins allowed to embed the node's pages in a frame, such as https://example.org. Empty: none."`
 
-	ProxyProtocol   bool          `name:"proxy-protocol" default:"false" help:"Require a PROXY protocol header (version 1 or 2) from --trusted-proxies on every TCP port of HTTP, media and TURN, and take the client's address from it. Other peers connect without one."`
-	HTTPIdleTimeout time.Duration `name:"http-idle-timeout" default:"0s" placeholder:"DURATION" help:"How long an idle HTTP connection stays open. It must exceed the idle timeout of a load balancer. 0: 60s, or 620s with --trusted-proxies."`
+	ProxyProtocol   bool          `name:"proxy-protocol" group:"Proxy" default:"false" help:"Require a PROXY protocol header (version 1 or 2) from --trusted-proxies on every TCP port of HTTP, media and TURN, and take the client's address from it. Other peers connect without one."`
+	HTTPIdleTimeout time.Duration `name:"http-idle-timeout" group:"Proxy" default:"0s" placeholder:"DURATION" help:"How long an idle HTTP connection stays open. It must exceed the idle timeout of a load balancer. 0: 60s, or 620s with --trusted-proxies."`
 
-	Aliases []string `name:"aliases" keywords:"" placeholder:"NAME,..." help:"Also accept the WHIP and WHEP URLs of other products: mediamtx (/{room}/whip, /{room}/whep), broadcast-box (/api/whip, /api/whep, with the room name or a single-room token as the bearer token)."`
+	Aliases []string `name:"aliases" group:"Clients" keywords:"mediamtx,broadcast-box" placeholder:"NAME,..." help:"Also accept the WHIP and WHEP URLs of other products: mediamtx (/{room}/whip, /{room}/whep), broadcast-box (/api/whip, /api/whep, with the room name or a single-room token as the bearer token)."`
 
-	WebhookURL        []string      `name:"webhook-url" placeholder:"URL,..." help:"Endpoints that receive the events of all rooms as POST requests, signed according to Standard Webhooks (docs/webhooks.md)."`
-	WebhookSecretFile string        `name:"webhook-secret-file" placeholder:"FILE" reload:"yes" help:"File of secrets that sign webhooks, one per line: whsec_ followed by base64. Requests are signed with every secret, to allow rotation. Reloaded when the file changes."`
-	WebhookEvents     []string      `name:"webhook-events" placeholder:"TYPE,..." help:"Event types to send to webhooks. Empty: all."`
-	WebhookMaxAge     time.Duration `name:"webhook-max-age" default:"72h" placeholder:"DURATION" help:"How long to retry an undelivered event before it becomes a dead letter."`
+	WebhookURL        []string      `name:"webhook-url" group:"Webhooks" placeholder:"URL,..." help:"Endpoints that receive the events of all rooms as POST requests, signed according to Standard Webhooks (docs/webhooks.md)."`
+	WebhookSecretFile string        `name:"webhook-secret-file" group:"Webhooks" placeholder:"FILE" reload:"yes" help:"File of secrets that sign webhooks, one per line: whsec_ followed by base64. Requests are signed with every secret, to allow rotation. Reloaded when the file changes."`
+	WebhookEvents     []string      `name:"webhook-events" group:"Webhooks" placeholder:"TYPE,..." help:"Event types to send to webhooks. Empty: all."`
+	WebhookMaxAge     time.Duration `name:"webhook-max-age" group:"Webhooks" default:"72h" placeholder:"DURATION" help:"How long to retry an undelivered event before it becomes a dead letter."`
 
-	WebhookEndpointSecrets []string      `name:"webhook-endpoint-secrets" placeholder:"URL=FILE,..." help:"Per-endpoint secret files, used instead of --webhook-secret-file so that one receiver cannot forge requests to another. The URL's query may be omitted. Reloaded when a file changes."`
-	WebhookTimeout         time.Duration `name:"webhook-timeout" default:"15s" placeholder:"DURATION" help:"How long an endpoint may take to respond, up to 1m."`
-	WebhookTries           int           `name:"webhook-tries" default:"20" placeholder:"N" help:"How many times an endpoint may reject an event, for example with status 500, before the event becomes a dead letter. Later events of the same room wait meanwhile. 0: the default, not unlimited."`
-	WebhookMaxWait         time.Duration `name:"webhook-max-wait" default:"10m" placeholder:"DURATION" help:"Maximum delay between delivery attempts, up to 24h. The delay starts at 1s and doubles."`
+	WebhookEndpointSecrets []string      `name:"webhook-endpoint-secrets" group:"Webhooks" placeholder:"URL=FILE,..." help:"Per-endpoint secret files, used instead of --webhook-secret-file so that one receiver cannot forge requests to another. The URL's query may be omitted. Reloaded when a file changes."`
+	WebhookTimeout         time.Duration `name:"webhook-timeout" group:"Webhooks" default:"15s" placeholder:"DURATION" help:"How long an endpoint may take to respond, up to 1m."`
+	WebhookTries           int           `name:"webhook-tries" group:"Webhooks" default:"20" placeholder:"N" help:"How many times an endpoint may reject an event, for example with status 500, before the event becomes a dead letter. Later events of the same room wait meanwhile. 0: the default, not unlimited."`
+	WebhookMaxWait         time.Duration `name:"webhook-max-wait" group:"Webhooks" default:"10m" placeholder:"DURATION" help:"Maximum delay between delivery attempts, up to 24h. The delay starts at 1s and doubles."`
 
-	DrainDeadline time.Duration `name:"drain-deadline" default:"300s" placeholder:"DURATION" reload:"yes" help:"Maximum time that a stopping node may take to move its rooms to other nodes. A standalone node ends its sessions immediately."`
-	ShutdownDelay time.Duration `name:"shutdown-delay" default:"0s" placeholder:"DURATION" help:"Minimum time that a stopping node keeps serving after /readyz starts to fail, so that a load balancer can remove it first. It counts towards --drain-deadline."`
-	Node          string        `name:"node" placeholder:"NAME" help:"Name of this node. Empty: generated at the first start and stored in --data."`
+	DrainDeadline time.Duration `name:"drain-deadline" group:"Node" default:"300s" placeholder:"DURATION" reload:"yes" help:"Maximum time that a stopping node may take to move its rooms to other nodes. A standalone node ends its sessions immediately."`
+	ShutdownDelay time.Duration `name:"shutdown-delay" group:"Node" default:"0s" placeholder:"DURATION" help:"Minimum time that a stopping node keeps serving after /readyz starts to fail, so that a load balancer can remove it first. It counts towards --drain-deadline."`
+	Node          string        `name:"node" group:"Node" placeholder:"NAME" help:"Name of this node. Empty: generated at the first start and stored in --data."`
 
-	Cluster         string   `name:"cluster" placeholder:"HOST:PORT" help:"Address that this node listens on for cluster traffic and advertises to the other nodes, so they must be able to reach the host. Traffic is plaintext on loopback, and otherwise TLS with the cluster's own certificates. Off or empty: standalone."`
-	Join            []string `name:"join" placeholder:"HOST:PORT,..." help:"Addresses of other nodes in the cluster. One reachable node is enough. The list may include this node, and a name may resolve to several nodes. Names are resolved on every dial."`
-	BootstrapExpect int      `name:"bootstrap-expect" default:"0" placeholder:"N" help:"Number of new nodes that bootstrap a cluster together: 1, 3 or 5, the same on each node. Ignored once the cluster exists. 0: join an existing cluster."`
-	Relay           string   `name:"relay" default:"auto" enum:"auto,always,never" placeholder:"WHEN" help:"When to serve viewers of another node's room from a relayed copy of its media. auto: while that node is busy. always: for all viewers. never: send the viewers to that node."`
-	RelayFanout     int      `name:"relay-fanout" default:"16" placeholder:"N" help:"Maximum number of nodes that this node relays a room to. Further nodes receive the room from one of those."`
+	Cluster         string   `name:"cluster" group:"Cluster" placeholder:"HOST:PORT" help:"Address that this node listens on for cluster traffic and advertises to the other nodes, so they must be able to reach the host. Traffic is plaintext on loopback, and otherwise TLS with the cluster's own certificates. Off or empty: standalone."`
+	Join            []string `name:"join" group:"Cluster" placeholder:"HOST:PORT,..." help:"Addresses of other nodes in the cluster. One reachable node is enough. The list may include this node, and a name may resolve to several nodes. Names are resolved on every dial."`
+	BootstrapExpect int      `name:"bootstrap-expect" group:"Cluster" default:"0" placeholder:"N" help:"Number of new nodes that bootstrap a cluster together: 1, 3 or 5, the same on each node. Ignored once the cluster exists. 0: join an existing cluster."`
+	Relay           string   `name:"relay" group:"Cluster" default:"auto" enum:"auto,always,never" placeholder:"WHEN" help:"When to serve viewers of another node's room from a relayed copy of its media. auto: while that node is busy. always: for all viewers. never: send the viewers to that node."`
+	RelayFanout     int      `name:"relay-fanout" group:"Cluster" default:"16" placeholder:"N" help:"Maximum number of nodes that this node relays a room to. Further nodes receive the room from one of those."`
 
-	ClusterCA        string `name:"cluster-ca" placeholder:"FILE" help:"PEM certificate of the CA that identifies the cluster's nodes. If the file also holds the CA's private key, as written by sluice cluster init, the node issues its own certificates. Reloaded when the file changes."`
-	ClusterCert      string `name:"cluster-cert" placeholder:"FILE" help:"Externally issued PEM certificate of this node, with the URI sluice://CLUSTER/NODE. Reloaded when the file changes."`
-	ClusterKey       string `name:"cluster-key" placeholder:"FILE" help:"PEM private key of --cluster-cert."`
-	ClusterTokenFile string `name:"cluster-token-file" placeholder:"FILE" help:"File with a join token from sluice cluster token. The node obtains its certificate from a member that has the CA's private key, stores it in --data and renews it."`
+	ClusterCA        string `name:"cluster-ca" group:"Cluster" placeholder:"FILE" help:"PEM certificate of the CA that identifies the cluster's nodes. If the file also holds the CA's private key, as written by sluice cluster init, the node issues its own certificates. Reloaded when the file changes."`
+	ClusterCert      string `name:"cluster-cert" group:"Cluster" placeholder:"FILE" help:"Externally issued PEM certificate of this node, with the URI sluice://CLUSTER/NODE. Reloaded when the file changes."`
+	ClusterKey       string `name:"cluster-key" group:"Cluster" placeholder:"FILE" help:"PEM private key of --cluster-cert."`
+	ClusterTokenFile string `name:"cluster-token-file" group:"Cluster" placeholder:"FILE" help:"File with a join token from sluice cluster token. The node obtains its certificate from a member that has the CA's private key, stores it in --data and renews it."`
 
-	MaxRooms        int `name:"max-rooms" default:"5000" placeholder:"N" help:"Maximum number of rooms on this node. 0: no limit."`
-	MaxPublications int `name:"max-publications" default:"16" placeholder:"N" help:"Maximum number of publications in a room that sets no limit of its own. 0: no limit."`
-	MaxViewers      int `name:"max-viewers" default:"0" placeholder:"N" help:"Maximum number of viewers in a room that sets no limit of its own. 0: no limit."`
+	MaxRooms        int `name:"max-rooms" group:"Limits" default:"5000" placeholder:"N" help:"Maximum number of rooms on this node. 0: no limit."`
+	MaxPublications int `name:"max-publications" group:"Limits" default:"16" placeholder:"N" help:"Maximum number of publications in a room that sets no limit of its own. 0: no limit."`
+	MaxViewers      int `name:"max-viewers" group:"Limits" default:"0" placeholder:"N" help:"Maximum number of viewers in a room that sets no limit of its own. 0: no limit."`
 
-	Adapt     string `name:"adapt" default:"on" enum:"on,off,trace" placeholder:"MODE" help:"on: send each viewer the best video layer that its bandwidth allows, down to audio only. off: always send the best layer. trace: like on, and log every decision, about twenty lines per second per viewer."`
-	Simulcast bool   `name:"simulcast" default:"true" help:"Accept all layers from a publisher that offers simulcast (RFC 8853). If false, the answer declines simulcast and the publisher sends one layer; OBS then stops if it is configured for several."`
+	Adapt     string `name:"adapt" group:"Clients" default:"on" enum:"on,off,trace" placeholder:"MODE" help:"on: send each viewer the best video layer that its bandwidth allows, down to audio only. off: always send the best layer. trace: like on, and log every decision, about twenty lines per second per viewer."`
+	Simulcast bool   `name:"simulcast" group:"Clients" default:"true" help:"Accept all layers from a publisher that offers simulcast (RFC 8853). If false, the answer declines simulcast and the publisher sends one layer; OBS then stops if it is configured for several."`
 
-	RecordDir      string        `name:"record-dir" placeholder:"DIR" help:"Directory for recordings in progress and, without --record-store, for finished ones. Empty: the recordings subdirectory of --data."`
-	RecordStore    string        `name:"record-store" placeholder:"URL" help:"Storage for finished recordings: s3://bucket/prefix, or https://host/bucket/prefix for a self-hosted server. Credentials come from the usual S3 sources (docs/recording.md). Empty: keep them in --record-dir."`
-	RecordEndpoint string        `name:"record-endpoint" placeholder:"URL" help:"Endpoint of an s3:// --record-store. Empty: Amazon S3."`
-	RecordRegion   string        `name:"record-region" placeholder:"NAME" help:"Region of --record-store. Empty: queried from the server."`
-	RecordStoreCA  string        `name:"record-store-ca" placeholder:"FILE" help:"PEM root certificates that verify the server of --record-store, in addition to the system roots."`
-	RecordMinFree  Size          `name:"record-min-free" default:"2GiB" placeholder:"SIZE" help:"Disk space to keep free. New recordings are rejected and running ones are stopped if finishing them would leave less."`
-	RecordKeep     time.Duration `name:"record-keep" default:"0s" placeholder:"DURATION" help:"How long to keep finished recordings, locally and in --record-store. 0: until they are deleted."`
-	RecordKeepSize Size          `name:"record-keep-size" default:"0" placeholder:"SIZE" help:"Maximum total size of this node's finished recordings; the oldest are deleted first. 0: no limit."`
-	RecordRotate   time.Duration `name:"record-rotate" default:"6h" placeholder:"DURATION" help:"Duration after which a recording is finished and a new one continues without a gap. At most 24h."`
-	RecordFFmpeg   string        `name:"record-ffmpeg" off:"off" placeholder:"FILE" help:"Path of the ffmpeg that creates thumbnails of recordings. off: no thumbnails. Empty: ffmpeg from PATH, if present."`
-	RecordRejoin   time.Duration `name:"record-rejoin" default:"30s" placeholder:"DURATION" help:"How long a recording waits after the last publisher has left. A publisher that returns in time continues the same recording."`
+	RecordDir      string        `name:"record-dir" group:"Recording" placeholder:"DIR" help:"Directory for recordings in progress and, without --record-store, for finished ones. Empty: the recordings subdirectory of --data."`
+	RecordStore    string        `name:"record-store" group:"Recording" placeholder:"URL" help:"Storage for finished recordings: s3://bucket/prefix, or https://host/bucket/prefix for a self-hosted server. Credentials come from the usual S3 sources (docs/recording.md). Empty: keep them in --record-dir."`
+	RecordEndpoint string        `name:"record-endpoint" group:"Recording" placeholder:"URL" help:"Endpoint of an s3:// --record-store. Empty: Amazon S3."`
+	RecordRegion   string        `name:"record-region" group:"Recording" placeholder:"NAME" help:"Region of --record-store. Empty: queried from the server."`
+	RecordStoreCA  string        `name:"record-store-ca" group:"Recording" placeholder:"FILE" help:"PEM root certificates that verify the server of --record-store, in addition to the system roots."`
+	RecordMinFree  Size          `name:"record-min-free" group:"Recording" default:"2GiB" placeholder:"SIZE" help:"Disk space to keep free. New recordings are rejected and running ones are stopped if finishing them would leave less."`
+	RecordKeep     time.Duration `name:"record-keep" group:"Recording" default:"0s" placeholder:"DURATION" help:"How long to keep finished recordings, locally and in --record-store. 0: until they are deleted."`
+	RecordKeepSize Size          `name:"record-keep-size" group:"Recording" default:"0" placeholder:"SIZE" help:"Maximum total size of this node's finished recordings; the oldest are deleted first. 0: no limit."`
+	RecordRotate   time.Duration `name:"record-rotate" group:"Recording" default:"6h" placeholder:"DURATION" help:"Duration after which a recording is finished and a new one continues without a gap. At most 24h."`
+	RecordFFmpeg   string        `name:"record-ffmpeg" group:"Recording" off:"off" placeholder:"FILE" help:"Path of the ffmpeg that creates thumbnails of recordings. off: no thumbnails. Empty: ffmpeg from PATH, if present."`
+	RecordRejoin   time.Duration `name:"record-rejoin" group:"Recording" default:"30s" placeholder:"DURATION" help:"How long a recording waits after the last publisher has left. A publisher that returns in time continues the same recording."`
 
-	LogFormat string `name:"log-format" default:"auto" enum:"auto,text,json" placeholder:"FORMAT" help:"Log format: text or json. auto: text on a terminal, otherwise json."`
-	LogLevel  string `name:"log-level" default:"info" enum:"debug,info,warn,error" placeholder:"LEVEL" reload:"yes" help:"Minimum level to log: debug, info, warn or error."`
+	LogFormat string `name:"log-format" group:"Node" default:"auto" enum:"auto,text,json" placeholder:"FORMAT" help:"Log format: text or json. auto: text on a terminal, otherwise json."`
+	LogLevel  string `name:"log-level" group:"Node" default:"info" enum:"debug,info,warn,error" placeholder:"LEVEL" reload:"yes" help:"Minimum level to log: debug, info, warn or error."`
 
 	// OpenAPI is the document served at /openapi.yaml. If it is nil, none is served.
 	OpenAPI []byte `kong:"-"`

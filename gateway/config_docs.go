@@ -12,20 +12,24 @@ import (
 func Sample() string {
 	var b strings.Builder
 	b.WriteString("# Settings of sluice. Uncomment what you change; each is shown with its default.\n")
-	for _, o := range options() {
-		if !o.inFile {
-			continue
+	for _, group := range optionGroups() {
+		fmt.Fprintf(&b, "\n# ---- %s ----\n", group[0].group)
+		for _, o := range group {
+			if o.inFile {
+				b.WriteString(o.sample())
+			}
 		}
-		b.WriteString("\n")
-		for _, line := range wrap(o.help, 98) {
-			b.WriteString("# " + line + "\n")
-		}
-		if !o.reload {
-			b.WriteString("# Needs a restart.\n")
-		}
-		fmt.Fprintf(&b, "#%s: %s\n", o.name, quoteYAML(o.def))
 	}
 	return b.String()
+}
+
+// sample returns the setting's paragraph in the sample file.
+func (o option) sample() string {
+	lines := wrap(o.help, 98)
+	if !o.reload {
+		lines = append(lines, "Needs a restart.")
+	}
+	return fmt.Sprintf("\n# %s\n#%s: %s\n", strings.Join(lines, "\n# "), o.name, quoteYAML(o.def))
 }
 
 // formats is the part of docs/configuration.md about checks, values and files.
@@ -62,23 +66,34 @@ A node warns if every user of the machine can write one of its files.
 
 ## Settings
 
-| flag and key | environment | default | changes | meaning |
-|---|---|---|---|---|
 `)
-	for _, o := range options() {
-		def, changes, key := "none", "restart", ""
-		if o.def != "" {
-			def = "`" + o.def + "`"
+	var links []string
+	for _, group := range optionGroups() {
+		links = append(links, fmt.Sprintf("[%s](#%s)", group[0].group, strings.ToLower(group[0].group)))
+	}
+	b.WriteString("`sluice help settings` prints the same list. Topics: " + strings.Join(links, ", ") + ".\n")
+	for _, group := range optionGroups() {
+		fmt.Fprintf(&b, "\n### %s\n\n| flag and key | environment | default | changes | meaning |\n|---|---|---|---|---|\n", group[0].group)
+		for _, o := range group {
+			b.WriteString(o.tableRow())
 		}
-		if o.reload {
-			changes = "live"
-		}
-		if !o.inFile {
-			key = " (no key)"
-		}
-		fmt.Fprintf(&b, "| `--%s`%s | `%s` | %s | %s | %s |\n", o.name, key, o.env(), def, changes, o.help)
 	}
 	return b.String()
+}
+
+// tableRow returns the setting's row in docs/configuration.md.
+func (o option) tableRow() string {
+	def, changes, key := "none", "restart", ""
+	if o.def != "" {
+		def = "`" + o.def + "`"
+	}
+	if o.reload {
+		changes = "live"
+	}
+	if !o.inFile {
+		key = " (no key)"
+	}
+	return fmt.Sprintf("| `--%s`%s | `%s` | %s | %s | %s |\n", o.name, key, o.env(), def, changes, o.help)
 }
 
 func quoteYAML(text string) string {

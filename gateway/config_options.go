@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/alecthomas/kong"
@@ -17,9 +18,9 @@ const EnvPrefix = "SLUICE"
 
 // option describes one field of Config, as read from its struct tags.
 type option struct {
-	name, def, placeholder, help string
-	inFile, reload               bool
-	index                        []int
+	name, group, def, placeholder, help string
+	inFile, reload                      bool
+	index                               []int
 }
 
 func (o option) env() string {
@@ -41,9 +42,24 @@ func options() []option {
 	return list
 }
 
+// optionGroups returns the settings by group. Groups are in the order of their first
+// setting.
+func optionGroups() [][]option {
+	var groups [][]option
+	for _, o := range options() {
+		i := slices.IndexFunc(groups, func(g []option) bool { return g[0].group == o.group })
+		if i < 0 {
+			i, groups = len(groups), append(groups, nil)
+		}
+		groups[i] = append(groups[i], o)
+	}
+	return groups
+}
+
 func optionOf(f reflect.StructField, index []int) option {
 	return option{
 		name:        f.Tag.Get("name"),
+		group:       f.Tag.Get("group"),
 		def:         f.Tag.Get("default"),
 		placeholder: f.Tag.Get("placeholder"),
 		help:        f.Tag.Get("help"),
