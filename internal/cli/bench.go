@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"runtime"
 	"runtime/debug"
 	"time"
@@ -14,20 +15,20 @@ import (
 
 // benchCmd holds the flags of `sluice bench`.
 type benchCmd struct {
-	WHIP  string `name:"whip" placeholder:"URL" env:"-" help:"WHIP endpoint to publish a stream to. If omitted, another client must publish."`
-	WHEP  string `name:"whep" placeholder:"URL" env:"-" help:"WHEP endpoint of the same room. If omitted, no viewers join."`
-	Token string `placeholder:"T" help:"Bearer token with the publish and subscribe grants. Set SLUICE_TOKEN instead to keep it out of the process list."`
-	JSON  bool   `name:"json" env:"-" help:"Write the report as JSON."`
+	WHIP        string `name:"whip" placeholder:"URL" env:"-" help:"WHIP endpoint to publish a stream to. If omitted, another client must publish."`
+	WHEP        string `name:"whep" placeholder:"URL" env:"-" help:"WHEP endpoint of the same room. If omitted, no viewers join."`
+	credentials `embed:""`
+	JSON        bool `name:"json" env:"-" help:"Write the report as JSON."`
 
 	Viewers     []int         `default:"10" placeholder:"N,..." env:"-" help:"Number of viewers. Several numbers are measured in sequence, as steps."`
 	Duration    time.Duration `default:"20s" env:"-" help:"How long each step is measured."`
 	Settle      time.Duration `default:"3s" env:"-" help:"Delay between the joins and the measurement."`
-	FindLimit   bool          `env:"-" help:"Add viewers, starting at --viewers, until the server reaches its limit."`
+	FindLimit   bool          `env:"-" help:"After the steps of --viewers, which must increase, add viewers until the server reaches its limit."`
 	MaxLatency  time.Duration `default:"250ms" env:"-" help:"Latency (p99) at which --find-limit stops."`
 	Bitrate     int           `default:"2500000" placeholder:"BPS" env:"-" help:"Bit rate of the published video."`
 	Spacing     time.Duration `default:"0s" env:"-" help:"Time between the packets of a frame; 0: back to back."`
 	IgnorePLI   bool          `name:"ignore-pli" env:"-" help:"Ignore keyframe requests, and send a keyframe every two seconds."`
-	SRTP        []string      `name:"srtp" default:"cm,gcm256,gcm128" placeholder:"PROFILE,..." env:"-" help:"SRTP profiles that viewers offer, in order of preference."`
+	SRTP        []string      `name:"srtp" default:"cm,gcm256,gcm128" placeholder:"PROFILE,..." keywords:"cm,gcm256,gcm128" env:"-" help:"SRTP profiles that viewers offer, in order of preference."`
 	Parallel    int           `default:"64" placeholder:"N" env:"-" help:"Maximum number of concurrent joins."`
 	Ramp        float64       `placeholder:"N" env:"-" help:"Joins per second; 0: no limit."`
 	Churn       float64       `placeholder:"N" env:"-" help:"Viewers replaced per second while measuring."`
@@ -37,34 +38,70 @@ type benchCmd struct {
 	Insecure    bool          `env:"-" help:"Accept any TLS certificate."`
 	ServerPID   int           `name:"server-pid" placeholder:"PID" env:"-" help:"Measure the resource usage of this process and its children (Linux)."`
 	ServerCore  int           `default:"-1" placeholder:"N" env:"-" help:"Report the utilization of this CPU core (Linux)."`
-	Verbose     bool          `short:"v" env:"-" help:"Report each step when it finishes."`
+	Verbose     bool          `short:"v" env:"-" help:"Report each step when it finishes, even if stderr is not a terminal."`
 }
 
-func (cmd *benchCmd) config(stderr io.Writer) bench.Config {
-	c := bench.Config{
-		WHIP: cmd.WHIP, WHEP: cmd.WHEP, Token: cmd.Token,
+func (cmd *benchCmd) config(token string) bench.Config {
+	return bench.Config{
+		WHIP: cmd.WHIP, WHEP: cmd.WHEP, Token: token,
 		Viewers: cmd.Viewers, Duration: cmd.Duration, Settle: cmd.Settle, FindLimit: cmd.FindLimit, MaxLatency: cmd.MaxLatency,
 		Bitrate: cmd.Bitrate, Spacing: cmd.Spacing, IgnoreRequests: cmd.IgnorePLI, SRTP: cmd.SRTP,
 		Parallel: cmd.Parallel, Ramp: cmd.Ramp, Churn: cmd.Churn, Sample: cmd.Sample, JoinTimeout: cmd.JoinTimeout,
 		Bind: cmd.Bind, Insecure: cmd.Insecure, ServerPID: cmd.ServerPID, ServerCore: cmd.ServerCore,
 	}
-	if cmd.Verbose {
-		c.Progress = func(text string) {
+}
+
+// reportProgress shows the first step, and returns the function that prints the messages
+// of the run and advances to the next step.
+func (cmd *benchCmd) reportProgress(stderr io.Writer, progress *progress) func(text string) {
+	step := 0
+	progress.show(cmd.describeStep(step))
+	return func(text string) {
+		if cmd.Verbose || progress.isVisible() {
 			_, _ = fmt.Fprintln(stderr, text) // progress output is best effort
 		}
+		if stepResult.MatchString(text) {
+			step++
+			progress.show(cmd.describeStep(step))
+		}
 	}
-	return c
+}
+
+// stepResult matches the message that ends a step.
+var stepResult = regexp.MustCompile(`^\d+ of \d+ viewers`)
+
+// describeStep returns the status line of a step, which counts from 0.
+func (cmd *benchCmd) describeStep(step int) string {
+	steps := cmd.Viewers
+	if cmd.WHEP == "" {
+		steps = []int{0}
+	}
+	length := fmt.Sprintf("a step takes %v after the joins", cmd.Settle+cmd.Duration)
+	switch {
+	case cmd.FindLimit:
+		return fmt.Sprintf("step %d of the search for the limit; %s", step+1, length)
+	case step < len(steps):
+		return fmt.Sprintf("step %d of %d, %d viewers; %s", step+1, len(steps), steps[step], length)
+	default:
+		return "ending the sessions"
+	}
 }
 
 // runBench runs `sluice bench`. The exit status is 1 if the server admitted a viewer
 // but could not serve it.
-func runBench(ctx context.Context, cmd benchCmd, stdout, stderr io.Writer) error {
+func runBench(ctx context.Context, cmd benchCmd, stdout, stderr io.Writer, progress *progress) error {
+	token, err := cmd.token()
+	if err != nil {
+		return err
+	}
+	config := cmd.config(token)
+	config.Progress = cmd.reportProgress(stderr, progress)
 	// One thread reads for all viewers and rarely yields, so with a single processor
 	// the joins would wait for it. Less frequent garbage collection disturbs the
 	// measurement less.
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(max(4, runtime.NumCPU())))
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
-	report, err := bench.Run(ctx, cmd.config(stderr))
+	report, err := bench.Run(ctx, config)
 	if report == nil {
 		return &statusError{statusNotRun, err}
 	}

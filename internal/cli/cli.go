@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"slices"
+	"strings"
 
 	"github.com/alecthomas/kong"
 
@@ -22,17 +24,18 @@ type Commands struct {
 	ShowVersion kong.VersionFlag `name:"version" env:"-" help:"Print the version."`
 
 	Serve     gateway.Config `cmd:"" default:"withargs" help:"Run a node (the default command)." exit:"0 stopped by a signal, 1 failed, 2 invalid command line"`
-	Token     tokenCmd       `cmd:"" help:"Create a JSON Web Token with an identity, rooms and grants." exit:"0 success, 2 could not run"`
-	Cluster   clusterCmd     `cmd:"" help:"Inspect and manage a cluster." exit:"0 success, 1 rejected by the cluster, 2 could not run"`
+	Rooms     roomsCmd       `cmd:"" help:"Manage the rooms, sessions and invites of a running node. If the node has authentication, the token needs the admin grant for the room, unless the command names another grant." exit:"0 success, 1 rejected by the node or an incomplete list, 2 could not run"`
+	Token     tokenCmd       `cmd:"" help:"Create a JSON Web Token with an identity, rooms and grants. It requires --key-file, --identity, --room and at least one grant." exit:"0 success, 2 could not run"`
+	Cluster   clusterCmd     `cmd:"" help:"Inspect and manage a cluster. The commands that contact a node need a token with the admin grant on all rooms." exit:"0 success, 1 rejected by the cluster, 2 could not run"`
 	Recording recordingCmd   `cmd:"" help:"List, verify and convert recordings without a running node." exit:"0 success, 1 a file was altered, 2 could not run"`
 	Config    struct {
 		Check  configCheckCmd `cmd:"" help:"Validate a configuration file and the files that it references." exit:"0 valid, 1 invalid, 2 invalid command line"`
 		Sample struct{}       `cmd:"" help:"Print a configuration file with every setting and its default."`
 	} `cmd:"" help:"Validate a configuration file or print a sample."`
 	Health      healthCmd      `cmd:"" help:"Check that a node is running, for container health checks. Without a URL, the node is found from the same environment variables, configuration file and flags as serve uses." exit:"0 healthy, 1 not healthy, 2 invalid command line"`
-	Doctor      doctorCmd      `cmd:"" help:"Diagnose why media does not arrive, and suggest fixes. It checks either this machine with the settings of serve, or a URL from a client's view." exit:"0 no fault, 1 fault found, 2 could not run"`
-	Bench       benchCmd       `cmd:"" help:"Load-test any WHIP and WHEP server." exit:"0 every viewer was served, 1 a viewer was not served, 2 could not run"`
-	Conformance conformanceCmd `cmd:"" help:"Test any WHIP and WHEP server for conformance." exit:"0 no MUST check failed, 1 a MUST check failed, 2 could not run"`
+	Doctor      doctorCmd      `cmd:"" help:"Diagnose why media does not arrive, and suggest fixes. It checks either this machine with the settings of serve, or a URL from a client's view. A token needs the publish and subscribe grants." exit:"0 no fault, 1 fault found, 2 could not run"`
+	Bench       benchCmd       `cmd:"" help:"Load-test any WHIP and WHEP server. A token needs the publish and subscribe grants." exit:"0 every viewer was served, 1 a viewer was not served, 2 could not run"`
+	Conformance conformanceCmd `cmd:"" help:"Test any WHIP and WHEP server for conformance. A token needs the publish and subscribe grants." exit:"0 no MUST check failed, 1 a MUST check failed, 2 could not run"`
 	Completion  completionCmd  `cmd:"" help:"Print the completion script for bash, zsh or fish."`
 	Version     struct{}       `cmd:"" help:"Print the version, commit, Go version and module versions."`
 	Help        helpCmd        `cmd:"" help:"Show the help of a command, all settings, or the man page."`
@@ -55,7 +58,7 @@ func Run(ctx context.Context, args []string, openAPI []byte, stdout, stderr io.W
 		}
 		return status.status
 	case errors.As(err, &usage):
-		fmt.Fprintf(stderr, "sluice: %v\nRun sluice --help for usage.\n", err)
+		fmt.Fprintf(stderr, "sluice: %s\n", explainUsage(usage))
 		return statusNotRun
 	default:
 		fmt.Fprintf(stderr, "sluice: %v\n", err)
@@ -76,23 +79,26 @@ func execute(ctx context.Context, args []string, openAPI []byte, stdout, stderr 
 	// The logger escapes its own values, and needs the real stderr to detect a
 	// terminal.
 	logOutput := stderr
-	stdout, stderr = printable.Writer(stdout), printable.Writer(stderr)
+	progress := newProgress(stderr)
+	defer progress.stop()
+	stdout, stderr = printable.Writer(progress.endedBy(stdout)), printable.Writer(progress)
 	switch name {
 	case "config check <file>":
 		err = cmd.Config.Check.run(ctx, stdout, stderr)
 	case "config sample":
 		_, err = io.WriteString(stdout, gateway.Sample())
 	case "conformance":
-		err = runConformance(ctx, cmd.Conformance, stdout, stderr)
+		err = runConformance(ctx, cmd.Conformance, stdout, stderr, progress)
 	case "doctor", "doctor <url>":
 		warnUnknownEnvVars(newLogger(logOutput, cmd.Doctor.LogFormat, slog.LevelWarn))
+		progress.show("checking")
 		err = runDoctor(ctx, cmd.Doctor, stdout)
 	case "bench":
-		err = runBench(ctx, cmd.Bench, stdout, stderr)
+		err = runBench(ctx, cmd.Bench, stdout, stderr, progress)
 	case "token":
 		err = runToken(cmd.Token, stdout, stderr)
 	case "recording ls", "recording verify <file>", "recording export <file>":
-		err = runRecording(ctx, name, &cmd.Recording, stdout)
+		err = runRecording(ctx, name, &cmd.Recording, stdout, progress)
 	case "version":
 		_, err = io.WriteString(stdout, version())
 	case "help", "help <command>":
@@ -104,6 +110,9 @@ func execute(ctx context.Context, args []string, openAPI []byte, stdout, stderr 
 	case "serve":
 		err = serve(ctx, cmd.Serve, args, openAPI, stdout, logOutput)
 	default:
+		if subcommand, ok := strings.CutPrefix(name, "rooms "); ok {
+			return cmd.Rooms.run(ctx, subcommand, stdout, stderr)
+		}
 		err = runCluster(ctx, name, &cmd.Cluster, stdout)
 	}
 	return err
@@ -131,6 +140,18 @@ func parse(args []string, stdout io.Writer) (cmd Commands, name string, err erro
 // ParseWith is like parse, but takes additional kong options and does not read
 // the configuration file.
 func ParseWith(args []string, stdout io.Writer, options ...kong.Option) (cmd Commands, name string, err error) {
+	cmd, name, err = parseOnce(args, stdout, slices.Concat(options, []kong.Option{flagvalue.SeparateSwitchValues()}))
+	if err == nil {
+		return cmd, name, nil
+	}
+	// The word after a switch may be an argument, as in `cluster remove --force 1`.
+	if cmd, name, err := parseOnce(args, stdout, options); err == nil {
+		return cmd, name, nil
+	}
+	return cmd, "", err
+}
+
+func parseOnce(args []string, stdout io.Writer, options []kong.Option) (cmd Commands, name string, err error) {
 	printed := false
 	parser, err := newParser(&cmd, append(options,
 		kong.Writers(stdout, io.Discard),
@@ -150,20 +171,14 @@ func ParseWith(args []string, stdout io.Writer, options ...kong.Option) (cmd Com
 }
 
 func newParser(cmd *Commands, options ...kong.Option) (*kong.Kong, error) {
-	parser, err := kong.New(cmd, append(options,
+	parser, err := kong.New(cmd, append([]kong.Option{
 		flagvalue.Tolerant(),
 		kong.Name("sluice"),
 		kong.Description("A WebRTC media gateway: WHIP in, WHEP out."),
 		kong.DefaultEnvars(gateway.EnvPrefix),
 		kong.Vars{"version": "sluice " + versionNumber()},
 		kong.Help(printHelp),
-		kong.PostBuild(func(k *kong.Kong) error {
-			for _, flag := range k.Model.DefaultCmd.Flags {
-				flag.Group = &kong.Group{Title: "All"}
-			}
-			return nil
-		}),
-	)...)
+	}, options...)...)
 	if err != nil {
 		return nil, fmt.Errorf("read the command line: %w", err)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/url"
 	"os"
 	"path/filepath"
 	"time"
@@ -17,7 +18,7 @@ import (
 type clusterCmd struct {
 	Status struct {
 		apiClient `embed:""`
-	} `cmd:"" help:"Show the leader and the state of every node. Exit status 1: no quorum."`
+	} `cmd:"" help:"Show the leader and the state of every node." exit:"0 success, 1 no quorum, 2 could not run"`
 	Drain   drainCmd `cmd:"" help:"Move a node's rooms and sessions to the other nodes."`
 	Undrain struct {
 		apiClient `embed:""`
@@ -85,6 +86,14 @@ func runCluster(ctx context.Context, name string, c *clusterCmd, stdout io.Write
 	default:
 		return fmt.Errorf("%s: no such command", name)
 	}
+}
+
+func nodePath(node, action string) string {
+	path := "/v1/nodes/" + url.PathEscape(node)
+	if action != "" {
+		path += "/" + action
+	}
+	return path
 }
 
 // deadNodeTimeout is the longest time until a stopped node is declared dead.

@@ -8,10 +8,8 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
-	"text/tabwriter"
-
-	"github.com/sluicemedia/sluice/internal/printable"
 )
 
 type clusterView struct {
@@ -61,8 +59,7 @@ func (a *apiClient) status(ctx context.Context, stdout io.Writer) error {
 
 func writeStatus(stdout io.Writer, c *clusterView, nodes []nodeView) error {
 	slices.SortFunc(nodes, func(a, b nodeView) int { return strings.Compare(a.ID, b.ID) })
-	var table strings.Builder
-	table.WriteString("NODE\tSTATE\tROLE\tLOAD\tROOMS\tSESSIONS\tURL\n")
+	rows := [][]string{{"NODE", "STATE", "ROLE", "LOAD", "ROOMS", "SESSIONS", "URL"}}
 	for _, n := range nodes {
 		role := "member"
 		if slices.Contains(c.Voters, n.ID) {
@@ -71,13 +68,11 @@ func writeStatus(stdout io.Writer, c *clusterView, nodes []nodeView) error {
 		if n.ID == c.Leader {
 			role = "leader"
 		}
-		state := printable.String(n.State)
+		state := n.State
 		if !n.Reporting && state != "dead" { // without a quorum, no node is declared dead
 			state += ", silent"
 		}
-		fmt.Fprintf(&table, "%s\t%s\t%s\t%.0f %%\t%d\t%d\t%s\n", printable.String(n.ID), state, role, n.Load*100, n.Rooms, n.Sessions, printable.String(n.URL))
+		rows = append(rows, []string{n.ID, state, role, fmt.Sprintf("%.0f %%", n.Load*100), strconv.Itoa(n.Rooms), strconv.Itoa(n.Sessions), n.URL})
 	}
-	w := tabwriter.NewWriter(stdout, 0, 0, 2, ' ', 0)
-	_, err := io.WriteString(w, table.String())
-	return errors.Join(err, w.Flush())
+	return writeTable(stdout, rows)
 }

@@ -8,19 +8,17 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/doctor"
-	"github.com/sluicemedia/sluice/internal/bounded"
 )
 
 // doctorCmd holds the flags of `sluice doctor`.
 type doctorCmd struct {
-	Target    string `arg:"" optional:"" name:"url" placeholder:"URL" help:"Public URL of a running node, or the WHIP endpoint of any server. If omitted, this machine is checked with the settings of serve."`
-	Token     string `placeholder:"T" help:"Bearer token with the publish and subscribe grants. Set SLUICE_TOKEN instead to keep it out of the process list."`
-	TokenFile string `placeholder:"FILE" env:"-" help:"File that contains the bearer token."`
-	Room      string `placeholder:"NAME" env:"-" help:"Room that the token is valid for. If omitted, a room name is generated and media is also tested in that room."`
-	Insecure  bool   `env:"-" help:"Continue, and send the token, even if the certificate is invalid."`
-	JSON      bool   `name:"json" env:"-" help:"Write the report as JSON."`
+	Target      string `arg:"" optional:"" name:"url" placeholder:"URL" help:"Public URL of a running node, or the WHIP endpoint of any server. If omitted, this machine is checked with the settings of serve."`
+	credentials `embed:""`
+	Room        string `placeholder:"NAME" env:"-" help:"Room that the token is valid for. If omitted, a room name is generated and media is also tested in that room."`
+	Insecure    bool   `env:"-" help:"Continue, and send the token, even if the certificate is invalid."`
+	JSON        bool   `name:"json" env:"-" help:"Write the report as JSON."`
 
-	gateway.Config `embed:"" group:"Settings"`
+	gateway.Config `embed:""`
 }
 
 // runDoctor runs `sluice doctor`. The exit status is 1 if it finds a fault, and 2 if it
@@ -55,13 +53,9 @@ func (cmd *doctorCmd) report(ctx context.Context) (*doctor.Report, error) {
 		}
 		return doctor.Examine(ctx, cmd.Examined(ctx)), nil
 	}
-	target := doctor.Target{URL: cmd.Target, Room: cmd.Room, Token: cmd.Token, Insecure: cmd.Insecure}
-	if cmd.TokenFile != "" {
-		token, err := bounded.ReadToken(cmd.TokenFile)
-		if err != nil {
-			return nil, fmt.Errorf("--token-file: %w", err)
-		}
-		target.Token = token
+	token, err := cmd.token()
+	if err != nil {
+		return nil, err
 	}
-	return doctor.Visit(ctx, target)
+	return doctor.Visit(ctx, doctor.Target{URL: cmd.Target, Room: cmd.Room, Token: token, Insecure: cmd.Insecure})
 }

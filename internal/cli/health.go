@@ -25,7 +25,7 @@ type healthCmd struct {
 	Timeout  time.Duration `default:"3s" placeholder:"DURATION" env:"-" help:"How long to wait for the response."`
 	Insecure bool          `env:"-" help:"Accept any TLS certificate at the URL. That of the local node is never verified."`
 
-	gateway.Config `embed:"" group:"Settings"`
+	gateway.Config `embed:""`
 }
 
 // run probes the node. Every failure has the exit status 1, because container engines
@@ -135,21 +135,4 @@ func dialAddress(listen string) (address string, ok bool) {
 		host = "127.0.0.1" // a listener on [::] also accepts IPv4
 	}
 	return net.JoinHostPort(host, port), true
-}
-
-// parseBaseURL parses the URL of a node. A bare HOST:PORT means http on loopback, and
-// otherwise https, so that a token is not sent unencrypted by accident.
-func parseBaseURL(text string) (*url.URL, error) {
-	full := text
-	if !strings.Contains(text, "://") {
-		full = "https://" + text
-	}
-	u, err := url.Parse(full)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.RawQuery != "" || u.Fragment != "" {
-		return nil, errors.New("want the URL of a node without a query, such as https://media.example.org")
-	}
-	if ip, err := netip.ParseAddr(u.Hostname()); full != text && (u.Hostname() == "localhost" || err == nil && ip.IsLoopback()) {
-		u.Scheme = "http"
-	}
-	return u, nil
 }

@@ -1,7 +1,8 @@
 package cli
 
 import (
-	"context"
+	"crypto/x509"
+	"encoding/pem"
 	"io"
 	"net"
 	"net/http"
@@ -13,37 +14,11 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// result is the outcome of a command.
-type result struct {
-	status         int
-	stdout, stderr string
-}
-
-func sluice(t *testing.T, args ...string) result {
-	t.Helper()
-	var stdout, stderr strings.Builder
-	status := Run(t.Context(), args, nil, &stdout, &stderr)
-	return result{status, stdout.String(), stderr.String()}
-}
-
-// expect checks the exit status, and that the output contains every text in want.
-func (r result) expect(t *testing.T, status int, want ...string) result {
-	t.Helper()
-	if r.status != status {
-		t.Errorf("got %+v, want status %d", r, status)
-	}
-	for _, text := range want {
-		if !strings.Contains(r.stdout+r.stderr, text) {
-			t.Errorf("got %+v, want %q", r, text)
-		}
-	}
-	return r
-}
-
 func portOf(url string) string { return url[strings.LastIndexByte(url, ':')+1:] }
 
 func TestHealthFindsTheLocalNode(t *testing.T) {
 	n := gatewaytest.Start(t, func(c *gateway.Config) { c.Admin = "127.0.0.1:0" })
+	<-n.Gateway.Ready()
 	port := portOf(n.URL())
 	for _, host := range []string{"", "0.0.0.0", "[::]", "127.0.0.1"} {
 		sluice(t, "health", "--admin", "off", "--http", host+":"+port).expect(t, 0, "healthy\n")
@@ -59,6 +34,26 @@ func TestHealthFindsTheLocalNode(t *testing.T) {
 	sluice(t, "health", "--config", configFile(t, "nonsense: 1\n")).expect(t, 1, "unknown setting")
 }
 
+func TestHealthOverTLS(t *testing.T) {
+	t.Parallel()
+	donor := httptest.NewTLSServer(nil) // for its self-signed certificate
+	donor.Close()
+	key, err := x509.MarshalPKCS8PrivateKey(donor.TLS.Certificates[0].PrivateKey)
+	if err != nil {
+		t.Fatal(err)
+	}
+	certFile := keyFile(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: donor.Certificate().Raw})))
+	n := gatewaytest.Start(t, func(c *gateway.Config) {
+		c.TLSCert, c.TLSKey = certFile, keyFile(t, string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})))
+	})
+	local := []string{"health", "--admin", "off", "--http", ":" + portOf(n.LocalURL()), "--tls-cert", certFile}
+	sluice(t, local...).expect(t, 0, "healthy\n")
+	sluice(t, "health", n.LocalURL()).expect(t, 1, "certificate")
+	sluice(t, "health", n.LocalURL(), "--insecure").expect(t, 0, "healthy\n")
+	sluice(t, "rooms", "ls", "--url", n.LocalURL()).expect(t, 2, "certificate")
+	sluice(t, "rooms", "ls", "--url", n.LocalURL(), "--insecure").expect(t, 0, "ROOM")
+}
+
 func TestHealthBehindProxyProtocol(t *testing.T) {
 	t.Parallel()
 	for _, proxies := range []string{"127.0.0.0/8", "192.0.2.0/24"} {
@@ -70,21 +65,16 @@ func TestHealthBehindProxyProtocol(t *testing.T) {
 
 func TestHealthFailures(t *testing.T) {
 	t.Parallel()
-	server := func(handler http.HandlerFunc) string {
-		s := httptest.NewServer(handler)
-		t.Cleanup(s.Close)
-		return s.URL
-	}
-	silent, err := new(net.ListenConfig).Listen(context.WithoutCancel(t.Context()), "tcp", "127.0.0.1:0")
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer silent.Close()
 	for want, args := range map[string][]string{
 		"did not respond within 50ms":       {silent.Addr().String(), "--timeout", "50ms"},
-		"not the response of a sluice node": {server(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "<html>\n") })},
-		"302 Found":                         {server(func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, "/", http.StatusFound) })},
-		"draining":                          {server(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "not ready", 503) }), "--ready"},
+		"not the response of a sluice node": {serveHTTP(t, func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "<html>\n") })},
+		"302 Found":                         {serveHTTP(t, func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, "/", http.StatusFound) })},
+		"draining":                          {serveHTTP(t, func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "not ready", 503) }), "--ready"},
 		"want the URL of a node":            {"ftp://127.0.0.1"},
 	} {
 		if r := sluice(t, append([]string{"health"}, args...)...).expect(t, 1, want); strings.Count(r.stderr, "\n") != 1 || r.stdout != "" {

@@ -133,7 +133,7 @@ func commandRows(node *kong.Node) []helpRow {
 }
 
 func flagRow(flag *kong.Flag, help string) helpRow {
-	if facts := flagFacts(flag); len(facts) > 0 && flag.Default != "false" {
+	if facts := flagFacts(flag); len(facts) > 0 {
 		help += " [" + strings.Join(facts, "; ") + "]"
 	}
 	return helpRow{flagSyntax(flag), help}
@@ -164,7 +164,7 @@ func (p *helpPage) paragraph(text string) {
 
 // table writes rows in two columns. A very long term gets a line of its own.
 func (p *helpPage) table(title string, rows []helpRow) {
-	const maxTerm = 24
+	const maxTerm = 26
 	if len(rows) == 0 {
 		return
 	}

@@ -9,7 +9,7 @@ var commonSettings = []helpRow{
 	{"--advertise", "Public addresses for media, behind NAT"},
 	{"--config", "YAML file of settings"},
 	{"--data", "Persistent state"},
-	{"--media", "Media address; default: host of --http, port 8189"},
+	{"--media", "Media address [default: :8189]"},
 	{"--url", "Public base URL, behind a proxy"},
 	{"--tls-cert", "Certificate chain for HTTPS"},
 	{"--tls-key", "Private key of --tls-cert"},
@@ -36,6 +36,22 @@ var examples = map[string][]string{
 		"sluice --http :443 --acme-domains media.example.org --auth-token-file keys.txt",
 		"sluice config sample > sluice.yaml",
 		"sluice --config sluice.yaml",
+	},
+	"sluice rooms": {
+		"export SLUICE_API_URL=https://media.example.org SLUICE_TOKEN=$(cat admin.txt)",
+		"sluice rooms create studio --wait --max-viewers 100",
+		"sluice rooms list",
+	},
+	"sluice rooms create": {
+		"sluice rooms create studio --public --record auto",
+		"sluice rooms create board --password-file - --guests subscribe",
+	},
+	"sluice rooms update": {
+		"sluice rooms update studio --locked --no-public",
+		"sluice rooms update studio --reset password,max-viewers",
+	},
+	"sluice rooms invite create": {
+		"sluice rooms invite create studio --name Press --grants subscribe --ttl 2d",
 	},
 	"sluice token": {
 		"sluice token --key-file jwt.key --identity ada --room studio --publish",

@@ -3,8 +3,10 @@ package cli
 import (
 	"cmp"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/alecthomas/kong"
 
@@ -145,8 +147,11 @@ func keywords(v *kong.Value) []string {
 
 // placeholder returns the text that stands for a value in help.
 func placeholder(v *kong.Value) string {
-	if v.Enum != "" {
+	switch {
+	case v.Enum != "" && !v.IsSlice():
 		return strings.Join(keywords(v), "|")
+	case v.Target.Type() == reflect.TypeFor[time.Duration]():
+		return "DURATION"
 	}
 	return cmp.Or(v.Tag.PlaceHolder, strings.ToUpper(v.Name))
 }
@@ -171,6 +176,9 @@ func flagFacts(flag *kong.Flag) []string {
 	var facts []string
 	if flag.Required {
 		facts = append(facts, "required")
+	}
+	if list := keywords(flag.Value); list != nil && flag.IsSlice() {
+		facts = append(facts, "any of: "+strings.Join(list, ", "))
 	}
 	if flag.Default != "" {
 		facts = append(facts, "default: "+flag.Default)

@@ -21,7 +21,7 @@ type recordingCmd struct {
 	LS struct {
 		Data      string `default:"./sluice-data" placeholder:"DIR" env:"SLUICE_DATA" help:"The --data directory of the node."`
 		RecordDir string `placeholder:"DIR" env:"SLUICE_RECORD_DIR" help:"The --record-dir of the node, if it has one."`
-	} `cmd:"" name:"ls" help:"List a node's recordings, newest first."`
+	} `cmd:"" name:"ls" aliases:"list" help:"List a node's recordings, newest first."`
 	Verify verifyCmd `cmd:"" help:"Verify that a file is unchanged since it was recorded, and list the gaps in the recording."`
 	Export struct {
 		File string `arg:"" help:"A spool file (.mkv), or the directory of a recording."`
@@ -38,15 +38,17 @@ type verifyCmd struct {
 
 // runRecording runs a subcommand of `sluice recording`. The exit status is 1 for an
 // altered or incomplete recording, and 2 for any other error.
-func runRecording(ctx context.Context, name string, r *recordingCmd, stdout io.Writer) error {
+func runRecording(ctx context.Context, name string, r *recordingCmd, stdout io.Writer, progress *progress) error {
 	var out strings.Builder
 	var err error
 	switch name {
 	case "recording ls":
 		err = listRecordings(&out, r.LS.Data, r.LS.RecordDir)
 	case "recording export <file>":
+		progress.show("exporting")
 		err = exportRecording(ctx, &out, r.Export.File, r.Export.To)
 	default:
+		progress.show("verifying")
 		err = verifyRecording(&out, r.Verify)
 	}
 	_, writeErr := io.WriteString(stdout, out.String())

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/sluicemedia/sluice/auth"
@@ -12,7 +13,7 @@ import (
 
 // tokenCmd holds the flags of `sluice token`.
 type tokenCmd struct {
-	KeyFile string   `required:"" placeholder:"FILE" env:"-" help:"Signing secret or PEM private key. Nodes verify with the same secret or the public key (--auth-key-file)."`
+	KeyFile string   `placeholder:"FILE" env:"-" help:"Signing secret or PEM private key. Nodes verify with the same secret or the public key (--auth-key-file)."`
 	Room    []string `placeholder:"PATTERN,..." env:"-" help:"Room name, or a prefix followed by an asterisk: studio, event-*, *."`
 
 	Publish   bool `env:"-" help:"Grant publishing to these rooms."`
@@ -70,13 +71,23 @@ func (cmd *tokenCmd) claims(now time.Time) (auth.Claims, error) {
 			return c, fmt.Errorf("--room %q: want a room name (1 to 64 of A-Z a-z 0-9 . _ -, no leading dot), or a prefix followed by an asterisk", room)
 		}
 	}
+	var missing []string
+	for _, required := range []struct {
+		given bool
+		flag  string
+	}{
+		{cmd.KeyFile != "", "--key-file FILE"},
+		{cmd.Identity != "", "--identity NAME"},
+		{len(c.Rooms) > 0, "--room NAME, --room 'PREFIX*' or --room '*'"},
+		{len(c.Can) > 0, "one or more of --publish --subscribe --record --moderate --admin, or --all"},
+	} {
+		if !required.given {
+			missing = append(missing, required.flag)
+		}
+	}
 	switch {
-	case len(c.Rooms) == 0:
-		return c, errors.New("no rooms given: use --room NAME, --room 'PREFIX*' or --room '*'")
-	case len(c.Can) == 0:
-		return c, errors.New("no grants given: use one or more of --publish --subscribe --record --moderate --admin, or --all")
-	case cmd.Identity == "":
-		return c, errors.New("no identity given: use --identity NAME")
+	case len(missing) > 0:
+		return c, fmt.Errorf("missing flags:\n  %s\n%s", strings.Join(missing, "\n  "), usageHint("sluice token"))
 	case cmd.TTL < time.Second || cmd.TTL > cmd.MaxLife:
 		return c, fmt.Errorf("--ttl %v: nodes accept lifetimes of 1s to %v; if their --auth-max-lifetime is longer, set --max-lifetime", cmd.TTL, cmd.MaxLife)
 	}

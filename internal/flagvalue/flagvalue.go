@@ -4,7 +4,7 @@
 // A field's type and tags select its parser, so a new field needs no code here:
 //
 //   - bool, time.Duration, int, netip.Prefix and slices, by type;
-//   - keywords, by the enum tag, or by keywords:"" on a list;
+//   - keywords, by the enum tag, or by keywords:"A,B" on a list;
 //   - paths, addresses, URLs and port ranges, by the placeholder;
 //   - strings that accept "off", by off:"VALUE".
 //
@@ -28,44 +28,9 @@ import (
 	"github.com/sluicemedia/sluice/internal/text"
 )
 
-// Tolerant makes a parser pass every value through [Canonical].
-func Tolerant() kong.Option {
-	return kong.PostBuild(func(k *kong.Kong) error {
-		return kong.Visit(k.Model, func(node kong.Visitable, next kong.Next) error {
-			if v, ok := node.(*kong.Value); ok {
-				if _, wrapped := v.Mapper.(mapper); !wrapped { // Visit can reach a value twice
-					v.Mapper = mapper{v.Mapper, v.IsBool()}
-				}
-			}
-			return next(nil)
-		})
-	})
-}
-
-type mapper struct {
-	kong.Mapper
-	isBool bool
-}
-
-func (m mapper) IsBool() bool { return m.isBool }
-
-func (m mapper) Decode(ctx *kong.DecodeContext, target reflect.Value) error {
-	token := ctx.Scan.Peek()
-	raw, isText := token.Value.(string)
-	if isText && token.IsValue() && (!m.isBool || token.Type == kong.FlagValueToken) {
-		value, err := Canonical(ctx.Value, raw)
-		if err != nil {
-			return err
-		}
-		ctx.Scan.Pop()
-		ctx.Scan.PushTyped(value, kong.FlagValueToken)
-	}
-	return m.Mapper.Decode(ctx, target)
-}
-
 // Canonical returns raw in the spelling that kong's own parser for v accepts.
 func Canonical(v *kong.Value, raw string) (string, error) {
-	typ := v.Target.Type()
+	typ := valueType(v)
 	if typ.Kind() == reflect.Slice {
 		if v.Flag == nil { // each argument is one item
 			return raw, nil

@@ -2,7 +2,7 @@
 
 function __sluice_complete
     set -l words (commandline -opc)
-    set -l current (commandline -ct)
+    set -l current (commandline -ct | string unescape)
     set -l program (string replace -r '^~/' "$HOME/" -- $words[1])
     set -e words[1]
     set -l lines ($program __complete $words "$current" 2>/dev/null)

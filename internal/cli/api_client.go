@@ -1,0 +1,174 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/printable"
+)
+
+// apiClient calls the control API. Any node of the cluster can serve its requests.
+type apiClient struct {
+	URL         string `name:"url" default:"http://127.0.0.1:8080" placeholder:"URL" env:"SLUICE_API_URL" help:"Base URL of the node, or of any node in the cluster."`
+	credentials `embed:""`
+	Insecure    bool `env:"-" help:"Accept any TLS certificate."`
+	JSON        bool `name:"json" env:"-" help:"Print machine-readable JSON."`
+
+	// The first request sets these. The token is read once, because its file may be a pipe.
+	client       *http.Client
+	base, bearer string
+}
+
+const (
+	requestTimeout  = 15 * time.Second // a change may wait 3 s for a new leader, on each of two nodes
+	maxResponseSize = 16 << 20
+	maxRedirects    = 10
+)
+
+// prepare validates the flags and creates the HTTP client, unless it exists.
+func (a *apiClient) prepare() error {
+	if a.client != nil {
+		return nil
+	}
+	base, err := parseBaseURL(a.URL)
+	if err != nil {
+		return &statusError{statusNotRun, fmt.Errorf("--url: %w", err)}
+	}
+	if a.bearer, err = a.token(); err != nil {
+		return err
+	}
+	a.base = strings.TrimSuffix(base.String(), "/")
+	a.client = &http.Client{CheckRedirect: checkRedirect}
+	if a.Insecure {
+		config := &tls.Config{InsecureSkipVerify: true} //nolint:gosec // the user asked for it
+		a.client.Transport = &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: config, DisableKeepAlives: true}
+	}
+	return nil
+}
+
+// checkRedirect refuses a redirect that turns a change into a GET, whose success would
+// be mistaken for that of the change.
+func checkRedirect(next *http.Request, via []*http.Request) error {
+	if next.Method != via[0].Method || len(via) >= maxRedirects {
+		return fmt.Errorf("the server redirects to %s://%s: use that URL", next.URL.Scheme, next.URL.Host)
+	}
+	return nil
+}
+
+// call sends a request with an optional JSON body and returns the response body.
+func (a *apiClient) call(ctx context.Context, method, path string, body any) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	r, err := a.newRequest(ctx, method, path, body)
+	if err != nil {
+		return nil, err
+	}
+	res, err := a.client.Do(r)
+	if err != nil {
+		return nil, &statusError{statusNotRun, fmt.Errorf("contact the node (--url): %w", err)}
+	}
+	defer func() { _ = res.Body.Close() }() // read-only
+	text, err := io.ReadAll(io.LimitReader(res.Body, maxResponseSize+1))
+	if len(text) > maxResponseSize {
+		err = fmt.Errorf("it is larger than %d MiB", maxResponseSize>>20)
+	}
+	if err != nil {
+		return nil, &statusError{statusNotRun, fmt.Errorf("read the node's response: %w", err)}
+	}
+	if res.StatusCode >= http.StatusMultipleChoices {
+		return nil, a.responseError(res, text)
+	}
+	return text, nil
+}
+
+func (a *apiClient) newRequest(ctx context.Context, method, path string, body any) (*http.Request, error) {
+	if err := a.prepare(); err != nil {
+		return nil, err
+	}
+	// Servers and proxies remove such segments, so the request would reach another resource.
+	segments, _, _ := strings.Cut(path[1:], "?")
+	if slices.ContainsFunc(strings.Split(segments, "/"), func(s string) bool { return s == "" || s == "." || s == ".." }) {
+		return nil, &statusError{statusNotRun, errors.New(`a name or ID must not be empty, "." or ".."`)}
+	}
+	var content io.Reader
+	if body != nil {
+		text, err := json.Marshal(body)
+		if err != nil {
+			return nil, err
+		}
+		content = bytes.NewReader(text)
+	}
+	r, err := http.NewRequestWithContext(ctx, method, a.base+path, content)
+	if err != nil {
+		return nil, &statusError{statusNotRun, fmt.Errorf("--url: %w", err)}
+	}
+	if body != nil {
+		r.Header.Set("Content-Type", "application/json")
+	}
+	if a.bearer != "" {
+		r.Header.Set("Authorization", "Bearer "+a.bearer)
+	}
+	return r, nil
+}
+
+// decodeResponse parses the body of a successful response.
+func decodeResponse(text []byte, into any) error {
+	if err := json.Unmarshal(text, into); err != nil {
+		return &statusError{statusNotRun, fmt.Errorf("read the response: %w; is --url a sluice node?", err)}
+	}
+	return nil
+}
+
+// responseError converts an error response to a statusError with the problem's title
+// and detail.
+func (a *apiClient) responseError(res *http.Response, text []byte) error {
+	var problem struct{ Title, Detail string }
+	if err := json.Unmarshal(text, &problem); err != nil || problem.Title == "" {
+		return &statusError{statusNotRun, fmt.Errorf("%s returned %s: is it a sluice node?", res.Request.URL.Redacted(), res.Status)}
+	}
+	status := statusFailed
+	switch res.StatusCode {
+	case http.StatusUnauthorized: // the node's detail is written for encoders and players
+		status, problem.Detail = statusNotRun, a.tokenHint(a.bearer)
+	case http.StatusForbidden:
+		status, problem.Detail = statusNotRun, problem.Detail+" "+a.tokenHint(a.bearer)
+	}
+	return &statusError{status, errors.New(printable.String(strings.TrimSpace(problem.Title + " " + problem.Detail)))}
+}
+
+// printStatus prints a message, unless --json is set: scripts use the exit status.
+func (a *apiClient) printStatus(stdout io.Writer, format string, args ...any) error {
+	if a.JSON {
+		return nil
+	}
+	_, err := fmt.Fprintf(stdout, format+"\n", args...)
+	return err
+}
+
+// parseBaseURL parses the URL of a node. A bare HOST:PORT means http on loopback, and
+// otherwise https, so that a token is not sent unencrypted by accident.
+func parseBaseURL(text string) (*url.URL, error) {
+	full := text
+	if !strings.Contains(text, "://") {
+		full = "https://" + text
+	}
+	u, err := url.Parse(full)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.RawQuery != "" || u.Fragment != "" {
+		return nil, errors.New("want the URL of a node without a query, such as https://media.example.org")
+	}
+	if ip, err := netip.ParseAddr(u.Hostname()); full != text && (u.Hostname() == "localhost" || err == nil && ip.IsLoopback()) {
+		u.Scheme = "http"
+	}
+	return u, nil
+}

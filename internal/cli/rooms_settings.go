@@ -1,0 +1,53 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+)
+
+// roomSettings holds the flags of `sluice rooms create` and `update`, which are the
+// writable fields of a room. A flag that is not given is nil, and is not sent.
+type roomSettings struct {
+	PasswordFile    *string  `json:"-" placeholder:"FILE" env:"-" help:"File with the password that guests join with, on one line. With -, it is read from stdin, without echo on a terminal."`
+	Public          *bool    `json:"public,omitzero" negatable:"" env:"-" help:"Allow playing without a token."`
+	Locked          *bool    `json:"locked,omitzero" negatable:"" env:"-" help:"Admit only moderators. Current participants stay."`
+	Guests          []string `json:"guests,omitzero" placeholder:"GRANT,..." enum:"publish,subscribe" env:"-" help:"Grants that the password or an invite gives. By default, both."`
+	Members         []string `json:"members,omitzero" placeholder:"TEXT,..." env:"-" help:"Identities that need no password, up to 1000. The list replaces the current one."`
+	MemberProof     *string  `json:"member_proof,omitzero" enum:"token,name" env:"-" help:"Whether members need a token, or only their identity. By default, the node's --member-proof."`
+	Wait            *bool    `json:"wait,omitzero" negatable:"" env:"-" help:"Allow viewers to connect before the publisher."`
+	Conflict        *string  `json:"conflict,omitzero" enum:"reject,replace" env:"-" help:"What to do with a second publisher of a live publication. By default, reject."`
+	Program         *string  `json:"program,omitzero" placeholder:"NAME" env:"-" help:"Publication for viewers that name none. By default, main or the only live one."`
+	Record          *string  `json:"record,omitzero" enum:"off,auto" env:"-" help:"With auto, every publication is recorded. By default, off."`
+	MaxPublications *int     `json:"max_publications,omitzero" placeholder:"N" env:"-" help:"Maximum number of publications. 0: the node's limit."`
+	MaxViewers      *int     `json:"max_viewers,omitzero" placeholder:"N" env:"-" help:"Maximum number of viewers. 0: the node's limit."`
+	History         *int     `json:"history,omitzero" placeholder:"N" env:"-" help:"Number of messages kept for later readers, up to 1000. 0: the node's default. -1: none."`
+}
+
+// patch returns a merge patch (RFC 7396) with the given flags, in which the settings
+// named by reset are null.
+func (s *roomSettings) patch(ctx context.Context, reset []string, stderr io.Writer) (map[string]any, error) {
+	text, err := json.Marshal(s)
+	if err != nil {
+		return nil, err
+	}
+	var patch map[string]any
+	if err := json.Unmarshal(text, &patch); err != nil {
+		return nil, err
+	}
+	if s.PasswordFile != nil {
+		if patch["password"], err = readPassword(ctx, *s.PasswordFile, stderr); err != nil {
+			return nil, fmt.Errorf("--password-file: %w", err)
+		}
+	}
+	for _, name := range reset {
+		field := strings.ReplaceAll(name, "-", "_")
+		if patch[field] != nil {
+			return nil, fmt.Errorf("%s is both set and reset", name)
+		}
+		patch[field] = nil
+	}
+	return patch, nil
+}

@@ -1,0 +1,230 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/getkin/kin-openapi/openapi3"
+
+	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+)
+
+// roomsOf returns a function that runs `sluice rooms` against url.
+func roomsOf(t *testing.T, url string) func(line string, more ...string) result {
+	t.Helper()
+	return func(line string, more ...string) result {
+		t.Helper()
+		return sluice(t, slices.Concat([]string{"rooms", "--url", url}, strings.Fields(line), more)...)
+	}
+}
+
+func decodeOutput[T any](t *testing.T, r result) (value T) {
+	t.Helper()
+	if err := json.Unmarshal([]byte(r.stdout), &value); err != nil || r.status != 0 {
+		t.Fatalf("got %+v, %v, want JSON", r, err)
+	}
+	return value
+}
+
+// joinStatus returns the status of a guest's request to join a room.
+func joinStatus(t *testing.T, n *gatewaytest.Node, room, field, secret string) int {
+	t.Helper()
+	body, err := json.Marshal(map[string]string{"identity": "guest", field: secret})
+	if err != nil {
+		t.Fatal(err)
+	}
+	res, err := n.Client.Post(n.URL()+"/v1/rooms/"+room+"/join", "application/json", strings.NewReader(string(body)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer res.Body.Close()
+	return res.StatusCode
+}
+
+func TestRoomFlagsCoverTheAPI(t *testing.T) {
+	t.Parallel()
+	doc, err := openapi3.NewLoader().LoadFromData(gatewaytest.OpenAPI(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	update, err := findPath(allCommands(t)[0], []string{"rooms", "update"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	resettable := keywords(findFlag(update, "--reset").Value)
+	for field, schema := range doc.Components.Schemas["roomChange"].Value.Properties {
+		name := strings.ReplaceAll(field, "_", "-")
+		if field == "name" || strings.HasPrefix(schema.Value.Description, "Read-only") {
+			continue
+		}
+		if findFlag(update, "--"+name) == nil && findFlag(update, "--"+name+"-file") == nil || !slices.Contains(resettable, name) {
+			t.Errorf("the field %s has no flag, or cannot be reset", field)
+		}
+	}
+	for field := range doc.Components.Schemas["room"].Value.Properties {
+		name := strings.NewReplacer("_", "-", "protected", "password").Replace(field)
+		if field != "urls" && field != "warnings" && !slices.ContainsFunc(roomView{}.fields(), func(row []string) bool { return row[0] == name }) {
+			t.Errorf("show omits the field %s", field)
+		}
+	}
+}
+
+func TestRoomSettings(t *testing.T) {
+	t.Parallel()
+	n := gatewaytest.Start(t)
+	rooms := roomsOf(t, n.URL())
+	const password = ` "pass" #1 ü`
+	got := decodeOutput[roomView](t, rooms("create studio --json --wait --public true --conflict replace --max-publications 3 --max-viewers 1,000 --history -1 "+
+		"--member-proof token --guests subscribe --record auto --program cam", "--members", "Ann B;x,bob", "--password-file", keyFile(t, "\ufeff"+password+"\r\n")))
+	want := roomView{
+		Name: "studio", Wait: true, Public: true, Conflict: "replace", MaxPublications: 3, MaxViewers: 1000, History: -1, MemberProof: "token",
+		Guests: []string{"subscribe"}, Record: "auto", Program: "cam", Members: []string{"Ann B;x", "bob"}, Protected: true,
+		Created: got.Created, URLs: got.URLs, Warnings: got.Warnings,
+	}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("create: got %+v, want %+v", got, want)
+	}
+	if status := joinStatus(t, n, "studio", "password", password); status != http.StatusCreated {
+		t.Errorf("join with the password: got %d, want 201", status)
+	}
+	got = decodeOutput[roomView](t, rooms("update studio --json --locked --no-public --wait false --max-viewers 0 --members= --reset password,program"))
+	want.Locked, want.Public, want.Wait, want.MaxViewers, want.Members, want.Protected, want.Program = true, false, false, 0, []string{}, false, ""
+	if want.Warnings = got.Warnings; !reflect.DeepEqual(got, want) {
+		t.Errorf("update: got %+v, want %+v", got, want)
+	}
+	rooms("show studio").expect(t, 0, "locked            yes\n", "history           none\n", "whip              "+n.URL()+"/whip/studio\n")
+	rooms("ls").expect(t, 0, "studio  no    0             0        locked  auto")
+
+	for line, want := range map[string]string{
+		"update studio": "no setting", "update studio --wait --reset wait": "both set and reset", "update studio --reset name": "must be one of",
+		"update studio --password-file=": "file name is empty", "update studio --password-file " + keyFile(t, "\n"): "password is empty",
+		"update studio --password-file " + keyFile(t, "a\nb"): "one line", "ls --limit -1": "--limit",
+		"kick studio ..": "must not be", "invite create studio --grants=": "--grants", "show studio --url ftp://127.0.0.1": "--url",
+	} {
+		rooms(line).expect(t, 2, want)
+	}
+	rooms("delete", "").expect(t, 2, "must not be empty")
+	rooms("create studio").expect(t, 1, "exists")
+	rooms("create", "").expect(t, 1, "name must be")
+	rooms("update studio --history 5000").expect(t, 1, "history must")
+	rooms("update studio --guests=").expect(t, 1, "guests")
+	rooms("rm studio").expect(t, 0, "room studio was deleted\n")
+	rooms("show studio").expect(t, 1, "There is no such room.")
+	if generated := decodeOutput[roomView](t, rooms("create --json")); generated.Name == "" {
+		t.Error("no name was generated")
+	}
+}
+
+func TestRoomListPages(t *testing.T) {
+	t.Parallel()
+	n := gatewaytest.Start(t)
+	api := &apiClient{URL: n.URL()}
+	const count = pageSize + 2
+	for i := range count {
+		if _, err := api.call(t.Context(), http.MethodPost, "/v1/rooms", map[string]string{"name": fmt.Sprintf("r%03d", i)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	rooms := roomsOf(t, n.URL())
+	if all := decodeOutput[listPage](t, rooms("list --json")); len(all.Items) != count || all.Next != nil {
+		t.Errorf("got %d rooms and the cursor %v, want %d and none", len(all.Items), all.Next, count)
+	}
+	first := rooms(fmt.Sprint("list --limit ", count-1)).expect(t, 0, "\nr000 ", "\nr100 ")
+	rest := rooms("list", regexp.MustCompile(`--cursor=\S+`).FindString(first.stderr)).expect(t, 0, "\nr101 ")
+	if got := strings.Count(first.stdout+rest.stdout, "\nr"); got != count || rest.stderr != "" {
+		t.Errorf("got %d rooms and %q, want %d", got, rest.stderr, count)
+	}
+}
+
+func TestRoomSessions(t *testing.T) {
+	t.Parallel()
+	n := gatewaytest.Start(t)
+	rooms := roomsOf(t, n.URL())
+	rooms("create demo").expect(t, 0)
+	gatewaytest.Publish(t, n.URL(), "demo", 30, gatewaytest.Codecs()[0])
+	type sessions struct{ Items []sessionView }
+	list := decodeOutput[sessions](t, rooms("sessions demo --json"))
+	if len(list.Items) != 1 {
+		t.Fatalf("got %+v, want the publisher", list)
+	}
+	id := list.Items[0].ID
+	rooms("sessions demo").expect(t, 0, id+"  publisher  main")
+	rooms("kick demo", id).expect(t, 0, "was kicked")
+	rooms("sessions demo --state ended").expect(t, 0, id, "kicked")
+	rooms("kick demo", id).expect(t, 1, "There is no such session.")
+}
+
+func TestRoomInvites(t *testing.T) {
+	t.Parallel()
+	n := gatewaytest.Start(t, func(c *gateway.Config) { c.AuthTokenFile = keyFile(t, "admin-key-1 * all\n") })
+	rooms := roomsOf(t, n.URL())
+	token := []string{"--token-file", keyFile(t, "admin-key-1\n")}
+	start := time.Now()
+	invite := decodeOutput[inviteView](t, rooms("invite create demo --name Press --grants subscribe --ttl 2d --json", token...))
+	if early := invite.Expires.Add(-48 * time.Hour); early.Before(start.Add(-time.Second)) || early.After(time.Now()) {
+		t.Errorf("got the expiry %v, want two days from now", invite.Expires)
+	}
+	expires := timestamp(start.Add(time.Hour))
+	rooms("invite create demo --expires "+expires, token...).expect(t, 0, "/meet/demo#invite=", "publish,subscribe", expires)
+	rooms("invite ls demo", token...).expect(t, 0, invite.ID+"  subscribe", "Press")
+	if status := joinStatus(t, n, "demo", "invite", invite.Secret); status != http.StatusCreated {
+		t.Errorf("join with the invite: got %d, want 201", status)
+	}
+	rooms("invite revoke demo "+invite.ID, token...).expect(t, 0, "was revoked")
+	if status := joinStatus(t, n, "demo", "invite", invite.Secret); status != http.StatusForbidden {
+		t.Errorf("join with the revoked invite: got %d, want 403", status)
+	}
+}
+
+func TestClientCommandsReadTheToken(t *testing.T) {
+	n := gatewaytest.Start(t, func(c *gateway.Config) { c.AuthTokenFile = keyFile(t, "admin-key-1 * all\nviewer-key-1 * subscribe\n") })
+	t.Setenv("SLUICE_API_URL", n.URL())
+	for _, args := range [][]string{{"cluster", "status"}, {"rooms", "ls"}} {
+		t.Setenv("SLUICE_TOKEN", "")
+		if r := sluice(t, args...).expect(t, 2, "Set SLUICE_TOKEN or pass --token-file"); strings.Contains(r.stderr, "OBS") {
+			t.Errorf("got advice for encoders: %s", r.stderr)
+		}
+		t.Setenv("SLUICE_TOKEN", "admin-key-1\n")
+		sluice(t, args...).expect(t, 0)
+		sluice(t, append(args, "--token-file", keyFile(t, "viewer-key-1"))...).expect(t, 2, "`admin`", "from --token-file")
+		t.Setenv("SLUICE_TOKEN", "wrong-key-1")
+		sluice(t, args...).expect(t, 2, "from SLUICE_TOKEN")
+	}
+	file := keyFile(t, "admin-key-1")
+	sluice(t, "conformance", "--whip", n.URL()+"/whip/{room}", "--only", "WHIP-POST-01", "--token-file", file).expect(t, 0)
+	sluice(t, "bench", "--whip", n.URL()+"/whip/a", "--duration", "50ms", "--settle", "0", "--token-file", file).expect(t, 0)
+}
+
+func TestRoomsWithFaultyServers(t *testing.T) {
+	t.Parallel()
+	responding := func(body string) func(string, ...string) result {
+		return roomsOf(t, serveHTTP(t, func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, body) }))
+	}
+	responding("<html>")("show a").expect(t, 2, "is --url a sluice node?")
+	responding(`{}`)("ls").expect(t, 2, "is --url a sluice node?")
+	responding(`{"items":[],"next":"same"}`)("ls").expect(t, 2, "not the next page")
+	responding(`{"items":[{"name":"a"}],"unreachable":["n2"]}`)("ls").expect(t, 1, "\na ", "incomplete", "n2")
+
+	const text = `"\u001b[2J\u202e\nforged\tcolumn"`
+	forging := responding(`{"name":` + text + `,"urls":{` + text + `:"x"},"items":[{"name":` + text + `,"identity":` + text + `}]}`)
+	for _, line := range []string{"ls", "show a", "sessions a", "invite ls a", "invite create a"} {
+		forging(line).expect(t, 0, `\u001b[2J\u202e\u000aforged\u0009column`)
+	}
+
+	redirecting := serveHTTP(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/elsewhere" {
+			http.Redirect(w, r, "/elsewhere", http.StatusMovedPermanently)
+		}
+	})
+	roomsOf(t, redirecting)("delete a").expect(t, 2, "redirects")
+	sluice(t, "cluster", "undrain", "a", "--url", redirecting).expect(t, 2, "redirects")
+}

@@ -1,0 +1,140 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// roomView is a room of the API.
+type roomView struct {
+	Name, Conflict, Record, Program       string
+	Live, Wait, Locked, Protected, Public bool
+	Publications, Viewers, History        int
+	MaxPublications                       int    `json:"max_publications"`
+	MaxViewers                            int    `json:"max_viewers"`
+	MemberProof                           string `json:"member_proof"`
+	Members, Guests, Warnings             []string
+	Created                               time.Time
+	URLs                                  map[string]string
+}
+
+func (roomView) header() []string {
+	return []string{"ROOM", "LIVE", "PUBLICATIONS", "VIEWERS", "ACCESS", "RECORD", "CREATED"}
+}
+
+func (r roomView) cells() []string {
+	var access []string
+	for name, set := range map[string]bool{"locked": r.Locked, "password": r.Protected, "public": r.Public} {
+		if set {
+			access = append(access, name)
+		}
+	}
+	slices.Sort(access)
+	return []string{r.Name, yesNo(r.Live), strconv.Itoa(r.Publications), strconv.Itoa(r.Viewers), strings.Join(access, ","), r.Record, timestamp(r.Created)}
+}
+
+// fields lists the room's state, its settings by the names of their flags, and its URLs.
+func (r roomView) fields() [][]string {
+	rows := [][]string{
+		{"name", r.Name},
+		{"created", timestamp(r.Created)},
+		{"live", yesNo(r.Live)},
+		{"publications", strconv.Itoa(r.Publications)},
+		{"viewers", strconv.Itoa(r.Viewers)},
+		{"password", yesNo(r.Protected)},
+		{"public", yesNo(r.Public)},
+		{"locked", yesNo(r.Locked)},
+		{"guests", strings.Join(r.Guests, ",")},
+		{"members", strings.Join(r.Members, ",")},
+		{"member-proof", r.MemberProof},
+		{"wait", yesNo(r.Wait)},
+		{"conflict", r.Conflict},
+		{"program", r.Program},
+		{"record", r.Record},
+		{"max-publications", limitText(r.MaxPublications)},
+		{"max-viewers", limitText(r.MaxViewers)},
+		{"history", limitText(r.History)},
+	}
+	rows = append(rows, urlFields(r.URLs)...)
+	for _, warning := range r.Warnings {
+		rows = append(rows, []string{"warning", warning})
+	}
+	return rows
+}
+
+// sessionView is a session of the API.
+type sessionView struct {
+	ID, Role, Publication, Identity, State, Transport, Cause string
+	Claimed                                                  bool
+	Since                                                    time.Time
+	Stats                                                    struct {
+		Bitrate int
+		Loss    float64 // 0 to 1
+		RTT     int     `json:"rtt_ms"`
+	}
+}
+
+func (sessionView) header() []string {
+	return []string{"ID", "ROLE", "PUBLICATION", "STATE", "TRANSPORT", "KBIT/S", "LOSS", "RTT", "SINCE", "CAUSE", "IDENTITY"}
+}
+
+func (s sessionView) cells() []string {
+	if s.Claimed {
+		s.Identity += " (unverified)"
+	}
+	return []string{
+		s.ID, s.Role, s.Publication, s.State, s.Transport, strconv.Itoa(s.Stats.Bitrate / 1000),
+		fmt.Sprintf("%.1f%%", s.Stats.Loss*100), fmt.Sprintf("%dms", s.Stats.RTT), timestamp(s.Since), s.Cause, s.Identity,
+	}
+}
+
+// inviteView is an invite of the API. Only a new one has Secret and URLs.
+type inviteView struct {
+	ID, Room, Name, Creator, Secret string
+	Grants                          []string
+	Expires                         time.Time
+	URLs                            map[string]string
+}
+
+func (inviteView) header() []string { return []string{"ID", "GRANTS", "EXPIRES", "CREATOR", "NAME"} }
+
+func (i inviteView) cells() []string {
+	return []string{i.ID, strings.Join(i.Grants, ","), timestamp(i.Expires), i.Creator, i.Name}
+}
+
+func (i inviteView) fields() [][]string {
+	return append([][]string{
+		{"id", i.ID},
+		{"room", i.Room},
+		{"name", i.Name},
+		{"grants", strings.Join(i.Grants, ",")},
+		{"expires", timestamp(i.Expires)},
+		{"secret", i.Secret},
+	}, urlFields(i.URLs)...)
+}
+
+func urlFields(urls map[string]string) [][]string {
+	var rows [][]string
+	for _, name := range slices.Sorted(maps.Keys(urls)) {
+		rows = append(rows, []string{name, urls[name]})
+	}
+	return rows
+}
+
+func yesNo(value bool) string {
+	if value {
+		return "yes"
+	}
+	return "no"
+}
+
+func limitText(n int) string {
+	return cmp.Or(map[int]string{0: "default", -1: "none"}[n], strconv.Itoa(n))
+}
+
+func timestamp(t time.Time) string { return t.UTC().Format(time.RFC3339) }
