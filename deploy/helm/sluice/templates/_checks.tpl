@@ -26,7 +26,7 @@
 
 {{- define "sluice.checkTurnTLS" -}}
 {{- with include "sluice.turnTLSPort" . | int }}
-{{- if not (or $.Values.tlsSecret (get $.Values.config "acme-domains") (get $.Values.config "tls-cert") (hasKey (include "sluice.secretFiles" $ | fromYaml) "tls-cert")) }}
+{{- if not (or $.Values.tlsSecret (get ($.Values.config | default dict) "acme-domains") (get ($.Values.config | default dict) "tls-cert") (hasKey (include "sluice.secretFiles" $ | fromYaml) "tls-cert")) }}
 {{- fail "turnTLS.enabled needs a certificate: set tlsSecret" }}
 {{- end }}
 {{- if and (lt . 1024) (eq $.Values.media.expose "hostNetwork") }}

@@ -11,7 +11,7 @@
 
 {{- /* The drain deadline in whole seconds. config.drain-deadline overrides drainSeconds. */ -}}
 {{- define "sluice.drainSeconds" -}}
-{{- with get .Values.config "drain-deadline" }}
+{{- with get (.Values.config | default dict) "drain-deadline" }}
 {{- if not (regexMatch `^(0|([0-9.]+(ms|s|m|h))+)$` (toString .)) }}
 {{- fail (printf "config.drain-deadline: the chart cannot derive the grace period from %q: set drainSeconds instead" (toString .)) }}
 {{- end }}
@@ -23,7 +23,7 @@
 
 {{- /* "true" if config.turn is off. YAML reads a bare off as false. */ -}}
 {{- define "sluice.isTurnOff" -}}
-{{- if and (hasKey .Values.config "turn") (has (toString .Values.config.turn | lower) (list "" "off" "false" "no" "none" "disabled")) }}true{{ end }}
+{{- if and (hasKey (.Values.config | default dict) "turn") (has (toString .Values.config.turn | lower) (list "" "off" "false" "no" "none" "disabled")) }}true{{ end }}
 {{- end }}
 
 {{- /* The keys of config that the chart overrides, each with what to do instead, as YAML. */ -}}
@@ -89,7 +89,7 @@ a pod that restarts during an upgrade reads the new file, but keeps its old imag
 - {name: HOST_IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
 - {name: K8S_NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
 - {name: SLUICE_CONFIG, value: "/etc/sluice/config/{{ ternary "sluice" "$(K8S_NODE)" (empty .Values.media.addresses) }}.yaml"}
-{{- if not (or .Values.open (hasKey .Values.config "member-proof")) }}
+{{- if not (or .Values.open (hasKey (.Values.config | default dict) "member-proof")) }}
 - {name: SLUICE_MEMBER_PROOF, value: token}
 {{- end }}
 - {name: SLUICE_SHUTDOWN_DELAY, value: {{ min (ternary .Values.shutdownDelaySeconds 5 (hasKey .Values "shutdownDelaySeconds")) (include "sluice.drainSeconds" .) }}s}

@@ -5,14 +5,14 @@ The image {{ include "sluice.image" . }} names no registry. Unless it is on ever
 {{- end }}
 
 {{- range $key, $advice := include "sluice.managedKeys" . | fromYaml }}
-{{- if hasKey $.Values.config $key }}
+{{- if hasKey ($.Values.config | default dict) $key }}
 config.{{ $key }} is ignored: {{ $advice }}.
 {{- end }}
 {{- end }}
-{{- if and (get .Values.config "turn-tls") (not (.Values.turnTLS).enabled) }}
+{{- if and (get (.Values.config | default dict) "turn-tls") (not (.Values.turnTLS).enabled) }}
 The port of config.turn-tls is neither exposed nor allowed by the NetworkPolicy: use turnTLS.enabled and turnTLS.port.
 {{- end }}
-{{- if and .Values.trustedProxies (get .Values.config "trusted-proxies") }}
+{{- if and .Values.trustedProxies (get (.Values.config | default dict) "trusted-proxies") }}
 trustedProxies is ignored: config.trusted-proxies is set.
 {{- end }}
 
@@ -29,7 +29,7 @@ secrets.files.{{ $setting }} names the key {{ $key }}, which the Secret {{ $secr
 {{- end }}
 {{- end }}
 
-{{- if not (or .Values.trustedProxies (get .Values.config "trusted-proxies")) }}
+{{- if not (or .Values.trustedProxies (get (.Values.config | default dict) "trusted-proxies")) }}
 {{- if .Values.ingress.enabled }}
 All clients share the limits of the ingress controller's address: set trustedProxies to its network.
 {{- else if and (ne .Values.service.type "ClusterIP") (ne (toString .Values.service.externalTrafficPolicy) "Local") }}
