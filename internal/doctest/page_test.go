@@ -1,0 +1,88 @@
+//go:build e2e && linux
+
+package doctest
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// page is a page of the manual under test, with the machine of a reader who follows it.
+// The test fails unless each sh block of the page is either taken or skipped.
+type page struct {
+	*machine
+	name   string
+	blocks []block // those not yet taken
+}
+
+// openPage starts a parallel test of a page, on a new machine at serverAddress.
+func openPage(t *testing.T, name string) *page {
+	t.Helper()
+	t.Parallel()
+	d := parseMarkdown(readFile(t, name))
+	for i, line := range d.prose {
+		if strings.HasPrefix(line, "    ") && d.prose[i-1] == "" {
+			t.Errorf("%s:%d: got an indented code block, want a fenced one", name, i+1)
+		}
+	}
+	p := &page{machine: newNetwork(t).machine("server", serverAddress), name: name, blocks: d.blocks}
+	t.Cleanup(func() {
+		if t.Failed() {
+			return
+		}
+		for _, b := range p.blocks {
+			if slices.Contains([]string{"sh", "bash", "shell", "console", ""}, b.language) {
+				t.Errorf("%s:%d: the test neither runs nor skips this block:\n%s", name, b.line, b.code)
+			}
+		}
+	})
+	return p
+}
+
+// take removes and returns the first remaining block in a language that contains part.
+func (p *page) take(language, part string) string {
+	p.t.Helper()
+	i := slices.IndexFunc(p.blocks, func(b block) bool { return b.language == language && strings.Contains(b.code, part) })
+	if i < 0 {
+		p.t.Fatalf("%s has no further %s block with %q", p.name, language, part)
+	}
+	code := p.blocks[i].code
+	p.blocks = slices.Delete(p.blocks, i, i+1)
+	return code
+}
+
+// run runs the sh block that contains part, like machine.sh.
+func (p *page) run(part string, want ...string) string {
+	p.t.Helper()
+	return p.sh(p.take("sh", part), want...)
+}
+
+// start starts the sh block that contains part, like machine.spawn.
+func (p *page) start(part string) *terminal {
+	p.t.Helper()
+	return p.spawn(p.take("sh", part))
+}
+
+// serve starts the sh block that contains part, and waits until its node is ready.
+func (p *page) serve(part string) *terminal {
+	p.t.Helper()
+	return p.node(p.take("sh", part))
+}
+
+// skip states why the sh block that contains part cannot run. TestShellSyntax still
+// checks it.
+func (p *page) skip(part, reason string) {
+	p.t.Helper()
+	p.t.Logf("not run, because %s:\n%s", reason, p.take("sh", part))
+}
+
+// save writes a block to a file in the working directory.
+func (p *page) save(language, part, file string) {
+	p.t.Helper()
+	if err := os.WriteFile(filepath.Join(p.dir, file), []byte(p.take(language, part)), 0o600); err != nil {
+		p.t.Fatal(err)
+	}
+}
