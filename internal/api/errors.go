@@ -126,16 +126,23 @@ type Document struct {
 	Status    int    `json:"status"`
 	Detail    string `json:"detail"`
 	RequestID string `json:"request_id,omitempty"`
+	// Publications lists the live publications of a room that has no program.
+	Publications []string `json:"publications,omitempty"`
 }
 
 // DocumentOf returns the problem document for an error, without a request ID. The text
 // of err itself is never included.
 func DocumentOf(err error) Document {
 	t, detail := ProblemOf(err)
-	return Document{Type: "/problems/" + t.Name, Title: t.Title, Status: t.Status, Detail: cmp.Or(detail, t.Remedy)}
+	doc := Document{Type: "/problems/" + t.Name, Title: t.Title, Status: t.Status, Detail: cmp.Or(detail, t.Remedy)}
+	if e, ok := errors.AsType[*problem.Error](err); ok {
+		doc.Publications = e.Publications
+	}
+	return doc
 }
 
-// writeProblem responds with the problem document for err and returns its type.
+// writeProblem responds with the problem document for err, or with a page if a browser
+// asks, and returns the problem's type.
 func writeProblem(w http.ResponseWriter, r *http.Request, err error, requestID string) problem.Type {
 	t, _ := ProblemOf(err)
 	h := w.Header()
@@ -160,8 +167,14 @@ func writeProblem(w http.ResponseWriter, r *http.Request, err error, requestID s
 	}
 	doc := DocumentOf(err)
 	doc.RequestID = requestID
-	body, _ := json.Marshal(doc) // strings and a number always encode
-	h.Set("Content-Type", "application/problem+json")
+	var body []byte
+	if prefersHTML(r) {
+		body = errorPage(doc).Render(h, r)
+	} else {
+		body, _ = json.Marshal(doc) // strings and a number always encode
+		h.Set("Content-Type", "application/problem+json")
+	}
+	h.Add("Vary", "Accept")
 	h.Set("Content-Length", strconv.Itoa(len(body)))
 	h.Set("Cache-Control", "no-store")
 	w.WriteHeader(t.Status)

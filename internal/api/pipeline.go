@@ -49,8 +49,8 @@ func (s *Server) runStages(w http.ResponseWriter, r *Request, route *Route) (err
 			err = fmt.Errorf("api: panic: %v", v)
 		}
 	}()
-	if !validPath(r) {
-		return problem.New("not-found")
+	if err := checkPath(r); err != nil {
+		return err
 	}
 	if err := s.checkOrigin(r, route); err != nil {
 		return err
@@ -86,18 +86,21 @@ func setCommonHeaders(h http.Header, requestID string) {
 	h.Set("Access-Control-Max-Age", "86400")
 }
 
-// validPath reports whether the path has valid names, no empty segment and no escaped
-// slash, which the router would have taken for a separator.
-func validPath(r *Request) bool {
+// checkPath requires valid names, no empty segment and no escaped slash, which the
+// router would have taken for a separator.
+func checkPath(r *Request) error {
 	if strings.Contains(strings.ToLower(r.URL.RawPath), "%2f") {
-		return false
+		return problem.New("not-found")
 	}
 	for _, p := range r.Params {
-		if p.Value == "" || p.Value == "/" || (p.Key == "room" || p.Key == "publication") && !name.Valid(p.Value) {
-			return false
+		switch {
+		case (p.Key == "room" || p.Key == "publication") && !name.Valid(p.Value):
+			return problem.Newf("not-found", "The %s name is not valid. A name has 1 to 64 ASCII letters, digits, dots, underscores or hyphens, and does not begin with a dot.", p.Key)
+		case p.Value == "" || p.Value == "/":
+			return problem.New("not-found")
 		}
 	}
-	return true
+	return nil
 }
 
 // SilentError is an error that counts towards the limit on failed requests, but is

@@ -7,7 +7,7 @@
 //  3. Authenticate and authorize: Route.Auth.
 //  4. Place: Route.Place chooses a node for an authorized request.
 //  5. Handle: Route.Handler. For an offer it begins with admission.
-//  6. Respond: an error becomes a problem document; metrics and one log line.
+//  6. Respond: an error becomes a problem document or a page; metrics and one log line.
 //
 // The subpackages define the routes.
 package api

@@ -68,8 +68,8 @@ func New(cfg Config, routes ...Route) (*Server, error) {
 	s.router.RedirectFixedPath = false
 	// The router's own responses would be plain text without CORS headers.
 	s.router.HandleOPTIONS = false
-	s.router.NotFound = s.ProblemHandler("not-found")
-	s.router.MethodNotAllowed = s.ProblemHandler("method-not-allowed") // the router sets Allow
+	s.router.NotFound = s.misdirected("not-found")
+	s.router.MethodNotAllowed = s.misdirected("method-not-allowed") // the router sets Allow
 	for _, route := range s.routes {
 		if route.Auth == nil {
 			return nil, fmt.Errorf("api: route %s %s has no Auth", route.Method, route.Path)

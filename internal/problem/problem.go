@@ -36,6 +36,8 @@ type Error struct {
 	Type   string // the name of a Type
 	Detail string // "" selects the type's remedy
 	Scope  string // the missing grant, for the WWW-Authenticate header of a 403
+	// Publications lists what a viewer can play in place of a missing program.
+	Publications []string
 }
 
 func (e *Error) Error() string { return strings.TrimSuffix(e.Type+": "+e.Detail, ": ") }

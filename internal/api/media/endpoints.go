@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/http"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/sluicemedia/sluice/auth"
@@ -128,8 +129,31 @@ func (e *Endpoints) play(w http.ResponseWriter, r *api.Request) error {
 	case errors.Is(err, sfu.ErrRoomNotFound):
 		// A room starts with its publisher, so to a viewer it is just not live yet.
 		return sfu.ErrNotLive
+	case errors.Is(err, sfu.ErrNotLive) && r.Param("publication") == "" && !r.Caller.Public:
+		// Anonymous viewers of a public room may play it, but not list it.
+		return e.noProgram(r.Room())
 	default:
 		return api.ViewerError{Err: err}
+	}
+}
+
+// noProgram returns the error for a room without a program. It names the live
+// publications if there are several to choose from.
+func (e *Endpoints) noProgram(room string) error {
+	info, err := e.WHEP.Rooms.Info(room)
+	var live []string
+	for _, pub := range info.Publications {
+		if pub.Live {
+			live = append(live, pub.Name)
+		}
+	}
+	if err != nil || len(live) < 2 {
+		return sfu.ErrNotLive
+	}
+	slices.Sort(live)
+	return &problem.Error{
+		Type: "not-live", Publications: live,
+		Detail: "Several publications are live, and no program is selected. Play one by name, such as /whep/" + room + "/" + live[0] + ", or set the room's program.",
 	}
 }
 

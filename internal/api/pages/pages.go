@@ -68,7 +68,7 @@ func file(h http.Handler) api.Handler {
 	return func(w http.ResponseWriter, r *api.Request) error {
 		out := &notFoundWriter{ResponseWriter: w}
 		if h.ServeHTTP(out, r.Request); out.notFound {
-			return problem.New("not-found")
+			return problem.Newf("not-found", "The pages have no such file.")
 		}
 		return nil
 	}
