@@ -135,6 +135,9 @@ func newFakeGateway(t *testing.T, more ...func(*http.ServeMux)) *fakeGateway {
 	routes.HandleFunc("POST /v1/rooms/{room}/{action}", func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusForbidden)
 	})
+	// Viewers may not read the room's events, so the player has no chat.
+	routes.HandleFunc("GET /v1/rooms/{room}/{resource}", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnauthorized) })
+	routes.HandleFunc("GET /v1/me", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(`{"grants":[]}`)) })
 	for _, add := range more {
 		add(routes)
 	}

@@ -3,16 +3,15 @@
  * not touch the DOM, apart from the video elements that it is given.
  * @module
  */
-import { Problem, problemOf } from './problem.js';
+/** @import { Problem } from './problem.js' */
+import { postMessage } from './chat.js';
 import { RoomEvents } from './roomevents.js';
 import { STATE_KIND, emptyRoom, keyOf, people, reduce } from './roster.js';
-import { bearer } from './session.js';
 import { Player } from './whep.js';
 import { Publisher } from './whip.js';
 import { ownPublications, sameOriginURL } from './membership.js';
 import { NOTICES, noticeForEnd, noticeForRejection } from './callnotices.js';
 
-const MESSAGE_TIMEOUT_MS = 8000;
 const STATE_JITTER_MS = 400; // maximum delay before newcomers are sent the mute state
 const RECENT_RENEWAL_MS = 10000; // a rejection this soon after a renewal is not retried
 
@@ -264,13 +263,7 @@ export class Call extends EventTarget {
 
   /** @param {object} message @throws {Problem} */
   async #post(message) {
-    const response = await fetch(this.#membership.messages, {
-      method: 'POST',
-      headers: { 'Content-Type': 'application/json', ...bearer(this.#membership.token) },
-      body: JSON.stringify(message),
-      signal: AbortSignal.timeout(MESSAGE_TIMEOUT_MS), cache: 'no-store', credentials: 'omit', referrerPolicy: 'no-referrer',
-    }).catch(() => { throw new Problem({ status: 0 }); });
-    if (!response.ok) throw await problemOf(response);
+    await postMessage(this.#membership.messages, this.#membership.token, message);
   }
 
   // ---- tokens and leaving ---------------------------------------------------------------

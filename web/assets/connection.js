@@ -30,7 +30,7 @@ const REPLACED = {
  * @property {State} state
  * @property {import('./problem.js').Notice} [notice] for waiting, retrying and refused
  * @property {number} [retryMs] until the next attempt, for waiting and retrying
- * @property {Problem} [problem] the gateway's response, for refused
+ * @property {Problem} [problem] the gateway's response, if it rejected the offer
  */
 
 /**
@@ -145,6 +145,13 @@ export class Connection extends EventTarget {
     return undefined;
   }
 
+  /** Ends the session and connects to another endpoint. @param {string} url */
+  switchTo(url) {
+    this.stop();
+    this.#options.url = url;
+    this.start();
+  }
+
   /** @param {string} id a public session id @returns {boolean} whether it is this connection's current session */
   hasSession(id) {
     return this.#session?.url.includes(`/s/${id}`) ?? false;
@@ -214,7 +221,7 @@ export class Connection extends EventTarget {
       if (!outcome.waiting) idle.reset();
       let wait = outcome.waiting ? idle.next(outcome.afterMs) : lost.next(outcome.afterMs);
       if (outcome.closedByGateway) wait = Math.min(wait, SERVER_CLOSE_DELAY_MS * (1 + Math.random()));
-      this.#setState(outcome.waiting ? 'waiting' : 'retrying', { notice: outcome.notice, retryMs: wait });
+      this.#setState(outcome.waiting ? 'waiting' : 'retrying', { notice: outcome.notice, problem: outcome.problem, retryMs: wait });
       await this.#sleep(wait, signal);
     }
   }

@@ -2,10 +2,9 @@
  * The side panel of a call, with the chat and the participant list.
  * @module
  */
-import { asProblem } from './problem.js';
-import { authorOf } from './roster.js';
+import { Chat } from './chat.js';
 import { noteOf } from './tiles.js';
-import { $, $input, find, createElement, setText, show } from './ui.js';
+import { $, find, createElement, setText, show } from './ui.js';
 
 const TABS = /** @type {const} */ (['chat', 'people']);
 
@@ -14,15 +13,13 @@ export class Panel {
   /** @type {'chat' | 'people' | ''} '' while it is closed */
   open = '';
   #unread = 0;
-  /** @type {Set<string>} ids of the messages on the page */
-  #shownIds = new Set();
-  #sendChat;
+  #chat;
   /** @type {HTMLElement | null} */
   #opener = null;
 
-  /** @param {(text: string) => Promise<void>} sendChat sends a message */
+  /** @param {(text: string) => Promise<unknown>} sendChat sends a message */
   constructor(sendChat) {
-    this.#sendChat = sendChat;
+    this.#chat = new Chat(sendChat);
     for (const tab of TABS) {
       $(`open-${tab}`).addEventListener('click', () => (this.open === tab ? this.close() : this.show(tab, $(`open-${tab}`))));
       $(`tab-${tab}`).addEventListener('click', () => this.show(tab));
@@ -30,10 +27,6 @@ export class Panel {
     }
     $('panel-close').addEventListener('click', () => this.close());
     $('panel').addEventListener('keydown', (event) => { if (event.key === 'Escape') this.close(); });
-    $('write').addEventListener('submit', (event) => {
-      event.preventDefault();
-      this.#send();
-    });
   }
 
   /** @param {'chat' | 'people'} tab @param {HTMLElement} [opener] receives the focus when the panel closes */
@@ -42,10 +35,8 @@ export class Panel {
     this.open = tab;
     if (tab === 'chat') this.#unread = 0;
     this.#draw();
-    if (tab === 'chat') {
-      scrollDown();
-      $('text').focus({ preventScroll: true });
-    } else $('tab-people').focus();
+    if (tab === 'chat') this.#chat.focus();
+    else $('tab-people').focus();
   }
 
   close() {
@@ -82,47 +73,17 @@ export class Panel {
 
   // ---- chat -------------------------------------------------------------------------
 
-  async #send() {
-    const text = $input('text').value.trim();
-    if (!text) return;
-    const button = find($('write'), 'button', HTMLButtonElement);
-    button.disabled = true;
-    show($('write-problem'), false);
-    try {
-      await this.#sendChat(text);
-      $input('text').value = '';
-    } catch (error) {
-      const { status, title } = asProblem(error);
-      setText($('write-problem'), `Not sent: ${status === 429 ? 'too many messages at once.' : title || 'the gateway does not respond.'}`);
-      show($('write-problem'), true);
-    } finally {
-      button.disabled = false;
-    }
-  }
-
   /**
-   * Appends new messages. The snapshot after a reconnect may repeat messages, which are skipped.
+   * Appends new messages and counts the unread ones.
    * @param {import('./roster.js').Message[]} messages
    * @param {(message: import('./roster.js').Message) => boolean} isOwn
    * @param {boolean} isHistory the messages are history and do not count as unread
    * @param {boolean} markGuests
    */
   messages(messages, isOwn, isHistory, markGuests) {
-    const list = $('messages');
-    const atEnd = list.scrollHeight - list.scrollTop - list.clientHeight < 40;
-    let added = 0;
-    for (const message of messages) {
-      if (this.#shownIds.has(message.data.id)) continue;
-      this.#shownIds.add(message.data.id);
-      list.append(createMessageRow(message, isOwn(message) ? null : authorOf(message, markGuests)));
-      if (!isOwn(message)) added++;
-    }
-    while (list.children.length > 300) list.firstElementChild?.remove();
-    if (this.#shownIds.size > 1000) this.#shownIds = new Set([...this.#shownIds].slice(-500));
-    show($('chat-empty'), list.children.length === 0);
+    const added = this.#chat.append(messages, isOwn, markGuests);
     if (added > 0 && this.open !== 'chat' && !isHistory) this.#unread += added;
     this.#draw();
-    if (atEnd) scrollDown();
   }
 
   // ---- people ------------------------------------------------------------------------
@@ -159,26 +120,9 @@ export class Panel {
 
   /** Clears the panel for a new call. */
   reset() {
-    this.#shownIds.clear();
+    this.#chat.clear();
     this.#unread = 0;
     this.open = '';
-    $('messages').replaceChildren();
     this.#draw();
   }
-}
-
-function scrollDown() {
-  $('messages').scrollTop = $('messages').scrollHeight;
-}
-
-/** @param {import('./roster.js').Message} message @param {string | null} author null for the user */
-function createMessageRow(message, author) {
-  const item = createElement('li', author === null ? 'message own' : 'message');
-  const head = createElement('p', 'message-head');
-  const when = new Date(message.time);
-  const time = createElement('time', 'muted', Number.isNaN(when.getTime()) ? '' : when.toLocaleTimeString([], { hour: '2-digit', minute: '2-digit' }));
-  time.setAttribute('datetime', message.time);
-  head.append(createElement('strong', '', author ?? 'You'), time);
-  item.append(head, createElement('p', 'message-text', message.data.text));
-  return item;
 }

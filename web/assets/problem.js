@@ -13,8 +13,9 @@ export class Problem extends Error {
    * @param {string} [fields.title]
    * @param {string} [fields.detail]
    * @param {number} [fields.retryAfterMs] 0 without Retry-After
+   * @param {string[]} [fields.publications] the live publications of a room without a program
    */
-  constructor({ status, name = '', title = '', detail = '', retryAfterMs = 0 }) {
+  constructor({ status, name = '', title = '', detail = '', retryAfterMs = 0, publications = [] }) {
     super(title || detail || `HTTP status ${status}`);
     this.name = 'Problem';
     this.status = status;
@@ -22,6 +23,7 @@ export class Problem extends Error {
     this.title = title;
     this.detail = detail;
     this.retryAfterMs = retryAfterMs;
+    this.publications = publications;
   }
 }
 
@@ -57,6 +59,7 @@ export async function problemOf(response) {
       name: text(document.type).split('/').pop() ?? '',
       title: text(document.title),
       detail: text(document.detail),
+      publications: Array.isArray(document.publications) ? document.publications.map(text) : [],
     });
   } catch {
     return new Problem(fields);

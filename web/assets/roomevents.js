@@ -9,6 +9,13 @@ import { bearer } from './session.js';
 
 const IDLE_TIMEOUT_MS = 45000; // longer than the gateway's heartbeat interval
 const OPEN_TIMEOUT_MS = 10000;
+const PING_MS = 20000; // a page does not see a WebSocket's heartbeat, so it sends its own
+
+/**
+ * Reports whether the page uses HTTP/2 or HTTP/3. Over HTTP/1.1, browsers open at most six connections per host for all
+ * tabs together, and each event stream occupies one. WebSockets do not count.
+ */
+export const isMultiplexed = () => /^h[23]/.test(/** @type {PerformanceNavigationTiming | undefined} */ (performance.getEntriesByType('navigation')[0])?.nextHopProtocol ?? '');
 
 /** StreamParser splits a text/event-stream into events (HTML standard, section 9.2.6). */
 export class StreamParser {
@@ -57,7 +64,7 @@ export class StreamParser {
 }
 
 /**
- * @param {{event: string, data: string}} raw
+ * @param {{event?: string, data: string}} raw
  * @returns {import('./roster.js').RoomEvent | null} null if the data is not a room event
  */
 export function roomEvent({ data }) {
@@ -76,13 +83,18 @@ export function roomEvent({ data }) {
 export class RoomEvents extends EventTarget {
   #url;
   #token;
+  #socket;
   #stop = new AbortController();
   #parser = new StreamParser();
   #wake = () => {};
 
-  /** @param {string} url @param {() => string} token called for each attempt */
-  constructor(url, token) {
+  /**
+   * @param {string} url @param {() => string} token called for each attempt
+   * @param {{socket?: boolean}} [options] socket: try a WebSocket first, which begins with a snapshot after every break
+   */
+  constructor(url, token, { socket = false } = {}) {
     super();
+    this.#socket = socket;
     this.#url = url;
     this.#token = token;
   }
@@ -104,7 +116,9 @@ export class RoomEvents extends EventTarget {
     while (!signal.aborted) {
       let minDelayMs = this.#parser.retryMs;
       try {
-        await this.#read(signal, () => backoff.reset());
+        // A WebSocket does not tell why it failed to open. The stream does, and passes proxies that refuse upgrades.
+        const opened = this.#socket && await this.#readSocket(signal, () => backoff.reset());
+        if (!opened && !signal.aborted) await this.#read(signal, () => backoff.reset());
       } catch (error) {
         const problem = asProblem(error);
         if (signal.aborted) return;
@@ -153,6 +167,38 @@ export class RoomEvents extends EventTarget {
       window.removeEventListener('offline', abort);
       attempt.abort();
     }
+  }
+
+  /** @param {AbortSignal} signal @param {() => void} onOpen @returns {Promise<boolean>} whether the socket opened */
+  async #readSocket(signal, onOpen) {
+    const token = this.#token();
+    if (!/^[\w.~+-]*$/.test(token)) return false; // not valid in a subprotocol
+    const socket = new WebSocket(this.#url.replace(/^http/, 'ws'), ['sluice.events', ...(token ? [`bearer.${token}`] : [])]);
+    const done = new AbortController();
+    const end = () => done.abort();
+    const listening = { signal: done.signal };
+    let opened = false;
+    let timer = setTimeout(end, OPEN_TIMEOUT_MS);
+    const pinger = setInterval(() => socket.send('{"type":"ping"}'), PING_MS);
+    socket.addEventListener('message', (message) => {
+      clearTimeout(timer);
+      timer = setTimeout(end, IDLE_TIMEOUT_MS);
+      if (!opened) {
+        opened = true;
+        onOpen();
+        this.dispatchEvent(new Event('up'));
+      }
+      const event = roomEvent(message);
+      if (event?.data) this.dispatchEvent(new CustomEvent('event', { detail: event }));
+    }, listening);
+    socket.addEventListener('close', end, listening);
+    signal.addEventListener('abort', end, listening);
+    window.addEventListener('offline', end, listening);
+    await new Promise((resolve) => { done.signal.addEventListener('abort', resolve); });
+    clearTimeout(timer);
+    clearInterval(pinger);
+    socket.close();
+    return opened;
   }
 
   /** @param {string} text */

@@ -34,13 +34,14 @@ export const STATE_KIND = 'meet.state';
  * @property {string} time
  * @property {{id: string, kind: string, identity?: string, claimed?: boolean, name?: string, text?: string, body?: Record<string, unknown> | null}} data
  *
- * @typedef {Partial<Pick<Room, 'locked' | 'recordings' | 'sessions' | 'publications' | 'messages'>>} Snapshot
+ * @typedef {Partial<Pick<Room, 'locked' | 'program' | 'recordings' | 'sessions' | 'publications' | 'messages'>>} Snapshot
  *
  * @typedef {Message
  *   | {type: 'snapshot', data: Snapshot}
  *   | {type: 'session.joined' | 'session.left', data: RoomSession}
  *   | {type: `publication.${'started' | 'muted' | 'stopped'}`, data: Publication}
  *   | {type: 'quality.changed', data: {session: string, state: string, cause?: string | null}}
+ *   | {type: 'program.changed', data: {publication: string | null}}
  *   | {type: 'room.changed' | 'room.ended', data: {locked?: boolean}}
  *   | {type: `recording.${'started' | 'stopped' | 'ready' | 'failed'}`, data: {recording: string}}} RoomEvent
  *
@@ -48,6 +49,7 @@ export const STATE_KIND = 'meet.state';
  * @property {boolean} known a snapshot has arrived
  * @property {boolean} ended
  * @property {boolean} locked
+ * @property {string} program the publication for viewers that name none, or ''
  * @property {{recording: string}[]} recordings in progress
  * @property {RoomSession[]} sessions in joining order
  * @property {Publication[]} publications in starting order
@@ -58,7 +60,7 @@ export const STATE_KIND = 'meet.state';
 
 /** @returns {Room} */
 export function emptyRoom() {
-  return { known: false, ended: false, locked: false, recordings: [], sessions: [], publications: [], messages: [], quality: {}, states: {} };
+  return { known: false, ended: false, locked: false, program: '', recordings: [], sessions: [], publications: [], messages: [], quality: {}, states: {} };
 }
 
 /** @template T @param {T[]} list @param {keyof T} key @param {T} item @returns {T[]} the list with the item replaced or appended */
@@ -110,6 +112,7 @@ export function reduce(room, event) {
         ...emptyRoom(),
         known: true,
         locked: Boolean(data.locked),
+        program: data.program ?? '',
         recordings: asArray(data.recordings),
         sessions: asArray(data.sessions),
         publications: asArray(data.publications).map(publicationOf),
@@ -133,6 +136,8 @@ export function reduce(room, event) {
       return { ...room, publications: without(room.publications, 'publication', data.publication) };
     case 'quality.changed':
       return { ...room, quality: { ...room.quality, [data.session]: { state: data.state, cause: data.cause ?? null } } };
+    case 'program.changed':
+      return { ...room, program: data.publication ?? '' };
     case 'room.changed':
       return { ...room, locked: Boolean(data.locked) };
     case 'recording.started':
@@ -145,7 +150,7 @@ export function reduce(room, event) {
       if (isChat(event)) return { ...room, messages: [...room.messages, event].slice(-MAX_MESSAGES) };
       return { ...room, states: withState(room.states, event) };
     case 'room.ended':
-      return { ...room, ended: true, recordings: [], sessions: [], publications: [] };
+      return { ...room, ended: true, program: '', recordings: [], sessions: [], publications: [] };
     default:
       return room;
   }

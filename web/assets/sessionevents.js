@@ -3,17 +3,13 @@
  * session's Link header; a gateway without one sends no events.
  * @module
  */
-import { StreamParser } from './roomevents.js';
+import { StreamParser, isMultiplexed } from './roomevents.js';
 
 const RETRY_MS = 1000;
 const REJECTED_RETRY_MS = 5000;
 const TURN_MS = 2000;
 
-/**
- * Reports whether the page uses HTTP/2 or HTTP/3. Over HTTP/1.1, browsers open at most six connections per host and
- * each stream occupies one, so the page's sessions take turns on a single stream. The gateway buffers unread events.
- */
-const isMultiplexed = () => /^h[23]/.test(/** @type {PerformanceNavigationTiming | undefined} */ (performance.getEntriesByType('navigation')[0])?.nextHopProtocol ?? '');
+// Over HTTP/1.1, the page's sessions take turns on a single stream. The gateway buffers unread events.
 /** @type {(() => void)[]} */
 const queue = [];
 let streamInUse = false;

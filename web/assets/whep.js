@@ -10,7 +10,8 @@ import { takeOver } from './takeover.js';
 const AUDIO_WAIT_MS = 500; // how long audio waits for the first video frame
 
 /**
- * Player fires the events of Connection, and "frame" at the first frame of each session.
+ * Player fires the events of Connection, "frame" at the first frame of each session, and "viewers" with the number of
+ * viewers as detail.
  */
 export class Player extends Connection {
   #video;
@@ -62,6 +63,7 @@ export class Player extends Connection {
 
   /** @param {string} type @param {object} data */
   onEvent(type, data) {
+    if (type === 'viewercount' && 'viewercount' in data) this.dispatchEvent(new CustomEvent('viewers', { detail: Number(data.viewercount) }));
     this.layers.handleEvent(type, data);
   }
 

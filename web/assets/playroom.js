@@ -1,0 +1,108 @@
+/**
+ * The parts of /play that /embed does not load: sharing, chat and the live list of publications.
+ * @module
+ */
+import { AdminAPI } from './adminapi.js';
+import { postMessage } from './chat.js';
+import { canInvite } from './invites.js';
+import { ChatPanel } from './playchat.js';
+import { ShareDialog } from './playshare.js';
+import { RoomEvents, isMultiplexed } from './roomevents.js';
+import { emptyRoom, reduce } from './roster.js';
+import { bearer } from './session.js';
+
+const TIMEOUT_MS = 8000;
+
+/** PlayerRoom finds out what the viewer's token allows in the room, and follows the room's events if it may. */
+export class PlayerRoom {
+  #url;
+  #name;
+  #api;
+  #choice;
+  #events;
+  #chat;
+  #share;
+  #room = emptyRoom();
+  #token = '';
+  /** @type {string | null} the token whose rights are known or being checked */
+  #checked = null;
+  #allowed = false; // the token may read the events
+  #wanted = false;
+  #following = false;
+
+  /** @param {string} base @param {string} room @param {import('./playchoice.js').PublicationChoice} choice */
+  constructor(base, room, choice) {
+    this.#url = `${base}v1/rooms/${encodeURIComponent(room)}`;
+    this.#name = room;
+    this.#choice = choice;
+    this.#api = new AdminAPI(base, () => this.#token);
+    this.#share = new ShareDialog({ api: this.#api, base, room, publication: () => choice.selected });
+    this.#chat = new ChatPanel((message) => postMessage(`${this.#url}/messages`, this.#token, message), () => this.#follow(true));
+    this.#events = new RoomEvents(`${this.#url}/events`, () => this.#token, { socket: !isMultiplexed() });
+    this.#events.addEventListener('event', (event) => this.#onEvent(/** @type {CustomEvent} */ (event).detail));
+    this.#events.addEventListener('refused', () => this.leave());
+  }
+
+  /** Whether the list of publications comes from the room's events. */
+  get known() {
+    return this.#room.known;
+  }
+
+  /**
+   * Takes the token that the gateway has accepted for playing.
+   * @param {string} token '' for none
+   * @param {boolean} inUse the room is known to exist. Listening to one that does not would make the gateway keep a log for it.
+   */
+  async enter(token, inUse) {
+    this.#token = token;
+    this.#follow(inUse);
+    if (token === this.#checked) return;
+    this.#checked = token;
+    const [status, me] = await Promise.all([this.#probe(), token ? this.#api.me(this.#name) : null]);
+    if (token !== this.#checked) return;
+    this.#allowed = status === 200;
+    if (!this.#allowed) this.leave();
+    this.#checked = status === 0 || status >= 500 ? null : token;
+    this.#share.setAccess(token !== '', Boolean(me?.authentication && canInvite(me.grants)));
+    if (this.#allowed) this.#chat.enable(Boolean(me && 'name' in me && me.name));
+    this.#follow(false);
+  }
+
+  /** Removes everything that needed the token. */
+  leave() {
+    this.#events.stop();
+    this.#checked = null;
+    this.#allowed = this.#following = false;
+    this.#room = emptyRoom();
+    this.#choice.update([], '');
+    this.#chat.disable();
+    this.#share.setAccess(true, false);
+  }
+
+  /** @returns {Promise<number>} the status with which the gateway would open the events, or 0 without a response */
+  #probe() {
+    return fetch(`${this.#url}/events`, {
+      method: 'HEAD', headers: bearer(this.#token), signal: AbortSignal.timeout(TIMEOUT_MS), cache: 'no-store', credentials: 'omit',
+    }).then((response) => response.status, () => 0);
+  }
+
+  /** Opens the events once they are both allowed and wanted. @param {boolean} wanted */
+  #follow(wanted) {
+    this.#wanted ||= wanted;
+    if (this.#following || !this.#allowed || !this.#wanted) return;
+    this.#following = true;
+    this.#events.start();
+  }
+
+  /** @param {import('./roster.js').RoomEvent} event */
+  #onEvent(event) {
+    const before = this.#room;
+    const room = reduce(before, event);
+    this.#room = room;
+    if (room.publications !== before.publications || room.program !== before.program) this.#choice.update(room.publications, room.program);
+    if (room.messages !== before.messages) this.#chat.update(room, !before.known);
+    if (!room.ended) return;
+    this.#wanted = false;
+    this.leave();
+  }
+}

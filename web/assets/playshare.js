@@ -1,0 +1,44 @@
+/**
+ * The player's share dialog. Its link and embed code never contain the viewer's own credential.
+ * @module
+ */
+import { InviteDialog } from './invites.js';
+import { embedCode, pageLink } from './links.js';
+import { $, $input, copyOnClick, show } from './ui.js';
+
+/** ShareDialog opens from the Share button. */
+export class ShareDialog {
+  /**
+   * @param {object} options
+   * @param {import('./adminapi.js').AdminAPI} options.api
+   * @param {string} options.base
+   * @param {string} options.room
+   * @param {() => string} options.publication returns the selected publication, or '' for the program
+   */
+  constructor({ api, base, room, publication }) {
+    const dialog = $('share-dialog', HTMLDialogElement);
+    const [link, code] = [$input('share-link'), $input('share-code')];
+    $('open-share').addEventListener('click', () => {
+      link.value = pageLink(base, 'play', room, { publication: publication() });
+      code.value = embedCode(pageLink(base, 'embed', room, { publication: publication() }));
+      show($('share-with'), typeof navigator.share === 'function');
+      dialog.showModal();
+    });
+    for (const field of [link, code]) field.addEventListener('focus', () => field.select());
+    copyOnClick($('copy-link'), () => link.value);
+    copyOnClick($('copy-code'), () => code.value);
+    $('share-with').addEventListener('click', () => navigator.share({ title: room, url: link.value }).catch(() => {})); // the user may cancel
+    $('invite').addEventListener('click', () => {
+      dialog.close();
+      new InviteDialog({ api, base, room, pages: ['play', 'embed'], viewOnly: true, publication: publication() }).open();
+    });
+    $('share-close').addEventListener('click', () => dialog.close());
+    show($('open-share'), true);
+  }
+
+  /** @param {boolean} mayBePrivate the link alone may not be enough @param {boolean} mayInvite */
+  setAccess(mayBePrivate, mayInvite) {
+    show($('share-note'), mayBePrivate);
+    show($('invite'), mayInvite);
+  }
+}
