@@ -86,3 +86,24 @@ func TestPlayMovesWithoutFrames(t *testing.T) {
 		})
 	}
 }
+
+// A takeover may pause the element until the new session has caught up. The player must
+// tell that from the user's pause, also when both coincide.
+func TestPlayPausesDuringAMove(t *testing.T) {
+	f := newFakeGateway(t)
+	f.enableEvents()
+	viewer := openTab(t, startPublisher(t, f).ctx, f.url+"/play/garden")
+	duringMove := func(action string) {
+		viewer.until(isPlaying)
+		eval[any](viewer, `new MutationObserver((_, observer) => { observer.disconnect(); `+action+`; })
+			.observe(document.querySelector('#stage'), {childList: true})`)
+		f.reconnect(t)
+	}
+	duringMove(`document.querySelector('#video').pause()`)
+	viewer.until(hasMoved)
+	duringMove(`document.querySelector('#pause').click()`)
+	testwait.Eventually(t, "the end of all three sessions", func() bool { return f.countRequests("DELETE /s/") == 3 })
+	if state := eval[string](viewer, "window.sluice.session.state"); state != "stopped" {
+		t.Errorf("got state %s after the user paused, want stopped", state)
+	}
+}

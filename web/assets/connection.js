@@ -145,6 +145,11 @@ export class Connection extends EventTarget {
     return undefined;
   }
 
+  /** Whether another session is about to take over. */
+  get moving() {
+    return this.#next !== null;
+  }
+
   /** Ends the session and connects to another endpoint. @param {string} url */
   switchTo(url) {
     this.stop();

@@ -45,8 +45,8 @@ export class Controls {
       this.#player.start();
       return;
     }
+    this.#player.stop(); // first, because a canceled takeover plays the element
     this.#video.pause();
-    this.#player.stop();
     show($('sound'), false);
     this.#reveal();
   }
@@ -61,8 +61,9 @@ export class Controls {
     navigator.mediaSession?.setActionHandler('play', () => this.setPaused(false));
     video.addEventListener('play', () => { if (!video.paused) this.setPaused(false); });
     video.addEventListener('pause', () => {
-      const live = video.srcObject instanceof MediaStream && video.srcObject.active; // the element also pauses when a session ends
-      if (video.paused && live && this.#player.state === 'connected') this.setPaused(true);
+      // The element also pauses when a session ends, and while a takeover waits for the new session.
+      const live = video.srcObject instanceof MediaStream && video.srcObject.active;
+      if (video.paused && live && this.#player.state === 'connected' && !this.#player.moving) this.setPaused(true);
     });
   }
 
