@@ -73,7 +73,7 @@ func (h *healthCmd) probe(ctx context.Context, path, want string) error {
 	case res.StatusCode == http.StatusOK && got == want:
 		return nil
 	case got == "not ready":
-		return fmt.Errorf("%s returned %s: the node is starting, draining or cut off from its cluster", base.Redacted(), res.Status)
+		return fmt.Errorf("%s returned %s: the node is starting, draining or stopping", base.Redacted(), res.Status)
 	default:
 		return fmt.Errorf("%s returned %s, and not the response of a sluice node", base.Redacted(), res.Status)
 	}

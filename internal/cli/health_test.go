@@ -3,7 +3,7 @@ package cli
 import (
 	"crypto/x509"
 	"encoding/pem"
-	"io"
+	"fmt"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -72,7 +72,7 @@ func TestHealthFailures(t *testing.T) {
 	defer silent.Close()
 	for want, args := range map[string][]string{
 		"did not respond within 50ms":       {silent.Addr().String(), "--timeout", "50ms"},
-		"not the response of a sluice node": {serveHTTP(t, func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "<html>\n") })},
+		"not the response of a sluice node": {serveHTTP(t, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<html>\n") })},
 		"302 Found":                         {serveHTTP(t, func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, "/", http.StatusFound) })},
 		"draining":                          {serveHTTP(t, func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "not ready", 503) }), "--ready"},
 		"want the URL of a node":            {"ftp://127.0.0.1"},

@@ -41,7 +41,7 @@ func TestVersion(t *testing.T) {
 func TestHelpOfEveryCommand(t *testing.T) {
 	t.Parallel()
 	nodes := allCommands(t)
-	man := strings.ReplaceAll(manPage(nodes[0]), `\-`, "-")
+	man := strings.NewReplacer(`\-`, "-", `\:`, "").Replace(manPage(nodes[0]))
 	manual, err := os.ReadFile("../../docs/cli.md")
 	if err != nil {
 		t.Fatal(err)

@@ -35,8 +35,9 @@ func manPage(root *kong.Node) string {
 }
 
 // roffEscaper keeps characters literal that roff would interpret or replace with
-// typographic ones.
-var roffEscaper = strings.NewReplacer(`\`, `\e`, "-", `\-`, "'", `\(aq`, `"`, `\(dq`, "`", `\(ga`, "~", `\(ti`, "^", `\(ha`)
+// typographic ones. It also allows a line break inside a list.
+var roffEscaper = strings.NewReplacer(", ", ", ", ",", `,\:`,
+	`\`, `\e`, "-", `\-`, "'", `\(aq`, `"`, `\(dq`, "`", `\(ga`, "~", `\(ti`, "^", `\(ha`)
 
 // roff builds a man page.
 type roff struct{ strings.Builder }

@@ -3,7 +3,6 @@ package cli
 import (
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"reflect"
 	"regexp"
@@ -145,17 +144,17 @@ func TestRoomListPages(t *testing.T) {
 	}
 }
 
+// TestRoomSessions asks one node of a cluster about a session on another.
 func TestRoomSessions(t *testing.T) {
 	t.Parallel()
-	n := gatewaytest.Start(t)
-	rooms := roomsOf(t, n.URL())
-	rooms("create demo").expect(t, 0)
-	gatewaytest.Publish(t, n.URL(), "demo", 30, gatewaytest.Codecs()[0])
-	type sessions struct{ Items []sessionView }
-	list := decodeOutput[sessions](t, rooms("sessions demo --json"))
-	if len(list.Items) != 1 {
-		t.Fatalf("got %+v, want the publisher", list)
-	}
+	nodes := gatewaytest.StartNodes(t, 2)
+	rooms := roomsOf(t, nodes[1].URL())
+	roomsOf(t, nodes[0].URL())("create demo").expect(t, 0)
+	gatewaytest.Publish(t, nodes[0].URL(), "demo", 30, gatewaytest.Codecs()[0])
+	var list struct{ Items []sessionView }
+	gatewaytest.Eventually(t, "the other node lists the publisher", func() bool { // it learns of the room from the registry
+		return json.Unmarshal([]byte(rooms("sessions demo --json").stdout), &list) == nil && len(list.Items) == 1
+	})
 	id := list.Items[0].ID
 	rooms("sessions demo").expect(t, 0, id+"  publisher  main")
 	rooms("kick demo", id).expect(t, 0, "was kicked")
@@ -207,7 +206,7 @@ func TestClientCommandsReadTheToken(t *testing.T) {
 func TestRoomsWithFaultyServers(t *testing.T) {
 	t.Parallel()
 	responding := func(body string) func(string, ...string) result {
-		return roomsOf(t, serveHTTP(t, func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, body) }))
+		return roomsOf(t, serveHTTP(t, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, body) }))
 	}
 	responding("<html>")("show a").expect(t, 2, "is --url a sluice node?")
 	responding(`{}`)("ls").expect(t, 2, "is --url a sluice node?")

@@ -37,6 +37,9 @@ func explainUsage(err *kong.ParseError) string {
 		message = "missing command\n" + p.String()
 	case strings.HasPrefix(message, `expected "<`):
 		message = "missing argument\nUsage: " + usageLine(node)
+	case strings.HasSuffix(message, "(<EOL>)"):
+		flag, _, _ = strings.Cut(message, ":")
+		message = flag + " needs a value"
 	case strings.HasPrefix(message, "missing flags"):
 		message = "missing flags: " + strings.Join(missingFlags(node), ", ")
 	}

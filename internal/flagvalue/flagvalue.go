@@ -3,7 +3,7 @@
 //
 // A field's type and tags select its parser, so a new field needs no code here:
 //
-//   - bool, time.Duration, int, netip.Prefix and slices, by type;
+//   - bool, time.Duration, time.Time, int, netip.Prefix and slices, by type;
 //   - keywords, by the enum tag, or by keywords:"A,B" on a list;
 //   - paths, addresses, URLs and port ranges, by the placeholder;
 //   - strings that accept "off", by off:"VALUE".
@@ -57,6 +57,11 @@ func canonicalScalar(v *kong.Value, typ reflect.Type, value string) (string, err
 	case typ == reflect.TypeFor[time.Duration]():
 		d, err := Duration(value)
 		return d.String(), err
+	case typ == reflect.TypeFor[time.Time]():
+		if _, err := time.Parse(time.RFC3339, value); err != nil {
+			return "", fmt.Errorf("%q is not a time with a zone, such as 2030-01-31T18:00:00Z", value)
+		}
+		return value, nil
 	case typ == reflect.TypeFor[netip.Prefix]():
 		p, err := prefix(value)
 		return p.String(), err
