@@ -1034,7 +1034,7 @@ paths:
       summary: Remove a node
       description: Permanently removes a node, and its vote, from the cluster. Returns 409 `node-alive` if the node is not dead.
       parameters:
-        - { name: force, in: query, schema: { type: string, enum: ["0", "1", "false", "true"] }, description: "`1` removes the node even if it is not dead." }
+        - { name: force, in: query, schema: { type: string, enum: ["0", "1", "false", "true"] }, description: "`1` removes the node even if it is not dead, unless it is the only voter." }
       responses:
         "204": { description: The node was removed. }
         default: { $ref: "#/components/responses/problem" }

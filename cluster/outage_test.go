@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -350,6 +351,31 @@ func testRemoveRunningNode(t *testing.T) {
 	if self := out.Self(); self.Incarnation <= before.Incarnation || self.State != Up {
 		t.Errorf("got %+v after %+v", self, before)
 	}
+}
+
+// A removed leader gives up its vote, so that it can be stopped. The last voter cannot be
+// removed.
+func TestRemoveLeader(t *testing.T) { simulate(t, testRemoveLeader) }
+
+func testRemoveLeader(t *testing.T) {
+	nodes := startCluster(t, 3)
+	removed, rest := leaderOf(t, nodes)
+	before := rest[0].Members()
+	if err := rest[0].Remove(t.Context(), removed.name, true); err != nil {
+		t.Fatal(err)
+	}
+	awaitVoters(t, rest, 1)
+	removed.stop(t)
+	leader, others := leaderOf(t, rest)
+	for _, s := range rest {
+		if err := s.Remove(t.Context(), leader.name, true); !errors.Is(err, ErrConflict) {
+			t.Errorf("%s removes the only voter: got %v, want ErrConflict", s.name, err)
+		}
+		if self := s.Self(); !slices.Contains(before, self) {
+			t.Errorf("got %+v, want it unchanged from %+v", self, before)
+		}
+	}
+	claimWithRetry(t, others[0], "room")
 }
 
 // A full disk on the leader does not stop the other nodes.

@@ -27,6 +27,13 @@ func (n *Node) reconcile(ctx context.Context) {
 	if _, err := n.readIndex(ctx); err != nil || time.Since(start) > deadAfter/2 {
 		return
 	}
+	// A removed node receives no heartbeats. The next leader takes its vote away.
+	if n.Self().State == Dead {
+		if err := n.HandOver(ctx, ""); err != nil {
+			n.log.Warn("failed to hand over leadership after this node's removal, will retry", "err", err)
+		}
+		return
+	}
 	members := n.Members()
 	for _, m := range n.heartbeatTracker.timedOut(members, n.name) {
 		n.log.Warn("marking a node dead", "node", m.Node)

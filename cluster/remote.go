@@ -100,8 +100,12 @@ func (n *Node) HandOver(ctx context.Context, to string) error {
 }
 
 // Remove removes a member. Without force, it returns ErrConflict unless the member is
-// dead. A running node that is removed by force rejoins when it is restarted.
+// dead. It always does so for the only voter, without which nothing can be written. A
+// running node that is removed by force rejoins when it is restarted.
 func (n *Node) Remove(ctx context.Context, node string, force bool) error {
+	if slices.Equal(n.Status().Voters, []string{node}) {
+		return fmt.Errorf("%w: %s is the only voter", ErrConflict, node)
+	}
 	_, err := n.write(ctx, removeNode, Request{}, removeBody{Node: node, Force: force})
 	return err
 }

@@ -27,7 +27,7 @@ type clusterCmd struct {
 	Remove struct {
 		apiClient `embed:""`
 		Node      string `arg:"" help:"Name of the node."`
-		Force     bool   `env:"-" help:"Remove the node even if it is neither drained nor dead. Its sessions are cut off."`
+		Force     bool   `env:"-" help:"Remove the node even if it is still running. Its sessions are cut off."`
 	} `cmd:"" help:"Permanently remove a node from the cluster."`
 	Init struct {
 		Out       string `default:"cluster-ca.pem" placeholder:"FILE" env:"-" help:"File to create."`
