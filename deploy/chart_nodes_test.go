@@ -13,7 +13,6 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -164,10 +163,6 @@ func testDefaultNodes(r *release) {
 // volume of its own and uploads with credentials from its environment.
 func testNodeWithTLSAndS3(r *release) {
 	const host = "media.example.org"
-	// The S3 server dies with the thread that starts it, and Namespace.Do ends any
-	// thread that is not locked.
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
 	t, s3, addresses := r.t, storetest.Start(r.t), new(containers)
 	certificate, key := newCertificate(t, host)
 	r.kubectl("create", "secret", "generic", "cert", "--from-literal=tls.crt="+certificate, "--from-literal=tls.key="+key)

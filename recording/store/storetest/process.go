@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -27,12 +28,17 @@ func (s *Server) launch() {
 	var output bytes.Buffer
 	cmd := exec.Command(s.program(), "--port", socket, "--access", accessKey, "--secret", secretKey, "--region", s.region, "--quiet", "posix", s.t.TempDir())
 	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = &output, &output, dieWithParent()
-	s.must("start versitygw (scripts/deps s3 builds it)", cmd.Start())
-	exited := make(chan struct{})
+	started, exited := make(chan error), make(chan struct{})
 	go func() { // the clean-up waits for it
+		// The server dies with the thread that started it, which another goroutine could
+		// otherwise lock and end.
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+		started <- cmd.Start()
 		_ = cmd.Wait() // it ends by being killed
 		close(exited)
 	}()
+	s.must("start versitygw (scripts/deps s3 builds it)", <-started)
 	s.t.Cleanup(func() {
 		_ = cmd.Process.Kill() // it may have exited
 		<-exited
