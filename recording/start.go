@@ -156,19 +156,36 @@ func (a *Archive) prepare(e *entry) error {
 	return nil
 }
 
-// checkStartSpace returns ErrNoSpace if a recording cannot start. Without the margin, it
-// could be stopped right after it starts.
-func (a *Archive) checkStartSpace() error {
-	return a.checkSpace(a.cfg.MinFree + a.cfg.MinFree/16)
+// startReserve returns the bytes that must be free for a recording to start. Without the
+// margin, it could be stopped right after it starts.
+func (a *Archive) startReserve() int64 { return a.cfg.MinFree + a.cfg.MinFree/16 }
+
+// checkStartSpace returns ErrNoSpace if a recording cannot start.
+func (a *Archive) checkStartSpace() error { return a.checkSpace(a.startReserve()) }
+
+// Space returns the bytes that can be written before new recordings are refused. It
+// returns false if the system does not report free space.
+func (a *Archive) Space() (left int64, known bool) {
+	free, known := a.freeWhileFinishing()
+	return max(0, free-a.startReserve()), known
 }
 
 // checkSpace returns ErrNoSpace if fewer than want bytes would remain free while the
-// recordings are finished. Finishing copies one recording at a time, so it needs the
-// size of the largest in addition.
+// recordings are finished.
 func (a *Archive) checkSpace(want int64) error {
-	free, known := freeSpace(a.cfg.Dir)
+	if free, known := a.freeWhileFinishing(); known && free < want {
+		return fmt.Errorf("%w: %d MiB are left, and %d MiB must stay free", ErrNoSpace, max(0, free)>>20, want>>20)
+	}
+	return nil
+}
+
+// freeWhileFinishing returns the bytes that remain free while the recordings are
+// finished. Finishing copies one recording at a time, so it needs the size of the largest.
+func (a *Archive) freeWhileFinishing() (free int64, known bool) {
+	free, known = freeSpace(a.cfg.Dir)
 	var largest int64
 	a.mu.Lock()
+	defer a.mu.Unlock()
 	for e := range a.active {
 		if e.State == Recording || e.State == Finishing && e.job == jobNone {
 			largest = max(largest, e.info().Bytes)
@@ -177,11 +194,7 @@ func (a *Archive) checkSpace(want int64) error {
 			free += e.Bytes
 		}
 	}
-	a.mu.Unlock()
-	if known && free-largest < want {
-		return fmt.Errorf("%w: %d MiB are left, and %d MiB must stay free", ErrNoSpace, max(0, free-largest)>>20, want>>20)
-	}
-	return nil
+	return free - largest, known
 }
 
 // awaitRecorder waits for a recorder to end, saves its result and announces it.

@@ -51,16 +51,16 @@ func New(cfg Config, routes ...Route) (*Server, error) {
 		failures: ratelimit.NewFailures(), logRate: rate.NewLimiter(2, 20),
 		requests: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "sluice_http_request_seconds",
-			Help:    "Request duration, by method, route and status.",
+			Help:    "Duration of HTTP requests, by method, route and status.",
 			Buckets: []float64{.001, .005, .025, .1, .5, 2.5, 10},
 		}, []string{"method", "route", "status"}),
 		refusals: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "sluice_session_refused_total",
-			Help: "Refused offers, by role and cause.",
+			Help: "Refused offers, by role and cause. The cause is the problem type of the response.",
 		}, []string{"role", "cause"}),
 		problems: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "sluice_refused_total",
-			Help: "Refused and failed requests, by problem type.",
+			Help: "Refused and failed HTTP requests, by problem type.",
 		}, []string{"problem"}),
 	}
 	// Clients do not repeat a POST reliably, and RFC 9725 section 4.5 forbids 301.

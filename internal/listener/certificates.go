@@ -3,6 +3,7 @@ package listener
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"strings"
@@ -81,17 +82,24 @@ func (c *Certificates) get(hello *tls.ClientHelloInfo) (*tls.Certificate, error)
 
 // Collect is a metrics.Source.
 func (c *Certificates) Collect(out metrics.Sink) {
-	expiry := map[string]int64{}
+	expiry, lifetime := map[string]int64{}, map[string]float64{}
+	add := func(name string, leaf *x509.Certificate) {
+		expiry[name], lifetime[name] = leaf.NotAfter.Unix(), leaf.NotAfter.Sub(leaf.NotBefore).Seconds()
+	}
 	if c.acme != nil {
-		for name, notAfter := range c.acme.Expiry() {
-			expiry[name] = max(0, notAfter.Unix()) // the zero time is negative
+		for name := range c.acme.Expiry() {
+			expiry[name] = 0
+			if issued, err := c.acme.Certificate(&tls.ClientHelloInfo{ServerName: name}); err == nil {
+				add(name, issued.Leaf)
+			}
 		}
 	}
 	if file := c.file(); file != nil {
-		expiry[""] = file.Leaf.NotAfter.Unix()
+		add("", file.Leaf)
 	}
 	metrics.GaugeBy(out, "sluice_certificate_expiry_seconds",
 		"Expiry of the certificate for a name, as Unix time; 0 if there is none yet. The name is empty for --tls-cert.", "name", expiry)
+	metrics.GaugeBy(out, "sluice_certificate_lifetime_seconds", "Length of the validity period of the certificate for a name.", "name", lifetime)
 }
 
 // keyPrefix begins the ID and the use of each ACME item among the registry's keys.

@@ -9,9 +9,9 @@ func Auth(refused func() uint64, jwks *auth.JWKS, webhook *auth.Webhook) Source 
 		Counter(out, "sluice_auth_refused_total", "Requests with rejected credentials.", refused())
 		if jwks != nil {
 			s := jwks.Stats()
-			Counter(out, "sluice_auth_jwks_fetches_total", "Requests for the key set.", s.Fetches)
-			Counter(out, "sluice_auth_jwks_failures_total", "Requests for the key set that returned no keys.", s.Failures)
-			Gauge(out, "sluice_auth_jwks_keys", "Keys of the set that currently verify tokens.", s.Keys)
+			Counter(out, "sluice_auth_jwks_fetches_total", "Requests for the JSON Web Key Set of --auth-jwks.", s.Fetches)
+			Counter(out, "sluice_auth_jwks_failures_total", "Requests for the JSON Web Key Set that returned no keys.", s.Failures)
+			Gauge(out, "sluice_auth_jwks_keys", "Keys of the JSON Web Key Set that currently verify tokens.", s.Keys)
 		}
 		if webhook != nil {
 			s := webhook.Stats()

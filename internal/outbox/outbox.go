@@ -112,8 +112,8 @@ func (o *Outbox) Collect(out metrics.Sink) {
 		metrics.Counter(out, "sluice_webhook_sent_total", "Events that the endpoint accepted.", e.Sent, id...)
 		metrics.CounterBy(out, "sluice_webhook_failed_total", "Failed delivery attempts, by class.", "class", e.Failed, id...)
 		metrics.Gauge(out, "sluice_webhook_backlog", "Events queued on disk for the endpoint.", e.Backlog, id...)
-		metrics.Gauge(out, "sluice_webhook_oldest_seconds", "Age of the oldest queued event.", oldest.Seconds(), id...)
-		metrics.Gauge(out, "sluice_webhook_dead", "Stored dead letters.", e.Dead, id...)
+		metrics.Gauge(out, "sluice_webhook_oldest_seconds", "Age of the oldest event queued for the endpoint; 0 if there is none.", oldest.Seconds(), id...)
+		metrics.Gauge(out, "sluice_webhook_dead", "Dead letters stored for the endpoint: events that are no longer retried.", e.Dead, id...)
 		metrics.Counter(out, "sluice_webhook_dead_total", "Events that became dead letters.", e.Buried, id...)
 		metrics.Counter(out, "sluice_webhook_dropped_total", "Dead letters dropped because of their age or number.", e.Dropped, id...)
 	}

@@ -142,10 +142,13 @@ func (s *Service) Collect(out metrics.Sink) {
 	stats := s.Archive.Stats()
 	for state := range eventTypes {
 		if state != recording.Deleted {
-			metrics.Gauge(out, "sluice_recordings", "Recordings of this node.", stats.Count[state], "state", string(state))
-			metrics.Gauge(out, "sluice_recordings_bytes", "Size of the recordings of this node.", stats.Bytes[state], "state", string(state))
+			metrics.Gauge(out, "sluice_recordings", "Recordings of this node, by state.", stats.Count[state], "state", string(state))
+			metrics.Gauge(out, "sluice_recordings_bytes", "Size of the recordings of this node, by state.", stats.Bytes[state], "state", string(state))
 		}
 	}
 	metrics.Gauge(out, "sluice_recordings_incomplete", "Finished recordings with missing media.", stats.Incomplete)
-	metrics.Gauge(out, "sluice_recordings_troubled", "Recordings that have failed or are delayed by an error.", stats.Troubled)
+	metrics.Gauge(out, "sluice_recordings_troubled", "Recordings that have failed, are damaged or are delayed by an error.", stats.Troubled)
+	if space, known := s.Archive.Space(); known {
+		metrics.Gauge(out, "sluice_recordings_space_bytes", "Disk space left for recordings, after the reserve of --record-min-free. At 0 the node refuses new ones.", space)
+	}
 }
