@@ -30,7 +30,7 @@ groups:
           summary: "{{ $labels.instance }} accepts no new sessions."
           description: If the node was drained, stop it or run sluice cluster undrain. Otherwise read its log for what it is waiting for.
       - alert: SluiceNodeRestarting
-        expr: changes((process_start_time_seconds and on (namespace, job, instance) sluice_build_info)[30m:1m]) >= 3
+        expr: changes(process_start_time_seconds[30m]) >= 3 and on (namespace, job, instance) last_over_time(sluice_build_info[30m])
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} restarted {{ $value }} times in 30 minutes."
