@@ -3,12 +3,7 @@
 #   docker compose -f deploy/compose.yaml up --build
 #
 # Publish at http://localhost:8080/publish/demo and play at http://localhost:8080/play/demo; any node may serve them.
-# It listens on loopback only. To expose it, create a .env file next to this one, with your own secret:
-#
-#   SLUICE_LISTEN=0.0.0.0                       # this or SLUICE_TOKENS turns authentication on
-#   SLUICE_TOKENS=a-long-secret * publish,subscribe,record,moderate,admin
-#   SLUICE_URL=http://203.0.113.7:8080          # public URL of the balancer
-#   SLUICE_ADVERTISE=203.0.113.7                # public media address: UDP and TCP ports 8189 to 8191
+# It listens on loopback only. Settings go in a .env file next to this one; docs/compose.md explains how to expose it.
 name: sluice
 
 x-node: &node
@@ -22,8 +17,15 @@ x-node: &node
   depends_on:
     ca:
       condition: service_completed_successfully
+  env_file:
+    - {path: .env, required: false}
+  healthcheck:
+    test: [CMD, /usr/local/bin/sluice, health, --ready]
+    interval: 5s
+    timeout: 5s
+    start_period: 60s
   # SLUICE_DRAIN_DEADLINE plus 30 s.
-  stop_grace_period: 90s
+  stop_grace_period: ${STOP_GRACE_PERIOD:-90s}
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   # Not read_only: compose copies this file into the container.
@@ -32,6 +34,7 @@ x-node: &node
       # Compose has no "or": this path is empty, and authentication off, only if both variables are.
       target: &token-file "${SLUICE_LISTEN:+/tokens}${SLUICE_TOKENS:+/tokens}"
 
+# These override .env.
 x-settings: &settings
   SLUICE_HTTP: ":8080"
   SLUICE_ADMIN: ":9090"
@@ -40,11 +43,16 @@ x-settings: &settings
   SLUICE_JOIN: node1:7443,node2:7443,node3:7443
   SLUICE_BOOTSTRAP_EXPECT: "3"
   SLUICE_CLUSTER_CA: /ca/ca.pem
-  SLUICE_DRAIN_DEADLINE: 60s
+  SLUICE_DRAIN_DEADLINE: ${SLUICE_DRAIN_DEADLINE:-60s}
+  # The balancer takes two seconds to notice that a node is stopping.
+  SLUICE_SHUTDOWN_DELAY: ${SLUICE_SHUTDOWN_DELAY:-3s}
   # Docker networks, and so the balancer, use these private ranges.
-  SLUICE_TRUSTED_PROXIES: 10.0.0.0/8,172.16.0.0/12,192.168.0.0/16
+  SLUICE_TRUSTED_PROXIES: ${SLUICE_TRUSTED_PROXIES:-10.0.0.0/8,172.16.0.0/12,192.168.0.0/16}
   SLUICE_OPEN: "true"
   SLUICE_AUTH_TOKEN_FILE: *token-file
+  # Variables of this file, which are not settings of a node.
+  SLUICE_LISTEN: ""
+  SLUICE_TOKENS: ""
 
 services:
   # Creates the cluster's certificate authority on the first start.
@@ -56,6 +64,10 @@ services:
     command: [cluster, init, --if-missing, --out, /ca/ca.pem]
     volumes: ["ca:/ca"]
     network_mode: none
+    # With SLUICE_LISTEN, this file reports missing values. Compose 2 cannot do that inline:
+    # it evaluates a nested :? whether or not the outer variable is set.
+    env_file:
+      - {path: "compose${SLUICE_LISTEN:+.public}.env", required: false}
 
   # Media bypasses the balancer, so each node has its own port, which TURN shares.
   node1:
@@ -98,6 +110,11 @@ services:
     depends_on: [node1, node2, node3]
     ports: ["${SLUICE_LISTEN:-127.0.0.1}:8080:8080"]
     volumes: ["./haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro"]
+    healthcheck:
+      test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1:8080/readyz"]
+      interval: 5s
+      timeout: 5s
+      start_period: 60s
 
 configs:
   tokens:

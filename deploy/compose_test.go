@@ -19,37 +19,94 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-var variable = regexp.MustCompile(`\$\{(\w+):([-+])([^}]*)\}`)
-
-// loadCompose returns compose.yaml as Docker Compose parses it. It substitutes the
-// variables itself, because compose-spec applies only their defaults.
-func loadCompose(t *testing.T, variables map[string]string) object {
+// composeConfig runs `docker compose config` on copies of the Compose files, beside the
+// given extra files. It returns the project, or the error that a user would see.
+func composeConfig(t *testing.T, extra map[string]string, files ...string) (object, error) {
 	t.Helper()
-	text, err := os.ReadFile("compose.yaml")
+	dir := t.TempDir()
+	shipped, err := filepath.Glob("compose.*")
 	if err != nil {
 		t.Fatal(err)
 	}
-	filled := variable.ReplaceAllStringFunc(string(text), func(s string) string {
-		m := variable.FindStringSubmatch(s)
-		value := variables[m[1]]
-		if (m[2] == "+") == (value != "") {
-			return m[3]
-		}
-		return value
-	})
-	file := filepath.Join(t.TempDir(), "compose.yaml")
-	if err := os.WriteFile(file, []byte(filled), 0o600); err != nil {
-		t.Fatal(err)
+	for _, name := range shipped {
+		writeComposeFile(t, filepath.Join(dir, name), readComposeFile(t, name))
 	}
-	out, err := exec.CommandContext(t.Context(), gatewaytest.Tool(t, "compose-spec"), "-format=json", file).Output()
+	for name, text := range extra {
+		writeComposeFile(t, filepath.Join(dir, name), text)
+	}
+	var args []string
+	for _, name := range files {
+		args = append(args, "-f", filepath.Join(dir, name))
+	}
+	cmd := exec.CommandContext(t.Context(), gatewaytest.Tool(t, "docker-compose"), append(args, "config", "--format=json")...)
+	// Keep the user's variables, Docker settings and engine out of the test.
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + dir, "DOCKER_HOST=unix://" + filepath.Join(dir, "none.sock")}
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
 	if err != nil {
-		t.Fatalf("compose-spec: %v\n%s", err, out)
+		return nil, fmt.Errorf("%w: %s", err, stderr.String())
+	}
+	if stderr.Len() > 0 {
+		t.Errorf("docker compose warns: %s", stderr.String())
 	}
 	var o object
-	if err := json.Unmarshal(out, &o); err != nil {
+	return o, json.Unmarshal(out, &o)
+}
+
+func readComposeFile(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+func writeComposeFile(t *testing.T, name, text string) {
+	t.Helper()
+	if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// dotEnv returns a .env file with the variables, or no file if there are none.
+func dotEnv(variables map[string]string) map[string]string {
+	files := map[string]string{}
+	for name, value := range variables {
+		files[".env"] += name + "=" + value + "\n"
+	}
+	return files
+}
+
+// loadCompose returns compose.yaml as Docker Compose resolves it with the variables in .env.
+func loadCompose(t *testing.T, variables map[string]string) object {
+	t.Helper()
+	o, err := composeConfig(t, dotEnv(variables), "compose.yaml")
+	if err != nil {
 		t.Fatal(err)
 	}
 	return o
+}
+
+// serviceWords returns a list of a service, such as its command.
+func serviceWords(o object, service, path string) (words []string) {
+	list, _ := o.at("services." + service + "." + path).([]any)
+	for _, word := range list {
+		words = append(words, fmt.Sprint(word))
+	}
+	return words
+}
+
+// healthArguments returns the arguments with which a service's health check runs the
+// image's program.
+func healthArguments(t *testing.T, o object, service string) []string {
+	t.Helper()
+	check := serviceWords(o, service, "healthcheck.test")
+	if len(check) < 3 || check[0] != "CMD" || !strings.Contains(readComposeFile(t, "Dockerfile"), `ENTRYPOINT ["`+check[1]+`"]`) {
+		t.Fatalf("%s: got the health check %q, want the image's entry point without a shell", service, check)
+	}
+	return check[2:]
 }
 
 func environment(o object, service string) map[string]string {
@@ -69,6 +126,7 @@ func TestComposeNodes(t *testing.T) {
 	for _, name := range composeNodes {
 		settings := environment(o, name)
 		checkEnvironment(t, settings)
+		healthArguments(t, o, name)
 		grace, err := time.ParseDuration(fmt.Sprint(o.at("services." + name + ".stop_grace_period")))
 		if err != nil {
 			t.Fatal(err)
@@ -94,29 +152,85 @@ func TestComposeNodes(t *testing.T) {
 	}
 }
 
-// TestComposeIsPrivate checks that either variable turns authentication on, and that
-// the balancer listens on loopback unless SLUICE_LISTEN is set.
+const composeToken = "a-long-secret-for-the-test"
+
+// publicVariables returns the variables that expose compose.yaml.
+func publicVariables() map[string]string {
+	return map[string]string{
+		"SLUICE_LISTEN": "0.0.0.0", "SLUICE_TOKENS": composeToken + " * all",
+		"SLUICE_URL": "https://media.example.org", "SLUICE_ADVERTISE": "203.0.113.7",
+	}
+}
+
+// TestComposeIsPrivate checks that tokens turn authentication on, with or without
+// SLUICE_LISTEN, and that all ports are on loopback unless SLUICE_LISTEN is set.
 func TestComposeIsPrivate(t *testing.T) {
-	const line = "a-long-secret * publish"
-	for _, tc := range []struct{ listen, tokens string }{{"", ""}, {"0.0.0.0", ""}, {"", line}, {"0.0.0.0", line}} {
-		o := loadCompose(t, map[string]string{"SLUICE_LISTEN": tc.listen, "SLUICE_TOKENS": tc.tokens})
-		if got, want := o.at("services.balancer.ports[0].host_ip"), cmp.Or(tc.listen, "127.0.0.1"); got != want {
-			t.Errorf("%+v: listens on %v, want %s", tc, got, want)
+	for _, variables := range []map[string]string{nil, {"SLUICE_TOKENS": composeToken + " * admin"}, publicVariables()} {
+		o, tokens := loadCompose(t, variables), variables["SLUICE_TOKENS"]
+		for _, service := range append([]string{"balancer"}, composeNodes...) {
+			for i := range serviceWords(o, service, "ports") {
+				got, want := o.at(fmt.Sprintf("services.%s.ports[%d].host_ip", service, i)), cmp.Or(variables["SLUICE_LISTEN"], "127.0.0.1")
+				if got != want {
+					t.Errorf("%v: %s listens on %v, want %s", variables, service, got, want)
+				}
+			}
 		}
 		for _, node := range composeNodes {
 			file := environment(o, node)["SLUICE_AUTH_TOKEN_FILE"]
-			if got, want := file != "", tc.listen != "" || tc.tokens != ""; got != want {
-				t.Errorf("%+v: %s authenticates: got %t, want %t", tc, node, got, want)
+			if got, want := file != "", tokens != ""; got != want {
+				t.Errorf("%v: %s authenticates: got %t, want %t", variables, node, got, want)
 			}
-			if command := fmt.Sprint(o.at("services." + node + ".command")); (command == "serve --member-proof=token") != (tc.tokens != "") {
-				t.Errorf("%+v: %s runs %s, want --member-proof=token exactly when there are tokens", tc, node, command)
+			if command := serviceWords(o, node, "command"); slices.Equal(command, []string{"serve", "--member-proof=token"}) != (tokens != "") {
+				t.Errorf("%v: %s runs %q, want --member-proof=token exactly when there are tokens", variables, node, command)
 			}
 			if target := o.at("services." + node + ".configs[0].target"); file != "" && target != file {
-				t.Errorf("%+v: %s reads %s, but the tokens are in %v", tc, node, file, target)
+				t.Errorf("%v: %s reads %s, but the tokens are in %v", variables, node, file, target)
 			}
 		}
-		if content := fmt.Sprint(o.at("configs.tokens.content")); tc.tokens != "" && !strings.HasSuffix(content, "\n"+line+"\n") {
+		if content := fmt.Sprint(o.at("configs.tokens.content")); tokens != "" && !strings.HasSuffix(content, "\n"+tokens+"\n") {
 			t.Errorf("the token file is %q", content)
+		}
+	}
+}
+
+func TestComposeReportsMissingValues(t *testing.T) {
+	for file, needed := range map[string][]string{
+		"compose.yaml":       {"SLUICE_TOKENS", "SLUICE_URL", "SLUICE_ADVERTISE"},
+		"compose.https.yaml": {"SLUICE_TOKENS", "SLUICE_ACME_DOMAINS"},
+	} {
+		for _, name := range needed {
+			variables := publicVariables()
+			variables["SLUICE_ACME_DOMAINS"] = "media.example.org"
+			delete(variables, name)
+			if _, err := composeConfig(t, dotEnv(variables), file); err == nil || !strings.Contains(err.Error(), name+" is missing") {
+				t.Errorf("%s without %s: got the error %v, want one that names it", file, name, err)
+			}
+		}
+	}
+}
+
+func TestComposePassesSettings(t *testing.T) {
+	settings := map[string]string{
+		"SLUICE_RECORD_KEEP": "1h", "AWS_ACCESS_KEY_ID": "key",
+		"SLUICE_DRAIN_DEADLINE": "5m", "SLUICE_SHUTDOWN_DELAY": "5s", "SLUICE_TRUSTED_PROXIES": "172.30.0.0/24",
+	}
+	variables := publicVariables()
+	variables["STOP_GRACE_PERIOD"] = "330s"
+	maps.Copy(variables, settings)
+	o := loadCompose(t, variables)
+	for _, node := range composeNodes {
+		got := environment(o, node)
+		checkEnvironment(t, got)
+		for name, want := range settings {
+			if got[name] != want {
+				t.Errorf("%s: got %s=%q, want %q", node, name, got[name], want)
+			}
+		}
+		if grace := o.at("services." + node + ".stop_grace_period"); grace != "5m30s" {
+			t.Errorf("%s: got the grace period %v, want 5m30s", node, grace)
+		}
+		if strings.Contains(fmt.Sprint(got), composeToken) {
+			t.Errorf("%s has the token in its environment", node)
 		}
 	}
 }
