@@ -56,7 +56,7 @@ LONG_STAGES := long-e2e long-recording long-race
 TESTSUM := .tools/testsum -figures=^TestE2E
 stages = -- $(foreach name,$(1),'$(name): $(stage.$(name))')
 
-.PHONY: build install dist test test-long test-race test-plain test-tables test-smoke $(LONG_STAGES) chart bench-cost test-unit e2e testsum deps deps-chart deps-firefox \
+.PHONY: build install dist test test-long test-race test-plain test-tables test-smoke $(LONG_STAGES) chart bench-cost test-unit e2e testsum deps \
 	vet foreign lint fuzz fuzz-short cluster bench bench-turn paired cover
 
 build: ## build the binary
@@ -79,7 +79,7 @@ dist: ## archives, packages, an OCI image and checksums in dist/ (PLATFORMS, VER
 test: deps testsum ## static checks and deterministic tests; the last line has the totals
 	@$(TESTSUM) $(call stages,vet lint test-race test-plain test-tables test-smoke)
 
-test-long: deps deps-chart deps-firefox testsum ## real-time limits, soaks and fuzzing; needs an idle machine
+test-long: deps deps-chart deps-firefox deps-shells testsum ## real-time limits, soaks and fuzzing; needs an idle machine
 	@$(TESTSUM) -fuzz=$(FUZZTIME) $(call stages,foreign chart $(LONG_STAGES))
 
 test-race test-plain test-tables test-smoke $(LONG_STAGES) chart bench-cost: deps testsum ## one stage (PKG, RUN, TESTFLAGS)
@@ -88,6 +88,7 @@ test-race test-plain test-tables test-smoke $(LONG_STAGES) chart bench-cost: dep
 test-long $(LONG_STAGES) bench-cost: export SLUICE_LONG := 1
 chart: deps-chart
 long-e2e: deps-firefox
+long-race: deps-shells
 e2e: long-e2e
 
 test-unit: testsum ## untagged tests without the race detector, cached
@@ -105,11 +106,8 @@ testsum: # built, because go run prints an extra line when a test fails
 deps: ## install the programs that the tests and linters need
 	scripts/deps
 
-deps-chart:
-	scripts/deps chart
-
-deps-firefox:
-	scripts/deps firefox
+deps-%:
+	scripts/deps $*
 
 vet: ## checks that the long files compile without e2e; lint runs go vet with all tags
 	go vet -tags=long ./...

@@ -17,7 +17,8 @@ import (
 var serviceLink = regexp.MustCompile(`^SLUICE_PORT$|_SERVICE_(HOST|PORT)|_PORT_\d+_(TCP|UDP)`)
 
 // warnUnknownEnvVars logs the SLUICE_* variables that no command reads, because a
-// misspelled one could leave authentication off. Values are never logged.
+// misspelled one could leave authentication off. Values are never logged. Empty variables
+// are skipped, because Compose can blank a variable but not unset it.
 func warnUnknownEnvVars(log *slog.Logger) {
 	const prefix = gateway.EnvPrefix + "_"
 	known, settings := envVarsOf(&Commands{}), envVarsOf(&gateway.Config{})
@@ -25,9 +26,9 @@ func warnUnknownEnvVars(log *slog.Logger) {
 		settings[i] = strings.TrimPrefix(name, prefix) // the shared prefix would make every name look close
 	}
 	for _, entry := range os.Environ() {
-		name, _, _ := strings.Cut(entry, "=")
+		name, value, _ := strings.Cut(entry, "=")
 		upper := strings.ToUpper(name)
-		if !strings.HasPrefix(upper, prefix) || slices.Contains(known, name) || serviceLink.MatchString(name) {
+		if value == "" || !strings.HasPrefix(upper, prefix) || slices.Contains(known, name) || serviceLink.MatchString(name) {
 			continue
 		}
 		attrs := []any{"name", name}
