@@ -429,9 +429,10 @@ paths:
       tags: [rooms]
       summary: List rooms
       description: Lists the rooms in which the token has `admin`.
-      parameters: &page
-        - { name: limit, in: query, schema: { type: integer, minimum: 1, maximum: 1000, default: 200 } }
-        - { name: cursor, in: query, schema: { type: string }, description: The previous page's `next`. }
+      parameters: &roomsPage
+        - &limit { name: limit, in: query, schema: { type: integer, minimum: 1, maximum: 1000, default: 200 } }
+        - &cursor { name: cursor, in: query, schema: { type: string }, description: The previous page's `next`. }
+        - { name: search, in: query, schema: { type: string, maxLength: 64 }, description: "Only rooms whose name contains this text, ignoring case. At most 64 bytes." }
       responses: &roomsResponses
         "200":
           description: One page, sorted by name.
@@ -445,7 +446,7 @@ paths:
                   next: { $ref: "#/components/schemas/next" }
                   unreachable: { $ref: "#/components/schemas/unreachable" }
         default: { $ref: "#/components/responses/problem" }
-    head: { tags: [rooms], summary: Same as GET, parameters: *page, responses: *roomsResponses }
+    head: { tags: [rooms], summary: Same as GET, parameters: *roomsPage, responses: *roomsResponses }
     post:
       tags: [rooms]
       summary: Create a room
@@ -682,7 +683,7 @@ paths:
       tags: [rooms]
       summary: List publications
       description: Requires `admin`.
-      parameters: *page
+      parameters: &page [*limit, *cursor]
       responses: &publicationsResponses
         "200":
           description: One page, sorted by name.
@@ -1021,6 +1022,8 @@ paths:
     get:
       tags: [cluster]
       summary: Show a node
+      parameters: &nodeParameters
+        - { name: direct, in: query, schema: { type: string, enum: ["0", "1", "false", "true"] }, description: "`1` forwards the request to that node, so that the response has its `version`. Fails if the node is unreachable." }
       responses: &nodeResponses
         "200":
           description: The node.
@@ -1028,7 +1031,7 @@ paths:
             application/json:
               schema: { $ref: "#/components/schemas/node" }
         default: { $ref: "#/components/responses/problem" }
-    head: { tags: [cluster], summary: Same as GET, responses: *nodeResponses }
+    head: { tags: [cluster], summary: Same as GET, parameters: *nodeParameters, responses: *nodeResponses }
     delete:
       tags: [cluster]
       summary: Remove a node
@@ -1297,7 +1300,7 @@ paths:
     head: { tags: [operation], summary: Same as GET, security: [], responses: *html }
     options: *options
   /admin:
-    get: { tags: [operation], summary: "Admin page, with all rooms and their contents", security: [], responses: *html }
+    get: { tags: [operation], summary: "Admin page, with rooms, nodes, webhooks and revocations", security: [], responses: *html }
     head: { tags: [operation], summary: Same as GET, security: [], responses: *html }
     options: *options
   /assets/{path}:
@@ -1360,6 +1363,7 @@ components:
         full: { type: boolean, description: Whether the node refuses new sessions because of load. }
         rooms: { type: integer }
         sessions: { type: integer }
+        version: { type: string, description: "The node's release, as `sluice version` prints it. Present only for the node that responds; see `direct`." }
     drain:
       type: object
       required: [phase, rooms_left, sessions_left, plain_publishers, eta_s]

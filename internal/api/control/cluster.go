@@ -7,6 +7,7 @@ import (
 	"io"
 	"math"
 	"net/http"
+	"runtime/debug"
 	"slices"
 	"strconv"
 
@@ -33,7 +34,7 @@ func (h *Cluster) Routes() []api.Route {
 		{Method: "POST", Path: "/v1/cluster/transfer", Auth: api.Operator, Handler: h.transferLeadership, Accepts: api.JSON},
 		{Method: "GET", Path: "/v1/cluster/snapshot", Auth: api.Operator, Handler: h.backup, Origin: api.TrustedOriginsAlways}, // contains keys
 		{Method: "GET", Path: "/v1/nodes", Auth: api.Operator, Handler: h.listNodes},
-		{Method: "GET", Path: "/v1/nodes/:node", Auth: api.Operator, Handler: h.getNode},
+		{Method: "GET", Path: "/v1/nodes/:node", Auth: api.Operator, Place: h.placeDirect, Handler: h.getNode},
 		{Method: "DELETE", Path: "/v1/nodes/:node", Auth: api.Operator, Handler: h.removeNode},
 	}
 }
@@ -124,6 +125,7 @@ type nodeView struct {
 	Full        bool    `json:"full"`
 	Rooms       int     `json:"rooms"`
 	Sessions    int     `json:"sessions"`
+	Version     string  `json:"version,omitempty"` // a node knows only its own
 }
 
 func (h *Cluster) viewNode(m cluster.Member) nodeView {
@@ -138,7 +140,18 @@ func (h *Cluster) viewNode(m cluster.Member) nodeView {
 	if slices.Contains(h.Node.Registry.Status().Voters, m.Node) {
 		view.Role = "voter"
 	}
+	if m.Node == h.Node.ID {
+		view.Version = releaseVersion()
+	}
 	return view
+}
+
+// releaseVersion returns the module version of this binary, or "" if it has none.
+func releaseVersion() string {
+	if info, ok := debug.ReadBuildInfo(); ok {
+		return info.Main.Version
+	}
+	return ""
 }
 
 func (h *Cluster) listNodes(w http.ResponseWriter, r *api.Request) error {
@@ -151,6 +164,16 @@ func (h *Cluster) nodeID(r *api.Request) string {
 		return id
 	}
 	return h.Node.ID
+}
+
+// placeDirect forwards a request with the query parameter "direct" to the path's node.
+func (h *Cluster) placeDirect(w http.ResponseWriter, r *api.Request) (served bool, err error) {
+	direct, err := boolParam(r, "direct")
+	if err != nil || !direct {
+		return false, err
+	}
+	locate := api.Locator{Node: h.Node, Proxy: h.Proxy}
+	return locate.NamedNode(w, r, r.Param("node"))
 }
 
 func (h *Cluster) getNode(w http.ResponseWriter, r *api.Request) error {

@@ -19,6 +19,9 @@ import (
 	"github.com/sluicemedia/sluice/sfu"
 )
 
+// maxSearch limits the query parameter "search" to the length of a room name, in bytes.
+const maxSearch = 64
+
 // Rooms serves /v1/rooms.
 type Rooms struct {
 	Locate  *api.Locator
@@ -54,13 +57,21 @@ func parseSpan(r *api.Request) (noderpc.Span, error) {
 	return noderpc.Span{After: after, Count: limit + 1}, err
 }
 
-// list returns the rooms that the caller administers.
+// list returns the rooms that the caller administers and whose names contain the query
+// parameter "search", in any case.
 func (h *Rooms) list(w http.ResponseWriter, r *api.Request) error {
 	span, err := parseSpan(r)
 	if err != nil {
 		return err
 	}
-	rooms, unreachable := h.Service.List(r.Context(), span, func(name string) bool { return r.Caller.Allows(name, auth.Admin) })
+	search := r.URL.Query().Get("search")
+	if len(search) > maxSearch {
+		return problem.Newf("query-malformed", "search must have at most %d bytes.", maxSearch)
+	}
+	search = strings.ToLower(search)
+	rooms, unreachable := h.Service.List(r.Context(), span, func(name string) bool {
+		return (search == "" || strings.Contains(strings.ToLower(name), search)) && r.Caller.Allows(name, auth.Admin)
+	})
 	return httpx.WritePageAs(w, r.Request, rooms, func(info sfu.RoomInfo) string { return info.Name },
 		func(info sfu.RoomInfo) roomView { return h.view(h.Service.SettingsOf(info), info) }, unreachable...)
 }
