@@ -1,5 +1,5 @@
 /**
- * A client for the control API.
+ * A client for the control API's rooms, invites and recordings.
  * @module
  */
 /** @import * as API from '../types/api.js' */
@@ -9,6 +9,8 @@ import { bearer } from './session.js';
 const TIMEOUT_MS = 8000;
 /** List calls stop fetching pages after this many items. */
 const MAX_ITEMS = 1000;
+
+/** @typedef {{headers?: Record<string, string>, timeoutMs?: number}} RequestOptions */
 
 /** AdminAPI calls the control API with the current token. */
 export class AdminAPI {
@@ -27,7 +29,7 @@ export class AdminAPI {
    */
   async me(room) {
     try {
-      return await this.#send('GET', room ? `v1/me?room=${encodeURIComponent(room)}` : 'v1/me');
+      return await this.send('GET', room ? `v1/me?room=${encodeURIComponent(room)}` : 'v1/me');
     } catch {
       return null;
     }
@@ -40,17 +42,27 @@ export class AdminAPI {
 
   /** @param {string} room @param {Partial<Omit<API.Invite, 'id'>>} invite @returns {Promise<API.Invite & {secret: string}>} */
   createInvite(room, invite) {
-    return this.#send('POST', `${roomPath(room)}/invites`, invite);
+    return this.send('POST', `${roomPath(room)}/invites`, invite);
   }
 
   /** @param {string} room @param {string} id */
   revokeInvite(room, id) {
-    return this.#send('DELETE', `${roomPath(room)}/invites/${encodeURIComponent(id)}`);
+    return this.send('DELETE', `${roomPath(room)}/invites/${encodeURIComponent(id)}`);
   }
 
-  /** @returns {Promise<API.Room[]>} all rooms, sorted by name */
-  rooms() {
-    return this.#list('v1/rooms');
+  /**
+   * @param {string} search part of the name, or '' for all rooms @param {number} wanted fetch at least this many
+   * @returns {Promise<API.Listing<API.Room>>} sorted by name
+   */
+  rooms(search, wanted) {
+    return this.pages(`v1/rooms?limit=${MAX_ITEMS}&search=${encodeURIComponent(search)}`, wanted);
+  }
+
+  /** @param {string} name @returns {Promise<{room: API.Room, etag: string}>} */
+  async room(name) {
+    const response = await this.#request('GET', roomPath(name));
+    // A proxy that compresses responses makes their tags weak, and If-Match never accepts a weak one.
+    return { room: await response.json(), etag: response.headers.get('ETag')?.replace(/^W\//, '') ?? '' };
   }
 
   /** @param {string} room @returns {Promise<API.Publication[]>} */
@@ -63,29 +75,33 @@ export class AdminAPI {
     return this.#list(`${roomPath(room)}/sessions`);
   }
 
-  /** @param {API.RoomChange} room */
+  /** @param {API.RoomChange} room @returns {Promise<API.Room>} */
   create(room) {
-    return this.#send('POST', 'v1/rooms', room);
+    return this.send('POST', 'v1/rooms', room);
   }
 
-  /** @param {string} room @param {API.RoomChange} change @returns {Promise<API.Room>} */
-  change(room, change) {
-    return this.#send('PATCH', roomPath(room), change);
+  /**
+   * @param {string} room @param {API.RoomChange} change
+   * @param {string} [etag] makes the request fail with "room-changed" if the settings have changed since
+   * @returns {Promise<API.Room>}
+   */
+  change(room, change, etag) {
+    return this.send('PATCH', roomPath(room), change, { headers: etag ? { 'If-Match': etag } : {} });
   }
 
   /** @param {string} room */
   end(room) {
-    return this.#send('DELETE', roomPath(room));
+    return this.send('DELETE', roomPath(room));
   }
 
   /** @param {string} room @param {string} publication @param {{audio?: boolean, video?: boolean}} muted */
   mute(room, publication, muted) {
-    return this.#send('PATCH', `${roomPath(room)}/publications/${encodeURIComponent(publication)}`, { muted });
+    return this.send('PATCH', `${roomPath(room)}/publications/${encodeURIComponent(publication)}`, { muted });
   }
 
   /** @param {string} room @param {string} session its id */
   kick(room, session) {
-    return this.#send('DELETE', `${roomPath(room)}/sessions/${encodeURIComponent(session)}`);
+    return this.send('DELETE', `${roomPath(room)}/sessions/${encodeURIComponent(session)}`);
   }
 
   /**
@@ -94,72 +110,83 @@ export class AdminAPI {
    */
   async recordings(room) {
     /** @type {{items: API.Recording[], unreachable: string[]}} */
-    const { items, unreachable } = await this.#pages(`${roomPath(room)}/recordings`, Infinity);
+    const { items, unreachable } = await this.pages(`${roomPath(room)}/recordings`, Infinity);
     return { items: items.reverse(), unreachable };
   }
 
   /** @param {string} id @returns {Promise<API.Recording>} including the hashes that the list omits */
   recording(id) {
-    return this.#send('GET', recordingPath(id));
+    return this.send('GET', recordingPath(id));
   }
 
   /** @param {string} room @returns {Promise<API.Recording>} */
   startRecording(room) {
-    return this.#send('POST', `${roomPath(room)}/recordings`, {});
+    return this.send('POST', `${roomPath(room)}/recordings`, {});
   }
 
   /** @param {string} id */
   stopRecording(id) {
-    return this.#send('POST', `${recordingPath(id)}/stop`);
+    return this.send('POST', `${recordingPath(id)}/stop`);
   }
 
   /** @param {string} id */
   deleteRecording(id) {
-    return this.#send('DELETE', recordingPath(id));
+    return this.send('DELETE', recordingPath(id));
   }
 
   /** @template T @param {string} path @returns {Promise<T[]>} */
   async #list(path) {
-    return (await this.#pages(path, MAX_ITEMS)).items;
+    return (await this.pages(path, MAX_ITEMS)).items;
   }
 
   /**
+   * Fetches the beginning of a list.
    * @template T
    * @param {string} path @param {number} limit stop fetching pages after this many items
-   * @returns {Promise<{items: T[], unreachable: string[]}>}
+   * @returns {Promise<API.Listing<T>>}
    */
-  async #pages(path, limit) {
+  async pages(path, limit) {
     const unreachable = new Set();
     /** @type {T[]} */
     const items = [];
     let next = '';
     do {
       /** @type {API.List<T>} */
-      const page = await this.#send('GET', next ? `${path}?cursor=${encodeURIComponent(next)}` : path);
+      const page = await this.send('GET', next ? `${path}${path.includes('?') ? '&' : '?'}cursor=${encodeURIComponent(next)}` : path);
       items.push(...(Array.isArray(page?.items) ? page.items : []));
       for (const node of page?.unreachable ?? []) unreachable.add(node);
       next = typeof page?.next === 'string' ? page.next : '';
     } while (next && items.length < limit);
-    return { items, unreachable: [...unreachable] };
+    return { items, more: next !== '', unreachable: [...unreachable] };
   }
 
-  /** @template [T=unknown] @param {string} method @param {string} path @param {object} [body] @returns {Promise<T>} null without a body */
-  async #send(method, path, body) {
+  /**
+   * @template [T=unknown]
+   * @param {string} method @param {string} path @param {object} [body] @param {RequestOptions} [options]
+   * @returns {Promise<T>} null without a body
+   */
+  async send(method, path, body, options) {
+    const response = await this.#request(method, path, body, options);
+    return response.status === 204 ? /** @type {T} */ (null) : response.json();
+  }
+
+  /** @param {string} method @param {string} path @param {object} [body] @param {RequestOptions} [options] */
+  async #request(method, path, body, { headers, timeoutMs = TIMEOUT_MS } = {}) {
     /** @type {Response} */
     let response;
     try {
       response = await fetch(new URL(path, this.#base), {
         method,
-        headers: { Accept: 'application/json', ...(body ? { 'Content-Type': 'application/json' } : {}), ...bearer(this.#token()) },
+        headers: { Accept: 'application/json', ...(body ? { 'Content-Type': 'application/json' } : {}), ...headers, ...bearer(this.#token()) },
         body: body ? JSON.stringify(body) : undefined,
         credentials: 'omit',
-        signal: AbortSignal.timeout(TIMEOUT_MS),
+        signal: AbortSignal.timeout(timeoutMs),
       });
     } catch {
       throw new Problem({ status: 0, title: 'The gateway does not respond.' });
     }
     if (!response.ok) throw await problemOf(response);
-    return response.status === 204 ? /** @type {T} */ (null) : response.json();
+    return response;
   }
 }
 

@@ -3,6 +3,7 @@
  * @module
  */
 /** @import * as API from '../types/api.js' */
+import { restrict } from './adminwidgets.js';
 import { layerLine } from './layers.js';
 import { pageLink } from './links.js';
 import { bitrateText, find, msText, percentText, setText, show, cloneTemplate } from './ui.js';
@@ -17,20 +18,14 @@ import { KeyedList, count, drawPill, onClick } from './widgets.js';
  * @property {(session: string, label: string) => Promise<void>} kick
  * @property {() => void} onExpand called when the room is expanded
  * @property {() => void} invite
- * @property {(room: API.Room) => void} access
+ * @property {(room: API.Room) => void} links
+ * @property {() => Promise<void>} edit
  */
 
 /** @param {HTMLElement} button @param {boolean} pressed @param {string} text */
 function drawToggle(button, pressed, text) {
   button.setAttribute('aria-pressed', String(pressed));
   setText(button, text);
-}
-
-/** @param {HTMLElement} control @param {string} missing the missing grant, or '' to enable the control */
-function restrict(control, missing) {
-  control.title = missing && `Requires the “${missing}” grant`;
-  if (control instanceof HTMLButtonElement) control.disabled = missing !== '';
-  else control.ariaDisabled = missing ? 'true' : null;
 }
 
 /** RoomView renders one room. */
@@ -56,7 +51,7 @@ export class RoomView {
     /** @param {string} selector */
     const child = (selector) => find(this.element, selector);
     setText(child('.fold .name'), name);
-    for (const [selector, label] of [['.watch', 'Watch'], ['.meet', 'Meet in'], ['.recordings', 'Recordings of'], ['.invite', 'Invite to'], ['.access', 'Access to'], ['.end-room', 'End']]) {
+    for (const [selector, label] of [['.watch', 'Watch'], ['.meet', 'Meet in'], ['.recordings', 'Recordings of'], ['.invite', 'Invite to'], ['.links', 'Links of'], ['.access', 'Settings of'], ['.end-room', 'End']]) {
       child(selector).setAttribute('aria-label', `${label} ${name}`);
     }
     for (const link of this.element.querySelectorAll('a')) {
@@ -64,7 +59,8 @@ export class RoomView {
     }
     child('.fold').addEventListener('click', () => this.setCollapsed(this.expanded));
     child('.invite').addEventListener('click', actions.invite);
-    child('.access').addEventListener('click', () => { if (this.#room) actions.access(this.#room); });
+    child('.links').addEventListener('click', () => { if (this.#room) actions.links(this.#room); });
+    onClick(child('.access'), actions.edit);
     onClick(child('.lock'), () => actions.lock(!this.#room?.locked));
     onClick(child('.end-room'), () => actions.end());
     this.#publications = new KeyedList(child('.publications'), (key, item) => this.#createPublicationRow(key, item), (row, p) => this.#drawPublication(row, p));

@@ -33,6 +33,15 @@ export class TabValue {
       // See the constructor.
     }
   }
+
+  /** Whether another page of this tab has changed the stored value. */
+  get stale() {
+    try {
+      return this.#key !== '' && (sessionStorage.getItem(this.#key) ?? '') !== this.#value;
+    } catch {
+      return false; // see the constructor
+    }
+  }
 }
 
 const fragment = () => new URLSearchParams(location.hash.slice(1));
@@ -52,9 +61,13 @@ export class Credentials {
   constructor(scope) {
     this.#token = new TabValue(scope && `sluice.token:${scope}`);
     this.#invite = new TabValue(scope && `sluice.invite:${scope}`);
-    this.#admin = new TabValue(scope && 'sluice.token:admin');
+    this.#admin = scope === 'admin' ? this.#token : new TabValue(scope && 'sluice.token:admin');
     // Browsers do not reload for a link that differs from the open page only in its fragment.
     window.addEventListener('hashchange', () => { if (inFragment()) location.reload(); });
+    // The Back button can restore a page that still has the token of a user who has signed out since.
+    window.addEventListener('pageshow', (event) => {
+      if (event.persisted && (this.#admin.stale || this.#token.stale)) location.reload();
+    });
     if (!inFragment()) return;
     const given = fragment();
     this.token = given.get('token') ?? '';
@@ -82,6 +95,19 @@ export class Credentials {
 
   forgetInvite() {
     this.#invite.value = '';
+  }
+
+  /** Forgets the tokens and invites of all pages in this tab. */
+  forgetAll() {
+    this.#token.value = '';
+    this.forgetInvite();
+    try {
+      for (const key of Object.keys(sessionStorage)) {
+        if (/^sluice\.(token|invite):/.test(key)) sessionStorage.removeItem(key);
+      }
+    } catch {
+      // If storage is blocked, no page has stored anything.
+    }
   }
 
   /** The token entered on /admin in this tab. */

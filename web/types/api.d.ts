@@ -7,8 +7,22 @@ export interface List<T> {
   unreachable?: string[];
 }
 
+// Several pages of a list, combined.
+export interface Listing<T> {
+  items: T[];
+  more: boolean;
+  unreachable: string[];
+}
+
 export interface Room {
   name: string;
+  wait: boolean;
+  conflict: string;
+  max_publications: number;
+  max_viewers: number;
+  history: number;
+  record: string;
+  urls: { whip: string };
   live: boolean;
   locked: boolean;
   program: string | null;
@@ -23,14 +37,93 @@ export interface Room {
   warnings?: string[];
 }
 
-export interface RoomChange extends Partial<Pick<Room, 'name' | 'locked' | 'program' | 'members' | 'public' | 'guests' | 'member_proof'>> {
-  password?: string;
-  wait?: boolean;
+// What a request can set. An empty password or member_proof means none, or the node's default.
+export interface RoomSettings extends Required<Omit<Room, 'live' | 'publications' | 'viewers' | 'protected' | 'warnings' | 'urls' | 'member_proof'>> {
+  password: string;
+  member_proof: string;
 }
+
+export type RoomChange = { [Field in keyof RoomSettings]?: RoomSettings[Field] | null };
 
 export interface Me {
   authentication: boolean;
+  identity: string;
+  name: string;
   grants: string[];
+}
+
+export interface Cluster {
+  leader: string | null;
+  quorum: boolean;
+  version_skew: number;
+}
+
+export interface Node {
+  id: string;
+  url: string;
+  role: 'voter' | 'member';
+  state: 'up' | 'draining' | 'dead';
+  heard: boolean;
+  inc: number;
+  load: number;
+  full: boolean;
+  rooms: number;
+  sessions: number;
+  version?: string;
+}
+
+export interface Drain {
+  phase: 'none' | 'moving' | 'leaving' | 'closing' | 'drained';
+  rooms_left: number;
+  sessions_left: number;
+  plain_publishers: number;
+  eta_s: number;
+}
+
+export interface WebhookStatus {
+  id: string;
+  url: string;
+  state: 'well' | 'away';
+  next_try: string | null;
+  backlog: number;
+  oldest: string | null;
+  sent: number;
+  failed: Record<string, number>;
+  last_success: string | null;
+  last_failure: string | null;
+  last_error: string | null;
+  dead: number;
+}
+
+export interface Webhook extends WebhookStatus {
+  nodes: Record<string, WebhookStatus>;
+}
+
+export interface DeadLetter {
+  id: string;
+  webhook: string;
+  room: string;
+  event: { type?: string };
+  died: string;
+  reason: 'refused' | 'expired' | 'overflow';
+  error: string | null;
+  tries: number;
+}
+
+export interface Pong {
+  webhook: string;
+  ok: boolean;
+  took_ms: number;
+  error: string | null;
+}
+
+export interface Revocation {
+  id: string;
+  token_id?: string;
+  identity?: string;
+  room?: string;
+  before?: string;
+  expires?: string | null;
 }
 
 export interface Invite {

@@ -1,0 +1,141 @@
+//go:build e2e && linux
+
+package gateway_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"testing"
+
+	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+)
+
+const (
+	// markup is hostile text. If a page parsed it, the page would have an element #injected.
+	markup    = `<img id=injected src=x>`
+	adminKeys = "owner-key * all name=" + markup + "\nteam-key team* admin name=Team lead\nwatch-key * subscribe\n"
+)
+
+// adminPage operates /admin, and calls the API as another administrator would.
+type adminPage struct {
+	uiPage
+	t *testing.T
+}
+
+// startAdminNode starts a node with adminKeys.
+func startAdminNode(t *testing.T, options ...func(*gateway.Config)) *gatewaytest.Node {
+	t.Helper()
+	keys := writeFileIn(t, t.TempDir(), "keys.txt", []byte(adminKeys))
+	return gatewaytest.Start(t, append(options, func(c *gateway.Config) { c.AuthTokenFile, c.Open = keys, false })...)
+}
+
+func openAdmin(t *testing.T, url string) adminPage {
+	t.Helper()
+	p := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{}).Open(url, gatewaytest.PageOptions{})
+	p.Resize(480, 640) // pages are drawn in software
+	return adminPage{uiPage{p}, t}
+}
+
+// set changes a field as the user's input does.
+func (p adminPage) set(selector, value string) {
+	p.until(fmt.Sprintf(`q(%q)?.checkVisibility()`, selector))
+	p.fill(selector, value)
+	p.eval(fmt.Sprintf(`['input', 'change'].map((type) => q(%q).dispatchEvent(new Event(type, {bubbles: true})))`, selector), nil)
+}
+
+// call sends a request with owner-key, requires success and returns the response's fields.
+func (p adminPage) call(method, path, body string) map[string]any {
+	p.t.Helper()
+	var response struct {
+		OK   bool
+		Text string
+	}
+	p.eval(fmt.Sprintf(`fetch(%q, {method: %q, body: %q || null, headers: {Authorization: 'Bearer owner-key'}})
+		.then(async (r) => ({ok: r.ok, text: await r.text() || '{}'}))`, path, method, body), &response)
+	var fields map[string]any
+	if err := json.Unmarshal([]byte(response.Text), &fields); err != nil || !response.OK {
+		p.t.Fatalf("%s %s: got %s, %v", method, path, response.Text, err)
+	}
+	return fields
+}
+
+// checkRoom compares a room's settings with the fields of the JSON object want.
+func (p adminPage) checkRoom(name, want string) {
+	p.t.Helper()
+	var fields map[string]any
+	if err := json.Unmarshal([]byte(want), &fields); err != nil {
+		p.t.Fatal(err)
+	}
+	room := p.call("GET", "/v1/rooms/"+name, "")
+	for field, value := range fields {
+		if !reflect.DeepEqual(room[field], value) {
+			p.t.Errorf("%s of room %s: got %v, want %v", field, name, room[field], value)
+		}
+	}
+}
+
+// edit opens a room's settings.
+func (p adminPage) edit(room string) {
+	p.click(fmt.Sprintf(`[data-room=%q] .access`, room))
+	p.waitText("#room-title", "Settings of "+room)
+}
+
+// save submits the room editor and waits until it has closed.
+func (p adminPage) save() {
+	p.click("#room-save")
+	p.until(`!q('#room-dialog').open`)
+}
+
+// checkClean fails if the page has parsed markup or thrown an error.
+func (p adminPage) checkClean() {
+	p.t.Helper()
+	var injected bool
+	if p.eval(`q('#injected') !== null`, &injected); injected {
+		p.t.Error("the page has parsed a user's text as HTML")
+	}
+	checkNoPageErrors(p.t, p.Page)
+}
+
+// TestE2EAdminTour signs in, creates and edits a room, visits every view and signs out.
+func TestE2EAdminTour(t *testing.T) {
+	n := startAdminNode(t)
+	p := openAdmin(t, n.URL()+"/admin#token=owner-key")
+	p.waitText("#empty", "There are no rooms.")
+	p.click("#new-room")
+	p.set("#room-name", "stage")
+	p.set("#room-members", markup)
+	p.set("#room-max-viewers", "50")
+	p.save()
+	p.checkRoom("stage", `{"members":["`+markup+`"],"member_proof":"token","max_viewers":50}`)
+
+	p.edit("stage")
+	p.set("#room-max-viewers", "80")
+	p.call("PATCH", "/v1/rooms/stage", `{"members":["ann"]}`)
+	p.click("#room-save")
+	p.waitText("#room-problem", "Members: ann (was "+markup+")")
+	p.checkClean()
+	p.checkRoom("stage", `{"max_viewers":50}`)
+	p.save()
+	p.checkRoom("stage", `{"members":["ann"],"max_viewers":80}`)
+
+	p.click(".links")
+	p.until(fmt.Sprintf(`q('#links-dialog [name=whip]').value === %q`, n.URL()+"/whip/stage"))
+	p.click("#links-dialog .primary")
+	p.set("#search", "other")
+	p.waitText("#empty", "No room has “other” in its name.")
+
+	p.click("[data-view=nodes]")
+	p.waitText(".node .state", "Up")
+	p.click("[data-view=webhooks]")
+	p.waitText("#no-webhooks", "--webhook-url")
+	p.call("POST", "/v1/revocations", `{"identity":"`+markup+`"}`)
+	p.click("[data-view=revocations]")
+	p.waitText(".revocation", "Tokens of "+markup+" in all rooms")
+	p.checkClean()
+
+	p.navigate(`q('#sign-out').click()`)
+	p.waitText("#ask-title", "This page needs a token.")
+	p.until(`sessionStorage.length === 0 && !q('.revocation') && q('#sign-out').hidden`)
+}
