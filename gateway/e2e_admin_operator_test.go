@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 
@@ -81,12 +82,14 @@ func TestE2EAdminCluster(t *testing.T) {
 		t.Errorf("got the nodes %v, want two", left)
 	}
 
-	for _, n := range otherNodes(c, target) {
-		p.visit(n.URL + "/admin?view=nodes")
-		p.waitText("#node-figures", "2 of 2")
-	}
-	otherNodes(c, target)[0].Kill()
+	leader := c.Leader()
+	survivors := slices.DeleteFunc(otherNodes(c, target), func(n *gatewaytest.Member) bool { return n == leader })
+	p.visit(survivors[0].URL + "/admin?view=nodes")
+	p.waitText("#node-figures", "2 of 2")
+	leader.Kill()
 	p.waitText("#cluster-warnings", "no quorum")
+	p.waitText(nodeRow(leader)+".state", "Not reporting")
+	p.waitText("#node-figures", "1 of 2")
 	p.inspect("nodes-no-quorum")
 }
 
@@ -169,9 +172,9 @@ func TestE2EAdminRevocations(t *testing.T) {
 	n := startAdminNode(t)
 	p := openAdmin(t, n.URL()+"/admin?view=revocations#token=owner-key")
 	const me = `fetch('/v1/me', {headers: {Authorization: 'Bearer watch-key'}})`
-	var viewer, own string
+	var viewer string
 	p.eval(`(await (await `+me+`).json()).identity`, &viewer)
-	own = p.call("GET", "/v1/me", "")["identity"].(string)
+	own := p.call("GET", "/v1/me", "")["identity"].(string)
 
 	p.click("#new-revocation")
 	p.click("#revoke-save")

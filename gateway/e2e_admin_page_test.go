@@ -121,7 +121,7 @@ func TestE2EAdminTour(t *testing.T) {
 	p.checkRoom("stage", `{"members":["ann"],"max_viewers":80}`)
 
 	p.click(".links")
-	p.until(fmt.Sprintf(`q('#links-dialog [name=whip]').value === %q`, n.URL()+"/whip/stage"))
+	p.until(fmt.Sprintf(`q('#links-dialog [data-path=whip]').value === %q`, n.URL()+"/whip/stage"))
 	p.click("#links-dialog .primary")
 	p.set("#search", "other")
 	p.waitText("#empty", "No room has “other” in its name.")

@@ -115,8 +115,6 @@ func TestE2EAdminEditsEveryField(t *testing.T) {
 	}; })(window.fetch)`, nil)
 	p.edit("stage")
 	p.inspect("editor")
-	p.eval(`q('#room-history').scrollIntoView()`, nil)
-	p.inspect("editor-end")
 	p.save()
 	p.edit("stage")
 	p.set("#room-history", "20")
@@ -251,14 +249,14 @@ func TestE2EAdminLinks(t *testing.T) {
 	p.call("POST", "/v1/rooms/show/invites", `{"name":"`+markup+`"}`)
 	p.click("[data-room=show] .links")
 	p.waitText("#links-watch-note", "Anyone can watch.")
-	p.until(fmt.Sprintf(`q('#links-dialog [name=play]').value === %q`, tunnel+"/play/show"))
+	p.until(fmt.Sprintf(`q('#links-dialog [data-path=play]').value === %q`, tunnel+"/play/show"))
 	p.set("#links-base", n.URL()+"/")
 	p.inspect("links")
 
 	p.eval(`((write) => { navigator.clipboard.writeText = (text) => write(window.copied = text); })(navigator.clipboard.writeText.bind(navigator.clipboard))`, nil)
 	links := map[string]string{}
 	for _, name := range []string{"whip", "whep", "play", "publish", "meet", "embed"} {
-		row := fmt.Sprintf("#links-dialog .copy-field:has([name=%s])", name)
+		row := fmt.Sprintf("#links-dialog .copy-field:has([data-path=%s])", name)
 		p.tabTo(row + " button")
 		p.Type(keyEnter)
 		p.waitText(row, "Copied")
@@ -306,7 +304,6 @@ func TestE2EAdminByKeyboard(t *testing.T) {
 	p.tabTo(".node .drain")
 
 	// The Back button must not return to a page that still has the token.
-	p.eval(`addEventListener('pagehide', () => { delete window.__leaving; })`, nil) // Navigate's mark would survive in the cache
 	p.visit(n.URL() + "/admin?view=revocations")
 	p.waitText("#no-revocations", "No tokens are revoked.")
 	p.eval(`sessionStorage.setItem('sluice.token:play:stage', 'watch-key')`, nil)

@@ -72,16 +72,16 @@ function drawFrame() {
 
 /** @param {import('./problem.js').Problem | null} error why the view could not be loaded */
 function drawResult(error) {
-  const refused = error?.status === 401 || error?.status === 403;
+  const refused = error?.status === 401 || error?.status === 403 || error?.problem === 'too-many-failures';
   const { name, needsOperator } = currentTab();
   drawPill($('state'), error ? 'bad' : 'live', error ? (refused ? 'No access' : 'No response') : 'Live');
   showText($('outdated'), error && !refused ? `This view is not up to date. ${problemText(error)}` : '');
   show($('ask'), refused);
   show($('board'), !refused);
   if (!refused) return;
-  setText($('ask-title'), error.status === 401 ? 'This page needs a token.' : `This token cannot list ${name}.`);
+  setText($('ask-title'), error.status === 403 ? `This token cannot list ${name}.` : 'This page needs a token.');
   setText($('ask-detail'), `The token needs the “admin” grant ${needsOperator ? ALL_ROOMS : 'on the rooms to show'}. It is kept until you sign out or close this tab.`);
-  showText($('ask-problem'), (error.status === 401 && credentials.token) || error.problem === 'origin-refused' ? problemText(error) : '');
+  showText($('ask-problem'), (error.status !== 403 && credentials.token) || error.problem === 'origin-refused' ? problemText(error) : '');
 }
 
 async function load() {

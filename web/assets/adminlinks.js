@@ -6,7 +6,7 @@
 import { embedCode, pageLink } from './links.js';
 import { $, $select, copyOnClick, find, setText, show } from './ui.js';
 
-/** LinksDialog shows links without credentials. Each field is named after the first segment of its URL's path. */
+/** LinksDialog shows links without credentials. A field's data-path is the first segment of its URL's path. */
 export class LinksDialog {
   #page;
   #dialog = $('links-dialog', HTMLDialogElement);
@@ -46,8 +46,9 @@ export class LinksDialog {
 
   #drawLinks() {
     for (const field of this.#dialog.querySelectorAll('input')) {
-      const link = pageLink($select('links-base').value, field.name, this.#room);
-      field.value = field.name === 'embed' ? embedCode(link) : link;
+      const { path = '' } = field.dataset;
+      const link = pageLink($select('links-base').value, path, this.#room);
+      field.value = path === 'embed' ? embedCode(link) : link;
     }
   }
 }

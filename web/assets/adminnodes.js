@@ -4,7 +4,7 @@
  */
 /** @import * as API from '../types/api.js' */
 import { confirmHarmless, notify, onSubmit, showFormProblem, showText } from './adminwidgets.js';
-import { $, $input, $select, cloneTemplate, find, percentText, plainText, secondsText, setText, show, writeRows } from './ui.js';
+import { $, $input, $select, cloneTemplate, find, percentText, plainText, setText, show, writeRows } from './ui.js';
 import { KeyedList, confirmDialog, count, drawPill, onClick } from './widgets.js';
 
 /** @typedef {{version?: string, drain?: API.Drain, loading?: boolean}} Details what only the node itself can report */
@@ -123,7 +123,7 @@ export class NodesView {
 
   /** @param {string} id */
   #askToDrain(id) {
-    const last = !this.#nodes.some((node) => node.id !== id && node.state === 'up');
+    const last = !this.#nodes.some((node) => node.id !== id && node.state === 'up' && node.heard);
     this.#target = id;
     this.#form.reset();
     showFormProblem(this.#form, '');
@@ -153,5 +153,6 @@ export class NodesView {
 function progressText({ phase, rooms_left: rooms, sessions_left: sessions, plain_publishers: encoders, eta_s: seconds }) {
   if (phase === 'drained') return 'The drain is complete. The node can be stopped.';
   const stuck = encoders > 0 ? ` ${count(encoders, 'publisher')} cannot be asked to reconnect.` : '';
-  return `${PHASES[phase]}: ${count(rooms, 'room')} and ${count(sessions, 'session')} left, ${secondsText(seconds * 1000)} until the deadline.${stuck}`;
+  const time = seconds < 120 ? count(seconds, 'second') : count(Math.round(seconds / 60), 'minute');
+  return `${PHASES[phase]}: ${count(rooms, 'room')} and ${count(sessions, 'session')} left, ${time} until the deadline.${stuck}`;
 }
