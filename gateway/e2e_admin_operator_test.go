@@ -121,7 +121,7 @@ func TestE2EAdminWebhooks(t *testing.T) {
 	// This endpoint's response is not HTTP, so the node quotes it in the error.
 	garbage := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		if conn, _, err := http.NewResponseController(w).Hijack(); err == nil {
-			fmt.Fprint(conn, "HTTP/1.1 200 OK\r\n"+markup+"\r\n\r\n")
+			fmt.Fprint(conn, "HTTP/1.1 200 OK\r\n"+hostileText+"\r\n\r\n")
 			conn.Close()
 		}
 	}))
@@ -135,20 +135,20 @@ func TestE2EAdminWebhooks(t *testing.T) {
 	for i, count := range []int{1, 2} {
 		room := fmt.Sprint("room-", i+1)
 		p.call("POST", "/v1/rooms", `{"name":"`+room+`"}`)
-		p.call("POST", "/v1/rooms/"+room+"/messages", `{"text":"`+markup+`"}`) // gives the room an owner
+		p.call("POST", "/v1/rooms/"+room+"/messages", `{"text":"`+hostileText+`"}`) // gives the room an owner
 		p.call("POST", "/v1/rooms/"+room+"/move", fmt.Sprintf(`{"to":"n%d"}`, i+1))
 		for range count {
-			p.call("POST", "/v1/rooms/"+room+"/messages", `{"text":"`+markup+`"}`)
+			p.call("POST", "/v1/rooms/"+room+"/messages", `{"text":"`+hostileText+`"}`)
 		}
 	}
 	const letters = `document.querySelectorAll('.letter').length`
 	p.until(letters + ` === 5 && ['on n1', 'on n2'].every((node) => q('#letters').innerText.includes(node))`)
 	p.waitText(".letter .reason", "Refused 1 time")
 	p.click(".letter summary")
-	p.waitText(".letter pre", markup)
+	p.waitText(".letter pre", hostileText)
 	p.click("#test-webhooks")
 	p.until(`document.querySelectorAll('.test.bad-text').length === 2`)
-	p.waitText("#webhooks", markup)
+	p.waitText("#webhooks", hostileText)
 	p.until(`!document.body.textContent.includes('key=hidden')`)
 	p.inspect("webhooks")
 	p.eval(`q('#dead-section').scrollIntoView()`, nil)
@@ -156,7 +156,7 @@ func TestE2EAdminWebhooks(t *testing.T) {
 
 	receiver.set(http.StatusNoContent, webhookSecret)
 	p.click(".letter:last-child .replay") // on the node that does not serve the page
-	p.until(letters + ` === 4`)
+	p.until(letters + ` === 4 && /Dead letters\s+4/.test(q('#webhooks').innerText)`)
 	testwait.Eventually(t, "the event is delivered", func() bool { return receiver.acceptedID(events.MessageSent) != "" })
 	p.click("#replay-all")
 	p.confirm("Replay 4 dead letters?")
@@ -200,8 +200,8 @@ func TestE2EAdminRevocations(t *testing.T) {
 	p.until(`(await ` + me + `).ok && document.activeElement === q('#board')`)
 
 	p.call("POST", "/v1/revocations", `{"identity":"ann@example.org"}`)
-	p.call("POST", "/v1/revocations", `{"token_id":"`+markup+strings.Repeat("x", 100)+`","room":"stage"}`)
-	p.waitText("#revocations", "Token "+markup)
+	p.call("POST", "/v1/revocations", `{"token_id":"`+hostileText+strings.Repeat("x", 100)+`","room":"stage"}`)
+	p.waitText("#revocations", "Token "+hostileText)
 	p.inspect("revocations")
 
 	// A token for some rooms.

@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	// markup is hostile text. If a page parsed it, the page would have an element #injected.
-	markup    = `<img id=injected src=x>`
-	adminKeys = "owner-key * all name=" + markup + "\nteam-key team* admin name=Team lead\nwatch-key * subscribe\n"
+	// hostileText is a user's text that looks like HTML. If a page parsed it, the page would have an element #injected.
+	hostileText = `<img id=injected src=x>`
+	adminKeys   = "owner-key * all name=" + hostileText + "\nteam-key team* admin name=Team lead\nwatch-key * subscribe\n"
 )
 
 // adminPage operates /admin, and calls the API as another administrator would.
@@ -105,16 +105,16 @@ func TestE2EAdminTour(t *testing.T) {
 	p.waitText("#empty", "There are no rooms.")
 	p.click("#new-room")
 	p.set("#room-name", "stage")
-	p.set("#room-members", markup)
+	p.set("#room-members", hostileText)
 	p.set("#room-max-viewers", "50")
 	p.save()
-	p.checkRoom("stage", `{"members":["`+markup+`"],"member_proof":"token","max_viewers":50}`)
+	p.checkRoom("stage", `{"members":["`+hostileText+`"],"member_proof":"token","max_viewers":50}`)
 
 	p.edit("stage")
 	p.set("#room-max-viewers", "80")
 	p.call("PATCH", "/v1/rooms/stage", `{"members":["ann"]}`)
 	p.click("#room-save")
-	p.waitText("#room-problem", "Members: ann (was "+markup+")")
+	p.waitText("#room-problem", "Members: ann (was "+hostileText+")")
 	p.checkClean()
 	p.checkRoom("stage", `{"max_viewers":50}`)
 	p.save()
@@ -130,9 +130,9 @@ func TestE2EAdminTour(t *testing.T) {
 	p.waitText(".node .state", "Up")
 	p.click("[data-view=webhooks]")
 	p.waitText("#no-webhooks", "--webhook-url")
-	p.call("POST", "/v1/revocations", `{"identity":"`+markup+`"}`)
+	p.call("POST", "/v1/revocations", `{"identity":"`+hostileText+`"}`)
 	p.click("[data-view=revocations]")
-	p.waitText(".revocation", "Tokens of "+markup+" in all rooms")
+	p.waitText(".revocation", "Tokens of "+hostileText+" in all rooms")
 	p.checkClean()
 
 	p.navigate(`q('#sign-out').click()`)

@@ -222,8 +222,8 @@ func TestE2EAdminSearch(t *testing.T) {
 	p.Type("R109")
 	p.until(names + `.join() === 'r1090,r1091,r1092,r1093,r1094,r1095,r1096,r1097,r1098,r1099' && q('#more-rooms').hidden && location.search === '?search=R109'`)
 	p.inspect("search")
-	p.set("#search", markup)
-	p.waitText("#empty", "No room has “"+markup+"” in its name.")
+	p.set("#search", hostileText)
+	p.waitText("#empty", "No room has “"+hostileText+"” in its name.")
 	p.checkClean()
 
 	p.visit(n.URL() + "/admin?search=1050")
@@ -238,7 +238,7 @@ func TestE2EAdminSearch(t *testing.T) {
 	p.until(names + `.join() === 'zebra'`)
 }
 
-// TestE2EAdminLinks publishes to the WHIP URL that it copies, and plays the other links.
+// TestE2EAdminLinks copies every link, publishes to the WHIP URL and opens the player.
 func TestE2EAdminLinks(t *testing.T) {
 	n := startAdminNode(t)
 	// Another name of the node's address stands for a tunnel.
@@ -246,7 +246,7 @@ func TestE2EAdminLinks(t *testing.T) {
 	p := openAdmin(t, tunnel+"/admin#token=owner-key")
 	p.call("POST", "/v1/rooms", `{"name":"show","public":true}`)
 	p.call("POST", "/v1/rooms", `{"name":"team-meeting","password":"open sesame"}`)
-	p.call("POST", "/v1/rooms/show/invites", `{"name":"`+markup+`"}`)
+	p.call("POST", "/v1/rooms/show/invites", `{"name":"`+hostileText+`"}`)
 	p.click("[data-room=show] .links")
 	p.waitText("#links-watch-note", "Anyone can watch.")
 	p.until(fmt.Sprintf(`q('#links-dialog [data-path=play]').value === %q`, tunnel+"/play/show"))
@@ -270,11 +270,11 @@ func TestE2EAdminLinks(t *testing.T) {
 	gatewaytest.StartFFmpeg(t, links["whip"], gatewaytest.FFmpegOptions{Size: "320x180", FPS: 10, GOP: 10, Bitrate: "150k", Token: "owner-key"})
 
 	p.click("#links-invite")
-	p.waitText(".invite-list", markup)
+	p.waitText(".invite-list", hostileText)
 	p.click(".invites .primary")
 	p.until(fmt.Sprintf(`q('.invites [name=meet]')?.value.startsWith(%q)`, links["meet"]+"#invite="))
 	p.Type(keyEscape)
-	p.waitText(".sessions .name", markup)
+	p.waitText(".sessions .name", hostileText)
 	p.inspect("rooms")
 	p.visit(links["play"])
 	p.until(isPlaying)

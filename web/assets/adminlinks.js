@@ -28,7 +28,7 @@ export class LinksDialog {
   /** @param {API.Room} room */
   open(room) {
     this.#room = room.name;
-    setText($('links-title'), `Links of ${room.name}`);
+    setText($('links-title'), `Links for ${room.name}`);
     // An operator may have opened the page at an address that others cannot reach, such as a tunnel's.
     const bases = new Set([this.#page.base, room.urls.whip.slice(0, -`whip/${room.name}`.length)]);
     const chosen = $select('links-base').value;
