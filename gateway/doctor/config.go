@@ -20,11 +20,11 @@ func checkConfig(_ context.Context, n *Node) []Result {
 	var all []Result
 	for _, err := range n.Refused {
 		names, text, _ := strings.Cut(err.Error(), ": ")
-		remedy := "see sluice serve --help"
+		remedy := "see sluice help settings"
 		if text == "" {
 			text = names
 		} else {
-			remedy = "change --" + strings.ReplaceAll(names, ", ", " or --") + "; see sluice serve --help"
+			remedy = "change --" + strings.ReplaceAll(names, ", ", " or --") + "; see sluice help settings"
 		}
 		all = append(all, fault(remedy, "sluice serve does not start: %s", text).withTarget("--"+names))
 	}

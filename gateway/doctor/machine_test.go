@@ -107,7 +107,7 @@ func TestRefusedConfiguration(t *testing.T) {
 	n.Refused = []error{errors.New("tls-cert, tls-key: one does not work without the other"), errors.New("nonsense")}
 	r := doctor.Examine(t.Context(), n)
 	expect(t, r, "config", doctor.Fault, "one does not work without the other", "--tls-cert or --tls-key")
-	expect(t, r, "config", doctor.Fault, "nonsense", "--help")
+	expect(t, r, "config", doctor.Fault, "nonsense", "sluice help settings")
 }
 
 func TestSmallBuffers(t *testing.T) {
