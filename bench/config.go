@@ -7,7 +7,6 @@ import (
 	"net/url"
 	"os"
 	"runtime"
-	"slices"
 	"time"
 
 	"github.com/pion/dtls/v3"
@@ -127,7 +126,6 @@ func (c *Config) Validate() error {
 		{c.ServerPID < 0, "--server-pid", "a process ID"},
 		{c.MaxLatency <= 0, "--max-latency", "positive"},
 		{c.FindLimit && c.WHEP == "", "--find-limit", "used with --whep"},
-		{c.FindLimit && !slices.IsSorted(c.Viewers), "--viewers", "in increasing order with --find-limit"},
 		{len(c.SRTP) == 0, "--srtp", "one profile or more"},
 	} {
 		if b.invalid {

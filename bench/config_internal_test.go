@@ -35,7 +35,6 @@ func TestValidate(t *testing.T) {
 		"--server-pid must":        func(c *Config) { c.ServerPID = -1 },
 		"--max-latency must":       func(c *Config) { c.MaxLatency = 0 },
 		"--find-limit must":        func(c *Config) { c.FindLimit, c.WHEP = true, "" },
-		"--viewers must be in inc": func(c *Config) { c.FindLimit, c.Viewers = true, []int{20, 10} },
 		"--srtp must":              func(c *Config) { c.SRTP = nil },
 		"unknown profile \"null\"": func(c *Config) { c.SRTP = []string{"cm", "null"} },
 		"\"home\" is not an a":     func(c *Config) { c.Bind = "home" },

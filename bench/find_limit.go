@@ -14,7 +14,7 @@ type measurer interface {
 	measure(ctx context.Context, viewers int) (Step, error)
 }
 
-// findLimit measures the given steps, which increase, and then ever larger ones until a
+// findLimit measures the given steps that increase, and then ever larger ones until a
 // step fails. It then bisects between the last good and the first bad count. It passes
 // every step to onStep.
 func findLimit(ctx context.Context, g measurer, steps []int, maxLatency time.Duration, onStep func(Step)) (*Limit, error) {

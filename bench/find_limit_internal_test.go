@@ -83,6 +83,21 @@ func TestFindLimitMeasuresGivenSteps(t *testing.T) {
 	}
 }
 
+func TestFindLimitSkipsSmallerSteps(t *testing.T) {
+	c := DefaultConfig()
+	c.WHEP, c.FindLimit, c.Viewers = "http://127.0.0.1/whep/a", true, []int{20, 10, 40}
+	if err := c.Validate(); err != nil {
+		t.Fatal(err)
+	}
+	d := &fakeMeasurer{serves: maxViewers}
+	if _, err := findLimit(t.Context(), d, c.Viewers, time.Second, func(Step) {}); err != nil {
+		t.Fatal(err)
+	}
+	if want := []int{20, 40, 60}; !slices.Equal(d.requested[:len(want)], want) {
+		t.Errorf("got steps %v, want %v first", d.requested, want)
+	}
+}
+
 func TestFindLimitEnds(t *testing.T) {
 	d := &fakeMeasurer{serves: maxViewers}
 	got, err := findLimit(t.Context(), d, []int{0}, time.Second, func(Step) {})

@@ -23,7 +23,7 @@ type benchCmd struct {
 	Viewers     []int         `default:"10" placeholder:"N,..." env:"-" help:"Number of viewers. Several numbers are measured in sequence, as steps."`
 	Duration    time.Duration `default:"20s" env:"-" help:"How long each step is measured."`
 	Settle      time.Duration `default:"3s" env:"-" help:"Delay between the joins and the measurement."`
-	FindLimit   bool          `env:"-" help:"After the steps of --viewers, which must increase, add viewers until the server reaches its limit."`
+	FindLimit   bool          `env:"-" help:"After the steps of --viewers, add viewers until the server reaches its limit. Steps that do not increase are skipped."`
 	MaxLatency  time.Duration `default:"250ms" env:"-" help:"Latency (p99) at which --find-limit stops."`
 	Bitrate     int           `default:"2500000" placeholder:"BPS" env:"-" help:"Bit rate of the published video."`
 	Spacing     time.Duration `default:"0s" env:"-" help:"Time between the packets of a frame; 0: back to back."`
