@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -106,15 +107,23 @@ func writeItems[T tableRow](stdout io.Writer, items []json.RawMessage) error {
 	return writeTable(stdout, rows)
 }
 
-// writeTable aligns rows in columns. It escapes the cells, and shows an empty one as "-"
-// so that every row has the same number of fields.
+// writeTable is like writeColumns, but shows an empty cell as "-" so that every row has
+// the same number of fields.
 func writeTable(stdout io.Writer, rows [][]string) error {
+	for _, row := range rows {
+		for i, cell := range row {
+			row[i] = cmp.Or(cell, "-")
+		}
+	}
+	return writeColumns(stdout, rows)
+}
+
+// writeColumns escapes the cells of rows, and aligns them in columns.
+func writeColumns(stdout io.Writer, rows [][]string) error {
 	var table strings.Builder
 	for _, row := range rows {
 		for i, cell := range row {
-			if row[i] = printable.String(cell); cell == "" {
-				row[i] = "-"
-			}
+			row[i] = printable.String(cell)
 		}
 		table.WriteString(strings.Join(row, "\t") + "\n")
 	}

@@ -74,5 +74,5 @@ func writeStatus(stdout io.Writer, c *clusterView, nodes []nodeView) error {
 		}
 		rows = append(rows, []string{n.ID, state, role, fmt.Sprintf("%.0f %%", n.Load*100), strconv.Itoa(n.Rooms), strconv.Itoa(n.Sessions), n.URL})
 	}
-	return writeTable(stdout, rows)
+	return writeColumns(stdout, rows)
 }

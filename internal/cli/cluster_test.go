@@ -128,7 +128,7 @@ func TestClusterCommands(t *testing.T) {
 				"GET /v1/cluster": `{"id":"x","leader":"n1","quorum":true,"voters":["n1","n2"]}`, "GET /v1/nodes?limit=1000": nodes,
 			},
 			"GET /v1/cluster",
-			[]string{"NODE  STATE       ROLE    LOAD   ROOMS  SESSIONS  URL\nn1    up          leader  100 %", "n2    draining    voter   26 %   2      31        https://n2.example\n", "n3    up, silent  member"},
+			[]string{"NODE  STATE       ROLE    LOAD   ROOMS  SESSIONS  URL\nn1    up          leader  100 %", "n2    draining    voter   26 %   2      31        https://n2.example\n", "n3    up, silent  member  0 %    0      0         \n"},
 			0,
 		},
 		{
