@@ -58,10 +58,15 @@ func (a *apiClient) prepare() error {
 }
 
 // checkRedirect refuses a redirect that turns a change into a GET, whose success would
-// be mistaken for that of the change.
+// be mistaken for that of the change. It also refuses to send a token or a body, which
+// may hold a password, to another domain or from HTTPS to HTTP.
 func checkRedirect(next *http.Request, via []*http.Request) error {
-	if next.Method != via[0].Method || len(via) >= maxRedirects {
-		return fmt.Errorf("the server redirects to %s://%s: use that URL", next.URL.Scheme, next.URL.Host)
+	first := via[0]
+	hasSecret := first.Header.Get("Authorization") != "" || first.ContentLength > 0
+	sameDomain := strings.HasSuffix(strings.ToLower("."+next.URL.Hostname()), strings.ToLower("."+first.URL.Hostname()))
+	downgraded := via[len(via)-1].URL.Scheme == "https" && next.URL.Scheme != "https"
+	if next.Method != first.Method || len(via) >= maxRedirects || hasSecret && (!sameDomain || downgraded) {
+		return fmt.Errorf("the server redirects to %s://%s: if that is the node, pass it as --url", next.URL.Scheme, next.URL.Host)
 	}
 	return nil
 }
