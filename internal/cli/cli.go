@@ -106,7 +106,7 @@ func execute(ctx context.Context, args []string, openAPI []byte, stdout, stderr 
 	case "completion <shell>":
 		err = cmd.Completion.run(stdout)
 	case "health", "health <url>":
-		err = cmd.Health.run(ctx, stdout)
+		err = cmd.Health.run(ctx, args, stdout)
 	case "serve":
 		err = serve(ctx, cmd.Serve, args, openAPI, stdout, logOutput)
 	default:

@@ -28,9 +28,14 @@ type healthCmd struct {
 	gateway.Config `embed:""`
 }
 
-// run probes the node. Every failure has the exit status 1, because container engines
-// reserve 2.
-func (h *healthCmd) run(ctx context.Context, stdout io.Writer) error {
+// run probes the node. Every failed probe has the exit status 1, because container
+// engines reserve 2.
+func (h *healthCmd) run(ctx context.Context, args []string, stdout io.Writer) error {
+	// Here --url is the setting of serve, but in other commands it selects the node.
+	// Ignoring it would report the health of the wrong node.
+	if slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg+"=", "--url=") }) {
+		return &statusError{statusNotRun, errors.New("--url does not select the node to check: run sluice health URL, or omit it for the local node")}
+	}
 	path, want, state := "healthz", "ok", "healthy"
 	if h.Ready {
 		path, want, state = "readyz", "ready", "ready"

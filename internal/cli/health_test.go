@@ -28,6 +28,10 @@ func TestHealthFindsTheLocalNode(t *testing.T) {
 	for _, url := range []string{n.URL(), n.URL() + "/", n.URL() + "/healthz", n.AdminURL(), "127.0.0.1:" + port} {
 		sluice(t, "health", url).expect(t, 0, "healthy\n")
 	}
+	for _, flag := range []string{"--url http://127.0.0.1:0", "--url=http://127.0.0.1:0"} {
+		sluice(t, strings.Fields("health --admin :"+portOf(n.AdminURL())+" "+flag)...).expect(t, 2, "sluice health URL")
+	}
+	t.Setenv("SLUICE_URL", "http://127.0.0.1:0")
 	t.Setenv("SLUICE_CONFIG", configFile(t, "admin: off\nhttp: 127.0.0.1:0\n"))
 	t.Setenv("SLUICE_HTTP", ":"+port)
 	sluice(t, "health").expect(t, 0, "healthy\n")
