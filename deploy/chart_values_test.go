@@ -21,8 +21,10 @@ func TestChartDerivesSettings(t *testing.T) {
 
 		"replicas=1":                   {"bootstrap-expect": 1},
 		"replicas=4":                   {"bootstrap-expect": 3},
+		"replicas=5":                   {"bootstrap-expect": 3},
+		"replicas=6":                   {"bootstrap-expect": 5},
 		"replicas=9":                   {"bootstrap-expect": 5},
-		"replicas=5,bootstrapExpect=3": {"bootstrap-expect": 3},
+		"replicas=5,bootstrapExpect=5": {"bootstrap-expect": 5},
 
 		"persistence.size=1.5Gi":          {"record-min-free": "384MiB"},
 		"persistence.size=500M":           {"record-min-free": "119MiB"},

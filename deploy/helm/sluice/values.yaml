@@ -9,7 +9,7 @@ replicas: 3
 forceScaleDownTo: 0
 
 # Number of nodes that must discover each other at the first start: 1, 3 or 5, and more than half of replicas.
-# 0: the largest of these that replicas allows.
+# 0: 1 for up to two replicas, 3 for up to five, and otherwise 5.
 bootstrapExpect: 0
 
 image:

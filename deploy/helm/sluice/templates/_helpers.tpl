@@ -57,8 +57,10 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{ if lt (int .) 3 }}1{{ else if lt (int .) 5 }}3{{ else }}5{{ end }}
 {{- end }}
 
+{{- /* By default the smallest majority that a node accepts, so that a pod that cannot start does not block the others. */ -}}
 {{- define "sluice.bootstrapExpect" -}}
-{{ .Values.bootstrapExpect | default (include "sluice.voters" .Values.replicas) }}
+{{- $replicas := int .Values.replicas }}
+{{- with .Values.bootstrapExpect }}{{ . }}{{ else }}{{ if lt $replicas 3 }}1{{ else if lt $replicas 6 }}3{{ else }}5{{ end }}{{ end }}
 {{- end }}
 
 {{- /* The port of TURN over TLS. Empty: disabled. */ -}}
