@@ -101,6 +101,7 @@ func TestPlayPausesDuringAMove(t *testing.T) {
 	}
 	duringMove(`document.querySelector('#video').pause()`)
 	viewer.until(hasMoved)
+	testwait.Eventually(t, "the end of the first session", func() bool { return f.countRequests("DELETE /s/") == 1 })
 	duringMove(`document.querySelector('#pause').click()`)
 	testwait.Eventually(t, "the end of all three sessions", func() bool { return f.countRequests("DELETE /s/") == 3 })
 	if state := eval[string](viewer, "window.sluice.session.state"); state != "stopped" {
