@@ -122,6 +122,23 @@ func TestE2EPlayerPublications(t *testing.T) {
 	checkNoPageErrors(t, p.Page)
 }
 
+// A call has no program. Its participants are offered by name, and share the chat.
+func TestE2EPlayerOfACall(t *testing.T) {
+	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: []string{"--adapt", "off"}})
+	s := keyedShow{node.URL, gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})}
+	host := s.open(s.url + "/meet/call?name=Host&auto=1&audio=0&" + tinyCamera)
+	s.open(s.url + "/meet/call?name=Guest&auto=1&audio=0&" + tinyCamera)
+	p := s.open(s.url + "/play/call")
+	p.until(`[...q('#choices').children].map((button) => button.innerText).join() === 'Guest,Host'`)
+	p.click("#choices button")
+	p.until(isPlaying)
+	p.click("#open-chat")
+	p.chat("hello from the audience")
+	host.click("#open-chat")
+	host.waitText("#messages", "hello from the audience")
+	checkNoPageErrors(t, p.Page, host.Page)
+}
+
 func TestE2EPlayerChatAndInvite(t *testing.T) {
 	s := startKeyedShow(t)
 	host := s.open(s.url + "/play/show#token=owner-key")

@@ -430,9 +430,11 @@ func TestReferencedElementsExist(t *testing.T) {
 	sources(t, func(name string, content []byte) { files[name] = content })
 	lookup := regexp.MustCompile(`\$[a-z]*\('([a-z-]+)'[,)]`)
 	scripts := map[string][]string{
-		"index": {"index.js"}, "play": {"play.js", "playchat.js", "playchoice.js", "playcontrols.js", "playshare.js", "playstats.js", "playstatus.js", "chat.js"},
-		"publish": {"publish.js"},
-		"meet":    {"meet.js", "lobby.js", "panel.js", "chat.js", "tiles.js"}, "admin": {"admin.js", "roomform.js", "widgets.js"},
+		"index":      {"index.js"},
+		"play":       {"play.js", "playchat.js", "playchoice.js", "playcontrols.js", "playshare.js", "playstats.js", "playstatus.js", "chat.js"},
+		"publish":    {"publish.js"},
+		"meet":       {"meet.js", "lobby.js", "panel.js", "chat.js", "tiles.js"},
+		"admin":      {"admin.js", "adminlinks.js", "adminnodes.js", "adminrevocations.js", "adminrooms.js", "adminwebhooks.js", "adminwidgets.js", "roomform.js", "widgets.js"},
 		"recordings": {"recordings.js", "recordingview.js", "widgets.js"},
 	}
 	for page, names := range scripts {

@@ -64,7 +64,7 @@ export class PlayerRoom {
     if (!this.#allowed) this.leave();
     this.#checked = status === 0 || status >= 500 ? null : token;
     this.#share.setAccess(token !== '', Boolean(me?.authentication && canInvite(me.grants)));
-    if (this.#allowed) this.#chat.enable(Boolean(me && 'name' in me && me.name));
+    if (this.#allowed) this.#chat.enable(Boolean(me?.name));
     this.#follow(false);
   }
 
