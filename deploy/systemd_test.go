@@ -12,8 +12,8 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 )
 
-// TestUnit validates the unit with systemd-analyze. That requires the executable to
-// exist, so the test substitutes /bin/true.
+// TestUnit validates the unit with systemd-analyze, alone and with the example drop-ins.
+// That requires the executable to exist, so the test substitutes /bin/true.
 func TestUnit(t *testing.T) {
 	text, err := os.ReadFile("systemd/sluice.service")
 	if err != nil {
@@ -27,6 +27,15 @@ func TestUnit(t *testing.T) {
 	if err := os.WriteFile(file, []byte(strings.ReplaceAll(string(text), "="+program, "=/bin/true")), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	analyzeUnit(t, file)
+	if err := os.CopyFS(file+".d", os.DirFS("systemd/examples")); err != nil {
+		t.Fatal(err)
+	}
+	analyzeUnit(t, file)
+}
+
+func analyzeUnit(t *testing.T, file string) {
+	t.Helper()
 	analyze := gatewaytest.Tool(t, "systemd-analyze")
 	if out, err := exec.CommandContext(t.Context(), analyze, "verify", "--man=no", file).CombinedOutput(); err != nil || len(out) > 0 {
 		t.Errorf("systemd-analyze verify: %v\n%s", err, out)
@@ -36,5 +45,36 @@ func TestUnit(t *testing.T) {
 	out, err := exec.CommandContext(t.Context(), analyze, "security", "--offline=true", "--threshold=15", "--no-pager", file).CombinedOutput()
 	if err != nil {
 		t.Errorf("systemd-analyze security: %v\n%s", err, out)
+	}
+}
+
+// TestUnitChecksSettings runs the unit's ExecStartPre with the settings of sluice.env.
+func TestUnitChecksSettings(t *testing.T) {
+	script, ok := strings.CutPrefix(readUnit(t)["ExecStartPre"], "/bin/sh -c ")
+	if !ok {
+		t.Fatal("ExecStartPre is not a shell command")
+	}
+	script = strings.NewReplacer("'", "", "$$", "$", "/usr/local/bin/sluice", `"$0"`).Replace(script)
+	program, dir := gatewaytest.Build(t), t.TempDir()
+	for name, text := range map[string]string{"tokens": "a-long-secret * all\n", "bad.yaml": "no-such-setting: 1\n"} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, c := range []struct{ setting, wantError string }{
+		{"SLUICE_LOG_LEVEL=info", ""},
+		{"SLUICE_AUTH_TOKEN_FILE=missing-keys", "missing-keys"},
+		{"SLUICE_DRAIN_DEADLINE=soon", "soon"},
+		{"SLUICE_CONFIG=bad.yaml", "no-such-setting"},
+	} {
+		cmd := exec.CommandContext(t.Context(), "sh", "-c", script, program)
+		cmd.Dir = dir
+		for variable, value := range readKeyValues(t, "systemd/sluice.env", "") {
+			cmd.Env = append(cmd.Env, variable+"="+strings.TrimPrefix(value, "/etc/sluice/"))
+		}
+		cmd.Env = append(cmd.Env, c.setting)
+		if out, err := cmd.CombinedOutput(); (err != nil) != (c.wantError != "") || !strings.Contains(string(out), c.wantError) {
+			t.Errorf("%s: got %v and %q, want the error %q", c.setting, err, out, c.wantError)
+		}
 	}
 }
