@@ -110,11 +110,35 @@ func TestUnitSettings(t *testing.T) {
 	checkGracePeriod(t, grace, defaults.DrainDeadline.String())
 }
 
-var buildLine = regexp.MustCompile(`(?m)^ +CGO_ENABLED=0 .*(go build .*) -o (\S+) \.$`)
+// readDockerfile returns the arguments of each instruction, by the text after the FROM of
+// its stage.
+func readDockerfile(t *testing.T) map[string]map[string][]string {
+	t.Helper()
+	text, err := os.ReadFile("Dockerfile")
+	if err != nil {
+		t.Fatal(err)
+	}
+	stages, stage := map[string]map[string][]string{}, ""
+	for line := range strings.Lines(strings.ReplaceAll(string(text), "\\\n", "")) {
+		switch instruction, args, _ := strings.Cut(strings.TrimSpace(line), " "); instruction {
+		case "", "#":
+		case "FROM":
+			stage, stages[args] = args, map[string][]string{}
+		default:
+			stages[stage][instruction] = append(stages[stage][instruction], args)
+		}
+	}
+	if stage != "minimal" {
+		t.Fatalf("got the default stage %q, want minimal", stage)
+	}
+	return stages
+}
+
+var buildLine = regexp.MustCompile(`(?m)^ +(CGO_ENABLED=0 .*go build .*) -o (\S+) \.$`)
 
 // TestImage runs the Dockerfile's go build with -n and without a network, and checks
 // its other instructions as text. No container engine is available, and a real build
-// with these flags takes minutes; make vet already compiles without cgo.
+// with these flags takes minutes. TestE2EDist runs an image with the same settings.
 func TestImage(t *testing.T) {
 	text, err := os.ReadFile("Dockerfile")
 	if err != nil {
@@ -124,19 +148,24 @@ func TestImage(t *testing.T) {
 	if m == nil {
 		t.Fatal("no line of the Dockerfile builds the program")
 	}
-	args := append(strings.Fields(string(m[1])), "-n", "-o", os.DevNull, ".")
-	cmd := exec.CommandContext(t.Context(), args[0], args[1:]...)
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", string(m[1])+" -n -o /dev/null .")
 	cmd.Dir = ".."
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOPROXY=off")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Errorf("%v\n%s", err, out)
+	cmd.Env = append(os.Environ(), "GOPROXY=off", "VERSION=1.2.3")
+	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "/internal/cli.release=1.2.3") {
+		t.Errorf("got %v, want a build that sets the version\n%s", err, out)
 	}
-	for _, want := range []string{
-		"\nFROM scratch\n", "\nUSER 65532:65532\n", "\nSTOPSIGNAL SIGTERM\n",
-		"\nENTRYPOINT [\"/usr/local/bin/sluice\"]\n", "\nCOPY --from=build " + string(m[2]) + " /usr/local/bin/sluice\n",
+	stages := readDockerfile(t)
+	for instruction, want := range map[string]string{
+		"USER": "65532:65532", "STOPSIGNAL": "SIGTERM", "ENTRYPOINT": `["/usr/local/bin/sluice"]`,
+		"COPY":        "--from=build " + string(m[2]) + " /usr/local/bin/sluice",
+		"HEALTHCHECK": `CMD ["/usr/local/bin/sluice", "health"]`,
+		"LABEL":       `org.opencontainers.image.version="$VERSION"`,
 	} {
-		if !strings.Contains(string(text), want) {
-			t.Errorf("the Dockerfile lacks %q", want)
+		if got := strings.Join(stages["scratch AS minimal"][instruction], "\n"); !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want %q in it", instruction, got, want)
 		}
+	}
+	if stages["minimal AS ffmpeg"] == nil {
+		t.Error("the Dockerfile has no target ffmpeg that extends the default image")
 	}
 }
