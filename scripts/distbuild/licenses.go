@@ -1,0 +1,73 @@
+package main
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+const licensesHeader = `The sluice program contains the Go standard library and the Go modules below.
+"go mod download MODULE@VERSION" fetches the source of a module.
+`
+
+var licenseName = regexp.MustCompile(`(?i)^(licen[cs]e|copying|notice|patents)([-_][a-z0-9-]+)?(\.(txt|md|rst))?$`)
+
+// collectLicenses returns the licences and notices of all code that the program links on a
+// platform. A module without a licence is an error.
+func collectLicenses(p platform) ([]byte, error) {
+	const format = "{{with .Module}}{{if not .Main}}{{.Path}}@{{.Version}}\t{{.Dir}}\t{{$.Dir}}{{end}}{{end}}"
+	list, err := output(goCommand(p, "list", "-deps", "-f", format, "."))
+	if err != nil {
+		return nil, err
+	}
+	texts := map[string][]byte{} // by heading
+	for line := range strings.Lines(string(list)) {
+		fields := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
+		name, root := fields[0], fields[1]
+		found, err := findLicenses(root, fields[2])
+		if err != nil {
+			return nil, err
+		}
+		if len(found) == 0 {
+			return nil, fmt.Errorf("the module %s has no licence file", name)
+		}
+		for file, text := range found {
+			texts[name+": "+file] = text
+			// Distributions remove this file from GOROOT, but Go's own modules have the same.
+			if strings.HasPrefix(name, "golang.org/x/sys@") {
+				texts["Go standard library: "+file] = text
+			}
+		}
+	}
+	all := []byte(licensesHeader)
+	for _, heading := range slices.Sorted(maps.Keys(texts)) {
+		all = fmt.Appendf(all, "\n==== %s ====\n\n%s\n", heading, texts[heading])
+	}
+	return all, nil
+}
+
+// findLicenses returns the licence files in a package's directory and its parents up to the
+// module's root, by their paths in the module.
+func findLicenses(root, dir string) (map[string][]byte, error) {
+	found := map[string][]byte{}
+	for ; len(dir) >= len(root); dir = filepath.Dir(dir) {
+		entries, err := os.ReadDir(dir)
+		if err != nil {
+			return nil, err
+		}
+		for _, entry := range entries {
+			if entry.IsDir() || !licenseName.MatchString(entry.Name()) {
+				continue
+			}
+			name := filepath.Join(dir, entry.Name())
+			if found[filepath.ToSlash(name[len(root)+1:])], err = os.ReadFile(name); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return found, nil
+}
