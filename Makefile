@@ -28,7 +28,7 @@ FUZZTIME ?= 10s
 GOTEST = go test -vet=off -count=1 $(if $(RUN),-run=$(RUN)) $(TESTFLAGS)
 # The race detector multiplies the cost of these and has little to find in them: codecs,
 # simulations, test tools, and tables of sequential requests. long-race still covers them.
-PLAIN_PKG := ./conformance ./internal/cli . ./auth ./bench ./bench/naive ./bench/paired ./conformance/mutant ./deploy ./egress/adapt ./internal/compat \
+PLAIN_PKG := ./conformance ./internal/cli . ./auth ./bench ./bench/naive ./bench/paired ./conformance/mutant ./deploy ./egress/adapt ./internal/compat ./internal/doctest \
 	./recording/finisher ./recording/frames ./recording/matroska ./recording/mp4 ./scripts/testsum ./sfu/bitstream ./web
 TABLES := ^Test(AccessFollowsTheModel|AccessMatrix|AccessForeignOrigins|RouteTable|SessionRouteTable|EveryRouteIsGuarded|NoRouteRevealsRooms|GeneratedRequests|SampleMatchesDefaults|RoutesAreDocumented|CausesAreDocumented|ProblemPages|ListPagesSpanNodes)$$
 # The slowest packages start first.
@@ -79,7 +79,7 @@ dist: ## archives, packages, an OCI image and checksums in dist/ (PLATFORMS, VER
 test: deps testsum ## static checks and deterministic tests; the last line has the totals
 	@$(TESTSUM) $(call stages,vet lint test-race test-plain test-tables test-smoke)
 
-test-long: deps deps-chart deps-firefox deps-shells testsum ## real-time limits, soaks and fuzzing; needs an idle machine
+test-long: deps deps-chart deps-dist deps-firefox deps-shells testsum ## real-time limits, soaks and fuzzing; needs an idle machine
 	@$(TESTSUM) -fuzz=$(FUZZTIME) $(call stages,foreign chart $(LONG_STAGES))
 
 test-race test-plain test-tables test-smoke $(LONG_STAGES) chart bench-cost: deps testsum ## one stage (PKG, RUN, TESTFLAGS)
@@ -87,7 +87,7 @@ test-race test-plain test-tables test-smoke $(LONG_STAGES) chart bench-cost: dep
 
 test-long $(LONG_STAGES) bench-cost: export SLUICE_LONG := 1
 chart: deps-chart
-long-e2e: deps-firefox
+long-e2e: deps-dist deps-firefox
 long-race: deps-shells
 e2e: long-e2e
 
@@ -118,6 +118,7 @@ foreign: ## go vet for other systems, which takes over a minute each
 lint: deps ## Go and JavaScript linters, formatting and types
 	golangci-lint run --build-tags=$(ALL_TAGS) ./...
 	$(if $(NEGATED),golangci-lint run --disable=unused $(NEGATED))
+	cd scripts/distbuild && golangci-lint run
 	cd web && npm run --silent lint
 
 cluster: ## run a three-node cluster on this machine

@@ -35,7 +35,7 @@ var shared = []string{
 	"session", "session/sse", "sfu", "turnsrv", "web", "whep", "whip",
 	"gateway/cert", "gateway/doctor", "gateway/load", "gateway/ports", "gateway/relay",
 	"internal/atomicfile", "internal/bounded", "internal/eventstream", "internal/ffmpegcmd", "internal/flagvalue", "internal/jsonbody", "internal/name", "internal/printable",
-	"internal/resource", "internal/text", "internal/udp", "internal/workset",
+	"internal/resource", "internal/text", "internal/udp", "internal/version", "internal/workset",
 }
 
 // mayImport lists the packages that each package's non-test code may import, following
@@ -50,7 +50,7 @@ var mayImport = map[string][]string{
 	"internal/metrics":     {"github.com/prometheus/client_golang"},
 
 	".":                       {"internal/cli"},
-	"internal/cli":            {"internal/bounded", "internal/printable", "internal/text", "internal/flagvalue", "gateway", "gateway/doctor", "auth", "cluster", "cluster/link", "conformance", "bench", "recording", "github.com/alecthomas/kong", "golang.org/x/term"},
+	"internal/cli":            {"internal/version", "internal/bounded", "internal/printable", "internal/text", "internal/flagvalue", "gateway", "gateway/doctor", "auth", "cluster", "cluster/link", "conformance", "bench", "recording", "github.com/alecthomas/kong", "golang.org/x/term"},
 	"bench":                   {"internal/dtlsclient", "github.com/pion", "github.com/prometheus/procfs", "github.com/HdrHistogram/hdrhistogram-go", "golang.org/x/sys"},
 	"conformance":             {"internal/dtlsclient", "whip", "whep", "github.com/pion"},
 	"conformance/mutant":      {"github.com/pion"},
@@ -105,6 +105,7 @@ var mayImport = map[string][]string{
 	"scripts/testsum":         {},
 
 	"internal/atomicfile":       {},
+	"internal/version":          {},
 	"internal/retry":            {},
 	"internal/dispatch":         {},
 	"internal/eventstream":      {},

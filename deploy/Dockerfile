@@ -10,7 +10,7 @@ WORKDIR /src
 COPY . .
 ARG TARGETOS TARGETARCH VERSION
 RUN --mount=type=cache,target=/go/pkg/mod --mount=type=cache,target=/root/.cache/go-build \
-    CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH go build -trimpath -buildvcs=false -ldflags="-s -X github.com/sluicemedia/sluice/internal/cli.release=$VERSION" -o /out/sluice .
+    CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH go build -trimpath -buildvcs=false -ldflags="-s -X github.com/sluicemedia/sluice/internal/version.Release=$VERSION" -o /out/sluice .
 # A new volume inherits the owner of its directory in the image.
 RUN mkdir /out/data
 

@@ -151,7 +151,7 @@ func TestImage(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), "sh", "-c", string(m[1])+" -n -o /dev/null .")
 	cmd.Dir = ".."
 	cmd.Env = append(os.Environ(), "GOPROXY=off", "VERSION=1.2.3")
-	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "/internal/cli.release=1.2.3") {
+	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "/internal/version.Release=1.2.3") {
 		t.Errorf("got %v, want a build that sets the version\n%s", err, out)
 	}
 	stages := readDockerfile(t)

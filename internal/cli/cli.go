@@ -15,6 +15,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/internal/flagvalue"
 	"github.com/sluicemedia/sluice/internal/printable"
+	"github.com/sluicemedia/sluice/internal/version"
 )
 
 // Commands is the kong grammar of the command line. Help, completion and the man page
@@ -100,7 +101,7 @@ func execute(ctx context.Context, args []string, openAPI []byte, stdout, stderr 
 	case "recording ls", "recording verify <file>", "recording export <file>":
 		err = runRecording(ctx, name, &cmd.Recording, stdout, progress)
 	case "version":
-		_, err = io.WriteString(stdout, version())
+		_, err = io.WriteString(stdout, versionReport())
 	case "help", "help <command>":
 		err = cmd.Help.run(stdout)
 	case "completion <shell>":
@@ -176,7 +177,7 @@ func newParser(cmd *Commands, options ...kong.Option) (*kong.Kong, error) {
 		kong.Name("sluice"),
 		kong.Description("A WebRTC media gateway: WHIP in, WHEP out."),
 		kong.DefaultEnvars(gateway.EnvPrefix),
-		kong.Vars{"version": "sluice " + versionNumber()},
+		kong.Vars{"version": "sluice " + version.String()},
 		kong.Help(printHelp),
 	}, options...)...)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/internal/version"
 )
 
 // allCommands returns the program and all its commands, parents first.
@@ -31,8 +32,8 @@ func TestVersion(t *testing.T) {
 	if r := sluice(t, "--version").expect(t, 0, "sluice "); strings.Count(r.stdout, "\n") != 1 {
 		t.Errorf("got %q, want one line", r.stdout)
 	}
-	release = "v1.2.3"
-	defer func() { release = "" }()
+	version.Release = "v1.2.3"
+	defer func() { version.Release = "" }()
 	t.Setenv("SLUICE_VERSION", "latest") // common in Compose files
 	sluice(t, "--version").expect(t, 0, "sluice v1.2.3\n")
 	sluice(t, "version").expect(t, 0, "sluice v1.2.3\ncommit ")

@@ -1,32 +1,19 @@
 package cli
 
 import (
-	"cmp"
 	"fmt"
 	"runtime/debug"
 	"strings"
+
+	"github.com/sluicemedia/sluice/internal/version"
 )
 
-// release is the version of a packaged binary. It is set at link time:
-//
-//	-ldflags "-X github.com/sluicemedia/sluice/internal/cli.release=v1.2.3"
-var release string
-
-// versionNumber returns release or, if that is empty, the version that the go command
-// recorded.
-func versionNumber() string {
-	if info, ok := debug.ReadBuildInfo(); ok {
-		return cmp.Or(release, info.Main.Version, "(devel)")
-	}
-	return cmp.Or(release, "(devel)")
-}
-
-// version returns the module version, commit, Go version and dependencies of this
+// versionReport returns the module version, commit, Go version and dependencies of this
 // binary.
-func version() string {
+func versionReport() string {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
-		return "sluice " + versionNumber() + ", built without module information\n"
+		return "sluice " + version.String() + ", built without module information\n"
 	}
 	commit, modified := "unknown", ""
 	for _, s := range info.Settings {
@@ -38,7 +25,7 @@ func version() string {
 		}
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "sluice %s\ncommit %s%s\n%s\n", versionNumber(), commit, modified, info.GoVersion)
+	fmt.Fprintf(&b, "sluice %s\ncommit %s%s\n%s\n", version.String(), commit, modified, info.GoVersion)
 	for _, m := range info.Deps {
 		fmt.Fprintf(&b, "%s %s\n", m.Path, m.Version)
 	}

@@ -8,11 +8,13 @@ package metrics
 import (
 	"log/slog"
 	"net/http"
-	"runtime/debug"
+	"runtime"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/sluicemedia/sluice/internal/version"
 )
 
 // Sink receives the samples of one scrape.
@@ -94,9 +96,5 @@ func Handler(log *slog.Logger, sources ...Source) http.Handler {
 }
 
 func buildInfo(out Sink) {
-	version, goVersion := "unknown", "unknown"
-	if info, ok := debug.ReadBuildInfo(); ok {
-		version, goVersion = info.Main.Version, info.GoVersion
-	}
-	Gauge(out, "sluice_build_info", "Always 1; the labels describe the build.", 1, "version", version, "go", goVersion)
+	Gauge(out, "sluice_build_info", "Always 1; the labels describe the build.", 1, "version", version.String(), "go", runtime.Version())
 }

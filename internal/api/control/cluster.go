@@ -7,7 +7,6 @@ import (
 	"io"
 	"math"
 	"net/http"
-	"runtime/debug"
 	"slices"
 	"strconv"
 
@@ -18,6 +17,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/noderpc"
 	"github.com/sluicemedia/sluice/internal/problem"
 	"github.com/sluicemedia/sluice/internal/record"
+	"github.com/sluicemedia/sluice/internal/version"
 )
 
 // Cluster serves /v1/cluster and /v1/nodes.
@@ -141,17 +141,9 @@ func (h *Cluster) viewNode(m cluster.Member) nodeView {
 		view.Role = "voter"
 	}
 	if m.Node == h.Node.ID {
-		view.Version = releaseVersion()
+		view.Version = version.String()
 	}
 	return view
-}
-
-// releaseVersion returns the module version of this binary, or "" if it has none.
-func releaseVersion() string {
-	if info, ok := debug.ReadBuildInfo(); ok {
-		return info.Main.Version
-	}
-	return ""
 }
 
 func (h *Cluster) listNodes(w http.ResponseWriter, r *api.Request) error {
