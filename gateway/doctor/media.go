@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -29,22 +30,18 @@ const (
 var silenceFrame = []byte{0xf8, 0xff, 0xfe}
 
 // newPeer returns a peer connection that uses UDP, TCP and relays, as browsers do.
-func newPeer(servers []Server) (*webrtc.PeerConnection, error) {
+func newPeer() (*webrtc.PeerConnection, error) {
 	set := webrtc.SettingEngine{}
 	set.SetIncludeLoopbackCandidate(true)
 	set.SetNetworkTypes([]webrtc.NetworkType{webrtc.NetworkTypeUDP4, webrtc.NetworkTypeUDP6, webrtc.NetworkTypeTCP4, webrtc.NetworkTypeTCP6})
 	quiet := logging.NewDefaultLoggerFactory()
 	quiet.DefaultLogLevel = logging.LogLevelDisabled
 	set.LoggerFactory = quiet
-	config := webrtc.Configuration{}
-	for _, s := range servers {
-		config.ICEServers = append(config.ICEServers, webrtc.ICEServer{URLs: []string{s.URI}, Username: s.Username, Credential: s.Credential})
-	}
 	engine := &webrtc.MediaEngine{}
 	if err := engine.RegisterDefaultCodecs(); err != nil {
 		return nil, err
 	}
-	return webrtc.NewAPI(webrtc.WithSettingEngine(set), webrtc.WithMediaEngine(engine)).NewPeerConnection(config)
+	return webrtc.NewAPI(webrtc.WithSettingEngine(set), webrtc.WithMediaEngine(engine)).NewPeerConnection(webrtc.Configuration{})
 }
 
 // addSilence adds an audio track to send. Every server accepts audio without video.
@@ -68,26 +65,33 @@ func addReceivers(pc *webrtc.PeerConnection) error {
 	return nil
 }
 
-// clientWithoutLinks returns an HTTP client that hides the server's ICE server links.
-// The working servers are already known, and the others would only cause timeouts.
-func (v *remoteCheck) clientWithoutLinks() *http.Client {
-	return &http.Client{Transport: stripHeader{v.client.Transport, "Link"}}
+// clientLimitedTo returns an HTTP client that hides all links except those of the given
+// ICE servers, because the others would only cause timeouts. The credentials are those of
+// each response: the probe's have ended with its session.
+func (v *remoteCheck) clientLimitedTo(servers []Server) *http.Client {
+	return &http.Client{Transport: linkFilter{v.client.Transport, servers}}
 }
 
-// stripHeader is an http.RoundTripper that removes a header from responses.
-type stripHeader struct {
+type linkFilter struct {
 	http.RoundTripper
 
-	name string
+	keep []Server
 }
 
 // RoundTrip implements http.RoundTripper.
-func (w stripHeader) RoundTrip(r *http.Request) (*http.Response, error) {
-	resp, err := w.RoundTripper.RoundTrip(r)
-	if err == nil {
-		resp.Header.Del(w.name)
+func (f linkFilter) RoundTrip(r *http.Request) (*http.Response, error) {
+	resp, err := f.RoundTripper.RoundTrip(r)
+	if err != nil {
+		return nil, err
 	}
-	return resp, err
+	offered, escape := serversOf(resp.Header), strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace
+	resp.Header.Del("Link")
+	for _, s := range offered {
+		if slices.ContainsFunc(f.keep, func(k Server) bool { return k.URI == s.URI }) {
+			resp.Header.Add("Link", "<"+s.URI+`>; rel="ice-server"; username="`+escape(s.Username)+`"; credential="`+escape(s.Credential)+`"`)
+		}
+	}
+	return resp, nil
 }
 
 // checkMedia publishes silence and plays it back, but only in a generated room.
@@ -112,8 +116,8 @@ type mediaPeer struct {
 	once      sync.Once     // closes connected
 }
 
-func newMediaPeer(servers []Server) (*mediaPeer, error) {
-	pc, err := newPeer(servers)
+func newMediaPeer() (*mediaPeer, error) {
+	pc, err := newPeer()
 	if err != nil {
 		return nil, err
 	}
@@ -147,7 +151,7 @@ func (e *mediaPeer) close(ctx context.Context) {
 // roundTrip publishes silence and waits until a viewer receives it.
 func (v *remoteCheck) roundTrip(ctx context.Context, servers []Server) Result {
 	began := time.Now()
-	out, err := newMediaPeer(servers)
+	out, err := newMediaPeer()
 	if err != nil {
 		return unjudged("", "cannot create a peer connection: %v", err)
 	}
@@ -156,7 +160,7 @@ func (v *remoteCheck) roundTrip(ctx context.Context, servers []Server) Result {
 	if err != nil {
 		return unjudged("", "cannot create an audio track: %v", err)
 	}
-	if out.session, err = (&whip.Client{URL: v.whip, Token: v.target.Token, HTTP: v.clientWithoutLinks(), Trickle: true}).Publish(ctx, out.pc); err != nil {
+	if out.session, err = (&whip.Client{URL: v.whip, Token: v.target.Token, HTTP: v.clientLimitedTo(servers), Trickle: true}).Publish(ctx, out.pc); err != nil {
 		return v.mediaRefused("publish", err)
 	}
 	select {
@@ -207,11 +211,11 @@ func send(ctx context.Context, track *webrtc.TrackLocalStaticSample) {
 
 // play starts a viewer. It retries until the server knows of the publication.
 func (v *remoteCheck) play(ctx context.Context, servers []Server) (*mediaPeer, error) {
-	client := &whep.Client{URL: v.whep, Token: v.target.Token, HTTP: v.clientWithoutLinks(), Trickle: true}
+	client := &whep.Client{URL: v.whep, Token: v.target.Token, HTTP: v.clientLimitedTo(servers), Trickle: true}
 	retry := time.NewTicker(200 * time.Millisecond)
 	defer retry.Stop()
 	for {
-		e, err := newMediaPeer(servers)
+		e, err := newMediaPeer()
 		if err != nil {
 			return nil, err
 		}

@@ -110,7 +110,7 @@ func (v *remoteCheck) post(ctx context.Context, endpoint, offer string) (*respon
 // createOffer returns an offer without candidates, which a reachable server does not
 // need.
 func createOffer(publish bool) (string, error) {
-	pc, err := newPeer(nil)
+	pc, err := newPeer()
 	if err != nil {
 		return "", err
 	}

@@ -303,6 +303,22 @@ func TestDroppedUDP(t *testing.T) {
 	expectOnly(t, r, "udp")
 }
 
+// TestOnlyTURNWorks checks that the media check has TURN credentials of its own. Those of
+// the probe end with its session.
+func TestOnlyTURNWorks(t *testing.T) {
+	if os.Getenv(dropEnv) == "" {
+		t.Parallel()
+		runIsolated(t, "nft 'add table inet f; add chain inet f i { type filter hook input priority 0; }; "+
+			"add rule inet f i udp dport 8189 drop; add rule inet f i tcp dport 8189 reject with tcp reset';",
+			dropEnv+"=1", "-test.run=^TestOnlyTURNWorks$")
+		return
+	}
+	n := gatewaytest.Start(t, func(c *gateway.Config) { c.Media = "127.0.0.1:8189" })
+	r := visit(t, doctor.Target{URL: n.URL()})
+	expect(t, r, "udp", doctor.Fault, "127.0.0.1:8189: no response", "ufw allow 8189/udp")
+	expect(t, r, "media", doctor.OK, "over a relay", "")
+}
+
 func TestInvalidTarget(t *testing.T) {
 	for _, text := range []string{"", "media.example", "ftp://media.example", "http://", "http://user@media.example", "http://media.example/#x", "http://[::1"} {
 		if _, err := doctor.Visit(t.Context(), doctor.Target{URL: text}); err == nil {
