@@ -34,7 +34,7 @@ func runConformance(ctx context.Context, c conformanceCmd, stdout, stderr io.Wri
 	target := conformance.Target{
 		WHIP: c.WHIP, WHEP: c.WHEP, Token: token, Only: c.Only,
 		Strict: c.Strict, Insecure: c.Insecure, Parallel: c.Parallel,
-		Progress: c.reportProgress(stderr, progress),
+		Progress: c.reportProgress(stderr, progress), //nolint:contextcheck // it only counts the checks
 	}
 	report, err := conformance.Run(ctx, target)
 	if err != nil {

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -14,7 +13,7 @@ import (
 // always yields the same page.
 func manPage(root *kong.Node) string {
 	var m roff
-	fmt.Fprintf(&m, ".TH SLUICE 1 \"\" \"sluice %s\" \"User Commands\"\n.nh\n.ad l\n", roffEscaper.Replace(version.String()))
+	m.WriteString(`.TH SLUICE 1 "" "sluice ` + roffEscaper.Replace(version.String()) + `" "User Commands"` + "\n.nh\n.ad l\n")
 	m.WriteString(".SH NAME\nsluice \\- WebRTC media gateway: WHIP in, WHEP out\n")
 	m.WriteString(".SH SYNOPSIS\n.B sluice\n[serve] [flags]\n.br\n.B sluice\n.I COMMAND\n[flags]\n")
 	m.text(".SH DESCRIPTION", "Sluice receives live audio and video over WHIP and sends it to viewers over WHEP. Without a command, it runs a node.")

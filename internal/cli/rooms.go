@@ -61,11 +61,11 @@ type roomArg struct {
 
 // path returns the API path of the room, followed by segments.
 func (r roomArg) path(segments ...string) string {
-	path := "/v1/rooms/" + url.PathEscape(r.Room)
+	path := []string{"/v1/rooms", url.PathEscape(r.Room)}
 	for _, segment := range segments {
-		path += "/" + url.PathEscape(segment)
+		path = append(path, url.PathEscape(segment))
 	}
-	return path
+	return strings.Join(path, "/")
 }
 
 // inviteCreateCmd holds the flags of `sluice rooms invite create`.

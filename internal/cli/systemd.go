@@ -12,7 +12,7 @@ import (
 // notifySystemd reports READY=1 when ready is closed and STOPPING=1 when ctx is done, as
 // sd_notify(3) does. It returns at once unless the service manager has set NOTIFY_SOCKET.
 func notifySystemd(ctx context.Context, ready <-chan struct{}, log *slog.Logger) {
-	socket := os.Getenv("NOTIFY_SOCKET")
+	socket := os.Getenv("NOTIFY_SOCKET") //nolint:forbidigo // set by the service manager, and not a setting
 	if socket == "" {
 		return
 	}
