@@ -78,8 +78,10 @@ func TestHealthFailures(t *testing.T) {
 		"did not respond within 50ms":       {silent.Addr().String(), "--timeout", "50ms"},
 		"not the response of a sluice node": {serveHTTP(t, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<html>\n") })},
 		"302 Found":                         {serveHTTP(t, func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, "/", http.StatusFound) })},
-		"draining":                          {serveHTTP(t, func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "not ready", http.StatusServiceUnavailable) }), "--ready"},
-		"want the URL of a node":            {"ftp://127.0.0.1"},
+		"draining": {serveHTTP(t, func(w http.ResponseWriter, _ *http.Request) {
+			http.Error(w, "not ready", http.StatusServiceUnavailable)
+		}), "--ready"},
+		"want the URL of a node": {"ftp://127.0.0.1"},
 	} {
 		if r := sluice(t, append([]string{"health"}, args...)...).expect(t, 1, want); strings.Count(r.stderr, "\n") != 1 || r.stdout != "" {
 			t.Errorf("%q: got %+v, want one line on stderr", args, r)
