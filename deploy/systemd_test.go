@@ -78,3 +78,31 @@ func TestUnitChecksSettings(t *testing.T) {
 		}
 	}
 }
+
+// TestManualStepsKeepFiles runs the steps at the head of the unit that write to /etc/sluice,
+// first on a new machine and then again, as for an upgrade.
+func TestManualStepsKeepFiles(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "sluice")
+	local := strings.NewReplacer("/etc/sluice", `"$0"`, "-g sluice", `-g "$(id -g)"`, "deploy/", "")
+	var script string
+	for line := range strings.Lines(readComposeFile(t, "systemd/sluice.service")) {
+		if step, ok := strings.CutPrefix(line, "#   "); ok && strings.Contains(step, "/etc/sluice") {
+			script += local.Replace(step)
+		}
+	}
+	run := func(script string) string {
+		out, err := exec.CommandContext(t.Context(), "sh", "-ec", script, dir).CombinedOutput()
+		if err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+		return string(out)
+	}
+	const show = `cat "$0/tokens"; tail -1 "$0/sluice.env"`
+	first := run(script + `echo SLUICE_NODE=edited >>"$0/sluice.env"; ` + show)
+	if !strings.HasSuffix(first, " * all\nSLUICE_NODE=edited\n") {
+		t.Fatalf("got %q, want a key and the edited setting", first)
+	}
+	if got := run(script + show); got != first {
+		t.Errorf("got %q after the second run, want %q", got, first)
+	}
+}
