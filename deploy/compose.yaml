@@ -48,7 +48,7 @@ x-settings: &settings
   SLUICE_SHUTDOWN_DELAY: ${SLUICE_SHUTDOWN_DELAY:-3s}
   # Docker networks, and so the balancer, use these private ranges.
   SLUICE_TRUSTED_PROXIES: ${SLUICE_TRUSTED_PROXIES:-10.0.0.0/8,172.16.0.0/12,192.168.0.0/16}
-  SLUICE_OPEN: "true"
+  SLUICE_OPEN: ${SLUICE_OPEN:-true}
   SLUICE_AUTH_TOKEN_FILE: *token-file
   # Variables of this file, which are not settings of a node.
   SLUICE_LISTEN: ""

@@ -211,7 +211,7 @@ func TestComposeReportsMissingValues(t *testing.T) {
 
 func TestComposePassesSettings(t *testing.T) {
 	settings := map[string]string{
-		"SLUICE_RECORD_KEEP": "1h", "AWS_ACCESS_KEY_ID": "key",
+		"SLUICE_RECORD_KEEP": "1h", "AWS_ACCESS_KEY_ID": "key", "SLUICE_OPEN": "false",
 		"SLUICE_DRAIN_DEADLINE": "5m", "SLUICE_SHUTDOWN_DELAY": "5s", "SLUICE_TRUSTED_PROXIES": "172.30.0.0/24",
 	}
 	variables := publicVariables()
