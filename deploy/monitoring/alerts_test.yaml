@@ -69,11 +69,14 @@ tests:
     input_series:
       - {series: 'sluice_auth_jwks_keys{job="sluice",instance="bad"}', values: 0x5}
       - {series: 'sluice_auth_webhook_out{job="sluice",instance="bad-webhook"}', values: 1x5}
+      - {series: 'sluice_auth_webhook_failures_total{job="sluice",instance="bad-webhook"}', values: 0+1x5}
+      - {series: 'sluice_auth_webhook_out{job="sluice",instance="idle-since-outage"}', values: 1x5}
+      - {series: 'sluice_auth_webhook_failures_total{job="sluice",instance="idle-since-outage"}', values: 5x5}
       - {series: 'sluice_auth_jwks_keys{job="sluice",instance="good"}', values: 0 2x5}
       - {series: 'sluice_auth_webhook_out{job="sluice",instance="good"}', values: 0x5}
     promql_expr_test:
       - {eval_time: 1m, expr: *firing, exp_samples: []}
-      - eval_time: 2m
+      - eval_time: 3m
         expr: *firing
         exp_samples:
           - {labels: '{alertname="SluiceAuthUnavailable",job="sluice",instance="bad"}', value: 1}

@@ -42,8 +42,9 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} keeps responding with status 500."
           description: Search the log for "request failed", which has the route and the error.
+      # Only a successful request resets sluice_auth_webhook_out, so on an idle node it outlasts the outage.
       - alert: SluiceAuthUnavailable
-        expr: sluice_auth_jwks_keys == 0 or sluice_auth_webhook_out == 1
+        expr: sluice_auth_jwks_keys == 0 or (sluice_auth_webhook_out == 1 and increase(sluice_auth_webhook_failures_total[10m]) > 0)
         for: 2m
         labels: {severity: critical}
         annotations:
