@@ -280,6 +280,19 @@ func TestE2EAdminLinks(t *testing.T) {
 	p.until(isPlaying)
 }
 
+// TestE2EAdminSignOutDropsInvite goes back to a page that was opened with an invite before the sign-in.
+func TestE2EAdminSignOutDropsInvite(t *testing.T) {
+	n := startAdminNode(t)
+	p := openAdmin(t, n.URL()+"/recordings/stage#invite=secret")
+	p.until(`location.hash === '' && (window.hasInvite = true)`)
+	p.visit(n.URL() + "/admin#token=owner-key")
+	p.until(`q('#sign-out').checkVisibility()`)
+	p.navigate(`q('#sign-out').click()`)
+	p.waitText("#ask-title", "This page needs a token.")
+	p.navigate(`history.back()`)
+	p.until(`location.pathname === '/recordings/stage' && !window.hasInvite`)
+}
+
 // TestE2EAdminByKeyboard signs in, creates a room and changes the view with key events.
 func TestE2EAdminByKeyboard(t *testing.T) {
 	n := startAdminNode(t)

@@ -64,9 +64,9 @@ export class Credentials {
     this.#admin = scope === 'admin' ? this.#token : new TabValue(scope && 'sluice.token:admin');
     // Browsers do not reload for a link that differs from the open page only in its fragment.
     window.addEventListener('hashchange', () => { if (inFragment()) location.reload(); });
-    // The Back button can restore a page that still has the token of a user who has signed out since.
+    // The Back button can restore a page that still has the token or invite of a user who has signed out since.
     window.addEventListener('pageshow', (event) => {
-      if (event.persisted && (this.#admin.stale || this.#token.stale)) location.reload();
+      if (event.persisted && (this.#admin.stale || this.#token.stale || this.#invite.stale)) location.reload();
     });
     if (!inFragment()) return;
     const given = fragment();
