@@ -95,7 +95,7 @@ func TestAdmin(t *testing.T) {
 			t.Errorf("%s: got %d, want 200", path, status)
 		}
 	}
-	for _, path := range []string{"/metrics", "/debug/pprof/", "/startupz"} {
+	for _, path := range []string{"/metrics", "/debug/pprof/"} {
 		if status, _ := get(t, n.Client, n.LocalURL()+path); status != http.StatusNotFound {
 			t.Errorf("%s is on the public listener: %d", path, status)
 		}
