@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net/url"
 	"slices"
+	"strings"
 
 	"github.com/sluicemedia/sluice/internal/noderpc"
 	"github.com/sluicemedia/sluice/session"
@@ -13,9 +14,11 @@ import (
 
 const pathRooms = "/node/rooms" // lists a node's active rooms
 
-// List returns at least the visible rooms of all nodes in span, each as its owner
-// sees it, in no order. It also returns the nodes that did not respond.
-func (s *Service) List(ctx context.Context, span noderpc.Span, visible func(name string) bool) (_ []sfu.RoomInfo, unreachable []string) {
+// List returns at least the rooms of all nodes that are in span, match search and are
+// allowed, each as its owner sees it, in no order. It also returns the nodes that did not
+// respond.
+func (s *Service) List(ctx context.Context, span noderpc.Span, search string, allowed func(name string) bool) (_ []sfu.RoomInfo, unreachable []string) {
+	visible := func(name string) bool { return matches(name, search) && allowed(name) }
 	rooms := map[string]sfu.RoomInfo{}
 	for name := range s.sfu.Names(span.After) {
 		if !visible(name) {
@@ -32,12 +35,17 @@ func (s *Service) List(ctx context.Context, span noderpc.Span, visible func(name
 	if !s.node.Clustered() {
 		return slices.Collect(maps.Values(rooms)), nil
 	}
-	byNode, unreachable := noderpc.Gather[[]sfu.RoomInfo](ctx, s.rpc, pathRooms, span.Query())
+	gather := func() (map[string][]sfu.RoomInfo, []string) {
+		query := span.Query()
+		query.Set("search", search) // older nodes ignore it
+		return noderpc.Gather[[]sfu.RoomInfo](ctx, s.rpc, pathRooms, query)
+	}
+	byNode, unreachable := gather()
 	hidden := func(info sfu.RoomInfo) bool { return !visible(info.Name) }
 	for _, remote := range byNode {
 		if len(remote) == span.Count && slices.ContainsFunc(remote, hidden) {
 			span.Count = 0 // hidden rooms may have displaced visible ones
-			byNode, unreachable = noderpc.Gather[[]sfu.RoomInfo](ctx, s.rpc, pathRooms, span.Query())
+			byNode, unreachable = gather()
 			break
 		}
 	}
@@ -52,14 +60,22 @@ func (s *Service) List(ctx context.Context, span noderpc.Span, visible func(name
 	return slices.Collect(maps.Values(rooms)), unreachable
 }
 
+// matches reports whether name contains search, in any case.
+func matches(name, search string) bool {
+	return search == "" || strings.Contains(strings.ToLower(name), strings.ToLower(search))
+}
+
 // serveActiveRooms returns this node's rooms in a span, without their tracks. It
 // leaves out idle registered rooms, which every node has.
 func (s *Service) serveActiveRooms(_ context.Context, query url.Values) (any, error) {
-	span := noderpc.ParseSpan(query)
+	span, search := noderpc.ParseSpan(query), query.Get("search")
 	var list []sfu.RoomInfo
 	for name := range s.sfu.Names(span.After) {
 		if span.Last != "" && name > span.Last {
 			break
+		}
+		if !matches(name, search) {
+			continue
 		}
 		info, err := s.sfu.Info(name)
 		if err != nil || info.Explicit && len(info.Publications) == 0 && info.Viewers == 0 {

@@ -68,10 +68,7 @@ func (h *Rooms) list(w http.ResponseWriter, r *api.Request) error {
 	if len(search) > maxSearch {
 		return problem.Newf("query-malformed", "search must have at most %d bytes.", maxSearch)
 	}
-	search = strings.ToLower(search)
-	rooms, unreachable := h.Service.List(r.Context(), span, func(name string) bool {
-		return (search == "" || strings.Contains(strings.ToLower(name), search)) && r.Caller.Allows(name, auth.Admin)
-	})
+	rooms, unreachable := h.Service.List(r.Context(), span, search, func(name string) bool { return r.Caller.Allows(name, auth.Admin) })
 	return httpx.WritePageAs(w, r.Request, rooms, func(info sfu.RoomInfo) string { return info.Name },
 		func(info sfu.RoomInfo) roomView { return h.view(h.Service.SettingsOf(info), info) }, unreachable...)
 }
