@@ -3,8 +3,8 @@ info:
   title: Sluice
   summary: A WebRTC media gateway. WHIP in, WHEP out.
   description: |
-    Errors are `application/problem+json` (RFC 9457); their `type` is the path of a page that explains the remedy. Every response
-    has CORS headers and `X-Request-Id`.
+    Errors are `application/problem+json` (RFC 9457); their `type` is the path of a page that explains the remedy. A request whose
+    `Accept` prefers `text/html` to JSON gets the same status and text as a page. Every response has CORS headers and `X-Request-Id`.
 
     Room and publication names have 1 to 64 characters from `A-Z a-z 0-9 . _ -` and do not start with a dot. Any other name is
     refused with 404. One trailing slash in a path is ignored.
@@ -119,8 +119,9 @@ paths:
       description: |
         Requires `subscribe` in the room, or no token if the room is public. Without a publication name, plays the room's program.
 
-        If nothing is live, returns 409 with `Retry-After`. A room with `wait` returns 201 instead and starts the media when it
-        becomes available. An overloaded node returns 503 with `Retry-After`.
+        If nothing is live, returns 409 with `Retry-After`. So does a room with several live publications and no program; the
+        problem's `publications` then names them. A room with `wait` returns 201 instead and starts the media when it becomes
+        available. An overloaded node returns 503 with `Retry-After`.
 
         A well-formed offer that cannot be served (no common codec, wrong direction, not bundled) returns 422. With
         `Prefer: whep-counter-offer` or `--whep-counter-offer` it returns 406 and a counter-offer; PATCH the answer to the session
@@ -1336,6 +1337,8 @@ components:
       content:
         application/problem+json:
           schema: { $ref: "#/components/schemas/problem" }
+        text/html:
+          schema: { type: string }
   schemas:
     unreachable: { type: array, items: { type: string }, description: "Nodes that did not respond in time, so their items are missing. Omitted if empty." }
     cluster:
@@ -1416,6 +1419,7 @@ components:
         status: { type: integer, minimum: 400, maximum: 599 }
         detail: { type: string }
         request_id: { type: string }
+        publications: { type: array, items: { type: string }, description: "Only in `not-live`: the live publications, if there are several and none is the program. Omitted for anonymous viewers of a public room." }
     roomGrants: { type: array, minItems: 1, items: { type: string, enum: [publish, subscribe] } }
     invite:
       type: object
