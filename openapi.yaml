@@ -71,6 +71,7 @@ paths:
             Location: { required: true, schema: { type: string, format: uri }, description: The session URL. Keep it secret. }
             ETag: { required: true, schema: { type: string }, description: "Identifies the ICE session, for `If-Match`." }
             Cache-Control: { schema: { type: string } }
+            Sluice-Access: &access { schema: { type: string, const: public }, description: The viewer was admitted only because the room is public. }
             Link: { schema: { type: string }, description: "One line per ICE server (`rel=\"ice-server\"`) and per session extension (events, and layer selection for viewers)." }
           content:
             application/sdp:
@@ -1334,6 +1335,7 @@ components:
         Allow: { schema: { type: string } }
         Accept-Post: { schema: { type: string } }
         Accept-Patch: { schema: { type: string } }
+        Sluice-Access: *access
       content:
         application/problem+json:
           schema: { $ref: "#/components/schemas/problem" }

@@ -85,7 +85,7 @@ func TestE2EPlayerPublications(t *testing.T) {
 
 	other := s.open(s.url + "/play/studio")
 	other.waitText("#notice", "has not started yet")
-	other.waitRequest("/v1/rooms/studio/events")
+	other.until(`window.sluice.session.attempts > 1 && ` + noAPIRequest)
 	other.until(`!/wide|close\b/.test(document.body.textContent) && q('#open-chat').hidden`)
 	other.screenshot("play-waiting-anonymous")
 	other.visit(s.url + "/embed/studio#token=watch-key")
@@ -244,7 +244,7 @@ func TestE2EEmbedControls(t *testing.T) {
 	p.until(isPlaying)
 	p.waitText("#viewers", "1 watching")
 	p.screenshot("embed-playing")
-	p.until(`q('#open-chat').hidden && q('#open-share').hidden && !performance.getEntriesByType('resource').some((entry) => entry.name.includes('/v1/'))`)
+	p.until(`q('#open-chat').hidden && q('#open-share').hidden && ` + noAPIRequest)
 	p.visit(s.url + "/embed/show?viewers=0#token=owner-key")
 	p.until(isPlaying + ` && q('#viewer-count').textContent && !q('#viewers').checkVisibility()`)
 	checkNoPageErrors(t, p.Page)

@@ -17,10 +17,8 @@ func (p uiPage) chat(text string) {
 	p.waitText("#messages", text)
 }
 
-// waitRequest waits until the page has the response to a request whose URL contains part.
-func (p uiPage) waitRequest(part string) {
-	p.until(fmt.Sprintf(`performance.getEntriesByType('resource').some((entry) => entry.name.includes(%q))`, part))
-}
+// noAPIRequest holds in a page that has received no response from the control API.
+const noAPIRequest = `!performance.getEntriesByType('resource').some((entry) => entry.name.includes('/v1/'))`
 
 // A viewer with a key chats, shares and pauses. An anonymous viewer has no chat.
 func TestE2EPlayer(t *testing.T) {
@@ -51,7 +49,7 @@ func TestE2EPlayer(t *testing.T) {
 	viewer.eval(`sessionStorage.clear()`, nil)
 	viewer.visit(s.url + "/play/show")
 	viewer.until(isPlaying)
-	viewer.waitRequest("/v1/rooms/show/events")
 	viewer.click("#open-share")
 	viewer.until(`q('#share-dialog').open && ['#open-chat', '#chat', '#publications', '#share-note', '#invite'].every((id) => q(id).hidden)`)
+	viewer.until(noAPIRequest) // it would fail, and count towards the address's limit
 }

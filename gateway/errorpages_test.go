@@ -187,3 +187,24 @@ func TestNotLiveNamesThePublicationsOfAnotherNode(t *testing.T) {
 		return strings.Contains(got.Body, `"publications":["close","wide"]`)
 	})
 }
+
+// The player learns from the response to its offer that it may not read the room's events.
+func TestOfferMarksAnonymousViewers(t *testing.T) {
+	t.Parallel()
+	b := startRoomFixture(t)
+	check := func(token string, status int, want string) {
+		t.Helper()
+		headers := append(bearerOf(token), "Content-Type", "application/sdp")
+		resp := b.n.do(t, "POST", "/whep/demo", headers, offer(t, webrtc.RTPTransceiverDirectionRecvonly))
+		if got := resp.Header.Get("Sluice-Access"); resp.StatusCode != status || got != want {
+			t.Errorf("token %q: got %d with Sluice-Access %q, want %d with %q", token, resp.StatusCode, got, status, want)
+		}
+	}
+	check("", http.StatusUnauthorized, "")
+	b.set(`{"wait":false,"public":true}`)
+	check("", http.StatusConflict, "public")
+	check(b.guest("ann"), http.StatusConflict, "")
+	b.set(`{"wait":true}`)
+	check("", http.StatusCreated, "public")
+	check(b.guest("bob"), http.StatusCreated, "")
+}

@@ -145,6 +145,11 @@ export class Connection extends EventTarget {
     return undefined;
   }
 
+  /** Whether the latest session was admitted only because the room is public. */
+  get anonymous() {
+    return this.#session?.anonymous ?? false;
+  }
+
   /** Whether another session is about to take over. */
   get moving() {
     return this.#next !== null;

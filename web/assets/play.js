@@ -62,7 +62,7 @@ const playerRoom = embedded ? null : import('./playroom.js').then(({ PlayerRoom 
 function onState({ state, notice, problem }) {
   if (state === 'connected' || state === 'waiting') {
     firstRejection = undefined;
-    onAccepted(state === 'connected', problem?.publications ?? []);
+    onAccepted(state === 'connected', problem?.publications ?? [], (problem ?? player).anonymous);
   }
   if (state !== 'refused') return;
   firstRejection ??= notice;
@@ -79,11 +79,13 @@ function onState({ state, notice, problem }) {
 /**
  * Runs when the gateway has accepted the token.
  * @param {boolean} connected @param {string[]} live the publications that the gateway named in place of a program
+ * @param {boolean} anonymous the viewer was admitted only because the room is public
  */
-async function onAccepted(connected, live) {
+async function onAccepted(connected, live, anonymous) {
   const inRoom = await playerRoom;
   if (!inRoom?.known) choice.update(live.map((name) => ({ publication: name })), '');
-  inRoom?.enter(token, connected || live.length > 0);
+  if (anonymous && !token) inRoom?.enterAnonymously();
+  else inRoom?.enter(token, connected || live.length > 0);
 }
 
 function onChoice() {

@@ -68,6 +68,12 @@ export class PlayerRoom {
     this.#follow(false);
   }
 
+  /** Sends no request, because it would fail and count towards the limit on failed requests. */
+  enterAnonymously() {
+    this.leave();
+    this.#share.setAccess(false, false);
+  }
+
   /** Removes everything that needed the token. */
   leave() {
     this.#events.stop();

@@ -14,8 +14,9 @@ export class Problem extends Error {
    * @param {string} [fields.detail]
    * @param {number} [fields.retryAfterMs] 0 without Retry-After
    * @param {string[]} [fields.publications] the live publications of a room without a program
+   * @param {boolean} [fields.anonymous] see isAnonymous
    */
-  constructor({ status, name = '', title = '', detail = '', retryAfterMs = 0, publications = [] }) {
+  constructor({ status, name = '', title = '', detail = '', retryAfterMs = 0, publications = [], anonymous = false }) {
     super(title || detail || `HTTP status ${status}`);
     this.name = 'Problem';
     this.status = status;
@@ -24,6 +25,7 @@ export class Problem extends Error {
     this.detail = detail;
     this.retryAfterMs = retryAfterMs;
     this.publications = publications;
+    this.anonymous = anonymous;
   }
 }
 
@@ -41,12 +43,15 @@ export function retryAfterMs(value, now = Date.now()) {
   return Number.isFinite(wait) && wait > 0 ? Math.min(wait, 300000) : 0;
 }
 
+/** Reports whether the gateway admitted an offer only because the room is public. @param {Response} response */
+export const isAnonymous = (response) => response.headers.get('Sluice-Access') === 'public';
+
 /**
  * @param {Response} response an error response
  * @returns {Promise<Problem>}
  */
 export async function problemOf(response) {
-  const fields = { status: response.status, retryAfterMs: retryAfterMs(response.headers.get('Retry-After')) };
+  const fields = { status: response.status, retryAfterMs: retryAfterMs(response.headers.get('Retry-After')), anonymous: isAnonymous(response) };
   const type = response.headers.get('Content-Type') ?? '';
   const body = await response.text().catch(() => ''); // the status alone is still useful
   if (!/^application\/(problem\+)?json/i.test(type)) return new Problem(fields);

@@ -3,7 +3,7 @@
  * @module
  */
 /** @import * as API from '../types/api.js' */
-import { Problem, problemOf } from './problem.js';
+import { Problem, isAnonymous, problemOf } from './problem.js';
 
 const POST_TIMEOUT_MS = 15000;
 const PATCH_TIMEOUT_MS = 5000;
@@ -18,6 +18,8 @@ export class Session {
   events = '';
   /** The URL for layer selection, or '' if the gateway has none. */
   layer = '';
+  /** Whether the viewer was admitted only because the room is public. */
+  anonymous = false;
 
   /**
    * @param {string} url absolute
@@ -145,6 +147,7 @@ export async function openSession(url, offer, { token, signal }) {
   const location = new URL(response.headers.get('Location') ?? '', response.url).href;
   const links = response.headers.get('Link') ?? '';
   const session = new Session(location, '', response.headers.get('ETag') ?? '', parseIceServers(links), token);
+  session.anonymous = isAnonymous(response);
   try {
     session.answer = await response.text();
   } catch { // the network failed or changed while the body was being read

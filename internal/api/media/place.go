@@ -26,6 +26,9 @@ const (
 // place sends an offer to the node that should serve it, unless that is this node. It
 // retries while that node is unreachable, because encoders give up at the first error.
 func (e *Endpoints) place(w http.ResponseWriter, r *api.Request) (served bool, err error) {
+	if r.Caller.Public { // set here, because placement may already respond with not-live
+		w.Header().Set("Sluice-Access", "public")
+	}
 	if !e.Node.Clustered() {
 		return false, nil
 	}
