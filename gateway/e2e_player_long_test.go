@@ -232,6 +232,33 @@ func TestE2EPlayerChatInSeveralTabs(t *testing.T) {
 	p.chat("through a proxy")
 }
 
+// Each reader of the room's events gets an event for every other viewer, so a large
+// audience reads them only for the chat. The publication menu shows whether a page does.
+func TestE2EPlayerInLargeAudience(t *testing.T) {
+	node := gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: []string{"--adapt", "off"}})
+	s := keyedShow{node.URL, gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})}
+	s.publish(t, "show", "", 160)
+	s.publish(t, "show/side", "", 160)
+	early := s.open(s.url + "/play/show")
+	early.until(isPlaying + ` && !q('#publications').hidden`)
+	for range 50 {
+		gatewaytest.View(t, s.url, "show", gatewaytest.Codecs()...)
+	}
+	early.waitText("#viewers", "51 watching")
+	early.until(`q('#publications').hidden`)
+
+	late := s.open(s.url + "/play/show")
+	late.waitText("#viewers", "52 watching")
+	late.until(`!q('#open-chat').hidden && q('#publications').hidden`)
+	late.click("#open-chat")
+	late.chat("hello from the back")
+	late.until(`!q('#publications').hidden`)
+	early.until(`q('#unread').hidden`)
+	early.click("#open-chat")
+	early.waitText("#messages", "hello from the back")
+	checkNoPageErrors(t, early.Page, late.Page)
+}
+
 func TestE2EEmbedControls(t *testing.T) {
 	s := startKeyedShow(t)
 	p := s.open(s.url + "/embed/show?autoplay=0#token=owner-key")

@@ -62,7 +62,7 @@ const playerRoom = embedded ? null : import('./playroom.js').then(({ PlayerRoom 
 function onState({ state, notice, problem }) {
   if (state === 'connected' || state === 'waiting') {
     firstRejection = undefined;
-    onAccepted(state === 'connected', problem?.publications ?? [], (problem ?? player).anonymous);
+    onAccepted(problem?.publications ?? [], (problem ?? player).anonymous);
   }
   if (state !== 'refused') return;
   firstRejection ??= notice;
@@ -78,14 +78,14 @@ function onState({ state, notice, problem }) {
 
 /**
  * Runs when the gateway has accepted the token.
- * @param {boolean} connected @param {string[]} live the publications that the gateway named in place of a program
+ * @param {string[]} live the publications that the gateway named in place of a program
  * @param {boolean} anonymous the viewer was admitted only because the room is public
  */
-async function onAccepted(connected, live, anonymous) {
+async function onAccepted(live, anonymous) {
   const inRoom = await playerRoom;
   if (!inRoom?.known) choice.update(live.map((name) => ({ publication: name })), '');
   if (anonymous && !token) inRoom?.enterAnonymously();
-  else inRoom?.enter(token, connected || live.length > 0);
+  else inRoom?.enter(token, live.length > 0);
 }
 
 function onChoice() {
@@ -114,6 +114,7 @@ window.sluice = {
 };
 
 player.addEventListener('state', (event) => onState(/** @type {CustomEvent} */ (event).detail));
+player.addEventListener('viewers', (event) => playerRoom?.then((inRoom) => inRoom?.setViewers(/** @type {CustomEvent<number>} */ (event).detail)));
 choice.addEventListener('change', onChoice);
 access.addEventListener('renewed', (event) => {
   token = /** @type {CustomEvent<string>} */ (event).detail;

@@ -12,6 +12,9 @@ import { emptyRoom, reduce } from './roster.js';
 import { bearer } from './session.js';
 
 const TIMEOUT_MS = 8000;
+// Each reader of the events gets one for every viewer that joins or leaves, and streams are limited per address and per
+// room. With more viewers than this, a page reads them only once its user has opened the chat.
+const SMALL_AUDIENCE = 50;
 
 /** PlayerRoom finds out what the viewer's token allows in the room, and follows the room's events if it may. */
 export class PlayerRoom {
@@ -27,7 +30,9 @@ export class PlayerRoom {
   /** @type {string | null} the token whose rights are known or being checked */
   #checked = null;
   #allowed = false; // the token may read the events
-  #wanted = false;
+  #inUse = false; // the room is known to exist
+  #largeAudience = false;
+  #chatOpened = false;
   #following = false;
 
   /** @param {string} base @param {string} room @param {import('./playchoice.js').PublicationChoice} choice */
@@ -37,7 +42,10 @@ export class PlayerRoom {
     this.#choice = choice;
     this.#api = new AdminAPI(base, () => this.#token);
     this.#share = new ShareDialog({ api: this.#api, base, room, publication: () => choice.selected });
-    this.#chat = new ChatPanel((message) => postMessage(`${this.#url}/messages`, this.#token, message), () => this.#follow(true));
+    this.#chat = new ChatPanel((message) => postMessage(`${this.#url}/messages`, this.#token, message), () => {
+      this.#chatOpened = true;
+      this.#follow();
+    });
     this.#events = new RoomEvents(`${this.#url}/events`, () => this.#token, { socket: !isMultiplexed() });
     this.#events.addEventListener('event', (event) => this.#onEvent(/** @type {CustomEvent} */ (event).detail));
     this.#events.addEventListener('refused', () => this.leave());
@@ -55,7 +63,8 @@ export class PlayerRoom {
    */
   async enter(token, inUse) {
     this.#token = token;
-    this.#follow(inUse);
+    this.#inUse ||= inUse;
+    this.#follow();
     if (token === this.#checked) return;
     this.#checked = token;
     const [status, me] = await Promise.all([this.#probe(), token ? this.#api.me(this.#name) : null]);
@@ -65,7 +74,14 @@ export class PlayerRoom {
     this.#checked = status === 0 || status >= 500 ? null : token;
     this.#share.setAccess(token !== '', Boolean(me?.authentication && canInvite(me.grants)));
     if (this.#allowed) this.#chat.enable(Boolean(me?.name));
-    this.#follow(false);
+    this.#follow();
+  }
+
+  /** Takes the viewer count of the player's session. @param {number} count */
+  setViewers(count) {
+    this.#inUse = true;
+    this.#largeAudience ||= count > SMALL_AUDIENCE;
+    this.#follow();
   }
 
   /** Sends no request, because it would fail and count towards the limit on failed requests. */
@@ -76,11 +92,9 @@ export class PlayerRoom {
 
   /** Removes everything that needed the token. */
   leave() {
-    this.#events.stop();
     this.#checked = null;
-    this.#allowed = this.#following = false;
-    this.#room = emptyRoom();
-    this.#choice.update([], '');
+    this.#allowed = this.#chatOpened = false;
+    this.#unfollow();
     this.#chat.disable();
     this.#share.setAccess(true, false);
   }
@@ -92,12 +106,20 @@ export class PlayerRoom {
     }).then((response) => response.status, () => 0);
   }
 
-  /** Opens the events once they are both allowed and wanted. @param {boolean} wanted */
-  #follow(wanted) {
-    this.#wanted ||= wanted;
-    if (this.#following || !this.#allowed || !this.#wanted) return;
-    this.#following = true;
-    this.#events.start();
+  /** Keeps the events open while they are both allowed and wanted. */
+  #follow() {
+    const wanted = this.#allowed && (this.#chatOpened || (this.#inUse && !this.#largeAudience));
+    if (wanted === this.#following) return;
+    this.#following = wanted;
+    if (wanted) this.#events.start();
+    else this.#unfollow();
+  }
+
+  #unfollow() {
+    this.#events.stop();
+    this.#following = false;
+    this.#room = emptyRoom();
+    this.#choice.update([], '');
   }
 
   /** @param {import('./roster.js').RoomEvent} event */
@@ -108,7 +130,7 @@ export class PlayerRoom {
     if (room.publications !== before.publications || room.program !== before.program) this.#choice.update(room.publications, room.program);
     if (room.messages !== before.messages) this.#chat.update(room, !before.known);
     if (!room.ended) return;
-    this.#wanted = false;
+    this.#inUse = this.#largeAudience = false;
     this.leave();
   }
 }

@@ -105,8 +105,10 @@ export class RoomEvents extends EventTarget {
     this.#run(this.#stop.signal);
   }
 
+  /** Closes the stream. After another start(), the first event is a snapshot again. */
   stop() {
     this.#stop.abort();
+    this.#parser = new StreamParser();
     this.#wake();
   }
 
