@@ -96,7 +96,7 @@ func TestE2ERecordKills(t *testing.T) {
 	var running, killed sync.WaitGroup
 	killed.Add(nodes)
 	for i := range nodes {
-		running.Go(func() { t.Run(fmt.Sprint(i), func(t *testing.T) { k.node(t, rounds, &killed) }) })
+		running.Go(func() { t.Run(fmt.Sprint(i), func(t *testing.T) { k.node(t, i, rounds, &killed) }) })
 	}
 	running.Wait()
 	if receiver.Close(); t.Failed() {
@@ -116,7 +116,7 @@ func TestE2ERecordKills(t *testing.T) {
 	}
 }
 
-func (k *killRun) node(t *testing.T, rounds int, killed *sync.WaitGroup) {
+func (k *killRun) node(t *testing.T, id, rounds int, killed *sync.WaitGroup) {
 	t.Helper()
 	done := sync.OnceFunc(killed.Done)
 	defer done()
@@ -131,7 +131,7 @@ func (k *killRun) node(t *testing.T, rounds int, killed *sync.WaitGroup) {
 		cameras := make(map[string]*recordingtest.Sender)
 		var publishers []*gatewaytest.ClipPublisher
 		for i := range 4 {
-			room := fmt.Sprintf("room-%d-%d", round, i)
+			room := fmt.Sprintf("room-%d-%d-%d", id, round, i) // every node lists all recordings in the store
 			cameras[room] = &recordingtest.Sender{Clip: k.video}
 			publishers = append(publishers, gatewaytest.PublishClips(t, recordRoom(t, b.URL, room), gatewaytest.Way{}, cameras[room], &recordingtest.Sender{Clip: k.audio}))
 		}
