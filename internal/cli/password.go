@@ -16,8 +16,8 @@ import (
 	"github.com/sluicemedia/sluice/internal/text"
 )
 
-// readPassword returns the only line of a file, or of stdin if path is "-". Spaces,
-// quotes and # are part of the password. Errors never quote it.
+// readPassword returns the only line of a file, or of stdin if path is "-". Quotes, #
+// and all but trailing spaces are part of the password. Errors never quote it.
 func readPassword(ctx context.Context, path string, stderr io.Writer) (string, error) {
 	var data []byte
 	var err error
@@ -35,7 +35,7 @@ func readPassword(ctx context.Context, path string, stderr io.Writer) (string, e
 		return "", err
 	}
 	content, err := text.Normalize(data)
-	switch password := strings.TrimRight(content, "\n"); {
+	switch password := strings.TrimRight(content, " \t\n"); {
 	case err != nil:
 		return "", err
 	case password == "":
