@@ -287,5 +287,9 @@ func TestLongOutage(t *testing.T) {
 	if took > 30*time.Second {
 		t.Errorf("Open took %v", took)
 	}
-	testwait.Eventually(t, "all expire", func() bool { s := endpointStatus(t, o); return s.Backlog == 0 && s.Dead == min(events, cfg.MaxDead) })
+	// Each transaction expires a part, and takes over a second under the race detector.
+	for left := endpointStatus(t, o).Backlog; left > 0; left = endpointStatus(t, o).Backlog {
+		testwait.Eventually(t, "more events expire", func() bool { return endpointStatus(t, o).Backlog < left })
+	}
+	testwait.Eventually(t, "the dead letters are trimmed", func() bool { return endpointStatus(t, o).Dead == min(events, cfg.MaxDead) })
 }
