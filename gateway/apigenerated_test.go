@@ -77,7 +77,7 @@ func sendGenerated(t *testing.T, count int, token string, option func(*gateway.C
 			for left.Add(-1) >= 0 && failures.Load() < 10 {
 				r := gen.next()
 				status, problem, err := sendOne(t, n, check, gen, client, r, token)
-				if err != nil && !isResetBeforeBodyRead(r, err) || status >= 500 {
+				if err != nil && !isResetBeforeRequestRead(r, status, err) || status >= 500 {
 					failures.Add(1)
 					t.Errorf("%s: got %d, %v", r, status, err)
 				}
@@ -94,11 +94,12 @@ func sendGenerated(t *testing.T, count int, token string, option func(*gateway.C
 	deleteAllRooms(t, n, token)
 }
 
-// isResetBeforeBodyRead reports whether err is expected because the server responded
-// before it had read a large body. Without keep-alive, net/http then closes the
+// isResetBeforeRequestRead reports whether err is expected because the server responded
+// before it had read a large body or header. Without keep-alive, net/http then closes the
 // connection, and the reset may overtake the response.
-func isResetBeforeBodyRead(r apiRequest, err error) bool {
-	return len(r.body) > 4096 && (errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) || errors.Is(err, net.ErrClosed))
+func isResetBeforeRequestRead(r apiRequest, status int, err error) bool {
+	unread := len(r.body) > 4096 || status == http.StatusRequestHeaderFieldsTooLarge
+	return unread && (errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) || errors.Is(err, net.ErrClosed))
 }
 
 // rotatingClient returns a client that uses a new loopback source address for each
