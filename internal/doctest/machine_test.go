@@ -144,9 +144,7 @@ func (m *machine) launch(mode, script string) *terminal {
 		close(term.done)
 	}()
 	m.t.Cleanup(func() {
-		if term.running() {
-			term.signal(syscall.SIGKILL)
-		}
+		term.signal(syscall.SIGKILL) // its processes can outlive the shell
 		<-term.done
 		if out := term.output(); m.t.Failed() && mode == "background" {
 			m.t.Logf("%s\nprinted:\n%s", script, out[max(0, len(out)-2000):])
