@@ -9,6 +9,8 @@ MAKEFLAGS += --no-print-directory
 export SLUICE_TOOLS ?= $(CURDIR)/.tools
 # The sbin directories hold ip, nft and conntrack.
 export PATH := $(SLUICE_TOOLS)/bin:$(PATH):/usr/sbin:/sbin
+# A test whose privilege or tool is missing fails, where plain go test skips it.
+export SLUICE_REQUIRE_ALL := 1
 # With -trimpath, all clones share the build cache.
 export GOFLAGS := $(shell go env GOFLAGS) -trimpath
 

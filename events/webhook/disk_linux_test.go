@@ -4,35 +4,20 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/sluicemedia/sluice/events/webhook"
+	"github.com/sluicemedia/sluice/internal/testenv"
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
-
-// smallDisk mounts a tmpfs of the given size.
-func smallDisk(t *testing.T, size string) string {
-	t.Helper()
-	dir := t.TempDir()
-	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size="+size); err != nil {
-		t.Fatalf("mount a small disk, which requires root: %v", err)
-	}
-	t.Cleanup(func() {
-		if err := syscall.Unmount(dir, 0); err != nil {
-			t.Error(err)
-		}
-	})
-	return dir
-}
 
 // While the disk is full, events wait in memory, Put does not block, and events that do
 // not fit are counted. The rest arrive in order once there is space.
 func TestDiskFull(t *testing.T) {
 	r := newReceiver(t)
 	r.respondWith(status(http.StatusServiceUnavailable))
-	dir := smallDisk(t, "2m")
+	dir := testenv.SmallDisk(t, "2m")
 	cfg := fastConfig(t, r.server.URL)
 	cfg.Path, cfg.MaxQueue = filepath.Join(dir, "webhooks.db"), 200*1024
 	o := open(t, cfg)
@@ -93,7 +78,7 @@ func fill(t *testing.T, path string) {
 // Close does not wait for a full disk.
 func TestStopWithAFullDisk(t *testing.T) {
 	r := newReceiver(t)
-	dir := smallDisk(t, "1m")
+	dir := testenv.SmallDisk(t, "1m")
 	cfg := fastConfig(t, r.server.URL)
 	cfg.Path, cfg.Recover = filepath.Join(dir, "webhooks.db"), time.Hour
 	r.respondWith(status(http.StatusServiceUnavailable))

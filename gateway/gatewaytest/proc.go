@@ -9,11 +9,12 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"sync"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/testenv"
 )
 
 // Process is a program that a test runs. It is killed, with its children, when the test
@@ -139,46 +140,23 @@ func (p *Process) signal(s syscall.Signal) {
 	_ = syscall.Kill(-p.cmd.Process.Pid, s) // fails when all have ended
 }
 
-// Tool returns the path of a program that scripts/deps provides, and fails the
-// test if it is missing. The tool folder comes before PATH, because an installed
-// version may be too old: Debian 12's ffmpeg has no WHIP muxer.
+// Tool returns the path of a program that scripts/deps provides, preferring its folder
+// to PATH. If the program is missing, it skips the test, or fails it when
+// SLUICE_REQUIRE_ALL is set.
 func Tool(t testing.TB, name string) string {
 	t.Helper()
-	const searchPath = ""
-	for _, dir := range []string{filepath.Join(Tools(t), "clients"), filepath.Join(Tools(t), "bin"), searchPath, "/usr/sbin", "/sbin"} {
-		if path, err := exec.LookPath(filepath.Join(dir, name)); err == nil {
-			return path
-		}
-	}
-	t.Fatalf("%s is not installed: run scripts/deps", name)
-	return ""
+	return testenv.Tool(t, name)
 }
 
 // Tools returns the directory of scripts/deps: $SLUICE_TOOLS, or else .tools next to
 // go.mod.
 func Tools(t testing.TB) string {
 	t.Helper()
-	if dir := os.Getenv("SLUICE_TOOLS"); dir != "" {
-		return dir
-	}
-	return filepath.Join(Root(t), ".tools")
+	return testenv.ToolDir(t)
 }
 
 // Root returns the directory of go.mod.
 func Root(t testing.TB) string {
 	t.Helper()
-	dir, err := os.Getwd()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for {
-		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
-			return dir
-		}
-		if parent := filepath.Dir(dir); parent != dir {
-			dir = parent
-			continue
-		}
-		t.Fatal("no go.mod above the working directory")
-	}
+	return testenv.ModuleDir(t)
 }
