@@ -52,6 +52,7 @@ var types = []Type{
 
 	// Limits.
 	{"too-many-invites", http.StatusConflict, "The room has too many invites.", "A room can have 1000. Delete some; one invite can admit any number of guests.", 0},
+	{"registry-quota", http.StatusConflict, "The token's rooms hold too much of the registry.", "Delete rooms, invites or revocations that are no longer needed, or ask the operator. Kicks and locks are not limited.", 0},
 	{"too-many-sessions", http.StatusTooManyRequests, "This token or address has too many sessions.", "Close a session, or retry after the time in Retry-After.", 2},
 	{"too-many-requests", http.StatusTooManyRequests, "The session has received too many requests.", "Send fewer requests, for example several candidates in one PATCH.", 1},
 	{"too-many-failures", http.StatusTooManyRequests, "Too many requests from this address have failed.", "Correct the requests and retry after the time in Retry-After. Valid requests are not limited.", 3},
