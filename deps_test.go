@@ -72,7 +72,7 @@ var mayImport = map[string][]string{
 	"session":                 {"internal/jsonbody", "internal/mux", "internal/negotiate", "internal/transport", "internal/whipclient", "egress", "github.com/pion", "golang.org/x/time"},
 	"internal/mux":            {"egress", "internal/udp", "github.com/pion", "golang.org/x/sys"},
 	"internal/negotiate":      {"egress", "github.com/pion"},
-	"internal/transport":      {"egress", "internal/mux", "internal/negotiate", "internal/protect", "github.com/pion"},
+	"internal/transport":      {"egress", "internal/mux", "internal/negotiate", "internal/protect", "github.com/pion", "golang.org/x/time"},
 	"internal/protect":        {"github.com/pion"},
 	"internal/whipclient":     {"internal/linkheader", "internal/retry", "internal/negotiate", "github.com/pion"},
 	"session/sse":             {"internal/eventstream", "session"},
@@ -92,7 +92,7 @@ var mayImport = map[string][]string{
 	"internal/udp":            {"golang.org/x/sys"},
 	"gateway/relay":           {"sfu", "egress", "github.com/pion", "golang.org/x/sys"},
 	"auth":                    {"internal/name", "internal/text", "github.com/golang-jwt/jwt", "github.com/go-jose/go-jose", "github.com/standard-webhooks/standard-webhooks", "golang.org/x/crypto"},
-	"cluster":                 {"internal/retry", "cluster/link", "github.com/hashicorp/raft", "github.com/hashicorp/go-hclog", "go.etcd.io/bbolt"},
+	"cluster":                 {"internal/diskspace", "internal/retry", "cluster/link", "github.com/hashicorp/raft", "github.com/hashicorp/go-hclog", "go.etcd.io/bbolt"},
 	"internal/workset":        {},
 	"internal/fairshare":      {},
 	"internal/linkheader":     {},
@@ -101,7 +101,7 @@ var mayImport = map[string][]string{
 	"cluster/internal/memnet": {},
 	"events":                  {"internal/eventstream", "internal/dispatch", "internal/jsonbody", "github.com/coder/websocket"},
 	"internal/jsonbody":       {"internal/text"},
-	"events/webhook":          {"events", "go.etcd.io/bbolt", "github.com/standard-webhooks/standard-webhooks", "internal/diskqueue", "internal/text", "internal/retry"},
+	"events/webhook":          {"events", "go.etcd.io/bbolt", "github.com/standard-webhooks/standard-webhooks", "internal/diskqueue", "internal/jsonbody", "internal/text", "internal/retry"},
 	"turnsrv":                 {"github.com/pion", "internal/udp"},
 	"recording":               {"internal/bounded", "internal/diskspace", "internal/text", "recording/recorder", "recording/finisher", "recording/spool", "recording/mp4", "recording/store", "sfu", "golang.org/x/sys"},
 	"recording/recorder":      {"recording/spool", "recording/frames", "sfu", "egress"},
@@ -123,7 +123,7 @@ var mayImport = map[string][]string{
 
 	"internal/analytics/schema": {},
 
-	"internal/diskqueue": {"internal/diskspace", "go.etcd.io/bbolt"},
+	"internal/diskqueue": {"internal/atomicfile", "internal/diskspace", "go.etcd.io/bbolt"},
 	"internal/diskspace": {"golang.org/x/sys"},
 
 	"internal/analytics/analyticstest": {"internal/analytics/schema"},
