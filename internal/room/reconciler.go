@@ -28,7 +28,8 @@ const settingsOnly = "/"
 const logEndTime = 3 * time.Second
 
 // reconciler copies registered rooms to the SFU. It compares current states, so the
-// number and order of notifications do not matter.
+// number and order of notifications do not matter. The exception is the end of a room
+// whose registration it has not seen, which no comparison shows.
 type reconciler struct {
 	node     *node.Node
 	sfu      *sfu.Rooms
@@ -37,6 +38,9 @@ type reconciler struct {
 	log      *slog.Logger
 	changed  *workset.Set
 	ended    sync.Map // names of the rooms whose call was ended within logEndTime
+	// pendingEnds holds, by name, the time.Time at which this node learned that a room was
+	// deleted or its call ended, until sync has run.
+	pendingEnds sync.Map
 
 	mu     sync.Mutex // guards synced; held while one room is reconciled
 	synced map[string]syncedRoom
@@ -48,6 +52,7 @@ type syncedRoom struct {
 	revision uint64
 	ended    time.Time // of the last call that a moderator ended
 	warnings []string  // already logged
+	adopted  bool      // the SFU had it as an implicit room before
 }
 
 func newReconciler(cfg Config) *reconciler {
@@ -68,8 +73,10 @@ func (r *reconciler) apply(c cluster.Change) {
 	case c.Room != nil:
 		r.changed.Add(c.Room.Name)
 	case c.Before != nil:
+		r.pendingEnds.Store(c.Before.Name, time.Now())
 		r.changed.Add(c.Before.Name)
 	case access.IsCallEnd(c):
+		r.pendingEnds.Store(c.Entry.Room, time.Now())
 		r.changed.Add(c.Entry.Room)
 	case c.Kind == cluster.Reloaded:
 		r.changed.Add(allRooms)
@@ -140,6 +147,52 @@ func (r *reconciler) syncOrLog(name string) {
 func (r *reconciler) sync(name string) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	_, err := r.syncLocked(name)
+	return err
+}
+
+// find is like Service.Find after sync.
+func (r *reconciler) find(name string) (cluster.Room, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if room, err := r.syncLocked(name); err != nil || room.Revision != 0 {
+		return room, err
+	}
+	info, err := r.sfu.Info(name)
+	if err != nil {
+		return cluster.Room{}, err
+	}
+	return implicit(info), nil
+}
+
+// endImplicit ends a room that was implicit on this node until it was registered and then
+// deleted or ended. It reports whether there was such a room. r.mu is held.
+func (r *reconciler) endImplicit(name string) (ended bool, err error) {
+	pending, _ := r.pendingEnds.LoadAndDelete(name)
+	at, ok := pending.(time.Time)
+	have, synced := r.synced[name]
+	if !ok || synced && !have.adopted {
+		return false, nil
+	}
+	switch info, err := r.sfu.Info(name); {
+	case err == nil && !info.Created.After(at): // a later one is a new room
+		delete(r.synced, name)
+		if err := r.sfu.Delete(name); !errors.Is(err, sfu.ErrRoomNotFound) {
+			return true, err
+		}
+	case err != nil && r.hub.Occupied(name): // a call without media
+		r.hub.End(name)
+		return true, nil
+	}
+	return false, nil
+}
+
+// syncLocked is sync with r.mu held. It returns the registered room, or the zero value.
+func (r *reconciler) syncLocked(name string) (cluster.Room, error) {
+	implicitEnded, err := r.endImplicit(name)
+	if err != nil {
+		return cluster.Room{}, err
+	}
 	want, registered := r.node.Registry.Room(name)
 	have, synced := r.synced[name]
 	ended := access.CallEnded(r.node.Registry, name)
@@ -148,22 +201,26 @@ func (r *reconciler) sync(name string) error {
 		delete(r.synced, name)
 		synced = false
 		if err := r.sfu.Delete(name); err != nil && !errors.Is(err, sfu.ErrRoomNotFound) {
-			return err
+			return want, err
 		}
 	}
 	if !registered || synced && have.revision == want.Revision {
-		return nil
+		return want, nil
+	}
+	if !synced {
+		_, err := r.sfu.Info(name)
+		have.adopted = err == nil
 	}
 	var mix string
 	if want.Mix != nil {
 		mix = want.Mix.Name
 	}
-	err := r.sfu.Put(name, sfu.Settings{
+	err = r.sfu.Put(name, sfu.Settings{
 		Wait: want.Wait, Replace: want.Replace, MaxPublications: want.MaxPublications, MaxViewers: want.MaxViewers,
 		Program: want.Program, ProgramAudio: want.ProgramAudio, Backup: want.Backup, Mix: mix, Transcode: want.Transcode,
 	})
 	if err != nil {
-		return err
+		return want, err
 	}
 	warnings := r.warnings(want)
 	for _, warning := range warnings {
@@ -171,8 +228,8 @@ func (r *reconciler) sync(name string) error {
 			r.log.Warn("room settings need attention", "room", name, "warning", warning)
 		}
 	}
-	r.synced[name] = syncedRoom{want.Created, want.Revision, ended, warnings}
-	if callEnded { // the next log gets the settings as soon as this one has closed
+	r.synced[name] = syncedRoom{want.Created, want.Revision, ended, warnings, have.adopted}
+	if callEnded || implicitEnded { // the next log gets the settings as soon as this one has closed
 		r.ended.Store(name, ended)
 		r.changed.Add(settingsOnly + name)
 		time.AfterFunc(logEndTime, func() {
@@ -182,7 +239,7 @@ func (r *reconciler) sync(name string) error {
 	} else {
 		r.publishSettings(name)
 	}
-	return nil
+	return want, nil
 }
 
 // publishSettings tells the room's participants its current settings. r.mu is held.

@@ -10,6 +10,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/netip"
 	"reflect"
@@ -63,6 +64,9 @@ func (s *Service) Apply(c cluster.Change) { s.reconciler.apply(c) }
 // Run updates the SFU after registry changes until ctx is done.
 func (s *Service) Run(ctx context.Context) { s.reconciler.run(ctx) }
 
+// Reconcile applies a room's registry changes to the SFU now, instead of in Run.
+func (s *Service) Reconcile(name string) { s.reconciler.syncOrLog(name) }
+
 // Warnings describes the settings of a room that do not have their apparent effect.
 func (s *Service) Warnings(r cluster.Room) []string { return s.reconciler.warnings(r) }
 
@@ -76,6 +80,16 @@ func (s *Service) Find(name string) (cluster.Room, error) {
 		return cluster.Room{}, err
 	}
 	return implicit(info), nil
+}
+
+// findToChange is Find for a write. It does not take the SFU's copy of a deleted room for an
+// implicit room, and does not speak for an implicit room of another node.
+func (s *Service) findToChange(name string) (cluster.Room, error) {
+	r, err := s.reconciler.find(name)
+	if owner, remote := s.node.RemoteOwner(name); remote && r.Revision == 0 {
+		return r, fmt.Errorf("%w: room %s is on node %s", noderpc.ErrUnreachable, name, owner)
+	}
+	return r, err
 }
 
 // SettingsOf is like Find for a room that List has returned.
@@ -106,10 +120,8 @@ func (s *Service) Create(ctx context.Context, by Creator, request cluster.Reques
 	if replayed = registry.Answered(request); !replayed {
 		// The registry cannot detect a conflict with an implicit room. It is checked
 		// second, so that a concurrent copy of this request gets the replayed result.
-		if _, err := s.sfu.Info(name); err == nil {
-			if _, registered := registry.Room(name); !registered {
-				return r, false, sfu.ErrRoomExists
-			}
+		if found, err := s.reconciler.find(name); err == nil && found.Revision == 0 {
+			return r, false, sfu.ErrRoomExists
 		}
 		creating := s.creating.Add(1)
 		defer s.creating.Add(-1)
@@ -177,7 +189,7 @@ func (s *Service) SetProgram(ctx context.Context, name, publication string, sele
 // write applies an edit to the room, and retries if another write comes first.
 func (s *Service) write(ctx context.Context, name string, e edit, pre Precondition) (cluster.Room, error) {
 	for {
-		current, err := s.Find(name)
+		current, err := s.findToChange(name)
 		if err != nil {
 			return current, err
 		}
@@ -212,7 +224,7 @@ func (s *Service) write(ctx context.Context, name string, e edit, pre Preconditi
 // Delete ends a registered or implicit room, and its sessions.
 func (s *Service) Delete(ctx context.Context, name string, pre Precondition) error {
 	for {
-		current, err := s.Find(name)
+		current, err := s.findToChange(name)
 		if err != nil {
 			return err
 		}
@@ -224,10 +236,6 @@ func (s *Service) Delete(ctx context.Context, name string, pre Precondition) err
 				return err
 			}
 			continue // the room was registered in the meantime
-		}
-		// sync ends only a room that it has seen registered.
-		if err := s.reconciler.sync(name); err != nil {
-			return err
 		}
 		revision := uint64(0) // any
 		if pre.Exact() {
