@@ -30,7 +30,7 @@ func (l *Locator) RoomOwner(w http.ResponseWriter, r *Request) (served bool, err
 		return false, err
 	}
 	if r.Hops() > 0 { // the sender may know of a newer owner
-		if err := l.Node.Registry.Sync(r.Context()); err != nil {
+		if err := r.catchUp(l.Node, Current); err != nil {
 			return false, err
 		}
 	}
@@ -44,7 +44,10 @@ func (l *Locator) RoomOwner(w http.ResponseWriter, r *Request) (served bool, err
 // them on this node if the owner is unreachable.
 func (l *Locator) PreferRoomOwner(w http.ResponseWriter, r *Request) (served bool, err error) {
 	owner, remote := l.Node.RemoteOwner(r.Room())
-	if !remote {
+	if remote && r.Hops() > 0 && r.catchUp(l.Node, Current) == nil { // the sender may know of a newer owner
+		owner, remote = l.Node.RemoteOwner(r.Room())
+	}
+	if !remote || r.Stale != nil {
 		return false, nil
 	}
 	if _, err := r.ReadBody(w); err != nil { // the handler may need it after the proxy

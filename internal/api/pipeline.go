@@ -33,7 +33,7 @@ func (s *Server) serve(w http.ResponseWriter, raw *http.Request, params httprout
 	r := &Request{Request: raw, Params: params, Credentials: s.credentials(raw)}
 	out := &statusWriter{ResponseWriter: w}
 
-	err := s.runStages(out, r, route)
+	err := r.unlessStale(s.runStages(out, r, route))
 
 	var problemType string
 	if err != nil && out.status == 0 {
@@ -63,10 +63,7 @@ func (s *Server) runStages(w http.ResponseWriter, r *Request, route *Route) (err
 	if err := s.checkOrigin(r, route); err != nil {
 		return err
 	}
-	if served, err := route.Location.run(w, r); served || err != nil {
-		return err
-	}
-	if err := route.Auth(s.cfg.Access, r); err != nil {
+	if served, err := s.locateAndAuthorize(w, r, route); served || err != nil {
 		return err
 	}
 	if served, err := route.Place.run(w, r); served || err != nil {

@@ -1,13 +1,14 @@
 // Package api runs the request pipeline of the public HTTP API for the routes that it
-// is given. A request passes through these stages in order, and no stage calls an
-// earlier one:
+// is given. A request passes through these stages in order:
 //
 //  1. Parse: aliases, request ID, CORS, names in the path, origin, credentials.
 //  2. Route: Route.Location proxies a request whose resource is on another node.
 //  3. Authenticate and authorize: Route.Auth.
-//  4. Place: Route.Place chooses a node for an authorized request.
-//  5. Handle: Route.Handler. For an offer it begins with admission.
-//  6. Respond: an error becomes a problem document or a page; metrics and one log line.
+//  4. Catch up with the leader as Route.Consistency requires, and repeat 2 and 3 if the
+//     registry has changed.
+//  5. Place: Route.Place chooses a node for an authorized request.
+//  6. Handle: Route.Handler. For an offer it begins with admission.
+//  7. Respond: an error becomes a problem document or a page; metrics and one log line.
 //
 // The subpackages define the routes.
 package api
@@ -38,6 +39,8 @@ type Route struct {
 	Place    Location // like Location, but runs after Auth
 	Handler  Handler
 
+	// Consistency says how current the registry must be.
+	Consistency Consistency
 	// Origin says which web pages may call a route under /v1 while the node has no
 	// authentication.
 	Origin OriginPolicy
@@ -74,6 +77,11 @@ type Request struct {
 	// Route.Auth sets these.
 	Caller access.Principal
 	Signed bool // a signed URL stands in for Caller
+
+	// Stale is the error with which the node failed to catch up, for a route with
+	// PreferCurrent. A handler returns it instead of deciding on a registry write.
+	Stale        error
+	triedCatchUp bool
 
 	body     []byte
 	buffered bool // body holds the request body

@@ -15,12 +15,18 @@ import (
 	"github.com/sluicemedia/sluice/internal/access"
 	"github.com/sluicemedia/sluice/internal/httpx"
 	"github.com/sluicemedia/sluice/internal/metrics"
+	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/problem"
 	"github.com/sluicemedia/sluice/internal/ratelimit"
 )
 
 // Config configures a Server.
 type Config struct {
+	// Node is the node whose registry Route.Consistency refers to; nil for none. After
+	// catching up, Reconcile copies the path's room to the SFU.
+	Node      *node.Node
+	Reconcile func(room string)
+
 	Access  *access.Authority
 	Origins Origins
 	Aliases []string // AliasMediaMTX and AliasBroadcastBox

@@ -50,6 +50,7 @@ type Node struct {
 	Registry *cluster.Node
 
 	port      *link.Port // nil for a single node
+	rounds    syncRounds
 	accepting atomic.Bool
 	handler   atomic.Pointer[http.Handler]
 	load      atomic.Pointer[func() cluster.Load]
@@ -62,7 +63,7 @@ type Node struct {
 // Open opens the cluster port and the registry. A single node has caught up when
 // Open returns; a cluster member has once Started reports true.
 func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
-	n := &Node{ID: cfg.ID, Region: cfg.Region}
+	n := &Node{ID: cfg.ID, Region: cfg.Region, rounds: syncRounds{turn: make(chan struct{}, 1)}}
 	registry := cluster.Config{Node: cfg.ID, Dir: filepath.Join(cfg.Dir, "registry"), URL: cfg.URL, Region: cfg.Region, Log: cfg.Log, OnChange: n.notify}
 	if cfg.Listen != "" {
 		if n.port, err = listen(cfg); err != nil {
@@ -112,12 +113,19 @@ func (n *Node) closePort() error {
 func (n *Node) Attach(peers http.Handler, subscribers ...func(cluster.Change)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.subscribers = subscribers
+	n.subscribers = append(n.subscribers, subscribers...)
 	for _, c := range n.backlog {
 		n.deliver(c)
 	}
 	n.backlog = nil
 	n.handler.Store(&peers)
+}
+
+// Subscribe adds a subscriber, as of Attach, for later changes.
+func (n *Node) Subscribe(subscriber func(cluster.Change)) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.subscribers = append(n.subscribers, subscriber)
 }
 
 func (n *Node) notify(c cluster.Change) {

@@ -35,8 +35,8 @@ func (h *Drain) Routes() []api.Route {
 	}
 	return []api.Route{
 		{Method: "GET", Path: path + "/drain", Auth: api.Operator, Place: place, Handler: h.get},
-		{Method: "POST", Path: path + "/drain", Auth: api.Operator, Place: place, Handler: h.start, Accepts: api.JSON},
-		{Method: "POST", Path: path + "/undrain", Auth: api.Operator, Place: place, Handler: h.undo},
+		{Method: "POST", Path: path + "/drain", Auth: api.Operator, Place: place, Handler: h.start, Accepts: api.JSON, Consistency: api.PreferCurrent},
+		{Method: "POST", Path: path + "/undrain", Auth: api.Operator, Place: place, Handler: h.undo, Consistency: api.PreferCurrent},
 	}
 }
 

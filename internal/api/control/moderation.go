@@ -23,8 +23,8 @@ func (h *Moderation) Routes() []api.Route {
 	const path = "/v1/rooms/:room"
 	moderator := api.InRoom(auth.Moderate)
 	return []api.Route{
-		{Method: "POST", Path: path + "/mute", Location: h.Locate.RoomOwner, Auth: moderator, Handler: h.mute, Accepts: api.JSON},
-		{Method: "DELETE", Path: path + "/participants/:participant", Location: h.Locate.RoomOwner, Auth: moderator, Handler: h.remove},
+		{Method: "POST", Path: path + "/mute", Location: h.Locate.RoomOwner, Auth: moderator, Handler: h.mute, Accepts: api.JSON, Consistency: api.PreferCurrent},
+		{Method: "DELETE", Path: path + "/participants/:participant", Location: h.Locate.RoomOwner, Auth: moderator, Handler: h.remove, Consistency: api.PreferCurrent},
 		{Method: "POST", Path: path + "/end", Location: h.Locate.PreferRoomOwner, Auth: api.InRoom(auth.Moderate, auth.Admin), Handler: h.end},
 	}
 }

@@ -19,9 +19,9 @@ func (h *Events) participantRoutes() []api.Route {
 	owner := h.Locate.RoomOwner
 	return []api.Route{
 		{Method: "GET", Path: path + "/participants", Location: owner, Auth: participant, Origin: api.AnyOrigin, Handler: h.listParticipants},
-		{Method: "PATCH", Path: path + "/me", Location: owner, Auth: participant, Origin: api.AnyOrigin, Handler: h.updateSelf, Accepts: api.JSON},
-		{Method: "DELETE", Path: path + "/me", Location: owner, Auth: participant, Origin: api.AnyOrigin, Handler: h.leave},
-		{Method: "DELETE", Path: path + "/participants/:participant/hand", Location: owner, Auth: api.InRoom(auth.Moderate), Handler: h.lowerHand},
+		{Method: "PATCH", Path: path + "/me", Location: owner, Auth: participant, Origin: api.AnyOrigin, Handler: h.updateSelf, Accepts: api.JSON, Consistency: api.Local},
+		{Method: "DELETE", Path: path + "/me", Location: owner, Auth: participant, Origin: api.AnyOrigin, Handler: h.leave, Consistency: api.Local},
+		{Method: "DELETE", Path: path + "/participants/:participant/hand", Location: owner, Auth: api.InRoom(auth.Moderate), Handler: h.lowerHand, Consistency: api.Local},
 	}
 }
 

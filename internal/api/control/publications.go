@@ -32,7 +32,7 @@ func (h *Publications) Routes() []api.Route {
 	return []api.Route{
 		{Method: "GET", Path: path, Location: owner, Auth: api.InRoom(auth.Admin), Handler: h.list},
 		{Method: "GET", Path: path + "/:publication", Location: owner, Auth: api.InRoom(auth.Admin), Handler: h.get},
-		{Method: "PATCH", Path: path + "/:publication", Location: owner, Auth: api.InRoom(auth.Moderate), Handler: h.update},
+		{Method: "PATCH", Path: path + "/:publication", Location: owner, Auth: api.InRoom(auth.Moderate), Handler: h.update, Consistency: api.PreferCurrent},
 	}
 }
 
@@ -143,6 +143,9 @@ func (h *Publications) update(w http.ResponseWriter, r *api.Request) error {
 	}
 	// The program comes first, because its registry write is more likely to fail.
 	if body.Program.Set {
+		if r.Stale != nil {
+			return r.Stale
+		}
 		if err := h.Rooms.SetProgram(r.Context(), r.Room(), pub.Name, body.Program.Value, preconditions(r.Header)); err != nil {
 			return err
 		}

@@ -32,15 +32,15 @@ func (h *Recordings) Routes() []api.Route {
 	const inRoom, byID = "/v1/rooms/:room/recordings", "/v1/recordings/:recording"
 	return []api.Route{
 		{Method: "GET", Path: inRoom, Auth: api.InRoom(auth.Record), Handler: h.list},
-		{Method: "POST", Path: inRoom, Location: h.Locate.RoomOwner, Auth: api.InRoom(auth.Record), Handler: h.start, Accepts: api.JSON},
+		{Method: "POST", Path: inRoom, Location: h.Locate.RoomOwner, Auth: api.InRoom(auth.Record), Handler: h.start, Accepts: api.JSON, Consistency: api.PreferCurrent},
 		{Method: "GET", Path: byID, Auth: recorderOrSigned, Handler: h.withRecording(h.get)},
-		{Method: "DELETE", Path: byID, Auth: recorderOrSigned, Handler: h.withRecording(h.delete)},
-		{Method: "POST", Path: byID + "/stop", Auth: recorderOrSigned, Handler: h.withRecording(h.stop)},
+		{Method: "DELETE", Path: byID, Auth: recorderOrSigned, Handler: h.withRecording(h.delete), Consistency: api.PreferCurrent},
+		{Method: "POST", Path: byID + "/stop", Auth: recorderOrSigned, Handler: h.withRecording(h.stop), Consistency: api.PreferCurrent},
 		{Method: "GET", Path: byID + "/file", Auth: recorderOrSigned, Handler: h.withRecording(serveFile)},
 		{Method: "GET", Path: byID + "/files/:part", Auth: recorderOrSigned, Handler: h.withRecording(serveFile)},
 		{Method: "GET", Path: byID + "/thumbnails/:part", Auth: recorderOrSigned, Handler: h.withRecording(serveThumbnail)},
 		{Method: "GET", Path: byID + "/composite", Auth: recorderOrSignedComposite, Handler: h.withRecording(serveComposite)},
-		{Method: "POST", Path: byID + "/composite", Auth: api.InSomeRoom(auth.Record), Handler: h.withRecording(h.compose), Accepts: api.JSON},
+		{Method: "POST", Path: byID + "/composite", Auth: api.InSomeRoom(auth.Record), Handler: h.withRecording(h.compose), Accepts: api.JSON, Consistency: api.Local},
 	}
 }
 

@@ -31,7 +31,7 @@ func (h *Sessions) Routes() []api.Route {
 	return []api.Route{
 		{Method: "GET", Path: path, Auth: api.InRoom(auth.Admin), Handler: h.list},
 		{Method: "GET", Path: path + "/:session", Location: h.Locate.SessionNode, Auth: api.InRoom(auth.Admin), Handler: h.get},
-		{Method: "DELETE", Path: path + "/:session", Location: h.Locate.SessionNode, Auth: api.InRoom(auth.Moderate), Handler: h.kick},
+		{Method: "DELETE", Path: path + "/:session", Location: h.Locate.SessionNode, Auth: api.InRoom(auth.Moderate), Handler: h.kick, Consistency: api.PreferCurrent},
 	}
 }
 

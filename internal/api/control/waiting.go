@@ -26,10 +26,10 @@ func (h *Waiting) Routes() []api.Route {
 	const path = "/v1/rooms/:room/waiting"
 	moderator := api.InRoom(auth.Moderate)
 	return []api.Route{
-		{Method: "POST", Path: "/v1/rooms/:room/join/wait", Location: h.locate, Auth: waiter, Handler: h.wait, Origin: api.AnyOrigin},
+		{Method: "POST", Path: "/v1/rooms/:room/join/wait", Location: h.locate, Auth: waiter, Handler: h.wait, Origin: api.AnyOrigin, Consistency: api.PreferCurrent},
 		{Method: "GET", Path: path, Location: h.locate, Auth: moderator, Handler: h.list},
-		{Method: "POST", Path: path + "/admit", Location: h.locate, Auth: moderator, Handler: h.decide(waiting.Admitted), Accepts: api.JSON},
-		{Method: "POST", Path: path + "/deny", Location: h.locate, Auth: moderator, Handler: h.decide(waiting.Denied), Accepts: api.JSON},
+		{Method: "POST", Path: path + "/admit", Location: h.locate, Auth: moderator, Handler: h.decide(waiting.Admitted), Accepts: api.JSON, Consistency: api.PreferCurrent},
+		{Method: "POST", Path: path + "/deny", Location: h.locate, Auth: moderator, Handler: h.decide(waiting.Denied), Accepts: api.JSON, Consistency: api.PreferCurrent},
 	}
 }
 

@@ -1,0 +1,105 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/node"
+)
+
+// Consistency says how current this node's copy of the registry must be before a route's
+// handler runs. The zero value is Current for POST, PATCH and DELETE under /v1, and
+// otherwise Local.
+type Consistency int
+
+const (
+	// Current catches up with the leader, or responds with 503.
+	Current Consistency = iota + 1
+	// PreferCurrent is for actions that take effect on this node and must work without a
+	// quorum. If the node cannot catch up promptly, the handler runs with Request.Stale
+	// set, and a 404, 409 or 412 becomes a 503.
+	PreferCurrent
+	// Local uses the copy as it is.
+	Local
+)
+
+// preferTimeout is the longest that PreferCurrent delays a request.
+const preferTimeout = time.Second
+
+func (r *Route) consistency() Consistency {
+	switch {
+	case r.Consistency != 0:
+		return r.Consistency
+	case r.Method == http.MethodGet, r.Method == http.MethodHead, r.Method == http.MethodOptions, !strings.HasPrefix(r.Path, "/v1/"):
+		return Local
+	default:
+		return Current
+	}
+}
+
+// catchUp brings the registry up to date and returns r.Stale. It tries once per request.
+func (r *Request) catchUp(n *node.Node, c Consistency) error {
+	if r.triedCatchUp {
+		return r.Stale
+	}
+	r.triedCatchUp = true
+	ctx := r.Context()
+	if c == PreferCurrent {
+		timeout := preferTimeout
+		if n.Registry.Status().Leader == "" {
+			timeout = 0
+		}
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, timeout)
+		defer cancel()
+	}
+	r.Stale = n.CatchUp(ctx)
+	return r.Stale
+}
+
+// locateAndAuthorize runs Route.Location and Route.Auth on a registry that is as current as
+// the route requires. It catches up after Auth, so that only authorized callers cause a
+// request to the leader, and repeats both stages if the registry has changed.
+func (s *Server) locateAndAuthorize(w http.ResponseWriter, r *Request, route *Route) (served bool, err error) {
+	stages := func() (served bool, err error) {
+		if served, err := route.Location.run(w, r); served || err != nil {
+			return served, err
+		}
+		return false, route.Auth(s.cfg.Access, r)
+	}
+	n, c := s.cfg.Node, route.consistency()
+	if c == Local || n == nil || !n.Clustered() {
+		return stages()
+	}
+	applied := n.Registry.Status().Applied
+	if served, err := stages(); served || err != nil {
+		return served, err
+	}
+	if err := r.catchUp(n, c); err != nil && c == Current {
+		return false, err
+	}
+	if room := r.Room(); room != "" {
+		s.cfg.Reconcile(room)
+	}
+	if n.Registry.Status().Applied == applied {
+		return false, nil
+	}
+	return stages()
+}
+
+// unlessStale returns err, or r.Stale if err describes a state that may be outdated. A client
+// would take such a response to mean that nothing is left to do.
+func (r *Request) unlessStale(err error) error {
+	if err == nil || r.Stale == nil || r.Method == http.MethodGet || r.Method == http.MethodHead {
+		return err
+	}
+	switch t, _ := ProblemOf(err); t.Status {
+	case http.StatusNotFound, http.StatusConflict, http.StatusPreconditionFailed:
+		return fmt.Errorf("%s in a stale registry: %w", t.Name, r.Stale)
+	default:
+		return err
+	}
+}
