@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/sluicemedia/sluice/internal/ffmpegcmd"
+	"github.com/sluicemedia/sluice/internal/hlsjs"
 	"github.com/sluicemedia/sluice/internal/sessioninfo"
 )
 
@@ -22,6 +23,10 @@ func (g *Gateway) Announce(w io.Writer) error {
 	if firefox != "" {
 		firefox = "Firefox  does not use loopback for media: it " + firefox + "\n"
 	}
+	library := ""
+	if source := g.cfg.hlsjsSource(); source != hlsjs.Embedded {
+		library = "HLS      " + hlsjs.Describe(source) + "\n"
+	}
 	_, err := fmt.Fprintf(w, `%-8s %s  (WHIP, WHEP, control API, pages)
 media    %s  (UDP and TCP)
 TURN     %s
@@ -31,6 +36,6 @@ play     %[6]s/whep/demo  (page %[6]s/play/demo)
 OBS      Settings, Stream: Service WHIP, Server %[6]s/whip/demo, Bearer Token %[7]s
 ffmpeg   %[8]s
 doctor   sluice doctor %[6]s  (run on a client that receives no video to find the cause)
-%[9]s`, g.cfg.scheme(), g.http.Addr(), g.MediaAddr(), g.turn, cmp.Or(g.http.AdminAddr(), "off"), g.url, token, ffmpeg, firefox)
+%[9]s%[10]s`, g.cfg.scheme(), g.http.Addr(), g.MediaAddr(), g.turn, cmp.Or(g.http.AdminAddr(), "off"), g.url, token, ffmpeg, library, firefox)
 	return err
 }

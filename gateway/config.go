@@ -128,6 +128,7 @@ type Config struct {
 	TranscodeMaxPixels   int      `name:"transcode-max-pixels" group:"Broadcast" default:"8847360" placeholder:"N" help:"Largest video, as width times height, that is decoded for transcoding, mixes and thumbnails. The default is 4096x2160."`
 	HLSMaxRooms          int      `name:"hls-max-rooms" group:"Broadcast" default:"64" placeholder:"N" help:"Maximum number of rooms that this node packages as HLS at once. Each keeps 60 s of media in memory."`
 	HLSCache             Size     `name:"hls-cache" group:"Broadcast" default:"256MiB" placeholder:"SIZE" help:"Memory for recently requested HLS playlists and segments."`
+	HLSJSURL             string   `name:"hlsjs-url" group:"Broadcast" default:"https://cdn.jsdelivr.net/npm/hls.js@1.7.5/dist/hls.min.js" off:"off" placeholder:"URL" help:"Where the player page loads hls.js from if this build does not embed it. Browsers accept only the file of the default, or hls.min.mjs of the same version. off: use only the browser's own HLS."`
 
 	Analytics            string        `name:"analytics" group:"Analytics" default:"on" enum:"on,off" placeholder:"MODE" help:"on: keep roll-ups of sessions in --data, for /admin and /v1/analytics/summary (docs/analytics.md). off: keep none. Exports do not depend on this."`
 	AnalyticsKeep        time.Duration `name:"analytics-keep" group:"Analytics" default:"9600h" placeholder:"DURATION" help:"How long to keep the roll-ups per day. 0: the default."`

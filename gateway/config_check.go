@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicemedia/sluice/cluster/link"
 	"github.com/sluicemedia/sluice/internal/api"
+	"github.com/sluicemedia/sluice/internal/hlsjs"
 	"github.com/sluicemedia/sluice/internal/httpx"
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/transcode"
@@ -66,6 +67,8 @@ func (c *Config) Check() error {
 	if c.HLSMaxRooms < 0 {
 		errs = append(errs, errors.New("hls-max-rooms: must not be negative"))
 	}
+	_, hlsjsErr := hlsjs.PolicySource(c.HLSJSURL)
+	errs = append(errs, settingError("hlsjs-url", hlsjsErr))
 	identity := c.identity()
 	return errors.Join(append(errs, c.checkAuth(), c.checkAccess(), c.checkCluster(), c.checkTURN(), identity.Check())...)
 }

@@ -11,9 +11,11 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/doctor"
 	"github.com/sluicemedia/sluice/internal/access"
+	"github.com/sluicemedia/sluice/internal/hlsjs"
 	"github.com/sluicemedia/sluice/internal/httpx"
 	"github.com/sluicemedia/sluice/internal/iceserver"
 	"github.com/sluicemedia/sluice/session"
+	"github.com/sluicemedia/sluice/web"
 )
 
 // Examined describes a node with this configuration for package doctor. It reads the
@@ -27,6 +29,7 @@ func (c *Config) Examined(ctx context.Context) doctor.Node {
 		AccessWarnings: slices.Concat(c.keySetWarnings(), c.writableFileWarnings(), c.readableFileWarnings()),
 		FFmpeg:         c.examineFFmpeg,
 		Kafka:          c.examineKafka,
+		HLSJS:          c.hlsjsSource(),
 	}
 	for _, w := range c.inputWarnings() {
 		n.AccessWarnings = append(n.AccessWarnings, doctor.Result{Verdict: doctor.Warning, Seen: w.Error(), Remedy: "correct the file or setting: docs/configuration.md"})
@@ -72,6 +75,9 @@ func (c *Config) Examined(ctx context.Context) doctor.Node {
 	}
 	return n
 }
+
+// hlsjsSource returns where the player page gets hls.js from.
+func (c *Config) hlsjsSource() string { return hlsjs.Source(web.EmbedsHLSJS(), c.HLSJSURL) }
 
 // listenPorts returns the ports that the node listens on. A port that several services
 // share is listed, and later opened, once for each.

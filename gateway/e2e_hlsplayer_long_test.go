@@ -5,10 +5,13 @@ package gateway_test
 import (
 	"encoding/json"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"net/netip"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -197,7 +200,7 @@ func TestE2EPlayerQualityOfRungs(t *testing.T) {
 	}
 }
 
-// A plain go build lacks hls.js, and the player uses Chromium's own HLS.
+// A plain go build lacks hls.js. The player loads it from --hlsjs-url, or else uses Chromium's own HLS.
 func TestE2EPlayerWithoutHLSJS(t *testing.T) {
 	absent := map[string]string{}
 	for _, name := range []string{"hls.min.js", "hls.js.LICENSE.txt"} {
@@ -213,7 +216,18 @@ func TestE2EPlayerWithoutHLSJS(t *testing.T) {
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)
 	}
-	s := startHLSShow(t, `"hls":true`, gatewaytest.BinaryOptions{Command: []string{program}}, gatewaytest.BrowserOptions{})
+	var available atomic.Bool
+	cdn := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Access-Control-Allow-Origin", "*")
+		if !available.Load() {
+			http.NotFound(w, r)
+			return
+		}
+		http.ServeFile(w, r, filepath.Join(build.Dir, "web", "node_modules", "hls.js", "dist", "hls.min.js"))
+	}))
+	t.Cleanup(cdn.Close)
+	options := gatewaytest.BinaryOptions{Command: []string{program}, Flags: []string{"--hlsjs-url", cdn.URL + "/hls.min.js"}}
+	s := startHLSShow(t, `"hls":true`, options, gatewaytest.BrowserOptions{})
 	s.publish("main", gatewaytest.FFmpegOptions{})
 	s.call("PATCH", "/v1/rooms/show", `{"public":true}`)
 	testwait.Eventually(t, "three segments, which Chromium needs to start", func() bool {
@@ -228,9 +242,17 @@ func TestE2EPlayerWithoutHLSJS(t *testing.T) {
 		p := s.watch("/play/show?mode=hls&stats=1"+map[bool]string{false: "#token=watch-key"}[public], gatewaytest.PageOptions{})
 		p.until(playsHLS + ` && q('#video').webkitAudioDecodedByteCount > 0 && q('#quality').hidden`)
 		p.waitText("#stats", "HLS (native)")
+		p.waitText("#stats", "hls.js could not be loaded")
+		p.screenshot("play-without-hlsjs")
 		p.click("#pause")
 		checkNoPageErrors(t, p.Page)
 	}
+	available.Store(true)
+	p := s.watch("/play/show?mode=hls&stats=1", gatewaytest.PageOptions{})
+	p.until(playsHLS)
+	p.waitText("#stats", "HLS (hls.js)")
+	p.hearTone()
+	checkNoPageErrors(t, p.Page)
 }
 
 // A stream without video is no reason to fall back, and plays in both modes.

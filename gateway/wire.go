@@ -41,7 +41,7 @@ func (g *Gateway) openNode(ctx context.Context) (err error) {
 	if g.secrets, err = openSecrets(ctx, cfg, g.log); err != nil {
 		return err
 	}
-	if g.pages, err = web.New(web.Config{FrameAncestors: cfg.FrameAncestors}); err != nil {
+	if g.pages, err = web.New(web.Config{FrameAncestors: cfg.FrameAncestors, HLSJSURL: cfg.HLSJSURL}); err != nil {
 		return err
 	}
 	acme := cfg.acme()

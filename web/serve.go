@@ -16,27 +16,28 @@ const (
 )
 
 // pageHeader returns the header of every page but the embedded player.
-func pageHeader(cfg Config) http.Header {
+func pageHeader(cfg Config, script string) http.Header {
 	if len(cfg.FrameAncestors) > 0 {
-		return policyHeader(cfg, "(self)", "frame-ancestors "+strings.Join(cfg.FrameAncestors, " "))
+		return policyHeader(cfg, script, "(self)", "frame-ancestors "+strings.Join(cfg.FrameAncestors, " "))
 	}
-	h := policyHeader(cfg, "(self)", "frame-ancestors 'none'")
+	h := policyHeader(cfg, script, "(self)", "frame-ancestors 'none'")
 	h.Set("X-Frame-Options", "DENY") // for browsers without frame-ancestors
 	return h
 }
 
 // embedHeader returns the header of the embedded player, which may not capture. It omits
 // frame-ancestors because "*" would exclude local files and apps with their own URL scheme.
-func embedHeader(cfg Config) http.Header {
-	return policyHeader(cfg, "()")
+func embedHeader(cfg Config, script string) http.Header {
+	return policyHeader(cfg, script, "()")
 }
 
 // policyHeader returns a page header with the given allowlist for capture devices and additional
-// Content-Security-Policy directives. The policy allows no inline or third-party script or style.
-func policyHeader(cfg Config, capture string, directives ...string) http.Header {
+// Content-Security-Policy directives. The policy allows no inline or third-party script or style,
+// except for the source expression script, which may be empty.
+func policyHeader(cfg Config, script, capture string, directives ...string) http.Header {
 	policy := []string{
 		"default-src 'none'",
-		"script-src 'self'",
+		strings.TrimSpace("script-src 'self' " + script),
 		"style-src 'self'",
 		"connect-src " + strings.Join(append([]string{"'self'"}, cfg.ConnectOrigins...), " "),
 		"img-src 'self' data:",

@@ -2,11 +2,12 @@
 // publisher, calls, recordings and administration. They are plain ES modules and style
 // sheets, embedded as written, with no build step. The only third-party code is hls.js,
 // which is embedded if scripts/hlsjs has put it into third_party before the build.
+// Otherwise the player loads it from Config.HLSJSURL.
 //
 // A page is identical for every room; its script reads the room from the URL. New makes
-// two changes: it inserts the ffmpeg command into the index, and it adds a version to
-// the asset paths, so that browsers can cache assets indefinitely without mixing the
-// scripts of two releases.
+// three changes: it inserts the ffmpeg command into the index and the source of hls.js
+// into the player, and it adds a version to the asset paths, so that browsers can cache
+// assets indefinitely without mixing the scripts of two releases.
 //
 // The package starts no goroutines, and everything is immutable after New.
 package web
@@ -26,6 +27,7 @@ import (
 	"sync"
 
 	"github.com/sluicemedia/sluice/internal/ffmpegcmd"
+	"github.com/sluicemedia/sluice/internal/hlsjs"
 )
 
 //go:embed assets third_party
@@ -39,6 +41,15 @@ type Config struct {
 	// ConnectOrigins are the other origins that the pages may send requests to, such as
 	// the public URLs of the nodes that a cluster redirects sessions to.
 	ConnectOrigins []string
+	// HLSJSURL is where the player loads the pinned hls.js from unless [EmbedsHLSJS]. With
+	// "" or "off", it then uses only the browser's own HLS.
+	HLSJSURL string
+}
+
+// EmbedsHLSJS reports whether this build contains hls.js.
+func EmbedsHLSJS() bool {
+	_, err := fs.Stat(assets, "third_party/hls.min.js")
+	return err == nil
 }
 
 // Pages holds the handlers. They serve GET and HEAD, and respond to other methods with
@@ -62,33 +73,48 @@ type Pages struct {
 	Assets http.Handler
 }
 
-// New prepares the pages. It returns an error if an origin in cfg could inject a
-// Content-Security-Policy directive, or if an embedded file cannot be read.
-func New(cfg Config) (*Pages, error) {
+// New prepares the pages. It returns an error if an origin or URL in cfg does not fit into
+// a Content-Security-Policy, or if an embedded file cannot be read.
+func New(cfg Config) (*Pages, error) { return newPages(cfg, EmbedsHLSJS()) }
+
+func newPages(cfg Config, embedsHLSJS bool) (*Pages, error) {
 	for _, origin := range append(append([]string{}, cfg.FrameAncestors...), cfg.ConnectOrigins...) {
 		if origin == "" || strings.ContainsAny(origin, " ;,\r\n\t") {
 			return nil, fmt.Errorf("web: not an origin: %q", origin)
 		}
 	}
+	script, err := hlsjs.PolicySource(cfg.HLSJSURL)
+	if err != nil {
+		return nil, fmt.Errorf("web: HLSJSURL: %w", err)
+	}
+	if embedsHLSJS {
+		script = ""
+	}
 	files, version, err := readAssets()
 	if err != nil {
 		return nil, err
 	}
-	header := pageHeader(cfg)
+	header := pageHeader(cfg, "")
+	meta := hlsjs.Meta(hlsjs.Source(embedsHLSJS, cfg.HLSJSURL))
+	// The source is inserted last, because its URL may contain "assets/".
+	finish := func(page []byte) []byte {
+		return bytes.Replace(versioned(page, version), []byte(`<meta name="hlsjs">`), []byte(meta), 1)
+	}
 	pageOf := func(name string, edit func([]byte) []byte) *pageHandler {
 		source := files[name].plain
 		return &pageHandler{
 			header:  header,
-			file:    newFile(name, func() []byte { return versioned(edit(source()), version) }),
-			slashed: newFile(name, func() []byte { return versioned(forTrailingSlash(edit(source())), version) }),
+			file:    newFile(name, func() []byte { return finish(edit(source())) }),
+			slashed: newFile(name, func() []byte { return finish(forTrailingSlash(edit(source()))) }),
 		}
 	}
 	page := func(name string) *pageHandler { return pageOf(name, withFFmpegCommand) }
 	play := page("play.html")
+	play.header = pageHeader(cfg, script)
 	return &Pages{
 		Index:      page("index.html"),
 		Play:       play,
-		Embed:      &pageHandler{header: embedHeader(cfg), file: play.file, slashed: play.slashed},
+		Embed:      &pageHandler{header: embedHeader(cfg, script), file: play.file, slashed: play.slashed},
 		Publish:    page("publish.html"),
 		Meet:       page("meet.html"),
 		Call:       pageOf("meet.html", forDialing),

@@ -17,6 +17,8 @@ import (
 	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
+
+	"github.com/sluicemedia/sluice/internal/hlsjs"
 )
 
 //go:embed probe.js
@@ -50,6 +52,8 @@ func StartBrowser(t testing.TB, o BrowserOptions) *Browser {
 		chromedp.Flag("autoplay-policy", "no-user-gesture-required"),
 		chromedp.Flag("use-fake-device-for-media-stream", "fps=30"),
 		chromedp.Flag("auto-select-desktop-capture-source", "Entire screen"),
+		// A node that was built without hls.js must not send the browser to the public CDN.
+		chromedp.Flag("host-resolver-rules", "MAP "+hlsjs.CDNHost+" ~NOTFOUND"), chromedp.Flag("no-proxy-server", true),
 	}
 	for _, name := range []string{
 		"use-fake-ui-for-media-stream",

@@ -49,7 +49,7 @@ func main() {
 	if !*optional || !errors.Is(err, errUnavailable) {
 		os.Exit(1)
 	}
-	fmt.Fprintln(os.Stderr, "hlsjs: building without it; the player will use HLS only in browsers that play it natively")
+	fmt.Fprintln(os.Stderr, "hlsjs: building without it; the player will load it from --hlsjs-url")
 }
 
 // install updates third_party in the folder web. An empty tarball asks npm for the package.

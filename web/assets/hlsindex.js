@@ -2,6 +2,8 @@
  * A room's multivariant playlist, and the means by which this browser can play it.
  * @module
  */
+/** @import { Loaded } from './hlslibrary.js' */
+import { loadLibrary } from './hlslibrary.js';
 import { Problem, isAnonymous, problemOf } from './problem.js';
 import { bearer } from './session.js';
 
@@ -64,28 +66,17 @@ export async function fetchKeyedURL(base, room, token, signal) {
   return indexURL(base, room) + new URL(JSON.parse(text).url).search; // a page connects only to its own address
 }
 
-let importFailures = 0;
-
-/** @returns {Promise<typeof import('hls.js').default | null>} null if the build lacks hls.js, or the request fails */
-async function importLibrary() {
-  try {
-    // Browsers remember that an import has failed, so another try needs another URL.
-    return (await import(`./hls.min.js${importFailures ? `?try=${importFailures}` : ''}`)).default;
-  } catch {
-    importFailures++;
-    return null;
-  }
-}
-
 /**
  * Chooses how to play a playlist. hls.js comes first, because it stays closer to live and can select a rendition.
  * @param {Pick<Index, 'codecs'>} index without codecs, any will do @param {HTMLVideoElement} video
- * @returns {Promise<typeof import('hls.js').default | 'native' | null>} null if the browser cannot play it
+ * @returns {Promise<{engine: typeof import('hls.js').default | 'native' | null, failure?: Loaded['failure']}>} engine is
+ *     null if the browser cannot play it; failure is set if hls.js was wanted and is missing
  */
 export async function engineFor({ codecs }, video) {
   /** @param {(type: string) => unknown} supports */
   const decodes = (supports) => codecs.length === 0 || codecs.some((list) => supports(`video/mp4; codecs="${list}"`));
-  const Hls = 'MediaSource' in window || 'ManagedMediaSource' in window ? await importLibrary() : null;
-  if (Hls?.isMSESupported() && decodes((type) => Hls.getMediaSource()?.isTypeSupported(type))) return Hls;
-  return video.canPlayType('application/vnd.apple.mpegurl') && decodes((type) => video.canPlayType(type)) ? 'native' : null;
+  const { library: Hls, failure } = 'MediaSource' in window || 'ManagedMediaSource' in window ? await loadLibrary() : {};
+  if (Hls?.isMSESupported() && decodes((type) => Hls.getMediaSource()?.isTypeSupported(type))) return { engine: Hls };
+  const isNative = video.canPlayType('application/vnd.apple.mpegurl') && decodes((type) => video.canPlayType(type));
+  return { engine: isNative ? 'native' : null, failure };
 }

@@ -42,6 +42,8 @@ export class HLSPlayer extends EventTarget {
   #index = null;
   /** @type {Hls | null} */
   #hls = null;
+  /** @type {string | null} why hls.js is missing */
+  #libraryFailure = null;
   #stalls = 0;
   #reportURL;
   /** @type {AbortController | null} ends the reports; null until something plays */
@@ -119,6 +121,7 @@ export class HLSPlayer extends EventTarget {
     const quality = video.getVideoPlaybackQuality();
     return {
       engine: hls ? 'hls.js' : 'native',
+      libraryFailure: this.#libraryFailure,
       width: video.videoWidth,
       height: video.videoHeight,
       codecs: level?.codecs || (this.#index?.codecs[0] ?? null),
@@ -176,9 +179,11 @@ export class HLSPlayer extends EventTarget {
     this.#loadingSince ??= document.hidden ? NaN : facts.t0;
     this.#bearer = await this.#token();
     const index = await fetchIndex(this.#url, this.#bearer, signal);
-    const engine = await engineFor(index, video);
+    const { engine, failure } = await engineFor(index, video);
+    this.#libraryFailure = failure?.detail ?? null;
+    if (failure) note(facts, 'hls.js', failure.detail);
     const url = engine === 'native' && index.isPrivate ? await this.#keyedURL(signal) : this.#url;
-    if (!engine || signal.aborted) return { refused: true, notice: UNPLAYABLE };
+    if (!engine || signal.aborted) return { refused: !failure?.transient, notice: failure ?? UNPLAYABLE };
     this.#index = index;
     this.#stalls = 0;
     facts.answerMs = facts.connectedMs = Math.round(performance.now() - facts.t0);

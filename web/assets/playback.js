@@ -207,7 +207,10 @@ export class Playback extends EventTarget {
       if (status === 404 || problem === 'hls-unavailable') this.#nextCheckAt = performance.now() + RECHECK_MS;
       if (problem === 'hls-off' || (!noWebRTC && problem !== 'not-live')) return false;
     }
-    const usable = await engineFor(index, this.#video) !== null;
+    const { engine, failure } = await engineFor(index, this.#video);
+    if (failure) note(this.facts, 'hls.js', failure.detail);
+    // Without WebRTC, the HLS player has the true reason why nothing plays.
+    const usable = engine !== null || (noWebRTC && failure !== undefined);
     if (!usable) this.#nextCheckAt = performance.now() + RECHECK_MS;
     return usable;
   }

@@ -63,6 +63,7 @@ export class PlayerStats {
     return [
       ['Protocol', `HLS (${figures.engine})`],
       ['Reason', reason || 'asked for in the link'],
+      .../** @type {[string, string][]} */ (figures.libraryFailure ? [['Player', figures.libraryFailure]] : []),
       ['Resolution', sizeText(figures)],
       ['Frame rate', fps > 0 && now.at - before.at < 2 * DRAW_MS ? `${fps} fps` : '–'],
       ['Codecs', plainText(figures.codecs?.replaceAll(',', ', '))],

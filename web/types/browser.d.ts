@@ -3,6 +3,8 @@
 interface Window {
   /** Hooks for tests and support; docs/pages.md lists them. */
   sluice: Record<string, unknown>;
+  /** Set by the build of hls.js that is not a module. */
+  Hls?: typeof import('hls.js').default;
   /** A TrustedScriptURL is accepted wherever a string is, so it is declared as one. */
   trustedTypes?: { createPolicy(name: string, rules: { createScriptURL: () => string }): { createScriptURL(input: string): string } };
 }

@@ -1,0 +1,4 @@
+package web
+
+// NewForBuild returns the pages of a build with or without hls.js.
+var NewForBuild = newPages

@@ -1,0 +1,132 @@
+//go:build e2e
+
+package web_test
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/sluicemedia/sluice/web"
+)
+
+const (
+	withoutNativeHLS = `void (HTMLMediaElement.prototype.canPlayType = () => '')`
+	withNativeHLS    = `void (HTMLMediaElement.prototype.canPlayType = () => 'maybe')`
+	playsNatively    = `document.querySelector('#video').src.endsWith('/index.m3u8')`
+	noticeText       = `document.querySelector('#notice').innerText`
+	statsText        = `document.querySelector('#stats').innerText`
+)
+
+// serveCDN serves the npm package of hls.js, and faulty copies, on an origin of its own.
+// /late/ fails until repaired is set.
+func serveCDN(t *testing.T, repaired *atomic.Bool) string {
+	t.Helper()
+	const dist = "node_modules/hls.js/dist"
+	library, err := os.ReadFile(dist + "/hls.min.js")
+	if err != nil {
+		t.Fatalf("the package of hls.js is missing (run scripts/deps): %v", err)
+	}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Access-Control-Allow-Origin", "*")
+		w.Header().Set("Content-Type", "text/javascript")
+		switch {
+		case r.URL.Path == "/altered/hls.min.js":
+			_, _ = io.WriteString(w, "window.altered = true;"+string(library)) // the browser may have disconnected
+		case r.URL.Path == "/silent/hls.min.js":
+			<-r.Context().Done()
+		case r.URL.Path == "/late/hls.min.js" && repaired.Load():
+			_, _ = w.Write(library) // as above
+		default:
+			http.FileServer(http.Dir(dist)).ServeHTTP(w, r)
+		}
+	}))
+	t.Cleanup(server.Close)
+	return server.URL
+}
+
+// serveHLSPlayer serves the player of a build without hls.js, and a multivariant playlist
+// whose variant never arrives. Only the room "garden" can be played.
+func serveHLSPlayer(t *testing.T, setting string) string {
+	t.Helper()
+	pages, err := web.NewForBuild(web.Config{HLSJSURL: setting}, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	routes := http.NewServeMux()
+	routes.Handle("/embed/", pages.Embed)
+	routes.Handle("/assets/", pages.Assets)
+	routes.Handle("/assets/{version}/hls.min.js", http.NotFoundHandler())
+	routes.HandleFunc("/hls/garden/index.m3u8", func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/vnd.apple.mpegurl")
+		_, _ = io.WriteString(w, "#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1,CODECS=\"avc1.42c01e,opus\",RESOLUTION=2x2\nv.m3u8\n") // the browser may have disconnected
+	})
+	routes.HandleFunc("/hls/garden/v.m3u8", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+	routes.HandleFunc("/hls/vp8/index.m3u8", func(w http.ResponseWriter, _ *http.Request) {
+		problem(w, http.StatusConflict, map[string]string{"type": "/problems/hls-unavailable", "detail": `Set the room's "transcode" to "auto".`})
+	})
+	server := httptest.NewServer(routes)
+	t.Cleanup(server.Close)
+	return server.URL
+}
+
+// play starts a paused player after it has run prelude.
+func (p *tab) play(prelude string) {
+	p.t.Helper()
+	p.until(`window.sluice`)
+	eval[any](p, prelude)
+	eval[any](p, `document.querySelector('#resume').click()`)
+}
+
+func (p *tab) untilContains(text, want string) {
+	p.t.Helper()
+	p.until(text + `.includes(` + jsString(want) + `)`)
+}
+
+func TestPlayerLoadsHLSJSFromURL(t *testing.T) {
+	var repaired atomic.Bool
+	cdn := serveCDN(t, &repaired)
+	failed := "hls.js could not be loaded from " + strings.TrimPrefix(cdn, "http://")
+	browser := newBrowser(t)
+	open := func(t *testing.T, setting, query, prelude string, allowed ...string) *tab {
+		t.Helper()
+		p := openTab(t, browser, serveHLSPlayer(t, setting)+"/embed/garden?stats=1&autoplay=0"+query, append(allowed, "favicon")...)
+		p.play(prelude)
+		return p
+	}
+	for _, file := range []string{"hls.min.js", "hls.min.mjs?a=1"} {
+		t.Run(file, func(t *testing.T) {
+			open(t, cdn+"/"+file, "&mode=hls", withNativeHLS).untilContains(statsText, "HLS (hls.js)")
+		})
+	}
+	t.Run("altered", func(t *testing.T) {
+		p := open(t, cdn+"/altered/hls.min.js", "&mode=hls", withNativeHLS, "integrity")
+		p.until(playsNatively)
+		p.untilContains(statsText, failed)
+		if eval[bool](p, "window.altered === true") {
+			t.Error("the altered file ran, want it blocked")
+		}
+	})
+	t.Run("silent", func(t *testing.T) {
+		const fastTimers = `, ((real) => { window.setTimeout = (f, ms, arg) => real(f, ms === 5000 ? 0 : ms, arg); })(setTimeout)`
+		p := open(t, cdn+"/silent/hls.min.js", "&mode=hls", withNativeHLS+fastTimers)
+		p.until(playsNatively)
+		p.untilContains(statsText, failed)
+	})
+	t.Run("missing at first", func(t *testing.T) {
+		p := open(t, cdn+"/late/hls.min.js", "&mode=hls", withoutNativeHLS, "404")
+		p.untilContains(noticeText, failed)
+		repaired.Store(true)
+		p.untilContains(statsText, "HLS (hls.js)")
+	})
+	t.Run("off", func(t *testing.T) {
+		open(t, "off", "&mode=hls", withoutNativeHLS).untilContains(noticeText, "The gateway does not provide hls.js")
+	})
+	t.Run("off, as the fallback", func(t *testing.T) {
+		open(t, "off", "", withoutNativeHLS+`, delete window.RTCPeerConnection`).untilContains(noticeText, "The gateway does not provide hls.js")
+	})
+}
