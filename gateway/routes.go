@@ -53,6 +53,7 @@ func (g *Gateway) newAPI() (*api.Server, error) {
 		routes = append(routes, group.Routes()...)
 	}
 	return api.New(api.Config{
+		Node: g.node, Reconcile: g.rooms.Reconcile,
 		Access: g.access, Aliases: cfg.Aliases, AllowQueryToken: cfg.AuthAllowQuery, AllowBareToken: cfg.AuthAllowBare, Log: g.log,
 		Origins: api.Origins{
 			Open:        cfg.Open,
