@@ -14,7 +14,7 @@ import (
 func (c *Config) archive() recording.Config {
 	return recording.Config{
 		Dir: cmp.Or(c.RecordDir, filepath.Join(c.Data, "recordings")), Rejoin: c.RecordRejoin, Rotate: c.RecordRotate,
-		MinFree: int64(c.RecordMinFree), KeepTime: c.RecordKeep, KeepSize: int64(c.RecordKeepSize),
+		MinFree: int64(c.RecordMinFree), KeepTime: c.RecordKeep, KeepSize: int64(c.RecordKeepSize), MaxPixels: c.TranscodeMaxPixels,
 	}
 }
 

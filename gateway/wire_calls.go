@@ -31,7 +31,7 @@ const composeCPULimit = 0.75
 // newComposer returns the archive's composer. Its ffmpeg is not g.ffmpeg, whose CPU time counts
 // as load: a composite must not be the reason for refusing a viewer or a rung.
 func newComposer(cfg *Config, log *slog.Logger) *compose.Composer {
-	return &compose.Composer{FFmpeg: ffmpeg.New(cmp.Or(cfg.RecordFFmpeg, cfg.FFmpeg), log)}
+	return &compose.Composer{FFmpeg: ffmpeg.New(cmp.Or(cfg.RecordFFmpeg, cfg.FFmpeg), log).WithMaxPixels(cfg.TranscodeMaxPixels)}
 }
 
 // openCompose makes composing give way to the node's load.

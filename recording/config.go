@@ -17,6 +17,8 @@ type Config struct {
 	Store  *store.Store // destination of finished recordings, closed by Close; if nil, they stay in Dir
 	FFmpeg string       // path of ffmpeg, which creates thumbnails; "" disables them
 	Log    *slog.Logger
+	// MaxPixels is the largest video that gets a thumbnail, as width times height. Zero means 4096 by 2160.
+	MaxPixels int
 	// Composer renders composites. If it is nil, they are refused.
 	Composer Composer
 

@@ -71,22 +71,24 @@ type job struct {
 	recording.ComposeJob
 	*timeline
 	info ffmpeg.Info
-	// copies names the parts whose video is read from a copy with more keyframes.
-	copies map[*source]string
-	// undecodable holds the first time at which the video of a part could not be shown.
-	undecodable map[*source]int64
-	progress    float64 // the highest so far
+	// copies names the parts whose video is read from a copy.
+	copies     map[*source]string
+	copyErrors map[*source]error
+	// omitted says why the video of a part is not shown, as a clause that follows "which".
+	omitted  map[*source]string
+	progress float64 // the highest so far
 }
 
 // Compose renders a composite. It reuses the files that an interrupted call has left in spec.Work.
 func (c *Composer) Compose(ctx context.Context, spec recording.ComposeJob) (out recording.Rendering, err error) {
-	j := &job{Composer: c, ComposeJob: spec, copies: make(map[*source]string), undecodable: make(map[*source]int64)}
+	j := &job{Composer: c, ComposeJob: spec, copies: make(map[*source]string), copyErrors: make(map[*source]error), omitted: make(map[*source]string)}
 	if j.info, err = c.probe(ctx); err != nil {
 		return out, err
 	}
 	if j.timeline, err = newTimeline(spec.Parts); err != nil {
 		return out, err
 	}
+	j.omitTooLarge()
 	audio, levels, err := j.mixAudio(ctx)
 	if err != nil {
 		return out, err
@@ -97,11 +99,23 @@ func (c *Composer) Compose(ctx context.Context, spec recording.ComposeJob) (out 
 	}
 	out = recording.Rendering{Path: filepath.Join(spec.Work, "joined.mp4"), Width: j.canvas.X, Height: j.canvas.Y, Duration: j.duration}
 	for _, s := range j.sources {
-		if at, ok := j.undecodable[s]; ok {
-			out.Omitted = append(out.Omitted, fmt.Sprintf("video of part %d (%s), which ffmpeg could not show, first at %.1f s", s.N, s.Publication, float64(at)/1000))
+		if why := j.omitted[s]; why != "" {
+			out.Omitted = append(out.Omitted, fmt.Sprintf("video of part %d (%s), which %s", s.N, s.Publication, why))
 		}
 	}
 	return out, j.join(ctx, video, audio, out.Path)
+}
+
+// omitTooLarge hides the videos that exceed the limit on pixels at any time.
+func (j *job) omitTooLarge() {
+	for _, s := range j.sources {
+		if limit := j.FFmpeg.MaxPixels(); s.pixels() > limit {
+			j.omitted[s] = fmt.Sprintf("has %dx%d pixels and exceeds --transcode-max-pixels (%d)", s.video.Width, s.video.Height, limit)
+			for i := range s.slots {
+				s.slots[i] = min(s.slots[i], noVideo)
+			}
+		}
+	}
 }
 
 // join writes the scenes and the audio to one MP4 file, with its index first.

@@ -19,16 +19,9 @@ import (
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
-const (
-	// maxPixels is the largest frame that ffmpeg decodes: more than 8K.
-	maxPixels = 40_000_000
-	// seekMargin is how far before a scene frames are still scaled. It exceeds the shortest
-	// pause that a manifest lists.
-	seekMargin = 1500
-	// maxSeekCost is how many times a part may be decoded in vain, from a keyframe to the start
-	// of a scene, before a copy with more keyframes is cheaper.
-	maxSeekCost = 4
-)
+// seekMargin is how far before a scene frames are still scaled. It exceeds the shortest
+// pause that a manifest lists.
+const seekMargin = 1500
 
 // Every scene has the same parameter sets, so that they can be joined as they are. The matrix is
 // that of WebRTC's sources.
@@ -40,21 +33,14 @@ func encoderThreads() int { return min(max(runtime.GOMAXPROCS(0)/2, 1), 4) }
 
 // renderScenes encodes the scenes that have no file yet, and returns the files of all.
 func (j *job) renderScenes(ctx context.Context, scenes []scene) (files []string, err error) {
-	uses := make(map[*source]int) // by the remaining scenes
-	for i := range scenes {
-		for _, t := range scenes[i].videoTiles() {
-			uses[t.source]++
-		}
-	}
-	for s, n := range uses {
-		if n > 2*maxSeekCost*max(1, s.video.Keyframes) { // a seek decodes half of a keyframe interval
-			j.copies[s] = filepath.Join(j.Work, fmt.Sprintf("seekable-%d.mkv", s.N))
-		}
-	}
+	uses := j.planCopies(scenes) // by the remaining scenes
 	for i := range scenes {
 		sc := &scenes[i]
 		tiles := sc.videoTiles()
 		name, err := j.renderScene(ctx, sc)
+		if errors.Is(err, ffmpeg.ErrMemory) && j.useCopies(sc, 0) {
+			name, err = j.renderScene(ctx, sc)
+		}
 		if isExit(ctx, err) && j.hideUndecodable(ctx, sc) {
 			name, err = j.renderScene(ctx, sc)
 		}
@@ -91,8 +77,12 @@ func (j *job) hideUndecodable(ctx context.Context, sc *scene) (found bool) {
 			_ = os.Remove(name) // it only frees the space early
 		} else if isExit(ctx, err) {
 			sc.tiles[i].hasVideo, found = false, true
-			if _, known := j.undecodable[t.source]; !known {
-				j.undecodable[t.source] = sc.start()
+			if j.omitted[t.source] == "" {
+				why := "ffmpeg could not show"
+				if errors.Is(err, ffmpeg.ErrMemory) {
+					why = "needs more memory than ffmpeg may use"
+				}
+				j.omitted[t.source] = fmt.Sprintf("%s, first at %.1f s", why, float64(sc.start())/1000)
 			}
 		}
 	}
@@ -113,12 +103,8 @@ func (j *job) renderScene(ctx context.Context, sc *scene) (string, error) {
 	if exists(name) {
 		return name, nil
 	}
-	for _, t := range sc.videoTiles() {
-		if to := j.copies[t.source]; to != "" && !exists(to) {
-			if err := j.copySeekable(ctx, t.source, to); err != nil {
-				return "", err
-			}
-		}
+	if err := j.makeCopies(ctx, sc); err != nil {
+		return "", err
 	}
 	labels, err := drawLabels(j.canvas, sc)
 	if err == nil {
@@ -144,7 +130,7 @@ func (j *job) renderScene(ctx context.Context, sc *scene) (string, error) {
 
 // sceneArgs returns ffmpeg's arguments for a scene, without the output.
 func (j *job) sceneArgs(sc *scene, labelFile string) []string {
-	args := []string{"-copyts"}
+	args, ownPictures := []string{"-copyts"}, ffmpeg.PixelLimit(j.canvas.X*j.canvas.Y)
 	var graph strings.Builder
 	fmt.Fprintf(&graph, "color=c=%s:s=%dx%d:r=%d,format=yuv420p[b0];", hex(backgroundColor), j.canvas.X, j.canvas.Y, frameRate)
 	tiles := sc.videoTiles()
@@ -156,7 +142,7 @@ func (j *job) sceneArgs(sc *scene, labelFile string) []string {
 			args = append(args, "-ss", fmt.Sprintf("%dms", at))
 		}
 		if name := j.copies[s]; name != "" {
-			args = append(append(args, fields("-threads 1 -f matroska -i")...), fileURL(name))
+			args = append(slices.Concat(args, ownPictures, fields("-threads 1 -f matroska -i")), fileURL(name))
 		} else {
 			args = append(args, j.videoInput(s)...)
 		}
@@ -167,7 +153,7 @@ func (j *job) sceneArgs(sc *scene, labelFile string) []string {
 		fmt.Fprintf(&graph, "[b%d][t%[1]d]overlay=%d:%d[b%d];", i, t.cell.Min.X, t.cell.Min.Y, i+1)
 	}
 	fmt.Fprintf(&graph, "[b%d][%[1]d:v]overlay[v]", len(tiles))
-	args = append(args, "-f", "png_pipe", "-i", fileURL(labelFile), "-filter_complex", graph.String())
+	args = append(append(args, ownPictures...), "-f", "png_pipe", "-i", fileURL(labelFile), "-filter_complex", graph.String())
 	return append(args, fields("-map [v] -r %d -frames:v %d %s -threads %d -f h264", frameRate, sc.frames, sceneEncoder, encoderThreads())...)
 }
 
@@ -194,7 +180,7 @@ func (j *job) input(s *source) []string {
 	if s.Format == "mp4" {
 		format = "mp4"
 	}
-	return append(fields("-protocol_whitelist file -threads 1 -max_pixels %d -f %s -i", maxPixels, format), fileURL(filepath.Join(j.Dir, s.File)))
+	return append(fields("-protocol_whitelist file -threads 1 -f %s -i", format), fileURL(filepath.Join(j.Dir, s.File)))
 }
 
 // videoInput is input for decoding the video. A change of size must not restart the filters, and
@@ -205,20 +191,6 @@ func (j *job) videoInput(s *source) []string {
 		args = append(args, "-c:v", "libvpx-vp9")
 	}
 	return append(args, j.input(s)...)
-}
-
-// copySeekable encodes the video of a part again, with frequent keyframes.
-func (j *job) copySeekable(ctx context.Context, s *source, to string) error {
-	size := unrotated(j.canvas, s.video.Rotation)
-	if w, h := s.video.Width, s.video.Height; w > 1 && h > 1 {
-		shrink := max(1, float64(w)/float64(size.X), float64(h)/float64(size.Y))
-		size = image.Pt(max(2, int(float64(w)/shrink)&^1), max(2, int(float64(h)/shrink)&^1))
-	}
-	args := slices.Concat([]string{"-copyts"}, j.videoInput(s), []string{"-vf", fit(size)},
-		fields("-map 0:v:0 -fps_mode vfr -enc_time_base 1:1000 -c:v libx264 -preset superfast -crf 20 -bf 0 -g 60 -threads %d", encoderThreads()),
-		fields("-f matroska"))
-	// Written to a pipe, the file has no index. A seek then reads up to its target, which is fast without decoding.
-	return atomicfile.Write(to, func(w io.Writer) error { return j.read(ctx, "adding keyframes to "+s.File, args, w) })
 }
 
 // frameCounter counts the frames of a raw H264 stream that has one slice in each.

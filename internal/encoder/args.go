@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -49,12 +48,10 @@ func DescribeEncoders(info ffmpeg.Info) string {
 // inputArgs returns the options of a live Matroska input. Default probing would delay the
 // first frame by seconds, and each decoder thread adds a frame of delay.
 func inputArgs(decoder string, maxPixels int, url string) []string {
-	// ffmpeg applies the limit to sizes that it has rounded up for alignment.
-	limit := min(int64(maxPixels)+int64(maxPixels)/8+64<<10, math.MaxInt32)
-	return []string{
+	return append(ffmpeg.PixelLimit(maxPixels),
 		"-probesize", "32", "-analyzeduration", "0", "-fpsprobesize", "0", "-threads", "1", "-copyts", "-noautorotate",
-		"-protocol_whitelist", "pipe", "-max_pixels", strconv.FormatInt(limit, 10), "-c:v", decoder, "-f", "matroska", "-i", url,
-	}
+		"-protocol_whitelist", "pipe", "-c:v", decoder, "-f", "matroska", "-i", url,
+	)
 }
 
 // outputArgs returns the options of one output, and those of the encoder's device.

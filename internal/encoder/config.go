@@ -6,12 +6,14 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/sluicemedia/sluice/internal/ffmpeg"
 )
 
 // Defaults of Config.
 const (
 	DefaultEncoder   = "libx264"
-	DefaultMaxPixels = 4096 * 2160
+	DefaultMaxPixels = ffmpeg.DefaultMaxPixels
 )
 
 // Config holds the operator's settings. Zero values mean the defaults.

@@ -50,7 +50,7 @@ func (l *Local) Start(ctx context.Context, s Spec) (Job, error) {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	p, err := l.tool.Start(ctx, ffmpeg.Command{Name: "ladder", Args: args, Inputs: 1, Outputs: len(s.Rungs)})
+	p, err := l.tool.Start(ctx, ffmpeg.Command{Name: "ladder", Room: s.Room, Args: args, Inputs: 1, Outputs: len(s.Rungs)})
 	if err != nil {
 		cancel()
 		return nil, err

@@ -35,6 +35,7 @@ const (
 
 // Spec describes a job.
 type Spec struct {
+	Room   string // is charged for the memory; see ffmpeg.Command
 	Source frames.Track
 	FPS    float64 // of the source, for rate control; frames keep their own times
 	Codec  string  // of the rungs: frames.H264 or frames.VP8

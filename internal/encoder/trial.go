@@ -167,7 +167,7 @@ func (l *Local) trialEncode(ctx context.Context, codec string) (clip trialClip, 
 		ForceKeys: fmt.Sprintf("expr:eq(n,%d)", trialKeyframe),
 	})
 	input := strings.Fields(fmt.Sprintf("-f rawvideo -pixel_format yuv420p -video_size %dx%d -framerate %d -i", trialWidth, trialHeight, trialFPS))
-	args := slices.Concat(device, input, []string{ffmpeg.InputURL(0)}, output, []string{ffmpeg.OutputURL(0)})
+	args := slices.Concat(device, ffmpeg.PixelLimit(trialWidth*trialHeight), input, []string{ffmpeg.InputURL(0)}, output, []string{ffmpeg.OutputURL(0)})
 	var first, last time.Time
 	cpu, err := l.benchmark(ctx, args, writeTrialPictures, func(out io.Reader) error {
 		r := newPacketReader(codec, out)

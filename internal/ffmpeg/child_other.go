@@ -14,3 +14,9 @@ const measuresCPU = false
 func setDeathSignal(*syscall.SysProcAttr) {}
 
 func processCPU(int) time.Duration { return 0 }
+
+func processMemory(int) int64 { return 0 }
+
+func machineMemory() uint64 { return 0 }
+
+func preferForOOMKill(int) {}

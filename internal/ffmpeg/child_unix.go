@@ -51,6 +51,7 @@ func configure(cmd *exec.Cmd, _ bool) {
 // which ends what a wrapper script has left running, and with it their hold on the pipes.
 func adopt(pid int, background bool) (release func(), err error) {
 	release = func() { _ = syscall.Kill(-pid, syscall.SIGKILL) }
+	preferForOOMKill(pid)
 	nice, err := syscall.Getpriority(syscall.PRIO_PROCESS, 0)
 	if err == nil {
 		if runtime.GOOS == "linux" {

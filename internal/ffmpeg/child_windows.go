@@ -64,3 +64,24 @@ func processCPU(pid int) time.Duration {
 	ticks := func(f windows.Filetime) int64 { return int64(f.HighDateTime)<<32 | int64(f.LowDateTime) }
 	return time.Duration(ticks(kernel)+ticks(user)) * 100
 }
+
+// processMemory returns the working set of a running process in bytes, or 0 on error.
+func processMemory(pid int) int64 {
+	process, err := windows.OpenProcess(windows.PROCESS_QUERY_LIMITED_INFORMATION, false, uint32(pid))
+	if err != nil {
+		return 0
+	}
+	defer func() { _ = windows.CloseHandle(process) }()
+	var counters struct { // VM_COUNTERS
+		_          [4]uintptr
+		workingSet uintptr
+		_          [6]uintptr
+	}
+	if windows.NtQueryInformationProcess(process, windows.ProcessVmCounters, unsafe.Pointer(&counters), uint32(unsafe.Sizeof(counters)), nil) != nil {
+		return 0
+	}
+	return int64(counters.workingSet)
+}
+
+// machineMemory returns 0, so that only each child is limited.
+func machineMemory() uint64 { return 0 }

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os/exec"
 	"runtime"
+	"sync"
 	"time"
 )
 
@@ -17,7 +18,10 @@ const stderrDelay = time.Second
 // Command describes a child.
 type Command struct {
 	Name string // what the child is for, in errors and the log
-	// Args are the arguments. Those that equal InputURL(i) or OutputURL(i) name pipes.
+	// Room is charged for the child's memory. Without one, the child is charged alone.
+	Room string
+	// Args are the arguments. Those that equal InputURL(i) or OutputURL(i) name pipes. Each
+	// input without a PixelLimit gets that of the Tool.
 	Args []string
 	// Inputs and Outputs are the numbers of pipes to and from the child.
 	Inputs, Outputs int
@@ -37,25 +41,30 @@ type Process struct {
 	tool   *Tool
 	cmd    *exec.Cmd
 	check  bool // Command.Check
-	cancel context.CancelFunc
+	room   string
+	cancel context.CancelCauseFunc
 	stderr tail
-	cpu    time.Duration // the latest reading
 	done   chan struct{}
 	err    error // set before done is closed
+
+	// The latest measurements. Tool.mu guards these fields.
+	cpu     time.Duration
+	memory  int64 // bytes
+	evicted bool  // it is being killed for its memory
 }
 
-// Start starts a child, which is killed when ctx ends. The error wraps ErrMissing if the
-// program does not exist.
+// Start starts a child, which is killed when ctx ends or it takes too much memory. The error
+// wraps ErrMissing if the program does not exist.
 func (t *Tool) Start(ctx context.Context, c Command) (*Process, error) {
 	path, err := t.Path()
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	cmd := exec.CommandContext(ctx, path, c.Args...) //nolint:gosec // the operator names the program
-	p := &Process{tool: t, cmd: cmd, check: c.Check, cancel: cancel, done: make(chan struct{})}
+	ctx, cancel := context.WithCancelCause(ctx)
+	cmd := exec.CommandContext(ctx, path, t.limitPixels(c.Args)...) //nolint:gosec // the operator names the program
+	p := &Process{tool: t, cmd: cmd, check: c.Check, room: c.Room, cancel: cancel, done: make(chan struct{})}
 	cmd.Stderr, cmd.WaitDelay = &p.stderr, stderrDelay
-	Isolate(cmd)
+	isolate(cmd)
 	configure(cmd, c.Background)
 	pipes := pipeSet{process: p}
 	if err = pipes.open(c); err == nil {
@@ -65,7 +74,7 @@ func (t *Tool) Start(ctx context.Context, c Command) (*Process, error) {
 	}
 	pipes.closeChildEnds()
 	if err != nil {
-		cancel()
+		cancel(nil)
 		p.closePipes()
 		if errors.Is(err, fs.ErrNotExist) {
 			err = fmt.Errorf("%w: %w", ErrMissing, err)
@@ -96,7 +105,12 @@ func (p *Process) run(ctx context.Context, c Command, pipes *pipeSet, started ch
 	t.log.Debug("ffmpeg started", "purpose", c.Name, "pid", p.PID())
 	started <- nil
 
+	watching, stopWatching := context.WithCancel(ctx)
+	var watcher sync.WaitGroup
+	watcher.Go(func() { p.watchMemory(watching) })
 	err = p.cmd.Wait()
+	stopWatching()
+	watcher.Wait()
 	release()
 	pipes.childExited()
 	t.mu.Lock()
@@ -107,7 +121,9 @@ func (p *Process) run(ctx context.Context, c Command, pipes *pipeSet, started ch
 	delete(t.children, p)
 	t.mu.Unlock()
 	if err != nil && !errors.Is(err, exec.ErrWaitDelay) { // the latter means status 0
-		if ctx.Err() != nil {
+		if cause := context.Cause(ctx); errors.Is(cause, ErrMemory) {
+			err = cause
+		} else if cause != nil {
 			err = ctx.Err()
 		}
 		p.err = &ExitError{Name: c.Name, Err: err, Stderr: p.Stderr()}
@@ -116,7 +132,8 @@ func (p *Process) run(ctx context.Context, c Command, pipes *pipeSet, started ch
 }
 
 // Wait waits until the child has exited. It returns nil for status 0, and otherwise an
-// *ExitError, which wraps the context's error if Kill or the context ended the child.
+// *ExitError, which wraps the context's error if Kill or the context ended the child, and
+// ErrMemory if a limit did.
 func (p *Process) Wait() error {
 	<-p.done
 	return p.err
@@ -128,7 +145,7 @@ func (p *Process) Done() <-chan struct{} { return p.done }
 // Kill ends the child if it still runs, closes the pipes and waits for the exit. It may
 // be called repeatedly, and interrupts reads and writes.
 func (p *Process) Kill() {
-	p.cancel()
+	p.cancel(nil)
 	<-p.done
 	p.closePipes()
 }

@@ -33,6 +33,10 @@ func TestMain(m *testing.M) {
 		_ = p.Wait()
 		return
 	}
+	if len(os.Args) == 2 && os.Args[1] == allocateArgument {
+		allocate()
+		return
+	}
 	goleak.VerifyTestMain(m)
 }
 

@@ -1,5 +1,6 @@
 // Package ffmpeg runs ffmpeg as a child process: without a shell, with a minimal
-// environment, at a lower priority than the node, and never for longer than the node.
+// environment, at a lower priority than the node, with limits on pixels and memory, and
+// never for longer than the node.
 package ffmpeg
 
 import (
@@ -29,11 +30,15 @@ type Tool struct {
 	loopback bool
 	warnOnce sync.Once // about a restriction that the system refuses
 
+	maxPixels    int
+	childMemory  int64        // the limit of each child, in bytes
+	sharedMemory func() int64 // the limit of all together
+
 	probeTimeout time.Duration
 	probing      chan struct{} // a semaphore that guards probed
 	probed       probeResult
 
-	mu       sync.Mutex // guards the fields below and Process.cpu
+	mu       sync.Mutex // guards the fields below, and the measurements in each Process
 	children map[*Process]struct{}
 	exited   usage // of the children that have exited
 }
@@ -55,6 +60,7 @@ func New(path string, log *slog.Logger) *Tool {
 	}
 	return &Tool{
 		path: path, log: log, loopback: runtime.GOOS == "windows",
+		maxPixels: DefaultMaxPixels, childMemory: childMemory, sharedMemory: sync.OnceValue(sharedMemory),
 		probeTimeout: probeTimeout, probing: make(chan struct{}, 1), children: map[*Process]struct{}{},
 	}
 }
@@ -100,8 +106,8 @@ func (t *Tool) Running() int {
 	return len(t.children)
 }
 
-// Isolate keeps the node's environment and open files from an ffmpeg that is yet to start.
-func Isolate(cmd *exec.Cmd) {
+// isolate keeps the node's environment and open files from an ffmpeg that is yet to start.
+func isolate(cmd *exec.Cmd) {
 	hideInheritedFiles()
 	cmd.Env = environment()
 }

@@ -103,8 +103,8 @@ func (d decoder) captureTime(f frameio.Frame, rate uint32) time.Duration {
 
 // decodeCommand returns a decoder's command. Raw media has no timestamps, so the filter graph
 // yields each frame twice: [list] for a line of text with its time, and [raw] for its data.
-func decodeCommand(input []string, graph, list, raw string) ffmpeg.Command {
-	return ffmpeg.Command{Name: "mix decoder", Outputs: 2, Args: slices.Concat(
+func (d decoder) decodeCommand(input []string, graph, list, raw string) ffmpeg.Command {
+	return ffmpeg.Command{Name: "mix decoder", Room: d.room, Outputs: 2, Args: slices.Concat(
 		input, []string{"-filter_complex", graph},
 		strings.Fields("-map [list] "+list+" -flush_packets 1 -f framecrc"), []string{ffmpeg.OutputURL(1)},
 		strings.Fields("-map [raw] "+raw), []string{ffmpeg.OutputURL(0)},
@@ -138,7 +138,7 @@ func (d decoder) decodeAudio(ctx context.Context, running func()) error {
 	}
 	defer t.Close()
 	const graph = "[0:a]aresample=48000,aformat=sample_fmts=s16:channel_layouts=stereo,asplit[list][raw]"
-	cmd := decodeCommand(audioInput(), graph, "-c:a pcm_s16be", "-c:a pcm_s16be -flush_packets 1 -f s16be")
+	cmd := d.decodeCommand(audioInput(), graph, "-c:a pcm_s16be", "-c:a pcm_s16be -flush_packets 1 -f s16be")
 	write := func(ctx context.Context, c *child) error { return d.feed(ctx, t, c, func() error { return nil }) }
 	return d.service.runChild(ctx, cmd, write, func(c *child) error {
 		var pcm []byte
@@ -241,7 +241,7 @@ func (d decoder) decodeAtSize(ctx context.Context, t *tap, held *reservation, ru
 	}
 	const keep = "-fps_mode passthrough -enc_time_base 1:1000 -threads 1"
 	graph := fmt.Sprintf("[0:v]scale=%d:%d:flags=bilinear:out_range=tv,format=yuv420p,split[list][raw]", out.w, out.h)
-	cmd := decodeCommand(input, graph, keep+" -c:v wrapped_avframe", keep+" -flush_packets 1 -f rawvideo")
+	cmd := d.decodeCommand(input, graph, keep+" -c:v wrapped_avframe", keep+" -flush_packets 1 -f rawvideo")
 	write := func(ctx context.Context, c *child) error { return d.feed(ctx, t, c, check) }
 	return d.service.runChild(ctx, cmd, write, func(c *child) error {
 		for list, p := bufio.NewScanner(c.Out[1]), newPicture(out); ; {

@@ -153,6 +153,7 @@ func (p *Pool) startHere(ctx context.Context, owner string, r request) (_ encode
 		p.remeasure(r.spec.Codec)
 		return nil, err
 	}
+	r.spec.Room = r.room
 	job, err := p.cfg.Encoder.Start(ctx, r.spec)
 	if err != nil {
 		release()

@@ -1,11 +1,10 @@
 package finisher
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
-	"os/exec"
 	"path/filepath"
 	"time"
 
@@ -13,32 +12,29 @@ import (
 	"github.com/sluicemedia/sluice/recording/spool"
 )
 
-// thumbnailTimeout limits the run time of ffmpeg for one thumbnail.
-const thumbnailTimeout = 10 * time.Second
+const (
+	// thumbnailTimeout limits the run time of ffmpeg for one thumbnail.
+	thumbnailTimeout = 10 * time.Second
+	// maxJPEG is far above the size of any thumbnail, in bytes.
+	maxJPEG = 4 << 20
+)
 
 // Thumbnail runs ffmpeg to create a JPEG of at most 480 by 480 pixels from an early
 // keyframe of the part in dir, and sets p.Thumbnail. It does nothing for a part without
-// video.
+// video, and fails for video with more pixels than 4096 by 2160.
 func Thumbnail(ctx context.Context, program, dir string, p *Part) error {
+	return ThumbnailWithin(ctx, program, 0, dir, p)
+}
+
+// ThumbnailWithin is like Thumbnail for video of up to maxPixels, as width times height.
+// Zero means the limit of Thumbnail.
+func ThumbnailWithin(ctx context.Context, program string, maxPixels int, dir string, p *Part) error {
 	if p.Tracks[0].Kind != spool.Video {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, thumbnailTimeout)
-	defer cancel()
-	at := min(p.Duration/3, 10_000) // the first frames of a camera are often dark
-	//nolint:gosec // the operator names the program, and the file is ours
-	cmd := exec.CommandContext(ctx, program, "-nostdin", "-v", "error", "-threads", "1", "-max_pixels", "40000000",
-		"-noaccurate_seek", "-ss", fmt.Sprintf("%dms", at), "-i", "file:"+filepath.Join(dir, p.File), "-frames:v", "1",
-		"-vf", "setpts=PTS-STARTPTS,scale='min(480,iw)':'min(480,ih)':force_original_aspect_ratio=decrease", "-pix_fmt", "yuvj420p", "-q:v", "4", "-f", "mjpeg", "-")
-	ffmpeg.Isolate(cmd)
-	var stderr bytes.Buffer
-	cmd.Stderr, cmd.WaitDelay = &stderr, time.Second
-	jpeg, err := cmd.Output()
-	if err == nil && len(jpeg) == 0 {
-		err = io.ErrUnexpectedEOF
-	}
+	jpeg, err := renderThumbnail(ctx, ffmpeg.New(program, nil).WithMaxPixels(maxPixels), dir, p)
 	if err != nil {
-		return fmt.Errorf("finisher: thumbnail of %s: %w: %.200s", p.File, err, stderr.Bytes())
+		return fmt.Errorf("finisher: thumbnail of %s: %w", p.File, err)
 	}
 	name := fmt.Sprintf("%d.jpg", p.N)
 	if err := spool.WriteFile(filepath.Join(dir, name), func(w io.Writer) error { _, err := w.Write(jpeg); return err }); err != nil {
@@ -46,4 +42,33 @@ func Thumbnail(ctx context.Context, program, dir string, p *Part) error {
 	}
 	p.Thumbnail = name
 	return nil
+}
+
+func renderThumbnail(ctx context.Context, tool *ffmpeg.Tool, dir string, p *Part) ([]byte, error) {
+	if v := &p.Tracks[0]; v.Width*v.Height > tool.MaxPixels() {
+		return nil, fmt.Errorf("%dx%d exceeds --transcode-max-pixels (%d)", v.Width, v.Height, tool.MaxPixels())
+	}
+	ctx, cancel := context.WithTimeout(ctx, thumbnailTimeout)
+	defer cancel()
+	process, err := tool.Start(ctx, ffmpeg.Command{Name: "recording thumbnail", Args: thumbnailArgs(dir, p), Outputs: 1})
+	if err != nil {
+		return nil, err
+	}
+	defer process.Kill()
+	defer context.AfterFunc(ctx, process.Kill)() // a daemon of a wrapper script may keep the pipe open
+	jpeg, err := io.ReadAll(io.LimitReader(process.Out[0], maxJPEG))
+	if err = cmp.Or(process.Wait(), err); err == nil && len(jpeg) == 0 {
+		err = fmt.Errorf("%w: %.200s", io.ErrUnexpectedEOF, process.Stderr())
+	}
+	return jpeg, err
+}
+
+func thumbnailArgs(dir string, p *Part) []string {
+	at := min(p.Duration/3, 10_000) // the first frames of a camera are often dark
+	return []string{
+		"-nostdin", "-v", "error", "-threads", "1",
+		"-noaccurate_seek", "-ss", fmt.Sprintf("%dms", at), "-i", "file:" + filepath.Join(dir, p.File), "-frames:v", "1",
+		"-vf", "setpts=PTS-STARTPTS,scale='min(480,iw)':'min(480,ih)':force_original_aspect_ratio=decrease",
+		"-pix_fmt", "yuvj420p", "-q:v", "4", "-f", "mjpeg", ffmpeg.OutputURL(0),
+	}
 }
