@@ -5,7 +5,9 @@ package compat
 import (
 	"archive/zip"
 	"bytes"
+	"crypto/sha256"
 	"encoding/json"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -27,11 +29,14 @@ import (
 
 const (
 	adminKey  = "compat-admin-key"
+	streamKey = "compat-stream-key"
 	publicURL = "http://localhost:8080" // appears in responses; never dialed
 	// The outbox stores events by URL, so the receiver cannot use a random port.
 	receiverAddress = "127.77.3.50:17735"
 	receiverURL     = "http://" + receiverAddress + "/events"
 )
+
+type object = map[string]any
 
 // expected is what a release answered when it reopened its own data.
 type expected struct {
@@ -40,6 +45,11 @@ type expected struct {
 	Files      []exchange        `json:"files"`      // recordings and dead letters
 	Frames     map[string][]int  `json:"frames"`     // decoded frames of each track, by recording ID
 	Deliveries map[string]string `json:"deliveries"` // queued webhook bodies by webhook-id
+
+	// 77cc350 has none of the following.
+	Digests map[string]string `json:"digests"` // SHA-256 of composed videos, by signed URL
+	Muted   []string          `json:"muted"`   // rooms whose main publication has its audio muted
+	Exports *exports          `json:"exports"` // queued analytics events
 }
 
 type exchange struct {
@@ -68,12 +78,44 @@ func TestStoredData(t *testing.T) {
 			}
 		}
 		replay(t, base, slices.Concat(want.Files, want.Registry))
+		for path, digest := range want.Digests {
+			if _, file := (request{Method: "GET", Path: path}).send(t, base); fmt.Sprintf("%x", sha256.Sum256(file)) != digest {
+				t.Errorf("%s: got %.100q, want a file with the SHA-256 %s", path, file, digest)
+			}
+		}
 		for id, body := range want.Deliveries {
 			gatewaytest.Eventually(t, "webhook "+id+" is delivered unchanged", func() bool {
 				got, _ := received.Load(id)
 				return got == body
 			})
 		}
+	})
+}
+
+// TestMutes runs in real time, because a mute shows only on a live publication.
+func TestMutes(t *testing.T) {
+	t.Parallel()
+	eachRelease(t, func(t *testing.T, release string) {
+		t.Helper()
+		base := gatewaytest.Run(t, nodeConfig(t, unpack(t, release)), slog.New(slog.NewTextHandler(t.Output(), nil))).LocalURL()
+		for _, room := range readExpected(t, release).Muted {
+			publish(t, base, room)
+			muted := object{"muted": object{"audio": true, "video": false}}
+			replay(t, base, []exchange{{room, request{"GET", "/v1/rooms/" + room + "/publications/main", adminKey, ""}, http.StatusOK, muted}})
+		}
+	})
+}
+
+// publish sends video and audio to a room until the test ends, and waits until it is live.
+func publish(t *testing.T, base, room string) {
+	t.Helper()
+	gatewaytest.PublishClips(t, base+"/whip/"+room, gatewaytest.Way{Token: streamKey},
+		&recordingtest.Sender{Clip: recordingtest.Video(t, "H264", recordingtest.Small)},
+		&recordingtest.Sender{Clip: recordingtest.Audio(t, "opus")})
+	gatewaytest.Eventually(t, room+" is live", func() bool {
+		var view struct{ Live bool }
+		_, body := request{"GET", "/v1/rooms/" + room, adminKey, ""}.send(t, base)
+		return json.Unmarshal(body, &view) == nil && view.Live
 	})
 }
 
@@ -114,16 +156,23 @@ func unpack(t *testing.T, release string) string {
 	return dir
 }
 
-// startAt runs a node on the files in dir with its clock set to now, and returns
-// its URL. Only the node is in the synctest bubble, whose clock stands still once
-// sockets are open. The caller keeps real time, so its timeouts work.
-func startAt(t *testing.T, now time.Time, dir string, option func(*gateway.Config)) string {
+// nodeConfig returns the settings of a node on the files in dir.
+func nodeConfig(t *testing.T, dir string) gateway.Config {
 	t.Helper()
 	cfg, err := gateway.DefaultConfig()
 	must(t, err)
 	cfg.HTTP, cfg.Media, cfg.TURN, cfg.Admin, cfg.URL = "127.0.0.1:0", "127.0.0.1:0", "off", "off", publicURL
 	cfg.Data, cfg.RecordMinFree, cfg.RecordFFmpeg = filepath.Join(dir, "data"), 0, "off"
 	cfg.AuthTokenFile, cfg.AuthKeyFile = filepath.Join(dir, "keys"), filepath.Join(dir, "jwt-secret")
+	return cfg
+}
+
+// startAt runs a node on the files in dir with its clock set to now, and returns
+// its URL. Only the node is in the synctest bubble, whose clock stands still once
+// sockets are open. The caller keeps real time, so its timeouts work.
+func startAt(t *testing.T, now time.Time, dir string, option func(*gateway.Config)) string {
+	t.Helper()
+	cfg := nodeConfig(t, dir)
 	option(&cfg)
 	url, stop, done := make(chan string, 1), make(chan struct{}), make(chan struct{})
 	go func() {

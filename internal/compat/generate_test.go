@@ -24,15 +24,12 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
-	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
 var (
 	releaseName   = flag.String("name", "", "name of the release to pin")
 	releaseSource = flag.String("source", "", "absolute path of its source tree")
 )
-
-const streamKey = "compat-stream-key"
 
 // TestPin writes the files of a new release, using only the release's own program.
 func TestPin(t *testing.T) {
@@ -43,7 +40,7 @@ func TestPin(t *testing.T) {
 	out := t.TempDir()
 	g := &generator{t: t, program: build(t, *releaseSource), dir: t.TempDir()}
 	g.write(out, "surface.txt", strings.Join(surface(t, *releaseSource, g.program), "\n")+"\n")
-	run(t, *releaseSource, gatewaytest.Tool(t, "apidiff"), "-m", "-w", filepath.Join(out, "api.zip"), module)
+	g.write(out, "api.zip", publicAPI(t))
 
 	var accept atomic.Bool
 	var received sync.Map
@@ -54,7 +51,7 @@ func TestPin(t *testing.T) {
 		received.LoadOrStore(id, body)
 		return http.StatusNoContent
 	})
-	finished, interrupted := g.writeData()
+	finished, interrupted, composed := g.writeData()
 	g.want.Time = time.Now().UTC()
 	var data bytes.Buffer
 	archive := zip.NewWriter(&data)
@@ -66,6 +63,7 @@ func TestPin(t *testing.T) {
 	g.dir = unpack(t, out)
 	g.start()
 	g.observe(finished, interrupted)
+	g.observeComposed(composed)
 	g.want.Deliveries = map[string]string{}
 	for id, body := range received.Range {
 		var event struct{ Time time.Time }
@@ -74,6 +72,8 @@ func TestPin(t *testing.T) {
 			g.want.Deliveries[id.(string)] = body.(string)
 		}
 	}
+	must(t, g.node.Stop())
+	g.observeExports(out)
 	text, err := json.MarshalIndent(g.want, "", " ")
 	must(t, err)
 	g.write(out, "expected.json", string(text)+"\n")
@@ -81,6 +81,25 @@ func TestPin(t *testing.T) {
 	if !t.Failed() {
 		must(t, os.CopyFS(filepath.Join(releasesDir, *releaseName), os.DirFS(out))) // never overwrites
 	}
+}
+
+// publicAPI returns apidiff's archive of the release, without the internal packages.
+func publicAPI(t *testing.T) string {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "api.zip")
+	run(t, *releaseSource, buildAPIDiff(t), "-m", "-w", file, module)
+	all, err := zip.OpenReader(file)
+	must(t, err)
+	defer all.Close()
+	var data bytes.Buffer
+	public := zip.NewWriter(&data)
+	for _, f := range all.File {
+		if !strings.Contains(f.Name, "/internal/") {
+			must(t, public.Copy(f))
+		}
+	}
+	must(t, public.Close())
+	return data.String()
 }
 
 // rejectLocalPaths fails if a file, or a file in an archive, names a directory of this machine.
@@ -111,8 +130,6 @@ type generator struct {
 	node         *gatewaytest.Binary
 	want         expected
 }
-
-type object = map[string]any
 
 func (g *generator) write(dir, name, text string) {
 	must(g.t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
@@ -148,13 +165,14 @@ func (g *generator) backup() {
 	g.write(g.dir, "backup.db", string(file))
 }
 
-// writeData fills g.dir, kills the node and returns the IDs of two recordings.
-func (g *generator) writeData() (finished, interrupted string) {
+// writeData fills g.dir, kills the node and returns the IDs of three recordings.
+func (g *generator) writeData() (finished, interrupted, composed string) {
 	g.write(g.dir, "keys", adminKey+" * admin,moderate,record,publish,subscribe\n"+streamKey+" * publish,subscribe\n")
 	g.write(g.dir, "jwt-secret", "a-secret-for-compatibility-tests-only\n")
 	g.write(g.dir, "webhook-secret", "whsec_Y29tcGF0aWJpbGl0eS10ZXN0cy1vbmx5\n")
 	g.start()
 	g.addRoom("in-snapshot")
+	g.addTables("tables-in-snapshot")
 	g.call("POST", "/v1/rooms", adminKey, `{"name":"deleted"}`)
 	g.call("POST", "/v1/rooms", adminKey, `{"name":"changed","conflict":"replace","max_viewers":7,"max_publications":3,"history":9,"record":"auto"}`)
 	g.call("POST", "/v1/rooms/changed/messages", adminKey, `{"text":"becomes a dead letter"}`)
@@ -167,8 +185,10 @@ func (g *generator) writeData() (finished, interrupted string) {
 	g.start("--webhook-max-age=1ms")
 	must(g.t, g.node.Stop())
 
-	g.start()
+	g.startWithBlockedExports()
+	composed = g.compose()
 	g.addRoom("in-log")
+	g.addTables("tables-in-log")
 	g.call("DELETE", "/v1/rooms/deleted", adminKey, "")
 	g.call("PATCH", "/v1/rooms/changed", adminKey, `{"locked":true,"max_viewers":8}`)
 	g.call("POST", "/v1/rooms/in-log/messages", adminKey, `{"text":"stays queued","body":{"a":[1]}}`)
@@ -179,7 +199,7 @@ func (g *generator) writeData() (finished, interrupted string) {
 	g.backup()
 	must(g.t, g.node.Signal(syscall.SIGKILL))
 	<-g.node.Done()
-	return finished, interrupted
+	return finished, interrupted, composed
 }
 
 // addRoom creates a room, and a valid and a revoked credential of every kind.
@@ -243,10 +263,7 @@ func (g *generator) join(room, kind, identity string) (token, ticket string) {
 
 // record publishes to a room and returns the ID of a running recording with media on disk.
 func (g *generator) record(room string) string {
-	gatewaytest.PublishClips(g.t, g.node.URL+"/whip/"+room, gatewaytest.Way{Token: streamKey},
-		&recordingtest.Sender{Clip: recordingtest.Video(g.t, "H264", recordingtest.Small)},
-		&recordingtest.Sender{Clip: recordingtest.Audio(g.t, "opus")})
-	gatewaytest.Eventually(g.t, "the room is live", func() bool { return g.call("GET", "/v1/rooms/"+room, adminKey, "")["live"] == true })
+	publish(g.t, g.node.URL, room)
 	id := g.call("POST", "/v1/rooms/"+room+"/recordings", adminKey, "{}")["id"].(string)
 	gatewaytest.Eventually(g.t, "media is recorded", func() bool {
 		return g.call("GET", "/v1/recordings/"+id, adminKey, "")["duration_ms"].(float64) >= 1500
@@ -268,6 +285,7 @@ func (g *generator) observe(finished, interrupted string) {
 	part := whole.Response.(object)["parts"].([]any)[0].(object)
 	signed := strings.TrimPrefix(part["url"].(string), publicURL)
 	delete(part, "url")
+	delete(part, "thumbnail_url")
 	maps.DeleteFunc(recovered.Response.(object), func(name string, _ any) bool {
 		return !slices.Contains([]string{"id", "room", "state", "cause", "complete", "started", "duration_ms"}, name)
 	})
