@@ -1,8 +1,10 @@
 package events
 
 import (
+	"cmp"
 	"fmt"
 	"sync"
+	"time"
 )
 
 // An unknown room was not created (Config.Keep) and has no sessions. Messages may
@@ -12,37 +14,98 @@ const (
 	maxUnknownPerSender = 64       // unknown rooms in which one sender sent the first message
 )
 
-// budget tracks the bytes held by the logs of unknown rooms.
+// budget tracks the bytes held by the logs of unknown rooms. When they reach maxBytes, the
+// payer that has the most loses its buffered events.
 type budget struct {
 	maxBytes int
 
 	mu    sync.Mutex // guards the fields below; acquired after roomLog.mu
 	bytes int
 	rooms map[string]int // by sender
+	logs  map[*roomLog]*charge
 }
 
 // charge is one log's share of the budget.
 type charge struct {
-	sender string
-	bytes  int
+	sender string // of the first event, if that was a message
+	payer  string // the sender or its address, or else the room
+	bytes  int    // guarded by both mutexes
 }
 
-// reserve admits a message to the log of an unknown room, or returns
-// ErrTooManyRooms. The caller holds l.mu.
-func (b *budget) reserve(l *roomLog, sender string) error {
+// reserve charges the log of an unknown room to a sender, unless it is charged already. The
+// caller holds l.mu. For a message, it returns ErrTooManyRooms if the sender has started too
+// many.
+func (b *budget) reserve(l *roomLog, sender string, isMessage bool) error {
+	if l.charge != nil {
+		return nil
+	}
+	address, _ := splitSender(sender)
+	c := &charge{payer: cmp.Or(address, sender, "\n"+l.room)}
+	if isMessage {
+		c.sender = sender
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	switch {
-	case b.bytes >= b.maxBytes:
-		return fmt.Errorf("%w: messages in rooms that do not exist have reached the node's limit of %d MiB", ErrTooManyRooms, b.maxBytes>>20)
-	case l.charge != nil:
-		return nil
-	case sender != "" && l.listeners == 0 && b.rooms[sender] >= maxUnknownPerSender:
+	if c.sender != "" && l.listeners == 0 && b.rooms[sender] >= maxUnknownPerSender {
 		return fmt.Errorf("%w: one sender may write to %d rooms that do not exist", ErrTooManyRooms, maxUnknownPerSender)
 	}
-	b.rooms[sender]++
-	l.charge = &charge{sender: sender}
+	b.rooms[c.sender]++
+	l.charge, b.logs[l] = c, c
 	return nil
+}
+
+// victim returns the largest log of the largest payer, or nil if there is memory left.
+func (b *budget) victim() (log *roomLog) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.bytes < b.maxBytes {
+		return nil
+	}
+	payers := map[string]int{}
+	for _, c := range b.logs {
+		payers[c.payer] += c.bytes
+	}
+	most := &charge{}
+	for l, c := range b.logs {
+		if cmp.Or(payers[c.payer]-payers[most.payer], c.bytes-most.bytes) > 0 {
+			log, most = l, c
+		}
+	}
+	return log
+}
+
+// reclaimBytes frees memory for an event in an unknown room. It must be called without locks.
+func (h *Hub) reclaimBytes() {
+	for l := h.unknown.victim(); l != nil; l = h.unknown.victim() {
+		l.mu.Lock()
+		if l.charge != nil { // a listener that needs the events gets a snapshot
+			l.ring, l.snapshot = ring{maxEvents: l.ring.maxEvents, maxBytes: l.ring.maxBytes}, nil
+			l.state.trimMessages(0, 0)
+		}
+		l.unlock()
+	}
+}
+
+// reclaimLogs removes the idle logs without messages if room needs a log and there are
+// maxLogs. One listener could otherwise use them up, since each lingers. It must be called
+// without locks.
+func (h *Hub) reclaimLogs(room string, maxLogs int) {
+	h.mu.Lock()
+	due := h.logs[room] == nil && len(h.logs) >= maxLogs && time.Since(h.reclaimFailed) >= sweepInterval
+	h.mu.Unlock()
+	if !due {
+		return
+	}
+	for _, l := range h.all() {
+		if !h.keeps(l.room) {
+			h.drop(l, func() bool { return l.idle() && len(l.state.messages) == 0 })
+		}
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if len(h.logs) >= maxLogs-maxLogs/20 { // otherwise each request could cause a search
+		h.reclaimFailed = time.Now()
+	}
 }
 
 // update records the current size of a charged log, and releases one that is
@@ -75,5 +138,6 @@ func (b *budget) release(l *roomLog) {
 	if b.rooms[l.charge.sender]--; b.rooms[l.charge.sender] == 0 {
 		delete(b.rooms, l.charge.sender)
 	}
+	delete(b.logs, l)
 	l.charge = nil
 }

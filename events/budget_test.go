@@ -53,22 +53,29 @@ func TestByteBudgetForUnknownRooms(t *testing.T) {
 	const budget, size = 64 << 10, events.MaxText
 	h := events.NewHub(events.Config{Keep: func(room string) bool { return room == "real" }})
 	h.SetUnknownBytes(budget)
-	for range 2 { // expiry returns the whole budget
-		accepted := 0
-		for i := range 100 {
-			_, err := h.Send(fmt.Sprint("room", i%3), events.Draft{Text: strings.Repeat("x", size), Sender: fmt.Sprint(i)})
-			if err == nil {
-				accepted++
-			} else if !errors.Is(err, events.ErrTooManyRooms) {
+	send := func(room string, count int) (kept int) {
+		for range count {
+			if _, err := h.Send(room, events.Draft{Text: strings.Repeat("x", size)}); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if want := budget / (2 * size); accepted != want { // kept for replay and as history
-			t.Errorf("got %d accepted messages, want %d", accepted, want)
+		state, _ := h.State(room)
+		return len(state.Messages)
+	}
+	const fit = budget / (2 * size) // kept for replay and as history
+	for range 2 {                   // expiry returns the whole budget
+		if got := send("unknown", fit); got != fit {
+			t.Errorf("got a history of %d messages, want %d", got, fit)
 		}
-		wantSend(t, h, "real", "ann", nil)
+		if got := send("unknown", fit/2); got != fit/2 {
+			t.Errorf("beyond the budget: got a history of %d messages, want %d", got, fit/2)
+		}
 		h.Publish("live", events.SessionJoined, session("a"))
-		wantSend(t, h, "live", "ann", nil)
+		for _, room := range []string{"real", "live"} {
+			if got := send(room, 2*fit); got < 2*fit {
+				t.Errorf("%s: got a history of %d messages, want all", room, got)
+			}
+		}
 		h.Sweep(time.Now().Add(time.Hour))
 	}
 }
@@ -90,11 +97,13 @@ func TestParticipantsCountAgainstByteBudget(t *testing.T) {
 		_, err := h.SetState("demo", "ann", fmt.Appendf(nil, `{"a":%q}`, strings.Repeat(fill, 2000)), "")
 		return err
 	}
-	wantError(t, setState("x"), nil)
-	wantError(t, setState("y"), events.ErrTooManyRooms)
-	_, err := h.ListenWith("other", joinOptions("bob", ""))
-	wantError(t, err, events.ErrTooManyRooms)
-	joinAs(t, h, "ann") // a reconnect logs nothing
-	h.Publish("demo", events.SessionJoined, session("a"))
-	wantError(t, setState("y"), nil)
+	for _, fill := range []string{"x", "y", "z"} {
+		wantError(t, setState(fill), nil)
+	}
+	if count, _ := h.Buffered("demo"); count != 1 {
+		t.Errorf("got %d buffered events, want only the last", count)
+	}
+	if state, _ := h.State("demo"); len(state.Participants) != 1 {
+		t.Errorf("got %d participants, want 1", len(state.Participants))
+	}
 }

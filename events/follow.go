@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+
+	"github.com/sluicemedia/sluice/internal/jsonbody"
 )
 
 // MessageBatch holds the next messages of a room's log. It is encoded as JSON.
@@ -66,7 +68,7 @@ func (l *Listener) takeMessages() (b MessageBatch, more <-chan struct{}) {
 		b.Fresh, b.Missed = l.needsSnapshot, !l.needsSnapshot && log.state.forgotten > l.seq
 		for _, e := range log.state.messages {
 			if b.Fresh || e.Seq > l.seq {
-				text, _ := json.Marshal(e) // it was encoded when it was logged
+				text, _ := jsonbody.Marshal(e) // it was encoded when it was logged
 				b.Messages = append(b.Messages, text)
 			}
 		}

@@ -3,7 +3,6 @@ package events
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -14,6 +13,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/dispatch"
+	"github.com/sluicemedia/sluice/internal/jsonbody"
 )
 
 // Errors returned by Hub.
@@ -73,13 +73,14 @@ type Hub struct {
 	events, messages, snapshots, missed, refused atomic.Uint64
 	listeners                                    atomic.Int64
 
-	mu        sync.Mutex // guards the fields below
-	logs      map[string]*roomLog
-	aborts    map[*Listener]func() // disconnect clients that do not read
-	observers []func(room string)
-	closed    bool
-	closing   chan struct{}  // closed by Close
-	wg        sync.WaitGroup // counts open listeners
+	mu            sync.Mutex // guards the fields below
+	logs          map[string]*roomLog
+	aborts        map[*Listener]func() // disconnect clients that do not read
+	observers     []func(room string)
+	closed        bool
+	reclaimFailed time.Time      // when reclaimLogs last freed too little
+	closing       chan struct{}  // closed by Close
+	wg            sync.WaitGroup // counts open listeners
 }
 
 // NewHub returns an empty Hub.
@@ -95,7 +96,7 @@ func NewHub(cfg Config) *Hub {
 	}
 	return &Hub{
 		cfg: cfg, sink: dispatch.Queue[Event]{Handle: cfg.Sink},
-		unknown: budget{maxBytes: maxUnknownBytes, rooms: make(map[string]int)},
+		unknown: budget{maxBytes: maxUnknownBytes, rooms: make(map[string]int), logs: make(map[*roomLog]*charge)},
 		logs:    make(map[string]*roomLog), aborts: make(map[*Listener]func()), closing: make(chan struct{}),
 	}
 }
@@ -121,7 +122,7 @@ func (h *Hub) Publish(room string, t Type, data any) Event {
 // publish adds an event unless admit, which runs with the log locked, returns an error.
 // A nil admit accepts every event. See lockLog for maxLogs.
 func (h *Hub) publish(room string, t Type, data any, maxLogs int, admit func(*roomLog) error) (Event, error) {
-	text, err := json.Marshal(data)
+	text, err := jsonbody.Marshal(data)
 	if err != nil {
 		return Event{}, fmt.Errorf("events: encode an event: %w", err)
 	}

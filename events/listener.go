@@ -1,12 +1,13 @@
 package events
 
 import (
-	"encoding/json"
 	"fmt"
 	"math"
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/jsonbody"
 )
 
 // Listener is a client's position in a room's log. Only Close may be called
@@ -69,6 +70,8 @@ func (h *Hub) ListenWith(room string, o ListenOptions) (*Listener, error) {
 	if created {
 		maxLogs = math.MaxInt
 	}
+	h.reclaimBytes()
+	h.reclaimLogs(room, maxLogs)
 	l, err := h.lockLog(room, true, maxLogs)
 	if err != nil {
 		h.refused.Add(1)
@@ -231,7 +234,7 @@ func (l *Listener) advance(frames []*frame) Batch {
 
 // newSnapshot encodes a snapshot. fields is the result of snapshotFields.
 func newSnapshot(log *roomLog, seq uint64, state State, fields []byte, missed uint64) (*frame, error) {
-	data, err := json.Marshal(Beginning{State: state, Life: log.life, Missed: missed})
+	data, err := jsonbody.Marshal(Beginning{State: state, Life: log.life, Missed: missed})
 	if err != nil {
 		return nil, fmt.Errorf("events: encode a snapshot: %w", err)
 	}

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/jsonbody"
 )
 
 // roomLog is the log of one lifetime of a room.
@@ -88,7 +90,7 @@ func (l *roomLog) stopPublication(session Session) error {
 	if !in || p.value.Session != session.Session {
 		return nil
 	}
-	text, err := json.Marshal(p.value)
+	text, err := jsonbody.Marshal(p.value)
 	if err == nil {
 		_, err = l.put(PublicationStopped, p.value, text, 0)
 	}
@@ -172,7 +174,7 @@ type frame struct {
 // newFrame encodes an event. Compact JSON contains no newlines, so it fits on one data
 // line.
 func newFrame(life string, e Event) (*frame, error) {
-	text, err := json.Marshal(e)
+	text, err := jsonbody.Marshal(e)
 	if err != nil {
 		return nil, fmt.Errorf("events: encode an event: %w", err)
 	}

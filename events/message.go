@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"github.com/sluicemedia/sluice/internal/jsonbody"
 )
 
 // Limits on a message.
@@ -37,7 +39,9 @@ type Draft struct {
 	Name     string `json:"-"`
 	Claimed  bool   `json:"-"` // see Message
 	From     string `json:"-"` // the sender's id, if it is a participant
-	// Sender is the key for the per-sender limits, which do not apply if it is empty.
+	// Sender is the key for the per-sender limits, which do not apply if it is empty. A
+	// key of the form "address\nperson" also counts against limits of the address, because one
+	// client can claim any number of identities.
 	Sender string `json:"-"`
 }
 
@@ -109,6 +113,8 @@ func (h *Hub) Send(room string, d Draft) (Event, error) {
 	if created {
 		maxLogs = math.MaxInt
 	}
+	h.reclaimBytes()
+	h.reclaimLogs(room, maxLogs)
 	return h.publish(room, MessageSent, m, maxLogs, func(l *roomLog) error {
 		switch {
 		case m.From != "" && l.members[m.From] == nil:
@@ -118,13 +124,13 @@ func (h *Hub) Send(room string, d Draft) (Event, error) {
 		case created || l.state.occupied():
 			return nil
 		}
-		return h.unknown.reserve(l, d.Sender)
+		return h.unknown.reserve(l, d.Sender, true)
 	})
 }
 
 // sendAddressed delivers a message from one participant to another.
 func (h *Hub) sendAddressed(room string, m Message) (Event, error) {
-	data, err := json.Marshal(m)
+	data, err := jsonbody.Marshal(m)
 	if err != nil {
 		return Event{}, fmt.Errorf("events: encode a message: %w", err)
 	}
@@ -158,67 +164,3 @@ const (
 	signalRate, signalBurst = 50, 200
 	signalBytes             = 4 << 10
 )
-
-// Rate limits in messages per second, and their bursts, for one sender and for a whole
-// room.
-const (
-	senderRate, senderBurst = 20, 60
-	roomRate, roomBurst     = 1000, 2000
-	maxSenders              = 4096 // senders tracked per room
-)
-
-// senderLimiter limits the rate of messages in a room. The log's mutex guards it.
-type senderLimiter struct {
-	all  *bucket
-	each map[string]*bucket
-}
-
-// allow reports whether the limits of the sender and of the room permit another
-// message, and counts it.
-func (s *senderLimiter) allow(sender string, now time.Time) bool {
-	if s.all == nil {
-		s.all = &bucket{roomBurst, now}
-	}
-	if sender == "" {
-		return s.all.take(roomRate, roomBurst, now)
-	}
-	b := s.each[sender]
-	if b == nil {
-		if len(s.each) >= maxSenders && !s.evictIdle(now) {
-			return false
-		}
-		if s.each == nil {
-			s.each = make(map[string]*bucket)
-		}
-		b = &bucket{senderBurst, now}
-		s.each[sender] = b
-	}
-	return b.take(senderRate, senderBurst, now) && s.all.take(roomRate, roomBurst, now)
-}
-
-// evictIdle removes the senders whose buckets have refilled, and reports whether there
-// is space for another.
-func (s *senderLimiter) evictIdle(now time.Time) bool {
-	for sender, b := range s.each {
-		if now.Sub(b.at).Seconds()*senderRate >= senderBurst {
-			delete(s.each, sender)
-		}
-	}
-	return len(s.each) < maxSenders
-}
-
-// bucket is a token bucket.
-type bucket struct {
-	tokens float64
-	at     time.Time
-}
-
-func (b *bucket) take(rate, burst float64, now time.Time) bool {
-	b.tokens = min(burst, b.tokens+max(0, now.Sub(b.at).Seconds())*rate)
-	b.at = now
-	if b.tokens < 1 {
-		return false
-	}
-	b.tokens--
-	return true
-}

@@ -7,6 +7,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/jsonbody"
 )
 
 // Notice is a transient event: it has no sequence number, and reaches neither the log nor
@@ -69,11 +71,11 @@ func (h *Hub) Notify(room string, n Notice) error {
 // keep stores a notice and reports whether it differs from the previous one.
 func (l *roomLog) keep(n Notice, f *frame) (changed bool, err error) {
 	k := kept{frame: f, moderators: n.Moderators}
-	if k.data, err = json.Marshal(n.Data); err != nil {
+	if k.data, err = jsonbody.Marshal(n.Data); err != nil {
 		return false, fmt.Errorf("events: encode a notice: %w", err)
 	}
 	if k.value = k.data; n.Value != nil {
-		if k.value, err = json.Marshal(n.Value); err != nil {
+		if k.value, err = jsonbody.Marshal(n.Value); err != nil {
 			return false, fmt.Errorf("events: encode a notice: %w", err)
 		}
 	}
@@ -114,7 +116,7 @@ func (l *roomLog) deliver(to string, f *frame) error {
 // transientFrame encodes an event without a sequence number. It has no ID either, so that
 // an EventSource keeps that of the last logged event.
 func (l *roomLog) transientFrame(t Type, data any) (*frame, error) {
-	text, err := json.Marshal(struct {
+	text, err := jsonbody.Marshal(struct {
 		Time Time   `json:"time"`
 		Room string `json:"room"`
 		Type Type   `json:"type"`

@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"slices"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/jsonbody"
 )
 
 // Limits on participants.
@@ -151,11 +153,11 @@ func (l *roomLog) admitChange(sender string, created bool) error {
 	case created || l.state.occupied():
 		return nil
 	}
-	return l.hub.unknown.reserve(l, "") // the limit per sender exempts rooms with a listener
+	return l.hub.unknown.reserve(l, sender, false)
 }
 
 func (l *roomLog) putParticipant(t Type, p Participant) error {
-	text, err := json.Marshal(p)
+	text, err := jsonbody.Marshal(p)
 	if err != nil {
 		return fmt.Errorf("events: encode a participant: %w", err)
 	}
@@ -258,6 +260,7 @@ func (h *Hub) Remove(room, id, cause string) (Credential, error) {
 // ErrNoParticipant, ErrTooManyMessages or ErrTooManyRooms.
 func (h *Hub) SetState(room, id string, patch json.RawMessage, sender string) (Participant, error) {
 	created := h.keeps(room)
+	h.reclaimBytes()
 	l, _ := h.lockLog(room, false, 0)
 	if l == nil {
 		return Participant{}, ErrNoParticipant

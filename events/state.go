@@ -148,6 +148,10 @@ func (r *roomState) applyPublication(e Event, d Publication) {
 func (r *roomState) addMessage(e Event, history, maxBytes int) {
 	r.messages = append(r.messages, e)
 	r.bytes += len(e.Data)
+	r.trimMessages(history, maxBytes)
+}
+
+func (r *roomState) trimMessages(history, maxBytes int) {
 	for len(r.messages) > max(0, history) || r.bytes > maxBytes {
 		r.bytes -= len(r.messages[0].Data)
 		r.forgotten = r.messages[0].Seq
