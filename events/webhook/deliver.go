@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
+	"encoding/json"
 	"errors"
 	"io"
 	"net"
@@ -62,7 +63,9 @@ func (o *Outbox) deliver(ctx context.Context, e *endpoint, j job) outcome {
 	case r == nil:
 		return outcome{kind: missing}
 	}
-	return o.post(ctx, e, o.store.messageID(j.key.seq, r), r.Body)
+	var body bytes.Buffer
+	json.HTMLEscape(&body, r.Body) // as json.Marshal would; the record has the shorter form
+	return o.post(ctx, e, o.store.messageID(j.key.seq, r), body.Bytes())
 }
 
 // post sends one request. It is signed with the current time, because receivers reject

@@ -11,6 +11,9 @@
 // becomes a dead letter: it is kept for the operator, and its room continues without
 // it.
 //
+// Each event is charged to its room. At any limit of memory or disk, the room that has the
+// most gives way.
+//
 // One writer goroutine modifies the file, apart from replays and handovers. Each
 // endpoint has a dispatcher goroutine and a fixed number of workers.
 //

@@ -1,7 +1,6 @@
 package webhook
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,12 +8,15 @@ import (
 	"time"
 
 	"go.etcd.io/bbolt"
+
+	"github.com/sluicemedia/sluice/internal/diskqueue"
+	"github.com/sluicemedia/sluice/internal/jsonbody"
 )
 
 // maxTransferBytes is the size at which a transfer takes no further event.
 const maxTransferBytes = 256 << 10
 
-// transfer is a batch of events that one outbox passes to another, oldest first.
+// transfer is a batch of events that one outbox passes to another, each room's oldest first.
 type transfer struct {
 	Endpoint string          `json:"endpoint"`
 	Events   []transferEvent `json:"events"`
@@ -45,12 +47,12 @@ func (o *Outbox) HandOver(ctx context.Context, send func(context.Context, json.R
 }
 
 func (o *Outbox) handOverBucket(ctx context.Context, endpoint string, part []byte, send func(context.Context, json.RawMessage) error) error {
-	for next := []byte{}; next != nil; {
-		t, keys, err := o.store.nextTransfer(endpoint, part, &next)
-		if err != nil || len(keys) == 0 {
+	for _, seqs := range o.store.planTransfers(endpoint, part) {
+		t, keys, err := o.store.readTransfer(endpoint, part, seqs)
+		if err != nil {
 			return err
 		}
-		data, err := json.Marshal(t)
+		data, err := jsonbody.Marshal(t)
 		if err == nil {
 			err = send(ctx, data)
 		}
@@ -60,7 +62,7 @@ func (o *Outbox) handOverBucket(ctx context.Context, endpoint string, part []byt
 		err = o.store.update(func(c *txn) error {
 			for _, k := range keys { // each is in one of the two buckets
 				_, pendingErr := c.remove(endpoint, k)
-				_, deadErr := c.removeDead(endpoint, k)
+				_, _, deadErr := c.take(endpoint, bucketDead, k)
 				if err := errors.Join(pendingErr, deadErr); err != nil {
 					return err
 				}
@@ -74,33 +76,59 @@ func (o *Outbox) handOverBucket(ctx context.Context, endpoint string, part []byt
 	return nil
 }
 
-// nextTransfer reads the events of a bucket from the key *next, and advances that
-// key, to nil at the end. Keys includes damaged records, which t omits.
-func (s *store) nextTransfer(endpoint string, part []byte, next *[]byte) (t transfer, keys []key, err error) {
+// planTransfers divides the records of a bucket into batches of sequence numbers. Small
+// accounts come first and do not share a batch with a large one, so that a peer which refuses
+// a flood has already taken the other rooms' events.
+func (s *store) planTransfers(endpoint string, part []byte) (batches [][]uint64) {
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
+	var size int64 // of the last batch
+	for _, charges := range s.backlogs[endpoint].ledger(part).Accounts() {
+		if size+sizeOf(charges) > maxTransferBytes {
+			size = maxTransferBytes
+		}
+		for _, c := range charges {
+			if len(batches) == 0 || size >= maxTransferBytes {
+				batches, size = append(batches, nil), 0
+			}
+			batches[len(batches)-1] = append(batches[len(batches)-1], c.Seq)
+			size += c.Size
+		}
+	}
+	return batches
+}
+
+func sizeOf(charges []diskqueue.Charge) (sum int64) {
+	for _, c := range charges {
+		sum += c.Size
+	}
+	return sum
+}
+
+// readTransfer reads a batch. Keys includes damaged records, which t omits.
+func (s *store) readTransfer(endpoint string, part []byte, seqs []uint64) (t transfer, keys []key, err error) {
 	t.Endpoint = endpoint
 	err = s.view(endpoint, part, func(b *bbolt.Bucket) error {
-		cursor, size := b.Cursor(), 0
-		name, value := cursor.Seek(*next)
-		for ; name != nil && size < maxTransferBytes; name, value = cursor.Next() {
-			k, err := parseKey(name)
+		for _, seq := range seqs {
+			k, value, err := seek(b, seq)
 			if err != nil {
 				return err
 			}
-			keys, size = append(keys, k), size+len(name)+len(value)
+			keys = append(keys, k)
 			if r, valid := decodeRecord(value); valid {
 				r.ID = s.messageID(k.seq, r)
 				t.Events = append(t.Events, transferEvent{k.room, *r})
 			}
 		}
-		*next = bytes.Clone(name)
 		return nil
 	})
 	return t, keys, err
 }
 
 // Adopt durably stores a batch from another outbox's HandOver. Events keep their
-// webhook-id and age. It stores nothing if the endpoint is not configured here,
-// the outbox has stopped, or the batch would exceed a limit.
+// webhook-id and age. At a limit they displace the events of a room that has more. It stores
+// nothing if the endpoint is not configured here, the outbox has stopped, or a room of the
+// batch would have to give way itself.
 func (o *Outbox) Adopt(batch json.RawMessage) error {
 	var t transfer
 	if err := json.Unmarshal(batch, &t); err != nil {
@@ -116,27 +144,32 @@ func (o *Outbox) Adopt(batch json.RawMessage) error {
 		return errors.New("webhook: the outbox has stopped")
 	}
 	var queued []key
-	err := o.store.updateLocked(func(c *txn) error {
+	var done *txn
+	now := time.Now()
+	err := o.store.appendLocked(func(c *txn) error {
+		done, c.protected = c, map[string]bool{}
 		for _, event := range t.Events {
 			seq, err := c.nextSeq()
 			if err != nil {
 				return err
 			}
-			k, put := key{seq, event.Room}, c.putDead
+			k, part := key{seq, event.Room}, bucketDead
 			if event.Record.Died == 0 {
-				queued, put = append(queued, k), c.put
+				queued, part = append(queued, k), bucketPending
 			}
-			if err := put(e.id, k, &event.Record); err != nil {
+			if err := c.put(e.id, part, k, &event.Record); err != nil {
 				return err
 			}
+			c.protected[accountOfBody(event.Room, event.Record.Body)] = true
 		}
-		if n := c.usages[e.id]; n.pendingExceeds(&o.cfg) || n.deadExceeds(&o.cfg) {
-			return fmt.Errorf("no space for %d more events", len(t.Events))
+		if err := c.trim(e.id, &o.cfg, now); err != nil {
+			return err
 		}
-		return nil
+		return c.trimToDisk()
 	})
 	if err == nil {
-		e.add(queued, time.Now())
+		e.add(queued, now)
+		o.afterCleanup(done)
 	}
 	return err
 }

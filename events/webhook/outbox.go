@@ -31,6 +31,7 @@ type Outbox struct {
 
 	writer        *diskqueue.Writer[*queuedEvent]
 	needsCleanup  atomic.Bool // the next commit also enforces the age limits
+	overflowLog   diskqueue.Throttle
 	cancelSenders context.CancelFunc
 	senders       sync.WaitGroup
 	closing       atomic.Bool // Close was called
@@ -82,7 +83,7 @@ func (o *Outbox) load() error {
 				return err
 			}
 		}
-		for id := range c.usages { // includes endpoints that are no longer configured
+		for id := range c.backlogs { // includes endpoints that are no longer configured
 			if err := c.expire(id, &o.cfg, now); err != nil {
 				return err
 			}
@@ -176,12 +177,13 @@ func (o *Outbox) secretsOf(e *endpoint) []Secret {
 }
 
 // Put queues an event without blocking. If the disk has fallen so far behind that the
-// queue is full, the event is dropped, counted and logged.
+// queue is full, events of the room that has the most in it are dropped, counted and
+// logged.
 func (o *Outbox) Put(e events.Event) {
 	if len(o.cfg.Types) > 0 && !slices.Contains(o.cfg.Types, e.Type) {
 		return
 	}
-	o.writer.Put(&queuedEvent{Event: e}, len(e.Data)+eventOverhead)
+	o.writer.Put(accountOf(&e), &queuedEvent{Event: e}, len(e.Data)+eventOverhead)
 }
 
 // Sync waits until all events passed to Put are on disk.

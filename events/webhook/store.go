@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"math"
 	"strconv"
 	"strings"
 	"sync"
@@ -37,7 +38,7 @@ type record struct {
 	ID       string          `json:"id,omitempty"` // webhook-id of an event from another outbox
 	Since    int64           `json:"since"`        // when it was queued or replayed, in Unix milliseconds
 	Replayed bool            `json:"again,omitempty"`
-	Body     json.RawMessage `json:"body"`             // the exact request body
+	Body     json.RawMessage `json:"body"`             // the request body, before it is escaped for HTML
 	Died     int64           `json:"died,omitempty"`   // when it became a dead letter, in Unix milliseconds
 	Tries    int             `json:"tries,omitempty"`  // of dead letters
 	Reason   string          `json:"reason,omitempty"` // of dead letters
@@ -77,19 +78,12 @@ type usage struct {
 	deadLettered, dropped   uint64 // since Open: events that became dead letters, and records that were discarded
 }
 
-func (t usage) pendingExceeds(cfg *Config) bool {
-	return t.pending > cfg.MaxPending || t.pendingBytes > cfg.MaxBytes
-}
-
-func (t usage) deadExceeds(cfg *Config) bool {
-	return t.dead > cfg.MaxDead || t.deadBytes > cfg.DeadBytes
-}
-
 // store is the outbox file.
 type store struct {
 	db *diskqueue.File // its ID is part of each webhook-id
 
-	writeMu sync.Mutex // serializes transactions together with the updates to memory that follow them
+	writeMu  sync.Mutex          // serializes transactions together with the updates to memory that follow them
+	backlogs map[string]*backlog // by endpoint; guarded by writeMu
 
 	mu     sync.Mutex       // guards usages
 	usages map[string]usage // by endpoint
@@ -114,32 +108,29 @@ func openStore(path string, log *slog.Logger) (*store, error) {
 
 // count validates the file and counts its records.
 func (s *store) count(tx *bbolt.Tx) error {
-	s.usages = map[string]usage{}
-	return tx.ForEach(func(name []byte, b *bbolt.Bucket) error {
-		if bytes.Equal(name, bucketMeta) {
+	s.usages, s.backlogs = map[string]usage{}, map[string]*backlog{}
+	return tx.ForEach(func(endpoint []byte, b *bbolt.Bucket) error {
+		if bytes.Equal(endpoint, bucketMeta) {
 			return nil
 		}
-		var t usage
-		for _, part := range []struct {
-			name  []byte
-			count *int
-			bytes *int64
-		}{{bucketPending, &t.pending, &t.pendingBytes}, {bucketDead, &t.dead, &t.deadBytes}} {
-			inner := b.Bucket(part.name)
+		records := &backlog{}
+		s.backlogs[string(endpoint)] = records
+		for _, part := range [][]byte{bucketPending, bucketDead} {
+			inner := b.Bucket(part)
 			if inner == nil {
-				return fmt.Errorf("webhook: the outbox has no %s of %s", part.name, name)
+				return fmt.Errorf("webhook: the outbox has no %s of %s", part, endpoint)
 			}
-			err := inner.ForEach(func(k, v []byte) error {
-				*part.count++
-				*part.bytes += int64(len(k) + len(v))
-				_, err := parseKey(k)
+			err := inner.ForEach(func(name, value []byte) error {
+				k, err := parseKey(name)
+				if err == nil {
+					records.ledger(part).Add(chargeOf(k, value))
+				}
 				return err
 			})
 			if err != nil {
 				return err
 			}
 		}
-		s.usages[string(name)] = t
 		return nil
 	})
 }
@@ -152,15 +143,38 @@ func (s *store) update(op func(*txn) error) error {
 }
 
 func (s *store) updateLocked(op func(*txn) error) error {
-	s.mu.Lock()
-	c := &txn{usages: maps.Clone(s.usages)}
-	s.mu.Unlock()
-	err := s.db.Update(func(tx *bbolt.Tx) error {
+	c := s.newTxn()
+	return s.settle(c, s.db.Update(func(tx *bbolt.Tx) error {
 		c.tx = tx
 		return op(c)
-	})
+	}))
+}
+
+// appendLocked is like updateLocked for an op that adds records and then calls trimToDisk.
+func (s *store) appendLocked(op func(*txn) error) error {
+	c := s.newTxn()
+	return s.settle(c, s.db.Append(c.storedBytes(), func(tx *bbolt.Tx, limit int64) error {
+		c.tx, c.diskLimit = tx, limit
+		return op(c)
+	}))
+}
+
+func (s *store) newTxn() *txn {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return &txn{usages: maps.Clone(s.usages), backlogs: s.backlogs, diskLimit: math.MaxInt64}
+}
+
+// settle updates the counts after a transaction that ended with err.
+func (s *store) settle(c *txn, err error) error {
 	if err != nil {
+		c.journal.Rollback()
 		return fmt.Errorf("webhook: write the outbox: %w", err)
+	}
+	for id, b := range s.backlogs {
+		t := c.usages[id]
+		t.pending, t.pendingBytes, t.dead, t.deadBytes = b.pending.Len(), b.pending.Bytes(), b.dead.Len(), b.dead.Bytes()
+		c.usages[id] = t
 	}
 	s.mu.Lock()
 	s.usages = c.usages
@@ -172,6 +186,15 @@ func (s *store) usage(endpoint string) usage {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.usages[endpoint]
+}
+
+// seek returns the record with a sequence number, which must exist.
+func seek(b *bbolt.Bucket, seq uint64) (k key, value []byte, err error) {
+	name, value := b.Cursor().Seek(key{seq: seq}.bytes())
+	if k, err = parseKey(name); err != nil || k.seq != seq {
+		return key{}, nil, fmt.Errorf("missing record %d", seq)
+	}
+	return k, value, nil
 }
 
 // get returns a pending event, or nil if it no longer exists or is corrupt.

@@ -1,11 +1,13 @@
 package webhook
 
 import (
-	"encoding/json"
 	"fmt"
 	"time"
 
 	"go.etcd.io/bbolt"
+
+	"github.com/sluicemedia/sluice/internal/diskqueue"
+	"github.com/sluicemedia/sluice/internal/jsonbody"
 )
 
 // Reasons why an event became a dead letter.
@@ -19,10 +21,15 @@ const (
 type txn struct {
 	tx           *bbolt.Tx
 	usages       map[string]usage
-	moved        []eventRef // pending events that became dead letters without being sent
-	deadLettered int        // pending events that cleanup made dead letters
-	purged       int        // dead letters that cleanup deleted
-	more         bool       // cleanup reached its limit and has more to do
+	backlogs     map[string]*backlog
+	journal      diskqueue.Journal // of the changes to backlogs
+	diskLimit    int64             // bytes of records that the disk has space for
+	protected    map[string]bool   // accounts whose records must not be displaced
+	discarded    uint64            // pending events that were deleted for lack of disk space
+	moved        []eventRef        // pending events that were removed without being sent
+	deadLettered int               // pending events that cleanup made dead letters
+	purged       int               // dead letters that cleanup deleted
+	more         bool              // cleanup reached its limit and has more to do
 }
 
 // maxCleanup limits each kind of cleanup in one transaction. Until deletions are
@@ -47,6 +54,9 @@ type eventRef struct {
 
 // createBuckets creates the buckets of an endpoint.
 func (c *txn) createBuckets(endpoint string) error {
+	if c.backlogs[endpoint] == nil {
+		c.backlogs[endpoint] = &backlog{}
+	}
 	b, err := c.tx.CreateBucketIfNotExists([]byte(endpoint))
 	for _, part := range [][]byte{bucketPending, bucketDead} {
 		if err == nil {
@@ -74,58 +84,54 @@ func (c *txn) nextSeq() (uint64, error) {
 	return meta.NextSequence()
 }
 
-func (c *txn) put(endpoint string, k key, r *record) error {
-	b, err := c.bucket(endpoint, bucketPending)
-	if err != nil {
-		return err
-	}
-	value, err := json.Marshal(r)
-	if err != nil {
-		return err
-	}
-	name := k.bytes()
-	b.FillPercent = 0.9 // keys only grow
-	t := c.usages[endpoint]
-	t.pending++
-	t.pendingBytes += int64(len(name) + len(value))
-	c.usages[endpoint] = t
-	return b.Put(name, value)
-}
-
-// take deletes a record and returns it with its size. The size is 0 if the record does
-// not exist, and r is nil if it does not exist or is corrupt.
-func (c *txn) take(endpoint string, part []byte, k key) (r *record, size int64, err error) {
+// put stores a record as a pending event or a dead letter.
+func (c *txn) put(endpoint string, part []byte, k key, r *record) error {
 	b, err := c.bucket(endpoint, part)
 	if err != nil {
-		return nil, 0, err
+		return err
+	}
+	value, err := jsonbody.Marshal(r)
+	if err != nil {
+		return err
+	}
+	b.FillPercent = 0.9 // keys mostly grow
+	c.journal.Add(c.backlogs[endpoint].ledger(part), chargeOf(k, value))
+	return b.Put(k.bytes(), value)
+}
+
+// take deletes a record and returns it, or nil if it does not exist or is corrupt.
+func (c *txn) take(endpoint string, part []byte, k key) (r *record, found bool, err error) {
+	b, err := c.bucket(endpoint, part)
+	if err != nil {
+		return nil, false, err
 	}
 	name := k.bytes()
 	value := b.Get(name)
 	if value == nil {
-		return nil, 0, nil
+		return nil, false, nil
 	}
 	r, valid := decodeRecord(value)
 	if !valid {
 		r = nil
 	}
-	return r, int64(len(name) + len(value)), b.Delete(name)
+	c.journal.Remove(c.backlogs[endpoint].ledger(part), chargeOf(k, value))
+	return r, true, b.Delete(name)
 }
 
 // remove deletes a pending event and returns it, or nil if it does not exist or is
 // corrupt.
 func (c *txn) remove(endpoint string, k key) (*record, error) {
-	r, size, err := c.take(endpoint, bucketPending, k)
-	if err != nil || size == 0 {
-		return nil, err
+	r, found, err := c.take(endpoint, bucketPending, k)
+	if found && r == nil {
+		c.countDropped(endpoint)
 	}
+	return r, err
+}
+
+func (c *txn) countDropped(endpoint string) {
 	t := c.usages[endpoint]
-	t.pending--
-	t.pendingBytes -= size
-	if r == nil {
-		t.dropped++
-	}
+	t.dropped++
 	c.usages[endpoint] = t
-	return r, nil
 }
 
 // deadLetter turns a pending event into a dead letter.
@@ -138,69 +144,18 @@ func (c *txn) deadLetter(endpoint string, k key, reason, failure string, tries i
 	t := c.usages[endpoint]
 	t.deadLettered++
 	c.usages[endpoint] = t
-	return c.putDead(endpoint, k, r)
+	return c.put(endpoint, bucketDead, k, r)
 }
 
-func (c *txn) putDead(endpoint string, k key, r *record) error {
-	b, err := c.bucket(endpoint, bucketDead)
-	if err != nil {
-		return err
-	}
-	value, err := json.Marshal(r)
-	if err != nil {
-		return err
-	}
-	name := k.bytes()
-	t := c.usages[endpoint]
-	t.dead++
-	t.deadBytes += int64(len(name) + len(value))
-	c.usages[endpoint] = t
-	return b.Put(name, value)
+// purge deletes a dead letter.
+func (c *txn) purge(endpoint string, k key) error {
+	c.countDropped(endpoint)
+	_, _, err := c.take(endpoint, bucketDead, k)
+	return err
 }
 
-// removeDead deletes a dead letter and returns it, or nil if it does not exist or is
-// corrupt.
-func (c *txn) removeDead(endpoint string, k key) (*record, error) {
-	r, size, err := c.take(endpoint, bucketDead, k)
-	if err != nil || size == 0 {
-		return nil, err
-	}
-	t := c.usages[endpoint]
-	t.dead--
-	t.deadBytes -= size
-	c.usages[endpoint] = t
-	return r, nil
-}
-
-// trim enforces an endpoint's size limits: the oldest pending events become dead
-// letters, and the oldest dead letters are deleted.
-func (c *txn) trim(endpoint string, cfg *Config, now time.Time) error {
-	for c.usages[endpoint].pendingExceeds(cfg) {
-		if !c.mayClean(&c.deadLettered) {
-			return nil
-		}
-		k, _, err := c.first(endpoint, bucketPending)
-		if err == nil {
-			err = c.deadLetter(endpoint, k, reasonOverflow, "", 0, now)
-		}
-		if err != nil {
-			return err
-		}
-		c.moved = append(c.moved, eventRef{endpoint, k})
-	}
-	for c.usages[endpoint].deadExceeds(cfg) {
-		if !c.mayClean(&c.purged) {
-			return nil
-		}
-		if err := c.purgeOldest(endpoint); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// expire enforces an endpoint's age limits in the same way as trim, and then calls
-// trim.
+// expire enforces an endpoint's age limits: pending events become dead letters, and dead
+// letters are deleted. It then calls trim.
 func (c *txn) expire(endpoint string, cfg *Config, now time.Time) error {
 	b, err := c.bucket(endpoint, bucketPending)
 	if err != nil {
@@ -232,31 +187,19 @@ func (c *txn) expire(endpoint string, cfg *Config, now time.Time) error {
 		c.moved = append(c.moved, eventRef{endpoint, k})
 	}
 	limit = now.Add(-cfg.DeadAge).UnixMilli()
-	for c.usages[endpoint].dead > 0 {
-		_, r, err := c.first(endpoint, bucketDead)
+	for c.backlogs[endpoint].dead.Len() > 0 {
+		k, r, err := c.first(endpoint, bucketDead)
 		if err != nil {
 			return err
 		}
 		if r.Died > limit || !c.mayClean(&c.purged) {
 			break
 		}
-		if err := c.purgeOldest(endpoint); err != nil {
+		if err := c.purge(endpoint, k); err != nil {
 			return err
 		}
 	}
 	return c.trim(endpoint, cfg, now)
-}
-
-// purgeOldest deletes the oldest dead letter.
-func (c *txn) purgeOldest(endpoint string) error {
-	k, _, err := c.first(endpoint, bucketDead)
-	if err == nil {
-		_, err = c.removeDead(endpoint, k)
-	}
-	t := c.usages[endpoint]
-	t.dropped++
-	c.usages[endpoint] = t
-	return err
 }
 
 func (c *txn) first(endpoint string, part []byte) (k key, r *record, err error) {

@@ -2,11 +2,11 @@ package webhook
 
 import (
 	"context"
-	"encoding/json"
 	"time"
 
 	"github.com/sluicemedia/sluice/events"
 	"github.com/sluicemedia/sluice/internal/diskqueue"
+	"github.com/sluicemedia/sluice/internal/jsonbody"
 )
 
 // queuedEvent is an event that waits to be written.
@@ -18,7 +18,7 @@ type queuedEvent struct {
 
 func (o *Outbox) newWriter() *diskqueue.Writer[*queuedEvent] {
 	return diskqueue.NewWriter(diskqueue.WriterConfig[*queuedEvent]{
-		MaxBytes: o.cfg.MaxQueue, Gather: o.cfg.Gather, Recover: o.cfg.Recover, Commit: o.commit,
+		MaxBytes: o.cfg.MaxQueue, Copies: len(o.cfg.URLs), Gather: o.cfg.Gather, Recover: o.cfg.Recover, Commit: o.commit,
 		OnLoss: func(reason string, total uint64) {
 			o.log.Error("events for webhooks are lost", "why", reason, "lost", total)
 		},
@@ -65,6 +65,9 @@ func (o *Outbox) commit(batch []*queuedEvent) error {
 	o.mu.Lock()
 	o.results = append([]result(nil), o.results[len(results):]...)
 	o.mu.Unlock()
+	if err := o.store.db.Shrink(); err != nil {
+		o.log.Warn("the webhook outbox keeps its unused space", "err", err)
+	}
 	return nil
 }
 
@@ -90,7 +93,7 @@ func (o *Outbox) encode(batch []*queuedEvent) []*queuedEvent {
 // marshalBody returns an event with its time repeated as "timestamp", the name that
 // Standard Webhooks uses.
 func marshalBody(e events.Event) ([]byte, error) {
-	return json.Marshal(struct {
+	return jsonbody.Marshal(struct {
 		events.Event
 		Timestamp events.Time `json:"timestamp"`
 	}{e, e.Time})
@@ -100,11 +103,15 @@ func marshalBody(e events.Event) ([]byte, error) {
 func (o *Outbox) transact(batch []*queuedEvent, results []result, expire bool) error {
 	now := time.Now()
 	added := make([]key, 0, len(batch))
-	var moved []eventRef
-	more := false
+	var done *txn
+	update := o.store.appendLocked
+	if len(batch) == 0 {
+		update = o.store.updateLocked
+	}
 	o.store.writeMu.Lock()
 	defer o.store.writeMu.Unlock()
-	err := o.store.updateLocked(func(c *txn) error {
+	err := update(func(c *txn) error {
+		done = c
 		if err := c.finish(results, now); err != nil {
 			return err
 		}
@@ -115,7 +122,7 @@ func (o *Outbox) transact(batch []*queuedEvent, results []result, expire bool) e
 			}
 			added = append(added, key{seq, e.Room})
 			for _, to := range o.endpoints {
-				if err := c.put(to.id, added[i], &record{Since: now.UnixMilli(), Body: e.body}); err != nil {
+				if err := c.put(to.id, bucketPending, added[i], &record{Since: now.UnixMilli(), Body: e.body}); err != nil {
 					return err
 				}
 			}
@@ -124,28 +131,36 @@ func (o *Outbox) transact(batch []*queuedEvent, results []result, expire bool) e
 		if expire {
 			cleanup = c.expire
 		}
-		for id := range c.usages { // includes endpoints that are no longer configured
+		for id := range c.backlogs { // includes endpoints that are no longer configured
 			if err := cleanup(id, &o.cfg, now); err != nil {
 				return err
 			}
 		}
-		moved, more = c.moved, c.more
-		return nil
+		return c.trimToDisk()
 	})
 	if err != nil {
 		return err
 	}
-	if more {
+	for _, e := range o.endpoints {
+		e.add(added, now)
+	}
+	o.afterCleanup(done)
+	return nil
+}
+
+// afterCleanup takes the events that a committed transaction has displaced out of the
+// endpoints' queues, and reports them.
+func (o *Outbox) afterCleanup(c *txn) {
+	if c.more {
 		o.requestCleanup()
 	}
 	for _, e := range o.endpoints {
-		e.add(added, now)
-		e.drop(keysOf(moved, e.id))
+		e.drop(keysOf(c.moved, e.id))
 	}
-	if len(moved) > 0 {
-		o.log.Warn("webhook events became dead letters: too old or too many", "events", len(moved))
+	o.writer.Lose(c.discarded, "the disk is almost full")
+	if c.deadLettered > 0 && o.overflowLog.Allow() {
+		o.log.Warn("webhook events became dead letters: too old or too many", "events", c.deadLettered, "room", c.moved[0].key.room)
 	}
-	return nil
 }
 
 // finish removes the events in results from the pending events.

@@ -2,17 +2,20 @@
 // producer wait for the disk or the receiver.
 //
 // A [File] is a locked bbolt file that is replaced if it is corrupt. A [Writer] collects
-// values in memory and commits them in batches. The webhook outbox uses both with its own
-// buckets. A [Queue] combines them into a first-in, first-out queue.
+// values in memory and commits them in batches. A [Ledger] charges values to rooms, so that a
+// full queue drops those of the largest. The webhook outbox uses these with its own buckets.
+// A [Queue] combines them into a first-in, first-out queue.
 package diskqueue
 
 import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"runtime/debug"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -40,8 +43,15 @@ var errNewerFormat = errors.New("the outbox was written by a later version")
 
 // File is a bbolt file whose methods return an error where corruption makes bbolt panic.
 type File struct {
-	db *bbolt.DB
-	id string
+	path string
+	id   string
+
+	writeMu      sync.Mutex // serializes writes and guards the fields below; acquired before mu
+	allowance    int64      // bytes of pages that the file may use, as of the last Append
+	shrinkFailed time.Time
+
+	mu sync.RWMutex // held by readers
+	db *bbolt.DB    // replaced with both locks held
 }
 
 // OpenFile opens or creates a file and calls load in a write transaction. If the file is
@@ -66,18 +76,26 @@ func isCorruption(err error) bool {
 	return !errors.As(err, &system) && !errors.Is(err, ErrInUse) && !errors.Is(err, errNewerFormat)
 }
 
-func openFile(path string, load func(*bbolt.Tx) error) (*File, error) {
-	f := &File{}
-	err := recoverFault(func() (err error) {
-		f.db, err = bbolt.Open(path, 0o600, &bbolt.Options{Timeout: lockTimeout, FreelistType: bbolt.FreelistMapType})
+func openBolt(path string) (db *bbolt.DB, err error) {
+	err = recoverFault(func() (err error) {
+		if db, err = bbolt.Open(path, 0o600, &bbolt.Options{Timeout: lockTimeout, FreelistType: bbolt.FreelistMapType}); err == nil {
+			db.AllocSize = growthStep
+		}
 		return err
 	})
+	return db, err
+}
+
+func openFile(path string, load func(*bbolt.Tx) error) (*File, error) {
+	db, err := openBolt(path)
 	if errors.Is(err, bolterrors.ErrTimeout) {
 		return nil, ErrInUse
 	}
 	if err != nil {
 		return nil, fmt.Errorf("open the outbox: %w", err)
 	}
+	_ = os.Remove(path + shrinkSuffix) // it exists only after a crash
+	f := &File{path: path, db: db, allowance: math.MaxInt64}
 	err = f.Update(func(tx *bbolt.Tx) error {
 		if err := f.loadMeta(tx); err != nil {
 			return err
@@ -114,16 +132,24 @@ func (f *File) ID() string { return f.id }
 
 // View runs op in a read-only transaction.
 func (f *File) View(op func(*bbolt.Tx) error) error {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
 	return recoverFault(func() error { return f.db.View(op) })
 }
 
-// Update runs op in a durable transaction.
+// Update runs op in a durable transaction that adds no records. It may use the disk's reserve.
 func (f *File) Update(op func(*bbolt.Tx) error) error {
+	f.writeMu.Lock()
+	defer f.writeMu.Unlock()
 	return recoverFault(func() error { return f.db.Update(op) })
 }
 
 // Close closes and unlocks the file.
-func (f *File) Close() error { return recoverFault(f.db.Close) }
+func (f *File) Close() error {
+	f.writeMu.Lock()
+	defer f.writeMu.Unlock()
+	return recoverFault(f.db.Close)
+}
 
 // recoverFault runs op and converts a panic or a memory fault, which bbolt can cause on
 // a corrupt file, to an error.

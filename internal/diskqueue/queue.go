@@ -11,12 +11,11 @@ import (
 	"time"
 
 	"go.etcd.io/bbolt"
-
-	"github.com/sluicemedia/sluice/internal/diskspace"
 )
 
-// The keys of recordsBucket are consecutive eight-byte numbers, of which the bucket's
-// sequence is the last. A value is an eight-byte time in Unix milliseconds and the data.
+// The keys of recordsBucket are eight-byte numbers, up to the bucket's sequence. A value is
+// an eight-byte time in Unix milliseconds and the data. While the file is open, the sequence
+// of MetaBucket is the number of records.
 const (
 	recordsBucket = "records"
 	numberSize    = 8
@@ -27,13 +26,12 @@ const (
 	recordOverhead = 64 // approximate bytes that a record in memory uses besides its data
 	queueGather    = 100 * time.Millisecond
 	queueRecover   = time.Second
-	minBacklog     = 1 << 20 // bytes that a queue may hold however full its disk is
 )
 
 // QueueConfig configures a Queue.
 type QueueConfig struct {
 	Path     string
-	MaxBytes int64 // of the records on disk; beyond it the oldest are dropped
+	MaxBytes int64 // of the records on disk
 	Log      *slog.Logger
 }
 
@@ -54,32 +52,27 @@ type QueueStats struct {
 	FailedWrites uint64
 }
 
-// Queue is a bounded first-in, first-out queue on disk for one reader. It stops growing when
-// less than diskspace.Reserve is free. A crash loses the calls of Put and Ack of about the
-// last 100 ms.
+// Queue is a bounded first-in, first-out queue on disk for one reader. When it is full, or
+// would use diskspace.Reserve, it drops the oldest records of the room that has the most bytes
+// in it. A crash loses the calls of Put and Ack of about the last 100 ms.
 type Queue struct {
-	file     *File
-	writer   *Writer[Record]
-	path     string
-	maxBytes int64
-	mostHeld int64 // the highest stored.bytes so far; only commit uses it
-	ready    chan struct{}
+	cfg    QueueConfig
+	file   *File
+	writer *Writer[Record]
+	ready  chan struct{}
 
-	mu     sync.Mutex // guards the fields below
-	stored extent
-	acked  uint64
-	limit  int64 // as of the last commit
-}
+	// Only commit uses these fields.
+	ledger  Ledger // of the records on disk
+	deleted uint64 // no record up to this Seq is on disk
 
-// extent describes the records on disk, whose numbers are above deleted and up to last.
-type extent struct {
-	deleted, last uint64
-	bytes         int64
+	mu    sync.Mutex // guards the fields below
+	acked uint64
+	stats QueueStats // Records, Bytes and Limit as of the last commit
 }
 
 // OpenQueue opens or creates a queue. The caller must call Close.
 func OpenQueue(cfg QueueConfig) (*Queue, error) {
-	q := &Queue{path: cfg.Path, maxBytes: cfg.MaxBytes, limit: cfg.MaxBytes, ready: make(chan struct{}, 1)}
+	q := &Queue{cfg: cfg, ready: make(chan struct{}, 1)}
 	var err error
 	q.file, err = OpenFile(cfg.Path, q.load, func(backup string, err error) {
 		cfg.Log.Error("an outbox is damaged and was set aside; its events will not be sent", "file", backup, "err", err)
@@ -87,6 +80,7 @@ func OpenQueue(cfg QueueConfig) (*Queue, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", cfg.Path, err)
 	}
+	q.stats = QueueStats{Records: q.ledger.Len(), Bytes: q.ledger.Bytes(), Limit: cfg.MaxBytes}
 	q.writer = NewWriter(WriterConfig[Record]{
 		MaxBytes: queueMemory, Gather: queueGather, Recover: queueRecover, Commit: q.commit,
 		OnLoss: func(reason string, total uint64) {
@@ -106,30 +100,45 @@ func (q *Queue) load(tx *bbolt.Tx) error {
 	if err != nil {
 		return err
 	}
-	q.stored = extent{deleted: b.Sequence(), last: b.Sequence()}
-	cursor := b.Cursor()
-	for key, value := cursor.Last(); key != nil; key, value = cursor.Prev() {
-		if !bytes.Equal(key, encodeNumber(q.stored.deleted)) || len(value) < numberSize {
+	q.ledger = Ledger{}
+	err = b.ForEach(func(key, value []byte) error {
+		if len(key) != numberSize || len(value) < numberSize || binary.BigEndian.Uint64(key) > b.Sequence() {
 			return errInvalidRecord
 		}
-		q.stored.deleted--
-		q.stored.bytes += storedSize(value)
+		q.ledger.Add(chargeOf(key, value))
+		return nil
+	})
+	if err != nil {
+		return err
 	}
-	return nil
+	return tx.Bucket([]byte(MetaBucket)).SetSequence(uint64(q.ledger.Len()))
 }
 
 var errInvalidRecord = errors.New("the outbox has an invalid record")
 
 func encodeNumber(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
 
-func storedSize(value []byte) int64 { return int64(numberSize + len(value)) }
+func chargeOf(key, value []byte) Charge {
+	return Charge{roomOf(value[numberSize:]), binary.BigEndian.Uint64(key), int64(len(key) + len(value))}
+}
+
+// roomOf returns the first member "room" of compact JSON, or "". The pattern cannot occur
+// within a string, and room names need no escapes. Decoding all records would delay the start.
+func roomOf(data []byte) string {
+	_, rest, _ := bytes.Cut(data, []byte(`"room":"`))
+	room, _, _ := bytes.Cut(rest, []byte(`"`))
+	return string(room)
+}
+
+func timeOf(value []byte) time.Time { return time.UnixMilli(int64(binary.BigEndian.Uint64(value))) }
 
 // ID returns the random ID of the queue's file.
 func (q *Queue) ID() string { return q.file.ID() }
 
-// Put appends a record without blocking. The caller must not modify data afterwards.
+// Put appends a record without blocking. If data begins with compact JSON that has a member
+// "room", the record is charged to that room. The caller must not modify data afterwards.
 func (q *Queue) Put(data []byte) {
-	q.writer.Put(Record{Time: time.Now(), Data: data}, len(data)+recordOverhead)
+	q.writer.Put(roomOf(data), Record{Time: time.Now(), Data: data}, len(data)+recordOverhead)
 }
 
 // Ready returns a channel that receives a value after records have become readable.
@@ -147,7 +156,7 @@ func (q *Queue) Read(after uint64, maxBytes int) ([]Record, error) {
 		for key, value := cursor.Seek(encodeNumber(after + 1)); key != nil; key, value = cursor.Next() {
 			r := Record{
 				Seq:  binary.BigEndian.Uint64(key),
-				Time: time.UnixMilli(int64(binary.BigEndian.Uint64(value))),
+				Time: timeOf(value),
 				Data: bytes.Clone(value[numberSize:]),
 			}
 			records = append(records, r)
@@ -178,12 +187,21 @@ func (q *Queue) Sync(ctx context.Context) error { return q.writer.Sync(ctx) }
 // Stats returns the current backlog and counters.
 func (q *Queue) Stats() QueueStats {
 	q.mu.Lock()
-	done := min(max(q.stored.deleted, q.acked), q.stored.last)
-	s := QueueStats{Records: int(q.stored.last - done), Bytes: q.stored.bytes, Limit: q.limit, Dropped: q.writer.Lost(), FailedWrites: q.writer.Failures()}
+	s, acked := q.stats, q.acked
 	q.mu.Unlock()
-	if first, _ := q.Read(done, 0); len(first) > 0 && s.Records > 0 { // the reader reports errors
-		s.Oldest = first[0].Time
-	}
+	s.Dropped, s.FailedWrites = q.writer.Lost(), q.writer.Failures()
+	_ = q.file.View(func(tx *bbolt.Tx) error { // the reader reports errors
+		s.Records = int(tx.Bucket([]byte(MetaBucket)).Sequence())
+		cursor := tx.Bucket([]byte(recordsBucket)).Cursor()
+		key, value := cursor.First()
+		for ; key != nil && binary.BigEndian.Uint64(key) <= acked; key, value = cursor.Next() {
+			s.Records--
+		}
+		if key != nil {
+			s.Oldest = timeOf(value)
+		}
+		return nil
+	})
 	return s
 }
 
@@ -197,50 +215,85 @@ func (q *Queue) Close() error {
 // limit.
 func (q *Queue) commit(batch []Record) error {
 	q.mu.Lock()
-	stored, acked := q.stored, min(q.acked, q.stored.last)
+	acked, limit := q.acked, q.stats.Limit
 	q.mu.Unlock()
-	if len(batch) == 0 && acked <= stored.deleted {
+	if len(batch) == 0 && acked <= q.deleted {
 		return nil
 	}
-	q.mostHeld = max(q.mostHeld, stored.bytes)
-	limit, reason := q.maxBytes, "the outbox is full"
-	if free, known := diskspace.Free(q.path); known && free < diskspace.Reserve {
-		// The file keeps the pages that it has needed before.
-		limit, reason = min(limit, max(q.mostHeld, minBacklog)), "the disk is almost full"
-	}
+	var journal Journal
 	var dropped uint64
-	err := q.file.Update(func(tx *bbolt.Tx) error {
-		b := tx.Bucket([]byte(recordsBucket))
-		b.FillPercent = 1 // keys only grow
-		for _, r := range batch {
-			value := append(encodeNumber(uint64(r.Time.UnixMilli())), r.Data...)
-			stored.last++
-			stored.bytes += storedSize(value)
-			if err := b.Put(encodeNumber(stored.last), value); err != nil {
-				return err
+	var err error
+	if len(batch) == 0 {
+		err = q.file.Update(func(tx *bbolt.Tx) error { return q.deleteAcked(tx, &journal, acked) })
+	} else {
+		err = q.file.Append(q.ledger.Bytes(), func(tx *bbolt.Tx, diskLimit int64) (err error) {
+			limit = min(q.cfg.MaxBytes, diskLimit)
+			if err = q.deleteAcked(tx, &journal, acked); err == nil {
+				dropped, err = q.append(tx, &journal, batch, limit)
 			}
-		}
-		for stored.deleted < acked || stored.bytes > limit && stored.deleted < stored.last {
-			if stored.deleted++; stored.deleted > acked {
-				dropped++
-			}
-			key := encodeNumber(stored.deleted)
-			stored.bytes -= storedSize(b.Get(key))
-			if err := b.Delete(key); err != nil {
-				return err
-			}
-		}
-		return b.SetSequence(stored.last)
-	})
+			return err
+		})
+	}
 	if err != nil {
+		journal.Rollback()
 		return err
 	}
+	q.deleted = acked
 	q.mu.Lock()
-	q.stored, q.limit = stored, limit
+	q.stats = QueueStats{Records: q.ledger.Len(), Bytes: q.ledger.Bytes(), Limit: limit}
 	q.mu.Unlock()
-	q.writer.Lose(dropped, reason)
+	if limit < q.cfg.MaxBytes {
+		q.writer.Lose(dropped, "the disk is almost full")
+	} else {
+		q.writer.Lose(dropped, "the outbox is full")
+	}
 	if len(batch) > 0 {
 		signal(q.ready)
 	}
+	if err := q.file.Shrink(); err != nil {
+		q.cfg.Log.Warn("an outbox keeps its unused space", "file", q.cfg.Path, "err", err)
+	}
 	return nil
+}
+
+// deleteAcked deletes the records up to acked.
+func (q *Queue) deleteAcked(tx *bbolt.Tx, journal *Journal, acked uint64) error {
+	b := tx.Bucket([]byte(recordsBucket))
+	var done []Charge // collected first, because a bucket must not change under its cursor
+	cursor := b.Cursor()
+	for key, value := cursor.First(); key != nil && binary.BigEndian.Uint64(key) <= acked; key, value = cursor.Next() {
+		done = append(done, chargeOf(key, value))
+	}
+	for _, c := range done {
+		journal.Remove(&q.ledger, c)
+		if err := b.Delete(encodeNumber(c.Seq)); err != nil {
+			return err
+		}
+	}
+	return tx.Bucket([]byte(MetaBucket)).SetSequence(uint64(q.ledger.Len()))
+}
+
+// append adds a batch, and then drops records until at most limit bytes are left.
+func (q *Queue) append(tx *bbolt.Tx, journal *Journal, batch []Record, limit int64) (dropped uint64, err error) {
+	b := tx.Bucket([]byte(recordsBucket))
+	b.FillPercent = 1 // keys only grow
+	for _, r := range batch {
+		seq, err := b.NextSequence()
+		if err != nil {
+			return 0, err
+		}
+		key, value := encodeNumber(seq), append(encodeNumber(uint64(r.Time.UnixMilli())), r.Data...)
+		journal.Add(&q.ledger, chargeOf(key, value))
+		if err := b.Put(key, value); err != nil {
+			return 0, err
+		}
+	}
+	for ; q.ledger.Len() > 0 && q.ledger.Bytes() > limit; dropped++ {
+		oldest, _, _ := q.ledger.Largest(ByBytes)
+		journal.Remove(&q.ledger, oldest)
+		if err := b.Delete(encodeNumber(oldest.Seq)); err != nil {
+			return 0, err
+		}
+	}
+	return dropped, tx.Bucket([]byte(MetaBucket)).SetSequence(uint64(q.ledger.Len()))
 }

@@ -1,21 +1,27 @@
 package diskqueue
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 )
 
-// MaxBatch is the largest number of values in one commit.
-const MaxBatch = 4096
+// Limits of one commit, in values and in bytes. A single value may exceed MaxBatchBytes.
+const (
+	MaxBatch      = 4096
+	MaxBatchBytes = 2 << 20
+)
 
 const reportInterval = time.Minute
 
-// WriterConfig configures a Writer. All fields are required, but Gather may be 0.
+// WriterConfig configures a Writer. All fields are required, but Copies and Gather may be 0.
 type WriterConfig[T any] struct {
 	MaxBytes int           // of the values in memory
+	Copies   int           // how often Commit stores each value; 0 means once
 	Gather   time.Duration // how long values are collected before a commit
 	Recover  time.Duration // delay before a failed commit is retried
 
@@ -30,7 +36,8 @@ type WriterConfig[T any] struct {
 }
 
 // Writer is a bounded queue in memory whose goroutine commits the values in order and in
-// batches. While commits fail, the values stay in memory.
+// batches. While commits fail, the values stay in memory. When it is full, it drops the
+// newest values of the account that has the most bytes waiting.
 type Writer[T any] struct {
 	cfg    WriterConfig[T]
 	wake   chan struct{} // capacity 1; requests a commit after Gather
@@ -38,19 +45,27 @@ type Writer[T any] struct {
 	stop   chan struct{} // closed by Close
 	worker sync.WaitGroup
 
-	mu      sync.Mutex // guards the fields below
-	values  []T        // not yet committed; the goroutine reads the start of it without mu
-	sizes   []int      // of values
-	bytes   int        // sum of sizes
-	written uint64     // values committed
-	syncs   []syncRequest
-	closed  bool
+	mu         sync.Mutex // guards the fields below
+	batch      []T        // being committed; only the goroutine changes it, and reads it without mu
+	batchBytes int64
+	waiting    []queued[T] // follow the batch, by ascending Seq
+	ledger     Ledger      // of waiting, without the dropped values
+	last       uint64      // Seq of the latest value
+	syncs      []syncRequest
+	closed     bool
 
 	lost, failures           atomic.Uint64
-	lossLimit, failuresLimit throttle
+	lossLimit, failuresLimit Throttle
 }
 
-// syncRequest is a call of Sync, which ends when Writer.written reaches target.
+// queued is a value that waits for a commit.
+type queued[T any] struct {
+	Charge
+	value   T
+	dropped bool
+}
+
+// syncRequest is a call of Sync, which ends when no value up to the Seq target is left.
 type syncRequest struct {
 	target uint64
 	done   chan struct{}
@@ -76,24 +91,38 @@ func (w *Writer[T]) Close() {
 	w.worker.Wait()
 }
 
-// Put queues a value of the given size in bytes without blocking. If the queue is full or
-// closed, the value is lost.
-func (w *Writer[T]) Put(value T, size int) {
+// Put queues a value of the given size in bytes without blocking. If the queue is closed, the
+// value is lost.
+func (w *Writer[T]) Put(account string, value T, size int) {
 	w.mu.Lock()
-	closed, full := w.closed, w.bytes+size > w.cfg.MaxBytes
-	if !closed && !full {
-		w.values, w.sizes = append(w.values, value), append(w.sizes, size)
-		w.bytes += size
-	}
-	w.mu.Unlock()
-	switch {
-	case closed:
+	if w.closed {
+		w.mu.Unlock()
 		w.Lose(1, "the outbox is closed")
-	case full:
-		w.Lose(1, "the write queue is full")
-	default:
-		w.Wake()
+		return
 	}
+	w.last++
+	c := Charge{account, w.last, int64(size)}
+	w.waiting = append(w.waiting, queued[T]{Charge: c, value: value})
+	w.ledger.Add(c)
+	dropped := w.trim()
+	w.mu.Unlock()
+	w.Lose(dropped, "the write queue is full")
+	w.Wake()
+}
+
+// trim enforces MaxBytes and returns the number of values that it dropped. The caller holds
+// w.mu.
+func (w *Writer[T]) trim() (dropped uint64) {
+	for ; w.ledger.Len() > 0 && w.batchBytes+w.ledger.Bytes() > int64(w.cfg.MaxBytes); dropped++ {
+		_, newest, _ := w.ledger.Largest(ByBytes)
+		w.ledger.Remove(newest)
+		at, _ := slices.BinarySearchFunc(w.waiting, newest.Seq, func(q queued[T], seq uint64) int { return cmp.Compare(q.Seq, seq) })
+		w.waiting[at] = queued[T]{Charge: newest, dropped: true}
+	}
+	if len(w.waiting) > 2*w.ledger.Len() {
+		w.waiting = slices.DeleteFunc(w.waiting, func(q queued[T]) bool { return q.dropped })
+	}
+	return dropped
 }
 
 // Wake requests a commit after Gather, even if no value is queued.
@@ -107,7 +136,7 @@ func (w *Writer[T]) Flush() { signal(w.flush) }
 func (w *Writer[T]) Sync(ctx context.Context) error {
 	done := make(chan struct{})
 	w.mu.Lock()
-	w.syncs = append(w.syncs, syncRequest{w.written + uint64(len(w.values)), done})
+	w.syncs = append(w.syncs, syncRequest{w.last, done})
 	w.mu.Unlock()
 	w.Flush()
 	select {
@@ -120,7 +149,7 @@ func (w *Writer[T]) Sync(ctx context.Context) error {
 
 // Lose counts and reports n values as lost.
 func (w *Writer[T]) Lose(n uint64, reason string) {
-	if total := w.lost.Add(n); n > 0 && w.lossLimit.allow() {
+	if total := w.lost.Add(n); n > 0 && w.lossLimit.Allow() {
 		w.cfg.OnLoss(reason, total)
 	}
 }
@@ -135,7 +164,7 @@ func (w *Writer[T]) run() {
 	for w.await() {
 		for err := w.commitAll(); err != nil; err = w.commitAll() {
 			w.failures.Add(1)
-			if w.failuresLimit.allow() {
+			if w.failuresLimit.Allow() {
 				w.cfg.OnFailure(err)
 			}
 			if !w.sleep(w.cfg.Recover, nil) {
@@ -144,7 +173,7 @@ func (w *Writer[T]) run() {
 		}
 	}
 	if err := w.commitAll(); err != nil {
-		w.Lose(uint64(len(w.values)), err.Error()) // Put no longer changes values
+		w.Lose(uint64(len(w.batch)+w.ledger.Len()), err.Error()) // Put no longer changes them
 	}
 }
 
@@ -175,35 +204,47 @@ func (w *Writer[T]) sleep(d time.Duration, interrupt <-chan struct{}) bool {
 func (w *Writer[T]) commitAll() error {
 	for more := true; more; {
 		w.mu.Lock()
-		n, syncs := min(len(w.values), MaxBatch), len(w.syncs)
-		batch := w.values[:n:n]
-		more = len(w.values) > n
+		w.fillBatch()
+		syncs := len(w.syncs)
+		more = len(w.waiting) > 0
 		w.mu.Unlock()
-		if err := w.cfg.Commit(batch); err != nil {
-			if n > 0 {
+		if err := w.cfg.Commit(w.batch); err != nil {
+			if len(w.batch) > 0 {
 				_ = w.cfg.Commit(nil) // the other changes may free space that the batch needs
 			}
 			return err
 		}
-		w.release(n, syncs)
+		w.release(syncs)
 	}
 	return nil
 }
 
-// release removes n committed values, and ends those of the first syncs calls of Sync
-// that have no further value to wait for.
-func (w *Writer[T]) release(n, syncs int) {
+// fillBatch moves the oldest waiting values to the batch. Those can no longer be dropped, so
+// the batch leaves most of the queue to other accounts. The caller holds w.mu.
+func (w *Writer[T]) fillBatch() {
+	maxBytes := int64(min(MaxBatchBytes/max(w.cfg.Copies, 1), w.cfg.MaxBytes/4))
+	for ; len(w.waiting) > 0; w.waiting = w.waiting[1:] {
+		q := w.waiting[0]
+		if q.dropped {
+			continue
+		}
+		if len(w.batch) == MaxBatch || len(w.batch) > 0 && w.batchBytes+q.Size > maxBytes {
+			return
+		}
+		w.batch, w.batchBytes = append(w.batch, q.value), w.batchBytes+q.Size
+		w.ledger.Remove(q.Charge)
+		w.waiting[0] = queued[T]{}
+	}
+	w.waiting = nil // release the backing array, which may have grown
+}
+
+// release forgets the committed batch, and ends those of the first syncs calls of Sync that
+// have no further value to wait for.
+func (w *Writer[T]) release(syncs int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, size := range w.sizes[:n] {
-		w.bytes -= size
-	}
-	w.values, w.sizes = w.values[n:], w.sizes[n:]
-	if len(w.values) == 0 {
-		w.values, w.sizes = nil, nil // release the backing arrays, which may have grown
-	}
-	w.written += uint64(n)
-	for ; syncs > 0 && w.syncs[0].target <= w.written; syncs-- {
+	w.batch, w.batchBytes = nil, 0
+	for ; syncs > 0 && (len(w.waiting) == 0 || w.waiting[0].Seq > w.syncs[0].target); syncs-- {
 		close(w.syncs[0].done)
 		w.syncs = w.syncs[1:]
 	}
@@ -216,10 +257,11 @@ func signal(c chan<- struct{}) {
 	}
 }
 
-// throttle allows one report per reportInterval.
-type throttle struct{ last atomic.Int64 } // in Unix nanoseconds
+// Throttle allows one report a minute.
+type Throttle struct{ last atomic.Int64 } // in Unix nanoseconds
 
-func (t *throttle) allow() bool {
+// Allow reports whether a report is due, and counts it.
+func (t *Throttle) Allow() bool {
 	now, last := time.Now().UnixNano(), t.last.Load()
 	return now-last > int64(reportInterval) && t.last.CompareAndSwap(last, now)
 }
