@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	maxPending = 4096 // events per room; the oldest are dropped
+	maxPending = 4096     // events per room; the oldest are dropped
+	maxBytes   = 32 << 20 // of all rooms; the oldest events of the largest are dropped
 	maxBatch   = 256
 	// maxAge is how long delivery is retried. A later owner learns the room's state
 	// from the nodes that have its sessions.
@@ -62,12 +63,14 @@ type queue struct {
 	mu     sync.Mutex // guards the fields below
 	closed bool
 	rooms  map[string]*pendingRoom
+	bytes  int // of all rooms
 	lost   uint64
 }
 
 // pendingRoom is the state of a room that has queued events or is on hold.
 type pendingRoom struct {
 	events     []queuedEvent
+	bytes      int // of events
 	delivering bool
 	holds      int
 	released   chan struct{} // closed when holds drops to 0; nil without waiters
@@ -138,12 +141,48 @@ func (q *queue) add(room string, t events.Type, data any) {
 		return
 	}
 	p := q.pendingOf(room)
-	if len(p.events) == maxPending {
-		p.events = p.events[1:]
-		q.lost++
+	if len(p.events) >= maxPending {
+		q.dropOldest(p)
 	}
-	p.events = append(p.events, queuedEvent{t, text, data, time.Now()})
+	e := queuedEvent{t, text, data, time.Now()}
+	p.events = append(p.events, e)
+	q.charge(p, sizeOf(e))
+	for q.bytes > maxBytes {
+		q.dropOldest(q.largest())
+	}
 	q.schedule(room, p)
+}
+
+// sizeOf returns about how much memory events use. Each is held both encoded and as a value.
+func sizeOf(list ...queuedEvent) (size int) {
+	for _, e := range list {
+		size += 2*len(e.Data) + 100
+	}
+	return size
+}
+
+// charge adds to the bytes of a room. The caller holds q.mu.
+func (q *queue) charge(p *pendingRoom, bytes int) {
+	p.bytes += bytes
+	q.bytes += bytes
+}
+
+// dropOldest drops the first of a room's events. The caller holds q.mu.
+func (q *queue) dropOldest(p *pendingRoom) {
+	q.charge(p, -sizeOf(p.events[0]))
+	p.events[0] = queuedEvent{}
+	p.events = p.events[1:]
+	q.lost++
+}
+
+// largest returns the room with the most bytes. The caller holds q.mu.
+func (q *queue) largest() (largest *pendingRoom) {
+	for _, p := range q.rooms {
+		if largest == nil || p.bytes > largest.bytes {
+			largest = p
+		}
+	}
+	return largest
 }
 
 func (q *queue) isIdle(room string) bool {
@@ -227,6 +266,7 @@ func (q *queue) deliver(room string, p *pendingRoom) {
 			return
 		}
 		p.events = p.events[len(b.Events):]
+		q.charge(p, -sizeOf(b.Events...))
 		q.mu.Unlock()
 		err := q.send(b)
 		if err == nil {
@@ -236,6 +276,7 @@ func (q *queue) deliver(room string, p *pendingRoom) {
 		if time.Since(b.Events[0].queued) < maxAge {
 			q.mu.Lock()
 			p.events = append(slices.Clip(b.Events), p.events...)
+			q.charge(p, sizeOf(b.Events...))
 			q.mu.Unlock()
 		} else {
 			q.log.Debug("room events were not delivered: no owner accepts them", "room", room, "events", len(b.Events), "err", err)
