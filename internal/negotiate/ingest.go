@@ -13,7 +13,7 @@ import (
 
 // IngestPlan describes how to configure a publisher's PeerConnection.
 type IngestPlan struct {
-	Offer      string  // the offer for pion: one codec per section, no candidates
+	Offer      string  // the offer for pion: one codec per section, no candidates and no data channels
 	Codecs     []Codec // the chosen codec of each media section
 	Extensions []webrtc.RTPHeaderExtensionCapability
 	TWCC       bool // transport-cc was offered and is accepted
@@ -24,10 +24,7 @@ type IngestPlan struct {
 // pion can give only the intended answer. The offer must have passed CheckPublish.
 // Errors are *OfferError, except for marshalling failures.
 func (o *Offer) PlanIngest() (*IngestPlan, error) {
-	var data *Section
-	if i := o.acceptedData(); i >= 0 {
-		data, o = &o.Sections[i], o.WithoutData()
-	}
+	o = o.WithoutData()
 	plan := &IngestPlan{Codecs: make([]Codec, len(o.Sections))}
 	owner := map[string]int{}
 	for i := range o.Sections {
@@ -58,7 +55,7 @@ func (o *Offer) PlanIngest() (*IngestPlan, error) {
 		plan.Extensions = slices.DeleteFunc(plan.Extensions, func(e webrtc.RTPHeaderExtensionCapability) bool { return e.URI == uriTransportCC })
 	}
 	var err error
-	plan.Offer, err = o.rewrite(plainCodecs(plan.Codecs), data)
+	plan.Offer, err = o.rewrite(plainCodecs(plan.Codecs))
 	return plan, err
 }
 
@@ -100,9 +97,8 @@ func plainCodecs(codecs []Codec) []Codec {
 }
 
 // rewrite returns the offer with only the chosen codecs. It omits SSRCs and simulcast,
-// because pion receives no media and would keep a reader for each stream. The
-// section for data channels, which may be nil, comes last.
-func (o *Offer) rewrite(codecs []Codec, data *Section) (string, error) {
+// because pion receives no media and would keep a reader for each stream.
+func (o *Offer) rewrite(codecs []Codec) (string, error) {
 	out := &sdp.SessionDescription{
 		Origin:           sdp.Origin{Username: "-", SessionID: 1, SessionVersion: 1, NetworkType: "IN", AddressType: "IP4", UnicastAddress: "127.0.0.1"},
 		SessionName:      "-",
@@ -111,9 +107,6 @@ func (o *Offer) rewrite(codecs []Codec, data *Section) (string, error) {
 	mids := make([]string, 0, len(o.group))
 	for _, i := range o.group {
 		mids = append(mids, o.Sections[i].pionMID())
-	}
-	if data != nil {
-		mids = append(mids, data.MID)
 	}
 	out.WithValueAttribute("group", "BUNDLE "+strings.Join(mids, " "))
 	out.WithValueAttribute("fingerprint", o.fingerprint().String())
@@ -132,9 +125,6 @@ func (o *Offer) rewrite(codecs []Codec, data *Section) (string, error) {
 		}
 		codecs[i].describe(m)
 		out.WithMedia(m)
-	}
-	if data != nil {
-		out.WithMedia(data.dataDescription(data.maxMessage).WithValueAttribute("setup", o.Setup))
 	}
 	text, err := out.Marshal()
 	if err != nil {
@@ -169,8 +159,9 @@ func (o *Offer) FinishIngest(pionAnswer string, c AnswerConfig) ([]byte, error) 
 	if err := in.UnmarshalString(pionAnswer); err != nil {
 		return nil, fmt.Errorf("session: parse own answer: %w", err)
 	}
-	if len(in.MediaDescriptions) != len(o.Sections) {
-		return nil, fmt.Errorf("session: own answer has %d sections for %d", len(in.MediaDescriptions), len(o.Sections))
+	media := o.WithoutData()
+	if len(in.MediaDescriptions) != len(media.Sections) {
+		return nil, fmt.Errorf("session: own answer has %d sections for %d", len(in.MediaDescriptions), len(media.Sections))
 	}
 	body := answerBody{direction: "recvonly", sections: make([]*answerSection, len(o.Sections))}
 	rest, data := in.MediaDescriptions, o.acceptedData()
@@ -184,7 +175,7 @@ func (o *Offer) FinishIngest(pionAnswer string, c AnswerConfig) ([]byte, error) 
 		}
 		body.sections[i], rest = a, rest[1:]
 	}
-	tagged := in.MediaDescriptions[o.WithoutData().group[0]]
+	tagged := in.MediaDescriptions[media.group[0]]
 	find := func(key, otherwise string) string {
 		if v, ok := tagged.Attribute(key); ok {
 			return v

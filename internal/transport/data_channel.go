@@ -159,11 +159,8 @@ func (s *channelSet) add(channel *datachannel.DataChannel) {
 	})
 }
 
-// close closes all channels and waits for their handlers. s may be nil.
+// close closes all channels and waits for their handlers.
 func (s *channelSet) close() {
-	if s == nil {
-		return
-	}
 	s.mu.Lock()
 	s.closed = true
 	for c := range s.open {

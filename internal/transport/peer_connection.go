@@ -80,8 +80,6 @@ func (g *PublisherGroup) settings() webrtc.SettingEngine {
 	se.SetSRTPProtectionProfiles(
 		dtls.SRTP_AEAD_AES_128_GCM, dtls.SRTP_AEAD_AES_256_GCM, dtls.SRTP_AES128_CM_HMAC_SHA1_80)
 	se.SetReceiveMTU(maxPacket)
-	se.DetachDataChannels()
-	se.SetSCTPMaxReceiveBufferSize(dataReceiveWindow)
 	return se
 }
 

@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"fmt"
+	"net"
 	"strings"
 	"sync"
 	"time"
@@ -26,8 +27,9 @@ func randomSSRC() uint32 {
 	return binary.BigEndian.Uint32(b[:]) | 1
 }
 
-// Publisher is the transport of one publisher. It uses a PeerConnection for ICE, DTLS,
-// data channels and outgoing RTCP. Incoming media bypasses it and goes to a mediaReceiver.
+// Publisher is the transport of one publisher. It uses a PeerConnection for ICE, DTLS
+// and outgoing RTCP. Incoming media bypasses it and goes to a mediaReceiver, and data channels
+// run on its DTLS connection.
 type Publisher struct {
 	group        *PublisherGroup
 	session      Session
@@ -39,7 +41,9 @@ type Publisher struct {
 	pc           *webrtc.PeerConnection
 	in           *inbound
 	media        *mediaReceiver
-	channels     *channelSet // nil without data channels
+	channels     *channelSet   // nil without data channels
+	dtls         chan net.Conn // receives the connection after the handshake; capacity 1
+	stopData     func()        // ends runData
 	route        *mux.Route
 	fingerprints []negotiate.Fingerprint
 	ssrc         uint32 // sender SSRC of the gateway's RTCP
@@ -233,8 +237,8 @@ func (p *Publisher) Refine(c Cause, now time.Time) Cause {
 // block for a few hundred milliseconds.
 func (p *Publisher) Close() {
 	p.media.close()
+	p.stopData()
 	p.wg.Wait()
-	p.channels.close()
 	p.awaitRestart()
 	if err := p.pc.GracefulClose(); err != nil { // sends close_notify unless the route suppresses it
 		p.group.cfg.Log.Debug("cannot close peer connection", "err", err)

@@ -1,7 +1,9 @@
 package transport
 
 import (
+	"context"
 	"fmt"
+	"net"
 	"time"
 
 	"github.com/pion/webrtc/v4"
@@ -62,6 +64,7 @@ func (g *PublisherGroup) Open(o *negotiate.Offer, params PublisherParams) (p *Pu
 		diag:         &diagnostics{},
 		ssrc:         randomSSRC(),
 		channels:     newChannelSet(params.Session, params.Data, o.MaxMessage()),
+		dtls:         make(chan net.Conn, 1),
 		nominated:    make(chan struct{}, 1),
 	}
 	p.in = newInbound(p, sectionsOf(o.WithoutData(), plan))
@@ -73,9 +76,6 @@ func (g *PublisherGroup) Open(o *negotiate.Offer, params PublisherParams) (p *Pu
 	}
 	if p.pc, err = g.newPeer(plan); err != nil {
 		return nil, nil, err
-	}
-	if p.channels != nil {
-		p.pc.OnDataChannel(p.acceptChannel)
 	}
 	p.pc.OnConnectionStateChange(p.handleState)
 	p.pc.OnICEConnectionStateChange(func(webrtc.ICEConnectionState) {
@@ -92,6 +92,9 @@ func (g *PublisherGroup) Open(o *negotiate.Offer, params PublisherParams) (p *Pu
 		return nil, nil, err
 	}
 	p.wg.Go(p.media.run)
+	ctx, cancel := context.WithCancel(context.Background()) //nolint:forbidigo // it belongs to no request; Close cancels it
+	p.stopData = cancel
+	p.wg.Go(func() { p.runData(ctx) })
 	return p, answer, nil
 }
 

@@ -30,8 +30,9 @@ func (f connField) read(t *webrtc.DTLSTransport) *dtls.Conn {
 	return *(**dtls.Conn)(unsafe.Add(unsafe.Pointer(t), f)) //nolint:gosec // findConnField has checked the type
 }
 
-// awaitKeys arranges for the mediaReceiver to get the SRTP keys when the handshake has
-// completed, which includes the check of the fingerprint. active is the gateway's DTLS role.
+// awaitKeys arranges for the mediaReceiver to get the SRTP keys, and runData the connection,
+// when the handshake has completed, which includes the check of the fingerprint. active is the
+// gateway's DTLS role.
 func (p *Publisher) awaitKeys(active bool) {
 	t := p.pc.SCTP().Transport()
 	t.OnStateChange(func(state webrtc.DTLSTransportState) { // called with t's lock held
@@ -58,5 +59,6 @@ func (p *Publisher) startMedia(conn *dtls.Conn, active bool) error {
 		return err
 	}
 	p.media.start(d)
+	p.dtls <- conn
 	return nil
 }

@@ -4,25 +4,14 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"net"
 	"time"
 
-	"github.com/pion/datachannel"
 	"github.com/pion/dtls/v3"
-	"github.com/pion/sctp"
 
 	"github.com/sluicemedia/sluice/internal/mux"
 )
 
-const (
-	dataQueue = 128 // datagrams queued for one viewer's association
-	// associationTimeout limits the SCTP handshake. Media continues after it fails.
-	associationTimeout = 30 * time.Second
-	// maxQueuedChunks limits the unread chunks of a channel, which the receive window
-	// counts only by their payload although each keeps its whole packet in memory. It is
-	// four times a sender's burst of messages, and twice a full window of full packets.
-	maxQueuedChunks = 256
-)
+const dataQueue = 128 // datagrams queued for one viewer's association
 
 // viewerData is the state of a viewer whose answer accepted data channels. Such a viewer
 // resumes its DTLS connection after the handshake, and keeps it for as long as the SCTP
@@ -100,7 +89,7 @@ func (v *Viewer) runData(ctx context.Context) (peerClosed bool) {
 	}
 	v.mu.Unlock()
 
-	v.serveAssociation(ctx, conn)
+	v.data.channels.serveAssociation(ctx, conn, v.group.log, v.peer.SessionID)
 
 	// As in dropConn: mute, and only then read the record numbers.
 	pipe.Mute()
@@ -119,43 +108,3 @@ func (v *Viewer) runData(ctx context.Context) (peerClosed bool) {
 	}
 	return peerClosed
 }
-
-// serveAssociation runs SCTP on conn until ctx is done or the association ends. Both sides
-// of a WebRTC association send INIT (RFC 8841 section 9.3), so it does not matter that the
-// viewer's first one may have arrived before the connection was resumed.
-func (v *Viewer) serveAssociation(ctx context.Context, conn *dtls.Conn) {
-	lent, logs := lentConn{conn}, pionLogs{v.group.log}
-	interrupt := func() { _ = lent.Close() } // fails only if conn is closed
-	defer interrupt()
-	stop := context.AfterFunc(ctx, interrupt)
-	defer stop()
-	timeout := time.AfterFunc(associationTimeout, interrupt)
-	association, err := sctp.ClientWithOptions(
-		sctp.WithNetConn(lent), sctp.WithLoggerFactory(logs),
-		sctp.WithMaxReceiveBufferSize(dataReceiveWindow), sctp.WithMaxReassemblyQueueEntries(maxQueuedChunks),
-		sctp.WithMaxMessageSize(uint32(v.data.channels.maxMessage)),
-	)
-	timeout.Stop()
-	if err != nil {
-		v.group.log.Debug("SCTP handshake failed", "session", v.peer.SessionID, "err", err)
-		return
-	}
-	defer v.data.channels.close()
-	defer func() { _ = association.Close() }() // the viewer may have gone
-	for {
-		stream, err := association.AcceptStream()
-		if err != nil || !v.data.channels.count() {
-			return
-		}
-		if channel, err := datachannel.Server(stream, &datachannel.Config{LoggerFactory: logs}); err == nil {
-			v.data.channels.add(channel)
-		} else { // it did not begin with DATA_CHANNEL_OPEN (RFC 8832)
-			_ = stream.Close() // fails only if the association has ended
-		}
-	}
-}
-
-// lentConn is a connection that outlives its user: Close only interrupts reading.
-type lentConn struct{ net.Conn }
-
-func (c lentConn) Close() error { return c.SetReadDeadline(time.Now()) }
