@@ -136,7 +136,7 @@ var mayImport = map[string][]string{
 
 	"internal/compose": {"internal/atomicfile", "internal/ffmpeg", "internal/retry", "recording", "recording/finisher", "recording/frames", "recording/spool", "golang.org/x/image", "golang.org/x/text"},
 	"internal/encoder": {"internal/ffmpeg", "internal/frameio", "recording/frames"},
-	"internal/ffmpeg":  {"golang.org/x/sys"},
+	"internal/ffmpeg":  {"internal/resource", "golang.org/x/sys"},
 	"internal/frameio": {"recording/frames", "recording/matroska", "sfu", "sfu/bitstream", "egress", "github.com/pion"},
 
 	"internal/atomicfile":       {},

@@ -16,7 +16,7 @@ import (
 
 // openWorkers creates the components that run ffmpeg. None of them starts it yet.
 func openWorkers(g *Gateway) (_ feature, err error) {
-	g.ffmpeg = ffmpeg.New(g.cfg.FFmpeg, g.log)
+	g.ffmpeg = ffmpeg.New(g.cfg.FFmpeg, g.log).WithMaxPixels(g.cfg.TranscodeMaxPixels)
 	if _, err := g.ffmpeg.Path(); err != nil && isSet(g.cfg.FFmpeg) {
 		g.log.Warn("--ffmpeg cannot be run, so this node does not transcode", "error", err)
 	}

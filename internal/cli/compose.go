@@ -20,6 +20,8 @@ type composeCmd struct {
 	Layout string `default:"grid" enum:"grid,speaker" env:"-" help:"grid, or speaker for a large picture of the active speaker."`
 	To     string `default:"composite.mp4" placeholder:"FILE" env:"-" help:"File to write. It must not exist."`
 	FFmpeg string `name:"ffmpeg" placeholder:"PATH" env:"SLUICE_FFMPEG" help:"The ffmpeg program. Empty: the one in PATH."`
+
+	MaxPixels uint32 `name:"transcode-max-pixels" default:"8847360" placeholder:"N" env:"SLUICE_TRANSCODE_MAX_PIXELS" help:"Largest video to show, as width times height."`
 }
 
 func composeRecording(ctx context.Context, out *strings.Builder, cmd composeCmd, progress *progress) (err error) {
@@ -36,7 +38,7 @@ func composeRecording(ctx context.Context, out *strings.Builder, cmd composeCmd,
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(work)) }()
 	shown := -1
-	result, err := (&compose.Composer{FFmpeg: ffmpeg.New(cmd.FFmpeg, nil)}).Compose(ctx, recording.ComposeJob{
+	result, err := (&compose.Composer{FFmpeg: ffmpeg.New(cmd.FFmpeg, nil).WithMaxPixels(int(cmd.MaxPixels))}).Compose(ctx, recording.ComposeJob{
 		Parts: m.Parts, Layout: recording.Layout(cmd.Layout), Dir: cmd.Dir, Work: work, CheckSpace: func() error { return nil },
 		Progress: func(done float64) {
 			if percent := int(100 * done); percent != shown {
