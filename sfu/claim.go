@@ -19,6 +19,7 @@ type ClaimConfig struct {
 	Identity string // "" without authentication
 	Name     string // display name of the identity
 	Video    bool   // the offer announced video, so missing video is diagnosed
+	Audio    bool   // the offer announced audio, so outputs can expect it before its first packet
 	// Ended is called on its own goroutine, with the reason, when the claim ends other
 	// than by Close.
 	Ended func(EndReason)

@@ -92,6 +92,7 @@ func (e *Endpoint) open(offer *session.Offer, setup session.PublisherSetup) (*se
 		Identity: setup.Labels.Identity,
 		Name:     setup.Labels.Name,
 		Video:    slices.ContainsFunc(offer.Sections, func(s session.Section) bool { return s.Kind == "video" }),
+		Audio:    slices.ContainsFunc(offer.Sections, func(s session.Section) bool { return s.Kind == "audio" }),
 		Ended: func(reason sfu.EndReason) {
 			switch reason {
 			case sfu.EndReplaced:

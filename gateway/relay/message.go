@@ -115,6 +115,7 @@ type publication struct {
 	MutedAudio bool     `json:"muted_audio,omitempty"`
 	MutedVideo bool     `json:"muted_video,omitempty"`
 	HasVideo   bool     `json:"video,omitempty"` // the publisher announced video
+	HasAudio   bool     `json:"audio,omitempty"` // the publisher announced audio; older nodes do not say
 	Path       []string `json:"path"`
 	Tracks     []track  `json:"tracks,omitempty"`
 
