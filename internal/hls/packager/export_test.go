@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/ffmpeg"
+	"github.com/sluicemedia/sluice/internal/hlstest"
 	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 	"github.com/sluicemedia/sluice/sfu"
@@ -24,6 +25,7 @@ type Show struct {
 	*studio
 	serving atomic.Pointer[Packager]
 	paused  atomic.Bool
+	served  hlstest.Checker
 }
 
 // StartShow publishes a tone and video in a codec as "main", and for H264 also video with
@@ -91,6 +93,10 @@ func (s *Show) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		if err != nil {
 			w.WriteHeader(http.StatusNotFound)
+		} else if path.Ext(r.URL.Path) == playlistSuffix {
+			if err := s.served.Check(r.URL.Path, b); err != nil {
+				s.t.Error(err)
+			}
 		}
 		w.Write(b)
 		return

@@ -13,22 +13,19 @@ import (
 
 	"github.com/bluenviron/gohlslib/v2/pkg/playlist"
 	"github.com/bluenviron/mediacommon/v2/pkg/formats/fmp4"
+
+	"github.com/sluicemedia/sluice/internal/hlstest"
 )
 
-// monitor reads every playlist and part of a generation, checks the rules of RFC 8216bis and
+// monitor reads every playlist and part of a generation, checks the rules of package hlstest and
 // of this package, and keeps what it saw.
 type monitor struct {
 	t         testing.TB
 	window    *window
 	histories map[string]*history // by rendition
 	sums      map[string]uint32   // of every object
-	starts    map[int]segmentStart
-}
-
-// segmentStart is what all renditions must agree on.
-type segmentStart struct {
-	discontinuity int
-	date          time.Time
+	checker   hlstest.Checker
+	index     []byte // the last multivariant playlist
 }
 
 // history is what a rendition has published.
@@ -38,8 +35,8 @@ type history struct {
 	hint     string
 	seen     map[string]bool // parts and segments
 	parts    []seenPart
-	segments []seenSegment
-	end      int64 // decoding time after the last sample; 0 after a gap
+	segments []seenSegment // without the gaps that begin a playlist
+	end      int64         // decoding time after the last sample; 0 after a gap
 }
 
 type seenPart struct {
@@ -64,14 +61,18 @@ type seenSegment struct {
 
 func newMonitor(t testing.TB, w *window) *monitor {
 	t.Helper()
-	return &monitor{t: t, window: w, histories: map[string]*history{}, sums: map[string]uint32{}, starts: map[int]segmentStart{}}
+	return &monitor{t: t, window: w, histories: map[string]*history{}, sums: map[string]uint32{}, checker: hlstest.Checker{Ordered: true}}
 }
 
 func (m *monitor) observe() {
 	m.t.Helper()
 	m.window.mu.RLock()
-	playlists := m.window.playlists
+	index, playlists := m.window.multivariant, m.window.playlists
 	m.window.mu.RUnlock()
+	if !bytes.Equal(index, m.index) {
+		m.check("index.m3u8", index)
+		m.index = index
+	}
 	for _, file := range slices.Sorted(maps.Keys(playlists)) {
 		name := strings.TrimSuffix(file, playlistSuffix)
 		if m.histories[name] == nil {
@@ -83,11 +84,16 @@ func (m *monitor) observe() {
 	}
 }
 
+func (m *monitor) check(file string, text []byte) {
+	m.t.Helper()
+	if err := m.checker.Check(file, text); err != nil {
+		m.t.Fatal(err)
+	}
+}
+
 func (m *monitor) read(name string, h *history, text []byte) {
 	m.t.Helper()
-	if !bytes.Contains(text, []byte("#EXTINF")) {
-		return // not announced yet
-	}
+	m.check(name+playlistSuffix, text)
 	var p playlist.Media
 	if err := p.Unmarshal(text); err != nil {
 		m.t.Fatalf("%s: %v\n%s", name, err, text)
@@ -95,12 +101,6 @@ func (m *monitor) read(name string, h *history, text []byte) {
 	fail := func(format string, args ...any) {
 		m.t.Helper()
 		m.t.Fatalf(name+": "+format+"\n%s", append(args, text)...)
-	}
-	if old := h.playlist; old != nil && (p.TargetDuration != old.TargetDuration || p.MediaSequence < old.MediaSequence || old.Endlist) {
-		fail("the playlist contradicts the previous one:\n%s", h.text)
-	}
-	if p.Endlist == (p.PreloadHint != nil) {
-		fail("want either a preload hint or the end")
 	}
 	inits := regexp.MustCompile(`#EXT-X-MAP:URI="(.*)"`).FindAllSubmatch(text, -1)
 	if len(inits) != 1+bytes.Count(text, []byte("#EXT-X-DISCONTINUITY\n")) {
@@ -112,21 +112,18 @@ func (m *monitor) read(name string, h *history, text []byte) {
 			discontinuity, inits = discontinuity+1, inits[1:]
 		}
 		sequence := p.MediaSequence + i
-		if first, ok := m.starts[sequence]; !ok {
-			m.starts[sequence] = segmentStart{discontinuity, *s.DateTime}
-		} else if first.discontinuity != discontinuity || first.date.Sub(*s.DateTime).Abs() > 2*opusMargin {
-			fail("segment %d: got %d at %v, elsewhere %v", sequence, discontinuity, s.DateTime, first)
-		}
 		if s.Duration <= 0 || s.Duration > time.Duration(p.TargetDuration)*time.Second {
 			fail("segment %d lasts %v", sequence, s.Duration)
 		}
-		m.readParts(name, h, sequence, s.Parts, true, fail)
-		if !h.seen[s.URI] {
+		m.readParts(name, h, sequence, s.Parts, fail)
+		if leading := s.Gap && len(h.parts) == 0; leading {
+			m.get(string(inits[0][1])) // ffmpeg loads it before it skips the gap
+		} else if !h.seen[s.URI] {
 			h.seen[s.URI] = true
 			h.segments = append(h.segments, m.readSegment(s, seenSegment{sequence: sequence, discontinuity: discontinuity, init: m.get(string(inits[0][1]))}, fail))
 		}
 	}
-	m.readParts(name, h, p.MediaSequence+len(p.Segments), p.Parts, false, fail)
+	m.readParts(name, h, p.MediaSequence+len(p.Segments), p.Parts, fail)
 	if h.text, h.playlist = text, &p; !p.Endlist {
 		h.hint = p.PreloadHint.URI
 	}
@@ -149,16 +146,12 @@ func (m *monitor) readSegment(s *playlist.MediaSegment, seen seenSegment, fail f
 	return seen
 }
 
-func (m *monitor) readParts(name string, h *history, sequence int, parts []*playlist.MediaPart, closed bool, fail func(string, ...any)) {
+func (m *monitor) readParts(name string, h *history, sequence int, parts []*playlist.MediaPart, fail func(string, ...any)) {
 	rate := time.Duration(videoRate)
 	if name == "audio" {
 		rate = audioRate
 	}
-	for i, p := range parts {
-		final := closed && i == len(parts)-1
-		if p.Duration <= 0 || p.Duration > partTarget || p.Duration < partTarget*85/100 && !p.Independent && !p.Gap && !final {
-			fail("part %s lasts %v", p.URI, p.Duration)
-		}
+	for _, p := range parts {
 		if h.seen[p.URI] {
 			continue
 		}

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/hlstest"
 	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/recording/frames"
 )
@@ -20,12 +21,15 @@ type bench struct {
 	*muxer
 	t   testing.TB
 	now time.Duration
+
+	checker hlstest.Checker
+	checked time.Duration // the muxer's position at the last check
 }
 
 func newBench(t testing.TB, target time.Duration, audioCodec string, videoCodecs ...string) *bench {
 	t.Helper()
 	w := newWindow(time.Now().Add(-timelineStart))
-	b := &bench{muxer: &muxer{window: w}, t: t, now: timelineStart}
+	b := &bench{muxer: &muxer{window: w}, t: t, now: timelineStart, checker: hlstest.Checker{Ordered: true}}
 	for i, codec := range videoCodecs {
 		q, err := newVideoQueue(codec)
 		if err != nil {
@@ -52,6 +56,15 @@ func (b *bench) step(d time.Duration) {
 	b.now += d
 	if err := b.advance(b.now); err != nil {
 		b.t.Fatal(err)
+	}
+	if _, isBenchmark := b.t.(*testing.B); isBenchmark || b.at == b.checked {
+		return
+	}
+	b.checked = b.at
+	for file, text := range b.window.playlists {
+		if err := b.checker.Check(file, text); err != nil {
+			b.t.Fatal(err)
+		}
 	}
 }
 
@@ -170,7 +183,7 @@ func TestWindowKeepsAMinute(t *testing.T) {
 	b := newBench(t, minTarget, "", frames.H264)
 	b.feed(3*time.Second, 10, 50)
 	r := b.video[0].rendition
-	first := *r.Segments[0]
+	first := *r.Segments[minListed]
 	b.feed(55*time.Second, 10, 50)
 	if _, err := b.window.object(t.Context(), first.Name); err != nil {
 		t.Errorf("after 58 s: %v", err)
@@ -204,7 +217,8 @@ func TestWindowIsBoundedInBytes(t *testing.T) {
 			t.Fatalf("got %d bytes, counted as %d, want at most %d", held, b.window.bytes, b.window.maxBytes)
 		}
 	}
-	s := b.video[0].rendition.Segments[0]
+	segments := b.video[0].rendition.Segments
+	s := segments[len(segments)-2]
 	whole, _ := b.window.object(t.Context(), s.Name)
 	if part, _ := b.window.object(t.Context(), s.Parts[1].Name); &part[0] != &whole[s.Parts[1].From] {
 		t.Error("a part is stored apart from its segment")

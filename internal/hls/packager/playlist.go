@@ -6,8 +6,6 @@ import (
 	"math"
 	"slices"
 	"time"
-
-	"github.com/sluicemedia/sluice/recording/frames"
 )
 
 const (
@@ -21,6 +19,10 @@ const (
 	// bandwidthMargin is added to the measured peak, in percent: players read BANDWIDTH once,
 	// and the first of them after a few seconds of media.
 	bandwidthMargin = 10
+
+	// startBitrate is the best average for the first variant (Apple's HLS Authoring
+	// Specification, 1.32). A smaller variant must be nearer by startTolerance to go first.
+	startBitrate, startTolerance = 2_000_000, 100_000
 )
 
 // holdBackFor returns how far players must stay behind video whose frames have the given
@@ -42,12 +44,15 @@ func holdBackFor(times []time.Duration) time.Duration {
 
 // renderMedia returns the media playlist of a rendition that has a segment.
 func (w *window) renderMedia(r *rendition, hint string) []byte {
-	from, partsFrom := r.since(max(listedTime, 3*w.target)), r.since(2*w.target)
+	from, partsFrom := r.firstListed(w.target), r.since(2*w.target)
 	first := r.Segments[from]
 	b := fmt.Appendf(make([]byte, 0, 4<<10), playlistHeader+"#EXT-X-TARGETDURATION:%d\n"+
 		"#EXT-X-SERVER-CONTROL:CAN-BLOCK-RELOAD=YES,PART-HOLD-BACK=%.3f\n#EXT-X-PART-INF:PART-TARGET=%.3f\n"+
 		"#EXT-X-MEDIA-SEQUENCE:%d\n#EXT-X-DISCONTINUITY-SEQUENCE:%d\n",
 		w.target/time.Second, w.holdBack.Seconds(), partTarget.Seconds(), first.Sequence, first.Discontinuity)
+	if r.Audio { // video is cut between keyframes if the publisher sends too few
+		b = append(b, "#EXT-X-INDEPENDENT-SEGMENTS\n"...)
+	}
 	for i := from; i < len(r.Segments); i++ {
 		s := r.Segments[i]
 		discontinuous := i > from && s.Discontinuity != r.Segments[i-1].Discontinuity
@@ -116,17 +121,10 @@ func (w *window) renderMultivariant() []byte {
 	if len(variants) == 0 {
 		return nil
 	}
-	// Native players start with the first variant, and all of them decode H264.
-	rank := func(r *rendition) int {
-		if r.Codec == frames.H264 {
-			return r.Width * r.Height
-		}
-		return r.Width*r.Height - math.MaxInt32
-	}
-	slices.SortStableFunc(variants, func(a, b *rendition) int { return cmp.Compare(rank(b), rank(a)) })
+	sortVariants(variants, audio)
 	b := []byte(playlistHeader)
 	if audio != nil {
-		b = fmt.Appendf(b, "#EXT-X-MEDIA:TYPE=AUDIO,GROUP-ID=\"audio\",NAME=\"audio\",DEFAULT=YES,AUTOSELECT=YES,CHANNELS=\"2\",URI=%q\n", w.uri(audio))
+		b = fmt.Appendf(b, "#EXT-X-MEDIA:TYPE=AUDIO,GROUP-ID=\"audio\",NAME=\"audio\",LANGUAGE=\"und\",DEFAULT=YES,AUTOSELECT=YES,CHANNELS=\"2\",URI=%q\n", w.uri(audio))
 	}
 	for _, r := range variants {
 		b = w.appendVariant(b, r, audio)
@@ -134,21 +132,50 @@ func (w *window) renderMultivariant() []byte {
 	return b
 }
 
+// sortVariants orders variants by size, with H264 first, which all players decode. Native players
+// start with the first variant, so the H264 one nearest to startBitrate goes before the others.
+func sortVariants(variants []*rendition, audio *rendition) {
+	rank := func(r *rendition) int {
+		if r.isH264() {
+			return r.Width * r.Height
+		}
+		return r.Width*r.Height - math.MaxInt32
+	}
+	slices.SortStableFunc(variants, func(a, b *rendition) int { return cmp.Compare(rank(b), rank(a)) })
+	first, nearest := 0, math.MaxInt
+	for i, r := range variants {
+		_, average := variantRates(r, audio)
+		if distance := max(average-startBitrate, startBitrate-average); r.isH264() == variants[0].isH264() && distance < nearest-startTolerance {
+			first, nearest = i, distance
+		}
+	}
+	start := variants[first]
+	copy(variants[1:], variants[:first])
+	variants[0] = start
+}
+
+// variantRates returns the peak and average bit rates of r together with audio, which may be nil.
+func variantRates(r, audio *rendition) (peak, average int) {
+	for _, member := range []*rendition{r, audio} {
+		if member != nil {
+			p, a := member.rates()
+			peak, average = peak+max(p, member.Bitrate), average+a
+		}
+	}
+	return peak, average
+}
+
 // appendVariant appends the variant of r. audio is its separate audio rendition, if any.
 func (w *window) appendVariant(b []byte, r, audio *rendition) []byte {
-	peak, average, fps := r.rates()
-	peak, codecs := max(peak, r.Bitrate), r.Codecs
+	peak, average := variantRates(r, audio)
+	codecs := r.Codecs
 	if audio != nil {
-		audioPeak, audioAverage, _ := audio.rates()
-		peak, average, codecs = peak+max(audioPeak, audio.Bitrate), average+audioAverage, codecs+","+audio.Codecs
+		codecs += "," + audio.Codecs
 	}
 	b = fmt.Appendf(b, "#EXT-X-STREAM-INF:BANDWIDTH=%d,AVERAGE-BANDWIDTH=%d,CODECS=%q", peak+peak/100*bandwidthMargin, average, codecs)
 	if !r.Audio {
 		// Without NONE, Shaka Player probes segments for captions, and fails on an open one.
-		b = fmt.Appendf(b, ",RESOLUTION=%dx%d,CLOSED-CAPTIONS=NONE", r.Width, r.Height)
-		if fps >= 1 {
-			b = fmt.Appendf(b, ",FRAME-RATE=%.3f", math.Round(fps))
-		}
+		b = fmt.Appendf(b, ",RESOLUTION=%dx%d,CLOSED-CAPTIONS=NONE,FRAME-RATE=%.3f", r.Width, r.Height, r.frameRate())
 	}
 	if audio != nil {
 		b = append(b, `,AUDIO="audio"`...)

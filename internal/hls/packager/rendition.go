@@ -1,6 +1,10 @@
 package packager
 
-import "time"
+import (
+	"math"
+	"strings"
+	"time"
+)
 
 // The fields of these types are exported for the encoding of a Handover.
 
@@ -41,6 +45,13 @@ type segment struct {
 	Filled        bool // some parts are not the publisher's
 }
 
+// asGap returns a closed copy of s without media and parts.
+func (s *segment) asGap() *segment {
+	gap := *s
+	gap.Parts, gap.Data, gap.Frames, gap.Closed, gap.Filled = nil, nil, 0, true, true
+	return &gap
+}
+
 // part is a partial segment. One without data is a gap.
 type part struct {
 	Name        string
@@ -69,14 +80,26 @@ func (r *rendition) since(d time.Duration) int {
 	return i
 }
 
+// firstListed returns the index of the first segment of the playlist.
+func (r *rendition) firstListed(target time.Duration) int {
+	closed := len(r.Segments)
+	if !r.last().Closed {
+		closed--
+	}
+	return max(0, min(r.since(max(listedTime, 3*target)), closed-minListed))
+}
+
 // playable reports whether a player can start: it needs a whole segment, and media to hold
-// back.
+// back. The gaps that begin a playlist do not count.
 func (r *rendition) playable(holdBack time.Duration) bool {
 	var total time.Duration
+	whole := false
 	for _, s := range r.Segments {
-		total += s.Duration
+		if len(s.Parts) > 0 {
+			total, whole = total+s.Duration, whole || s.Closed
+		}
 	}
-	return total >= holdBack+minPart && r.Segments[0].Closed
+	return total >= holdBack+minPart && whole
 }
 
 // has reports whether the playlist has reached a segment or, unless index is negative, one of
@@ -102,9 +125,8 @@ func (r *rendition) tooFarAhead(sequence, index int) bool {
 	return sequence > s.Sequence+2 || sequence >= s.Sequence && index >= advancePartLimit
 }
 
-// rates returns the peak and average bit rates of the stored segments, and the recent
-// frame rate.
-func (r *rendition) rates() (peak, average int, fps float64) {
+// rates returns the peak and average bit rates of the stored segments.
+func (r *rendition) rates() (peak, average int) {
 	var bytes int
 	var total time.Duration
 	for i, s := range r.Segments {
@@ -121,18 +143,29 @@ func (r *rendition) rates() (peak, average int, fps float64) {
 			}
 		}
 	}
-	var frames int
-	var shown time.Duration
-	for _, s := range r.Segments[r.since(listedTime):] {
-		if !s.Filled {
-			frames, shown = frames+s.Frames, shown+s.Duration
-		}
-	}
-	if shown > 0 {
-		fps = float64(frames) / shown.Seconds()
-	}
 	if total > 0 {
 		average = int(float64(8*bytes) / total.Seconds())
 	}
-	return max(peak, average), average, fps
+	return max(peak, average), average
 }
+
+// frameRate returns the recent frame rate, at least 1. It is that of the filler only if every
+// segment has some.
+func (r *rendition) frameRate() float64 {
+	for _, withFiller := range []bool{false, true} {
+		var frames int
+		var shown time.Duration
+		for _, s := range r.Segments[r.since(listedTime):] {
+			if s.Frames > 0 && (withFiller || !s.Filled) {
+				frames, shown = frames+s.Frames, shown+s.Duration
+			}
+		}
+		if shown > 0 {
+			return max(1, math.Round(float64(frames)/shown.Seconds()))
+		}
+	}
+	return 1
+}
+
+// isH264 reports whether the rendition's latest format is H264.
+func (r *rendition) isH264() bool { return strings.HasPrefix(r.Codecs, "avc1") }

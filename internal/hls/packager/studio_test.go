@@ -86,6 +86,7 @@ func (s *studio) multivariant() *playlist.Multivariant {
 	if err := p.Unmarshal(b); err != nil {
 		s.t.Fatalf("%v\n%s", err, b)
 	}
+	s.check("index.m3u8", b)
 	s.observe()
 	return &p
 }

@@ -19,9 +19,11 @@ const (
 	minTarget = 3 * time.Second
 	maxTarget = 13 * time.Second
 
-	// A playlist lists listedTime or three target durations, whichever is longer. Segments are
-	// kept for keptTime or seven target durations, but within maxWindowBytes.
+	// A playlist lists listedTime, three target durations or minListed segments (Apple's HLS
+	// Authoring Specification, 8.11), whichever is longest. Segments are kept for keptTime or
+	// seven target durations, and their media within maxWindowBytes.
 	listedTime     = 15 * time.Second
+	minListed      = 6
 	keptTime       = time.Minute
 	maxWindowBytes = 256 << 20
 )
@@ -78,10 +80,13 @@ type window struct {
 func newWindow(epoch time.Time) *window {
 	random := make([]byte, 8+sha256.Size)
 	_, _ = rand.Read(random) // never fails
+	// A player that is redirected from an earlier generation must see both numbers rise: the
+	// second tells it of the new timeline (RFC 8216bis section 6.2.2).
+	first := int(epoch.Add(timelineStart).Unix())
 	return &window{
 		holdBack:   minHoldBack,
 		generation: hex.EncodeToString(random[:8]), key: random[8:], epoch: epoch, maxBytes: maxWindowBytes,
-		waiters: make(chan struct{}, maxWaiters), target: minTarget, sequence: int(epoch.Add(timelineStart).Unix()),
+		waiters: make(chan struct{}, maxWaiters), target: minTarget, sequence: first, discontinuities: first,
 		objects: make(map[string]object), changed: make(chan struct{}),
 	}
 }
@@ -123,14 +128,13 @@ func (w *window) partName(r *rendition, n int) string { return w.name(r, "p"+str
 
 // add appends a part that starts at a time.
 func (w *window) add(r *rendition, at time.Duration, f fragment) {
+	if len(r.Segments) == 0 {
+		w.addLeadingGaps(r, at, f.format)
+	}
 	s := r.last()
-	if s == nil || s.Closed {
-		s = &segment{
-			Name: w.name(r, strconv.Itoa(w.sequence), ".m4s"), Sequence: w.sequence, Discontinuity: w.discontinuities,
-			Date: w.epoch.Add(at), InitName: w.name(r, "i"+strconv.Itoa(w.discontinuities), ".mp4"), Init: f.format.init,
-		}
-		r.Segments = append(r.Segments, s)
-		w.objects[s.InitName] = object{s, initSection}
+	if s.Closed {
+		s = &segment{Sequence: w.sequence, Discontinuity: w.discontinuities, Date: w.epoch.Add(at)}
+		w.addSegment(r, s, f.format)
 	}
 	if !f.filler || r.Codecs == "" {
 		r.Codecs = f.format.codecs
@@ -151,6 +155,34 @@ func (w *window) add(r *rendition, at time.Duration, f fragment) {
 	}
 	s.Parts, s.Duration = append(s.Parts, p), s.Duration+f.duration
 	s.Frames, s.Filled = s.Frames+len(f.samples), s.Filled || f.filler
+}
+
+// addSegment names a segment and appends it to a rendition.
+func (w *window) addSegment(r *rendition, s *segment, f *format) {
+	s.Name = w.name(r, strconv.Itoa(s.Sequence), ".m4s")
+	s.InitName, s.Init = w.name(r, "i"+strconv.Itoa(s.Discontinuity), ".mp4"), f.init
+	r.Segments = append(r.Segments, s)
+	w.objects[s.InitName] = object{s, initSection}
+}
+
+// addLeadingGaps gives a new rendition, whose media starts at a time, a playlist of full length.
+// Its gaps are those of the renditions before it, so that all agree on every segment.
+func (w *window) addLeadingGaps(r *rendition, at time.Duration, f *format) {
+	var earlier []*segment
+	if i := slices.IndexFunc(w.renditions, func(o *rendition) bool { return len(o.Segments) > 0 }); i >= 0 {
+		earlier = w.renditions[i].Segments
+	} else {
+		length := 3 * w.target / minListed
+		for n := time.Duration(minListed); n > 0; n-- {
+			earlier = append(earlier, &segment{Sequence: w.sequence, Discontinuity: w.discontinuities, Date: w.epoch.Add(at - n*length), Duration: length})
+			w.sequence++
+		}
+	}
+	for _, s := range earlier {
+		if s.Sequence < w.sequence {
+			w.addSegment(r, s.asGap(), f)
+		}
+	}
 }
 
 // endSegment closes the open segment of every rendition.
@@ -198,24 +230,31 @@ func (w *window) largestOpenSegment() (size int) {
 	return size
 }
 
-// evict removes the oldest segments of all renditions, but never the last closed one.
+// evict removes the expired segments of all renditions. Beyond maxBytes it also turns the oldest
+// into gaps, which keeps the playlists long enough, but never the last closed one.
 func (w *window) evict() {
-	for {
-		var oldest *rendition
+	kept := w.sequence - minListed // the first sequence number to keep
+	for _, r := range w.renditions {
+		if len(r.Segments) > 0 {
+			kept = min(kept, r.Segments[r.since(max(keptTime, 7*w.target))].Sequence)
+		}
+	}
+	for _, r := range w.renditions {
+		for len(r.Segments) > 0 && r.Segments[0].Sequence < kept {
+			w.remove(r.Segments[0])
+			r.Segments = slices.Delete(r.Segments, 0, 1)
+		}
+	}
+	for sequence := kept; w.bytes > w.maxBytes && sequence < w.sequence-1; sequence++ {
 		for _, r := range w.renditions {
-			if len(r.Segments) > 0 && (oldest == nil || r.Segments[0].Sequence < oldest.Segments[0].Sequence) {
-				oldest = r
+			i, found := slices.BinarySearchFunc(r.Segments, sequence, func(s *segment, n int) int { return s.Sequence - n })
+			if !found || len(r.Segments[i].Data) == 0 {
+				continue
 			}
-		}
-		if oldest == nil || oldest.Segments[0].Sequence >= w.sequence-1 ||
-			w.bytes <= w.maxBytes && oldest.since(max(keptTime, 7*w.target)) == 0 {
-			return
-		}
-		sequence := oldest.Segments[0].Sequence
-		for _, r := range w.renditions {
-			if len(r.Segments) > 0 && r.Segments[0].Sequence == sequence {
-				w.remove(r.Segments[0])
-				r.Segments = slices.Delete(r.Segments, 0, 1)
+			w.remove(r.Segments[i])
+			gap := r.Segments[i].asGap()
+			if r.Segments[i] = gap; w.objects[gap.InitName].segment == nil {
+				w.objects[gap.InitName] = object{gap, initSection}
 			}
 		}
 	}
