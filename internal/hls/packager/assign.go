@@ -44,22 +44,19 @@ func (p *pipeline) assignVideo(ctx context.Context, now time.Duration) error {
 		p.slots = slices.DeleteFunc(p.slots, func(s *slot) bool {
 			return !slices.ContainsFunc(layers, func(l *layer) bool { return s.matches(l) && eligible(l) })
 		})
-	} else if len(p.slots) == 0 && len(layers) > 0 {
-		return errMismatch
+	} else {
+		p.markTops()
+	}
+	if err := p.checkCodec(layers, now); err != nil {
+		return err
 	}
 	chosen := make([]*layer, len(p.slots))
 	for i, s := range p.slots {
-		chosen[i] = s.choose(layers, pending)
-		if chosen[i] != nil || pending || p.program.muted || len(p.program.sources) == 0 {
-			s.lacking = 0
-		} else if s.lacking == 0 {
-			s.lacking = now
-		} else if now-s.lacking >= maxMismatch {
-			return errMismatch
-		}
+		chosen[i] = s.choose(layers, pending, p.rungs.tooSmall())
 	}
 	for _, l := range layers {
-		if !eligible(l) || slices.Contains(chosen, l) || len(p.slots) == maxVideoRenditions {
+		inUse := slices.ContainsFunc(p.slots, func(s *slot) bool { return p.announced() && s.targets(l.track) || s.hasJustLeft(l, now) })
+		if !eligible(l) || inUse || slices.Contains(chosen, l) || len(p.slots) == maxVideoRenditions {
 			continue
 		}
 		r := &rendition{Name: p.renditionName(l), Codec: l.Codec, RID: l.RID, Derived: l.Derived, Width: l.Width, Height: l.Height}
@@ -71,6 +68,30 @@ func (p *pipeline) assignVideo(ctx context.Context, now time.Duration) error {
 	return p.applyChoice(ctx, chosen, now)
 }
 
+// checkCodec returns errCodec if the video renditions will get nothing from this publisher. Rungs
+// that are missing for any other reason, such as the picture's size or the load, may return.
+func (p *pipeline) checkCodec(layers []*layer, now time.Duration) error {
+	switch {
+	case len(p.slots) == 0 || len(layers) > 0 || len(p.program.sources) == 0 || p.program.muted || !p.rungs.impossible():
+		p.mismatch = 0
+	case p.mismatch == 0:
+		p.mismatch = now
+	case now-p.mismatch >= maxMismatch:
+		return errCodec
+	}
+	return nil
+}
+
+// markTops makes the largest rendition of each codec its top one, unless the codec has one.
+func (p *pipeline) markTops() {
+	for _, s := range p.slots {
+		r := s.rendition
+		r.Top = r.Top || !slices.ContainsFunc(p.slots, func(o *slot) bool {
+			return o.rendition.Codec == r.Codec && (o.rendition.Top || o.rendition.Area > r.Area)
+		})
+	}
+}
+
 // applyChoice aims each slot at its chosen layer, and updates what the window knows of them.
 func (p *pipeline) applyChoice(ctx context.Context, chosen []*layer, now time.Duration) error {
 	var edits []func()
@@ -80,9 +101,11 @@ func (p *pipeline) applyChoice(ctx context.Context, chosen []*layer, now time.Du
 			s.aim(nil, &p.program, now)
 			continue
 		}
-		owner := slices.IndexFunc(p.slots, func(o *slot) bool { return o.matches(l) })
-		if owner < 0 {
-			owner = slices.Index(chosen, l)
+		owner := slices.Index(chosen, l)
+		for j, o := range p.slots {
+			if chosen[j] == l && o.claim(l) > p.slots[owner].claim(l) {
+				owner = j
+			}
 		}
 		if hidden := owner != i; hidden != r.Hidden || !s.targets(l.track) || r.Area == 0 && l.area() > 0 || !p.started {
 			edits = append(edits, func() {
@@ -90,6 +113,9 @@ func (p *pipeline) applyChoice(ctx context.Context, chosen []*layer, now time.Du
 					r.Area = l.area()
 				}
 			})
+		}
+		if err := s.setCodec(l.Codec); err != nil {
+			return err
 		}
 		s.derived = l.Derived
 		s.aim(p.inputs.open(ctx, l.track), &p.program, now)

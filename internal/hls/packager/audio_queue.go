@@ -26,18 +26,33 @@ type audioFrame struct {
 // silence for frames that are missing, and drops those that come too late.
 type audioQueue struct {
 	progress
-	format  *format
-	silence audioFrame
-	stalled bool // the last part ended in silence for lack of frames
+	format   *format
+	silence  audioFrame
+	replaced func(time.Duration) // is told of the silence that stands for frames
+	active   bool                // it has joined the segments
+	flowed   bool                // a frame has been placed
+	stalled  bool                // the last part ended in silence for lack of frames
 
 	frames     []audioFrame
 	placed     []*fmp4.Sample // the samples from start to end
 	start, end int64          // in ticks
 }
 
-func newAudioQueue(codec string) (*audioQueue, error) {
+func newAudioQueue(codec string, replaced func(time.Duration)) (*audioQueue, error) {
 	f, err := newAudioFormat(codec)
-	return &audioQueue{format: f, silence: silentFrame(codec)}, err
+	return &audioQueue{format: f, silence: silentFrame(codec), replaced: replaced}, err
+}
+
+// grace returns how long a part waits for frames that are overdue. The pacer fills every pause
+// within audioGrace, so only a failing encoder exceeds that.
+func (q *audioQueue) grace() time.Duration {
+	switch {
+	case q.stalled:
+		return stalledGrace
+	case q.newest == 0:
+		return flowingGrace
+	}
+	return audioGrace + flowingGrace
 }
 
 func (q *audioQueue) push(f audioFrame, now time.Duration) {
@@ -59,8 +74,10 @@ func (q *audioQueue) place(before time.Duration, force bool) {
 		}
 		f := q.silence
 		if q.stalled = used == len(q.frames); !q.stalled && q.frames[used].at <= at+audioTolerance {
-			f = q.frames[used]
+			f, q.flowed = q.frames[used], true
 			used++
+		} else if q.stalled || q.flowed {
+			q.replaced(f.duration)
 		}
 		q.placed = append(q.placed, &fmp4.Sample{Duration: uint32(audioTicks(f.duration)), Payload: f.data})
 		q.end += audioTicks(f.duration)

@@ -24,7 +24,7 @@ func TestE2EAACAcrossFLVWrap(t *testing.T) {
 		e.origin = (1<<31 - 1000) * time.Millisecond
 		var wg sync.WaitGroup
 		t.Cleanup(wg.Wait)
-		pacer := newAudioPacer(timelineStart+audioGrace, e.write)
+		pacer := newAudioPacer(timelineStart+idleGrace, e.write, nil)
 		pacer.fill(timelineStart + 4*time.Second)
 		wg.Go(func() { e.run(t.Context()) })
 		for n := range int64(3 * audioRate / aacLength) {

@@ -116,11 +116,13 @@ func (m *monitor) read(name string, h *history, text []byte) {
 			fail("segment %d lasts %v", sequence, s.Duration)
 		}
 		m.readParts(name, h, sequence, s.Parts, fail)
-		if leading := s.Gap && len(h.parts) == 0; leading {
-			m.get(string(inits[0][1])) // ffmpeg loads it before it skips the gap
-		} else if !h.seen[s.URI] {
-			h.seen[s.URI] = true
-			h.segments = append(h.segments, m.readSegment(s, seenSegment{sequence: sequence, discontinuity: discontinuity, init: m.get(string(inits[0][1]))}, fail))
+		if h.seen[s.URI] {
+			continue
+		}
+		h.seen[s.URI] = true
+		init := m.get(string(inits[0][1])) // ffmpeg loads it even for a gap
+		if leading := s.Gap && len(h.parts) == 0; !leading {
+			h.segments = append(h.segments, m.readSegment(s, seenSegment{sequence: sequence, discontinuity: discontinuity, init: init}, fail))
 		}
 	}
 	m.readParts(name, h, p.MediaSequence+len(p.Segments), p.Parts, fail)

@@ -51,8 +51,9 @@ type muxer struct {
 	at           time.Duration // the start of the next part
 	segmentStart time.Duration
 	maxSegment   time.Duration
-	midGOP       bool // the segment did not start at a keyframe
-	rungsLead    bool // the rungs have keyframes between the source's
+	audioAwaited time.Duration // when a part last waited for the audio
+	midGOP       bool          // the segment did not start at a keyframe
+	rungsLead    bool          // the rungs have keyframes between the source's
 }
 
 // margin returns by how much a segment's video must stay below the target duration.
@@ -64,15 +65,21 @@ func (m *muxer) margin() time.Duration {
 }
 
 // begin starts the first segment, with all renditions so far.
-func (m *muxer) begin(at, target time.Duration) {
-	m.at, m.segmentStart, m.maxSegment = at, at, target-m.margin()
+func (m *muxer) begin(at time.Duration) {
+	m.at, m.segmentStart = at, at
 	for _, v := range m.video {
 		v.active = true
 		v.startAt(at)
 	}
-	if m.audio != nil {
-		m.audio.start, m.audio.end = audioTicks(at), audioTicks(at)
+	m.joinAudio()
+}
+
+// joinAudio starts the audio, if it is new, with the segment that begins at m.at.
+func (m *muxer) joinAudio() {
+	if m.audio != nil && !m.audio.active {
+		m.audio.active, m.audio.start, m.audio.end = true, audioTicks(m.at), audioTicks(m.at)
 	}
+	m.maxSegment = m.window.target - m.margin()
 }
 
 // advance writes the parts that are due and publishes them.
@@ -98,14 +105,8 @@ func (m *muxer) ready(now time.Duration) bool {
 	for _, v := range m.video {
 		ahead = max(ahead, v.newest-horizon)
 	}
-	waits := func(p *progress, stalled bool, skew time.Duration) bool {
-		grace := flowingGrace
-		if stalled {
-			grace = stalledGrace
-		}
-		return ahead < skew && !p.overdue(horizon+grace, now)
-	}
-	if m.audio != nil && m.audio.newest < horizon && waits(&m.audio.progress, m.audio.stalled, maxSkew) {
+	if m.audio != nil && m.audio.newest < horizon && ahead < maxSkew && !m.audio.overdue(horizon+m.audio.grace(), now) {
+		m.audioAwaited = now
 		return false
 	}
 	sourceComplete := slices.ContainsFunc(m.video, func(v *videoOutput) bool { return !v.derived && v.complete(horizon) })
@@ -114,7 +115,14 @@ func (m *muxer) ready(now time.Duration) bool {
 		if v.derived && sourceComplete {
 			skew = maxRungSkew
 		}
-		return v.active && !v.complete(horizon) && waits(&v.progress, v.idle > 0 || v.blank, skew)
+		switch {
+		case !v.active || v.complete(horizon) || ahead >= skew:
+			return false
+		case v.idle > 0 || v.blank:
+			return !v.overdue(horizon+stalledGrace, now)
+		}
+		// After a stall of both, the video may be just behind the audio.
+		return !v.overdue(horizon+flowingGrace, now) || now-m.audioAwaited < flowingGrace
 	})
 }
 
@@ -159,6 +167,7 @@ func (m *muxer) writePart() {
 				v.active = v.has(horizon)
 			}
 		}
+		m.joinAudio()
 	}
 	end, last := m.partEnd(lead)
 	for _, v := range m.video {
@@ -168,7 +177,7 @@ func (m *muxer) writePart() {
 			m.window.add(v.rendition, m.at, v.take(m.at, end))
 		}
 	}
-	if m.audio != nil {
+	if m.audio != nil && m.audio.active {
 		m.audio.place(end, first)
 		m.writeAudio(false)
 	}
@@ -191,7 +200,7 @@ func (m *muxer) planFills() (fills map[*videoOutput]fillKind, changed bool) {
 			next = v.frames[0].format
 		default:
 			fills[v] = v.fillKind(slices.ContainsFunc(m.video, func(o *videoOutput) bool {
-				return o.active && o.has(horizon) && o.rendition.Codec == v.rendition.Codec
+				return o.active && o.has(horizon) && o.codec == v.codec
 			}))
 			if fills[v] == fillBlack {
 				next = v.black.format

@@ -22,8 +22,9 @@ type bench struct {
 	t   testing.TB
 	now time.Duration
 
-	checker hlstest.Checker
-	checked time.Duration // the muxer's position at the last check
+	replaced time.Duration // of the audio
+	checker  hlstest.Checker
+	checked  time.Duration // the muxer's position at the last check
 }
 
 func newBench(t testing.TB, target time.Duration, audioCodec string, videoCodecs ...string) *bench {
@@ -40,14 +41,14 @@ func newBench(t testing.TB, target time.Duration, audioCodec string, videoCodecs
 	}
 	if audioCodec != "" {
 		var err error
-		if b.audio, err = newAudioQueue(audioCodec); err != nil {
+		if b.audio, err = newAudioQueue(audioCodec, func(d time.Duration) { b.replaced += d }); err != nil {
 			t.Fatal(err)
 		}
 		b.sound = &rendition{Name: "audio", Codec: audioCodec, Audio: true}
 		w.renditions = append(w.renditions, b.sound)
 	}
 	w.target = target
-	b.begin(b.now, target)
+	b.begin(b.now)
 	return b
 }
 

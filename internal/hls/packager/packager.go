@@ -22,10 +22,11 @@ type Config struct {
 	FFmpeg *ffmpeg.Tool // makes AAC; nil or missing leaves the audio as Opus
 	// Hold asks for the rungs of a publication, and Status says whether they will come.
 	// Both are nil on a node that does not transcode.
-	Hold   func(publication string, w transcode.Want) (release func())
-	Status func(publication string) transcode.Status
-	Resume *Handover // continues another packager's generation; may be nil
-	Log    *slog.Logger
+	Hold    func(publication string, w transcode.Want) (release func())
+	Status  func(publication string) transcode.Status
+	Resume  *Handover // continues another packager's generation; may be nil
+	Silence *Silence  // may be nil
+	Log     *slog.Logger
 }
 
 // Packager packages one generation of a room's program. It is safe for concurrent use. The
@@ -43,6 +44,10 @@ func Start(cfg Config) (*Packager, error) {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
+	if cfg.Silence == nil {
+		cfg.Silence = new(Silence)
+	}
+	cfg.Log = cfg.Log.With("room", cfg.Room)
 	m := muxer{window: newWindow(time.Now().Add(-timelineStart))}
 	if cfg.Resume != nil {
 		w, err := cfg.Resume.window(time.Now())
@@ -61,7 +66,8 @@ func Start(cfg Config) (*Packager, error) {
 	cfg.Resume = nil // it would keep the old segments in memory
 	pipe := &pipeline{
 		cfg: cfg, follower: follower, muxer: m, resumed: resumed, rungs: rungDemand{hold: cfg.Hold, status: cfg.Status},
-		inputs: inputs{epoch: m.window.epoch, log: cfg.Log, deliveries: make(chan delivery, deliveryQueue), byTrack: make(map[*sfu.Track]*input)},
+		silence: silenceLog{total: cfg.Silence, log: cfg.Log},
+		inputs:  inputs{epoch: m.window.epoch, log: cfg.Log, deliveries: make(chan delivery, deliveryQueue), byTrack: make(map[*sfu.Track]*input)},
 	}
 	ctx, cancel := context.WithCancel(context.Background()) //nolint:forbidigo // it outlives the request that starts it
 	p := &Packager{window: m.window, cancel: cancel, done: make(chan struct{})}
@@ -76,7 +82,7 @@ func (p *Packager) run(ctx context.Context, pipe *pipeline) {
 	if ended {
 		pipe.cfg.Log.Info("the HLS stream has ended", "reason", reason)
 	}
-	if errors.Is(reason, errMismatch) {
+	if errors.Is(reason, errCodec) || errors.Is(reason, errNoAAC) {
 		reason = ErrClosed // a new generation can serve the request
 	}
 	// A failure to write the last audio leaves a gap, which nobody could act on.

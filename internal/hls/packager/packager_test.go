@@ -18,10 +18,14 @@ import (
 func variants(p *playlist.Multivariant) string {
 	var all []string
 	for _, v := range p.Variants {
-		_, file, _ := strings.Cut(v.URI, "/")
-		all = append(all, strings.TrimSuffix(file, playlistSuffix)+" "+v.Resolution+" "+strings.Join(v.Codecs, ","))
+		all = append(all, renditionOf(v)+" "+v.Resolution+" "+strings.Join(v.Codecs, ","))
 	}
 	return strings.Join(all, "; ")
+}
+
+func renditionOf(v *playlist.MultivariantVariant) string {
+	_, file, _ := strings.Cut(v.URI, "/")
+	return strings.TrimSuffix(file, playlistSuffix)
 }
 
 func checkVariants(t *testing.T, p *playlist.Multivariant, want string) {
@@ -82,11 +86,10 @@ func TestRoomKinds(t *testing.T) {
 			s.checkComplete(s.of("audio").tagged("a"), 300)
 
 			p.send(&stream{tag: "v", gop: 25})
-			s.run(2 * time.Second)
-			if !s.packager.Ended() || !s.of("audio").playlist.Endlist {
-				t.Fatal("the generation continues without the new video")
-			}
-			checkVariants(t, s.start(), "source 160x80 avc1.42e01f,opus")
+			s.run(5 * time.Second)
+			s.checkOpen()
+			s.checkComplete(s.of("audio").tagged("a"), 550)
+			checkVariants(t, s.multivariant(), "source 160x80 avc1.42e01f,opus")
 		})
 	})
 	t.Run("video only", func(t *testing.T) {
@@ -227,6 +230,7 @@ func TestStaticVideoAndDTX(t *testing.T) {
 	inStudio(t, func(t *testing.T, s *studio) {
 		video := &stream{tag: "v", gop: 50}
 		_, audio := s.onAir(video)
+		s.maxLag += audioGrace
 		s.start()
 		s.run(time.Second)
 		for _, pause := range []time.Duration{750 * time.Millisecond, 8 * time.Second} {
@@ -325,20 +329,19 @@ func TestSimulcast(t *testing.T) {
 		p, _ := s.onAir(&stream{tag: "l", rid: "l", gop: 50})
 		checkVariants(t, s.start(), "source 160x80 avc1.42e01f,opus")
 		high := p.send(&stream{tag: "h", rid: "h", gop: 50, width: 640})
-		s.run(8 * time.Second)
-		checkVariants(t, s.multivariant(), "source_2 640x320 avc1.42e01f,opus; source 160x80 avc1.42e01f,opus")
+		s.run(12 * time.Second) // the first players know only "source"
+		checkVariants(t, s.multivariant(), "source 640x320 avc1.42e01f,opus; source_2 160x80 avc1.42e01f,opus")
 		if h := s.of("source_2"); h.dependentSegments()+h.discontinuities() != 0 {
 			t.Errorf("want segments that start at keyframes:\n%s", h.text)
 		}
 
-		high.paused.Store(true) // its players get the other layer, and new ones are not told of it
+		high.paused.Store(true) // its players get the other layer, and new ones are told of that once
 		s.run(8 * time.Second)
-		s.checkComplete(s.of("source_2").tagged("l"), 50)
 		checkVariants(t, s.multivariant(), "source 160x80 avc1.42e01f,opus")
 		high.paused.Store(false)
 		s.run(8 * time.Second)
-		checkVariants(t, s.multivariant(), "source_2 640x320 avc1.42e01f,opus; source 160x80 avc1.42e01f,opus")
-		s.checkComplete(s.of("source").tagged("l"), 600)
+		checkVariants(t, s.multivariant(), "source 640x320 avc1.42e01f,opus; source_2 160x80 avc1.42e01f,opus")
+		s.checkComplete(s.of("source_2").tagged("l"), 500)
 	})
 }
 

@@ -1,6 +1,7 @@
 package packager
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,14 +20,15 @@ const (
 	refreshInterval = 250 * time.Millisecond
 	// maxAbsence is how long the stream continues without a program.
 	maxAbsence = 30 * time.Second
-	// maxMismatch is how long a rendition waits for a layer of its codec.
+	// maxMismatch is how long the stream continues with video that the room cannot put into HLS.
 	maxMismatch = 2 * time.Second
 )
 
-// Reasons for EXT-X-ENDLIST.
+// Reasons for EXT-X-ENDLIST, besides ErrNotLive after maxAbsence. docs/hls.md lists them all.
 var (
 	errRoomEnded = fmt.Errorf("%w: the room has ended", ErrNotLive)
-	errMismatch  = errors.New("the program has other tracks or codecs than the multivariant playlist")
+	errCodec     = errors.New("the video has a codec that HLS cannot carry and the room cannot transcode")
+	errNoAAC     = errors.New("the room has moved to a node that cannot encode AAC")
 )
 
 // pipeline is the state of a Packager's goroutine.
@@ -43,6 +45,7 @@ type pipeline struct {
 	pacer      *audioPacer       // nil without audio
 	encoded    <-chan audioFrame // nil without an encoder
 	encoder    sync.WaitGroup
+	silence    silenceLog
 
 	program   program
 	resumed   bool
@@ -50,6 +53,8 @@ type pipeline struct {
 	launched  time.Duration // when the pipeline began to read
 	refreshed time.Duration
 	lastLive  time.Duration
+	onAir     string        // the publication that was last the program
+	mismatch  time.Duration // since when the video has had an unusable codec; 0 if it has not
 }
 
 func (p *pipeline) now() time.Duration { return time.Since(p.inputs.epoch) }
@@ -63,6 +68,7 @@ func (p *pipeline) run(ctx context.Context) error {
 		p.rungs.close()
 		p.follower.Close()
 		p.encoder.Wait()
+		p.silence.flush()
 	}()
 	err := p.launch(ctx)
 	ticker := time.NewTicker(tickInterval)
@@ -105,7 +111,7 @@ func (p *pipeline) launch(ctx context.Context) error {
 		case !r.Audio:
 			err = p.addSlot(r)
 		case r.Codec == aac && p.audioCodec != aac:
-			err = errMismatch
+			err = errNoAAC
 		default:
 			p.audioCodec = r.Codec
 			err = p.addAudio(ctx, r)
@@ -148,7 +154,8 @@ func (p *pipeline) tick(ctx context.Context) error {
 		}
 	}
 	if p.pacer != nil {
-		p.pacer.tick(now)
+		p.pacer.tick(now, p.audioInput == nil || p.program.audioMuted)
+		p.silence.tick(now)
 	}
 	maxAge := keyframeAfter
 	if !p.started {
@@ -171,7 +178,9 @@ func (p *pipeline) refresh(ctx context.Context, now time.Duration) error {
 		return ErrClosed // the room may continue on another node
 	}
 	p.program, p.refreshed = readProgram(p.follower), now
-	if p.program.publication != "" {
+	p.onAir = cmp.Or(p.program.publication, p.onAir)
+	// A second publication can leave a room without a program while the first is still live.
+	if p.program.publication != "" || p.announced() && p.program.live[p.onAir] {
 		p.lastLive = now
 	} else if absence := now - p.lastLive; absence >= maxAbsence || !p.announced() && absence >= trackWait {
 		return ErrNotLive
@@ -191,16 +200,15 @@ func (p *pipeline) refresh(ctx context.Context, now time.Duration) error {
 // announced reports whether players may know the renditions, so that none can be removed.
 func (p *pipeline) announced() bool { return p.started || p.resumed }
 
-// assignAudio reads the program's audio, if it can be packaged.
+// assignAudio reads the program's audio, if it can be packaged. Audio that the publisher has
+// only announced is silence.
 func (p *pipeline) assignAudio(ctx context.Context) error {
 	p.audioInput = nil
-	if p.program.audio == nil || p.audioCodec != aac && !p.program.hasOpus() {
+	track := p.program.audio
+	if track == nil && !p.program.expectsAudio || track != nil && p.audioCodec != aac && !p.program.hasOpus() {
 		return nil
 	}
 	if p.pacer == nil {
-		if p.announced() {
-			return errMismatch
-		}
 		r := &rendition{Name: "audio", Codec: p.audioCodec, Audio: true}
 		if p.audioCodec == aac {
 			r.Bitrate = aacBitrate
@@ -208,13 +216,24 @@ func (p *pipeline) assignAudio(ctx context.Context) error {
 		if err := p.addAudio(ctx, r); err != nil {
 			return err
 		}
+		if p.started {
+			if err := p.muxer.window.update(p.register); err != nil {
+				return err
+			}
+		}
 	}
-	p.audioInput = p.inputs.open(ctx, p.program.audio)
+	if track != nil {
+		p.audioInput = p.inputs.open(ctx, track)
+	}
 	return nil
 }
 
 func (p *pipeline) addAudio(ctx context.Context, r *rendition) error {
-	queue, err := newAudioQueue(r.Codec)
+	replaced := p.silence.addLate
+	if r.Codec == aac {
+		replaced = p.silence.addEncoder
+	}
+	queue, err := newAudioQueue(r.Codec, replaced)
 	if err != nil {
 		return err
 	}
@@ -224,6 +243,6 @@ func (p *pipeline) addAudio(ctx context.Context, r *rendition) error {
 		p.encoder.Go(func() { e.run(ctx) })
 		write, p.encoded = e.write, e.out
 	}
-	p.muxer.audio, p.muxer.sound, p.pacer = queue, r, newAudioPacer(p.now(), write)
+	p.muxer.audio, p.muxer.sound, p.pacer = queue, r, newAudioPacer(p.now(), write, p.silence.addLate)
 	return nil
 }

@@ -23,25 +23,34 @@ type program struct {
 	expectsVideo, muted  bool
 	sources, rungs       []*layer // best first; only H264 rungs
 
-	audio      *sfu.Track // nil without audio
-	audioCodec string
+	audio                    *sfu.Track // nil without audio
+	audioCodec               string
+	expectsAudio, audioMuted bool
 
+	live    map[string]bool     // the names of all publications
 	offered map[*sfu.Track]bool // the tracks of all publications
 }
 
 func readProgram(f *sfu.Follower) program {
 	video, audio := f.Program()
-	p := program{offered: make(map[*sfu.Track]bool)}
+	p := program{live: make(map[string]bool), offered: make(map[*sfu.Track]bool)}
 	for _, o := range f.Offers() {
 		if o.Publication == video {
 			p.publication, p.session, p.expectsVideo, p.muted = video, o.Session, o.Video, o.Muted.Video
 		}
+		if o.Publication == audio {
+			p.expectsAudio, p.audioMuted = o.Audio, o.Muted.Audio
+		}
+		p.live[o.Publication] = true
 		for _, t := range o.Tracks {
 			p.offered[t] = true
 			if o.Publication == video || o.Publication == audio {
 				p.add(t, o.Publication == video, o.Publication == audio)
 			}
 		}
+	}
+	for _, layers := range [][]*layer{p.sources, p.rungs} { // the SFU ranks a new layer only after a moment
+		slices.SortStableFunc(layers, func(a, b *layer) int { return b.area() - a.area() })
 	}
 	return p
 }

@@ -17,7 +17,8 @@ type rendition struct {
 	// What a video rendition was made for, by which it is matched to tracks.
 	RID     string
 	Derived bool
-	Area    int // in pixels; 0 until it is known
+	Area    int  // in pixels; 0 until it is known
+	Top     bool // it shows the best layer of its codec instead
 
 	// What the multivariant playlist says, as of the publisher's last frame.
 	Codecs        string

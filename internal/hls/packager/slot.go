@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicemedia/sluice/recording/frames"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
@@ -15,6 +16,8 @@ const (
 	maxSwitchWait = 10 * time.Second
 	// maxRungGap is how long a rung lists gaps before it shows another layer.
 	maxRungGap = 10 * time.Second
+	// rungOverlap is how long the rungs for a source's old size may outlast it.
+	rungOverlap = 3 * time.Second
 	// blankAfter is how long the last picture stands after its track has ended.
 	blankAfter = 2 * time.Second
 	// keyframeAfter is the age of a GOP at which a keyframe is requested. It is a little
@@ -23,7 +26,9 @@ const (
 )
 
 // slot feeds a video rendition. Players read the list of renditions once, so a slot outlives
-// tracks: it shows the layer of the program that is most like the one it was made for.
+// tracks: it shows the layer of the program that is most like the one it was made for. The top
+// slot of each codec, which all players know, shows the best layer, so that they follow a source
+// that grows.
 type slot struct {
 	*videoOutput
 	current *input        // whose frames it takes; may be nil
@@ -31,7 +36,7 @@ type slot struct {
 	session string        // the publisher of current
 	wanted  string        // the publisher of target
 	since   time.Duration // when target was set
-	lacking time.Duration // since when the program has lacked the slot's codec; 0 if it has it
+	left    *sfu.Track    // of the target before; may be nil
 }
 
 // matches reports whether the slot was made for a layer like l.
@@ -41,14 +46,26 @@ func (s *slot) matches(l *layer) bool {
 
 func (s *slot) targets(t *sfu.Track) bool { return s.target != nil && s.target.track == t }
 
-// choose returns the layer that the slot should show, or nil.
-func (s *slot) choose(layers []*layer, rungsPending bool) *layer {
-	layers = slices.DeleteFunc(slices.Clone(layers), func(l *layer) bool { return l.Codec != s.rendition.Codec })
-	own := slices.IndexFunc(layers, s.matches)
+// choose returns the layer that the slot should show, or nil. It takes another codec only if
+// its own is not to be expected.
+func (s *slot) choose(layers []*layer, rungsPending, tooSmall bool) *layer {
+	if same := slices.DeleteFunc(slices.Clone(layers), func(l *layer) bool { return l.Codec != s.rendition.Codec }); len(same) > 0 {
+		layers = same
+	} else if len(layers) == 0 || s.rendition.Codec == frames.H264 && (rungsPending || tooSmall) {
+		return nil
+	}
+	// A rung that has stalled is waited for, because its players can switch at the gaps.
+	i := slices.IndexFunc(layers, func(l *layer) bool {
+		awaited := l.Derived && s.idle < maxRungGap
+		if s.rendition.Top {
+			return l.Active || awaited && s.targets(l.track)
+		}
+		return s.matches(l) && (l.Active || awaited)
+	})
 	switch {
-	case own >= 0 && (layers[own].Active || layers[own].Derived && s.idle < maxRungGap):
-		return layers[own]
-	case len(layers) == 0 || own < 0 && s.rendition.Derived && rungsPending:
+	case i >= 0:
+		return layers[i]
+	case s.rendition.Derived && rungsPending && !s.rendition.Top && !slices.ContainsFunc(layers, s.matches):
 		return nil
 	}
 	distance := func(l *layer) int { return max(l.area()-s.rendition.Area, s.rendition.Area-l.area()) }
@@ -63,8 +80,27 @@ func (s *slot) choose(layers []*layer, rungsPending bool) *layer {
 	})
 }
 
+// claim ranks the slots that show one layer. Only the first is listed for new players.
+func (s *slot) claim(l *layer) (rank int) {
+	for _, holds := range []bool{s.rendition.Codec == l.Codec, s.rendition.Top, s.matches(l)} {
+		if rank *= 2; holds {
+			rank++
+		}
+	}
+	return rank
+}
+
+// hasJustLeft reports whether the top slot has moved from a rung to another layer. The transcoder
+// is about to end that rung, unless it is a step of the ladder.
+func (s *slot) hasJustLeft(l *layer, now time.Duration) bool {
+	return s.rendition.Top && l.Derived && s.left == l.track && now-s.since < rungOverlap
+}
+
 // aim sets the target, which may be nil.
 func (s *slot) aim(target *input, p *program, now time.Duration) {
+	if target != s.target && s.target != nil {
+		s.left = s.target.track
+	}
 	if target != s.target || p.session != s.wanted {
 		s.target, s.wanted, s.since = target, p.session, now
 	}
@@ -74,7 +110,7 @@ func (s *slot) aim(target *input, p *program, now time.Duration) {
 			s.current = nil
 		}
 	}
-	s.blank = p.muted || len(p.sources) == 0 && s.idle >= blankAfter
+	s.blank = p.muted || len(p.layers(false)) == 0 && s.idle >= blankAfter
 }
 
 // offer gives the slot a frame of any input. position is the start of the next part.

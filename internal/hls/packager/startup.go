@@ -78,14 +78,15 @@ func (p *pipeline) awaitsTracks(now time.Duration) bool {
 		return true
 	case now-p.launched < trackWait && (prog.expectsVideo && len(prog.sources) == 0 || p.muxer.audio != nil && p.muxer.audio.newest == 0):
 		return true
-	case prog.muted:
+	case prog.muted, p.rungs.tooSmall() && now-p.rungs.missingSince >= trackWait:
 		return false
 	default:
 		return p.rungs.pending(prog, now) || p.rungs.available() && len(p.slots) == 0
 	}
 }
 
-// checkTracks returns ErrUnsupported if HLS cannot carry the program.
+// checkTracks returns ErrUnsupported if HLS cannot carry the program. It adds a black rendition
+// for video that has no layer yet.
 func (p *pipeline) checkTracks() error {
 	prog := &p.program
 	for _, s := range p.slots {
@@ -94,14 +95,16 @@ func (p *pipeline) checkTracks() error {
 		}
 	}
 	switch {
-	case len(p.slots) > 0 || len(prog.sources) == 0 && p.pacer != nil:
+	case len(p.slots) > 0:
+		return nil
+	case len(prog.sources) == 0 && prog.expectsVideo, len(prog.sources) > 0 && p.rungs.available() && (prog.muted || p.rungs.tooSmall()):
+		return p.addSlot(&rendition{Name: "source", Codec: frames.H264})
+	case len(prog.sources) == 0 && p.pacer != nil:
 		return nil
 	case len(prog.sources) == 0 && prog.audio != nil:
 		return fmt.Errorf("%w: the audio is %s, which needs ffmpeg; install ffmpeg on the node, or publish Opus", ErrUnsupported, prog.audioCodec)
 	case len(prog.sources) == 0:
 		return ErrNotLive
-	case prog.muted && p.rungs.available(): // black until the rungs come
-		return p.addSlot(&rendition{Name: "source", Codec: frames.H264, Derived: true, Area: prog.sources[0].area()})
 	case p.rungs.last.Detail != "":
 		return fmt.Errorf("%w: the video is %s, which has to be transcoded; publish H264 instead, or fix this: %s", ErrUnsupported, prog.sources[0].Codec, p.rungs.last.Detail)
 	}
@@ -146,6 +149,6 @@ func (p *pipeline) start(at, target time.Duration) error {
 				p.muxer.window.holdBack = max(p.muxer.window.holdBack, holdBackFor(s.times))
 			}
 		}
-		p.muxer.begin(at, target)
+		p.muxer.begin(at)
 	})
 }

@@ -36,12 +36,16 @@ type studio struct {
 	cfg      Config
 	packager *Packager
 	epoch    time.Time
+	maxLag   time.Duration // see run
+	// stalls are the times since epoch between which the publishers' packets are held back. They
+	// are set before anything is published.
+	stalls [][2]time.Duration
 }
 
 func newStudio(t *testing.T) *studio {
 	t.Helper()
 	s := &studio{t: t, rooms: sfu.NewRooms(sfu.DefaultConfig(), slog.New(slog.DiscardHandler)), epoch: time.Now()}
-	s.cfg = Config{Room: testRoom, Rooms: s.rooms}
+	s.cfg, s.maxLag = Config{Room: testRoom, Rooms: s.rooms, Silence: new(Silence)}, 1100*time.Millisecond
 	t.Cleanup(s.rooms.Close)
 	if _, err := s.rooms.Create(testRoom, sfu.Settings{Replace: true}); err != nil {
 		t.Fatal(err)
@@ -94,12 +98,12 @@ func (s *studio) multivariant() *playlist.Multivariant {
 // run lets virtual time pass, and fails if a live playlist is further behind than maxLag.
 func (s *studio) run(d time.Duration) {
 	s.t.Helper()
-	const step, maxLag = 250 * time.Millisecond, 1100 * time.Millisecond
+	const step = 250 * time.Millisecond
 	for end := time.Now().Add(d); time.Now().Before(end); {
 		time.Sleep(step)
 		synctest.Wait()
 		s.observe()
-		if lag := s.lag(); lag > maxLag && !s.packager.Ended() {
+		if lag := s.lag(); lag > s.maxLag && !s.packager.Ended() {
 			s.t.Fatalf("at %v, a rendition is %v behind", time.Since(s.epoch), lag)
 		}
 	}
@@ -115,6 +119,16 @@ func (s *studio) lag() (lag time.Duration) {
 		}
 	}
 	return lag
+}
+
+// arrival returns when a packet that is sent at a time reaches the node.
+func (s *studio) arrival(sent time.Duration) time.Duration {
+	for _, stall := range s.stalls {
+		if sent >= stall[0] && sent < stall[1] {
+			return stall[1]
+		}
+	}
+	return sent
 }
 
 func (s *studio) mute(m sfu.Muted) {
@@ -135,7 +149,14 @@ type publisher struct {
 
 func (s *studio) publish(name string, video bool) *publisher {
 	s.t.Helper()
-	claim, err := s.rooms.Publish(testRoom, name, sfu.ClaimConfig{Session: fmt.Sprint(name, time.Since(s.epoch)), Video: video})
+	return s.announce(name, sfu.ClaimConfig{Video: video})
+}
+
+// announce starts a publisher whose offer has the kinds of tracks that cfg names.
+func (s *studio) announce(name string, cfg sfu.ClaimConfig) *publisher {
+	s.t.Helper()
+	cfg.Session = fmt.Sprint(name, time.Since(s.epoch))
+	claim, err := s.rooms.Publish(testRoom, name, cfg)
 	if err == nil {
 		err = claim.Start()
 	}
@@ -163,7 +184,9 @@ type stream struct {
 	delay    time.Duration
 	frames   func(n int) (data []byte, shown int) // replaces the generated frames
 
-	paused atomic.Bool // nothing is captured
+	paused atomic.Bool  // nothing is captured
+	ended  atomic.Bool  // the track leaves the publication
+	last   atomic.Int64 // the number of the last frame sent
 	track  *sfu.Track
 	source *frameio.Source
 	asked  atomic.Bool
@@ -202,9 +225,13 @@ func (p *publisher) send(v *stream) *stream {
 			select {
 			case <-p.ctx.Done():
 				return
-			case <-time.After(time.Until(p.epoch.Add(time.Duration(n)*time.Second/fps + v.delay))):
+			case <-time.After(time.Until(p.epoch.Add(p.arrival(time.Duration(n)*time.Second/fps) + v.delay))):
+			}
+			if v.ended.Load() {
+				return
 			}
 			if !v.paused.Load() {
+				v.last.Store(int64(n))
 				data, shown := v.frame(n, n == first)
 				_ = source.WriteFrame(uint32(math.MaxUint32-5*rate+shown*rate/v.fps), data) // fails once the track has ended
 			}
@@ -226,10 +253,15 @@ func (v *stream) frame(n int, first bool) (data []byte, shown int) {
 	if v.codec.MimeType != webrtc.MimeTypeVP8 {
 		return fakeH264(max(v.width, 160), key, tag), shown
 	}
+	return fakeVP8(320, key, tag), shown
+}
+
+// fakeVP8 returns a frame twice as wide as high, with a tag as its data.
+func fakeVP8(width int, key bool, tag string) []byte {
 	if key {
-		return append([]byte{0, 0, 0, 0x9d, 1, 0x2a, 0x40, 1, 160, 0}, tag...), shown
+		return append([]byte{0, 0, 0, 0x9d, 1, 0x2a, byte(width), byte(width >> 8), byte(width / 2), byte(width >> 9)}, tag...)
 	}
-	return append([]byte{1, 0, 0}, tag...), shown
+	return append([]byte{1, 0, 0}, tag...)
 }
 
 // fakeH264 returns a frame twice as wide as high, with valid headers and a tag as its data.

@@ -41,8 +41,9 @@ type videoQueue struct {
 	progress
 	filler
 
-	derived bool // a transcoder makes the frames
-	blank   bool // the video is muted or absent
+	codec   string // of the layer shown, and of black
+	derived bool   // a transcoder makes the frames
+	blank   bool   // the video is muted or absent
 
 	frames  []frame         // in decoding order
 	times   []time.Duration // their decoding times
@@ -53,8 +54,17 @@ type videoQueue struct {
 }
 
 func newVideoQueue(codec string) (*videoQueue, error) {
-	black, err := blackFrame(codec)
-	return &videoQueue{filler: filler{black: black}, needKey: true}, err
+	q := &videoQueue{needKey: true}
+	return q, q.setCodec(codec)
+}
+
+// setCodec makes black pictures of a codec, so that a mute does not change the players' decoder.
+func (q *videoQueue) setCodec(codec string) (err error) {
+	if codec != q.codec {
+		q.codec = codec
+		q.black, err = blackFrame(codec)
+	}
+	return err
 }
 
 // push adds the next frame in decoding order.
