@@ -180,5 +180,6 @@ func fetchText(t *testing.T, url string) string {
 	if err != nil || response.StatusCode != http.StatusOK {
 		t.Fatalf("%s: %s %v", url, response.Status, err)
 	}
+	checkPlaylist(t, response, body)
 	return string(body)
 }

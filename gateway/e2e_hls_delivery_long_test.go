@@ -17,6 +17,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/hlstest"
 	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
@@ -202,7 +203,8 @@ func TestE2EHLSOwnerCrash(t *testing.T) {
 	}
 	gatewaytest.Eventually(t, "the room plays", plays)
 	old := hlsRenditions("demo", fetchText(t, edge.URL+hlsIndex))[0]
-	p := hlsParse(old, fetchText(t, edge.URL+old))
+	before := fetchText(t, edge.URL+old)
+	p := hlsParse(old, before)
 
 	owner.Kill()
 	killed := time.Now()
@@ -214,8 +216,12 @@ func TestE2EHLSOwnerCrash(t *testing.T) {
 	gatewaytest.Eventually(t, "the room plays again", plays)
 	t.Logf("the room plays again %v after the crash", time.Since(killed).Round(100*time.Millisecond))
 	request(t, 404, "GET", edge.URL+p.reload(p.msn+2, 0), "")
-	if now := hlsParse(old, fetchText(t, edge.URL+old)); now.msn <= p.msn {
+	after := fetchText(t, edge.URL+old)
+	if now := hlsParse(old, after); now.msn <= p.msn {
 		t.Errorf("the old playlist leads to segment %d, want one after %d", now.msn, p.msn)
+	}
+	if err := hlstest.CheckRestart([]byte(before), []byte(after)); err != nil {
+		t.Error(err)
 	}
 	for _, ffmpeg := range gatewaytest.FFmpegs(t) {
 		hlsDecode(t, ffmpeg, edge.URL+hlsIndex)

@@ -3,6 +3,7 @@
 package gateway_test
 
 import (
+	"io"
 	"net/http"
 	"os/exec"
 	"regexp"
@@ -71,6 +72,11 @@ func TestE2EHLSBehindNginx(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer resp.Body.Close()
+		body, err := io.ReadAll(resp.Body)
+		if err != nil {
+			t.Fatal(err)
+		}
+		checkPlaylist(t, resp, body)
 		if got := resp.Header.Get("X-Cache"); resp.StatusCode != status || cache != "" && got != cache {
 			t.Errorf("%.80s: got %d %s, want %d %s", path, resp.StatusCode, got, status, cache)
 		}

@@ -153,6 +153,9 @@ func (a *hlsAudience) parse(rendition string, body []byte) (hlsPlaylist, error) 
 		return hlsPlaylist{}, err
 	}
 	text, err := io.ReadAll(unpacked)
+	if err == nil {
+		err = hlsRules.Check(strings.Split(rendition, "?")[0], text)
+	}
 	if len(a.parsed) > 200 {
 		clear(a.parsed)
 	}

@@ -55,6 +55,7 @@ func (s hlsShow) call(method, path, body string) string {
 	if err != nil || response.StatusCode >= 300 {
 		s.t.Fatalf("%s %s: got %s %s, %v", method, path, response.Status, text, err)
 	}
+	checkPlaylist(s.t, response, text)
 	return string(text)
 }
 

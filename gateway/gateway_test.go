@@ -37,6 +37,7 @@ func get(t *testing.T, client *http.Client, url string) (status int, body string
 	if err != nil {
 		t.Fatal(err)
 	}
+	checkPlaylist(t, resp, text)
 	return resp.StatusCode, string(text)
 }
 

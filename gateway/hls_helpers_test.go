@@ -11,10 +11,23 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/hlstest"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
 const hlsIndex = "/hls/demo/index.m3u8"
+
+// hlsRules sees the playlists of all tests, which differ by their random generations.
+var hlsRules hlstest.Checker
+
+// checkPlaylist fails the test if a response is a playlist that breaks a rule of HLS. Every
+// helper that may fetch a playlist calls it.
+func checkPlaylist(t *testing.T, resp *http.Response, body []byte) {
+	t.Helper()
+	if err := hlsRules.CheckResponse(resp, body); err != nil {
+		t.Error(err)
+	}
+}
 
 // hlsWithoutFFmpeg leaves the audio as Opus, so that fake media can be packaged.
 func hlsWithoutFFmpeg(c *gateway.Config) { c.FFmpeg = "off" }
@@ -75,13 +88,14 @@ func hlsRenditions(room, index string) (paths []string) {
 type hlsPlaylist struct {
 	path            string
 	init, hint      string
-	segments, parts []string
+	segments, parts []string // segments has no gaps
 	gaps            []string // the parts that have no media
 	msn, part       int      // of the next part
 }
 
 func hlsParse(playlistPath, text string) hlsPlaylist {
 	p, dir := hlsPlaylist{path: playlistPath}, path.Dir(playlistPath)+"/"
+	gap := false
 	for line := range strings.SplitSeq(text, "\n") {
 		tag, value, _ := strings.Cut(line, ":")
 		_, uri, _ := strings.Cut(value, `URI="`)
@@ -98,8 +112,13 @@ func hlsParse(playlistPath, text string) hlsPlaylist {
 			if strings.Contains(value, "GAP=YES") {
 				p.gaps = append(p.gaps, dir+uri)
 			}
+		case tag == "#EXT-X-GAP":
+			gap = true
 		case line != "" && line[0] != '#':
-			p.segments, p.msn, p.part = append(p.segments, dir+line), p.msn+1, 0
+			if !gap {
+				p.segments = append(p.segments, dir+line)
+			}
+			p.msn, p.part, gap = p.msn+1, 0, false
 		}
 	}
 	return p

@@ -167,6 +167,7 @@ func (n node) do(t *testing.T, method, path string, headers []string, body strin
 	if err != nil {
 		t.Fatal(err)
 	}
+	checkPlaylist(t, resp, text)
 	return response{resp.StatusCode, resp.Header, string(text)}
 }
 
