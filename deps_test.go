@@ -146,6 +146,7 @@ var mayImport = map[string][]string{
 	"internal/dispatch":         {},
 	"internal/eventstream":      {},
 	"internal/dtlsclient":       {"github.com/pion"},
+	"internal/hlstest":          {"github.com/bluenviron/gohlslib"},
 	"internal/endpointtest":     {"session", "sfu", "github.com/pion"},
 	"internal/testenv":          {},
 	"internal/testwait":         {},
