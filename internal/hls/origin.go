@@ -33,6 +33,7 @@ type origin struct {
 	cfg       Config
 	changed   *workset.Set // rooms whose settings or owner have changed
 	packagers atomic.Int64
+	silence   packager.Silence
 	adopting  sync.WaitGroup
 
 	mu      sync.Mutex // guards the fields below, and stream.used; never held with a stream's lock
@@ -193,7 +194,7 @@ func (o *origin) start(st *stream, resume *packager.Handover) error {
 		return errTooManyRooms
 	}
 	p, err := packager.Start(packager.Config{
-		Room: st.room, Rooms: o.cfg.Rooms, FFmpeg: o.cfg.FFmpeg, Resume: resume, Log: o.cfg.Log,
+		Room: st.room, Rooms: o.cfg.Rooms, FFmpeg: o.cfg.FFmpeg, Resume: resume, Silence: &o.silence, Log: o.cfg.Log,
 		Hold: func(publication string, w transcode.Want) func() {
 			return o.cfg.Transcoder.Hold(st.room, publication, w)
 		},

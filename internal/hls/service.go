@@ -241,5 +241,8 @@ func (s *Service) Collect(out metrics.Sink) {
 	}
 	metrics.CounterBy(out, "sluice_hls_fetches_total",
 		"Fetches into the HLS cache, by source: this node's packager, the room's owner, or the node that fetches for this region.", "source", fetches)
+	metrics.CounterBy(out, "sluice_hls_silenced_seconds_total",
+		"HLS audio that was replaced by silence, by cause: it came more than a second late, or the AAC encoder failed or was too slow.",
+		"cause", map[string]float64{"late": s.origin.silence.Late().Seconds(), "encoder": s.origin.silence.Encoder().Seconds()})
 	metrics.Counter(out, "sluice_hls_fetched_bytes_total", "Bytes of HLS playlists and media received from other nodes.", s.fetchedBytes.Load())
 }
