@@ -122,7 +122,11 @@ func (b *bootstrapState) release(p promise) error {
 	return b.savePromise(promise{})
 }
 
-const discoveryInterval = 150 * time.Millisecond // between discovery attempts
+const (
+	discoveryInterval = 150 * time.Millisecond // between discovery attempts
+	// stragglerWait is how long greetAll waits for more responses once it knows a leader.
+	stragglerWait = 100 * time.Millisecond
+)
 
 // discoverCluster blocks until this node belongs to a cluster: an existing one, or one
 // that it bootstraps with other new nodes.
@@ -158,8 +162,12 @@ func (n *Node) discoverCluster(ctx context.Context) error {
 }
 
 // greetAll exchanges greetings with every candidate address in parallel. The result
-// omits this node and incompatible nodes.
+// omits this node and incompatible nodes. Once a voter of this node's cluster has named a
+// leader, it does not wait for silent nodes.
 func (n *Node) greetAll(ctx context.Context, logged map[string]bool) discoveryResult {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	finishSoon := sync.OnceFunc(func() { time.AfterFunc(stragglerWait, cancel) })
 	candidateAddresses, problems := n.candidateAddresses(ctx)
 	responses := make([]*greeting, len(candidateAddresses))
 	reasons := make([]string, len(candidateAddresses))
@@ -172,6 +180,7 @@ func (n *Node) greetAll(ctx context.Context, logged map[string]bool) discoveryRe
 				n.inJoinList.Store(true)
 			}
 			switch {
+			case err != nil && ctx.Err() != nil: // says nothing about the address
 			case err != nil:
 				reasons[i] = describeDialError(address, err)
 			case g.Voter != n.voter:
@@ -179,6 +188,9 @@ func (n *Node) greetAll(ctx context.Context, logged map[string]bool) discoveryRe
 					reasons[i] = fmt.Sprintf("node %s at %s: %s", g.Node, address, reason)
 				} else {
 					responses[i] = &g
+					if g.Votes && g.Leader.Voter != "" && g.Cluster == n.store.cluster() {
+						finishSoon()
+					}
 				}
 			}
 		})

@@ -19,6 +19,10 @@ import (
 // feedKeepalive. The transfer of a whole state has no overall limit.
 const feedReadTimeout = time.Second
 
+// feedElectionWait is how long a node stays on a feed whose source has no leader. That is
+// the fastest way to learn the result of an election.
+const feedElectionWait = 3 * electionTimeout
+
 // followLoop asks other nodes for the leader whenever raft knows none, which is always
 // the case on a node outside the raft configuration. It then follows the feed of
 // another node.
@@ -156,9 +160,10 @@ func (r *timeoutReader) Read(b []byte) (int, error) {
 
 // follower buffers the entries of a feed and applies them at each frameApplied.
 type follower struct {
-	n       *Node
-	in      *bufio.Reader
-	entries []*raft.Log
+	n          *Node
+	in         *bufio.Reader
+	entries    []*raft.Log
+	lastLeader time.Time // when a frame last named a leader
 }
 
 // step processes one frame, or a whole state and the frame after it.
@@ -196,10 +201,12 @@ func (f *follower) step() error {
 			return errors.New("the feed source is behind this node")
 		}
 		leader := string(payload[8:])
-		if leader == "" {
+		if leader != "" {
+			f.lastLeader = time.Now()
+			f.n.lead.setFromFeed(leader)
+		} else if time.Since(f.lastLeader) > feedElectionWait {
 			return errors.New("the feed source has no leader")
 		}
-		f.n.lead.setFromFeed(leader)
 	}
 	return nil
 }

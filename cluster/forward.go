@@ -15,11 +15,10 @@ import (
 )
 
 const (
-	// firstForwardTimeout limits the first attempt to reach the leader, so that a
-	// frozen leader is abandoned before its successor is elected. Later attempts may
-	// take up to maxForwardTimeout, for slow networks.
-	firstForwardTimeout, maxForwardTimeout = 400 * time.Millisecond, 1600 * time.Millisecond
-	maxResponseSize                        = 1 << 20
+	// leaderCallTimeout limits one request to the leader. It allows for five round trips of
+	// 250 ms: TCP, TLS, the request, and the leader's exchanges with the voters.
+	leaderCallTimeout = 1600 * time.Millisecond
+	maxResponseSize   = 1 << 20
 )
 
 // newRequest returns a Request with a random ID, which makes a write safe to retry.
@@ -34,12 +33,20 @@ type commitResult struct {
 // errNotLeader means that the node that was called is not the leader.
 var errNotLeader = errors.New("cluster: not the leader")
 
-// forward submits a command to the current leader and retries until it gets a result or
+// forward commits a command and waits until this node has applied it.
+func (n *Node) forward(ctx context.Context, data []byte) (result, error) {
+	d, err := n.commit(ctx, data)
+	if err != nil {
+		return result{}, err
+	}
+	return d.Result, n.waitApplied(ctx, d.Index)
+}
+
+// commit submits a command to the current leader and retries until it gets a result or
 // ctx is done. The command must have a request ID, because a failed attempt may have
 // been committed.
-func (n *Node) forward(ctx context.Context, data []byte) (result, error) {
+func (n *Node) commit(ctx context.Context, data []byte) (commitResult, error) {
 	lastErr := errors.New("no leader is known")
-	timeout := firstForwardTimeout
 	for wait := minRetryDelay; ; wait = min(2*wait, 100*time.Millisecond) {
 		voter, changed := n.lead.get()
 		var d commitResult
@@ -48,24 +55,21 @@ func (n *Node) forward(ctx context.Context, data []byte) (result, error) {
 		case n.isLeader():
 			d, err = n.apply(ctx, data)
 		case voter != "" && voter != n.voter:
-			d, err = n.sendToLeader(ctx, n.nodeOf(voter), timeout, changed, data)
-			if errors.Is(err, context.DeadlineExceeded) {
-				timeout = min(2*timeout, maxForwardTimeout)
-			}
+			err = n.callLeader(ctx, voter, changed, "write", data, &d)
 		}
 		if err == nil {
-			return d.Result, n.waitApplied(ctx, d.Index)
+			return d, nil
 		}
 		if !errors.Is(err, errNotLeader) {
 			lastErr = err
 		}
 		select {
 		case <-ctx.Done():
-			return result{}, fmt.Errorf("%w: %w: %w", ErrNoLeader, ctx.Err(), lastErr)
+			return commitResult{}, fmt.Errorf("%w: %w: %w", ErrNoLeader, ctx.Err(), lastErr)
 		case <-n.ctx.Done():
-			return result{}, fmt.Errorf("%w: closed", ErrNoLeader)
+			return commitResult{}, fmt.Errorf("%w: closed", ErrNoLeader)
 		case <-changed:
-			wait, timeout = minRetryDelay, firstForwardTimeout
+			wait = minRetryDelay
 		case <-time.After(wait):
 		}
 	}
@@ -95,10 +99,10 @@ func (n *Node) apply(ctx context.Context, data []byte) (commitResult, error) {
 	return commitResult{res, index}, err
 }
 
-// sendToLeader makes one attempt to forward a command. It gives up after limit, or when
-// changed is closed.
-func (n *Node) sendToLeader(ctx context.Context, node string, limit time.Duration, changed <-chan struct{}, data []byte) (commitResult, error) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+// callLeader is call for the results of leaderTracker.get. It gives up when the leader
+// changes, so a frozen one delays the caller only until its successor is known.
+func (n *Node) callLeader(ctx context.Context, voter string, changed <-chan struct{}, endpoint string, body []byte, out any) error {
+	ctx, cancel := context.WithTimeout(ctx, leaderCallTimeout)
 	defer cancel()
 	go func() { // exits when the deferred cancel runs
 		select {
@@ -107,9 +111,7 @@ func (n *Node) sendToLeader(ctx context.Context, node string, limit time.Duratio
 		case <-ctx.Done():
 		}
 	}()
-	var d commitResult
-	err := n.call(ctx, node, "write", data, &d)
-	return d, err
+	return n.call(ctx, n.nodeOf(voter), endpoint, body, out)
 }
 
 // call posts body to a registry endpoint of another node and decodes the JSON response

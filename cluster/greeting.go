@@ -40,30 +40,37 @@ type nodeAddress struct {
 }
 
 const (
-	greetingTimeout = time.Second
+	greetingTimeout = time.Second // for the connection, which takes three round trips, and again for the response
 	maxGreetingSize = 64 << 10
 	maxSkew         = 10 * time.Second // between the clocks of two nodes
 )
 
 // exchange sends a greeting to address and returns the response.
 func (l *streamLayer) exchange(ctx context.Context, address, node string, local greeting) (remote greeting, err error) {
-	ctx, cancel := context.WithTimeout(ctx, greetingTimeout)
+	dialCtx, cancel := context.WithTimeout(ctx, greetingTimeout)
 	defer cancel()
-	c, err := l.dial(ctx, address, node, greetings)
+	c, err := l.dial(dialCtx, address, node, greetings)
 	if err != nil {
 		return greeting{}, err
 	}
 	defer func() { err = errors.Join(err, c.Close()) }()
-	if err := c.SetDeadline(time.Now().Add(greetingTimeout)); err != nil {
-		return greeting{}, err
-	}
-	if err := json.NewEncoder(c).Encode(local); err != nil {
-		return greeting{}, fmt.Errorf("greet %s: %w", address, err)
-	}
-	if err := json.NewDecoder(io.LimitReader(c, maxGreetingSize)).Decode(&remote); err != nil {
+	if remote, err = greet(ctx, c, local); err != nil {
 		return greeting{}, fmt.Errorf("greet %s: %w", address, err)
 	}
 	return remote, nil
+}
+
+// greet sends a greeting on an open connection and returns the response.
+func greet(ctx context.Context, c net.Conn, local greeting) (remote greeting, err error) {
+	if err := c.SetDeadline(time.Now().Add(greetingTimeout)); err != nil {
+		return greeting{}, err
+	}
+	defer context.AfterFunc(ctx, func() { _ = c.SetDeadline(time.Unix(1, 0)) })() // fails only on a closed connection
+	if err := json.NewEncoder(c).Encode(local); err != nil {
+		return greeting{}, err
+	}
+	err = json.NewDecoder(io.LimitReader(c, maxGreetingSize)).Decode(&remote)
+	return remote, err
 }
 
 // serveGreeting reads a greeting from c and responds to it.

@@ -16,6 +16,9 @@ import (
 const (
 	heartbeatInterval = 200 * time.Millisecond
 	deadAfter         = time.Second
+	// newLeaderGrace replaces deadAfter until a node's first heartbeat to a new leader. A
+	// distant node needs about ten round trips to find that leader and connect to it.
+	newLeaderGrace = 5 * time.Second
 )
 
 // heartbeat is the request that a node sends to the leader every heartbeatInterval.
@@ -41,6 +44,7 @@ type heartbeatRecord struct {
 	heartbeat
 	at          time.Time
 	loadsSentAt time.Time // when the node was last sent all loads
+	graceEnd    time.Time // the node does not time out before; zero after its first heartbeat
 }
 
 const (
@@ -85,7 +89,7 @@ func (t *heartbeatTracker) record(hb heartbeat) {
 	if t.heartbeats == nil {
 		t.heartbeats = map[string]heartbeatRecord{}
 	}
-	t.heartbeats[hb.Node] = heartbeatRecord{hb, time.Now(), t.heartbeats[hb.Node].loadsSentAt}
+	t.heartbeats[hb.Node] = heartbeatRecord{heartbeat: hb, at: time.Now(), loadsSentAt: t.heartbeats[hb.Node].loadsSentAt}
 }
 
 // respond records another node's heartbeat and returns the response to it.
@@ -102,23 +106,34 @@ func (t *heartbeatTracker) respond(hb heartbeat) heartbeatResponse {
 	return t.current
 }
 
-// reset restarts the heartbeat timeout of every member when this node becomes the
-// leader. The former leader gets only half a timeout, because it was silent for that
-// long before an election could start. If it responded more recently, as it does when
-// only its disk hangs, its timeout runs from lastResponse.
+// reset gives every member newLeaderGrace when this node becomes the leader. The former
+// leader gets only half of deadAfter, because it was silent for that long before an
+// election could start. If it responded more recently, its timeout runs from
+// lastResponse. See also probeFormerLeader.
 func (t *heartbeatTracker) reset(members []Member, former string, lastResponse time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.heartbeats, t.deadSince = map[string]heartbeatRecord{}, nil
 	now := time.Now()
 	for _, m := range members {
-		at := now
+		at, graceEnd := now, now.Add(newLeaderGrace)
 		if m.Voter == former {
+			graceEnd = now
 			if at = now.Add(-deadAfter / 2); lastResponse.After(at) {
 				at = lastResponse
 			}
 		}
-		t.heartbeats[m.Node] = heartbeatRecord{heartbeat: heartbeat{Node: m.Node, Incarnation: m.Incarnation}, at: at}
+		t.heartbeats[m.Node] = heartbeatRecord{heartbeat: heartbeat{Node: m.Node, Incarnation: m.Incarnation}, at: at, graceEnd: graceEnd}
+	}
+}
+
+// extendGrace gives a node newLeaderGrace, unless it has sent a heartbeat since reset.
+func (t *heartbeatTracker) extendGrace(node string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if h := t.heartbeats[node]; !h.graceEnd.IsZero() {
+		h.graceEnd = time.Now().Add(newLeaderGrace)
+		t.heartbeats[node] = h
 	}
 }
 
@@ -135,7 +150,7 @@ func (t *heartbeatTracker) timedOut(members []Member, self string) []Member {
 		last, ok := t.heartbeats[m.Node]
 		if !ok || last.Incarnation < m.Incarnation {
 			t.heartbeats[m.Node] = heartbeatRecord{heartbeat: heartbeat{Node: m.Node, Incarnation: m.Incarnation}, at: time.Now()}
-		} else if time.Since(last.at) > deadAfter {
+		} else if time.Since(last.at) > deadAfter && time.Now().After(last.graceEnd) {
 			list = append(list, m)
 		}
 	}
@@ -222,6 +237,9 @@ func (n *Node) heartbeatLoop() {
 		if !leading {
 			leading = true
 			n.heartbeatTracker.reset(n.Members(), former, lastResponse)
+			if node := n.nodeOf(former); node != "" {
+				n.running.Go(func() { n.probeFormerLeader(node) })
+			}
 			former = ""
 		}
 		n.heartbeatTracker.record(hb)
@@ -232,6 +250,16 @@ func (n *Node) heartbeatLoop() {
 				n.reconcile(n.ctx)
 			})
 		}
+	}
+}
+
+// probeFormerLeader gives the former leader as much time as other members if it still responds,
+// as it does after a handover. The connection that carried heartbeats to it is still open.
+func (n *Node) probeFormerLeader(node string) {
+	ctx, cancel := context.WithTimeout(n.ctx, deadAfter)
+	defer cancel()
+	if err := n.call(ctx, node, "index", nil, new(uint64)); errors.Is(err, errNotLeader) {
+		n.heartbeatTracker.extendGrace(node)
 	}
 }
 
@@ -252,7 +280,8 @@ func (n *Node) newHeartbeatResponse() heartbeatResponse {
 // sendHeartbeat sends hb to the leader and processes the response. It reports whether
 // that node responded, even if it is no longer the leader.
 func (n *Node) sendHeartbeat(hb heartbeat) bool {
-	node := n.leader()
+	voter, changed := n.lead.get()
+	node := n.nodeOf(voter)
 	if node == "" || node == n.name || hb.Incarnation == 0 {
 		return false
 	}
@@ -261,10 +290,8 @@ func (n *Node) sendHeartbeat(hb heartbeat) bool {
 		n.log.Error("failed to encode the heartbeat", "err", err)
 		return false
 	}
-	ctx, cancel := context.WithTimeout(n.ctx, firstForwardTimeout)
-	defer cancel()
 	var res heartbeatResponse
-	if err := n.call(ctx, node, "beat", text, &res); err != nil {
+	if err := n.callLeader(n.ctx, voter, changed, "beat", text, &res); err != nil {
 		n.log.Debug("heartbeat to the leader failed", "leader", node, "err", err)
 		return errors.Is(err, errNotLeader)
 	}
@@ -284,7 +311,7 @@ func (n *Node) sendHeartbeat(hb heartbeat) bool {
 // not rejoin; see trackMembers. It syncs first, because the leader may learn of the
 // removal before this node does.
 func (n *Node) wasRemoved() bool {
-	ctx, cancel := context.WithTimeout(n.ctx, deadAfter)
+	ctx, cancel := context.WithTimeout(n.ctx, leaderCallTimeout)
 	defer cancel()
 	if err := n.Sync(ctx); err != nil {
 		n.log.Debug("failed to check whether this node was removed", "err", err)

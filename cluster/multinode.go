@@ -12,10 +12,11 @@ import (
 )
 
 // Raft timeouts for a multi-node cluster. A failed leader is replaced after one to two
-// election timeouts.
+// election timeouts. The lease covers a round trip of 250 ms and the pause of up to 100 ms
+// that raft makes between heartbeats. Reads do not rely on it; see readIndex.
 const (
 	electionTimeout = 500 * time.Millisecond
-	leaseTimeout    = 250 * time.Millisecond
+	leaseTimeout    = 450 * time.Millisecond
 	rpcTimeout      = 2 * time.Second
 )
 
@@ -86,9 +87,10 @@ func (n *Node) register(ctx context.Context) error {
 			return err
 		}
 		try, cancel := context.WithTimeout(ctx, writeTimeout)
-		res, err := n.forward(try, data)
+		d, err := n.commit(try, data)
 		cancel()
-		if res.Member != nil { // set even if this node has not caught up
+		res := d.Result
+		if res.Member != nil { // heartbeats must begin before this node has caught up
 			n.setSelf(*res.Member)
 			return nil
 		}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -20,6 +21,8 @@ import (
 type testNode struct {
 	name, dir, address string
 	port               *link.Port
+	network            link.Network   // nil for that of the test
+	identity           *link.Identity // nil for plaintext
 	*Node
 }
 
@@ -54,7 +57,7 @@ func addresses(nodes []*testNode) []string {
 func (s *testNode) start(t testing.TB, options ...func(*Config)) {
 	t.Helper()
 	log := slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})).With("at", s.name)
-	port, err := link.ListenOn(networkOf(t), s.address, link.Plain(s.name), log)
+	port, err := link.ListenOn(cmp.Or(s.network, networkOf(t)), s.address, cmp.Or(s.identity, link.Plain(s.name)), log)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"sync"
 
 	"github.com/hashicorp/raft"
 )
@@ -52,14 +53,26 @@ func (t voterTransport) TimeoutNow(id raft.ServerID, at raft.ServerAddress, req 
 }
 
 // dialVoter opens a raft connection and verifies the peer with a greeting, which
-// nodes of every version answer. The order matters: if the peer is replaced
-// between the two steps, the raft connection has ended with the former process.
+// nodes of every version answer. The two connections open concurrently, but the
+// greeting is sent last: a process that answers it cannot have been replaced before
+// the raft connection opened.
 func (l *streamLayer) dialVoter(ctx context.Context, address, node, voter string) (net.Conn, error) {
+	var second *layerConn
+	var secondErr error
+	var dialing sync.WaitGroup
+	dialing.Go(func() { second, secondErr = l.dial(ctx, address, node, greetings) })
 	c, err := l.dial(ctx, address, node, raftTraffic)
+	dialing.Wait()
+	if secondErr == nil {
+		defer func() { _ = second.Close() }() // the greeting is over
+	}
 	if err != nil {
 		return nil, err
 	}
-	peer, err := l.exchange(ctx, address, node, greeting{})
+	if secondErr != nil {
+		return nil, errors.Join(secondErr, c.Close())
+	}
+	peer, err := greet(ctx, second, greeting{})
 	c.checkPeer = func() error {
 		switch {
 		case peer.Voter != voter:

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -113,7 +114,7 @@ func (n *Node) catchUp(ctx context.Context) error {
 // follower's timer at zero when the heartbeat timeout is shortened.
 func (n *Node) triggerElection() error {
 	reloaded := n.raft.ReloadableConfig()
-	reloaded.HeartbeatTimeout -= reloaded.HeartbeatTimeout / 4
+	reloaded.HeartbeatTimeout -= time.Millisecond
 	return n.raft.ReloadConfig(reloaded)
 }
 

@@ -30,8 +30,8 @@ const (
 	// off for up to 10 s after repeated failures and would not notice the node's return
 	// during that time.
 	dialRetryPeriod = 30 * time.Second
-	redialTimeout   = time.Second // timeout of each attempt after the first
 	dialPause       = 100 * time.Millisecond
+	wrongPeerPause  = time.Second // the peer is unlikely to change soon, and each try costs two handshakes
 )
 
 // streamLayer implements raft.StreamLayer on the cluster port. Raft addresses have the
@@ -200,12 +200,11 @@ func (l *streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (n
 		}
 		pause := dialPause
 		if errors.Is(err, errWrongPeer) {
-			pause = redialTimeout // unlikely to change soon, and each try costs two handshakes
+			pause = wrongPeerPause
 		}
 		if retry.Sleep(l.ctx, pause) != nil {
 			return nil, err
 		}
-		timeout = min(timeout, redialTimeout)
 		if moved, lookupErr := l.addressOf(node); lookupErr == nil {
 			at = moved
 		}

@@ -15,7 +15,6 @@ import (
 func (n *Node) Sync(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	limit := firstForwardTimeout
 	for {
 		voter, changed := n.lead.get()
 		var index uint64
@@ -24,10 +23,7 @@ func (n *Node) Sync(ctx context.Context) error {
 		case n.isLeader():
 			index, err = n.readIndex(ctx)
 		case voter != "" && voter != n.voter:
-			try, done := context.WithTimeout(ctx, limit)
-			err = n.call(try, n.nodeOf(voter), "index", nil, &index)
-			done()
-			limit = min(2*limit, maxForwardTimeout)
+			err = n.callLeader(ctx, voter, changed, "index", nil, &index)
 		}
 		if err == nil {
 			return n.waitApplied(ctx, index)
@@ -48,7 +44,7 @@ func (n *Node) readIndex(ctx context.Context) (uint64, error) {
 	// its own term.
 	term := n.raft.CurrentTerm()
 	if n.barrier.Load() != term {
-		if err := n.await(ctx, func() raft.Future { return n.raft.Barrier(firstForwardTimeout) }); err != nil {
+		if err := n.await(ctx, func() raft.Future { return n.raft.Barrier(leaderCallTimeout) }); err != nil {
 			return 0, fmt.Errorf("%w: %w", errNotLeader, err)
 		}
 		n.barrier.Store(term)

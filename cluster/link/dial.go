@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// defaultDialTimeout is ample within one site, and short enough for a caller that dials
-// a dead node.
-const defaultDialTimeout = 300 * time.Millisecond
+// defaultDialTimeout is twice the longest supported round trip, and short enough for a
+// caller that dials a dead node.
+const defaultDialTimeout = 500 * time.Millisecond
 
 type dialTimeoutKey struct{}
 

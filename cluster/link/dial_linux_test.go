@@ -52,7 +52,7 @@ func TestDialTimeout(t *testing.T) {
 		ctx      func(context.Context) (context.Context, context.CancelFunc)
 		from, to time.Duration
 	}{
-		{"default", context.WithCancel, 300 * time.Millisecond, time.Second},
+		{"default", context.WithCancel, 500 * time.Millisecond, time.Second + 200*time.Millisecond},
 		{"longer", func(ctx context.Context) (context.Context, context.CancelFunc) {
 			return context.WithCancel(link.WithDialTimeout(ctx, 600*time.Millisecond))
 		}, 600 * time.Millisecond, 2 * time.Second},

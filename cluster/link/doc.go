@@ -4,7 +4,7 @@
 // loopback; the first byte of a connection then selects the protocol, and node
 // names are not verified.
 //
-// Dead peers are detected quickly. A dial times out after 300 ms (see
+// Dead peers are detected quickly. A dial times out after 500 ms (see
 // [WithDialTimeout]), and a connection to an unresponsive peer is dropped within
 // two seconds, whether or not it is idle.
 //

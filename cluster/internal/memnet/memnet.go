@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// latency is the one-way delay. Without it, a request loop would keep the
+// latency is the least one-way delay. Without it, a request loop would keep the
 // virtual clock from advancing.
 const latency = time.Millisecond
 
@@ -26,6 +26,10 @@ type Network struct {
 
 // Listen opens a listener. Port 0 selects a port that was not selected before.
 func (n *Network) Listen(_ context.Context, _, address string) (net.Listener, error) {
+	return n.listen(nil, address)
+}
+
+func (n *Network) listen(host *Host, address string) (net.Listener, error) {
 	at, err := netip.ParseAddrPort(address)
 	if err != nil {
 		return nil, err
@@ -39,24 +43,36 @@ func (n *Network) Listen(_ context.Context, _, address string) (net.Listener, er
 	if n.listeners == nil {
 		n.listeners = map[string]*listener{}
 	}
-	l := &listener{at: at, conns: make(chan net.Conn), closed: make(chan struct{})}
+	l := &listener{host: host, at: at, conns: make(chan net.Conn), closed: make(chan struct{})}
 	n.listeners[at.String()] = l
 	return l, nil
 }
 
 // DialContext waits until the listener at address accepts the connection.
 func (n *Network) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	return n.dial(ctx, nil, network, address)
+}
+
+func (n *Network) dial(ctx context.Context, from *Host, network, address string) (net.Conn, error) {
 	n.mu.Lock()
 	l := n.listeners[address]
 	n.mu.Unlock()
 	err := os.NewSyscallError("connect", syscall.ECONNREFUSED)
 	if l != nil {
+		p := path{from, l.host}
+		if d := p.distance(); d > 0 {
+			select {
+			case <-time.After(2 * d):
+			case <-ctx.Done():
+				return nil, &net.OpError{Op: "dial", Net: network, Err: ctx.Err()}
+			}
+		}
 		client, near := net.Pipe()
 		far, server := net.Pipe()
 		select {
 		case l.conns <- server:
-			go forward(far, near)
-			go forward(near, far)
+			go p.forward(far, near)
+			go p.forward(near, far)
 			return client, nil
 		case <-l.closed:
 		case <-ctx.Done():
@@ -67,7 +83,7 @@ func (n *Network) DialContext(ctx context.Context, network, address string) (net
 }
 
 // forward copies with a buffer and a delay until from ends, then closes to.
-func forward(to, from net.Conn) {
+func (p path) forward(to, from net.Conn) {
 	type segment struct {
 		data []byte
 		due  time.Time
@@ -77,8 +93,11 @@ func forward(to, from net.Conn) {
 	go func() {
 		for s := range queue {
 			time.Sleep(time.Until(s.due))
+			p.waitThawed()
 			_, _ = to.Write(s.data) // lost if the receiver has closed
 		}
+		time.Sleep(p.distance())
+		p.waitThawed()
 		_ = to.Close() // a pipe never fails to close
 	}()
 	buf := make([]byte, 16<<10)
@@ -87,11 +106,12 @@ func forward(to, from net.Conn) {
 		if err != nil {
 			return
 		}
-		queue <- segment{bytes.Clone(buf[:size]), time.Now().Add(latency)}
+		queue <- segment{bytes.Clone(buf[:size]), time.Now().Add(max(latency, p.distance()))}
 	}
 }
 
 type listener struct {
+	host   *Host
 	at     netip.AddrPort
 	conns  chan net.Conn
 	closed chan struct{}
