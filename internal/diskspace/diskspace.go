@@ -1,9 +1,10 @@
-// Package diskspace measures the free space of a file system.
+// Package diskspace measures the free space of a file system, and preallocates it.
 package diskspace
 
 import "fmt"
 
-// Reserve is the space in bytes that analytics leave to the registry, which shares their disk.
+// Reserve is the space in bytes that all other writers leave to the registry, which shares
+// their disk.
 const Reserve = 64 << 20
 
 // ErrLow is the error of a write that would use the Reserve.
