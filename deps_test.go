@@ -47,7 +47,7 @@ var shared = []string{
 // ARCHITECTURE.md. An external entry includes its subpackages; an entry of this module
 // does not. Tests may import anything.
 var mayImport = map[string][]string{
-	"gateway":               {"internal/compose", "github.com/alecthomas/kong", "github.com/goccy/go-yaml"},
+	"gateway":               {"internal/compose", "internal/diskspace", "github.com/alecthomas/kong", "github.com/goccy/go-yaml"},
 	"internal/access":       {"golang.org/x/crypto", "golang.org/x/text", "golang.org/x/time"},
 	"internal/api":          {"github.com/julienschmidt/httprouter", "github.com/prometheus/client_golang", "golang.org/x/time"},
 	"internal/api/control":  {"golang.org/x/time"},

@@ -9,6 +9,8 @@ import (
 
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
+
+	"github.com/sluicemedia/sluice/internal/diskspace"
 )
 
 // durability specifies whether a file must survive a machine crash.
@@ -69,5 +71,9 @@ func updateBolt(db *bbolt.DB, fault func() error, fn func(*bbolt.Tx) error) erro
 			return err
 		}
 	}
-	return db.Update(fn)
+	if err := db.Update(fn); err != nil {
+		return err
+	}
+	diskspace.Preallocate(db.Path(), preallocated)
+	return nil
 }

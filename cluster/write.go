@@ -18,6 +18,9 @@ const writeTimeout = 3 * time.Second
 // CreateRoom creates a room. If the name is taken, it returns ErrExists and the
 // existing room.
 func (n *Node) CreateRoom(ctx context.Context, req Request, room Room) (Room, error) {
+	if err := n.checkSpaceForRoom(); err != nil {
+		return Room{}, err
+	}
 	k := createRoom
 	if room.hasV2Fields() {
 		k = createRoomV2

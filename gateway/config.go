@@ -113,7 +113,7 @@ type Config struct {
 	RecordEndpoint string        `name:"record-endpoint" group:"Recording" placeholder:"URL" help:"Endpoint of an s3:// --record-store. Empty: Amazon S3."`
 	RecordRegion   string        `name:"record-region" group:"Recording" placeholder:"NAME" help:"Region of --record-store. Empty: queried from the server."`
 	RecordStoreCA  string        `name:"record-store-ca" group:"Recording" placeholder:"FILE" help:"PEM root certificates that verify the server of --record-store, in addition to the system roots."`
-	RecordMinFree  Size          `name:"record-min-free" group:"Recording" default:"2GiB" placeholder:"SIZE" help:"Disk space to keep free. New recordings are rejected and running ones are stopped if finishing them would leave less."`
+	RecordMinFree  Size          `name:"record-min-free" group:"Recording" default:"2GiB" placeholder:"SIZE" help:"Disk space to keep free. New recordings are rejected and running ones are stopped if finishing them would leave less. Within --data it is at least 64MiB."`
 	RecordKeep     time.Duration `name:"record-keep" group:"Recording" default:"0s" placeholder:"DURATION" help:"How long to keep finished recordings, locally and in --record-store. 0: until they are deleted."`
 	RecordKeepSize Size          `name:"record-keep-size" group:"Recording" default:"0" placeholder:"SIZE" help:"Maximum total size of this node's finished recordings; the oldest are deleted first. 0: no limit."`
 	RecordRotate   time.Duration `name:"record-rotate" group:"Recording" default:"6h" placeholder:"DURATION" help:"Duration after which a recording is finished and a new one continues without a gap. At most 24h."`
@@ -144,12 +144,12 @@ type Config struct {
 	AnalyticsStoreRegion   string        `name:"analytics-store-region" group:"Analytics" placeholder:"NAME" help:"Region of the bucket of --analytics-store. Empty: queried from the server."`
 	AnalyticsStoreCA       string        `name:"analytics-store-ca" group:"Analytics" placeholder:"FILE" help:"PEM root certificates that verify the server of --analytics-store, in addition to the system roots."`
 	AnalyticsStoreInterval time.Duration `name:"analytics-store-interval" group:"Analytics" default:"5m" placeholder:"DURATION" help:"How long events are collected for one Parquet file, from 1s to 24h. A busy node writes earlier."`
-	AnalyticsStoreBacklog  Size          `name:"analytics-store-backlog" group:"Analytics" default:"256MiB" placeholder:"SIZE" help:"Maximum size of the events that wait in --data for --analytics-store, at least 1MiB. Beyond it the oldest are dropped."`
+	AnalyticsStoreBacklog  Size          `name:"analytics-store-backlog" group:"Analytics" default:"256MiB" placeholder:"SIZE" help:"Maximum size of the events that wait in --data for --analytics-store, at least 1MiB. Beyond it the oldest of the largest room are dropped."`
 
 	KafkaBrokers []string `name:"kafka-brokers" group:"Analytics" placeholder:"HOST:PORT,..." help:"Kafka brokers that receive analytics events (docs/kafka.md). Empty: none."`
 	KafkaTopic   string   `name:"kafka-topic" group:"Analytics" default:"sluice.events" placeholder:"NAME" help:"Topic of the analytics events."`
 
-	KafkaOutboxSize   Size   `name:"kafka-outbox-size" group:"Analytics" default:"256MiB" placeholder:"SIZE" help:"Maximum size of the events in --data that wait for Kafka. Beyond it, the oldest are dropped."`
+	KafkaOutboxSize   Size   `name:"kafka-outbox-size" group:"Analytics" default:"256MiB" placeholder:"SIZE" help:"Maximum size of the events in --data that wait for Kafka. Beyond it, the oldest of the largest room are dropped."`
 	KafkaTLS          bool   `name:"kafka-tls" group:"Analytics" default:"false" help:"Connect to the Kafka brokers with TLS. Implied by --kafka-ca and --kafka-cert."`
 	KafkaCA           string `name:"kafka-ca" group:"Analytics" placeholder:"FILE" help:"PEM certificates that verify the Kafka brokers. Empty: the system's roots."`
 	KafkaCert         string `name:"kafka-cert" group:"Analytics" placeholder:"FILE" help:"PEM client certificate chain, for Kafka brokers that require one."`

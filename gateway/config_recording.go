@@ -7,14 +7,19 @@ import (
 	"os/exec"
 	"path/filepath"
 
+	"github.com/sluicemedia/sluice/internal/diskspace"
 	"github.com/sluicemedia/sluice/recording"
 	"github.com/sluicemedia/sluice/recording/store"
 )
 
 func (c *Config) archive() recording.Config {
+	dir, minFree := cmp.Or(c.RecordDir, filepath.Join(c.Data, "recordings")), int64(c.RecordMinFree)
+	if rel, err := filepath.Rel(c.Data, dir); err == nil && filepath.IsLocal(rel) {
+		minFree = max(minFree, diskspace.Reserve)
+	}
 	return recording.Config{
-		Dir: cmp.Or(c.RecordDir, filepath.Join(c.Data, "recordings")), Rejoin: c.RecordRejoin, Rotate: c.RecordRotate,
-		MinFree: int64(c.RecordMinFree), KeepTime: c.RecordKeep, KeepSize: int64(c.RecordKeepSize), MaxPixels: c.TranscodeMaxPixels,
+		Dir: dir, Rejoin: c.RecordRejoin, Rotate: c.RecordRotate,
+		MinFree: minFree, KeepTime: c.RecordKeep, KeepSize: int64(c.RecordKeepSize), MaxPixels: c.TranscodeMaxPixels,
 	}
 }
 

@@ -14,12 +14,14 @@ import (
 	"github.com/sluicemedia/sluice/internal/analytics/schema"
 	"github.com/sluicemedia/sluice/internal/atomicfile"
 	"github.com/sluicemedia/sluice/internal/diskqueue"
+	"github.com/sluicemedia/sluice/internal/diskspace"
 )
 
 // These limit a batch, and with it the memory that encoding takes.
 const (
 	maxBatchEvents = 100_000
 	maxBatchBytes  = 64 << 20 // as JSON
+	minBatchBytes  = 1 << 20  // the limit on a disk that is almost full
 	maxBatchDates  = 3
 	readSize       = 256 << 10
 )
@@ -65,6 +67,7 @@ type batchWriter struct {
 	temp       string
 	files      map[string]*file // by date
 	bytes      int
+	maxBytes   int
 	unreadable uint64 // records that were skipped
 }
 
@@ -72,6 +75,10 @@ type batchWriter struct {
 // empty, and also the number of records that are not events.
 func writeBatch(ctx context.Context, outbox string, queue *diskqueue.Queue) (b *batch, unreadable uint64, err error) {
 	w := batchWriter{batch: batch{queue: queue.ID()}, temp: filepath.Join(outbox, unfinishedDir), files: map[string]*file{}}
+	w.maxBytes = maxBatchBytes
+	if free, known := diskspace.Free(outbox); known { // files are smaller than their JSON
+		w.maxBytes = int(min(max(free-diskspace.Reserve, minBatchBytes), maxBatchBytes))
+	}
 	if err := errors.Join(os.RemoveAll(w.temp), os.Mkdir(w.temp, 0o700)); err != nil {
 		return nil, 0, err
 	}
@@ -114,7 +121,7 @@ func (w *batchWriter) fill(ctx context.Context, queue *diskqueue.Queue) error {
 
 // add writes an event to the file of its date. It reports false if the batch is full.
 func (w *batchWriter) add(data []byte) (added bool, err error) {
-	if w.events >= maxBatchEvents || w.bytes >= maxBatchBytes {
+	if w.events >= maxBatchEvents || w.bytes >= w.maxBytes {
 		return false, nil
 	}
 	var e schema.Event
