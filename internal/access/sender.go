@@ -11,8 +11,8 @@ import (
 // anonymous caller on loopback, which has no limit of its own.
 func (p Principal) Sender(subnet netip.Addr) string {
 	switch {
-	case p.Claimed: // a guest must not use up the rate of the identity that it claims
-		return p.Participant().Person()
+	case p.Claimed: // a guest must not use up the rate of the identity that it claims, nor gain by claiming many
+		return subnet.String() + "\n" + p.Participant().Person()
 	case p.Identity != "" || subnet.IsLoopback():
 		return p.Identity
 	default:
