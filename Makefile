@@ -45,6 +45,9 @@ stage.foreign = make foreign
 stage.test-race = $(GOTEST) $(RACE) -skip=$(TABLES) -p=3 -parallel=4 -timeout=15m $(RACE_PKG)
 stage.test-plain = $(GOTEST) -p=3 -parallel=4 $(PLAIN_PKG)
 stage.test-tables = $(GOTEST) -run=$(TABLES) ./gateway ./internal/access
+# SKIPPED names a file from testsum -skipped, of a go test ./... that has run the other plain tests.
+stage.test-skipped = $(GOTEST) -p=3 -parallel=4 $(file <$(SKIPPED))
+PLAIN_STAGES = $(if $(SKIPPED),test-skipped,test-plain test-tables)
 stage.test-smoke = $(GOTEST) -tags=e2e -only-tag=e2e -p=2 -timeout=15m $(PKG)
 # Under the race detector these would take an hour, or miss their rate.
 LONG_PLAIN := ^Test(BadLinks|BudgetAgainstSeparateSessions|BudgetHasNoFalseAlarm|DataChannelThroughput)$$
@@ -86,7 +89,7 @@ dist: ## archives, packages, an OCI image and checksums in dist/ (PLATFORMS, VER
 	scripts/dist
 
 test: deps testsum ## static checks and deterministic tests; the last line has the totals
-	@$(TESTSUM) $(call stages,vet lint test-race test-plain test-tables test-smoke)
+	@$(TESTSUM) $(call stages,vet lint test-race $(PLAIN_STAGES) test-smoke)
 
 test-long: deps deps-chart deps-dist deps-firefox deps-shells testsum ## real-time limits, soaks and fuzzing; needs an idle machine
 	@$(TESTSUM) -fuzz=$(FUZZTIME) $(call stages,foreign chart $(LONG_STAGES))

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/sluicemedia/sluice/bench"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/testenv"
 )
 
 // smallLoad returns a load that is light enough for a busy machine.
@@ -243,11 +243,7 @@ func TestServerUsage(t *testing.T) {
 // TestIPv6 runs a measurement over IPv6.
 func TestIPv6(t *testing.T) {
 	t.Parallel()
-	l, err := net.Listen("tcp", "[::1]:0")
-	if err != nil {
-		t.Fatal("this machine has no IPv6")
-	}
-	l.Close()
+	testenv.Need(t, testenv.IPv6)
 	c := smallLoad(gatewaytest.StartOn(t, "::1").URL())
 	report, err := bench.Run(t.Context(), c)
 	if err != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/goccy/go-yaml"
 
 	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/internal/testenv"
 )
 
 // checkSettings validates a node's settings with its configuration parser.
@@ -148,7 +149,7 @@ func TestImage(t *testing.T) {
 	if m == nil {
 		t.Fatal("no line of the Dockerfile builds the program")
 	}
-	cmd := exec.CommandContext(t.Context(), "sh", "-c", string(m[1])+" -n -o /dev/null .")
+	cmd := exec.CommandContext(t.Context(), testenv.Tool(t, "sh"), "-c", string(m[1])+" -n -o /dev/null .")
 	cmd.Dir = ".."
 	cmd.Env = append(os.Environ(), "GOPROXY=off", "VERSION=1.2.3")
 	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "/internal/version.Release=1.2.3") {

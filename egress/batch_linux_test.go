@@ -14,6 +14,7 @@ import (
 	"github.com/pion/rtp"
 	"golang.org/x/sys/unix"
 
+	"github.com/sluicemedia/sluice/internal/testenv"
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
@@ -99,6 +100,7 @@ func TestKernelAddresses(t *testing.T) {
 		{"udp", "[::]:0", "udp6", "[::1]:0"},
 	} {
 		t.Run(tc.at+" to "+tc.peer, func(t *testing.T) {
+			testenv.NeedAddresses(t, tc.at)
 			conn, _ := listen(t, tc.network, tc.at)
 			peer, to := listen(t, tc.peerNetwork, tc.peer)
 			for _, addr := range []netip.AddrPort{to, netip.AddrPortFrom(netip.AddrFrom16(to.Addr().As16()), to.Port())} {

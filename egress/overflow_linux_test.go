@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/sluicemedia/sluice/internal/testenv"
 	"github.com/sluicemedia/sluice/internal/udp"
 )
 
@@ -220,6 +221,7 @@ func TestSourceAddress(t *testing.T) {
 		{"udp", "[::]:0", "127.0.0.1:0", "127.0.0.2"},
 		{"udp", "[::]:0", "[::1]:0", "::1"},
 	} {
+		testenv.NeedAddresses(t, tc.at)
 		conn, _ := listen(t, tc.network, tc.at)
 		peer, addr := listen(t, "udp", tc.peer)
 		s := newSocket(conn)

@@ -24,6 +24,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/testenv"
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
@@ -32,6 +33,7 @@ import (
 // must match the document, and no room or session may leak.
 func TestGeneratedRequests(t *testing.T) {
 	t.Parallel()
+	testenv.Need(t, testenv.LoopbackRange)
 	count := testwait.Size(1_000, 100_000)
 	tokens := filepath.Join(t.TempDir(), "tokens")
 	if err := os.WriteFile(tokens, []byte("token-of-all * publish,subscribe,record,moderate,admin\n"), 0o600); err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/pion/dtls/v3"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/testenv"
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
@@ -270,6 +271,7 @@ func TestPacketsOfAllSizes(t *testing.T) {
 	for _, host := range []string{"127.0.0.1", "::1"} {
 		t.Run(host, func(t *testing.T) {
 			t.Parallel()
+			testenv.NeedAddresses(t, host)
 			r := newSRTPRun(t, node{gatewaytest.StartOn(t, host)})
 			r.jump, r.burst = 0, len(gatewaytest.StampedSizes)
 			r.nacks = 2 // large packets quickly exhaust a viewer's retransmission budget

@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/testenv"
 	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/session"
 )
@@ -173,6 +174,7 @@ func TestTURNBetweenNodes(t *testing.T) {
 // host, and that media uses only UDP if a web server holds the TCP port.
 func TestMediaBesideProxy(t *testing.T) {
 	t.Parallel()
+	testenv.Need(t, testenv.LoopbackRange)
 	web, err := net.Listen("tcp", "127.0.0.2:0")
 	if err != nil {
 		t.Fatal(err)

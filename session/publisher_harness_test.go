@@ -139,7 +139,7 @@ func newTestPublisher(t *testing.T, o publisherOptions) *testPublisher {
 	if o.v6 {
 		conn, err := net.ListenUDP("udp6", &net.UDPAddr{IP: net.IPv6loopback})
 		if err != nil {
-			t.Skipf("no IPv6 here: %v", err)
+			t.Fatal(err)
 		}
 		mux := ice.NewUDPMuxDefault(ice.UDPMuxParams{UDPConn: conn}) // pion does not gather ::1 by itself
 		t.Cleanup(func() { _ = mux.Close() })

@@ -14,6 +14,7 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/testenv"
 	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/session"
 )
@@ -65,6 +66,7 @@ func TestPublisherOverIPv6AndUnspecified(t *testing.T) {
 	}{{"[::1]:0", true}, {"[::]:0", true}, {"[::]:0", false}, {"0.0.0.0:0", false}} {
 		t.Run(c.media, func(t *testing.T) {
 			t.Parallel()
+			testenv.NeedAddresses(t, c.media)
 			table := newTable(t, func(cfg *session.Config) {
 				cfg.Media = netip.MustParseAddrPort(c.media)
 				cfg.Advertise = []netip.Addr{netip.MustParseAddr("127.0.0.1")}

@@ -17,6 +17,7 @@ import (
 	"github.com/pion/stun/v4"
 
 	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/testenv"
 	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/session"
 )
@@ -307,9 +308,10 @@ func TestIPv6(t *testing.T) {
 	} {
 		t.Run(c.listen, func(t *testing.T) {
 			t.Parallel()
+			testenv.NeedAddresses(t, c.listen)
 			probe, err := session.NewTable(session.Config{Media: netip.MustParseAddrPort(c.listen)}, slog.New(slog.DiscardHandler))
 			if err != nil {
-				t.Skipf("no such address here: %v", err)
+				t.Fatal(err)
 			}
 			if err := probe.Close(); err != nil {
 				t.Error(err)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/pion/stun/v4"
 
+	"github.com/sluicemedia/sluice/internal/testenv"
 	"github.com/sluicemedia/sluice/turnsrv"
 )
 
@@ -14,6 +15,7 @@ import (
 // client's connected socket accepts nothing else. IPv6 clients get an IPv4 relayed
 // address by default.
 func TestAllAddresses(t *testing.T) {
+	testenv.Need(t, testenv.IPv6)
 	t.Parallel()
 	packets, err := net.ListenUDP("udp", &net.UDPAddr{})
 	if err != nil {

@@ -22,6 +22,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/sluicemedia/sluice/gateway/doctor"
+	"github.com/sluicemedia/sluice/internal/testenv"
 )
 
 // nodeEnv holds the JSON of the Node that a child process of [examineIsolated]
@@ -70,6 +71,12 @@ func examineIsolated(t *testing.T, setup string, n doctor.Node) *doctor.Report {
 // output.
 func runIsolated(t *testing.T, setup, environment string, args ...string) []byte {
 	t.Helper()
+	testenv.Need(t, testenv.UserNS)
+	for _, tool := range []string{"ip", "nft", "mount", "prlimit", "setpriv"} {
+		if tool == "ip" || strings.Contains(setup, tool+" ") {
+			testenv.Tool(t, tool)
+		}
+	}
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

@@ -15,6 +15,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/doctor"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/testenv"
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
@@ -120,6 +121,7 @@ func TestLiveRoomIsNotDisturbed(t *testing.T) {
 
 func TestClosedMediaPort(t *testing.T) {
 	t.Parallel()
+	testenv.Need(t, testenv.LoopbackRange)
 	// 127.0.0.9 has no listener, like a port that is not forwarded.
 	t.Run("the only one", func(t *testing.T) {
 		t.Parallel()

@@ -18,6 +18,7 @@ import (
 
 	"github.com/sluicemedia/sluice/bench"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/testenv"
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
@@ -190,7 +191,7 @@ func checkCompletion(t *testing.T, setup string, shell ...string) {
 		os.WriteFile(filepath.Join(dir, "my settings.yaml"), nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.CommandContext(t.Context(), shell[0], shell[1:]...)
+	cmd := exec.CommandContext(t.Context(), testenv.Tool(t, shell[0]), shell[1:]...)
 	cmd.Dir, cmd.Env = dir, []string{"PATH=" + dir + ":" + os.Getenv("PATH"), "HOME=" + dir, "TERM=xterm", "LANG=C.UTF-8", "TEST_RUN_MAIN=1", "GORACE=atexit_sleep_ms=0"}
 	term := startOnTerminal(t, cmd, 200)
 	// Ctrl-A moves to the start of the line, to print the words instead of running them.

@@ -18,10 +18,9 @@ const demo = local + "/v1/rooms/demo"
 
 func TestManualREADME(t *testing.T) {
 	p := openPage(t, "README.md")
-	p.skip("apt-get", "it installs system packages")
-	p.skip("make test", "it would run this test")
+	p.skip("go test", "it would run this test")
 
-	// The block runs in the checkout and installs into the machine's home directory.
+	// The block runs in the checkout.
 	// Only the caches of Go are shared, and sluice is not on PATH beforehand.
 	goEnv, err := exec.Command("go", "env", "GOROOT", "GOCACHE", "GOMODCACHE", "GOFLAGS").Output()
 	if err != nil {
@@ -29,7 +28,7 @@ func TestManualREADME(t *testing.T) {
 	}
 	v := strings.Split(string(goEnv), "\n")
 	p.env = append(p.env, "GOCACHE="+v[1], "GOMODCACHE="+v[2], "GOFLAGS="+v[3], "GOROOT="+v[0], "CHECKOUT="+gatewaytest.Root(t))
-	node := p.node(`PATH=$GOROOT/bin:${PATH#*:}; export SLUICE_DATA=$HOME/data; go telemetry off; cd "$CHECKOUT"` + "\n" + p.take("sh", "go install"))
+	node := p.node(`PATH=$GOROOT/bin:${PATH#*:}; export SLUICE_DATA=$HOME/data; go telemetry off; cd "$CHECKOUT"` + "\n" + p.take("sh", "go run"))
 
 	publish := p.take("sh", "ffmpeg")
 	ffmpeg := p.spawn(publish)

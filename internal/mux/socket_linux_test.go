@@ -9,12 +9,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/testenv"
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 // openOn opens media sockets with GOMAXPROCS set to 4.
 func openOn(t *testing.T, at string) mediaSockets {
 	t.Helper()
+	testenv.NeedAddresses(t, at)
 	before := runtime.GOMAXPROCS(4)
 	t.Cleanup(func() { runtime.GOMAXPROCS(before) })
 	s, err := openMedia(netip.MustParseAddrPort(at), slog.New(slog.DiscardHandler))

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -36,6 +37,14 @@ func Need(t testing.TB, requirements ...Requirement) {
 		if err := r.probe(t); err != nil {
 			Missing(t, r.description+": "+err.Error())
 		}
+	}
+}
+
+// NeedAddresses is [Need] of [IPv6] if one of the hosts or addresses is "::" or "::1".
+func NeedAddresses(t testing.TB, addresses ...string) {
+	t.Helper()
+	if strings.Contains(strings.Join(addresses, " "), "::") {
+		Need(t, IPv6)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/testenv"
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
@@ -58,6 +59,7 @@ func TestRead(t *testing.T) {
 			{"udp", "[::]:0", "[::1]:0"},
 		} {
 			t.Run(fmt.Sprintf("%s %s from %s", name, c.at, c.sender), func(t *testing.T) {
+				testenv.NeedAddresses(t, c.at)
 				got := make(chan receivedDatagram, 1024)
 				to, stop := readFrom(t, c.network, c.at, read, func(b []byte, from netip.AddrPort, _ netip.Addr) {
 					got <- receivedDatagram{from, bytes.Clone(b)}

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/sluicemedia/sluice/internal/testenv"
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
@@ -40,6 +41,7 @@ func TestReplyFromRequestedAddress(t *testing.T) {
 		{"udp6", "[::]:0", "[::1]:0", "::1"},
 		{"udp", "127.0.0.2:0", "127.0.0.1:0", "127.0.0.2"},
 	} {
+		testenv.NeedAddresses(t, tc.at)
 		server, at := listen(t, tc.network, tc.at)
 		client, _ := listen(t, "udp", tc.client)
 		want := netip.AddrPortFrom(netip.MustParseAddr(tc.server), at.Port())

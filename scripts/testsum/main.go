@@ -1,6 +1,6 @@
 // Testsum runs the stages of a test tier and adds up the results.
 //
-//	testsum [-fuzz 3s [-fuzz-for regexp=10m]...] [-figures regexp] -- 'name: command'...
+//	testsum [-fuzz 3s [-fuzz-for regexp=10m]...] [-figures regexp] [-skipped file] -- 'name: command'...
 //
 // Stages run in order, also after a failure. A command is split at spaces. If it
 // is go test, its tests are counted and it takes one more option: -only-tag=TAG
@@ -9,6 +9,9 @@
 //
 // With -fuzz, every fuzz target of the module then runs for that long, or for the
 // time of the first -fuzz-for that matches its name.
+//
+// With -skipped, the file receives the arguments with which go test runs only the tests
+// that were skipped, in whole or in part.
 //
 // The output of passing tests is hidden unless their names match -figures. The
 // summary lists the slowest tests and packages, the time of each stage, and the sum:
@@ -44,6 +47,7 @@ func main() {
 	var overrides fuzzOverrides
 	flag.Var(&overrides, "fuzz-for", "fuzz the matching targets for a different time: `regexp=duration`; may be repeated")
 	figures := flag.String("figures", "^$", "show the log of passing tests whose names match this `regexp`")
+	skipped := flag.String("skipped", "", "write the arguments of go test that select the skipped tests to this `file`")
 	flag.Parse()
 	show, err := regexp.Compile(*figures)
 	if err != nil {
@@ -52,7 +56,7 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
-	failed, err := run(ctx, os.Stdout, flag.Args(), fuzzPlan{*fuzz, overrides}, show)
+	failed, err := run(ctx, os.Stdout, flag.Args(), fuzzPlan{*fuzz, overrides}, show, *skipped)
 	switch {
 	case err != nil:
 		fmt.Fprintln(os.Stderr, "testsum:", err)
@@ -63,7 +67,7 @@ func main() {
 }
 
 // run runs all stages and prints the summary.
-func run(ctx context.Context, w io.Writer, operands []string, fuzz fuzzPlan, figures *regexp.Regexp) (failed int, err error) {
+func run(ctx context.Context, w io.Writer, operands []string, fuzz fuzzPlan, figures *regexp.Regexp, skippedFile string) (failed int, err error) {
 	stages := make([]stage, len(operands))
 	for i, operand := range operands {
 		if stages[i], err = parseStage(operand); err != nil {
@@ -103,6 +107,9 @@ func run(ctx context.Context, w io.Writer, operands []string, fuzz fuzzPlan, fig
 		fmt.Fprintf(w, "%d skipped\n", sum.skipped)
 	}
 	fmt.Fprintf(w, "%d passed, %d failed\n", sum.passed, sum.failed)
+	if skippedFile != "" {
+		return sum.failed, os.WriteFile(skippedFile, []byte(sum.skips.arguments()), 0o600)
+	}
 	return sum.failed, nil
 }
 
@@ -197,6 +204,7 @@ type totals struct {
 	mu                      sync.Mutex // guards the fields below, as fuzz targets run concurrently
 	ended                   int        // finished tests, with any result
 	passed, failed, skipped int
+	skips                   selection
 	buffered                map[string][]string // output of tests that have not ended, by package and test
 	failedTests             map[string]int      // by package
 	tests, packages, stages []timing
@@ -321,6 +329,7 @@ func (s *totals) add(e event) {
 			s.passed++
 		case "skip":
 			s.skipped++
+			s.skips.add(e.Package, e.Test)
 		default:
 			s.failed++
 			s.failedTests[e.Package]++

@@ -176,7 +176,7 @@ func TestRun(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			failed, err := run(t.Context(), &out, tt.operands, fuzzPlan{tt.fuzz, overrides}, regexp.MustCompile("^TestFigures"))
+			failed, err := run(t.Context(), &out, tt.operands, fuzzPlan{tt.fuzz, overrides}, regexp.MustCompile("^TestFigures"), "")
 			if err != nil {
 				t.Fatal(err)
 			}
