@@ -4,7 +4,7 @@
  */
 /** @import * as API from '../types/api.js' */
 import { Problem, problemOf } from './problem.js';
-import { bearer } from './session.js';
+import { fetchWithToken } from './token.js';
 
 const TIMEOUT_MS = 8000;
 /** A summary waits for its turn, and for the slowest node. */
@@ -203,9 +203,9 @@ export class AdminAPI {
     /** @type {Response} */
     let response;
     try {
-      response = await fetch(new URL(path, this.#base), {
+      response = await fetchWithToken(new URL(path, this.#base), this.#token(), {
         method,
-        headers: { Accept: 'application/json', ...(body ? { 'Content-Type': 'application/json' } : {}), ...headers, ...bearer(this.#token()) },
+        headers: { Accept: 'application/json', ...(body ? { 'Content-Type': 'application/json' } : {}), ...headers },
         body: body ? JSON.stringify(body) : undefined,
         credentials: 'omit',
         signal: AbortSignal.timeout(timeoutMs),

@@ -132,8 +132,8 @@ export class Call extends EventTarget {
     events.addEventListener('refused', (event) => this.#onRefused(/** @type {CustomEvent} */ (event).detail, () => events.start()));
     this.receiver.addEventListener('change', () => this.#onChange());
     this.receiver.addEventListener('refused', (event) => {
-      const { problem, retry, startedAt } = /** @type {CustomEvent} */ (event).detail;
-      this.#onRefused(problem, retry, startedAt);
+      const { problem, retry } = /** @type {CustomEvent} */ (event).detail;
+      this.#onRefused(problem, retry);
     });
     this.#membership.addEventListener('renewed', () => this.#onRenewed());
     this.#membership.addEventListener('lost', (event) => this.#end(noticeForRejection(/** @type {CustomEvent} */ (event).detail)));
@@ -219,7 +219,7 @@ export class Call extends EventTarget {
       // A kick also revokes the token, so the room event that reports it does not arrive.
       const notice = change.state === 'retrying' ? noticeForEnd(publisher.cause) : null;
       if (notice) return this.#end(notice);
-      if (change.state === 'refused' && change.problem) this.#onRefused(change.problem, () => this[which]?.start(), publisher.facts.t0);
+      if (change.state === 'refused' && change.problem) this.#onRefused(change.problem, () => this[which]?.start());
       this.dispatchEvent(new CustomEvent('publishing', { detail: { which, change } }));
       return undefined;
     });
@@ -279,13 +279,11 @@ export class Call extends EventTarget {
   // ---- tokens and leaving ---------------------------------------------------------------
 
   /**
-   * Handles a rejected token by renewing it once and calling retry.
+   * Handles a rejection of the current token by renewing it once and calling retry.
    * @param {Problem} problem @param {() => void} retry
-   * @param {number} [startedAt] when the rejected attempt began
    */
-  async #onRefused(problem, retry, startedAt = Infinity) {
+  async #onRefused(problem, retry) {
     if (this.#stopped || ![401, 403].includes(problem.status)) return undefined;
-    if (startedAt < this.#renewedAt) return retry(); // it had the previous token
     const recent = performance.now() - this.#renewedAt < RECENT_RENEWAL_MS;
     // A token that lacks one grant is still valid for the rest of the call.
     if (recent) return problem.problem === 'insufficient-scope' ? undefined : this.#end(noticeForRejection(problem));

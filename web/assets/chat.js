@@ -5,7 +5,7 @@
 /** @import { Message } from './roster.js' */
 import { Problem, asProblem, problemOf } from './problem.js';
 import { authorOf } from './roster.js';
-import { bearer } from './session.js';
+import { fetchWithToken } from './token.js';
 import { $, $input, createElement, find, setText, show } from './ui.js';
 
 const MESSAGE_TIMEOUT_MS = 8000;
@@ -18,9 +18,9 @@ const REASONS = { 422: 'the message is too long.', 429: 'too many messages at on
  * @returns {Promise<Response>} @throws {Problem}
  */
 export async function postMessage(url, token, message) {
-  const response = await fetch(url, {
+  const response = await fetchWithToken(url, token, {
     method: 'POST',
-    headers: { 'Content-Type': 'application/json', ...bearer(token) },
+    headers: { 'Content-Type': 'application/json' },
     body: JSON.stringify(message),
     signal: AbortSignal.timeout(MESSAGE_TIMEOUT_MS), cache: 'no-store', credentials: 'omit', referrerPolicy: 'no-referrer',
   }).catch(() => { throw new Problem({ status: 0 }); });

@@ -9,6 +9,7 @@ import { createPeerConnection, isEncrypting } from './peerconnection.js';
 import { Problem, noticeFor, noticeForLoss, noticeForStatus } from './problem.js';
 import { mediaAddresses } from './sdp.js';
 import { openSession } from './session.js';
+import { currentToken } from './token.js';
 import { watch } from './watch.js';
 
 const STABLE_MS = 10000; // after this long connected, the backoff is reset
@@ -335,6 +336,8 @@ export class Connection extends EventTarget {
       close();
       throw error;
     }
+    // A renewal may have passed while the session was opening, and it would end with the old token.
+    if (currentToken(session.token) !== session.token) session.refresh(currentToken(session.token));
     if (first) this.answer = session.answer;
     let markUp = () => {};
     const up = /** @type {Promise<void>} */ (new Promise((resolve) => { markUp = () => resolve(undefined); }));

@@ -8,7 +8,7 @@ import { DirectReceiver } from './directreceiver.js';
 import { OFF, stunServers } from './directrules.js';
 import { DirectSender } from './directsender.js';
 import { problemOf } from './problem.js';
-import { bearer } from './session.js';
+import { fetchWithToken } from './token.js';
 
 const TICK_MS = 200;
 const MEASURE_MS = 2000;
@@ -147,9 +147,9 @@ export class Direct extends EventTarget {
   /** @param {object} report @returns {Promise<boolean>} whether the room's owner accepted it */
   async #post(report) {
     const url = this.#call.participantURL(new URL('direct/reports', this.#membership.events).href);
-    const response = await fetch(url, {
+    const response = await fetchWithToken(url, this.#membership.token, {
       method: 'POST',
-      headers: { 'Content-Type': 'application/json', ...bearer(this.#membership.token) },
+      headers: { 'Content-Type': 'application/json' },
       body: JSON.stringify(report),
       signal: AbortSignal.timeout(REPORT_TIMEOUT_MS), cache: 'no-store', credentials: 'omit', referrerPolicy: 'no-referrer',
     }).catch(() => null);

@@ -5,7 +5,7 @@
 /** @import { Loaded } from './hlslibrary.js' */
 import { loadLibrary } from './hlslibrary.js';
 import { Problem, isAnonymous, problemOf } from './problem.js';
-import { bearer } from './session.js';
+import { fetchWithToken } from './token.js';
 
 const TIMEOUT_MS = 25000; // the first request for a room waits until there is something to play
 
@@ -37,7 +37,7 @@ async function get(url, token, signal) {
   const timer = setTimeout(abort, TIMEOUT_MS);
   signal.addEventListener('abort', abort);
   try {
-    const response = await fetch(url, { headers: bearer(token), signal: request.signal, credentials: 'omit' });
+    const response = await fetchWithToken(url, token, { signal: request.signal, credentials: 'omit' });
     if (!response.ok) throw await problemOf(response);
     return { text: await response.text(), anonymous: isAnonymous(response) };
   } catch (error) {

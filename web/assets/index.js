@@ -5,7 +5,7 @@
 import { Credentials } from './credentials.js';
 import { pageLink } from './links.js';
 import { asProblem, problemOf } from './problem.js';
-import { bearer } from './session.js';
+import { fetchWithToken } from './token.js';
 import { $, $input, NAME, copyOnClick, endpoint, createElement, parseLocation, setText, show } from './ui.js';
 
 const REFRESH_MS = 2000;
@@ -31,7 +31,7 @@ async function fetchRooms() {
   do { // fetch pages until 500 rooms are read
     const url = new URL('v1/rooms', base);
     if (next) url.searchParams.set('cursor', next);
-    const response = await fetch(url, { headers: { Accept: 'application/json', ...bearer(credentials.token) }, credentials: 'omit' });
+    const response = await fetchWithToken(url, credentials.token, { headers: { Accept: 'application/json' }, credentials: 'omit' });
     if (!response.ok) throw await problemOf(response);
     const list = await response.json();
     rooms.push(...(Array.isArray(list.items) ? list.items : []));

@@ -6,7 +6,7 @@
 import { Backoff } from './backoff.js';
 import { Problem, asProblem, problemOf } from './problem.js';
 import { screenOf } from './roster.js';
-import { bearer } from './session.js';
+import { bearer, trackToken } from './token.js';
 
 const JOIN_TIMEOUT_MS = 10000;
 const WAIT_TIMEOUT_MS = 20000; // the node holds a request for 8 s
@@ -90,8 +90,8 @@ export class Membership extends EventTarget {
   #previous;
   #timer = 0;
   #stopped = false;
-  /** @type {Promise<void> | null} */
-  #renewing = null;
+  /** @type {Promise<void> | null} the renewal that is under way */
+  renewing = null;
   /** @type {API.Joined | null} the latest answer of join */
   joined = null;
   /** @type {{url: string, ticket: string} | null} set while the user has to wait */
@@ -183,6 +183,7 @@ export class Membership extends EventTarget {
     this.waiting = null;
     if (joined.waiting_room) this.#previous = joined.token;
     this.token = joined.token ?? '';
+    trackToken(this);
     this.identity = joined.identity ?? this.#body.identity;
     this.grants = joined.grants ?? ['publish', 'subscribe']; // older nodes do not report them
     this.whip = sameOriginURL(joined.whip, this.#base);
@@ -206,8 +207,8 @@ export class Membership extends EventTarget {
 
   /** Renews the token now. Concurrent calls share one attempt. */
   renew() {
-    this.#renewing ??= this.#renew().finally(() => { this.#renewing = null; });
-    return this.#renewing;
+    this.renewing ??= this.#renew().finally(() => { this.renewing = null; });
+    return this.renewing;
   }
 
   async #renew() {

@@ -5,7 +5,7 @@
 /** @import { RoomEvent } from './roster.js' */
 import { Problem, asProblem, problemOf } from './problem.js';
 import { RoomEvents } from './roomevents.js';
-import { bearer } from './session.js';
+import { fetchWithToken } from './token.js';
 
 const REQUEST_TIMEOUT_MS = 8000;
 const STATE_RETRY_MS = 1000;
@@ -101,14 +101,17 @@ export class LocalParticipant {
       return { reply: await this.#fetch(method, this.url(path), fields) };
     });
     this.#previous = sent.catch(() => {}); // the caller gets the error
-    await (await sent).reply;
+    await (await sent).reply?.catch((problem) => {
+      if (problem.status !== 401) throw problem;
+      return this.#fetch(method, this.url(path), fields); // a WebSocket keeps the token that opened it
+    });
   }
 
   /** @param {string} method @param {string} url @param {object} [body] @throws {Problem} */
   async #fetch(method, url, body) {
-    const response = await fetch(url, {
+    const response = await fetchWithToken(url, this.#membership.token, {
       method,
-      headers: { ...(body && { 'Content-Type': 'application/json' }), ...bearer(this.#membership.token) },
+      headers: body && { 'Content-Type': 'application/json' },
       body: body && JSON.stringify(body),
       keepalive: !body, signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS), cache: 'no-store', credentials: 'omit', referrerPolicy: 'no-referrer',
     }).catch(() => { throw new Problem({ status: 0 }); });

@@ -5,7 +5,7 @@
 /** @import * as API from '../types/api.js' */
 import { AdminAPI } from './adminapi.js';
 import { RoomEvents } from './roomevents.js';
-import { bearer } from './session.js';
+import { fetchWithToken } from './token.js';
 
 const MAX_CALLS = 200; // ended calls are remembered, to ignore their late events
 
@@ -118,7 +118,7 @@ export class Phone extends EventTarget {
    */
   async hangUp(id, how = 'hangup') {
     try {
-      const response = await fetch(`${this.#base}${callPath(id)}/${how}`, { method: 'POST', headers: bearer(this.#token()), credentials: 'omit', keepalive: true });
+      const response = await fetchWithToken(`${this.#base}${callPath(id)}/${how}`, this.#token(), { method: 'POST', credentials: 'omit', keepalive: true });
       if (response.ok) this.#update(await response.json());
     } catch {
       // The call ends by its timeout, or when its room is empty.

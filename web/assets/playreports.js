@@ -4,7 +4,7 @@
  */
 /** @import { Reading } from './playmeter.js' */
 import { PlayMeter } from './playmeter.js';
-import { bearer } from './session.js';
+import { fetchWithToken } from './token.js';
 
 const SAMPLE_MS = 1000;
 const FINE_SAMPLE_MS = 250; // if the browser does not count freezes
@@ -122,8 +122,8 @@ export class Reporter {
     };
     try {
       // Without a Content-Type or a token, a request to another origin needs no preflight.
-      const response = await fetch(url(), {
-        method: 'POST', headers: bearer(token()), body: JSON.stringify(report), keepalive: true,
+      const response = await fetchWithToken(url(), token(), {
+        method: 'POST', body: JSON.stringify(report), keepalive: true,
         signal: AbortSignal.timeout?.(TIMEOUT_MS), cache: 'no-store', credentials: 'omit', referrerPolicy: 'no-referrer',
       });
       if (response.status === 404 || response.status === 405) this.#stop(); // an older node, or the session has ended

@@ -9,7 +9,7 @@ import { ChatPanel } from './playchat.js';
 import { ShareDialog } from './playshare.js';
 import { RoomEvents, isMultiplexed } from './roomevents.js';
 import { emptyRoom, reduce } from './roster.js';
-import { bearer } from './session.js';
+import { fetchWithToken } from './token.js';
 
 const TIMEOUT_MS = 8000;
 // Each reader of the events gets one for every viewer that joins or leaves, and streams are limited per address and per
@@ -106,8 +106,8 @@ export class PlayerRoom {
 
   /** @returns {Promise<number>} the status with which the gateway would open the events, or 0 without a response */
   #probe() {
-    return fetch(`${this.#url}/events`, {
-      method: 'HEAD', headers: bearer(this.#token), signal: AbortSignal.timeout(TIMEOUT_MS), cache: 'no-store', credentials: 'omit',
+    return fetchWithToken(`${this.#url}/events`, this.#token, {
+      method: 'HEAD', signal: AbortSignal.timeout(TIMEOUT_MS), cache: 'no-store', credentials: 'omit',
     }).then((response) => response.status, () => 0);
   }
 

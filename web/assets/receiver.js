@@ -29,7 +29,7 @@ const SPARE_MS = 30000; // how long an unused session stays open
  * @typedef {Map<string, {video: boolean, priority: number}>} Demand the tiles of the current page, by publication
  */
 
-/** Receiver fires "change" when a player or a source changes, and "refused" with {problem, retry, startedAt} as detail. */
+/** Receiver fires "change" when a player or a source changes, and "refused" with {problem, retry} as detail. */
 export class Receiver extends EventTarget {
   #whep; // the room's WHEP URL
   #own;
@@ -246,7 +246,7 @@ export class Receiver extends EventTarget {
       const current = () => this.connections.includes(player);
       if (state === 'stopped' || !current()) return;
       const retry = () => current() && player.start();
-      if (state === 'refused' && problem) this.dispatchEvent(new CustomEvent('refused', { detail: { problem, retry, startedAt: player.facts.t0 } }));
+      if (state === 'refused' && problem) this.dispatchEvent(new CustomEvent('refused', { detail: { problem, retry } }));
       if (state === 'connected') this.#sync();
       queueMicrotask(() => this.dispatchEvent(new Event('change'))); // a redraw must not interrupt #sync
     });

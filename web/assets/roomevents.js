@@ -5,7 +5,7 @@
  */
 import { Backoff } from './backoff.js';
 import { Problem, asProblem, problemOf } from './problem.js';
-import { bearer } from './session.js';
+import { fetchWithToken } from './token.js';
 
 const IDLE_TIMEOUT_MS = 45000; // longer than the gateway's heartbeat interval
 const OPEN_TIMEOUT_MS = 10000;
@@ -170,8 +170,8 @@ export class RoomEvents extends EventTarget {
     window.addEventListener('offline', abort);
     try {
       const last = this.#parser.id;
-      const response = await fetch(this.#url(), {
-        headers: { Accept: 'text/event-stream', ...bearer(this.#token()), ...(last ? { 'Last-Event-ID': last } : {}) },
+      const response = await fetchWithToken(this.#url(), this.#token(), {
+        headers: { Accept: 'text/event-stream', ...(last ? { 'Last-Event-ID': last } : {}) },
         signal: attempt.signal, cache: 'no-store', credentials: 'omit', referrerPolicy: 'no-referrer',
       });
       if (!response.ok || !response.body) throw await problemOf(response);

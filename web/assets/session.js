@@ -4,6 +4,7 @@
  */
 /** @import * as API from '../types/api.js' */
 import { Problem, encryptedRoom, isAnonymous, offersHLS, problemOf } from './problem.js';
+import { fetchWithToken } from './token.js';
 
 const POST_TIMEOUT_MS = 15000;
 const PATCH_TIMEOUT_MS = 5000;
@@ -52,10 +53,10 @@ export class Session {
    * @throws {Problem}
    */
   async restart(fragment) {
-    const response = await send(this.url, PATCH_TIMEOUT_MS, undefined, {
+    const response = await send(this.url, this.#token, PATCH_TIMEOUT_MS, {
       method: 'PATCH',
       // Use "*" instead of the ETag: a restart applies to whichever ICE session is current.
-      headers: { 'Content-Type': 'application/trickle-ice-sdpfrag', 'If-Match': '*', ...bearer(this.#token) },
+      headers: { 'Content-Type': 'application/trickle-ice-sdpfrag', 'If-Match': '*' },
       body: fragment,
     });
     if (response.status !== 200) throw await problemOf(response);
@@ -69,7 +70,7 @@ export class Session {
    */
   async status() {
     try {
-      const response = await send(`${this.url}/status`, STATUS_TIMEOUT_MS, undefined, { headers: bearer(this.#token) });
+      const response = await send(`${this.url}/status`, this.#token, STATUS_TIMEOUT_MS);
       return response.ok ? await response.json() : null;
     } catch {
       return null;
@@ -82,7 +83,7 @@ export class Session {
    */
   async alive() {
     try {
-      const response = await send(`${this.url}/status`, ALIVE_TIMEOUT_MS, undefined, { headers: bearer(this.#token) });
+      const response = await send(`${this.url}/status`, this.#token, ALIVE_TIMEOUT_MS);
       if (response.ok) return (await response.json()).state !== 'ended';
       return response.status < 500 && response.status !== 404 && response.status !== 410;
     } catch {
@@ -98,7 +99,7 @@ export class Session {
   async refresh(token) {
     this.#token = token;
     try {
-      const response = await send(`${this.url}/refresh`, PATCH_TIMEOUT_MS, undefined, { method: 'POST', headers: bearer(token) });
+      const response = await send(`${this.url}/refresh`, token, PATCH_TIMEOUT_MS, { method: 'POST' });
       return response.ok;
     } catch {
       return false; // the session ends when the old token expires
@@ -111,11 +112,10 @@ export class Session {
    * @returns {Promise<number>} the HTTP status, or 0 without a response
    */
   select(selection) {
-    const headers = bearer(this.#token);
     const init = selection
-      ? { method: 'POST', headers: { 'Content-Type': 'application/json', ...headers }, body: JSON.stringify(selection) }
-      : { method: 'DELETE', headers };
-    return send(this.layer, PATCH_TIMEOUT_MS, undefined, init).then((response) => response.status, () => 0);
+      ? { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(selection) }
+      : { method: 'DELETE' };
+    return send(this.layer, this.#token, PATCH_TIMEOUT_MS, init).then((response) => response.status, () => 0);
   }
 
   /**
@@ -125,8 +125,8 @@ export class Session {
    *     of publication the RTP timestamp of the old one's last frame
    */
   async steer(change) {
-    const init = { method: 'POST', headers: { 'Content-Type': 'application/json', ...bearer(this.#token) }, body: JSON.stringify(change) };
-    const response = await send(this.layer, PATCH_TIMEOUT_MS, undefined, init).catch(() => null);
+    const init = { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(change) };
+    const response = await send(this.layer, this.#token, PATCH_TIMEOUT_MS, init).catch(() => null);
     const body = await response?.json().catch(() => null);
     return { status: response?.status ?? 0, after: body?.after ?? null };
   }
@@ -143,7 +143,7 @@ export class Session {
   close() {
     if (this.#closed) return;
     this.#closed = true;
-    fetch(this.url, { method: 'DELETE', headers: bearer(this.#token), keepalive: true, referrerPolicy: 'no-referrer' })
+    fetchWithToken(this.url, this.#token, { method: 'DELETE', keepalive: true, referrerPolicy: 'no-referrer' })
       .catch(() => {});
   }
 }
@@ -160,10 +160,11 @@ export class Session {
  * @throws {Problem} also when the network fails
  */
 export async function openSession(url, offer, { token, signal, encrypting = false }) {
-  const response = await send(url, POST_TIMEOUT_MS, signal, {
+  const response = await send(url, token, POST_TIMEOUT_MS, {
     method: 'POST',
-    headers: { 'Content-Type': 'application/sdp', ...bearer(token) },
+    headers: { 'Content-Type': 'application/sdp' },
     body: offer,
+    signal,
   });
   const needsKey = response.headers.has('Sluice-Encryption') && !encrypting;
   if (response.status !== 201) throw needsKey ? encryptedRoom() : await problemOf(response);
@@ -210,29 +211,24 @@ export function resolveSessionURL(given, endpoint) {
 
 /**
  * @param {string} url
+ * @param {string} token
  * @param {number} timeoutMs
- * @param {AbortSignal | undefined} signal
- * @param {RequestInit} init
+ * @param {Parameters<typeof fetchWithToken>[2]} [init]
  */
-async function send(url, timeoutMs, signal, init) {
+async function send(url, token, timeoutMs, { signal, ...init } = {}) {
   const timer = new AbortController();
   const stop = () => timer.abort();
   const timeout = setTimeout(stop, timeoutMs);
   signal?.addEventListener('abort', stop);
   try {
     if (signal?.aborted) stop();
-    return await fetch(url, { ...init, signal: timer.signal, cache: 'no-store', credentials: 'omit', referrerPolicy: 'no-referrer' });
+    return await fetchWithToken(url, token, { ...init, signal: timer.signal, cache: 'no-store', credentials: 'omit', referrerPolicy: 'no-referrer' });
   } catch {
     throw new Problem({ status: 0 });
   } finally {
     clearTimeout(timeout);
     signal?.removeEventListener('abort', stop);
   }
-}
-
-/** @param {string} token @returns {Record<string, string>} */
-export function bearer(token) {
-  return token ? { Authorization: `Bearer ${token}` } : {};
 }
 
 /** The link relations of the event stream, for viewers and for publishers. */

@@ -2,9 +2,7 @@
  * Tests for the receiving side of a call, with scripted responses. An end-to-end test imports this file in Chromium.
  * @module
  */
-import { Call } from '../assets/call.js';
 import { Membership } from '../assets/membership.js';
-import { Problem } from '../assets/problem.js';
 import { Receiver } from '../assets/receiver.js';
 import { emptyRoom, people } from '../assets/roster.js';
 import { Session } from '../assets/session.js';
@@ -37,7 +35,6 @@ export async function run() {
   window.fetch = noResponse;
   await repeatedChange();
   await lostChange();
-  await lateRejection();
   await shrinking();
   speakersOnTwoNodes();
   borrowedKeys();
@@ -110,20 +107,6 @@ async function move() {
   equal('a session is not reused while its replacement is offered', player.reusable, false);
   player.stop();
   gateway.close();
-}
-
-async function lateRejection() {
-  const membership = newMembership();
-  const call = new Call({ membership, name: 'Me', elements });
-  /** @type {string[]} */
-  const seen = [];
-  call.addEventListener('ended', () => seen.push('ended'));
-  membership.dispatchEvent(new Event('renewed'));
-  for (const startedAt of [0, Infinity]) {
-    call.receiver.dispatchEvent(new CustomEvent('refused', { detail: { problem: new Problem({ status: 401 }), retry: () => seen.push('retried'), startedAt } }));
-    await nextTask();
-  }
-  equal('only a rejection of the renewed token ends the call', seen, ['retried', 'ended']);
 }
 
 async function shrinking() {

@@ -36,6 +36,8 @@ export async function run() {
   sdp(await import('../assets/sdp.js'));
   await problem(await import('../assets/problem.js'));
   links(await import('../assets/session.js'));
+  const { bearer } = await import('../assets/token.js');
+  equal('bearer', [bearer(''), bearer('t')], [{}, { Authorization: 'Bearer t' }]);
   await truncatedAnswer(await import('../assets/session.js'));
   stats(await import('../assets/stats.js'));
   uiHelpers(await import('../assets/ui.js'));
@@ -179,7 +181,6 @@ function links(m) {
     { urls: 'stun:s.example' },
   ]);
   equal('no ICE servers', m.parseIceServers(''), []);
-  equal('bearer', [m.bearer(''), m.bearer('t')], [{}, { Authorization: 'Bearer t' }]);
 }
 
 /** @param {typeof import('../assets/stats.js')} m */

@@ -1,0 +1,58 @@
+/**
+ * Sends requests with a bearer token. A room token may be renewed while a request is under way, and a rejection of the
+ * old one then says nothing about the user's access, so the request is repeated.
+ * @module
+ */
+
+/**
+ * @typedef {object} Holder renews a room token
+ * @property {string} token the current one
+ * @property {Promise<void> | null} renewing the renewal that is under way
+ */
+
+const MAX_TOKENS = 64;
+/** @type {Map<string, Holder>} the page's latest room tokens, oldest first */
+const holders = new Map();
+
+/** Registers the holder's current token as one that it will renew. @param {Holder} holder */
+export function trackToken(holder) {
+  if (holder.token) holders.set(holder.token, holder);
+  if (holders.size > MAX_TOKENS) holders.delete([...holders.keys()][0]);
+}
+
+/** @param {string} token @returns {string} its latest renewal, or else the token itself */
+export const currentToken = (token) => holders.get(token)?.token ?? token;
+
+/** @param {string} token @returns {Record<string, string>} */
+export const bearer = (token) => (token ? { Authorization: `Bearer ${token}` } : {});
+
+/**
+ * Calls fetch with the token or its latest renewal. A 401 or 403 is returned only if it concerns the current token.
+ * @param {string | URL} url @param {string} token '' for none
+ * @param {RequestInit & {headers?: Record<string, string>}} init
+ * @returns {Promise<Response>}
+ */
+export async function fetchWithToken(url, token, init) {
+  const holder = holders.get(token);
+  for (;;) {
+    const sent = holder?.token ?? token;
+    const response = await fetch(url, { ...init, headers: { ...init.headers, ...bearer(sent) } });
+    if (!holder || (response.status !== 401 && response.status !== 403)) return response;
+    await response.clone().arrayBuffer(); // or a renewal could finish while the caller reads the body
+    await renewalOf(holder, init.signal);
+    if (holder.token === sent) return response;
+  }
+}
+
+/**
+ * Waits for the renewal that is under way, if any. Without a network that may take long.
+ * @param {Holder} holder @param {AbortSignal | null} [signal] @throws the signal's reason
+ */
+function renewalOf({ renewing }, signal) {
+  return renewing && new Promise((resolve, reject) => {
+    const abort = () => reject(signal?.reason);
+    if (signal?.aborted) abort();
+    signal?.addEventListener('abort', abort);
+    renewing.then(resolve, reject).finally(() => signal?.removeEventListener('abort', abort));
+  });
+}
