@@ -297,8 +297,8 @@ func TestRevocationsAreUndone(t *testing.T) {
 func TestUndoRevocationPermissions(t *testing.T) {
 	t.Parallel()
 	n := start(t, withKeys(t))
-	barred := claimsWith("eve", "*", auth.Admin)
-	barred.ID = "eve-1"
+	barred := claimsWith("eve", "demo", auth.Admin)
+	barred.ID, barred.Rooms = "eve-1", append(barred.Rooms, "other")
 	eve := mint(t, barred)
 	everywhere := n.revoke(t, "all-admin-key", `{"token_id":"x"}`)
 	inDemo := n.revoke(t, "all-admin-key", `{"token_id":"x","room":"demo"}`)

@@ -19,6 +19,7 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/workset"
 )
 
 // maintenanceInterval is how often keys are rotated and unsaved kicks are retried.
@@ -58,6 +59,8 @@ type Authority struct {
 	revoked   *revocations
 	leases    *leases
 	kicks     *kicks
+	removals  *removals
+	unchecked *workset.Set // rooms for checkStreams
 	syncs     *rate.Limiter
 	refused   atomic.Uint64
 }
@@ -67,11 +70,13 @@ func New(cfg Config) *Authority {
 	a := &Authority{
 		Policy: cfg.Policy, registry: cfg.Registry, verifiers: cfg.Verifiers, log: cfg.Log,
 		keys: newKeyring(cfg.Registry), revoked: &revocations{}, syncs: rate.NewLimiter(syncsPerSecond, syncsPerSecond),
+		unchecked: workset.New(),
 	}
 	a.leases = newLeases(a.revoked)
-	a.kicks = &kicks{store: cfg.Registry.Revoke, leases: a.leases, unsaved: map[string]cluster.Revocation{}}
+	a.removals = &removals{registry: cfg.Registry, leases: a.leases, unsaved: map[string]time.Time{}}
+	a.kicks = &kicks{store: cfg.Registry.Revoke, leases: a.leases, removals: a.removals, unsaved: map[string]cluster.Revocation{}}
 	a.Sessions = &Sessions{
-		registry: cfg.Registry, policy: cfg.Policy, leases: a.leases, kicks: a.kicks, withdrawn: a.withdrawn,
+		registry: cfg.Registry, policy: cfg.Policy, leases: a.leases, kicks: a.kicks, withdrawn: a.endsLease, isAdmitted: a.isAdmitted,
 		quotas: multimap[quotaKey, *Admission]{}, publications: newPublications(),
 	}
 	a.Invites = &Invites{registry: cfg.Registry}
@@ -101,6 +106,17 @@ func (a *Authority) Apply(c cluster.Change) {
 		if c.Before.Public && !a.Policy.IsPublic(*c.Room) {
 			a.leases.endIf(leaseKey{byRoom, c.Room.Name}, func(b bearer, _ string) bool { return b.Public })
 		}
+		if c.Room.WaitingRoom {
+			a.unchecked.Add(c.Room.Name)
+		}
+	case cluster.RoomCreated:
+		if c.Room.WaitingRoom {
+			a.unchecked.Add(c.Room.Name)
+		}
+	case cluster.EntryPut:
+		if c.Entry.Table == removalTable {
+			a.removals.apply(*c.Entry)
+		}
 	case cluster.EntryDeleted:
 		// The sessions of a deleted room end with the cause "room-ended" instead.
 		if _, exists := a.registry.Room(c.Entry.Room); exists && c.Entry.Table == inviteTable {
@@ -112,7 +128,10 @@ func (a *Authority) Apply(c cluster.Change) {
 	case cluster.Reloaded:
 		a.kicks.reload(a.registry.Revocations())
 		a.leases.endIf(everyLease, func(b bearer, room string) bool {
-			return a.revoked.covers(b, room, time.Now()) || a.withdrawn(b, room)
+			if b.unlisted != nil {
+				a.unchecked.Add(room)
+			}
+			return a.revoked.covers(b, room, time.Now()) || a.endsLease(b, room)
 		})
 	default:
 	}
@@ -123,6 +142,7 @@ func (a *Authority) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	running.Go(func() { a.leases.run(ctx) })
+	running.Go(func() { a.checkStreams(ctx) })
 	select {
 	case <-a.registry.Ready():
 	case <-ctx.Done():

@@ -171,7 +171,10 @@ func (a *Authority) count(err error) error {
 // CheckLock returns an error if the room is locked and p neither moderates it nor
 // is in it. elsewhere reports whether p has a session on another node.
 func (a *Authority) CheckLock(p Principal, room string, elsewhere func() bool) error {
-	if lookupRoom(a.registry, room).Locked && !a.moderates(p, room) && !p.PassedLock && !a.leases.present(p.bearer(), room) && !elsewhere() {
+	switch b := p.bearer(); {
+	case !lookupRoom(a.registry, room).Locked, a.moderates(p, room):
+	case p.PassedLock && !a.removals.voids(b, room):
+	case !a.leases.present(b, room) && !elsewhere():
 		return errLocked
 	}
 	return nil

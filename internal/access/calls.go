@@ -97,7 +97,7 @@ func partyGrants(p Principal, room cluster.Room) ([]auth.Grant, error) {
 // HasConnection reports whether a proved identity has a session or an event stream in a
 // room on this node.
 func (s *Sessions) HasConnection(room, identity string) bool {
-	return s.leases.connectedAfter(time.Time{}, bearer{identity: identity}, room)
+	return s.leases.holds(bearer{identity: identity}, room, func(*lease) bool { return true })
 }
 
 // endFormerParties ends the sessions and streams of the parties that have left a call.

@@ -15,16 +15,21 @@ import (
 // kicks revokes the tokens of kicked sessions. A revocation applies on this node at
 // once, and stays in memory until the registry has stored it.
 type kicks struct {
-	store  func(context.Context, cluster.Request, cluster.Revocation) (cluster.Revocation, error)
-	leases *leases
+	store    func(context.Context, cluster.Request, cluster.Revocation) (cluster.Revocation, error)
+	leases   *leases
+	removals *removals
 
 	mu      sync.Mutex                    // guards unsaved; taken before the lock of the revocations
 	unsaved map[string]cluster.Revocation // by a temporary ID
 }
 
 // add revokes tokens in a room, together with a parent that was issued to the same
-// identity. Tokens without an expiry are exempt: they are the keys of encoders.
+// identity. Tokens without an expiry are exempt: they are the keys of encoders. It
+// also records the removal of the participant of the last token, which is the current one.
 func (k *kicks) add(ctx context.Context, room string, tokens []bearer) error {
+	if len(tokens) > 0 {
+		k.removals.add(tokens[len(tokens)-1], room)
+	}
 	for _, b := range tokens {
 		if b.Parent != nil && b.Parent.Identity == b.identity {
 			tokens = append(tokens, b.Parent.bearer())
@@ -70,7 +75,7 @@ func (k *kicks) save(ctx context.Context, revocations map[string]cluster.Revocat
 		k.leases.revoked.remove(id)
 		k.mu.Unlock()
 	}
-	return nil
+	return k.removals.flush(ctx)
 }
 
 // reload replaces the stored revocations and keeps the unsaved ones.

@@ -136,12 +136,12 @@ func (l *leases) endIf(key leaseKey, revoked func(b bearer, room string) bool) {
 
 // present reports whether the bearer's participant has a session in the room.
 func (l *leases) present(b bearer, room string) bool {
-	return l.holds(b, room, func(x *lease) bool { return x.id != "" })
+	return l.presentAfter(time.Time{}, b, room)
 }
 
-// connectedAfter is like present for the sessions and event streams that were opened after t.
-func (l *leases) connectedAfter(t time.Time, b bearer, room string) bool {
-	return l.holds(b, room, func(x *lease) bool { return x.opened.After(t) })
+// presentAfter is like present for the sessions that were opened after t.
+func (l *leases) presentAfter(t time.Time, b bearer, room string) bool {
+	return l.holds(b, room, func(x *lease) bool { return x.id != "" && x.opened.After(t) })
 }
 
 func (l *leases) holds(b bearer, room string, counts func(*lease) bool) bool {

@@ -13,6 +13,16 @@ type Principal struct {
 	lineage
 }
 
+// Allows reports whether the principal has the grant in the room. A revocation in one room
+// keeps an administrator of all rooms only from publishing and playing there. Otherwise that
+// room's administrators could shut it out for good.
+func (p Principal) Allows(room string, grant auth.Grant) bool {
+	if grant != auth.Publish && grant != auth.Subscribe && p.AllowsEverywhere(auth.Admin) {
+		return p.Barring(nil).Allows(room, grant)
+	}
+	return p.Grants.Allows(room, grant)
+}
+
 // lineage records where a principal's rights come from. Derived credentials carry
 // it as JSON, so the field names are a wire format.
 type lineage struct {
@@ -58,6 +68,10 @@ type bearer struct {
 	tokenID, identity string
 	issued, expires   time.Time // zero: unknown, never
 	lineage
+
+	// Set only for a room's event stream.
+	operator bool       // revocations in one room do not end it; see Principal.Allows
+	unlisted *Principal // its caller, unless it belongs to a participant
 }
 
 func (p Principal) bearer() bearer {

@@ -10,9 +10,15 @@ import (
 // revocations indexes the registry's revocations, so that a request examines only
 // those that can match its token.
 type revocations struct {
-	mu   sync.RWMutex        // guards the fields below
-	keys map[string]leaseKey // by revocation ID
-	by   map[leaseKey]map[string]cluster.Revocation
+	mu   sync.RWMutex             // guards the fields below
+	keys map[string]revocationKey // by revocation ID
+	by   map[revocationKey]map[string]cluster.Revocation
+}
+
+// revocationKey includes the room, so that many revocations there do not slow other rooms.
+type revocationKey struct {
+	leaseKey
+	room string
 }
 
 // keyOf returns the most specific thing that a revocation names, or everyLease.
@@ -35,7 +41,7 @@ func matches(r cluster.Revocation, b bearer, room string) bool {
 	if b.Parent != nil && matches(r, b.Parent.bearer(), room) {
 		return true
 	}
-	if r.TokenID == "" && r.Identity == "" && b.issued.IsZero() && b.expires.IsZero() {
+	if r.TokenID == "" && r.Identity == "" && b.issued.IsZero() && b.expires.IsZero() || r.Room != "" && b.operator {
 		return false
 	}
 	return (r.TokenID == "" || r.TokenID == b.revocableID()) &&
@@ -50,9 +56,9 @@ func (s *revocations) add(r cluster.Revocation) {
 	defer s.mu.Unlock()
 	s.removeLocked(r.ID)
 	if s.by == nil {
-		s.keys, s.by = make(map[string]leaseKey), make(map[leaseKey]map[string]cluster.Revocation)
+		s.keys, s.by = make(map[string]revocationKey), make(map[revocationKey]map[string]cluster.Revocation)
 	}
-	key := keyOf(r)
+	key := revocationKey{keyOf(r), r.Room}
 	if s.by[key] == nil {
 		s.by[key] = make(map[string]cluster.Revocation)
 	}
@@ -96,9 +102,11 @@ func (s *revocations) covers(b bearer, room string, now time.Time) bool {
 		return false
 	}
 	for _, key := range append(b.keys(room), everyLease) {
-		for _, r := range s.by[key] {
-			if (r.Expires.IsZero() || now.Before(r.Expires)) && matches(r, b, room) {
-				return true
+		for _, scope := range [...]string{room, ""} {
+			for _, r := range s.by[revocationKey{key, scope}] {
+				if (r.Expires.IsZero() || now.Before(r.Expires)) && matches(r, b, room) {
+					return true
+				}
 			}
 		}
 	}

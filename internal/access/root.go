@@ -116,3 +116,8 @@ func (a *Authority) withdrawn(b bearer, room string) bool {
 	}
 	return b.Public && !a.Policy.IsPublic(lookupRoom(a.registry, room))
 }
+
+// endsLease reports whether a change other than a revocation ends the bearer's connections.
+func (a *Authority) endsLease(b bearer, room string) bool {
+	return a.withdrawn(b, room) || a.removals.voids(b, room) && mustWait(lookupRoom(a.registry, room), b.identity)
+}

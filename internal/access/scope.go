@@ -35,11 +35,9 @@ func (a *Authority) AdminScope(p Principal) Scope {
 func (s *revocations) rooms() (names []string) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	for _, group := range s.by {
-		for _, r := range group {
-			if r.Room != "" {
-				names = append(names, r.Room)
-			}
+	for key := range s.by {
+		if key.room != "" {
+			names = append(names, key.room)
 		}
 	}
 	slices.Sort(names)

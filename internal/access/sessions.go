@@ -17,11 +17,12 @@ import (
 
 // Sessions ties this node's sessions and event streams to the principals that opened them.
 type Sessions struct {
-	registry  *cluster.Node
-	policy    Policy
-	leases    *leases
-	kicks     *kicks
-	withdrawn func(b bearer, room string) bool
+	registry   *cluster.Node
+	policy     Policy
+	leases     *leases
+	kicks      *kicks
+	withdrawn  func(b bearer, room string) bool
+	isAdmitted func(p Principal, room string) bool
 
 	mu           sync.Mutex // guards the fields below; taken before a session's lock
 	quotas       multimap[quotaKey, *Admission]
@@ -148,13 +149,16 @@ func (s *Sessions) Participant(id string) (p Participant, known bool) {
 	return b.participant(), known
 }
 
-// Refresh moves a session to a newer token of the same identity.
-func (s *Sessions) Refresh(id string, p Principal) error {
-	to := p.bearer()
+// Refresh moves a session to a newer token of the same identity. A guest's session does not
+// move to another token that has to wait, because that would then count as being in the call.
+func (s *Sessions) Refresh(id, room string, p Principal) error {
+	to, waits := p.bearer(), lookupRoom(s.registry, room).WaitingRoom && !s.isAdmitted(p, room)
 	known, err := s.leases.renew(id, to, func(old bearer) error {
 		switch {
-		case old.identity != to.identity:
+		case old.identity != to.identity, to.Claimed && old.isProvedUser():
 			return &problem.Error{Type: "other-identity"}
+		case waits && to.Joined && old.participant() != to.participant():
+			return errNotAdmitted
 		case !to.expires.IsZero() && (old.expires.IsZero() || to.expires.Before(old.expires)):
 			return &problem.Error{Type: "token-not-newer"}
 		}

@@ -13,12 +13,18 @@ import (
 	"github.com/sluicemedia/sluice/internal/problem"
 )
 
-// callEndDelay is the time that all nodes get to close the connections of an ended call.
-const callEndDelay = 5 * time.Second
+const (
+	// callEndDelay is the time that all nodes get to close the connections of an ended call.
+	callEndDelay = 5 * time.Second
+	// removalDelay is the same for a removed participant, whose other tabs stay listed for up
+	// to 10 s without a connection.
+	removalDelay = callEndDelay + 10*time.Second
+)
 
 var (
 	errNotAdmitted = &problem.Error{Type: "not-admitted"}
 	errCallEnded   = &problem.Error{Type: "token-revoked", Detail: "The call has ended. Join again."}
+	errRemoved     = &problem.Error{Type: "token-revoked", Detail: "A moderator has removed this participant. Join again."}
 )
 
 // HasWaitingRoom reports whether callers need a moderator's admission to the room.
@@ -28,19 +34,31 @@ func (a *Authority) HasWaitingRoom(room string) bool { return lookupRoom(a.regis
 // Otherwise it returns p with the admission, which derived credentials then carry.
 func (a *Authority) checkAdmitted(ctx context.Context, p Principal, name string) (Principal, error) {
 	room := lookupRoom(a.registry, name)
-	switch {
-	case !room.WaitingRoom || a.isAdmitted(p, name):
-	case a.skipsWaiting(p, room) || a.isPresent(ctx, p, name):
+	if !room.WaitingRoom {
+		return p, nil
+	}
+	switch since := a.admissionsSince(p, name); {
+	case p.Admitted.After(since):
+	case a.Enabled() && !p.Joined && isMember(room, p.Identity): // its HLS keys end with the membership
+	case a.skipsWaiting(p, room):
 		p.Admitted = time.Now()
+	case a.isPresent(ctx, p, name):
+		// Dated back, so that a removal that has not reached this node yet voids it too.
+		p.Admitted = later(time.Now().Add(-callEndDelay), since.Add(time.Nanosecond))
 	case !a.holds(ctx, func() bool { return !a.HasWaitingRoom(name) }):
 		return p, errNotAdmitted
 	}
 	return p, nil
 }
 
-// isAdmitted reports whether p was admitted to the room's current call.
+// isAdmitted reports whether p was admitted to the room's current call, and not removed since.
 func (a *Authority) isAdmitted(p Principal, room string) bool {
-	return p.Admitted.After(CallEnded(a.registry, room))
+	return p.Admitted.After(a.admissionsSince(p, room))
+}
+
+// admissionsSince returns the time up to which p's admissions to the room are void, or zero.
+func (a *Authority) admissionsSince(p Principal, room string) time.Time {
+	return later(CallEnded(a.registry, room), a.removals.last(p.bearer(), room))
 }
 
 // skipsWaiting reports whether p may enter unasked: as a moderator or administrator, a
@@ -58,17 +76,18 @@ func (a *Authority) skipsWaiting(p Principal, room cluster.Room) bool {
 }
 
 // isPresent reports whether p is in the call already, as happens when the waiting room is
-// switched on. One holder of a shared key does not vouch for the others, and the connections
-// of an ended call do not count.
+// switched on. Only sessions and listed participants count, because a moderator can remove
+// those. One holder of a shared key does not vouch for the others, and connections from before
+// the end of a call or a removal do not count.
 func (a *Authority) isPresent(ctx context.Context, p Principal, room string) bool {
-	participant, ended := p.Participant(), CallEnded(a.registry, room)
+	participant, ended, removed := p.Participant(), CallEnded(a.registry, room), a.removals.last(p.bearer(), room)
 	switch {
 	case participant.Person() == "":
 		return false
-	case a.leases.connectedAfter(ended, p.bearer(), room):
+	case a.leases.presentAfter(later(ended, removed), p.bearer(), room):
 		return true
 	default:
-		return a.Present != nil && time.Since(ended) > callEndDelay && a.Present(ctx, participant, room)
+		return a.Present != nil && time.Since(ended) > callEndDelay && time.Since(removed) > removalDelay && a.Present(ctx, participant, room)
 	}
 }
 
@@ -76,6 +95,9 @@ func (a *Authority) isPresent(ctx context.Context, p Principal, room string) boo
 // waiting ticket.
 func (j *join) complete(ctx context.Context, p Principal) (Joined, error) {
 	a := j.authority
+	if a.removals.voids(p.bearer(), j.Room) { // renewals could outlast the record of the removal
+		p.Admitted, p.PassedLock = time.Time{}, p.PassedLock && j.PassLock && a.moderates(j.caller, j.Room)
+	}
 	if a.moderates(j.caller, j.Room) || a.Enabled() && j.caller.Allows(j.Room, auth.Admin) { // a room token has neither grant
 		p.Admitted = time.Now()
 	}
@@ -133,6 +155,8 @@ func (a *Authority) Waiter(ctx context.Context, c Credentials, room string) (Pri
 	switch {
 	case !p.Waiting.After(CallEnded(a.registry, room)):
 		return Principal{}, errCallEnded
+	case !p.Waiting.After(a.removals.last(p.bearer(), room)):
+		return Principal{}, errRemoved
 	case lookupRoom(a.registry, room).Locked:
 		return Principal{}, errLocked
 	}

@@ -85,7 +85,7 @@ func (h *Events) stream(w http.ResponseWriter, r *api.Request) error {
 	if err != nil {
 		return err
 	}
-	revoked, stopWatching := h.Access.Sessions.Watch(r.Caller, r.Room())
+	revoked, stopWatching := h.Access.WatchRoom(r.Caller, r.Room(), options.Join != nil)
 	defer stopWatching()
 	if !events.IsWebSocket(r.Request) {
 		events.ServeSSE(w, r.Request, listener, revoked)

@@ -176,7 +176,7 @@ func (s *Sessions) refresh(w http.ResponseWriter, r *api.Request) error {
 	if err := s.Access.Authorize(caller, info.Labels.Room, grantOf(info.Role)); err != nil {
 		return err
 	}
-	if err := s.Access.Sessions.Refresh(info.ID, caller); err != nil {
+	if err := s.Access.Sessions.Refresh(info.ID, info.Labels.Room, caller); err != nil {
 		return err
 	}
 	return httpx.WriteJSON(w, http.StatusOK, refreshResponse{httpx.TimeOrNil(caller.Expires)})

@@ -1,0 +1,287 @@
+package gateway_test
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/pion/webrtc/v4"
+
+	"github.com/sluicemedia/sluice/auth"
+	"github.com/sluicemedia/sluice/events"
+	"github.com/sluicemedia/sluice/internal/testwait"
+)
+
+// accessUser has entered the room "demo" twice. A change of access is aimed at its first token.
+type accessUser struct {
+	roomFixture
+	token, spare string
+	again        func() response // asks for another token
+	inviteID     string
+
+	session, participant string // of the first token
+}
+
+func (u *accessUser) enterAsGuest(body string) {
+	u.token, u.spare = u.join("", body), u.join("", body)
+	u.again = func() response { return u.n.doJSON(u.t, "POST", "/v1/rooms/demo/join", u.token, `{}`) }
+}
+
+// enterWithJWTs uses a JWT of one subject for each join. first passes the waiting room, if any.
+func (u *accessUser) enterWithJWTs(first func(token, body string) string) {
+	jwt := func() string { return mint(u.t, claimsWith("ann", "demo", auth.Publish, auth.Subscribe)) }
+	u.token = first(jwt(), `{}`)
+	session, third := u.offer("", "/whep/demo", u.token), jwt()
+	u.spare = u.join(jwt(), `{}`)
+	u.call("", "DELETE", session, "", "")
+	u.again = func() response { return u.n.doJSON(u.t, "POST", "/v1/rooms/demo/join", third, `{}`) }
+}
+
+func (u *accessUser) remove() {
+	u.call("", "DELETE", "/v1/rooms/demo/participants/"+u.participant, "moderate-key", "")
+}
+
+// Outcomes for a holder of access. Any other is the name of a problem.
+const (
+	accessWorks  = "works"
+	accessEnds   = "ends"
+	accessWaits  = "waits"
+	accessUnused = "unused" // the user does not have this holder
+)
+
+func (u *accessUser) wantOutcome(a response, want string) {
+	u.t.Helper()
+	got := problemName(u.t, a)
+	switch {
+	case a.StatusCode == http.StatusAccepted:
+		got = accessWaits
+	case got == "", got == "not-live", got == emptyOfferProblem:
+		got = accessWorks
+	}
+	if got != want {
+		u.t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func (u *accessUser) holdToken(token string) func(string) {
+	headers := []string{"Content-Type", "application/sdp"}
+	if token != "" {
+		headers = append(headers, bearerOf(token)...)
+	}
+	return func(want string) {
+		u.wantOutcome(u.n.do(u.t, "POST", "/whep/demo", headers, "v=0\r\n"), want)
+	}
+}
+
+func (u *accessUser) holdSession(session string) func(string) {
+	return func(want string) {
+		if want == accessEnds {
+			testwait.Eventually(u.t, "the session has ended", func() bool { return u.n.causeOf(u.t, session) != "" })
+		} else {
+			u.wantCause(session, "")
+		}
+	}
+}
+
+func (u *accessUser) holdStream(token, query string) func(string) {
+	s := openStream(u.t, http1.client(u.t), u.n.LocalURL()+"/v1/rooms/demo/events"+query, bearerOf(token)...)
+	if query != "" {
+		u.participant = dataOf[events.Participant](u.t, s.roomEvent(u.t, events.ParticipantSelf)).Participant
+	}
+	s.roomEvent(u.t, events.Snapshot)
+	return func(want string) {
+		if want == accessEnds {
+			s.waitEnd(u.t)
+			return
+		}
+		u.call("", "POST", "/v1/rooms/demo/messages", "all-admin-key", `{"text":"after the change"}`)
+		s.waitContaining(u.t, string(events.MessageSent), "after the change")
+	}
+}
+
+func (u *accessUser) holdDataChannel() func(string) {
+	c := connectData(u.t, u.n.URL()+"/whep/demo", u.token, 100)
+	c.await(webrtc.DataChannelStateOpen)
+	return func(want string) {
+		switch want {
+		case accessEnds:
+			u.holdSession(c.location)(want)
+		case accessWorks:
+			c.say("still here")
+			for c.next("message").Data.Text != "still here" {
+			}
+		default:
+			c.say("still here")
+			c.wantProblem(want)
+		}
+	}
+}
+
+func (u *accessUser) holdPlaylistKey(token string) func(string) {
+	url := decode[struct{ URL string }](u.t, u.call("", "GET", "/v1/rooms/demo/hls", token, "")).URL
+	return func(want string) { u.wantOutcome(u.n.do(u.t, "GET", strings.TrimPrefix(url, u.n.URL()), nil, ""), want) }
+}
+
+// accessHolders lists everything that can hold access. Each is set up before the change, and
+// returns the check of its outcome.
+var accessHolders = [...]struct {
+	name string
+	hold func(*accessUser) func(want string)
+}{
+	{"token", func(u *accessUser) func(string) { return u.holdToken(u.token) }},
+	{"renewal", func(u *accessUser) func(string) { return func(want string) { u.wantOutcome(u.again(), want) } }},
+	{"HLS key", func(u *accessUser) func(string) { return u.holdPlaylistKey(u.token) }},
+	{"session", func(u *accessUser) func(string) {
+		u.session = u.offer("", "/whep/demo", u.token)
+		return u.holdSession(u.session)
+	}},
+	{"data channel", (*accessUser).holdDataChannel},
+	{"listed stream", func(u *accessUser) func(string) { return u.holdStream(u.token, tabQuery("first")) }},
+	{"spare token", func(u *accessUser) func(string) { return u.holdToken(u.spare) }},
+	{"spare HLS key", func(u *accessUser) func(string) { return u.holdPlaylistKey(u.spare) }},
+	{"spare session", func(u *accessUser) func(string) { return u.holdSession(u.offer("", "/whep/demo", u.spare)) }},
+	{"spare stream", func(u *accessUser) func(string) { return u.holdStream(u.spare, "") }},
+}
+
+func TestAccessChangesReachEveryHolder(t *testing.T) {
+	t.Parallel()
+	const (
+		works, ends, waits, unused = accessWorks, accessEnds, accessWaits, accessUnused
+		revoked, locked, outside   = "token-revoked", "room-locked", "not-admitted"
+	)
+	type outcomes [len(accessHolders)]string
+	guest := func(u *accessUser) { u.enterAsGuest(withPassword("ann")) }
+	proved := func(u *accessUser) { u.enterWithJWTs(u.join) }
+	admitted := func(u *accessUser) { u.set(`{"waiting_room":true}`); u.enterWithJWTs(u.admitted) }
+	set := func(body string) func(*accessUser) { return func(u *accessUser) { u.set(body) } }
+	steps := func(steps ...func(*accessUser)) func(*accessUser) {
+		return func(u *accessUser) {
+			for _, step := range steps {
+				step(u)
+			}
+		}
+	}
+	kick, remove := func(u *accessUser) { u.kick(u.session) }, (*accessUser).remove
+	on, off := set(`{"waiting_room":true}`), set(`{"waiting_room":false}`)
+	for _, c := range []struct {
+		name          string
+		enter, change func(*accessUser)
+		want          outcomes
+	}{
+		{"kick", proved, kick, outcomes{revoked, works, revoked, ends, ends, ends, works, works, works, works}},
+		{"kick with a waiting room", admitted, kick, outcomes{revoked, waits, revoked, ends, ends, ends, outside, outside, ends, ends}},
+		{"removal with a waiting room", admitted, remove, outcomes{revoked, waits, revoked, ends, ends, ends, outside, outside, ends, ends}},
+		{"removal while the waiting room is off", admitted, steps(off, remove, on), outcomes{revoked, waits, revoked, ends, ends, ends, outside, outside, unused, ends}},
+		{"removal of a guest after the waiting room is on", guest, steps(on, remove), outcomes{revoked, "join-refused", revoked, ends, ends, ends, outside, outside, unused, ends}},
+		{"removal from a locked room", func(u *accessUser) {
+			u.set(`{"locked":true}`)
+			backend := mint(u.t, claimsWith("backend", "demo", auth.Moderate, auth.Subscribe))
+			pass := func() string {
+				return decode[joinResponse](u.t, u.call("", "POST", "/v1/rooms/demo/join?pass_lock=true", backend, `{"identity":"ann"}`)).Token
+			}
+			u.token, u.spare = pass(), pass()
+		}, func(u *accessUser) {
+			u.remove()
+			u.holdSession(u.session)(ends)
+		}, outcomes{revoked, unused, unused, ends, ends, ends, locked, unused, unused, works}},
+		{
+			"revocation", proved, func(u *accessUser) { u.n.revoke(u.t, "admin-key-1", `{"identity":"ann","room":"demo"}`) },
+			outcomes{revoked, "join-refused", revoked, ends, ends, ends, revoked, revoked, ends, ends},
+		},
+		{"lock", guest, set(`{"locked":true}`), outcomes{works, works, locked, works, works, works, locked, locked, unused, works}},
+		{"waiting room on", guest, on, outcomes{works, works, works, works, works, works, outside, outside, unused, ends}},
+		{"password change", guest, set(`{"password":"another one"}`), outcomes{revoked, "join-refused", revoked, works, revoked, works, revoked, revoked, works, works}},
+		{
+			"member removed", func(u *accessUser) { u.enterAsGuest(`{"identity":"chair"}`) }, set(`{"members":[]}`),
+			outcomes{revoked, "join-refused", revoked, works, revoked, works, revoked, revoked, works, works},
+		},
+		{"member removed with a waiting room", func(u *accessUser) {
+			on(u)
+			u.spare = mint(u.t, claimsWith("chair", "demo", auth.Subscribe))
+			u.token = u.join(u.spare, `{}`)
+		}, set(`{"members":[]}`), outcomes{revoked, unused, revoked, unused, unused, unused, outside, outside, unused, ends}},
+		{
+			"invite deleted", func(u *accessUser) {
+				invite := u.invite(`{}`)
+				u.inviteID = invite.ID
+				u.enterAsGuest(invite.as("ann"))
+			}, func(u *accessUser) { u.call("", "DELETE", "/v1/rooms/demo/invites/"+u.inviteID, "admin-key-1", "") },
+			outcomes{revoked, "join-refused", revoked, ends, ends, ends, revoked, revoked, ends, ends},
+		},
+		{
+			"public to private", set(`{"public":true}`), set(`{"public":false}`),
+			outcomes{"unauthorized", unused, "unauthorized", ends, unused, unused, unused, unused, unused, unused},
+		},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			u := &accessUser{roomFixture: startRoomFixture(t, hlsWithoutFFmpeg)}
+			u.set(`{"hls":true}`)
+			c.enter(u)
+			var checks [len(accessHolders)]func(string)
+			for i, holder := range accessHolders {
+				if c.want[i] == "" {
+					t.Fatalf("the outcome for the %s is missing", holder.name)
+				} else if c.want[i] != unused {
+					checks[i] = holder.hold(u)
+				}
+			}
+			c.change(u)
+			for i, check := range checks {
+				if check != nil {
+					t.Log("checking the", accessHolders[i].name)
+					check(c.want[i])
+				}
+			}
+		})
+	}
+}
+
+// A session that moved to a fresh token would make that token count as being in the call.
+func TestRefreshPassesNoAccessOn(t *testing.T) {
+	t.Parallel()
+	b := startWaitingRoom(t)
+	b.set(`{"waiting_room":false}`)
+	inside, fresh := b.guest("ann"), b.guest("ann")
+	session := b.offer("", "/whep/demo", inside)
+	proved := b.offer("", "/whep/demo", mint(t, claimsWith("bob", "demo", auth.Subscribe)))
+	b.call("other-identity", "POST", proved+"/refresh", b.guest("bob"), "")
+	b.set(`{"waiting_room":true}`)
+	b.call("not-admitted", "POST", session+"/refresh", fresh, "")
+	b.call("", "POST", session+"/refresh", b.join(inside, `{}`), "")
+	b.wantKeptOut("not-admitted", fresh)
+}
+
+func TestTenantCannotShutOutTheOperator(t *testing.T) {
+	t.Parallel()
+	n := start(t, withKeys(t))
+	b, tenant := roomFixture{t, n}, mint(t, claimsWith("tenant", "acme-*", auth.Admin))
+	claims := claimsWith("ops", "*", auth.All)
+	claims.ID = "ops-1"
+	jwt := mint(t, claims)
+	key := decode[struct{ Identity string }](t, b.call("", "GET", "/v1/me", "all-admin-key", "")).Identity
+	for _, shape := range []string{
+		`"before":null`, `"before":"2099-01-01T00:00:00Z"`, `"before":"0001-01-01T00:00:00Z"`, `"identity":"ops","before":"2099-01-01T00:00:00Z"`,
+		`"token_id":"ops-1"`, `"token_id":"ops-1","identity":"ops","expires":"9999-01-01T00:00:00Z"`,
+		fmt.Sprintf(`"identity":%q`, key), fmt.Sprintf(`"token_id":%q`, key),
+	} {
+		n.createRoom(t, jwt, `{"name":"acme-1"}`)
+		stream := openStream(t, http1.client(t), n.LocalURL()+"/v1/rooms/acme-1/events", bearerOf(jwt)...)
+		stream.roomEvent(t, events.Snapshot)
+		revocation := n.revoke(t, tenant, `{"room":"acme-1",`+shape+`}`)
+		for _, operator := range []string{jwt, "all-admin-key"} {
+			b.wantText(b.call("", "GET", "/v1/revocations", operator, ""), "acme-1")
+			b.wantText(b.call("", "GET", "/v1/rooms", operator, ""), "acme-1")
+			b.call("", "PATCH", "/v1/rooms/acme-1", operator, `{"locked":true}`)
+		}
+		b.call("", "GET", "/v1/rooms/acme-1/waiting", jwt, "")
+		b.call("", "POST", "/v1/rooms/acme-1/messages", jwt, `{"text":"still here"}`)
+		stream.waitContaining(t, string(events.MessageSent), "still here")
+		if !strings.Contains(shape, key) {
+			b.offer("token-revoked", "/whip/acme-1", jwt)
+		}
+		b.call("", "DELETE", "/v1/rooms/acme-1", jwt, "")
+		b.call("", "DELETE", revocation, jwt, "")
+	}
+}

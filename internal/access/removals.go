@@ -1,0 +1,113 @@
+package access
+
+import (
+	"context"
+	"maps"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/sluicemedia/sluice/cluster"
+)
+
+const (
+	// removalTable holds when a proved identity was last kicked, by room and identity.
+	removalTable = "removal"
+	// removalLife outlasts every credential that can carry an earlier admission.
+	removalLife = MaxPlaylistKeyLife + time.Hour
+)
+
+// removals records when participants were kicked, which voids the admissions of all their
+// tokens. A guest needs no record, because it is known only by the token that a kick revokes.
+// As with kicks, a removal applies on this node at once.
+type removals struct {
+	registry *cluster.Node
+	leases   *leases
+
+	mu      sync.Mutex           // guards unsaved
+	unsaved map[string]time.Time // by the key of the entry
+}
+
+func removalKey(room, identity string) string { return room + "/" + identity }
+
+func (b bearer) isProvedUser() bool { return !b.Claimed && isPersonal(b.identity) }
+
+// last returns when the bearer's participant was last removed from a room, or zero.
+func (r *removals) last(b bearer, room string) time.Time {
+	if !b.isProvedUser() {
+		return time.Time{}
+	}
+	key := removalKey(room, b.identity)
+	r.mu.Lock()
+	unsaved := r.unsaved[key]
+	r.mu.Unlock()
+	entry, _ := r.registry.Entry(removalTable, key)
+	stored, _ := time.Parse(time.RFC3339Nano, string(entry.Value)) // zero without an entry
+	return later(stored, unsaved)
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}
+
+// voids reports whether the bearer's participant was removed after the bearer's admission.
+func (r *removals) voids(b bearer, room string) bool {
+	return !b.Admitted.IsZero() && !b.Admitted.After(r.last(b, room))
+}
+
+// add removes the bearer's participant on this node. Call flush afterwards.
+func (r *removals) add(b bearer, room string) {
+	_, registered := r.registry.Room(room)
+	if !b.isProvedUser() || !registered && b.Admitted.IsZero() || !r.registry.Upgraded() {
+		return
+	}
+	key, now := removalKey(room, b.identity), time.Now()
+	r.mu.Lock()
+	r.unsaved[key] = now
+	r.mu.Unlock()
+	r.endLeases(key, now)
+}
+
+// apply follows a removal in the registry.
+func (r *removals) apply(e cluster.Entry) {
+	if at, err := time.Parse(time.RFC3339Nano, string(e.Value)); err == nil {
+		r.endLeases(e.Key, at)
+	}
+}
+
+// endLeases ends what a removed participant has opened with its other tokens, if it now has
+// to wait. Those connections would otherwise admit it again.
+func (r *removals) endLeases(key string, at time.Time) {
+	name, identity, _ := strings.Cut(key, "/")
+	if mustWait(lookupRoom(r.registry, name), identity) {
+		r.leases.endIf(leaseKey{byIdentity, identity}, func(b bearer, room string) bool {
+			return room == name && b.identity == identity && !b.Claimed && !b.Admitted.After(at)
+		})
+	}
+}
+
+func mustWait(room cluster.Room, identity string) bool {
+	return room.WaitingRoom && !isMember(room, identity)
+}
+
+// flush stores the removals that the registry does not have yet.
+func (r *removals) flush(ctx context.Context) error {
+	r.mu.Lock()
+	unsaved := maps.Clone(r.unsaved)
+	r.mu.Unlock()
+	for key, at := range unsaved {
+		entry := cluster.Entry{Table: removalTable, Key: key, Value: at.UTC().AppendFormat(nil, time.RFC3339Nano), Expires: at.Add(removalLife).UTC()}
+		if _, err := r.registry.PutEntry(ctx, cluster.Request{}, entry); err != nil {
+			return err
+		}
+		r.mu.Lock()
+		if r.unsaved[key].Equal(at) {
+			delete(r.unsaved, key)
+		}
+		r.mu.Unlock()
+	}
+	return nil
+}

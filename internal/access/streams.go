@@ -1,0 +1,52 @@
+package access
+
+import (
+	"context"
+	"time"
+
+	"github.com/sluicemedia/sluice/auth"
+	"github.com/sluicemedia/sluice/session"
+)
+
+// streamCheckDelay lets a stream deliver the event about a room's new settings before it ends.
+const streamCheckDelay = 500 * time.Millisecond
+
+// WatchRoom is Sessions.Watch for a room's event stream. listed reports whether the stream
+// belongs to a participant. A moderator can neither see nor remove any other stream, so that
+// also ends when its caller would have to wait.
+func (a *Authority) WatchRoom(p Principal, room string, listed bool) (over <-chan struct{}, done func()) {
+	ended, b := make(chan struct{}), p.bearer()
+	b.operator = p.AllowsEverywhere(auth.Admin)
+	if !listed {
+		b.unlisted = &p
+	}
+	x := a.Sessions.open("", room, b, func(session.Cause) { close(ended) })
+	if !listed && p.Admitted.IsZero() && a.HasWaitingRoom(room) { // it may have been switched on since Enter
+		a.unchecked.Add(room)
+	}
+	return ended, func() { a.leases.close(x) }
+}
+
+// checkStreams ends the unlisted streams of callers that have to wait, until ctx ends.
+func (a *Authority) checkStreams(ctx context.Context) {
+	for {
+		select {
+		case <-a.unchecked.Wake():
+		case <-ctx.Done():
+			return
+		}
+		names := a.unchecked.Take()
+		select {
+		case <-time.After(streamCheckDelay):
+		case <-ctx.Done():
+			return
+		}
+		for name := range names {
+			room := lookupRoom(a.registry, name)
+			a.leases.endIf(leaseKey{byRoom, name}, func(b bearer, _ string) bool {
+				p := b.unlisted
+				return p != nil && room.WaitingRoom && !a.isAdmitted(*p, name) && !a.skipsWaiting(*p, room) && !a.isPresent(ctx, *p, name)
+			})
+		}
+	}
+}
