@@ -130,6 +130,7 @@ func (a *Authority) verify(ctx context.Context, c Credentials) (Principal, error
 		return Principal{}, err
 	}
 	p, err = a.checkCurrent(ctx, p)
+	p.Name = displayName(p.Identity, p.Name)
 	return a.barFromCalls(p), err
 }
 

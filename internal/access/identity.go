@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/name"
+	"github.com/sluicemedia/sluice/internal/problem"
 )
 
 // MaxIdentity is the limit of an identity or display name, in bytes.
@@ -38,9 +39,42 @@ func isPersonal(identity string) bool { return identity != "" && !keyIdentity.Ma
 
 // isDeceptive reports whether an identity is invisible, or reorders or breaks the text around it.
 func isDeceptive(identity string) bool {
-	return visible(identity) == "" || strings.ContainsFunc(identity, func(r rune) bool {
-		return r >= '\u2028' && r <= '\u202e' || r >= '\u2066' && r <= '\u2069'
-	})
+	return visible(identity) == "" || strings.ContainsFunc(identity, disturbsLayout)
+}
+
+// disturbsLayout reports whether r is a line separator, or a bidirectional embedding, override or
+// isolate. Direction marks and joiners are allowed, because several scripts need them.
+func disturbsLayout(r rune) bool {
+	return r >= '\u2028' && r <= '\u202e' || r >= '\u2066' && r <= '\u2069'
+}
+
+// CheckDisplayed returns an error unless text, from the named field of a request, is empty or
+// can be shown to other users.
+func CheckDisplayed(field, text string) error {
+	switch {
+	case text != "" && !ValidIdentity(text):
+		return problem.InvalidField("%s is at most %d bytes, without control characters and without spaces around it.", field, MaxIdentity)
+	case strings.ContainsFunc(text, disturbsLayout):
+		return problem.InvalidField("%s must not contain bidirectional overrides or line separators.", field)
+	}
+	return nil
+}
+
+// displayName returns the name under which others see a caller, or "" to show its identity.
+// It repairs what CheckDisplayed cannot refuse: the claims of a token.
+func displayName(identity, name string) string {
+	if visible(name) == "" {
+		if !strings.ContainsFunc(identity, disturbsLayout) {
+			return ""
+		}
+		name = identity
+	}
+	return strings.Map(func(r rune) rune {
+		if disturbsLayout(r) {
+			return -1
+		}
+		return r
+	}, name)
 }
 
 // visible normalizes an identity and removes the characters that a reader cannot see.

@@ -61,9 +61,10 @@ func (s *Invites) Prepare(creator Principal, room, name string, grants []auth.Gr
 		ID: strings.ToLower(rand.Text()[:12]), Name: name, Creator: creator.Identity, Grants: intersect(allowed, grants),
 		Created: now, Expires: expires.UTC().Truncate(time.Second), // as in a token
 	}
+	if err := CheckDisplayed("name", name); err != nil {
+		return invite, "", err
+	}
 	switch {
-	case name != "" && !ValidIdentity(name):
-		return invite, "", problem.InvalidField("name is at most %d bytes, without control characters and without spaces around it.", MaxIdentity)
 	case len(grants) == 0 || !containsAll(own, grants):
 		return invite, "", problem.InvalidField("grants must be one or more of %q, which the room's guests and this token allow.", own)
 	case !invite.Expires.After(now) || invite.Expires.After(now.AddDate(0, 0, maxInviteDays)):

@@ -48,11 +48,11 @@ type join struct {
 // Join exchanges a root credential for a room token, or renews one. A caller without
 // valid credentials cannot tell from the refusal whether the room exists.
 func (a *Authority) Join(ctx context.Context, req JoinRequest) (Joined, error) {
-	switch {
-	case req.Identity != "" && !ValidIdentity(req.Identity):
+	if req.Identity != "" && !ValidIdentity(req.Identity) {
 		return Joined{}, problem.InvalidField("identity is 1 to %d bytes, without control characters and without spaces around it.", MaxIdentity)
-	case req.Name != "" && !ValidIdentity(req.Name):
-		return Joined{}, problem.InvalidField("name is at most %d bytes, without control characters and without spaces around it.", MaxIdentity)
+	}
+	if err := CheckDisplayed("name", req.Name); err != nil {
+		return Joined{}, err
 	}
 	j := &join{JoinRequest: req, authority: a}
 	j.caller, j.callerErr = a.verify(ctx, req.Credentials)
@@ -200,9 +200,19 @@ func (j *join) checkClaim(p Principal) error {
 	return nil
 }
 
-// setLifetime prepares p for signing. p.Expires is the end of the root credential, or zero.
-func (j *join) setLifetime(ctx context.Context, p Principal) (Principal, error) {
+// shownName returns p's name, unless the caller has chosen one that looks like another member.
+func (j *join) shownName(p Principal) string {
+	if j.Name != "" && visible(j.Name) != visible(p.Identity) && resemblesMember(j.room, j.Name) && !j.authority.moderates(j.caller, j.Room) {
+		p.Name = ""
+	}
+	return displayName(p.Identity, p.Name)
+}
+
+// prepare sets the name and lifetime of p for signing. p.Expires is the end of the root
+// credential, or zero.
+func (j *join) prepare(ctx context.Context, p Principal) (Principal, error) {
 	keys := j.authority.keys
+	p.Name = j.shownName(p)
 	// If no new key can be stored, an older one signs a shorter token.
 	if err := keys.ensure(ctx, auth.MaxRoomLife); err != nil && !keys.lasts(time.Minute) {
 		return p, err
@@ -217,7 +227,7 @@ func (j *join) setLifetime(ctx context.Context, p Principal) (Principal, error) 
 // issue signs the room token and its event ticket.
 func (j *join) issue(ctx context.Context, p Principal) (Joined, error) {
 	keys := j.authority.keys
-	p, err := j.setLifetime(ctx, p)
+	p, err := j.prepare(ctx, p)
 	if err != nil {
 		return Joined{}, err
 	}

@@ -109,7 +109,7 @@ func (j *join) complete(ctx context.Context, p Principal) (Joined, error) {
 		return Joined{}, errLocked
 	}
 	p.Waiting = time.Now()
-	if p, err = j.setLifetime(ctx, p); err != nil {
+	if p, err = j.prepare(ctx, p); err != nil {
 		return Joined{}, err
 	}
 	ticket, minted, err := mint(a.keys.waiting, p, j.Room)

@@ -3,12 +3,13 @@ package calls
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"slices"
 	"time"
-	"unicode/utf8"
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/access"
+	"github.com/sluicemedia/sluice/internal/jsonbody"
 	"github.com/sluicemedia/sluice/internal/problem"
 )
 
@@ -56,8 +57,11 @@ func (q *Request) record(node string) (*record, error) {
 		return nil, problem.InvalidField("to must not contain the caller's own identity.")
 	case timeout < minTimeout.Milliseconds() || timeout > maxTimeout.Milliseconds():
 		return nil, problem.InvalidField("timeout_ms must be %d to %d.", minTimeout.Milliseconds(), maxTimeout.Milliseconds())
-	case len(q.Data) > maxData || len(q.Data) > 0 && (q.Data[0] != '{' || !utf8.Valid(q.Data)):
+	case len(q.Data) > maxData || len(q.Data) > 0 && q.Data[0] != '{':
 		return nil, problem.InvalidField("data must be a JSON object of at most %d bytes.", maxData)
+	}
+	if err := q.checkForwarded(); err != nil {
+		return nil, err
 	}
 	now := time.Now().UTC()
 	r := &record{
@@ -70,6 +74,22 @@ func (q *Request) record(node string) (*record, error) {
 		}
 	}
 	return r, checkDirect(q.Direct)
+}
+
+// checkForwarded makes sure that the callees can parse and show what they get from the caller.
+func (q *Request) checkForwarded() (err error) {
+	for _, identity := range q.To {
+		if err := access.CheckDisplayed("to", identity); err != nil {
+			return err
+		}
+	}
+	if len(q.Data) > 0 {
+		q.Data, err = jsonbody.Portable("data", jsonbody.ClampNumbers(q.Data))
+	}
+	if invalid, ok := errors.AsType[*jsonbody.Error](err); ok {
+		return problem.InvalidField("%s.", invalid.Detail)
+	}
+	return err
 }
 
 // Place rings the callees. If the only callee is ringing the caller at that moment, Place

@@ -56,18 +56,26 @@ func (m *Muter) Mute(ctx context.Context, room string, pub sfu.PublicationInfo, 
 }
 
 // MuteAll is like Mute for the live publications of all identities but those in except.
-// It continues after an error.
-func (m *Muter) MuteAll(ctx context.Context, room string, except []string, change func(sfu.Muted) sfu.Muted) error {
+// A guest is not excepted by claiming an identity that the caller or someone else in the room
+// has proved. MuteAll continues after an error.
+func (m *Muter) MuteAll(ctx context.Context, caller access.Participant, room string, except []string, change func(sfu.Muted) sfu.Muted) error {
 	info, err := m.sfu.Info(room)
 	if err != nil {
 		return err
 	}
 	defer m.store.Save(ctx, room)
+	proved := m.participants.provedIdentities(room)
+	if !caller.Claimed {
+		proved[caller.Identity] = true
+	}
 	for _, pub := range info.Publications {
-		if !pub.Live || pub.Name == info.Settings.Mix || slices.Contains(except, pub.Identity) {
+		if !pub.Live || pub.Name == info.Settings.Mix {
 			continue
 		}
 		publisher, _ := m.participants.lookup(ctx, pub.Session, pub.Identity, access.Participant{})
+		if slices.Contains(except, pub.Identity) && (!publisher.Claimed || !proved[pub.Identity]) {
+			continue
+		}
 		if failed := m.apply(ctx, room, pub.Name, publisher.Person(), change); !errors.Is(failed, sfu.ErrPublicationNotFound) {
 			err = cmp.Or(err, failed)
 		}

@@ -80,7 +80,7 @@ func (p *Participants) PresentElsewhere(ctx context.Context, caller access.Parti
 	lookups := 0
 	state, _ := p.hub.State(room)
 	return slices.ContainsFunc(state.Sessions, func(s events.Session) bool {
-		if s.Identity != caller.Identity || p.node.IsLocalSession(s.Session) || lookups == maxLookups {
+		if s.Identity != caller.Identity || s.Claimed && !caller.Claimed || p.node.IsLocalSession(s.Session) || lookups == maxLookups {
 			return false
 		}
 		if caller.Identity == "" {
@@ -91,6 +91,19 @@ func (p *Participants) PresentElsewhere(ctx context.Context, caller access.Parti
 		found, running := p.lookup(ctx, s.Session, s.Identity, caller)
 		return running && found == caller
 	})
+}
+
+// provedIdentities returns the proved identities among a room's sessions and listed participants.
+func (p *Participants) provedIdentities(room string) map[string]bool {
+	proved := map[string]bool{}
+	state, _ := p.hub.State(room)
+	for _, s := range state.Sessions {
+		proved[s.Identity] = proved[s.Identity] || !s.Claimed
+	}
+	for _, listed := range p.hub.Participants(room) {
+		proved[listed.Identity] = proved[listed.Identity] || !listed.Claimed
+	}
+	return proved
 }
 
 // RemoteHolders returns the participant, if any, that publishes the offer's

@@ -56,7 +56,11 @@ func (h *Events) claimRoom(w http.ResponseWriter, r *api.Request) (served bool, 
 	if h.Node.Owns(r.Room()) || r.Method == http.MethodHead {
 		return false, nil
 	}
-	if err := h.RoomRate.Take(r.Subnet(), r.Caller.Identity); err != nil { // a claim is a registry write, too
+	identity := r.Caller.Identity
+	if r.Caller.Claimed { // a guest must not use up the rate of the identity that it claims
+		identity = ""
+	}
+	if err := h.RoomRate.Take(r.Subnet(), identity); err != nil { // a claim is a registry write, too
 		return false, err
 	}
 	owner, err := h.Placer.Claim(r.Context(), r.Room())

@@ -43,7 +43,7 @@ func (h *Moderation) mute(w http.ResponseWriter, r *api.Request) error {
 	if !body.Audio.Set && !body.Video.Set {
 		return problem.InvalidField("Set audio, video or both: true mutes, and false lifts the mute.")
 	}
-	return noContent(w, h.Muter.MuteAll(r.Context(), r.Room(), body.Except, func(m sfu.Muted) sfu.Muted {
+	return noContent(w, h.Muter.MuteAll(r.Context(), r.Caller.Participant(), r.Room(), body.Except, func(m sfu.Muted) sfu.Muted {
 		body.Audio.Apply(&m.Audio)
 		body.Video.Apply(&m.Video)
 		return m
