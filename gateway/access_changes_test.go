@@ -262,7 +262,7 @@ func TestTenantCannotShutOutTheOperator(t *testing.T) {
 	jwt := mint(t, claims)
 	key := decode[struct{ Identity string }](t, b.call("", "GET", "/v1/me", "all-admin-key", "")).Identity
 	for _, shape := range []string{
-		`"before":null`, `"before":"2099-01-01T00:00:00Z"`, `"before":"0001-01-01T00:00:00Z"`, `"identity":"ops","before":"2099-01-01T00:00:00Z"`,
+		`"expires":"2099-01-01T00:00:00Z"`, `"before":"2099-01-01T00:00:00Z"`, `"before":"0001-01-01T00:00:00Z"`, `"identity":"ops","before":"2099-01-01T00:00:00Z"`,
 		`"token_id":"ops-1"`, `"token_id":"ops-1","identity":"ops","expires":"9999-01-01T00:00:00Z"`,
 		fmt.Sprintf(`"identity":%q`, key), fmt.Sprintf(`"token_id":%q`, key),
 	} {

@@ -45,6 +45,7 @@ type Verifiers struct {
 type Authority struct {
 	Policy    Policy
 	Sessions  *Sessions
+	Roster    *Roster
 	Invites   *Invites
 	Redirects *Redirects
 	Files     *FileKeys
@@ -77,8 +78,9 @@ func New(cfg Config) *Authority {
 	a.kicks = &kicks{store: cfg.Registry.Revoke, leases: a.leases, removals: a.removals, unsaved: map[string]cluster.Revocation{}}
 	a.Sessions = &Sessions{
 		registry: cfg.Registry, policy: cfg.Policy, leases: a.leases, kicks: a.kicks, withdrawn: a.endsLease, isAdmitted: a.isAdmitted,
-		quotas: multimap[quotaKey, *Admission]{}, publications: newPublications(),
+		quotas: multimap[quotaKey, *Admission]{}, unconnected: multimap[string, *Admission]{}, publications: newPublications(),
 	}
+	a.Roster = &Roster{leases: a.leases, places: map[rosterKey]*rosterPlace{}}
 	a.Invites = &Invites{registry: cfg.Registry}
 	a.Redirects = &Redirects{authority: a, keys: a.keys.list, node: cfg.Node, used: map[string]time.Time{}}
 	a.Files = &FileKeys{authority: a}

@@ -61,6 +61,11 @@ func (a *Admission) displaces(holder *Admission) bool {
 		(!a.bearer.Claimed || ownsPublication(a.bearer.identity, a.publication.name)) && !holder.connected()
 }
 
+// holdersOf returns the sessions that hold the same publication as a. A viewer has none.
+func (p *publications) holdersOf(a *Admission) []*Admission {
+	return slices.Collect(maps.Keys(p.holders[a.publication]))
+}
+
 // available reports whether the offer may have its publication.
 func (p *publications) available(a *Admission, now time.Time) bool {
 	for holder := range p.holders[a.publication] {

@@ -39,7 +39,7 @@ func (p Policy) checkQuota(a *Admission, room cluster.Room, open map[*Admission]
 	var unconnected, unconnectedViewers int
 	published, unconnectedNames := map[string]bool{}, map[string]bool{}
 	for other := range open {
-		waiting := other.connected == nil || !other.connected()
+		waiting := !other.isConnected()
 		if waiting {
 			unconnected++
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/fairshare"
 	"github.com/sluicemedia/sluice/internal/problem"
 	"github.com/sluicemedia/sluice/session"
 )
@@ -26,6 +27,7 @@ type Sessions struct {
 
 	mu           sync.Mutex // guards the fields below; taken before a session's lock
 	quotas       multimap[quotaKey, *Admission]
+	unconnected  multimap[string, *Admission] // by room; some may have connected since
 	publications *publications
 }
 
@@ -35,8 +37,11 @@ type Admission struct {
 	quota       quotaKey
 	publication publicationKey // the name is empty for a viewer
 	replace     bool           // the room lets publishers replace each other
+	holder      fairshare.Holder
+	ended       chan struct{} // closed when the session has released its place; nil without Admit
 
 	// Set while the session runs, under the lock of Sessions.
+	started   time.Time
 	connected func() bool
 	end       func(session.Cause)
 }
@@ -61,6 +66,7 @@ func (a *Admission) IsPublic() bool { return a.bearer.Public }
 // on other nodes. The caller calls done after it has answered or refused the offer.
 func (s *Sessions) Admit(p Principal, target Target, from netip.Addr, remote []Participant) (labels session.Labels, done func(), err error) {
 	a := &Admission{bearer: p.bearer(), quota: s.policy.quotaOf(p.bearer(), from), publication: publicationKey{room: target.Room}}
+	a.holder, a.ended = p.Holder(target.Room, from), make(chan struct{})
 	if target.Action == auth.Publish {
 		a.publication.name = cmp.Or(target.Publication, MainPublication)
 	}
@@ -99,7 +105,10 @@ func (s *Sessions) Started(e session.Event) {
 	a := AdmissionOf(e.Labels)
 	var evicted []func(session.Cause)
 	s.mu.Lock()
-	a.connected, a.end = e.Connected, e.Close
+	a.started, a.connected, a.end = time.Now(), e.Connected, e.Close
+	if a.ended != nil {
+		s.unconnected.add(a.publication.room, a)
+	}
 	if a.publication.name != "" {
 		evicted = s.publications.hold(a, time.Now())
 	}
@@ -118,6 +127,10 @@ func (s *Sessions) Ended(e session.Event) {
 	defer s.mu.Unlock()
 	s.quotas.remove(a.quota, a)
 	s.publications.release(a, e.Cause, time.Now())
+	s.unconnected.remove(a.publication.room, a)
+	if a.ended != nil && a.end != nil {
+		close(a.ended)
+	}
 	a.connected, a.end = nil, nil // the labels outlive the session
 }
 

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/fairshare"
 	"github.com/sluicemedia/sluice/internal/metrics"
 	"github.com/sluicemedia/sluice/internal/problem"
 )
@@ -47,15 +48,17 @@ type Person struct {
 	Identity, Name string
 	Claimed        bool // no token proves the identity
 	Since          time.Time
+	Holder         fairshare.Holder // decides who stays when a list is full
 }
 
 type entry struct {
 	Person
-	subnet   netip.Addr
-	decision Decision // kept for the grace period, in case the response is lost
-	requests int
-	expiry   *time.Timer   // runs while there is no request, or once there is a decision
-	wake     chan struct{} // closed and replaced to end the requests
+	subnet    netip.Addr
+	decision  Decision // kept for the grace period, in case the response is lost
+	requests  int
+	displaced bool          // it has lost its place and is in no list
+	expiry    *time.Timer   // runs while there is no request, or once there is a decision
+	wake      chan struct{} // closed and replaced to end the requests
 }
 
 type list struct {
@@ -111,6 +114,8 @@ func (ls *Lists) Wait(ctx context.Context, room string, p Person, subnet netip.A
 		ls.block(ctx, e.wake, time.After(hold))
 	}
 	switch e.requests--; {
+	case e.displaced:
+		return Undecided, problem.New("waiting-room-full")
 	case e.requests > 0, e.expiry != nil:
 	case ls.closed || ctx.Err() != nil && e.decision == Undecided:
 		ls.remove(room, e)
@@ -140,7 +145,7 @@ func (ls *Lists) enter(room string, p Person, subnet netip.Addr) (*entry, error)
 		return nil, err
 	}
 	defer ls.prune(room)
-	neighbours := 0
+	var neighbours []*entry
 	for _, e := range l.entries {
 		switch {
 		case e.ID == p.ID && e.requests == maxRequests:
@@ -152,12 +157,13 @@ func (ls *Lists) enter(room string, p Person, subnet netip.Addr) (*entry, error)
 			}
 			return e, nil
 		case e.subnet == subnet && !subnet.IsLoopback():
-			neighbours++
+			neighbours = append(neighbours, e)
 		}
 	}
-	if len(l.entries) >= maxPerRoom || neighbours >= maxPerSubnet || ls.total >= maxTotal {
+	if !ls.findPlace(room, p.Holder, neighbours) {
 		return nil, problem.New("waiting-room-full")
 	}
+	ls.rooms[room] = l // findPlace may have emptied and pruned it
 	e := &entry{Person: p, subnet: subnet, requests: 1, wake: make(chan struct{})}
 	l.entries = append(l.entries, e)
 	slices.SortStableFunc(l.entries, func(a, b *entry) int { return a.Since.Compare(b.Since) })

@@ -85,10 +85,11 @@ func (h *Events) stream(w http.ResponseWriter, r *api.Request) error {
 	if err != nil {
 		return err
 	}
-	listener, err := h.Hub.ListenWith(r.Room(), options)
+	listener, releasePlace, err := h.listen(r, options)
 	if err != nil {
 		return err
 	}
+	defer releasePlace()
 	revoked, stopWatching := h.Access.WatchRoom(r.Caller, r.Room(), options.Join != nil)
 	defer stopWatching()
 	if !events.IsWebSocket(r.Request) {

@@ -8,6 +8,7 @@ import (
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/events"
 	"github.com/sluicemedia/sluice/internal/api"
+	"github.com/sluicemedia/sluice/internal/fairshare"
 	"github.com/sluicemedia/sluice/internal/httpx"
 )
 
@@ -65,6 +66,37 @@ func (h *Events) join(r *api.Request) (*events.Join, error) {
 		Participant: p, Credential: events.Credential{Owner: caller.Participant().Key, Token: token},
 		Sender: senderOf(r), Expires: caller.Expires,
 	}, nil
+}
+
+// listen opens a stream's listener. If that is a participant's and the list is full, a larger
+// holder gives up a place. The caller calls done when the stream has ended.
+func (h *Events) listen(r *api.Request, o events.ListenOptions) (listener *events.Listener, done func(), err error) {
+	room := r.Room()
+	if listener, err = h.Hub.ListenWith(room, o); o.Join == nil {
+		return listener, func() {}, err
+	}
+	const maxAttempts = 16 // another caller may take the free place first
+	holder := r.Caller.Holder(room, r.Subnet())
+	for i := 0; i < maxAttempts && errors.Is(err, events.ErrTooManyParticipants) && h.freePlace(room, holder); i++ {
+		listener, err = h.Hub.ListenWith(room, o)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	return listener, h.Access.Roster.Hold(room, o.Join.Participant.Participant, r.Caller, holder), nil
+}
+
+func (h *Events) freePlace(room string, newcomer fairshare.Holder) bool {
+	var ids []string
+	for _, p := range h.Hub.Participants(room) {
+		ids = append(ids, p.Participant)
+	}
+	if len(ids) < events.MaxParticipants { // the caller has reached a limit of its own
+		return false
+	}
+	id := h.Access.Roster.Displaced(room, ids, newcomer)
+	_, _ = h.Hub.Remove(room, id, events.CauseTimeout) // if it has just left, its place is free too
+	return id != ""
 }
 
 func (h *Events) listParticipants(w http.ResponseWriter, r *api.Request) error {

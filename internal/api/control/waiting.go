@@ -79,6 +79,7 @@ func (h *Waiting) wait(w http.ResponseWriter, r *api.Request) error {
 	if h.Access.HasWaitingRoom(room) {
 		var err error
 		person := waiting.Person{ID: p.WaitingID(), Identity: p.Identity, Name: p.Name, Claimed: p.Claimed, Since: p.Waiting}
+		person.Holder = p.Holder(room, r.Subnet())
 		if decision, err = h.Lists.Wait(r.Context(), room, person, r.Subnet()); err != nil {
 			return err
 		}

@@ -2,9 +2,11 @@
 package media
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"net/http"
 	"path"
 	"slices"
@@ -15,6 +17,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/access"
 	"github.com/sluicemedia/sluice/internal/analytics"
 	"github.com/sluicemedia/sluice/internal/api"
+	"github.com/sluicemedia/sluice/internal/httpx"
 	"github.com/sluicemedia/sluice/internal/iceserver"
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/noderpc"
@@ -188,7 +191,31 @@ func (e *Endpoints) open(w http.ResponseWriter, r *api.Request, role load.Role, 
 	defer releaseLoad()
 	defer e.Analytics.Expect(labels, r.Request)()
 	w.Header().Set("Cache-Control", "no-store")
-	return endpoint(&linkWriter{w, ctx, e.ICEServers, e.Analytics != nil && role == load.Viewer}, r.Request, labels)
+	return e.takePlace(r.Request, labels, func(offer *http.Request) error {
+		return endpoint(&linkWriter{w, ctx, e.ICEServers, e.Analytics != nil && role == load.Viewer}, offer, labels)
+	})
+}
+
+// takePlace calls post with the offer. If the room or the node is full, it frees a place that
+// another caller holds without using it, and calls post again.
+func (e *Endpoints) takePlace(r *http.Request, labels session.Labels, post func(*http.Request) error) error {
+	const maxAttempts = 16 // another offer may take the free place first
+	var body bytes.Buffer  // post limits how much it reads
+	first := new(*r)
+	first.Body = struct {
+		io.Reader
+		io.Closer
+	}{io.TeeReader(r.Body, &body), r.Body}
+	err := post(first)
+	for range maxAttempts {
+		freed := errors.Is(err, sfu.ErrTooMany) && e.Access.Sessions.FreePlaceInRoom(r.Context(), labels) ||
+			errors.Is(err, session.ErrTooMany) && e.Access.Sessions.FreePlaceOnNode(r.Context(), labels)
+		if !freed {
+			break
+		}
+		err = post(httpx.WithBody(r, body.Bytes()))
+	}
+	return err
 }
 
 // linkWriter adds the ICE servers and the URL for reports to the response that creates a
