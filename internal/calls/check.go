@@ -27,8 +27,8 @@ const (
 	maxChecks = 32 // at a time
 )
 
-// Run ends calls that time out or are abandoned, and maintains their rooms, until ctx is
-// done. It is idle while there are no calls.
+// Run ends calls that time out or are abandoned, maintains their rooms and purges finished
+// calls, until ctx is done. It is idle while there are no calls.
 func (s *Service) Run(ctx context.Context) {
 	defer s.timers.stop()
 	slots := make(chan struct{}, maxChecks)
@@ -70,10 +70,16 @@ func (s *Service) check(ctx context.Context, id string) {
 	if err == nil {
 		err = s.syncRoom(ctx, id)
 	}
+	var retained time.Duration
+	if err == nil {
+		retained, err = s.purge(ctx, id)
+	}
 	switch r := s.index.get(id); {
 	case err != nil:
 		s.cfg.Log.Debug("call not checked", "call", id, "err", err)
 		s.timers.repeat(id, checkInterval, absent)
+	case retained > 0:
+		s.timers.repeat(id, retained, nil)
 	case r == nil:
 		s.timers.release(id)
 	case r.State == Ringing:

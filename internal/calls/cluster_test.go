@@ -27,6 +27,8 @@ func newState() state { return state{map[string]cluster.Entry{}, map[string]clus
 
 func (s state) apply(c cluster.Change) {
 	switch {
+	case c.Kind == cluster.EntryDeleted:
+		delete(s.entries, c.Entry.Key)
 	case c.Entry != nil:
 		s.entries[c.Entry.Key] = *c.Entry
 	case c.Room != nil:
@@ -160,6 +162,16 @@ func (n *simNode) PutEntry(ctx context.Context, _ cluster.Request, e cluster.Ent
 		return cluster.Change{Kind: cluster.EntryPut, Entry: &e}, nil
 	})
 	return e, err
+}
+
+func (n *simNode) DeleteEntry(ctx context.Context, _ cluster.Request, _, key string) error {
+	return n.write(ctx, func(s state, _ uint64) (cluster.Change, error) {
+		e, found := s.entries[key]
+		if !found || !time.Now().Before(e.Expires) {
+			return cluster.Change{}, cluster.ErrNotFound
+		}
+		return cluster.Change{Kind: cluster.EntryDeleted, Entry: &e}, nil
+	})
 }
 
 func (n *simNode) CreateRoom(ctx context.Context, _ cluster.Request, room cluster.Room) (cluster.Room, error) {

@@ -20,6 +20,10 @@ func (s *Service) Apply(c cluster.Change) {
 		} else if access.IsCallEnd(c) {
 			s.endWithRoom(c.Entry.Room)
 		}
+	case cluster.EntryDeleted:
+		if c.Entry.Table == table {
+			s.finished.remove(c.Entry.Key)
+		}
 	case cluster.RoomCreated: // possibly by a slow node, after the call's end
 		if id, ok := access.CallOf(c.Room.Name); ok {
 			s.timers.set(id, takeoverDelay)
@@ -51,6 +55,9 @@ func (s *Service) applyEntry(e cluster.Entry) {
 	if r.Version == 1 && r.Node != s.cfg.Node && time.Since(r.Created) < defaultTimeout {
 		s.rate.Count(r.caller(), r.view(r.State).To)
 	}
+	if !r.State.isActive() {
+		s.retain(r, e)
+	}
 	s.follow(r)
 }
 
@@ -63,7 +70,14 @@ func (s *Service) follow(r *record) {
 func (s *Service) reload() {
 	missing := s.index.all()
 	for _, e := range s.cfg.Registry.Entries(table, "", "", 0) {
-		if r, err := decode(e); err == nil && (r.State.isActive() || missing[r.ID] != nil) {
+		r, err := decode(e)
+		if err != nil {
+			continue
+		}
+		if !r.State.isActive() {
+			s.retain(r, e)
+		}
+		if r.State.isActive() || missing[r.ID] != nil {
 			delete(missing, r.ID)
 			s.follow(r)
 		}

@@ -16,6 +16,7 @@ import (
 const (
 	maxCallees = 32
 	maxData    = 1 << 10 // bytes
+	maxStored  = 8 << 10 // bytes of a new call as JSON; only escapes can take it beyond that
 	maxPlaced  = 32      // active calls of one caller
 	maxActive  = 20_000  // in the cluster
 
@@ -72,6 +73,9 @@ func (q *Request) record(node string) (*record, error) {
 		if r.party(identity) == nil {
 			r.Parties = append(r.Parties, Party{identity, Ringing})
 		}
+	}
+	if stored, _ := jsonbody.Marshal(r); len(stored) > maxStored { // store reports an error
+		return nil, problem.InvalidField("to and data take %d bytes as JSON, and the limit of a call is %d.", len(stored), maxStored)
 	}
 	return r, checkDirect(q.Direct)
 }
@@ -141,6 +145,8 @@ func (s *Service) admit(ctx context.Context, q Request, callees []string) error 
 	switch placed, total := s.index.placedBy(q.From); {
 	case placed >= maxPlaced:
 		return problem.Newf("too-many-calls", "A caller can have %d calls that are ringing or accepted. Hang up one.", maxPlaced)
+	case s.finished.bytesOf(q.From) >= maxFinishedBytes:
+		return problem.Newf("too-many-calls", "This caller's finished calls of the last 10 minutes take %d KiB, which is the limit. Use fewer callees or less data.", maxFinishedBytes>>10)
 	case total >= maxActive:
 		return problem.Newf("overloaded", "The limit of %d calls that are ringing or accepted is reached.", maxActive)
 	}

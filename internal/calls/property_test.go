@@ -273,8 +273,11 @@ func (s *scenario) checkNothingIsLeft() {
 			s.t.Errorf("the entry %s never expires", e.Value)
 		}
 	}
+	if time.Sleep(retention + purgeWindow); s.storedBytes() > 0 {
+		s.t.Errorf("got %d bytes of calls after their retention, want none", s.storedBytes())
+	}
 	for _, n := range s.nodes {
-		if left := len(n.index.active) + len(n.index.byIdentity) + len(n.timers.calls); left > 0 && n.ctx.Err() == nil {
+		if left := len(n.index.active) + len(n.index.byIdentity) + len(n.timers.calls) + len(n.finished.calls) + len(n.finished.bytes); left > 0 && n.ctx.Err() == nil {
 			s.t.Errorf("node %s keeps %d items", n.cfg.Node, left)
 		}
 	}

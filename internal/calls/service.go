@@ -19,6 +19,7 @@ import (
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/events"
+	"github.com/sluicemedia/sluice/internal/jsonbody"
 	"github.com/sluicemedia/sluice/internal/metrics"
 	"github.com/sluicemedia/sluice/internal/presence"
 	"github.com/sluicemedia/sluice/internal/problem"
@@ -37,6 +38,7 @@ type Registry interface {
 	Entry(table, key string) (cluster.Entry, bool)
 	Entries(table, prefix, after string, limit int) []cluster.Entry
 	PutEntry(context.Context, cluster.Request, cluster.Entry) (cluster.Entry, error)
+	DeleteEntry(ctx context.Context, req cluster.Request, table, key string) error
 	Room(name string) (cluster.Room, bool)
 	Rooms(after string, limit int) []cluster.Room
 	CreateRoom(context.Context, cluster.Request, cluster.Room) (cluster.Room, error)
@@ -61,10 +63,11 @@ type Config struct {
 
 // Service places and answers calls. It is safe for concurrent use.
 type Service struct {
-	cfg    Config
-	rate   *ratelimit.Calls
-	index  *index
-	timers *timers
+	cfg      Config
+	rate     *ratelimit.Calls
+	index    *index
+	timers   *timers
+	finished *finished
 
 	mu      sync.Mutex // guards reached
 	reached map[State]uint64
@@ -73,7 +76,7 @@ type Service struct {
 // New returns a Service with the calls of the registry. The caller passes later changes
 // to Apply.
 func New(cfg Config) *Service {
-	s := &Service{cfg: cfg, rate: ratelimit.NewCalls(), index: newIndex(cfg.Presence), timers: newTimers(), reached: map[State]uint64{}}
+	s := &Service{cfg: cfg, rate: ratelimit.NewCalls(), index: newIndex(cfg.Presence), timers: newTimers(), finished: newFinished(), reached: map[State]uint64{}}
 	for _, state := range []State{Ringing, Unavailable, Accepted, Declined, Cancelled, Missed, Ended} {
 		s.reached[state] = 0
 	}
@@ -198,9 +201,9 @@ func (s *Service) update(ctx context.Context, id string, change func(*record) er
 func (s *Service) store(ctx context.Context, request cluster.Request, r *record) (_ *record, err error) {
 	e := cluster.Entry{Table: table, Key: r.ID, Revision: r.revision}
 	if !r.State.isActive() {
-		e.Expires = time.Now().Add(retention)
+		e.Expires = time.Now().Add(retention + purgeWindow)
 	}
-	if e.Value, err = json.Marshal(r); err != nil {
+	if e.Value, err = jsonbody.Marshal(r); err != nil {
 		return nil, fmt.Errorf("calls: encode a call: %w", err)
 	}
 	if e, err = s.cfg.Registry.PutEntry(ctx, request, e); err != nil {
@@ -238,7 +241,7 @@ func (s *Service) report(before State, r *record) {
 		s.mu.Unlock()
 	}
 	c := r.view(r.State)
-	data, _ := json.Marshal(struct { //nolint:errchkjson // the record was encoded before
+	data, _ := jsonbody.Marshal(struct { // the record was encoded before
 		Call
 		Offline []string `json:"offline"`
 	}{c, s.offline(r.in(Ringing))})
