@@ -15,12 +15,14 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/jsonbody"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
 const (
 	table         = "mute"
-	maxRecords    = 512 // per room; the oldest are dropped
+	maxRecords    = 512       // per room; the oldest are dropped
+	maxBytes      = 128 << 10 // likewise; the limit of a registry entry
 	saveTimeout   = 3 * time.Second
 	retryInterval = 5 * time.Second
 )
@@ -136,7 +138,10 @@ func (s *Store) save(ctx context.Context, room string) error {
 	if d == nil {
 		return nil
 	}
-	value, err := json.Marshal(d.records)
+	value, err := jsonbody.Marshal(d.records)
+	for dropped := 1; err == nil && len(value) > maxBytes; dropped++ {
+		value, err = jsonbody.Marshal(d.records[dropped:])
+	}
 	if err != nil {
 		return fmt.Errorf("mutes: encode: %w", err)
 	}
