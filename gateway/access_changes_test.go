@@ -120,7 +120,9 @@ func (u *accessUser) holdDataChannel() func(string) {
 
 func (u *accessUser) holdPlaylistKey(token string) func(string) {
 	url := decode[struct{ URL string }](u.t, u.call("", "GET", "/v1/rooms/demo/hls", token, "")).URL
-	return func(want string) { u.wantOutcome(u.n.do(u.t, "GET", strings.TrimPrefix(url, u.n.URL()), nil, ""), want) }
+	return func(want string) {
+		u.wantOutcome(u.n.do(u.t, "GET", strings.TrimPrefix(url, u.n.URL()), nil, ""), want)
+	}
 }
 
 // accessHolders lists everything that can hold access. Each is set up before the change, and

@@ -50,7 +50,9 @@ func TestNamesAreShownSafely(t *testing.T) {
 	t.Parallel()
 	b := startRoomFixture(t)
 	guest, caller := b.guest("ann"), b.n.user(t, "ann")
-	named := func(name string) string { return fmt.Sprintf(`{"identity":"eve","password":"pw-123456","name":"%s"}`, name) }
+	named := func(name string) string {
+		return fmt.Sprintf(`{"identity":"eve","password":"pw-123456","name":"%s"}`, name)
+	}
 	for _, text := range []string{`a\u202eb`, `a\u2067b`, `a\u2028b`, `a\u0085b`} {
 		b.refuseJoin("field-invalid", "", named(text))
 		b.refuseJoin("field-invalid", "", withPassword(text))

@@ -18,7 +18,7 @@ func (c *Config) authenticates() bool {
 // accessPolicy returns the settings that combine with those of a room.
 func (c *Config) accessPolicy() access.Policy {
 	return access.Policy{
-		MemberProof: c.MemberProof, MaxPublications: c.MaxPublications, MaxViewers: c.MaxViewers,
+		MemberProof: c.MemberProof, MaxPublications: c.MaxPublications, MaxViewers: c.MaxViewers, MaxRooms: c.MaxRooms,
 		AnonymousPerAddress: c.PublicViewersPerAddress, PublicRooms: trimAll[auth.Pattern](c.PublicRooms), TokenLifetime: c.AuthMaxLifetime,
 	}
 }

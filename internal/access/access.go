@@ -46,6 +46,7 @@ type Authority struct {
 	Policy    Policy
 	Sessions  *Sessions
 	Roster    *Roster
+	Storage   *Storage
 	Invites   *Invites
 	Redirects *Redirects
 	Files     *FileKeys
@@ -81,6 +82,9 @@ func New(cfg Config) *Authority {
 		quotas: multimap[quotaKey, *Admission]{}, unconnected: multimap[string, *Admission]{}, publications: newPublications(),
 	}
 	a.Roster = &Roster{leases: a.leases, places: map[rosterKey]*rosterPlace{}}
+	a.Storage = &Storage{registry: cfg.Registry, maxRooms: cfg.Policy.MaxRooms, log: cfg.Log, quota: defaultQuota}
+	a.Storage.reload()
+	a.Sessions.storage = a.Storage
 	a.Invites = &Invites{registry: cfg.Registry}
 	a.Redirects = &Redirects{authority: a, keys: a.keys.list, node: cfg.Node, used: map[string]time.Time{}}
 	a.Files = &FileKeys{authority: a}
@@ -97,6 +101,7 @@ func (a *Authority) Refused() uint64 { return a.refused.Load() }
 
 // Apply follows a registry change and ends the sessions that it revokes. It does not block.
 func (a *Authority) Apply(c cluster.Change) {
+	a.Storage.apply(c)
 	switch c.Kind {
 	case cluster.Revoked:
 		a.revoked.add(*c.Revocation)

@@ -22,6 +22,7 @@ type Policy struct {
 	MemberProof         string // for rooms that do not set it; "" is ProofName
 	MaxPublications     int    // for rooms that do not set it; 0: no limit
 	MaxViewers          int    // likewise
+	MaxRooms            int    // 0: no limit
 	AnonymousPerAddress int    // sessions of anonymous viewers; 0: no limit
 }
 

@@ -22,6 +22,7 @@ type Sessions struct {
 	policy     Policy
 	leases     *leases
 	kicks      *kicks
+	storage    *Storage
 	withdrawn  func(b bearer, room string) bool
 	isAdmitted func(p Principal, room string) bool
 

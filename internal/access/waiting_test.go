@@ -3,6 +3,7 @@ package access
 import (
 	"context"
 	"testing"
+	"time"
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/cluster"
@@ -42,4 +43,24 @@ func TestKickWithoutAuthenticationEndsOneSession(t *testing.T) {
 	if err := f.Sessions.Kick(t.Context(), "screen", "r", func(session.Cause) {}); err != nil || len(f.registry.Revocations()) > 0 {
 		t.Errorf("got %v and %v, want no revocation", err, f.registry.Revocations())
 	}
+}
+
+func TestRemovalReachesAnotherNode(t *testing.T) {
+	f := newFixture(t)
+	must(f.registry.CreateRoom(t.Context(), cluster.Request{}, cluster.Room{Name: "r", WaitingRoom: true}))
+	moderator := f.tenant("r")
+	spare := must(f.Join(t.Context(), JoinRequest{Room: "r", Identity: "ann", Credentials: bearerToken(moderator)})).Token
+	admitted := must(f.Offer(t.Context(), bearerToken(spare), "r", auth.Subscribe))
+	before, done := f.WatchRoom(admitted, "r", true)
+	defer done()
+	f.Present = func(context.Context, Participant, string) bool { return true } // the owner still lists her
+	must(f.registry.PutEntry(t.Context(), cluster.Request{}, cluster.Entry{
+		Table: removalTable, Key: removalKey("r", "ann"), Value: time.Now().AppendFormat(nil, time.RFC3339Nano),
+	}))
+	after, done := f.WatchRoom(admitted, "r", true)
+	defer done()
+	<-before
+	<-after
+	f.want(spare, auth.Subscribe, "not-admitted")
+	f.want(must(f.Join(t.Context(), JoinRequest{Room: "r", Identity: "ann", Credentials: bearerToken(moderator)})).Token, auth.Subscribe, "")
 }

@@ -66,6 +66,14 @@ func (h *Invites) create(w http.ResponseWriter, r *api.Request) error {
 	if err != nil {
 		return err
 	}
+	if _, registered := h.Registry.Room(r.Room()); registered {
+		err = h.Access.Storage.CheckSettings(r.Caller, r.Room())
+	} else {
+		err = h.Access.Storage.CheckNewRoom(r.Caller, r.Room(), cluster.Request{})
+	}
+	if err != nil {
+		return err
+	}
 	if h.Registry.Upgraded() { // otherwise Store fails, and no room must be left behind
 		if err := h.registerRoom(r); err != nil {
 			return err

@@ -51,7 +51,7 @@ func (h *Moderation) mute(w http.ResponseWriter, r *api.Request) error {
 }
 
 func (h *Moderation) remove(w http.ResponseWriter, r *api.Request) error {
-	return noContent(w, h.Participants.Kick(r.Context(), r.Room(), r.Param("participant")))
+	return noContent(w, h.Participants.Kick(r.Context(), r.Caller, r.Room(), r.Param("participant")))
 }
 
 func (h *Moderation) end(w http.ResponseWriter, r *api.Request) error {

@@ -118,7 +118,7 @@ func (h *Revocations) create(w http.ResponseWriter, r *api.Request) error {
 	if err != nil {
 		return err
 	}
-	created, err := h.Registry.Revoke(r.Context(), request, h.withDefaults(body, now))
+	created, err := h.Access.Storage.Revoke(r.Context(), r.Caller, request, h.withDefaults(body, now))
 	if err != nil {
 		return err
 	}

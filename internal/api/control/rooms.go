@@ -95,7 +95,11 @@ func (h *Rooms) create(w http.ResponseWriter, r *api.Request) error {
 	if err != nil {
 		return err
 	}
+	if err := h.Access.Storage.CheckNewRoom(r.Caller, roomName, request); err != nil {
+		return err
+	}
 	created, replayed, err := h.Service.Create(r.Context(), creatorOf(r), request, roomName, body.Change)
+	h.Access.Storage.ChargeRoomRequest(roomName, request)
 	if err != nil {
 		return err
 	}
@@ -131,6 +135,9 @@ func (h *Rooms) update(w http.ResponseWriter, r *api.Request) error {
 		return problem.InvalidField("A room cannot be renamed.")
 	}
 	if err := h.reconcile(r.Room(), &body); err != nil {
+		return err
+	}
+	if err := h.Access.Storage.CheckMembers(r.Caller, r.Room(), body.Members.Value); err != nil {
 		return err
 	}
 	updated, err := h.Service.Update(r.Context(), r.Room(), body.Change, preconditions(r.Header))

@@ -68,6 +68,7 @@ func (h *Sessions) kick(w http.ResponseWriter, r *api.Request) error {
 	id := r.Param("session")
 	for _, s := range h.Table.List() {
 		if s.Labels().Room == r.Room() && (s.ID() == id || session.PublicID(s.ID()) == id) {
+			defer h.Tokens.TrimKicks(r.Context(), r.Caller, r.Room())
 			return noContent(w, h.Tokens.Kick(r.Context(), session.PublicID(s.ID()), r.Room(), s.Close))
 		}
 	}
