@@ -149,7 +149,7 @@ export class HLSPlayer extends EventTarget {
         this.#setState('refused', { notice, problem });
         return;
       }
-      // A playlist also ends when the program's tracks change, and its successor is ready at once.
+      // An attempt also ends when the program gains a track, and the next can start at once.
       if (notice === ENDED && this.#facts.firstFrameMs !== null) continue;
       if (performance.now() - start > STABLE_MS) lost.reset();
       if (!waiting) idle.reset();
@@ -243,6 +243,14 @@ export class HLSPlayer extends EventTarget {
     // The gateway redirects some requests for a generation that is gone to the new one, which has another timeline.
     const generationOf = (/** @type {string} */ url) => new URL('.', url).pathname;
     hls.on(Library.Events.LEVEL_LOADED, (_, { details, levelInfo }) => { if (generationOf(details.url) !== generationOf(levelInfo.uri)) endSoon('restarted'); });
+    // When the stream gains audio or video, the playlists report its rendition, which the index lists a little later.
+    hls.on(Library.Events.LEVEL_LOADED, async (_, { details }) => {
+      const [index, signal] = [this.#index, this.#running?.signal];
+      const isNew = (/** @type {{URI?: string}} */ { URI }) => this.soundOnly || (hls.allAudioTracks.length === 0 && URI?.startsWith('audio.'));
+      if (!signal || !details.renditionReports?.some(isNew)) return;
+      const next = await fetchIndex(this.#url, this.#bearer, signal).catch(() => index);
+      if (next?.codecs[0] !== index?.codecs[0]) end('ended');
+    });
     this.layers.follow(hls, Library.Events);
     hls.loadSource(this.#url);
     hls.attachMedia(this.#video);
