@@ -31,7 +31,7 @@ type audioQueue struct {
 	replaced func(time.Duration) // is told of the silence that stands for frames
 	active   bool                // it has joined the segments
 	flowed   bool                // a frame has been placed
-	stalled  bool                // the last part ended in silence for lack of frames
+	stalled  bool                // the last part ended in silence for lack of frames, and none has come since
 
 	frames     []audioFrame
 	placed     []*fmp4.Sample // the samples from start to end
@@ -59,7 +59,7 @@ func (q *audioQueue) push(f audioFrame, now time.Duration) {
 	if len(q.frames) >= maxAudioFrames {
 		q.frames = slices.Delete(q.frames, 0, maxAudioFrames/2)
 	}
-	q.frames = append(q.frames, f)
+	q.frames, q.stalled = append(q.frames, f), false
 	q.advance(f.at+f.duration, now, now)
 }
 

@@ -52,7 +52,7 @@ func (l *silenceLog) flush() bool {
 	if l.late+l.encoder < minLoggedSilence {
 		return false
 	}
-	l.log.Warn("HLS audio was replaced by silence", "late", l.late, "encoder", l.encoder)
+	l.log.Warn("HLS audio was replaced by silence", "late", l.late.Round(time.Millisecond).String(), "encoder", l.encoder.Round(time.Millisecond).String())
 	l.late, l.encoder = 0, 0
 	return true
 }

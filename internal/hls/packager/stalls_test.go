@@ -102,6 +102,24 @@ func TestFailedEncoderIsCounted(t *testing.T) {
 	}
 }
 
+// On a busy node the encoder starts late, and then gets the CPU only now and then.
+func TestUnsteadyEncoderIsAwaited(t *testing.T) {
+	t.Parallel()
+	b := newBench(t, minTarget, aac, frames.H264)
+	encoded := audioFrame{at: b.now, duration: audioTime(aacLength), data: []byte{1}}
+	b.feed(2*time.Second, 10, 25)
+	atStart := b.replaced
+	for range 10 {
+		for ; encoded.at < b.now-partTarget; encoded.at += encoded.duration {
+			b.audio.push(encoded, b.now)
+		}
+		b.feed(time.Second, 10, 25)
+	}
+	if atStart < time.Second || b.replaced != atStart {
+		t.Errorf("got %v of silence at the start and %v later, want some and none", atStart, b.replaced-atStart)
+	}
+}
+
 // TestOrdinaryStreams plays sessions with stalls, changes of size and late tracks, one after
 // another. The monitor checks every playlist.
 func TestOrdinaryStreams(t *testing.T) {
