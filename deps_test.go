@@ -62,7 +62,7 @@ var mayImport = map[string][]string{
 	"internal/metrics":      {"github.com/prometheus/client_golang"},
 
 	".":                       {"internal/cli"},
-	"internal/cli":            {"internal/compose", "internal/ffmpeg", "internal/version", "internal/bounded", "internal/printable", "internal/text", "internal/flagvalue", "gateway", "gateway/doctor", "auth", "cluster", "cluster/link", "conformance", "bench", "recording", "github.com/alecthomas/kong", "golang.org/x/term"},
+	"internal/cli":            {"internal/compose", "internal/ffmpeg", "internal/version", "internal/bounded", "internal/printable", "internal/text", "internal/flagvalue", "gateway", "gateway/doctor", "auth", "cluster", "cluster/link", "conformance", "bench", "recording", "github.com/alecthomas/kong", "golang.org/x/term", "golang.org/x/text"},
 	"bench":                   {"internal/dtlsclient", "github.com/pion", "github.com/prometheus/procfs", "github.com/HdrHistogram/hdrhistogram-go", "golang.org/x/sys"},
 	"conformance":             {"internal/dtlsclient", "whip", "whep", "github.com/pion"},
 	"conformance/mutant":      {"github.com/pion"},
@@ -91,7 +91,7 @@ var mayImport = map[string][]string{
 	"internal/resource":       {},
 	"internal/udp":            {"golang.org/x/sys"},
 	"gateway/relay":           {"sfu", "egress", "github.com/pion", "golang.org/x/sys"},
-	"auth":                    {"internal/name", "internal/text", "github.com/golang-jwt/jwt", "github.com/go-jose/go-jose", "github.com/standard-webhooks/standard-webhooks", "golang.org/x/crypto"},
+	"auth":                    {"internal/name", "internal/text", "github.com/golang-jwt/jwt", "github.com/go-jose/go-jose", "github.com/standard-webhooks/standard-webhooks", "golang.org/x/crypto", "golang.org/x/text"},
 	"cluster":                 {"internal/diskspace", "internal/retry", "cluster/link", "github.com/hashicorp/raft", "github.com/hashicorp/go-hclog", "go.etcd.io/bbolt"},
 	"internal/workset":        {},
 	"internal/fairshare":      {},

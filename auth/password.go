@@ -7,9 +7,11 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"golang.org/x/crypto/argon2"
+	"golang.org/x/text/unicode/norm"
 )
 
 // MaxPassword is the longest password, in bytes.
@@ -55,6 +57,11 @@ func HashPassword(ctx context.Context, password string) (string, error) {
 	if password == "" || len(password) > MaxPassword {
 		return "", ErrPassword
 	}
+	// CheckPassword tries both normal forms. Keeping either lets older nodes, which compare
+	// bytes, accept the password as it was set.
+	if !norm.NFD.IsNormalString(password) {
+		password = norm.NFC.String(password)
+	}
 	h := newPHC()
 	_, _ = rand.Read(h.salt) // never fails
 	digest, err := h.compute(ctx, password)
@@ -65,10 +72,12 @@ func HashPassword(ctx context.Context, password string) (string, error) {
 	return h.String(), nil
 }
 
-// CheckPassword reports whether password matches hash. For an empty hash it returns
-// false after the same amount of work, so that timing does not reveal whether a
-// password is set. It waits for a free slot until ctx is done. The error is that of
-// ctx, or reports an invalid hash.
+// CheckPassword reports whether password matches hash, as it is or in Unicode's NFC or
+// NFD: systems differ in whether they type "é" as one code point or two.
+//
+// For an empty hash it returns false after the same amount of work, so that timing does
+// not reveal whether a password is set. It waits for a free slot until ctx is done. The
+// error is that of ctx, or reports an invalid hash.
 func CheckPassword(ctx context.Context, hash, password string) (bool, error) {
 	h, possible := newPHC(), hash != "" && password != "" && len(password) <= MaxPassword
 	if hash != "" {
@@ -77,11 +86,17 @@ func CheckPassword(ctx context.Context, hash, password string) (bool, error) {
 			return false, err
 		}
 	}
-	digest, err := h.compute(ctx, password[:min(len(password), MaxPassword)])
-	if err != nil {
-		return false, err
+	password = password[:min(len(password), MaxPassword)]
+	for _, spelling := range slices.Compact([]string{norm.NFC.String(password), password, norm.NFD.String(password)}) {
+		digest, err := h.compute(ctx, spelling)
+		if err != nil {
+			return false, err
+		}
+		if subtle.ConstantTimeCompare(digest, h.digest) == 1 && possible {
+			return true, nil
+		}
 	}
-	return subtle.ConstantTimeCompare(digest, h.digest) == 1 && possible, nil
+	return false, nil
 }
 
 // newPHC returns a hash with the default parameters and a zero salt and digest.
