@@ -2397,7 +2397,7 @@ components:
             layout: { type: string, enum: [grid, pip] }
             sources: { type: array, items: { $ref: "#/components/schemas/name" } }
             height: { type: integer }
-        warnings: { type: array, items: { type: string }, description: Warnings about settings that do not have their apparent effect. }
+        warnings: { type: array, items: { type: string }, description: "Warnings about settings that do not have their apparent effect, such as `hls` while the program is VP8." }
         created: { $ref: "#/components/schemas/time" }
         on_air:
           type: object
@@ -2706,6 +2706,13 @@ components:
             first_frame_ms: { type: integer }
         rtp_offset: { type: integer, minimum: 0, maximum: 4294967295, description: "Only in `/s/{session}/status`: a viewer's video timestamps minus the publisher's, modulo 2^32." }
         audio_rtp_offset: { type: integer, minimum: 0, maximum: 4294967295, description: "Like `rtp_offset`, for audio." }
+        warning:
+          type: object
+          description: "Only in `/s/{session}/status`: why some viewers cannot watch a publisher, such as VP8 in a room with HLS."
+          required: [title, next]
+          properties:
+            title: { type: string }
+            next: { type: string, description: What the publisher can do. }
     event:
       type: object
       required: [time, room, type, data]

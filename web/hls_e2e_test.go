@@ -130,3 +130,11 @@ func TestPlayerLoadsHLSJSFromURL(t *testing.T) {
 		open(t, "off", "", withoutNativeHLS+`, delete window.RTCPeerConnection`).untilContains(noticeText, "The gateway does not provide hls.js")
 	})
 }
+
+func TestPlayerExplainsUnavailableHLSPlainly(t *testing.T) {
+	p := openTab(t, newBrowser(t), serveHLSPlayer(t, "off")+"/embed/vp8?mode=hls", "409", "favicon")
+	p.until(`window.sluice?.session.state === 'waiting'`)
+	if got := eval[string](p, noticeText); strings.Contains(got, "transcode") || !strings.Contains(got, "publisher") {
+		t.Errorf("got %q, want a message for viewers", got)
+	}
+}

@@ -109,6 +109,8 @@ export class Connection extends EventTarget {
   state = 'idle';
   /** The cause code that the gateway last reported for the session, or ''. */
   cause = '';
+  /** @type {import('../types/api.js').Status['warning']} why some viewers cannot watch, as the gateway last reported */
+  warning;
   /** The current SDP answer, or ''. */
   answer = '';
   /** Whether another session is being opened or is about to take over. */
@@ -200,6 +202,7 @@ export class Connection extends EventTarget {
     const status = await session?.status();
     if (session !== this.#session) return null;
     this.cause = typeof status?.cause === 'string' ? status.cause : '';
+    this.warning = status?.warning;
     return noticeForStatus(status);
   }
 

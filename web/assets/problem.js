@@ -110,6 +110,12 @@ function byName({ problem, detail }, role) {
       return { title: 'The stream has not started yet.', detail: 'Playback starts automatically.', next: '' };
     case 'hls-off':
       return { title: 'This room is not available as HLS.', detail: 'Its settings do not allow that.', next: 'Ask its administrator to turn on HLS, or remove “mode=hls” from the link.' };
+    case 'hls-unavailable':
+      return {
+        title: 'This stream cannot be played here.',
+        detail: 'The publisher is sending it in a format that this player cannot receive.',
+        next: 'Playback starts automatically when that changes.',
+      };
     case 'room-encrypted':
       return {
         title: 'This room is end-to-end encrypted.',

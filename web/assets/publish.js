@@ -175,7 +175,7 @@ async function checkHealth() {
     showsDiagnosis = false;
     return;
   }
-  const notice = await current.diagnose();
+  const notice = await current.diagnose() ?? current.warning ?? null;
   if (current !== publisher || current.state !== 'connected') return;
   if (notice || showsDiagnosis) showWarning(notice);
   showsDiagnosis = notice !== null;
@@ -313,6 +313,7 @@ async function start() {
     stream: /** @type {MediaStream} */ (stream),
     sending: {
       codec: $select('codec').value,
+      preferredCodec: 'H264', // HLS carries it without transcoding
       maxBitrate: Number($select('bitrate').value) * 1000,
       maxFramerate: captureOptions().fps,
       simulcast: $input('simulcast').checked,

@@ -12,6 +12,7 @@ const POLL_MS = 100;
 /**
  * @typedef {object} SendOptions the encoding settings
  * @property {string} codec "" for the browser's own choice, else such as "H264"
+ * @property {string} [preferredCodec] without a codec, the one to offer first if the browser has it
  * @property {number} maxBitrate bit/s, of all layers together; 0 for the browser's own limit
  * @property {number} maxFramerate frames per second; 0 for that of the source
  * @property {boolean} simulcast send several layers if the video is large enough when a session starts
@@ -93,10 +94,13 @@ export class Publisher extends Connection {
     const [video] = this.#stream.getVideoTracks();
     const common = { direction: /** @type {const} */ ('sendonly'), streams: [this.#stream] };
     // Offer both kinds even without a track, so that adding one later needs no new session.
-    preferRedundancy(pc.addTransceiver(audio ?? 'audio', common));
+    // Browsers send redundant audio (RFC 2198) only if it comes first.
+    offerFirst(pc.addTransceiver(audio ?? 'audio', common), RTCRtpReceiver.getCapabilities?.('audio'), 'audio/red');
     const sendEncodings = encodingsFor(video?.getSettings().width ?? 0, this.#sending);
     const transceiver = pc.addTransceiver(video ?? 'video', { ...common, sendEncodings });
-    if (this.#sending.codec) preferCodec(transceiver, this.#sending.codec);
+    const { codec, preferredCodec } = this.#sending;
+    if (codec) requireCodec(transceiver, codec);
+    else if (preferredCodec) offerFirst(transceiver, RTCRtpSender.getCapabilities?.('video'), `video/${preferredCodec}`);
   }
 
   /**
@@ -166,13 +170,17 @@ export function sendableCodecs() {
 }
 
 /**
- * Prefers redundant audio (RFC 2198) if the browser supports it. Browsers send it only if it comes first.
- * @param {RTCRtpTransceiver} transceiver
+ * Moves a codec to the front of the offer, if the browser supports it.
+ * @param {RTCRtpTransceiver} transceiver @param {RTCRtpCapabilities | null | undefined} capabilities @param {string} mimeType
  */
-function preferRedundancy(transceiver) {
-  const codecs = RTCRtpReceiver.getCapabilities?.('audio')?.codecs ?? [];
-  const red = codecs.filter((codec) => codec.mimeType.toLowerCase() === 'audio/red');
-  if (red.length > 0) transceiver.setCodecPreferences?.([...red, ...codecs.filter((codec) => !red.includes(codec))]);
+function offerFirst(transceiver, capabilities, mimeType) {
+  const codecs = capabilities?.codecs ?? [];
+  const first = codecs.filter((codec) => codec.mimeType.toLowerCase() === mimeType.toLowerCase());
+  try {
+    if (first.length > 0) transceiver.setCodecPreferences?.([...first, ...codecs.filter((codec) => !first.includes(codec))]);
+  } catch {
+    // A browser may refuse a list with a codec that it can send but not receive. Its own order works too.
+  }
 }
 
 /**
@@ -180,7 +188,7 @@ function preferRedundancy(transceiver) {
  * @param {RTCRtpTransceiver} transceiver
  * @param {string} name such as "H264"
  */
-function preferCodec(transceiver, name) {
+function requireCodec(transceiver, name) {
   const codecs = RTCRtpSender.getCapabilities('video')?.codecs ?? [];
   const matching = codecs.filter((codec) => codec.mimeType.toLowerCase() === `video/${name.toLowerCase()}`);
   if (matching.length === 0) throw new Error(`This browser cannot send ${name}.`);

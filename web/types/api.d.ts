@@ -202,6 +202,7 @@ export interface Status {
   cause?: string | null;
   advice?: { title: string; next: string } | null;
   layer?: Layer | null;
+  warning?: { title: string; next: string };
   tracks?: Track[];
   rtp_offset?: number;
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/httpx"
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/noderpc"
+	"github.com/sluicemedia/sluice/internal/room"
 	"github.com/sluicemedia/sluice/internal/sessioninfo"
 	"github.com/sluicemedia/sluice/session"
 	"github.com/sluicemedia/sluice/session/sse"
@@ -140,14 +141,36 @@ func (s *Sessions) delete(w http.ResponseWriter, r *api.Request) error {
 	return s.Table.Delete(w, r.Request, sessionID(r))
 }
 
+type statusResponse struct {
+	sessioninfo.Session
+	Warning *warning `json:"warning,omitempty"`
+}
+
+// warning tells a publisher why some viewers cannot watch a healthy session.
+type warning struct {
+	Title string `json:"title"`
+	Next  string `json:"next"` // what to do
+}
+
 // status describes the session to its client, also for a minute after its end.
 func (s *Sessions) status(w http.ResponseWriter, r *api.Request) error {
 	info, err := s.Table.Status(sessionID(r))
 	if err != nil {
 		return err
 	}
-	view := s.Directory.Describe(info)
+	view := statusResponse{Session: s.Directory.Describe(info)}
 	view.Offsets = s.WHEP.Offsets(sessionID(r))
+	if info.Role == session.RolePublisher {
+		settings, _ := s.Node.Registry.Room(info.Labels.Room) // an unregistered room has no HLS
+		for _, t := range view.Tracks {
+			if room.BlocksHLS(settings, t.Codec) {
+				view.Warning = &warning{
+					Title: "HLS cannot carry " + t.Codec + ", so viewers who need HLS cannot watch this publication.",
+					Next:  "Start again with the codec H264, or ask the operator to turn on transcoding.",
+				}
+			}
+		}
+	}
 	return httpx.WriteJSON(w, http.StatusOK, view)
 }
 
