@@ -102,8 +102,13 @@ export class AdminAPI {
     return this.send('PATCH', roomPath(room), change, { headers: etag ? { 'If-Match': etag } : {} });
   }
 
-  /** @param {string} room */
+  /** Disconnects everyone, and keeps the room. @param {string} room */
   end(room) {
+    return this.send('POST', `${roomPath(room)}/end`);
+  }
+
+  /** @param {string} room */
+  deleteRoom(room) {
     return this.send('DELETE', roomPath(room));
   }
 

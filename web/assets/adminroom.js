@@ -13,6 +13,7 @@ import { KeyedList, count, drawPill, onClick } from './widgets.js';
 /**
  * @typedef {object} Actions the operator's actions on a room; each promise resolves when the action is done or canceled
  * @property {() => Promise<void>} end
+ * @property {() => Promise<void>} delete
  * @property {(change: API.RoomChange) => Promise<void>} change
  * @property {(publication: string) => Promise<Blob>} thumbnail
  * @property {(publication: string, muted: {audio: boolean, video: boolean}) => Promise<void>} mute
@@ -43,7 +44,7 @@ export class RoomView {
     /** @param {string} selector */
     const child = (selector) => find(this.element, selector);
     setText(child('.fold .name'), name);
-    for (const [selector, label] of [['.watch', 'Watch'], ['.meet', 'Meet in'], ['.recordings', 'Recordings of'], ['.report', 'Report of'], ['.invite', 'Invite to'], ['.links', 'Links for'], ['.access', 'Settings of'], ['.end-room', 'End']]) {
+    for (const [selector, label] of [['.watch', 'Watch'], ['.meet', 'Meet in'], ['.recordings', 'Recordings of'], ['.report', 'Report of'], ['.invite', 'Invite to'], ['.links', 'Links for'], ['.access', 'Settings of'], ['.end-room', 'End'], ['.delete-room', 'Delete']]) {
       child(selector).setAttribute('aria-label', `${label} ${name}`);
     }
     find(this.element, '.report', HTMLAnchorElement).href = `?view=analytics&room=${encodeURIComponent(name)}`;
@@ -56,6 +57,7 @@ export class RoomView {
     onClick(child('.access'), actions.edit);
     onClick(child('.lock'), () => actions.change({ locked: !this.#room?.locked }));
     onClick(child('.end-room'), () => actions.end());
+    onClick(child('.delete-room'), () => actions.delete());
     this.#inputs = new InputManager(this.element, base, actions);
     this.#sessions = new KeyedList(child('.sessions'), (key, item) => this.#createSessionRow(key, item), drawSession);
   }

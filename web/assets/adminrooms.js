@@ -100,7 +100,12 @@ export class RoomsView {
     return {
       change: (change) => run(() => api.change(room, change)),
       end: async () => {
-        if (await confirmDialog(`End ${room}?`, 'All participants are disconnected, and the room’s settings are deleted.', 'End the room')) await run(() => api.end(room), `Ended ${room}.`);
+        const effect = 'Everyone is disconnected, and a recording stops. The room keeps its settings and invites.';
+        if (await confirmDialog(`End ${room}?`, effect, 'End for everyone')) await run(() => api.end(room), `Ended ${room}.`);
+      },
+      delete: async () => {
+        const effect = 'Everyone is disconnected, and the room’s settings and invites are deleted. This cannot be undone.';
+        if (await confirmDialog(`Delete ${room}?`, effect, 'Delete the room')) await run(() => api.deleteRoom(room), `Deleted ${room}.`);
       },
       thumbnail: (publication) => api.thumbnail(room, publication),
       mute: (publication, muted) => run(() => api.mute(room, publication, muted)),
