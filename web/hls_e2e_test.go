@@ -3,6 +3,7 @@
 package web_test
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -136,5 +137,19 @@ func TestPlayerExplainsUnavailableHLSPlainly(t *testing.T) {
 	p.until(`window.sluice?.session.state === 'waiting'`)
 	if got := eval[string](p, noticeText); strings.Contains(got, "transcode") || !strings.Contains(got, "publisher") {
 		t.Errorf("got %q, want a message for viewers", got)
+	}
+}
+
+// Browsers know Opus in MP4 under one of two spellings.
+func TestPlayerTriesBothSpellingsOfOpus(t *testing.T) {
+	p := openTab(t, newBrowser(t), serveHLSPlayer(t, "off")+"/embed/garden?autoplay=0", "favicon")
+	const plays = `import('/assets/hlsindex.js').then(({ engineFor }) => engineFor({ codecs: ['avc1.42c01e,%s'] },
+		{ canPlayType: (type) => type.includes('mpegurl') || type.includes('%s') })).then(({ engine }) => engine === 'native')`
+	for _, listed := range []string{"opus", "Opus"} {
+		for known, want := range map[string]bool{"opus": true, "Opus": true, "mp4a": false} {
+			if got := eval[bool](p, fmt.Sprintf(plays, listed, known)); got != want {
+				t.Errorf("%s in a browser that knows %s: got %v, want %v", listed, known, got, want)
+			}
+		}
 	}
 }

@@ -73,8 +73,10 @@ export async function fetchKeyedURL(base, room, token, signal) {
  *     null if the browser cannot play it; failure is set if hls.js was wanted and is missing
  */
 export async function engineFor({ codecs }, video) {
+  // Browsers differ in which spelling of Opus they know.
+  const lists = codecs.flatMap((list) => ['opus', 'Opus'].map((name) => list.replace(/\bopus\b/i, name)));
   /** @param {(type: string) => unknown} supports */
-  const decodes = (supports) => codecs.length === 0 || codecs.some((list) => supports(`video/mp4; codecs="${list}"`));
+  const decodes = (supports) => lists.length === 0 || lists.some((list) => supports(`video/mp4; codecs="${list}"`));
   const { library: Hls, failure } = 'MediaSource' in window || 'ManagedMediaSource' in window ? await loadLibrary() : {};
   if (Hls?.isMSESupported() && decodes((type) => Hls.getMediaSource()?.isTypeSupported(type))) return { engine: Hls };
   const isNative = video.canPlayType('application/vnd.apple.mpegurl') && decodes((type) => video.canPlayType(type));
