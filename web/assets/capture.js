@@ -132,7 +132,7 @@ export class LevelMeter {
   /** @returns {number} the current level; 0 to 1 covers -60 dB to 0 dB */
   now() {
     if (!this.#source || !this.#analyser) return 0;
-    if (this.#context?.state === 'suspended') this.#context.resume().catch(() => {}); // fails until the first click
+    if (this.#context?.state !== 'running') this.#context?.resume().catch(() => {}); // browsers allow it while the page captures, or after a click
     this.#analyser.getFloatTimeDomainData(this.#samples);
     const power = this.#samples.reduce((sum, sample) => sum + sample * sample, 0) / this.#samples.length;
     const decibels = 10 * Math.log10(power + 1e-9);
