@@ -21,6 +21,7 @@ type tile struct {
 	source   *source
 	hasVideo bool
 	cell     image.Rectangle
+	views    views // zero without video
 }
 
 // scene is a run of frames with one arrangement.
@@ -100,7 +101,9 @@ func arrange(layout recording.Layout, canvas image.Point, slot int, present []ti
 		cells = stageCells(canvas, len(tiles)-1)
 	}
 	for i := range tiles {
-		tiles[i].cell = cells[i]
+		if tiles[i].cell = cells[i]; tiles[i].hasVideo {
+			tiles[i].views = tiles[i].source.viewsAt(slot)
+		}
 	}
 	return tiles
 }

@@ -44,11 +44,12 @@ const (
 // source is a part on the timeline.
 type source struct {
 	*recording.Part
-	start     int64
-	video     *finisher.Track // nil without video
-	hasAudio  bool
-	firstSlot int
-	slots     []presence // from firstSlot
+	start      int64
+	video      *finisher.Track // nil without video
+	hasAudio   bool
+	hasAspects bool // the manifest lists pixels that are not square
+	firstSlot  int
+	slots      []presence // from firstSlot
 }
 
 // timeline places the parts of a recording relative to the earliest.
@@ -105,6 +106,7 @@ func newSource(p *recording.Part, start int64) *source {
 		case t.Frames == 0:
 		case t.Kind == spool.Video:
 			s.video, normal, kind = t, showing, spool.Video
+			s.hasAspects = slices.ContainsFunc(t.Epochs, func(e finisher.Epoch) bool { return e.PixelAspect != 0 })
 		case t.Kind == spool.Audio:
 			s.hasAudio = true
 		}

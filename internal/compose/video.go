@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"image"
 	"io"
 	"os"
 	"path/filepath"
@@ -146,32 +145,15 @@ func (j *job) sceneArgs(sc *scene, labelFile string) []string {
 		} else {
 			args = append(args, j.videoInput(s)...)
 		}
-		// overlay shows the latest frame, which may be from before the scene. Half a frame
-		// makes that the nearest.
-		fmt.Fprintf(&graph, "[%d:v:0]select='key+gte(t,%d/1000)',setpts=PTS-(%d)/1000/TB,%s%s[t%[1]d];",
-			i, s.lastFrameBefore(at)-seekMargin, at+500/frameRate, fit(unrotated(t.cell.Size(), s.video.Rotation)), rotations[s.video.Rotation])
-		fmt.Fprintf(&graph, "[b%d][t%[1]d]overlay=%d:%d[b%d];", i, t.cell.Min.X, t.cell.Min.Y, i+1)
+		// overlay shows the latest frame, which may be from before the scene. Times are cut to
+		// milliseconds, as those of the views are.
+		fmt.Fprintf(&graph, "[%d:v:0]select='key+gte(t,%d/1000)',settb=1/90000,setpts=90*(trunc(PTS/90)-(%d))[t%[1]d];",
+			i, s.lastFrameBefore(at)-seekMargin, at+halfFrame)
+		drawTile(&graph, i, &t)
 	}
 	fmt.Fprintf(&graph, "[b%d][%[1]d:v]overlay[v]", len(tiles))
 	args = append(append(args, ownPictures...), "-f", "png_pipe", "-i", fileURL(labelFile), "-filter_complex", graph.String())
 	return append(args, fields("-map [v] -r %d -frames:v %d %s -threads %d -f h264", frameRate, sc.frames, sceneEncoder, encoderThreads())...)
-}
-
-// rotations holds the filters that turn a picture clockwise, by degrees.
-var rotations = map[int]string{90: ",transpose=clock", 180: ",hflip,vflip", 270: ",transpose=cclock"}
-
-// unrotated returns the size that a rotation turns into the given one.
-func unrotated(size image.Point, degrees int) image.Point {
-	if degrees == 90 || degrees == 270 {
-		return image.Pt(size.Y, size.X)
-	}
-	return size
-}
-
-// fit returns the filters that centre frames of any size, which may change, in a fixed size.
-func fit(size image.Point) string {
-	return fmt.Sprintf("scale=%d:%d:force_original_aspect_ratio=decrease:force_divisible_by=2:eval=frame:out_range=tv:out_color_matrix=bt601,"+
-		"format=yuv420p,pad=%[1]d:%[2]d:-1:-1:%s:eval=frame,setsar=1", size.X, size.Y, hex(backgroundColor))
 }
 
 // input returns the arguments that open the file of a part.

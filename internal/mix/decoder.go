@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/encoder"
@@ -50,6 +49,7 @@ type tap struct {
 	opened time.Time
 	frame  frameio.Frame // the next one to decode
 	format frames.Track  // of frame
+	shape  size          // of frame as it is displayed, before its rotation
 }
 
 // open starts reading the track, and waits for its first frame.
@@ -72,18 +72,21 @@ func (t *tap) next(ctx context.Context) (err error) {
 	}
 	if t.frame, err = t.Read(ctx); t.frame.Track != nil {
 		t.format = *t.frame.Track
+		pixelWidth, pixelHeight := t.format.PixelAspect()
+		t.shape = size{max(t.format.Width*pixelWidth/pixelHeight, 1), t.format.Height}
 	}
 	return err
 }
 
 // feed writes frames to a child, with their capture times, until check refuses one.
-func (d decoder) feed(ctx context.Context, t *tap, c *child, check func() error) error {
+func (d decoder) feed(ctx context.Context, t *tap, c *child, check func(ms int64) error) error {
 	w, err := frameio.NewMatroskaWriter(c, t.format)
 	for err == nil {
-		if err = check(); err != nil {
+		ms := d.captureTime(t.frame, t.format.Rate).Milliseconds()
+		if err = check(ms); err != nil {
 			break
 		}
-		if err = w.Write(d.captureTime(t.frame, t.format.Rate).Milliseconds(), t.frame.Key, t.frame.Data); err == nil {
+		if err = w.Write(ms, t.frame.Key, t.frame.Data); err == nil {
 			err = t.next(ctx)
 		}
 	}
@@ -139,7 +142,7 @@ func (d decoder) decodeAudio(ctx context.Context, running func()) error {
 	defer t.Close()
 	const graph = "[0:a]aresample=48000,aformat=sample_fmts=s16:channel_layouts=stereo,asplit[list][raw]"
 	cmd := d.decodeCommand(audioInput(), graph, "-c:a pcm_s16be", "-c:a pcm_s16be -flush_packets 1 -f s16be")
-	write := func(ctx context.Context, c *child) error { return d.feed(ctx, t, c, func() error { return nil }) }
+	write := func(ctx context.Context, c *child) error { return d.feed(ctx, t, c, func(int64) error { return nil }) }
 	return d.service.runChild(ctx, cmd, write, func(c *child) error {
 		var pcm []byte
 		for list := bufio.NewScanner(c.Out[1]); ; {
@@ -210,7 +213,7 @@ func (d decoder) reserve(ctx context.Context, held *reservation, format frames.T
 // wantedSize returns the size at which the tap's frame fills its cell once it is upright.
 func (d decoder) wantedSize(t *tap) size {
 	rotation := t.frame.Rotation
-	return size{t.format.Width, t.format.Height}.turned(rotation).fit(d.source.cellSize()).turned(rotation)
+	return t.shape.turned(rotation).fit(d.source.cellSize()).turned(rotation)
 }
 
 // decodeAtSize runs one process from the tap's keyframe on. It returns errResize at a keyframe
@@ -224,9 +227,9 @@ func (d decoder) decodeAtSize(ctx context.Context, t *tap, held *reservation, ru
 		return err
 	}
 	out, began := d.wantedSize(t), time.Now()
-	var rotation atomic.Int32
-	check := func() error {
-		rotation.Store(int32(t.frame.Rotation))
+	var turns rotations
+	check := func(ms int64) error {
+		turns.put(ms, t.frame.Rotation)
 		if err := d.cfg.Encoder.CheckSize(t.format); err != nil {
 			return err
 		}
@@ -252,7 +255,7 @@ func (d decoder) decodeAtSize(ctx context.Context, t *tap, held *reservation, ru
 			if _, err := io.ReadFull(c.Out[0], p.data); err != nil {
 				return err
 			}
-			p.captured, p.rotation = duration(pts, 1000), int(rotation.Load())
+			p.captured, p.rotation = duration(pts, 1000), turns.at(pts)
 			p = d.source.putPicture(p, d.clock.now())
 			c.responded()
 			running()

@@ -19,12 +19,12 @@ const maxJPEG = 1 << 20
 func filter(c *clip) string {
 	// Several frames are kept, in case the decoder drops the last ones.
 	const kept = 4
-	w, h := c.track.Width, c.track.Height
+	pixelWidth, pixelHeight := c.track.PixelAspect()
+	w, h := max((c.track.Width*pixelWidth+pixelHeight/2)/pixelHeight, 1), c.track.Height
 	if side := max(w, h); side > maxSide {
 		w, h = max(w*maxSide/side, 1), max(h*maxSide/side, 1)
 	}
-	turn := map[int]string{90: ",transpose=clock", 180: ",hflip,vflip", 270: ",transpose=cclock"}[c.last().Rotation]
-	return fmt.Sprintf("select='gte(n,%d)',scale=%d:%d,setsar=1,reverse%s", len(c.frames)-kept, w, h, turn)
+	return fmt.Sprintf("select='gte(n,%d)',scale=%d:%d,setsar=1,reverse,%s", len(c.frames)-kept, w, h, ffmpeg.Rotate(c.last().Rotation))
 }
 
 // render decodes a clip and returns its last picture as a JPEG.

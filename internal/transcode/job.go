@@ -25,6 +25,7 @@ const (
 // Errors that end a job.
 var (
 	errSourceChanged = errors.New("the source's size has changed")
+	errAspectLearned = errors.New("the source's pixels are not square")
 	errStalled       = errors.New("the encoder has stalled")
 	errOverloaded    = errors.New("the encoder is too slow")
 )
@@ -36,6 +37,7 @@ type job struct {
 	key     key
 	codec   string
 	track   *sfu.Track
+	aspect  *atomic.Pointer[float64] // see publication
 	plan    plan
 	rungs   []*rung // parallel to plan.rungs
 	number  generation
@@ -154,16 +156,22 @@ func (j *job) run(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// checkFormat returns errSourceChanged if frames of a new format, which may be nil, must
-// not reach the encoder.
+// checkFormat returns errSourceChanged or errAspectLearned if frames of a new format, which
+// may be nil, must not reach the encoder.
 func (j *job) checkFormat(t *frames.Track) error {
 	if t == nil {
 		return nil
 	}
-	if s := (size{t.Width, t.Height}); !j.plan.fits(s) || j.service.isTooLarge(s) {
-		return errSourceChanged
+	width, height := t.PixelAspect()
+	s, aspect := size{t.Width, t.Height}, float64(width)/float64(height)
+	isFirst := j.aspect.Swap(&aspect) == nil
+	switch {
+	case j.plan.fits(s.squared(aspect)) && !j.service.isTooLarge(s):
+		return nil
+	case isFirst && width != height:
+		return errAspectLearned
 	}
-	return nil
+	return errSourceChanged
 }
 
 // enqueue moves frames from the source to the queue, unless the encoder is behind.

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/encoder"
@@ -42,6 +43,7 @@ type pipeline struct {
 	key     key
 	codec   string
 	track   *sfu.Track
+	aspect  *atomic.Pointer[float64] // see publication
 	wake    func()
 	log     *slog.Logger
 
@@ -111,7 +113,7 @@ func (p *pipeline) needsJob(want plan, now time.Time) bool {
 
 func (p *pipeline) startJob(ctx context.Context, want plan, now time.Time) {
 	p.last++
-	j := &job{service: p.service, key: p.key, codec: p.codec, track: p.track, plan: want, number: p.last, wake: p.wake, created: now}
+	j := &job{service: p.service, key: p.key, codec: p.codec, track: p.track, aspect: p.aspect, plan: want, number: p.last, wake: p.wake, created: now}
 	j.urgent = p.orphaned || len(p.jobs) > 0 && p.newest().status().draining
 	for _, r := range want.rungs {
 		rid := ridOf(p.codec, r)
@@ -171,6 +173,9 @@ func (p *pipeline) reap(now time.Time) {
 }
 
 func (p *pipeline) onFailure(j *job, now time.Time) {
+	if errors.Is(j.err, errAspectLearned) {
+		return
+	}
 	if errors.Is(j.err, errSourceChanged) {
 		p.retryAt = j.created.Add(resizeInterval)
 		return

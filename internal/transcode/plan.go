@@ -1,6 +1,7 @@
 package transcode
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strconv"
@@ -35,9 +36,22 @@ func (s size) scale(side int) size {
 	return size{long, side}
 }
 
+// squared returns the largest size within s that has its shape with square pixels. aspect is that of source.
+func (s size) squared(aspect float64) size {
+	shrink := func(n int, by float64) int { return min(n, max(2, 2*int(math.Round(float64(n)*by/2)))) }
+	switch {
+	case aspect > 1:
+		s.height = shrink(s.height, 1/aspect)
+	case aspect > 0 && aspect < 1:
+		s.width = shrink(s.width, aspect)
+	}
+	return s
+}
+
 // source describes the video to transcode.
 type source struct {
 	size
+	aspect    float64 // the width of a pixel relative to its height; 0 if unknown
 	fps       float64
 	bitrate   int // recent, in bit/s
 	peak      int // the highest bitrate so far
@@ -62,10 +76,13 @@ type plan struct {
 
 // plan chooses the rungs for a source. None is larger or has a higher bit rate than the
 // source. Apart from the one of the same size, each has at most 3/4 of the source's
-// shorter side, and 3/4 of the bit rate of the source and of the rung above.
+// shorter side, and 3/4 of the bit rate of the source and of the rung above. Their pixels
+// are square, because VP8 and WebRTC viewers know no others.
 func (l Ladder) plan(src source, d demand) plan {
 	p := plan{source: src, keyframes: d.keyframes}
-	if src.side() < minSide {
+	largest := src.squared(src.aspect).even()
+	displayed := size{int(math.Round(float64(src.width) * cmp.Or(src.aspect, 1))), src.height}
+	if largest.side() < minSide {
 		return p
 	}
 	rate, peak := src.bitrate, src.peak // of the layer above
@@ -74,7 +91,7 @@ func (l Ladder) plan(src source, d demand) plan {
 		p.rungs = append(p.rungs, encoder.Rung{Width: s.width, Height: s.height, Bitrate: rate})
 	}
 	if d.sameSize {
-		add(src.even(), min(maxRate, max(minSameSizeLimit, sameSizeRate*src.width*src.height)))
+		add(largest, min(maxRate, max(minSameSizeLimit, sameSizeRate*src.width*src.height)))
 	}
 	if !d.complete && !d.sameSize && (!d.viewers || src.simulcast) {
 		return p
@@ -83,19 +100,20 @@ func (l Ladder) plan(src source, d demand) plan {
 		// A step with less than half of its bit rate looks worse than the next one. The
 		// peak decides, so that rungs do not come and go with the scene.
 		starved := peak*3/4 < s.Bitrate/2 && i < len(l)-1
-		if 4*s.Side > 3*src.side() || starved || rate*3/4 < minRate {
+		if 4*s.Side > 3*src.side() || s.Side >= largest.side() || starved || rate*3/4 < minRate {
 			continue
 		}
 		rate, peak = rate*3/4, peak*3/4
-		add(src.scale(s.Side), s.Bitrate)
+		add(displayed.scale(s.Side), s.Bitrate)
 	}
 	return p
 }
 
-// fits reports whether the rungs can be made from a source of another size, without
+// fits reports whether the rungs can be made from a source of another squared size, without
 // distortion and without scaling up.
 func (p plan) fits(s size) bool {
-	ratio := float64(s.width*p.source.height) / float64(s.height*p.source.width)
+	own := p.source.squared(p.source.aspect)
+	ratio := float64(s.width*own.height) / float64(s.height*own.width)
 	return math.Abs(ratio-1) <= 0.02 && s.width >= p.rungs[0].Width && s.height >= p.rungs[0].Height
 }
 

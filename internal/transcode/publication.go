@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluicemedia/sluice/recording/frames"
@@ -22,7 +23,9 @@ type publication struct {
 	wake    func()
 	log     *slog.Logger
 
-	track     *sfu.Track // the source; nil without video
+	track *sfu.Track // the source; nil without video
+	// aspect is source.aspect, or nil. Jobs set it, because the SFU reports only the size.
+	aspect    atomic.Pointer[float64]
 	meter     meter
 	h264, vp8 output
 	status    Status
@@ -111,7 +114,7 @@ func (p *publication) checkSource(o sfu.Offer, src source, measured bool, d dema
 func (p *publication) run(ctx context.Context, codec string, out *output, want plan, muted bool, now time.Time) Status {
 	if out.pipeline == nil {
 		out.pipeline = &pipeline{
-			service: p.service, key: p.key, codec: codec, track: p.track, wake: p.wake,
+			service: p.service, key: p.key, codec: codec, track: p.track, aspect: &p.aspect, wake: p.wake,
 			log: p.log.With("codec", codec), rungs: make(map[string]*rung),
 		}
 	}
@@ -153,6 +156,9 @@ func (p *publication) observe(o sfu.Offer, now time.Time) (source, bool) {
 	p.meter.sample(best.Layer, now)
 	src, measured := p.meter.describe(size{best.Layer.Width, best.Layer.Height})
 	src.simulcast, src.bFrames = len(layers) > 1, best.BFrames
+	if aspect := p.aspect.Load(); aspect != nil {
+		src.aspect = *aspect
+	}
 	return src, measured
 }
 
@@ -161,6 +167,7 @@ func (p *publication) setTrack(t *sfu.Track, since time.Time) {
 	if t != p.track {
 		p.close()
 		p.track, p.meter = t, meter{since: since}
+		p.aspect.Store(nil)
 	}
 }
 

@@ -119,7 +119,7 @@ func (a *assembly) addTrack(segments []*segment, lost int64) {
 	if info.WrongClock != 0 {
 		a.part.Sync = "arrival"
 	}
-	info.Rotation = desc.Rotation
+	info.Rotation, info.Turns = desc.Rotation, a.turns(segments, desc.Rotation)
 	for _, s := range a.movie.Samples[before:] {
 		if s.Key && desc.Kind == spool.Video {
 			info.Keyframes++
@@ -149,7 +149,7 @@ func (a *assembly) addSamples(segments []*segment, desc *frames.Track) {
 }
 
 // epochs returns an Epoch for the start of a segment and one for each change of frame
-// size.
+// size or pixel aspect.
 func (a *assembly) epochs(s *segment) []Epoch {
 	list := []Epoch{{
 		At: milliseconds(s.first() - a.begin), Node: s.head.Node, Session: s.head.Session, SSRC: s.SSRC, RID: s.RID,
@@ -158,9 +158,9 @@ func (a *assembly) epochs(s *segment) []Epoch {
 	for _, size := range s.Sizes {
 		switch e := list[len(list)-1]; {
 		case size.From <= s.from:
-			list[0].Width, list[0].Height = size.Width, size.Height
-		case size.From < s.to && (size.Width != e.Width || size.Height != e.Height):
-			e.At, e.Width, e.Height = milliseconds(s.samples[size.From].Time-a.begin), size.Width, size.Height
+			list[0].Width, list[0].Height, list[0].PixelAspect = size.Width, size.Height, size.PixelAspect
+		case size.From < s.to && (size.Width != e.Width || size.Height != e.Height || size.PixelAspect != e.PixelAspect):
+			e.At, e.Width, e.Height, e.PixelAspect = milliseconds(s.samples[size.From].Time-a.begin), size.Width, size.Height, size.PixelAspect
 			list = append(list, e)
 		}
 	}

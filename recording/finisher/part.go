@@ -56,11 +56,20 @@ type Track struct {
 	// Rotation is how far a player turns the video clockwise, in degrees. Width and Height
 	// are those before the rotation.
 	Rotation int `json:"rotation,omitempty"`
+	// Turns lists the rotation of the first frame and each change, if some frames need another
+	// than Rotation. There are at most maxListed.
+	Turns []Turn `json:"turns,omitempty"`
 	// Keyframes counts the keyframes of video. It is 0 in manifests of the first release.
 	Keyframes int `json:"keyframes,omitempty"`
 }
 
-// Epoch marks where a track changes its node, publisher, RTP stream or frame size.
+// Turn marks where video begins to need a rotation.
+type Turn struct {
+	At       int64 `json:"at_ms"`
+	Rotation int   `json:"rotation"` // clockwise, in degrees
+}
+
+// Epoch marks where a track changes its node, publisher, RTP stream, frame size or pixel aspect.
 type Epoch struct {
 	At      int64  `json:"at_ms"`
 	Node    string `json:"node"`
@@ -69,6 +78,8 @@ type Epoch struct {
 	RID     string `json:"rid,omitempty"`
 	Width   int    `json:"width,omitempty"`
 	Height  int    `json:"height,omitempty"`
+	// PixelAspect is the width of a pixel relative to its height, or 0 if it is square.
+	PixelAspect float64 `json:"pixel_aspect,omitempty"`
 }
 
 // Gap is an interval in which a track has no frames.

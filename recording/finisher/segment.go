@@ -64,6 +64,10 @@ func (s *segment) extend(more *spool.Stream, source uint16) {
 		size.From += len(s.samples)
 		s.Sizes = append(s.Sizes, size)
 	}
+	for _, turn := range more.Turns {
+		turn.From += len(s.samples)
+		s.Turns = append(s.Turns, turn)
+	}
 	s.Rotated.Add(more.Rotated)
 	if len(more.Frames) == 0 {
 		return

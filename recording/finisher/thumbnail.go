@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/ffmpeg"
@@ -64,11 +65,37 @@ func renderThumbnail(ctx context.Context, tool *ffmpeg.Tool, dir string, p *Part
 }
 
 func thumbnailArgs(dir string, p *Part) []string {
+	video := &p.Tracks[0]
 	at := min(p.Duration/3, 10_000) // the first frames of a camera are often dark
+	// The file states one rotation and pixel aspect, but the manifest has those of each frame.
+	rotation, aspect, changed := video.Rotation, 0.0, int64(0)
+	for i, t := range video.Turns {
+		if i == 0 {
+			rotation = t.Rotation
+		} else if t.At <= at {
+			rotation, changed = t.Rotation, t.At
+		}
+	}
+	for i, e := range video.Epochs {
+		if i == 0 {
+			aspect = e.PixelAspect
+		} else if e.At <= at && e.PixelAspect != aspect {
+			aspect, changed = e.PixelAspect, max(changed, e.At)
+		}
+	}
+	seek := "-noaccurate_seek"
+	if changed > 0 { // the keyframe may be from before that
+		seek, at = "-accurate_seek", changed
+	}
+	width := fmt.Sprintf("iw*%f", cmp.Or(aspect, 1))
+	if !slices.ContainsFunc(video.Epochs, func(e Epoch) bool { return e.PixelAspect != 0 }) {
+		width = "iw*sar" // older spool files do not tell
+	}
+	scale := fmt.Sprintf("scale='max(1,round(%[1]s*%[2]s))':'max(1,round(ih*%[2]s))'", width, "min(1,480/max(ih,"+width+"))")
 	return []string{
-		"-nostdin", "-v", "error", "-threads", "1",
-		"-noaccurate_seek", "-ss", fmt.Sprintf("%dms", at), "-i", "file:" + filepath.Join(dir, p.File), "-frames:v", "1",
-		"-vf", "setpts=PTS-STARTPTS,scale='min(480,iw)':'min(480,ih)':force_original_aspect_ratio=decrease",
+		"-nostdin", "-v", "error", "-threads", "1", "-noautorotate",
+		seek, "-ss", fmt.Sprintf("%dms", at), "-i", "file:" + filepath.Join(dir, p.File), "-frames:v", "1",
+		"-vf", "setpts=PTS-STARTPTS,sidedata=delete," + scale + ",setsar=1," + ffmpeg.Rotate(rotation),
 		"-pix_fmt", "yuvj420p", "-q:v", "4", "-f", "mjpeg", ffmpeg.OutputURL(0),
 	}
 }

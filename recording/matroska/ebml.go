@@ -48,6 +48,9 @@ const (
 	idVideo             = 0xE0
 	idPixelWidth        = 0xB0
 	idPixelHeight       = 0xBA
+	idDisplayWidth      = 0x54B0
+	idDisplayHeight     = 0x54BA
+	idDisplayUnit       = 0x54B2
 	idAudio             = 0xE1
 	idSamplingFrequency = 0xB5
 	idChannels          = 0x9F

@@ -99,6 +99,12 @@ func appendVideo(b []byte, t frames.Track) []byte {
 	b, video := beginElement(b, idVideo)
 	b = appendUint(b, idPixelWidth, uint64(t.Width), 4)
 	b = appendUint(b, idPixelHeight, uint64(t.Height), 4)
+	if width, height := t.PixelAspect(); width != height { // without these, players take the pixels as square
+		const aspectRatio = 3
+		b = appendUint(b, idDisplayWidth, uint64(t.Width*width), 4)
+		b = appendUint(b, idDisplayHeight, uint64(t.Height*height), 4)
+		b = appendUint(b, idDisplayUnit, aspectRatio, 1)
+	}
 	if t.Rotation != 0 {
 		var projection int
 		b, projection = beginElement(b, idProjection)

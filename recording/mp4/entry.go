@@ -102,7 +102,7 @@ func (b *boxWriter) entries(t *track) {
 
 // entry writes a sample entry. There is no colr box, because the bitstream and vpcC
 // already describe the colours.
-func (b *boxWriter) entry(t *frames.Track, squarePixels bool) {
+func (b *boxWriter) entry(t *frames.Track, statesAspect bool) {
 	c := codecs[t.Codec]
 	b.box(c.entry, func() {
 		b.u32(0, 1) // reserved; data reference 1
@@ -119,8 +119,9 @@ func (b *boxWriter) entry(t *frames.Track, squarePixels bool) {
 		default:
 			b.box(c.config, func() { b.bytes(t.Config) })
 		}
-		if squarePixels {
-			b.box("pasp", func() { b.u32(1, 1) })
+		if statesAspect {
+			width, height := t.PixelAspect()
+			b.box("pasp", func() { b.u32(uint32(width), uint32(height)) })
 		}
 	})
 }

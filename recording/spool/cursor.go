@@ -27,9 +27,19 @@ func (c *cursor) note() runNote {
 		if u.Rotation > 0 {
 			n.Rotated[u.Rotation/90-1]++
 		}
-		if u.Track != nil && c.Kind == Video {
-			n.Sizes = append(n.Sizes, Resize{i, u.Track.Width, u.Track.Height})
+		if i == 0 || u.Rotation != n.Turns[len(n.Turns)-1].Rotation {
+			n.Turns = append(n.Turns, Turn{i, u.Rotation})
 		}
+		if u.Track != nil && c.Kind == Video {
+			size := Resize{From: i, Width: u.Track.Width, Height: u.Track.Height}
+			if width, height := u.Track.PixelAspect(); width != height {
+				size.PixelAspect = float64(width) / float64(height)
+			}
+			n.Sizes = append(n.Sizes, size)
+		}
+	}
+	if len(n.Turns) == 1 { // Rotated says as much
+		n.Turns = nil
 	}
 	for ; c.holes < len(c.Holes) && c.Holes[c.holes].Before <= c.to; c.holes++ {
 		h := c.Holes[c.holes]

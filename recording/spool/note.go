@@ -1,6 +1,7 @@
 package spool
 
 import (
+	"slices"
 	"time"
 
 	"github.com/sluicemedia/sluice/recording/frames"
@@ -52,7 +53,7 @@ const (
 	Muted      Reason = "muted"       // a moderator had muted the track
 	OffAir     Reason = "off-air"     // no publisher was live
 	Paused     Reason = "paused"      // the publisher sent nothing
-	Jump       Reason = "jump"        // the publisher's timestamps skipped ahead while frames kept arriving
+	Jump       Reason = "jump"        // the publisher's timestamps skipped ahead or back while frames kept arriving
 	Loss       Reason = "loss"        // packets were lost and not recovered
 	NoKeyframe Reason = "no-keyframe" // frames arrived but could not be decoded
 	Disk       Reason = "disk"        // the disk was too slow, or a write failed
@@ -79,6 +80,14 @@ type Resize struct {
 	From   int `json:"from"` // index of the frame
 	Width  int `json:"width"`
 	Height int `json:"height"`
+	// PixelAspect is the width of a pixel relative to its height, or 0 if it is square. Older files lack it.
+	PixelAspect float64 `json:"pixel_aspect,omitempty"`
+}
+
+// Turn gives the rotation of video from one frame onwards.
+type Turn struct {
+	From     int `json:"from"`     // index of the frame
+	Rotation int `json:"rotation"` // clockwise, in degrees
 }
 
 // clusterNote describes a cluster. The frames of each kind are assigned to the runs in
@@ -104,6 +113,18 @@ type runNote struct {
 	Holes   []Hole   `json:"holes,omitempty"`
 	Sizes   []Resize `json:"sizes,omitempty"`
 	Rotated Rotated  `json:"rotated,omitzero"`
+	// Turns is present if the frames differ in their rotation. Older files lack it.
+	Turns []Turn `json:"turns,omitempty"`
+}
+
+// turns returns Turns, or else the rotation of most frames.
+func (n *runNote) turns() []Turn {
+	if len(n.Turns) > 0 {
+		return n.Turns
+	}
+	r := n.Rotated
+	counts := []int{len(n.Times) - r[0] - r[1] - r[2], r[0], r[1], r[2]}
+	return []Turn{{Rotation: 90 * slices.Index(counts, slices.Max(counts))}}
 }
 
 // Rotated counts the frames that must be turned clockwise by 90, 180 and 270 degrees.

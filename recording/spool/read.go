@@ -42,6 +42,7 @@ type Stream struct {
 	Holes       []Hole
 	Sizes       []Resize
 	Rotated     Rotated
+	Turns       []Turn // of video: the rotation of the first frame, and each change
 	First, Last uint64 // packet numbers
 	Packets     int64
 
@@ -262,6 +263,11 @@ func (s *Stream) add(n *runNote, stored []matroska.Stored, damages int) {
 		return
 	}
 	s.Rotated.Add(n.Rotated)
+	for _, turn := range n.turns() {
+		if last := len(s.Turns) - 1; s.Kind == Video && (last < 0 || s.Turns[last].Rotation != turn.Rotation) {
+			s.Turns = append(s.Turns, Turn{index(turn.From), turn.Rotation})
+		}
+	}
 	if s.First == 0 {
 		s.First = n.First
 	}

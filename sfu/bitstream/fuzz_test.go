@@ -20,6 +20,7 @@ func FuzzHeaders(f *testing.F) {
 		ScanH264(b)
 		ScanH265(b)
 		H265SetID(b)
+		PixelAspect(Codec(c), b)
 		scanner, order := Scanner{Codec: Codec(c)}, H265Order{}
 		for seq, payload := range bytes.Split(b, []byte{0xfe}) { // several packets
 			content := scanner.Scan(payload, uint64(seq))

@@ -20,9 +20,14 @@ func ParseH264SPS(nal []byte) (s H264SPS, ok bool) {
 	if len(nal) < 4 {
 		return s, false
 	}
-	s.Profile, s.Constraints = nal[1], nal[2]
 	var buf [spsSize]byte
 	r := bitReader{b: unescape(buf[:0], nal[4:])}
+	return r.h264SPS(nal[1], nal[2])
+}
+
+// h264SPS reads from after the level up to vui_parameters_present_flag.
+func (r *bitReader) h264SPS(profile, constraints uint8) (s H264SPS, ok bool) {
+	s.Profile, s.Constraints = profile, constraints
 	r.golomb()                                   // id
 	s.Chroma, s.LumaBits, s.ChromaBits = 1, 8, 8 // 4:2:0
 	switch s.Profile {
