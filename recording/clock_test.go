@@ -151,7 +151,7 @@ func TestNoPauseWhileFramesArrive(t *testing.T) {
 		id := n.start()
 		b.until(11 * second)
 		m := n.finish(id, 1)
-		b.wantPart(m.Parts[0], []int{300, 500}, "video jump 9000+3000")
+		b.wantPart(m.Parts[0], []int{300, 500}, "video jump 9000+0")
 		b.wantComplete(m, true)
 	})
 }

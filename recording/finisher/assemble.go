@@ -32,6 +32,7 @@ func assemble(files []*spool.File, torn spool.Reason) *assembly {
 	}
 	video, idleVideo := partition(segmentsOf(files, spool.Video, torn))
 	audio, idleAudio := partition(segmentsOf(files, spool.Audio, torn))
+	correctSteps(audio, video)
 	retime(audio, video)
 	place(audio, video)
 	video, audio = splice(video), splice(audio)

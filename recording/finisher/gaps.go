@@ -80,9 +80,8 @@ func (s *segment) reasonBefore(sample int) spool.Reason {
 	if s.isSilent(sample-1, s.arrivals[sample]) {
 		return spool.Paused
 	}
-	delay := func(i int) time.Duration { return s.arrivals[i] - s.samples[i].Time }
 	for i := max(0, sample-recent); i < sample; i++ {
-		if delay(i)-delay(sample) < minPause/2 {
+		if s.delay(i)-s.delay(sample) < minPause/2 {
 			return spool.Paused
 		}
 	}

@@ -71,6 +71,7 @@ func retime(audio, video []*segment) {
 func (s *segment) measureDelays() {
 	var opened time.Duration // when the current window began
 	newest := point{}
+	s.delays = nil
 	for i, at := range s.arrivals {
 		p, n := point{at, at - s.samples[i].Time}, len(s.delays)
 		switch {

@@ -28,6 +28,13 @@ type clock struct {
 	arrived time.Time // zero before the first frame
 }
 
+// stepsBack reports whether the next timestamp is so far back that extend ignores it, but too
+// close for the track to take it for a new clock.
+func (c *clock) stepsBack(timestamp uint32) bool {
+	step := spool.Ticks(int64(int32(timestamp-c.wire)), c.rate)
+	return !c.arrived.IsZero() && -maxJump <= step && step < -maxBack
+}
+
 // extend returns the continuous count for the timestamp of the next frame.
 func (c *clock) extend(timestamp uint32, arrived time.Time) int64 {
 	step, elapsed := int64(int32(timestamp-c.wire)), arrived.Sub(c.arrived)

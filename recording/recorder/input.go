@@ -161,6 +161,9 @@ func (in *input) add(u frames.Unit, now time.Time) {
 	if in.run.Track == nil {
 		in.run.Track = u.Track
 	}
+	if in.clock.stepsBack(uint32(u.Time)) {
+		in.addHole(spool.Hole{Reason: spool.Jump}, now)
+	}
 	u.Time = in.clock.extend(uint32(u.Time), u.Arrived)
 	if in.stale = in.r.disk.isBacklogged() || in.stale && !u.Key; in.stale {
 		in.addHole(spool.Hole{Reason: spool.Disk, Frames: 1}, now)
