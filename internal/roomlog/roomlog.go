@@ -49,7 +49,7 @@ func New(cfg Config) *Log {
 	l.Hub = events.NewHub(events.Config{Log: cfg.Log, History: l.HistorySize, Keep: l.isRegistered, Sink: cfg.Sink})
 	l.queue = newQueue(l, cfg.Log)
 	noderpc.Handle(cfg.RPC, pathEvents, l.receive)
-	noderpc.Handle(cfg.RPC, pathLog, func(_ context.Context, m events.Moved) error { return l.Hub.MoveIn(m) })
+	noderpc.Handle(cfg.RPC, pathLog, l.moveIn)
 	return l
 }
 
@@ -74,6 +74,17 @@ func (l *Log) WaitReleased(ctx context.Context, room string) error {
 // Transfer sends a log that Hub.MoveOut returned to the room's new owner.
 func (l *Log) Transfer(ctx context.Context, owner string, m events.Moved) error {
 	return l.rpc.CallWithin(ctx, noderpc.CallTimeout, owner, pathLog, m)
+}
+
+// moveIn accepts the log of a room that has moved here. The log may arrive before the
+// registry change, and until then this node would discard it as that of another node's room.
+func (l *Log) moveIn(ctx context.Context, m events.Moved) error {
+	if !l.node.Owns(m.Room) {
+		if err := l.node.CatchUp(ctx); err != nil {
+			l.log.Debug("a room's log arrived before its ownership", "room", m.Room, "err", err)
+		}
+	}
+	return l.Hub.MoveIn(m)
 }
 
 // receive adds another node's events to a local log.
