@@ -2,6 +2,7 @@ package diskqueue
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -9,6 +10,10 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"go.etcd.io/bbolt"
+
+	"github.com/sluicemedia/sluice/internal/diskspace"
+	"github.com/sluicemedia/sluice/internal/testenv"
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
@@ -85,5 +90,23 @@ func TestSpaceComesBack(t *testing.T) {
 	q = openQueue(t, path, 1<<30)
 	if records := syncAndReadAll(t, q); len(records) != 2 || records[0].Seq != 100 || records[1].Seq != 101 || q.ID() != id {
 		t.Errorf("got %d records in the file %s, want 100 and 101 in %s", len(records), q.ID(), id)
+	}
+}
+
+// The reserve is left even if the records need more pages than their limit allowed for.
+func TestAppendFailsBeforeTheReserve(t *testing.T) {
+	dir := testenv.SmallDisk(t, "80m")
+	f, err := OpenFile(filepath.Join(dir, "file.db"), func(*bbolt.Tx) error { return nil }, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	for n := uint64(0); err == nil; n++ {
+		err = f.Append(0, func(tx *bbolt.Tx, _ int64) error {
+			return tx.Bucket([]byte(MetaBucket)).Put(encodeNumber(n), make([]byte, 256<<10))
+		})
+	}
+	if free, _ := diskspace.Free(dir); !errors.Is(err, diskspace.ErrLow) || free < diskspace.Reserve {
+		t.Errorf("got %v with %d KiB free, want %v and the reserve", err, free>>10, diskspace.ErrLow)
 	}
 }
