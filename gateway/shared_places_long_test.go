@@ -29,6 +29,10 @@ func TestParticipantListIsShared(t *testing.T) {
 	b := startRoomFixture(t, behindLocalProxy)
 	invite, client := b.invite(`{}`), http1.client(t)
 	early := openRoomTab(t, b.n, b.join("", invite.as("ann")), tabQuery("ann"))
+	go func() {
+		for range early.frames { // it gets more than its queue holds
+		}
+	}()
 	var token string
 	for i := range events.MaxParticipants - 1 {
 		if i%20 == 0 { // the limit of one token

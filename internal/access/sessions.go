@@ -163,13 +163,13 @@ func (s *Sessions) Participant(id string) (p Participant, known bool) {
 	return b.participant(), known
 }
 
-// Refresh moves a session to a newer token of the same identity. A guest's session does not
-// move to another token that has to wait, because that would then count as being in the call.
+// Refresh moves a session to a newer token of the same identity. It does not move to another
+// participant that has to wait, because that would then count as being in the call.
 func (s *Sessions) Refresh(id, room string, p Principal) error {
 	to, waits := p.bearer(), lookupRoom(s.registry, room).WaitingRoom && !s.isAdmitted(p, room)
 	known, err := s.leases.renew(id, to, func(old bearer) error {
 		switch {
-		case old.identity != to.identity, to.Claimed && old.isProvedUser():
+		case old.identity != to.identity:
 			return &problem.Error{Type: "other-identity"}
 		case waits && to.Joined && old.participant() != to.participant():
 			return errNotAdmitted
