@@ -29,7 +29,7 @@ func (n node) wantServerOffer(t *testing.T, resp response, status int) (session 
 		t.Fatalf("got %d %s, want %d", resp.StatusCode, resp.Body, status)
 	}
 	session, ok := strings.CutPrefix(resp.Header.Get("Location"), n.URL())
-	if !ok || !strings.HasPrefix(session, "/s/") || resp.Header.Get("ETag") == "" || resp.Header.Get("Cache-Control") != "no-store" {
+	if !ok || !strings.HasPrefix(session, "/s/") || resp.Header.Get("ETag") == "" || resp.Header.Get("Cache-Control") != "private, no-store" {
 		t.Errorf("the headers are %v", resp.Header)
 	}
 	if got := parseLinks(t, resp.Header)[relEvents]; got != n.URL()+session+"/events" {

@@ -218,7 +218,7 @@ func TestEvents(t *testing.T) {
 			session, events := n.watch(t, "/whep/demo")
 			chosen := openStream(t, client, n.URL()+n.subscribe(t, events, `["active","inactive"]`))
 			all := openStream(t, client, n.URL()+n.subscribe(t, events, ""))
-			if r := chosen.response; r.StatusCode != http.StatusOK || r.ProtoMajor != int(version)+1 || r.Header.Get("Content-Type") != "text/event-stream" || r.Header.Get("Cache-Control") != "no-store" {
+			if r := chosen.response; r.StatusCode != http.StatusOK || r.ProtoMajor != int(version)+1 || r.Header.Get("Content-Type") != "text/event-stream" || r.Header.Get("Cache-Control") != "private, no-store" {
 				t.Errorf("got %s %d %v", r.Proto, r.StatusCode, r.Header)
 			}
 			if e := all.next(t); e.kind != "viewercount" || e.data != `{"viewercount":1}` {

@@ -39,7 +39,7 @@ func TestHLSAccess(t *testing.T) {
 	key = "?" + key
 	for _, url := range []string{hlsIndex + key, p.path, p.next(), hlsIndex + "?token=" + viewer, playlist + "?token=" + viewer} {
 		a := hlsGet(t, n, "", url)
-		hlsWantHeaders(t, a, "Cache-Control", "no-store")
+		hlsWantHeaders(t, a, "Cache-Control", "private, no-store")
 		if got, want := strings.Count(a.Body, ".m3u8?key="), strings.Count(a.Body, ".m3u8"); got != want || want == 0 || strings.Contains(a.Body, viewer) {
 			t.Errorf("got %s, want a key, and no token, on each playlist URL", a.Body)
 		}
@@ -49,8 +49,8 @@ func TestHLSAccess(t *testing.T) {
 		{"Sec-WebSocket-Protocol", "bearer." + viewer},
 		{"Authorization", "Basic " + base64.StdEncoding.EncodeToString([]byte("ann:"+viewer))},
 	} {
-		hlsWantHeaders(t, hlsGet(t, n, "", hlsIndex, header...), "Cache-Control", "no-store")
-		hlsWantHeaders(t, hlsGet(t, n, "", playlist, header...), "Cache-Control", "no-store")
+		hlsWantHeaders(t, hlsGet(t, n, "", hlsIndex, header...), "Cache-Control", "private, no-store")
+		hlsWantHeaders(t, hlsGet(t, n, "", playlist, header...), "Cache-Control", "private, no-store")
 	}
 	hlsWantHeaders(t, hlsGet(t, n, "", p.segments[0]), "Cache-Control", "public, max-age=60, immutable")
 	hlsGet(t, n, "unauthorized", playlist)
@@ -88,7 +88,7 @@ func TestHLSAccess(t *testing.T) {
 	b.set(`{"locked":true,"public":true}`)
 	hlsGet(t, n, "room-locked", playlist+key)
 	hlsGet(t, n, "room-locked", playlist)
-	hlsWantHeaders(t, hlsGet(t, n, "", playlist+moderator), "Cache-Control", "no-store")
+	hlsWantHeaders(t, hlsGet(t, n, "", playlist+moderator), "Cache-Control", "private, no-store")
 	b.set(`{"locked":false}`)
 	hlsWantHeaders(t, hlsGet(t, n, "", hlsIndex), "Cache-Control", "public, max-age=1", "Sluice-Access", "public")
 	if a := hlsGet(t, n, "", playlist+key); strings.Contains(a.Body, "key=") {

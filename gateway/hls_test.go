@@ -21,7 +21,7 @@ func TestHLSResponses(t *testing.T) {
 	n := start(t, hlsWithoutFFmpeg)
 	hlsGet(t, n, "hls-off", hlsIndex)
 	n.createRoom(t, "", `{"name":"demo","hls":true}`)
-	hlsWantHeaders(t, hlsGet(t, n, "not-live", hlsIndex), "Cache-Control", "no-store")
+	hlsWantHeaders(t, hlsGet(t, n, "not-live", hlsIndex), "Cache-Control", "private, no-store")
 	hlsPublish(t, n, "demo", "", hlsVideo(), hlsAudio())
 	hlsGet(t, n, "not-found", "/hls/demo/other.m3u8")
 	hlsGet(t, n, "not-found", "/hls/demo/0123/v0-1-mac.m4s")
@@ -51,7 +51,7 @@ func TestHLSResponses(t *testing.T) {
 	if a := hlsGet(t, n, "", p.segments[0], "Range", "bytes=4-19"); a.StatusCode != http.StatusPartialContent || a.Body != segment.Body[4:20] {
 		t.Errorf("a range: got %d %q, want 206 %q", a.StatusCode, a.Body, segment.Body[4:20])
 	}
-	hlsWantHeaders(t, hlsGet(t, n, "range-invalid", p.segments[0], "Range", fmt.Sprintf("bytes=%d-", size)), "Cache-Control", "no-store")
+	hlsWantHeaders(t, hlsGet(t, n, "range-invalid", p.segments[0], "Range", fmt.Sprintf("bytes=%d-", size)), "Cache-Control", "private, no-store")
 	hlsGet(t, n, "query-malformed", p.path+"?_HLS_part=0")
 	hlsGet(t, n, "query-malformed", p.reload(p.msn+1000, 0))
 	hlsGet(t, n, "not-found", path.Dir(p.path)+"/v9.m3u8")
@@ -76,7 +76,7 @@ func TestHLSResponses(t *testing.T) {
 		moved = hlsGet(t, n, "", p.path)
 		return moved.StatusCode == http.StatusFound
 	})
-	hlsWantHeaders(t, moved, "Cache-Control", "no-store")
+	hlsWantHeaders(t, moved, "Cache-Control", "private, no-store")
 	if to := path.Join(path.Dir(p.path), moved.Header.Get("Location")); to == p.path || hlsGet(t, n, "", to).StatusCode != http.StatusOK {
 		t.Errorf("%s was redirected to %s, want a playlist of a new generation", p.path, to)
 	}

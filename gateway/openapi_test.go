@@ -217,6 +217,7 @@ func (c *validatingTransport) check(ctx context.Context, r *http.Request, sent [
 			c.t.Errorf("%s %s: %s is %q, want %q", r.Method, r.URL.Path, name, got, want)
 		}
 	}
+	checkCacheControl(c.t, r, resp)
 	again := r.Clone(ctx)
 	again.URL.Scheme, again.URL.Host, again.Host = "", "", ""
 	if strings.HasSuffix(again.URL.EscapedPath(), "/") && again.URL.Path != "/" { // as the document's introduction says

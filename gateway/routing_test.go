@@ -76,7 +76,7 @@ func waitRedirect(t *testing.T, n node, path, token, sdp string) *url.URL {
 			t.Fatalf("got %d %s, want 307", resp.StatusCode, resp.Body)
 		}
 		for name, want := range map[string]string{
-			"Cache-Control": "no-store", "Referrer-Policy": "no-referrer", "Link": "", "Access-Control-Allow-Origin": "*", "Set-Cookie": "",
+			"Cache-Control": "private, no-store", "Referrer-Policy": "no-referrer", "Link": "", "Access-Control-Allow-Origin": "*", "Set-Cookie": "",
 		} {
 			if got := resp.Header.Get(name); got != want {
 				t.Errorf("%s is %q, want %q", name, got, want)

@@ -79,7 +79,7 @@ func TestSessionLifecycle(t *testing.T) {
 			}
 		}
 		session, resp := n.post(t, tc.path, "", offer(t, tc.direction))
-		if resp.Header.Get("ETag") == "" || resp.Header.Get("Cache-Control") != "no-store" || resp.Header.Get("Content-Type") != "application/sdp" {
+		if resp.Header.Get("ETag") == "" || resp.Header.Get("Cache-Control") != "private, no-store" || resp.Header.Get("Content-Type") != "application/sdp" {
 			t.Errorf("%s: the headers are %v", tc.path, resp.Header)
 		}
 		if !strings.HasPrefix(resp.Body, "v=0\r\n") {

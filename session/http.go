@@ -124,7 +124,7 @@ func (t *Table) WriteCreated(w http.ResponseWriter, s *Session) error {
 func writeICE(w http.ResponseWriter, status int, mediaType string, body []byte) error {
 	h := w.Header()
 	h.Set("Content-Type", mediaType)
-	h.Set("Cache-Control", "no-store")
+	h.Set("Cache-Control", "private, no-store")
 	w.WriteHeader(status)
 	if _, err := w.Write(body); err != nil {
 		return fmt.Errorf("session: write response: %w", err)

@@ -101,7 +101,7 @@ func TestWriteCreated(t *testing.T) {
 	for name, want := range map[string]string{
 		"Content-Type":  "application/sdp",
 		"Location":      "https://media.example/base/s/" + r.ID(),
-		"Cache-Control": "no-store",
+		"Cache-Control": "private, no-store",
 		"Etag":          r.ETag(),
 	} {
 		if got := w.Header().Get(name); got != want {
@@ -189,7 +189,7 @@ func TestPatchRestart(t *testing.T) {
 	restart := func(match, body string) (string, string) {
 		t.Helper()
 		w, err := r.patch(match, body)
-		if err != nil || w.StatusCode != http.StatusOK || w.Header.Get("Content-Type") != "application/trickle-ice-sdpfrag" || w.Header.Get("Cache-Control") != "no-store" {
+		if err != nil || w.StatusCode != http.StatusOK || w.Header.Get("Content-Type") != "application/trickle-ice-sdpfrag" || w.Header.Get("Cache-Control") != "private, no-store" {
 			t.Fatalf("got %d %v %v", w.StatusCode, w.Header, err)
 		}
 		text, err := io.ReadAll(w.Body)

@@ -100,7 +100,7 @@ func (v *viewer) choose(w http.ResponseWriter, want sfu.Selection) error {
 
 func writeEmpty(w http.ResponseWriter) {
 	h := w.Header()
-	h.Set("Cache-Control", "no-store")
+	h.Set("Cache-Control", "private, no-store")
 	h.Set("Content-Length", "0")
 	w.WriteHeader(http.StatusOK)
 }

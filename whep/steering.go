@@ -51,7 +51,7 @@ func (v *viewer) steer(w http.ResponseWriter, req *layerRequest) error {
 	if cut.HadVideo {
 		response.After = &cut.After
 	}
-	w.Header().Set("Cache-Control", "no-store")
+	w.Header().Set("Cache-Control", "private, no-store")
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(response) //nolint:errchkjson // the client has gone
 	return nil

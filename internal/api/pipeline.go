@@ -14,6 +14,7 @@ import (
 
 	"github.com/julienschmidt/httprouter"
 
+	"github.com/sluicemedia/sluice/internal/httpx"
 	"github.com/sluicemedia/sluice/internal/name"
 	"github.com/sluicemedia/sluice/internal/noderpc"
 	"github.com/sluicemedia/sluice/internal/problem"
@@ -89,6 +90,7 @@ func setMinimalHeaders(h http.Header, requestID string) {
 
 func setCommonHeaders(h http.Header, requestID string) {
 	setMinimalHeaders(h, requestID)
+	h.Set("Cache-Control", httpx.NoStore) // a CDN stores what has none; handlers may replace it
 	h.Set("Referrer-Policy", "no-referrer")
 	// In the Fetch standard, "*" does not cover Authorization.
 	h.Set("Access-Control-Allow-Headers", "Authorization, Content-Type, If-Match, If-None-Match, ETag, Link, Prefer, Last-Event-ID, Idempotency-Key")

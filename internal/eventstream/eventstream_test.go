@@ -16,7 +16,7 @@ func TestStream(t *testing.T) {
 	if got, want := w.Body.String(), "retry: 2000\n\ndata: 1\n\ndata: 2\n\n:\n\n"; got != want || !w.Flushed {
 		t.Errorf("got %q (flushed: %t), want %q, flushed", got, w.Flushed, want)
 	}
-	for name, want := range map[string]string{"Content-Type": "text/event-stream", "Cache-Control": "no-store", "X-Accel-Buffering": "no"} {
+	for name, want := range map[string]string{"Content-Type": "text/event-stream", "Cache-Control": "private, no-store", "X-Accel-Buffering": "no"} {
 		if got := w.Header().Get(name); got != want {
 			t.Errorf("%s: got %q, want %q", name, got, want)
 		}

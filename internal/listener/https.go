@@ -43,7 +43,7 @@ func isProbe(path string) bool {
 func (c *Config) plaintextHandler(handlers Handlers) http.Handler {
 	h := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if target, ok := httpsURL(r, handlers.BaseURL); ok && (r.Method == http.MethodGet || r.Method == http.MethodHead) {
-			w.Header().Set("Cache-Control", "no-store")               // the node's configuration may change
+			w.Header().Set("Cache-Control", httpx.NoStore)            // the node's configuration may change
 			http.Redirect(w, r, target, http.StatusPermanentRedirect) //nolint:gosec // to the host that the client itself named
 			return
 		}

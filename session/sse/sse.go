@@ -74,7 +74,7 @@ func (s *Session) Post(w http.ResponseWriter, r *http.Request, url string) error
 	}
 	h := w.Header()
 	h.Set("Location", url+"/"+secret)
-	h.Set("Cache-Control", "no-store")
+	h.Set("Cache-Control", "private, no-store")
 	h.Set("Content-Length", "0")
 	w.WriteHeader(http.StatusCreated)
 	return nil

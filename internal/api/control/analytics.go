@@ -60,7 +60,6 @@ func writeSummaryCSV(w http.ResponseWriter, result *summary.Result) error {
 	h.Set("Content-Type", "text/csv; charset=utf-8; header=present")
 	h.Set("Content-Disposition", fmt.Sprintf(`attachment; filename="sluice-%s-%s-%s.csv"`, result.By, result.From.UTC().Format(layout), result.To.UTC().Format(layout)))
 	h.Set("Content-Length", strconv.Itoa(len(body)))
-	h.Set("Cache-Control", "no-store")
 	if len(result.Unreachable) > 0 {
 		h.Set("Sluice-Unreachable", strings.Join(result.Unreachable, ", "))
 	}

@@ -111,7 +111,6 @@ func (h *Cluster) backup(w http.ResponseWriter, r *api.Request) error {
 		header.Set("Content-Type", "application/octet-stream")
 		header.Set("Content-Length", strconv.FormatInt(size, 10))
 		header.Set("Content-Disposition", `attachment; filename="sluice-registry.db"`)
-		header.Set("Cache-Control", "no-store")
 		w.WriteHeader(http.StatusOK)
 		if r.Method == http.MethodHead {
 			return io.Discard

@@ -169,7 +169,6 @@ func (h *Rooms) write(w http.ResponseWriter, r *api.Request, status int, setting
 	etag := entityTag(settings.Revision, body)
 	w.Header().Set("ETag", etag)
 	if (r.Method == http.MethodGet || r.Method == http.MethodHead) && preconditions(r.Header).notModified(etag) {
-		w.Header().Set("Cache-Control", "no-store")
 		w.WriteHeader(http.StatusNotModified)
 		return nil
 	}

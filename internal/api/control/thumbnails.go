@@ -35,7 +35,6 @@ func (h *Thumbnails) get(w http.ResponseWriter, r *api.Request) error {
 	header := w.Header()
 	header.Set("Content-Type", "image/jpeg")
 	header.Set("Content-Length", strconv.Itoa(len(jpeg)))
-	header.Set("Cache-Control", "no-store")
 	// Without authentication, another site could otherwise show it in an img element.
 	header.Set("Cross-Origin-Resource-Policy", "same-origin")
 	w.Write(jpeg)

@@ -34,7 +34,7 @@ func (p probe) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 		status, text = http.StatusServiceUnavailable, "not "+p.name
 	}
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	w.Header().Set("Cache-Control", "no-store")
+	w.Header().Set("Cache-Control", httpx.NoStore)
 	w.WriteHeader(status)
 	_, _ = io.WriteString(w, text+"\n") // fails only if the client has disconnected
 }

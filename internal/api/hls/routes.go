@@ -131,28 +131,30 @@ func (h *Handlers) playlist(w http.ResponseWriter, r *api.Request, room cluster.
 			return err
 		}
 	}
-	header, body := w.Header(), response.Body
+	header := w.Header()
 	if generation != "" && generation != response.Generation {
 		// Native players never load the multivariant playlist again. The location is
 		// relative, so that it stays at the CDN.
 		header.Set("Location", "../"+response.Generation+"/"+r.Param("file")+query)
-		header.Set("Cache-Control", "no-store")
+		header.Set("Cache-Control", httpx.NoStore)
 		w.WriteHeader(http.StatusFound)
 		return nil
 	}
+	cacheControl := cachePlaylist
 	if !public {
-		body = bytes.ReplaceAll(body, []byte(".m3u8"), []byte(".m3u8"+query))
-		return h.send(w, r, body, playlistType, "no-store")
+		// The key is the only secret and the only text of the client, so the compressed
+		// size reveals nothing.
+		response = &hls.Response{Body: bytes.ReplaceAll(response.Body, []byte(".m3u8"), []byte(".m3u8"+query))}
+		cacheControl = httpx.NoStore
+	} else if request.IsBlocking() {
+		cacheControl = cacheReload
 	}
 	header.Set("Vary", "Accept-Encoding")
 	if acceptsGzip(r.Header) && r.Header.Get("Range") == "" {
 		header.Set("Content-Encoding", "gzip")
-		body = response.Gzip()
+		return h.send(w, r, response.Gzip(), playlistType, cacheControl)
 	}
-	if request.IsBlocking() {
-		return h.send(w, r, body, playlistType, cacheReload)
-	}
-	return h.send(w, r, body, playlistType, cachePlaylist)
+	return h.send(w, r, response.Body, playlistType, cacheControl)
 }
 
 // keyQuery returns the query for the playlist URLs in a private playlist. A key is passed

@@ -100,7 +100,6 @@ func (e *Endpoints) options(w http.ResponseWriter, r *api.Request) error {
 		_, err = e.Access.Offer(r.Context(), r.Credentials, r.Room(), targetOf(r).Action)
 	}
 	if err == nil {
-		w.Header().Set("Cache-Control", "no-store")
 		e.ICEServers.AddLinks(r.Context(), w.Header(), iceserver.RandomUser())
 	} else if t, _ := api.ProblemOf(err); t.Status == http.StatusUnauthorized && t.Name != "unauthorized" {
 		// The missing links reveal that the token is wrong, so this counts as a guess.
@@ -190,7 +189,6 @@ func (e *Endpoints) open(w http.ResponseWriter, r *api.Request, role load.Role, 
 	}
 	defer releaseLoad()
 	defer e.Analytics.Expect(labels, r.Request)()
-	w.Header().Set("Cache-Control", "no-store")
 	return e.takePlace(r.Request, labels, func(offer *http.Request) error {
 		return endpoint(&linkWriter{w, ctx, e.ICEServers, e.Analytics != nil && role == load.Viewer}, offer, labels)
 	})

@@ -88,7 +88,6 @@ func (e *Endpoints) sendTo(ctx context.Context, w http.ResponseWriter, r *api.Re
 				return err
 			}
 			w.Header().Set("Location", redirectURL(m.URL, r.Request, ticket))
-			w.Header().Set("Cache-Control", "no-store")
 			w.Header().Set("Content-Length", "0")
 			w.WriteHeader(http.StatusTemporaryRedirect)
 			return nil

@@ -133,7 +133,6 @@ func (s *Sessions) get(w http.ResponseWriter, r *api.Request) error {
 }
 
 func (s *Sessions) patch(w http.ResponseWriter, r *api.Request) error {
-	w.Header().Set("Cache-Control", "no-store")
 	return s.Table.Patch(w, r.Request, sessionID(r))
 }
 
