@@ -27,6 +27,7 @@ var layers = [][]string{
 	{"internal/transcode"},
 	{"internal/datachannel", "internal/placement", "internal/workers"},
 	{"internal/iceserver", "internal/outbox", "internal/presence", "internal/record", "internal/room", "internal/roomlog", "internal/sessioninfo"},
+	{"internal/inflight"},
 	{"internal/access", "internal/mutes", "internal/noderpc", "internal/ratelimit", "internal/waiting"},
 	{"internal/httpx", "internal/node"},
 	{"internal/metrics", "internal/problem"},

@@ -72,6 +72,7 @@ type Config struct {
 	FrameAncestors []string       `name:"frame-ancestors" group:"Access" placeholder:"ORIGIN,..." help:"Origins allowed to embed the node's pages in a frame, such as https://example.org. Empty: none."`
 
 	ProxyProtocol   bool          `name:"proxy-protocol" group:"Proxy" default:"false" help:"Require a PROXY protocol header (version 1 or 2) from --trusted-proxies on every TCP port of HTTP, media and TURN, and take the client's address from it. Other peers connect without one."`
+	HTTPMemory      Size          `name:"http-memory" group:"Proxy" default:"0" placeholder:"SIZE" help:"Memory for HTTP connections and requests in progress. Beyond it, the address or room that holds the most gets status 503. 0: a third of the memory limit."`
 	HTTPIdleTimeout time.Duration `name:"http-idle-timeout" group:"Proxy" default:"0s" placeholder:"DURATION" help:"How long an idle HTTP connection stays open. It must exceed the idle timeout of a load balancer. 0: 60s, or 620s with --trusted-proxies."`
 
 	Aliases []string `name:"aliases" group:"Clients" keywords:"mediamtx,broadcast-box" placeholder:"NAME,..." help:"Also accept the WHIP and WHEP URLs of other products: mediamtx (/{room}/whip, /{room}/whep), broadcast-box (/api/whip, /api/whep, with the room name or a single-room token as the bearer token)."`

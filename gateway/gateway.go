@@ -16,6 +16,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/encoder"
 	"github.com/sluicemedia/sluice/internal/ffmpeg"
 	"github.com/sluicemedia/sluice/internal/iceserver"
+	"github.com/sluicemedia/sluice/internal/inflight"
 	"github.com/sluicemedia/sluice/internal/listener"
 	"github.com/sluicemedia/sluice/internal/mutes"
 	"github.com/sluicemedia/sluice/internal/node"
@@ -50,6 +51,7 @@ type Gateway struct {
 	mutes         *mutes.Store
 	certs         *listener.Certificates
 	outbox        *outbox.Outbox
+	inFlight      *inflight.Budget
 	http          *listener.HTTP
 	collector     *analytics.Collector // nil if analytics events have no destination
 	roomLog       *roomlog.Log

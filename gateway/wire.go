@@ -71,10 +71,11 @@ func (g *Gateway) openNode(ctx context.Context) (err error) {
 // openHTTP opens the HTTP listeners. Their address is the default for media and TURN.
 func (g *Gateway) openHTTP(context.Context) (err error) {
 	cfg := &g.cfg
+	g.inFlight = cfg.newInFlight()
 	g.http, err = listener.Listen(listener.Config{
 		Address: cfg.HTTP, RedirectAddress: cfg.HTTPRedirect, AdminAddress: unlessOff(cfg.Admin),
 		TLS: cfg.hasTLS(), Certificates: g.certs, HTTPSOnly: cfg.HTTPSOnly, HSTS: cfg.HSTS,
-		Proxies: cfg.TrustedProxies, ProxyProtocol: cfg.ProxyProtocol, IdleTimeout: cfg.HTTPIdleTimeout, Log: g.log,
+		Proxies: cfg.TrustedProxies, ProxyProtocol: cfg.ProxyProtocol, IdleTimeout: cfg.HTTPIdleTimeout, InFlight: g.inFlight, Log: g.log,
 	})
 	return err
 }

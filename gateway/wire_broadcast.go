@@ -52,7 +52,7 @@ func openTranscode(g *Gateway) (feature, error) {
 func openHLS(g *Gateway) (feature, error) {
 	service := hls.New(hls.Config{
 		Node: g.node, RPC: g.rpc, Rooms: g.sfu, FFmpeg: g.ffmpeg, Transcoder: g.transcoder,
-		CacheSize: int64(g.cfg.HLSCache), MaxRooms: g.cfg.HLSMaxRooms, Log: g.log,
+		CacheSize: int64(g.cfg.HLSCache), MaxRooms: g.cfg.HLSMaxRooms, InFlight: g.inFlight, Log: g.log,
 	})
 	handlers := &hlsapi.Handlers{Node: g.node, Playlists: g.access.Playlists, Service: service, BaseURL: g.url}
 	return feature{

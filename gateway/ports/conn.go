@@ -13,6 +13,7 @@ type conn struct {
 	peeked  []byte   // read from Conn but not yet returned by Read
 	limiter *limiter // nil inside TLS, where the connection below is the one counted
 	proxied *Proxied // nil: there was no PROXY protocol header
+	turn    *turn    // nil unless the protocol is HTTP/2
 }
 
 // unwrap returns the conn below any TLS layers, or nil if c is not from a port.
@@ -52,7 +53,11 @@ func (c *conn) Read(b []byte) (int, error) {
 		}
 		return n, nil
 	}
-	return c.Conn.Read(b)
+	n, err := c.Conn.Read(b)
+	if n > 0 && c.turn != nil {
+		c.turn.wait()
+	}
+	return n, err
 }
 
 // NetConn returns the underlying connection, for setting socket options. The caller

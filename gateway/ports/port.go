@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -28,6 +29,7 @@ type port struct {
 	addr    netip.AddrPort
 	pending *pendingSet
 	limiter *limiter
+	pacer   *pacer
 
 	warnInvalid, warnUnexpected sync.Once // about PROXY protocol headers
 
@@ -44,7 +46,7 @@ type port struct {
 }
 
 func newPort(ln net.Listener, cfg *Config, stats *counters, limiter *limiter) *port {
-	p := &port{cfg: cfg, stats: stats, ln: ln, pending: newPendingSet(), limiter: limiter}
+	p := &port{cfg: cfg, stats: stats, ln: ln, pending: newPendingSet(), limiter: limiter, pacer: newPacer()}
 	p.addr = ln.Addr().(*net.TCPAddr).AddrPort()
 	p.ctx, p.stop = context.WithCancel(context.Background()) //nolint:forbidigo // remove cancels it
 	return p
@@ -248,7 +250,19 @@ func (p *port) identify(c *conn) (net.Conn, *listener, error) {
 	if l == nil {
 		return nil, nil, errUnknownProtocol
 	}
+	if isHTTP2(found) {
+		c.turn = p.pacer.turnOf(c.RemoteAddr())
+	}
 	return found, l, c.SetDeadline(time.Time{})
+}
+
+// isHTTP2 reports whether an identified connection may use HTTP/2.
+func isHTTP2(c net.Conn) bool {
+	if secure, ok := c.(*tls.Conn); ok {
+		return secure.ConnectionState().NegotiatedProtocol == "h2"
+	}
+	plain, ok := c.(*conn)
+	return ok && strings.HasPrefix("PRI * HTTP/2.0", string(plain.peeked[:min(len(plain.peeked), sniffLen)]))
 }
 
 // handshakeTLS performs the TLS handshake and detects the protocol inside.

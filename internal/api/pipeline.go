@@ -15,6 +15,7 @@ import (
 	"github.com/julienschmidt/httprouter"
 
 	"github.com/sluicemedia/sluice/internal/httpx"
+	"github.com/sluicemedia/sluice/internal/inflight"
 	"github.com/sluicemedia/sluice/internal/name"
 	"github.com/sluicemedia/sluice/internal/noderpc"
 	"github.com/sluicemedia/sluice/internal/problem"
@@ -31,10 +32,18 @@ func (s *Server) serve(w http.ResponseWriter, raw *http.Request, params httprout
 	} else {
 		setCommonHeaders(w.Header(), id)
 	}
+	raw, release := s.cfg.InFlight.Hold(w, raw, params.ByName("room"))
+	defer release()
 	r := &Request{Request: raw, Params: params, Credentials: s.credentials(raw)}
 	out := &statusWriter{ResponseWriter: w}
 
-	err := r.unlessStale(s.runStages(out, r, route))
+	err := inflight.Err(raw.Context())
+	if err == nil {
+		err = r.unlessStale(s.runStages(out, r, route))
+	}
+	if out.status == 0 {
+		err = cmp.Or(inflight.Err(raw.Context()), err)
+	}
 
 	var problemType string
 	if err != nil && out.status == 0 {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/access"
 	"github.com/sluicemedia/sluice/internal/httpx"
+	"github.com/sluicemedia/sluice/internal/inflight"
 	"github.com/sluicemedia/sluice/internal/metrics"
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/problem"
@@ -33,6 +34,8 @@ type Config struct {
 
 	AllowQueryToken bool // accept ?token= on WHIP, WHEP and HLS URLs
 	AllowBareToken  bool // accept an Authorization header without "Bearer"
+
+	InFlight *inflight.Budget // nil for no limit
 
 	Log *slog.Logger
 }

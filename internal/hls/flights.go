@@ -8,12 +8,8 @@ import (
 	"github.com/sluicemedia/sluice/internal/problem"
 )
 
-const (
-	// maxWait limits one fetch. It is longer than any wait of a packager.
-	maxWait = 60 * time.Second
-	// maxWaiters limits the requests that wait on one node, for all rooms.
-	maxWaiters = 50_000
-)
+// maxWait limits one fetch. It is longer than any wait of a packager.
+const maxWait = 60 * time.Second
 
 var (
 	errStopping       = problem.New("stopping")
@@ -21,9 +17,8 @@ var (
 )
 
 // flights lets equal requests wait for one fetch. Unlike singleflight, it cancels a fetch
-// when its last waiter has left, so the limit on waiters also limits the fetches.
+// when its last waiter has left, so the limit on requests in progress also limits the fetches.
 type flights struct {
-	limit   int
 	running sync.WaitGroup
 
 	mu      sync.Mutex // guards the fields below, and flight.waiters
@@ -48,7 +43,7 @@ type flight struct {
 	err      error
 }
 
-func newFlights(limit int) *flights { return &flights{limit: limit, active: map[flightKey]*flight{}} }
+func newFlights() *flights { return &flights{active: map[flightKey]*flight{}} }
 
 // do returns the result of fetch, or of the fetch that is already running for the key.
 func (f *flights) do(ctx context.Context, key flightKey, fetch func(context.Context) (*Response, error)) (*Response, error) {
@@ -68,11 +63,8 @@ func (f *flights) do(ctx context.Context, key flightKey, fetch func(context.Cont
 func (f *flights) join(ctx context.Context, key flightKey, fetch func(context.Context) (*Response, error)) (*flight, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	switch {
-	case f.closed:
+	if f.closed {
 		return nil, errStopping
-	case f.waiters >= f.limit:
-		return nil, errTooManyWaiters
 	}
 	x := f.active[key]
 	if x == nil {

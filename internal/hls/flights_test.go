@@ -29,7 +29,7 @@ func (b *blockedFetch) fetch(ctx context.Context) (*Response, error) {
 
 func TestFlightsShareOneFetch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, b, key := newFlights(100), &blockedFetch{release: make(chan struct{})}, flightKey{segment(1), fromOwner}
+		f, b, key := newFlights(), &blockedFetch{release: make(chan struct{})}, flightKey{segment(1), fromOwner}
 		first, leave := context.WithCancel(t.Context())
 		var waiters sync.WaitGroup
 		waiters.Go(func() { _, _ = f.do(first, key, b.fetch) })
@@ -42,9 +42,6 @@ func TestFlightsShareOneFetch(t *testing.T) {
 			})
 		}
 		synctest.Wait()
-		if _, err := f.do(t.Context(), key, b.fetch); !errors.Is(err, errTooManyWaiters) {
-			t.Errorf("above the limit: got %v, want %v", err, errTooManyWaiters)
-		}
 		leave() // the request that started the fetch
 		synctest.Wait()
 		close(b.release)
@@ -66,7 +63,7 @@ func TestFlightsEnd(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				f, b, result := newFlights(1), &blockedFetch{}, make(chan error, 1)
+				f, b, result := newFlights(), &blockedFetch{}, make(chan error, 1)
 				ctx, leave := context.WithCancel(t.Context())
 				defer leave()
 				go func() {

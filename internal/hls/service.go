@@ -16,6 +16,7 @@ import (
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/ffmpeg"
+	"github.com/sluicemedia/sluice/internal/inflight"
 	"github.com/sluicemedia/sluice/internal/metrics"
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/noderpc"
@@ -54,6 +55,7 @@ type Config struct {
 	Rooms      *sfu.Rooms
 	FFmpeg     *ffmpeg.Tool
 	Transcoder *transcode.Service
+	InFlight   *inflight.Budget // counts the requests of other nodes
 
 	CacheSize int64 // bytes; 0 selects the default
 	MaxRooms  int   // packagers at a time; 0 selects the default
@@ -64,13 +66,14 @@ type Config struct {
 // Service returns the playlists and media of any room. It does not authorize requests.
 // It is safe for concurrent use.
 type Service struct {
-	node    *node.Node
-	rpc     *noderpc.RPC
-	origin  *origin
-	rooms   *roomCache
-	cache   *cache
-	flights *flights
-	syncs   *rate.Limiter
+	node     *node.Node
+	rpc      *noderpc.RPC
+	origin   *origin
+	rooms    *roomCache
+	cache    *cache
+	flights  *flights
+	syncs    *rate.Limiter
+	inFlight *inflight.Budget
 
 	hits, misses atomic.Uint64
 	fetches      [len(sourceNames)]atomic.Uint64
@@ -86,9 +89,9 @@ func New(cfg Config) *Service {
 		cfg.MaxRooms = defaultMaxRooms
 	}
 	s := &Service{
-		node: cfg.Node, rpc: cfg.RPC, origin: newOrigin(cfg), cache: newCache(cfg.CacheSize), flights: newFlights(maxWaiters),
+		node: cfg.Node, rpc: cfg.RPC, origin: newOrigin(cfg), cache: newCache(cfg.CacheSize), flights: newFlights(),
 		rooms: &roomCache{load: cfg.Node.Registry.Room, rooms: map[string]cluster.Room{}},
-		syncs: rate.NewLimiter(syncsPerSecond, syncsPerSecond),
+		syncs: rate.NewLimiter(syncsPerSecond, syncsPerSecond), inFlight: cfg.InFlight,
 	}
 	cfg.RPC.HandleGet(pathFetch, s.serveFetch)
 	return s

@@ -2,6 +2,7 @@ package hls
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -12,6 +13,7 @@ import (
 	"strconv"
 
 	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/inflight"
 	"github.com/sluicemedia/sluice/internal/noderpc"
 	"github.com/sluicemedia/sluice/internal/problem"
 )
@@ -112,8 +114,13 @@ func (s *Service) fetchFrom(ctx context.Context, peer string, r Request, furthes
 
 // serveFetch answers fetchFrom. It passes on the problems that are meant for the client.
 func (s *Service) serveFetch(w http.ResponseWriter, r *http.Request) error {
+	r, release := s.inFlight.Hold(w, r, r.URL.Query().Get("room"))
+	defer release()
 	var body []byte
 	response, err := s.getForPeer(r.Context(), r.URL)
+	if err != nil {
+		err = cmp.Or(inflight.Err(r.Context()), err)
+	}
 	switch refusal, ok := errors.AsType[*problem.Error](err); {
 	case err == nil:
 		w.Header().Set(headerGeneration, response.Generation)

@@ -51,10 +51,14 @@ func (c *Config) plaintextHandler(handlers Handlers) http.Handler {
 		w.Header().Set("Connection", "Upgrade")
 		handlers.HTTPSRequired.ServeHTTP(w, r)
 	})
-	if c.Certificates.acme == nil {
-		return h
+	if c.Certificates.acme != nil {
+		h = c.Certificates.acme.Handler(h).ServeHTTP
 	}
-	return c.Certificates.acme.Handler(h)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r, release := c.InFlight.Hold(w, r, "")
+		defer release()
+		h(w, r)
+	})
 }
 
 // httpsURL returns the request's URL with the scheme https and the port of baseURL. It

@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/ports"
 	"github.com/sluicemedia/sluice/internal/httpx"
+	"github.com/sluicemedia/sluice/internal/inflight"
 	"github.com/sluicemedia/sluice/internal/metrics"
 )
 
@@ -32,6 +33,8 @@ type Config struct {
 	Proxies       httpx.Proxies
 	ProxyProtocol bool          // Proxies begin their connections with a PROXY protocol header
 	IdleTimeout   time.Duration // 0 for the default
+
+	InFlight *inflight.Budget // counts the public connections
 
 	Log *slog.Logger
 }
@@ -158,11 +161,21 @@ func (c *Config) newPublicServer(h http.Handler) *http.Server {
 		WriteTimeout:      15 * time.Second,
 		IdleTimeout:       c.idleTimeout(),
 		MaxHeaderBytes:    16 << 10,
-		ConnState:         ports.ConnState,
-		ConnContext:       connContext,
 		Protocols:         protocols,
-		HTTP2:             &http.HTTP2Config{MaxConcurrentStreams: 100},
 		ErrorLog:          slog.NewLogLogger(c.Log.Handler(), slog.LevelDebug),
+		ConnState: func(conn net.Conn, state http.ConnState) {
+			ports.ConnState(conn, state)
+			c.InFlight.ConnState(conn, state)
+		},
+		ConnContext: func(ctx context.Context, conn net.Conn) context.Context {
+			return connContext(c.InFlight.ConnContext(ctx, conn), conn)
+		},
+		// By default a connection may keep a frame and request bodies of 1 MiB each, and its
+		// streams outlast their timeouts if the client stops reading.
+		HTTP2: &http.HTTP2Config{
+			MaxConcurrentStreams: 100, MaxReadFrameSize: 16 << 10, MaxReceiveBufferPerStream: inflight.MaxBuffered,
+			WriteByteTimeout: httpx.StreamTimeout,
+		},
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/inflight"
 )
 
 func proxyRanges() []netip.Prefix { return []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")} }
@@ -59,7 +61,7 @@ func TestIdleTimeout(t *testing.T) {
 		time.Hour:         {Proxies: proxyRanges(), IdleTimeout: time.Hour},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			cfg.Log = slog.New(slog.DiscardHandler)
+			cfg.Log, cfg.InFlight = slog.New(slog.DiscardHandler), inflight.New(1<<20)
 			srv := cfg.newPublicServer(http.NotFoundHandler())
 			defer srv.Close()
 			listener := make(pipeListener)

@@ -1,5 +1,5 @@
 // Package resource reads the CPU and memory limits of this process from its control
-// groups (cgroups(7), version 1 or 2) and from the Go runtime. It has no state.
+// groups (cgroups(7), version 1 or 2), from /proc and from the Go runtime. It has no state.
 package resource
 
 import (

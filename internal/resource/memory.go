@@ -14,6 +14,7 @@ func (m Memory) Reserve() uint64 { return min(m.Limit/8, 128<<20) }
 
 // Runtime is the memory of the Go runtime, in bytes.
 type Runtime struct {
+	Mapped uint64 // obtained from the system
 	Total  uint64 // obtained from the system and not released
 	Needed uint64 // Total without free pages and what was allocated since the last collection
 	Limit  uint64 // the soft limit (GOMEMLIMIT); 0: none
@@ -36,7 +37,7 @@ func ReadRuntime() Runtime {
 		}
 		return samples[i].Value.Uint64()
 	}
-	r := Runtime{Total: minus(value(0), value(1))}
+	r := Runtime{Mapped: value(0), Total: minus(value(0), value(1))}
 	r.Needed = minus(r.Total, value(2)+minus(value(3), value(4)))
 	if limit := value(5); limit < math.MaxInt64 {
 		r.Limit = limit
@@ -46,13 +47,13 @@ func ReadRuntime() Runtime {
 
 // Budget returns what the runtime needs and what the control group leaves for it:
 // the group's limit, less its reserve and its usage outside the runtime, such as
-// socket buffers and child processes.
+// socket buffers and child processes. The process's resource limits may leave less.
 func (c Cgroups) Budget(r Runtime) Memory {
 	m := Memory{Used: r.Needed}
 	if group, ok := c.Memory(); ok {
 		m.Limit = max(1, minus(group.Limit, group.Reserve()+minus(group.Used, r.Total)))
 	}
-	return m
+	return m.Within(c.mappable(r))
 }
 
 // Within returns m with the lower of its limit and another one; zero means none.

@@ -1,0 +1,151 @@
+package inflight
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/httpx"
+	"github.com/sluicemedia/sluice/internal/name"
+	"github.com/sluicemedia/sluice/internal/problem"
+	"github.com/sluicemedia/sluice/internal/ratelimit"
+)
+
+// Estimates of a request's memory, in bytes.
+const (
+	requestSize = 32 << 10 // a goroutine, a response buffer and an HTTP/2 stream
+	fieldSize   = 64       // of a header field, besides its text
+	// MaxBuffered is how much of a request's body the server may buffer.
+	MaxBuffered = 128 << 10
+)
+
+// grace is the time that an evicted request has to end by itself. Then its reads and writes
+// fail, and after the same time again its connection is closed.
+const grace = 2 * time.Second
+
+// ErrEvicted is the error for a request that had to give way.
+var ErrEvicted = problem.Newf("overloaded", "The node is short of memory for HTTP requests, and this address or room has the most in progress.")
+
+// Err returns ErrEvicted if that has ended the context of a request, and otherwise nil.
+func Err(ctx context.Context) error {
+	if ctx.Err() != nil && errors.Is(context.Cause(ctx), ErrEvicted) {
+		return ErrEvicted
+	}
+	return nil
+}
+
+type request struct {
+	hold
+	cancel context.CancelCauseFunc
+
+	mu    sync.Mutex          // guards the fields below; never held with Budget.mu
+	w     http.ResponseWriter // nil once the handler may have returned
+	timer *time.Timer         // nil unless it was evicted
+}
+
+// Hold charges a request to its address and to a room, which may be "". The handler uses the
+// returned request, and calls release after its last write. If the request has to give way,
+// at once or later, its context ends; see Err. A nil Budget has no limit.
+func (b *Budget) Hold(w http.ResponseWriter, r *http.Request, room string) (_ *http.Request, release func()) {
+	if b == nil {
+		return r, func() {}
+	}
+	if !name.Valid(room) {
+		room = ""
+	}
+	c, _ := r.Context().Value(connKey{}).(*conn)
+	ctx, cancel := context.WithCancelCause(r.Context())
+	q := &request{cancel: cancel, w: w}
+	// An account may outlast the request, so it must not point into its URL.
+	q.hold = hold{key: key{ratelimit.Subnet(httpx.RemoteAddr(r)), strings.Clone(room)}, size: sizeOf(r), conn: c, request: q}
+
+	b.mu.Lock()
+	if c != nil {
+		c.requests++
+		b.discharge(&c.idle)
+	}
+	b.used += q.size
+	evictions := b.admit(&q.hold)
+	b.mu.Unlock()
+	run(evictions)
+
+	return r.WithContext(ctx), func() {
+		// The server would send the end of the response after the handler has returned, where
+		// a client that does not read could hold 100 streams on each connection uncounted.
+		if c != nil && r.ProtoMajor == 2 {
+			_ = http.NewResponseController(w).Flush() // fails only if the client has gone
+		}
+		q.end()
+		b.release(&q.hold)
+	}
+}
+
+func sizeOf(r *http.Request) int64 {
+	size := requestSize + len(r.RequestURI)
+	for field, values := range r.Header {
+		for _, value := range values {
+			size += fieldSize + len(field) + len(value)
+		}
+	}
+	if r.ContentLength < 0 {
+		return int64(size) + MaxBuffered
+	}
+	return int64(size) + min(r.ContentLength, MaxBuffered)
+}
+
+func (b *Budget) release(h *hold) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if h.element == nil {
+		b.leaving -= h.size
+	} else {
+		b.discharge(h)
+		b.used -= h.size
+	}
+	if c := h.conn; c != nil {
+		switch c.requests--; {
+		case c.requests > 0 || c.forgotten:
+		case c.hijacked:
+			b.forget(c)
+		default:
+			b.charge(&c.idle)
+		}
+	}
+}
+
+// evict ends the request's context, and applies force if that is not enough.
+func (q *request) evict() {
+	q.cancel(ErrEvicted)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.w != nil {
+		q.timer = time.AfterFunc(grace, q.abort)
+	}
+}
+
+// abort fails the request's reads and writes. An HTTP/2 stream outlasts even that if its
+// connection is stalled.
+func (q *request) abort() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.w == nil {
+		return
+	}
+	control, past := http.NewResponseController(q.w), time.Unix(1, 0)
+	_, _ = control.SetReadDeadline(past), control.SetWriteDeadline(past) // fail only if the connection is closed
+	if q.conn != nil {
+		q.timer = time.AfterFunc(grace, q.conn.close)
+	}
+}
+
+func (q *request) end() {
+	q.cancel(nil)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.w = nil; q.timer != nil {
+		q.timer.Stop()
+	}
+}

@@ -1,0 +1,32 @@
+package resource
+
+import "strings"
+
+// Physical returns the machine's memory in bytes, or 0 if that is unknown.
+func (c Cgroups) Physical() uint64 { return column(read(c.Proc, "meminfo"), "MemTotal:") << 10 }
+
+// mappable returns what RLIMIT_DATA and RLIMIT_AS leave for the runtime, or 0 if neither
+// is set. They count address space, also that of memory which was returned to the system.
+func (c Cgroups) mappable(r Runtime) uint64 {
+	var m Memory
+	limits := read(c.Proc, "self/limits")
+	for name, usage := range map[string]string{"Max data size": "VmData:", "Max address space": "VmSize:"} {
+		if limit := column(limits, name); limit != 0 {
+			others := minus(column(read(c.Proc, "self/status"), usage)<<10, r.Mapped)
+			m = m.Within(max(1, minus(limit, Memory{Limit: limit}.Reserve()+others)))
+		}
+	}
+	return m.Limit
+}
+
+// column returns the first number after a prefix in a table of /proc, or 0.
+func column(text, prefix string) uint64 {
+	for line := range strings.Lines(text) {
+		if rest, found := strings.CutPrefix(line, prefix); found {
+			for value := range strings.FieldsSeq(rest) {
+				return number(value)
+			}
+		}
+	}
+	return 0
+}
