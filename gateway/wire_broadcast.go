@@ -1,6 +1,8 @@
 package gateway
 
 import (
+	"cmp"
+
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/api"
 	"github.com/sluicemedia/sluice/internal/api/control"
@@ -52,11 +54,21 @@ func openTranscode(g *Gateway) (feature, error) {
 func openHLS(g *Gateway) (feature, error) {
 	service := hls.New(hls.Config{
 		Node: g.node, RPC: g.rpc, Rooms: g.sfu, FFmpeg: g.ffmpeg, Transcoder: g.transcoder,
+		IsPublic:  g.access.Playlists.IsPublic,
 		CacheSize: int64(g.cfg.HLSCache), MaxRooms: g.cfg.HLSMaxRooms, InFlight: g.inFlight, Log: g.log,
 	})
 	handlers := &hlsapi.Handlers{Node: g.node, Playlists: g.access.Playlists, Service: service, BaseURL: g.url}
+	apply := func(c cluster.Change) {
+		// A cached keyframe would show new viewers, of HLS or WHEP, what came before the room opened.
+		if isPublic := g.access.Playlists.IsPublic; c.Room != nil && isPublic(*c.Room) {
+			if before := cmp.Or(c.Before, &cluster.Room{Name: c.Room.Name}); !isPublic(*before) {
+				g.sfu.DropKeyframes(c.Room.Name)
+			}
+		}
+		service.Apply(c)
+	}
 	return feature{
-		run: service.Run, close: service.Close, apply: service.Apply, collect: handlers.Collect,
+		run: service.Run, close: service.Close, apply: apply, collect: handlers.Collect,
 		routes: func(*api.Locator) []api.Route { return handlers.Routes() },
 	}, nil
 }

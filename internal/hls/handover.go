@@ -44,7 +44,7 @@ func (o *origin) takeOver(ctx context.Context, st *stream) error {
 	// The state is lost if this fetch ends with the request that happened to start it.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), handoverTimeout)
 	defer cancel()
-	state, err := o.fetchHandover(ctx, owner.Previous, st.room, owner.Epoch)
+	state, err := o.fetchHandover(ctx, owner.Previous, st, owner.Epoch)
 	if state != nil {
 		o.stop(st)               // left from an earlier ownership
 		err = o.start(st, state) //nolint:contextcheck // a packager outlives the request
@@ -55,9 +55,12 @@ func (o *origin) takeOver(ctx context.Context, st *stream) error {
 	return nil
 }
 
-// fetchHandover returns nil and no error if the node has no packager for the room.
-func (o *origin) fetchHandover(ctx context.Context, node, room string, epoch uint64) (*packager.Handover, error) {
-	resp, err := o.cfg.RPC.Get(ctx, node, pathHandover, url.Values{"room": {room}, "epoch": {strconv.FormatUint(epoch, 10)}})
+// fetchHandover returns nil and no error if the node has no packager for the room
+// and its audience.
+func (o *origin) fetchHandover(ctx context.Context, node string, st *stream, epoch uint64) (*packager.Handover, error) {
+	resp, err := o.cfg.RPC.Get(ctx, node, pathHandover, url.Values{
+		"room": {st.room}, "epoch": {strconv.FormatUint(epoch, 10)}, "public": {strconv.FormatBool(st.audience.public)},
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -85,8 +88,9 @@ func (o *origin) serveHandover(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 	}
-	defer o.release(st, epoch) // after the write, for which a stopping node waits
-	if state := o.freeze(st, epoch); state != nil {
+	defer o.release(st, epoch)                                                                            // after the write, for which a stopping node waits
+	sameAudience := !query.Has("public") || query.Get("public") == strconv.FormatBool(st.audience.public) // an older node does not say
+	if state := o.freeze(st, epoch); state != nil && sameAudience && o.isWanted(st) {
 		_ = state.Encode(w) // the other node reports a failure
 		_ = http.NewResponseController(w).Flush()
 	}

@@ -43,9 +43,12 @@ type origin struct {
 
 // stream is the HLS state of one room on its owner.
 type stream struct {
-	room    string
-	created int64 // as in Request
-	used    time.Time
+	room     string
+	created  int64 // as in Request
+	audience audience
+	outdated atomic.Bool   // its audience has changed, or may have
+	revision atomic.Uint64 // the latest of the room that its audience was checked with
+	used     time.Time
 
 	mu       sync.Mutex         // guards the fields below; held while a handover is fetched
 	packager *packager.Packager // nil before the first playlist
@@ -64,6 +67,20 @@ func newOrigin(cfg Config) *origin {
 
 // get asks the room's packager. It returns noderpc.ErrNotOwner if the room has moved.
 func (o *origin) get(ctx context.Context, r Request) (*Response, error) {
+	before, err := o.audienceFor(r)
+	if err != nil {
+		return nil, err
+	}
+	response, err := o.ask(ctx, r)
+	if err != nil && r.mayStart() {
+		if after, _ := o.audienceFor(r); after != before { // that ended the packager, and the next one can serve r
+			return o.ask(ctx, r)
+		}
+	}
+	return response, err
+}
+
+func (o *origin) ask(ctx context.Context, r Request) (*Response, error) {
 	p, err := o.packagerFor(ctx, r)
 	if err != nil {
 		return nil, err
@@ -108,9 +125,17 @@ func (o *origin) explain(err error, r Request) error {
 // packagerFor returns the room's packager, which it takes over or starts if necessary.
 func (o *origin) packagerFor(ctx context.Context, r Request) (*packager.Packager, error) {
 	for reclaimed := false; ; {
-		st, err := o.streamFor(r)
+		a, err := o.audienceFor(r)
 		if err != nil {
 			return nil, err
+		}
+		st, err := o.streamFor(r, a)
+		if err != nil {
+			return nil, err
+		}
+		if st.outdated.Load() || !st.audience.covers(a) {
+			o.remove(st)
+			continue
 		}
 		switch p, err := o.open(ctx, st, r); {
 		case errors.Is(err, errTooManyRooms) && !reclaimed:
@@ -141,7 +166,7 @@ func (o *origin) retire(st *stream) {
 	}
 }
 
-func (o *origin) streamFor(r Request) (*stream, error) {
+func (o *origin) streamFor(r Request, a audience) (*stream, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.closed {
@@ -149,7 +174,8 @@ func (o *origin) streamFor(r Request) (*stream, error) {
 	}
 	st := o.streams[r.room]
 	if st == nil {
-		st = &stream{room: r.room, created: r.created, used: time.Now()}
+		st = &stream{room: r.room, created: r.created, audience: a, used: time.Now()}
+		st.revision.Store(r.revision)
 		o.streams[r.room] = st
 	} else if r.IsPlaylist() { // requests for media are not authorized
 		st.used = time.Now()
@@ -192,6 +218,9 @@ func (o *origin) start(st *stream, resume *packager.Handover) error {
 	if o.packagers.Add(1) > int64(o.cfg.MaxRooms) {
 		o.packagers.Add(-1)
 		return errTooManyRooms
+	}
+	if st.audience.public && !st.audience.publicHere { // this node has not seen the room open
+		o.cfg.Rooms.DropKeyframes(st.room)
 	}
 	p, err := packager.Start(packager.Config{
 		Room: st.room, Rooms: o.cfg.Rooms, FFmpeg: o.cfg.FFmpeg, Resume: resume, Silence: &o.silence, Log: o.cfg.Log,
@@ -249,8 +278,18 @@ func (st *stream) dropEnded() {
 func (o *origin) apply(c cluster.Change) {
 	switch c.Kind {
 	case cluster.RoomUpdated, cluster.RoomDeleted:
+		if c.Room != nil {
+			o.noteAudience(*c.Before, *c.Room)
+		}
 		if c.Before.HLS {
 			o.changed.Add(c.Before.Name)
+		}
+	case cluster.Reloaded: // a snapshot hides the changes that led to it
+		for _, st := range o.list() {
+			if room, _ := o.cfg.Node.Registry.Room(st.room); room.Revision != st.revision.Load() {
+				st.outdated.Store(true)
+				o.cfg.Rooms.DropKeyframes(st.room)
+			}
 		}
 	case cluster.OwnerChanged:
 		if c.Owner.Node == o.cfg.Node.ID && c.Owner.Previous != "" {
@@ -274,15 +313,15 @@ func (o *origin) reconcile(ctx context.Context, name string) {
 	defer o.mu.Unlock()
 	if !o.closed {
 		o.adopting.Go(func() {
-			_, _ = o.packagerFor(ctx, Request{room: name, created: room.Created.UnixNano()}) // fails if there is nothing to take over
+			_, _ = o.packagerFor(ctx, Request{room: name, created: room.Created.UnixNano(), revision: room.Revision}) // fails if there is nothing to take over
 		})
 	}
 }
 
-// isWanted reports whether the stream's room still exists and has HLS turned on.
+// isWanted reports whether the stream's room still exists, with HLS and the same audience.
 func (o *origin) isWanted(st *stream) bool {
 	room, _ := o.cfg.Node.Registry.Room(st.room)
-	return room.HLS && room.Created.UnixNano() == st.created
+	return room.HLS && room.Created.UnixNano() == st.created && o.cfg.IsPublic(room) == st.audience.publicHere && !st.outdated.Load()
 }
 
 // sweep removes the streams that are idle or unwanted, or that a new owner has not fetched.

@@ -41,20 +41,23 @@ var (
 type Request struct {
 	room       string
 	created    int64  // tells the room from a deleted one of the same name
+	revision   uint64 // of the settings by which the request is served
+	public     bool   // by those settings
 	generation string // "" for the multivariant playlist
 	file       string
 	msn, part  int // of a blocking reload; -1 if absent
 }
 
-// IndexRequest returns the request for a room's multivariant playlist.
-func IndexRequest(room cluster.Room) Request {
-	return Request{room: room.Name, created: room.Created.UnixNano(), file: Index, msn: -1, part: -1}
+// IndexRequest returns the request for a room's multivariant playlist. public says
+// whether every caller may have the response.
+func IndexRequest(room cluster.Room, public bool) Request {
+	return Request{room: room.Name, created: room.Created.UnixNano(), revision: room.Revision, public: public, file: Index, msn: -1, part: -1}
 }
 
 // ParseRequest returns the request for a file of a generation. The raw query may have the
 // delivery directives of a blocking reload.
-func ParseRequest(room cluster.Room, generation, file, query string) (r Request, err error) {
-	r = IndexRequest(room)
+func ParseRequest(room cluster.Room, public bool, generation, file, query string) (r Request, err error) {
+	r = IndexRequest(room, public)
 	r.generation, r.file = generation, file
 	if !isName(generation) || !isName(file) {
 		return r, ErrNotFound
@@ -117,6 +120,9 @@ func IsPlaylist(file string) bool { return strings.HasSuffix(file, ".m3u8") }
 
 // IsPlaylist reports whether r asks for a playlist.
 func (r Request) IsPlaylist() bool { return IsPlaylist(r.file) }
+
+// IsPublic reports whether every caller may have the response to r.
+func (r Request) IsPublic() bool { return r.public }
 
 // IsBlocking reports whether r is a blocking reload.
 func (r Request) IsBlocking() bool { return r.msn >= 0 }

@@ -38,7 +38,7 @@ func TestParseRequest(t *testing.T) {
 		{file: "a\r\n.m3u8", problem: "not-found"},
 		{file: strings.Repeat("a", maxName+1), problem: "not-found"},
 	} {
-		r, err := ParseRequest(cluster.Room{Name: "demo"}, "g", c.file, c.query)
+		r, err := ParseRequest(cluster.Room{Name: "demo"}, false, "g", c.file, c.query)
 		if refusal, refused := errors.AsType[*problem.Error](err); refused && refusal.Type != c.problem ||
 			!refused && (c.problem != "" || r.msn != c.msn || r.part != c.part) {
 			t.Errorf("got %+v, %v, want %+v", r, err, c)
@@ -51,7 +51,7 @@ func FuzzParseRequest(f *testing.F) {
 	f.Add("0123abcd", "v0.m3u8", "_HLS_msn=7&_HLS_part=2")
 	f.Add("..", "v0-p1-x.m4s", "_HLS_part=2")
 	f.Fuzz(func(t *testing.T, generation, file, query string) {
-		r, err := ParseRequest(cluster.Room{Name: "demo"}, generation, file, query)
+		r, err := ParseRequest(cluster.Room{Name: "demo"}, false, generation, file, query)
 		if err == nil && (url.QueryEscape(generation+file) != generation+file || r.part > maxPart || r.part >= 0 && r.msn < 0) {
 			t.Errorf("accepted %+v", r)
 		}

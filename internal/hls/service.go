@@ -55,7 +55,9 @@ type Config struct {
 	Rooms      *sfu.Rooms
 	FFmpeg     *ffmpeg.Tool
 	Transcoder *transcode.Service
-	InFlight   *inflight.Budget // counts the requests of other nodes
+	// IsPublic reports whether every caller may play a room on this node.
+	IsPublic func(cluster.Room) bool
+	InFlight *inflight.Budget // counts the requests of other nodes
 
 	CacheSize int64 // bytes; 0 selects the default
 	MaxRooms  int   // packagers at a time; 0 selects the default

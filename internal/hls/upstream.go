@@ -82,6 +82,7 @@ func peerQuery(r Request, furthest source) url.Values {
 	query := url.Values{
 		"room": {r.room}, "created": {strconv.FormatInt(r.created, 10)},
 		"generation": {r.generation}, "file": {r.file}, "source": {strconv.Itoa(int(furthest))},
+		"revision": {strconv.FormatUint(r.revision, 10)}, "public": {strconv.FormatBool(r.public)},
 	}
 	for name, value := range map[string]int{"_HLS_msn": r.msn, "_HLS_part": r.part} {
 		if value >= 0 {
@@ -106,6 +107,9 @@ func (s *Service) fetchFrom(ctx context.Context, peer string, r Request, furthes
 		return nil, fmt.Errorf("%w: %w", noderpc.ErrUnreachable, err)
 	}
 	if name := resp.Header.Get(headerProblem); name != "" {
+		if name == "registry-unavailable" {
+			s.catchUp(ctx) // so that the client's request is checked again by the current settings
+		}
 		return nil, &problem.Error{Type: name, Detail: string(body)}
 	}
 	s.fetchedBytes.Add(uint64(len(body)))
@@ -143,16 +147,23 @@ func (s *Service) getForPeer(ctx context.Context, u *url.URL) (*Response, error)
 	if err != nil {
 		return nil, fmt.Errorf("hls: fetch for a node: %w", err)
 	}
+	revision, _ := strconv.ParseUint(query.Get("revision"), 10, 64) // 0 from an older node
+	public := query.Get("public") == "true"
 	room, err := s.Room(ctx, query.Get("room"))
-	if err == nil && room.Created.UnixNano() < created && s.catchUp(ctx) {
+	missed := room.Created.UnixNano() < created || room.Revision < revision && public != s.origin.cfg.IsPublic(room)
+	if err == nil && missed && s.catchUp(ctx) {
 		room, err = s.Room(ctx, room.Name)
 	}
 	if err != nil {
 		return nil, err
 	}
-	r := IndexRequest(room)
+	if revision == 0 {
+		revision, public = room.Revision, s.origin.cfg.IsPublic(room)
+	}
+	room.Revision = revision // the owner judges the view of the client's node
+	r := IndexRequest(room, public)
 	if generation := query.Get("generation"); generation != "" {
-		if r, err = ParseRequest(room, generation, query.Get("file"), u.RawQuery); err != nil {
+		if r, err = ParseRequest(room, public, generation, query.Get("file"), u.RawQuery); err != nil {
 			return nil, err
 		}
 	}

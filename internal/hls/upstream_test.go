@@ -20,13 +20,13 @@ func TestPeerGetsNothingOfAnotherRoom(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = n.Close() })
-	s := New(Config{Node: n, RPC: noderpc.New(n, log), Log: log})
+	s := New(Config{Node: n, RPC: noderpc.New(n, log), IsPublic: func(r cluster.Room) bool { return r.Public }, Log: log})
 	t.Cleanup(s.Close)
 	room, err := n.Registry.CreateRoom(t.Context(), cluster.Request{}, cluster.Room{Name: "demo", HLS: true})
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := ParseRequest(room, "g", "v0-1-mac.m4s", "")
+	r, err := ParseRequest(room, false, "g", "v0-1-mac.m4s", "")
 	if err != nil {
 		t.Fatal(err)
 	}

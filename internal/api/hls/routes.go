@@ -7,6 +7,7 @@ package hls
 
 import (
 	"bytes"
+	"cmp"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -99,7 +100,7 @@ func (h *Handlers) index(w http.ResponseWriter, r *api.Request) error {
 	if r.Caller.Public {
 		w.Header().Set("Sluice-Access", "public")
 	}
-	return h.playlist(w, r, room, hls.IndexRequest(room), "")
+	return h.playlist(w, r, room, hls.IndexRequest(room, h.Playlists.IsPublic(room)), "")
 }
 
 // file serves a media playlist, an initialization section, a segment or a part.
@@ -112,7 +113,7 @@ func (h *Handlers) file(w http.ResponseWriter, r *api.Request) error {
 	if err != nil {
 		return err
 	}
-	request, err := hls.ParseRequest(room, generation, file, r.URL.RawQuery)
+	request, err := hls.ParseRequest(room, h.Playlists.IsPublic(room), generation, file, r.URL.RawQuery)
 	if err != nil {
 		return err
 	}
@@ -121,10 +122,13 @@ func (h *Handlers) file(w http.ResponseWriter, r *api.Request) error {
 
 func (h *Handlers) playlist(w http.ResponseWriter, r *api.Request, room cluster.Room, request hls.Request, generation string) error {
 	response, err := h.get(w, r, request)
+	if current := h.Service.Settings(room.Name); current.Revision != room.Revision && current.HLS { // it changed while the request waited
+		err = cmp.Or(h.Playlists.Recheck(r.Caller, current), err)
+	}
 	if err != nil {
 		return err
 	}
-	public := h.Playlists.IsPublic(room)
+	public := request.IsPublic()
 	var query string
 	if !public {
 		if query, err = h.keyQuery(r, room); err != nil {
@@ -176,12 +180,12 @@ func (h *Handlers) media(w http.ResponseWriter, r *api.Request, generation, file
 	if !room.HLS {
 		return hls.ErrNotFound
 	}
-	request, err := hls.ParseRequest(room, generation, file, "")
+	request, err := hls.ParseRequest(room, h.Playlists.IsPublic(room), generation, file, "")
 	if err != nil {
 		return err
 	}
 	response, err := h.get(w, r, request)
-	switch public := h.Playlists.IsPublic(room); {
+	switch public := request.IsPublic(); {
 	case err == nil && public:
 		return h.send(w, r, response.Body, mediaType, cacheMedia)
 	case err == nil:
