@@ -151,6 +151,7 @@ type Config struct {
 	KafkaTopic   string   `name:"kafka-topic" group:"Analytics" default:"sluice.events" placeholder:"NAME" help:"Topic of the analytics events."`
 
 	KafkaOutboxSize   Size   `name:"kafka-outbox-size" group:"Analytics" default:"256MiB" placeholder:"SIZE" help:"Maximum size of the events in --data that wait for Kafka. Beyond it, the oldest of the largest room are dropped."`
+	KafkaCompression  string `name:"kafka-compression" group:"Analytics" default:"snappy" enum:"none,gzip,snappy,lz4,zstd" placeholder:"CODEC" help:"Compression of the batches for Kafka: none, gzip, snappy, lz4 or zstd. Azure Event Hubs needs none."`
 	KafkaTLS          bool   `name:"kafka-tls" group:"Analytics" default:"false" help:"Connect to the Kafka brokers with TLS. Implied by --kafka-ca and --kafka-cert."`
 	KafkaCA           string `name:"kafka-ca" group:"Analytics" placeholder:"FILE" help:"PEM certificates that verify the Kafka brokers. Empty: the system's roots."`
 	KafkaCert         string `name:"kafka-cert" group:"Analytics" placeholder:"FILE" help:"PEM client certificate chain, for Kafka brokers that require one."`

@@ -37,6 +37,8 @@ func checkKafka(c *Config) error {
 	if c.KafkaOutboxSize != 0 && c.KafkaOutboxSize < minKafkaOutboxSize {
 		errs = append(errs, errors.New("kafka-outbox-size: must be at least 1MiB"))
 	}
+	_, err := kafka.Codec(c.KafkaCompression)
+	errs = append(errs, settingError("kafka-compression", err))
 	if (c.KafkaCert == "") != (c.KafkaKey == "") {
 		errs = append(errs, errors.New("kafka-cert, kafka-key: set both or neither"))
 	}
@@ -67,7 +69,7 @@ func (c *Config) kafkaFiles() []string {
 }
 
 func (c *Config) kafkaTarget() kafka.Target {
-	return kafka.Target{Brokers: c.KafkaBrokers, Topic: cmp.Or(c.KafkaTopic, defaultKafkaTopic), Credentials: c.loadKafkaCredentials}
+	return kafka.Target{Brokers: c.KafkaBrokers, Topic: cmp.Or(c.KafkaTopic, defaultKafkaTopic), Compression: c.KafkaCompression, Credentials: c.loadKafkaCredentials}
 }
 
 func (c *Config) loadKafkaCredentials() (credentials kafka.Credentials, err error) {
@@ -133,7 +135,8 @@ func (c *Config) kafkaWarnings() []error {
 	}
 }
 
-// examineKafka checks that the node can connect to the brokers and that the topic exists.
+// examineKafka checks that the node can connect to the brokers, that the topic exists, and
+// that they accept the compression.
 func (c *Config) examineKafka(ctx context.Context) []doctor.Result {
 	if len(c.KafkaBrokers) == 0 || checkKafka(c) != nil || c.kafkaFileError() != nil { // startupErrors reports those
 		return nil
@@ -142,6 +145,9 @@ func (c *Config) examineKafka(ctx context.Context) []doctor.Result {
 	defer cancel()
 	target := c.kafkaTarget()
 	partitions, err := target.Check(ctx)
+	if err == nil {
+		err = target.Probe(ctx)
+	}
 	if err == nil {
 		return []doctor.Result{{Verdict: doctor.OK, Target: target.Topic, Seen: fmt.Sprintf("the topic exists and its leaders respond (partitions: %d)", partitions)}}
 	}

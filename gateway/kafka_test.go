@@ -124,6 +124,7 @@ func TestKafkaSettings(t *testing.T) {
 		`"localhost" is not HOST`:    func(c *gateway.Config) { c.KafkaBrokers = []string{"localhost"} },
 		"kafka-topic: want 1 to 249": func(c *gateway.Config) { c.KafkaTopic = "a/b" },
 		"at least 1MiB":              func(c *gateway.Config) { c.KafkaOutboxSize = 100 },
+		"unknown compression":        func(c *gateway.Config) { c.KafkaCompression = "brotli" },
 		"both or neither":            func(c *gateway.Config) { c.KafkaCert = "cert.pem" },
 		"all three or none":          func(c *gateway.Config) { c.KafkaUser = "sluice" },
 		"kafka-ca: open":             func(c *gateway.Config) { c.KafkaCA = filepath.Join(t.TempDir(), "absent.pem") },

@@ -313,6 +313,15 @@ tests:
       - {eval_time: 4m, expr: *firing, exp_samples: []}
       - {eval_time: 5m, expr: *firing, exp_samples: [{labels: '{alertname="SluiceKafkaDelayed",job="sluice",instance="bad"}', value: 1}]}
 
+  - name: SluiceKafkaRejected
+    input_series:
+      - {series: 'sluice_kafka_rejected_total{job="sluice",instance="bad"}', values: 0 1x20}
+      - {series: 'sluice_kafka_rejected_total{job="sluice",instance="good"}', values: 7x20}
+    promql_expr_test:
+      - {eval_time: 0m, expr: *firing, exp_samples: []}
+      - {eval_time: 1m, expr: *firing, exp_samples: [{labels: '{alertname="SluiceKafkaRejected",job="sluice",instance="bad"}', value: 1}]}
+      - {eval_time: 20m, expr: *firing, exp_samples: []}
+
   - name: SluiceAnalyticsDropped
     input_series:
       - {series: 'sluice_analytics_dropped_total{job="sluice",instance="bad",sink="kafka"}', values: 0 1x20}

@@ -39,6 +39,10 @@ func Diagnose(err error) Cause {
 		return Cause{"SASL", "check --kafka-sasl, --kafka-user and --kafka-password-file"}
 	case isTLSError(err):
 		return Cause{"TLS", "check that the port uses TLS, and --kafka-ca, --kafka-cert and --kafka-key"}
+	case isCompressionError(err):
+		return Cause{"compression", "set --kafka-compression to none, or to one that the brokers accept"}
+	case isRejection(err):
+		return Cause{"refused", "the topic accepts no event: turn off its schema validation, or raise its max.message.bytes"}
 	case fromBroker:
 		return Cause{brokerErr.Message, "check the topic's replicas and the broker's log"}
 	case isAny(err, io.EOF, io.ErrUnexpectedEOF, syscall.ECONNRESET):
@@ -57,8 +61,7 @@ func isTLSError(err error) bool {
 	return untrusted || notTLS || ok && op.Op == "remote error" // how crypto/tls reports an alert
 }
 
-// isRejection reports whether the broker refused the content of a batch, so that sending the
-// same batch again cannot succeed.
+// isRejection reports whether the broker refused the content or the size of a batch.
 func isRejection(err error) bool {
 	return isAny(err, kerr.MessageTooLarge, kerr.RecordListTooLarge, kerr.InvalidRecord)
 }

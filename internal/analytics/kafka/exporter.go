@@ -220,25 +220,6 @@ func (x *Exporter) explain(ctx context.Context, err error) error {
 	return cmp.Or(cause, err)
 }
 
-// send sends those records that are not settled. A broker rejects a whole batch because of
-// its size or of one record, so send then tries each half, down to single records.
-func (x *Exporter) send(ctx context.Context, records []diskqueue.Record) error {
-	records = slices.DeleteFunc(slices.Clone(records), func(r diskqueue.Record) bool { return x.settled[r.Seq] })
-	err := x.produce(ctx, records)
-	switch {
-	case !isRejection(err):
-		return err
-	case len(records) == 1:
-		x.reject(records[0], err)
-		return nil
-	}
-	half := len(records) / 2
-	if err := x.send(ctx, records[:half]); err != nil {
-		return err
-	}
-	return x.send(ctx, records[half:])
-}
-
 // produce makes one attempt to send the records, and settles those that succeed. All are
 // buffered before the first is sent, so that a failure also fails the later records of its
 // partition.
@@ -267,14 +248,6 @@ func (x *Exporter) produce(ctx context.Context, records []diskqueue.Record) erro
 		}
 	}
 	return cmp.Or(flushErr, first)
-}
-
-func (x *Exporter) reject(r diskqueue.Record, err error) {
-	x.settled[r.Seq] = true
-	if total := x.rejected.Add(1); time.Since(x.rejectionLogged) > logInterval {
-		x.rejectionLogged = time.Now()
-		x.log.Error("Kafka rejects an event, which is skipped", "key", string(kafkaRecord(r).Key), "rejected", total, "err", err)
-	}
 }
 
 // report records the result of an attempt, and logs each cause once per outage. It does not

@@ -26,8 +26,9 @@ const (
 
 // Target is a topic and the way to reach it.
 type Target struct {
-	Brokers []string // HOST:PORT
-	Topic   string
+	Brokers     []string // HOST:PORT
+	Topic       string
+	Compression string // see Codec
 	// Credentials is called for each new client, so that changed files take effect.
 	Credentials func() (Credentials, error)
 }
@@ -60,11 +61,16 @@ func (t *Target) connect(ctx context.Context, create bool) (*kgo.Client, *kmsg.M
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w: %w", errCredentials, err)
 	}
+	codec, err := Codec(t.Compression)
+	if err != nil {
+		return nil, nil, err
+	}
 	options := []kgo.Opt{
 		kgo.WithContext(ctx), kgo.SeedBrokers(t.Brokers...), kgo.ClientID("sluice"), kgo.DisableClientMetrics(),
 		kgo.DialTimeout(dialTimeout), kgo.DialTLSConfig(credentials.TLS), kgo.RequestRetries(clientRetries), kgo.MetadataMinAge(time.Second),
 		kgo.DefaultProduceTopic(t.Topic), kgo.RequiredAcks(kgo.AllISRAcks()), kgo.RecordPartitioner(kgo.StickyKeyPartitioner(nil)),
 		kgo.ManualFlushing(), kgo.MaxBufferedRecords(batchBytes), kgo.RecordRetries(clientRetries), kgo.AllowIdempotentProduceCancellation(),
+		kgo.ProducerBatchCompression(codec),
 	}
 	if credentials.SASL != nil {
 		options = append(options, kgo.SASL(credentials.SASL))

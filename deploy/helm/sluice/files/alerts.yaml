@@ -216,6 +216,12 @@ groups:
         annotations:
           summary: "Events for Kafka have been waiting on {{ $labels.instance }} for over ten minutes."
           description: Search the log for "export to Kafka fails", which has the cause, or run sluice doctor on the node.
+      - alert: SluiceKafkaRejected
+        expr: increase(sluice_kafka_rejected_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Kafka refused analytics events of {{ $labels.instance }}, and they are lost."
+          description: Search the log for "Kafka rejects an event", which has the broker's error. Check the topic's size limit and validation.
 
   - name: sluice-packets
     rules:
