@@ -3,6 +3,7 @@ package jsonbody
 import (
 	"bytes"
 	"encoding/json"
+	"reflect"
 )
 
 // Field is a member of a JSON merge patch (RFC 7396 section 2): absent, null or a value.
@@ -20,6 +21,8 @@ func (f *Field[T]) UnmarshalJSON(text []byte) error {
 	}
 	return json.Unmarshal(text, &f.Value)
 }
+
+func (Field[T]) valueType() reflect.Type { return reflect.TypeFor[T]() }
 
 // Apply stores the value in dst if the member is present. Null stores the zero value.
 func (f Field[T]) Apply(dst *T) {

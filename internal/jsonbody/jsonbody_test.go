@@ -15,15 +15,25 @@ type inner struct {
 	Text string `json:"text"`
 }
 
+type patch struct {
+	Height jsonbody.Field[int]       `json:"height"`
+	Since  jsonbody.Field[time.Time] `json:"since"`
+	Deep   jsonbody.Field[*inner]    `json:"deep"`
+}
+
 type request struct {
 	inner
-	Limit  int        `json:"max_viewers"`
-	Layer  *uint8     `json:"layer"`
-	Mode   string     `json:"mode" want:"on or off"`
-	Names  []string   `json:"names"`
-	Until  *time.Time `json:"until"`
-	Nested inner      `json:"nested"`
-	Hidden string     `json:"-"`
+	Limit  int                   `json:"max_viewers"`
+	Layer  *uint8                `json:"layer"`
+	Mode   string                `json:"mode" want:"on or off"`
+	Names  []string              `json:"names"`
+	Until  *time.Time            `json:"until"`
+	Nested inner                 `json:"nested"`
+	Delay  float64               `json:"delay_ms"`
+	Items  []inner               `json:"items"`
+	Labels map[string]string     `json:"labels"`
+	Patch  jsonbody.Field[patch] `json:"patch"`
+	Hidden string                `json:"-"`
 }
 
 var details = map[string]string{
@@ -51,7 +61,20 @@ var details = map[string]string{
 	`{"until":1900000000}`:                                    "The field `until` must be an RFC 3339 time such as 2030-01-31T12:00:00Z.",
 	`{"nested":true}`:                                         "The field `nested` must be an object.",
 	`{"nested":{"text":1}}`:                                   "The field `nested.text` must be a string.",
-	`{"nested":{"other":1}}`:                                  "The object has a field that is unknown or of the wrong type.",
+	`{"nested":{"other":1}}`:                                  "Unknown field `nested.other`.",
+	`{"nested":{"txet":1}}`:                                   "Unknown field `nested.txet`. Did you mean `text`?",
+	`{"nested":{"Xk2v9fQm7T":1}}`:                             "There is an unknown field in `nested`.",
+	`{"delay_ms":"900"}`:                                      "The field `delay_ms` must be a number.",
+	`{"delay_ms":1e999}`:                                      "The field `delay_ms` must be a number within the range of 64-bit floating point.",
+	`{"items":{}}`:                                            "The field `items` must be an array.",
+	`{"items":[{}, 1]}`:                                       "The field `items[1]` must be an object.",
+	`{"items":[{},{"text":1}]}`:                               "The field `items[1].text` must be a string.",
+	`{"labels":{"a":1}}`:                                      "The field `labels` must be an object of strings.",
+	`{"patch":[]}`:                                            "The field `patch` must be an object.",
+	`{"patch":{"other":1,"height":"1"}}`:                      "The field `patch.height` must be an integer.",
+	`{"patch":{"height": 360.0}}`:                             "The field `patch.height` must be an integer of at most 64 bits, without a fraction or exponent.",
+	`{"patch":{"since":"today"}}`:                             "The field `patch.since` must be an RFC 3339 time such as 2030-01-31T12:00:00Z.",
+	`{"patch":{"deep":{"text":1}}}`:                           "The field `patch.deep.text` must be a string.",
 }
 
 func detailOf(t *testing.T, err error) string {

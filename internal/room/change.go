@@ -51,7 +51,7 @@ type Change struct {
 	HLS          jsonbody.Field[bool]      `json:"hls"`
 	Backup       jsonbody.Field[string]    `json:"backup"`
 	ProgramAudio jsonbody.Field[string]    `json:"program_audio"`
-	Mix          jsonbody.Field[mixChange] `json:"mix" want:"an object with no fields but name and layout (strings), sources (an array of strings) and height (a number)"`
+	Mix          jsonbody.Field[mixChange] `json:"mix"`
 
 	Direct      jsonbody.Field[string] `json:"direct" want:"\"off\" or \"auto\""`
 	WaitingRoom jsonbody.Field[bool]   `json:"waiting_room"`
