@@ -26,7 +26,7 @@ security:
   - bearer: []
 tags:
   - name: media
-    description: WHIP (RFC 9725) and WHEP (draft-ietf-wish-whep).
+    description: WHIP (RFC 9725) and WHEP (draft-ietf-wish-whep, as the working group's text of 2026-04-29; the later revisions -04 and -05 were not compared).
   - name: hls
     description: Low-latency HLS (docs/hls.md).
   - name: rooms
