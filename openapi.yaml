@@ -700,6 +700,9 @@ paths:
 
         `room` and `before` alone do not match a static key: give its identity, which session lists show. A static key has no
         issue time, so `before` never excludes it.
+
+        A revocation with `room` takes only `publish` and `subscribe` from a token with `admin` on `*`. Any other caller gets 409
+        `registry-quota` if its rooms hold too many revocations.
       parameters:
         - { name: Idempotency-Key, in: header, schema: { type: string, minLength: 1, maxLength: 257 }, description: "A unique key, such as a UUID." }
       requestBody:
@@ -987,7 +990,7 @@ paths:
               properties:
                 audio: { type: boolean, description: "True mutes, and false lifts the mute." }
                 video: { type: boolean, description: Likewise. }
-                except: { type: array, items: { type: string }, description: Identities whose publications stay as they are. }
+                except: { type: array, items: { type: string }, description: "Identities whose publications stay as they are. A guest is not excepted by claiming one that the caller or someone in the room has proved." }
             example: { audio: true, except: [ann] }
       responses:
         "204": { description: The publications are changed. }
