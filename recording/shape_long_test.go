@@ -8,6 +8,7 @@ import (
 	"image/jpeg"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -140,5 +141,29 @@ func TestComposeKeepsThePixelAspect(t *testing.T) {
 				t.Errorf("got the part\n%s\nwant the aspect ratio 64/45", listing)
 			}
 		})
+	}
+}
+
+// One publisher's video and another's audio begin after their other track.
+func TestComposeLateTracks(t *testing.T) {
+	job := recordParts(t, func(b *fixture, n *node) (*node, string) {
+		camera := b.plain("H264", "red", 0, 2*second)
+		camera.Edit = during(0, second, skipFrame)
+		silence := &recordingtest.Clip{Codec: audioClip(b.T).Codec, Frames: slices.Repeat([][]byte{{0xf8, 0xff, 0xfe}}, 50)}
+		n.join("a", camera, &sender{Clip: silence, To: 2 * second})
+		id := n.start()
+		n.join("b", b.plain("VP8", "lime", 0, 2*second), b.beeps(second, 2*second))
+		b.until(3 * second)
+		return n, id
+	})
+	eachFFmpeg(t, job, func(c composite) {
+		c.wantColors(200*ms, "dark 10 40", "lime 75 50")
+		c.wantColors(1200*ms, "red 25 50", "lime 75 50")
+		c.wantInSync(25, 50, 1)
+	})
+	for _, picture := range thumbnails(t, job, slices.IndexFunc(job.Parts, func(p recording.Part) bool { return p.Publication == "a" })) {
+		if got := recordingtest.ColorAt(picture, 128, 72); got != "red" {
+			t.Errorf("got a %s thumbnail, want red", got)
+		}
 	}
 }

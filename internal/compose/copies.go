@@ -88,7 +88,7 @@ func (j *job) copySeekable(ctx context.Context, s *source, to string) error {
 	if s.hasAspects {
 		aspect = 1 // the scenes apply them
 	}
-	args := slices.Concat([]string{"-copyts"}, j.videoInput(s), []string{"-vf", fit(size, aspect)},
+	args := slices.Concat([]string{"-copyts"}, j.videoInput(s), []string{"-vf", cutToMillis + "," + fit(size, aspect)},
 		fields("-map 0:v:0 -fps_mode vfr -enc_time_base 1:1000 -c:v libx264 -preset superfast -crf 20 -bf 0 -g 60 -threads %d", encoderThreads()),
 		fields("-f matroska"))
 	// Written to a pipe, the file has no index. A seek then reads up to its target, which is fast without decoding.

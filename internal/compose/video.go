@@ -141,14 +141,13 @@ func (j *job) sceneArgs(sc *scene, labelFile string) []string {
 			args = append(args, "-ss", fmt.Sprintf("%dms", at))
 		}
 		if name := j.copies[s]; name != "" {
-			args = append(slices.Concat(args, ownPictures, fields("-threads 1 -f matroska -i")), fileURL(name))
+			args = append(slices.Concat(args, ownPictures, fields("-noautorotate -threads 1 -f matroska -i")), fileURL(name))
 		} else {
 			args = append(args, j.videoInput(s)...)
 		}
-		// overlay shows the latest frame, which may be from before the scene. Times are cut to
-		// milliseconds, as those of the views are.
-		fmt.Fprintf(&graph, "[%d:v:0]select='key+gte(t,%d/1000)',settb=1/90000,setpts=90*(trunc(PTS/90)-(%d))[t%[1]d];",
-			i, s.lastFrameBefore(at)-seekMargin, at+halfFrame)
+		// overlay shows the latest frame, which may be from before the scene.
+		fmt.Fprintf(&graph, "[%d:v:0]select='key+gte(t,%d/1000)',%s,setpts=PTS-90*(%d)[t%[1]d];",
+			i, s.lastFrameBefore(at)-seekMargin, cutToMillis, at+halfFrame)
 		drawTile(&graph, i, &t)
 	}
 	fmt.Fprintf(&graph, "[b%d][%[1]d:v]overlay[v]", len(tiles))

@@ -16,6 +16,9 @@ import (
 // halfFrame is added to the time of an output frame, so that it shows the nearest frame of a part.
 const halfFrame = 500 / frameRate
 
+// cutToMillis holds the filters that give frames the times that the manifest has for them, in ticks of 90 kHz.
+const cutToMillis = "settb=1/90000,setpts=90*trunc(PTS/90)"
+
 // view is how a frame is displayed. A file has one view, but its publisher may turn a phone or
 // change the shape of its pixels at any frame, and the manifest says when.
 type view struct {
