@@ -292,7 +292,7 @@ func (c *Claim) Demand() (rid string, needed bool) {
 	if len(r.followers) > 0 || c.publication.name == r.settings.Backup {
 		best = 0
 	}
-	for s := range r.subscriptions {
+	for s := range r.subscriptions.all {
 		if best == 0 {
 			break
 		}

@@ -95,7 +95,7 @@ func (rs *Rooms) Stats() Stats {
 		r.mu.Lock()
 		if !r.removed {
 			s.Rooms++
-			s.Subscriptions += len(r.subscriptions)
+			s.Subscriptions += r.subscriptions.len()
 			s.Waiting += r.waiting
 			s.Idle += r.idle
 			s.Lowered, s.Paused = s.Lowered+r.levelCounts[levelReduced], s.Paused+r.levelCounts[levelPaused]
@@ -122,7 +122,7 @@ func (rs *Rooms) Stats() Stats {
 func (r *room) info() RoomInfo {
 	info := RoomInfo{
 		Name: r.name, Settings: r.settings, Created: r.created, Explicit: r.explicit,
-		Program: r.program, ProgramAudio: r.programAudio, OnBackup: r.failover.active, Viewers: len(r.subscriptions),
+		Program: r.program, ProgramAudio: r.programAudio, OnBackup: r.failover.active, Viewers: r.subscriptions.len(),
 	}
 	for _, a := range r.remoteViewers {
 		for _, n := range a {

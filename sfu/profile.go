@@ -41,7 +41,7 @@ func (t *Track) reformat() {
 	r := t.claim.room
 	r.mu.Lock()
 	defer r.unlockAndNotifyAsync()
-	for s := range r.subscriptions {
+	for s := range r.subscriptions.all {
 		to := &s.sinks[t.kind]
 		if !to.bound || to.track != t {
 			continue

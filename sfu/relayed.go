@@ -182,7 +182,7 @@ func (t *Track) Wanted() bool {
 	defer r.mu.Unlock()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return len(t.targets) > 0 || t.awaited.Load() && len(r.pending) > 0 || t.kind == audio && r.speakers.sessions > 0
+	return len(t.targets) > 0 || t.awaited.Load() && r.pending.len() > 0 || t.kind == audio && r.speakers.sessions > 0
 }
 
 // Report returns a matching NTP time, on the clock of the publisher's node, and RTP

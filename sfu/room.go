@@ -23,9 +23,9 @@ type room struct {
 	explicit      bool
 	settings      Settings
 	publications  map[string]*publication // publications with at least one claim
-	subscriptions map[*Subscription]struct{}
-	pending       map[*Subscription]struct{} // see Subscription.pending
-	waiting, idle int                        // as in Stats
+	subscriptions subscriptionSet
+	pending       subscriptionSet // see Subscription.pending
+	waiting, idle int             // as in Stats
 	program       string
 	programAudio  string // the publication that supplies the program's audio
 	failover      failover
@@ -46,8 +46,6 @@ func newRoom(rs *Rooms, name string) *room {
 		name:          name,
 		created:       time.Now(),
 		publications:  make(map[string]*publication),
-		subscriptions: make(map[*Subscription]struct{}),
-		pending:       make(map[*Subscription]struct{}),
 		localViewers:  make(viewerCounts),
 		followers:     make(map[*Follower]struct{}),
 		remoteViewers: make(map[string]viewerCounts),
@@ -74,7 +72,7 @@ func (r *room) unlockAndNotifyAsync() {
 
 // unlock unlocks the room, first removing it if it is implicit and empty.
 func (r *room) unlock() {
-	if !r.removed && !r.explicit && len(r.publications) == 0 && len(r.subscriptions) == 0 && len(r.followers) == 0 {
+	if !r.removed && !r.explicit && len(r.publications) == 0 && r.subscriptions.len() == 0 && len(r.followers) == 0 {
 		r.emit(Event{Type: RoomLeft})
 		r.unregister()
 	}
@@ -106,7 +104,7 @@ func (r *room) end(deleted bool) {
 	}
 	now := time.Now()
 	r.refresh(now)
-	for s := range r.subscriptions {
+	for s := range r.subscriptions.all {
 		s.end()
 	}
 	r.deleted = deleted
@@ -161,15 +159,15 @@ func (r *room) refresh(now time.Time) {
 	}
 	r.chooseProgram(now)
 	r.clearAwaited()
-	refreshAll(r.subscriptions, now)
+	refreshAll(&r.subscriptions, now)
 	r.scheduleSpeakers()
 	r.armTimer(now)
 	r.notifyFollowers()
 }
 
-func refreshAll(subscriptions map[*Subscription]struct{}, now time.Time) {
+func refreshAll(subscriptions *subscriptionSet, now time.Time) {
 	n := 0
-	for s := range subscriptions {
+	for s := range subscriptions.all {
 		s.refresh(now)
 		if n++; n%refreshBatch == 0 {
 			runtime.Gosched()
@@ -182,7 +180,7 @@ func refreshAll(subscriptions map[*Subscription]struct{}, now time.Time) {
 func (r *room) refreshPending(now time.Time) {
 	r.deadlines.pending = time.Time{}
 	r.clearAwaited()
-	refreshAll(r.pending, now)
+	refreshAll(&r.pending, now)
 	r.armTimer(now)
 }
 
@@ -235,7 +233,7 @@ func (r *room) tick() {
 
 // restartLinger restarts the linger timeout of all idle subscriptions.
 func (r *room) restartLinger(now time.Time) {
-	for s := range r.subscriptions {
+	for s := range r.subscriptions.all {
 		if !s.idleSince.IsZero() {
 			s.idleSince = now
 		}

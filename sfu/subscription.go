@@ -116,13 +116,13 @@ func (rs *Rooms) Subscribe(roomName, publication string, cfg SubscriptionConfig)
 	if !live && !r.settings.Wait {
 		return nil, ErrNotLive
 	}
-	if atLimit(len(r.subscriptions), limit(r.settings.MaxViewers, rs.cfg.MaxViewers)) {
+	if atLimit(r.subscriptions.len(), limit(r.settings.MaxViewers, rs.cfg.MaxViewers)) {
 		return nil, ErrTooMany
 	}
 	if err := s.joinBudget(); err != nil {
 		return nil, err
 	}
-	r.subscriptions[s] = struct{}{}
+	r.subscriptions.add(s)
 	s.count(1)
 	r.localViewers.add(s)
 	if !live {
@@ -258,7 +258,7 @@ func (s *Subscription) remove() bool {
 	s.ended = true
 	s.bind(nil, time.Now())
 	s.leaveBudget()
-	delete(s.room.subscriptions, s)
+	s.room.subscriptions.remove(s)
 	s.room.localViewers.remove(s)
 	s.setPending(false)
 	return true
@@ -297,9 +297,9 @@ func (s *Subscription) setPending(pending bool) {
 	switch {
 	case pending == s.pending:
 	case pending:
-		s.room.pending[s] = struct{}{}
+		s.room.pending.add(s)
 	default:
-		delete(s.room.pending, s)
+		s.room.pending.remove(s)
 	}
 	s.pending = pending
 }

@@ -94,7 +94,7 @@ func TestPendingSubscriptions(t *testing.T) {
 		pending := func() int {
 			p.room.mu.Lock()
 			defer p.room.mu.Unlock()
-			return len(p.room.pending)
+			return p.room.pending.len()
 		}
 		var subs []*Subscription
 		var videos []*viewer
