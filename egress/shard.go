@@ -285,6 +285,9 @@ type reportWheel struct {
 	due   time.Time // when that slot is due
 	count int
 	spare []*Viewer
+	// jitter is not seeded. Viewers only need different values, and the same sequence in
+	// every run keeps simulations reproducible.
+	jitter rand.PCG
 }
 
 // add schedules a new viewer.
@@ -299,7 +302,8 @@ func (w *reportWheel) add(v *Viewer, now time.Time) {
 // put schedules a viewer's next report in about a second, with jitter so that viewers
 // that joined together drift apart.
 func (w *reportWheel) put(v *Viewer) {
-	ahead := int((reportInterval*3/4 + rand.N(reportInterval/2)) / reportTick) //nolint:gosec // not a secret
+	jitter := time.Duration(w.jitter.Uint64() % uint64(reportInterval/2))
+	ahead := int((reportInterval*3/4 + jitter) / reportTick)
 	slot := &w.slots[(w.at+ahead)%reportSlots]
 	*slot = append(*slot, v)
 }
