@@ -16,9 +16,10 @@ func TestBudgetSharesEvenly(t *testing.T) {
 		t.Helper()
 		simulateCall(t, seed, "key", constrained(1900), []int{0, 0, 0, 0}, func(p *participant) {
 			p.settles("four", 10*second, middle, middle, middle, middle)
-			p.tiles[3].Close()
-			p.tiles[2].Close()
-			p.tiles[1].Close()
+			for _, v := range slices.Backward(p.tiles[1:]) {
+				v.Close()
+				script.awaitTurn()
+			}
 			p.settles("three have left", 3*second, high, paused, paused, paused)
 		})
 	})

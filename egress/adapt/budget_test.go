@@ -45,7 +45,7 @@ func simulateCall(t *testing.T, seed uint64, key string, link gatewaytest.Impair
 			w.publishAs(fmt.Sprint("p", i), smallSimulcast())
 			p.wait(500 * ms)
 		}
-		time.Sleep(2 * second)
+		sleep(2 * second)
 		for i, priority := range priorities {
 			p.open(fmt.Sprint("p", i), sfu.SubscriptionConfig{Budget: key, Steering: sfu.Steering{Priority: priority}}, link)
 			p.wait(50 * ms)
@@ -55,7 +55,7 @@ func simulateCall(t *testing.T, seed uint64, key string, link gatewaytest.Impair
 }
 
 func (p *participant) wait(atMost time.Duration) {
-	time.Sleep(time.Duration(p.rng.Int64N(int64(atMost))))
+	sleep(time.Duration(p.rng.Int64N(int64(atMost))))
 }
 
 func (p *participant) open(publication string, cfg sfu.SubscriptionConfig, link gatewaytest.Impairment) {
@@ -66,7 +66,10 @@ func (p *participant) open(publication string, cfg sfu.SubscriptionConfig, link 
 	}))
 }
 
-func (p *participant) steer(tile int, edit func(*sfu.Steering)) { must(p.tiles[tile].Steer(edit, nil)) }
+func (p *participant) steer(tile int, edit func(*sfu.Steering)) {
+	must(p.tiles[tile].Steer(edit, nil))
+	script.awaitTurn()
+}
 
 // period is what the participant got during some time.
 type period struct {
@@ -79,7 +82,7 @@ type period struct {
 
 func (p *participant) watch(d time.Duration) (got period) {
 	from, before := time.Now(), p.link.Counts().Overflowed
-	time.Sleep(d)
+	sleep(d)
 	got.dropped = p.link.Counts().Overflowed - before
 	for i, v := range p.tiles {
 		seen, layer := v.player.Seen(from, time.Now()), paused
@@ -118,19 +121,21 @@ func forSeeds(t *testing.T, test func(*testing.T, uint64)) {
 	}
 }
 
-// On the wire the layers take about 115, 325 and 960 kbit/s, and each audio track 40.
 func TestBudgetKeepsTheSpeakerHigh(t *testing.T) {
-	forSeeds(t, func(t *testing.T, seed uint64) {
-		t.Helper()
-		simulateCall(t, seed, "key", constrained(8000), []int{1, 0, 0, 0}, func(p *participant) {
-			p.watch(2 * second)
-			p.link.Set(constrained(1750))
-			p.settles("narrow", 8*second, high, lower, lower, lower)
-			p.steer(0, func(s *sfu.Steering) { s.Priority = 0 })
-			p.steer(2, func(s *sfu.Steering) { s.Priority = 1 })
-			p.settles("another speaker", second, lower, lower, high, lower)
-			p.link.Set(constrained(8000))
-			p.settles("wide", 7*second, high, high, high, high)
-		})
+	forSeeds(t, changeSpeakerOnNarrowLink)
+}
+
+// On the wire the layers take about 115, 325 and 960 kbit/s, and each audio track 40.
+func changeSpeakerOnNarrowLink(t *testing.T, seed uint64) {
+	t.Helper()
+	simulateCall(t, seed, "key", constrained(8000), []int{1, 0, 0, 0}, func(p *participant) {
+		p.watch(2 * second)
+		p.link.Set(constrained(1750))
+		p.settles("narrow", 8*second, high, lower, lower, lower)
+		p.steer(0, func(s *sfu.Steering) { s.Priority = 0 })
+		p.steer(2, func(s *sfu.Steering) { s.Priority = 1 })
+		p.settles("another speaker", second, lower, lower, high, lower)
+		p.link.Set(constrained(8000))
+		p.settles("wide", 7*second, high, high, high, high)
 	})
 }

@@ -35,7 +35,7 @@ func (w *simulation) derive(rid string, layer, kbps int) (stop func()) {
 		}
 		n++
 	}
-	src := &source{packets: make(chan *rtp.Packet, 256), request: func() {}}
+	src := &source{actor: w.newActor(), packets: make(chan *rtp.Packet, 256), request: func() {}}
 	src.track = must(w.tracks[0].Derive(sfu.TrackConfig{Codec: e.Clip.Codec, RID: rid}, src))
 	ctx, stop := context.WithCancel(w.Context())
 	w.wg.Go(func() {
@@ -49,7 +49,7 @@ func TestDerivedLayersAdapt(t *testing.T) {
 	simulate(t, plain(), func(w *simulation) {
 		good, weak := w.addViewer(constrained(5000)), w.addViewer(constrained(400))
 		from := time.Now()
-		time.Sleep(500 * ms)
+		sleep(500 * ms)
 		w.derive("t360", middle, 700)
 		w.derive("t180", low, 200)
 		w.want("join", weak.watch(10*second), 2*second, 2*second, low)
@@ -78,7 +78,7 @@ func TestViewerReturnsToRestartedLayer(t *testing.T) {
 			stop, v := w.derive("t180", low, 200), w.addViewer(constrained(500))
 			v.watch(5 * second)
 			stop()
-			time.Sleep(outage)
+			sleep(outage)
 			w.derive("t180", low, 200)
 			if seen := v.watch(8 * second); seen.Until(low) > 3*second || v.reception().RID != "t180" {
 				w.Errorf("outage of %v: got the layers %v after %v, and %+v", outage, seen.Layers(), seen.Until(low), v.reception())
@@ -93,10 +93,10 @@ func TestResumeDuringSwitch(t *testing.T) {
 		stop, v := w.derive("t180", low, 200), w.addViewer(constrained(500))
 		v.watch(5 * second)
 		stop()
-		time.Sleep(50 * ms)
+		sleep(50 * ms)
 		from := v.Resume()
 		w.derive("t180", low, 200)
-		time.Sleep(3 * second)
+		sleep(3 * second)
 		if r := w.resumeViewer(from, constrained(500)).reception(); r.RID != "t180" {
 			w.Errorf("got %+v from %+v, want t180", r, from)
 		}
@@ -116,19 +116,20 @@ func TestMovedViewerKeepsLayer(t *testing.T) {
 		w.want("moved", v.watch(10*second), 500*ms, 500*ms, middle)
 		w.want("up", v.watchOver(constrained(5000), 12*second), 10*second, 300*ms, middle, high)
 
-		for name, c := range map[string]struct {
+		for _, c := range []struct {
+			name string
 			from sfu.Resume
 			want string
 		}{
-			"another RID": {sfu.Resume{Limited: true, RID: "gone", Rate: from.Rate}, "m"},
-			"paused":      {sfu.Resume{Limited: true, Estimate: 100_000}, "l"},
-			"pinned":      {sfu.Resume{Selection: sfu.Selection{RID: "l"}}, "l"},
-			"not limited": {v.Resume(), "h"},
-			"nonsense":    {sfu.Resume{Limited: true, RID: "?", Rate: 1 << 62, Estimate: -1}, "h"},
+			{"another RID", sfu.Resume{Limited: true, RID: "gone", Rate: from.Rate}, "m"},
+			{"paused", sfu.Resume{Limited: true, Estimate: 100_000}, "l"},
+			{"pinned", sfu.Resume{Selection: sfu.Selection{RID: "l"}}, "l"},
+			{"not limited", v.Resume(), "h"},
+			{"nonsense", sfu.Resume{Limited: true, RID: "?", Rate: 1 << 62, Estimate: -1}, "h"},
 		} {
 			v := w.resumeViewer(c.from, constrained(5000))
 			if seen := v.watch(second); v.reception().RID != c.want || len(seen.Layers()) != 1 {
-				w.Errorf("%s: got %+v and the layers %v, want %q", name, v.reception(), seen.Layers(), c.want)
+				w.Errorf("%s: got %+v and the layers %v, want %q", c.name, v.reception(), seen.Layers(), c.want)
 			}
 			v.Close()
 		}
@@ -143,7 +144,7 @@ func TestWeakLinkTakesNewPublishersRung(t *testing.T) {
 			v := w.addViewer(constrained(500))
 			v.watch(12 * second)
 			w.publish(plain())
-			time.Sleep(100*ms + delay)
+			sleep(100*ms + delay)
 			w.derive("t360", middle, 700)
 			w.derive("t180", low, 200)
 			w.want("takeover", v.watch(8*second), 1500*ms, 1500*ms, low)

@@ -291,7 +291,7 @@ func TestManyChanges(t *testing.T) {
 		changes, from := long(60, 1000), time.Now()
 		for i := range changes {
 			pinned(w.encoders[i%3].RID)(v)
-			time.Sleep(211 * ms)
+			sleep(211 * ms)
 		}
 		seen := v.player.Seen(from, time.Now())
 		var skew time.Duration

@@ -27,6 +27,9 @@ import (
 
 // These tests run the whole control loop under testing/synctest: real rooms, a real
 // plane, the link emulator and a player. SLUICE_TRACE=1 prints every controller step.
+//
+// A run is reproducible. Goroutines that wake at the same virtual time run in random order,
+// so each source of input is an actor that has instants of its own.
 
 const (
 	second = time.Second
@@ -51,8 +54,41 @@ type simulation struct {
 	ports    uint16
 	wg       sync.WaitGroup
 
-	mu     sync.Mutex // guards events
+	actors actor // the last one created
+
+	mu     sync.Mutex // guards the fields below
 	events []sfu.Event
+	onSend func(port uint16, size int)
+}
+
+// actor is a goroutine that gives input to the system. Its value is the nanosecond of each
+// microsecond at which it may act.
+type actor int64
+
+// script is the actor of the test function.
+const script actor = 0
+
+func (w *simulation) newActor() actor {
+	if w.actors++; w.actors >= actor(time.Microsecond) {
+		w.Fatal("too many actors")
+	}
+	return w.actors
+}
+
+// awaitTurn waits for the actor's next instant, which may be the current one, and until the
+// system has handled all earlier input and its own timers.
+func (a actor) awaitTurn() {
+	const period = int64(time.Microsecond)
+	time.Sleep(time.Duration((int64(a) + period - time.Now().UnixNano()%period) % period))
+	synctest.Wait()
+}
+
+// sleep is time.Sleep for the test function, which calls it or script.awaitTurn between any
+// two actions that make the system send.
+func sleep(d time.Duration) {
+	script.awaitTurn()
+	time.Sleep(d)
+	script.awaitTurn()
 }
 
 // simulate runs a test after the encoders and an audio track have been live for a few
@@ -80,7 +116,7 @@ func simulate(t *testing.T, encoders []*gatewaytest.Encoder, test func(*simulati
 			w.plane.Close()
 		})
 		w.publish(encoders)
-		time.Sleep(4300 * ms)
+		sleep(4300 * ms)
 		test(w)
 	})
 }
@@ -105,10 +141,10 @@ func (w *simulation) publishAs(name string, encoders []*gatewaytest.Encoder) {
 	must(0, w.claim.Start())
 	w.tracks, w.epoch = nil, time.Now()
 	for i, s := range gatewaytest.Senders(encoders, recordingtest.FakeAudio()) {
-		s.Late = time.Duration(i+1) * 37 * time.Microsecond // stagger the senders, because simultaneous events have no defined order
+		s.Late = time.Duration(i+1) * 37 * time.Microsecond // encoders do not finish their frames at once
 		codec := s.Clip.Codec
 		codec.RTCPFeedback = []webrtc.RTCPFeedback{{Type: "nack", Parameter: "pli"}}
-		src := &source{packets: make(chan *rtp.Packet, 256), request: s.OnRequest}
+		src := &source{actor: w.newActor(), packets: make(chan *rtp.Packet, 256), request: s.OnRequest}
 		src.track = must(w.claim.AddTrack(sfu.TrackConfig{Kind: s.Clip.Kind(), Codec: codec, SSRC: uint32(i + 1), RID: s.RID}, src))
 		w.tracks = append(w.tracks, src.track)
 		w.wg.Go(func() {
@@ -120,12 +156,14 @@ func (w *simulation) publishAs(name string, encoders []*gatewaytest.Encoder) {
 
 // source connects a sender to a track.
 type source struct {
+	actor   actor
 	packets chan *rtp.Packet
 	track   *sfu.Track
 	request func()
 }
 
 func (s *source) Packet(p *rtp.Packet) {
+	s.actor.awaitTurn()
 	select {
 	case s.packets <- p:
 	default: // its claim has ended
@@ -133,6 +171,7 @@ func (s *source) Packet(p *rtp.Packet) {
 }
 
 func (s *source) Report(ntp uint64, timestamp uint32) {
+	s.actor.awaitTurn()
 	s.track.SenderReport(ntp, timestamp, time.Now())
 }
 
@@ -153,6 +192,7 @@ type viewer struct {
 	player               gatewaytest.Player
 	media                *egress.Viewer
 	down, up             *gatewaytest.Direction
+	feedback             actor // delivers what leaves up
 	decrypter, encrypter *srtp.Context
 	encryptMu            sync.Mutex
 	audioPackets         atomic.Int64
@@ -176,6 +216,7 @@ func (w *simulation) resumeViewer(from sfu.Resume, link gatewaytest.Impairment, 
 }
 
 func (w *simulation) openViewer(publication string, cfg sfu.SubscriptionConfig, link gatewaytest.Impairment, options ...func(*viewer)) *viewer {
+	defer script.awaitTurn()
 	cfg.LayersChanged = func() {}
 	const profile = srtp.ProtectionProfileAeadAes128Gcm
 	key, salt := make([]byte, 16), make([]byte, 12)
@@ -184,6 +225,7 @@ func (w *simulation) openViewer(publication string, cfg sfu.SubscriptionConfig, 
 		Subscription: must(w.rooms.Subscribe("demo", publication, cfg)),
 		player:       gatewaytest.Player{SSRC: videoSSRC, TransportID: 3},
 		down:         gatewaytest.NewDirection(uint64(w.ports), nil), up: gatewaytest.NewDirection(0, nil),
+		feedback:  w.newActor(),
 		decrypter: must(srtp.CreateContext(key, salt, profile)), encrypter: must(srtp.CreateContext(key, salt, profile)),
 	}
 	for _, o := range options {
@@ -200,8 +242,10 @@ func (w *simulation) openViewer(publication string, cfg sfu.SubscriptionConfig, 
 		return egress.Format{PayloadType: 96, RTXPayloadType: 97, ClockRate: c.ClockRate}, true
 	}
 	v.Start(&sfu.Sink{Stream: v.media.Stream("audio"), Format: format}, &sfu.Sink{Stream: v.media.Stream("video"), Format: format})
+	ticker := w.newActor()
 	w.wg.Go(func() {
 		for time.Sleep(16011 * time.Microsecond); w.Context().Err() == nil; time.Sleep(gatewaytest.PlayerTick) {
+			ticker.awaitTurn()
 			v.send(v.player.Tick())
 		}
 		if !v.sharesLink {
@@ -212,10 +256,22 @@ func (w *simulation) openViewer(publication string, cfg sfu.SubscriptionConfig, 
 	return v
 }
 
+// observe has f called for each packet that the plane sends. nil ends that.
+func (w *simulation) observe(f func(port uint16, size int)) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.onSend = f
+}
+
 // WriteToUDPAddrPort implements egress.PacketWriter.
 func (w *simulation) WriteToUDPAddrPort(b []byte, to netip.AddrPort) (int, error) {
 	found, _ := w.viewers.Load(to.Port())
 	v := found.(*viewer)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.onSend != nil {
+		w.onSend(to.Port(), len(b))
+	}
 	v.down.Send(bytes.Clone(b), v.receive)
 	return len(b), nil
 }
@@ -232,13 +288,17 @@ func (v *viewer) receive(b []byte) {
 	v.send(v.player.Receive(p, time.Now()))
 }
 
+// send gives each packet its own datagram. In a compound one, the retransmissions for a NACK
+// would race with the layer change that the feedback before it causes.
 func (v *viewer) send(packets []rtcp.Packet) {
-	if len(packets) == 0 {
-		return
-	}
 	v.encryptMu.Lock()
 	defer v.encryptMu.Unlock()
-	v.up.Send(must(v.encrypter.EncryptRTCP(nil, must(rtcp.Marshal(packets)), nil)), func(b []byte) { must(0, v.media.HandleRTCP(b)) })
+	for _, p := range packets {
+		v.up.Send(must(v.encrypter.EncryptRTCP(nil, must(p.Marshal()), nil)), func(b []byte) {
+			v.feedback.awaitTurn()
+			must(0, v.media.HandleRTCP(b))
+		})
+	}
 }
 
 func (v *viewer) set(link gatewaytest.Impairment) {
@@ -249,7 +309,7 @@ func (v *viewer) set(link gatewaytest.Impairment) {
 // watch returns what the player shows during the next d.
 func (v *viewer) watch(d time.Duration) gatewaytest.Viewing {
 	from := time.Now()
-	time.Sleep(d)
+	sleep(d)
 	return v.player.Seen(from, time.Now())
 }
 

@@ -25,7 +25,7 @@ func TestLipSync(t *testing.T) {
 		return func(w *simulation, v *viewer) {
 			for i := range long(12, 300) {
 				pinned(w.encoders[i%3].RID)(v)
-				time.Sleep(every)
+				sleep(every)
 			}
 		}
 	}
