@@ -32,12 +32,11 @@ type Budget struct {
 	others  int64   // the rate of everything else during that probe
 	proven  int64   // the highest total that the current series has delivered
 
-	alarm                   alarm
-	full, fullLast          time.Duration // first and last time in a row that the link was found full
-	settled                 time.Duration // limits found before this time are outdated
-	urgent, clear           time.Duration // as in Controller
-	raised                  time.Duration // time of the last increase; 0 after a decrease
-	blockTime, blockedUntil time.Duration
+	alarm          alarm
+	full, fullLast time.Duration // first and last time in a row that the link was found full
+	settled        time.Duration // limits found before this time are outdated
+	urgent, clear  time.Duration // as in Controller
+	trial          trial
 }
 
 // Member is one session's part of a Budget.
@@ -165,13 +164,15 @@ func (b *Budget) up(m *Member, now time.Duration) {
 		return
 	}
 	sending, best := b.videoRates()
+	goal := percent(best, overshoot) + b.audio
 	switch lacking := slices.ContainsFunc(b.members, func(o *Member) bool { return o.position() > 0 }); {
 	case !lacking && now-b.knownAt >= capacityTTL:
-		b.limited, b.constrained, b.known, b.blockTime, b.stale = false, false, 0, 0, true
-	case !lacking || now < b.prober.next || now < b.blockedUntil || !m.canProbe():
+		b.limited, b.constrained, b.known, b.trial, b.stale = false, false, 0, trial{}, true
+	case !lacking || now < b.prober.next || !m.canProbe():
+	case b.trial.blocks(now, goal) && b.known >= b.trial.failed.safe: // no result could be used
 	case m.rate() > 0 || sending == 0 || now >= b.prober.next+time.Second: // prefer one that reports often
 		b.proven = 0
-		b.probe(m, now, min(percent(best, overshoot)+b.audio, percent(max(b.known, sending+b.audio), firstStep)))
+		b.probe(m, now, min(goal, percent(max(b.known, sending+b.audio), firstStep)))
 	}
 }
 
@@ -212,10 +213,15 @@ func (b *Budget) continueProbing(in *Input) (changed bool) {
 	// Another member's keyframe can spoil a probe, so one result only halves the distance to a
 	// lower rate, and takes no video away.
 	if result != failed || b.proven > b.known {
-		b.setKnown(max(b.proven, (b.known+b.proven)/2, sending+b.audio), in.Now, result == queued)
+		rate := max(b.proven, (b.known+b.proven)/2)
+		if b.trial.blocks(in.Now, b.proven) {
+			rate = min(rate, max(b.known, b.trial.failed.safe))
+		}
+		b.setKnown(max(rate, sending+b.audio), in.Now, result == queued)
 	}
 	if changed = b.divide(in.Now, limit{}); changed {
-		b.raised = in.Now
+		raised, _ := b.videoRates()
+		b.trial.begin(in.Now, max(b.known, b.proven), sending, raised, b.audio)
 		p.pause(in.Now, 0)
 	} else {
 		p.pause(in.Now, 2*p.hold)

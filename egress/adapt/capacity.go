@@ -101,11 +101,8 @@ func (b *Budget) down(now time.Duration) (changed bool) {
 	if carried >= sending || !b.divide(now, found.limit) {
 		return false
 	}
-	if b.raised > 0 && now-b.raised < trialTime && carried >= sending/2 { // see Controller.blockIfFailed
-		b.blockTime = min(max(2*b.blockTime, minBlock), maxBlock)
-		b.blockedUntil = now + b.blockTime
-	}
-	b.raised, b.clear, b.settled = 0, now+min(found.queue, 300*time.Millisecond), now+min(found.queue, time.Second)+drainTime
+	b.trial.end(now, carried, sending)
+	b.clear, b.settled = now+min(found.queue, 300*time.Millisecond), now+min(found.queue, time.Second)+drainTime
 	if found.cause == Loss {
 		b.settled = now + settleTime
 	}
