@@ -206,7 +206,13 @@ func (b *Budget) continueProbing(in *Input) (changed bool) {
 	b.proven = max(b.proven, total*delivered/p.target)
 	sending, best := b.videoRates()
 	if goal := percent(best, overshoot) + b.audio; result == passed && total < goal && p.target < maxProbe {
-		b.probe(m, in.Now, min(goal, percent(b.proven, nextStep)))
+		step := int64(nextStep)
+		// The first probe can pass on an unchanged link if the others send less than their mean
+		// rates meanwhile. A large step would then overflow the queue.
+		if b.constrained && b.proven <= percent(b.known, firstStep) {
+			step = firstStep
+		}
+		b.probe(m, in.Now, min(goal, percent(b.proven, step)))
 		return false
 	}
 	b.probing, b.settled = nil, in.Now+growth+drainTime
