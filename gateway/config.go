@@ -88,6 +88,7 @@ type Config struct {
 	WebhookMaxWait         time.Duration `name:"webhook-max-wait" group:"Webhooks" default:"10m" placeholder:"DURATION" help:"Maximum delay between delivery attempts, up to 24h. The delay starts at 1s and doubles."`
 
 	DrainDeadline time.Duration `name:"drain-deadline" group:"Node" default:"300s" placeholder:"DURATION" reload:"yes" help:"Maximum time that a stopping node may take to move its rooms to other nodes. A standalone node ends its sessions immediately."`
+	DrainEncoders string        `name:"drain-encoders" group:"Node" default:"close" enum:"close,wait" placeholder:"MODE" reload:"yes" help:"What a stopping cluster node does once only publishers that cannot be asked to move are left, such as OBS and ffmpeg. close: close them after 3s and exit. wait: keep relaying them until they end or --drain-deadline nears."`
 	ShutdownDelay time.Duration `name:"shutdown-delay" group:"Node" default:"0s" placeholder:"DURATION" help:"Minimum time that a stopping node keeps serving after /readyz starts to fail, so that a load balancer can remove it first. It counts towards --drain-deadline."`
 	Node          string        `name:"node" group:"Node" placeholder:"NAME" help:"Name of this node. Empty: generated at the first start and stored in --data."`
 

@@ -52,6 +52,9 @@ func (c *Config) Check() error {
 	if c.DrainDeadline < 0 {
 		errs = append(errs, errors.New("drain-deadline: must not be negative"))
 	}
+	if c.DrainEncoders != "" && c.DrainEncoders != "close" && c.DrainEncoders != "wait" {
+		errs = append(errs, errors.New("drain-encoders: want close or wait"))
+	}
 	if c.ShutdownDelay < 0 || c.ShutdownDelay > max(0, c.DrainDeadline) {
 		errs = append(errs, fmt.Errorf("shutdown-delay: want 0s to the drain-deadline of %v", c.DrainDeadline))
 	}

@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/drain"
 	"github.com/sluicemedia/sluice/internal/listener"
 )
 
@@ -23,6 +24,7 @@ type reloader struct {
 	files   fileWatcher
 	secrets *secrets
 	certs   *listener.Certificates
+	drainer *drain.Drainer
 	log     *slog.Logger
 }
 
@@ -32,7 +34,7 @@ type reloader struct {
 func (g *Gateway) ReloadOn(load func() (Config, error), signals <-chan os.Signal) {
 	g.reloader = &reloader{
 		load: load, signals: signals, loaded: g.cfg, applied: g.cfg, started: &g.cfg,
-		files: g.startupFiles, secrets: g.secrets, certs: g.certs, log: g.log,
+		files: g.startupFiles, secrets: g.secrets, certs: g.certs, drainer: g.drainer, log: g.log,
 	}
 }
 
@@ -113,6 +115,7 @@ func (r *reloader) reload() error {
 	if err := r.secrets.load(next); err != nil {
 		return err
 	}
+	r.drainer.SetSettings(next.drainSettings())
 	logWarnings(r.log, next.writableFileWarnings())
 	before, after := reflect.ValueOf(r.loaded), reflect.ValueOf(cfg)
 	for _, o := range options() {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/drain"
 	"github.com/sluicemedia/sluice/internal/listener"
 	"github.com/sluicemedia/sluice/internal/scavenger"
 )
@@ -21,6 +22,10 @@ func (c *Config) exportStopTimeout() time.Duration {
 	return 750 * time.Millisecond
 }
 
+func (c *Config) drainSettings() drain.Settings {
+	return drain.Settings{Deadline: c.DrainDeadline, WaitForEncoders: c.DrainEncoders == "wait"}
+}
+
 // Run serves until ctx is done or a listener fails. It then drains the node, if there are
 // other nodes, and stops everything that New and Run have started.
 func (g *Gateway) Run(ctx context.Context) (err error) {
@@ -35,7 +40,7 @@ func (g *Gateway) Run(ctx context.Context) (err error) {
 	err = g.wait(ctx, failed)
 
 	// A supervisor kills the node at the drain deadline, so the drain leaves time to stop.
-	g.drainer.Stop(err == nil, g.cfg.ShutdownDelay, max(0, g.cfg.DrainDeadline-httpStopTimeout))
+	g.drainer.Stop(err == nil, g.cfg.ShutdownDelay, max(0, g.drainer.Settings().Deadline-httpStopTimeout))
 	g.log.Info("node stopping", "sessions", len(g.media.Sessions.List()))
 	err = errors.Join(err, g.shutdown(stopCtx))
 	g.log.Info("node stopped", "node", g.node.ID)

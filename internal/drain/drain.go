@@ -4,7 +4,7 @@
 // then asked to reconnect, and open the new session before they close the old one. All
 // other clients stay until shortly before the deadline, while this node relays their
 // media to or from the room's new owner. A stopping node does not wait that long if only
-// encoders are left, because they never leave by themselves.
+// encoders are left, unless Settings.WaitForEncoders is set.
 //
 // A drain has one goroutine for its sessions, and up to maxMoves for its rooms.
 package drain
@@ -14,6 +14,7 @@ import (
 	"log/slog"
 	"net/url"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluicemedia/sluice/cluster"
@@ -24,6 +25,15 @@ import (
 	"github.com/sluicemedia/sluice/session"
 	"github.com/sluicemedia/sluice/sfu"
 )
+
+// Settings holds the node's settings for drains. They may change while it runs.
+type Settings struct {
+	// Deadline limits a drain that has no deadline of its own. A running drain keeps its deadline.
+	Deadline time.Duration
+	// WaitForEncoders makes a stopping node keep publishers that cannot be asked to reconnect
+	// until shortly before the deadline, even if nothing else is left.
+	WaitForEncoders bool
+}
 
 // Request says how to drain.
 type Request struct {
@@ -106,14 +116,25 @@ type Config struct {
 
 // Drainer starts and cancels drains. It is safe for concurrent use.
 type Drainer struct {
-	cfg Config
+	cfg      Config
+	settings atomic.Pointer[Settings]
 
 	mu      sync.Mutex // guards current; held while a drain starts or is canceled
 	current *run       // nil if the node is not draining
 }
 
 // New returns a Drainer.
-func New(cfg Config) *Drainer { return &Drainer{cfg: cfg} }
+func New(cfg Config, s Settings) *Drainer {
+	d := &Drainer{cfg: cfg}
+	d.SetSettings(s)
+	return d
+}
+
+// Settings returns the current settings.
+func (d *Drainer) Settings() Settings { return *d.settings.Load() }
+
+// SetSettings replaces the settings.
+func (d *Drainer) SetSettings(s Settings) { d.settings.Store(&s) }
 
 // Start begins a drain, replacing any earlier one unless that has Stop set. It returns
 // a channel that is closed when the drain has ended or was canceled.
@@ -130,7 +151,7 @@ func (d *Drainer) Start(r Request) (done <-chan struct{}) {
 	d.cfg.TURN.Drain(true)
 	d.cfg.Placer.Drain(true)
 	d.cfg.Log.Info("node draining", "deadline_ms", r.Deadline.Milliseconds(), "sessions", len(d.cfg.Sessions.List()))
-	d.current = start(&d.cfg, r)
+	d.current = start(&d.cfg, d.Settings, r)
 	return d.current.done
 }
 

@@ -20,6 +20,7 @@ const (
 // run is one drain.
 type run struct {
 	*Config
+	settings     func() Settings
 	request      Request
 	deadline     time.Time
 	cancel       context.CancelFunc
@@ -33,6 +34,7 @@ type run struct {
 	// is zero if the client does not read its events.
 	notified                   map[string]time.Time
 	stuck, alone, onlyEncoders condition
+	loggedWait                 bool // the wait for encoders has been logged
 }
 
 // condition tracks how long something has been true.
@@ -51,10 +53,10 @@ func (c *condition) heldFor(d time.Duration, value bool, now time.Time) bool {
 	return false
 }
 
-func start(cfg *Config, request Request) *run {
+func start(cfg *Config, settings func() Settings, request Request) *run {
 	ctx, cancel := context.WithCancel(context.Background()) //nolint:forbidigo // a drain outlives the request that starts it
 	r := &run{
-		Config: cfg, request: request, deadline: time.Now().Add(request.Deadline), cancel: cancel,
+		Config: cfg, settings: settings, request: request, deadline: time.Now().Add(request.Deadline), cancel: cancel,
 		done: make(chan struct{}), sessionEnded: make(chan struct{}, 1), notified: make(map[string]time.Time),
 	}
 	r.status.Store(&Status{Phase: Moving})

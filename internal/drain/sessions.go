@@ -106,15 +106,21 @@ func (r *run) requestReconnect(s *session.Session, info session.Info, owner stri
 
 // closeLastEncoders closes the publishers that cannot be asked to reconnect, once they
 // are all that is left. Closing them sooner would not speed up the stop, and ffmpeg
-// takes 30 s to notice a closed session while the node's port is still open.
+// takes 30 s to notice a closed session while the node's port is still open. With
+// WaitForEncoders it leaves them to the closing period.
 func (r *run) closeLastEncoders(now time.Time, left int) {
 	encoders := slices.DeleteFunc(r.Sessions.List(), func(s *session.Session) bool {
 		info := s.Info()
 		last, tried := r.notified[info.ID]
 		return info.Role != session.RolePublisher || !tried || !last.IsZero()
 	})
-	if r.onlyEncoders.heldFor(encoderGrace, len(encoders) >= left, now) {
+	switch {
+	case !r.onlyEncoders.heldFor(encoderGrace, len(encoders) >= left, now):
+	case !r.settings().WaitForEncoders:
 		closeAll(encoders)
+	case len(encoders) > 0 && !r.loggedWait:
+		r.loggedWait = true
+		r.Log.Info("node waits for encoders to end", "encoders", len(encoders), "deadline_ms", r.deadline.Sub(now).Milliseconds())
 	}
 }
 

@@ -30,6 +30,7 @@ url: ""
 nodeURL: ""
 
 # Drain deadline in seconds: how long a stopping node may take to move its rooms. Kubernetes waits 30 s longer.
+# With config.drain-encoders set to wait, this is also how long it keeps relaying OBS and ffmpeg.
 drainSeconds: 300
 
 # How long a stopping node keeps serving at least, while Kubernetes takes it out of the Service. This is part of the

@@ -21,10 +21,9 @@ const (
 
 // Drain starts, shows and undoes the drain of a node.
 type Drain struct {
-	Locate          *api.Locator
-	Drainer         *drain.Drainer
-	DefaultDeadline time.Duration
-	BaseURL         string
+	Locate  *api.Locator
+	Drainer *drain.Drainer
+	BaseURL string
 }
 
 // Routes returns the routes of a drain. The node in the path serves them.
@@ -63,7 +62,7 @@ func (h *Drain) start(w http.ResponseWriter, r *api.Request) error {
 	if err := r.ReadJSON(w, &body); err != nil {
 		return err
 	}
-	request := drain.Request{Deadline: h.DefaultDeadline, Kick: body.Publishers == "kick"}
+	request := drain.Request{Deadline: h.Drainer.Settings().Deadline, Kick: body.Publishers == "kick"}
 	if body.Deadline != "" {
 		var err error
 		if request.Deadline, err = time.ParseDuration(body.Deadline); err != nil || request.Deadline < 0 {

@@ -62,7 +62,8 @@ record-dir: recordings.dedicatedVolume is set
 {{- $own := deepCopy (.Values.config | default dict) }}
 {{- range $key, $_ := include "sluice.managedKeys" . | fromYaml }}{{ $_ := unset $own $key }}{{ end }}
 {{- $_ := unset $own "turn" }}
-{{- $config := dict "url" (include "sluice.url" .) "drain-deadline" (printf "%ds" (int .Values.drainSeconds)) "log-format" "json" }}
+{{- $_ := unset $own "drain-deadline" }}
+{{- $config := dict "url" (include "sluice.url" .) "log-format" "json" }}
 {{- if .Values.open }}{{ $_ := set $config "open" true }}{{ end }}
 {{- range $setting, $key := include "sluice.secretFiles" . | fromYaml }}
 {{- $_ := set $config $setting (printf "/etc/sluice/secrets/%s" $key) }}
@@ -104,6 +105,8 @@ a pod that restarts during an upgrade reads the new file, but keeps its old imag
 {{- if not (hasKey $own "analytics-store-backlog") }}
 - {name: SLUICE_ANALYTICS_STORE_BACKLOG, value: {{ max 1 (min 256 (div $mebibytes 16)) }}MiB}
 {{- end }}
+{{- /* A running pod would reload the deadline from the file, but cannot change its grace period. */}}
+- {name: SLUICE_DRAIN_DEADLINE, value: {{ include "sluice.drainSeconds" . }}s}
 - {name: SLUICE_SHUTDOWN_DELAY, value: {{ min (ternary .Values.shutdownDelaySeconds 5 (hasKey .Values "shutdownDelaySeconds")) (include "sluice.drainSeconds" .) }}s}
 - {name: SLUICE_DATA, value: /data}
 - {name: SLUICE_NODE, value: $(POD_NAME)}
