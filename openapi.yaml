@@ -2328,10 +2328,19 @@ components:
               frames: { type: integer }
               keyframes: { type: integer }
               rotation: { type: integer, enum: [90, 180, 270], description: "How far players turn the video clockwise. `width` and `height` are those before that." }
+              turns:
+                type: array
+                description: "The rotation of the first frame and each change, at most 5,000. Present only if some frames need another than `rotation`."
+                items:
+                  type: object
+                  required: [at_ms, rotation]
+                  properties:
+                    at_ms: { type: integer }
+                    rotation: { type: integer, enum: [0, 90, 180, 270] }
               silence: { type: integer, description: Silent 20 ms frames inserted into gaps. }
               epochs:
                 type: array
-                description: Points at which the node, publisher, RTP stream or frame size changes.
+                description: Points at which the node, publisher, RTP stream, frame size or pixel aspect changes.
                 items:
                   type: object
                   required: [at_ms, node, session, ssrc]
@@ -2343,6 +2352,7 @@ components:
                     rid: { type: string }
                     width: { type: integer }
                     height: { type: integer }
+                    pixel_aspect: { type: number, description: "The width of a pixel relative to its height. Absent if it is square." }
               packets: { type: integer }
               lost: { type: integer, description: Packets that never arrived. }
               wrong_clock_hz: { type: integer, description: "The measured rate of the publisher's RTP clock, present only if it differs from the negotiated rate. Frames are then timed by their arrival." }
@@ -2359,7 +2369,7 @@ components:
               packets: { type: integer, description: Packets that never arrived. }
               ranges: { type: array, items: { type: array, items: { type: integer } }, description: "First and last sequence numbers of the lost packets, as the node counts them; at most 32 pairs." }
               frames: { type: integer, description: Frames that arrived but were unusable without the lost packets. }
-              reason: { type: string, enum: [muted, off-air, paused, jump, loss, no-keyframe, disk, moved, killed, damaged], description: "`muted`, `off-air` and `paused` (nothing was published) and `jump` (the publisher's timestamps skipped ahead) are not faults." }
+              reason: { type: string, enum: [muted, off-air, paused, jump, loss, no-keyframe, disk, moved, killed, damaged], description: "`muted`, `off-air` and `paused` (nothing was published) and `jump` (the publisher's timestamps skipped ahead or back) are not faults." }
         sync: { type: string, enum: [reports, arrival], description: "How audio and video were synchronized: by the publisher's sender reports, or by packet arrival." }
         av_offset_ms: { type: integer, description: How much later the video arrived than the audio. The file compensates for it. }
         missing_unlisted: { type: integer, description: "Number of gaps beyond the first 5,000." }

@@ -17,7 +17,7 @@ const STATES = {
 };
 
 /** Gap reasons that leave a recording complete. @type {Record<string, string>} */
-const HARMLESS = { muted: 'Muted', 'off-air': 'No publisher', paused: 'The publisher sent nothing', jump: 'Timestamps skipped ahead' };
+const HARMLESS = { muted: 'Muted', 'off-air': 'No publisher', paused: 'The publisher sent nothing', jump: 'Timestamps jumped' };
 
 /** @type {Record<string, string>} */
 const FAULTS = {
