@@ -305,6 +305,14 @@ tests:
           - {labels: '{alertname="SluiceWebhookDiskErrors",job="sluice",instance="bad-lost"}', value: 1}
       - {eval_time: 20m, expr: *firing, exp_samples: []}
 
+  - name: SluiceHTTPMemoryFull
+    input_series:
+      - {series: 'sluice_http_evicted_total{job="sluice",instance="bad",kind="request"}', values: 0+10x9}
+      - {series: 'sluice_http_evicted_total{job="sluice",instance="good",kind="request"}', values: 0 500x8}
+    promql_expr_test:
+      - {eval_time: 5m, expr: *firing, exp_samples: []}
+      - {eval_time: 6m, expr: *firing, exp_samples: [{labels: '{alertname="SluiceHTTPMemoryFull",job="sluice",instance="bad"}', value: 1}]}
+
   - name: SluiceKafkaDelayed
     input_series:
       - {series: 'sluice_kafka_oldest_seconds{job="sluice",instance="bad"}', values: 601+60x9}

@@ -111,6 +111,13 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has {{ $value | humanizePercentage }} of its viewer capacity left."
           description: Add a node, or give the nodes more CPU or memory.
+      - alert: SluiceHTTPMemoryFull
+        expr: sum without (kind) (rate(sluice_http_evicted_total[3m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} ends HTTP requests or connections for lack of memory."
+          description: One address or room holds too many. If that is a real audience, add memory, a node or a CDN, or raise --http-memory.
       - alert: SluiceOffersRefused
         expr: sum without (role) (rate(sluice_admission_refused_total[3m])) > 0
         for: 5m
