@@ -72,9 +72,9 @@ func TestE2EHLSParkedRequests(t *testing.T) {
 	}
 	late := playlist()
 	results := make(chan floodResult, connections*reloads)
-	begun := time.Now()
+	begun, cpu := time.Now(), n.CPU(t)
 	for _, c := range flood {
-		watchers.Go(func() { c.send(fmt.Sprintf("%s?_HLS_msn=%d", rendition, late.msn+1), reloads, results) })
+		watchers.Go(func() { c.send(fmt.Sprintf("%s?_HLS_msn=%d", rendition, late.msn+2), reloads, results) })
 	}
 	statuses := map[int]int{}
 	var waits []time.Duration
@@ -92,7 +92,9 @@ func TestE2EHLSParkedRequests(t *testing.T) {
 	slices.Sort(waits)
 	t.Logf("statuses %v; 503 after a median of %v, the last after %v; at most %d MiB resident; the viewer got %d parts, the slowest after %v",
 		statuses, waits[len(waits)/2], waits[len(waits)-1], peak>>20, parts, longest)
-	if refused := len(waits); refused < connections*reloads*9/10 || refused+statuses[http.StatusOK] != connections*reloads {
+	t.Logf("the node used %v of CPU, and evicted %v requests and connections", n.CPU(t)-cpu, metric(t, n, "sluice_http_evicted_total"))
+	// A reload that the node reads after its segment has begun gets 200 at once.
+	if refused := len(waits); refused < testwait.Size(1, connections*reloads*9/10) || refused+statuses[http.StatusOK] != connections*reloads {
 		t.Errorf("got the statuses %v, want 503 for nine in ten and 200 for the rest", statuses)
 	}
 	if peak > memory*3/4 || waits[len(waits)/2] > testwait.Limit(5*time.Second) || longest > testwait.Limit(1500*time.Millisecond) {

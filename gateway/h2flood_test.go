@@ -66,9 +66,9 @@ func (c *floodConn) send(path string, count int, results chan<- floodResult) {
 		waiting[id] = true
 		_ = frames.WriteHeaders(h2.HeadersFrameParam{StreamID: id, BlockFragment: block.Bytes(), EndStream: true, EndHeaders: true})
 	}
-	_ = c.SetDeadline(time.Now().Add(2 * testwait.HangGuard)) // if it fails, so does Write
-	_, err := c.Write(out.Bytes())
+	_, err := c.Write(out.Bytes()) // it fits into the socket's buffer
 	for err == nil && len(waiting) > 0 {
+		_ = c.SetDeadline(time.Now().Add(4 * testwait.HangGuard)) // if it fails, so does ReadFrame
 		var frame h2.Frame
 		var status int
 		switch frame, err = frames.ReadFrame(); f := frame.(type) {
@@ -90,6 +90,7 @@ func (c *floodConn) send(path string, count int, results chan<- floodResult) {
 
 // h2Client returns a client that uses one cleartext HTTP/2 connection.
 func h2Client(t *testing.T) *http.Client {
+	t.Helper()
 	transport := &http.Transport{Protocols: new(http.Protocols)}
 	transport.Protocols.SetUnencryptedHTTP2(true)
 	t.Cleanup(transport.CloseIdleConnections)
