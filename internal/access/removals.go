@@ -15,6 +15,8 @@ const (
 	removalTable = "removal"
 	// removalLife outlasts every credential that can carry an earlier admission.
 	removalLife = MaxPlaylistKeyLife + time.Hour
+	// maxLocalRemovals limits the removals that only this node knows; the oldest are dropped.
+	maxLocalRemovals = 10_000
 )
 
 // removals records when participants were kicked, which voids the admissions of all their
@@ -24,8 +26,11 @@ type removals struct {
 	registry *cluster.Node
 	leases   *leases
 
-	mu      sync.Mutex           // guards unsaved
+	mu      sync.Mutex           // guards the fields below
 	unsaved map[string]time.Time // by the key of the entry
+	// local holds the removals from a registry of version 1. An entry would end the option to
+	// roll back, and no room has a waiting room yet.
+	local map[string]time.Time
 }
 
 func removalKey(room, identity string) string { return room + "/" + identity }
@@ -39,7 +44,7 @@ func (r *removals) last(b bearer, room string) time.Time {
 	}
 	key := removalKey(room, b.identity)
 	r.mu.Lock()
-	unsaved := r.unsaved[key]
+	unsaved := later(r.unsaved[key], r.local[key])
 	r.mu.Unlock()
 	entry, _ := r.registry.Entry(removalTable, key)
 	stored, _ := time.Parse(time.RFC3339Nano, string(entry.Value)) // zero without an entry
@@ -61,14 +66,31 @@ func (r *removals) voids(b bearer, room string) bool {
 // add removes the bearer's participant on this node. Call flush afterwards.
 func (r *removals) add(b bearer, room string) {
 	_, registered := r.registry.Room(room)
-	if !b.isProvedUser() || !registered && b.Admitted.IsZero() || !r.registry.Upgraded() {
+	if !b.isProvedUser() || !registered && b.Admitted.IsZero() {
 		return
 	}
 	key, now := removalKey(room, b.identity), time.Now()
 	r.mu.Lock()
-	r.unsaved[key] = now
+	if r.registry.UsesTables() && r.registry.Upgraded() {
+		r.unsaved[key] = now
+	} else {
+		r.addLocal(key, now)
+	}
 	r.mu.Unlock()
 	r.endLeases(key, now)
+}
+
+// addLocal records a removal that is never stored. r.mu is held.
+func (r *removals) addLocal(key string, now time.Time) {
+	if r.local[key] = now; len(r.local) <= maxLocalRemovals {
+		return
+	}
+	for other, at := range r.local {
+		if at.Before(r.local[key]) {
+			key = other
+		}
+	}
+	delete(r.local, key)
 }
 
 // apply follows a removal in the registry.
