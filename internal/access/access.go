@@ -81,7 +81,7 @@ func New(cfg Config) *Authority {
 		registry: cfg.Registry, policy: cfg.Policy, leases: a.leases, kicks: a.kicks, withdrawn: a.endsLease, isAdmitted: a.isAdmitted,
 		quotas: multimap[quotaKey, *Admission]{}, unconnected: multimap[string, *Admission]{}, publications: newPublications(),
 	}
-	a.Roster = &Roster{leases: a.leases, places: map[rosterKey]*rosterPlace{}}
+	a.Roster = &Roster{sessions: a.Sessions, places: map[rosterKey]*rosterPlace{}}
 	a.Storage = &Storage{registry: cfg.Registry, maxRooms: cfg.Policy.MaxRooms, log: cfg.Log, quota: defaultQuota}
 	a.Storage.reload()
 	a.Sessions.storage = a.Storage

@@ -159,6 +159,19 @@ func (l *leases) holds(b bearer, room string, counts func(*lease) bool) bool {
 	return false
 }
 
+// sessionsByUser counts the sessions in a room.
+func (l *leases) sessionsByUser(room string) map[Participant]int {
+	counts := map[Participant]int{}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for x := range l.by[leaseKey{byRoom, room}] {
+		if x.id != "" {
+			counts[x.bearer.participant()]++
+		}
+	}
+	return counts
+}
+
 // close removes a lease without ending it.
 func (l *leases) close(x *lease) {
 	l.mu.Lock()

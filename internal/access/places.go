@@ -90,6 +90,19 @@ func (s *Sessions) stillUnconnected(like *Admission, rooms ...string) (list []*A
 	return list
 }
 
+// connectedByUser counts the sessions in a room that have connected.
+func (s *Sessions) connectedByUser(room string) map[Participant]int {
+	counts := s.leases.sessionsByUser(room)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for a := range s.unconnected[room] {
+		if !a.isConnected() {
+			counts[a.Participant()]--
+		}
+	}
+	return counts
+}
+
 // largestHolder returns the oldest session of the holder with the largest share, or none if the
 // newcomer may not displace it.
 func largestHolder(candidates []*Admission, newcomer *Admission) []*Admission {

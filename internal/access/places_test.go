@@ -94,6 +94,11 @@ func TestRosterDisplacesOnlyUnusedPlaces(t *testing.T) {
 	}
 	want("ann", false, first)
 	want("eve", false, "")
+	// A connected session keeps one participant listed, and an offer keeps none.
+	for i := range manyParticipants + 1 {
+		f.start(f.offer("eve", "r", fmt.Sprint("e", i)), i > 0)
+	}
+	want("ann", false, first)
 	f.start(f.offer("eve", "r", "e"), true)
 	want("ann", false, closed)
 }

@@ -18,9 +18,9 @@ const (
 
 // Roster remembers who holds the places in the participant lists of this node's rooms.
 type Roster struct {
-	leases *leases
+	sessions *Sessions
 
-	mu     sync.Mutex // guards the fields below and all places; taken before the lock of leases
+	mu     sync.Mutex // guards the fields below and all places
 	places map[rosterKey]*rosterPlace
 	swept  time.Time
 }
@@ -29,13 +29,13 @@ type rosterKey struct{ room, participant string }
 
 type rosterPlace struct {
 	holder fairshare.Holder
-	bearer bearer
+	user   Participant
 	closed time.Time // zero while the stream is open
 }
 
 // Hold records the holder of a participant. The caller calls done when the stream has ended.
 func (r *Roster) Hold(room, participant string, p Principal, holder fairshare.Holder) (done func()) {
-	place := &rosterPlace{holder: holder, bearer: p.bearer()}
+	place := &rosterPlace{holder: holder, user: p.Participant()}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.places[rosterKey{room, participant}] = place
@@ -52,8 +52,10 @@ func (r *Roster) Hold(room, participant string, p Principal, holder fairshare.Ho
 
 // Displaced returns the participant of a full list that has to make way for a newcomer, or "".
 // That is one of the largest holder that has no stream, or that has no session and many others
-// beside it. Any without a session makes way for a moderator.
+// beside it. Any without a session makes way for a moderator. Each connected session of a user
+// counts for one of its participants.
 func (r *Roster) Displaced(room string, listed []string, newcomer fairshare.Holder) (participant string) {
+	spare := r.sessions.connectedByUser(room) // negative once a user has more streams than sessions
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var shares fairshare.Shares
@@ -61,6 +63,9 @@ func (r *Roster) Displaced(room string, listed []string, newcomer fairshare.Hold
 	for _, id := range listed {
 		if place := r.places[rosterKey{room, id}]; place != nil {
 			shares.Add(place.holder)
+			if place.closed.IsZero() {
+				spare[place.user]--
+			}
 		}
 	}
 	largest := shares.Of(newcomer)
@@ -69,7 +74,7 @@ func (r *Roster) Displaced(room string, listed []string, newcomer fairshare.Hold
 		if place == nil || shares.Of(place.holder) <= largest {
 			continue
 		}
-		if !place.closed.IsZero() || (newcomer.Moderator || shares.Most(place.holder) > manyParticipants) && !r.leases.present(place.bearer, room) {
+		if !place.closed.IsZero() || (newcomer.Moderator || shares.Most(place.holder) > manyParticipants) && spare[place.user] < 0 {
 			participant, largest = id, shares.Of(place.holder)
 		}
 	}
