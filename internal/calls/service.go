@@ -155,17 +155,22 @@ func (s *Service) leave(ctx context.Context, id, identity string, change func(*r
 	return c, err
 }
 
-// act applies a party's request to the current state of a call.
+// act applies a party's request to the current state of a call. A write proves that this node
+// had that state, so only a request without one needs to ask the leader.
 func (s *Service) act(ctx context.Context, id, identity string, change func(*record) error) (Call, error) {
-	if err := s.cfg.Registry.Sync(ctx); err != nil {
-		return Call{}, err
-	}
-	r, err := s.update(ctx, id, func(r *record) error {
-		if r.party(identity) == nil {
+	var version int // that the change was last applied to
+	asParty := func(r *record) error {
+		if version = r.Version; r.party(identity) == nil {
 			return errNotFound
 		}
 		return change(r)
-	})
+	}
+	r, err := s.update(ctx, id, asParty)
+	if _, refused := errors.AsType[*problem.Error](err); refused || err == nil && r.Version == version {
+		if err = s.cfg.Registry.Sync(ctx); err == nil {
+			r, err = s.update(ctx, id, asParty)
+		}
+	}
 	if err != nil {
 		return Call{}, err
 	}
