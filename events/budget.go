@@ -51,6 +51,9 @@ func (b *budget) reserve(l *roomLog, sender string, isMessage bool) error {
 	}
 	b.rooms[c.sender]++
 	l.charge, b.logs[l] = c, c
+	if l.seq == 0 {
+		l.origin = originOf(sender)
+	}
 	return nil
 }
 
@@ -86,9 +89,23 @@ func (h *Hub) reclaimBytes() {
 	}
 }
 
-// reclaimLogs removes the idle logs without messages if room needs a log and there are
-// maxLogs. One listener could otherwise use them up, since each lingers. It must be called
-// without locks.
+// surplus returns the logs of the payer that has the most, without the maxUnknownPerSender
+// that any sender may have.
+func (b *budget) surplus() (most []*roomLog) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	logs := map[string][]*roomLog{}
+	for l, c := range b.logs {
+		if logs[c.payer] = append(logs[c.payer], l); len(logs[c.payer]) > len(most) {
+			most = logs[c.payer]
+		}
+	}
+	return most[min(len(most), maxUnknownPerSender):]
+}
+
+// reclaimLogs removes idle logs if room needs a log and there are maxLogs: those without
+// messages, and then those of the largest payer. One client could otherwise use them up, since
+// each lingers. It must be called without locks.
 func (h *Hub) reclaimLogs(room string, maxLogs int) {
 	h.mu.Lock()
 	due := h.logs[room] == nil && len(h.logs) >= maxLogs && time.Since(h.reclaimFailed) >= sweepInterval
@@ -101,9 +118,18 @@ func (h *Hub) reclaimLogs(room string, maxLogs int) {
 			h.drop(l, func() bool { return l.idle() && len(l.state.messages) == 0 })
 		}
 	}
+	enough := maxLogs - maxLogs/20 // with less space, each request could cause a search
+	for _, l := range h.unknown.surplus() {
+		if h.Stats().Rooms < enough {
+			break
+		}
+		if !h.keeps(l.room) {
+			h.drop(l, l.idle)
+		}
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if len(h.logs) >= maxLogs-maxLogs/20 { // otherwise each request could cause a search
+	if len(h.logs) >= enough {
 		h.reclaimFailed = time.Now()
 	}
 }

@@ -41,6 +41,11 @@ type Event struct {
 	Room string          `json:"room"`
 	Type Type            `json:"type"`
 	Data json.RawMessage `json:"data"` // a JSON object
+
+	// Origin is set only for Config.Sink. It is the same opaque text in rooms that one caller
+	// may have started by naming them, so that a queue can count those as one. It is empty once
+	// a room is created or has had a publisher.
+	Origin string `json:"-"`
 }
 
 // Time is a time that is encoded in JSON as RFC 3339 in UTC, with milliseconds.

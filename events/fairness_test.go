@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/sluicemedia/sluice/events"
 )
@@ -86,10 +87,44 @@ func TestClaimedIdentitiesShareTheRateOfTheirAddress(t *testing.T) {
 				accepted++
 			}
 		}
-		if want := 1000 - 60; accepted != want {
+		if want := 1000 - 1; accepted != want {
 			t.Errorf("got %d accepted messages, want %d", accepted, want)
 		}
 		wantSend(t, h, "demo", "192.0.2.2\nann", nil)
 		wantSend(t, h, "demo", "host", nil)
 	})
+}
+
+// A class behind one address may exceed the address's rate while the room has some to spare.
+func TestAddressUsesSpareRate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := events.NewHub(events.Config{})
+		for range 100 {
+			for pupil := range 40 {
+				wantSend(t, h, "demo", fmt.Sprint("192.0.2.1\n", pupil), nil)
+			}
+			time.Sleep(100 * time.Millisecond)
+		}
+		wantSend(t, h, "demo", "192.0.2.1\nlate", nil)
+		for i := range 5000 {
+			_, _ = h.Send("demo", events.Draft{Text: "hello", Sender: fmt.Sprint("192.0.2.1\n", i%40)}) // most are refused
+		}
+		for i := range 400 {
+			wantSend(t, h, "demo", fmt.Sprint("other", i), nil)
+		}
+	})
+}
+
+// One address cannot use up the logs by leaving a message in each under a new identity.
+func TestLogsOfTheLargestSenderMakeRoom(t *testing.T) {
+	t.Parallel()
+	h := events.NewHub(events.Config{MaxRooms: 400})
+	wantSend(t, h, "quiet", "ann", nil)
+	for i := range 1000 {
+		_, _ = h.Send(fmt.Sprint("loud", i), events.Draft{Text: "hello", Sender: fmt.Sprint("192.0.2.1\n", i)}) // it may be refused
+	}
+	wantSend(t, h, "new", "bob", nil)
+	if state, _ := h.State("quiet"); len(state.Messages) != 1 {
+		t.Errorf("got a history of %d messages, want 1", len(state.Messages))
+	}
 }

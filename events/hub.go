@@ -289,10 +289,11 @@ func (h *Hub) sweep(now time.Time) {
 		l.removeDisconnected(now)
 		expired := l.endReason && !now.Before(l.endBy)
 		idle := l.idle() && now.Sub(l.active) >= h.cfg.Linger
-		charged := l.charge != nil
+		charged := l.charge != nil || l.origin != ""
 		l.unlock()
-		if charged && h.keeps(l.room) { // created after its first message
+		if charged && h.keeps(l.room) { // created after its first message, or started by a viewer
 			l.mu.Lock()
+			l.origin = ""
 			h.unknown.release(l)
 			l.mu.Unlock()
 		}

@@ -34,6 +34,7 @@ type roomLog struct {
 	listeners int
 	senders   senderLimiter
 	charge    *charge // nil unless the log counts against Hub.unknown
+	origin    string  // see Event.Origin
 
 	members     map[string]*member     // by participant id
 	transient   map[*Listener]struct{} // the listeners that receive notices
@@ -78,7 +79,10 @@ func (l *roomLog) put(t Type, data any, text json.RawMessage, history int) (Even
 	}
 	e, err := l.record(t, data, text, history)
 	if err == nil && e.Seq > 0 {
-		l.hub.sink.Put(e)
+		l.updateOrigin(t, data)
+		sunk := e
+		sunk.Origin = l.origin
+		l.hub.sink.Put(sunk)
 	}
 	return e, err
 }

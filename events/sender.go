@@ -12,6 +12,10 @@ const (
 	addressRate, addressBurst = 250, 1000
 	roomRate, roomBurst       = 1000, 2000
 	maxSenders                = 4096 // senders and addresses tracked per room
+
+	// While a room has more than roomReserve of its burst left, an address is charged only for
+	// the first message of each identity.
+	roomReserve = roomBurst * 3 / 4
 )
 
 // splitSender returns the parts of a Draft.Sender. address is empty if it has none.
@@ -35,6 +39,9 @@ func (s *senderLimiter) allow(sender string, now time.Time) bool {
 		s.all = &bucket{roomBurst, now}
 	}
 	address, person := splitSender(sender)
+	if s.all.refill(roomRate, roomBurst, now); s.all.tokens > roomReserve && s.each[person] != nil {
+		address = ""
+	}
 	// An address at its limit gets no further buckets, and a person at its limit takes
 	// nothing from the address.
 	if b := s.each[address]; b != nil && !b.refill(addressRate, addressBurst, now) {

@@ -24,9 +24,10 @@ func sharedMessageRate(t *testing.T) {
 			_, err := hub.Send(room, events.Draft{Text: "hello", Sender: guest.Sender(netip.MustParseAddr(address))})
 			return err
 		}
+		const accepted = 1000 + 500 - 63 // the address's burst and what the room spares, where first messages count for both
 		for i := range 63 * 50 {
-			if err := send("loud", "192.0.2.1", fmt.Sprint("guest", i%63)); (err == nil) != (i < 1000) {
-				t.Fatalf("message %d: got %v, want only the first 1,000 accepted", i, err)
+			if err := send("loud", "192.0.2.1", fmt.Sprint("guest", i%63)); (err == nil) != (i < accepted) {
+				t.Fatalf("message %d: got %v, want only the first %d accepted", i, err, accepted)
 			}
 		}
 		for room, address := range map[string]string{"loud": "192.0.2.2", "quiet": "192.0.2.1"} {

@@ -45,6 +45,10 @@ func accountOfBody(room string, body []byte) string {
 // chargeOf returns the charge for a stored record.
 func chargeOf(k key, value []byte) diskqueue.Charge {
 	c := diskqueue.Charge{Account: k.room, Seq: k.seq, Size: int64(8 + len(k.room) + len(value))}
+	if rest, found := bytes.CutPrefix(value, []byte(`{"by":"`)); found {
+		origin, _, _ := bytes.Cut(rest, []byte(`"`))
+		c.Group = string(origin)
+	}
 	if strings.HasPrefix(k.room, callRoomPrefix) { // other records need not be decoded
 		r, _ := decodeRecord(value)
 		c.Account = accountOfBody(k.room, r.Body)

@@ -169,7 +169,7 @@ func (o *Outbox) replay(e *endpoint, from, to uint64, limit int) (keys []key, er
 		for _, k := range keys {
 			r, _, err := c.take(e.id, bucketDead, k)
 			if err == nil {
-				err = c.put(e.id, bucketPending, k, &record{ID: r.ID, Since: now.UnixMilli(), Replayed: true, Body: r.Body})
+				err = c.put(e.id, bucketPending, k, &record{Origin: r.Origin, ID: r.ID, Since: now.UnixMilli(), Replayed: true, Body: r.Body})
 			}
 			if err != nil {
 				return err

@@ -190,3 +190,56 @@ func TestFloodLeavesTheReserve(t *testing.T) {
 		return err == nil && info.Size() < 4<<20
 	})
 }
+
+// One caller that spreads a flood over many rooms has less in each than a busy room has.
+func TestSpreadFloodDisplacesOnlyItself(t *testing.T) {
+	t.Parallel()
+	limits := map[string]func(*webhook.Config){
+		"memory": func(c *webhook.Config) { c.Gather, c.MaxQueue = time.Hour, 40_000 },
+		"count":  func(c *webhook.Config) { c.MaxPending, c.MaxDead = 60, 5 },
+		"bytes":  func(c *webhook.Config) { c.MaxBytes, c.DeadBytes = 20_000, 5000 },
+	}
+	floods := map[string]func(hub *events.Hub, room string) error{
+		"messages": func(hub *events.Hub, room string) error {
+			_, err := hub.Send(room, events.Draft{Text: "hello", Sender: "192.0.2.1\n" + room})
+			return err
+		},
+		"viewers": func(hub *events.Hub, room string) error {
+			hub.Publish(room, events.SessionJoined, events.Session{Session: room, Role: "viewer"})
+			return nil
+		},
+	}
+	for limit, setLimit := range limits {
+		for name, flood := range floods {
+			t.Run(limit+"/"+name, func(t *testing.T) {
+				t.Parallel()
+				r := newReceiver(t)
+				r.overlap = true
+				r.respondWith(status(http.StatusServiceUnavailable))
+				cfg := fastConfig(t, r.server.URL)
+				setLimit(&cfg)
+				for round := range 2 { // the second continues from the file
+					o := open(t, cfg)
+					hub := events.NewHub(events.Config{Sink: o.Put})
+					for n := range 5 {
+						o.Put(event("quiet", 5*round+n+1))
+					}
+					for n := range 200 {
+						if err := flood(hub, fmt.Sprint("loud", round, "-", n)); err != nil {
+							t.Fatal(err)
+						}
+					}
+					syncOutbox(t, o)
+					if o.Stats().Lost+endpointStatus(t, o).Dropped == 0 {
+						t.Fatal("the flood did not reach the limit")
+					}
+					if err := o.Close(); err != nil {
+						t.Fatal(err)
+					}
+				}
+				cfg.Gather = time.Millisecond
+				wantQuietRoom(t, r, open(t, cfg), 10)
+			})
+		}
+	}
+}

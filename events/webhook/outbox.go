@@ -183,7 +183,7 @@ func (o *Outbox) Put(e events.Event) {
 	if len(o.cfg.Types) > 0 && !slices.Contains(o.cfg.Types, e.Type) {
 		return
 	}
-	o.writer.Put(accountOf(&e), &queuedEvent{Event: e}, len(e.Data)+eventOverhead)
+	o.writer.Put(&queuedEvent{Event: e}, diskqueue.Charge{Account: accountOf(&e), Group: e.Origin, Size: int64(len(e.Data) + eventOverhead)})
 }
 
 // Sync waits until all events passed to Put are on disk.

@@ -35,6 +35,7 @@ var ErrInUse = errors.New("webhook: the outbox is in use by another process")
 
 // record is an event on disk.
 type record struct {
+	Origin   string          `json:"by,omitempty"` // of the event; chargeOf expects it first
 	ID       string          `json:"id,omitempty"` // webhook-id of an event from another outbox
 	Since    int64           `json:"since"`        // when it was queued or replayed, in Unix milliseconds
 	Replayed bool            `json:"again,omitempty"`

@@ -122,7 +122,7 @@ func (o *Outbox) transact(batch []*queuedEvent, results []result, expire bool) e
 			}
 			added = append(added, key{seq, e.Room})
 			for _, to := range o.endpoints {
-				if err := c.put(to.id, bucketPending, added[i], &record{Since: now.UnixMilli(), Body: e.body}); err != nil {
+				if err := c.put(to.id, bucketPending, added[i], &record{Origin: e.Origin, Since: now.UnixMilli(), Body: e.body}); err != nil {
 					return err
 				}
 			}

@@ -21,13 +21,17 @@ type Charge struct {
 	Account string // usually the room
 	Seq     uint64 // unique in the queue
 	Size    int64
+	// Group, if not empty, joins accounts that one caller may have opened, so that they compete
+	// as one. An account has the group of its first charge until it gets a charge without any.
+	Group string
 }
 
 // Ledger tracks which account uses how much of a queue, so that a full queue can drop values
 // of the largest. The zero value is empty. It is not safe for concurrent use.
 type Ledger struct {
 	accounts map[string]*account
-	ranks    [2]ranking // by Measure
+	groups   map[string]*account
+	ranks    rankings // of the groups, and of the accounts that have none
 	count    int
 	bytes    int64
 }
@@ -41,22 +45,21 @@ func (l *Ledger) Bytes() int64 { return l.bytes }
 // Add adds a charge.
 func (l *Ledger) Add(c Charge) {
 	l.count, l.bytes = l.count+1, l.bytes+c.Size
-	a, known := l.accounts[c.Account]
-	if !known {
-		if l.accounts == nil {
-			l.accounts, l.ranks[ByCount].measure = map[string]*account{}, ByCount
-		}
-		a = &account{name: c.Account}
+	if l.accounts == nil {
+		l.accounts, l.groups = map[string]*account{}, map[string]*account{}
+	}
+	a := l.accounts[c.Account]
+	if a == nil {
+		a = &account{name: c.Account, group: c.Group}
 		l.accounts[c.Account] = a
+	} else {
+		l.unrank(a)
+	}
+	if c.Group == "" {
+		a.group = ""
 	}
 	a.insert(entry{c.Seq, c.Size})
-	for m := range l.ranks {
-		if known {
-			heap.Fix(&l.ranks[m], a.index[m])
-		} else {
-			heap.Push(&l.ranks[m], a)
-		}
-	}
+	l.rank(a)
 }
 
 // Remove removes a charge, and reports whether it existed.
@@ -70,26 +73,60 @@ func (l *Ledger) Remove(c Charge) bool {
 		return false
 	}
 	l.count, l.bytes = l.count-1, l.bytes-a.entries()[at].size
-	if len(a.entries()) == 1 {
+	l.unrank(a)
+	if a.count == 1 {
 		delete(l.accounts, c.Account)
-		for m := range l.ranks {
-			heap.Remove(&l.ranks[m], a.index[m])
-		}
-		return true
-	}
-	a.delete(at)
-	for m := range l.ranks {
-		heap.Fix(&l.ranks[m], a.index[m])
+	} else {
+		a.delete(at)
+		l.rank(a)
 	}
 	return true
 }
 
-// Largest returns the first and last charges of the largest account, and its bytes. Of equal
-// accounts it picks the one with the oldest charge. The Ledger must not be empty.
+// rank adds an account to the rankings. It must not change until unrank.
+func (l *Ledger) rank(a *account) {
+	a.first = a.entries()[0].seq
+	if a.group == "" {
+		l.ranks.push(a)
+		return
+	}
+	g := l.groups[a.group]
+	if g == nil {
+		g = &account{members: &rankings{}, first: a.first}
+		l.groups[a.group] = g
+	} else {
+		l.ranks.remove(g)
+	}
+	g.members.push(a)
+	g.count, g.bytes = g.count+a.count, g.bytes+a.bytes
+	l.ranks.push(g)
+}
+
+func (l *Ledger) unrank(a *account) {
+	if a.group == "" {
+		l.ranks.remove(a)
+		return
+	}
+	g := l.groups[a.group]
+	l.ranks.remove(g)
+	g.members.remove(a)
+	if g.count, g.bytes = g.count-a.count, g.bytes-a.bytes; g.count == 0 {
+		delete(l.groups, a.group)
+	} else {
+		l.ranks.push(g)
+	}
+}
+
+// Largest finds the largest account or group, and returns its bytes. The charges are the first
+// and last of that account, or of the group's largest. Of equal accounts it picks the one with
+// the oldest charge. The Ledger must not be empty.
 func (l *Ledger) Largest(m Measure) (oldest, newest Charge, bytes int64) {
 	a := l.ranks[m].accounts[0]
+	if bytes = a.bytes; a.members != nil {
+		a = a.members[m].accounts[0]
+	}
 	entries := a.entries()
-	return a.charge(entries[0]), a.charge(entries[len(entries)-1]), a.bytes
+	return a.charge(entries[0]), a.charge(entries[len(entries)-1]), bytes
 }
 
 // Accounts returns the charges of each account, oldest first. The account with the fewest
@@ -145,25 +182,30 @@ type entry struct {
 	size int64
 }
 
-// account holds a sorted list of entries. Changes near either end of it are cheap.
+// account holds a sorted list of entries. Changes near either end of it are cheap. A group is
+// an account with members instead of entries.
 type account struct {
-	name   string
-	buffer []entry
-	head   int // the elements of buffer before it are unused
-	bytes  int64
-	index  [2]int // in Ledger.ranks
+	name, group string
+	buffer      []entry
+	head        int // the elements of buffer before it are unused
+	members     *rankings
+
+	count int
+	bytes int64
+	first uint64 // Seq that decides between equals
+	index [2]int // in its rankings
 }
 
 func (a *account) entries() []entry { return a.buffer[a.head:] }
 
-func (a *account) charge(e entry) Charge { return Charge{a.name, e.seq, e.size} }
+func (a *account) charge(e entry) Charge { return Charge{a.name, e.seq, e.size, a.group} }
 
 func (a *account) search(seq uint64) (at int, found bool) {
 	return slices.BinarySearchFunc(a.entries(), seq, func(e entry, seq uint64) int { return cmp.Compare(e.seq, seq) })
 }
 
 func (a *account) insert(e entry) {
-	a.bytes += e.size
+	a.count, a.bytes = a.count+1, a.bytes+e.size
 	n := len(a.entries())
 	at, _ := a.search(e.seq)
 	if at >= n/2 {
@@ -181,7 +223,7 @@ func (a *account) insert(e entry) {
 
 func (a *account) delete(at int) {
 	entries := a.entries()
-	a.bytes -= entries[at].size
+	a.count, a.bytes = a.count-1, a.bytes-entries[at].size
 	if at >= len(entries)/2 {
 		a.buffer = slices.Delete(a.buffer, a.head+at, a.head+at+1)
 	} else {
@@ -197,9 +239,25 @@ func (a *account) delete(at int) {
 func (a *account) compare(b *account, m Measure) int {
 	order := cmp.Compare(a.bytes, b.bytes)
 	if m == ByCount {
-		order = cmp.Or(cmp.Compare(len(a.entries()), len(b.entries())), order)
+		order = cmp.Or(cmp.Compare(a.count, b.count), order)
 	}
-	return cmp.Or(order, cmp.Compare(b.entries()[0].seq, a.entries()[0].seq))
+	return cmp.Or(order, cmp.Compare(b.first, a.first))
+}
+
+// rankings has the same accounts in a ranking for each Measure.
+type rankings [2]ranking
+
+func (r *rankings) push(a *account) {
+	for m := range r {
+		r[m].measure = Measure(m)
+		heap.Push(&r[m], a)
+	}
+}
+
+func (r *rankings) remove(a *account) {
+	for m := range r {
+		heap.Remove(&r[m], a.index[m])
+	}
 }
 
 // ranking is a max-heap of accounts.

@@ -3,6 +3,7 @@ package diskqueue
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -12,6 +13,7 @@ import (
 // slice.
 func TestLedgerMatchesModel(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 4))
+	groups := []string{"", "", "a", "a", "b", "b"} // by account
 	var l Ledger
 	var model []Charge
 	unused := random.Perm(20_000)
@@ -20,7 +22,8 @@ func TestLedgerMatchesModel(t *testing.T) {
 		before := slices.Clone(model)
 		for range random.IntN(40) {
 			if grows := round/50%2 == 0; len(model) == 0 || random.IntN(4) > 0 == grows {
-				c := Charge{fmt.Sprint(random.IntN(4)), uint64(unused[0]), random.Int64N(100)}
+				account := random.IntN(len(groups))
+				c := Charge{fmt.Sprint(account), uint64(unused[0]), random.Int64N(100), groups[account]}
 				unused, model = unused[1:], append(model, c)
 				journal.Add(&l, c)
 			} else {
@@ -42,13 +45,11 @@ func checkLedger(t *testing.T, l *Ledger, model []Charge) {
 	t.Helper()
 	slices.SortFunc(model, func(a, b Charge) int { return cmp.Compare(a.Seq, b.Seq) })
 	charges, bytes := map[string][]Charge{}, map[string]int64{}
-	var total, mostBytes int64
-	var mostCharges int
+	var total int64
 	for _, c := range model {
 		charges[c.Account] = append(charges[c.Account], c)
 		bytes[c.Account] += c.Size
 		total += c.Size
-		mostBytes, mostCharges = max(mostBytes, bytes[c.Account]), max(mostCharges, len(charges[c.Account]))
 	}
 	accounts := l.Accounts()
 	if l.Len() != len(model) || l.Bytes() != total || len(accounts) != len(charges) {
@@ -63,11 +64,32 @@ func checkLedger(t *testing.T, l *Ledger, model []Charge) {
 	if len(model) == 0 {
 		return
 	}
-	oldest, newest, size := l.Largest(ByBytes)
-	if want := charges[oldest.Account]; size != mostBytes || oldest != want[0] || newest != want[len(want)-1] {
-		t.Fatalf("got %v to %v with %d bytes, want an account of %d", oldest, newest, size, mostBytes)
+	for m, weigh := range map[Measure]func(Charge) int64{ByBytes: func(c Charge) int64 { return c.Size }, ByCount: func(Charge) int64 { return 1 }} {
+		oldest, newest, size := l.Largest(m)
+		tops, members := map[string]int64{}, map[string]int64{}
+		top := cmp.Or(oldest.Group, oldest.Account)
+		for _, c := range model {
+			if tops[cmp.Or(c.Group, c.Account)] += weigh(c); cmp.Or(c.Group, c.Account) == top {
+				members[c.Account] += weigh(c)
+			}
+		}
+		if want := charges[oldest.Account]; oldest != want[0] || newest != want[len(want)-1] || m == ByBytes && size != tops[top] {
+			t.Fatalf("got %v to %v with %d bytes, want the ends of %v", oldest, newest, size, want)
+		}
+		if tops[top] != slices.Max(slices.Collect(maps.Values(tops))) || members[oldest.Account] != slices.Max(slices.Collect(maps.Values(members))) {
+			t.Fatalf("measure %d: got %v, want the largest of %v and in it of %v", m, oldest, tops, members)
+		}
 	}
-	if oldest, _, _ = l.Largest(ByCount); len(charges[oldest.Account]) != mostCharges {
-		t.Fatalf("got an account of %d charges, want %d", len(charges[oldest.Account]), mostCharges)
+}
+
+func TestAccountLeavesItsGroup(t *testing.T) {
+	var l Ledger
+	l.Add(Charge{"show", 1, 5, "viewers"})
+	l.Add(Charge{"show", 2, 1, ""})
+	l.Add(Charge{"show", 3, 1, "viewers"})
+	l.Add(Charge{"a", 4, 4, "viewers"})
+	l.Add(Charge{"b", 5, 4, "viewers"})
+	if oldest, _, size := l.Largest(ByBytes); oldest.Account != "a" || size != 8 {
+		t.Errorf("got %v of %d bytes, want the account a and 8", oldest, size)
 	}
 }

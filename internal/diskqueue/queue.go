@@ -119,7 +119,7 @@ var errInvalidRecord = errors.New("the outbox has an invalid record")
 func encodeNumber(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
 
 func chargeOf(key, value []byte) Charge {
-	return Charge{roomOf(value[numberSize:]), binary.BigEndian.Uint64(key), int64(len(key) + len(value))}
+	return Charge{Account: roomOf(value[numberSize:]), Seq: binary.BigEndian.Uint64(key), Size: int64(len(key) + len(value))}
 }
 
 // roomOf returns the first member "room" of compact JSON, or "". The pattern cannot occur
@@ -138,7 +138,7 @@ func (q *Queue) ID() string { return q.file.ID() }
 // Put appends a record without blocking. If data begins with compact JSON that has a member
 // "room", the record is charged to that room. The caller must not modify data afterwards.
 func (q *Queue) Put(data []byte) {
-	q.writer.Put(roomOf(data), Record{Time: time.Now(), Data: data}, len(data)+recordOverhead)
+	q.writer.Put(Record{Time: time.Now(), Data: data}, Charge{Account: roomOf(data), Size: int64(len(data) + recordOverhead)})
 }
 
 // Ready returns a channel that receives a value after records have become readable.

@@ -134,7 +134,7 @@ func TestWriterRecovers(t *testing.T) {
 		w.Start()
 		defer w.Close()
 		for i := range kept + 7 {
-			w.Put("", i, 1)
+			w.Put(i, Charge{Size: 1})
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 		defer cancel()

@@ -91,9 +91,9 @@ func (w *Writer[T]) Close() {
 	w.worker.Wait()
 }
 
-// Put queues a value of the given size in bytes without blocking. If the queue is closed, the
-// value is lost.
-func (w *Writer[T]) Put(account string, value T, size int) {
+// Put queues a value without blocking, and sets the Seq of its charge. If the queue is closed,
+// the value is lost.
+func (w *Writer[T]) Put(value T, c Charge) {
 	w.mu.Lock()
 	if w.closed {
 		w.mu.Unlock()
@@ -101,7 +101,7 @@ func (w *Writer[T]) Put(account string, value T, size int) {
 		return
 	}
 	w.last++
-	c := Charge{account, w.last, int64(size)}
+	c.Seq = w.last
 	w.waiting = append(w.waiting, queued[T]{Charge: c, value: value})
 	w.ledger.Add(c)
 	dropped := w.trim()
