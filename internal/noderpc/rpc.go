@@ -17,6 +17,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/jsonbody"
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/recording"
 )
@@ -61,7 +62,7 @@ func New(n *node.Node, log *slog.Logger) *RPC {
 
 // Call sends request, as JSON, to a handler that the node registered with Handle.
 func (c *RPC) Call(ctx context.Context, node, path string, request any) error {
-	body, err := json.Marshal(request)
+	body, err := jsonbody.Marshal(request)
 	if err != nil {
 		return fmt.Errorf("noderpc: call %s: %w", node, err)
 	}
