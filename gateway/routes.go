@@ -38,7 +38,7 @@ func (g *Gateway) newAPI() (*api.Server, error) {
 		},
 		&control.Rooms{Locate: locate, Access: g.access, Service: g.rooms, SFU: g.sfu, BaseURL: g.url},
 		&control.Sessions{Locate: locate, Registry: registry, Tokens: g.access.Sessions, Directory: directory, Table: table, SFU: g.sfu},
-		&control.Publications{Locate: locate, Rooms: g.rooms, Muter: g.muter, SFU: g.sfu, Transcoder: g.transcoder},
+		&control.Publications{Locate: locate, Rooms: g.rooms, Storage: g.access.Storage, Muter: g.muter, SFU: g.sfu, Transcoder: g.transcoder},
 		&control.Events{Locate: locate, Node: g.node, Access: g.access, Placer: g.placer, Hub: g.roomLog.Hub, Participants: g.participants, RoomRate: g.roomRate, Streams: ratelimit.NewStreams()},
 		&control.Tokens{Locate: locate, Access: g.access, Passwords: ratelimit.NewPasswords(), ICEServers: iceServers, SFU: g.sfu, BaseURL: g.url},
 		&control.Invites{Locate: locate, Registry: registry, Access: g.access, Rooms: g.rooms, BaseURL: g.url},

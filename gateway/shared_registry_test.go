@@ -8,7 +8,9 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/calls"
+	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 func TestRegistryIsShared(t *testing.T) { t.Parallel(); testRegistryIsShared(t) }
@@ -30,7 +32,7 @@ func testRegistryIsShared(t *testing.T) {
 	}{
 		{"revocations", "/v1/revocations", 0, func(i int) string {
 			return fmt.Sprintf(`{"room":"acme-%d","token_id":%q,"identity":%[2]q}`, i, long)
-		}, 10, false},
+		}, 15, false},
 		{"large rooms", "/v1/rooms", 0, func(i int) string { return fmt.Sprintf(`{"name":"acme-%d","members":[%s]}`, i, members) }, 20, true},
 		{"results of requests", "/v1/rooms", 0, func(int) string { return `{"name":"acme-large"}` }, 20, true},
 		{"invites", "/v1/rooms/acme-large/invites", 0, func(int) string { return `{"name":"` + long[:128] + `"}` }, 100, true},
@@ -65,8 +67,32 @@ func testRegistryIsShared(t *testing.T) {
 			if c.stillRevoke {
 				b.n.revoke(t, tenant(0), `{"room":"acme-large","identity":"intruder"}`)
 			}
-			b.n.revoke(t, "all-admin-key", `{"room":"acme-large"}`)
+			b.n.revoke(t, tenant(0), `{"room":"acme-large"}`)
 			b.call("", "DELETE", room, "all-admin-key", "")
 		})
 	}
+}
+
+// A change registers an implicit room, which then keeps its place without a publisher.
+func TestRegisteringAnImplicitRoomIsCharged(t *testing.T) {
+	t.Parallel()
+	const places, kept = 20, 2
+	b := startRoomFixture(t, func(cfg *gateway.Config) { cfg.MaxRooms = places })
+	tenant := mint(t, claimsWith("eve", "acme-*", auth.All))
+	for i := range places - kept - 1 { // "demo" has one
+		b.n.createRoom(t, tenant, fmt.Sprintf(`{"name":"acme-%d"}`, i))
+	}
+	b.call("room-not-found", "PATCH", "/v1/rooms/acme-a", tenant, `{}`)
+	for _, room := range []string{"acme-a", "acme-b"} {
+		gatewaytest.Publish(t, b.n.URL(), room+"/main?token="+tenant, 30, codecNamed(t, "VP8"))
+		testwait.Eventually(t, "the room is live", func() bool {
+			return strings.Contains(b.n.doJSON(t, "GET", "/v1/rooms/"+room, tenant, "").Body, `"live":true`)
+		})
+	}
+	b.call("registry-quota", "PATCH", "/v1/rooms/acme-a", tenant, `{}`)
+	b.call("registry-quota", "PATCH", "/v1/rooms/acme-a/publications/main", tenant, `{"program":true}`)
+	b.call("", "PATCH", "/v1/rooms/acme-a", tenant, `{"locked":true}`)
+	b.call("", "PATCH", "/v1/rooms/acme-a", tenant, `{"wait":true}`)
+	b.call("registry-quota", "PATCH", "/v1/rooms/acme-b", tenant, `{"locked":true}`)
+	b.call("", "PATCH", "/v1/rooms/acme-b", "all-admin-key", `{"locked":true}`)
 }

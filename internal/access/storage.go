@@ -16,6 +16,8 @@ import (
 const (
 	// defaultQuota is what a tenant may hold in each pool of revocations, in bytes.
 	defaultQuota = 4 << 20
+	// It may hold more until all rooms together hold revocationsShort times as much.
+	revocationsShort = 4
 	// A tenant may hold settingsQuota times as much in settings, and more until all rooms
 	// together hold settingsShort times as much.
 	settingsQuota, settingsShort = 2, 8
@@ -136,10 +138,21 @@ func (s *Storage) CheckNewRoom(p Principal, room string, request cluster.Request
 	if err := s.CheckSettings(p, room); err != nil {
 		return err
 	}
+	return s.checkRoomCount(p, room, max(1, s.maxRooms/10))
+}
+
+// CheckLockOfImplicit is CheckNewRoom for a change that registers an implicit room to keep callers
+// out. That may use half of the places that are kept for others.
+func (s *Storage) CheckLockOfImplicit(p Principal, room string) error {
+	return s.checkRoomCount(p, room, s.maxRooms/20)
+}
+
+// checkRoomCount keeps the last places for rooms from a tenant that has more than half of all.
+func (s *Storage) checkRoomCount(p Principal, room string, kept int) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	// With no place left, the caller gets the same refusal as everyone.
-	if free := s.maxRooms - s.usage.registered; free <= 0 || free > max(1, s.maxRooms/10) || p.AllowsEverywhere(auth.Admin) {
+	if free := s.maxRooms - s.usage.registered; free <= 0 || free > kept || p.AllowsEverywhere(auth.Admin) {
 		return nil
 	}
 	if _, rooms := s.usage.of(tenantOf(p, room), settingsPool); rooms > s.maxRooms/2 {
@@ -167,18 +180,23 @@ func (s *Storage) chargeResult(x record, request cluster.Request) {
 	}
 }
 
-// Revoke stores a revocation, unless the rooms of p have too many of its kind.
+// Revoke stores a revocation, unless the registry is short of space and the rooms of p have too
+// many of its kind.
 func (s *Storage) Revoke(ctx context.Context, p Principal, request cluster.Request, r cluster.Revocation) (cluster.Revocation, error) {
 	x, repeated := recordOfRevocation(r), s.registry.Answered(request)
+	if x.pool == kickPool { // it looks like a kick, and kicks never cause a refusal
+		x.pool = tokenPool
+		defer s.trimKicks(context.WithoutCancel(ctx), p, r.Room)
+	}
 	s.mu.Lock()
-	quota := s.quota
-	full := !repeated && s.exceeds(p, r.Room, x.pool, quota)
+	quota, total := s.quota, &s.usage.total
+	full := !repeated && s.exceeds(p, r.Room, x.pool, quota) && total[identityPool]+total[tokenPool]+total[roomPool] > revocationsShort*quota
 	if !repeated && !full {
 		s.chargeResult(x, request)
 	}
 	s.mu.Unlock()
 	if full {
-		return r, problem.Newf("registry-quota", "The rooms of this token hold more than %d KiB of revocations. Delete some, or revoke a whole room instead of its tokens.", quota>>10)
+		return r, problem.Newf("registry-quota", "The registry is short of space, and the rooms of this token hold more than %d KiB of revocations of this kind. Delete some. Tokens, identities and whole rooms have separate quotas.", quota>>10)
 	}
 	return s.registry.Revoke(ctx, request, r)
 }

@@ -71,3 +71,56 @@ func TestQuotaIsFreedByDeletionAndExpiry(t *testing.T) {
 	}
 	must(revoke(""))
 }
+
+func TestRevokingOutlastsOtherKindsOfData(t *testing.T) {
+	const quota = 1 << 10
+	day := time.Now().Add(auth.DefaultMaxLife)
+	roomToken := newTokenID(viaToken, cluster.Room{})
+	kinds := map[string]cluster.Revocation{
+		"identity": {Room: "r", Identity: "eve", Expires: day}, "token": {Room: "r", TokenID: roomToken, Expires: day}, "room": {Room: "r", Expires: day},
+	}
+	for _, filled := range []string{"kicks", "identity", "token", "room"} {
+		t.Run(filled, func(t *testing.T) {
+			f := newFixture(t)
+			f.Storage.SetQuota(quota)
+			moderator := f.tenant("r")
+			tenant := must(f.Authenticate(t.Context(), bearerToken(moderator)))
+			revoke := func(r cluster.Revocation) error {
+				if r.TokenID == "" {
+					r.Before = time.Unix(1, 0) // spares the moderator
+				}
+				_, err := f.Storage.Revoke(t.Context(), tenant, cluster.Request{}, r)
+				return err
+			}
+			var err error
+			for i := range 16 {
+				if filled == "kicks" {
+					f.joinAndKick(moderator, "r", "eve")
+				} else if err = revoke(kinds[filled]); err != nil && i < 8 {
+					t.Fatalf("revocation %d was refused while the registry had space: %v", i, err)
+				}
+			}
+			if err == nil && filled != "kicks" {
+				t.Error("revocations have no limit")
+			}
+			for kind, r := range kinds {
+				if err := revoke(r); err != nil && kind != filled {
+					t.Errorf("revoking the %s: %v", kind, err)
+				}
+			}
+			f.want(f.joinAndKick(moderator, "r", "bob"), auth.Subscribe, "token-revoked")
+		})
+	}
+}
+
+// Kicks of JWTs are never deleted, so they must not take the space of those that are.
+func TestKickIsNotTrimmedForKicksOfJWTs(t *testing.T) {
+	f := newFixture(t)
+	f.Storage.SetQuota(1 << 10)
+	for i := range 8 {
+		if err := f.kicks.add(t.Context(), "r", []bearer{{tokenID: fmt.Sprint(i), expires: time.Now().Add(time.Hour)}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	f.want(f.joinAndKick(f.tenant("r"), "r", "bob"), auth.Subscribe, "token-revoked")
+}

@@ -14,6 +14,8 @@ const (
 	recordOverhead = 256
 	// purgeDelay is how long the registry keeps an expired record.
 	purgeDelay = time.Hour
+	// maxClockSkew is how far the clock of a node that has made a kick may be ahead.
+	maxClockSkew = time.Minute
 	// muteTable is the table of package mutes.
 	muteTable = "mute"
 )
@@ -23,9 +25,11 @@ const (
 type pool int
 
 const (
-	settingsPool   pool = iota // rooms, invites and mutes
-	revocationPool             // revocations that a kick cannot have made
-	kickPool                   // expiring revocations of one token, and removals
+	settingsPool pool = iota // rooms, invites and mutes
+	identityPool             // revocations that name an identity
+	tokenPool                // other revocations of one token, unless they are in kickPool
+	roomPool                 // revocations of a whole room
+	kickPool                 // kicks of room tokens, and removals; a guest can cause any number
 	poolCount
 )
 
@@ -62,12 +66,14 @@ func recordOfRoom(r cluster.Room) record {
 }
 
 func recordOfRevocation(r cluster.Revocation) record {
-	x := record{recordID: recordID{revocationRecord, r.ID}, room: r.Room, pool: revocationPool, size: storedSize(r), purged: purgeTime(r.Expires)}
-	if r.TokenID != "" && r.Identity == "" && r.Before.IsZero() && !r.Expires.IsZero() {
-		x.pool = kickPool
-		if roomTokenID.MatchString(r.TokenID) {
-			x.kicked = r.Expires.Add(-auth.MaxRoomLife)
-		}
+	x := record{recordID: recordID{revocationRecord, r.ID}, room: r.Room, pool: tokenPool, size: storedSize(r), purged: purgeTime(r.Expires)}
+	switch kicked := r.Expires.Add(-auth.MaxRoomLife); {
+	case r.Identity != "":
+		x.pool = identityPool
+	case r.TokenID == "":
+		x.pool = roomPool
+	case r.Before.IsZero() && !r.Expires.IsZero() && time.Until(kicked) < maxClockSkew && roomTokenID.MatchString(r.TokenID):
+		x.pool, x.kicked = kickPool, kicked
 	}
 	return x
 }

@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/sluicemedia/sluice/auth"
+	"github.com/sluicemedia/sluice/internal/access"
 	"github.com/sluicemedia/sluice/internal/api"
 	"github.com/sluicemedia/sluice/internal/httpx"
 	"github.com/sluicemedia/sluice/internal/jsonbody"
@@ -20,6 +21,7 @@ import (
 type Publications struct {
 	Locate     *api.Locator
 	Rooms      *room.Service
+	Storage    *access.Storage
 	Muter      *room.Muter
 	SFU        *sfu.Rooms
 	Transcoder *transcode.Service // nil reports every publication as off
@@ -145,6 +147,11 @@ func (h *Publications) update(w http.ResponseWriter, r *api.Request) error {
 	if body.Program.Set {
 		if r.Stale != nil {
 			return r.Stale
+		}
+		if body.Program.Value {
+			if err := checkRegistering(r, h.Rooms, h.Storage, false); err != nil {
+				return err
+			}
 		}
 		if err := h.Rooms.SetProgram(r.Context(), r.Room(), pub.Name, body.Program.Value, preconditions(r.Header)); err != nil {
 			return err

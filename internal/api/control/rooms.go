@@ -140,11 +140,27 @@ func (h *Rooms) update(w http.ResponseWriter, r *api.Request) error {
 	if err := h.Access.Storage.CheckMembers(r.Caller, r.Room(), body.Members.Value); err != nil {
 		return err
 	}
+	locks := body.Locked.Value || body.WaitingRoom.Value || body.Password.Value != ""
+	if err := checkRegistering(r, h.Service, h.Access.Storage, locks); err != nil {
+		return err
+	}
 	updated, err := h.Service.Update(r.Context(), r.Room(), body.Change, preconditions(r.Header))
 	if err != nil {
 		return err
 	}
 	return h.write(w, r, http.StatusOK, updated)
+}
+
+// checkRegistering applies the quota of rooms to a change that would register an implicit room.
+func checkRegistering(r *api.Request, rooms *room.Service, storage *access.Storage, locks bool) error {
+	switch settings, _ := rooms.Find(r.Room()); { // the change reports a missing room
+	case settings.Name == "" || settings.Revision != 0:
+		return nil
+	case locks:
+		return storage.CheckLockOfImplicit(r.Caller, r.Room())
+	default:
+		return storage.CheckNewRoom(r.Caller, r.Room(), cluster.Request{})
+	}
 }
 
 func (h *Rooms) delete(w http.ResponseWriter, r *api.Request) error {
