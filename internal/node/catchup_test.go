@@ -1,9 +1,12 @@
 package node
 
 import (
+	"context"
 	"log/slog"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
@@ -35,4 +38,39 @@ func TestCatchUpSharesRounds(t *testing.T) {
 	if got := n.rounds.started.Load() - round; got != 1 {
 		t.Errorf("got %d more rounds, want 1", got)
 	}
+}
+
+// The caller that has waited longest starts the next round, and has the least time left.
+func TestRoundOutlastsItsCaller(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const roundTime, patience = 600 * time.Millisecond, time.Second
+		distantLeader := func(ctx context.Context) error {
+			select {
+			case <-time.After(roundTime):
+				return nil
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		}
+		const callers = 200
+		r, served := newSyncRounds(), make(chan bool, callers)
+		for range callers {
+			go func() {
+				ctx, cancel := context.WithTimeout(t.Context(), patience)
+				defer cancel()
+				served <- r.wait(ctx, distantLeader) == nil
+			}()
+			time.Sleep(23 * time.Millisecond)
+		}
+		got := 0
+		for range callers {
+			if <-served {
+				got++
+			}
+		}
+		if got < callers/2 { // those that arrive in the last 400 ms of a round have enough time
+			t.Errorf("%d of %d callers caught up, want at least half", got, callers)
+		}
+		r.close()
+	})
 }

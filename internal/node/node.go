@@ -50,7 +50,7 @@ type Node struct {
 	Registry *cluster.Node
 
 	port      *link.Port // nil for a single node
-	rounds    syncRounds
+	rounds    *syncRounds
 	accepting atomic.Bool
 	handler   atomic.Pointer[http.Handler]
 	load      atomic.Pointer[func() cluster.Load]
@@ -63,7 +63,7 @@ type Node struct {
 // Open opens the cluster port and the registry. A single node has caught up when
 // Open returns; a cluster member has once Started reports true.
 func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
-	n := &Node{ID: cfg.ID, Region: cfg.Region, rounds: syncRounds{turn: make(chan struct{}, 1)}}
+	n := &Node{ID: cfg.ID, Region: cfg.Region, rounds: newSyncRounds()}
 	registry := cluster.Config{Node: cfg.ID, Dir: filepath.Join(cfg.Dir, "registry"), URL: cfg.URL, Region: cfg.Region, Log: cfg.Log, OnChange: n.notify}
 	if cfg.Listen != "" {
 		if n.port, err = listen(cfg); err != nil {
@@ -98,7 +98,10 @@ func listen(cfg Config) (*link.Port, error) {
 }
 
 // Close closes the registry and the cluster port.
-func (n *Node) Close() error { return errors.Join(n.Registry.Close(), n.closePort()) }
+func (n *Node) Close() error {
+	n.rounds.close()
+	return errors.Join(n.Registry.Close(), n.closePort())
+}
 
 func (n *Node) closePort() error {
 	if n.port == nil {
