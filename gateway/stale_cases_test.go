@@ -136,6 +136,11 @@ func staleCases() []staleCase {
 			send: followerGets("POST /v1/revocations", `{"identity":"other"}`, 401).by("admin"),
 		},
 		{
+			route: "POST /v1/revocations", name: "by a caller that is no longer revoked",
+			before: steps{leaderGets("POST /v1/revocations", `{"identity":"admin-$room"}`)}, missed: steps{leaderGets("DELETE /v1/revocations/$id", "")},
+			send: followerGets("POST /v1/revocations", `{"identity":"other"}`, 201).by("admin"), alone: 401,
+		},
+		{
 			route: "POST /v1/revocations", name: "replayed", missed: steps{revoke.with("Idempotency-Key", "$room")},
 			send: followerGets("POST /v1/revocations", revoke.body, 201).with("Idempotency-Key", "$room").showing("$id"),
 		},
@@ -148,6 +153,14 @@ func staleCases() []staleCase {
 		{
 			route: "POST /v1/rooms/:room/join", before: steps{create, leaderGets("POST "+room+"/join", "{}").by("guest")}, missed: steps{patch(`{"locked":true}`)},
 			send: followerGets("POST "+room+"/join", "{}", 403).by("guest"), alone: 201,
+		},
+		{
+			route: "POST /v1/rooms/:room/join", name: "new password", before: steps{create}, missed: steps{patch(`{"password":"first secret"}`)},
+			send: followerGets("POST "+room+"/join", `{"identity":"ann","password":"first secret"}`, 201).by("nobody"), alone: 403,
+		},
+		{
+			route: "POST /v1/rooms/:room/join", name: "new member", before: steps{create}, missed: steps{patch(`{"members":["ann"],"member_proof":"name"}`)},
+			send: followerGets("POST "+room+"/join", `{"identity":"ann"}`, 201).by("nobody"), alone: 403,
 		},
 		{
 			route:  "POST /v1/rooms/:room/join/wait",

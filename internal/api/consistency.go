@@ -2,12 +2,14 @@ package api
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/node"
+	"github.com/sluicemedia/sluice/internal/problem"
 )
 
 // Consistency says how current this node's copy of the registry must be before a route's
@@ -61,7 +63,7 @@ func (r *Request) catchUp(n *node.Node, c Consistency) error {
 }
 
 // locateAndAuthorize runs Route.Location and Route.Auth on a registry that is as current as
-// the route requires. It catches up after Auth, so that only authorized callers cause a
+// the route requires. It catches up after Auth, so that only genuine credentials cause a
 // request to the leader, and repeats both stages if the registry has changed.
 func (s *Server) locateAndAuthorize(w http.ResponseWriter, r *Request, route *Route) (served bool, err error) {
 	stages := func() (served bool, err error) {
@@ -76,6 +78,9 @@ func (s *Server) locateAndAuthorize(w http.ResponseWriter, r *Request, route *Ro
 	}
 	applied := n.Registry.Status().Applied
 	if served, err := stages(); served || err != nil {
+		if !served && mayBeLifted(err) && r.catchUp(n, PreferCurrent) == nil && n.Registry.Status().Applied != applied {
+			return stages()
+		}
 		return served, err
 	}
 	if err := r.catchUp(n, c); err != nil && c == Current {
@@ -88,6 +93,12 @@ func (s *Server) locateAndAuthorize(w http.ResponseWriter, r *Request, route *Ro
 		return false, nil
 	}
 	return stages()
+}
+
+// mayBeLifted reports whether err refuses genuine credentials for a reason in the registry.
+func mayBeLifted(err error) bool {
+	refusal, ok := errors.AsType[*problem.Error](err)
+	return ok && (refusal.Type == "token-revoked" || refusal.Type == "room-locked")
 }
 
 // unlessStale returns err, or r.Stale if err describes a state that may be outdated. A client
