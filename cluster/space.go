@@ -12,8 +12,9 @@ import (
 const preallocated = 4 << 20
 
 // checkSpaceForRoom returns an error if the disk is full and the log or the state has used
-// half of its preallocated space. The rest is left to changes of existing rooms.
-func (n *Node) checkSpaceForRoom() error {
+// half of its preallocated space. The rest is left to changes of existing rooms. A locked
+// room may take half of that too, because locking an implicit room creates one.
+func (n *Node) checkSpaceForRoom(room Room) error {
 	if !n.addPending() { // keeps the files open
 		return nil // the write fails later
 	}
@@ -25,7 +26,7 @@ func (n *Node) checkSpaceForRoom() error {
 	state := n.machine.acquire()
 	left := min(diskspace.Preallocate(log, preallocated), diskspace.Preallocate(state.db.Path(), preallocated))
 	err := n.machine.release(state)
-	if left < preallocated/2 {
+	if left < preallocated/4 || left < preallocated/2 && !room.Locked {
 		err = errors.Join(fmt.Errorf("%w: the disk has no space for new rooms", ErrNoLeader), err)
 	}
 	return err

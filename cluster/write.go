@@ -18,7 +18,7 @@ const writeTimeout = 3 * time.Second
 // CreateRoom creates a room. If the name is taken, it returns ErrExists and the
 // existing room.
 func (n *Node) CreateRoom(ctx context.Context, req Request, room Room) (Room, error) {
-	if err := n.checkSpaceForRoom(); err != nil {
+	if err := n.checkSpaceForRoom(room); err != nil {
 		return Room{}, err
 	}
 	k := createRoom

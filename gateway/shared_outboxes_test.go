@@ -164,6 +164,7 @@ func sharedDiskFilledFromOutside(t *testing.T) {
 	data := testenv.SmallDisk(t, "16m")
 	b := startRoomFixture(t, func(c *gateway.Config) { c.Data = data })
 	m := prepareModeration(b)
+	b.offer("", "/whip/implicit", mint(t, claimsWith("ann", "implicit", auth.Publish)))
 	if err := os.WriteFile(filepath.Join(data, "filler"), make([]byte, 16<<20), 0o600); err == nil {
 		t.Fatal("the disk is not full")
 	}
@@ -180,4 +181,5 @@ func sharedDiskFilledFromOutside(t *testing.T) {
 		}
 	}
 	m.run()
+	b.call("", "PATCH", "/v1/rooms/implicit", "all-admin-key", `{"locked":true}`)
 }
