@@ -29,8 +29,6 @@ func (b roomFixture) offerFrom(host int, path, token, sdp string) response {
 	return b.n.do(b.t, "POST", path, append(append(bearerOf(token), "Content-Type", "application/sdp"), forwardedFor(host)...), sdp)
 }
 
-func TestPlacesAreShared(t *testing.T) { t.Parallel(); testPlacesAreShared(t) }
-
 // testPlacesAreShared lets one caller take every place of a kind, and then another enter.
 func testPlacesAreShared(t *testing.T) {
 	for name, test := range map[string]func(*testing.T){

@@ -13,8 +13,6 @@ import (
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
-func TestRegistryIsShared(t *testing.T) { t.Parallel(); testRegistryIsShared(t) }
-
 // testRegistryIsShared lets the tenant "acme-*" store one kind of data until it is refused.
 // The room "demo" loses nothing, and the tenant's rooms can still be protected.
 func testRegistryIsShared(t *testing.T) {

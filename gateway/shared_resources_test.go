@@ -17,6 +17,8 @@ func TestSharedResources(t *testing.T) {
 		{"message rate", sharedMessageRate},
 		{"memory of event logs", sharedEventLogMemory},
 		{"SCTP buffers", sharedSCTPBuffers},
+		{"places", testPlacesAreShared},
+		{"registry", testRegistryIsShared},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
