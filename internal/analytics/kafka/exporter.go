@@ -63,7 +63,7 @@ type Exporter struct {
 
 	// The goroutine owns the fields below.
 	client          *kgo.Client     // nil while disconnected
-	settled         map[uint64]bool // records of the current batch that were sent or rejected
+	settled         map[uint64]int  // sizes of the records of the current batch that were sent or rejected
 	failures        int             // consecutive failed attempts
 	logged          map[string]bool // causes of those failures
 	rejectionLogged time.Time
@@ -79,7 +79,7 @@ func Open(cfg Config) (*Exporter, error) {
 	ctx, cancel := context.WithCancel(context.Background()) //nolint:forbidigo // Close cancels it
 	x := &Exporter{
 		target: cfg.Target, log: cfg.Log, queue: queue, finish: make(chan struct{}), cancel: cancel, done: make(chan struct{}),
-		settled: map[uint64]bool{}, logged: map[string]bool{},
+		settled: map[uint64]int{}, logged: map[string]bool{},
 	}
 	go x.run(ctx)
 	return x, nil
@@ -195,11 +195,19 @@ func (x *Exporter) sendBatch(ctx context.Context) (int, error) {
 		}
 		x.client = client
 	}
-	batch, err := x.queue.Read(0, batchBytes)
+	// Settled records do not count, or refused ones could be all that a batch has left to try.
+	size := batchBytes
+	for _, n := range x.settled {
+		size += n
+	}
+	batch, err := x.queue.Read(0, size)
 	if err != nil || len(batch) == 0 {
 		return 0, err
 	}
-	maps.DeleteFunc(x.settled, func(seq uint64, _ bool) bool { return seq < batch[0].Seq }) // a full outbox dropped them
+	maps.DeleteFunc(x.settled, func(seq uint64, _ int) bool { // a full outbox dropped them
+		_, found := slices.BinarySearchFunc(batch, seq, func(r diskqueue.Record, seq uint64) int { return cmp.Compare(r.Seq, seq) })
+		return !found
+	})
 	if err := x.send(ctx, batch); err != nil {
 		return 0, x.explain(ctx, err)
 	}
@@ -227,12 +235,12 @@ func (x *Exporter) produce(ctx context.Context, records []diskqueue.Record) erro
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	type result struct {
-		seq uint64
+		diskqueue.Record
 		err error
 	}
 	results := make(chan result, len(records))
 	for _, r := range records {
-		x.client.Produce(ctx, kafkaRecord(r), func(_ *kgo.Record, err error) { results <- result{r.Seq, err} })
+		x.client.Produce(ctx, kafkaRecord(r), func(_ *kgo.Record, err error) { results <- result{r, err} })
 	}
 	flushErr := x.client.Flush(ctx)
 	if flushErr != nil {
@@ -241,7 +249,7 @@ func (x *Exporter) produce(ctx context.Context, records []diskqueue.Record) erro
 	var first error
 	for range records {
 		if r := <-results; r.err == nil {
-			x.settled[r.seq] = true
+			x.settled[r.Seq] = len(r.Data)
 			x.sent.Add(1)
 		} else {
 			first = cmp.Or(first, r.err)

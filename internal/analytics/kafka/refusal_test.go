@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"bytes"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -121,4 +122,34 @@ func TestCompression(t *testing.T) {
 			wantEvents(t, broker, 0, 100)
 		})
 	}
+}
+
+// An attempt may end before it has skipped all invalid events of a full batch. Those that
+// are left must not be taken for an outage while the backlog has others to try.
+func TestInvalidEventsAtTheEndOfAFullBatch(t *testing.T) {
+	t.Parallel()
+	broker := startBroker(t, kfake.SeedTopics(1, topic))
+	refuseBatches(broker, kerr.InvalidRecord, func(b kmsg.RecordBatch) bool { return bytes.Contains(b.Records, []byte("invalid")) })
+	cfg, _ := testConfig(t, "127.0.0.1:1")
+	cfg.Compression = "none"
+	cfg.Credentials = func() (Credentials, error) { return Credentials{}, errCredentials } // nothing is dialed
+	x, stop := open(t, cfg)
+	put(x, 0, 1)
+	const count = maxRefusals + 2
+	for range count {
+		invalid := event(0)
+		invalid.Identity = "invalid" + strings.Repeat("x", batchBytes/count)
+		x.Put(invalid)
+	}
+	put(x, 1, 20)
+	stop()
+
+	working, _ := testConfig(t, broker.ListenAddrs()...)
+	cfg.Brokers, cfg.Credentials = working.Brokers, working.Credentials
+	x, _ = open(t, cfg)
+	testwait.Eventually(t, "the outbox is empty", func() bool { return x.Stats().Records == 0 })
+	if s := x.Stats(); s.Rejected != count {
+		t.Errorf("got %+v, want %d rejected events", s, count)
+	}
+	wantEvents(t, broker, 0, 20)
 }

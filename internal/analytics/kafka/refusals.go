@@ -51,7 +51,7 @@ func (x *Exporter) send(ctx context.Context, records []diskqueue.Record) error {
 // bisect finds the records that the broker refuses. It refuses a whole batch because of its
 // size or of one record, so bisect then tries each half, down to single records.
 func (x *Exporter) bisect(ctx context.Context, records []diskqueue.Record, s *search) error {
-	records = slices.DeleteFunc(slices.Clone(records), func(r diskqueue.Record) bool { return x.settled[r.Seq] })
+	records = slices.DeleteFunc(slices.Clone(records), func(r diskqueue.Record) bool { return x.settled[r.Seq] > 0 })
 	sent := x.sent.Load()
 	err := x.produce(ctx, records)
 	if x.sent.Load() > sent {
@@ -75,7 +75,7 @@ func (x *Exporter) bisect(ctx context.Context, records []diskqueue.Record, s *se
 }
 
 func (x *Exporter) reject(r diskqueue.Record, err error) {
-	x.settled[r.Seq] = true
+	x.settled[r.Seq] = len(r.Data)
 	if total := x.rejected.Add(1); time.Since(x.rejectionLogged) > logInterval {
 		x.rejectionLogged = time.Now()
 		x.log.Error("Kafka rejects an event, which is skipped", "key", string(kafkaRecord(r).Key), "rejected", total, "err", err)
