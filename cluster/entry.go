@@ -34,6 +34,9 @@ func (n *Node) PutEntry(ctx context.Context, req Request, e Entry) (Entry, error
 	if err := e.validate(); err != nil {
 		return Entry{}, err
 	}
+	if err := n.checkSpaceForEntry(e); err != nil {
+		return Entry{}, err
+	}
 	res, err := n.write(ctx, putEntry, req, e)
 	if res.Entry == nil {
 		return Entry{}, err

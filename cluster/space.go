@@ -11,10 +11,27 @@ import (
 // that moderators can lock and revoke after another program has filled the disk.
 const preallocated = 4 << 20
 
-// checkSpaceForRoom returns an error if the disk is full and the log or the state has used
-// half of its preallocated space. The rest is left to changes of existing rooms. A locked
-// room may take half of that too, because locking an implicit room creates one.
+// checkSpaceForRoom is checkSpace for a new room. A locked one may use more, because locking a
+// room that was never created creates it.
 func (n *Node) checkSpaceForRoom(room Room) error {
+	if room.Locked {
+		return n.checkSpace("rooms", preallocated/4)
+	}
+	return n.checkSpace("rooms", preallocated/2)
+}
+
+// checkSpaceForEntry is checkSpace for a new call or invite. The other tables serve moderators
+// or the nodes themselves, and a call that exists must be able to end.
+func (n *Node) checkSpaceForEntry(e Entry) error {
+	if e.Revision == 0 && (e.Table == "calls" || e.Table == "invite") {
+		return n.checkSpace("calls and invites", preallocated/2)
+	}
+	return nil
+}
+
+// checkSpace returns an error if the disk is full and the log or the state has less than keep
+// bytes of its preallocated space. Those are left to changes of what exists.
+func (n *Node) checkSpace(what string, keep int64) error {
 	if !n.addPending() { // keeps the files open
 		return nil // the write fails later
 	}
@@ -26,8 +43,8 @@ func (n *Node) checkSpaceForRoom(room Room) error {
 	state := n.machine.acquire()
 	left := min(diskspace.Preallocate(log, preallocated), diskspace.Preallocate(state.db.Path(), preallocated))
 	err := n.machine.release(state)
-	if left < preallocated/4 || left < preallocated/2 && !room.Locked {
-		err = errors.Join(fmt.Errorf("%w: the disk has no space for new rooms", ErrNoLeader), err)
+	if left < keep {
+		err = errors.Join(fmt.Errorf("%w: the disk has no space for new %s", ErrNoLeader, what), err)
 	}
 	return err
 }

@@ -1,0 +1,62 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/sluicemedia/sluice/internal/testenv"
+)
+
+// After another program has filled the disk, no caller uses up the space for moderation.
+func TestFullDiskLeavesSpaceForModeration(t *testing.T) {
+	pad := strings.Repeat("x", 40<<10)
+	putIn := func(table string) func(*testing.T, *Node, string) error {
+		return func(t *testing.T, n *Node, key string) error {
+			t.Helper()
+			_, err := n.PutEntry(t.Context(), Request{}, Entry{Table: table, Key: key, Value: []byte(pad)})
+			return err
+		}
+	}
+	for name, write := range map[string]func(*testing.T, *Node, string) error{
+		"calls":   putIn("calls"),
+		"invites": putIn("invite"),
+		"rooms": func(t *testing.T, n *Node, key string) error {
+			t.Helper()
+			_, err := n.CreateRoom(t.Context(), Request{}, Room{Name: key, PasswordHash: pad})
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := testenv.SmallDisk(t, "16m")
+			n, err := Open(t.Context(), Config{Node: "n1", Dir: filepath.Join(dir, "registry"), Log: slog.New(slog.DiscardHandler)})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer closeNode(t, n)
+			if _, err := n.CreateRoom(t.Context(), Request{}, Room{Name: "demo"}); err != nil {
+				t.Fatal(err)
+			}
+			filler := filepath.Join(dir, "filler")
+			if os.WriteFile(filler, make([]byte, 16<<20), 0o600) == nil {
+				t.Fatal("the disk is not full")
+			}
+			defer os.Remove(filler)
+			for i := 0; err == nil; i++ {
+				err = write(t, n, fmt.Sprint("key", i))
+			}
+			if !errors.Is(err, ErrNoLeader) {
+				t.Fatalf("got %v, want %v", err, ErrNoLeader)
+			}
+			_, lock := n.UpdateRoom(t.Context(), Request{}, Room{Name: "demo", Locked: true}, 0)
+			_, lockImplicit := n.CreateRoom(t.Context(), Request{}, Room{Name: "implicit", Locked: true})
+			if err := errors.Join(lock, lockImplicit, putIn("removal")(t, n, "mallory")); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
