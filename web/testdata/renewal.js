@@ -43,6 +43,7 @@ function deferred() {
 async function join(respond) {
   const gateway = { joinsWaitFor: Promise.resolve() };
   window.fetch = async (url, init) => {
+    init?.signal?.throwIfAborted();
     if (!String(url).endsWith('/join')) return respond(new URL(String(url)), new Headers(init?.headers).get('Authorization')?.slice('Bearer '.length) ?? '', String(init?.body)) ?? never();
     await gateway.joinsWaitFor;
     // A WebSocket cannot carry this token, so events use fetch.
@@ -64,7 +65,10 @@ const sessionWith = (token) => Object.assign(new Session(`${base}s/a`, '', '', [
 const USERS = [
   ['a call’s events', '/events', ({ call }) => void call.start()],
   ['a call’s camera', '/whip/hall/me', ({ call }) => void call.publish('camera', new MediaStream())],
-  ['a call’s player', '/whep/hall/ann', ({ call }) => void call.receiver.update([{ publication: 'ann', session: 'a', whep: '', muted: { audio: false, video: false } }])],
+  ['a call’s player', '/whep/hall/ann', ({ call }) => {
+    call.room.publications = [{ publication: 'ann', session: 'a', whep: '', muted: { audio: false, video: false } }];
+    return void call.receiver.update(call.room.publications);
+  }],
   ['chat', '/messages', ({ call }) => call.sendChat('hello')],
   ['a signal', '/messages', ({ call }) => call.signal('ann', 'offer', {})],
   ['a hand', '/hand', ({ call }) => call.lowerHand('ann')],
@@ -110,8 +114,7 @@ async function rejectLate([, path, start], during, status) {
   if (during) room.gateway.joinsWaitFor = renewal.promise;
   const renewed = room.membership.renew();
   if (!during) await renewed;
-  const rejected = rejection(status);
-  response.resolve(rejected);
+  response.resolve(rejection(status));
   for (let i = 0; i < 5; i++) await nextTask(); // lets the user act on the rejection
   renewal.resolve(undefined);
   const outcome = await firstOf(noticed, ended, repeated.promise);
