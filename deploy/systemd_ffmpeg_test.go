@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/hlstest"
 )
 
 // TestE2EUnitRunsFFmpeg transcodes in the unit's sandbox, with both versions of ffmpeg.
@@ -42,7 +43,10 @@ func TestE2EUnitRunsFFmpeg(t *testing.T) {
 		create.Body.Close()
 		publisher := gatewaytest.StartFFmpeg(t, installedURL+"/whip/"+room, gatewaytest.FFmpegOptions{FPS: 15, GOP: 15, Namespace: m.ns})
 		gatewaytest.Eventually(t, "a rung and AAC from "+tree, func() bool {
-			_, playlist := callNode(t, m.ns, http.MethodGet, installedURL+"/hls/"+room+"/index.m3u8", "")
+			status, playlist := callNode(t, m.ns, http.MethodGet, installedURL+"/hls/"+room+"/index.m3u8", "")
+			if err := new(hlstest.Checker).Check("index.m3u8", []byte(playlist)); status == http.StatusOK && err != nil {
+				t.Error(err)
+			}
 			return strings.Contains(playlist, "RESOLUTION=320x180") && strings.Contains(playlist, "mp4a")
 		})
 		m.expect("for p in $("+children+"); do echo $(($(cut -d' ' -f19 /proc/$p/stat) - $(cut -d' ' -f19 /proc/$("+showPID+")/stat))); done | sort -u", tc.nice)

@@ -120,8 +120,8 @@ func TestUnsteadyEncoderIsAwaited(t *testing.T) {
 	}
 }
 
-// TestOrdinaryStreams plays sessions with stalls, changes of size and late tracks, one after
-// another. The monitor checks every playlist.
+// TestOrdinaryStreams plays sessions with stalls, changes of size, turns and late tracks, one
+// after another. The monitor checks every playlist.
 func TestOrdinaryStreams(t *testing.T) {
 	for seed := range uint64(testwait.Size(4, 200)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -210,6 +210,7 @@ func (s *randomShow) session(tag string) {
 	for range 3 {
 		s.run(s.upTo(4 * time.Second))
 		video.width.Store(int64(widths[s.r.IntN(len(widths))]))
+		video.source.SetRotation(90 * s.r.IntN(2))
 	}
 	s.run(s.upTo(2 * time.Second))
 	s.checkOpen()
