@@ -121,7 +121,11 @@ func (m *monitor) read(name string, h *history, text []byte) {
 		}
 		h.seen[s.URI] = true
 		init := m.get(string(inits[0][1])) // ffmpeg loads it even for a gap
-		if leading := s.Gap && len(h.parts) == 0; !leading {
+		if leading := s.Gap && len(h.parts) == 0; leading {
+			if got := m.get(s.URI); string(got) != emptySegment {
+				fail("a leading gap has %d bytes", len(got))
+			}
+		} else {
 			h.segments = append(h.segments, m.readSegment(s, seenSegment{sequence: sequence, discontinuity: discontinuity, init: init}, fail))
 		}
 	}

@@ -44,6 +44,7 @@ type segment struct {
 	Closed        bool
 	Frames        int  // number of samples
 	Filled        bool // some parts are not the publisher's
+	Leading       bool // it is a gap before the rendition's first media
 }
 
 // asGap returns a closed copy of s without media and parts.

@@ -39,9 +39,16 @@ const (
 	initSection
 )
 
+// emptySegment is a "free" box, the content of a leading gap. Chromium's own player ignores
+// EXT-X-GAP, and fails if it cannot load the first segment of a playlist.
+const emptySegment = "\x00\x00\x00\x08free"
+
 func (o object) bytes() []byte {
 	switch o.part {
 	case wholeSegment:
+		if o.segment.Leading {
+			return []byte(emptySegment)
+		}
 		return slices.Clip(o.segment.Data)
 	case initSection:
 		return slices.Clip(o.segment.Init)
@@ -180,7 +187,10 @@ func (w *window) addLeadingGaps(r *rendition, at time.Duration, f *format) {
 	}
 	for _, s := range earlier {
 		if s.Sequence < w.sequence {
-			w.addSegment(r, s.asGap(), f)
+			gap := s.asGap()
+			gap.Leading = true
+			w.addSegment(r, gap, f)
+			w.index(gap)
 		}
 	}
 }
@@ -201,7 +211,7 @@ func (w *window) endSegment() {
 // index makes a closed segment and its parts available.
 func (w *window) index(s *segment) {
 	w.objects[s.InitName] = object{s, initSection}
-	if len(s.Data) > 0 {
+	if len(s.Data) > 0 || s.Leading {
 		w.objects[s.Name] = object{s, wholeSegment}
 	}
 	for i, p := range s.Parts {
