@@ -369,17 +369,22 @@ func TestComposeFails(t *testing.T) {
 	}
 }
 
-// One publisher sends garbage, and another a picture that scales to nothing.
+// One publisher sends garbage, another's file is unreadable, and a third's picture is a thin line.
 func TestComposeBrokenPublishers(t *testing.T) {
 	job := recordParts(t, func(b *fixture, n *node) (*node, string) {
 		n.join("a", b.plain("H264", "red", 0, 2*second), b.beeps(0, 2*second))
 		id := n.start()
 		garbage := &recordingtest.Clip{Codec: audioClip(b.T).Codec, Frames: slices.Repeat([][]byte{{0xfb, 0xff, 0xff}}, 50)}
 		n.join("b", &sender{Clip: recordingtest.FakeVideo("H264", recordingtest.Small), From: second, To: 2 * second}, &sender{Clip: garbage, From: second, To: 2 * second})
-		n.join("c", &sender{Clip: b.plainClip("VP8", recordingtest.Picture{Width: 2, Height: 2000, Kbps: 50}, "blue"), From: second, To: 2 * second})
+		n.join("c", b.plain("VP8", "blue", second, 2*second))
+		n.join("d", &sender{Clip: b.plainClip("VP8", recordingtest.Picture{Width: 2, Height: 2000, Kbps: 50}, "blue"), From: second, To: 2 * second})
 		b.until(3 * second)
 		return n, id
 	})
+	broken := slices.IndexFunc(job.Parts, func(p recording.Part) bool { return p.Publication == "c" })
+	if err := os.WriteFile(filepath.Join(job.Dir, job.Parts[broken].File), []byte("not a video"), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	eachFFmpeg(t, job, func(c composite) {
 		c.wantColors(1200*ms, "red 25 25", "dark 30 60")
 		c.wantInSync(25, 25, 2)

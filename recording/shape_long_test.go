@@ -55,15 +55,19 @@ func thumbnails(t *testing.T, job recording.ComposeJob, n int) (all []image.Imag
 // Every frame is upright, however briefly an orientation lasts.
 func TestComposeFollowsTurns(t *testing.T) {
 	// One digit for each frame. Frames 15 to 17 of each second are white.
-	const turns = "000000011111111111111111111111" + "111112301222222222222222222222" + "222222222222222222222222222333"
+	const turns = "000000011111111111111111111111" + "111112301222111111111111122222" + "222222222222222222222222222333" +
+		"322222222222222222220022222222" + "222221122222222222222222222220"
 	for _, codec := range []string{"H264", "VP8"} {
 		t.Run(codec, func(t *testing.T) {
 			job := recordParts(t, func(b *fixture, n *node) (*node, string) {
-				n.join("a", b.turning(b.plain(codec, "red", 0, 3*second), func(frame int) byte { return turns[frame] - '0' }))
+				n.join("a", b.turning(b.plain(codec, "red", 0, 5*second), func(frame int) byte { return turns[frame] - '0' }))
 				id := n.start()
-				b.until(4 * second)
+				b.until(6 * second)
 				return n, id
 			})
+			if codec == "H264" {
+				job.Parts[0].Tracks[0].Keyframes = 0 // the scenes then read a copy
+			}
 			eachFFmpeg(t, job, func(c composite) {
 				const width, height = 128, 72
 				pixels := recordingtest.FFmpeg(c, "-v", "error", "-i", c.Path, "-s", fmt.Sprint(width, "x", height), "-pix_fmt", "rgba", "-f", "rawvideo", "-")
@@ -84,7 +88,7 @@ func TestComposeFollowsTurns(t *testing.T) {
 					c.Errorf("got the turns\n%s, want\n%s", got, turns)
 				}
 			})
-			for _, picture := range thumbnails(t, job, 0) { // of the first second
+			for _, picture := range thumbnails(t, job, 0) { // of the frame after a third
 				if size := picture.Bounds().Size(); size != image.Pt(144, 256) || recordingtest.ColorAt(picture, 138, 8) != "yellow" {
 					t.Errorf("got a thumbnail of %v, want 144x256 with a yellow top right corner", size)
 				}
