@@ -67,7 +67,7 @@ var mayImport = map[string][]string{
 	"bench":                   {"internal/dtlsclient", "github.com/pion", "github.com/prometheus/procfs", "github.com/HdrHistogram/hdrhistogram-go", "golang.org/x/sys"},
 	"conformance":             {"internal/dtlsclient", "whip", "whep", "github.com/pion"},
 	"conformance/mutant":      {"github.com/pion"},
-	"gateway/gatewaytest":     {"internal/testenv", "internal/testwait", "internal/dtlsclient", "gateway", "whip", "whep", "session", "sfu", "sfu/bitstream", "egress", "recording/recordingtest", "internal/ffmpegcmd", "github.com/pion", "github.com/chromedp", "github.com/coder/websocket", "golang.org/x/sys"},
+	"gateway/gatewaytest":     {"internal/hlsjs", "internal/testenv", "internal/testwait", "internal/dtlsclient", "gateway", "whip", "whep", "session", "sfu", "sfu/bitstream", "egress", "recording/recordingtest", "internal/ffmpegcmd", "github.com/pion", "github.com/chromedp", "github.com/coder/websocket", "golang.org/x/sys"},
 	"whip":                    {"session", "session/sse", "sfu", "egress", "github.com/pion"},
 	"whep":                    {"internal/jsonbody", "internal/name", "session", "session/sse", "sfu", "egress", "egress/adapt", "github.com/pion"},
 	"session":                 {"internal/jsonbody", "internal/mux", "internal/negotiate", "internal/transport", "internal/whipclient", "egress", "github.com/pion", "golang.org/x/time"},
