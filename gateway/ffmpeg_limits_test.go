@@ -14,11 +14,6 @@ import (
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
-func TestPixelLimitReachesEveryDecoder(t *testing.T) {
-	t.Parallel()
-	sharedFFmpegPixels(t)
-}
-
 // sharedFFmpegPixels has one room's publisher send video above the limit, which nothing may
 // decode. Another room gets its live thumbnail, its recording's thumbnail and its composed video.
 func sharedFFmpegPixels(t *testing.T) {

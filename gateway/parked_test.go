@@ -46,10 +46,9 @@ func flood(t *testing.T, n node, path string, window uint32) {
 	t.Error("no request of the flood got status 503")
 }
 
-// TestParkedRequestsAreShared fills the memory for HTTP with requests that wait for a stream,
+// sharedParkedRequests fills the memory for HTTP with requests that wait for a stream,
 // while a CDN edge multiplexes the viewers of another room.
-func TestParkedRequestsAreShared(t *testing.T) {
-	t.Parallel()
+func sharedParkedRequests(t *testing.T) {
 	n := start(t, hlsWithoutFFmpeg, withLittleHTTPMemory)
 	n.createRoom(t, "", `{"name":"demo","hls":true}`)
 	n.createRoom(t, "", `{"name":"stalled","hls":true}`)

@@ -10,6 +10,7 @@ func TestSharedResources(t *testing.T) {
 		name string
 		run  func(t *testing.T)
 	}{
+		{"parked requests", sharedParkedRequests},
 		{"webhook outbox", sharedWebhookOutbox},
 		{"Kafka and Parquet outboxes", sharedExportOutboxes},
 		{"disk filled by webhooks", sharedDiskFilledByWebhooks},
@@ -19,6 +20,7 @@ func TestSharedResources(t *testing.T) {
 		{"SCTP buffers", sharedSCTPBuffers},
 		{"places", testPlacesAreShared},
 		{"registry", testRegistryIsShared},
+		{"pixels of ffmpeg", sharedFFmpegPixels},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
