@@ -108,7 +108,7 @@ var mayImport = map[string][]string{
 	"recording/recorder":      {"recording/spool", "recording/frames", "sfu", "egress"},
 	"recording/finisher":      {"internal/ffmpeg", "recording/spool", "recording/frames", "recording/matroska", "recording/mp4"},
 	"recording/spool":         {"internal/atomicfile", "recording/frames", "recording/matroska"},
-	"recording/recordingtest": {"github.com/pion"},
+	"recording/recordingtest": {"internal/testenv", "github.com/pion"},
 	"recording/frames":        {"sfu/bitstream", "egress", "github.com/pion"},
 	"recording/matroska":      {"recording/frames"},
 	"recording/mp4":           {"recording/frames"},

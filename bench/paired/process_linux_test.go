@@ -17,6 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/sluicemedia/sluice/bench"
+	"github.com/sluicemedia/sluice/internal/testenv"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -41,6 +42,7 @@ const (
 // path of their log. The generator prints a report with one step.
 func fakePrograms(t *testing.T) (b *benchmark, log string) {
 	t.Helper()
+	testenv.Tool(t, "taskset")
 	log = filepath.Join(t.TempDir(), "log")
 	t.Setenv("LOG", log)
 	report := filepath.Join(t.TempDir(), "report.json")
@@ -90,6 +92,7 @@ func TestServersStartAndEnd(t *testing.T) {
 }
 
 func TestServerStartErrors(t *testing.T) {
+	testenv.Tool(t, "taskset")
 	for name, test := range map[string][2]string{
 		"exits early":  {"echo the port is taken; exit 3\n", "the port is taken"},
 		"missing":      {"", "No such file"},

@@ -73,9 +73,12 @@ func TestStoredData(t *testing.T) {
 			c.WebhookURL, c.WebhookSecretFile = []string{receiverURL}, filepath.Join(dir, "webhook-secret")
 		})
 		for id, frames := range want.Frames {
-			if got := recordedFrames(t, base, id); !slices.Equal(got, frames) {
-				t.Errorf("recording %s: got frames %v, want %v", id, got, frames)
-			}
+			file := downloadRecording(t, base, id)
+			t.Run("decode", func(t *testing.T) { // only this needs ffmpeg
+				if got := recordingtest.Decode(t, file); !slices.Equal(got, frames) {
+					t.Errorf("recording %s: got frames %v, want %v", id, got, frames)
+				}
+			})
 		}
 		replay(t, base, slices.Concat(want.Files, want.Registry))
 		for path, digest := range want.Digests {
@@ -99,7 +102,7 @@ func TestMutes(t *testing.T) {
 		t.Helper()
 		base := gatewaytest.Run(t, nodeConfig(t, unpack(t, release)), slog.New(slog.NewTextHandler(t.Output(), nil))).LocalURL()
 		for _, room := range readExpected(t, release).Muted {
-			publish(t, base, room)
+			publish(t, base, room, recordingtest.FakeVideo("H264", recordingtest.Small), recordingtest.FakeAudio())
 			muted := object{"muted": object{"audio": true, "video": false}}
 			replay(t, base, []exchange{{room, request{"GET", "/v1/rooms/" + room + "/publications/main", adminKey, ""}, http.StatusOK, muted}})
 		}
@@ -107,11 +110,9 @@ func TestMutes(t *testing.T) {
 }
 
 // publish sends video and audio to a room until the test ends, and waits until it is live.
-func publish(t *testing.T, base, room string) {
+func publish(t *testing.T, base, room string, video, audio *recordingtest.Clip) {
 	t.Helper()
-	gatewaytest.PublishClips(t, base+"/whip/"+room, gatewaytest.Way{Token: streamKey},
-		&recordingtest.Sender{Clip: recordingtest.Video(t, "H264", recordingtest.Small)},
-		&recordingtest.Sender{Clip: recordingtest.Audio(t, "opus")})
+	gatewaytest.PublishClips(t, base+"/whip/"+room, gatewaytest.Way{Token: streamKey}, &recordingtest.Sender{Clip: video}, &recordingtest.Sender{Clip: audio})
 	gatewaytest.Eventually(t, room+" is live", func() bool {
 		var view struct{ Live bool }
 		_, body := request{"GET", "/v1/rooms/" + room, adminKey, ""}.send(t, base)
@@ -224,8 +225,8 @@ func receiveWebhooks(t *testing.T, handle func(id, body string) int) {
 	})
 }
 
-// recordedFrames waits for a recording to be finished, and decodes its file.
-func recordedFrames(t *testing.T, base, id string) []int {
+// downloadRecording waits for a recording to be finished, and returns the path of a copy.
+func downloadRecording(t *testing.T, base, id string) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "recording.mp4")
 	gatewaytest.Eventually(t, "recording "+id+" is finished", func() bool {
@@ -236,7 +237,7 @@ func recordedFrames(t *testing.T, base, id string) []int {
 		must(t, os.WriteFile(file, body, 0o600))
 		return resp.StatusCode == http.StatusOK
 	})
-	return recordingtest.Decode(t, file)
+	return file
 }
 
 func replay(t *testing.T, base string, exchanges []exchange) {

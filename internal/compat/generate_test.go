@@ -24,6 +24,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
 var (
@@ -194,7 +195,7 @@ func (g *generator) writeData() (finished, interrupted, composed string) {
 	g.call("POST", "/v1/rooms/in-log/messages", adminKey, `{"text":"stays queued","body":{"a":[1]}}`)
 	finished = g.record("finished")
 	g.call("POST", "/v1/recordings/"+finished+"/stop", adminKey, "")
-	recordedFrames(g.t, g.node.URL, finished)
+	downloadRecording(g.t, g.node.URL, finished)
 	interrupted = g.record("interrupted")
 	g.backup()
 	must(g.t, g.node.Signal(syscall.SIGKILL))
@@ -261,9 +262,13 @@ func (g *generator) join(room, kind, identity string) (token, ticket string) {
 	return joined["token"].(string), strings.TrimPrefix(joined["events"].(string), publicURL)
 }
 
+func (g *generator) publish(room string) {
+	publish(g.t, g.node.URL, room, recordingtest.Video(g.t, "H264", recordingtest.Small), recordingtest.Audio(g.t, "opus"))
+}
+
 // record publishes to a room and returns the ID of a running recording with media on disk.
 func (g *generator) record(room string) string {
-	publish(g.t, g.node.URL, room)
+	g.publish(room)
 	id := g.call("POST", "/v1/rooms/"+room+"/recordings", adminKey, "{}")["id"].(string)
 	gatewaytest.Eventually(g.t, "media is recorded", func() bool {
 		return g.call("GET", "/v1/recordings/"+id, adminKey, "")["duration_ms"].(float64) >= 1500
@@ -278,7 +283,7 @@ func (g *generator) observe(finished, interrupted string) {
 	}
 	g.want.Frames = map[string][]int{}
 	for _, id := range []string{finished, interrupted} {
-		g.want.Frames[id] = recordedFrames(g.t, g.node.URL, id)
+		g.want.Frames[id] = recordingtest.Decode(g.t, downloadRecording(g.t, g.node.URL, id))
 	}
 	whole, recovered := get("/v1/recordings/"+finished), get("/v1/recordings/"+interrupted)
 	// A later version may sign new URLs differently, and lay out a recovered file differently.
@@ -295,6 +300,9 @@ func (g *generator) observe(finished, interrupted string) {
 		{"signed URL of another recording", request{"GET", strings.Replace(signed, finished, interrupted, 1), "", ""}, http.StatusUnauthorized, nil},
 	}
 	lists := []exchange{get("/v1/rooms"), get("/v1/revocations")}
+	for _, room := range lists[0].Response.(object)["items"].([]any) {
+		delete(room.(object), "warnings") // they depend on whether the machine has ffmpeg
+	}
 	replay(g.t, g.node.URL, slices.Concat(g.want.Files, g.want.Registry))
 	g.want.Registry = append(lists, g.want.Registry...)
 	gatewaytest.Eventually(g.t, "the outbox is empty", func() bool {

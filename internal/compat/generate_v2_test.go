@@ -84,7 +84,7 @@ func (g *generator) expectUnchanged(path, token string) {
 
 // addMute mutes a publication, which stays muted for its next publisher.
 func (g *generator) addMute(room string) {
-	publish(g.t, g.node.URL, room)
+	g.publish(room)
 	g.call("PATCH", "/v1/rooms/"+room+"/publications/main", adminKey, `{"muted":{"audio":true}}`)
 	g.want.Muted = append(g.want.Muted, room)
 }
@@ -109,7 +109,7 @@ func (g *generator) compose() string {
 	time.Sleep(time.Second)
 	viewer.Close(g.t)
 	g.call("POST", "/v1/recordings/"+id+"/stop", adminKey, "")
-	recordedFrames(g.t, g.node.URL, id)
+	downloadRecording(g.t, g.node.URL, id)
 	g.call("POST", "/v1/recordings/"+id+"/composite", adminKey, `{"layout":"grid"}`)
 	testwait.Within(g.t, 5*time.Minute, "the recording is composed", func() bool {
 		return g.call("GET", "/v1/recordings/"+id, adminKey, "")["composite"].(object)["state"] == "ready"

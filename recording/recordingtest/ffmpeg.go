@@ -13,9 +13,12 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/testenv"
 )
 
-// Program returns the path of the ffmpeg that scripts/deps installs.
+// Program returns the path of the ffmpeg that scripts/deps installs. Without it, the test
+// is skipped, or fails when SLUICE_REQUIRE_ALL is set.
 func Program(t testing.TB) string {
 	t.Helper()
 	for _, dir := range []string{os.Getenv("SLUICE_TOOLS"), ".tools", "../.tools", "../../.tools"} {
@@ -23,7 +26,7 @@ func Program(t testing.TB) string {
 			return path
 		}
 	}
-	t.Fatal("ffmpeg not found: run scripts/deps")
+	testenv.Missing(t, "ffmpeg: run scripts/deps")
 	return ""
 }
 
