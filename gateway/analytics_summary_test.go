@@ -45,10 +45,16 @@ func TestSummaryCoversTheTokensRooms(t *testing.T) {
 		t.Errorf("got %d %s for another room, want 403", resp.StatusCode, resp.Body)
 	}
 
-	token := mint(t, claimsWith("eve", "*", auth.Admin))
+	tenant, operator := mint(t, claimsWith("eve", "o*", auth.Admin)), mint(t, claimsWith("eve", "*", auth.Admin))
+	if s := n.summarize(t, tenant, ""); s.Totals.ViewerSessions != 1 || s.Totals.Drops != 1 {
+		t.Errorf("got %+v, want the room other", s)
+	}
 	n.revoke(t, "all-admin-key", `{"identity":"eve","room":"other","before":"`+time.Now().Add(time.Minute).Format(time.RFC3339)+`"}`)
-	if s := n.summarize(t, token, ""); s.Totals.ViewerSessions != 2 || s.Totals.Drops != 0 {
+	if s := n.summarize(t, tenant, ""); s.Totals.ViewerSessions != 0 || s.Totals.Drops != 0 {
 		t.Errorf("got %+v, want nothing of the room in which the token is revoked", s)
+	}
+	if s := n.summarize(t, operator, ""); s.Totals.ViewerSessions != 3 {
+		t.Errorf("got %+v, want all rooms for admin on *, which a room's revocation leaves", s)
 	}
 
 	resp := n.do(t, "GET", summaryPath+"?format=csv&limit=1", bearerOf("all-admin-key"), "")
