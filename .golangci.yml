@@ -101,7 +101,7 @@ linters:
         linters: [contextcheck]
       - text: deliver->send
         linters: [contextcheck]
-      - path: ^(cluster/|internal/transcode/|internal/hls/packager/|gateway/e2e_transcode).*_test\.go
+      - path: ^(cluster/|internal/transcode/|internal/hls/packager/|gateway/e2e_transcode|gateway/shared_|session/data_limits).*_test\.go
         # The functions passed to simulate and the like are test bodies, not helpers.
         linters: [thelper]
       - path: ^(recording|internal/atomicfile)/

@@ -45,7 +45,7 @@ func TestFullDiskLeavesSpaceForModeration(t *testing.T) {
 			if os.WriteFile(filler, make([]byte, 16<<20), 0o600) == nil {
 				t.Fatal("the disk is not full")
 			}
-			defer os.Remove(filler)
+			defer func() { _ = os.Remove(filler) }()
 			for i := 0; err == nil; i++ {
 				err = write(t, n, fmt.Sprint("key", i))
 			}

@@ -38,7 +38,7 @@ func TestParticipantListIsShared(t *testing.T) {
 		if i%20 == 0 { // the limit of one token
 			token = b.join("", invite.as(fmt.Sprint("eve", i)))
 		}
-		request, _ := http.NewRequestWithContext(t.Context(), "GET", b.n.LocalURL()+"/v1/rooms/demo/events"+tabQuery(fmt.Sprint(i))+"&last_event_id="+fmt.Sprint(i+1), nil)
+		request, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, b.n.LocalURL()+"/v1/rooms/demo/events"+tabQuery(fmt.Sprint(i))+"&last_event_id="+fmt.Sprint(i+1), nil)
 		request.Header.Set("Authorization", "Bearer "+token)
 		request.Header.Set("X-Forwarded-For", "::1") // has no limit on streams
 		a, err := client.Do(request)

@@ -117,7 +117,7 @@ func testPlacesOfTheWaiting(t *testing.T) {
 		ticket := b.ticket("", invite.as("eve"))
 		waiting.Go(func() {
 			for status := http.StatusNoContent; status == http.StatusNoContent; {
-				request, _ := http.NewRequestWithContext(t.Context(), "POST", b.n.LocalURL()+waitPath, nil)
+				request, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, b.n.LocalURL()+waitPath, nil)
 				request.Header.Set("Authorization", "Bearer "+ticket)
 				request.Header.Set("X-Forwarded-For", forwardedFor(i)[1])
 				a, err := client.Do(request)

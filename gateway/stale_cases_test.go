@@ -231,8 +231,14 @@ func staleCases() []staleCase {
 	}
 	// The follower's copy already has the value that the request asks for.
 	for _, f := range []struct{ field, old, changed string }{
-		{"public", "false", "true"}, {"locked", "true", "false"}, {"waiting_room", "true", "false"}, {"hls", "false", "true"},
-		{"members", `["ann"]`, `["eve"]`}, {"program", `"one"`, `"two"`}, {"max_viewers", "5", "6"}, {"mix", "null", "{}"},
+		{"public", "false", "true"},
+		{"locked", "true", "false"},
+		{"waiting_room", "true", "false"},
+		{"hls", "false", "true"},
+		{"members", `["ann"]`, `["eve"]`},
+		{"program", `"one"`, `"two"`},
+		{"max_viewers", "5", "6"},
+		{"mix", "null", "{}"},
 	} {
 		old, changed := `"`+f.field+`":`+f.old, `"`+f.field+`":`+f.changed
 		cases = append(cases, staleCase{

@@ -72,7 +72,7 @@ func (e *Endpoint) admitAndOpen(ctx context.Context, body []byte, setup session.
 	if err := e.Sessions.CheckPublish(offer); err != nil {
 		return nil, err
 	}
-	return e.open(offer, setup)
+	return e.open(offer, setup) //nolint:contextcheck // the session outlives the request
 }
 
 // open claims the publication and opens a session whose lifetime is tied to the

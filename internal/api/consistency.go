@@ -48,16 +48,16 @@ func (r *Request) catchUp(n *node.Node, c Consistency) error {
 		return r.Stale
 	}
 	r.triedCatchUp = true
-	ctx := r.Context()
-	if c == PreferCurrent {
-		timeout := preferTimeout
-		if n.Registry.Status().Leader == "" {
-			timeout = 0
-		}
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, timeout)
-		defer cancel()
+	if c != PreferCurrent {
+		r.Stale = n.CatchUp(r.Context())
+		return r.Stale
 	}
+	timeout := preferTimeout
+	if n.Registry.Status().Leader == "" {
+		timeout = 0
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), timeout)
+	defer cancel()
 	r.Stale = n.CatchUp(ctx)
 	return r.Stale
 }

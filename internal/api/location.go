@@ -48,7 +48,7 @@ func (l *Locator) PreferRoomOwner(w http.ResponseWriter, r *Request) (served boo
 		owner, remote = l.Node.RemoteOwner(r.Room())
 	}
 	if !remote || r.Stale != nil {
-		return false, nil
+		return false, nil //nolint:nilerr // the handler decides what a stale registry allows
 	}
 	if _, err := r.ReadBody(w); err != nil { // the handler may need it after the proxy
 		return false, err

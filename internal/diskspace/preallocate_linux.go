@@ -19,7 +19,7 @@ func Preallocate(path string, ahead int64) int64 {
 	if err != nil {
 		return max(allocated, 0)
 	}
-	defer unix.Close(fd)
+	defer func() { _ = unix.Close(fd) }() // nothing was written
 	ahead += ahead / 8 // so that most calls end early
 	if unix.Fallocate(fd, unix.FALLOC_FL_KEEP_SIZE, 0, s.Size+ahead) != nil {
 		return max(allocated, 0)

@@ -50,7 +50,7 @@ func checkMembers(prefix string, t reflect.Type, object []byte, strict bool) err
 			return err
 		}
 	}
-	return nil
+	return nil //nolint:nilerr // Decode reports a syntax error
 }
 
 // fieldsOf returns a struct's JSON fields and their names, including embedded ones.
@@ -91,7 +91,7 @@ func checkValue(path string, t reflect.Type, want string, value []byte, strict b
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
-	if f, ok := reflect.Zero(t).Interface().(interface{ valueType() reflect.Type }); ok {
+	if f, ok := reflect.TypeAssert[interface{ valueType() reflect.Type }](reflect.Zero(t)); ok {
 		return checkValue(path, f.valueType(), want, value, false) // a Field uses its own decoder
 	}
 	var inner error

@@ -44,7 +44,7 @@ func (c *Config) plaintextHandler(handlers Handlers) http.Handler {
 	h := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if target, ok := httpsURL(r, handlers.BaseURL); ok && (r.Method == http.MethodGet || r.Method == http.MethodHead) {
 			w.Header().Set("Cache-Control", httpx.NoStore)            // the node's configuration may change
-			http.Redirect(w, r, target, http.StatusPermanentRedirect) //nolint:gosec // to the host that the client itself named
+			http.Redirect(w, r, target, http.StatusPermanentRedirect) // to the host that the client itself named
 			return
 		}
 		w.Header().Set("Upgrade", "TLS/1.2, HTTP/1.1") // required by RFC 9110 section 15.5.22

@@ -17,7 +17,7 @@ type syncRounds struct {
 	waiting atomic.Int64  // running calls of CatchUp
 	started atomic.Uint64 // number of the last round that has begun
 
-	ctx  context.Context // of the rounds
+	ctx  context.Context //nolint:containedctx // rounds outlast their callers
 	stop context.CancelFunc
 
 	turn      chan struct{} // capacity 1; held during a round, and guards succeeded
@@ -26,7 +26,7 @@ type syncRounds struct {
 
 func newSyncRounds() *syncRounds {
 	r := &syncRounds{turn: make(chan struct{}, 1)}
-	r.ctx, r.stop = context.WithCancel(context.Background())
+	r.ctx, r.stop = context.WithCancel(context.Background()) //nolint:forbidigo // close cancels it
 	return r
 }
 

@@ -246,7 +246,7 @@ export class HLSPlayer extends EventTarget {
     // When the stream gains audio or video, the playlists report its rendition, which the index lists a little later.
     hls.on(Library.Events.LEVEL_LOADED, async (_, { details }) => {
       const [index, signal] = [this.#index, this.#running?.signal];
-      const isNew = (/** @type {{URI?: string}} */ { URI }) => this.soundOnly || (hls.allAudioTracks.length === 0 && URI?.startsWith('audio.'));
+      const isNew = (/** @type {Record<string, string>} */ { URI }) => this.soundOnly || (hls.allAudioTracks.length === 0 && URI?.startsWith('audio.'));
       if (!signal || !details.renditionReports?.some(isNew)) return;
       const next = await fetchIndex(this.#url, this.#bearer, signal).catch(() => index);
       if (next?.codecs[0] !== index?.codecs[0]) end('ended');
