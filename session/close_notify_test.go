@@ -62,6 +62,7 @@ func TestGatewaySendsCloseNotify(t *testing.T) {
 			t.Parallel()
 			w := view(t, table, o)
 			w.awaitConnected()
+			w.transport(webrtc.DTLSTransportStateConnected) // pion can miss an alert before that
 			w.session.Close(session.CauseDeleted)
 			w.transport(webrtc.DTLSTransportStateClosed)
 			w.ended(session.CauseDeleted)
