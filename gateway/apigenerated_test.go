@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -79,7 +80,7 @@ func sendGenerated(t *testing.T, count int, token string, option func(*gateway.C
 			for left.Add(-1) >= 0 && failures.Load() < 10 {
 				r := gen.next()
 				status, problem, err := sendOne(t, n, check, gen, client, r, token)
-				if err != nil && !isResetBeforeRequestRead(r, status, err) || status >= 500 {
+				if err != nil && !isResetBeforeRequestRead(r, status, err) || status >= 500 && !lacksFFmpeg(problem) {
 					failures.Add(1)
 					t.Errorf("%s: got %d, %v", r, status, err)
 				}
@@ -94,6 +95,12 @@ func sendGenerated(t *testing.T, count int, token string, option func(*gateway.C
 		return true
 	})
 	deleteAllRooms(t, n, token)
+}
+
+// lacksFFmpeg reports whether a problem type is the documented 503 of a machine without ffmpeg.
+func lacksFFmpeg(problem string) bool {
+	_, err := exec.LookPath("ffmpeg")
+	return err != nil && problem == "/problems/transcoder-unavailable"
 }
 
 // isResetBeforeRequestRead reports whether err is expected because the server responded
