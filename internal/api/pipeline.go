@@ -35,7 +35,7 @@ func (s *Server) serve(w http.ResponseWriter, raw *http.Request, params httprout
 	raw, release := s.cfg.InFlight.Hold(w, raw, params.ByName("room"))
 	defer release()
 	r := &Request{Request: raw, Params: params, Credentials: s.credentials(raw)}
-	out := &statusWriter{ResponseWriter: w}
+	out := &statusWriter{ResponseWriter: w, budget: s.cfg.InFlight, request: raw}
 
 	err := inflight.Err(raw.Context())
 	if err == nil {
@@ -206,11 +206,16 @@ func (s *Server) observe(r *Request, route *Route, res result) {
 		"status", res.status, "problem", res.problem, "duration_ms", res.duration.Milliseconds(), "err", res.err)
 }
 
-// statusWriter records the status of a response.
+// statusWriter records the status of a response, and charges its body to the request.
 type statusWriter struct {
 	http.ResponseWriter
-	status int // 0 until the response has begun
+	status  int // 0 until the response has begun
+	budget  *inflight.Budget
+	request *http.Request
 }
+
+// ChargeBody supports httpx.ChargeBody.
+func (w *statusWriter) ChargeBody(size int) error { return w.budget.ChargeBody(w.request, int64(size)) }
 
 func (w *statusWriter) WriteHeader(status int) {
 	if w.status == 0 && status >= http.StatusOK {

@@ -4,7 +4,6 @@ package httpx
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -78,11 +77,14 @@ func isJSON(contentType string, body []byte) bool {
 }
 
 // WriteJSON responds with v. It returns an error, and writes nothing, only if v
-// cannot be encoded.
+// cannot be encoded or ChargeBody fails.
 func WriteJSON(w http.ResponseWriter, status int, v any) error {
-	body, err := json.Marshal(v)
+	body, err := jsonbody.Marshal(v)
 	if err != nil {
 		return fmt.Errorf("encode response: %w", err)
+	}
+	if err := ChargeBody(w, len(body)); err != nil {
+		return err
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", NoStore)

@@ -41,7 +41,7 @@ type Budget struct {
 	evicted          struct{ requests, conns uint64 }
 }
 
-// hold is a request or an idle connection. Budget.mu guards element.
+// hold is a request or an idle connection. Budget.mu guards size and element.
 type hold struct {
 	key     key
 	size    int64
@@ -106,6 +106,11 @@ func (b *Budget) add(k key, size int64) *account {
 // b.mu is held. The caller runs the returned functions after it has released b.mu.
 func (b *Budget) admit(h *hold) (evictions []func()) {
 	b.charge(h)
+	return b.makeSpace(h)
+}
+
+// makeSpace is admit for a hold that is charged already.
+func (b *Budget) makeSpace(h *hold) (evictions []func()) {
 	// Twice the size is freed at most, so that a lowered limit is approached step by step.
 	goal := max(b.limit, b.used-2*h.size)
 	for b.used > goal && h.element != nil {

@@ -193,6 +193,10 @@ func TestNothingIsLeft(t *testing.T) {
 			default:
 				if len(requests) > 0 {
 					i := random.IntN(len(requests))
+					r := &http.Request{Method: []string{"GET", "POST"}[i%2]}
+					if err := b.ChargeBody(r.WithContext(requests[i].ctx), random.Int64N(50*requestSize)); err != nil && i%2 == 1 {
+						t.Fatalf("got %v for a request that has made its change", err)
+					}
 					requests[i].release()
 					requests = append(requests[:i], requests[i+1:]...)
 				}

@@ -18,6 +18,7 @@ import (
 const (
 	requestSize = 32 << 10 // a goroutine, a response buffer and an HTTP/2 stream
 	fieldSize   = 64       // of a header field, besides its text
+	smallBody   = 4 << 10  // fits into the response buffer
 	// MaxBuffered is how much of a request's body the server may buffer.
 	MaxBuffered = 128 << 10
 )
@@ -36,6 +37,8 @@ func Err(ctx context.Context) error {
 	}
 	return nil
 }
+
+type requestKey struct{}
 
 type request struct {
 	hold
@@ -72,7 +75,7 @@ func (b *Budget) Hold(w http.ResponseWriter, r *http.Request, room string) (_ *h
 	b.mu.Unlock()
 	run(evictions)
 
-	return r.WithContext(ctx), func() {
+	return r.WithContext(context.WithValue(ctx, requestKey{}, q)), func() {
 		// The server would send the end of the response after the handler has returned, where
 		// a client that does not read could hold 100 streams on each connection uncounted.
 		if c != nil && r.ProtoMajor == 2 {
@@ -81,6 +84,35 @@ func (b *Budget) Hold(w http.ResponseWriter, r *http.Request, room string) (_ *h
 		q.end()
 		b.release(&q.hold)
 	}
+}
+
+// ChargeBody adds the bytes of a response body to a request from Hold. If a GET or HEAD request
+// has to give way, it returns ErrEvicted, and the caller drops the body. Other requests have made
+// their change by now, so they get the grace period to report it.
+func (b *Budget) ChargeBody(r *http.Request, size int64) (err error) {
+	if b == nil || size <= smallBody {
+		return nil
+	}
+	q, ok := r.Context().Value(requestKey{}).(*request)
+	if !ok {
+		return nil
+	}
+	var evictions []func()
+	b.mu.Lock()
+	size = min(size, b.limit/2) // an idle node can send a body of any size
+	if q.size += size; q.element == nil {
+		b.leaving += size
+	} else {
+		b.used += size
+		b.add(q.key, size)
+		evictions = b.makeSpace(&q.hold)
+	}
+	if q.element == nil && (r.Method == http.MethodGet || r.Method == http.MethodHead) {
+		q.size, b.leaving, err = q.size-size, b.leaving-size, ErrEvicted
+	}
+	b.mu.Unlock()
+	run(evictions)
+	return err
 }
 
 func sizeOf(r *http.Request) int64 {

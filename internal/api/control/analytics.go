@@ -55,6 +55,9 @@ func writeSummaryCSV(w http.ResponseWriter, result *summary.Result) error {
 	if err != nil {
 		return fmt.Errorf("encode response: %w", err)
 	}
+	if err := httpx.ChargeBody(w, len(body)); err != nil {
+		return err
+	}
 	const layout = "20060102T1504Z"
 	h := w.Header()
 	h.Set("Content-Type", "text/csv; charset=utf-8; header=present")

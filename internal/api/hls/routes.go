@@ -149,6 +149,9 @@ func (h *Handlers) playlist(w http.ResponseWriter, r *api.Request, room cluster.
 		// The key is the only secret and the only text of the client, so the compressed
 		// size reveals nothing.
 		response = &hls.Response{Body: bytes.ReplaceAll(response.Body, []byte(".m3u8"), []byte(".m3u8"+query))}
+		if err := httpx.ChargeBody(w, len(response.Body)); err != nil {
+			return err
+		}
 		cacheControl = httpx.NoStore
 	} else if request.IsBlocking() {
 		cacheControl = cacheReload
