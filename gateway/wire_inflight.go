@@ -22,9 +22,22 @@ func (c *Config) newInFlight() *inflight.Budget {
 
 // openInFlight reports the memory of HTTP, and lets its limit follow that of the process.
 func openInFlight(g *Gateway) (feature, error) {
+	g.inFlight.SetRoomCheck(g.isRoomInUse)
 	f := feature{collect: g.inFlight.Collect}
 	if g.cfg.HTTPMemory == 0 {
 		f.run = g.inFlight.FollowDefault
 	}
 	return f, nil
+}
+
+// isRoomInUse reports whether a room is registered, is live here, or belongs to another node.
+func (g *Gateway) isRoomInUse(room string) bool {
+	if _, registered := g.node.Registry.Room(room); registered {
+		return true
+	}
+	if info, err := g.sfu.Info(room); err == nil && info.Live {
+		return true
+	}
+	owner, owned := g.node.Registry.Owner(room)
+	return owned && owner.Node != g.node.ID
 }

@@ -32,6 +32,8 @@ const (
 
 // Budget counts the bytes that one node's HTTP servers hold. It is safe for concurrent use.
 type Budget struct {
+	rooms rooms
+
 	mu               sync.Mutex // guards the fields below, and those of connections and holds that say so
 	limit            int64
 	used             int64 // by connections, and by requests that have not been evicted

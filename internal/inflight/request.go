@@ -4,12 +4,10 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/httpx"
-	"github.com/sluicemedia/sluice/internal/name"
 	"github.com/sluicemedia/sluice/internal/problem"
 	"github.com/sluicemedia/sluice/internal/ratelimit"
 )
@@ -56,14 +54,10 @@ func (b *Budget) Hold(w http.ResponseWriter, r *http.Request, room string) (_ *h
 	if b == nil {
 		return r, func() {}
 	}
-	if !name.Valid(room) {
-		room = ""
-	}
 	c, _ := r.Context().Value(connKey{}).(*conn)
 	ctx, cancel := context.WithCancelCause(r.Context())
 	q := &request{cancel: cancel, w: w}
-	// An account may outlast the request, so it must not point into its URL.
-	q.hold = hold{key: key{ratelimit.Subnet(httpx.RemoteAddr(r)), strings.Clone(room)}, size: sizeOf(r), conn: c, request: q}
+	q.hold = hold{key: key{ratelimit.Subnet(httpx.RemoteAddr(r)), b.rooms.accountOf(room)}, size: sizeOf(r), conn: c, request: q}
 
 	b.mu.Lock()
 	if c != nil {
