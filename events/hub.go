@@ -130,6 +130,8 @@ func (h *Hub) publish(room string, t Type, data any, maxLogs int, admit func(*ro
 	if t == MessageSent {
 		history = h.history(room)
 	}
+	viewerJoins := t == SessionJoined && isViewer(data)
+	created := viewerJoins && h.keeps(room)
 	for {
 		l, err := h.lockLog(room, t.startsLog() || t.Lasts(), maxLogs)
 		if l == nil {
@@ -139,6 +141,9 @@ func (h *Hub) publish(room string, t Type, data any, maxLogs int, admit func(*ro
 			l.finish()
 			l.unlock()
 			continue
+		}
+		if viewerJoins {
+			l.setViewerOrigin(created)
 		}
 		var e Event
 		if admit != nil {
@@ -291,7 +296,7 @@ func (h *Hub) sweep(now time.Time) {
 		idle := l.idle() && now.Sub(l.active) >= h.cfg.Linger
 		charged := l.charge != nil || l.origin != ""
 		l.unlock()
-		if charged && h.keeps(l.room) { // created after its first message, or started by a viewer
+		if charged && h.keeps(l.room) { // created after its first event
 			l.mu.Lock()
 			l.origin = ""
 			h.unknown.release(l)

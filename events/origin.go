@@ -26,13 +26,25 @@ func originOf(sender string) string {
 // updateOrigin is called after each event. One that a mere visitor cannot cause makes the room
 // count on its own.
 func (l *roomLog) updateOrigin(t Type, data any) {
-	session, isSession := data.(Session)
-	switch {
-	case isSession && session.Role == "viewer":
-		if l.seq == 1 {
-			l.origin = viewersOrigin
+	switch t {
+	case MessageSent, ParticipantJoined, ParticipantChanged, ParticipantLeft, QualityChanged, LayerChanged, RoomEnded:
+	default:
+		if !isViewer(data) {
+			l.origin = ""
 		}
-	case t != MessageSent && t != ParticipantJoined && t != ParticipantChanged && t != ParticipantLeft && t != RoomEnded:
-		l.origin = ""
 	}
+}
+
+// setViewerOrigin is called before a viewer joins. created is the result of Config.Keep.
+func (l *roomLog) setViewerOrigin(created bool) {
+	if created {
+		l.origin = ""
+	} else if l.seq == 0 {
+		l.origin = viewersOrigin
+	}
+}
+
+func isViewer(data any) bool {
+	session, ok := data.(Session)
+	return ok && session.Role == "viewer"
 }
