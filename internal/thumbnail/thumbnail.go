@@ -54,6 +54,7 @@ type Service struct {
 type key struct{ room, publication, session string }
 
 type entry struct {
+	room string
 	used time.Time
 	lock chan struct{} // a semaphore that guards the fields below
 
@@ -124,7 +125,7 @@ func (s *Service) entry(k key) *entry {
 		if len(s.entries) >= maxEntries {
 			return nil
 		}
-		e = &entry{lock: make(chan struct{}, 1)}
+		e = &entry{room: k.room, lock: make(chan struct{}, 1)}
 		s.entries[k] = e
 	}
 	e.used = now
@@ -170,7 +171,7 @@ func (s *Service) update(ctx context.Context, e *entry, track *sfu.Track) error 
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	jpeg, err := s.render(ctx, c)
+	jpeg, err := s.render(ctx, e.room, c)
 	if err == nil {
 		e.jpeg, e.arrived = jpeg, c.last().Arrived
 	}
