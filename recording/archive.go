@@ -40,6 +40,9 @@ type Archive struct {
 	active  map[*entry]bool   // the entries that may still need a job
 	changed chan struct{}     // closed and replaced when an entry changes
 	closed  bool
+	// restartFree has the free bytes that a room needs to record again after stopOversized has
+	// stopped it. Otherwise its next recordings would use up the space of those that still run.
+	restartFree map[string]int64
 }
 
 // entry is the in-memory state of a recording.
@@ -70,7 +73,7 @@ func Open(cfg Config) (*Archive, error) {
 		return nil, err
 	}
 	a := &Archive{cfg: cfg, prune: make(chan struct{}, 1), entries: make(map[string]*entry), active: make(map[*entry]bool), changed: make(chan struct{})}
-	a.order, a.catalog = make(index), newCatalog(a)
+	a.order, a.catalog, a.restartFree = make(index), newCatalog(a), make(map[string]int64)
 	if err := a.lock.acquire(cfg.Dir, cfg.Log); err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/diskspace"
 	"github.com/sluicemedia/sluice/recording/recorder"
 )
 
@@ -111,20 +112,41 @@ func (a *Archive) schedule(ctx context.Context) {
 }
 
 // enforceLimits stops the recorders of rooms that have moved away or never arrived, and
-// all recorders if the disk is too full.
+// those for which the disk is too full.
 func (a *Archive) enforceLimits(now time.Time) {
 	for _, e := range a.filterActive(func(e *entry) bool {
 		return e.State == moving && now.Sub(e.since) >= overlap || e.Tentative && now.Sub(e.since) >= tentativeTimeout
 	}) {
 		a.stopRecorder(e, recorder.Moved)
 	}
-	running := a.filterActive(func(e *entry) bool { return e.recorder != nil && !e.stopping })
+	a.stopOversized()
+}
+
+// stopOversized stops each recording whose finishing would leave less than MinFree. The largest
+// is the first, and the space that was kept for its copy then goes to the others.
+func (a *Archive) stopOversized() {
+	running := make(map[*entry]Manifest)
+	var copied int64 // see freeWhileFinishing; read before the disk, because the job may end in between
+	a.mu.Lock()
+	for e := range a.active {
+		if e.recorder != nil && !e.stopping {
+			running[e] = e.info()
+		} else if e.job == jobFinish {
+			copied += e.Bytes
+		}
+	}
+	if len(running) == 0 {
+		clear(a.restartFree)
+	}
+	a.mu.Unlock()
 	if len(running) == 0 {
 		return
 	}
-	if err := a.checkSpace(a.cfg.MinFree); err != nil {
-		a.cfg.Log.Error("stopping recordings: the disk is too full", "recordings", len(running), "err", err)
-		for _, e := range running {
+	free, known := diskspace.Free(a.cfg.Dir)
+	for e, m := range running {
+		if known && free+copied-m.Bytes < a.cfg.MinFree {
+			a.cfg.Log.Error("stopping a recording: the disk is too full", "recording", m.ID, "room", m.Room, "bytes", m.Bytes, "free", free)
+			a.change(func() { a.restartFree[m.Room] = a.cfg.MinFree + m.Bytes*3/2 })
 			a.stopRecorder(e, recorder.Disk)
 		}
 	}

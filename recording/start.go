@@ -150,7 +150,7 @@ func (a *Archive) forget(e *entry) {
 // prepare creates the directory and the manifest of a recording.
 func (a *Archive) prepare(e *entry) error {
 	err := os.MkdirAll(spoolDir(e.dir), 0o700)
-	if full := a.checkStartSpace(); full != nil {
+	if full := cmp.Or(a.checkStartSpace(), a.checkRestartSpace(e)); full != nil {
 		return full
 	}
 	if err == nil {
@@ -175,6 +175,18 @@ func (a *Archive) startReserve() int64 { return a.cfg.MinFree + a.cfg.MinFree/16
 
 // checkStartSpace returns ErrNoSpace if a recording cannot start.
 func (a *Archive) checkStartSpace() error { return a.checkSpace(a.startReserve()) }
+
+// checkRestartSpace returns ErrNoSpace if an entry's room has less than its restartFree.
+func (a *Archive) checkRestartSpace(e *entry) error {
+	free, known := diskspace.Free(a.cfg.Dir)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if known && free < a.restartFree[e.Room] {
+		return fmt.Errorf("%w: the rest is kept for running recordings", ErrNoSpace)
+	}
+	delete(a.restartFree, e.Room)
+	return nil
+}
 
 // Space returns the bytes that can be written before new recordings are refused. It
 // returns false if the system does not report free space.
