@@ -48,7 +48,7 @@ func (c *Config) checkWebhooks() error {
 }
 
 // openWebhooks opens the outbox. It returns nil if no endpoint is configured.
-func openWebhooks(cfg *Config, log *slog.Logger) (*webhook.Outbox, error) {
+func openWebhooks(cfg *Config, recordings *recordingSpace, log *slog.Logger) (*webhook.Outbox, error) {
 	if len(cfg.WebhookURL) == 0 {
 		return nil, nil
 	}
@@ -58,6 +58,7 @@ func openWebhooks(cfg *Config, log *slog.Logger) (*webhook.Outbox, error) {
 	}
 	out := webhook.DefaultConfig()
 	out.Path, out.URLs, out.EndpointSecrets, out.MaxAge, out.Log = filepath.Join(cfg.Data, "webhooks.db"), cfg.WebhookURL, secrets, cfg.WebhookMaxAge, log
+	out.SharedSpace = recordings.left
 	out.Timeout, out.Tries, out.MaxWait = cmp.Or(cfg.WebhookTimeout, out.Timeout), cmp.Or(cfg.WebhookTries, out.Tries), cmp.Or(cfg.WebhookMaxWait, out.MaxWait)
 	for _, name := range cfg.WebhookEvents {
 		out.Types = append(out.Types, events.Type(name))

@@ -79,6 +79,8 @@ type Gateway struct {
 	features      features
 	api           *api.Server
 
+	recordingSpace recordingSpace
+
 	startupFiles fileWatcher // the reloadable files as New found them
 	reloader     *reloader   // nil without ReloadOn
 

@@ -61,7 +61,7 @@ func (g *Gateway) openNode(ctx context.Context) (err error) {
 	g.access = access.New(access.Config{Node: id, Registry: registry, Log: g.log, Verifiers: g.secrets.verifiers.Load, Policy: cfg.accessPolicy()})
 	g.mutes = mutes.New(registry, g.log)
 	g.certs = listener.NewCertificates(g.secrets.cert.Load, acme, registry)
-	if g.secrets.webhooks, err = openWebhooks(cfg, g.log); err != nil {
+	if g.secrets.webhooks, err = openWebhooks(cfg, &g.recordingSpace, g.log); err != nil {
 		return err
 	}
 	g.outbox = outbox.New(g.secrets.webhooks, g.node, g.rpc, g.log)

@@ -24,7 +24,7 @@ func openKafka(g *Gateway) (feature, error) {
 		target.Credentials = func() (kafka.Credentials, error) { return credentials, nil }
 	}
 	exporter, err := kafka.Open(kafka.Config{
-		Target: target, Path: filepath.Join(g.cfg.Data, "kafka.db"),
+		Target: target, Path: filepath.Join(g.cfg.Data, "kafka.db"), SharedSpace: g.recordingSpace.left,
 		MaxBytes: int64(cmp.Or(g.cfg.KafkaOutboxSize, defaultKafkaOutboxSize)), Log: g.log.With("sink", "kafka"),
 	})
 	if err != nil {

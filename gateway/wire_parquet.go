@@ -14,6 +14,7 @@ func openParquet(g *Gateway) (feature, error) {
 		return feature{}, nil
 	}
 	cfg.Log = g.log.With("sink", "parquet")
+	cfg.SharedSpace = g.recordingSpace.left
 	x, err := parquet.Open(cfg)
 	if err != nil {
 		return feature{}, settingError("analytics-store", err)

@@ -24,6 +24,10 @@ type Config struct {
 	// requests to another.
 	EndpointSecrets map[string][]Secret
 
+	// SharedSpace, if not nil, returns the free bytes that another writer on the disk can still
+	// use, or false while there is none. The file takes at most a quarter of that space.
+	SharedSpace func() (left int64, shared bool)
+
 	Timeout time.Duration // of one request, including its response
 	// MinWait and MaxWait limit the retry delay, which doubles from MinWait up to
 	// MaxWait. The actual wait is a random value between half of the delay and all of

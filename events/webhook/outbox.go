@@ -58,6 +58,7 @@ func Open(cfg Config) (*Outbox, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.db.SharedSpace = cfg.SharedSpace
 	o := &Outbox{cfg: cfg, log: cfg.Log, store: s, client: newClient(&cfg)}
 	o.writer = o.newWriter()
 	o.SetSecrets(cfg.Secrets)

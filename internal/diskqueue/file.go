@@ -43,6 +43,9 @@ var errNewerFormat = errors.New("the outbox was written by a later version")
 
 // File is a bbolt file whose methods return an error where corruption makes bbolt panic.
 type File struct {
+	// SharedSpace may be set before the first Append.
+	SharedSpace SharedSpace
+
 	path string
 	id   string
 

@@ -33,6 +33,8 @@ type QueueConfig struct {
 	Path     string
 	MaxBytes int64 // of the records on disk
 	Log      *slog.Logger
+
+	SharedSpace SharedSpace // may be nil
 }
 
 // Record is an element of a Queue.
@@ -80,6 +82,7 @@ func OpenQueue(cfg QueueConfig) (*Queue, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", cfg.Path, err)
 	}
+	q.file.SharedSpace = cfg.SharedSpace
 	q.stats = QueueStats{Records: q.ledger.Len(), Bytes: q.ledger.Bytes(), Limit: cfg.MaxBytes}
 	q.writer = NewWriter(WriterConfig[Record]{
 		MaxBytes: queueMemory, Gather: queueGather, Recover: queueRecover, Commit: q.commit,

@@ -31,6 +31,21 @@ const (
 	shrinkSuffix     = ".shrinking"
 )
 
+// SharedSpace returns the free bytes that another writer on the same disk can still use, or false
+// while there is none. A File grows to at most a quarter of the sum of them and its own size.
+type SharedSpace func() (left int64, shared bool)
+
+// spare returns the bytes by which a file of the given size may grow, which may be negative.
+func (f *File) spare(size, free int64) int64 {
+	spare := free - diskspace.Reserve - workspace
+	if f.SharedSpace != nil {
+		if left, shared := f.SharedSpace(); shared {
+			return min(spare, (size+left-workspace)/4-size)
+		}
+	}
+	return spare
+}
+
 // Append runs op in a durable transaction that leaves diskspace.Reserve free. The file holds
 // records of stored bytes, and op must delete enough of them to stay within limit. If the file
 // would still grow too far, Append returns diskspace.ErrLow.
@@ -43,7 +58,7 @@ func (f *File) Append(stored int64, op func(tx *bbolt.Tx, limit int64) error) er
 		if err != nil {
 			return err
 		}
-		if spare := free - diskspace.Reserve - workspace; spare >= 0 {
+		if spare := f.spare(size, free); spare >= 0 {
 			f.allowance = size + spare
 		} else { // the file keeps its pages: deleting records would not give the disk any space
 			f.allowance = min(f.allowance, size)

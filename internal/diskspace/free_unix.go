@@ -22,3 +22,9 @@ func Free(path string) (free int64, known bool) {
 	}
 	return int64(s.Bavail) * int64(s.Bsize), true //nolint:unconvert // its type differs between systems
 }
+
+// IsSameDisk reports whether two paths exist on one file system.
+func IsSameDisk(a, b string) bool {
+	var x, y unix.Stat_t
+	return unix.Stat(a, &x) == nil && unix.Stat(b, &y) == nil && x.Dev == y.Dev
+}

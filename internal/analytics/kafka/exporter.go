@@ -38,6 +38,8 @@ type Config struct {
 	Path     string // of the outbox file
 	MaxBytes int64  // of the events in the outbox
 	Log      *slog.Logger
+
+	SharedSpace func() (left int64, shared bool) // see diskqueue.SharedSpace; may be nil
 }
 
 // Stats describes the outbox and counts events since Open.
@@ -72,7 +74,7 @@ type Exporter struct {
 // Open opens the outbox and starts to send, without waiting for a broker. The caller must
 // call Close.
 func Open(cfg Config) (*Exporter, error) {
-	queue, err := diskqueue.OpenQueue(diskqueue.QueueConfig{Path: cfg.Path, MaxBytes: cfg.MaxBytes, Log: cfg.Log})
+	queue, err := diskqueue.OpenQueue(diskqueue.QueueConfig{Path: cfg.Path, MaxBytes: cfg.MaxBytes, Log: cfg.Log, SharedSpace: cfg.SharedSpace})
 	if err != nil {
 		return nil, fmt.Errorf("kafka: %w", err)
 	}

@@ -31,6 +31,8 @@ type Config struct {
 	Interval   time.Duration // how long an event waits for others; 0: 5 minutes
 	MaxBacklog int64         // bytes of waiting events, above which the oldest are dropped; 0: 256 MiB
 	Log        *slog.Logger  // nil disables logging
+
+	SharedSpace func() (left int64, shared bool) // see diskqueue.SharedSpace; may be nil
 }
 
 // scheme matches the start of a URL, but not a drive letter.

@@ -82,7 +82,7 @@ func start(cfg Config, dest destination) (x *Exporter, err error) {
 	if x.batch, err = findBatch(cfg.Outbox); err != nil {
 		return nil, err
 	}
-	x.queue, err = diskqueue.OpenQueue(diskqueue.QueueConfig{Path: filepath.Join(cfg.Outbox, "queue.db"), MaxBytes: cfg.MaxBacklog, Log: cfg.Log})
+	x.queue, err = diskqueue.OpenQueue(diskqueue.QueueConfig{Path: filepath.Join(cfg.Outbox, "queue.db"), MaxBytes: cfg.MaxBacklog, Log: cfg.Log, SharedSpace: cfg.SharedSpace})
 	if err != nil {
 		return nil, err
 	}
