@@ -49,6 +49,7 @@ func dialFlood(t *testing.T, url, from string) *floodConn {
 }
 
 // send makes count requests, at most once on a connection, and reports a result for each.
+// A "*" in path stands for the number of the request.
 func (c *floodConn) send(path string, count int, results chan<- floodResult) {
 	var out, block bytes.Buffer
 	frames, encoder := h2.NewFramer(&out, c), hpack.NewEncoder(&block)
@@ -59,7 +60,8 @@ func (c *floodConn) send(path string, count int, results chan<- floodResult) {
 	waiting := map[uint32]bool{}
 	for i := range count {
 		block.Reset()
-		for _, f := range [][2]string{{":method", "GET"}, {":scheme", "http"}, {":authority", c.RemoteAddr().String()}, {":path", path}, {"x-forwarded-for", c.client}} {
+		target := strings.ReplaceAll(path, "*", strconv.Itoa(i))
+		for _, f := range [][2]string{{":method", "GET"}, {":scheme", "http"}, {":authority", c.RemoteAddr().String()}, {":path", target}, {"x-forwarded-for", c.client}} {
 			_ = encoder.WriteField(hpack.HeaderField{Name: f[0], Value: f[1]})
 		}
 		id := uint32(2*i + 1)

@@ -20,17 +20,17 @@ func withLittleHTTPMemory(c *gateway.Config) {
 }
 
 // flood sends 300 requests from one address, and returns once half of them have given way.
-// A window of 0 lets no response end.
+// A window of 0 lets no response end. A "*" in path differs in each request.
 func flood(t *testing.T, n node, path string, window uint32) {
 	t.Helper()
 	const connections, each = 3, 100
 	var senders sync.WaitGroup
 	t.Cleanup(senders.Wait)
 	results := make(chan floodResult, connections*each)
-	for range connections {
+	for i := range connections {
 		c := dialFlood(t, n.LocalURL(), "")
 		c.client, c.window = "203.0.113.1", window
-		senders.Go(func() { c.send(path, each, results) })
+		senders.Go(func() { c.send(strings.ReplaceAll(path, "*", fmt.Sprint(i, "-*")), each, results) })
 	}
 	gatewaytest.Eventually(t, "half of the flood has given way", func() bool {
 		return hlsMetric(n.metrics(t), `sluice_http_evicted_total{kind="request"}`) >= connections*each/2

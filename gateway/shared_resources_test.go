@@ -11,10 +11,14 @@ func TestSharedResources(t *testing.T) {
 		run  func(t *testing.T)
 	}{
 		{"parked requests", sharedParkedRequests},
+		{"unread responses", sharedUnreadResponses},
+		{"requests for many room names", sharedRequestsForManyNames},
 		{"webhook outbox", sharedWebhookOutbox},
 		{"Kafka and Parquet outboxes", sharedExportOutboxes},
 		{"disk filled by webhooks", sharedDiskFilledByWebhooks},
 		{"disk filled from outside", sharedDiskFilledFromOutside},
+		{"recording space taken by webhooks", sharedRecordingSpaceAndWebhooks},
+		{"recording space taken by a publisher", sharedRecordingSpaceAndBitrate},
 		{"message rate", sharedMessageRate},
 		{"memory of event logs", sharedEventLogMemory},
 		{"SCTP buffers", sharedSCTPBuffers},
