@@ -175,6 +175,8 @@ func follows(before, after State) bool {
 
 // checkLog checks every change of every call, and returns their last versions.
 func (s *scenario) checkLog() map[string]*record {
+	s.simCluster.mu.Lock()
+	defer s.simCluster.mu.Unlock()
 	final, reported := map[string]*record{}, map[string]int{}
 	for _, e := range s.webhooks {
 		var c Call
@@ -265,6 +267,7 @@ func (s *scenario) checkRooms() {
 }
 
 func (s *scenario) checkNothingIsLeft() {
+	s.simCluster.mu.Lock()
 	if len(s.state.rooms) > 0 {
 		s.t.Errorf("got the rooms %v, want none", s.state.rooms)
 	}
@@ -273,7 +276,10 @@ func (s *scenario) checkNothingIsLeft() {
 			s.t.Errorf("the entry %s never expires", e.Value)
 		}
 	}
-	if time.Sleep(retention + purgeWindow); s.storedBytes() > 0 {
+	s.simCluster.mu.Unlock()
+	time.Sleep(retention + purgeWindow)
+	synctest.Wait()
+	if s.storedBytes() > 0 {
 		s.t.Errorf("got %d bytes of calls after their retention, want none", s.storedBytes())
 	}
 	for _, n := range s.nodes {
