@@ -1834,7 +1834,8 @@ paths:
       description: |
         A merge patch. Requires `moderate`. The node does not forward muted tracks to viewers. A mute lasts as long as the room,
         even if the publisher changes, and also applies to publications that the same participant starts later. `program: true`
-        sets the room's `program` to this publication; false undoes that.
+        sets the room's `program` to this publication; false undoes that. A change of `muted` that the registry cannot store gets 503
+        `registry-unavailable`, and holds only on the room's current node.
       requestBody:
         content:
           application/json: &publicationChangeBody

@@ -32,6 +32,9 @@ func TestE2EJoinAndKickOnAFullDisk(t *testing.T) {
 	b.call("registry-unavailable", "DELETE", "/v1/rooms/demo/sessions/"+strings.TrimPrefix(session, "/s/"), "moderate-key", "")
 	b.wantCause(session, "kicked")
 	b.offer("token-revoked", "/whep/demo", token)
+	b.publish("bob", b.guest("bob"), "bob")
+	b.call("registry-unavailable", "POST", "/v1/rooms/demo/mute", "moderate-key", `{"video":true}`)
+	b.wantText(b.call("", "GET", "/v1/rooms/demo/publications/bob", "all-admin-key", ""), `"video":true`)
 	disk.Free()
 	gatewaytest.Eventually(t, "the kick is stored", func() bool {
 		return strings.Contains(b.n.doJSON(t, "GET", "/v1/revocations", "all-admin-key", "").Body, `"token_id"`)

@@ -76,6 +76,7 @@ func staleCases() []staleCase {
 		online     = leaderGets("STREAM /v1/me/events", "").by("bob")
 		ring       = leaderGets("POST /v1/calls", `{"to":["bob-$room"]}`).by("ann")
 		accept     = leaderGets("POST /v1/calls/$id/accept", "").by("bob")
+		isMuted    = followerGets("GET "+room+"/publications/main", "", 200).showing(`"video":true`)
 		record     = leaderGets("POST "+room+"/recordings", "{}")
 	)
 	cases := []staleCase{
@@ -194,7 +195,16 @@ func staleCases() []staleCase {
 		},
 		{
 			route: "PATCH /v1/rooms/:room/publications/:publication", name: "mute", before: steps{followerGets("PUBLISH $room/main", "", 0)}, missed: steps{create},
-			send: followerGets("PATCH "+room+"/publications/main", `{"muted":{"video":true}}`, 200).showing(`"video":true`), alone: 200,
+			send:      followerGets("PATCH "+room+"/publications/main", `{"muted":{"video":true}}`, 200).showing(`"video":true`),
+			thenAlone: steps{isMuted},
+		},
+		{
+			route: "PATCH /v1/rooms/:room/publications/:publication", name: "mute in a created room", before: steps{create, followerGets("PUBLISH $room/main", "", 0)},
+			send: followerGets("PATCH "+room+"/publications/main", `{"muted":{"video":true}}`, 200), thenAlone: steps{isMuted},
+		},
+		{
+			route: "POST /v1/rooms/:room/mute", name: "live", before: steps{create, followerGets("PUBLISH $room/main", "", 0)},
+			send: followerGets("POST "+room+"/mute", `{"video":true}`, 204), thenAlone: steps{isMuted},
 		},
 
 		{route: "POST /v1/rooms/:room/recordings", missed: steps{publish}, send: followerGets("POST "+room+"/recordings", "{}", 201)},

@@ -117,14 +117,18 @@ func (s *Store) Forget(room string) {
 	delete(s.unsaved, room)
 }
 
-// Save stores a room's mutes. If that fails they hold on this node, and Run retries.
-func (s *Store) Save(ctx context.Context, room string) {
-	if _, registered := s.registry.Room(room); !registered || !s.registry.Upgraded() {
-		return
+// Save stores a room's mutes. If that fails they hold on this node, and Run retries. It does
+// nothing for an unregistered room, or while the cluster has a node that cannot store mutes.
+// stale is why the local registry may be outdated, or nil. Save returns it for a room that it
+// does not find, because that may have been registered.
+func (s *Store) Save(ctx context.Context, room string, stale error) error {
+	if !s.registry.Upgraded() {
+		return nil
 	}
-	if err := s.save(ctx, room); err != nil && !errors.Is(err, context.Canceled) {
-		s.log.Warn("mutes are not stored yet and hold only on this node", "room", room, "err", err)
+	if _, registered := s.registry.Room(room); !registered {
+		return stale
 	}
+	return s.save(ctx, room)
 }
 
 func (s *Store) save(ctx context.Context, room string) error {
@@ -170,7 +174,9 @@ func (s *Store) Run(ctx context.Context) {
 		rooms := slices.Collect(maps.Keys(s.unsaved))
 		s.mu.Unlock()
 		for _, room := range rooms {
-			s.Save(ctx, room)
+			if err := s.Save(ctx, room, nil); err != nil && !errors.Is(err, context.Canceled) {
+				s.log.Warn("mutes are not stored yet and hold only on this node", "room", room, "err", err)
+			}
 		}
 	}
 }

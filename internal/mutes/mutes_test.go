@@ -26,7 +26,9 @@ func TestLongIdentitiesFitTheRegistry(t *testing.T) {
 		person = fmt.Sprint("claimed ", i, strings.Repeat(`"`, 124))
 		s.Update("r", "main", person, func(sfu.Muted) sfu.Muted { return sfu.Muted{Audio: true} })
 	}
-	s.Save(t.Context(), "r")
+	if err := s.Save(t.Context(), "r", nil); err != nil {
+		t.Fatal(err)
+	}
 	if !New(registry, log).Get("r", "other", person).Audio {
 		t.Error("the last mute was not stored")
 	}

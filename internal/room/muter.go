@@ -11,6 +11,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/access"
 	"github.com/sluicemedia/sluice/internal/mutes"
 	"github.com/sluicemedia/sluice/internal/noderpc"
+	"github.com/sluicemedia/sluice/internal/problem"
 	"github.com/sluicemedia/sluice/session"
 	"github.com/sluicemedia/sluice/sfu"
 )
@@ -45,13 +46,24 @@ func NewMuter(rpc *noderpc.RPC, store *mutes.Store, participants *Participants, 
 
 // Mute changes which tracks of a publication are muted. The change also applies to
 // later publications of the same name or person. Concurrent changes to audio and to
-// video both take effect.
+// video both take effect. Call Save afterwards.
 func (m *Muter) Mute(ctx context.Context, room string, pub sfu.PublicationInfo, change func(sfu.Muted) sfu.Muted) error {
 	publisher, _ := m.participants.lookup(ctx, pub.Session, pub.Identity, access.Participant{})
-	if err := m.apply(ctx, room, pub.Name, publisher.Person(), change); err != nil {
-		return err
+	return m.apply(ctx, room, pub.Name, publisher.Person(), change)
+}
+
+// Save stores a room's mutes as mutes.Store.Save does. After an error they hold only on this node.
+func (m *Muter) Save(ctx context.Context, room string, stale error) error {
+	err := m.store.Save(ctx, room, stale)
+	if _, moved := m.participants.node.RemoteOwner(room); moved && err == nil { // the store may have dropped them
+		err = noderpc.ErrNotOwner
 	}
-	m.store.Save(ctx, room)
+	if err != nil {
+		return fmt.Errorf("%w: %w", &problem.Error{
+			Type:   "registry-unavailable",
+			Detail: "The change holds on this node only, and is lost if the room changes its node before the registry accepts writes again. Repeat the request.",
+		}, err)
+	}
 	return nil
 }
 
@@ -63,7 +75,6 @@ func (m *Muter) MuteAll(ctx context.Context, caller access.Participant, room str
 	if err != nil {
 		return err
 	}
-	defer m.store.Save(ctx, room)
 	proved := m.participants.provedIdentities(room)
 	if !caller.Claimed {
 		proved[caller.Identity] = true

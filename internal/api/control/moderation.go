@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"net/http"
 
 	"github.com/sluicemedia/sluice/auth"
@@ -43,11 +44,12 @@ func (h *Moderation) mute(w http.ResponseWriter, r *api.Request) error {
 	if !body.Audio.Set && !body.Video.Set {
 		return problem.InvalidField("Set audio, video or both: true mutes, and false lifts the mute.")
 	}
-	return noContent(w, h.Muter.MuteAll(r.Context(), r.Caller.Participant(), r.Room(), body.Except, func(m sfu.Muted) sfu.Muted {
+	err := h.Muter.MuteAll(r.Context(), r.Caller.Participant(), r.Room(), body.Except, func(m sfu.Muted) sfu.Muted {
 		body.Audio.Apply(&m.Audio)
 		body.Video.Apply(&m.Video)
 		return m
-	}))
+	})
+	return noContent(w, cmp.Or(err, h.Muter.Save(r.Context(), r.Room(), r.Stale)))
 }
 
 func (h *Moderation) remove(w http.ResponseWriter, r *api.Request) error {

@@ -161,6 +161,9 @@ func (h *Publications) update(w http.ResponseWriter, r *api.Request) error {
 		if err := h.Muter.Mute(r.Context(), r.Room(), pub, body.applyMute); err != nil {
 			return err
 		}
+		if err := h.Muter.Save(r.Context(), r.Room(), r.Stale); err != nil {
+			return err
+		}
 	}
 	return h.get(w, r)
 }
