@@ -88,6 +88,24 @@ func TestDerivedCredentialsFollowTheKeyFile(t *testing.T) {
 	f.want(token, auth.Subscribe, "token-revoked")
 }
 
+func TestOperatorKeepsFileURLsInARevokedRoom(t *testing.T) {
+	f := newFixture(t)
+	sign := func(rooms auth.Pattern) url.Values {
+		token := must(f.jwts.Mint(auth.Claims{Identity: "ops", Rooms: []auth.Pattern{rooms}, Can: []auth.Grant{auth.Admin, auth.Record}, Expires: time.Now().Add(time.Hour)}))
+		return must(url.ParseQuery(must(f.Files.Sign(t.Context(), must(f.Authenticate(t.Context(), bearerToken(token))), "r", "rec", 0))[1:]))
+	}
+	operator, tenant := sign("*"), sign("r*")
+	for _, room := range []string{"r", ""} {
+		must(f.registry.Revoke(t.Context(), cluster.Request{}, cluster.Revocation{Identity: "ops", Room: room}))
+		if got, want := f.Files.Valid(operator, "rec", "0"), room != ""; got != want {
+			t.Errorf("revoked in %q: got valid %t for the operator, want %t", room, got, want)
+		}
+		if f.Files.Valid(tenant, "rec", "0") {
+			t.Errorf("revoked in %q: the tenant's URL is valid", room)
+		}
+	}
+}
+
 func TestJWTCannotPoseAsAStaticKey(t *testing.T) {
 	f := newFixture(t)
 	key := must(f.Authenticate(t.Context(), bearerToken("static-key")))

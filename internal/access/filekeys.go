@@ -32,6 +32,8 @@ type fileOwner struct {
 	parent
 	Room   string `json:"room"`
 	Static bool   `json:"static,omitempty"`
+	// Operator is set for an administrator of all rooms; see Principal.Allows.
+	Operator bool `json:"operator,omitempty"`
 }
 
 // Sign returns the query, with its "?", that grants read access to one part of a
@@ -55,7 +57,7 @@ func (f *FileKeys) Sign(ctx context.Context, p Principal, room, recording string
 		key := mac(mac(k.Secret, plainFileLabel), file)
 		if a.registry.Upgraded() {
 			var err error
-			if key, err = seal(k.Secret, file, fileOwner{p.asParent(), room, p.Static}); err != nil {
+			if key, err = seal(k.Secret, file, fileOwner{p.asParent(), room, p.Static, p.AllowsEverywhere(auth.Admin)}); err != nil {
 				return "", fmt.Errorf("access: sign a URL: %w", err)
 			}
 		}
@@ -81,6 +83,9 @@ func (f *FileKeys) Valid(query url.Values, recording, part string) bool {
 			p := Principal{lineage: lineage{Static: owner.Static}}
 			p.TokenID, p.Identity, p.Issued, p.Expires = owner.TokenID, owner.Identity, owner.Issued, owner.Expires
 			p.Grants = p.claims(owner.Room, []auth.Grant{auth.Record}).Grants()
+			if owner.Operator {
+				p.Grants = p.claims("*", []auth.Grant{auth.Admin, auth.Record}).Grants()
+			}
 			p, err := f.authority.Check(p)
 			return err == nil && p.Allows(owner.Room, auth.Record)
 		}
