@@ -226,17 +226,22 @@ func (h *Hub) Participants(room string) []Participant {
 // HasParticipant reports whether a room has the participant id, or another one whose
 // Credential has the given owner. Either may be empty. A room that is ending has none.
 func (h *Hub) HasParticipant(room, id, owner string) bool {
+	return len(h.Credentials(room, id, owner)) > 0
+}
+
+// Credentials returns the credentials of the participants that HasParticipant looks for.
+func (h *Hub) Credentials(room, id, owner string) (found []Credential) {
 	l, _ := h.lockLog(room, false, 0)
 	if l == nil {
-		return false
+		return nil
 	}
 	defer l.unlock()
 	for other, m := range l.members {
-		if other == id || owner != "" && m.Owner == owner {
-			return !l.endReason
+		if !l.endReason && (other == id || owner != "" && m.Owner == owner) {
+			found = append(found, m.Credential)
 		}
 	}
-	return false
+	return found
 }
 
 // Remove removes a participant and ends its stream. It returns the participant's

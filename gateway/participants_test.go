@@ -127,6 +127,40 @@ func TestParticipantsOfLockedRoom(t *testing.T) {
 	b.offer("", "/whep/demo", inside)
 }
 
+// A participant stays listed for some seconds after its stream has closed.
+func TestKickedParticipantStaysOutOfLockedRoom(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []string{"guest", "user"} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			b := startRoomFixture(t)
+			token := func(id string) string {
+				if kind == "guest" {
+					return b.guest("ann")
+				}
+				claims := claimsWith("ann", "demo", auth.Subscribe)
+				claims.ID = id
+				return mint(t, claims)
+			}
+			first, spare := token("first"), token("spare")
+			tab, session := openRoomTab(t, b.n, first, tabQuery("ann")), b.offer("", "/whep/demo", first)
+			b.set(`{"locked":true}`)
+			_ = tab.conn.CloseNow() // the metric shows the result
+			b.n.waitMetric(t, "sluice_room_listeners 0")
+			b.kick(session)
+			b.offer("room-locked", "/whep/demo", spare)
+			options := &websocket.DialOptions{HTTPHeader: http.Header{"Authorization": {"Bearer " + spare}}}
+			conn, resp, err := websocket.Dial(t.Context(), b.n.LocalURL()+"/v1/rooms/demo/events"+tabQuery("ann"), options)
+			if err == nil {
+				_ = conn.CloseNow() // the test fails below
+			}
+			if resp == nil || resp.StatusCode != http.StatusForbidden {
+				t.Errorf("the stream got the error %v, want 403", err)
+			}
+		})
+	}
+}
+
 func TestParticipantsWithoutAuthentication(t *testing.T) {
 	t.Parallel()
 	n := start(t)

@@ -175,7 +175,8 @@ func (a *Authority) CheckLock(p Principal, room string, elsewhere func() bool) e
 	switch b := p.bearer(); {
 	case !lookupRoom(a.registry, room).Locked, a.moderates(p, room):
 	case p.PassedLock && !a.removals.voids(b, room):
-	case !a.leases.present(b, room) && !elsewhere():
+	case a.leases.present(b, room):
+	case time.Since(a.removals.last(b, room)) <= removalDelay, !elsewhere(): // as in isPresent
 		return errLocked
 	}
 	return nil

@@ -65,11 +65,17 @@ func (p *Participants) lookup(ctx context.Context, session, identity string, cal
 	return *found, true
 }
 
+// IsListed is like events.Hub.HasParticipant, but ignores participants whose token is revoked.
+// Those stay in the list for some seconds if they had no stream at that moment.
+func (p *Participants) IsListed(room, id, owner string) bool {
+	return slices.ContainsFunc(p.hub.Credentials(room, id, owner), func(c events.Credential) bool { return !p.local.IsRevoked(room, c.Token) })
+}
+
 // PresentElsewhere reports whether the caller is a listed participant of the room, or
 // has a session in it on another node. Anonymous callers cannot be distinguished: they
 // count as present while anonymous sessions are moving off a draining node.
 func (p *Participants) PresentElsewhere(ctx context.Context, caller access.Participant, room string) bool {
-	if p.hub.HasParticipant(room, "", caller.Key) {
+	if p.IsListed(room, "", caller.Key) {
 		return true
 	}
 	if !p.node.Clustered() {

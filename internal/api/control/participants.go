@@ -44,7 +44,7 @@ func (h *Events) join(r *api.Request) (*events.Join, error) {
 	}
 	caller, room := r.Caller, r.Room()
 	present := func() bool {
-		return h.Hub.HasParticipant(room, id, "") || h.Participants.PresentElsewhere(r.Context(), caller.Participant(), room)
+		return h.Participants.IsListed(room, id, "") || h.Participants.PresentElsewhere(r.Context(), caller.Participant(), room)
 	}
 	if err := h.Access.CheckLock(caller, room, present); err != nil {
 		return nil, err
