@@ -49,6 +49,10 @@ type lineage struct {
 	Admitted time.Time `json:"admitted,omitzero"`
 	// Waiting is when the caller began to wait. Only a waiting ticket has it.
 	Waiting time.Time `json:"waiting,omitzero"`
+
+	// onlyPresent is set if Admitted comes from the caller's presence during this request, and not
+	// from its token. Derived credentials do not carry it.
+	onlyPresent bool
 }
 
 // parent holds what a revocation can match of a root token.

@@ -8,8 +8,13 @@ import (
 	"github.com/sluicemedia/sluice/session"
 )
 
-// streamCheckDelay lets a stream deliver the event about a room's new settings before it ends.
-const streamCheckDelay = 500 * time.Millisecond
+const (
+	// streamCheckDelay lets a stream deliver the event about a room's new settings before it ends.
+	streamCheckDelay = 500 * time.Millisecond
+	// streamRecheckInterval is the time between the checks of a stream that depends on its caller's
+	// presence, which can end on any node.
+	streamRecheckInterval = 2 * time.Second
+)
 
 // WatchRoom is Sessions.Watch for a room's event stream. listed reports whether the stream
 // belongs to a participant. A moderator can neither see nor remove any other stream, so that
@@ -17,6 +22,9 @@ const streamCheckDelay = 500 * time.Millisecond
 func (a *Authority) WatchRoom(p Principal, room string, listed bool) (over <-chan struct{}, done func()) {
 	ended, b := make(chan struct{}), p.bearer()
 	b.operator = p.AllowsEverywhere(auth.Admin)
+	if p.onlyPresent {
+		p.Admitted = time.Time{}
+	}
 	if !listed {
 		b.unlisted = &p
 	}
@@ -29,9 +37,18 @@ func (a *Authority) WatchRoom(p Principal, room string, listed bool) (over <-cha
 
 // checkStreams ends the unlisted streams of callers that have to wait, until ctx ends.
 func (a *Authority) checkStreams(ctx context.Context) {
+	again := map[string]bool{} // rooms with streams that depend on presence
+	ticker := time.NewTicker(streamRecheckInterval)
+	defer ticker.Stop()
 	for {
 		select {
 		case <-a.unchecked.Wake():
+		case <-ticker.C:
+			for name := range again {
+				a.unchecked.Add(name)
+			}
+			clear(again)
+			continue
 		case <-ctx.Done():
 			return
 		}
@@ -45,7 +62,11 @@ func (a *Authority) checkStreams(ctx context.Context) {
 			room := lookupRoom(a.registry, name)
 			a.leases.endIf(leaseKey{byRoom, name}, func(b bearer, _ string) bool {
 				p := b.unlisted
-				return p != nil && room.WaitingRoom && !a.isAdmitted(*p, name) && !a.skipsWaiting(*p, room) && !a.isPresent(ctx, *p, name)
+				if p == nil || !room.WaitingRoom || a.isAdmitted(*p, name) || a.skipsWaiting(*p, room) {
+					return false
+				}
+				again[name] = true
+				return !a.isPresent(ctx, *p, name)
 			})
 		}
 	}

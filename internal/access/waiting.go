@@ -45,6 +45,7 @@ func (a *Authority) checkAdmitted(ctx context.Context, p Principal, name string)
 	case a.isPresent(ctx, p, name):
 		// Dated back, so that a removal that has not reached this node yet voids it too.
 		p.Admitted = later(time.Now().Add(-callEndDelay), since.Add(time.Nanosecond))
+		p.onlyPresent = true
 	case !a.holds(ctx, func() bool {
 		current := lookupRoom(a.registry, name)
 		return !current.WaitingRoom || a.skipsWaiting(p, current)
