@@ -8,8 +8,8 @@ import (
 // ErrPublicationNotFound is returned if the room has no such publication.
 var ErrPublicationNotFound = errors.New("sfu: no such publication")
 
-// maxMuted limits the muted publication names of a room. Most may be names that no
-// longer have a publisher.
+// maxMuted limits the muted publication names of a room. Above it, names without a
+// publication are forgotten.
 const maxMuted = 256
 
 // Muted specifies which kinds of a publication's media are withheld from viewers.
@@ -25,8 +25,8 @@ func (m Muted) kind(k kind) bool {
 func (m Muted) or(o Muted) Muted { return Muted{m.Audio || o.Audio, m.Video || o.Video} }
 
 // Mute sets the mute state of a publication. The state survives publisher changes and
-// lasts as long as the room. Mute returns ErrRoomNotFound, ErrPublicationNotFound, or
-// ErrTooMany if too many publications are muted.
+// lasts as long as the room, except that a room with more than 256 muted names forgets
+// some that have no publisher. Mute returns ErrRoomNotFound or ErrPublicationNotFound.
 func (rs *Rooms) Mute(roomName, publicationName string, m Muted) (PublicationInfo, error) {
 	r, err := rs.lockRoom(roomName)
 	if err != nil {
@@ -39,8 +39,6 @@ func (rs *Rooms) Mute(roomName, publicationName string, m Muted) (PublicationInf
 		return PublicationInfo{}, ErrPublicationNotFound
 	case p == nil:
 		p = &publication{name: publicationName} // muted, but currently without a publisher
-	case before == Muted{} && m != Muted{} && len(r.muted) >= maxMuted:
-		return PublicationInfo{}, ErrTooMany
 	}
 	if c := p.current; c != nil && c.savedMute != nil { // only the part that changes now outlives the claim
 		c.savedMute = &Muted{m.Audio && (c.savedMute.Audio || !before.Audio), m.Video && (c.savedMute.Video || !before.Video)}
@@ -98,6 +96,11 @@ func (r *room) setMute(p *publication, m Muted) {
 // lock and refresh the room afterwards.
 func (r *room) mute(p *publication, m Muted) {
 	r.setMute(p, m)
+	for name := range r.muted {
+		if len(r.muted) > maxMuted && name != p.name && r.publications[name] == nil {
+			delete(r.muted, name)
+		}
+	}
 	e := Event{Type: PublicationMuted, Publication: p.name, Muted: m}
 	if p.current != nil {
 		e = p.current.event(PublicationMuted)

@@ -325,6 +325,18 @@ func TestMuteErrors(t *testing.T) {
 		p.leave()
 	}
 	publish(t, rs, "r", "more", ClaimConfig{})
-	_, err = rs.Mute("r", "more", Muted{Video: true})
-	wantErr(t, "too many", err, ErrTooMany)
+	if info, err := rs.Mute("r", "more", Muted{Video: true}); err != nil || !info.Muted.Video {
+		t.Errorf("after many names: got %+v, %v, want muted video", info.Muted, err)
+	}
+	relayed, err := rs.Publish("r", "relayed", ClaimConfig{Relayed: &Relayed{Path: []string{"n2"}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	relayed.Mute(Muted{Video: true})
+	r := relayed.room
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.muted) != maxMuted || !r.muted["more"].Video || !r.muted["relayed"].Video {
+		t.Errorf("got %d names, %+v and %+v, want %d with both publications muted", len(r.muted), r.muted["more"], r.muted["relayed"], maxMuted)
+	}
 }

@@ -75,7 +75,7 @@ func (c *Claim) Mute(m Muted) {
 	r, name := c.room, c.publication.name
 	r.mu.Lock()
 	defer r.unlockAndNotifyAsync()
-	if c.is(claimEnded) || r.muted[name] == m || r.muted[name] == (Muted{}) && len(r.muted) >= maxMuted {
+	if c.is(claimEnded) || r.muted[name] == m {
 		return
 	}
 	r.mute(c.publication, m)
