@@ -64,3 +64,21 @@ func TestE2EMixFollowsItsRoom(t *testing.T) {
 		awaitMixFrames(t, v)
 	}
 }
+
+func TestE2EMixDisplacesAnUnconnectedOffer(t *testing.T) {
+	t.Parallel()
+	b := startRoomFixture(t, mixCapacity(t))
+	b.set(`{"max_publications":5}`)
+	b.publish("host", b.guest("host"), "host")
+	for _, name := range []string{"a", "b", "c", "d"} {
+		b.offer("", "/whip/demo/"+name, b.guest(name))
+	}
+	b.set(`{"mix":{"height":180}}`)
+	gatewaytest.Eventually(t, "the mix runs", func() bool {
+		got := decode[struct{ State, Reason string }](t, b.call("", "GET", "/v1/rooms/demo/mix", "all-admin-key", ""))
+		if got.Reason == "room-full" {
+			t.Fatalf("got %+v, want a place for the mix", got)
+		}
+		return got.State == "running"
+	})
+}

@@ -57,6 +57,13 @@ func (s *Sessions) FreePlaceInRoom(ctx context.Context, offer session.Labels) bo
 	return s.unlockAndEnd(ctx, victims)
 }
 
+// FreePlaceForMix is FreePlaceInRoom for a mix, which counts as a moderator without other offers.
+func (s *Sessions) FreePlaceForMix(ctx context.Context, room, publication string) bool {
+	const name = "\x00\x00mix" // of no caller; see Principal.Holder
+	a := &Admission{publication: publicationKey{room, publication}, holder: fairshare.Holder{Credential: name, Identity: name, Moderator: true}}
+	return s.FreePlaceInRoom(ctx, session.Labels{Room: room, Value: a})
+}
+
 // FreePlaceOnNode is FreePlaceInRoom for the node's limit on unconnected sessions.
 func (s *Sessions) FreePlaceOnNode(ctx context.Context, offer session.Labels) bool {
 	a, many := AdmissionOf(offer), manyUnconnectedViewers

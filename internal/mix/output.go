@@ -3,6 +3,7 @@ package mix
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -71,7 +72,7 @@ func openOutput(ctx context.Context, m *mixer, settings *cluster.Mix) (*output, 
 	}
 	encode, err := o.prepareVideo(ctx, settings.Height)
 	if err == nil {
-		err = o.publish()
+		err = o.publish(ctx)
 	}
 	if err != nil {
 		o.close()
@@ -112,20 +113,25 @@ func (o *output) prepareVideo(ctx context.Context, height int) (attempt, error) 
 	}, nil
 }
 
-func (o *output) publish() (err error) {
+func (o *output) publish(ctx context.Context) (err error) {
 	m := o.mixer
 	// The SFU would let the mix replace a publisher that is silent, or any if the room allows it.
 	info, _ := m.cfg.Rooms.Info(m.room) // a room that has ended has no publications
 	if slices.ContainsFunc(info.Publications, func(p sfu.PublicationInfo) bool { return p.Name == o.name && !isMixSession(p.Session) }) {
 		return sfu.ErrPublicationBusy
 	}
-	o.claim, err = m.cfg.Rooms.Publish(m.room, o.name, sfu.ClaimConfig{
+	claim := sfu.ClaimConfig{
 		Session: m.cfg.Node + sessionMark + strings.ToLower(rand.Text()[:8]), Video: true,
 		Ended: func(sfu.EndReason) {
 			o.ended.Store(true)
 			m.wake()
 		},
-	})
+	}
+	const maxAttempts = 16 // an offer may take the free place first
+	o.claim, err = m.cfg.Rooms.Publish(m.room, o.name, claim)
+	for i := 0; i < maxAttempts && errors.Is(err, sfu.ErrTooMany) && m.cfg.FreePlace != nil && m.cfg.FreePlace(ctx, m.room, o.name); i++ {
+		o.claim, err = m.cfg.Rooms.Publish(m.room, o.name, claim)
+	}
 	if err != nil {
 		return err
 	}

@@ -41,7 +41,9 @@ type Config struct {
 	Encoder  *encoder.Local
 	// Reserve takes transcoding capacity on this node, as workers.Pool.Reserve does.
 	Reserve func(context.Context, encoder.Spec) (release func(), err error)
-	Log     *slog.Logger
+	// FreePlace, if set, ends an unconnected publisher of a full room, and reports whether it did.
+	FreePlace func(ctx context.Context, room, publication string) bool
+	Log       *slog.Logger
 }
 
 // Service runs the mixes of the rooms that this node owns. It is safe for concurrent use.
