@@ -24,7 +24,7 @@ type roomFrame struct {
 	Data      struct {
 		events.Message
 		Participant, Cause string
-		State              map[string]any
+		State              any // an object for a participant, a string in quality.changed
 	}
 	Problem struct{ Type string }
 	text    string
