@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -44,8 +45,10 @@ func (a recordingClient) recordPadded(room string, padding <-chan []byte) func()
 
 func sharedRecordingSpaceAndWebhooks(t *testing.T) {
 	const minFree = 80 << 20
-	h, data := newWebhookReceiver(t), testenv.SmallDisk(t, "112m")
-	h.set(http.StatusServiceUnavailable, webhookSecret)
+	// It does not check bodies, because the node may stop in the middle of one.
+	down := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }))
+	t.Cleanup(down.Close)
+	h, data := &webhookReceiver{Server: down}, testenv.SmallDisk(t, "112m")
 	n := start(t, withRecording, withWebhook(t, h), func(c *gateway.Config) { c.Data, c.RecordMinFree = data, minFree })
 	quiet := recordingClient{t, n, ""}.recordPadded("quiet", nil)
 	for i := 1; hlsMetric(n.metrics(t), "sluice_webhook_lost_total") == 0; i++ {
