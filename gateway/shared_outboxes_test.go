@@ -154,8 +154,8 @@ func sharedDiskFilledByWebhooks(t *testing.T) {
 	b.call("", "POST", "/v1/webhooks/test", "all-admin-key", "") // ends the backoff
 	testwait.Eventually(t, "the other room's event arrives", func() bool { return h.acceptedID(events.ProgramChanged) != "" })
 	// Hundreds of large events are sent one by one, so the hang guard applies to each.
-	for left := webhookBacklog(t, b.n); left > 0; left = webhookBacklog(t, b.n) {
-		testwait.Eventually(t, "another event is delivered", func() bool { return webhookBacklog(t, b.n) < left })
+	for left := pendingWebhooks(t, b.n); left > 0; left = pendingWebhooks(t, b.n) {
+		testwait.Eventually(t, "another event is delivered", func() bool { return pendingWebhooks(t, b.n) < left })
 	}
 	testwait.Eventually(t, "the space comes back", func() bool {
 		info, err := os.Stat(filepath.Join(data, "webhooks.db"))
@@ -163,8 +163,8 @@ func sharedDiskFilledByWebhooks(t *testing.T) {
 	})
 }
 
-// webhookBacklog returns the number of pending events of a node's only endpoint.
-func webhookBacklog(t *testing.T, n node) int {
+// pendingWebhooks returns the number of pending events of a node's only endpoint.
+func pendingWebhooks(t *testing.T, n node) int {
 	t.Helper()
 	_, sample, _ := strings.Cut(n.metrics(t), "\nsluice_webhook_backlog{")
 	var labels string

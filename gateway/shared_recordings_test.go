@@ -56,7 +56,7 @@ func sharedRecordingSpaceAndWebhooks(t *testing.T) {
 		e.Data = fmt.Appendf(nil, `{"text":"%s"}`, strings.Repeat("x", 200<<10))
 		n.TellWebhooks(e)
 		testwait.Eventually(t, "the event is written", func() bool {
-			return webhookBacklog(t, n) >= i || hlsMetric(n.metrics(t), "sluice_webhook_lost_total") > 0
+			return pendingWebhooks(t, n) >= i || hlsMetric(n.metrics(t), "sluice_webhook_lost_total") > 0
 		})
 	}
 	if free, _ := diskspace.Free(data); free < minFree+8<<20 || quiet().State != recording.Recording {
