@@ -58,7 +58,7 @@ func encodeMovie(t *testing.T, options string, s size) movie {
 		keys = append(keys, fmt.Sprintf("eq(n,%d)", n))
 	}
 	list := recordingtest.FFmpeg(t, slices.Concat(
-		[]string{"-v", "error", "-f", "lavfi", "-i", fmt.Sprintf("color=s=2x2:r=30,geq=lum=%d+%d*N:cb=128:cr=128,scale=%d:%d", firstGray, grayStep, s.width, s.height)},
+		[]string{"-v", "error", "-f", "lavfi", "-i", fmt.Sprintf("color=s=2x2:r=30,geq=lum=%d+%d*N:cb=128:cr=128,scale=%d:%d,setsar=1", firstGray, grayStep, s.width, s.height)},
 		strings.Fields(fmt.Sprintf("-map 0 -frames %d -threads 1 -pix_fmt yuv420p -g 999 -force_key_frames expr:%s -c %s", movieFrames, strings.Join(keys, "+"), options)),
 		[]string{"-f", "tee", "[f=data]" + file + "|[f=framecrc]pipe:1"})...)
 	data, err := os.ReadFile(file)
