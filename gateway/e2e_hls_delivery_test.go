@@ -92,12 +92,13 @@ func TestE2EHLSBehindNginx(t *testing.T) {
 	want(http.StatusOK, "MISS", p.hint)
 	want(http.StatusOK, "HIT", p.hint)
 	b.set(`{"public":true}`)
+	anonymous = hlsOpen(t, b.n) // opening the room starts a new generation
 	// Another spelling of a reload must not be stored in its place.
 	want(http.StatusBadRequest, "MISS", strings.ReplaceAll(anonymous.next(), "_HLS_", "_hls_"))
 	want(http.StatusOK, "MISS", anonymous.next())
 	want(http.StatusNotFound, "MISS", strings.Replace(anonymous.next(), "/demo/", "/demo/x/../", 1))
 	want(http.StatusOK, "HIT", anonymous.next(), "Accept-Encoding", "identity")
-	want(http.StatusOK, "MISS", anonymous.reload(p.msn, p.part+1))
+	want(http.StatusOK, "MISS", anonymous.reload(anonymous.msn, anonymous.part+1))
 	b.set(`{"public":false,"password":"pw-changed"}`)
 	want(http.StatusUnauthorized, "BYPASS", p.next())
 
