@@ -77,9 +77,13 @@ func (p *program) add(t *sfu.Track, video, audio bool) {
 // hasOpus reports whether the audio can be packaged without ffmpeg.
 func (p *program) hasOpus() bool { return strings.EqualFold(p.audioCodec, frames.Opus) }
 
-// hasRepair reports whether a rung has the source's size, but for rounding.
+// hasRepair reports whether a rung has the source's size, but for rounding. If the source's pixels
+// are not square, the rung keeps only one of its sides.
 func (p *program) hasRepair() bool {
-	return len(p.sources) > 0 && slices.ContainsFunc(p.rungs, func(l *layer) bool { return l.area() > p.sources[0].area()/10*9 })
+	return len(p.sources) > 0 && slices.ContainsFunc(p.rungs, func(l *layer) bool {
+		s := p.sources[0]
+		return l.area() > s.area()/10*9 || l.area() > 0 && (l.Width == s.Width&^1 || l.Height == s.Height&^1)
+	})
 }
 
 // layers returns the layers that fMP4 can carry. With preferRepair, the repair rung

@@ -86,6 +86,9 @@ func TestRungsReplaceSource(t *testing.T) {
 	for name, source := range map[string]*stream{
 		"VP8":      {codec: vp8Codec, gop: 25},
 		"long GOP": {tag: "v", gop: 250, width: 320},
+		// The rungs have square pixels, so one side of the largest is shorter than the source's.
+		"wide pixels": {gop: 250, frames: func(n int) ([]byte, int) { return fakeH264OfSize(320, 224, n%250 == 0, "v"), n }},
+		"tall pixels": {gop: 250, frames: func(n int) ([]byte, int) { return fakeH264OfSize(400, 160, n%250 == 0, "v"), n }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inStudio(t, func(t *testing.T, s *studio) {

@@ -265,7 +265,11 @@ func fakeVP8(width int, key bool, tag string) []byte {
 }
 
 // fakeH264 returns a frame twice as wide as high, with valid headers and a tag as its data.
-func fakeH264(width int, key bool, tag string) (b []byte) {
+func fakeH264(width int, key bool, tag string) []byte {
+	return fakeH264OfSize(width, width/2, key, tag)
+}
+
+func fakeH264OfSize(width, height int, key bool, tag string) []byte {
 	var slice bitWriter
 	slice.golomb(0)
 	slice.golomb(5)
@@ -284,7 +288,7 @@ func fakeH264(width int, key bool, tag string) (b []byte) {
 	}
 	sps.bits(0, 1)
 	sps.golomb(uint64(width/16 - 1))
-	sps.golomb(uint64(width/32 - 1))
+	sps.golomb(uint64(height/16 - 1))
 	sps.bits(0b1100, 4)
 	pps.bits(0xce3c, 16)
 	return slice.appendNAL(pps.appendNAL(sps.appendNAL(nil, 0x67), 0x68), 0x65)
