@@ -52,7 +52,7 @@ func (p *pipeline) assignVideo(ctx context.Context, now time.Duration) error {
 	}
 	chosen := make([]*layer, len(p.slots))
 	for i, s := range p.slots {
-		chosen[i] = s.choose(layers, pending, p.rungs.tooSmall())
+		chosen[i] = s.choose(layers, pending, !p.rungs.impossible())
 	}
 	for _, l := range layers {
 		inUse := slices.ContainsFunc(p.slots, func(s *slot) bool { return p.announced() && s.targets(l.track) || s.hasJustLeft(l, now) })

@@ -3,6 +3,7 @@ package packager
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -95,6 +96,50 @@ func TestStreamOutlastsItsRungs(t *testing.T) {
 				s.run(3 * time.Second)
 				s.checkShows("t80", "t80")
 				s.checkComplete(s.of("audio").tagged("a"), 1000)
+			})
+		})
+	}
+}
+
+// vp9 sends keyframes with the tag "vp9", and returns their track.
+func (p *publisher) vp9() *sfu.Track {
+	black, _ := blackFrame(frames.VP9)
+	track := p.play(&recordingtest.Sender{Clip: &recordingtest.Clip{
+		Codec:  webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypeVP9, ClockRate: videoRate},
+		Frames: slices.Repeat([][]byte{append(bytes.Clone(black.data), "#vp9:0#"...)}, 25),
+	}, Edit: func(_ time.Duration, f *recordingtest.Frame) {
+		f.Offset = 1<<32 - 1 - 9*videoRate/2 // the timestamps of a stream, which its rungs have
+	}})
+	time.Sleep(100 * time.Millisecond)
+	return track
+}
+
+func TestH264VariantKeepsItsCodecWithoutRungs(t *testing.T) {
+	for _, cause := range []transcode.Reason{transcode.NotNeeded, transcode.TooLarge, transcode.NoCapacity, transcode.Failed} {
+		t.Run(string(cause), func(t *testing.T) {
+			inStudio(t, func(t *testing.T, s *studio) {
+				p, service := s.announceBoth(), s.transcoder()
+				p.audio("a")
+				c := &camera{stream: &stream{track: p.vp9()}}
+				c.width.Store(320)
+				p.wg.Go(func() { c.transcode(p, service) })
+				s.start()
+				if cause == transcode.NotNeeded {
+					c.width.Store(tiny)
+				} else {
+					service.fail(cause)
+				}
+				s.run(maxStartup + 5*time.Second)
+				s.checkShows("source", "vp9")
+				s.checkShows("t160", "")
+				c.width.Store(320)
+				service.fail("")
+				s.run(3 * time.Second)
+				for _, name := range []string{"t160", "t80"} {
+					if s.checkShows(name, name); len(s.of(name).tagged("vp9")) > 0 {
+						t.Errorf("%s has shown VP9", name)
+					}
+				}
 			})
 		})
 	}

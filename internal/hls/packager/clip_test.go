@@ -41,7 +41,7 @@ func (c *clipSource) Read(b []byte) (int, error) {
 func (*clipSource) WriteRTCP([]rtcp.Packet) error { return nil }
 
 // play sends a clip until the publisher stops.
-func (p *publisher) play(sender *recordingtest.Sender) {
+func (p *publisher) play(sender *recordingtest.Sender) *sfu.Track {
 	p.t.Helper()
 	source := &clipSource{packets: make(chan []byte, 256), done: p.ctx.Done()}
 	var err error
@@ -53,4 +53,5 @@ func (p *publisher) play(sender *recordingtest.Sender) {
 		defer close(source.packets)
 		sender.Run(p.ctx, p.epoch, source)
 	})
+	return source.track
 }

@@ -46,12 +46,12 @@ func (s *slot) matches(l *layer) bool {
 
 func (s *slot) targets(t *sfu.Track) bool { return s.target != nil && s.target.track == t }
 
-// choose returns the layer that the slot should show, or nil. It takes another codec only if
-// its own is not to be expected.
-func (s *slot) choose(layers []*layer, rungsPending, tooSmall bool) *layer {
+// choose returns the layer that the slot should show, or nil. An H264 slot takes another codec
+// only if the room cannot transcode.
+func (s *slot) choose(layers []*layer, rungsPending, transcodes bool) *layer {
 	if same := slices.DeleteFunc(slices.Clone(layers), func(l *layer) bool { return l.Codec != s.rendition.Codec }); len(same) > 0 {
 		layers = same
-	} else if len(layers) == 0 || s.rendition.Codec == frames.H264 && (rungsPending || tooSmall) {
+	} else if len(layers) == 0 || s.rendition.Codec == frames.H264 && transcodes {
 		return nil
 	}
 	// A rung that has stalled is waited for, because its players can switch at the gaps.
@@ -110,7 +110,8 @@ func (s *slot) aim(target *input, p *program, now time.Duration) {
 			s.current = nil
 		}
 	}
-	s.blank = p.muted || len(p.layers(false)) == 0 && s.idle >= blankAfter
+	hasCodec := slices.ContainsFunc(p.layers(false), func(l *layer) bool { return l.Codec == s.rendition.Codec })
+	s.blank = p.muted || target == nil && !hasCodec && s.idle >= blankAfter
 }
 
 // offer gives the slot a frame of any input. position is the start of the next part.
