@@ -44,6 +44,7 @@ type aacInput struct {
 // aacEncoder converts a stream without holes to AAC, and restarts ffmpeg when it fails.
 type aacEncoder struct {
 	tool *ffmpeg.Tool
+	room string // is charged for the memory
 	log  *slog.Logger
 	in   chan aacInput
 	out  chan audioFrame
@@ -51,8 +52,8 @@ type aacEncoder struct {
 	origin time.Duration // ffmpeg's time of a process's first input
 }
 
-func newAACEncoder(tool *ffmpeg.Tool, log *slog.Logger) *aacEncoder {
-	return &aacEncoder{tool: tool, log: log, in: make(chan aacInput, aacQueue), out: make(chan audioFrame, aacQueue), origin: aacOrigin}
+func newAACEncoder(tool *ffmpeg.Tool, room string, log *slog.Logger) *aacEncoder {
+	return &aacEncoder{tool: tool, room: room, log: log, in: make(chan aacInput, aacQueue), out: make(chan audioFrame, aacQueue), origin: aacOrigin}
 }
 
 // write queues a frame, or drops it if ffmpeg is not reading.
@@ -98,7 +99,7 @@ func (e *aacEncoder) encode(ctx context.Context) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	args := strings.Fields(fmt.Sprintf(aacArgs, ffmpeg.InputURL(0), ffmpeg.OutputURL(0)))
-	process, err := e.tool.Start(ctx, ffmpeg.Command{Name: "HLS audio", Args: args, Inputs: 1, Outputs: 1})
+	process, err := e.tool.Start(ctx, ffmpeg.Command{Name: "HLS audio", Room: e.room, Args: args, Inputs: 1, Outputs: 1})
 	if err != nil {
 		return err
 	}

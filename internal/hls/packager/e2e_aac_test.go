@@ -20,7 +20,7 @@ import (
 func TestE2EAACAcrossFLVWrap(t *testing.T) {
 	t.Parallel()
 	for _, path := range ffmpegs(t, 1) {
-		e := newAACEncoder(ffmpeg.New(path, slog.New(slog.DiscardHandler)), slog.New(slog.DiscardHandler))
+		e := newAACEncoder(ffmpeg.New(path, slog.New(slog.DiscardHandler)), testRoom, slog.New(slog.DiscardHandler))
 		e.origin = (1<<31 - 1000) * time.Millisecond
 		var wg sync.WaitGroup
 		t.Cleanup(wg.Wait)

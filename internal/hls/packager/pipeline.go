@@ -239,7 +239,7 @@ func (p *pipeline) addAudio(ctx context.Context, r *rendition) error {
 	}
 	write := func(_ *frames.Track, f audioFrame) { queue.push(f, p.now()) }
 	if r.Codec == aac {
-		e := newAACEncoder(p.cfg.FFmpeg, p.cfg.Log)
+		e := newAACEncoder(p.cfg.FFmpeg, p.cfg.Room, p.cfg.Log)
 		p.encoder.Go(func() { e.run(ctx) })
 		write, p.encoded = e.write, e.out
 	}
