@@ -38,6 +38,17 @@ func TestE2EPublishPageSuitsHLS(t *testing.T) {
 	checkNoPageErrors(t, p.Page, admin.Page, viewer.Page)
 }
 
+func TestE2EMeetWarnsTheProgramOfVP8(t *testing.T) {
+	s := startHLSShow(t, `"hls":true`, gatewaytest.BinaryOptions{}, gatewaytest.BrowserOptions{})
+	p := s.watch("/meet/show?name=Ann&auto=1&"+tinyCamera+"#token=owner-key", gatewaytest.PageOptions{})
+	p.waitText("#toasts", "HLS cannot carry VP8")
+	if room := s.call("PATCH", "/v1/rooms/show", `{"transcode":"auto"}`); strings.Contains(room, "HLS cannot carry") {
+		t.Errorf("got %s, want no warning with ffmpeg", room)
+	}
+	p.until(`!q('[data-topic=program]')`)
+	checkNoPageErrors(t, p.Page)
+}
+
 func TestE2EAdminEndsOrDeletesARoom(t *testing.T) {
 	s := startHLSShow(t, `"max_viewers":7`, gatewaytest.BinaryOptions{}, gatewaytest.BrowserOptions{})
 	guest := uiPage{s.browser.Open(s.url+"/meet/show?name=Ann&auto=1&"+tinyCamera+"#token=owner-key", gatewaytest.PageOptions{})}

@@ -19,7 +19,8 @@ func TestHLSWarnsOfVP8(t *testing.T) {
 	}{
 		{`{"hls":false}`, false},
 		{`{"hls":true}`, true},
-		{`{"transcode":"auto"}`, false},
+		{`{"transcode":"auto"}`, true}, // the node has no ffmpeg
+		{`{"hls":false}`, false},
 	} {
 		n.do(t, "PATCH", "/v1/rooms/demo", []string{"Content-Type", "application/json"}, step.change)
 		for _, path := range []string{"/v1/rooms/demo", "/v1/rooms", "/s/" + n.Sessions().List()[0].ID() + "/status"} {

@@ -44,6 +44,10 @@ func openTranscode(g *Gateway) (feature, error) {
 			r, _ := g.node.Registry.Room(name)
 			return r.Transcode
 		},
+		LacksFFmpeg: func() bool {
+			_, err := g.ffmpeg.Path()
+			return err != nil && !g.node.Clustered()
+		},
 	})
 	g.transcoder = s
 	warnings := func(r cluster.Room) []string { return transcode.Warnings(r, g.ffmpeg, g.node.Clustered()) }

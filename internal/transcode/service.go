@@ -29,6 +29,8 @@ type Config struct {
 	Ladder    Ladder
 	MaxPixels int // of a source
 	Log       *slog.Logger
+	// LacksFFmpeg reports whether it is certain that no node has ffmpeg. It may be nil.
+	LacksFFmpeg func() bool
 }
 
 // limits holds the constants that tests with a real encoder change.
@@ -174,6 +176,12 @@ func (s *Service) Status(room, publication string) Status {
 		}
 	}
 	return newStatus(Idle, "")
+}
+
+// CanTranscode reports whether a publication may get rungs, now or later. A missing encoder or
+// decoder is known only while there is demand.
+func (s *Service) CanTranscode(room, publication string) bool {
+	return !s.Status(room, publication).Impossible() && (s.cfg.LacksFFmpeg == nil || !s.cfg.LacksFFmpeg())
 }
 
 func (s *Service) isTooLarge(source size) bool { return source.width*source.height > s.cfg.MaxPixels }

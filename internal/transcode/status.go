@@ -63,6 +63,12 @@ type Status struct {
 	Node   string // the node that runs the job; "" if none does
 }
 
+// Impossible reports whether the room cannot transcode the publication's codec, whatever its size
+// and the load.
+func (s Status) Impossible() bool {
+	return s.State == Off || s.State == Unavailable && (s.Reason == FFmpegMissing || s.Reason == NoEncoder || s.Reason == NoDecoder)
+}
+
 func newStatus(s State, r Reason) Status { return Status{State: s, Reason: r, Detail: details[r]} }
 
 // Want is what a holder needs besides the smaller H264 rungs.

@@ -6,7 +6,7 @@ import { NOTICES } from './callnotices.js';
 import { showWarning } from './callstatus.js';
 import { canShareScreen, capture, noticeForCapture } from './capture.js';
 import { isScreen } from './roster.js';
-import { toast } from './toasts.js';
+import { dismiss, toast } from './toasts.js';
 import { $, $button, find, secondsText, setText, show } from './ui.js';
 
 /** The track of each device, and what the user is told when a moderator mutes it and lifts the mute. */
@@ -20,6 +20,8 @@ export class Sender {
   #meeting;
   /** What a moderator has muted. */
   #blocked = { microphone: false, camera: false };
+  /** The last warning about the program, which is shown only once. */
+  #warning = '';
   /** @type {MediaStream | null} the screen that is shared */
   screen = null;
 
@@ -41,6 +43,7 @@ export class Sender {
     meeting.on('start', () => { this.#blocked = { microphone: false, camera: false }; });
     meeting.onCall('room', (_, call) => this.#followMutes(call));
     meeting.on('end', () => this.stopSharing());
+    meeting.on('end', () => this.#warn(''));
   }
 
   /** Whether the microphone exists and is on. */
@@ -61,6 +64,26 @@ export class Sender {
     else call.unpublish('camera');
     call.setMediaState({ microphone: this.microphone, camera: this.camera });
     this.#meeting.draw();
+  }
+
+  /**
+   * Shows the gateway's warning about the user's publication while that is the room's program.
+   * @param {import('./call.js').Call} call
+   */
+  async checkProgram(call) {
+    const { program } = call.room;
+    const publisher = call.isOwn(program) ? call[isScreen(program) ? 'screen' : 'camera'] : null;
+    if (publisher?.state === 'connected') await publisher.diagnose();
+    if (call === this.#meeting.call) this.#warn(publisher?.warning?.title ?? '');
+  }
+
+  /** @param {string} warning '' for none */
+  #warn(warning) {
+    if (warning === this.#warning) return;
+    this.#warning = warning;
+    // The gateway's advice is to select another codec, which this page does not offer.
+    if (warning) toast('program', `${warning} Tell the operator.`, { stays: true });
+    else dismiss('program');
   }
 
   /**

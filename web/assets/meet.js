@@ -177,6 +177,7 @@ function addListeners() {
   setInterval(() => { if (meeting.call && monitor.updateSpeaker(meeting.call, lobby.audioLevel)) meeting.draw(); }, LEVEL_MS);
   setInterval(async () => {
     if (!meeting.call || document.hidden) return;
+    sender.checkProgram(meeting.call);
     await monitor.measure(meeting.call);
     meeting.draw();
   }, QUALITY_MS);

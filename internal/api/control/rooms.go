@@ -29,6 +29,8 @@ type Rooms struct {
 	Service *room.Service
 	SFU     *sfu.Rooms
 	BaseURL string
+	// Transcoder decides the warnings about HLS.
+	Transcoder room.Transcoder
 }
 
 // Routes returns the routes of rooms.

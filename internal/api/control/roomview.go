@@ -103,7 +103,7 @@ func (h *Rooms) view(r cluster.Room, info sfu.RoomInfo) roomView {
 		Backup:          httpx.StringOrNil(r.Backup),
 		ProgramAudio:    httpx.StringOrNil(r.ProgramAudio),
 		callSettings:    callSettingsOf(r),
-		Warnings:        append(h.Service.Warnings(r), room.HLSWarnings(r, info)...),
+		Warnings:        append(h.Service.Warnings(r), room.HLSWarnings(r, info, h.Transcoder)...),
 		Created:         httpx.Time(r.Created),
 		OnAir:           onAirView{httpx.StringOrNil(info.Program), httpx.StringOrNil(info.ProgramAudio), info.OnBackup},
 		Live:            info.Live,

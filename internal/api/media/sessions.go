@@ -29,6 +29,8 @@ type Sessions struct {
 	WHEP      *whep.Endpoint
 	// RequireAuth makes a token mandatory, in addition to the session URL.
 	RequireAuth bool
+	// Transcoder decides the warning about HLS.
+	Transcoder room.Transcoder
 }
 
 // Routes returns the routes of a session.
@@ -162,10 +164,10 @@ func (s *Sessions) status(w http.ResponseWriter, r *api.Request) error {
 	if info.Role == session.RolePublisher {
 		settings, _ := s.Node.Registry.Room(info.Labels.Room) // an unregistered room has no HLS
 		for _, t := range view.Tracks {
-			if room.BlocksHLS(settings, t.Codec) {
+			if room.BlocksHLS(settings, info.Labels.Publication, t.Codec, s.Transcoder) {
 				view.Warning = &warning{
 					Title: "HLS cannot carry " + t.Codec + ", so viewers who need HLS cannot watch this publication.",
-					Next:  "Start again with the codec H264, or ask the operator to turn on transcoding.",
+					Next:  "Start again with the codec H264, or ask the operator to set up transcoding.",
 				}
 			}
 		}

@@ -52,7 +52,7 @@ func (p *pipeline) assignVideo(ctx context.Context, now time.Duration) error {
 	}
 	chosen := make([]*layer, len(p.slots))
 	for i, s := range p.slots {
-		chosen[i] = s.choose(layers, pending, !p.rungs.impossible())
+		chosen[i] = s.choose(layers, pending, !p.rungs.last.Impossible())
 	}
 	for _, l := range layers {
 		inUse := slices.ContainsFunc(p.slots, func(s *slot) bool { return p.announced() && s.targets(l.track) || s.hasJustLeft(l, now) })
@@ -72,7 +72,7 @@ func (p *pipeline) assignVideo(ctx context.Context, now time.Duration) error {
 // that are missing for any other reason, such as the picture's size or the load, may return.
 func (p *pipeline) checkCodec(layers []*layer, now time.Duration) error {
 	switch {
-	case len(p.slots) == 0 || len(layers) > 0 || len(p.program.sources) == 0 || p.program.muted || !p.rungs.impossible():
+	case len(p.slots) == 0 || len(layers) > 0 || len(p.program.sources) == 0 || p.program.muted || !p.rungs.last.Impossible():
 		p.mismatch = 0
 	case p.mismatch == 0:
 		p.mismatch = now

@@ -59,13 +59,6 @@ func (d *rungDemand) available() bool {
 	return d.last.State != transcode.Off && d.last.State != transcode.Unavailable
 }
 
-// impossible reports whether the room cannot transcode the program's codec, whatever its size
-// and the load.
-func (d *rungDemand) impossible() bool {
-	lacksCodec := d.last.Reason == transcode.FFmpegMissing || d.last.Reason == transcode.NoEncoder || d.last.Reason == transcode.NoDecoder
-	return d.last.State == transcode.Off || d.last.State == transcode.Unavailable && lacksCodec
-}
-
 // tooSmall reports whether the picture is too small even for the repair rung. The status may say
 // so for a moment after a new hold.
 func (d *rungDemand) tooSmall() bool { return d.want.Repair && d.last.Reason == transcode.NotNeeded }
