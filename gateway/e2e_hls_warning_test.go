@@ -38,6 +38,28 @@ func TestE2EPublishPageSuitsHLS(t *testing.T) {
 	checkNoPageErrors(t, p.Page, admin.Page, viewer.Page)
 }
 
+// The page offers both kinds of media, but HLS lists only what it sends.
+func TestE2EPublishPageWithOneTrack(t *testing.T) {
+	s := startHLSShow(t, `"hls":true`, gatewaytest.BinaryOptions{}, gatewaytest.BrowserOptions{})
+	for _, c := range []struct{ room, query, has, lacks string }{
+		{"silent", "audio=0", "avc1", "mp4a"},
+		{"radio", "video=none", "mp4a", "avc1"},
+	} {
+		s.call("POST", "/v1/rooms", `{"name":"`+c.room+`","hls":true}`)
+		p := s.watch("/publish/"+c.room+"?auto=1&"+c.query+"&"+tinyCamera+"#token=owner-key", gatewaytest.PageOptions{})
+		gatewaytest.Eventually(t, "the room is live", func() bool { return strings.Contains(s.call("GET", "/v1/rooms/"+c.room, ""), `"live":true`) })
+		index := func() string { return s.call("GET", "/hls/"+c.room+"/index.m3u8", "") }
+		if got := index(); !strings.Contains(got, c.has) || strings.Contains(got, c.lacks) {
+			t.Errorf("%s: got %s, want %s alone", c.query, got, c.has)
+		}
+		if c.lacks == "avc1" {
+			p.click(`#source input[value=camera] + span`)
+			gatewaytest.Eventually(t, "HLS has the camera", func() bool { return strings.Contains(index(), "avc1") })
+		}
+		p.click("#stop")
+	}
+}
+
 func TestE2EMeetWarnsTheProgramOfVP8(t *testing.T) {
 	s := startHLSShow(t, `"hls":true`, gatewaytest.BinaryOptions{}, gatewaytest.BrowserOptions{})
 	p := s.watch("/meet/show?name=Ann&auto=1&"+tinyCamera+"#token=owner-key", gatewaytest.PageOptions{})

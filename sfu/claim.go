@@ -19,7 +19,9 @@ type ClaimConfig struct {
 	Identity string // "" without authentication
 	Name     string // display name of the identity
 	Video    bool   // the offer announced video, so missing video is diagnosed
-	Audio    bool   // the offer announced audio, so outputs can expect it before its first packet
+	// AudioCodec and VideoCodec are the MIME types of the tracks that outputs can expect before
+	// their first packets, or "".
+	AudioCodec, VideoCodec string
 	// Ended is called on its own goroutine, with the reason, when the claim ends other
 	// than by Close.
 	Ended func(EndReason)

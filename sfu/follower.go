@@ -97,7 +97,7 @@ type Offer struct {
 	Since                   time.Time
 	Muted                   Muted
 	Video                   bool     // the publisher announced video
-	Audio                   bool     // the publisher announced audio
+	AudioCodec, VideoCodec  string   // see ClaimConfig
 	Path                    []string // see Relayed; empty for a local publisher
 	Tracks                  []*Track // audio first, then the video layers, best first, then the derived ones
 	Demand                  Demand   // of the viewers here and on the nodes that follow the room
@@ -117,7 +117,8 @@ func (f *Follower) Offers() []Offer {
 		c := p.current
 		o := Offer{
 			Publication: name, Session: c.cfg.Session, Identity: c.cfg.Identity, Name: c.cfg.Name,
-			Live: c.live(), Since: c.startTime(), Muted: r.muted[name], Video: c.cfg.Video, Audio: c.cfg.Audio, Demand: f.demandOn(p),
+			Live: c.live(), Since: c.startTime(), Muted: r.muted[name], Video: c.cfg.Video, Demand: f.demandOn(p),
+			AudioCodec: c.cfg.AudioCodec, VideoCodec: c.cfg.VideoCodec,
 		}
 		if c.relayed != nil {
 			o.Path = c.relayed.Path // copy-on-write

@@ -75,6 +75,19 @@ func (e *Endpoint) admitAndOpen(ctx context.Context, body []byte, setup session.
 	return e.open(offer, setup) //nolint:contextcheck // the session outlives the request
 }
 
+// expectedCodec returns the MIME type that the answer selects for a kind of media, which is the
+// first one offered, or "" if no such track is expected. All tracks belong to one MediaStream
+// (RFC 9725 section 4.4.2), so a section outside of it only reserves a place for a track.
+func expectedCodec(offer *session.Offer, kind string) string {
+	inStream := func(s session.Section) bool { return len(s.StreamIDs) > 0 }
+	for _, s := range offer.Sections {
+		if s.Kind == kind && len(s.Codecs) > 0 && (inStream(s) || !slices.ContainsFunc(offer.Sections, inStream)) {
+			return s.Codecs[0].MimeType
+		}
+	}
+	return ""
+}
+
 // open claims the publication and opens a session whose lifetime is tied to the
 // claim's.
 func (e *Endpoint) open(offer *session.Offer, setup session.PublisherSetup) (*session.Session, error) {
@@ -88,11 +101,12 @@ func (e *Endpoint) open(offer *session.Offer, setup session.PublisherSetup) (*se
 		}
 	}
 	claim, err := e.Rooms.Publish(setup.Labels.Room, setup.Labels.Publication, sfu.ClaimConfig{
-		Session:  session.PublicID(setup.ID),
-		Identity: setup.Labels.Identity,
-		Name:     setup.Labels.Name,
-		Video:    slices.ContainsFunc(offer.Sections, func(s session.Section) bool { return s.Kind == "video" }),
-		Audio:    slices.ContainsFunc(offer.Sections, func(s session.Section) bool { return s.Kind == "audio" }),
+		Session:    session.PublicID(setup.ID),
+		Identity:   setup.Labels.Identity,
+		Name:       setup.Labels.Name,
+		Video:      slices.ContainsFunc(offer.Sections, func(s session.Section) bool { return s.Kind == "video" }),
+		AudioCodec: expectedCodec(offer, "audio"),
+		VideoCodec: expectedCodec(offer, "video"),
 		Ended: func(reason sfu.EndReason) {
 			switch reason {
 			case sfu.EndReplaced:

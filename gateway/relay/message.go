@@ -114,8 +114,9 @@ type publication struct {
 	Age        int64    `json:"age"` // milliseconds since the publisher started
 	MutedAudio bool     `json:"muted_audio,omitempty"`
 	MutedVideo bool     `json:"muted_video,omitempty"`
-	HasVideo   bool     `json:"video,omitempty"` // the publisher announced video
-	HasAudio   bool     `json:"audio,omitempty"` // the publisher announced audio; older nodes do not say
+	HasVideo   bool     `json:"video,omitempty"`       // the publisher announced video
+	AudioCodec string   `json:"audio_codec,omitempty"` // see sfu.ClaimConfig; older nodes send neither
+	VideoCodec string   `json:"video_codec,omitempty"`
 	Path       []string `json:"path"`
 	Tracks     []track  `json:"tracks,omitempty"`
 

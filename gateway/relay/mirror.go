@@ -140,7 +140,7 @@ func (p *Pull) route() {
 func (p *Pull) startMirror(o *publication) *mirror {
 	m := &mirror{session: o.Session, tracks: make(map[string]*localTrack)}
 	c, err := p.relay.cfg.Rooms.Publish(p.room, o.Name, sfu.ClaimConfig{
-		Session: o.Session, Identity: o.Identity, Name: o.Title, Video: o.HasVideo, Audio: o.HasAudio,
+		Session: o.Session, Identity: o.Identity, Name: o.Title, Video: o.HasVideo, AudioCodec: o.AudioCodec, VideoCodec: o.VideoCodec,
 		Relayed: &sfu.Relayed{Path: slices.Clone(o.Path), Since: o.since},
 		Ended:   func(reason sfu.EndReason) { p.claimEnded(o.Name, m, reason) },
 	})

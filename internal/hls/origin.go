@@ -227,7 +227,8 @@ func (o *origin) start(st *stream, resume *packager.Handover) error {
 		Hold: func(publication string, w transcode.Want) func() {
 			return o.cfg.Transcoder.Hold(st.room, publication, w)
 		},
-		Status: func(publication string) transcode.Status { return o.cfg.Transcoder.Status(st.room, publication) },
+		Status:       func(publication string) transcode.Status { return o.cfg.Transcoder.Status(st.room, publication) },
+		CanTranscode: func(publication string) bool { return o.cfg.Transcoder.CanTranscode(st.room, publication) },
 	})
 	if err != nil {
 		o.packagers.Add(-1)

@@ -121,7 +121,7 @@ func (o *output) publish(ctx context.Context) (err error) {
 		return sfu.ErrPublicationBusy
 	}
 	claim := sfu.ClaimConfig{
-		Session: m.cfg.Node + sessionMark + strings.ToLower(rand.Text()[:8]), Video: true,
+		Session: m.cfg.Node + sessionMark + strings.ToLower(rand.Text()[:8]), Video: true, VideoCodec: webrtc.MimeTypeH264,
 		Ended: func(sfu.EndReason) {
 			o.ended.Store(true)
 			m.wake()

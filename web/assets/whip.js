@@ -92,12 +92,14 @@ export class Publisher extends Connection {
   #prepare(pc) {
     const [audio] = this.#stream.getAudioTracks();
     const [video] = this.#stream.getVideoTracks();
-    const common = { direction: /** @type {const} */ ('sendonly'), streams: [this.#stream] };
     // Offer both kinds even without a track, so that adding one later needs no new session.
+    // Such a section stays outside of the stream, which tells the gateway not to list it in HLS.
+    /** @param {MediaStreamTrack | undefined} track @returns {RTCRtpTransceiverInit} */
+    const init = (track) => ({ direction: 'sendonly', streams: track ? [this.#stream] : [] });
     // Browsers send redundant audio (RFC 2198) only if it comes first.
-    offerFirst(pc.addTransceiver(audio ?? 'audio', common), RTCRtpReceiver.getCapabilities?.('audio'), 'audio/red');
+    offerFirst(pc.addTransceiver(audio ?? 'audio', init(audio)), RTCRtpReceiver.getCapabilities?.('audio'), 'audio/red');
     const sendEncodings = encodingsFor(video?.getSettings().width ?? 0, this.#sending);
-    const transceiver = pc.addTransceiver(video ?? 'video', { ...common, sendEncodings });
+    const transceiver = pc.addTransceiver(video ?? 'video', { ...init(video), sendEncodings });
     const { codec, preferredCodec } = this.#sending;
     if (codec) requireCodec(transceiver, codec);
     else if (preferredCodec) offerFirst(transceiver, RTCRtpSender.getCapabilities?.('video'), `video/${preferredCodec}`);

@@ -46,7 +46,7 @@ func (s *studio) checkShows(name, tag string) {
 }
 
 func (s *studio) announceBoth() *publisher {
-	return s.announce("main", sfu.ClaimConfig{Audio: true, Video: true})
+	return s.announce("main", sfu.ClaimConfig{Video: true, AudioCodec: webrtc.MimeTypeOpus, VideoCodec: webrtc.MimeTypeH264})
 }
 
 func TestFirstVariantFollowsTheSourceSize(t *testing.T) {
@@ -208,6 +208,40 @@ func TestLateTracks(t *testing.T) {
 			}
 		})
 	})
+}
+
+func TestLateG711IsLeftOutWithoutFFmpeg(t *testing.T) {
+	inStudio(t, func(t *testing.T, s *studio) {
+		s.announce("main", sfu.ClaimConfig{Video: true, AudioCodec: webrtc.MimeTypePCMU}).camera(false, 160, nil)
+		time.Sleep(100 * time.Millisecond)
+		checkVariants(t, s.start(), "source 160x80 avc1.42e01f")
+	})
+}
+
+func TestLateVideoIsListedInItsCodec(t *testing.T) {
+	for _, c := range []struct {
+		codec      string
+		transcodes bool
+		want       string
+	}{{"VP9", false, "vp09"}, {"AV1", false, "av01"}, {"H265", false, "hvc1"}, {"VP9", true, "avc1"}, {"VP8", true, "avc1"}} {
+		t.Run(c.codec+" as "+c.want, func(t *testing.T) {
+			inStudio(t, func(t *testing.T, s *studio) {
+				p := s.announce("main", sfu.ClaimConfig{Video: true, VideoCodec: "video/" + c.codec})
+				p.audio("a")
+				s.cfg.CanTranscode = func(string) bool { return c.transcodes }
+				time.Sleep(100 * time.Millisecond)
+				if got := variants(s.start()); !strings.HasPrefix(got, "source 320x180 "+c.want) {
+					t.Fatalf("got the variants %q, want %s", got, c.want)
+				}
+				if c.want == "vp09" {
+					s.run(9 * time.Second)
+					p.vp9()
+					s.run(3 * time.Second)
+					s.checkShows("source", "vp9")
+				}
+			})
+		})
+	}
 }
 
 func TestChangeToAnotherCodecOfHLS(t *testing.T) {

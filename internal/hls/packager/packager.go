@@ -21,12 +21,13 @@ type Config struct {
 	Rooms  *sfu.Rooms
 	FFmpeg *ffmpeg.Tool // makes AAC; nil or missing leaves the audio as Opus
 	// Hold asks for the rungs of a publication, and Status says whether they will come.
-	// Both are nil on a node that does not transcode.
-	Hold    func(publication string, w transcode.Want) (release func())
-	Status  func(publication string) transcode.Status
-	Resume  *Handover // continues another packager's generation; may be nil
-	Silence *Silence  // may be nil
-	Log     *slog.Logger
+	// CanTranscode says whether they could, without a hold. All are nil on a node that does not transcode.
+	Hold         func(publication string, w transcode.Want) (release func())
+	Status       func(publication string) transcode.Status
+	CanTranscode func(publication string) bool
+	Resume       *Handover // continues another packager's generation; may be nil
+	Silence      *Silence  // may be nil
+	Log          *slog.Logger
 }
 
 // Packager packages one generation of a room's program. It is safe for concurrent use. The

@@ -205,7 +205,7 @@ func (p *pipeline) announced() bool { return p.started || p.resumed }
 func (p *pipeline) assignAudio(ctx context.Context) error {
 	p.audioInput = nil
 	track := p.program.audio
-	if track == nil && !p.program.expectsAudio || track != nil && p.audioCodec != aac && !p.program.hasOpus() {
+	if p.program.audioCodec == "" || p.audioCodec != aac && !p.program.hasOpus() {
 		return nil
 	}
 	if p.pacer == nil {

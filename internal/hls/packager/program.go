@@ -21,11 +21,12 @@ func (l *layer) area() int { return l.Width * l.Height }
 type program struct {
 	publication, session string // of the video; "" without a program
 	expectsVideo, muted  bool
+	videoCodec           string   // of the announced track; "" if the offer only has a place for one
 	sources, rungs       []*layer // best first; only H264 rungs
 
-	audio                    *sfu.Track // nil without audio
-	audioCodec               string
-	expectsAudio, audioMuted bool
+	audio      *sfu.Track // nil without audio
+	audioCodec string     // of the track, which may only be announced
+	audioMuted bool
 
 	live    map[string]bool     // the names of all publications
 	offered map[*sfu.Track]bool // the tracks of all publications
@@ -37,9 +38,10 @@ func readProgram(f *sfu.Follower) program {
 	for _, o := range f.Offers() {
 		if o.Publication == video {
 			p.publication, p.session, p.expectsVideo, p.muted = video, o.Session, o.Video, o.Muted.Video
+			p.videoCodec = codecName(o.VideoCodec)
 		}
 		if o.Publication == audio {
-			p.expectsAudio, p.audioMuted = o.Audio, o.Muted.Audio
+			p.audioCodec, p.audioMuted = codecName(o.AudioCodec), o.Muted.Audio
 		}
 		p.live[o.Publication] = true
 		for _, t := range o.Tracks {
@@ -58,9 +60,8 @@ func readProgram(f *sfu.Follower) program {
 // add records a track of a publication that supplies the video, the audio or both.
 func (p *program) add(t *sfu.Track, video, audio bool) {
 	o := t.Offer()
-	_, codec, _ := strings.Cut(o.Codec.MimeType, "/")
 	l := &layer{LayerInfo: o.Layer, track: t, bFrames: o.BFrames}
-	l.Codec, l.Derived = strings.ToUpper(codec), o.Derived
+	l.Codec, l.Derived = codecName(o.Codec.MimeType), o.Derived
 	switch {
 	case o.Kind == "audio":
 		if audio {
@@ -92,7 +93,15 @@ func (p *program) layers(preferRepair bool) []*layer {
 	if preferRepair && p.hasRepair() {
 		return p.rungs
 	}
-	return slices.DeleteFunc(slices.Concat(p.sources, p.rungs), func(l *layer) bool {
-		return !slices.Contains([]string{frames.H264, frames.H265, frames.AV1, frames.VP9}, l.Codec)
-	})
+	return slices.DeleteFunc(slices.Concat(p.sources, p.rungs), func(l *layer) bool { return !fitsMP4(l.Codec) })
+}
+
+func fitsMP4(videoCodec string) bool {
+	return slices.Contains([]string{frames.H264, frames.H265, frames.AV1, frames.VP9}, videoCodec)
+}
+
+// codecName returns the subtype of a MIME type, in upper case.
+func codecName(mimeType string) string {
+	_, name, _ := strings.Cut(mimeType, "/")
+	return strings.ToUpper(name)
 }

@@ -97,8 +97,8 @@ func (p *pipeline) checkTracks() error {
 	switch {
 	case len(p.slots) > 0:
 		return nil
-	case len(prog.sources) == 0 && prog.expectsVideo, len(prog.sources) > 0 && p.rungs.available() && (prog.muted || p.rungs.tooSmall()):
-		return p.addSlot(&rendition{Name: "source", Codec: frames.H264})
+	case len(prog.sources) == 0 && prog.videoCodec != "", len(prog.sources) > 0 && p.rungs.available() && (prog.muted || p.rungs.tooSmall()):
+		return p.addSlot(&rendition{Name: "source", Codec: p.blackCodec()})
 	case len(prog.sources) == 0 && p.pacer != nil:
 		return nil
 	case len(prog.sources) == 0 && prog.audio != nil:
@@ -109,6 +109,14 @@ func (p *pipeline) checkTracks() error {
 		return fmt.Errorf("%w: the video is %s, which has to be transcoded; publish H264 instead, or fix this: %s", ErrUnsupported, prog.sources[0].Codec, p.rungs.last.Detail)
 	}
 	return fmt.Errorf(`%w: the video is %s; publish H264, or set the room's "transcode" to "auto"`, ErrUnsupported, prog.sources[0].Codec)
+}
+
+// blackCodec returns the codec in which players will get the video that has no layer yet.
+func (p *pipeline) blackCodec() string {
+	if !fitsMP4(p.program.videoCodec) || p.cfg.CanTranscode != nil && p.cfg.CanTranscode(p.program.publication) {
+		return frames.H264
+	}
+	return p.program.videoCodec
 }
 
 // measureGOP returns the length of the longest segment that a slot's frames make. known is

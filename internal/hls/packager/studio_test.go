@@ -149,7 +149,11 @@ type publisher struct {
 
 func (s *studio) publish(name string, video bool) *publisher {
 	s.t.Helper()
-	return s.announce(name, sfu.ClaimConfig{Video: video})
+	cfg := sfu.ClaimConfig{Video: video}
+	if video {
+		cfg.VideoCodec = webrtc.MimeTypeH264
+	}
+	return s.announce(name, cfg)
 }
 
 // announce starts a publisher whose offer has the kinds of tracks that cfg names.
