@@ -99,7 +99,7 @@ var mayImport = map[string][]string{
 	"internal/linkheader":     {},
 	"internal/name":           {},
 	"cluster/link":            {"internal/retry", "internal/atomicfile", "internal/bounded", "golang.org/x/sys"},
-	"cluster/internal/memnet": {},
+	"internal/test/memnet":    {},
 	"events":                  {"internal/eventstream", "internal/dispatch", "internal/jsonbody", "github.com/coder/websocket"},
 	"internal/jsonbody":       {"internal/text"},
 	"events/webhook":          {"events", "go.etcd.io/bbolt", "github.com/standard-webhooks/standard-webhooks", "internal/diskqueue", "internal/jsonbody", "internal/text", "internal/retry"},

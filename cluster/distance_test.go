@@ -10,8 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicemedia/sluice/cluster/internal/memnet"
 	"github.com/sluicemedia/sluice/cluster/link"
+	"github.com/sluicemedia/sluice/internal/test/memnet"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
@@ -31,7 +32,7 @@ func distantNodes(t *testing.T, sites ...string) []*testNode {
 	}
 	nodes := newTestNodes(t, len(sites))
 	for i, s := range nodes {
-		s.network = networkOf(t).(*memnet.Network).Host(sites[i], farRTT)
+		s.network = sim.Network(t).Host(sites[i], farRTT)
 		if s.identity, err = link.LoadIdentity(link.IdentityConfig{Node: s.name, CA: ca}); err != nil {
 			t.Fatal(err)
 		}

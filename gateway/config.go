@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/base/env"
 	"github.com/sluicemedia/sluice/internal/flagvalue"
 )
 
@@ -169,6 +170,9 @@ type Config struct {
 
 	// OpenAPI is the document served at /openapi.yaml. If it is nil, none is served.
 	OpenAPI []byte `kong:"-"`
+
+	// Env is for the tests of this module. Leave it nil.
+	Env *env.Env `kong:"-"`
 }
 
 // Size is a number of bytes. Settings write it with a unit, such as 50MiB.

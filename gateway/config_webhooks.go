@@ -57,6 +57,7 @@ func openWebhooks(cfg *Config, recordings *recordingSpace, log *slog.Logger) (*w
 		return nil, err
 	}
 	out := webhook.DefaultConfig()
+	out.Env = cfg.Env
 	out.Path, out.URLs, out.EndpointSecrets, out.MaxAge, out.Log = filepath.Join(cfg.Data, "webhooks.db"), cfg.WebhookURL, secrets, cfg.WebhookMaxAge, log
 	out.SharedSpace = recordings.left
 	out.Timeout, out.Tries, out.MaxWait = cmp.Or(cfg.WebhookTimeout, out.Timeout), cmp.Or(cfg.WebhookTries, out.Tries), cmp.Or(cfg.WebhookMaxWait, out.MaxWait)

@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"context"
-	"runtime"
 	"strings"
 	"time"
 
@@ -11,12 +10,6 @@ import (
 	"github.com/sluicemedia/sluice/internal/drain"
 	"github.com/sluicemedia/sluice/internal/problem"
 )
-
-// The nodes of these tests share a process with each other and with parallel tests.
-// Its CPU time is not their load, and would make them place new rooms on other nodes.
-func init() { //nolint:gochecknoinits // TestMain is in the external test package
-	readProcess = func() load.Process { return load.Process{Cores: runtime.GOMAXPROCS(0)} }
-}
 
 // Reconnect asks the client of the session at a path, "/s/" and its ID, to reconnect.
 func (g *Gateway) Reconnect(path, url string) (notified bool, err error) {

@@ -105,6 +105,7 @@ func New(cfg Config, log *slog.Logger) (*Gateway, error) {
 		}
 	}
 	warnOfExposure(&cfg, log)
+	g.inspect()
 	return g, nil
 }
 

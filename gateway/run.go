@@ -71,8 +71,11 @@ func (g *Gateway) startWorkers(ctx context.Context) {
 		g.certs.Run, g.admission.Run, g.roomLog.Hub.Run, g.access.Run, g.rooms.Run, g.record.Run,
 		g.owner.Run, g.edges.Serve, g.mutes.Run, g.turn.Run,
 		func(context.Context) { g.media.ServeTCP() },
-		func(ctx context.Context) { scavenger.Run(ctx, g.log) },
-		func(ctx context.Context) { logHostWarnings(ctx, &g.cfg, g.log) },
+	}
+	if !g.cfg.Env.IsSimulated() { // these concern the real machine
+		workers = append(workers,
+			func(ctx context.Context) { scavenger.Run(ctx, g.log) },
+			func(ctx context.Context) { logHostWarnings(ctx, &g.cfg, g.log) })
 	}
 	workers = append(workers, g.features.workers()...)
 	if g.reloader != nil {

@@ -52,13 +52,13 @@ func (s *secrets) openAuthServices(ctx context.Context, cfg *Config) (err error)
 		if err != nil {
 			return err
 		}
-		s.authWebhook, err = auth.NewWebhook(auth.WebhookConfig{URL: cfg.AuthWebhook, Secrets: keys, FailOpen: cfg.AuthWebhookFailOpen, Log: s.log})
+		s.authWebhook, err = auth.NewWebhook(auth.WebhookConfig{URL: cfg.AuthWebhook, Secrets: keys, FailOpen: cfg.AuthWebhookFailOpen, Transport: cfg.Env.Transport(), Log: s.log})
 		if err != nil {
 			return settingError("auth-webhook", err)
 		}
 	}
 	if cfg.AuthJWKS != "" {
-		s.jwks, err = auth.NewJWKS(ctx, auth.JWKSConfig{URL: cfg.AuthJWKS, Policy: cfg.jwtPolicy(), Log: s.log})
+		s.jwks, err = auth.NewJWKS(ctx, auth.JWKSConfig{URL: cfg.AuthJWKS, Policy: cfg.jwtPolicy(), Transport: cfg.Env.Transport(), Log: s.log})
 	}
 	return settingError("auth-jwks", err)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"runtime"
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/gateway/load"
@@ -28,9 +29,6 @@ import (
 	"github.com/sluicemedia/sluice/whip"
 )
 
-// readProcess replaces the measurement of this process. Only tests set it.
-var readProcess func() load.Process
-
 // openNode reads the configured files and opens the data directory.
 func (g *Gateway) openNode(ctx context.Context) (err error) {
 	cfg := &g.cfg
@@ -50,7 +48,7 @@ func (g *Gateway) openNode(ctx context.Context) (err error) {
 		return err
 	}
 	g.node, err = node.Open(ctx, node.Config{
-		ID: id, Dir: cfg.Data, URL: cfg.NodeURL, Region: cfg.Region, Log: g.log,
+		ID: id, Dir: cfg.Data, URL: cfg.NodeURL, Region: cfg.Region, Log: g.log, Env: cfg.Env,
 		Listen: unlessOff(cfg.Cluster), Join: cfg.Join, Expect: cfg.BootstrapExpect, Identity: cfg.identity(),
 	})
 	if err != nil {
@@ -75,7 +73,7 @@ func (g *Gateway) openHTTP(context.Context) (err error) {
 	g.http, err = listener.Listen(listener.Config{
 		Address: cfg.HTTP, RedirectAddress: cfg.HTTPRedirect, AdminAddress: unlessOff(cfg.Admin),
 		TLS: cfg.hasTLS(), Certificates: g.certs, HTTPSOnly: cfg.HTTPSOnly, HSTS: cfg.HSTS,
-		Proxies: cfg.TrustedProxies, ProxyProtocol: cfg.ProxyProtocol, IdleTimeout: cfg.HTTPIdleTimeout, InFlight: g.inFlight, Log: g.log,
+		Proxies: cfg.TrustedProxies, ProxyProtocol: cfg.ProxyProtocol, IdleTimeout: cfg.HTTPIdleTimeout, InFlight: g.inFlight, Log: g.log, Env: cfg.Env,
 	})
 	return err
 }
@@ -96,13 +94,13 @@ func (g *Gateway) openMedia(ctx context.Context) error {
 	g.roomLog = roomlog.New(roomlog.Config{Node: g.node, RPC: g.rpc, BaseURL: g.url, Sink: g.onLogEvent, Log: g.log})
 	g.media, err = listener.ListenMedia(g.http.Ports, session.Config{
 		Node: g.node.ID, URL: g.url, Media: addr, Advertise: advertised, OnEvent: g.onSessionEvent, OnTransport: g.onTransport(),
-		ConsentTimeout: cfg.ConsentTimeout, LenientPatch: cfg.PatchLenient, Simulcast: cfg.Simulcast,
+		ConsentTimeout: cfg.ConsentTimeout, LenientPatch: cfg.PatchLenient, Simulcast: cfg.Simulcast, Env: cfg.Env,
 	}, g.log)
 	if err != nil {
 		return settingError("media", err)
 	}
 	turn := cfg.turn(g.MediaAddr(), g.http.Addr(), g.url)
-	turn.Node, turn.Ports, turn.Sessions, turn.Log = g.node, g.http.Ports, g.media.Sessions, g.log
+	turn.Node, turn.Ports, turn.Sessions, turn.Log, turn.Env = g.node, g.http.Ports, g.media.Sessions, g.log, cfg.Env
 	g.turn, err = iceserver.Listen(turn)
 	return err
 }
@@ -141,7 +139,9 @@ func (g *Gateway) openRooms(context.Context) error {
 func (g *Gateway) openPlacement(context.Context) error {
 	sessions := g.media.Sessions
 	source := placement.LoadSource(g.sfu, sessions, g.turn.SharedDrops)
-	source.Process = readProcess
+	if g.cfg.Env.SharesProcess() {
+		source.Process = func() load.Process { return load.Process{Cores: runtime.GOMAXPROCS(0)} }
+	}
 	g.admission = placement.NewAdmission(source, g.log)
 	g.placer = placement.NewPlacer(g.node, g.rpc, g.edges, g.cfg.Relay, g.log)
 	g.owner = placement.NewOwner(placement.OwnerConfig{

@@ -7,6 +7,7 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/base/env"
 )
 
 // Role distinguishes publishers from viewers.
@@ -56,6 +57,9 @@ type Config struct {
 	// OnTransport, if not nil, is called within a second of a change of a connected
 	// session's transport. It needs OnEvent, and is called under the same rules.
 	OnTransport func(TransportChange)
+
+	// Env is for the tests of this module. Leave it nil.
+	Env *env.Env
 }
 
 // PublisherSetup holds the parameters and callbacks of a publisher's session. The

@@ -78,7 +78,7 @@ func NewTable(cfg Config, log *slog.Logger) (*Table, error) {
 	if err != nil {
 		return nil, err
 	}
-	m, err := mux.Listen(cfg.Media, log)
+	m, err := mux.Listen(cfg.Env, cfg.Media, log)
 	if err != nil {
 		return nil, err
 	}

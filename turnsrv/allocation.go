@@ -134,8 +134,8 @@ func (a *allocation) openSocket() error {
 	if a.socket != nil {
 		return nil
 	}
-	bind := func(port uint16) (*net.UDPConn, error) {
-		return net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(a.server.cfg.Bind, port)))
+	bind := func(port uint16) (udp.Socket, error) {
+		return a.server.cfg.Env.ListenUDP("udp", netip.AddrPortFrom(a.server.cfg.Bind, port))
 	}
 	plain, err := bind(a.relayed.Port())
 	for try := 0; err != nil && try < 8; try++ {
@@ -149,7 +149,7 @@ func (a *allocation) openSocket() error {
 	if err != nil {
 		return err
 	}
-	_ = udp.Buffers{Conn: plain}.Set(relayBuffer) // the default size still works
+	_ = udp.SetBuffers(plain, relayBuffer) // the default size still works
 	socket, err := udp.NewClientConn(plain)
 	if err != nil {
 		return errors.Join(err, plain.Close())

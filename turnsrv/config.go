@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/env"
 )
 
 // Config configures a Server.
@@ -38,6 +40,9 @@ type Config struct {
 
 	Limits Limits
 	Log    *slog.Logger
+
+	// Env is for the tests of this module. Leave it nil.
+	Env *env.Env
 }
 
 // Peer is the client's end of an in-memory path from an allocation to local media.

@@ -114,7 +114,7 @@ func echo(t *testing.T) netip.AddrPort {
 // size holds only about ten milliseconds of the load.
 func enlargeBuffers(t *testing.T, c *net.UDPConn) {
 	t.Helper()
-	if err := (udpsocket.Buffers{Conn: c}).Set(mux.SocketBuffer); err != nil {
+	if err := udpsocket.SetBuffers(c, mux.SocketBuffer); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -21,8 +21,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/sluicemedia/sluice/cluster/internal/memnet"
 	"github.com/sluicemedia/sluice/cluster/link"
+	"github.com/sluicemedia/sluice/internal/test/memnet"
 )
 
 // pki is an external CA that signs any certificate.
@@ -209,10 +209,10 @@ func TestRefusalIsExplained(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		var network memnet.Network
+		network := memnet.New(0).Outside()
 		var ports [2]*link.Port
 		for i, id := range []*link.Identity{expiring, member(t, ca, "b")} {
-			if ports[i], err = link.ListenOn(&network, "127.0.0.1:0", id, slog.New(slog.DiscardHandler)); err != nil {
+			if ports[i], err = link.ListenOn(network, "127.0.0.1:0", id, slog.New(slog.DiscardHandler)); err != nil {
 				t.Fatal(err)
 			}
 			defer ports[i].Close()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/events"
+	"github.com/sluicemedia/sluice/internal/base/env"
 )
 
 // Config configures an Outbox. [DefaultConfig] sets everything that has a
@@ -52,6 +53,9 @@ type Config struct {
 	Gather  time.Duration // how long the writer collects events before a commit
 	Recover time.Duration // delay before a failed commit is retried
 	Sweep   time.Duration // interval between checks for expired events
+
+	// Env is for the tests of this module. Leave it nil.
+	Env *env.Env
 }
 
 // DefaultConfig returns a Config with the default limits and timeouts.

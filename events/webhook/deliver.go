@@ -41,7 +41,7 @@ func newClient(cfg *Config) *http.Client {
 	return &http.Client{
 		Timeout: cfg.Timeout,
 		Transport: &http.Transport{
-			DialContext:            (&net.Dialer{Timeout: cfg.Timeout}).DialContext,
+			DialContext:            cfg.Env.Dialer(&net.Dialer{Timeout: cfg.Timeout}),
 			TLSClientConfig:        &tls.Config{MinVersion: tls.VersionTLS12},
 			ForceAttemptHTTP2:      true,
 			MaxIdleConnsPerHost:    cfg.Workers,

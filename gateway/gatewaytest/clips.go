@@ -54,7 +54,7 @@ func PublishClips(t testing.TB, url string, way Way, senders ...*recordingtest.S
 		return errors.Join(webrtc.ConfigureNack(m, r), webrtc.ConfigureSimulcastExtensionHeaders(m)) // the senders write their own sender reports
 	})
 	p.working.Go(func() {
-		err := (&whip.Client{URL: url, HTTP: way.HTTP, Token: way.Token}).Stay(ctx, p.connect, func(whip.Step) {})
+		err := (&whip.Client{URL: url, HTTP: way.client(t), Token: way.Token}).Stay(ctx, p.connect, func(whip.Step) {})
 		if err != nil && ctx.Err() == nil {
 			t.Errorf("the publisher at %s gave up: %v", url, err)
 		}

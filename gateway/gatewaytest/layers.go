@@ -237,7 +237,7 @@ func ViewPackets(t testing.TB, base, room string, list ...Codec) *PacketViewer {
 	if _, err := pc.AddTransceiverFromKind(webrtc.RTPCodecTypeVideo, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionRecvonly}); err != nil {
 		t.Fatal(err)
 	}
-	client := &whep.Client{URL: base + "/whep/" + room}
+	client := &whep.Client{URL: base + "/whep/" + room, HTTP: Way{}.client(t)}
 	if v.Session, err = client.Play(t.Context(), pc); err != nil {
 		t.Fatal(fmt.Errorf("play %s: %w", room, err))
 	}

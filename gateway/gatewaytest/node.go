@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
@@ -56,6 +57,12 @@ func StartOn(tb testing.TB, host string, options ...func(*gateway.Config)) *Node
 // called before the node starts.
 func Run(tb testing.TB, cfg gateway.Config, log *slog.Logger, prepare ...func(*gateway.Gateway)) *Node {
 	tb.Helper()
+	if cfg.Env == nil {
+		cfg.Env = sim.NodeEnv(tb)
+	}
+	if cfg.Env.IsSimulated() { // a child process does not run in virtual time
+		cfg.FFmpeg, cfg.RecordFFmpeg = "off", "off"
+	}
 	g, err := gateway.New(cfg, log)
 	if err != nil {
 		tb.Fatal(err)
@@ -66,7 +73,7 @@ func Run(tb testing.TB, cfg gateway.Config, log *slog.Logger, prepare ...func(*g
 	ctx, cancel := context.WithCancel(context.WithoutCancel(tb.Context()))
 	n := &Node{
 		Gateway: g,
-		Client:  &http.Client{Transport: &http.Transport{}},
+		Client:  &http.Client{Transport: sim.Transport(tb)},
 		stop:    cancel,
 		stopped: make(chan struct{}),
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
@@ -46,8 +47,7 @@ func (n *Node) Ready(tb testing.TB) bool {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	transport := &http.Transport{DisableKeepAlives: true}
-	resp, err := transport.RoundTrip(r)
+	resp, err := sim.Client(tb).Do(r)
 	if err != nil {
 		tb.Fatal(err)
 	}

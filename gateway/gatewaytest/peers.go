@@ -12,6 +12,7 @@ import (
 	"github.com/pion/webrtc/v4"
 	"github.com/pion/webrtc/v4/pkg/media/samplebuilder"
 
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/whep"
 	"github.com/sluicemedia/sluice/whip"
 )
@@ -38,7 +39,7 @@ func newAPIWith(
 	if err := intercept(engine, registry); err != nil {
 		t.Fatal(err)
 	}
-	settings := webrtc.SettingEngine{}
+	settings := sim.Settings(t)
 	settings.SetIncludeLoopbackCandidate(true)
 	if tune != nil {
 		tune(&settings)
@@ -77,6 +78,15 @@ type Way struct {
 	Token string
 	ICE   webrtc.Configuration
 	Tune  func(*webrtc.SettingEngine) // optional
+}
+
+// client returns the HTTP client to use, or nil for http.DefaultClient.
+func (w Way) client(t testing.TB) *http.Client {
+	t.Helper()
+	if w.HTTP == nil && sim.Network(t) != nil {
+		return sim.Client(t)
+	}
+	return w.HTTP
 }
 
 // PublishBy is like Publish, but connects with the given settings.
@@ -209,7 +219,7 @@ func ViewBy(t testing.TB, base, room string, way Way, list ...Codec) *Viewer {
 			t.Fatal(err)
 		}
 	}
-	client := &whep.Client{URL: base + "/whep/" + room, HTTP: way.HTTP, Token: way.Token}
+	client := &whep.Client{URL: base + "/whep/" + room, HTTP: way.client(t), Token: way.Token}
 	if v.Session, err = client.Play(t.Context(), pc); err != nil {
 		t.Fatalf("play %s: %v", room, err)
 	}

@@ -46,7 +46,7 @@ func Play(t testing.TB, url string, way Way) *WHEPPlayer {
 	if _, err := pc.AddTransceiverFromKind(webrtc.RTPCodecTypeVideo, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionRecvonly}); err != nil {
 		t.Fatal(err)
 	}
-	if p.Session, err = (&whep.Client{URL: url, HTTP: way.HTTP, Token: way.Token}).Play(t.Context(), pc); err != nil {
+	if p.Session, err = (&whep.Client{URL: url, HTTP: way.client(t), Token: way.Token}).Play(t.Context(), pc); err != nil {
 		t.Fatalf("play %s: %v", url, err)
 	}
 	ticking.Go(func() {

@@ -65,7 +65,7 @@ func (c *publisherConn) addTrack(t testing.TB, codec Codec, frame func(n int) []
 // publish opens the WHIP session.
 func (c *publisherConn) publish(t testing.TB, url string) *whip.ClientSession {
 	t.Helper()
-	client := &whip.Client{URL: url, HTTP: c.way.HTTP, Token: c.way.Token}
+	client := &whip.Client{URL: url, HTTP: c.way.client(t), Token: c.way.Token}
 	session, err := client.Publish(t.Context(), c.pc)
 	if err != nil {
 		t.Fatalf("publish %s: %v", url, err)

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/pion/webrtc/v4"
+
+	"github.com/sluicemedia/sluice/internal/test/sim"
 )
 
 var serverLink = regexp.MustCompile(`^<(turns?:[^>]+)>; rel="ice-server"; username="([^"]+)"; credential="([^"]+)"`)
@@ -16,7 +18,7 @@ var serverLink = regexp.MustCompile(`^<(turns?:[^>]+)>; rel="ice-server"; userna
 // "transport=tcp".
 func Relayed(t testing.TB, endpoint, contains string) webrtc.Configuration {
 	t.Helper()
-	return RelayedBy(t, &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}, endpoint, contains).ICE
+	return RelayedBy(t, sim.Client(t), endpoint, contains).ICE
 }
 
 // RelayedBy is like Relayed, but uses the given HTTP client and returns a Way.

@@ -213,7 +213,7 @@ func PublishStamped(t testing.TB, n *Node, room, codec string, source int, first
 	for i, rid := range rids {
 		add(chosen, kind, source+i, rid)
 	}
-	client := &whip.Client{URL: n.LocalURL() + "/whip/" + room}
+	client := &whip.Client{URL: n.LocalURL() + "/whip/" + room, HTTP: Way{}.client(t)}
 	if p.Session, err = client.Publish(t.Context(), pc); err != nil {
 		t.Fatalf("publish %s: %v", room, err)
 	}

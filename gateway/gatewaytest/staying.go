@@ -93,7 +93,7 @@ func ViewStaying(t testing.TB, base, room string, c Codec) *Staying {
 			}
 		}
 	}
-	client := &whep.Client{URL: base + "/whep/" + room}
+	client := &whep.Client{URL: base + "/whep/" + room, HTTP: Way{}.client(t)}
 	s.working.Go(func() { s.err = client.Stay(ctx, connect, read, s.record) })
 	return s
 }
@@ -121,7 +121,7 @@ func PublishStaying(t testing.TB, room string, interval int, c Codec, bases ...s
 			}
 			return pc, err
 		}
-		client := &whip.Client{URL: base + "/whip/" + room}
+		client := &whip.Client{URL: base + "/whip/" + room, HTTP: Way{}.client(t)}
 		s.working.Go(func() { s.err = client.Stay(ctx, connect, s.record) })
 		s.Wait(t, string(whip.Up), 20*time.Second)
 		all = append(all, s)

@@ -27,6 +27,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/env"
 )
 
 // Protocol identifies the application protocol of a connection.
@@ -61,6 +63,9 @@ type Config struct {
 	// protocol header. Other peers may not send one. nil: there are none.
 	Proxies interface{ Contains(netip.Addr) bool }
 	Log     *slog.Logger
+
+	// Env is for the tests of this module. Leave it nil.
+	Env *env.Env
 }
 
 // Ports manages the TCP ports of a node.
@@ -116,7 +121,7 @@ func (s *Ports) Listen(proto Protocol, address string) (net.Listener, error) {
 		}
 	}
 	s.open = slices.DeleteFunc(s.open, (*port).isClosed)
-	ln, err := net.Listen("tcp", resolved.String())
+	ln, err := s.cfg.Env.ListenTCP(resolved.String())
 	if err != nil {
 		return nil, s.explain(err, resolved.AddrPort())
 	}

@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"github.com/sluicemedia/sluice/gateway/ports"
+	"github.com/sluicemedia/sluice/internal/base/env"
 	"github.com/sluicemedia/sluice/internal/httpx"
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/udp"
@@ -38,6 +39,7 @@ type Config struct {
 	Ports    *ports.Ports
 	Sessions *session.Table
 	Log      *slog.Logger
+	Env      *env.Env
 }
 
 // Listen starts the TURN server, or returns a disabled one if there is no address.
@@ -46,7 +48,7 @@ func Listen(cfg Config) (_ *TURN, err error) {
 	sessions := cfg.Sessions
 	server := turnsrv.Config{
 		Keys: t.keys.all, Refused: sessions.RelayRefused, Media: MediaAddrs(sessions), Relayed: relayAddrs(sessions),
-		Limits: turnsrv.DefaultLimits(), Log: cfg.Log,
+		Limits: turnsrv.DefaultLimits(), Log: cfg.Log, Env: cfg.Env,
 		Ended: func(id string) bool {
 			return node.OfSession(id) == cfg.Node.ID &&
 				!slices.ContainsFunc(sessions.List(), func(s *session.Session) bool { return session.PublicID(s.ID()) == id })
@@ -102,7 +104,7 @@ func (t *TURN) listenPlain(cfg Config, server *turnsrv.Config) error {
 			return err
 		}
 		bound := addrPortOf(tcp)
-		packets, err := t.listenUDP(bound, cfg.Sessions)
+		packets, err := t.listenUDP(cfg.Env, bound, cfg.Sessions)
 		if err != nil {
 			err = errors.Join(err, tcp.Close())
 			if strings.HasSuffix(cfg.Address, ":0") && attempt < maxPortAttempts && errors.Is(err, syscall.EADDRINUSE) {
@@ -125,15 +127,15 @@ func (t *TURN) listenPlain(cfg Config, server *turnsrv.Config) error {
 }
 
 // listenUDP opens a UDP socket, or shares the media socket if that has the same address.
-func (t *TURN) listenUDP(addr netip.AddrPort, sessions *session.Table) (net.PacketConn, error) {
+func (t *TURN) listenUDP(e *env.Env, addr netip.AddrPort, sessions *session.Table) (net.PacketConn, error) {
 	if ports.Same(addr, sessions.MediaAddr()) {
 		return sessions.STUNConn(), nil
 	}
-	c, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(addr))
+	c, err := e.ListenUDP("udp", addr)
 	if err != nil {
 		return nil, err
 	}
-	if err := (udp.Buffers{Conn: c}).Set(session.SocketBuffer); err != nil {
+	if err := udp.SetBuffers(c, session.SocketBuffer); err != nil {
 		t.log.Warn("TURN socket has the default buffer sizes", "err", err)
 	}
 	if t.socket, err = udp.NewConn(c); err != nil {

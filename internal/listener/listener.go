@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/gateway/ports"
+	"github.com/sluicemedia/sluice/internal/base/env"
 	"github.com/sluicemedia/sluice/internal/httpx"
 	"github.com/sluicemedia/sluice/internal/inflight"
 	"github.com/sluicemedia/sluice/internal/metrics"
@@ -37,6 +38,7 @@ type Config struct {
 	InFlight *inflight.Budget // counts the public connections
 
 	Log *slog.Logger
+	Env *env.Env
 }
 
 // HTTP is a node's HTTP listeners and servers.
@@ -54,7 +56,7 @@ type HTTP struct {
 
 // Listen opens the listeners. The caller closes them with ShutdownPublic and ShutdownAdmin.
 func Listen(cfg Config) (*HTTP, error) {
-	shared := ports.Config{Log: cfg.Log}
+	shared := ports.Config{Log: cfg.Log, Env: cfg.Env}
 	if cfg.ProxyProtocol {
 		shared.Proxies = cfg.Proxies
 	}
@@ -87,7 +89,7 @@ func (h *HTTP) listen() (err error) {
 		}
 	}
 	if h.cfg.AdminAddress != "" {
-		if h.admin, err = net.Listen("tcp", h.cfg.AdminAddress); err != nil {
+		if h.admin, err = h.cfg.Env.ListenTCP(h.cfg.AdminAddress); err != nil {
 			return fmt.Errorf("admin: %w (another node on this machine? --admin takes another port, or off)", err)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/base/env"
 	"github.com/sluicemedia/sluice/internal/udp"
 )
 
@@ -59,8 +60,8 @@ type Mux struct {
 }
 
 // Listen opens the media sockets. The caller must then call Run and Close, or Abandon.
-func Listen(at netip.AddrPort, log *slog.Logger) (*Mux, error) {
-	sockets, err := openMedia(at, log)
+func Listen(e *env.Env, at netip.AddrPort, log *slog.Logger) (*Mux, error) {
+	sockets, err := openMedia(e, at, log)
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +99,10 @@ func (m *Mux) Writers() []egress.PacketWriter { return m.sockets.writers() }
 // SocketDrops returns how many datagrams the first socket has dropped because its receive
 // buffer was full, and how many because the outgoing link was.
 func (m *Mux) SocketDrops() (received, sent uint64) {
-	return socketDrops(m.conn.UDPConn), m.conn.SharedDrops()
+	if m.conn.UDPConn != nil {
+		received = socketDrops(m.conn.UDPConn)
+	}
+	return received, m.conn.SharedDrops()
 }
 
 // Run reads datagrams until the socket is closed.

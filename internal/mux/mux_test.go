@@ -16,7 +16,7 @@ import (
 // testMux returns a Mux without a read loop. Tests call Receive themselves.
 func testMux(t testing.TB) *Mux {
 	t.Helper()
-	m, err := Listen(netip.MustParseAddrPort("127.0.0.1:0"), slog.New(slog.DiscardHandler))
+	m, err := Listen(nil, netip.MustParseAddrPort("127.0.0.1:0"), slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -20,7 +20,7 @@ func (f datagramFunc) HandleDatagram([]byte, netip.AddrPort) { f.handle() }
 
 // The read loop becomes busy while it works, and stops being so when the socket is empty.
 func TestReadPeriod(t *testing.T) {
-	m, err := Listen(netip.MustParseAddrPort("127.0.0.1:0"), slog.New(slog.DiscardHandler))
+	m, err := Listen(nil, netip.MustParseAddrPort("127.0.0.1:0"), slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

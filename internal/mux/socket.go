@@ -10,6 +10,7 @@ import (
 	"runtime"
 
 	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/base/env"
 	"github.com/sluicemedia/sluice/internal/udp"
 )
 
@@ -21,7 +22,7 @@ const SocketBuffer = 8 << 20
 // datagrams and sends check responses, DTLS and all traffic to publishers. Where the
 // system allows it, each shard of the egress plane has its own sender socket.
 type mediaSockets struct {
-	first   *net.UDPConn
+	first   udp.Socket
 	senders []sendSocket
 }
 
@@ -33,7 +34,7 @@ type sendSocket interface {
 
 // openMedia opens the media sockets. An unspecified address listens for IPv4 and
 // IPv6.
-func openMedia(at netip.AddrPort, log *slog.Logger) (mediaSockets, error) {
+func openMedia(e *env.Env, at netip.AddrPort, log *slog.Logger) (mediaSockets, error) {
 	network := "udp4"
 	if at.Addr().Is6() {
 		network = "udp6"
@@ -43,11 +44,15 @@ func openMedia(at netip.AddrPort, log *slog.Logger) (mediaSockets, error) {
 	}
 	// Bind without SO_REUSEPORT first, so that an address in use by another process is
 	// refused instead of shared.
-	first, err := net.ListenUDP(network, net.UDPAddrFromAddrPort(at))
+	socket, err := e.ListenUDP(network, at)
 	if err != nil {
 		return mediaSockets{}, fmt.Errorf("session: listen for media: %w", err)
 	}
-	s := mediaSockets{first: first}
+	s := mediaSockets{first: socket}
+	first, ok := socket.(*net.UDPConn)
+	if !ok {
+		return s, nil
+	}
 	senders, err := openSenders(network, at, first, runtime.GOMAXPROCS(0))
 	if err != nil {
 		log.Info("using one media socket for all cores", "err", err)

@@ -19,7 +19,7 @@ func openOn(t *testing.T, at string) mediaSockets {
 	testenv.NeedAddresses(t, at)
 	before := runtime.GOMAXPROCS(4)
 	t.Cleanup(func() { runtime.GOMAXPROCS(before) })
-	s, err := openMedia(netip.MustParseAddrPort(at), slog.New(slog.DiscardHandler))
+	s, err := openMedia(nil, netip.MustParseAddrPort(at), slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -82,7 +82,7 @@ func TestMediaSockets(t *testing.T) {
 // the shards of the egress plane.
 func TestShardsDoNotBlockOnFirstSocket(t *testing.T) {
 	s := openOn(t, "127.0.0.1:0")
-	raw, err := s.first.SyscallConn()
+	raw, err := s.first.(*net.UDPConn).SyscallConn()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -120,7 +120,7 @@ func TestMediaSocketsAreNotShared(t *testing.T) {
 	for at := range listenAddresses {
 		s := openOn(t, at)
 		taken := s.first.LocalAddr().String()
-		other, err := openMedia(netip.MustParseAddrPort(taken), slog.New(slog.DiscardHandler))
+		other, err := openMedia(nil, netip.MustParseAddrPort(taken), slog.New(slog.DiscardHandler))
 		if err == nil {
 			_ = other.close()
 			t.Errorf("%s was opened twice", taken)
@@ -131,7 +131,7 @@ func TestMediaSocketsAreNotShared(t *testing.T) {
 func TestMediaSocketsOfOneCore(t *testing.T) {
 	before := runtime.GOMAXPROCS(1)
 	defer runtime.GOMAXPROCS(before)
-	s, err := openMedia(netip.MustParseAddrPort("127.0.0.1:0"), slog.New(slog.DiscardHandler))
+	s, err := openMedia(nil, netip.MustParseAddrPort("127.0.0.1:0"), slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

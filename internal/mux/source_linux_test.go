@@ -22,7 +22,7 @@ type sourceRig struct {
 
 func newSourceRig(t *testing.T) *sourceRig {
 	t.Helper()
-	m, err := Listen(netip.MustParseAddrPort("0.0.0.0:0"), slog.New(slog.DiscardHandler))
+	m, err := Listen(nil, netip.MustParseAddrPort("0.0.0.0:0"), slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -21,6 +21,7 @@ import (
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/cluster/link"
+	"github.com/sluicemedia/sluice/internal/base/env"
 	"github.com/sluicemedia/sluice/internal/metrics"
 )
 
@@ -41,6 +42,7 @@ type Config struct {
 	Identity link.IdentityConfig
 
 	Log *slog.Logger
+	Env *env.Env
 }
 
 // Node is the local node. It is safe for concurrent use.
@@ -89,6 +91,9 @@ func listen(cfg Config) (*link.Port, error) {
 	identity, err := link.LoadIdentity(cfg.Identity)
 	if err != nil {
 		return nil, err
+	}
+	if cfg.Env.IsSimulated() {
+		return link.ListenOn(cfg.Env.Network, cfg.Listen, identity, cfg.Log)
 	}
 	port, err := link.Listen(cfg.Listen, identity, cfg.Log)
 	if errors.Is(err, link.ErrPlain) {

@@ -33,7 +33,7 @@ func (nopSession) End(Cause)          {}
 func openViewers(tb testing.TB, n int) (*mux.Mux, []*Viewer) {
 	tb.Helper()
 	log := slog.New(slog.DiscardHandler)
-	m, err := mux.Listen(netip.MustParseAddrPort("127.0.0.1:0"), log)
+	m, err := mux.Listen(nil, netip.MustParseAddrPort("127.0.0.1:0"), log)
 	if err != nil {
 		tb.Fatal(err)
 	}

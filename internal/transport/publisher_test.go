@@ -22,7 +22,7 @@ func TestRouteDoesNotRetainPublisher(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m, err := mux.Listen(netip.MustParseAddrPort("127.0.0.1:0"), log)
+	m, err := mux.Listen(nil, netip.MustParseAddrPort("127.0.0.1:0"), log)
 	if err != nil {
 		t.Fatal(err)
 	}

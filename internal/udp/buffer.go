@@ -1,6 +1,9 @@
 package udp
 
-import "net"
+import (
+	"errors"
+	"net"
+)
 
 // Buffers sets the buffer sizes of a socket. A process with CAP_NET_ADMIN gets
 // the requested size; for others Linux silently caps it at net.core.rmem_max or
@@ -23,10 +26,11 @@ func (b Buffers) SetWriteBuffer(bytes int) error {
 	return b.Conn.SetWriteBuffer(bytes)
 }
 
-// Set requests the same size for both directions.
-func (b Buffers) Set(bytes int) error {
-	if err := b.SetReadBuffer(bytes); err != nil {
-		return err
+// SetBuffers requests the same size for both directions. A simulated socket keeps its own.
+func SetBuffers(s Socket, bytes int) error {
+	c, ok := s.(*net.UDPConn)
+	if !ok {
+		return nil
 	}
-	return b.SetWriteBuffer(bytes)
+	return errors.Join(Buffers{c}.SetReadBuffer(bytes), Buffers{c}.SetWriteBuffer(bytes))
 }

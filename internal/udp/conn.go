@@ -22,17 +22,25 @@ const (
 	RetryInterval = time.Millisecond
 )
 
+// Socket is a *net.UDPConn, or a socket of a simulated network.
+type Socket interface {
+	net.PacketConn
+	ReadFromUDPAddrPort(b []byte) (int, netip.AddrPort, error)
+	WriteToUDPAddrPort(b []byte, to netip.AddrPort) (int, error)
+}
+
 // Conn is a UDP socket that reports and selects the local address of each
 // datagram. The local address is zero if the socket is bound to a single one.
 // One goroutine may read; any number may write.
 type Conn struct {
-	*net.UDPConn
-	control []byte // control data of the datagram being read; nil if local addresses are not reported
-	queues  bool   // datagrams wait while the send buffer is full
+	Socket
+	UDPConn *net.UDPConn // the same socket; nil if it is simulated
+	control []byte       // control data of the datagram being read; nil if local addresses are not reported
+	queues  bool         // datagrams wait while the send buffer is full
 	shared  SharedDrops[netip.AddrPort]
 
 	mu      sync.Mutex // guards the fields below
-	sender  *sender
+	sender  *sender    // nil if the socket is simulated
 	queue   []queuedDatagram
 	data    []byte // payloads of the queued datagrams, in order
 	retry   *time.Timer
@@ -48,10 +56,10 @@ type queuedDatagram struct {
 }
 
 // NewConn wraps a server's socket.
-func NewConn(c *net.UDPConn) (*Conn, error) {
+func NewConn(c Socket) (*Conn, error) {
 	conn, err := NewClientConn(c)
-	if err != nil {
-		return nil, err
+	if err != nil || conn.UDPConn == nil {
+		return conn, err
 	}
 	conn.queues = true
 	// A system that refuses the option replies from the address of its routes.
@@ -63,12 +71,16 @@ func NewConn(c *net.UDPConn) (*Conn, error) {
 
 // NewClientConn wraps a socket of which a process may have thousands. It reports no
 // local addresses and has no queue: a write fails while the send buffer is full.
-func NewClientConn(c *net.UDPConn) (*Conn, error) {
+func NewClientConn(socket Socket) (*Conn, error) {
+	c, ok := socket.(*net.UDPConn)
+	if !ok {
+		return &Conn{Socket: socket}, nil
+	}
 	s, err := newSender(c)
 	if err != nil {
 		return nil, fmt.Errorf("udp: %w", err)
 	}
-	return &Conn{UDPConn: c, sender: s}, nil
+	return &Conn{Socket: c, UDPConn: c, sender: s}, nil
 }
 
 // ReadDatagram reads a datagram and returns the local address that it was sent to.
@@ -77,7 +89,7 @@ func (c *Conn) ReadDatagram(b []byte) (n int, from netip.AddrPort, local netip.A
 		n, from, err = c.ReadFromUDPAddrPort(b)
 		return n, from, netip.Addr{}, err
 	}
-	n, size, _, from, err := c.ReadMsgUDPAddrPort(b, c.control)
+	n, size, _, from, err := c.UDPConn.ReadMsgUDPAddrPort(b, c.control)
 	if err != nil {
 		return 0, from, netip.Addr{}, err
 	}
@@ -87,6 +99,10 @@ func (c *Conn) ReadDatagram(b []byte) (n int, from netip.AddrPort, local netip.A
 // WriteDatagram sends a datagram from a local address; with the zero address the
 // routes select one. If the send buffer is full, a copy is queued for up to MaxWait.
 func (c *Conn) WriteDatagram(b []byte, to netip.AddrPort, local netip.Addr) error {
+	if c.UDPConn == nil {
+		_, err := c.WriteToUDPAddrPort(b, to)
+		return err
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.queue) == 0 {
@@ -136,7 +152,7 @@ func (c *Conn) SharedDrops() uint64 { return c.shared.Count() }
 
 // Close closes the socket and discards the queue.
 func (c *Conn) Close() error {
-	err := c.UDPConn.Close()
+	err := c.Socket.Close()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.retry != nil {

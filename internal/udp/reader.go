@@ -32,6 +32,9 @@ type Reader struct {
 // NewReader returns a Reader that takes up to size datagrams, at least 2, in one system
 // call. It holds MaxDatagram bytes for each.
 func NewReader(c *Conn, size int) *Reader {
+	if c.UDPConn == nil {
+		return &Reader{conn: c}
+	}
 	return &Reader{conn: c, batch: newBatch(c, max(size, 2))}
 }
 

@@ -98,7 +98,7 @@ func TestFullBuffer(t *testing.T) {
 	})
 	b := make([]byte, 10)
 	for _, want := range []string{"waits", "follows"} {
-		if n, err := peer.Read(b); err != nil || string(b[:n]) != want {
+		if n, err := peer.UDPConn.Read(b); err != nil || string(b[:n]) != want {
 			t.Fatalf("got %q, %v, want %q", b[:n], err, want)
 		}
 	}
@@ -142,7 +142,7 @@ func TestBuffers(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := (Buffers{c.UDPConn}).Set(size); err != nil {
+	if err := SetBuffers(c.UDPConn, size); err != nil {
 		t.Fatal(err)
 	}
 	err := c.sender.raw.Control(func(fd uintptr) {

@@ -1,0 +1,73 @@
+// Package env is what a node takes from the machine around it. Tests replace it to run
+// whole nodes on an in-memory network, in virtual time.
+package env
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"net/netip"
+
+	"github.com/sluicemedia/sluice/internal/udp"
+)
+
+// Network opens sockets in place of the operating system.
+type Network interface {
+	Listen(ctx context.Context, network, address string) (net.Listener, error)
+	DialContext(ctx context.Context, network, address string) (net.Conn, error)
+	ListenUDP(at netip.AddrPort) (udp.Socket, error)
+}
+
+// Env is the environment of a node that runs inside a test. A nil *Env is that of a node
+// with a process of its own, on the operating system's network.
+type Env struct {
+	// Network is nil for the operating system's network.
+	Network Network
+	// Inspect, if not nil, receives the node's main components before it runs.
+	Inspect func(component any)
+}
+
+// SharesProcess reports whether the process does other work too, so that its CPU time
+// says nothing about the node's load.
+func (e *Env) SharesProcess() bool { return e != nil }
+
+// IsSimulated reports whether the network has been replaced.
+func (e *Env) IsSimulated() bool { return e != nil && e.Network != nil }
+
+// ListenTCP opens a listener on HOST:PORT.
+func (e *Env) ListenTCP(address string) (net.Listener, error) {
+	if e.IsSimulated() {
+		return e.Network.Listen(context.Background(), "tcp", address) //nolint:forbidigo // as in net.Listen
+	}
+	return net.Listen("tcp", address)
+}
+
+// ListenUDP opens a socket. That of the operating system is a *net.UDPConn.
+func (e *Env) ListenUDP(network string, at netip.AddrPort) (udp.Socket, error) {
+	if e.IsSimulated() {
+		return e.Network.ListenUDP(at)
+	}
+	c, err := net.ListenUDP(network, net.UDPAddrFromAddrPort(at))
+	if err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// Dialer returns the function that opens connections: that of system, unless the network
+// is simulated.
+func (e *Env) Dialer(system *net.Dialer) func(ctx context.Context, network, address string) (net.Conn, error) {
+	if e.IsSimulated() {
+		return e.Network.DialContext
+	}
+	return system.DialContext
+}
+
+// Transport returns an HTTP transport for a simulated network, and otherwise nil, which
+// leaves a client its own.
+func (e *Env) Transport() http.RoundTripper {
+	if e.IsSimulated() {
+		return &http.Transport{DialContext: e.Network.DialContext}
+	}
+	return nil
+}

@@ -1,0 +1,91 @@
+package memnet
+
+import (
+	"syscall"
+	"time"
+)
+
+// Host is a machine on a Network. It implements env.Network and link.Network.
+type Host struct {
+	network *Network
+	outside bool
+
+	// The network's mutex guards these.
+	site    string
+	rtt     time.Duration
+	loss    float64
+	side    int // hosts on different sides of a partition cannot reach each other
+	frozen  bool
+	crashed bool
+}
+
+// Host adds a host. rtt is its round-trip time to the hosts of other sites.
+func (n *Network) Host(site string, rtt time.Duration) *Host {
+	return &Host{network: n, site: site, rtt: rtt}
+}
+
+// Outside adds a host for clients. It is near to every other, and reaches both sides of a
+// partition.
+func (n *Network) Outside() *Host { return &Host{network: n, outside: true} }
+
+func (h *Host) change(f func()) {
+	h.network.mu.Lock()
+	defer h.network.mu.Unlock()
+	f()
+	h.network.reopened.notify()
+}
+
+// Move gives the host another site and round-trip time.
+func (h *Host) Move(site string, rtt time.Duration) { h.change(func() { h.site, h.rtt = site, rtt }) }
+
+// SetLoss sets the fraction of the datagrams from and to the host that is lost.
+func (h *Host) SetLoss(fraction float64) { h.change(func() { h.loss = fraction }) }
+
+// Freeze holds back all data from and to the host until thaw is called, and loses its
+// datagrams. Connections to it still open, as they do to a stopped process.
+func (h *Host) Freeze() (thaw func()) {
+	h.change(func() { h.frozen = true })
+	return func() { h.change(func() { h.frozen = false }) }
+}
+
+// Crash does to the network what killing the host's process does: its connections end, its
+// ports are free, and nothing that it sends afterwards arrives.
+func (h *Host) Crash() {
+	n := h.network
+	h.change(func() {
+		h.crashed = true
+		for _, l := range n.listeners {
+			if l.host == h {
+				delete(n.listeners, l.at)
+			}
+		}
+		for _, s := range n.sockets {
+			if s.host == h {
+				delete(n.sockets, s.at)
+			}
+		}
+		for c := range n.conns {
+			if c.path.from == h {
+				c.fail(syscall.ECONNRESET)
+			}
+		}
+	})
+}
+
+// path leads from one host to another.
+type path struct{ from, to *Host }
+
+// distance returns the one-way delay between the sites.
+func (p path) distance() time.Duration {
+	if p.from.outside || p.to.outside || p.from.site == p.to.site {
+		return 0
+	}
+	return max(p.from.rtt, p.to.rtt) / 2
+}
+
+// arrival returns when data that is sent now arrives.
+func (p path) arrival() time.Time { return time.Now().Add(max(latency, p.distance())) }
+
+func (p path) isCut() bool { return p.from.side != p.to.side && !p.from.outside && !p.to.outside }
+
+func (p path) isOpen() bool { return !p.isCut() && !p.from.frozen && !p.to.frozen }

@@ -1,0 +1,142 @@
+// Package memnet is an in-memory TCP and UDP network for tests that run under
+// testing/synctest, whose clock does not advance while a goroutine waits on a real socket.
+//
+// Hosts share one space of addresses, like processes on loopback. A host is the unit of
+// delay, loss, partitions and crashes.
+package memnet
+
+import (
+	"math/rand/v2"
+	"net/netip"
+	"os"
+	"sync"
+	"syscall"
+	"time"
+)
+
+const (
+	// latency is the least one-way delay. Without it, a request loop would keep the
+	// virtual clock from advancing.
+	latency = time.Millisecond
+	// deadPeerTimeout is how long a connection survives a partition. Package link sets
+	// the same on the sockets between nodes.
+	deadPeerTimeout = 2 * time.Second
+	// bufferSize is how many bytes may wait for a reader.
+	bufferSize = 4 << 20
+	// firstPort is the lowest port that port 0 selects.
+	firstPort = 10000
+)
+
+// Network connects hosts. Create it inside the bubble that uses it.
+type Network struct {
+	mu        sync.Mutex // guards the fields below, and all hosts and sockets
+	random    *rand.Rand
+	lastPort  uint16
+	listeners map[netip.AddrPort]*listener
+	sockets   map[netip.AddrPort]*socket
+	conns     map[*conn]struct{}
+	lastSide  int    // see Host.side
+	reopened  signal // a partition or a freeze has ended
+}
+
+// New returns an empty network. The seed decides which datagrams are lost.
+func New(seed uint64) *Network {
+	return &Network{
+		random:    rand.New(rand.NewPCG(seed, 0)),
+		listeners: map[netip.AddrPort]*listener{}, sockets: map[netip.AddrPort]*socket{}, conns: map[*conn]struct{}{},
+	}
+}
+
+// Partition separates the hosts from all others except those from [Network.Outside], until
+// heal is called. Datagrams across it are lost. Connections stall, and fail after 2 s.
+func (n *Network) Partition(hosts ...*Host) (heal func()) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.lastSide++
+	side := n.lastSide
+	for _, h := range hosts {
+		h.side = side
+	}
+	timeout := time.AfterFunc(deadPeerTimeout, func() {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		for c := range n.conns {
+			if c.path.isCut() && (c.path.from.side == side || c.path.to.side == side) {
+				c.fail(syscall.ETIMEDOUT)
+			}
+		}
+	})
+	return func() {
+		timeout.Stop()
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		for _, h := range hosts {
+			if h.side == side {
+				h.side = 0
+			}
+		}
+		n.reopened.notify()
+	}
+}
+
+// bind returns at with its port selected, if it is free in table.
+func bind[S any](n *Network, table map[netip.AddrPort]*S, at netip.AddrPort) (netip.AddrPort, error) {
+	ip := at.Addr().Unmap()
+	if !ip.IsValid() || ip.IsUnspecified() {
+		ip = netip.AddrFrom4([4]byte{127, 0, 0, 1})
+	}
+	bound := netip.AddrPortFrom(ip, at.Port())
+	for at.Port() == 0 && (bound.Port() == 0 || table[bound] != nil) {
+		n.lastPort = max(n.lastPort+1, firstPort)
+		bound = netip.AddrPortFrom(ip, n.lastPort)
+	}
+	if table[bound] != nil {
+		return bound, os.NewSyscallError("bind", syscall.EADDRINUSE)
+	}
+	return bound, nil
+}
+
+// signal wakes the goroutines that wait for a change. The zero value is ready to use.
+type signal struct{ waiting chan struct{} }
+
+func (s *signal) next() <-chan struct{} {
+	if s.waiting == nil {
+		s.waiting = make(chan struct{})
+	}
+	return s.waiting
+}
+
+func (s *signal) notify() {
+	if s.waiting != nil {
+		close(s.waiting)
+		s.waiting = nil
+	}
+}
+
+// wait releases n.mu until changed is closed, a path reopens, or the first of the times
+// that are still ahead has come.
+func (n *Network) wait(changed <-chan struct{}, times ...time.Time) {
+	var first time.Duration
+	for _, at := range times {
+		if d := time.Until(at); d > 0 && (first == 0 || d < first) {
+			first = d
+		}
+	}
+	var timeout <-chan time.Time
+	if first > 0 {
+		timer := time.NewTimer(first)
+		defer timer.Stop()
+		timeout = timer.C
+	}
+	reopened := n.reopened.next()
+	n.mu.Unlock()
+	defer n.mu.Lock()
+	select {
+	case <-changed:
+	case <-reopened:
+	case <-timeout:
+	}
+}
+
+// hasCome reports whether at is set and not in the future.
+func hasCome(at time.Time) bool { return !at.IsZero() && !time.Now().Before(at) }
