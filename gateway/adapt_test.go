@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"log/slog"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"github.com/sluicemedia/sluice/egress/adapt"
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 	"github.com/sluicemedia/sluice/whep"
@@ -83,16 +83,16 @@ func (s *sseStream) waitContaining(t *testing.T, kind string, parts ...string) {
 // produces. Package adapt tests the decisions themselves.
 func TestAdaptationIsReported(t *testing.T) {
 	t.Parallel()
-	n := node{Node: startTracingNode(t)}
+	n := asNode(startTracingNode(t))
 	layers := gatewaytest.FakeSimulcast()[:2]
 	gatewaytest.PublishClips(t, n.LocalURL()+"/whip/demo", gatewaytest.Way{}, gatewaytest.Senders(layers, recordingtest.FakeAudio())...)
 	waitLive(t, n.LocalURL(), "demo")
-	room := openStream(t, http.DefaultClient, n.URL()+"/v1/rooms/demo/events")
-	health := openStream(t, http.DefaultClient, n.URL()+"/v1/rooms/demo/events") // the two kinds come in any order
+	room := openStream(t, sim.Client(t), n.URL()+"/v1/rooms/demo/events")
+	health := openStream(t, sim.Client(t), n.URL()+"/v1/rooms/demo/events") // the two kinds come in any order
 	link := gatewaytest.NewUDPRelay(t, n.MediaAddr(), 1, nil, nil)
 	p := gatewaytest.Play(t, n.LocalURL()+"/whep/demo", link.Way())
 	session := strings.TrimPrefix(p.Session.Location(), n.URL())
-	own := openStream(t, http.DefaultClient, n.URL()+n.subscribe(t, session+"/events", `["layer"]`))
+	own := openStream(t, sim.Client(t), n.URL()+n.subscribe(t, session+"/events", `["layer"]`))
 	own.waitContaining(t, "layer", `"rid":"m"`, `"auto":true`)
 	testwait.Eventually(t, "frames are rendered", func() bool { return len(p.Seen(time.Time{}, time.Now()).Frames) > 30 })
 
@@ -115,7 +115,7 @@ func TestPublisherReceivesDemand(t *testing.T) {
 	n := start(t)
 	p := gatewaytest.PublishLayers(t, n.LocalURL(), "sim", testLayers()...)
 	waitLive(t, n.LocalURL(), "sim")
-	demand := openStream(t, http.DefaultClient, n.URL()+n.subscribe(t, strings.TrimPrefix(p.Session.Location(), n.URL())+"/events", `["demand"]`))
+	demand := openStream(t, sim.Client(t), n.URL()+n.subscribe(t, strings.TrimPrefix(p.Session.Location(), n.URL())+"/events", `["demand"]`))
 	demand.waitContaining(t, "demand", `{"rid":null}`)
 	v := viewLayers(t, n, "sim")
 	demand.waitContaining(t, "demand", `{"rid":"b"}`)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"net/http"
 	"strconv"
 	"strings"
@@ -18,6 +17,8 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/gateway/load"
+	"github.com/sluicemedia/sluice/internal/test/inspect"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
@@ -65,13 +66,13 @@ func startWithFakeLoad(t *testing.T, log *slog.Logger, options ...func(*gateway.
 		o(&cfg)
 	}
 	b := &fakeLoad{}
-	return node{gatewaytest.Run(t, cfg, log, func(g *gateway.Gateway) { g.Watch(b.source()) })}, b
+	return asNode(gatewaytest.Run(t, cfg, log, func(g *gateway.Gateway) { inspect.Of(g).Watch(b.source()) })), b
 }
 
 // waitMetric waits until /metrics contains the line.
 func (n node) waitMetric(t *testing.T, line string) {
 	t.Helper()
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	client := sim.Client(t)
 	testwait.Eventually(t, line, func() bool {
 		_, body := get(t, client, n.AdminURL()+"/metrics")
 		return strings.Contains(body, line+"\n")
@@ -159,7 +160,7 @@ func TestOverloadRefusesBeforeReadingOffer(t *testing.T) {
 		return n.do(t, "POST", "/whip/demo", []string{"Content-Type", "application/sdp"}, "x").StatusCode == http.StatusServiceUnavailable
 	})
 	for _, path := range []string{"/whip/demo", "/whep/demo"} {
-		conn, err := net.Dial("tcp", strings.TrimPrefix(n.LocalURL(), "http://"))
+		conn, err := sim.Dial(t, strings.TrimPrefix(n.LocalURL(), "http://"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -195,7 +196,7 @@ func TestBusyMachineAdmitsOffers(t *testing.T) {
 		Media:  func() load.Media { return load.Media{Delay: time.Second} },
 		Census: func() load.Census { return load.Census{} },
 	}
-	n := node{gatewaytest.Run(t, cfg, slog.New(slog.DiscardHandler), func(g *gateway.Gateway) { g.Watch(busy) })}
+	n := asNode(gatewaytest.Run(t, cfg, slog.New(slog.DiscardHandler), func(g *gateway.Gateway) { inspect.Of(g).Watch(busy) }))
 	n.waitMetric(t, `sluice_load_delay_seconds{signal="packets"} 1`)
 	for range 5 {
 		n.post(t, "/whip/demo", "", offer(t, webrtc.RTPTransceiverDirectionSendonly))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/whep"
 )
 
@@ -33,7 +34,7 @@ func requestAlias(t *testing.T, n *gatewaytest.Node, method, path, token string)
 	if method == "POST" {
 		body = "v=0\r\n"
 	}
-	a := node{n}.do(t, method, path, headers, body)
+	a := asNode(n).do(t, method, path, headers, body)
 	if a.StatusCode < 400 {
 		return a.StatusCode, ""
 	}
@@ -127,14 +128,14 @@ func TestAliasTakesRoomFromToken(t *testing.T) {
 func TestSessionsByAlias(t *testing.T) {
 	t.Parallel()
 	n := startWithAliases(t, []string{"mediamtx", "broadcast-box"})
-	created := node{n}.do(t, "POST", "/v1/rooms", asJSON, `{"name":"demo","wait":true}`)
+	created := asNode(n).do(t, "POST", "/v1/rooms", asJSON, `{"name":"demo","wait":true}`)
 	if created.StatusCode != http.StatusCreated {
 		t.Fatalf("create room: got %d %s", created.StatusCode, created.Body)
 	}
 	gatewaytest.Publish(t, n.URL(), "demo", 10, codecNamed(t, "VP8"))
 	gatewaytest.View(t, n.URL(), "demo", codecNamed(t, "VP8"))
 	for path, token := range map[string]string{"/demo/whep": "", "/api/whep": "demo"} {
-		pc, err := webrtc.NewPeerConnection(webrtc.Configuration{})
+		pc, err := sim.NewPeerConnection(t, webrtc.Configuration{})
 		if err != nil {
 			t.Fatal(err)
 		}

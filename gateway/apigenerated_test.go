@@ -172,7 +172,7 @@ func deleteAllRooms(t *testing.T, n *gatewaytest.Node, token string) {
 		if token != "" {
 			headers = append(headers, "Authorization", "Bearer "+token)
 		}
-		if a := (node{n}).do(t, "DELETE", "/v1/rooms/"+r.Name, headers, ""); a.StatusCode != http.StatusNoContent {
+		if a := asNode(n).do(t, "DELETE", "/v1/rooms/"+r.Name, headers, ""); a.StatusCode != http.StatusNoContent {
 			t.Errorf("end room %s: got %d %s", r.Name, a.StatusCode, a.Body)
 		}
 	}

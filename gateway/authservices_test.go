@@ -18,6 +18,7 @@ import (
 	standardwebhooks "github.com/standard-webhooks/standard-webhooks/libraries/go"
 
 	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
@@ -34,7 +35,7 @@ func newKeyServer(t *testing.T) *keyServer {
 	t.Helper()
 	s := &keyServer{}
 	s.rotate(t, "one")
-	s.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	s.Server = sim.NewServer(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.fetched++
@@ -127,7 +128,7 @@ type authService struct {
 func newAuthService(t *testing.T) *authService {
 	t.Helper()
 	s := &authService{secret: hookSecret}
-	s.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s.Server = sim.NewServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
 		if err != nil {
 			return
@@ -168,7 +169,7 @@ func TestAuthWebhook(t *testing.T) {
 	cfg := loopbackConfig(t)
 	cfg.AuthWebhook, cfg.AuthWebhookSecretFile = service.URL, file
 	running, log, hangup, _ := startReloadable(t, cfg)
-	n := node{running}
+	n := asNode(running)
 	want := func(name, token string, status int) {
 		t.Helper()
 		if resp := n.do(t, "GET", "/v1/rooms", bearerOf(token), ""); resp.StatusCode != status {
@@ -211,7 +212,7 @@ func TestAuthWebhook(t *testing.T) {
 // match whole lines.
 func (n node) metrics(t *testing.T) string {
 	t.Helper()
-	_, body := get(t, &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}, n.AdminURL()+"/metrics")
+	_, body := get(t, sim.Client(t), n.AdminURL()+"/metrics")
 	return "\n" + body
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/analytics/schema"
 	"github.com/sluicemedia/sluice/internal/calls"
+	"github.com/sluicemedia/sluice/internal/test/inspect"
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
@@ -63,7 +64,7 @@ func startTappedNodes(t *testing.T, count int, options ...func(*gateway.Config))
 		for _, o := range options {
 			o(&cfg)
 		}
-		nodes[i] = node{gatewaytest.Run(t, cfg, slog.New(slog.NewTextHandler(t.Output(), nil)), func(g *gateway.Gateway) { g.TapAnalytics(tap.receive) })}
+		nodes[i] = asNode(gatewaytest.Run(t, cfg, slog.New(slog.NewTextHandler(t.Output(), nil)), func(g *gateway.Gateway) { inspect.Of(g).TapAnalytics(tap.receive) }))
 	}
 	for _, n := range nodes {
 		n.WaitReady(t)
@@ -157,7 +158,7 @@ func TestAnalyticsHashSurvivesARestart(t *testing.T) {
 	withKeys(t)(&cfg)
 	hlsWithoutFFmpeg(&cfg)
 	for i := range 2 {
-		n := node{gatewaytest.Run(t, cfg, slog.New(slog.NewTextHandler(t.Output(), nil)), func(g *gateway.Gateway) { g.TapAnalytics(tap.receive) })}
+		n := asNode(gatewaytest.Run(t, cfg, slog.New(slog.NewTextHandler(t.Output(), nil)), func(g *gateway.Gateway) { inspect.Of(g).TapAnalytics(tap.receive) }))
 		n.WaitReady(t)
 		if i == 0 {
 			n.createRoom(t, "all-admin-key", `{"name":"demo","hls":true}`)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"net"
 	"strings"
 	"testing"
 	"time"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/events"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/whep"
 	"github.com/sluicemedia/sluice/whip"
@@ -86,9 +88,9 @@ type dataClient struct {
 // reading while it has capacity frames queued.
 func connectData(t *testing.T, url, token string, capacity int) dataClient {
 	t.Helper()
-	var settings webrtc.SettingEngine
+	settings := sim.Settings(t)
 	settings.SetIncludeLoopbackCandidate(true)
-	settings.SetInterfaceFilter(func(name string) bool { return name == "lo" })
+	settings.SetIPFilter(net.IP.IsLoopback)
 	pc, err := webrtc.NewAPI(webrtc.WithSettingEngine(settings)).NewPeerConnection(webrtc.Configuration{})
 	if err != nil {
 		t.Fatal(err)
@@ -109,9 +111,9 @@ func connectData(t *testing.T, url, token string, capacity int) dataClient {
 	}
 	var s interface{ Location() string }
 	if strings.Contains(url, "/whip/") {
-		s, err = (&whip.Client{URL: url, Token: token}).Publish(t.Context(), pc)
+		s, err = (&whip.Client{URL: url, Token: token, HTTP: sim.Client(t)}).Publish(t.Context(), pc)
 	} else {
-		s, err = (&whep.Client{URL: url, Token: token}).Play(t.Context(), pc)
+		s, err = (&whep.Client{URL: url, Token: token, HTTP: sim.Client(t)}).Play(t.Context(), pc)
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -153,7 +153,7 @@ func TestDrainSettingsAreReloaded(t *testing.T) {
 	cfg.Node, cfg.Cluster, cfg.Join, cfg.DrainDeadline = "n2", "127.0.0.1:0", []string{other.ClusterAddress()}, 0
 	started, log, hangup, set := startReloadable(t, cfg)
 	started.WaitReady(t)
-	n := node{started}
+	n := asNode(started)
 	reload := func() {
 		t.Helper()
 		before := log.count("configuration reloaded")

@@ -62,7 +62,7 @@ func awaitMove(t *testing.T, from, to node) {
 // nodes.
 func TestRoomMoveLosesNoFrames(t *testing.T) {
 	t.Parallel()
-	nodes := gatewaytest.StartNodes(t, 3, func(c *gateway.Config) { c.Relay = "always" })
+	nodes := startNodes(t, 3, func(c *gateway.Config) { c.Relay = "always" })
 	vp8 := codecNamed(t, "VP8")
 	gatewaytest.Publish(t, nodes[0].URL(), "room", 30, vp8)
 	viewers, last := make([]*gatewaytest.Viewer, len(nodes)), make([]int, len(nodes))
@@ -151,7 +151,7 @@ func TestDrainWhileOthersAreFull(t *testing.T) {
 			testwait.Eventually(t, "the other node refuses viewers", func() bool {
 				return other.do(t, "POST", "/whep/else", []string{"Content-Type", "application/sdp"}, watch).StatusCode == http.StatusServiceUnavailable
 			})
-			n := node{first}
+			n := asNode(first)
 			nodeInfo := func(name string) (m struct {
 				State       string
 				Full, Heard bool
@@ -169,20 +169,20 @@ func TestDrainWhileOthersAreFull(t *testing.T) {
 			})
 			viewer, last := gatewaytest.View(t, first.URL(), "room", vp8), -1
 			followFrames(t, viewer, &last, 30)
-			first.Drain(time.Hour)
+			n.Drain(time.Hour)
 			followFrames(t, viewer, &last, 45)
-			if owner := first.OwnerOf("room"); owner != "n1" {
+			if owner := n.OwnerOf("room"); owner != "n1" {
 				t.Fatalf("the room went to %s, which is full", owner)
 			}
 			if capacityReturns {
 				load.busy.Store(0)
-				testwait.Eventually(t, "the room has moved", func() bool { return first.OwnerOf("room") == "n2" })
+				testwait.Eventually(t, "the room has moved", func() bool { return n.OwnerOf("room") == "n2" })
 				followFrames(t, viewer, &last, 45)
 				return
 			}
 			const deadline = time.Second
 			startTime := time.Now()
-			<-first.Drain(deadline)
+			<-n.Drain(deadline)
 			if took := time.Since(startTime); took < deadline || len(first.Sessions().List()) > 0 {
 				t.Errorf("the drain ended after %v of %v with %d sessions", took, deadline, len(first.Sessions().List()))
 			}

@@ -16,6 +16,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/analytics/schema"
+	"github.com/sluicemedia/sluice/internal/test/inspect"
 	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/whip"
 )
@@ -112,7 +113,7 @@ func TestE2ECollectorBytesAndCountries(t *testing.T) {
 	cfg.AnalyticsCountries = filepath.Join(t.TempDir(), "countries.mmdb")
 	writeFile(t, cfg.AnalyticsCountries, loopbackCountry(t, "SE"))
 	n := gatewaytest.Run(t, cfg, slog.New(slog.NewTextHandler(log, nil)), func(g *gateway.Gateway) {
-		g.TapAnalytics(tap.receive)
+		inspect.Of(g).TapAnalytics(tap.receive)
 		g.ReloadOn(func() (gateway.Config, error) { return cfg, nil }, nil)
 	})
 	n.WaitReady(t)

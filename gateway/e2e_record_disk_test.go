@@ -35,7 +35,7 @@ func recordOnBadDisk(t *testing.T, fault string, clip *recordingtest.Clip) {
 			c.RecordMinFree = gateway.Size(disk.Available() - 2500<<10)
 		}
 	})
-	url, log := recordRoom(t, n.URL(), "demo"), &logReader{node: node{n}, client: n.Client}
+	url, log := recordRoom(t, n.URL(), "demo"), &logReader{node: asNode(n), client: n.Client}
 	log.next(t) // the snapshot
 	gatewaytest.PublishClips(t, url, gatewaytest.Way{}, &recordingtest.Sender{Clip: clip})
 	nextRecordingEvent(t, log, events.RecordingStarted)

@@ -206,8 +206,8 @@ func TestE2ETranscodeEdgeAndMove(t *testing.T) {
 	sender, _ := ladderSender(t, "320x180", "200k", "2", "")
 	gatewaytest.PublishClips(t, room.whip(), gatewaytest.Way{}, sender)
 	room.await("idle", "")
-	name := nodes[0].OwnerOf("demo")
-	i := slices.IndexFunc(nodes, func(n *gatewaytest.Node) bool { return n.Name() == name })
+	name := asNode(nodes[0]).OwnerOf("demo")
+	i := slices.IndexFunc(nodes, func(n *gatewaytest.Node) bool { return asNode(n).Name() == name })
 	owner, edge := nodes[i], nodes[(i+1)%len(nodes)]
 	room.base = edge.LocalURL()
 	viewer := gatewaytest.ViewPackets(t, edge.LocalURL(), "demo", ladderCodec("VP8"))
@@ -216,7 +216,7 @@ func TestE2ETranscodeEdgeAndMove(t *testing.T) {
 		t.Errorf("got the job on %s, want it on the owner %s", got, name)
 	}
 
-	owner.Drain(time.Minute)
+	asNode(owner).Drain(time.Minute)
 	var longest time.Duration
 	_, last := ladderAwaitFrames(t, viewer, 1)
 	for since := last; last.Sub(since) < 15*time.Second; {

@@ -13,6 +13,7 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
@@ -28,7 +29,7 @@ func (n node) browse(t *testing.T, path string) response {
 	}
 	req.Header.Set("Accept", browserAccept)
 	req.Close = true
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := sim.Client(t).Do(req)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/whep"
 )
@@ -45,8 +46,8 @@ func (v httpVersion) client(t *testing.T) *http.Client {
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(v == http1)
 	protocols.SetUnencryptedHTTP2(v == http2)
-	transport := &http.Transport{Protocols: protocols}
-	t.Cleanup(transport.CloseIdleConnections)
+	transport := sim.Transport(t)
+	transport.Protocols = protocols
 	return &http.Client{Transport: transport}
 }
 

@@ -56,7 +56,7 @@ func injections() map[string]func(*testing.T, *faultBed, string) causeProbe {
 		"tcp-reset":      behindMiddlebox(func(m *middlebox) { awaitConsentChecks(); m.reset() }),
 		"relay-password": refusedByRelay(viewerRole, func(_ *loggedNode, username, _ string) (string, string) { return username, "guessed" }),
 		"relay-expired": refusedByRelay(publisherRole, func(r *loggedNode, username, _ string) (string, string) {
-			return r.TURNLogin(username[strings.LastIndex(username, ":")+1:], time.Now().Add(-time.Hour))
+			return asNode(r.Node).TURNLogin(username[strings.LastIndex(username, ":")+1:], time.Now().Add(-time.Hour))
 		}),
 		"relay-quota":    refusedByRelay(viewerRole, nil),
 		"nobody":         faultyFromStart(viewerRole, peerOptions{}),

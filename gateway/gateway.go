@@ -105,7 +105,7 @@ func New(cfg Config, log *slog.Logger) (*Gateway, error) {
 		}
 	}
 	warnOfExposure(&cfg, log)
-	g.inspect()
+	g.showComponents()
 	return g, nil
 }
 

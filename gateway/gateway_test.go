@@ -17,6 +17,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
@@ -57,7 +58,7 @@ func TestStopEndsSessions(t *testing.T) {
 	if left := n.Sessions().List(); len(left) != 0 {
 		t.Errorf("%d sessions are left", len(left))
 	}
-	if _, err := net.DialTimeout("tcp", strings.TrimPrefix(n.LocalURL(), "http://"), time.Second); err == nil {
+	if _, err := sim.Dial(t, strings.TrimPrefix(n.LocalURL(), "http://")); err == nil {
 		t.Error("the node still listens")
 	}
 }
@@ -67,7 +68,7 @@ func TestStopEndsSessions(t *testing.T) {
 func TestStopDoesNotWaitForIdleConnections(t *testing.T) {
 	n := gatewaytest.Start(t)
 	for _, text := range []string{"", "POST /whip/demo HTTP/1.1\r\nHost: x\r\nContent-Type: application/sdp\r\nContent-Length: 1000\r\n\r\nv=0"} {
-		conn, err := net.Dial("tcp", strings.TrimPrefix(n.LocalURL(), "http://"))
+		conn, err := sim.Dial(t, strings.TrimPrefix(n.LocalURL(), "http://"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -121,7 +122,7 @@ func TestMetrics(t *testing.T) {
 	n.post(t, "/whip/demo", "publish-key", offer(t, webrtc.RTPTransceiverDirectionSendonly))
 	n.do(t, "POST", "/whip/demo", []string{"Authorization", "Bearer wrong-token"}, "")
 	n.do(t, "BREW", "/whip/demo", nil, "")
-	_, body := get(t, &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}, n.AdminURL()+"/metrics")
+	_, body := get(t, sim.Client(t), n.AdminURL()+"/metrics")
 	for _, want := range []string{
 		"sluice_ready 1", "sluice_rooms 1", `sluice_sessions{role="publisher",state="connecting"} 1`,
 		"sluice_auth_refused_total 1", `sluice_refused_total{problem="invalid-token"} 1`, "sluice_http_panics_total 0", "sluice_rtp_out_packets_total 0", "sluice_build_info{", "go_goroutines ",

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/pion/webrtc/v4"
+
+	"github.com/sluicemedia/sluice/internal/test/sim"
 )
 
 // TestFailureLimit exceeds an address's failure limit with each kind of bad request and
@@ -51,7 +53,7 @@ func TestFailureLimit(t *testing.T) {
 			if resp := n.do(t, "DELETE", session, nil, ""); resp.StatusCode != http.StatusOK {
 				t.Errorf("a valid DELETE: got %d, want 200", resp.StatusCode)
 			}
-			if _, metrics := get(t, &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}, n.AdminURL()+"/metrics"); !strings.Contains(metrics, "sluice_http_limited_total "+strconv.FormatInt(limited.Load(), 10)+"\n") {
+			if _, metrics := get(t, sim.Client(t), n.AdminURL()+"/metrics"); !strings.Contains(metrics, "sluice_http_limited_total "+strconv.FormatInt(limited.Load(), 10)+"\n") {
 				t.Errorf("sluice_http_limited_total is not %d", limited.Load())
 			}
 		})

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	problems "github.com/sluicemedia/sluice/internal/problem"
 )
 
 // problem is the body of an error response.
@@ -34,7 +34,7 @@ func checkProblem(t *testing.T, r *http.Request, resp *http.Response, body []byt
 	if err := json.Unmarshal(body, &p); err != nil {
 		t.Errorf("%s %s: %v", r.Method, r.URL.Path, err)
 	}
-	if p.Status != resp.StatusCode || !slices.Contains(gateway.ProblemNames(), strings.TrimPrefix(p.Type, "/problems/")) || p.Title == "" || p.Detail == "" {
+	if p.Status != resp.StatusCode || !slices.Contains(problemNames(), strings.TrimPrefix(p.Type, "/problems/")) || p.Title == "" || p.Detail == "" {
 		t.Errorf("%s %s: %d with the problem %+v", r.Method, r.URL.Path, resp.StatusCode, p)
 	}
 	if p.RequestID == "" || p.RequestID != resp.Header.Get("X-Request-Id") {
@@ -207,4 +207,12 @@ func TestPreflight(t *testing.T) {
 	if got := n.do(t, "OPTIONS", "/whip/demo", nil, "").Header.Get("Accept-Post"); got != "application/sdp" {
 		t.Errorf("Accept-Post is %q", got)
 	}
+}
+
+// problemNames returns the names of the problem types.
+func problemNames() (names []string) {
+	for _, t := range problems.Types() {
+		names = append(names, t.Name)
+	}
+	return names
 }

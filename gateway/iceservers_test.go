@@ -78,7 +78,7 @@ func TestICEServersFileIsReloaded(t *testing.T) {
 	cfg.ICEServersFile = filepath.Join(t.TempDir(), "ice-servers")
 	writeFile(t, cfg.ICEServersFile, "stun:first.example\n")
 	n, log, hangup, _ := startReloadable(t, cfg)
-	link := func() string { return node{n}.do(t, "OPTIONS", "/whip/demo", nil, "").Header.Get("Link") }
+	link := func() string { return asNode(n).do(t, "OPTIONS", "/whip/demo", nil, "").Header.Get("Link") }
 	if got := link(); got != `<stun:first.example>; rel="ice-server"` {
 		t.Errorf("got %q", got)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
@@ -343,7 +344,7 @@ func TestLayerRefusals(t *testing.T) {
 // offerOf returns a viewer's offer with media sections of the given kinds, in order.
 func offerOf(t *testing.T, kinds ...string) string {
 	t.Helper()
-	pc, err := webrtc.NewPeerConnection(webrtc.Configuration{})
+	pc, err := sim.NewPeerConnection(t, webrtc.Configuration{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
@@ -132,7 +133,7 @@ func expectFrames(t *testing.T, v *gatewaytest.Viewer, p *gatewaytest.Publisher,
 func waitLive(t *testing.T, base, room string) {
 	t.Helper()
 	testwait.Eventually(t, "room "+room+" live", func() bool {
-		response, err := http.Get(base + "/v1/rooms/" + room)
+		response, err := sim.Client(t).Get(base + "/v1/rooms/" + room)
 		if err != nil {
 			t.Fatal(err)
 		}

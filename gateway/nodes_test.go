@@ -14,6 +14,7 @@ import (
 	registry "github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/events"
 	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
@@ -41,7 +42,7 @@ func TestRoomOfAnotherNode(t *testing.T) {
 	stream.roomEvent(t, events.Snapshot)
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
-	conn, resp, err := websocket.Dial(ctx, b.LocalURL()+"/v1/rooms/demo/events", nil)
+	conn, resp, err := websocket.Dial(ctx, b.LocalURL()+"/v1/rooms/demo/events", &websocket.DialOptions{HTTPClient: sim.Client(t)})
 	if err != nil {
 		t.Fatal(err)
 	}

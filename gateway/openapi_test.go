@@ -21,6 +21,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/inspect"
 	"github.com/sluicemedia/sluice/session"
 )
 
@@ -69,7 +70,7 @@ func TestRoutesAreDocumented(t *testing.T) {
 		}
 	}
 	var served []string
-	for _, r := range gatewaytest.Start(t).Routes() {
+	for _, r := range start(t).Routes() {
 		served = append(served, regexp.MustCompile(`[:*](\w+)`).ReplaceAllString(r, "{$1}"))
 	}
 	for _, r := range served {
@@ -108,7 +109,7 @@ func TestCausesAreDocumented(t *testing.T) {
 func TestProblemPages(t *testing.T) {
 	t.Parallel()
 	n := start(t)
-	for _, name := range gateway.ProblemNames() {
+	for _, name := range problemNames() {
 		resp := n.do(t, "GET", "/problems/"+name, nil, "")
 		body := resp.Body
 		if resp.StatusCode != http.StatusOK || !strings.Contains(body, name) {
@@ -130,11 +131,17 @@ func TestProblemPages(t *testing.T) {
 
 // node is a test node. When created by start, it validates every response against
 // openapi.yaml.
-type node struct{ *gatewaytest.Node }
+type node struct {
+	*gatewaytest.Node
+	*inspect.Probe
+}
+
+// asNode adds the test helpers to a running node. Its responses are not validated.
+func asNode(n *gatewaytest.Node) node { return node{n, inspect.Of(n.Gateway)} }
 
 func start(t *testing.T, options ...func(*gateway.Config)) node {
 	t.Helper()
-	n := node{gatewaytest.Start(t, options...)}
+	n := asNode(gatewaytest.Start(t, options...))
 	router := documentedRoutes(t)
 	n.Client.Transport = &validatingTransport{t: t, router: router, next: n.Client.Transport}
 	n.Client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }

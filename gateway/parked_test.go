@@ -2,7 +2,6 @@ package gateway_test
 
 import (
 	"fmt"
-	"net"
 	"net/http"
 	"net/netip"
 	"strings"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 )
 
 const parkedMemory = 4 << 20 // room for about 100 requests
@@ -98,7 +98,7 @@ func TestHeldRequestsAreLimited(t *testing.T) {
 		t.Parallel()
 		n := start(t, withLittleHTTPMemory)
 		for range 60 {
-			c, err := net.Dial("tcp", strings.TrimPrefix(n.LocalURL(), "http://"))
+			c, err := sim.Dial(t, strings.TrimPrefix(n.LocalURL(), "http://"))
 			if err != nil {
 				t.Fatal(err)
 			}

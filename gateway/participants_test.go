@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/events"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 )
 
 // roomTab is a participant of the room demo with a WebSocket.
@@ -25,7 +26,7 @@ func tabQuery(name string) string { return "?participant_key=" + name + "-012345
 
 func openRoomTab(t *testing.T, n node, token, query string) roomTab {
 	t.Helper()
-	options := &websocket.DialOptions{}
+	options := &websocket.DialOptions{HTTPClient: sim.Client(t)}
 	if token != "" {
 		options.HTTPHeader = http.Header{"Authorization": {"Bearer " + token}}
 	}

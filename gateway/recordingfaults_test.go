@@ -6,7 +6,6 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/recording"
 )
 
@@ -182,7 +182,7 @@ func TestRecordingsAreListedWithoutSigningKey(t *testing.T) {
 	dir, keys := t.TempDir(), filepath.Join(t.TempDir(), "keys")
 	writeFile(t, keys, "record-key-1 demo record\n")
 	url := "/v1/recordings/" + seedRecording(t, dir, "n1", 0)
-	notANode := httptest.NewServer(http.NotFoundHandler())
+	notANode := sim.NewServer(t, http.NotFoundHandler())
 	t.Cleanup(notANode.Close)
 	a := recordingClient{t, start(t, func(c *gateway.Config) {
 		c.RecordDir, c.AuthTokenFile, c.Cluster, c.BootstrapExpect = dir, keys, "127.0.0.1:0", 3

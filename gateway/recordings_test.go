@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,6 +14,7 @@ import (
 	"github.com/sluicemedia/sluice/events"
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/recording"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
@@ -146,7 +146,7 @@ func nextRecordingEvent(t *testing.T, f *logReader, want events.Type) (r events.
 
 func autoRoom(t *testing.T, n node) (recordingClient, *logReader) {
 	t.Helper()
-	a, log := recordingClient{t, n, ""}, &logReader{node: n, client: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}}
+	a, log := recordingClient{t, n, ""}, &logReader{node: n, client: sim.Client(t)}
 	a.do(201, "POST", "/v1/rooms", `{"name":"demo","record":"auto"}`)
 	log.next(t) // the snapshot
 	a.publish()

@@ -10,6 +10,7 @@ import (
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 )
 
 func TestDataDirectoryIsLocked(t *testing.T) {
@@ -44,7 +45,7 @@ func TestDataDirectoryIsLocked(t *testing.T) {
 func TestRegistryMetrics(t *testing.T) {
 	t.Parallel()
 	n := gatewaytest.Start(t)
-	_, body := get(t, &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}, n.AdminURL()+"/metrics")
+	_, body := get(t, sim.Client(t), n.AdminURL()+"/metrics")
 	for _, want := range []string{
 		"\nsluice_registry_leader 1\n", "\nsluice_registry_failed 0\n", "\nsluice_registry_write_errors_total 0\n",
 		"\nsluice_registry_applied_index ", "\nsluice_registry_write_seconds_bucket{le=\"0.005\"} ", "\nsluice_registry_write_seconds_bucket{le=\"+Inf\"} ",

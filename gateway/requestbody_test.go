@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 )
 
 const formType = "application/x-www-form-urlencoded"
@@ -20,7 +21,7 @@ const formType = "application/x-www-form-urlencoded"
 // startUnchecked is start for requests that are accepted although openapi.yaml cannot describe them.
 func startUnchecked(t *testing.T, options ...func(*gateway.Config)) node {
 	t.Helper()
-	n := node{gatewaytest.Start(t, options...)}
+	n := asNode(gatewaytest.Start(t, options...))
 	n.Client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	return n
 }
@@ -96,7 +97,7 @@ func TestPasswordSurvivesEncoding(t *testing.T) {
 
 func TestWebSocketCommandErrors(t *testing.T) {
 	t.Parallel()
-	conn, _, err := websocket.Dial(t.Context(), startUnchecked(t).LocalURL()+"/v1/rooms/demo/events", nil)
+	conn, _, err := websocket.Dial(t.Context(), startUnchecked(t).LocalURL()+"/v1/rooms/demo/events", &websocket.DialOptions{HTTPClient: sim.Client(t)})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -19,6 +18,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/internal/calls"
 	"github.com/sluicemedia/sluice/internal/presence"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
@@ -160,6 +160,7 @@ func TestPersonalWebSocket(t *testing.T) {
 	n := start(t, withKeys(t))
 	dial := func(token string) *websocket.Conn {
 		conn, _, err := websocket.Dial(t.Context(), n.LocalURL()+"/v1/me/events", &websocket.DialOptions{
+			HTTPClient:   sim.Client(t),
 			Subprotocols: []string{"sluice.events", "bearer." + token},
 		})
 		if err != nil {
@@ -211,7 +212,7 @@ func TestCallWebhooks(t *testing.T) {
 		}
 	}
 	received := make(chan request, 16)
-	app := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	app := sim.NewServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		verifier, _ := standardwebhooks.NewWebhook(webhookSecret)
 		var q request

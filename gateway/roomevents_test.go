@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicemedia/sluice/events"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
@@ -82,7 +83,7 @@ func TestRoomEventsWebSocket(t *testing.T) {
 	n := start(t)
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
-	conn, _, err := websocket.Dial(ctx, n.LocalURL()+"/v1/rooms/demo/events", nil)
+	conn, _, err := websocket.Dial(ctx, n.LocalURL()+"/v1/rooms/demo/events", &websocket.DialOptions{HTTPClient: sim.Client(t)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -228,6 +229,7 @@ func TestMessageRateLimitOverWebSocket(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	conn, _, err := websocket.Dial(ctx, n.LocalURL()+"/v1/rooms/demo/events", &websocket.DialOptions{
+		HTTPClient:   sim.Client(t),
 		Subprotocols: []string{events.Subprotocol, "bearer.watch-key-1"},
 	})
 	if err != nil {

@@ -24,7 +24,7 @@ func startNodes(t *testing.T, count int, options ...func(*gateway.Config)) []nod
 	for i, n := range gatewaytest.StartNodes(t, count, options...) {
 		n.Client.Transport = &validatingTransport{t: t, router: router, next: n.Client.Transport}
 		n.Client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-		nodes[i] = node{n}
+		nodes[i] = asNode(n)
 	}
 	return nodes
 }

@@ -10,12 +10,13 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 )
 
 // offer returns a browser-like offer with audio and video in the given direction.
 func offer(t *testing.T, direction webrtc.RTPTransceiverDirection) string {
 	t.Helper()
-	pc, err := webrtc.NewPeerConnection(webrtc.Configuration{})
+	pc, err := sim.NewPeerConnection(t, webrtc.Configuration{})
 	if err != nil {
 		t.Fatal(err)
 	}

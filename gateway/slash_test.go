@@ -44,7 +44,7 @@ func TestTrailingSlashOnEveryRoute(t *testing.T) {
 func TestTrailingSlashThroughAnotherNode(t *testing.T) {
 	t.Parallel()
 	nodes := gatewaytest.StartNodes(t, 2)
-	first, second := node{nodes[0]}, node{nodes[1]}
+	first, second := asNode(nodes[0]), asNode(nodes[1])
 	session, _ := first.post(t, "/whip/demo/", "", offer(t, webrtc.RTPTransceiverDirectionSendonly))
 	for _, n := range []node{first, second} { // one of them is not the owner
 		n.join(t, "demo", "", `{"identity":"ann"}`)

@@ -272,7 +272,7 @@ func TestPacketsOfAllSizes(t *testing.T) {
 		t.Run(host, func(t *testing.T) {
 			t.Parallel()
 			testenv.NeedAddresses(t, host)
-			r := newSRTPRun(t, node{gatewaytest.StartOn(t, host)})
+			r := newSRTPRun(t, asNode(gatewaytest.StartOn(t, host)))
 			r.jump, r.burst = 0, len(gatewaytest.StampedSizes)
 			r.nacks = 2 // large packets quickly exhaust a viewer's retransmission budget
 			r.publish("VP8", gatewaytest.OddSource)

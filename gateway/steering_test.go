@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
@@ -80,7 +81,7 @@ func TestCallInCluster(t *testing.T) {
 	bob := gatewaytest.PublishTalk(t, nodes[0].URL()+"/whip/demo/bob", gatewaytest.Way{}, talk)
 	waitPublications(t, nodes[0], "demo", 2)
 	ann.SetSpeaking(true)
-	stream := openStream(t, http.DefaultClient, nodes[1].URL()+"/v1/rooms/demo/events?transient=true")
+	stream := openStream(t, sim.Client(t), nodes[1].URL()+"/v1/rooms/demo/events?transient=true")
 	stream.waitContaining(t, "speakers.changed", `"publications":["ann"]`)
 	stream.close()
 
@@ -99,12 +100,12 @@ func TestCallInCluster(t *testing.T) {
 	ann.SetSpeaking(false)
 	bob.SetSpeaking(true)
 	// A stream that opens before the room's log has arrived is closed, and its client reconnects.
-	stream = openStream(t, http.DefaultClient, nodes[1].URL()+"/v1/rooms/demo/events?transient=true")
+	stream = openStream(t, sim.Client(t), nodes[1].URL()+"/v1/rooms/demo/events?transient=true")
 	testwait.Eventually(t, "Bob speaks", func() bool {
 		select {
 		case e, open := <-stream.events:
 			if !open {
-				stream = openStream(t, http.DefaultClient, nodes[1].URL()+"/v1/rooms/demo/events?transient=true")
+				stream = openStream(t, sim.Client(t), nodes[1].URL()+"/v1/rooms/demo/events?transient=true")
 			}
 			return e.kind == "speakers.changed" && strings.Contains(e.data, `"bob"`) || strings.Contains(e.data, `"speakers":["bob"`)
 		default:

@@ -63,7 +63,7 @@ func TestTokenInQueryOrBareHeader(t *testing.T) {
 			cfg := loopbackConfig(t)
 			withTokens(t)(&cfg)
 			tc.option(&cfg)
-			n := node{gatewaytest.Run(t, cfg, slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})))}
+			n := asNode(gatewaytest.Run(t, cfg, slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))))
 			headers := []string{"Content-Type", "application/sdp"}
 			if tc.header != "" {
 				headers = append(headers, "Authorization", tc.header)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicemedia/sluice/events"
 	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 )
 
 // TestEventsURLOfJoin reads a room's events with only the URL that join returned, on a
@@ -37,7 +38,7 @@ func TestEventsURLOfJoin(t *testing.T) {
 
 			ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 			defer cancel()
-			conn, _, err := websocket.Dial(ctx, guest.Events, nil)
+			conn, _, err := websocket.Dial(ctx, guest.Events, &websocket.DialOptions{HTTPClient: sim.Client(t)})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/testenv"
 	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/session"
@@ -129,7 +130,7 @@ func TestTURNBetweenNodes(t *testing.T) {
 	nodes := gatewaytest.StartNodes(t, 2)
 	codec := codecNamed(t, "VP8")
 	gatewaytest.Publish(t, nodes[0].URL(), "demo", 30, codec)
-	a, b := node{nodes[0]}, node{nodes[1]}
+	a, b := asNode(nodes[0]), asNode(nodes[1])
 	testwait.Eventually(t, "the publisher is live", func() bool { return a.isLive("demo") })
 	iceConfig := gatewaytest.Relayed(t, b.URL()+"/whep/demo", "transport=udp")
 	login := gatewaytest.Relayed(t, a.URL()+"/whep/demo", "transport=udp").ICEServers[0]
@@ -148,7 +149,7 @@ func TestTURNBetweenNodes(t *testing.T) {
 	if resp := b.do(t, "POST", "/v1/nodes/n2/drain", []string{"Content-Type", "application/json"}, `{"deadline":"1m"}`); resp.StatusCode != http.StatusAccepted {
 		t.Fatalf("drain: got %d %s", resp.StatusCode, resp.Body)
 	}
-	pc, err := webrtc.NewPeerConnection(iceConfig)
+	pc, err := sim.NewPeerConnection(t, iceConfig)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,7 @@ import (
 // or is revoked.
 func TestEventStreamsEndWithTheirTokens(t *testing.T) {
 	t.Parallel()
-	n := node{gatewaytest.Start(t, withKeys(t))}
+	n := asNode(gatewaytest.Start(t, withKeys(t)))
 	listen := func(c auth.Claims) *http.Response {
 		t.Helper()
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, n.LocalURL()+"/v1/rooms/demo/events", nil)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/sluicemedia/sluice/events"
 	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
@@ -40,7 +41,7 @@ type webhookReceiver struct {
 func newWebhookReceiver(t *testing.T) *webhookReceiver {
 	t.Helper()
 	h := &webhookReceiver{t: t, status: http.StatusNoContent, secret: webhookSecret, ids: map[events.Type]string{}}
-	h.Server = httptest.NewServer(h)
+	h.Server = sim.NewServer(t, h)
 	t.Cleanup(h.Close)
 	return h
 }
@@ -162,7 +163,7 @@ func TestWebhookStatus(t *testing.T) {
 
 func scrape(t *testing.T, n node) string {
 	t.Helper()
-	resp, err := http.Get(n.AdminURL() + "/metrics")
+	resp, err := sim.Client(t).Get(n.AdminURL() + "/metrics")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -171,7 +172,6 @@ func scrape(t *testing.T, n node) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	http.DefaultClient.CloseIdleConnections()
 	return string(text)
 }
 
@@ -311,12 +311,12 @@ func TestWebhookSecretsAreReloaded(t *testing.T) {
 	writeFile(t, cfg.WebhookSecretFile, newWebhookSecret+"\n"+webhookSecret+"\n")
 	hangup <- syscall.SIGHUP
 	testwait.Eventually(t, "the reload", func() bool { return log.count("configuration reloaded") > 0 })
-	n.TellWebhooks(roomEvent(1, events.SessionJoined))
+	asNode(n).TellWebhooks(roomEvent(1, events.SessionJoined))
 	testwait.Eventually(t, "the event is signed with the new secret", func() bool { return h.acceptedID(events.SessionJoined) != "" })
 	writeFile(t, cfg.WebhookSecretFile, "whsec_short\n")
 	hangup <- syscall.SIGHUP
 	testwait.Eventually(t, "the broken file is logged", func() bool { return log.count("configuration not reloaded") > 0 })
-	n.TellWebhooks(roomEvent(2, events.SessionLeft))
+	asNode(n).TellWebhooks(roomEvent(2, events.SessionLeft))
 	testwait.Eventually(t, "the secret stays", func() bool { return h.acceptedID(events.SessionLeft) != "" })
 	for _, secret := range []string{"C2FVsBQ", "MfKQ9r8", "whsec_short", "key=hidden"} {
 		if log.count(secret) > 0 {

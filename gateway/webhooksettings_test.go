@@ -23,7 +23,7 @@ func TestEndpointSecretIsReloaded(t *testing.T) {
 	running, log, _, _ := startReloadable(t, cfg)
 	ping := func() {
 		t.Helper()
-		pongs, _ := listPage[struct{ OK bool }](t, node{running}, "POST", "/v1/webhooks/test")
+		pongs, _ := listPage[struct{ OK bool }](t, asNode(running), "POST", "/v1/webhooks/test")
 		if len(pongs) != 2 || !pongs[0].OK || !pongs[1].OK {
 			t.Errorf("got %+v, want each receiver to verify with its own secret", pongs)
 		}
@@ -32,7 +32,7 @@ func TestEndpointSecretIsReloaded(t *testing.T) {
 	writeFile(t, file, "# rotated\n"+otherSecret+"\n")
 	own.set(http.StatusNoContent, otherSecret)
 	testwait.Eventually(t, "a reload", func() bool { return log.count("configuration reloaded") > 0 })
-	node{running}.TellWebhooks(roomEvent(1, events.SessionJoined))
+	asNode(running).TellWebhooks(roomEvent(1, events.SessionJoined))
 	testwait.Eventually(t, "both receivers verify an event", func() bool {
 		return shared.acceptedID(events.SessionJoined) != "" && own.acceptedID(events.SessionJoined) != ""
 	})

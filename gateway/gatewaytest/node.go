@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/internal/test/inspect"
 	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/sfu"
 )
@@ -63,7 +64,7 @@ func Run(tb testing.TB, cfg gateway.Config, log *slog.Logger, prepare ...func(*g
 	if cfg.Env.IsSimulated() { // a child process does not run in virtual time
 		cfg.FFmpeg, cfg.RecordFFmpeg = "off", "off"
 	}
-	g, err := gateway.New(cfg, log)
+	g, err := inspect.NewGateway(tb, cfg, log)
 	if err != nil {
 		tb.Fatal(err)
 	}
