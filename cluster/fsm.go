@@ -13,6 +13,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
+
+	"github.com/sluicemedia/sluice/internal/base/chanlock"
 )
 
 // machine is the raft state machine. Its bbolt file is never synced, because every
@@ -33,9 +35,9 @@ type machine struct {
 
 	files atomic.Int64 // number of state files created
 
-	applyMu   chanMutex // held while changing the state; guards the next two fields
-	raftIndex uint64    // last index that raft delivered, in an entry or a snapshot
-	stopped   bool      // an entry was skipped, so no later one may be applied
+	applyMu   chanlock.Mutex // held while changing the state; guards the next two fields
+	raftIndex uint64         // last index that raft delivered, in an entry or a snapshot
+	stopped   bool           // an entry was skipped, so no later one may be applied
 
 	hasV2     atomic.Bool // the state has tableSchema
 	notifying atomic.Bool // onChange is called only once this is set
@@ -49,13 +51,6 @@ type machine struct {
 	stopping chan struct{}         // closed to stop waiting for the disk
 	stopOnce sync.Once
 }
-
-// chanMutex is a lock that may be held across a timer: unlike with sync.Mutex,
-// waiting for it does not stop the clock of testing/synctest.
-type chanMutex chan struct{}
-
-func (m chanMutex) Lock()   { m <- struct{}{} }
-func (m chanMutex) Unlock() { <-m }
 
 var (
 	metaBucket       = []byte("meta")
@@ -107,7 +102,7 @@ func openMachine(cfg Config) (*machine, error) {
 			return nil, err
 		}
 	}
-	m := &machine{dir: cfg.Dir, log: cfg.Log, onChange: cfg.OnChange, fault: cfg.stateFault, applyMu: make(chanMutex, 1), stopping: make(chan struct{})}
+	m := &machine{dir: cfg.Dir, log: cfg.Log, onChange: cfg.OnChange, fault: cfg.stateFault, stopping: make(chan struct{})}
 	m.keys.Store(new([]Key))
 	m.members.Store(new([]Member))
 	db, err := openBolt(m.nextPath(), disposable)

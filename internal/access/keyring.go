@@ -7,11 +7,11 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/base/chanlock"
 )
 
 // Signing keys are stored in the registry ahead of need. A key outlives its rotation
@@ -39,7 +39,7 @@ type keyring struct {
 	registry        *cluster.Node
 	tokens, tickets *auth.Issuer
 	waiting         *auth.Issuer
-	creating        sync.Mutex // held while a key is being stored
+	creating        chanlock.Mutex // held while a key is being stored
 }
 
 func newKeyring(registry *cluster.Node) *keyring {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/analytics/schema"
+	"github.com/sluicemedia/sluice/internal/base/chanlock"
 	"github.com/sluicemedia/sluice/internal/noderpc"
 	"github.com/sluicemedia/sluice/session"
 )
@@ -45,7 +46,7 @@ type moves struct {
 	log   *slog.Logger
 	wake  chan struct{} // capacity 1; signals departures
 
-	announceMu sync.Mutex // held while departures are sent; taken before mu
+	announceMu chanlock.Mutex // held while departures are sent; taken before mu
 
 	mu         sync.Mutex // guards the fields below
 	departures []string   // fingerprints that have not been sent yet

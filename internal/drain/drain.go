@@ -13,11 +13,11 @@ import (
 	"context"
 	"log/slog"
 	"net/url"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/base/chanlock"
 	"github.com/sluicemedia/sluice/internal/metrics"
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/placement"
@@ -119,8 +119,8 @@ type Drainer struct {
 	cfg      Config
 	settings atomic.Pointer[Settings]
 
-	mu      sync.Mutex // guards current; held while a drain starts or is canceled
-	current *run       // nil if the node is not draining
+	mu      chanlock.Mutex // guards current; held while a drain starts or is canceled
+	current *run           // nil if the node is not draining
 }
 
 // New returns a Drainer.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/base/chanlock"
 	"github.com/sluicemedia/sluice/internal/hls/packager"
 	"github.com/sluicemedia/sluice/internal/noderpc"
 	"github.com/sluicemedia/sluice/internal/problem"
@@ -50,7 +51,7 @@ type stream struct {
 	revision atomic.Uint64 // the latest of the room that its audience was checked with
 	used     time.Time
 
-	mu       sync.Mutex         // guards the fields below; held while a handover is fetched
+	mu       chanlock.Mutex     // guards the fields below; held while a handover is fetched
 	packager *packager.Packager // nil before the first playlist
 	ended    *packager.Packager // of the previous generation, whose players read its end
 	endedAt  time.Time

@@ -5,11 +5,11 @@ import (
 	"crypto/rand"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/access"
+	"github.com/sluicemedia/sluice/internal/base/chanlock"
 	"github.com/sluicemedia/sluice/turnsrv"
 )
 
@@ -22,7 +22,7 @@ const (
 // keyring keeps the keys that sign TURN credentials in the registry.
 type keyring struct {
 	registry *cluster.Node
-	mu       sync.Mutex // held while a key is added
+	mu       chanlock.Mutex // held while a key is added
 }
 
 // all returns the keys that verify credentials.

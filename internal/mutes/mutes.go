@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/base/chanlock"
 	"github.com/sluicemedia/sluice/internal/jsonbody"
 	"github.com/sluicemedia/sluice/sfu"
 )
@@ -45,7 +46,7 @@ type draft struct {
 type Store struct {
 	registry *cluster.Node
 	log      *slog.Logger
-	saving   sync.Mutex // orders writes to the registry; taken before mu
+	saving   chanlock.Mutex // orders writes to the registry; taken before mu
 
 	mu      sync.Mutex // guards unsaved
 	unsaved map[string]*draft

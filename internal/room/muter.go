@@ -6,9 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 
 	"github.com/sluicemedia/sluice/internal/access"
+	"github.com/sluicemedia/sluice/internal/base/chanlock"
 	"github.com/sluicemedia/sluice/internal/mutes"
 	"github.com/sluicemedia/sluice/internal/noderpc"
 	"github.com/sluicemedia/sluice/internal/problem"
@@ -32,7 +32,7 @@ type Muter struct {
 	sfu          *sfu.Rooms
 	sessions     *session.Table
 
-	mu sync.Mutex // held while a publication's state is read and changed
+	mu chanlock.Mutex // held while a publication's state is read and changed
 }
 
 // NewMuter returns a Muter and registers its RPC handler.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pion/datachannel"
 
+	"github.com/sluicemedia/sluice/internal/base/chanlock"
 	"github.com/sluicemedia/sluice/internal/negotiate"
 )
 
@@ -38,8 +39,8 @@ type DataChannel struct {
 	drained    chan struct{} // signals that the buffered amount is low; capacity 1
 	closed     chan struct{}
 	once       sync.Once
-	buffer     []byte     // of Read
-	writeMu    sync.Mutex // lets one Write at a time wait for drained
+	buffer     []byte         // of Read
+	writeMu    chanlock.Mutex // lets one Write at a time wait for drained
 }
 
 // Read returns the next message, which is valid until the next call. It returns

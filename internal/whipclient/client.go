@@ -14,12 +14,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/pion/sdp/v3"
 	"github.com/pion/webrtc/v4"
 
+	"github.com/sluicemedia/sluice/internal/base/chanlock"
 	"github.com/sluicemedia/sluice/internal/linkheader"
 	"github.com/sluicemedia/sluice/internal/negotiate"
 )
@@ -229,7 +229,7 @@ type ClientSession struct {
 	location *url.URL // nil if the server sent none
 	events   *url.URL // event stream URL; nil if the server sent none
 
-	mu   sync.Mutex // guards etag; held for a whole restart
+	mu   chanlock.Mutex // guards etag; held for a whole restart
 	etag string
 }
 
