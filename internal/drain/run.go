@@ -81,9 +81,11 @@ func (r *run) loop(ctx context.Context) {
 	ticker := time.NewTicker(checkInterval)
 	defer ticker.Stop()
 	results := make(chan bool, 1) // of moveRooms
-	allMoved, moving := false, false
+	// The end of a round of moves must not start the next, or the loop would spin while the
+	// drain waits for TURN clients, uploads or other nodes.
+	allMoved, moving, justMoved := false, false, false
 	for {
-		if !moving {
+		if !moving && !justMoved {
 			moving = true
 			wg.Go(func() { results <- r.moveRooms(moveCtx) })
 		}
@@ -93,11 +95,12 @@ func (r *run) loop(ctx context.Context) {
 		// Sessions are notified only at ticks, which spreads them over time. Other
 		// events start a step only if that can finish the drain.
 		for due := false; !due; {
+			justMoved = false
 			select {
 			case <-ctx.Done():
 				return
 			case allMoved = <-results:
-				moving = false
+				moving, justMoved = false, true
 				due = allMoved && len(r.Sessions.List()) == 0
 			case <-r.sessionEnded:
 				due = len(r.Sessions.List()) == 0
