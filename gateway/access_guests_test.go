@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 )
 
 func TestAccessPublicRoom(t *testing.T) {
@@ -128,17 +129,19 @@ func TestAccessKeyDisplayName(t *testing.T) {
 }
 
 func TestAccessChangesWorkOnEveryNodeAtOnce(t *testing.T) {
-	// Not parallel: a starved leader loses its lease, and writes fail until the next election.
-	nodes := startNodes(t, 3, withKeys(t))
-	first := roomFixture{t, nodes[0]}
-	first.n.createRoom(t, "all-admin-key", `{"name":"demo"}`)
-	for i := range 6 {
-		other, room := roomFixture{t, nodes[1+i%2]}, fmt.Sprint("show", i)
-		other.join("", first.invite(`{}`).as("ann"))
-		other.call("", "GET", "/v1/me", first.join("", first.invite(`{}`).as("bob")), "")
-		first.n.createRoom(t, "all-admin-key", `{"name":"`+room+`","public":true}`)
-		if got := other.n.probeOffer(t, "/whep/"+room, ""); got != emptyOfferProblem {
-			t.Fatalf("got %q in a new public room, want %q", got, emptyOfferProblem)
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		nodes := startNodes(t, 3, withKeys(t))
+		first := roomFixture{t, nodes[0]}
+		first.n.createRoom(t, "all-admin-key", `{"name":"demo"}`)
+		for i := range 6 {
+			other, room := roomFixture{t, nodes[1+i%2]}, fmt.Sprint("show", i)
+			other.join("", first.invite(`{}`).as("ann"))
+			other.call("", "GET", "/v1/me", first.join("", first.invite(`{}`).as("bob")), "")
+			first.n.createRoom(t, "all-admin-key", `{"name":"`+room+`","public":true}`)
+			if got := other.n.probeOffer(t, "/whep/"+room, ""); got != emptyOfferProblem {
+				t.Fatalf("got %q in a new public room, want %q", got, emptyOfferProblem)
+			}
 		}
-	}
+	})
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 )
 
 func TestAccessGuestCannotTakePublications(t *testing.T) {
@@ -127,26 +128,28 @@ func TestAccessMuteSurvivesRestart(t *testing.T) {
 // After a move, the room's sessions are on another node than its owner.
 func TestAccessRulesHoldAfterAMove(t *testing.T) {
 	t.Parallel()
-	nodes := startNodes(t, 3, withKeys(t))
-	b := roomFixture{t, nodes[0]}
-	b.n.createRoom(t, "all-admin-key", demoRoomJSON)
-	inside, outside, impostor := b.guest("ann"), b.guest("ann"), b.guest("host")
-	b.publish("main", mint(t, claimsWith("host", "demo", auth.Publish)), "host")
-	b.publish("ann", inside, "ann")
-	b.call("", "PATCH", "/v1/rooms/demo/publications/ann", "moderate-key", `{"muted":{"video":true}}`)
-	next := nodes[1]
-	if b.n.OwnerOf("demo") == next.Name() {
-		next = nodes[2]
-	}
-	gatewaytest.Eventually(t, "the room has moved", func() bool {
-		return b.n.doJSON(t, "POST", "/v1/rooms/demo/move", "all-admin-key", `{"to":"`+next.Name()+`"}`).StatusCode < http.StatusBadRequest &&
-			next.OwnerOf("demo") == next.Name()
+	sim.Run(t, func(t *testing.T) {
+		nodes := startNodes(t, 3, withKeys(t))
+		b := roomFixture{t, nodes[0]}
+		b.n.createRoom(t, "all-admin-key", demoRoomJSON)
+		inside, outside, impostor := b.guest("ann"), b.guest("ann"), b.guest("host")
+		b.publish("main", mint(t, claimsWith("host", "demo", auth.Publish)), "host")
+		b.publish("ann", inside, "ann")
+		b.call("", "PATCH", "/v1/rooms/demo/publications/ann", "moderate-key", `{"muted":{"video":true}}`)
+		next := nodes[1]
+		if b.n.OwnerOf("demo") == next.Name() {
+			next = nodes[2]
+		}
+		gatewaytest.Eventually(t, "the room has moved", func() bool {
+			return b.n.doJSON(t, "POST", "/v1/rooms/demo/move", "all-admin-key", `{"to":"`+next.Name()+`"}`).StatusCode < http.StatusBadRequest &&
+				next.OwnerOf("demo") == next.Name()
+		})
+		b.n = next
+		b.offer("publication-busy", "/whip/demo", impostor)
+		b.set(`{"locked":true}`)
+		b.offer("room-locked", "/whep/demo", outside)
+		if pub := b.publish("ann-screen", inside, "ann"); !pub.Muted.Video {
+			t.Errorf("got %+v, want the video muted", pub)
+		}
 	})
-	b.n = next
-	b.offer("publication-busy", "/whip/demo", impostor)
-	b.set(`{"locked":true}`)
-	b.offer("room-locked", "/whep/demo", outside)
-	if pub := b.publish("ann-screen", inside, "ann"); !pub.Muted.Video {
-		t.Errorf("got %+v, want the video muted", pub)
-	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/internal/analytics/schema"
 	"github.com/sluicemedia/sluice/internal/analytics/summary"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
@@ -65,15 +66,17 @@ func TestSummaryCoversTheTokensRooms(t *testing.T) {
 
 func TestSummaryWithAnalyticsOff(t *testing.T) {
 	t.Parallel()
-	nodes := startNodes(t, 2, func(c *gateway.Config) {
-		if c.Node == "n2" {
-			c.Analytics = "off"
+	sim.Run(t, func(t *testing.T) {
+		nodes := startNodes(t, 2, func(c *gateway.Config) {
+			if c.Node == "n2" {
+				c.Analytics = "off"
+			}
+		})
+		if resp := nodes[1].do(t, "GET", summaryPath, nil, ""); !strings.Contains(resp.Body, "/problems/analytics-off") {
+			t.Errorf("got %d %s, want analytics-off", resp.StatusCode, resp.Body)
 		}
-	})
-	if resp := nodes[1].do(t, "GET", summaryPath, nil, ""); !strings.Contains(resp.Body, "/problems/analytics-off") {
-		t.Errorf("got %d %s, want analytics-off", resp.StatusCode, resp.Body)
-	}
-	testwait.Eventually(t, "n1 names n2", func() bool {
-		return nodes[0].do(t, "GET", summaryPath+"?format=csv", nil, "").Header.Get("Sluice-Unreachable") == "n2"
+		testwait.Eventually(t, "n1 names n2", func() bool {
+			return nodes[0].do(t, "GET", summaryPath+"?format=csv", nil, "").Header.Get("Sluice-Unreachable") == "n2"
+		})
 	})
 }

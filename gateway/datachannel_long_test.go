@@ -16,6 +16,7 @@ import (
 
 	"github.com/sluicemedia/sluice/events"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
@@ -55,47 +56,53 @@ func (q frameQueue) countFrames() map[string]int {
 // Data channels and participants keep their messages and their order while the room
 // moves back and forth.
 func TestDataChannelsSurviveMoves(t *testing.T) {
-	from, to := startEdgeRoom(t)
-	a, b := viewDataOn(t, from, 1000), viewDataOn(t, to, 1000)
-	b.send(`{"type":"message"}`)
-	b.wantProblem("field-invalid")
-	ann := openRoomTab(t, from, "", tabQuery("ann")+`&state={"hand":true}`)
-	for round := range 6 {
-		openRoomTab(t, to, "", tabQuery("bob"))
-		if r := from.doJSON(t, "POST", "/v1/rooms/demo/move", "", `{"to":"`+to.Name()+`"}`); r.StatusCode != http.StatusOK {
-			t.Fatalf("got %d %s", r.StatusCode, r.Body)
-		}
-		for i, c := range []dataClient{a, b} {
-			text := fmt.Sprint(round, i)
-			c.say(text)
-			for _, c := range []dataClient{a, b} {
-				f := c.next("")
-				for ; f.Type == "ack" || f.Type == "pong"; f = c.next("") {
-				}
-				if f.Data.Text != text {
-					t.Fatalf("got %s, want the message %q", f.text, text)
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		from, to := startEdgeRoom(t)
+		a, b := viewDataOn(t, from, 1000), viewDataOn(t, to, 1000)
+		b.send(`{"type":"message"}`)
+		b.wantProblem("field-invalid")
+		ann := openRoomTab(t, from, "", tabQuery("ann")+`&state={"hand":true}`)
+		for round := range 6 {
+			openRoomTab(t, to, "", tabQuery("bob"))
+			if r := from.doJSON(t, "POST", "/v1/rooms/demo/move", "", `{"to":"`+to.Name()+`"}`); r.StatusCode != http.StatusOK {
+				t.Fatalf("got %d %s", r.StatusCode, r.Body)
+			}
+			for i, c := range []dataClient{a, b} {
+				text := fmt.Sprint(round, i)
+				c.say(text)
+				for _, c := range []dataClient{a, b} {
+					f := c.next("")
+					for ; f.Type == "ack" || f.Type == "pong"; f = c.next("") {
+					}
+					if f.Data.Text != text {
+						t.Fatalf("got %s, want the message %q", f.text, text)
+					}
 				}
 			}
+			from.doJSON(t, "POST", "/v1/rooms/demo/messages"+tabQuery("bob"), "", `{"text":"while away","to":"`+ann.id+`"}`)
+			again := openRoomTab(t, from, "", tabQuery("ann"))
+			if snapshot := again.next("snapshot"); again.id != ann.id || !strings.Contains(snapshot.text, `"state":{"hand":true}`) {
+				t.Fatalf("%s came back as %s to %s", ann.id, again.id, snapshot.text)
+			}
+			again.wantMessage("while away")
+			from, to = to, from
 		}
-		from.doJSON(t, "POST", "/v1/rooms/demo/messages"+tabQuery("bob"), "", `{"text":"while away","to":"`+ann.id+`"}`)
-		again := openRoomTab(t, from, "", tabQuery("ann"))
-		if snapshot := again.next("snapshot"); again.id != ann.id || !strings.Contains(snapshot.text, `"state":{"hand":true}`) {
-			t.Fatalf("%s came back as %s to %s", ann.id, again.id, snapshot.text)
-		}
-		again.wantMessage("while away")
-		from, to = to, from
-	}
-	late := viewDataOn(t, to, 1000)
-	late.wantMessage("0 0")
-	late.wantMessage("0 1")
+		late := viewDataOn(t, to, 1000)
+		late.wantMessage("0 0")
+		late.wantMessage("0 1")
+	})
 }
 
 // Characters that JSON encoders escape count once on an edge, as they do on the owner.
 func TestDataChannelBodyLimitOnEdge(t *testing.T) {
-	_, edge := startEdgeRoom(t)
-	c := viewDataOn(t, edge, 10)
-	c.send(`{"type":"message","text":"markup","body":"` + strings.Repeat("<", events.MaxBody-2) + `"}`)
-	c.next("ack")
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		_, edge := startEdgeRoom(t)
+		c := viewDataOn(t, edge, 10)
+		c.send(`{"type":"message","text":"markup","body":"` + strings.Repeat("<", events.MaxBody-2) + `"}`)
+		c.next("ack")
+	})
 }
 
 // A room carries 1,000 messages a second to data channels on its owner and on an edge, in

@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
@@ -69,109 +70,119 @@ func TestDrainWaitsForEncoders(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			nodes := startNodes(t, 2, waitingForEncoders(2*time.Minute), func(c *gateway.Config) { c.Relay = "always" })
-			old, next := nodes[0], nodes[1]
-			encoder := startEncoder(t, old)
-			viewer, last := gatewaytest.View(t, next.URL(), "room", codecNamed(t, "VP8")), -1
-			followFrames(t, viewer, &last, 1)
-			hasEnded := begin(t, old)
-			awaitMove(t, old, next)
-			followFrames(t, viewer, &last, len(viewer.Frames)+beyondEncoderGrace)
-			if got := drainStatusOf(t, old); got.Sessions != 1 || got.Encoders != 1 || hasEnded() {
-				t.Errorf("got %+v, want a drain that waits for one encoder", got)
-			}
-			encoder.Close(t)
-			testwait.Eventually(t, "the drain ends with the encoder", hasEnded)
+			sim.Run(t, func(t *testing.T) {
+				nodes := startNodes(t, 2, waitingForEncoders(2*time.Minute), func(c *gateway.Config) { c.Relay = "always" })
+				old, next := nodes[0], nodes[1]
+				encoder := startEncoder(t, old)
+				viewer, last := gatewaytest.View(t, next.URL(), "room", codecNamed(t, "VP8")), -1
+				followFrames(t, viewer, &last, 1)
+				hasEnded := begin(t, old)
+				awaitMove(t, old, next)
+				followFrames(t, viewer, &last, len(viewer.Frames)+beyondEncoderGrace)
+				if got := drainStatusOf(t, old); got.Sessions != 1 || got.Encoders != 1 || hasEnded() {
+					t.Errorf("got %+v, want a drain that waits for one encoder", got)
+				}
+				encoder.Close(t)
+				testwait.Eventually(t, "the drain ends with the encoder", hasEnded)
+			})
 		})
 	}
 }
 
 func TestHLSAndRecordingContinueWhileNodeWaitsForEncoder(t *testing.T) {
 	t.Parallel()
-	nodes := startNodes(t, 2, waitingForEncoders(2*time.Minute), withRecording, hlsWithoutFFmpeg)
-	old, next := nodes[0], nodes[1]
-	old.createRoom(t, "", `{"name":"demo","hls":true}`)
-	video, audio := hlsVideo().Clip.Frames, hlsAudio().Clip.Frames
-	encoder, err := gatewaytest.StartOBS(t.Context(), gatewaytest.OBSOptions{
-		URL: old.URL() + "/whip/demo", RetryDelay: time.Hour,
-		Video: func(n int) []byte { return video[n%len(video)] }, Audio: func(n int) []byte { return audio[n%len(audio)] },
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = encoder.Stop() }) // for failures; otherwise it has already stopped
-	testwait.Eventually(t, "the room is live", func() bool { return old.isLive("demo") })
-	recordings := recordingClient{t, next, ""}
-	recordingClient{t, old, ""}.do(http.StatusCreated, "POST", "/v1/rooms/demo/recordings", "")
-	recordings.await("the recording has media", hasMedia)
-	p := hlsOpen(t, next)
-
-	hasStopped := stopInBackground(old)
-	testwait.Eventually(t, "the room has moved", func() bool { return next.OwnerOf("demo") == "n2" })
-	const watched = beyondEncoderGrace * time.Second / 30
-	for start, first := time.Now(), p.msn; time.Since(start) < watched || p.msn < first+2; {
-		text := hlsGet(t, next, "", p.next()).Body
-		if p = hlsParse(p.path, text); strings.Contains(text, "#EXT-X-ENDLIST") || hasStopped() {
-			t.Fatalf("got the playlist %s and a stopped node: %v, want both to continue", text, hasStopped())
+	sim.Run(t, func(t *testing.T) {
+		nodes := startNodes(t, 2, waitingForEncoders(2*time.Minute), withRecording, hlsWithoutFFmpeg)
+		old, next := nodes[0], nodes[1]
+		old.createRoom(t, "", `{"name":"demo","hls":true}`)
+		video, audio := hlsVideo().Clip.Frames, hlsAudio().Clip.Frames
+		encoder, err := startSimulatedOBS(t, gatewaytest.OBSOptions{
+			URL: old.URL() + "/whip/demo", RetryDelay: time.Hour,
+			Video: func(n int) []byte { return video[n%len(video)] }, Audio: func(n int) []byte { return audio[n%len(audio)] },
+		})
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	_ = encoder.Stop() // its close_notify lets the node stop, possibly before its DELETE
-	testwait.Eventually(t, "the node has stopped", hasStopped)
-	list := recordings.await("the recording is listed", hasMedia)
-	recordings.do(http.StatusOK, "POST", "/v1/recordings/"+list[0].ID+"/stop", "")
-	if list = recordings.await("the recording is ready", allEnded); len(list) != 1 || len(list[0].Parts) != 1 || list[0].Parts[0].Duration < watched.Milliseconds() {
-		t.Errorf("got %+v, want one recording with one part of at least %v", list, watched)
-	}
+		t.Cleanup(func() { _ = encoder.Stop() }) // for failures; otherwise it has already stopped
+		testwait.Eventually(t, "the room is live", func() bool { return old.isLive("demo") })
+		recordings := recordingClient{t, next, ""}
+		recordingClient{t, old, ""}.do(http.StatusCreated, "POST", "/v1/rooms/demo/recordings", "")
+		recordings.await("the recording has media", hasMedia)
+		p := hlsOpen(t, next)
+
+		hasStopped := stopInBackground(old)
+		testwait.Eventually(t, "the room has moved", func() bool { return next.OwnerOf("demo") == "n2" })
+		const watched = beyondEncoderGrace * time.Second / 30
+		for start, first := time.Now(), p.msn; time.Since(start) < watched || p.msn < first+2; {
+			text := hlsGet(t, next, "", p.next()).Body
+			if p = hlsParse(p.path, text); strings.Contains(text, "#EXT-X-ENDLIST") || hasStopped() {
+				t.Fatalf("got the playlist %s and a stopped node: %v, want both to continue", text, hasStopped())
+			}
+		}
+		_ = encoder.Stop() // its close_notify lets the node stop, possibly before its DELETE
+		testwait.Eventually(t, "the node has stopped", hasStopped)
+		list := recordings.await("the recording is listed", hasMedia)
+		recordings.do(http.StatusOK, "POST", "/v1/recordings/"+list[0].ID+"/stop", "")
+		if list = recordings.await("the recording is ready", allEnded); len(list) != 1 || len(list[0].Parts) != 1 || list[0].Parts[0].Duration < watched.Milliseconds() {
+			t.Errorf("got %+v, want one recording with one part of at least %v", list, watched)
+		}
+	})
 }
 
 func TestWaitForEncodersEndsBeforeTheDeadline(t *testing.T) {
 	t.Parallel()
-	const deadline = 8 * time.Second
-	nodes := startNodes(t, 2, waitingForEncoders(deadline))
-	startEncoder(t, nodes[0])
-	start, hasStopped := time.Now(), stopInBackground(nodes[0])
-	testwait.Eventually(t, "the encoder is closed", func() bool { return len(nodes[0].Sessions().List()) == 0 })
-	if took := time.Since(start); took < deadline/2 || took > testwait.Limit(deadline) {
-		t.Errorf("the encoder was closed after %v, want that in the second half of %v", took, deadline)
-	}
-	testwait.Eventually(t, "the node has stopped", hasStopped)
+	sim.Run(t, func(t *testing.T) {
+		const deadline = 8 * time.Second
+		nodes := startNodes(t, 2, waitingForEncoders(deadline))
+		startEncoder(t, nodes[0])
+		start, hasStopped := time.Now(), stopInBackground(nodes[0])
+		testwait.Eventually(t, "the encoder is closed", func() bool { return len(nodes[0].Sessions().List()) == 0 })
+		if took := time.Since(start); took < deadline/2 || took > deadline {
+			t.Errorf("the encoder was closed after %v, want that in the second half of %v", took, deadline)
+		}
+		testwait.Eventually(t, "the node has stopped", hasStopped)
+	})
 }
 
 func TestKickOverridesWaitForEncoders(t *testing.T) {
 	t.Parallel()
-	n := startNodes(t, 2, waitingForEncoders(2*time.Minute))[0]
-	startEncoder(t, n)
-	n.do(t, "POST", "/v1/nodes/self/drain", asJSON, `{"publishers":"kick"}`)
-	testwait.Eventually(t, "the node is drained", func() bool { return drainStatusOf(t, n).Phase == "drained" })
+	sim.Run(t, func(t *testing.T) {
+		n := startNodes(t, 2, waitingForEncoders(2*time.Minute))[0]
+		startEncoder(t, n)
+		n.do(t, "POST", "/v1/nodes/self/drain", asJSON, `{"publishers":"kick"}`)
+		testwait.Eventually(t, "the node is drained", func() bool { return drainStatusOf(t, n).Phase == "drained" })
+	})
 }
 
 // A restart would close the encoder, so the settings must apply without one.
 func TestDrainSettingsAreReloaded(t *testing.T) {
 	t.Parallel()
-	other := startNodes(t, 1)[0]
-	cfg := loopbackConfig(t)
-	cfg.Node, cfg.Cluster, cfg.Join, cfg.DrainDeadline = "n2", "127.0.0.1:0", []string{other.ClusterAddress()}, 0
-	started, log, hangup, set := startReloadable(t, cfg)
-	started.WaitReady(t)
-	n := asNode(started)
-	reload := func() {
-		t.Helper()
-		before := log.count("configuration reloaded")
-		set(cfg, nil)
-		hangup <- syscall.SIGHUP
-		testwait.Eventually(t, "the reload", func() bool { return log.count("configuration reloaded") > before })
-	}
-	startEncoder(t, n)
-	cfg.DrainEncoders, cfg.DrainDeadline = "wait", 2*time.Minute
-	reload()
-	if got := decode[drainStatus](t, n.do(t, "POST", "/v1/nodes/self/drain", asJSON, `{}`)); got.ETA < 60 {
-		t.Fatalf("got %+v, want the reloaded deadline of 2 minutes", got)
-	}
-	hasStopped := stopInBackground(n)
-	testwait.Eventually(t, "the node waits", func() bool { return log.count("node waits for encoders to end") == 1 })
-	cfg.DrainEncoders = "close"
-	reload()
-	testwait.Eventually(t, "the node has stopped", hasStopped)
+	sim.Run(t, func(t *testing.T) {
+		other := startNodes(t, 1)[0]
+		cfg := loopbackConfig(t)
+		cfg.Node, cfg.Cluster, cfg.Join, cfg.DrainDeadline = "n2", "127.0.0.1:0", []string{other.ClusterAddress()}, 0
+		started, log, hangup, set := startReloadable(t, cfg)
+		started.WaitReady(t)
+		n := asNode(started)
+		reload := func() {
+			t.Helper()
+			before := log.count("configuration reloaded")
+			set(cfg, nil)
+			hangup <- syscall.SIGHUP
+			testwait.Eventually(t, "the reload", func() bool { return log.count("configuration reloaded") > before })
+		}
+		startEncoder(t, n)
+		cfg.DrainEncoders, cfg.DrainDeadline = "wait", 2*time.Minute
+		reload()
+		if got := decode[drainStatus](t, n.do(t, "POST", "/v1/nodes/self/drain", asJSON, `{}`)); got.ETA < 60 {
+			t.Fatalf("got %+v, want the reloaded deadline of 2 minutes", got)
+		}
+		hasStopped := stopInBackground(n)
+		testwait.Eventually(t, "the node waits", func() bool { return log.count("node waits for encoders to end") == 1 })
+		cfg.DrainEncoders = "close"
+		reload()
+		testwait.Eventually(t, "the node has stopped", hasStopped)
+	})
 }
 
 func TestDrainEncodersIsChecked(t *testing.T) {

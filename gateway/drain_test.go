@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -15,6 +14,7 @@ import (
 	"github.com/sluicemedia/sluice/events"
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
@@ -62,72 +62,76 @@ func awaitMove(t *testing.T, from, to node) {
 // nodes.
 func TestRoomMoveLosesNoFrames(t *testing.T) {
 	t.Parallel()
-	nodes := startNodes(t, 3, func(c *gateway.Config) { c.Relay = "always" })
-	vp8 := codecNamed(t, "VP8")
-	gatewaytest.Publish(t, nodes[0].URL(), "room", 30, vp8)
-	viewers, last := make([]*gatewaytest.Viewer, len(nodes)), make([]int, len(nodes))
-	gatewaytest.Eventually(t, "the room is live", func() bool {
-		info, err := nodes[0].Rooms().Info("room")
-		return err == nil && info.Live
+	sim.Run(t, func(t *testing.T) {
+		nodes := startNodes(t, 3, func(c *gateway.Config) { c.Relay = "always" })
+		vp8 := codecNamed(t, "VP8")
+		gatewaytest.Publish(t, nodes[0].URL(), "room", 30, vp8)
+		viewers, last := make([]*gatewaytest.Viewer, len(nodes)), make([]int, len(nodes))
+		gatewaytest.Eventually(t, "the room is live", func() bool {
+			info, err := nodes[0].Rooms().Info("room")
+			return err == nil && info.Live
+		})
+		for i, n := range nodes {
+			viewers[i], last[i] = gatewaytest.View(t, n.URL(), "room", vp8), -1
+		}
+		for i, v := range viewers {
+			followFrames(t, v, &last[i], 30)
+		}
+		if got := nodes[2].OwnerOf("room"); got != "n1" {
+			t.Fatalf("got the owner %q, want n1", got)
+		}
+		nodes[0].Drain(time.Minute)
+		gatewaytest.Eventually(t, "the room has moved", func() bool { return nodes[0].OwnerOf("room") != "n1" })
+		for i, v := range viewers {
+			followFrames(t, v, &last[i], 90)
+		}
 	})
-	for i, n := range nodes {
-		viewers[i], last[i] = gatewaytest.View(t, n.URL(), "room", vp8), -1
-	}
-	for i, v := range viewers {
-		followFrames(t, v, &last[i], 30)
-	}
-	if got := nodes[2].OwnerOf("room"); got != "n1" {
-		t.Fatalf("got the owner %q, want n1", got)
-	}
-	nodes[0].Drain(time.Minute)
-	gatewaytest.Eventually(t, "the room has moved", func() bool { return nodes[0].OwnerOf("room") != "n1" })
-	for i, v := range viewers {
-		followFrames(t, v, &last[i], 90)
-	}
 }
 
 // TestMuteReachesPreviousOwner checks that a mute in a moved room applies to the
 // sessions that stayed on the previous owner.
 func TestMuteReachesPreviousOwner(t *testing.T) {
 	t.Parallel()
-	nodes := startNodes(t, 2)
-	old, next := nodes[0], nodes[1]
-	vp8 := codecNamed(t, "VP8")
-	gatewaytest.Publish(t, old.URL(), "room", 30, vp8)
-	testwait.Eventually(t, "the room is live", func() bool {
-		info, err := old.Rooms().Info("room")
-		return err == nil && info.Live
-	})
-	viewer, last := gatewaytest.View(t, old.URL(), "room", vp8), -1
-	followFrames(t, viewer, &last, 10)
-	old.Drain(time.Minute)
-	awaitMove(t, old, next)
-	stream := openStream(t, http1.client(t), next.LocalURL()+"/v1/rooms/room/events")
-	stream.roomEvent(t, events.Snapshot)
-	mute := func(video string) {
-		t.Helper()
-		resp := old.do(t, "PATCH", "/v1/rooms/room/publications/main", []string{"Content-Type", "application/json"}, `{"muted":{"video":`+video+`}}`)
-		if resp.StatusCode != http.StatusOK || !strings.Contains(resp.Body, `"video":`+video) {
-			t.Fatalf("got %d %s", resp.StatusCode, resp.Body)
+	sim.Run(t, func(t *testing.T) {
+		nodes := startNodes(t, 2)
+		old, next := nodes[0], nodes[1]
+		vp8 := codecNamed(t, "VP8")
+		gatewaytest.Publish(t, old.URL(), "room", 30, vp8)
+		testwait.Eventually(t, "the room is live", func() bool {
+			info, err := old.Rooms().Info("room")
+			return err == nil && info.Live
+		})
+		viewer, last := gatewaytest.View(t, old.URL(), "room", vp8), -1
+		followFrames(t, viewer, &last, 10)
+		old.Drain(time.Minute)
+		awaitMove(t, old, next)
+		stream := openStream(t, http1.client(t), next.LocalURL()+"/v1/rooms/room/events")
+		stream.roomEvent(t, events.Snapshot)
+		mute := func(video string) {
+			t.Helper()
+			resp := old.do(t, "PATCH", "/v1/rooms/room/publications/main", []string{"Content-Type", "application/json"}, `{"muted":{"video":`+video+`}}`)
+			if resp.StatusCode != http.StatusOK || !strings.Contains(resp.Body, `"video":`+video) {
+				t.Fatalf("got %d %s", resp.StatusCode, resp.Body)
+			}
+			if e := stream.roomEvent(t, events.PublicationMuted); !strings.Contains(string(e.Data), `"video":`+video) {
+				t.Errorf("got the event %s, want video to be %s", e.Data, video)
+			}
 		}
-		if e := stream.roomEvent(t, events.PublicationMuted); !strings.Contains(string(e.Data), `"video":`+video) {
-			t.Errorf("got the event %s, want video to be %s", e.Data, video)
+		mute("true")
+		for quiet := false; !quiet; { // discard the frames in flight
+			select {
+			case <-viewer.Frames:
+			case <-time.After(500 * time.Millisecond):
+				quiet = true
+			}
 		}
-	}
-	mute("true")
-	for quiet := false; !quiet; { // discard the frames in flight
+		mute("false")
 		select {
 		case <-viewer.Frames:
-		case <-time.After(500 * time.Millisecond):
-			quiet = true
+		case <-time.After(waitTimeout):
+			t.Error("no frame after unmuting")
 		}
-	}
-	mute("false")
-	select {
-	case <-viewer.Frames:
-	case <-time.After(waitTimeout):
-		t.Error("no frame after unmuting")
-	}
+	})
 }
 
 // TestDrainWhileOthersAreFull checks that a room stays and keeps playing while no node
@@ -138,60 +142,62 @@ func TestDrainWhileOthersAreFull(t *testing.T) {
 	for _, capacityReturns := range []bool{true, false} {
 		t.Run(fmt.Sprint("capacity returns ", capacityReturns), func(t *testing.T) {
 			t.Parallel()
-			first := gatewaytest.Start(t, func(c *gateway.Config) {
-				c.Node, c.Cluster, c.BootstrapExpect, c.DrainDeadline = "n1", "127.0.0.1:0", 1, 0
-			})
-			first.WaitReady(t)
-			other, load := startWithFakeLoad(t, slog.New(slog.DiscardHandler), func(c *gateway.Config) {
-				c.Node, c.Cluster, c.Join, c.DrainDeadline = "n2", "127.0.0.1:0", []string{first.ClusterAddress()}, 0
-			})
-			other.WaitReady(t)
-			load.busy.Store(95)
-			watch := offer(t, webrtc.RTPTransceiverDirectionRecvonly)
-			testwait.Eventually(t, "the other node refuses viewers", func() bool {
-				return other.do(t, "POST", "/whep/else", []string{"Content-Type", "application/sdp"}, watch).StatusCode == http.StatusServiceUnavailable
-			})
-			n := asNode(first)
-			nodeInfo := func(name string) (m struct {
-				State       string
-				Full, Heard bool
-			},
-			) {
-				n.get(t, "/v1/nodes/"+name, &m)
-				return m
-			}
-			testwait.Eventually(t, "the other node is known to be full", func() bool { m := nodeInfo("n2"); return m.Heard && m.Full })
-			vp8 := codecNamed(t, "VP8")
-			gatewaytest.Publish(t, first.URL(), "room", 30, vp8)
-			testwait.Eventually(t, "the room is live", func() bool {
-				info, err := first.Rooms().Info("room")
-				return err == nil && info.Live
-			})
-			viewer, last := gatewaytest.View(t, first.URL(), "room", vp8), -1
-			followFrames(t, viewer, &last, 30)
-			n.Drain(time.Hour)
-			followFrames(t, viewer, &last, 45)
-			if owner := n.OwnerOf("room"); owner != "n1" {
-				t.Fatalf("the room went to %s, which is full", owner)
-			}
-			if capacityReturns {
-				load.busy.Store(0)
-				testwait.Eventually(t, "the room has moved", func() bool { return n.OwnerOf("room") == "n2" })
+			sim.Run(t, func(t *testing.T) {
+				first := gatewaytest.Start(t, func(c *gateway.Config) {
+					c.Node, c.Cluster, c.BootstrapExpect, c.DrainDeadline = "n1", "127.0.0.1:0", 1, 0
+				})
+				first.WaitReady(t)
+				other, load := startWithFakeLoad(t, slog.New(slog.DiscardHandler), func(c *gateway.Config) {
+					c.Node, c.Cluster, c.Join, c.DrainDeadline = "n2", "127.0.0.1:0", []string{first.ClusterAddress()}, 0
+				})
+				other.WaitReady(t)
+				load.busy.Store(95)
+				watch := offer(t, webrtc.RTPTransceiverDirectionRecvonly)
+				testwait.Eventually(t, "the other node refuses viewers", func() bool {
+					return other.do(t, "POST", "/whep/else", []string{"Content-Type", "application/sdp"}, watch).StatusCode == http.StatusServiceUnavailable
+				})
+				n := asNode(first)
+				nodeInfo := func(name string) (m struct {
+					State       string
+					Full, Heard bool
+				},
+				) {
+					n.get(t, "/v1/nodes/"+name, &m)
+					return m
+				}
+				testwait.Eventually(t, "the other node is known to be full", func() bool { m := nodeInfo("n2"); return m.Heard && m.Full })
+				vp8 := codecNamed(t, "VP8")
+				gatewaytest.Publish(t, first.URL(), "room", 30, vp8)
+				testwait.Eventually(t, "the room is live", func() bool {
+					info, err := first.Rooms().Info("room")
+					return err == nil && info.Live
+				})
+				viewer, last := gatewaytest.View(t, first.URL(), "room", vp8), -1
+				followFrames(t, viewer, &last, 30)
+				n.Drain(time.Hour)
 				followFrames(t, viewer, &last, 45)
-				return
-			}
-			const deadline = time.Second
-			startTime := time.Now()
-			<-n.Drain(deadline)
-			if took := time.Since(startTime); took < deadline || len(first.Sessions().List()) > 0 {
-				t.Errorf("the drain ended after %v of %v with %d sessions", took, deadline, len(first.Sessions().List()))
-			}
-			if resp := n.do(t, "POST", "/v1/nodes/self/undrain", nil, ""); resp.StatusCode != http.StatusOK {
-				t.Errorf("undrain: got %d %s", resp.StatusCode, resp.Body)
-			}
-			if state := nodeInfo("n1").State; state != "up" || !first.Ready(t) {
-				t.Errorf("afterwards the node is %s", state)
-			}
+				if owner := n.OwnerOf("room"); owner != "n1" {
+					t.Fatalf("the room went to %s, which is full", owner)
+				}
+				if capacityReturns {
+					load.busy.Store(0)
+					testwait.Eventually(t, "the room has moved", func() bool { return n.OwnerOf("room") == "n2" })
+					followFrames(t, viewer, &last, 45)
+					return
+				}
+				const deadline = time.Second
+				startTime := time.Now()
+				<-n.Drain(deadline)
+				if took := time.Since(startTime); took < deadline || len(first.Sessions().List()) > 0 {
+					t.Errorf("the drain ended after %v of %v with %d sessions", took, deadline, len(first.Sessions().List()))
+				}
+				if resp := n.do(t, "POST", "/v1/nodes/self/undrain", nil, ""); resp.StatusCode != http.StatusOK {
+					t.Errorf("undrain: got %d %s", resp.StatusCode, resp.Body)
+				}
+				if state := nodeInfo("n1").State; state != "up" || !first.Ready(t) {
+					t.Errorf("afterwards the node is %s", state)
+				}
+			})
 		})
 	}
 }
@@ -200,32 +206,34 @@ func TestDrainWhileOthersAreFull(t *testing.T) {
 // new owner, and that the room is locked again once they have moved.
 func TestLockedRoomMoves(t *testing.T) {
 	t.Parallel()
-	nodes := startNodes(t, 2)
-	old, next := nodes[0], nodes[1]
-	sdp := []string{"Content-Type", "application/sdp"}
-	json := []string{"Content-Type", "application/json"}
-	watch := offer(t, webrtc.RTPTransceiverDirectionRecvonly)
-	if resp := old.do(t, "POST", "/v1/rooms", json, `{"name":"room","wait":true}`); resp.StatusCode != http.StatusCreated {
-		t.Fatalf("got %d %s", resp.StatusCode, resp.Body)
-	}
-	inside, _ := old.post(t, "/whip/room", "", offer(t, webrtc.RTPTransceiverDirectionSendonly))
-	if resp := old.do(t, "PATCH", "/v1/rooms/room", json, `{"locked":true}`); resp.StatusCode != http.StatusOK {
-		t.Fatalf("got %d %s", resp.StatusCode, resp.Body)
-	}
-	if resp := next.do(t, "POST", "/whep/room", sdp, watch); resp.StatusCode != http.StatusForbidden {
-		t.Fatalf("a newcomer: got %d %s, want 403", resp.StatusCode, resp.Body)
-	}
-	old.Drain(time.Minute)
-	awaitMove(t, old, next)
-	moved, _ := next.post(t, "/whep/room", "", watch)
-	if !strings.HasPrefix(moved, "/s/n2.") {
-		t.Errorf("the session is %s, want it at the new owner", moved)
-	}
-	if resp := old.do(t, "DELETE", inside, nil, ""); resp.StatusCode != http.StatusOK {
-		t.Fatalf("got %d %s", resp.StatusCode, resp.Body)
-	}
-	testwait.Eventually(t, "the room refuses newcomers again", func() bool {
-		return next.do(t, "POST", "/whep/room", sdp, watch).StatusCode == http.StatusForbidden
+	sim.Run(t, func(t *testing.T) {
+		nodes := startNodes(t, 2)
+		old, next := nodes[0], nodes[1]
+		sdp := []string{"Content-Type", "application/sdp"}
+		json := []string{"Content-Type", "application/json"}
+		watch := offer(t, webrtc.RTPTransceiverDirectionRecvonly)
+		if resp := old.do(t, "POST", "/v1/rooms", json, `{"name":"room","wait":true}`); resp.StatusCode != http.StatusCreated {
+			t.Fatalf("got %d %s", resp.StatusCode, resp.Body)
+		}
+		inside, _ := old.post(t, "/whip/room", "", offer(t, webrtc.RTPTransceiverDirectionSendonly))
+		if resp := old.do(t, "PATCH", "/v1/rooms/room", json, `{"locked":true}`); resp.StatusCode != http.StatusOK {
+			t.Fatalf("got %d %s", resp.StatusCode, resp.Body)
+		}
+		if resp := next.do(t, "POST", "/whep/room", sdp, watch); resp.StatusCode != http.StatusForbidden {
+			t.Fatalf("a newcomer: got %d %s, want 403", resp.StatusCode, resp.Body)
+		}
+		old.Drain(time.Minute)
+		awaitMove(t, old, next)
+		moved, _ := next.post(t, "/whep/room", "", watch)
+		if !strings.HasPrefix(moved, "/s/n2.") {
+			t.Errorf("the session is %s, want it at the new owner", moved)
+		}
+		if resp := old.do(t, "DELETE", inside, nil, ""); resp.StatusCode != http.StatusOK {
+			t.Fatalf("got %d %s", resp.StatusCode, resp.Body)
+		}
+		testwait.Eventually(t, "the room refuses newcomers again", func() bool {
+			return next.do(t, "POST", "/whep/room", sdp, watch).StatusCode == http.StatusForbidden
+		})
 	})
 }
 
@@ -233,127 +241,132 @@ func TestLockedRoomMoves(t *testing.T) {
 // session ends.
 func TestUndrainKeepsPublishers(t *testing.T) {
 	t.Parallel()
-	const rooms = 30
-	nodes := startNodes(t, 2)
-	n := nodes[0]
-	var sessions []string
-	for i := range rooms {
-		session, _ := n.post(t, fmt.Sprintf("/whip/room-%d", i), "", offer(t, webrtc.RTPTransceiverDirectionSendonly))
-		sessions = append(sessions, session)
-	}
-	for range 3 {
-		n.Drain(time.Minute)
-		testwait.Eventually(t, "a room has moved", func() bool {
-			for i := range rooms {
-				if n.OwnerOf(fmt.Sprintf("room-%d", i)) == "n2" {
-					return true
+	sim.Run(t, func(t *testing.T) {
+		const rooms = 30
+		nodes := startNodes(t, 2)
+		n := nodes[0]
+		var sessions []string
+		for i := range rooms {
+			session, _ := n.post(t, fmt.Sprintf("/whip/room-%d", i), "", offer(t, webrtc.RTPTransceiverDirectionSendonly))
+			sessions = append(sessions, session)
+		}
+		for range 3 {
+			n.Drain(time.Minute)
+			testwait.Eventually(t, "a room has moved", func() bool {
+				for i := range rooms {
+					if n.OwnerOf(fmt.Sprintf("room-%d", i)) == "n2" {
+						return true
+					}
 				}
+				return false
+			})
+			if resp := n.do(t, "POST", "/v1/nodes/self/undrain", nil, ""); resp.StatusCode != http.StatusOK {
+				t.Fatalf("undrain: got %d %s", resp.StatusCode, resp.Body)
 			}
-			return false
-		})
-		if resp := n.do(t, "POST", "/v1/nodes/self/undrain", nil, ""); resp.StatusCode != http.StatusOK {
-			t.Fatalf("undrain: got %d %s", resp.StatusCode, resp.Body)
+			// Move the rooms back for the next round, all at once: the sessions never connect, and time out.
+			// A move fails if n2 releases the idle room meanwhile, and n1 then claims it.
+			var moves sync.WaitGroup
+			for i := range rooms {
+				moves.Go(func() { n.do(t, "POST", fmt.Sprintf("/v1/rooms/room-%d/move", i), asJSON, `{"to":"n1"}`) })
+			}
+			moves.Wait()
+			for i := range rooms {
+				testwait.Eventually(t, "the room is back", func() bool { return n.OwnerOf(fmt.Sprintf("room-%d", i)) == "n1" })
+			}
 		}
-		// Move the rooms back for the next round, all at once: the sessions never connect, and time out.
-		// A move fails if n2 releases the idle room meanwhile, and n1 then claims it.
-		var moves sync.WaitGroup
-		for i := range rooms {
-			moves.Go(func() { n.do(t, "POST", fmt.Sprintf("/v1/rooms/room-%d/move", i), asJSON, `{"to":"n1"}`) })
+		for _, session := range sessions {
+			if resp := n.do(t, "GET", session, nil, ""); resp.StatusCode >= 400 {
+				t.Errorf("%s: got %d %s", session, resp.StatusCode, resp.Body)
+			}
 		}
-		moves.Wait()
-		for i := range rooms {
-			testwait.Eventually(t, "the room is back", func() bool { return n.OwnerOf(fmt.Sprintf("room-%d", i)) == "n1" })
-		}
-	}
-	for _, session := range sessions {
-		if resp := n.do(t, "GET", session, nil, ""); resp.StatusCode >= 400 {
-			t.Errorf("%s: got %d %s", session, resp.StatusCode, resp.Body)
-		}
-	}
+	})
 }
 
 // TestStoppingNodeKeepsDraining checks that a stopping node refuses undrain and keeps
 // its own deadline.
 func TestStoppingNodeKeepsDraining(t *testing.T) {
 	t.Parallel()
-	nodes := startNodes(t, 2, func(c *gateway.Config) {
-		if c.Node == "n1" {
-			c.DrainDeadline = testwait.Limit(5 * time.Second)
+	sim.Run(t, func(t *testing.T) {
+		nodes := startNodes(t, 2, func(c *gateway.Config) {
+			if c.Node == "n1" {
+				c.DrainDeadline = 5 * time.Second
+			}
+		})
+		n := nodes[0]
+		vp8 := codecNamed(t, "VP8")
+		gatewaytest.Publish(t, n.URL(), "room", 30, vp8)
+		testwait.Eventually(t, "the room is live", func() bool {
+			info, err := n.Rooms().Info("room")
+			return err == nil && info.Live
+		})
+		viewer, last := gatewaytest.View(t, n.URL(), "room", vp8), -1
+		followFrames(t, viewer, &last, 10)
+		stopped := make(chan error, 1)
+		go func() { stopped <- n.Stop() }()
+		testwait.Eventually(t, "the room has moved", func() bool { return nodes[1].OwnerOf("room") == "n2" })
+		if resp := nodes[1].do(t, "POST", "/v1/nodes/n1/undrain", nil, ""); resp.StatusCode != http.StatusServiceUnavailable {
+			t.Errorf("undrain: got %d %s, want 503", resp.StatusCode, resp.Body)
+		}
+		if resp := nodes[1].do(t, "POST", "/v1/nodes/n1/drain", []string{"Content-Type", "application/json"}, `{"deadline":"1h"}`); resp.StatusCode != http.StatusAccepted {
+			t.Errorf("another drain: got %d %s, want 202", resp.StatusCode, resp.Body)
+		}
+		followFrames(t, viewer, &last, 30)
+		if err := <-stopped; err != nil {
+			t.Error(err)
 		}
 	})
-	n := nodes[0]
-	vp8 := codecNamed(t, "VP8")
-	gatewaytest.Publish(t, n.URL(), "room", 30, vp8)
-	testwait.Eventually(t, "the room is live", func() bool {
-		info, err := n.Rooms().Info("room")
-		return err == nil && info.Live
-	})
-	viewer, last := gatewaytest.View(t, n.URL(), "room", vp8), -1
-	followFrames(t, viewer, &last, 10)
-	stopped := make(chan error, 1)
-	go func() { stopped <- n.Stop() }()
-	testwait.Eventually(t, "the room has moved", func() bool { return nodes[1].OwnerOf("room") == "n2" })
-	if resp := nodes[1].do(t, "POST", "/v1/nodes/n1/undrain", nil, ""); resp.StatusCode != http.StatusServiceUnavailable {
-		t.Errorf("undrain: got %d %s, want 503", resp.StatusCode, resp.Body)
-	}
-	if resp := nodes[1].do(t, "POST", "/v1/nodes/n1/drain", []string{"Content-Type", "application/json"}, `{"deadline":"1h"}`); resp.StatusCode != http.StatusAccepted {
-		t.Errorf("another drain: got %d %s, want 202", resp.StatusCode, resp.Body)
-	}
-	followFrames(t, viewer, &last, 30)
-	if os.Getenv("SLUICE_LONG") == "" { // only the long run waits for the deadline
-		viewer.Close(t)
-	}
-	if err := <-stopped; err != nil {
-		t.Error(err)
-	}
 }
 
 // A stopping node waits for a viewer, and keeps the encoder meanwhile. It does
 // not wait until the deadline for the encoder alone.
 func TestStoppingNodeDoesNotWaitForEncoders(t *testing.T) {
 	t.Parallel()
-	nodes := startNodes(t, 2, func(c *gateway.Config) { c.DrainDeadline = 2 * time.Minute })
-	n, vp8 := nodes[0], codecNamed(t, "VP8")
-	gatewaytest.Publish(t, n.URL(), "room", 30, vp8)
-	testwait.Eventually(t, "the room is live", func() bool {
-		info, err := n.Rooms().Info("room")
-		return err == nil && info.Live
+	sim.Run(t, func(t *testing.T) {
+		nodes := startNodes(t, 2, func(c *gateway.Config) { c.DrainDeadline = 2 * time.Minute })
+		n, vp8 := nodes[0], codecNamed(t, "VP8")
+		gatewaytest.Publish(t, n.URL(), "room", 30, vp8)
+		testwait.Eventually(t, "the room is live", func() bool {
+			info, err := n.Rooms().Info("room")
+			return err == nil && info.Live
+		})
+		viewer, last := gatewaytest.View(t, n.URL(), "room", vp8), -1
+		followFrames(t, viewer, &last, 10)
+		stopped := make(chan error, 1)
+		go func() { stopped <- n.Stop() }()
+		testwait.Eventually(t, "the room has moved", func() bool { return nodes[1].OwnerOf("room") == "n2" })
+		followFrames(t, viewer, &last, 120) // longer than an encoder's grace period
+		viewer.Close(t)
+		gatewaytest.Eventually(t, "the node has stopped", func() bool { return len(stopped) > 0 })
 	})
-	viewer, last := gatewaytest.View(t, n.URL(), "room", vp8), -1
-	followFrames(t, viewer, &last, 10)
-	stopped := make(chan error, 1)
-	go func() { stopped <- n.Stop() }()
-	testwait.Eventually(t, "the room has moved", func() bool { return nodes[1].OwnerOf("room") == "n2" })
-	followFrames(t, viewer, &last, 120) // longer than an encoder's grace period
-	viewer.Close(t)
-	gatewaytest.Eventually(t, "the node has stopped", func() bool { return len(stopped) > 0 })
 }
 
 // A load balancer notices a stopping node late, and sends it requests until then.
 func TestStoppingNodeServesDuringShutdownDelay(t *testing.T) {
 	t.Parallel()
-	const delay = 2 * time.Second
-	nodes := startNodes(t, 2, func(c *gateway.Config) { c.ShutdownDelay, c.DrainDeadline = delay, 2*delay })
-	n, sdp := nodes[0], offer(t, webrtc.RTPTransceiverDirectionSendonly)
-	start, stopped := time.Now(), make(chan error, 1)
-	go func() { stopped <- n.Stop() }()
-	testwait.Eventually(t, "the node is not ready", func() bool { return !n.Ready(t) })
-	time.Sleep(delay / 4) // the load balancer's lag; the drain of an empty node is shorter
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, n.URL()+"/whip/late", strings.NewReader(sdp))
-	if err != nil {
-		t.Fatal(err)
-	}
-	request.Header.Set("Content-Type", "application/sdp")
-	var location string
-	resp, err := n.Client.Do(request)
-	if err == nil {
-		resp.Body.Close()
-		location = resp.Header.Get("Location")
-	}
-	if time.Since(start) < delay && !strings.Contains(location, "/s/n2.") {
-		t.Errorf("within the delay: got %v, %v, want a session on the other node", resp, err)
-	}
-	if err := <-stopped; err != nil || time.Since(start) < delay {
-		t.Errorf("Stop returned %v after %v, want nil after at least %v", err, time.Since(start), delay)
-	}
+	sim.Run(t, func(t *testing.T) {
+		const delay = 2 * time.Second
+		nodes := startNodes(t, 2, func(c *gateway.Config) { c.ShutdownDelay, c.DrainDeadline = delay, 2*delay })
+		n, sdp := nodes[0], offer(t, webrtc.RTPTransceiverDirectionSendonly)
+		start, stopped := time.Now(), make(chan error, 1)
+		go func() { stopped <- n.Stop() }()
+		testwait.Eventually(t, "the node is not ready", func() bool { return !n.Ready(t) })
+		time.Sleep(delay / 4) // the load balancer's lag; the drain of an empty node is shorter
+		request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, n.URL()+"/whip/late", strings.NewReader(sdp))
+		if err != nil {
+			t.Fatal(err)
+		}
+		request.Header.Set("Content-Type", "application/sdp")
+		var location string
+		resp, err := n.Client.Do(request)
+		if err == nil {
+			resp.Body.Close()
+			location = resp.Header.Get("Location")
+		}
+		if time.Since(start) < delay && !strings.Contains(location, "/s/n2.") {
+			t.Errorf("within the delay: got %v, %v, want a session on the other node", resp, err)
+		}
+		if err := <-stopped; err != nil || time.Since(start) < delay {
+			t.Errorf("Stop returned %v after %v, want nil after at least %v", err, time.Since(start), delay)
+		}
+	})
 }

@@ -178,14 +178,16 @@ func TestNotLiveNamesThePublications(t *testing.T) {
 
 func TestNotLiveNamesThePublicationsOfAnotherNode(t *testing.T) {
 	t.Parallel()
-	nodes := startNodes(t, 2)
-	for _, name := range []string{"wide", "close"} {
-		gatewaytest.PublishClips(t, nodes[0].LocalURL()+"/whip/demo/"+name, gatewaytest.Way{},
-			&recordingtest.Sender{Clip: recordingtest.FakeVideo("H264", recordingtest.Small)})
-	}
-	gatewaytest.Eventually(t, "the other node names both publications", func() bool {
-		got := nodes[1].do(t, "POST", "/whep/demo", []string{"Content-Type", "application/sdp"}, offer(t, webrtc.RTPTransceiverDirectionRecvonly))
-		return strings.Contains(got.Body, `"publications":["close","wide"]`)
+	sim.Run(t, func(t *testing.T) {
+		nodes := startNodes(t, 2)
+		for _, name := range []string{"wide", "close"} {
+			gatewaytest.PublishClips(t, nodes[0].LocalURL()+"/whip/demo/"+name, gatewaytest.Way{},
+				&recordingtest.Sender{Clip: recordingtest.FakeVideo("H264", recordingtest.Small)})
+		}
+		gatewaytest.Eventually(t, "the other node names both publications", func() bool {
+			got := nodes[1].do(t, "POST", "/whep/demo", []string{"Content-Type", "application/sdp"}, offer(t, webrtc.RTPTransceiverDirectionRecvonly))
+			return strings.Contains(got.Body, `"publications":["close","wide"]`)
+		})
 	})
 }
 

@@ -43,47 +43,53 @@ func get(t *testing.T, client *http.Client, url string) (status int, body string
 }
 
 func TestStopEndsSessions(t *testing.T) {
-	n := start(t)
-	session, _ := n.post(t, "/whip/demo", "", offer(t, webrtc.RTPTransceiverDirectionSendonly))
-	if len(n.Sessions().List()) != 1 {
-		t.Fatalf("there is no session %s", session)
-	}
-	startTime := time.Now()
-	if err := n.Stop(); err != nil {
-		t.Errorf("Run returned %v", err)
-	}
-	if took := time.Since(startTime); took > testwait.Limit(2*time.Second) {
-		t.Errorf("the stop took %v", took)
-	}
-	if left := n.Sessions().List(); len(left) != 0 {
-		t.Errorf("%d sessions are left", len(left))
-	}
-	if _, err := sim.Dial(t, strings.TrimPrefix(n.LocalURL(), "http://")); err == nil {
-		t.Error("the node still listens")
-	}
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		n := start(t)
+		session, _ := n.post(t, "/whip/demo", "", offer(t, webrtc.RTPTransceiverDirectionSendonly))
+		if len(n.Sessions().List()) != 1 {
+			t.Fatalf("there is no session %s", session)
+		}
+		startTime := time.Now()
+		if err := n.Stop(); err != nil {
+			t.Errorf("Run returned %v", err)
+		}
+		if took := time.Since(startTime); took > 2*time.Second {
+			t.Errorf("the stop took %v", took)
+		}
+		if left := n.Sessions().List(); len(left) != 0 {
+			t.Errorf("%d sessions are left", len(left))
+		}
+		if _, err := sim.Dial(t, strings.TrimPrefix(n.LocalURL(), "http://")); err == nil {
+			t.Error("the node still listens")
+		}
+	})
 }
 
 // TestStopDoesNotWaitForIdleConnections stops a node with one silent connection and one
 // that is in the middle of a request.
 func TestStopDoesNotWaitForIdleConnections(t *testing.T) {
-	n := gatewaytest.Start(t)
-	for _, text := range []string{"", "POST /whip/demo HTTP/1.1\r\nHost: x\r\nContent-Type: application/sdp\r\nContent-Length: 1000\r\n\r\nv=0"} {
-		conn, err := sim.Dial(t, strings.TrimPrefix(n.LocalURL(), "http://"))
-		if err != nil {
-			t.Fatal(err)
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		n := gatewaytest.Start(t)
+		for _, text := range []string{"", "POST /whip/demo HTTP/1.1\r\nHost: x\r\nContent-Type: application/sdp\r\nContent-Length: 1000\r\n\r\nv=0"} {
+			conn, err := sim.Dial(t, strings.TrimPrefix(n.LocalURL(), "http://"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer func() { _ = conn.Close() }()
+			if _, err := io.WriteString(conn, text); err != nil {
+				t.Fatal(err)
+			}
 		}
-		defer func() { _ = conn.Close() }()
-		if _, err := io.WriteString(conn, text); err != nil {
-			t.Fatal(err)
+		startTime := time.Now()
+		if err := n.Stop(); err != nil {
+			t.Errorf("Run returned %v", err)
 		}
-	}
-	startTime := time.Now()
-	if err := n.Stop(); err != nil {
-		t.Errorf("Run returned %v", err)
-	}
-	if took := time.Since(startTime); took > testwait.Limit(gateway.StopTime+time.Second) {
-		t.Errorf("the stop took %v", took)
-	}
+		if took := time.Since(startTime); took > gateway.StopTime+time.Second {
+			t.Errorf("the stop took %v", took)
+		}
+	})
 }
 
 func TestAdmin(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
@@ -87,57 +88,59 @@ func TestHLSAudienceChange(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			options := []func(*gateway.Config){hlsWithoutFFmpeg}
-			var admin, token string
-			if !c.noCredentials {
-				options = append(options, withKeys(t))
-				admin, token = "all-admin-key", mint(t, claimsWith("host", "demo", auth.Publish, auth.Subscribe, auth.Moderate))
-			}
-			var nodes []node
-			if c.nodes > 1 {
-				nodes = startNodes(t, c.nodes, options...)
-			} else {
-				nodes = []node{start(t, options...)}
-			}
-			owner, edge := nodes[0], nodes[len(nodes)-1]
-			set := func(fields string) {
-				roomFixture{t, edge}.call("", http.MethodPatch, "/v1/rooms/demo", admin, "{"+fields+"}")
+			sim.Run(t, func(t *testing.T) {
+				options := []func(*gateway.Config){hlsWithoutFFmpeg}
+				var admin, token string
+				if !c.noCredentials {
+					options = append(options, withKeys(t))
+					admin, token = "all-admin-key", mint(t, claimsWith("host", "demo", auth.Publish, auth.Subscribe, auth.Moderate))
+				}
+				var nodes []node
+				if c.nodes > 1 {
+					nodes = startNodes(t, c.nodes, options...)
+				} else {
+					nodes = []node{start(t, options...)}
+				}
+				owner, edge := nodes[0], nodes[len(nodes)-1]
+				set := func(fields string) {
+					roomFixture{t, edge}.call("", http.MethodPatch, "/v1/rooms/demo", admin, "{"+fields+"}")
+					for _, n := range nodes {
+						hlsAwaitSettings(t, n, edge)
+					}
+				}
+				owner.createRoom(t, admin, `{"name":"demo","hls":true,`+c.closed+`}`)
+				if c.noCredentials {
+					token = roomFixture{t, owner}.guest("host")
+				}
+				r := startRehearsal(t, owner, token)
+				hlsAwaitOwner(t, nodes)
+				private := hlsOpen(t, edge, bearerOf(token)...)
+				files := r.end(t, edge, private, func() { set(c.open) })
+
+				var p hlsPlaylist
 				for _, n := range nodes {
-					hlsAwaitSettings(t, n, edge)
+					p = hlsWantNoRehearsal(t, n, private)
+					for _, file := range files {
+						hlsGet(t, n, "not-found", file)
+					}
 				}
-			}
-			owner.createRoom(t, admin, `{"name":"demo","hls":true,`+c.closed+`}`)
-			if c.noCredentials {
-				token = roomFixture{t, owner}.guest("host")
-			}
-			r := startRehearsal(t, owner, token)
-			hlsAwaitOwner(t, nodes)
-			private := hlsOpen(t, edge, bearerOf(token)...)
-			files := r.end(t, edge, private, func() { set(c.open) })
 
-			var p hlsPlaylist
-			for _, n := range nodes {
-				p = hlsWantNoRehearsal(t, n, private)
-				for _, file := range files {
-					hlsGet(t, n, "not-found", file)
+				// A reload that waits while the room closes gets nothing from after the change.
+				waiting := make(chan response, 1)
+				go func() { waiting <- edge.do(t, http.MethodGet, p.reload(p.msn+1, 0), nil, "") }()
+				gatewaytest.Eventually(t, "the reload waits", func() bool {
+					return len(waiting) > 0 || hlsMetric(edge.metrics(t), "sluice_hls_waiting") > 0
+				})
+				set(c.closed)
+				r.over.Store(false)
+				if a := <-waiting; a.StatusCode == http.StatusOK {
+					hlsWantUnmarked(t, edge, hlsParse(p.path, a.Body))
 				}
-			}
-
-			// A reload that waits while the room closes gets nothing from after the change.
-			waiting := make(chan response, 1)
-			go func() { waiting <- edge.do(t, http.MethodGet, p.reload(p.msn+1, 0), nil, "") }()
-			gatewaytest.Eventually(t, "the reload waits", func() bool {
-				return len(waiting) > 0 || hlsMetric(edge.metrics(t), "sluice_hls_waiting") > 0
+				for _, n := range nodes {
+					hlsGet(t, n, "not-found", p.hint)
+					hlsGet(t, n, "not-found", p.segments[len(p.segments)-1])
+				}
 			})
-			set(c.closed)
-			r.over.Store(false)
-			if a := <-waiting; a.StatusCode == http.StatusOK {
-				hlsWantUnmarked(t, edge, hlsParse(p.path, a.Body))
-			}
-			for _, n := range nodes {
-				hlsGet(t, n, "not-found", p.hint)
-				hlsGet(t, n, "not-found", p.segments[len(p.segments)-1])
-			}
 		})
 	}
 }
@@ -159,23 +162,25 @@ func hlsAwaitOwner(t *testing.T, nodes []node) {
 // reached the room's owner.
 func TestHLSPublicRoomsOnOneNode(t *testing.T) {
 	t.Parallel()
-	nodes := startNodes(t, 3, hlsWithoutFFmpeg, withKeys(t), func(c *gateway.Config) {
-		if c.Node == "n2" {
-			c.PublicRooms = []string{"demo"}
+	sim.Run(t, func(t *testing.T) {
+		nodes := startNodes(t, 3, hlsWithoutFFmpeg, withKeys(t), func(c *gateway.Config) {
+			if c.Node == "n2" {
+				c.PublicRooms = []string{"demo"}
+			}
+		})
+		owner, token := nodes[0], mint(t, claimsWith("host", "demo", auth.Publish, auth.Subscribe))
+		owner.createRoom(t, "all-admin-key", `{"name":"demo","hls":true}`)
+		r := startRehearsal(t, owner, token)
+		hlsAwaitOwner(t, nodes)
+		private := hlsOpen(t, owner, bearerOf(token)...)
+		files := r.end(t, owner, private, func() {})
+		public := hlsWantNoRehearsal(t, nodes[1], private)
+		for _, file := range files {
+			hlsGet(t, nodes[1], "not-found", file)
+		}
+		// The nodes that require a token share that generation, instead of starting theirs in turn.
+		if got := hlsOpen(t, owner, bearerOf(token)...); path.Dir(got.path) != path.Dir(public.path) {
+			t.Errorf("got %s with a token, want the generation of %s", got.path, public.path)
 		}
 	})
-	owner, token := nodes[0], mint(t, claimsWith("host", "demo", auth.Publish, auth.Subscribe))
-	owner.createRoom(t, "all-admin-key", `{"name":"demo","hls":true}`)
-	r := startRehearsal(t, owner, token)
-	hlsAwaitOwner(t, nodes)
-	private := hlsOpen(t, owner, bearerOf(token)...)
-	files := r.end(t, owner, private, func() {})
-	public := hlsWantNoRehearsal(t, nodes[1], private)
-	for _, file := range files {
-		hlsGet(t, nodes[1], "not-found", file)
-	}
-	// The nodes that require a token share that generation, instead of starting theirs in turn.
-	if got := hlsOpen(t, owner, bearerOf(token)...); path.Dir(got.path) != path.Dir(public.path) {
-		t.Errorf("got %s with a token, want the generation of %s", got.path, public.path)
-	}
 }

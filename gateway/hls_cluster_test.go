@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 )
 
 func hlsFetches(t *testing.T, n node, source string) float64 {
@@ -39,102 +40,106 @@ func hlsStartCluster(t *testing.T, options ...func(*gateway.Config)) []node {
 // TestHLSAcrossDrain reads the same bytes from every node while the room moves.
 func TestHLSAcrossDrain(t *testing.T) {
 	t.Parallel()
-	nodes := hlsStartCluster(t, func(c *gateway.Config) {
-		if c.Node == "n3" {
-			c.HLSCache = 1 // it must ask the current owner every time
+	sim.Run(t, func(t *testing.T) {
+		nodes := hlsStartCluster(t, func(c *gateway.Config) {
+			if c.Node == "n3" {
+				c.HLSCache = 1 // it must ask the current owner every time
+			}
+		})
+		owner, edge := nodes[0], nodes[1]
+		p := hlsOpen(t, edge)
+		seen := map[string]string{}
+		compare := func(nodes ...node) {
+			t.Helper()
+			for _, file := range slices.Concat([]string{p.init, p.hint}, p.segments[len(p.segments)-1:], p.parts[len(p.parts)-2:]) {
+				for _, n := range nodes {
+					body := hlsGet(t, n, "", file).Body
+					if before, known := seen[file]; known && body != before {
+						t.Errorf("%s on %s: got %d bytes that differ from the %d before", file, n.Name(), len(body), len(before))
+					}
+					seen[file] = body
+				}
+			}
+		}
+		compare(nodes...)
+
+		// The edge asks once more only if its copy expires, after a second, among the requests.
+		p = hlsParse(p.path, hlsGet(t, edge, "", p.path).Body)
+		before, answered := hlsServed(t, owner), make([]time.Time, 100)
+		var reloads sync.WaitGroup
+		for i := range answered {
+			reloads.Go(func() {
+				if a := edge.do(t, "GET", p.reload(p.msn+1, 0), nil, ""); a.StatusCode != http.StatusOK {
+					t.Errorf("got %d %s, want the playlist", a.StatusCode, a.Body)
+				}
+				answered[i] = time.Now()
+			})
+		}
+		reloads.Wait()
+		slices.SortFunc(answered, time.Time.Compare)
+		if got, want := hlsServed(t, owner)-before, float64(1+answered[99].Sub(answered[0])/time.Second); got < 1 || got > want {
+			t.Errorf("100 blocked reloads made %v requests to the owner, want %v", got, want)
+		}
+		for _, n := range nodes[1:] {
+			if n.isLive("demo") {
+				t.Errorf("%s pulls the room's RTP", n.Name())
+			}
+		}
+
+		p = hlsParse(p.path, hlsGet(t, edge, "", p.path).Body)
+		compare(owner)
+		owner.Drain(time.Minute)
+		for end := p.msn + 2; p.msn < end || owner.OwnerOf("demo") == "n1"; {
+			compare(nodes[2], edge, owner)
+			next := hlsParse(p.path, hlsGet(t, nodes[2], "", p.next()).Body)
+			if !slices.Contains(next.parts, p.hint) && !slices.Contains(next.segments, p.segments[len(p.segments)-1]) {
+				t.Fatalf("got %+v after %+v, want it continued", next, p)
+			}
+			if p = next; owner.OwnerOf("demo") == "n1" {
+				end = p.msn + 2
+			}
+		}
+		hlsAwaitPackagers(t, owner, 0)
+		for file, want := range seen {
+			if hlsGet(t, nodes[2], "", file).Body != want {
+				t.Errorf("%s has other bytes on the new owner", file)
+			}
+		}
+		if got := hlsOpen(t, edge); path.Dir(got.path) != path.Dir(p.path) {
+			t.Errorf("got %s, want the generation of %s", got.path, p.path)
 		}
 	})
-	owner, edge := nodes[0], nodes[1]
-	p := hlsOpen(t, edge)
-	seen := map[string]string{}
-	compare := func(nodes ...node) {
-		t.Helper()
-		for _, file := range slices.Concat([]string{p.init, p.hint}, p.segments[len(p.segments)-1:], p.parts[len(p.parts)-2:]) {
-			for _, n := range nodes {
-				body := hlsGet(t, n, "", file).Body
-				if before, known := seen[file]; known && body != before {
-					t.Errorf("%s on %s: got %d bytes that differ from the %d before", file, n.Name(), len(body), len(before))
-				}
-				seen[file] = body
-			}
-		}
-	}
-	compare(nodes...)
-
-	// The edge asks once more only if its copy expires, after a second, among the requests.
-	p = hlsParse(p.path, hlsGet(t, edge, "", p.path).Body)
-	before, answered := hlsServed(t, owner), make([]time.Time, 100)
-	var reloads sync.WaitGroup
-	for i := range answered {
-		reloads.Go(func() {
-			if a := edge.do(t, "GET", p.reload(p.msn+1, 0), nil, ""); a.StatusCode != http.StatusOK {
-				t.Errorf("got %d %s, want the playlist", a.StatusCode, a.Body)
-			}
-			answered[i] = time.Now()
-		})
-	}
-	reloads.Wait()
-	slices.SortFunc(answered, time.Time.Compare)
-	if got, want := hlsServed(t, owner)-before, float64(1+answered[99].Sub(answered[0])/time.Second); got < 1 || got > want {
-		t.Errorf("100 blocked reloads made %v requests to the owner, want %v", got, want)
-	}
-	for _, n := range nodes[1:] {
-		if n.isLive("demo") {
-			t.Errorf("%s pulls the room's RTP", n.Name())
-		}
-	}
-
-	p = hlsParse(p.path, hlsGet(t, edge, "", p.path).Body)
-	compare(owner)
-	owner.Drain(time.Minute)
-	for end := p.msn + 2; p.msn < end || owner.OwnerOf("demo") == "n1"; {
-		compare(nodes[2], edge, owner)
-		next := hlsParse(p.path, hlsGet(t, nodes[2], "", p.next()).Body)
-		if !slices.Contains(next.parts, p.hint) && !slices.Contains(next.segments, p.segments[len(p.segments)-1]) {
-			t.Fatalf("got %+v after %+v, want it continued", next, p)
-		}
-		if p = next; owner.OwnerOf("demo") == "n1" {
-			end = p.msn + 2
-		}
-	}
-	hlsAwaitPackagers(t, owner, 0)
-	for file, want := range seen {
-		if hlsGet(t, nodes[2], "", file).Body != want {
-			t.Errorf("%s has other bytes on the new owner", file)
-		}
-	}
-	if got := hlsOpen(t, edge); path.Dir(got.path) != path.Dir(p.path) {
-		t.Errorf("got %s, want the generation of %s", got.path, p.path)
-	}
 }
 
 // TestHLSEntersARegionOnce fetches through one node of a region, and without it once it
 // has stopped.
 func TestHLSEntersARegionOnce(t *testing.T) {
 	t.Parallel()
-	nodes := hlsStartCluster(t, func(c *gateway.Config) {
-		if c.Region = "far"; c.Node == "n1" {
-			c.Region = "home"
+	sim.Run(t, func(t *testing.T) {
+		nodes := hlsStartCluster(t, func(c *gateway.Config) {
+			if c.Region = "far"; c.Node == "n1" {
+				c.Region = "home"
+			}
+		})
+		owner := nodes[0]
+		p := hlsOpen(t, owner)
+		before := hlsServed(t, owner)
+		for _, n := range nodes[1:] {
+			hlsGet(t, n, "", p.segments[0])
 		}
+		if got := hlsServed(t, owner) - before; got != 1 {
+			t.Errorf("the region asked the owner %v times, want once", got)
+		}
+		head, other := nodes[1], nodes[2]
+		if hlsFetches(t, head, "owner") == 0 {
+			head, other = other, head
+		}
+		if hlsFetches(t, other, "owner") != 0 || hlsFetches(t, other, "region") != 1 {
+			t.Errorf("%s did not fetch through %s", other.Name(), head.Name())
+		}
+		if err := head.Stop(); err != nil {
+			t.Fatal(err)
+		}
+		hlsGet(t, other, "", p.init)
 	})
-	owner := nodes[0]
-	p := hlsOpen(t, owner)
-	before := hlsServed(t, owner)
-	for _, n := range nodes[1:] {
-		hlsGet(t, n, "", p.segments[0])
-	}
-	if got := hlsServed(t, owner) - before; got != 1 {
-		t.Errorf("the region asked the owner %v times, want once", got)
-	}
-	head, other := nodes[1], nodes[2]
-	if hlsFetches(t, head, "owner") == 0 {
-		head, other = other, head
-	}
-	if hlsFetches(t, other, "owner") != 0 || hlsFetches(t, other, "region") != 1 {
-		t.Errorf("%s did not fetch through %s", other.Name(), head.Name())
-	}
-	if err := head.Stop(); err != nil {
-		t.Fatal(err)
-	}
-	hlsGet(t, other, "", p.init)
 }

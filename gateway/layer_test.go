@@ -136,46 +136,48 @@ func (v *layerViewer) selectLayer(n node, body string) {
 // fallback when a layer stops.
 func TestLayers(t *testing.T) {
 	t.Parallel()
-	n := start(t)
-	p := gatewaytest.PublishLayers(t, n.LocalURL(), "sim", testLayers()...)
-	waitLive(t, n.LocalURL(), "sim")
-	v := viewLayers(t, n, "sim")
-	v.waitFrames(1, 30)
-	for _, c := range []struct {
-		body  string
-		layer int
-	}{
-		{`{"rid":"c"}`, 2},
-		{`{"mediaId":"0","rid":"a"}`, 0},
-		{`{"mediaId":"0"}`, 1},
-		{`{"encodingId":"c","unknown":true}`, 2},
-		{`{"maxWidth":700}`, 0},
-		{`{}`, 1},
-		{`{"maxHeight":200,"maxWidth":700}`, 2},
-	} {
-		before := time.Now()
-		v.selectLayer(n, c.body)
-		v.waitFrames(c.layer, 1)
-		t.Logf("%s took %v", c.body, time.Since(before).Round(time.Millisecond))
-		if took := time.Since(before); took > testwait.Limit(time.Second) {
-			t.Errorf("%s: the change took %v", c.body, took)
+	sim.Run(t, func(t *testing.T) {
+		n := start(t)
+		p := gatewaytest.PublishLayers(t, n.LocalURL(), "sim", testLayers()...)
+		waitLive(t, n.LocalURL(), "sim")
+		v := viewLayers(t, n, "sim")
+		v.waitFrames(1, 30)
+		for _, c := range []struct {
+			body  string
+			layer int
+		}{
+			{`{"rid":"c"}`, 2},
+			{`{"mediaId":"0","rid":"a"}`, 0},
+			{`{"mediaId":"0"}`, 1},
+			{`{"encodingId":"c","unknown":true}`, 2},
+			{`{"maxWidth":700}`, 0},
+			{`{}`, 1},
+			{`{"maxHeight":200,"maxWidth":700}`, 2},
+		} {
+			before := time.Now()
+			v.selectLayer(n, c.body)
+			v.waitFrames(c.layer, 1)
+			t.Logf("%s took %v", c.body, time.Since(before).Round(time.Millisecond))
+			if took := time.Since(before); took > time.Second {
+				t.Errorf("%s: the change took %v", c.body, took)
+			}
+			v.waitFrames(c.layer, 10)
 		}
-		v.waitFrames(c.layer, 10)
-	}
-	_, path, _ := strings.Cut(v.Session.Location(), "/s/")
-	if got := n.do(t, "DELETE", "/s/"+path+"/layer", nil, ""); got.StatusCode != http.StatusOK {
-		t.Errorf("DELETE: got %d", got.StatusCode)
-	}
-	v.waitFrames(1, 10)
+		_, path, _ := strings.Cut(v.Session.Location(), "/s/")
+		if got := n.do(t, "DELETE", "/s/"+path+"/layer", nil, ""); got.StatusCode != http.StatusOK {
+			t.Errorf("DELETE: got %d", got.StatusCode)
+		}
+		v.waitFrames(1, 10)
 
-	p.Pause("b")
-	v.waitFrames(0, 10)
-	p.Resume("b")
-	v.waitFrames(1, 10)
-	t.Logf("the longest step between two frames was %v", v.longest)
-	for _, rid := range []string{"a", "b", "c"} {
-		t.Logf("%d keyframe requests for %s", p.Requests(rid), rid)
-	}
+		p.Pause("b")
+		v.waitFrames(0, 10)
+		p.Resume("b")
+		v.waitFrames(1, 10)
+		t.Logf("the longest step between two frames was %v", v.longest)
+		for _, rid := range []string{"a", "b", "c"} {
+			t.Logf("%d keyframe requests for %s", p.Requests(rid), rid)
+		}
+	})
 }
 
 // TestLayersAreReported checks that the control API and a session's events list the

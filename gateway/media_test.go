@@ -71,32 +71,34 @@ func TestPublisherReturns(t *testing.T) {
 // Media must resume within a second, with the same SSRCs and keys.
 func TestICERestartDuringPlayback(t *testing.T) {
 	t.Parallel()
-	node := gatewaytest.Start(t)
-	vp8 := codecNamed(t, "VP8")
-	p := gatewaytest.Publish(t, node.URL(), "restart", 30, vp8)
-	waitLive(t, node.URL(), "restart")
-	v := gatewaytest.View(t, node.URL(), "restart", vp8)
-	last := expectFrames(t, v, p, "VP8", 30)
-	for _, side := range []struct {
-		name    string
-		restart func() error
-	}{
-		{"publisher", func() error { return p.Session.Restart(t.Context()) }},
-		{"viewer", func() error { return v.Session.Restart(t.Context()) }},
-	} {
-		if err := side.restart(); err != nil {
-			t.Fatalf("%s: %v", side.name, err)
+	sim.Run(t, func(t *testing.T) {
+		node := gatewaytest.Start(t)
+		vp8 := codecNamed(t, "VP8")
+		p := gatewaytest.Publish(t, node.URL(), "restart", 30, vp8)
+		waitLive(t, node.URL(), "restart")
+		v := gatewaytest.View(t, node.URL(), "restart", vp8)
+		last := expectFrames(t, v, p, "VP8", 30)
+		for _, side := range []struct {
+			name    string
+			restart func() error
+		}{
+			{"publisher", func() error { return p.Session.Restart(t.Context()) }},
+			{"viewer", func() error { return v.Session.Restart(t.Context()) }},
+		} {
+			if err := side.restart(); err != nil {
+				t.Fatalf("%s: %v", side.name, err)
+			}
+			longest := time.Duration(0)
+			for range 60 {
+				f := nextFrame(t, v)
+				longest, last = max(longest, f.At.Sub(last)), f.At
+			}
+			t.Logf("%s restarted: the longest wait for a frame was %v", side.name, longest)
+			if longest > time.Second {
+				t.Errorf("%s restarted: media stalled for %v", side.name, longest)
+			}
 		}
-		longest := time.Duration(0)
-		for range 60 {
-			f := nextFrame(t, v)
-			longest, last = max(longest, f.At.Sub(last)), f.At
-		}
-		t.Logf("%s restarted: the longest wait for a frame was %v", side.name, longest)
-		if longest > testwait.Limit(time.Second) {
-			t.Errorf("%s restarted: media stalled for %v", side.name, longest)
-		}
-	}
+	})
 }
 
 func codecNamed(t *testing.T, name string) gatewaytest.Codec {

@@ -34,174 +34,180 @@ func (n node) get(t *testing.T, path string, to any) {
 // own it.
 func TestRoomOfAnotherNode(t *testing.T) {
 	t.Parallel()
-	nodes := startNodes(t, 3)
-	a, b, c := nodes[0], nodes[1], nodes[2]
-	a.post(t, "/whip/demo", "", offer(t, webrtc.RTPTransceiverDirectionSendonly))
+	sim.Run(t, func(t *testing.T) {
+		nodes := startNodes(t, 3)
+		a, b, c := nodes[0], nodes[1], nodes[2]
+		a.post(t, "/whip/demo", "", offer(t, webrtc.RTPTransceiverDirectionSendonly))
 
-	stream := openStream(t, http1.client(t), c.LocalURL()+"/v1/rooms/demo/events")
-	stream.roomEvent(t, events.Snapshot)
-	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
-	defer cancel()
-	conn, resp, err := websocket.Dial(ctx, b.LocalURL()+"/v1/rooms/demo/events", &websocket.DialOptions{HTTPClient: sim.Client(t)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = conn.CloseNow() }() // it may have ended
-	if got := resp.Header.Values("Access-Control-Allow-Origin"); len(got) != 1 {
-		t.Errorf("got %d Access-Control-Allow-Origin headers, want 1", len(got))
-	}
-	if err := conn.Write(ctx, websocket.MessageText, []byte(`{"type":"message","text":"hello"}`)); err != nil {
-		t.Fatal(err)
-	}
-	if e := stream.roomEvent(t, events.MessageSent); !strings.Contains(string(e.Data), "hello") {
-		t.Errorf("got %s, want the message", e.Data)
-	}
-	for seen := ""; !strings.Contains(seen, `"ack"`); {
-		_, text, err := conn.Read(ctx)
+		stream := openStream(t, http1.client(t), c.LocalURL()+"/v1/rooms/demo/events")
+		stream.roomEvent(t, events.Snapshot)
+		ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
+		defer cancel()
+		conn, resp, err := websocket.Dial(ctx, b.LocalURL()+"/v1/rooms/demo/events", &websocket.DialOptions{HTTPClient: sim.Client(t)})
 		if err != nil {
 			t.Fatal(err)
 		}
-		seen += string(text)
-	}
-
-	var sessions struct{ Items []struct{ ID, Node string } }
-	c.get(t, "/v1/rooms/demo/sessions", &sessions)
-	if len(sessions.Items) != 1 || sessions.Items[0].Node != "n1" {
-		t.Fatalf("got %+v, want the publisher at n1", sessions)
-	}
-	var rooms struct {
-		Items []struct {
-			Name         string
-			Publications int
+		defer func() { _ = conn.CloseNow() }() // it may have ended
+		if got := resp.Header.Values("Access-Control-Allow-Origin"); len(got) != 1 {
+			t.Errorf("got %d Access-Control-Allow-Origin headers, want 1", len(got))
 		}
-		Unreachable []string
-	}
-	b.get(t, "/v1/rooms", &rooms)
-	if len(rooms.Items) != 1 || rooms.Items[0].Name != "demo" || len(rooms.Unreachable) > 0 {
-		t.Errorf("got %+v, want the room of another node", rooms)
-	}
-	path := "/v1/rooms/demo/sessions/" + sessions.Items[0].ID
-	if resp := b.do(t, "GET", path, nil, ""); resp.StatusCode != http.StatusOK {
-		t.Errorf("the session by its id: got %d %s", resp.StatusCode, resp.Body)
-	}
-	if resp := c.do(t, "DELETE", path, nil, ""); resp.StatusCode != http.StatusNoContent {
-		t.Errorf("kick: got %d %s", resp.StatusCode, resp.Body)
-	}
-	if left := len(a.Sessions().List()); left != 0 {
-		t.Errorf("%d sessions are left", left)
-	}
+		if err := conn.Write(ctx, websocket.MessageText, []byte(`{"type":"message","text":"hello"}`)); err != nil {
+			t.Fatal(err)
+		}
+		if e := stream.roomEvent(t, events.MessageSent); !strings.Contains(string(e.Data), "hello") {
+			t.Errorf("got %s, want the message", e.Data)
+		}
+		for seen := ""; !strings.Contains(seen, `"ack"`); {
+			_, text, err := conn.Read(ctx)
+			if err != nil {
+				t.Fatal(err)
+			}
+			seen += string(text)
+		}
+
+		var sessions struct{ Items []struct{ ID, Node string } }
+		c.get(t, "/v1/rooms/demo/sessions", &sessions)
+		if len(sessions.Items) != 1 || sessions.Items[0].Node != "n1" {
+			t.Fatalf("got %+v, want the publisher at n1", sessions)
+		}
+		var rooms struct {
+			Items []struct {
+				Name         string
+				Publications int
+			}
+			Unreachable []string
+		}
+		b.get(t, "/v1/rooms", &rooms)
+		if len(rooms.Items) != 1 || rooms.Items[0].Name != "demo" || len(rooms.Unreachable) > 0 {
+			t.Errorf("got %+v, want the room of another node", rooms)
+		}
+		path := "/v1/rooms/demo/sessions/" + sessions.Items[0].ID
+		if resp := b.do(t, "GET", path, nil, ""); resp.StatusCode != http.StatusOK {
+			t.Errorf("the session by its id: got %d %s", resp.StatusCode, resp.Body)
+		}
+		if resp := c.do(t, "DELETE", path, nil, ""); resp.StatusCode != http.StatusNoContent {
+			t.Errorf("kick: got %d %s", resp.StatusCode, resp.Body)
+		}
+		if left := len(a.Sessions().List()); left != 0 {
+			t.Errorf("%d sessions are left", left)
+		}
+	})
 }
 
 // TestNodesAPI inspects, drains and removes nodes through other nodes.
 func TestNodesAPI(t *testing.T) {
 	t.Parallel()
-	nodes := startNodes(t, 3)
-	a, b, c := nodes[0], nodes[1], nodes[2]
-	var cluster struct {
-		Leader string
-		Quorum bool
-		Voters []string
-	}
-	testwait.Eventually(t, "the leader and the voters are known", func() bool {
-		b.get(t, "/v1/cluster", &cluster)
-		return cluster.Leader != "" && cluster.Quorum && len(cluster.Voters) > 0
-	})
-	type item struct {
-		ID, State string
-		Heard     bool
-	}
-	testwait.Eventually(t, "all nodes have reported their state", func() bool {
-		var list struct{ Items []item }
-		c.get(t, "/v1/nodes", &list)
-		reported := 0
-		for _, n := range list.Items {
-			if n.Heard && n.State == "up" {
-				reported++
+	sim.Run(t, func(t *testing.T) {
+		nodes := startNodes(t, 3)
+		a, b, c := nodes[0], nodes[1], nodes[2]
+		var cluster struct {
+			Leader string
+			Quorum bool
+			Voters []string
+		}
+		testwait.Eventually(t, "the leader and the voters are known", func() bool {
+			b.get(t, "/v1/cluster", &cluster)
+			return cluster.Leader != "" && cluster.Quorum && len(cluster.Voters) > 0
+		})
+		type item struct {
+			ID, State string
+			Heard     bool
+		}
+		testwait.Eventually(t, "all nodes have reported their state", func() bool {
+			var list struct{ Items []item }
+			c.get(t, "/v1/nodes", &list)
+			reported := 0
+			for _, n := range list.Items {
+				if n.Heard && n.State == "up" {
+					reported++
+				}
+			}
+			return reported == 3
+		})
+		a.post(t, "/whip/demo", "", offer(t, webrtc.RTPTransceiverDirectionSendonly))
+		var placed struct {
+			Owner string
+			Epoch int
+		}
+		testwait.Eventually(t, "another node knows the room's owner", func() bool {
+			return b.do(t, "GET", "/v1/rooms/demo/placement", nil, "").StatusCode == http.StatusOK
+		})
+		b.get(t, "/v1/rooms/demo/placement", &placed)
+		if placed.Owner != "n1" || placed.Epoch == 0 {
+			t.Errorf("got %+v, want n1", placed)
+		}
+		json := []string{"Content-Type", "application/json"}
+		if resp := c.do(t, "POST", "/v1/rooms/demo/move", json, `{"to":"n2","epoch":1}`); resp.StatusCode != http.StatusConflict {
+			t.Errorf("a move of another epoch: got %d %s, want 409", resp.StatusCode, resp.Body)
+		}
+		if resp := c.do(t, "POST", "/v1/rooms/demo/move", json, `{"to":"n2"}`); resp.StatusCode != http.StatusOK || !strings.Contains(resp.Body, `"n2"`) {
+			t.Errorf("a move: got %d %s", resp.StatusCode, resp.Body)
+		}
+		if resp := b.do(t, "POST", "/v1/nodes/n3/drain", json, `{"deadline":"10s"}`); resp.StatusCode != http.StatusAccepted || !strings.HasSuffix(resp.Header.Get("Location"), "/v1/nodes/n3/drain") {
+			t.Errorf("a drain: got %d %s %v", resp.StatusCode, resp.Body, resp.Header)
+		}
+		watched := openStream(t, http1.client(t), a.LocalURL()+"/v1/nodes/n3/drain?watch=1")
+		if e := watched.next(t); e.kind != "drain" || !strings.Contains(e.data, `"phase"`) {
+			t.Errorf("watching the drain: got %+v", e)
+		}
+		testwait.Eventually(t, "another node sees the drain", func() bool {
+			var n item
+			a.get(t, "/v1/nodes/n3", &n)
+			return n.State == "draining"
+		})
+		if c.Ready(t) {
+			t.Error("a node that drains is ready")
+		}
+		if resp := a.do(t, "POST", "/v1/cluster/transfer", json, `{"to":"n3"}`); resp.StatusCode != http.StatusUnprocessableEntity {
+			t.Errorf("leadership for a node that drains: got %d %s, want 422", resp.StatusCode, resp.Body)
+		}
+		session, _ := c.post(t, "/whip/other", "", offer(t, webrtc.RTPTransceiverDirectionSendonly))
+		if strings.HasPrefix(session, "/s/n3.") {
+			t.Errorf("a node that drains took a new room")
+		}
+		if resp := a.do(t, "POST", "/v1/nodes/n3/undrain", nil, ""); resp.StatusCode != http.StatusOK {
+			t.Errorf("undrain: got %d %s", resp.StatusCode, resp.Body)
+		}
+		if !c.Ready(t) {
+			t.Error("a node that no longer drains is not ready")
+		}
+		for path, want := range map[string]int{"/v1/nodes/n2": http.StatusConflict, "/v1/nodes/n9": http.StatusNotFound} {
+			if resp := a.do(t, "DELETE", path, nil, ""); resp.StatusCode != want {
+				t.Errorf("DELETE %s: got %d %s, want %d", path, resp.StatusCode, resp.Body, want)
 			}
 		}
-		return reported == 3
 	})
-	a.post(t, "/whip/demo", "", offer(t, webrtc.RTPTransceiverDirectionSendonly))
-	var placed struct {
-		Owner string
-		Epoch int
-	}
-	testwait.Eventually(t, "another node knows the room's owner", func() bool {
-		return b.do(t, "GET", "/v1/rooms/demo/placement", nil, "").StatusCode == http.StatusOK
-	})
-	b.get(t, "/v1/rooms/demo/placement", &placed)
-	if placed.Owner != "n1" || placed.Epoch == 0 {
-		t.Errorf("got %+v, want n1", placed)
-	}
-	json := []string{"Content-Type", "application/json"}
-	if resp := c.do(t, "POST", "/v1/rooms/demo/move", json, `{"to":"n2","epoch":1}`); resp.StatusCode != http.StatusConflict {
-		t.Errorf("a move of another epoch: got %d %s, want 409", resp.StatusCode, resp.Body)
-	}
-	if resp := c.do(t, "POST", "/v1/rooms/demo/move", json, `{"to":"n2"}`); resp.StatusCode != http.StatusOK || !strings.Contains(resp.Body, `"n2"`) {
-		t.Errorf("a move: got %d %s", resp.StatusCode, resp.Body)
-	}
-	if resp := b.do(t, "POST", "/v1/nodes/n3/drain", json, `{"deadline":"10s"}`); resp.StatusCode != http.StatusAccepted || !strings.HasSuffix(resp.Header.Get("Location"), "/v1/nodes/n3/drain") {
-		t.Errorf("a drain: got %d %s %v", resp.StatusCode, resp.Body, resp.Header)
-	}
-	watched := openStream(t, http1.client(t), a.LocalURL()+"/v1/nodes/n3/drain?watch=1")
-	if e := watched.next(t); e.kind != "drain" || !strings.Contains(e.data, `"phase"`) {
-		t.Errorf("watching the drain: got %+v", e)
-	}
-	testwait.Eventually(t, "another node sees the drain", func() bool {
-		var n item
-		a.get(t, "/v1/nodes/n3", &n)
-		return n.State == "draining"
-	})
-	if c.Ready(t) {
-		t.Error("a node that drains is ready")
-	}
-	if resp := a.do(t, "POST", "/v1/cluster/transfer", json, `{"to":"n3"}`); resp.StatusCode != http.StatusUnprocessableEntity {
-		t.Errorf("leadership for a node that drains: got %d %s, want 422", resp.StatusCode, resp.Body)
-	}
-	session, _ := c.post(t, "/whip/other", "", offer(t, webrtc.RTPTransceiverDirectionSendonly))
-	if strings.HasPrefix(session, "/s/n3.") {
-		t.Errorf("a node that drains took a new room")
-	}
-	if resp := a.do(t, "POST", "/v1/nodes/n3/undrain", nil, ""); resp.StatusCode != http.StatusOK {
-		t.Errorf("undrain: got %d %s", resp.StatusCode, resp.Body)
-	}
-	if !c.Ready(t) {
-		t.Error("a node that no longer drains is not ready")
-	}
-	for path, want := range map[string]int{"/v1/nodes/n2": http.StatusConflict, "/v1/nodes/n9": http.StatusNotFound} {
-		if resp := a.do(t, "DELETE", path, nil, ""); resp.StatusCode != want {
-			t.Errorf("DELETE %s: got %d %s, want %d", path, resp.StatusCode, resp.Body, want)
-		}
-	}
 }
 
 // TestLeadershipMoves transfers leadership to each node in turn, always through the
 // first node.
 func TestLeadershipMoves(t *testing.T) {
-	// Not parallel: Raft abandons a transfer after one election timeout.
-	nodes := startNodes(t, 3)
-	var cluster struct {
-		Leader string
-		Voters []string
-	}
-	testwait.Eventually(t, "all nodes vote", func() bool {
-		nodes[0].get(t, "/v1/cluster", &cluster)
-		return len(cluster.Voters) == 3
-	})
-	json := []string{"Content-Type", "application/json"}
-	if resp := nodes[1].do(t, "POST", "/v1/cluster/transfer", json, `{"to":"n9"}`); resp.StatusCode != http.StatusUnprocessableEntity {
-		t.Errorf("to an unknown node: got %d %s", resp.StatusCode, resp.Body)
-	}
-	for _, to := range []string{"n2", "n3", "n1"} {
-		resp := nodes[0].do(t, "POST", "/v1/cluster/transfer", json, `{"to":"`+to+`"}`)
-		if resp.StatusCode != http.StatusOK || !strings.Contains(resp.Body, `"leader":"`+to+`"`) || !strings.Contains(resp.Body, `"quorum":true`) {
-			t.Fatalf("to %s: got %d %s", to, resp.StatusCode, resp.Body)
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		nodes := startNodes(t, 3)
+		var cluster struct {
+			Leader string
+			Voters []string
 		}
-		testwait.Eventually(t, to+" leads", func() bool {
-			nodes[2].get(t, "/v1/cluster", &cluster)
-			return cluster.Leader == to
+		testwait.Eventually(t, "all nodes vote", func() bool {
+			nodes[0].get(t, "/v1/cluster", &cluster)
+			return len(cluster.Voters) == 3
 		})
-	}
+		json := []string{"Content-Type", "application/json"}
+		if resp := nodes[1].do(t, "POST", "/v1/cluster/transfer", json, `{"to":"n9"}`); resp.StatusCode != http.StatusUnprocessableEntity {
+			t.Errorf("to an unknown node: got %d %s", resp.StatusCode, resp.Body)
+		}
+		for _, to := range []string{"n2", "n3", "n1"} {
+			resp := nodes[0].do(t, "POST", "/v1/cluster/transfer", json, `{"to":"`+to+`"}`)
+			if resp.StatusCode != http.StatusOK || !strings.Contains(resp.Body, `"leader":"`+to+`"`) || !strings.Contains(resp.Body, `"quorum":true`) {
+				t.Fatalf("to %s: got %d %s", to, resp.StatusCode, resp.Body)
+			}
+			testwait.Eventually(t, to+" leads", func() bool {
+				nodes[2].get(t, "/v1/cluster", &cluster)
+				return cluster.Leader == to
+			})
+		}
+	})
 }
 
 // TestPlacementOnALoneNode checks that a standalone node reports itself as the owner of
@@ -245,21 +251,23 @@ func TestBackup(t *testing.T) {
 // exists.
 func TestSessionsOfLostNodes(t *testing.T) {
 	t.Parallel()
-	n := startNodes(t, 2)[0]
-	lost := "/s/n9." + strings.Repeat("a", 52)
-	for _, tc := range []struct {
-		method, path string
-		want         int
-	}{
-		{"DELETE", lost, http.StatusOK},
-		{"PATCH", lost, http.StatusNotFound},
-		{"GET", lost + "/events/x", http.StatusNoContent},
-		{"GET", lost, http.StatusNotFound},
-		{"DELETE", "/s/n9.abc", http.StatusNotFound},
-		{"DELETE", "/s/whatever", http.StatusNotFound},
-	} {
-		if resp := n.do(t, tc.method, tc.path, []string{"Content-Type", "application/trickle-ice-sdpfrag"}, ""); resp.StatusCode != tc.want {
-			t.Errorf("%s %s: got %d %s, want %d", tc.method, tc.path, resp.StatusCode, resp.Body, tc.want)
+	sim.Run(t, func(t *testing.T) {
+		n := startNodes(t, 2)[0]
+		lost := "/s/n9." + strings.Repeat("a", 52)
+		for _, tc := range []struct {
+			method, path string
+			want         int
+		}{
+			{"DELETE", lost, http.StatusOK},
+			{"PATCH", lost, http.StatusNotFound},
+			{"GET", lost + "/events/x", http.StatusNoContent},
+			{"GET", lost, http.StatusNotFound},
+			{"DELETE", "/s/n9.abc", http.StatusNotFound},
+			{"DELETE", "/s/whatever", http.StatusNotFound},
+		} {
+			if resp := n.do(t, tc.method, tc.path, []string{"Content-Type", "application/trickle-ice-sdpfrag"}, ""); resp.StatusCode != tc.want {
+				t.Errorf("%s %s: got %d %s, want %d", tc.method, tc.path, resp.StatusCode, resp.Body, tc.want)
+			}
 		}
-	}
+	})
 }

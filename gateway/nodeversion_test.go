@@ -5,32 +5,35 @@ import (
 	"runtime/debug"
 	"testing"
 
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 func TestNodeVersion(t *testing.T) {
 	t.Parallel()
-	info, ok := debug.ReadBuildInfo()
-	if !ok || info.Main.Version == "" {
-		t.Fatal("the test binary has no module version")
-	}
-	n := startNodes(t, 2)[0]
-	testwait.Eventually(t, "n1 reaches n2", func() bool { return n.do(t, "GET", "/v1/nodes/n2/drain", nil, "").StatusCode == http.StatusOK })
-	type item struct{ ID, Version string }
-	for path, want := range map[string]item{
-		"self":          {"n1", info.Main.Version},
-		"self?direct=1": {"n1", info.Main.Version},
-		"n2":            {"n2", ""},
-		"n2?direct=1":   {"n2", info.Main.Version},
-	} {
-		var got item
-		if n.get(t, "/v1/nodes/"+path, &got); got != want {
-			t.Errorf("%s: got %+v, want %+v", path, got, want)
+	sim.Run(t, func(t *testing.T) {
+		info, ok := debug.ReadBuildInfo()
+		if !ok || info.Main.Version == "" {
+			t.Fatal("the test binary has no module version")
 		}
-	}
-	for path, want := range map[string]int{"n3?direct=1": http.StatusNotFound, "n2?direct=yes": http.StatusBadRequest} {
-		if resp := n.do(t, "GET", "/v1/nodes/"+path, nil, ""); resp.StatusCode != want {
-			t.Errorf("%s: got %d %s, want %d", path, resp.StatusCode, resp.Body, want)
+		n := startNodes(t, 2)[0]
+		testwait.Eventually(t, "n1 reaches n2", func() bool { return n.do(t, "GET", "/v1/nodes/n2/drain", nil, "").StatusCode == http.StatusOK })
+		type item struct{ ID, Version string }
+		for path, want := range map[string]item{
+			"self":          {"n1", info.Main.Version},
+			"self?direct=1": {"n1", info.Main.Version},
+			"n2":            {"n2", ""},
+			"n2?direct=1":   {"n2", info.Main.Version},
+		} {
+			var got item
+			if n.get(t, "/v1/nodes/"+path, &got); got != want {
+				t.Errorf("%s: got %+v, want %+v", path, got, want)
+			}
 		}
-	}
+		for path, want := range map[string]int{"n3?direct=1": http.StatusNotFound, "n2?direct=yes": http.StatusBadRequest} {
+			if resp := n.do(t, "GET", "/v1/nodes/"+path, nil, ""); resp.StatusCode != want {
+				t.Errorf("%s: got %d %s, want %d", path, resp.StatusCode, resp.Body, want)
+			}
+		}
+	})
 }

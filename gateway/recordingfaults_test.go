@@ -151,65 +151,71 @@ func TestUnreadableManifestIsShownAsFailed(t *testing.T) {
 
 func TestRecordingOfDeadNodeIsUnavailable(t *testing.T) {
 	t.Parallel()
-	dirs := map[string]string{"n1": t.TempDir(), "n2": t.TempDir()}
-	var ids []string
-	for i, name := range []string{"n2", "n2", "n2", "n2", "n1", "n2", "n1"} {
-		ids = append(ids, seedRecording(t, dirs[name], name, i))
-	}
-	nodes := startNodes(t, 2, func(c *gateway.Config) { c.RecordDir = dirs[c.Node] })
-	a, url := recordingClient{t, nodes[0], ""}, "/v1/recordings/"+ids[0]
-	gatewaytest.Eventually(t, "the pages have the recordings of both nodes in order", func() bool { return slices.Equal(a.ids(), ids) })
-	if err := nodes[1].Stop(); err != nil {
-		t.Fatal(err)
-	}
-	a.awaitDead("n2")
-	for _, r := range [][2]string{{"GET", url}, {"GET", url + "/file"}, {"POST", url + "/stop"}, {"DELETE", url}} {
-		if a.do(503, r[0], r[1], "").Header.Get("Retry-After") == "" {
-			t.Errorf("%v: no Retry-After", r)
+	sim.Run(t, func(t *testing.T) {
+		dirs := map[string]string{"n1": t.TempDir(), "n2": t.TempDir()}
+		var ids []string
+		for i, name := range []string{"n2", "n2", "n2", "n2", "n1", "n2", "n1"} {
+			ids = append(ids, seedRecording(t, dirs[name], name, i))
 		}
-	}
-	a.do(404, "GET", "/v1/recordings/not-an-id", "")
-	if got := a.page(""); len(got.Items) != 2 || !slices.Equal(got.Unreachable, []string{"n2"}) {
-		t.Errorf("got %+v, want 2 recordings and n2 unreachable", got)
-	}
-	a.do(204, "DELETE", "/v1/nodes/n2", "")
-	a.do(404, "GET", url, "")
+		nodes := startNodes(t, 2, func(c *gateway.Config) { c.RecordDir = dirs[c.Node] })
+		a, url := recordingClient{t, nodes[0], ""}, "/v1/recordings/"+ids[0]
+		gatewaytest.Eventually(t, "the pages have the recordings of both nodes in order", func() bool { return slices.Equal(a.ids(), ids) })
+		if err := nodes[1].Stop(); err != nil {
+			t.Fatal(err)
+		}
+		a.awaitDead("n2")
+		for _, r := range [][2]string{{"GET", url}, {"GET", url + "/file"}, {"POST", url + "/stop"}, {"DELETE", url}} {
+			if a.do(503, r[0], r[1], "").Header.Get("Retry-After") == "" {
+				t.Errorf("%v: no Retry-After", r)
+			}
+		}
+		a.do(404, "GET", "/v1/recordings/not-an-id", "")
+		if got := a.page(""); len(got.Items) != 2 || !slices.Equal(got.Unreachable, []string{"n2"}) {
+			t.Errorf("got %+v, want 2 recordings and n2 unreachable", got)
+		}
+		a.do(204, "DELETE", "/v1/nodes/n2", "")
+		a.do(404, "GET", url, "")
+	})
 }
 
 // A node that has never had a leader has no signing key and cannot store one.
 func TestRecordingsAreListedWithoutSigningKey(t *testing.T) {
 	t.Parallel()
-	dir, keys := t.TempDir(), filepath.Join(t.TempDir(), "keys")
-	writeFile(t, keys, "record-key-1 demo record\n")
-	url := "/v1/recordings/" + seedRecording(t, dir, "n1", 0)
-	notANode := sim.NewServer(t, http.NotFoundHandler())
-	t.Cleanup(notANode.Close)
-	a := recordingClient{t, start(t, func(c *gateway.Config) {
-		c.RecordDir, c.AuthTokenFile, c.Cluster, c.BootstrapExpect = dir, keys, "127.0.0.1:0", 3
-		c.Join = []string{notANode.Listener.Addr().String()}
-	}), "record-key-1"}
-	if got, want := a.page("").Items[0].Parts[0].URL, a.node.URL()+url+"/files/0"; got != want {
-		t.Errorf("got %s, want %s", got, want)
-	}
-	a.do(200, "GET", url+"/files/0", "")
-	a.do(204, "DELETE", url, "")
-	a.do(503, "GET", "/v1/recordings/"+strings.Repeat("a", 26), "") // an unknown node may have it
+	sim.Run(t, func(t *testing.T) {
+		dir, keys := t.TempDir(), filepath.Join(t.TempDir(), "keys")
+		writeFile(t, keys, "record-key-1 demo record\n")
+		url := "/v1/recordings/" + seedRecording(t, dir, "n1", 0)
+		notANode := sim.NewServer(t, http.NotFoundHandler())
+		t.Cleanup(notANode.Close)
+		a := recordingClient{t, start(t, func(c *gateway.Config) {
+			c.RecordDir, c.AuthTokenFile, c.Cluster, c.BootstrapExpect = dir, keys, "127.0.0.1:0", 3
+			c.Join = []string{notANode.Listener.Addr().String()}
+		}), "record-key-1"}
+		if got, want := a.page("").Items[0].Parts[0].URL, a.node.URL()+url+"/files/0"; got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+		a.do(200, "GET", url+"/files/0", "")
+		a.do(204, "DELETE", url, "")
+		a.do(503, "GET", "/v1/recordings/"+strings.Repeat("a", 26), "") // an unknown node may have it
+	})
 }
 
 func TestRecordingNeedsNoLeader(t *testing.T) {
 	t.Parallel()
-	nodes := startNodes(t, 2, withRecording)
-	a := recordingClient{t, nodes[1], ""}
-	a.publish()
-	id := decode[recordingJSON](t, a.do(201, "POST", demoRecordings, "")).ID
-	if err := nodes[0].Stop(); err != nil { // the only voter
-		t.Fatal(err)
-	}
-	a.do(200, "POST", "/v1/recordings/"+id+"/stop", "")
-	a.do(204, "DELETE", "/v1/recordings/"+id, "")
-	if got := decode[recordingJSON](t, a.do(201, "POST", demoRecordings, "")); got.Resumes != "" {
-		t.Errorf("got %+v, want a new recording, although the stop is not in the registry", got)
-	}
+	sim.Run(t, func(t *testing.T) {
+		nodes := startNodes(t, 2, withRecording)
+		a := recordingClient{t, nodes[1], ""}
+		a.publish()
+		id := decode[recordingJSON](t, a.do(201, "POST", demoRecordings, "")).ID
+		if err := nodes[0].Stop(); err != nil { // the only voter
+			t.Fatal(err)
+		}
+		a.do(200, "POST", "/v1/recordings/"+id+"/stop", "")
+		a.do(204, "DELETE", "/v1/recordings/"+id, "")
+		if got := decode[recordingJSON](t, a.do(201, "POST", demoRecordings, "")); got.Resumes != "" {
+			t.Errorf("got %+v, want a new recording, although the stop is not in the registry", got)
+		}
+	})
 }
 
 // firstPageOf starts a node with count recordings and returns a function that lists one of them.

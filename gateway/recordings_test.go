@@ -194,22 +194,24 @@ func TestRotatedRecordingsAreKeptBySize(t *testing.T) {
 // any node, after rotation and a room move.
 func TestRecordingStopsByOriginalID(t *testing.T) {
 	t.Parallel()
-	nodes := startNodes(t, 2, withRecording, func(c *gateway.Config) { c.RecordRotate = 2 * time.Second })
-	gatewaytest.PublishClips(t, nodes[0].URL()+"/whip/demo", gatewaytest.Way{}, &recordingtest.Sender{Clip: recordingtest.FakeAudio()})
-	waitLive(t, nodes[0].URL(), "demo")
-	to := 1
-	if nodes[0].OwnerOf("demo") == "n2" {
-		to = 0
-	}
-	a := recordingClient{t, nodes[to], ""}
-	first := decode[recordingJSON](t, a.do(201, "POST", "/v1/rooms/demo/recordings", "")).ID
-	a.await("the recording is rotated", func(list []recordingJSON) bool { return len(list) > 1 && list[0].State == recording.Ready })
-	a.do(200, "POST", "/v1/rooms/demo/move", fmt.Sprintf(`{"to":"n%d"}`, to+1))
-	a.do(200, "POST", "/v1/recordings/"+first+"/stop", "")
-	list := a.await("all recordings have ended", allEnded)
-	if got := a.do(200, "GET", "/v1/recordings/"+first+"/file", ""); int64(len(got.Body)) != list[0].Bytes {
-		t.Errorf("got %d bytes from the other node, want %d", len(got.Body), list[0].Bytes)
-	}
+	sim.Run(t, func(t *testing.T) {
+		nodes := startNodes(t, 2, withRecording, func(c *gateway.Config) { c.RecordRotate = 2 * time.Second })
+		gatewaytest.PublishClips(t, nodes[0].URL()+"/whip/demo", gatewaytest.Way{}, &recordingtest.Sender{Clip: recordingtest.FakeAudio()})
+		waitLive(t, nodes[0].URL(), "demo")
+		to := 1
+		if nodes[0].OwnerOf("demo") == "n2" {
+			to = 0
+		}
+		a := recordingClient{t, nodes[to], ""}
+		first := decode[recordingJSON](t, a.do(201, "POST", "/v1/rooms/demo/recordings", "")).ID
+		a.await("the recording is rotated", func(list []recordingJSON) bool { return len(list) > 1 && list[0].State == recording.Ready })
+		a.do(200, "POST", "/v1/rooms/demo/move", fmt.Sprintf(`{"to":"n%d"}`, to+1))
+		a.do(200, "POST", "/v1/recordings/"+first+"/stop", "")
+		list := a.await("all recordings have ended", allEnded)
+		if got := a.do(200, "GET", "/v1/recordings/"+first+"/file", ""); int64(len(got.Body)) != list[0].Bytes {
+			t.Errorf("got %d bytes from the other node, want %d", len(got.Body), list[0].Bytes)
+		}
+	})
 }
 
 func TestSizes(t *testing.T) {

@@ -8,31 +8,34 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/calls"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 )
 
 // TestAbsentPartyIsHungUp has two parties with only an event stream each, on different
 // nodes, and one whose stream has closed.
 func TestAbsentPartyIsHungUp(t *testing.T) {
 	t.Parallel()
-	nodes := startNodes(t, 3, withKeys(t))
-	ann, bob, cy := nodes[0].user(t, "ann"), nodes[1].user(t, "bob"), nodes[2].user(t, "cy")
-	nodes[0].user(t, "bob").connect("")
-	c := ann.place(`{"to":["bob","cy"]}`, calls.Ringing)
-	listen := func(u callUser, action string) *sseStream {
-		return openStream(t, http1.client(t), u.n.LocalURL()+"/v1/rooms/"+c.Room+"/events", bearerOf(u.enter(c, action))...)
-	}
-	listen(bob, "accept")
-	listen(ann, "join")
-	cys := listen(cy, "accept")
-	time.Sleep(5 * time.Second) // if the streams did not count, their parties would be hung up first
-	cys.close()
-	left := time.Now()
-	for !slices.ContainsFunc(c.Parties, func(p calls.Party) bool { return p.State == calls.Ended }) && time.Since(left) < time.Minute {
-		time.Sleep(time.Second)
-		c = decode[calls.Call](t, ann.request("", "GET", "/v1/calls/"+c.ID, ""))
-	}
-	want := []calls.Party{{Identity: "ann", State: calls.Accepted}, {Identity: "bob", State: calls.Accepted}, {Identity: "cy", State: calls.Ended}}
-	if took := time.Since(left); !slices.Equal(c.Parties, want) || took < 29*time.Second {
-		t.Errorf("after %v: got %v, want %v after 30 s", took, c.Parties, want)
-	}
+	sim.Run(t, func(t *testing.T) {
+		nodes := startNodes(t, 3, withKeys(t))
+		ann, bob, cy := nodes[0].user(t, "ann"), nodes[1].user(t, "bob"), nodes[2].user(t, "cy")
+		nodes[0].user(t, "bob").connect("")
+		c := ann.place(`{"to":["bob","cy"]}`, calls.Ringing)
+		listen := func(u callUser, action string) *sseStream {
+			return openStream(t, http1.client(t), u.n.LocalURL()+"/v1/rooms/"+c.Room+"/events", bearerOf(u.enter(c, action))...)
+		}
+		listen(bob, "accept")
+		listen(ann, "join")
+		cys := listen(cy, "accept")
+		time.Sleep(5 * time.Second) // if the streams did not count, their parties would be hung up first
+		cys.close()
+		left := time.Now()
+		for !slices.ContainsFunc(c.Parties, func(p calls.Party) bool { return p.State == calls.Ended }) && time.Since(left) < time.Minute {
+			time.Sleep(time.Second)
+			c = decode[calls.Call](t, ann.request("", "GET", "/v1/calls/"+c.ID, ""))
+		}
+		want := []calls.Party{{Identity: "ann", State: calls.Accepted}, {Identity: "bob", State: calls.Accepted}, {Identity: "cy", State: calls.Ended}}
+		if took := time.Since(left); !slices.Equal(c.Parties, want) || took < 29*time.Second {
+			t.Errorf("after %v: got %v, want %v after 30 s", took, c.Parties, want)
+		}
+	})
 }

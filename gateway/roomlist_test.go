@@ -17,6 +17,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
@@ -72,54 +73,58 @@ func pagedKeys(t *testing.T, nodes []node, path string, limit int) (keys []strin
 }
 
 func TestListPagesSpanNodes(t *testing.T) {
-	// Not parallel: the rooms of the unconnected publishers last only 40 s.
-	nodes := startNodes(t, 2)
-	sdp := offer(t, webrtc.RTPTransceiverDirectionSendonly)
-	want := []string{"a", "b", "c", "d", "r0003x", "z"} // exist on one node only
-	for _, name := range want {
-		nodes[0].post(t, "/whip/"+name, "", sdp)
-	}
-	createNumberedRooms(t, nodes[0].Node, 0, 70)
-	requestOK(t, nodes[1].Node, "DELETE", "/v1/rooms/r0000", "")
-	for i := 1; i < 70; i++ {
-		want = append(want, fmt.Sprintf("r%04d", i))
-	}
-	slices.Sort(want)
-	for _, n := range nodes {
-		testwait.Eventually(t, "all rooms are listed", func() bool { return slices.Equal(pagedKeys(t, []node{n}, "/v1/rooms", 200), want) })
-	}
-	for _, limit := range []int{1, 7} {
-		if got := pagedKeys(t, nodes, "/v1/rooms", limit); !slices.Equal(got, want) {
-			t.Errorf("limit %d: got %v, want %v", limit, got, want)
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		nodes := startNodes(t, 2)
+		sdp := offer(t, webrtc.RTPTransceiverDirectionSendonly)
+		want := []string{"a", "b", "c", "d", "r0003x", "z"} // exist on one node only
+		for _, name := range want {
+			nodes[0].post(t, "/whip/"+name, "", sdp)
 		}
-	}
+		createNumberedRooms(t, nodes[0].Node, 0, 70)
+		requestOK(t, nodes[1].Node, "DELETE", "/v1/rooms/r0000", "")
+		for i := 1; i < 70; i++ {
+			want = append(want, fmt.Sprintf("r%04d", i))
+		}
+		slices.Sort(want)
+		for _, n := range nodes {
+			testwait.Eventually(t, "all rooms are listed", func() bool { return slices.Equal(pagedKeys(t, []node{n}, "/v1/rooms", 200), want) })
+		}
+		for _, limit := range []int{1, 7} {
+			if got := pagedKeys(t, nodes, "/v1/rooms", limit); !slices.Equal(got, want) {
+				t.Errorf("limit %d: got %v, want %v", limit, got, want)
+			}
+		}
 
-	for i := range 4 {
-		nodes[0].post(t, fmt.Sprint("/whip/s/", i), "", sdp)
-	}
-	want = pagedKeys(t, nodes, "/v1/rooms/s/sessions", 200)
-	if got := pagedKeys(t, nodes, "/v1/rooms/s/sessions", 1); len(got) != 4 || !slices.Equal(got, want) {
-		t.Errorf("sessions: got %v, want the four of %v", got, want)
-	}
+		for i := range 4 {
+			nodes[0].post(t, fmt.Sprint("/whip/s/", i), "", sdp)
+		}
+		want = pagedKeys(t, nodes, "/v1/rooms/s/sessions", 200)
+		if got := pagedKeys(t, nodes, "/v1/rooms/s/sessions", 1); len(got) != 4 || !slices.Equal(got, want) {
+			t.Errorf("sessions: got %v, want the four of %v", got, want)
+		}
+	})
 }
 
 func TestRoomPageSkipsHiddenRooms(t *testing.T) {
 	t.Parallel()
-	keys := filepath.Join(t.TempDir(), "keys")
-	if err := os.WriteFile(keys, []byte("publish-anywhere * publish\nadmin-of-one-room z admin\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	nodes := startNodes(t, 2, func(c *gateway.Config) { c.AuthTokenFile, c.Open = keys, false })
-	sdp := offer(t, webrtc.RTPTransceiverDirectionSendonly)
-	for _, name := range []string{"a", "b", "c", "d", "z"} {
-		nodes[0].post(t, "/whip/"+name, "publish-anywhere", sdp)
-	}
-	for _, n := range nodes {
-		body := n.do(t, "GET", "/v1/rooms?limit=1", bearerOf("admin-of-one-room"), "").Body
-		if !strings.Contains(body, `"name":"z"`) || !strings.Contains(body, `"next":null`) {
-			t.Errorf("got %s, want only room z", body)
+	sim.Run(t, func(t *testing.T) {
+		keys := filepath.Join(t.TempDir(), "keys")
+		if err := os.WriteFile(keys, []byte("publish-anywhere * publish\nadmin-of-one-room z admin\n"), 0o600); err != nil {
+			t.Fatal(err)
 		}
-	}
+		nodes := startNodes(t, 2, func(c *gateway.Config) { c.AuthTokenFile, c.Open = keys, false })
+		sdp := offer(t, webrtc.RTPTransceiverDirectionSendonly)
+		for _, name := range []string{"a", "b", "c", "d", "z"} {
+			nodes[0].post(t, "/whip/"+name, "publish-anywhere", sdp)
+		}
+		for _, n := range nodes {
+			body := n.do(t, "GET", "/v1/rooms?limit=1", bearerOf("admin-of-one-room"), "").Body
+			if !strings.Contains(body, `"name":"z"`) || !strings.Contains(body, `"next":null`) {
+				t.Errorf("got %s, want only room z", body)
+			}
+		}
+	})
 }
 
 // cheapestRoomPage returns the least time and memory that a page took, which

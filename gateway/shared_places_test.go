@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
@@ -74,15 +75,17 @@ func testPlacesInARoom(t *testing.T) {
 }
 
 func testPlacesOnAnEdge(t *testing.T) {
-	nodes := startNodes(t, 2, withKeys(t), inRegions("eu", "us"))
-	awaitRegionLoads(t, nodes, "all-admin-key")
-	owner, edge := roomFixture{t, nodes[0]}, roomFixture{t, nodes[1]}
-	edge.n.createRoom(t, "all-admin-key", `{"name":"demo","wait":true,"max_viewers":3}`)
-	owner.publish("main", "publish-key", "key-")
-	testwait.Eventually(t, "the edge knows the owner", func() bool { return edge.n.OwnerOf("demo") == "n1" })
-	for _, identity := range []string{"eve", "eve", "eve", "ann"} {
-		wantServedBy(t, edge.n, "/whep/demo?region=us", mint(t, claimsWith(identity, "demo", auth.Subscribe)), "n2")
-	}
+	sim.Run(t, func(t *testing.T) {
+		nodes := startNodes(t, 2, withKeys(t), inRegions("eu", "us"))
+		awaitRegionLoads(t, nodes, "all-admin-key")
+		owner, edge := roomFixture{t, nodes[0]}, roomFixture{t, nodes[1]}
+		edge.n.createRoom(t, "all-admin-key", `{"name":"demo","wait":true,"max_viewers":3}`)
+		owner.publish("main", "publish-key", "key-")
+		testwait.Eventually(t, "the edge knows the owner", func() bool { return edge.n.OwnerOf("demo") == "n1" })
+		for _, identity := range []string{"eve", "eve", "eve", "ann"} {
+			wantServedBy(t, edge.n, "/whep/demo?region=us", mint(t, claimsWith(identity, "demo", auth.Subscribe)), "n2")
+		}
+	})
 }
 
 // A class or an audience may fill a room, and keeps its places once it has connected.

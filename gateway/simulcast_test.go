@@ -8,8 +8,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pion/webrtc/v4"
+
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
@@ -52,46 +55,55 @@ func TestSimulcastOfOBS(t *testing.T) {
 // request. A switch must happen at the next keyframe (spec row WHEP-LAY-08).
 func TestLayersOfOBS(t *testing.T) {
 	t.Parallel()
-	const group = 60 // frames
-	// The layers have the relative sizes of those of OBS. The fake H.264 carries no
-	// readable resolution.
-	var layers []func(int) []byte
-	var published atomic.Int64 // the newest frame; the viewer may be far behind it
-	for i := range 3 {
-		fake := gatewaytest.FakeH264(group, 2000*(3-i))
-		layers = append(layers, func(n int) []byte {
-			published.Store(int64(n))
-			return gatewaytest.Numbered(fake(n), n, i)
-		})
-	}
-	n := start(t)
-	obs, err := gatewaytest.StartOBS(t.Context(), gatewaytest.OBSOptions{URL: n.LocalURL() + "/whip/obs", HTTP: n.Client, Layers: layers})
-	if err != nil {
-		t.Fatal(err)
-	}
-	waitLive(t, n.LocalURL(), "obs")
-	testwait.Eventually(t, "three layers", func() bool {
-		return strings.Count(n.do(t, "GET", "/v1/rooms/obs/publications", nil, "").Body, `"active":true`) == 3
-	})
-	v := &layerViewer{PacketViewer: gatewaytest.ViewPackets(t, n.LocalURL(), "obs", codecNamed(t, "H264")), t: t, layer: -1}
-	v.waitFrames(0, 30)
-	for _, c := range []struct {
-		body  string
-		layer int
-	}{{`{"rid":"2"}`, 2}, {`{"rid":"1"}`, 1}, {`{}`, 0}} {
-		v.selectLayer(n, c.body)
-		requestedAt := int(published.Load())
-		v.waitFrames(c.layer, 1)
-		if got, _ := gatewaytest.LayerOf(v.last); got%group != 0 || got > requestedAt+group {
-			t.Errorf("%s at frame %d: the layer began with frame %d", c.body, requestedAt, got)
+	sim.Run(t, func(t *testing.T) {
+		const group = 60 // frames
+		// The layers have the relative sizes of those of OBS. The fake H.264 carries no
+		// readable resolution.
+		var layers []func(int) []byte
+		var published atomic.Int64 // the newest frame; the viewer may be far behind it
+		for i := range 3 {
+			fake := gatewaytest.FakeH264(group, 2000*(3-i))
+			layers = append(layers, func(n int) []byte {
+				published.Store(int64(n))
+				return gatewaytest.Numbered(fake(n), n, i)
+			})
 		}
-		v.waitFrames(c.layer, 10)
-	}
-	if v.longest > testwait.Limit(100*time.Millisecond) {
-		t.Errorf("the longest step between two frames was %v", v.longest)
-	}
-	if err := obs.Stop(); err != nil {
-		t.Error(err)
-	}
-	t.Logf("%+v", obs.Report())
+		n := start(t)
+		obs, err := startSimulatedOBS(t, gatewaytest.OBSOptions{URL: n.LocalURL() + "/whip/obs", HTTP: n.Client, Layers: layers})
+		if err != nil {
+			t.Fatal(err)
+		}
+		waitLive(t, n.LocalURL(), "obs")
+		testwait.Eventually(t, "three layers", func() bool {
+			return strings.Count(n.do(t, "GET", "/v1/rooms/obs/publications", nil, "").Body, `"active":true`) == 3
+		})
+		v := &layerViewer{PacketViewer: gatewaytest.ViewPackets(t, n.LocalURL(), "obs", codecNamed(t, "H264")), t: t, layer: -1}
+		v.waitFrames(0, 30)
+		for _, c := range []struct {
+			body  string
+			layer int
+		}{{`{"rid":"2"}`, 2}, {`{"rid":"1"}`, 1}, {`{}`, 0}} {
+			v.selectLayer(n, c.body)
+			requestedAt := int(published.Load())
+			v.waitFrames(c.layer, 1)
+			if got, _ := gatewaytest.LayerOf(v.last); got%group != 0 || got > requestedAt+group {
+				t.Errorf("%s at frame %d: the layer began with frame %d", c.body, requestedAt, got)
+			}
+			v.waitFrames(c.layer, 10)
+		}
+		if v.longest > 100*time.Millisecond {
+			t.Errorf("the longest step between two frames was %v", v.longest)
+		}
+		if err := obs.Stop(); err != nil {
+			t.Error(err)
+		}
+		t.Logf("%+v", obs.Report())
+	})
+}
+
+// startSimulatedOBS is gatewaytest.StartOBS in a simulated test.
+func startSimulatedOBS(t *testing.T, o gatewaytest.OBSOptions) (*gatewaytest.OBS, error) {
+	t.Helper()
+	o.HTTP, o.Settings = sim.Client(t), func(s *webrtc.SettingEngine) { *s = sim.Settings(t) }
+	return gatewaytest.StartOBS(t.Context(), o)
 }

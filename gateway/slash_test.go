@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 )
 
 func TestTrailingSlashOnEveryRoute(t *testing.T) {
@@ -43,25 +44,27 @@ func TestTrailingSlashOnEveryRoute(t *testing.T) {
 
 func TestTrailingSlashThroughAnotherNode(t *testing.T) {
 	t.Parallel()
-	nodes := gatewaytest.StartNodes(t, 2)
-	first, second := asNode(nodes[0]), asNode(nodes[1])
-	session, _ := first.post(t, "/whip/demo/", "", offer(t, webrtc.RTPTransceiverDirectionSendonly))
-	for _, n := range []node{first, second} { // one of them is not the owner
-		n.join(t, "demo", "", `{"identity":"ann"}`)
-		for _, tc := range []struct {
-			method, path, body string
-			status             int
-		}{
-			{"POST", "/v1/rooms/demo/messages/", `{"text":"hello"}`, 201},
-			{"GET", "/v1/rooms/demo/publications/", "", 200},
-			{"GET", "/v1/rooms/demo/publications//", "", 404},
-			{"GET", session + "/status/", "", 200},
-		} {
-			if a := n.do(t, tc.method, tc.path, []string{"Content-Type", formType}, tc.body); a.StatusCode != tc.status {
-				t.Errorf("%s, %+v: got %d %s", n.Name(), tc, a.StatusCode, a.Body)
+	sim.Run(t, func(t *testing.T) {
+		nodes := gatewaytest.StartNodes(t, 2)
+		first, second := asNode(nodes[0]), asNode(nodes[1])
+		session, _ := first.post(t, "/whip/demo/", "", offer(t, webrtc.RTPTransceiverDirectionSendonly))
+		for _, n := range []node{first, second} { // one of them is not the owner
+			n.join(t, "demo", "", `{"identity":"ann"}`)
+			for _, tc := range []struct {
+				method, path, body string
+				status             int
+			}{
+				{"POST", "/v1/rooms/demo/messages/", `{"text":"hello"}`, 201},
+				{"GET", "/v1/rooms/demo/publications/", "", 200},
+				{"GET", "/v1/rooms/demo/publications//", "", 404},
+				{"GET", session + "/status/", "", 200},
+			} {
+				if a := n.do(t, tc.method, tc.path, []string{"Content-Type", formType}, tc.body); a.StatusCode != tc.status {
+					t.Errorf("%s, %+v: got %d %s", n.Name(), tc, a.StatusCode, a.Body)
+				}
 			}
 		}
-	}
+	})
 }
 
 func TestPagesWithTrailingSlashFindTheirAssets(t *testing.T) {

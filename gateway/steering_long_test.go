@@ -11,42 +11,45 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 )
 
 func TestReconnectKeepsSteering(t *testing.T) {
 	t.Parallel()
-	nodes := startNodes(t, 2)
-	n := nodes[0]
-	for _, name := range []string{"ann", "bob"} {
-		gatewaytest.Publish(t, n.URL(), "demo/"+name, 10, codecNamed(t, "VP8"))
-	}
-	waitPublications(t, n, "demo", 2)
-	var checks []func()
-	for _, c := range []struct {
-		path, change, want string
-		resumes            bool
-	}{
-		{"/ann?", `{"publication":"bob","priority":2,"audio":false,"maxHeight":180}`, "/whep/demo/bob?audio=false&" + testBudget + "&priority=2", true},
-		{"?follow=speakers&except=ann&", `{"except":["bob"],"video":false}`, "/whep/demo?" + testBudget + "&except=bob&follow=speakers&video=false", false},
-	} {
-		session := pathOf(t, gatewaytest.Play(t, n.URL()+"/whep/demo"+c.path+testBudget, gatewaytest.Way{}).Session.Location())
-		if got := n.doJSON(t, "POST", session+"/layer", "", c.change); got.StatusCode != http.StatusOK {
-			t.Fatalf("%s: got %d %s", c.change, got.StatusCode, got.Body)
+	sim.Run(t, func(t *testing.T) {
+		nodes := startNodes(t, 2)
+		n := nodes[0]
+		for _, name := range []string{"ann", "bob"} {
+			gatewaytest.Publish(t, n.URL(), "demo/"+name, 10, codecNamed(t, "VP8"))
 		}
-		stream := openStream(t, http1.client(t), n.LocalURL()+n.subscribe(t, session+"/events", `["reconnect"]`))
-		checks = append(checks, func() {
-			var move struct{ URL string }
-			if err := json.Unmarshal([]byte(stream.next(t).data), &move); err != nil {
-				t.Fatal(err)
+		waitPublications(t, n, "demo", 2)
+		var checks []func()
+		for _, c := range []struct {
+			path, change, want string
+			resumes            bool
+		}{
+			{"/ann?", `{"publication":"bob","priority":2,"audio":false,"maxHeight":180}`, "/whep/demo/bob?audio=false&" + testBudget + "&priority=2", true},
+			{"?follow=speakers&except=ann&", `{"except":["bob"],"video":false}`, "/whep/demo?" + testBudget + "&except=bob&follow=speakers&video=false", false},
+		} {
+			session := pathOf(t, gatewaytest.Play(t, n.URL()+"/whep/demo"+c.path+testBudget, gatewaytest.Way{}).Session.Location())
+			if got := n.doJSON(t, "POST", session+"/layer", "", c.change); got.StatusCode != http.StatusOK {
+				t.Fatalf("%s: got %d %s", c.change, got.StatusCode, got.Body)
 			}
-			unmarked := regexp.MustCompile(`&moved=[^&]+`).ReplaceAllString(move.URL, "")
-			if to, _, resumes := strings.Cut(unmarked, "&resume="); !strings.HasSuffix(to, c.want) || resumes != c.resumes {
-				t.Errorf("after %s: got %s, want %s, with resume: %t", c.change, move.URL, c.want, c.resumes)
-			}
-		})
-	}
-	n.Drain(time.Minute)
-	for _, check := range checks {
-		check()
-	}
+			stream := openStream(t, http1.client(t), n.LocalURL()+n.subscribe(t, session+"/events", `["reconnect"]`))
+			checks = append(checks, func() {
+				var move struct{ URL string }
+				if err := json.Unmarshal([]byte(stream.next(t).data), &move); err != nil {
+					t.Fatal(err)
+				}
+				unmarked := regexp.MustCompile(`&moved=[^&]+`).ReplaceAllString(move.URL, "")
+				if to, _, resumes := strings.Cut(unmarked, "&resume="); !strings.HasSuffix(to, c.want) || resumes != c.resumes {
+					t.Errorf("after %s: got %s, want %s, with resume: %t", c.change, move.URL, c.want, c.resumes)
+				}
+			})
+		}
+		n.Drain(time.Minute)
+		for _, check := range checks {
+			check()
+		}
+	})
 }

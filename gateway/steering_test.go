@@ -75,42 +75,44 @@ func waitPublications(t *testing.T, n node, room string, count int) {
 // reported before and after the room moves.
 func TestCallInCluster(t *testing.T) {
 	t.Parallel()
-	nodes := startNodes(t, 2, func(c *gateway.Config) { c.Relay = "always" })
-	talk := gatewaytest.Talk{Video: [][]byte{codecNamed(t, "VP8").Frame(0, true)}, FrameLength: 200 * time.Millisecond, Speech: recordingtest.FakeAudio().Frames}
-	ann := gatewaytest.PublishTalk(t, nodes[0].URL()+"/whip/demo/ann", gatewaytest.Way{}, talk)
-	bob := gatewaytest.PublishTalk(t, nodes[0].URL()+"/whip/demo/bob", gatewaytest.Way{}, talk)
-	waitPublications(t, nodes[0], "demo", 2)
-	ann.SetSpeaking(true)
-	stream := openStream(t, sim.Client(t), nodes[1].URL()+"/v1/rooms/demo/events?transient=true")
-	stream.waitContaining(t, "speakers.changed", `"publications":["ann"]`)
-	stream.close()
+	sim.Run(t, func(t *testing.T) {
+		nodes := startNodes(t, 2, func(c *gateway.Config) { c.Relay = "always" })
+		talk := gatewaytest.Talk{Video: [][]byte{codecNamed(t, "VP8").Frame(0, true)}, FrameLength: 200 * time.Millisecond, Speech: recordingtest.FakeAudio().Frames}
+		ann := gatewaytest.PublishTalk(t, nodes[0].URL()+"/whip/demo/ann", gatewaytest.Way{}, talk)
+		bob := gatewaytest.PublishTalk(t, nodes[0].URL()+"/whip/demo/bob", gatewaytest.Way{}, talk)
+		waitPublications(t, nodes[0], "demo", 2)
+		ann.SetSpeaking(true)
+		stream := openStream(t, sim.Client(t), nodes[1].URL()+"/v1/rooms/demo/events?transient=true")
+		stream.waitContaining(t, "speakers.changed", `"publications":["ann"]`)
+		stream.close()
 
-	var placed []string
-	for _, n := range nodes {
-		location := gatewaytest.Play(t, n.URL()+"/whep/demo/ann?"+testBudget, gatewaytest.Way{}).Session.Location()
-		_, id, _ := strings.Cut(location, "/s/")
-		placed = append(placed, id[:len("n1")])
-	}
-	if placed[0] != placed[1] {
-		t.Errorf("the sessions of one budget are on the nodes %v", placed)
-	}
-
-	nodes[0].Drain(time.Minute)
-	testwait.Eventually(t, "the room has moved", func() bool { return nodes[1].OwnerOf("demo") == "n2" })
-	ann.SetSpeaking(false)
-	bob.SetSpeaking(true)
-	// A stream that opens before the room's log has arrived is closed, and its client reconnects.
-	stream = openStream(t, sim.Client(t), nodes[1].URL()+"/v1/rooms/demo/events?transient=true")
-	testwait.Eventually(t, "Bob speaks", func() bool {
-		select {
-		case e, open := <-stream.events:
-			if !open {
-				stream = openStream(t, sim.Client(t), nodes[1].URL()+"/v1/rooms/demo/events?transient=true")
-			}
-			return e.kind == "speakers.changed" && strings.Contains(e.data, `"bob"`) || strings.Contains(e.data, `"speakers":["bob"`)
-		default:
-			return false
+		var placed []string
+		for _, n := range nodes {
+			location := gatewaytest.Play(t, n.URL()+"/whep/demo/ann?"+testBudget, gatewaytest.Way{}).Session.Location()
+			_, id, _ := strings.Cut(location, "/s/")
+			placed = append(placed, id[:len("n1")])
 		}
+		if placed[0] != placed[1] {
+			t.Errorf("the sessions of one budget are on the nodes %v", placed)
+		}
+
+		nodes[0].Drain(time.Minute)
+		testwait.Eventually(t, "the room has moved", func() bool { return nodes[1].OwnerOf("demo") == "n2" })
+		ann.SetSpeaking(false)
+		bob.SetSpeaking(true)
+		// A stream that opens before the room's log has arrived is closed, and its client reconnects.
+		stream = openStream(t, sim.Client(t), nodes[1].URL()+"/v1/rooms/demo/events?transient=true")
+		testwait.Eventually(t, "Bob speaks", func() bool {
+			select {
+			case e, open := <-stream.events:
+				if !open {
+					stream = openStream(t, sim.Client(t), nodes[1].URL()+"/v1/rooms/demo/events?transient=true")
+				}
+				return e.kind == "speakers.changed" && strings.Contains(e.data, `"bob"`) || strings.Contains(e.data, `"speakers":["bob"`)
+			default:
+				return false
+			}
+		})
 	})
 }
 

@@ -127,48 +127,50 @@ func TestTURNOnTheMediaPort(t *testing.T) {
 // to the first, and that a draining node refuses new allocations.
 func TestTURNBetweenNodes(t *testing.T) {
 	t.Parallel()
-	nodes := gatewaytest.StartNodes(t, 2)
-	codec := codecNamed(t, "VP8")
-	gatewaytest.Publish(t, nodes[0].URL(), "demo", 30, codec)
-	a, b := asNode(nodes[0]), asNode(nodes[1])
-	testwait.Eventually(t, "the publisher is live", func() bool { return a.isLive("demo") })
-	iceConfig := gatewaytest.Relayed(t, b.URL()+"/whep/demo", "transport=udp")
-	login := gatewaytest.Relayed(t, a.URL()+"/whep/demo", "transport=udp").ICEServers[0]
-	iceConfig.ICEServers[0].Username, iceConfig.ICEServers[0].Credential = login.Username, login.Credential
-	testwait.Eventually(t, "a frame arrives through the other node", func() bool { // nodes learn each other's media addresses within a second
-		v := gatewaytest.ViewBy(t, a.URL(), "demo", gatewaytest.Way{ICE: iceConfig}, codec)
-		select {
-		case <-v.Frames:
-			b.waitMetric(t, "sluice_turn_allocations 1")
-			return true
-		case <-time.After(3 * time.Second):
-			v.Close(t)
-			return false
+	sim.Run(t, func(t *testing.T) {
+		nodes := gatewaytest.StartNodes(t, 2)
+		codec := codecNamed(t, "VP8")
+		gatewaytest.Publish(t, nodes[0].URL(), "demo", 30, codec)
+		a, b := asNode(nodes[0]), asNode(nodes[1])
+		testwait.Eventually(t, "the publisher is live", func() bool { return a.isLive("demo") })
+		iceConfig := gatewaytest.Relayed(t, b.URL()+"/whep/demo", "transport=udp")
+		login := gatewaytest.Relayed(t, a.URL()+"/whep/demo", "transport=udp").ICEServers[0]
+		iceConfig.ICEServers[0].Username, iceConfig.ICEServers[0].Credential = login.Username, login.Credential
+		testwait.Eventually(t, "a frame arrives through the other node", func() bool { // nodes learn each other's media addresses within a second
+			v := gatewaytest.ViewBy(t, a.URL(), "demo", gatewaytest.Way{ICE: iceConfig}, codec)
+			select {
+			case <-v.Frames:
+				b.waitMetric(t, "sluice_turn_allocations 1")
+				return true
+			case <-time.After(3 * time.Second):
+				v.Close(t)
+				return false
+			}
+		})
+		if resp := b.do(t, "POST", "/v1/nodes/n2/drain", []string{"Content-Type", "application/json"}, `{"deadline":"1m"}`); resp.StatusCode != http.StatusAccepted {
+			t.Fatalf("drain: got %d %s", resp.StatusCode, resp.Body)
+		}
+		pc, err := sim.NewPeerConnection(t, iceConfig)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = pc.Close() }()
+		if _, err := pc.CreateDataChannel("any", nil); err != nil {
+			t.Fatal(err)
+		}
+		gathered := webrtc.GatheringCompletePromise(pc)
+		offer, err := pc.CreateOffer(nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := pc.SetLocalDescription(offer); err != nil {
+			t.Fatal(err)
+		}
+		<-gathered
+		if sdp := pc.LocalDescription().SDP; strings.Contains(sdp, "typ relay") {
+			t.Errorf("a draining node granted an allocation:\n%s", sdp)
 		}
 	})
-	if resp := b.do(t, "POST", "/v1/nodes/n2/drain", []string{"Content-Type", "application/json"}, `{"deadline":"1m"}`); resp.StatusCode != http.StatusAccepted {
-		t.Fatalf("drain: got %d %s", resp.StatusCode, resp.Body)
-	}
-	pc, err := sim.NewPeerConnection(t, iceConfig)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = pc.Close() }()
-	if _, err := pc.CreateDataChannel("any", nil); err != nil {
-		t.Fatal(err)
-	}
-	gathered := webrtc.GatheringCompletePromise(pc)
-	offer, err := pc.CreateOffer(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := pc.SetLocalDescription(offer); err != nil {
-		t.Fatal(err)
-	}
-	<-gathered
-	if sdp := pc.LocalDescription().SDP; strings.Contains(sdp, "typ relay") {
-		t.Errorf("a draining node granted an allocation:\n%s", sdp)
-	}
 }
 
 // TestMediaBesideProxy checks that TURN listens on the media host rather than the HTTP

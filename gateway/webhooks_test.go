@@ -132,33 +132,36 @@ func webhookStatus(t *testing.T, n node) webhookItem {
 }
 
 func TestWebhookStatus(t *testing.T) {
-	h := newWebhookReceiver(t)
-	n := start(t, withWebhook(t, h))
-	n.TellWebhooks(roomEvent(1, events.SessionJoined))
-	testwait.Eventually(t, "the event arrives and is counted", func() bool {
-		return h.acceptedID(events.SessionJoined) != "" && webhookStatus(t, n).Sent == 1 && webhookStatus(t, n).Backlog == 0
-	})
-	if w := webhookStatus(t, n); w.State != "well" || w.URL != h.URL+"/in" || w.NextTry != nil || w.Oldest != nil || w.LastError != nil {
-		t.Errorf("got %+v", w)
-	}
-	h.set(http.StatusServiceUnavailable, webhookSecret)
-	n.TellWebhooks(roomEvent(2, events.SessionLeft))
-	testwait.Eventually(t, "the endpoint is unavailable", func() bool { return webhookStatus(t, n).State == "away" })
-	w := webhookStatus(t, n)
-	if w.Backlog != 1 || w.NextTry == nil || w.Oldest == nil || w.LastError == nil || *w.LastError != "the receiver answered 503" || w.Failed["busy"] == 0 {
-		t.Errorf("got %+v", w)
-	}
-	for _, want := range []string{
-		`sluice_webhook_sent_total{endpoint="` + w.ID + `"} 1`, `sluice_webhook_backlog{endpoint="` + w.ID + `"} 1`,
-		`sluice_webhook_failed_total{class="busy",endpoint="` + w.ID + `"}`, `sluice_webhook_oldest_seconds{`, `sluice_webhook_dead{`, "sluice_webhook_lost_total 0",
-	} {
-		if text := scrape(t, n); !strings.Contains(text, want) {
-			t.Errorf("the metrics have no %s", want)
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		h := newWebhookReceiver(t)
+		n := start(t, withWebhook(t, h))
+		n.TellWebhooks(roomEvent(1, events.SessionJoined))
+		testwait.Eventually(t, "the event arrives and is counted", func() bool {
+			return h.acceptedID(events.SessionJoined) != "" && webhookStatus(t, n).Sent == 1 && webhookStatus(t, n).Backlog == 0
+		})
+		if w := webhookStatus(t, n); w.State != "well" || w.URL != h.URL+"/in" || w.NextTry != nil || w.Oldest != nil || w.LastError != nil {
+			t.Errorf("got %+v", w)
 		}
-	}
-	if strings.Contains(scrape(t, n), "hidden") {
-		t.Error("the metrics reveal the endpoint's query")
-	}
+		h.set(http.StatusServiceUnavailable, webhookSecret)
+		n.TellWebhooks(roomEvent(2, events.SessionLeft))
+		testwait.Eventually(t, "the endpoint is unavailable", func() bool { return webhookStatus(t, n).State == "away" })
+		w := webhookStatus(t, n)
+		if w.Backlog != 1 || w.NextTry == nil || w.Oldest == nil || w.LastError == nil || *w.LastError != "the receiver answered 503" || w.Failed["busy"] == 0 {
+			t.Errorf("got %+v", w)
+		}
+		for _, want := range []string{
+			`sluice_webhook_sent_total{endpoint="` + w.ID + `"} 1`, `sluice_webhook_backlog{endpoint="` + w.ID + `"} 1`,
+			`sluice_webhook_failed_total{class="busy",endpoint="` + w.ID + `"}`, `sluice_webhook_oldest_seconds{`, `sluice_webhook_dead{`, "sluice_webhook_lost_total 0",
+		} {
+			if text := scrape(t, n); !strings.Contains(text, want) {
+				t.Errorf("the metrics have no %s", want)
+			}
+		}
+		if strings.Contains(scrape(t, n), "hidden") {
+			t.Error("the metrics reveal the endpoint's query")
+		}
+	})
 }
 
 func scrape(t *testing.T, n node) string {
@@ -186,143 +189,158 @@ type letterItem struct {
 // TestDeadLetters checks that events that expired before startup are listed in pages,
 // and that they can be replayed singly or all at once under their original IDs.
 func TestDeadLetters(t *testing.T) {
-	h := newWebhookReceiver(t)
-	h.set(http.StatusServiceUnavailable, webhookSecret)
-	option, data := withWebhook(t, h), t.TempDir()
-	n := start(t, option, func(c *gateway.Config) { c.Data = data })
-	kinds := []events.Type{events.SessionJoined, events.PublicationStarted, events.PublicationStopped, events.SessionLeft}
-	for i, kind := range kinds {
-		n.TellWebhooks(roomEvent(i+1, kind))
-	}
-	testwait.Eventually(t, "all events are queued", func() bool { return webhookStatus(t, n).Backlog == len(kinds) })
-	if err := n.Stop(); err != nil {
-		t.Fatal(err)
-	}
-	n = start(t, option, func(c *gateway.Config) { c.Data, c.WebhookMaxAge = data, time.Nanosecond })
-	first, next := listPage[letterItem](t, n, "GET", "/v1/webhooks/dead?limit=3")
-	if len(first) != 3 || next == nil {
-		t.Fatalf("the first page has %d, next %v", len(first), next)
-	}
-	rest, end := listPage[letterItem](t, n, "GET", "/v1/webhooks/dead?cursor="+*next)
-	letters := append(first, rest...)
-	if len(letters) != len(kinds) || end != nil {
-		t.Fatalf("got %d letters, next %v", len(letters), end)
-	}
-	for i, l := range letters {
-		if l.Event.Type != kinds[i] || l.Room != "garden" || l.Reason != "expired" || l.Error != nil || l.Webhook != webhookStatus(t, n).ID {
-			t.Errorf("%d: got %+v", i, l)
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		h := newWebhookReceiver(t)
+		h.set(http.StatusServiceUnavailable, webhookSecret)
+		option, data := withWebhook(t, h), t.TempDir()
+		n := start(t, option, func(c *gateway.Config) { c.Data = data })
+		kinds := []events.Type{events.SessionJoined, events.PublicationStarted, events.PublicationStopped, events.SessionLeft}
+		for i, kind := range kinds {
+			n.TellWebhooks(roomEvent(i+1, kind))
 		}
-	}
-	if a := n.do(t, "POST", "/v1/webhooks/dead/"+letters[2].ID+"/replay", nil, ""); a.StatusCode != http.StatusAccepted || a.Body != `{"replayed":1}` {
-		t.Errorf("replay: got %d %s", a.StatusCode, a.Body)
-	}
-	if a := n.do(t, "POST", "/v1/webhooks/dead/"+letters[2].ID+"/replay", nil, ""); a.StatusCode != http.StatusNotFound {
-		t.Errorf("replayed twice: got %d %s", a.StatusCode, a.Body)
-	}
-	if w := webhookStatus(t, n); w.Dead != 3 || w.Backlog != 1 {
-		t.Errorf("got %+v", w)
-	}
-	if a := n.do(t, "POST", "/v1/webhooks/replay", nil, ""); a.StatusCode != http.StatusAccepted || a.Body != `{"replayed":3}` {
-		t.Errorf("replay all: got %d %s", a.StatusCode, a.Body)
-	}
-	h.set(http.StatusNoContent, webhookSecret)
-	testwait.Eventually(t, "all arrive", func() bool { return webhookStatus(t, n).Backlog == 0 })
-	for _, l := range letters {
-		if got := h.acceptedID(l.Event.Type); got != l.WebhookID {
-			t.Errorf("%s: the id is %q, was %q", l.Event.Type, got, l.WebhookID)
+		testwait.Eventually(t, "all events are queued", func() bool { return webhookStatus(t, n).Backlog == len(kinds) })
+		if err := n.Stop(); err != nil {
+			t.Fatal(err)
 		}
-	}
+		n = start(t, option, func(c *gateway.Config) { c.Data, c.WebhookMaxAge = data, time.Nanosecond })
+		first, next := listPage[letterItem](t, n, "GET", "/v1/webhooks/dead?limit=3")
+		if len(first) != 3 || next == nil {
+			t.Fatalf("the first page has %d, next %v", len(first), next)
+		}
+		rest, end := listPage[letterItem](t, n, "GET", "/v1/webhooks/dead?cursor="+*next)
+		letters := append(first, rest...)
+		if len(letters) != len(kinds) || end != nil {
+			t.Fatalf("got %d letters, next %v", len(letters), end)
+		}
+		for i, l := range letters {
+			if l.Event.Type != kinds[i] || l.Room != "garden" || l.Reason != "expired" || l.Error != nil || l.Webhook != webhookStatus(t, n).ID {
+				t.Errorf("%d: got %+v", i, l)
+			}
+		}
+		if a := n.do(t, "POST", "/v1/webhooks/dead/"+letters[2].ID+"/replay", nil, ""); a.StatusCode != http.StatusAccepted || a.Body != `{"replayed":1}` {
+			t.Errorf("replay: got %d %s", a.StatusCode, a.Body)
+		}
+		if a := n.do(t, "POST", "/v1/webhooks/dead/"+letters[2].ID+"/replay", nil, ""); a.StatusCode != http.StatusNotFound {
+			t.Errorf("replayed twice: got %d %s", a.StatusCode, a.Body)
+		}
+		if w := webhookStatus(t, n); w.Dead != 3 || w.Backlog != 1 {
+			t.Errorf("got %+v", w)
+		}
+		if a := n.do(t, "POST", "/v1/webhooks/replay", nil, ""); a.StatusCode != http.StatusAccepted || a.Body != `{"replayed":3}` {
+			t.Errorf("replay all: got %d %s", a.StatusCode, a.Body)
+		}
+		h.set(http.StatusNoContent, webhookSecret)
+		testwait.Eventually(t, "all arrive", func() bool { return webhookStatus(t, n).Backlog == 0 })
+		for _, l := range letters {
+			if got := h.acceptedID(l.Event.Type); got != l.WebhookID {
+				t.Errorf("%s: the id is %q, was %q", l.Event.Type, got, l.WebhookID)
+			}
+		}
+	})
 }
 
 func TestWebhookTest(t *testing.T) {
-	h := newWebhookReceiver(t)
-	n := start(t, withWebhook(t, h))
-	type pong struct {
-		URL          string
-		OK           bool
-		Class, Error *string
-	}
-	pongs, _ := listPage[pong](t, n, "POST", "/v1/webhooks/test")
-	if len(pongs) != 1 || !pongs[0].OK || pongs[0].Error != nil || h.acceptedID("ping") == "" || pongs[0].URL != h.URL+"/in" {
-		t.Errorf("got %+v", pongs)
-	}
-	h.set(http.StatusNotFound, webhookSecret)
-	pongs, _ = listPage[pong](t, n, "POST", "/v1/webhooks/test")
-	if len(pongs) != 1 || pongs[0].OK || pongs[0].Class == nil || *pongs[0].Class != "4xx" {
-		t.Errorf("got %+v", pongs)
-	}
-	testwait.Eventually(t, "too many tests are refused", func() bool {
-		a := n.do(t, "POST", "/v1/webhooks/test", nil, "")
-		return a.StatusCode == http.StatusTooManyRequests && a.Header.Get("Retry-After") != ""
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		h := newWebhookReceiver(t)
+		n := start(t, withWebhook(t, h))
+		type pong struct {
+			URL          string
+			OK           bool
+			Class, Error *string
+		}
+		pongs, _ := listPage[pong](t, n, "POST", "/v1/webhooks/test")
+		if len(pongs) != 1 || !pongs[0].OK || pongs[0].Error != nil || h.acceptedID("ping") == "" || pongs[0].URL != h.URL+"/in" {
+			t.Errorf("got %+v", pongs)
+		}
+		h.set(http.StatusNotFound, webhookSecret)
+		pongs, _ = listPage[pong](t, n, "POST", "/v1/webhooks/test")
+		if len(pongs) != 1 || pongs[0].OK || pongs[0].Class == nil || *pongs[0].Class != "4xx" {
+			t.Errorf("got %+v", pongs)
+		}
+		testwait.Eventually(t, "too many tests are refused", func() bool {
+			a := n.do(t, "POST", "/v1/webhooks/test", nil, "")
+			return a.StatusCode == http.StatusTooManyRequests && a.Header.Get("Retry-After") != ""
+		})
 	})
 }
 
 func TestWebhookRoutesWithoutEndpoints(t *testing.T) {
-	n := start(t)
-	n.TellWebhooks(roomEvent(1, events.SessionJoined)) // is discarded
-	for _, path := range []string{"GET /v1/webhooks", "GET /v1/webhooks/dead", "POST /v1/webhooks/test"} {
-		method, path, _ := strings.Cut(path, " ")
-		if items, next := listPage[any](t, n, method, path); len(items) != 0 || next != nil {
-			t.Errorf("%s: got %v, %v", path, items, next)
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		n := start(t)
+		n.TellWebhooks(roomEvent(1, events.SessionJoined)) // is discarded
+		for _, path := range []string{"GET /v1/webhooks", "GET /v1/webhooks/dead", "POST /v1/webhooks/test"} {
+			method, path, _ := strings.Cut(path, " ")
+			if items, next := listPage[any](t, n, method, path); len(items) != 0 || next != nil {
+				t.Errorf("%s: got %v, %v", path, items, next)
+			}
 		}
-	}
-	if a := n.do(t, "POST", "/v1/webhooks/replay", nil, ""); a.StatusCode != http.StatusAccepted || a.Body != `{"replayed":0}` {
-		t.Errorf("replay all: got %d %s", a.StatusCode, a.Body)
-	}
-	if a := n.do(t, "POST", "/v1/webhooks/dead/x-1/replay", nil, ""); a.StatusCode != http.StatusNotFound {
-		t.Errorf("replay: got %d %s", a.StatusCode, a.Body)
-	}
-	if a := n.do(t, "GET", "/v1/webhooks/dead?limit=0", nil, ""); a.StatusCode != http.StatusBadRequest {
-		t.Errorf("no limit: got %d %s", a.StatusCode, a.Body)
-	}
+		if a := n.do(t, "POST", "/v1/webhooks/replay", nil, ""); a.StatusCode != http.StatusAccepted || a.Body != `{"replayed":0}` {
+			t.Errorf("replay all: got %d %s", a.StatusCode, a.Body)
+		}
+		if a := n.do(t, "POST", "/v1/webhooks/dead/x-1/replay", nil, ""); a.StatusCode != http.StatusNotFound {
+			t.Errorf("replay: got %d %s", a.StatusCode, a.Body)
+		}
+		if a := n.do(t, "GET", "/v1/webhooks/dead?limit=0", nil, ""); a.StatusCode != http.StatusBadRequest {
+			t.Errorf("no limit: got %d %s", a.StatusCode, a.Body)
+		}
+	})
 }
 
 // TestWebhooksNeedAdminOfAll checks that the webhook routes need admin for all rooms,
 // because they expose every room's events.
 func TestWebhooksNeedAdminOfAll(t *testing.T) {
-	tokens := filepath.Join(t.TempDir(), "tokens")
-	writeFile(t, tokens, "admin-of-all * admin\nadmin-of-some ga* admin\nnot-an-admin * publish,subscribe,record,moderate\n")
-	n := start(t, withWebhook(t, newWebhookReceiver(t)), func(c *gateway.Config) { c.AuthTokenFile = tokens })
-	for _, route := range []string{
-		"GET /v1/webhooks", "HEAD /v1/webhooks", "GET /v1/webhooks/dead", "HEAD /v1/webhooks/dead",
-		"POST /v1/webhooks/dead/x-1/replay", "POST /v1/webhooks/replay", "POST /v1/webhooks/test",
-	} {
-		method, path, _ := strings.Cut(route, " ")
-		for token, want := range map[string]int{"": 401, "wrong-token": 401, "admin-of-some": 403, "not-an-admin": 403, "admin-of-all": 0} {
-			headers := []string{}
-			if token != "" {
-				headers = append(headers, "Authorization", "Bearer "+token)
-			}
-			got := n.do(t, method, path, headers, "").StatusCode
-			if want != 0 && got != want || want == 0 && (got == 401 || got == 403) {
-				t.Errorf("%s with %q: got %d, want %d", route, token, got, want)
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		tokens := filepath.Join(t.TempDir(), "tokens")
+		writeFile(t, tokens, "admin-of-all * admin\nadmin-of-some ga* admin\nnot-an-admin * publish,subscribe,record,moderate\n")
+		n := start(t, withWebhook(t, newWebhookReceiver(t)), func(c *gateway.Config) { c.AuthTokenFile = tokens })
+		for _, route := range []string{
+			"GET /v1/webhooks", "HEAD /v1/webhooks", "GET /v1/webhooks/dead", "HEAD /v1/webhooks/dead",
+			"POST /v1/webhooks/dead/x-1/replay", "POST /v1/webhooks/replay", "POST /v1/webhooks/test",
+		} {
+			method, path, _ := strings.Cut(route, " ")
+			for token, want := range map[string]int{"": 401, "wrong-token": 401, "admin-of-some": 403, "not-an-admin": 403, "admin-of-all": 0} {
+				headers := []string{}
+				if token != "" {
+					headers = append(headers, "Authorization", "Bearer "+token)
+				}
+				got := n.do(t, method, path, headers, "").StatusCode
+				if want != 0 && got != want || want == 0 && (got == 401 || got == 403) {
+					t.Errorf("%s with %q: got %d, want %d", route, token, got, want)
+				}
 			}
 		}
-	}
+	})
 }
 
 // TestWebhookSecretsAreReloaded checks that rotating the secret needs no restart.
 func TestWebhookSecretsAreReloaded(t *testing.T) {
-	h := newWebhookReceiver(t)
-	cfg := loopbackConfig(t)
-	withWebhook(t, h)(&cfg)
-	n, log, hangup, _ := startReloadable(t, cfg)
-	h.set(http.StatusNoContent, newWebhookSecret)
-	writeFile(t, cfg.WebhookSecretFile, newWebhookSecret+"\n"+webhookSecret+"\n")
-	hangup <- syscall.SIGHUP
-	testwait.Eventually(t, "the reload", func() bool { return log.count("configuration reloaded") > 0 })
-	asNode(n).TellWebhooks(roomEvent(1, events.SessionJoined))
-	testwait.Eventually(t, "the event is signed with the new secret", func() bool { return h.acceptedID(events.SessionJoined) != "" })
-	writeFile(t, cfg.WebhookSecretFile, "whsec_short\n")
-	hangup <- syscall.SIGHUP
-	testwait.Eventually(t, "the broken file is logged", func() bool { return log.count("configuration not reloaded") > 0 })
-	asNode(n).TellWebhooks(roomEvent(2, events.SessionLeft))
-	testwait.Eventually(t, "the secret stays", func() bool { return h.acceptedID(events.SessionLeft) != "" })
-	for _, secret := range []string{"C2FVsBQ", "MfKQ9r8", "whsec_short", "key=hidden"} {
-		if log.count(secret) > 0 {
-			t.Errorf("the log has %s in it", secret)
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		h := newWebhookReceiver(t)
+		cfg := loopbackConfig(t)
+		withWebhook(t, h)(&cfg)
+		n, log, hangup, _ := startReloadable(t, cfg)
+		h.set(http.StatusNoContent, newWebhookSecret)
+		writeFile(t, cfg.WebhookSecretFile, newWebhookSecret+"\n"+webhookSecret+"\n")
+		hangup <- syscall.SIGHUP
+		testwait.Eventually(t, "the reload", func() bool { return log.count("configuration reloaded") > 0 })
+		asNode(n).TellWebhooks(roomEvent(1, events.SessionJoined))
+		testwait.Eventually(t, "the event is signed with the new secret", func() bool { return h.acceptedID(events.SessionJoined) != "" })
+		writeFile(t, cfg.WebhookSecretFile, "whsec_short\n")
+		hangup <- syscall.SIGHUP
+		testwait.Eventually(t, "the broken file is logged", func() bool { return log.count("configuration not reloaded") > 0 })
+		asNode(n).TellWebhooks(roomEvent(2, events.SessionLeft))
+		testwait.Eventually(t, "the secret stays", func() bool { return h.acceptedID(events.SessionLeft) != "" })
+		for _, secret := range []string{"C2FVsBQ", "MfKQ9r8", "whsec_short", "key=hidden"} {
+			if log.count(secret) > 0 {
+				t.Errorf("the log has %s in it", secret)
+			}
 		}
-	}
+	})
 }
 
 func TestWebhookSettings(t *testing.T) {

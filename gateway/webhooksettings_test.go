@@ -9,48 +9,53 @@ import (
 
 	"github.com/sluicemedia/sluice/events"
 	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/testwait"
 )
 
 func TestEndpointSecretIsReloaded(t *testing.T) {
 	t.Parallel()
-	shared, own := newWebhookReceiver(t), newWebhookReceiver(t)
-	cfg, file := loopbackConfig(t), filepath.Join(t.TempDir(), "own")
-	withWebhook(t, shared)(&cfg)
-	writeFile(t, file, newWebhookSecret+"\n")
-	own.set(http.StatusNoContent, newWebhookSecret)
-	cfg.WebhookURL, cfg.WebhookEndpointSecrets = append(cfg.WebhookURL, own.URL+"/in?key=hidden"), []string{own.URL + "/in=" + file}
-	running, log, _, _ := startReloadable(t, cfg)
-	ping := func() {
-		t.Helper()
-		pongs, _ := listPage[struct{ OK bool }](t, asNode(running), "POST", "/v1/webhooks/test")
-		if len(pongs) != 2 || !pongs[0].OK || !pongs[1].OK {
-			t.Errorf("got %+v, want each receiver to verify with its own secret", pongs)
+	sim.Run(t, func(t *testing.T) {
+		shared, own := newWebhookReceiver(t), newWebhookReceiver(t)
+		cfg, file := loopbackConfig(t), filepath.Join(t.TempDir(), "own")
+		withWebhook(t, shared)(&cfg)
+		writeFile(t, file, newWebhookSecret+"\n")
+		own.set(http.StatusNoContent, newWebhookSecret)
+		cfg.WebhookURL, cfg.WebhookEndpointSecrets = append(cfg.WebhookURL, own.URL+"/in?key=hidden"), []string{own.URL + "/in=" + file}
+		running, log, _, _ := startReloadable(t, cfg)
+		ping := func() {
+			t.Helper()
+			pongs, _ := listPage[struct{ OK bool }](t, asNode(running), "POST", "/v1/webhooks/test")
+			if len(pongs) != 2 || !pongs[0].OK || !pongs[1].OK {
+				t.Errorf("got %+v, want each receiver to verify with its own secret", pongs)
+			}
 		}
-	}
-	ping()
-	writeFile(t, file, "# rotated\n"+otherSecret+"\n")
-	own.set(http.StatusNoContent, otherSecret)
-	testwait.Eventually(t, "a reload", func() bool { return log.count("configuration reloaded") > 0 })
-	asNode(running).TellWebhooks(roomEvent(1, events.SessionJoined))
-	testwait.Eventually(t, "both receivers verify an event", func() bool {
-		return shared.acceptedID(events.SessionJoined) != "" && own.acceptedID(events.SessionJoined) != ""
+		ping()
+		writeFile(t, file, "# rotated\n"+otherSecret+"\n")
+		own.set(http.StatusNoContent, otherSecret)
+		testwait.Eventually(t, "a reload", func() bool { return log.count("configuration reloaded") > 0 })
+		asNode(running).TellWebhooks(roomEvent(1, events.SessionJoined))
+		testwait.Eventually(t, "both receivers verify an event", func() bool {
+			return shared.acceptedID(events.SessionJoined) != "" && own.acceptedID(events.SessionJoined) != ""
+		})
 	})
 }
 
 func TestWebhookTriesAreConfigurable(t *testing.T) {
 	t.Parallel()
-	h := newWebhookReceiver(t)
-	h.set(http.StatusInternalServerError, webhookSecret)
-	n := start(t, func(c *gateway.Config) {
-		withWebhook(t, h)(c)
-		c.WebhookTries = 1
+	sim.Run(t, func(t *testing.T) {
+		h := newWebhookReceiver(t)
+		h.set(http.StatusInternalServerError, webhookSecret)
+		n := start(t, func(c *gateway.Config) {
+			withWebhook(t, h)(c)
+			c.WebhookTries = 1
+		})
+		n.TellWebhooks(roomEvent(1, events.SessionJoined))
+		testwait.Eventually(t, "a dead letter", func() bool { return webhookStatus(t, n).Dead == 1 })
+		if got := webhookStatus(t, n).Failed["5xx"]; got != 1 {
+			t.Errorf("got %d tries, want 1", got)
+		}
 	})
-	n.TellWebhooks(roomEvent(1, events.SessionJoined))
-	testwait.Eventually(t, "a dead letter", func() bool { return webhookStatus(t, n).Dead == 1 })
-	if got := webhookStatus(t, n).Failed["5xx"]; got != 1 {
-		t.Errorf("got %d tries, want 1", got)
-	}
 }
 
 func TestWebhookSettingsAreChecked(t *testing.T) {
