@@ -15,6 +15,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/sim"
+	"github.com/sluicemedia/sluice/internal/testwait"
 	"github.com/sluicemedia/sluice/recording"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
@@ -221,4 +222,25 @@ func TestSizes(t *testing.T) {
 			t.Errorf("%q: got %d, %v; want %d", text, got, err, want)
 		}
 	}
+}
+
+// The publisher's node learns of the second move before the new owner does, and asks it to
+// pull the room.
+func TestRecordingMovesAwayFromItsPublisher(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		nodes := startNodes(t, 3, withRecording)
+		testwait.Eventually(t, "all nodes vote", func() bool { return len(nodes[0].Registry().Status().Voters) == 3 })
+		a := recordingClient{t, nodes[0], ""}
+		a.publish()
+		id := decode[recordingJSON](t, a.do(201, "POST", demoRecordings, "")).ID
+		for _, to := range []string{"n2", "n3", "n2", "n3"} {
+			a.do(200, "POST", "/v1/rooms/demo/move", `{"to":"`+to+`"}`)
+			time.Sleep(5 * time.Second)
+		}
+		a.do(200, "POST", "/v1/recordings/"+id+"/stop", "")
+		if list := a.await("the recording is ready", allEnded); len(list) != 1 || !list[0].Complete {
+			t.Errorf("got %+v, want one complete recording", list)
+		}
+	})
 }

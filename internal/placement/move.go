@@ -21,6 +21,8 @@ const (
 type adoptRequest struct {
 	Room string `json:"room"`
 	From string `json:"from"`
+	// Moved means that the receiver owns the room already, although its registry may not say so yet.
+	Moved bool `json:"moved,omitempty"`
 }
 
 // Move gives a room, with its log and recordings, to another node and returns the new
@@ -31,7 +33,7 @@ type adoptRequest struct {
 func (o *Owner) Move(ctx context.Context, from cluster.Owner, to cluster.Member) (owner cluster.Owner, err error) {
 	room := from.Room
 	if o.isActive(room) {
-		if err := o.rpc.CallWithin(ctx, adoptTimeout, to.Node, pathAdopt, adoptRequest{room, o.node.ID}); err != nil {
+		if err := o.rpc.CallWithin(ctx, adoptTimeout, to.Node, pathAdopt, adoptRequest{Room: room, From: o.node.ID}); err != nil {
 			return owner, fmt.Errorf("%w: %w", noderpc.ErrUnreachable, err)
 		}
 	}

@@ -74,8 +74,11 @@ func NewOwner(cfg OwnerConfig) *Owner {
 		roomLog: cfg.RoomLog, recordings: cfg.Recordings, log: cfg.Log,
 		owned: newOwnedRooms(), changed: workset.New(), incarnations: map[string]uint64{},
 	}
-	noderpc.Handle(cfg.RPC, pathAdopt, func(ctx context.Context, r adoptRequest) error {
-		return errors.Join(o.recordings.Expect(ctx, r.Room), o.edges.adopt(ctx, r.Room, r.From))
+	noderpc.Handle(cfg.RPC, pathAdopt, func(ctx context.Context, r adoptRequest) (err error) {
+		if !r.Moved { // otherwise the tentative recordings are those that came with the room
+			err = o.recordings.Expect(ctx, r.Room)
+		}
+		return errors.Join(err, o.edges.adopt(ctx, r.Room, r.From))
 	})
 	return o
 }
@@ -186,7 +189,7 @@ func (o *Owner) offerPublishers(ctx context.Context, owner cluster.Owner) {
 		o.owned.forget(owner.Room)
 		return
 	}
-	if err := o.rpc.CallWithin(ctx, noderpc.CallTimeout, owner.Node, pathAdopt, adoptRequest{owner.Room, o.node.ID}); err != nil {
+	if err := o.rpc.CallWithin(ctx, noderpc.CallTimeout, owner.Node, pathAdopt, adoptRequest{Room: owner.Room, From: o.node.ID, Moved: true}); err != nil {
 		o.log.Warn("the room's owner does not pull the local publishers yet", "room", owner.Room, "node", owner.Node, "err", err)
 		o.changed.Add(owner.Room)
 		return

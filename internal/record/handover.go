@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/noderpc"
 	"github.com/sluicemedia/sluice/recording"
 )
@@ -52,9 +53,15 @@ func (s successor) Take(ctx context.Context, id, file string, body io.Reader) er
 }
 
 // serveHandOver registers the handlers for the calls of successor.
-func serveHandOver(rpc *noderpc.RPC, archive *recording.Archive) {
+func serveHandOver(local *node.Node, rpc *noderpc.RPC, archive *recording.Archive) {
 	noderpc.Handle(rpc, pathContinue, archive.Continue)
-	noderpc.Handle(rpc, pathAbandon, archive.Abandon)
+	noderpc.Handle(rpc, pathAbandon, func(ctx context.Context, id string) error {
+		// The room may have moved here after all. Without a leader, this node's copy decides.
+		syncCtx, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		_ = local.CatchUp(syncCtx)
+		return archive.Abandon(ctx, id)
+	})
 	noderpc.Handle(rpc, pathSettle, archive.Settle)
 	rpc.HandlePost(pathSpool, func(w http.ResponseWriter, r *http.Request) error {
 		control := http.NewResponseController(w)

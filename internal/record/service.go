@@ -85,7 +85,7 @@ func Open(cfg Config) (_ *Service, err error) {
 		return nil, err
 	}
 	s.Requests.archive, s.auto.archive = s.Archive, s.Archive
-	serveHandOver(cfg.RPC, s.Archive)
+	serveHandOver(cfg.Node, cfg.RPC, s.Archive)
 	s.serveLookups()
 	return s, nil
 }
