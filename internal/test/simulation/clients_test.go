@@ -1,0 +1,106 @@
+package simulation
+
+import (
+	"context"
+	"encoding/binary"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/pion/interceptor"
+	"github.com/pion/rtp"
+	"github.com/pion/webrtc/v4"
+	"github.com/pion/webrtc/v4/pkg/media"
+
+	"github.com/sluicemedia/sluice/internal/test/sim"
+	"github.com/sluicemedia/sluice/whep"
+	"github.com/sluicemedia/sluice/whip"
+)
+
+const (
+	frameInterval    = 100 * time.Millisecond
+	keyframeInterval = 5 // frames
+)
+
+var vp8 = webrtc.RTPCodecParameters{PayloadType: 96, RTPCodecCapability: webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypeVP8, ClockRate: 90000}}
+
+// client is a publisher or a viewer that uses the product's Go client, which reconnects.
+type client struct {
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+	newest  atomic.Int64 // when the newest frame of a viewer was sent, in Unix nanoseconds
+}
+
+func (c *client) close() {
+	c.cancel()
+	c.running.Wait()
+}
+
+func (c *client) hasFrameSince(at time.Time) bool { return c.newest.Load() >= at.UnixNano() }
+
+func (w *world) newClient() (*client, context.Context, *webrtc.API) {
+	ctx, cancel := context.WithCancel(w.Context())
+	c := &client{cancel: cancel}
+	w.Cleanup(c.close)
+	var engine webrtc.MediaEngine
+	if err := engine.RegisterCodec(vp8, webrtc.RTPCodecTypeVideo); err != nil {
+		w.Fatal(err)
+	}
+	return c, ctx, webrtc.NewAPI(webrtc.WithSettingEngine(sim.Settings(w.T)), webrtc.WithMediaEngine(&engine), webrtc.WithInterceptorRegistry(&interceptor.Registry{}))
+}
+
+func (w *world) noteSteps(name string) func(whip.Step) {
+	return func(s whip.Step) { w.note("  %s: %s (%v)", name, s.What, s.Err) }
+}
+
+// frame returns a VP8 frame of one packet, which ends with the time.
+func frame(n int) []byte {
+	header := []byte{0x11, 0, 0}
+	if n%keyframeInterval == 0 {
+		header = []byte{0x10, 0, 0, 0x9d, 0x01, 0x2a, 160, 0, 90, 0}
+	}
+	return binary.BigEndian.AppendUint64(header, uint64(time.Now().UnixNano()))
+}
+
+func (w *world) startPublisher(name, room, token string) *client {
+	c, ctx, pion := w.newClient()
+	track, err := webrtc.NewTrackLocalStaticSample(vp8.RTPCodecCapability, "video", name)
+	if err != nil {
+		w.Fatal(err)
+	}
+	connect := func() (*webrtc.PeerConnection, error) {
+		pc, err := pion.NewPeerConnection(webrtc.Configuration{})
+		if err == nil {
+			_, err = pc.AddTrack(track)
+		}
+		return pc, err
+	}
+	endpoint := &whip.Client{URL: publicURL + "/whip/" + room, Token: token, HTTP: w.machines.balancer(w.random.Uint64())}
+	c.running.Go(func() { w.note("  %s: ended (%v)", name, endpoint.Stay(ctx, connect, w.noteSteps(name))) })
+	c.running.Go(func() {
+		for n := 0; ctx.Err() == nil; n++ {
+			_ = track.WriteSample(media.Sample{Data: frame(n), Duration: frameInterval}) // fails while a session closes
+			time.Sleep(frameInterval)
+		}
+	})
+	return c
+}
+
+func (w *world) startViewer(name, room, token string) *client {
+	c, ctx, pion := w.newClient()
+	connect := func() (*webrtc.PeerConnection, error) {
+		pc, err := pion.NewPeerConnection(webrtc.Configuration{})
+		if err == nil {
+			_, err = pc.AddTransceiverFromKind(webrtc.RTPCodecTypeVideo, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionRecvonly})
+		}
+		return pc, err
+	}
+	read := func(_ *webrtc.TrackRemote, p *rtp.Packet) {
+		if size := len(p.Payload); size >= 8 {
+			c.newest.Store(max(c.newest.Load(), int64(binary.BigEndian.Uint64(p.Payload[size-8:]))))
+		}
+	}
+	endpoint := &whep.Client{URL: publicURL + "/whep/" + room, Token: token, HTTP: w.machines.balancer(w.random.Uint64())}
+	c.running.Go(func() { w.note("  %s: ended (%v)", name, endpoint.Stay(ctx, connect, read, w.noteSteps(name))) })
+	return c
+}
