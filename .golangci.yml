@@ -90,21 +90,21 @@ linters:
     rules:
       - text: 'net\.Listen(Packet)? must not be called' # sockets opened at start need no deadline
         linters: [noctx]
-      - path: (_test\.go|^main\.go|^gateway/gatewaytest/|^internal/testenv/|^recording/recordingtest/|^recording/store/storetest/|^scripts/|^bench/(naive|paired)/)
+      - path: (_test\.go|^main\.go|^gateway/gatewaytest/|^internal/test/testenv/|^recording/recordingtest/|^recording/store/storetest/|^scripts/|^bench/(naive|paired)/)
         # bodyclose and contextcheck do not see through recorders and helpers.
         linters: [bodyclose, containedctx, contextcheck, forbidigo, funlen, gosec, noctx, unparam]
       # These goroutines outlive the call that starts them and end with the session.
-      - path: ^internal/whipclient/(live_session|reconnector)\.go
+      - path: ^session/internal/whipclient/(live_session|reconnector)\.go
         linters: [contextcheck]
       # Components outlive the call that creates them, and room events the call that publishes them.
       - path: ^(gateway/(run|wire)|internal/node/node)\.go
         linters: [contextcheck]
       - text: deliver->send
         linters: [contextcheck]
-      - path: ^(cluster/|internal/transcode/|internal/hls/packager/|gateway/e2e_transcode|gateway/shared_|session/data_limits).*_test\.go
+      - path: ^(cluster/|internal/broadcast/transcode/|internal/broadcast/hls/packager/|gateway/e2e_transcode|gateway/shared_|session/data_limits).*_test\.go
         # The functions passed to simulate and the like are test bodies, not helpers.
         linters: [thelper]
-      - path: ^(recording|internal/atomicfile)/
+      - path: ^(recording|internal/base/atomicfile)/
         # The node generates these file names or gets them from the operator.
         text: G304
         linters: [gosec]

@@ -30,7 +30,7 @@ FUZZTIME ?= 10s
 GOTEST = go test -vet=off -count=1 $(if $(RUN),-run=$(RUN)) $(TESTFLAGS)
 # The race detector multiplies the cost of these and has little to find in them: codecs,
 # simulations, test tools, and tables of sequential requests. long-race covers all but LONG_PLAIN.
-PLAIN_PKG := ./conformance ./internal/cli . ./auth ./bench ./bench/naive ./bench/paired ./conformance/mutant ./deploy ./egress/adapt ./internal/compat ./internal/doctest \
+PLAIN_PKG := ./conformance ./internal/cli . ./auth ./bench ./bench/naive ./bench/paired ./conformance/mutant ./deploy ./egress/adapt ./internal/test/compat ./internal/test/doctest \
 	./recording/finisher ./recording/frames ./recording/matroska ./recording/mp4 ./scripts/testsum ./sfu/bitstream ./web
 TABLES := ^Test(AccessFollowsTheModel|AccessMatrix|AccessForeignOrigins|RouteTable|SessionRouteTable|EveryRouteIsGuarded|NoRouteRevealsRooms|GeneratedRequests|SampleMatchesDefaults|RoutesAreDocumented|CausesAreDocumented|ProblemPages|ListPagesSpanNodes)$$
 # The slowest packages start first.
@@ -44,7 +44,7 @@ stage.foreign = make foreign
 # Most of these tests wait on sockets, so more of them run at once than there are cores.
 stage.test-race = $(GOTEST) $(RACE) -skip=$(TABLES) -p=3 -parallel=4 -timeout=15m $(RACE_PKG)
 stage.test-plain = $(GOTEST) -p=3 -parallel=4 $(PLAIN_PKG)
-stage.test-tables = $(GOTEST) -run=$(TABLES) ./gateway ./internal/access
+stage.test-tables = $(GOTEST) -run=$(TABLES) ./gateway ./internal/node/access
 # SKIPPED names a file from testsum -skipped, of a go test ./... that has run the other plain tests.
 stage.test-skipped = $(GOTEST) -p=3 -parallel=4 $(file <$(SKIPPED))
 PLAIN_STAGES = $(if $(SKIPPED),test-skipped,test-plain test-tables)

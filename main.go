@@ -14,7 +14,7 @@ import (
 //go:embed openapi.yaml
 var openAPI []byte
 
-// parseWith is called by the file that internal/compat compiles into this
+// parseWith is called by the file that internal/test/compat compiles into this
 // package to list all commands and flags.
 var parseWith = cli.ParseWith //nolint:unused // see above
 

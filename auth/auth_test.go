@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/sluicemedia/sluice/auth"
-	"github.com/sluicemedia/sluice/internal/text"
+	"github.com/sluicemedia/sluice/internal/base/text"
 )
 
 const file = `

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/name"
+	"github.com/sluicemedia/sluice/internal/base/name"
 )
 
 // Grant is a permission that a token can hold.

@@ -13,7 +13,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/sluicemedia/sluice/internal/text"
+	"github.com/sluicemedia/sluice/internal/base/text"
 )
 
 // Limits on a key file.

@@ -17,7 +17,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/sluicemedia/sluice/internal/text"
+	"github.com/sluicemedia/sluice/internal/base/text"
 )
 
 // maxEncodings is the number of nested encodings in which a key is still found.

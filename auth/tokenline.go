@@ -8,7 +8,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/sluicemedia/sluice/internal/text"
+	"github.com/sluicemedia/sluice/internal/base/text"
 )
 
 var (

@@ -10,7 +10,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/sluicemedia/sluice/internal/text"
+	"github.com/sluicemedia/sluice/internal/base/text"
 )
 
 // Limits on a token file.

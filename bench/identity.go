@@ -12,7 +12,7 @@ import (
 	"math/big"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/dtlsclient"
+	"github.com/sluicemedia/sluice/internal/base/dtlsclient"
 )
 
 // check returns dtlsclient.ErrFingerprint unless the first certificate matches f.

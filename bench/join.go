@@ -11,7 +11,7 @@ import (
 
 	"github.com/pion/dtls/v3"
 
-	"github.com/sluicemedia/sluice/internal/dtlsclient"
+	"github.com/sluicemedia/sluice/internal/base/dtlsclient"
 )
 
 // joiner connects viewers and holds the state that their joins share.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/sluicemedia/sluice/bench"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
-	"github.com/sluicemedia/sluice/internal/testenv"
+	"github.com/sluicemedia/sluice/internal/test/testenv"
 )
 
 // smallLoad returns a load that is light enough for a busy machine.

@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
 
-	"github.com/sluicemedia/sluice/internal/retry"
+	"github.com/sluicemedia/sluice/internal/base/retry"
 )
 
 // bootstrapState ensures that new nodes that know each other form exactly one cluster,

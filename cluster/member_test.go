@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // Non-voters follow the voters' state and replace voters that are lost.

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/sluicemedia/sluice/internal/diskspace"
+	"github.com/sluicemedia/sluice/internal/base/diskspace"
 )
 
 // preallocated is the disk space that the log and the state each hold beyond their size, so

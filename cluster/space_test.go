@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicemedia/sluice/internal/testenv"
+	"github.com/sluicemedia/sluice/internal/test/testenv"
 )
 
 // After another program has filled the disk, no caller uses up the space for moderation.

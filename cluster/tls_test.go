@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/cluster/link"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // Three nodes form a cluster over TLS, one of them by join token. A node with a

@@ -17,7 +17,7 @@ import (
 	"github.com/pion/srtp/v3"
 	"github.com/pion/stun/v4"
 
-	"github.com/sluicemedia/sluice/internal/dtlsclient"
+	"github.com/sluicemedia/sluice/internal/base/dtlsclient"
 )
 
 // Agent is a low-level WebRTC client on its own UDP socket. It sends only what a check

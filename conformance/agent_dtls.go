@@ -17,7 +17,7 @@ import (
 	"github.com/pion/rtp"
 	"github.com/pion/transport/v4/deadline"
 
-	"github.com/sluicemedia/sluice/internal/dtlsclient"
+	"github.com/sluicemedia/sluice/internal/base/dtlsclient"
 )
 
 // connectTimeout limits ICE and the DTLS handshake. It is generous to allow for slow

@@ -6,7 +6,7 @@ import (
 
 	"github.com/sluicemedia/sluice/conformance"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // TestViewerSeesPublisher plays the suite's own publishers with its own viewer.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/sluicemedia/sluice/internal/dtlsclient"
+	"github.com/sluicemedia/sluice/internal/base/dtlsclient"
 )
 
 // Media is one m-section of an offer.

@@ -19,7 +19,7 @@ COPY --from=hlsjs /out /hlsjs
 RUN HLSJS_TARBALL=$(find /hlsjs -name '*.tgz') go run ./scripts/hlsjs
 ARG TARGETOS TARGETARCH VERSION
 RUN --mount=type=cache,target=/go/pkg/mod --mount=type=cache,target=/root/.cache/go-build \
-    CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH go build -trimpath -buildvcs=false -ldflags="-s -X github.com/sluicemedia/sluice/internal/version.Release=$VERSION" -o /out/sluice .
+    CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH go build -trimpath -buildvcs=false -ldflags="-s -X github.com/sluicemedia/sluice/internal/base/version.Release=$VERSION" -o /out/sluice .
 # A new volume inherits the owner of its directory in the image.
 RUN mkdir /out/data
 

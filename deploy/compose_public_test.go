@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // TestComposePublicCluster runs compose.yaml as docs/compose.md exposes it, with tokens and

@@ -16,7 +16,7 @@ import (
 	"github.com/goccy/go-yaml"
 
 	"github.com/sluicemedia/sluice/gateway"
-	"github.com/sluicemedia/sluice/internal/testenv"
+	"github.com/sluicemedia/sluice/internal/test/testenv"
 )
 
 // checkSettings validates a node's settings with its configuration parser.
@@ -152,7 +152,7 @@ func TestImage(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), testenv.Tool(t, "sh"), "-c", string(m[1])+" -n -o /dev/null .")
 	cmd.Dir = ".."
 	cmd.Env = append(os.Environ(), "GOPROXY=off", "VERSION=1.2.3")
-	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "/internal/version.Release=1.2.3") {
+	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "/internal/base/version.Release=1.2.3") {
 		t.Errorf("got %v, want a build that sets the version\n%s", err, out)
 	}
 	stages := readDockerfile(t)

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
-	"github.com/sluicemedia/sluice/internal/hlstest"
+	"github.com/sluicemedia/sluice/internal/test/hlstest"
 )
 
 // TestE2EUnitRunsFFmpeg transcodes in the unit's sandbox, with both versions of ffmpeg.

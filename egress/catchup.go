@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/protect"
+	"github.com/sluicemedia/sluice/internal/base/protect"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/udp"
+	"github.com/sluicemedia/sluice/internal/base/udp"
 )
 
 // keepOverflow is how long an empty overflow queue keeps its memory. It is longer

@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/sluicemedia/sluice/internal/testenv"
-	"github.com/sluicemedia/sluice/internal/udp"
+	"github.com/sluicemedia/sluice/internal/base/udp"
+	"github.com/sluicemedia/sluice/internal/test/testenv"
 )
 
 // gatedConn is a real socket that can simulate a full send buffer, which never happens

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/sluicemedia/sluice/internal/protect"
+	"github.com/sluicemedia/sluice/internal/base/protect"
 )
 
 // ErrClosed is returned by operations on a closed Plane or Viewer.

@@ -8,7 +8,7 @@ import (
 	"github.com/pion/rtp"
 	"github.com/pion/srtp/v3"
 
-	"github.com/sluicemedia/sluice/internal/protect"
+	"github.com/sluicemedia/sluice/internal/base/protect"
 )
 
 // profiles lists the supported SRTP profiles.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/pion/rtcp"
 
-	"github.com/sluicemedia/sluice/internal/protect"
+	"github.com/sluicemedia/sluice/internal/base/protect"
 )
 
 // The builders produce the same bytes as pion.

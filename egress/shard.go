@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/udp"
+	"github.com/sluicemedia/sluice/internal/base/udp"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 
 	"github.com/pion/srtp/v3"
 
-	"github.com/sluicemedia/sluice/internal/protect"
+	"github.com/sluicemedia/sluice/internal/base/protect"
 )
 
 // Keys holds the SRTP master keys of one viewer, from the DTLS exporter (RFC 5764

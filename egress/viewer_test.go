@@ -17,7 +17,7 @@ import (
 	"github.com/pion/rtcp"
 	"github.com/pion/srtp/v3"
 
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 var discard = slog.New(slog.DiscardHandler)

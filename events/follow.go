@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"github.com/sluicemedia/sluice/internal/jsonbody"
+	"github.com/sluicemedia/sluice/internal/base/jsonbody"
 )
 
 // MessageBatch holds the next messages of a room's log. It is encoded as JSON.

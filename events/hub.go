@@ -12,8 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/dispatch"
-	"github.com/sluicemedia/sluice/internal/jsonbody"
+	"github.com/sluicemedia/sluice/internal/base/dispatch"
+	"github.com/sluicemedia/sluice/internal/base/jsonbody"
 )
 
 // Errors returned by Hub.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/jsonbody"
+	"github.com/sluicemedia/sluice/internal/base/jsonbody"
 )
 
 // Listener is a client's position in a room's log. Only Close may be called

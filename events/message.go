@@ -10,7 +10,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/sluicemedia/sluice/internal/jsonbody"
+	"github.com/sluicemedia/sluice/internal/base/jsonbody"
 )
 
 // Limits on a message.

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/jsonbody"
+	"github.com/sluicemedia/sluice/internal/base/jsonbody"
 )
 
 // Limits on participants.

@@ -3,7 +3,7 @@ package events
 import (
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/eventstream"
+	"github.com/sluicemedia/sluice/internal/base/eventstream"
 )
 
 // pump sends a listener's events to a client, with keepalives while there are none.

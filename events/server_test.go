@@ -16,7 +16,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/sluicemedia/sluice/events"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // server serves the rooms of a hub by HTTP, as a gateway does.

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/eventstream"
+	"github.com/sluicemedia/sluice/internal/base/eventstream"
 )
 
 const (

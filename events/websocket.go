@@ -12,7 +12,7 @@ import (
 
 	"github.com/coder/websocket"
 
-	"github.com/sluicemedia/sluice/internal/eventstream"
+	"github.com/sluicemedia/sluice/internal/base/eventstream"
 )
 
 const (

@@ -19,7 +19,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/load"
 	"github.com/sluicemedia/sluice/internal/test/inspect"
 	"github.com/sluicemedia/sluice/internal/test/sim"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // fakeLoad is a load source whose values the test sets.

@@ -6,9 +6,9 @@ import (
 	"io"
 	"strings"
 
-	"github.com/sluicemedia/sluice/internal/ffmpegcmd"
-	"github.com/sluicemedia/sluice/internal/hlsjs"
-	"github.com/sluicemedia/sluice/internal/sessioninfo"
+	"github.com/sluicemedia/sluice/internal/base/ffmpegcmd"
+	"github.com/sluicemedia/sluice/internal/base/hlsjs"
+	"github.com/sluicemedia/sluice/internal/room/sessioninfo"
 )
 
 // Announce writes the startup banner to w: the node's listen addresses and examples of

@@ -22,7 +22,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/calls"
 	"github.com/sluicemedia/sluice/internal/test/inspect"
 	"github.com/sluicemedia/sluice/internal/test/sim"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // analyticsTap holds the analytics events of several nodes.

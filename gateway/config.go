@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/env"
-	"github.com/sluicemedia/sluice/internal/flagvalue"
+	"github.com/sluicemedia/sluice/internal/base/flagvalue"
 )
 
 // Config configures a node. The struct tags define the user interface: name is the flag

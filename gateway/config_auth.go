@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/sluicemedia/sluice/auth"
-	"github.com/sluicemedia/sluice/internal/access"
 	"github.com/sluicemedia/sluice/internal/api"
+	"github.com/sluicemedia/sluice/internal/node/access"
 )
 
 // authenticates reports whether any source of authentication is configured.

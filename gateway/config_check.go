@@ -12,10 +12,10 @@ import (
 
 	"github.com/sluicemedia/sluice/cluster/link"
 	"github.com/sluicemedia/sluice/internal/api"
-	"github.com/sluicemedia/sluice/internal/hlsjs"
-	"github.com/sluicemedia/sluice/internal/httpx"
+	"github.com/sluicemedia/sluice/internal/base/hlsjs"
+	"github.com/sluicemedia/sluice/internal/broadcast/transcode"
 	"github.com/sluicemedia/sluice/internal/node"
-	"github.com/sluicemedia/sluice/internal/transcode"
+	"github.com/sluicemedia/sluice/internal/node/httpx"
 	"github.com/sluicemedia/sluice/turnsrv"
 )
 

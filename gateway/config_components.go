@@ -14,8 +14,8 @@ import (
 
 	"github.com/sluicemedia/sluice/egress/adapt"
 	"github.com/sluicemedia/sluice/gateway/cert"
-	"github.com/sluicemedia/sluice/internal/httpx"
-	"github.com/sluicemedia/sluice/internal/iceserver"
+	"github.com/sluicemedia/sluice/internal/node/httpx"
+	"github.com/sluicemedia/sluice/internal/node/iceserver"
 	"github.com/sluicemedia/sluice/sfu"
 )
 

@@ -10,10 +10,10 @@ import (
 	"strconv"
 
 	"github.com/sluicemedia/sluice/gateway/doctor"
-	"github.com/sluicemedia/sluice/internal/access"
-	"github.com/sluicemedia/sluice/internal/hlsjs"
-	"github.com/sluicemedia/sluice/internal/httpx"
-	"github.com/sluicemedia/sluice/internal/iceserver"
+	"github.com/sluicemedia/sluice/internal/base/hlsjs"
+	"github.com/sluicemedia/sluice/internal/node/access"
+	"github.com/sluicemedia/sluice/internal/node/httpx"
+	"github.com/sluicemedia/sluice/internal/node/iceserver"
 	"github.com/sluicemedia/sluice/session"
 	"github.com/sluicemedia/sluice/web"
 )

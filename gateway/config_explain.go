@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicemedia/sluice/internal/flagvalue"
+	"github.com/sluicemedia/sluice/internal/base/flagvalue"
 )
 
 // Explain annotates an error from [New] or [Config.Check] with the line of the

@@ -9,7 +9,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"github.com/sluicemedia/sluice/internal/flagvalue"
+	"github.com/sluicemedia/sluice/internal/base/flagvalue"
 )
 
 // EnvPrefix is the prefix of environment variables: --tls-cert can also be set as

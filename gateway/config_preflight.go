@@ -17,10 +17,10 @@ import (
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/cluster/link"
 	"github.com/sluicemedia/sluice/internal/analytics"
-	"github.com/sluicemedia/sluice/internal/bounded"
-	"github.com/sluicemedia/sluice/internal/flagvalue"
-	"github.com/sluicemedia/sluice/internal/httpx"
-	"github.com/sluicemedia/sluice/internal/iceserver"
+	"github.com/sluicemedia/sluice/internal/base/bounded"
+	"github.com/sluicemedia/sluice/internal/base/flagvalue"
+	"github.com/sluicemedia/sluice/internal/node/httpx"
+	"github.com/sluicemedia/sluice/internal/node/iceserver"
 	"github.com/sluicemedia/sluice/recording/store"
 )
 

@@ -7,7 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 
-	"github.com/sluicemedia/sluice/internal/diskspace"
+	"github.com/sluicemedia/sluice/internal/base/diskspace"
 	"github.com/sluicemedia/sluice/recording"
 	"github.com/sluicemedia/sluice/recording/store"
 )

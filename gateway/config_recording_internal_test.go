@@ -3,7 +3,7 @@ package gateway
 import (
 	"testing"
 
-	"github.com/sluicemedia/sluice/internal/diskspace"
+	"github.com/sluicemedia/sluice/internal/base/diskspace"
 )
 
 func TestRecordingsLeaveTheReserve(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/events/webhook"
-	"github.com/sluicemedia/sluice/internal/bounded"
+	"github.com/sluicemedia/sluice/internal/base/bounded"
 )
 
 // loadAuthWebhookSecrets reads the secrets that sign requests to --auth-webhook.

@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/sluicemedia/sluice/gateway/doctor"
-	"github.com/sluicemedia/sluice/internal/httpx"
-	"github.com/sluicemedia/sluice/internal/iceserver"
+	"github.com/sluicemedia/sluice/internal/node/httpx"
+	"github.com/sluicemedia/sluice/internal/node/iceserver"
 )
 
 // warnOfExposure logs warnings for settings that are valid but unsafe.

@@ -14,8 +14,8 @@ import (
 
 	"github.com/sluicemedia/sluice/events"
 	"github.com/sluicemedia/sluice/events/webhook"
-	"github.com/sluicemedia/sluice/internal/bounded"
-	"github.com/sluicemedia/sluice/internal/httpx"
+	"github.com/sluicemedia/sluice/internal/base/bounded"
+	"github.com/sluicemedia/sluice/internal/node/httpx"
 )
 
 func (c *Config) checkWebhooks() error {

@@ -8,8 +8,8 @@ import (
 	"log/slog"
 
 	"github.com/sluicemedia/sluice/gateway/doctor"
-	"github.com/sluicemedia/sluice/internal/encoder"
-	"github.com/sluicemedia/sluice/internal/ffmpeg"
+	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
+	"github.com/sluicemedia/sluice/internal/broadcast/encoder"
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 

@@ -16,9 +16,9 @@ import (
 	"github.com/goccy/go-yaml/parser"
 	"github.com/goccy/go-yaml/token"
 
-	"github.com/sluicemedia/sluice/internal/bounded"
-	"github.com/sluicemedia/sluice/internal/printable"
-	"github.com/sluicemedia/sluice/internal/text"
+	"github.com/sluicemedia/sluice/internal/base/bounded"
+	"github.com/sluicemedia/sluice/internal/base/printable"
+	"github.com/sluicemedia/sluice/internal/base/text"
 )
 
 // configFile is a parsed configuration file.

@@ -14,7 +14,7 @@ import (
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/events"
 	"github.com/sluicemedia/sluice/internal/test/sim"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/whep"
 	"github.com/sluicemedia/sluice/whip"
 )

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // TestE2EAdmin opens the admin page on two ffmpeg rooms and a viewer on a bad link. It

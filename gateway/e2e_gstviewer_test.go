@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // TestE2EGStreamerViewer plays with webrtcbin and the caps that whepsrc is usually

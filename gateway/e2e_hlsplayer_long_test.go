@@ -16,7 +16,7 @@ import (
 	"testing"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // A firewall lets only HTTP through: no UDP, no ICE over TCP and no TURN.

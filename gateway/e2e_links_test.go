@@ -44,7 +44,7 @@ func newUplink(t *testing.T, command []string, flags ...string) *uplink {
 // default net.core.wmem_max, which a namespace cannot change.
 func buildWithSmallBuffer(t *testing.T) string {
 	t.Helper()
-	dir, source := t.TempDir(), filepath.Join(gatewaytest.Root(t), "internal", "mux", "socket.go")
+	dir, source := t.TempDir(), filepath.Join(gatewaytest.Root(t), "session", "internal", "mux", "socket.go")
 	text, err := os.ReadFile(source)
 	if err != nil {
 		t.Fatal(err)

@@ -17,7 +17,7 @@ import (
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/calls"
-	"github.com/sluicemedia/sluice/internal/presence"
+	"github.com/sluicemedia/sluice/internal/calls/presence"
 )
 
 const offlineLimit = 20 * time.Second

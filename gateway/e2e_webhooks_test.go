@@ -20,7 +20,7 @@ import (
 
 	"github.com/sluicemedia/sluice/events"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // outageReceiver is a webhook receiver that checks the order of messages. It closes

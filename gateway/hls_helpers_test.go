@@ -11,7 +11,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
-	"github.com/sluicemedia/sluice/internal/hlstest"
+	"github.com/sluicemedia/sluice/internal/test/hlstest"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
-	problems "github.com/sluicemedia/sluice/internal/problem"
+	problems "github.com/sluicemedia/sluice/internal/node/problem"
 )
 
 // problem is the body of an error response.

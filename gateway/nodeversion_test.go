@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/sluicemedia/sluice/internal/test/sim"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 func TestNodeVersion(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"reflect"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/drain"
-	"github.com/sluicemedia/sluice/internal/listener"
+	"github.com/sluicemedia/sluice/internal/api/listener"
+	"github.com/sluicemedia/sluice/internal/room/drain"
 )
 
 // reloader reloads the configuration on a signal or when one of its files changes. Only

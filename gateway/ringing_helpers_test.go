@@ -7,8 +7,8 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/internal/calls"
-	"github.com/sluicemedia/sluice/internal/presence"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/calls/presence"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // callUser is an identity that sends its requests to one node.

@@ -17,9 +17,9 @@ import (
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/internal/calls"
-	"github.com/sluicemedia/sluice/internal/presence"
+	"github.com/sluicemedia/sluice/internal/calls/presence"
 	"github.com/sluicemedia/sluice/internal/test/sim"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 func TestCallBetweenTwo(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"github.com/sluicemedia/sluice/events"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/sim"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // roomEvent skips to the next event of the given type and decodes it.

@@ -11,11 +11,11 @@ import (
 	"github.com/sluicemedia/sluice/internal/api/health"
 	"github.com/sluicemedia/sluice/internal/api/media"
 	"github.com/sluicemedia/sluice/internal/api/pages"
-	"github.com/sluicemedia/sluice/internal/iceserver"
-	"github.com/sluicemedia/sluice/internal/metrics"
-	"github.com/sluicemedia/sluice/internal/noderpc"
-	"github.com/sluicemedia/sluice/internal/ratelimit"
-	"github.com/sluicemedia/sluice/internal/sessioninfo"
+	"github.com/sluicemedia/sluice/internal/node/iceserver"
+	"github.com/sluicemedia/sluice/internal/node/metrics"
+	"github.com/sluicemedia/sluice/internal/node/noderpc"
+	"github.com/sluicemedia/sluice/internal/node/ratelimit"
+	"github.com/sluicemedia/sluice/internal/room/sessioninfo"
 )
 
 // newAPI gives each group of routes the components that it uses.

@@ -10,10 +10,10 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/events/webhook"
-	"github.com/sluicemedia/sluice/internal/access"
 	"github.com/sluicemedia/sluice/internal/analytics"
-	"github.com/sluicemedia/sluice/internal/bounded"
-	"github.com/sluicemedia/sluice/internal/iceserver"
+	"github.com/sluicemedia/sluice/internal/base/bounded"
+	"github.com/sluicemedia/sluice/internal/node/access"
+	"github.com/sluicemedia/sluice/internal/node/iceserver"
 )
 
 // secrets holds the keys, tokens, certificate, ICE servers and countries that a reload

@@ -11,7 +11,7 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/events"
-	"github.com/sluicemedia/sluice/internal/access"
+	"github.com/sluicemedia/sluice/internal/node/access"
 )
 
 // One address claims many identities. Time stands still, so that no limit refills.

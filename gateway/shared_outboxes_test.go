@@ -19,10 +19,10 @@ import (
 	"github.com/sluicemedia/sluice/events/webhook"
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/internal/analytics/schema"
-	"github.com/sluicemedia/sluice/internal/diskqueue"
-	"github.com/sluicemedia/sluice/internal/diskspace"
-	"github.com/sluicemedia/sluice/internal/testenv"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/base/diskqueue"
+	"github.com/sluicemedia/sluice/internal/base/diskspace"
+	"github.com/sluicemedia/sluice/internal/test/testenv"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // While the receiver is down, sessions that open and close at once fill the outbox. Its limits

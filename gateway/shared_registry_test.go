@@ -10,7 +10,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/calls"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // testRegistryIsShared lets the tenant "acme-*" store one kind of data until it is refused.

@@ -10,8 +10,8 @@ import (
 	"github.com/pion/dtls/v3"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
-	"github.com/sluicemedia/sluice/internal/testenv"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testenv"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // srtpRun is a room with a fast publisher and viewers that decrypt every packet.

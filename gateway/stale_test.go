@@ -17,7 +17,7 @@ import (
 	"github.com/sluicemedia/sluice/auth"
 	registry "github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // laggingCluster has two nodes. Only the first votes, so the leader never changes.

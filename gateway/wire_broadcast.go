@@ -7,13 +7,13 @@ import (
 	"github.com/sluicemedia/sluice/internal/api"
 	"github.com/sluicemedia/sluice/internal/api/control"
 	hlsapi "github.com/sluicemedia/sluice/internal/api/hls"
-	"github.com/sluicemedia/sluice/internal/encoder"
-	"github.com/sluicemedia/sluice/internal/ffmpeg"
-	"github.com/sluicemedia/sluice/internal/hls"
-	"github.com/sluicemedia/sluice/internal/mix"
-	"github.com/sluicemedia/sluice/internal/thumbnail"
-	"github.com/sluicemedia/sluice/internal/transcode"
-	"github.com/sluicemedia/sluice/internal/workers"
+	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
+	"github.com/sluicemedia/sluice/internal/broadcast/encoder"
+	"github.com/sluicemedia/sluice/internal/broadcast/hls"
+	"github.com/sluicemedia/sluice/internal/broadcast/mix"
+	"github.com/sluicemedia/sluice/internal/broadcast/thumbnail"
+	"github.com/sluicemedia/sluice/internal/broadcast/transcode"
+	"github.com/sluicemedia/sluice/internal/broadcast/workers"
 )
 
 // openWorkers creates the components that run ffmpeg. None of them starts it yet.

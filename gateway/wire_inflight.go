@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"errors"
 
-	"github.com/sluicemedia/sluice/internal/inflight"
+	"github.com/sluicemedia/sluice/internal/node/inflight"
 )
 
 const minHTTPMemory = 1 << 20

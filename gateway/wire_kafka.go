@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/analytics/kafka"
-	"github.com/sluicemedia/sluice/internal/metrics"
+	"github.com/sluicemedia/sluice/internal/node/metrics"
 )
 
 // openKafka starts the export to Kafka.

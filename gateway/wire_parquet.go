@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/sluicemedia/sluice/internal/analytics/parquet"
-	"github.com/sluicemedia/sluice/internal/metrics"
+	"github.com/sluicemedia/sluice/internal/node/metrics"
 )
 
 // openParquet starts the export of Parquet files.

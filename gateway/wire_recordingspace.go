@@ -3,7 +3,7 @@ package gateway
 import (
 	"sync/atomic"
 
-	"github.com/sluicemedia/sluice/internal/diskspace"
+	"github.com/sluicemedia/sluice/internal/base/diskspace"
 	"github.com/sluicemedia/sluice/recording"
 )
 

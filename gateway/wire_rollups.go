@@ -12,7 +12,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/analytics/summary"
 	"github.com/sluicemedia/sluice/internal/api"
 	"github.com/sluicemedia/sluice/internal/api/control"
-	"github.com/sluicemedia/sluice/internal/metrics"
+	"github.com/sluicemedia/sluice/internal/node/metrics"
 )
 
 // rollupsStopTimeout limits the hand-over, which takes up to 10 s, and the last write.

@@ -18,8 +18,8 @@ import (
 	"github.com/pion/rtp"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
-	"github.com/sluicemedia/sluice/internal/compose"
-	"github.com/sluicemedia/sluice/internal/ffmpeg"
+	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
+	"github.com/sluicemedia/sluice/internal/room/compose"
 	"github.com/sluicemedia/sluice/recording"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )

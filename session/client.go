@@ -8,7 +8,7 @@ import (
 	"github.com/pion/rtp"
 	"github.com/pion/webrtc/v4"
 
-	"github.com/sluicemedia/sluice/internal/whipclient"
+	"github.com/sluicemedia/sluice/session/internal/whipclient"
 )
 
 // Client opens sessions at any WHIP or WHEP endpoint. It is the common part of

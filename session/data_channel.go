@@ -3,8 +3,8 @@ package session
 import (
 	"net/netip"
 
-	"github.com/sluicemedia/sluice/internal/negotiate"
-	"github.com/sluicemedia/sluice/internal/transport"
+	"github.com/sluicemedia/sluice/session/internal/negotiate"
+	"github.com/sluicemedia/sluice/session/internal/transport"
 )
 
 // ErrMessageTooLarge is returned by a DataChannel for a message above the size limit.

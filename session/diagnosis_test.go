@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/transport"
+	"github.com/sluicemedia/sluice/session/internal/transport"
 )
 
 // fakeDiagnosis is a transport whose diagnosis the test controls.

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/negotiate"
-	"github.com/sluicemedia/sluice/internal/transport"
+	"github.com/sluicemedia/sluice/session/internal/negotiate"
+	"github.com/sluicemedia/sluice/session/internal/transport"
 )
 
 // Session is one WHIP or WHEP session.

@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/mux"
-	"github.com/sluicemedia/sluice/internal/negotiate"
-	"github.com/sluicemedia/sluice/internal/transport"
+	"github.com/sluicemedia/sluice/session/internal/mux"
+	"github.com/sluicemedia/sluice/session/internal/negotiate"
+	"github.com/sluicemedia/sluice/session/internal/transport"
 )
 
 // MaxRepeats is the limit on retransmissions of the last flight to a viewer.

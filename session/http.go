@@ -11,8 +11,8 @@ import (
 	"os"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/jsonbody"
-	"github.com/sluicemedia/sluice/internal/negotiate"
+	"github.com/sluicemedia/sluice/internal/base/jsonbody"
+	"github.com/sluicemedia/sluice/session/internal/negotiate"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/sluicemedia/sluice/internal/whipclient"
+	"github.com/sluicemedia/sluice/session/internal/whipclient"
 )
 
 // Link relations that announce a session's event stream. WHIP defines no such extension

@@ -6,7 +6,7 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/egress"
-	"github.com/sluicemedia/sluice/internal/negotiate"
+	"github.com/sluicemedia/sluice/session/internal/negotiate"
 )
 
 // This file exposes package negotiate. Each method converts its receiver on every call,

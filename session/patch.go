@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/sluicemedia/sluice/internal/negotiate"
+	"github.com/sluicemedia/sluice/session/internal/negotiate"
 )
 
 // A browser sends one PATCH per candidate: a burst of a few dozen, and a few more when

@@ -5,7 +5,7 @@ import (
 	"net/netip"
 
 	"github.com/sluicemedia/sluice/egress"
-	"github.com/sluicemedia/sluice/internal/mux"
+	"github.com/sluicemedia/sluice/session/internal/mux"
 )
 
 // The transports over which a peer can be reached.

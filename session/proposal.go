@@ -8,8 +8,8 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/sluicemedia/sluice/egress"
-	"github.com/sluicemedia/sluice/internal/negotiate"
-	"github.com/sluicemedia/sluice/internal/transport"
+	"github.com/sluicemedia/sluice/session/internal/negotiate"
+	"github.com/sluicemedia/sluice/session/internal/transport"
 )
 
 // proposalTimeout is how long the gateway's own offer is valid (WHEP section 4.3.2).

@@ -22,7 +22,7 @@ import (
 	"github.com/pion/stun/v4"
 
 	"github.com/sluicemedia/sluice/egress"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/session"
 )
 

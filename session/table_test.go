@@ -17,8 +17,8 @@ import (
 	"github.com/pion/stun/v4"
 
 	"github.com/sluicemedia/sluice/egress"
-	"github.com/sluicemedia/sluice/internal/testenv"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testenv"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/session"
 )
 

@@ -3,7 +3,7 @@ package session
 import (
 	"github.com/pion/rtcp"
 
-	"github.com/sluicemedia/sluice/internal/transport"
+	"github.com/sluicemedia/sluice/session/internal/transport"
 )
 
 // IncomingTrack is one RTP stream of a publisher. Its exported fields are:

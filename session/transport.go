@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/egress"
-	"github.com/sluicemedia/sluice/internal/negotiate"
-	"github.com/sluicemedia/sluice/internal/transport"
+	"github.com/sluicemedia/sluice/session/internal/negotiate"
+	"github.com/sluicemedia/sluice/session/internal/transport"
 )
 
 // mediaTransport is the media side of a session: a *transport.Publisher, a

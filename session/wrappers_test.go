@@ -111,7 +111,7 @@ func TestTransportCausesMatch(t *testing.T) {
 		return all
 	}
 	known := declarations("cause.go")
-	for _, d := range declarations("../internal/transport/cause.go") {
+	for _, d := range declarations("../session/internal/transport/cause.go") {
 		if !slices.Contains(known, d) {
 			t.Errorf("package session does not declare %s", d)
 		}

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/egress/adapt"
-	"github.com/sluicemedia/sluice/internal/dispatch"
+	"github.com/sluicemedia/sluice/internal/base/dispatch"
 )
 
 // Errors returned by Rooms, Claim and Subscription.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/pion/stun/v4"
 
-	"github.com/sluicemedia/sluice/internal/testenv"
+	"github.com/sluicemedia/sluice/internal/test/testenv"
 	"github.com/sluicemedia/sluice/turnsrv"
 )
 

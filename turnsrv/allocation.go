@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/udp"
+	"github.com/sluicemedia/sluice/internal/base/udp"
 )
 
 // allocation relays data between a client and its peers. pion sees it as the relay

@@ -25,9 +25,8 @@ import (
 
 	"github.com/pion/stun/v4"
 
-	"github.com/sluicemedia/sluice/internal/mux"
-	"github.com/sluicemedia/sluice/internal/testwait"
-	udpsocket "github.com/sluicemedia/sluice/internal/udp"
+	udpsocket "github.com/sluicemedia/sluice/internal/base/udp"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/turnsrv"
 )
 
@@ -114,7 +113,7 @@ func echo(t *testing.T) netip.AddrPort {
 // size holds only about ten milliseconds of the load.
 func enlargeBuffers(t *testing.T, c *net.UDPConn) {
 	t.Helper()
-	if err := udpsocket.SetBuffers(c, mux.SocketBuffer); err != nil {
+	if err := udpsocket.SetBuffers(c, session.SocketBuffer); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/pion/stun/v4"
 	"github.com/pion/turn/v4"
 
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/turnsrv"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicemedia/sluice/internal/ffmpegcmd"
+	"github.com/sluicemedia/sluice/internal/base/ffmpegcmd"
 )
 
 func TestIndexShowsTheFFmpegCommand(t *testing.T) {

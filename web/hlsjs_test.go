@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicemedia/sluice/internal/hlsjs"
+	"github.com/sluicemedia/sluice/internal/base/hlsjs"
 	"github.com/sluicemedia/sluice/web"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 const hasMoved = `window.sluice.session.moves.length === 1 && document.querySelectorAll('.cover').length === 0`

@@ -26,8 +26,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/sluicemedia/sluice/internal/ffmpegcmd"
-	"github.com/sluicemedia/sluice/internal/hlsjs"
+	"github.com/sluicemedia/sluice/internal/base/ffmpegcmd"
+	"github.com/sluicemedia/sluice/internal/base/hlsjs"
 )
 
 //go:embed assets third_party

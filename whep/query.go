@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/sluicemedia/sluice/egress/adapt"
-	"github.com/sluicemedia/sluice/internal/name"
+	"github.com/sluicemedia/sluice/internal/base/name"
 	"github.com/sluicemedia/sluice/sfu"
 )
 

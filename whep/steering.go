@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"github.com/sluicemedia/sluice/egress/adapt"
-	"github.com/sluicemedia/sluice/internal/name"
+	"github.com/sluicemedia/sluice/internal/base/name"
 	"github.com/sluicemedia/sluice/sfu"
 )
 

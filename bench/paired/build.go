@@ -71,7 +71,7 @@ func (b builder) exportBase(ctx context.Context) (string, error) {
 // default limit for socket buffers. The host's limit cannot be lowered for one process.
 func smallBufferOverlay(tree, prefix string) (string, error) {
 	large, small := []byte("const SocketBuffer = 8 << 20"), []byte("const SocketBuffer = 212992")
-	for _, name := range []string{"internal/mux/socket.go", "session/socket.go"} { // the latter in the first release
+	for _, name := range []string{"session/internal/mux/socket.go", "session/socket.go"} { // the latter in the first release
 		path := filepath.Join(tree, name)
 		source, _ := os.ReadFile(path) // a missing file does not match
 		if !bytes.Contains(source, large) {

@@ -17,7 +17,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/bounded"
+	"github.com/sluicemedia/sluice/internal/base/bounded"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/cluster/link"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // fullBacklog returns an address at which the kernel drops connection attempts.

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/bounded"
+	"github.com/sluicemedia/sluice/internal/base/bounded"
 )
 
 // IdentityConfig selects the source of a node's certificate: a CA file with its private

@@ -18,9 +18,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/atomicfile"
-	"github.com/sluicemedia/sluice/internal/bounded"
-	"github.com/sluicemedia/sluice/internal/retry"
+	"github.com/sluicemedia/sluice/internal/base/atomicfile"
+	"github.com/sluicemedia/sluice/internal/base/bounded"
+	"github.com/sluicemedia/sluice/internal/base/retry"
 )
 
 const (

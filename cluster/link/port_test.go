@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/sluicemedia/sluice/cluster/link"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 func listen(t *testing.T, id *link.Identity) *link.Port {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/cluster/link"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // A misconfigured node retries often, but causes only one warning, with advice.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/retry"
+	"github.com/sluicemedia/sluice/internal/base/retry"
 )
 
 // renewLoop renews the certificate through a member before it expires. It runs only on

@@ -9,7 +9,7 @@ import (
 
 	"github.com/pion/stun/v4"
 
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 func TestKindOfDatagram(t *testing.T) {

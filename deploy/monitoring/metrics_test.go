@@ -24,7 +24,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 var update = flag.Bool("update", false, "rewrite docs/metrics.md")
@@ -221,7 +221,7 @@ func TestMetrics(t *testing.T) {
 	})
 	t.Run("source", func(t *testing.T) {
 		walk(t, ".go", func(file, text string) {
-			if !strings.Contains(text, `/internal/metrics"`) && !strings.Contains(text, "package metrics\n") {
+			if !strings.Contains(text, `/internal/node/metrics"`) && !strings.Contains(text, "package metrics\n") {
 				return
 			}
 			for _, m := range definition.FindAllStringSubmatch(text, -1) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/sluicemedia/sluice/events"
-	"github.com/sluicemedia/sluice/internal/diskqueue"
+	"github.com/sluicemedia/sluice/internal/base/diskqueue"
 )
 
 // backlog charges the records of one endpoint to their accounts.

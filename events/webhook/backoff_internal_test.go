@@ -16,7 +16,7 @@ import (
 
 	standardwebhooks "github.com/standard-webhooks/standard-webhooks/libraries/go"
 
-	"github.com/sluicemedia/sluice/internal/retry"
+	"github.com/sluicemedia/sluice/internal/base/retry"
 )
 
 // scripted runs an endpoint on synctest's clock, with do in place of HTTP requests.

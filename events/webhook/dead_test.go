@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/events/webhook"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 func deadLetters(t *testing.T, o *webhook.Outbox) []webhook.DeadLetter {

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/events/webhook"
-	"github.com/sluicemedia/sluice/internal/testenv"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testenv"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // While the disk is full, events wait in memory, Put does not block, and events that do

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/retry"
+	"github.com/sluicemedia/sluice/internal/base/retry"
 )
 
 // endpoint is one receiver and its pending events.

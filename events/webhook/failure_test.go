@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/events/webhook"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // TestResponseStatuses checks how each status affects the event and the other rooms.

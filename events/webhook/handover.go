@@ -9,8 +9,8 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"github.com/sluicemedia/sluice/internal/diskqueue"
-	"github.com/sluicemedia/sluice/internal/jsonbody"
+	"github.com/sluicemedia/sluice/internal/base/diskqueue"
+	"github.com/sluicemedia/sluice/internal/base/jsonbody"
 )
 
 // maxTransferBytes is the size at which a transfer takes no further event.

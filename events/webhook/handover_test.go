@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/sluicemedia/sluice/events/webhook"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 func adoptBy(o *webhook.Outbox) func(context.Context, json.RawMessage) error {

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/events"
-	"github.com/sluicemedia/sluice/internal/diskqueue"
+	"github.com/sluicemedia/sluice/internal/base/diskqueue"
 )
 
 const eventOverhead = 200 // approximate bytes that an event uses besides its data

@@ -17,7 +17,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/sluicemedia/sluice/events"
-	"github.com/sluicemedia/sluice/internal/diskqueue"
+	"github.com/sluicemedia/sluice/internal/base/diskqueue"
 )
 
 // The file has a bucket meta, whose sequence is the number of the last event, and a

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/diskqueue"
+	"github.com/sluicemedia/sluice/internal/base/diskqueue"
 )
 
 // errNoSpace means that a protected account would have to give way.

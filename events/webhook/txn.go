@@ -6,8 +6,8 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"github.com/sluicemedia/sluice/internal/diskqueue"
-	"github.com/sluicemedia/sluice/internal/jsonbody"
+	"github.com/sluicemedia/sluice/internal/base/diskqueue"
+	"github.com/sluicemedia/sluice/internal/base/jsonbody"
 )
 
 // Reasons why an event became a dead letter.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/events"
-	"github.com/sluicemedia/sluice/internal/diskqueue"
-	"github.com/sluicemedia/sluice/internal/jsonbody"
+	"github.com/sluicemedia/sluice/internal/base/diskqueue"
+	"github.com/sluicemedia/sluice/internal/base/jsonbody"
 )
 
 // queuedEvent is an event that waits to be written.

@@ -25,7 +25,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/sluicemedia/sluice/gateway/cert"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

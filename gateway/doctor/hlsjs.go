@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/sluicemedia/sluice/internal/hlsjs"
+	"github.com/sluicemedia/sluice/internal/base/hlsjs"
 )
 
 const hlsjsRemedy = "set --hlsjs-url to an https URL of dist/hls.min.js of hls.js, or build with make, which embeds it"

@@ -11,7 +11,7 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/linkheader"
+	"github.com/sluicemedia/sluice/internal/base/linkheader"
 )
 
 const (

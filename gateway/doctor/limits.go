@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/resource"
+	"github.com/sluicemedia/sluice/internal/base/resource"
 )
 
 const (

@@ -22,7 +22,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/sluicemedia/sluice/gateway/doctor"
-	"github.com/sluicemedia/sluice/internal/testenv"
+	"github.com/sluicemedia/sluice/internal/test/testenv"
 )
 
 // nodeEnv holds the JSON of the Node that a child process of [examineIsolated]

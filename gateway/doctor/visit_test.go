@@ -15,8 +15,8 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/doctor"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
-	"github.com/sluicemedia/sluice/internal/testenv"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testenv"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 func visit(t *testing.T, target doctor.Target) *doctor.Report {

@@ -18,7 +18,7 @@ import (
 	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 
-	"github.com/sluicemedia/sluice/internal/hlsjs"
+	"github.com/sluicemedia/sluice/internal/base/hlsjs"
 )
 
 //go:embed probe.js

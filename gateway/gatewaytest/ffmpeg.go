@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/ffmpegcmd"
+	"github.com/sluicemedia/sluice/internal/base/ffmpegcmd"
 )
 
 // BarcodeBits is how many bits of the frame number a barcode holds. A black and a white

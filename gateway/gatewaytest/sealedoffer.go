@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/sluicemedia/sluice/internal/dtlsclient"
+	"github.com/sluicemedia/sluice/internal/base/dtlsclient"
 )
 
 // Payload types of a SealedViewer's offer.

@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	host "github.com/sluicemedia/sluice/internal/resource"
+	host "github.com/sluicemedia/sluice/internal/base/resource"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/retry"
+	"github.com/sluicemedia/sluice/internal/base/retry"
 )
 
 // ALPN protocol names for HTTP, and for STUN and TURN (RFC 7443).

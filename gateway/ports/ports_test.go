@@ -20,7 +20,7 @@ import (
 	"github.com/pion/stun/v4"
 
 	"github.com/sluicemedia/sluice/gateway/ports"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 var limit = testwait.Limit(10 * time.Second)

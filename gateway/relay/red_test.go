@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/egress"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 func TestRedundancyCrossesNodes(t *testing.T) {

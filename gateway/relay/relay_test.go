@@ -4,7 +4,7 @@ import (
 	"maps"
 	"testing"
 
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 func TestPacketsArriveUnchanged(t *testing.T) {

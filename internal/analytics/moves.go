@@ -15,7 +15,7 @@ import (
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/analytics/schema"
 	"github.com/sluicemedia/sluice/internal/base/chanlock"
-	"github.com/sluicemedia/sluice/internal/noderpc"
+	"github.com/sluicemedia/sluice/internal/node/noderpc"
 	"github.com/sluicemedia/sluice/session"
 )
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/name"
-	"github.com/sluicemedia/sluice/internal/problem"
+	"github.com/sluicemedia/sluice/internal/base/name"
+	"github.com/sluicemedia/sluice/internal/node/problem"
 )
 
 // MaxReportSize is the limit on a report's JSON, in bytes.

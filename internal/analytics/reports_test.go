@@ -11,8 +11,8 @@ import (
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/analytics/schema"
-	"github.com/sluicemedia/sluice/internal/jsonbody"
-	"github.com/sluicemedia/sluice/internal/problem"
+	"github.com/sluicemedia/sluice/internal/base/jsonbody"
+	"github.com/sluicemedia/sluice/internal/node/problem"
 )
 
 const testPlayerID = "0123456789abcdef"

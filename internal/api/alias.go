@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"github.com/sluicemedia/sluice/auth"
-	"github.com/sluicemedia/sluice/internal/httpx"
-	"github.com/sluicemedia/sluice/internal/name"
-	"github.com/sluicemedia/sluice/internal/problem"
+	"github.com/sluicemedia/sluice/internal/base/name"
+	"github.com/sluicemedia/sluice/internal/node/httpx"
+	"github.com/sluicemedia/sluice/internal/node/problem"
 )
 
 // Products whose URLs a Server can accept, so that encoders and players keep their

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/sluicemedia/sluice/auth"
-	"github.com/sluicemedia/sluice/internal/access"
+	"github.com/sluicemedia/sluice/internal/node/access"
 )
 
 // TicketParam is the query parameter of redirect tickets and event tickets.

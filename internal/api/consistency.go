@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/node"
-	"github.com/sluicemedia/sluice/internal/problem"
+	"github.com/sluicemedia/sluice/internal/node/problem"
 )
 
 // Consistency says how current this node's copy of the registry must be before a route's

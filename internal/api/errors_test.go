@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/sluicemedia/sluice/internal/problem"
+	"github.com/sluicemedia/sluice/internal/node/problem"
 	"github.com/sluicemedia/sluice/session"
 	"github.com/sluicemedia/sluice/session/sse"
 	"github.com/sluicemedia/sluice/sfu"

@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/sluicemedia/sluice/internal/name"
-	"github.com/sluicemedia/sluice/internal/problem"
+	"github.com/sluicemedia/sluice/internal/base/name"
+	"github.com/sluicemedia/sluice/internal/node/problem"
 )
 
 // misdirected returns the handler for requests that match no route. Its problem names

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicemedia/sluice/internal/problem"
+	"github.com/sluicemedia/sluice/internal/node/problem"
 )
 
 func TestErrorFormatFollowsAccept(t *testing.T) {

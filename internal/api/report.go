@@ -4,7 +4,7 @@ import (
 	"net/http"
 
 	"github.com/sluicemedia/sluice/internal/analytics"
-	"github.com/sluicemedia/sluice/internal/problem"
+	"github.com/sluicemedia/sluice/internal/node/problem"
 )
 
 // ReadReport decodes and validates a player's report; see analytics.Report.Validate.

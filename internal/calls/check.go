@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/cluster"
-	"github.com/sluicemedia/sluice/internal/access"
+	"github.com/sluicemedia/sluice/internal/node/access"
 )
 
 const (

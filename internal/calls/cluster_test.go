@@ -14,7 +14,7 @@ import (
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/events"
-	"github.com/sluicemedia/sluice/internal/presence"
+	"github.com/sluicemedia/sluice/internal/calls/presence"
 )
 
 // state is the content of a registry.

@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/sluicemedia/sluice/auth"
-	"github.com/sluicemedia/sluice/internal/access"
-	"github.com/sluicemedia/sluice/internal/problem"
-	"github.com/sluicemedia/sluice/internal/ratelimit"
+	"github.com/sluicemedia/sluice/internal/node/access"
+	"github.com/sluicemedia/sluice/internal/node/problem"
+	"github.com/sluicemedia/sluice/internal/node/ratelimit"
 )
 
 // Contacts decides who may ring and see whom. The patterns of the grant call name the

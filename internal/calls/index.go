@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"github.com/sluicemedia/sluice/events"
-	"github.com/sluicemedia/sluice/internal/presence"
+	"github.com/sluicemedia/sluice/internal/calls/presence"
 )
 
 // index holds the active calls of the cluster, and sends their changes to the streams on

@@ -13,9 +13,9 @@ import (
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/events"
-	"github.com/sluicemedia/sluice/internal/access"
-	"github.com/sluicemedia/sluice/internal/presence"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/calls/presence"
+	"github.com/sluicemedia/sluice/internal/node/access"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // scenario is a random series of overlapping requests of four identities on three nodes.

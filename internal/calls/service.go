@@ -1,8 +1,3 @@
-// Package calls rings identities, and gives those who answer a private room.
-//
-// A call is an entry of the registry, and each change is a compare-and-swap. Any node can
-// therefore serve any request, one of two concurrent answers wins, and a call outlives
-// every node. Each node follows the entries and passes the changes to its own streams.
 package calls
 
 import (
@@ -19,11 +14,11 @@ import (
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/events"
-	"github.com/sluicemedia/sluice/internal/jsonbody"
-	"github.com/sluicemedia/sluice/internal/metrics"
-	"github.com/sluicemedia/sluice/internal/presence"
-	"github.com/sluicemedia/sluice/internal/problem"
-	"github.com/sluicemedia/sluice/internal/ratelimit"
+	"github.com/sluicemedia/sluice/internal/base/jsonbody"
+	"github.com/sluicemedia/sluice/internal/calls/presence"
+	"github.com/sluicemedia/sluice/internal/node/metrics"
+	"github.com/sluicemedia/sluice/internal/node/problem"
+	"github.com/sluicemedia/sluice/internal/node/ratelimit"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/workset"
+	"github.com/sluicemedia/sluice/internal/base/workset"
 )
 
 // timers schedules the checks of calls, and holds what those remember about each room.

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 
 	"github.com/sluicemedia/sluice/events"
-	"github.com/sluicemedia/sluice/internal/access"
+	"github.com/sluicemedia/sluice/internal/node/access"
 )
 
 // Values of the field direct.

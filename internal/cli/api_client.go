@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/printable"
+	"github.com/sluicemedia/sluice/internal/base/printable"
 )
 
 // apiClient calls the control API. Any node of the cluster can serve its requests.

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"github.com/sluicemedia/sluice/internal/printable"
+	"github.com/sluicemedia/sluice/internal/base/printable"
 )
 
 // pageFlags holds the flags of a command that prints a list.

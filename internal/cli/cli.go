@@ -1,4 +1,3 @@
-// Package cli parses the command line of sluice and runs its subcommands.
 package cli
 
 import (
@@ -13,9 +12,9 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/sluicemedia/sluice/gateway"
-	"github.com/sluicemedia/sluice/internal/flagvalue"
-	"github.com/sluicemedia/sluice/internal/printable"
-	"github.com/sluicemedia/sluice/internal/version"
+	"github.com/sluicemedia/sluice/internal/base/flagvalue"
+	"github.com/sluicemedia/sluice/internal/base/printable"
+	"github.com/sluicemedia/sluice/internal/base/version"
 )
 
 // Commands is the kong grammar of the command line. Help, completion and the man page

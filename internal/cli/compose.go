@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/sluicemedia/sluice/internal/compose"
-	"github.com/sluicemedia/sluice/internal/ffmpeg"
-	"github.com/sluicemedia/sluice/internal/printable"
+	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
+	"github.com/sluicemedia/sluice/internal/base/printable"
+	"github.com/sluicemedia/sluice/internal/room/compose"
 	"github.com/sluicemedia/sluice/recording"
 )
 

@@ -3,7 +3,7 @@ package cli
 import (
 	"fmt"
 
-	"github.com/sluicemedia/sluice/internal/bounded"
+	"github.com/sluicemedia/sluice/internal/base/bounded"
 )
 
 // credentials holds the flags with which every client command gets its bearer token.

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/gateway"
-	"github.com/sluicemedia/sluice/internal/printable"
+	"github.com/sluicemedia/sluice/internal/base/printable"
 )
 
 // healthCmd holds the flags of `sluice health`.

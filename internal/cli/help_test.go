@@ -11,7 +11,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/sluicemedia/sluice/gateway"
-	"github.com/sluicemedia/sluice/internal/version"
+	"github.com/sluicemedia/sluice/internal/base/version"
 )
 
 // allCommands returns the program and all its commands, parents first.

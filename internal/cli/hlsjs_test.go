@@ -9,7 +9,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/doctor"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
-	"github.com/sluicemedia/sluice/internal/hlsjs"
+	"github.com/sluicemedia/sluice/internal/base/hlsjs"
 	"github.com/sluicemedia/sluice/web"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/sluicemedia/sluice/internal/printable"
+	"github.com/sluicemedia/sluice/internal/base/printable"
 )
 
 // newLogger returns a logger for the given --log-format. The format "auto" means text

@@ -6,7 +6,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"github.com/sluicemedia/sluice/internal/version"
+	"github.com/sluicemedia/sluice/internal/base/version"
 )
 
 // manPage returns sluice(1) in the man(7) format. It has no date, so that a version

@@ -12,7 +12,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/printable"
+	"github.com/sluicemedia/sluice/internal/base/printable"
 	"github.com/sluicemedia/sluice/recording"
 )
 

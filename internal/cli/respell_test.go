@@ -16,8 +16,8 @@ import (
 	"github.com/sluicemedia/sluice/cluster/link"
 	"github.com/sluicemedia/sluice/events/webhook"
 	"github.com/sluicemedia/sluice/gateway"
-	"github.com/sluicemedia/sluice/internal/bounded"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/base/bounded"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // sampleFile is a template for a valid file. «a|b» lists equivalent spellings, the

@@ -9,7 +9,7 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/printable"
+	"github.com/sluicemedia/sluice/internal/base/printable"
 )
 
 // moderateCmds holds the subcommands of `sluice rooms` that moderate a call.

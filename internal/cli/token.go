@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/auth"
-	"github.com/sluicemedia/sluice/internal/bounded"
+	"github.com/sluicemedia/sluice/internal/base/bounded"
 )
 
 // tokenCmd holds the flags of `sluice token`.

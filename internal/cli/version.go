@@ -5,7 +5,7 @@ import (
 	"runtime/debug"
 	"strings"
 
-	"github.com/sluicemedia/sluice/internal/version"
+	"github.com/sluicemedia/sluice/internal/base/version"
 )
 
 // versionReport returns the module version, commit, Go version and dependencies of this

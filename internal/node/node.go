@@ -1,9 +1,3 @@
-// Package node holds a node's identity, its registry and its readiness, and answers
-// questions about cluster members and room owners from the local registry state.
-//
-// The registry opens before the components that use it. Until they attach
-// themselves with Attach and ReportLoad, a Node queues registry changes, refuses
-// requests from other nodes and reports itself as full.
 package node
 
 import (
@@ -22,7 +16,7 @@ import (
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/cluster/link"
 	"github.com/sluicemedia/sluice/internal/base/env"
-	"github.com/sluicemedia/sluice/internal/metrics"
+	"github.com/sluicemedia/sluice/internal/node/metrics"
 )
 
 // openTimeout limits opening the registry, which reads a million rooms in a few seconds.

@@ -6,10 +6,10 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/cluster"
-	"github.com/sluicemedia/sluice/internal/access"
-	"github.com/sluicemedia/sluice/internal/jsonbody"
-	"github.com/sluicemedia/sluice/internal/name"
-	"github.com/sluicemedia/sluice/internal/problem"
+	"github.com/sluicemedia/sluice/internal/base/jsonbody"
+	"github.com/sluicemedia/sluice/internal/base/name"
+	"github.com/sluicemedia/sluice/internal/node/access"
+	"github.com/sluicemedia/sluice/internal/node/problem"
 )
 
 const (

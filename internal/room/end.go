@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/sluicemedia/sluice/internal/access"
+	"github.com/sluicemedia/sluice/internal/node/access"
 	"github.com/sluicemedia/sluice/sfu"
 )
 

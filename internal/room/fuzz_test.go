@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/sluicemedia/sluice/cluster"
-	"github.com/sluicemedia/sluice/internal/jsonbody"
+	"github.com/sluicemedia/sluice/internal/base/jsonbody"
 )
 
 // FuzzRoomChange checks that any body is either refused as a client error, or is a

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/sluicemedia/sluice/events"
-	"github.com/sluicemedia/sluice/internal/access"
+	"github.com/sluicemedia/sluice/internal/node/access"
 )
 
 // Kick removes a listed participant and revokes its token in the room, which also ends

@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"github.com/sluicemedia/sluice/cluster"
-	"github.com/sluicemedia/sluice/internal/jsonbody"
-	"github.com/sluicemedia/sluice/internal/name"
-	"github.com/sluicemedia/sluice/internal/problem"
+	"github.com/sluicemedia/sluice/internal/base/jsonbody"
+	"github.com/sluicemedia/sluice/internal/base/name"
+	"github.com/sluicemedia/sluice/internal/node/problem"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 	"strconv"
 
 	"github.com/sluicemedia/sluice/events"
-	"github.com/sluicemedia/sluice/internal/access"
-	"github.com/sluicemedia/sluice/internal/noderpc"
+	"github.com/sluicemedia/sluice/internal/node/access"
+	"github.com/sluicemedia/sluice/internal/node/noderpc"
 )
 
 // pathPresent asks a room's owner whether a participant has a session in the room.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/events"
-	"github.com/sluicemedia/sluice/internal/access"
 	"github.com/sluicemedia/sluice/internal/node"
+	"github.com/sluicemedia/sluice/internal/node/access"
 	"github.com/sluicemedia/sluice/sfu"
 )
 

@@ -1,9 +1,3 @@
-// Package room creates, changes and ends rooms, and mutes their publications.
-//
-// A room is either registered, with its settings in the registry, or implicit: it
-// exists only in the SFU, from its first publisher until it is empty. Any change to
-// an implicit room registers it. A reconciler keeps the SFU's copy of each registered
-// room up to date on every node.
 package room
 
 import (
@@ -20,8 +14,8 @@ import (
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/events"
 	"github.com/sluicemedia/sluice/internal/node"
-	"github.com/sluicemedia/sluice/internal/noderpc"
-	"github.com/sluicemedia/sluice/internal/ratelimit"
+	"github.com/sluicemedia/sluice/internal/node/noderpc"
+	"github.com/sluicemedia/sluice/internal/node/ratelimit"
 	"github.com/sluicemedia/sluice/sfu"
 )
 

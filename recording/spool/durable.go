@@ -3,7 +3,7 @@ package spool
 import (
 	"io"
 
-	"github.com/sluicemedia/sluice/internal/atomicfile"
+	"github.com/sluicemedia/sluice/internal/base/atomicfile"
 )
 
 // WriteFile atomically replaces the named file with the output of write. After a crash,

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/retry"
+	"github.com/sluicemedia/sluice/internal/base/retry"
 )
 
 // backoff returns the delay after a number of consecutive failures. A RefusedError gets

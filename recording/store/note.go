@@ -10,7 +10,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/atomicfile"
+	"github.com/sluicemedia/sluice/internal/base/atomicfile"
 )
 
 // NoteSuffix is appended to a file's name to form the name of its note, which records

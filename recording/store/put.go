@@ -8,7 +8,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/retry"
+	"github.com/sluicemedia/sluice/internal/base/retry"
 )
 
 // Upload describes a file to upload.

@@ -10,7 +10,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/bounded"
+	"github.com/sluicemedia/sluice/internal/base/bounded"
 )
 
 // transport returns a transport whose connections fail when they are idle for c.Quiet.

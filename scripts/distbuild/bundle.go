@@ -49,7 +49,7 @@ func goCommand(p platform, args ...string) *exec.Cmd {
 // compile builds the program, unless it is up to date, and returns its path.
 func compile(r release, p platform, work string) (string, error) {
 	program := filepath.Join(work, p.os+"_"+p.arch, p.program())
-	_, err := output(goCommand(p, "build", "-buildvcs=auto", "-ldflags=-s -X "+module+"/internal/version.Release="+r.version, "-o", program, "."))
+	_, err := output(goCommand(p, "build", "-buildvcs=auto", "-ldflags=-s -X "+module+"/internal/base/version.Release="+r.version, "-o", program, "."))
 	return program, err
 }
 

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/eventstream"
+	"github.com/sluicemedia/sluice/internal/base/eventstream"
 	"github.com/sluicemedia/sluice/session"
 )
 

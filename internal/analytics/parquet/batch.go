@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/analytics/schema"
-	"github.com/sluicemedia/sluice/internal/atomicfile"
-	"github.com/sluicemedia/sluice/internal/diskqueue"
-	"github.com/sluicemedia/sluice/internal/diskspace"
+	"github.com/sluicemedia/sluice/internal/base/atomicfile"
+	"github.com/sluicemedia/sluice/internal/base/diskqueue"
+	"github.com/sluicemedia/sluice/internal/base/diskspace"
 )
 
 // These limit a batch, and with it the memory that encoding takes.

@@ -9,8 +9,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/sluicemedia/sluice/internal/atomicfile"
-	"github.com/sluicemedia/sluice/internal/diskspace"
+	"github.com/sluicemedia/sluice/internal/base/atomicfile"
+	"github.com/sluicemedia/sluice/internal/base/diskspace"
 )
 
 // directory is a destination in the file system. Its group may read the files, since queries

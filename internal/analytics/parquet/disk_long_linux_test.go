@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/diskspace"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/base/diskspace"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // smallDisk returns a directory on a file system that is smaller than the registry's reserve.

@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/diskqueue"
+	"github.com/sluicemedia/sluice/internal/base/diskqueue"
 )
 
 func expectStats(t *testing.T, x *Exporter, want Stats) {

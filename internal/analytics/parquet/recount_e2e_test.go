@@ -18,7 +18,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/analytics/analyticstest"
 	"github.com/sluicemedia/sluice/internal/analytics/rollup"
 	"github.com/sluicemedia/sluice/internal/analytics/schema"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // node has the two sinks of one node.

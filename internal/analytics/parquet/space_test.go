@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/diskqueue"
-	"github.com/sluicemedia/sluice/internal/testenv"
+	"github.com/sluicemedia/sluice/internal/base/diskqueue"
+	"github.com/sluicemedia/sluice/internal/test/testenv"
 )
 
 // A batch takes no more than the disk has above the registry's reserve, but at least 1 MiB.

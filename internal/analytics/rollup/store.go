@@ -15,7 +15,7 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/sluicemedia/sluice/internal/analytics/schema"
-	"github.com/sluicemedia/sluice/internal/diskspace"
+	"github.com/sluicemedia/sluice/internal/base/diskspace"
 )
 
 // Defaults and limits of Config.

@@ -20,7 +20,7 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/analytics/analyticstest"
 	"github.com/sluicemedia/sluice/internal/analytics/schema"
-	"github.com/sluicemedia/sluice/internal/diskspace"
+	"github.com/sluicemedia/sluice/internal/base/diskspace"
 )
 
 func allTime() Query { return Query{From: time.Time{}, To: epoch.AddDate(9000, 0, 0)} }

@@ -11,7 +11,7 @@ import (
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/analytics/rollup"
 	"github.com/sluicemedia/sluice/internal/node"
-	"github.com/sluicemedia/sluice/internal/noderpc"
+	"github.com/sluicemedia/sluice/internal/node/noderpc"
 )
 
 const (

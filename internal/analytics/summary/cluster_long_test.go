@@ -18,7 +18,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/analytics/analyticstest"
 	"github.com/sluicemedia/sluice/internal/analytics/rollup"
 	"github.com/sluicemedia/sluice/internal/analytics/schema"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // run starts the node's Replicator, and makes kill stop it.

@@ -14,13 +14,13 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/auth"
-	"github.com/sluicemedia/sluice/internal/access"
 	"github.com/sluicemedia/sluice/internal/analytics/rollup"
 	"github.com/sluicemedia/sluice/internal/analytics/schema"
 	"github.com/sluicemedia/sluice/internal/node"
-	"github.com/sluicemedia/sluice/internal/noderpc"
-	"github.com/sluicemedia/sluice/internal/problem"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/node/access"
+	"github.com/sluicemedia/sluice/internal/node/noderpc"
+	"github.com/sluicemedia/sluice/internal/node/problem"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 var allRooms = access.Scope{Rooms: []auth.Pattern{"*"}}

@@ -15,9 +15,9 @@ import (
 
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/internal/analytics/rollup"
-	"github.com/sluicemedia/sluice/internal/metrics"
-	"github.com/sluicemedia/sluice/internal/noderpc"
-	"github.com/sluicemedia/sluice/internal/retry"
+	"github.com/sluicemedia/sluice/internal/base/retry"
+	"github.com/sluicemedia/sluice/internal/node/metrics"
+	"github.com/sluicemedia/sluice/internal/node/noderpc"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/analytics/rollup"
-	"github.com/sluicemedia/sluice/internal/name"
-	"github.com/sluicemedia/sluice/internal/problem"
+	"github.com/sluicemedia/sluice/internal/base/name"
+	"github.com/sluicemedia/sluice/internal/node/problem"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/problem"
+	"github.com/sluicemedia/sluice/internal/node/problem"
 )
 
 var testNow = time.Date(2030, 1, 31, 18, 20, 30, 0, time.UTC)

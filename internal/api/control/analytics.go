@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/auth"
-	"github.com/sluicemedia/sluice/internal/access"
 	"github.com/sluicemedia/sluice/internal/analytics/summary"
 	"github.com/sluicemedia/sluice/internal/api"
-	"github.com/sluicemedia/sluice/internal/httpx"
-	"github.com/sluicemedia/sluice/internal/problem"
+	"github.com/sluicemedia/sluice/internal/node/access"
+	"github.com/sluicemedia/sluice/internal/node/httpx"
+	"github.com/sluicemedia/sluice/internal/node/problem"
 )
 
 // Analytics serves /v1/analytics.

@@ -8,8 +8,8 @@ import (
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/events"
 	"github.com/sluicemedia/sluice/internal/api"
-	"github.com/sluicemedia/sluice/internal/fairshare"
-	"github.com/sluicemedia/sluice/internal/httpx"
+	"github.com/sluicemedia/sluice/internal/base/fairshare"
+	"github.com/sluicemedia/sluice/internal/node/httpx"
 )
 
 // participantKeyParam is the query parameter with a participant's secret.

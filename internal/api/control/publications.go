@@ -6,14 +6,14 @@ import (
 	"net/http"
 
 	"github.com/sluicemedia/sluice/auth"
-	"github.com/sluicemedia/sluice/internal/access"
 	"github.com/sluicemedia/sluice/internal/api"
-	"github.com/sluicemedia/sluice/internal/httpx"
-	"github.com/sluicemedia/sluice/internal/jsonbody"
-	"github.com/sluicemedia/sluice/internal/problem"
+	"github.com/sluicemedia/sluice/internal/base/jsonbody"
+	"github.com/sluicemedia/sluice/internal/broadcast/transcode"
+	"github.com/sluicemedia/sluice/internal/node/access"
+	"github.com/sluicemedia/sluice/internal/node/httpx"
+	"github.com/sluicemedia/sluice/internal/node/problem"
 	"github.com/sluicemedia/sluice/internal/room"
-	"github.com/sluicemedia/sluice/internal/sessioninfo"
-	"github.com/sluicemedia/sluice/internal/transcode"
+	"github.com/sluicemedia/sluice/internal/room/sessioninfo"
 	"github.com/sluicemedia/sluice/sfu"
 )
 

@@ -9,9 +9,9 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/cluster"
-	"github.com/sluicemedia/sluice/internal/httpx"
-	"github.com/sluicemedia/sluice/internal/jsonbody"
-	"github.com/sluicemedia/sluice/internal/problem"
+	"github.com/sluicemedia/sluice/internal/base/jsonbody"
+	"github.com/sluicemedia/sluice/internal/node/httpx"
+	"github.com/sluicemedia/sluice/internal/node/problem"
 	"github.com/sluicemedia/sluice/sfu"
 )
 

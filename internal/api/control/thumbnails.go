@@ -6,9 +6,9 @@ import (
 
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/internal/api"
-	"github.com/sluicemedia/sluice/internal/problem"
+	"github.com/sluicemedia/sluice/internal/broadcast/thumbnail"
+	"github.com/sluicemedia/sluice/internal/node/problem"
 	"github.com/sluicemedia/sluice/internal/room"
-	"github.com/sluicemedia/sluice/internal/thumbnail"
 )
 
 // Thumbnails serves pictures of publications.

@@ -4,12 +4,12 @@ import (
 	"net/http"
 
 	"github.com/sluicemedia/sluice/auth"
-	"github.com/sluicemedia/sluice/internal/access"
 	"github.com/sluicemedia/sluice/internal/api"
-	"github.com/sluicemedia/sluice/internal/httpx"
+	"github.com/sluicemedia/sluice/internal/calls/waiting"
 	"github.com/sluicemedia/sluice/internal/node"
-	"github.com/sluicemedia/sluice/internal/problem"
-	"github.com/sluicemedia/sluice/internal/waiting"
+	"github.com/sluicemedia/sluice/internal/node/access"
+	"github.com/sluicemedia/sluice/internal/node/httpx"
+	"github.com/sluicemedia/sluice/internal/node/problem"
 )
 
 // Waiting serves a room's waiting room, to those who wait and to moderators.

@@ -8,8 +8,8 @@ import (
 	"net/http/pprof"
 
 	"github.com/sluicemedia/sluice/internal/api"
-	"github.com/sluicemedia/sluice/internal/httpx"
 	"github.com/sluicemedia/sluice/internal/node"
+	"github.com/sluicemedia/sluice/internal/node/httpx"
 )
 
 // probe responds with 200 and its name while check is true, and otherwise with 503.

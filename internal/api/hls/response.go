@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/api"
-	"github.com/sluicemedia/sluice/internal/hls"
-	"github.com/sluicemedia/sluice/internal/httpx"
-	"github.com/sluicemedia/sluice/internal/problem"
+	"github.com/sluicemedia/sluice/internal/broadcast/hls"
+	"github.com/sluicemedia/sluice/internal/node/httpx"
+	"github.com/sluicemedia/sluice/internal/node/problem"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/sluicemedia/sluice/internal/api"
-	"github.com/sluicemedia/sluice/internal/problem"
+	"github.com/sluicemedia/sluice/internal/node/problem"
 	"github.com/sluicemedia/sluice/session"
 )
 

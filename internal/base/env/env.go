@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"net/netip"
 
-	"github.com/sluicemedia/sluice/internal/udp"
+	"github.com/sluicemedia/sluice/internal/base/udp"
 )
 
 // Network opens sockets in place of the operating system.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/sluicemedia/sluice/internal/udp"
+	"github.com/sluicemedia/sluice/internal/base/udp"
 )
 
 // ListenUDP opens a UDP socket.

@@ -11,8 +11,8 @@ import (
 	"github.com/pion/transport/v4/vnet"
 	"github.com/pion/webrtc/v4"
 
+	"github.com/sluicemedia/sluice/internal/base/udp"
 	"github.com/sluicemedia/sluice/internal/test/memnet"
-	"github.com/sluicemedia/sluice/internal/udp"
 )
 
 // Settings returns pion's settings for a client on the test's network. In a simulated

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/test/sim"
-	"github.com/sluicemedia/sluice/internal/testwait"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 var (

@@ -1,0 +1,77 @@
+package ffmpeg
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/sluicemedia/sluice/internal/test/testenv"
+)
+
+func TestEveryInputHasAPixelLimit(t *testing.T) {
+	args := slices.Concat(strings.Fields("-v error -i a"), PixelLimit(8), strings.Fields("-f rawvideo -i b -i c out"))
+	got := strings.Join(New("", nil).WithMaxPixels(800).limitPixels(args), " ")
+	if want := "-v error -max_pixels 66436 -i a -max_pixels 65545 -f rawvideo -i b -max_pixels 66436 -i c out"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestMemoryLimitFollowsPixels(t *testing.T) {
+	for pixels, want := range map[int]int64{0: 1 << 30, 640 * 360: 1 << 30, 8192 * 4320: 4 << 30} {
+		if got := New("", nil).WithMaxPixels(pixels).childMemory; got != want {
+			t.Errorf("%d pixels: got %d bytes, want %d", pixels, got, want)
+		}
+	}
+}
+
+// Each of a room's many children is smaller than the only child of another.
+func TestRoomWithMostMemoryLosesAChild(t *testing.T) {
+	tool := New("", nil)
+	var killed []int64
+	for _, c := range []struct {
+		room   string
+		memory int64
+	}{{"normal", 40}, {"", 9}, {"", 8}, {"greedy", 20}, {"greedy", 22}, {"greedy", 21}, {"greedy", 23}} {
+		p := &Process{room: c.room, cancel: func(err error) {
+			if errors.Is(err, ErrMemory) {
+				killed = append(killed, c.memory)
+			}
+		}}
+		tool.children[p] = struct{}{}
+		tool.recordMemory(p, c.memory, 100)
+	}
+	if want := []int64{22, 23}; !slices.Equal(killed, want) {
+		t.Errorf("got the children with %v bytes killed, want %v", killed, want)
+	}
+}
+
+// The limits hold for every child only while Tool.Start is the one place that starts a process.
+func TestNoOtherPackageStartsProcesses(t *testing.T) {
+	root := testenv.ModuleDir(t)
+	exempt := regexp.MustCompile(`^(\.[^/]|scripts/|bench/paired/|internal/base/ffmpeg/|internal/test/testenv/|web/node_modules/)|(test|testdata)/|_test\.go$`)
+	starts := regexp.MustCompile(`\b(exec\.(Command|Cmd)|(os|syscall)\.StartProcess|syscall\.(Fork)?Exec\b)`)
+	checked := 0
+	err := fs.WalkDir(os.DirFS(root), ".", func(path string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case d.IsDir() && exempt.MatchString(path+"/"):
+			return fs.SkipDir
+		case !strings.HasSuffix(path, ".go") || exempt.MatchString(path):
+			return nil
+		}
+		source, err := os.ReadFile(filepath.Join(root, path))
+		if checked++; starts.Match(source) {
+			t.Errorf("%s starts a process: use Tool.Start", path)
+		}
+		return err
+	})
+	if err != nil || checked == 0 {
+		t.Errorf("got %v after %d files", err, checked)
+	}
+}

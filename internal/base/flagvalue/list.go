@@ -1,0 +1,82 @@
+package flagvalue
+
+import (
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/alecthomas/kong"
+
+	"github.com/sluicemedia/sluice/internal/base/text"
+)
+
+// canonicalList trims the items of a list and drops empty ones.
+func canonicalList(v *kong.Value, raw string) (string, error) {
+	kind, keywords := strings.TrimSuffix(v.Tag.PlaceHolder, ",..."), v.Tag.Has("keywords")
+	keywords = keywords || kind == "TYPE" || kind == "PROFILE"
+	// Names, patterns and text can contain brackets or spaces, or be an off word.
+	verbatim := !keywords && (kind == "NAME" || kind == "TEXT" || kind == "PATTERN")
+	list := text.Trim(raw)
+	if kind != "TEXT" {
+		list = clean(list)
+	}
+	if !verbatim || kind == "PATTERN" || strings.HasPrefix(list, `["`) {
+		list = unbracket(list)
+	}
+	// For events, empty means all. A host can be named "none".
+	if v.Default == "" && !verbatim && kind != "TYPE" && kind != "HOST" && list != "0" && isOff(list) {
+		return "", nil
+	}
+	var items []string
+	for _, part := range kong.SplitEscaped(strings.ReplaceAll(list, "\n", ","), ',') {
+		for _, item := range splitItem(text.Trim(part), kind, verbatim) {
+			item, err := canonicalItem(v, item, kind)
+			if err != nil {
+				return "", err
+			}
+			if keywords {
+				item = strings.ToLower(item)
+			}
+			if item != "" {
+				items = append(items, item)
+			}
+		}
+	}
+	return kong.JoinEscaped(items, ','), nil
+}
+
+// splitItem splits at semicolons and spaces where an item cannot contain them.
+func splitItem(part, kind string, verbatim bool) []string {
+	pieces := strings.FieldsFunc(part, func(r rune) bool { return r == ';' || !verbatim && unicode.IsSpace(r) })
+	isFragment := func(piece string) bool { return !strings.Contains(piece, "://") && clean(piece) != "self" }
+	isURL := kind == "URL" || kind == "URL=FILE"
+	if kind == "TEXT" || (isURL || kind == "ORIGIN") && slices.ContainsFunc(pieces, isFragment) ||
+		isURL && !strings.ContainsFunc(part, unicode.IsSpace) || kind == "CLAIM[=PREFIX]" && strings.Contains(part, "=") {
+		return []string{part}
+	}
+	return pieces
+}
+
+func canonicalItem(v *kong.Value, item, kind string) (string, error) {
+	value := clean(item)
+	switch {
+	case kind == "TEXT" || item == "":
+		return item, nil
+	case kind == "ORIGIN" && (value == "self" || value == "none"): // CSP keywords need the quotes that YAML and shells remove
+		return "'" + value + "'", nil
+	case kind == "HOST":
+		return unbracket(value), nil
+	case kind == "HOST:PORT":
+		return address(value), nil
+	case IsPath(kind):
+		return path(item), nil
+	case kind == "URL=FILE" && strings.Contains(value, "="):
+		i := strings.LastIndexByte(value, '=') // a query contains some too
+		return clean(value[:i]) + "=" + path(value[i+1:]), nil
+	case kind == "CLAIM[=PREFIX]" && strings.Contains(value, "="):
+		claim, prefix, _ := strings.Cut(value, "=")
+		return clean(claim) + "=" + clean(prefix), nil
+	default:
+		return canonicalScalar(v, v.Target.Type().Elem(), value)
+	}
+}

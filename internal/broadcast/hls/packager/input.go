@@ -1,0 +1,159 @@
+package packager
+
+import (
+	"bytes"
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
+	"github.com/sluicemedia/sluice/recording/frames"
+	"github.com/sluicemedia/sluice/sfu"
+)
+
+const (
+	// timelineStart is the time at which a generation starts. It leaves room for the cached
+	// GOP, which is at most maxFrameAge old.
+	timelineStart = 100 * time.Second
+	// A frame's time is kept within these bounds, whatever the publisher's timestamps say.
+	maxFrameAge  = time.Minute
+	maxFrameLead = 2 * time.Second
+
+	keyframeRequestInterval = time.Second
+)
+
+// delivery is a frame on its way from an input to the packager's goroutine.
+type delivery struct {
+	frame
+	from  *input
+	audio *frames.Track // nil for video
+	err   error         // instead of a frame: the video cannot be packaged
+}
+
+// input reads one track. Its fields belong to the packager's goroutine.
+type input struct {
+	track *sfu.Track
+	close func()
+
+	err       error         // why its frames are dropped
+	lastKey   time.Duration // 0 before the first
+	longGOPs  int           // consecutive GOPs that did not fit the shortest target duration
+	overlong  bool          // the current GOP is one of them
+	requested time.Duration // when a keyframe was last requested
+}
+
+// observe measures the keyframe interval.
+func (in *input) observe(f frame) {
+	long := in.lastKey > 0 && f.at-in.lastKey > minTarget-targetMargin
+	if long && !in.overlong {
+		in.longGOPs, in.overlong = in.longGOPs+1, true
+	}
+	if f.key {
+		if !long {
+			in.longGOPs = 0
+		}
+		in.lastKey, in.overlong, in.err = f.at, false, nil
+	}
+}
+
+// requestKeyframe asks the publisher for a keyframe, unless it was asked recently.
+func (in *input) requestKeyframe(now time.Duration) {
+	if now-in.requested >= keyframeRequestInterval {
+		in.requested = now
+		in.track.RequestKeyframe()
+	}
+}
+
+// inputs is the set of tracks being read.
+type inputs struct {
+	epoch      time.Time
+	log        *slog.Logger
+	deliveries chan delivery
+	byTrack    map[*sfu.Track]*input
+	wg         sync.WaitGroup
+}
+
+// open returns the input of a track, and starts it if necessary.
+func (s *inputs) open(ctx context.Context, t *sfu.Track) *input {
+	if in := s.byTrack[t]; in != nil {
+		return in
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	in := &input{track: t, close: cancel}
+	s.byTrack[t] = in
+	r, err := frameio.Tap(t)
+	if err != nil {
+		in.err = err
+		return in
+	}
+	s.wg.Go(func() {
+		defer r.Close()
+		s.read(ctx, in, r)
+	})
+	return in
+}
+
+// retain stops the inputs for which used returns false.
+func (s *inputs) retain(used func(*input) bool) {
+	for t, in := range s.byTrack {
+		if !used(in) {
+			in.close()
+			delete(s.byTrack, t)
+		}
+	}
+}
+
+// close stops all inputs and waits for them.
+func (s *inputs) close() {
+	s.retain(func(*input) bool { return false })
+	s.wg.Wait()
+}
+
+// read delivers a track's frames until ctx ends.
+func (s *inputs) read(ctx context.Context, in *input, r *frameio.Reader) {
+	var track, described *frames.Track
+	var current *format
+	var formatErr error
+	var rotation int
+	for ctx.Err() == nil {
+		f, err := r.Read(ctx)
+		if err != nil {
+			return
+		}
+		if f.Track != nil {
+			track = f.Track
+		}
+		d := delivery{from: in, frame: frame{at: s.timeOf(in.track, f.Time, track.Rate), tick: f.Time, arrived: f.Arrived.Sub(s.epoch), key: f.Key, data: f.Data}}
+		if track.Kind == "audio" {
+			d.audio = track
+		} else if f.Key && (track != described || f.Rotation != rotation) { // the format can change only at a keyframe
+			rotated := *track
+			rotated.Rotation, rotation = f.Rotation, f.Rotation
+			next, err := newVideoFormat(&rotated)
+			if err != nil && formatErr == nil {
+				s.log.Warn("HLS cannot carry a video track", "error", err)
+			}
+			if described, formatErr = track, err; err != nil || current == nil || !bytes.Equal(next.init, current.init) {
+				current = next
+			}
+		}
+		d.format, d.err = current, formatErr
+		select {
+		case s.deliveries <- d:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// timeOf puts an RTP timestamp on the timeline. The SFU's estimate keeps a publisher's
+// tracks in sync, and the 32-bit difference survives the wrap of the timestamps.
+func (s *inputs) timeOf(t *sfu.Track, timestamp int64, rate uint32) time.Duration {
+	now := time.Now()
+	moment, _, ok := t.Moment(now)
+	if !ok {
+		return now.Sub(s.epoch)
+	}
+	age := time.Duration(int32(moment-uint32(timestamp))) * time.Second / time.Duration(rate)
+	return now.Sub(s.epoch) - min(max(age, -maxFrameLead), maxFrameAge)
+}

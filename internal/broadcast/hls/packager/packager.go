@@ -1,0 +1,146 @@
+package packager
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
+	"github.com/sluicemedia/sluice/internal/broadcast/transcode"
+	"github.com/sluicemedia/sluice/sfu"
+)
+
+// deliveryQueue is the number of frames that may wait for a packager's goroutine.
+const deliveryQueue = 16
+
+// Config configures a Packager.
+type Config struct {
+	Room   string
+	Rooms  *sfu.Rooms
+	FFmpeg *ffmpeg.Tool // makes AAC; nil or missing leaves the audio as Opus
+	// Hold asks for the rungs of a publication, and Status says whether they will come.
+	// CanTranscode says whether they could, without a hold. All are nil on a node that does not transcode.
+	Hold         func(publication string, w transcode.Want) (release func())
+	Status       func(publication string) transcode.Status
+	CanTranscode func(publication string) bool
+	Resume       *Handover // continues another packager's generation; may be nil
+	Silence      *Silence  // may be nil
+	Log          *slog.Logger
+}
+
+// Packager packages one generation of a room's program. It is safe for concurrent use. The
+// bytes that it returns are shared and must not be modified.
+type Packager struct {
+	window *window
+	cancel context.CancelFunc
+	done   chan struct{}
+	end    time.Duration // of the last segment; valid once done is closed
+}
+
+// Start starts packaging and returns at once. It returns ErrNotLive if the room has no
+// program, unless it resumes a generation. The caller must Close the Packager.
+func Start(cfg Config) (*Packager, error) {
+	if cfg.Log == nil {
+		cfg.Log = slog.New(slog.DiscardHandler)
+	}
+	if cfg.Silence == nil {
+		cfg.Silence = new(Silence)
+	}
+	cfg.Log = cfg.Log.With("room", cfg.Room)
+	m := muxer{window: newWindow(time.Now().Add(-timelineStart))}
+	if cfg.Resume != nil {
+		w, err := cfg.Resume.window(time.Now())
+		if err != nil {
+			return nil, err
+		}
+		m = muxer{window: w, at: cfg.Resume.state.Position, segmentStart: cfg.Resume.state.Position}
+	} else if info, err := cfg.Rooms.Info(cfg.Room); err != nil || info.Program == "" {
+		return nil, ErrNotLive
+	}
+	follower, err := cfg.Rooms.Follow(cfg.Room)
+	if err != nil {
+		return nil, fmt.Errorf("following the room: %w", err)
+	}
+	resumed := cfg.Resume != nil
+	cfg.Resume = nil // it would keep the old segments in memory
+	pipe := &pipeline{
+		cfg: cfg, follower: follower, muxer: m, resumed: resumed, rungs: rungDemand{hold: cfg.Hold, status: cfg.Status},
+		silence: silenceLog{total: cfg.Silence, log: cfg.Log},
+		inputs:  inputs{epoch: m.window.epoch, log: cfg.Log, deliveries: make(chan delivery, deliveryQueue), byTrack: make(map[*sfu.Track]*input)},
+	}
+	ctx, cancel := context.WithCancel(context.Background()) //nolint:forbidigo // it outlives the request that starts it
+	p := &Packager{window: m.window, cancel: cancel, done: make(chan struct{})}
+	go p.run(ctx, pipe)
+	return p, nil
+}
+
+func (p *Packager) run(ctx context.Context, pipe *pipeline) {
+	defer close(p.done)
+	reason := pipe.run(ctx)
+	ended := !errors.Is(reason, ErrClosed)
+	if ended {
+		pipe.cfg.Log.Info("the HLS stream has ended", "reason", reason)
+	}
+	if errors.Is(reason, errCodec) || errors.Is(reason, errNoAAC) {
+		reason = ErrClosed // a new generation can serve the request
+	}
+	// A failure to write the last audio leaves a gap, which nobody could act on.
+	_ = p.window.update(func() {
+		pipe.muxer.endSegment()
+		p.window.ended, p.window.stopped = ended, reason
+	})
+	p.end = pipe.muxer.at
+}
+
+// Multivariant returns the multivariant playlist, whose URIs are "{generation}/{name}.m3u8".
+// It waits up to 18 s for the stream to become playable. If it never does, the error is
+// ErrUnsupported, ErrNotLive or ErrTimeout.
+func (p *Packager) Multivariant(ctx context.Context) ([]byte, error) {
+	return p.window.multivariantPlaylist(ctx)
+}
+
+// Playlist returns the media playlist with a file name. msn and part are the _HLS_msn and
+// _HLS_part of a blocking reload, or -1. It waits for at most three target durations.
+func (p *Packager) Playlist(ctx context.Context, name string, msn, part int) ([]byte, error) {
+	return p.window.mediaPlaylist(ctx, name, msn, part)
+}
+
+// Object returns the initialization section, part or segment with a file name. It waits for
+// a part that a playlist has hinted at.
+func (p *Packager) Object(ctx context.Context, name string) ([]byte, error) {
+	return p.window.object(ctx, name)
+}
+
+// Generation returns the random name of the stream, under which a name never has two contents.
+func (p *Packager) Generation() string { return p.window.generation }
+
+// TargetDuration returns the target duration, which is final once a playlist exists.
+func (p *Packager) TargetDuration() time.Duration {
+	p.window.mu.RLock()
+	defer p.window.mu.RUnlock()
+	return p.window.target
+}
+
+// Ended reports whether the generation is over, so that new players need a new Packager.
+// This one still serves what it has.
+func (p *Packager) Ended() bool {
+	p.window.mu.RLock()
+	defer p.window.mu.RUnlock()
+	return p.window.stopped != nil
+}
+
+// Handover closes the Packager, so that no name gets two contents, and returns its state. It
+// returns nil if the stream has ended or was not playable yet.
+func (p *Packager) Handover() *Handover {
+	p.Close()
+	return p.window.handover(p.end)
+}
+
+// Close stops packaging and waits for its goroutines and for ffmpeg. Blocked requests fail
+// with ErrClosed. It may be called more than once.
+func (p *Packager) Close() {
+	p.cancel()
+	<-p.done
+}

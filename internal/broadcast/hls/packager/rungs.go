@@ -1,0 +1,85 @@
+package packager
+
+import (
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/broadcast/transcode"
+	"github.com/sluicemedia/sluice/recording/frames"
+)
+
+// rungWait is how long missing rungs are waited for. The repair rung gets maxStartup, because
+// players that start without it may have nothing that they can play.
+const rungWait = 6 * time.Second
+
+// rungDemand holds the program's rungs in the transcoder.
+type rungDemand struct {
+	hold   func(publication string, w transcode.Want) (release func())
+	status func(publication string) transcode.Status
+
+	publication, session string
+	want                 transcode.Want
+	release              func()           // nil without a hold
+	last                 transcode.Status // at the last update
+	missingSince         time.Duration
+
+	// Faults of the session's source that the repair rung cures.
+	longGOP      bool
+	wrongTimings bool // B-frames are stamped in decoding order
+}
+
+// update adjusts the hold to the program.
+func (d *rungDemand) update(p *program, now time.Duration) {
+	if p.session != d.session || p.publication != d.publication {
+		d.session, d.longGOP, d.wrongTimings, d.missingSince = p.session, false, false, now
+	}
+	d.last = transcode.Status{State: transcode.Off}
+	if d.hold == nil || len(p.sources) == 0 {
+		d.close()
+		d.publication = p.publication
+		return
+	}
+	want := transcode.Want{Repair: d.replacesSource() || p.sources[0].Codec != frames.H264, Keyframes: d.longGOP}
+	if d.release == nil || want != d.want || p.publication != d.publication {
+		release := d.hold(p.publication, want) // before the old one ends, so that the job goes on
+		d.close()
+		d.publication, d.want, d.release, d.missingSince = p.publication, want, release, now
+	}
+	if d.last.State = transcode.Starting; d.status != nil {
+		d.last = d.status(p.publication)
+	}
+	if p.muted || !d.missing(p) {
+		d.missingSince = now
+	}
+}
+
+func (d *rungDemand) replacesSource() bool { return d.longGOP || d.wrongTimings }
+
+// available reports whether the transcoder serves the program.
+func (d *rungDemand) available() bool {
+	return d.last.State != transcode.Off && d.last.State != transcode.Unavailable
+}
+
+// tooSmall reports whether the picture is too small even for the repair rung. The status may say
+// so for a moment after a new hold.
+func (d *rungDemand) tooSmall() bool { return d.want.Repair && d.last.Reason == transcode.NotNeeded }
+
+func (d *rungDemand) missing(p *program) bool {
+	return len(p.rungs) == 0 || d.want.Repair && !p.hasRepair()
+}
+
+// pending reports whether rungs that the program lacks are about to appear.
+func (d *rungDemand) pending(p *program, now time.Duration) bool {
+	wait := rungWait
+	if d.want.Repair {
+		wait = maxStartup
+	}
+	unneeded := d.last.Reason == transcode.NotNeeded && !d.want.Repair
+	return d.available() && !unneeded && d.missing(p) && now-d.missingSince < wait
+}
+
+func (d *rungDemand) close() {
+	if d.release != nil {
+		d.release()
+		d.release = nil
+	}
+}

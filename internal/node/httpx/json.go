@@ -1,0 +1,122 @@
+// Package httpx has the HTTP helpers that the API and the calls between nodes
+// share: JSON bodies, paging, client addresses and streaming responses.
+package httpx
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"mime"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/jsonbody"
+	"github.com/sluicemedia/sluice/internal/node/problem"
+)
+
+const maxBody = 64 << 10 // bytes
+
+// ReadBody reads a request body of up to 64 KiB.
+func ReadBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
+	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
+		return nil, problem.New("too-large")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", problem.New("too-slow"), err)
+	}
+	return body, nil
+}
+
+// Prefetch returns a shallow copy of r whose body is in memory. Of a body that ReadBody
+// would refuse, only the beginning is.
+func Prefetch(r *http.Request) (*http.Request, error) {
+	head, err := io.ReadAll(io.LimitReader(r.Body, maxBody+1))
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", problem.New("too-slow"), err)
+	}
+	if len(head) <= maxBody {
+		return WithBody(r, head), nil
+	}
+	r = new(*r)
+	r.Body = io.NopCloser(io.MultiReader(bytes.NewReader(head), r.Body))
+	return r, nil
+}
+
+// DecodeJSON decodes the body of r, which the caller has read, into v. It refuses
+// unknown fields and treats an empty body as an empty object.
+func DecodeJSON(w http.ResponseWriter, r *http.Request, body []byte, v any) error {
+	if len(body) == 0 {
+		return nil
+	}
+	if !isJSON(r.Header.Get("Content-Type"), body) {
+		if r.Method == http.MethodPatch {
+			w.Header().Set("Accept-Patch", "application/json, application/merge-patch+json")
+		} else {
+			w.Header().Set("Accept-Post", "application/json")
+		}
+		return problem.Newf("media-type", "Send a JSON object as application/json.")
+	}
+	return jsonbody.Decode(body, v)
+}
+
+// isJSON reports whether a body is declared as JSON, or looks like JSON under a
+// client's default media type. Browsers send those across origins without a
+// preflight; the API's origin check, not the media type, keeps such requests out.
+func isJSON(contentType string, body []byte) bool {
+	switch mediaType, _, _ := mime.ParseMediaType(contentType); { // parameters do not matter
+	case mediaType == "application/json", mediaType == "application/merge-patch+json":
+		return true
+	case mediaType == jsonbody.FormType, mediaType == "text/plain", contentType == "":
+		return jsonbody.LooksLikeJSON(body)
+	default:
+		return false
+	}
+}
+
+// WriteJSON responds with v. It returns an error, and writes nothing, only if v
+// cannot be encoded or ChargeBody fails.
+func WriteJSON(w http.ResponseWriter, status int, v any) error {
+	body, err := jsonbody.Marshal(v)
+	if err != nil {
+		return fmt.Errorf("encode response: %w", err)
+	}
+	if err := ChargeBody(w, len(body)); err != nil {
+		return err
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("Cache-Control", NoStore)
+	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
+	w.WriteHeader(status)
+	_, _ = w.Write(body) // fails only if the client has disconnected
+	return nil
+}
+
+// Time is a time in the API's JSON format: RFC 3339 in UTC, with milliseconds.
+type Time time.Time
+
+// MarshalJSON implements json.Marshaler.
+func (t Time) MarshalJSON() ([]byte, error) {
+	return []byte(time.Time(t).UTC().Format(`"2006-01-02T15:04:05.000Z"`)), nil
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (t *Time) UnmarshalJSON(text []byte) error { return (*time.Time)(t).UnmarshalJSON(text) }
+
+// TimeOrNil returns nil, which encodes as null, for the zero time.
+func TimeOrNil(t time.Time) *Time {
+	if t.IsZero() {
+		return nil
+	}
+	return new(Time(t))
+}
+
+// StringOrNil returns nil, which encodes as null, for the empty string.
+func StringOrNil(s string) *string {
+	if s == "" {
+		return nil
+	}
+	return &s
+}

@@ -1,0 +1,177 @@
+package iceserver
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"github.com/sluicemedia/sluice/gateway/ports"
+	"github.com/sluicemedia/sluice/internal/base/env"
+	"github.com/sluicemedia/sluice/internal/base/udp"
+	"github.com/sluicemedia/sluice/internal/node"
+	"github.com/sluicemedia/sluice/internal/node/httpx"
+	"github.com/sluicemedia/sluice/session"
+	"github.com/sluicemedia/sluice/turnsrv"
+)
+
+// maxPortAttempts limits the search for a port that is free for both TCP and UDP.
+const maxPortAttempts = 20
+
+// Config configures the node's TURN server.
+type Config struct {
+	Address string // HOST:PORT for UDP and TCP; "" for none
+	// Optional means that the node runs without Address if that is in use.
+	Optional   bool
+	TLSAddress string // HOST:PORT for TLS; "" for none
+	TLSName    string // the host name in the certificate; "" leaves TLSAddress unadvertised
+	RelayPorts string // see turnsrv.ParsePorts
+	// Advertised means that clients must use the media addresses to reach TURN, even if
+	// it listens on a specific address.
+	Advertised bool
+
+	Node     *node.Node
+	Ports    *ports.Ports
+	Sessions *session.Table
+	Log      *slog.Logger
+	Env      *env.Env
+}
+
+// Listen starts the TURN server, or returns a disabled one if there is no address.
+func Listen(cfg Config) (_ *TURN, err error) {
+	t := &TURN{node: cfg.Node, keys: &keyring{registry: cfg.Node.Registry}, log: cfg.Log}
+	sessions := cfg.Sessions
+	server := turnsrv.Config{
+		Keys: t.keys.all, Refused: sessions.RelayRefused, Media: MediaAddrs(sessions), Relayed: relayAddrs(sessions),
+		Limits: turnsrv.DefaultLimits(), Log: cfg.Log, Env: cfg.Env,
+		Ended: func(id string) bool {
+			return node.OfSession(id) == cfg.Node.ID &&
+				!slices.ContainsFunc(sessions.List(), func(s *session.Session) bool { return session.PublicID(s.ID()) == id })
+		},
+		// Packets between TURN and this node's own media socket stay in memory.
+		Open: func(p turnsrv.Peer) turnsrv.Way {
+			return sessions.OpenPath(session.PathConfig{Peer: p.Relayed, Transport: session.TransportRelay, Writer: p.Writer, Ended: p.Ended})
+		},
+	}
+	if err = t.listenAll(cfg, &server); err == nil && len(server.Listeners) > 0 {
+		if server.Ports, err = turnsrv.ParsePorts(cfg.RelayPorts); err == nil {
+			t.server, err = turnsrv.New(server) // owns the sockets, even if it fails
+			return t, err
+		}
+	}
+	for _, c := range server.Packets {
+		err = errors.Join(err, c.Close())
+	}
+	for _, l := range server.Listeners {
+		err = errors.Join(err, l.Close())
+	}
+	return t, err
+}
+
+// listenAll adds the configured sockets to server.
+func (t *TURN) listenAll(cfg Config, server *turnsrv.Config) error {
+	if cfg.Address != "" {
+		err := t.listenPlain(cfg, server)
+		if errors.Is(err, syscall.EADDRINUSE) && cfg.Optional {
+			cfg.Log.Warn("no TURN: its port is in use, perhaps by another node; choose another with --turn, or set it to off", "err", err)
+		} else if err != nil {
+			return fmt.Errorf("turn: %w", err)
+		}
+	}
+	if cfg.TLSAddress != "" {
+		l, err := cfg.Ports.Listen(ports.TURNS, cfg.TLSAddress)
+		if err != nil {
+			return fmt.Errorf("turn-tls: %w", err)
+		}
+		server.Listeners = append(server.Listeners, l)
+		if cfg.TLSName != "" {
+			t.addURI("turns", cfg.TLSName, addrPortOf(l).Port(), "tcp")
+		}
+	}
+	return nil
+}
+
+// listenPlain opens one port for TCP and UDP.
+func (t *TURN) listenPlain(cfg Config, server *turnsrv.Config) error {
+	for attempt := 1; ; attempt++ {
+		tcp, err := cfg.Ports.Listen(ports.TURN, cfg.Address)
+		if err != nil {
+			return err
+		}
+		bound := addrPortOf(tcp)
+		packets, err := t.listenUDP(cfg.Env, bound, cfg.Sessions)
+		if err != nil {
+			err = errors.Join(err, tcp.Close())
+			if strings.HasSuffix(cfg.Address, ":0") && attempt < maxPortAttempts && errors.Is(err, syscall.EADDRINUSE) {
+				continue
+			}
+			return err
+		}
+		server.Packets, server.Listeners = append(server.Packets, packets), append(server.Listeners, tcp)
+		hosts := server.Relayed
+		if ip := bound.Addr().Unmap(); !cfg.Advertised && !ip.IsUnspecified() {
+			hosts = []netip.Addr{ip}
+		}
+		for _, transport := range []string{"udp", "tcp"} {
+			for _, host := range hosts {
+				t.addURI("turn", host.String(), bound.Port(), transport)
+			}
+		}
+		return nil
+	}
+}
+
+// listenUDP opens a UDP socket, or shares the media socket if that has the same address.
+func (t *TURN) listenUDP(e *env.Env, addr netip.AddrPort, sessions *session.Table) (net.PacketConn, error) {
+	if ports.Same(addr, sessions.MediaAddr()) {
+		return sessions.STUNConn(), nil
+	}
+	c, err := e.ListenUDP("udp", addr)
+	if err != nil {
+		return nil, err
+	}
+	if err := udp.SetBuffers(c, session.SocketBuffer); err != nil {
+		t.log.Warn("TURN socket has the default buffer sizes", "err", err)
+	}
+	if t.socket, err = udp.NewConn(c); err != nil {
+		return nil, errors.Join(err, c.Close())
+	}
+	return t.socket, nil
+}
+
+func (t *TURN) addURI(scheme, host string, port uint16, transport string) {
+	t.uris = append(t.uris, scheme+":"+httpx.BracketHost(host)+":"+strconv.Itoa(int(port))+"?transport="+transport)
+}
+
+func addrPortOf(l net.Listener) netip.AddrPort {
+	addr, _ := netip.ParseAddrPort(l.Addr().String()) // valid for a TCP listener
+	return addr
+}
+
+// MediaAddrs returns every address at which a node receives media: its candidates, and
+// the address of its socket. TURN servers relay only to these.
+func MediaAddrs(sessions *session.Table) []netip.AddrPort {
+	addrs := sessions.Candidates()
+	if bound := sessions.MediaAddr(); !bound.Addr().IsUnspecified() && !slices.Contains(addrs, bound) {
+		addrs = append(addrs, bound)
+	}
+	return addrs
+}
+
+// relayAddrs returns the first candidate address of each family. IPv4 comes first,
+// because more clients reach it.
+func relayAddrs(sessions *session.Table) (addrs []netip.Addr) {
+	for _, candidate := range sessions.Candidates() {
+		ip := candidate.Addr().Unmap()
+		if !slices.ContainsFunc(addrs, func(a netip.Addr) bool { return a.Is4() == ip.Is4() }) {
+			addrs = append(addrs, ip)
+		}
+	}
+	slices.SortStableFunc(addrs, func(a, b netip.Addr) int { return a.BitLen() - b.BitLen() })
+	return addrs
+}

@@ -1,0 +1,270 @@
+package placement
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/internal/base/workset"
+	"github.com/sluicemedia/sluice/internal/node"
+	"github.com/sluicemedia/sluice/internal/node/metrics"
+	"github.com/sluicemedia/sluice/internal/node/noderpc"
+	"github.com/sluicemedia/sluice/internal/room"
+	"github.com/sluicemedia/sluice/internal/room/roomlog"
+	"github.com/sluicemedia/sluice/recording"
+	"github.com/sluicemedia/sluice/session"
+	"github.com/sluicemedia/sluice/sfu"
+)
+
+const (
+	sweepInterval = time.Second
+	// ownerIdleTimeout is how long an inactive room keeps its owner.
+	ownerIdleTimeout = time.Minute
+	// maxRelease limits the rooms that one registry write releases.
+	maxRelease = 256
+
+	// allRooms stands for every room in a work set. It is not a valid room name.
+	allRooms = "*"
+)
+
+// OwnerConfig configures an Owner.
+type OwnerConfig struct {
+	Node       *node.Node
+	RPC        *noderpc.RPC
+	Placer     *Placer
+	Edges      *Edges
+	SFU        *sfu.Rooms
+	Sessions   *session.Table
+	RoomLog    *roomlog.Log
+	Recordings *recording.Archive
+	Log        *slog.Logger
+}
+
+// Owner acts on the ownership that the registry records. It gives up the rooms that
+// other nodes own, releases idle rooms, and moves rooms on request.
+type Owner struct {
+	node       *node.Node
+	rpc        *noderpc.RPC
+	placer     *Placer
+	edges      *Edges
+	sfu        *sfu.Rooms
+	sessions   *session.Table
+	roomLog    *roomlog.Log
+	recordings *recording.Archive
+	log        *slog.Logger
+
+	owned   *ownedRooms
+	changed *workset.Set // rooms to reconcile
+
+	mu             sync.Mutex // guards changedMembers
+	changedMembers []cluster.Member
+
+	// Only Run uses these.
+	incarnations map[string]uint64 // the last known one of each member
+	incarnation  uint64            // of this node at the last sweep
+}
+
+// NewOwner returns an Owner and registers its RPC handler.
+func NewOwner(cfg OwnerConfig) *Owner {
+	o := &Owner{
+		node: cfg.Node, rpc: cfg.RPC, placer: cfg.Placer, edges: cfg.Edges, sfu: cfg.SFU, sessions: cfg.Sessions,
+		roomLog: cfg.RoomLog, recordings: cfg.Recordings, log: cfg.Log,
+		owned: newOwnedRooms(), changed: workset.New(), incarnations: map[string]uint64{},
+	}
+	noderpc.Handle(cfg.RPC, pathAdopt, func(ctx context.Context, r adoptRequest) (err error) {
+		if !r.Moved { // otherwise the tentative recordings are those that came with the room
+			err = o.recordings.Expect(ctx, r.Room)
+		}
+		return errors.Join(err, o.edges.adopt(ctx, r.Room, r.From))
+	})
+	return o
+}
+
+// Rooms returns the rooms that the registry assigns to this node, sorted by name.
+func (o *Owner) Rooms() []cluster.Owner { return o.owned.list() }
+
+// Collect is a metrics.Source.
+func (o *Owner) Collect(out metrics.Sink) {
+	metrics.Gauge(out, "sluice_cluster_rooms_owned", "Rooms that this node owns.", len(o.Rooms()))
+}
+
+// Apply receives a registry change. It does not block.
+func (o *Owner) Apply(c cluster.Change) {
+	switch c.Kind {
+	case cluster.OwnerChanged:
+		o.owned.update(*c.Owner, c.Owner.Node == o.node.ID)
+		o.changed.Add(c.Owner.Room)
+	case cluster.MemberChanged:
+		o.mu.Lock()
+		o.changedMembers = append(o.changedMembers, *c.Member)
+		o.mu.Unlock()
+		o.changed.Add(allRooms)
+	case cluster.Reloaded:
+		o.changed.Add(allRooms)
+	default:
+	}
+}
+
+// Run acts on changes of owners and members until ctx is done.
+func (o *Owner) Run(ctx context.Context) {
+	ticker := time.NewTicker(sweepInterval)
+	defer ticker.Stop()
+	for {
+		// Rooms first: a member's sessions must leave the logs before any room that
+		// changed after the member is reconciled.
+		rooms := o.changed.Take()
+		o.removeLostSessions()
+		if _, all := rooms[allRooms]; all {
+			o.owned.replace(o.node.Registry.Owned())
+			for _, info := range o.sfu.List() {
+				rooms[info.Name] = struct{}{}
+			}
+			delete(rooms, allRooms)
+		}
+		for name := range rooms {
+			o.reconcile(ctx, name)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-o.changed.Wake():
+		case now := <-ticker.C:
+			o.edges.sweep(now)
+			o.releaseIdle(ctx, now)
+			o.reannounceAfterRejoin()
+		}
+	}
+}
+
+// reconcile adapts this node's part in a room to the room's current owner.
+func (o *Owner) reconcile(ctx context.Context, name string) {
+	owner, owned := o.node.Registry.Owner(name)
+	switch {
+	case !owned:
+		o.reclaim(ctx, name)
+	case owner.Node == o.node.ID:
+		o.owned.confirm(name)
+		o.edges.markOwned(name)
+		if owner.Previous != "" && owner.Previous != o.node.ID && !o.node.Alive(owner.Previous) {
+			o.reannounce(name) // the log was lost with the previous owner
+		}
+		if settings, registered := o.node.Registry.Room(name); registered {
+			o.roomLog.Hub.SetSettings(name, room.SharedSettings(settings))
+		}
+	default:
+		// Any local log is obsolete. Its subscribers reconnect and reach the owner's.
+		o.roomLog.Hub.MoveOut(name)
+		switch transferred, toCurrent := o.owned.transferred(owner); {
+		case toCurrent:
+		case transferred: // the recipient is gone, and the next owner does not pull from here yet
+			o.offerPublishers(ctx, owner)
+		default:
+			o.closePublishers(owner)
+		}
+		o.edges.follow(name, owner.Node)
+		if !o.node.Alive(owner.Previous) {
+			o.reannounce(name) // the new log is empty
+		}
+	}
+}
+
+// reclaim claims an ownerless room that has local publishers. That happens after this
+// node was wrongly declared dead.
+func (o *Owner) reclaim(ctx context.Context, name string) {
+	if len(room.Publishers(o.sessions, name)) == 0 || !o.placer.acceptsRooms() {
+		return
+	}
+	if _, err := o.placer.Claim(ctx, name); err != nil && ctx.Err() == nil {
+		o.log.Warn("room could not be reclaimed", "room", name, "err", err)
+		o.changed.Add(name)
+	}
+}
+
+// offerPublishers asks a room's owner to pull the local publishers.
+func (o *Owner) offerPublishers(ctx context.Context, owner cluster.Owner) {
+	if len(room.Publishers(o.sessions, owner.Room)) == 0 {
+		o.owned.forget(owner.Room)
+		return
+	}
+	if err := o.rpc.CallWithin(ctx, noderpc.CallTimeout, owner.Node, pathAdopt, adoptRequest{Room: owner.Room, From: o.node.ID, Moved: true}); err != nil {
+		o.log.Warn("the room's owner does not pull the local publishers yet", "room", owner.Room, "node", owner.Node, "err", err)
+		o.changed.Add(owner.Room)
+		return
+	}
+	o.owned.markTransferred(owner.Room, owner.Epoch)
+}
+
+// closePublishers ends the local publishers of a room that another node took over
+// during a partition. Otherwise one publication name could have two publishers.
+func (o *Owner) closePublishers(owner cluster.Owner) {
+	for _, s := range room.Publishers(o.sessions, owner.Room) {
+		o.log.Warn("publisher closed: another node owns its room", "room", owner.Room, "session", session.PublicID(s.ID()), "node", owner.Node)
+		s.Close(session.CauseSuperseded)
+	}
+}
+
+func (o *Owner) reannounce(name string) {
+	info, _ := o.sfu.Info(name) // a room that has just ended has no publications
+	o.roomLog.Reannounce(name, o.sessions.List(), info.Publications)
+}
+
+// removeLostSessions removes the sessions of dead or restarted members from the local logs.
+func (o *Owner) removeLostSessions() {
+	o.mu.Lock()
+	members := o.changedMembers
+	o.changedMembers = nil
+	o.mu.Unlock()
+	for _, m := range members {
+		previous, known := o.incarnations[m.Node]
+		o.incarnations[m.Node] = m.Incarnation
+		restarted := known && previous != m.Incarnation
+		if m.Node != o.node.ID && (restarted || m.State == cluster.Dead) {
+			o.roomLog.Hub.Leave(func(id string) bool { return node.OfSession(id) == m.Node }, string(session.CauseNodeLost))
+		}
+	}
+}
+
+// reannounceAfterRejoin restores this node's sessions in remote logs after it was wrongly
+// declared dead. It runs at a sweep, which gives the owners time to remove them first.
+func (o *Owner) reannounceAfterRejoin() {
+	previous := o.incarnation
+	o.incarnation = o.node.Registry.Self().Incarnation
+	if previous == o.incarnation || previous == 0 {
+		return
+	}
+	for _, info := range o.sfu.List() {
+		if !o.node.Owns(info.Name) {
+			o.reannounce(info.Name)
+		}
+	}
+}
+
+// releaseIdle gives up the rooms that have been inactive for ownerIdleTimeout.
+func (o *Owner) releaseIdle(ctx context.Context, now time.Time) {
+	var idle []cluster.Owner
+	for _, owner := range o.owned.list() {
+		if o.owned.observe(owner.Room, o.isActive(owner.Room), now) >= ownerIdleTimeout && len(idle) < maxRelease {
+			idle = append(idle, owner)
+		}
+	}
+	if len(idle) == 0 {
+		return
+	}
+	released, err := o.node.Registry.Release(ctx, cluster.Request{}, idle...)
+	if err != nil && !errors.Is(err, context.Canceled) {
+		o.log.Warn("idle rooms could not be released", "err", err)
+	}
+	for _, name := range released {
+		o.owned.forget(name)
+	}
+}
+
+// isActive reports whether a room has sessions, event subscribers, edges or recordings.
+func (o *Owner) isActive(name string) bool {
+	info, err := o.sfu.Info(name)
+	return err == nil && (info.Live || info.Viewers > 0 || len(info.Publications) > 0) ||
+		o.roomLog.Hub.Occupied(name) || o.edges.feedsOthers(name) || len(o.recordings.Running(name)) > 0
+}

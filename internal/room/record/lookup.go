@@ -1,0 +1,167 @@
+package record
+
+import (
+	"context"
+	"errors"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/node/noderpc"
+	"github.com/sluicemedia/sluice/recording"
+	"github.com/sluicemedia/sluice/recording/recorder"
+)
+
+const (
+	pathList       = "/node/recordings"  // lists a node's recordings of a room
+	pathHas        = "/node/recording"   // reports whether a node has a recording
+	pathStopSeries = "/node/stop-series" // stops the continuation of a recording
+
+	// scanWait is how long a request waits for a scan of the store. It is shorter than
+	// noderpc.QueryTimeout.
+	scanWait = time.Second
+	// unreachableStore stands for the object store in a list of unreachable nodes. No
+	// node has this name.
+	unreachableStore = "(store)"
+)
+
+// Source is the node's archive or its catalog of the store.
+type Source interface {
+	File(ctx context.Context, id string, n int) (*recording.File, error)
+	Thumbnail(ctx context.Context, id string, n int) (*recording.File, error)
+	Composite(ctx context.Context, id string) (*recording.File, error)
+	Compose(ctx context.Context, id string, layout recording.Layout) (recording.Manifest, error)
+	Delete(ctx context.Context, id string) error
+}
+
+// Found is a recording that this node can serve.
+type Found struct {
+	recording.Manifest
+	Source Source // nil for the result of FindInterrupted
+}
+
+func (s *Service) serveLookups() {
+	s.rpc.HandleQuery(pathList, func(ctx context.Context, q url.Values) (any, error) {
+		_ = s.Archive.Catalog().Refresh(ctx, scanWait) // see FindLocal
+		limit, err := strconv.Atoi(q.Get("limit"))
+		if err != nil { // older nodes send no limit, and also respond with their whole list
+			return s.Archive.List(q.Get("room")), nil //nolint:nilerr // see above
+		}
+		return s.Archive.Page(q.Get("room"), q.Get("after"), limit), nil
+	})
+	s.rpc.HandleQuery(pathHas, func(ctx context.Context, q url.Values) (any, error) {
+		_, found := s.FindLocal(ctx, q.Get("id"))
+		return found, nil
+	})
+	noderpc.Handle(s.rpc, pathStopSeries, s.Archive.StopSeries)
+}
+
+// List merges up to limit recordings of a room, after a cursor, from each node and from
+// the store. It also returns the nodes whose recordings are missing.
+func (s *Service) List(ctx context.Context, room, after string, limit int) (_ []recording.Manifest, unreachable []string) {
+	query := url.Values{"room": {room}, "after": {after}, "limit": {strconv.Itoa(limit)}}
+	pages, silent := noderpc.Gather[[]recording.Manifest](ctx, s.rpc, pathList, query)
+	unreachable, catalog := s.Roster.Unreachable(ctx, silent), s.Archive.Catalog()
+	scanErr := catalog.Refresh(ctx, scanWait)
+	pages[s.node.ID] = s.Archive.Page(room, after, limit)
+	known := make(map[string]recording.Manifest)
+	for _, page := range pages {
+		for _, m := range page {
+			// Two nodes report a recording that is moving between them. The later one wins.
+			if cursor := m.Cursor(); len(m.Nodes) >= len(known[cursor].Nodes) {
+				known[cursor] = m
+			}
+		}
+	}
+	items, err := catalog.Page(ctx, room, after, limit, known)
+	if err = errors.Join(scanErr, err); err != nil {
+		s.log.Debug("the store's part of a list is missing", "room", room, "err", err)
+		unreachable = append(unreachable, unreachableStore)
+	}
+	return items, unreachable
+}
+
+// FindLocal returns a recording of this node's archive. For a stored recording it first
+// lets a scan notice whether it was deleted while this node was down.
+func (s *Service) FindLocal(ctx context.Context, id string) (_ Found, ok bool) {
+	m, err := s.Archive.Info(id)
+	if err == nil && m.State == recording.Stored {
+		_ = s.Archive.Catalog().Refresh(ctx, scanWait) // the local manifest is served without the store, too
+		m, err = s.Archive.Info(id)
+	}
+	return Found{m, s.Archive}, err == nil
+}
+
+// FindElsewhere looks for a recording that FindLocal did not find. It returns the node
+// that has it, or else the recording in the store. The error is recording.ErrNotFound
+// only if every node that may have it has responded, and otherwise noderpc.ErrUnreachable.
+func (s *Service) FindElsewhere(ctx context.Context, id string) (_ Found, node string, err error) {
+	responses, silent := noderpc.Gather[bool](ctx, s.rpc, pathHas, url.Values{"id": {id}})
+	for node, has := range responses {
+		if has {
+			return Found{}, node, nil
+		}
+	}
+	if m, err := s.Archive.Info(id); err == nil { // it has moved here in the meantime
+		return Found{m, s.Archive}, "", nil
+	}
+	unreachable, catalog := s.Roster.Unreachable(ctx, silent), s.Archive.Catalog()
+	knowsMembers := s.node.Registry.Self().Incarnation != 0 || !s.node.Clustered()
+	m, err := catalog.Info(ctx, id)
+	if err == nil || len(unreachable) == 0 && knowsMembers || catalog.IsGone(id) {
+		return Found{m, catalog}, "", err
+	}
+	return Found{}, "", noderpc.ErrUnreachable
+}
+
+// FindInterrupted returns a manual recording whose node is unreachable. The result can
+// only be passed to Stop, which keeps the recording from resuming.
+func (s *Service) FindInterrupted(id string) (_ Found, ok bool) {
+	m, ok := s.Requests.Find(id)
+	return Found{Manifest: m}, ok
+}
+
+// Stop ends a recording and the one that continues it. It is idempotent.
+func (s *Service) Stop(ctx context.Context, found Found) (m recording.Manifest, err error) {
+	m = found.Manifest
+	if found.Source == s.Archive {
+		if m, err = s.Archive.Stop(ctx, m.ID); err != nil {
+			return m, err
+		}
+	}
+	requested, committed := s.Requests.Stop(ctx, m)
+	if m.Cause == recorder.Rotated || requested && m.Cause != recorder.Stopped {
+		if err := s.stopSeries(ctx, m.Room, m.SeriesID()); err != nil && !committed {
+			return m, err
+		}
+	}
+	if found.Source == nil {
+		if !committed {
+			return m, noderpc.ErrUnreachable
+		}
+		m.State, m.Error = recording.Finishing, "its node is unreachable; the files are available when it returns"
+	}
+	return m, nil
+}
+
+// stopSeries ends the recording that continues a rotated or interrupted one.
+func (s *Service) stopSeries(ctx context.Context, room, first string) error {
+	if err := s.Archive.StopSeries(ctx, first); err != nil {
+		return err
+	}
+	if owner, remote := s.node.RemoteOwner(room); remote {
+		if err := s.rpc.CallWithin(ctx, callTimeout, owner, pathStopSeries, first); err != nil {
+			return errors.Join(noderpc.ErrUnreachable, err)
+		}
+	}
+	return nil
+}
+
+// Delete deletes a recording and ends the request that would resume it.
+func (s *Service) Delete(ctx context.Context, found Found) error {
+	if err := found.Source.Delete(ctx, found.ID); err != nil {
+		return err
+	}
+	s.Requests.StopDeleted(ctx, found.Manifest)
+	return nil
+}

@@ -1,0 +1,175 @@
+// Package record connects a node's recordings to its cluster. It starts and stops the
+// recordings of rooms that ask for it, hands recordings over when a room moves, and finds
+// recordings on other nodes and in the object store.
+//
+// It keeps two things in the registry: the manual recordings in progress, so that a room's next
+// owner resumes them, and the nodes that hold recordings, so that these are not reported as gone.
+// Recording never depends on the registry. A write that fails for lack of a leader, or because an
+// older node is a member, is repeated by Run.
+package record
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/sluicemedia/sluice/cluster"
+	"github.com/sluicemedia/sluice/events"
+	"github.com/sluicemedia/sluice/internal/node"
+	"github.com/sluicemedia/sluice/internal/node/metrics"
+	"github.com/sluicemedia/sluice/internal/node/noderpc"
+	"github.com/sluicemedia/sluice/recording"
+)
+
+const syncInterval = 3 * time.Second
+
+// eventTypes maps the state of a recording to the event that announces it.
+var eventTypes = map[recording.State]events.Type{
+	recording.Recording: events.RecordingStarted,
+	recording.Finishing: events.RecordingStopped,
+	recording.Ready:     events.RecordingReady,
+	recording.Uploading: events.RecordingReady,
+	recording.Stored:    events.RecordingStored,
+	recording.Failed:    events.RecordingFailed,
+	recording.Deleted:   events.RecordingDeleted,
+}
+
+// compositeEventTypes is like eventTypes for a composite.
+var compositeEventTypes = map[recording.CompositeState]events.Type{
+	recording.CompositeRunning: events.RecordingComposing,
+	recording.CompositeReady:   events.RecordingComposed,
+	recording.CompositeFailed:  events.RecordingComposeFailed,
+}
+
+// Config configures a Service.
+type Config struct {
+	// Archive configures the archive. Open sets its node and its callbacks.
+	Archive recording.Config
+	Node    *node.Node
+	RPC     *noderpc.RPC
+	BaseURL string
+	// Publish adds an event to a room's log.
+	Publish func(room string, t events.Type, data any)
+}
+
+// Service is a node's archive together with its state in the registry.
+type Service struct {
+	Archive  *recording.Archive
+	Requests *Requests
+	Roster   *Roster
+
+	node    *node.Node
+	rpc     *noderpc.RPC
+	baseURL string
+	publish func(room string, t events.Type, data any)
+	auto    *autoRecorder
+	log     *slog.Logger
+	wake    chan struct{} // capacity 1
+}
+
+// Open opens the archive and registers the RPC handlers. The caller closes the archive.
+func Open(cfg Config) (_ *Service, err error) {
+	archive := cfg.Archive
+	archive.Node, archive.Owns = cfg.Node.ID, cfg.Node.Owns
+	s := &Service{
+		Requests: newRequests(&archive, cfg.Node.Registry), Roster: newRoster(&archive, cfg.Node.Registry),
+		node: cfg.Node, rpc: cfg.RPC, baseURL: cfg.BaseURL, publish: cfg.Publish, log: archive.Log, wake: make(chan struct{}, 1),
+	}
+	s.auto = newAutoRecorder(cfg, s.Requests)
+	archive.OnChange, archive.Membership, archive.ActsFor = s.recordingChanged, s.Roster.membership, s.Roster.actsFor
+	archive.OnComposite = s.compositeChanged
+	archive.Reach = func(node string) recording.Successor { return successor{cfg.RPC, node} }
+	if s.Archive, err = recording.Open(archive); err != nil {
+		return nil, err
+	}
+	s.Requests.archive, s.auto.archive = s.Archive, s.Archive
+	serveHandOver(cfg.Node, cfg.RPC, s.Archive)
+	s.serveLookups()
+	return s, nil
+}
+
+// URL returns the API's URL for a recording.
+func (s *Service) URL(id string) string { return s.baseURL + "/v1/recordings/" + id }
+
+// CompositeURL returns the API's URL for the composite of a recording.
+func (s *Service) CompositeURL(id string) string { return s.URL(id) + "/composite" }
+
+// Apply receives a registry change. It does not block.
+func (s *Service) Apply(c cluster.Change) { s.auto.apply(c) }
+
+// PublicationStarted starts the room's automatic or interrupted recording, if it has one.
+// It does not block.
+func (s *Service) PublicationStarted(room string) { s.auto.due.Add(room) }
+
+func (s *Service) recordingChanged(m recording.Manifest) {
+	if m.State == recording.Recording || m.State == recording.Finishing {
+		s.Roster.recorded.Store(true)
+	}
+	if m.State == recording.Finishing {
+		s.Requests.noteEnd(m)
+	}
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+	s.publish(m.Room, eventTypes[m.State], events.Recording{
+		Recording: m.ID, Publication: m.Publication, State: string(m.State), URL: s.URL(m.ID), Cause: string(m.Cause),
+		Duration: m.Duration, Bytes: m.Bytes, Complete: m.Complete, Error: m.Error,
+	})
+	if m.State == recording.Finishing {
+		s.auto.recordingEnded(m)
+	}
+}
+
+func (s *Service) compositeChanged(m recording.Manifest) {
+	c := m.Composite
+	s.publish(m.Room, compositeEventTypes[c.State], events.Composite{
+		Recording: m.ID, Layout: string(c.Layout), Attempt: c.Attempt, URL: s.CompositeURL(m.ID), Duration: c.Duration, Bytes: c.Bytes, Error: c.Error,
+	})
+}
+
+// Run records rooms automatically and keeps the registry up to date, until ctx is done.
+func (s *Service) Run(ctx context.Context) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { s.auto.run(ctx) })
+	if !s.node.Clustered() {
+		return
+	}
+	for failing := false; ; {
+		err := errors.Join(s.Requests.sync(ctx, ""), s.Roster.sync(ctx, s.Archive.Stats()))
+		if err != nil && !failing && ctx.Err() == nil {
+			s.log.Warn("the state of recordings is not in the registry yet", "err", err)
+		}
+		failing = err != nil
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.wake:
+		case <-time.After(syncInterval):
+		}
+	}
+}
+
+func isClustered(registry *cluster.Node) bool { return registry.Media() != nil }
+
+// Collect is a metrics.Source.
+func (s *Service) Collect(out metrics.Sink) {
+	stats := s.Archive.Stats()
+	for state := range eventTypes {
+		if state != recording.Deleted {
+			metrics.Gauge(out, "sluice_recordings", "Recordings of this node, by state.", stats.Count[state], "state", string(state))
+			metrics.Gauge(out, "sluice_recordings_bytes", "Size of the recordings of this node, by state.", stats.Bytes[state], "state", string(state))
+		}
+	}
+	for _, state := range []recording.CompositeState{recording.CompositeQueued, recording.CompositeRunning, recording.CompositeReady, recording.CompositeFailed} {
+		metrics.Gauge(out, "sluice_recordings_composites", "Composed videos of the recordings of this node, by state.", stats.Composites[state], "state", string(state))
+	}
+	metrics.Gauge(out, "sluice_recordings_incomplete", "Finished recordings with missing media.", stats.Incomplete)
+	metrics.Gauge(out, "sluice_recordings_troubled", "Recordings that have failed, are damaged or are delayed by an error.", stats.Troubled)
+	if space, known := s.Archive.Space(); known {
+		metrics.Gauge(out, "sluice_recordings_space_bytes", "Disk space left for recordings, after the reserve of --record-min-free. At 0 the node refuses new ones.", space)
+	}
+}
