@@ -90,7 +90,7 @@ linters:
     rules:
       - text: 'net\.Listen(Packet)? must not be called' # sockets opened at start need no deadline
         linters: [noctx]
-      - path: (_test\.go|^main\.go|^gateway/gatewaytest/|^internal/test/testenv/|^recording/recordingtest/|^recording/store/storetest/|^scripts/|^bench/(naive|paired)/)
+      - path: (_test\.go|^main\.go|^gateway/gatewaytest/|^internal/test/|^recording/recordingtest/|^recording/store/storetest/|^scripts/|^bench/(naive|paired)/)
         # bodyclose and contextcheck do not see through recorders and helpers.
         linters: [bodyclose, containedctx, contextcheck, forbidigo, funlen, gosec, noctx, unparam]
       # These goroutines outlive the call that starts them and end with the session.
@@ -101,7 +101,7 @@ linters:
         linters: [contextcheck]
       - text: deliver->send
         linters: [contextcheck]
-      - path: ^(cluster/|internal/broadcast/transcode/|internal/broadcast/hls/packager/|gateway/e2e_transcode|gateway/shared_|session/data_limits).*_test\.go
+      - path: ^(cluster/|internal/broadcast/transcode/|internal/broadcast/hls/packager/|internal/test/e2e/broadcast/transcode|internal/test/integration/limits/shared_|session/data_limits).*_test\.go
         # The functions passed to simulate and the like are test bodies, not helpers.
         linters: [thelper]
       - path: ^(recording|internal/base/atomicfile)/
@@ -111,7 +111,7 @@ linters:
       - path: ^conformance/
         # Each check has its own context, and publishers outlive it.
         linters: [contextcheck]
-      - path: (_test\.go|^gateway/gatewaytest/)
+      - path: (_test\.go|^gateway/gatewaytest/|^internal/test/)
         text: \.Close. is not checked
         linters: [errcheck]
       - path: (_test\.go|^internal/cli/cli\.go|^scripts/|^bench/(naive|paired)/)

@@ -34,7 +34,7 @@ PLAIN_PKG := ./conformance ./internal/cli . ./auth ./bench ./bench/naive ./bench
 	./recording/finisher ./recording/frames ./recording/matroska ./recording/mp4 ./scripts/testsum ./sfu/bitstream ./web
 TABLES := ^Test(AccessFollowsTheModel|AccessMatrix|AccessForeignOrigins|RouteTable|SessionRouteTable|EveryRouteIsGuarded|NoRouteRevealsRooms|GeneratedRequests|SampleMatchesDefaults|RoutesAreDocumented|CausesAreDocumented|ProblemPages|ListPagesSpanNodes)$$
 # The slowest packages start first.
-RACE_PKG = $(if $(filter ./...,$(PKG)),./gateway ./cluster ./session $(filter-out $(PLAIN_PKG),$(subst $(shell go list -m),.,$(shell go list ./...))),$(PKG))
+RACE_PKG = $(if $(filter ./...,$(PKG)),./cluster ./session $(filter-out $(PLAIN_PKG),$(subst $(shell go list -m),.,$(shell go list ./...))),$(PKG))
 # Instrumented password hashing takes seconds. Do not exempt libraries that use sync: that causes false reports.
 RACE := -race -gcflags=golang.org/x/crypto/argon2=-race=false
 export GORACE ?= atexit_sleep_ms=0
@@ -44,17 +44,17 @@ stage.foreign = make foreign
 # Most of these tests wait on sockets, so more of them run at once than there are cores.
 stage.test-race = $(GOTEST) $(RACE) -skip=$(TABLES) -p=3 -parallel=4 -timeout=15m $(RACE_PKG)
 stage.test-plain = $(GOTEST) -p=3 -parallel=4 $(PLAIN_PKG)
-stage.test-tables = $(GOTEST) -run=$(TABLES) ./gateway ./internal/node/access
+stage.test-tables = $(GOTEST) -run=$(TABLES) ./gateway ./internal/node/access ./internal/test/integration/access ./internal/test/integration/api
 # SKIPPED names a file from testsum -skipped, of a go test ./... that has run the other plain tests.
 stage.test-skipped = $(GOTEST) -p=3 -parallel=4 $(file <$(SKIPPED))
 PLAIN_STAGES = $(if $(SKIPPED),test-skipped,test-plain test-tables)
 stage.test-smoke = $(GOTEST) -tags=e2e -only-tag=e2e -p=2 -timeout=15m $(PKG)
 # Under the race detector these would take an hour, or miss their rate.
 LONG_PLAIN := ^Test(BadLinks|BudgetAgainstSeparateSessions|BudgetHasNoFalseAlarm|DataChannelThroughput)$$
-stage.long-plain = $(GOTEST) -tags=long -run=$(LONG_PLAIN) -p=1 -timeout=30m ./egress/adapt ./gateway
+stage.long-plain = $(GOTEST) -tags=long -run=$(LONG_PLAIN) -p=1 -timeout=30m ./egress/adapt ./internal/test/integration/calls
 # Real-time limits need spare CPU, but these tests mostly wait: two packages run at a time.
 stage.long-race = $(GOTEST) -tags=long $(RACE) -skip=$(LONG_PLAIN) -p=2 -timeout=60m $(PKG)
-stage.long-e2e = $(GOTEST) -tags=e2e,long -only-tag=e2e -p=2 -timeout=120m $(PKG)
+stage.long-e2e = $(GOTEST) -tags=e2e,long -only-tag=e2e -p=1 -timeout=40m $(PKG)
 # The e2e tag replaces the synthetic media in this package's tests by real codecs.
 stage.long-recording = $(GOTEST) -tags=e2e,long -timeout=30m ./recording
 stage.chart = $(GOTEST) -tags=e2e,chart -only-tag=chart ./deploy
@@ -101,7 +101,9 @@ test-long $(LONG_STAGES) bench-cost: export SLUICE_LONG := 1
 chart: deps-chart
 long-e2e: deps-dist deps-firefox
 long-race: deps-shells
-e2e: long-e2e
+
+e2e: ## one folder of internal/test/e2e (SUITE), or else all end-to-end tests; needs an idle machine
+	$(MAKE) long-e2e $(if $(SUITE),PKG=./internal/test/e2e/$(SUITE))
 
 test-unit: testsum ## untagged tests without the race detector, cached
 	@$(TESTSUM) -- 'test-unit: go test $(PKG)'

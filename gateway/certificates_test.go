@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -19,21 +20,21 @@ func TestOnlySIGHUPRetriesAnOrder(t *testing.T) {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}))
 	t.Cleanup(authority.Close)
-	cfg, dir := loopbackConfig(t), t.TempDir()
+	cfg, dir := fixture.LoopbackConfig(t), t.TempDir()
 	cfg.ACMEDomains, cfg.ACMEDirectory = []string{"localhost"}, authority.URL
 	cfg.ACMECA, cfg.AuthTokenFile = filepath.Join(dir, "ca.pem"), filepath.Join(dir, "tokens")
-	writeFile(t, cfg.ACMECA, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: authority.Certificate().Raw})))
-	writeFile(t, cfg.AuthTokenFile, "first-key * all\n")
-	_, log, hangup, _ := startReloadable(t, cfg)
-	testwait.Eventually(t, "the first order fails", func() bool { return log.count("certificate not received") == 1 })
+	fixture.WriteFile(t, cfg.ACMECA, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: authority.Certificate().Raw})))
+	fixture.WriteFile(t, cfg.AuthTokenFile, "first-key * all\n")
+	_, log, hangup, _ := fixture.StartReloadable(t, cfg)
+	testwait.Eventually(t, "the first order fails", func() bool { return log.Count("certificate not received") == 1 })
 	for i := range 2 { // the second change leaves time for an order after the first
-		reloads := log.count("configuration reloaded")
-		writeFile(t, cfg.AuthTokenFile, strings.Repeat("first-key * all\n", i+2))
-		testwait.Eventually(t, "a reload", func() bool { return log.count("configuration reloaded") > reloads })
+		reloads := log.Count("configuration reloaded")
+		fixture.WriteFile(t, cfg.AuthTokenFile, strings.Repeat("first-key * all\n", i+2))
+		testwait.Eventually(t, "a reload", func() bool { return log.Count("configuration reloaded") > reloads })
 	}
-	if got := log.count("certificate ordered"); got != 1 {
+	if got := log.Count("certificate ordered"); got != 1 {
 		t.Fatalf("got %d orders after two changes of a file, want 1", got)
 	}
 	hangup <- syscall.SIGHUP
-	testwait.Eventually(t, "another order", func() bool { return log.count("certificate ordered") == 2 })
+	testwait.Eventually(t, "another order", func() bool { return log.Count("certificate ordered") == 2 })
 }

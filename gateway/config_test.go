@@ -10,19 +10,11 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/internal/test/fixture"
 )
 
-func defaultConfig(t *testing.T) gateway.Config {
-	t.Helper()
-	cfg, err := gateway.DefaultConfig()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return cfg
-}
-
 func TestDefaultsPass(t *testing.T) {
-	cfg := defaultConfig(t)
+	cfg := fixture.DefaultConfig(t)
 	if err := cfg.Check(); err != nil {
 		t.Errorf("the defaults are refused: %v", err)
 	}
@@ -123,7 +115,7 @@ func TestCheck(t *testing.T) {
 		{"join token without join", func(c *gateway.Config) { c.ClusterTokenFile = "token" }, "cluster-token-file: "},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			cfg := defaultConfig(t)
+			cfg := fixture.DefaultConfig(t)
 			tc.change(&cfg)
 			err := cfg.Check()
 			switch {
@@ -139,7 +131,7 @@ func TestCheck(t *testing.T) {
 }
 
 func TestCheckReportsAllErrors(t *testing.T) {
-	cfg := defaultConfig(t)
+	cfg := fixture.DefaultConfig(t)
 	cfg.HTTP, cfg.Admin, cfg.Node = "x", "y", "a.b"
 	err := cfg.Check()
 	if err == nil {
@@ -168,7 +160,7 @@ func TestSampleMatchesDefaults(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		if want := defaultConfig(t); !reflect.DeepEqual(cfg, want) {
+		if want := fixture.DefaultConfig(t); !reflect.DeepEqual(cfg, want) {
 			t.Errorf("%s: got %+v, want the defaults %+v", name, cfg, want)
 		}
 	}
@@ -222,7 +214,7 @@ func TestParseFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := defaultConfig(t)
+	want := fixture.DefaultConfig(t)
 	want.HTTP, want.Open, want.MaxRooms, want.URL = "127.0.0.1:0", true, 12, "https://example.com"
 	want.DrainDeadline = 10e9
 	want.Advertise = []string{"192.0.2.1", "2001:db8::1"}

@@ -1,7 +1,6 @@
 package gateway_test
 
 import (
-	"encoding/pem"
 	"io"
 	"log/slog"
 	"net"
@@ -17,36 +16,16 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
-// get sends a GET and returns the status and the body. It suits the admin listener,
-// which has neither an OpenAPI document nor CORS.
-func get(t *testing.T, client *http.Client, url string) (status int, body string) {
-	t.Helper()
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	resp, err := client.Do(req)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer resp.Body.Close()
-	text, err := io.ReadAll(resp.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
-	checkPlaylist(t, resp, text)
-	return resp.StatusCode, string(text)
-}
-
 func TestStopEndsSessions(t *testing.T) {
 	t.Parallel()
 	sim.Run(t, func(t *testing.T) {
-		n := start(t)
-		session, _ := n.post(t, "/whip/demo", "", offer(t, webrtc.RTPTransceiverDirectionSendonly))
+		n := fixture.Start(t)
+		session, _ := n.Post(t, "/whip/demo", "", fixture.Offer(t, webrtc.RTPTransceiverDirectionSendonly))
 		if len(n.Sessions().List()) != 1 {
 			t.Fatalf("there is no session %s", session)
 		}
@@ -96,16 +75,16 @@ func TestAdmin(t *testing.T) {
 	t.Parallel()
 	n := gatewaytest.Start(t)
 	testwait.Eventually(t, "the node is ready", func() bool { // the listener responds before the node is ready
-		status, _ := get(t, n.Client, n.AdminURL()+"/readyz")
+		status, _ := fixture.Get(t, n.Client, n.AdminURL()+"/readyz")
 		return status == http.StatusOK
 	})
 	for _, path := range []string{"/healthz", "/readyz", "/startupz", "/debug/pprof/", "/debug/pprof/goroutine?debug=1"} {
-		if status, _ := get(t, n.Client, n.AdminURL()+path); status != http.StatusOK {
+		if status, _ := fixture.Get(t, n.Client, n.AdminURL()+path); status != http.StatusOK {
 			t.Errorf("%s: got %d, want 200", path, status)
 		}
 	}
 	for _, path := range []string{"/metrics", "/debug/pprof/"} {
-		if status, _ := get(t, n.Client, n.LocalURL()+path); status != http.StatusNotFound {
+		if status, _ := fixture.Get(t, n.Client, n.LocalURL()+path); status != http.StatusNotFound {
 			t.Errorf("%s is on the public listener: %d", path, status)
 		}
 	}
@@ -117,18 +96,18 @@ func TestNoAdmin(t *testing.T) {
 	if n.AdminURL() != "" {
 		t.Errorf("there is an admin listener: %s", n.AdminURL())
 	}
-	if status, _ := get(t, n.Client, n.LocalURL()+"/healthz"); status != http.StatusOK {
+	if status, _ := fixture.Get(t, n.Client, n.LocalURL()+"/healthz"); status != http.StatusOK {
 		t.Errorf("health: got %d", status)
 	}
 }
 
 func TestMetrics(t *testing.T) {
 	t.Parallel()
-	n := start(t, withTokens(t))
-	n.post(t, "/whip/demo", "publish-key", offer(t, webrtc.RTPTransceiverDirectionSendonly))
-	n.do(t, "POST", "/whip/demo", []string{"Authorization", "Bearer wrong-token"}, "")
-	n.do(t, "BREW", "/whip/demo", nil, "")
-	_, body := get(t, sim.Client(t), n.AdminURL()+"/metrics")
+	n := fixture.Start(t, fixture.WithTokens(t))
+	n.Post(t, "/whip/demo", "publish-key", fixture.Offer(t, webrtc.RTPTransceiverDirectionSendonly))
+	n.Do(t, "POST", "/whip/demo", []string{"Authorization", "Bearer wrong-token"}, "")
+	n.Do(t, "BREW", "/whip/demo", nil, "")
+	_, body := fixture.Get(t, sim.Client(t), n.AdminURL()+"/metrics")
 	for _, want := range []string{
 		"sluice_ready 1", "sluice_rooms 1", `sluice_sessions{role="publisher",state="connecting"} 1`,
 		"sluice_auth_refused_total 1", `sluice_refused_total{problem="invalid-token"} 1`, "sluice_http_panics_total 0", "sluice_rtp_out_packets_total 0", "sluice_build_info{", "go_goroutines ",
@@ -207,7 +186,7 @@ func TestNewRefuses(t *testing.T) {
 		"no ffmpeg":       {func(c *gateway.Config) { c.TURN, c.RecordFFmpeg = "127.0.0.1:0", bad+"x" }, "record-ffmpeg: "},
 	} {
 		t.Run(name, func(t *testing.T) {
-			cfg := defaultConfig(t)
+			cfg := fixture.DefaultConfig(t)
 			cfg.HTTP, cfg.Media, cfg.Admin, cfg.Data = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", t.TempDir()
 			tc.change(&cfg)
 			g, err := gateway.New(cfg, slog.New(slog.DiscardHandler))
@@ -235,7 +214,7 @@ func TestWarnings(t *testing.T) {
 		"public HTTP":  {func(c *gateway.Config) { c.HTTP, c.Media, c.Open = ":0", ":0", true }, "plain HTTP"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			cfg, log := loopbackConfig(t), &logBuffer{}
+			cfg, log := fixture.LoopbackConfig(t), &fixture.LogBuffer{}
 			tc.change(&cfg)
 			g, err := gateway.New(cfg, slog.New(slog.NewTextHandler(log, nil)))
 			if err != nil {
@@ -248,7 +227,7 @@ func TestWarnings(t *testing.T) {
 			if tc.want != "" {
 				want = 1
 			}
-			if got := log.count("level=WARN"); got != want || log.count(tc.want) == 0 && want > 0 {
+			if got := log.Count("level=WARN"); got != want || log.Count(tc.want) == 0 && want > 0 {
 				t.Errorf("got %d warnings, want %d with %q", got, want, tc.want)
 			}
 		})
@@ -257,7 +236,7 @@ func TestWarnings(t *testing.T) {
 
 func TestClose(t *testing.T) {
 	t.Parallel()
-	cfg := defaultConfig(t)
+	cfg := fixture.DefaultConfig(t)
 	cfg.HTTP, cfg.Media, cfg.Admin, cfg.Data = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", t.TempDir()
 	g, err := gateway.New(cfg, slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -296,28 +275,7 @@ func TestWildcard(t *testing.T) {
 	if strings.Contains(n.URL(), "0.0.0.0") {
 		t.Errorf("the URL is %s", n.URL())
 	}
-	if status, _ := get(t, n.Client, n.URL()+"/healthz"); status != http.StatusOK {
+	if status, _ := fixture.Get(t, n.Client, n.URL()+"/healthz"); status != http.StatusOK {
 		t.Errorf("GET of the node's URL: got %d, want 200", status)
 	}
-}
-
-// writeCertificate writes a new self-signed certificate and its key, and returns the
-// serial number. Without hosts it covers localhost and the node addresses of the
-// network labs.
-func writeCertificate(t *testing.T, certFile, keyFile string, hosts ...string) (serial string) {
-	t.Helper()
-	cert, key := selfSigned(t, hosts...)
-	for file, block := range map[string]*pem.Block{
-		certFile: {Type: "CERTIFICATE", Bytes: cert.Raw},
-		keyFile:  {Type: "PRIVATE KEY", Bytes: key},
-	} {
-		// Renamed into place, as certificate tools do.
-		if err := os.WriteFile(file+".new", pem.EncodeToMemory(block), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.Rename(file+".new", file); err != nil {
-			t.Fatal(err)
-		}
-	}
-	return cert.SerialNumber.String()
 }

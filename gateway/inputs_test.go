@@ -5,13 +5,15 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/sluicemedia/sluice/internal/test/fixture"
 )
 
 func TestBroadcastSettings(t *testing.T) {
 	t.Parallel()
-	n := start(t)
-	settings := func(r response) string {
-		v := decode[struct {
+	n := fixture.Start(t)
+	settings := func(r fixture.Response) string {
+		v := fixture.Decode[struct {
 			Transcode, HLS, Backup json.RawMessage
 			Audio                  json.RawMessage `json:"program_audio"`
 			Mix                    json.RawMessage
@@ -19,7 +21,7 @@ func TestBroadcastSettings(t *testing.T) {
 		return strings.Join([]string{string(v.Transcode), string(v.HLS), string(v.Backup), string(v.Audio), string(v.Mix)}, " ")
 	}
 	const defaults = `"off" false null null null`
-	if got := settings(n.do(t, "POST", "/v1/rooms", asJSON, `{"name":"show"}`)); got != defaults {
+	if got := settings(n.Do(t, "POST", "/v1/rooms", fixture.AsJSON, `{"name":"show"}`)); got != defaults {
 		t.Errorf("got %s, want %s", got, defaults)
 	}
 	for _, step := range [][2]string{
@@ -31,11 +33,11 @@ func TestBroadcastSettings(t *testing.T) {
 		{`{"mix":{"layout":"pip","height":null},"hls":false}`, `"auto" false "spare" "mic" {"name":"mix","layout":"pip","sources":["b","a"],"height":720}`},
 		{`{"transcode":null,"backup":null,"program_audio":null,"mix":null}`, defaults},
 	} {
-		changed := n.do(t, "PATCH", "/v1/rooms/show", asJSON, step[0])
+		changed := n.Do(t, "PATCH", "/v1/rooms/show", fixture.AsJSON, step[0])
 		if got := settings(changed); got != step[1] {
 			t.Errorf("%s: got %s, want %s", step[0], got, step[1])
 		}
-		if copied := n.do(t, "PATCH", "/v1/rooms/show", asJSON, changed.Body); copied.Body != changed.Body {
+		if copied := n.Do(t, "PATCH", "/v1/rooms/show", fixture.AsJSON, changed.Body); copied.Body != changed.Body {
 			t.Errorf("sending the room back: got %s, want %s", copied.Body, changed.Body)
 		}
 	}
@@ -43,8 +45,8 @@ func TestBroadcastSettings(t *testing.T) {
 
 func TestBroadcastSettingsRefusals(t *testing.T) {
 	t.Parallel()
-	n := start(t)
-	n.do(t, "POST", "/v1/rooms", asJSON, `{"name":"show","mix":{"sources":["a"]}}`)
+	n := fixture.Start(t)
+	n.Do(t, "POST", "/v1/rooms", fixture.AsJSON, `{"name":"show","mix":{"sources":["a"]}}`)
 	for body, detail := range map[string]string{
 		`{"transcode":"on"}`:            "transcode must be off or auto",
 		`{"hls":"yes"}`:                 "hls",
@@ -63,12 +65,12 @@ func TestBroadcastSettingsRefusals(t *testing.T) {
 		`{"mix":{"height":2160}}`:       "180 to 1080",
 		`{"mix":{"sources":["a","b","c","d","e","f","g","h","i","j"]}}`: "at most 9",
 	} {
-		r := n.do(t, "PATCH", "/v1/rooms/show", asJSON, body)
+		r := n.Do(t, "PATCH", "/v1/rooms/show", fixture.AsJSON, body)
 		if r.StatusCode != http.StatusBadRequest && r.StatusCode != http.StatusUnprocessableEntity || !strings.Contains(r.Body, detail) {
 			t.Errorf("%s: got %d %s, want a refusal with %q", body, r.StatusCode, r.Body, detail)
 		}
 	}
-	if r := n.do(t, "POST", "/v1/rooms", asJSON, `{"mix":{"sources":["mix"]}}`); r.StatusCode != http.StatusUnprocessableEntity {
+	if r := n.Do(t, "POST", "/v1/rooms", fixture.AsJSON, `{"mix":{"sources":["mix"]}}`); r.StatusCode != http.StatusUnprocessableEntity {
 		t.Errorf("a new room whose mix contains itself: got %d, want 422", r.StatusCode)
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/fixture"
 )
 
 // syncBuffer is a log buffer that is safe for concurrent use.
@@ -34,7 +35,7 @@ func (l *syncBuffer) String() string {
 // failed check, and none otherwise.
 func TestPreflightWarnings(t *testing.T) {
 	run := func(change func(*gateway.Config)) *syncBuffer {
-		cfg := defaultConfig(t)
+		cfg := fixture.DefaultConfig(t)
 		cfg.HTTP, cfg.Media, cfg.TURN, cfg.Admin, cfg.Data = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", "off", t.TempDir()
 		change(&cfg)
 		log := new(syncBuffer)
@@ -48,7 +49,7 @@ func TestPreflightWarnings(t *testing.T) {
 		t.Errorf("got warnings from a healthy node:\n%s", text)
 	}
 	cert, key := filepath.Join(t.TempDir(), "cert"), filepath.Join(t.TempDir(), "key")
-	writeCertificate(t, cert, key)
+	fixture.WriteCertificate(t, cert, key)
 	text := run(func(c *gateway.Config) { c.TLSCert, c.TLSKey = cert, key }).String()
 	for _, want := range []string{"host check found a problem", "check=certificate", "do not trust it by default", "certbot certonly"} {
 		if !strings.Contains(text, want) {

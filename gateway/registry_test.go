@@ -10,12 +10,13 @@ import (
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/sim"
 )
 
 func TestDataDirectoryIsLocked(t *testing.T) {
 	t.Parallel()
-	cfg := defaultConfig(t)
+	cfg := fixture.DefaultConfig(t)
 	cfg.HTTP, cfg.Media, cfg.Admin, cfg.Data = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", t.TempDir()
 	first := gatewaytest.Run(t, cfg, slog.New(slog.DiscardHandler))
 	if _, err := gateway.New(cfg, slog.New(slog.DiscardHandler)); !errors.Is(err, cluster.ErrInUse) || !strings.Contains(err.Error(), "--data") {
@@ -45,7 +46,7 @@ func TestDataDirectoryIsLocked(t *testing.T) {
 func TestRegistryMetrics(t *testing.T) {
 	t.Parallel()
 	n := gatewaytest.Start(t)
-	_, body := get(t, sim.Client(t), n.AdminURL()+"/metrics")
+	_, body := fixture.Get(t, sim.Client(t), n.AdminURL()+"/metrics")
 	for _, want := range []string{
 		"\nsluice_registry_leader 1\n", "\nsluice_registry_failed 0\n", "\nsluice_registry_write_errors_total 0\n",
 		"\nsluice_registry_applied_index ", "\nsluice_registry_write_seconds_bucket{le=\"0.005\"} ", "\nsluice_registry_write_seconds_bucket{le=\"+Inf\"} ",

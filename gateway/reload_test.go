@@ -1,18 +1,12 @@
 package gateway_test
 
 import (
-	"bytes"
-	"crypto/ecdsa"
 	"crypto/ed25519"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"log/slog"
-	"math/big"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -25,55 +19,9 @@ import (
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
-
-// logBuffer collects a log that a test can read while it is written.
-type logBuffer struct {
-	mu   sync.Mutex
-	text bytes.Buffer
-}
-
-func (l *logBuffer) Write(b []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(b)
-}
-
-func (l *logBuffer) count(text string) int {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return strings.Count(l.text.String(), text)
-}
-
-// startReloadable starts a node that reloads on a signal to hangup. set replaces the
-// configuration and the error that the next reload gets.
-func startReloadable(t *testing.T, cfg gateway.Config) (n *gatewaytest.Node, log *logBuffer, hangup chan<- os.Signal, set func(gateway.Config, error)) {
-	t.Helper()
-	log = &logBuffer{}
-	var mu sync.Mutex
-	var loadErr error
-	current := cfg
-	load := func() (gateway.Config, error) {
-		mu.Lock()
-		defer mu.Unlock()
-		return current, loadErr
-	}
-	signals := make(chan os.Signal, 1)
-	n = gatewaytest.Run(t, cfg, slog.New(slog.NewTextHandler(log, nil)), func(g *gateway.Gateway) { g.ReloadOn(load, signals) })
-	return n, log, signals, func(c gateway.Config, err error) {
-		mu.Lock()
-		defer mu.Unlock()
-		current, loadErr = c, err
-	}
-}
-
-func loopbackConfig(t *testing.T) gateway.Config {
-	t.Helper()
-	cfg := defaultConfig(t)
-	cfg.HTTP, cfg.Media, cfg.TURN, cfg.Admin, cfg.Data = "127.0.0.1:0", "127.0.0.1:0", "off", "127.0.0.1:0", t.TempDir()
-	return cfg
-}
 
 // listRoomsStatus returns the status of GET /v1/rooms with the token.
 func listRoomsStatus(t *testing.T, n *gatewaytest.Node, token string) int {
@@ -91,74 +39,67 @@ func listRoomsStatus(t *testing.T, n *gatewaytest.Node, token string) int {
 	return resp.StatusCode
 }
 
-func writeFile(t *testing.T, path, text string) {
-	t.Helper()
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-}
-
 func TestTokenFileIsReloaded(t *testing.T) {
 	t.Parallel()
-	cfg := loopbackConfig(t)
+	cfg := fixture.LoopbackConfig(t)
 	cfg.AuthTokenFile = filepath.Join(t.TempDir(), "tokens")
-	writeFile(t, cfg.AuthTokenFile, "first-token * admin\n")
-	n, log, _, _ := startReloadable(t, cfg)
+	fixture.WriteFile(t, cfg.AuthTokenFile, "first-token * admin\n")
+	n, log, _, _ := fixture.StartReloadable(t, cfg)
 	if got := listRoomsStatus(t, n, "first-token"); got != http.StatusOK {
 		t.Fatalf("got %d", got)
 	}
-	writeFile(t, cfg.AuthTokenFile, "second-token * admin\n")
+	fixture.WriteFile(t, cfg.AuthTokenFile, "second-token * admin\n")
 	testwait.Eventually(t, "the new token is accepted", func() bool { return listRoomsStatus(t, n, "second-token") == http.StatusOK })
-	testwait.Eventually(t, "the reload is logged", func() bool { return log.count("configuration reloaded") > 0 })
+	testwait.Eventually(t, "the reload is logged", func() bool { return log.Count("configuration reloaded") > 0 })
 	if got := listRoomsStatus(t, n, "first-token"); got != http.StatusUnauthorized {
 		t.Errorf("the old token: got %d, want 401", got)
 	}
 	// A broken file is logged and changes nothing.
-	writeFile(t, cfg.AuthTokenFile, "second-token\n")
-	testwait.Eventually(t, "the broken file is logged", func() bool { return log.count("configuration not reloaded") > 0 })
+	fixture.WriteFile(t, cfg.AuthTokenFile, "second-token\n")
+	testwait.Eventually(t, "the broken file is logged", func() bool { return log.Count("configuration not reloaded") > 0 })
 	if got := listRoomsStatus(t, n, "second-token"); got != http.StatusOK {
 		t.Errorf("after a broken file: got %d, want 200", got)
 	}
-	if log.count("second-token") > 0 {
+	if log.Count("second-token") > 0 {
 		t.Error("the log has a token in it")
 	}
 }
 
 func TestSIGHUP(t *testing.T) {
 	t.Parallel()
-	cfg := loopbackConfig(t)
-	_, log, hangup, set := startReloadable(t, cfg)
+	cfg := fixture.LoopbackConfig(t)
+	_, log, hangup, set := fixture.StartReloadable(t, cfg)
 	changed := cfg
 	changed.URL, changed.MaxRooms, changed.DrainDeadline = "https://elsewhere.example", 1, time.Second
 	set(changed, nil)
 	hangup <- syscall.SIGHUP
-	testwait.Eventually(t, "the reload", func() bool { return log.count("configuration reloaded") == 1 })
+	testwait.Eventually(t, "the reload", func() bool { return log.Count("configuration reloaded") == 1 })
 	for setting, want := range map[string]int{"url": 1, "max-rooms": 1, "drain-deadline": 0, "http": 0} {
-		if got := log.count(`msg="setting needs a restart" setting=` + setting + "\n"); got != want {
+		if got := log.Count(`msg="setting needs a restart" setting=` + setting + "\n"); got != want {
 			t.Errorf("%s: got %d restart warnings, want %d", setting, got, want)
 		}
 	}
 	set(cfg, errors.New("config: line 3 is odd"))
 	hangup <- syscall.SIGHUP
-	testwait.Eventually(t, "the error", func() bool { return log.count("line 3 is odd") == 1 })
+	testwait.Eventually(t, "the error", func() bool { return log.Count("line 3 is odd") == 1 })
 	unsafe := cfg
 	unsafe.HTTP = "0.0.0.0:80"
 	set(unsafe, nil)
 	hangup <- syscall.SIGHUP
-	testwait.Eventually(t, "the refusal", func() bool { return log.count("--open") == 1 })
+	testwait.Eventually(t, "the refusal", func() bool { return log.Count("--open") == 1 })
 }
 
 func TestAuthenticationCannotBeLostByAReload(t *testing.T) {
 	t.Parallel()
-	cfg := loopbackConfig(t)
+	cfg := fixture.LoopbackConfig(t)
 	cfg.AuthTokenFile = filepath.Join(t.TempDir(), "tokens")
-	writeFile(t, cfg.AuthTokenFile, "first-token * admin\n")
-	n, log, hangup, _ := startReloadable(t, cfg)
+	fixture.WriteFile(t, cfg.AuthTokenFile, "first-token * admin\n")
+	n, log, hangup, _ := fixture.StartReloadable(t, cfg)
 	if err := os.Remove(cfg.AuthTokenFile); err != nil {
 		t.Fatal(err)
 	}
 	hangup <- syscall.SIGHUP
-	testwait.Eventually(t, "the missing file is logged", func() bool { return log.count("configuration not reloaded") > 0 })
+	testwait.Eventually(t, "the missing file is logged", func() bool { return log.Count("configuration not reloaded") > 0 })
 	if got := listRoomsStatus(t, n, "other-token"); got != http.StatusUnauthorized {
 		t.Errorf("without the file: got %d, want 401", got)
 	}
@@ -168,22 +109,22 @@ func TestAuthenticationCannotBeLostByAReload(t *testing.T) {
 // no tokens. It must be refused, because the node still listens on its public address.
 func TestReloadKeepsAPublicNodeGuarded(t *testing.T) {
 	t.Parallel()
-	cfg := loopbackConfig(t)
+	cfg := fixture.LoopbackConfig(t)
 	cfg.HTTP, cfg.Media = "0.0.0.0:0", ":0"
 	cfg.AuthTokenFile = filepath.Join(t.TempDir(), "tokens")
-	writeFile(t, cfg.AuthTokenFile, "first-token * admin\n")
-	n, log, hangup, set := startReloadable(t, cfg)
+	fixture.WriteFile(t, cfg.AuthTokenFile, "first-token * admin\n")
+	n, log, hangup, set := fixture.StartReloadable(t, cfg)
 	changed := cfg
 	changed.HTTP, changed.AuthTokenFile = "127.0.0.1:0", ""
 	set(changed, nil)
 	hangup <- syscall.SIGHUP
 	testwait.Eventually(t, "the reload ended", func() bool {
-		return log.count("configuration not reloaded")+log.count("configuration reloaded") > 0
+		return log.Count("configuration not reloaded")+log.Count("configuration reloaded") > 0
 	})
 	if got := listRoomsStatus(t, n, "other-token"); got != http.StatusUnauthorized {
 		t.Errorf("without a token: got %d, want 401", got)
 	}
-	if log.count("--open") != 1 {
+	if log.Count("--open") != 1 {
 		t.Error("the log does not say what is wrong")
 	}
 }
@@ -212,21 +153,21 @@ func TestReloadNeverWeakensAuthentication(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			cfg := loopbackConfig(t)
+			cfg := fixture.LoopbackConfig(t)
 			cfg.AuthKeyFile = filepath.Join(t.TempDir(), "key")
-			writeFile(t, cfg.AuthKeyFile, secret)
+			fixture.WriteFile(t, cfg.AuthKeyFile, secret)
 			tc.before(&cfg)
-			n, log, hangup, set := startReloadable(t, cfg)
+			n, log, hangup, set := fixture.StartReloadable(t, cfg)
 			tc.after(&cfg)
 			set(cfg, nil)
 			for i := range 2 {
 				hangup <- syscall.SIGHUP
-				testwait.Eventually(t, "the reload ends", func() bool { return log.count(" reloaded") > i })
+				testwait.Eventually(t, "the reload ends", func() bool { return log.Count(" reloaded") > i })
 				if got := listRoomsStatus(t, n, tc.token); got != http.StatusUnauthorized {
 					t.Fatalf("got %d, want 401", got)
 				}
 			}
-			if log.count("needs a restart") == 0 {
+			if log.Count("needs a restart") == 0 {
 				t.Error("the log does not ask for a restart")
 			}
 		})
@@ -235,14 +176,14 @@ func TestReloadNeverWeakensAuthentication(t *testing.T) {
 
 func TestKeysReloadWhileTheConfigurationIsRefused(t *testing.T) {
 	t.Parallel()
-	cfg := loopbackConfig(t)
+	cfg := fixture.LoopbackConfig(t)
 	keys := filepath.Join(t.TempDir(), "keys")
 	cfg.AuthTokenFile = keys
-	writeFile(t, keys, "leaked-key * admin\n")
-	n, _, hangup, set := startReloadable(t, cfg)
+	fixture.WriteFile(t, keys, "leaked-key * admin\n")
+	n, _, hangup, set := fixture.StartReloadable(t, cfg)
 	cfg.AuthTokenFile = ""
 	set(cfg, nil)
-	writeFile(t, keys, "another-key * admin\n")
+	fixture.WriteFile(t, keys, "another-key * admin\n")
 	hangup <- syscall.SIGHUP
 	testwait.Eventually(t, "the removed key is refused", func() bool { return listRoomsStatus(t, n, "leaked-key") == http.StatusUnauthorized })
 }
@@ -252,16 +193,16 @@ func TestRemovedTokenStopsWorking(t *testing.T) {
 	for _, name := range []string{"busy directory", "symbolic link", "during startup"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			cfg, file := loopbackConfig(t), filepath.Join(t.TempDir(), "tokens")
+			cfg, file := fixture.LoopbackConfig(t), filepath.Join(t.TempDir(), "tokens")
 			cfg.AuthTokenFile = file
-			writeFile(t, file, "first-token * admin\n")
+			fixture.WriteFile(t, file, "first-token * admin\n")
 			if name == "symbolic link" {
 				cfg.AuthTokenFile = filepath.Join(t.TempDir(), "link")
 				if err := os.Symlink(file, cfg.AuthTokenFile); err != nil {
 					t.Fatal(err)
 				}
 			}
-			replace := sync.OnceFunc(func() { writeFile(t, file, "second-token * admin\n") })
+			replace := sync.OnceFunc(func() { fixture.WriteFile(t, file, "second-token * admin\n") })
 			n := gatewaytest.Run(t, cfg, slog.New(slog.DiscardHandler), func(g *gateway.Gateway) {
 				if name == "during startup" {
 					replace()
@@ -271,7 +212,7 @@ func TestRemovedTokenStopsWorking(t *testing.T) {
 			testwait.Eventually(t, "the removed token is refused", func() bool {
 				defer replace()
 				if name == "busy directory" {
-					writeFile(t, file+".log", "line")
+					fixture.WriteFile(t, file+".log", "line")
 				}
 				return listRoomsStatus(t, n, "first-token") == http.StatusUnauthorized
 			})
@@ -281,10 +222,10 @@ func TestRemovedTokenStopsWorking(t *testing.T) {
 
 func TestCertificateIsReloaded(t *testing.T) {
 	t.Parallel()
-	cfg, dir := loopbackConfig(t), t.TempDir()
+	cfg, dir := fixture.LoopbackConfig(t), t.TempDir()
 	cfg.TLSCert, cfg.TLSKey = filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
-	first := writeCertificate(t, cfg.TLSCert, cfg.TLSKey)
-	n, _, hangup, _ := startReloadable(t, cfg)
+	first := fixture.WriteCertificate(t, cfg.TLSCert, cfg.TLSKey)
+	n, _, hangup, _ := fixture.StartReloadable(t, cfg)
 	if !strings.HasPrefix(n.URL(), "https://127.0.0.1:") {
 		t.Errorf("the URL is %s", n.URL())
 	}
@@ -300,45 +241,9 @@ func TestCertificateIsReloaded(t *testing.T) {
 	if got := serial(); got != first {
 		t.Errorf("got the certificate %s, want %s", got, first)
 	}
-	second := writeCertificate(t, cfg.TLSCert, cfg.TLSKey)
+	second := fixture.WriteCertificate(t, cfg.TLSCert, cfg.TLSKey)
 	hangup <- syscall.SIGHUP
 	testwait.Eventually(t, "the new certificate", func() bool { return serial() == second })
-}
-
-func selfSigned(t *testing.T, hosts ...string) (*x509.Certificate, []byte) {
-	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	serial, err := rand.Int(rand.Reader, big.NewInt(1<<62))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(hosts) == 0 {
-		hosts = []string{"localhost", "203.0.113.2", "2001:db8::2"} // the last two are the node's addresses in the network labs
-	}
-	template := &x509.Certificate{SerialNumber: serial, NotAfter: time.Now().Add(time.Hour)}
-	for _, host := range hosts {
-		if ip := net.ParseIP(host); ip != nil {
-			template.IPAddresses = append(template.IPAddresses, ip)
-		} else {
-			template.DNSNames = append(template.DNSNames, host)
-		}
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	cert, err := x509.ParseCertificate(der)
-	if err != nil {
-		t.Fatal(err)
-	}
-	pkcs8, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return cert, pkcs8
 }
 
 // TestPrivateKeyFile checks that a node accepts a private key for verification and
@@ -362,15 +267,15 @@ func TestPrivateKeyFile(t *testing.T) {
 		der    []byte
 		warned int
 	}{{"PRIVATE KEY", pkcs8, 1}, {"PUBLIC KEY", pkix, 0}} {
-		cfg := defaultConfig(t)
+		cfg := fixture.DefaultConfig(t)
 		cfg.HTTP, cfg.Media, cfg.TURN, cfg.Admin, cfg.Data = "127.0.0.1:0", "127.0.0.1:0", "off", "127.0.0.1:0", t.TempDir()
 		cfg.AuthKeyFile = filepath.Join(t.TempDir(), "key.pem")
 		if err := os.WriteFile(cfg.AuthKeyFile, pem.EncodeToMemory(&pem.Block{Type: tc.kind, Bytes: tc.der}), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		log := &logBuffer{}
+		log := &fixture.LogBuffer{}
 		gatewaytest.Run(t, cfg, slog.New(slog.NewTextHandler(log, nil)))
-		if got := log.count("holds a private key"); got != tc.warned {
+		if got := log.Count("holds a private key"); got != tc.warned {
 			t.Errorf("%s: got %d warnings, want %d", tc.kind, got, tc.warned)
 		}
 	}

@@ -10,8 +10,6 @@
 //  6. Handle: Route.Handler. For an offer it begins with admission.
 //  7. Respond: an error becomes a problem document or a page; metrics and one log line.
 //
-// The subpackages define the routes.
-//
-// The folders below it hold the listeners and the handlers. A handler decodes a request,
+// The folders below it hold the listeners and the routes. A handler decodes a request,
 // calls one component and encodes the result. They may import every group but cli and test.
 package api

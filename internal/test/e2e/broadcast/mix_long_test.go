@@ -1,0 +1,67 @@
+//go:build e2e && long && linux
+
+package broadcast_test
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
+	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/recording/recordingtest"
+)
+
+func TestE2EMixPlaysInChromium(t *testing.T) {
+	n := fixture.Start(t, mixCapacity(t))
+	n.CreateRoom(t, "", `{"name":"show","mix":{"height":360}}`)
+	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
+	harness.PublishFromPage(t, b, n.LocalURL()+"/publish/show?publication=camera&auto=1&codec=vp8&width=320&height=180&fps=30")
+	for video, audio := range map[string]string{"H265": "G722", "AV1": "PCMA"} {
+		gatewaytest.PublishClips(t, n.LocalURL()+"/whip/show/"+video, gatewaytest.Way{},
+			&recordingtest.Sender{Clip: recordingtest.Video(t, video, recordingtest.Small)}, &recordingtest.Sender{Clip: recordingtest.Audio(t, audio)})
+	}
+	gatewaytest.Eventually(t, "all tracks are mixed", func() bool {
+		return strings.Count(n.Do(t, "GET", "/v1/rooms/show/mix", nil, "").Body, `"running"`) == 7
+	})
+	p := b.Open(n.LocalURL()+"/play/show?publication=mix", gatewaytest.PageOptions{})
+	before := p.WaitFrames(30, harness.JoinLimit)
+	for _, c := range []struct {
+		name, mix string
+		height    int
+	}{{"grid", `{"layout":"grid"}`, 360}, {"pip", `{"layout":"pip","height":270}`, 270}} {
+		n.DoJSON(t, "PATCH", "/v1/rooms/show", "", `{"mix":`+c.mix+`}`)
+		after := p.Wait("the layout "+c.name, harness.JoinLimit, func(r gatewaytest.Report) bool {
+			w := harness.WindowBetween(before, r)
+			return w.Frames > 90 && w.Energy > 0 && r.In("video").FrameHeight == c.height
+		})
+		w := harness.WindowBetween(before, after)
+		t.Logf("%s: %.1f frames/s, %d freezes", c.name, w.Rate(), w.Freezes)
+		p.Screenshot("mix-" + c.name)
+		before = after
+	}
+	harness.CheckNoPageErrors(t, p)
+}
+
+func TestE2EMixIsAnOrdinaryPublication(t *testing.T) {
+	n := fixture.Start(t, mixCapacity(t), func(c *gateway.Config) { c.RecordMinFree = 0 })
+	n.CreateRoom(t, "", `{"name":"show","hls":true,"transcode":"auto","mix":{"height":360}}`)
+	gatewaytest.PublishClips(t, n.LocalURL()+"/whip/show/camera", gatewaytest.Way{},
+		&recordingtest.Sender{Clip: recordingtest.Video(t, "VP8", recordingtest.Small)}, &recordingtest.Sender{Clip: recordingtest.Tone(t)})
+	n.AwaitMix(t, `{"state":"running"`, `"audio":{"state":"running"`, `"video":{"state":"running"`)
+	harness.Request(t, 201, "POST", n.LocalURL()+"/v1/rooms/show/recordings", `{"publication":"mix"}`)
+
+	gatewaytest.Eventually(t, "HLS has the mix and a rung of it", func() bool {
+		playlist := n.Do(t, "GET", "/hls/show/index.m3u8", nil, "").Body
+		return strings.Contains(playlist, "640x360") && strings.Contains(playlist, "320x180")
+	})
+	file := filepath.Join(t.TempDir(), "mix.mp4")
+	recordingtest.FFmpeg(t, "-v", "fatal", "-i", n.LocalURL()+"/hls/show/index.m3u8", "-t", "2", "-c", "copy", file)
+	if got := recordingtest.Decode(t, file); len(got) != 2 || slices.Min(got) < 30 {
+		t.Errorf("got %v frames by HLS, want audio and video", got)
+	}
+	harness.DecodeRecording(t, harness.StopRecording(t, n.LocalURL(), "show"))
+}

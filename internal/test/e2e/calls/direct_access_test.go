@@ -1,0 +1,93 @@
+//go:build e2e && long && linux
+
+package calls_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
+)
+
+func TestE2ECallRevealsNoAddressWhileDirectIsOff(t *testing.T) {
+	l := startDirectLab(t, `"direct":"off"`)
+	guests := []*harness.Guest{l.Join(l.browsers[0], "ann", harness.PeerCamera), l.Join(l.browsers[1], "bob", harness.PeerCamera)}
+	checkAllVideo(t, guests)
+	guests[1].OfferUnasked(guests[0])
+	if sent := l.bytes("direct"); sent > 0 {
+		t.Errorf("got %v bytes between the homes, want none", sent)
+	}
+
+	l.Request("PATCH", "/v1/rooms/duo", `{"direct":"auto"}`, nil)
+	l.AwaitStandby(2)
+}
+
+func TestE2EDirectCallKeepsToTheGrants(t *testing.T) {
+	c := harness.StartDirectCall(t, gatewaytest.BinaryOptions{Flags: []string{"--turn", "off"}}, `"direct":"auto","password":"not for guests"`)
+	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
+	invited := func(name, grants string) *harness.Guest {
+		var invite struct{ Secret string }
+		c.Request("POST", "/v1/rooms/duo/invites", `{"grants":`+grants+`}`, &invite)
+		return c.Join(b, name, harness.PeerCamera+"#invite="+invite.Secret)
+	}
+	ann, listener := invited("ann", `["publish","subscribe"]`), invited("lee", `["subscribe"]`)
+	c.AwaitStandby(1)
+	listener.WaitFor(harness.Tile("ann", "camera")+`?.dataset.path === 'direct' && `+harness.PeerConnections+`.length === 1`, harness.JoinLimit)
+	ann.OfferUnasked(listener)
+	listener.Click("leave")
+	c.AwaitStandby(0)
+
+	sender := invited("sam", `["publish"]`)
+	if s := c.AwaitStandby(1); s.Standby[0] != "sam" {
+		t.Errorf("got %+v, want only Sam's camera to be received directly", s)
+	}
+	sender.OfferUnasked(ann)
+	sender.WaitFor(harness.PeerConnections+`.flatMap((pc) => pc.getTransceivers()).every((t) => t.currentDirection === 'sendonly')`, 0)
+}
+
+func TestE2EDirectCallLimitsOffers(t *testing.T) {
+	_, _, guests := harness.StartLocalDirectCall(t)
+	ann, bob := guests[0], guests[1]
+	ann.Eval(`(window.before = window.__probe.connections.length,
+		window.sluice.call.addEventListener('signal', ({detail}) => { window.last = detail.body?.id; }))`, nil)
+	bob.Eval(`(async ({call}) => {
+		const pc = new RTCPeerConnection();
+		for (const kind of ['audio', 'video']) pc.addTransceiver(kind, {direction: 'recvonly'});
+		const {sdp} = await pc.createOffer();
+		const {participant} = call.room.participants.find((p) => p.identity === 'ann');
+		await call.signal(participant, undefined, {id: 'no kind'}).catch(() => {});
+		await Promise.all(Array.from({length: 20}, (_, i) => call.signal(participant, 'direct.offer', {id: String(i), publication: 'ann', sdp})));
+	})(window.sluice)`, nil)
+	ann.WaitFor(`window.last === '19'`, harness.JoinLimit)
+	var created int
+	if ann.Eval(`window.__probe.connections.length - window.before`, &created); created > 3 {
+		t.Errorf("got %d connections for a burst of 20 offers, want one a second", created)
+	}
+	checkAllVideo(t, guests)
+	harness.CheckNoPageErrors(t, ann.Page)
+}
+
+func TestE2EDirectCallSurvivesADrain(t *testing.T) {
+	nodes := gatewaytest.StartNodes(t, 2)
+	var calls [2]*harness.DirectCall
+	for i, n := range nodes {
+		calls[i] = &harness.DirectCall{T: t, Node: &gatewaytest.Binary{URL: n.URL()}, Client: n.Client}
+	}
+	c := calls[0]
+	c.Request("POST", "/v1/rooms", `{"name":"duo","direct":"auto"}`, nil)
+	b := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
+	guests := []*harness.Guest{calls[0].Join(b, "ann", harness.PeerCamera), calls[1].Join(b, "bob", harness.PeerCamera)}
+	c.AwaitStandby(2)
+	checkAllVideo(t, guests)
+
+	var placement struct{ Owner string }
+	c.Request("GET", "/v1/rooms/duo/placement", "", &placement)
+	watchEachOther(guests)
+	c.Request("POST", "/v1/nodes/"+placement.Owner+"/drain", `{"deadline":"2m"}`, nil)
+	for _, g := range guests {
+		g.WaitFor(`window.sluice.call.camera.facts.moves.length > 0`, harness.JoinLimit)
+	}
+	t.Logf("%+v", c.AwaitStandby(2))
+	checkGaps(t, guests, 500*time.Millisecond)
+}

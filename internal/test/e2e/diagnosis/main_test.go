@@ -1,0 +1,10 @@
+// Package diagnosis_test tests that each fault gets its cause, and a healthy session none.
+package diagnosis_test
+
+import (
+	"testing"
+
+	"go.uber.org/goleak"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -1,0 +1,168 @@
+//go:build e2e && linux
+
+package harness
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+)
+
+// OfferUnasked makes the guest's page offer to receive another's camera, whatever the
+// room's plan, and checks that there is no response.
+func (g *Guest) OfferUnasked(to *Guest) {
+	// The other page's messages arrive in order, so an answer would precede the marker.
+	to.Eval(`window.sluice.call.addEventListener('signal', ({detail}) => {
+		if (detail.body?.id === 'unasked') setTimeout(() => window.sluice.call.signal(detail.from, 'marker', {id: 'unasked'}), 2000);
+	})`, nil)
+	g.Eval(fmt.Sprintf(`(async ({call}, name) => {
+		window.responses = [];
+		call.addEventListener('signal', ({detail}) => { if (detail.body?.id === 'unasked') window.responses.push(detail.kind); });
+		const pc = new RTCPeerConnection();
+		pc.addTransceiver('video', {direction: 'recvonly'});
+		const {participant} = call.room.participants.find((p) => p.identity === name);
+		await call.signal(participant, 'direct.offer', {id: 'unasked', publication: name, sdp: (await pc.createOffer()).sdp});
+	})(window.sluice, %q)`, to.Name), nil)
+	g.WaitFor(`window.responses.join() === 'marker'`, JoinLimit)
+}
+
+// WatchFrames starts to note when the guest's page shows a new frame of another's camera,
+// in the tile's video or in the cover that hides a switch.
+func (g *Guest) WatchFrames(of string) {
+	g.Eval(fmt.Sprintf(`((tile) => {
+		const shown = [performance.now()], seen = new WeakSet();
+		(window.shown ??= {})[%q] = shown;
+		new MutationObserver(() => { shown.moved = performance.now(); }).observe(tile, {attributeFilter: ['data-path']});
+		const watch = () => tile.querySelectorAll('video').forEach((video) => {
+			if (seen.has(video)) return;
+			seen.add(video);
+			const onFrame = () => {
+				if (video.style.opacity !== '0') shown.push(performance.now());
+				video.requestVideoFrameCallback(onFrame);
+			};
+			video.requestVideoFrameCallback(onFrame);
+		});
+		new MutationObserver(watch).observe(tile, {childList: true, subtree: true});
+		watch();
+	})(%s)`, of, Tile(of, "camera")), nil)
+}
+
+// CheckGap waits for more frames, and then checks the longest time without one since
+// WatchFrames.
+func (g *Guest) CheckGap(t *testing.T, of string, limit time.Duration) {
+	t.Helper()
+	var frames float64
+	var longest struct{ MS, AfterMove float64 }
+	shown := fmt.Sprintf("window.shown[%q]", of)
+	g.Eval(shown+".length", &frames)
+	g.WaitFor(fmt.Sprintf("%s.length > %v", shown, frames+30), JoinLimit)
+	g.Eval(shown+`.slice(1).map((at, i) => ({ms: at - `+shown+`[i], afterMove: `+shown+`[i] - `+shown+`.moved})).sort((a, b) => b.ms - a.ms)[0]`, &longest)
+	gap := time.Duration(longest.MS) * time.Millisecond
+	t.Logf("%s's longest gap in %s's video: %v, from %+.0f ms after the move", g.Name, of, gap, longest.AfterMove)
+	if gap > limit {
+		t.Errorf("%s's longest gap in %s's video: got %v, want at most %v", g.Name, of, gap, limit)
+	}
+}
+
+// The room of the call page's tests.
+const (
+	MeetRoom     = "salon"
+	MeetPassword = "open sesame"
+)
+
+// Guest is a participant of a call, in a browser context of their own.
+type Guest struct {
+	*gatewaytest.Page
+	Name string
+}
+
+// Fill sets the value of the element with an ID.
+func (g *Guest) Fill(id, text string) {
+	g.Eval(fmt.Sprintf(`document.querySelector('#%s').value = %s`, id, Quoted(text)), nil)
+}
+
+// Click clicks the element with an ID.
+func (g *Guest) Click(id string) {
+	g.Eval(fmt.Sprintf(`document.querySelector('#%s').click()`, id), nil)
+}
+
+// TryWrongPassword joins without a password and with a wrong one.
+func (g *Guest) TryWrongPassword() {
+	Screenshot(g, "meet-lobby")
+	refused := func(title string) {
+		g.WaitFor(fmt.Sprintf(`!document.querySelector('#password-field').hidden && document.activeElement.id === 'password' &&
+			document.querySelector('#refusal-title').textContent === %s && !document.querySelector('#join').disabled`, Quoted(title)), JoinLimit)
+	}
+	g.Click("join")
+	refused("A password is needed here.")
+	g.Fill("password", "not it")
+	g.Click("join")
+	refused("You cannot enter with this.")
+	Screenshot(g, "meet-password")
+}
+
+// Join enters the call with the right password and returns when the button was
+// pressed, in Unix milliseconds.
+func (g *Guest) Join() float64 {
+	g.Fill("password", MeetPassword)
+	var pressed float64
+	g.Eval(`(() => { const now = performance.timeOrigin + performance.now(); document.querySelector('#join').click(); return now; })()`, &pressed)
+	g.WaitFor(`window.sluice.call?.camera?.state === 'connected'`, JoinLimit)
+	return pressed
+}
+
+// Tile returns a JavaScript expression for a participant's tile.
+func Tile(name, kind string) string {
+	return fmt.Sprintf(`[...document.querySelectorAll('.tile[data-kind=%s]')].find((tile) => tile.querySelector('.tile-name').textContent.startsWith(%s))`, kind, Quoted(name))
+}
+
+// Screenshot is Page.SaveScreenshot for a guest.
+func Screenshot(g *Guest, name string) { Page{g.Page}.SaveScreenshot(name) }
+
+// CallAPI sends body as JSON, requires the status and decodes the response into out.
+func CallAPI(t *testing.T, method, url string, body any, status int, out any) {
+	t.Helper()
+	text, err := json.Marshal(body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if body == nil {
+		text = nil
+	}
+	req, err := http.NewRequestWithContext(t.Context(), method, url, bytes.NewReader(text))
+	if err != nil {
+		t.Fatal(err)
+	}
+	req.Header.Set("Content-Type", "application/json")
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = resp.Body.Close() }()
+	var reply bytes.Buffer
+	if _, err := reply.ReadFrom(resp.Body); err != nil {
+		t.Fatal(err)
+	}
+	if resp.StatusCode != status {
+		t.Fatalf("%s %s: got %d %s, want %d", method, url, resp.StatusCode, reply.String(), status)
+	}
+	if out != nil {
+		if err := json.Unmarshal(reply.Bytes(), out); err != nil {
+			t.Fatalf("%s %s: %v: %s", method, url, err, reply.String())
+		}
+	}
+}
+
+// Quoted returns text as a JavaScript string.
+func Quoted(text string) string {
+	b, err := json.Marshal(text)
+	if err != nil {
+		return `""` // cannot happen with a string
+	}
+	return string(b)
+}

@@ -1,0 +1,12 @@
+//go:build e2e && linux
+
+// Package network_test tests NAT, firewalls, loss and adaptation.
+package network_test
+
+import (
+	"testing"
+
+	"go.uber.org/goleak"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

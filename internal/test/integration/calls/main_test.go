@@ -1,0 +1,10 @@
+// Package calls_test tests ringing, participants and data channels.
+package calls_test
+
+import (
+	"testing"
+
+	"go.uber.org/goleak"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

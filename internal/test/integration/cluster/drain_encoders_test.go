@@ -1,0 +1,201 @@
+package cluster_test
+
+import (
+	"net/http"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/sluicemedia/sluice/gateway"
+	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/sim"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
+)
+
+// beyondEncoderGrace is a number of frames that last longer than a stopping node keeps
+// its last encoders by default.
+const beyondEncoderGrace = 135
+
+func waitingForEncoders(deadline time.Duration) func(*gateway.Config) {
+	return func(c *gateway.Config) {
+		if c.Node == "n1" {
+			c.DrainEncoders, c.DrainDeadline = "wait", deadline
+		}
+	}
+}
+
+// startEncoder publishes to "room" without reading the session's events, like OBS and ffmpeg.
+func startEncoder(t *testing.T, n fixture.Node) *gatewaytest.Publisher {
+	t.Helper()
+	p := gatewaytest.Publish(t, n.URL(), "room", 30, fixture.CodecNamed(t, "VP8"))
+	testwait.Eventually(t, "the room is live", func() bool { return n.IsLive("room") })
+	return p
+}
+
+// stopInBackground stops a node as SIGTERM does, and returns a function that reports
+// whether it has stopped.
+func stopInBackground(n fixture.Node) (hasStopped func() bool) {
+	stopped := make(chan error, 1)
+	go func() { stopped <- n.Stop() }() // the node's cleanup reports the error
+	return func() bool { return len(stopped) > 0 }
+}
+
+// drainStatus is the progress of a drain, as the API returns it.
+type drainStatus struct {
+	Phase    string `json:"phase"`
+	Sessions int    `json:"sessions_left"`
+	Encoders int    `json:"plain_publishers"`
+	ETA      int    `json:"eta_s"`
+}
+
+func drainStatusOf(t *testing.T, n fixture.Node) (s drainStatus) {
+	t.Helper()
+	n.Get(t, "/v1/nodes/self/drain", &s)
+	return s
+}
+
+// The viewer is on the room's next owner, so only the encoder keeps the draining node.
+func TestDrainWaitsForEncoders(t *testing.T) {
+	t.Parallel()
+	for name, begin := range map[string]func(*testing.T, fixture.Node) (hasEnded func() bool){
+		"SIGTERM": func(_ *testing.T, n fixture.Node) func() bool { return stopInBackground(n) },
+		"API": func(t *testing.T, n fixture.Node) func() bool {
+			t.Helper()
+			if resp := n.Do(t, "POST", "/v1/nodes/self/drain", fixture.AsJSON, `{}`); resp.StatusCode != http.StatusAccepted {
+				t.Fatalf("got %d %s, want 202", resp.StatusCode, resp.Body)
+			}
+			return func() bool { return drainStatusOf(t, n).Phase == "drained" }
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			sim.Run(t, func(t *testing.T) {
+				nodes := fixture.StartNodes(t, 2, waitingForEncoders(2*time.Minute), func(c *gateway.Config) { c.Relay = "always" })
+				old, next := nodes[0], nodes[1]
+				encoder := startEncoder(t, old)
+				viewer, last := gatewaytest.View(t, next.URL(), "room", fixture.CodecNamed(t, "VP8")), -1
+				fixture.FollowFrames(t, viewer, &last, 1)
+				hasEnded := begin(t, old)
+				awaitMove(t, old, next)
+				fixture.FollowFrames(t, viewer, &last, len(viewer.Frames)+beyondEncoderGrace)
+				if got := drainStatusOf(t, old); got.Sessions != 1 || got.Encoders != 1 || hasEnded() {
+					t.Errorf("got %+v, want a drain that waits for one encoder", got)
+				}
+				encoder.Close(t)
+				testwait.Eventually(t, "the drain ends with the encoder", hasEnded)
+			})
+		})
+	}
+}
+
+func TestHLSAndRecordingContinueWhileNodeWaitsForEncoder(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		nodes := fixture.StartNodes(t, 2, waitingForEncoders(2*time.Minute), fixture.WithRecording, fixture.HLSWithoutFFmpeg)
+		old, next := nodes[0], nodes[1]
+		old.CreateRoom(t, "", `{"name":"demo","hls":true}`)
+		video, audio := fixture.HLSVideo().Clip.Frames, fixture.HLSAudio().Clip.Frames
+		encoder, err := fixture.StartSimulatedOBS(t, gatewaytest.OBSOptions{
+			URL: old.URL() + "/whip/demo", RetryDelay: time.Hour,
+			Video: func(n int) []byte { return video[n%len(video)] }, Audio: func(n int) []byte { return audio[n%len(audio)] },
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = encoder.Stop() }) // for failures; otherwise it has already stopped
+		testwait.Eventually(t, "the room is live", func() bool { return old.IsLive("demo") })
+		recordings := fixture.RecordingClient{T: t, Node: next, Token: ""}
+		fixture.RecordingClient{T: t, Node: old, Token: ""}.Do(http.StatusCreated, "POST", "/v1/rooms/demo/recordings", "")
+		recordings.Await("the recording has media", fixture.HasMedia)
+		p := fixture.HLSOpen(t, next)
+
+		hasStopped := stopInBackground(old)
+		testwait.Eventually(t, "the room has moved", func() bool { return next.OwnerOf("demo") == "n2" })
+		const watched = beyondEncoderGrace * time.Second / 30
+		for start, first := time.Now(), p.MSN; time.Since(start) < watched || p.MSN < first+2; {
+			text := fixture.HLSGet(t, next, "", p.Next()).Body
+			if p = fixture.HLSParse(p.Path, text); strings.Contains(text, "#EXT-X-ENDLIST") || hasStopped() {
+				t.Fatalf("got the playlist %s and a stopped node: %v, want both to continue", text, hasStopped())
+			}
+		}
+		_ = encoder.Stop() // its close_notify lets the node stop, possibly before its DELETE
+		testwait.Eventually(t, "the node has stopped", hasStopped)
+		list := recordings.Await("the recording is listed", fixture.HasMedia)
+		recordings.Do(http.StatusOK, "POST", "/v1/recordings/"+list[0].ID+"/stop", "")
+		if list = recordings.Await("the recording is ready", fixture.AllEnded); len(list) != 1 || len(list[0].Parts) != 1 || list[0].Parts[0].Duration < watched.Milliseconds() {
+			t.Errorf("got %+v, want one recording with one part of at least %v", list, watched)
+		}
+	})
+}
+
+func TestWaitForEncodersEndsBeforeTheDeadline(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		const deadline = 8 * time.Second
+		nodes := fixture.StartNodes(t, 2, waitingForEncoders(deadline))
+		startEncoder(t, nodes[0])
+		start, hasStopped := time.Now(), stopInBackground(nodes[0])
+		testwait.Eventually(t, "the encoder is closed", func() bool { return len(nodes[0].Sessions().List()) == 0 })
+		if took := time.Since(start); took < deadline/2 || took > deadline {
+			t.Errorf("the encoder was closed after %v, want that in the second half of %v", took, deadline)
+		}
+		testwait.Eventually(t, "the node has stopped", hasStopped)
+	})
+}
+
+func TestKickOverridesWaitForEncoders(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		n := fixture.StartNodes(t, 2, waitingForEncoders(2*time.Minute))[0]
+		startEncoder(t, n)
+		n.Do(t, "POST", "/v1/nodes/self/drain", fixture.AsJSON, `{"publishers":"kick"}`)
+		testwait.Eventually(t, "the node is drained", func() bool { return drainStatusOf(t, n).Phase == "drained" })
+	})
+}
+
+// A restart would close the encoder, so the settings must apply without one.
+func TestDrainSettingsAreReloaded(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		other := fixture.StartNodes(t, 1)[0]
+		cfg := fixture.LoopbackConfig(t)
+		cfg.Node, cfg.Cluster, cfg.Join, cfg.DrainDeadline = "n2", "127.0.0.1:0", []string{other.ClusterAddress()}, 0
+		started, log, hangup, set := fixture.StartReloadable(t, cfg)
+		started.WaitReady(t)
+		n := fixture.AsNode(started)
+		reload := func() {
+			t.Helper()
+			before := log.Count("configuration reloaded")
+			set(cfg, nil)
+			hangup <- syscall.SIGHUP
+			testwait.Eventually(t, "the reload", func() bool { return log.Count("configuration reloaded") > before })
+		}
+		startEncoder(t, n)
+		cfg.DrainEncoders, cfg.DrainDeadline = "wait", 2*time.Minute
+		reload()
+		if got := fixture.Decode[drainStatus](t, n.Do(t, "POST", "/v1/nodes/self/drain", fixture.AsJSON, `{}`)); got.ETA < 60 {
+			t.Fatalf("got %+v, want the reloaded deadline of 2 minutes", got)
+		}
+		hasStopped := stopInBackground(n)
+		testwait.Eventually(t, "the node waits", func() bool { return log.Count("node waits for encoders to end") == 1 })
+		cfg.DrainEncoders = "close"
+		reload()
+		testwait.Eventually(t, "the node has stopped", hasStopped)
+	})
+}
+
+func TestDrainEncodersIsChecked(t *testing.T) {
+	t.Parallel()
+	cfg := fixture.DefaultConfig(t)
+	if cfg.DrainEncoders != "close" {
+		t.Errorf("got the default %q, want close", cfg.DrainEncoders)
+	}
+	for mode, valid := range map[string]bool{"": true, "close": true, "wait": true, "kick": false} {
+		cfg.DrainEncoders = mode
+		if err := cfg.Check(); (err == nil) != valid || !valid && !strings.Contains(err.Error(), "drain-encoders: want close or wait") {
+			t.Errorf("%q: got %v", mode, err)
+		}
+	}
+}
