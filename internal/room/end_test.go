@@ -8,6 +8,7 @@ import (
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/events"
 	"github.com/sluicemedia/sluice/internal/node/access"
+	"github.com/sluicemedia/sluice/internal/node/noderpc"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
@@ -125,5 +126,22 @@ func TestDeletedRoomIsNotImplicit(t *testing.T) {
 	d.unregister()
 	if _, err := d.Update(t.Context(), "demo", Change{}, anyRevision{}); !errors.Is(err, sfu.ErrRoomNotFound) {
 		t.Errorf("got %v, want ErrRoomNotFound", err)
+	}
+}
+
+func TestDeletedRoomIsNotShownAsImplicit(t *testing.T) {
+	for name, isShown := range map[string]func(demoRoom) bool{
+		"Find": func(d demoRoom) bool { _, err := d.Find("demo"); return err == nil },
+		"List": func(d demoRoom) bool {
+			rooms, _ := d.List(t.Context(), noderpc.Span{Count: 10}, "", func(string) bool { return true })
+			return len(rooms) > 0
+		},
+	} {
+		d := newDemoRoom(t)
+		d.register()
+		d.reconcile()
+		if d.unregister(); isShown(d) {
+			t.Errorf("%s shows the room until the reconciler runs", name)
+		}
 	}
 }

@@ -24,6 +24,9 @@ func (s *Service) List(ctx context.Context, span noderpc.Span, search string, al
 		if !visible(name) {
 			continue
 		}
+		if s.reconciler.hasPendingEnd(name) {
+			s.Reconcile(name)
+		}
 		if info, err := s.sfu.Info(name); err == nil {
 			rooms[name] = info
 		}

@@ -165,6 +165,12 @@ func (r *reconciler) find(name string) (cluster.Room, error) {
 	return implicit(info), nil
 }
 
+// hasPendingEnd reports whether a room was deleted or its call ended, and sync has not run since.
+func (r *reconciler) hasPendingEnd(name string) bool {
+	_, pending := r.pendingEnds.Load(name)
+	return pending
+}
+
 // endImplicit ends a room that was implicit on this node until it was registered and then
 // deleted or ended. It reports whether there was such a room. r.mu is held.
 func (r *reconciler) endImplicit(name string) (ended bool, err error) {

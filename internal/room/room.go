@@ -69,15 +69,10 @@ func (s *Service) Find(name string) (cluster.Room, error) {
 	if r, registered := s.node.Registry.Room(name); registered {
 		return r, nil
 	}
-	info, err := s.sfu.Info(name)
-	if err != nil {
-		return cluster.Room{}, err
-	}
-	return implicit(info), nil
+	return s.reconciler.find(name) // the SFU may still have a room that was just deleted
 }
 
-// findToChange is Find for a write. It does not take the SFU's copy of a deleted room for an
-// implicit room, and does not speak for an implicit room of another node.
+// findToChange is Find for a write. It does not speak for an implicit room of another node.
 func (s *Service) findToChange(name string) (cluster.Room, error) {
 	r, err := s.reconciler.find(name)
 	if owner, remote := s.node.RemoteOwner(name); remote && r.Revision == 0 {
