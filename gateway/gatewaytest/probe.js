@@ -18,8 +18,9 @@
   window.__probe = probe;
   window.addEventListener('error', (e) => {
     // Chromium aborts a load when a network interface appears or disappears, as they do in tests.
-    if (e.target instanceof HTMLScriptElement) location.reload();
-    else probe.errors.push(e.target instanceof Element ? `failed to load: ${e.target.outerHTML}` : String(e.message));
+    // The player itself handles the failure of hls.js from another origin.
+    if (!(e.target instanceof HTMLScriptElement)) probe.errors.push(e.target instanceof Element ? `failed to load: ${e.target.outerHTML}` : String(e.message));
+    else if (new URL(e.target.src, location.href).origin === location.origin) location.reload();
   }, true);
   window.addEventListener('unhandledrejection', (e) => probe.errors.push(String(e.reason)));
 

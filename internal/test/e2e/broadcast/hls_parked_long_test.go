@@ -72,7 +72,9 @@ func TestE2EHLSParkedRequests(t *testing.T) {
 	for i := range flood {
 		flood[i] = fixture.DialFlood(t, n.URL, "127.0.0.2")
 	}
-	late := playlist()
+	var late fixture.HLSPlaylist
+	// Between two segments, MSN is already one ahead, and the reloads would get 400.
+	testwait.Eventually(t, "a segment is open", func() bool { late = playlist(); return late.Part > 0 })
 	results := make(chan fixture.FloodResult, connections*reloads)
 	begun, cpu := time.Now(), n.CPU(t)
 	for _, c := range flood {

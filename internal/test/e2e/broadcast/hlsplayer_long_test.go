@@ -230,14 +230,6 @@ func TestE2EPlayerWithoutHLSJS(t *testing.T) {
 	options := gatewaytest.BinaryOptions{Command: []string{program}, Flags: []string{"--hlsjs-url", cdn.URL + "/hls.min.js"}}
 	s := harness.StartHLSShow(t, `"hls":true`, options, gatewaytest.BrowserOptions{})
 	s.Publish("main", gatewaytest.FFmpegOptions{})
-	s.Call("PATCH", "/v1/rooms/show", `{"public":true}`)
-	testwait.Eventually(t, "three segments, which Chromium needs to start", func() bool {
-		if !strings.Contains(s.Call("GET", "/v1/rooms/show", ""), `"live":true`) {
-			return false
-		}
-		index := strings.Fields(s.Call("GET", "/hls/show/index.m3u8", ""))
-		return strings.Count(s.Call("GET", "/hls/show/"+index[len(index)-1], ""), "#EXTINF") >= 3
-	})
 	for _, public := range []bool{false, true} {
 		s.Call("PATCH", "/v1/rooms/show", fmt.Sprintf(`{"public":%t}`, public))
 		p := s.Watch("/play/show?mode=hls&stats=1"+map[bool]string{false: "#token=watch-key"}[public], gatewaytest.PageOptions{})
