@@ -40,6 +40,7 @@ var mayImport = map[string][]string{
 	"internal/analytics/rollup":       {"go.etcd.io/bbolt"},
 	"internal/api":                    {"github.com/julienschmidt/httprouter", "github.com/prometheus/client_golang", "golang.org/x/time"},
 	"internal/api/control":            {"golang.org/x/time"},
+	"internal/base/boltfile":          {"go.etcd.io/bbolt"},
 	"internal/base/diskqueue":         {"go.etcd.io/bbolt"},
 	"internal/base/diskspace":         {"golang.org/x/sys"},
 	"internal/base/dtlsclient":        {"github.com/pion"},

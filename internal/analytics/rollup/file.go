@@ -7,13 +7,12 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"runtime/debug"
 	"strconv"
-	"syscall"
 	"time"
 
 	"go.etcd.io/bbolt"
-	bolterrors "go.etcd.io/bbolt/errors"
+
+	"github.com/sluicemedia/sluice/internal/base/boltfile"
 )
 
 // ErrNewerFormat is the error of Open for a file that a later release wrote. The file is unchanged.
@@ -25,57 +24,18 @@ type file struct {
 	id string
 }
 
-// guard turns the panics and memory faults with which bbolt meets a damaged page into errDamaged.
-func guard(fn func() error) (err error) {
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
-	defer func() {
-		if r := recover(); r != nil {
-			err = fmt.Errorf("%w: %v", errDamaged, r)
-		}
-	}()
-	return fn()
-}
-
 func openFile(path string, maxSize int64) (*file, error) {
-	f := &file{}
-	var handle *os.File
-	options := &bbolt.Options{
-		Timeout: time.Nanosecond, FreelistType: bbolt.FreelistMapType,
-		OpenFile: func(name string, flag int, mode os.FileMode) (_ *os.File, err error) {
-			handle, err = os.OpenFile(name, flag, mode) //nolint:gosec // The operator chooses the directory.
-			return handle, err
-		},
+	db, err := boltfile.Open(path, time.Nanosecond)
+	if err != nil {
+		return nil, err
 	}
-	err := guard(func() (err error) {
-		if f.db, err = bbolt.Open(path, 0o600, options); err != nil {
-			return classifyOpenError(err)
-		}
-		f.db.AllocSize = int(min(1<<20, maxSize/32))
-		return f.prepare()
-	})
-	switch {
-	case err == nil:
-		return f, nil
-	case f.db != nil:
-		_ = f.db.Close()
-	case handle != nil:
-		_ = handle.Close() // bbolt leaves it open when it panics
+	db.AllocSize = int(min(1<<20, maxSize/32))
+	f := &file{db: db}
+	if err := boltfile.Guard(f.prepare); err != nil {
+		_ = db.Close()
+		return nil, err
 	}
-	return nil, err
-}
-
-// classifyOpenError blames the content of the file for every error that the system did not report.
-func classifyOpenError(err error) error {
-	_, isPathError := errors.AsType[*fs.PathError](err)
-	_, isErrno := errors.AsType[syscall.Errno](err)
-	switch {
-	case errors.Is(err, bolterrors.ErrTimeout):
-		return errors.New("another process uses the file")
-	case isPathError || isErrno:
-		return err
-	default:
-		return fmt.Errorf("%w: %w", errDamaged, err)
-	}
+	return f, nil
 }
 
 // prepare checks the format, or creates the buckets of a new file.
@@ -86,14 +46,14 @@ func (f *file) prepare() error {
 		}
 		meta := tx.Bucket([]byte(metaBucket))
 		if meta == nil {
-			return errDamaged
+			return boltfile.ErrDamaged
 		}
 		found, _ := strconv.Atoi(string(meta.Get([]byte(formatKey))))
 		if found > format {
 			return fmt.Errorf("%w: %d, and this release reads %d", ErrNewerFormat, found, format)
 		}
 		if f.id = string(meta.Get([]byte(idKey))); found != format || f.id == "" || tx.Bucket([]byte(originsBucket)) == nil {
-			return errDamaged
+			return boltfile.ErrDamaged
 		}
 		_, err := allOrigins(tx)
 		return err
@@ -128,7 +88,7 @@ func (f *file) compactTo(path string) error {
 		return err
 	}
 	db.AllocSize = f.db.AllocSize
-	err = guard(func() error { return bbolt.Compact(db, f.db, 16<<20) })
+	err = boltfile.Guard(func() error { return bbolt.Compact(db, f.db, 16<<20) })
 	if err = cmp.Or(err, db.Sync(), db.Close()); err != nil {
 		_ = os.Remove(path)
 	}
@@ -139,9 +99,9 @@ func (f *file) compactTo(path string) error {
 func (s *Store) view(fn func(*bbolt.Tx) error) error {
 	s.fileMu.RLock()
 	f := s.file
-	err := guard(func() error { return f.db.View(fn) })
+	err := boltfile.Guard(func() error { return f.db.View(fn) })
 	s.fileMu.RUnlock()
-	if errors.Is(err, errDamaged) {
+	if errors.Is(err, boltfile.ErrDamaged) {
 		s.writeMu.Lock()
 		defer s.writeMu.Unlock()
 		if s.file == f {
@@ -160,8 +120,8 @@ func (s *Store) update(maxSize int64, fn func(*bbolt.Tx) error) error {
 		}
 	}
 	s.file.db.MaxSize = int(min(maxSize, int64(^uint(0)>>1)))
-	err := guard(func() error { return s.file.db.Update(fn) })
-	if errors.Is(err, errDamaged) {
+	err := boltfile.Guard(func() error { return s.file.db.Update(fn) })
+	if errors.Is(err, boltfile.ErrDamaged) {
 		s.replaceDamaged(err)
 	}
 	return err
@@ -170,7 +130,7 @@ func (s *Store) update(maxSize int64, fn func(*bbolt.Tx) error) error {
 // openOrSetAside opens the file, or a new one if it is damaged.
 func (s *Store) openOrSetAside() (*file, error) {
 	f, err := openFile(s.cfg.Path, s.cfg.MaxSize)
-	if errors.Is(err, errDamaged) {
+	if errors.Is(err, boltfile.ErrDamaged) {
 		return s.setAside(err)
 	}
 	return f, err

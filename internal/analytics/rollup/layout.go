@@ -2,11 +2,12 @@ package rollup
 
 import (
 	"encoding/binary"
-	"errors"
 	"strings"
 	"time"
 
 	"go.etcd.io/bbolt"
+
+	"github.com/sluicemedia/sluice/internal/base/boltfile"
 )
 
 // The file has these buckets and keys in format 1:
@@ -98,9 +99,6 @@ type origin struct {
 	bucket, journal, days, rows *bbolt.Bucket
 }
 
-// errDamaged marks faults in the structure of the file.
-var errDamaged = errors.New("the file is damaged")
-
 // openOrigin returns nil if the origin does not exist.
 func openOrigin(tx *bbolt.Tx, id string) (*origin, error) {
 	b := tx.Bucket([]byte(originsBucket)).Bucket([]byte(id))
@@ -113,7 +111,7 @@ func openOrigin(tx *bbolt.Tx, id string) (*origin, error) {
 		journal: b.Bucket([]byte(journalBucket)), days: b.Bucket([]byte(daysBucket)), rows: b.Bucket([]byte(rowsBucket)),
 	}
 	if d.err != nil || o.journal == nil || o.days == nil || o.rows == nil {
-		return nil, errDamaged
+		return nil, boltfile.ErrDamaged
 	}
 	return o, nil
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/analytics/schema"
+	"github.com/sluicemedia/sluice/internal/base/boltfile"
 )
 
 func TestPeakViewers(t *testing.T) {
@@ -109,7 +110,7 @@ func FuzzMessages(f *testing.F) {
 		if p := new(Partial); p.UnmarshalBinary(data) == nil {
 			p.Summary()
 		}
-		if err := s.Import(data); errors.Is(err, errDamaged) {
+		if err := s.Import(data); errors.Is(err, boltfile.ErrDamaged) {
 			t.Fatal(err)
 		} else if err == nil {
 			_, err := s.Query(t.Context(), allTime())

@@ -20,6 +20,7 @@ import (
 
 	"github.com/sluicemedia/sluice/internal/analytics/analyticstest"
 	"github.com/sluicemedia/sluice/internal/analytics/schema"
+	"github.com/sluicemedia/sluice/internal/base/boltfile"
 	"github.com/sluicemedia/sluice/internal/base/diskspace"
 )
 
@@ -329,7 +330,7 @@ func TestDamageFoundByQuery(t *testing.T) {
 		content := slices.Clone(content)
 		clear(content[row-row%os.Getpagesize():][:16])
 		s := open(t, Config{Path: writeFile(t, content)})
-		if _, err := s.Query(t.Context(), q); err != nil && !errors.Is(err, errDamaged) {
+		if _, err := s.Query(t.Context(), q); err != nil && !errors.Is(err, boltfile.ErrDamaged) {
 			t.Fatal(err)
 		}
 		readFile(t, s.cfg.Path+".damaged")

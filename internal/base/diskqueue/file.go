@@ -13,14 +13,14 @@ import (
 	"fmt"
 	"math"
 	"os"
-	"runtime/debug"
 	"strings"
 	"sync"
 	"syscall"
 	"time"
 
 	"go.etcd.io/bbolt"
-	bolterrors "go.etcd.io/bbolt/errors"
+
+	"github.com/sluicemedia/sluice/internal/base/boltfile"
 )
 
 // MetaBucket is the bucket that holds a file's format and ID.
@@ -79,19 +79,17 @@ func isCorruption(err error) bool {
 	return !errors.As(err, &system) && !errors.Is(err, ErrInUse) && !errors.Is(err, errNewerFormat)
 }
 
-func openBolt(path string) (db *bbolt.DB, err error) {
-	err = recoverFault(func() (err error) {
-		if db, err = bbolt.Open(path, 0o600, &bbolt.Options{Timeout: lockTimeout, FreelistType: bbolt.FreelistMapType}); err == nil {
-			db.AllocSize = growthStep
-		}
-		return err
-	})
+func openBolt(path string) (*bbolt.DB, error) {
+	db, err := boltfile.Open(path, lockTimeout)
+	if err == nil {
+		db.AllocSize = growthStep
+	}
 	return db, err
 }
 
 func openFile(path string, load func(*bbolt.Tx) error) (*File, error) {
 	db, err := openBolt(path)
-	if errors.Is(err, bolterrors.ErrTimeout) {
+	if errors.Is(err, boltfile.ErrInUse) {
 		return nil, ErrInUse
 	}
 	if err != nil {
@@ -137,31 +135,19 @@ func (f *File) ID() string { return f.id }
 func (f *File) View(op func(*bbolt.Tx) error) error {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	return recoverFault(func() error { return f.db.View(op) })
+	return boltfile.Guard(func() error { return f.db.View(op) })
 }
 
 // Update runs op in a durable transaction that adds no records. It may use the disk's reserve.
 func (f *File) Update(op func(*bbolt.Tx) error) error {
 	f.writeMu.Lock()
 	defer f.writeMu.Unlock()
-	return recoverFault(func() error { return f.db.Update(op) })
+	return boltfile.Guard(func() error { return f.db.Update(op) })
 }
 
 // Close closes and unlocks the file.
 func (f *File) Close() error {
 	f.writeMu.Lock()
 	defer f.writeMu.Unlock()
-	return recoverFault(f.db.Close)
-}
-
-// recoverFault runs op and converts a panic or a memory fault, which bbolt can cause on
-// a corrupt file, to an error.
-func recoverFault(op func() error) (err error) {
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
-	defer func() {
-		if r := recover(); r != nil {
-			err = fmt.Errorf("the outbox is damaged: %v", r)
-		}
-	}()
-	return op()
+	return boltfile.Guard(f.db.Close)
 }

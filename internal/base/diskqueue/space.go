@@ -12,6 +12,7 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/sluicemedia/sluice/internal/base/atomicfile"
+	"github.com/sluicemedia/sluice/internal/base/boltfile"
 	"github.com/sluicemedia/sluice/internal/base/diskspace"
 )
 
@@ -68,7 +69,7 @@ func (f *File) Append(stored int64, op func(tx *bbolt.Tx, limit int64) error) er
 		f.db.MaxSize = int(min(f.allowance+workspace+growthStep, math.MaxInt))
 		defer func() { f.db.MaxSize = 0 }()
 	}
-	err := recoverFault(func() error { return f.db.Update(func(tx *bbolt.Tx) error { return op(tx, limit) }) })
+	err := boltfile.Guard(func() error { return f.db.Update(func(tx *bbolt.Tx) error { return op(tx, limit) }) })
 	if errors.Is(err, bolterrors.ErrMaxSizeReached) {
 		return diskspace.ErrLow
 	}
@@ -98,7 +99,7 @@ func (f *File) Shrink() error {
 	size, used, err := f.measure()
 	if err == nil && size >= minShrink && used <= min(size/4, maxShrinkCopy) {
 		if free, known := diskspace.Free(f.path); !known || free >= 4*used {
-			err = recoverFault(f.rewrite)
+			err = boltfile.Guard(f.rewrite)
 		}
 	}
 	if err != nil {
@@ -119,7 +120,7 @@ func (f *File) rewrite() error {
 	if err != nil {
 		return err
 	}
-	if err = recoverFault(func() error { return bbolt.Compact(db, f.db, 0) }); err == nil {
+	if err = boltfile.Guard(func() error { return bbolt.Compact(db, f.db, 0) }); err == nil {
 		err = os.Rename(temp, f.path)
 	}
 	if err != nil {
