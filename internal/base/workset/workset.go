@@ -1,7 +1,10 @@
 // Package workset provides a set of names that wait for a worker goroutine.
 package workset
 
-import "sync"
+import (
+	"context"
+	"sync"
+)
 
 // Set collects names without blocking the producer. A name that is added several
 // times before the worker takes it is returned once, so the worker must act on the
@@ -24,6 +27,21 @@ func (s *Set) Add(name string) {
 	select {
 	case s.wake <- struct{}{}:
 	default:
+	}
+}
+
+// Run calls handle for each name that is added, until ctx is done. handle may call Add.
+// A worker that also waits for other events uses Wake and Take instead.
+func (s *Set) Run(ctx context.Context, handle func(name string)) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.wake:
+		}
+		for name := range s.Take() {
+			handle(name)
+		}
 	}
 }
 

@@ -1,6 +1,25 @@
 package workset
 
-import "testing"
+import (
+	"testing"
+	"testing/synctest"
+)
+
+func TestRunHandlesNameAddedMeanwhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, calls := New(), 0
+		s.Add("a")
+		go s.Run(t.Context(), func(name string) {
+			if calls++; calls == 1 {
+				s.Add(name)
+			}
+		})
+		synctest.Wait()
+		if calls != 2 {
+			t.Errorf("got %d calls, want 2", calls)
+		}
+	})
+}
 
 func TestSetMergesRepeatedNames(t *testing.T) {
 	s := New()

@@ -88,31 +88,29 @@ func (s *Service) OnRoomEvent(e sfu.Event) {
 func (s *Service) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	for {
-		select {
-		case <-ctx.Done():
+	s.due.Run(ctx, func(name string) {
+		if name != allRooms {
+			s.follow(ctx, name, &running)
 			return
-		case <-s.due.Wake():
 		}
-		rooms := s.due.Take()
-		if _, all := rooms[allRooms]; all {
-			for room := range s.cfg.Rooms.Names("") {
-				rooms[room] = struct{}{}
-			}
+		for name := range s.cfg.Rooms.Names("") {
+			s.follow(ctx, name, &running)
 		}
-		for room := range rooms {
-			if m := s.mixer(room); m != nil {
-				m.wake()
-			} else if s.isWanted(room) {
-				m = newMixer(s, room)
-				s.setMixer(room, m)
-				running.Go(func() {
-					m.run(ctx)
-					s.setMixer(room, nil)
-					s.due.Add(room) // a source may have started while it stopped
-				})
-			}
-		}
+	})
+}
+
+// follow wakes a room's mixer, or starts one if it is needed.
+func (s *Service) follow(ctx context.Context, room string, running *sync.WaitGroup) {
+	if m := s.mixer(room); m != nil {
+		m.wake()
+	} else if s.isWanted(room) {
+		m = newMixer(s, room)
+		s.setMixer(room, m)
+		running.Go(func() {
+			m.run(ctx)
+			s.setMixer(room, nil)
+			s.due.Add(room) // a source may have started while it stopped
+		})
 	}
 }
 

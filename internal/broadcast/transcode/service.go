@@ -85,22 +85,15 @@ func (s *Service) OnRoomEvent(e sfu.Event) {
 func (s *Service) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	for {
-		select {
-		case <-ctx.Done():
+	s.changed.Run(ctx, func(name string) {
+		if name != allRooms {
+			s.follow(ctx, name, &running)
 			return
-		case <-s.changed.Wake():
 		}
-		for name := range s.changed.Take() {
-			if name != allRooms {
-				s.follow(ctx, name, &running)
-				continue
-			}
-			for name := range s.cfg.Rooms.Names("") {
-				s.follow(ctx, name, &running)
-			}
+		for name := range s.cfg.Rooms.Names("") {
+			s.follow(ctx, name, &running)
 		}
-	}
+	})
 }
 
 // follow starts a room's goroutine if it is needed and does not run yet.

@@ -123,20 +123,11 @@ func (s *Service) call(room string) *call {
 
 // Run updates the plans until ctx is done.
 func (s *Service) Run(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			for _, c := range s.calls {
-				c.timer.Stop()
-			}
-			return
-		case <-s.due.Wake():
-		}
-		for room := range s.due.Take() {
-			s.update(room)
-		}
+	s.due.Run(ctx, s.update)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, c := range s.calls {
+		c.timer.Stop()
 	}
 }
 

@@ -36,18 +36,7 @@ func NewSpeakers(hub *events.Hub, rooms *sfu.Rooms, log *slog.Logger) *Speakers 
 }
 
 // Run watches the rooms that have listeners, until ctx is done.
-func (s *Speakers) Run(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-s.changed.Wake():
-		}
-		for room := range s.changed.Take() {
-			s.update(room)
-		}
-	}
-}
+func (s *Speakers) Run(ctx context.Context) { s.changed.Run(ctx, s.update) }
 
 func (s *Speakers) update(room string) {
 	feed := s.feeds[room]
