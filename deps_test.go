@@ -73,7 +73,7 @@ var mayImport = map[string][]string{
 	"conformance/mutant":          {"github.com/pion"},
 	"egress":                      {"egress/adapt", "github.com/pion", "golang.org/x/sys"},
 	"egress/adapt":                {},
-	"events":                      {"github.com/coder/websocket"},
+	"events":                      {"github.com/coder/websocket", "golang.org/x/time"},
 	"events/webhook":              {"events", "go.etcd.io/bbolt", "github.com/standard-webhooks/standard-webhooks"},
 	"gateway/cert":                {"golang.org/x/crypto", "github.com/go-jose/go-jose"},
 	"gateway/doctor":              {"whip", "whep", "github.com/pion", "golang.org/x/sys"},

@@ -4,7 +4,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"time"
+
+	"golang.org/x/time/rate"
 
 	"github.com/sluicemedia/sluice/internal/base/jsonbody"
 )
@@ -40,16 +41,16 @@ type reply struct {
 // is not safe for concurrent use.
 type Commands struct {
 	hooks   Socket
-	limiter bucket
+	limiter *rate.Limiter
 }
 
 // NewCommands returns a Commands that uses the functions of s.
-func NewCommands(s Socket) *Commands { return &Commands{s, bucket{commandBurst, time.Now()}} }
+func NewCommands(s Socket) *Commands { return &Commands{s, rate.NewLimiter(commandRate, commandBurst)} }
 
 // Execute executes a command and returns the encoded reply. The error is
 // ErrTooManyMessages if the client sends far too much and should be disconnected.
 func (c *Commands) Execute(message []byte, isText bool) ([]byte, error) {
-	if !c.limiter.take(commandRate, commandBurst, time.Now()) {
+	if !c.limiter.Allow() {
 		return nil, ErrTooManyMessages
 	}
 	return c.execute(message, isText).encode()

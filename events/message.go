@@ -144,7 +144,7 @@ func (h *Hub) sendAddressed(room string, m Message) (Event, error) {
 		return Event{}, ErrNotParticipant
 	}
 	for range 1 + len(data)/signalBytes {
-		if !sender.signals.take(signalRate, signalBurst, now) {
+		if !sender.signals.AllowN(now, 1) {
 			return Event{}, ErrTooManyMessages
 		}
 	}

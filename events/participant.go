@@ -11,6 +11,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/sluicemedia/sluice/internal/base/jsonbody"
 )
 
@@ -79,7 +81,7 @@ type member struct {
 	listener *Listener // nil while the participant is disconnected
 	leaveBy  time.Time // applies while listener is nil
 	inbox    inbox
-	signals  bucket // limits its addressed messages
+	signals  *rate.Limiter // limits its addressed messages
 }
 
 var participantKey = regexp.MustCompile(`^[\w-]{16,64}$`)
@@ -169,7 +171,7 @@ func (l *roomLog) putParticipant(t Type, p Participant) error {
 func (l *roomLog) trackMember(t Type, id string) {
 	switch t {
 	case ParticipantJoined:
-		l.members[id] = &member{leaveBy: time.Now().Add(moveGrace)}
+		l.members[id] = &member{leaveBy: time.Now().Add(moveGrace), signals: rate.NewLimiter(signalRate, signalBurst)}
 	case ParticipantLeft:
 		l.dismiss(l.members[id])
 		delete(l.members, id)

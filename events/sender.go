@@ -3,6 +3,8 @@ package events
 import (
 	"strings"
 	"time"
+
+	"golang.org/x/time/rate"
 )
 
 // Rate limits in messages per second, and their bursts, for one sender, for the claimed
@@ -28,31 +30,38 @@ func splitSender(sender string) (address, person string) {
 
 // senderLimiter limits the rate of messages in a room. The log's mutex guards it.
 type senderLimiter struct {
-	all  *bucket
+	all  *rate.Limiter
 	each map[string]*bucket
+}
+
+// bucket is the token bucket of a sender or an address.
+type bucket struct {
+	*rate.Limiter
+	used time.Time // of the last message, even if it was refused
 }
 
 // allow reports whether the limits of the sender and of the room permit another
 // message, and counts it.
 func (s *senderLimiter) allow(sender string, now time.Time) bool {
 	if s.all == nil {
-		s.all = &bucket{roomBurst, now}
+		s.all = rate.NewLimiter(roomRate, roomBurst)
 	}
 	address, person := splitSender(sender)
-	if s.all.refill(roomRate, roomBurst, now); s.all.tokens > roomReserve && s.each[person] != nil {
+	if s.all.TokensAt(now) > roomReserve && s.each[person] != nil {
 		address = ""
 	}
 	// An address at its limit gets no further buckets, and a person at its limit takes
 	// nothing from the address.
-	if b := s.each[address]; b != nil && !b.refill(addressRate, addressBurst, now) {
-		return false
+	if b := s.each[address]; b != nil {
+		if b.used = now; b.TokensAt(now) < 1 {
+			return false
+		}
 	}
-	return s.take(person, senderRate, senderBurst, now) && s.take(address, addressRate, addressBurst, now) &&
-		s.all.take(roomRate, roomBurst, now)
+	return s.take(person, senderRate, senderBurst, now) && s.take(address, addressRate, addressBurst, now) && s.all.AllowN(now, 1)
 }
 
 // take takes a token from the bucket of a key. The empty key has no limit.
-func (s *senderLimiter) take(key string, rate, burst float64, now time.Time) bool {
+func (s *senderLimiter) take(key string, limit rate.Limit, burst int, now time.Time) bool {
 	if key == "" {
 		return true
 	}
@@ -64,40 +73,20 @@ func (s *senderLimiter) take(key string, rate, burst float64, now time.Time) boo
 		if s.each == nil {
 			s.each = make(map[string]*bucket)
 		}
-		b = &bucket{burst, now}
+		b = &bucket{Limiter: rate.NewLimiter(limit, burst)}
 		s.each[key] = b
 	}
-	return b.take(rate, burst, now)
+	b.used = now
+	return b.AllowN(now, 1)
 }
 
 // evictIdle removes the senders that have been idle for as long as a sender's bucket takes to
 // refill, and reports whether there is space for another.
 func (s *senderLimiter) evictIdle(now time.Time) bool {
 	for sender, b := range s.each {
-		if now.Sub(b.at).Seconds()*senderRate >= senderBurst {
+		if now.Sub(b.used).Seconds()*senderRate >= senderBurst {
 			delete(s.each, sender)
 		}
 	}
 	return len(s.each) < maxSenders
-}
-
-// bucket is a token bucket.
-type bucket struct {
-	tokens float64
-	at     time.Time
-}
-
-// refill adds the tokens that are due, and reports whether there is one.
-func (b *bucket) refill(rate, burst float64, now time.Time) bool {
-	b.tokens = min(burst, b.tokens+max(0, now.Sub(b.at).Seconds())*rate)
-	b.at = now
-	return b.tokens >= 1
-}
-
-func (b *bucket) take(rate, burst float64, now time.Time) bool {
-	if !b.refill(rate, burst, now) {
-		return false
-	}
-	b.tokens--
-	return true
 }
