@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/events"
+	"github.com/sluicemedia/sluice/internal/base/retry"
 	"github.com/sluicemedia/sluice/internal/node/noderpc"
 )
 
@@ -282,10 +283,7 @@ func (q *queue) deliver(room string, p *pendingRoom) {
 			q.log.Debug("room events were not delivered: no owner accepts them", "room", room, "events", len(b.Events), "err", err)
 			q.abandon(b)
 		}
-		select {
-		case <-q.ctx.Done():
-		case <-time.After(delay):
-		}
+		_ = retry.Sleep(q.ctx, delay) // the loop ends when the queue is closed
 		delay = min(2*delay, maxRetryDelay)
 	}
 }
