@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os/exec"
 	"path/filepath"
@@ -17,6 +16,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/testenv"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -38,7 +38,7 @@ func TestComposeHTTPS(t *testing.T) {
 	checkEnvironment(t, settings)
 	checkPublishedPorts(t, o, settings)
 
-	ports, tokens := unusedPorts(t, 3), filepath.Join(dir, "tokens")
+	ports, tokens := testenv.FreePorts(t, 3), filepath.Join(dir, "tokens")
 	secure, plain := ports[0], ports[1]
 	writeComposeFile(t, tokens, fmt.Sprint(o.at("configs.tokens.content")))
 	onHost := strings.NewReplacer(
@@ -102,23 +102,6 @@ func checkPublishedPorts(t *testing.T, o object, settings map[string]string) {
 	if want = slices.Compact(want); !slices.Equal(got, want) {
 		t.Errorf("got the published ports %q, want %q", got, want)
 	}
-}
-
-// unusedPorts returns distinct loopback ports that are free for both TCP and UDP.
-func unusedPorts(t *testing.T, count int) (ports []int) {
-	t.Helper()
-	for len(ports) < count {
-		tcp, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer tcp.Close()
-		if udp, err := net.ListenPacket("udp", tcp.Addr().String()); err == nil {
-			udp.Close()
-			ports = append(ports, tcp.Addr().(*net.TCPAddr).Port)
-		}
-	}
-	return ports
 }
 
 // statusOf returns the status of a GET request, or 0 if it fails.

@@ -1,44 +1,25 @@
 package gateway_test
 
 import (
-	"bytes"
 	"log/slog"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/testlog"
 )
-
-// syncBuffer is a log buffer that is safe for concurrent use.
-type syncBuffer struct {
-	mu   sync.Mutex
-	text bytes.Buffer
-}
-
-func (l *syncBuffer) Write(b []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(b)
-}
-
-func (l *syncBuffer) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.String()
-}
 
 // TestPreflightWarnings checks that a starting node logs a warning with advice for each
 // failed check, and none otherwise.
 func TestPreflightWarnings(t *testing.T) {
-	run := func(change func(*gateway.Config)) *syncBuffer {
+	run := func(change func(*gateway.Config)) *testlog.Buffer {
 		cfg := fixture.DefaultConfig(t)
 		cfg.HTTP, cfg.Media, cfg.TURN, cfg.Admin, cfg.Data = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", "off", t.TempDir()
 		change(&cfg)
-		log := new(syncBuffer)
+		log := new(testlog.Buffer)
 		n := gatewaytest.Run(t, cfg, slog.New(slog.NewTextHandler(log, nil)))
 		if err := n.Stop(); err != nil { // Stop waits for the checks
 			t.Fatal(err)

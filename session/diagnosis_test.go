@@ -5,11 +5,11 @@ import (
 	"log/slog"
 	"net/netip"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/test/testlog"
 	"github.com/sluicemedia/sluice/session/internal/transport"
 )
 
@@ -26,7 +26,7 @@ func (a fakeDiagnosis) Diagnose(time.Time) transport.Cause {
 // A problem appears in and disappears from the session's status, and is logged only
 // once.
 func TestProblemsAppearAndClear(t *testing.T) {
-	log := &lockedBuffer{}
+	log := &testlog.Buffer{}
 	table, err := NewTable(Config{Node: "n1", Media: netip.MustParseAddrPort("127.0.0.1:0")}, slog.New(slog.NewTextHandler(log, nil)))
 	if err != nil {
 		t.Fatal(err)
@@ -103,22 +103,4 @@ func TestProblemLogIsRateLimited(t *testing.T) {
 	if got := strings.Count(log.String(), "session has a problem"); got < problemLogBurst || got > 2*problemLogBurst {
 		t.Errorf("%d sessions: got %d log lines, want about %d", 10*problemLogBurst, got, problemLogBurst)
 	}
-}
-
-// lockedBuffer is a log buffer that is safe for concurrent use.
-type lockedBuffer struct {
-	mu  sync.Mutex
-	buf bytes.Buffer
-}
-
-func (b *lockedBuffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.buf.Write(p)
-}
-
-func (b *lockedBuffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.buf.String()
 }

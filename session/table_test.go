@@ -1,7 +1,6 @@
 package session_test
 
 import (
-	"bytes"
 	"errors"
 	"log/slog"
 	"net"
@@ -9,7 +8,6 @@ import (
 	"regexp"
 	"runtime"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -18,6 +16,7 @@ import (
 
 	"github.com/sluicemedia/sluice/egress"
 	"github.com/sluicemedia/sluice/internal/test/testenv"
+	"github.com/sluicemedia/sluice/internal/test/testlog"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/session"
 )
@@ -246,29 +245,11 @@ func TestChurn(t *testing.T) {
 	}
 }
 
-// lines is a log buffer that is safe for concurrent use.
-type lines struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (l *lines) Write(b []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.Write(b)
-}
-
-func (l *lines) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.String()
-}
-
 // The end of a session is logged in one line that reveals neither the session URL nor
 // an address.
 func TestLogLine(t *testing.T) {
 	t.Parallel()
-	var log lines
+	var log testlog.Buffer
 	table, err := session.NewTable(session.Config{Node: "n1", Media: netip.MustParseAddrPort("127.0.0.1:0")},
 		slog.New(slog.NewTextHandler(&log, nil)))
 	if err != nil {

@@ -24,6 +24,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/testenv"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -297,7 +298,7 @@ func TestCertificateLifetime(t *testing.T) {
 	}
 	must(t, n.Stop())
 
-	address := netip.MustParseAddrPort(unusedAddress(t))
+	address := netip.MustParseAddrPort(testenv.FreeAddress(t))
 	pebble.Start(gatewaytest.PebbleOptions{TLSPort: int(address.Port()), Life: time.Hour})
 	n = gatewaytest.Start(t, withCertificates, func(c *gateway.Config) { c.HTTP = address.String() })
 	testwait.Eventually(t, "a lifetime of an hour", func() bool {

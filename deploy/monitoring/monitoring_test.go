@@ -162,12 +162,3 @@ func offerOnly(t *testing.T, client *http.Client, url string, direction webrtc.R
 	status, _ := request(t, client, http.MethodPost, url, "application/sdp", offer.SDP)
 	return status
 }
-
-// unusedAddress returns a loopback address whose TCP port is free, but not reserved.
-func unusedAddress(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	defer l.Close()
-	return l.Addr().String()
-}

@@ -23,6 +23,7 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/testenv"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
@@ -55,7 +56,7 @@ func startPrometheus(t *testing.T, nodes []*gatewaytest.Binary) prometheus {
 	targets := fmt.Sprintf("[%q, %q, %q]", nodes[0].Admin, nodes[1].Admin, nodes[2].Admin)
 	config := regexp.MustCompile(`targets: .*`).ReplaceAllString(readFile(t, "prometheus.yaml"), "targets: "+targets)
 	config = strings.NewReplacer("15s", "5s", "alerts.yaml", rules).Replace(config) + fmt.Sprintf(serviceMonitorJob, targets)
-	address := unusedAddress(t)
+	address := testenv.FreeAddress(t)
 	gatewaytest.StartProcess(t, "prometheus", exec.Command(gatewaytest.Tool(t, "prometheus"),
 		"--config.file", tempFile(t, "prometheus.yaml", config), "--storage.tsdb.path", t.TempDir(), "--web.listen-address", address), nil)
 	p := prometheus{t, "http://" + address}
@@ -200,7 +201,7 @@ func startCluster(t *testing.T) (nodes []*gatewaytest.Binary, client *http.Clien
 	}))
 	t.Cleanup(receiver.Close)
 	certificate, roots := newCertificate(t)
-	addresses := []string{unusedAddress(t), unusedAddress(t), unusedAddress(t)}
+	addresses := []string{testenv.FreeAddress(t), testenv.FreeAddress(t), testenv.FreeAddress(t)}
 	for i, address := range addresses {
 		nodes = append(nodes, gatewaytest.StartBinary(t, gatewaytest.BinaryOptions{Flags: []string{
 			"--node", fmt.Sprint("n", i+1), "--cluster", address, "--join", strings.Join(addresses, ","), "--bootstrap-expect", "3",

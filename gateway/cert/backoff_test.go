@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/gateway/cert"
+	"github.com/sluicemedia/sluice/internal/test/testlog"
 )
 
 const domain = "media.example.org"
@@ -50,12 +51,12 @@ func TestRetryAfterSurvivesRestarts(t *testing.T) {
 		t.Run(tc.kind+" "+tc.retryAfter, func(t *testing.T) {
 			t.Parallel()
 			directory, roots, orders := newRefusingCA(t, tc.status, tc.kind, tc.retryAfter)
-			store, log := newMemStore(), &logBuffer{}
+			store, log := newMemStore(), &testlog.Buffer{}
 			cfg := cert.Config{Domains: []string{domain}, Directory: directory, Roots: roots, Node: "one", Store: store, Log: slog.New(slog.NewTextHandler(log, nil))}
 			wantWait(t, cert.New(cfg), store, tc.want)
 			k := restart(t, cfg)
 			k.Round(t.Context())
-			if got := orders(); got != 1 || !log.has("the authority asked to wait") {
+			if got := orders(); got != 1 || !log.Contains("the authority asked to wait") {
 				t.Errorf("got %d orders, want 1 and a log line about the wait", got)
 			}
 			k.Retry()

@@ -1,7 +1,6 @@
 package cert_test
 
 import (
-	"bytes"
 	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -25,6 +24,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/sluicemedia/sluice/gateway/cert"
+	"github.com/sluicemedia/sluice/internal/test/testlog"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -99,24 +99,6 @@ func (s *memStore) removePrefix(name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.entries, func(n string, _ entry) bool { return strings.HasPrefix(n, name) })
-}
-
-// logBuffer collects log output. It is safe for concurrent use.
-type logBuffer struct {
-	mu   sync.Mutex
-	text bytes.Buffer
-}
-
-func (l *logBuffer) Write(b []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(b)
-}
-
-func (l *logBuffer) has(text string) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return strings.Contains(l.text.String(), text)
 }
 
 func eventually(t *testing.T, what string, cond func() bool) {
@@ -200,14 +182,14 @@ func TestRefusedOrderLogsRemedyAndBacksOff(t *testing.T) {
 		t.Run(c.kind+c.retryAfter, func(t *testing.T) {
 			t.Parallel()
 			directory, roots, orders := newRefusingCA(t, c.status, c.kind, c.retryAfter)
-			store, log := newMemStore(), &logBuffer{}
+			store, log := newMemStore(), &testlog.Buffer{}
 			cfg := cert.Config{
 				Domains: []string{"media.example.org"}, Directory: directory, Roots: roots, Node: "one", Store: store,
 				Log: slog.New(slog.NewTextHandler(log, nil)),
 			}
 			begin := time.Now()
 			first, stop := run(t, cfg)
-			eventually(t, "a line with "+c.remedy, func() bool { return log.has(c.remedy) })
+			eventually(t, "a line with "+c.remedy, func() bool { return log.Contains(c.remedy) })
 			lock, ok := store.find("turn ")
 			if wait := lock.until.Sub(begin); !ok || wait < c.wait || wait > c.wait+20*time.Second {
 				t.Errorf("the next try is after %s, want %s", wait, c.wait)
@@ -234,17 +216,17 @@ func TestRefusedOrderLogsRemedyAndBacksOff(t *testing.T) {
 
 func TestUnreachableCAAndFailingStore(t *testing.T) {
 	t.Parallel()
-	store, log := newMemStore(), &logBuffer{}
+	store, log := newMemStore(), &testlog.Buffer{}
 	cfg := cert.Config{
 		Domains: []string{"media.example.org"}, Directory: "https://127.0.0.1:1/", Node: "one", Store: store, Log: slog.New(slog.NewTextHandler(log, nil)),
 	}
 	run(t, cfg)
-	eventually(t, "a line that names the authority", func() bool { return log.has("the node must reach https://127.0.0.1:1/") })
+	eventually(t, "a line that names the authority", func() bool { return log.Contains("the node must reach https://127.0.0.1:1/") })
 	store = newMemStore()
 	store.failing = errors.New("the disk is full")
 	cfg.Store = store
 	run(t, cfg)
-	eventually(t, "a line about the disk", func() bool { return log.has("the disk is full") })
+	eventually(t, "a line about the disk", func() bool { return log.Contains("the disk is full") })
 }
 
 // selfSigned returns a key and a certificate in the store's format.

@@ -14,11 +14,12 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/cert"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/testlog"
 )
 
 // TestE2ERevokedCertificateIsReplaced revokes a 90-day certificate at pebble.
 func TestE2ERevokedCertificateIsReplaced(t *testing.T) {
-	pebble, log := gatewaytest.NewPebble(t), &logBuffer{}
+	pebble, log := gatewaytest.NewPebble(t), &testlog.Buffer{}
 	k := cert.New(cert.Config{
 		Domains: []string{"localhost"}, Directory: pebble.Directory, Roots: pebble.Trusted(), Node: "one", Store: newMemStore(),
 		Log: slog.New(slog.NewTextHandler(log, nil)),
@@ -33,7 +34,7 @@ func TestE2ERevokedCertificateIsReplaced(t *testing.T) {
 		k.Round(t.Context())
 		c, err := k.Certificate(&tls.ClientHelloInfo{})
 		if err != nil {
-			t.Fatalf("%v\n%s", err, &log.text)
+			t.Fatalf("%v\n%s", err, log)
 		}
 		return c
 	}
@@ -47,7 +48,7 @@ func TestE2ERevokedCertificateIsReplaced(t *testing.T) {
 	if err := admin.RevokeCert(t.Context(), first.PrivateKey.(crypto.Signer), first.Leaf.Raw, acme.CRLReasonUnspecified); err != nil {
 		t.Fatal(err)
 	}
-	if round().Leaf.Equal(first.Leaf) || log.has("without naming") || log.has("not received") {
-		t.Errorf("got no new certificate from an order that names the revoked one:\n%s", &log.text)
+	if round().Leaf.Equal(first.Leaf) || log.Contains("without naming") || log.Contains("not received") {
+		t.Errorf("got no new certificate from an order that names the revoked one:\n%s", log)
 	}
 }

@@ -13,13 +13,14 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/cert"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/testlog"
 )
 
 // TestE2EOtherNodeAnswersChallenge has the CA validate against a node other than the
 // one that orders, first with only HTTP reachable, then with only TLS.
 func TestE2EOtherNodeAnswersChallenge(t *testing.T) {
 	pebble := gatewaytest.NewPebble(t)
-	store, log := newMemStore(), &logBuffer{}
+	store, log := newMemStore(), &testlog.Buffer{}
 	cfg := cert.Config{
 		Domains: []string{"localhost"}, Directory: pebble.Directory, Roots: pebble.Trusted(), Plain: true, Node: "orders", Store: store,
 		Log: slog.New(slog.NewTextHandler(log, nil)),
@@ -34,7 +35,7 @@ func TestE2EOtherNodeAnswersChallenge(t *testing.T) {
 	pebble.Start(gatewaytest.PebbleOptions{TLSPort: port(closed.Addr()), HTTPPort: port(plain.Listener.Addr()), Life: time.Hour})
 
 	k, stop := run(t, cfg)
-	eventually(t, "a line about port 443", func() bool { return log.has("port 443 of localhost must reach") })
+	eventually(t, "a line about port 443", func() bool { return log.Contains("port 443 of localhost must reach") })
 	k.Retry()
 	eventually(t, "a certificate by plain HTTP", func() bool { return !k.Expiry()["localhost"].IsZero() })
 	stop()

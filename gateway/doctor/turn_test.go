@@ -14,6 +14,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/doctor"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/testenv"
 )
 
 // turnServer is a pion TURN server, independent of the node's own.
@@ -121,7 +122,7 @@ func TestBrokenRelays(t *testing.T) {
 	})
 	t.Run("server down", func(t *testing.T) {
 		t.Parallel()
-		s := &turnServer{udp: freeAddr(t, "udp"), tcp: freeAddr(t, "tcp"), tls: freeAddr(t, "tcp")}
+		s := &turnServer{udp: testenv.FreeAddress(t), tcp: testenv.FreeAddress(t), tls: testenv.FreeAddress(t)}
 		n := gatewaytest.Start(t, s.configure(t, "any"))
 		s.expectRelays(t, visit(t, doctor.Target{URL: n.URL(), Patience: time.Second}), doctor.Fault, "no response", "ufw allow")
 	})

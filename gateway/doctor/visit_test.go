@@ -2,7 +2,6 @@ package doctor_test
 
 import (
 	"crypto/x509"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -33,25 +32,6 @@ func save(t *testing.T, path, text string) {
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-}
-
-// freeAddr returns a loopback address with no listener.
-func freeAddr(t *testing.T, network string) string {
-	t.Helper()
-	if network == "udp" {
-		c, err := net.ListenPacket(network, "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer c.Close()
-		return c.LocalAddr().String()
-	}
-	c, err := net.Listen(network, "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	return c.Addr().String()
 }
 
 // expectNoLeftovers asserts that doctor left no session or room behind.
@@ -143,7 +123,7 @@ func TestClosedMediaPort(t *testing.T) {
 
 func TestUnreachableServer(t *testing.T) {
 	t.Parallel()
-	r := visit(t, doctor.Target{URL: "http://" + freeAddr(t, "tcp")})
+	r := visit(t, doctor.Target{URL: "http://" + testenv.FreeAddress(t)})
 	expect(t, r, "http", doctor.Fault, "connection refused", "ss -lntp")
 	r = visit(t, doctor.Target{URL: "http://unknown.invalid"})
 	expect(t, r, "name", doctor.Fault, "unknown.invalid has no address", "dig unknown.invalid")
@@ -187,7 +167,7 @@ func TestPendingACMECertificate(t *testing.T) {
 	t.Parallel()
 	var cfg gateway.Config
 	n := gatewaytest.Start(t, func(c *gateway.Config) {
-		c.ACMEDomains, c.ACMEDirectory = []string{"media.example.org"}, "https://"+freeAddr(t, "tcp")+"/directory"
+		c.ACMEDomains, c.ACMEDirectory = []string{"media.example.org"}, "https://"+testenv.FreeAddress(t)+"/directory"
 		cfg = *c
 	})
 	r := visit(t, doctor.Target{URL: n.LocalURL()})

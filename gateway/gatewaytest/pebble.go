@@ -22,6 +22,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/test/testenv"
 )
 
 // Pebble is Let's Encrypt's ACME test server. It validates names that resolve to
@@ -53,7 +55,7 @@ func NewPebble(t testing.TB) *Pebble {
 	t.Helper()
 	dir := t.TempDir()
 	p := &Pebble{t: t, CA: filepath.Join(dir, "cert.pem"), config: filepath.Join(dir, "config.json")}
-	p.Directory, p.management = "https://"+freeAddress(t)+"/dir", "https://"+freeAddress(t)
+	p.Directory, p.management = "https://"+testenv.FreeAddress(t)+"/dir", "https://"+testenv.FreeAddress(t)
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
@@ -88,18 +90,6 @@ func writePEM(t testing.TB, file, kind string, der []byte) {
 	if err := os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o600); err != nil {
 		t.Fatal(err)
 	}
-}
-
-// freeAddress returns an unused loopback address. The port is not reserved, so tests
-// that use it must not run in parallel.
-func freeAddress(t testing.TB) string {
-	t.Helper()
-	ln, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = ln.Close() }() // it was never used
-	return ln.Addr().String()
 }
 
 // Start runs the server until the test ends, and returns once it responds.

@@ -38,7 +38,7 @@ func TestWrongAdvertisedAddressIsLogged(t *testing.T) {
 	cfg, log := testConfig(t, actual.Addr().String())
 	x, _ := open(t, cfg)
 	put(x, 0, 10)
-	testwait.Eventually(t, "the address is logged", func() bool { return log.count("advertised as "+closed.Addr().String()) == 1 })
+	testwait.Eventually(t, "the address is logged", func() bool { return log.Count("advertised as "+closed.Addr().String()) == 1 })
 }
 
 func TestTooFewReplicas(t *testing.T) {
@@ -48,7 +48,7 @@ func TestTooFewReplicas(t *testing.T) {
 	cfg, log := testConfig(t, broker.ListenAddrs()...)
 	x, stop := open(t, cfg)
 	put(x, 0, 100)
-	testwait.Eventually(t, "the cause is logged", func() bool { return log.count("cause=NOT_ENOUGH_REPLICAS") == 1 })
+	testwait.Eventually(t, "the cause is logged", func() bool { return log.Count("cause=NOT_ENOUGH_REPLICAS") == 1 })
 	if s := x.Stats(); s.Records != 100 || s.Sent+s.Rejected != 0 {
 		t.Errorf("got %+v, want all 100 events kept", s)
 	}

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -20,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicemedia/sluice/internal/analytics/schema"
+	"github.com/sluicemedia/sluice/internal/test/testlog"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -35,26 +35,9 @@ func startBroker(t *testing.T, options ...kfake.Opt) *kfake.Cluster {
 	return broker
 }
 
-type logBuffer struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (b *logBuffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.text.Write(p)
-}
-
-func (b *logBuffer) count(text string) int {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return strings.Count(b.text.String(), text)
-}
-
-func testConfig(t *testing.T, brokers ...string) (Config, *logBuffer) {
+func testConfig(t *testing.T, brokers ...string) (Config, *testlog.Buffer) {
 	t.Helper()
-	log := &logBuffer{}
+	log := &testlog.Buffer{}
 	return Config{
 		Target: Target{Brokers: brokers, Topic: topic, Credentials: func() (Credentials, error) { return Credentials{}, nil }},
 		Path:   filepath.Join(t.TempDir(), "kafka.db"), MaxBytes: 8 << 20, Log: slog.New(slog.NewTextHandler(log, nil)),
@@ -158,7 +141,7 @@ func TestFailingPartition(t *testing.T) {
 	cfg, log := testConfig(t, broker.ListenAddrs()...)
 	x, _ := open(t, cfg)
 	put(x, 0, 100)
-	testwait.Eventually(t, "the cause is logged", func() bool { return log.count("cause=authorization") > 0 })
+	testwait.Eventually(t, "the cause is logged", func() bool { return log.Count("cause=authorization") > 0 })
 	if s := x.Stats(); !s.Failing || s.Records < 100-int(s.Sent) || s.Sent == 100 || s.Oldest.IsZero() {
 		t.Errorf("got %+v, want a backlog", s)
 	}
@@ -176,14 +159,14 @@ func TestMissingTopicAndFullOutbox(t *testing.T) {
 	cfg.MaxBytes = 10 << 10
 	x, stop := open(t, cfg)
 	put(x, 0, 300)
-	testwait.Eventually(t, "the cause is logged", func() bool { return log.count(`cause="unknown topic"`) > 0 })
+	testwait.Eventually(t, "the cause is logged", func() bool { return log.Count(`cause="unknown topic"`) > 0 })
 	stop() // makes another attempt
 	s := x.Stats()
 	if s.Dropped == 0 || s.Records+int(s.Dropped) != 300 || s.Bytes > cfg.MaxBytes {
 		t.Errorf("got %+v, want 300 events kept or dropped", s)
 	}
 	for _, text := range []string{"cause=", "the outbox is full", "stay on this node"} {
-		if n := log.count(text); n != 1 {
+		if n := log.Count(text); n != 1 {
 			t.Errorf("%q was logged %d times, want once", text, n)
 		}
 	}
@@ -213,7 +196,7 @@ func TestRejectedEventIsSkipped(t *testing.T) {
 	put(x, 20, 50)
 	stop()
 	wantEvents(t, broker, 0, 50)
-	if s := x.Stats(); s.Rejected != 1 || s.Sent != 50 || s.Records != 0 || log.count("MESSAGE_TOO_LARGE") != 1 {
+	if s := x.Stats(); s.Rejected != 1 || s.Sent != 50 || s.Records != 0 || log.Count("MESSAGE_TOO_LARGE") != 1 {
 		t.Errorf("got %+v, want 50 sent and 1 rejected and logged", s)
 	}
 }

@@ -39,10 +39,10 @@ func TestTopicRefusesEverything(t *testing.T) {
 				cfg, log := testConfig(t, broker.ListenAddrs()...)
 				x, stop := open(t, cfg)
 				put(x, 0, count)
-				testwait.Eventually(t, "the cause is logged", func() bool { return log.count(refusal.Message) > 0 })
+				testwait.Eventually(t, "the cause is logged", func() bool { return log.Count(refusal.Message) > 0 })
 				failing := x.Stats().Failing
 				stop()
-				if s := x.Stats(); !failing || s.Records != count || s.Rejected != 0 || log.count("cause=refused") != 1 {
+				if s := x.Stats(); !failing || s.Records != count || s.Rejected != 0 || log.Count("cause=refused") != 1 {
 					t.Fatalf("got %+v, want an outage with %d events kept", s, count)
 				}
 				fault.Remove()
@@ -110,7 +110,7 @@ func TestCompression(t *testing.T) {
 			}
 			x, stop := open(t, cfg)
 			put(x, 0, 100)
-			testwait.Eventually(t, "the setting is logged", func() bool { return log.count("--kafka-compression") > 0 })
+			testwait.Eventually(t, "the setting is logged", func() bool { return log.Count("--kafka-compression") > 0 })
 			stop()
 
 			cfg.Compression = name

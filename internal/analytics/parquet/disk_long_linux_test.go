@@ -5,23 +5,18 @@ package parquet
 import (
 	"errors"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/diskspace"
+	"github.com/sluicemedia/sluice/internal/test/testenv"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // smallDisk returns a directory on a file system that is smaller than the registry's reserve.
 func smallDisk(t *testing.T) string {
 	t.Helper()
-	dir := t.TempDir()
-	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=32m"); err != nil {
-		t.Fatalf("mount a small disk, which requires root: %v", err)
-	}
-	t.Cleanup(func() { must(t, syscall.Unmount(dir, 0)) })
-	return dir
+	return testenv.SmallDisk(t, "32m")
 }
 
 // A backlog that may not grow is written before it overflows.

@@ -226,7 +226,7 @@ func TestRestartsAndBackoff(t *testing.T) {
 
 		s.encoders.refuse(errKilled)
 		s.encoders.running()[0].kill()
-		logged := s.log.count("transcoding failed")
+		logged := s.log.Count("transcoding failed")
 		s.after(2*time.Minute, Unavailable, Failed, "", 0)
 		starts := s.encoders.starts()[3:]
 		for i := range starts[1:] {
@@ -235,7 +235,7 @@ func TestRestartsAndBackoff(t *testing.T) {
 				t.Errorf("attempt %d: got a delay of %v, want about %v", i, got, nominal)
 			}
 		}
-		if n := s.log.count("transcoding failed") - logged; n != 1 {
+		if n := s.log.Count("transcoding failed") - logged; n != 1 {
 			t.Errorf("got %d log entries, want 1", n)
 		}
 		s.encoders.refuse(nil)
@@ -265,7 +265,7 @@ func TestStalledEncoder(t *testing.T) {
 		old.frozen.Store(true)
 		s.after(5*time.Second, Running, Overloaded, "t180 t360", 1)
 		s.after(2*time.Second, Running, "", "t180 t360", 1)
-		if old.ctx.Err() == nil || s.log.count("reason=stalled") != 1 {
+		if old.ctx.Err() == nil || s.log.Count("reason=stalled") != 1 {
 			t.Error("the stalled job was not killed and logged")
 		}
 		s.checkPause(rung, 6500*time.Millisecond)
@@ -349,7 +349,7 @@ func TestSourceChanges(t *testing.T) {
 		s.after(time.Second, Idle, NotNeeded, "", 0)
 		s.camera.set(3840, 2160, 100)
 		s.after(5*time.Second, Unavailable, TooLarge, "", 0)
-		if got := s.status().Detail; !strings.Contains(got, "3840x2160") || s.log.count("reason=too-large") != 1 {
+		if got := s.status().Detail; !strings.Contains(got, "3840x2160") || s.log.Count("reason=too-large") != 1 {
 			t.Errorf("got %q, want the size, and one log entry", got)
 		}
 		s.camera.set(1280, 720, 100)

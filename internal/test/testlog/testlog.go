@@ -1,0 +1,32 @@
+// Package testlog collects a log that a test reads while it is written.
+package testlog
+
+import (
+	"strings"
+	"sync"
+)
+
+// Buffer is an io.Writer that is safe for concurrent use. The zero value is empty.
+type Buffer struct {
+	mu   sync.Mutex // guards text
+	text strings.Builder
+}
+
+func (b *Buffer) Write(p []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.Write(p)
+}
+
+// String returns the log so far.
+func (b *Buffer) String() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.String()
+}
+
+// Contains reports whether text occurs in the log.
+func (b *Buffer) Contains(text string) bool { return strings.Contains(b.String(), text) }
+
+// Count returns how often text occurs in the log.
+func (b *Buffer) Count(text string) int { return strings.Count(b.String(), text) }
