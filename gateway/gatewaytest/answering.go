@@ -14,16 +14,13 @@ import (
 func Answer(t testing.TB, offer string, tune func(*webrtc.SettingEngine), list ...Codec) (v *Viewer, answer string) {
 	t.Helper()
 	list = withOfferedPayloadTypes(t, offer, list)
-	pc, err := newAPI(t, list, func(s *webrtc.SettingEngine) {
+	pc := Way{}.newPeer(t, newAPI(t, list, func(s *webrtc.SettingEngine) {
 		// The server refuses checks until it has the answer, and pion gives up after seven.
 		s.SetICEMaxBindingRequests(1000)
 		if tune != nil {
 			tune(s)
 		}
-	}).NewPeerConnection(webrtc.Configuration{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	}))
 	v = newViewer(t, pc, list)
 	if err := pc.SetRemoteDescription(webrtc.SessionDescription{Type: webrtc.SDPTypeOffer, SDP: offer}); err != nil {
 		t.Fatalf("set the offer: %v\n%s", err, offer)

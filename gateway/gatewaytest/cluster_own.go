@@ -112,7 +112,7 @@ func (c *Cluster) Play(url string) *OwnClient {
 			if err != nil {
 				return nil, err
 			}
-			_, err = pc.AddTransceiverFromKind(webrtc.RTPCodecTypeVideo, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionRecvonly})
+			err = addReceiver(pc, webrtc.RTPCodecTypeVideo)
 			return pc, err
 		}
 		var a frameAssembler

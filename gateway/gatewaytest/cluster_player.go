@@ -86,7 +86,7 @@ func (p *PlainPlayer) session(ctx context.Context) (err error) {
 		reading.Go(func() { drain(receiver.Read) })
 		reading.Go(func() { p.Seen.Watch(track) })
 	})
-	if _, err := pc.AddTransceiverFromKind(webrtc.RTPCodecTypeVideo, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionRecvonly}); err != nil {
+	if err := addReceiver(pc, webrtc.RTPCodecTypeVideo); err != nil {
 		return err
 	}
 	opening, cancel := context.WithTimeout(ctx, 10*time.Second)

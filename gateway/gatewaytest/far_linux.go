@@ -228,7 +228,7 @@ func (c *farClient) play(ctx context.Context, t testing.TB) error {
 		c.work.Go(func() { drain(receiver.Read) })
 		c.work.Go(func() { c.watch(track) })
 	})
-	if _, err := pc.AddTransceiverFromKind(webrtc.RTPCodecTypeVideo, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionRecvonly}); err != nil {
+	if err := addReceiver(pc, webrtc.RTPCodecTypeVideo); err != nil {
 		return err
 	}
 	s, err := (&whep.Client{URL: c.o.URL + "/whep/" + c.o.Room}).Play(ctx, pc)

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pion/rtcp"
 	"github.com/pion/webrtc/v4"
 
 	"github.com/sluicemedia/sluice/whip"
@@ -56,7 +55,10 @@ func PublishFilm(t testing.TB, url string, f Film) *FilmPublisher {
 	}
 	for _, c := range list {
 		sender := conn.addTrack(t, c, next[c.Kind])
-		conn.running.Go(func() { p.listen(sender) })
+		conn.onKeyframeRequest(sender, func() {
+			p.requests.Add(1)
+			p.keyframeDue.Store(true)
+		})
 	}
 	p.Session = conn.publish(t, url)
 	return p
@@ -80,23 +82,6 @@ func (p *FilmPublisher) nextFrame(units [][]byte, at int) int {
 func startsGroup(unit []byte) bool {
 	at := nextStart(unit, 0)
 	return at >= 0 && at+3 < len(unit) && unit[at+3]&0x1f == 7
-}
-
-// listen handles keyframe requests.
-func (p *FilmPublisher) listen(sender *webrtc.RTPSender) {
-	for {
-		packets, _, err := sender.ReadRTCP()
-		if err != nil {
-			return
-		}
-		for _, packet := range packets {
-			switch packet.(type) {
-			case *rtcp.PictureLossIndication, *rtcp.FullIntraRequest:
-				p.requests.Add(1)
-				p.keyframeDue.Store(true)
-			}
-		}
-	}
 }
 
 // Requests returns the number of keyframe requests received.

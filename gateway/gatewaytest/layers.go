@@ -2,7 +2,6 @@ package gatewaytest
 
 import (
 	"encoding/binary"
-	"fmt"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -124,7 +123,7 @@ func (p *LayerPublisher) listen(l *Layer) {
 // startSending sends a frame on every layer 30 times a second. The answer must have
 // been applied.
 func (p *LayerPublisher) startSending() {
-	extensions := p.extensions()
+	extensions := extensionIDs(p.sender)
 	packetizers := make([]rtp.Packetizer, len(p.layers))
 	for i := range p.layers {
 		// Give each layer an unrelated picture ID.
@@ -155,10 +154,10 @@ func (p *LayerPublisher) startSending() {
 	})
 }
 
-// extensions returns the negotiated header extension IDs by URI.
-func (p *LayerPublisher) extensions() map[string]uint8 {
+// extensionIDs returns the negotiated header extension IDs by URI.
+func extensionIDs(sender *webrtc.RTPSender) map[string]uint8 {
 	ids := map[string]uint8{}
-	for _, e := range p.sender.GetParameters().HeaderExtensions {
+	for _, e := range sender.GetParameters().HeaderExtensions {
 		ids[e.URI] = uint8(e.ID)
 	}
 	return ids
@@ -213,10 +212,7 @@ type PacketViewer struct {
 // ViewPackets starts a PacketViewer that runs until the test ends.
 func ViewPackets(t testing.TB, base, room string, list ...Codec) *PacketViewer {
 	t.Helper()
-	pc, err := newAPI(t, list, nil).NewPeerConnection(webrtc.Configuration{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	pc := Way{}.newPeer(t, newAPI(t, list, nil))
 	v := &PacketViewer{PC: pc, Packets: make(chan *rtp.Packet, 1<<16)}
 	t.Cleanup(func() { v.Close(t) })
 	pc.OnTrack(func(track *webrtc.TrackRemote, receiver *webrtc.RTPReceiver) {
@@ -234,13 +230,7 @@ func ViewPackets(t testing.TB, base, room string, list ...Codec) *PacketViewer {
 			}
 		})
 	})
-	if _, err := pc.AddTransceiverFromKind(webrtc.RTPCodecTypeVideo, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionRecvonly}); err != nil {
-		t.Fatal(err)
-	}
-	client := &whep.Client{URL: base + "/whep/" + room, HTTP: Way{}.client(t)}
-	if v.Session, err = client.Play(t.Context(), pc); err != nil {
-		t.Fatal(fmt.Errorf("play %s: %w", room, err))
-	}
+	v.Session = Way{}.play(t, base+"/whep/"+room, pc, webrtc.RTPCodecTypeVideo)
 	return v
 }
 

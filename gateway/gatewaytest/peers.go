@@ -3,6 +3,7 @@ package gatewaytest
 import (
 	"context"
 	"net/http"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -87,6 +88,35 @@ func (w Way) client(t testing.TB) *http.Client {
 		return sim.Client(t)
 	}
 	return w.HTTP
+}
+
+func (w Way) newPeer(t testing.TB, api *webrtc.API) *webrtc.PeerConnection {
+	t.Helper()
+	pc, err := api.NewPeerConnection(w.ICE)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return pc
+}
+
+// play opens a WHEP session in which pc receives one track of each kind.
+func (w Way) play(t testing.TB, url string, pc *webrtc.PeerConnection, kinds ...webrtc.RTPCodecType) *whep.ClientSession {
+	t.Helper()
+	for _, kind := range kinds {
+		if err := addReceiver(pc, kind); err != nil {
+			t.Fatal(err)
+		}
+	}
+	session, err := (&whep.Client{URL: url, HTTP: w.client(t), Token: w.Token}).Play(t.Context(), pc)
+	if err != nil {
+		t.Fatalf("play %s: %v", url, err)
+	}
+	return session
+}
+
+func addReceiver(pc *webrtc.PeerConnection, kind webrtc.RTPCodecType) error {
+	_, err := pc.AddTransceiverFromKind(kind, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionRecvonly})
+	return err
 }
 
 // PublishBy is like Publish, but connects with the given settings.
@@ -204,25 +234,15 @@ func ViewWith(t testing.TB, base, room string, tune func(*webrtc.SettingEngine),
 // ViewBy is like View, but connects with the given settings.
 func ViewBy(t testing.TB, base, room string, way Way, list ...Codec) *Viewer {
 	t.Helper()
-	pc, err := newAPI(t, list, way.Tune).NewPeerConnection(way.ICE)
-	if err != nil {
-		t.Fatal(err)
-	}
+	pc := way.newPeer(t, newAPI(t, list, way.Tune))
 	v := newViewer(t, pc, list)
-	kinds := map[webrtc.RTPCodecType]bool{}
+	var kinds []webrtc.RTPCodecType
 	for _, c := range list {
-		if kinds[c.Kind] {
-			continue
-		}
-		kinds[c.Kind] = true
-		if _, err := pc.AddTransceiverFromKind(c.Kind, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionRecvonly}); err != nil {
-			t.Fatal(err)
+		if !slices.Contains(kinds, c.Kind) {
+			kinds = append(kinds, c.Kind)
 		}
 	}
-	client := &whep.Client{URL: base + "/whep/" + room, HTTP: way.client(t), Token: way.Token}
-	if v.Session, err = client.Play(t.Context(), pc); err != nil {
-		t.Fatalf("play %s: %v", room, err)
-	}
+	v.Session = way.play(t, base+"/whep/"+room, pc, kinds...)
 	return v
 }
 
@@ -242,13 +262,13 @@ func newViewer(t testing.TB, pc *webrtc.PeerConnection, list []Codec) *Viewer {
 // with another codec.
 func (v *Viewer) read(track *webrtc.TrackRemote, list []Codec) {
 	var codec Codec
-	var builder *samplebuilder.SampleBuilder
+	var assemble func(*rtp.Packet)
 	for {
 		packet, _, err := track.ReadRTP()
 		if err != nil {
 			return
 		}
-		if builder == nil || uint8(codec.Parameters.PayloadType) != packet.PayloadType {
+		if assemble == nil || uint8(codec.Parameters.PayloadType) != packet.PayloadType {
 			found := false
 			for _, c := range list {
 				if uint8(c.Parameters.PayloadType) == packet.PayloadType {
@@ -258,12 +278,21 @@ func (v *Viewer) read(track *webrtc.TrackRemote, list []Codec) {
 			if !found {
 				continue
 			}
-			builder = samplebuilder.New(256, codec.Depacketizer(), codec.Parameters.ClockRate)
+			assemble = newAssembler(codec, v.Frames)
 		}
+		assemble(packet)
+	}
+}
+
+// newAssembler returns a function that takes the packets of a codec and sends each complete
+// frame to frames, unless that is full.
+func newAssembler(codec Codec, frames chan<- Sample) func(*rtp.Packet) {
+	builder := samplebuilder.New(256, codec.Depacketizer(), codec.Parameters.ClockRate)
+	return func(packet *rtp.Packet) {
 		builder.Push(packet)
 		for s := builder.Pop(); s != nil; s = builder.Pop() {
 			select {
-			case v.Frames <- Sample{Codec: codec.Name, Number: FrameNumber(s.Data), Data: s.Data, At: time.Now()}:
+			case frames <- Sample{Codec: codec.Name, Number: FrameNumber(s.Data), Data: s.Data, At: time.Now()}:
 			default:
 			}
 		}

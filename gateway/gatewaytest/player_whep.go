@@ -32,10 +32,7 @@ func Play(t testing.TB, url string, way Way) *WHEPPlayer {
 	t.Helper()
 	p := &WHEPPlayer{}
 	tap := &playerTap{player: &p.Player}
-	pc, err := newAPIWith(t, nil, way.Tune, tap.register).NewPeerConnection(way.ICE)
-	if err != nil {
-		t.Fatal(err)
-	}
+	pc := way.newPeer(t, newAPIWith(t, nil, way.Tune, tap.register))
 	tap.pc, p.tap = pc, tap
 	var ticking sync.WaitGroup
 	t.Cleanup(func() {
@@ -43,12 +40,7 @@ func Play(t testing.TB, url string, way Way) *WHEPPlayer {
 		ticking.Wait()
 	})
 	pc.OnTrack(func(track *webrtc.TrackRemote, _ *webrtc.RTPReceiver) { drain(track.Read) })
-	if _, err := pc.AddTransceiverFromKind(webrtc.RTPCodecTypeVideo, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionRecvonly}); err != nil {
-		t.Fatal(err)
-	}
-	if p.Session, err = (&whep.Client{URL: url, HTTP: way.client(t), Token: way.Token}).Play(t.Context(), pc); err != nil {
-		t.Fatalf("play %s: %v", url, err)
-	}
+	p.Session = way.play(t, url, pc, webrtc.RTPCodecTypeVideo)
 	ticking.Go(func() {
 		for ticks := time.Tick(PlayerTick); t.Context().Err() == nil; <-ticks {
 			tap.send(p.Tick())

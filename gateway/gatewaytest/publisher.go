@@ -7,14 +7,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pion/rtcp"
 	"github.com/pion/webrtc/v4"
 	"github.com/pion/webrtc/v4/pkg/media"
 
 	"github.com/sluicemedia/sluice/whip"
 )
 
-// publisherConn is the connection and the goroutines of a Publisher, FilmPublisher or
-// LayerPublisher.
+// publisherConn is the connection and the goroutines of a publisher with a single session.
 type publisherConn struct {
 	pc        *webrtc.PeerConnection
 	way       Way
@@ -35,10 +35,7 @@ func newPublisherConn(t testing.TB, way Way, list []Codec) *publisherConn {
 // newPublisherConnWith is newPublisherConn with another API.
 func newPublisherConnWith(t testing.TB, way Way, api *webrtc.API) *publisherConn {
 	t.Helper()
-	pc, err := api.NewPeerConnection(way.ICE)
-	if err != nil {
-		t.Fatal(err)
-	}
+	pc := way.newPeer(t, api)
 	c := &publisherConn{pc: pc, way: way, connected: watchState(pc), stopped: make(chan struct{})}
 	c.stop = sync.OnceFunc(func() { close(c.stopped) })
 	return c
@@ -60,6 +57,25 @@ func (c *publisherConn) addTrack(t testing.TB, codec Codec, frame func(n int) []
 		return c.check(track.WriteSample(media.Sample{Data: frame(n), Duration: codec.FrameLength}))
 	})
 	return sender
+}
+
+// onKeyframeRequest starts a goroutine that reads a sender's RTCP and calls handle for each
+// PLI and FIR.
+func (c *publisherConn) onKeyframeRequest(sender *webrtc.RTPSender, handle func()) {
+	c.running.Go(func() {
+		for {
+			packets, _, err := sender.ReadRTCP()
+			if err != nil {
+				return
+			}
+			for _, packet := range packets {
+				switch packet.(type) {
+				case *rtcp.PictureLossIndication, *rtcp.FullIntraRequest:
+					handle()
+				}
+			}
+		}
+	})
 }
 
 // publish opens the WHIP session.

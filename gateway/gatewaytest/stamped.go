@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -134,12 +133,11 @@ func unnumbered(pt uint8, payload []byte) []byte {
 type StampedPublisher struct {
 	Session *whip.ClientSession
 
-	t       testing.TB
-	pc      *webrtc.PeerConnection
-	began   time.Time
-	tracks  []*stampedTrack // audio, then the layers of the video
-	reading sync.WaitGroup
-	ids     map[string]uint8
+	t      testing.TB
+	conn   *publisherConn
+	began  time.Time
+	tracks []*stampedTrack // audio, then the layers of the video
+	ids    map[string]uint8
 }
 
 // stampedTrack is one outgoing stream.
@@ -172,13 +170,9 @@ func PublishStamped(t testing.TB, n *Node, room, codec string, source int, first
 			return webrtc.ConfigureRTCPReports(r)
 		})
 	}
-	pc, err := api.NewPeerConnection(webrtc.Configuration{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	p := &StampedPublisher{t: t, pc: pc, began: time.Now(), ids: map[string]uint8{}}
+	conn := newPublisherConnWith(t, Way{}, api)
+	p := &StampedPublisher{t: t, conn: conn, began: time.Now()}
 	t.Cleanup(p.Close)
-	up := watchState(pc)
 	var video *webrtc.RTPSender
 	add := func(c Codec, kind stampedCodec, source int, rid string) {
 		var options []func(*webrtc.TrackLocalStaticRTP)
@@ -194,7 +188,7 @@ func PublishStamped(t testing.TB, n *Node, room, codec string, source int, first
 			err = video.AddEncoding(track)
 		} else {
 			var sender *webrtc.RTPSender
-			if sender, err = pc.AddTrack(track); err == nil && kind != stampedOpus {
+			if sender, err = conn.pc.AddTrack(track); err == nil && kind != stampedOpus {
 				video = sender
 			}
 		}
@@ -213,18 +207,13 @@ func PublishStamped(t testing.TB, n *Node, room, codec string, source int, first
 	for i, rid := range rids {
 		add(chosen, kind, source+i, rid)
 	}
-	client := &whip.Client{URL: n.LocalURL() + "/whip/" + room, HTTP: Way{}.client(t)}
-	if p.Session, err = client.Publish(t.Context(), pc); err != nil {
-		t.Fatalf("publish %s: %v", room, err)
+	p.Session = conn.publish(t, n.LocalURL()+"/whip/"+room)
+	for _, sender := range conn.pc.GetSenders() {
+		conn.running.Go(func() { drain(sender.Read) })
 	}
-	for _, sender := range pc.GetSenders() {
-		p.reading.Go(func() { drain(sender.Read) })
-	}
-	for _, e := range video.GetParameters().HeaderExtensions {
-		p.ids[e.URI] = uint8(e.ID)
-	}
+	p.ids = extensionIDs(video)
 	select {
-	case <-up:
+	case <-conn.connected:
 	case <-time.After(20 * time.Second):
 		t.Fatal("the publisher does not connect")
 	}
@@ -280,8 +269,8 @@ func (p *StampedPublisher) Close() {
 		_ = p.Session.Close(ctx) // the node may be gone already
 		p.Session = nil
 	}
-	if err := p.pc.Close(); err != nil && !strings.Contains(err.Error(), "closed") {
+	if err := p.conn.pc.Close(); err != nil && !strings.Contains(err.Error(), "closed") {
 		p.t.Errorf("close: %v", err)
 	}
-	p.reading.Wait()
+	p.conn.running.Wait()
 }

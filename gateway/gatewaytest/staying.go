@@ -9,7 +9,6 @@ import (
 	"github.com/pion/rtp"
 	"github.com/pion/webrtc/v4"
 	"github.com/pion/webrtc/v4/pkg/media"
-	"github.com/pion/webrtc/v4/pkg/media/samplebuilder"
 
 	"github.com/sluicemedia/sluice/whep"
 	"github.com/sluicemedia/sluice/whip"
@@ -80,19 +79,10 @@ func ViewStaying(t testing.TB, base, room string, c Codec) *Staying {
 		if err != nil {
 			return nil, err
 		}
-		_, err = pc.AddTransceiverFromKind(c.Kind, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionRecvonly})
-		return pc, err
+		return pc, addReceiver(pc, c.Kind)
 	}
-	builder := samplebuilder.New(256, c.Depacketizer(), c.Parameters.ClockRate)
-	read := func(_ *webrtc.TrackRemote, p *rtp.Packet) {
-		builder.Push(p)
-		for f := builder.Pop(); f != nil; f = builder.Pop() {
-			select {
-			case s.Frames <- Sample{Codec: c.Name, Number: FrameNumber(f.Data), Data: f.Data, At: time.Now()}:
-			default:
-			}
-		}
-	}
+	assemble := newAssembler(c, s.Frames)
+	read := func(_ *webrtc.TrackRemote, p *rtp.Packet) { assemble(p) }
 	client := &whep.Client{URL: base + "/whep/" + room, HTTP: Way{}.client(t)}
 	s.working.Go(func() { s.err = client.Stay(ctx, connect, read, s.record) })
 	return s

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/pion/interceptor"
-	"github.com/pion/rtcp"
 	"github.com/pion/rtp"
 	"github.com/pion/sdp/v3"
 	"github.com/pion/webrtc/v4"
@@ -61,7 +60,7 @@ func PublishTalk(t testing.TB, url string, way Way, talk Talk) *Talker {
 		next = (next + 1) % len(talk.Video)
 		return frame
 	})
-	p.conn.running.Go(func() { p.listen(sender) })
+	p.conn.onKeyframeRequest(sender, func() { p.keyframeDue.Store(true) })
 	p.addAudio(t, audio, talk.Speech)
 	p.session = p.conn.publish(t, url)
 	return p
@@ -81,7 +80,7 @@ func (p *Talker) addAudio(t testing.TB, codec Codec, speech [][]byte) {
 	var extension uint8
 	p.conn.every(codec.FrameLength, func(n int) bool {
 		if n == 0 {
-			extension = audioLevelID(sender)
+			extension = extensionIDs(sender)[sdp.AudioLevelURI]
 		}
 		packet := rtp.Packet{
 			Header:  rtp.Header{Version: 2, SequenceNumber: uint16(n), Timestamp: uint32(n * 960)},
@@ -94,32 +93,6 @@ func (p *Talker) addAudio(t testing.TB, codec Codec, speech [][]byte) {
 		}
 		return p.conn.check(packet.SetExtension(extension, []byte{level})) && p.conn.check(track.WriteRTP(&packet))
 	})
-}
-
-// audioLevelID returns the negotiated ID of the audio level extension, or 0.
-func audioLevelID(sender *webrtc.RTPSender) uint8 {
-	for _, e := range sender.GetParameters().HeaderExtensions {
-		if e.URI == sdp.AudioLevelURI {
-			return uint8(e.ID)
-		}
-	}
-	return 0
-}
-
-// listen handles keyframe requests.
-func (p *Talker) listen(sender *webrtc.RTPSender) {
-	for {
-		packets, _, err := sender.ReadRTCP()
-		if err != nil {
-			return
-		}
-		for _, packet := range packets {
-			switch packet.(type) {
-			case *rtcp.PictureLossIndication, *rtcp.FullIntraRequest:
-				p.keyframeDue.Store(true)
-			}
-		}
-	}
 }
 
 // SetSpeaking starts or stops the speech.
