@@ -10,50 +10,8 @@ import (
 	"github.com/sluicemedia/sluice/session/internal/negotiate"
 )
 
-// answerToAll is a browser's answer to an offer of all supported codecs.
-const answerToAll = `v=0
-o=- 4611731400430051336 2 IN IP4 127.0.0.1
-s=-
-t=0 0
-a=group:BUNDLE 0 1
-m=audio 9 UDP/TLS/RTP/SAVPF 96 0
-c=IN IP4 0.0.0.0
-a=ice-ufrag:Wp3q
-a=ice-pwd:r8xPZ0sQe3oZbO3mYx7mKc1T
-a=ice-options:trickle
-a=fingerprint:sha-256 49:66:12:17:0D:1C:91:AE:57:4C:C6:36:DD:D5:97:D2:7D:62:C9:9A:7F:B9:A3:F4:70:03:E7:43:91:73:23:5E
-a=setup:active
-a=mid:0
-a=extmap:1 urn:ietf:params:rtp-hdrext:sdes:mid
-a=extmap:9 urn:ietf:params:rtp-hdrext:ssrc-audio-level
-a=recvonly
-a=rtcp-mux
-a=rtpmap:96 opus/48000/2
-a=rtcp-fb:96 transport-cc
-a=rtpmap:0 PCMU/8000
-m=video 9 UDP/TLS/RTP/SAVPF 103 104 99 100 120
-c=IN IP4 0.0.0.0
-a=ice-ufrag:Wp3q
-a=ice-pwd:r8xPZ0sQe3oZbO3mYx7mKc1T
-a=ice-options:trickle
-a=fingerprint:sha-256 49:66:12:17:0D:1C:91:AE:57:4C:C6:36:DD:D5:97:D2:7D:62:C9:9A:7F:B9:A3:F4:70:03:E7:43:91:73:23:5E
-a=setup:active
-a=mid:1
-a=extmap:1 urn:ietf:params:rtp-hdrext:sdes:mid
-a=recvonly
-a=rtcp-mux
-a=rtcp-rsize
-a=rtpmap:103 VP8/90000
-a=rtcp-fb:103 nack
-a=rtcp-fb:103 goog-remb
-a=rtpmap:104 rtx/90000
-a=fmtp:104 apt=103
-a=rtpmap:99 H264/90000
-a=fmtp:99 level-asymmetry-allowed=1;packetization-mode=1;profile-level-id=4d001f
-a=rtpmap:120 H264/90000
-`
-
 func TestProposalAnswers(t *testing.T) {
+	answerToAll := string(testdata(t, "answer-to-all-codecs.sdp"))
 	offer := negotiate.Propose(nil)
 	got, err := offer.ReadAnswer([]byte(answerToAll))
 	if err != nil {
@@ -154,7 +112,7 @@ func TestProposalListsPublishedCodecs(t *testing.T) {
 // what was offered.
 func FuzzAnswer(f *testing.F) {
 	seed(f, "offers/*.sdp", "fixtures/*.sdp")
-	f.Add([]byte(answerToAll))
+	f.Add(testdata(f, "answer-to-all-codecs.sdp"))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		for _, live := range [][]webrtc.RTPCodecCapability{nil, {h264Capability("42e01f", 1), opus}} {
 			offer := negotiate.Propose(live)
