@@ -17,6 +17,7 @@ import (
 	"github.com/pion/rtp"
 	"github.com/pion/webrtc/v4"
 
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/session"
 )
@@ -128,7 +129,7 @@ func newTestPublisher(t *testing.T, o publisherOptions) *testPublisher {
 			t.Fatal(err)
 		}
 	}
-	var set webrtc.SettingEngine
+	set := sim.Settings(t)
 	set.SetIncludeLoopbackCandidate(true)
 	set.SetICEMulticastDNSMode(ice.MulticastDNSModeDisabled)
 	set.SetNetworkTypes([]webrtc.NetworkType{webrtc.NetworkTypeUDP4})
@@ -149,7 +150,7 @@ func newTestPublisher(t *testing.T, o publisherOptions) *testPublisher {
 	if o.keepalive != 0 {
 		set.SetICETimeouts(time.Minute, time.Minute, o.keepalive)
 	}
-	set.SetInterfaceFilter(func(name string) bool { return name == "lo" })
+	set.SetInterfaceFilter(func(name string) bool { return strings.HasPrefix(name, "lo") })
 	set.LoggerFactory = &logging.DefaultLoggerFactory{Writer: io.Discard, DefaultLogLevel: logging.LogLevelDisabled}
 	if o.profiles != nil {
 		set.SetSRTPProtectionProfiles(o.profiles...)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/pion/stun/v4"
 
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/turnsrv"
 )
@@ -87,17 +88,18 @@ func newKey(id string) turnsrv.Key {
 func start(tb testing.TB, options ...func(*turnsrv.Config)) *node {
 	tb.Helper()
 	n := &node{own: netip.MustParseAddrPort("127.0.0.1:8189"), key: newKey("K1")}
-	packets, err := net.ListenPacket("udp", "127.0.0.1:0")
+	env := sim.NodeEnv(tb)
+	packets, err := env.ListenUDP("udp", netip.MustParseAddrPort("127.0.0.1:0"))
 	if err != nil {
 		tb.Fatal(err)
 	}
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	listener, err := env.ListenTCP("127.0.0.1:0")
 	if err != nil {
 		tb.Fatal(err)
 	}
 	n.udp, n.tcp = packets.LocalAddr(), listener.Addr()
 	cfg := turnsrv.Config{
-		Packets: []net.PacketConn{packets}, Listeners: []net.Listener{listener},
+		Packets: []net.PacketConn{packets}, Listeners: []net.Listener{listener}, Env: env,
 		Keys: func() []turnsrv.Key { return []turnsrv.Key{n.key} }, Media: []netip.AddrPort{n.own}, Open: n.media.Open,
 		Relayed: []netip.Addr{netip.MustParseAddr("127.0.0.1")}, Bind: netip.MustParseAddr("127.0.0.1"),
 		Ports: turnsrv.Ports{First: 30000, Last: 60000}, Limits: turnsrv.DefaultLimits(),
@@ -127,7 +129,7 @@ type client struct {
 
 func dial(tb testing.TB, to net.Addr, name, password string) *client {
 	tb.Helper()
-	c, err := net.Dial(to.Network(), to.String())
+	c, err := sim.ClientEnv(tb).Dialer(&net.Dialer{})(tb.Context(), to.Network(), to.String())
 	if err != nil {
 		tb.Fatal(err)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/pion/stun/v4"
 
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/turnsrv"
 )
@@ -100,26 +101,28 @@ func isTimeout(err error) bool {
 // A client that does not read loses packets but does not block the sender.
 func TestSlowClient(t *testing.T) {
 	t.Parallel()
-	n := start(t, func(c *turnsrv.Config) { c.Limits.Bytes = 1 << 40 })
-	slow := n.login(t, n.tcp, session)
-	slow.allocate()
-	if code := codeOf(slow.roundTrip(stun.MethodChannelBind, channel(0x4000), peer(n.own))); code != 0 {
-		t.Fatalf("no channel: %d", code)
-	}
-	data, longest := bytes.Repeat([]byte{7}, 1200), time.Duration(0)
-	for range 20_000 { // more than all buffers hold
-		start := time.Now()
-		n.media.first().Writer.WriteDatagram(data)
-		longest = max(longest, time.Since(start))
-	}
-	dropped := n.Stats().Dropped
-	t.Logf("%d of 20,000 packets dropped, the longest call took %v", dropped, longest)
-	if dropped == 0 {
-		t.Error("nothing was dropped")
-	}
-	if longest > testwait.Limit(2*time.Second) {
-		t.Errorf("the media path was blocked for %v", longest)
-	}
+	sim.Run(t, func(t *testing.T) {
+		n := start(t, func(c *turnsrv.Config) { c.Limits.Bytes = 1 << 40 })
+		slow := n.login(t, n.tcp, session)
+		slow.allocate()
+		if code := codeOf(slow.roundTrip(stun.MethodChannelBind, channel(0x4000), peer(n.own))); code != 0 {
+			t.Fatalf("no channel: %d", code)
+		}
+		data, longest := bytes.Repeat([]byte{7}, 1200), time.Duration(0)
+		for range 20_000 { // more than all buffers hold
+			start := time.Now()
+			n.media.first().Writer.WriteDatagram(data)
+			longest = max(longest, time.Since(start))
+		}
+		dropped := n.Stats().Dropped
+		t.Logf("%d of 20,000 packets dropped, the longest call took %v", dropped, longest)
+		if dropped == 0 {
+			t.Error("nothing was dropped")
+		}
+		if longest > 2*time.Second {
+			t.Errorf("the media path was blocked for %v", longest)
+		}
+	})
 }
 
 // A client gets a relayed address of the requested family, or IPv4 by default.

@@ -17,6 +17,7 @@ import (
 
 	"github.com/sluicemedia/sluice/events"
 	"github.com/sluicemedia/sluice/events/webhook"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -51,7 +52,7 @@ const (
 func newReceiver(t *testing.T) *receiver {
 	t.Helper()
 	r := &receiver{t: t, secret: secretOne, inFlight: map[string]int{}}
-	r.server = httptest.NewServer(r)
+	r.server = sim.NewServer(t, r)
 	t.Cleanup(r.server.Close)
 	return r
 }
