@@ -5,14 +5,17 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
 
+	"github.com/sluicemedia/sluice/cluster/link"
 	"github.com/sluicemedia/sluice/internal/base/retry"
 )
 
@@ -128,32 +131,50 @@ const (
 	stragglerWait = 100 * time.Millisecond
 )
 
+// discovery finds other nodes by exchanging greetings, and bootstraps a cluster with them.
+type discovery struct {
+	log         *slog.Logger
+	view        *clusterView
+	store       *logStore
+	port        *link.Port
+	layer       *streamLayer
+	raftAddress raft.ServerAddress // of this node
+	version     int
+	join        []string
+	expect      int
+	warnAfter   time.Duration
+
+	bootstrapState *bootstrapState
+	inJoinList     atomic.Bool // Config.Join includes this node
+	mu             sync.Mutex  // guards the maps of logged problems; see checkCompatible
+}
+
 // discoverCluster blocks until this node belongs to a cluster: an existing one, or one
 // that it bootstraps with other new nodes.
-func (n *Node) discoverCluster(ctx context.Context) error {
+func (d *discovery) discoverCluster(ctx context.Context) error {
 	logged := map[string]bool{} // problems that were already logged
-	warnings := n.newWarnTimer()
+	warnings := d.newWarnTimer()
 	for {
-		r := n.greetAll(ctx, logged)
+		r := d.greetAll(ctx, logged)
 		seen := r.seen
-		if held, ok := n.bootstrapState.holder(); ok {
-			cluster, err := n.queryHolder(ctx, held, &r)
+		if held, ok := d.bootstrapState.holder(); ok {
+			cluster, err := d.queryHolder(ctx, held, &r)
 			if err == nil && cluster != "" {
-				err = n.store.setCluster(cluster)
+				err = d.store.setCluster(cluster)
 			}
 			if cluster != "" || err != nil {
 				return err
 			}
 		} else {
 			if i := slices.IndexFunc(seen, func(g greeting) bool { return g.Cluster != "" }); i >= 0 {
-				return n.store.setCluster(seen[i].Cluster)
+				return d.store.setCluster(seen[i].Cluster)
 			}
-			if created, err := n.tryBootstrap(ctx, seen); created || err != nil {
+			if created, err := d.tryBootstrap(ctx, seen); created || err != nil {
 				return err
 			}
 		}
 		if warnings.isDue() {
-			n.warnWaiting(n.describeClusterWait(ctx, seen), r)
+			d.warnWaiting(ctx, d.describeClusterWait(ctx, seen), r)
 		}
 		if err := retry.Sleep(ctx, discoveryInterval); err != nil {
 			return err
@@ -164,31 +185,31 @@ func (n *Node) discoverCluster(ctx context.Context) error {
 // greetAll exchanges greetings with every candidate address in parallel. The result
 // omits this node and incompatible nodes. Once a voter of this node's cluster has named a
 // leader, it does not wait for silent nodes.
-func (n *Node) greetAll(ctx context.Context, logged map[string]bool) discoveryResult {
+func (d *discovery) greetAll(ctx context.Context, logged map[string]bool) discoveryResult {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	finishSoon := sync.OnceFunc(func() { time.AfterFunc(stragglerWait, cancel) })
-	candidateAddresses, problems := n.candidateAddresses(ctx)
+	candidateAddresses, problems := d.candidateAddresses(ctx)
 	responses := make([]*greeting, len(candidateAddresses))
 	reasons := make([]string, len(candidateAddresses))
 	var running sync.WaitGroup
 	for i, address := range candidateAddresses {
 		running.Go(func() {
 			sentAt := time.Now()
-			g, err := n.layer.exchange(ctx, address, "", n.greeting())
-			if err == nil && g.Voter == n.voter {
-				n.inJoinList.Store(true)
+			g, err := d.layer.exchange(ctx, address, "", d.greeting())
+			if err == nil && g.Voter == d.view.voter {
+				d.inJoinList.Store(true)
 			}
 			switch {
 			case err != nil && ctx.Err() != nil: // says nothing about the address
 			case err != nil:
 				reasons[i] = describeDialError(address, err)
-			case g.Voter != n.voter:
-				if reason := n.checkCompatible(g, skew(g.Time, sentAt, time.Now()), logged); reason != "" {
+			case g.Voter != d.view.voter:
+				if reason := d.checkCompatible(g, skew(g.Time, sentAt, time.Now()), logged); reason != "" {
 					reasons[i] = fmt.Sprintf("node %s at %s: %s", g.Node, address, reason)
 				} else {
 					responses[i] = &g
-					if g.Votes && g.Leader.Voter != "" && g.Cluster == n.store.cluster() {
+					if g.Votes && g.Leader.Voter != "" && g.Cluster == d.store.cluster() {
 						finishSoon()
 					}
 				}
@@ -211,25 +232,25 @@ func (n *Node) greetAll(ctx context.Context, logged map[string]bool) discoveryRe
 // checkCompatible returns the reason why the sender of g cannot share a cluster with
 // this node, and logs each reason once per sender. For a compatible node it records the
 // address and returns "".
-func (n *Node) checkCompatible(g greeting, skew time.Duration, logged map[string]bool) (reason string) {
-	local := n.store.cluster()
+func (d *discovery) checkCompatible(g greeting, skew time.Duration, logged map[string]bool) (reason string) {
+	local := d.store.cluster()
 	switch {
 	case skew > maxSkew:
 		reason = "its clock differs by more than 10 s: set the clocks of both"
 	case local != "" && g.Cluster != "" && local != g.Cluster:
 		reason = "it belongs to another cluster: start one of them with an empty directory"
-	case g.Node == n.name:
+	case g.Node == d.view.name:
 		reason = "it has the same name: rename one of them with --node"
 	default:
-		n.addressBook.add(g)
+		d.view.addressBook.add(g)
 		return ""
 	}
-	n.mu.Lock()
+	d.mu.Lock()
 	repeated := logged[g.Voter+reason]
 	logged[g.Voter+reason] = true
-	n.mu.Unlock()
+	d.mu.Unlock()
 	if !repeated {
-		n.log.Error("found an incompatible node", "node", g.Node, "address", g.Address, "reason", reason)
+		d.log.Error("found an incompatible node", "node", g.Node, "address", g.Address, "reason", reason)
 	}
 	return reason
 }
@@ -237,8 +258,8 @@ func (n *Node) checkCompatible(g greeting, skew time.Duration, logged map[string
 // queryHolder returns the ID of the cluster that the holder of a promise has
 // bootstrapped, or "" if there is none yet. It withdraws the promise if the holder's
 // round is over.
-func (n *Node) queryHolder(ctx context.Context, held promise, r *discoveryResult) (cluster string, err error) {
-	g, err := n.layer.exchange(ctx, held.Address, "", n.greeting())
+func (d *discovery) queryHolder(ctx context.Context, held promise, r *discoveryResult) (cluster string, err error) {
+	g, err := d.layer.exchange(ctx, held.Address, "", d.greeting())
 	if err != nil { // keep the promise: the holder may be bootstrapping right now
 		if reason := describeDialError(held.Address, err); !slices.Contains(r.problems, reason) { // the holder may not be in Config.Join
 			r.problems = append(r.problems, reason)
@@ -246,59 +267,59 @@ func (n *Node) queryHolder(ctx context.Context, held promise, r *discoveryResult
 		return "", nil
 	}
 	if g.Voter != held.Voter || g.Cluster == "" && g.Round != held.Round {
-		return "", n.bootstrapState.release(held)
+		return "", d.bootstrapState.release(held)
 	}
 	return g.Cluster, nil
 }
 
 // tryBootstrap bootstraps a cluster if this node has the lowest voter ID and collects
 // enough promises. It reports whether it did.
-func (n *Node) tryBootstrap(ctx context.Context, seen []greeting) (bool, error) {
-	if n.expect == 0 {
+func (d *discovery) tryBootstrap(ctx context.Context, seen []greeting) (bool, error) {
+	if d.expect == 0 {
 		return false, nil
 	}
-	need := n.bootstrapQuorum(ctx)
-	if len(seen)+1 < need || slices.ContainsFunc(seen, func(g greeting) bool { return g.Voter < n.voter }) {
+	need := d.bootstrapQuorum(ctx)
+	if len(seen)+1 < need || slices.ContainsFunc(seen, func(g greeting) bool { return g.Voter < d.view.voter }) {
 		return false, nil
 	}
-	round, ok := n.bootstrapState.startRound()
+	round, ok := d.bootstrapState.startRound()
 	if !ok {
 		return false, nil
 	}
-	defer n.bootstrapState.endRound()
+	defer d.bootstrapState.endRound()
 	granted := 1
 	for _, g := range seen {
-		request := n.greeting()
+		request := d.greeting()
 		request.Asks = round
-		if response, err := n.layer.exchange(ctx, g.Address, g.Node, request); err == nil && response.Voter == g.Voter && response.Granted {
+		if response, err := d.layer.exchange(ctx, g.Address, g.Node, request); err == nil && response.Voter == g.Voter && response.Granted {
 			granted++
 		}
 	}
 	if granted < need {
 		return false, nil
 	}
-	if err := n.bootstrap(); err != nil {
+	if err := d.bootstrap(); err != nil {
 		return false, err
 	}
-	n.log.Info("bootstrapped a cluster", "cluster", n.voter, "nodes", granted)
-	return true, n.store.setCluster(n.voter)
+	d.log.Info("bootstrapped a cluster", "cluster", d.view.voter, "nodes", granted)
+	return true, d.store.setCluster(d.view.voter)
 }
 
 // bootstrapQuorum returns the number of new nodes needed to bootstrap a cluster: at
 // least Config.Expect, and a majority of Config.Join plus this node. The majority
 // prevents a second cluster from forming.
-func (n *Node) bootstrapQuorum(ctx context.Context) int {
-	all := n.joinCount(ctx)
-	if !n.inJoinList.Load() {
+func (d *discovery) bootstrapQuorum(ctx context.Context) int {
+	all := d.joinCount(ctx)
+	if !d.inJoinList.Load() {
 		all++
 	}
-	return max(n.expect, all/2+1)
+	return max(d.expect, all/2+1)
 }
 
 // bootstrap makes this node the only voter of a new cluster.
-func (n *Node) bootstrap() error {
-	self := raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(n.voter), Address: n.transport.LocalAddr()}
-	return n.raft.BootstrapCluster(raft.Configuration{Servers: []raft.Server{self}}).Error()
+func (d *discovery) bootstrap() error {
+	self := raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(d.view.voter), Address: d.raftAddress}
+	return d.view.raft.BootstrapCluster(raft.Configuration{Servers: []raft.Server{self}}).Error()
 }
 
 var clusterKey = []byte("SluiceCluster")

@@ -67,8 +67,8 @@ func testBootstrapWaitsForExpect(t *testing.T) {
 		s.start(t, joining(nodes, 3))
 	}
 	testwait.Eventually(t, "mutual discovery", func() bool {
-		_, a := nodes[0].addressBook.node("n2")
-		_, b := nodes[1].addressBook.node("n1")
+		_, a := nodes[0].view.addressBook.node("n2")
+		_, b := nodes[1].view.addressBook.node("n1")
 		return a && b
 	})
 	for _, s := range nodes[:2] {

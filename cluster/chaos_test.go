@@ -130,7 +130,7 @@ func (a *chaosCluster) callOnce(n *Node, c *ownerCall, req Request) (err error) 
 	switch c.op {
 	case "claim":
 		if c.incarnation == 0 { // keep it for all attempts, or the claim could apply twice
-			m, _ := n.member(c.node)
+			m, _ := n.machine.member(c.node)
 			c.incarnation = m.Incarnation
 		}
 		c.owner, err = n.Claim(ctx, req, c.room, c.node, c.incarnation)
@@ -199,7 +199,7 @@ func (a *chaosCluster) restart(i int) {
 // awaitAllVote waits until the cluster can tolerate the loss of a disk.
 func (a *chaosCluster) awaitAllVote() {
 	for _, s := range a.testNodes {
-		testwait.Eventually(a.t, s.name+" votes", s.isVoter)
+		testwait.Eventually(a.t, s.name+" votes", s.view.isVoter)
 	}
 	awaitVoters(a.t, a.testNodes, len(a.testNodes))
 }
@@ -293,7 +293,7 @@ func testNewLeaderHasNoStaleReads(t *testing.T) {
 		slow.Store(true)
 		defer slow.Store(false)
 		testwait.Eventually(t, "the leadership transfer", func() bool { // the first transfer may fail on a busy machine
-			return next.isLeader() || old.raft.LeadershipTransferToServer(raft.ServerID(next.voter), next.transport.LocalAddr()).Error() == nil && next.isLeader()
+			return next.view.isLeader() || old.raft.LeadershipTransferToServer(raft.ServerID(next.voter), next.transport.LocalAddr()).Error() == nil && next.view.isLeader()
 		})
 		if !barrier { // pretend that the barrier was committed
 			next.barrier.Store(next.raft.CurrentTerm())

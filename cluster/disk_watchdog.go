@@ -1,7 +1,10 @@
 package cluster
 
 import (
+	"context"
+	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -11,26 +14,34 @@ import (
 // offers wait.
 const diskHangTimeout = 1500 * time.Millisecond
 
-// watchDisk isolates raft from the other nodes while the disk is unresponsive.
+// diskWatchdog tracks whether the disk accepts writes to the log and the state.
+type diskWatchdog struct {
+	log     *slog.Logger
+	store   *logStore
+	machine *machine
+	hung    atomic.Bool // the disk is unresponsive
+}
+
+// run isolates raft from the other nodes while the disk is unresponsive.
 // Meanwhile the node follows a feed, like a non-voter, and keeps its rooms.
-func (n *Node) watchDisk() {
+func (w *diskWatchdog) run(ctx context.Context, setIsolated func(bool)) {
 	tick := time.NewTicker(heartbeatInterval)
 	defer tick.Stop()
 	for {
 		select {
-		case <-n.ctx.Done():
+		case <-ctx.Done():
 			return
 		case <-tick.C:
 		}
-		hung := n.store.stalledFor() > diskHangTimeout
-		if n.hung.Swap(hung) == hung {
+		hung := w.store.stalledFor() > diskHangTimeout
+		if w.hung.Swap(hung) == hung {
 			continue
 		}
-		n.layer.setIsolated(hung)
+		setIsolated(hung)
 		if hung {
-			n.log.Error("the registry disk is unresponsive: other nodes continue without this one")
+			w.log.Error("the registry disk is unresponsive: other nodes continue without this one")
 		} else {
-			n.log.Info("the registry disk is responsive again")
+			w.log.Info("the registry disk is responsive again")
 		}
 	}
 }

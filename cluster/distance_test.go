@@ -109,7 +109,7 @@ func (c *distantCluster) settle() {
 		s.awaitReady(c.t)
 		testwait.Eventually(c.t, s.name+" is up", func() bool {
 			return !slices.ContainsFunc(c.nodes, func(at *testNode) bool {
-				m, _ := at.member(s.name)
+				m, _ := at.machine.member(s.name)
 				return m.State != Up || m.Incarnation != s.Self().Incarnation
 			})
 		})
@@ -143,7 +143,7 @@ func (c *distantCluster) freezeLeader(run int) {
 	defer thaw()
 	start := time.Now()
 	testwait.Eventually(c.t, "the frozen leader is marked dead", func() bool {
-		m, _ := others[0].member(leader.name)
+		m, _ := others[0].machine.member(leader.name)
 		return m.State == Dead
 	})
 	c.t.Logf("frozen leader marked dead after %s", time.Since(start))
@@ -220,7 +220,7 @@ func TestFailureDetectionTimes(t *testing.T) {
 		with, later, rest := rest[0], rest[1], rest[2:]
 		timeUntilDead := func(s *testNode, since time.Time) time.Duration {
 			testwait.Eventually(t, s.name+" is marked dead", func() bool {
-				m, _ := rest[0].member(s.name)
+				m, _ := rest[0].machine.member(s.name)
 				return m.State == Dead
 			})
 			return time.Since(since)

@@ -30,7 +30,8 @@
 // Node.mu guards the closed flag. machine.mu guards the current state file and
 // the reference counts. streamLayer, addressBook, bootstrapState, leaderTracker,
 // heartbeatTracker, writeTimer and notifier each have a mutex for their own
-// fields. Only bootstrapState.mu is held during I/O, while a promise is stored,
+// fields, and discovery has one for the problems that it has logged.
+// Only bootstrapState.mu is held during I/O, while a promise is stored,
 // and it is taken before any other; otherwise no two of these are held together.
 // bbolt has its own locks: one writer, and any number of readers that do not wait
 // for it.

@@ -73,44 +73,55 @@ func (n *Node) serveFeed(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer n.pending.Done()
-	if err := n.feed(w, r, after); err != nil && r.Context().Err() == nil && n.ctx.Err() == nil {
+	if err := n.feed.stream(w, r, after); err != nil && r.Context().Err() == nil && n.ctx.Err() == nil {
 		n.log.Debug("feed ended", "err", err)
 	}
 }
 
-func (n *Node) feed(w http.ResponseWriter, r *http.Request, after uint64) error {
+// feedServer sends this node's feed to other nodes.
+type feedServer struct {
+	store         *logStore
+	machine       *machine
+	disk          *diskWatchdog
+	lead          *leaderTracker
+	commitIndex   func() uint64
+	isFromOldPeer func(*http.Request) bool
+	closing       <-chan struct{} // closed when the node shuts down
+}
+
+func (s *feedServer) stream(w http.ResponseWriter, r *http.Request, after uint64) error {
 	out := bufio.NewWriterSize(w, stateChunkSize)
 	flusher := http.NewResponseController(w)
 	keepalive := time.NewTicker(feedKeepalive)
 	defer keepalive.Stop()
 	for {
-		if err := n.diskErr(); err != nil {
+		if err := s.disk.err(); err != nil {
 			return err // a follower would stall along with this node
 		}
-		moved := n.machine.progress.wait()
+		moved := s.machine.progress.wait()
 		// The state may be ahead of the log if this node followed a feed itself. Log
 		// entries after the commit index may never be committed.
-		if applied := min(n.machine.applied.Load(), n.raft.CommitIndex()); applied > after {
-			if n.isFromOldPeer(r) { // the feed may have begun before the first new command
+		if applied := min(s.machine.applied.Load(), s.commitIndex()); applied > after {
+			if s.isFromOldPeer(r) { // the feed may have begun before the first new command
 				return ErrUpgrade
 			}
-			next, err := n.sendEntries(out, after, applied)
+			next, err := s.sendEntries(out, after, applied)
 			if errors.Is(err, raft.ErrLogNotFound) {
-				next, err = n.sendState(out)
+				next, err = s.sendState(out)
 			}
 			if err != nil {
 				return err
 			}
 			after = next
 		}
-		leader, _ := n.lead.get()
+		leader, _ := s.lead.get()
 		if err := writeFrame(out, frameApplied, append(indexKey(after), leader...)); err != nil {
 			return err
 		}
 		if err := errors.Join(out.Flush(), flusher.Flush()); err != nil {
 			return err
 		}
-		if min(n.machine.applied.Load(), n.raft.CommitIndex()) > after {
+		if min(s.machine.applied.Load(), s.commitIndex()) > after {
 			continue
 		}
 		select {
@@ -118,7 +129,7 @@ func (n *Node) feed(w http.ResponseWriter, r *http.Request, after uint64) error 
 		case <-keepalive.C:
 		case <-r.Context().Done():
 			return nil
-		case <-n.ctx.Done():
+		case <-s.closing:
 			return nil
 		}
 	}
@@ -126,13 +137,13 @@ func (n *Node) feed(w http.ResponseWriter, r *http.Request, after uint64) error 
 
 // sendEntries sends up to feedBatch entries with indexes in (after, applied]. It
 // returns the last index that it covered.
-func (n *Node) sendEntries(w io.Writer, after, applied uint64) (uint64, error) {
+func (s *feedServer) sendEntries(w io.Writer, after, applied uint64) (uint64, error) {
 	for range feedBatch {
 		if after == applied {
 			break
 		}
 		var l raft.Log
-		if err := n.store.GetLog(after+1, &l); err != nil {
+		if err := s.store.GetLog(after+1, &l); err != nil {
 			return after, err
 		}
 		after++
@@ -147,8 +158,8 @@ func (n *Node) sendEntries(w io.Writer, after, applied uint64) (uint64, error) {
 }
 
 // sendState sends the whole state and returns its applied index.
-func (n *Node) sendState(w io.Writer) (applied uint64, err error) {
-	err = n.machine.view(func(tx *bbolt.Tx) error {
+func (s *feedServer) sendState(w io.Writer) (applied uint64, err error) {
+	err = s.machine.view(func(tx *bbolt.Tx) error {
 		applied = getUint(tx, appliedKey)
 		_, err := tx.WriteTo(stateWriter{w})
 		return err

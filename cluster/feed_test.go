@@ -43,8 +43,8 @@ func feedOf(tb testing.TB) []byte {
 
 func followBytes(tb testing.TB, b []byte) (*Node, error) {
 	tb.Helper()
-	n := &Node{machine: newMachine(tb, nil), lead: newLeaderTracker(), log: slog.New(slog.DiscardHandler)}
-	f := follower{n: n, in: bufio.NewReader(bytes.NewReader(b))}
+	n := &Node{machine: newMachine(tb, nil), view: clusterView{lead: newLeaderTracker()}, log: slog.New(slog.DiscardHandler)}
+	f := follower{machine: n.machine, lead: n.view.lead, in: bufio.NewReader(bytes.NewReader(b))}
 	for {
 		if err := f.step(); err != nil {
 			return n, err
@@ -58,7 +58,7 @@ func TestFeed(t *testing.T) {
 	if got := len(n.Rooms("", 0)); got != 3 {
 		t.Errorf("got %d rooms, want 3", got)
 	}
-	if leader, _ := n.lead.get(); leader != "leader" {
+	if leader, _ := n.view.lead.get(); leader != "leader" {
 		t.Errorf("got leader %q", leader)
 	}
 	// A truncated feed applies only its complete parts.
@@ -94,23 +94,24 @@ func (a roundTripFunc) RoundTrip(r *http.Request) (*http.Response, error) { retu
 // A state transfer has no overall timeout.
 func TestSlowFeed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := &Node{machine: newMachine(t, nil), lead: newLeaderTracker(), log: slog.New(slog.DiscardHandler), raft: &raft.Raft{}}
-		n.httpTransport = roundTripFunc(func(r *http.Request) (*http.Response, error) {
+		n := &Node{machine: newMachine(t, nil), log: slog.New(slog.DiscardHandler)}
+		c := &feedClient{machine: n.machine, view: &clusterView{lead: newLeaderTracker(), raft: &raft.Raft{}}}
+		c.transport = roundTripFunc(func(r *http.Request) (*http.Response, error) {
 			return &http.Response{StatusCode: http.StatusOK, Body: slowBody{bytes.NewReader(feedOf(t)), r.Context()}}, nil
 		})
 		start := time.Now()
-		if err := n.followFeed(t.Context(), "n2"); !errors.Is(err, io.EOF) {
+		if err := c.followFeed(t.Context(), "n2"); !errors.Is(err, io.EOF) {
 			t.Errorf("got %v, want EOF", err)
 		}
 		if got := len(n.Rooms("", 0)); got != 3 || time.Since(start) < 2*feedReadTimeout {
 			t.Errorf("got %d rooms after %s, want 3 after a long time", got, time.Since(start))
 		}
 		// A stalled feed times out.
-		n.httpTransport = roundTripFunc(func(r *http.Request) (*http.Response, error) {
+		c.transport = roundTripFunc(func(r *http.Request) (*http.Response, error) {
 			return &http.Response{StatusCode: http.StatusOK, Body: stalledBody{r.Context()}}, nil
 		})
 		start = time.Now()
-		if err := n.followFeed(t.Context(), "n2"); !errors.Is(err, context.Canceled) || time.Since(start) != feedReadTimeout {
+		if err := c.followFeed(t.Context(), "n2"); !errors.Is(err, context.Canceled) || time.Since(start) != feedReadTimeout {
 			t.Errorf("got %v after %s, want a timeout after %s", err, time.Since(start), feedReadTimeout)
 		}
 	})
@@ -147,7 +148,7 @@ func TestNoFeedFromFailedDisk(t *testing.T) {
 				})
 				defer release()
 				s.awaitReady(t)
-				if !s.greeting().Votes {
+				if !s.discovery.greeting().Votes {
 					t.Error("a healthy node offers no feed")
 				}
 				d.full.Store(fault == "full")
@@ -160,16 +161,16 @@ func TestNoFeedFromFailedDisk(t *testing.T) {
 				ctx, cancel = context.WithTimeout(t.Context(), 10*time.Second)
 				defer cancel()
 				r := httptest.NewRequestWithContext(ctx, http.MethodGet, feedPath, nil)
-				if err := s.feed(httptest.NewRecorder(), r, 0); err == nil {
+				if err := s.feed.stream(httptest.NewRecorder(), r, 0); err == nil {
 					t.Error("feed returned nil, want an error")
 				}
-				if s.greeting().Votes {
+				if s.discovery.greeting().Votes {
 					t.Error("a node with a failed disk offers a feed")
 				}
 				d.full.Store(false)
 				hang.Store(false)
 				release()
-				testwait.Eventually(t, "a feed again", func() bool { return s.greeting().Votes })
+				testwait.Eventually(t, "a feed again", func() bool { return s.discovery.greeting().Votes })
 			})
 		})
 	}

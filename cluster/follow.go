@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"math/rand/v2"
 	"net/http"
 	"strconv"
@@ -23,53 +24,63 @@ const feedReadTimeout = time.Second
 // the fastest way to learn the result of an election.
 const feedElectionWait = 3 * electionTimeout
 
-// followLoop asks other nodes for the leader whenever raft knows none, which is always
+// feedClient keeps the state and the leader current while raft does not.
+type feedClient struct {
+	log       *slog.Logger
+	view      *clusterView
+	machine   *machine
+	discovery *discovery
+	transport http.RoundTripper
+	clusterID func() string
+}
+
+// run asks other nodes for the leader whenever raft knows none, which is always
 // the case on a node outside the raft configuration. It then follows the feed of
 // another node.
-func (n *Node) followLoop() {
+func (c *feedClient) run(ctx context.Context) {
 	logged := map[string]bool{}
 	since := time.Now() // when raft last knew a leader
-	warnings := n.newWarnTimer()
+	warnings := c.discovery.newWarnTimer()
 	tick := time.NewTicker(heartbeatInterval)
 	defer tick.Stop()
 	for {
 		select {
-		case <-n.ctx.Done():
+		case <-ctx.Done():
 			return
 		case <-tick.C:
 		}
-		if n.raftHasLeader() {
-			_, id := n.raft.LeaderWithID()
-			n.lead.set(string(id))
+		if c.view.raftHasLeader() {
+			_, id := c.view.raft.LeaderWithID()
+			c.view.lead.set(string(id))
 			since = time.Now()
 			warnings.reset()
 			continue
 		}
-		if n.store.cluster() == "" {
+		if c.clusterID() == "" {
 			continue
 		}
-		r := n.greetAll(n.ctx, logged)
-		leader, source := n.selectSource(r.seen)
-		if n.hung.Load() || leader.Voter != "" && !n.isRaftServer() {
+		r := c.discovery.greetAll(ctx, logged)
+		leader, source := c.selectSource(r.seen)
+		if c.view.disk.hung.Load() || leader.Voter != "" && !c.view.isRaftServer() {
 			warnings.reset()
 		} else if warnings.isDue() {
-			n.warnWaiting(n.describeLeaderWait(r.seen), r)
+			c.discovery.warnWaiting(ctx, c.discovery.describeLeaderWait(r.seen), r)
 		}
-		if n.raftHasLeader() {
+		if c.view.raftHasLeader() {
 			continue
 		}
 		if leader.Voter == "" {
-			n.lead.set("")
+			c.view.lead.set("")
 			continue
 		}
-		n.lead.set(leader.Voter)
+		c.view.lead.set(leader.Voter)
 		// A raft server does not switch to a feed during an ordinary election.
-		if n.isRaftServer() && time.Since(since) < deadAfter {
+		if c.view.isRaftServer() && time.Since(since) < deadAfter {
 			continue
 		}
 		start := time.Now()
-		if err := n.followFeed(n.ctx, source); err != nil && n.ctx.Err() == nil {
-			n.log.Debug("feed ended", "node", source, "err", err)
+		if err := c.followFeed(ctx, source); err != nil && ctx.Err() == nil {
+			c.log.Debug("feed ended", "node", source, "err", err)
 		}
 		if time.Since(start) > 2*feedReadTimeout { // the feed delivered data
 			warnings.reset()
@@ -78,16 +89,16 @@ func (n *Node) followLoop() {
 }
 
 // raftHasLeader reports whether raft knows a leader and the local disk is responsive.
-func (n *Node) raftHasLeader() bool {
-	_, id := n.raft.LeaderWithID()
-	return id != "" && !n.hung.Load()
+func (v *clusterView) raftHasLeader() bool {
+	_, id := v.raft.LeaderWithID()
+	return id != "" && !v.disk.hung.Load()
 }
 
 // isRaftServer reports whether this node is in the raft configuration, as a voter or
 // not.
-func (n *Node) isRaftServer() bool {
-	for _, s := range n.servers() {
-		if string(s.ID) == n.voter {
+func (v *clusterView) isRaftServer() bool {
+	for _, s := range v.servers() {
+		if string(s.ID) == v.voter {
 			return true
 		}
 	}
@@ -97,11 +108,11 @@ func (n *Node) isRaftServer() bool {
 // selectSource returns the leader that the greetings with the highest term name, and
 // the node whose feed to follow: a random voter other than the leader, or else the
 // leader.
-func (n *Node) selectSource(seen []greeting) (leader nodeAddress, source string) {
+func (c *feedClient) selectSource(seen []greeting) (leader nodeAddress, source string) {
 	var term uint64
 	var sources []string
 	for _, g := range seen {
-		if g.Cluster != n.store.cluster() || g.Leader.Voter == "" {
+		if g.Cluster != c.clusterID() || g.Leader.Voter == "" {
 			continue
 		}
 		if g.Term >= term {
@@ -118,17 +129,17 @@ func (n *Node) selectSource(seen []greeting) (leader nodeAddress, source string)
 }
 
 // followFeed applies another node's feed until the feed ends or raft has a leader.
-func (n *Node) followFeed(ctx context.Context, node string) error {
+func (c *feedClient) followFeed(ctx context.Context, node string) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	timeout := time.AfterFunc(feedReadTimeout, cancel)
 	defer timeout.Stop()
-	url := "http://" + node + feedPath + "?after=" + strconv.FormatUint(n.machine.applied.Load(), 10)
+	url := "http://" + node + feedPath + "?after=" + strconv.FormatUint(c.machine.applied.Load(), 10)
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return err
 	}
-	res, err := n.httpTransport.RoundTrip(r)
+	res, err := c.transport.RoundTrip(r)
 	if err != nil {
 		return err
 	}
@@ -136,8 +147,8 @@ func (n *Node) followFeed(ctx context.Context, node string) error {
 	if res.StatusCode != http.StatusOK {
 		return fmt.Errorf("feed of node %s: %s", node, res.Status)
 	}
-	f := follower{n: n, in: bufio.NewReaderSize(&timeoutReader{res.Body, timeout}, stateChunkSize)}
-	for !n.raftHasLeader() {
+	f := follower{machine: c.machine, lead: c.view.lead, in: bufio.NewReaderSize(&timeoutReader{res.Body, timeout}, stateChunkSize)}
+	for !c.view.raftHasLeader() {
 		if err := f.step(); err != nil {
 			return err
 		}
@@ -160,7 +171,8 @@ func (r *timeoutReader) Read(b []byte) (int, error) {
 
 // follower buffers the entries of a feed and applies them at each frameApplied.
 type follower struct {
-	n          *Node
+	machine    *machine
+	lead       *leaderTracker
 	in         *bufio.Reader
 	entries    []*raft.Log
 	lastLeader time.Time // when a frame last named a leader
@@ -174,7 +186,7 @@ func (f *follower) step() error {
 	}
 	if kind == frameState {
 		state := &stateReader{r: f.in, rest: payload}
-		if err := f.n.machine.adopt(state); err != nil {
+		if err := f.machine.adopt(state); err != nil {
 			return err
 		}
 		kind, payload = state.next, state.last
@@ -194,16 +206,16 @@ func (f *follower) step() error {
 			return ErrInvalid
 		}
 		if len(f.entries) > 0 {
-			f.n.machine.catchUp(f.entries)
+			f.machine.catchUp(f.entries)
 			f.entries = nil
 		}
-		if behind := binary.BigEndian.Uint64(payload) < f.n.machine.applied.Load(); behind {
+		if behind := binary.BigEndian.Uint64(payload) < f.machine.applied.Load(); behind {
 			return errors.New("the feed source is behind this node")
 		}
 		leader := string(payload[8:])
 		if leader != "" {
 			f.lastLeader = time.Now()
-			f.n.lead.setFromFeed(leader)
+			f.lead.setFromFeed(leader)
 		} else if time.Since(f.lastLeader) > feedElectionWait {
 			return errors.New("the feed source has no leader")
 		}

@@ -48,14 +48,14 @@ func (n *Node) forward(ctx context.Context, data []byte) (result, error) {
 func (n *Node) commit(ctx context.Context, data []byte) (commitResult, error) {
 	lastErr := errors.New("no leader is known")
 	for wait := minRetryDelay; ; wait = min(2*wait, 100*time.Millisecond) {
-		voter, changed := n.lead.get()
+		voter, changed := n.view.lead.get()
 		var d commitResult
 		err := errNotLeader
 		switch {
-		case n.isLeader():
+		case n.view.isLeader():
 			d, err = n.apply(ctx, data)
 		case voter != "" && voter != n.voter:
-			err = n.callLeader(ctx, voter, changed, "write", data, &d)
+			err = n.client.callLeader(ctx, voter, changed, "write", data, &d)
 		}
 		if err == nil {
 			return d, nil
@@ -99,9 +99,16 @@ func (n *Node) apply(ctx context.Context, data []byte) (commitResult, error) {
 	return commitResult{res, index}, err
 }
 
+// peerClient calls the registry endpoints of other nodes.
+type peerClient struct {
+	view      *clusterView
+	transport http.RoundTripper
+	netFault  func() error // injects network errors in tests
+}
+
 // callLeader is call for the results of leaderTracker.get. It gives up when the leader
 // changes, so a frozen one delays the caller only until its successor is known.
-func (n *Node) callLeader(ctx context.Context, voter string, changed <-chan struct{}, endpoint string, body []byte, out any) error {
+func (c *peerClient) callLeader(ctx context.Context, voter string, changed <-chan struct{}, endpoint string, body []byte, out any) error {
 	ctx, cancel := context.WithTimeout(ctx, leaderCallTimeout)
 	defer cancel()
 	go func() { // exits when the deferred cancel runs
@@ -111,14 +118,14 @@ func (n *Node) callLeader(ctx context.Context, voter string, changed <-chan stru
 		case <-ctx.Done():
 		}
 	}()
-	return n.call(ctx, n.nodeOf(voter), endpoint, body, out)
+	return c.call(ctx, c.view.nodeOf(voter), endpoint, body, out)
 }
 
 // call posts body to a registry endpoint of another node and decodes the JSON response
 // into out. The body is JSON or an encoded command.
-func (n *Node) call(ctx context.Context, node, endpoint string, body []byte, out any) error {
-	if n.netFault != nil {
-		if err := n.netFault(); err != nil {
+func (c *peerClient) call(ctx context.Context, node, endpoint string, body []byte, out any) error {
+	if c.netFault != nil {
+		if err := c.netFault(); err != nil {
 			return err
 		}
 	}
@@ -126,7 +133,7 @@ func (n *Node) call(ctx context.Context, node, endpoint string, body []byte, out
 	if err != nil {
 		return err
 	}
-	res, err := n.httpTransport.RoundTrip(r)
+	res, err := c.transport.RoundTrip(r)
 	if err != nil {
 		return err
 	}

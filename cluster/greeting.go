@@ -74,39 +74,39 @@ func greet(ctx context.Context, c net.Conn, local greeting) (remote greeting, er
 }
 
 // serveGreeting reads a greeting from c and responds to it.
-func (n *Node) serveGreeting(c net.Conn) {
+func (d *discovery) serveGreeting(c net.Conn) {
 	if c.SetDeadline(time.Now().Add(greetingTimeout)) != nil {
 		return
 	}
 	var remote greeting
 	if err := json.NewDecoder(io.LimitReader(c, maxGreetingSize)).Decode(&remote); err != nil {
-		n.log.Debug("received an invalid greeting", "err", err)
+		d.log.Debug("received an invalid greeting", "err", err)
 		return
 	}
-	local := n.greeting()
+	local := d.greeting()
 	if remote.Asks != 0 {
-		local.Granted = n.bootstrapState.grantPromise(remote)
+		local.Granted = d.bootstrapState.grantPromise(remote)
 	}
 	if remote.Cluster != "" && remote.Cluster == local.Cluster {
-		n.addressBook.add(remote)
+		d.view.addressBook.add(remote)
 	}
 	if err := json.NewEncoder(c).Encode(local); err != nil {
-		n.log.Debug("failed to respond to a greeting", "err", err)
+		d.log.Debug("failed to respond to a greeting", "err", err)
 	}
 }
 
-func (n *Node) greeting() greeting {
+func (d *discovery) greeting() greeting {
 	g := greeting{
-		Node: n.name, Voter: n.voter, Address: n.port.Address(), Cluster: n.store.cluster(), Time: time.Now(), Version: n.version,
-		Term: n.raft.CurrentTerm(), Round: n.bootstrapState.current(), Votes: n.isVoter() && n.diskErr() == nil,
+		Node: d.view.name, Voter: d.view.voter, Address: d.port.Address(), Cluster: d.store.cluster(), Time: time.Now(), Version: d.version,
+		Term: d.view.raft.CurrentTerm(), Round: d.bootstrapState.current(), Votes: d.view.isVoter() && d.view.disk.err() == nil,
 	}
 	// Report only a leader that raft or a feed confirms. Otherwise nodes without a
 	// quorum would keep telling each other about a leader that is gone.
-	if voter, _ := n.lead.get(); voter != "" && (n.raftHasLeader() || n.lead.hasRecentFeed()) {
-		node := n.nodeOf(voter)
-		if address, err := n.addressOf(node); err == nil || voter == n.voter {
-			if voter == n.voter {
-				address = n.port.Address()
+	if voter, _ := d.view.lead.get(); voter != "" && (d.view.raftHasLeader() || d.view.lead.hasRecentFeed()) {
+		node := d.view.nodeOf(voter)
+		if address, err := d.view.addressOf(node); err == nil || voter == d.view.voter {
+			if voter == d.view.voter {
+				address = d.port.Address()
 			}
 			g.Leader = nodeAddress{node, voter, address}
 		}
@@ -180,19 +180,19 @@ const maxGreetedMembers = 8
 // candidateAddresses returns the addresses to greet: all addresses that Config.Join
 // resolves to, and a random sample of the members. problems describes the host names
 // that did not resolve.
-func (n *Node) candidateAddresses(ctx context.Context) (list, problems []string) {
-	members := n.Members()
+func (d *discovery) candidateAddresses(ctx context.Context) (list, problems []string) {
+	members := *d.view.machine.members.Load()
 	for _, i := range rand.Perm(len(members)) { //nolint:gosec // not security-sensitive
-		if m := members[i]; m.Voter != n.voter && m.Address != "" && len(list) < maxGreetedMembers {
+		if m := members[i]; m.Voter != d.view.voter && m.Address != "" && len(list) < maxGreetedMembers {
 			list = append(list, m.Address)
 		}
 	}
-	for _, address := range n.join {
+	for _, address := range d.join {
 		host, port, err := net.SplitHostPort(address)
 		if err != nil {
 			continue // Open has validated the addresses
 		}
-		found, err := n.resolve(ctx, host)
+		found, err := d.resolve(ctx, host)
 		if err != nil {
 			problems = append(problems, fmt.Sprintf("%s has no address: %v", host, err))
 		}
@@ -204,10 +204,10 @@ func (n *Node) candidateAddresses(ctx context.Context) (list, problems []string)
 	return slices.Compact(list), problems
 }
 
-func (n *Node) resolve(ctx context.Context, host string) ([]netip.Addr, error) {
+func (d *discovery) resolve(ctx context.Context, host string) ([]netip.Addr, error) {
 	found, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	if err != nil {
-		n.log.Debug("failed to resolve a join address", "host", host, "err", err)
+		d.log.Debug("failed to resolve a join address", "host", host, "err", err)
 	}
 	for i, ip := range found {
 		found[i] = ip.Unmap()
@@ -217,12 +217,12 @@ func (n *Node) resolve(ctx context.Context, host string) ([]netip.Addr, error) {
 
 // joinCount returns the number of nodes in Config.Join. Each host name counts at least
 // once, and a node may have both an IPv4 and an IPv6 address.
-func (n *Node) joinCount(ctx context.Context) int {
+func (d *discovery) joinCount(ctx context.Context) int {
 	count := 0
-	for _, address := range n.join {
+	for _, address := range d.join {
 		host, _, _ := net.SplitHostPort(address)
 		var ipv4, ipv6 int
-		found, _ := n.resolve(ctx, host) // an unresolved name still counts as one node
+		found, _ := d.resolve(ctx, host) // an unresolved name still counts as one node
 		for _, ip := range found {
 			if ip.Is4() {
 				ipv4++

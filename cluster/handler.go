@@ -41,7 +41,7 @@ func (n *Node) handler(rest http.Handler) http.Handler {
 		})
 	}
 	serve("write", n.serveWrite)
-	serve("beat", n.serveHeartbeat)
+	serve("beat", n.liveness.serveHeartbeat)
 	serve("index", n.serveIndex)
 	mux.HandleFunc("GET "+feedPath, n.serveFeed)
 	return mux
@@ -66,7 +66,7 @@ func (n *Node) reply(w http.ResponseWriter, out any, err error) {
 
 // serveWrite commits a command that another node forwarded.
 func (n *Node) serveWrite(r *http.Request, body []byte) (any, error) {
-	if !n.isLeader() {
+	if !n.view.isLeader() {
 		return nil, errNotLeader
 	}
 	d, err := n.apply(r.Context(), body)

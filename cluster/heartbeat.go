@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"log/slog"
 	"net/http"
 	"slices"
 	"sync"
@@ -198,11 +199,34 @@ func (t *heartbeatTracker) loads() map[string]Load {
 	return loads
 }
 
-// heartbeatLoop sends heartbeats until the node is closed, with an extra one whenever
+// memberRegistry is the part of Node that reads and changes the membership.
+type memberRegistry interface {
+	Self() Member
+	Members() []Member
+	Sync(ctx context.Context) error
+	register(ctx context.Context) error
+	reconcile(ctx context.Context)
+}
+
+// liveness sends this node's heartbeats and, on the leader, answers those of other nodes.
+type liveness struct {
+	log      *slog.Logger
+	region   string
+	load     func() Load // may be nil
+	view     *clusterView
+	machine  *machine
+	client   *peerClient
+	registry memberRegistry
+	tracker  *heartbeatTracker
+	running  sync.WaitGroup // the goroutines that run starts
+}
+
+// run sends heartbeats until ctx is done, with an extra one whenever
 // the leader changes. On the leader it also starts reconcile. It must never wait for
 // the disk: a node whose disk hangs keeps its rooms and must keep reporting that it is
 // alive.
-func (n *Node) heartbeatLoop() {
+func (l *liveness) run(ctx context.Context) {
+	defer l.running.Wait()
 	tick := time.NewTicker(heartbeatInterval)
 	defer tick.Stop()
 	var former string
@@ -211,9 +235,9 @@ func (n *Node) heartbeatLoop() {
 	leading := false
 	last := time.Now()
 	for {
-		_, changed := n.lead.get()
+		_, changed := l.view.lead.get()
 		select {
-		case <-n.ctx.Done():
+		case <-ctx.Done():
 			return
 		case <-tick.C:
 		case <-changed:
@@ -223,31 +247,31 @@ func (n *Node) heartbeatLoop() {
 			leading = false
 		}
 		last = time.Now()
-		hb := n.newHeartbeat()
-		if !n.isLeader() {
-			if voter, _ := n.lead.get(); voter != "" && voter != n.voter {
+		hb := l.newHeartbeat()
+		if !l.view.isLeader() {
+			if voter, _ := l.view.lead.get(); voter != "" && voter != l.view.voter {
 				former = voter
 			}
 			leading = false
-			if n.sendHeartbeat(hb) {
+			if l.sendHeartbeat(ctx, hb) {
 				lastResponse = time.Now()
 			}
 			continue
 		}
 		if !leading {
 			leading = true
-			n.heartbeatTracker.reset(n.Members(), former, lastResponse)
-			if node := n.nodeOf(former); node != "" {
-				n.running.Go(func() { n.probeFormerLeader(node) })
+			l.tracker.reset(l.registry.Members(), former, lastResponse)
+			if node := l.view.nodeOf(former); node != "" {
+				l.running.Go(func() { l.probeFormerLeader(ctx, node) })
 			}
 			former = ""
 		}
-		n.heartbeatTracker.record(hb)
-		n.heartbeatTracker.update(n.newHeartbeatResponse())
+		l.tracker.record(hb)
+		l.tracker.update(l.newHeartbeatResponse())
 		if reconciling.CompareAndSwap(false, true) {
-			n.running.Go(func() {
+			l.running.Go(func() {
 				defer reconciling.Store(false)
-				n.reconcile(n.ctx)
+				l.registry.reconcile(ctx)
 			})
 		}
 	}
@@ -255,53 +279,52 @@ func (n *Node) heartbeatLoop() {
 
 // probeFormerLeader gives the former leader as much time as other members if it still responds,
 // as it does after a handover. The connection that carried heartbeats to it is still open.
-func (n *Node) probeFormerLeader(node string) {
-	ctx, cancel := context.WithTimeout(n.ctx, deadAfter)
+func (l *liveness) probeFormerLeader(ctx context.Context, node string) {
+	ctx, cancel := context.WithTimeout(ctx, deadAfter)
 	defer cancel()
-	if err := n.call(ctx, node, "index", nil, new(uint64)); errors.Is(err, errNotLeader) {
-		n.heartbeatTracker.extendGrace(node)
+	if err := l.client.call(ctx, node, "index", nil, new(uint64)); errors.Is(err, errNotLeader) {
+		l.tracker.extendGrace(node)
 	}
 }
 
-func (n *Node) newHeartbeat() heartbeat {
-	hb := heartbeat{Node: n.name, Region: n.region, Incarnation: n.Self().Incarnation, Logged: n.raft.LastIndex(), Applied: n.machine.applied.Load()}
-	if n.load != nil {
-		l := n.load()
-		hb.Load = &l
+func (l *liveness) newHeartbeat() heartbeat {
+	hb := heartbeat{Node: l.view.name, Region: l.region, Incarnation: l.registry.Self().Incarnation, Logged: l.view.raft.LastIndex(), Applied: l.machine.applied.Load()}
+	if l.load != nil {
+		hb.Load = new(l.load())
 	}
 	return hb
 }
 
 // newHeartbeatResponse returns the response that this node sends as the leader.
-func (n *Node) newHeartbeatResponse() heartbeatResponse {
-	return heartbeatResponse{Loads: n.heartbeatTracker.loads(), Voters: n.voters(), Regions: n.heartbeatTracker.regionsOf(n.Members())}
+func (l *liveness) newHeartbeatResponse() heartbeatResponse {
+	return heartbeatResponse{Loads: l.tracker.loads(), Voters: l.view.voters(), Regions: l.tracker.regionsOf(l.registry.Members())}
 }
 
 // sendHeartbeat sends hb to the leader and processes the response. It reports whether
 // that node responded, even if it is no longer the leader.
-func (n *Node) sendHeartbeat(hb heartbeat) bool {
-	voter, changed := n.lead.get()
-	node := n.nodeOf(voter)
-	if node == "" || node == n.name || hb.Incarnation == 0 {
+func (l *liveness) sendHeartbeat(ctx context.Context, hb heartbeat) bool {
+	voter, changed := l.view.lead.get()
+	node := l.view.nodeOf(voter)
+	if node == "" || node == l.view.name || hb.Incarnation == 0 {
 		return false
 	}
 	text, err := json.Marshal(hb)
 	if err != nil {
-		n.log.Error("failed to encode the heartbeat", "err", err)
+		l.log.Error("failed to encode the heartbeat", "err", err)
 		return false
 	}
 	var res heartbeatResponse
-	if err := n.callLeader(n.ctx, voter, changed, "beat", text, &res); err != nil {
-		n.log.Debug("heartbeat to the leader failed", "leader", node, "err", err)
+	if err := l.client.callLeader(ctx, voter, changed, "beat", text, &res); err != nil {
+		l.log.Debug("heartbeat to the leader failed", "leader", node, "err", err)
 		return errors.Is(err, errNotLeader)
 	}
 	if res.Voters != nil {
-		n.heartbeatTracker.update(res)
+		l.tracker.update(res)
 	}
-	if res.Dead && !n.wasRemoved() {
-		n.log.Warn("this node was marked dead, rejoining")
-		if err := n.register(n.ctx); err != nil && n.ctx.Err() == nil {
-			n.log.Warn("failed to rejoin, will retry", "err", err)
+	if res.Dead && !l.wasRemoved(ctx) {
+		l.log.Warn("this node was marked dead, rejoining")
+		if err := l.registry.register(ctx); err != nil && ctx.Err() == nil {
+			l.log.Warn("failed to rejoin, will retry", "err", err)
 		}
 	}
 	return true
@@ -310,18 +333,18 @@ func (n *Node) sendHeartbeat(hb heartbeat) bool {
 // wasRemoved reports whether this node was explicitly removed, in which case it must
 // not rejoin; see trackMembers. It syncs first, because the leader may learn of the
 // removal before this node does.
-func (n *Node) wasRemoved() bool {
-	ctx, cancel := context.WithTimeout(n.ctx, leaderCallTimeout)
+func (l *liveness) wasRemoved(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, leaderCallTimeout)
 	defer cancel()
-	if err := n.Sync(ctx); err != nil {
-		n.log.Debug("failed to check whether this node was removed", "err", err)
+	if err := l.registry.Sync(ctx); err != nil {
+		l.log.Debug("failed to check whether this node was removed", "err", err)
 	}
-	return n.Self().State == Dead
+	return l.registry.Self().State == Dead
 }
 
 // serveHeartbeat handles another node's heartbeat.
-func (n *Node) serveHeartbeat(r *http.Request, body []byte) (any, error) {
-	if !n.isLeader() {
+func (l *liveness) serveHeartbeat(r *http.Request, body []byte) (any, error) {
+	if !l.view.isLeader() {
 		return nil, errNotLeader
 	}
 	var hb heartbeat
@@ -331,9 +354,9 @@ func (n *Node) serveHeartbeat(r *http.Request, body []byte) (any, error) {
 	if !isFromNode(r, hb.Node) {
 		return nil, ErrInvalid
 	}
-	m, ok := n.member(hb.Node)
-	if !ok && n.machine.applied.Load() >= hb.Incarnation || m.Incarnation > hb.Incarnation || m.Incarnation == hb.Incarnation && m.State == Dead {
+	m, ok := l.machine.member(hb.Node)
+	if !ok && l.machine.applied.Load() >= hb.Incarnation || m.Incarnation > hb.Incarnation || m.Incarnation == hb.Incarnation && m.State == Dead {
 		return heartbeatResponse{Dead: true}, nil
 	}
-	return n.heartbeatTracker.respond(hb), nil
+	return l.tracker.respond(hb), nil
 }

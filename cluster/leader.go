@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"sync"
@@ -53,20 +54,32 @@ func (l *leaderTracker) set(voter string) {
 	l.changed = make(chan struct{})
 }
 
-// watchLeader copies raft's leader changes to n.lead until the node is closed.
-func (n *Node) watchLeader() {
+// clusterView is what this node knows about the leader, the voters and the addresses of other
+// nodes. It combines raft's state, the registry and the greetings.
+type clusterView struct {
+	name, voter string // of this node
+	raft        *raft.Raft
+	machine     *machine
+	disk        *diskWatchdog
+
+	lead        *leaderTracker
+	addressBook addressBook
+}
+
+// watchLeader copies raft's leader changes to v.lead until ctx is done.
+func (v *clusterView) watchLeader(ctx context.Context) {
 	seen := make(chan raft.Observation, 1) // one pending observation is enough to trigger a reread
 	observer := raft.NewObserver(seen, false, func(o *raft.Observation) bool {
 		_, ok := o.Data.(raft.LeaderObservation)
 		return ok
 	})
-	n.raft.RegisterObserver(observer)
-	defer n.raft.DeregisterObserver(observer)
+	v.raft.RegisterObserver(observer)
+	defer v.raft.DeregisterObserver(observer)
 	for {
-		_, id := n.raft.LeaderWithID()
-		n.lead.set(string(id))
+		_, id := v.raft.LeaderWithID()
+		v.lead.set(string(id))
 		select {
-		case <-n.ctx.Done():
+		case <-ctx.Done():
 			return
 		case <-seen:
 		}
@@ -74,43 +87,43 @@ func (n *Node) watchLeader() {
 }
 
 // isLeader reports whether this node is the leader and its disk is responsive.
-func (n *Node) isLeader() bool { return n.raft.State() == raft.Leader && !n.hung.Load() }
+func (v *clusterView) isLeader() bool { return v.raft.State() == raft.Leader && !v.disk.hung.Load() }
 
 // leader returns the name of the leader, or "" if it is unknown.
-func (n *Node) leader() string {
-	voter, _ := n.lead.get()
-	return n.nodeOf(voter)
+func (v *clusterView) leader() string {
+	voter, _ := v.lead.get()
+	return v.nodeOf(voter)
 }
 
 // nodeOf returns the name of the node with the given voter ID, or "" if it is unknown.
-func (n *Node) nodeOf(voter string) string {
+func (v *clusterView) nodeOf(voter string) string {
 	if voter == "" {
 		return ""
 	}
-	if voter == n.voter {
-		return n.name
+	if voter == v.voter {
+		return v.name
 	}
-	if m, ok := n.memberOf(voter); ok {
+	if m, ok := v.machine.memberOf(voter); ok {
 		return m.Node
 	}
-	g, _ := n.addressBook.voter(voter)
+	g, _ := v.addressBook.voter(voter)
 	return g.Node
 }
 
 // memberOf returns the member with the given voter ID. It prefers a live member,
 // because a renamed node leaves a dead one with the same ID.
-func (n *Node) memberOf(voter string) (found Member, ok bool) {
-	for _, m := range *n.machine.members.Load() {
-		if m.Voter == voter && (!ok || m.State != Dead) {
-			found, ok = m, true
+func (m *machine) memberOf(voter string) (found Member, ok bool) {
+	for _, member := range *m.members.Load() {
+		if member.Voter == voter && (!ok || member.State != Dead) {
+			found, ok = member, true
 		}
 	}
 	return found, ok
 }
 
-func (n *Node) member(node string) (Member, bool) {
-	list := *n.machine.members.Load()
-	i, ok := slices.BinarySearchFunc(list, node, func(m Member, name string) int { return strings.Compare(m.Node, name) })
+func (m *machine) member(node string) (Member, bool) {
+	list := *m.members.Load()
+	i, ok := slices.BinarySearchFunc(list, node, func(member Member, name string) int { return strings.Compare(member.Node, name) })
 	if !ok {
 		return Member{}, false
 	}
@@ -118,8 +131,8 @@ func (n *Node) member(node string) (Member, bool) {
 }
 
 // servers returns the servers in this node's raft configuration.
-func (n *Node) servers() []raft.Server {
-	f := n.raft.GetConfiguration()
+func (v *clusterView) servers() []raft.Server {
+	f := v.raft.GetConfiguration()
 	if f.Error() != nil { // raft is shut down
 		return nil
 	}
@@ -127,9 +140,9 @@ func (n *Node) servers() []raft.Server {
 }
 
 // isVoter reports whether this node is a raft voter.
-func (n *Node) isVoter() bool {
-	for _, s := range n.servers() {
-		if string(s.ID) == n.voter {
+func (v *clusterView) isVoter() bool {
+	for _, s := range v.servers() {
+		if string(s.ID) == v.voter {
 			return s.Suffrage == raft.Voter
 		}
 	}
@@ -142,21 +155,21 @@ func (n *Node) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 	if string(id) == n.voter {
 		return n.transport.LocalAddr(), nil
 	}
-	if g, ok := n.addressBook.voter(string(id)); ok {
+	if g, ok := n.view.addressBook.voter(string(id)); ok {
 		return raftAddress(g.Node, g.Address), nil
 	}
-	if m, ok := n.memberOf(string(id)); ok && m.Address != "" {
+	if m, ok := n.machine.memberOf(string(id)); ok && m.Address != "" {
 		return raftAddress(m.Node, m.Address), nil
 	}
 	return "", ErrUnreachable
 }
 
 // addressOf returns the address of a node's cluster port, or ErrUnreachable.
-func (n *Node) addressOf(node string) (string, error) {
-	if g, ok := n.addressBook.node(node); ok {
+func (v *clusterView) addressOf(node string) (string, error) {
+	if g, ok := v.addressBook.node(node); ok {
 		return g.Address, nil
 	}
-	if m, ok := n.member(node); ok && m.Address != "" {
+	if m, ok := v.machine.member(node); ok && m.Address != "" {
 		return m.Address, nil
 	}
 	return "", ErrUnreachable

@@ -21,7 +21,7 @@ func testVoterReplacement(t *testing.T) {
 	awaitVoters(t, nodes[:4], 3)
 	var follower *testNode
 	for _, s := range nodes[:4] {
-		if !s.isVoter() {
+		if !s.view.isVoter() {
 			follower = s
 		}
 	}
@@ -36,7 +36,7 @@ func testVoterReplacement(t *testing.T) {
 	if err := follower.Sync(t.Context()); err != nil || len(follower.Rooms("", 0)) != 4 {
 		t.Errorf("%s has %d rooms, %v; want 4", follower.name, len(follower.Rooms("", 0)), err)
 	}
-	if follower.isRaftServer() || follower.raft.LastIndex() != 0 {
+	if follower.view.isRaftServer() || follower.raft.LastIndex() != 0 {
 		t.Errorf("%s is in the raft configuration", follower.name)
 	}
 
@@ -53,8 +53,8 @@ func testVoterReplacement(t *testing.T) {
 		s.stop(t)
 	}
 	testwait.Eventually(t, "both to be marked dead", func() bool {
-		a, _ := leader.member(others[0].name)
-		b, _ := leader.member(others[1].name)
+		a, _ := leader.machine.member(others[0].name)
+		b, _ := leader.machine.member(others[1].name)
 		return a.State == Dead && b.State == Dead
 	})
 	if got := len(leader.Status().Voters); got != 5 {
@@ -76,8 +76,8 @@ func testVoterReplacement(t *testing.T) {
 	others[0].awaitReady(t)
 	others[2].stop(t)
 	testwait.Eventually(t, "the dead voter was replaced and removed", func() bool {
-		_, ok := leader.member(others[2].name)
-		return others[0].isVoter() && !ok
+		_, ok := leader.machine.member(others[2].name)
+		return others[0].view.isVoter() && !ok
 	})
 	claimWithRetry(t, others[0], "at last")
 }
@@ -95,13 +95,13 @@ func testFarBehind(t *testing.T) {
 	awaitVoters(t, nodes, 3)
 	leader, others := leaderOf(t, nodes)
 	for _, s := range others {
-		if s.isVoter() {
+		if s.view.isVoter() {
 			continue
 		}
 		s.stop(t)
 	}
 	voter := others[0]
-	if !voter.isVoter() {
+	if !voter.view.isVoter() {
 		voter = others[1]
 	}
 	voter.stop(t)
@@ -145,7 +145,7 @@ func testOlderVersion(t *testing.T) {
 			t.Errorf("%s: a command of every version: %v", s.name, err)
 		}
 	}
-	testwait.Eventually(t, "the old member to be marked dead", func() bool { m, _ := leader.member("old"); return m.State == Dead })
+	testwait.Eventually(t, "the old member to be marked dead", func() bool { m, _ := leader.machine.member("old"); return m.State == Dead })
 	if err := others[0].Remove(t.Context(), "old", false); err != nil {
 		t.Error(err)
 	}

@@ -28,7 +28,7 @@ func useClusterTimeouts(c *raft.Config) {
 // newRaftTransport returns the transport that carries raft over the cluster port.
 func (n *Node) newRaftTransport(logger hclog.Logger) raft.Transport {
 	n.layer = newStreamLayer(n.port, n.name, n.store.cluster)
-	n.layer.fault, n.layer.addressOf, n.layer.ctx = n.netFault, n.addressOf, n.ctx
+	n.layer.fault, n.layer.addressOf, n.layer.ctx = n.netFault, n.view.addressOf, n.ctx
 	n.layer.accepts, n.layer.minVersion = n.acceptsRaftFrom, n.minPeerVersion
 	return voterTransport{addresses: n, NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: n.layer, MaxPool: 3, Timeout: rpcTimeout, Logger: logger,
@@ -41,13 +41,25 @@ func (n *Node) newRaftTransport(logger hclog.Logger) raft.Transport {
 // startClusterTasks starts serving other nodes and launches the background loops. rest
 // handles requests outside registryPath.
 func (n *Node) startClusterTasks(rest http.Handler) {
-	n.httpTransport = versionTransport{n.port.Transport(n.addressOf), n.version}
+	n.client = peerClient{view: &n.view, transport: n.NewTransport(), netFault: n.netFault}
+	n.liveness = &liveness{
+		log: n.log, region: n.region, load: n.load, view: &n.view, machine: n.machine,
+		client: &n.client, registry: n, tracker: &n.heartbeatTracker,
+	}
+	n.feed = &feedServer{
+		store: n.store, machine: n.machine, disk: n.disk, lead: n.view.lead,
+		commitIndex: n.raft.CommitIndex, isFromOldPeer: n.isFromOldPeer, closing: n.ctx.Done(),
+	}
+	follow := &feedClient{
+		log: n.log, view: &n.view, machine: n.machine, discovery: n.discovery,
+		transport: n.client.transport, clusterID: n.store.cluster,
+	}
 	n.port.Handle(n.refuseOldPeers(n.handler(rest)))
-	n.layer.start(n.serveGreeting)
-	n.running.Go(n.watchLeader)
-	n.running.Go(n.followLoop)
-	n.running.Go(n.watchDisk)
-	n.running.Go(n.heartbeatLoop)
+	n.layer.start(n.discovery.serveGreeting)
+	n.running.Go(func() { n.view.watchLeader(n.ctx) })
+	n.running.Go(func() { follow.run(n.ctx) })
+	n.running.Go(func() { n.disk.run(n.ctx, n.layer.setIsolated) })
+	n.running.Go(func() { n.liveness.run(n.ctx) })
 	n.running.Go(func() {
 		if err := n.joinCluster(n.ctx); err != nil && n.ctx.Err() == nil {
 			n.log.Error("this node could not join the cluster", "err", err)
@@ -59,11 +71,11 @@ func (n *Node) startClusterTasks(rest http.Handler) {
 // caught up.
 func (n *Node) joinCluster(ctx context.Context) error {
 	if n.store.cluster() == "" {
-		if err := n.discoverCluster(ctx); err != nil {
+		if err := n.discovery.discoverCluster(ctx); err != nil {
 			return err
 		}
 	}
-	if servers := n.servers(); len(servers) == 1 && string(servers[0].ID) == n.voter {
+	if servers := n.view.servers(); len(servers) == 1 && string(servers[0].ID) == n.voter {
 		if err := n.triggerElection(); err != nil {
 			return err
 		}
@@ -122,7 +134,7 @@ func (n *Node) setSelf(m Member) {
 func (n *Node) trackMembers(next func(Change)) func(Change) {
 	return func(c Change) {
 		if m := c.Member; m != nil {
-			n.addressBook.remove(m.Voter) // the registry's address is more recent
+			n.view.addressBook.remove(m.Voter) // the registry's address is more recent
 			if self := n.self.Load(); m.Voter == n.voter && self != nil && m.Incarnation >= self.Incarnation && (m.State != Dead || c.Removed) {
 				n.setSelf(*m)
 			}

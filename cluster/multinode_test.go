@@ -120,7 +120,7 @@ func leaderOf(t testing.TB, nodes []*testNode) (leader *testNode, others []*test
 	testwait.Eventually(t, "one leader", func() bool {
 		leader, others = nil, nil
 		for _, s := range nodes {
-			if s.isLeader() {
+			if s.view.isLeader() {
 				leader = s
 			} else {
 				others = append(others, s)
@@ -242,7 +242,7 @@ func TestCheckCompatible(t *testing.T) {
 		"clock skew":      {greeting{Node: "n2", Voter: "v"}, 11 * time.Second, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if got := n.checkCompatible(tc.g, tc.skew, map[string]bool{}) == ""; got != tc.want {
+			if got := n.discovery.checkCompatible(tc.g, tc.skew, map[string]bool{}) == ""; got != tc.want {
 				t.Errorf("got %t, want %t", got, tc.want)
 			}
 		})

@@ -67,23 +67,20 @@ type Node struct {
 	writes    writeStats
 	proposals chan proposal // see collect
 	barrier   atomic.Uint64 // last term in which this node committed a barrier as the leader
-	hung      atomic.Bool   // the disk is unresponsive
+	disk      *diskWatchdog
+	view      clusterView
 
 	// These fields are used only with a cluster port.
 	port             *link.Port
-	join             []string
-	expect           int
 	layer            *streamLayer
 	netFault         func() error // injects network errors in tests
-	httpTransport    http.RoundTripper
-	addressBook      addressBook
-	lead             *leaderTracker
-	bootstrapState   *bootstrapState
-	inJoinList       atomic.Bool // Config.Join includes this node
+	client           peerClient
+	discovery        *discovery
+	liveness         *liveness
+	feed             *feedServer
 	heartbeatTracker heartbeatTracker
 
 	forgetAfter time.Duration
-	warnAfter   time.Duration
 
 	ctx     context.Context //nolint:containedctx // the node's lifetime
 	stop    context.CancelFunc
@@ -124,13 +121,10 @@ func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}
 	n := &Node{
 		log: cfg.Log, name: cfg.Node, url: cfg.URL, region: cfg.Region, load: cfg.Load, ready: make(chan struct{}), proposals: make(chan proposal, 4*maxBatch),
-		netFault: cfg.netFault, port: cfg.Port, join: cfg.Join, expect: cfg.Expect, lead: newLeaderTracker(), version: cmp.Or(cfg.version, commandVersion),
+		netFault: cfg.netFault, port: cfg.Port, version: cmp.Or(cfg.version, commandVersion),
 	}
 	if n.forgetAfter = cfg.forgetAfter; n.forgetAfter == 0 {
 		n.forgetAfter = forgetAfter
-	}
-	if n.warnAfter = cfg.warnAfter; n.warnAfter == 0 {
-		n.warnAfter = warnAfter
 	}
 	n.ctx, n.stop = context.WithCancel(context.WithoutCancel(ctx))
 	n.collecting.Go(n.collect)
@@ -174,17 +168,17 @@ func (n *Node) addPending() bool {
 }
 
 // lastWriteErr returns the errors of the last writes to the log and the state, or nil.
-func (n *Node) lastWriteErr() error {
-	return errors.Join(n.store.lastWriteErr(), n.machine.lastWriteErr())
+func (w *diskWatchdog) lastWriteErr() error {
+	return errors.Join(w.store.lastWriteErr(), w.machine.lastWriteErr())
 }
 
-// diskErr returns an error if the disk hangs or refuses writes, so that this node
+// err returns an error if the disk hangs or refuses writes, so that this node
 // cannot keep up with the log.
-func (n *Node) diskErr() error {
-	if n.hung.Load() {
+func (w *diskWatchdog) err() error {
+	if w.hung.Load() {
 		return errDiskHung
 	}
-	return n.lastWriteErr()
+	return w.lastWriteErr()
 }
 
 // closeTimeout limits Close. Only a hung disk makes shutdown take longer.
@@ -247,7 +241,7 @@ func (n *Node) shutdown() error {
 // Stats returns the node's current counters.
 func (n *Node) Stats() Stats {
 	s := Stats{
-		Applied: n.machine.applied.Load(), Leader: n.raft.State() == raft.Leader, Failed: n.diskErr() != nil,
+		Applied: n.machine.applied.Load(), Leader: n.raft.State() == raft.Leader, Failed: n.disk.err() != nil,
 		Writes: n.writes.committed.Load(), WriteErrors: n.writes.errors.Load(), WriteTime: time.Duration(n.writes.totalTime.Load()),
 	}
 	var sum uint64

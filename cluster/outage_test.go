@@ -215,7 +215,7 @@ func testLeaderDiskHangs(t *testing.T) {
 	// Its media is unaffected, so it keeps its rooms and can claim more.
 	claimWithRetry(t, leader, "while it hangs")
 	for _, s := range rest {
-		if m, ok := s.member(leader.name); !ok || m.State != Up || m.Incarnation != before.Incarnation {
+		if m, ok := s.machine.member(leader.name); !ok || m.State != Up || m.Incarnation != before.Incarnation {
 			t.Errorf("%s: got %+v %t, want it up as incarnation %d", s.name, m, ok, before.Incarnation)
 		}
 	}
@@ -248,7 +248,7 @@ func testHandOver(t *testing.T) {
 			t.Errorf("a claim took %s", took)
 		}
 	}
-	if leader.isLeader() {
+	if leader.view.isLeader() {
 		t.Error("the old leader is still the leader")
 	}
 	leader, _ = leaderOf(t, nodes)
@@ -342,7 +342,7 @@ func testRemoveRunningNode(t *testing.T) {
 	}
 	testwait.Eventually(t, "the node to see its removal", func() bool { return out.Self().State == Dead })
 	testwait.Eventually(t, "a single voter", func() bool { return len(leader.Status().Voters) == 1 })
-	if _, ok := leader.member(out.name); ok {
+	if _, ok := leader.machine.member(out.name); ok {
 		t.Error("the removed node rejoined")
 	}
 	out.stop(t)

@@ -95,6 +95,6 @@ func (l *streamLayer) dialVoter(ctx context.Context, address, node, voter string
 // nodes do not verify the voter ID, so a node with an empty log refuses them until
 // a leader has registered it.
 func (n *Node) acceptsRaftFrom(node string) bool {
-	peer, _ := n.addressBook.node(node)
+	peer, _ := n.view.addressBook.node(node)
 	return peer.Version >= tableVersion || n.self.Load() != nil || n.raft.LastIndex() > 0
 }

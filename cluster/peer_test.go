@@ -33,7 +33,7 @@ func testWipedVoterHasNoVote(t *testing.T) {
 		t.Errorf("got leader %s, want none until %s is back", leader, intact.name)
 	}
 	intact.start(t, joining(nodes, 3))
-	testwait.Eventually(t, "the wiped node votes again", wiped.isVoter)
+	testwait.Eventually(t, "the wiped node votes again", wiped.view.isVoter)
 	awaitVoters(t, nodes, 3)
 	for _, s := range nodes {
 		wantRooms(t, s.Node, 1)
@@ -48,8 +48,8 @@ func TestEmptyNodeRefusesOldDialers(t *testing.T) { simulate(t, testEmptyNodeRef
 func testEmptyNodeRefusesOldDialers(t *testing.T) {
 	s := newTestNode(t, 1)
 	s.start(t, joining([]*testNode{s}, 3))
-	s.addressBook.add(greeting{Node: "old", Voter: "a", Version: 1, Time: time.Now()})
-	s.addressBook.add(greeting{Node: "new", Voter: "b", Version: 2, Time: time.Now()})
+	s.view.addressBook.add(greeting{Node: "old", Voter: "a", Version: 1, Time: time.Now()})
+	s.view.addressBook.add(greeting{Node: "new", Voter: "b", Version: 2, Time: time.Now()})
 	for node, want := range map[string]bool{"old": false, "unknown": false, "new": true} {
 		if got := s.acceptsRaftFrom(node); got != want {
 			t.Errorf("%s: got %t, want %t", node, got, want)

@@ -107,7 +107,7 @@ func (s memberStatus) votes() bool { return s.server != nil && s.server.Suffrage
 func (n *Node) plan(members []Member) plan {
 	p := plan{self: n.voter, last: n.raft.LastIndex()}
 	servers := map[string]*raft.Server{}
-	for _, s := range n.servers() {
+	for _, s := range n.view.servers() {
 		servers[string(s.ID)] = &s
 	}
 	for _, m := range members {
@@ -255,7 +255,7 @@ func addServer(m memberStatus, votes bool) membershipChange {
 
 func removeServer(id raft.ServerID) membershipChange {
 	return func(_ context.Context, n *Node) error {
-		n.log.Info("removing a node from the raft configuration", "node", n.nodeOf(string(id)))
+		n.log.Info("removing a node from the raft configuration", "node", n.view.nodeOf(string(id)))
 		return n.raft.RemoveServer(id, 0, configChangeTimeout).Error()
 	}
 }

@@ -42,7 +42,7 @@ func (n *Node) Load(node string) (Load, bool) {
 		}
 		return n.load(), true
 	}
-	if m, ok := n.member(node); !ok || m.State == Dead {
+	if m, ok := n.machine.member(node); !ok || m.State == Dead {
 		return Load{}, false
 	}
 	return n.heartbeatTracker.load(node)
@@ -54,7 +54,7 @@ func (n *Node) Transport() http.RoundTripper {
 	if n.port == nil {
 		return unreachableTransport{}
 	}
-	return n.httpTransport
+	return n.client.transport
 }
 
 // NewTransport is like Transport, but has connections of its own, so that long streams
@@ -63,7 +63,7 @@ func (n *Node) NewTransport() http.RoundTripper {
 	if n.port == nil {
 		return unreachableTransport{}
 	}
-	return versionTransport{n.port.Transport(n.addressOf), n.version}
+	return versionTransport{n.port.Transport(n.view.addressOf), n.version}
 }
 
 type unreachableTransport struct{}
@@ -77,7 +77,7 @@ func (unreachableTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // Dial opens a media connection to a node.
 func (n *Node) Dial(ctx context.Context, node string) (net.Conn, error) {
-	address, err := n.addressOf(node)
+	address, err := n.view.addressOf(node)
 	if n.port == nil || err != nil {
 		return nil, fmt.Errorf("%w: %s", ErrUnreachable, node)
 	}
@@ -97,13 +97,13 @@ func (n *Node) Media() net.Listener {
 // empty. It does nothing if this node is not the leader or has no voter to transfer to.
 // It returns ErrInvalid if the named node is not a voter.
 func (n *Node) HandOver(ctx context.Context, to string) error {
-	if !n.isLeader() || to == n.name || to == "" && len(n.Status().Voters) < 2 {
+	if !n.view.isLeader() || to == n.name || to == "" && len(n.Status().Voters) < 2 {
 		return nil
 	}
 	transfer := n.raft.LeadershipTransfer
 	if to != "" {
-		servers := n.servers()
-		i := slices.IndexFunc(servers, func(s raft.Server) bool { return s.Suffrage == raft.Voter && n.nodeOf(string(s.ID)) == to })
+		servers := n.view.servers()
+		i := slices.IndexFunc(servers, func(s raft.Server) bool { return s.Suffrage == raft.Voter && n.view.nodeOf(string(s.ID)) == to })
 		if i < 0 {
 			return fmt.Errorf("%w: %s is not a voter", ErrInvalid, to)
 		}

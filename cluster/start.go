@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -34,9 +35,12 @@ func (n *Node) start(ctx context.Context, cfg Config) error {
 	if err := n.store.probe(); err != nil {
 		return err
 	}
-	if n.bootstrapState, err = loadBootstrapState(n.voter, n.store); err != nil {
+	bootstrap, err := loadBootstrapState(n.voter, n.store)
+	if err != nil {
 		return err
 	}
+	n.disk = &diskWatchdog{log: n.log, store: n.store, machine: n.machine}
+	n.view = clusterView{name: n.name, voter: n.voter, machine: n.machine, disk: n.disk, lead: newLeaderTracker()}
 	// Until startup is complete, ctx cancels raft's waits for the disk.
 	stopWaiting := context.AfterFunc(ctx, n.store.stop)
 	conf := raftConfig(n.voter, logger)
@@ -45,6 +49,10 @@ func (n *Node) start(ctx context.Context, cfg Config) error {
 	} else {
 		useClusterTimeouts(conf)
 		n.transport = n.newRaftTransport(logger)
+	}
+	n.discovery = &discovery{
+		log: n.log, view: &n.view, store: n.store, port: n.port, layer: n.layer, raftAddress: n.transport.LocalAddr(), version: n.version,
+		join: cfg.Join, expect: cfg.Expect, warnAfter: cmp.Or(cfg.warnAfter, warnAfter), bootstrapState: bootstrap,
 	}
 	if cfg.tune != nil {
 		cfg.tune(conf)
@@ -59,6 +67,7 @@ func (n *Node) start(ctx context.Context, cfg Config) error {
 		return err
 	}
 	n.raft, err = raft.NewRaft(conf, n.machine, recent, n.store, store, n.transport)
+	n.view.raft = n.raft
 	if err == nil && cfg.Port == nil {
 		err = n.catchUp(ctx)
 	} else if err == nil {
@@ -92,7 +101,7 @@ func (n *Node) catchUp(ctx context.Context) error {
 	select {
 	case <-n.raft.LeaderCh():
 	case <-ctx.Done():
-		return errors.Join(ctx.Err(), n.lastWriteErr())
+		return errors.Join(ctx.Err(), n.disk.lastWriteErr())
 	}
 	// Once this entry is applied, so is the rest of the log.
 	data, err := newCommand(joinNode, Request{}, n.asMember())

@@ -18,13 +18,13 @@ type Status struct {
 
 // Status returns this node's view of the cluster.
 func (n *Node) Status() Status {
-	s := Status{ID: n.store.cluster(), Leader: n.leader(), Term: n.raft.CurrentTerm(), Applied: n.machine.applied.Load()}
-	if n.isLeader() {
+	s := Status{ID: n.store.cluster(), Leader: n.view.leader(), Term: n.raft.CurrentTerm(), Applied: n.machine.applied.Load()}
+	if n.view.isLeader() {
 		s.Leader = n.name
 	}
-	s.Quorum = s.Leader != "" && n.lastWriteErr() == nil
-	if n.port == nil || n.raftHasLeader() {
-		s.Voters = n.voters()
+	s.Quorum = s.Leader != "" && n.disk.lastWriteErr() == nil
+	if n.port == nil || n.view.raftHasLeader() {
+		s.Voters = n.view.voters()
 	} else {
 		s.Voters = n.heartbeatTracker.voters()
 	}
@@ -32,11 +32,11 @@ func (n *Node) Status() Status {
 }
 
 // voters returns the sorted names of the voters in the local raft configuration.
-func (n *Node) voters() []string {
+func (v *clusterView) voters() []string {
 	var names []string
-	for _, server := range n.servers() {
+	for _, server := range v.servers() {
 		if server.Suffrage == raft.Voter {
-			names = append(names, n.nodeOf(string(server.ID)))
+			names = append(names, v.nodeOf(string(server.ID)))
 		}
 	}
 	slices.Sort(names)

@@ -16,14 +16,14 @@ func (n *Node) Sync(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	for {
-		voter, changed := n.lead.get()
+		voter, changed := n.view.lead.get()
 		var index uint64
 		err := errNotLeader
 		switch {
-		case n.isLeader():
+		case n.view.isLeader():
 			index, err = n.readIndex(ctx)
 		case voter != "" && voter != n.voter:
-			err = n.callLeader(ctx, voter, changed, "index", nil, &index)
+			err = n.client.callLeader(ctx, voter, changed, "index", nil, &index)
 		}
 		if err == nil {
 			return n.waitApplied(ctx, index)
@@ -37,7 +37,7 @@ func (n *Node) Sync(ctx context.Context) error {
 // readIndex verifies that this node is the leader and returns the index of the last
 // committed entry that reaches the state machine.
 func (n *Node) readIndex(ctx context.Context) (uint64, error) {
-	if !n.isLeader() {
+	if !n.view.isLeader() {
 		return 0, errNotLeader
 	}
 	// A leader knows its predecessor's commits only after it has committed an entry of

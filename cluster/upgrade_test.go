@@ -50,7 +50,7 @@ func testUpgradeGate(t *testing.T) {
 	}
 	wantRefused(leader)
 	old.stop(t)
-	testwait.Eventually(t, "the old node is dead", func() bool { m, _ := follower.member(old.name); return m.State == Dead })
+	testwait.Eventually(t, "the old node is dead", func() bool { m, _ := follower.machine.member(old.name); return m.State == Dead })
 	wantRefused(follower)
 
 	old.start(t)

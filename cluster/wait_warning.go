@@ -28,7 +28,9 @@ type warnTimer struct {
 	since, lastWarning time.Time
 }
 
-func (n *Node) newWarnTimer() *warnTimer { return &warnTimer{after: n.warnAfter, since: time.Now()} }
+func (d *discovery) newWarnTimer() *warnTimer {
+	return &warnTimer{after: d.warnAfter, since: time.Now()}
+}
 
 func (w *warnTimer) reset() { w.since, w.lastWarning = time.Now(), time.Time{} }
 
@@ -49,8 +51,8 @@ type discoveryResult struct {
 }
 
 // warnWaiting logs what this node is waiting for and the problems that discovery found.
-func (n *Node) warnWaiting(missing string, r discoveryResult) {
-	if n.ctx.Err() != nil {
+func (d *discovery) warnWaiting(ctx context.Context, missing string, r discoveryResult) {
+	if ctx.Err() != nil {
 		return // greetings always fail during shutdown
 	}
 	problems := r.problems
@@ -60,35 +62,35 @@ func (n *Node) warnWaiting(missing string, r discoveryResult) {
 	if len(problems) == 0 {
 		problems = []string{"none: all nodes in --join respond"}
 	}
-	n.log.Warn("this node is waiting for its cluster", "lacks", missing, "problems", strings.Join(problems, "; "))
+	d.log.Warn("this node is waiting for its cluster", "lacks", missing, "problems", strings.Join(problems, "; "))
 }
 
 // describeClusterWait describes what a node without a cluster is waiting for.
-func (n *Node) describeClusterWait(ctx context.Context, seen []greeting) string {
-	if held, ok := n.bootstrapState.holder(); ok {
+func (d *discovery) describeClusterWait(ctx context.Context, seen []greeting) string {
+	if held, ok := d.bootstrapState.holder(); ok {
 		return fmt.Sprintf("the node at %s, which started to bootstrap the cluster", held.Address)
 	}
-	if n.expect == 0 && len(seen) == 0 {
+	if d.expect == 0 && len(seen) == 0 {
 		return "a node of the cluster: none was found"
 	}
-	if n.expect == 0 {
+	if d.expect == 0 {
 		return fmt.Sprintf("a cluster: the %d nodes found have none. Use --bootstrap-expect to create one from new nodes", len(seen))
 	}
-	if need := n.bootstrapQuorum(ctx); len(seen)+1 < need {
+	if need := d.bootstrapQuorum(ctx); len(seen)+1 < need {
 		return fmt.Sprintf("more nodes: %d of the %d needed to bootstrap are reachable, including this one", len(seen)+1, need)
 	}
 	return "agreement among the nodes found: all need the same --join and --bootstrap-expect"
 }
 
 // describeLeaderWait describes what a member of a leaderless cluster is waiting for.
-func (n *Node) describeLeaderWait(seen []greeting) string {
+func (d *discovery) describeLeaderWait(seen []greeting) string {
 	voters, reachable := 0, 0
-	for _, s := range n.servers() {
+	for _, s := range d.view.servers() {
 		if s.Suffrage != raft.Voter {
 			continue
 		}
 		voters++
-		if string(s.ID) == n.voter || slices.ContainsFunc(seen, func(g greeting) bool { return g.Voter == string(s.ID) }) {
+		if string(s.ID) == d.view.voter || slices.ContainsFunc(seen, func(g greeting) bool { return g.Voter == string(s.ID) }) {
 			reachable++
 		}
 	}

@@ -169,7 +169,7 @@ func testWarnsOfNoQuorum(t *testing.T) {
 // The first warning comes after a few seconds, and then one each minute.
 func TestWarnTimer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := (&Node{warnAfter: warnAfter}).newWarnTimer()
+		p := (&discovery{warnAfter: warnAfter}).newWarnTimer()
 		warnings := 0
 		for range 125 {
 			time.Sleep(time.Second)

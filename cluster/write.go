@@ -109,7 +109,7 @@ func (n *Node) submit(ctx context.Context, data []byte, k kind, req Request, bod
 		return n.propose(ctx, data)
 	}
 	if req.ID == "" {
-		if n.isLeader() {
+		if n.view.isLeader() {
 			d, err := n.apply(ctx, data)
 			if !errors.Is(err, errNotLeader) {
 				return d.Result, err
@@ -129,7 +129,7 @@ func (n *Node) submit(ctx context.Context, data []byte, k kind, req Request, bod
 // leader.
 func (n *Node) propose(ctx context.Context, data []byte) (result, error) {
 	for wait := minRetryDelay; ; wait = min(2*wait, 100*time.Millisecond) {
-		if err := n.lastWriteErr(); err != nil {
+		if err := n.disk.lastWriteErr(); err != nil {
 			return result{}, fmt.Errorf("%w: %w", ErrNoLeader, err)
 		}
 		res, _, err := n.proposeOnce(ctx, data)
@@ -200,7 +200,7 @@ func (n *Node) proposeOnce(ctx context.Context, data []byte) (result, uint64, er
 		case <-ctx.Done():
 			return result{}, 0, fmt.Errorf("%w: %w", ErrNoLeader, ctx.Err())
 		}
-		if err := n.lastWriteErr(); err != nil {
+		if err := n.disk.lastWriteErr(); err != nil {
 			return result{}, 0, fmt.Errorf("%w: %w", ErrNoLeader, err)
 		}
 	}
