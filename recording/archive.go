@@ -3,6 +3,7 @@ package recording
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -33,6 +34,13 @@ type Archive struct {
 	prune   chan struct{} // capacity 1; wakes the retention goroutine
 	lock    dirLock
 	catalog *Catalog
+	table   *entryTable
+	space   *spaceGuard
+}
+
+// entryTable holds the recordings of an archive in memory and keeps their directories up to date.
+type entryTable struct {
+	log *slog.Logger
 
 	mu      sync.Mutex        // guards the fields below and the entries
 	entries map[string]*entry // by id
@@ -40,9 +48,10 @@ type Archive struct {
 	active  map[*entry]bool   // the entries that may still need a job
 	changed chan struct{}     // closed and replaced when an entry changes
 	closed  bool
-	// restartFree has the free bytes that a room needs to record again after stopOversized has
-	// stopped it. Otherwise its next recordings would use up the space of those that still run.
-	restartFree map[string]int64
+}
+
+func newEntryTable(log *slog.Logger) *entryTable {
+	return &entryTable{log: log, entries: make(map[string]*entry), order: make(index), active: make(map[*entry]bool), changed: make(chan struct{})}
 }
 
 // entry is the in-memory state of a recording.
@@ -72,21 +81,24 @@ func Open(cfg Config) (*Archive, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	a := &Archive{cfg: cfg, prune: make(chan struct{}, 1), entries: make(map[string]*entry), active: make(map[*entry]bool), changed: make(chan struct{})}
-	a.order, a.catalog, a.restartFree = make(index), newCatalog(a), make(map[string]int64)
+	a := &Archive{cfg: cfg, prune: make(chan struct{}, 1), table: newEntryTable(cfg.Log)}
+	a.space = &spaceGuard{dir: cfg.Dir, minFree: cfg.MinFree, log: cfg.Log, table: a.table, restartFree: make(map[string]int64)}
+	a.catalog = newCatalog(a)
 	if err := a.lock.acquire(cfg.Dir, cfg.Log); err != nil {
 		return nil, err
 	}
-	if err := a.load(); err != nil {
+	l := loader{cfg: &a.cfg, table: a.table}
+	if err := l.load(); err != nil {
 		a.lock.release()
 		return nil, err
 	}
-	if err := a.checkStartSpace(); err != nil {
+	if err := a.space.checkStartSpace(); err != nil {
 		cfg.Log.Warn("recordings cannot start; free some space or lower --record-min-free", "dir", cfg.Dir, "err", err)
 	}
 	ctx, cancel := context.WithCancel(context.Background()) //nolint:forbidigo // Close cancels it
 	a.cancel = cancel
-	a.wg.Go(func() { a.schedule(ctx) })
+	s := &scheduler{cfg: &a.cfg, table: a.table, space: a.space, worker: a.worker, confirm: a.confirm}
+	a.wg.Go(func() { s.run(ctx) })
 	a.wg.Go(func() { a.runRetention(ctx) })
 	if cfg.Store != nil {
 		a.wg.Go(func() { a.catalog.run(ctx) })
@@ -97,9 +109,9 @@ func Open(cfg Config) (*Archive, error) {
 // Info returns the manifest of a recording, or ErrNotFound.
 func (a *Archive) Info(id string) (Manifest, error) {
 	a.confirm()
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if e := a.entries[id]; e != nil && e.isVisible() {
+	a.table.mu.Lock()
+	defer a.table.mu.Unlock()
+	if e := a.table.entries[id]; e != nil && e.isVisible() {
 		return e.info(), nil
 	}
 	return Manifest{}, ErrNotFound
@@ -111,17 +123,17 @@ func (a *Archive) List(room string) []Manifest {
 	return a.list(func(e *entry) bool { return room == "" || e.Room == room })
 }
 
-// list is List for the entries that match. It calls match with a.mu held.
+// list is List for the entries that match. It calls match with a.table.mu held.
 func (a *Archive) list(match func(*entry) bool) []Manifest {
 	a.confirm()
 	list := []Manifest{}
-	a.mu.Lock()
-	for _, e := range a.entries {
+	a.table.mu.Lock()
+	for _, e := range a.table.entries {
 		if match(e) && e.isVisible() && !e.unreadable {
 			list = append(list, e.info().Summary())
 		}
 	}
-	a.mu.Unlock()
+	a.table.mu.Unlock()
 	slices.SortFunc(list, newestFirst)
 	return list
 }
@@ -130,13 +142,13 @@ func (a *Archive) list(match func(*entry) bool) []Manifest {
 // oldest first. See [Manifest.Cursor].
 func (a *Archive) Page(room, after string, limit int) (page []Manifest) {
 	a.confirm()
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for _, cursor := range a.order.after(room, after) {
+	a.table.mu.Lock()
+	defer a.table.mu.Unlock()
+	for _, cursor := range a.table.order.after(room, after) {
 		if len(page) >= limit {
 			break
 		}
-		if e := a.entries[cursorID(cursor)]; e.isVisible() {
+		if e := a.table.entries[cursorID(cursor)]; e.isVisible() {
 			page = append(page, e.info().Summary())
 		}
 	}
@@ -147,9 +159,9 @@ func (a *Archive) Page(room, after string, limit int) (page []Manifest) {
 // all rooms.
 func (a *Archive) Running(room string) (list []Manifest) {
 	a.confirm()
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for e := range a.active {
+	a.table.mu.Lock()
+	defer a.table.mu.Unlock()
+	for e := range a.table.active {
 		if (room == "" || e.Room == room) && e.State == Recording && e.isVisible() {
 			list = append(list, e.info())
 		}
@@ -168,9 +180,9 @@ type Stats struct {
 // Stats returns the current counts.
 func (a *Archive) Stats() Stats {
 	s := Stats{Count: make(map[State]int64), Bytes: make(map[State]int64), Composites: make(map[CompositeState]int)}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for _, e := range a.entries {
+	a.table.mu.Lock()
+	defer a.table.mu.Unlock()
+	for _, e := range a.table.entries {
 		m := e.info()
 		s.Count[e.State]++
 		s.Bytes[e.State] += m.Bytes
@@ -191,9 +203,9 @@ func (a *Archive) Stats() Stats {
 // being handed over, finished or uploaded. A recording whose finishing or upload has
 // been failing for a minute is not counted, nor is one that is being composed.
 func (a *Archive) Pending() (n int) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for e := range a.active {
+	a.table.mu.Lock()
+	defer a.table.mu.Unlock()
+	for e := range a.table.active {
 		if e.State == moving || (e.State == Finishing || e.State == Uploading || e.Unsynced) && (e.Error == "" || time.Since(e.since) < time.Minute) {
 			n++
 		}
@@ -207,9 +219,9 @@ const closeTimeout = 700 * time.Millisecond
 // Close stops all recordings and waits until all writes have ended. Recordings that
 // cannot be finished quickly are finished after the next Open.
 func (a *Archive) Close() {
-	a.change(func() {
-		a.closed = true
-		for e := range a.active {
+	a.table.change(func() {
+		a.table.closed = true
+		for e := range a.table.active {
 			if e.recorder != nil {
 				e.recorder.Stop(recorder.NodeStopped)
 			}
@@ -217,15 +229,15 @@ func (a *Archive) Close() {
 	})
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout) //nolint:forbidigo // Close has no caller context
 	defer cancel()
-	if a.await(ctx, func() bool {
-		return !a.anyActive(func(e *entry) bool { return e.State == Recording || e.State == Finishing || e.job == jobFinish })
+	if a.table.await(ctx, func() bool {
+		return !a.table.anyActive(func(e *entry) bool { return e.State == Recording || e.State == Finishing || e.job == jobFinish })
 	}) != nil {
 		a.cfg.Log.Info("unfinished recordings will be finished at the next start")
 	}
 	a.cancel()
 	a.wg.Wait()
-	for _, e := range a.filterActive(func(e *entry) bool { return e.Unannounced }) {
-		a.updateOrWarn(e, func() { e.Unannounced = false }) // the receiver of OnChange is closed after the archive
+	for _, e := range a.table.filterActive(func(e *entry) bool { return e.Unannounced }) {
+		a.table.updateOrWarn(e, func() { e.Unannounced = false }) // the receiver of OnChange is closed after the archive
 	}
 	if a.cfg.Store != nil {
 		a.cfg.Store.Close()
@@ -253,21 +265,21 @@ func (e *entry) info() Manifest {
 	return m
 }
 
-// change calls fn with a.mu held and wakes all callers of await.
-func (a *Archive) change(fn func()) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+// change calls fn with t.mu held and wakes all callers of await.
+func (t *entryTable) change(fn func()) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	fn()
-	close(a.changed)
-	a.changed = make(chan struct{})
+	close(t.changed)
+	t.changed = make(chan struct{})
 }
 
-// await blocks until cond returns true or ctx is done. It calls cond with a.mu held.
-func (a *Archive) await(ctx context.Context, cond func() bool) error {
+// await blocks until cond returns true or ctx is done. It calls cond with t.mu held.
+func (t *entryTable) await(ctx context.Context, cond func() bool) error {
 	for {
-		a.mu.Lock()
-		ok, changed := cond(), a.changed
-		a.mu.Unlock()
+		t.mu.Lock()
+		ok, changed := cond(), t.changed
+		t.mu.Unlock()
 		if ok {
 			return nil
 		}
@@ -279,9 +291,9 @@ func (a *Archive) await(ctx context.Context, cond func() bool) error {
 	}
 }
 
-// anyActive reports whether an active entry matches. The caller must hold a.mu.
-func (a *Archive) anyActive(match func(*entry) bool) bool {
-	for e := range a.active {
+// anyActive reports whether an active entry matches. The caller must hold t.mu.
+func (t *entryTable) anyActive(match func(*entry) bool) bool {
+	for e := range t.active {
 		if match(e) {
 			return true
 		}
@@ -289,11 +301,11 @@ func (a *Archive) anyActive(match func(*entry) bool) bool {
 	return false
 }
 
-// filterActive returns the active entries that match. It calls match with a.mu held.
-func (a *Archive) filterActive(match func(*entry) bool) (list []*entry) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for e := range a.active {
+// filterActive returns the active entries that match. It calls match with t.mu held.
+func (t *entryTable) filterActive(match func(*entry) bool) (list []*entry) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for e := range t.active {
 		if match(e) {
 			list = append(list, e)
 		}
@@ -302,30 +314,30 @@ func (a *Archive) filterActive(match func(*entry) bool) (list []*entry) {
 }
 
 // recordOf returns a copy of an entry's record.
-func (a *Archive) recordOf(e *entry) record {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+func (t *entryTable) recordOf(e *entry) record {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	return e.record
 }
 
-// update calls edit with a.mu held and then saves the entry's record.
-func (a *Archive) update(e *entry, edit func()) (record, error) {
-	a.change(edit)
+// update calls edit with t.mu held and then saves the entry's record.
+func (t *entryTable) update(e *entry, edit func()) (record, error) {
+	t.change(edit)
 	e.saveMu.Lock()
 	defer e.saveMu.Unlock()
-	r := a.recordOf(e) // includes concurrent changes
+	r := t.recordOf(e) // includes concurrent changes
 	return r, r.save(filepath.Join(e.dir, manifestFile))
 }
 
 // updateOrWarn is like update but only logs a failure to save. It is for changes whose
 // loss merely makes the next start repeat some work.
-func (a *Archive) updateOrWarn(e *entry, edit func()) record {
-	r, err := a.update(e, edit)
+func (t *entryTable) updateOrWarn(e *entry, edit func()) record {
+	r, err := t.update(e, edit)
 	if err != nil {
-		a.cfg.Log.Warn("the manifest of a recording could not be written", "recording", r.ID, "err", err)
+		t.log.Warn("the manifest of a recording could not be written", "recording", r.ID, "err", err)
 	}
 	return r
 }
 
 // release drops a hold on an entry.
-func (a *Archive) release(e *entry) { a.change(func() { e.holds-- }) }
+func (t *entryTable) release(e *entry) { t.change(func() { e.holds-- }) }

@@ -28,7 +28,7 @@ type Catalog struct {
 	cfg     *Config
 	queue   chan *scan // capacity 1: the scan that has not started
 
-	mu      sync.Mutex // guards the fields below; never held together with Archive.mu
+	mu      sync.Mutex // guards the fields below; never held together with entryTable.mu
 	items   map[string]catalogItem
 	order   index
 	deleted map[string]time.Time // when an id was found to be deleted

@@ -35,25 +35,25 @@ func (a *Archive) CanCompose(ctx context.Context) error {
 // the recording has no parts yet, ErrCannotCompose, ErrNoSpace, ErrDisk or ErrStore.
 func (a *Archive) Compose(ctx context.Context, id string, layout Layout) (Manifest, error) {
 	m, err := a.Info(id)
-	if err != nil || a.hasComposite(id, layout) {
+	if err != nil || a.table.hasComposite(id, layout) {
 		return m, err
 	}
 	if err := a.checkComposable(ctx, &m, layout); err != nil {
 		return Manifest{}, err
 	}
-	e, err := a.acquireExclusive(ctx, id)
+	e, err := a.table.acquireExclusive(ctx, id)
 	if err != nil {
 		return Manifest{}, err
 	}
-	defer a.release(e)
-	if !a.hasComposite(id, layout) { // a concurrent call may have queued it
-		r := a.recordOf(e)
+	defer a.table.release(e)
+	if !a.table.hasComposite(id, layout) { // a concurrent call may have queued it
+		r := a.table.recordOf(e)
 		r.queueComposite(layout)
 		r.Unsynced = r.State == Stored
-		if err := a.replace(e, r); err != nil {
+		if err := a.table.replace(e, r); err != nil {
 			return Manifest{}, fmt.Errorf("%w: %s", ErrDisk, publicMessage(err))
 		}
-		a.change(func() { e.retryAt = time.Time{}; delete(e.damage, compositePart) })
+		a.table.change(func() { e.retryAt = time.Time{}; delete(e.damage, compositePart) })
 	}
 	return a.Info(id)
 }
@@ -79,17 +79,17 @@ func (c *Catalog) Compose(ctx context.Context, id string, layout Layout) (Manife
 		return Manifest{}, err
 	}
 	defer a.wg.Done()
-	defer a.release(e)
+	defer a.table.release(e)
 	if err := a.lockDir(); err != nil {
-		a.forget(e)
+		a.table.forget(e)
 		return Manifest{}, err
 	}
 	if _, err := os.Stat(e.dir); err == nil { // this node's own, which hideIfGone has hidden and kept
-		a.forget(e)
+		a.table.forget(e)
 		return Manifest{}, fmt.Errorf("%w: the recording was missing from it; restart this node to list it again", ErrStore)
 	}
 	if err := a.prepare(e); err != nil {
-		a.forget(e)
+		a.table.forget(e)
 		_ = os.RemoveAll(e.dir) // as in startRecorder
 		return Manifest{}, err
 	}
@@ -102,39 +102,39 @@ func (a *Archive) checkComposable(ctx context.Context, m *Manifest, layout Layou
 		return fmt.Errorf("recording: unknown layout %q", layout)
 	case len(m.Parts) == 0:
 		return ErrBusy
-	case m.State == Stored && !a.inStore(m):
+	case m.State == Stored && !a.cfg.inStore(m):
 		return errOtherStore(m)
 	}
 	if err := a.CanCompose(ctx); err != nil {
 		return err
 	}
-	return a.checkStartSpace()
+	return a.space.checkStartSpace()
 }
 
 // hasComposite reports whether a recording has, or is getting, an intact composite with the layout.
-func (a *Archive) hasComposite(id string, layout Layout) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	e := a.entries[id]
+func (t *entryTable) hasComposite(id string, layout Layout) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	e := t.entries[id]
 	return e != nil && (e.Composite.isPending() || e.Composite.isReady()) && e.Composite.Layout == layout && e.damage[compositePart] == ""
 }
 
 // isComposing reports whether a recording's composite has yet to be rendered or stored.
 func (a *Archive) isComposing(id string) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	e := a.entries[id]
-	return e != nil && (e.Composite.isPending() || e.Unsynced && a.inStore(&e.Manifest) || e.Adopted)
+	a.table.mu.Lock()
+	defer a.table.mu.Unlock()
+	e := a.table.entries[id]
+	return e != nil && (e.Composite.isPending() || e.Unsynced && a.cfg.inStore(&e.Manifest) || e.Adopted)
 }
 
 // compose renders a recording's composite. A failure to render is its result, not an error:
 // another attempt costs too much to be made unasked.
 func (a *Archive) compose(ctx context.Context, e *entry) error {
-	start, r := time.Now(), a.recordOf(e)
-	defer a.change(func() { e.progress = 0 })
+	start, r := time.Now(), a.table.recordOf(e)
+	defer a.table.change(func() { e.progress = 0 })
 	c := *r.Composite
 	c.State, r.Composite = CompositeRunning, &c
-	a.announceComposite(r.Manifest)
+	a.cfg.announceComposite(r.Manifest)
 
 	done, err := a.render(ctx, e, &r.Manifest)
 	switch {
@@ -151,17 +151,17 @@ func (a *Archive) compose(ctx context.Context, e *entry) error {
 	done.Layout, done.Attempt = c.Layout, c.Attempt
 	r.Composite, r.Bytes, r.Error = &done, r.Bytes+done.Bytes, ""
 	r.Unsynced, r.Unannounced = r.State == Stored, true
-	if err := a.replace(e, r); err != nil {
+	if err := a.table.replace(e, r); err != nil {
 		return err
 	}
-	a.announceComposite(r.Manifest)
+	a.cfg.announceComposite(r.Manifest)
 	a.wakeRetention()
-	return a.removeObsoleteFiles(e)
+	return a.table.removeObsoleteFiles(e)
 }
 
-func (a *Archive) announceComposite(m Manifest) {
-	if a.cfg.OnComposite != nil {
-		a.cfg.OnComposite(m)
+func (c *Config) announceComposite(m Manifest) {
+	if c.OnComposite != nil {
+		c.OnComposite(m)
 	}
 }
 
@@ -172,10 +172,10 @@ func (a *Archive) render(ctx context.Context, e *entry, m *Manifest) (Composite,
 	}
 	job := ComposeJob{
 		Parts: m.Parts, Layout: m.Composite.Layout, Dir: e.dir, Work: composeDir(e.dir),
-		CheckSpace: a.checkStartSpace, // so that it fails before running recordings are stopped
+		CheckSpace: a.space.checkStartSpace, // so that it fails before running recordings are stopped
 		Progress: func(done float64) {
-			a.mu.Lock()
-			defer a.mu.Unlock()
+			a.table.mu.Lock()
+			defer a.table.mu.Unlock()
 			e.progress = math.Floor(1000*done) / 1000
 		},
 	}
@@ -216,7 +216,7 @@ func (a *Archive) fetchPart(ctx context.Context, dir string, m *Manifest, n int)
 		return nil
 	}
 	p := &m.Parts[n]
-	if err := a.checkSpace(a.startReserve() + p.Bytes); err != nil {
+	if err := a.space.checkSpace(a.space.startReserve() + p.Bytes); err != nil {
 		return err
 	}
 	return spool.WriteFile(filepath.Join(dir, p.File), func(w io.Writer) error {

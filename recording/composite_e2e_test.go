@@ -70,9 +70,9 @@ func TestE2ECompositeAndStore(t *testing.T) {
 		a := b.open(dir, withEndlessComposer)
 		// This node is recording the same room again.
 		running := &entry{record: record{Manifest: Manifest{ID: newID(), State: Recording, Options: Options{Room: "demo"}}}, holds: 1}
-		a.change(func() { a.insert(running) })
+		a.table.change(func() { a.table.insert(running) })
 		_, err := a.Catalog().Compose(ctx, other, Grid)
-		if a.forget(running); err != nil {
+		if a.table.forget(running); err != nil {
 			t.Fatal(err)
 		}
 		a.Close() // so that the test alone applies the settings below
@@ -94,7 +94,7 @@ func TestE2ECompositeAndStore(t *testing.T) {
 			return storetest.Pass
 		})
 		a := b.open(dir)
-		b.must(a.await(ctx, func() bool { e := a.entries[id]; return e == nil || e.failures > 0 || !e.Unsynced }))
+		b.must(a.table.await(ctx, func() bool { e := a.table.entries[id]; return e == nil || e.failures > 0 || !e.Unsynced }))
 		if slices.ContainsFunc(b.Objects(), func(key string) bool { return strings.Contains(key, id) }) {
 			t.Errorf("got the objects %v, want none of %s", b.Objects(), id)
 		}

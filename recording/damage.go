@@ -37,10 +37,10 @@ func checkSize(p *Part, size int64) error {
 func missingFile(p *Part) error { return &damageError{text: p.File + " is missing", missing: true} }
 
 // recordDamage records the result of opening part n. Success clears an earlier report.
-func (a *Archive) recordDamage(id string, n int, err error) {
+func (t *entryTable) recordDamage(id string, n int, err error) {
 	isNew := false
-	a.mu.Lock()
-	switch e := a.entries[id]; {
+	t.mu.Lock()
+	switch e := t.entries[id]; {
 	case e == nil:
 	case err == nil:
 		delete(e.damage, n)
@@ -50,20 +50,20 @@ func (a *Archive) recordDamage(id string, n int, err error) {
 		}
 		isNew, e.damage[n] = e.damage[n] != err.Error(), err.Error()
 	}
-	a.mu.Unlock()
+	t.mu.Unlock()
 	if isNew {
-		a.cfg.Log.Error("a recording is damaged", "recording", id, "err", err)
+		t.log.Error("a recording is damaged", "recording", id, "err", err)
 	}
 }
 
 // checkFiles compares the local media files of a recording with its manifest.
-func (a *Archive) checkFiles(dir string, m *Manifest) {
+func (l *loader) checkFiles(dir string, m *Manifest) {
 	for n := range m.Parts {
 		p := &m.Parts[n]
 		if info, err := os.Stat(filepath.Join(dir, p.File)); err == nil {
-			a.recordDamage(m.ID, n, checkSize(p, info.Size()))
+			l.table.recordDamage(m.ID, n, checkSize(p, info.Size()))
 		} else if errors.Is(err, os.ErrNotExist) {
-			a.recordDamage(m.ID, n, missingFile(p))
+			l.table.recordDamage(m.ID, n, missingFile(p))
 		}
 	}
 }
@@ -80,13 +80,13 @@ func placeholder(id, room string, modified time.Time) Manifest {
 
 // addUnreadable shows a directory without a readable manifest as a failed recording. The entry
 // is never active, so nothing is written there.
-func (a *Archive) addUnreadable(id, dir string) {
+func (l *loader) addUnreadable(id, dir string) {
 	info, err := os.Stat(dir)
 	if err != nil || !info.IsDir() {
 		return
 	}
 	m := placeholder(id, salvageRoom(dir), info.ModTime())
-	m.Nodes = []string{a.cfg.Node}
+	m.Nodes = []string{l.cfg.Node}
 	m.Ended.Time, m.Bytes = lastWrite(dir, m.Started.Time)
 	files, _ := os.ReadDir(dir) // the size is only informative
 	for _, file := range files {
@@ -94,7 +94,7 @@ func (a *Archive) addUnreadable(id, dir string) {
 			m.Bytes += info.Size()
 		}
 	}
-	a.insert(&entry{dir: dir, record: record{Manifest: m}, unreadable: true})
+	l.table.insert(&entry{dir: dir, record: record{Manifest: m}, unreadable: true})
 }
 
 var roomField = regexp.MustCompile(`"room":\s*"([\w.-]{1,64})"`)

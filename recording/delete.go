@@ -21,19 +21,19 @@ func (a *Archive) Delete(ctx context.Context, id string) error {
 	if m.State == Recording {
 		return ErrBusy
 	}
-	e, err := a.acquireExclusive(ctx, id)
+	e, err := a.table.acquireExclusive(ctx, id)
 	if err != nil {
 		return err
 	}
-	defer a.release(e)
-	r := a.recordOf(e)
+	defer a.table.release(e)
+	r := a.table.recordOf(e)
 	if m = r.Manifest; r.Awaits != "" && m.State == Finishing { // the previous node would keep its spool files
 		return ErrBusy
 	}
 	if err := a.deleteStored(ctx, e.dir, &m); err != nil { // first, because only the local manifest lists the objects
 		return err
 	}
-	if err := a.remove(e); err != nil {
+	if err := a.table.remove(e); err != nil {
 		return err
 	}
 	a.reportDeleted(m)
@@ -50,9 +50,9 @@ func (a *Archive) reportDeleted(m Manifest) {
 
 // acquireExclusive waits until a recording has ended and has no holds, takes a hold on
 // it, and cancels its job and waits for it. The caller must call release.
-func (a *Archive) acquireExclusive(ctx context.Context, id string) (e *entry, err error) {
-	err = a.await(ctx, func() bool {
-		if e = a.entries[id]; e == nil || e.holds > 0 || e.recorder != nil {
+func (t *entryTable) acquireExclusive(ctx context.Context, id string) (e *entry, err error) {
+	err = t.await(ctx, func() bool {
+		if e = t.entries[id]; e == nil || e.holds > 0 || e.recorder != nil {
 			return e == nil
 		}
 		if e.holds++; e.job != jobNone {
@@ -66,8 +66,8 @@ func (a *Archive) acquireExclusive(ctx context.Context, id string) (e *entry, er
 	if err != nil {
 		return nil, err
 	}
-	if err := a.await(ctx, func() bool { return e.job == jobNone }); err != nil {
-		a.release(e)
+	if err := t.await(ctx, func() bool { return e.job == jobNone }); err != nil {
+		t.release(e)
 		return nil, err
 	}
 	return e, nil
@@ -75,7 +75,7 @@ func (a *Archive) acquireExclusive(ctx context.Context, id string) (e *entry, er
 
 // remove deletes a recording's directory. It renames the directory first, so that a
 // crash leaves either the whole recording or none of it.
-func (a *Archive) remove(e *entry) error {
+func (t *entryTable) remove(e *entry) error {
 	err := os.Rename(e.dir, e.dir+deletedSuffix)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		err = os.RemoveAll(e.dir) // the rename may fail on a full disk
@@ -83,6 +83,6 @@ func (a *Archive) remove(e *entry) error {
 			return fmt.Errorf("recording: %w", err)
 		}
 	}
-	a.forget(e)
+	t.forget(e)
 	return os.RemoveAll(e.dir + deletedSuffix)
 }

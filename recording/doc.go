@@ -19,6 +19,6 @@
 // recorder, one for retention, and one that scans the store for the Catalog. Close
 // waits for all of them.
 //
-// The lock order is entry.saveMu, then Archive.mu. Archive.mu is never held during disk
+// The lock order is entry.saveMu, then entryTable.mu. entryTable.mu is never held during disk
 // I/O.
 package recording

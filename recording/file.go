@@ -53,7 +53,7 @@ func (a *Archive) openMedia(ctx context.Context, id string, n int, kind fileKind
 	if errors.Is(err, ErrDamaged) && errors.Is(err, ErrNotFound) && a.hideIfGone(ctx, id) {
 		return nil, ErrNotFound
 	}
-	a.recordDamage(id, n, err)
+	a.table.recordDamage(id, n, err)
 	return f, err
 }
 
@@ -71,7 +71,7 @@ func (a *Archive) open(ctx context.Context, id string, n int, kind fileKind) (*F
 		return f, err
 	}
 	// The recording may have been stored just now, or its deletion may be in progress.
-	if err := a.await(ctx, func() bool { return a.entries[id] == nil || a.entries[id].holds == 0 }); err != nil {
+	if err := a.table.await(ctx, func() bool { return a.table.entries[id] == nil || a.table.entries[id].holds == 0 }); err != nil {
 		return nil, err
 	}
 	if m, err = a.Info(id); err != nil {
@@ -145,7 +145,7 @@ func openLocal(name string) (content io.ReadSeekCloser, size int64, err error) {
 }
 
 func (a *Archive) openStored(ctx context.Context, m *Manifest, name string) (content io.ReadSeekCloser, size int64, err error) {
-	if !a.inStore(m) {
+	if !a.cfg.inStore(m) {
 		return nil, 0, errOtherStore(m)
 	}
 	object, err := a.cfg.Store.Open(ctx, m.key(name))

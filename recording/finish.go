@@ -14,7 +14,7 @@ import (
 
 // finish converts the spool files of a recording to playable files.
 func (a *Archive) finish(ctx context.Context, e *entry) error {
-	start, r := time.Now(), a.recordOf(e)
+	start, r := time.Now(), a.table.recordOf(e)
 	r.stopWaiting()
 	err := a.createParts(ctx, e.dir, &r)
 	if err == nil {
@@ -34,7 +34,7 @@ func (a *Archive) finish(ctx context.Context, e *entry) error {
 	}
 	a.cfg.Log.Info("recording finished", "recording", r.ID, "room", r.Room, "parts", len(r.Parts), "bytes", r.Bytes,
 		"complete", r.Complete, "took_ms", time.Since(start).Milliseconds())
-	return a.removeObsoleteFiles(e)
+	return a.table.removeObsoleteFiles(e)
 }
 
 func (a *Archive) createParts(ctx context.Context, dir string, r *record) error {
@@ -73,7 +73,7 @@ func (a *Archive) createParts(ctx context.Context, dir string, r *record) error 
 // and calls OnChange.
 func (a *Archive) advance(e *entry, r record) error {
 	r.Unannounced = true
-	if err := a.replace(e, r); err != nil {
+	if err := a.table.replace(e, r); err != nil {
 		return err
 	}
 	a.cfg.OnChange(r.Manifest)
@@ -82,12 +82,12 @@ func (a *Archive) advance(e *entry, r record) error {
 }
 
 // replace saves r and, if that succeeds, makes it the entry's record.
-func (a *Archive) replace(e *entry, r record) error {
+func (t *entryTable) replace(e *entry, r record) error {
 	e.saveMu.Lock()
 	defer e.saveMu.Unlock()
 	err := r.save(filepath.Join(e.dir, manifestFile))
 	if err == nil {
-		a.change(func() { e.record, e.since, a.active[e] = r, time.Now(), true })
+		t.change(func() { e.record, e.since, t.active[e] = r, time.Now(), true })
 	}
 	return err
 }
@@ -95,7 +95,7 @@ func (a *Archive) replace(e *entry, r record) error {
 // fail marks a recording as failed. It calls OnChange only for the first failure.
 func (a *Archive) fail(e *entry, err error) {
 	isNew := false
-	r := a.updateOrWarn(e, func() {
+	r := a.table.updateOrWarn(e, func() {
 		isNew = e.State != Failed
 		e.State, e.Error, e.Unannounced = Failed, publicMessage(err), e.Unannounced || isNew
 		if errors.Is(err, finisher.ErrNothing) {
@@ -108,8 +108,8 @@ func (a *Archive) fail(e *entry, err error) {
 }
 
 // removeObsoleteFiles removes the local files that the saved state no longer needs.
-func (a *Archive) removeObsoleteFiles(e *entry) (err error) {
-	r := a.recordOf(e)
+func (t *entryTable) removeObsoleteFiles(e *entry) (err error) {
+	r := t.recordOf(e)
 	if len(r.Parts) > 0 && !r.KeepsSpool {
 		err = os.RemoveAll(spoolDir(e.dir))
 	}
@@ -130,12 +130,12 @@ func (a *Archive) removeObsoleteFiles(e *entry) (err error) {
 // settle cleans up a recording and marks its state as announced, after which it needs
 // no more jobs.
 func (a *Archive) settle(_ context.Context, e *entry) error {
-	if a.recordOf(e).Adopted { // the catalog serves it again
-		return a.remove(e)
+	if a.table.recordOf(e).Adopted { // the catalog serves it again
+		return a.table.remove(e)
 	}
-	if err := a.removeObsoleteFiles(e); err != nil {
+	if err := a.table.removeObsoleteFiles(e); err != nil {
 		return err
 	}
-	_, err := a.update(e, func() { e.Unannounced = false })
+	_, err := a.table.update(e, func() { e.Unannounced = false })
 	return err
 }

@@ -53,21 +53,21 @@ func (a *Archive) HandOver(ctx context.Context, room, node string) *Handover {
 	h := &Handover{a: a, room: room, node: node}
 	// A recording that is still starting or rotating when ctx is done stays on this
 	// node. See Commit.
-	_ = a.await(ctx, func() bool {
-		return !a.anyActive(func(e *entry) bool { return h.covers(e) && (e.recorder == nil || e.job != jobNone) })
+	_ = a.table.await(ctx, func() bool {
+		return !a.table.anyActive(func(e *entry) bool { return h.covers(e) && (e.recorder == nil || e.job != jobNone) })
 	})
 	ctx = context.WithoutCancel(ctx) // the room may move regardless; a Successor has its own timeouts
-	for _, e := range a.filterActive(func(e *entry) bool {
+	for _, e := range a.table.filterActive(func(e *entry) bool {
 		ok := h.covers(e) && e.recorder != nil && e.job == jobNone
 		if ok {
 			e.Successor, e.holds = node, e.holds+1
 		}
 		return ok
 	}) {
-		a.mu.Lock()
+		a.table.mu.Lock()
 		m := e.info()
 		e.holds++
-		a.mu.Unlock()
+		a.table.mu.Unlock()
 		select { // after a crash, this node must know that another node may be using the ID
 		case <-a.saveAndRelease(e):
 		case <-time.After(saveTimeout):
@@ -83,7 +83,7 @@ func (a *Archive) HandOver(ctx context.Context, room, node string) *Handover {
 	return h
 }
 
-// covers reports whether the handover applies to e. The caller must hold Archive.mu.
+// covers reports whether the handover applies to e. The caller must hold entryTable.mu.
 func (h *Handover) covers(e *entry) bool {
 	return e.Room == h.room && e.State == Recording && e.isVisible() && !e.stopping && e.Successor == ""
 }
@@ -94,10 +94,10 @@ func (h *Handover) Cancel(ctx context.Context) { h.rollBack(ctx, h.accepted) }
 
 func (h *Handover) rollBack(ctx context.Context, entries []*entry) {
 	for _, e := range entries {
-		id := h.a.recordOf(e).ID
+		id := h.a.table.recordOf(e).ID
 		err := h.a.cfg.Reach(h.node).Abandon(ctx, id)
 		moved := errors.Is(err, ErrRunning) // the room did move; only the registry's response was lost
-		h.a.change(func() {
+		h.a.table.change(func() {
 			if moved {
 				e.State, e.since = moving, time.Now()
 			} else {
@@ -114,11 +114,11 @@ func (h *Handover) rollBack(ctx context.Context, entries []*entry) {
 // [Archive.Pending]. A recording that the other node refused continues here for as long
 // as media arrives, with an entry in Omitted.
 func (h *Handover) Commit() {
-	h.a.change(func() {
+	h.a.table.change(func() {
 		for _, e := range h.accepted {
 			e.State, e.since = moving, time.Now()
 		}
-		for e := range h.a.active {
+		for e := range h.a.table.active {
 			if h.covers(e) {
 				e.omit("the room moved to node " + h.node + ", which did not continue this recording")
 			}
@@ -134,12 +134,12 @@ func (h *Handover) Commit() {
 // when both are done.
 func (a *Archive) saveAndRelease(e *entry) (saved <-chan struct{}) {
 	done := make(chan struct{})
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if !a.closed { // otherwise it is saved when its recorder ends
+	a.table.mu.Lock()
+	defer a.table.mu.Unlock()
+	if !a.table.closed { // otherwise it is saved when its recorder ends
 		a.wg.Go(func() {
-			a.updateOrWarn(e, func() {})
-			a.release(e)
+			a.table.updateOrWarn(e, func() {})
+			a.table.release(e)
 			close(done)
 		})
 	}
@@ -149,14 +149,14 @@ func (a *Archive) saveAndRelease(e *entry) (saved <-chan struct{}) {
 // transfer sends the spool files to the successor. If the successor does not accept
 // them, they become a separate recording on this node.
 func (a *Archive) transfer(ctx context.Context, e *entry) error {
-	a.mu.Lock()
+	a.table.mu.Lock()
 	r, waited := e.record, time.Since(e.since)
-	a.mu.Unlock()
+	a.table.mu.Unlock()
 	r.stopWaiting()
 	switch err := sendSpoolFiles(ctx, a.cfg.Reach(r.Successor), e.dir, r.Manifest); {
 	case err == nil:
 		a.cfg.Log.Info("recording moved", "recording", r.ID, "room", r.Room, "node", r.Successor)
-		return a.remove(e)
+		return a.table.remove(e)
 	case ctx.Err() != nil, !errors.Is(err, ErrNotFound) && waited < transferTimeout:
 		return err
 	}
@@ -167,8 +167,8 @@ func (a *Archive) transfer(ctx context.Context, e *entry) error {
 	if err := os.Rename(e.dir, own.dir); err != nil {
 		return fmt.Errorf("recording: %w", err)
 	}
-	a.change(func() { a.insert(own) })
-	a.forget(e)
+	a.table.change(func() { a.table.insert(own) })
+	a.table.forget(e)
 	return nil
 }
 

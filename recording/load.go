@@ -12,38 +12,44 @@ import (
 	"github.com/sluicemedia/sluice/recording/spool"
 )
 
+// loader fills the table from the archive's directory, before any other goroutine uses it.
+type loader struct {
+	cfg   *Config
+	table *entryTable
+}
+
 // load reads the manifests in the archive's directory. It does not modify directories
 // that are not recordings or cannot be read.
-func (a *Archive) load() error {
-	entries, err := os.ReadDir(a.cfg.Dir)
+func (l *loader) load() error {
+	entries, err := os.ReadDir(l.cfg.Dir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("recording: %w", err)
 	}
 	for _, found := range entries {
-		dir := filepath.Join(a.cfg.Dir, found.Name())
+		dir := filepath.Join(l.cfg.Dir, found.Name())
 		switch id, gone := strings.CutSuffix(found.Name(), deletedSuffix); {
 		case !isValidID(id):
 			continue
 		case gone:
 			err = os.RemoveAll(dir)
 		default:
-			err = a.recover(id, dir)
+			err = l.recover(id, dir)
 		}
 		if err != nil {
-			a.cfg.Log.Error("a recording cannot be read; sluice recording export may save its media", "dir", dir, "err", err)
+			l.cfg.Log.Error("a recording cannot be read; sluice recording export may save its media", "dir", dir, "err", err)
 		}
 	}
 	return nil
 }
 
 // recover loads a recording and repairs the state that the previous process left it in.
-func (a *Archive) recover(id, dir string) error {
+func (l *loader) recover(id, dir string) error {
 	r, err := readRecord(filepath.Join(dir, manifestFile))
 	if errors.Is(err, os.ErrNotExist) && os.Remove(spoolDir(dir)) == nil {
 		return os.RemoveAll(dir) // the process crashed before the recording started
 	}
 	if err != nil {
-		a.addUnreadable(id, dir)
+		l.addUnreadable(id, dir)
 		return err
 	}
 	if r.ID != id { // the process crashed while changing the ID
@@ -56,13 +62,13 @@ func (a *Archive) recover(id, dir string) error {
 	if r.Successor != "" {
 		r.State = moving
 	}
-	if r.State == Ready && a.cfg.Store != nil { // finished before a store was configured
+	if r.State == Ready && l.cfg.Store != nil { // finished before a store was configured
 		r.State = Uploading
 	}
 	e := &entry{dir: dir, record: r, since: time.Now()}
-	a.insert(e)
+	l.table.insert(e)
 	if r.State == Ready || r.State == Uploading {
-		a.checkFiles(dir, &r.Manifest)
+		l.checkFiles(dir, &r.Manifest)
 	}
 	if !r.Unannounced || !e.isVisible() {
 		return nil
@@ -70,13 +76,13 @@ func (a *Archive) recover(id, dir string) error {
 	if r.State == Stored { // the previous state may not have been announced either
 		before := r.Manifest
 		before.State = Uploading
-		a.cfg.OnChange(before)
+		l.cfg.OnChange(before)
 	}
-	a.cfg.OnChange(r.Manifest)
+	l.cfg.OnChange(r.Manifest)
 	if r.Composite != nil && !r.Composite.isPending() {
-		a.announceComposite(r.Manifest)
+		l.cfg.announceComposite(r.Manifest)
 	}
-	return a.removeObsoleteFiles(e)
+	return l.table.removeObsoleteFiles(e)
 }
 
 // lastWrite returns the latest modification time and the total size of a recording's

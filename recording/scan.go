@@ -109,7 +109,7 @@ func (c *Catalog) scan(ctx context.Context) error {
 			return nil
 		}
 		delete(unlisted, o.ID)
-		if item, _ := c.item(o.ID); item.node == "" && !c.archive.hasManifest(o.ID) {
+		if item, _ := c.item(o.ID); item.node == "" && !c.archive.table.hasManifest(o.ID) {
 			unread = append(unread, catalogItem{id: o.ID, room: o.Room, started: Time{o.Modified}})
 		}
 		return nil
@@ -129,20 +129,20 @@ func (c *Catalog) scan(ctx context.Context) error {
 // storedIDs returns the recordings that this node has put in its current store.
 func (a *Archive) storedIDs() map[string]bool {
 	ids := make(map[string]bool)
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for id, e := range a.entries {
-		if e.State == Stored && a.inStore(&e.Manifest) {
+	a.table.mu.Lock()
+	defer a.table.mu.Unlock()
+	for id, e := range a.table.entries {
+		if e.State == Stored && a.cfg.inStore(&e.Manifest) {
 			ids[id] = true
 		}
 	}
 	return ids
 }
 
-func (a *Archive) hasManifest(id string) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	e := a.entries[id]
+func (t *entryTable) hasManifest(id string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	e := t.entries[id]
 	return e != nil && e.isVisible() && !e.unreadable
 }
 
@@ -154,7 +154,7 @@ func (a *Archive) hideIfGone(ctx context.Context, id string) bool {
 	if err != nil {
 		return true
 	}
-	if m.State != Stored || !a.inStore(&m) {
+	if m.State != Stored || !a.cfg.inStore(&m) {
 		return false
 	}
 	// The files that composing keeps on disk are no sign that an operator has restored them.
@@ -166,35 +166,35 @@ func (a *Archive) hideIfGone(ctx context.Context, id string) bool {
 	if _, err := a.cfg.Store.Get(ctx, m.key(manifestFile), 0); !errors.Is(err, os.ErrNotExist) {
 		return false
 	}
-	if e, err := a.acquireExclusive(ctx, id); err == nil { // otherwise it was deleted meanwhile, or ctx is done
-		defer a.release(e)
+	if e, err := a.table.acquireExclusive(ctx, id); err == nil { // otherwise it was deleted meanwhile, or ctx is done
+		defer a.table.release(e)
 		a.cfg.Log.Warn("a recording is missing from the store and is no longer listed; its directory is kept", "recording", id, "dir", e.dir)
 		a.catalog.drop(id)
-		a.forget(e)
+		a.table.forget(e)
 	}
 	return true
 }
 
 // restoreManifest replaces an unreadable local manifest with its copy from the store.
 func (a *Archive) restoreManifest(ctx context.Context, m Manifest) {
-	a.mu.Lock()
-	e := a.entries[m.ID]
-	a.mu.Unlock()
+	a.table.mu.Lock()
+	e := a.table.entries[m.ID]
+	a.table.mu.Unlock()
 	if e == nil || !e.unreadable || m.State != Stored {
 		return
 	}
-	if _, err := a.acquireExclusive(ctx, m.ID); err != nil {
+	if _, err := a.table.acquireExclusive(ctx, m.ID); err != nil {
 		return // deleted meanwhile, or the node is stopping
 	}
-	defer a.release(e)
+	defer a.table.release(e)
 	_, err := os.Stat(spoolDir(e.dir))
 	r := record{Manifest: m, KeepsSpool: err == nil}
 	if err := r.save(filepath.Join(e.dir, manifestFile)); err != nil {
 		a.cfg.Log.Warn("the manifest of a recording could not be written", "recording", m.ID, "err", err)
 	}
-	a.change(func() {
-		a.order.remove(e.Room, e.Cursor())
-		a.insert(&entry{dir: e.dir, record: r, since: time.Now()})
+	a.table.change(func() {
+		a.table.order.remove(e.Room, e.Cursor())
+		a.table.insert(&entry{dir: e.dir, record: r, since: time.Now()})
 	})
 	a.cfg.Log.Info("manifest restored from the store", "recording", m.ID)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/diskspace"
@@ -54,21 +55,31 @@ func (a *Archive) worker(j job) (do func(context.Context, *entry) error, concurr
 	case jobTransfer:
 		return a.transfer, 16
 	case jobDiscard:
-		return func(_ context.Context, e *entry) error { return a.remove(e) }, 4
+		return func(_ context.Context, e *entry) error { return a.table.remove(e) }, 4
 	default:
 		return a.settle, 4
 	}
 }
 
+// scheduler decides which job each recording needs, runs it, and retries it after a failure.
+type scheduler struct {
+	cfg     *Config
+	table   *entryTable
+	space   *spaceGuard
+	worker  func(job) (do func(context.Context, *entry) error, concurrency int)
+	confirm func() // see Archive.confirm
+	jobs    sync.WaitGroup
+}
+
 // nextJob returns the job to start for an entry now, or jobNone. It removes an entry
-// that needs no more jobs from a.active. The caller must hold a.mu.
-func (a *Archive) nextJob(e *entry, now time.Time) job {
+// that needs no more jobs from s.table.active. The caller must hold s.table.mu.
+func (s *scheduler) nextJob(e *entry, now time.Time) job {
 	awaits := e.Awaits != "" && now.Sub(e.since) < transferTimeout
 	switch {
 	case e.job != jobNone || e.holds > 0 || now.Before(e.retryAt):
 	case e.recorder != nil:
-		atLimit := now.Sub(e.Started.Time) >= a.cfg.Rotate || e.recorder.Frames() >= maxFrames
-		if atLimit && e.recorder.OnAir() && e.isVisible() && !e.stopping && !a.closed {
+		atLimit := now.Sub(e.Started.Time) >= s.cfg.Rotate || e.recorder.Frames() >= maxFrames
+		if atLimit && e.recorder.OnAir() && e.isVisible() && !e.stopping && !s.table.closed {
 			return jobRotate
 		}
 	case e.Tentative:
@@ -80,24 +91,25 @@ func (a *Archive) nextJob(e *entry, now time.Time) job {
 		return jobTransfer
 	case e.State == Finishing, e.State == Failed && e.Bytes > 0:
 		return jobFinish
-	case (e.State == Uploading || e.Unsynced && a.inStore(&e.Manifest)) && a.cfg.Store != nil:
+	case (e.State == Uploading || e.Unsynced && s.cfg.inStore(&e.Manifest)) && s.cfg.Store != nil:
 		return jobUpload
 	case e.Composite.isPending():
 		return jobCompose
 	case !e.Unannounced && !e.Adopted:
-		delete(a.active, e)
+		delete(s.table.active, e)
 	case now.Sub(e.since) >= announceDelay:
 		return jobSettle
 	}
 	return jobNone
 }
 
-// schedule starts jobs as they become due, until ctx is done.
-func (a *Archive) schedule(ctx context.Context) {
+// run starts jobs as they become due until ctx is done, and then waits for them.
+func (s *scheduler) run(ctx context.Context) {
+	defer s.jobs.Wait()
 	for {
-		a.confirm()
-		a.enforceLimits(time.Now())
-		changed, busy := a.startJobs(ctx, time.Now())
+		s.confirm()
+		s.enforceLimits(time.Now())
+		changed, busy := s.startJobs(ctx, time.Now())
 		var poll <-chan time.Time
 		if busy {
 			poll = time.After(pollInterval)
@@ -113,22 +125,22 @@ func (a *Archive) schedule(ctx context.Context) {
 
 // enforceLimits stops the recorders of rooms that have moved away or never arrived, and
 // those for which the disk is too full.
-func (a *Archive) enforceLimits(now time.Time) {
-	for _, e := range a.filterActive(func(e *entry) bool {
+func (s *scheduler) enforceLimits(now time.Time) {
+	for _, e := range s.table.filterActive(func(e *entry) bool {
 		return e.State == moving && now.Sub(e.since) >= overlap || e.Tentative && now.Sub(e.since) >= tentativeTimeout
 	}) {
-		a.stopRecorder(e, recorder.Moved)
+		s.table.stopRecorder(e, recorder.Moved)
 	}
-	a.stopOversized()
+	s.space.stopOversized()
 }
 
 // stopOversized stops each recording whose finishing would leave less than MinFree. The largest
 // is the first, and the space that was kept for its copy then goes to the others.
-func (a *Archive) stopOversized() {
+func (g *spaceGuard) stopOversized() {
 	running := make(map[*entry]Manifest)
 	var copied int64 // see freeWhileFinishing; read before the disk, because the job may end in between
-	a.mu.Lock()
-	for e := range a.active {
+	g.table.mu.Lock()
+	for e := range g.table.active {
 		if e.recorder != nil && !e.stopping {
 			running[e] = e.info()
 		} else if e.job == jobFinish {
@@ -136,54 +148,54 @@ func (a *Archive) stopOversized() {
 		}
 	}
 	if len(running) == 0 {
-		clear(a.restartFree)
+		clear(g.restartFree)
 	}
-	a.mu.Unlock()
+	g.table.mu.Unlock()
 	if len(running) == 0 {
 		return
 	}
-	free, known := diskspace.Free(a.cfg.Dir)
+	free, known := diskspace.Free(g.dir)
 	for e, m := range running {
-		if known && free+copied-m.Bytes < a.cfg.MinFree {
-			a.cfg.Log.Error("stopping a recording: the disk is too full", "recording", m.ID, "room", m.Room, "bytes", m.Bytes, "free", free)
-			a.change(func() { a.restartFree[m.Room] = a.cfg.MinFree + m.Bytes*3/2 })
-			a.stopRecorder(e, recorder.Disk)
+		if known && free+copied-m.Bytes < g.minFree {
+			g.log.Error("stopping a recording: the disk is too full", "recording", m.ID, "room", m.Room, "bytes", m.Bytes, "free", free)
+			g.table.change(func() { g.restartFree[m.Room] = g.minFree + m.Bytes*3/2 })
+			g.table.stopRecorder(e, recorder.Disk)
 		}
 	}
 }
 
 // startJobs starts the jobs that are due, oldest recording first. It returns a channel
 // that is closed at the next change, and reports whether any entry is active.
-func (a *Archive) startJobs(ctx context.Context, now time.Time) (changed <-chan struct{}, busy bool) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+func (s *scheduler) startJobs(ctx context.Context, now time.Time) (changed <-chan struct{}, busy bool) {
+	s.table.mu.Lock()
+	defer s.table.mu.Unlock()
 	running := make(map[job]int)
-	for e := range a.active {
+	for e := range s.table.active {
 		running[e.job]++
 	}
-	for _, e := range slices.SortedFunc(maps.Keys(a.active), func(x, y *entry) int { return x.Started.Compare(y.Started.Time) }) {
-		j := a.nextJob(e, now)
-		if do, concurrency := a.worker(j); j != jobNone && running[j] < concurrency && ctx.Err() == nil {
+	for _, e := range slices.SortedFunc(maps.Keys(s.table.active), func(x, y *entry) int { return x.Started.Compare(y.Started.Time) }) {
+		j := s.nextJob(e, now)
+		if do, concurrency := s.worker(j); j != jobNone && running[j] < concurrency && ctx.Err() == nil {
 			running[j]++
-			a.startJob(ctx, e, j, do)
+			s.startJob(ctx, e, j, do)
 		}
 	}
-	return a.changed, len(a.active) > 0
+	return s.table.changed, len(s.table.active) > 0
 }
 
-// startJob runs a job in a new goroutine. The caller must hold a.mu.
-func (a *Archive) startJob(ctx context.Context, e *entry, j job, do func(context.Context, *entry) error) {
+// startJob runs a job in a new goroutine. The caller must hold s.table.mu.
+func (s *scheduler) startJob(ctx context.Context, e *entry, j job, do func(context.Context, *entry) error) {
 	ctx, abort := context.WithCancel(ctx)
 	e.job, e.abort = j, abort
-	log := a.cfg.Log.With("recording", e.ID, "room", e.Room, "job", string(j))
-	a.wg.Go(func() {
+	log := s.cfg.Log.With("recording", e.ID, "room", e.Room, "job", string(j))
+	s.jobs.Go(func() {
 		defer abort()
 		err := do(ctx, e)
 		failed := err != nil && ctx.Err() == nil // otherwise the node is stopping or the recording is being deleted
 		if failed {
 			log.Error("a recording job failed and will be retried", "err", err)
 		}
-		a.change(func() {
+		s.table.change(func() {
 			if e.job = jobNone; !failed {
 				e.failures = 0
 				return

@@ -26,10 +26,10 @@ func (a *Archive) Resume(previous Manifest) (Manifest, error) {
 // Latest returns this node's newest recording of a series.
 func (a *Archive) Latest(room, series string) (Manifest, bool) {
 	a.confirm()
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for _, cursor := range slices.Backward(a.order.after(room, "")) {
-		if e := a.entries[cursorID(cursor)]; e.isVisible() && e.SeriesID() == series {
+	a.table.mu.Lock()
+	defer a.table.mu.Unlock()
+	for _, cursor := range slices.Backward(a.table.order.after(room, "")) {
+		if e := a.table.entries[cursorID(cursor)]; e.isVisible() && e.SeriesID() == series {
 			return e.info(), true
 		}
 	}

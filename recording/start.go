@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -78,14 +79,14 @@ func (a *Archive) startRecorder(r record, replaces *entry) (rec *recorder.Record
 	}
 	defer a.wg.Done()
 	if err := a.lockDir(); err != nil {
-		a.forget(e)
+		a.table.forget(e)
 		return nil, err
 	}
 	if err = a.prepare(e); err == nil {
 		rec, err = recorder.Start(cfg)
 	}
 	if err != nil {
-		a.forget(e)
+		a.table.forget(e)
 		_ = os.RemoveAll(e.dir) // may fail on a faulty disk; the next start cleans up
 		return nil, err
 	}
@@ -93,8 +94,8 @@ func (a *Archive) startRecorder(r record, replaces *entry) (rec *recorder.Record
 	if !r.Tentative {
 		a.cfg.OnChange(r.Manifest)
 	}
-	a.change(func() {
-		if e.recorder, e.holds = rec, e.holds-1; a.closed {
+	a.table.change(func() {
+		if e.recorder, e.holds = rec, e.holds-1; a.table.closed {
 			rec.Stop(recorder.NodeStopped)
 		}
 	})
@@ -114,47 +115,47 @@ func (a *Archive) lockDir() error {
 
 // admit inserts a new entry. On success Close waits until the caller calls a.wg.Done.
 func (a *Archive) admit(e, replaces *entry) error {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+	a.table.mu.Lock()
+	defer a.table.mu.Unlock()
 	switch {
-	case a.closed:
+	case a.table.closed:
 		return ErrClosed
-	case a.entries[e.ID] != nil, !e.Adopted && a.anyActive(func(o *entry) bool { return o != replaces && o.State == Recording && o.sameTarget(e.Options) }):
+	case a.table.entries[e.ID] != nil, !e.Adopted && a.table.anyActive(func(o *entry) bool { return o != replaces && o.State == Recording && o.sameTarget(e.Options) }):
 		return ErrRunning
 	}
-	a.insert(e)
+	a.table.insert(e)
 	a.wg.Add(1)
 	return nil
 }
 
-// insert adds an entry. The caller must hold a.mu.
-func (a *Archive) insert(e *entry) {
-	a.entries[e.ID] = e
-	a.order.add(e.Room, e.Cursor())
+// insert adds an entry. The caller must hold t.mu.
+func (t *entryTable) insert(e *entry) {
+	t.entries[e.ID] = e
+	t.order.add(e.Room, e.Cursor())
 	if !e.unreadable {
-		a.active[e] = true
+		t.active[e] = true
 	}
 }
 
 // forget removes an entry from memory.
-func (a *Archive) forget(e *entry) {
-	a.change(func() {
-		if a.entries[e.ID] == e {
-			delete(a.entries, e.ID)
-			a.order.remove(e.Room, e.Cursor())
+func (t *entryTable) forget(e *entry) {
+	t.change(func() {
+		if t.entries[e.ID] == e {
+			delete(t.entries, e.ID)
+			t.order.remove(e.Room, e.Cursor())
 		}
-		delete(a.active, e)
+		delete(t.active, e)
 	})
 }
 
 // prepare creates the directory and the manifest of a recording.
 func (a *Archive) prepare(e *entry) error {
 	err := os.MkdirAll(spoolDir(e.dir), 0o700)
-	if full := cmp.Or(a.checkStartSpace(), a.checkRestartSpace(e)); full != nil {
+	if full := cmp.Or(a.space.checkStartSpace(), a.space.checkRestartSpace(e)); full != nil {
 		return full
 	}
 	if err == nil {
-		_, err = a.update(e, func() {})
+		_, err = a.table.update(e, func() {})
 	}
 	if err == nil {
 		err = spool.SyncDir(a.cfg.Dir)
@@ -169,36 +170,47 @@ func (a *Archive) prepare(e *entry) error {
 	return nil
 }
 
+// spaceGuard refuses and stops recordings that would leave less than Config.MinFree on the disk.
+type spaceGuard struct {
+	dir     string
+	minFree int64
+	log     *slog.Logger
+	table   *entryTable // its mutex also guards restartFree
+	// restartFree has the free bytes that a room needs to record again after stopOversized has
+	// stopped it. Otherwise its next recordings would use up the space of those that still run.
+	restartFree map[string]int64
+}
+
 // startReserve returns the bytes that must be free for a recording to start. Without the
 // margin, it could be stopped right after it starts.
-func (a *Archive) startReserve() int64 { return a.cfg.MinFree + a.cfg.MinFree/16 }
+func (g *spaceGuard) startReserve() int64 { return g.minFree + g.minFree/16 }
 
 // checkStartSpace returns ErrNoSpace if a recording cannot start.
-func (a *Archive) checkStartSpace() error { return a.checkSpace(a.startReserve()) }
+func (g *spaceGuard) checkStartSpace() error { return g.checkSpace(g.startReserve()) }
 
 // checkRestartSpace returns ErrNoSpace if an entry's room has less than its restartFree.
-func (a *Archive) checkRestartSpace(e *entry) error {
-	free, known := diskspace.Free(a.cfg.Dir)
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if known && free < a.restartFree[e.Room] {
+func (g *spaceGuard) checkRestartSpace(e *entry) error {
+	free, known := diskspace.Free(g.dir)
+	g.table.mu.Lock()
+	defer g.table.mu.Unlock()
+	if known && free < g.restartFree[e.Room] {
 		return fmt.Errorf("%w: the rest is kept for running recordings", ErrNoSpace)
 	}
-	delete(a.restartFree, e.Room)
+	delete(g.restartFree, e.Room)
 	return nil
 }
 
 // Space returns the bytes that can be written before new recordings are refused. It
 // returns false if the system does not report free space.
 func (a *Archive) Space() (left int64, known bool) {
-	free, known := a.freeWhileFinishing()
-	return max(0, free-a.startReserve()), known
+	free, known := a.space.freeWhileFinishing()
+	return max(0, free-a.space.startReserve()), known
 }
 
 // checkSpace returns ErrNoSpace if fewer than want bytes would remain free while the
 // recordings are finished.
-func (a *Archive) checkSpace(want int64) error {
-	if free, known := a.freeWhileFinishing(); known && free < want {
+func (g *spaceGuard) checkSpace(want int64) error {
+	if free, known := g.freeWhileFinishing(); known && free < want {
 		return fmt.Errorf("%w: %d MiB are left, and %d MiB must stay free", ErrNoSpace, max(0, free)>>20, want>>20)
 	}
 	return nil
@@ -206,12 +218,12 @@ func (a *Archive) checkSpace(want int64) error {
 
 // freeWhileFinishing returns the bytes that remain free while the recordings are
 // finished. Finishing copies one recording at a time, so it needs the size of the largest.
-func (a *Archive) freeWhileFinishing() (free int64, known bool) {
-	free, known = diskspace.Free(a.cfg.Dir)
+func (g *spaceGuard) freeWhileFinishing() (free int64, known bool) {
+	free, known = diskspace.Free(g.dir)
 	var largest int64
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for e := range a.active {
+	g.table.mu.Lock()
+	defer g.table.mu.Unlock()
+	for e := range g.table.active {
 		if e.State == Recording || e.State == Finishing && e.job == jobNone {
 			largest = max(largest, e.info().Bytes)
 		}
@@ -225,7 +237,7 @@ func (a *Archive) freeWhileFinishing() (free int64, known bool) {
 // awaitRecorder waits for a recorder to end, saves its result and announces it.
 func (a *Archive) awaitRecorder(e *entry, rec *recorder.Recorder) {
 	res := rec.Wait()
-	r := a.updateOrWarn(e, func() {
+	r := a.table.updateOrWarn(e, func() {
 		e.Manifest, e.recorder, e.since, e.retryAt, e.failures = e.info(), nil, time.Now(), time.Time{}, 0
 		e.Cause, e.Ended = res.Cause, Time{res.Ended}
 		e.holds++ // no job may announce a later state first
@@ -236,7 +248,7 @@ func (a *Archive) awaitRecorder(e *entry, rec *recorder.Recorder) {
 			e.omit(publicMessage(res.Err))
 		}
 	})
-	defer a.release(e)
+	defer a.table.release(e)
 	if res.Err != nil {
 		a.cfg.Log.Error("a recording is incomplete", "recording", r.ID, "room", r.Room, "err", res.Err)
 	}
@@ -279,9 +291,9 @@ func (a *Archive) StopAuto(ctx context.Context, room string) error {
 // progress complete first.
 func (a *Archive) stop(ctx context.Context, match func(*entry) bool) error {
 	a.confirm()
-	return a.await(ctx, func() (stopped bool) {
+	return a.table.await(ctx, func() (stopped bool) {
 		stopped = true
-		for e := range a.active {
+		for e := range a.table.active {
 			if e.State != Recording || !match(e) {
 				continue
 			}
@@ -304,7 +316,7 @@ const rotateTimeout = 15 * time.Second
 // rotate starts the next recording of a series and then stops e. The two overlap by the
 // media since the last keyframe.
 func (a *Archive) rotate(ctx context.Context, e *entry) error {
-	old := a.recordOf(e)
+	old := a.table.recordOf(e)
 	r := a.newRecord(old.Options)
 	r.Series = old.SeriesID()
 	next, err := a.startRecorder(r, e)
@@ -316,14 +328,14 @@ func (a *Archive) rotate(ctx context.Context, e *entry) error {
 	case <-time.After(rotateTimeout):
 	case <-ctx.Done():
 	}
-	a.stopRecorder(e, recorder.Rotated)
+	a.table.stopRecorder(e, recorder.Rotated)
 	return nil
 }
 
 // stopRecorder asks an entry's recorder, if any, to stop.
-func (a *Archive) stopRecorder(e *entry, cause recorder.Cause) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+func (t *entryTable) stopRecorder(e *entry, cause recorder.Cause) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	if e.recorder != nil {
 		e.stopping = true
 		e.recorder.Stop(cause)

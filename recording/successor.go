@@ -31,7 +31,7 @@ func (a *Archive) Continue(ctx context.Context, m Manifest) error {
 	}
 	// If the room is moving back, this node may still be transferring the same
 	// recording.
-	if err := a.await(ctx, func() bool { return a.entries[m.ID] == nil || a.entries[m.ID].State != moving }); err != nil {
+	if err := a.table.await(ctx, func() bool { return a.table.entries[m.ID] == nil || a.table.entries[m.ID].State != moving }); err != nil {
 		return err
 	}
 	r := record{Manifest: m, Tentative: true, Awaits: m.Nodes[len(m.Nodes)-1]}
@@ -50,11 +50,11 @@ func (a *Archive) Continue(ctx context.Context, m Manifest) error {
 
 // confirm makes tentative recordings visible once this node owns their rooms.
 func (a *Archive) confirm() {
-	for _, e := range a.filterActive(func(e *entry) bool { return e.Tentative && !e.stopping }) {
-		if !a.cfg.Owns(a.recordOf(e).Room) {
+	for _, e := range a.table.filterActive(func(e *entry) bool { return e.Tentative && !e.stopping }) {
+		if !a.cfg.Owns(a.table.recordOf(e).Room) {
 			continue
 		}
-		a.change(func() { e.Tentative, e.holds = false, e.holds+1 })
+		a.table.change(func() { e.Tentative, e.holds = false, e.holds+1 })
 		a.saveAndRelease(e)
 	}
 }
@@ -76,13 +76,13 @@ func (a *Archive) Expect(ctx context.Context, room string) error {
 
 // discard deletes the tentative recordings that match.
 func (a *Archive) discard(ctx context.Context, match func(*entry) bool) error {
-	for _, e := range a.filterActive(func(e *entry) bool { return e.Tentative && match(e) }) {
-		a.stopRecorder(e, recorder.Moved)
-		if _, err := a.acquireExclusive(ctx, filepath.Base(e.dir)); err != nil {
+	for _, e := range a.table.filterActive(func(e *entry) bool { return e.Tentative && match(e) }) {
+		a.table.stopRecorder(e, recorder.Moved)
+		if _, err := a.table.acquireExclusive(ctx, filepath.Base(e.dir)); err != nil {
 			return err
 		}
-		defer a.release(e)
-		if err := a.remove(e); err != nil {
+		defer a.table.release(e)
+		if err := a.table.remove(e); err != nil {
 			return err
 		}
 	}
@@ -92,10 +92,10 @@ func (a *Archive) discard(ctx context.Context, match func(*entry) bool) error {
 // holdForTransfer takes a hold on a recording that is waiting for another node's spool
 // files. It returns nil, nil if the files have already arrived, which happens when a
 // response was lost, and ErrNotFound if no recording is waiting.
-func (a *Archive) holdForTransfer(id string) (*entry, error) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	e := a.entries[id]
+func (t *entryTable) holdForTransfer(id string) (*entry, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	e := t.entries[id]
 	switch {
 	case e != nil && e.Settled:
 		return nil, nil
@@ -110,12 +110,12 @@ func (a *Archive) holdForTransfer(id string) (*entry, error) {
 // Take stores a spool file from the previous node. It returns ErrNotFound if no
 // recording is waiting for one.
 func (a *Archive) Take(_ context.Context, id, file string, body io.Reader) error {
-	e, err := a.holdForTransfer(id)
+	e, err := a.table.holdForTransfer(id)
 	if e == nil {
 		return err
 	}
-	defer a.change(func() { e.holds, e.since = e.holds-1, time.Now() })
-	own := spool.Name(len(a.recordOf(e).Nodes)-1, 0)
+	defer a.table.change(func() { e.holds, e.since = e.holds-1, time.Now() })
+	own := spool.Name(len(a.table.recordOf(e).Nodes)-1, 0)
 	if !strings.HasSuffix(file, spool.Suffix) || filepath.Base(file) != file || file >= own {
 		return fmt.Errorf("recording: %q is not a spool file of an earlier node", file)
 	}
@@ -128,12 +128,12 @@ func (a *Archive) Take(_ context.Context, id, file string, body io.Reader) error
 // Settle records that all spool files of the previous node have arrived, and merges
 // that node's m.Omitted. It returns ErrNotFound if no recording is waiting for them.
 func (a *Archive) Settle(_ context.Context, m Manifest) error {
-	e, err := a.holdForTransfer(m.ID)
+	e, err := a.table.holdForTransfer(m.ID)
 	if e == nil {
 		return err
 	}
-	defer a.release(e)
-	_, err = a.update(e, func() {
+	defer a.table.release(e)
+	_, err = a.table.update(e, func() {
 		e.Awaits, e.Settled = "", true
 		for _, description := range m.Omitted {
 			e.omit(description)

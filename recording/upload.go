@@ -48,11 +48,11 @@ func (m *Manifest) key(name string) string { return store.Key(m.Room, m.ID, name
 // upload uploads a recording, however long that takes, and then removes the local media
 // files. For one that is stored already, it uploads what composing has changed.
 func (a *Archive) upload(ctx context.Context, e *entry) error {
-	r := a.recordOf(e)
+	r := a.table.recordOf(e)
 	objects, commit, keep := r.objects(), a.advance, a.cfg.KeepTime.Milliseconds()
 	isSync := r.State == Stored
 	if isSync {
-		objects, commit = r.mutableObjects(), a.replace
+		objects, commit = r.mutableObjects(), a.table.replace
 	}
 	if r.Adopted {
 		keep = r.Keep
@@ -63,8 +63,8 @@ func (a *Archive) upload(ctx context.Context, e *entry) error {
 	}
 	onRetry := func(err error, next time.Duration) {
 		a.cfg.Log.Warn("uploading a recording failed and will be retried", "recording", r.ID, "room", r.Room, "err", err, "again_ms", next.Milliseconds())
-		a.change(func() {
-			for waiting := range a.active { // queued uploads are delayed by the same error
+		a.table.change(func() {
+			for waiting := range a.table.active { // queued uploads are delayed by the same error
 				if waiting.State == Uploading || waiting.Unsynced {
 					waiting.Error = err.Error()
 				}
@@ -89,7 +89,7 @@ func (a *Archive) upload(ctx context.Context, e *entry) error {
 		return err
 	}
 	a.cfg.Log.Info("recording stored", "recording", r.ID, "room", r.Room, "bytes", r.Bytes)
-	return a.removeObsoleteFiles(e)
+	return a.table.removeObsoleteFiles(e)
 }
 
 // prepareSync keeps an upload from restoring the manifest of a recording that another node has
@@ -124,7 +124,7 @@ func (a *Archive) deleteStoredComposite(ctx context.Context, dir string, m *Mani
 // errors match ErrStore.
 func (a *Archive) deleteStored(ctx context.Context, dir string, m *Manifest) error {
 	switch {
-	case m.State == Stored && !a.inStore(m):
+	case m.State == Stored && !a.cfg.inStore(m):
 		return errOtherStore(m)
 	case m.State != Stored && (m.State != Uploading || a.cfg.Store == nil):
 		return nil
@@ -149,8 +149,8 @@ func (a *Archive) deleteStored(ctx context.Context, dir string, m *Manifest) err
 }
 
 // inStore reports whether a recording is in the currently configured store.
-func (a *Archive) inStore(m *Manifest) bool {
-	return a.cfg.Store != nil && m.Store == a.cfg.Store.URL(m.key(manifestFile))
+func (c *Config) inStore(m *Manifest) bool {
+	return c.Store != nil && m.Store == c.Store.URL(m.key(manifestFile))
 }
 
 func errOtherStore(m *Manifest) error {
