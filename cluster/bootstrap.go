@@ -4,19 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
-
-	"github.com/sluicemedia/sluice/cluster/link"
-	"github.com/sluicemedia/sluice/internal/base/retry"
 )
 
 // bootstrapState ensures that new nodes that know each other form exactly one cluster,
@@ -123,136 +117,6 @@ func (b *bootstrapState) release(p promise) error {
 		return nil
 	}
 	return b.savePromise(promise{})
-}
-
-const (
-	discoveryInterval = 150 * time.Millisecond // between discovery attempts
-	// stragglerWait is how long greetAll waits for more responses once it knows a leader.
-	stragglerWait = 100 * time.Millisecond
-)
-
-// discovery finds other nodes by exchanging greetings, and bootstraps a cluster with them.
-type discovery struct {
-	log         *slog.Logger
-	view        *clusterView
-	store       *logStore
-	port        *link.Port
-	layer       *streamLayer
-	raftAddress raft.ServerAddress // of this node
-	version     int
-	join        []string
-	expect      int
-	warnAfter   time.Duration
-
-	bootstrapState *bootstrapState
-	inJoinList     atomic.Bool // Config.Join includes this node
-	mu             sync.Mutex  // guards the maps of logged problems; see checkCompatible
-}
-
-// discoverCluster blocks until this node belongs to a cluster: an existing one, or one
-// that it bootstraps with other new nodes.
-func (d *discovery) discoverCluster(ctx context.Context) error {
-	logged := map[string]bool{} // problems that were already logged
-	warnings := d.newWarnTimer()
-	for {
-		r := d.greetAll(ctx, logged)
-		seen := r.seen
-		if held, ok := d.bootstrapState.holder(); ok {
-			cluster, err := d.queryHolder(ctx, held, &r)
-			if err == nil && cluster != "" {
-				err = d.store.setCluster(cluster)
-			}
-			if cluster != "" || err != nil {
-				return err
-			}
-		} else {
-			if i := slices.IndexFunc(seen, func(g greeting) bool { return g.Cluster != "" }); i >= 0 {
-				return d.store.setCluster(seen[i].Cluster)
-			}
-			if created, err := d.tryBootstrap(ctx, seen); created || err != nil {
-				return err
-			}
-		}
-		if warnings.isDue() {
-			d.warnWaiting(ctx, d.describeClusterWait(ctx, seen), r)
-		}
-		if err := retry.Sleep(ctx, discoveryInterval); err != nil {
-			return err
-		}
-	}
-}
-
-// greetAll exchanges greetings with every candidate address in parallel. The result
-// omits this node and incompatible nodes. Once a voter of this node's cluster has named a
-// leader, it does not wait for silent nodes.
-func (d *discovery) greetAll(ctx context.Context, logged map[string]bool) discoveryResult {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	finishSoon := sync.OnceFunc(func() { time.AfterFunc(stragglerWait, cancel) })
-	candidateAddresses, problems := d.candidateAddresses(ctx)
-	responses := make([]*greeting, len(candidateAddresses))
-	reasons := make([]string, len(candidateAddresses))
-	var running sync.WaitGroup
-	for i, address := range candidateAddresses {
-		running.Go(func() {
-			sentAt := time.Now()
-			g, err := d.layer.exchange(ctx, address, "", d.greeting())
-			if err == nil && g.Voter == d.view.voter {
-				d.inJoinList.Store(true)
-			}
-			switch {
-			case err != nil && ctx.Err() != nil: // says nothing about the address
-			case err != nil:
-				reasons[i] = describeDialError(address, err)
-			case g.Voter != d.view.voter:
-				if reason := d.checkCompatible(g, skew(g.Time, sentAt, time.Now()), logged); reason != "" {
-					reasons[i] = fmt.Sprintf("node %s at %s: %s", g.Node, address, reason)
-				} else {
-					responses[i] = &g
-					if g.Votes && g.Leader.Voter != "" && g.Cluster == d.store.cluster() {
-						finishSoon()
-					}
-				}
-			}
-		})
-	}
-	running.Wait()
-	r := discoveryResult{problems: problems}
-	for i, g := range responses {
-		if reasons[i] != "" {
-			r.problems = append(r.problems, reasons[i])
-		}
-		if g != nil && !slices.ContainsFunc(r.seen, func(other greeting) bool { return other.Voter == g.Voter }) {
-			r.seen = append(r.seen, *g)
-		}
-	}
-	return r
-}
-
-// checkCompatible returns the reason why the sender of g cannot share a cluster with
-// this node, and logs each reason once per sender. For a compatible node it records the
-// address and returns "".
-func (d *discovery) checkCompatible(g greeting, skew time.Duration, logged map[string]bool) (reason string) {
-	local := d.store.cluster()
-	switch {
-	case skew > maxSkew:
-		reason = "its clock differs by more than 10 s: set the clocks of both"
-	case local != "" && g.Cluster != "" && local != g.Cluster:
-		reason = "it belongs to another cluster: start one of them with an empty directory"
-	case g.Node == d.view.name:
-		reason = "it has the same name: rename one of them with --node"
-	default:
-		d.view.addressBook.add(g)
-		return ""
-	}
-	d.mu.Lock()
-	repeated := logged[g.Voter+reason]
-	logged[g.Voter+reason] = true
-	d.mu.Unlock()
-	if !repeated {
-		d.log.Error("found an incompatible node", "node", g.Node, "address", g.Address, "reason", reason)
-	}
-	return reason
 }
 
 // queryHolder returns the ID of the cluster that the holder of a promise has

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -20,6 +21,20 @@ type diskWatchdog struct {
 	store   *logStore
 	machine *machine
 	hung    atomic.Bool // the disk is unresponsive
+}
+
+// lastWriteErr returns the errors of the last writes to the log and the state, or nil.
+func (w *diskWatchdog) lastWriteErr() error {
+	return errors.Join(w.store.lastWriteErr(), w.machine.lastWriteErr())
+}
+
+// err returns an error if the disk hangs or refuses writes, so that this node
+// cannot keep up with the log.
+func (w *diskWatchdog) err() error {
+	if w.hung.Load() {
+		return errDiskHung
+	}
+	return w.lastWriteErr()
 }
 
 // run isolates raft from the other nodes while the disk is unresponsive.

@@ -10,8 +10,8 @@
 // cluster port.
 //
 // With a cluster port (multinode.go), nodes discover each other and form one
-// cluster (greeting.go, bootstrap.go). They forward writes to the leader
-// (forward.go) and send it heartbeats (heartbeat.go). The leader chooses the
+// cluster (discovery.go, bootstrap.go). They forward writes to the leader
+// (forward.go) and send it heartbeats (liveness.go). The leader chooses the
 // voters (reconcile.go); the other nodes follow a feed (feed.go, follow.go). A
 // node whose disk hangs leaves raft but keeps its rooms (disk_watchdog.go).
 //

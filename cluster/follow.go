@@ -88,23 +88,6 @@ func (c *feedClient) run(ctx context.Context) {
 	}
 }
 
-// raftHasLeader reports whether raft knows a leader and the local disk is responsive.
-func (v *clusterView) raftHasLeader() bool {
-	_, id := v.raft.LeaderWithID()
-	return id != "" && !v.disk.hung.Load()
-}
-
-// isRaftServer reports whether this node is in the raft configuration, as a voter or
-// not.
-func (v *clusterView) isRaftServer() bool {
-	for _, s := range v.servers() {
-		if string(s.ID) == v.voter {
-			return true
-		}
-	}
-	return false
-}
-
 // selectSource returns the leader that the greetings with the highest term name, and
 // the node whose feed to follow: a random voter other than the leader, or else the
 // leader.

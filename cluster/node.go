@@ -167,20 +167,6 @@ func (n *Node) addPending() bool {
 	return !n.closed
 }
 
-// lastWriteErr returns the errors of the last writes to the log and the state, or nil.
-func (w *diskWatchdog) lastWriteErr() error {
-	return errors.Join(w.store.lastWriteErr(), w.machine.lastWriteErr())
-}
-
-// err returns an error if the disk hangs or refuses writes, so that this node
-// cannot keep up with the log.
-func (w *diskWatchdog) err() error {
-	if w.hung.Load() {
-		return errDiskHung
-	}
-	return w.lastWriteErr()
-}
-
 // closeTimeout limits Close. Only a hung disk makes shutdown take longer.
 const closeTimeout = 2 * time.Second
 

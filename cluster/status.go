@@ -1,11 +1,5 @@
 package cluster
 
-import (
-	"slices"
-
-	"github.com/hashicorp/raft"
-)
-
 // Status is one node's view of the cluster.
 type Status struct {
 	ID      string   // cluster ID
@@ -29,18 +23,6 @@ func (n *Node) Status() Status {
 		s.Voters = n.heartbeatTracker.voters()
 	}
 	return s
-}
-
-// voters returns the sorted names of the voters in the local raft configuration.
-func (v *clusterView) voters() []string {
-	var names []string
-	for _, server := range v.servers() {
-		if server.Suffrage == raft.Voter {
-			names = append(names, v.nodeOf(string(server.ID)))
-		}
-	}
-	slices.Sort(names)
-	return names
 }
 
 // Ready returns a channel that is closed once this node has applied everything that was

@@ -3,11 +3,7 @@ package recording
 import (
 	"context"
 	"errors"
-	"log/slog"
-	"maps"
-	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -36,43 +32,6 @@ type Archive struct {
 	catalog *Catalog
 	table   *entryTable
 	space   *spaceGuard
-}
-
-// entryTable holds the recordings of an archive in memory and keeps their directories up to date.
-type entryTable struct {
-	log *slog.Logger
-
-	mu      sync.Mutex        // guards the fields below and the entries
-	entries map[string]*entry // by id
-	order   index             // orders entries for paging
-	active  map[*entry]bool   // the entries that may still need a job
-	changed chan struct{}     // closed and replaced when an entry changes
-	closed  bool
-}
-
-func newEntryTable(log *slog.Logger) *entryTable {
-	return &entryTable{log: log, entries: make(map[string]*entry), order: make(index), active: make(map[*entry]bool), changed: make(chan struct{})}
-}
-
-// entry is the in-memory state of a recording.
-type entry struct {
-	dir    string     // immutable
-	saveMu sync.Mutex // held while the record is written to disk
-	// unreadable marks a placeholder for a manifest that cannot be read. It is
-	// immutable.
-	unreadable bool
-
-	record
-	recorder *recorder.Recorder // nil before the recording starts and after it ends
-	stopping bool               // the recorder was asked to stop
-	job      job                // the running job, or jobNone
-	abort    context.CancelFunc // cancels the running job
-	holds    int                // number of calls using the entry; no job starts while it is positive
-	failures int                // consecutive failures of the next job
-	retryAt  time.Time          // no job starts before this time
-	since    time.Time          // time of the last progress
-	damage   map[int]string     // descriptions of damaged media files, by part
-	progress float64            // of the running jobCompose
 }
 
 // Open loads the recordings in cfg.Dir and resumes the work that the previous process
@@ -244,100 +203,3 @@ func (a *Archive) Close() {
 	}
 	a.lock.release()
 }
-
-// isVisible reports whether the recording is listed on this node.
-func (e *entry) isVisible() bool { return e.State != moving && !e.Tentative }
-
-// info returns the manifest, updated with the progress of a running recording and any
-// damage.
-func (e *entry) info() Manifest {
-	m := e.Manifest
-	if e.recorder != nil {
-		m.Bytes, m.Duration = m.Bytes+e.recorder.Size(), time.Since(m.Started.Time).Milliseconds()
-	}
-	if len(e.damage) > 0 {
-		m.Error = strings.Join(slices.Sorted(maps.Values(e.damage)), "; ")
-	}
-	if e.job == jobCompose && m.Composite.isPending() {
-		c := *m.Composite
-		c.State, c.Progress, m.Composite = CompositeRunning, e.progress, &c
-	}
-	return m
-}
-
-// change calls fn with t.mu held and wakes all callers of await.
-func (t *entryTable) change(fn func()) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	fn()
-	close(t.changed)
-	t.changed = make(chan struct{})
-}
-
-// await blocks until cond returns true or ctx is done. It calls cond with t.mu held.
-func (t *entryTable) await(ctx context.Context, cond func() bool) error {
-	for {
-		t.mu.Lock()
-		ok, changed := cond(), t.changed
-		t.mu.Unlock()
-		if ok {
-			return nil
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-}
-
-// anyActive reports whether an active entry matches. The caller must hold t.mu.
-func (t *entryTable) anyActive(match func(*entry) bool) bool {
-	for e := range t.active {
-		if match(e) {
-			return true
-		}
-	}
-	return false
-}
-
-// filterActive returns the active entries that match. It calls match with t.mu held.
-func (t *entryTable) filterActive(match func(*entry) bool) (list []*entry) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for e := range t.active {
-		if match(e) {
-			list = append(list, e)
-		}
-	}
-	return list
-}
-
-// recordOf returns a copy of an entry's record.
-func (t *entryTable) recordOf(e *entry) record {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return e.record
-}
-
-// update calls edit with t.mu held and then saves the entry's record.
-func (t *entryTable) update(e *entry, edit func()) (record, error) {
-	t.change(edit)
-	e.saveMu.Lock()
-	defer e.saveMu.Unlock()
-	r := t.recordOf(e) // includes concurrent changes
-	return r, r.save(filepath.Join(e.dir, manifestFile))
-}
-
-// updateOrWarn is like update but only logs a failure to save. It is for changes whose
-// loss merely makes the next start repeat some work.
-func (t *entryTable) updateOrWarn(e *entry, edit func()) record {
-	r, err := t.update(e, edit)
-	if err != nil {
-		t.log.Warn("the manifest of a recording could not be written", "recording", r.ID, "err", err)
-	}
-	return r
-}
-
-// release drops a hold on an entry.
-func (t *entryTable) release(e *entry) { t.change(func() { e.holds-- }) }

@@ -111,14 +111,6 @@ func (a *Archive) checkComposable(ctx context.Context, m *Manifest, layout Layou
 	return a.space.checkStartSpace()
 }
 
-// hasComposite reports whether a recording has, or is getting, an intact composite with the layout.
-func (t *entryTable) hasComposite(id string, layout Layout) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	e := t.entries[id]
-	return e != nil && (e.Composite.isPending() || e.Composite.isReady()) && e.Composite.Layout == layout && e.damage[compositePart] == ""
-}
-
 // isComposing reports whether a recording's composite has yet to be rendered or stored.
 func (a *Archive) isComposing(id string) bool {
 	a.table.mu.Lock()
@@ -157,12 +149,6 @@ func (a *Archive) compose(ctx context.Context, e *entry) error {
 	a.cfg.announceComposite(r.Manifest)
 	a.wakeRetention()
 	return a.table.removeObsoleteFiles(e)
-}
-
-func (c *Config) announceComposite(m Manifest) {
-	if c.OnComposite != nil {
-		c.OnComposite(m)
-	}
 }
 
 // render writes the composite's file and describes it.

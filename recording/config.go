@@ -58,3 +58,14 @@ func (c *Config) Validate() error {
 	}
 	return errors.Join(errs...)
 }
+
+// inStore reports whether a recording is in the currently configured store.
+func (c *Config) inStore(m *Manifest) bool {
+	return c.Store != nil && m.Store == c.Store.URL(m.key(manifestFile))
+}
+
+func (c *Config) announceComposite(m Manifest) {
+	if c.OnComposite != nil {
+		c.OnComposite(m)
+	}
+}

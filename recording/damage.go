@@ -36,38 +36,6 @@ func checkSize(p *Part, size int64) error {
 
 func missingFile(p *Part) error { return &damageError{text: p.File + " is missing", missing: true} }
 
-// recordDamage records the result of opening part n. Success clears an earlier report.
-func (t *entryTable) recordDamage(id string, n int, err error) {
-	isNew := false
-	t.mu.Lock()
-	switch e := t.entries[id]; {
-	case e == nil:
-	case err == nil:
-		delete(e.damage, n)
-	case errors.Is(err, ErrDamaged):
-		if e.damage == nil {
-			e.damage = make(map[int]string)
-		}
-		isNew, e.damage[n] = e.damage[n] != err.Error(), err.Error()
-	}
-	t.mu.Unlock()
-	if isNew {
-		t.log.Error("a recording is damaged", "recording", id, "err", err)
-	}
-}
-
-// checkFiles compares the local media files of a recording with its manifest.
-func (l *loader) checkFiles(dir string, m *Manifest) {
-	for n := range m.Parts {
-		p := &m.Parts[n]
-		if info, err := os.Stat(filepath.Join(dir, p.File)); err == nil {
-			l.table.recordDamage(m.ID, n, checkSize(p, info.Size()))
-		} else if errors.Is(err, os.ErrNotExist) {
-			l.table.recordDamage(m.ID, n, missingFile(p))
-		}
-	}
-}
-
 // placeholder stands in for a manifest that cannot be read.
 func placeholder(id, room string, modified time.Time) Manifest {
 	at := Time{modified.Truncate(time.Millisecond)}
@@ -76,25 +44,6 @@ func placeholder(id, room string, modified time.Time) Manifest {
 		Parts: []Part{}, Nodes: []string{}, Store: localStore,
 		Error: manifestFile + " cannot be read; the media files are kept, and the node's log says where",
 	}
-}
-
-// addUnreadable shows a directory without a readable manifest as a failed recording. The entry
-// is never active, so nothing is written there.
-func (l *loader) addUnreadable(id, dir string) {
-	info, err := os.Stat(dir)
-	if err != nil || !info.IsDir() {
-		return
-	}
-	m := placeholder(id, salvageRoom(dir), info.ModTime())
-	m.Nodes = []string{l.cfg.Node}
-	m.Ended.Time, m.Bytes = lastWrite(dir, m.Started.Time)
-	files, _ := os.ReadDir(dir) // the size is only informative
-	for _, file := range files {
-		if info, err := file.Info(); err == nil && partName.MatchString(file.Name()) {
-			m.Bytes += info.Size()
-		}
-	}
-	l.table.insert(&entry{dir: dir, record: record{Manifest: m}, unreadable: true})
 }
 
 var roomField = regexp.MustCompile(`"room":\s*"([\w.-]{1,64})"`)

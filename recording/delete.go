@@ -1,11 +1,6 @@
 package recording
 
-import (
-	"context"
-	"errors"
-	"fmt"
-	"os"
-)
+import "context"
 
 // deletedSuffix marks a directory that is being deleted.
 const deletedSuffix = ".deleted"
@@ -46,43 +41,4 @@ func (a *Archive) reportDeleted(m Manifest) {
 		m.State = Deleted
 		a.cfg.OnChange(m)
 	}
-}
-
-// acquireExclusive waits until a recording has ended and has no holds, takes a hold on
-// it, and cancels its job and waits for it. The caller must call release.
-func (t *entryTable) acquireExclusive(ctx context.Context, id string) (e *entry, err error) {
-	err = t.await(ctx, func() bool {
-		if e = t.entries[id]; e == nil || e.holds > 0 || e.recorder != nil {
-			return e == nil
-		}
-		if e.holds++; e.job != jobNone {
-			e.abort()
-		}
-		return true
-	})
-	if err == nil && e == nil {
-		err = ErrNotFound
-	}
-	if err != nil {
-		return nil, err
-	}
-	if err := t.await(ctx, func() bool { return e.job == jobNone }); err != nil {
-		t.release(e)
-		return nil, err
-	}
-	return e, nil
-}
-
-// remove deletes a recording's directory. It renames the directory first, so that a
-// crash leaves either the whole recording or none of it.
-func (t *entryTable) remove(e *entry) error {
-	err := os.Rename(e.dir, e.dir+deletedSuffix)
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		err = os.RemoveAll(e.dir) // the rename may fail on a full disk
-		if err != nil {
-			return fmt.Errorf("recording: %w", err)
-		}
-	}
-	t.forget(e)
-	return os.RemoveAll(e.dir + deletedSuffix)
 }

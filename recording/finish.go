@@ -3,8 +3,6 @@ package recording
 import (
 	"context"
 	"errors"
-	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/sluicemedia/sluice/recording/finisher"
@@ -81,17 +79,6 @@ func (a *Archive) advance(e *entry, r record) error {
 	return nil
 }
 
-// replace saves r and, if that succeeds, makes it the entry's record.
-func (t *entryTable) replace(e *entry, r record) error {
-	e.saveMu.Lock()
-	defer e.saveMu.Unlock()
-	err := r.save(filepath.Join(e.dir, manifestFile))
-	if err == nil {
-		t.change(func() { e.record, e.since, t.active[e] = r, time.Now(), true })
-	}
-	return err
-}
-
 // fail marks a recording as failed. It calls OnChange only for the first failure.
 func (a *Archive) fail(e *entry, err error) {
 	isNew := false
@@ -105,26 +92,6 @@ func (a *Archive) fail(e *entry, err error) {
 	if isNew {
 		a.cfg.OnChange(r.Manifest)
 	}
-}
-
-// removeObsoleteFiles removes the local files that the saved state no longer needs.
-func (t *entryTable) removeObsoleteFiles(e *entry) (err error) {
-	r := t.recordOf(e)
-	if len(r.Parts) > 0 && !r.KeepsSpool {
-		err = os.RemoveAll(spoolDir(e.dir))
-	}
-	if r.Composite.isPending() { // it needs the parts
-		return err
-	}
-	if r.Composite != nil {
-		err = errors.Join(err, os.RemoveAll(composeDir(e.dir)))
-	}
-	if r.State == Stored && !r.Unsynced {
-		for _, o := range r.objects() {
-			err = errors.Join(err, os.RemoveAll(filepath.Join(e.dir, o.file)))
-		}
-	}
-	return err
 }
 
 // settle cleans up a recording and marks its state as announced, after which it needs

@@ -99,3 +99,34 @@ func lastWrite(dir string, started time.Time) (last time.Time, size int64) {
 	}
 	return last, size
 }
+
+// checkFiles compares the local media files of a recording with its manifest.
+func (l *loader) checkFiles(dir string, m *Manifest) {
+	for n := range m.Parts {
+		p := &m.Parts[n]
+		if info, err := os.Stat(filepath.Join(dir, p.File)); err == nil {
+			l.table.recordDamage(m.ID, n, checkSize(p, info.Size()))
+		} else if errors.Is(err, os.ErrNotExist) {
+			l.table.recordDamage(m.ID, n, missingFile(p))
+		}
+	}
+}
+
+// addUnreadable shows a directory without a readable manifest as a failed recording. The entry
+// is never active, so nothing is written there.
+func (l *loader) addUnreadable(id, dir string) {
+	info, err := os.Stat(dir)
+	if err != nil || !info.IsDir() {
+		return
+	}
+	m := placeholder(id, salvageRoom(dir), info.ModTime())
+	m.Nodes = []string{l.cfg.Node}
+	m.Ended.Time, m.Bytes = lastWrite(dir, m.Started.Time)
+	files, _ := os.ReadDir(dir) // the size is only informative
+	for _, file := range files {
+		if info, err := file.Info(); err == nil && partName.MatchString(file.Name()) {
+			m.Bytes += info.Size()
+		}
+	}
+	l.table.insert(&entry{dir: dir, record: record{Manifest: m}, unreadable: true})
+}

@@ -139,13 +139,6 @@ func (a *Archive) storedIDs() map[string]bool {
 	return ids
 }
 
-func (t *entryTable) hasManifest(id string) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	e := t.entries[id]
-	return e != nil && e.isVisible() && !e.unreadable
-}
-
 // hideIfGone stops listing a stored recording that has neither a manifest in the store nor a media
 // file on disk, and reports whether it is gone. The directory stays, because a deletion by another
 // node looks the same as a wrong endpoint or a lost bucket. If the objects return, a scan finds them.

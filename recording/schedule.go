@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/base/diskspace"
 	"github.com/sluicemedia/sluice/recording/recorder"
 )
 
@@ -132,36 +131,6 @@ func (s *scheduler) enforceLimits(now time.Time) {
 		s.table.stopRecorder(e, recorder.Moved)
 	}
 	s.space.stopOversized()
-}
-
-// stopOversized stops each recording whose finishing would leave less than MinFree. The largest
-// is the first, and the space that was kept for its copy then goes to the others.
-func (g *spaceGuard) stopOversized() {
-	running := make(map[*entry]Manifest)
-	var copied int64 // see freeWhileFinishing; read before the disk, because the job may end in between
-	g.table.mu.Lock()
-	for e := range g.table.active {
-		if e.recorder != nil && !e.stopping {
-			running[e] = e.info()
-		} else if e.job == jobFinish {
-			copied += e.Bytes
-		}
-	}
-	if len(running) == 0 {
-		clear(g.restartFree)
-	}
-	g.table.mu.Unlock()
-	if len(running) == 0 {
-		return
-	}
-	free, known := diskspace.Free(g.dir)
-	for e, m := range running {
-		if known && free+copied-m.Bytes < g.minFree {
-			g.log.Error("stopping a recording: the disk is too full", "recording", m.ID, "room", m.Room, "bytes", m.Bytes, "free", free)
-			g.table.change(func() { g.restartFree[m.Room] = g.minFree + m.Bytes*3/2 })
-			g.table.stopRecorder(e, recorder.Disk)
-		}
-	}
 }
 
 // startJobs starts the jobs that are due, oldest recording first. It returns a channel

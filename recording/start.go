@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,7 +13,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/sluicemedia/sluice/internal/base/diskspace"
 	"github.com/sluicemedia/sluice/recording/recorder"
 	"github.com/sluicemedia/sluice/recording/spool"
 	"github.com/sluicemedia/sluice/sfu"
@@ -128,26 +126,6 @@ func (a *Archive) admit(e, replaces *entry) error {
 	return nil
 }
 
-// insert adds an entry. The caller must hold t.mu.
-func (t *entryTable) insert(e *entry) {
-	t.entries[e.ID] = e
-	t.order.add(e.Room, e.Cursor())
-	if !e.unreadable {
-		t.active[e] = true
-	}
-}
-
-// forget removes an entry from memory.
-func (t *entryTable) forget(e *entry) {
-	t.change(func() {
-		if t.entries[e.ID] == e {
-			delete(t.entries, e.ID)
-			t.order.remove(e.Room, e.Cursor())
-		}
-		delete(t.active, e)
-	})
-}
-
 // prepare creates the directory and the manifest of a recording.
 func (a *Archive) prepare(e *entry) error {
 	err := os.MkdirAll(spoolDir(e.dir), 0o700)
@@ -170,68 +148,11 @@ func (a *Archive) prepare(e *entry) error {
 	return nil
 }
 
-// spaceGuard refuses and stops recordings that would leave less than Config.MinFree on the disk.
-type spaceGuard struct {
-	dir     string
-	minFree int64
-	log     *slog.Logger
-	table   *entryTable // its mutex also guards restartFree
-	// restartFree has the free bytes that a room needs to record again after stopOversized has
-	// stopped it. Otherwise its next recordings would use up the space of those that still run.
-	restartFree map[string]int64
-}
-
-// startReserve returns the bytes that must be free for a recording to start. Without the
-// margin, it could be stopped right after it starts.
-func (g *spaceGuard) startReserve() int64 { return g.minFree + g.minFree/16 }
-
-// checkStartSpace returns ErrNoSpace if a recording cannot start.
-func (g *spaceGuard) checkStartSpace() error { return g.checkSpace(g.startReserve()) }
-
-// checkRestartSpace returns ErrNoSpace if an entry's room has less than its restartFree.
-func (g *spaceGuard) checkRestartSpace(e *entry) error {
-	free, known := diskspace.Free(g.dir)
-	g.table.mu.Lock()
-	defer g.table.mu.Unlock()
-	if known && free < g.restartFree[e.Room] {
-		return fmt.Errorf("%w: the rest is kept for running recordings", ErrNoSpace)
-	}
-	delete(g.restartFree, e.Room)
-	return nil
-}
-
 // Space returns the bytes that can be written before new recordings are refused. It
 // returns false if the system does not report free space.
 func (a *Archive) Space() (left int64, known bool) {
 	free, known := a.space.freeWhileFinishing()
 	return max(0, free-a.space.startReserve()), known
-}
-
-// checkSpace returns ErrNoSpace if fewer than want bytes would remain free while the
-// recordings are finished.
-func (g *spaceGuard) checkSpace(want int64) error {
-	if free, known := g.freeWhileFinishing(); known && free < want {
-		return fmt.Errorf("%w: %d MiB are left, and %d MiB must stay free", ErrNoSpace, max(0, free)>>20, want>>20)
-	}
-	return nil
-}
-
-// freeWhileFinishing returns the bytes that remain free while the recordings are
-// finished. Finishing copies one recording at a time, so it needs the size of the largest.
-func (g *spaceGuard) freeWhileFinishing() (free int64, known bool) {
-	free, known = diskspace.Free(g.dir)
-	var largest int64
-	g.table.mu.Lock()
-	defer g.table.mu.Unlock()
-	for e := range g.table.active {
-		if e.State == Recording || e.State == Finishing && e.job == jobNone {
-			largest = max(largest, e.info().Bytes)
-		}
-		if e.job == jobFinish { // partly copied; either the copy or the spool files are removed soon
-			free += e.Bytes
-		}
-	}
-	return free - largest, known
 }
 
 // awaitRecorder waits for a recorder to end, saves its result and announces it.
@@ -330,14 +251,4 @@ func (a *Archive) rotate(ctx context.Context, e *entry) error {
 	}
 	a.table.stopRecorder(e, recorder.Rotated)
 	return nil
-}
-
-// stopRecorder asks an entry's recorder, if any, to stop.
-func (t *entryTable) stopRecorder(e *entry, cause recorder.Cause) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if e.recorder != nil {
-		e.stopping = true
-		e.recorder.Stop(cause)
-	}
 }

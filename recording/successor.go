@@ -89,24 +89,6 @@ func (a *Archive) discard(ctx context.Context, match func(*entry) bool) error {
 	return nil
 }
 
-// holdForTransfer takes a hold on a recording that is waiting for another node's spool
-// files. It returns nil, nil if the files have already arrived, which happens when a
-// response was lost, and ErrNotFound if no recording is waiting.
-func (t *entryTable) holdForTransfer(id string) (*entry, error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	e := t.entries[id]
-	switch {
-	case e != nil && e.Settled:
-		return nil, nil
-	case e == nil || e.Awaits == "" || e.job != jobNone && e.job != jobRotate:
-		return nil, ErrNotFound
-	}
-	e.Tentative = false // the room has been here, if only briefly
-	e.holds++
-	return e, nil
-}
-
 // Take stores a spool file from the previous node. It returns ErrNotFound if no
 // recording is waiting for one.
 func (a *Archive) Take(_ context.Context, id, file string, body io.Reader) error {

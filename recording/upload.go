@@ -148,11 +148,6 @@ func (a *Archive) deleteStored(ctx context.Context, dir string, m *Manifest) err
 	return nil
 }
 
-// inStore reports whether a recording is in the currently configured store.
-func (c *Config) inStore(m *Manifest) bool {
-	return c.Store != nil && m.Store == c.Store.URL(m.key(manifestFile))
-}
-
 func errOtherStore(m *Manifest) error {
 	return fmt.Errorf("%w: the recording is at %s, which is not in --record-store any more", ErrStore, m.Store)
 }

@@ -1,0 +1,174 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// memberRegistry is the part of Node that reads and changes the membership.
+type memberRegistry interface {
+	Self() Member
+	Members() []Member
+	Sync(ctx context.Context) error
+	register(ctx context.Context) error
+	reconcile(ctx context.Context)
+}
+
+// liveness sends this node's heartbeats and, on the leader, answers those of other nodes.
+type liveness struct {
+	log      *slog.Logger
+	region   string
+	load     func() Load // may be nil
+	view     *clusterView
+	machine  *machine
+	client   *peerClient
+	registry memberRegistry
+	tracker  *heartbeatTracker
+	running  sync.WaitGroup // the goroutines that run starts
+}
+
+// run sends heartbeats until ctx is done, with an extra one whenever
+// the leader changes. On the leader it also starts reconcile. It must never wait for
+// the disk: a node whose disk hangs keeps its rooms and must keep reporting that it is
+// alive.
+func (l *liveness) run(ctx context.Context) {
+	defer l.running.Wait()
+	tick := time.NewTicker(heartbeatInterval)
+	defer tick.Stop()
+	var former string
+	var lastResponse time.Time // when a leader last responded
+	var reconciling atomic.Bool
+	leading := false
+	last := time.Now()
+	for {
+		_, changed := l.view.lead.get()
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		case <-changed:
+		}
+		// If the whole process was paused, every node would appear to have timed out.
+		if time.Since(last) > deadAfter/2 {
+			leading = false
+		}
+		last = time.Now()
+		hb := l.newHeartbeat()
+		if !l.view.isLeader() {
+			if voter, _ := l.view.lead.get(); voter != "" && voter != l.view.voter {
+				former = voter
+			}
+			leading = false
+			if l.sendHeartbeat(ctx, hb) {
+				lastResponse = time.Now()
+			}
+			continue
+		}
+		if !leading {
+			leading = true
+			l.tracker.reset(l.registry.Members(), former, lastResponse)
+			if node := l.view.nodeOf(former); node != "" {
+				l.running.Go(func() { l.probeFormerLeader(ctx, node) })
+			}
+			former = ""
+		}
+		l.tracker.record(hb)
+		l.tracker.update(l.newHeartbeatResponse())
+		if reconciling.CompareAndSwap(false, true) {
+			l.running.Go(func() {
+				defer reconciling.Store(false)
+				l.registry.reconcile(ctx)
+			})
+		}
+	}
+}
+
+// probeFormerLeader gives the former leader as much time as other members if it still responds,
+// as it does after a handover. The connection that carried heartbeats to it is still open.
+func (l *liveness) probeFormerLeader(ctx context.Context, node string) {
+	ctx, cancel := context.WithTimeout(ctx, deadAfter)
+	defer cancel()
+	if err := l.client.call(ctx, node, "index", nil, new(uint64)); errors.Is(err, errNotLeader) {
+		l.tracker.extendGrace(node)
+	}
+}
+
+func (l *liveness) newHeartbeat() heartbeat {
+	hb := heartbeat{Node: l.view.name, Region: l.region, Incarnation: l.registry.Self().Incarnation, Logged: l.view.raft.LastIndex(), Applied: l.machine.applied.Load()}
+	if l.load != nil {
+		hb.Load = new(l.load())
+	}
+	return hb
+}
+
+// newHeartbeatResponse returns the response that this node sends as the leader.
+func (l *liveness) newHeartbeatResponse() heartbeatResponse {
+	return heartbeatResponse{Loads: l.tracker.loads(), Voters: l.view.voters(), Regions: l.tracker.regionsOf(l.registry.Members())}
+}
+
+// sendHeartbeat sends hb to the leader and processes the response. It reports whether
+// that node responded, even if it is no longer the leader.
+func (l *liveness) sendHeartbeat(ctx context.Context, hb heartbeat) bool {
+	voter, changed := l.view.lead.get()
+	node := l.view.nodeOf(voter)
+	if node == "" || node == l.view.name || hb.Incarnation == 0 {
+		return false
+	}
+	text, err := json.Marshal(hb)
+	if err != nil {
+		l.log.Error("failed to encode the heartbeat", "err", err)
+		return false
+	}
+	var res heartbeatResponse
+	if err := l.client.callLeader(ctx, voter, changed, "beat", text, &res); err != nil {
+		l.log.Debug("heartbeat to the leader failed", "leader", node, "err", err)
+		return errors.Is(err, errNotLeader)
+	}
+	if res.Voters != nil {
+		l.tracker.update(res)
+	}
+	if res.Dead && !l.wasRemoved(ctx) {
+		l.log.Warn("this node was marked dead, rejoining")
+		if err := l.registry.register(ctx); err != nil && ctx.Err() == nil {
+			l.log.Warn("failed to rejoin, will retry", "err", err)
+		}
+	}
+	return true
+}
+
+// wasRemoved reports whether this node was explicitly removed, in which case it must
+// not rejoin; see trackMembers. It syncs first, because the leader may learn of the
+// removal before this node does.
+func (l *liveness) wasRemoved(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, leaderCallTimeout)
+	defer cancel()
+	if err := l.registry.Sync(ctx); err != nil {
+		l.log.Debug("failed to check whether this node was removed", "err", err)
+	}
+	return l.registry.Self().State == Dead
+}
+
+// serveHeartbeat handles another node's heartbeat.
+func (l *liveness) serveHeartbeat(r *http.Request, body []byte) (any, error) {
+	if !l.view.isLeader() {
+		return nil, errNotLeader
+	}
+	var hb heartbeat
+	if err := json.Unmarshal(body, &hb); err != nil {
+		return nil, err
+	}
+	if !isFromNode(r, hb.Node) {
+		return nil, ErrInvalid
+	}
+	m, ok := l.machine.member(hb.Node)
+	if !ok && l.machine.applied.Load() >= hb.Incarnation || m.Incarnation > hb.Incarnation || m.Incarnation == hb.Incarnation && m.State == Dead {
+		return heartbeatResponse{Dead: true}, nil
+	}
+	return l.tracker.respond(hb), nil
+}

@@ -1,0 +1,96 @@
+package recording
+
+import (
+	"fmt"
+	"log/slog"
+
+	"github.com/sluicemedia/sluice/internal/base/diskspace"
+	"github.com/sluicemedia/sluice/recording/recorder"
+)
+
+// spaceGuard refuses and stops recordings that would leave less than Config.MinFree on the disk.
+type spaceGuard struct {
+	dir     string
+	minFree int64
+	log     *slog.Logger
+	table   *entryTable // its mutex also guards restartFree
+	// restartFree has the free bytes that a room needs to record again after stopOversized has
+	// stopped it. Otherwise its next recordings would use up the space of those that still run.
+	restartFree map[string]int64
+}
+
+// startReserve returns the bytes that must be free for a recording to start. Without the
+// margin, it could be stopped right after it starts.
+func (g *spaceGuard) startReserve() int64 { return g.minFree + g.minFree/16 }
+
+// checkStartSpace returns ErrNoSpace if a recording cannot start.
+func (g *spaceGuard) checkStartSpace() error { return g.checkSpace(g.startReserve()) }
+
+// checkRestartSpace returns ErrNoSpace if an entry's room has less than its restartFree.
+func (g *spaceGuard) checkRestartSpace(e *entry) error {
+	free, known := diskspace.Free(g.dir)
+	g.table.mu.Lock()
+	defer g.table.mu.Unlock()
+	if known && free < g.restartFree[e.Room] {
+		return fmt.Errorf("%w: the rest is kept for running recordings", ErrNoSpace)
+	}
+	delete(g.restartFree, e.Room)
+	return nil
+}
+
+// checkSpace returns ErrNoSpace if fewer than want bytes would remain free while the
+// recordings are finished.
+func (g *spaceGuard) checkSpace(want int64) error {
+	if free, known := g.freeWhileFinishing(); known && free < want {
+		return fmt.Errorf("%w: %d MiB are left, and %d MiB must stay free", ErrNoSpace, max(0, free)>>20, want>>20)
+	}
+	return nil
+}
+
+// freeWhileFinishing returns the bytes that remain free while the recordings are
+// finished. Finishing copies one recording at a time, so it needs the size of the largest.
+func (g *spaceGuard) freeWhileFinishing() (free int64, known bool) {
+	free, known = diskspace.Free(g.dir)
+	var largest int64
+	g.table.mu.Lock()
+	defer g.table.mu.Unlock()
+	for e := range g.table.active {
+		if e.State == Recording || e.State == Finishing && e.job == jobNone {
+			largest = max(largest, e.info().Bytes)
+		}
+		if e.job == jobFinish { // partly copied; either the copy or the spool files are removed soon
+			free += e.Bytes
+		}
+	}
+	return free - largest, known
+}
+
+// stopOversized stops each recording whose finishing would leave less than MinFree. The largest
+// is the first, and the space that was kept for its copy then goes to the others.
+func (g *spaceGuard) stopOversized() {
+	running := make(map[*entry]Manifest)
+	var copied int64 // see freeWhileFinishing; read before the disk, because the job may end in between
+	g.table.mu.Lock()
+	for e := range g.table.active {
+		if e.recorder != nil && !e.stopping {
+			running[e] = e.info()
+		} else if e.job == jobFinish {
+			copied += e.Bytes
+		}
+	}
+	if len(running) == 0 {
+		clear(g.restartFree)
+	}
+	g.table.mu.Unlock()
+	if len(running) == 0 {
+		return
+	}
+	free, known := diskspace.Free(g.dir)
+	for e, m := range running {
+		if known && free+copied-m.Bytes < g.minFree {
+			g.log.Error("stopping a recording: the disk is too full", "recording", m.ID, "room", m.Room, "bytes", m.Bytes, "free", free)
+			g.table.change(func() { g.restartFree[m.Room] = g.minFree + m.Bytes*3/2 })
+			g.table.stopRecorder(e, recorder.Disk)
+		}
+	}
+}
