@@ -104,6 +104,8 @@ linters:
       - path: ^(cluster/|internal/broadcast/transcode/|internal/broadcast/hls/packager/|internal/test/e2e/broadcast/transcode|internal/test/integration/limits/shared_|session/data_limits).*_test\.go
         # The functions passed to simulate and the like are test bodies, not helpers.
         linters: [thelper]
+      - source: sim\.Run\(
+        linters: [thelper]
       - path: ^(recording|internal/base/atomicfile)/
         # The node generates these file names or gets them from the operator.
         text: G304

@@ -18,6 +18,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/sim"
+	"github.com/sluicemedia/sluice/internal/test/testlog"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -214,7 +215,7 @@ func TestWarnings(t *testing.T) {
 		"public HTTP":  {func(c *gateway.Config) { c.HTTP, c.Media, c.Open = ":0", ":0", true }, "plain HTTP"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			cfg, log := fixture.LoopbackConfig(t), &fixture.LogBuffer{}
+			cfg, log := fixture.LoopbackConfig(t), &testlog.Buffer{}
 			tc.change(&cfg)
 			g, err := gateway.New(cfg, slog.New(slog.NewTextHandler(log, nil)))
 			if err != nil {

@@ -20,6 +20,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/testlog"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -273,7 +274,7 @@ func TestPrivateKeyFile(t *testing.T) {
 		if err := os.WriteFile(cfg.AuthKeyFile, pem.EncodeToMemory(&pem.Block{Type: tc.kind, Bytes: tc.der}), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		log := &fixture.LogBuffer{}
+		log := &testlog.Buffer{}
 		gatewaytest.Run(t, cfg, slog.New(slog.NewTextHandler(log, nil)))
 		if got := log.Count("holds a private key"); got != tc.warned {
 			t.Errorf("%s: got %d warnings, want %d", tc.kind, got, tc.warned)

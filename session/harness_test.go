@@ -3,6 +3,7 @@ package session_test
 import (
 	"io"
 	"log/slog"
+	"net"
 	"net/netip"
 	"strings"
 	"sync/atomic"
@@ -146,7 +147,7 @@ func newPeer(t *testing.T, o viewerOptions) *webrtc.PeerConnection {
 	if o.tcp {
 		set.SetNetworkTypes([]webrtc.NetworkType{webrtc.NetworkTypeTCP4})
 	}
-	set.SetInterfaceFilter(func(name string) bool { return name == "lo" })
+	set.SetIPFilter(net.IP.IsLoopback)
 	set.LoggerFactory = &logging.DefaultLoggerFactory{Writer: io.Discard, DefaultLogLevel: logging.LogLevelDisabled}
 	if o.profiles != nil {
 		set.SetSRTPProtectionProfiles(o.profiles...)

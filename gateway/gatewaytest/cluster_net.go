@@ -42,7 +42,7 @@ func (c *Cluster) tune(s *webrtc.SettingEngine) error {
 	s.SetNetworkTypes([]webrtc.NetworkType{webrtc.NetworkTypeUDP4})
 	if c.Outside == nil {
 		s.SetIncludeLoopbackCandidate(true)
-		s.SetInterfaceFilter(func(name string) bool { return name == "lo" })
+		s.SetIPFilter(net.IP.IsLoopback)
 		return nil
 	}
 	var inside *stdnet.Net

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 
 	"github.com/pion/ice/v4"
 	"github.com/pion/interceptor"
@@ -26,7 +27,7 @@ func (b *OBS) newPeer() (*webrtc.PeerConnection, error) {
 	} else {
 		set.SetIncludeLoopbackCandidate(true)
 		set.SetNetworkTypes([]webrtc.NetworkType{webrtc.NetworkTypeUDP4})
-		set.SetInterfaceFilter(func(name string) bool { return name == "lo" })
+		set.SetIPFilter(net.IP.IsLoopback)
 	}
 	pc, err := webrtc.NewAPI(webrtc.WithMediaEngine(engine), webrtc.WithSettingEngine(set),
 		webrtc.WithInterceptorRegistry(chain)).NewPeerConnection(webrtc.Configuration{})

@@ -256,7 +256,7 @@ func pulledByWHEP(t *testing.T, rooms *sfu.Rooms) {
 	set.SetIncludeLoopbackCandidate(true)
 	set.SetICEMulticastDNSMode(ice.MulticastDNSModeDisabled)
 	set.SetNetworkTypes([]webrtc.NetworkType{webrtc.NetworkTypeUDP4})
-	set.SetInterfaceFilter(func(name string) bool { return name == "lo" })
+	set.SetIPFilter(net.IP.IsLoopback)
 	c := &latencyMeter{start: time.Now()}
 	pc, err := webrtc.NewAPI(webrtc.WithMediaEngine(&media), webrtc.WithSettingEngine(set)).NewPeerConnection(webrtc.Configuration{})
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
@@ -91,7 +92,7 @@ func NewPeerConnection(t *testing.T) *webrtc.PeerConnection {
 	set.SetIncludeLoopbackCandidate(true)
 	set.SetICEMulticastDNSMode(ice.MulticastDNSModeDisabled)
 	set.SetNetworkTypes([]webrtc.NetworkType{webrtc.NetworkTypeUDP4})
-	set.SetInterfaceFilter(func(name string) bool { return name == "lo" })
+	set.SetIPFilter(net.IP.IsLoopback)
 	pc, err := webrtc.NewAPI(webrtc.WithMediaEngine(&media), webrtc.WithSettingEngine(set)).
 		NewPeerConnection(webrtc.Configuration{})
 	if err != nil {

@@ -30,3 +30,17 @@ func (b *Buffer) Contains(text string) bool { return strings.Contains(b.String()
 
 // Count returns how often text occurs in the log.
 func (b *Buffer) Count(text string) int { return strings.Count(b.String(), text) }
+
+// HasLine reports whether a line of the log contains all parts.
+func (b *Buffer) HasLine(parts ...string) bool {
+lines:
+	for line := range strings.Lines(b.String()) {
+		for _, part := range parts {
+			if !strings.Contains(line, part) {
+				continue lines
+			}
+		}
+		return true
+	}
+	return false
+}

@@ -4,6 +4,7 @@ package analytics_test
 
 import (
 	"log/slog"
+	"net"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -19,6 +20,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/inspect"
+	"github.com/sluicemedia/sluice/internal/test/testlog"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/whip"
 )
@@ -111,7 +113,7 @@ func TestE2ECollectorReportsDirectPaths(t *testing.T) {
 // TestE2ECollectorBytesAndCountries publishes known packets before and after the country
 // database is replaced.
 func TestE2ECollectorBytesAndCountries(t *testing.T) {
-	cfg, tap, log := fixture.LoopbackConfig(t), &fixture.AnalyticsTap{}, &fixture.LogBuffer{}
+	cfg, tap, log := fixture.LoopbackConfig(t), &fixture.AnalyticsTap{}, &testlog.Buffer{}
 	cfg.AnalyticsCountries = filepath.Join(t.TempDir(), "countries.mmdb")
 	fixture.WriteFile(t, cfg.AnalyticsCountries, fixture.LoopbackCountry(t, "SE"))
 	n := gatewaytest.Run(t, cfg, slog.New(slog.NewTextHandler(log, nil)), func(g *gateway.Gateway) {
@@ -145,7 +147,7 @@ func publishKnownBytes(t *testing.T, url string) (sent int64) {
 	}
 	var settings webrtc.SettingEngine
 	settings.SetIncludeLoopbackCandidate(true)
-	settings.SetInterfaceFilter(func(name string) bool { return name == "lo" })
+	settings.SetIPFilter(net.IP.IsLoopback)
 	pc, err := webrtc.NewAPI(webrtc.WithSettingEngine(settings)).NewPeerConnection(webrtc.Configuration{})
 	must(err)
 	defer func() { _ = pc.Close() }()

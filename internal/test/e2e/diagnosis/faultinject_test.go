@@ -20,6 +20,7 @@ import (
 	"github.com/sluicemedia/sluice/auth"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/testlog"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/session"
 	"github.com/sluicemedia/sluice/sfu"
@@ -276,7 +277,7 @@ func tokenFaults() map[string]func(*testing.T, *faultBed, string) causeProbe {
 		"node-busy": func(t *testing.T, _ *faultBed, room string) causeProbe {
 			t.Helper()
 			n, load := fixture.StartWithFakeLoad(t, slog.New(slog.DiscardHandler))
-			r := &loggedNode{n.Node, &fixture.LogBuffer{}}
+			r := &loggedNode{n.Node, &testlog.Buffer{}}
 			load.Percent.Store(100)
 			load.Busy.Store(100)
 			testwait.Eventually(t, "the node has sampled the load", func() bool {

@@ -28,6 +28,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/testenv"
+	"github.com/sluicemedia/sluice/internal/test/testlog"
 )
 
 // Kinds of datagrams that a faultyConn can drop.
@@ -94,7 +95,7 @@ func (c faultyConn) WriteTo(b []byte, addr net.Addr) (int, error) {
 // loggedNode is a node whose log the test can read.
 type loggedNode struct {
 	*gatewaytest.Node
-	log *fixture.LogBuffer
+	log *testlog.Buffer
 }
 
 func newLoggedNode(t *testing.T, options ...func(*gateway.Config)) *loggedNode {
@@ -104,7 +105,7 @@ func newLoggedNode(t *testing.T, options ...func(*gateway.Config)) *loggedNode {
 	for _, o := range options {
 		o(&cfg)
 	}
-	r := &loggedNode{log: &fixture.LogBuffer{}}
+	r := &loggedNode{log: &testlog.Buffer{}}
 	r.Node = gatewaytest.Run(t, cfg, slog.New(slog.NewTextHandler(r.log, nil)))
 	return r
 }
@@ -240,7 +241,7 @@ func newPeer(t *testing.T, o peerOptions) *peer {
 	settings.SetIncludeLoopbackCandidate(true)
 	if o.tcp {
 		settings.SetNetworkTypes([]webrtc.NetworkType{webrtc.NetworkTypeTCP4})
-		settings.SetInterfaceFilter(func(name string) bool { return name == "lo" })
+		settings.SetIPFilter(net.IP.IsLoopback)
 	} else {
 		settings.SetICEUDPMux(mux)
 		settings.SetNetworkTypes([]webrtc.NetworkType{webrtc.NetworkTypeUDP4})

@@ -11,6 +11,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/testlog"
 )
 
 // TestSessionRequireAuth checks that the setting makes session URLs require a token.
@@ -60,7 +61,7 @@ func TestTokenInQueryOrBareHeader(t *testing.T) {
 		{"not on other routes", query, "/v1/rooms?token=all-admin-key", "", 401},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			log := &fixture.LogBuffer{}
+			log := &testlog.Buffer{}
 			cfg := fixture.LoopbackConfig(t)
 			fixture.WithTokens(t)(&cfg)
 			tc.option(&cfg)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/testlog"
 )
 
 // TestPlainHTTPOnTLSPort checks that GET and HEAD are redirected to HTTPS and that
@@ -131,7 +132,7 @@ func TestURLMatchesCertificate(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			var log fixture.LogBuffer
+			var log testlog.Buffer
 			cfg := fixture.LoopbackConfig(t)
 			dir := t.TempDir()
 			cfg.TLSCert, cfg.TLSKey = filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")

@@ -11,6 +11,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/testlog"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -18,7 +19,7 @@ import (
 // level with a rate limit, except for viewers that wait for a publisher.
 func TestRefusedSessionsAreLogged(t *testing.T) {
 	t.Parallel()
-	log := &fixture.LogBuffer{}
+	log := &testlog.Buffer{}
 	n := gatewaytest.Run(t, fixture.LoopbackConfig(t), slog.New(slog.NewTextHandler(log, nil)), func(*gateway.Gateway) {})
 	post := func(path, body string) {
 		t.Helper()

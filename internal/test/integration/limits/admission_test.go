@@ -19,13 +19,14 @@ import (
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/inspect"
 	"github.com/sluicemedia/sluice/internal/test/sim"
+	"github.com/sluicemedia/sluice/internal/test/testlog"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 func TestOverload(t *testing.T) {
 	t.Parallel()
 	sim.Run(t, func(t *testing.T) {
-		log := &fixture.LogBuffer{}
+		log := &testlog.Buffer{}
 		n, b := fixture.StartWithFakeLoad(t, slog.New(slog.NewTextHandler(log, nil)), fixture.WithTokens(t))
 		sdp := []string{"Content-Type", "application/sdp"}
 		with := func(token string) []string { return append([]string{"Authorization", "Bearer " + token}, sdp...) }
