@@ -81,15 +81,15 @@ type assetHandler struct {
 	version string
 }
 
-// ServeHTTP serves /assets/NAME and /assets/VERSION/NAME. It accepts any version,
+// ServeHTTP serves /assets/PATH and /assets/VERSION/PATH. It accepts any version,
 // because during a rolling update a page from one node may load assets from another.
 // Only the current version is cacheable without revalidation.
 func (a *assetHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
 	h.Set("X-Content-Type-Options", "nosniff")
 	_, rest, _ := strings.Cut(r.URL.Path, "/assets/")
-	version, name, found := strings.Cut(rest, "/")
-	if !found {
+	version, name, _ := strings.Cut(rest, "/")
+	if _, unversioned := a.files[rest]; unversioned {
 		version, name = "", rest
 	}
 	f, ok := a.files[name]

@@ -167,30 +167,31 @@ var contentTypes = map[string]string{
 	".txt":  "text/plain; charset=utf-8",
 }
 
-// readAssets returns the embedded files by name, and a version that is a hash of all of
-// them, so that modules of different releases are never combined.
+// readAssets returns the embedded files by their path below /assets/, and a version that is a
+// hash of all of them, so that modules of different releases are never combined.
 func readAssets() (map[string]file, string, error) {
 	files := make(map[string]file)
 	all := sha256.New()
-	for _, pattern := range []string{"assets/*", "third_party/hls.*"} {
-		paths, _ := fs.Glob(assets, pattern) // sorted; fails only for a malformed pattern
-		for _, p := range paths {
-			if _, err := fs.Stat(assets, p); err != nil {
-				return nil, "", fmt.Errorf("web: read embedded file: %w", err)
-			}
-			name := path.Base(p)
-			f := newFile(name, func() []byte {
-				content, _ := assets.ReadFile(p) // an embedded file that exists can be read
-				return content
-			})
-			if f.contentType == "" {
-				return nil, "", fmt.Errorf("web: no content type for %s", name)
-			}
-			files[name] = f
-			_, _ = fmt.Fprintf(all, "%s %s\n", name, f.etag) // writing to a hash cannot fail
+	err := fs.WalkDir(assets, ".", func(p string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return fmt.Errorf("web: read embedded file: %w", err)
 		}
-	}
-	return files, base64.RawURLEncoding.EncodeToString(all.Sum(nil)[:9]), nil
+		root, name, _ := strings.Cut(p, "/")
+		if entry.IsDir() || root == "third_party" && !strings.HasPrefix(name, "hls.") {
+			return nil
+		}
+		f := newFile(name, func() []byte {
+			content, _ := assets.ReadFile(p) // an embedded file that exists can be read
+			return content
+		})
+		if f.contentType == "" {
+			return fmt.Errorf("web: no content type for %s", name)
+		}
+		files[name] = f
+		_, _ = fmt.Fprintf(all, "%s %s\n", name, f.etag) // writing to a hash cannot fail
+		return nil
+	})
+	return files, base64.RawURLEncoding.EncodeToString(all.Sum(nil)[:9]), err
 }
 
 // versioned inserts version into a page's asset paths. The paths stay relative, so that

@@ -317,7 +317,13 @@ func TestAssetPaths(t *testing.T) {
 func sources(t *testing.T, f func(name string, content []byte)) {
 	t.Helper()
 	dir := os.DirFS("assets")
-	names, err := fs.Glob(dir, "*")
+	var names []string
+	err := fs.WalkDir(dir, ".", func(name string, entry fs.DirEntry, err error) error {
+		if err == nil && !entry.IsDir() {
+			names = append(names, name)
+		}
+		return err
+	})
 	if err != nil || len(names) < 10 {
 		t.Fatalf("found %d files: %v", len(names), err)
 	}
@@ -378,8 +384,8 @@ func TestScriptsDoNotParseHTML(t *testing.T) {
 
 var (
 	importStatement = regexp.MustCompile(`(?m)^(?:import|export)?[^'\n]*\bfrom '([^']+)';`)
-	preload         = regexp.MustCompile(`rel="modulepreload" href="[^"]*/([^"/]+)"`)
-	entry           = regexp.MustCompile(`<script type="module" src="[^"]*/([^"/]+)"`)
+	preload         = regexp.MustCompile(`rel="modulepreload" href="[./]*assets/([^"]+)"`)
+	entry           = regexp.MustCompile(`<script type="module" src="[./]*assets/([^"]+)"`)
 )
 
 // TestPreloadsMatchImports checks that each page preloads exactly the modules that its
@@ -417,7 +423,7 @@ func imports(t *testing.T, files map[string][]byte, name string, found map[strin
 		t.Errorf("%s is imported and does not exist", name)
 	}
 	for _, match := range importStatement.FindAllSubmatch(bytes.ReplaceAll(files[name], []byte("\n  "), []byte(" ")), -1) {
-		imported := strings.TrimPrefix(string(match[1]), "./")
+		imported := path.Join(path.Dir(name), string(match[1]))
 		if !found[imported] {
 			found[imported] = true
 			imports(t, files, imported, found)
