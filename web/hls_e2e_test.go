@@ -143,7 +143,7 @@ func TestPlayerExplainsUnavailableHLSPlainly(t *testing.T) {
 // Browsers know Opus in MP4 under one of two spellings.
 func TestPlayerTriesBothSpellingsOfOpus(t *testing.T) {
 	p := openTab(t, newBrowser(t), serveHLSPlayer(t, "off")+"/embed/garden?autoplay=0", "favicon")
-	const plays = `import('/assets/hlsindex.js').then(({ engineFor }) => engineFor({ codecs: ['avc1.42c01e,%s'] },
+	const plays = `import('/assets/client/player/hlsindex.js').then(({ engineFor }) => engineFor({ codecs: ['avc1.42c01e,%s'] },
 		{ canPlayType: (type) => type.includes('mpegurl') || type.includes('%s') })).then(({ engine }) => engine === 'native')`
 	for _, listed := range []string{"opus", "Opus"} {
 		for known, want := range map[string]bool{"opus": true, "Opus": true, "mp4a": false} {

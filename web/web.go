@@ -109,17 +109,17 @@ func newPages(cfg Config, embedsHLSJS bool) (*Pages, error) {
 		}
 	}
 	page := func(name string) *pageHandler { return pageOf(name, withFFmpegCommand) }
-	play := page("play.html")
+	play := page("play/play.html")
 	play.header = pageHeader(cfg, script)
 	return &Pages{
-		Index:      page("index.html"),
+		Index:      page("index/index.html"),
 		Play:       play,
 		Embed:      &pageHandler{header: embedHeader(cfg, script), file: play.file, slashed: play.slashed},
-		Publish:    page("publish.html"),
-		Meet:       page("meet.html"),
-		Call:       pageOf("meet.html", forDialing),
-		Admin:      page("admin.html"),
-		Recordings: page("recordings.html"),
+		Publish:    page("publish/publish.html"),
+		Meet:       page("meet/meet.html"),
+		Call:       pageOf("meet/meet.html", forDialing),
+		Admin:      page("admin/admin.html"),
+		Recordings: page("recordings/recordings.html"),
 		Assets:     &assetHandler{files: files, version: version},
 	}, nil
 }

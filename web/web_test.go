@@ -182,7 +182,7 @@ func TestMethods(t *testing.T) {
 func TestConditionalRequests(t *testing.T) {
 	pages := newPages(t)
 	handlers := pagesOf(pages)
-	handlers["/assets/ui.js"] = pages.Assets
+	handlers["/assets/shared/ui.js"] = pages.Assets
 	for target, h := range handlers {
 		etag := get(t, h, http.MethodGet, target).Header.Get("Etag")
 		if !regexp.MustCompile(`^"[\w-]+"$`).MatchString(etag) {
@@ -300,7 +300,7 @@ func TestAssetPaths(t *testing.T) {
 		{"/assets/none.js", http.StatusNotFound, ""},
 		{"/assets/v/", http.StatusNotFound, ""},
 		{"/assets/v/w/style.css", http.StatusNotFound, ""},
-		{"/assets/play.html", http.StatusNotFound, ""}, // it would be served without its security headers
+		{"/assets/play/play.html", http.StatusNotFound, ""}, // it would be served without its security headers
 		{"/assets/../web.go", http.StatusNotFound, ""},
 		{"/assets/..%2fweb.go", http.StatusNotFound, ""},
 		{"/style.css", http.StatusNotFound, ""},
@@ -436,17 +436,17 @@ func TestReferencedElementsExist(t *testing.T) {
 	sources(t, func(name string, content []byte) { files[name] = content })
 	lookup := regexp.MustCompile(`\$[a-z]*\('([a-z-]+)'[,)]`)
 	scripts := map[string][]string{
-		"index":      {"index.js"},
-		"play":       {"play.js", "playchat.js", "playchoice.js", "playcontrols.js", "playshare.js", "playstats.js", "playstatus.js", "chat.js"},
-		"publish":    {"publish.js"},
-		"meet":       {"meet.js", "lobby.js", "panel.js", "chat.js", "tiles.js"},
-		"admin":      {"admin.js", "adminanalytics.js", "adminlinks.js", "adminnodes.js", "adminreport.js", "adminrevocations.js", "adminrooms.js", "adminwebhooks.js", "adminwidgets.js", "roomform.js", "widgets.js"},
-		"recordings": {"recordings.js", "recordingview.js", "widgets.js"},
+		"index":      {"index/index.js"},
+		"play":       {"play/play.js", "play/chat.js", "play/choice.js", "play/controls.js", "play/share.js", "play/stats.js", "play/status.js", "shared/chat.js"},
+		"publish":    {"publish/publish.js"},
+		"meet":       {"meet/meet.js", "meet/lobby.js", "meet/panel.js", "shared/chat.js", "meet/tiles/tiles.js"},
+		"admin":      {"admin/admin.js", "admin/analyticsview.js", "admin/links.js", "admin/nodes.js", "admin/report.js", "admin/revocations.js", "admin/rooms.js", "admin/webhooks.js", "admin/widgets.js", "admin/roomform.js", "shared/widgets.js"},
+		"recordings": {"recordings/recordings.js", "recordings/view.js", "shared/widgets.js"},
 	}
 	for page, names := range scripts {
 		for _, name := range names {
 			for _, match := range lookup.FindAllSubmatch(files[name], -1) {
-				if !bytes.Contains(files[page+".html"], []byte(`id="`+string(match[1])+`"`)) {
+				if !bytes.Contains(files[path.Join(page, page+".html")], []byte(`id="`+string(match[1])+`"`)) {
 					t.Errorf("%s refers to #%s, which %s.html lacks", name, match[1], page)
 				}
 			}

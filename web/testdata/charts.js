@@ -2,9 +2,9 @@
  * Unit tests for time ranges and chart shapes. unit.js runs them.
  * @module
  */
-import { withoutUncounted } from '../assets/adminreport.js';
-import { pathsOf } from '../assets/chart.js';
-import { STEPS, inputTime, intervalsOf, lastRange, lastRun, stepFor, timeTicks, valueTicks } from '../assets/timerange.js';
+import { withoutUncounted } from '../assets/admin/report.js';
+import { pathsOf } from '../assets/admin/chart.js';
+import { STEPS, inputTime, intervalsOf, lastRange, lastRun, stepFor, timeTicks, valueTicks } from '../assets/admin/timerange.js';
 
 /** @param {(name: string, got: unknown, want: unknown) => void} equal */
 export function charts(equal) {

@@ -2,7 +2,7 @@
  * Unit tests for the rules of direct calls. unit.js runs them.
  * @module
  */
-import { Health, OFF, allows, bestOf, conditionsOf, isPlainOffer, stunServers } from '../assets/directrules.js';
+import { Health, OFF, allows, bestOf, conditionsOf, isPlainOffer, stunServers } from '../assets/client/direct/rules.js';
 
 /** @param {(name: string, got: unknown, want: unknown) => void} equal */
 export function directRules(equal) {
@@ -20,7 +20,7 @@ export function directRules(equal) {
 
   /**
    * Returns the first failure and its time, with a sample at each step.
-   * @param {(at: number) => Partial<import('../assets/directrules.js').Counters>} at counters other than those of a healthy stream
+   * @param {(at: number) => Partial<import('../assets/client/direct/rules.js').Counters>} at counters other than those of a healthy stream
    */
   const failure = (at, { screen = false, video = true, step = 250 } = {}) => {
     const health = new Health(screen);

@@ -2,10 +2,10 @@
  * Tests of the encryption modules. An end-to-end test imports this file in Chromium.
  * @module
  */
-import { CallKey, generateKey, isKey } from '../assets/callkey.js';
-import { decryptFrame, encryptFrame } from '../assets/encryptedframe.js';
-import { withoutStrayAttributes } from '../assets/encryption.js';
-import { SFrameKey, decodeHeader, encodeHeader, utf8 } from '../assets/sframe.js';
+import { CallKey, generateKey, isKey } from '../assets/client/encryption/key.js';
+import { decryptFrame, encryptFrame } from '../assets/client/encryption/frame.js';
+import { withoutStrayAttributes } from '../assets/client/encryption/encryption.js';
+import { SFrameKey, decodeHeader, encodeHeader, utf8 } from '../assets/client/encryption/sframe.js';
 
 /** @param {string} hex */
 const bytes = (hex) => Uint8Array.from(hex.match(/../g) ?? [], (pair) => Number.parseInt(pair, 16));

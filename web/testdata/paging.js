@@ -2,12 +2,12 @@
  * Unit tests for the pages of a call. An end-to-end test imports this file in Chromium.
  * @module
  */
-/** @import { View } from '../assets/tiles.js' */
-import { viewsOf } from '../assets/callview.js';
-import { Paging, pageSize } from '../assets/paging.js';
-import { emptyRoom } from '../assets/roster.js';
-import { resolveSessionURL } from '../assets/session.js';
-import { initials } from '../assets/tiles.js';
+/** @import { View } from '../assets/meet/tiles/tiles.js' */
+import { viewsOf } from '../assets/meet/view.js';
+import { Paging, pageSize } from '../assets/meet/tiles/paging.js';
+import { emptyRoom } from '../assets/client/room/roster.js';
+import { resolveSessionURL } from '../assets/client/session.js';
+import { initials } from '../assets/meet/tiles/tiles.js';
 
 /** @type {string[]} */
 const failures = [];
@@ -124,7 +124,7 @@ function placeholders() {
     publications: [published('ann', 'ann'), published('door', 'ann')],
   };
   const own = { name: 'Me', key: 'me', microphone: true, videoOn: true, sharing: false, isOwn: () => false };
-  /** @param {import('../assets/roster.js').Room} now */
+  /** @param {import('../assets/client/room/roster.js').Room} now */
   const tiles = (now) => viewsOf(now, own, { speaking: null, grades: new Map() });
   equal('tiles', tiles(room).map((v) => [v.name, v.hand, v.microphone, Boolean(v.placeholder)]), [
     ['You', true, true, false], ['ann', true, false, false], ['ben', false, false, true], ['door', false, true, false],

@@ -2,8 +2,8 @@
  * Tests for the measurement of freezes, and for the sending of reports. An end-to-end test imports this file in Chromium.
  * @module
  */
-import { PlayMeter } from '../assets/playmeter.js';
-import { Reporter, readVideo } from '../assets/playreports.js';
+import { PlayMeter } from '../assets/client/player/meter.js';
+import { Reporter, readVideo } from '../assets/client/player/reports.js';
 
 /** @type {string[]} */
 const failures = [];

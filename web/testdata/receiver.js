@@ -2,12 +2,12 @@
  * Tests for the receiving side of a call, with scripted responses. An end-to-end test imports this file in Chromium.
  * @module
  */
-import { Membership } from '../assets/membership.js';
-import { Receiver } from '../assets/receiver.js';
-import { emptyRoom, people } from '../assets/roster.js';
-import { Session } from '../assets/session.js';
-import { SpeakerPlayer, playOneNode } from '../assets/speakerplayer.js';
-import { TilePlayer } from '../assets/tileplayer.js';
+import { Membership } from '../assets/client/room/membership.js';
+import { Receiver } from '../assets/client/room/receiver.js';
+import { emptyRoom, people } from '../assets/client/room/roster.js';
+import { Session } from '../assets/client/session.js';
+import { SpeakerPlayer, playOneNode } from '../assets/client/room/speakerplayer.js';
+import { TilePlayer } from '../assets/client/room/tileplayer.js';
 
 /** @type {string[]} */
 const failures = [];

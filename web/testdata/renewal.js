@@ -3,16 +3,16 @@
  * imports this file in Chromium.
  * @module
  */
-import { AdminAPI } from '../assets/adminapi.js';
-import { Call } from '../assets/call.js';
-import { fetchIndex, fetchKeyedURL } from '../assets/hlsindex.js';
-import { Membership } from '../assets/membership.js';
-import { LocalParticipant } from '../assets/participant.js';
-import { Reporter } from '../assets/playreports.js';
-import { Problem } from '../assets/problem.js';
-import { RoomEvents } from '../assets/roomevents.js';
-import { Session } from '../assets/session.js';
-import { Player } from '../assets/whep.js';
+import { AdminAPI } from '../assets/client/adminapi.js';
+import { Call } from '../assets/client/room/call.js';
+import { fetchIndex, fetchKeyedURL } from '../assets/client/player/hlsindex.js';
+import { Membership } from '../assets/client/room/membership.js';
+import { LocalParticipant } from '../assets/client/room/participant.js';
+import { Reporter } from '../assets/client/player/reports.js';
+import { Problem } from '../assets/client/problem.js';
+import { RoomEvents } from '../assets/client/roomevents.js';
+import { Session } from '../assets/client/session.js';
+import { Player } from '../assets/client/player/whep.js';
 
 const HANG_GUARD_MS = 10000;
 const base = `${window.location.origin}/`;

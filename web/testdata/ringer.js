@@ -3,7 +3,7 @@
  * Chromium.
  * @module
  */
-import { Ringer } from '../assets/ringer.js';
+import { Ringer } from '../assets/meet/dialer/ringer.js';
 
 /** @returns {Promise<string[]>} the failures */
 export async function run() {

@@ -2,9 +2,9 @@
  * Unit tests for the pure modules. They need no runner or build: an end-to-end test imports this file in Chromium.
  * @module
  */
-/** @import { Announced } from '../assets/layers.js' */
-/** @import { RoomEvent } from '../assets/roster.js' */
-/** @import { Flow, Report, Stat } from '../assets/stats.js' */
+/** @import { Announced } from '../assets/client/layers.js' */
+/** @import { RoomEvent } from '../assets/client/room/roster.js' */
+/** @import { Flow, Report, Stat } from '../assets/client/stats.js' */
 
 /** @template T @typedef {T extends Function ? T : {[K in keyof T]?: Sparse<T[K]>}} Sparse */
 
@@ -32,40 +32,40 @@ export const count = () => checks;
 
 /** @returns {Promise<string[]>} failures */
 export async function run() {
-  backoff(await import('../assets/backoff.js'));
-  sdp(await import('../assets/sdp.js'));
-  await problem(await import('../assets/problem.js'));
-  links(await import('../assets/session.js'));
-  const { bearer } = await import('../assets/token.js');
+  backoff(await import('../assets/client/backoff.js'));
+  sdp(await import('../assets/client/sdp.js'));
+  await problem(await import('../assets/client/problem.js'));
+  links(await import('../assets/client/session.js'));
+  const { bearer } = await import('../assets/client/token.js');
   equal('bearer', [bearer(''), bearer('t')], [{}, { Authorization: 'Bearer t' }]);
-  await truncatedAnswer(await import('../assets/session.js'));
-  stats(await import('../assets/stats.js'));
-  uiHelpers(await import('../assets/ui.js'));
-  layout(await import('../assets/layout.js'));
-  roster(await import('../assets/roster.js'));
-  recordingEvents(await import('../assets/roster.js'));
-  recordingFormat(await import('../assets/recordingformat.js'));
-  await recordingList(await import('../assets/adminapi.js'));
-  speaker(await import('../assets/speaker.js'));
-  quality(await import('../assets/quality.js'));
-  layers(await import('../assets/layers.js'), await import('../assets/stats.js'));
-  stream(await import('../assets/roomevents.js'));
-  membership(await import('../assets/membership.js'));
-  moves(await import('../assets/sessionevents.js'), await import('../assets/takeover.js'));
-  await canceledTakeover(await import('../assets/connection.js'), await import('../assets/whip.js'));
-  fallback(await import('../assets/playback.js'), await import('../assets/hlsindex.js'));
-  mixInCall(await import('../assets/roster.js'));
+  await truncatedAnswer(await import('../assets/client/session.js'));
+  stats(await import('../assets/client/stats.js'));
+  uiHelpers(await import('../assets/shared/ui.js'));
+  layout(await import('../assets/meet/tiles/layout.js'));
+  roster(await import('../assets/client/room/roster.js'));
+  recordingEvents(await import('../assets/client/room/roster.js'));
+  recordingFormat(await import('../assets/shared/recordingformat.js'));
+  await recordingList(await import('../assets/client/adminapi.js'));
+  speaker(await import('../assets/client/room/speaker.js'));
+  quality(await import('../assets/client/room/quality.js'));
+  layers(await import('../assets/client/layers.js'), await import('../assets/client/stats.js'));
+  stream(await import('../assets/client/roomevents.js'));
+  membership(await import('../assets/client/room/membership.js'));
+  moves(await import('../assets/client/sessionevents.js'), await import('../assets/client/player/takeover.js'));
+  await canceledTakeover(await import('../assets/client/connection.js'), await import('../assets/client/publisher/whip.js'));
+  fallback(await import('../assets/client/player/playback.js'), await import('../assets/client/player/hlsindex.js'));
+  mixInCall(await import('../assets/client/room/roster.js'));
   (await import('./direct.js')).directRules(equal);
   (await import('./charts.js')).charts(equal);
-  media(await import('../assets/media.js'));
-  callNotices(await import('../assets/callnotices.js'), await import('../assets/problem.js'));
-  views(await import('../assets/callview.js'), await import('../assets/tiles.js'), await import('../assets/roster.js'));
+  media(await import('../assets/client/publisher/media.js'));
+  callNotices(await import('../assets/client/room/notices.js'), await import('../assets/client/problem.js'));
+  views(await import('../assets/meet/view.js'), await import('../assets/meet/tiles/tiles.js'), await import('../assets/client/room/roster.js'));
   return failures;
 }
 
 /**
  * Checks that a network change during the answer counts as a lost network and leaves no session behind.
- * @param {typeof import('../assets/session.js')} session
+ * @param {typeof import('../assets/client/session.js')} session
  */
 async function truncatedAnswer({ openSession }) {
   const { fetch } = window;
@@ -83,7 +83,7 @@ async function truncatedAnswer({ openSession }) {
   equal('the session of a lost answer is ended', requests, ['POST /whep/demo', 'DELETE /s/1']);
 }
 
-/** @param {typeof import('../assets/backoff.js')} backoff */
+/** @param {typeof import('../assets/client/backoff.js')} backoff */
 function backoff({ Backoff }) {
   const steady = new Backoff({ firstMs: 100, maxMs: 350, random: () => 0.5 });
   equal('delays grow to the maximum', [1, 2, 3, 4].map(() => steady.next()), [100, 200, 350, 350]);
@@ -109,7 +109,7 @@ const ANSWER = [
   'a=end-of-candidates', 'a=mid:0', 'm=video 0 UDP/TLS/RTP/SAVPF 96', 'a=mid:1', '',
 ].join('\r\n');
 
-/** @param {typeof import('../assets/sdp.js')} m */
+/** @param {typeof import('../assets/client/sdp.js')} m */
 function sdp(m) {
   equal('restart fragment', m.restartFragment(OFFER),
     'a=ice-ufrag:abcd\r\na=ice-pwd:0123456789012345678901\r\nm=audio 9 UDP/TLS/RTP/SAVPF 111 63\r\na=mid:0\r\n');
@@ -135,7 +135,7 @@ function sdp(m) {
   equal('empty SDP', [m.mediaAddresses(''), m.rejectedKinds(''), m.attribute('', 'mid')], [[], [], '']);
 }
 
-/** @param {typeof import('../assets/problem.js')} m */
+/** @param {typeof import('../assets/client/problem.js')} m */
 async function problem(m) {
   const now = Date.UTC(2026, 0, 1);
   equal('Retry-After', [null, '', '3', ' 7 ', 'soon', '-4', '99999', new Date(now + 2000).toUTCString()].map((v) => m.retryAfterMs(v, now)),
@@ -172,7 +172,7 @@ async function problem(m) {
   equal('token prompt', [401, 403, 503].map((status) => Boolean(m.noticeFor(new m.Problem({ status }), 'viewer').askToken)), [true, true, false]);
 }
 
-/** @param {typeof import('../assets/session.js')} m */
+/** @param {typeof import('../assets/client/session.js')} m */
 function links(m) {
   const header = '<turn:t.example:3478?transport=udp>; rel="ice-server"; username="1:a,b"; credential="x\\"y"; credential-type="password", '
     + '<stun:s.example>;rel=ice-server, </x>; rel="urn:ietf:params:whep:ext:core:layer", <javascript:alert(1)>; rel="ice-server"';
@@ -183,7 +183,7 @@ function links(m) {
   equal('no ICE servers', m.parseIceServers(''), []);
 }
 
-/** @param {typeof import('../assets/stats.js')} m */
+/** @param {typeof import('../assets/client/stats.js')} m */
 function stats(m) {
   /** @param {number} timestamp @param {Partial<Stat>} more */
   const snapshot = (timestamp, more) => reportOf([
@@ -230,7 +230,7 @@ function stats(m) {
   ]);
 }
 
-/** @param {typeof import('../assets/ui.js')} m */
+/** @param {typeof import('../assets/shared/ui.js')} m */
 function uiHelpers(m) {
   /** @param {string} url @param {string} page */
   const at = (url, page) => m.parseLocation(page, new URL(url));
@@ -249,7 +249,7 @@ function uiHelpers(m) {
 
 /**
  * Reports whether all boxes are inside the area and do not overlap.
- * @param {import('../assets/layout.js').Box[]} boxes @param {number} width @param {number} height
+ * @param {import('../assets/meet/tiles/layout.js').Box[]} boxes @param {number} width @param {number} height
  */
 function isValidLayout(boxes, width, height) {
   const inside = boxes.every((b) => b.width > 0 && b.height > 0 && b.x >= 0 && b.y >= 0 && b.x + b.width <= width + 1 && b.y + b.height <= height + 1);
@@ -258,7 +258,7 @@ function isValidLayout(boxes, width, height) {
   return inside && apart;
 }
 
-/** @param {typeof import('../assets/layout.js')} layout */
+/** @param {typeof import('../assets/meet/tiles/layout.js')} layout */
 function layout({ grid, stage, fit, GAP }) {
   for (const [width, height] of [[1280, 700], [390, 640], [800, 800], [640, 360]]) {
     for (let count = 1; count <= 9; count++) {
@@ -290,10 +290,10 @@ const wireEvent = (type, data, seq = 1) => fromWire({ seq, time: '2026-01-01T10:
 const publicationData = (publication, identity, name, more = {}) => ({
   publication, session: `s-${publication}`, identity, name, whep: `https://x/whep/r/${publication}`, muted: { audio: false, video: false }, ...more,
 });
-/** @param {typeof import('../assets/roster.js')} m @param {RoomEvent[]} events */
+/** @param {typeof import('../assets/client/room/roster.js')} m @param {RoomEvent[]} events */
 const applyEvents = (m, events, from = m.emptyRoom()) => events.reduce(m.reduce, from);
 
-/** @param {typeof import('../assets/roster.js')} m */
+/** @param {typeof import('../assets/client/room/roster.js')} m */
 function roster(m) {
   const snapshot = wireEvent('snapshot', {
     sessions: [{ session: 's-ann-000001', role: 'publisher', publication: 'ann-000001', identity: 'ann-000001', name: 'Ann' }],
@@ -364,7 +364,7 @@ function roster(m) {
   equal('authors', [{ name: 'A', body: { name: 'B' } }, { body: { name: 'B' } }, { identity: 'ann-000001' }, {}].map((data) => m.authorOf(wireEvent('message', data))), ['A', 'B', 'ann', 'Guest']);
 }
 
-/** @param {typeof import('../assets/speaker.js')} speaker */
+/** @param {typeof import('../assets/client/room/speaker.js')} speaker */
 function speaker({ SpeakerDetector }) {
   const s = new SpeakerDetector();
   /** @param {Record<string, number>} levels @param {number} from @param {number} to */
@@ -386,7 +386,7 @@ function speaker({ SpeakerDetector }) {
   equal('the highlight does not jump', quick.current, 'a');
 }
 
-/** @param {typeof import('../assets/quality.js')} quality */
+/** @param {typeof import('../assets/client/room/quality.js')} quality */
 function quality({ grade, worst, UNKNOWN_GRADE, LOST_GRADE }) {
   /** @param {number | null} loss @param {number | null} rttMs @returns {Flow} */
   const flow = (loss, rttMs, audio = 0) => partial({ video: { loss }, audio: { loss: audio }, rttMs });
@@ -397,7 +397,7 @@ function quality({ grade, worst, UNKNOWN_GRADE, LOST_GRADE }) {
   equal('the worst', worst([grade(flow(0, 1), true), grade(flow(0.2, 1), true), grade(flow(0.04, 1), true)]).bars, 1);
 }
 
-/** @param {typeof import('../assets/roomevents.js')} roomevents */
+/** @param {typeof import('../assets/client/roomevents.js')} roomevents */
 function stream({ StreamParser, roomEvent }) {
   const text = ':\n\nretry: 2000\n\nid: a-1\nevent: message\ndata: {"type":"x",\ndata: "seq":1}\n\nid: a-2\r\ndata:two\r\n\r\ndata: three\r\rdata: cut off';
   const want = [{ event: 'message', data: '{"type":"x",\n"seq":1}', id: 'a-1' }, { event: 'message', data: 'two', id: 'a-2' }, { event: 'message', data: 'three', id: 'a-2' }];
@@ -414,7 +414,7 @@ function stream({ StreamParser, roomEvent }) {
   equal('invalid room events', ['', 'x', 'null', '{}', '[1]', '{"type":1}'].map((data) => roomEvent({ event: 'x', data })), Array(6).fill(null));
 }
 
-/** @param {typeof import('../assets/sessionevents.js')} sessionEvents @param {typeof import('../assets/takeover.js')} takeover */
+/** @param {typeof import('../assets/client/sessionevents.js')} sessionEvents @param {typeof import('../assets/client/player/takeover.js')} takeover */
 function moves({ reconnectURL }, { decide }) {
   const own = 'https://x/whep/r/p';
   equal('reconnect URLs', [
@@ -433,7 +433,7 @@ function moves({ reconnectURL }, { decide }) {
 
 /**
  * Checks that a takeover is canceled by its signal. Otherwise the page would never open another session.
- * @param {typeof import('../assets/connection.js')} connection @param {typeof import('../assets/whip.js')} whip
+ * @param {typeof import('../assets/client/connection.js')} connection @param {typeof import('../assets/client/publisher/whip.js')} whip
  */
 async function canceledTakeover({ Connection }, { Publisher }) {
   const soon = () => new Promise((resolve) => { setTimeout(() => resolve('waits'), 0); });
@@ -441,7 +441,7 @@ async function canceledTakeover({ Connection }, { Publisher }) {
   const outcome = (promise) => Promise.race([promise.then(() => 'took over', () => 'given up'), soon()]);
   /** @type {ConstructorParameters<typeof Publisher>[0]} */
   const options = { url: 'https://x/whip/r', token: () => '', stream: new MediaStream(), sending: partial({}) };
-  /** @type {import('../assets/connection.js').Leg} */
+  /** @type {import('../assets/client/connection.js').Leg} */
   const never = partial({ up: new Promise(() => {}) });
   equal('a session that came too late', await outcome(new Connection({ ...options, role: 'viewer', prepare() {} }).takeOver(never, never, { gone: () => true, signal: AbortSignal.abort() })), 'given up');
   const limit = new AbortController();
@@ -450,7 +450,7 @@ async function canceledTakeover({ Connection }, { Publisher }) {
   equal('a publisher\'s session that was lost before it went live', await outcome(new Publisher(options).takeOver(never, partial(lost), { gone: () => false, signal: limit.signal })), 'given up');
 }
 
-/** @param {typeof import('../assets/membership.js')} m */
+/** @param {typeof import('../assets/client/room/membership.js')} m */
 function membership(m) {
   const fixed = () => 0.001234;
   equal('identities', ['Ann', 'Zo\u00eb \u00c5berg', '  ', '\u5f20\u4f1f', 'a'.repeat(80), '<b>x</b>', '--'].map((name) => m.identityFor(name, fixed)),
@@ -466,9 +466,9 @@ function membership(m) {
   equal('renewed in time', [m.renewalDelay(40000), m.renewalDelay(100), m.renewalDelay(1e12)], [30000, 1000, 2147483647]);
 }
 
-/** @param {typeof import('../assets/media.js')} m */
+/** @param {typeof import('../assets/client/publisher/media.js')} m */
 function media(m) {
-  /** @type {import('../assets/capture.js').CaptureOptions} */
+  /** @type {import('../assets/client/publisher/capture.js').CaptureOptions} */
   const options = partial({ source: 'camera', audio: true, cameraId: 'c', microphoneId: 'm' });
   /** @param {(typeof options)[]} list */
   const short = (list) => list.map((w) => `${w.source}/${w.audio}/${w.cameraId}/${w.microphoneId}`);
@@ -483,7 +483,7 @@ function media(m) {
   else localStorage.setItem('sluice.meet', saved);
 }
 
-/** @param {typeof import('../assets/callnotices.js')} m @param {typeof import('../assets/problem.js')} problem */
+/** @param {typeof import('../assets/client/room/notices.js')} m @param {typeof import('../assets/client/problem.js')} problem */
 function callNotices(m, { Problem }) {
   /** @param {number} status @param {string} name @param {boolean} tried */
   const join = (status, name, tried) => {
@@ -504,12 +504,12 @@ function callNotices(m, { Problem }) {
     [m.NOTICES.locked.title, m.NOTICES.revoked.title, m.NOTICES.ended.title, m.NOTICES.expired.title]);
 }
 
-/** @param {typeof import('../assets/callview.js')} m @param {typeof import('../assets/tiles.js')} tiles @param {typeof import('../assets/roster.js')} rosters */
+/** @param {typeof import('../assets/meet/view.js')} m @param {typeof import('../assets/meet/tiles/tiles.js')} tiles @param {typeof import('../assets/client/room/roster.js')} rosters */
 function views(m, tiles, rosters) {
   const room = applyEvents(rosters, [wireEvent('snapshot', {
     sessions: [], publications: [publicationData('me', 'me', 'Me', { muted: { audio: true, video: false } }), publicationData('ann', 'ann', 'Ann'), publicationData('ann-screen', 'ann', 'Ann')],
   })]);
-  /** @type {import('../assets/callview.js').LocalState} */
+  /** @type {import('../assets/meet/view.js').LocalState} */
   const own = { name: 'Me', key: 'me', microphone: true, videoOn: false, sharing: false, isOwn: (p) => p === 'me' || p === 'me-screen' };
   /** @type {Parameters<typeof m.viewsOf>[2]} */
   const monitor = { speaking: 'ann', grades: new Map([['ann', { bars: 2, text: 'Fair' }]]) };
@@ -529,7 +529,7 @@ function views(m, tiles, rosters) {
     ['silenced and hidden by a moderator', 'silenced by a moderator', 'hidden by a moderator', '']);
 }
 
-/** @param {typeof import('../assets/roster.js')} m */
+/** @param {typeof import('../assets/client/room/roster.js')} m */
 function recordingEvents(m) {
   /** @param {...RoomEvent} events */
   const ids = (...events) => applyEvents(m, [wireEvent('snapshot', { recordings: [{ recording: 'a' }] }), ...events]).recordings.map((r) => r.recording);
@@ -539,7 +539,7 @@ function recordingEvents(m) {
   equal('a later snapshot clears recordings', ids(wireEvent('snapshot', {})), []);
 }
 
-/** @param {typeof import('../assets/layers.js')} m @param {typeof import('../assets/stats.js')} stats */
+/** @param {typeof import('../assets/client/layers.js')} m @param {typeof import('../assets/client/stats.js')} stats */
 function layers(m, { sent }) {
   const three = /** @type {const} */ ([['h', 1280, 720], ['l', 320, 180], ['m', 640, 360]]).map(([rid, width, height]) => ({ rid, width, height, active: true }));
   /** @param {string} rid */
@@ -571,7 +571,7 @@ function layers(m, { sent }) {
   equal('size of the largest active layer, bitrate of all', [video?.width, video?.bitrate], [640, 1600]);
 }
 
-/** @param {typeof import('../assets/recordingformat.js')} m */
+/** @param {typeof import('../assets/shared/recordingformat.js')} m */
 function recordingFormat(m) {
   equal('clocks', [-5, 59999, 61000, 3723000].map(m.clockText), ['0:00', '0:59', '1:01', '1:02:03']);
   equal('sizes', [0, 1536, 200 * 2 ** 20, 3 * 2 ** 30].map(m.bytesText), ['0 B', '1.5 KiB', '200 MiB', '3.0 GiB']);
@@ -585,7 +585,7 @@ function recordingFormat(m) {
   equal('a manifest has no keys', m.manifestOf(partial({ id: 'r', parts: [{ n: 0, url: 'u', thumbnail_url: 't' }] })), { id: 'r', parts: [{ n: 0 }] });
 }
 
-/** @param {typeof import('../assets/adminapi.js')} adminapi */
+/** @param {typeof import('../assets/client/adminapi.js')} adminapi */
 async function recordingList({ AdminAPI }) {
   const real = window.fetch;
   window.fetch = async (url) => Response.json(String(url).includes('?') ? { items: ['new'], next: null } : { items: Array(1000).fill('old'), next: 'c', unreachable: ['b'] });
@@ -597,9 +597,9 @@ async function recordingList({ AdminAPI }) {
   }
 }
 
-/** @param {typeof import('../assets/playback.js')} playback @param {typeof import('../assets/hlsindex.js')} hlsindex */
+/** @param {typeof import('../assets/client/player/playback.js')} playback @param {typeof import('../assets/client/player/hlsindex.js')} hlsindex */
 function fallback({ fallbackReason }, { parseIndex }) {
-  /** @param {import('../assets/connection.js').State} state @param {number} status @param {string} problem */
+  /** @param {import('../assets/client/connection.js').State} state @param {number} status @param {string} problem */
   const after = (state, status, problem) => fallbackReason(partial({ state, problem: { status, problem } }), false);
   equal('full node', after('retrying', 503, 'overloaded'), 'no capacity');
   equal('restarting node', after('retrying', 503, 'stopping'), '');
@@ -614,7 +614,7 @@ function fallback({ fallbackReason }, { parseIndex }) {
     { isPrivate: false, codecs: ['opus'], hasVideo: false });
 }
 
-/** @param {typeof import('../assets/roster.js')} roster */
+/** @param {typeof import('../assets/client/room/roster.js')} roster */
 function mixInCall({ emptyRoom, withoutMix }) {
   const [ann, mix] = [{ publication: 'ann', session: 'n1.abcd' }, { publication: 'all', session: 'n1.mix-abcd' }];
   equal('a call leaves out the mix', withoutMix(fromWire({ ...emptyRoom(), publications: [ann, mix] })).publications, [ann]);

@@ -1,5 +1,5 @@
 // The fields of the HTTP API that the pages read. openapi.yaml is the reference.
-import type { Layer } from '../assets/layers.js';
+import type { Layer } from '../assets/client/layers.js';
 
 export interface List<T> {
   items?: T[];

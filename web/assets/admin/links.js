@@ -1,0 +1,59 @@
+/**
+ * The dialog of /admin that shows a room's URLs for copying.
+ * @module
+ */
+/** @import * as API from '../../types/api.js' */
+import { embedCode, pageLink } from '../client/links.js';
+import { $, $select, copyOnClick, find, setText, show } from '../shared/ui.js';
+
+/** LinksDialog shows links without credentials. A field's data-path is the first segment of its URL's path. */
+export class LinksDialog {
+  #page;
+  #dialog = $('links-dialog', HTMLDialogElement);
+  #room = '';
+
+  /** @param {import('./admin.js').Page} page @param {(room: string, base: string) => void} invite opens the invite dialog */
+  constructor(page, invite) {
+    this.#page = page;
+    for (const row of this.#dialog.querySelectorAll('.copy-field')) {
+      copyOnClick(find(row, 'button'), () => find(row, 'input', HTMLInputElement).value);
+    }
+    $('links-base').addEventListener('change', () => this.#drawLinks());
+    $('links-invite').addEventListener('click', () => {
+      this.#dialog.close();
+      invite(this.#room, $select('links-base').value);
+    });
+  }
+
+  /** @param {API.Room} room */
+  open(room) {
+    this.#room = room.name;
+    setText($('links-title'), `Links for ${room.name}`);
+    // An operator may have opened the page at an address that others cannot reach, such as a tunnel's.
+    const bases = new Set([this.#page.base, room.urls.whip.slice(0, -`whip/${room.name}`.length)]);
+    const chosen = $select('links-base').value;
+    $select('links-base').replaceChildren(...[...bases].map((base) => new Option(base, base, false, base === chosen)));
+    show($('links-base-field'), bases.size > 1);
+    show($('links-hls'), Boolean(room.hls));
+    const open = this.#page.me?.authentication === false && !room.protected;
+    const others = room.protected ? 'the room’s password or an invite link' : 'an invite link';
+    /** @param {string} grant */
+    const needs = (grant) => (this.#page.me?.authentication === false ? others : `a token with the “${grant}” grant, or ${others}`);
+    setText($('links-publish-note'), open ? 'Anyone can publish.' : `Publishers need ${needs('publish')}.`);
+    setText($('links-watch-note'), open || room.public ? 'Anyone can watch.' : `Viewers need ${needs('subscribe')}.`);
+    if (room.e2ee) {
+      setText($('links-publish-note'), 'This room is end-to-end encrypted, and these links have no key. Open the call, create a key, and invite people from there.');
+      setText($('links-watch-note'), 'The player cannot show an end-to-end encrypted room.');
+    }
+    this.#drawLinks();
+    this.#dialog.showModal();
+  }
+
+  #drawLinks() {
+    for (const field of this.#dialog.querySelectorAll('input')) {
+      const { path = '' } = field.dataset;
+      const link = pageLink($select('links-base').value, path, this.#room);
+      field.value = { embed: embedCode(link), hls: `${link}/index.m3u8` }[path] ?? link;
+    }
+  }
+}

@@ -1,0 +1,158 @@
+/**
+ * The Nodes view of /admin: the state and load of each node, and draining and removing it.
+ * @module
+ */
+/** @import * as API from '../../types/api.js' */
+import { confirmHarmless, notify, onSubmit, showFormProblem, showText } from './widgets.js';
+import { $, $input, $select, cloneTemplate, find, percentText, plainText, setText, show, writeRows } from '../shared/ui.js';
+import { KeyedList, confirmDialog, count, drawPill, onClick } from '../shared/widgets.js';
+
+/** @typedef {{version?: string, drain?: API.Drain, loading?: boolean}} Details what only the node itself can report */
+
+const STATES = { up: ['good', 'Up'], draining: ['warn', 'Draining'], dead: ['bad', 'Dead'] };
+const PHASES = { none: 'Starting the drain', moving: 'Moving rooms', leaving: 'Waiting for sessions to leave', closing: 'Closing the remaining sessions' };
+
+/** A node that restarts may have another version. @param {API.Node} node */
+const incarnation = (node) => `${node.id}/${node.inc}`;
+
+/** @param {API.Node} node */
+const isReporting = (node) => node.heard && node.state !== 'dead';
+
+/** NodesView lists the nodes. A standalone node is a cluster of one. */
+export class NodesView {
+  #page;
+  #dialog = $('drain-dialog', HTMLDialogElement);
+  #form = $('drain-form', HTMLFormElement);
+  /** @type {KeyedList<API.Node>} */
+  #list = new KeyedList($('nodes'), (id, node) => this.#createRow(id, node), (row, node) => this.#drawRow(row, node));
+  /** @type {API.Node[]} */
+  #nodes = [];
+  /** @type {string | null} */
+  #leader = null;
+  /** @type {Map<string, Details>} by incarnation */
+  #details = new Map();
+  /** The node that the dialog is about. */
+  #target = '';
+
+  /** @param {import('./admin.js').Page} page */
+  constructor(page) {
+    this.#page = page;
+    $('drain-cancel').addEventListener('click', () => this.#dialog.close());
+    onSubmit(this.#form, async () => {
+      const id = this.#target;
+      await page.api.drain(id, { deadline: $select('drain-deadline').value || undefined, publishers: $input('drain-kick').checked ? 'kick' : 'wait' });
+      this.#dialog.close();
+      notify('good', `Started to drain ${id}.`);
+      page.refresh();
+    });
+  }
+
+  async refresh() {
+    const [cluster, { items: nodes }] = await Promise.all([this.#page.api.cluster(), this.#page.api.nodes()]);
+    this.#nodes = nodes;
+    this.#leader = cluster.leader;
+    this.#details = new Map(nodes.map((node) => [incarnation(node), this.#details.get(incarnation(node)) ?? {}]));
+    for (const node of nodes) this.#loadDetails(node); // not awaited: a node that hangs must not delay the others
+    this.#list.update(nodes, (node) => node.id);
+    /** @param {'rooms' | 'sessions'} key */
+    const sum = (key) => String(nodes.filter(isReporting).reduce((n, node) => n + node[key], 0));
+    const up = nodes.filter((node) => node.state === 'up' && node.heard);
+    writeRows($('node-figures'), [
+      ['Nodes up', `${up.length} of ${nodes.length}`],
+      nodes.length === 1 ? ['Load', percentText(nodes[0].load)] : ['Leader', cluster.leader ?? 'None'],
+      ['Rooms', sum('rooms')],
+      ['Sessions', sum('sessions')],
+    ]);
+    showText($('cluster-warnings'), [
+      !cluster.quorum && 'The registry has no quorum. Running sessions continue, but rooms cannot be opened, changed or moved.',
+      cluster.version_skew > 0 && 'The nodes run different registry versions. Newer features are refused until all are upgraded.',
+    ].filter(Boolean).join('\n'));
+    show($('single-node'), nodes.length === 1);
+  }
+
+  /** @param {API.Node} node */
+  async #loadDetails(node) {
+    const details = this.#details.get(incarnation(node)) ?? {};
+    details.version ??= node.version;
+    if (node.state !== 'draining') details.drain = undefined;
+    if (details.loading || !isReporting(node) || (details.version !== undefined && node.state !== 'draining')) return;
+    details.loading = true;
+    try {
+      details.version ??= (await this.#page.api.node(node.id)).version ?? ''; // an older release reports none
+      if (node.state === 'draining') details.drain = await this.#page.api.drainProgress(node.id);
+    } catch {
+      details.drain = undefined; // the next refresh asks again, and shows the node's state if it is down
+    }
+    details.loading = false;
+    this.#list.update(this.#nodes, ({ id }) => id);
+  }
+
+  /** @param {string} id @param {() => API.Node} node */
+  #createRow(id, node) {
+    const row = cloneTemplate('node-template');
+    row.dataset.node = id;
+    setText(find(row, '.name'), id);
+    find(row, '.remove').ariaLabel = `Remove ${id}`;
+    onClick(find(row, '.drain'), async () => (node().state === 'draining' ? this.#undrain(id) : this.#askToDrain(id)));
+    onClick(find(row, '.remove'), () => this.#remove(id));
+    return row;
+  }
+
+  /** @param {HTMLElement} row @param {API.Node} node */
+  #drawRow(row, node) {
+    const { version, drain } = this.#details.get(incarnation(node)) ?? {};
+    const [alone, dead, draining] = [this.#nodes.length === 1, node.state === 'dead', node.state === 'draining'];
+    const [tone, state] = !dead && !node.heard ? ['warn', 'Not reporting'] : STATES[node.state];
+    drawPill(find(row, '.state'), tone, state === 'Draining' && drain?.phase === 'drained' ? 'Drained' : state);
+    show(find(row, '.leader'), !alone && node.id === this.#leader);
+    show(find(row, '.full'), isReporting(node) && node.full && !draining);
+    setText(find(row, '.about'), [!alone && (node.role === 'voter' ? 'Voter' : 'Does not vote'), node.region && `Region ${node.region}`, node.url].filter(Boolean).join(' · '));
+    const report = isReporting(node) ? node : undefined;
+    writeRows(find(row, '.values'), [['Load', percentText(report?.load)], ['Rooms', plainText(report?.rooms)], ['Sessions', plainText(report?.sessions)], ['Version', plainText(version)]]);
+    showText(find(row, '.progress'), draining && drain ? progressText(drain) : '');
+
+    const drainButton = find(row, '.drain', HTMLButtonElement);
+    setText(drainButton, draining ? 'Undo drain' : 'Drain');
+    drainButton.ariaLabel = draining ? `Undo drain of ${node.id}` : `Drain ${node.id}`;
+    drainButton.disabled = dead;
+    const removeButton = find(row, '.remove', HTMLButtonElement);
+    show(removeButton, !alone);
+    removeButton.disabled = !dead;
+    removeButton.title = dead ? '' : 'Stop the node first';
+  }
+
+  /** @param {string} id */
+  #askToDrain(id) {
+    const last = !this.#nodes.some((node) => node.id !== id && node.state === 'up' && node.heard);
+    this.#target = id;
+    this.#form.reset();
+    showFormProblem(this.#form, '');
+    setText($('drain-title'), `Drain ${id}?`);
+    setText($('drain-detail'), last
+      ? 'No other node can take over. Nobody can start to publish or watch until you undo the drain, and a load balancer may stop routing to this page.'
+      : 'Its rooms and sessions move to other nodes, and it accepts no new ones. It keeps running until you stop it.');
+    show($('drain-kick-field'), !last);
+    this.#dialog.showModal();
+  }
+
+  /** @param {string} id */
+  async #undrain(id) {
+    if (!await confirmHarmless(`Undo the drain of ${id}?`, 'It accepts rooms and sessions again. Those that have moved do not move back.', 'Undo drain')) return;
+    await this.#page.run(() => this.#page.api.undrain(id), `${id} accepts sessions again.`);
+  }
+
+  /** @param {string} id */
+  async #remove(id) {
+    const detail = 'The node and its vote leave the cluster. Webhook events and recordings that exist only on its disk are no longer available.';
+    if (!await confirmDialog(`Remove ${id}?`, detail, 'Remove')) return;
+    await this.#page.run(() => this.#page.api.removeNode(id), `Removed ${id}.`);
+  }
+}
+
+/** @param {API.Drain} drain */
+function progressText({ phase, rooms_left: rooms, sessions_left: sessions, plain_publishers: encoders, eta_s: seconds }) {
+  if (phase === 'drained') return 'The drain is complete. The node can be stopped.';
+  const stuck = encoders > 0 ? ` ${count(encoders, 'publisher')} cannot be asked to reconnect.` : '';
+  const time = seconds < 120 ? count(seconds, 'second') : count(Math.round(seconds / 60), 'minute');
+  return `${PHASES[phase]}: ${count(rooms, 'room')} and ${count(sessions, 'session')} left, ${time} until the deadline.${stuck}`;
+}

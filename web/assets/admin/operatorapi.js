@@ -1,0 +1,102 @@
+/**
+ * A client for the parts of the control API that only /admin uses: nodes, webhooks and revocations.
+ * @module
+ */
+/** @import * as API from '../../types/api.js' */
+import { AdminAPI } from '../client/adminapi.js';
+import { asProblem } from '../client/problem.js';
+
+/** A test event waits for the slowest endpoint, for up to --webhook-timeout, and a replay may move many events. */
+const SLOW = { timeoutMs: 60000 };
+const MAX_PAGE = 1000;
+
+/** @param {string} id */
+const nodePath = (id) => `v1/nodes/${encodeURIComponent(id)}`;
+
+/** OperatorAPI extends AdminAPI with the routes that do not belong to a room. */
+export class OperatorAPI extends AdminAPI {
+  /** Reports whether the token has "admin" on all rooms, which /v1/me does not tell. Returns null if that is unknown. */
+  async isOperator() {
+    try {
+      await this.cluster();
+      return true;
+    } catch (error) {
+      return asProblem(error).status === 403 ? false : null;
+    }
+  }
+
+  /** @returns {Promise<API.Cluster>} */
+  cluster() {
+    return this.send('GET', 'v1/cluster');
+  }
+
+  /** @returns {Promise<API.Listing<API.Node>>} */
+  nodes() {
+    return this.pages('v1/nodes', Infinity);
+  }
+
+  /** @param {string} id @returns {Promise<API.Node>} as that node describes itself, with its version */
+  node(id) {
+    return this.send('GET', `${nodePath(id)}?direct=1`);
+  }
+
+  /** @param {string} id @returns {Promise<API.Drain>} */
+  drainProgress(id) {
+    return this.send('GET', `${nodePath(id)}/drain`);
+  }
+
+  /** @param {string} id @param {{deadline?: string, publishers: 'wait' | 'kick'}} request */
+  drain(id, request) {
+    return this.send('POST', `${nodePath(id)}/drain`, request);
+  }
+
+  /** @param {string} id */
+  undrain(id) {
+    return this.send('POST', `${nodePath(id)}/undrain`);
+  }
+
+  /** @param {string} id */
+  removeNode(id) {
+    return this.send('DELETE', nodePath(id));
+  }
+
+  /** @returns {Promise<API.Listing<API.Webhook>>} */
+  webhooks() {
+    return this.pages('v1/webhooks', Infinity);
+  }
+
+  /** @returns {Promise<{items: API.Pong[]}>} */
+  testWebhooks() {
+    return this.send('POST', 'v1/webhooks/test', undefined, SLOW);
+  }
+
+  /** @param {string} node @param {number} limit @returns {Promise<API.Listing<API.DeadLetter>>} */
+  deadLetters(node, limit) {
+    return this.pages(`v1/webhooks/dead?node=${encodeURIComponent(node)}&limit=${Math.min(limit, MAX_PAGE)}`, limit);
+  }
+
+  /** @param {string} node @param {string} id */
+  replay(node, id) {
+    return this.send('POST', `v1/webhooks/dead/${encodeURIComponent(id)}/replay?node=${encodeURIComponent(node)}`);
+  }
+
+  /** @param {string} node @returns {Promise<{replayed: number}>} */
+  replayAll(node) {
+    return this.send('POST', `v1/webhooks/replay?node=${encodeURIComponent(node)}`, undefined, SLOW);
+  }
+
+  /** @param {number} limit @returns {Promise<API.Listing<API.Revocation>>} */
+  revocations(limit) {
+    return this.pages(`v1/revocations?limit=${Math.min(limit, MAX_PAGE)}`, limit);
+  }
+
+  /** @param {Omit<API.Revocation, 'id'>} revocation */
+  revoke(revocation) {
+    return this.send('POST', 'v1/revocations', revocation);
+  }
+
+  /** @param {string} id */
+  unrevoke(id) {
+    return this.send('DELETE', `v1/revocations/${encodeURIComponent(id)}`);
+  }
+}

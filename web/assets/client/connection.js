@@ -1,0 +1,607 @@
+/**
+ * A connection to the gateway that reconnects. It opens and monitors a session, retries after a loss, waits for a
+ * publisher, and stops on a permanent rejection. The subclasses in whip.js and whep.js add the media.
+ * @module
+ */
+import { Backoff } from './backoff.js';
+import { reconnectURL, listen } from './sessionevents.js';
+import { createPeerConnection, isEncrypting } from './peerconnection.js';
+import { Problem, noticeFor, noticeForLoss, noticeForStatus } from './problem.js';
+import { mediaAddresses } from './sdp.js';
+import { openSession } from './session.js';
+import { currentToken } from './token.js';
+import { watch } from './watch.js';
+
+const STABLE_MS = 10000; // after this long connected, the backoff is reset
+const MAX_TAKEOVERS = 3; // stops two publishers from replacing each other forever
+const TAKEOVER_TIMEOUT_MS = 8000; // from the answer until the new session has taken over
+const SILENCE_MS = 500; // after this long without a packet, check that the session still exists
+const REPLACE_LOST_MS = 20000; // how long to try replacing a lost session in place
+const SERVER_CLOSE_DELAY_MS = 300; // after the gateway closes a session; jittered so that drained viewers spread out
+
+const REPLACED = {
+  title: 'The gateway keeps ending this publication.',
+  detail: 'Another publisher of the same name may be taking its place.',
+  next: 'Stop the other one or choose another publication name, then go live again.',
+};
+
+/**
+ * @typedef {'idle' | 'connecting' | 'connected' | 'interrupted' | 'waiting' | 'retrying' | 'refused' | 'stopped'} State
+ *
+ * @typedef {object} Change detail of a "state" event
+ * @property {State} state
+ * @property {import('./problem.js').Notice} [notice] for waiting, retrying and refused
+ * @property {number} [retryMs] until the next attempt, for waiting and retrying
+ * @property {Problem} [problem] the gateway's response, if it rejected the offer
+ */
+
+/**
+ * Diagnostics for support and tests, exposed as window.sluice.session. Times are in milliseconds; those in history are
+ * performance.now() values.
+ * @typedef {object} Diagnostics
+ * @property {number} attempts number of connection attempts and completed moves
+ * @property {number} t0 performance.now() just before the latest attempt created its RTCPeerConnection
+ * @property {number | null} answerMs from t0 to the answer
+ * @property {number | null} connectedMs from t0 to ICE and DTLS being up
+ * @property {number | null} firstFrameMs from t0 to the first presented frame
+ * @property {number} presentedFrames frames presented in this attempt
+ * @property {string} state as shown on the page
+ * @property {{at: number, ms: number, lost: boolean, missed: number}[]} moves seamless session changes: the time, the
+ *     duration since the reconnect event or the loss, whether the old session was lost, and the number of skipped frames
+ * @property {{at: number, rtp: number, presented: number}[]} frames the last 2000 presented frames, with the publisher's RTP
+ *     timestamp if the browser reports it
+ * @property {{at: number, state: string, detail: string}[]} history newest last, 200 at most
+ */
+
+/** @returns {Diagnostics} */
+export function newDiagnostics() {
+  return { attempts: 0, t0: 0, answerMs: null, connectedMs: null, firstFrameMs: null, presentedFrames: 0, state: 'idle', history: [], moves: [], frames: [] };
+}
+
+/**
+ * Appends an entry to the history.
+ * @param {Diagnostics} facts
+ * @param {string} state
+ * @param {string} [detail]
+ */
+export function note(facts, state, detail = '') {
+  facts.history.push({ at: Math.round(performance.now()), state, detail });
+  if (facts.history.length > 200) facts.history.shift();
+}
+
+/**
+ * One session of a connection.
+ * @typedef {object} Leg
+ * @property {RTCPeerConnection} pc
+ * @property {import('./session.js').Session} session
+ * @property {string} url endpoint
+ * @property {Promise<import('./watch.js').Cause>} lost
+ * @property {Promise<void>} up
+ * @property {number} rtpOffset offset of its video timestamps from the publisher's
+ * @property {number} missed frames skipped when it took over
+ * @property {() => void} close
+ */
+
+/**
+ * How an attempt ended.
+ * @typedef {object} Outcome
+ * @property {import('./problem.js').Notice} notice
+ * @property {boolean} [refused] retrying would not help
+ * @property {boolean} [waiting] there is no publisher yet
+ * @property {boolean} [closedByGateway] the gateway closed the session
+ * @property {Problem} [problem]
+ * @property {number} [afterMs] from Retry-After
+ */
+
+/** Connection fires "state" events with a Change as detail. */
+export class Connection extends EventTarget {
+  #options;
+  #stop = new AbortController();
+  #wake = () => {};
+  #running = false;
+  /** @type {import('./session.js').Session | null} */
+  #session = null;
+  /** @type {Leg | null} the session that is taking over */
+  #next = null;
+  /** @type {RTCPeerConnection | null} the current peer connection, even while it is connecting */
+  pc = null;
+  /** @type {State} */
+  state = 'idle';
+  /** The cause code that the gateway last reported for the session, or ''. */
+  cause = '';
+  /** @type {import('../../types/api.js').Status['warning']} why some viewers cannot watch, as the gateway last reported */
+  warning;
+  /** The current SDP answer, or ''. */
+  answer = '';
+  /** Whether another session is being opened or is about to take over. */
+  replacing = false;
+  facts = newDiagnostics();
+
+  /**
+   * @param {object} options
+   * @param {string} options.url endpoint
+   * @param {'viewer' | 'publisher'} options.role
+   * @param {() => string | Promise<string>} options.token called for each attempt
+   * @param {(pc: RTCPeerConnection, first: boolean) => void} options.prepare adds the transceivers; if first is false, the
+   *     media must not be shown before takeOver
+   * @param {() => RTCIceServer[]} [options.iceServers] servers known before the answer; called for each attempt
+   * @param {(sdp: string) => string} [options.offered] modifies the offer
+   * @param {(sdp: string) => string} [options.answered] modifies the answer
+   */
+  constructor(options) {
+    super();
+    /** @param {string} sdp */
+    const unchanged = (sdp) => sdp;
+    this.#options = { offered: unchanged, answered: unchanged, iceServers: () => [], ...options };
+  }
+
+  /** Stops with the state "refused". A listener may call start() immediately. @param {Partial<Change>} change */
+  #refuse(change) {
+    this.#running = false;
+    this.#setState('refused', change);
+  }
+
+  /** Connects and stays connected until stop(). If already running, it skips the current backoff delay. */
+  start() {
+    if (this.#running) return this.retryNow();
+    this.#running = true;
+    const stop = new AbortController();
+    this.#stop = stop;
+    this.#run(stop.signal).finally(() => { if (this.#stop === stop) this.#running = false; });
+    return undefined;
+  }
+
+  /** Whether the latest session was admitted only because the room is public. */
+  get anonymous() {
+    return this.#session?.anonymous ?? false;
+  }
+
+  /** Whether the room had HLS when the latest session began. */
+  get offersHLS() {
+    return this.#session?.offersHLS ?? false;
+  }
+
+  /** Whether another session is about to take over. */
+  get moving() {
+    return this.#next !== null;
+  }
+
+  /** Whether packets should be arriving. Subclasses that can pause their media override it. */
+  get expectsMedia() {
+    return true;
+  }
+
+  /** Sets the endpoint of later sessions, and keeps the current one. @param {string} url */
+  setEndpoint(url) {
+    this.#options.url = url;
+  }
+
+  /** Ends the session and connects to another endpoint. @param {string} url */
+  switchTo(url) {
+    this.stop();
+    this.#options.url = url;
+    this.start();
+  }
+
+  /** @param {string} id a public session id @returns {boolean} whether it is this connection's current session */
+  hasSession(id) {
+    return this.#session?.url.includes(`/s/${id}`) ?? false;
+  }
+
+  /** Skips the current backoff delay. */
+  retryNow() {
+    this.#wake();
+  }
+
+  /**
+   * Fetches the session's status and returns the gateway's diagnosis.
+   * @returns {Promise<import('./problem.js').Notice | null>} null if there is no problem or no status
+   */
+  async diagnose() {
+    const session = this.#session;
+    const status = await session?.status();
+    if (session !== this.#session) return null;
+    this.cause = typeof status?.cause === 'string' ? status.cause : '';
+    this.warning = status?.warning;
+    return noticeForStatus(status);
+  }
+
+  /**
+   * Passes a renewed token to the open sessions.
+   * @param {string} token
+   */
+  async refresh(token) {
+    await Promise.all([this.#session?.refresh(token), this.#next?.session.refresh(token)]);
+  }
+
+  /** Only sends the DELETE requests, so that a closing page can send all of them first. Call stop() afterwards. */
+  closeSessions() {
+    this.#session?.close();
+    this.#next?.session.close();
+  }
+
+  /** Ends the session and notifies the gateway. It is safe in a pagehide listener. */
+  stop() {
+    this.closeSessions();
+    this.#stop.abort();
+    this.pc?.close();
+    this.#setState('stopped');
+    this.#running = false;
+  }
+
+  /** @param {AbortSignal} signal */
+  async #run(signal) {
+    const lost = new Backoff({ firstMs: 500, maxMs: 15000 });
+    const idle = new Backoff({ firstMs: 1000, maxMs: 4000, factor: 1.5 });
+    let takeovers = 0; // consecutive short sessions that the gateway ended
+    while (!signal.aborted) {
+      this.#setState('connecting');
+      const start = performance.now();
+      const outcome = await this.#attempt(signal);
+      if (signal.aborted) return;
+      if (outcome.refused) {
+        this.#refuse({ notice: outcome.notice, problem: outcome.problem });
+        return;
+      }
+      const stable = performance.now() - start > STABLE_MS;
+      if (stable) lost.reset();
+      takeovers = outcome.closedByGateway && !stable ? takeovers + 1 : 0;
+      if (takeovers > MAX_TAKEOVERS && this.#options.role === 'publisher') {
+        this.#refuse({ notice: REPLACED });
+        return;
+      }
+      if (!outcome.waiting) idle.reset();
+      let wait = outcome.waiting ? idle.next(outcome.afterMs) : lost.next(outcome.afterMs);
+      if (outcome.closedByGateway) wait = Math.min(wait, SERVER_CLOSE_DELAY_MS * (1 + Math.random()));
+      this.#setState(outcome.waiting ? 'waiting' : 'retrying', { notice: outcome.notice, problem: outcome.problem, retryMs: wait });
+      await this.#sleep(wait, signal);
+    }
+  }
+
+  /**
+   * Runs one attempt, from the offer until the connection is lost. Moves between sessions belong to the same attempt.
+   * @param {AbortSignal} signal
+   * @returns {Promise<Outcome>}
+   */
+  async #attempt(signal) {
+    const facts = this.facts;
+    Object.assign(facts, { answerMs: null, connectedMs: null, firstFrameMs: null, presentedFrames: 0 });
+    /** @type {Leg | null} */
+    let leg = null;
+    try {
+      leg = await this.#open(this.#options.url, signal, true);
+      for (;;) {
+        const { next, cause = 'stopped' } = await this.#monitor(leg, signal);
+        if (next) {
+          leg.close();
+          leg = next;
+          continue;
+        }
+        note(facts, 'lost', cause);
+        if (cause === 'ended') leg.session.ended();
+        const local = noticeForLoss(cause, mediaAddresses(leg.session.answer));
+        // Without a network, the status request would fail.
+        const notice = cause === 'network' || cause === 'stopped' ? null : await this.diagnose();
+        return { notice: notice ? { ...notice, detail: local.detail } : local, closedByGateway: cause === 'ended' && facts.connectedMs !== null };
+      }
+    } catch (error) {
+      return this.#classify(error);
+    } finally {
+      leg?.close();
+    }
+  }
+
+  /**
+   * Opens a session.
+   * @param {string} url
+   * @param {AbortSignal} signal
+   * @param {boolean} first false if it replaces another session
+   * @returns {Promise<Leg>}
+   */
+  async #open(url, signal, first) {
+    const facts = this.facts;
+    const t0 = performance.now();
+    const elapsed = () => Math.round(performance.now() - t0);
+    if (first) Object.assign(facts, { attempts: facts.attempts + 1, t0 });
+    const pc = createPeerConnection({ bundlePolicy: 'max-bundle' });
+    if (first) {
+      this.pc = pc;
+      this.answer = '';
+    }
+    /** @type {import('./session.js').Session | null} */
+    let session = null;
+    const done = new AbortController();
+    const stop = () => done.abort();
+    const close = () => {
+      signal.removeEventListener('abort', stop);
+      done.abort();
+      session?.close();
+      pc.close();
+    };
+    try {
+      this.#options.prepare(pc, first);
+      const offer = await pc.createOffer();
+      const sdp = this.#options.offered(offer.sdp ?? '');
+      // Send the offer before setting it locally: the gateway is ICE-lite and needs no candidates.
+      session = await openSession(url, sdp, { token: await this.#options.token(), signal, encrypting: isEncrypting() });
+      if (first) {
+        this.#session = session;
+        facts.answerMs = elapsed();
+      }
+      signal.addEventListener('abort', stop);
+      if (signal.aborted) stop();
+      if (!signal.aborted) {
+        await pc.setLocalDescription({ type: 'offer', sdp });
+        session.answer = this.#options.answered(session.answer);
+        await pc.setRemoteDescription({ type: 'answer', sdp: session.answer });
+      }
+    } catch (error) {
+      close();
+      throw error;
+    }
+    // A renewal may have passed while the session was opening, and it would end with the old token.
+    if (currentToken(session.token) !== session.token) session.refresh(currentToken(session.token));
+    if (first) this.answer = session.answer;
+    let markUp = () => {};
+    const up = /** @type {Promise<void>} */ (new Promise((resolve) => { markUp = () => resolve(undefined); }));
+    const lost = watch(pc, session, {
+      signal: done.signal,
+      onUp: () => {
+        markUp();
+        if (this.pc !== pc) return;
+        facts.connectedMs ??= elapsed();
+        this.#setState('connected');
+      },
+      relay: () => useServers(pc, session.iceServers.length > 0 ? session.iceServers : this.#options.iceServers()),
+      onInterrupted: () => { if (this.pc === pc) this.#setState('interrupted'); },
+      onChange: () => note(facts, 'transport', `ice ${pc.iceConnectionState}, connection ${pc.connectionState}`),
+    });
+    const again = new URL(url);
+    again.searchParams.delete('resume'); // it describes the viewer at the time of one move
+    return { pc, session, url: again.href, lost, up, rtpOffset: 0, missed: 0, close };
+  }
+
+  /**
+   * Monitors a session until it is lost or another one has taken over.
+   * @param {Leg} leg
+   * @param {AbortSignal} signal
+   * @returns {Promise<{next?: Leg, cause?: import('./watch.js').Cause}>}
+   */
+  async #monitor(leg, signal) {
+    const done = new AbortController();
+    /** @type {Promise<Leg | null> | null} */
+    let replacement = null;
+    let gone = false;
+    let checking = false;
+    const endpoint = this.#options.url;
+    return new Promise((resolve) => {
+      /** @param {{next?: Leg, cause?: import('./watch.js').Cause}} result */
+      const finish = (result) => {
+        done.abort();
+        resolve(result);
+      };
+      /** @param {string} url @param {boolean} isGone */
+      const replace = (url, isGone) => {
+        gone ||= isGone;
+        replacement ??= this.#replace(leg, url, () => gone, signal).then((next) => {
+          replacement = null;
+          if (next) finish({ next });
+          else if (gone) finish({ cause: signal.aborted ? 'stopped' : 'network' });
+          return next;
+        });
+      };
+      const checkAlive = async () => {
+        if (checking || gone || done.signal.aborted) return;
+        checking = true;
+        // The node that responded may be cut off from the one that holds the session.
+        const alive = await leg.session.alive() || await isReceiving(leg.pc);
+        checking = false;
+        if (alive || done.signal.aborted || leg.pc.connectionState === 'new') return;
+        note(this.facts, 'gone');
+        replace(endpoint === this.#options.url ? leg.url : this.#options.url, true);
+      };
+      this.onSession(leg.session, done.signal);
+      listen(leg.session.events, {
+        signal: done.signal,
+        onMove: (move) => {
+          leg.rtpOffset = Number(move.rtp_offset) || 0;
+          note(this.facts, 'move requested');
+          replace(reconnectURL(this.#options.url, move.url), false);
+        },
+        onEvent: (type, data) => this.onEvent(type, data),
+        onBroken: checkAlive,
+      });
+      if (this.#options.role === 'viewer') this.#detectSilence(leg, checkAlive, done.signal);
+      leg.lost.then((cause) => {
+        if (cause === 'stopped' || !replacement) finish({ cause });
+        else gone = true; // a replacement is already being opened
+      });
+    });
+  }
+
+  /**
+   * Calls onSilent when packets stop arriving, and again at growing intervals while the silence lasts.
+   * @param {Leg} leg @param {() => void} onSilent @param {AbortSignal} signal
+   */
+  async #detectSilence(leg, onSilent, signal) {
+    await leg.up;
+    let packets = -1;
+    let timeout = SILENCE_MS;
+    let lastPacketAt = performance.now();
+    while (!signal.aborted) {
+      await new Promise((resolve) => { setTimeout(resolve, SILENCE_MS / 2); });
+      if (signal.aborted || document.hidden || !this.expectsMedia) continue;
+      const report = await leg.pc.getStats().catch(() => new Map());
+      const now = [...report.values()].reduce((sum, stat) => sum + (stat.type === 'inbound-rtp' ? stat.packetsReceived ?? 0 : 0), 0);
+      if (now !== packets) {
+        packets = now;
+        timeout = SILENCE_MS;
+        lastPacketAt = performance.now();
+      } else if (performance.now() - lastPacketAt >= timeout) {
+        timeout = Math.min(2 * timeout + SILENCE_MS, 15000);
+        onSilent();
+      }
+    }
+  }
+
+  /**
+   * Opens a replacement session and switches to it, retrying until that succeeds.
+   * @param {Leg} leg the old session, which continues meanwhile unless it is gone
+   * @param {string} url
+   * @param {() => boolean} gone
+   * @param {AbortSignal} signal
+   * @returns {Promise<Leg | null>} null if it gave up
+   */
+  async #replace(leg, url, gone, signal) {
+    const start = performance.now();
+    const backoff = new Backoff({ firstMs: 300, maxMs: 10000 });
+    let stopped = false;
+    leg.lost.then((cause) => { stopped = cause === 'stopped'; });
+    while (!signal.aborted && !stopped && !(gone() && performance.now() - start > REPLACE_LOST_MS)) {
+      const limit = new AbortController();
+      const stop = () => limit.abort();
+      signal.addEventListener('abort', stop);
+      let timer = 0;
+      /** @type {Leg | null} */
+      let next = null;
+      this.replacing = true;
+      try {
+        next = await this.#open(url, signal, false); // not subject to TAKEOVER_TIMEOUT_MS: the request has its own timeout
+        timer = window.setTimeout(stop, TAKEOVER_TIMEOUT_MS);
+        this.#next = next;
+        next.lost.then(stop);
+        await this.takeOver(leg, next, { gone, signal: limit.signal });
+        this.facts.moves.push({ at: Math.round(performance.now()), ms: Math.round(performance.now() - start), lost: gone(), missed: next.missed });
+        this.#adopt(next);
+        return next;
+      } catch (error) {
+        note(this.facts, 'not moved', error instanceof Error ? error.message : String(error));
+        next?.close();
+        // After a permanent rejection with the old session gone, the next attempt reports the problem.
+        if (gone() && error instanceof Problem && [400, 401, 403, 404, 410, 422].includes(error.status)) return null;
+      } finally {
+        this.#next = null;
+        this.replacing = false;
+        clearTimeout(timer);
+        signal.removeEventListener('abort', stop);
+      }
+      url = this.#options.url;
+      await this.#sleep(backoff.next(), signal);
+    }
+    return null;
+  }
+
+  /** @param {Leg} next */
+  #adopt(next) {
+    this.facts.attempts++;
+    this.pc = next.pc;
+    this.#session = next.session;
+    this.answer = next.session.answer;
+    if (this.state !== 'connected') this.#setState('connected');
+  }
+
+  /**
+   * Waits until the new session can replace the old one. Subclasses extend it to switch their media. It throws if the
+   * signal is or becomes aborted, which is the only way out if the session never connects.
+   * @param {Leg} _old
+   * @param {Leg} next
+   * @param {{gone: () => boolean, signal: AbortSignal}} options
+   */
+  async takeOver(_old, next, { signal }) {
+    await new Promise((resolve, reject) => {
+      const giveUp = () => reject(new Error('the new session did not come up'));
+      signal.addEventListener('abort', giveUp);
+      if (signal.aborted) giveUp();
+      next.up.then(resolve);
+    });
+  }
+
+  /**
+   * Hook for subclasses, called when a session becomes current.
+   * @param {import('./session.js').Session} _session @param {AbortSignal} _signal aborts when it is no longer current
+   */
+  onSession(_session, _signal) {}
+
+  /**
+   * Hook for subclasses, called for each event of the current session.
+   * @param {string} _type @param {object} _data
+   */
+  onEvent(_type, _data) {}
+
+  /**
+   * Decides whether an error means giving up, waiting for a publisher or retrying.
+   * @param {unknown} error @returns {Outcome}
+   */
+  #classify(error) {
+    if (!(error instanceof Problem)) {
+      const detail = error instanceof Error ? error.message : String(error);
+      note(this.facts, 'error', detail);
+      return {
+        refused: true,
+        notice: { title: 'This browser could not set up the connection.', detail, next: 'Update the browser or try another one.' },
+      };
+    }
+    note(this.facts, 'problem', `${error.status} ${error.problem}`);
+    const notice = noticeFor(error, this.#options.role);
+    const conflict = error.status === 409;
+    const viewer = this.#options.role === 'viewer';
+    // A publisher that lost its network may briefly conflict with its own old session.
+    const ownOldSession = conflict && !viewer && this.facts.history.some((entry) => entry.state === 'connected');
+    const waiting = conflict && viewer;
+    const transient = error.status === 0 || error.status === 408 || error.status === 429 || error.status >= 500;
+    return { refused: !waiting && !ownOldSession && !transient, waiting, notice, problem: error, afterMs: error.retryAfterMs };
+  }
+
+  /** @param {State} state @param {Partial<Change>} [more] */
+  #setState(state, more = {}) {
+    this.state = state;
+    note(this.facts, state, more.notice?.title);
+    this.dispatchEvent(new CustomEvent('state', { detail: { state, ...more } }));
+  }
+
+  /** @param {number} ms @param {AbortSignal} signal */
+  #sleep(ms, signal) {
+    return new Promise((resolve) => {
+      const done = () => {
+        clearTimeout(timer);
+        signal.removeEventListener('abort', done);
+        window.removeEventListener('online', done);
+        this.#wake = () => {};
+        resolve(undefined);
+      };
+      const timer = setTimeout(done, ms);
+      signal.addEventListener('abort', done);
+      window.addEventListener('online', done);
+      this.#wake = done;
+    });
+  }
+}
+
+/**
+ * Configures ICE servers for the next candidate gathering.
+ * @param {RTCPeerConnection} pc @param {RTCIceServer[]} servers
+ * @returns {boolean} false if there are no usable servers
+ */
+function useServers(pc, servers) {
+  if (servers.length === 0) return false;
+  try {
+    pc.setConfiguration({ ...pc.getConfiguration(), iceServers: servers });
+  } catch (error) {
+    console.warn('sluice: the TURN servers of the answer were not usable', error);
+    return false;
+  }
+  return true;
+}
+
+/**
+ * Reports whether any packet, including RTCP, arrives within SILENCE_MS.
+ * @param {RTCPeerConnection} pc
+ * @returns {Promise<boolean>}
+ */
+async function isReceiving(pc) {
+  const packets = async () => [...(await pc.getStats().catch(() => new Map())).values()]
+    .reduce((sum, stat) => sum + (stat.type === 'transport' ? stat.packetsReceived ?? 0 : 0), 0);
+  const before = await packets();
+  await new Promise((resolve) => { setTimeout(resolve, SILENCE_MS); });
+  return await packets() !== before;
+}

@@ -1,0 +1,84 @@
+/**
+ * A room's multivariant playlist, and the means by which this browser can play it.
+ * @module
+ */
+/** @import { Loaded } from './hlslibrary.js' */
+import { loadLibrary } from './hlslibrary.js';
+import { Problem, isAnonymous, problemOf } from '../problem.js';
+import { fetchWithToken } from '../token.js';
+
+const TIMEOUT_MS = 25000; // the first request for a room waits until there is something to play
+
+/**
+ * @typedef {object} Index
+ * @property {boolean} isPrivate its playlists need the token
+ * @property {string[]} codecs the CODECS attribute of each variant
+ * @property {boolean} hasVideo
+ * @property {boolean} anonymous the viewer was admitted only because the room is public
+ */
+
+/** @param {string} text a multivariant playlist @returns {Omit<Index, 'anonymous'>} */
+export function parseIndex(text) {
+  return {
+    isPrivate: text.includes('.m3u8?key='),
+    codecs: [...text.matchAll(/^#EXT-X-STREAM-INF:.*\bCODECS="([^"]*)"/gm)].map((match) => match[1]),
+    hasVideo: /^#EXT-X-STREAM-INF:.*\bRESOLUTION=/m.test(text),
+  };
+}
+
+/**
+ * @param {string} url @param {string} token '' for none @param {AbortSignal} signal
+ * @returns {Promise<{text: string, anonymous: boolean}>}
+ * @throws {Problem}
+ */
+async function get(url, token, signal) {
+  const request = new AbortController(); // AbortSignal.any is too new for the browsers that need HLS
+  const abort = () => request.abort();
+  const timer = setTimeout(abort, TIMEOUT_MS);
+  signal.addEventListener('abort', abort);
+  try {
+    const response = await fetchWithToken(url, token, { signal: request.signal, credentials: 'omit' });
+    if (!response.ok) throw await problemOf(response);
+    return { text: await response.text(), anonymous: isAnonymous(response) };
+  } catch (error) {
+    throw error instanceof Problem ? error : new Problem({ status: 0 });
+  } finally {
+    clearTimeout(timer);
+    signal.removeEventListener('abort', abort);
+  }
+}
+
+/** @param {string} base @param {string} room */
+export const indexURL = (base, room) => `${base}hls/${encodeURIComponent(room)}/index.m3u8`;
+
+/** @param {string} url @param {string} token @param {AbortSignal} signal @returns {Promise<Index>} */
+export async function fetchIndex(url, token, signal) {
+  const { text, anonymous } = await get(url, token, signal);
+  return { ...parseIndex(text), anonymous };
+}
+
+/**
+ * Returns the playlist's URL with a key in place of the token, for a player that cannot send headers.
+ * @param {string} base @param {string} room @param {string} token @param {AbortSignal} signal
+ */
+export async function fetchKeyedURL(base, room, token, signal) {
+  const { text } = await get(`${base}v1/rooms/${encodeURIComponent(room)}/hls`, token, signal);
+  return indexURL(base, room) + new URL(JSON.parse(text).url).search; // a page connects only to its own address
+}
+
+/**
+ * Chooses how to play a playlist. hls.js comes first, because it stays closer to live and can select a rendition.
+ * @param {Pick<Index, 'codecs'>} index without codecs, any will do @param {HTMLVideoElement} video
+ * @returns {Promise<{engine: typeof import('hls.js').default | 'native' | null, failure?: Loaded['failure']}>} engine is
+ *     null if the browser cannot play it; failure is set if hls.js was wanted and is missing
+ */
+export async function engineFor({ codecs }, video) {
+  // Browsers differ in which spelling of Opus they know.
+  const lists = codecs.flatMap((list) => ['opus', 'Opus'].map((name) => list.replace(/\bopus\b/i, name)));
+  /** @param {(type: string) => unknown} supports */
+  const decodes = (supports) => lists.length === 0 || lists.some((list) => supports(`video/mp4; codecs="${list}"`));
+  const { library: Hls, failure } = 'MediaSource' in window || 'ManagedMediaSource' in window ? await loadLibrary() : {};
+  if (Hls?.isMSESupported() && decodes((type) => Hls.getMediaSource()?.isTypeSupported(type))) return { engine: Hls };
+  const isNative = video.canPlayType('application/vnd.apple.mpegurl') && decodes((type) => video.canPlayType(type));
+  return { engine: isNative ? 'native' : null, failure };
+}

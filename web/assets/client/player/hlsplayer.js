@@ -1,0 +1,329 @@
+/**
+ * A low-latency HLS player that reconnects, with the states and events of the WHEP player.
+ * @module
+ */
+/** @import Hls from 'hls.js' */
+/** @import { Change, Diagnostics, Outcome, State } from '../connection.js' */
+import { Backoff } from '../backoff.js';
+import { note } from '../connection.js';
+import { engineFor, fetchIndex, fetchKeyedURL, indexURL } from './hlsindex.js';
+import { LevelChoice } from './hlslevels.js';
+import { Reporter, elementReader } from './reports.js';
+import { asProblem, noticeFor } from '../problem.js';
+
+const TICK_MS = 500;
+const CATCH_UP_S = 1.5; // further behind its target than this, the player seeks instead of playing faster
+const START_CATCH_UP_S = 0.25; // the same during the first START_MS of playback, when a seek disturbs nobody
+const START_MS = 2000;
+const SEEK_PAUSE_MS = 2000; // between such seeks; it doubles, or a slow device would do nothing else
+const STUCK_MS = 12000; // without progress for this long, start again
+const STABLE_MS = 10000; // after this long playing, the backoff is reset
+const CALM_MS = 30000; // after this long without a stall, give up the delay that stalls have added; it doubles each time
+/** After these responses, a playlist will not come back: the token has expired, or the stream has ended or restarted. */
+const GONE = [401, 403, 404, 409, 410];
+
+const LOST = { title: 'The stream was interrupted.', detail: '', next: 'Joining again.' };
+const ENDED = { title: 'Waiting for the stream.', detail: 'Playback starts automatically.', next: '' };
+const UNPLAYABLE = { title: 'This browser cannot play this stream as HLS.', detail: 'It lacks HLS, or the stream’s codec.', next: 'Try another browser.' };
+
+/** HLSPlayer fires "state", "media" when the element has a new source, and "frame" at its first frame. */
+export class HLSPlayer extends EventTarget {
+  #url;
+  #keyedURL;
+  #token;
+  #bearer = ''; // the token that playlist requests carry
+  #video;
+  #facts;
+  #fit;
+  /** @type {AbortController | null} null unless it is running */
+  #running = null;
+  #wake = () => {};
+  /** @type {import('./hlsindex.js').Index | null} */
+  #index = null;
+  /** @type {Hls | null} */
+  #hls = null;
+  /** @type {string | null} why hls.js is missing */
+  #libraryFailure = null;
+  #stalls = 0;
+  #reportURL;
+  /** @type {AbortController | null} ends the reports; null until something plays */
+  #reporting = null;
+  /** @type {number | null} when the attempts to play a live stream began, including failed ones; NaN in a hidden tab */
+  #loadingSince = null;
+  /** @type {State} */
+  state = 'idle';
+  layers = new LevelChoice();
+
+  /**
+   * @param {object} options
+   * @param {string} options.base
+   * @param {string} options.room
+   * @param {() => string | Promise<string>} options.token called for each attempt
+   * @param {HTMLVideoElement} options.video
+   * @param {Diagnostics} options.facts
+   * @param {boolean} options.fit select no larger rendition than the element needs
+   */
+  constructor({ base, room, token, video, facts, fit }) {
+    super();
+    this.#url = indexURL(base, room);
+    this.#keyedURL = (/** @type {AbortSignal} */ signal) => fetchKeyedURL(base, room, this.#bearer, signal);
+    this.#reportURL = `${base}v1/rooms/${encodeURIComponent(room)}/hls/stats`;
+    this.#token = token;
+    this.#video = video;
+    this.#facts = facts;
+    this.#fit = fit;
+    window.addEventListener('online', () => this.#wake());
+  }
+
+  /** Whether the viewer was admitted only because the room is public. */
+  get anonymous() {
+    return this.#index?.anonymous ?? false;
+  }
+
+  /** Whether the stream has no video. */
+  get soundOnly() {
+    return this.#index?.hasVideo === false;
+  }
+
+  /** Plays until stop(). If already running, it skips the current backoff delay. */
+  start() {
+    if (this.#running) {
+      this.#wake();
+      return;
+    }
+    this.#running = new AbortController();
+    this.#run(this.#running.signal);
+  }
+
+  stop() {
+    const running = this.#running;
+    this.#running = null;
+    this.#setState('stopped'); // first, so that the page can still copy the picture
+    running?.abort();
+    this.#wake();
+  }
+
+  /** Continues with a renewed token. The browser's own player needs a new URL, which interrupts it briefly. @param {string} token */
+  async refresh(token) {
+    const index = this.#index;
+    this.#bearer = token;
+    const isNative = () => this.state === 'connected' && this.#index === index && !this.#hls;
+    if (!this.#running || !index?.isPrivate || !isNative()) return;
+    const url = await this.#keyedURL(this.#running.signal).catch(() => ''); // playback then restarts when the key expires
+    if (url && isNative()) this.#video.src = url;
+  }
+
+  /** Returns the data of the statistics panel; null means unknown. */
+  figures() {
+    const [hls, video] = [this.#hls, this.#video];
+    const level = hls?.levels[hls.currentLevel];
+    const { buffered, currentTime } = video;
+    const quality = video.getVideoPlaybackQuality();
+    return {
+      engine: hls ? 'hls.js' : 'native',
+      libraryFailure: this.#libraryFailure,
+      width: video.videoWidth,
+      height: video.videoHeight,
+      codecs: level?.codecs || (this.#index?.codecs[0] ?? null),
+      bitrate: level?.averageBitrate ?? null,
+      delayMs: hls?.latency ? hls.latency * 1000 : null,
+      bufferMs: buffered.length ? Math.max(0, buffered.end(buffered.length - 1) - currentTime) * 1000 : null,
+      frames: quality.totalVideoFrames,
+      framesDropped: quality.droppedVideoFrames,
+      stalls: this.#stalls,
+      position: currentTime,
+    };
+  }
+
+  /** @param {AbortSignal} signal */
+  async #run(signal) {
+    const lost = new Backoff({ firstMs: 500, maxMs: 15000 });
+    const idle = new Backoff({ firstMs: 1000, maxMs: 4000, factor: 1.5 });
+    while (!signal.aborted) {
+      this.#setState('connecting');
+      const start = performance.now();
+      const { refused, waiting, notice, problem, afterMs } = await this.#attempt(signal).catch((error) => this.#classify(error));
+      if (signal.aborted) return;
+      if (refused) {
+        this.#running = null;
+        this.#setState('refused', { notice, problem });
+        return;
+      }
+      // An attempt also ends when the program gains a track, and the next can start at once.
+      if (notice === ENDED && this.#facts.firstFrameMs !== null) continue;
+      if (performance.now() - start > STABLE_MS) lost.reset();
+      if (!waiting) idle.reset();
+      const retryMs = (waiting ? idle : lost).next(afterMs);
+      this.#setState(waiting ? 'waiting' : 'retrying', { notice, problem, retryMs });
+      if (signal.aborted) return;
+      await new Promise((resolve) => {
+        this.#wake = () => resolve(undefined);
+        setTimeout(resolve, retryMs);
+      });
+    }
+  }
+
+  /** @param {unknown} error @returns {Outcome} */
+  #classify(error) {
+    const problem = asProblem(error);
+    const { status } = problem;
+    note(this.#facts, 'problem', `${status} ${problem.problem}`);
+    const transient = [0, 408, 409, 429].includes(status) || status >= 500;
+    return { refused: !transient, waiting: status === 409, notice: noticeFor(problem, 'viewer'), problem, afterMs: problem.retryAfterMs };
+  }
+
+  /** Plays one generation of the stream, until it ends or fails. @param {AbortSignal} signal @returns {Promise<Outcome>} */
+  async #attempt(signal) {
+    const [facts, video] = [this.#facts, this.#video];
+    Object.assign(facts, { attempts: facts.attempts + 1, t0: performance.now(), answerMs: null, connectedMs: null, firstFrameMs: null, presentedFrames: 0 });
+    this.#loadingSince ??= document.hidden ? NaN : facts.t0;
+    this.#bearer = await this.#token();
+    const index = await fetchIndex(this.#url, this.#bearer, signal);
+    const { engine, failure } = await engineFor(index, video);
+    this.#libraryFailure = failure?.detail ?? null;
+    if (failure) note(facts, 'hls.js', failure.detail);
+    const url = engine === 'native' && index.isPrivate ? await this.#keyedURL(signal) : this.#url;
+    if (!engine || signal.aborted) return { refused: !failure?.transient, notice: failure ?? UNPLAYABLE };
+    this.#index = index;
+    this.#stalls = 0;
+    facts.answerMs = facts.connectedMs = Math.round(performance.now() - facts.t0);
+    return new Promise((resolve) => {
+      const playing = new AbortController();
+      const listening = { signal: playing.signal };
+      /** @param {string} cause */
+      const end = (cause) => {
+        if (playing.signal.aborted) return;
+        note(facts, 'lost', cause);
+        playing.abort();
+        this.#detach();
+        resolve(cause === 'ended' ? { notice: ENDED, waiting: true } : { notice: LOST });
+      };
+      signal.addEventListener('abort', () => end('stopped'), listening);
+      video.addEventListener('ended', () => end('ended'), listening);
+      video.addEventListener('error', () => end(`media error ${video.error?.message}`), listening);
+      video.addEventListener('playing', () => {
+        this.#firstFrame();
+        this.#reporting ??= this.#report();
+        this.#loadingSince = null;
+      }, listening);
+      video.srcObject = null; // it would take precedence
+      if (engine === 'native') video.src = url;
+      else this.#attach(engine, index.isPrivate, end);
+      this.#monitor(end, playing.signal);
+      this.#setState('connected');
+      video.addEventListener('loadedmetadata', () => this.dispatchEvent(new Event('media')), listening);
+    });
+  }
+
+  /** @param {typeof Hls} Library @param {boolean} isPrivate @param {(cause: string) => void} end */
+  #attach(Library, isPrivate, end) {
+    const hls = new Library({
+      enableWorker: false, // the Content-Security-Policy allows no worker from a blob
+      maxLiveSyncPlaybackRate: 1.1,
+      liveSyncOnStallIncrease: 0.25,
+      backBufferLength: 10,
+      capLevelToPlayerSize: this.#fit,
+      xhrSetup: (xhr, url) => {
+        // A CDN may not share the response to a request that has a token, and media needs none.
+        if (!isPrivate || !this.#bearer || !new URL(url).pathname.endsWith('.m3u8')) return;
+        xhr.open('GET', url);
+        xhr.setRequestHeader('Authorization', `Bearer ${this.#bearer}`);
+      },
+    });
+    this.#hls = hls;
+    /** hls.js must not be destroyed while it dispatches an event. @param {string} cause */
+    const endSoon = (cause) => queueMicrotask(() => end(cause));
+    hls.on(Library.Events.ERROR, (_, { fatal, details, response }) => {
+      note(this.#facts, 'hls', `${details} ${response?.code ?? ''}`.trim());
+      const playlist = details === Library.ErrorDetails.LEVEL_LOAD_ERROR || details === Library.ErrorDetails.AUDIO_TRACK_LOAD_ERROR;
+      if (fatal || (playlist && GONE.includes(response?.code ?? 0))) endSoon(details);
+    });
+    // A cache may still name a stream that has ended, which would play from its beginning.
+    hls.once(Library.Events.LEVEL_LOADED, (_, { details }) => { if (!details.live) endSoon('ended'); });
+    // The gateway redirects some requests for a generation that is gone to the new one, which has another timeline.
+    const generationOf = (/** @type {string} */ url) => new URL('.', url).pathname;
+    hls.on(Library.Events.LEVEL_LOADED, (_, { details, levelInfo }) => { if (generationOf(details.url) !== generationOf(levelInfo.uri)) endSoon('restarted'); });
+    // When the stream gains audio or video, the playlists report its rendition, which the index lists a little later.
+    hls.on(Library.Events.LEVEL_LOADED, async (_, { details }) => {
+      const [index, signal] = [this.#index, this.#running?.signal];
+      const isNew = (/** @type {Record<string, string>} */ { URI }) => this.soundOnly || (hls.allAudioTracks.length === 0 && URI?.startsWith('audio.'));
+      if (!signal || !details.renditionReports?.some(isNew)) return;
+      const next = await fetchIndex(this.#url, this.#bearer, signal).catch(() => index);
+      if (next?.codecs[0] !== index?.codecs[0]) end('ended');
+    });
+    this.layers.follow(hls, Library.Events);
+    hls.loadSource(this.#url);
+    hls.attachMedia(this.#video);
+  }
+
+  #detach() {
+    this.#hls?.destroy();
+    this.#hls = null;
+    this.#video.removeAttribute('src');
+    this.#video.load();
+  }
+
+  /** Keeps playback close to live, and ends it if it is stuck. @param {(cause: string) => void} end @param {AbortSignal} signal */
+  #monitor(end, signal) {
+    const video = this.#video;
+    let position = -1;
+    let movedAt = performance.now();
+    let stalledAt = 0;
+    let calmMs = CALM_MS;
+    let seekedAt = -Infinity;
+    let seekPauseMs = SEEK_PAUSE_MS / 2;
+    video.addEventListener('waiting', () => {
+      stalledAt = performance.now();
+      if (this.#facts.firstFrameMs !== null && !video.seeking) this.#stalls++;
+    }, { signal });
+    const timer = setInterval(() => {
+      const [hls, now] = [this.#hls, performance.now()];
+      // The element is paused only while it waits for the user's gesture. Browsers suspend silent video in hidden tabs.
+      if (video.currentTime !== position || document.hidden || (video.paused && video.readyState > 0)) movedAt = now;
+      position = video.currentTime;
+      if (now - movedAt > STUCK_MS) end('stuck');
+      else if (hls?.liveSyncPosition && video.played.length > 0 && !video.paused && !video.seeking) {
+        const holdBack = hls.latestLevelDetails?.partHoldBack;
+        if (now - stalledAt > calmMs) {
+          seekPauseMs = SEEK_PAUSE_MS / 2;
+          if (holdBack && (hls.targetLatency ?? 0) > holdBack) [hls.targetLatency, calmMs] = [holdBack, 2 * calmMs];
+        }
+        const { t0, firstFrameMs } = this.#facts;
+        const starting = firstFrameMs !== null && now - t0 - firstFrameMs < START_MS;
+        if (hls.liveSyncPosition - position < (starting ? START_CATCH_UP_S : CATCH_UP_S) || now - seekedAt < seekPauseMs) return;
+        note(this.#facts, 'catching up', `${(hls.liveSyncPosition - position).toFixed(1)} s`);
+        [seekedAt, seekPauseMs] = [now, 2 * seekPauseMs];
+        video.currentTime = hls.liveSyncPosition;
+      }
+    }, TICK_MS);
+    signal.addEventListener('abort', () => clearInterval(timer));
+  }
+
+  #firstFrame() {
+    if (this.#facts.firstFrameMs !== null || this.soundOnly) return;
+    this.#facts.firstFrameMs = Math.round(performance.now() - this.#facts.t0);
+    this.dispatchEvent(new Event('frame'));
+  }
+
+  /** Starts a session for analytics. It continues across the generations of a stream. */
+  #report() {
+    const reporting = new AbortController();
+    const read = elementReader(this.#video, reporting.signal);
+    const reporter = new Reporter({ url: () => this.#reportURL, token: () => this.#bearer, read, standalone: true });
+    if (!this.soundOnly) reporter.setFirstFrame(Math.round(performance.now() - (this.#loadingSince ?? NaN)) || null);
+    reporting.signal.addEventListener('abort', () => reporter.end());
+    return reporting;
+  }
+
+  /** @param {State} state @param {Partial<Change>} [more] */
+  #setState(state, more = {}) {
+    this.state = state;
+    if (state !== 'connecting' && state !== 'connected') {
+      this.#reporting?.abort();
+      this.#reporting = null;
+      if (state !== 'retrying') this.#loadingSince = null;
+    }
+    note(this.#facts, state, more.notice?.title);
+    this.dispatchEvent(new CustomEvent('state', { detail: { state, ...more } }));
+  }
+}

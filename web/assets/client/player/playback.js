@@ -1,0 +1,237 @@
+/**
+ * Plays a room by WebRTC, and falls back to HLS when that fails.
+ * @module
+ */
+/** @import { Change } from '../connection.js' */
+import { note } from '../connection.js';
+import { engineFor, fetchIndex, indexURL } from './hlsindex.js';
+import { HLSPlayer } from './hlsplayer.js';
+import { asProblem } from '../problem.js';
+import { rejectedKinds } from '../sdp.js';
+import { endpoint } from '../../shared/ui.js';
+import { Player } from './whep.js';
+
+const CONNECT_MS = 4000; // from the answer; enough to try the direct paths and then TURN
+const RECHECK_MS = 30000; // how long to remember that HLS is no alternative
+/** These 503 responses end by themselves within seconds, and would affect HLS too. */
+const BRIEF_OUTAGES = ['starting', 'stopping', 'node-unreachable', 'registry-unavailable', 'auth-unavailable'];
+/** Causes for which a connected session shows no video, although HLS may. */
+const NO_VIDEO_CAUSES = ['b-frames', 'codec-refused', 'profile-differs', 'media-blocked', 'path-mtu'];
+
+/**
+ * Returns why a change of the WebRTC player's state calls for HLS, or '' if it does not.
+ * @param {Change} change @param {boolean} neverConnected the gateway answered, but no connection followed
+ */
+export function fallbackReason({ state, problem }, neverConnected) {
+  if (state === 'refused' && !problem) return 'no WebRTC';
+  if (state === 'refused' && problem?.status === 422) return 'no common codec';
+  if (state !== 'retrying') return '';
+  if (problem) return problem.status === 503 && !BRIEF_OUTAGES.includes(problem.problem) ? 'no capacity' : '';
+  return neverConnected ? 'no connection' : '';
+}
+
+/**
+ * Playback passes on the events "state", "media", "frame" and "viewers" of the player in use. It also fires "layers" when
+ * that player's layers change, and "mode" when the other player takes over.
+ */
+export class Playback extends EventTarget {
+  #video;
+  #token;
+  #indexURL;
+  #whepURL;
+  #webrtc;
+  #hls;
+  /** @type {Player | HLSPlayer} */
+  #active;
+  #mode;
+  #publication;
+  #connectTimer = 0;
+  /** @type {AbortController | null} the check for HLS that is under way */
+  #check = null;
+  #nextCheckAt = 0;
+  /** @type {import('../problem.js').Problem | undefined} that of the latest change of state */
+  #problem;
+  /** Why HLS is playing, or '' if it is not or was asked for. */
+  reason = '';
+
+  /**
+   * @param {object} options
+   * @param {string} options.base
+   * @param {string} options.room
+   * @param {string} options.publication '' for the program, which is all that HLS carries
+   * @param {string} options.mode "webrtc" or "hls" allows only that one
+   * @param {string} options.region the region to play from by WebRTC; '' leaves that to the gateway
+   * @param {() => string | Promise<string>} options.token
+   * @param {HTMLVideoElement} options.video
+   * @param {boolean} options.fit
+   */
+  constructor({ base, room, publication, mode, region, token, video, fit }) {
+    super();
+    this.#video = video;
+    this.#token = token;
+    this.#mode = mode;
+    this.#publication = publication;
+    this.#indexURL = indexURL(base, room);
+    this.#whepURL = () => endpoint(base, 'whep', room, this.#publication) + (region && `?${new URLSearchParams({ region })}`);
+    this.#webrtc = new Player({ url: this.#whepURL(), token, video, fit });
+    this.facts = this.#webrtc.facts;
+    this.#hls = new HLSPlayer({ base, room, token, video, fit, facts: this.facts });
+    this.#active = mode === 'hls' ? this.#hls : this.#webrtc;
+    for (const player of [this.#webrtc, this.#hls]) {
+      for (const type of ['media', 'frame', 'viewers']) player.addEventListener(type, (event) => this.#fire(type, /** @type {CustomEvent} */ (event).detail));
+      player.layers.addEventListener('change', () => this.#fire('layers'));
+      player.addEventListener('state', (event) => { if (player === this.#active) this.#onState(/** @type {CustomEvent} */ (event).detail); });
+    }
+  }
+
+  /** The HLS player while it is in use, or else null. */
+  get hls() {
+    return this.#active === this.#hls ? this.#hls : null;
+  }
+
+  /** The WebRTC player while it is in use, or else null. */
+  get webrtc() {
+    return this.#active === this.#webrtc ? this.#webrtc : null;
+  }
+
+  /** The endpoint in use. */
+  get url() {
+    return this.hls ? this.#indexURL : this.#whepURL();
+  }
+
+  get state() {
+    return this.#active.state;
+  }
+
+  get layers() {
+    return this.#active.layers;
+  }
+
+  get anonymous() {
+    return this.#active.anonymous;
+  }
+
+  start() {
+    this.#active.start();
+  }
+
+  stop() {
+    this.#active.stop();
+  }
+
+  /** @param {string} token a renewed one */
+  refresh(token) {
+    return this.#active.refresh(token);
+  }
+
+  /** Plays a publication, or with '' the program, by WebRTC. It falls back again if it must. @param {string} publication */
+  playWebRTC(publication) {
+    this.#publication = publication;
+    this.#nextCheckAt = 0;
+    if (this.hls) this.#use(this.#webrtc, '');
+    this.#webrtc.switchTo(this.#whepURL());
+  }
+
+  /** @returns {Promise<import('../problem.js').Notice | null>} the gateway's explanation of missing video */
+  async diagnose() {
+    const notice = await this.webrtc?.diagnose() ?? null;
+    if (this.webrtc?.state === 'connected' && NO_VIDEO_CAUSES.includes(this.webrtc.cause)) this.#fallBack(this.webrtc.cause.replaceAll('-', ' '));
+    return notice;
+  }
+
+  /** @param {Change} change */
+  #onState(change) {
+    const { state, problem } = change;
+    const { answerMs, connectedMs } = this.facts;
+    this.#problem = problem;
+    clearTimeout(this.#connectTimer);
+    if (['connected', 'waiting', 'stopped'].includes(state)) this.#cancelCheck();
+    const hlsGone = problem?.problem === 'hls-off' || (problem?.problem === 'hls-unavailable' && this.reason !== 'no WebRTC');
+    if (this.hls && this.#mode !== 'hls' && hlsGone) {
+      this.playWebRTC(this.#publication);
+      return;
+    }
+    const reason = this.webrtc ? fallbackReason(change, answerMs !== null && connectedMs === null) : '';
+    // A refusal is final, so it is shown only once HLS has been ruled out.
+    if (reason && state === 'refused' && this.#fallBack(reason, () => this.#fire('state', change))) return;
+    if (reason) this.#fallBack(reason);
+    else if (this.webrtc && state === 'connecting') this.#awaitConnection(CONNECT_MS);
+    else if (state === 'connected' && rejectedKinds(this.webrtc?.answer ?? '').includes('video')) this.#fallBack('no common codec');
+    this.#fire('state', change);
+  }
+
+  /** Falls back if the gateway's answer is CONNECT_MS old. A gateway that does not answer cannot serve HLS either. @param {number} ms */
+  #awaitConnection(ms) {
+    this.#connectTimer = window.setTimeout(() => {
+      const { t0, answerMs } = this.facts;
+      const left = answerMs === null ? CONNECT_MS : t0 + answerMs + CONNECT_MS - performance.now();
+      if (left > 0) this.#awaitConnection(left);
+      else this.#fallBack('no connection');
+    }, ms);
+  }
+
+  /**
+   * Switches to HLS if the room has it and the browser can play it. WebRTC keeps trying until that is known.
+   * @param {string} reason @param {() => void} [otherwise] called if WebRTC stays in use
+   * @returns {boolean} false if HLS is ruled out already; otherwise is then not called
+   */
+  #fallBack(reason, otherwise) {
+    if (this.#mode === 'webrtc' || this.#publication || !this.#mayHaveHLS() || performance.now() < this.#nextCheckAt) return false;
+    if (this.#check && !otherwise) return true;
+    this.#cancelCheck();
+    const check = new AbortController();
+    this.#check = check;
+    this.#isHLSUsable(check.signal, reason === 'no WebRTC').then((usable) => {
+      if (check.signal.aborted) return;
+      this.#check = null;
+      if (!usable) return otherwise?.();
+      this.#use(this.#hls, reason);
+      return this.#hls.start();
+    });
+    return true;
+  }
+
+  /** Only the gateway's own response to an offer reports whether the room has HLS. After a proxy's error, or without an offer, that is unknown. */
+  #mayHaveHLS() {
+    if (this.#problem) return this.#problem.offersHLS || !this.#problem.problem;
+    return this.#webrtc.offersHLS || this.facts.answerMs === null;
+  }
+
+  /** @param {AbortSignal} signal @param {boolean} noWebRTC HLS should also wait for the stream, retry and ask for a token */
+  async #isHLSUsable(signal, noWebRTC) {
+    let index = { codecs: /** @type {string[]} */ ([]) };
+    try {
+      index = await fetchIndex(this.#indexURL, await this.#token(), signal);
+    } catch (error) {
+      const { problem, status } = asProblem(error);
+      if (status === 404 || problem === 'hls-unavailable') this.#nextCheckAt = performance.now() + RECHECK_MS;
+      if (problem === 'hls-off' || (!noWebRTC && problem !== 'not-live')) return false;
+    }
+    const { engine, failure } = await engineFor(index, this.#video);
+    if (failure) note(this.facts, 'hls.js', failure.detail);
+    // Without WebRTC, the HLS player has the true reason why nothing plays.
+    const usable = engine !== null || (noWebRTC && failure !== undefined);
+    if (!usable) this.#nextCheckAt = performance.now() + RECHECK_MS;
+    return usable;
+  }
+
+  #cancelCheck() {
+    this.#check?.abort();
+    this.#check = null;
+  }
+
+  /** @param {Player | HLSPlayer} player @param {string} reason */
+  #use(player, reason) {
+    this.#active.stop();
+    this.#active = player;
+    this.reason = reason;
+    note(this.facts, 'mode', this.hls ? `hls: ${reason}` : 'webrtc');
+    this.#fire('mode');
+    this.#fire('layers');
+  }
+
+  /** @param {string} type @param {unknown} [detail] */
+  #fire(type, detail) {
+    this.dispatchEvent(new CustomEvent(type, { detail }));
+  }
+}

@@ -1,0 +1,262 @@
+/**
+ * RFC 9457 problem documents, and the notices that explain them and connection failures to the user.
+ * @module
+ */
+/** @import * as API from '../../types/api.js' */
+
+/** Problem is an error response from the gateway, or a failure to get any response (status 0). */
+export class Problem extends Error {
+  /**
+   * @param {object} fields
+   * @param {number} fields.status HTTP status; 0 when there was no response
+   * @param {string} [fields.name] last part of the problem type, such as "not-live"
+   * @param {string} [fields.title]
+   * @param {string} [fields.detail]
+   * @param {number} [fields.retryAfterMs] 0 without Retry-After
+   * @param {string[]} [fields.publications] the live publications of a room without a program
+   * @param {boolean} [fields.anonymous] see isAnonymous
+   * @param {boolean} [fields.offersHLS] see offersHLS
+   */
+  constructor({ status, name = '', title = '', detail = '', retryAfterMs = 0, publications = [], anonymous = false, offersHLS = false }) {
+    super(title || detail || `HTTP status ${status}`);
+    this.name = 'Problem';
+    this.status = status;
+    this.problem = name;
+    this.title = title;
+    this.detail = detail;
+    this.retryAfterMs = retryAfterMs;
+    this.publications = publications;
+    this.anonymous = anonymous;
+    this.offersHLS = offersHLS;
+  }
+}
+
+/** Returns the error of a page that cannot encrypt, for an encrypted room. Its status makes it final. */
+export const encryptedRoom = () => new Problem({ status: 400, name: 'room-encrypted' });
+
+/** Returns a caught value as a Problem; other errors count as no response. @param {unknown} error */
+export const asProblem = (error) => (error instanceof Problem ? error : new Problem({ status: 0 }));
+
+/**
+ * @param {string | null} value Retry-After: seconds or an HTTP date (RFC 9110 section 10.2.3)
+ * @param {number} now milliseconds since 1970
+ * @returns {number} milliseconds, at most five minutes; 0 if absent or invalid
+ */
+export function retryAfterMs(value, now = Date.now()) {
+  if (!value) return 0;
+  const wait = /^\s*\d+\s*$/.test(value) ? Number(value) * 1000 : Date.parse(value) - now;
+  return Number.isFinite(wait) && wait > 0 ? Math.min(wait, 300000) : 0;
+}
+
+/** Reports whether the gateway admitted an offer only because the room is public. @param {Response} response */
+export const isAnonymous = (response) => response.headers.get('Sluice-Access') === 'public';
+
+/** Reports whether the response to a viewer's offer says that the room has HLS. @param {Response} response */
+export const offersHLS = (response) => response.headers.get('Sluice-Fallback') === 'hls';
+
+/**
+ * @param {Response} response an error response
+ * @returns {Promise<Problem>}
+ */
+export async function problemOf(response) {
+  const fields = {
+    status: response.status, retryAfterMs: retryAfterMs(response.headers.get('Retry-After')), anonymous: isAnonymous(response), offersHLS: offersHLS(response),
+  };
+  const type = response.headers.get('Content-Type') ?? '';
+  const body = await response.text().catch(() => ''); // the status alone is still useful
+  if (!/^application\/(problem\+)?json/i.test(type)) return new Problem(fields);
+  try {
+    const document = JSON.parse(body);
+    /** @param {unknown} value */
+    const text = (value) => (typeof value === 'string' ? value : '');
+    return new Problem({
+      ...fields,
+      name: text(document.type).split('/').pop() ?? '',
+      title: text(document.title),
+      detail: text(document.detail),
+      publications: Array.isArray(document.publications) ? document.publications.map(text) : [],
+    });
+  } catch {
+    return new Problem(fields);
+  }
+}
+
+/**
+ * @typedef {object} Notice a message for the user
+ * @property {string} title one line
+ * @property {string} detail the cause, if known
+ * @property {string} next what the user can do
+ * @property {boolean} [askToken] show a token field with it
+ */
+
+/** @type {Notice} */
+export const BAD_INVITE = { title: 'This invite is not valid.', detail: 'It has expired or was revoked, or the link is incomplete.', next: 'Ask for a new link.' };
+
+/**
+ * @param {Problem} problem
+ * @param {'viewer' | 'publisher'} role
+ * @returns {Notice}
+ */
+export function noticeFor(problem, role) {
+  const notice = byName(problem, role) ?? byStatus(problem, role);
+  // The gateway's detail is written for developers and operators, so it is only a fallback.
+  return { ...notice, detail: notice.detail || problem.detail };
+}
+
+/** @param {Problem} problem @param {'viewer' | 'publisher'} role @returns {Notice | undefined} */
+function byName({ problem, detail }, role) {
+  switch (problem) {
+    case 'not-live':
+      return { title: 'The stream has not started yet.', detail: 'Playback starts automatically.', next: '' };
+    case 'hls-off':
+      return { title: 'This room is not available as HLS.', detail: 'Its settings do not allow that.', next: 'Ask its administrator to turn on HLS, or remove “mode=hls” from the link.' };
+    case 'hls-unavailable':
+      return {
+        title: 'This stream cannot be played here.',
+        detail: 'The publisher is sending it in a format that this player cannot receive.',
+        next: 'Playback starts automatically when that changes.',
+      };
+    case 'room-encrypted':
+      return {
+        title: 'This room is end-to-end encrypted.',
+        detail: role === 'viewer' ? 'Only the participants of its call can see and hear it.' : 'This page cannot encrypt, so it has sent nothing.',
+        next: 'Ask a participant for the link to the call, which has the key.',
+      };
+    case 'join-refused': // the player and the publisher report a failed join only for an invite
+      return { ...BAD_INVITE, askToken: true };
+    case 'token-revoked':
+      return { title: 'Your access was revoked.', detail: 'The invite, token or password is no longer valid.', next: 'Ask for a new one.', askToken: true };
+    case 'room-locked':
+      return { title: 'The room is locked.', detail: 'It does not accept new participants.', next: 'Ask a moderator to unlock it.' };
+    case 'publication-busy':
+      return {
+        title: 'This publication name is already in use.',
+        detail: 'This room has a live publication of the same name.',
+        next: 'Choose another publication name, or try again when the other one has stopped.',
+      };
+    case 'sdp-no-common-codec':
+      return role === 'viewer'
+        ? noticeForCodec(detail)
+        : {
+          title: 'The gateway supports none of the offered codecs.',
+          detail: '',
+          next: 'Choose another codec and start again.',
+        };
+    default:
+      return undefined;
+  }
+}
+
+/** This advice names no codec, because the browser may lack any of them. */
+export const OTHER_CODEC = 'Try another browser, or ask the publisher for another codec.';
+
+/**
+ * Returns a notice that names the room's video codec if this browser lacks it.
+ * @param {string} gatewayDetail the gateway's detail, which names the room's codec first
+ * @param {string[]} [decoders] MIME types
+ * @returns {Notice}
+ */
+export function noticeForCodec(gatewayDetail, decoders = RTCRtpReceiver.getCapabilities('video')?.codecs.map((codec) => codec.mimeType) ?? []) {
+  const title = 'This browser cannot play the codec of this stream.';
+  const codec = /\b(H26[45]|VP[89]|AV1)\b/.exec(gatewayDetail)?.[0];
+  if (!codec || decoders.includes(`video/${codec}`)) return { title, detail: '', next: OTHER_CODEC };
+  return {
+    title,
+    detail: `The video is ${codec}, and this browser has no ${codec} decoder for WebRTC.`,
+    next: codec === 'H264' // ffmpeg and OBS, its usual sources, cannot send VP8 instead
+      ? 'In Firefox, enable the OpenH264 plug-in under Add-ons and themes, Plugins. Or use another browser.'
+      : OTHER_CODEC,
+  };
+}
+
+/** @param {Problem} problem @param {'viewer' | 'publisher'} role @returns {Notice} */
+function byStatus({ status, title }, role) {
+  const verb = role === 'viewer' ? 'watch' : 'publish';
+  if (status === 0) {
+    return {
+      title: 'The gateway does not respond.',
+      detail: 'The network is down, or the gateway is restarting.',
+      next: 'This page keeps trying.',
+    };
+  }
+  if (status === 401) {
+    return {
+      title: `A token or a password is needed to ${verb} here.`,
+      detail: 'This room is private, or the token or password is not valid.',
+      next: 'Enter the token or the password that you were given.',
+      askToken: true,
+    };
+  }
+  if (status === 403) {
+    return {
+      title: `This token does not allow you to ${verb} here.`,
+      detail: '', // the gateway's detail names the missing grant
+      next: 'Enter another token, or ask for one for this room.',
+      askToken: true,
+    };
+  }
+  if (status === 404) {
+    return {
+      title: 'There is no such room.',
+      detail: 'The room does not exist, or you do not have access to it.',
+      next: 'Check the address. If you were given a token, enter it.',
+      askToken: true,
+    };
+  }
+  if (status === 409) return { title: title || 'The room cannot accept this now.', detail: '', next: 'Try again in a moment.' };
+  if (status === 422) return { title: title || 'The gateway refused the offer.', detail: '', next: 'Try another browser.' };
+  if (status === 429) return { title: 'Too many attempts.', detail: '', next: 'This page retries automatically.' };
+  if (status === 503) {
+    return {
+      title: 'There is no capacity at the moment.',
+      detail: 'The room is full, or the gateway is full or shutting down.',
+      next: 'This page retries automatically.',
+    };
+  }
+  if (status >= 500) {
+    return { title: title || 'The gateway has a problem.', detail: `It responded with status ${status}.`, next: 'This page retries automatically.' };
+  }
+  return { title: title || 'The gateway refused.', detail: `It responded with status ${status}.`, next: 'Reload the page to try again.' };
+}
+
+/**
+ * Returns the gateway's advice for a session as a notice.
+ * @param {API.Status | null | undefined} status from Session.status()
+ * @returns {Notice | null} null if the gateway reports no problem
+ */
+export function noticeForStatus(status) {
+  const advice = status?.advice;
+  if (typeof advice?.title !== 'string' || typeof advice?.next !== 'string' || advice.title === '') return null;
+  return { title: advice.title, detail: '', next: advice.next };
+}
+
+/**
+ * Returns the notice for a lost connection.
+ * @param {string} cause from watch()
+ * @param {string[]} addresses the gateway's media addresses
+ * @returns {Notice}
+ */
+export function noticeForLoss(cause, addresses) {
+  switch (cause) {
+    case 'ended':
+      return { title: 'The gateway ended the session.', detail: '', next: 'Joining again.' };
+    case 'unreachable':
+      return {
+        title: 'The media address cannot be reached.',
+        detail: addresses.length
+          ? `The gateway answered, but nothing comes back from ${addresses.join(', ')}.`
+          : 'The gateway answered without an address for media.',
+        next: addresses.length > 0 && addresses.every((address) => /^(127\.|::1 )/.test(address))
+          ? 'Firefox and other machines cannot use a loopback address. Start the gateway with --media 0.0.0.0:8189, which opens the media port to the network.'
+          : 'A firewall may block it: try another network, or ask the operator to run “sluice doctor”.',
+      };
+    case 'encryption':
+      return {
+        title: 'The encrypted connection could not be made.',
+        detail: 'Something between this browser and the gateway changes packets, or the gateway has restarted.',
+        next: 'Trying again.',
+      };
+    default:
+      return { title: 'The connection was lost.', detail: 'The network was unavailable for a few seconds.', next: 'Trying again.' };
+  }
+}

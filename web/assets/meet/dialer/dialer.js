@@ -1,0 +1,353 @@
+/**
+ * The /call page, which places and answers calls. It is the page of /meet with this module in place of the lobby, so
+ * that a call starts without a page load and the user stays online during it.
+ *
+ * Query: ?to= fills in the callees, and the media parameters of meet.js apply. Fragment: #token=….
+ * @module
+ */
+/** @import * as API from '../../../types/api.js' */
+import { NOTICES } from '../../client/room/notices.js';
+import { setPhase, setStatus, writeNotice } from '../status.js';
+import { Contacts } from './contacts.js';
+import { Membership } from '../../client/room/membership.js';
+import { Phone, isOpen } from '../../client/room/phone.js';
+import { asProblem } from '../../client/problem.js';
+import { Ringer } from './ringer.js';
+import { $, $input, setText, show } from '../../shared/ui.js';
+
+/** @typedef {'accept' | 'join' | 'continue'} Entrance as a callee, as the caller, or from another device or page load */
+
+/** @type {Record<string, string>} by the call's final state */
+const OUTCOMES = {
+  unavailable: 'Nobody that you called is online.', declined: 'The call was declined.', missed: 'Nobody answered.',
+  cancelled: 'The call was cancelled.', ended: 'The call has ended.',
+};
+
+const MOVED = { title: 'The call continues on another device.', detail: '', next: '' };
+
+/** @param {Partial<import('../../client/problem.js').Notice> | null} notice @param {string} [tone] */
+function showNote(notice, tone = 'quiet') {
+  show($('dial-note'), notice !== null);
+  $('dial-note').dataset.tone = tone;
+  writeNotice('dial-note', notice);
+}
+
+/** @param {unknown} error */
+function showError(error) {
+  const { title, detail } = asProblem(error);
+  showNote({ title: title || 'The gateway does not respond.', detail }, 'bad');
+}
+
+/** Opens or closes a modal dialog. @param {string} id @param {boolean} open */
+function showDialog(id, open) {
+  const dialog = $(id, HTMLDialogElement);
+  if (open && !dialog.open) dialog.showModal();
+  else if (!open) dialog.close();
+}
+
+/** Dialer connects the user's calls to the page. */
+export class Dialer {
+  #meeting;
+  #page;
+  #phone;
+  #ringer = new Ringer();
+  /** @type {Contacts | null} null until the user is signed in */
+  #contacts = null;
+  #identity = '';
+  #watched = '';
+  #connected = false;
+  /**
+   * The call that this tab placed or answered. Its ID is '' at first. While shared is set, another device may be in it,
+   * so this tab must not hang up.
+   * @type {{id: string, entered: boolean, shared?: boolean} | null}
+   */
+  #own = null;
+  /** @type {Set<string>} incoming calls that the user has answered or declined here */
+  #handled = new Set();
+
+  /**
+   * @param {import('../meeting.js').Meeting} meeting
+   * @param {{openDevices: () => Promise<void>, startCall: (membership: Membership) => void}} page
+   */
+  constructor(meeting, page) {
+    this.#meeting = meeting;
+    this.#page = page;
+    this.#phone = new Phone(meeting.base, () => meeting.credentials.token);
+    this.#listenToPhone();
+    this.#listenToUser();
+    this.#leaveWhenMoved();
+    meeting.on('end', (notice) => {
+      this.#release();
+      $input('text').value = ''; // the next call has other readers
+      setPhase('dial');
+      // The end of the call also ends its room and revokes its tokens, and either may be noticed first.
+      showNote([NOTICES.ended, NOTICES.revoked].includes(notice) ? { title: OUTCOMES.ended } : notice);
+      this.#draw();
+      $('dial-to').focus();
+    });
+    $input('dial-to').value = meeting.query.get('to') ?? '';
+    setPhase('dial');
+    this.#signIn();
+  }
+
+  #listenToPhone() {
+    const phone = this.#phone;
+    phone.addEventListener('call', (event) => {
+      this.#contacts?.note(/** @type {CustomEvent} */ (event).detail);
+      this.#follow();
+    });
+    phone.addEventListener('identity', (event) => {
+      const { detail } = /** @type {CustomEvent<string>} */ (event);
+      if (detail !== this.#identity) this.#setUser(detail); // the request in signIn has failed
+    });
+    phone.addEventListener('presence', () => this.#draw());
+    for (const type of ['up', 'down']) {
+      phone.addEventListener(type, () => {
+        this.#connected = type === 'up';
+        this.#draw();
+      });
+    }
+    phone.addEventListener('refused', (event) => {
+      this.#contacts = null;
+      if (!this.#meeting.call) this.#release();
+      showError(/** @type {CustomEvent} */ (event).detail);
+      this.#draw();
+    });
+  }
+
+  #listenToUser() {
+    /** @param {string} id @param {string} type @param {() => void} action */
+    const on = (id, type, action) => $(id).addEventListener(type, (event) => {
+      event.preventDefault();
+      action();
+    });
+    on('sign-in', 'submit', () => {
+      this.#meeting.credentials.token = $input('dial-token').value;
+      $('sign-in', HTMLFormElement).reset();
+      this.#signIn();
+    });
+    on('sign-out', 'click', () => {
+      this.#meeting.credentials.token = '';
+      location.reload();
+    });
+    on('dial-form', 'submit', () => this.#dial($input('dial-to').value.split(',').map((to) => to.trim()).filter(Boolean)));
+    on('dial-notify', 'click', () => Notification.requestPermission().then(() => this.#draw()));
+    on('dial-return', 'click', () => {
+      const call = this.#elsewhere;
+      this.#answer(call, 'continue', $input('dial-video').checked && call?.data?.video !== false);
+    });
+    on('ring-accept', 'click', () => this.#answer(this.#incoming, 'accept', true));
+    on('ring-accept-audio', 'click', () => this.#answer(this.#incoming, 'accept', false));
+    for (const [id, type] of [['ring-decline', 'click'], ['ring-in', 'cancel']]) on(id, type, () => this.#decline());
+    for (const [id, type] of [['ring-cancel', 'click'], ['ring-out', 'cancel']]) on(id, type, () => this.#giveUp());
+    // A call in progress is kept, so that the user can return to it after a reload.
+    window.addEventListener('pagehide', () => { if (!this.#meeting.call) this.#release(); });
+  }
+
+  /**
+   * Leaves the call to a device of the user that has entered it later, because both publish under one name. Each tab
+   * states when it entered, by the gateway's clock: the order of the participants changes when one reconnects.
+   */
+  #leaveWhenMoved() {
+    const meeting = this.#meeting;
+    let entered = 0;
+    meeting.on('start', () => { entered = 0; });
+    meeting.onCall('event', (event, call) => {
+      if (!entered && event.type === 'snapshot') {
+        entered = Date.parse(/** @type {{time?: string}} */ (event).time ?? '');
+        call.setState({ entered });
+      }
+      const moved = entered > 0 && call.room.participants.some((p) => p.identity === this.#identity && !p.claimed && Number(p.state.entered) > entered);
+      if (!moved || !this.#own) return;
+      this.#own.shared = true;
+      meeting.end(MOVED);
+    });
+  }
+
+  /** @param {string} identity @param {string} [name] @returns {Contacts} */
+  #setUser(identity, name) {
+    this.#identity = identity;
+    this.#meeting.name = name || identity;
+    this.#contacts = new Contacts(identity, (other) => this.#dial([other]));
+    return this.#contacts;
+  }
+
+  async #signIn() {
+    const meeting = this.#meeting;
+    showNote(null);
+    const me = await meeting.api.me();
+    if (me?.authentication === false) {
+      showNote({ title: 'This gateway cannot ring people.', detail: 'It has no authentication, so nobody has an identity.' }, 'bad');
+    } else if (meeting.credentials.token) { // if it is unusable, the stream is refused with the reason
+      const { identities } = this.#setUser(me?.identity ?? '', me?.name);
+      this.#watched = identities.join();
+      this.#phone.connect(identities);
+    }
+    this.#draw();
+    $(this.#contacts ? 'dial-to' : 'dial-token').focus();
+  }
+
+  /** The oldest call that rings for the user. */
+  get #incoming() {
+    return [...this.#phone.calls.values()].find(({ id, state, from }) => state === 'ringing' && from !== this.#identity && !this.#handled.has(id));
+  }
+
+  /** A call that the user takes part in, but not in this tab. */
+  get #elsewhere() {
+    return [...this.#phone.calls.values()].find(({ id, state }) => state === 'accepted' && id !== this.#own?.id);
+  }
+
+  /** @param {boolean} video */
+  #openDevices(video) {
+    Object.assign(this.#meeting.media, { microphone: true, camera: video });
+    this.#page.openDevices();
+  }
+
+  /** @param {string[]} to */
+  async #dial(to) {
+    if (this.#own) return;
+    const own = { id: '', entered: false };
+    this.#own = own;
+    showNote(null);
+    const video = $input('dial-video').checked;
+    try {
+      const call = await this.#phone.dial({ to, data: { video }, ...($input('dial-direct').checked && { direct: 'auto' }) });
+      own.id = call.id;
+      if (this.#own === own && isOpen(call)) this.#openDevices(video);
+      // The user has answered a call meanwhile. If the two crossed, the response is that very call.
+      if (this.#own !== own && call.from === this.#identity) this.#phone.hangUp(call.id);
+    } catch (error) {
+      if (this.#own === own) this.#own = null;
+      showError(error);
+    }
+    this.#follow();
+  }
+
+  /** @param {API.Call | undefined} call @param {Entrance} how @param {boolean} video */
+  #answer(call, how, video) {
+    if (!call) return;
+    this.#handled.add(call.id);
+    if (this.#meeting.call) this.#meeting.end(NOTICES.left);
+    this.#release();
+    showNote(null);
+    this.#own = { id: call.id, entered: false, shared: how === 'continue' };
+    this.#openDevices(video);
+    this.#enter(call, how);
+    this.#draw();
+  }
+
+  #decline() {
+    const call = this.#incoming;
+    if (!call) return;
+    this.#handled.add(call.id);
+    this.#phone.hangUp(call.id, 'decline');
+    this.#draw();
+  }
+
+  /** Acts on the state of this tab's call. */
+  #follow() {
+    const call = this.#phone.calls.get(this.#own?.id ?? '');
+    if (call?.state === 'accepted' && !this.#own?.entered) this.#enter(call, 'join');
+    if (call && !isOpen(call)) {
+      const notice = { title: OUTCOMES[call.state] ?? OUTCOMES.ended, detail: '', next: '' };
+      if (this.#meeting.call) this.#meeting.end(notice);
+      this.#release();
+      showNote(notice);
+    }
+    this.#draw();
+  }
+
+  /** @param {API.Call} call @param {Entrance} how */
+  async #enter(call, how) {
+    const own = this.#own;
+    if (!own) return;
+    own.entered = true;
+    const meeting = this.#meeting;
+    const membership = new Membership({ base: meeting.base, room: call.room, name: meeting.name, identity: this.#identity, token: meeting.token });
+    try {
+      await this.#phone.enter(call.id, how === 'accept' ? how : 'join');
+      await membership.join();
+    } catch (error) {
+      if (this.#own !== own) return;
+      if (asProblem(error).problem === 'call-answered') own.shared = true;
+      this.#giveUp();
+      showError(error);
+      return;
+    }
+    if (this.#own !== own) {
+      membership.stop();
+      return;
+    }
+    own.shared = false;
+    meeting.room = call.room;
+    this.#page.startCall(membership);
+    this.#draw();
+  }
+
+  /** Hangs up this tab's call, and closes the devices. */
+  #release() {
+    const call = this.#own?.shared ? undefined : this.#phone.calls.get(this.#own?.id ?? '');
+    this.#own = null;
+    this.#meeting.media.close();
+    delete document.body.dataset.role;
+    if (!call || !isOpen(call)) return;
+    this.#handled.add(call.id);
+    this.#phone.hangUp(call.id);
+  }
+
+  #giveUp() {
+    this.#release();
+    this.#draw();
+  }
+
+  /** @param {API.Call} call @returns {string} the identities of the other parties */
+  #others(call) {
+    return [call.from, ...call.to].filter((identity) => identity !== this.#identity).join(', ');
+  }
+
+  #draw() {
+    const own = this.#phone.calls.get(this.#own?.id ?? '');
+    this.#drawRinging(own);
+    this.#meeting.title = own ? this.#others(own) : 'Call';
+    setText($('room'), this.#meeting.title);
+    if (this.#meeting.call) return;
+    document.title = this.#incoming ? `${this.#incoming.from} is calling · Sluice` : 'Call · Sluice';
+    const contacts = this.#contacts;
+    show($('sign-in'), !contacts);
+    show($('dial-board'), contacts !== null);
+    if (!contacts) return setStatus('Offline', 'quiet');
+    setStatus(this.#connected ? 'Online' : 'Connecting', this.#connected ? 'live' : 'warn');
+    setText($('dial-identity'), this.#identity);
+    show($('dial-notify'), globalThis.Notification?.permission === 'default');
+    const elsewhere = this.#elsewhere;
+    show($('dial-elsewhere'), elsewhere !== undefined && !this.#own);
+    if (elsewhere) setText($('dial-elsewhere-text'), `You are in a call with ${this.#others(elsewhere)}.`);
+    contacts.draw(this.#phone.online);
+    if (!this.#own && !this.#incoming && this.#watched !== contacts.identities.join()) {
+      this.#watched = contacts.identities.join();
+      this.#phone.connect(contacts.identities);
+    }
+    return undefined;
+  }
+
+  /** @param {API.Call | undefined} own */
+  #drawRinging(own) {
+    const incoming = this.#incoming;
+    const waiting = own !== undefined && !this.#meeting.call;
+    showDialog('ring-out', waiting);
+    if (own) setText($('ring-out-title'), `${this.#own?.entered ? 'Connecting to' : 'Calling'} ${this.#others(own)}`);
+    showDialog('ring-in', incoming !== undefined);
+    if (!incoming) return this.#ringer.set(waiting && !this.#own?.entered ? 'outgoing' : '');
+    // Only the identity is proved, so it is always shown.
+    const title = `${incoming.name && incoming.name !== incoming.from ? `${incoming.name} (${incoming.from})` : incoming.from} is calling`;
+    const also = incoming.to.filter((identity) => identity !== this.#identity);
+    setText($('ring-in-title'), title);
+    setText($('ring-in-detail'), [
+      also.length > 0 && `Also called: ${also.join(', ')}.`,
+      incoming.data?.video === false && 'The caller’s camera is off.',
+      incoming.direct === 'auto' && 'The call may connect directly, which shows your IP address to the others.',
+      this.#own && 'Answering ends your current call.',
+    ].filter(Boolean).join(' '));
+    return this.#ringer.set('incoming', title);
+  }
+}

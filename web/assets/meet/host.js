@@ -1,0 +1,64 @@
+/**
+ * A moderator's controls of the whole call: the lock, the waiting room, muting all and ending it.
+ * @module
+ */
+import { attempt } from './toasts.js';
+import { $, show } from '../shared/ui.js';
+import { confirmDialog, onClick } from '../shared/widgets.js';
+
+/**
+ * Host knows what the user may do beyond taking part. The room token allows none of it, so
+ * these requests carry the user's own token.
+ */
+export class Host {
+  #meeting;
+  /** @type {string[]} of the user's own token; all of them on a node without authentication */
+  grants = [];
+
+  /** @param {import('./meeting.js').Meeting} meeting */
+  constructor(meeting) {
+    this.#meeting = meeting;
+    const { api } = meeting;
+    meeting.on('start', () => { this.grants = []; });
+    meeting.onCall('up', async (_, call) => { // also after a reconnect, in case the request has failed
+      const me = meeting.credentials.invite || this.grants.length > 0 ? null : await api.me(meeting.room);
+      if (!me || meeting.call !== call) return;
+      this.grants = me.grants;
+      meeting.draw();
+    });
+    meeting.on('draw', (call) => this.#draw(call));
+    onClick($('lock'), () => attempt(() => api.change(meeting.room, { locked: !meeting.call?.room.locked })));
+    onClick($('switch-waiting'), () => attempt(() => api.change(meeting.room, { waiting_room: !meeting.call?.room.waitingRoom })));
+    onClick($('mute-all'), () => attempt(() => this.send('POST', 'mute', { audio: true, except: [meeting.membership?.identity] })));
+    onClick($('unmute-all'), () => attempt(() => this.send('POST', 'mute', { audio: false })));
+    onClick($('end-call'), async () => {
+      if (await confirmDialog('End the call for everyone?', 'All participants are disconnected, and a recording stops. The room keeps its settings and invites.', 'End the call')) {
+        await attempt(() => this.send('POST', 'end'));
+      }
+    });
+  }
+
+  /** @param {...string} anyOf grants */
+  can(...anyOf) {
+    return anyOf.some((grant) => this.grants.includes(grant));
+  }
+
+  /**
+   * Calls a route below the room's URL.
+   * @template [T=unknown]
+   * @param {string} method @param {string} path @param {object} [body] @param {import('../client/adminapi.js').RequestOptions} [options]
+   * @returns {Promise<T>}
+   */
+  send(method, path, body, options) {
+    return this.#meeting.api.send(method, `v1/rooms/${encodeURIComponent(this.#meeting.room)}/${path}`, body, options);
+  }
+
+  /** @param {import('../client/room/call.js').Call} call */
+  #draw({ room }) {
+    show($('host-menu'), this.can('moderate', 'admin') && !this.#meeting.dialing); // the room of a placed call manages itself
+    show($('host-people'), this.can('moderate'));
+    show($('unmute-all'), room.publications.some((p) => p.muted.audio));
+    $('lock').ariaChecked = String(room.locked);
+    $('switch-waiting').ariaChecked = String(room.waitingRoom);
+  }
+}

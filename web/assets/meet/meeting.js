@@ -1,0 +1,89 @@
+/**
+ * The state that the modules of the /meet page share.
+ * @module
+ */
+import { AdminAPI } from '../client/adminapi.js';
+import { Credentials } from '../shared/credentials.js';
+import { Media } from '../client/publisher/media.js';
+import { parseLocation } from '../shared/ui.js';
+
+/**
+ * @typedef {object} Events the detail of each event of a Meeting
+ * @property {import('../client/room/call.js').Call} start the call exists, and has not connected or published yet
+ * @property {import('../client/room/call.js').Call} draw the room or the user's media may have changed
+ * @property {import('../client/problem.js').Notice} end
+ */
+
+/** Meeting is the page's room, credentials, devices and current call. A feature of the page takes it and listens to it. */
+export class Meeting extends EventTarget {
+  /** @type {import('../client/room/call.js').Call | null} */
+  call = null;
+  /** @type {import('../client/room/membership.js').Membership | null} that of the call */
+  membership = null;
+  /** The user's display name. */
+  name = '';
+  /** Whether the user may not publish. */
+  viewOnly = false;
+
+  constructor() {
+    super();
+    /** Whether this is the /call page, where room and title change with each call. */
+    this.dialing = document.body.classList.contains('dialing');
+    const { base, room, query } = parseLocation(this.dialing ? '' : 'meet');
+    this.base = base;
+    this.room = room;
+    this.title = room;
+    this.query = query;
+    this.size = { width: this.number('width', 640), height: this.number('height', 360), fps: this.number('fps', 24) };
+    this.media = new Media(this.size);
+    this.credentials = new Credentials(this.dialing ? 'call' : `meet:${room}`);
+    /** Calls the API with the user's own token. The room token is membership.token. */
+    this.api = new AdminAPI(base, () => this.token);
+  }
+
+  /** The user's own token, or '' for a guest. */
+  get token() {
+    return this.credentials.invite ? '' : this.credentials.token || this.credentials.adminToken;
+  }
+
+  /** Returns a positive integer from the query. @param {string} name @param {number} fallback */
+  number(name, fallback) {
+    return Math.max(0, Math.round(Number(this.query.get(name)) || 0)) || fallback;
+  }
+
+  /** @template {keyof Events} Type @param {Type} type @param {(detail: Events[Type]) => void} listener */
+  on(type, listener) {
+    this.addEventListener(type, (event) => listener(/** @type {CustomEvent} */ (event).detail));
+  }
+
+  /**
+   * Listens to an event of the current call, and of each later one.
+   * @template {keyof import('../client/room/call.js').Events} Type
+   * @param {Type} type @param {(detail: import('../client/room/call.js').Events[Type], call: import('../client/room/call.js').Call) => void} listener
+   */
+  onCall(type, listener) {
+    this.on('start', (call) => call.addEventListener(type, (event) => {
+      if (this.call === call) listener(/** @type {CustomEvent} */ (event).detail, call);
+    }));
+  }
+
+  /** @param {import('../client/room/call.js').Call} call @param {import('../client/room/membership.js').Membership} membership */
+  start(call, membership) {
+    this.call = call;
+    this.membership = membership;
+    this.dispatchEvent(new CustomEvent('start', { detail: call }));
+  }
+
+  /** Redraws the call, if there is one. */
+  draw() {
+    if (this.call) this.dispatchEvent(new CustomEvent('draw', { detail: this.call }));
+  }
+
+  /** Leaves the call and shows the end screen. @param {import('../client/problem.js').Notice} notice */
+  end(notice) {
+    this.call?.stop();
+    this.call = null;
+    this.membership = null;
+    this.dispatchEvent(new CustomEvent('end', { detail: notice }));
+  }
+}

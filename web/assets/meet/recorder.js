@@ -1,0 +1,105 @@
+/**
+ * The Record button of a call, and the notices that follow a recording until it can be played.
+ * @module
+ */
+/** @import * as API from '../../types/api.js' */
+import { TabValue } from '../shared/credentials.js';
+import { pageLink } from '../client/links.js';
+import { Problem } from '../client/problem.js';
+import { localFileURL } from '../shared/recordingformat.js';
+import { attempt, toast } from './toasts.js';
+import { $, createElement, find, setText, show } from '../shared/ui.js';
+import { onClick } from '../shared/widgets.js';
+
+const POLL_MS = 1500;
+
+/** What participants without the record grant are told, by event. @type {Record<string, string>} */
+const NEWS = {
+  'recording.ready': 'The recording is ready.',
+  'recording.composed': 'The video of the call is ready. Ask the host for it.',
+  'recording.failed': 'The recording has failed.',
+};
+
+/** Recorder starts and stops the room's recording. */
+export class Recorder {
+  #meeting;
+  /** @type {Set<string>} the recordings that are being polled */
+  #followed = new Set();
+
+  /** @param {import('./meeting.js').Meeting} meeting @param {import('./host.js').Host} host */
+  constructor(meeting, host) {
+    this.#meeting = meeting;
+    let running = /** @type {string[]} */ ([]);
+    onClick($('record'), () => attempt(() => (running.length ? Promise.all(running.map((id) => meeting.api.stopRecording(id))) : this.#start())));
+    meeting.on('draw', ({ room }) => {
+      running = room.recordings.map(({ recording }) => recording);
+      show($('record'), host.can('record') && !meeting.membership?.e2ee);
+      setText(find($('record'), '.label'), running.length ? 'Stop recording' : 'Record');
+    });
+    meeting.onCall('event', ({ type, data }) => {
+      if (!type.startsWith('recording.') || !('recording' in data)) return;
+      if (host.can('record') && ['recording.stopped', ...Object.keys(NEWS)].includes(type)) this.#follow(data.recording);
+      else if (NEWS[type]) toast('recording', NEWS[type], { stays: true });
+    });
+    // The end of the call stops the recording, and no more events arrive.
+    meeting.on('end', () => { if (host.can('record')) for (const id of running) this.#follow(id); });
+  }
+
+  /** Records for one composed video or, if the node cannot compose, as separate files. */
+  async #start() {
+    const { api, room } = this.#meeting;
+    try {
+      await api.startRecording(room, 'grid');
+    } catch (error) {
+      if (!(error instanceof Problem && error.problem === 'transcoder-unavailable')) throw error;
+      await api.startRecording(room);
+      toast('recording', 'This node cannot compose a video, so each participant is recorded as a separate file.');
+    }
+  }
+
+  /** Shows a recording's progress until it is ready or has failed. @param {string} id */
+  async #follow(id) {
+    if (this.#followed.has(id)) return;
+    this.#followed.add(id);
+    const { room } = this.#meeting; // on /call, the next call has another
+    for (let done = false, first = true; !done; first = false) {
+      try {
+        const recording = await this.#meeting.api.recording(id);
+        // It goes on if the user has only left the call.
+        done = recording.state === 'recording' ? !first : this.#report(recording, room);
+      } catch (error) {
+        done = error instanceof Problem && error.status >= 400 && error.status < 500;
+      }
+      if (!done) await new Promise((resolve) => { setTimeout(resolve, POLL_MS); });
+    }
+    this.#followed.delete(id);
+  }
+
+  /** @param {API.Recording} recording @param {string} room @returns {boolean} whether this was its last notice */
+  #report({ state, error, composite }, room) {
+    if (state === 'failed') {
+      toast('recording', `The recording has failed. ${error ?? ''}`, { actions: [this.#pageLink(room)] });
+    } else if (state === 'finishing' || composite?.state === 'queued' || composite?.state === 'composing') {
+      const progress = composite?.state === 'composing' ? `: ${Math.round(100 * composite.progress)} %` : '.';
+      toast('recording', `Preparing the recording${progress}`, { quiet: true });
+      return false;
+    } else if (composite?.url) {
+      toast('recording', 'The recording is ready.', { actions: [link('Watch', localFileURL(this.#meeting.base, composite.url)), this.#pageLink(room)] });
+    } else {
+      const text = composite ? 'The video could not be composed. The separate files are ready.' : 'The recording is ready.';
+      toast('recording', text, { actions: [this.#pageLink(room)] });
+    }
+    return true;
+  }
+
+  /** Returns a link to the recordings page. The token goes through session storage, so that a copied link lacks it. @param {string} room */
+  #pageLink(room) {
+    const { base, token } = this.#meeting;
+    const anchor = Object.assign(link('All recordings', pageLink(base, 'recordings', room)), { rel: 'opener' }); // such a tab inherits the storage
+    anchor.addEventListener('click', () => { new TabValue(`sluice.token:recordings:${room}`).value = token; });
+    return anchor;
+  }
+}
+
+/** @param {string} text @param {string} href */
+const link = (text, href) => Object.assign(createElement('a', 'button secondary', text), { href, target: '_blank' });

@@ -1,0 +1,141 @@
+/**
+ * The parts of /play that /embed does not load: sharing, chat and the live list of publications.
+ * @module
+ */
+import { AdminAPI } from '../client/adminapi.js';
+import { postMessage } from '../shared/chat.js';
+import { canInvite } from '../shared/invites.js';
+import { ChatPanel } from './chat.js';
+import { ShareDialog } from './share.js';
+import { RoomEvents, isMultiplexed } from '../client/roomevents.js';
+import { emptyRoom, reduce } from '../client/room/roster.js';
+import { fetchWithToken } from '../client/token.js';
+
+const TIMEOUT_MS = 8000;
+// Each reader of the events gets one for every viewer that joins or leaves, and streams are limited per address and per
+// room. With more viewers than this, a page reads them only once its user has opened the chat.
+const SMALL_AUDIENCE = 50;
+
+/** PlayerRoom finds out what the viewer's token allows in the room, and follows the room's events if it may. */
+export class PlayerRoom {
+  #url;
+  #name;
+  #api;
+  #choice;
+  #events;
+  #chat;
+  #share;
+  #room = emptyRoom();
+  #token = '';
+  /** @type {string | null} the token whose rights are known or being checked */
+  #checked = null;
+  #allowed = false; // the token may read the events
+  #inUse = false; // the room is known to exist
+  #largeAudience = false;
+  #chatOpened = false;
+  #following = false;
+
+  /** @param {string} base @param {string} room @param {import('./choice.js').PublicationChoice} choice */
+  constructor(base, room, choice) {
+    this.#url = `${base}v1/rooms/${encodeURIComponent(room)}`;
+    this.#name = room;
+    this.#choice = choice;
+    this.#api = new AdminAPI(base, () => this.#token);
+    this.#share = new ShareDialog({ api: this.#api, base, room, publication: () => choice.selected });
+    this.#chat = new ChatPanel((message) => postMessage(`${this.#url}/messages`, this.#token, message), () => {
+      this.#chatOpened = true;
+      this.#follow();
+    });
+    this.#events = new RoomEvents(`${this.#url}/events`, () => this.#token, { socket: !isMultiplexed() });
+    this.#events.addEventListener('event', (event) => this.#onEvent(/** @type {CustomEvent} */ (event).detail));
+    this.#events.addEventListener('refused', () => this.leave());
+  }
+
+  /** Whether the list of publications comes from the room's events. */
+  get known() {
+    return this.#room.known;
+  }
+
+  /**
+   * Takes the token that the gateway has accepted for playing.
+   * @param {string} token '' for none
+   * @param {boolean} inUse the room is known to exist. Listening to one that does not would make the gateway keep a log for it.
+   */
+  async enter(token, inUse) {
+    this.#token = token;
+    this.#inUse ||= inUse;
+    this.#follow();
+    if (token === this.#checked) return;
+    this.#checked = token;
+    const [status, me] = await Promise.all([this.#probe(), token ? this.#api.me(this.#name) : null]);
+    if (token !== this.#checked) return;
+    this.#allowed = status === 200;
+    if (!this.#allowed) this.leave();
+    this.#checked = status === 0 || status >= 500 ? null : token;
+    this.#share.setAccess(token !== '', Boolean(me?.authentication && canInvite(me.grants)));
+    if (this.#allowed) this.#chat.enable(Boolean(me?.name));
+    this.#follow();
+  }
+
+  /** Takes the viewer count of the player's session. @param {number} count */
+  setViewers(count) {
+    this.#inUse = true;
+    this.#largeAudience ||= count > SMALL_AUDIENCE;
+    this.#follow();
+  }
+
+  /** HLS has no viewer count, and its audience may be of any size. */
+  assumeLargeAudience() {
+    this.setViewers(Infinity);
+  }
+
+  /** Sends no request, because it would fail and count towards the limit on failed requests. */
+  enterAnonymously() {
+    this.leave();
+    this.#share.setAccess(false, false);
+  }
+
+  /** Removes everything that needed the token. */
+  leave() {
+    this.#checked = null;
+    this.#allowed = this.#chatOpened = false;
+    this.#unfollow();
+    this.#chat.disable();
+    this.#share.setAccess(true, false);
+  }
+
+  /** @returns {Promise<number>} the status with which the gateway would open the events, or 0 without a response */
+  #probe() {
+    return fetchWithToken(`${this.#url}/events`, this.#token, {
+      method: 'HEAD', signal: AbortSignal.timeout(TIMEOUT_MS), cache: 'no-store', credentials: 'omit',
+    }).then((response) => response.status, () => 0);
+  }
+
+  /** Keeps the events open while they are both allowed and wanted. */
+  #follow() {
+    const wanted = this.#allowed && (this.#chatOpened || (this.#inUse && !this.#largeAudience));
+    if (wanted === this.#following) return;
+    this.#following = wanted;
+    if (wanted) this.#events.start();
+    else this.#unfollow();
+  }
+
+  #unfollow() {
+    this.#events.stop();
+    this.#following = false;
+    this.#room = emptyRoom();
+    this.#choice.update([], '');
+  }
+
+  /** @param {import('../client/room/roster.js').RoomEvent} event */
+  #onEvent(event) {
+    const before = this.#room;
+    const room = reduce(before, event);
+    this.#room = room;
+    if (room.publications !== before.publications || room.program !== before.program) this.#choice.update(room.publications, room.program);
+    if (room.messages !== before.messages) this.#chat.update(room, !before.known);
+    if (!room.ended) return;
+    this.#inUse = this.#largeAudience = false;
+    this.leave();
+  }
+}

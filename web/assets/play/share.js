@@ -1,0 +1,46 @@
+/**
+ * The player's share dialog. Its link and embed code never contain the viewer's own credential.
+ * @module
+ */
+import { InviteDialog } from '../shared/invites.js';
+import { embedCode, pageLink } from '../client/links.js';
+import { $, $input, copyOnClick, parseLocation, show } from '../shared/ui.js';
+
+/** ShareDialog opens from the Share button. */
+export class ShareDialog {
+  /**
+   * @param {object} options
+   * @param {import('../client/adminapi.js').AdminAPI} options.api
+   * @param {string} options.base
+   * @param {string} options.room
+   * @param {() => string} options.publication returns the selected publication, or '' for the program
+   */
+  constructor({ api, base, room, publication }) {
+    const dialog = $('share-dialog', HTMLDialogElement);
+    const [link, code] = [$input('share-link'), $input('share-code')];
+    $('open-share').addEventListener('click', () => {
+      // An audience that is meant for a CDN must not pass on links that open sessions.
+      const options = { publication: publication(), mode: parseLocation('').query.get('mode') === 'hls' ? 'hls' : '' };
+      link.value = pageLink(base, 'play', room, options);
+      code.value = embedCode(pageLink(base, 'embed', room, options));
+      show($('share-with'), typeof navigator.share === 'function');
+      dialog.showModal();
+    });
+    for (const field of [link, code]) field.addEventListener('focus', () => field.select());
+    copyOnClick($('copy-link'), () => link.value);
+    copyOnClick($('copy-code'), () => code.value);
+    $('share-with').addEventListener('click', () => navigator.share({ title: room, url: link.value }).catch(() => {})); // the user may cancel
+    $('invite').addEventListener('click', () => {
+      dialog.close();
+      new InviteDialog({ api, base, room, pages: ['play', 'embed'], viewOnly: true, publication: publication() }).open();
+    });
+    $('share-close').addEventListener('click', () => dialog.close());
+    show($('open-share'), true);
+  }
+
+  /** @param {boolean} mayBePrivate the link alone may not be enough @param {boolean} mayInvite */
+  setAccess(mayBePrivate, mayInvite) {
+    show($('share-note'), mayBePrivate);
+    show($('invite'), mayInvite);
+  }
+}

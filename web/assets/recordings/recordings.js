@@ -1,0 +1,185 @@
+/**
+ * The page /recordings/{room}: start and stop recordings, play, download and delete them.
+ * Fragment: #token=….
+ * @module
+ */
+/** @import * as API from '../../types/api.js' */
+import { AdminAPI } from '../client/adminapi.js';
+import { Credentials } from '../shared/credentials.js';
+import { asProblem } from '../client/problem.js';
+import { RecordingView } from './view.js';
+import { summaryOf, isComposing, isRunning, manifestOf, localFileURL, startText, stateOf, completenessText } from '../shared/recordingformat.js';
+import { $, $input, $select, find, createElement, parseLocation, setText, show, cloneTemplate } from '../shared/ui.js';
+import { KeyedList, drawPill, onClick, problemText, confirmDialog } from '../shared/widgets.js';
+
+const REFRESH_MS = 2000;
+const RUNNING_REFRESH_MS = 1000; // its length is shown in seconds, and the progress of composing
+const BLOB_LIFETIME_MS = 60000; // a browser that prompts for a location reads the blob only afterwards
+
+const { base, room } = parseLocation('recordings');
+const credentials = new Credentials(`recordings:${room}`);
+const api = new AdminAPI(base, () => credentials.token || credentials.adminToken);
+const view = new RecordingView(base);
+const rows = new KeyedList($('recordings'), createRow, drawRow);
+
+/** @type {API.Recording[]} newest first */
+let recordings = [];
+
+// ---- actions -------------------------------------------------------------------
+
+/** Runs an action, shows its error if it fails, and refreshes the list. @param {() => Promise<unknown>} action */
+async function runAction(action) {
+  showMessage($('notice'), '');
+  try {
+    await action();
+  } catch (error) {
+    // The gateway's advice for not-live is written for viewers.
+    showMessage($('notice'), asProblem(error).problem === 'not-live' ? 'The room is not live. A recording can start once the room has a publisher.' : problemText(error));
+    $('notice').scrollIntoView({ block: 'nearest' });
+  }
+  await refresh();
+}
+
+/** @param {API.Recording} r */
+async function remove(r) {
+  if (!await confirmDialog('Delete this recording?', `The files from ${startText(r)} are deleted permanently.`, 'Delete')) return;
+  await runAction(async () => {
+    await api.deleteRecording(r.id);
+    if (view.recording?.id === r.id) view.draw(null);
+  });
+}
+
+async function compose() {
+  const r = view.recording;
+  if (!r) return;
+  if (r.composite?.url && !await confirmDialog('Replace the video?', 'The video in the other layout is deleted. The parts are kept.', 'Replace')) return;
+  await api.composeRecording(r.id, $select('layout').value);
+}
+
+async function saveManifest() {
+  if (!view.recording) return;
+  const text = JSON.stringify(manifestOf(await api.recording(view.recording.id)), null, 1);
+  const href = URL.createObjectURL(new Blob([text, '\n'], { type: 'application/json' }));
+  Object.assign(createElement('a'), { href, download: 'recording.json' }).click();
+  setTimeout(() => URL.revokeObjectURL(href), BLOB_LIFETIME_MS);
+}
+
+// ---- rendering ----------------------------------------------------------------------
+
+/** @param {HTMLElement} element @param {string} text '' hides it */
+function showMessage(element, text) {
+  setText(element, text);
+  show(element, text !== '');
+}
+
+/** @param {string} _id @param {() => API.Recording} item */
+function createRow(_id, item) {
+  const row = cloneTemplate('recording-template');
+  find(row, '.choose').addEventListener('click', () => {
+    draw(item());
+    $('view').focus({ preventScroll: true });
+    view.reveal();
+  });
+  find(row, 'img').addEventListener('error', () => show(find(row, 'img'), false));
+  onClick(find(row, '.act'), () => (isRunning(item()) ? runAction(() => api.stopRecording(item().id)) : remove(item())));
+  return row;
+}
+
+/** @param {HTMLElement} row @param {API.Recording} r */
+function drawRow(row, r) {
+  /** @param {string} selector */
+  const child = (selector) => find(row, selector);
+  const { tone, text } = stateOf(r);
+  drawPill(child('.pill'), tone, text);
+  child('.choose').setAttribute('aria-current', String(r.id === view.recording?.id));
+  setText(child('.when'), startText(r));
+  setText(child('.facts'), summaryOf(r));
+  setText(child('.verdict'), completenessText(r));
+  child('.verdict').classList.toggle('fault', !r.complete);
+  showMessage(child('.error'), r.error ?? '');
+  const action = isRunning(r) ? 'Stop' : 'Delete';
+  setText(child('.act'), action);
+  child('.act').className = `act ${isRunning(r) ? 'danger' : 'secondary'}`;
+  child('.act').setAttribute('aria-label', `${action} the recording from ${startText(r)}`);
+  const thumbnail = r.parts.find((part) => part.thumbnail_url)?.thumbnail_url;
+  const image = find(row, 'img', HTMLImageElement);
+  if (thumbnail && image.src !== localFileURL(base, thumbnail)) {
+    image.src = localFileURL(base, thumbnail);
+    show(image, true);
+  }
+}
+
+/** @param {API.Recording | null} chosen null when there is no recording */
+function draw(chosen) {
+  const focused = document.activeElement;
+  view.draw(chosen);
+  rows.update(recordings, (r) => r.id);
+  show($('ask'), false);
+  show($('board'), true);
+  show($('columns'), chosen !== null);
+  show($('empty'), chosen === null);
+  show($('recorded'), recordings.some(isRunning));
+  show($('start-row'), !recordings.some((r) => isRunning(r) && !r.publication));
+  if (focused && (!focused.isConnected || focused.closest('[hidden]'))) $('title').focus({ preventScroll: true });
+}
+
+/** @param {{items: API.Recording[], unreachable: string[]}} list */
+function drawList({ items, unreachable }) {
+  recordings = items;
+  const partial = unreachable.length > 0;
+  showMessage($('trouble'), partial ? `Recordings may be missing here: no response from ${unreachable.join(', ')}.` : '');
+  // One slow response from a node must not stop playback.
+  draw(items.find((r) => r.id === view.recording?.id) ?? (partial ? view.recording : null) ?? items[0] ?? null);
+}
+
+/** @param {import('../client/problem.js').Problem} error */
+function drawProblem(error) {
+  if (error.status !== 401 && error.status !== 403) {
+    showMessage($('trouble'), `${problemText(error)} This page keeps trying.`);
+    return;
+  }
+  $('video', HTMLVideoElement).pause();
+  for (const id of ['trouble', 'board', 'recorded']) show($(id), false);
+  show($('ask'), true);
+  const unknown = credentials.token ? 'This token is unknown or has expired.' : 'This page needs a token.';
+  setText($('ask-title'), error.status === 401 ? unknown : 'This token does not allow access to these recordings.');
+  $('token').focus();
+}
+
+let latestRequest = 0; // only the response to the latest request is drawn
+let timer = 0;
+
+async function refresh() {
+  const request = ++latestRequest;
+  clearTimeout(timer);
+  try {
+    const list = await api.recordings(room);
+    if (request === latestRequest) drawList(list);
+  } catch (error) {
+    if (request === latestRequest) drawProblem(asProblem(error));
+  }
+  if (request === latestRequest) timer = window.setTimeout(poll, recordings.some((r) => isRunning(r) || isComposing(r)) ? RUNNING_REFRESH_MS : REFRESH_MS);
+}
+
+/** Refreshes the list, unless the page is hidden or the token was rejected. */
+function poll() {
+  if (!document.hidden && ($('ask').hidden || !$('trouble').hidden)) refresh();
+}
+
+// ---- start ------------------------------------------------------------------------------
+
+document.title = `Recordings of ${room} · Sluice`;
+setText($('room'), room);
+onClick($('start'), () => runAction(async () => {
+  const started = await api.startRecording(room, $select('start-layout').value);
+  if ($('video', HTMLVideoElement).paused) view.draw(started);
+}));
+onClick($('compose'), () => runAction(compose));
+onClick($('manifest'), () => runAction(saveManifest));
+$('token-form').addEventListener('submit', (event) => {
+  event.preventDefault();
+  credentials.token = $input('token').value;
+  refresh();
+});
+document.addEventListener('visibilitychange', poll);
+refresh();

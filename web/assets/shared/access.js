@@ -1,0 +1,97 @@
+/**
+ * Chooses the bearer token of the player and the publisher.
+ * @module
+ */
+import { TabValue } from './credentials.js';
+import { Membership } from '../client/room/membership.js';
+import { guestIdentity, tokenFor } from './password.js';
+
+/**
+ * Access provides the bearer token for a page. It exchanges an invite for a room token and renews it, firing "renewed"
+ * with the new token as detail.
+ */
+export class Access extends EventTarget {
+  #base;
+  #room;
+  #credentials;
+  #fallbacks;
+  #token;
+  #invite;
+  #inputCount = 0;
+  /** @type {Membership | null} */
+  #membership = null;
+
+  /**
+   * @param {string} base @param {string} room
+   * @param {import('./credentials.js').Credentials} credentials
+   * @param {string[]} [fallbacks] tokens to try in order if the credentials are missing or rejected; '' means no token
+   */
+  constructor(base, room, credentials, fallbacks = []) {
+    super();
+    this.#base = base;
+    this.#room = room;
+    this.#credentials = credentials;
+    this.#fallbacks = [...new Set(fallbacks)];
+    this.#invite = credentials.invite;
+    this.#token = this.#invite ? '' : credentials.token || (this.#fallbacks.shift() ?? '');
+  }
+
+  /**
+   * @returns {Promise<string>} the current token, or '' if there is none
+   * @throws {import('../client/problem.js').Problem} when joining with the invite fails
+   */
+  async token() {
+    if (!this.#invite) return this.#token;
+    this.#membership ??= await this.#join();
+    return this.#membership.token;
+  }
+
+  async #join() {
+    // A publisher that reloads needs the same identity to get its publication name back.
+    const identity = new TabValue('sluice.guest');
+    identity.value ||= guestIdentity();
+    const membership = new Membership({ base: this.#base, room: this.#room, identity: identity.value, invite: this.#invite });
+    await membership.join();
+    membership.addEventListener('renewed', () => this.dispatchEvent(new CustomEvent('renewed', { detail: membership.token })));
+    return membership;
+  }
+
+  #leave() {
+    this.#membership?.stop();
+    this.#membership = null;
+  }
+
+  /**
+   * Switches to the next credential after the gateway rejected the current one.
+   * @param {import('../client/problem.js').Problem | undefined} problem
+   * @returns {boolean} whether there is another credential to try
+   */
+  next(problem) {
+    if (!problem || ![401, 403].includes(problem.status) || problem.problem === 'room-locked') return false;
+    const joined = this.#membership !== null;
+    this.#leave();
+    if (joined && problem.problem === 'token-expired') return true; // the device slept through the renewal
+    const token = this.#fallbacks.shift();
+    if (token === undefined) return false;
+    this.#invite = '';
+    this.#token = token;
+    return true;
+  }
+
+  /**
+   * Replaces all credentials with the user's input.
+   * @param {string} input a token or the room's password
+   * @returns {Promise<boolean>} false if a later call superseded this one
+   */
+  async useInput(input) {
+    const inputNumber = ++this.#inputCount;
+    const token = await tokenFor(this.#base, this.#room, input);
+    if (inputNumber !== this.#inputCount) return false;
+    this.#leave();
+    this.#credentials.token = token;
+    this.#token = this.#credentials.token;
+    this.#invite = this.#credentials.invite;
+    this.#fallbacks = [];
+    return true;
+  }
+}

@@ -1,0 +1,112 @@
+/**
+ * The message list and the message form of a call and of the player.
+ * @module
+ */
+/** @import { Message } from '../client/room/roster.js' */
+import { Problem, asProblem, problemOf } from '../client/problem.js';
+import { authorOf } from '../client/room/roster.js';
+import { fetchWithToken } from '../client/token.js';
+import { $, $input, createElement, find, setText, show } from './ui.js';
+
+const MESSAGE_TIMEOUT_MS = 8000;
+/** @type {Record<number, string>} */
+const REASONS = { 422: 'the message is too long.', 429: 'too many messages at once.' };
+
+/**
+ * Posts a message to a room.
+ * @param {string} url @param {string} token @param {object} message
+ * @returns {Promise<Response>} @throws {Problem}
+ */
+export async function postMessage(url, token, message) {
+  const response = await fetchWithToken(url, token, {
+    method: 'POST',
+    headers: { 'Content-Type': 'application/json' },
+    body: JSON.stringify(message),
+    signal: AbortSignal.timeout(MESSAGE_TIMEOUT_MS), cache: 'no-store', credentials: 'omit', referrerPolicy: 'no-referrer',
+  }).catch(() => { throw new Problem({ status: 0 }); });
+  if (!response.ok) throw await problemOf(response);
+  return response;
+}
+
+/** Chat draws messages and sends what the user writes. */
+export class Chat {
+  /** @type {Set<string>} ids of the messages on the page */
+  #shownIds = new Set();
+  #sendChat;
+
+  /** @param {(text: string) => Promise<unknown>} sendChat sends a message */
+  constructor(sendChat) {
+    this.#sendChat = sendChat;
+    $('write').addEventListener('submit', (event) => {
+      event.preventDefault();
+      this.#send();
+    });
+  }
+
+  async #send() {
+    const text = $input('text').value.trim();
+    const button = find($('write'), 'button');
+    if (!text || button.ariaDisabled) return;
+    button.ariaDisabled = 'true'; // the disabled attribute would drop the focus
+    show($('write-problem'), false);
+    try {
+      await this.#sendChat(text);
+      $input('text').value = '';
+    } catch (error) {
+      const { status, title } = asProblem(error);
+      setText($('write-problem'), `Not sent: ${REASONS[status] ?? (title || 'the gateway does not respond.')}`);
+      show($('write-problem'), true);
+    } finally {
+      button.ariaDisabled = null;
+    }
+  }
+
+  /**
+   * Appends new messages. The snapshot after a reconnect may repeat messages, which are skipped.
+   * @param {Message[]} messages @param {(message: Message) => boolean} isOwn @param {boolean} markGuests
+   * @returns {number} how many of the new messages are from others
+   */
+  append(messages, isOwn, markGuests) {
+    const list = $('messages');
+    const atEnd = list.scrollHeight - list.scrollTop - list.clientHeight < 40;
+    let added = 0;
+    for (const message of messages) {
+      if (this.#shownIds.has(message.data.id)) continue;
+      this.#shownIds.add(message.data.id);
+      list.append(createMessageRow(message, isOwn(message) ? null : authorOf(message, markGuests)));
+      if (!isOwn(message)) added++;
+    }
+    while (list.children.length > 300) list.firstElementChild?.remove();
+    if (this.#shownIds.size > 1000) this.#shownIds = new Set([...this.#shownIds].slice(-500));
+    show($('chat-empty'), list.children.length === 0);
+    if (atEnd) scrollDown();
+    return added;
+  }
+
+  /** Shows the latest message and puts the cursor into the form. */
+  focus() {
+    scrollDown();
+    $('text').focus({ preventScroll: true });
+  }
+
+  clear() {
+    this.#shownIds.clear();
+    $('messages').replaceChildren();
+  }
+}
+
+function scrollDown() {
+  $('messages').scrollTop = $('messages').scrollHeight;
+}
+
+/** @param {Message} message @param {string | null} author null for the user */
+function createMessageRow(message, author) {
+  const item = createElement('li', author === null ? 'message own' : 'message');
+  const head = createElement('p', 'message-head');
+  const when = new Date(message.time);
+  const time = createElement('time', 'muted', Number.isNaN(when.getTime()) ? '' : when.toLocaleTimeString([], { hour: '2-digit', minute: '2-digit' }));
+  time.setAttribute('datetime', message.time);
+  head.append(createElement('strong', '', author ?? 'You'), time);
+  item.append(head, createElement('p', 'message-text', message.data.text));
+  return item;
+}
