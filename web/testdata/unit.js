@@ -40,7 +40,7 @@ export async function run() {
   equal('bearer', [bearer(''), bearer('t')], [{}, { Authorization: 'Bearer t' }]);
   await truncatedAnswer(await import('../assets/client/session.js'));
   stats(await import('../assets/client/stats.js'));
-  uiHelpers(await import('../assets/shared/ui.js'));
+  uiHelpers(await import('../assets/shared/ui.js'), await import('../assets/client/links.js'), await import('../assets/client/format.js'));
   layout(await import('../assets/meet/tiles/layout.js'));
   roster(await import('../assets/client/room/roster.js'));
   recordingEvents(await import('../assets/client/room/roster.js'));
@@ -230,18 +230,21 @@ function stats(m) {
   ]);
 }
 
-/** @param {typeof import('../assets/shared/ui.js')} m */
-function uiHelpers(m) {
+/**
+ * @param {typeof import('../assets/shared/ui.js')} m @param {typeof import('../assets/client/links.js')} links
+ * @param {typeof import('../assets/client/format.js')} format
+ */
+function uiHelpers(m, { endpoint }, format) {
   /** @param {string} url @param {string} page */
   const at = (url, page) => m.parseLocation(page, new URL(url));
   equal('location', [at('https://x/play/r', 'play'), at('https://x/sub/publish/r.1', 'publish')].map(({ base, room }) => [base, room]),
     [['https://x/', 'r'], ['https://x/sub/', 'r.1']]);
   equal('a room named like the page', at('https://x/play/play', 'play').room, 'play');
   equal('location of the index', at('https://x/sub/?a=b#c', '').base, 'https://x/sub/');
-  equal('endpoint', [m.endpoint('https://x/', 'whep', 'r', ''), m.endpoint('https://x/', 'whip', 'r', 'p')], ['https://x/whep/r', 'https://x/whip/r/p']);
+  equal('endpoint', [endpoint('https://x/', 'whep', 'r', ''), endpoint('https://x/', 'whip', 'r', 'p')], ['https://x/whep/r', 'https://x/whip/r/p']);
   equal('names', ['a', 'A.b_c-9', '.a', '', 'a/b', 'a b', 'x'.repeat(64), 'x'.repeat(65)].map((name) => m.NAME.test(name)),
     [true, true, false, false, false, false, true, false]);
-  equal('number formats', [m.bitrateText(1234567), m.bitrateText(64000), m.bitrateText(null), m.msText(12.4), m.msText(12345), m.percentText(0.012), m.percentText(0), m.secondsText(900), m.secondsText(4000)],
+  equal('number formats', [format.bitrateText(1234567), format.bitrateText(64000), format.bitrateText(null), format.msText(12.4), format.msText(12345), format.percentText(0.012), format.percentText(0), format.secondsText(900), format.secondsText(4000)],
     ['1.2 Mbit/s', '64 kbit/s', '–', '12 ms', '12.3 s', '1.2 %', '0 %', '1 second', '4 seconds']);
 }
 

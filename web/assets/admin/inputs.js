@@ -7,7 +7,8 @@ import { completeMix } from './settings.js';
 import { restrict, showText } from './widgets.js';
 import { pageLink } from '../client/links.js';
 import { asProblem } from '../client/problem.js';
-import { bitrateText, cloneTemplate, find, setText, show } from '../shared/ui.js';
+import { bitrateText } from '../client/format.js';
+import { cloneTemplate, find, setText, show } from '../shared/ui.js';
 import { KeyedList, drawPill, onClick } from '../shared/widgets.js';
 
 const THUMBNAIL_RETRY_MS = 10000; // after the node has said that it cannot make thumbnails

@@ -4,7 +4,8 @@
  */
 /** @import * as API from '../../types/api.js' */
 import { confirmHarmless, notify, onSubmit, showFormProblem, showText } from './widgets.js';
-import { $, $input, $select, cloneTemplate, find, percentText, plainText, setText, show, writeRows } from '../shared/ui.js';
+import { percentText, plainText } from '../client/format.js';
+import { $, $input, $select, cloneTemplate, find, setText, show, writeRows } from '../shared/ui.js';
 import { KeyedList, confirmDialog, count, drawPill, onClick } from '../shared/widgets.js';
 
 /** @typedef {{version?: string, drain?: API.Drain, loading?: boolean}} Details what only the node itself can report */

@@ -9,7 +9,8 @@ import { Chart } from './chart.js';
 import { CAUSES as LAYER_CAUSES } from '../client/layers.js';
 import { bytesText } from '../shared/recordingformat.js';
 import { STEPS, intervalsOf } from './timerange.js';
-import { $, NAME, cloneTemplate, createElement, find, plainText, setText, show } from '../shared/ui.js';
+import { plainText } from '../client/format.js';
+import { $, NAME, cloneTemplate, createElement, find, setText, show } from '../shared/ui.js';
 import { KeyedList } from '../shared/widgets.js';
 
 const MAX_CAUSES = 5;

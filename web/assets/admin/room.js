@@ -7,7 +7,8 @@ import { InputManager, drawToggle } from './inputs.js';
 import { restrict } from './widgets.js';
 import { layerLine } from '../client/layers.js';
 import { pageLink } from '../client/links.js';
-import { bitrateText, find, msText, percentText, setText, show, cloneTemplate } from '../shared/ui.js';
+import { bitrateText, msText, percentText } from '../client/format.js';
+import { find, setText, show, cloneTemplate } from '../shared/ui.js';
 import { KeyedList, count, drawPill, onClick } from '../shared/widgets.js';
 
 /**

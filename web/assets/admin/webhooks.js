@@ -4,7 +4,8 @@
  */
 /** @import * as API from '../../types/api.js' */
 import { confirmHarmless, notify, showText, timeText, unreachableText } from './widgets.js';
-import { $, $button, cloneTemplate, find, msText, setText, show, writeRows } from '../shared/ui.js';
+import { msText } from '../client/format.js';
+import { $, $button, cloneTemplate, find, setText, show, writeRows } from '../shared/ui.js';
 import { KeyedList, count, drawPill, onClick } from '../shared/widgets.js';
 
 /** @typedef {API.DeadLetter & {node: string}} Letter a dead letter's ID is valid only on its node */

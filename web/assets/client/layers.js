@@ -2,7 +2,7 @@
  * Pure functions for video layers: simulcast encodings, size hints and display text.
  * @module
  */
-import { bitrateText, sizeText } from '../shared/ui.js';
+import { bitrateText, sizeText } from './format.js';
 
 /**
  * @typedef {object} Announced an item of the event "layers"

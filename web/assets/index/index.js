@@ -3,10 +3,10 @@
  * @module
  */
 import { Credentials } from '../shared/credentials.js';
-import { pageLink } from '../client/links.js';
 import { asProblem, problemOf } from '../client/problem.js';
 import { fetchWithToken } from '../client/token.js';
-import { $, $input, NAME, copyOnClick, endpoint, createElement, parseLocation, setText, show } from '../shared/ui.js';
+import { endpoint, pageLink } from '../client/links.js';
+import { $, $input, NAME, copyOnClick, createElement, parseLocation, setText, show } from '../shared/ui.js';
 
 const REFRESH_MS = 2000;
 

@@ -3,7 +3,8 @@
  * @module
  */
 import { Direct } from '../client/direct/direct.js';
-import { $, bitrateText, setText, show } from '../shared/ui.js';
+import { bitrateText } from '../client/format.js';
+import { $, setText, show } from '../shared/ui.js';
 
 /** @param {import('./meeting.js').Meeting} meeting */
 export function connectDirectly(meeting) {

@@ -7,7 +7,8 @@ import { showWarning } from './status.js';
 import { canShareScreen, capture, noticeForCapture } from '../client/publisher/capture.js';
 import { isScreen } from '../client/room/roster.js';
 import { dismiss, toast } from './toasts.js';
-import { $, $button, find, secondsText, setText, show } from '../shared/ui.js';
+import { secondsText } from '../client/format.js';
+import { $, $button, find, setText, show } from '../shared/ui.js';
 
 /** The track of each device, and what the user is told when a moderator mutes it and lifts the mute. */
 const DEVICES = /** @type {const} */ ({

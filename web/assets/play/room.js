@@ -3,7 +3,7 @@
  * @module
  */
 import { AdminAPI } from '../client/adminapi.js';
-import { postMessage } from '../shared/chat.js';
+import { postMessage } from '../client/room/messages.js';
 import { canInvite } from '../shared/invites.js';
 import { ChatPanel } from './chat.js';
 import { ShareDialog } from './share.js';

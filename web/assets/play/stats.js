@@ -4,7 +4,8 @@
  */
 import { causeText, layerText } from '../client/layers.js';
 import { received } from '../client/stats.js';
-import { $, bitrateText, msText, percentText, plainText, show, sizeText, writeRows } from '../shared/ui.js';
+import { bitrateText, msText, percentText, plainText, sizeText } from '../client/format.js';
+import { $, show, writeRows } from '../shared/ui.js';
 
 const DRAW_MS = 1000;
 

@@ -6,7 +6,8 @@
 import { PAUSED } from '../client/layers.js';
 import { rejectedKinds } from '../client/sdp.js';
 import { SOUND_ONLY, noticeForMissingVideo } from '../client/stats.js';
-import { $, secondsText, setText, show } from '../shared/ui.js';
+import { secondsText } from '../client/format.js';
+import { $, setText, show } from '../shared/ui.js';
 
 const FIRST_FRAME_TIMEOUT_MS = 3000; // explain why there is no video this long after connecting
 const EXPLAIN_MS = 2000;

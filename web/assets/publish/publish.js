@@ -14,11 +14,10 @@ import { INSECURE, LevelMeter, canCapture, canShareScreen, capture, noticeForCap
 import { Credentials } from '../shared/credentials.js';
 import { InviteDialog, canInvite } from '../shared/invites.js';
 import { demandText, layerName } from '../client/layers.js';
-import { pageLink } from '../client/links.js';
 import { sent } from '../client/stats.js';
-import {
-  $, $button, $input, $select, NAME, bitrateText, copyOnClick, endpoint, find, msText, percentText, parseLocation, plainText, secondsText, setText, show, sizeText, writeRows,
-} from '../shared/ui.js';
+import { bitrateText, msText, percentText, plainText, secondsText, sizeText } from '../client/format.js';
+import { endpoint, pageLink } from '../client/links.js';
+import { $, $button, $input, $select, NAME, copyOnClick, find, parseLocation, setText, show, writeRows } from '../shared/ui.js';
 import { newDiagnostics, note } from '../client/connection.js';
 import { Publisher, sendableCodecs } from '../client/publisher/whip.js';
 

@@ -3,30 +3,12 @@
  * @module
  */
 /** @import { Message } from '../client/room/roster.js' */
-import { Problem, asProblem, problemOf } from '../client/problem.js';
+import { asProblem } from '../client/problem.js';
 import { authorOf } from '../client/room/roster.js';
-import { fetchWithToken } from '../client/token.js';
 import { $, $input, createElement, find, setText, show } from './ui.js';
 
-const MESSAGE_TIMEOUT_MS = 8000;
 /** @type {Record<number, string>} */
 const REASONS = { 422: 'the message is too long.', 429: 'too many messages at once.' };
-
-/**
- * Posts a message to a room.
- * @param {string} url @param {string} token @param {object} message
- * @returns {Promise<Response>} @throws {Problem}
- */
-export async function postMessage(url, token, message) {
-  const response = await fetchWithToken(url, token, {
-    method: 'POST',
-    headers: { 'Content-Type': 'application/json' },
-    body: JSON.stringify(message),
-    signal: AbortSignal.timeout(MESSAGE_TIMEOUT_MS), cache: 'no-store', credentials: 'omit', referrerPolicy: 'no-referrer',
-  }).catch(() => { throw new Problem({ status: 0 }); });
-  if (!response.ok) throw await problemOf(response);
-  return response;
-}
 
 /** Chat draws messages and sends what the user writes. */
 export class Chat {

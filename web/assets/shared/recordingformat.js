@@ -3,7 +3,7 @@
  * @module
  */
 /** @import * as API from '../../types/api.js' */
-import { msText, sizeText } from './ui.js';
+import { msText, sizeText } from '../client/format.js';
 import { count } from './widgets.js';
 
 /** @type {Record<string, {text: string, tone: string}>} */

@@ -8,7 +8,7 @@ import { engineFor, fetchIndex, indexURL } from './hlsindex.js';
 import { HLSPlayer } from './hlsplayer.js';
 import { asProblem } from '../problem.js';
 import { rejectedKinds } from '../sdp.js';
-import { endpoint } from '../../shared/ui.js';
+import { endpoint } from '../links.js';
 import { Player } from './whep.js';
 
 const CONNECT_MS = 4000; // from the answer; enough to try the direct paths and then TURN

@@ -4,7 +4,7 @@
  * @module
  */
 /** @import { Problem } from '../problem.js' */
-import { postMessage } from '../../shared/chat.js';
+import { postMessage } from './messages.js';
 import { LocalParticipant } from './participant.js';
 import { Receiver } from './receiver.js';
 import { emptyRoom, keyOf, reduce, withoutMix } from './roster.js';
