@@ -11,8 +11,8 @@ func TestTokensAreSentInOnePlace(t *testing.T) {
 	header := regexp.MustCompile(`\bbearer\(|Authorization`)
 	allowed := []string{
 		"client/token.js",
-		"client/room/membership.js", // the renewal cannot wait for itself
-		"client/player/hlsplayer.js",  // the playlists that hls.js loads; after a rejection, playback restarts with the current token
+		"client/room/membership.js",  // the renewal cannot wait for itself
+		"client/player/hlsplayer.js", // the playlists that hls.js loads; after a rejection, playback restarts with the current token
 	}
 	sources(t, func(name string, content []byte) {
 		if header.Match(content) && !slices.Contains(allowed, name) {

@@ -4,6 +4,10 @@
 // which is embedded if scripts/hlsjs has put it into third_party before the build.
 // Otherwise the player loads it from Config.HLSJSURL.
 //
+// In assets, each page has a folder, and shared holds what several pages use. The folder
+// client holds the player, the publisher and the room logic, and imports nothing from
+// outside itself. No page imports from another.
+//
 // A page is identical for every room; its script reads the room from the URL. New makes
 // three changes: it inserts the ffmpeg command into the index and the source of hls.js
 // into the player, and it adds a version to the asset paths, so that browsers can cache

@@ -296,6 +296,11 @@ func TestAssetPaths(t *testing.T) {
 		{"/assets/style.css", http.StatusOK, "no-cache"},
 		{"/assets/of-another-release/style.css", http.StatusOK, "no-cache"},
 		{"/below/assets/style.css", http.StatusOK, "no-cache"},
+		{"/assets/client/player/whep.js", http.StatusOK, "no-cache"},
+		{"/assets/of-another-release/client/player/whep.js", http.StatusOK, "no-cache"},
+		{"/assets/client/player", http.StatusNotFound, ""},
+		{"/assets/README.md", http.StatusNotFound, ""},
+		{"/assets/v/play/play.html", http.StatusNotFound, ""},
 		{"/assets/", http.StatusNotFound, ""},
 		{"/assets/none.js", http.StatusNotFound, ""},
 		{"/assets/v/", http.StatusNotFound, ""},
@@ -309,6 +314,21 @@ func TestAssetPaths(t *testing.T) {
 		response := get(t, pages.Assets, http.MethodGet, tt.target)
 		if response.StatusCode != tt.status || response.Header.Get("Cache-Control") != tt.cache {
 			t.Errorf("%s: status %d, cache %q; want %d, %q", tt.target, response.StatusCode, response.Header.Get("Cache-Control"), tt.status, tt.cache)
+		}
+	}
+}
+
+// Released manuals and error pages name these URLs, and a player that stays open during an
+// upgrade may load hls.js afterwards.
+func TestReleasedAssetURLs(t *testing.T) {
+	pages := newPages(t)
+	names := []string{"icon.svg", "style.css"}
+	if web.EmbedsHLSJS() {
+		names = append(names, "hls.js.LICENSE.txt", "of-another-release/hls.min.js")
+	}
+	for _, name := range names {
+		if got := get(t, pages.Assets, http.MethodGet, "/assets/"+name).StatusCode; got != http.StatusOK {
+			t.Errorf("%s: got status %d, want 200", name, got)
 		}
 	}
 }
@@ -431,6 +451,24 @@ func imports(t *testing.T, files map[string][]byte, name string, found map[strin
 	}
 }
 
+// TestImportsBetweenFolders also covers dynamic imports and imports of types.
+func TestImportsBetweenFolders(t *testing.T) {
+	specifier := regexp.MustCompile(`(?:from |import[ (])'(\.[^']+)'`)
+	sources(t, func(name string, content []byte) {
+		from, _, _ := strings.Cut(name, "/")
+		allowed := []string{from, "client", ".."} // the API's types are in ../types
+		if from != "client" {
+			allowed = append(allowed, "shared")
+		}
+		for _, match := range specifier.FindAllSubmatch(content, -1) {
+			to, _, _ := strings.Cut(path.Join(path.Dir(name), string(match[1])), "/")
+			if !slices.Contains(allowed, to) {
+				t.Errorf("%s imports %s, want only imports from %v", name, match[1], allowed)
+			}
+		}
+	})
+}
+
 func TestReferencedElementsExist(t *testing.T) {
 	files := make(map[string][]byte)
 	sources(t, func(name string, content []byte) { files[name] = content })
@@ -445,6 +483,9 @@ func TestReferencedElementsExist(t *testing.T) {
 	}
 	for page, names := range scripts {
 		for _, name := range names {
+			if files[name] == nil {
+				t.Errorf("%s does not exist", name)
+			}
 			for _, match := range lookup.FindAllSubmatch(files[name], -1) {
 				if !bytes.Contains(files[path.Join(page, page+".html")], []byte(`id="`+string(match[1])+`"`)) {
 					t.Errorf("%s refers to #%s, which %s.html lacks", name, match[1], page)
