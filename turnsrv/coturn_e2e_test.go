@@ -27,6 +27,7 @@ import (
 
 	udpsocket "github.com/sluicemedia/sluice/internal/base/udp"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
+	sessions "github.com/sluicemedia/sluice/session"
 	"github.com/sluicemedia/sluice/turnsrv"
 )
 
@@ -113,7 +114,7 @@ func echo(t *testing.T) netip.AddrPort {
 // size holds only about ten milliseconds of the load.
 func enlargeBuffers(t *testing.T, c *net.UDPConn) {
 	t.Helper()
-	if err := udpsocket.SetBuffers(c, session.SocketBuffer); err != nil {
+	if err := udpsocket.SetBuffers(c, sessions.SocketBuffer); err != nil {
 		t.Fatal(err)
 	}
 }
