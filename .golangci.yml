@@ -101,7 +101,10 @@ linters:
         linters: [contextcheck]
       - text: deliver->send
         linters: [contextcheck]
-      - path: ^(cluster/|internal/broadcast/transcode/|internal/broadcast/hls/packager/|internal/test/e2e/broadcast/transcode|internal/test/integration/limits/shared_|session/data_limits).*_test\.go
+      # It uses the context of the http.Request that api.Request embeds.
+      - text: locateAndAuthorize->catchUp
+        linters: [contextcheck]
+      - path: ^(cluster/|internal/broadcast/transcode/|internal/broadcast/hls/packager/|internal/test/e2e/transcode/|internal/test/integration/limits/shared_|session/data_limits).*_test\.go
         # The functions passed to simulate and the like are test bodies, not helpers.
         linters: [thelper]
       - source: sim\.Run\(

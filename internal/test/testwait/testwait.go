@@ -20,7 +20,7 @@ func Limit(limit time.Duration) time.Duration {
 
 // Size returns short in make test and full in make test-long.
 func Size[T ~int | ~int64](short, full T) T {
-	if os.Getenv("SLUICE_LONG") != "" { //nolint:forbidigo // only tests import this package
+	if os.Getenv("SLUICE_LONG") != "" {
 		return full
 	}
 	return short

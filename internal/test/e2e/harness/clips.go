@@ -26,7 +26,11 @@ import (
 // Package adapt checks the same limits on a virtual clock.
 
 // The layers, identified by width.
-const LowLayer, MiddleLayer, HighLayer = 160, 320, 640
+const (
+	LowLayer    = 160
+	MiddleLayer = 320
+	HighLayer   = 640
+)
 
 // SteadyVideo returns two seconds of H.264 at a constant rate, with keyframes as large
 // as a live encoder's.

@@ -1,6 +1,6 @@
 //go:build e2e && long && bench && linux
 
-package broadcast_test
+package transcode_test
 
 import (
 	"context"

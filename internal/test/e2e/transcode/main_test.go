@@ -1,7 +1,7 @@
 //go:build e2e && linux
 
-// Package broadcast_test tests HLS, transcoding and mixes.
-package broadcast_test
+// Package transcode_test tests rungs, their workers and mixes.
+package transcode_test
 
 import (
 	"testing"

@@ -1,6 +1,6 @@
 //go:build e2e && long && linux
 
-package broadcast_test
+package hls_test
 
 import (
 	"bufio"

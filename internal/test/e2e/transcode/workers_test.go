@@ -1,6 +1,6 @@
 //go:build e2e && long && linux
 
-package broadcast_test
+package transcode_test
 
 import (
 	"fmt"
