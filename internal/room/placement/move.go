@@ -32,6 +32,14 @@ type adoptRequest struct {
 // the outcome to decide whether its publishers may stay.
 func (o *Owner) Move(ctx context.Context, from cluster.Owner, to cluster.Member) (owner cluster.Owner, err error) {
 	room := from.Room
+	done, err := o.beginMove(ctx, room)
+	if err != nil {
+		return owner, err
+	}
+	defer done()
+	if current, owned := o.node.Registry.Owner(room); owned && from.Node != "" && current.Epoch > from.Epoch {
+		return current, cluster.ErrConflict
+	}
 	if o.isActive(room) {
 		if err := o.rpc.CallWithin(ctx, adoptTimeout, to.Node, pathAdopt, adoptRequest{Room: room, From: o.node.ID}); err != nil {
 			return owner, fmt.Errorf("%w: %w", noderpc.ErrUnreachable, err)
@@ -52,6 +60,32 @@ func (o *Owner) Move(ctx context.Context, from cluster.Owner, to cluster.Member)
 	}
 	recordings.Commit()
 	return owner, nil
+}
+
+// beginMove waits until no other move of the room is in progress. A second one would discard
+// the recordings that the first has handed over, and close the publishers when it fails.
+func (o *Owner) beginMove(ctx context.Context, room string) (done func(), err error) {
+	for {
+		o.mu.Lock()
+		other, busy := o.moving[room]
+		if !busy {
+			o.moving[room] = make(chan struct{})
+		}
+		o.mu.Unlock()
+		if !busy {
+			return func() {
+				o.mu.Lock()
+				defer o.mu.Unlock()
+				close(o.moving[room])
+				delete(o.moving, room)
+			}, nil
+		}
+		select {
+		case <-other:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
 }
 
 // moveWithLog changes the room's owner while its events are on hold.

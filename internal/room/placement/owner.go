@@ -59,7 +59,8 @@ type Owner struct {
 	owned   *ownedRooms
 	changed *workset.Set // rooms to reconcile
 
-	mu             sync.Mutex // guards changedMembers
+	mu             sync.Mutex               // guards moving and changedMembers
+	moving         map[string]chan struct{} // by room; closed when its move has ended
 	changedMembers []cluster.Member
 
 	// Only Run uses these.
@@ -72,7 +73,7 @@ func NewOwner(cfg OwnerConfig) *Owner {
 	o := &Owner{
 		node: cfg.Node, rpc: cfg.RPC, placer: cfg.Placer, edges: cfg.Edges, sfu: cfg.SFU, sessions: cfg.Sessions,
 		roomLog: cfg.RoomLog, recordings: cfg.Recordings, log: cfg.Log,
-		owned: newOwnedRooms(), changed: workset.New(), incarnations: map[string]uint64{},
+		owned: newOwnedRooms(), changed: workset.New(), incarnations: map[string]uint64{}, moving: map[string]chan struct{}{},
 	}
 	noderpc.Handle(cfg.RPC, pathAdopt, func(ctx context.Context, r adoptRequest) (err error) {
 		if !r.Moved { // otherwise the tentative recordings are those that came with the room

@@ -167,3 +167,27 @@ func TestRecordingMovesAwayFromItsPublisher(t *testing.T) {
 		}
 	})
 }
+
+// An operator moves a room while a drain is moving it.
+func TestRecordingSurvivesConcurrentMoves(t *testing.T) {
+	t.Parallel()
+	for _, delay := range []time.Duration{0, 5 * time.Millisecond, 100 * time.Millisecond} {
+		sim.Run(t, func(t *testing.T) {
+			nodes := fixture.StartNodes(t, 2, fixture.WithRecording)
+			a := fixture.RecordingClient{T: t, Node: nodes[0]}
+			a.Publish()
+			id := fixture.Decode[fixture.RecordingJSON](t, a.Do(201, "POST", fixture.DemoRecordings, "")).ID
+			time.Sleep(time.Second)
+			nodes[0].Drain(time.Minute)
+			time.Sleep(delay)
+			if got := nodes[0].DoJSON(t, "POST", "/v1/rooms/demo/move", "", `{"to":"n2"}`); got.StatusCode != 200 && got.StatusCode != 409 {
+				t.Fatalf("got %d %s, want 200 or 409", got.StatusCode, got.Body)
+			}
+			time.Sleep(10 * time.Second)
+			a.Do(200, "POST", "/v1/recordings/"+id+"/stop", "")
+			if list := a.Await("the recording is ready", fixture.AllEnded); len(list) != 1 || !list[0].Complete {
+				t.Errorf("after %v: got %+v, want one complete recording", delay, list)
+			}
+		})
+	}
+}
