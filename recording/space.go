@@ -69,13 +69,16 @@ func (g *spaceGuard) freeWhileFinishing() (free int64, known bool) {
 // is the first, and the space that was kept for its copy then goes to the others.
 func (g *spaceGuard) stopOversized() {
 	running := make(map[*entry]Manifest)
-	var copied int64 // see freeWhileFinishing; read before the disk, because the job may end in between
+	var copied int64  // see freeWhileFinishing; read before the disk, because the job may end in between
+	var waiting int64 // the largest copy that has yet to start
 	g.table.mu.Lock()
 	for e := range g.table.active {
 		if e.recorder != nil && !e.stopping {
 			running[e] = e.info()
 		} else if e.job == jobFinish {
 			copied += e.Bytes
+		} else if e.State == Recording || e.State == Finishing {
+			waiting = max(waiting, e.info().Bytes)
 		}
 	}
 	if len(running) == 0 {
@@ -87,10 +90,16 @@ func (g *spaceGuard) stopOversized() {
 	}
 	free, known := diskspace.Free(g.dir)
 	for e, m := range running {
-		if known && free+copied-m.Bytes < g.minFree {
+		if known && g.mustStop(m.Bytes, free, copied, waiting) {
 			g.log.Error("stopping a recording: the disk is too full", "recording", m.ID, "room", m.Room, "bytes", m.Bytes, "free", free)
 			g.table.change(func() { g.restartFree[m.Room] = g.minFree + m.Bytes*3/2 })
 			g.table.stopRecorder(e, recorder.Disk)
 		}
 	}
+}
+
+// mustStop reports whether a running recording of a size has to stop. While other recordings
+// are copied or wait for that, it may use half of MinFree, which their end gives back.
+func (g *spaceGuard) mustStop(size, free, copied, waiting int64) bool {
+	return free+copied-size < g.minFree || free-waiting < g.minFree/2
 }
