@@ -37,8 +37,8 @@ func (o *Owner) Move(ctx context.Context, from cluster.Owner, to cluster.Member)
 		return owner, err
 	}
 	defer done()
-	if current, owned := o.node.Registry.Owner(room); owned && from.Node != "" && current.Epoch > from.Epoch {
-		return current, cluster.ErrConflict
+	if current, owned := o.node.Registry.Owner(room); owned && (current.Epoch > from.Epoch || from.Node != o.node.ID) {
+		return current, cluster.ErrConflict // it has moved, and only its owner has the log and the recordings
 	}
 	if o.isActive(room) {
 		if err := o.rpc.CallWithin(ctx, adoptTimeout, to.Node, pathAdopt, adoptRequest{Room: room, From: o.node.ID}); err != nil {

@@ -180,8 +180,14 @@ func (o *Owner) reclaim(ctx context.Context, name string) {
 	}
 	if _, err := o.placer.Claim(ctx, name); err != nil && ctx.Err() == nil {
 		o.log.Warn("room could not be reclaimed", "room", name, "err", err)
-		o.changed.Add(name)
+		o.retryLater(name)
 	}
+}
+
+// retryLater reconciles a room again after a pause, because a call to a node that is down
+// fails at once.
+func (o *Owner) retryLater(name string) {
+	time.AfterFunc(100*time.Millisecond, func() { o.changed.Add(name) })
 }
 
 // offerPublishers asks a room's owner to pull the local publishers.
@@ -192,7 +198,7 @@ func (o *Owner) offerPublishers(ctx context.Context, owner cluster.Owner) {
 	}
 	if err := o.rpc.CallWithin(ctx, noderpc.CallTimeout, owner.Node, pathAdopt, adoptRequest{Room: owner.Room, From: o.node.ID, Moved: true}); err != nil {
 		o.log.Warn("the room's owner does not pull the local publishers yet", "room", owner.Room, "node", owner.Node, "err", err)
-		o.changed.Add(owner.Room)
+		o.retryLater(owner.Room)
 		return
 	}
 	o.owned.markTransferred(owner.Room, owner.Epoch)

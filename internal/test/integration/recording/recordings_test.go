@@ -3,6 +3,7 @@ package recording_test
 import (
 	"crypto/sha256"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -180,7 +181,7 @@ func TestRecordingSurvivesConcurrentMoves(t *testing.T) {
 			time.Sleep(time.Second)
 			nodes[0].Drain(time.Minute)
 			time.Sleep(delay)
-			if got := nodes[0].DoJSON(t, "POST", "/v1/rooms/demo/move", "", `{"to":"n2"}`); got.StatusCode != 200 && got.StatusCode != 409 {
+			if got := nodes[0].DoJSON(t, "POST", "/v1/rooms/demo/move", "", `{"to":"n2"}`); got.StatusCode != http.StatusOK && got.StatusCode != http.StatusConflict {
 				t.Fatalf("got %d %s, want 200 or 409", got.StatusCode, got.Body)
 			}
 			time.Sleep(10 * time.Second)
