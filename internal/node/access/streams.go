@@ -37,7 +37,8 @@ func (a *Authority) WatchRoom(p Principal, room string, listed bool) (over <-cha
 
 // checkStreams ends the unlisted streams of callers that have to wait, until ctx ends.
 func (a *Authority) checkStreams(ctx context.Context) {
-	again := map[string]bool{} // rooms with streams that depend on presence
+	// again has, by room, the streams that depend on presence, and whether the last check found it.
+	again := map[string]map[*Principal]bool{}
 	ticker := time.NewTicker(streamRecheckInterval)
 	defer ticker.Stop()
 	for {
@@ -47,7 +48,6 @@ func (a *Authority) checkStreams(ctx context.Context) {
 			for name := range again {
 				a.unchecked.Add(name)
 			}
-			clear(again)
 			continue
 		case <-ctx.Done():
 			return
@@ -59,15 +59,18 @@ func (a *Authority) checkStreams(ctx context.Context) {
 			return
 		}
 		for name := range names {
-			room := lookupRoom(a.registry, name)
+			room, present := lookupRoom(a.registry, name), map[*Principal]bool{}
 			a.leases.endIf(leaseKey{byRoom, name}, func(b bearer, _ string) bool {
 				p := b.unlisted
 				if p == nil || !room.WaitingRoom || a.isAdmitted(*p, name) || a.skipsWaiting(*p, room) {
 					return false
 				}
-				again[name] = true
-				return !a.isPresent(ctx, *p, name)
+				present[p] = a.isPresent(ctx, *p, name)
+				return !present[p] && !again[name][p] // a single miss may be a failed call to another node
 			})
+			if again[name] = present; len(present) == 0 {
+				delete(again, name)
+			}
 		}
 	}
 }
