@@ -4,7 +4,8 @@ import (
 	"bufio"
 	"net"
 	"net/http"
-	"sync"
+
+	"github.com/sluicemedia/sluice/internal/base/chanlock"
 )
 
 // corkHijacker wraps a hijacked connection in a corkConn. Without it, every WebSocket
@@ -32,8 +33,8 @@ const maxCorked = 32 << 10
 type corkConn struct {
 	net.Conn
 
-	mu  sync.Mutex // guards buf; held during writes to keep them in order
-	buf []byte     // nil while uncorked
+	mu  chanlock.Mutex // guards buf; held during writes to keep them in order
+	buf []byte         // nil while uncorked
 }
 
 // Write implements net.Conn.
