@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"sync"
 	"testing"
 
 	"github.com/pion/ice/v4"
@@ -15,6 +16,9 @@ import (
 	"github.com/sluicemedia/sluice/internal/test/memnet"
 )
 
+// loopbackNet is shared, because vnet.NewNet is not safe for concurrent use.
+var loopbackNet = sync.OnceValues(func() (*vnet.Net, error) { return vnet.NewNet(&vnet.NetConfig{}) })
+
 // Settings returns pion's settings for a client on the test's network. In a simulated
 // test, the client has only UDP.
 func Settings(t testing.TB) (s webrtc.SettingEngine) {
@@ -23,7 +27,7 @@ func Settings(t testing.TB) (s webrtc.SettingEngine) {
 	if w == nil {
 		return s
 	}
-	loopback, err := vnet.NewNet(&vnet.NetConfig{})
+	loopback, err := loopbackNet()
 	if err != nil {
 		t.Fatal(err)
 	}
