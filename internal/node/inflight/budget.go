@@ -17,8 +17,9 @@ import (
 )
 
 const (
-	// A request on a connection with busyRequests others is refused instead of displacing
-	// one of its own account that is younger than minAge, which exceeds the wait for a part.
+	// A request on a connection with busyRequests others, in progress or evicted in a row, is
+	// refused instead of displacing one of its own account that is younger than minAge, which
+	// exceeds the wait for a part.
 	busyRequests = 8
 	minAge       = time.Second
 
@@ -131,7 +132,7 @@ func (b *Budget) victim(newcomer *hold) *hold {
 		largest = b.bySubnet.accounts[inRoom.key]
 	}
 	oldest := largest.holds.Front().Value.(*hold) //nolint:forcetypeassert // nothing else is stored
-	if c := newcomer.conn; oldest.key == newcomer.key && c != nil && c.requests > busyRequests && newcomer.since.Sub(oldest.since) < minAge {
+	if c := newcomer.conn; oldest.key == newcomer.key && c != nil && c.requests+c.failures > busyRequests && newcomer.since.Sub(oldest.since) < minAge {
 		return newcomer
 	}
 	return oldest

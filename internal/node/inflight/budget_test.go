@@ -223,3 +223,20 @@ func BenchmarkHold(b *testing.B) {
 		release()
 	}
 }
+
+// Otherwise each request of a flood on many connections would be handled before it is evicted.
+func TestRepeatedEvictionsLeadToRefusals(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := New(connSize + 2*requestSize)
+		c := connect(t, b, 1)
+		for range busyRequests + 2 {
+			c.park("a")
+		}
+		if !c.park("a").isEvicted() {
+			t.Error("the request displaced another, want it refused")
+		}
+		if time.Sleep(minAge); c.park("a").isEvicted() {
+			t.Error("the request was refused, want it to displace an old one")
+		}
+	})
+}

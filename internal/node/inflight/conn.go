@@ -21,6 +21,7 @@ type conn struct {
 
 	// Budget.mu guards these.
 	requests  int     // including evicted ones
+	failures  int     // evicted requests that have ended since the last one that was served
 	charged   []*hold // the others, oldest first
 	hijacked  bool    // the server no longer reports its state, so it ends with its request
 	forgotten bool

@@ -125,13 +125,17 @@ func sizeOf(r *http.Request) int64 {
 func (b *Budget) release(h *hold) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if h.element == nil {
+	evicted := h.element == nil
+	if evicted {
 		b.leaving -= h.size
 	} else {
 		b.discharge(h)
 		b.used -= h.size
 	}
 	if c := h.conn; c != nil {
+		if c.failures++; !evicted {
+			c.failures = 0
+		}
 		switch c.requests--; {
 		case c.requests > 0 || c.forgotten:
 		case c.hijacked:
