@@ -47,7 +47,7 @@ func (s *Server) serve(w http.ResponseWriter, raw *http.Request, params httprout
 
 	var problemType string
 	if err != nil && out.status == 0 {
-		if route.Frequent {
+		if route.Frequent && !errors.Is(err, inflight.ErrEvicted) { // a refusal in a flood must be cheap
 			setCommonHeaders(w.Header(), id)
 		}
 		if err = s.limitFailures(out, r, route, err); err != nil {
