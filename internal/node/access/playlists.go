@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"fmt"
@@ -124,8 +125,9 @@ func (l *Playlists) verify(ctx context.Context, key, room string) (Principal, er
 		return Principal{}, errKeyInvalid
 	case !time.Now().Before(time.UnixMilli(content.Until)):
 		return Principal{}, errKeyExpired
-	case !a.holds(ctx, func() bool { return content.Room == generation(lookupRoom(a.registry, room)) }):
-		return Principal{}, errKeyRoom
+	}
+	if same, err := a.evaluate(ctx, func() bool { return content.Room == generation(lookupRoom(a.registry, room)) }); !same {
+		return Principal{}, cmp.Or[error](err, errKeyRoom)
 	}
 	p := Principal{lineage: content.Lineage}
 	p.TokenID, p.Identity, p.Issued, p.Expires = content.TokenID, content.Identity, content.Issued, content.Expires

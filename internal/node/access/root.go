@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -40,26 +41,36 @@ func (a *Authority) Check(p Principal) (Principal, error) {
 
 // checkCurrent is Check for a credential that another node may have just issued.
 func (a *Authority) checkCurrent(ctx context.Context, p Principal) (checked Principal, err error) {
-	a.holds(ctx, func() bool {
+	_, stale := a.evaluate(ctx, func() bool {
 		checked, err = a.Check(p)
 		return err == nil || errors.Is(err, errRevoked)
 	})
-	return checked, err
+	return checked, cmp.Or(stale, err)
 }
 
 // holds evaluates a condition on the registry. If it is false, holds catches up
 // with the leader and evaluates it again, so that a password, invite or public room
 // works on every node as soon as its write is acknowledged.
 func (a *Authority) holds(ctx context.Context, condition func() bool) bool {
+	result, _ := a.evaluate(ctx, condition)
+	return result
+}
+
+// evaluate is like holds, but returns cluster.ErrNoLeader if the node cannot catch up. It is
+// for credentials that the cluster has signed, which a client discards after a 401.
+func (a *Authority) evaluate(ctx context.Context, condition func() bool) (bool, error) {
 	if condition() {
-		return true
+		return true, nil
 	}
 	if len(a.registry.Members()) < 2 || !a.syncs.Allow() {
-		return false
+		return false, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
 	defer cancel()
-	return a.registry.Sync(ctx) == nil && condition()
+	if a.registry.Sync(ctx) != nil {
+		return false, cluster.ErrNoLeader
+	}
+	return condition(), nil
 }
 
 // rootGrants returns what the root of a room token allows now.

@@ -18,6 +18,7 @@ import (
 	registry "github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -234,4 +235,24 @@ func (c *laggingCluster) checkWithoutQuorum(t *testing.T) {
 	if resp := follower.Do(t, "DELETE", "/v1/rooms/none", nil, ""); resp.StatusCode != http.StatusUnauthorized {
 		t.Errorf("without a token: got %d %s, want 401 before any request to the leader", resp.StatusCode, resp.Body)
 	}
+}
+
+// A client gives up after a 401, but tries another node after a 503.
+func TestIsolatedNodeDoesNotRejectNewCredentials(t *testing.T) {
+	t.Parallel()
+	sim.Run(t, func(t *testing.T) {
+		nodes := fixture.StartNodes(t, 2, fixture.WithKeys(t))
+		here, there := fixture.Room{T: t, Node: nodes[0]}, fixture.Room{T: t, Node: nodes[1]}
+		time.Sleep(time.Minute) // both have the signing key
+		heal := sim.Network(t).Partition(nodes[1].Host())
+		nodes[0].CreateRoom(t, "all-admin-key", fixture.DemoRoomJSON)
+		here.Set(`{"hls":true}`)
+		token := here.Guest("ann")
+		there.Offer("registry-unavailable", "/whep/demo", token)
+		there.Call("registry-unavailable", "GET", fixture.HLSIndex+fixture.HLSKey(here, token, ""), "", "")
+		there.Offer("invalid-token", "/whep/demo", "not-a-token")
+		heal()
+		time.Sleep(10 * time.Second)
+		there.Offer("", "/whep/demo", token)
+	})
 }
