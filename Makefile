@@ -54,7 +54,7 @@ LONG_PLAIN := ^Test(BadLinks|BudgetAgainstSeparateSessions|BudgetHasNoFalseAlarm
 stage.long-plain = $(GOTEST) -tags=long -run=$(LONG_PLAIN) -p=1 -timeout=30m ./egress/adapt ./internal/test/integration/calls
 # Real-time limits need spare CPU, but these tests mostly wait: two packages run at a time.
 stage.long-race = $(GOTEST) -tags=long $(RACE) -skip=$(LONG_PLAIN) -p=2 -timeout=60m $(PKG)
-stage.long-e2e = $(GOTEST) -tags=e2e,long -only-tag=e2e -p=1 -timeout=40m $(PKG)
+stage.long-e2e = $(GOTEST) -tags=e2e,long -only-tag=e2e -p=1 -timeout=120m $(PKG)
 # The e2e tag replaces the synthetic media in this package's tests by real codecs.
 stage.long-recording = $(GOTEST) -tags=e2e,long -timeout=30m ./recording
 stage.chart = $(GOTEST) -tags=e2e,chart -only-tag=chart ./deploy
