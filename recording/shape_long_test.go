@@ -160,6 +160,8 @@ func TestComposeLateTracks(t *testing.T) {
 		b.until(3 * second)
 		return n, id
 	})
+	// Parts that begin at the same instant are listed, and so get their tiles, in either order.
+	slices.SortFunc(job.Parts, func(a, b recording.Part) int { return strings.Compare(a.Publication, b.Publication) })
 	eachFFmpeg(t, job, func(c composite) {
 		c.wantColors(200*ms, "dark 10 40", "lime 75 50")
 		c.wantColors(1200*ms, "red 25 50", "lime 75 50")
