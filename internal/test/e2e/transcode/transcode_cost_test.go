@@ -30,7 +30,7 @@ func TestE2ETranscodeDelay(t *testing.T) {
 		n := gatewaytest.Start(t, func(c *gateway.Config) { c.FFmpeg = program })
 		room := fixture.NewLadderRoom(t, n.Client, n.LocalURL(), "demo", "")
 		harness.LadderPublish(t, file, room)
-		gatewaytest.ViewPackets(t, n.LocalURL(), "demo", fixture.LadderCodec("H264"))
+		gatewaytest.ViewPackets(t, n.LocalURL(), "demo", fixture.CodecNamed(t, "H264"))
 		room.Await("running", "")
 		harness.Pause(t, 3*time.Second)
 		follower, err := n.Rooms().Follow("demo")
@@ -141,7 +141,7 @@ func TestE2ETranscodeCost(t *testing.T) {
 					t.Errorf("got %d transcoders, or an earlier one, for an unwatched room", n)
 				}
 				t.Logf("unwatched: no transcoder, and %.3f cores for the node", idle)
-				gatewaytest.ViewPackets(t, node.URL, "demo", fixture.LadderCodec("H264"))
+				gatewaytest.ViewPackets(t, node.URL, "demo", fixture.CodecNamed(t, "H264"))
 				var ratios, totals []float64
 				for range 3 {
 					room.Await("running", "")

@@ -123,7 +123,7 @@ func TestE2ETranscodeBFrames(t *testing.T) {
 func TestE2ETranscodeKilledAndStopped(t *testing.T) {
 	ladderVersions(t, func(t *testing.T, program string) {
 		l := newLadderLab(t, program, "640x360", "800k")
-		viewer := gatewaytest.ViewPackets(t, l.Base, "demo", fixture.LadderCodec("VP8"))
+		viewer := gatewaytest.ViewPackets(t, l.Base, "demo", fixture.CodecNamed(t, "VP8"))
 		fixture.LadderAwaitFrames(t, viewer, 10)
 		for isKeyframe := false; !isKeyframe; { // the source's
 			select {
@@ -183,7 +183,7 @@ func TestE2ETranscodeEdgeAndMove(t *testing.T) {
 	i := slices.IndexFunc(nodes, func(n *gatewaytest.Node) bool { return fixture.AsNode(n).Name() == name })
 	owner, edge := nodes[i], nodes[(i+1)%len(nodes)]
 	room.Base = edge.LocalURL()
-	viewer := gatewaytest.ViewPackets(t, edge.LocalURL(), "demo", fixture.LadderCodec("VP8"))
+	viewer := gatewaytest.ViewPackets(t, edge.LocalURL(), "demo", fixture.CodecNamed(t, "VP8"))
 	fixture.LadderAwaitFrames(t, viewer, 30)
 	if got := room.Await("running", "").Transcode.Node; got != name {
 		t.Errorf("got the job on %s, want it on the owner %s", got, name)

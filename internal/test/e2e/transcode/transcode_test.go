@@ -36,7 +36,7 @@ func newLadderLab(t *testing.T, program, size, rate string, flags ...string) lad
 	if l.Await("idle", ""); len(node.Transcoders()) > 0 {
 		t.Error("got a transcoder for a room that is only recorded")
 	}
-	viewer, stop := gatewaytest.ViewPackets(t, node.URL, "demo", fixture.LadderCodec("H264")), make(chan struct{})
+	viewer, stop := gatewaytest.ViewPackets(t, node.URL, "demo", fixture.CodecNamed(t, "H264")), make(chan struct{})
 	var watching sync.WaitGroup
 	var frames int
 	var longest time.Duration
@@ -113,7 +113,7 @@ func (l ladderLab) interrupt(viewer *gatewaytest.PacketViewer, signal syscall.Si
 // A viewer without H264 gets VP8, also after ffmpeg is killed.
 func TestE2ESmokeTranscode(t *testing.T) {
 	l := newLadderLab(t, gatewaytest.FFmpegs(t)[0], "160x90", "100k", "--transcode-ladder", "44:30k")
-	viewer := gatewaytest.ViewPackets(t, l.Base, "demo", fixture.LadderCodec("VP8"))
+	viewer := gatewaytest.ViewPackets(t, l.Base, "demo", fixture.CodecNamed(t, "VP8"))
 	fixture.LadderAwaitFrames(t, viewer, 10)
 	if took := l.interrupt(viewer, syscall.SIGKILL); took > testwait.Limit(5*time.Second) {
 		t.Errorf("got the rung back after %v, want 5 s at most", took)

@@ -22,7 +22,7 @@ func TestTranscodeWithoutFFmpeg(t *testing.T) {
 	}
 	gatewaytest.PublishClips(t, room.WHIP(), gatewaytest.Way{}, &recordingtest.Sender{Clip: recordingtest.FakeVideo("H264", recordingtest.Large)})
 	room.Await("idle", "")
-	viewer := gatewaytest.ViewPackets(t, n.LocalURL(), "demo", fixture.LadderCodec("H264"))
+	viewer := gatewaytest.ViewPackets(t, n.LocalURL(), "demo", fixture.CodecNamed(t, "H264"))
 	if got := room.Await("unavailable", "ffmpeg-missing").Transcode.Detail; !strings.Contains(got, "--ffmpeg") {
 		t.Errorf("got the detail %q, want it to name the flag", got)
 	}
@@ -46,7 +46,7 @@ func TestTranscodeWithoutFFmpeg(t *testing.T) {
 	if got := huge.Await("unavailable", "too-large").Transcode.Detail; !strings.Contains(got, "1920x1080") {
 		t.Errorf("got the detail %q, want it to name the size", got)
 	}
-	fixture.LadderAwaitFrames(t, gatewaytest.ViewPackets(t, n.LocalURL(), "huge", fixture.LadderCodec("VP8")), 5)
+	fixture.LadderAwaitFrames(t, gatewaytest.ViewPackets(t, n.LocalURL(), "huge", fixture.CodecNamed(t, "VP8")), 5)
 }
 
 func TestTranscodeLadderIsChecked(t *testing.T) {

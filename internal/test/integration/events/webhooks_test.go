@@ -48,11 +48,11 @@ func TestWebhookStatus(t *testing.T) {
 			`sluice_webhook_sent_total{endpoint="` + w.ID + `"} 1`, `sluice_webhook_backlog{endpoint="` + w.ID + `"} 1`,
 			`sluice_webhook_failed_total{class="busy",endpoint="` + w.ID + `"}`, `sluice_webhook_oldest_seconds{`, `sluice_webhook_dead{`, "sluice_webhook_lost_total 0",
 		} {
-			if text := fixture.Scrape(t, n); !strings.Contains(text, want) {
+			if text := n.Metrics(t); !strings.Contains(text, want) {
 				t.Errorf("the metrics have no %s", want)
 			}
 		}
-		if strings.Contains(fixture.Scrape(t, n), "hidden") {
+		if strings.Contains(n.Metrics(t), "hidden") {
 			t.Error("the metrics reveal the endpoint's query")
 		}
 	})

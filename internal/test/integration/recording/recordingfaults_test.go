@@ -53,7 +53,7 @@ func TestDamagedRecordingFileIsReported(t *testing.T) {
 		if got, listed := a.Do(500, "GET", url, "").Body, a.Page("").Items[0].Error; !strings.Contains(got, "recording-damaged") || !strings.Contains(listed, want) {
 			t.Errorf("got %s and the error %q, want recording-damaged and %q", got, listed, want)
 		}
-		if !strings.Contains(fixture.Scrape(t, a.Node), "sluice_recordings_troubled 1") {
+		if !strings.Contains(a.Node.Metrics(t), "sluice_recordings_troubled 1") {
 			t.Error("the recording is not counted as troubled")
 		}
 		fixture.WriteFile(t, file, fixture.SeededMedia)
@@ -81,7 +81,7 @@ func TestUnreadableManifestIsShownAsFailed(t *testing.T) {
 	if got := oneRoom.IDs(); !slices.Equal(got, []string{cut}) {
 		t.Errorf("got %v, want the recording whose room is still legible", got)
 	}
-	if !strings.Contains(fixture.Scrape(t, n), "sluice_recordings_troubled 2") {
+	if !strings.Contains(n.Metrics(t), "sluice_recordings_troubled 2") {
 		t.Error("the recordings are not counted as troubled")
 	}
 	oneRoom.Do(404, "DELETE", "/v1/recordings/"+empty, "")

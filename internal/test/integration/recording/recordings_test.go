@@ -62,7 +62,7 @@ func TestRecordingAPI(t *testing.T) {
 	anonymous.Do(401, "GET", one+"/files/1?"+key, "")
 	anonymous.Do(401, "DELETE", one+"?"+key, "")
 	otherRoom.Do(404, "GET", one+"/file", "")
-	if want := `sluice_recordings{state="ready"} 1`; !strings.Contains(fixture.Scrape(t, n), want) {
+	if want := `sluice_recordings{state="ready"} 1`; !strings.Contains(n.Metrics(t), want) {
 		t.Errorf("the metrics lack %s", want)
 	}
 	a.Do(204, "DELETE", one, "")
