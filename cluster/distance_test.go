@@ -212,6 +212,27 @@ func TestHandOverAtADistance(t *testing.T) {
 	})
 }
 
+// A candidate knows no leader. At a distance, the leader learns of the election only after
+// deadAfter, and must hear from the candidate until then.
+func TestCandidateIsNotMarkedDead(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c := startDistantCluster(t, "a", "b", "c")
+		_, others := leaderOf(t, c.nodes)
+		candidate := others[0]
+		if err := candidate.layer.Close(); err != nil { // its votes and greetings do not arrive
+			t.Fatal(err)
+		}
+		testwait.Eventually(t, "the node knows no leader", func() bool {
+			voter, _ := candidate.view.lead.get()
+			return voter == ""
+		})
+		time.Sleep(3 * deadAfter)
+		if m, _ := others[1].machine.member(candidate.name); m.State != Up {
+			t.Errorf("got the state %v, want it up", m.State)
+		}
+	})
+}
+
 // The grace after an election delays only the detection of a node that fails with the leader.
 func TestFailureDetectionTimes(t *testing.T) {
 	simulate(t, func(t *testing.T) {

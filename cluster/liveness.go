@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -65,7 +66,7 @@ func (l *liveness) run(ctx context.Context) {
 				former = voter
 			}
 			leading = false
-			if l.sendHeartbeat(ctx, hb) {
+			if l.sendHeartbeat(ctx, hb, former) {
 				lastResponse = time.Now()
 			}
 			continue
@@ -113,9 +114,11 @@ func (l *liveness) newHeartbeatResponse() heartbeatResponse {
 }
 
 // sendHeartbeat sends hb to the leader and processes the response. It reports whether
-// that node responded, even if it is no longer the leader.
-func (l *liveness) sendHeartbeat(ctx context.Context, hb heartbeat) bool {
+// that node responded, even if it is no longer the leader. While no leader is known, hb goes to
+// the former one, which may still lead and would mark this node dead.
+func (l *liveness) sendHeartbeat(ctx context.Context, hb heartbeat, former string) bool {
 	voter, changed := l.view.lead.get()
+	voter = cmp.Or(voter, former)
 	node := l.view.nodeOf(voter)
 	if node == "" || node == l.view.name || hb.Incarnation == 0 {
 		return false
