@@ -89,10 +89,10 @@ func TestE2EClusterPlainClients(t *testing.T) {
 	}
 	harness.Pause(t, 2*plainGap) // let all clients recover from the last restart
 	ended := time.Now()
-	w := summarizePlayback(t, startTime, ended.Add(-settleTime), viewers)
-	t.Logf("A2: rolling restart: plain viewers without a new frame for %v at most, median %v", w.pause.Round(time.Millisecond), w.pauses[len(w.pauses)/2].Round(time.Millisecond))
-	if w.pause > plainGap {
-		t.Errorf("a plain viewer saw nothing for %v", w.pause)
+	w := harness.SummarizePlayback(t, startTime, ended.Add(-harness.SettleTime), viewers)
+	t.Logf("A2: rolling restart: plain viewers without a new frame for %v at most, median %v", w.Pause.Round(time.Millisecond), w.Pauses[len(w.Pauses)/2].Round(time.Millisecond))
+	if w.Pause > plainGap {
+		t.Errorf("a plain viewer saw nothing for %v", w.Pause)
 	}
 	for name, p := range pages {
 		decoded, list := frameGaps(p, startTime)

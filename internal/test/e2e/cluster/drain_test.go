@@ -38,11 +38,11 @@ func TestE2EClusterDrain(t *testing.T) {
 		n.WaitReady(harness.JoinLimit)
 		took := time.Since(undone)
 		harness.ClaimRoomOn(t, c, n, "after")
-		harness.Pause(t, 2*settleTime)
-		w := summarizePlayback(t, startTime, time.Now().Add(-settleTime), on.Audience)
+		harness.Pause(t, 2*harness.SettleTime)
+		w := harness.SummarizePlayback(t, startTime, time.Now().Add(-harness.SettleTime), on.Audience)
 		t.Logf("A13: drain undone half-way: ready again after %v, has new rooms; %v", took.Round(time.Millisecond), w)
-		if w.missing > 0 {
-			t.Errorf("%d frames missing", w.missing)
+		if w.Missing > 0 {
+			t.Errorf("%d frames missing", w.Missing)
 		}
 	})
 	t.Run("without a majority", func(t *testing.T) {

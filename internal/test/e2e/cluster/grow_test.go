@@ -22,16 +22,16 @@ func TestE2EClusterGrows(t *testing.T) {
 	first := c.Nodes[:3]
 	step := func(name string, do func()) {
 		claims := c.Claiming("grow", first...)
-		harness.Pause(t, settleTime)
+		harness.Pause(t, harness.SettleTime)
 		startTime := time.Now()
 		do()
 		took := time.Since(startTime)
-		harness.Pause(t, 3*settleTime)
-		w := summarizePlayback(t, startTime, time.Now().Add(-settleTime), all...)
+		harness.Pause(t, 3*harness.SettleTime)
+		w := harness.SummarizePlayback(t, startTime, time.Now().Add(-harness.SettleTime), all...)
 		away, granted, refused := gatewaytest.Away(claims.Stop())
 		t.Logf("A9: %s took %v: %v; %d rooms granted, %d refused, none for %v at most", name, took.Round(time.Millisecond), w, granted, refused, away.Round(time.Millisecond))
-		if w.missing > 0 || away > claimOutageLimit {
-			t.Errorf("%s: %d frames missing, no room for %v", name, w.missing, away)
+		if w.Missing > 0 || away > claimOutageLimit {
+			t.Errorf("%s: %d frames missing, no room for %v", name, w.Missing, away)
 		}
 	}
 	step("two nodes joining", func() {

@@ -1,6 +1,6 @@
 //go:build e2e && linux
 
-// Package cluster_test tests kills, partitions, drains, regions and upgrades.
+// Package cluster_test tests routing, drains, regions and upgrades.
 package cluster_test
 
 import (

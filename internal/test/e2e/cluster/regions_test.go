@@ -131,7 +131,7 @@ func (r *regionalRoom) relayed(n *gatewaytest.Member, metric, direction string) 
 // relayed media.
 func (r *regionalRoom) egress() (all, media float64) {
 	r.t.Helper()
-	harness.Pause(r.t, settleTime)
+	harness.Pause(r.t, harness.SettleTime)
 	mediaBefore := r.relayed(r.owner, "sluice_relay_bytes_total", "out")
 	start, before := time.Now(), r.owner.BytesSent()
 	harness.Pause(r.t, 10*time.Second)
@@ -147,9 +147,9 @@ func (r *regionalRoom) egress() (all, media float64) {
 // since just before a time.
 func (r *regionalRoom) wantAllFrames(what string, since time.Time, limit time.Duration) {
 	r.t.Helper()
-	harness.Pause(r.t, 2*settleTime)
-	w := summarizePlayback(r.t, since.Add(-settleTime/2), time.Now().Add(-settleTime), r.viewers)
-	if r.t.Logf("regions: %s: %v", what, w); w.missing > 0 || w.frames == 0 || w.pause > limit {
+	harness.Pause(r.t, 2*harness.SettleTime)
+	w := harness.SummarizePlayback(r.t, since.Add(-harness.SettleTime/2), time.Now().Add(-harness.SettleTime), r.viewers)
+	if r.t.Logf("regions: %s: %v", what, w); w.Missing > 0 || w.Frames == 0 || w.Pause > limit {
 		r.t.Errorf("%s: want all frames, and no pause above %v", what, limit)
 	}
 }
@@ -198,7 +198,7 @@ func TestE2ERegions(t *testing.T) {
 	if links := r.relayed(r.owner, "sluice_relay_links", "out"); links != 3 {
 		t.Errorf("the owner has %.0f links, want one per region", links)
 	}
-	r.wantAllFrames("steady", joined.Add(settleTime), time.Second)
+	r.wantAllFrames("steady", joined.Add(harness.SettleTime), time.Second)
 
 	for _, p := range players {
 		p.Stop()
@@ -228,7 +228,7 @@ func TestE2ERegionHeads(t *testing.T) {
 	r := startRegionalRoom(t, c, regions, c.Nodes[0])
 	us := c.Nodes[3:]
 	r.play(us[0].URL, us[1].URL, us[2].URL)
-	harness.Pause(t, settleTime)
+	harness.Pause(t, harness.SettleTime)
 
 	head, start := r.head("us", ""), time.Now()
 	head.Stop(30 * time.Second)
@@ -249,7 +249,7 @@ func TestE2ERegionHeads(t *testing.T) {
 		}
 		r.clients, r.viewers.Seen = nil, nil
 		r.play(us[0].URL, us[1].URL, us[2].URL)
-		harness.Pause(t, settleTime)
+		harness.Pause(t, harness.SettleTime)
 		head, start = r.head("us", ""), time.Now()
 		i := slices.Index(us, head)
 		r.viewers.Seen = slices.Delete(r.viewers.Seen, i, i+1)
@@ -278,7 +278,7 @@ func TestE2ERegionsWithTheFirstRelease(t *testing.T) {
 			r.play(n.URL)
 		}
 		r.head("us", "")
-		harness.Pause(t, settleTime)
+		harness.Pause(t, harness.SettleTime)
 		r.wantAllFrames(fmt.Sprint("the owner is ", owner.Name), time.Now(), time.Second)
 		if got := r.sessionsIn("us"); got != 2 {
 			t.Errorf("got %d sessions in the region us, want 2", got)

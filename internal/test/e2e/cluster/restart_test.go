@@ -36,12 +36,12 @@ func TestE2EClusterRollingRestart(t *testing.T) {
 		}
 		return a
 	}
-	harness.Pause(t, 2*settleTime)
+	harness.Pause(t, 2*harness.SettleTime)
 
 	quiet := time.Now()
 	harness.Pause(t, 30*time.Second)
 	startTime := time.Now()
-	baseline, pageBaseline := summarizePlayback(t, quiet, startTime.Add(-settleTime), all...), summarizePlayback(t, quiet, startTime.Add(-settleTime), decoded())
+	baseline, pageBaseline := harness.SummarizePlayback(t, quiet, startTime.Add(-harness.SettleTime), all...), harness.SummarizePlayback(t, quiet, startTime.Add(-harness.SettleTime), decoded())
 
 	var drains []time.Duration
 	for _, n := range c.Nodes {
@@ -49,8 +49,8 @@ func TestE2EClusterRollingRestart(t *testing.T) {
 		n.Start()
 		n.WaitReady(harness.JoinLimit)
 	}
-	harness.Pause(t, 2*settleTime)
-	restarted, paged := summarizePlayback(t, startTime, time.Now().Add(-settleTime), all...), summarizePlayback(t, startTime, time.Now().Add(-settleTime), decoded())
+	harness.Pause(t, 2*harness.SettleTime)
+	restarted, paged := harness.SummarizePlayback(t, startTime, time.Now().Add(-harness.SettleTime), all...), harness.SummarizePlayback(t, startTime, time.Now().Add(-harness.SettleTime), decoded())
 
 	moves, lost := 0, 0
 	for _, o := range clients {
@@ -69,13 +69,13 @@ func TestE2EClusterRollingRestart(t *testing.T) {
 	if lost > 0 {
 		t.Errorf("%d sessions lost", lost)
 	}
-	for _, w := range [][2]playbackSummary{{restarted, baseline}, {paged, pageBaseline}} {
-		if w[0].missing > 0 {
-			t.Errorf("%d frames missing", w[0].missing)
+	for _, w := range [][2]harness.PlaybackSummary{{restarted, baseline}, {paged, pageBaseline}} {
+		if w[0].Missing > 0 {
+			t.Errorf("%d frames missing", w[0].Missing)
 		}
 		// A busy machine causes freezes of its own; the baseline shows how long.
-		if allowed := max(restartFreeze, w[1].pause+restartFreeze/2); w[0].pause > allowed {
-			t.Errorf("the video froze for %v at %v", w[0].pause, w[0].pauseAt.Format("15:04:05.000"))
+		if allowed := max(restartFreeze, w[1].Pause+restartFreeze/2); w[0].Pause > allowed {
+			t.Errorf("the video froze for %v at %v", w[0].Pause, w[0].PauseAt.Format("15:04:05.000"))
 		}
 	}
 	harness.CheckNoPageErrors(t, pages...)

@@ -83,18 +83,18 @@ func TestE2EClusterBroadcast(t *testing.T) {
 	if many > 1.1*few {
 		t.Errorf("the owner's egress grew from %.0f to %.0f kbit/s with the viewers", few, many)
 	}
-	harness.Pause(t, settleTime)
-	w := summarizePlayback(t, settled, time.Now().Add(-settleTime), append(viewers, direct)...)
-	near := percentile(direct.Seen[0].Delays(&studio.Sent, startTime), 99)
+	harness.Pause(t, harness.SettleTime)
+	w := harness.SummarizePlayback(t, settled, time.Now().Add(-harness.SettleTime), append(viewers, direct)...)
+	near := harness.Percentile(direct.Seen[0].Delays(&studio.Sent, startTime), 99)
 	t.Logf("broadcast: %v", w)
 	for _, n := range c.Nodes[1:] {
-		far := percentile(hops[n].Seen[0].Delays(&studio.Sent, startTime), 99)
+		far := harness.Percentile(hops[n].Seen[0].Delays(&studio.Sent, startTime), 99)
 		t.Logf("broadcast: frames reach a viewer of %s after %v (p99), one of the owner after %v", n.Name, far, near)
 		if far-near > 2*hopLimit {
 			t.Errorf("%s adds %v", n.Name, far-near)
 		}
 	}
-	if w.missing > 0 {
-		t.Errorf("%d frames missing", w.missing)
+	if w.Missing > 0 {
+		t.Errorf("%d frames missing", w.Missing)
 	}
 }

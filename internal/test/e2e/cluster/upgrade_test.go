@@ -3,6 +3,7 @@
 package cluster_test
 
 import (
+	"fmt"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -16,7 +17,7 @@ import (
 	"github.com/sluicemedia/sluice/whep"
 )
 
-const firstRelease = "77cc350"
+const firstRelease, secondRelease = "77cc350", "15cfd28b"
 
 // buildRelease builds the program at a commit of this repository and returns its path.
 func buildRelease(t *testing.T, commit string) string {
@@ -26,6 +27,7 @@ func buildRelease(t *testing.T, commit string) string {
 	for _, args := range [][]string{
 		{"git", "-C", gatewaytest.Root(t), "archive", "-o", archive, commit},
 		{"tar", "-xf", archive},
+		{"cp", "-R", filepath.Join(gatewaytest.Root(t), "web", "third_party"), "web"}, // hls.js
 		{"go", "build", "-buildvcs=false", "-o", "sluice", "."},
 	} {
 		cmd := exec.Command(args[0], args[1:]...)
@@ -37,19 +39,29 @@ func buildRelease(t *testing.T, commit string) string {
 	return filepath.Join(dir, "sluice")
 }
 
-// TestE2EClusterUpgrade replaces the nodes of the first release one at a time, while
+// TestE2EClusterUpgrade replaces the nodes of each release one at a time, while
 // rooms are published, played and recorded.
 func TestE2EClusterUpgrade(t *testing.T) {
+	for _, release := range []string{firstRelease, secondRelease} {
+		t.Run(release, func(t *testing.T) { testUpgrade(t, release) })
+	}
+}
+
+func testUpgrade(t *testing.T, release string) {
 	current := gatewaytest.Build(t)
 	c := gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{
-		Program: buildRelease(t, firstRelease), Flags: slices.Concat(harness.RecordFlags, []string{"--drain-deadline", "30s"}),
+		Program: buildRelease(t, release), Flags: slices.Concat(harness.RecordFlags, []string{"--drain-deadline", "30s"}),
 	})
 	audiences, clients := startLiveRooms(t, c, 3, 9)
 	camera := &recordingtest.Sender{Clip: recordingtest.Video(t, "H264", recordingtest.Large)}
 	microphone := &recordingtest.Sender{Clip: recordingtest.Audio(t, "opus")}
 	gatewaytest.PublishClips(t, harness.RecordRoom(t, c.Balancer.URL, "demo"), gatewaytest.Way{HTTP: c.HTTP()}, camera, microphone)
 	harness.AwaitRecording(t, c.Balancer.URL, "demo", recording.Recording)
-	harness.Pause(t, 2*settleTime)
+	checkHLS := func() {}
+	if release != firstRelease {
+		checkHLS = watchHLS(t, c)
+	}
+	harness.Pause(t, 2*harness.SettleTime)
 
 	start := time.Now()
 	for _, n := range c.Nodes {
@@ -57,17 +69,18 @@ func TestE2EClusterUpgrade(t *testing.T) {
 		n.Program = current
 		n.Start()
 		n.WaitReady(harness.JoinLimit)
-		harness.Pause(t, 2*settleTime)
+		harness.Pause(t, 2*harness.SettleTime)
+		checkHLS()
 	}
-	playback := summarizePlayback(t, start, time.Now().Add(-settleTime), audiences...)
+	playback := harness.SummarizePlayback(t, start, time.Now().Add(-harness.SettleTime), audiences...)
 	sent := camera.Sent()
 	r := harness.StopRecording(t, c.Balancer.URL, "demo")
 	harness.DecodeRecording(t, r)
 	part := r.Parts[0]
 	t.Logf("playback: %v; recorded by %v: %d of %d frames, gaps %+v", playback, r.Nodes, part.Tracks[0].Frames, sent, part.Missing)
 
-	if playback.missing > 0 {
-		t.Errorf("viewers missed %d frames, want 0", playback.missing)
+	if playback.Missing > 0 {
+		t.Errorf("viewers missed %d frames, want 0", playback.Missing)
 	}
 	for _, client := range clients {
 		if client.Count(string(whep.Lost)) > 0 || client.Count(string(whep.Moved)) == 0 {
@@ -79,5 +92,38 @@ func TestE2EClusterUpgrade(t *testing.T) {
 	}
 	if part.Tracks[0].Frames < sent-6 {
 		t.Errorf("got %d recorded frames, want at least %d", part.Tracks[0].Frames, sent-6)
+	}
+}
+
+// watchHLS plays the room "demo" by HLS in Chromium. The returned function checks that the
+// video still moves, and that the player has never had to start again.
+func watchHLS(t *testing.T, c *gatewaytest.Cluster) (check func()) {
+	t.Helper()
+	harness.Request(t, 200, "PATCH", c.Balancer.URL+"/v1/rooms/demo", `{"hls":true}`)
+	browser := gatewaytest.StartBrowser(t, gatewaytest.BrowserOptions{})
+	p := harness.Page{Page: browser.Open(c.Balancer.URL+"/play/demo?mode=hls", gatewaytest.PageOptions{})}
+	p.Resize(480, 400) // pages are drawn in software
+	p.Until(harness.PlaysHLS)
+	p.Run(`((video) => {
+		let position = video.currentTime, movedAt = performance.now();
+		window.watched = {restarts: 0, stall: 0};
+		video.addEventListener('emptied', () => watched.restarts++);
+		setInterval(() => {
+			if (video.currentTime !== position) [position, movedAt] = [video.currentTime, performance.now()];
+			watched.stall = Math.max(watched.stall, performance.now() - movedAt);
+		}, 50);
+	})(q('#video'))`, nil)
+	return func() {
+		t.Helper()
+		const frames = `q('#video').getVideoPlaybackQuality().totalVideoFrames`
+		var before int
+		p.Run(frames, &before)
+		p.Until(fmt.Sprintf("%s > %d", frames, before+90)) // more than the player has buffered
+		var watched struct{ Restarts, Stall float64 }
+		p.Run("watched", &watched)
+		t.Logf("HLS: %.0f restarts, longest stall %.0f ms", watched.Restarts, watched.Stall)
+		if watched.Restarts > 0 {
+			t.Error("the HLS player started again, want it to continue")
+		}
 	}
 }

@@ -1,6 +1,6 @@
 //go:build e2e && long && linux
 
-package cluster_test
+package failover_test
 
 import (
 	"context"
@@ -197,6 +197,7 @@ func (p *placementClients) injectFaults(ctx context.Context) (done map[string]in
 // TestE2EClusterLinear is acceptance test A6: the responses about room ownership are
 // linearizable across all nodes, under faults.
 func TestE2EClusterLinear(t *testing.T) {
+	t.Parallel()
 	p := &placementClients{
 		t: t, c: gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{Lab: true, Proxied: true}),
 		startTime: time.Now(), lost: map[string]int{},

@@ -1,6 +1,6 @@
 //go:build e2e && long && linux
 
-package cluster_test
+package failover_test
 
 import (
 	"testing"
@@ -13,12 +13,13 @@ import (
 // TestE2EClusterFreeze is acceptance test A4: a node is suspended, as in a VM migration
 // or sleep, and then resumes.
 func TestE2EClusterFreeze(t *testing.T) {
+	t.Parallel()
 	c := gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{})
 	for i, d := range []time.Duration{300 * time.Millisecond, time.Second, 5 * time.Second, time.Minute} {
 		victim := c.Nodes[i%len(c.Nodes)]
 		affected, safe := harness.StartBroadcast(t, c, victim, "frozen"), harness.StartBroadcast(t, c, harness.OtherNodes(c, victim)[0], "safe")
 		witness := c.Watch(affected.Room, safe.Room)
-		harness.Pause(t, settleTime)
+		harness.Pause(t, harness.SettleTime)
 		startTime := time.Now()
 		victim.Freeze()
 		harness.Pause(t, d)
@@ -26,8 +27,8 @@ func TestE2EClusterFreeze(t *testing.T) {
 		thawed := time.Now()
 		back := affected.AwaitRecovery(t, startTime)
 		fenced := awaitAgreement(t, c, affected.Room, thawed)
-		harness.Pause(t, 2*settleTime)
-		w := summarizePlayback(t, startTime, time.Now().Add(-settleTime), safe.Audience)
+		harness.Pause(t, 2*harness.SettleTime)
+		w := harness.SummarizePlayback(t, startTime, time.Now().Add(-harness.SettleTime), safe.Audience)
 		epochs := witness.Epochs(affected.Room)
 		responses, conflicts := witness.Stop()
 		t.Logf("A4: node stopped for %v: %d epochs of its room, its viewer has frames after %v, the nodes agree %v after it resumed; %d of %d responses conflict; elsewhere %v",
@@ -38,8 +39,8 @@ func TestE2EClusterFreeze(t *testing.T) {
 		if d < 800*time.Millisecond && epochs != 1 {
 			t.Errorf("a room moved although its node was suspended for only %v", d)
 		}
-		if w.missing > 0 || back > d+returnLimit {
-			t.Errorf("%d frames missing elsewhere; frames again after %v", w.missing, back)
+		if w.Missing > 0 || back > d+returnLimit {
+			t.Errorf("%d frames missing elsewhere; frames again after %v", w.Missing, back)
 		}
 		affected.Stop()
 		safe.Stop()

@@ -1,9 +1,11 @@
 //go:build e2e && long && linux
 
-package cluster_test
+package failover_test
 
 import (
+	"context"
 	"fmt"
+	"net/http"
 	"testing"
 	"time"
 
@@ -45,7 +47,7 @@ func (k *killTest) round(leader bool) {
 	// room must be unaffected.
 	affected, safe := harness.StartBroadcast(k.T, k.c, victim, room), harness.StartBroadcast(k.T, k.c, others[0], room+"-safe")
 	idle := harness.ClaimRoomOn(k.T, k.c, victim, room+"-idle")
-	harness.Pause(k.T, settleTime/2)
+	harness.Pause(k.T, harness.SettleTime/2)
 	startTime := time.Now()
 	victim.Kill()
 	k.claimed = append(k.claimed, reclaimRoom(k.T, k.c, others[1], idle, victim.Name))
@@ -54,9 +56,9 @@ func (k *killTest) round(leader bool) {
 	if back > returnLimit {
 		k.Logf("killed at %s, back after %v: publisher %v, viewer %v", startTime.Format("05.000"), back, affected.Publisher.Steps(), affected.Viewer.Steps())
 	}
-	harness.Pause(k.T, settleTime)
-	w := summarizePlayback(k.T, startTime.Add(-settleTime/4), time.Now().Add(-settleTime/2), safe.Audience)
-	k.missing += w.missing
+	harness.Pause(k.T, harness.SettleTime)
+	w := harness.SummarizePlayback(k.T, startTime.Add(-harness.SettleTime/4), time.Now().Add(-harness.SettleTime/2), safe.Audience)
+	k.missing += w.Missing
 	affected.Stop()
 	safe.Stop()
 	victim.Start()
@@ -66,6 +68,7 @@ func (k *killTest) round(leader bool) {
 // TestE2EClusterKill is acceptance test A3: it repeatedly kills the owner of rooms or
 // the leader of the registry.
 func TestE2EClusterKill(t *testing.T) {
+	t.Parallel()
 	for _, victim := range []string{"owner", "leader"} {
 		t.Run(victim, func(t *testing.T) {
 			k := &killTest{T: t, c: gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{})}
@@ -73,12 +76,12 @@ func TestE2EClusterKill(t *testing.T) {
 				k.round(victim == "leader")
 			}
 			t.Logf("A3: %d kills of the %s: room claimed again after %v (p50), %v (p95), %v at most; own viewers have frames after %v (p50), %v (p95), %v at most; viewers elsewhere missed %d frames",
-				k.n, victim, percentile(k.claimed, 50), percentile(k.claimed, 95), percentile(k.claimed, 100),
-				percentile(k.back, 50), percentile(k.back, 95), percentile(k.back, 100), k.missing)
-			if d := percentile(k.claimed, 95); d > reclaimLimit {
+				k.n, victim, harness.Percentile(k.claimed, 50), harness.Percentile(k.claimed, 95), harness.Percentile(k.claimed, 100),
+				harness.Percentile(k.back, 50), harness.Percentile(k.back, 95), harness.Percentile(k.back, 100), k.missing)
+			if d := harness.Percentile(k.claimed, 95); d > reclaimLimit {
 				t.Errorf("rooms can be claimed after %v", d)
 			}
-			if d := percentile(k.back, 95); d > returnLimit {
+			if d := harness.Percentile(k.back, 95); d > returnLimit {
 				t.Errorf("viewers have frames after %v", d)
 			}
 			if k.missing > 0 {
@@ -86,4 +89,24 @@ func TestE2EClusterKill(t *testing.T) {
 			}
 		})
 	}
+}
+
+// reclaimRoom claims a room through at until a node other than lost owns it, and
+// returns how long that took.
+func reclaimRoom(t *testing.T, c *gatewaytest.Cluster, at *gatewaytest.Member, room, lost string) time.Duration {
+	t.Helper()
+	startTime := time.Now()
+	var lastResult string
+	for time.Since(startTime) < harness.JoinLimit {
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		status, owner, err := c.Claim(ctx, at.URL, room)
+		cancel()
+		if status == http.StatusCreated && owner != lost {
+			return time.Since(startTime)
+		}
+		lastResult = fmt.Sprint(status, owner, err)
+		harness.Pause(t, 20*time.Millisecond)
+	}
+	t.Fatalf("%s cannot be claimed: %s", room, lastResult)
+	return 0
 }

@@ -1,6 +1,6 @@
 //go:build e2e && long && linux
 
-package cluster_test
+package failover_test
 
 import (
 	"net/http"
@@ -15,6 +15,7 @@ import (
 // TestE2EClusterDisk is acceptance test A7: one node's disk is full, hung, slow or
 // failing. Its media must continue, and so must claims on the other nodes.
 func TestE2EClusterDisk(t *testing.T) {
+	t.Parallel()
 	disks := map[string]*gatewaytest.Disk{}
 	c := gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{Data: func(node string) string {
 		disks[node] = gatewaytest.NewDisk(t, 48)
@@ -41,7 +42,7 @@ func TestE2EClusterDisk(t *testing.T) {
 				victim, role = harness.OtherNodes(c, victim)[0], "follower"
 			}
 			on := harness.StartBroadcast(t, c, victim, "disk")
-			harness.Pause(t, settleTime/2)
+			harness.Pause(t, harness.SettleTime/2)
 			startTime := time.Now()
 			claims := c.Claiming("disk", harness.OtherNodes(c, victim)...)
 			f.begin(disks[victim.Name])
@@ -49,8 +50,8 @@ func TestE2EClusterDisk(t *testing.T) {
 				wait(disks[victim.Name])
 				f.end(disks[victim.Name])
 			}
-			harness.Pause(t, 2*settleTime)
-			w := summarizePlayback(t, startTime, time.Now().Add(-settleTime), on.Audience)
+			harness.Pause(t, 2*harness.SettleTime)
+			w := harness.SummarizePlayback(t, startTime, time.Now().Add(-harness.SettleTime), on.Audience)
 			taken := claims.Stop()
 			away, granted, refused := gatewaytest.Away(taken)
 			t.Logf("A7: %s at the %s: its media %v; %d rooms granted by the others, %d refused, none for %v at most",
@@ -60,8 +61,8 @@ func TestE2EClusterDisk(t *testing.T) {
 					t.Fatalf("%s has ended", n.Name)
 				}
 			}
-			if w.missing > 0 {
-				t.Errorf("%s: %d frames missing", f.name, w.missing)
+			if w.Missing > 0 {
+				t.Errorf("%s: %d frames missing", f.name, w.Missing)
 			}
 			for _, c := range taken {
 				// A hung disk on the leader is detected after 1.5 s and an election

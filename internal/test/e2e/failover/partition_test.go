@@ -1,6 +1,6 @@
 //go:build e2e && long && linux
 
-package cluster_test
+package failover_test
 
 import (
 	"net/http"
@@ -35,6 +35,7 @@ var linkFaults = []linkFault{
 // TestE2EClusterPartition is acceptance test A5: a node loses contact with the others
 // while clients can still reach it.
 func TestE2EClusterPartition(t *testing.T) {
+	t.Parallel()
 	c := gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{Lab: true})
 	for _, f := range linkFaults {
 		t.Run(f.name, func(t *testing.T) { partition(t, c, f, time.Minute) })
@@ -50,7 +51,7 @@ func partition(t *testing.T, c *gatewaytest.Cluster, f linkFault, d time.Duratio
 	rest := harness.OtherNodes(c, victim)
 	minor, major := harness.StartBroadcast(t, c, victim, "minor"), harness.StartBroadcast(t, c, rest[0], "major")
 	witness := c.Watch(minor.Room, major.Room)
-	harness.Pause(t, settleTime)
+	harness.Pause(t, harness.SettleTime)
 	startTime := time.Now()
 	victim.Link.AB.Set(f.out)
 	victim.Link.BA.Set(f.in)
@@ -71,14 +72,14 @@ func partition(t *testing.T, c *gatewaytest.Cluster, f linkFault, d time.Duratio
 	healed := time.Now()
 	fenced := awaitAgreement(t, c, minor.Room, healed)
 	back := minor.AwaitRecovery(t, healed)
-	harness.Pause(t, 2*settleTime)
-	w := summarizePlayback(t, startTime, during.Add(-settleTime), minor.Audience, major.Audience)
-	after := summarizePlayback(t, during, time.Now().Add(-settleTime), major.Audience)
+	harness.Pause(t, 2*harness.SettleTime)
+	w := harness.SummarizePlayback(t, startTime, during.Add(-harness.SettleTime), minor.Audience, major.Audience)
+	after := harness.SummarizePlayback(t, during, time.Now().Add(-harness.SettleTime), major.Audience)
 	responses, conflicts := witness.Stop()
 	_, granted, _ := gatewaytest.Away(refused)
 	away, others, _ := gatewaytest.Away(claimed)
 	t.Logf("A5: %s for %v: %d of %d rooms granted on its side, %d on the other, longest wait for a grant %v; both sides %v; after healing all agree in %v (%d epochs) and its viewer has frames after %v, %d frames missing elsewhere; %d of %d responses conflict",
-		f.name, d, granted, len(refused), others, away.Round(time.Millisecond), w, fenced.Round(time.Millisecond), epochs, back.Round(time.Millisecond), after.missing, len(conflicts), responses)
+		f.name, d, granted, len(refused), others, away.Round(time.Millisecond), w, fenced.Round(time.Millisecond), epochs, back.Round(time.Millisecond), after.Missing, len(conflicts), responses)
 	if f.isPartition() && granted > 0 {
 		t.Errorf("%d rooms granted without a majority", granted)
 	}
@@ -92,8 +93,8 @@ func partition(t *testing.T, c *gatewaytest.Cluster, f linkFault, d time.Duratio
 	}
 	// Our own clients may leave a node that the others consider dead, which costs them
 	// a second or two (docs/cluster.md).
-	if w.missing > 0 || after.missing > 0 {
-		t.Errorf("%d frames missing during the fault, %d after; %v, %v", w.missing, after.missing, minor.Viewer.Steps(), minor.Publisher.Steps())
+	if w.Missing > 0 || after.Missing > 0 {
+		t.Errorf("%d frames missing during the fault, %d after; %v, %v", w.Missing, after.Missing, minor.Viewer.Steps(), minor.Publisher.Steps())
 	}
 	if fenced > healLimit {
 		t.Errorf("the nodes agreed %v after the link healed", fenced)
