@@ -67,6 +67,9 @@ func (m *mesh) join(name string, number int) (*Namespace, *Link) {
 	m.lab.run("-n", m.hub.Name, "link", "set", "mesh-"+name, "master", "mesh", "up")
 	m.lab.up(n, "mesh", m.address(number))
 	m.lab.waitRunning(n, "mesh")
+	// Neighbours outlast a partition, as they do when it is beyond the first router. Otherwise
+	// the link would stay down for up to a second after Heal, until the next ARP request.
+	m.lab.run("-n", n.Name, "ntable", "change", "name", "arp_cache", "dev", "mesh", "base_reachable", "3600000")
 
 	dir := filepath.Join("/etc/netns", n.Name)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
