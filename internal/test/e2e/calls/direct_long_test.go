@@ -220,7 +220,9 @@ func TestE2EDirectCallGrows(t *testing.T) {
 	guests := l.joinBoth()
 	l.Await("a limit of 3", harness.JoinLimit, func(s harness.DirectState) bool { return s.Limit == 3 })
 
-	guests = append(guests, l.Join(l.browsers[0], "cat", directCamera))
+	// During the move every camera is encoded four times. Cat's, whose gaps are not measured, is
+	// small, so that all three participants fit on two cores.
+	guests = append(guests, l.Join(l.browsers[0], "cat", harness.PeerCamera))
 	t.Logf("%+v", l.AwaitStandby(3))
 	checkAllVideo(t, guests)
 	guests[0].WaitFor(`document.querySelector('#direct-uplink').textContent.startsWith('2 × ')`, harness.JoinLimit)
