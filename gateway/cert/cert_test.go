@@ -103,7 +103,7 @@ func (s *memStore) removePrefix(name string) {
 
 func eventually(t *testing.T, what string, cond func() bool) {
 	t.Helper()
-	testwait.Within(t, testwait.Limit(20*time.Second), what, cond)
+	testwait.Within(t, 20*time.Second, what, cond)
 }
 
 // run runs a keeper until the test ends, or stop is called.

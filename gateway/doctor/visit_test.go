@@ -40,7 +40,7 @@ func expectNoLeftovers(t *testing.T, n *gatewaytest.Node) {
 	if left := n.Sessions().List(); len(left) != 0 {
 		t.Errorf("sessions are left: %+v", left)
 	}
-	for deadline := time.Now().Add(testwait.Limit(10 * time.Second)); len(n.Rooms().List()) != 0; time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(10 * time.Second); len(n.Rooms().List()) != 0; time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("rooms are left: %+v", n.Rooms().List())
 		}

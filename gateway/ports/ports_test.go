@@ -23,7 +23,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
-var limit = testwait.Limit(10 * time.Second)
+const limit = 10 * time.Second
 
 // certificates returns a server configuration and a client configuration that trusts
 // it.
