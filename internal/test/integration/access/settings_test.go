@@ -45,7 +45,7 @@ func TestAccessMemberProofSetting(t *testing.T) {
 func TestAccessCORSOriginsSetting(t *testing.T) {
 	t.Parallel()
 	n := fixture.Start(t, func(c *gateway.Config) { c.Open, c.CORSOrigins = false, []string{"https://App.example:443/"} })
-	wantStatus(t, n, 200, "/v1/rooms", "Origin", "https://app.example")
-	wantStatus(t, n, 403, "/v1/rooms", "Origin", "http://app.example")
-	wantStatus(t, n, 200, "/v1/rooms", "Host", "app.example", "User-Agent", "Mozilla/5.0")
+	fixture.WantStatus(t, n, 200, "/v1/rooms", "Origin", "https://app.example")
+	fixture.WantStatus(t, n, 403, "/v1/rooms", "Origin", "http://app.example")
+	fixture.WantStatus(t, n, 200, "/v1/rooms", "Host", "app.example", "User-Agent", "Mozilla/5.0")
 }

@@ -1,4 +1,4 @@
-package access_test
+package api_test
 
 import (
 	"net/http"
@@ -11,27 +11,6 @@ import (
 
 const snapshotPath = "/v1/cluster/snapshot"
 
-// wantStatus sends a GET to the node; the headers may include Host.
-func wantStatus(t *testing.T, n fixture.Node, status int, path string, headers ...string) {
-	t.Helper()
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, n.LocalURL()+path, http.NoBody)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for i := 0; i < len(headers); i += 2 {
-		req.Header.Set(headers[i], headers[i+1])
-	}
-	req.Host = req.Header.Get("Host")
-	resp, err := n.Client.Do(req)
-	if err != nil {
-		t.Fatal(err)
-	}
-	resp.Body.Close()
-	if resp.StatusCode != status {
-		t.Errorf("GET %s with %q: got %d, want %d", path, headers, resp.StatusCode, status)
-	}
-}
-
 func TestAccessForeignOrigins(t *testing.T) {
 	t.Parallel()
 	n := fixture.Start(t, func(c *gateway.Config) { c.Open = false })
@@ -39,7 +18,7 @@ func TestAccessForeignOrigins(t *testing.T) {
 		"https://other.example": 403, "null": 403, "http://localhost.other.example": 403, "http://127.0.0.1.other.example": 403,
 		n.URL(): 200, "http://localhost:3000": 200, "http://app.localhost": 200, "http://[::1]:5173": 200,
 	} {
-		wantStatus(t, n, status, snapshotPath, "Origin", origin)
+		fixture.WantStatus(t, n, status, snapshotPath, "Origin", origin)
 	}
 	for _, route := range n.Routes() {
 		method, path, _ := strings.Cut(route, " ")
@@ -56,18 +35,18 @@ func TestAccessForeignOrigins(t *testing.T) {
 		}
 	}
 	open := fixture.Start(t, func(c *gateway.Config) { c.Open = true })
-	wantStatus(t, open, 200, "/v1/rooms", "Origin", "https://other.example")
-	wantStatus(t, open, 403, snapshotPath, "Origin", "https://other.example")
-	wantStatus(t, fixture.Start(t, fixture.WithTokens(t)), 200, snapshotPath, "Origin", "https://other.example", "Authorization", "Bearer all-admin-key")
+	fixture.WantStatus(t, open, 200, "/v1/rooms", "Origin", "https://other.example")
+	fixture.WantStatus(t, open, 403, snapshotPath, "Origin", "https://other.example")
+	fixture.WantStatus(t, fixture.Start(t, fixture.WithTokens(t)), 200, snapshotPath, "Origin", "https://other.example", "Authorization", "Bearer all-admin-key")
 }
 
 func TestAccessDNSRebinding(t *testing.T) {
 	t.Parallel()
 	n := fixture.Start(t, func(c *gateway.Config) { c.Open, c.NodeURL = false, "https://media.example" })
 	for host, status := range map[string]int{"other.example": 403, "other.example:8080": 403, "localhost:1": 200, "192.0.2.1": 200, "[::1]:1": 200, "Media.example": 200} {
-		wantStatus(t, n, status, snapshotPath, "Host", host, "User-Agent", "Mozilla/5.0")
-		wantStatus(t, n, status, snapshotPath, "Host", host, "Origin", "http://"+host)
-		wantStatus(t, n, 200, snapshotPath, "Host", host)
-		wantStatus(t, n, 200, snapshotPath, "Host", host, "Origin", "https://"+host, "X-Forwarded-For", "203.0.113.9")
+		fixture.WantStatus(t, n, status, snapshotPath, "Host", host, "User-Agent", "Mozilla/5.0")
+		fixture.WantStatus(t, n, status, snapshotPath, "Host", host, "Origin", "http://"+host)
+		fixture.WantStatus(t, n, 200, snapshotPath, "Host", host)
+		fixture.WantStatus(t, n, 200, snapshotPath, "Host", host, "Origin", "https://"+host, "X-Forwarded-For", "203.0.113.9")
 	}
 }
