@@ -1,6 +1,6 @@
 //go:build e2e && linux
 
-// Package network_test tests NAT, firewalls, loss and adaptation.
+// Package network_test tests NAT, firewalls, loss and full links.
 package network_test
 
 import (

@@ -1,6 +1,6 @@
 //go:build e2e && long && linux
 
-package media_test
+package changes_test
 
 import (
 	"bytes"

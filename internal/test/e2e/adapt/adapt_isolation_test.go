@@ -1,6 +1,6 @@
 //go:build e2e && long && linux
 
-package network_test
+package adapt_test
 
 import (
 	"slices"
