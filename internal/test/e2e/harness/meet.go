@@ -41,8 +41,14 @@ func (g *Guest) WatchFrames(of string) {
 		const watch = () => tile.querySelectorAll('video').forEach((video) => {
 			if (seen.has(video)) return;
 			seen.add(video);
-			const onFrame = () => {
-				if (video.style.opacity !== '0') shown.push(performance.now());
+			let counted = Infinity;
+			const onFrame = (_, {presentedFrames}) => {
+				const now = performance.now(), visible = video.style.opacity !== '0';
+				// While the page's thread is busy, the compositor presents frames without a callback.
+				// Each accounts for one interval of the camera, so a real freeze remains.
+				for (let n = counted + 1; visible && n < presentedFrames; n++) shown.push(Math.min(now, shown.at(-1) + 1000 / 15));
+				if (visible) shown.push(now);
+				counted = visible ? presentedFrames : Infinity;
 				video.requestVideoFrameCallback(onFrame);
 			};
 			video.requestVideoFrameCallback(onFrame);
