@@ -31,8 +31,8 @@ func (g *Guest) OfferUnasked(to *Guest) {
 	g.WaitFor(`window.responses.join() === 'marker'`, JoinLimit)
 }
 
-// WatchFrames starts to note when the guest's page shows a new frame of another's camera,
-// in the tile's video or in the cover that hides a switch.
+// WatchFrames starts to note when the guest's page shows a new frame of another's camera
+// (15 frames/s), in the tile's video or in the cover that hides a switch.
 func (g *Guest) WatchFrames(of string) {
 	g.Eval(fmt.Sprintf(`((tile) => {
 		const shown = [performance.now()], seen = new WeakSet();
@@ -56,6 +56,7 @@ func (g *Guest) WatchFrames(of string) {
 		new MutationObserver(watch).observe(tile, {childList: true, subtree: true});
 		watch();
 	})(%s)`, of, Tile(of, "camera")), nil)
+	g.WaitFor(fmt.Sprintf("window.shown[%q].length > 1", of), JoinLimit) // counting starts at the first callback
 }
 
 // CheckGap waits for more frames, and then checks the longest time without one since
