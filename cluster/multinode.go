@@ -30,6 +30,10 @@ func (n *Node) newRaftTransport(logger hclog.Logger) raft.Transport {
 	n.layer = newStreamLayer(n.port, n.name, n.store.cluster)
 	n.layer.fault, n.layer.addressOf, n.layer.ctx = n.netFault, n.view.addressOf, n.ctx
 	n.layer.accepts, n.layer.minVersion = n.acceptsRaftFrom, n.minPeerVersion
+	n.layer.leads = func() bool {
+		leader, _ := n.view.lead.get()
+		return leader == n.voter
+	}
 	return voterTransport{addresses: n, NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: n.layer, MaxPool: 3, Timeout: rpcTimeout, Logger: logger,
 		// No pipelining: after a refused request, raft's pipeline can block for good. The

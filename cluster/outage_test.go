@@ -15,12 +15,16 @@ import (
 
 // netSwitch simulates a partition: while it is cut, the node has no traffic in either
 // direction.
-type netSwitch struct{ isCut atomic.Bool }
+type netSwitch struct {
+	isCut   atomic.Bool
+	refused atomic.Int64
+}
 
 var errCut = errors.New("no route to host")
 
 func (w *netSwitch) fault() error {
 	if w.isCut.Load() {
+		w.refused.Add(1)
 		return errCut
 	}
 	return nil
@@ -422,5 +426,30 @@ func testMinorityReportsNoLeader(t *testing.T) {
 			since = time.Now()
 		}
 		return time.Since(since) >= time.Second
+	})
+}
+
+// If the vote requests of past elections kept dialing, they would all connect at once when
+// the partition heals, and delay the node's return.
+func TestIsolatedVoterDialsAtASteadyRate(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		switches := map[string]*netSwitch{}
+		_, others := leaderOf(t, startCluster(t, 3, func(c *Config) {
+			switches[c.Node] = &netSwitch{}
+			c.netFault = switches[c.Node].fault
+		}))
+		w := switches[others[0].name]
+		w.cut(others[0], true)
+		time.Sleep(3 * time.Second)
+		attempts := func() int64 {
+			w.refused.Store(0)
+			time.Sleep(5 * time.Second)
+			return w.refused.Load()
+		}
+		early := attempts()
+		time.Sleep(15 * time.Second)
+		if late := attempts(); early == 0 || late > 2*early {
+			t.Errorf("got %d attempts in 5 s at first and %d later, want about as many", early, late)
+		}
 	})
 }

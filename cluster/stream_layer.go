@@ -26,10 +26,13 @@ const (
 	preambleTimeout = 3 * time.Second
 	maxClusterID    = 64
 
-	// dialRetryPeriod is how long Dial keeps retrying an unreachable node. Raft backs
+	// dialRetryPeriod is how long a leader keeps retrying an unreachable node. Raft backs
 	// off for up to 10 s after repeated failures and would not notice the node's return
 	// during that time.
 	dialRetryPeriod = 30 * time.Second
+	// voteRetryPeriod is the same for other nodes, which dial only for votes. Every election
+	// dials again, so a longer period would pile up attempts during a partition.
+	voteRetryPeriod = 2 * electionTimeout
 	dialPause       = 100 * time.Millisecond
 	wrongPeerPause  = time.Second // the peer is unlikely to change soon, and each try costs two handshakes
 )
@@ -44,6 +47,7 @@ type streamLayer struct {
 	cluster    func() string  // returns this node's cluster ID
 	addressOf  func(node string) (address string, err error)
 	accepts    func(node string) bool // whether the node may open a raft connection
+	leads      func() bool            // whether this node is the leader
 	minVersion func() int             // returns the version that a peer needs to receive the log
 	ctx        context.Context        //nolint:containedctx // the node's lifetime; raft passes no context
 	raft       chan net.Conn
@@ -192,10 +196,14 @@ func (l *streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (n
 	if !ok {
 		return nil, fmt.Errorf("%w: %s has no address", ErrUnreachable, address)
 	}
-	limit := time.Now().Add(dialRetryPeriod)
+	start := time.Now()
 	for {
 		c, err := l.dialWithin(timeout, at, node, voter)
-		if err == nil || l.ctx.Err() != nil || errors.Is(err, errDiskHung) || time.Now().After(limit) {
+		period := voteRetryPeriod
+		if l.leads() {
+			period = dialRetryPeriod
+		}
+		if err == nil || l.ctx.Err() != nil || errors.Is(err, errDiskHung) || time.Since(start) > period {
 			return c, err
 		}
 		pause := dialPause
