@@ -47,14 +47,15 @@ func (l *liveness) run(ctx context.Context) {
 	var reconciling atomic.Bool
 	leading := false
 	last := time.Now()
+	_, changed := l.view.lead.get()
 	for {
-		_, changed := l.view.lead.get()
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
 		case <-changed:
 		}
+		_, changed = l.view.lead.get() // before the heartbeat, which a change cancels
 		// If the whole process was paused, every node would appear to have timed out.
 		if time.Since(last) > deadAfter/2 {
 			leading = false
@@ -136,7 +137,7 @@ func (l *liveness) sendHeartbeat(ctx context.Context, hb heartbeat, former strin
 	if res.Voters != nil {
 		l.tracker.update(res)
 	}
-	if res.Dead && !l.wasRemoved(ctx) {
+	if res.Dead && l.mayRejoin(ctx) {
 		l.log.Warn("this node was marked dead, rejoining")
 		if err := l.registry.register(ctx); err != nil && ctx.Err() == nil {
 			l.log.Warn("failed to rejoin, will retry", "err", err)
@@ -145,16 +146,17 @@ func (l *liveness) sendHeartbeat(ctx context.Context, hb heartbeat, former strin
 	return true
 }
 
-// wasRemoved reports whether this node was explicitly removed, in which case it must
-// not rejoin; see trackMembers. It syncs first, because the leader may learn of the
-// removal before this node does.
-func (l *liveness) wasRemoved(ctx context.Context) bool {
+// mayRejoin reports whether this node is known not to have been removed; see trackMembers.
+// It syncs first, because the leader may learn of the removal before this node does. If
+// that fails, the next heartbeat tries again.
+func (l *liveness) mayRejoin(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, leaderCallTimeout)
 	defer cancel()
 	if err := l.registry.Sync(ctx); err != nil {
 		l.log.Debug("failed to check whether this node was removed", "err", err)
+		return false
 	}
-	return l.registry.Self().State == Dead
+	return l.registry.Self().State != Dead
 }
 
 // serveHeartbeat handles another node's heartbeat.

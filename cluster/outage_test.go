@@ -357,6 +357,27 @@ func testRemoveRunningNode(t *testing.T) {
 	}
 }
 
+func TestRemovedNodeStaysOutWhileItLags(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		disks := map[string]*disk{}
+		leader, others := leaderOf(t, startCluster(t, 3, func(c *Config) {
+			disks[c.Node] = &disk{}
+			c.stateFault = disks[c.Node].fault
+		}))
+		out := others[0]
+		disks[out.name].full.Store(true)
+		if err := leader.Remove(t.Context(), out.name, true); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(3 * leaderCallTimeout)
+		disks[out.name].full.Store(false)
+		if m, ok := leader.machine.member(out.name); ok {
+			t.Fatalf("got the member %+v, want the node to stay removed", m)
+		}
+		testwait.Eventually(t, "the node to see its removal", func() bool { return out.Self().State == Dead })
+	})
+}
+
 // A removed leader gives up its vote, so that it can be stopped. The last voter cannot be
 // removed.
 func TestRemoveLeader(t *testing.T) { simulate(t, testRemoveLeader) }
