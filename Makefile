@@ -29,11 +29,11 @@ FUZZTIME ?= 10s
 # The stages. -only-tag is an option of scripts/testsum.
 GOTEST = go test -vet=off -count=1 $(if $(RUN),-run=$(RUN)) $(TESTFLAGS)
 # The race detector multiplies the cost of these and has little to find in them: codecs,
-# simulations, test tools, and tables of sequential requests. long-race covers all but LONG_PLAIN_PKG.
+# simulations, test tools, and tables of sequential requests. long-race covers them.
 PLAIN_PKG := ./conformance ./internal/cli . ./auth ./bench ./bench/naive ./bench/paired ./conformance/mutant ./deploy ./egress/adapt ./internal/test/compat ./internal/test/doctest \
 	./internal/test/integration/api ./recording/finisher ./recording/frames ./recording/matroska ./recording/mp4 ./scripts/testsum ./sfu/bitstream ./web
-# The packages of PKG, or by default all but those given. The slowest start first.
-all-but = $(if $(filter ./...,$(PKG)),./cluster ./session $(filter-out $(1),$(subst $(shell go list -m),.,$(shell go list ./...))),$(PKG))
+# The slowest packages start first.
+RACE_PKG = $(if $(filter ./...,$(PKG)),./cluster ./session $(filter-out $(PLAIN_PKG),$(subst $(shell go list -m),.,$(shell go list ./...))),$(PKG))
 # Instrumented password hashing takes seconds. Do not exempt libraries that use sync: that causes false reports.
 RACE := -race -gcflags=golang.org/x/crypto/argon2=-race=false
 export GORACE ?= atexit_sleep_ms=0
@@ -41,17 +41,16 @@ stage.vet = make vet
 stage.lint = make lint
 stage.foreign = make foreign
 # Most of these tests wait on sockets, so more of them run at once than there are cores.
-stage.test-race = $(GOTEST) $(RACE) -p=3 -parallel=4 -timeout=15m $(call all-but,$(PLAIN_PKG))
+stage.test-race = $(GOTEST) $(RACE) -p=3 -parallel=4 -timeout=15m $(RACE_PKG)
 stage.test-plain = $(GOTEST) -p=3 -parallel=4 $(PLAIN_PKG)
 # SKIPPED names a file from testsum -skipped, of a go test ./... that has run the other plain tests.
 stage.test-skipped = $(GOTEST) -p=3 -parallel=4 $(file <$(SKIPPED))
 PLAIN_STAGE = $(if $(SKIPPED),test-skipped,test-plain)
 stage.test-smoke = $(GOTEST) -tags=e2e -only-tag=e2e -p=2 -timeout=15m $(PKG)
-# Under the race detector its simulated links would take an hour.
-LONG_PLAIN_PKG := ./egress/adapt
-stage.long-plain = $(GOTEST) -tags=long -timeout=30m $(LONG_PLAIN_PKG)
+# Its longest simulations are not built with the race detector.
+stage.long-plain = $(GOTEST) -tags=long -timeout=30m ./egress/adapt
 # Real-time limits need spare CPU, but these tests mostly wait: two packages run at a time.
-stage.long-race = $(GOTEST) -tags=long $(RACE) -p=2 -timeout=60m $(call all-but,$(LONG_PLAIN_PKG))
+stage.long-race = $(GOTEST) -tags=long $(RACE) -p=2 -timeout=60m $(PKG)
 stage.long-e2e = $(GOTEST) -tags=e2e,long -only-tag=e2e -p=1 -timeout=120m $(PKG)
 # The e2e tag replaces the synthetic media in this package's tests by real codecs.
 stage.long-recording = $(GOTEST) -tags=e2e,long -timeout=30m ./recording

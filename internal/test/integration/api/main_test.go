@@ -1,5 +1,5 @@
 // Package api_test tests the HTTP API against openapi.yaml, who may call each route, and its
-// rooms and lists. Its requests are sequential, so make test runs it without the race detector.
+// lists. They are long tables of requests, so make test runs it without the race detector.
 package api_test
 
 import (
