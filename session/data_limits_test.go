@@ -56,10 +56,17 @@ func TestUnreadChannelEndsTheAssociation(t *testing.T) {
 			var served clientChannel
 			peer := connect(t, table, func(pc *webrtc.PeerConnection) { served = createChannel(t, pc) })
 			served.exchange("hello", "hello")
-			unread := negotiatedChannel(t, peer.pc, 100)
-			unread.await(webrtc.DataChannelStateOpen)
-			for range 2000 {
-				_ = unread.SendText("x") // fails once the channel has closed
+			// The node resets such a channel, and pion then stops sending on it, sometimes before
+			// it has queued enough. Several channels stand in for a client that ignores resets.
+			var unread [10]clientChannel
+			for i := range unread {
+				unread[i] = negotiatedChannel(t, peer.pc, uint16(100+i))
+				unread[i].await(webrtc.DataChannelStateOpen)
+			}
+			for _, channel := range unread {
+				for range 2000 {
+					_ = channel.SendText("x") // fails once the channel has closed
+				}
 			}
 			served.await(webrtc.DataChannelStateClosed)
 		})
