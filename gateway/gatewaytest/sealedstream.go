@@ -221,6 +221,8 @@ func (s *sealedStream) identify(p *rtp.Packet, step uint64) stamp {
 		}
 	case got.valid:
 		s.v.counts.Sources++
+	case !before.valid && s.kind == "audio" && slices.Contains(StampedSizes, len(p.Payload)):
+		return got // audio starts at any packet
 	case !before.valid || step >= publisherJump:
 		s.v.fault("%s: %d bytes without a stamp come first", s.kind, len(p.Payload))
 		return got
