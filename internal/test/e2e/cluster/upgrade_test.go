@@ -48,6 +48,7 @@ func TestE2EClusterUpgrade(t *testing.T) {
 }
 
 func testUpgrade(t *testing.T, release string) {
+	t.Helper()
 	current := gatewaytest.Build(t)
 	c := gatewaytest.StartCluster(t, gatewaytest.ClusterOptions{
 		Program: buildRelease(t, release), Flags: slices.Concat(harness.RecordFlags, []string{"--drain-deadline", "30s"}),
