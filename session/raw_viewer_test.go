@@ -119,7 +119,7 @@ func newRaw(t *testing.T, table *session.Table, s *session.Session) *rawViewer {
 		server: attribute(answer, "ice-ufrag"), serverPwd: attribute(answer, "ice-pwd"),
 		responses: make(chan *stun.Message, 64), media: make(chan netip.AddrPort, 64),
 	}
-	r.pipe = &rawPipe{r: r, in: make(chan []byte, 32), deadline: make(chan struct{})}
+	r.pipe = &rawPipe{r: r, in: make(chan []byte, 1024), deadline: make(chan struct{})}
 	t.Cleanup(r.stop)
 	r.rebind()
 	return r

@@ -62,14 +62,24 @@ func TestRunOfInvalidEventsIsSkipped(t *testing.T) {
 		refuseBatches(broker, kerr.InvalidRecord, func(b kmsg.RecordBatch) bool { return bytes.Contains(b.Records, []byte("invalid")) })
 		cfg, _ := testConfig(t, broker.ListenAddrs()...)
 		cfg.Compression = "none"
-		x, _ := open(t, cfg)
+		x, stop := open(t, cfg)
 		for range count {
 			invalid := event(0)
 			invalid.Identity = "invalid"
 			x.Put(invalid)
 		}
 		testwait.Eventually(t, "the export fails", func() bool { return x.Stats().Failing })
-		put(x, 0, 20)
+		if count > maxRefusals { // the full search must not begin before the valid events are stored
+			stop()
+			offline := cfg
+			offline.Credentials = func() (Credentials, error) { return Credentials{}, errCredentials }
+			x, stop = open(t, offline)
+			put(x, 0, 20)
+			stop()
+			x, _ = open(t, cfg)
+		} else {
+			put(x, 0, 20)
+		}
 		testwait.Eventually(t, "the outbox is empty", func() bool {
 			s := x.Stats()
 			return s.Sent == 20 && s.Rejected == uint64(count) && s.Records == 0 && !s.Failing

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/parquet-go/parquet-go"
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -43,10 +44,16 @@ func TestExportOutboxes(t *testing.T) {
 			return // the release had no exports
 		}
 		got := collectExports(t, func(broker, store string) {
-			t.Run("node", func(t *testing.T) { // the node stops, and so flushes, when the subtest ends
+			t.Run("node", func(t *testing.T) { // the node stops when the subtest ends
 				cfg := nodeConfig(t, dir)
 				cfg.KafkaBrokers, cfg.AnalyticsStore = []string{broker}, store
-				gatewaytest.Run(t, cfg, slog.New(slog.NewTextHandler(t.Output(), nil)))
+				cfg.Admin, cfg.AnalyticsStoreInterval = "127.0.0.1:0", time.Second
+				n := gatewaytest.Run(t, cfg, slog.New(slog.NewTextHandler(t.Output(), nil)))
+				gatewaytest.Eventually(t, "the outboxes are empty", func() bool {
+					_, body := request{"GET", "/metrics", "", ""}.send(t, n.AdminURL())
+					isZero := func(metric string) bool { return strings.Contains(string(body), "\n"+metric+" 0\n") }
+					return isZero("sluice_kafka_backlog") && isZero("sluice_parquet_backlog_events") && !isZero("sluice_parquet_files_total")
+				})
 			})
 		})
 		for id, record := range want.Kafka {

@@ -40,7 +40,7 @@ func TestEndCallKeepsTheRoom(t *testing.T) {
 	for range 2 {
 		session := b.Offer("", "/whep/demo", b.Join("", invite.As("ann")))
 		b.Call("", "POST", "/v1/rooms/demo/end", "moderate-key", "")
-		b.WantCause(session, "room-ended")
+		b.AwaitCause(session, "room-ended")
 		b.WantText(b.Call("", "GET", "/v1/rooms/demo", "admin-key-1", ""), `"protected":true`)
 	}
 	b.Call("", "DELETE", "/v1/rooms/demo", "admin-key-1", "")
@@ -48,7 +48,7 @@ func TestEndCallKeepsTheRoom(t *testing.T) {
 
 	session := b.Offer("", "/whip/demo", "publish-key") // an implicit room
 	b.Call("", "POST", "/v1/rooms/demo/end", "moderate-key", "")
-	b.WantCause(session, "room-ended")
+	b.AwaitCause(session, "room-ended")
 }
 
 // A host who has locked the room and reloads the page must get back in.

@@ -207,6 +207,6 @@ func TestWaitingRoomInACluster(t *testing.T) {
 		first.Call("", "POST", "/v1/rooms/demo/end", "moderate-key", "")
 		// The session's node learns of the end from the registry.
 		gatewaytest.Eventually(t, "the session has ended", func() bool { return second.Node.CauseOf(t, session) != "" })
-		second.WantCause(session, "room-ended")
+		second.AwaitCause(session, "room-ended")
 	})
 }
