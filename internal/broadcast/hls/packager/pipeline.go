@@ -154,7 +154,7 @@ func (p *pipeline) tick(ctx context.Context) error {
 		}
 	}
 	if p.pacer != nil {
-		p.pacer.tick(now, p.audioInput == nil || p.program.audioMuted)
+		p.pacer.tick(now, p.isAudioIdle())
 		p.silence.tick(now)
 	}
 	maxAge := keyframeAfter
@@ -228,8 +228,15 @@ func (p *pipeline) assignAudio(ctx context.Context) error {
 	return nil
 }
 
+// isAudioIdle reports whether the audio is muted or absent.
+func (p *pipeline) isAudioIdle() bool { return p.audioInput == nil || p.program.audioMuted }
+
 func (p *pipeline) addAudio(ctx context.Context, r *rendition) error {
-	replaced := p.silence.addLate
+	replaced := func(d time.Duration) {
+		if !p.isAudioIdle() { // otherwise only the pacer's own silence was late
+			p.silence.addLate(d)
+		}
+	}
 	if r.Codec == aac {
 		replaced = p.silence.addEncoder
 	}

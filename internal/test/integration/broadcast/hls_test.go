@@ -14,6 +14,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/sim"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
@@ -93,31 +94,33 @@ func hlsAwaitPackagers(t *testing.T, n fixture.Node, want float64) {
 // TestHLSKindsOfRooms plays rooms with one track, and is refused a codec and a room too many.
 func TestHLSKindsOfRooms(t *testing.T) {
 	t.Parallel()
-	n := fixture.Start(t, fixture.HLSWithoutFFmpeg, func(c *gateway.Config) { c.HLSMaxRooms = 3 })
-	for room, sender := range map[string]*recordingtest.Sender{
-		"audio": fixture.HLSAudio(), "video": fixture.HLSVideo(), "fourth": fixture.HLSAudio(), "vp8": {Clip: recordingtest.FakeVideo("VP8", recordingtest.Small)},
-	} {
-		n.CreateRoom(t, "", `{"name":"`+room+`","hls":true}`)
-		fixture.HLSPublish(t, n, room, "", sender)
-	}
-	for range 2 {
-		if a := fixture.HLSGet(t, n, "hls-unavailable", "/hls/vp8/index.m3u8"); !strings.Contains(a.Body, "VP8") {
-			t.Errorf("got %s, want the codec in it", a.Body)
+	sim.Run(t, func(t *testing.T) {
+		n := fixture.Start(t, fixture.HLSWithoutFFmpeg, func(c *gateway.Config) { c.HLSMaxRooms = 3 })
+		for room, sender := range map[string]*recordingtest.Sender{
+			"audio": fixture.HLSAudio(), "video": fixture.HLSVideo(), "fourth": fixture.HLSAudio(), "vp8": {Clip: recordingtest.FakeVideo("VP8", recordingtest.Small)},
+		} {
+			n.CreateRoom(t, "", `{"name":"`+room+`","hls":true}`)
+			fixture.HLSPublish(t, n, room, "", sender)
 		}
-	}
-	fixture.HLSGet(t, n, "", "/hls/audio/index.m3u8")
-	for _, room := range []string{"audio", "video"} {
-		renditions := fixture.HLSRenditions(room, fixture.HLSGet(t, n, "", "/hls/"+room+"/index.m3u8").Body)
-		if len(renditions) != 1 {
-			t.Fatalf("%s: got %v, want one rendition", room, renditions)
+		for range 2 {
+			if a := fixture.HLSGet(t, n, "hls-unavailable", "/hls/vp8/index.m3u8"); !strings.Contains(a.Body, "VP8") {
+				t.Errorf("got %s, want the codec in it", a.Body)
+			}
 		}
-		if p := fixture.HLSParse(renditions[0], fixture.HLSGet(t, n, "", renditions[0]).Body); !strings.Contains(fixture.HLSGet(t, n, "", p.Hint).Body, "mdat") {
-			t.Errorf("%s: the next part has no media", room)
+		fixture.HLSGet(t, n, "", "/hls/audio/index.m3u8")
+		for _, room := range []string{"audio", "video"} {
+			renditions := fixture.HLSRenditions(room, fixture.HLSGet(t, n, "", "/hls/"+room+"/index.m3u8").Body)
+			if len(renditions) != 1 {
+				t.Fatalf("%s: got %v, want one rendition", room, renditions)
+			}
+			if p := fixture.HLSParse(renditions[0], fixture.HLSGet(t, n, "", renditions[0]).Body); !strings.Contains(fixture.HLSGet(t, n, "", p.Hint).Body, "mdat") {
+				t.Errorf("%s: the next part has no media", room)
+			}
 		}
-	}
-	// The room that cannot be packaged gives up its place.
-	fixture.HLSGet(t, n, "", "/hls/fourth/index.m3u8")
-	fixture.HLSGet(t, n, "overloaded", "/hls/vp8/index.m3u8")
+		// The room that cannot be packaged gives up its place.
+		fixture.HLSGet(t, n, "", "/hls/fourth/index.m3u8")
+		fixture.HLSGet(t, n, "overloaded", "/hls/vp8/index.m3u8")
+	})
 }
 
 // TestHLSKeepsTheAliasOfRoomHLS checks a URL of the first release that begins like a route.
