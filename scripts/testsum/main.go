@@ -14,7 +14,8 @@
 // that were skipped, in whole or in part.
 //
 // The output of passing tests is hidden unless their names match -figures. The
-// summary lists the slowest tests and packages, the time of each stage, and the sum:
+// summary lists the slowest tests and packages, the time of each stage, the causes of
+// failures, and the sum:
 //
 //	412 passed, 0 failed
 //
@@ -103,6 +104,7 @@ func run(ctx context.Context, w io.Writer, operands []string, fuzz fuzzPlan, fig
 	printTimings(w, "slowest tests", slowest(sum.tests))
 	printTimings(w, "slowest packages", slowest(sum.packages))
 	printTimings(w, "stages", append(sum.stages, timing{"total", time.Since(start).Seconds()}))
+	sum.digest.print(w)
 	if sum.skipped > 0 {
 		fmt.Fprintf(w, "%d skipped\n", sum.skipped)
 	}
@@ -205,6 +207,7 @@ type totals struct {
 	ended                   int        // finished tests, with any result
 	passed, failed, skipped int
 	skips                   selection
+	digest                  digest
 	buffered                map[string][]string // output of tests that have not ended, by package and test
 	failedTests             map[string]int      // by package
 	tests, packages, stages []timing
@@ -323,6 +326,10 @@ func (s *totals) add(e event) {
 		case s.figures != nil && s.figures.MatchString(e.Test):
 			s.show(e.Test, s.buffered[key])
 		}
+		s.digest.addRaces(s.buffered[key])
+		if e.Action == "fail" {
+			s.digest.addFailure(e.Test, s.buffered[key])
+		}
 		delete(s.buffered, key)
 		switch e.Action {
 		case "pass":
@@ -362,6 +369,8 @@ func (s *totals) addPackage(e event) {
 	for key, lines := range s.buffered {
 		if strings.HasPrefix(key, e.Package+" ") {
 			fmt.Fprint(s.w, strings.Join(lines, ""))
+			s.digest.addRaces(lines)
+			s.digest.addFailure(key, lines)
 			delete(s.buffered, key)
 		}
 	}
