@@ -15,6 +15,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
+
+	"github.com/sluicemedia/sluice/internal/test/testlog"
 )
 
 // frequentSnapshots snapshots early and keeps few log entries.
@@ -56,7 +58,7 @@ func wantDamaged(t testing.TB, dir string) {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		t.Fatal(err)
 	}
-	n, err := Open(t.Context(), Config{Node: "n1", Dir: dir, Log: slog.New(slog.NewTextHandler(t.Output(), nil))})
+	n, err := Open(t.Context(), Config{Node: "n1", Dir: dir, Log: slog.New(slog.NewTextHandler(testlog.Output(t), nil))})
 	if err == nil {
 		closeNode(t, n)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/sluicemedia/sluice/cluster/link"
 	"github.com/sluicemedia/sluice/internal/test/memnet"
 	"github.com/sluicemedia/sluice/internal/test/sim"
+	"github.com/sluicemedia/sluice/internal/test/testlog"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -92,7 +93,7 @@ func startDistantCluster(t *testing.T, sites ...string) *distantCluster {
 
 func (c *distantCluster) configure(cfg *Config) {
 	joining(c.nodes[:3], 3)(cfg)
-	cfg.Log = slog.New(slog.NewTextHandler(c.t.Output(), nil)).With("at", cfg.Node)
+	cfg.Log = slog.New(slog.NewTextHandler(testlog.Output(c.t), nil)).With("at", cfg.Node)
 	cfg.OnChange = func(change Change) {
 		c.mu.Lock()
 		defer c.mu.Unlock()

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/sluicemedia/sluice/cluster/link"
+	"github.com/sluicemedia/sluice/internal/test/testlog"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -56,7 +57,7 @@ func addresses(nodes []*testNode) []string {
 // start runs the node until stop is called or the test ends.
 func (s *testNode) start(t testing.TB, options ...func(*Config)) {
 	t.Helper()
-	log := slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})).With("at", s.name)
+	log := slog.New(slog.NewTextHandler(testlog.Output(t), &slog.HandlerOptions{Level: slog.LevelDebug})).With("at", s.name)
 	port, err := link.ListenOn(cmp.Or(s.network, networkOf(t)), s.address, cmp.Or(s.identity, link.Plain(s.name)), log)
 	if err != nil {
 		t.Fatal(err)

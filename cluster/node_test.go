@@ -9,12 +9,14 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/test/testlog"
 )
 
 // open opens a registry and closes it when the test ends.
 func open(t testing.TB, dir string, options ...func(*Config)) *Node {
 	t.Helper()
-	cfg := Config{Node: "n1", Dir: dir, Log: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug}))}
+	cfg := Config{Node: "n1", Dir: dir, Log: slog.New(slog.NewTextHandler(testlog.Output(t), &slog.HandlerOptions{Level: slog.LevelDebug}))}
 	for _, o := range options {
 		o(&cfg)
 	}

@@ -22,6 +22,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/test/testlog"
 	"github.com/sluicemedia/sluice/recording"
 	"github.com/sluicemedia/sluice/recording/finisher"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
@@ -96,7 +97,7 @@ func (b *fixture) node(name string, options ...func(*recording.Config)) *node {
 	n.cfg = recording.Config{
 		Dir: filepath.Join(b.TempDir(), "recordings"), Node: name, Rejoin: 30 * second, Rotate: 6 * time.Hour,
 		Rooms: sfu.NewRooms(sfu.DefaultConfig(), slog.New(slog.DiscardHandler)),
-		Log:   slog.New(slog.NewTextHandler(b.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
+		Log:   slog.New(slog.NewTextHandler(testlog.Output(b), &slog.HandlerOptions{Level: slog.LevelWarn})),
 		OnChange: func(m recording.Manifest) {
 			n.mu.Lock()
 			defer n.mu.Unlock()

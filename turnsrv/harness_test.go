@@ -14,6 +14,7 @@ import (
 	"github.com/pion/stun/v4"
 
 	"github.com/sluicemedia/sluice/internal/test/sim"
+	"github.com/sluicemedia/sluice/internal/test/testlog"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/turnsrv"
 )
@@ -103,7 +104,7 @@ func start(tb testing.TB, options ...func(*turnsrv.Config)) *node {
 		Keys: func() []turnsrv.Key { return []turnsrv.Key{n.key} }, Media: []netip.AddrPort{n.own}, Open: n.media.Open,
 		Relayed: []netip.Addr{netip.MustParseAddr("127.0.0.1")}, Bind: netip.MustParseAddr("127.0.0.1"),
 		Ports: turnsrv.Ports{First: 30000, Last: 60000}, Limits: turnsrv.DefaultLimits(),
-		Log: slog.New(slog.NewTextHandler(tb.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})),
+		Log: slog.New(slog.NewTextHandler(testlog.Output(tb), &slog.HandlerOptions{Level: slog.LevelDebug})),
 	}
 	for _, o := range options {
 		o(&cfg)

@@ -18,6 +18,7 @@ import (
 	"github.com/sluicemedia/sluice/events"
 	"github.com/sluicemedia/sluice/events/webhook"
 	"github.com/sluicemedia/sluice/internal/test/sim"
+	"github.com/sluicemedia/sluice/internal/test/testlog"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -190,7 +191,7 @@ func fastConfig(t *testing.T, urls ...string) webhook.Config {
 	cfg.Path, cfg.URLs, cfg.Secrets = filepath.Join(t.TempDir(), "webhooks.db"), urls, []webhook.Secret{secret(t, secretOne)}
 	cfg.MinWait, cfg.MaxWait, cfg.GoneWait = 5*time.Millisecond, 50*time.Millisecond, 100*time.Millisecond
 	cfg.Timeout, cfg.Gather, cfg.Recover = testwait.HangGuard, time.Millisecond, 10*time.Millisecond
-	cfg.Log = slog.New(slog.NewTextHandler(t.Output(), nil))
+	cfg.Log = slog.New(slog.NewTextHandler(testlog.Output(t), nil))
 	return cfg
 }
 

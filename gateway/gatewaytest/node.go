@@ -16,6 +16,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/internal/test/inspect"
 	"github.com/sluicemedia/sluice/internal/test/sim"
+	"github.com/sluicemedia/sluice/internal/test/testlog"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
@@ -51,7 +52,7 @@ func StartOn(tb testing.TB, host string, options ...func(*gateway.Config)) *Node
 	for _, o := range options {
 		o(&cfg)
 	}
-	return Run(tb, cfg, slog.New(slog.NewTextHandler(tb.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})))
+	return Run(tb, cfg, slog.New(slog.NewTextHandler(testlog.Output(tb), &slog.HandlerOptions{Level: slog.LevelDebug})))
 }
 
 // Run runs a node with the given configuration and logger. The prepare functions are

@@ -19,6 +19,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/test/testlog"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/sfu"
 )
@@ -62,7 +63,7 @@ func (c *cluster) add(name string, fanout int) *node {
 	port := c.listen()
 	log := slog.New(slog.DiscardHandler)
 	if testing.Verbose() {
-		log = slog.New(slog.NewTextHandler(c.t.Output(), nil)).With("at", name)
+		log = slog.New(slog.NewTextHandler(testlog.Output(c.t), nil)).With("at", name)
 	}
 	n := &node{name: name, port: port, rooms: sfu.NewRooms(sfu.DefaultConfig(), log)}
 	n.Relay = New(Config{Rooms: n.rooms, Node: name, Log: log, Fanout: fanout, Region: regionOf(name)})

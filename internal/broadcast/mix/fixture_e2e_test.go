@@ -34,6 +34,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/broadcast/encoder"
 	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
 	"github.com/sluicemedia/sluice/internal/broadcast/workers"
+	"github.com/sluicemedia/sluice/internal/test/testlog"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 	"github.com/sluicemedia/sluice/sfu"
@@ -70,7 +71,7 @@ type studio struct {
 func newStudio(t *testing.T, path string, settings cluster.Mix, maxPixels int) *studio {
 	t.Helper()
 	s := &studio{t: t}
-	log := slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}))
+	log := slog.New(slog.NewTextHandler(testlog.Output(t), &slog.HandlerOptions{Level: slog.LevelWarn}))
 	s.pids.Handler = log.Handler()
 	s.tool = ffmpeg.New(path, slog.New(&s.pids))
 	local, err := encoder.New(s.tool, encoder.Config{MaxPixels: maxPixels})

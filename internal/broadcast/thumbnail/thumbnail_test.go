@@ -16,6 +16,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
 	"github.com/sluicemedia/sluice/internal/broadcast/encoder"
 	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
+	"github.com/sluicemedia/sluice/internal/test/testlog"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
@@ -28,7 +29,7 @@ var (
 
 func newService(t *testing.T, path string, maxPixels int) *Service {
 	t.Helper()
-	log := slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}))
+	log := slog.New(slog.NewTextHandler(testlog.Output(t), &slog.HandlerOptions{Level: slog.LevelWarn}))
 	tool := ffmpeg.New(path, log)
 	decoder, err := encoder.New(tool, encoder.Config{MaxPixels: maxPixels})
 	if err != nil {

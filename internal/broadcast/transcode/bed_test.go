@@ -41,7 +41,7 @@ func newBed(t *testing.T, encoders Encoders, ladder Ladder, options ...func(*Ser
 	t.Helper()
 	b := &bed{t: t}
 	b.enabled.Store(true)
-	log := slog.New(slog.NewTextHandler(io.MultiWriter(&b.log, t.Output()), &slog.HandlerOptions{Level: slog.LevelDebug}))
+	log := slog.New(slog.NewTextHandler(io.MultiWriter(&b.log, testlog.Output(t)), &slog.HandlerOptions{Level: slog.LevelDebug}))
 	b.rooms = sfu.NewRooms(sfu.Config{OnEvent: func(e sfu.Event) { b.OnRoomEvent(e) }}, slog.New(slog.DiscardHandler))
 	b.Service = New(Config{Rooms: b.rooms, Enabled: func(string) bool { return b.enabled.Load() }, Encoders: encoders, Ladder: ladder, MaxPixels: 1920 * 1080, Log: log})
 	for _, o := range options {

@@ -21,6 +21,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
 	"github.com/sluicemedia/sluice/internal/broadcast/encoder"
 	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
+	"github.com/sluicemedia/sluice/internal/test/testlog"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 	"github.com/sluicemedia/sluice/sfu"
@@ -112,7 +113,7 @@ func forVersions(t *testing.T, names []string, body func(t *testing.T, i int, b 
 	defer running.Wait()
 	// These are gatewaytest.FFmpegs, whose package imports this one.
 	for version, path := range []string{"/usr/bin/ffmpeg", recordingtest.Program(t)} {
-		local, err := encoder.New(ffmpeg.New(path, slog.New(slog.NewTextHandler(t.Output(), nil))), encoder.Config{})
+		local, err := encoder.New(ffmpeg.New(path, slog.New(slog.NewTextHandler(testlog.Output(t), nil))), encoder.Config{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -24,6 +24,7 @@ import (
 	"github.com/sluicemedia/sluice/cluster"
 	"github.com/sluicemedia/sluice/gateway"
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/testlog"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
 
@@ -100,7 +101,7 @@ func TestMutes(t *testing.T) {
 	t.Parallel()
 	eachRelease(t, func(t *testing.T, release string) {
 		t.Helper()
-		base := gatewaytest.Run(t, nodeConfig(t, unpack(t, release)), slog.New(slog.NewTextHandler(t.Output(), nil))).LocalURL()
+		base := gatewaytest.Run(t, nodeConfig(t, unpack(t, release)), slog.New(slog.NewTextHandler(testlog.Output(t), nil))).LocalURL()
 		for _, room := range readExpected(t, release).Muted {
 			publish(t, base, room, recordingtest.FakeVideo("H264", recordingtest.Small), recordingtest.FakeAudio())
 			muted := object{"muted": object{"audio": true, "video": false}}
@@ -180,7 +181,7 @@ func startAt(t *testing.T, now time.Time, dir string, option func(*gateway.Confi
 		defer close(done)
 		synctest.Test(t, func(t *testing.T) {
 			time.Sleep(time.Until(now))
-			url <- gatewaytest.Run(t, cfg, slog.New(slog.NewTextHandler(t.Output(), nil))).LocalURL()
+			url <- gatewaytest.Run(t, cfg, slog.New(slog.NewTextHandler(testlog.Output(t), nil))).LocalURL()
 			<-stop
 		})
 	}()

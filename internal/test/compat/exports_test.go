@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
+	"github.com/sluicemedia/sluice/internal/test/testlog"
 )
 
 const kafkaTopic = "sluice.events"
@@ -48,7 +49,7 @@ func TestExportOutboxes(t *testing.T) {
 				cfg := nodeConfig(t, dir)
 				cfg.KafkaBrokers, cfg.AnalyticsStore = []string{broker}, store
 				cfg.Admin, cfg.AnalyticsStoreInterval = "127.0.0.1:0", time.Second
-				n := gatewaytest.Run(t, cfg, slog.New(slog.NewTextHandler(t.Output(), nil)))
+				n := gatewaytest.Run(t, cfg, slog.New(slog.NewTextHandler(testlog.Output(t), nil)))
 				gatewaytest.Eventually(t, "the outboxes are empty", func() bool {
 					_, body := request{"GET", "/metrics", "", ""}.send(t, n.AdminURL())
 					isZero := func(metric string) bool { return strings.Contains(string(body), "\n"+metric+" 0\n") }

@@ -18,6 +18,7 @@ import (
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/inspect"
 	"github.com/sluicemedia/sluice/internal/test/sim"
+	"github.com/sluicemedia/sluice/internal/test/testlog"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -69,7 +70,7 @@ func (ms *machines) boot(list ...*machine) {
 	for _, m := range list {
 		log := slog.New(slog.DiscardHandler)
 		if *showLogs {
-			log = slog.New(slog.NewTextHandler(ms.t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})).With("at", m.name)
+			log = slog.New(slog.NewTextHandler(testlog.Output(ms.t), &slog.HandlerOptions{Level: slog.LevelDebug})).With("at", m.name)
 		}
 		m.node = gatewaytest.Run(ms.t, m.cfg, log)
 		m.Probe, m.down = inspect.Of(m.node.Gateway), false

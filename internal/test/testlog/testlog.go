@@ -1,4 +1,4 @@
-// Package testlog collects a log that a test reads while it is written.
+// Package testlog has writers for the logs of code under test.
 package testlog
 
 import (

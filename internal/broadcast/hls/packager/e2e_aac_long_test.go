@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
+	"github.com/sluicemedia/sluice/internal/test/testlog"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
 )
@@ -52,7 +53,7 @@ func TestE2EAAC(t *testing.T) {
 				t.Parallel()
 				audio := recordingtest.Audio(t, codec)
 				s := newStudio(t)
-				s.cfg.Log = slog.New(slog.NewTextHandler(t.Output(), nil))
+				s.cfg.Log = slog.New(slog.NewTextHandler(testlog.Output(t), nil))
 				s.cfg.FFmpeg = ffmpeg.New(path, s.cfg.Log)
 				p := s.publish("main", true)
 				p.play(&recordingtest.Sender{Clip: video})
@@ -98,7 +99,7 @@ func TestE2EAACEncoderFails(t *testing.T) {
 				t.Fatal(err)
 			}
 			s := newStudio(t)
-			s.cfg.Log = slog.New(slog.NewTextHandler(t.Output(), nil))
+			s.cfg.Log = slog.New(slog.NewTextHandler(testlog.Output(t), nil))
 			s.cfg.FFmpeg = ffmpeg.New(wrapper, s.cfg.Log)
 			s.publish("main", false).play(&recordingtest.Sender{Clip: tone})
 			testwait.Eventually(t, "a program", func() bool { info, _ := s.rooms.Info(testRoom); return info.Program != "" })

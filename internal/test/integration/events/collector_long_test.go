@@ -20,6 +20,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/inspect"
 	"github.com/sluicemedia/sluice/internal/test/sim"
+	"github.com/sluicemedia/sluice/internal/test/testlog"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -111,7 +112,7 @@ func TestAnalyticsHashSurvivesARestart(t *testing.T) {
 	fixture.WithKeys(t)(&cfg)
 	fixture.HLSWithoutFFmpeg(&cfg)
 	for i := range 2 {
-		n := fixture.AsNode(gatewaytest.Run(t, cfg, slog.New(slog.NewTextHandler(t.Output(), nil)), func(g *gateway.Gateway) { inspect.Of(g).TapAnalytics(tap.Receive) }))
+		n := fixture.AsNode(gatewaytest.Run(t, cfg, slog.New(slog.NewTextHandler(testlog.Output(t), nil)), func(g *gateway.Gateway) { inspect.Of(g).TapAnalytics(tap.Receive) }))
 		n.WaitReady(t)
 		if i == 0 {
 			n.CreateRoom(t, "all-admin-key", `{"name":"demo","hls":true}`)

@@ -25,7 +25,7 @@ func behindLocalProxy(c *gateway.Config) {
 func testPlacesAreShared(t *testing.T) {
 	for name, test := range map[string]func(*testing.T){
 		"sessions of a room": testPlacesInARoom, "sessions on an edge": testPlacesOnAnEdge,
-		"one address and one token": testPlacesOfACrowd, "waiting list": testPlacesOfTheWaiting,
+		"one address and one token": simulated(testPlacesOfACrowd), "waiting list": testPlacesOfTheWaiting,
 	} {
 		t.Run(name, func(t *testing.T) { t.Parallel(); test(t) })
 	}
@@ -45,7 +45,7 @@ func testPlacesInARoom(t *testing.T) {
 		"new addresses": func(b fixture.Room, v fixture.CreatedInvite, i int) (string, int) { return b.Join("", v.As("eve")), i },
 		"one JWT":       func(_ fixture.Room, _ fixture.CreatedInvite, i int) (string, int) { return jwt, i },
 	} {
-		t.Run(name, func(t *testing.T) {
+		t.Run(name, simulated(func(t *testing.T) {
 			b := fixture.StartRoom(t, behindLocalProxy)
 			b.Set(fmt.Sprintf(`{"max_viewers":%d,"max_publications":%[1]d}`, places))
 			invite, n := b.Invite(`{}`), 0
@@ -65,7 +65,7 @@ func testPlacesInARoom(t *testing.T) {
 			b.Offer("", "/whep/demo", fixture.Mint(t, fixture.ClaimsWith("ops", "*", auth.All)), fixture.ForwardedFor(1)...)
 			b.WantCause(viewer, "")
 			b.WantCause(publisher, "")
-		})
+		}))
 	}
 }
 

@@ -2,6 +2,8 @@ package limits_test
 
 import (
 	"testing"
+
+	"github.com/sluicemedia/sluice/internal/test/sim"
 )
 
 // TestSharedResources has a row for each resource that rooms share. In each, a caller in one
@@ -18,7 +20,7 @@ func TestSharedResources(t *testing.T) {
 		{"webhook outbox", sharedWebhookOutbox},
 		{"Kafka and Parquet outboxes", sharedExportOutboxes},
 		{"disk filled by webhooks", sharedDiskFilledByWebhooks},
-		{"disk filled from outside", sharedDiskFilledFromOutside},
+		{"disk filled from outside", simulated(sharedDiskFilledFromOutside)},
 		{"recording space taken by webhooks", sharedRecordingSpaceAndWebhooks},
 		{"recording space taken by a publisher", sharedRecordingSpaceAndBitrate},
 		{"message rate", sharedMessageRate},
@@ -33,4 +35,9 @@ func TestSharedResources(t *testing.T) {
 			row.run(t)
 		})
 	}
+}
+
+// simulated runs a row in virtual time, where a slow machine does not let its unconnected sessions expire.
+func simulated(row func(*testing.T)) func(*testing.T) {
+	return func(t *testing.T) { sim.Run(t, row) }
 }
