@@ -2,6 +2,10 @@ package adapt
 
 import "time"
 
+// regain is the percentage of the video before a failed increase that a budget may use: the headroom,
+// and as much again for noise in the rates. More would repeat a part of an increase of several members.
+const regain = 2*headroom - 100
+
 // trial keeps a Budget from repeating an increase that the link did not sustain. Probes are
 // short, so they can pass on such a link again and again.
 //
@@ -23,7 +27,7 @@ type increase struct {
 
 // begin records that probes showed the rate measured, and that video rose from before to after.
 func (t *trial) begin(now time.Duration, measured, before, after, audio int64) {
-	t.current = increase{now, measured, min(percent(before, overshoot), after) + audio}
+	t.current = increase{now, measured, min(percent(before, regain), after) + audio}
 }
 
 // end records a decrease. As in Controller.blockIfFailed, a link that has fallen to less than
