@@ -34,6 +34,7 @@ const noResponse = () => new Promise(() => {});
 export async function run() {
   window.fetch = noResponse;
   await repeatedChange();
+  await frameBeforeResponse();
   await lostChange();
   await shrinking();
   speakersOnTwoNodes();
@@ -75,6 +76,21 @@ async function repeatedChange() {
   await answer(200, null);
   equal('a repeated change still waits for the first new frame', video.className, 'stale');
   player.stop();
+}
+
+async function frameBeforeResponse() {
+  const { player, answer } = await steeredPlayer();
+  const video = elements.video();
+  player.retarget(steeringFor('bob'), video);
+  const pc = new RTCPeerConnection();
+  pc.addTransceiver('video').receiver.getSynchronizationSources = () => [{ rtpTimestamp: 12000, source: 1, timestamp: 0 }];
+  Object.defineProperty(player, 'pc', { value: pc, writable: true });
+  await answer(200, 9000);
+  equal('a frame that has been received may not be on screen yet', video.className, 'stale');
+  await new Promise((resolve) => { setTimeout(resolve, 500); });
+  equal('a still picture is shown without a further frame', video.className, '');
+  player.stop();
+  pc.close();
 }
 
 async function lostChange() {

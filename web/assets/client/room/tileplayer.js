@@ -169,9 +169,11 @@ export class TilePlayer extends Player {
       if ('requestVideoFrameCallback' in HTMLVideoElement.prototype) video.requestVideoFrameCallback((_, frame) => onFrame(frame.rtpTimestamp));
       else setTimeout(() => onFrame(undefined), FLUSH_MS);
     };
-    // A still screen may have sent its only frame before the response arrived.
+    onFrame(undefined);
+    // A still screen may have sent its only frame before the response arrived. The receiver reports a frame before the
+    // element presents it.
     const [source] = this.pc?.getReceivers().find(({ track }) => track.kind === 'video')?.getSynchronizationSources() ?? [];
-    onFrame(source?.rtpTimestamp);
+    if (source) setTimeout(() => onFrame(source.rtpTimestamp), FLUSH_MS);
   }
 }
 
