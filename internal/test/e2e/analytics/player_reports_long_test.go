@@ -83,12 +83,12 @@ func TestE2EPlayerReportsHLS(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := harness.StartHLSShow(t, `"hls":true`, gatewaytest.BinaryOptions{}, gatewaytest.BrowserOptions{})
 			s.Publish("main", gatewaytest.FFmpegOptions{})
+			s.AwaitSegments()
 			p := s.Watch("/embed/show?mode=hls&autoplay=0&stats=1#token=watch-key", gatewaytest.PageOptions{})
 			p.Until(`Boolean(window.sluice)`)
 			p.Run(prelude+recordReports, nil)
 			p.Click("#resume")
 			p.Until(harness.PlaysHLS)
-			p.Eval(`void (__probe.errors.length = 0)`, nil) // Chromium's own player may fail once on a stream that has just begun
 			start := time.Now()
 			p.WaitText("#stats", "HLS ("+name+")")
 			s.Summary().Await(t, "hls", "the start", func(f harness.ReportedFigures) bool { return f.ViewerSessions == 1 && f.Start.Count == 1 })

@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/fixture"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
 // PlaysHLS holds while the player shows moving video from HLS.
@@ -69,6 +70,18 @@ func (s HLSShow) Publish(name string, o gatewaytest.FFmpegOptions) *gatewaytest.
 	}
 	o.Token, o.Namespace = "publish-key", s.inside
 	return gatewaytest.StartFFmpeg(s.t, s.Node.URL+"/whip/show/"+name, o)
+}
+
+// AwaitSegments waits until Chromium's own player can start.
+func (s HLSShow) AwaitSegments() {
+	s.t.Helper()
+	testwait.Eventually(s.t, "three segments with media", func() bool {
+		if !strings.Contains(s.Call("GET", "/v1/rooms/show", ""), `"live":true`) {
+			return false
+		}
+		index := strings.Fields(s.Call("GET", "/hls/show/index.m3u8", ""))
+		return len(fixture.HLSParse("", s.Call("GET", "/hls/show/"+index[len(index)-1], "")).Segments) >= 3
+	})
 }
 
 // Watch opens a player, and logs its history if the test fails.

@@ -17,7 +17,6 @@ import (
 
 	"github.com/sluicemedia/sluice/gateway/gatewaytest"
 	"github.com/sluicemedia/sluice/internal/test/e2e/harness"
-	"github.com/sluicemedia/sluice/internal/test/fixture"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 )
 
@@ -233,13 +232,7 @@ func TestE2EPlayerWithoutHLSJS(t *testing.T) {
 	s.Publish("main", gatewaytest.FFmpegOptions{})
 	for _, public := range []bool{false, true} {
 		s.Call("PATCH", "/v1/rooms/show", fmt.Sprintf(`{"public":%t}`, public))
-		testwait.Eventually(t, "three segments with media, which Chromium needs to start", func() bool {
-			if !strings.Contains(s.Call("GET", "/v1/rooms/show", ""), `"live":true`) {
-				return false
-			}
-			index := strings.Fields(s.Call("GET", "/hls/show/index.m3u8", ""))
-			return len(fixture.HLSParse("", s.Call("GET", "/hls/show/"+index[len(index)-1], "")).Segments) >= 3
-		})
+		s.AwaitSegments()
 		p := s.Watch("/play/show?mode=hls&stats=1"+map[bool]string{false: "#token=watch-key"}[public], gatewaytest.PageOptions{})
 		p.Until(harness.PlaysHLS + ` && q('#video').webkitAudioDecodedByteCount > 0 && q('#quality').hidden`)
 		p.WaitText("#stats", "HLS (native)")
