@@ -40,5 +40,5 @@ func TestManualCDN(t *testing.T) {
 	p.start("nginx -p")
 	p.awaitBody("http://localhost:8081/hls/show/index.m3u8", "", "#EXTM3U")
 	p.run("x-cache", "HIT")
-	p.skip("make long-e2e", "those tests run by themselves")
+	p.skip("make e2e", "those tests run by themselves")
 }
