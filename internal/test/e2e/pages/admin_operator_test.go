@@ -80,9 +80,8 @@ func TestE2EAdminCluster(t *testing.T) {
 	p.inspect("remove")
 	p.Click("#sure-yes")
 	p.WaitText("#node-figures", "2 of 2")
-	if left := p.call("GET", "/v1/nodes", "")["items"].([]any); len(left) != 2 {
-		t.Errorf("got the nodes %v, want two", left)
-	}
+	// The balancer may choose a node that has yet to learn of the removal.
+	testwait.Eventually(t, "two nodes are listed", func() bool { return len(p.call("GET", "/v1/nodes", "")["items"].([]any)) == 2 })
 
 	leader := c.Leader()
 	survivors := slices.DeleteFunc(harness.OtherNodes(c, target), func(n *gatewaytest.Member) bool { return n == leader })
