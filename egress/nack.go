@@ -220,6 +220,18 @@ func (s *Stream) rtx(b *binding) bool {
 	return b.format.RTXPayloadType != 0 && s.rtxSSRC != 0
 }
 
+// repeatAtCodecChange has the first packets of b sent twice if b changes the codec. Chromium decodes
+// an H264 keyframe without waiting for the lost packets before its first slice. A new decoder then
+// lacks the parameter sets, and the video freezes until the next keyframe.
+func (s *Stream) repeatAtCodecChange(b *binding) {
+	const beforeFirstSlice = 3 // SPS, PPS and SEI
+	s.repeats = 0
+	if s.sent && s.payloadType != b.format.PayloadType && s.rtx(b) {
+		s.repeats = beforeFirstSlice
+	}
+	s.payloadType = b.format.PayloadType
+}
+
 // resendPacket handles the NACK of one packet. Viewer.mu must be held and the keys set.
 func (s *Stream) resendPacket(out *batch, l lookup, p *Packet, now time.Time) {
 	v := s.viewer

@@ -61,6 +61,31 @@ func TestNACKAnsweredByRTX(t *testing.T) {
 	}
 }
 
+func TestFirstPacketsOfAnotherCodecAreRepeated(t *testing.T) {
+	other := videoFormat
+	other.PayloadType, other.RTXPayloadType = 108, 109
+	v, client, _, first := startPlaying(t, videoFormat, 1)
+	s := v.Stream("video")
+	for _, want := range [][]uint16{{first + 1, first + 2, first + 3}, nil} { // the second source keeps the codec
+		src := newTrack(90000)
+		s.Bind(src, other, nil)
+		for i := range uint64(5) {
+			p := src.packet(base+i, 0, "payload")
+			p.Key = i == 0
+			s.Write(p)
+		}
+		var got []uint16
+		for _, p := range client.take() {
+			if p.rtp != nil && p.rtp.PayloadType == other.RTXPayloadType {
+				got = append(got, binary.BigEndian.Uint16(p.rtp.Payload))
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("got copies of the packets %v, want %v", got, want)
+		}
+	}
+}
+
 func TestNACKAnsweredByIdenticalPacket(t *testing.T) {
 	for _, tc := range profiles {
 		t.Run(tc.name, func(t *testing.T) {

@@ -78,6 +78,8 @@ type Stream struct {
 	reached     uint64      // packet index after the newest one sent
 	rtxNext     uint64      // like next, for the RTX SSRC
 	sent        bool        // a packet was sent, and the fields below are set
+	payloadType uint8       // of the last binding that was opened
+	repeats     uint8       // how many more packets are sent twice; see repeatAtCodecChange
 	last        uint32      // newest timestamp sent
 	ahead       uint32      // timestamp excess; see timestampStep
 	lastAt      time.Time   // when the packet of that timestamp arrived at the gateway, plus binding.movedBy
@@ -362,6 +364,10 @@ func (s *Stream) send(out *batch, p *Packet, index uint64, now time.Time) {
 	if s.kind != "video" {
 		s.countRedundant(out, p)
 		return
+	}
+	if s.repeats > 0 {
+		s.repeats--
+		s.retransmit(out, lookup{b, p.Seq, index}, p, now)
 	}
 	v.stats.Arrival.sent(len(p.Payload))
 	if v.stats.FirstVideo.IsZero() {

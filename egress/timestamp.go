@@ -77,6 +77,7 @@ func (b *binding) mapping() timeMapping { return timeMapping{b.times, 0, b.forma
 func (s *Stream) openBinding(out *batch, p *Packet, now time.Time) {
 	b := s.current
 	b.open, b.first = true, p.Seq
+	s.repeatAtCodecChange(b)
 	s.jump(p)
 	if s.sent {
 		elapsed := p.arrival(now).Sub(s.lastAt)
