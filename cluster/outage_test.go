@@ -311,13 +311,16 @@ func TestReadsWithoutQuorum(t *testing.T) { simulate(t, testReadsWithoutQuorum) 
 
 func testReadsWithoutQuorum(t *testing.T) {
 	nodes := startCluster(t, 3)
-	createRooms(t, nodes[0].Node, 0, 5)
-	for _, s := range nodes {
-		if err := s.Sync(t.Context()); err != nil {
-			t.Fatal(err)
+	replicate := func(from, to int) {
+		createRooms(t, nodes[0].Node, from, to)
+		for _, s := range nodes {
+			if err := s.Sync(t.Context()); err != nil {
+				t.Fatal(err)
+			}
 		}
 	}
-	createRooms(t, nodes[0].Node, 5, 6) // stores the commit index of the earlier writes
+	replicate(0, 5)
+	replicate(5, 6) // stores the commit index of the earlier writes
 	for _, s := range nodes {
 		s.stop(t)
 	}
