@@ -28,6 +28,7 @@ export class TilePlayer extends Player {
   #requests = Promise.resolve(); // serializes requests, so that the last one wins
   /** @type {HTMLVideoElement | null} the element that is marked as stale */
   #stale = null;
+  #revealTimer = 0;
 
   /**
    * @param {object} options
@@ -145,6 +146,7 @@ export class TilePlayer extends Player {
 
   /** @param {HTMLVideoElement | null} video */
   #markStale(video) {
+    clearTimeout(this.#revealTimer);
     this.#stale?.classList.remove('stale');
     this.#stale = video;
     video?.classList.add('stale');
@@ -173,7 +175,7 @@ export class TilePlayer extends Player {
     // A still screen may have sent its only frame before the response arrived. The receiver reports a frame before the
     // element presents it.
     const [source] = this.pc?.getReceivers().find(({ track }) => track.kind === 'video')?.getSynchronizationSources() ?? [];
-    if (source) setTimeout(() => onFrame(source.rtpTimestamp), FLUSH_MS);
+    if (source) this.#revealTimer = window.setTimeout(() => session === this.#session && onFrame(source.rtpTimestamp), FLUSH_MS);
   }
 }
 
