@@ -158,6 +158,7 @@ func TestWarnsOfNoQuorum(t *testing.T) { simulate(t, testWarnsOfNoQuorum) }
 
 func testWarnsOfNoQuorum(t *testing.T) {
 	nodes := startCluster(t, 3)
+	testwait.Eventually(t, "n1 has logged all voters", func() bool { return len(nodes[0].view.voters()) == 3 })
 	for _, s := range nodes {
 		s.stop(t)
 	}

@@ -39,10 +39,7 @@ func TestRoomMoveLosesNoFrames(t *testing.T) {
 		vp8 := fixture.CodecNamed(t, "VP8")
 		gatewaytest.Publish(t, nodes[0].URL(), "room", 30, vp8)
 		viewers, last := make([]*gatewaytest.Viewer, len(nodes)), make([]int, len(nodes))
-		gatewaytest.Eventually(t, "the room is live", func() bool {
-			info, err := nodes[0].Rooms().Info("room")
-			return err == nil && info.Live
-		})
+		fixture.AwaitRegionRoom(t, nodes)
 		for i, n := range nodes {
 			viewers[i], last[i] = gatewaytest.View(t, n.URL(), "room", vp8), -1
 		}

@@ -90,6 +90,7 @@ func TestKicksAndRevocationsReachAllNodes(t *testing.T) {
 		gatewaytest.Eventually(t, "the room is live", func() bool {
 			return strings.Contains(nodes[2].DoJSON(t, "GET", "/v1/rooms/demo", "admin-key-1", "").Body, `"live":true`)
 		})
+		gatewaytest.Eventually(t, "n2 knows the owner", func() bool { return nodes[1].OwnerOf("demo") != "" })
 		view := func(id string) *gatewaytest.Viewer {
 			claims := fixture.ClaimsWith("ann", "demo", auth.Subscribe)
 			claims.ID = id
@@ -201,6 +202,7 @@ func TestAllNodesStopAtOnce(t *testing.T) {
 		gatewaytest.Publish(t, nodes[0].URL(), "demo", 30, vp8)
 		gatewaytest.Eventually(t, "the room is live", func() bool { return nodes[0].IsLive("demo") })
 		for _, n := range nodes {
+			gatewaytest.Eventually(t, "the owner is known", func() bool { return n.OwnerOf("demo") != "" })
 			fixture.NextFrame(t, gatewaytest.View(t, n.URL(), "demo", vp8))
 		}
 		startTime := time.Now()
