@@ -184,14 +184,31 @@ func (s *sealedStream) repeated(p *rtp.Packet) {
 		delete(s.missing, index)
 		s.recovered[index] = true
 		s.keep(index, nil, &original, readStamp(&original))
+	case index > s.newest && s.beginsCodec(index, original.PayloadType): // the original was dropped
+		s.arrived(nil, &original)
 	case before.index != index:
 		s.v.fault("%s %d was sent again and had not been sent", s.kind, index)
 	case !bytes.Equal(before.packet.Payload, original.Payload) || before.packet.Timestamp != p.Timestamp ||
 		before.packet.Marker != p.Marker || before.packet.PayloadType != original.PayloadType:
 		s.v.fault("%s %d was sent again differently: %v and %v", s.kind, index, before.packet, p)
+	case !s.requested[index] && s.beginsCodec(index, original.PayloadType):
+		s.v.counts.Again++
 	default:
 		s.answered(index)
 	}
+}
+
+// beginsCodec reports whether a packet can be among the first three after a change of codec,
+// which the node repeats without a NACK.
+func (s *sealedStream) beginsCodec(index uint64, payloadType uint8) bool {
+	for i, seen := index-1, 0; seen < 3 && index-i < maxReorder; i-- {
+		if k := &s.kept[i%historySize]; k.index == i {
+			if seen++; k.packet.PayloadType != payloadType {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // answered counts a retransmission that matches the original. There may be several, if
