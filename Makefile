@@ -41,7 +41,9 @@ stage.vet = make vet
 stage.lint = make lint
 stage.foreign = make foreign
 # Most of these tests wait on sockets, so more of them run at once than there are cores.
-stage.test-race = $(GOTEST) $(RACE) -p=3 -parallel=4 -timeout=15m $(RACE_PKG)
+# -cpu=1: two threads that fire timers of one synctest bubble corrupt the race detector (golang/go#78156).
+# The detector needs no parallelism to find a race. long-race keeps all cores.
+stage.test-race = $(GOTEST) $(RACE) -cpu=1 -p=3 -parallel=4 -timeout=15m $(RACE_PKG)
 stage.test-plain = $(GOTEST) -p=3 -parallel=4 $(PLAIN_PKG)
 # SKIPPED names a file from testsum -skipped, of a go test ./... that has run the other plain tests.
 stage.test-skipped = $(GOTEST) -p=3 -parallel=4 $(file <$(SKIPPED))
