@@ -39,3 +39,14 @@ TestFails: a_test.go:7: got 1, want 2
 		t.Errorf("got\n%swant\n%s", &got, want)
 	}
 }
+
+func TestDigestSkipsChildLogs(t *testing.T) {
+	const child = "    proc.go:68: ffmpeg: Stream mapping:\n"
+	for _, cause := range []string{"    a_test.go:7: got 1, want 2\n", "SIGSEGV: segmentation violation\n"} {
+		var d digest
+		d.addFailure("Test", []string{cause, child, child, child})
+		if want := "Test: " + strings.TrimSpace(cause); len(d.messages) != 1 || d.messages[0] != want {
+			t.Errorf("got %q, want only %q", d.messages, want)
+		}
+	}
+}
