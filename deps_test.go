@@ -19,7 +19,7 @@ const module = "github.com/sluicemedia/sluice"
 // groups lists the parts of a node from the top. A package may import its own group, the
 // groups below it, and the libraries. Every package may import internal/base.
 var groups = []string{
-	"internal/cli", "gateway", "internal/api", "internal/analytics", "internal/broadcast", "internal/calls", "internal/room", "internal/node",
+	"internal/cli", "gateway", "internal/api", "internal/bridge", "internal/analytics", "internal/broadcast", "internal/calls", "internal/room", "internal/node",
 }
 
 // libraries lists the public packages that every group may import.
@@ -48,6 +48,7 @@ var mayImport = map[string][]string{
 	"internal/base/flagvalue":         {"github.com/alecthomas/kong"},
 	"internal/base/protect":           {"github.com/pion"},
 	"internal/base/udp":               {"golang.org/x/sys"},
+	"internal/bridge/ingest":          {"github.com/bluenviron/mediacommon", "github.com/pion"},
 	"internal/broadcast/frameio":      {"recording/matroska", "sfu/bitstream", "egress", "github.com/pion"},
 	"internal/broadcast/hls":          {"golang.org/x/time"},
 	"internal/broadcast/hls/packager": {"github.com/bluenviron/mediacommon", "github.com/pion"},

@@ -2679,7 +2679,7 @@ components:
             fingerprint-differs, no-rtp, packets-unknown, publisher-silent, no-video, no-keyframe, b-frames, hidden-frames, profile-differs, not-live,
             codec-refused, poor-link, path-mtu, media-blocked, muted, address-changed, tcp-stalled, path-lost, consent-lost,
             closed-by-peer, deleted, replaced, publication-busy, room-ended, kicked, token-expired, token-revoked, too-many-streams, drained, superseded, node-lost, internal,
-            null]
+            audio-codec, video-codec, stream-malformed, null]
         advice:
           type: [object, "null"]
           description: Advice for `cause`; null if healthy.
@@ -2689,6 +2689,7 @@ components:
             next: { type: string, description: The next step for a client in this role. }
             type: { type: string, description: The page that explains the cause. }
         since: { $ref: "#/components/schemas/time" }
+        protocol: { type: string, enum: [webrtc, rtmp, srt, rtsp], description: Omitted only for a session on a node of an older release. }
         transport: { type: string, enum: [udp, tcp, relay] }
         layer:
           type: object

@@ -15,6 +15,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/node/metrics"
 	"github.com/sluicemedia/sluice/internal/node/noderpc"
 	"github.com/sluicemedia/sluice/internal/node/ratelimit"
+	"github.com/sluicemedia/sluice/internal/room/gate"
 	"github.com/sluicemedia/sluice/internal/room/sessioninfo"
 )
 
@@ -29,8 +30,8 @@ func (g *Gateway) newAPI() (*api.Server, error) {
 	routes := append(health.Routes(g.node), g.features.routes(locate)...)
 	for _, group := range []interface{ Routes() []api.Route }{
 		&media.Endpoints{
-			Node: g.node, Access: g.access, Placer: g.placer, Proxy: proxy, Admission: g.admission,
-			Participants: g.participants, ICEServers: iceServers, WHIP: g.whip, WHEP: g.whep, Regions: cfg.regionMap(), Analytics: g.collector,
+			Node: g.node, Access: g.access, Placer: g.placer, Proxy: proxy, Gate: g.gate(),
+			ICEServers: iceServers, WHIP: g.whip, WHEP: g.whep, Regions: cfg.regionMap(), Analytics: g.collector,
 		},
 		&media.Sessions{
 			Node: g.node, Access: g.access, Proxy: proxy, Table: table, Directory: directory,
@@ -62,6 +63,10 @@ func (g *Gateway) newAPI() (*api.Server, error) {
 			Certificate: g.secrets.cert.Load,
 		},
 	}, routes...)
+}
+
+func (g *Gateway) gate() *gate.Gate {
+	return &gate.Gate{Access: g.access, Admission: g.admission, Participants: g.participants}
 }
 
 // adminHandler returns the handler of the --admin listener.

@@ -29,6 +29,7 @@ const (
 	CauseNoKeyframe     Cause = "no-keyframe"      // the video has no keyframe to start decoding from
 	CauseBFrames        Cause = "b-frames"         // video frames are sent out of display order
 	CauseHiddenFrames   Cause = "hidden-frames"    // hidden AV1 frames are sent in separate packets
+	CauseAudioCodec     Cause = "audio-codec"      // the audio of another protocol cannot be converted
 	CauseProfile        Cause = "profile-differs"  // the H264 profile is not in the session's offer
 	CauseNotLive        Cause = "not-live"         // there is no publisher
 	CauseCodecRefused   Cause = "codec-refused"    // the viewer did not offer the published codec
@@ -53,6 +54,8 @@ const (
 	CauseExpired     Cause = "token-expired"    // the session's token expired
 	CauseRevoked     Cause = "token-revoked"    // the session's token was revoked
 	CauseTooMany     Cause = "too-many-streams" // more SSRCs than any encoder needs, or too many data channels
+	CauseVideoCodec  Cause = "video-codec"      // the video of another protocol cannot be forwarded
+	CauseMalformed   Cause = "stream-malformed" // the stream of another protocol is invalid or exceeds a limit
 	CauseDrained     Cause = "drained"          // the node is stopping
 	CauseSuperseded  Cause = "superseded"       // another node has taken over the room
 	CauseNodeLost    Cause = "node-lost"        // the node that served the session is gone
@@ -167,6 +170,15 @@ var advice = []Advice{
 		CauseProfile, "The video has an H264 profile that this session did not offer: players without a decoder for it stay black.",
 		"Encode 8-bit 4:2:0 video in the Baseline, Main or High profile (OBS: Color Format NV12; ffmpeg: -pix_fmt yuv420p).",
 		"This player keeps requesting keyframes, so it probably cannot decode the video. Try another browser, or ask the publisher for H264 Baseline.", false,
+	},
+	{
+		CauseAudioCodec, "The audio is not played: WebRTC does not carry its format, and the node cannot convert it.",
+		"Send AAC or MP3 and install ffmpeg on the node (sluice doctor checks it), or send stereo Opus or G.711 at 8 kHz.", "", false,
+	},
+	{CauseVideoCodec, "The video has a codec that WebRTC does not carry, such as MPEG-2 or MJPEG.", "Set the encoder or camera to H264 (ffmpeg: -c:v libx264).", "", false},
+	{
+		CauseMalformed, "The stream violates its protocol or exceeds a limit.",
+		"Check the encoder's output format (ffmpeg: -f flv for RTMP, -f mpegts for SRT). The node's log has the details.", "", false,
 	},
 	{CauseNotLive, "Nothing is being published here.", "Start publishing.", "Playback starts automatically when a publisher connects.", true},
 	{

@@ -145,6 +145,9 @@ func (t *Table) Patch(w http.ResponseWriter, r *http.Request, id string) error {
 	if err != nil {
 		return err
 	}
+	if _, ok := s.transport.(external); ok {
+		return ErrNotFound
+	}
 	if p, ok := s.transport.(*proposal); ok {
 		if handled, err := p.patch(w, r); handled {
 			return err

@@ -25,7 +25,8 @@ type Labels struct {
 	Identity          string // of the user who opened the session; "" without authentication
 	Name              string // that user's display name
 	Token             Token  // the token that opened the session
-	Value             any    `json:"-"` // reserved for the owner of the Table; must be comparable
+	Protocol          string `json:",omitempty"` // such as "rtmp"; "" for WHIP and WHEP
+	Value             any    `json:"-"`          // reserved for the owner of the Table; must be comparable
 }
 
 // Token holds the token claims that still matter after a session is opened.

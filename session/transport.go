@@ -9,7 +9,7 @@ import (
 )
 
 // mediaTransport is the media side of a session: a *transport.Publisher, a
-// *transport.Viewer or a *proposal. The first two document the methods.
+// *transport.Viewer, a *proposal or an external. The first two document the methods.
 type mediaTransport interface {
 	Restart(remote negotiate.Credentials) (local negotiate.Credentials, err error)
 	Sweep(now time.Time)

@@ -3,6 +3,8 @@ package analytics
 import (
 	"cmp"
 	"net/http"
+	"net/netip"
+	"net/url"
 	"strconv"
 
 	"golang.org/x/time/rate"
@@ -23,14 +25,18 @@ type offer struct {
 // Expect describes the session that r may open with the labels, whose Value must be unique.
 // The caller calls done after it has answered or refused the request.
 func (c *Collector) Expect(labels session.Labels, r *http.Request) (done func()) {
+	return c.ExpectClient(labels, httpx.RemoteAddr(r), r.UserAgent(), r.URL.Query())
+}
+
+// ExpectClient is Expect for any protocol. query may hold the marker of MarkMove.
+func (c *Collector) ExpectClient(labels session.Labels, addr netip.Addr, agent string, query url.Values) (done func()) {
 	if c == nil {
 		return func() {}
 	}
-	addr := httpx.RemoteAddr(r)
 	o := offer{country: c.cfg.Countries.Lookup(addr)}
-	o.client, o.device = classify(r.UserAgent())
+	o.client, o.device = classify(agent)
 	if c.moves != nil {
-		o.marker, o.fingerprint = r.URL.Query().Get(movedParameter), c.moves.fingerprint(labels, addr, r.UserAgent())
+		o.marker, o.fingerprint = query.Get(movedParameter), c.moves.fingerprint(labels, addr, agent)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -59,7 +65,7 @@ func (c *Collector) sessionJoined(s session.Event) {
 	o := c.offers[s.Labels.Value]
 	c.mu.Unlock()
 	e := &entry{usage: s.Usage, base: schema.Event{
-		Room: s.Labels.Room, Session: s.Session, Role: string(s.Role), Protocol: schema.WebRTC, Publication: s.Labels.Publication,
+		Room: s.Labels.Room, Session: s.Session, Role: string(s.Role), Protocol: cmp.Or(s.Labels.Protocol, schema.WebRTC), Publication: s.Labels.Publication,
 		Identity: s.Labels.Identity, Client: cmp.Or(o.client, otherClient), Device: o.device, Country: o.country,
 	}}
 	if o.fingerprint != "" {

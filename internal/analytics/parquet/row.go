@@ -58,7 +58,7 @@ func newRow(e *schema.Event) row {
 		Before: e.Before, After: e.After, Cause: e.Cause, Dropped: e.Dropped,
 		DurationMS: nullable(e.DurationMS, hasUsage),
 		// The node counts only the bytes of WebRTC sessions. Other players need not report theirs.
-		Bytes:        nullable(e.Bytes, hasUsage && e.Protocol == schema.WebRTC),
+		Bytes:        nullable(e.Bytes, hasUsage && e.Protocol != schema.HLS && e.Protocol != schema.Direct),
 		FirstFrameMS: e.FirstFrameMS, PlayedMS: e.PlayedMS,
 		Freezes: nullable(e.Freezes, hasReport), FreezeMS: nullable(e.FreezeMS, hasReport),
 		Width: e.Width, Height: e.Height,

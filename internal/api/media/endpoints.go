@@ -3,7 +3,6 @@ package media
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -13,7 +12,6 @@ import (
 	"strings"
 
 	"github.com/sluicemedia/sluice/auth"
-	"github.com/sluicemedia/sluice/gateway/load"
 	"github.com/sluicemedia/sluice/internal/analytics"
 	"github.com/sluicemedia/sluice/internal/api"
 	"github.com/sluicemedia/sluice/internal/node"
@@ -22,7 +20,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/node/iceserver"
 	"github.com/sluicemedia/sluice/internal/node/noderpc"
 	"github.com/sluicemedia/sluice/internal/node/problem"
-	"github.com/sluicemedia/sluice/internal/room"
+	"github.com/sluicemedia/sluice/internal/room/gate"
 	"github.com/sluicemedia/sluice/internal/room/placement"
 	"github.com/sluicemedia/sluice/session"
 	"github.com/sluicemedia/sluice/sfu"
@@ -32,17 +30,16 @@ import (
 
 // Endpoints serves /whip and /whep.
 type Endpoints struct {
-	Node         *node.Node
-	Access       *access.Authority
-	Placer       *placement.Placer
-	Regions      placement.RegionMap
-	Proxy        *noderpc.Proxy
-	Admission    *placement.Admission
-	Participants *room.Participants
-	ICEServers   *iceserver.List
-	WHIP         *whip.Endpoint
-	WHEP         *whep.Endpoint
-	Analytics    *analytics.Collector // may be nil
+	Node       *node.Node
+	Access     *access.Authority
+	Placer     *placement.Placer
+	Regions    placement.RegionMap
+	Proxy      *noderpc.Proxy
+	Gate       *gate.Gate
+	ICEServers *iceserver.List
+	WHIP       *whip.Endpoint
+	WHEP       *whep.Endpoint
+	Analytics  *analytics.Collector // may be nil
 }
 
 // Routes returns the routes of both endpoints.
@@ -125,14 +122,14 @@ func (e *Endpoints) authorize(a *access.Authority, r *api.Request) (err error) {
 }
 
 func (e *Endpoints) publish(w http.ResponseWriter, r *api.Request) error {
-	return e.open(w, r, load.Publisher, e.WHIP.Post)
+	return e.open(w, r, e.WHIP.Post)
 }
 
 func (e *Endpoints) play(w http.ResponseWriter, r *api.Request) error {
 	if r.Caller.Public && r.URL.Query().Get(whep.FollowParameter) == whep.FollowSpeakers { // it would play publications that the viewer cannot list
 		return &problem.Error{Type: "unauthorized", Detail: "follow=speakers needs a token that allows subscribe, even in a public room."}
 	}
-	switch err := e.open(w, r, load.Viewer, e.WHEP.Post); {
+	switch err := e.open(w, r, e.WHEP.Post); {
 	case err == nil:
 		return nil
 	case errors.Is(err, sfu.ErrRoomNotFound):
@@ -168,52 +165,27 @@ func (e *Endpoints) noProgram(room string) error {
 
 // open admits an offer by the room's lock, the caller's limits and the node's load, and
 // then passes it to the endpoint.
-func (e *Endpoints) open(w http.ResponseWriter, r *api.Request, role load.Role, endpoint func(http.ResponseWriter, *http.Request, session.Labels) error) error {
+func (e *Endpoints) open(w http.ResponseWriter, r *api.Request, endpoint func(http.ResponseWriter, *http.Request, session.Labels) error) error {
 	ctx, target := r.Context(), targetOf(r)
-	var ownerErr error
-	elsewhere := func() (present bool) {
-		present, ownerErr = e.Participants.Present(ctx, r.Caller.Participant(), target.Room)
-		return present
-	}
-	if err := e.Access.CheckLock(r.Caller, target.Room, elsewhere); err != nil {
-		return cmp.Or(ownerErr, err)
-	}
-	labels, releaseQuota, err := e.Access.Sessions.Admit(r.Caller, target, r.Subnet(), e.Participants.RemoteHolders(ctx, r.Caller, target))
-	if err != nil {
+	if err := e.Gate.CheckLock(ctx, r.Caller, target.Room); err != nil {
 		return err
 	}
-	defer releaseQuota()
-	releaseLoad, err := e.Admission.Admit(role)
-	if err != nil {
-		return err
-	}
-	defer releaseLoad()
-	defer e.Analytics.Expect(labels, r.Request)()
-	return e.takePlace(r.Request, labels, func(offer *http.Request) error {
-		return endpoint(&linkWriter{w, ctx, e.ICEServers, e.Analytics != nil && role == load.Viewer}, offer, labels)
+	return e.Gate.Admit(ctx, r.Caller, target, r.Subnet(), func(labels session.Labels) error {
+		defer e.Analytics.Expect(labels, r.Request)()
+		var body bytes.Buffer // for further attempts; the endpoint limits how much it reads
+		offer := new(*r.Request)
+		offer.Body = struct {
+			io.Reader
+			io.Closer
+		}{io.TeeReader(r.Body, &body), r.Body}
+		return e.Gate.TakePlace(ctx, labels, func() error {
+			err := endpoint(&linkWriter{w, ctx, e.ICEServers, e.Analytics != nil && target.Action == auth.Subscribe}, offer, labels)
+			if err != nil {
+				offer = httpx.WithBody(r.Request, body.Bytes())
+			}
+			return err
+		})
 	})
-}
-
-// takePlace calls post with the offer. If the room or the node is full, it frees a place that
-// another caller holds without using it, and calls post again.
-func (e *Endpoints) takePlace(r *http.Request, labels session.Labels, post func(*http.Request) error) error {
-	const maxAttempts = 16 // another offer may take the free place first
-	var body bytes.Buffer  // post limits how much it reads
-	first := new(*r)
-	first.Body = struct {
-		io.Reader
-		io.Closer
-	}{io.TeeReader(r.Body, &body), r.Body}
-	err := post(first)
-	for range maxAttempts {
-		freed := errors.Is(err, sfu.ErrTooMany) && e.Access.Sessions.FreePlaceInRoom(r.Context(), labels) ||
-			errors.Is(err, session.ErrTooMany) && e.Access.Sessions.FreePlaceOnNode(r.Context(), labels)
-		if !freed {
-			break
-		}
-		err = post(httpx.WithBody(r, body.Bytes()))
-	}
-	return err
 }
 
 // linkWriter adds the ICE servers and the URL for reports to the response that creates a

@@ -17,12 +17,7 @@ import (
 	"github.com/sluicemedia/sluice/whep"
 )
 
-const (
-	// placeTimeout is how long an offer waits for a failed owner to be replaced, or for
-	// an election. OBS gives up after 8 seconds.
-	placeTimeout  = 3 * time.Second
-	retryInterval = 50 * time.Millisecond
-)
+const retryInterval = 50 * time.Millisecond
 
 // place sends an offer to the node that should serve it, unless that is this node. It
 // retries while that node is unreachable, because encoders give up at the first error.
@@ -44,7 +39,7 @@ func (e *Endpoints) place(w http.ResponseWriter, r *api.Request) (served bool, e
 	offer := placement.Offer{Room: target.Room, Publication: target.Publication, Viewer: target.Action == auth.Subscribe, Hops: r.Hops()}
 	offer.Regions = []string{r.URL.Query().Get("region"), e.Regions.Lookup(httpx.RemoteAddr(r.Request))}
 	offer.Group = r.URL.Query().Get(whep.BudgetParameter)
-	ctx, cancel := context.WithTimeout(r.Context(), placeTimeout)
+	ctx, cancel := context.WithTimeout(r.Context(), placement.OfferTimeout)
 	defer cancel()
 	ticker := time.NewTicker(retryInterval)
 	defer ticker.Stop()

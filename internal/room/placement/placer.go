@@ -27,6 +27,10 @@ import (
 )
 
 const (
+	// OfferTimeout is how long an offer waits for a failed owner to be replaced, or for
+	// an election. OBS gives up after 8 seconds.
+	OfferTimeout = 3 * time.Second
+
 	// busyLoad is the load from which a node places new rooms on other nodes.
 	busyLoad = 0.7
 	// fullLoad is the owner's load from which viewers are served by edges.

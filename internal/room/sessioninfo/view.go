@@ -26,6 +26,7 @@ type Session struct {
 	Cause       *string      `json:"cause"`
 	Advice      *advice      `json:"advice"` // null for a healthy session
 	Since       httpx.Time   `json:"since"`
+	Protocol    string       `json:"protocol,omitempty"` // missing from older nodes
 	Transport   string       `json:"transport"`
 	Node        string       `json:"node"`
 	Tracks      []Track      `json:"tracks"`
@@ -75,7 +76,7 @@ func (d *Directory) describe(s session.Info, pub sfu.PublicationInfo) Session {
 		ID: s.ID, Room: s.Labels.Room, Publication: s.Labels.Publication, Role: s.Role,
 		Identity: s.Labels.Identity, Name: s.Labels.Name, Claimed: access.AdmissionOf(s.Labels).Participant().Claimed,
 		State: s.State, Cause: httpx.StringOrNil(string(s.Cause)), Since: httpx.Time(s.Since),
-		Transport: cmp.Or(s.Transport, session.TransportUDP), Node: d.cfg.NodeID,
+		Protocol: cmp.Or(s.Labels.Protocol, "webrtc"), Transport: cmp.Or(s.Transport, session.TransportUDP), Node: d.cfg.NodeID,
 		Tracks: sentTracks(pub), Stats: statsOf(s, pub), Layer: d.cfg.WHEP.Layer(s.ID),
 	}
 	if current, isViewer := d.cfg.WHEP.Publication(s.ID); isViewer {

@@ -1,0 +1,34 @@
+package api
+
+import (
+	"cmp"
+	"net/netip"
+
+	"github.com/sluicemedia/sluice/internal/base/name"
+	"github.com/sluicemedia/sluice/internal/node/problem"
+	"github.com/sluicemedia/sluice/internal/node/ratelimit"
+	"github.com/sluicemedia/sluice/session"
+)
+
+// Refuse counts and logs the refusal of a client of another protocol like that of an offer.
+// It returns the status and a text for the client.
+func (s *Server) Refuse(protocol string, role session.Role, room string, from netip.Addr, err error) (status int, text string) {
+	t, detail := ProblemOf(err)
+	if isClientMistake(t.Status) && !s.failures.Allow(ratelimit.Subnet(from)) {
+		s.limited.Add(1)
+		t, detail = ProblemOf(problem.New("too-many-failures"))
+	}
+	s.refusals.WithLabelValues(string(role), t.Name).Inc()
+	log := s.cfg.Log.Debug
+	if t.Name != "not-live" && s.logRate.Allow() {
+		log = s.cfg.Log.Info
+	}
+	switch {
+	case t.Name == "unauthorized": // a client that omits the room sends its key in that place
+		room, detail = "", "Name the room and then the stream key."
+	case !name.Valid(room):
+		room = ""
+	}
+	log("session refused", "protocol", protocol, "room", room, "status", t.Status, "problem", t.Name, "err", err)
+	return t.Status, t.Title + " " + cmp.Or(detail, t.Remedy)
+}

@@ -1,0 +1,68 @@
+package bridge
+
+import "time"
+
+// Codecs that WebRTC does not carry. Package frames names the others.
+const (
+	AAC = "AAC"
+	MP3 = "MP3" // MPEG-1 or MPEG-2 audio of any layer
+)
+
+const (
+	// MaxFrameSize is the size in bytes of the largest frame.
+	MaxFrameSize = 8 << 20
+	// SilenceTimeout is how long a peer may send nothing, or accept nothing.
+	SilenceTimeout = 10 * time.Second
+)
+
+// Format describes a track. It is not modified once a Frame refers to it.
+type Format struct {
+	Video bool
+	// Codec is one of the constants of this package or of package frames. Any other value
+	// names a codec that is not supported, and its frames need no Data.
+	Codec string
+	// Rate is the sample rate in Hz. It and Channels are 0 for video.
+	Rate, Channels int
+	// Config is the AudioSpecificConfig of AAC (ISO/IEC 14496-3).
+	Config []byte
+	// ParameterSets are the NAL units of H264 or H265, or the sequence header OBU of AV1,
+	// that the protocol carries outside the frames. The frames may have newer ones.
+	ParameterSets [][]byte
+}
+
+// Frame is one video frame or one audio frame.
+type Frame struct {
+	// Format is the same pointer for all frames of a track until its format changes.
+	Format *Format
+	// PTS and DTS are the presentation and decoding times, which differ only for video with
+	// B-frames. Both tracks use one clock. The times may start anywhere and jump, but do not wrap.
+	PTS, DTS time.Duration
+	// Key reports that video can start at this frame. A Reader need not set it for H264 and H265.
+	Key bool
+	// Data is laid out as in frames.Frame. AAC has no ADTS header. Nobody modifies or reuses it.
+	Data []byte
+}
+
+// Reader returns the frames of at most one audio and one video track, in decoding order.
+type Reader interface {
+	// Read returns io.EOF when the peer ends the stream, and os.ErrDeadlineExceeded after
+	// SilenceTimeout.
+	Read() (Frame, error)
+	// Close ends the connection and a pending Read. It may be called again, from any goroutine.
+	Close() error
+}
+
+// KeyframeRequester is implemented by a Reader whose peer sends keyframes on request.
+type KeyframeRequester interface {
+	// RequestKeyframe does not block.
+	RequestKeyframe()
+}
+
+// Writer sends frames to a peer. Times are not negative, the DTS of a track never decreases,
+// and video begins with a keyframe. Keyframes contain their parameter sets.
+type Writer interface {
+	// Write returns os.ErrDeadlineExceeded if the peer accepts nothing for SilenceTimeout.
+	Write(Frame) error
+	// Close ends the connection and a pending Write. It may be called again, from any goroutine.
+	Close() error
+}

@@ -1,0 +1,73 @@
+// Package gate decides whether an authorized caller may open a session on this node now,
+// whatever its protocol.
+package gate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/netip"
+
+	"github.com/sluicemedia/sluice/auth"
+	"github.com/sluicemedia/sluice/gateway/load"
+	"github.com/sluicemedia/sluice/internal/node/access"
+	"github.com/sluicemedia/sluice/internal/room"
+	"github.com/sluicemedia/sluice/internal/room/placement"
+	"github.com/sluicemedia/sluice/session"
+	"github.com/sluicemedia/sluice/sfu"
+)
+
+// Gate applies a room's lock, a caller's limits and the node's load.
+type Gate struct {
+	Access       *access.Authority
+	Admission    *placement.Admission
+	Participants *room.Participants
+}
+
+// CheckLock returns an error if the room's lock keeps the caller out.
+func (g *Gate) CheckLock(ctx context.Context, caller access.Principal, room string) error {
+	var ownerErr error
+	elsewhere := func() (present bool) {
+		present, ownerErr = g.Participants.Present(ctx, caller.Participant(), room)
+		return present
+	}
+	if err := g.Access.CheckLock(caller, room, elsewhere); err != nil {
+		return cmp.Or(ownerErr, err)
+	}
+	return nil
+}
+
+// Admit reserves the caller's quota and the node's capacity while open creates a session with the labels.
+func (g *Gate) Admit(ctx context.Context, caller access.Principal, target access.Target, subnet netip.Addr, open func(session.Labels) error) error {
+	labels, releaseQuota, err := g.Access.Sessions.Admit(caller, target, subnet, g.Participants.RemoteHolders(ctx, caller, target))
+	if err != nil {
+		return err
+	}
+	defer releaseQuota()
+	role := load.Viewer
+	if target.Action == auth.Publish {
+		role = load.Publisher
+	}
+	releaseLoad, err := g.Admission.Admit(role)
+	if err != nil {
+		return err
+	}
+	defer releaseLoad()
+	return open(labels)
+}
+
+// TakePlace calls open. If the room or the node is full, it frees a place that another caller
+// holds without using it, and calls open again.
+func (g *Gate) TakePlace(ctx context.Context, labels session.Labels, open func() error) error {
+	const maxAttempts = 16 // another offer may take the free place first
+	err := open()
+	for range maxAttempts {
+		freed := errors.Is(err, sfu.ErrTooMany) && g.Access.Sessions.FreePlaceInRoom(ctx, labels) ||
+			errors.Is(err, session.ErrTooMany) && g.Access.Sessions.FreePlaceOnNode(ctx, labels)
+		if !freed {
+			break
+		}
+		err = open()
+	}
+	return err
+}
