@@ -90,9 +90,9 @@ func (t *txn) apply(l *raft.Log) result {
 
 func (t *txn) run(c command) result {
 	switch c.kind {
-	case createRoom, createRoomV2:
+	case createRoom, createRoomV2, createRoomV3:
 		return dispatch(c, t.createRoom)
-	case updateRoom, updateRoomV2:
+	case updateRoom, updateRoomV2, updateRoomV3:
 		return dispatch(c, t.updateRoom)
 	case deleteRoom:
 		return dispatch(c, t.deleteRoom)
@@ -116,6 +116,8 @@ func (t *txn) run(c command) result {
 		return dispatch(c, t.move)
 	case putEntry:
 		return dispatch(c, t.putEntry)
+	case putItem:
+		return dispatch(c, t.putItem)
 	case deleteEntry:
 		return dispatch(c, t.deleteEntry)
 	case releaseRooms:

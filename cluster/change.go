@@ -27,7 +27,7 @@ const (
 	OwnerChanged
 	// Reloaded means that the whole state was replaced and must be read again.
 	Reloaded
-	// EntryPut sets Entry.
+	// EntryPut sets Entry. Items are entries too; see Change.Item.
 	EntryPut
 	// EntryDeleted sets Entry to the value that was stored. It also follows RoomDeleted
 	// for each entry of the room, and comes an hour or more after an entry expires.

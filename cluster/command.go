@@ -27,18 +27,22 @@ const (
 	removeNode
 	putEntry
 	deleteEntry
-	// Room writes that use version 2 fields have their own kinds, so that an
+	// Room writes that use newer fields have their own kinds, so that an
 	// older node refuses them instead of dropping the fields.
 	createRoomV2
 	updateRoomV2
+	putItem
+	createRoomV3
+	updateRoomV3
 
-	lastKind = updateRoomV2
+	lastKind = updateRoomV3
 )
 
 // Command versions. Version 1 added removeNode.
 const (
 	tableVersion   = 2 // added entries, and the room fields of Room.hasV2Fields
-	commandVersion = tableVersion
+	itemVersion    = 3 // added items, and the room fields of Room.hasV3Fields
+	commandVersion = itemVersion
 )
 
 // needs returns the command version that introduced k.
@@ -46,6 +50,8 @@ func (k kind) needs() int {
 	switch {
 	case k > lastKind:
 		return commandVersion + 1
+	case k > updateRoomV2:
+		return itemVersion
 	case k > removeNode:
 		return tableVersion
 	case k > unrevoke:
@@ -57,10 +63,10 @@ func (k kind) needs() int {
 
 // operation returns the oldest kind that does the same as k.
 func (k kind) operation() kind {
-	if k == createRoomV2 {
+	if k == createRoomV2 || k == createRoomV3 {
 		return createRoom
 	}
-	if k == updateRoomV2 {
+	if k == updateRoomV2 || k == updateRoomV3 {
 		return updateRoom
 	}
 	return k

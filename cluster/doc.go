@@ -15,8 +15,9 @@
 // voters (reconcile.go); the other nodes follow a feed (feed.go, follow.go). A
 // node whose disk hangs leaves raft but keeps its rooms (disk_watchdog.go).
 //
-// Key-value tables are in entry.go. peer.go keeps a node that lost its disk from
-// voting, and upgrade.go keeps older nodes away from data they would misread.
+// Key-value tables are in entry.go, and item.go keeps the items of rooms in them.
+// peer.go keeps a node that lost its disk from voting, and upgrade.go
+// keeps older nodes away from data they would misread.
 //
 // # Goroutines
 //

@@ -34,6 +34,9 @@ func (n *Node) PutEntry(ctx context.Context, req Request, e Entry) (Entry, error
 	if err := e.validate(); err != nil {
 		return Entry{}, err
 	}
+	if ItemKind(e.Table).Limit() > 0 {
+		return Entry{}, fmt.Errorf("%w: table %s is written by PutItem", ErrInvalid, e.Table)
+	}
 	if err := n.checkSpaceForEntry(e); err != nil {
 		return Entry{}, err
 	}

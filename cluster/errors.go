@@ -10,6 +10,8 @@ var (
 	// ErrConflict is returned when a write names a revision, epoch or incarnation that
 	// is not the current one.
 	ErrConflict = errors.New("cluster: modified concurrently")
+	// ErrLimit is returned when a room already has the most items of a kind.
+	ErrLimit = errors.New("cluster: the room has too many items of this kind")
 	// ErrRequestReused is returned when a request ID was already used for a different
 	// request.
 	ErrRequestReused = errors.New("cluster: this request id was used for another request")
@@ -42,6 +44,7 @@ const (
 	exists         code = "exists"
 	notFound       code = "not-found"
 	conflict       code = "conflict"
+	overLimit      code = "limit"
 	reused         code = "request-reused"
 	invalid        code = "invalid"
 	unknownCommand code = "unknown-command"
@@ -59,6 +62,8 @@ func (c code) err() error {
 		return ErrNotFound
 	case conflict:
 		return ErrConflict
+	case overLimit:
+		return ErrLimit
 	case reused:
 		return ErrRequestReused
 	case invalid:

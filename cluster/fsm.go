@@ -39,8 +39,8 @@ type machine struct {
 	raftIndex uint64         // last index that raft delivered, in an entry or a snapshot
 	stopped   bool           // an entry was skipped, so no later one may be applied
 
-	hasV2     atomic.Bool // the state has tableSchema
-	notifying atomic.Bool // onChange is called only once this is set
+	needs     atomic.Int64 // minVersion of the state
+	notifying atomic.Bool  // onChange is called only once this is set
 	applied   atomic.Uint64
 	progress  notifier
 	keys      atomic.Pointer[[]Key]
@@ -70,12 +70,13 @@ var (
 )
 
 // Schemas of the state. A state keeps baseSchema, which older nodes can read,
-// until a version 2 command is applied.
+// until a command of version 2 or later is applied.
 const (
 	oldSchema   = 1 // still read
 	baseSchema  = 2 // packs owners
 	tableSchema = 3 // holds data of command version 2
-	schema      = tableSchema
+	itemSchema  = 4 // holds data of command version 3
+	schema      = itemSchema
 )
 
 // baseBuckets returns the buckets that every schema has.
@@ -279,7 +280,7 @@ func (m *machine) reloadLists() {
 	var keys []Key
 	var members []Member
 	err := m.view(func(tx *bbolt.Tx) error {
-		m.hasV2.Store(minVersion(tx) >= tableVersion)
+		m.needs.Store(int64(minVersion(tx)))
 		keys = all[Key](tx.Bucket(keyBucket))
 		members = all[Member](tx.Bucket(nodeBucket))
 		return nil

@@ -23,7 +23,7 @@ type logStore struct {
 	fault func() error // injects write errors in tests; otherwise nil
 
 	clusterID atomic.Pointer[string] // nil until the node belongs to a cluster
-	hasV2     atomic.Bool            // a version 2 command was stored
+	needs     atomic.Int64           // the highest gatedVersion that was stored
 
 	commit   atomic.Pointer[func() uint64] // returns raft's commit index; nil if it is not to be stored
 	writing  writeTimer
@@ -318,16 +318,22 @@ func indexKey(i uint64) []byte { return binary.BigEndian.AppendUint64(nil, i) }
 // the extensions and the data.
 const entryHeader = 4 + 8 + 1 + 8 + 4
 
-// v2Flag marks version 2 commands in the type byte. Version 1 then refuses to
-// open the log, where it would otherwise skip them.
-const v2Flag = 0x80
+// These flags mark the version of a command in the type byte. An older version then
+// refuses to open the log, where it would otherwise skip the command.
+const (
+	v2Flag = 0x80
+	v3Flag = 0x40
+)
 
 func encodeEntry(l *raft.Log) []byte {
 	b := make([]byte, 4, entryHeader+len(l.Extensions)+len(l.Data))
 	b = binary.BigEndian.AppendUint64(b, l.Term)
 	logType := byte(l.Type)
-	if isV2Command(l) {
+	switch gatedVersion(l) {
+	case tableVersion:
 		logType |= v2Flag
+	case itemVersion:
+		logType |= v3Flag
 	}
 	b = append(b, logType)
 	var at int64
@@ -358,7 +364,7 @@ func decodeEntry(index uint64, v []byte) (raft.Log, error) {
 		return raft.Log{}, fmt.Errorf("%w: log entry %d", ErrDamaged, index)
 	}
 	l := raft.Log{
-		Index: index, Term: binary.BigEndian.Uint64(v[4:]), Type: raft.LogType(v[12] &^ v2Flag),
+		Index: index, Term: binary.BigEndian.Uint64(v[4:]), Type: raft.LogType(v[12] &^ (v2Flag | v3Flag)),
 		Data: append([]byte{}, rest[extensions:]...), // bbolt's slices are valid only during the transaction
 	}
 	if extensions > 0 {

@@ -34,6 +34,9 @@ type Room struct {
 	Direct      bool `json:",omitempty"` // small calls may connect browser to browser
 	WaitingRoom bool `json:",omitempty"` // a moderator admits each participant
 	E2EE        bool `json:",omitempty"` // clients encrypt the media end to end
+
+	// Setting any of these fails with ErrUpgrade until every member knows version 3.
+	RTSP bool `json:",omitempty"` // the room is served by RTSP
 }
 
 // Mix describes a publication that is composed of a room's other publications.
@@ -56,6 +59,9 @@ func (r Room) hasV2Fields() bool {
 		r.Transcode || r.HLS || r.Backup != "" || r.ProgramAudio != "" || r.Mix != nil ||
 		r.Direct || r.WaitingRoom || r.E2EE
 }
+
+// hasV3Fields reports whether r uses a field that command version 2 lacks.
+func (r Room) hasV3Fields() bool { return r.RTSP }
 
 // Revocation invalidates tokens before they expire. A token is revoked if it matches
 // every non-empty one of TokenID, Identity, Room and Before. At least one must be set.

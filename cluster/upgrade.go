@@ -12,15 +12,16 @@ import (
 )
 
 // Upgraded reports whether every member, including dead ones, knows the commands
-// of this version. Until then, writes that need them fail with ErrUpgrade.
+// of version 2. Until then, writes that need them fail with ErrUpgrade. It says
+// nothing about version 3, so that an upgrade to it interrupts no older feature.
 func (n *Node) Upgraded() bool {
 	members := *n.machine.members.Load()
-	return len(members) > 0 && len(outdated(members, commandVersion)) == 0
+	return len(members) > 0 && len(outdated(members, tableVersion)) == 0
 }
 
 // UsesTables reports whether the registry already holds data of command version 2.
 // Until then, writing an entry ends the option to roll back to version 1.
-func (n *Node) UsesTables() bool { return n.machine.hasV2.Load() }
+func (n *Node) UsesTables() bool { return n.machine.needs.Load() >= tableVersion }
 
 // outdated returns the names of the members that do not know a command version.
 // It skips the former names of a renamed node.
@@ -36,23 +37,35 @@ func outdated(members []Member, version int) (names []string) {
 
 // minVersion returns the command version that a node needs to hold this state.
 func minVersion(tx *bbolt.Tx) int {
-	if getUint(tx, schemaKey) >= tableSchema {
+	switch stored := getUint(tx, schemaKey); {
+	case stored >= itemSchema:
+		return itemVersion
+	case stored >= tableSchema:
 		return tableVersion
+	default:
+		return 0
 	}
-	return 0
 }
 
-// runGated runs a command unless a member does not know it. The first version 2 command
-// that runs raises the schema, which permanently excludes older nodes.
+// isGated reports whether k must wait until every member knows it.
+func (k kind) isGated() bool { return k <= lastKind && k.needs() >= tableVersion }
+
+// runGated runs a command unless a member does not know it. The first command of
+// version 2 or 3 raises the schema, which permanently excludes older nodes.
 // The leader checks the members too, but an old node may join in between.
 func (t *txn) runGated(c command) result {
-	if c.kind.needs() != tableVersion || minVersion(t.tx) >= tableVersion {
+	needs := c.kind.needs()
+	if !c.kind.isGated() || minVersion(t.tx) >= needs {
 		return t.run(c)
 	}
-	if old := outdated(all[Member](t.tx.Bucket(nodeBucket)), tableVersion); len(old) > 0 {
+	if old := outdated(all[Member](t.tx.Bucket(nodeBucket)), needs); len(old) > 0 {
 		return result{Code: upgrade, Outdated: old}
 	}
-	t.recordErr(putUint(t.tx, schemaKey, tableSchema))
+	raised := uint64(tableSchema)
+	if needs == itemVersion {
+		raised = itemSchema
+	}
+	t.recordErr(putUint(t.tx, schemaKey, raised))
 	t.listsChanged = true
 	return t.run(c)
 }
@@ -79,23 +92,23 @@ func (n *Node) checkVersion(data []byte) result {
 	return result{}
 }
 
-func isV2Command(l *raft.Log) bool {
-	return l.Type == raft.LogCommand && len(l.Data) > 1 && l.Data[0] == commandFormat && kind(l.Data[1]).needs() == tableVersion
+// gatedVersion returns the command version that a log entry needs, or 0 if it is not gated.
+func gatedVersion(l *raft.Log) int {
+	if l.Type == raft.LogCommand && len(l.Data) > 1 && l.Data[0] == commandFormat && kind(l.Data[1]).isGated() {
+		return kind(l.Data[1]).needs()
+	}
+	return 0
 }
 
+// noteVersion is called at the start and then only in write transactions, never concurrently.
 func (s *logStore) noteVersion(l *raft.Log) {
-	if isV2Command(l) {
-		s.hasV2.Store(true)
-	}
+	s.needs.Store(max(s.needs.Load(), int64(gatedVersion(l))))
 }
 
 // minPeerVersion returns the command version that a peer needs to exchange data
 // with this node. It rises before the first new command is replicated.
 func (n *Node) minPeerVersion() int {
-	if n.store.hasV2.Load() || n.machine.hasV2.Load() {
-		return tableVersion
-	}
-	return 0
+	return int(max(n.store.needs.Load(), n.machine.needs.Load()))
 }
 
 // versionHeader carries the sender's command version. Version 1 does not send it.

@@ -133,7 +133,7 @@ func TestFormatsChangeOnFirstUse(t *testing.T) {
 		}
 		(&Node{machine: m}).read(func(tx *bbolt.Tx) {
 			schema, logType := getUint(tx, schemaKey), raft.LogType(encodeEntry(step.log)[12])
-			if (schema <= 2) != step.readable || (logType <= raft.LogConfiguration) != step.readable || m.hasV2.Load() == step.readable {
+			if (schema <= 2) != step.readable || (logType <= raft.LogConfiguration) != step.readable || (m.needs.Load() == 0) != step.readable {
 				t.Errorf("entry %d: got schema %d and type %d, want readable by version 1: %t", step.log.Index, schema, logType, step.readable)
 			}
 		})

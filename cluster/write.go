@@ -22,7 +22,9 @@ func (n *Node) CreateRoom(ctx context.Context, req Request, room Room) (Room, er
 		return Room{}, err
 	}
 	k := createRoom
-	if room.hasV2Fields() {
+	if room.hasV3Fields() {
+		k = createRoomV3
+	} else if room.hasV2Fields() {
 		k = createRoomV2
 	}
 	return n.writeRoom(ctx, k, req, roomBody{Room: room})
@@ -32,7 +34,9 @@ func (n *Node) CreateRoom(ctx context.Context, req Request, room Room) (Room, er
 // room's revision, it returns ErrConflict and the current room.
 func (n *Node) UpdateRoom(ctx context.Context, req Request, room Room, ifRevision uint64) (Room, error) {
 	k := updateRoom
-	if room.hasV2Fields() {
+	if room.hasV3Fields() {
+		k = updateRoomV3
+	} else if room.hasV2Fields() {
 		k = updateRoomV2
 	}
 	return n.writeRoom(ctx, k, req, roomBody{Room: room, IfRevision: ifRevision})
