@@ -49,6 +49,7 @@ var mayImport = map[string][]string{
 	"internal/base/protect":           {"github.com/pion"},
 	"internal/base/udp":               {"golang.org/x/sys"},
 	"internal/bridge/ingest":          {"github.com/bluenviron/mediacommon", "github.com/pion"},
+	"internal/bridge/srt":             {"github.com/bluenviron/mediacommon", "github.com/datarhei/gosrt", "golang.org/x/time"},
 	"internal/broadcast/frameio":      {"recording/matroska", "sfu/bitstream", "egress", "github.com/pion"},
 	"internal/broadcast/hls":          {"golang.org/x/time"},
 	"internal/broadcast/hls/packager": {"github.com/bluenviron/mediacommon", "github.com/pion"},

@@ -1,0 +1,139 @@
+package srt
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/bluenviron/mediacommon/v2/pkg/formats/mpegts"
+
+	"github.com/sluicemedia/sluice/internal/bridge"
+)
+
+const (
+	tsPacketSize = 188
+	syncByte     = 0x47
+	// Limits in bytes of what precedes the first program map: packets, and anything else.
+	maxEarly   = 4 << 20
+	maxGarbage = 64 << 10
+)
+
+var (
+	errNotTS    = fmt.Errorf("%w: it is not MPEG-TS with audio or video", bridge.ErrMalformed)
+	errTooLarge = fmt.Errorf("%w: a video frame exceeds 8 MiB, or an audio packet 128 KiB", bridge.ErrMalformed)
+)
+
+// demuxer extracts the first audio and video track of the first program from MPEG-TS (ISO/IEC
+// 13818-1). Unlike astits, it stores nothing of other PIDs and limits the rest. The zero value is ready.
+type demuxer struct {
+	rest    []byte // an incomplete packet
+	synced  bool
+	garbage int
+	early   []byte // packets before the first program map
+
+	pat, pmt        section
+	program, pmtPID uint16
+	tracks          []*track
+
+	clock  mpegts.TimeDecoder // shared, so that both tracks wrap alike
+	frames []bridge.Frame
+	err    error
+}
+
+// tsPacket is a transport stream packet that has a payload.
+type tsPacket struct {
+	pid           uint16
+	counter       byte
+	start         bool // a PES packet or section begins
+	discontinuity bool // the counter may jump
+	stuffed       bool // the payload is shorter than it could be
+	payload       []byte
+}
+
+// write takes the next bytes of the stream. The caller then calls next until it has no frame.
+func (d *demuxer) write(b []byte) error {
+	if len(d.rest) > 0 {
+		b = slices.Concat(d.rest, b)
+	}
+	for len(b) > 0 && d.err == nil {
+		d.synced = b[0] == syncByte && (d.synced || len(b) <= tsPacketSize || b[tsPacketSize] == syncByte)
+		if !d.synced {
+			b = b[1:]
+			d.garbage++
+			continue
+		}
+		if len(b) < tsPacketSize {
+			d.synced = false // the sync byte may be part of garbage
+			break
+		}
+		d.route(b[:tsPacketSize])
+		b = b[tsPacketSize:]
+	}
+	d.rest = append(d.rest[:0], b...)
+	if d.tracks == nil && (d.garbage > maxGarbage || len(d.early) > maxEarly) {
+		return errNotTS
+	}
+	return d.err
+}
+
+// end completes the last frames. It returns cause, unless the stream was malformed.
+func (d *demuxer) end(cause error) error {
+	if d.tracks == nil && d.garbage+len(d.early)+len(d.rest) > 0 {
+		return errNotTS
+	}
+	for _, t := range d.tracks {
+		t.flush()
+	}
+	return cmp.Or(d.err, cause)
+}
+
+func (d *demuxer) next() (f bridge.Frame, ok bool) {
+	if len(d.frames) == 0 {
+		return f, false
+	}
+	f, d.frames[0] = d.frames[0], f
+	d.frames = d.frames[1:]
+	return f, true
+}
+
+func (d *demuxer) route(b []byte) {
+	switch p, ok := parseTSPacket(b); {
+	case ok && p.pid == 0:
+		d.pat.write(p, d.readPAT)
+	case ok && p.pid == d.pmtPID:
+		d.pmt.write(p, d.readPMT)
+		if early := d.early; d.tracks != nil {
+			d.early = nil
+			for packet := range slices.Chunk(early, tsPacketSize) {
+				d.route(packet)
+			}
+		}
+	case d.tracks == nil:
+		d.early = append(d.early, b...)
+	case ok:
+		for _, t := range d.tracks {
+			if t.pid == p.pid {
+				t.write(p)
+			}
+		}
+	}
+}
+
+// parseTSPacket is not ok for a packet that is damaged, scrambled or empty (section 2.4.3.2).
+func parseTSPacket(b []byte) (p tsPacket, ok bool) {
+	p = tsPacket{pid: readPID(b[1:]), counter: b[3] & 0x0f, start: b[1]&0x40 != 0, payload: b[4:]}
+	if b[3]&0x20 != 0 { // an adaptation field
+		length, flags, used := int(b[4]), b[5], 1
+		if 5+length >= tsPacketSize {
+			return p, false
+		}
+		if length == 0 {
+			flags = 0
+		}
+		if flags&0x10 != 0 {
+			used += 6 // the PCR
+		}
+		p.payload, p.discontinuity, p.stuffed = b[5+length:], flags&0x80 != 0, flags == 0 || flags&0x0f == 0 && length > used
+	}
+	return p, b[1]&0x80 == 0 && b[3]&0xd0 == 0x10
+}

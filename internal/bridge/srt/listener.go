@@ -1,0 +1,219 @@
+package srt
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/netip"
+	"sync"
+	"time"
+
+	srtnet "github.com/datarhei/gosrt/net"
+	"github.com/datarhei/gosrt/packet"
+	"golang.org/x/time/rate"
+
+	"github.com/sluicemedia/sluice/internal/base/udp"
+	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/node/ratelimit"
+)
+
+const (
+	// Limits of callers that await a decision, or were refused less than lingerTime ago.
+	maxPending          = 512
+	maxPendingPerSubnet = 64
+	// lingerTime is how long a finished caller is remembered, so that a repetition of its
+	// handshake is not taken for a new request.
+	lingerTime = time.Second
+)
+
+// Config configures a Listener.
+type Config struct {
+	Address string
+	// Latency is how long to wait for a lost packet; zero means 120 ms. A caller may raise it to 8 s.
+	Latency time.Duration
+	// Passphrase makes encryption mandatory. Without it, callers must not encrypt.
+	Passphrase string
+	Log        *slog.Logger // may be nil
+}
+
+// Listener accepts encoders on a UDP port.
+type Listener struct {
+	config   Config
+	socket   *udp.Conn
+	cookies  *srtnet.SYNCookie
+	logLimit *rate.Limiter
+	handlers sync.WaitGroup
+	closed   chan struct{}
+
+	mu           sync.Mutex              // guards the fields below, the responses of encoders, and closing closed
+	encoders     map[socketKey]*encoder  // by the caller's socket ID
+	receivers    map[socketKey]*receiver // by the local socket ID
+	pending      map[netip.Addr]int      // by subnet
+	pendingTotal int
+}
+
+type socketKey struct {
+	remote netip.AddrPort
+	id     uint32
+}
+
+// Listen opens the port. Callers get no response before Serve.
+func Listen(c Config) (*Listener, error) {
+	if err := checkPassphrase(c.Passphrase); err != nil {
+		return nil, err
+	}
+	socket, err := net.ListenPacket("udp", c.Address)
+	if err != nil {
+		return nil, fmt.Errorf("listen for SRT: %w", err)
+	}
+	l, err := newListener(socket.(*net.UDPConn), c)
+	if err != nil {
+		_ = socket.Close()
+		return nil, fmt.Errorf("listen for SRT: %w", err)
+	}
+	return l, nil
+}
+
+func newListener(socket udp.Socket, c Config) (*Listener, error) {
+	c.Latency, c.Log = cmp.Or(c.Latency, defaultLatency), cmp.Or(c.Log, slog.New(slog.DiscardHandler))
+	cookies, err := srtnet.NewSYNCookie(c.Address, nil)
+	if err != nil {
+		return nil, err
+	}
+	_ = udp.SetBuffers(socket, socketBuffer) // smaller buffers only cost retransmissions
+	conn, err := udp.NewConn(socket)
+	if err != nil {
+		return nil, err
+	}
+	return &Listener{
+		config: c, socket: conn, cookies: cookies, logLimit: rate.NewLimiter(1, 10), closed: make(chan struct{}),
+		encoders: map[socketKey]*encoder{}, receivers: map[socketKey]*receiver{}, pending: map[netip.Addr]int{},
+	}, nil
+}
+
+// Addr returns the address of the port.
+func (l *Listener) Addr() net.Addr { return l.socket.LocalAddr() }
+
+// Close ends all connections and closes the port. It may be called again.
+func (l *Listener) Close() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if isClosed(l.closed) {
+		return nil
+	}
+	close(l.closed)
+	for _, r := range l.receivers {
+		r.close()
+	}
+	return l.socket.Close()
+}
+
+// Serve calls handle on a new goroutine for each encoder, whose connection ends when handle
+// returns. Serve returns after Close, when all those calls have returned.
+func (l *Listener) Serve(handle func(bridge.Encoder)) {
+	defer l.handlers.Wait()
+	b := make([]byte, udp.MaxDatagram)
+	for {
+		n, from, local, err := l.socket.ReadDatagram(b)
+		if errors.Is(err, net.ErrClosed) {
+			return
+		} else if err != nil {
+			continue // it concerns one datagram
+		}
+		p, ok := parsePacket(b[:n])
+		if !ok {
+			continue
+		}
+		if isHandshake(p) {
+			if e := l.handshake(p, from, local); e != nil {
+				l.handlers.Go(func() { e.serve(handle) })
+			}
+			continue
+		}
+		l.mu.Lock()
+		r := l.receivers[socketKey{from, p.Header().DestinationSocketId}]
+		l.mu.Unlock()
+		if r != nil {
+			r.enqueue(p)
+		}
+	}
+}
+
+// handshake responds to a handshake packet, or returns the encoder whose new request it is.
+// Nothing is stored before the cookie has proved the caller's address.
+func (l *Listener) handshake(p packet.Packet, from netip.AddrPort, local netip.Addr) *encoder {
+	h, valid := parseHandshake(p)
+	to := peer{h.SRTSocketId, time.Now(), func(b []byte) { _ = l.socket.WriteDatagram(b, from, local) }}
+	h.PeerIP.FromNetIP(from.Addr().AsSlice())
+	// Responding to a response would let a forged packet circulate between two listeners.
+	if h.HandshakeType == packet.HSTYPE_INDUCTION && h.ExtensionField != handshakeMagic {
+		h.Version, h.EncryptionField, h.ExtensionField, h.SynCookie = 5, 0, handshakeMagic, l.cookies.Get(from.String())
+		to.control(packet.CTRLTYPE_HANDSHAKE, 0, &h)
+		return nil
+	}
+	if h.HandshakeType != packet.HSTYPE_CONCLUSION || !l.cookies.Verify(h.SynCookie, from.String()) {
+		return nil
+	}
+	e := &encoder{listener: l, peer: to, remote: from, handshake: h, valid: valid}
+	added, full := l.add(e)
+	if full {
+		e.rejectAndLog(rejectBacklog, "too many callers are connecting")
+	}
+	if !added {
+		return nil
+	}
+	return e
+}
+
+// add stores an encoder as pending. If it is already known, add repeats the response, if any.
+func (l *Listener) add(e *encoder) (added, full bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	key, subnet := socketKey{e.remote, e.peer.id}, ratelimit.Subnet(e.remote.Addr())
+	if known := l.encoders[key]; known != nil {
+		if known.response != nil {
+			known.peer.control(packet.CTRLTYPE_HANDSHAKE, 0, known.response)
+		}
+		return false, false
+	}
+	if l.pendingTotal >= maxPending || l.pending[subnet] >= maxPendingPerSubnet {
+		return false, true
+	}
+	l.encoders[key] = e
+	l.countPending(e, 1)
+	return true, false
+}
+
+// remove forgets an encoder after lingerTime.
+func (l *Listener) remove(e *encoder) {
+	select {
+	case <-time.After(lingerTime):
+	case <-l.closed:
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.encoders, socketKey{e.remote, e.peer.id})
+	if e.localID == 0 {
+		l.countPending(e, -1)
+	}
+}
+
+// countPending requires l.mu.
+func (l *Listener) countPending(e *encoder, change int) {
+	subnet := ratelimit.Subnet(e.remote.Addr())
+	l.pendingTotal += change
+	if l.pending[subnet] += change; l.pending[subnet] == 0 {
+		delete(l.pending, subnet)
+	}
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}

@@ -1,0 +1,89 @@
+package srt
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/bluenviron/mediacommon/v2/pkg/formats/mpegts"
+	"github.com/bluenviron/mediacommon/v2/pkg/formats/mpegts/codecs"
+
+	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/recording/frames"
+)
+
+var errCodec = errors.New("SRT sends only H264, and AAC or Opus, as announced at the start")
+
+// muxer turns frames into MPEG-TS.
+type muxer struct {
+	writer       mpegts.Writer
+	buffer       bytes.Buffer
+	audio, video mpegts.Track // without a Codec if absent
+}
+
+func newMuxer(audio, video *bridge.Format) (*muxer, error) {
+	m := &muxer{}
+	m.writer.W = &m.buffer
+	if video != nil {
+		if video.Codec != frames.H264 {
+			return nil, errCodec
+		}
+		m.video.Codec = &codecs.H264{}
+		m.writer.Tracks = append(m.writer.Tracks, &m.video)
+	}
+	if audio != nil {
+		switch audio.Codec {
+		case bridge.AAC:
+			m.audio.Codec = &codecs.MPEG4Audio{} // each frame brings its configuration
+		case frames.Opus:
+			m.audio.Codec = &codecs.Opus{ChannelCount: 2}
+		default:
+			return nil, errCodec
+		}
+		m.writer.Tracks = append(m.writer.Tracks, &m.audio)
+	}
+	return m, m.writer.Initialize()
+}
+
+// mux returns the packets of a frame, which are valid until the next call.
+func (m *muxer) mux(f bridge.Frame) (b []byte, err error) {
+	m.buffer.Reset()
+	aac, isAAC := m.audio.Codec.(*codecs.MPEG4Audio)
+	switch {
+	case f.Format.Codec == frames.H264 && m.video.Codec != nil:
+		err = m.writeVideo(f)
+	case f.Format.Codec == bridge.AAC && isAAC:
+		if err = aac.Unmarshal(f.Format.Config); err == nil {
+			err = m.writer.WriteMPEG4Audio(&m.audio, ticks(f.PTS), [][]byte{f.Data})
+		}
+	case f.Format.Codec == frames.Opus && m.audio.Codec != nil && !isAAC:
+		err = m.writer.WriteOpus(&m.audio, ticks(f.PTS), [][]byte{f.Data})
+	default:
+		err = errCodec
+	}
+	return m.buffer.Bytes(), err
+}
+
+// writeVideo splits the frame itself, because mediacommon limits the number of slices.
+func (m *muxer) writeVideo(f bridge.Frame) error {
+	var units [][]byte
+	for b := f.Data; len(b) > 0; {
+		if len(b) < 4 || binary.BigEndian.Uint32(b) > uint32(len(b)-4) {
+			return fmt.Errorf("%w: a NAL unit is truncated", bridge.ErrMalformed)
+		}
+		end := 4 + binary.BigEndian.Uint32(b)
+		if end > 4 {
+			units = append(units, b[4:end])
+		}
+		b = b[end:]
+	}
+	if units == nil {
+		return nil
+	}
+	return m.writer.WriteH264(&m.video, ticks(f.PTS), ticks(f.DTS), units)
+}
+
+// ticks converts a time to 90 kHz. It adds a second, because the PCR precedes the first frame.
+func ticks(t time.Duration) int64 { return ((t+time.Second).Microseconds()*9 + 50) / 100 }

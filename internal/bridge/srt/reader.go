@@ -1,0 +1,47 @@
+package srt
+
+import (
+	"io"
+	"net"
+	"os"
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/bridge"
+)
+
+// reader implements bridge.Reader. Packets that yield no frame count as silence.
+type reader struct {
+	from    *receiver
+	demuxer demuxer
+	err     error // returned after the remaining frames
+}
+
+func (r *reader) Read() (bridge.Frame, error) {
+	silence := time.NewTimer(bridge.SilenceTimeout)
+	defer silence.Stop()
+	for !isClosed(r.from.closed) {
+		if f, ok := r.demuxer.next(); ok {
+			return f, nil
+		}
+		if r.err != nil {
+			return bridge.Frame{}, r.err
+		}
+		select {
+		case p, ok := <-r.from.out:
+			if ok {
+				r.err = r.demuxer.write(p.Data())
+				p.Decommission()
+			} else {
+				r.err = r.demuxer.end(io.EOF)
+			}
+		case <-silence.C:
+			r.err = r.demuxer.end(os.ErrDeadlineExceeded)
+		}
+	}
+	return bridge.Frame{}, net.ErrClosed
+}
+
+func (r *reader) Close() error {
+	r.from.close()
+	return nil
+}

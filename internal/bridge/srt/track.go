@@ -1,0 +1,172 @@
+package srt
+
+import (
+	"bytes"
+	"encoding/binary"
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/recording/frames"
+)
+
+const (
+	maxAudioPES = 128 << 10
+	// fullPES is the size from which a PES packet may end only because its length has 16 bits.
+	fullPES = 65000
+)
+
+// track assembles the PES packets of one PID into frames. It drops a frame that lacks a packet.
+type track struct {
+	stream
+	demuxer *demuxer
+	format  *bridge.Format
+	audio   audioSplitter
+
+	counter  byte
+	previous []byte // the last payload, to recognize a duplicate
+
+	inHeader bool
+	header   []byte
+	open     bool // payloads are added to data
+	length   int  // of the PES packet's payload; 0 if it is not stated
+	missing  int  // bytes of that length
+	data     []byte
+	pts, dts time.Duration
+	untimed  bool // the PES packet has no PTS
+
+	// Only the next frame proves that a video frame has ended. To save that delay, the end of a PES
+	// packet, seen by its length or by stuffing, is trusted once it was right and until it is wrong.
+	atEnd, endWasRight, endWasWrong bool
+}
+
+func newTrack(d *demuxer, s stream) *track {
+	return &track{stream: s, demuxer: d, format: &bridge.Format{Video: s.video, Codec: s.codec}, audio: audioSplitter{stream: s}}
+}
+
+func (t *track) write(p tsPacket) {
+	if !t.checkCounter(p) {
+		return
+	}
+	b := p.payload
+	if p.start {
+		t.inHeader, t.header = true, t.header[:0]
+	}
+	if t.inHeader {
+		t.header = append(t.header, b...)
+		if len(t.header) < 9 || len(t.header) < 9+int(t.header[8]) {
+			return
+		}
+		n := 9 + int(t.header[8])
+		t.begin(t.header[:n])
+		t.inHeader, b = false, t.header[n:]
+	}
+	t.endWasWrong = t.endWasWrong || t.atEnd
+	if !t.open {
+		return
+	}
+	if t.atEnd = p.stuffed; t.length > 0 {
+		b = b[:min(len(b), t.missing)]
+		t.missing -= len(b)
+		t.atEnd = t.missing == 0 && t.length < fullPES
+	}
+	if n := len(t.data) + len(b); n > bridge.MaxFrameSize || !t.video && n > maxAudioPES {
+		t.demuxer.err = errTooLarge
+		return
+	}
+	t.data = append(t.data, b...)
+	if t.atEnd && (t.endWasRight && !t.endWasWrong || !t.video && t.length > 0) {
+		t.flush()
+	}
+}
+
+// checkCounter handles a loss before p, and returns false if p is a duplicate.
+func (t *track) checkCounter(p tsPacket) bool {
+	if p.counter == t.counter && bytes.Equal(p.payload, t.previous) {
+		return false
+	}
+	if p.counter != (t.counter+1)&0x0f && !p.discontinuity {
+		if t.atEnd && !t.endWasWrong {
+			t.flush()
+		}
+		t.discard()
+	}
+	t.counter, t.previous = p.counter, append(t.previous[:0], p.payload...)
+	return true
+}
+
+func (t *track) discard() {
+	t.inHeader, t.open, t.atEnd, t.data, t.audio.rest = false, false, false, t.data[:0], nil
+}
+
+// begin reads a PES header (ISO/IEC 13818-1 section 2.4.3.6).
+func (t *track) begin(h []byte) {
+	if string(h[:3]) != startCode {
+		t.discard()
+		return
+	}
+	pts, dts, timed := t.pts, t.dts, h[7]&0x80 != 0 && len(h) >= 14
+	if timed {
+		pts = t.readTime(h[9:])
+		if dts = pts; h[7]&0x40 != 0 && len(h) >= 19 {
+			dts = t.readTime(h[14:])
+		}
+	}
+	// A video frame may continue in PES packets that have the same time or none.
+	if !t.video || timed && (pts != t.pts || !t.open && !t.atEnd) {
+		t.endWasRight = t.endWasRight || t.atEnd
+		t.flush()
+		t.open, t.atEnd, t.pts, t.dts, t.untimed = true, false, pts, dts, !timed
+	}
+	t.length = max(0, 6+int(binary.BigEndian.Uint16(h[4:]))-len(h))
+	t.missing = t.length
+}
+
+func (t *track) readTime(b []byte) time.Duration {
+	ticks := int64(b[0]>>1&7)<<30 | int64(binary.BigEndian.Uint16(b[1:])>>1)<<15 | int64(binary.BigEndian.Uint16(b[3:])>>1)
+	return time.Duration(t.demuxer.clock.Decode(ticks)) * (100 * time.Microsecond) / 9
+}
+
+// flush passes the frames in t.data to the demuxer.
+func (t *track) flush() {
+	d, data := t.demuxer, t.data
+	t.open, t.data = false, t.data[:0]
+	if len(data) == 0 || t.missing > 0 {
+		return
+	}
+	f := bridge.Frame{Format: t.format, PTS: t.pts, DTS: t.dts}
+	switch t.codec {
+	case frames.H264, frames.H265:
+		if f.Data, f.Key = fromAnnexB(data, t.codec == frames.H265); len(f.Data) > bridge.MaxFrameSize {
+			d.err = errTooLarge
+		} else if len(f.Data) > 0 {
+			d.frames = append(d.frames, f)
+		}
+	case bridge.AAC, bridge.MP3, frames.Opus:
+		d.frames = t.audio.split(d.frames, data, t.pts, !t.untimed)
+	default:
+		d.frames = append(d.frames, f)
+	}
+}
+
+const startCode = "\x00\x00\x01"
+
+// fromAnnexB returns the NAL units of b with length prefixes, except delimiters and filler data.
+func fromAnnexB(b []byte, h265 bool) (data []byte, key bool) {
+	data = make([]byte, 0, len(b)+16)
+	_, b, _ = bytes.Cut(b, []byte(startCode))
+	for unit := range bytes.SplitSeq(b, []byte(startCode)) {
+		if unit = bytes.TrimRight(unit, "\x00"); len(unit) == 0 {
+			continue
+		}
+		kind := unit[0] & 0x1f
+		skip, randomAccess := kind == 9 || kind == 12, kind == 5
+		if h265 {
+			kind = unit[0] >> 1 & 0x3f
+			skip, randomAccess = kind == 35 || kind == 38, kind >= 16 && kind <= 21
+		}
+		if key = key || randomAccess; !skip {
+			data = append(binary.BigEndian.AppendUint32(data, uint32(len(unit))), unit...)
+		}
+	}
+	return data, key
+}
