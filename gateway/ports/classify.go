@@ -12,11 +12,13 @@ const (
 	kindHTTP                   // an HTTP request
 	kindSTUN                   // a STUN or TURN message
 	kindICE                    // a STUN message in an RFC 4571 frame
+	kindRTMP                   // an RTMP handshake
 )
 
 const (
 	magicCookie   = 0x2112A442 // RFC 8489 section 5
 	stunHeaderLen = 20         // bytes of a STUN message without attributes
+	rtmpVersion   = 3          // the first byte of an RTMP handshake
 	// sniffLen bytes always suffice: a two-byte length and a STUN header up to the end
 	// of its cookie.
 	sniffLen = 10
@@ -24,7 +26,7 @@ const (
 
 // classify returns the kind of a connection that begins with b. A STUN message begins
 // with its type and an RFC 4571 frame with its length. Both can be the same small
-// number, so the position of the magic cookie decides.
+// number, so the position of the magic cookie decides. RTMP has no signature but its version.
 func classify(b []byte) kind {
 	if len(b) == 0 {
 		return kindIncomplete
@@ -54,6 +56,9 @@ func classify(b []byte) kind {
 	}
 	if binary.BigEndian.Uint32(b[6:]) == magicCookie && binary.BigEndian.Uint16(b) >= stunHeaderLen {
 		return kindICE
+	}
+	if b[0] == rtmpVersion {
+		return kindRTMP
 	}
 	return kindUnknown
 }

@@ -52,7 +52,10 @@ func classifyCases(t testing.TB) map[string]struct {
 		"SSH":                 {[]byte("\x00\x00SSH-2.0-x"), kindUnknown},
 		"unknown TLS version": {[]byte{0x16, 2, 1, 2}, kindUnknown},
 		"SSL 2":               {[]byte{0x80, 0x2e, 1, 3}, kindUnknown},
-		"RDP":                 {[]byte{3, 0, 0, 0x13, 0x0e, 0xe0, 0, 0, 0, 0, 0, 1}, kindUnknown},
+		"RDP":                 {[]byte{3, 0, 0, 0x13, 0x0e, 0xe0, 0, 0, 0, 0, 0, 1}, kindRTMP}, // fails in the RTMP handshake
+		"RTMP":                {[]byte{3, 0, 0, 0, 0, 9, 0, 124, 2, 0xf7, 0x78}, kindRTMP},
+		"RTMPE":               {[]byte{6, 0, 0, 0, 0, 9, 0, 124, 2, 0xf7, 0x78}, kindUnknown},
+		"ICE-TCP, like RTMP":  {append([]byte{3, 0}, check...), kindICE},
 		"zeros":               {make([]byte, 64), kindUnknown},
 	}
 }

@@ -240,6 +240,8 @@ func (p *port) identify(c *conn) (net.Conn, *listener, error) {
 		proto = TURN
 	case kindICE:
 		proto = ICE
+	case kindRTMP:
+		proto = RTMP
 	default:
 		err = errUnknownProtocol
 	}
@@ -267,10 +269,16 @@ func isHTTP2(c net.Conn) bool {
 
 // handshakeTLS performs the TLS handshake and detects the protocol inside.
 func (p *port) handshakeTLS(c *conn) (net.Conn, Protocol, error) {
+	var served []Protocol
 	p.mu.Lock()
-	cfg, web, turn := p.tls, p.listeners[HTTPS] != nil, p.listeners[TURNS] != nil
+	cfg := p.tls
+	for proto := range protocols {
+		if proto.inTLS() && p.listeners[proto] != nil {
+			served = append(served, proto)
+		}
+	}
 	p.mu.Unlock()
-	if !web && !turn {
+	if len(served) == 0 {
 		return nil, 0, errUnknownProtocol
 	}
 	inner := tls.Server(c, cfg)
@@ -284,10 +292,8 @@ func (p *port) handshakeTLS(c *conn) (net.Conn, Protocol, error) {
 		return inner, TURNS, nil
 	case alpn != "": // an ACME challenge ends with the handshake
 		return nil, 0, errors.Join(errUnknownProtocol, inner.Close())
-	case !turn:
-		return inner, HTTPS, nil
-	case !web:
-		return inner, TURNS, nil
+	case len(served) == 1:
+		return inner, served[0], nil
 	}
 	read := &peekedTLSConn{conn{Conn: inner}, inner}
 	k, err := read.sniff()
@@ -298,6 +304,8 @@ func (p *port) handshakeTLS(c *conn) (net.Conn, Protocol, error) {
 		return read, HTTPS, nil
 	case k == kindSTUN:
 		return read, TURNS, nil
+	case k == kindRTMP:
+		return read, RTMPS, nil
 	default:
 		return nil, 0, errUnknownProtocol
 	}

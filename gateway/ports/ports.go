@@ -2,8 +2,8 @@
 // protocol on an address. Listeners with the same address share one port, and each
 // accepts only the connections of its protocol.
 //
-// The first bytes of a connection identify it as TLS, HTTP, STUN (which includes TURN)
-// or ICE-TCP. The protocol inside TLS is identified by ALPN or, failing that, by the
+// The first bytes of a connection identify it as TLS, HTTP, STUN (which includes TURN),
+// ICE-TCP or RTMP. The protocol inside TLS is identified by ALPN or, failing that, by the
 // first decrypted bytes. A connection from a configured proxy begins with a PROXY
 // protocol header, which is read first.
 //
@@ -41,14 +41,16 @@ const (
 	TURN                      // STUN and TURN over TCP
 	TURNS                     // STUN and TURN over TLS
 	ICE                       // ICE-TCP with RFC 4571 framing
+	RTMP                      // RTMP over TCP
+	RTMPS                     // RTMP over TLS
 	protocols                 // number of protocols
 )
 
 func (p Protocol) String() string {
-	return [protocols]string{"http", "https", "turn", "turns", "ice-tcp"}[p]
+	return [protocols]string{"http", "https", "turn", "turns", "ice-tcp", "rtmp", "rtmps"}[p]
 }
 
-func (p Protocol) inTLS() bool { return p == HTTPS || p == TURNS }
+func (p Protocol) inTLS() bool { return p == HTTPS || p == TURNS || p == RTMPS }
 
 // ErrNoCertificate is returned by Listen for a TLS protocol if Config.TLS is nil.
 var ErrNoCertificate = errors.New("there is no certificate for TLS")

@@ -101,20 +101,21 @@ func framed(packet []byte) []byte {
 	return append(binary.BigEndian.AppendUint16(nil, uint16(len(packet))), packet...)
 }
 
-// TestOnePort serves all five protocols on one address.
+// TestOnePort serves all protocols on one address.
 func TestOnePort(t *testing.T) {
 	serverTLS, clientTLS := certificates(t)
 	s := ports.New(ports.Config{TLS: serverTLS, Log: slog.New(slog.DiscardHandler)})
 	first := listen(t, s, ports.HTTPS, "127.0.0.1:0")
 	const prefixLen = 22 // every client sends at least this much
 	serveName(t, first, "https", prefixLen)
-	for _, proto := range []ports.Protocol{ports.HTTP, ports.TURN, ports.TURNS, ports.ICE} {
+	for _, proto := range []ports.Protocol{ports.HTTP, ports.TURN, ports.TURNS, ports.ICE, ports.RTMP, ports.RTMPS} {
 		ln := listen(t, s, proto, first.Addr().String())
 		if ln.Addr().String() != first.Addr().String() {
 			t.Fatalf("%s listens at %s, want %s", proto, ln.Addr(), first.Addr())
 		}
 		serveName(t, ln, proto.String(), prefixLen)
 	}
+	rtmp := append([]byte{3}, make([]byte, prefixLen-1)...)
 	get := []byte("GET /healthz HTTP/1.1\r\nHost: example.com\r\n\r\n")
 	for name, c := range map[string]struct {
 		inTLS bool
@@ -130,6 +131,8 @@ func TestOnePort(t *testing.T) {
 		"TURN in TLS":            {inTLS: true, send: message(t), want: "turns"},
 		"TURN in TLS, with ALPN": {inTLS: true, alpn: []string{"stun.turn"}, send: message(t), want: "turns"},
 		"ICE-TCP":                {send: framed(message(t)), want: "ice-tcp"},
+		"RTMP":                   {send: rtmp, want: "rtmp"},
+		"RTMPS":                  {inTLS: true, send: rtmp, want: "rtmps"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			client := dial(t, first)
@@ -154,7 +157,7 @@ func TestOnePort(t *testing.T) {
 		})
 	}
 	// A connection is counted after its listener has accepted it, possibly after the response.
-	want := map[string]uint64{"https": 2, "http": 2, "turns": 2, "turn": 1, "ice-tcp": 1}
+	want := map[string]uint64{"https": 2, "http": 2, "turns": 2, "turn": 1, "ice-tcp": 1, "rtmp": 1, "rtmps": 1}
 	for deadline := time.Now().Add(testwait.HangGuard); !maps.Equal(s.Stats().Taken, want); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("got %v, want %v", s.Stats().Taken, want)
