@@ -1,0 +1,201 @@
+package rtmp
+
+import (
+	"bufio"
+	"encoding/binary"
+	"math/bits"
+
+	"github.com/sluicemedia/sluice/internal/bridge"
+)
+
+// Limits in bytes.
+const (
+	maxMediaSize   = bridge.MaxFrameSize + 64 // with the headers of its tag
+	maxCommandSize = 64 << 10                 // of any message but the media of an accepted encoder
+	maxUnfinished  = 16 << 20                 // the announced sizes of all incomplete messages
+	// maxReserved is the most that is allocated for a message before its data arrives.
+	maxReserved = 128 << 10
+)
+
+const (
+	maxChunkStreams  = 64
+	defaultChunkSize = 128
+	// extendedTime in a header means that the timestamp follows in four bytes.
+	extendedTime = 0xffffff
+)
+
+// chunkReader assembles messages from chunks (section 5.3).
+type chunkReader struct {
+	in         *bufio.Reader
+	size       int  // of the peer's chunks
+	accepted   bool // the peer may send media
+	streams    map[int]*chunkStream
+	unfinished int
+}
+
+// chunkStream holds the last header of a chunk stream, and the body of its incomplete message.
+type chunkStream struct {
+	message
+	length   int
+	delta    uint32
+	extended bool
+}
+
+// read reads one chunk, and returns the message that it completes, if any.
+func (r *chunkReader) read() (m message, complete bool, err error) {
+	s, err := r.readHeader()
+	if err != nil {
+		return m, false, err
+	}
+	for left := min(r.size, s.length-len(s.body)); left > 0; {
+		part, err := r.take(min(left, r.in.Size()/2))
+		if err != nil {
+			return m, false, err
+		}
+		if need := len(s.body) + len(part.rest); need > cap(s.body) {
+			room := 2 * need
+			if r.accepted {
+				room = max(room, maxReserved)
+			}
+			s.body = append(make([]byte, 0, min(room, s.length)), s.body...)
+		}
+		s.body = append(s.body, part.rest...)
+		left -= len(part.rest)
+	}
+	if len(s.body) < s.length {
+		return m, false, nil
+	}
+	m = s.message
+	r.release(s)
+	return m, true, nil
+}
+
+// release forgets the incomplete message of s, which may be nil.
+func (r *chunkReader) release(s *chunkStream) {
+	if s != nil && s.body != nil {
+		r.unfinished -= s.length
+		s.body = nil
+	}
+}
+
+// take returns the next n bytes, which are valid until the next read.
+func (r *chunkReader) take(n int) (cursor, error) {
+	b, err := r.in.Peek(n)
+	if err == nil {
+		_, err = r.in.Discard(n)
+	}
+	return cursor{rest: b}, err
+}
+
+// readBasicHeader returns the stream and the type of the next chunk.
+func (r *chunkReader) readBasicHeader() (*chunkStream, byte, error) {
+	first, err := r.in.ReadByte()
+	if err != nil {
+		return nil, 0, err
+	}
+	form, id := first>>6, int(first&63)
+	if id < 2 {
+		more, err := r.take(id + 1)
+		if err != nil {
+			return nil, 0, err
+		}
+		id = 64 + more.number(1) + more.number(id)<<8
+	}
+	s := r.streams[id]
+	switch {
+	case s != nil:
+	case form > 1: // librtmp may begin with type 1
+		return nil, 0, malformed("a chunk stream begins without a header")
+	case len(r.streams) == maxChunkStreams:
+		return nil, 0, malformed("more than %d chunk streams", maxChunkStreams)
+	default:
+		s = new(chunkStream)
+		r.streams[id] = s
+	}
+	return s, form, nil
+}
+
+func (r *chunkReader) readHeader() (*chunkStream, error) {
+	s, form, err := r.readBasicHeader()
+	switch {
+	case err != nil:
+		return nil, err
+	case s.body != nil && form == 3:
+		return s, r.skipRepeatedTime(s)
+	case s.body != nil:
+		return nil, malformed("a message begins inside another one")
+	}
+	header, err := r.take([...]int{11, 7, 3, 0}[form])
+	if err != nil {
+		return nil, err
+	}
+	if form <= 2 {
+		s.delta = uint32(header.number(3))
+		s.extended = s.delta == extendedTime
+	}
+	if form <= 1 {
+		s.length, s.kind = header.number(3), byte(header.number(1))
+	}
+	if form == 0 {
+		s.time, s.stream = 0, bits.ReverseBytes32(uint32(header.number(4)))
+	}
+	if s.extended {
+		if header, err = r.take(4); err != nil {
+			return nil, err
+		}
+		s.delta = uint32(header.number(4))
+	}
+	s.time += s.delta
+
+	limit := maxCommandSize
+	if r.accepted && (s.kind == typeAudio || s.kind == typeVideo || s.kind == typeAggregate) {
+		limit = maxMediaSize
+	}
+	if s.length > limit {
+		return nil, malformed("a message of type %d is larger than %d KiB", s.kind, limit>>10)
+	}
+	if r.unfinished += s.length; r.unfinished > maxUnfinished {
+		return nil, malformed("more than %d MiB of unfinished messages", maxUnfinished>>20)
+	}
+	return s, nil
+}
+
+// skipRepeatedTime skips the extended timestamp in a later chunk of a message. Older versions of
+// the specification and of librtmp omit it there.
+func (r *chunkReader) skipRepeatedTime(s *chunkStream) error {
+	if !s.extended {
+		return nil
+	}
+	b, err := r.in.Peek(4)
+	if err != nil {
+		return err
+	}
+	if t := binary.BigEndian.Uint32(b); t == s.delta || t == s.time {
+		_, err = r.in.Discard(4)
+	}
+	return err
+}
+
+// appendChunks encodes a message. It always has a full header, so its time may be earlier than
+// that of the previous one.
+func appendChunks(b []byte, m message, size int) []byte {
+	id := byte(4) // the chunk streams that OBS uses
+	switch {
+	case m.kind <= typePeerBandwidth:
+		id = 2
+	case m.stream == 0:
+		id = 3
+	}
+	b = appendUint24(append(b, id), min(m.time, extendedTime))
+	b = append(appendUint24(b, uint32(len(m.body))), m.kind)
+	b = binary.LittleEndian.AppendUint32(b, m.stream)
+	for rest := m.body; ; b = append(b, 3<<6|id) {
+		if m.time >= extendedTime {
+			b = binary.BigEndian.AppendUint32(b, m.time)
+		}
+		n := min(size, len(rest))
+		if b, rest = append(b, rest[:n]...), rest[n:]; len(rest) == 0 {
+			return b
+		}
+	}
+}

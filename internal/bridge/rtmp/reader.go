@@ -1,0 +1,112 @@
+package rtmp
+
+import (
+	"io"
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/bridge"
+)
+
+// reader returns the frames of an accepted encoder. It ignores metadata, which is often missing
+// or wrong.
+type reader struct {
+	conn  *conn
+	audio audioTrack
+	video videoTrack
+	clock clock
+
+	aggregate cursor // the remaining tags of an aggregate message
+	offset    uint32 // from their times to the stream's
+}
+
+// Read treats a peer that sends messages but no frames as silent.
+func (r *reader) Read() (bridge.Frame, error) {
+	// Frames may still be buffered if this fails for a closed socket.
+	_ = r.conn.socket.SetReadDeadline(time.Now().Add(bridge.SilenceTimeout))
+	for {
+		m, err := r.next()
+		if err != nil {
+			return bridge.Frame{}, err
+		}
+		f, err := r.decode(m)
+		switch {
+		case err != nil:
+			return bridge.Frame{}, err
+		case len(f.Data) > bridge.MaxFrameSize:
+			return bridge.Frame{}, errFrameSize
+		case len(f.Data) > 0:
+			f.DTS = r.clock.extend(m.time)
+			f.PTS += f.DTS
+			return f, nil
+		}
+	}
+}
+
+var errFrameSize = malformed("a frame is larger than %d MiB", bridge.MaxFrameSize>>20)
+
+func (r *reader) Close() error { return r.conn.socket.Close() }
+
+// decode returns a frame whose PTS is relative to the message, or one without data.
+func (r *reader) decode(m message) (bridge.Frame, error) {
+	switch {
+	case len(m.body) == 0:
+		return bridge.Frame{}, nil
+	case m.kind == typeAudio:
+		return r.audio.decode(m.body)
+	case m.kind == typeVideo:
+		return r.video.decode(m.body)
+	}
+	cmd, err := m.command()
+	if cmd.name == "FCUnpublish" || cmd.name == "closeStream" || cmd.name == "deleteStream" {
+		err = io.EOF
+	}
+	return bridge.Frame{}, err
+}
+
+// next returns the next message, and the audio and video in an aggregate message one by one
+// (section 7.1.6).
+func (r *reader) next() (message, error) {
+	for {
+		if len(r.aggregate.rest) > 0 {
+			m := readSubmessage(&r.aggregate)
+			if r.aggregate.failed {
+				return m, malformed("truncated aggregate message")
+			}
+			if m.time += r.offset; m.kind == typeAudio || m.kind == typeVideo {
+				return m, nil
+			}
+			continue
+		}
+		m, err := r.conn.receive()
+		if err != nil || m.kind != typeAggregate {
+			return m, err
+		}
+		r.aggregate = cursor{rest: m.body}
+		r.offset = m.time - readSubmessage(&cursor{rest: m.body}).time
+	}
+}
+
+// readSubmessage copies the body, so that a small frame in a queue does not retain a large message.
+func readSubmessage(c *cursor) message {
+	kind, size, low, high := c.number(1), c.number(3), c.number(3), c.number(1)
+	c.bytes(3) // stream ID
+	m := message{kind: byte(kind), time: uint32(high<<24 | low), body: append([]byte(nil), c.bytes(size)...)}
+	c.bytes(min(4, len(c.rest))) // back pointer
+	return m
+}
+
+// clock turns wrapping timestamps into times.
+type clock struct {
+	started bool
+	last    int64 // in milliseconds
+}
+
+// extend returns the nearest time that equals t in 31 bits: RTMP has 32, but encoders that
+// write FLV first wrap at its sign bit.
+func (c *clock) extend(t uint32) time.Duration {
+	if !c.started {
+		c.started, c.last = true, int64(t)
+	}
+	c.last += int64(int32((t-uint32(c.last))<<1) >> 1)
+	return time.Duration(c.last) * time.Millisecond
+}
