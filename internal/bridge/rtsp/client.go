@@ -1,0 +1,214 @@
+package rtsp
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/url"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/bluenviron/gortsplib/v5/pkg/auth"
+	"github.com/bluenviron/gortsplib/v5/pkg/base"
+	"github.com/bluenviron/gortsplib/v5/pkg/conn"
+	"github.com/bluenviron/gortsplib/v5/pkg/headers"
+
+	"github.com/sluicemedia/sluice/internal/bridge"
+)
+
+const (
+	maxKeepAliveInterval = 30 * time.Second // half the default timeout of RFC 2326 section 12.37
+	teardownTimeout      = 200 * time.Millisecond
+)
+
+// client is a connection to a server. After the setup, any goroutine may call Close.
+type client struct {
+	conn     net.Conn
+	input    errorReader
+	buffer   *bufio.Reader
+	messages *conn.Conn
+	user     *url.Userinfo // may be nil
+
+	// Constant after the setup.
+	url               *base.URL // of the whole presentation
+	session           string
+	keepAliveMethod   base.Method
+	keepAliveInterval time.Duration
+
+	nextKeepAlive time.Time
+	sequence      atomic.Int64
+	authorizer    atomic.Pointer[auth.Sender]
+	closed        atomic.Bool
+}
+
+// errorReader remembers its last error, to tell it from those of a parser, which quote the input.
+type errorReader struct {
+	io.Reader
+	err error
+}
+
+func (r *errorReader) Read(b []byte) (n int, _ error) {
+	n, r.err = r.Reader.Read(b)
+	return n, r.err
+}
+
+// statusError is a response other than success.
+type statusError struct {
+	method   base.Method
+	status   base.StatusCode
+	location string
+}
+
+func (e *statusError) Error() string {
+	return fmt.Sprintf("the server responded to %s with status %d", e.method, e.status)
+}
+
+func connect(ctx context.Context, d bridge.Dialer, u *url.URL) (*client, error) {
+	dial, port := d.DialContext, "554"
+	switch {
+	case u.Hostname() == "" || u.Scheme != "rtsp" && u.Scheme != "rtsps":
+		return nil, malformed("not an RTSP URL")
+	case u.Scheme == "rtsps":
+		dial, port = d.DialTLSContext, "322"
+	}
+	nc, err := dial(ctx, "tcp", net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), port)))
+	if err != nil {
+		return nil, err
+	}
+	c := &client{
+		conn: nc, input: errorReader{Reader: nc}, user: u.User, url: (*base.URL)(u).CloneWithoutCredentials(),
+		keepAliveMethod: base.Options, keepAliveInterval: maxKeepAliveInterval,
+	}
+	c.buffer = bufio.NewReaderSize(&c.input, 32<<10)
+	c.messages = conn.NewConn(c.buffer, nc)
+	return c, nil
+}
+
+// do sends a request and returns its successful response. It answers one challenge.
+func (c *client) do(method base.Method, u *base.URL, h base.Header) (*base.Response, error) {
+	res, err := c.roundTrip(method, u, h)
+	if err == nil && c.acceptChallenge(res) {
+		res, err = c.roundTrip(method, u, h)
+	}
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("%s: %w", method, err)
+	case res.StatusCode == base.StatusUnauthorized || res.StatusCode == base.StatusForbidden:
+		return nil, bridge.ErrUnauthorized
+	case res.StatusCode != base.StatusOK:
+		return nil, &statusError{method, res.StatusCode, header(res, "Location")}
+	}
+	return res, nil
+}
+
+func (c *client) roundTrip(method base.Method, u *base.URL, h base.Header) (*base.Response, error) {
+	_ = c.conn.SetDeadline(time.Now().Add(bridge.SilenceTimeout)) // if it fails, so does the write
+	if err := c.send(method, u, h); err != nil {
+		return nil, err
+	}
+	for {
+		// Some cameras send their first keyframe ahead of the response.
+		if b, err := c.buffer.Peek(1); err == nil && method == base.Play && b[0] == base.InterleavedFrameMagicByte {
+			return &base.Response{StatusCode: base.StatusOK}, nil
+		}
+		message, err := c.receive()
+		if res, ok := message.(*base.Response); ok || err != nil {
+			return res, err
+		}
+	}
+}
+
+func (c *client) send(method base.Method, u *base.URL, h base.Header) error {
+	h["CSeq"] = base.HeaderValue{strconv.FormatInt(c.sequence.Add(1), 10)}
+	h["User-Agent"] = base.HeaderValue{"Sluice"}
+	if c.session != "" {
+		h["Session"] = base.HeaderValue{c.session}
+	}
+	req := &base.Request{Method: method, URL: u, Header: h}
+	if a := c.authorizer.Load(); a != nil {
+		a.AddAuthorization(req)
+	}
+	return c.messages.WriteRequest(req)
+}
+
+// receive returns the next message. It responds to a request, with which a server checks that
+// its client is alive.
+func (c *client) receive() (any, error) {
+	message, err := c.messages.Read()
+	if err != nil {
+		return nil, cmp.Or(c.input.err, malformed("invalid RTSP message"))
+	}
+	if req, ok := message.(*base.Request); ok {
+		err = c.messages.WriteResponse(&base.Response{StatusCode: base.StatusOK, Header: base.Header{"CSeq": req.Header["CSeq"]}})
+	}
+	return message, err
+}
+
+// acceptChallenge reports whether res has a challenge, which later requests then answer.
+func (c *client) acceptChallenge(res *base.Response) bool {
+	if res.StatusCode != base.StatusUnauthorized || c.user == nil {
+		return false
+	}
+	password, _ := c.user.Password()
+	a := &auth.Sender{WWWAuth: res.Header["WWW-Authenticate"], User: c.user.Username(), Pass: password}
+	if a.Initialize() != nil || strings.ContainsAny(a.User, "\r\n") { // Digest copies the user into a header
+		return false
+	}
+	c.authorizer.Store(a)
+	return true
+}
+
+// setSession stores the session of a response to SETUP.
+func (c *client) setSession(res *base.Response) {
+	var s headers.Session
+	if s.Unmarshal(res.Header["Session"]) == nil {
+		c.session = s.Session
+	}
+	if s.Timeout != nil && *s.Timeout > 0 {
+		c.keepAliveInterval = min(time.Duration(*s.Timeout)*time.Second/2, maxKeepAliveInterval)
+	}
+	c.nextKeepAlive = time.Now().Add(c.keepAliveInterval)
+}
+
+// nextPacket returns the next RTP or RTCP packet, and keeps the session alive meanwhile.
+func (c *client) nextPacket() (*base.InterleavedFrame, error) {
+	for {
+		if now := time.Now(); !now.Before(c.nextKeepAlive) {
+			c.nextKeepAlive = now.Add(c.keepAliveInterval)
+			if err := c.send(c.keepAliveMethod, c.url, base.Header{}); err != nil {
+				return nil, err
+			}
+		}
+		message, err := c.receive()
+		if err != nil {
+			return nil, err
+		}
+		switch m := message.(type) {
+		case *base.InterleavedFrame:
+			return m, nil
+		case *base.Response:
+			if c.acceptChallenge(m) { // the nonce has expired
+				c.nextKeepAlive = time.Now().Add(c.keepAliveInterval / 4)
+			}
+		}
+	}
+}
+
+// Close sends TEARDOWN, because a camera has few sessions and may keep one until its timeout.
+func (c *client) Close() error {
+	if c.closed.Swap(true) {
+		return nil
+	}
+	if c.session != "" {
+		defer time.AfterFunc(teardownTimeout, func() { _ = c.conn.Close() }).Stop()
+		_ = c.send(base.Teardown, c.url, base.Header{})
+	}
+	return c.conn.Close()
+}
+
+func header(res *base.Response, key string) string { return strings.Join(res.Header[key], ",") }

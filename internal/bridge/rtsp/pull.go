@@ -1,0 +1,114 @@
+// Package rtsp pulls a stream from a camera or another RTSP 1.0 server (RFC 2326), over TCP.
+//
+// It uses gortsplib's messages but not its Client, which sends the password to any host
+// after a redirect, and parses on goroutines where a panic cannot be recovered. This package
+// has no goroutines.
+package rtsp
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"strings"
+
+	"github.com/bluenviron/gortsplib/v5/pkg/base"
+	"github.com/bluenviron/gortsplib/v5/pkg/headers"
+
+	"github.com/sluicemedia/sluice/internal/bridge"
+)
+
+const maxRedirects = 5
+
+// Pull plays the first audio and video track of an rtsp or rtsps URL. The user is in the URL,
+// and from.Secret replaces the URL's password. ctx bounds only the setup.
+//
+// Video begins with a keyframe, and keyframes contain their parameter sets. RTP has no
+// decoding times, so DTS equals PTS, also for B-frames.
+func Pull(ctx context.Context, d bridge.Dialer, from bridge.Remote) (bridge.Reader, error) {
+	u := new(*from.URL)
+	if from.Secret != "" {
+		u.User = url.UserPassword(u.User.Username(), from.Secret)
+	}
+	for range maxRedirects + 1 {
+		c, err := connect(ctx, d, u)
+		if err != nil {
+			return nil, err
+		}
+		stop := context.AfterFunc(ctx, func() { _ = c.conn.Close() })
+		tracks, err := play(c)
+		if !stop() {
+			err = ctx.Err()
+		}
+		if err == nil {
+			return &reader{client: c, tracks: tracks}, nil
+		}
+		_ = c.Close()
+		moved, ok := errors.AsType[*statusError](err)
+		if !ok || moved.status/100 != 3 || moved.location == "" {
+			return nil, err
+		}
+		if u, err = redirect(u, moved.location); err != nil {
+			return nil, err
+		}
+	}
+	return nil, malformed("too many redirects")
+}
+
+// redirect returns the URL of a Location header. It keeps the credentials only for the same host.
+func redirect(from *url.URL, location string) (*url.URL, error) {
+	to, err := from.Parse(location)
+	switch {
+	case err != nil:
+		return nil, malformed("invalid redirect")
+	case from.Scheme == "rtsps" && to.Scheme != "rtsps":
+		return nil, fmt.Errorf("%w: redirect to a URL without TLS", bridge.ErrTLS)
+	case to.User == nil && strings.EqualFold(to.Hostname(), from.Hostname()):
+		to.User = from.User
+	}
+	return to, nil
+}
+
+// play sends the requests from OPTIONS to PLAY.
+func play(c *client) (tracks []*track, err error) {
+	defer recoverAsError(&err)
+	res, err := c.do(base.Options, c.url, base.Header{})
+	if _, refused := errors.AsType[*statusError](err); err != nil && !refused { // not every server has OPTIONS
+		return nil, err
+	}
+	if err == nil && strings.Contains(header(res, "Public"), string(base.GetParameter)) {
+		c.keepAliveMethod = base.GetParameter
+	}
+	if res, err = c.do(base.Describe, c.url, base.Header{"Accept": {"application/sdp"}}); err != nil {
+		return nil, err
+	}
+	if tracks, c.url, err = parseDescription(c.url, res); err != nil {
+		return nil, err
+	}
+	for i, t := range tracks {
+		t.channel = 2 * i
+		offer := fmt.Sprintf("RTP/AVP/TCP;unicast;interleaved=%d-%d", t.channel, t.channel+1)
+		if res, err = c.do(base.Setup, t.url, base.Header{"Transport": {offer}}); err != nil {
+			return nil, err
+		}
+		var answer headers.Transport
+		if answer.Unmarshal(res.Header["Transport"]) != nil || answer.Protocol != headers.TransportProtocolTCP {
+			return nil, malformed("the server does not send over TCP")
+		}
+		if answer.InterleavedIDs != nil {
+			t.channel = answer.InterleavedIDs[0]
+		}
+		c.setSession(res)
+	}
+	_, err = c.do(base.Play, c.url, base.Header{"Range": {"npt=0-"}})
+	return tracks, err
+}
+
+func malformed(what string) error { return fmt.Errorf("%w: %s", bridge.ErrMalformed, what) }
+
+// recoverAsError turns a panic in a library's parser into an error. It must be deferred.
+func recoverAsError(err *error) {
+	if recover() != nil {
+		*err = malformed("a parser failed")
+	}
+}

@@ -1,0 +1,84 @@
+package rtsp
+
+import (
+	"bytes"
+	"encoding/base64"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/bluenviron/gortsplib/v5/pkg/format/rtph264"
+	"github.com/pion/rtp"
+	"github.com/pion/webrtc/v4"
+
+	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/recording/frames"
+	"github.com/sluicemedia/sluice/sfu/bitstream"
+)
+
+// video depacketizes the video codecs of WebRTC. After a loss it resumes at a keyframe.
+type video struct {
+	format    *bridge.Format
+	assembler *frames.Assembler
+	h264      rtph264.Decoder
+	previous  rtp.Header
+	seq       uint64 // last number given to the assembler
+}
+
+// newVideo returns nil for another codec.
+func newVideo(e encoding) depacketizer {
+	format := &bridge.Format{Video: true, Codec: e.name}
+	var encoded []string
+	for _, nal := range bitstream.Announced(bitstream.CodecOf("video/"+e.name), e.fmtp) {
+		if nal = bytes.TrimPrefix(nal, []byte{0, 0, 0, 1}); len(nal) > 0 { // some cameras include the start code
+			format.ParameterSets = append(format.ParameterSets, nal)
+			encoded = append(encoded, base64.StdEncoding.EncodeToString(nal))
+		}
+	}
+	key := "sprop-parameter-sets="
+	if e.name == frames.H265 {
+		key = "sprop-sps=" // the assembler goes by the type of each set
+	}
+	codec := webrtc.RTPCodecCapability{MimeType: "video/" + e.name, ClockRate: uint32(e.rate), SDPFmtpLine: key + strings.Join(encoded, ",")}
+	// Over TCP, a missing packet does not arrive later.
+	assembler, err := frames.New(frames.Config{Codec: codec, Hold: time.Nanosecond, TrustMarker: true})
+	if err != nil {
+		return nil
+	}
+	return &video{format: format, assembler: assembler, seq: 1 << 16}
+}
+
+func (v *video) push(p *rtp.Packet, emit emitter) {
+	payloads, ok := v.split(*p)
+	if !ok || p.SequenceNumber != v.previous.SequenceNumber+1 {
+		v.seq++ // a gap
+	}
+	v.previous = p.Header
+	// The assembler's time advances only with each payload, so that it
+	// gives up a gap at once, but never ends a frame by a timeout.
+	for i, payload := range payloads {
+		v.seq++
+		now := time.Unix(0, int64(v.seq))
+		v.assembler.Push(&egress.Packet{Seq: v.seq, Timestamp: p.Timestamp, Marker: p.Marker && i == len(payloads)-1, Payload: payload, Arrived: now})
+		for u, ok := v.assembler.Next(now); ok; u, ok = v.assembler.Next(now) {
+			if u.Data != nil {
+				emit(uint32(u.Time), bridge.Frame{Format: v.format, Key: u.Key, Data: u.Data})
+			}
+		}
+	}
+}
+
+// split returns the payload or, for H264, the NAL units that it completes. Some cameras send
+// several as one, with start codes between them. ok is false for a damaged packet.
+func (v *video) split(p rtp.Packet) (payloads [][]byte, ok bool) {
+	if v.format.Codec != frames.H264 || len(p.Payload) == 0 {
+		return [][]byte{p.Payload}, true
+	}
+	if p.Timestamp != v.previous.Timestamp {
+		v.h264 = rtph264.Decoder{} // it does not limit the number of its fragments
+	}
+	p.Marker = true // the assembler finds the end of the frame
+	payloads, err := v.h264.Decode(&p)
+	return payloads, err == nil || errors.Is(err, rtph264.ErrMorePacketsNeeded)
+}
