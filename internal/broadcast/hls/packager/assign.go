@@ -5,13 +5,15 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/broadcast/playout"
 )
 
 const maxVideoRenditions = 8
 
 // diagnoseSource looks for the faults that make the repair rung replace the source.
 func (p *pipeline) diagnoseSource() {
-	if len(p.program.sources) == 0 || !p.rungs.available() {
+	if len(p.program.Sources) == 0 || !p.rungs.available() {
 		return
 	}
 	// One long GOP may be a lost keyframe request, but at the start there is no time to tell.
@@ -19,16 +21,16 @@ func (p *pipeline) diagnoseSource() {
 	if !p.started {
 		enough = 1
 	}
-	source := p.program.sources[0]
+	source := p.program.Sources[0]
 	for _, s := range p.slots {
-		if s.current == nil || s.current != s.target || s.session != p.program.session {
+		if s.current == nil || s.current != s.target || s.session != p.program.Session {
 			continue
 		}
 		// Until it is answered, the first request says nothing about an old cached GOP.
 		if s.current.longGOPs >= enough && p.now()-s.since > keyframeAnswer {
 			p.rungs.longGOP = true
 		}
-		if s.current.track == source.track && source.bFrames && s.reorder == 0 && len(s.recent) == maxReorder {
+		if s.current.track == source.Track && source.BFrames && s.reorder == 0 && len(s.recent) == maxReorder {
 			p.rungs.wrongTimings = true
 		}
 	}
@@ -38,11 +40,11 @@ func (p *pipeline) diagnoseSource() {
 func (p *pipeline) assignVideo(ctx context.Context, now time.Duration) error {
 	layers := p.program.layers(p.rungs.replacesSource())
 	pending := p.rungs.pending(&p.program, now)
-	active := slices.ContainsFunc(layers, func(l *layer) bool { return l.Active })
-	eligible := func(l *layer) bool { return l.Active || !p.announced() && (l.Derived || !active) }
+	active := slices.ContainsFunc(layers, func(l *playout.Layer) bool { return l.Active })
+	eligible := func(l *playout.Layer) bool { return l.Active || !p.announced() && (l.Derived || !active) }
 	if !p.announced() {
 		p.slots = slices.DeleteFunc(p.slots, func(s *slot) bool {
-			return !slices.ContainsFunc(layers, func(l *layer) bool { return s.matches(l) && eligible(l) })
+			return !slices.ContainsFunc(layers, func(l *playout.Layer) bool { return s.matches(l) && eligible(l) })
 		})
 	} else {
 		p.markTops()
@@ -50,12 +52,12 @@ func (p *pipeline) assignVideo(ctx context.Context, now time.Duration) error {
 	if err := p.checkCodec(layers, now); err != nil {
 		return err
 	}
-	chosen := make([]*layer, len(p.slots))
+	chosen := make([]*playout.Layer, len(p.slots))
 	for i, s := range p.slots {
 		chosen[i] = s.choose(layers, pending, !p.rungs.last.Impossible())
 	}
 	for _, l := range layers {
-		inUse := slices.ContainsFunc(p.slots, func(s *slot) bool { return p.announced() && s.targets(l.track) || s.hasJustLeft(l, now) })
+		inUse := slices.ContainsFunc(p.slots, func(s *slot) bool { return p.announced() && s.targets(l.Track) || s.hasJustLeft(l, now) })
 		if !eligible(l) || inUse || slices.Contains(chosen, l) || len(p.slots) == maxVideoRenditions {
 			continue
 		}
@@ -70,9 +72,9 @@ func (p *pipeline) assignVideo(ctx context.Context, now time.Duration) error {
 
 // checkCodec returns errCodec if the video renditions will get nothing from this publisher. Rungs
 // that are missing for any other reason, such as the picture's size or the load, may return.
-func (p *pipeline) checkCodec(layers []*layer, now time.Duration) error {
+func (p *pipeline) checkCodec(layers []*playout.Layer, now time.Duration) error {
 	switch {
-	case len(p.slots) == 0 || len(layers) > 0 || len(p.program.sources) == 0 || p.program.muted || !p.rungs.last.Impossible():
+	case len(p.slots) == 0 || len(layers) > 0 || len(p.program.Sources) == 0 || p.program.Muted || !p.rungs.last.Impossible():
 		p.mismatch = 0
 	case p.mismatch == 0:
 		p.mismatch = now
@@ -93,7 +95,7 @@ func (p *pipeline) markTops() {
 }
 
 // applyChoice aims each slot at its chosen layer, and updates what the window knows of them.
-func (p *pipeline) applyChoice(ctx context.Context, chosen []*layer, now time.Duration) error {
+func (p *pipeline) applyChoice(ctx context.Context, chosen []*playout.Layer, now time.Duration) error {
 	var edits []func()
 	for i, s := range p.slots {
 		l, r := chosen[i], s.rendition
@@ -107,10 +109,10 @@ func (p *pipeline) applyChoice(ctx context.Context, chosen []*layer, now time.Du
 				owner = j
 			}
 		}
-		if hidden := owner != i; hidden != r.Hidden || !s.targets(l.track) || r.Area == 0 && l.area() > 0 || !p.started {
+		if hidden := owner != i; hidden != r.Hidden || !s.targets(l.Track) || r.Area == 0 && l.Area() > 0 || !p.started {
 			edits = append(edits, func() {
 				if r.Hidden, r.Bitrate = hidden, int(l.Bitrate); r.Area == 0 {
-					r.Area = l.area()
+					r.Area = l.Area()
 				}
 			})
 		}
@@ -118,7 +120,7 @@ func (p *pipeline) applyChoice(ctx context.Context, chosen []*layer, now time.Du
 			return err
 		}
 		s.derived = l.Derived
-		s.aim(p.inputs.open(ctx, l.track), &p.program, now)
+		s.aim(p.inputs.open(ctx, l.Track), &p.program, now)
 	}
 	if len(edits) == 0 {
 		return nil
@@ -159,7 +161,7 @@ func (p *pipeline) addSlot(r *rendition) error {
 }
 
 // renditionName returns an unused name for a layer. A publisher's RID is not put in a URL.
-func (p *pipeline) renditionName(l *layer) string {
+func (p *pipeline) renditionName(l *playout.Layer) string {
 	base := "source"
 	if l.Derived {
 		base = l.RID

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/bluenviron/mediacommon/v2/pkg/formats/fmp4"
+
+	"github.com/sluicemedia/sluice/internal/broadcast/playout"
 )
 
 const (
@@ -16,24 +18,18 @@ const (
 	maxAudioFrames = 4096
 )
 
-// audioFrame is a frame of audio on the timeline.
-type audioFrame struct {
-	at, duration time.Duration
-	data         []byte
-}
-
 // audioQueue holds the audio that is not in a part yet. Its parts have no holes: it adds
 // silence for frames that are missing, and drops those that come too late.
 type audioQueue struct {
-	progress
+	playout.Progress
 	format   *format
-	silence  audioFrame
+	silence  playout.AudioFrame
 	replaced func(time.Duration) // is told of the silence that stands for frames
 	active   bool                // it has joined the segments
 	flowed   bool                // a frame has been placed
 	stalled  bool                // the last part ended in silence for lack of frames, and none has come since
 
-	frames     []audioFrame
+	frames     []playout.AudioFrame
 	placed     []*fmp4.Sample // the samples from start to end
 	start, end int64          // in ticks
 }
@@ -44,23 +40,23 @@ func newAudioQueue(codec string, replaced func(time.Duration)) (*audioQueue, err
 }
 
 // grace returns how long a part waits for frames that are overdue. The pacer fills every pause
-// within audioGrace, so only a failing encoder exceeds that.
+// within playout.AudioGrace, so only a failing encoder exceeds that.
 func (q *audioQueue) grace() time.Duration {
 	switch {
 	case q.stalled:
 		return stalledGrace
-	case q.newest == 0:
+	case q.Newest == 0:
 		return flowingGrace
 	}
-	return audioGrace + flowingGrace
+	return playout.AudioGrace + flowingGrace
 }
 
-func (q *audioQueue) push(f audioFrame, now time.Duration) {
+func (q *audioQueue) push(f playout.AudioFrame, now time.Duration) {
 	if len(q.frames) >= maxAudioFrames {
 		q.frames = slices.Delete(q.frames, 0, maxAudioFrames/2)
 	}
 	q.frames, q.stalled = append(q.frames, f), false
-	q.advance(f.at+f.duration, now, now)
+	q.Advance(f.At+f.Duration, now, now)
 }
 
 // place puts the frames that begin before a time after those already placed. With force, it
@@ -68,19 +64,19 @@ func (q *audioQueue) push(f audioFrame, now time.Duration) {
 func (q *audioQueue) place(before time.Duration, force bool) {
 	used := 0
 	for ; force || q.end < audioTicks(before); force = false {
-		at := audioTime(q.end)
-		for used < len(q.frames) && q.frames[used].at < at-audioTolerance {
+		at := playout.AudioTime(q.end)
+		for used < len(q.frames) && q.frames[used].At < at-audioTolerance {
 			used++
 		}
 		f := q.silence
-		if q.stalled = used == len(q.frames); !q.stalled && q.frames[used].at <= at+audioTolerance {
+		if q.stalled = used == len(q.frames); !q.stalled && q.frames[used].At <= at+audioTolerance {
 			f, q.flowed = q.frames[used], true
 			used++
 		} else if q.stalled || q.flowed {
-			q.replaced(f.duration)
+			q.replaced(f.Duration)
 		}
-		q.placed = append(q.placed, &fmp4.Sample{Duration: uint32(audioTicks(f.duration)), Payload: f.data})
-		q.end += audioTicks(f.duration)
+		q.placed = append(q.placed, &fmp4.Sample{Duration: uint32(audioTicks(f.Duration)), Payload: f.Data})
+		q.end += audioTicks(f.Duration)
 	}
 	q.frames = slices.Delete(q.frames, 0, used)
 }
@@ -88,12 +84,12 @@ func (q *audioQueue) place(before time.Duration, force bool) {
 // take returns the placed frames as parts. Whole frames may exceed the part target where
 // the video does not; unless all is set, a small remainder waits for the next part.
 func (q *audioQueue) take(all bool) (parts []fragment) {
-	for len(q.placed) > 0 && (all || len(parts) == 0 || audioTime(q.end-q.start) > maxAudioCarry) {
+	for len(q.placed) > 0 && (all || len(parts) == 0 || playout.AudioTime(q.end-q.start) > maxAudioCarry) {
 		n, length := 0, int64(0)
 		for ; n < len(q.placed) && length+int64(q.placed[n].Duration) <= audioTicks(partTarget); n++ {
 			length += int64(q.placed[n].Duration)
 		}
-		parts = append(parts, fragment{format: q.format, start: q.start, duration: audioTime(length), samples: q.placed[:n]})
+		parts = append(parts, fragment{format: q.format, start: q.start, duration: playout.AudioTime(length), samples: q.placed[:n]})
 		q.placed, q.start = q.placed[n:], q.start+length
 	}
 	return parts

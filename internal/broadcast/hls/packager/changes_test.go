@@ -10,6 +10,7 @@ import (
 
 	"github.com/pion/webrtc/v4"
 
+	"github.com/sluicemedia/sluice/internal/broadcast/playout"
 	"github.com/sluicemedia/sluice/internal/broadcast/transcode"
 	"github.com/sluicemedia/sluice/recording/frames"
 	"github.com/sluicemedia/sluice/recording/recordingtest"
@@ -171,7 +172,7 @@ func TestLateTracks(t *testing.T) {
 			s.run(3 * time.Second)
 			s.checkOpen()
 			s.checkComplete(s.of("audio").tagged("a"), 120)
-			s.checkTimes(s.of("audio").tagged("a"), 50, maxAudioDrift+audioTolerance)
+			s.checkTimes(s.of("audio").tagged("a"), 50, playout.MaxAudioDrift+audioTolerance)
 		})
 	})
 	for tag, vp8 := range map[string]bool{"v": false, "t160": true} {
@@ -202,7 +203,7 @@ func TestLateTracks(t *testing.T) {
 			s.checkOpen()
 			checkVariants(t, s.multivariant(), "source 160x80 avc1.42e01f,opus")
 			s.checkComplete(s.of("audio").tagged("a"), 150)
-			s.checkTimes(s.of("audio").tagged("a"), 50, maxAudioDrift+audioTolerance)
+			s.checkTimes(s.of("audio").tagged("a"), 50, playout.MaxAudioDrift+audioTolerance)
 			if h := s.of("source"); h.dependentSegments() != 0 {
 				t.Errorf("the audio has cut the video between keyframes:\n%s", h.text)
 			}

@@ -4,11 +4,12 @@
 //
 //	program     follows the room, and assigns its tracks to renditions
 //	input       reads a track's frames and puts them on the timeline
-//	audioPacer  fills the pauses of the audio with silence
-//	aacEncoder  runs ffmpeg
+//	AudioPacer  fills the pauses of the audio with silence
+//	AACEncoder  runs ffmpeg
 //	muxer       cuts the videoQueues and the audioQueue into parts and segments
 //	window      stores those, renders the playlists and answers requests
 //
+// Package playout has the pacer and the encoder.
 // The pacer, the muxer and its queues do no I/O and read no clock.
 //
 // # Timeline

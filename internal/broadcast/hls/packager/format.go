@@ -16,16 +16,16 @@ import (
 	"github.com/bluenviron/mediacommon/v2/pkg/formats/fmp4/seekablebuffer"
 	"github.com/bluenviron/mediacommon/v2/pkg/formats/mp4/codecs"
 
+	"github.com/sluicemedia/sluice/internal/broadcast/playout"
 	"github.com/sluicemedia/sluice/recording/frames"
 )
 
 const (
 	videoRate = 90000 // ticks per second
-	audioRate = 48000
+	audioRate = playout.AudioRate
 	trackID   = 1
 
-	aac       = "AAC" // beside the codec names of package frames
-	aacLength = 1024  // samples per frame
+	aac = "AAC" // beside the codec names of package frames
 )
 
 var errRecord = errors.New("invalid configuration record")
@@ -34,9 +34,6 @@ var errRecord = errors.New("invalid configuration record")
 // reduced so that they do not overflow for decades.
 func videoTicks(d time.Duration) int64 { return (int64(d)*9 + 50000) / 100000 }
 func audioTicks(d time.Duration) int64 { return (int64(d)*3 + 31250) / 62500 }
-
-// audioTime is the inverse of audioTicks.
-func audioTime(ticks int64) time.Duration { return time.Duration(ticks * 62500 / 3) }
 
 // format is a decoder configuration. It is immutable, and a rendition has a discontinuity
 // wherever the pointer changes.

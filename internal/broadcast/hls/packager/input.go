@@ -8,17 +8,15 @@ import (
 	"time"
 
 	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
+	"github.com/sluicemedia/sluice/internal/broadcast/playout"
 	"github.com/sluicemedia/sluice/recording/frames"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
 const (
 	// timelineStart is the time at which a generation starts. It leaves room for the cached
-	// GOP, which is at most maxFrameAge old.
+	// GOP, which is at most a minute old.
 	timelineStart = 100 * time.Second
-	// A frame's time is kept within these bounds, whatever the publisher's timestamps say.
-	maxFrameAge  = time.Minute
-	maxFrameLead = 2 * time.Second
 
 	keyframeRequestInterval = time.Second
 )
@@ -124,7 +122,7 @@ func (s *inputs) read(ctx context.Context, in *input, r *frameio.Reader) {
 		if f.Track != nil {
 			track = f.Track
 		}
-		d := delivery{from: in, frame: frame{at: s.timeOf(in.track, f.Time, track.Rate), tick: f.Time, arrived: f.Arrived.Sub(s.epoch), key: f.Key, data: f.Data}}
+		d := delivery{from: in, frame: frame{at: playout.TimeOf(s.epoch, in.track, f.Time, track.Rate), tick: f.Time, arrived: f.Arrived.Sub(s.epoch), key: f.Key, data: f.Data}}
 		if track.Kind == "audio" {
 			d.audio = track
 		} else if f.Key && (track != described || f.Rotation != rotation) { // the format can change only at a keyframe
@@ -144,16 +142,4 @@ func (s *inputs) read(ctx context.Context, in *input, r *frameio.Reader) {
 		case <-ctx.Done():
 		}
 	}
-}
-
-// timeOf puts an RTP timestamp on the timeline. The SFU's estimate keeps a publisher's
-// tracks in sync, and the 32-bit difference survives the wrap of the timestamps.
-func (s *inputs) timeOf(t *sfu.Track, timestamp int64, rate uint32) time.Duration {
-	now := time.Now()
-	moment, _, ok := t.Moment(now)
-	if !ok {
-		return now.Sub(s.epoch)
-	}
-	age := time.Duration(int32(moment-uint32(timestamp))) * time.Second / time.Duration(rate)
-	return now.Sub(s.epoch) - min(max(age, -maxFrameLead), maxFrameAge)
 }

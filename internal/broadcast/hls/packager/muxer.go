@@ -3,6 +3,8 @@ package packager
 import (
 	"slices"
 	"time"
+
+	"github.com/sluicemedia/sluice/internal/broadcast/playout"
 )
 
 const (
@@ -100,12 +102,12 @@ func (m *muxer) ready(now time.Duration) bool {
 	horizon := m.at + partTarget
 	var ahead time.Duration // of the stream that has come furthest
 	if m.audio != nil {
-		ahead = m.audio.newest - horizon
+		ahead = m.audio.Newest - horizon
 	}
 	for _, v := range m.video {
-		ahead = max(ahead, v.newest-horizon)
+		ahead = max(ahead, v.Newest-horizon)
 	}
-	if m.audio != nil && m.audio.newest < horizon && ahead < maxSkew && !m.audio.overdue(horizon+m.audio.grace(), now) {
+	if m.audio != nil && m.audio.Newest < horizon && ahead < maxSkew && !m.audio.Overdue(horizon+m.audio.grace(), now) {
 		m.audioAwaited = now
 		return false
 	}
@@ -119,10 +121,10 @@ func (m *muxer) ready(now time.Duration) bool {
 		case !v.active || v.complete(horizon) || ahead >= skew:
 			return false
 		case v.idle > 0 || v.blank:
-			return !v.overdue(horizon+stalledGrace, now)
+			return !v.Overdue(horizon+stalledGrace, now)
 		}
 		// After a stall of both, the video may be just behind the audio.
-		return !v.overdue(horizon+flowingGrace, now) || now-m.audioAwaited < flowingGrace
+		return !v.Overdue(horizon+flowingGrace, now) || now-m.audioAwaited < flowingGrace
 	})
 }
 
@@ -243,7 +245,7 @@ func (m *muxer) partEnd(lead *videoOutput) (end time.Duration, last bool) {
 
 func (m *muxer) writeAudio(all bool) {
 	for _, f := range m.audio.take(all) {
-		m.window.add(m.sound, audioTime(f.start), f)
+		m.window.add(m.sound, playout.AudioTime(f.start), f)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/broadcast/playout"
 	"github.com/sluicemedia/sluice/internal/test/hlstest"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/recording/frames"
@@ -144,16 +145,16 @@ func TestPlaylistInvariants(t *testing.T) {
 				v.derived = i == 1
 				videos = append(videos, &randomVideo{videoOutput: v, next: b.now})
 			}
-			audio := audioFrame{at: b.now, duration: silentFrame(audioCodec).duration, data: []byte{1}}
+			audio := playout.AudioFrame{At: b.now, Duration: silentFrame(audioCodec).Duration, Data: []byte{1}}
 			for b.now < timelineStart+25*time.Second {
 				for _, v := range videos {
 					v.step(r, b.now)
 				}
-				for ; b.audio != nil && audio.at < b.now; audio.at += audio.duration {
+				for ; b.audio != nil && audio.At < b.now; audio.At += audio.Duration {
 					if r.IntN(300) == 0 {
-						audio.at += time.Duration(r.IntN(2000)-300) * time.Millisecond
+						audio.At += time.Duration(r.IntN(2000)-300) * time.Millisecond
 					} else if audioCodec == frames.Opus && r.IntN(100) == 0 {
-						audio.duration = []time.Duration{10, 20, 60, 120}[r.IntN(4)] * time.Millisecond
+						audio.Duration = []time.Duration{10, 20, 60, 120}[r.IntN(4)] * time.Millisecond
 					}
 					b.audio.push(audio, b.now)
 				}
@@ -174,7 +175,7 @@ func TestPlaylistInvariants(t *testing.T) {
 func TestTicksAfterYears(t *testing.T) {
 	const age = 10 * 365 * 24 * time.Hour
 	seconds := int64(age / time.Second)
-	if videoTicks(age) != seconds*videoRate || audioTicks(age) != seconds*audioRate || audioTicks(audioTime(seconds*audioRate+1)) != seconds*audioRate+1 {
+	if videoTicks(age) != seconds*videoRate || audioTicks(age) != seconds*audioRate || audioTicks(playout.AudioTime(seconds*audioRate+1)) != seconds*audioRate+1 {
 		t.Errorf("got %d and %d ticks after %v", videoTicks(age), audioTicks(age), age)
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/bluenviron/gohlslib/v2/pkg/playlist"
 
+	"github.com/sluicemedia/sluice/internal/broadcast/playout"
 	"github.com/sluicemedia/sluice/sfu"
 )
 
@@ -57,7 +58,7 @@ func TestSteadyStreamAcrossTimestampWrap(t *testing.T) {
 		s.checkComplete(video.tagged("v"), 500)
 		s.checkComplete(audio.tagged("a"), 1000)
 		s.checkTimes(video.tagged("v"), 25, time.Millisecond)
-		s.checkTimes(audio.tagged("a"), 50, maxAudioDrift+audioTolerance)
+		s.checkTimes(audio.tagged("a"), 50, playout.MaxAudioDrift+audioTolerance)
 		if video.playlist.TargetDuration != 3 || video.dependentSegments()+video.discontinuities() != 0 {
 			t.Errorf("want target duration 3, and every segment to start at a keyframe:\n%s", video.text)
 		}
@@ -230,7 +231,7 @@ func TestStaticVideoAndDTX(t *testing.T) {
 	inStudio(t, func(t *testing.T, s *studio) {
 		video := &stream{tag: "v", gop: 50}
 		_, audio := s.onAir(video)
-		s.maxLag += audioGrace
+		s.maxLag += playout.AudioGrace
 		s.start()
 		s.run(time.Second)
 		for _, pause := range []time.Duration{750 * time.Millisecond, 8 * time.Second} {
@@ -254,7 +255,7 @@ func TestStaticVideoAndDTX(t *testing.T) {
 				lastKey = f.dts
 			}
 		}
-		s.checkTimes(s.of("audio").tagged("a"), 50, maxAudioDrift+audioTolerance)
+		s.checkTimes(s.of("audio").tagged("a"), 50, playout.MaxAudioDrift+audioTolerance)
 		samples := h.tagged("v")
 		s.checkTimes(samples[len(samples)-25:], 25, 40*time.Millisecond)
 	})

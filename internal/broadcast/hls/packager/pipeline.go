@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/broadcast/playout"
 	"github.com/sluicemedia/sluice/recording/frames"
 	"github.com/sluicemedia/sluice/sfu"
 )
@@ -42,8 +43,8 @@ type pipeline struct {
 
 	audioCodec string // aac or frames.Opus
 	audioInput *input
-	pacer      *audioPacer       // nil without audio
-	encoded    <-chan audioFrame // nil without an encoder
+	pacer      *playout.AudioPacer       // nil without audio
+	encoded    <-chan playout.AudioFrame // nil without an encoder
 	encoder    sync.WaitGroup
 	silence    silenceLog
 
@@ -130,7 +131,7 @@ func (p *pipeline) receive(d delivery) {
 		d.from.err = d.err
 	case d.audio != nil:
 		if d.from == p.audioInput {
-			p.pacer.push(d.audio, d.frame, now)
+			p.pacer.Push(d.audio, d.data, d.at, d.arrived, now)
 		}
 	case d.format != nil:
 		d.from.observe(d.frame)
@@ -154,7 +155,7 @@ func (p *pipeline) tick(ctx context.Context) error {
 		}
 	}
 	if p.pacer != nil {
-		p.pacer.tick(now, p.isAudioIdle())
+		p.pacer.Tick(now, p.isAudioIdle())
 		p.silence.tick(now)
 	}
 	maxAge := keyframeAfter
@@ -177,10 +178,10 @@ func (p *pipeline) refresh(ctx context.Context, now time.Duration) error {
 	} else if gone {
 		return ErrClosed // the room may continue on another node
 	}
-	p.program, p.refreshed = readProgram(p.follower), now
-	p.onAir = cmp.Or(p.program.publication, p.onAir)
+	p.program, p.refreshed = program{playout.ReadProgram(p.follower, "")}, now
+	p.onAir = cmp.Or(p.program.Publication, p.onAir)
 	// A second publication can leave a room without a program while the first is still live.
-	if p.program.publication != "" || p.announced() && p.program.live[p.onAir] {
+	if p.program.Publication != "" || p.announced() && p.program.Live[p.onAir] {
 		p.lastLive = now
 	} else if absence := now - p.lastLive; absence >= maxAbsence || !p.announced() && absence >= trackWait {
 		return ErrNotLive
@@ -204,14 +205,14 @@ func (p *pipeline) announced() bool { return p.started || p.resumed }
 // only announced is silence.
 func (p *pipeline) assignAudio(ctx context.Context) error {
 	p.audioInput = nil
-	track := p.program.audio
-	if p.program.audioCodec == "" || p.audioCodec != aac && !p.program.hasOpus() {
+	track := p.program.Audio
+	if p.program.AudioCodec == "" || p.audioCodec != aac && !p.program.hasOpus() {
 		return nil
 	}
 	if p.pacer == nil {
 		r := &rendition{Name: "audio", Codec: p.audioCodec, Audio: true}
 		if p.audioCodec == aac {
-			r.Bitrate = aacBitrate
+			r.Bitrate = playout.AACBitrate
 		}
 		if err := p.addAudio(ctx, r); err != nil {
 			return err
@@ -229,7 +230,7 @@ func (p *pipeline) assignAudio(ctx context.Context) error {
 }
 
 // isAudioIdle reports whether the audio is muted or absent.
-func (p *pipeline) isAudioIdle() bool { return p.audioInput == nil || p.program.audioMuted }
+func (p *pipeline) isAudioIdle() bool { return p.audioInput == nil || p.program.AudioMuted }
 
 func (p *pipeline) addAudio(ctx context.Context, r *rendition) error {
 	replaced := func(d time.Duration) {
@@ -244,12 +245,12 @@ func (p *pipeline) addAudio(ctx context.Context, r *rendition) error {
 	if err != nil {
 		return err
 	}
-	write := func(_ *frames.Track, f audioFrame) { queue.push(f, p.now()) }
+	write := func(_ *frames.Track, f playout.AudioFrame) { queue.push(f, p.now()) }
 	if r.Codec == aac {
-		e := newAACEncoder(p.cfg.FFmpeg, p.cfg.Room, p.cfg.Log)
-		p.encoder.Go(func() { e.run(ctx) })
-		write, p.encoded = e.write, e.out
+		e := playout.NewAACEncoder(p.cfg.FFmpeg, "HLS audio", p.cfg.Room, p.cfg.Log)
+		p.encoder.Go(func() { e.Run(ctx) })
+		write, p.encoded = e.Write, e.Frames()
 	}
-	p.muxer.audio, p.muxer.sound, p.pacer = queue, r, newAudioPacer(p.now(), write, p.silence.addLate)
+	p.muxer.audio, p.muxer.sound, p.pacer = queue, r, playout.NewAudioPacer(p.now(), write, p.silence.addLate)
 	return nil
 }

@@ -29,25 +29,25 @@ type rungDemand struct {
 
 // update adjusts the hold to the program.
 func (d *rungDemand) update(p *program, now time.Duration) {
-	if p.session != d.session || p.publication != d.publication {
-		d.session, d.longGOP, d.wrongTimings, d.missingSince = p.session, false, false, now
+	if p.Session != d.session || p.Publication != d.publication {
+		d.session, d.longGOP, d.wrongTimings, d.missingSince = p.Session, false, false, now
 	}
 	d.last = transcode.Status{State: transcode.Off}
-	if d.hold == nil || len(p.sources) == 0 {
+	if d.hold == nil || len(p.Sources) == 0 {
 		d.close()
-		d.publication = p.publication
+		d.publication = p.Publication
 		return
 	}
-	want := transcode.Want{Repair: d.replacesSource() || p.sources[0].Codec != frames.H264, Keyframes: d.longGOP}
-	if d.release == nil || want != d.want || p.publication != d.publication {
-		release := d.hold(p.publication, want) // before the old one ends, so that the job goes on
+	want := transcode.Want{Repair: d.replacesSource() || p.Sources[0].Codec != frames.H264, Keyframes: d.longGOP}
+	if d.release == nil || want != d.want || p.Publication != d.publication {
+		release := d.hold(p.Publication, want) // before the old one ends, so that the job goes on
 		d.close()
-		d.publication, d.want, d.release, d.missingSince = p.publication, want, release, now
+		d.publication, d.want, d.release, d.missingSince = p.Publication, want, release, now
 	}
 	if d.last.State = transcode.Starting; d.status != nil {
-		d.last = d.status(p.publication)
+		d.last = d.status(p.Publication)
 	}
-	if p.muted || !d.missing(p) {
+	if p.Muted || !d.missing(p) {
 		d.missingSince = now
 	}
 }
@@ -64,7 +64,7 @@ func (d *rungDemand) available() bool {
 func (d *rungDemand) tooSmall() bool { return d.want.Repair && d.last.Reason == transcode.NotNeeded }
 
 func (d *rungDemand) missing(p *program) bool {
-	return len(p.rungs) == 0 || d.want.Repair && !p.hasRepair()
+	return len(p.Rungs) == 0 || d.want.Repair && !p.HasRepair()
 }
 
 // pending reports whether rungs that the program lacks are about to appear.

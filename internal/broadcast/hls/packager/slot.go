@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/broadcast/playout"
 	"github.com/sluicemedia/sluice/recording/frames"
 	"github.com/sluicemedia/sluice/sfu"
 )
@@ -40,7 +41,7 @@ type slot struct {
 }
 
 // matches reports whether the slot was made for a layer like l.
-func (s *slot) matches(l *layer) bool {
+func (s *slot) matches(l *playout.Layer) bool {
 	return l.Codec == s.rendition.Codec && l.RID == s.rendition.RID && l.Derived == s.rendition.Derived
 }
 
@@ -48,17 +49,17 @@ func (s *slot) targets(t *sfu.Track) bool { return s.target != nil && s.target.t
 
 // choose returns the layer that the slot should show, or nil. An H264 slot takes another codec
 // only if the room cannot transcode.
-func (s *slot) choose(layers []*layer, rungsPending, transcodes bool) *layer {
-	if same := slices.DeleteFunc(slices.Clone(layers), func(l *layer) bool { return l.Codec != s.rendition.Codec }); len(same) > 0 {
+func (s *slot) choose(layers []*playout.Layer, rungsPending, transcodes bool) *playout.Layer {
+	if same := slices.DeleteFunc(slices.Clone(layers), func(l *playout.Layer) bool { return l.Codec != s.rendition.Codec }); len(same) > 0 {
 		layers = same
 	} else if len(layers) == 0 || s.rendition.Codec == frames.H264 && transcodes {
 		return nil
 	}
 	// A rung that has stalled is waited for, because its players can switch at the gaps.
-	i := slices.IndexFunc(layers, func(l *layer) bool {
+	i := slices.IndexFunc(layers, func(l *playout.Layer) bool {
 		awaited := l.Derived && s.idle < maxRungGap
 		if s.rendition.Top {
-			return l.Active || awaited && s.targets(l.track)
+			return l.Active || awaited && s.targets(l.Track)
 		}
 		return s.matches(l) && (l.Active || awaited)
 	})
@@ -68,12 +69,12 @@ func (s *slot) choose(layers []*layer, rungsPending, transcodes bool) *layer {
 	case s.rendition.Derived && rungsPending && !s.rendition.Top && !slices.ContainsFunc(layers, s.matches):
 		return nil
 	}
-	distance := func(l *layer) int { return max(l.area()-s.rendition.Area, s.rendition.Area-l.area()) }
-	return slices.MinFunc(layers, func(a, b *layer) int {
+	distance := func(l *playout.Layer) int { return max(l.Area()-s.rendition.Area, s.rendition.Area-l.Area()) }
+	return slices.MinFunc(layers, func(a, b *playout.Layer) int {
 		switch {
-		case a.Active != b.Active && a.Active, !a.Active && !b.Active && s.targets(a.track):
+		case a.Active != b.Active && a.Active, !a.Active && !b.Active && s.targets(a.Track):
 			return -1
-		case a.Active != b.Active, !a.Active && s.targets(b.track):
+		case a.Active != b.Active, !a.Active && s.targets(b.Track):
 			return 1
 		}
 		return distance(a) - distance(b)
@@ -81,7 +82,7 @@ func (s *slot) choose(layers []*layer, rungsPending, transcodes bool) *layer {
 }
 
 // claim ranks the slots that show one layer. Only the first is listed for new players.
-func (s *slot) claim(l *layer) (rank int) {
+func (s *slot) claim(l *playout.Layer) (rank int) {
 	for _, holds := range []bool{s.rendition.Codec == l.Codec, s.rendition.Top, s.matches(l)} {
 		if rank *= 2; holds {
 			rank++
@@ -92,8 +93,8 @@ func (s *slot) claim(l *layer) (rank int) {
 
 // hasJustLeft reports whether the top slot has moved from a rung to another layer. The transcoder
 // is about to end that rung, unless it is a step of the ladder.
-func (s *slot) hasJustLeft(l *layer, now time.Duration) bool {
-	return s.rendition.Top && l.Derived && s.left == l.track && now-s.since < rungOverlap
+func (s *slot) hasJustLeft(l *playout.Layer, now time.Duration) bool {
+	return s.rendition.Top && l.Derived && s.left == l.Track && now-s.since < rungOverlap
 }
 
 // aim sets the target, which may be nil.
@@ -101,17 +102,17 @@ func (s *slot) aim(target *input, p *program, now time.Duration) {
 	if target != s.target && s.target != nil {
 		s.left = s.target.track
 	}
-	if target != s.target || p.session != s.wanted {
-		s.target, s.wanted, s.since = target, p.session, now
+	if target != s.target || p.Session != s.wanted {
+		s.target, s.wanted, s.since = target, p.Session, now
 	}
 	if s.current != nil && s.current != target {
-		otherProgram := s.session != p.session
-		if !p.offered[s.current.track] || otherProgram && (p.muted || len(p.sources) == 0 || now-s.since >= maxSwitchWait) {
+		otherProgram := s.session != p.Session
+		if !p.Offered[s.current.track] || otherProgram && (p.Muted || len(p.Sources) == 0 || now-s.since >= maxSwitchWait) {
 			s.current = nil
 		}
 	}
-	hasCodec := slices.ContainsFunc(p.layers(false), func(l *layer) bool { return l.Codec == s.rendition.Codec })
-	s.blank = p.muted || target == nil && !hasCodec && s.idle >= blankAfter
+	hasCodec := slices.ContainsFunc(p.layers(false), func(l *playout.Layer) bool { return l.Codec == s.rendition.Codec })
+	s.blank = p.Muted || target == nil && !hasCodec && s.idle >= blankAfter
 }
 
 // offer gives the slot a frame of any input. position is the start of the next part.
@@ -135,7 +136,7 @@ func (s *slot) offer(d delivery, position, now time.Duration) {
 // requestKeyframes asks for a keyframe if the slot waits for one, or its GOP is older than
 // maxAge.
 func (s *slot) requestKeyframes(maxAge, now time.Duration) {
-	if s.target != nil && !s.blank && (s.target != s.current || s.needKey || s.expected(now)-s.target.lastKey > maxAge) {
+	if s.target != nil && !s.blank && (s.target != s.current || s.needKey || s.Expected(now)-s.target.lastKey > maxAge) {
 		s.target.requestKeyframe(now)
 	}
 }

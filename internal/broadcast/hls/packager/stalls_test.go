@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicemedia/sluice/internal/broadcast/playout"
 	"github.com/sluicemedia/sluice/internal/test/testwait"
 	"github.com/sluicemedia/sluice/recording/frames"
 	"github.com/sluicemedia/sluice/sfu"
@@ -36,7 +37,7 @@ func TestStallsLoseNothing(t *testing.T) {
 						t.Errorf("got %v of late audio, want none", late)
 					}
 					s.checkComplete(s.of("audio").tagged("a"), 600)
-					s.checkTimes(s.of("audio").tagged("a"), 50, maxAudioDrift+audioTolerance)
+					s.checkTimes(s.of("audio").tagged("a"), 50, playout.MaxAudioDrift+audioTolerance)
 					if video {
 						s.checkComplete(s.of("source").tagged("v"), 300)
 						s.checkTimes(s.of("source").tagged("v"), 25, time.Millisecond)
@@ -51,7 +52,7 @@ func TestReplacedAudioIsCountedAndLogged(t *testing.T) {
 	inStudio(t, func(t *testing.T, s *studio) {
 		var log strings.Builder
 		s.cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
-		s.maxLag += audioGrace
+		s.maxLag += playout.AudioGrace
 		for _, at := range []time.Duration{12 * time.Second, 16 * time.Second, 20 * time.Second} {
 			s.stalls = append(s.stalls, [2]time.Duration{at, at + 2*time.Second})
 		}
@@ -83,20 +84,20 @@ func TestReplacedAudioIsCountedAndLogged(t *testing.T) {
 func TestFailedEncoderIsCounted(t *testing.T) {
 	t.Parallel()
 	b := newBench(t, minTarget, aac, frames.H264)
-	encoded := audioFrame{at: b.now, duration: audioTime(aacLength), data: []byte{1}}
+	encoded := playout.AudioFrame{At: b.now, Duration: playout.AudioTime(playout.AACLength), Data: []byte{1}}
 	for _, phase := range []struct {
 		works bool
 		want  time.Duration
 	}{{true, 0}, {false, 3 * time.Second}, {true, 3 * time.Second}} {
 		for range 3 * 25 {
-			for ; encoded.at < b.now; encoded.at += encoded.duration {
+			for ; encoded.At < b.now; encoded.At += encoded.Duration {
 				if phase.works {
 					b.audio.push(encoded, b.now)
 				}
 			}
 			b.feed(40*time.Millisecond, 10, 25)
 		}
-		if b.replaced > phase.want+audioTime(aacLength) || b.replaced < phase.want-2*partTarget || b.now-b.at > 2*partTarget {
+		if b.replaced > phase.want+playout.AudioTime(playout.AACLength) || b.replaced < phase.want-2*partTarget || b.now-b.at > 2*partTarget {
 			t.Errorf("got %v of silence and a delay of %v, want about %v and a part", b.replaced, b.now-b.at, phase.want)
 		}
 	}
@@ -106,11 +107,11 @@ func TestFailedEncoderIsCounted(t *testing.T) {
 func TestUnsteadyEncoderIsAwaited(t *testing.T) {
 	t.Parallel()
 	b := newBench(t, minTarget, aac, frames.H264)
-	encoded := audioFrame{at: b.now, duration: audioTime(aacLength), data: []byte{1}}
+	encoded := playout.AudioFrame{At: b.now, Duration: playout.AudioTime(playout.AACLength), Data: []byte{1}}
 	b.feed(2*time.Second, 10, 25)
 	atStart := b.replaced
 	for range 10 {
-		for ; encoded.at < b.now-partTarget; encoded.at += encoded.duration {
+		for ; encoded.At < b.now-partTarget; encoded.At += encoded.Duration {
 			b.audio.push(encoded, b.now)
 		}
 		b.feed(time.Second, 10, 25)
@@ -130,7 +131,7 @@ func TestOrdinaryStreams(t *testing.T) {
 				if seed%2 == 0 {
 					show.service = s.transcoder()
 				}
-				s.maxLag += audioGrace
+				s.maxLag += playout.AudioGrace
 				for at := show.upTo(6 * time.Second); at < 2*time.Minute; at += show.upTo(4 * time.Second) {
 					length := show.upTo([]time.Duration{time.Second, time.Second, 3 * time.Second}[show.r.IntN(3)])
 					s.stalls, at = append(s.stalls, [2]time.Duration{at, at + length}), at+length
@@ -258,6 +259,6 @@ func (s *randomShow) checkAudio() {
 				s.t.Fatalf("%s: the packet of %v is missing, which was %v late", sent.tag, at, late)
 			}
 		}
-		s.checkTimes(samples, 50, maxAudioDrift+audioTolerance+audioInterval)
+		s.checkTimes(samples, 50, playout.MaxAudioDrift+audioTolerance+audioInterval)
 	}
 }

@@ -74,11 +74,11 @@ func (s *slot) dropAnsweredGOP() {
 // awaitsTracks reports whether a track that belongs in the multivariant playlist is missing.
 func (p *pipeline) awaitsTracks(now time.Duration) bool {
 	switch prog := &p.program; {
-	case prog.publication == "":
+	case prog.Publication == "":
 		return true
-	case now-p.launched < trackWait && (prog.expectsVideo && len(prog.sources) == 0 || p.muxer.audio != nil && p.muxer.audio.newest == 0):
+	case now-p.launched < trackWait && (prog.ExpectsVideo && len(prog.Sources) == 0 || p.muxer.audio != nil && p.muxer.audio.Newest == 0):
 		return true
-	case prog.muted, p.rungs.tooSmall() && now-p.rungs.missingSince >= trackWait:
+	case prog.Muted, p.rungs.tooSmall() && now-p.rungs.missingSince >= trackWait:
 		return false
 	default:
 		return p.rungs.pending(prog, now) || p.rungs.available() && len(p.slots) == 0
@@ -97,26 +97,26 @@ func (p *pipeline) checkTracks() error {
 	switch {
 	case len(p.slots) > 0:
 		return nil
-	case len(prog.sources) == 0 && prog.videoCodec != "", len(prog.sources) > 0 && p.rungs.available() && (prog.muted || p.rungs.tooSmall()):
+	case len(prog.Sources) == 0 && prog.VideoCodec != "", len(prog.Sources) > 0 && p.rungs.available() && (prog.Muted || p.rungs.tooSmall()):
 		return p.addSlot(&rendition{Name: "source", Codec: p.blackCodec()})
-	case len(prog.sources) == 0 && p.pacer != nil:
+	case len(prog.Sources) == 0 && p.pacer != nil:
 		return nil
-	case len(prog.sources) == 0 && prog.audio != nil:
-		return fmt.Errorf("%w: the audio is %s, which needs ffmpeg; install ffmpeg on the node, or publish Opus", ErrUnsupported, prog.audioCodec)
-	case len(prog.sources) == 0:
+	case len(prog.Sources) == 0 && prog.Audio != nil:
+		return fmt.Errorf("%w: the audio is %s, which needs ffmpeg; install ffmpeg on the node, or publish Opus", ErrUnsupported, prog.AudioCodec)
+	case len(prog.Sources) == 0:
 		return ErrNotLive
 	case p.rungs.last.Detail != "":
-		return fmt.Errorf("%w: the video is %s, which has to be transcoded; publish H264 instead, or fix this: %s", ErrUnsupported, prog.sources[0].Codec, p.rungs.last.Detail)
+		return fmt.Errorf("%w: the video is %s, which has to be transcoded; publish H264 instead, or fix this: %s", ErrUnsupported, prog.Sources[0].Codec, p.rungs.last.Detail)
 	}
-	return fmt.Errorf(`%w: the video is %s; publish H264, or set the room's "transcode" to "auto"`, ErrUnsupported, prog.sources[0].Codec)
+	return fmt.Errorf(`%w: the video is %s; publish H264, or set the room's "transcode" to "auto"`, ErrUnsupported, prog.Sources[0].Codec)
 }
 
 // blackCodec returns the codec in which players will get the video that has no layer yet.
 func (p *pipeline) blackCodec() string {
-	if !fitsMP4(p.program.videoCodec) || p.cfg.CanTranscode != nil && p.cfg.CanTranscode(p.program.publication) {
+	if !fitsMP4(p.program.VideoCodec) || p.cfg.CanTranscode != nil && p.cfg.CanTranscode(p.program.Publication) {
 		return frames.H264
 	}
-	return p.program.videoCodec
+	return p.program.VideoCodec
 }
 
 // measureGOP returns the length of the longest segment that a slot's frames make. known is
@@ -128,22 +128,22 @@ func (p *pipeline) measureGOP(s *slot, now time.Duration) (length time.Duration,
 	if len(s.frames) == 0 { // a layer without frames joins later
 		return 0, now-s.since >= trackWait && slices.ContainsFunc(p.slots, func(o *slot) bool { return len(o.frames) > 0 })
 	}
-	if now-s.delivered >= staticAfter {
+	if now-s.Delivered >= staticAfter {
 		return 0, true
 	}
 	if s.derived && (p.rungs.longGOP || slices.ContainsFunc(p.slots, func(o *slot) bool { return !o.derived })) {
 		known = true // its keyframes come every 2 s, or with those of a slot that is measured
 	} else {
 		for start := s.times[0]; ; known = true {
-			end, ok := s.keyBetween(start+minSegment, s.newest)
+			end, ok := s.keyBetween(start+minSegment, s.Newest)
 			if !ok {
-				length = max(length, s.newest-start)
+				length = max(length, s.Newest-start)
 				break
 			}
 			length, start = max(length, end-start), end
 		}
 	}
-	caughtUp := now-s.since >= trackWait || !slices.ContainsFunc(p.slots, func(o *slot) bool { return o.newest > s.newest+maxRungSkew })
+	caughtUp := now-s.since >= trackWait || !slices.ContainsFunc(p.slots, func(o *slot) bool { return o.Newest > s.Newest+maxRungSkew })
 	return length, (known || length >= maxTarget || s.bytes > maxQueueBytes/2) && caughtUp
 }
 

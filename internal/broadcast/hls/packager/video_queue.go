@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/bluenviron/mediacommon/v2/pkg/formats/fmp4"
+
+	"github.com/sluicemedia/sluice/internal/broadcast/playout"
 )
 
 const (
@@ -38,7 +40,7 @@ type frame struct {
 // presentation time, which makes the composition offsets of B-frames negative, as in CMAF.
 // A keyframe then has the same decoding time in renditions with and without B-frames.
 type videoQueue struct {
-	progress
+	playout.Progress
 	filler
 
 	codec   string // of the layer shown, and of black
@@ -88,7 +90,7 @@ func (q *videoQueue) push(f frame, now time.Duration) {
 	q.recent = append(q.recent[max(0, len(q.recent)-maxReorder+1):], f.tick)
 	q.reorder = max(q.reorder, later)
 	if later == 0 {
-		q.advance(f.at, f.arrived, now)
+		q.Advance(f.at, f.arrived, now)
 		if n := len(q.times); n > 0 {
 			f.at = max(f.at, q.times[n-1]+minFrameStep)
 		}

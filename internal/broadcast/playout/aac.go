@@ -1,4 +1,4 @@
-package packager
+package playout
 
 import (
 	"context"
@@ -18,7 +18,10 @@ import (
 const (
 	aacArgs = "-nostdin -v error -probesize 32 -analyzeduration 0 -threads 1 -copyts -protocol_whitelist pipe -f matroska -i %s " +
 		"-af aresample=48000:async=1 -ac 2 -c:a aac -aac_coder fast -b:a 128k -flush_packets 1 -f flv -flvflags no_duration_filesize %s"
-	aacBitrate = 128000
+	// AACBitrate is the encoder's rate in bit/s.
+	AACBitrate = 128000
+	// AACLength is the number of samples in a frame.
+	AACLength = 1024
 
 	// aacOrigin leaves room for the encoder's delay: FLV has no negative times.
 	aacOrigin = 10 * time.Second
@@ -37,35 +40,40 @@ var (
 
 // aacInput is a frame for the encoder.
 type aacInput struct {
-	audioFrame
+	AudioFrame
 	track *frames.Track
 }
 
-// aacEncoder converts a stream without holes to AAC, and restarts ffmpeg when it fails.
-type aacEncoder struct {
+// AACEncoder converts a stream without holes to AAC, and restarts ffmpeg when it fails.
+type AACEncoder struct {
 	tool *ffmpeg.Tool
+	name string // of the child process
 	room string // is charged for the memory
 	log  *slog.Logger
 	in   chan aacInput
-	out  chan audioFrame
+	out  chan AudioFrame
 
 	origin time.Duration // ffmpeg's time of a process's first input
 }
 
-func newAACEncoder(tool *ffmpeg.Tool, room string, log *slog.Logger) *aacEncoder {
-	return &aacEncoder{tool: tool, room: room, log: log, in: make(chan aacInput, aacQueue), out: make(chan audioFrame, aacQueue), origin: aacOrigin}
+// NewAACEncoder returns an encoder of stereo AAC-LC at AudioRate. name says in logs what it is for.
+func NewAACEncoder(tool *ffmpeg.Tool, name, room string, log *slog.Logger) *AACEncoder {
+	return &AACEncoder{tool: tool, name: name, room: room, log: log, in: make(chan aacInput, aacQueue), out: make(chan AudioFrame, aacQueue), origin: aacOrigin}
 }
 
-// write queues a frame, or drops it if ffmpeg is not reading.
-func (e *aacEncoder) write(track *frames.Track, f audioFrame) {
+// Write queues a frame, or drops it if ffmpeg is not reading.
+func (e *AACEncoder) Write(track *frames.Track, f AudioFrame) {
 	select {
 	case e.in <- aacInput{f, track}:
 	default:
 	}
 }
 
-// run encodes until ctx ends.
-func (e *aacEncoder) run(ctx context.Context) {
+// Frames returns the output. It has holes where ffmpeg has failed.
+func (e *AACEncoder) Frames() <-chan AudioFrame { return e.out }
+
+// Run encodes until ctx ends.
+func (e *AACEncoder) Run(ctx context.Context) {
 	for failures := 0; ; {
 		began := time.Now()
 		err := e.encode(ctx)
@@ -78,7 +86,7 @@ func (e *aacEncoder) run(ctx context.Context) {
 		if failures++; time.Since(began) > aacMaxBackoff {
 			failures = 1
 		}
-		e.log.Warn("the HLS audio is silent until its encoder has restarted", "error", err)
+		e.log.Warn("the audio is silent until its encoder has restarted", "encoder", e.name, "error", err)
 		if retry.Sleep(ctx, retry.Backoff(aacMinBackoff, aacMaxBackoff, failures)) != nil {
 			return
 		}
@@ -89,7 +97,7 @@ func (e *aacEncoder) run(ctx context.Context) {
 }
 
 // encode runs one process and returns why it ended.
-func (e *aacEncoder) encode(ctx context.Context) error {
+func (e *AACEncoder) encode(ctx context.Context) error {
 	var first aacInput
 	select {
 	case first = <-e.in:
@@ -99,7 +107,7 @@ func (e *aacEncoder) encode(ctx context.Context) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	args := strings.Fields(fmt.Sprintf(aacArgs, ffmpeg.InputURL(0), ffmpeg.OutputURL(0)))
-	process, err := e.tool.Start(ctx, ffmpeg.Command{Name: "HLS audio", Room: e.room, Args: args, Inputs: 1, Outputs: 1})
+	process, err := e.tool.Start(ctx, ffmpeg.Command{Name: e.name, Room: e.room, Args: args, Inputs: 1, Outputs: 1})
 	if err != nil {
 		return err
 	}
@@ -107,7 +115,7 @@ func (e *aacEncoder) encode(ctx context.Context) error {
 	defer watchdog.Stop()
 	var wg sync.WaitGroup
 	wg.Go(func() { stop(e.feed(ctx, process, first)) })
-	wg.Go(func() { stop(e.collect(ctx, process, first.at, watchdog)) })
+	wg.Go(func() { stop(e.collect(ctx, process, first.At, watchdog)) })
 	<-ctx.Done()
 	process.Kill()
 	wg.Wait()
@@ -115,13 +123,13 @@ func (e *aacEncoder) encode(ctx context.Context) error {
 }
 
 // feed writes frames to ffmpeg, beginning with first.
-func (e *aacEncoder) feed(ctx context.Context, process *ffmpeg.Process, first aacInput) error {
+func (e *AACEncoder) feed(ctx context.Context, process *ffmpeg.Process, first aacInput) error {
 	w, err := frameio.NewMatroskaWriter(process.In[0], *first.track)
 	if err != nil {
 		return err
 	}
 	for f := first; f.track.Codec == first.track.Codec && f.track.Channels == first.track.Channels; {
-		if err := w.Write((e.origin + f.at - first.at).Milliseconds(), true, f.data); err != nil {
+		if err := w.Write((e.origin + f.At - first.At).Milliseconds(), true, f.Data); err != nil {
 			return fmt.Errorf("writing to ffmpeg: %w", err)
 		}
 		select {
@@ -135,16 +143,16 @@ func (e *aacEncoder) feed(ctx context.Context, process *ffmpeg.Process, first aa
 
 // collect reads ffmpeg's frames. It counts samples, because FLV's times are rounded and
 // wrap. The first frame is the encoder's delay, and ends where the input began.
-func (e *aacEncoder) collect(ctx context.Context, process *ffmpeg.Process, start time.Duration, watchdog *time.Timer) error {
+func (e *AACEncoder) collect(ctx context.Context, process *ffmpeg.Process, start time.Duration, watchdog *time.Timer) error {
 	r := frameio.NewFLVReader(process.Out[0])
-	for position := int64(-aacLength); ; position += aacLength {
+	for position := int64(-AACLength); ; position += AACLength {
 		p, err := r.Read()
 		if err != nil {
 			return fmt.Errorf("reading from ffmpeg: %w", err)
 		}
 		watchdog.Reset(aacStall)
 		select {
-		case e.out <- audioFrame{at: start + audioTime(position), duration: audioTime(aacLength), data: p.Data}:
+		case e.out <- AudioFrame{At: start + AudioTime(position), Duration: AudioTime(AACLength), Data: p.Data}:
 		case <-ctx.Done():
 			return ctx.Err()
 		}

@@ -1,0 +1,84 @@
+package playout
+
+import (
+	"time"
+
+	"github.com/sluicemedia/sluice/recording/frames"
+)
+
+const (
+	// SilenceDuration is the duration of frames.Silence.
+	SilenceDuration = 20 * time.Millisecond
+	maxAudioFrame   = 200 * time.Millisecond
+	// MaxAudioDrift is how far the audio may be from its time before silence is added or a
+	// frame dropped.
+	MaxAudioDrift = 25 * time.Millisecond
+	// AudioGrace is how late a packet may be before silence takes its place: a stall of 1 s,
+	// which the players' hold-back covers, and some jitter.
+	AudioGrace = 1100 * time.Millisecond
+	// idleGrace replaces it while no packet is expected, so that the playlists are not delayed.
+	idleGrace = 200 * time.Millisecond
+)
+
+// AudioPacer turns the packets of successive tracks into one stream without holes, because
+// an encoder produces nothing during DTX, a mute or a publisher's absence.
+type AudioPacer struct {
+	Progress
+	write   func(*frames.Track, AudioFrame)
+	late    func(time.Duration) // is told of packets whose place silence has taken
+	track   *frames.Track       // of the last packet
+	end     time.Duration       // of what has been written
+	expired time.Duration       // the end of the last silence for overdue packets
+}
+
+// NewAudioPacer returns a pacer that passes its frames to write. late gets the duration of each
+// packet that came after silence had taken its place.
+func NewAudioPacer(now time.Duration, write func(*frames.Track, AudioFrame), late func(time.Duration)) *AudioPacer {
+	// The dOps record of stereo at 48 kHz, for the silence before the first packet.
+	record := []byte{0, 2, 0, 0, 0, 0, 0xbb, 0x80, 0, 0, 0}
+	track := &frames.Track{Kind: "audio", Codec: frames.Opus, Rate: AudioRate, Channels: 2, Config: record}
+	return &AudioPacer{write: write, late: late, track: track, end: now - idleGrace}
+}
+
+// Push adds a packet of a track, which begins at the time at.
+func (p *AudioPacer) Push(track *frames.Track, data []byte, at, arrived, now time.Duration) {
+	duration := track.Duration(data)
+	if duration <= 0 || duration > maxAudioFrame {
+		return
+	}
+	p.track = track
+	p.Advance(at+duration, arrived, now)
+	if at < p.end-MaxAudioDrift {
+		if at < p.expired { // otherwise the publisher's clock is fast
+			p.late(duration)
+		}
+		return
+	}
+	if at > p.end+MaxAudioDrift {
+		p.fill(at + SilenceDuration/2)
+	}
+	p.emit(data, duration)
+}
+
+// Tick adds silence for packets that are overdue. idle says that the audio is muted or absent.
+func (p *AudioPacer) Tick(now time.Duration, idle bool) {
+	grace := AudioGrace
+	if idle {
+		grace = idleGrace
+	}
+	if p.Overdue(p.end+grace, now) {
+		p.fill(p.Expected(now) - grace)
+		p.expired = p.end
+	}
+}
+
+func (p *AudioPacer) fill(until time.Duration) {
+	for p.end+SilenceDuration <= until {
+		p.emit(frames.Silence(p.track.Codec), SilenceDuration)
+	}
+}
+
+func (p *AudioPacer) emit(data []byte, duration time.Duration) {
+	p.write(p.track, AudioFrame{At: p.end, Duration: duration, Data: data})
+	p.end += duration
+}

@@ -1,0 +1,39 @@
+//go:build e2e && linux
+
+package playout
+
+import (
+	"log/slog"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/base/ffmpeg"
+	"github.com/sluicemedia/sluice/internal/test/testwait"
+	"github.com/sluicemedia/sluice/recording/recordingtest"
+)
+
+// TestE2EAACAcrossFLVWrap feeds the encoder as if it had run for 2^31 ms.
+func TestE2EAACAcrossFLVWrap(t *testing.T) {
+	t.Parallel()
+	const timelineStart = 100 * time.Second
+	for _, path := range []string{recordingtest.Program(t), "/usr/bin/ffmpeg"}[:testwait.Size(1, 2)] {
+		e := NewAACEncoder(ffmpeg.New(path, slog.New(slog.DiscardHandler)), "test", "show", slog.New(slog.DiscardHandler))
+		e.origin = (1<<31 - 1000) * time.Millisecond
+		var wg sync.WaitGroup
+		t.Cleanup(wg.Wait)
+		pacer := NewAudioPacer(timelineStart+idleGrace, e.Write, nil)
+		pacer.fill(timelineStart + 4*time.Second)
+		wg.Go(func() { e.Run(t.Context()) })
+		for n := range int64(3 * AudioRate / AACLength) {
+			select {
+			case f := <-e.out:
+				if want := timelineStart + AudioTime((n-1)*AACLength); f.At != want {
+					t.Fatalf("%s: frame %d is at %v, want %v", path, n, f.At, want)
+				}
+			case <-time.After(testwait.HangGuard):
+				t.Fatalf("%s: no frame %d", path, n)
+			}
+		}
+	}
+}
