@@ -49,6 +49,7 @@ var mayImport = map[string][]string{
 	"internal/base/protect":           {"github.com/pion"},
 	"internal/base/udp":               {"golang.org/x/sys"},
 	"internal/bridge/ingest":          {"github.com/bluenviron/mediacommon", "github.com/pion"},
+	"internal/bridge/rtc":             {"egress", "github.com/pion", "golang.org/x/time"},
 	"internal/bridge/srt":             {"github.com/bluenviron/mediacommon", "github.com/datarhei/gosrt", "golang.org/x/time"},
 	"internal/bridge/rtsp":            {"sfu/bitstream", "egress", "github.com/bluenviron", "github.com/pion"},
 	"internal/broadcast/frameio":      {"recording/matroska", "sfu/bitstream", "egress", "github.com/pion"},

@@ -1,0 +1,73 @@
+package rtc
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/pion/rtp"
+	"github.com/pion/webrtc/v4"
+
+	"github.com/sluicemedia/sluice/egress"
+	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/recording/frames"
+)
+
+// How long frames wait for a lost packet. Players conceal lost audio, but not late audio.
+const videoHold, audioHold = 500 * time.Millisecond, 100 * time.Millisecond
+
+// depacketizer turns the packets of a pulled track into frames.
+type depacketizer struct {
+	hold      time.Duration
+	epoch     time.Time         // time 0 of both tracks
+	assembler *frames.Assembler // nil before the first payload
+	mimeType  string
+	ssrc      uint32
+	newest    uint64 // extended sequence number; 0 before the first packet
+	format    *bridge.Format
+	clock     clock
+}
+
+// push adds a packet. A server may change to another negotiated codec at any time.
+func (d *depacketizer) push(p *rtp.Packet, codec webrtc.RTPCodecCapability, arrived time.Time) error {
+	if d.newest == 0 {
+		d.newest, d.ssrc = 2<<16+uint64(p.SequenceNumber), p.SSRC
+	}
+	seq := d.newest + uint64(int16(p.SequenceNumber-uint16(d.newest)))
+	d.newest = max(d.newest, seq)
+	if codec.MimeType != d.mimeType && len(p.Payload) > 0 {
+		if seq < d.newest {
+			return nil // a late packet of the previous codec
+		}
+		assembler, err := frames.New(frames.Config{Codec: codec, Hold: d.hold, TrustMarker: true})
+		if err != nil {
+			return fmt.Errorf("%w: a codec that was not offered", bridge.ErrMalformed)
+		}
+		d.assembler, d.mimeType, d.format, d.clock = assembler, codec.MimeType, nil, clock{rate: int64(codec.ClockRate)}
+	}
+	if d.assembler != nil {
+		d.assembler.Push(&egress.Packet{Seq: seq, Timestamp: p.Timestamp, Marker: p.Marker, Payload: p.Payload, Arrived: arrived})
+	}
+	return nil
+}
+
+// next returns a frame if one is ready.
+func (d *depacketizer) next(now time.Time) (bridge.Frame, bool) {
+	for d.assembler != nil {
+		u, ok := d.assembler.Next(now)
+		if !ok {
+			break
+		}
+		if u.Data == nil {
+			continue
+		}
+		if t := u.Track; d.format == nil { // the first frame has a Track
+			d.format = &bridge.Format{Video: t.Kind == "video", Codec: t.Codec}
+			if !d.format.Video {
+				d.format.Rate, d.format.Channels = int(t.Rate), t.Channels
+			}
+		}
+		at := d.clock.advance(u.Time, u.Arrived.Sub(d.epoch))
+		return bridge.Frame{Format: d.format, PTS: at, DTS: at, Key: u.Key, Data: u.Data}, true
+	}
+	return bridge.Frame{}, false
+}

@@ -1,0 +1,139 @@
+package rtc
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/pion/rtcp"
+	"github.com/pion/rtp"
+	"github.com/pion/webrtc/v4"
+	"golang.org/x/time/rate"
+
+	"github.com/sluicemedia/sluice/internal/broadcast/frameio"
+)
+
+const (
+	streamID       = "sluice" // pion also announces it as the CNAME
+	reportInterval = time.Second
+	// A keyframe is paced at about 90 Mbit/s, so that it does not overflow the queues on its path.
+	packetsPerSecond, packetsPerBurst = 10000, 32
+)
+
+// sender sends one track of a push. pion's interceptors would not do: their sender reports
+// follow the time of sending, which loses lip sync, and they start a goroutine for each NACK.
+type sender struct {
+	codec  webrtc.RTPCodecCapability
+	source *frameio.Source
+	epoch  *atomic.Pointer[time.Time]
+	base   uint32 // the RTP timestamp at epoch
+	track  *webrtc.TrackLocalStaticRTP
+	ssrc   uint32
+
+	history history
+}
+
+func newSender(codec webrtc.RTPCodecCapability, epoch *atomic.Pointer[time.Time], onKeyframeRequest func()) *sender {
+	return &sender{codec: codec, source: frameio.NewSource(codec, onKeyframeRequest), epoch: epoch, base: rand.Uint32()} //nolint:gosec // it is sent in the clear
+}
+
+func (s *sender) timestamp(at time.Duration) uint32 {
+	return s.base + uint32(toTicks(at, int64(s.codec.ClockRate)))
+}
+
+// start adds the track to c, and sends until c is closed.
+func (s *sender) start(c *connection) (err error) {
+	if s.track, err = webrtc.NewTrackLocalStaticRTP(s.codec, kindOf(s.codec).String(), streamID); err != nil {
+		return err
+	}
+	transceiver, err := c.pc.AddTransceiverFromTrack(s.track, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionSendonly})
+	if err != nil {
+		return err
+	}
+	feedback := transceiver.Sender()
+	s.ssrc = uint32(feedback.GetParameters().Encodings[0].SSRC)
+	c.workers.Go(func() { s.sendPackets(c.pc) })
+	c.workers.Go(func() {
+		s.readFeedback(feedback)
+		<-c.ended
+		s.source.Close()
+	})
+	return nil
+}
+
+// sendPackets treats a failed write as a loss. ICE notices if the path stays broken.
+func (s *sender) sendPackets(pc *webrtc.PeerConnection) {
+	pacer := rate.NewLimiter(packetsPerSecond, packetsPerBurst)
+	report, reported := rtcp.SenderReport{SSRC: s.ssrc}, time.Time{}
+	buffer := make([]byte, maxPacket)
+	for {
+		p := &rtp.Packet{}
+		if n, err := s.source.Read(buffer); err != nil || p.Unmarshal(bytes.Clone(buffer[:n])) != nil {
+			return
+		}
+		time.Sleep(pacer.Reserve().Delay())
+		s.history.add(p)
+		_ = s.track.WriteRTP(p)
+		report.PacketCount++
+		report.OctetCount += uint32(len(p.Payload))
+		if now := time.Now(); now.Sub(reported) >= reportInterval {
+			reported, report.NTPTime, report.RTPTime = now, ntpTime(now), s.timestamp(now.Sub(*s.epoch.Load()))
+			_ = pc.WriteRTCP([]rtcp.Packet{&report, rtcp.NewCNAMESourceDescription(s.ssrc, streamID)})
+		}
+	}
+}
+
+func (s *sender) readFeedback(from *webrtc.RTPSender) {
+	buffer := make([]byte, maxPacket)
+	for {
+		n, _, err := from.Read(buffer)
+		if err != nil {
+			return
+		}
+		packets, _ := rtcp.Unmarshal(buffer[:n]) // a malformed one is ignored
+		_ = s.source.WriteRTCP(packets)          // it reports keyframe requests, and never fails
+		for _, p := range packets {
+			if nack, ok := p.(*rtcp.TransportLayerNack); ok && nack.MediaSSRC == s.ssrc {
+				s.retransmit(nack.Nacks)
+			}
+		}
+	}
+}
+
+func (s *sender) retransmit(pairs []rtcp.NackPair) {
+	for _, pair := range pairs {
+		for seq := range pair.Range {
+			if p := s.history.take(seq); p != nil {
+				_ = s.track.WriteRTP(p)
+			}
+		}
+	}
+}
+
+// history keeps the last packets of a track. Each packet allows one retransmission of any of
+// them, so that a server can at most double the traffic.
+type history struct {
+	mu      sync.Mutex // guards the fields below
+	packets [historySize]*rtp.Packet
+	budget  int
+}
+
+func (h *history) add(p *rtp.Packet) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.packets[p.SequenceNumber%historySize], h.budget = p, min(h.budget+1, historySize)
+}
+
+// take returns a packet to retransmit, or nil.
+func (h *history) take(seq uint16) *rtp.Packet {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	p := h.packets[seq%historySize]
+	if p == nil || p.SequenceNumber != seq || h.budget == 0 {
+		return nil
+	}
+	h.budget--
+	return p
+}
