@@ -50,6 +50,7 @@ var mayImport = map[string][]string{
 	"internal/base/udp":               {"golang.org/x/sys"},
 	"internal/bridge/ingest":          {"github.com/bluenviron/mediacommon", "github.com/pion"},
 	"internal/bridge/rtc":             {"egress", "github.com/pion", "golang.org/x/time"},
+	"internal/bridge/restream":        {"github.com/bluenviron/mediacommon"},
 	"internal/bridge/srt":             {"github.com/bluenviron/mediacommon", "github.com/datarhei/gosrt", "golang.org/x/time"},
 	"internal/bridge/rtsp":            {"sfu/bitstream", "egress", "github.com/bluenviron", "github.com/pion"},
 	"internal/broadcast/frameio":      {"recording/matroska", "sfu/bitstream", "egress", "github.com/pion"},

@@ -1,0 +1,97 @@
+package restream
+
+import (
+	"strings"
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/broadcast/playout"
+	"github.com/sluicemedia/sluice/recording/frames"
+)
+
+const (
+	// aacTolerance is how far a frame may be from its place. It exceeds half a frame, so that
+	// adding or dropping one settles.
+	aacTolerance = 12 * time.Millisecond
+	// encoderGrace is how far the encoder may be behind before silence takes its place. It
+	// exceeds the burst with which the pacer ends a pause.
+	encoderGrace = playout.AudioGrace + 400*time.Millisecond
+	// failingAfter is how much audio in a row is replaced before that is reported.
+	failingAfter = 5 * time.Second
+)
+
+// rtpAudioFormat returns the format of a playout.Program's AudioCodec, or nil for "".
+func rtpAudioFormat(codec string) *bridge.Format {
+	switch {
+	case codec == "":
+		return nil
+	case strings.EqualFold(codec, frames.Opus):
+		return &bridge.Format{Codec: frames.Opus, Rate: playout.AudioRate, Channels: 2}
+	}
+	return &bridge.Format{Codec: codec, Rate: 8000, Channels: 1}
+}
+
+// aacTrack makes AAC in which each frame begins where the previous one ends. It is silent
+// without an input, because platforms refuse video that has no audio.
+type aacTrack struct {
+	format  *bridge.Format
+	pacer   *playout.AudioPacer
+	encoder *playout.AACEncoder
+	send    func(bridge.Frame)
+
+	start    time.Duration
+	samples  int64         // sent since start
+	encoding bool          // a packet has come; until then the encoder needs no process
+	replaced time.Duration // silence since the encoder's last frame
+}
+
+func newAACTrack(encoder *playout.AACEncoder, send func(bridge.Frame), start, now time.Duration) *aacTrack {
+	config := []byte{0x11, 0x90} // AAC-LC, 48 kHz, stereo
+	a := &aacTrack{
+		format:  &bridge.Format{Codec: bridge.AAC, Rate: playout.AudioRate, Channels: 2, Config: config},
+		encoder: encoder, send: send, start: start,
+	}
+	a.pacer = playout.NewAudioPacer(now, a.encode, func(time.Duration) {})
+	return a
+}
+
+// push adds a packet of the input.
+func (a *aacTrack) push(f frame, now time.Duration) {
+	a.encoding = true
+	a.pacer.Push(f.track, f.data, f.at, f.arrived, now)
+}
+
+// encode takes the pacer's output.
+func (a *aacTrack) encode(track *frames.Track, f playout.AudioFrame) {
+	if !a.encoding {
+		a.fill(f.At)
+		return
+	}
+	a.encoder.Write(track, f)
+	before := a.end()
+	a.fill(f.At - encoderGrace)
+	a.replaced += a.end() - before
+}
+
+// place takes the encoder's output.
+func (a *aacTrack) place(f playout.AudioFrame) {
+	if a.fill(f.At); f.At >= a.end()-aacTolerance {
+		a.emit(f.Data)
+		a.replaced = 0
+	}
+}
+
+func (a *aacTrack) isFailing() bool { return a.replaced >= failingAfter }
+
+func (a *aacTrack) end() time.Duration { return a.start + playout.AudioTime(a.samples) }
+
+func (a *aacTrack) fill(until time.Duration) {
+	for a.end() < until-aacTolerance {
+		a.emit(playout.SilentAAC().Data)
+	}
+}
+
+func (a *aacTrack) emit(data []byte) {
+	a.send(bridge.Frame{Format: a.format, PTS: a.end(), DTS: a.end(), Key: true, Data: data})
+	a.samples += playout.AACLength
+}

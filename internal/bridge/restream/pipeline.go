@@ -1,0 +1,259 @@
+package restream
+
+import (
+	"cmp"
+	"context"
+	"sync"
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/broadcast/playout"
+	"github.com/sluicemedia/sluice/recording/frames"
+)
+
+const (
+	tickInterval = 40 * time.Millisecond
+	// refreshInterval is how often the layers' sizes and activity are read, which change
+	// without a signal.
+	refreshInterval = 250 * time.Millisecond
+	// maxAbsence is how long the connection is kept without a publisher.
+	maxAbsence = 30 * time.Second
+	// trackWait is how long the start waits for video that has only been announced.
+	trackWait = 3 * time.Second
+	// timelineStart keeps the times of old frames positive, and makes the time 0 long ago.
+	timelineStart = time.Hour
+)
+
+// pipeline makes the stream of one connection. Only the goroutine of run uses it.
+type pipeline struct {
+	*destination
+	inputs   inputs
+	selector selector
+	wg       sync.WaitGroup
+	failed   chan error // the connection's result; capacity 1
+
+	program             playout.Program
+	refreshed, lastLive time.Duration
+
+	video    videoTrack
+	videoErr error // why the program's video cannot be sent
+
+	audio    *input        // may be nil
+	audioEnd time.Duration // for WHIP, the earliest time of the next packet
+	hasAAC   bool
+	aac      *aacTrack                 // nil before start, or without hasAAC
+	encoded  <-chan playout.AudioFrame // nil without aac
+
+	conn *connection // nil before start
+	send func(bridge.Frame)
+}
+
+func newPipeline(d *destination) *pipeline {
+	return &pipeline{
+		destination: d,
+		inputs:      inputs{frames: make(chan frame)},
+		selector:    selector{transcoder: d.Transcoder, room: d.room, muxed: d.muxed},
+		failed:      make(chan error, 1),
+		video:       videoTrack{muxed: d.muxed},
+	}
+}
+
+func (p *pipeline) now() time.Duration { return time.Since(p.inputs.epoch) }
+
+// run returns why the stream has ended, when everything that it started has stopped.
+func (p *pipeline) run(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer func() {
+		cancel()
+		p.selector.close()
+		p.inputs.wg.Wait()
+		p.wg.Wait()
+	}()
+	p.hasAAC = p.muxed && p.canEncodeAAC(ctx)
+	p.inputs.epoch = time.Now().Add(-timelineStart)
+	ticker := time.NewTicker(tickInterval)
+	defer ticker.Stop()
+	err := p.tick(ctx, p.now())
+	for err == nil {
+		select {
+		case <-ctx.Done():
+			err = ctx.Err()
+		case err = <-p.failed:
+		case f := <-p.inputs.frames:
+			err = p.receive(ctx, f, p.now())
+		case f := <-p.encoded:
+			p.aac.place(f)
+		case <-ticker.C:
+			err = p.tick(ctx, p.now())
+		}
+	}
+	return err
+}
+
+func (p *pipeline) receive(ctx context.Context, f frame, now time.Duration) error {
+	if f.track.Kind == "audio" {
+		return p.receiveAudio(f, now)
+	}
+	if p.program.Muted && f.key { // it may be the first frame after the mute
+		if err := p.refresh(ctx, now); err != nil || p.program.Muted {
+			return err
+		}
+	}
+	before := p.video.current
+	out, ok := p.video.take(f, now)
+	if !ok {
+		return nil
+	}
+	if err := p.sendVideo(ctx, out); err != nil || p.video.current == before {
+		return err
+	}
+	return p.refresh(ctx, now) // the audio switches with the video
+}
+
+func (p *pipeline) receiveAudio(f frame, now time.Duration) error {
+	switch {
+	case f.from != p.audio || p.conn == nil:
+	case p.aac != nil:
+		p.aac.push(f, now)
+	case p.conn.audio == nil || p.conn.audio.Codec != f.track.Codec:
+		return errTracksChanged
+	case f.at >= p.audioEnd:
+		p.audioEnd = f.at + max(f.track.Duration(f.data)/2, minStep)
+		p.send(bridge.Frame{Format: p.conn.audio, PTS: f.at, DTS: f.at, Key: true, Data: f.data})
+	}
+	return nil
+}
+
+// sendVideo sends a frame. The first one starts the connection, so that the server need not
+// wait for a keyframe.
+func (p *pipeline) sendVideo(ctx context.Context, f bridge.Frame) error {
+	if p.conn == nil {
+		p.start(ctx, f.Format, f.DTS)
+	}
+	if p.conn.video == nil || p.conn.video.Codec != f.Format.Codec {
+		return errTracksChanged
+	}
+	p.send(f)
+	return nil
+}
+
+func (p *pipeline) tick(ctx context.Context, now time.Duration) error {
+	// Changed is polled, because it is signalled for every viewer that joins or leaves.
+	select {
+	case <-p.follower.Changed():
+		p.refreshed = 0
+	default:
+	}
+	if now-p.refreshed >= refreshInterval {
+		if err := p.refresh(ctx, now); err != nil {
+			return err
+		}
+	}
+	p.status.set(p.state())
+	if !p.program.Muted {
+		p.video.requestKeyframe(p.conn != nil && p.conn.wantsKey.Swap(false), now)
+	}
+	if p.conn == nil {
+		return p.startWithoutPicture(ctx, now)
+	}
+	if p.aac != nil {
+		p.aac.pacer.Tick(now, p.audio == nil || p.program.AudioMuted)
+	}
+	if p.muxed && p.conn.video != nil {
+		if f, ok := p.video.black(p.program.Muted, p.hasAAC, now); ok {
+			p.send(f)
+		}
+	}
+	return nil
+}
+
+// refresh adapts the inputs to the program.
+func (p *pipeline) refresh(ctx context.Context, now time.Duration) (err error) {
+	if p.program, err = p.readProgram(); err != nil {
+		return err
+	}
+	program := &p.program
+	switch p.refreshed = now; {
+	case program.Publication != "":
+		p.lastLive = now
+	case p.conn == nil:
+		return errTracksChanged
+	case now-p.lastLive >= maxAbsence:
+		return errAbsent
+	}
+	track, videoErr := p.selector.choose(program, p.video.target, now)
+	p.video.aim(p.inputs.open(ctx, track, program.Session), program, now)
+	if p.videoErr = videoErr; videoErr != nil {
+		p.video.current = nil
+	}
+	if p.carriesAudio() && !p.video.lagsBehind(program) {
+		p.audio = p.inputs.open(ctx, program.Audio, program.Session)
+	}
+	p.inputs.retain(p.audio, p.video.current, p.video.target)
+	return nil
+}
+
+func (p *pipeline) carriesAudio() bool { return p.hasAAC || !p.muxed }
+
+// startWithoutPicture starts the connection if no keyframe is to be expected. It returns an
+// error if the destination would lack the video, or get nothing.
+func (p *pipeline) startWithoutPicture(ctx context.Context, now time.Duration) error {
+	program := &p.program
+	switch hasVideo := len(program.Sources) > 0; {
+	case hasVideo && !program.Muted:
+		return p.videoErr
+	case hasVideo && p.muxed:
+		f, _ := p.video.black(true, p.hasAAC, now) // the first one is always due
+		return p.sendVideo(ctx, f)
+	case hasVideo:
+		codec := program.Sources[0].Codec
+		if program.Sources[0].BFrames {
+			codec = frames.H264
+		}
+		p.video.clock.pts = now
+		p.start(ctx, &bridge.Format{Video: true, Codec: codec}, now)
+	case program.Audio == nil, program.ExpectsVideo && now-timelineStart < trackWait:
+	case !p.carriesAudio():
+		return errAudioCodec
+	default:
+		p.start(ctx, nil, now)
+	}
+	return nil
+}
+
+// start opens the connection. video may be nil.
+func (p *pipeline) start(ctx context.Context, video *bridge.Format, origin time.Duration) {
+	c := &connection{video: video, origin: origin, queue: &sendQueue{ready: make(chan struct{}, 1)}}
+	p.conn, p.send, p.audioEnd = c, c.queue.push, origin
+	switch {
+	case p.hasAAC:
+		if video != nil {
+			p.send = (&interleaver{send: c.queue.push}).push
+		}
+		encoder := playout.NewAACEncoder(p.FFmpeg, "destination audio", p.room, p.Log.With("room", p.room))
+		p.wg.Go(func() { encoder.Run(ctx) })
+		p.aac, p.encoded = newAACTrack(encoder, p.send, origin, p.now()), encoder.Frames()
+		c.audio = p.aac.format
+	case !p.muxed:
+		c.audio = rtpAudioFormat(p.program.AudioCodec)
+	}
+	p.wg.Go(func() { p.failed <- c.run(ctx, p.destination) })
+}
+
+// state returns the destination's state, and the cause of the worst problem.
+func (p *pipeline) state() (state, cause string) {
+	var connected, slow bool
+	if p.conn != nil {
+		connected, slow = p.conn.queue.state()
+	}
+	var problem error
+	switch {
+	case !connected:
+		return stateConnecting, ""
+	case slow:
+		problem = errTooSlow
+	case p.program.Audio != nil && !p.carriesAudio(), p.aac != nil && p.aac.isFailing():
+		problem = errAudioCodec
+	}
+	return stateLive, CauseOf(cmp.Or(p.videoErr, problem))
+}

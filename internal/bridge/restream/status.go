@@ -1,0 +1,64 @@
+package restream
+
+import (
+	"context"
+	"errors"
+
+	"github.com/sluicemedia/sluice/internal/bridge"
+)
+
+// States of a destination, as in the API.
+const (
+	stateIdle       = "idle"
+	stateConnecting = "connecting"
+	stateLive       = "live"
+)
+
+var (
+	errScheme        = errors.New("the URL's scheme is not rtmp, rtmps, srt, http or https")
+	errRoomEnded     = errors.New("the room has ended")
+	errAbsent        = errors.New("the publisher has not returned")
+	errTracksChanged = errors.New("the stream has other tracks than the connection")
+	errTooSlow       = errors.New("the destination does not keep up")
+	errVideoCodec    = errors.New("the video is not H264, and the room does not transcode it")
+	errBFrames       = errors.New("the video has B-frames, and the room does not transcode it")
+	errAudioCodec    = errors.New("ffmpeg, which converts the audio to AAC, is missing or failing")
+)
+
+// CauseOf returns the API's name for an error of Push, or "" if nothing has failed.
+func CauseOf(err error) string {
+	switch {
+	case err == nil, errors.Is(err, context.Canceled), errors.Is(err, errRoomEnded):
+		return ""
+	case errors.Is(err, bridge.ErrAddress):
+		return "address-not-allowed"
+	case errors.Is(err, bridge.ErrUnauthorized):
+		return "unauthorized"
+	case errors.Is(err, bridge.ErrTLS):
+		return "tls"
+	case errors.Is(err, bridge.ErrMalformed):
+		return "stream-malformed"
+	case errors.Is(err, errTooSlow):
+		return "too-slow"
+	case errors.Is(err, errVideoCodec):
+		return "video-codec"
+	case errors.Is(err, errBFrames):
+		return "b-frames"
+	case errors.Is(err, errAudioCodec):
+		return "audio-codec"
+	}
+	return "unreachable"
+}
+
+// status reports each change of a state or its cause once.
+type status struct {
+	report       func(state, cause string)
+	state, cause string
+}
+
+func (s *status) set(state, cause string) {
+	if state != s.state || cause != s.cause {
+		s.state, s.cause = state, cause
+		s.report(state, cause)
+	}
+}

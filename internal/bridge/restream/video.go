@@ -1,0 +1,124 @@
+package restream
+
+import (
+	"bytes"
+	"slices"
+	"time"
+
+	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/broadcast/playout"
+	"github.com/sluicemedia/sluice/recording/frames"
+)
+
+const (
+	// A switch may begin at a cached keyframe of this age. The frames since then are shown in
+	// a rush, which is worth more if the picture would otherwise stand still.
+	lateSwitch, lateRecovery = 500 * time.Millisecond, 3 * time.Second
+	// maxSwitchWait is how long the old program continues while the new one has no keyframe.
+	maxSwitchWait = 10 * time.Second
+	// stalledAfter is the pause after which the old program is not worth continuing.
+	stalledAfter = 500 * time.Millisecond
+	// keyframeInterval is the age of a GOP at which a keyframe is requested.
+	keyframeInterval = 2 * time.Second
+	// blankAfter is how long the last picture stands while the next track is awaited.
+	blankAfter    = 500 * time.Millisecond
+	blackInterval = 80 * time.Millisecond
+)
+
+// videoTrack joins the frames of successive inputs at keyframes.
+type videoTrack struct {
+	muxed   bool
+	current *input // whose frames it takes; may be nil
+	target  *input // replaces current at its next keyframe; may be nil
+	format  *bridge.Format
+	clock   videoClock
+
+	aimed      time.Duration // when target was set
+	settled    time.Duration // when current was last the target
+	shown      time.Duration // when the last frame of an input was taken
+	blackened  time.Duration // when the last black frame was made
+	requestDue time.Duration
+}
+
+// aim sets the target, and drops the current input unless it can bridge the wait for a keyframe.
+func (v *videoTrack) aim(target *input, p *playout.Program, now time.Duration) {
+	if v.current == v.target {
+		v.settled = now
+	}
+	if target != v.target {
+		v.target, v.aimed, v.requestDue = target, now, now
+	}
+	switch {
+	case p.Muted:
+		v.current = nil
+	case v.current == nil, v.current == target:
+	case !p.Offered[v.current.track], len(p.Sources) == 0, now-v.shown >= stalledAfter:
+		v.current = nil
+	case v.lagsBehind(p) && now-v.settled >= maxSwitchWait, !v.lagsBehind(p) && target == nil:
+		v.current = nil
+	}
+}
+
+// lagsBehind reports whether the track still shows the publisher of an earlier program.
+func (v *videoTrack) lagsBehind(p *playout.Program) bool {
+	return v.current != nil && v.current != v.target && v.current.session != p.Session
+}
+
+// take returns a frame of any input as it is to be sent, or false.
+func (v *videoTrack) take(f frame, now time.Duration) (bridge.Frame, bool) {
+	f.from.count++
+	f.from.reorders = f.from.reorders || f.reordered
+	late := lateSwitch
+	if v.muxed && v.current == nil && v.format != nil {
+		late = lateRecovery
+	}
+	if f.key && f.from == v.target && (f.from == v.current || now-f.arrived <= late) {
+		f.gap = f.gap || f.from != v.current
+		v.current, v.requestDue = f.from, f.arrived+keyframeInterval
+	}
+	if f.from != v.current {
+		return bridge.Frame{}, false
+	}
+	v.shown = now
+	return v.stamp(f), true
+}
+
+// black returns a black keyframe if one is due, because servers end a stream whose video is
+// missing. A picture that merely stands still is replaced only if no audio keeps the connection.
+func (v *videoTrack) black(muted, hasAudio bool, now time.Duration) (bridge.Frame, bool) {
+	if !hasAudio && now-v.shown >= bridge.SilenceTimeout/2 {
+		v.current = nil
+	}
+	if v.current != nil || !muted && now-max(v.shown, v.aimed) < blankAfter && v.shown > v.blackened || now-v.blackened < blackInterval {
+		return bridge.Frame{}, false
+	}
+	v.blackened = now
+	track, data := playout.Black(frames.H264)
+	return v.stamp(frame{track: track, at: now, key: true, gap: true, data: data}), true
+}
+
+func (v *videoTrack) stamp(f frame) bridge.Frame {
+	if f.key {
+		var sets [][]byte
+		if f.track.Codec == frames.H264 {
+			sets = parameterSets(f.data)
+		}
+		if v.format == nil || v.format.Codec != f.track.Codec || !slices.EqualFunc(sets, v.format.ParameterSets, bytes.Equal) {
+			v.format, f.gap = &bridge.Format{Video: true, Codec: f.track.Codec, ParameterSets: sets}, true
+		}
+		if f.gap && v.muxed {
+			v.clock.restart(reorderDepth(sets))
+		}
+	}
+	pts, dts := v.clock.next(f.at, f.key, f.reordered && v.muxed)
+	return bridge.Frame{Format: v.format, PTS: pts, DTS: dts, Key: f.key, Data: f.data}
+}
+
+// requestKeyframe asks the target's publisher for a keyframe if one is wanted or due. The SFU
+// limits the rate.
+func (v *videoTrack) requestKeyframe(wanted bool, now time.Duration) {
+	if v.target != nil && (wanted || now > v.requestDue) {
+		v.requestDue = now + keyframeInterval
+		v.target.track.RequestKeyframe()
+	}
+}
