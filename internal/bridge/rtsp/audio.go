@@ -98,7 +98,7 @@ func (a *aac) push(p *rtp.Packet, emit emitter) {
 	}
 }
 
-// latm depacketizes the first layer of RFC 6416.
+// latm depacketizes RFC 6416 with one program and layer.
 type latm struct {
 	fragments
 	rate   int
@@ -112,8 +112,14 @@ type latm struct {
 func newLATM(e encoding) depacketizer {
 	encoded, _ := hex.DecodeString(e.parameter("config"))
 	l := &latm{rate: e.rate, inBand: len(encoded) == 0 || e.parameter("cpresent") == "1"}
-	if config := new(mpeg4audio.StreamMuxConfig); config.Unmarshal(encoded) == nil {
-		l.configure(config)
+	// The AudioSpecificConfig begins at bit 15. GStreamer omits the fields after it.
+	var shifted []byte
+	for i := 2; i < len(encoded); i++ {
+		shifted = append(shifted, encoded[i-1]<<7|encoded[i]>>1)
+	}
+	if config := new(mpeg4audio.AudioSpecificConfig); config.Unmarshal(shifted) == nil && encoded[0]>>7 == 0 { // audioMuxVersion
+		program := &mpeg4audio.StreamMuxConfigProgram{Layers: []*mpeg4audio.StreamMuxConfigLayer{{AudioSpecificConfig: config}}}
+		l.configure(&mpeg4audio.StreamMuxConfig{NumSubFrames: uint(encoded[0] & 0x3f), Programs: []*mpeg4audio.StreamMuxConfigProgram{program}})
 	}
 	if l.format == nil && !l.inBand {
 		return nil
