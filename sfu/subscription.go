@@ -209,6 +209,15 @@ func (s *Subscription) Start(audio, video *Sink) {
 	s.start(sinks)
 }
 
+// StartOutputs is like Start for a viewer of another protocol than WebRTC, which receives the
+// best layer whose MIME type it accepts. accepts must not block or call into this package.
+func (s *Subscription) StartOutputs(audio, video Output, accepts func(mimeType string) bool) {
+	format := func(c webrtc.RTPCodecCapability) (egress.Format, bool) {
+		return egress.Format{ClockRate: c.ClockRate}, accepts(c.MimeType)
+	}
+	s.start([kinds]sink{{out: audio, format: format}, {out: video, format: format}})
+}
+
 func (s *Subscription) start(sinks [kinds]sink) {
 	r := s.room
 	r.mu.Lock()

@@ -112,6 +112,7 @@ var types = []Type{
 	{"too-many-lookups", http.StatusTooManyRequests, "Presence was requested too often.", "The limit is 20 requests a second, with bursts of 100. GET /v1/me/events?watch= reports changes without polling.", 1},
 
 	// Broadcasts.
+	{"rtsp-off", http.StatusNotFound, "The room is not served by RTSP.", "Ask the room's administrator to set rtsp to true, or play it with WHEP.", 0},
 	{"hls-off", http.StatusNotFound, "The room is not served as HLS.", "Ask the room's administrator to set hls to true, or play it with WHEP.", 0},
 	{"hls-unavailable", http.StatusConflict, "The stream cannot be served as HLS.", "Publish H264, or ask the room's administrator to set transcode to auto.", 0},
 	{"hls-stalled", http.StatusServiceUnavailable, "The stream does not advance.", "The requested part did not appear within three target durations. Reload the playlist.", 1},

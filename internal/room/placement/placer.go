@@ -24,6 +24,7 @@ import (
 	"github.com/sluicemedia/sluice/internal/node"
 	"github.com/sluicemedia/sluice/internal/node/noderpc"
 	"github.com/sluicemedia/sluice/internal/node/problem"
+	"github.com/sluicemedia/sluice/sfu"
 )
 
 const (
@@ -113,6 +114,22 @@ func (p *Placer) Place(ctx context.Context, o Offer) (node string, err error) {
 		err = errors.Join(noderpc.ErrUnreachable, err)
 	}
 	return owner.Node, err
+}
+
+// ServeHere pulls a room for a viewer that cannot be sent to the node that Place has chosen.
+// After noderpc.ErrUnreachable a retry may succeed.
+func (p *Placer) ServeHere(ctx context.Context, o Offer) error {
+	if !p.acceptsRooms() {
+		return problem.New("stopping")
+	}
+	owner, err := p.Claim(ctx, o.Room)
+	if err != nil {
+		return err
+	}
+	if err := p.pull(ctx, o, owner.Node); err != nil && !errors.Is(err, sfu.ErrNotLive) { // the room may let viewers wait
+		return errors.Join(noderpc.ErrUnreachable, err)
+	}
+	return nil
 }
 
 // isUnexpected reports whether an offer that another node sent here suggests that one of

@@ -1,0 +1,48 @@
+package rtspout
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/pion/webrtc/v4"
+)
+
+// profileParameter matches the only format parameters that are taken from a publisher. Parameter
+// sets precede each keyframe, and those in an SDP would outlast a change of publisher.
+var profileParameter = regexp.MustCompile(`\bprofile(-level-id|-id)?=[[:xdigit:]]{1,6}\b`)
+
+// describe returns the SDP of a presentation.
+func describe(name string, streams []*stream) string {
+	b := fmt.Appendf(nil, "v=0\r\no=- 0 0 IN IP4 127.0.0.1\r\ns=%s\r\nc=IN IP4 0.0.0.0\r\nt=0 0\r\na=control:*\r\n", name)
+	for _, s := range streams {
+		_, codec, _ := strings.Cut(s.codec.MimeType, "/")
+		rtpmap, parameters := fmt.Sprintf("%s/%d", codec, s.codec.ClockRate), profileParameter.FindAllString(s.codec.SDPFmtpLine, 1)
+		switch {
+		case s.carries(webrtc.MimeTypeH264):
+			parameters = append(parameters, "packetization-mode=1")
+		case s.carries(webrtc.MimeTypeOpus):
+			rtpmap, parameters = rtpmap+"/2", []string{"sprop-stereo=1"}
+		}
+		b = fmt.Appendf(b, "m=%s 0 RTP/AVP %d\r\na=control:%s\r\na=rtpmap:%[2]d %[4]s\r\n", s.kind, s.payloadType, s.control(), rtpmap)
+		if len(parameters) > 0 {
+			b = fmt.Appendf(b, "a=fmtp:%d %s\r\n", s.payloadType, strings.Join(parameters, ";"))
+		}
+	}
+	return string(b)
+}
+
+// payloadTypeOf returns a codec's static payload type (RFC 3551 section 6), or a dynamic one.
+func payloadTypeOf(mimeType string) uint8 {
+	switch strings.ToLower(mimeType) {
+	case "audio/pcmu":
+		return 0
+	case "audio/pcma":
+		return 8
+	case "audio/g722":
+		return 9
+	case "audio/opus":
+		return 97
+	}
+	return 96
+}

@@ -1,0 +1,103 @@
+package rtspout
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/pion/webrtc/v4"
+
+	"github.com/sluicemedia/sluice/egress"
+)
+
+// source has a clock of 1000 Hz.
+type source struct {
+	egress.Source
+	zero     time.Time
+	requests int
+}
+
+func (s *source) Clock(now time.Time) (uint32, bool) {
+	return uint32(now.Sub(s.zero).Milliseconds()), true
+}
+func (s *source) RequestKeyframe() { s.requests++ }
+
+func packet(seq uint64, timestamp uint32, key bool) *egress.Packet {
+	return &egress.Packet{Seq: seq, Timestamp: timestamp, Key: key, Payload: []byte{1}, Arrived: time.Now()}
+}
+
+func newVideo() (*stream, *source) {
+	s, src := newStreams([]webrtc.RTPCodecCapability{{MimeType: "video/VP8", ClockRate: 1000}}, nil)[0], &source{zero: time.Now()}
+	s.channels = &[2]int{0, 1}
+	s.Bind(src, egress.Format{}, []*egress.Packet{packet(10, 0, true)})
+	return s, src
+}
+
+// wantQueue empties the queue, and compares its sequence numbers and timestamps.
+func wantQueue(t *testing.T, s *stream, want string) {
+	t.Helper()
+	var got []string
+	for s.queue.size > 0 {
+		p := s.queue.pop()
+		got = append(got, fmt.Sprint(p.sequence, "@", p.timestamp))
+	}
+	if strings.Join(got, " ") != want {
+		t.Errorf("got %v, want %s", got, want)
+	}
+}
+
+func TestReorderingAndLoss(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, src := newVideo()
+		for _, p := range []*egress.Packet{packet(13, 3, false), {Seq: 12, Arrived: time.Now()}, packet(11, 1, false), packet(11, 1, false), packet(15, 5, false)} {
+			s.Write(p)
+		}
+		wantQueue(t, s, "1@0 2@1 3@3")
+		time.Sleep(videoHold)
+		s.Write(packet(16, 6, false))
+		s.Write(packet(14, 4, false))
+		wantQueue(t, s, "5@5 6@6")
+		if src.requests != 1 {
+			t.Errorf("got %d keyframe requests, want 1", src.requests)
+		}
+	})
+}
+
+func TestChangeToOlderKeyframe(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := newVideo()
+		time.Sleep(time.Second)
+		backlog := []*egress.Packet{packet(1, 7000, true), packet(2, 7000, false), packet(3, 7500, false), packet(4, 9000, false)}
+		s.Bind(&source{zero: time.Now().Add(-9 * time.Second)}, egress.Format{}, backlog)
+		wantQueue(t, s, "1@0 2@1 3@1 4@2 5@1000")
+	})
+}
+
+func TestSlowClientSkipsToKeyframe(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := newVideo()
+		time.Sleep(maxLag + 1)
+		s.Write(packet(11, 1, true))
+		wantQueue(t, s, "2@1")
+		large := make([]byte, 1<<20)
+		for seq := range uint64(30) {
+			s.Write(&egress.Packet{Seq: 12 + seq, Payload: large})
+		}
+		s.Write(packet(42, 2, true))
+		wantQueue(t, s, "33@2")
+	})
+}
+
+func TestPacketsDoNotAllocate(t *testing.T) {
+	s, _ := newVideo()
+	p, batch := packet(10, 0, false), []byte(nil)
+	if n := testing.AllocsPerRun(1000, func() {
+		p.Seq++
+		s.Write(p)
+		batch = s.appendBatch(batch[:0], p.Arrived)
+	}); n != 0 {
+		t.Errorf("got %v allocations, want 0", n)
+	}
+}

@@ -1,0 +1,177 @@
+package rtspout
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluicemedia/sluice/auth"
+	"github.com/sluicemedia/sluice/internal/bridge"
+	"github.com/sluicemedia/sluice/internal/node/problem"
+	"github.com/sluicemedia/sluice/internal/room/placement"
+	"github.com/sluicemedia/sluice/session"
+	"github.com/sluicemedia/sluice/sfu"
+)
+
+const (
+	// publisherTimeout is how long DESCRIBE waits for a publisher. Clients give up after 10 s.
+	publisherTimeout = 8 * time.Second
+	// secondTrackTimeout is how long after its start a publication may still get its other track.
+	secondTrackTimeout = 2 * time.Second
+	pollInterval       = 50 * time.Millisecond
+	reportInterval     = time.Second
+)
+
+// viewer is a client's session and subscription.
+type viewer struct {
+	session *session.Session
+	sub     *sfu.Subscription
+	streams []*stream     // video first; set by awaitTracks
+	queued  chan struct{} // signals that a stream has packets
+	sent    atomic.Uint64 // bytes
+}
+
+// admit opens a session on this node, whose end closes conn.
+func (s *Server) admit(ctx context.Context, r bridge.Request, conn io.Closer) (v *viewer, err error) {
+	ctx, cancel := context.WithTimeout(ctx, setupTimeout)
+	defer cancel()
+	client, err := s.Stages.Authorize(ctx, r, auth.Subscribe)
+	if err != nil {
+		return nil, err
+	}
+	if !s.isOn(r.Room) { // it may just have been turned on through another node
+		if err := s.Stages.Node.CatchUp(ctx); err != nil || !s.isOn(r.Room) {
+			return nil, cmp.Or[error](err, problem.New("rtsp-off"))
+		}
+	}
+	offer := placement.Offer{Room: r.Room, Publication: r.Publication, Viewer: true}
+	err = s.Stages.Place(ctx, offer, func(ctx context.Context, node string) error {
+		if node == s.Stages.Node.ID {
+			return nil
+		}
+		return s.Stages.Placer.ServeHere(ctx, offer)
+	})
+	if err != nil {
+		return nil, err
+	}
+	err = s.Stages.Open(ctx, client, func(labels session.Labels) (err error) {
+		v, err = s.open(r, labels, conn)
+		return err
+	})
+	if errors.Is(err, sfu.ErrRoomNotFound) {
+		err = sfu.ErrNotLive
+	}
+	if err == nil && !s.isOn(r.Room) { // Apply may have missed the session
+		v.session.Close(session.CauseRoomEnded)
+	}
+	return v, err
+}
+
+func (s *Server) open(r bridge.Request, labels session.Labels, conn io.Closer) (_ *viewer, err error) {
+	v, id := &viewer{queued: make(chan struct{}, 1)}, s.Sessions.NewID()
+	opened := make(chan struct{}) // closed once v.session has its final value
+	defer close(opened)
+	v.sub, err = s.Rooms.Subscribe(labels.Room, labels.Publication, sfu.SubscriptionConfig{
+		Session: session.PublicID(id),
+		Ended: func() {
+			if <-opened; v.session != nil {
+				v.session.Close(session.CauseRoomEnded)
+			}
+		},
+	})
+	if err != nil {
+		return nil, err
+	}
+	v.session, err = s.Sessions.OpenExternal(session.ExternalSetup{
+		ID: id, Role: session.RoleViewer, Labels: labels, Remote: r.Remote, Transport: session.TransportTCP,
+		Bytes: v.sent.Load, Diagnose: v.diagnose,
+		Closed: func(session.Cause) {
+			v.sub.Close()
+			_ = conn.Close()
+		},
+	})
+	if err != nil {
+		v.sub.Close()
+		return nil, err
+	}
+	return v, nil
+}
+
+func (v *viewer) diagnose(now time.Time) session.Cause { return session.Cause(v.sub.Diagnose(now)) }
+
+// awaitTracks creates the streams once the publication's tracks are known, because RTSP cannot
+// add one later. It returns sfu.ErrNotLive if there are none in time.
+func (v *viewer) awaitTracks(rooms *sfu.Rooms) error {
+	for deadline, seen := time.Now().Add(publisherTimeout), false; ; {
+		v.streams = newStreams(v.sub.Codecs(), v.queued)
+		if len(v.streams) == 1 && !seen {
+			seen = true
+			deadline = slices.MinFunc([]time.Time{deadline, v.liveSince(rooms).Add(secondTrackTimeout)}, time.Time.Compare)
+		}
+		switch late := !time.Now().Before(deadline); {
+		case late && len(v.streams) == 0:
+			return sfu.ErrNotLive
+		case late || len(v.streams) == 2:
+			return nil
+		}
+		select {
+		case <-time.After(pollInterval):
+		case <-v.session.Done():
+			return sfu.ErrNotLive
+		}
+	}
+}
+
+// liveSince returns when the viewer's publication began.
+func (v *viewer) liveSince(rooms *sfu.Rooms) time.Time {
+	labels := v.session.Info().Labels
+	info, _ := rooms.Info(labels.Room)
+	for _, p := range info.Publications {
+		if p.Name == cmp.Or(labels.Publication, info.Program) {
+			return p.Since
+		}
+	}
+	return time.Now()
+}
+
+// send writes the streams that were set up until the session ends.
+func (v *viewer) send(write func([]byte) error) {
+	outputs := map[string]sfu.Output{}
+	for _, s := range v.streams {
+		if s.channels != nil {
+			outputs[s.kind] = s
+		}
+	}
+	v.sub.StartOutputs(outputs["audio"], outputs["video"], func(mimeType string) bool {
+		return slices.ContainsFunc(v.streams, func(s *stream) bool { return s.carries(mimeType) })
+	})
+	ticker := time.NewTicker(reportInterval)
+	defer ticker.Stop()
+	for batch := []byte(nil); ; batch = batch[:0] {
+		select {
+		case <-v.session.Done():
+			return
+		case <-v.queued:
+		case now := <-ticker.C:
+			if v.diagnose(now) == session.CauseCodecRefused { // the client needs a new SDP
+				v.session.Close(session.CauseCodecRefused)
+			}
+		}
+		now := time.Now()
+		for _, s := range v.streams {
+			batch = s.appendBatch(batch, now)
+		}
+		if len(batch) == 0 {
+			continue
+		}
+		if err := write(batch); err != nil {
+			v.session.Close(causeOfWrite(err))
+			return
+		}
+		v.sent.Add(uint64(len(batch)))
+	}
+}
